@@ -15,6 +15,9 @@ type Env struct {
 	limits atomic.Pointer[Limits]
 	events atomic.Uint32 // HearNew, HearMiss
 
+	// Valkey makes commands follow Valkey where it differs from Redis (the directive
+	// dialect). It does not change while the server runs.
+	Valkey bool
 	// ReplyLimit is the most bytes that a client may have waiting, 0: no limit.
 	ReplyLimit atomic.Int64
 	// BadPayload is told why RESTORE refused a payload, in a few words. May be nil.

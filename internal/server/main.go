@@ -48,6 +48,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		}
 	}
 	cfg := config.New()
+	cfg.CalledAs(os.Args[0])
 	if err := Loader().Load(cfg, cl, bytes.NewReader(input)); err != nil {
 		var le *config.LoadError
 		if errors.As(err, &le) {

@@ -165,7 +165,7 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 	}
 	s.store = store.New(heap, most)
 	s.store.Reserve(dbs)
-	s.env = &command.Env{BadPayload: func(kind string, why error) {
+	s.env = &command.Env{Valkey: cfg.Valkey(), BadPayload: func(kind string, why error) {
 		log.Warn(kind+" integrity check failed", "command", "restore", "err", why)
 	}}
 	s.env.SetLimits(limits(cfg))

@@ -31,7 +31,7 @@ debug-context enable-debug-assert: they are for the tests of Valkey itself
 dynamic-hz: periodic work goes by what is due, not by the number of clients
 enable-module-command: no modules can be loaded, so MODULE LOAD fails in any case
 min-io-threads-avoid-copy-reply min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded: a reply is copied once, whatever its size
-extended-redis-compatibility: the replies are those of Redis always
+extended-redis-compatibility: the server calls itself Redis in either dialect
 hash-seed: SCAN cursors follow from the slot and a hash that is the same everywhere
 hide-user-data-from-log: keys and values are never logged
 ignore-warnings: there is no warning to ignore

@@ -38,6 +38,7 @@ type kind interface {
 	parse(args []string) (any, error) // the new value; args may be empty only if words is true
 	load() any
 	store(any)
+	setDefault(any)
 	format(any) string // as CONFIG GET prints it
 	initial() string
 	words() bool // whether it takes several words
@@ -68,6 +69,7 @@ type setting[T any] struct {
 func (s *setting[T]) reset()              { s.cell.set(s.def) }
 func (s *setting[T]) load() any           { return s.cell.Get() }
 func (s *setting[T]) store(v any)         { s.cell.set(v.(T)) }
+func (s *setting[T]) setDefault(v any)    { s.def = v.(T) }
 func (s *setting[T]) format(v any) string { return s.show(v.(T)) }
 func (s *setting[T]) initial() string     { return s.show(s.def) }
 func (s *setting[T]) words() bool         { return s.many }

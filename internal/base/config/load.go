@@ -159,6 +159,7 @@ func (l Loader) Load(c *Config, cl CommandLine, stdin io.Reader) error {
 	if err := r.read(all, 0); err != nil {
 		return err
 	}
+	c.followDialect(r.seen)
 	if c.ClusterEnabled.Get() && c.ReplicaOf.Get().Host != "" {
 		return &LoadError{Reason: errors.New("replicaof directive not allowed in cluster mode")}
 	}

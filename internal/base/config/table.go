@@ -283,6 +283,7 @@ func (c *Config) directives() []*Directive {
 		d("watchdog-period", integer(&c.WatchdogPeriod, 0, 0, maxInt), Hidden|idle),
 
 		// Skein.
+		d("dialect", choice(&c.Dialect, DialectRedis, "redis", "valkey"), ro),
 		d("memory-reserve", memory(&c.MemoryReserve, 0, 0, maxLong), ro),
 		d("script-memory-limit", memory(&c.ScriptMemory, 512<<20, 0, maxLong), 0),
 		d("huge-pages", boolean(&c.HugePages, true), ro),

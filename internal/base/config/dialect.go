@@ -1,0 +1,55 @@
+package config
+
+import (
+	"path/filepath"
+	"strings"
+)
+
+// Dialect says whom a node follows where Redis and Valkey differ: in defaults, texts of
+// errors, keyspace events.
+type Dialect int
+
+const (
+	DialectRedis Dialect = iota
+	DialectValkey
+)
+
+// Valkey reports whether the dialect is Valkey's.
+func (c *Config) Valkey() bool { return c.Dialect.Get() == DialectValkey }
+
+// CalledAs makes Valkey's dialect the default if the program stands in for valkey-server.
+// Call it before Load. As it is a default, CONFIG REWRITE leaves no line that Valkey would
+// refuse.
+func (c *Config) CalledAs(program string) {
+	if strings.HasPrefix(filepath.Base(program), "valkey-") {
+		c.setDefault("dialect", "valkey", true)
+	}
+}
+
+// valkeyDefaults are those of Valkey 9.1 that are not the table's.
+var valkeyDefaults = [][2]string{
+	{"lazyfree-lazy-eviction", "yes"}, {"lazyfree-lazy-expire", "yes"}, {"lazyfree-lazy-server-del", "yes"},
+	{"lazyfree-lazy-user-del", "yes"}, {"lazyfree-lazy-user-flush", "yes"}, {"replica-lazy-flush", "yes"},
+	{"syslog-ident", "valkey"},
+}
+
+// followDialect gives the dialect's defaults to the directives that were not given.
+func (c *Config) followDialect(given map[*Directive]bool) {
+	if c.Valkey() {
+		for _, d := range valkeyDefaults {
+			c.setDefault(d[0], d[1], !given[c.byName[d[0]]])
+		}
+	}
+}
+
+// setDefault replaces a directive's default and, if use is set, its value.
+func (c *Config) setDefault(name, value string, use bool) {
+	d := c.byName[name]
+	v, err := d.parse([]string{value})
+	if err != nil {
+		panic("config: default of " + name + ": " + err.Error())
+	}
+	if d.kind.setDefault(v); use {
+		d.kind.reset()
+	}
+}
