@@ -173,10 +173,8 @@ func (m *Machine) Admin(now Times, cmd Command) (AdminReply, error) {
 	case TakeSlots:
 		return AdminReply{}, m.takeSlots(c)
 	case AwaitSlots:
-		for slot := range c.Slots.All() {
-			if m.open(slot) {
-				return AdminReply{}, errf("Slot %d is being moved key by key", slot)
-			}
+		if slot := m.firstOpen(c.Slots); slot >= 0 {
+			return AdminReply{}, errf("Slot %d is being moved key by key", slot)
 		}
 		why, err := m.awaitSlots(c, MoveAwaited)
 		return AdminReply{Pending: why}, err
@@ -435,9 +433,7 @@ func (m *Machine) unbindAll(n *node) {
 		return
 	}
 	lost := *n.slots
-	for slot := range lost.All() {
-		m.unbind(slot)
-	}
+	m.rebind(&lost, nil)
 	if n == m.self {
 		m.task(SlotsLost{&lost})
 	}

@@ -71,7 +71,9 @@ func (m *Machine) checkSlotTable() error {
 	assigned := 0
 	for slot := 0; slot < SlotCount; {
 		first, idx := slot, m.owners[slot]
-		for slot++; slot < SlotCount && m.owners[slot] == idx; slot++ {
+		for slot++; slot+64 <= SlotCount && *(*[64]uint16)(m.owners[slot:]) == *(*[64]uint16)(m.owners[slot-1:]); slot += 64 {
+		}
+		for ; slot < SlotCount && m.owners[slot] == idx; slot++ {
 		}
 		if idx == NoSlotOwner {
 			if s := m.notClaimed.Next(first); s >= 0 && s < slot {
@@ -84,8 +86,8 @@ func (m *Machine) checkSlotTable() error {
 		if n == nil || n.gone {
 			return fmt.Errorf("cluster: slot %d belongs to a deleted node", first)
 		}
-		if s := n.slots.nextGap(first); s < slot {
-			return fmt.Errorf("cluster: slot %d is of %v but not in its set", s, n.id)
+		if !n.slots.Has(first) || n.slots.RunEnd(first, slot) < slot {
+			return fmt.Errorf("cluster: slots %d-%d are of %v but not in its set", first, slot-1, n.id)
 		}
 		counts[idx] += slot - first
 	}

@@ -307,13 +307,13 @@ func (m *Machine) vote(r *node, msg *Message) {
 		m.tellLater(p)
 		return
 	}
-	for slot := range msg.Slots.All() {
-		owner := m.owner(slot)
-		if owner == nil || m.notClaimed.Has(slot) || owner.configEpoch <= msg.ConfigEpoch {
+	for run := range m.runs(msg.Slots) {
+		if !m.newer(run, msg.ConfigEpoch) {
 			continue
 		}
+		owner := run.owner
 		deny("it claims a slot that has a newer owner", Event{
-			Slot: slot, Epoch: owner.configEpoch, Other: owner.id,
+			Slot: run.first, Epoch: owner.configEpoch, Other: owner.id,
 			Info: fmt.Sprintf("requestEpoch=%d", msg.ConfigEpoch)})
 		m.sendUpdate(r.out, owner)
 		return

@@ -1,9 +1,6 @@
 package cluster
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
 // Safe writes (Settings.SafeWrites): what a client was told is done is in the data of every
 // later primary of its shard.
@@ -57,7 +54,7 @@ func (s *InSync) has(id NodeID) bool {
 
 // with returns the set that follows s in its term, with other members.
 func (s *InSync) with(members []Member, settled bool) *InSync {
-	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(string(a.ID[:]), string(b.ID[:])) })
+	slices.SortFunc(members, func(a, b Member) int { return a.ID.compare(&b.ID) })
 	return &InSync{s.Shard, s.Term, s.Leader, s.Number + 1, settled, members, s.Moves}
 }
 
@@ -67,10 +64,45 @@ type record struct {
 	vote uint64  // the epoch of its last vote about this shard
 }
 
+// records has the record of each shard, in the order of their ids.
+type records []ConfShard
+
+func (t records) find(shard *NodeID) (i int, found bool) {
+	for end := len(t); i < end; {
+		switch mid := (i + end) / 2; t[mid].Shard.compare(shard) {
+		case 0:
+			return mid, true
+		case -1:
+			i = mid + 1
+		default:
+			end = mid
+		}
+	}
+	return i, false
+}
+
+func (t records) of(shard *NodeID) record {
+	if i, found := t.find(shard); found {
+		return record{t[i].Set, t[i].Vote}
+	}
+	return record{}
+}
+
+func (m *Machine) setRecord(shard NodeID, r record) {
+	i, found := m.records.find(&shard)
+	if !found {
+		m.records = slices.Insert(m.records, i, ConfShard{})
+	}
+	m.records[i] = ConfShard{shard, r.vote, r.set}
+}
+
+// ownSet returns the newest set of self's shard that is known here, nil if there is none.
+func (m *Machine) ownSet() *InSync { return m.records.of(&m.self.shard).set }
+
 // safety is the machine's part in safe writes.
 type safety struct {
 	life    uint64
-	records map[NodeID]record // by shard
+	records records
 	leases  map[NodeID]Millis // by shard: no vote about it before that time
 	freed   map[NodeID]uint64 // by shard: the term whose leader has given up its lease
 	lead    lead
@@ -150,7 +182,7 @@ func (m *Machine) safeLead() SafeLead {
 // complete reports whether self has everything that its shard has acknowledged, as far as it
 // knows: it is a member with the life of its present data.
 func (m *Machine) complete() bool {
-	set := m.records[m.self.shard].set
+	set := m.ownSet()
 	return set == nil || slices.Contains(set.Members, Member{m.self.id, m.life})
 }
 
@@ -158,7 +190,7 @@ func (m *Machine) complete() bool {
 // their nodes, nil for those that are unknown by now.
 func (m *Machine) holders() map[NodeID]*node {
 	all := map[NodeID]*node{}
-	for _, set := range []*InSync{m.records[m.self.shard].set, m.later} {
+	for _, set := range []*InSync{m.ownSet(), m.later} {
 		if set == nil {
 			continue
 		}
@@ -206,18 +238,11 @@ const strangerTime Millis = 2000
 
 // keep records a set.
 func (m *Machine) keep(set *InSync) {
-	r := m.records[set.Shard]
+	r := m.records.of(&set.Shard)
 	r.set = set
 	m.setRecord(set.Shard, r)
 	m.save(true)
 	m.claimNow = m.claimNow || set.Leader == m.self.id
-}
-
-func (m *Machine) setRecord(shard NodeID, r record) {
-	if m.records == nil {
-		m.records = map[NodeID]record{}
-	}
-	m.records[shard] = r
 }
 
 // bornSafe takes from nodes.conf what concerns safe writes.
@@ -261,18 +286,17 @@ func (m *Machine) savedLife() uint64 {
 // savedRecords returns the records for nodes.conf, by shard, without those of shards that are
 // gone.
 func (m *Machine) savedRecords(to []ConfShard) []ConfShard {
-	for shard, r := range m.records {
+	for _, c := range m.records {
 		gone := func() bool {
-			return !slices.ContainsFunc(m.nodes, func(n *node) bool { return n.shard == shard })
+			return !slices.ContainsFunc(m.nodes, func(n *node) bool { return n.shard.Same(&c.Shard) })
 		}
-		if r.set != nil && len(r.set.Moves) > 0 && gone() { // it has given all its slots away
-			set := *r.set
-			set.Moves, r.set = nil, &set
+		if c.Set != nil && len(c.Set.Moves) > 0 && gone() { // it has given all its slots away
+			set := *c.Set
+			set.Moves, c.Set = nil, &set
 		}
 		if len(m.records) <= 2*len(m.nodes) || !gone() {
-			to = append(to, ConfShard{shard, r.vote, r.set})
+			to = append(to, c)
 		}
 	}
-	slices.SortFunc(to, func(a, b ConfShard) int { return cmp.Compare(string(a.Shard[:]), string(b.Shard[:])) })
 	return to
 }

@@ -10,19 +10,19 @@ func (m *Machine) compareSlots(r *node, msg *Message) {
 	if msg.ConfigEpoch != m.self.configEpoch {
 		return
 	}
-	for i := range SlotCount / 8 {
-		mine, said := m.self.slots.byte(i), msg.Slots.byte(i)
-		if mine == said {
-			continue
-		}
-		if mine&^said != 0 {
-			return
-		}
-		for slot := 8 * i; slot < 8*i+8; slot++ {
-			if o := m.owner(slot); o != nil && o != m.self && msg.Slots.Has(slot) { // nobody claims the others
-				m.sendUpdate(r.out, o)
+	if !m.self.slots.Equal(msg.Slots) {
+		missing := m.self.slots.firstOutside(msg.Slots)
+		for run := range m.runs(msg.Slots) {
+			if missing >= 0 && run.first >= missing&^7 {
+				break
+			}
+			if run.owner != nil && run.owner != m.self { // nobody claims the others
+				m.sendUpdate(r.out, run.owner)
 				return
 			}
+		}
+		if missing >= 0 {
+			return
 		}
 	}
 	if r.agreed = m.slotsGen; m.lead.term != 0 {
@@ -79,13 +79,8 @@ func (m *Machine) rumour(s *node, slot int) bool {
 // one, and its own shard.
 func (m *Machine) seatLeaves(asks NodeID) bool {
 	moves := m.moves()
-	if len(moves) == 0 || asks == m.self.shard || !m.self.votingPrimary() {
+	if len(moves) == 0 || asks == m.self.shard || !m.self.votingPrimary() || !m.notGiven(m.self.slots).Empty() {
 		return false
-	}
-	for slot := range m.self.slots.All() {
-		if !inMove(moves, slot, MoveGiven) {
-			return false
-		}
 	}
 	return !slices.ContainsFunc(moves, func(h SlotMove) bool { return h.Stage == MoveGiven && h.Other == asks })
 }

@@ -19,13 +19,6 @@ type HandSlot struct {
 
 func (HandSlot) command() {}
 
-// open reports whether a slot moves key by key, or such a move has left keys at two nodes.
-func (m *Machine) open(slot int) bool {
-	s := uint16(slot)
-	_, draining := m.draining[s]
-	return m.migrating[s] != nil || m.importing[s] != nil || m.divided[s] != nil || draining
-}
-
 // emptyFor reports whether slots of self migrate to n key by key, and no key is left.
 func (m *Machine) emptyFor(n *node, slots *SlotSet) bool {
 	for slot := range slots.All() {

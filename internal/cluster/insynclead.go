@@ -54,7 +54,7 @@ func (m *Machine) goOn() bool {
 		m.gaps++
 		m.event(LevelWarn, "no node has surely all acknowledged writes of this shard, the last ones may be missing", nil)
 	}
-	set := m.records[m.self.shard].set
+	set := m.ownSet()
 	m.keep(set.with([]Member{{m.self.id, m.life}}, set.Settled)) // what it claims when it asks to lead
 	m.viewChanged = true
 	return true
@@ -117,7 +117,7 @@ func (m *Machine) beginTerm(term uint64) {
 	if !m.cfg.SafeWrites {
 		return
 	}
-	old := m.records[m.self.shard].set
+	old := m.ownSet()
 	voter := old == nil || old.Settled && old.Leader == m.self.id
 	m.lead = lead{term: term, voter: voter, since: m.now.Mono, recorded: map[*node]struct{}{}, echoes: map[*node]Millis{}, taken: map[MoveID]struct{}{}}
 	members := []Member{{m.self.id, m.life}}
@@ -349,7 +349,7 @@ func (m *Machine) handOver() {
 		return
 	}
 	m.event(LevelWarn, "started without all acknowledged data, hands over", to)
-	if set := m.records[m.self.shard].set; set != nil && set.Leader == m.self.id {
+	if set := m.ownSet(); set != nil && set.Leader == m.self.id {
 		m.sendSet(set) // perhaps most voters have not heard of the last one
 	}
 	m.send(to.out, m.safeMessage(safeHandOver, appendInSync(nil, m.later)))
@@ -434,7 +434,7 @@ func (m *Machine) hearRefused(sender *node, vote uint64, known *InSync) {
 // hearDenied takes the word of a voter that does not let self lead. If a majority knows of a
 // later set without self, self has to hand over to one of its members.
 func (m *Machine) hearDenied(sender *node, known *InSync) {
-	l, own := &m.lead, m.records[m.self.shard].set
+	l, own := &m.lead, m.ownSet()
 	if l.asked == 0 || known == nil || known.Shard != m.self.shard || known.has(m.self.id) || own != nil && own.Term >= known.Term {
 		return
 	}

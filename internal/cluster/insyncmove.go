@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -130,7 +131,7 @@ func (m *Machine) moves() []SlotMove {
 	if !m.cfg.SafeWrites {
 		return nil
 	}
-	if set := m.records[m.self.shard].set; set != nil {
+	if set := m.ownSet(); set != nil {
 		return set.Moves
 	}
 	return nil
@@ -139,6 +140,16 @@ func (m *Machine) moves() []SlotMove {
 // gives reports whether self has given a slot of its own away.
 func (m *Machine) gives(slot int) bool {
 	return m.self.isPrimary() && inMove(m.moves(), slot, MoveGiven)
+}
+
+// notGiven returns a set without the slots that self's shard has given away.
+func (m *Machine) notGiven(set *SlotSet) *SlotSet {
+	for _, h := range m.moves() {
+		if h.Stage == MoveGiven && set.Overlaps(h.Slots) {
+			set = set.Without(h.Slots)
+		}
+	}
+	return set
 }
 
 // changesHands reports whether a slot is in a move, in any stage.
@@ -235,12 +246,11 @@ func (m *Machine) awaitSlots(c AwaitSlots, stage MoveStage) (pending string, err
 	case known != nil:
 		return "The other primaries have not recorded that the slots are to come here", nil
 	}
-	moves := m.moves()
-	for slot := range c.Slots.All() {
-		if m.owner(slot) != from {
-			return "", errf("Slot %d is no longer owned by the source node", slot)
-		}
-		if changesHands(moves, slot) {
+	if slot := c.Slots.firstOutside(from.slots); slot >= 0 {
+		return "", errf("Slot %d is no longer owned by the source node", slot)
+	}
+	for _, h := range m.moves() {
+		if slot := c.Slots.firstCommon(h.Slots); slot >= 0 {
 			return fmt.Sprintf("Slot %d still changes hands in an earlier move", slot), nil
 		}
 	}
@@ -277,14 +287,14 @@ func (m *Machine) giveSlots(c GiveSlots) (pending string, err error) {
 	case c.Slots.Empty():
 		return "", errf("No slot ranges specified")
 	}
-	moves := m.moves()
-	for slot := range c.Slots.All() {
-		switch {
-		case m.owner(slot) != m.self || inMove(moves, slot, MoveGiven):
-			return "", errf("Slot %d is no longer owned by this node", slot)
-		case m.open(slot):
-			return "", errf("Slot %d is being moved key by key", slot)
-		case inMove(moves, slot, MoveTaken):
+	if slot := c.Slots.firstOutside(m.notGiven(m.self.slots)); slot >= 0 {
+		return "", errf("Slot %d is no longer owned by this node", slot)
+	}
+	if slot := m.firstOpen(c.Slots); slot >= 0 {
+		return "", errf("Slot %d is being moved key by key", slot)
+	}
+	for _, h := range m.moves() {
+		if slot := c.Slots.firstCommon(h.Slots); slot >= 0 && h.Stage == MoveTaken {
 			return fmt.Sprintf("Slot %d has only just come here", slot), nil
 		}
 	}
@@ -321,14 +331,10 @@ func (m *Machine) settleMoves() {
 			m.tellGiven(h)
 		case h.Stage == MoveTaken && !done:
 			l.taken[h.ID] = struct{}{}
-			for slot := range h.Slots.All() {
-				if m.owner(slot) != m.self {
-					delete(m.importing, uint16(slot))
-					m.unbind(slot)
-					m.bindSlot(slot, m.self)
-					took++
-				}
-			}
+			come := h.Slots.Without(m.self.slots)
+			maps.DeleteFunc(m.importing, func(slot uint16, _ *node) bool { return come.Has(int(slot)) })
+			m.rebind(come, m.self)
+			took += come.Len()
 		}
 	}
 	if took > 0 {
@@ -385,9 +391,8 @@ func (m *Machine) sourceOf(h *SlotMove) (source *node, gone bool) {
 			gone = gone && n.slotCount == 0
 		}
 	}
-	for slot := range h.Slots.All() {
-		o := m.owner(slot)
-		gone = gone && o != nil && o.shard != m.self.shard
+	for r := range m.runs(h.Slots) {
+		gone = gone && r.owner != nil && r.owner.shard != m.self.shard
 	}
 	if source == nil {
 		source = &node{nodeRest: &nodeRest{shard: h.Other}}

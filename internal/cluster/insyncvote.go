@@ -24,7 +24,7 @@ func (m *Machine) refuseVote(r, p *node) string {
 	if !m.cfg.SafeWrites || m.loose() || m.cfg.Flaw == FlawVote {
 		return ""
 	}
-	set := m.records[p.shard].set
+	set := m.records.of(&p.shard).set
 	switch {
 	case set == nil && r != p && m.since(m.firstEval) < 2*m.cfg.NodeTimeout:
 		return "its shard's in-sync set is not known yet"
@@ -49,7 +49,7 @@ func (m *Machine) noteVote(p *node) {
 	if !m.cfg.SafeWrites {
 		return
 	}
-	r := m.records[p.shard]
+	r := m.records.of(&p.shard)
 	r.vote = m.currentEpoch
 	m.setRecord(p.shard, r)
 	delete(m.leases, p.shard)
@@ -63,7 +63,7 @@ func (m *Machine) mayStand() string {
 	if !m.cfg.SafeWrites || m.cfg.Flaw == FlawVote || m.called && m.mfEnd != 0 {
 		return ""
 	}
-	if set := m.records[m.self.shard].set; set != nil && !slices.Contains(set.Members, Member{m.self.id, m.life}) {
+	if set := m.ownSet(); set != nil && !slices.Contains(set.Members, Member{m.self.id, m.life}) {
 		return "not in the in-sync set"
 	}
 	return ""
@@ -78,7 +78,7 @@ func (m *Machine) fallSilent() {
 // tellRelease tells the voters if self's primary serves nobody until a manual failover is
 // over. If it serves again, it does so in another term, whose epoch is greater.
 func (m *Machine) tellRelease() {
-	set := m.records[m.self.shard].set
+	set := m.ownSet()
 	if set == nil || set.Term > m.mfEpoch {
 		return
 	}
@@ -110,7 +110,7 @@ func (m *Machine) hearSet(sender *node, set *InSync, time []byte) {
 		m.abstain(sender)
 		return
 	}
-	r := m.records[set.Shard]
+	r := m.records.of(&set.Shard)
 	known := r.set
 	same := known != nil && known.Term == set.Term && known.Leader == set.Leader && known.Number == set.Number
 	if !same && !r.follows(set) || r.vote > set.Term {
@@ -176,7 +176,7 @@ func (m *Machine) learnRecords(b []byte) {
 		shard := NodeID(b)
 		set, _ := parseInSync(b[:n])
 		b = b[n:]
-		r := m.records[shard]
+		r := m.records.of(&shard)
 		if known := r.set; set != nil && (known == nil || set.Term > known.Term || set.Term == known.Term && set.Number > known.Number) {
 			r.set = set
 		}
@@ -191,17 +191,17 @@ func (m *Machine) holdVotes() {
 	if m.leases == nil {
 		m.leases = map[NodeID]Millis{}
 	}
-	for shard := range m.records {
-		if shard != m.self.shard {
-			m.leases[shard] = m.now.Mono + m.cfg.NodeTimeout
+	for _, c := range m.records {
+		if c.Shard != m.self.shard {
+			m.leases[c.Shard] = m.now.Mono + m.cfg.NodeTimeout
 		}
 	}
 }
 
 // tellLater tells the primary of a replica that was refused a vote what is known of its shard.
 func (m *Machine) tellLater(p *node) {
-	if set := m.records[p.shard].set; m.cfg.SafeWrites && set != nil && p != m.self {
-		m.send(p.out, m.safeMessage(safeRefused, appendInSync(binary.BigEndian.AppendUint64(nil, m.records[p.shard].vote), set)))
+	if set := m.records.of(&p.shard).set; m.cfg.SafeWrites && set != nil && p != m.self {
+		m.send(p.out, m.safeMessage(safeRefused, appendInSync(binary.BigEndian.AppendUint64(nil, m.records.of(&p.shard).vote), set)))
 	}
 }
 
@@ -216,7 +216,7 @@ func (m *Machine) grantLead(p *node, msg *Message, epoch uint64) {
 	}
 	if why := m.refuseVote(p, p); why != "" {
 		m.eventX(Event{Level: LevelInfo, What: "lead refused: " + why, Epoch: epoch, Slot: -1}, p)
-		r := m.records[p.shard]
+		r := m.records.of(&p.shard)
 		m.send(p.out, m.safeMessage(safeRefused, appendInSync(binary.BigEndian.AppendUint64(nil, r.vote), r.set)))
 		return
 	}

@@ -223,6 +223,7 @@ func appendInSync(b []byte, s *InSync) []byte {
 	if s == nil {
 		return b
 	}
+	b = slices.Grow(b, inSyncHead+len(s.Members)*inSyncMember)
 	b = binary.BigEndian.AppendUint64(append(b, s.Shard[:]...), s.Term)
 	b = binary.BigEndian.AppendUint64(append(b, s.Leader[:]...), s.Number)
 	start, settled := len(b)-inSyncHead+1, byte(0)
@@ -269,6 +270,7 @@ func parseInSync(b []byte) (s *InSync, ok bool) {
 	if len(b)%inSyncMember != 0 {
 		return nil, false
 	}
+	s.Members = make([]Member, 0, len(b)/inSyncMember)
 	for ; len(b) > 0; b = b[inSyncMember:] {
 		s.Members = append(s.Members, Member{NodeID(b), binary.BigEndian.Uint64(b[IDLen:])})
 	}
@@ -334,9 +336,7 @@ func (h *SlotMove) addRange(first, last uint64) (ok bool) {
 	if first > last || last >= SlotCount {
 		return false
 	}
-	for slot := first; slot <= last; slot++ {
-		h.Slots.Add(int(slot))
-	}
+	h.Slots.setRange(int(first), int(last)+1, true)
 	return true
 }
 

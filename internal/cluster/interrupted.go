@@ -41,6 +41,31 @@ type slotMoves struct {
 	revoked   map[uint16]*node  // self's slot -> the node it was offered to in vain
 }
 
+// addOpen puts the slots into s that move key by key, or of which such a move has left keys at two
+// nodes.
+func (t *slotMoves) addOpen(s *SlotSet) {
+	addKeys(s, t.migrating)
+	addKeys(s, t.importing)
+	addKeys(s, t.divided)
+	addKeys(s, t.draining)
+}
+
+// firstOpen returns the first of those that is in set, or -1.
+func (t *slotMoves) firstOpen(set *SlotSet) int {
+	var open SlotSet
+	t.addOpen(&open)
+	return set.firstCommon(&open)
+}
+
+// addNoted puts the slots into s for which a claim has to look at one of these tables.
+func (t *slotMoves) addNoted(s *SlotSet) {
+	addKeys(s, t.migrating)
+	addKeys(s, t.importing)
+	addKeys(s, t.deleted)
+	addKeys(s, t.movedIn)
+	addKeys(s, t.revoked)
+}
+
 // drain is a slot of another primary of which this node may have keys.
 type drain struct {
 	armed bool // it has just been taken away: IMPORTING starts a drain even without keys
@@ -91,17 +116,13 @@ func (m *Machine) withholds(slot int) bool {
 // claims returns the slots that messages say n owns.
 func (m *Machine) claims(n *node) *SlotSet {
 	slots := n.shareSlots()
-	if n != m.self || slots == nil || len(m.withheld) == 0 && len(m.moves()) == 0 {
+	if n != m.self || slots == nil {
+		return slots
+	}
+	if slots = m.notGiven(slots); len(m.withheld) == 0 {
 		return slots
 	}
 	c := *slots
-	for _, h := range m.moves() {
-		if h.Stage == MoveGiven {
-			for slot := range h.Slots.All() {
-				c.Remove(slot)
-			}
-		}
-	}
 	for slot := range m.withheld {
 		if m.withholds(int(slot)) {
 			c.Remove(int(slot))

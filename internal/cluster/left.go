@@ -8,14 +8,8 @@ import "slices"
 // another shard, and it sees to what is left of that. A claim that takes no slot from self says so
 // only if self knows that it has given them.
 func (m *Machine) leaveRest(successor *node, took bool) {
-	for slot := range m.self.slots.All() {
-		if !took && !m.gives(slot) {
-			return
-		}
-	}
-	for slot := range m.self.slots.All() {
-		m.unbind(slot)
-		m.bindSlot(slot, successor)
+	if took || m.self.isPrimary() && m.notGiven(m.self.slots).Empty() {
+		m.rebind(m.self.slots, successor)
 	}
 }
 
@@ -34,8 +28,8 @@ func (m *Machine) leftSlots(r, s *node) bool {
 func (m *Machine) freeLeftSlots(s *node) {
 	for _, r := range s.replicas {
 		if m.leftSlots(r, s) {
-			for slot := range r.slots.All() {
-				m.setUnclaimed(slot, true)
+			for first, last := range r.slots.Ranges() {
+				m.setUnclaimed(first, last+1, true)
 			}
 		}
 	}
@@ -46,9 +40,10 @@ func (m *Machine) freeLeftSlots(s *node) {
 // the slot comes back key by key.
 func (m *Machine) dropStrays() {
 	var strays *SlotSet
-	for slot := range SlotCount {
-		o := m.owner(slot)
-		if o != nil && o != m.self && m.importing[uint16(slot)] == nil && !m.open(slot) && m.cfg.keysInSlot(slot) > 0 && !m.comes(slot) {
+	var open SlotSet
+	m.addOpen(&open)
+	for slot, o := range m.owners[:] {
+		if o != NoSlotOwner && o != m.self.idx && m.cfg.keysInSlot(slot) > 0 && !open.Has(slot) && !m.comes(slot) {
 			addTo(&strays, slot)
 		}
 	}

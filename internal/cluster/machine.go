@@ -99,9 +99,7 @@ func New(cfg Settings, rnd Rand, boot *NodesConf, now Times) *Machine {
 		election:     election{voters: map[*node]struct{}{}},
 		proof:        proof{outvoted: map[*node]NodeID{}},
 	}
-	for i := range m.owners {
-		m.owners[i] = NoSlotOwner
-	}
+	fill(m.owners[:], NoSlotOwner)
 	m.local.PrimaryLinkAge = -1
 	m.localAt = now.Mono
 	m.bornSafe(boot)
@@ -198,9 +196,7 @@ func (m *Machine) load(c *NodesConf) {
 	}
 	m.currentEpoch = max(m.currentEpoch, m.lastVoteEpoch) // or it could vote again in that epoch
 	if m.self.isReplica() && m.self.slotCount > 0 {
-		for slot := range m.self.slots.All() {
-			m.unbind(slot)
-		}
+		m.rebind(m.self.slots, nil)
 	}
 }
 
@@ -376,12 +372,13 @@ func (m *Machine) Conf() *NodesConf {
 		if n.inHandshake() {
 			continue
 		}
-		cn := ConfNode{
-			ID: n.id, Addr: n.addr, Names: n.Names, Hearsay: n.hearsay, ShardID: n.shard,
-			Flags: n.flags, ConfigEpoch: m.epochOf(n), Connected: n.out != nil || n == m.self,
-			PingSent: m.wall(n.pingSent), PongReceived: m.wall(n.pongRecv),
-			Slots: n.shareSlots(),
-		}
+		c.Nodes = c.Nodes[:len(c.Nodes)+1]
+		cn := &c.Nodes[len(c.Nodes)-1] // filled in place: a copy would double the cost of a save
+		cn.ID, cn.Addr, cn.Hearsay, cn.ShardID = n.id, n.addr, n.hearsay, n.shard
+		cn.Names = n.Names
+		cn.Flags, cn.ConfigEpoch, cn.Connected = n.flags, m.epochOf(n), n.out != nil || n == m.self
+		cn.PingSent, cn.PongReceived = m.wall(n.pingSent), m.wall(n.pongRecv)
+		cn.Slots, cn.Primary, cn.Migrating, cn.Importing = n.shareSlots(), NodeID{}, nil, nil
 		if n.primary != nil && !n.primary.inHandshake() {
 			cn.Primary = n.primary.id
 		}
@@ -389,7 +386,6 @@ func (m *Machine) Conf() *NodesConf {
 			cn.Migrating = markers(m.migrating)
 			cn.Importing = markers(m.importing)
 		}
-		c.Nodes = append(c.Nodes, cn)
 	}
 	return c
 }

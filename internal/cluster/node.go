@@ -172,15 +172,7 @@ func (m *Machine) removeReplica(n, r *node) {
 	m.outdate(n)
 }
 
-func compareID(a, b *node) int {
-	switch {
-	case a == b || a.id == b.id:
-		return 0
-	case a.id.Less(b.id):
-		return -1
-	}
-	return 1
-}
+func compareID(a, b *node) int { return a.id.compare(&b.id) }
 
 // node table of the machine
 
@@ -214,9 +206,7 @@ func (m *Machine) renameNode(n *node, id NodeID) {
 
 // deleteNode removes n from the table and from everything that points at it.
 func (m *Machine) deleteNode(n *node) {
-	for slot := range n.slots.All() {
-		m.unbind(slot)
-	}
+	m.rebind(n.slots, nil)
 	for slot, to := range m.migrating {
 		if to == n {
 			delete(m.migrating, slot)

@@ -10,9 +10,7 @@ func (m *Machine) becomeReplica(p *node, closeSlots, fullResync bool) {
 	if p == s {
 		panic("cluster: a node cannot replicate itself")
 	}
-	for slot := range s.slots.All() {
-		m.unbind(slot)
-	}
+	m.rebind(s.slots, nil)
 	s.flags = s.flags&^(FlagPrimary|FlagMigrateTo) | FlagReplica
 	if closeSlots {
 		clear(m.migrating)
@@ -85,10 +83,7 @@ func (m *Machine) promote() {
 		if n != old && (n.shard != s.shard || !n.isReplica() || n == s) {
 			continue
 		}
-		for slot := range n.slots.All() {
-			m.unbind(slot)
-			m.bindSlot(slot, s)
-		}
+		m.rebind(n.slots, s)
 	}
 	m.succeedBlind(old)
 	m.changed(s)

@@ -1,151 +1,6 @@
 package cluster
 
-// Slot ownership and the epochs that order claims to it.
-//
-// owners, the nodes' slot sets and their counts always agree: only bindSlot, bindFree and
-// unbind change them. A node's set may also be replaced by an equal one: see sameSlots.
-
-// slotTable records who owns which slot.
-type slotTable struct {
-	byIdx          []*node
-	freeIdx        []uint16
-	owners         *[SlotCount]uint16 // idx of the owner, or NoSlotOwner
-	notClaimed     SlotSet            // the owner no longer claims the slot
-	unclaimedSlots int                // size of notClaimed
-	assigned       int                // slots with an owner
-	seats          int                // nodes with slots
-	votesLost      uint32             // counts how often another node lost its vote
-	slotsGen       uint64             // counts changes of self's slots and epoch
-	updateBy       *node              // sender of the UPDATE that is being applied
-	oddSlots       bool               // ADDSLOTS was used on a replica, which is allowed
-}
-
-// bindSlot makes n the owner of an unowned slot.
-func (m *Machine) bindSlot(slot int, n *node) {
-	if m.owners[slot] != NoSlotOwner {
-		panic("cluster: slot already has an owner")
-	}
-	m.owners[slot] = n.idx
-	m.assigned++
-	m.setUnclaimed(slot, false)
-	if n == m.self {
-		m.claimNow = true
-		delete(m.draining, uint16(slot))
-	}
-	if len(m.deleted) > 0 {
-		delete(m.deleted, uint16(slot))
-	}
-	n.ownSlots().Add(slot)
-	n.slotCount++
-	if n.slotCount == 1 {
-		m.gotSeat(n)
-	}
-	m.slotsChanged(n)
-}
-
-// bindFree makes n the owner of all slots in set that have none. set is immutable.
-func (m *Machine) bindFree(set *SlotSet, n *node) {
-	if set.Empty() {
-		return
-	}
-	before, all := n.slotCount, n.slotCount == 0
-	for slot := range set.All() {
-		all = all && m.owners[slot] == NoSlotOwner
-	}
-	if all { // as when nodes.conf is loaded
-		n.slots, n.shared = set, true
-	}
-	for first, last := range set.Ranges() {
-		for slot := first; slot <= last; slot++ {
-			if m.owners[slot] == NoSlotOwner {
-				m.owners[slot] = n.idx
-				if !all {
-					n.ownSlots().Add(slot)
-				}
-				n.slotCount++
-			}
-		}
-	}
-	m.assigned += n.slotCount - before
-	if before == 0 && n.slotCount > 0 {
-		m.gotSeat(n)
-	}
-	m.slotsChanged(n)
-}
-
-// gotSeat notes that n owns its first slot.
-func (m *Machine) gotSeat(n *node) {
-	m.seats++
-	if m.anyReplica() {
-		n.flags |= FlagMigrateTo // other primaries' replicas may migrate to it
-	}
-}
-
-// unbind removes the owner of a slot.
-func (m *Machine) unbind(slot int) {
-	i := m.owners[slot]
-	if i == NoSlotOwner {
-		return
-	}
-	n := m.byIdx[i]
-	m.owners[slot] = NoSlotOwner
-	m.assigned--
-	m.setUnclaimed(slot, false)
-	if n == m.self {
-		m.noted(slot)
-		delete(m.divided, uint16(slot))
-		delete(m.withheld, uint16(slot))
-		delete(m.movedIn, uint16(slot))
-		delete(m.revoked, uint16(slot))
-	}
-	n.ownSlots().Remove(slot)
-	n.slotCount--
-	if n.slotCount == 0 {
-		n.slots, n.shared = nil, false
-		m.seats--
-		m.votesLost++
-	}
-	m.slotsChanged(n)
-}
-
-func (m *Machine) slotsChanged(n *node) {
-	m.dirtyOwners = true
-	switch {
-	case n == m.self:
-		m.slotsGen++
-	case m.self != nil && n == m.self.primary && m.cfg.SafeWrites:
-		m.todo |= todoTell
-	}
-	m.slotsChecked = false
-	m.outdate(n)
-	m.viewChanged = true
-}
-
-func (m *Machine) owner(slot int) *node {
-	if i := m.owners[slot]; i != NoSlotOwner {
-		return m.byIdx[i]
-	}
-	return nil
-}
-
-// unclaimed reports whether a slot goes to any node that claims it.
-func (m *Machine) unclaimed(slot int) bool {
-	return m.owners[slot] == NoSlotOwner || m.notClaimed.Has(slot)
-}
-
-// setUnclaimed notes whether the owner of a slot no longer claims it.
-func (m *Machine) setUnclaimed(slot int, yes bool) {
-	if m.notClaimed.Has(slot) == yes {
-		return
-	}
-	if yes {
-		m.notClaimed.Add(slot)
-		m.unclaimedSlots++
-	} else {
-		m.notClaimed.Remove(slot)
-		m.unclaimedSlots--
-	}
-}
+// Claims to slots, and the epochs that order them.
 
 func (m *Machine) anyReplica() bool {
 	for _, n := range m.nodes {
@@ -271,9 +126,7 @@ func (m *Machine) takeRole(sender *node, msg *Message) (stale bool) {
 				}
 			}
 		} else {
-			for slot := range sender.slots.All() {
-				m.unbind(slot)
-			}
+			m.rebind(sender.slots, nil)
 		}
 		sender.flags = sender.flags&^(FlagPrimary|FlagMigrateTo) | FlagReplica
 		m.votesLost++
@@ -286,10 +139,7 @@ func (m *Machine) takeRole(sender *node, msg *Message) (stale bool) {
 		return false
 	}
 	if old := sender.primary; old != nil && old != m.self && old.isPrimary() && old.shard != x.shard && sender.slotCount > 0 {
-		for slot := range sender.slots.All() { // its successor's claim has not come yet, and they do not change the shard with it
-			m.unbind(slot)
-			m.bindSlot(slot, old)
-		}
+		m.rebind(sender.slots, old) // its successor's claim has not come yet, and they do not change the shard with it
 	}
 	m.setPrimary(sender, x)
 	m.flatten()
@@ -376,30 +226,37 @@ func (m *Machine) claim(s *node, e uint64, b *SlotSet) {
 	}
 	c := claiming{by: s, sameShard: s.shard == m.self.shard, shard: m.myPrimary()}
 	old := e < s.configEpoch
-	markers := len(m.migrating)+len(m.importing) > 0
-	for slot := 0; slot < SlotCount; slot++ {
-		if slot&7 == 0 && !markers {
-			// Skip eight slots at once that s neither has nor claims, or surely has: these
-			// are by far the most.
-			want, has := b.byte(slot>>3), s.slots.byte(slot>>3)
-			if want == has && m.notClaimed[slot>>3]&has == 0 {
-				slot += 7
-				continue
+	// Slots about which something more is known than their owner are judged one by one. Most others
+	// need no look at all: s neither has nor claims them, or surely has them.
+	var single, news SlotSet
+	m.addNoted(&single)
+	for i := range slotWords {
+		has := s.slots.Word(i)
+		news.setWord(i, b.Word(i)^has|m.notClaimed.Word(i)&has|single.Word(i))
+	}
+	moves := m.moves()
+	for slot := news.Next(0); slot >= 0; {
+		end := slot + 1
+		if !single.Has(slot) {
+			end = m.runAt(slot, single.RunEnd(slot, b.RunEnd(slot, SlotCount))).end
+			for i := range moves {
+				end = moves[i].Slots.RunEnd(slot, end)
 			}
 		}
 		claimed := b.Has(slot)
 		switch m.judge(slot, s, e, claimed, old) {
 		case claimConfirms:
-			m.setUnclaimed(slot, false)
+			m.setUnclaimed(slot, end, false)
 		case claimTakes:
-			m.takeFor(&c, slot)
+			m.takeFor(&c, slot, end)
 		case claimGivesUp:
-			m.setUnclaimed(slot, true)
+			m.setUnclaimed(slot, end, true)
 			m.slotsChecked = false
 		}
 		if !claimed && !old {
 			m.closeMarkers(slot, s, e)
 		}
+		slot = news.Next(end)
 	}
 	if !old {
 		m.freeLeftSlots(s)
@@ -418,8 +275,9 @@ func (m *Machine) claim(s *node, e uint64, b *SlotSet) {
 	}
 }
 
-// takeFor makes a claimant the owner of a slot, unless self has a reason to keep it.
-func (m *Machine) takeFor(c *claiming, slot int) {
+// takeFor makes a claimant the owner of a run of slots that differ in nothing but their keys,
+// unless self has a reason to keep them.
+func (m *Machine) takeFor(c *claiming, slot, end int) {
 	s, owner := c.by, m.owner(slot)
 	if m.rumour(s, slot) {
 		return
@@ -431,15 +289,22 @@ func (m *Machine) takeFor(c *claiming, slot int) {
 	if owner == nil && m.justDeleted(slot, s) {
 		return
 	}
-	if owner == m.self && m.cfg.keysInSlot(slot) > 0 {
-		if !m.gives(slot) && m.drainTaken(slot, s) { // what self has given away is all there
+	for k := slot; k < end && (owner == m.self || !m.syncNow); k++ {
+		if m.cfg.keysInSlot(k) == 0 {
+			continue
+		}
+		m.save(true)
+		switch {
+		case owner != m.self:
+		case !m.gives(k) && m.drainTaken(k, s): // what self has given away is all there
 			c.held = true
-		} else {
-			addTo(&c.dirty, slot)
+		default:
+			addTo(&c.dirty, k)
 		}
 	}
 	if owner != nil && owner == c.shard {
 		addTo(&c.lost, slot)
+		c.lost.setRange(slot, end, true)
 	}
 	if m.migrating[uint16(slot)] != nil && !c.sameShard {
 		delete(m.migrating, uint16(slot))
@@ -451,9 +316,9 @@ func (m *Machine) takeFor(c *claiming, slot int) {
 			delete(m.importing, uint16(slot))
 		}
 	}
-	m.unbind(slot)
-	m.bindSlot(slot, s)
-	m.save(m.cfg.keysInSlot(slot) > 0 || m.cfg.SafeWrites && (owner != nil && owner == c.shard || s == c.shard)) // a new epoch has already been saved durably
+	m.unbindRun(slot, end)
+	m.bindRun(slot, end, s)
+	m.save(m.cfg.SafeWrites && (owner != nil && owner == c.shard || s == c.shard)) // a new epoch has already been saved durably
 	m.slotsNow = true
 	m.todo |= todoState
 }
@@ -555,17 +420,22 @@ func (m *Machine) correctStranger(l *link, msg *Message) {
 // staleSlot returns the owner of the first slot in msg that the sender has lost, nil if
 // there is none. sender is nil if it is not a member.
 func (m *Machine) staleSlot(sender *node, msg *Message) *node {
-	for slot := msg.Slots.Next(0); slot >= 0; slot = msg.Slots.Next(slot + 1) {
-		if sender != nil && slot&7 == 0 && msg.Slots.byte(slot>>3) == sender.slots.byte(slot>>3) {
-			slot += 7 // all eight slots belong to the sender
+	for r := range m.runs(msg.Slots) {
+		if r.owner == sender || !m.newer(r, msg.ConfigEpoch) {
 			continue
 		}
-		owner := m.owner(slot)
-		if owner != nil && owner != sender && !m.notClaimed.Has(slot) && owner.configEpoch > msg.ConfigEpoch && !(owner == m.self && (m.withholds(slot) || m.gives(slot))) {
-			return owner
+		for slot := r.first; slot < r.end; slot++ {
+			if r.owner != m.self || !m.withholds(slot) && !m.gives(slot) {
+				return r.owner
+			}
 		}
 	}
 	return nil
+}
+
+// newer reports whether the owner of a run claims it with an epoch above e.
+func (m *Machine) newer(r slotRun, e uint64) bool {
+	return !m.unclaimed(r.first) && r.owner.configEpoch > e
 }
 
 func (m *Machine) sendUpdate(to *link, about *node) {
@@ -574,11 +444,7 @@ func (m *Machine) sendUpdate(to *link, about *node) {
 	}
 	slots := m.claims(about)
 	if m.unclaimedSlots > 0 && slots.Overlaps(&m.notClaimed) {
-		c := *slots
-		for i := range c {
-			c[i] &^= m.notClaimed[i]
-		}
-		slots = &c
+		slots = slots.Without(&m.notClaimed)
 	}
 	msg := m.header(TypeUpdate)
 	msg.Update = &Update{ConfigEpoch: about.configEpoch, Node: about.id, Slots: slots}
@@ -612,15 +478,13 @@ func (m *Machine) recvUpdate(sender *node, msg *Message) {
 		}
 		m.learnEpoch(n, u.ConfigEpoch)
 		m.claim(n, u.ConfigEpoch, u.Slots)
-	case n.isPrimary() && !n.told && !n.slots.contains(u.Slots):
+	case n.isPrimary() && !n.told && !n.slots.Contains(u.Slots):
 		// The epoch came without the slots, in the header of a replica of n. If n is dead,
 		// this message is the only news about what n won. Once n has said itself what it
 		// has, others may know only its epoch, and slots that have moved since. Slots
 		// missing from the message mean nothing: it may be older than what we know.
 		known := *u.Slots
-		for slot := range n.slots.All() {
-			known.Add(slot)
-		}
+		known.addAll(n.slots)
 		m.claim(n, u.ConfigEpoch, &known)
 	}
 }

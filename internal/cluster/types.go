@@ -1,8 +1,9 @@
 package cluster
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
-	"math/bits"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 )
@@ -61,7 +62,7 @@ func (id NodeID) Valid() bool {
 }
 
 // IsZero reports whether id means no node.
-func (id NodeID) IsZero() bool { return id == NodeID{} }
+func (id NodeID) IsZero() bool { return id[0] == 0 && id == NodeID{} }
 
 // Same returns *id == *o in a few instructions, where the compiler would call a function.
 func (id *NodeID) Same(o *NodeID) bool {
@@ -79,13 +80,13 @@ func (id NodeID) String() string {
 }
 
 // Less orders ids bytewise.
-func (id NodeID) Less(o NodeID) bool {
-	for i := range id {
-		if id[i] != o[i] {
-			return id[i] < o[i]
-		}
+func (id NodeID) Less(o NodeID) bool { return id.compare(&o) < 0 }
+
+func (id *NodeID) compare(o *NodeID) int {
+	if c := cmp.Compare(binary.BigEndian.Uint64(id[:]), binary.BigEndian.Uint64(o[:])); c != 0 {
+		return c
 	}
-	return false
+	return bytes.Compare(id[:], o[:])
 }
 
 // Flags is the flag word of a node as it travels in headers and gossip.
@@ -122,155 +123,6 @@ type Addr struct {
 	Port    uint16 // TCP port for clients
 	TLSPort uint16 // TLS port for clients
 	BusPort uint16
-}
-
-// SlotSet is a set of slots in the byte order of the wire: slot s is bit s%8, least
-// significant first, of byte s/8. Methods that only read treat a nil *SlotSet as the empty
-// set. Sets inside a Message, a View or a NodesConf are immutable, so that they can be
-// shared.
-type SlotSet [SlotCount / 8]byte
-
-// Has reports whether slot is in the set.
-func (s *SlotSet) Has(slot int) bool {
-	return s != nil && s[slot>>3]&(1<<(slot&7)) != 0
-}
-
-// byte returns the i-th byte of the set.
-func (s *SlotSet) byte(i int) byte {
-	if s == nil {
-		return 0
-	}
-	return s[i]
-}
-
-// word returns the 64 slots from the i-th byte on.
-func (s *SlotSet) word(i int) uint64 { return binary.LittleEndian.Uint64(s[i:]) }
-
-// Add puts slot into the set.
-func (s *SlotSet) Add(slot int) { s[slot>>3] |= 1 << (slot & 7) }
-
-// Remove takes slot out of the set.
-func (s *SlotSet) Remove(slot int) { s[slot>>3] &^= 1 << (slot & 7) }
-
-// Len returns the number of slots in the set.
-func (s *SlotSet) Len() int {
-	if s == nil {
-		return 0
-	}
-	n := 0
-	for i := 0; i < len(s); i += 8 {
-		n += bits.OnesCount64(s.word(i))
-	}
-	return n
-}
-
-// Empty reports whether the set has no slot.
-func (s *SlotSet) Empty() bool { return s == nil || *s == noSlots }
-
-// Equal compares two sets; nil equals an empty set.
-func (s *SlotSet) Equal(o *SlotSet) bool {
-	switch {
-	case s == o:
-		return true
-	case s == nil:
-		return o.Empty()
-	case o == nil:
-		return s.Empty()
-	}
-	return *s == *o
-}
-
-// contains reports whether all slots of o are in s.
-func (s *SlotSet) contains(o *SlotSet) bool {
-	if o == nil {
-		return true
-	}
-	for i := range o {
-		if o[i]&^s.byte(i) != 0 {
-			return false
-		}
-	}
-	return true
-}
-
-// Overlaps reports whether any slot is in both sets.
-func (s *SlotSet) Overlaps(o *SlotSet) bool {
-	if s == nil || o == nil {
-		return false
-	}
-	for i := 0; i < len(s); i += 8 {
-		if s.word(i)&o.word(i) != 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// Next returns the first slot >= from in the set, or -1.
-func (s *SlotSet) Next(from int) int {
-	if s == nil || from >= SlotCount {
-		return -1
-	}
-	i := from >> 3
-	if b := s[i] >> (from & 7); b != 0 {
-		return from + bits.TrailingZeros8(b)
-	}
-	for i++; i < len(s); i++ {
-		if i&7 == 0 && s.word(i) == 0 {
-			i += 7
-			continue
-		}
-		if s[i] != 0 {
-			return i<<3 + bits.TrailingZeros8(s[i])
-		}
-	}
-	return -1
-}
-
-// Word returns slots 64*i to 64*i+63, the lowest as bit 0.
-func (s *SlotSet) Word(i int) uint64 {
-	if s == nil {
-		return 0
-	}
-	return binary.LittleEndian.Uint64(s[8*i:])
-}
-
-// nextGap returns the first slot >= from that is not in the set, SlotCount if
-// there is none.
-func (s *SlotSet) nextGap(from int) int {
-	for from < SlotCount && s.Has(from) {
-		if from&63 == 0 && s.word(from>>3) == ^uint64(0) {
-			from += 64
-		} else {
-			from++
-		}
-	}
-	return from
-}
-
-// All iterates over the slots in ascending order.
-func (s *SlotSet) All() func(yield func(int) bool) {
-	return func(yield func(int) bool) {
-		for slot := s.Next(0); slot >= 0; slot = s.Next(slot + 1) {
-			if !yield(slot) {
-				return
-			}
-		}
-	}
-}
-
-// Ranges iterates over the runs of consecutive slots, each as long as possible, with both
-// ends included.
-func (s *SlotSet) Ranges() func(yield func(first, last int) bool) {
-	return func(yield func(first, last int) bool) {
-		for slot := s.Next(0); slot >= 0; {
-			last := s.nextGap(slot) - 1
-			if !yield(slot, last) {
-				return
-			}
-			slot = s.Next(last + 1)
-		}
-	}
 }
 
 // SlotMark is an open slot of the local node: Slot is migrating to, or

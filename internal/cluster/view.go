@@ -82,6 +82,9 @@ func (v *View) ImportingFrom(slot int) *NodeView { return v.marker(v.importing, 
 // Markers returns the open slots in ascending order, as nodes.conf and a full sync hold
 // them.
 func (v *View) Markers() (migrating, importing []SlotMark) {
+	if len(v.migrating)+len(v.importing) == 0 {
+		return nil, nil
+	}
 	for slot := range v.Open.All() {
 		if n := v.MigratingTo(slot); n != nil {
 			migrating = append(migrating, SlotMark{uint16(slot), n.ID})

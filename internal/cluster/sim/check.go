@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/skeindb/skein/internal/cluster"
 )
@@ -227,7 +228,7 @@ func (c *checker) bothElected(a, b cluster.NodeID, epoch uint64) bool {
 // node has not heard of it. From then on two majorities may have no node in common.
 func (n *node) seatHeldTwice() bool {
 	p := n.state.seizedFrom
-	return p != nil && p.view != nil && p.view.Myself().Flags.Has(cluster.FlagPrimary) && !common(p.view.Mine, n.view.Mine).Empty()
+	return p != nil && p.view != nil && p.view.Myself().Flags.Has(cluster.FlagPrimary) && p.view.Mine.Overlaps(n.view.Mine)
 }
 
 // promoted checks the data of a node that an election has made primary. It must not be too
@@ -272,13 +273,7 @@ func (c *checker) promoted(n *node, old *cluster.View) {
 
 // common returns the slots that are in both sets. A replica that knew of none of its
 // primary's slots takes over none.
-func common(a, b *cluster.SlotSet) *cluster.SlotSet {
-	c := new(cluster.SlotSet)
-	for i := range a {
-		c[i] = a[i] & b[i]
-	}
-	return c
-}
+func common(a, b *cluster.SlotSet) *cluster.SlotSet { return a.Without(a.Without(b)) }
 
 // serving checks at a tick that a primary that accepts writes may do so (14, 25). It must
 // have heard from a majority of primaries since it was started, or since it woke from a
@@ -310,7 +305,7 @@ func (c *checker) serving(n *node) {
 	}
 	// It may keep slots that its successor had not heard of. A command or a collision may
 	// also have given it an epoch that wins the others back.
-	if me := v.Myself(); common(s.lost, v.Mine).Empty() || me.Flags.Has(cluster.FlagReplica) || me.ConfigEpoch >= s.successor {
+	if me := v.Myself(); !s.lost.Overlaps(v.Mine) || me.Flags.Has(cluster.FlagReplica) || me.ConfigEpoch >= s.successor {
 		s.superseded = 0
 		return
 	}
@@ -347,36 +342,29 @@ func (c *checker) rebound(n *node, old, v *cluster.View) {
 	if n.adminThisStep {
 		return
 	}
-	// Runs of slots between the same two owners are checked once.
-	var from, to *cluster.NodeView
-	var lastFrom, lastTo uint16 = cluster.NoSlotOwner, cluster.NoSlotOwner
-	sameTable := len(old.Nodes) == len(v.Nodes)
-	for i := 0; sameTable && i < len(v.Nodes); i++ {
-		sameTable = v.Nodes[i].ID == old.Nodes[i].ID
-	}
-	const run = 64 // slots compared at once
-	for slot := 0; slot < cluster.SlotCount; slot++ {
-		if sameTable && slot%run == 0 && [run]uint16(old.Owners[slot:]) == [run]uint16(v.Owners[slot:]) {
-			slot += run - 1
-			continue
-		}
-		a, b := old.Owners[slot], v.Owners[slot]
-		if a == cluster.NoSlotOwner || a == b && sameTable {
-			continue
-		}
-		if a != lastFrom || b != lastTo || from == nil {
-			from, to = old.Nodes[a], nil
-			if b != cluster.NoSlotOwner {
-				to = v.Nodes[b]
+	for i, from := range old.Nodes {
+		lost := from.Slots
+		if now := counterpart(v, i, &from.ID); now != nil {
+			if lost == nil || now.Slots == lost {
+				continue
 			}
-			lastFrom, lastTo = a, b
+			lost = lost.Without(now.Slots)
 		}
-		if to != nil && to.ID == from.ID {
-			continue
-		}
-		if why := c.illegal(n, slot, old, v, from, to); why != "" {
-			c.w.fail(n, "6", "slot %d of %v went to %v: %s", slot, from.ID, idOf(to), why)
-			return
+		// A run of slots that are alike in all that illegal looks at is checked once.
+		for slot, end := lost.Next(0), 0; slot >= 0; slot = lost.Next(end) {
+			to := v.Owner(slot)
+			if why := c.illegal(n, slot, old, v, from, to); why != "" {
+				c.w.fail(n, "6", "slot %d of %v went to %v: %s", slot, from.ID, idOf(to), why)
+				return
+			}
+			if to == nil {
+				break // so its owner is no primary, and may lose all
+			}
+			end = to.Slots.RunEnd(slot, lost.RunEnd(slot, cluster.SlotCount))
+			end = n.state.lastClaim.of(c.w.ids.of(&from.ID)).slots.RunEnd(slot, end)
+			for _, h := range slices.Concat(old.Safe.Moves, v.Safe.Moves) {
+				end = h.Slots.RunEnd(slot, end)
+			}
 		}
 	}
 }
@@ -475,9 +463,6 @@ func (c *checker) agreed() error {
 		if v.State != cluster.StateOK {
 			return fmt.Errorf("node %d: cluster state fail", i)
 		}
-		if err := c.leading(); c.w.cfg.SafeWrites && err != nil {
-			return err
-		}
 		if v.ClusterID != views[0].ClusterID {
 			return fmt.Errorf("node %d has cluster id %x, node 0 %x", i, v.ClusterID, views[0].ClusterID)
 		}
@@ -502,6 +487,9 @@ func (c *checker) agreed() error {
 				return fmt.Errorf("node %d thinks %v is of shard %v, it is of %v", i, nv.ID, nv.ShardID, own.ShardID)
 			}
 		}
+	}
+	if c.w.cfg.SafeWrites {
+		return c.leading()
 	}
 	return nil
 }

@@ -247,7 +247,8 @@ func (n *node) Keys() (count int) {
 
 // KeysInSlot implements cluster.Keyspace.
 func (n *node) KeysInSlot(slot int) int {
-	if s := slot * samples / cluster.SlotCount; slot == slotOf(s) && n.safe.v[s] != 0 {
+	const apart = cluster.SlotCount / samples
+	if slot%apart == 0 && n.safe.v[slot/apart] != 0 {
 		return 1
 	}
 	return 0

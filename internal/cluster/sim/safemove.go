@@ -94,12 +94,8 @@ func (m *slotMove) later(step func()) {
 // agreed reports whether the target takes the source for the owner of the slots, and none of them
 // is moved key by key.
 func (m *slotMove) agreed() bool {
-	for slot := range m.slots.All() {
-		if o := m.to.view.Owner(slot); o == nil || o.ID != m.fromID || m.to.view.Open.Has(slot) || m.from.view.Open.Has(slot) {
-			return false
-		}
-	}
-	return true
+	source := m.to.view.Node(m.fromID)
+	return source != nil && source.Slots.Contains(m.slots) && !m.slots.Overlaps(m.to.view.Open) && !m.slots.Overlaps(m.from.view.Open)
 }
 
 func (m *slotMove) runs(n *node, boot uint32) bool { return n.up && n.boot == boot }
