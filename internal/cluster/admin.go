@@ -262,6 +262,9 @@ func (m *Machine) forgetCommand(c Forget) error {
 	if m.self.isReplica() && m.self.primary == n {
 		return errf("Can't forget my master!")
 	}
+	if m.needed(n) {
+		return errf("While writes are safe a node that has slots, or is the other side of an open slot, cannot be forgotten; fix the cluster first")
+	}
 	m.event(LevelInfo, "forgotten by command", n)
 	m.forget(n, m.cfg.BlacklistTTL)
 	return nil
@@ -296,20 +299,21 @@ func (m *Machine) leave() {
 	clear(m.migrating)
 	clear(m.importing)
 	m.resetManualFailover()
-	s.shard = m.randomID()
 	m.event(LevelInfo, "left its shard by command", s)
 	m.changed(s)
 	m.save(true)
 	m.todo |= todoState
 }
 
-// emptyPrimary turns a replica into a primary without slots.
+// emptyPrimary turns a replica into a primary without slots, in a shard of its own.
 func (m *Machine) emptyPrimary() {
 	s := m.self
 	m.setPrimary(s, nil)
 	s.flags = s.flags&^FlagReplica | FlagPrimary
 	m.follows = NodeID{}
 	m.endReplication()
+	m.endLife()
+	s.shard = m.randomID()
 	m.task(FlushAll{})
 }
 
@@ -464,6 +468,8 @@ func (m *Machine) reset(c Reset) error {
 	}
 	if s.isReplica() {
 		m.emptyPrimary()
+	} else if m.cfg.SafeWrites { // voters know sets of its shard, which it is about to forget
+		s.shard = m.randomID()
 	}
 	clear(m.migrating)
 	clear(m.importing)

@@ -409,7 +409,7 @@ func TestReset(t *testing.T) {
 		if len(p.m.nodes) != 1 || !s.isPrimary() || s.primary != nil || p.m.assigned != 0 || p.Keys() != 0 {
 			t.Errorf("hard %v: %d nodes, %04x, %d slots, %d keys", hard, len(p.m.nodes), s.flags, p.m.assigned, p.Keys())
 		}
-		if (s.id != id) != hard || (s.shard != shard) != hard || (p.m.currentEpoch != epoch) != hard {
+		if (s.id != id) != hard || s.shard == shard || (p.m.currentEpoch != epoch) != hard {
 			t.Errorf("hard %v: id, shard or epoch", hard)
 		}
 		w.peers[0].keys[1] = 1

@@ -208,6 +208,7 @@ func (m *Machine) forget(n *node, ttl Millis) {
 	} else {
 		m.blacklist = append(m.blacklist, blacklisted{id: n.id, until: until})
 	}
+	m.passMarkers(n)
 	m.deleteNode(n)
 	if len(m.nodes) == 1 && m.self.slotCount == 0 {
 		m.loseClusterID()

@@ -52,6 +52,11 @@ func (s *InSync) has(id NodeID) bool {
 	return s != nil && slices.ContainsFunc(s.Members, func(m Member) bool { return m.ID == id })
 }
 
+// is reports whether o, which may be nil, is the same set of the same leader.
+func (s *InSync) is(o *InSync) bool {
+	return o != nil && s.Term == o.Term && s.Leader == o.Leader && s.Number == o.Number
+}
+
 // with returns the set that follows s in its term, with other members.
 func (s *InSync) with(members []Member, settled bool) *InSync {
 	slices.SortFunc(members, func(a, b Member) int { return a.ID.compare(&b.ID) })

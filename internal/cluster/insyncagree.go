@@ -11,17 +11,13 @@ func (m *Machine) compareSlots(r *node, msg *Message) {
 		return
 	}
 	if !m.self.slots.Equal(msg.Slots) {
-		missing := m.self.slots.firstOutside(msg.Slots)
 		for run := range m.runs(msg.Slots) {
-			if missing >= 0 && run.first >= missing&^7 {
-				break
-			}
 			if run.owner != nil && run.owner != m.self { // nobody claims the others
 				m.sendUpdate(r.out, run.owner)
 				return
 			}
 		}
-		if missing >= 0 {
+		if !msg.Slots.Contains(m.self.slots) {
 			return
 		}
 	}

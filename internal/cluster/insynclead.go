@@ -18,7 +18,6 @@ type lead struct {
 	may      []Member // of sets proposed since set, any of which some voters may have recorded last
 	since    Millis
 	recorded map[*node]struct{}
-	echoes   map[*node]Millis // voter -> when the last proposal that it answered was sent
 	sentAt   Millis
 	until    Millis              // end of the lease
 	released bool                // it serves nobody until a manual failover is over
@@ -36,11 +35,23 @@ type lead struct {
 	handed  Millis // when a member was last told to take over
 }
 
-// Times of the exchange, as parts of the node timeout.
-const (
-	leasePart   = 8  // a set is told again after so much of it
-	leaseMargin = 16 // by so much of it the leader's clock may be slow
-)
+// leaseMargin is the part of the node timeout by which the leader's clock may be slow.
+const leaseMargin = 16
+
+// manyVoters is the size of a cluster above which sets are told less often: the messages grow with
+// its square.
+const manyVoters = 16
+
+// tellPeriod returns after how long a set is told again.
+func (m *Machine) tellPeriod() Millis {
+	switch {
+	case m.size > manyVoters && m.lead.next == nil:
+		return max(m.cfg.NodeTimeout/4, TickPeriod)
+	case m.size <= manyVoters && m.lead.next != nil:
+		return 0
+	}
+	return max(m.cfg.NodeTimeout/8, TickPeriod)
+}
 
 // goOn lets a primary lead that is not complete, if no member is left that could be. It
 // reports whether that is so.
@@ -75,18 +86,17 @@ func (m *Machine) ruledOut(id NodeID) bool {
 // tickSafe keeps a primary's term, set and lease.
 func (m *Machine) tickSafe() {
 	l := &m.lead
-	if len(m.word) > 0 && m.complete() {
-		clear(m.word) // what voters knew then says nothing about a later loss
+	if len(m.word)+len(m.lost) > 0 && m.complete() {
+		m.word, m.later, m.lost = nil, nil, nil // what others said then says nothing about a later loss
 	}
 	if !m.cfg.SafeWrites || !m.leadsShard() {
-		if l.term != 0 || l.asked != 0 {
-			m.resign()
-		}
+		m.stepDown()
 		return
 	}
 	m.findStrangers()
 	switch {
 	case l.released:
+	case !m.complete() && m.followSuccessor():
 	case !m.complete() && !m.goOn():
 		m.handOver()
 	case l.term == 0:
@@ -100,9 +110,16 @@ func (m *Machine) tickSafe() {
 	default:
 		m.propose()
 		m.tickMoves()
-		if l.next != nil || m.since(l.sentAt) >= max(m.cfg.NodeTimeout/leasePart, TickPeriod) {
+		if m.since(l.sentAt) >= m.tellPeriod() {
 			m.tellSet()
 		}
+	}
+}
+
+// stepDown resigns if self leads or has asked to.
+func (m *Machine) stepDown() {
+	if m.lead.term != 0 || m.lead.asked != 0 {
+		m.resign()
 	}
 }
 
@@ -117,22 +134,30 @@ func (m *Machine) beginTerm(term uint64) {
 	if !m.cfg.SafeWrites {
 		return
 	}
-	old := m.ownSet()
-	voter := old == nil || old.Settled && old.Leader == m.self.id
-	m.lead = lead{term: term, voter: voter, since: m.now.Mono, recorded: map[*node]struct{}{}, echoes: map[*node]Millis{}, taken: map[MoveID]struct{}{}}
 	members := []Member{{m.self.id, m.life}}
-	if old != nil {
+	if old := m.ownSet(); old != nil {
 		for _, o := range old.Members { // they have all that was acknowledged, but for the old leader's own unconfirmed end
 			if o.ID != old.Leader && o.ID != m.self.id {
 				members = append(members, o)
 			}
 		}
 	}
+	m.leadWith(term, members, false)
+}
+
+// leadWith proposes the first set of a term. seized says that nobody has voted.
+func (m *Machine) leadWith(term uint64, members []Member, seized bool) {
+	old := m.ownSet()
+	voter := seized || old == nil || old.Settled && old.Leader == m.self.id
+	m.lead = lead{term: term, voter: voter, since: m.now.Mono, recorded: map[*node]struct{}{}, taken: map[MoveID]struct{}{}}
+	for _, n := range m.nodes {
+		n.echo = 0
+	}
 	first := InSync{Shard: m.self.shard, Term: term, Leader: m.self.id}
 	if old != nil {
 		first.Moves = old.Moves
 	}
-	m.offer(first.with(members, false))
+	m.offer(first.with(members, seized))
 	m.eventX(Event{Level: LevelInfo, What: "leads its shard", Epoch: term, Slot: -1}, nil)
 	m.tellSet()
 }
@@ -157,6 +182,9 @@ func (m *Machine) propose() {
 	now := cmp.Or(l.next, l.set)
 	if m.heeded != m.local.Report {
 		m.heeded, m.viewChanged = m.local.Report, true
+	}
+	if len(m.local.Failing)+len(m.local.Joined) == 0 {
+		return
 	}
 	var members []Member
 	for _, o := range now.Members {
@@ -203,10 +231,14 @@ func (m *Machine) tellSet() {
 	m.countRecorded()
 }
 
+func (m *Machine) setMessage(set *InSync) *Message {
+	return m.safeMessage(safePropose, appendInSync(binary.BigEndian.AppendUint64(nil, uint64(m.now.Mono)), set))
+}
+
 func (m *Machine) sendSet(set *InSync) {
-	msg := m.safeMessage(safePropose, appendInSync(binary.BigEndian.AppendUint64(nil, uint64(m.now.Mono)), set))
+	msg := m.setMessage(set)
 	for _, n := range m.nodes {
-		if n != m.self && !n.inHandshake() && (n.votingPrimary() || n.primary == m.self || n == m.former) {
+		if n != m.self && !n.inHandshake() && (n.votingPrimary() || n.primary == m.self || n == m.former || n.isPrimary() && n.shard == m.self.shard) {
 			m.askSafe(n, msg)
 		}
 	}
@@ -247,16 +279,21 @@ func (m *Machine) countRecorded() {
 			}
 		}
 	}
-	if l.released {
-		return
+	if !l.released && l.term != 0 {
+		m.renewLease()
 	}
-	var at []Millis
+}
+
+// renewLease lets the lease begin when the last set that a majority has answered was sent.
+func (m *Machine) renewLease() {
+	l := &m.lead
+	at, began := make([]Millis, 0, 64), max(l.until-m.leaseTime(), 0)
 	if m.self.votingPrimary() {
 		at = append(at, m.now.Mono) // self does not vote about its own shard
 	}
-	for v, sent := range l.echoes {
-		if !v.gone && v.votingPrimary() {
-			at = append(at, sent)
+	for _, v := range m.nodes {
+		if v.echo > began && v.votingPrimary() {
+			at = append(at, v.echo)
 		}
 	}
 	if q := m.quorum(); len(at) >= q {
@@ -387,8 +424,10 @@ func (m *Machine) hearRecorded(sender *node, term, number uint64, sent Millis) {
 	if l.next != nil && number == l.next.Number {
 		l.recorded[sender] = struct{}{}
 	}
-	l.echoes[sender] = max(l.echoes[sender], sent)
-	m.countRecorded()
+	sender.echo = max(sender.echo, sent)
+	if l.next != nil || sent+m.leaseTime() > l.until {
+		m.countRecorded()
+	}
 }
 
 // hearRefused takes a voter's word that it knows better.
@@ -419,6 +458,9 @@ func (m *Machine) hearRefused(sender *node, vote uint64, known *InSync) {
 	if vote > l.term || l.next == nil || l.set != nil || known == nil {
 		return // without a majority the lease will lapse
 	}
+	if !known.has(m.self.id) && m.since(l.since) > m.cfg.NodeTimeout/4 { // it has missed that self joined, and is needed
+		m.tellOutdated(sender, known)
+	}
 	var members []Member // of a first set, those that the voter knows as well
 	for _, o := range l.next.Members {
 		if known.has(o.ID) || o.ID == m.self.id {
@@ -435,7 +477,13 @@ func (m *Machine) hearRefused(sender *node, vote uint64, known *InSync) {
 // later set without self, self has to hand over to one of its members.
 func (m *Machine) hearDenied(sender *node, known *InSync) {
 	l, own := &m.lead, m.ownSet()
-	if l.asked == 0 || known == nil || known.Shard != m.self.shard || known.has(m.self.id) || own != nil && own.Term >= known.Term {
+	if l.asked == 0 || known == nil || known.Shard != m.self.shard || known.has(m.self.id) {
+		return
+	}
+	if own != nil && (own.Term > known.Term || own.Term == known.Term && (own.Leader != known.Leader || own.Number > known.Number)) {
+		if wentOn := !own.has(own.Leader); m.complete() && (wentOn || own.Leader == m.self.id) {
+			m.tellOutdated(sender, known)
+		}
 		return
 	}
 	l.denied[sender] = struct{}{}
@@ -444,4 +492,8 @@ func (m *Machine) hearDenied(sender *node, known *InSync) {
 		m.keep(known)
 		m.viewChanged = true
 	}
+}
+
+func (m *Machine) tellOutdated(voter *node, known *InSync) {
+	m.send(voter.out, m.safeMessage(safeOutdated, appendInSync(nil, known)))
 }

@@ -143,3 +143,15 @@ func TestStrayKeysGo(t *testing.T) {
 		})
 	})
 }
+
+// A primary that had asked to lead in a later epoch than its successor's term is a member like any
+// other once it follows that one, and takes over from it.
+func TestMemberAfterAVainVote(t *testing.T) {
+	w := safeCluster(t)
+	r := w.peers[3].m
+	r.setRecord(r.self.shard, record{set: r.ownSet().with([]Member{{w.id(0), w.peers[0].m.life}}, true), vote: r.currentEpoch + 1})
+	r.ownSet().Number = 1
+	w.until(5000, "the replica knows that it is a member", r.complete)
+	w.crash(0)
+	w.until(20000, "it leads", r.confirmed)
+}

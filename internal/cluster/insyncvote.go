@@ -112,15 +112,20 @@ func (m *Machine) hearSet(sender *node, set *InSync, time []byte) {
 	}
 	r := m.records.of(&set.Shard)
 	known := r.set
-	same := known != nil && known.Term == set.Term && known.Leader == set.Leader && known.Number == set.Number
+	same := set.is(known)
 	if !same && !r.follows(set) || r.vote > set.Term {
 		if m.self.votingPrimary() {
 			m.send(sender.out, m.safeMessage(safeRefused, appendInSync(binary.BigEndian.AppendUint64(nil, r.vote), known)))
+		} else if sender == m.self.primary && r.follows(set) {
+			m.keep(set) // a vote that came to nothing must not keep a replica from knowing that it is a member
 		}
 		return
 	}
 	if !same {
 		m.keep(set)
+		if set.Shard == m.self.shard && m.lead.term != 0 {
+			m.resign() // or it would outbid its successor's claim until the lease is over
+		}
 	}
 	if !m.self.votingPrimary() && (set.Settled || m.self.shard != set.Shard) {
 		return // only a former primary has to answer, to its successor's first set
@@ -147,6 +152,17 @@ func (r *record) follows(set *InSync) bool {
 		return false
 	}
 	return set.Settled || !slices.ContainsFunc(set.Members, func(o Member) bool { return !known.has(o.ID) })
+}
+
+// hearOutdated lets the owner of a shard's slots count as a member of a set that is without it. It has
+// led the shard since, or has found that none of the members has the data any more.
+func (m *Machine) hearOutdated(p *node, set *InSync) {
+	known := m.records.of(&p.shard).set
+	if set.is(known) && !known.has(p.id) && p.votingPrimary() && m.leases[p.shard] <= m.now.Mono {
+		wider := *known
+		wider.Members = append(slices.Clone(known.Members), Member{ID: p.id})
+		m.keep(&wider)
+	}
 }
 
 // tellRecords sends what self has recorded to a node that it votes for.

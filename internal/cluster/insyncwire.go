@@ -31,6 +31,7 @@ const (
 	safeYours                     // the answer, or unasked: yes
 	safeKept                      // no, and it will not
 	safeTake                      // a source to the target: an operator wants this move to end
+	safeOutdated                  // a primary to a voter that refuses it: your set has been left behind. InSync
 )
 
 // recvSafe handles a message about safe writes.
@@ -55,6 +56,10 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 		if len(b) >= 8 {
 			set, _ := parseInSync(b[8:])
 			m.hearRefused(sender, binary.BigEndian.Uint64(b), set)
+		}
+	case safeOutdated:
+		if set, ok := parseInSync(b); ok {
+			m.hearOutdated(sender, set)
 		}
 	case safeAsk:
 		if len(b) == 8 {

@@ -13,6 +13,23 @@ func (m *Machine) leaveRest(successor *node, took bool) {
 	}
 }
 
+// followSuccessor does the same where self learns only later that the claimant leads its own shard.
+// It reports whether there is such a node.
+func (m *Machine) followSuccessor() bool {
+	s := m.successorOf(m.self)
+	if s == nil || s.id != m.ownSet().Leader || m.loose() {
+		return false
+	}
+	if left := m.self.shareSlots(); left != nil {
+		m.task(SlotsLost{left})
+	}
+	m.rebind(m.self.slots, s)
+	m.becomeReplica(s, false, false)
+	m.todo |= todoState
+	m.save(true)
+	return true
+}
+
 // hasLeftSlots reports whether a replica of s owns slots, as far as known. They were its own as a
 // primary, and s, its successor, did not claim them with the rest: they are for any other node that
 // does.

@@ -31,7 +31,7 @@ func (m *Machine) startManual(mode FailoverMode) {
 		}
 		m.bumpEpoch()
 		m.promote()
-		m.beginTerm(m.self.configEpoch)
+		m.seize()
 		return
 	}
 	m.mfEnd = m.now.Mono + m.cfg.ManualFailoverTimeout

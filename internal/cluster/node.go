@@ -21,6 +21,7 @@ type node struct {
 	addr      Addr
 	slotCount int
 	dataRecv  Millis
+	echo      Millis // when the last set of self's term that it has answered was sent (insynclead.go)
 	*nodeRest
 }
 

@@ -365,7 +365,7 @@ func (m *Machine) takeExtensions(sender *node, msg *Message) {
 	}
 	for _, f := range e.Forgotten {
 		n := m.byID.get(&f.Node)
-		if n == nil || n == m.self || n == m.self.primary || n.inHandshake() {
+		if n == nil || n == m.self || n == m.self.primary || n.inHandshake() || m.needed(n) {
 			continue
 		}
 		ttl := Millis(min(f.TTLSec, 1<<40)) * 1000

@@ -22,6 +22,7 @@ func (m *Machine) becomeReplica(p *node, closeSlots, fullResync bool) {
 	s.shard = p.shard
 	m.changed(s)
 	m.resetManualFailover()
+	m.stepDown()
 	if m.cfg.FreshElection {
 		m.authTime = 0
 		m.authSent = false
@@ -30,6 +31,7 @@ func (m *Machine) becomeReplica(p *node, closeSlots, fullResync bool) {
 	m.proven()
 	m.todo |= todoPong
 	if otherShard {
+		m.endLife()
 		if rest := m.notOf(p); rest != nil {
 			m.task(SlotsLost{rest})
 		}

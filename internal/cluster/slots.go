@@ -262,6 +262,9 @@ func (m *Machine) claim(s *node, e uint64, b *SlotSet) {
 		m.freeLeftSlots(s)
 	}
 	if c.outbid {
+		if m.leadsOver(s) && m.lead.set != nil { // after a TAKEOVER s may think the same: the later term stands
+			m.send(s.out, m.setMessage(m.ownSet()))
+		}
 		m.bumpEpoch()
 	}
 	if m.cfg.SafeWrites && c.sameShard && (m.epochOf(m.self) < e || s == m.yieldTo) && !m.leadsOver(s) {

@@ -86,7 +86,7 @@ func TestVote(t *testing.T) {
 			m := l.request("r")
 			s := *m.Slots
 			s.Add(SlotCount / 2)
-			l.m.setUnclaimed(SlotCount/2, true)
+			l.m.setUnclaimed(SlotCount/2, SlotCount/2+1, true)
 			m.Slots, m.ConfigEpoch = &s, 1
 			for i := range SlotCount {
 				if l.m.owner(i) == l.node("c") {

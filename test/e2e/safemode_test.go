@@ -237,3 +237,29 @@ func TestSafeSlotTravels(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a shard whose only member is dead waits, and serves again when an operator says TAKEOVER.
+func TestSafeTakeover(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1, 1, 1}, "--cluster-safe-writes", "yes", "--cluster-safe-alone", "yes")
+	allInStep(t, c)
+	const key = "{06S}k" // in slot 0
+	old := c.Nodes[0]
+	replica, id := c.Replicas(old)[0], old.Myself().ID
+	replica.Kill()
+	old.WaitSet(key, "answered when the replica is out of the set")
+	old.Kill()
+	replica.Start()
+	if _, err := c.Nodes[1].Do("CLUSTER", "FORGET", id); err == nil {
+		t.Error("a voter is forgotten")
+	}
+	if got := replica.Text("CLUSTER", "FAILOVER", "TAKEOVER"); !strings.Contains(got, "may be") {
+		t.Errorf("TAKEOVER answers %q, without a warning", got)
+	}
+	replica.WaitSet(key, "after")
+	if info, err := replica.ClusterInfo(); err != nil || info["cluster_safe_gaps"] != "1" {
+		t.Errorf("%q gaps, %v", info["cluster_safe_gaps"], err)
+	}
+	old.Start()
+	proc.WaitInStep(t, replica, old)
+}

@@ -228,7 +228,7 @@ func (c *checker) bothElected(a, b cluster.NodeID, epoch uint64) bool {
 // node has not heard of it. From then on two majorities may have no node in common.
 func (n *node) seatHeldTwice() bool {
 	p := n.state.seizedFrom
-	return p != nil && p.view != nil && p.view.Myself().Flags.Has(cluster.FlagPrimary) && p.view.Mine.Overlaps(n.view.Mine)
+	return p != nil && p.view != nil && n.view != nil && p.view.Myself().Flags.Has(cluster.FlagPrimary) && p.view.Mine.Overlaps(n.view.Mine)
 }
 
 // promoted checks the data of a node that an election has made primary. It must not be too
@@ -283,10 +283,13 @@ func common(a, b *cluster.SlotSet) *cluster.SlotSet { return a.Without(a.Without
 // for the rest of the limit. It is certain to be told only if its own majority and the one
 // that elected the successor have a node in common. After a TAKEOVER across a partition
 // that may not be so, because both nodes of that shard vote (13 nodes, all faults, seed
-// 798). So a primary replaced by such votes is not late as long as it hears from nobody who
-// knows.
+// 798). So a primary that was replaced by such votes, or has one in its own majority, is not late
+// as long as it hears from nobody who knows.
 func (c *checker) serving(n *node) {
 	v, s := n.view, &n.state
+	if c.w.cfg.SafeWrites && !v.Mine.Empty() && !n.mayServe() {
+		return
+	}
 	if s.fresh != nil && v.State == cluster.StateOK && !v.Mine.Empty() {
 		votes := 1
 		for _, nv := range v.Nodes {
@@ -309,7 +312,7 @@ func (c *checker) serving(n *node) {
 		s.superseded = 0
 		return
 	}
-	if s.divided && !c.hearsOfSuccessor(n) {
+	if (s.divided || slices.ContainsFunc(c.w.nodes, (*node).seatHeldTwice)) && !c.hearsOfSuccessor(n) {
 		s.untold = c.w.now
 	}
 	since := max(s.superseded, s.running, s.okSince, s.untold)

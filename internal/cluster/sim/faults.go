@@ -17,6 +17,7 @@ type faults struct {
 	active []*undo
 
 	membership bool // nodes were forgotten or reset, so an operator must repair the cluster
+	seized     bool // a TAKEOVER has broken the promise of safe writes, and may leave slots to nobody
 }
 
 // undo ends one fault, once.
@@ -58,25 +59,24 @@ var kinds = []faultKind{
 
 // DefaultFaults returns the names of all faults except those in which operators force
 // something or remove nodes from the cluster.
-func DefaultFaults() []string {
+func DefaultFaults(safe bool) []string {
+	return slices.DeleteFunc(AllFaults(safe), func(name string) bool {
+		return slices.Contains([]string{"takeover", "takeslots", "forget", "nodereset", "setslot", "replicate"}, name)
+	})
+}
+
+// AllFaults returns the names of all faults that can happen with safe writes, or without. Moves
+// are named three times, as many of them come to nothing.
+func AllFaults(safe bool) []string {
+	moves := []string{"moveslots", "movekeys"}
 	var names []string
 	for _, k := range kinds {
-		switch k.name {
-		case "takeover", "takeslots", "moveslots", "movekeys", "forget", "nodereset", "setslot", "replicate":
-		default:
+		if !slices.Contains(moves, k.name) {
 			names = append(names, k.name)
 		}
 	}
-	return names
-}
-
-// AllFaults returns the names of all faults that can happen without safe writes.
-func AllFaults() []string {
-	var names []string
-	for _, k := range kinds {
-		if k.name != "moveslots" && k.name != "movekeys" {
-			names = append(names, k.name)
-		}
+	if safe {
+		names = append(names, slices.Repeat(moves, 3)...)
 	}
 	return names
 }
@@ -95,14 +95,9 @@ func CheckFaults(names []string) error {
 func (f *faults) begin(w *World, until int64) {
 	f.w, f.until = w, until
 	if f.names = w.opt.Faults; f.names == nil {
-		f.names = DefaultFaults()
-		if w.opt.Safe {
-			for range 3 {
-				f.names = append(f.names, "moveslots", "movekeys")
-			}
-			for range 30 * strings.Count(w.opt.Flaw, "move") { // else it would rarely show
-				f.names = append(f.names, "moveslots")
-			}
+		f.names = DefaultFaults(w.opt.Safe)
+		for range 30 * strings.Count(w.opt.Flaw, "move") { // else it would rarely show
+			f.names = append(f.names, "moveslots")
 		}
 	}
 	if len(f.names) > 0 {
@@ -350,8 +345,12 @@ func (f *faults) bump() {
 	}
 }
 
+// takeover breaks the promise of safe writes, so it strikes in one of four such worlds only.
 func (f *faults) takeover() {
-	if n := f.replica(); n != nil {
-		n.admin(cluster.Failover{Mode: cluster.FailoverTakeover})
+	if f.w.opt.Safe && f.w.seed%4 != 1 {
+		return
+	}
+	if n := f.replica(); n != nil && n.admin(cluster.Failover{Mode: cluster.FailoverTakeover}) == nil {
+		f.seized = true
 	}
 }

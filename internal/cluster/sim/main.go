@@ -62,7 +62,7 @@ func Main(args []string, stdout io.Writer) int {
 	first, last, err := parseSeeds(*seeds)
 	switch {
 	case *faultList == "all":
-		opt.Faults = AllFaults()
+		opt.Faults = AllFaults(opt.Safe)
 	case *faultList == "none":
 		opt.Faults = []string{}
 	case *faultList != "":
@@ -175,8 +175,11 @@ func (c *campaign) run(first, last uint64, jobs int) int {
 	// A higher value would cost more for new memory than it saves in garbage collections.
 	// Large worlds keep most of what they allocate, which is gigabytes.
 	percent := 150
-	if c.opt.Nodes > 300 {
+	switch {
+	case c.opt.Nodes > 300:
 		percent = 30
+	case c.opt.Nodes < 30: // a few megabytes are in use
+		percent = 800
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(percent))
 	start := time.Now()

@@ -204,6 +204,7 @@ func (n *node) start() {
 	n.obey()
 	if n.up && n.w.err == nil {
 		n.id = n.view.Myself().ID
+		n.w.tracef(n, "is %v of shard %v", n.id, n.view.Myself().ShardID)
 		n.w.checker.started(n, conf)
 	}
 	n.tickAt(n.w.now + n.w.between(0, 100*ms))

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/skeindb/skein/internal/cluster"
 )
@@ -93,6 +94,9 @@ func (f *faults) setslot() {
 		if of != nil {
 			id = of.id.String()
 		}
+		if w.opt.Safe && a == cluster.SlotNode { // as a server does
+			return n.admin(cluster.HandSlot{Slot: slot, Node: id, ID: w.randomID()})
+		}
 		return n.admin(cluster.SetSlot{Slot: slot, Action: a, Node: id})
 	}
 	switch w.rnd.IntN(6) {
@@ -155,7 +159,9 @@ func (f *faults) repair() (todo int) {
 			known[nv.ID] = true
 			if alive[nv.ID] == nil && !nv.Flags.Has(cluster.FlagHandshake) && nv.ID != n.view.Myself().Primary {
 				todo++
-				n.admin(cluster.Forget{Node: nv.ID.String()})
+				if n.admin(cluster.Forget{Node: nv.ID.String()}) != nil {
+					n.closeSlots(nv.ID)
+				}
 			}
 		}
 		if p := n.view.Myself().Primary; !p.IsZero() && alive[p] == nil {
@@ -173,12 +179,44 @@ func (f *faults) repair() (todo int) {
 	return todo
 }
 
+// closeSlots closes the slots that are open towards a node that is gone.
+func (n *node) closeSlots(gone cluster.NodeID) {
+	for _, k := range slices.Concat(n.view.Markers()) {
+		if k.Node == gone {
+			n.admin(cluster.SetSlot{Slot: int(k.Slot), Action: cluster.SlotStable})
+		}
+	}
+}
+
+// cover does what redis-cli's fix does about slots that no primary has. A node that took over with an
+// old idea of its slots wins them from others, and takes them along if it loses its own.
+func (f *faults) cover() {
+	var heir *node
+	var slots []int
+	for slot := range cluster.SlotCount {
+		if i := slices.IndexFunc(f.w.nodes, func(n *node) bool { return n.view.Mine.Has(slot) }); i < 0 {
+			slots = append(slots, slot)
+		} else {
+			heir = f.w.nodes[i]
+		}
+	}
+	if len(slots) == 0 || heir == nil {
+		return
+	}
+	heir.admin(cluster.DelSlots{Slots: slices.DeleteFunc(slices.Clone(slots), func(slot int) bool { return heir.view.Owner(slot) == nil })})
+	heir.admin(cluster.AddSlots{Slots: slots})
+	heir.admin(cluster.BumpEpoch{})
+}
+
 // agreedOrRepaired checks for agreement, and repairs the cluster if there is none.
 func (w *World) agreedOrRepaired() error {
 	if w.faults.membership {
 		if n := w.faults.repair(); n > 0 {
 			return fmt.Errorf("the operator had %d things to mend", n)
 		}
+	}
+	if f := &w.faults; f.seized && w.now-f.until > f.timeouts(15) {
+		f.cover()
 	}
 	return w.checker.agreed()
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -103,7 +104,7 @@ func (n *node) serve(s int, floor uint32) {
 		n.repl.offset += 1 + uint64(w.rnd.IntN(1000))
 	}
 	a.version, a.off = d.v[s], int64(n.repl.offset)
-	if a.version < a.floor {
+	if a.version < a.floor && !w.faults.seized {
 		w.fail(n, "safe", "value %d is at version %d here, and a client was told %d", s, a.version, a.floor)
 	}
 	d.pending = append(d.pending, a)
@@ -189,16 +190,33 @@ func (n *node) obeySafe(rd *cluster.Ready) {
 		for _, o := range rd.View.Safe.Must {
 			must = append(must, insync.Member{ID: o.ID, Life: o.Life})
 		}
-		if gaps := rd.View.Safe.Gaps; gaps != d.gaps { // beyond what is promised
-			d.gaps = gaps
+		if gaps := rd.View.Safe.Gaps; gaps > d.gaps && !n.w.hasMember(rd.View) { // beyond what is promised
 			for s := range samples {
 				if rd.View.Mine.Has(slotOf(s)) || rd.View.ImportingFrom(slotOf(s)) != nil || slices.ContainsFunc(rd.View.Safe.Moves, func(h cluster.SlotMove) bool { return h.Slots.Has(slotOf(s)) }) {
 					n.w.ledger.lose(s, d.v[s])
 				}
 			}
 		}
+		d.gaps = rd.View.Safe.Gaps
 		d.tracker.Lead(rd.View.Safe.Leads, must, rd.View.Safe.Heeded)
 	}
+}
+
+// hasMember reports whether a primary is wrong to say that no node has all data of its shard: it
+// knows one that all other voters have recorded as a member, with the data that it still has.
+func (w *World) hasMember(v *cluster.View) bool {
+	me := v.Myself()
+	return slices.ContainsFunc(w.nodes, func(o *node) bool {
+		if nv := v.Node(o.id); nv == nil || nv == me || nv.ShardID != me.ShardID || o.repl.partial || !o.up && !w.cfg.DurableData {
+			return false
+		}
+		names := func(c cluster.ConfShard) bool {
+			return c.Shard == me.ShardID && c.Set != nil && slices.Contains(c.Set.Members, cluster.Member{ID: o.id, Life: o.m.Life()})
+		}
+		return !slices.ContainsFunc(w.nodes, func(voter *node) bool {
+			return voter.id != me.ID && voter.view != nil && !voter.view.Mine.Empty() && !slices.ContainsFunc(voter.disk.newest.Shards, names)
+		})
+	})
 }
 
 // localSafe adds to what the machine is told.
@@ -235,6 +253,17 @@ func (c *checker) leading() error {
 		}
 	}
 	return nil
+}
+
+// readAll checks at the end, when all nodes agree, that every value is where a client would look for it.
+func (c *checker) readAll() {
+	for s := range samples {
+		n := c.byID[c.w.nodes[0].view.Owner(slotOf(s)).ID]
+		if to := n.view.MigratingTo(slotOf(s)); to != nil && n.safe.v[s] == 0 {
+			n = c.byID[cmp.Or(to.Primary, to.ID)]
+		}
+		n.serve(s, c.w.ledger.floor[s])
+	}
 }
 
 // Keys implements cluster.Keyspace: each value is a key.

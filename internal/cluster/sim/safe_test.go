@@ -8,6 +8,11 @@ import (
 // With safe writes no client is told less than one was told before.
 func TestSafeWrites(t *testing.T) { seeds(t, Options{Nodes: 9, Safe: true}, 1, few(100)) }
 
+// So it is whatever operators do, but for TAKEOVER, and after that the cluster serves again.
+func TestSafeWritesWithOperators(t *testing.T) {
+	seeds(t, Options{Nodes: 9, Safe: true, Faults: AllFaults(true)}, 1, few(200))
+}
+
 // Clients notice every broken rule, so that the worlds above can fail.
 func TestFlawsAreNoticed(t *testing.T) {
 	for _, flaw := range []string{"vote", "record", "move", "answer"} {

@@ -27,7 +27,7 @@ func seeds(t *testing.T, opt Options, first, last uint64) {
 // Small clusters meet most of what can go wrong at a tenth of the cost.
 func TestSmallClusters(t *testing.T) { seeds(t, Options{Nodes: 6}, 1, few(60)) }
 func TestMediumClusters(t *testing.T) {
-	seeds(t, Options{Nodes: 13, Faults: append(DefaultFaults(), "takeover", "takeslots", "setslot", "replicate")}, 1, few(24))
+	seeds(t, Options{Nodes: 13, Faults: append(DefaultFaults(false), "takeover", "takeslots", "setslot", "replicate")}, 1, few(24))
 }
 
 // With crash detection a refused connection is evidence, and FAIL comes in half a
@@ -95,7 +95,7 @@ func TestMemoryUsedAgain(t *testing.T) {
 		opt  Options
 	}{
 		{19, Options{Nodes: 20, Refused: true}},
-		{7, Options{Nodes: 9, Faults: AllFaults()}},
+		{7, Options{Nodes: 9, Faults: AllFaults(false)}},
 		{12, Options{Nodes: 30, Refused: true}},
 	} {
 		if raceEnabled && tt.opt.Nodes > 20 {
@@ -117,8 +117,8 @@ func TestBytesOfEveryMessage(t *testing.T) {
 	}{
 		{1, Options{Nodes: 30}},
 		{3, Options{Nodes: 20, Refused: true}},
-		{11, Options{Nodes: 9, Faults: AllFaults()}},
-		{16, Options{Nodes: 12, Faults: AllFaults()}}, // created by commands
+		{11, Options{Nodes: 9, Faults: AllFaults(false)}},
+		{16, Options{Nodes: 12, Faults: AllFaults(false)}}, // created by commands
 	} {
 		if raceEnabled && tt.opt.Nodes > 20 {
 			continue
@@ -426,11 +426,11 @@ func TestKeptSeeds(t *testing.T) {
 		seed uint64
 		opt  Options
 	}{
-		{"a demotion that the machine dropped as stale withdrew reports", 5002, Options{Nodes: 13, Faults: AllFaults()}},
+		{"a demotion that the machine dropped as stale withdrew reports", 5002, Options{Nodes: 13, Faults: AllFaults(false)}},
 		{"the same, from before an election", 7291, Options{Nodes: 13, Refused: true}},
-		{"a primary just started yielded to its own replica, and each followed the other", 40308, Options{Nodes: 9, Faults: AllFaults()}},
+		{"a primary just started yielded to its own replica, and each followed the other", 40308, Options{Nodes: 9, Faults: AllFaults(false)}},
 		{"a refused FAILOVER made a forced one under way one that must lose nothing", 50069, Options{Nodes: 7}},
-		{"a primary with open slots yields to a majority's word at an equal epoch", 34, Options{Nodes: 30, Faults: AllFaults()}},
+		{"a primary with open slots yields to a majority's word at an equal epoch", 34, Options{Nodes: 30, Faults: AllFaults(false)}},
 	} {
 		if r := Run(tt.seed, tt.opt); r.Err != nil {
 			t.Errorf("%s: seed %d: %v", tt.what, tt.seed, r.Err)

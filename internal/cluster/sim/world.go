@@ -239,12 +239,18 @@ func (w *World) live() {
 	if w.err == nil {
 		if err := w.checker.agreed(); err != nil {
 			w.fail(nil, "18", "no agreement %d ms after healing: %v", w.res.HealTime, err)
+			for _, n := range w.nodes {
+				w.tracef(n, "ends with nodes.conf\n%s", n.m.Conf().Encode())
+			}
 		}
 	}
 	for _, n := range w.nodes {
 		if w.err == nil {
 			w.checker.whole(n)
 		}
+	}
+	if w.err == nil && w.opt.Safe {
+		w.checker.readAll()
 	}
 }
 
