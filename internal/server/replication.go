@@ -19,6 +19,7 @@ import (
 	"github.com/skeindb/skein/internal/command/observe"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/server/netio"
 )
 
 // newRepl makes the node's replication.
@@ -140,7 +141,11 @@ func (s *Server) replSettings() repl.Settings {
 
 // dialPrimary connects to a primary.
 func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.ReadWriteCloser, error) {
-	return s.dial(ctx, host, strconv.Itoa(port), s.Config.TLSReplication.Get(), s.Config.ReplMPTCP.Get())
+	conn, err := s.dial(ctx, host, strconv.Itoa(port), s.Config.TLSReplication.Get(), s.Config.ReplMPTCP.Get())
+	if err != nil {
+		return nil, err
+	}
+	return netio.Direct(conn), nil
 }
 
 // dialTarget connects to the server to which MIGRATE sends keys.

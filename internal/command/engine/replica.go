@@ -175,17 +175,17 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 		s.e.evict()
 	}
 	err = nil // the next call finds the error again
-	t := time.Now()
+	t := s.e.nanos()
 	s.ctx.Now = s.e.Now()
 	slots := s.e.slotStats.on.Load()
 	for i := range s.batch[:cmds] {
 		p := &s.batch[i]
 		s.runOne(p)
-		end := time.Now()
+		end := s.e.nanos()
 		if slots != nil && p.spec != nil {
-			s.countSlot(slots, p.spec, p.argv, 0, int64(end.Sub(t)))
+			s.countSlot(slots, p.spec, p.argv, 0, end-t)
 		}
-		s.measure(p, end.Sub(t))
+		s.measure(p, time.Duration(end-t))
 		t = end
 		s.out.Buf = s.out.Buf[:0]
 		if s.failure != nil && !s.goesOn(p.argv) {

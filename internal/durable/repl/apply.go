@@ -289,7 +289,6 @@ func (l *link) stream() error {
 			if r.o.Applied != nil {
 				r.o.Applied()
 			}
-			l.speak()
 			if rerr != nil || s.Closing() {
 				// Keep what belongs to an open transaction, at the front.
 				buf = buf[:copy(buf, buf[done:])]
@@ -310,6 +309,7 @@ func (l *link) stream() error {
 		if s.Closing() {
 			return errClosed
 		}
+		l.speak()
 		if err != nil {
 			return err
 		}

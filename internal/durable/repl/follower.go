@@ -163,6 +163,7 @@ type link struct {
 	br   *bufio.Reader
 
 	wmu  sync.Mutex // held while writing
+	word []byte     // memory for acknowledgements, under wmu
 	once sync.Once
 	down chan struct{} // closed by hangUp
 
@@ -306,19 +307,27 @@ func (l *link) pulse() {
 
 // ack tells the primary how far we are.
 func (l *link) ack(off int64) {
-	args := []string{"REPLCONF", "ACK", strconv.FormatInt(off, 10)}
-	if durable, on := l.r.durable(); on {
-		args = append(args, "FACK", strconv.FormatInt(min(durable, off), 10))
-	}
+	durable, logged := l.r.durable()
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
-	if !l.r.safe.silent.Load() {
-		if life := l.r.safe.state.Load().Life; life != l.life.Load() { // others ignore this word
-			l.life.Store(life)
-			args = append(args, "SKEIN-LIFE", strconv.FormatUint(life, 10))
-		}
-		l.writeLocked(resp.AppendCommandStrings(nil, args...))
+	if l.r.safe.silent.Load() {
+		return
 	}
+	b := resp.AppendBulkInt(append(l.word[:0], "*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n"...), off)
+	option := func(name string) {
+		b[1] += 2 // the count has one digit
+		b = resp.AppendBulk(b, []byte(name))
+	}
+	if logged {
+		option("FACK")
+		b = resp.AppendBulkInt(b, min(durable, off))
+	}
+	if life := l.r.safe.state.Load().Life; life != l.life.Swap(life) { // others ignore this word
+		option("SKEIN-LIFE")
+		b = resp.AppendBulk(b, strconv.AppendUint(nil, life, 10))
+	}
+	l.word = b
+	l.writeLocked(b)
 }
 
 // write sends b. Any goroutine may call it. A failure ends the link.

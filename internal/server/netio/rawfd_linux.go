@@ -10,10 +10,11 @@ import (
 // readFD and writeFD transfer bytes through a non-blocking socket. They do not tell the
 // scheduler about the system call, which cannot take long. The scheduler would take the
 // processor away from a call that works in the kernel for more than 20 us, as a write over
-// loopback does, and give it to another thread, again and again.
+// loopback does, and give it to another thread, again and again. Unlike read and write, the
+// calls for sockets do not pass through the layer of files.
 
 func readFD(fd int, p []byte) (int, error) {
-	n, _, e := syscall.RawSyscall(syscall.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)))
+	n, _, e := syscall.RawSyscall6(syscall.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), 0, 0, 0)
 	if e != 0 {
 		return -1, e
 	}
@@ -21,7 +22,7 @@ func readFD(fd int, p []byte) (int, error) {
 }
 
 func writeFD(fd int, p []byte) (int, error) {
-	n, _, e := syscall.RawSyscall(syscall.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)))
+	n, _, e := syscall.RawSyscall6(syscall.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), syscall.MSG_NOSIGNAL, 0, 0)
 	if e != 0 {
 		return -1, e
 	}

@@ -1,0 +1,80 @@
+package netio
+
+import (
+	"io"
+	"net"
+	"syscall"
+)
+
+// Direct returns a connection to another server whose small transfers are raw system calls, like those
+// of clients. Any other call wakes the runtime's monitor thread, which costs a replica that is idle
+// between two writes of its primary more than the write does. One goroutine may read and one write at
+// a time. What is no plain socket is returned as it is.
+func Direct(c net.Conn) io.ReadWriteCloser {
+	tcp, ok := c.(*net.TCPConn)
+	if !ok {
+		return c
+	}
+	d := &direct{c: tcp, rc: rawConn(c)}
+	d.read = func(fd uintptr) bool {
+		d.in.n, d.in.err = readFD(int(fd), d.in.buf)
+		return d.in.err != syscall.EAGAIN
+	}
+	d.write = func(fd uintptr) bool {
+		d.out.n, d.out.err = writeFD(int(fd), d.out.buf)
+		return true
+	}
+	return d
+}
+
+type direct struct {
+	c           *net.TCPConn
+	rc          syscall.RawConn
+	read, write func(fd uintptr) bool // of in and out; made once, as they would be allocated
+	in, out     struct {
+		buf []byte
+		n   int
+		err error
+	}
+	busy bool // the last read filled its buffer: the monitor has to see to it that others run, too
+}
+
+func (d *direct) Read(b []byte) (n int, err error) {
+	if d.busy || len(b) == 0 {
+		n, err = d.c.Read(b)
+	} else {
+		n, err = d.readRaw(b)
+	}
+	d.busy = n == len(b)
+	return n, err
+}
+
+func (d *direct) readRaw(b []byte) (int, error) {
+	d.in.buf = b
+	switch err := d.rc.Read(d.read); {
+	case err != nil:
+		return 0, err
+	case d.in.err == syscall.EINTR:
+		return d.c.Read(b)
+	case d.in.err != nil:
+		return 0, &net.OpError{Op: "read", Net: "tcp", Source: d.c.LocalAddr(), Addr: d.c.RemoteAddr(), Err: d.in.err}
+	case d.in.n == 0:
+		return 0, io.EOF
+	}
+	return d.in.n, nil
+}
+
+func (d *direct) Write(b []byte) (int, error) {
+	d.out.buf = b
+	if err := d.rc.Write(d.write); err != nil {
+		return 0, err
+	}
+	n := max(d.out.n, 0)
+	if n == len(b) {
+		return n, nil
+	}
+	rest, err := d.c.Write(b[n:]) // waits, or fails and gives the reason
+	return n + rest, err
+}
+
+func (d *direct) Close() error { return d.c.Close() }

@@ -1,0 +1,40 @@
+package netio
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net"
+	"testing"
+)
+
+// More than a socket holds arrives whole, then the end; Close ends reads.
+func TestDirect(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	near, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	far, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	from, to := Direct(near), Direct(far)
+	want := bytes.Repeat([]byte("0123456"), 2<<20)
+	sent := make(chan error, 1)
+	go func() {
+		_, err := from.Write(want)
+		sent <- errors.Join(err, from.Close())
+	}()
+	got, err := io.ReadAll(to)
+	if err = errors.Join(err, <-sent, to.Close()); err != nil || !bytes.Equal(got, want) {
+		t.Fatalf("%d of %d bytes, %v", len(got), len(want), err)
+	}
+	if _, err := to.Read(got); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("Read after Close: %v", err)
+	}
+}
