@@ -139,7 +139,11 @@ func ParseFloat(b []byte) (float64, bool) {
 	if len(b) == 0 || len(b) > 512 || b[0] <= ' ' {
 		return 0, false
 	}
-	if n, ok := ParseInt(b); ok && n < 1<<53 && n > -1<<53 {
+	digits := b
+	for len(digits) > 1 && digits[0] == '0' && digits[1] != '-' {
+		digits = digits[1:]
+	}
+	if n, ok := ParseInt(digits); ok && n < 1<<53 && n > -1<<53 {
 		return float64(n), true
 	}
 	hex, exponent := false, false

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
@@ -477,7 +478,13 @@ func (c *Ctx) ExpireDue(o *store.Obj) {
 // is used, replication of the command itself.
 func (c *Ctx) Changed(i int, event string) {
 	c.Dirty++
-	c.Changes = append(c.Changes, Change{c.DB.Index(), c.key(i).Slot, c.Argv[i], event})
+	n := len(c.Changes)
+	if n == cap(c.Changes) {
+		c.Changes = slices.Grow(c.Changes, max(1, len(c.Keys)-n))
+	}
+	c.Changes = c.Changes[:n+1]
+	ch := &c.Changes[n] // filled in place: a literal would be built on the stack and copied
+	ch.DB, ch.Slot, ch.Key, ch.Event = c.DB.Index(), c.key(i).Slot, c.Argv[i], event
 }
 
 // ChangedKey is Changed for a key that is not an argument itself. key must stay valid until

@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"errors"
+	"slices"
 )
 
 // The default limits of a Parser, as Redis documents them.
@@ -260,11 +261,15 @@ func (p *Parser) careful(buf []byte, argv [][]byte) ([][]byte, int, error) {
 			p.need = end + 2 - len(b)
 			return argv, base, ErrMore
 		}
+		if n := len(p.spans); n == cap(p.spans) { // in few steps, although the count is only a claim
+			p.spans = slices.Grow(p.spans, int(min(p.left, int64(7*n+16))))
+		}
 		p.spans = append(p.spans, span{p.pos, end})
 		p.pos, p.inBulk = end+2, false // like Redis, do not check the two bytes
 		p.left--
 	}
 
+	argv = slices.Grow(argv, len(p.spans))
 	for _, s := range p.spans {
 		argv = append(argv, b[s.start:s.end:s.end])
 	}

@@ -3,6 +3,7 @@ package datatypes
 import (
 	"math"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
@@ -312,8 +313,11 @@ func listReplyRun(c *command.Ctx, p ds.LP, off, n int) int {
 	buf := c.Buf
 	i := 0
 	for end := p.End(); i < n && off < end; i++ {
-		buf = appendElem(buf, p.Get(off))
-		off = p.After(off)
+		if from, to := p.ShortText(off); to != 0 {
+			buf, off = resp.AppendBulk(buf, p[from:to]), to+1
+		} else {
+			buf, off = appendElem(buf, p.Get(off)), p.After(off)
+		}
 	}
 	c.Buf = buf
 	return i

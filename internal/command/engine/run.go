@@ -121,6 +121,9 @@ func (s *Session) runOne(p *planned) {
 		if p.n > 0 {
 			first, last, step = p.key.Arg, p.key.Arg+int(p.n)-1, 1
 		}
+		if last > first && last-first >= cap(c.Keys)*step {
+			c.Keys = make([]command.Key, 0, (last-first)/step+1)
+		}
 		c.Keys = append(c.Keys, p.key)
 		for i := first + step; i <= last && i < len(p.argv); i += step {
 			c.Keys = append(c.Keys, command.MakeKey(i, p.argv[i]))

@@ -359,16 +359,39 @@ func (s *Session) Need() int { return s.parser.Need() }
 
 // touch prefetches the memory that the commands of a batch will need.
 func (s *Session) touch(cmds int) {
-	n := 0
+	var of [maxBatch]uint8 // the command of each touch
+	n, members := 0, 0
 	for i := range s.batch[:cmds] {
-		if p := &s.batch[i]; p.has {
-			s.touches[n].Hash, s.touches[n].Slot = p.key.Hash, p.key.Slot
-			n++
+		p := &s.batch[i]
+		if !p.has {
+			continue
 		}
+		if p.member() != nil {
+			members++
+		} else if n > 0 && s.touches[n-1].Hash == p.key.Hash {
+			continue
+		}
+		s.touches[n].Hash, s.touches[n].Slot, of[n] = p.key.Hash, p.key.Slot, uint8(i)
+		n++
 	}
 	if n > 1 {
-		s.e.Store.DB(s.dbIndex).TouchAhead(s.touches[:n])
+		s.db().TouchAhead(s.touches[:n])
 	}
+	if members > 1 {
+		s.db().TouchMembers(s.touches[:n], func(i int) []byte { return s.batch[of[i]].member() })
+	}
+}
+
+// member guesses which field or member of its key the command looks up, nil for none.
+func (p *planned) member() []byte {
+	switch g := p.spec.Group; {
+	case len(p.argv) < 3 || p.spec.Flags&command.Fast == 0:
+	case g == command.Hash:
+		return p.argv[2]
+	case g == command.Set || g == command.SortedSet:
+		return p.argv[len(p.argv)-1]
+	}
+	return nil
 }
 
 // db returns the selected database.

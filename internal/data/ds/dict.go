@@ -116,15 +116,15 @@ func (d *Dict) purpose() mem.Purpose {
 // table is a view of one table: base is the offset of its first bucket, and a hash times
 // mul is a place.
 type table struct {
-	region []byte
-	base   uint64
-	mul    uint64
-	n      uint32
+	h    *mem.Heap
+	base uint64
+	mul  uint64
+	n    uint32
 }
 
 // tableOf returns the view of a table of n buckets; t is its word in Dict.
-func tableOf(region []byte, t uint64, n uint32) table {
-	return table{region, t & baseMask, mulOf(t), n}
+func tableOf(h *mem.Heap, t uint64, n uint32) table {
+	return table{h, t & baseMask, mulOf(t), n}
 }
 
 // mulOf returns the odd number that the hashes of a table are multiplied by.
@@ -134,7 +134,7 @@ func (t table) home(hash uint64) uint32 { return homeOf(hash*t.mul, t.n) }
 
 func (t table) bucket(i uint32) *bucket {
 	off := t.base + uint64(i)*bucketSize
-	return (*bucket)(unsafe.Pointer(&t.region[off : off+bucketSize][0]))
+	return (*bucket)(unsafe.Pointer(&t.h.Region()[off : off+bucketSize][0]))
 }
 
 func (t table) next(i uint32) uint32 {
@@ -150,8 +150,8 @@ func homeOf(e uint64, n uint32) uint32 { return uint32(e >> hashShift * uint64(n
 // firstPlace returns the lowest place24 whose home, among n, is b or higher.
 func firstPlace(b, n uint32) uint64 { return (uint64(b)<<hashBits + uint64(n) - 1) / uint64(n) }
 
-func (d *Dict) main(region []byte) table {
-	return tableOf(region, d.table, d.n)
+func (d *Dict) main(h *mem.Heap) table {
+	return tableOf(h, d.table, d.n)
 }
 
 // move is the state of an incremental resize, in the line after the new table.
@@ -168,14 +168,14 @@ func (d *Dict) move(region []byte) *move {
 }
 
 // of returns the table that holds the entries of hash, if there are any.
-func (d *Dict) of(region []byte, hash uint64) (t table, old bool) {
+func (d *Dict) of(h *mem.Heap, hash uint64) (t table, old bool) {
 	if d.table&dictMoving != 0 {
-		m := d.move(region)
-		if t = tableOf(region, m.old, m.n); t.home(hash) >= m.boundary {
+		m := d.move(h.Region())
+		if t = tableOf(h, m.old, m.n); t.home(hash) >= m.boundary {
 			return t, true
 		}
 	}
-	return d.main(region), false
+	return d.main(h), false
 }
 
 // Probe walks the entries that have the place24 of one hash. On average one in two
@@ -192,19 +192,20 @@ type Probe struct {
 	place uint64
 }
 
-// Probe starts a walk: p := d.Probe(h, hash); for p.Next() { ... p.Ref() ... }
-func (d *Dict) Probe(h *mem.Heap, hash uint64) Probe {
+// Probe starts a walk: for d.Probe(h, hash, &p); p.Next(); { ... p.Ref() ... }
+func (d *Dict) Probe(h *mem.Heap, hash uint64, p *Probe) {
 	if d.n == 0 {
-		return Probe{b: &noBucket}
+		p.b, p.hits = &noBucket, 0
+		return
 	}
-	region := h.Region()
-	base, n, place := d.table&baseMask, d.n, hash*mulOf(d.table)
+	t := d.main(h)
 	if d.table&dictMoving != 0 {
-		t, _ := d.of(region, hash)
-		base, n, place = t.base, t.n, hash*t.mul
+		t, _ = d.of(h, hash)
 	}
-	b := (*bucket)(unsafe.Pointer(&region[base+uint64(homeOf(place, n))*bucketSize:][:bucketSize][0]))
-	return Probe{b: b, hits: matches(b, place), n: n, h: h, base: base, place: place}
+	place := hash * t.mul
+	b := t.bucket(homeOf(place, t.n))
+	p.b, p.n, p.i, p.h, p.base, p.place = b, t.n, 0, h, t.base, place
+	p.hits = matches(b, place)
 }
 
 // noBucket stands in for the table of an empty Dict. Nothing writes to it.
@@ -222,7 +223,7 @@ func (p *Probe) Next() bool {
 
 // further moves on past full buckets to one with a match, or returns false at the end.
 func (p *Probe) further() bool {
-	t := table{region: p.h.Region(), base: p.base, n: p.n}
+	t := table{h: p.h, base: p.base, n: p.n}
 	at := homeOf(p.place, t.n)
 	for p.b[7] != 0 {
 		if p.i++; p.i == t.n {
@@ -286,7 +287,7 @@ func (d *Dict) Insert(a Arena, hash uint64, ref mem.Ref, flag bool, of HashOf) {
 	if d.used >= roomOf(d.n) {
 		d.resize(a, grown(d.n), nil)
 	}
-	t, old := d.of(a.Region(), hash)
+	t, old := d.of(a.Heap, hash)
 	if old {
 		d.move(a.Region()).used++
 	}
@@ -326,7 +327,7 @@ func (d *Dict) SetFlag(a Arena, hash uint64, ref mem.Ref, on bool) {
 
 // entry returns the place of an entry that must be there.
 func (d *Dict) entry(a Arena, hash uint64, ref mem.Ref) *uint64 {
-	t, _ := d.of(a.Region(), hash)
+	t, _ := d.of(a.Heap, hash)
 	i, k := t.find(hash, ref)
 	return &t.bucket(i)[k]
 }
@@ -335,7 +336,7 @@ func (d *Dict) entry(a Arena, hash uint64, ref mem.Ref) *uint64 {
 // Removing the last entry frees the table too.
 func (d *Dict) Remove(a Arena, hash uint64, ref mem.Ref, of HashOf) {
 	d.step(a, of)
-	t, old := d.of(a.Region(), hash)
+	t, old := d.of(a.Heap, hash)
 	i, k := t.find(hash, ref)
 	t.take(i, k)
 	d.used--
@@ -483,6 +484,18 @@ func (d *Dict) Bucket(region []byte, hash uint64) (off, place uint64, ok bool) {
 	return off, place, off+bucketSize <= size
 }
 
+// Peek looks at a line that Bucket has returned, likewise without a lock. It returns what the first
+// entry with that place points to, which may be nonsense, or 0. more says that the search would go
+// on in the next line.
+func Peek(region []byte, off, place uint64) (ref uint64, more bool) {
+	b := (*bucket)(unsafe.Pointer(&region[off : off+bucketSize][0]))
+	hits := matches(b, place)
+	if hits == 0 {
+		return 0, b[7] != 0
+	}
+	return uint64(refOf(b[bits.TrailingZeros8(hits)&7])), false
+}
+
 // MemUsed returns the bytes of the tables.
 func (d *Dict) MemUsed(h *mem.Heap) int {
 	if d.n == 0 {
@@ -503,12 +516,12 @@ func (d *Dict) Check(h *mem.Heap) error {
 		}
 		return nil
 	}
-	t := d.main(h.Region())
+	t := d.main(h)
 	lines := uint64(d.n)
 	var old uint64
 	if d.table&dictMoving != 0 {
 		m := d.move(h.Region())
-		from := tableOf(h.Region(), m.old, m.n)
+		from := tableOf(h, m.old, m.n)
 		if m.boundary >= m.n {
 			return fmt.Errorf("ds: dict %+v: moving past the end: %+v", *d, *m)
 		}

@@ -28,7 +28,8 @@ func benchDict(b *testing.B, n int) (Arena, *Dict) {
 }
 
 func lookup(a Arena, d *Dict, key uint64) bool {
-	for p := d.Probe(a.Heap, mix(key)); p.Next(); {
+	var p Probe
+	for d.Probe(a.Heap, mix(key), &p); p.Next(); {
 		r := a.Region()[p.Ref():]
 		if uint64(r[0])|uint64(r[1])<<8|uint64(r[2])<<16|uint64(r[3])<<24 == key {
 			return true
@@ -73,7 +74,8 @@ func BenchmarkDictProbeTouched(b *testing.B) {
 				}
 			}
 			for i, k := range keys {
-				if p := d.Probe(a.Heap, mix(k)); p.Next() {
+				var p Probe
+				if d.Probe(a.Heap, mix(k), &p); p.Next() {
 					refs[i] = uint64(p.Ref())
 				}
 			}

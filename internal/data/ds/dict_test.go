@@ -95,7 +95,8 @@ func (m *dictModel) replace(i int) {
 
 func (m *dictModel) has(hash uint64, ref mem.Ref) (has, flag bool) {
 	n := 0
-	for p := m.d.Probe(m.a.Heap, hash); p.Next(); {
+	var p Probe
+	for m.d.Probe(m.a.Heap, hash, &p); p.Next(); {
 		if p.Ref() == ref {
 			n++
 			flag = p.Flag()
@@ -414,7 +415,7 @@ func TestDictBucketHint(t *testing.T) {
 	for len(m.refs) < 50000 {
 		ref := m.insert(false)
 		off, place, ok := m.d.Bucket(region, m.at(ref))
-		want, _ := m.d.of(region, m.at(ref))
+		want, _ := m.d.of(m.a.Heap, m.at(ref))
 		if w := want.base + bucketSize*uint64(want.home(m.at(ref))); !ok || off != w || place != spread(ref) {
 			t.Fatalf("Bucket = %#x %#x %v, want %#x %#x", off, place, ok, w, spread(ref))
 		}
@@ -466,7 +467,8 @@ func TestDictNoGarbage(t *testing.T) {
 	h := m.at(m.refs[500])
 	sum := mem.Ref(0)
 	if n := testing.AllocsPerRun(100, func() {
-		for p := m.d.Probe(m.a.Heap, h); p.Next(); {
+		var p Probe
+		for m.d.Probe(m.a.Heap, h, &p); p.Next(); {
 			sum += p.Ref()
 		}
 		m.d.Insert(m.a, h, 1<<30, true, nil)

@@ -11,10 +11,10 @@ import (
 // longestWay returns how many full buckets follow one another in the table at most: what
 // a search for an entry may have to pass.
 func (d *Dict) longestWay(h *mem.Heap) (most int) {
-	tables := []table{d.main(h.Region())}
+	tables := []table{d.main(h)}
 	if d.table&dictMoving != 0 {
 		m := d.move(h.Region())
-		tables = append(tables, tableOf(h.Region(), m.old, m.n))
+		tables = append(tables, tableOf(h, m.old, m.n))
 	}
 	for _, t := range tables {
 		run := 0

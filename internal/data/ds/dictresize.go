@@ -71,7 +71,7 @@ func (d *Dict) mayShrink(a Arena, of HashOf) {
 	if n <= fewBuckets {
 		of = nil
 	} else {
-		need, even := d.main(a.Region()).density(used)
+		need, even := d.main(a.Heap).density(used)
 		switch {
 		case even && need <= n+n/2:
 			of = nil
@@ -154,7 +154,7 @@ func (d *Dict) resize(a Arena, n uint32, of HashOf) {
 		*d.move(a.Region()) = move{old: was.table &^ (dictNodes | dictMoving), n: was.n, used: uint64(was.used)}
 		return
 	}
-	from, to := was.main(a.Region()), d.main(a.Region())
+	from, to := was.main(a.Heap), d.main(a.Heap)
 	for i := range from.n {
 		for _, e := range from.bucket(i) {
 			if e == 0 {
@@ -173,7 +173,7 @@ func (t table) entry(e, mul uint64, of HashOf) uint64 {
 	if mul == t.mul {
 		return e
 	}
-	return makeEntry(of(t.region, refOf(e))*t.mul, refOf(e), e&flagBit != 0)
+	return makeEntry(of(t.h.Region(), refOf(e))*t.mul, refOf(e), e&flagBit != 0)
 }
 
 // Reserve makes room for n entries in all, so that loading them does not grow the table
@@ -202,7 +202,7 @@ func (d *Dict) step(a Arena, of HashOf) {
 // moveBucket moves the entries of one home bucket to the new table.
 func (d *Dict) moveBucket(a Arena, of HashOf) {
 	m := d.move(a.Region())
-	from, to := tableOf(a.Region(), m.old, m.n), d.main(a.Region())
+	from, to := tableOf(a.Heap, m.old, m.n), d.main(a.Heap)
 	home := m.boundary
 	for i := home; ; {
 		b := from.bucket(i)

@@ -25,11 +25,11 @@ func (d *Dict) Scan(h *mem.Heap, cursor uint64, fn func(ref mem.Ref, flag bool))
 	if d.n == 0 || cursor >= CursorEnd {
 		return 0
 	}
-	t, tag, end := d.main(h.Region()), tagOf(d.table), uint64(1<<hashBits)
+	t, tag, end := d.main(h), tagOf(d.table), uint64(1<<hashBits)
 	old, m := table{}, &move{}
 	if d.table&dictMoving != 0 {
 		m = d.move(h.Region())
-		old = tableOf(h.Region(), m.old, m.n)
+		old = tableOf(h, m.old, m.n)
 	}
 	// The old order comes first, unless the scan has finished it.
 	reseeded := old.n > 0 && old.mul != t.mul && cursor>>hashBits != tag
@@ -75,8 +75,8 @@ func (d *Dict) Scan(h *mem.Heap, cursor uint64, fn func(ref mem.Ref, flag bool))
 
 // passed reports whether a scan that is at cursor has already visited the entry that is
 // now there with hash. At CursorEnd it has visited all.
-func (d *Dict) passed(region []byte, cursor, hash uint64) bool {
-	t, old := d.of(region, hash)
+func (d *Dict) passed(h *mem.Heap, cursor, hash uint64) bool {
+	t, old := d.of(h, hash)
 	tag, place := cursor>>hashBits, cursor&(1<<hashBits-1)
 	switch {
 	case cursor == CursorEnd:
@@ -85,7 +85,7 @@ func (d *Dict) passed(region []byte, cursor, hash uint64) bool {
 		if tag == tagOf(d.table) {
 			return true
 		}
-		return tag == tagOf(d.move(region).old) && hash*t.mul>>hashShift < place
+		return tag == tagOf(d.move(h.Region()).old) && hash*t.mul>>hashShift < place
 	}
 	return tag == tagOf(d.table) && hash*t.mul>>hashShift < place
 }
@@ -96,10 +96,10 @@ func (d *Dict) WalkFrom(h *mem.Heap, rnd uint64, fn func(ref mem.Ref, flag bool)
 	if d.used == 0 {
 		return
 	}
-	tables := [2]table{d.main(h.Region())}
+	tables := [2]table{d.main(h)}
 	if d.table&dictMoving != 0 {
 		m := d.move(h.Region())
-		tables[1] = tableOf(h.Region(), m.old, m.n)
+		tables[1] = tableOf(h, m.old, m.n)
 	}
 	all := tables[0].n + tables[1].n
 	at, _ := bits.Mul64(rnd, uint64(all))
@@ -127,10 +127,10 @@ func (d *Dict) Random(h *mem.Heap, rnd uint64) (mem.Ref, bool) {
 	if d.used == 0 {
 		return 0, false
 	}
-	t, old := d.main(h.Region()), table{}
+	t, old := d.main(h), table{}
 	if d.table&dictMoving != 0 {
 		m := d.move(h.Region())
-		old = tableOf(h.Region(), m.old, m.n)
+		old = tableOf(h, m.old, m.n)
 	}
 	// Pick random positions until one holds an entry. No table stays less than 30 % full
 	// for long, but one of a single bucket may have one entry.

@@ -28,7 +28,7 @@ import (
 //     small and doubles.
 type idTree struct {
 	a   Arena
-	hdr []byte
+	hdr *[idTreeHeader]byte
 }
 
 const (
@@ -65,10 +65,10 @@ type idPath struct {
 	pos  int
 }
 
-func openIDTree(a Arena, hdr []byte) idTree { return idTree{a, hdr[:idTreeHeader:idTreeHeader]} }
+func openIDTree(a Arena, hdr []byte) idTree { return idTree{a, (*[idTreeHeader]byte)(hdr)} }
 
-func (t idTree) root() mem.Ref     { return mem.Ref(binary.LittleEndian.Uint64(t.hdr)) }
-func (t idTree) setRoot(r mem.Ref) { binary.LittleEndian.PutUint64(t.hdr, uint64(r)) }
+func (t idTree) root() mem.Ref     { return mem.Ref(binary.LittleEndian.Uint64(t.hdr[:])) }
+func (t idTree) setRoot(r mem.Ref) { binary.LittleEndian.PutUint64(t.hdr[:], uint64(r)) }
 
 // Len returns the number of entries.
 func (t idTree) Len() int { return int(binary.LittleEndian.Uint64(t.hdr[8:])) }
@@ -374,7 +374,7 @@ func (t idTree) free() {
 	if r := t.root(); r != 0 {
 		t.freeNode(r)
 	}
-	clear(t.hdr)
+	clear(t.hdr[:])
 }
 
 func (t idTree) freeNode(r mem.Ref) {

@@ -246,6 +246,17 @@ func (p LP) Get(off int) Elem {
 	panic(fmt.Sprintf("ds: listpack of %d bytes: no element at %d (byte %#x)", len(p), off, b))
 }
 
+// ShortText returns the bounds of the element at off if it is a string of up to 125 bytes, as most
+// are; the next element is at to+1 then. For any other, to is 0.
+func (p LP) ShortText(off int) (from, to int) {
+	if b := p[off]; b&0xc0 == 0x80 {
+		return off + 1, off + 1 + int(b&0x3f)
+	} else if b == 0xe0 && p[off+1] <= 125 {
+		return off + 2, off + 2 + int(p[off+1])
+	}
+	return 0, 0
+}
+
 // Int returns the integer at off, and false if a string is there.
 func (p LP) Int(off int) (int64, bool) {
 	switch b := p[off]; {

@@ -20,12 +20,19 @@ const (
 )
 
 // lpEncode chooses the shortest form: an integer if the text is one.
-func lpEncode(elem []byte) lpEnc {
-	if v, ok := ParseInt(elem); ok {
-		return lpEncodeInt(v)
+func lpEncode(elem []byte) (e lpEnc) {
+	e.body = elem
+	e.encode()
+	return e
+}
+
+// encode is lpEncode of e.body, without a copy of the result.
+func (e *lpEnc) encode() {
+	if v, ok := ParseInt(e.body); ok {
+		*e = lpEncodeInt(v)
+		return
 	}
-	e := lpEnc{body: elem}
-	switch n := len(elem); {
+	switch n := len(e.body); {
 	case n < 64:
 		e.head[0], e.n = 0x80|byte(n), 1
 	case n < 4096:
@@ -34,7 +41,6 @@ func lpEncode(elem []byte) lpEnc {
 		e.head[0], e.n = 0xf0, 5
 		binary.LittleEndian.PutUint32(e.head[1:], uint32(n))
 	}
-	return e
 }
 
 func lpEncodeInt(v int64) (e lpEnc) {
@@ -65,7 +71,9 @@ func (e *lpEnc) size() int {
 
 // put writes the element at the start of dst and returns its size.
 func (e *lpEnc) put(dst []byte) int {
-	copy(dst, e.head[:e.n])
+	for i := range e.n {
+		dst[i] = e.head[i]
+	}
 	n := e.n + copy(dst[e.n:], e.body)
 	if n <= 127 {
 		dst[n] = byte(n)

@@ -66,21 +66,21 @@ func ListNodeFits(fill, bytes, count int) bool {
 // record that hdr lies in changes.
 type Quicklist struct {
 	a   Arena
-	hdr []byte
+	hdr *[QuicklistHeader]byte
 }
 
 // InitQuicklist makes hdr the header of an empty quicklist.
 func InitQuicklist(a Arena, hdr []byte) Quicklist {
 	clear(hdr[:QuicklistHeader])
-	return Quicklist{a, hdr[:QuicklistHeader]}
+	return Quicklist{a, (*[QuicklistHeader]byte)(hdr)}
 }
 
 // OpenQuicklist returns a handle on the quicklist with that header.
-func OpenQuicklist(a Arena, hdr []byte) Quicklist { return Quicklist{a, hdr[:QuicklistHeader]} }
+func OpenQuicklist(a Arena, hdr []byte) Quicklist { return Quicklist{a, (*[QuicklistHeader]byte)(hdr)} }
 
-func (q Quicklist) head() mem.Ref      { return mem.Ref(binary.LittleEndian.Uint64(q.hdr)) }
+func (q Quicklist) head() mem.Ref      { return mem.Ref(binary.LittleEndian.Uint64(q.hdr[:])) }
 func (q Quicklist) tail() mem.Ref      { return mem.Ref(binary.LittleEndian.Uint64(q.hdr[8:])) }
-func (q Quicklist) setHead(r mem.Ref)  { binary.LittleEndian.PutUint64(q.hdr, uint64(r)) }
+func (q Quicklist) setHead(r mem.Ref)  { binary.LittleEndian.PutUint64(q.hdr[:], uint64(r)) }
 func (q Quicklist) setTail(r mem.Ref)  { binary.LittleEndian.PutUint64(q.hdr[8:], uint64(r)) }
 func (q Quicklist) setLen(n int)       { binary.LittleEndian.PutUint64(q.hdr[16:], uint64(n)) }
 func (q Quicklist) setNodeCount(n int) { binary.LittleEndian.PutUint32(q.hdr[24:], uint32(n)) }
@@ -123,7 +123,8 @@ func (n qlNode) data() []byte {
 // PushHead adds an element at the front; fill is list-max-listpack-size.
 func (q Quicklist) PushHead(elem []byte, fill int) {
 	q.setFill(fill)
-	if e, ok := q.packable(elem); !ok {
+	e := lpEnc{body: elem}
+	if !q.packable(&e) {
 		q.newPlain(0, q.head(), elem)
 	} else if h := q.head(); !q.putIn(h, lpHeader, &e) {
 		q.tighten(h)
@@ -134,7 +135,8 @@ func (q Quicklist) PushHead(elem []byte, fill int) {
 // PushTail adds an element at the end; fill is list-max-listpack-size.
 func (q Quicklist) PushTail(elem []byte, fill int) {
 	q.setFill(fill)
-	if e, ok := q.packable(elem); !ok {
+	e := lpEnc{body: elem}
+	if !q.packable(&e) {
 		q.newPlain(q.tail(), 0, elem)
 	} else if t := q.tail(); !q.putIn(t, -1, &e) {
 		q.tighten(t)
@@ -206,13 +208,13 @@ func (q Quicklist) mustNotBeEmpty(r mem.Ref) mem.Ref {
 	return r
 }
 
-// packable encodes elem unless it is too large for a packed node.
-func (q Quicklist) packable(elem []byte) (e lpEnc, ok bool) {
-	maxBytes, _ := ListNodeLimits(q.fill())
-	if len(elem) > maxBytes {
-		return e, false
+// packable encodes e, unless it is too large to share a node.
+func (q Quicklist) packable(e *lpEnc) bool {
+	if maxBytes, _ := ListNodeLimits(q.fill()); len(e.body) > maxBytes {
+		return false
 	}
-	return lpEncode(elem), true
+	e.encode()
+	return true
 }
 
 // putIn adds an element at off (-1: the end) of node r, if r is a packed node with room
@@ -591,7 +593,7 @@ func (q Quicklist) Free() {
 		q.a.Free(q.a.Shard, r, mem.Nodes)
 		r = next
 	}
-	clear(q.hdr)
+	clear(q.hdr[:])
 }
 
 // MemUsed returns the bytes of memory the nodes hold. O(nodes).

@@ -138,7 +138,8 @@ func (it *ListIter) Replace(elem []byte, fill int) {
 	q := it.q
 	q.setFill(fill)
 	n := q.node(it.node)
-	e, ok := q.packable(elem)
+	e := lpEnc{body: elem}
+	ok := q.packable(&e)
 	if ok && !n.plain() {
 		del, ins := LP(n.data()).After(it.off)-it.off, e.size()
 		if ins <= del || n.count() == 1 || ListNodeFits(fill, qlNodeHeader+n.used()-del+ins, n.count()) {
@@ -178,7 +179,8 @@ func (q Quicklist) insert(r mem.Ref, off int, after bool, elem []byte) {
 		}
 		atLeft, atRight = off == lpHeader, off == n.used()-1
 	}
-	e, packable := q.packable(elem)
+	e := lpEnc{body: elem}
+	packable := q.packable(&e)
 	if packable && q.putIn(r, off, &e) {
 		return
 	}

@@ -153,7 +153,7 @@ func (t Table) changing(hash uint64, ref mem.Ref, at int64) {
 	if r == nil || r.skipped(ref) {
 		return
 	}
-	if d := t.dict(); d.passed(t.a.Region(), r.cursor, hash) {
+	if d := t.dict(); d.passed(t.a.Heap, r.cursor, hash) {
 		return
 	}
 	field, value := t.pair(ref)

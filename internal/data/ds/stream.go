@@ -38,7 +38,7 @@ const (
 // that hdr lies in changes.
 type Stream struct {
 	a   Arena
-	hdr []byte
+	hdr *[StreamHeader]byte
 }
 
 // InitStream makes hdr the header of an empty stream.
@@ -48,9 +48,9 @@ func InitStream(a Arena, hdr []byte) Stream {
 }
 
 // OpenStream returns a handle on the stream with that header.
-func OpenStream(a Arena, hdr []byte) Stream { return Stream{a, hdr[:StreamHeader:StreamHeader]} }
+func OpenStream(a Arena, hdr []byte) Stream { return Stream{a, (*[StreamHeader]byte)(hdr)} }
 
-func (s Stream) tree() idTree { return openIDTree(s.a, s.hdr) }
+func (s Stream) tree() idTree { return openIDTree(s.a, s.hdr[:]) }
 
 func (s Stream) u64(off int) uint64       { return binary.LittleEndian.Uint64(s.hdr[off:]) }
 func (s Stream) setU64(off int, v uint64) { binary.LittleEndian.PutUint64(s.hdr[off:], v) }
@@ -587,7 +587,7 @@ func (s Stream) Free() {
 		s.a.Free(s.a.Shard, it.ref(), mem.Nodes)
 	}
 	s.tree().free()
-	clear(s.hdr)
+	clear(s.hdr[:])
 }
 
 // MemUsed returns the bytes the stream owns besides its header. O(nodes + pending

@@ -32,7 +32,7 @@ import (
 // and values passed in are copied; they must not be views of the same table.
 type Table struct {
 	a   Arena
-	hdr []byte
+	hdr *[TableHeader]byte
 }
 
 // TableHeader is the number of bytes a table takes in its record.
@@ -48,10 +48,10 @@ func InitTable(a Arena, hdr []byte) Table {
 }
 
 // OpenTable returns a handle on the table whose header is hdr.
-func OpenTable(a Arena, hdr []byte) Table { return Table{a, hdr[:TableHeader:TableHeader]} }
+func OpenTable(a Arena, hdr []byte) Table { return Table{a, (*[TableHeader]byte)(hdr)} }
 
-func (t Table) dict() Dict     { return LoadDict(t.hdr) }
-func (t Table) store(d *Dict)  { d.Store(t.hdr) }
+func (t Table) dict() Dict     { return LoadDict(t.hdr[:]) }
+func (t Table) store(d *Dict)  { d.Store(t.hdr[:]) }
 func (t Table) pairBytes() int { return int(binary.LittleEndian.Uint64(t.hdr[DictSize:])) }
 func (t Table) addPairBytes(n int) {
 	binary.LittleEndian.PutUint64(t.hdr[DictSize:], uint64(t.pairBytes()+n))
@@ -254,7 +254,8 @@ func (t Table) Check() error {
 // find returns the pair of a field and its value, or 0 if there is none.
 func (t Table) find(d *Dict, hash uint64, field []byte) (mem.Ref, []byte) {
 	region := t.a.Region()
-	for c := d.Probe(t.a.Heap, hash); c.Next(); {
+	var c Probe
+	for d.Probe(t.a.Heap, hash, &c); c.Next(); {
 		b := region[c.Ref():]
 		if f0, f1, v1 := pairBounds(b); string(b[f0:f1]) == string(field) {
 			return c.Ref(), b[f1:v1:v1]

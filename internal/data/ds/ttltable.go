@@ -60,7 +60,8 @@ func (t TTLTable) First() (field []byte) {
 // findPair returns a field's pair, its value and its time.
 func (t TTLTable) findPair(d *Dict, hash uint64, field []byte) (ref mem.Ref, value []byte, at int64) {
 	region := t.a.Region()
-	for c := d.Probe(t.a.Heap, hash); c.Next(); {
+	var c Probe
+	for d.Probe(t.a.Heap, hash, &c); c.Next(); {
 		b := region[c.Ref():]
 		if f0, f1, v1 := pairBounds(b); string(b[f0:f1]) == string(field) {
 			if c.Flag() {

@@ -36,7 +36,7 @@ const ZSetHeader = DictSize + 16
 // record that hdr lies in changes. Its methods do not allocate on the Go heap.
 type ZSet struct {
 	a   Arena
-	hdr []byte
+	hdr *[ZSetHeader]byte
 }
 
 // InitZSet makes hdr the header of an empty sorted set.
@@ -44,11 +44,11 @@ func InitZSet(a Arena, hdr []byte) ZSet {
 	clear(hdr[:ZSetHeader])
 	d := NewDict(mem.Nodes)
 	d.Store(hdr)
-	return ZSet{a, hdr[:ZSetHeader]}
+	return ZSet{a, (*[ZSetHeader]byte)(hdr)}
 }
 
 // OpenZSet returns a handle on the sorted set with that header.
-func OpenZSet(a Arena, hdr []byte) ZSet { return ZSet{a, hdr[:ZSetHeader]} }
+func OpenZSet(a Arena, hdr []byte) ZSet { return ZSet{a, (*[ZSetHeader]byte)(hdr)} }
 
 func (z ZSet) root() mem.Ref     { return mem.Ref(binary.LittleEndian.Uint64(z.hdr[DictSize:])) }
 func (z ZSet) setRoot(r mem.Ref) { binary.LittleEndian.PutUint64(z.hdr[DictSize:], uint64(r)) }
@@ -72,7 +72,7 @@ func (z ZSet) free(r mem.Ref) {
 
 // Len returns the number of members.
 func (z ZSet) Len() int {
-	d := LoadDict(z.hdr)
+	d := LoadDict(z.hdr[:])
 	return d.Len()
 }
 
@@ -113,8 +113,8 @@ func (z ZSet) newRecord(member []byte, score float64) mem.Ref {
 
 // find returns a member's record, 0 if there is none.
 func (z ZSet) find(d *Dict, hash uint64, member []byte) mem.Ref {
-	p := d.Probe(z.a.Heap, hash)
-	for p.Next() {
+	var p Probe
+	for d.Probe(z.a.Heap, hash, &p); p.Next(); {
 		if r := p.Ref(); bytes.Equal(z.member(r), member) {
 			return r
 		}
@@ -124,7 +124,7 @@ func (z ZSet) find(d *Dict, hash uint64, member []byte) mem.Ref {
 
 // Score returns a member's score.
 func (z ZSet) Score(member []byte) (score float64, ok bool) {
-	d := LoadDict(z.hdr)
+	d := LoadDict(z.hdr[:])
 	r := z.find(&d, Hash(member), member)
 	if r == 0 {
 		return 0, false
@@ -136,12 +136,12 @@ func (z ZSet) Score(member []byte) (score float64, ok bool) {
 // there with another score. O(log n); O(1) after the search if the member keeps its
 // place.
 func (z ZSet) Set(member []byte, score float64) (added, changed bool) {
-	d, hash := LoadDict(z.hdr), Hash(member)
+	d, hash := LoadDict(z.hdr[:]), Hash(member)
 	r := z.find(&d, hash, member)
 	if r == 0 {
 		r = z.newRecord(member, score)
 		d.Insert(z.a, hash, r, false, memberHash)
-		d.Store(z.hdr)
+		d.Store(z.hdr[:])
 		z.treeInsert(score, r)
 		z.a.Reading.born(r)
 		return true, false
@@ -165,7 +165,7 @@ func (z ZSet) Set(member []byte, score float64) (added, changed bool) {
 
 // Delete removes a member and reports whether it was there.
 func (z ZSet) Delete(member []byte) bool {
-	d, hash := LoadDict(z.hdr), Hash(member)
+	d, hash := LoadDict(z.hdr[:]), Hash(member)
 	r := z.find(&d, hash, member)
 	if r == 0 {
 		return false
@@ -175,7 +175,7 @@ func (z ZSet) Delete(member []byte) bool {
 	z.treeFind(&path, z.score(r), r)
 	z.treeRemove(&path)
 	d.Remove(z.a, hash, r, memberHash)
-	d.Store(z.hdr)
+	d.Store(z.hdr[:])
 	z.free(r)
 	return true
 }
@@ -183,7 +183,7 @@ func (z ZSet) Delete(member []byte) bool {
 // DeleteRange removes n members from rank start on, or fewer if there are not that many.
 // O(n log n). With CountBelow it deletes by score, with CountBelowLex by member.
 func (z ZSet) DeleteRange(start, n int) {
-	d := LoadDict(z.hdr)
+	d := LoadDict(z.hdr[:])
 	for n = min(n, d.Len()-start); n > 0; n-- {
 		var path zpath
 		z.treeByRank(&path, start)
@@ -193,12 +193,12 @@ func (z ZSet) DeleteRange(start, n int) {
 		d.Remove(z.a, Hash(z.member(r)), r, memberHash)
 		z.free(r)
 	}
-	d.Store(z.hdr)
+	d.Store(z.hdr[:])
 }
 
 // Rank returns how many members are before member.
 func (z ZSet) Rank(member []byte) (rank int, ok bool) {
-	d := LoadDict(z.hdr)
+	d := LoadDict(z.hdr[:])
 	r := z.find(&d, Hash(member), member)
 	if r == 0 {
 		return 0, false
@@ -395,7 +395,7 @@ func (z ZSet) Random(rnd uint64) (member []byte, score float64) {
 // scan, and is returned at its end. A member that is there from the start to the end of a
 // scan is visited at least once.
 func (z ZSet) Scan(cursor uint64, fn func(member []byte, score float64)) (next uint64) {
-	d := LoadDict(z.hdr)
+	d := LoadDict(z.hdr[:])
 	return d.Scan(z.a.Heap, cursor, func(r mem.Ref, _ bool) { fn(z.member(r), z.score(r)) })
 }
 
@@ -405,21 +405,21 @@ func (z ZSet) Free() {
 		z.free(z.leaf(it.leaf).ref[it.pos])
 	}
 	z.treeFree(z.root())
-	d := LoadDict(z.hdr)
+	d := LoadDict(z.hdr[:])
 	d.Free(z.a)
-	InitZSet(z.a, z.hdr)
+	InitZSet(z.a, z.hdr[:])
 }
 
 // MemUsed returns the bytes of memory the set holds besides its header.
 func (z ZSet) MemUsed() int {
-	d := LoadDict(z.hdr)
+	d := LoadDict(z.hdr[:])
 	return d.MemUsed(z.a.Heap) + z.ownBytes()
 }
 
 // Check verifies the tree's shape, counts and order, and that table and tree
 // hold the same records.
 func (z ZSet) Check() error {
-	d := LoadDict(z.hdr)
+	d := LoadDict(z.hdr[:])
 	if err := d.Check(z.a.Heap); err != nil {
 		return err
 	}

@@ -116,15 +116,7 @@ func (z ZSet) treeSeek(path *zpath, b *zbound) (rank int) {
 	}
 	for z.level(r) > 0 {
 		n := z.inner(r)
-		lo, hi := 1, int(n.count) // child lo-1's first entry is before b, or lo is 1
-		for lo < hi {
-			mid := (lo + hi) / 2
-			if z.before(b, n.score[mid], n.ref[mid]) {
-				lo = mid + 1
-			} else {
-				hi = mid
-			}
-		}
+		lo := 1 + z.countBefore(b, n.score[1:n.count], n.ref[1:n.count])
 		path.push(r, lo-1)
 		for _, s := range n.size[:lo-1] {
 			rank += int(s)
@@ -132,17 +124,38 @@ func (z ZSet) treeSeek(path *zpath, b *zbound) (rank int) {
 		r = n.child[lo-1]
 	}
 	n := z.leaf(r)
-	lo, hi := 0, int(n.count)
+	path.leaf, path.pos = r, z.countBefore(b, n.score[:n.count], n.ref[:n.count])
+	return rank + path.pos
+}
+
+// countBefore returns how many entries of a node are before b. Scores are counted, every fourth one
+// first, and not searched by halves: no branch is mispredicted, and all lines are fetched at once.
+func (z ZSet) countBefore(b *zbound, scores []float64, refs []mem.Ref) int {
+	lo, hi := 0, len(scores)
+	if b.kind != zbyMember {
+		below := func(s float64) (n int) {
+			if s < b.score {
+				n = 1
+			}
+			return n
+		}
+		for i := 3; i < len(scores); i += 4 {
+			lo += 4 * below(scores[i])
+		}
+		for _, s := range scores[lo:min(lo+3, hi)] {
+			lo += below(s)
+		}
+		for hi = lo; hi < len(scores) && scores[hi] == b.score; hi++ {
+		}
+	}
 	for lo < hi {
-		mid := (lo + hi) / 2
-		if z.before(b, n.score[mid], n.ref[mid]) {
+		if mid := (lo + hi) / 2; z.before(b, scores[mid], refs[mid]) {
 			lo = mid + 1
 		} else {
 			hi = mid
 		}
 	}
-	path.leaf, path.pos = r, lo
-	return rank + lo
+	return lo
 }
 
 // treeFind finds the entry of record r, which is in the tree with that score,
@@ -260,8 +273,9 @@ func (z ZSet) treeInsert(score float64, r mem.Ref) {
 	for l := path.n - 1; l >= 0; l-- {
 		n, i := z.inner(path.node[l]), path.idx[l]
 		if split == 0 {
-			n.size[i]++
-			n.score[i], n.ref[i] = z.first(child)
+			if n.size[i]++; path.pos == 0 {
+				n.score[i], n.ref[i] = z.first(child)
+			}
 		} else {
 			z.set(n, i, child)
 			atEnd := l == 0 || path.isLast(z, l-1)
@@ -388,8 +402,9 @@ func (z ZSet) treeRemove(path *zpath) {
 		case c == 0:
 			z.dropChild(n, i)
 		default:
-			n.size[i]--
-			n.score[i], n.ref[i] = z.first(child)
+			if n.size[i]--; path.pos == 0 {
+				n.score[i], n.ref[i] = z.first(child)
+			}
 			if c < zleafCap/3 {
 				z.refill(n, i)
 			}

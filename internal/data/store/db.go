@@ -39,9 +39,8 @@ func (db *DB) Index() int { return db.index }
 // Find points o at key and reports whether it exists. An expired key exists
 // until someone deletes it.
 func (db *DB) Find(slot uint16, hash uint64, key []byte, o *Obj) bool {
-	h := db.st.Heap
-	p := db.slot(slot).dict.Probe(h, hash)
-	for p.Next() {
+	var p ds.Probe
+	for db.slot(slot).dict.Probe(db.st.Heap, hash, &p); p.Next(); {
 		o.open(db, slot, hash, p.Ref())
 		if bytes.Equal(o.rec[o.keyOff:o.valOff], key) {
 			return true

@@ -1,9 +1,9 @@
 package store
 
 import (
-	"encoding/binary"
 	"unsafe"
 
+	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 )
 
@@ -30,42 +30,88 @@ func (db *DB) TouchAhead(keys []Touch) {
 	if raceEnabled {
 		return
 	}
-	var addrs [MaxTouch]uintptr
+	var addrs [2 * MaxTouch]uintptr
 	table := db.table
 	region := db.st.Heap.Region()
-	base := uintptr(unsafe.Pointer(unsafe.SliceData(region)))
 	for i := range keys {
-		addrs[i] = uintptr(unsafe.Pointer(&table[keys[i].Slot&(Slots-1)]))
+		addrs[2*i] = uintptr(unsafe.Pointer(&table[keys[i].Slot&(Slots-1)]))
+		addrs[2*i+1] = uintptr(unsafe.Pointer(&db.st.stripes[StripeOf(keys[i].Slot)]))
 	}
-	mem.Prefetch(addrs[:len(keys)])
+	mem.Prefetch(addrs[:2*len(keys)])
 	for i := range keys {
-		addrs[i] = uintptr(unsafe.Pointer(&db.st.stripes[StripeOf(keys[i].Slot)]))
+		keys[i].aim(region, &table[keys[i].Slot&(Slots-1)].dict)
 	}
-	mem.Prefetch(addrs[:len(keys)])
+	fetch(region, keys, &addrs)
+}
+
+// TouchMembers goes on where TouchAhead has left keys: of each that is a big hash, set or sorted
+// set it brings into the cache what a look-up of member(i) will read, unless that is nil. keys are
+// spoilt by it.
+func (db *DB) TouchMembers(keys []Touch, member func(i int) []byte) {
+	if raceEnabled {
+		return
+	}
+	region, n := db.st.Heap.Region(), 0
+	for i := range keys {
+		if d, ok := peekDict(region, keys[i].line); ok {
+			if m := member(i); m != nil {
+				keys[n].Hash = ds.Hash(m)
+				keys[n].aim(region, &d)
+				n++
+			}
+		}
+	}
+	if n > 1 {
+		var addrs [2 * MaxTouch]uintptr
+		fetch(region, keys[:n], &addrs)
+	}
+}
+
+// peekDict returns the index with which the value of a record begins, if there is one. ref may be
+// stale, or 0.
+func peekDict(region []byte, ref uint64) (d ds.Dict, ok bool) {
+	rec := region[ref:]
+	if e := Encoding(rec[0] >> 4); ref == 0 || e != Hashtable && e != Skiplist && e != HashtableTTL {
+		return d, false
+	}
+	keyLen := int(rec[offKeyLen])
+	value := headerLen(keyLen, rec[offFlags]&flagExpire != 0, rec[offValLen] == longValue) + keyLen
+	if keyLen == longKey || value+ds.DictSize > len(rec) {
+		return d, false
+	}
+	return ds.LoadDict(rec[value:]), true
+}
+
+// aim sets line to where the search in an index begins.
+func (k *Touch) aim(region []byte, d *ds.Dict) {
+	off, place, ok := d.Bucket(region, k.Hash)
+	if !ok {
+		off = 0
+	}
+	k.line, k.place = off, place
+}
+
+// peekLines is how many lines of an index are looked at. Two of them are fetched ahead: in a full
+// table every fifth entry is not in its first one.
+const peekLines = 4
+
+// fetch brings the lines that keys aim at into the cache, then what their entries point to, and
+// leaves line there. addrs is room to work in.
+func fetch(region []byte, keys []Touch, addrs *[2 * MaxTouch]uintptr) {
+	base, end := uintptr(unsafe.Pointer(unsafe.SliceData(region))), uint64(len(region))-128
+	for i := range keys {
+		addrs[2*i], addrs[2*i+1] = base+uintptr(keys[i].line), base+uintptr(keys[i].line)+64
+	}
+	mem.Prefetch(addrs[:2*len(keys)])
 	for i := range keys {
 		k := &keys[i]
-		off, place, ok := table[k.Slot&(Slots-1)].dict.Bucket(region, k.Hash)
-		if !ok || off+64 > uint64(len(region)) {
-			off = 0
+		ref, more := uint64(0), k.line != 0
+		for line := k.line; more && line < min(k.line+peekLines*64, end); line += 64 {
+			ref, more = ds.Peek(region, line, k.place)
 		}
-		k.line, k.place = off, place
-		addrs[i] = base + uintptr(off)
-	}
-	mem.Prefetch(addrs[:len(keys)])
-	for i := range keys {
-		k := &keys[i]
-		if k.line == 0 {
-			continue
+		if k.line = ref; ref > end {
+			k.line = 0
 		}
-		ref := uint64(0)
-		bucket := region[k.line:][:64]
-		for j := 0; j < 64 && ref == 0; j += 8 {
-			ref = matchEntry(bucket[j:j+8], k.place)
-		}
-		if ref == 0 || ref+128 > uint64(len(region)) {
-			ref = 0
-		}
-		k.line = ref
 	}
 	// These are loads, not prefetches: the processor drops prefetches that need a page
 	// walk when there are many. With 16 keys of five million, loads take 3 % less time
@@ -75,15 +121,5 @@ func (db *DB) TouchAhead(keys []Touch) {
 		ref := keys[i].line
 		sum += region[ref] + region[ref+64]
 	}
-	keys[0].line = uint64(sum) // otherwise the compiler leaves the loads out
-}
-
-// matchEntry returns the reference in an index entry if the entry's bits match place,
-// else 0. The entry's layout is ds.Dict's.
-func matchEntry(b []byte, place uint64) uint64 {
-	e := binary.LittleEndian.Uint64(b)
-	if e == 0 || e>>40 != place>>40 {
-		return 0
-	}
-	return e & (1<<39 - 1) << 1
+	keys[0].place = uint64(sum) // otherwise the compiler leaves the loads out
 }
