@@ -21,6 +21,7 @@ import (
 
 var (
 	linearRounds = flag.Int("linear-rounds", 0, "faults of TestSafeWrites; 0: a few")
+	linearPause  = flag.Duration("linear-pause", 0, "longest rest of a client between two operations, to keep the history of a long run short")
 	linearArgs   = flag.String("linear-args", "", "more arguments of its servers, such as \"--appendonly yes --appendfsync always\"")
 )
 
@@ -144,7 +145,7 @@ func underFaults(t *testing.T, c *proc.Cluster, lines *proc.Relays, rounds int, 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	ended := make(chan []workload.Op, 1)
-	go func() { ended <- workload.Registers(ctx, c, 5, keys, wait) }()
+	go func() { ended <- workload.Registers(ctx, c, 5, keys, wait, *linearPause) }()
 	moved := make(chan string, 1)
 	go func() {
 		whole, single := 0, 0

@@ -52,8 +52,9 @@ const answerTime = 2 * time.Second
 
 // Registers lets clients read, write and swap keys until ctx ends, and returns what they saw.
 // With wait they take a write as done when WAIT says that a replica has it, and swap nothing:
-// so clients of Redis do what they can for their writes.
-func Registers(ctx context.Context, c *proc.Cluster, clients int, keys []string, wait bool) []Op {
+// so clients of Redis do what they can for their writes. Between two operations they rest for up to
+// pause.
+func Registers(ctx context.Context, c *proc.Cluster, clients int, keys []string, wait bool, pause time.Duration) []Op {
 	var seeds []string
 	for _, n := range c.Nodes {
 		seeds = append(seeds, n.Addr())
@@ -71,6 +72,7 @@ func Registers(ctx context.Context, c *proc.Cluster, clients int, keys []string,
 			}()
 			last := map[string]string{}
 			for n := 1; ctx.Err() == nil; n++ {
+				time.Sleep(time.Duration(r.rnd.Int64N(int64(pause) + 1)))
 				key := keys[r.rnd.IntN(len(keys))]
 				op := Op{Client: i, Key: key, Kind: OpKind(r.rnd.IntN(3)), Old: last[key], New: fmt.Sprint(i, "-", n)}
 				args := []string{"GET", key}
