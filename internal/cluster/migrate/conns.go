@@ -36,6 +36,13 @@ const (
 	idleTime = 10 * time.Second
 )
 
+// Kept returns the number of connections that wait for the next MIGRATE.
+func (m *Migrator) Kept() int {
+	m.conns.mu.Lock()
+	defer m.conns.mu.Unlock()
+	return len(m.conns.idle)
+}
+
 // take removes and returns a connection to addr, nil if none is kept.
 func (p *conns) take(addr string) *conn {
 	p.mu.Lock()

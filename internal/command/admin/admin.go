@@ -52,6 +52,11 @@ type Options struct {
 	PacketFilter func(messageType int)
 	CloseOnDrop  func(on bool)
 	RandomPing   func(on bool)
+	// Dialing lets the bus make connections or not (DEBUG DISABLE-CLUSTER-RECONNECTION).
+	Dialing func(on bool)
+	// Restart replaces the process after a delay, with a shutdown or as after a crash. It
+	// returns at once.
+	Restart func(orderly bool, delay time.Duration, failed func())
 	// NoPause and NoTake hold slots on their way (DEBUG SLOTMIGRATION).
 	NoPause, NoTake func(on bool)
 	// Crash ends the process as a bug in it would; if nil, the command panics.

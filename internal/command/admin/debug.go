@@ -113,6 +113,11 @@ func (a *admin) debug(c *command.Ctx) {
 	case is("disable-cluster-random-ping", 3, 3) && a.RandomPing != nil:
 		a.RandomPing(atoi(c.Arg(2)) == 0)
 		c.OK()
+	case is("disable-cluster-reconnection", 3, 3) && a.Dialing != nil:
+		a.Dialing(atoi(c.Arg(2)) == 0)
+		c.OK()
+	case (is("restart", 2, 3) || is("crash-and-recover", 2, 3)) && a.Restart != nil:
+		a.restart(c)
 	case is("slotmigration", 4, 4) && command.Word(c.Arg(2), "prevent-pause") && a.NoPause != nil:
 		a.NoPause(atoi(c.Arg(3)) != 0)
 		c.OK()
@@ -170,6 +175,23 @@ func clip(b []byte) string { return string(b[:min(len(b), 128)]) }
 func atoi(b []byte) int64 {
 	n, _ := command.ParseInt(b)
 	return n
+}
+
+// restart runs DEBUG RESTART and DEBUG CRASH-AND-RECOVER, which reply only if they fail.
+func (a *admin) restart(c *command.Ctx) {
+	ms, ok := int64(0), true
+	if len(c.Argv) == 3 {
+		ms, ok = command.ParseInt(c.Arg(2))
+	}
+	switch s := engine.SessionOf(c); {
+	case !ok || ms >= 1<<31:
+		c.Error(command.ErrNotInteger)
+	case !c.MayBlock:
+		c.Error("ERR a restart is not allowed in a transaction")
+	default:
+		s.ParkUntil(0, func(bool) { c.Error("ERR failed to restart the server. Check server logs.") })
+		a.Restart(command.Word(c.Arg(1), "restart"), time.Duration(max(ms, 0))*time.Millisecond, s.Wake)
+	}
 }
 
 func (a *admin) crash(why string) {
@@ -343,6 +365,8 @@ func debugHelp(c *command.Ctx) {
 		"    Take a new replication id: replicas then need a full synchronisation.",
 		"CLUSTERLINK KILL <to|from|all> <node-id>",
 		"    Close the bus links to or from a node.",
+		"CRASH-AND-RECOVER [<milliseconds>]",
+		"    Start the process anew without saving anything. RESTART does so after a shutdown.",
 		"DIGEST",
 		"    A signature of the whole data set, in hexadecimal.",
 		"DIGEST-VALUE <key> [<key> ...]",

@@ -119,7 +119,9 @@ func (s *Session) mayGrow(spec *command.Spec) bool {
 func (s *Session) refuse(spec *command.Spec, text string) {
 	if spec == s.e.exec && spec != nil {
 		s.discardMulti()
-		text = "EXECABORT Transaction discarded because of: " + strings.TrimPrefix(text, "ERR ")
+		if !strings.HasPrefix(text, "REDIRECT ") { // which the client follows, as MOVED
+			text = "EXECABORT Transaction discarded because of: " + strings.TrimPrefix(text, "ERR ")
+		}
 	}
 	s.reject(spec, text)
 }

@@ -203,6 +203,9 @@ func (s *Session) endLocked(why ending) {
 func (s *Session) unpark() {
 	bs := &s.blocked
 	p := bs.cmd
+	if st := s.e.slotStats.on.Load(); st != nil && len(p.places) > 0 && !p.refused {
+		st[p.places[0].list.slot].Nanos.Add(int64(p.spent))
+	}
 	s.e.waiters.remove(p)
 	s.afterSpecial(&p.planned, true)
 	if p.custom == nil && !p.refused {
@@ -295,7 +298,7 @@ func (s *Session) retry(p *parked, l *held) bool {
 		s.releasePushes()
 	} else {
 		if st != nil {
-			s.countSlot(st, p.spec, p.argv, mark, e.nanos()-began)
+			s.countSlot(st, p.spec, p.argv, mark, 0) // unpark counts the time
 		}
 		if big := e.volume.Load(); big != nil && s.replied()-mark >= big.reply {
 			s.noteVolume(&volume{math.MaxInt64, big.reply}, p.spec, p.argv, s.replied()-mark)
@@ -345,10 +348,13 @@ func (s *Session) recheck() {
 }
 
 // RecheckBlocked ends blocked commands that can no longer be answered here because of the
-// cluster's state or this node's role. With roleLost it ends them all. The caller holds no
-// locks.
+// cluster's state or this node's role. With roleLost it ends all but those that outlast
+// the role. The caller holds no locks.
 func (e *Engine) RecheckBlocked(roleLost bool) {
 	for _, s := range e.waiters.all() {
+		if roleLost && s.outlastsRole() {
+			continue
+		}
 		if to := e.redirect.Load(); roleLost && to != nil && s.state.Load()&flagRedirect != 0 {
 			s.Unblock(*to, false)
 		} else if roleLost {

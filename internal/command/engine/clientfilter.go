@@ -70,7 +70,7 @@ var clientTests = map[string]func(e *Engine, option, v string) (test func(*Sessi
 		if !e.hasUser(v) {
 			return nil, "ERR No such user '" + clean([]byte(v), 128) + "'"
 		}
-		return func(s *Session) bool { return s.userName() == v && !s.IsPrimary() }, ""
+		return func(s *Session) bool { return s.userName() == v && !s.IsPrimary() && !s.isExport() }, ""
 	},
 	"name":     textTest(func(s *Session) string { return s.name }),
 	"lib-name": textTest(func(s *Session) string { return s.libName }),

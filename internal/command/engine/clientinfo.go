@@ -20,6 +20,8 @@ func (s *Session) typeName() string {
 		return "replica"
 	case st>>16&specialSub != 0:
 		return "pubsub"
+	case s.isExport():
+		return "export"
 	}
 	return "normal"
 }
@@ -63,6 +65,8 @@ func (s *Session) appendFlags(dst []byte) []byte {
 		{st&flagNoEvict != 0, 'e'},
 		{st&flagNoTouch != 0, 'T'},
 		{st&flagImportSource != 0, 'I'},
+		{s.IsImport(), 'i'},
+		{s.isExport(), 'E'},
 	} {
 		if f.on {
 			dst = append(dst, f.letter)

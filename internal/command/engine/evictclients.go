@@ -65,7 +65,7 @@ func (e *Engine) EvictClients(limit int64) int {
 	var all []client
 	e.clients.mu.Lock()
 	for _, s := range e.clients.byID {
-		if s.kill.Load() || s.IsReplica() || s.IsPrimary() {
+		if s.kill.Load() || s.IsReplica() || s.IsPrimary() || s.isExport() {
 			continue
 		}
 		n := s.MemUsed()

@@ -130,8 +130,13 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 	}
 	if g&GateReplica != 0 && s.flags&flagRedirect != 0 {
 		read := f&command.ReadOnly != 0 || spec == s.e.exec && s.multi.flags&command.ReadOnly != 0
-		if to := s.e.redirect.Load(); to != nil && (write || read && s.flags&flagReadOnly == 0) {
-			return *to, false
+		if write || read && s.flags&flagReadOnly == 0 {
+			if to := s.e.redirect.Load(); to != nil {
+				return *to, false
+			}
+			if g&GatePauseWrite != 0 && !s.multi.running && s.e.PausedFor("failover") {
+				return "", true // until it is clear who the primary is
+			}
 		}
 	}
 	if g&GateOOM != 0 && (f&command.DenyOOM != 0 || queue) {

@@ -45,6 +45,19 @@ func (s *Session) EndImport() {
 	s.conn.Kick()
 }
 
+// OpenExport lists among the clients a connection on which this node sends slots to addr.
+// Closing it there calls hangUp. The session runs nothing; the caller ends it with Close.
+func (e *Engine) OpenExport(addr string, hangUp func()) *Session {
+	return e.Open(&exportConn{primaryConn{addr: addr, hangUp: hangUp, created: e.Clock.Now()}})
+}
+
+type exportConn struct{ primaryConn }
+
+func (s *Session) isExport() bool {
+	_, is := s.conn.(*exportConn)
+	return is
+}
+
 // Linger returns how long the connection of a session that closes by itself waits for the
 // peer to close. The source of an import keeps sending and has to hear why the import
 // ended; other clients send and then wait for a reply.

@@ -84,7 +84,7 @@ func (s *Session) queueCommand(p *planned) {
 	}
 	argv := copyArgs(p.argv)
 	c.Reset(spec, argv)
-	c.DB = s.db()
+	c.DB = s.e.Store.DB(s.multi.db)
 	c.PlanKeys()
 	if _, _, ok := s.admit(spec, true); !ok {
 		return

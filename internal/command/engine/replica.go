@@ -25,6 +25,15 @@ func (s *Session) BecomeReplica() {
 	s.publishState()
 }
 
+// dropReply ends the link of a replica that has asked for an answer. It cannot have one: the
+// feed writes to the connection, and a reply would be read as part of the stream.
+func (s *Session) dropReply() {
+	if spec := s.lastCmd.Load(); spec != nil && spec.Name != "replconf" {
+		s.e.Log.Warn("Replica generated a reply to command '" + spec.Full + "', disconnecting it: " + s.conn.RemoteAddr())
+		s.closing = true
+	}
+}
+
 // IsReplica reports whether the peer is a replica. Any goroutine.
 func (s *Session) IsReplica() bool { return s.state.Load()&flagReplica != 0 }
 
@@ -51,6 +60,22 @@ func (e *Engine) SetPrimary(host string, port int) {
 	}
 	text := "REDIRECT " + host + ":" + strconv.Itoa(port)
 	e.redirect.Store(&text)
+}
+
+// outlastsRole reports whether a command that waits for keys goes on when this node becomes a
+// replica: because a replica may answer it, or until it is clear where it belongs.
+func (s *Session) outlastsRole() bool {
+	undecided := s.e.redirect.Load() == nil && s.e.PausedFor("failover") // the target of FAILOVER may refuse
+	s.blocked.own.Lock()
+	defer s.blocked.own.Unlock()
+	p, st := s.blocked.cmd, s.state.Load()
+	switch {
+	case p == nil || p.custom != nil:
+		return false
+	case s.e.View().Cluster:
+		return s.e.Env.Valkey // recheck says MOVED
+	}
+	return undecided || st&flagRedirect != 0 && st&flagReadOnly != 0 && p.spec.Flags&command.Write == 0
 }
 
 // IsPrimary reports whether this is the link from the primary. Any goroutine.

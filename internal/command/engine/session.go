@@ -403,8 +403,7 @@ func (s *Session) flush() {
 		return
 	}
 	if s.flags&flagReplica != 0 {
-		// A replica's feed writes to the connection, and a reply would be read as part of
-		// its stream.
+		s.dropReply()
 	} else if kept, err := s.conn.Reply(s.out.Buf); err != nil {
 		s.closing = true
 	} else {

@@ -59,6 +59,8 @@ type Query struct {
 	Write    bool
 	Shard    bool // SSUBSCRIBE, SUNSUBSCRIBE, SPUBLISH
 	Migrate  bool // MIGRATE
+	Hidden   bool // the slot is coming here whole, so its keys are copies
+	CrossDB  bool // MOVE, or COPY to another database
 	ReadOnly bool // the client sent READONLY
 	Asking   bool // the client sent ASKING, or the command carries it
 	TLS      bool
@@ -194,7 +196,7 @@ func (s *Session) route(v *View, spec *command.Spec, keys []command.Key) string 
 		Slot: slot, Write: spec.CallFlags(s.ctx.Argv)&command.Write != 0 || spec == s.e.exec && s.multi.flags&command.Write != 0,
 		Shard: spec.Flags&command.PubSubFlag != 0 || spec == s.e.exec && s.multi.onlyChannels(), Migrate: spec.Full == "migrate",
 		ReadOnly: s.flags&flagReadOnly != 0, Asking: s.flags&flagAsking != 0 || spec.Flags&command.Asking != 0,
-		TLS: s.conn.TLS(), LocalIP: s.conn.LocalIP(),
+		TLS: s.conn.TLS(), LocalIP: s.conn.LocalIP(), Hidden: s.e.Store.SlotHidden(slot),
 	}
 	first := s.ctx.Argv[keys[0].Arg]
 	for _, k := range keys[1:] {
@@ -203,7 +205,15 @@ func (s *Session) route(v *View, spec *command.Spec, keys []command.Key) string 
 			break
 		}
 	}
+	several := s.e.Store.DBs() > 1
+	q.CrossDB = several && s.crossesDBs(spec)
 	q.Present = func() (existing, missing int) {
+		switch {
+		case spec == s.e.exec && several:
+			return s.queuedPresent()
+		case spec != s.e.exec && s.e.Env.Valkey && s.InMulti() && !s.multi.running:
+			return len(keys), 0 // EXEC looks
+		}
 		o := s.ctx.Obj(0)
 		for _, k := range keys {
 			if s.ctx.DB.Find(k.Slot, k.Hash, s.ctx.Argv[k.Arg], o) && !o.Expired(s.ctx.Now) {

@@ -44,6 +44,9 @@ type Options struct {
 	Buffers func() Buffers // memory other than data
 	Counted func() int64   // the memory that maxmemory limits; nil: only the data
 	Links   func() int     // bus connections
+	// Moves returns how many connections MIGRATE keeps, and whether writes wait for a
+	// hand-over of slots. It may be nil.
+	Moves func() (kept int, paused bool)
 	// Container returns how much memory the process's control group may use and how much of
 	// it data may take, 0 without a limit. It may be nil.
 	Container func() (limit, room int64)

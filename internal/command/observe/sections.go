@@ -165,9 +165,19 @@ func (ob *Observer) clients(t *text, _ bool) {
 	t.line("total_blocking_keys", keys)
 	t.line("total_blocking_keys_on_nokey", gone)
 	reason, what, left := ob.o.Engine.WhyPaused()
+	if _, paused := ob.moves(); paused && reason == "none" {
+		reason, what = "slot_migration_in_progress", "write"
+	}
 	t.line("paused_reason", reason)
 	t.line("paused_actions", what)
 	t.line("paused_timeout_milliseconds", left.Milliseconds())
+}
+
+func (ob *Observer) moves() (kept int, paused bool) {
+	if ob.o.Moves == nil {
+		return 0, false
+	}
+	return ob.o.Moves()
 }
 
 func (ob *Observer) memory(t *text, _ bool) {
@@ -287,7 +297,7 @@ func (ob *Observer) stats(t *text, _ bool) {
 	t.line("total_commands_processed", st.Commands.Load())
 	t.line("instantaneous_ops_per_sec", int64(rate.commands+0.5))
 	t.line("total_net_input_bytes", n.BytesIn+r.BytesIn)
-	t.line("total_net_output_bytes", n.BytesOut+r.BytesOut)
+	t.line("total_net_output_bytes", n.BytesOut) // replicas are among the clients
 	t.line("total_net_repl_input_bytes", r.BytesIn)
 	t.line("total_net_repl_output_bytes", r.BytesOut)
 	t.format("instantaneous_input_kbps", "%.2f", (rate.netIn+rate.replIn)/1024)
@@ -320,7 +330,8 @@ func (ob *Observer) stats(t *text, _ bool) {
 	t.line("pubsubshard_channels", shard)
 	t.line("latest_fork_usec", 0)
 	t.line("total_forks", st.Snapshots.Load())
-	t.line("migrate_cached_sockets", 0)
+	kept, _ := ob.moves()
+	t.line("migrate_cached_sockets", kept)
 	t.line("slave_expires_tracked_keys", 0)
 	t.line("active_defrag_hits", 0)
 	t.line("active_defrag_misses", 0)
