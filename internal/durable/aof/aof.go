@@ -271,6 +271,9 @@ func (a *AOF) Durable() (int64, bool) {
 	end := a.o.Offset()
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.is(waiting) && a.diskOff == 0 || a.ctl.first {
+		return -1, true // writes before the first cut have no offset, and only its base has them
+	}
 	if a.is(on) && a.err == nil && a.synced.Load() == a.appended.Load() {
 		return end, true
 	}
@@ -289,6 +292,7 @@ func (a *AOF) SwitchOn() error {
 }
 
 func (a *AOF) switchOn() (begun bool, err error) {
+	saving := a.o.Saving()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.is(off) {
@@ -304,7 +308,7 @@ func (a *AOF) switchOn() (begun bool, err error) {
 	a.setMode(waiting)
 	a.promised.Store(false)
 	a.diskOff = 0
-	a.ctl.wanted = true
+	a.ctl.wanted, a.ctl.scheduled = !saving, saving
 	a.kick(a.kickCtl)
 	return true, nil
 }

@@ -459,6 +459,9 @@ func (c *commands) refused(e *engine.Engine, argv [][]byte) string {
 	c.failure = nil
 	switch {
 	case spec == nil || spec.Run == nil:
+		if failure != nil {
+			return fmt.Sprintf("Unknown command '%s' reading the append only file: %s", clip(argv[0]), failure.Text)
+		}
 		return fmt.Sprintf("Unknown command '%s' reading the append only file", clip(argv[0]))
 	case failure != nil && failure.Unclear:
 		return fmt.Sprintf("command %q: %s", failure.Name, failure.Text)

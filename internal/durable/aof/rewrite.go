@@ -38,6 +38,7 @@ type control struct {
 	closing   bool // the log was switched off, and its file must be finished
 	shutting  bool // the file is being finished
 	running   bool // a rewrite is running
+	first     bool // ... and begins the log
 	cancel    func()
 	began     time.Time
 	next      time.Time // no rewrite before this time
@@ -94,12 +95,14 @@ func (a *AOF) controlOnce() bool {
 	ctx, cancel := context.WithCancel(a.ctx)
 	c.wanted, c.scheduled, c.running, c.cancel, c.began = false, false, true, cancel, time.Now()
 	r := &rewriting{a: a, ctx: ctx, gen: c.gen, mode: mode(a.mode.Load()), settings: a.o.Settings(), spoiled: c.spoiled}
+	c.first = r.mode == waiting
 	a.mu.Unlock()
 	a.o.Engine.Stats.Snapshots.Add(1)
 	a.o.Log.Info("Background append only file rewriting started")
 	err := r.run()
 	cancel()
 	a.rewriteDone(r, err)
+	a.tellSynced()
 	return true
 }
 
@@ -107,7 +110,7 @@ func (a *AOF) controlOnce() bool {
 func (a *AOF) rewriteDone(r *rewriting, err error) {
 	a.mu.Lock()
 	c := &a.ctl
-	c.running, c.cancel = false, nil
+	c.running, c.first, c.cancel = false, false, nil
 	a.keepNewest()
 	c.lastTook = time.Since(c.began)
 	c.rewrites++
@@ -256,7 +259,6 @@ func (r *rewriting) run() (err error) {
 		r.giveUp()
 		return err
 	}
-	a.tellSynced()
 	a.dropHistory()
 	return nil
 }

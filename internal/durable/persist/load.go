@@ -76,13 +76,44 @@ func (s *Saver) load(keepExpired, replace bool, expired func(db int, name []byte
 		Between: func(st *rdb.LoadStats) error { return progress.At(st.Bytes, st) },
 	})
 	if err != nil {
-		return fmt.Errorf("persist: load %s: %w", path, err)
+		return s.unreadable(path, err)
 	}
 	s.opt.Log.Info(fmt.Sprintf("Done loading RDB, keys loaded: %d, keys expired: %d, empty keys skipped: %d.", st.Keys, st.Expired, st.Empty))
 	st.Report(s.opt.Log.Warn)
 	s.opt.Log.Info(fmt.Sprintf("DB loaded from disk: %.3f seconds", time.Since(start).Seconds()))
 	if done != nil {
 		done(st.Info.Repl)
+	}
+	return nil
+}
+
+// unreadable returns the error for a file that cannot be loaded. If a newer server may have
+// written it, the log says so in the known words.
+func (s *Saver) unreadable(path string, err error) error {
+	switch {
+	case errors.Is(err, rdb.ErrVersion):
+		s.opt.Log.Warn("Can't handle RDB format version", "file", path)
+	case errors.Is(err, rdb.ErrType):
+		s.opt.Log.Warn("Unknown type or opcode when loading DB. Unrecoverable error, aborting now.", "file", path)
+	}
+	return fmt.Errorf("persist: load %s: %w", path, err)
+}
+
+// survey returns why the file could not be loaded, without loading it. No file is an empty
+// data set.
+func (s *Saver) survey() error {
+	path, c := s.Path(), s.opt.Config
+	f, err := disk.Open(s.opt.FS, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("persist: open %s: %w", path, err)
+	}
+	defer f.Close()
+	o := rdb.LoadOptions{SkipModules: c.SkipModules(), AnyVersion: c.AnyRDBVersion()}
+	if err := rdb.Survey(rdb.NewReader(f), &o, s.opt.Engine.Store.MaxDBs()); err != nil {
+		return s.unreadable(path, err)
 	}
 	return nil
 }
@@ -167,6 +198,8 @@ func (s *Saver) Reload(save, flush, merge bool) error {
 		if err := s.Save(); err != nil {
 			return err
 		}
+	} else if err := s.survey(); err != nil { // before the data is given up for it
+		return err
 	}
 	e := s.opt.Engine
 	if flush {

@@ -51,7 +51,7 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 		return fmt.Errorf("%w: Bad protocol from MASTER, the first byte is not '$' (we received '%s'), are you sure the host and port are right?", errRefused, printable(text))
 	}
 	body = counted{body, f}
-	if s.LoadFromSocket || s.SocketWhenEmpty && r.empty() || r.o.NewSpool == nil {
+	if s.LoadFromSocket || s.SocketWhenEmpty && r.empty() || s.SocketWhenNew && r.newTo(next.id) || r.o.NewSpool == nil {
 		r.slog.Info("MASTER <-> REPLICA sync: receiving " + kind + " to parser")
 	} else {
 		r.slog.Info("MASTER <-> REPLICA sync: receiving " + kind + " to disk")
@@ -115,6 +115,9 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 			l.br = newStreamReader(rest, heard{l})
 		}
 	} else {
+		if f.ctx.Err() == nil {
+			r.slog.Warn("Internal error in RDB reading", "offset", stats.Bytes)
+		}
 		r.slog.Warn("Failed trying to load the MASTER synchronization DB from socket, check server logs.", "err", err)
 		r.dropData(s)
 	}
@@ -152,6 +155,16 @@ func (r *Repl) empty() bool {
 		}
 	}
 	return true
+}
+
+// newTo reports whether this node has nothing to lose by loading a snapshot of the history id
+// while it arrives. An empty data set is worth keeping if it is a state of that history, or of
+// the node's shard.
+func (r *Repl) newTo(id string) bool {
+	if r.log.History().ID == id || r.o.Cluster && r.Complete() {
+		return false
+	}
+	return r.empty() && (r.o.Functions == nil || len(r.o.Functions()) == 0)
 }
 
 // receive copies a snapshot into spool and returns its size. The snapshot ends where src

@@ -52,8 +52,14 @@ func (b *Backlog) Stop() { *b = Backlog{} }
 // Active reports whether there is a backlog.
 func (b *Backlog) Active() bool { return b.first != nil }
 
-// Resize changes how many bytes are kept at least.
-func (b *Backlog) Resize(size int64) { b.size, b.blockSize = size, blockSizeFor(size) }
+// Resize changes how many bytes are kept at least. The last block takes no more than a
+// new one would, so that a smaller size counts from now on.
+func (b *Backlog) Resize(size int64) {
+	b.size, b.blockSize = size, blockSizeFor(size)
+	if k := b.last; k != nil {
+		k.buf = k.buf[:len(k.buf):min(cap(k.buf), len(k.buf)+b.blockSize)]
+	}
+}
 
 // From and To return the limits of the positions that can be read: From <= p <= To.
 func (b *Backlog) From() int64 { return b.first.start }

@@ -159,3 +159,16 @@ func BenchmarkAppend(b *testing.B) {
 		l.Append(0, 0, cmd)
 	}
 }
+
+// A smaller size counts at once, not when the large block of the old size is full.
+func TestBacklogShrinksAtOnce(t *testing.T) {
+	var b Backlog
+	b.Start(0, 10<<20)
+	b.Resize(minBlock)
+	if b.Append(make([]byte, maxBlock/2)) {
+		b.Trim(b.To())
+	}
+	if kept := b.To() - b.From(); kept > 2*minBlock {
+		t.Errorf("%d bytes are kept, want about %d", kept, minBlock)
+	}
+}

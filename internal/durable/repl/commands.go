@@ -61,6 +61,7 @@ func (r *Repl) psync(c *command.Ctx) {
 	}
 	off, ok := command.ParseInt(c.Arg(2))
 	if !ok {
+		r.slog.Warn("Replica " + s.Conn().RemoteAddr() + " asks for synchronization but with a wrong offset")
 		c.Error(command.ErrNotInteger)
 		return
 	}

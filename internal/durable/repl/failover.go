@@ -235,6 +235,7 @@ func (r *Repl) failoverDone(f *follower) {
 	r.mu.Unlock()
 	r.slog.Info("Failover succeeded, the target is the primary now")
 	r.e.SetPrimary(f.host, f.port)
+	r.e.RecheckBlocked(true)
 	r.e.Unpause("failover")
 }
 

@@ -254,6 +254,7 @@ type heard struct{ l *link }
 func (h heard) Read(b []byte) (int, error) {
 	n, err := h.l.conn.Read(b)
 	if n > 0 {
+		h.l.r.Stats.BytesIn.Add(int64(n))
 		h.l.f.lastIO.Set(h.l.r.clock.Now())
 	}
 	return n, err

@@ -80,13 +80,20 @@ func (r *Repl) Info() string {
 	if s.MinReplicas > 0 && s.MinReplicasMaxLag > 0 {
 		line("min_slaves_good_slaves:%d", r.goodReplica)
 	}
+	kind := ""
+	if r.e.Env.Valkey {
+		kind = ",type=replica"
+	}
 	for i, p := range r.peers {
 		ip, port := p.addrLocked()
 		lag := int64(0)
 		if p.state == peerOnline {
 			lag = max(int64(now.Sub(p.ackAt.Time())/time.Second), 0)
 		}
-		line("slave%d:ip=%s,port=%d,state=%s,offset=%d,lag=%d", i, ip, port, p.state, p.ackOff.Load(), lag)
+		line("slave%d:ip=%s,port=%d,state=%s,offset=%d,lag=%d%s", i, ip, port, p.state, p.ackOff.Load(), lag, kind)
+	}
+	if r.e.Env.Valkey {
+		line("replicas_waiting_psync:0") // between the two connections of a full sync; here it has one
 	}
 	line("master_failover_state:%s", r.failover.phase)
 	r.mu.Unlock()

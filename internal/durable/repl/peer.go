@@ -249,10 +249,9 @@ func (p *peer) feed(rd *reader) {
 				return
 			}
 		}
-		if p.conn.Write(b) != nil {
+		if p.write(b) != nil {
 			return
 		}
-		p.sentAt.Set(p.r.clock.Now())
 		select {
 		case <-p.gone:
 			return

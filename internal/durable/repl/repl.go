@@ -51,6 +51,7 @@ type Settings struct {
 	// With one of these settings (repl-diskless-load), or without a Spool to receive it
 	// in, the old data is dropped first and the snapshot is loaded while it arrives.
 	LoadFromSocket, SocketWhenEmpty bool
+	SocketWhenNew                   bool // the same if the node has nothing that it could serve or fall back on
 
 	Announced bool // replica-announced
 	Priority  int  // replica-priority
@@ -146,11 +147,14 @@ type Options struct {
 // Stats counts synchronisations since the start, or the last CONFIG RESETSTAT.
 type Stats struct {
 	Full, PartialOK, PartialErr atomic.Int64
+	BytesIn, BytesOut           atomic.Int64 // from the primary, to replicas
 }
 
 // Reset zeroes the counters.
 func (s *Stats) Reset() {
 	s.Full.Store(0)
+	s.BytesIn.Store(0)
+	s.BytesOut.Store(0)
 	s.PartialOK.Store(0)
 	s.PartialErr.Store(0)
 }
@@ -204,6 +208,9 @@ type Repl struct {
 func New(o Options) *Repl {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
+	}
+	if o.Engine.Env.Valkey {
+		o.Log = slog.New(valkeyWords{o.Log.Handler()})
 	}
 	if o.NodeID == nil {
 		o.NodeID = func() string { return "" }

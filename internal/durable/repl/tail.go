@@ -3,6 +3,7 @@ package repl
 import (
 	"errors"
 	"runtime"
+	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/data/rdb"
 )
@@ -13,7 +14,7 @@ import (
 type Tail struct {
 	r    *Repl
 	rd   *reader
-	sent int
+	sent atomic.Int64
 }
 
 // ErrNotPrimary is returned on a replica, which has no effects of its own.
@@ -47,9 +48,9 @@ func (r *Repl) OpenTail(begin func() error) (t *Tail, err error) {
 // available. The pieces may end anywhere, also within a command. The bytes are valid
 // until the next call.
 func (t *Tail) Next(max int64) (p []byte, ok bool) {
-	p, ok = t.r.log.next(t.rd, t.sent)
+	p, ok = t.r.log.next(t.rd, int(t.sent.Swap(0)))
 	p = p[:min(int64(len(p)), max)]
-	t.sent = len(p)
+	t.sent.Store(int64(len(p)))
 	if ok && p == nil {
 		runtime.Gosched() // as in a replica's feed: let those who can run add first
 	}
@@ -67,7 +68,14 @@ func (t *Tail) Lag() int64 {
 	if t.rd.lost {
 		return 0
 	}
-	return l.off - t.rd.cur.pos - int64(t.sent)
+	return l.off - t.rd.cur.pos - t.sent.Load()
+}
+
+// Lost reports whether the stream is no longer available. Any goroutine may call it, and Lag.
+func (t *Tail) Lost() bool {
+	t.r.log.mu.Lock()
+	defer t.r.log.mu.Unlock()
+	return t.rd.lost
 }
 
 // Pos returns the offset after the last bytes that Next returned; End returns that of the
@@ -76,7 +84,7 @@ func (t *Tail) Pos() int64 {
 	l := t.r.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return t.rd.cur.pos + int64(t.sent)
+	return t.rd.cur.pos + t.sent.Load()
 }
 
 func (t *Tail) End() int64 { return t.r.log.Offset() }

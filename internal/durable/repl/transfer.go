@@ -90,6 +90,7 @@ func (r *Repl) requestFull(p *peer) {
 	r.mu.Lock()
 	p.state, p.asked, p.nudged = peerWaitStart, now, now
 	ok := r.addLocked(p)
+	behind := r.sending != nil && len(r.sending.eof) > 0
 	if ok && !r.syncing {
 		r.syncing = true
 		r.wg.Go(r.makeSnapshots)
@@ -99,6 +100,9 @@ func (r *Repl) requestFull(p *peer) {
 		p.close()
 		return
 	}
+	if behind {
+		r.slog.Info("Current BGSAVE has socket target. Waiting for next BGSAVE for SYNC")
+	}
 	select {
 	case r.syncKick <- struct{}{}:
 	default:
@@ -107,6 +111,7 @@ func (r *Repl) requestFull(p *peer) {
 
 // makeSnapshots makes one snapshot after the other as long as replicas wait.
 func (r *Repl) makeSnapshots() {
+	var told time.Time // when the replica asked whose delay was logged
 	for {
 		s := r.o.Settings()
 		r.mu.Lock()
@@ -125,11 +130,12 @@ func (r *Repl) makeSnapshots() {
 			return
 		}
 		r.mu.Unlock()
-		if left := r.clock.Until(first.Add(s.DisklessDelay)); left > 0 && (s.DisklessMax == 0 || waiting < s.DisklessMax) {
-			if waiting == 1 {
+		if left := r.clock.Until(first.Add(s.DisklessDelay)); left > 0 && s.Diskless && (s.DisklessMax == 0 || waiting < s.DisklessMax) {
+			if !first.Equal(told) {
+				told = first
 				r.slog.Info("Delay next BGSAVE for diskless SYNC")
 			}
-			r.pause(left)
+			r.pause(min(left, time.Second)) // the setting may change
 			continue
 		}
 		if errors.Is(r.makeSnapshot(&s), store.ErrSnapshotRunning) {
@@ -275,6 +281,11 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 	t.users.Store(1)
 	defer t.release()
 	r.e.Stats.Snapshots.Add(1)
+	target := "replicas sockets"
+	if len(t.sized) > 0 {
+		target = "disk"
+	}
+	r.slog.Info("Starting BGSAVE for SYNC with target: " + target)
 	r.slog.Info("Background RDB transfer started by pid " + strconv.Itoa(os.Getpid()))
 	for _, p := range append(append([]*peer{}, t.eof...), t.sized...) {
 		rd := p.takeReader()
@@ -405,7 +416,7 @@ func (t *transfer) Write(b []byte) (n int, err error) {
 		chunk.buf = append(chunk.buf, b[:min(len(b), chunkSize)]...)
 		size := int64(len(chunk.buf))
 		b = b[size:]
-		alive := t.spool != nil
+		alive := t.spool != nil && !t.abandoned()
 		for _, p := range t.eof {
 			select {
 			case <-p.gone:
@@ -473,6 +484,7 @@ func (p *peer) online() {
 
 // write sends b and records the time.
 func (p *peer) write(b []byte) error {
+	p.r.Stats.BytesOut.Add(int64(len(b)))
 	err := p.conn.Write(b)
 	p.sentAt.Set(p.r.clock.Now())
 	return err
