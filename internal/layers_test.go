@@ -79,7 +79,7 @@ const layers = `
 	aof: command config disk ds engine rdb resp store
 	repl: command engine insync moment rdb resp store
 	migrate: command engine rdb resp
-	slotmove: command engine rdb resp store turns
+	slotmove: command config engine rdb resp store turns
 	shared: command config moment
 	bus: cluster command config disk engine hashslot insync journal moment resp store
 

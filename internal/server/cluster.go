@@ -23,6 +23,8 @@ func (s *Server) newBus() error {
 		Engine:     s.engine,
 		Repl:       clusterRepl{s.repl},
 		Log:        s.Log.With(journal.Kind("cluster")),
+		Known:      s.plainLog,
+		Moving:     func() string { return s.mover.Busy() },
 		Events:     s.events,
 		FS:         s.files(),
 		Path:       c.Path(c.ClusterConfigFile.Get()),

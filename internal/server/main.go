@@ -111,6 +111,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 			showLogo(cfg, log, stdout)
 			log.Warn("Server initialized")
 		}
+		node.exec = execSelf
 		node.Exit = func() {
 			pid.remove()
 			os.Exit(0)
@@ -122,6 +123,9 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 				log.Warn("Can't tell systemd that the server is ready", "err", err)
 			}
 		})
+	}
+	if err == nil && node.again.Load() {
+		err = execSelf()
 	}
 	if err != nil {
 		log.Warn(err.Error())

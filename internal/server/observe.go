@@ -45,6 +45,7 @@ func (s *Server) newObserver() *observe.Observer {
 		Repl:        s.replCounters,
 		EndsIn:      s.endsIn,
 		Events:      s.events.Counts,
+		Moves:       func() (int, bool) { return s.migrator.Kept(), s.mover != nil && s.mover.Pauses() },
 		Counted:     s.counted,
 		Container:   func() (limit, room int64) { return s.container.limit, s.container.room() },
 		Buffers: func() observe.Buffers {
@@ -75,8 +76,12 @@ func (s *Server) operatorSpecs() []*command.Spec {
 			s.observer.ResetStat()
 			s.repl.Stats.Reset()
 			s.aof.ResetStat()
+			if s.bus != nil && s.Config.Valkey() {
+				s.bus.ResetStat()
+			}
 		},
 		Shutdown: func(how admin.Shutdown, failed func()) { s.shutdown(how, failed) },
+		Restart:  s.restart,
 		Abort:    s.abortShutdown,
 		Freeze: func() {
 			if s.bus != nil {
@@ -100,6 +105,7 @@ func (s *Server) operatorSpecs() []*command.Spec {
 	}
 	if s.bus != nil {
 		o.KillLink, o.PacketFilter, o.CloseOnDrop, o.RandomPing = s.bus.KillLinks, s.bus.DropPackets, s.bus.CloseOnDrop, s.bus.SetRandomPing
+		o.Dialing = s.bus.SetDialing
 		o.NoPause, o.NoTake = s.mover.NoPause.Store, s.mover.NoTake.Store
 	}
 	specs := admin.Specs(o)

@@ -45,6 +45,16 @@ func daemonize(input []byte) error {
 	return w.Close()
 }
 
+// execSelf replaces the process by this program with the same arguments. It returns only if
+// that fails.
+func execSelf() error {
+	exe, err := os.Executable()
+	if err == nil {
+		err = syscall.Exec(exe, os.Args, os.Environ())
+	}
+	return fmt.Errorf("server: restart: %w", err)
+}
+
 // supervision reports whether systemd or upstart supervises this process and expects
 // messages from it.
 func supervision(cfg *config.Config, log *slog.Logger) bool {

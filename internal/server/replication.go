@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -132,6 +131,7 @@ func (s *Server) replSettings() repl.Settings {
 		SkipModules: c.SkipModules(), AnyVersion: c.AnyRDBVersion(),
 		// swapdb means to serve the old data during the load. Receiving the new data into a
 		// file first does that too.
+		SocketWhenNew:   c.ReplDisklessLoad.Get() == config.DisklessSwapDB,
 		SocketWhenEmpty: c.ReplDisklessLoad.Get() == config.DisklessOnEmptyDB,
 		LoadFromSocket:  c.ReplDisklessLoad.Get() == config.DisklessFlushFirst,
 		Announced:       c.ReplicaAnnounced.Get(), Priority: int(c.ReplicaPriority.Get()),
@@ -189,7 +189,7 @@ func (c clusterRepl) Link() (up bool, age time.Duration) {
 // replCounters returns the totals of replication for INFO.
 func (s *Server) replCounters() observe.Repl {
 	st := &s.repl.Stats
-	return observe.Repl{Full: st.Full.Load(), PartialOK: st.PartialOK.Load(), PartialErr: st.PartialErr.Load()}
+	return observe.Repl{Full: st.Full.Load(), PartialOK: st.PartialOK.Load(), PartialErr: st.PartialErr.Load(), BytesIn: st.BytesIn.Load(), BytesOut: st.BytesOut.Load()}
 }
 
 // load loads the node's data from disk and sets its position in the replication stream. It
@@ -207,7 +207,7 @@ func (s *Server) load() (bus.Loaded, error) {
 		err = s.saver.Load(replica, gone.Add, func(info *rdb.ReplInfo) { at = info })
 	}
 	if err != nil {
-		return bus.Loaded{}, errors.Join(errors.New("Fatal error loading the DB, check server logs. Exiting."), err)
+		return bus.Loaded{}, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
 	}
 	var found bus.Loaded
 	for i := range s.store.DBs() {

@@ -54,19 +54,22 @@ type Server struct {
 	// Exit ends the process at once.
 	Exit func()
 
-	world   World
-	events  *journal.Journal
-	heap    *mem.Heap
-	store   *store.Store
-	env     *command.Env
-	engine  *engine.Engine
-	evict   *engine.Evictor
-	net     *netio.Server
-	bus     *bus.Bus // nil in standalone mode
-	busPort int64
-	saver   *persist.Saver
-	aof     *aof.AOF
-	repl    *repl.Repl
+	exec     func() error // replaces the process by a new one of the same program; nil in a guest
+	again    atomic.Bool  // ... which is due when the node has stopped
+	world    World
+	events   *journal.Journal
+	plainLog *slog.Logger // Log without the journal
+	heap     *mem.Heap
+	store    *store.Store
+	env      *command.Env
+	engine   *engine.Engine
+	evict    *engine.Evictor
+	net      *netio.Server
+	bus      *bus.Bus // nil in standalone mode
+	busPort  int64
+	saver    *persist.Saver
+	aof      *aof.AOF
+	repl     *repl.Repl
 
 	acl       *acl.ACL
 	functions function.Libraries
@@ -146,6 +149,7 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 	}
 	events := journal.New(journal.Most)
 	events.Now = world.Clock.Now
+	plainLog := log
 	log = events.Tap(log)
 	var s *Server
 	defer func() {
@@ -153,7 +157,7 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 			s.abandon()
 		}
 	}()
-	s = &Server{world: world, Config: cfg, Log: log, RunID: randomID(), tend: make(chan chan struct{}), events: events, heap: heap}
+	s = &Server{world: world, Config: cfg, Log: log, RunID: randomID(), tend: make(chan chan struct{}), events: events, plainLog: plainLog, heap: heap}
 	s.refusals.log = log
 	s.oom.path = oomScorePath
 	s.ctx, s.stop = context.WithCancelCause(context.Background())

@@ -81,6 +81,29 @@ func (s *Server) shutdown(how admin.Shutdown, failed func()) (again bool) {
 	return false
 }
 
+// restart carries out DEBUG RESTART, or DEBUG CRASH-AND-RECOVER if it is not orderly.
+func (s *Server) restart(orderly bool, delay time.Duration, failed func()) {
+	time.AfterFunc(delay, func() {
+		switch {
+		case s.exec == nil:
+			s.Log.Warn("A node inside another program cannot restart its process")
+			failed()
+		case orderly:
+			if err := s.Config.Rewrite(); err != nil {
+				s.Log.Warn("Changed settings are lost with the restart", "err", err)
+			}
+			s.again.Store(true)
+			s.shutdown(admin.Shutdown{}, func() {
+				s.again.Store(false)
+				failed()
+			})
+		default:
+			s.Log.Warn("Can't restart", "err", s.exec())
+			failed()
+		}
+	})
+}
+
 // endsIn reports whether a shutdown is under way, and returns for how much longer it may
 // wait for replicas.
 func (s *Server) endsIn() (left time.Duration, under bool) {

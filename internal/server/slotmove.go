@@ -24,6 +24,7 @@ func (s *Server) newMover() {
 			return slotmove.Settings{User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),
 				Silence:     time.Duration(c.ReplTimeout.Get()) * time.Second,
 				NodeTimeout: time.Duration(c.ClusterNodeTimeout.Get()) * time.Millisecond,
+				Patience:    2 * time.Duration(c.ClusterManualFailoverTimeout.Get()) * time.Millisecond,
 				LogLen:      int(c.ClusterSlotMigrationLogMaxLen.Get()), Safe: c.ClusterSafeWrites.Get()}
 		},
 		Dial: func(ctx context.Context, host, port string) (net.Conn, error) { return s.dialTarget(ctx, host, port) },
@@ -38,7 +39,7 @@ func (s *Server) newMover() {
 			return moveReplicas{s}.await(ctx, s.repl.Log().Offset(), limit)
 		},
 		AwaitMembers: s.repl.AwaitMembers,
-		Announce:     s.repl.Append, KnowImports: s.repl.KnowImports,
+		Announce:     s.repl.Append, KnowImports: s.repl.KnowImports, KeyDelay: c.SaveDelay,
 	})
 }
 
@@ -105,7 +106,12 @@ func (c slotCluster) Owners(slots *slotmove.Slots) (ids []string) {
 
 func (c slotCluster) Open(slot int) (importing, migrating bool) {
 	v := c.b.View()
-	return v.ImportingFrom(slot) != nil || v.Draining(slot), v.MigratingTo(slot) != nil || v.DividedWith(slot) != nil
+	return v.ImportingFrom(slot) != nil || c.b.Drains(slot), v.MigratingTo(slot) != nil || v.DividedWith(slot) != nil
+}
+
+func (c slotCluster) Marked() (importing, migrating bool) {
+	out, in := c.b.View().Markers()
+	return len(in) > 0, len(out) > 0
 }
 
 func (c slotCluster) Leave(slots *slotmove.Slots) { c.b.LeaveWhole(slots.Each) }

@@ -169,7 +169,7 @@ func TestVotersKilled(t *testing.T) {
 // elections is how many a cluster has held.
 func elections(c *proc.Cluster) (won int) {
 	for _, n := range c.Nodes {
-		won += strings.Count(n.Log(), "election won")
+		won += strings.Count(n.Log(), "election won node=")
 	}
 	return won
 }

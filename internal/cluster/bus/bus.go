@@ -8,7 +8,7 @@
 // Read bus.go, driver.go (the loop), save.go (nodes.conf, also on a full disk), link.go
 // (connections), apply.go (views), tasks.go, pause.go, route.go (redirects), lostdata.go
 // (a primary that lost data), interrupted.go (slots at two nodes), ask.go (asking nodes
-// as a client), then the CLUSTER commands: commands.go, nodes.go, setslot.go,
+// as a client), known.go (log lines as others have them), then the CLUSTER commands: commands.go, nodes.go, setslot.go,
 // slotstats.go, take.go.
 //
 // # Goroutines
@@ -20,6 +20,7 @@
 package bus
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -79,6 +80,7 @@ type Options struct {
 	Repl   Replication
 	Log    *slog.Logger
 	Events *journal.Journal // for CLUSTER EVENTS; nil: a journal that stays empty
+	Known  *slog.Logger     // for the lines of known.go, which the journal has in other words; nil: none
 	FS     disk.FS
 	Path   string // of nodes.conf
 	BootID string // of the machine (disk.BootID); "": what is newer than nodes.conf is never put off
@@ -101,6 +103,9 @@ type Options struct {
 	SourceAddr func() string // bind-source-addr
 	SendLimit  func() int64  // cluster-link-sendbuf-limit, 0: no limit
 	Router     func() RouterSettings
+
+	// Moving returns an error reply while whole slots move from or to this node. May be nil.
+	Moving func() (errText string)
 
 	// DialNode connects to the client port of a node. NodeAuth returns user and password
 	// for it, the same that replication uses (StandBack).
@@ -131,6 +136,7 @@ type Bus struct {
 	took    time.Duration         // how long the last attempt took
 	wg      sync.WaitGroup
 	copies  copies
+	early   earlyMarks // for the driver
 	pause   writePause
 	view    atomic.Pointer[cluster.View] // the machine's last one; View and inForce come later
 	links   linkTable
@@ -143,11 +149,13 @@ type Bus struct {
 	lastTick     atomic.Int64                 // lease of the last tick, in the engine's time
 	running      atomic.Bool                  // the driver takes events
 	limitHits    atomic.Int64                 // links closed because of the send limit
-	pubSent      [cluster.TypeCount]atomic.Uint64
-	pubReceived  [cluster.TypeCount]atomic.Uint64
+	sent         tally
+	received     tally
 	dropFilter   atomic.Int32 // DEBUG DROP-CLUSTER-PACKET-FILTER
 	dropClose    atomic.Bool
 	noRandomPing atomic.Bool  // DEBUG DISABLE-CLUSTER-RANDOM-PING
+	noDial       atomic.Bool  // DEBUG DISABLE-CLUSTER-RECONNECTION
+	known        known        // for the driver
 	stalled      sync.RWMutex // held for writing while DEBUG SLEEP stalls the node
 }
 
@@ -205,6 +213,7 @@ func New(o Options) (*Bus, error) {
 	for _, name := range skipped {
 		o.Log.Warn("Skipping unknown cluster config variable", "name", name)
 	}
+	b.known = known{log: cmp.Or(o.Known, slog.New(slog.DiscardHandler)), valkey: o.Engine.Env.Valkey}
 	b.clock = o.Engine.Nodes
 	b.start = b.clock.Now()
 	b.m = cluster.New(set, chance{}, boot, b.now())

@@ -287,8 +287,9 @@ func TestPublish(t *testing.T) {
 		}
 	}
 	arrives(light)
-	if n := b.pubReceived[cluster.TypePublish].Load(); n != 1 {
-		t.Errorf("%d light messages received, want 1", n)
+	const slotMap = cluster.SlotCount / 8 // which only a full header has
+	if n := b.received[cluster.TypePublish].bytes.Load(); n == 0 || n > slotMap {
+		t.Errorf("%d bytes received, want a light message", n)
 	}
 	if info := a.InfoText(); !strings.Contains(info, "cluster_stats_messages_publish_sent:2\r\n") {
 		t.Errorf("CLUSTER INFO does not count two messages sent:\n%s", info)
@@ -305,13 +306,13 @@ func TestPublish(t *testing.T) {
 	a.view.Store(&v)
 	a.is("PUBLISH news full", ":0\r\n")
 	arrives(full)
-	if n := b.pubReceived[cluster.TypePublish].Load(); n != 1 && a.view.Load() == &v {
-		t.Errorf("%d light messages received, want 1: the second one was to be full", n)
+	if n := b.received[cluster.TypePublish].bytes.Load(); n < slotMap && a.view.Load() == &v {
+		t.Errorf("%d bytes received: the second message was to be full", n)
 	}
 
 	// c is of another shard.
 	c.is("SPUBLISH {"+keyOf(c)+"}ch x", ":0\r\n")
-	if n := c.pubSent[cluster.TypePublishShard].Load(); n != 0 {
+	if n := c.sent[cluster.TypePublishShard].messages.Load(); n != 0 {
 		t.Errorf("SPUBLISH went to %d nodes of other shards", n)
 	}
 }
@@ -477,4 +478,28 @@ func TestCorruptConfig(t *testing.T) {
 	if b, _ := os.ReadFile(path); string(b) != "nonsense\n" {
 		t.Errorf("the file holds %q now", b)
 	}
+}
+
+// The driver may still dial while the bus closes. Close would wait for that link for ever.
+func TestLinkAfterTheEndIsClosed(t *testing.T) {
+	var links linkTable
+	links.init()
+	links.closeAll()
+	l := &link{id: 1, wake: make(chan struct{}, 1)}
+	if links.add(l); !l.closed {
+		t.Error("the link is open")
+	}
+}
+
+// A replica that has just joined hears of open slots before it knows all nodes.
+func TestOpenSlotsWaitForTheirNode(t *testing.T) {
+	k, other := newCandidate(t, quarter(0), nil), newNode(t)
+	k.LoadSlotStates("1>" + other.id() + ",")
+	k.is(fmt.Sprintf("CLUSTER MEET 127.0.0.1 1 %d", other.opt.Port), "+OK\r\n")
+	until(t, "an open slot", func() string {
+		if k.View().MigratingTo(1) == nil {
+			return k.NodesText(false, "")
+		}
+		return ""
+	})
 }

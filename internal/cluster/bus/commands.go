@@ -266,6 +266,7 @@ func failover(b *Bus, c *command.Ctx) {
 			c.OK()
 			return
 		}
+		b.opt.Log.Info("Forced failover primary request accepted.")
 		mode = cluster.FailoverForce
 	case len(c.Argv) > 3:
 		unknownForm(c)

@@ -57,3 +57,8 @@ func (b *Bus) SetRandomPing(on bool) {
 	b.noRandomPing.Store(!on)
 	b.call(untilRun, func(m *cluster.Machine, now cluster.Times) { m.Configure(now, b.settings()) })
 }
+
+// SetDialing lets new connections to other nodes be made, or fail.
+func (b *Bus) SetDialing(on bool) { b.noDial.Store(!on) }
+
+var errNoDial = errors.New("bus: DEBUG DISABLE-CLUSTER-RECONNECTION is on")

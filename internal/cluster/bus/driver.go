@@ -94,6 +94,7 @@ func (b *Bus) drive() {
 			good = b.leaseEnd()
 			b.checkLinks()
 			b.saveAgain()
+			b.early.apply(b.m, b.now())
 			b.m.Step(b.now(), b.local())
 			b.m.Step(b.now(), cluster.Tick{})
 		case <-wake.C:
@@ -285,11 +286,13 @@ func (b *Bus) obey() error {
 		}
 		if rd.View != nil {
 			b.view.Store(rd.View)
+			b.known.show(rd.View, b.m.Settings().RequireFullCoverage)
 			b.apply.put(applyItem{view: rd.View})
 		}
 		for _, e := range rd.Tasks {
 			if event, ok := e.(cluster.Event); ok {
 				b.logEvent(event)
+				b.known.event(event)
 			} else {
 				b.apply.put(applyItem{task: e})
 			}
@@ -303,6 +306,7 @@ func (b *Bus) obey() error {
 		for _, e := range rd.Send {
 			if saved || !e.Msg.Promises() {
 				b.links.send(e.Link, e.Msg)
+				b.known.sent(b.m, e)
 			}
 		}
 		if rd.Save == nil && rd.View == nil && !rd.Promote && len(rd.Tasks)+len(rd.Close)+len(rd.Dial)+len(rd.Send) == 0 {
@@ -333,14 +337,17 @@ const hardSendLimit = 256 << 20
 // messages are never below it.
 const verbose = slog.Level(-2)
 
-func (b *Bus) logEvent(e cluster.Event) {
-	level := slog.LevelInfo
+func levelOf(e cluster.Event) slog.Level {
 	switch e.Level {
 	case cluster.LevelDebug:
-		level = verbose
+		return verbose
 	case cluster.LevelWarn:
-		level = slog.LevelWarn
+		return slog.LevelWarn
 	}
+	return slog.LevelInfo
+}
+
+func (b *Bus) logEvent(e cluster.Event) {
 	var attrs []any
 	about := func(key string, id cluster.NodeID) {
 		if id.IsZero() {
@@ -364,5 +371,5 @@ func (b *Bus) logEvent(e cluster.Event) {
 	if e.Info != "" {
 		attrs = append(attrs, "info", e.Info)
 	}
-	b.opt.Log.Log(context.Background(), level, e.What, attrs...)
+	b.opt.Log.Log(context.Background(), levelOf(e), e.What, attrs...)
 }

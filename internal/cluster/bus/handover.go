@@ -45,6 +45,7 @@ func (b *Bus) HandOver(ctx context.Context, by string, order func(cmd []byte), i
 	} else {
 		best, _ := b.survey(ctx, b.view.Load(), &Loaded{ID: id, Offset: offset - 1})
 		if best == nil {
+			b.opt.Log.Info("Unable to find a replica to perform the auto failover on shutdown.")
 			return errNoSuccessor
 		}
 		b.opt.Log.Info("Perform auto failover to replica " + best.node.ID.String() + " on shutdown.")

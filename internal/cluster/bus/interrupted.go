@@ -77,3 +77,10 @@ func (b *Bus) keysAt(ctx context.Context, n *cluster.NodeView, slot int) (keys i
 	})
 	return keys, importing, err
 }
+
+// Drains reports whether an interrupted move has left keys of another node's slot here. A slot
+// that drains gets no new ones.
+func (b *Bus) Drains(slot int) bool {
+	st := b.opt.Engine.Store
+	return b.View().Draining(slot) && st.SlotKeys(uint16(slot)) > 0 && !st.SlotHidden(uint16(slot))
+}

@@ -29,14 +29,16 @@ type link struct {
 	closed bool
 	cancel context.CancelFunc // cancels the dial
 	to     string             // the address that is dialled
+	born   int64              // Unix ms
 	sent   int64              // bytes of all messages that were queued
 	taken  atomic.Int64       // bytes of all messages that the driver was given, or that were dropped
 }
 
 // linkTable holds the links by id.
 type linkTable struct {
-	mu sync.Mutex
-	m  map[cluster.LinkID]*link
+	mu    sync.Mutex
+	m     map[cluster.LinkID]*link
+	ended bool // closeAll was called
 }
 
 func (t *linkTable) init() { t.m = map[cluster.LinkID]*link{} }
@@ -47,10 +49,15 @@ func (t *linkTable) get(id cluster.LinkID) *link {
 	return t.m[id]
 }
 
+// add enters a link. One that comes after closeAll is closed, as nobody else would do it.
 func (t *linkTable) add(l *link) {
 	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ended {
+		l.close()
+		return
+	}
 	t.m[l.id] = l
-	t.mu.Unlock()
 }
 
 // close closes a link and forgets it. The machine knows already, or the caller tells it.
@@ -67,6 +74,7 @@ func (t *linkTable) close(id cluster.LinkID) {
 func (t *linkTable) closeAll() {
 	t.mu.Lock()
 	all := t.m
+	t.ended = true
 	t.m = map[cluster.LinkID]*link{}
 	t.mu.Unlock()
 	for _, l := range all {
@@ -101,6 +109,7 @@ func (l *link) write(b []byte) {
 	}
 	l.queue = append(l.queue, b)
 	l.size += len(b)
+	l.bus.sent.add(b)
 	l.sent += int64(len(b))
 	select {
 	case l.wake <- struct{}{}:
@@ -140,7 +149,7 @@ func (l *link) down(refused bool) {
 // dial connects a link in the background.
 func (b *Bus) dial(d cluster.Dial) {
 	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
-	l := &link{id: d.Link, bus: b, wake: make(chan struct{}, 1), cancel: cancel, to: net.JoinHostPort(d.IP, strconv.Itoa(int(d.Port)))}
+	l := &link{id: d.Link, bus: b, born: b.clock.Now().UnixMilli(), wake: make(chan struct{}, 1), cancel: cancel, to: net.JoinHostPort(d.IP, strconv.Itoa(int(d.Port)))}
 	b.links.add(l)
 	b.wg.Add(1)
 	go func() {
@@ -185,6 +194,9 @@ const lookupTime = time.Second
 
 // connect connects to a node, by its name if that is wanted and leads somewhere.
 func (b *Bus) connect(ctx context.Context, nd *net.Dialer, d cluster.Dial) (conn net.Conn, err error) {
+	if b.noDial.Load() {
+		return nil, errNoDial
+	}
 	port := strconv.Itoa(int(d.Port))
 	if d.Host != "" {
 		short, cancel := context.WithTimeout(ctx, lookupTime)
@@ -304,6 +316,7 @@ func (l *link) readLoop() {
 // be closed.
 func (l *link) receive(dec *cluster.Decoder, frame []byte, peer, local string) bool {
 	b := l.bus
+	b.received.add(frame)
 	msg, err := dec.Decode(frame)
 	if err != nil {
 		b.opt.Log.Debug("cluster message dropped", "peer", peer, "err", err)
@@ -325,7 +338,6 @@ func (l *link) receive(dec *cluster.Decoder, frame []byte, peer, local string) b
 		msg.Module = &p
 	}
 	if msg.Light {
-		b.pubReceived[msg.Type].Add(1)
 		select {
 		case b.events <- event{call: func(m *cluster.Machine, now cluster.Times) {
 			m.Step(now, cluster.Heard{Link: l.id})
@@ -363,7 +375,7 @@ func (b *Bus) accept(ln net.Listener) {
 		b.wg.Add(1)
 		go func() {
 			defer b.wg.Done()
-			l := &link{id: cluster.InboundLink(b.inbound.Add(1)), bus: b, conn: conn, wake: make(chan struct{}, 1)}
+			l := &link{id: cluster.InboundLink(b.inbound.Add(1)), bus: b, born: b.clock.Now().UnixMilli(), conn: conn, wake: make(chan struct{}, 1)}
 			b.links.add(l) // before the handshake, so that Close ends it
 			select {
 			case <-b.quit:
@@ -463,7 +475,6 @@ func (b *Bus) Publish(shard bool, channel, message []byte) {
 			}
 			l.write(full)
 		}
-		b.pubSent[t].Add(1)
 	}
 }
 

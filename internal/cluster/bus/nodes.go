@@ -108,8 +108,6 @@ func infoCommand(b *Bus, c *command.Ctx) { c.Verbatim("txt", b.InfoText()) }
 // InfoText returns what CLUSTER INFO prints.
 func (b *Bus) InfoText() string {
 	v := b.Current()
-	var cnt cluster.Counters
-	b.call(untilRun, func(m *cluster.Machine, now cluster.Times) { cnt = m.Counters() })
 	var assigned, ok, pfail, fail int
 	for _, o := range v.Owners {
 		if o == cluster.NoSlotOwner {
@@ -155,20 +153,20 @@ func (b *Bus) InfoText() string {
 	if v.ClusterID != 0 {
 		line("cluster_id", fmt.Sprintf("%016x", v.ClusterID))
 	}
-	count := func(dir string, machine [cluster.TypeCount]uint64, own func(t cluster.Type) uint64) {
-		total := uint64(0)
-		for t := cluster.Type(0); int(t) < len(machine); t++ {
-			n := machine[t] + own(t)
-			if n > 0 {
-				line("cluster_stats_messages_"+t.String()+"_"+dir, n)
-			}
-			total += n
-		}
-		line("cluster_stats_messages_"+dir, total)
-	}
-	count("sent", cnt.Sent, func(t cluster.Type) uint64 { return b.pubSent[t].Load() })
-	count("received", cnt.Received, func(t cluster.Type) uint64 { return b.pubReceived[t].Load() })
+	b.sent.messageLines("sent", line)
+	b.received.messageLines("received", line)
 	line("total_cluster_links_buffer_limit_exceeded", b.limitHits.Load())
+	if !b.opt.Engine.Env.Valkey {
+		return out.String()
+	}
+	b.sent.byteLines("sent", line)
+	b.received.byteLines("received", line)
+	nodes, voters := failing(v, cluster.FlagPFail)
+	line("cluster_nodes_pfail", nodes)
+	line("cluster_voting_nodes_pfail", voters)
+	nodes, voters = failing(v, cluster.FlagFail)
+	line("cluster_nodes_fail", nodes)
+	line("cluster_voting_nodes_fail", voters)
 	return out.String()
 }
 
@@ -185,6 +183,7 @@ func linksCommand(b *Bus, c *command.Ctx) {
 		n, size := 0, 0
 		if l := b.links.get(s.Link); l != nil {
 			n, size = l.pending()
+			s.Created = cluster.Millis(l.born) // the machine's comes from two clocks, and wavers
 		}
 		events := "r"
 		if n > 0 {
@@ -304,7 +303,11 @@ func shardsCommand(b *Bus, c *command.Ctx) {
 			a, b := v.Nodes[i], v.Nodes[j]
 			return cmp.Or(cmp.Compare(a.Flags&cluster.FlagReplica, b.Flags&cluster.FlagReplica), byID(a, b))
 		})
-		c.Map(2)
+		if c.Env.Valkey {
+			c.Map(3)
+		} else {
+			c.Map(2) // some clients of Redis refuse more
+		}
 		c.BulkString("slots")
 		mark, count := c.Defer(), 0
 		for _, i := range shards[id] {
@@ -319,6 +322,10 @@ func shardsCommand(b *Bus, c *command.Ctx) {
 		c.Array(len(shards[id]))
 		for _, i := range shards[id] {
 			shardNode(c, v.Nodes[i], st[i], s, set)
+		}
+		if c.Env.Valkey {
+			c.BulkString("id")
+			c.BulkString(id.String())
 		}
 	}
 }

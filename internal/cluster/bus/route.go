@@ -79,13 +79,16 @@ func (r *router) Route(q *engine.Query) string {
 		if owner == me {
 			other = v.DividedWith(slot)
 		} else {
-			draining = v.Draining(slot)
+			draining = v.Draining(slot) && !q.Hidden
 		}
 	}
 	moving := target != nil || importing || other != nil || draining
 	if moving && q.Migrate && isPrimary {
 		r.b.keepSlots()
 		return ""
+	}
+	if moving && (!draining || q.Asking) && q.CrossDB {
+		return errTryAgain // the other database's keys may have gone already
 	}
 	existing, missing := 0, 0
 	if moving && !q.Shard {

@@ -52,6 +52,13 @@ func setSlot(b *Bus, c *command.Ctx) {
 		c.Error(errText)
 		return
 	}
+	opens := cmd.Action == cluster.SlotMigrating || cmd.Action == cluster.SlotImporting
+	if opens && c.Env.Valkey && b.opt.Moving != nil {
+		if errText := b.opt.Moving(); errText != "" {
+			c.Error(errText)
+			return
+		}
+	}
 	if v.Safe.On && cmd.Action == cluster.SlotImporting && b.opt.Engine.Store.SlotHidden(uint16(cmd.Slot)) {
 		c.Error("ERR Slot " + strconv.Itoa(cmd.Slot) + " is being imported.")
 		return
@@ -60,6 +67,10 @@ func setSlot(b *Bus, c *command.Ctx) {
 	b.call(untilRun, func(m *cluster.Machine, _ cluster.Times) { err = m.CheckSetSlot(cmd) })
 	if err != nil {
 		c.Error(err.Error())
+		return
+	}
+	if opens && c.Env.Valkey && cmd.Node == me.ID.String() {
+		c.Error("ERR Target node is myself")
 		return
 	}
 	timeout, errText := setSlotWait(rest)
@@ -160,7 +171,46 @@ func (b *Bus) followSetSlot(c *command.Ctx) {
 		return
 	}
 	cmd.Propagated = true
-	b.call(untilSaved, func(m *cluster.Machine, now cluster.Times) { m.Admin(now, cmd) })
+	b.call(untilSaved, func(m *cluster.Machine, now cluster.Times) {
+		m.Admin(now, cmd)
+		b.early.note(m.View(), cmd)
+	})
+}
+
+// earlyMarks are open slots of which a replica has heard from its primary before it knows the
+// node on the other side, as happens to one that has just joined. The machine drops these.
+type earlyMarks struct {
+	primary cluster.NodeID
+	bySlot  map[int]cluster.SetSlot
+}
+
+// note takes the primary's last word about a slot.
+func (e *earlyMarks) note(v *cluster.View, cmd cluster.SetSlot) {
+	if p := v.Myself().Primary; e.bySlot == nil || e.primary != p {
+		*e = earlyMarks{p, map[int]cluster.SetSlot{}}
+	}
+	delete(e.bySlot, cmd.Slot)
+	if id, ok := cluster.ParseID(cmd.Node); ok && cmd.Action != cluster.SlotNode && v.Node(id) == nil {
+		e.bySlot[cmd.Slot] = cmd
+	}
+}
+
+// apply opens the slots whose nodes and owners are known by now. The machine refuses those
+// that have changed hands meanwhile.
+func (e *earlyMarks) apply(m *cluster.Machine, now cluster.Times) {
+	if len(e.bySlot) == 0 {
+		return
+	}
+	v := m.View()
+	if v.Myself().Primary != e.primary {
+		e.bySlot = nil
+	}
+	for slot, cmd := range e.bySlot {
+		if id, _ := cluster.ParseID(cmd.Node); v.Node(id) != nil && v.Owner(slot) != nil {
+			delete(e.bySlot, slot)
+			m.Admin(now, cmd)
+		}
+	}
 }
 
 // parseSetSlot reads CLUSTER SETSLOT slot action [node] and returns what follows, TIMEOUT
@@ -243,8 +293,17 @@ func (b *Bus) LoadSlotStates(text string) {
 		return
 	}
 	b.call(untilSaved, func(m *cluster.Machine, now cluster.Times) {
-		if m.View().Myself().Flags.Has(cluster.FlagReplica) {
-			m.Admin(now, cmd)
+		if !m.View().Myself().Flags.Has(cluster.FlagReplica) {
+			return
+		}
+		m.Admin(now, cmd)
+		b.early = earlyMarks{}
+		for i, mark := range slices.Concat(cmd.Migrating, cmd.Importing) {
+			open := cluster.SetSlot{Slot: int(mark.Slot), Action: cluster.SlotImporting, Node: mark.Node.String(), Propagated: true}
+			if i < len(cmd.Migrating) {
+				open.Action = cluster.SlotMigrating
+			}
+			b.early.note(m.View(), open)
 		}
 	})
 }

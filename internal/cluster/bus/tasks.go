@@ -102,6 +102,7 @@ func (a *applier) carryOut(e cluster.Task) {
 		b.resumeWrites(e)
 	case cluster.DropSlotKeys:
 		for slot := range e.Slots.All() {
+			b.known.say(verbose, "Deleting keys in dirty slot %d", slot)
 			eng.DropShown(uint16(slot))
 		}
 	case cluster.FlushAll:

@@ -2,6 +2,7 @@ package slotmove
 
 import (
 	"bytes"
+	"context"
 	"strconv"
 
 	"github.com/skeindb/skein/internal/command"
@@ -42,6 +43,10 @@ func (m *Mover) migrateSlots(c *command.Ctx) {
 		c.Error(errOnlyPrimary)
 		return
 	}
+	if errText := m.openError(new(Slots)); errText != "" {
+		c.Error(errText)
+		return
+	}
 	me := cl.MyID()
 	var jobs []Job
 	var all Slots
@@ -53,7 +58,10 @@ func (m *Mover) migrateSlots(c *command.Ctx) {
 		}
 		j := Job{Source: me}
 		var errText string
-		if args, errText = parseRanges(args[1:], &j.Slots); errText != "" {
+		if args, errText = parseRanges(args[1:], &j.Slots); errText == "" {
+			errText = m.mayExport(&j.Slots, me)
+		}
+		if errText != "" {
 			c.Error(errText)
 			return
 		}
@@ -64,7 +72,7 @@ func (m *Mover) migrateSlots(c *command.Ctx) {
 		id := args[1]
 		args = args[2:]
 		if errText = m.target(&j, id); errText == "" {
-			errText = m.mayExport(&j.Slots, me)
+			errText = m.openError(&j.Slots)
 		}
 		if errText == "" && all.Common(&j.Slots) >= 0 {
 			errText = errOverlap
@@ -136,9 +144,6 @@ func (m *Mover) mayExport(slots *Slots, me string) (errText string) {
 	if errText == "" && owner != me {
 		errText = "ERR Slots are not served by this node."
 	}
-	if errText == "" {
-		errText = m.openError(slots)
-	}
 	return errText
 }
 
@@ -147,7 +152,7 @@ func (m *Mover) getSlotMigrations(c *command.Ctx) {
 	jobs := m.jobs()
 	lags := map[string]int64{}
 	for _, x := range m.allExports() {
-		lags[x.name] = x.lagging.Load()
+		lags[x.name] = x.unsent()
 	}
 	c.Array(len(jobs))
 	for i := range jobs {
@@ -184,7 +189,7 @@ func (m *Mover) getSlotMigrations(c *command.Ctx) {
 }
 
 // cancelSlotMigrations runs CLUSTER CANCELSLOTMIGRATIONS. A migration whose slots are
-// already granted goes on, because the target may have taken them.
+// already granted ends only if the target says that it has not taken them.
 func (m *Mover) cancelSlotMigrations(c *command.Ctx) {
 	if m.o.Engine.View().Replica {
 		c.Error(errOnlyPrimary)
@@ -200,6 +205,16 @@ func (m *Mover) cancelSlotMigrations(c *command.Ctx) {
 	}
 	for _, i := range imports {
 		i.step(Event{Kind: EvCancel})
+	}
+	ctx, cancel := context.WithTimeout(m.ctx, cleaningPatience)
+	defer cancel()
+	for _, x := range exports { // so that the next command may move the same slots
+		if x.state().Final() {
+			select {
+			case <-x.ended:
+			case <-ctx.Done():
+			}
+		}
 	}
 	c.OK()
 }

@@ -29,6 +29,7 @@ type Export struct {
 	heir      bool  // Target is a node that has succeeded the original one
 	probedAt  int64
 	probing   bool
+	cancelled bool // after the grant
 }
 
 // NewExport begins a job whose fields up to Created are set.
@@ -79,7 +80,7 @@ func (x *Export) Step(t Times, ev Event) []Action {
 		return x.finish(t, Failed, ev.Text)
 	case EvOwner:
 		if ev.Owner != OwnedBySource {
-			return x.finish(t, Failed, "Slots are not served by this node.")
+			return x.finish(t, Failed, errNotOwner)
 		}
 	case EvConnected:
 		if x.State == Connecting {
@@ -142,7 +143,7 @@ func (x *Export) Step(t Times, ev Event) []Action {
 		case x.State == FailoverPaused && t.Mono-x.at > x.pause():
 			return x.finish(t, Failed, "Timed out while writes were paused")
 		case x.State != WaitingToSnapshot && t.Mono-x.heard > x.lim.Silence:
-			return x.finish(t, Failed, "Timed out after too long with no interaction")
+			return x.finish(t, Failed, errSilent)
 		}
 	}
 	return nil
@@ -223,11 +224,11 @@ func (x *Export) granted(t Times, ev Event) []Action {
 		case OwnedByTarget:
 			return x.finish(t, Success, "")
 		case OwnedByOther:
-			return x.finish(t, Failed, "Slots are not served by this node.")
+			return x.finish(t, Failed, errNotOwner)
 		}
 	case EvMsg:
 		if ev.Msg.Kind == MsgFinish && ev.Msg.State != Success && !x.heir {
-			return x.finish(t, Failed, ended("Target node", ev.Msg))
+			return x.notTaken(t, ended("Target node", ev.Msg))
 		}
 	case EvLost:
 		x.lost = true
@@ -237,10 +238,14 @@ func (x *Export) granted(t Times, ev Event) []Action {
 			x.probing = true
 			return []Action{{Kind: ActProbe}}
 		}
+	case EvCancel:
+		if !x.Valkey { // a probe ends the job at a target that has not begun its claim
+			x.cancelled, x.lost = true, true
+		}
 	case EvProbed:
 		x.probing, x.probedAt = false, t.Mono
 		if ev.Text == probeNever && ev.Node == x.Target {
-			return x.finish(t, Failed, "Connection lost to target node")
+			return x.notTaken(t, "Connection lost to target node")
 		}
 	case EvTick:
 		switch {
@@ -250,7 +255,7 @@ func (x *Export) granted(t Times, ev Event) []Action {
 				acts = append([]Action{{Kind: ActRevoke}}, acts...)
 			}
 			return acts
-		case !x.lost && t.Mono-x.grantedAt > x.lim.GrantTTL:
+		case !x.lost && t.Mono-x.grantedAt > x.patience():
 			x.lost = true // the target is silent: ask over another connection
 			fallthrough
 		case x.lost && !x.probing && t.Mono-x.probedAt >= x.lim.ProbeEach:
@@ -259,6 +264,22 @@ func (x *Export) granted(t Times, ev Event) []Action {
 		}
 	}
 	return nil
+}
+
+// patience returns how long after the grant the target is asked what has become of it.
+func (x *Export) patience() int64 {
+	if x.Valkey || x.lim.Patience == 0 {
+		return x.lim.GrantTTL
+	}
+	return min(x.lim.Patience, x.lim.GrantTTL)
+}
+
+// notTaken ends a job whose target has said that it will not use the grant.
+func (x *Export) notTaken(t Times, why string) []Action {
+	if x.cancelled {
+		return x.finish(t, Cancelled, "")
+	}
+	return x.finish(t, Failed, errUnpaused+". "+why)
 }
 
 // given is granted while writes are safe: the cluster brings the slots to the target, whatever

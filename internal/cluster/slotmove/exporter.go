@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/base/turns"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -24,6 +27,7 @@ type exporter struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	kick    chan struct{} // capacity 1: there is something in todo, or the job is over
+	ended   chan struct{} // closed when the job is in the log
 	brake   brake
 	recs    records
 	filter  *filter
@@ -50,8 +54,9 @@ type exporter struct {
 	left     bool          // the replicas were told that the slots may leave
 	deaf     chan struct{} // closed when read has ended; nil before it begins
 
-	acked   atomic.Int64 // the last mark that the target has answered
-	lagging atomic.Int64 // for INFO
+	shared  atomic.Pointer[Tail] // tail for other goroutines, until the grant; flushes is set before
+	acked   atomic.Int64         // the last mark that the target has answered
+	lagging atomic.Int64         // for INFO
 }
 
 // The most that is sent between two marks, and that is taken from the log at once.
@@ -63,7 +68,7 @@ const (
 // newExporter makes the driver of a job. The caller holds m.mu.
 func (m *Mover) newExporter(j Job) *exporter {
 	e := m.o.Engine
-	x := &exporter{m: m, name: j.Name, kick: make(chan struct{}, 1), drainTo: -1, safe: j.Safe}
+	x := &exporter{m: m, name: j.Name, kick: make(chan struct{}, 1), ended: make(chan struct{}), drainTo: -1, safe: j.Safe}
 	x.x = NewExport(j, m.limits(), m.now())
 	x.slots = &x.x.Slots
 	x.brake = brake{e: e, slots: x.slots.set(), stats: &m.stats}
@@ -156,12 +161,15 @@ func (x *exporter) inherit(heir string) bool {
 
 // run runs a job from beginning to end.
 func (x *exporter) run() {
+	defer close(x.ended)
 	defer x.end()
 	if x.safe {
 		x.m.o.Cluster.Offer(x.name, false)
 		defer x.m.o.Cluster.Offer(x.name, true)
 	}
 	if x.connect() {
+		listed := x.m.o.Engine.OpenExport(x.conn.RemoteAddr().String(), func() { x.conn.Close() })
+		defer listed.Close()
 		x.deaf = make(chan struct{})
 		x.m.spawn(func() {
 			defer close(x.deaf)
@@ -206,7 +214,7 @@ func (x *exporter) connect() bool {
 	silence := x.m.o.Settings().Silence
 	nc, err := x.m.dial(x.ctx, x.target(), min(silence, connectTime))
 	if err != nil {
-		x.fail("Failed to connect to target node: %v", err)
+		x.fail("Unable to connect to target node: %s", config.Strerror(err))
 		return false
 	}
 	x.rd = bufio.NewReaderSize(nc, 16<<10)
@@ -238,6 +246,10 @@ func (x *exporter) connect() bool {
 				return false
 			}
 			line, err := x.rd.ReadSlice('\n')
+			if errors.Is(err, os.ErrDeadlineExceeded) {
+				x.step(Event{Kind: EvLost, Text: errSilent})
+				return false
+			}
 			if err != nil || len(line) < 2 {
 				x.step(Event{Kind: EvLost, Text: fmt.Sprintf("Connection lost to target node: %v", err)})
 				return false
@@ -348,6 +360,27 @@ func (x *exporter) lookAtOwner() {
 	x.step(Event{Kind: EvOwner, Owner: x.m.owner(x.slots, c.MyID(), x.target())})
 }
 
+// lookAtStream ends a job that cannot succeed any more. The exporter's goroutine would notice
+// late, as it may be waiting for the target.
+func (x *exporter) lookAtStream() {
+	switch tail := x.shared.Load(); {
+	case tail == nil:
+	case x.m.o.Engine.Flushes() != x.flushes:
+		x.fail(errFlushed)
+	case (*tail).Lost():
+		x.fail(errTooSlow)
+	}
+}
+
+// unsent returns the number of bytes that wait to be sent. Any goroutine may call it.
+func (x *exporter) unsent() int64 {
+	tail := x.shared.Load()
+	if tail == nil || x.state().Final() {
+		return 0
+	}
+	return x.recs.size() + (*tail).Lag()
+}
+
 // lag returns the number of bytes that the target has not run yet. A Valkey does not report
 // that, so for one it is what has not been sent.
 func (x *exporter) lag() int64 {
@@ -414,6 +447,7 @@ func (x *exporter) stream() {
 // connection may break. It returns false if the node is stopping.
 func (x *exporter) outcome(wait *time.Timer) bool {
 	if x.tail != nil {
+		x.shared.Store(nil)
 		x.tail.Close()
 		x.tail = nil
 	}
@@ -453,6 +487,7 @@ func (x *exporter) obey() bool {
 				x.write(a.Msg.Append(nil))
 			}
 		case ActFreeze:
+			x.m.o.Log.Info(fmt.Sprintf("Pausing writes (remaining_repl_size is %d) to allow slot migration", x.unsent()), "name", x.name)
 			x.left = true
 			x.m.tell(x.leave())
 			x.freeze()
@@ -488,7 +523,7 @@ func (x *exporter) freeze() {
 		flushed = x.m.o.Engine.Flushes() != x.flushes
 	})
 	if flushed {
-		x.fail("The data set was flushed")
+		x.fail(errFlushed)
 		return
 	}
 	x.step(Event{Kind: EvFrozen})
@@ -522,35 +557,46 @@ func (x *exporter) snapshot() bool {
 		return false
 	}
 	x.tail = tail
+	x.shared.Store(&tail)
 	if x.valkey {
 		x.brake.behind = func() bool { return x.recs.size()+tail.Lag() > 2*x.x.lim.PauseLag }
 	}
 	x.step(Event{Kind: EvBegun})
 	t := turns.New()
 	defer t.End()
+	delay, delayed := rdb.Delay{PerKey: x.m.o.KeyDelay}, int64(0)
+	alive := func() error {
+		if !x.obey() || !x.pump(x.tail.End()) {
+			return errOver
+		}
+		return nil
+	}
 	err = snap.Walk(func() error {
 		t.Pass()
+		keys := x.recs.count()
+		if err := delay.Keys(int(keys-delayed), alive); err != nil {
+			return err
+		}
+		delayed = keys
 		if x.ctx.Err() != nil {
 			return x.ctx.Err()
 		}
 		if x.recs.size() < markEvery && x.tail.Lag() < markEvery {
 			return nil
 		}
-		if !x.obey() || !x.pump(x.tail.End()) {
-			return errOver
-		}
-		return nil
+		return alive()
 	})
+	if err == nil {
+		err = delay.Keys(int(x.recs.count()-delayed), alive)
+	}
 	if x.m.o.Engine.Flushes() != x.flushes {
-		x.fail("The data set was flushed")
+		x.fail(errFlushed)
 	}
 	if err != nil {
 		x.fail("Failed to make a snapshot: %v", err)
 		return false
 	}
-	x.recs.mu.Lock()
-	x.m.stats.KeysOut.Add(x.recs.keys)
-	x.recs.mu.Unlock()
+	x.m.stats.KeysOut.Add(x.recs.count())
 	if !x.pump(x.tail.End()) {
 		return false
 	}
@@ -584,7 +630,7 @@ func (x *exporter) pump(end int64) bool {
 		}
 		p, ok := x.tail.Next(most)
 		if !ok {
-			x.fail("The log of effects was lost: the target node lags too far behind")
+			x.fail(errTooSlow)
 			return false
 		}
 		if p == nil {

@@ -31,7 +31,7 @@ func (m *Mover) succeed(t *tracked) {
 	whole := t.whole && t.links == e.PrimaryLinks() && t.flushes == e.Flushes()
 	switch from, certain := m.holder(t); {
 	case m.owns(&t.Slots), !whole, certain && from == "":
-		m.settle(t.Name, &t.Slots, "The target node failed over")
+		m.settle(t.Name, &t.Slots, errFailedOver)
 	case certain:
 		m.inherit(*t, from)
 	}
@@ -87,7 +87,7 @@ func (m *Mover) inherit(t tracked, from string) {
 			case inheritGranted, inheritTaken:
 			case inheritNever:
 				if !m.o.Engine.View().Replica {
-					m.settle(t.Name, &t.Slots, "The target node failed over, and the source keeps the slots")
+					m.settle(t.Name, &t.Slots, errFailedOver+", and the source keeps the slots")
 				}
 				return
 			default:

@@ -170,12 +170,12 @@ func (i *Import) Step(t Times, ev Event) []Action {
 		return i.giveUp(t, Failed, "Connection lost to source node")
 	case EvOwner:
 		if ev.Owner != OwnedBySource {
-			return i.giveUp(t, Failed, "Slots are no longer owned by the source node")
+			return i.giveUp(t, Failed, "Slots are no longer owned by source node")
 		}
 	case EvTick:
 		switch {
 		case t.Mono-i.heard > i.lim.Silence:
-			return i.giveUp(t, Failed, "Timed out after too long with no interaction")
+			return i.giveUp(t, Failed, errSilent)
 		case i.State == FailoverRequested && i.late(t):
 			return i.giveUp(t, Failed, errLateGrant)
 		case i.Valkey && i.State != WaitingForAck && t.Mono-i.ackedAt >= i.lim.AckEach:

@@ -2,6 +2,7 @@ package slotmove
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -76,6 +77,9 @@ func (i *importer) step(ev Event) {
 				if !have && !short && m.ctx.Err() == nil {
 					m.o.Log.Warn("Replicas have not acknowledged in time what a slot migration brought", "name", i.name, "millis", wait)
 				}
+				for m.NoTake.Load() && m.ctx.Err() == nil && i.holdsGrant() {
+					time.Sleep(time.Millisecond)
+				}
 				i.step(Event{Kind: EvReplicated, Flag: have})
 			})
 		case ActAwait:
@@ -103,13 +107,17 @@ func (i *importer) step(ev Event) {
 	}
 }
 
+// holdsGrant reports whether the slots are granted and may still be taken.
+func (i *importer) holdsGrant() bool {
+	i.m.mu.Lock()
+	defer i.m.mu.Unlock()
+	return i.i.State == FailoverGranted && !i.i.late(i.m.now())
+}
+
 func (i *importer) take() {
 	i.m.mu.Lock()
 	until := i.i.TakeUntil()
 	i.m.mu.Unlock()
-	for i.m.NoTake.Load() && i.m.now().Mono < until && i.m.ctx.Err() == nil {
-		time.Sleep(time.Millisecond)
-	}
 	i.m.take(&i.slots, i.source, i.flushes, until, i.step)
 }
 
@@ -123,7 +131,7 @@ func (m *Mover) take(slots *Slots, from string, flushes, until int64, tell func(
 	e.FreezeSlots(slots.set(), func() { flushed = e.Flushes() != flushes })
 	defer e.ThawSlots(slots.set())
 	if flushed {
-		tell(Event{Kind: EvRefused, Text: "The data set was flushed"})
+		tell(Event{Kind: EvRefused, Text: errFlushed})
 		return
 	}
 	switch err := m.o.Cluster.Take(slots, from, m.start.Add(time.Duration(until)*time.Millisecond)); {
@@ -139,7 +147,7 @@ func (m *Mover) take(slots *Slots, from string, flushes, until int64, tell func(
 func (i *importer) clean() {
 	e := i.m.o.Engine
 	if e.View().Replica {
-		i.m.track(Job{Name: i.name, Import: true, Slots: i.slots}, i.source)
+		i.m.track(Job{Name: i.name, Import: true, Slots: i.slots, Message: errFailedOver}, i.source)
 	} else {
 		i.m.drop(&i.slots)
 		e.HideSlots(i.slots.set(), false)
@@ -186,6 +194,7 @@ func (i *importer) hello() *Msg {
 func (m *Mover) establish(c *command.Ctx, msg *Msg) {
 	s := engine.SessionOf(c)
 	e, cl := m.o.Engine, m.o.Cluster
+	m.awaitCleaning(&msg.Slots)
 	if errText := m.mayImport(msg); errText != "" {
 		c.Error(errText)
 		return
@@ -195,7 +204,7 @@ func (m *Mover) establish(c *command.Ctx, msg *Msg) {
 	m.mu.Lock()
 	if slot := m.importingLocked(&msg.Slots); slot >= 0 {
 		m.mu.Unlock()
-		c.Error("ERR I am already importing slot " + strconv.Itoa(slot) + ".")
+		c.Error("ERR Slot is already being imported on the target by a different migration: " + strconv.Itoa(slot))
 		return
 	}
 	i.i = NewImport(j, m.limits(), m.now())
@@ -211,6 +220,22 @@ func (m *Mover) establish(c *command.Ctx, msg *Msg) {
 	s.BecomeImport([]byte("+OK\r\n"))
 }
 
+// cleaningPatience is how long a new import waits for the end of one that was given up.
+const cleaningPatience = 2 * time.Second
+
+// awaitCleaning waits while an import of some of the slots deletes what it has got. Its source
+// knows nothing of that, and may try again at once.
+func (m *Mover) awaitCleaning(slots *Slots) {
+	cleaning := func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return slices.ContainsFunc(m.imports, func(i *importer) bool { return i.i.State == CleaningUp && slots.Common(&i.slots) >= 0 })
+	}
+	for began := time.Now(); cleaning() && time.Since(began) < cleaningPatience; {
+		time.Sleep(time.Millisecond)
+	}
+}
+
 // mayImport returns why slots cannot be imported, or "".
 func (m *Mover) mayImport(msg *Msg) string {
 	cl := m.o.Cluster
@@ -221,7 +246,7 @@ func (m *Mover) mayImport(msg *Msg) string {
 	case msg.Safe != m.o.Settings().Safe:
 		return "ERR cluster-safe-writes is not the same at both nodes"
 	case !ok:
-		return errUnknownNode + msg.Source
+		return "ERR Target node does not know the source node"
 	case !src.Primary || !m.ownedBy(&msg.Slots, msg.Source):
 		return "ERR Target node does not agree about current slot ownership"
 	}
@@ -229,16 +254,21 @@ func (m *Mover) mayImport(msg *Msg) string {
 }
 
 // openError returns the error reply if the slots may not move, or one of them is being moved key by key.
+// In Valkey's dialect any such slot is in the way.
 func (m *Mover) openError(slots *Slots) (errText string) {
-	slots.Each(func(slot int) {
-		switch importing, migrating := m.o.Cluster.Open(slot); {
+	note := func(importing, migrating bool) {
+		switch {
 		case errText != "":
 		case importing:
 			errText = "ERR Slots are being manually imported"
 		case migrating:
 			errText = "ERR Slots are being manually migrated"
 		}
-	})
+	}
+	if m.o.Engine.Env.Valkey {
+		note(m.o.Cluster.Marked())
+	}
+	slots.Each(func(slot int) { note(m.o.Cluster.Open(slot)) })
 	return errText
 }
 

@@ -639,3 +639,26 @@ func TestLimits(t *testing.T) {
 		t.Error("order of states")
 	}
 }
+
+// After the grant a command or the end of the patience makes the source ask. Writes go on only
+// by the target's word.
+func TestGivingUpAfterTheGrant(t *testing.T) {
+	for _, want := range []State{Cancelled, Failed} {
+		x := toState(t, FailoverGranted)
+		if want == Cancelled {
+			x.Step(at(2), Event{Kind: EvCancel})
+		} else {
+			x.lim.Patience = 50
+		}
+		now := at(100 + x.lim.ProbeEach)
+		if got := say(x.Step(now, Event{Kind: EvTick})); got != "probe" {
+			t.Fatalf("%s: a tick does %q, want a probe", want, got)
+		}
+		if x.Step(now, Event{Kind: EvProbed, Node: nodeB, Text: probeWait}); !x.Frozen() {
+			t.Errorf("%s: writes go on while the target may take the slots", want)
+		}
+		if x.Step(now, Event{Kind: EvProbed, Node: nodeB, Text: probeNever}); x.Frozen() || x.State != want {
+			t.Errorf("frozen %v in state %s, want %s", x.Frozen(), x.State, want)
+		}
+	}
+}

@@ -145,14 +145,14 @@ func ParseMsg(args [][]byte) (m Msg, errText string) {
 		args = args[2:]
 		switch {
 		case (m.Kind == MsgEstablish || m.Kind == MsgInherit) && command.Word(word, "source"):
-			if !isID(value) {
-				return m, errNodeName + printable(value)
+			if !isID(value) || m.Source != "" {
+				return m, command.ErrSyntax
 			}
 			m.Source = string(value)
 		case m.Kind >= MsgFinish || m.Kind == MsgEstablish && command.Word(word, "name"):
 			switch {
 			case command.Word(word, "name"):
-				if !isID(value) {
+				if !isID(value) || named {
 					return m, command.ErrSyntax
 				}
 				m.Name, named = string(value), true
@@ -176,7 +176,7 @@ func ParseMsg(args [][]byte) (m Msg, errText string) {
 			}
 		case m.Kind == MsgEstablish && command.Word(word, "capa"):
 			capa = string(value)
-		case m.Kind == MsgEstablish && command.Word(word, "slotsrange"):
+		case m.Kind == MsgEstablish && command.Word(word, "slotsrange") && m.Slots.Len() == 0:
 			if args, errText = parseRanges(append([][]byte{value}, args...), &m.Slots); errText != "" {
 				return m, errText
 			}
@@ -198,12 +198,10 @@ func ParseMsg(args [][]byte) (m Msg, errText string) {
 		m.Mark = n
 	case MsgEstablish:
 		switch {
-		case m.Source == "" || !named:
+		case m.Source == "" || !named || m.Slots.Len() == 0:
 			return m, command.ErrSyntax
 		case capa != "" && capa != capability && capa != safeCapability:
 			return m, errCapability
-		case m.Slots.Len() == 0:
-			return m, errNoRanges
 		}
 		m.Valkey, m.Safe = capa == "", capa == safeCapability
 	case MsgFinish:

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,6 +35,8 @@ type Cluster interface {
 	// Open reports whether a slot is being moved key by key, or whether such a move has
 	// left keys here (importing) or perhaps at another node (migrating).
 	Open(slot int) (importing, migrating bool)
+	// Marked reports whether CLUSTER SETSLOT has opened any slot.
+	Marked() (importing, migrating bool)
 	// Leave says that slots of this node are about to be taken together with their data.
 	Leave(slots *Slots)
 	// Revoke says that slots of this node stay here, though another node may still take
@@ -65,13 +68,14 @@ type Coming struct {
 // ErrUnsure is an error of Cluster.Take.
 var ErrUnsure = errors.New("slotmove: the node ends while it takes slots")
 
-// Tail reads the log of effects from a cut on (repl.Tail).
+// Tail reads the log of effects from a cut on (repl.Tail). Any goroutine may call Lag and Lost.
 type Tail interface {
 	Next(max int64) (p []byte, ok bool)
 	Wake() <-chan struct{}
 	Pos() int64 // offset after what Next returned
 	End() int64 // offset of the stream's end
 	Lag() int64
+	Lost() bool // it has fallen too far behind
 	Close()
 }
 
@@ -80,8 +84,9 @@ type Settings struct {
 	User, Password string        // with which the nodes of the cluster log in to each other
 	Silence        time.Duration // repl-timeout
 	NodeTimeout    time.Duration
-	LogLen         int  // cluster-slot-migration-log-max-len
-	Safe           bool // cluster-safe-writes
+	Patience       time.Duration // how long a manual failover may pause writes
+	LogLen         int           // cluster-slot-migration-log-max-len
+	Safe           bool          // cluster-safe-writes
 }
 
 // Options are what New needs.
@@ -91,6 +96,8 @@ type Options struct {
 	Settings func() Settings
 	Cluster  Cluster
 
+	// KeyDelay slows the snapshot down (rdb.Delay.PerKey). May be nil.
+	KeyDelay func() time.Duration
 	// Dial connects to the client port of another node.
 	Dial func(ctx context.Context, host, port string) (net.Conn, error)
 	// OpenTail makes a cut of the data, calls begin at that point, and returns a reader of
@@ -192,7 +199,30 @@ func (m *Mover) now() Times {
 
 func (m *Mover) limits() Limits {
 	s := m.o.Settings()
-	return limits(s.Silence.Milliseconds(), s.NodeTimeout.Milliseconds())
+	l := limits(s.Silence.Milliseconds(), s.NodeTimeout.Milliseconds())
+	l.Patience = s.Patience.Milliseconds()
+	return l
+}
+
+// Busy returns the error reply for CLUSTER SETSLOT in Valkey's dialect, where no slot moves key
+// by key while whole ones do; "" if none does.
+func (m *Mover) Busy() (errText string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case len(m.imports) > 0:
+		return "ERR Slot import in progress."
+	case slices.ContainsFunc(m.exports, func(x *exporter) bool { return !x.x.State.Final() }):
+		return "ERR Slot export in progress."
+	}
+	return ""
+}
+
+// Pauses reports whether writes to some slots wait for a hand-over.
+func (m *Mover) Pauses() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.exports, func(x *exporter) bool { return x.x.Frozen() })
 }
 
 func (m *Mover) allExports() []*exporter {
@@ -207,7 +237,16 @@ func (m *Mover) allImports() []*importer {
 	return append([]*importer(nil), m.imports...)
 }
 
-const errRoleLost = "This node is no longer a primary"
+// Why jobs fail. Tools know the beginnings from Valkey.
+const (
+	errRoleLost   = errNotOwner + ": this node is no longer a primary"
+	errNotOwner   = "Slots are no longer owned by myself"
+	errFailedOver = "A failover occurred during slot import"
+	errFlushed    = "Data was flushed"
+	errSilent     = "Timed out after too long with no interaction"
+	errUnpaused   = "Unpaused before migration completed"
+	errTooSlow    = "Connection lost to target node: it lags too far behind (client-output-buffer-limit)"
+)
 
 // tick checks what causes no event: time, role, owners, flushed data.
 func (m *Mover) tick() {
@@ -217,18 +256,19 @@ func (m *Mover) tick() {
 			x.step(Event{Kind: EvFail, Text: errRoleLost})
 		}
 		if n, ok := m.o.Cluster.Node(x.target()); !ok || !n.Primary {
-			x.step(Event{Kind: EvFail, Text: "Target node is no longer a primary"})
+			x.step(Event{Kind: EvFail, Text: "Connection lost to target node: it is no longer a primary"})
 		}
+		x.lookAtStream()
 		x.lookAtOwner()
 		x.step(Event{Kind: EvTick})
 		x.announce()
 	}
 	for _, i := range m.allImports() {
 		if replica {
-			i.step(Event{Kind: EvFail, Text: errRoleLost})
+			i.step(Event{Kind: EvFail, Text: errFailedOver})
 		}
 		if i.flushes != m.o.Engine.Flushes() {
-			i.step(Event{Kind: EvFail, Text: "The data set was flushed"})
+			i.step(Event{Kind: EvFail, Text: errFlushed})
 		}
 		i.lookAtSession()
 		i.step(Event{Kind: EvOwner, Owner: m.owner(&i.slots, i.source, m.o.Cluster.MyID())})

@@ -83,6 +83,13 @@ func (r *records) take(empty []byte) []byte {
 	return full
 }
 
+// count returns the number of keys so far.
+func (r *records) count() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.keys
+}
+
 func (r *records) size() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

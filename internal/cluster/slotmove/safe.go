@@ -55,7 +55,7 @@ func (i *importer) takeGiven() {
 	e.FreezeSlots(i.slots.set(), func() { flushed = e.Flushes() != i.flushes }) // a command that flushes everything waits
 	defer e.ThawSlots(i.slots.set())
 	if flushed {
-		i.step(Event{Kind: EvRefused, Text: "The data set was flushed"})
+		i.step(Event{Kind: EvRefused, Text: errFlushed})
 		return
 	}
 	i.conn.Push((&Msg{Kind: MsgFailover}).Append(nil))

@@ -83,6 +83,7 @@ type Limits struct {
 	Hold      int64 // how long after the grant the source waits at most for the outcome
 	HoldAll   int64 // ... and how long in total, if heirs of the target ask meanwhile
 	PauseLag  int64 // writes are stopped when no more than this is still to be run
+	Patience  int64 // how long after the grant the source asks a Skein target to give up; 0: GrantTTL
 	ProbeEach int64 // time between two probes
 
 	// How long the target waits for its replicas to have what it received. Replicas is the
@@ -200,11 +201,12 @@ const (
 // ended returns why a job is over that the other side has ended. Only there a cancelled job is
 // cancelled, here it has failed.
 func ended(who string, m *Msg) string {
+	lost := "Connection lost to " + strings.ToLower(who)
 	switch {
 	case m.Text != "":
-		return who + ": " + m.Text
+		return lost + ". " + who + ": " + m.Text
 	case m.State == Cancelled:
-		return who + " has cancelled the migration"
+		return lost + ". " + who + " has cancelled the migration"
 	}
-	return ""
+	return lost
 }

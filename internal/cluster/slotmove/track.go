@@ -78,6 +78,9 @@ func (m *Mover) untrack(name string, s State, why string) {
 	}
 	delete(m.tracked, name)
 	j := t.Job
+	if s == Failed && j.Message != "" { // this node was the target, and knows better
+		why = j.Message
+	}
 	j.State, j.Message, j.Updated = s, why, m.now().Wall
 	m.keepLocked(&j, limit)
 	m.mu.Unlock()

@@ -95,7 +95,7 @@ func answering(answers []string, asked *[]string) func(context.Context, string, 
 // deletes what came only when it is certain that it will not get them.
 func TestHeirOfTarget(t *testing.T) {
 	const granted, taken, wait, never = inheritGranted, inheritTaken, probeWait, inheritNever
-	const keeps = "The target node failed over, and the source keeps the slots"
+	const keeps = "A failover occurred during slot import, and the source keeps the slots"
 	for _, tt := range []struct {
 		name     string
 		left     int64 // of TAKING, 0: it does not come
@@ -114,13 +114,13 @@ func TestHeirOfTarget(t *testing.T) {
 		{name: "the source has heard of a claim", left: 10_000, answers: []string{taken}, asked: 1, want: Success},
 		{name: "the source does not know yet", left: 10_000, answers: []string{wait, "", granted}, asked: 1, want: Success},
 		{name: "the source is not reached", left: 10_000, want: OnPrimary},
-		{name: "not granted", want: Failed, why: "The target node failed over"},
-		{name: "flushed", left: 10_000, flush: true, want: Failed, why: "The target node failed over"},
-		{name: "the primary has been away since", left: 10_000, relinked: true, want: Failed, why: "The target node failed over"},
+		{name: "not granted", want: Failed, why: "A failover occurred during slot import"},
+		{name: "flushed", left: 10_000, flush: true, want: Failed, why: "A failover occurred during slot import"},
+		{name: "the primary has been away since", left: 10_000, relinked: true, want: Failed, why: "A failover occurred during slot import"},
 		{name: "refused once", left: 10_000, answers: []string{granted, granted}, refuse: []error{errors.New("ERR no")}, asked: 2, want: Success},
 		{name: "refused, and then too late", left: 10_000, answers: []string{granted, never}, refuse: []error{errors.New("ERR no")},
 			asked: 1, want: Failed, why: keeps},
-		{name: "another owns them", left: 10_000, owner: "c", want: Failed, why: "The target node failed over"},
+		{name: "another owns them", left: 10_000, owner: "c", want: Failed, why: "A failover occurred during slot import"},
 		{name: "the old target owns them", left: 10_000, owner: "b2", asked: 1, want: Success},
 		{name: "nobody owns them", left: 10_000, owner: " ", want: OnPrimary},
 	} {

@@ -1,0 +1,185 @@
+package bus
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/cluster"
+)
+
+// known writes what happens in the words that alerts and runbooks for Redis and Valkey look
+// for. These lines stand beside the machine's own, which have the facts as attributes and go
+// into the journal. It belongs to the driver, but any goroutine may call say.
+type known struct {
+	log    *slog.Logger
+	valkey bool
+
+	v, old *cluster.View // the newest view and the one before it
+	down   string        // the last reason given for the state fail
+	early  uint64        // epoch of the last election that began early
+	asking bool          // it has asked for votes, and has no outcome
+	waited bool          // the present election was scheduled with a delay
+}
+
+// sentences has the known line for events of the machine, by Event.What.
+var sentences = map[string]string{
+	"cluster state: ok":                             "Cluster state changed: ok",
+	"cluster state: fail":                           "Cluster state changed: fail",
+	"failure reported":                              "Node {other} reported node {node} as not reachable.",
+	"reported back online":                          "Node {other} reported node {node} is back online.",
+	"node failed: quorum reached":                   "Marking node {node} as failing (quorum reached).",
+	"node failed: told by a member":                 "FAIL message received from {other} about {node}",
+	"node is back":                                  "Clear FAIL state for node {node}: it is reachable again.",
+	"address changed":                               "Address updated for node {node}",
+	"another node answers at this address":          "PONG contains mismatching sender ID. About node {node}",
+	"election started":                              "Starting a failover election for epoch {epoch}.",
+	"election won":                                  "Failover election won: I'm the new {primary}.",
+	"election cancelled: a newer epoch was claimed": "Failover election in progress, but node {node} claims an epoch as high. Resetting the election.",
+	"failover not possible yet: election expired":   "Currently unable to failover: Failover attempt expired.",
+	"failover not possible yet: data too old":       "Currently unable to failover: Disconnected from {primary} for longer than allowed.",
+	"vote granted":                                  "Failover auth granted to {node} for epoch {epoch}",
+	"manual failover: asking the primary to pause":  "Manual failover user request accepted.",
+	"manual failover: pausing writes for a replica": "Manual failover requested by replica {node}.",
+	"manual failover timed out":                     "Manual failover timed out.",
+	"own slots were claimed, becoming a replica":    "Configuration change detected. Reconfiguring myself as a replica of {node}",
+	"migrating to an orphaned primary":              "Migrating to orphaned {primary} {node}",
+}
+
+// event says an event of the machine, if there are known words for it.
+func (k *known) event(e cluster.Event) {
+	level := levelOf(e)
+	if k.v == nil || !k.log.Enabled(context.Background(), level) {
+		return
+	}
+	switch e.What {
+	case "election started":
+		k.asking = true
+	case "manual failover: all data received", "forced manual failover":
+		if k.asking {
+			k.say(level, "Failover election in progress, but a new manual failover begins. Resetting the election.")
+		}
+		k.asking = false
+	case "election scheduled", "this node is a primary now", "this node is a replica now":
+		k.asking = false
+	}
+	why, refused := strings.CutPrefix(e.What, "vote refused: ")
+	switch text := sentences[e.What]; {
+	case text != "":
+		primary := "master"
+		if k.valkey {
+			primary = "primary"
+		}
+		k.say(level, "%s", strings.NewReplacer("{node}", k.name(e.Node), "{other}", k.name(e.Other),
+			"{epoch}", strconv.FormatUint(e.Epoch, 10), "{primary}", primary).Replace(text))
+	case refused:
+		if asked, ok := strings.CutPrefix(e.Info, "requestEpoch="); ok {
+			why = fmt.Sprintf("slot %d epoch (%d) > reqConfigEpoch (%s)", e.Slot, e.Epoch, asked)
+		}
+		k.say(level, "Failover auth denied to %s: %s", k.name(e.Node), why)
+	case e.What == "election scheduled":
+		k.scheduled(e.Info)
+	case e.What == "own primary is a replica, following the top of its chain":
+		k.say(level, "I'm a sub-replica! Reconfiguring myself as a replica of %s from %s", e.Node, k.old.Myself().Primary)
+	}
+}
+
+func (k *known) scheduled(info string) {
+	var delay, rank, shardRank, offset int64
+	if _, err := fmt.Sscanf(info, "delayMs=%d rank=%d failedPrimaryRank=%d offset=%d", &delay, &rank, &shardRank, &offset); err != nil {
+		return
+	}
+	k.waited = delay > 0
+	ranks := fmt.Sprintf("rank #%d", rank)
+	if k.valkey {
+		ranks += fmt.Sprintf(", primary rank #%d", shardRank)
+	}
+	k.say(slog.LevelInfo, "Start of election delayed for %d milliseconds (%s, offset %d).", delay, ranks, offset)
+}
+
+// sent says what a message on its way shows.
+func (k *known) sent(m *cluster.Machine, e cluster.Envelope) {
+	to := func() string {
+		id, _ := m.LinkNode(e.Link)
+		return k.name(id)
+	}
+	switch msg := e.Msg; msg.Type {
+	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
+		if k.log.Enabled(context.Background(), slog.LevelDebug) {
+			k.say(slog.LevelDebug, "Sending %s packet to node %s on link %d", msg.Type, to(), uint64(e.Link))
+		}
+	case cluster.TypeUpdate:
+		k.say(verbose, "Node %s has old slots configuration, sending an UPDATE message about %s", to(), k.name(msg.Update.Node))
+	case cluster.TypeAuthRequest:
+		// Without a manual failover only a replica that no sibling can beat sets the flag.
+		if msg.MFlags&cluster.MFlagForceAck == 0 || k.v.ManualFailover || k.early == msg.CurrentEpoch {
+			return
+		}
+		if k.early = msg.CurrentEpoch; k.waited {
+			k.say(slog.LevelInfo, "Myself become the best ranked replica, initiate the election immediately.")
+		} else {
+			k.say(slog.LevelInfo, "This is the best ranked replica and can initiate the election immediately.")
+		}
+	}
+}
+
+// show takes a new view and says how it differs from the last. covered is
+// cluster-require-full-coverage.
+func (k *known) show(v *cluster.View, covered bool) {
+	k.old, k.v = cmp.Or(k.v, v), v
+	if v.Myself().Flags.Has(cluster.FlagPrimary) && v.Mine.Empty() && !k.old.Mine.Empty() {
+		k.say(slog.LevelInfo, "My last slot is gone. I am now an empty primary.")
+	}
+	if v.State == cluster.StateOK {
+		k.down = ""
+	} else if k.old.State == cluster.StateOK || k.down != "" { // a node that starts is not down
+		if why := whyDown(v, covered); why != "" && why != k.down {
+			k.down = why
+			k.say(slog.LevelWarn, "Cluster is currently down: %s", why)
+		}
+	}
+}
+
+// whyDown returns why a cluster does not serve, "" if the view does not show it.
+func whyDown(v *cluster.View, covered bool) string {
+	reached, served := 0, 0
+	for _, n := range v.Nodes {
+		if n.Slots.Empty() || n.Flags.Has(cluster.FlagFail) {
+			continue
+		}
+		served += n.Slots.Len()
+		if !n.Flags.Has(cluster.FlagPFail) {
+			reached++
+		}
+	}
+	switch {
+	case v.Size > 0 && reached <= v.Size/2:
+		return "I am part of a minority partition."
+	case covered && served < cluster.SlotCount:
+		return "At least one hash slot is not served by any available node."
+	}
+	return ""
+}
+
+// name returns a node's id, and in brackets its name for people or else its address.
+func (k *known) name(id cluster.NodeID) string {
+	n := k.v.Node(id)
+	switch {
+	case id.IsZero():
+		return "(unknown)"
+	case n == nil:
+		return id.String() + " ()"
+	}
+	addr := net.JoinHostPort(n.Addr.IP, strconv.Itoa(int(cmp.Or(n.Addr.Port, n.Addr.TLSPort))))
+	return id.String() + " (" + cmp.Or(n.Nodename, addr) + ")"
+}
+
+func (k *known) say(level slog.Level, format string, args ...any) {
+	if k.log.Enabled(context.Background(), level) {
+		k.log.Log(context.Background(), level, fmt.Sprintf(format, args...))
+	}
+}

@@ -1,0 +1,62 @@
+package bus
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/internal/cluster"
+)
+
+// An event that is renamed in the machine would lose its known line unnoticed.
+func TestKnownEventsExist(t *testing.T) {
+	files, _ := filepath.Glob("../*.go")
+	var source strings.Builder
+	for _, f := range files {
+		if text, _ := os.ReadFile(f); !strings.HasSuffix(f, "_test.go") {
+			source.Write(text)
+		}
+	}
+	for what := range sentences {
+		if !strings.Contains(source.String(), strconv.Quote(strings.TrimPrefix(what, "failover not possible yet: "))) {
+			t.Errorf("the machine has no event %q", what)
+		}
+	}
+}
+
+func TestKnownLinesOfAFailure(t *testing.T) {
+	var log logBuffer
+	k := newCandidate(t, quarter(0), func(o *Options) {
+		o.Known = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	})
+	k.failC()
+	for _, want := range []string{"packet to node ", "FAIL message received from ", "milliseconds (rank #0, offset ", "Starting a failover election for epoch "} {
+		log.wait(t, want)
+	}
+	if nodes, voters := failing(k.view.Load(), cluster.FlagFail); nodes != 1 || voters != 1 {
+		t.Errorf("%d nodes and %d voters have failed, want one", nodes, voters)
+	}
+}
+
+// Light and damaged messages count like others, until a reset.
+func TestTally(t *testing.T) {
+	var b Bus
+	frame := cluster.Encode(nil, &cluster.Message{Type: cluster.TypePublish, Light: true, Pub: &cluster.Publish{Channel: []byte("c")}})
+	b.sent.add(frame)
+	b.sent.add(frame[:len(frame)-1])
+	b.sent.add(frame[:4])
+	got := map[string]any{}
+	line := func(name string, value any) { got[name] = value }
+	b.sent.messageLines("sent", line)
+	b.sent.byteLines("sent", line)
+	if got["cluster_stats_messages_publish_sent"] != uint64(2) || got["cluster_stats_pubsub_bytes_sent"] != uint64(2*len(frame)-1) {
+		t.Errorf("counted %v", got)
+	}
+	b.ResetStat()
+	if b.sent.byteLines("sent", line); got["cluster_stats_bytes_sent"] != uint64(0) {
+		t.Errorf("after a reset: %v", got)
+	}
+}

@@ -1,0 +1,74 @@
+package bus
+
+import (
+	"encoding/binary"
+	"sync/atomic"
+
+	"github.com/skeindb/skein/internal/cluster"
+)
+
+// tally counts the messages of one direction by type, for CLUSTER INFO.
+type tally [cluster.TypeCount]struct{ messages, bytes atomic.Uint64 }
+
+// Where a frame has its type, and the bit in it that marks a light header (docs/protocol.md).
+const (
+	typeAt   = 12
+	lightBit = 0x8000
+)
+
+// add counts a frame, also one that cannot be decoded.
+func (t *tally) add(frame []byte) {
+	if len(frame) < typeAt+2 {
+		return
+	}
+	if i := int(binary.BigEndian.Uint16(frame[typeAt:]) &^ lightBit); i < len(t) {
+		t[i].messages.Add(1)
+		t[i].bytes.Add(uint64(len(frame)))
+	}
+}
+
+func (t *tally) messageLines(dir string, line func(name string, value any)) {
+	total := uint64(0)
+	for i := range t {
+		n := t[i].messages.Load()
+		if n > 0 {
+			line("cluster_stats_messages_"+cluster.Type(i).String()+"_"+dir, n)
+		}
+		total += n
+	}
+	line("cluster_stats_messages_"+dir, total)
+}
+
+func (t *tally) byteLines(dir string, line func(name string, value any)) {
+	total := uint64(0)
+	for i := range t {
+		total += t[i].bytes.Load()
+	}
+	line("cluster_stats_bytes_"+dir, total)
+	line("cluster_stats_pubsub_bytes_"+dir, t[cluster.TypePublish].bytes.Load()+t[cluster.TypePublishShard].bytes.Load())
+	line("cluster_stats_module_bytes_"+dir, t[cluster.TypeModule].bytes.Load())
+}
+
+// ResetStat zeroes the counters of CLUSTER INFO.
+func (b *Bus) ResetStat() {
+	b.limitHits.Store(0)
+	for _, t := range []*tally{&b.sent, &b.received} {
+		for i := range t {
+			t[i].messages.Store(0)
+			t[i].bytes.Store(0)
+		}
+	}
+}
+
+// failing returns how many nodes have a flag, and how many of these have a vote.
+func failing(v *cluster.View, flag cluster.Flags) (nodes, voters int) {
+	for _, n := range v.Nodes {
+		if n.Flags.Has(flag) {
+			nodes++
+			if n.Flags.Has(cluster.FlagPrimary) && !n.Slots.Empty() {
+				voters++
+			}
+		}
+	}
+	return nodes, voters
+}
