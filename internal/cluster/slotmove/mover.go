@@ -200,7 +200,7 @@ func (m *Mover) now() Times {
 func (m *Mover) limits() Limits {
 	s := m.o.Settings()
 	l := limits(s.Silence.Milliseconds(), s.NodeTimeout.Milliseconds())
-	l.Patience = s.Patience.Milliseconds()
+	l.Patience = max(s.Patience.Milliseconds(), l.Pause) // the target needs some time for its replicas
 	return l
 }
 
