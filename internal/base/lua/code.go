@@ -110,9 +110,26 @@ type Proto struct {
 	bytes  int // its size, if a script has created it
 }
 
+// Bytes returns about how much memory the code takes, with that of the functions in it. p
+// may be nil.
+func (p *Proto) Bytes() int {
+	if p == nil {
+		return 0
+	}
+	n := p.ownBytes()
+	for _, in := range p.protos {
+		n += in.Bytes()
+	}
+	return n
+}
+
+func (p *Proto) ownBytes() int {
+	return 100 + 12*len(p.words) + int(unsafe.Sizeof(constant{}))*len(p.consts) + 60*len(p.names)
+}
+
 // sized records how much memory the code takes.
 func (p *Proto) sized() {
-	p.bytes = 100 + 12*len(p.words) + int(unsafe.Sizeof(constant{}))*len(p.consts) + 60*len(p.names)
+	p.bytes = p.ownBytes()
 	for _, in := range p.protos {
 		in.sized()
 	}

@@ -12,6 +12,7 @@ type parser struct {
 	prevLine   int // of the token before tok
 	f          *scopeFunc
 	depth      int
+	watch      *watch // nil unless a debugger compiles
 	pass       func() // called now and then, may panic with an *Error
 }
 
@@ -23,7 +24,11 @@ const (
 )
 
 func parse(src, chunk string, pass func()) *funcExpr {
-	p := &parser{pass: pass, lexer: lexer{src: src, line: 1, chunk: chunk}}
+	return parseWatched(src, chunk, pass, nil)
+}
+
+func parseWatched(src, chunk string, pass func(), w *watch) *funcExpr {
+	p := &parser{pass: pass, watch: w, lexer: lexer{src: src, line: 1, chunk: chunk}}
 	if len(src) > 0 && src[0] == '#' {
 		for p.pos < len(src) && src[p.pos] != '\n' {
 			p.pos++
@@ -135,6 +140,9 @@ func (p *parser) statements() (list []stat) {
 	for !p.blockEnds() {
 		p.pass()
 		line := p.tok.line
+		if p.watch != nil && (len(list) == 0 || list[len(list)-1].line != line) {
+			list = append(list, stat{line, p.watch.call(p, line)})
+		}
 		s, last := p.statement()
 		list = append(list, stat{line, s})
 		p.accept(";")

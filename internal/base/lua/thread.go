@@ -144,7 +144,9 @@ func (st *State) newHolder(held []Value, f GoFunc) Value {
 
 // Load compiles a chunk. source is its name in errors: a file after @, else the text
 // itself.
-func (st *State) Load(src, source string) (p *Proto, err error) {
+func (st *State) Load(src, source string) (*Proto, error) { return st.compile(src, source, nil) }
+
+func (st *State) compile(src, source string, w *watch) (p *Proto, err error) {
 	defer func() {
 		switch e := recover().(type) {
 		case nil:
@@ -155,7 +157,7 @@ func (st *State) Load(src, source string) (p *Proto, err error) {
 		}
 	}()
 	chunk := chunkName(source)
-	return generate(parse(src, chunk, st.check), chunk), nil
+	return generate(parseWatched(src, chunk, st.check, w), chunk), nil
 }
 
 // New returns a function that runs a compiled chunk. States may share chunks.
