@@ -72,6 +72,27 @@ func FixChecksum(payload []byte) []byte {
 	return binary.LittleEndian.AppendUint64(fixed, CRC64(0, fixed))
 }
 
+// WithKnownVersion returns a payload of a later version as a copy that has the latest one known
+// of its family, and any other as it is. Whether its value can be read shows then.
+func WithKnownVersion(payload []byte) []byte {
+	n := len(payload) - footerLen
+	if n < 0 {
+		return payload
+	}
+	v, known := DumpVersion(payload), MaxVersion
+	if v >= valkeyFrom {
+		known = ValkeyVersion
+	}
+	if v <= known || CRC64(0, payload[:n+2]) != binary.LittleEndian.Uint64(payload[n+2:]) {
+		return payload
+	}
+	return appendDumpFooter(payload[:n:n], 0, uint16(known))
+}
+
+// RefuseWrongLength makes it an error if a payload is a stream that has not as many entries as
+// it says. Else they are counted anew.
+func (v *Value) RefuseWrongLength() { v.s.exact = true }
+
 // DumpVersion returns the version in a payload's footer. The payload must have passed
 // CheckDump.
 func DumpVersion(payload []byte) int {
@@ -88,7 +109,7 @@ func OpenDump(r *Reader, payload []byte) (*Value, error) {
 	}
 	r.s.resetBytes(body)
 	r.s.valkey = DumpVersion(payload) >= valkeyFrom
-	r.s.what = "value type"
+	r.s.what, r.s.exact = "value type", false
 	b := r.s.u8()
 	t := r.s.typeOf(b)
 	if r.s.err == nil && t.Kind() == KindNone {

@@ -74,6 +74,17 @@ func AppendValkeyDump(dst []byte, o *store.Obj, compress bool) []byte {
 	return appendDumpFooter(dst, start, ValkeyVersion)
 }
 
+// AppendDumpAsValkey is AppendValkeyDump for readers of version 11 at least, so that a stream keeps
+// when its consumers were last active.
+func AppendDumpAsValkey(dst []byte, o *store.Obj, compress bool) []byte {
+	if o.Type() != store.Stream {
+		return AppendValkeyDump(dst, o, compress)
+	}
+	start := len(dst)
+	dst = AppendStream(append(dst, byte(TypeStream3)), ds.OpenStream(o.Arena(), o.Bytes()), TypeStream3, compress)
+	return AppendDumpFooter(dst, start)
+}
+
 // AppendBody appends the body that goes with TypeOf(o). It allocates only to grow dst.
 func AppendBody(dst []byte, o *store.Obj, compress bool) []byte {
 	inline := o.Bytes()

@@ -662,3 +662,34 @@ func TestStreamLengthIsCounted(t *testing.T) {
 		}
 	}
 }
+
+// RESTORE can ask for such a stream to be refused.
+func TestStreamLengthIsChecked(t *testing.T) {
+	st, err := buildStream(t, newStore(t), open(t, payload(t, "", streamTwoHex)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, wrong := range []bool{false, true} {
+		v := open(t, AppendDumpFooter(AppendStream([]byte{byte(TypeStream2)}, st, TypeStream2, false), 0))
+		v.RefuseWrongLength()
+		if _, err := v.Stream(); (err != nil) != wrong {
+			t.Errorf("length wrong: %v, error: %v", wrong, err)
+		}
+		totals := st.Totals()
+		totals.Length++
+		st.SetTotals(totals)
+	}
+}
+
+func TestWithKnownVersion(t *testing.T) {
+	for _, version := range []uint16{9, MaxVersion + 1, ValkeyVersion + 1} {
+		p := appendDumpFooter([]byte{0, 1, 'v'}, 0, version)
+		if _, err := CheckDump(WithKnownVersion(p)); err != nil || DumpVersion(p) != int(version) {
+			t.Errorf("version %d: %v, and is %d afterwards", version, err, DumpVersion(p))
+		}
+		p[2]++
+		if _, err := CheckDump(WithKnownVersion(p)); err == nil {
+			t.Errorf("version %d: a wrong checksum passes", version)
+		}
+	}
+}

@@ -57,6 +57,7 @@ type source struct {
 	pipe     *pipeline
 	held     int  // -1: nothing
 	valkey   bool // the input is in Valkey's dialect
+	exact    bool // a stream whose length is wrong is not mended
 	mended   int  // streams whose length was wrong
 	what     string
 	err      error

@@ -100,7 +100,9 @@ func readStream(s *source, t Type, st *Stream, node func(key StreamID, lp []byte
 	}
 	if keep && s.err == nil {
 		st.First = walk.first
-		if walk.live != st.Length { // servers write the number that they have counted, and load it without a check
+		if walk.live != st.Length && s.exact {
+			s.corrupt("Stream length inconsistent with the number of valid entries: %d, not %d", st.Length, walk.live)
+		} else if walk.live != st.Length { // servers write the number that they have counted, and load it without a check
 			s.mended++
 			st.Length, st.Added = walk.live, max(st.Added, walk.live)
 		}
@@ -220,8 +222,12 @@ func readConsumers(s *source, t Type, g *StreamGroup, keep bool) {
 				continue
 			}
 			i := g.findPending(id)
-			if i < 0 || g.Pending[i].Consumer >= 0 {
-				s.corrupt("consumer %q owns %d-%d, which is not pending or has an owner", c.Name, id.Ms, id.Seq)
+			if i >= 0 && g.Pending[i].Consumer >= 0 { // in the words of Valkey and of Redis, which logs are searched for
+				s.corrupt("Duplicated consumer PEL entry. Stream consumer PEL entry already has a consumer assigned: %q, %d-%d", c.Name, id.Ms, id.Seq)
+				return
+			}
+			if i < 0 {
+				s.corrupt("consumer %q owns %d-%d, which is not pending", c.Name, id.Ms, id.Seq)
 				return
 			}
 			g.Pending[i].Consumer = len(g.Consumers)

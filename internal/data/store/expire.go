@@ -142,6 +142,7 @@ func (o *Obj) ReapFields(now int64, max int, named [][]byte, fn func(field []byt
 	}
 	if !empty {
 		o.SettleFields()
+		o.FitFields()
 	}
 	return n, empty
 }

@@ -429,6 +429,18 @@ func (o *Obj) Resize(n int) []byte {
 	return o.Bytes()
 }
 
+// FitFields gives back the spare room of a small hash whose fields expire or did. Such a hash
+// shrinks by itself, and nobody may write to it again.
+func (o *Obj) FitFields() {
+	if e := o.Encoding(); e != ListpackTTL && e != Listpack || o.db.st.Heap.SizeFor(len(o.rec)) >= o.capacity() {
+		return
+	}
+	old, val := o.ref, o.Bytes()
+	o.move(o.ExpireAt(), len(val), 0, len(val) >= longValue)
+	copy(o.Bytes(), val)
+	o.db.st.Heap.Free(StripeOf(o.slot), old, mem.Records)
+}
+
 // Grow is Resize with spare room after the value, so that a value that is appended to
 // again and again is copied O(log n) times. The room is as big as the value; from 1 MiB
 // on its share falls, down to a quarter.
