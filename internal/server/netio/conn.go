@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -361,6 +362,11 @@ func (c *Conn) step(h Handler, n int) bool {
 	if used := c.w - c.r; used > readAhead && !c.mayHold(used) {
 		return false
 	}
+	if len(c.in) > 4*readAhead && n > 0 && c.w == n && n < firstBuffer && wholeCommand(c.in[:n]) {
+		// The big requests are over. Their buffer must not count against this one's client.
+		c.in = append(make([]byte, 0, keepBuffer), c.in[:n]...)[:keepBuffer]
+		c.setCap(keepBuffer)
+	}
 	c.r += h.Feed(c.in[c.r:c.w])
 	if parked := h.Parked(); parked || c.parked.Load() {
 		c.parked.Store(parked)
@@ -379,6 +385,12 @@ func (c *Conn) step(h Handler, n int) bool {
 		c.inUsed.Store(int64(used))
 	}
 	return true
+}
+
+// wholeCommand reports whether b begins with all of a command, not just the head of a big one.
+func wholeCommand(b []byte) bool {
+	_, _, err := new(resp.Parser).Next(b, nil)
+	return err == nil
 }
 
 // mayHold reports whether a client may have sent used bytes that have not been run yet.
