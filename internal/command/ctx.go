@@ -55,6 +55,9 @@ type Limits struct {
 	LazyUserDel, LazyExpire  bool // DEL like UNLINK; expired keys propagate as UNLINK
 	LazyServerDel, LazyFlush bool
 	ActiveExpire             bool
+	Importing                bool   // import-mode: a time in the past deletes nothing
+	AnyDumpVersion           bool   // rdb-version-check relaxed
+	Zone                     string // availability-zone
 	ClusterMode              bool
 	CountAlone               int // percent of the commands that NeedsAlone counts
 }
@@ -440,6 +443,9 @@ func (c *Ctx) ReapAnyFields(o *store.Obj) { c.reapFields(o, reapBatch, nil) }
 func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
 	if !o.Exists() || !o.Encoding().FieldsExpire() || c.Expire != ExpireDelete || most+len(named) == 0 {
 		return
+	}
+	if c.Env.Valkey && c.Spec != nil && c.Spec.Flags&Write == 0 {
+		return // Valkey's reads only pass over them
 	}
 	if at := o.FieldTime(); at == 0 || at > c.Now {
 		return

@@ -36,3 +36,14 @@ func WrongArity(full string) string {
 func InvalidExpire(name string) string {
 	return "ERR invalid expire time in '" + name + "' command"
 }
+
+// OwnErrorCode reports whether errors of the server itself, not only of scripts, begin with a word.
+func OwnErrorCode(word string) bool {
+	switch word {
+	case "ASK", "BUSY", "BUSYGROUP", "BUSYKEY", "CLUSTERDOWN", "CROSSSLOT", "ERR", "EXECABORT", "INVALIDOBJ", "IOERR", "LOADING",
+		"MASTERDOWN", "MISCONF", "MOVED", "NOAUTH", "NOGROUP", "NOMASTERLINK", "NOPERM", "NOPROTO", "NOREPLICAS", "NOSCRIPT", "NOTBUSY",
+		"OOM", "READONLY", "REDIRECT", "TRYAGAIN", "UNBLOCKED", "UNKILLABLE", "WRONGPASS", "WRONGTYPE":
+		return true
+	}
+	return false
+}

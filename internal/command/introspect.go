@@ -82,7 +82,7 @@ func writeInfo(c *Ctx, s *Spec) {
 	for i := range s.Keys {
 		writeKeySpec(c, &s.Keys[i])
 	}
-	if len(s.Subs) == 0 {
+	if len(s.Subs) == 0 && !c.Env.Valkey {
 		c.Set(0)
 		return
 	}

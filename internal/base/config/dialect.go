@@ -17,6 +17,14 @@ const (
 // Valkey reports whether the dialect is Valkey's.
 func (c *Config) Valkey() bool { return c.Dialect.Get() == DialectValkey }
 
+// primaryWord is what the dialect calls a primary.
+func (c *Config) primaryWord() string {
+	if c.Valkey() {
+		return "primary"
+	}
+	return "master"
+}
+
 // CalledAs makes Valkey's dialect the default if the program stands in for valkey-server.
 // Call it before Load. As it is a default, CONFIG REWRITE leaves no line that Valkey would
 // refuse.

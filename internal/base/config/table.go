@@ -179,7 +179,7 @@ func (c *Config) directives() []*Directive {
 		d("aof-disable-auto-gc", boolean(&c.AOFDisableAutoGC, false), 0),
 
 		// Replication.
-		d("replicaof", replicaOf(&c.ReplicaOf), ro, "slaveof"),
+		d("replicaof", replicaOf(c.primaryWord, &c.ReplicaOf), ro, "slaveof"),
 		d("masterauth", text(&c.MasterAuth, ""), secret, "primaryauth"),
 		d("masteruser", text(&c.MasterUser, ""), secret, "primaryuser"),
 		d("replica-announce-ip", text(&c.ReplicaAnnounceIP, ""), 0, "slave-announce-ip"),

@@ -440,7 +440,7 @@ type ReplicaOf struct {
 	Port int
 }
 
-func replicaOf(v *Value[ReplicaOf]) kind {
+func replicaOf(primary func() string, v *Value[ReplicaOf]) kind {
 	show := func(r ReplicaOf) string {
 		if r.Host == "" {
 			return ""
@@ -457,7 +457,7 @@ func replicaOf(v *Value[ReplicaOf]) kind {
 			}
 			port, ok := parseInt(args[1])
 			if !ok || port < 0 || port > 65535 {
-				return ReplicaOf{}, errors.New("Invalid master port")
+				return ReplicaOf{}, errors.New("Invalid " + primary() + " port")
 			}
 			return ReplicaOf{args[0], int(port)}, nil
 		},

@@ -63,8 +63,18 @@ func (a *ACL) list(c *command.Ctx) {
 	users := a.sorted()
 	c.Array(len(users))
 	for _, u := range users {
-		c.BulkString(u.String())
+		c.BulkString(shown(c, u).String())
 	}
+}
+
+// shown returns the user as replies show it: Valkey has no flag about payloads.
+func shown(c *command.Ctx, u *User) *User {
+	if !c.Env.Valkey {
+		return u
+	}
+	plain := *u
+	plain.sanitize = ""
+	return &plain
 }
 
 func (a *ACL) getUser(c *command.Ctx) {
@@ -74,12 +84,12 @@ func (a *ACL) getUser(c *command.Ctx) {
 		return
 	}
 	u := acc.user.Load()
-	// Only users that are limited to some databases have the field for them, which Redis
-	// lacks.
-	dbs := slices.ContainsFunc(append(u.selectors[:len(u.selectors):len(u.selectors)], u.own), func(r *Rights) bool { return !r.allDBs })
+	// Redis lacks the field for databases, so in its dialect only users have it that are limited
+	// to some.
+	dbs := c.Env.Valkey || slices.ContainsFunc(append(u.selectors[:len(u.selectors):len(u.selectors)], u.own), func(r *Rights) bool { return !r.allDBs })
 	c.Map(6 + count(dbs))
 	c.BulkString("flags")
-	flags := u.flags()
+	flags := shown(c, u).flags()
 	c.Set(len(flags))
 	for _, f := range flags {
 		c.BulkString(f)

@@ -148,7 +148,9 @@ func bitUnit(a *command.Args) (inBits bool) {
 func bitcount(c *command.Ctx) {
 	start, end, inBits := int64(0), int64(-1), false
 	a := c.ArgsFrom(2)
-	if a.More() {
+	if a.Left() == 1 && c.Env.Valkey {
+		start = a.Int()
+	} else if a.More() {
 		if a.Left() < 2 || a.Left() > 3 {
 			a.Syntax()
 		}

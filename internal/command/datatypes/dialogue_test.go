@@ -43,7 +43,7 @@ import (
 // "! db 1" the database, "! replica" lets expired keys be hidden rather than
 // deleted, "! stream" is for commands as the primary sends them, "! block" lets commands block: the reply is then "(blocks)", and
 // "! retry" runs the blocked command again. "! set HashEntries 4" changes a field
-// of command.Limits.
+// of command.Limits, "! valkey" the dialect.
 //
 // Run with -update to rewrite the replies from what the code does; the diff is
 // to be read.
@@ -194,6 +194,8 @@ func (w *world) directive(line string) (err error) {
 	case "block":
 		w.c.MayBlock = true
 	case "retry":
+	case "valkey":
+		w.c.Env.Valkey = true
 	case "set":
 		n, err := strconv.Atoi(f[2])
 		if err != nil {
@@ -216,6 +218,8 @@ func (w *world) directive(line string) (err error) {
 			w.limits.ActiveExpire = n != 0
 		case "ClusterMode":
 			w.limits.ClusterMode = n != 0
+		case "Importing":
+			w.limits.Importing = n != 0
 		case "LazyExpire":
 			w.limits.LazyExpire = n != 0
 		default:
@@ -514,5 +518,5 @@ func startReference(t *testing.T, server string, args ...string) net.Conn {
 // ownWorld reports whether a directive is one that only this code can follow.
 func ownWorld(direct string) bool {
 	f := strings.Fields(direct)
-	return len(f) > 0 && f[0] != "proto" && f[0] != "db"
+	return len(f) > 0 && f[0] != "proto" && f[0] != "db" && f[0] != "valkey"
 }

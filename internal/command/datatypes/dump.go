@@ -38,6 +38,10 @@ func dump(c *command.Ctx) {
 		c.Null()
 		return
 	}
+	if c.Env.Valkey {
+		c.Bulk(rdb.AppendDumpAsValkey(nil, o, true))
+		return
+	}
 	c.Bulk(rdb.AppendDump(nil, o, true))
 }
 
@@ -120,6 +124,9 @@ func restore(c *command.Ctx) {
 	if c.Env.AnyChecksum.Load() {
 		c.Argv[3] = rdb.FixChecksum(c.Argv[3])
 	}
+	if c.Env.Limits().AnyDumpVersion {
+		c.Argv[3] = rdb.WithKnownVersion(c.Argv[3])
+	}
 	build := c.Payloads()
 	defer build.Close()
 	value, err := build.Open(c.Arg(3))
@@ -130,6 +137,9 @@ func restore(c *command.Ctx) {
 	case err != nil:
 		badPayload(c, err)
 		return
+	}
+	if c.Expire != command.ExpireIgnore && c.Spec.Name == "restore" { // what a primary has, or a slot brings, is mended
+		value.RefuseWrongLength()
 	}
 	key := command.MakeKey(1, c.Arg(1))
 	build.Limits = c.Env.Limits().Limits
@@ -148,7 +158,7 @@ func restore(c *command.Ctx) {
 	if replaced {
 		c.Delete(o)
 	}
-	if at != 0 && at <= c.Now && c.Expire == command.ExpireDelete {
+	if at != 0 && alreadyExpired(c, at) {
 		build.Drop()
 		if replaced {
 			c.Changed(1, "del")

@@ -45,9 +45,9 @@ func expireSpecs() []*command.Spec {
 
 // alreadyExpired reports whether a key that gets the expiry at should be deleted at once.
 // Replicas, and commands from a primary, keep it, because the primary also sends the
-// deletion.
+// deletion. So does the source of an import.
 func alreadyExpired(c *command.Ctx, at int64) bool {
-	return at <= c.Now && c.Expire == command.ExpireDelete
+	return at <= c.Now && c.Expire == command.ExpireDelete && !c.Env.Limits().Importing
 }
 
 // deleteExpired deletes the key in argument i, which o is on, instead of giving it an
@@ -55,13 +55,21 @@ func alreadyExpired(c *command.Ctx, at int64) bool {
 func deleteExpired(c *command.Ctx, i int, o *store.Obj) {
 	lazy := c.Env.Limits().LazyExpire
 	o.DB().DeleteIn(o, lazy)
-	c.Changed(i, "del")
+	if c.Env.Valkey {
+		c.ExpiredKeys++
+	}
+	c.Changed(i, c.Env.Say("del", "expired"))
 	if lazy {
 		c.Propagate([]byte("UNLINK"), c.Argv[i])
 	} else {
 		c.Propagate([]byte("DEL"), c.Argv[i])
 	}
 }
+
+const (
+	errExpireNX   = "ERR NX and XX, GT or LT options at the same time are not compatible"
+	errExpireGTLT = "ERR GT and LT options at the same time are not compatible"
+)
 
 // expire runs the commands of the EXPIRE family. Their number is in units of unit
 // milliseconds, counted from the epoch if absolute is set, otherwise from now.
@@ -84,9 +92,9 @@ func expire(c *command.Ctx, unit int64, absolute bool) {
 	}
 	switch {
 	case nx && (xx || gt || lt):
-		a.Fail("ERR NX and XX, GT or LT options at the same time are not compatible")
+		a.Fail(errExpireNX)
 	case gt && lt:
-		a.Fail("ERR GT and LT options at the same time are not compatible")
+		a.Fail(errExpireGTLT)
 	}
 	if !a.Done() {
 		return

@@ -347,7 +347,7 @@ func (q *geoQuery) corners(c *command.Ctx, args [][]byte) int {
 // member makes a member's position the middle of the shape.
 func (q *geoQuery) member(c *command.Ctx, o *store.Obj, member []byte) (ok bool) {
 	if q.shape.middle, ok = geoMember(o, member); !ok {
-		c.Error(errGeoMember)
+		c.Error(c.Env.Say(errGeoMember, "ERR member "+string(member)+" does not exist"))
 	}
 	return ok
 }
@@ -446,7 +446,7 @@ func (q *geoQuery) parse(c *command.Ctx, o *store.Obj) (ok bool) {
 	case search && !fromMember && !fromPosition && !byPolygon:
 		c.Error("ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for " + name)
 	case search && !byRadius && !byBox && !byPolygon:
-		c.Error("ERR exactly one of BYRADIUS and BYBOX can be specified for " + name)
+		c.Error("ERR exactly one of " + c.Env.Say("BYRADIUS and BYBOX", "BYRADIUS, BYBOX and BYPOLYGON") + " can be specified for " + name)
 	case q.any && q.count == 0:
 		c.Error("ERR the ANY argument requires COUNT argument")
 	default:

@@ -116,6 +116,33 @@ func writeHash(c *command.Ctx, o *store.Obj) bool {
 	return true
 }
 
+// overwriteHash is writeHash for commands that set the fields they name. In Valkey's dialect
+// expired ones stay to be overwritten (hashSetTimed), so the key is not gone in between and keeps
+// its own expiry. A command that depends on the old value then calls propagateOverwrite.
+func overwriteHash(c *command.Ctx, o *store.Obj) bool {
+	c.FindWrite(1, o)
+	if !c.Typed(o, store.Hash_) {
+		return false
+	}
+	if !c.Env.Valkey {
+		c.ReapFields(o, c.Argv[2:])
+	}
+	return true
+}
+
+// overwrote reports whether the last thing that the command did was to replace an expired field.
+func overwrote(c *command.Ctx) bool {
+	return c.Env.Valkey && len(c.Changes) > 0 && c.Changes[len(c.Changes)-1].Event == "hexpired"
+}
+
+// propagateOverwrite writes the new value of the field in argument 2 to the log if the old one had
+// expired: readers of the log still have that.
+func propagateOverwrite(c *command.Ctx, value []byte) {
+	if overwrote(c) {
+		c.Propagate([]byte("HSET"), c.Argv[1], c.Argv[2], value)
+	}
+}
+
 // hidden reports whether a field that expires at the given time counts as missing for this
 // command.
 func hidden(c *command.Ctx, at int64) bool {
@@ -209,6 +236,10 @@ func hashSetTimed(c *command.Ctx, o *store.Obj, field, value []byte, at int64) (
 		}
 		hashTimed(o)
 	}
+	lives := true
+	if c.Env.Valkey && hidden(c, o.FieldTime()) {
+		_, lives = hashGet(c, o, field)
+	}
 	if o.Encoding() == store.ListpackTTL {
 		l := c.Env.Limits()
 		if len(field) > l.HashValue || len(value) > l.HashValue ||
@@ -226,6 +257,13 @@ func hashSetTimed(c *command.Ctx, o *store.Obj, field, value []byte, at int64) (
 	}
 	if at != 0 {
 		o.NoteFieldTime()
+	}
+	if !added && !lives { // it had expired
+		if c.ExpiredFields++; !overwrote(c) {
+			c.Notify(1, "hexpired")
+		}
+		o.SettleFields()
+		return true
 	}
 	return added
 }
@@ -357,7 +395,7 @@ func hset(c *command.Ctx) {
 		return
 	}
 	o := c.Obj(0)
-	if !writeHash(c, o) {
+	if !overwriteHash(c, o) {
 		return
 	}
 	exists := o.Exists()
@@ -393,7 +431,7 @@ func anyLonger(args [][]byte, limit int) bool {
 
 func hsetnx(c *command.Ctx) {
 	o := c.Obj(0)
-	if !writeHash(c, o) {
+	if !overwriteHash(c, o) {
 		return
 	}
 	exists := o.Exists()
@@ -404,6 +442,7 @@ func hsetnx(c *command.Ctx) {
 		return
 	}
 	hashSet(c, o, c.Argv[2], c.Argv[3])
+	propagateOverwrite(c, c.Argv[3])
 	c.Changed(1, "hset")
 	c.Int(1)
 }
@@ -547,7 +586,7 @@ func hincrby(c *command.Ctx) {
 		return
 	}
 	o := c.Obj(0)
-	if !writeHash(c, o) {
+	if !overwriteHash(c, o) {
 		return
 	}
 	exists := o.Exists()
@@ -570,7 +609,9 @@ func hincrby(c *command.Ctx) {
 		createHash(c, o)
 	}
 	var tmp [20]byte
-	hashSetTimed(c, o, c.Argv[2], strconv.AppendInt(tmp[:0], n, 10), at)
+	sum := strconv.AppendInt(tmp[:0], n, 10)
+	hashSetTimed(c, o, c.Argv[2], sum, at)
+	propagateOverwrite(c, sum)
 	c.Changed(1, "hincrby")
 	c.Int(n)
 }
@@ -585,7 +626,7 @@ func hincrbyfloat(c *command.Ctx) {
 		return
 	}
 	o := c.Obj(0)
-	if !writeHash(c, o) {
+	if !overwriteHash(c, o) {
 		return
 	}
 	exists := o.Exists()

@@ -11,7 +11,7 @@ import (
 )
 
 // Hash fields that expire, as in Redis 7.4 and 8.0, with the options of Valkey 9. Where the
-// two disagree, as about error texts, Skein follows Redis. Propagated commands have
+// two disagree, as about error texts, the dialect decides. Propagated commands have
 // absolute times and name only the fields that were changed. A time in the past deletes the
 // field.
 
@@ -70,6 +70,7 @@ const (
 	errFieldsCount   = "ERR The `numfields` parameter must match the number of arguments"
 	errFieldsInt     = "ERR Number of fields must be a positive integer"
 	errFieldsZero    = "ERR Parameter `numFields` should be greater than 0"
+	errFieldsValkey  = "ERR numfields should be greater than 0 and match the provided number of fields"
 	errFieldTimeNeg  = "ERR invalid expire time, must be >= 0"
 	errFieldTimeTwo  = "ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified"
 	errFieldCondsTwo = "ERR Only one of FXX or FNX arguments can be specified"
@@ -88,19 +89,22 @@ const (
 func fieldList(c *command.Ctx, i int, errCount string) (fields [][]byte, ok bool) {
 	switch {
 	case i >= len(c.Argv) || !command.Word(c.Argv[i], "fields"):
-		c.Error(errFieldsWord)
+		c.Error(c.Env.Say(errFieldsWord, command.ErrSyntax))
 		return nil, false
 	case i+2 > len(c.Argv):
-		c.Error(errFieldsCount)
+		c.Error(c.Env.Say(errFieldsCount, errFieldsValkey))
 		return nil, false
 	}
 	n, ok := command.ParseInt(c.Argv[i+1])
 	switch {
-	case !ok || n < 1 || n > math.MaxInt32:
-		c.Error(errCount)
+	case !ok:
+		c.Error(c.Env.Say(errCount, command.ErrNotInteger))
+		return nil, false
+	case n < 1 || n > math.MaxInt32:
+		c.Error(c.Env.Say(errCount, errFieldsValkey))
 		return nil, false
 	case int(n) != len(c.Argv)-i-2:
-		c.Error(errFieldsCount)
+		c.Error(c.Env.Say(errFieldsCount, errFieldsValkey))
 		return nil, false
 	}
 	return c.Argv[i+2:], true
@@ -140,8 +144,10 @@ func fieldTime(c *command.Ctx, i int, unit int64, absolute bool) (at int64, ok b
 		c.Error(command.ErrNotInteger)
 		return 0, false
 	case n < 0:
-		c.Error(errFieldTimeNeg)
+		c.Error(c.Env.Say(errFieldTimeNeg, command.InvalidExpire(c.Spec.Full)))
 		return 0, false
+	case c.Env.Valkey && n <= math.MaxInt64/unit && (absolute || n*unit <= math.MaxInt64-c.Now):
+		return sentFieldTime(c, i, unit, absolute)
 	case n > maxFieldTime/unit:
 		c.Error(command.InvalidExpire(c.Spec.Full))
 		return 0, false
@@ -160,6 +166,15 @@ func fieldTime(c *command.Ctx, i int, unit int64, absolute bool) (at int64, ok b
 // pastField reports whether a field that gets the expiry at is deleted at once.
 func pastField(c *command.Ctx, at int64) bool { return alreadyExpired(c, at) }
 
+// fieldsPast records that n fields were deleted for a time in the past. For Valkey they have
+// expired.
+func fieldsPast(c *command.Ctx, n int) {
+	if c.Env.Valkey {
+		c.ExpiredFields += int64(n)
+	}
+	c.Changed(1, c.Env.Say("hdel", "hexpired"))
+}
+
 // settleHash must be called after fields may have been removed from the hash that o is on.
 // It deletes the hash if no fields are left.
 func settleHash(c *command.Ctx, o *store.Obj) {
@@ -169,6 +184,7 @@ func settleHash(c *command.Ctx, o *store.Obj) {
 		return
 	}
 	o.SettleFields()
+	o.FitFields()
 }
 
 // setFieldTime changes when an existing field expires; 0 for never.
@@ -204,24 +220,34 @@ func replyEach(c *command.Ctx, n int, code int64) {
 // hexpire runs HEXPIRE and the related commands.
 func hexpire(c *command.Ctx, unit int64, absolute bool) {
 	o := c.Obj(0)
-	if !writeHash(c, o) {
+	if lacksFields(c) || !writeHash(c, o) {
 		return
 	}
 	nx, xx, gt, lt := false, false, false, false
 	from := 3
-	switch w := c.Argv[3]; {
-	case command.Word(w, "nx"):
-		nx = true
-	case command.Word(w, "xx"):
-		xx = true
-	case command.Word(w, "gt"):
-		gt = true
-	case command.Word(w, "lt"):
-		lt = true
-	default:
-		from = 2
+conditions:
+	for ; from < len(c.Argv) && (from == 3 || c.Env.Valkey || c.Expire == command.ExpireIgnore); from++ { // Redis takes one
+		switch w := c.Argv[from]; {
+		case command.Word(w, "nx"):
+			nx = true
+		case command.Word(w, "xx"):
+			xx = true
+		case command.Word(w, "gt"):
+			gt = true
+		case command.Word(w, "lt"):
+			lt = true
+		default:
+			break conditions
+		}
 	}
-	from++
+	switch {
+	case nx && (xx || gt || lt):
+		c.Error(errExpireNX)
+		return
+	case gt && lt:
+		c.Error(errExpireGTLT)
+		return
+	}
 	at, ok := fieldTime(c, 2, unit, absolute)
 	if !ok {
 		return
@@ -262,7 +288,7 @@ func hexpire(c *command.Ctx, unit int64, absolute bool) {
 		propagateFields(c, head, changed)
 	}
 	if len(deleted) > 0 {
-		c.Changed(1, "hdel")
+		fieldsPast(c, len(deleted))
 		propagateHdel(c, deleted)
 	}
 	settleHash(c, o)
@@ -370,9 +396,19 @@ func (e *fieldExpiry) parse(c *command.Ctx, i int, last string) int {
 	return i + 2
 }
 
+// lacksFields reports whether Valkey refuses the command, before it looks at any option, for
+// having no FIELDS with a number behind it. Then it has replied.
+func lacksFields(c *command.Ctx) bool {
+	if !c.Env.Valkey || slices.ContainsFunc(c.Argv[2:len(c.Argv)-1], func(w []byte) bool { return command.Word(w, "fields") }) {
+		return false
+	}
+	c.Error(errFieldsValkey)
+	return true
+}
+
 func hgetex(c *command.Ctx) {
 	o := c.Obj(0)
-	if !writeHash(c, o) {
+	if lacksFields(c) || !writeHash(c, o) {
 		return
 	}
 	var e fieldExpiry
@@ -422,7 +458,7 @@ func hgetex(c *command.Ctx) {
 	}
 	switch {
 	case past:
-		c.Changed(1, "hdel")
+		fieldsPast(c, len(changed))
 		propagateHdel(c, changed)
 	case e.set:
 		c.Changed(1, "hexpire")
@@ -436,7 +472,7 @@ func hgetex(c *command.Ctx) {
 
 func hsetex(c *command.Ctx) {
 	o := c.Obj(0)
-	if !writeHash(c, o) {
+	if lacksFields(c) || !writeHash(c, o) {
 		return
 	}
 	var e fieldExpiry
@@ -447,7 +483,7 @@ func hsetex(c *command.Ctx) {
 		switch w := c.Argv[i]; {
 		case command.Word(w, "fnx"), command.Word(w, "fxx"):
 			if fnx || fxx {
-				c.Error(errFieldCondsTwo)
+				c.Error(c.Env.Say(errFieldCondsTwo, command.ErrSyntax))
 				return
 			}
 			fnx = command.Word(w, "fnx")
@@ -464,10 +500,10 @@ func hsetex(c *command.Ctx) {
 			case next == 0:
 				return
 			case next == i:
-				c.Error("ERR unknown argument: " + string(w))
+				c.Error(c.Env.Say("ERR unknown argument: "+string(w), command.ErrSyntax))
 				return
 			case had && c.Expire != command.ExpireIgnore: // where a client gave two, Valkey's stream has EX and PXAT
-				c.Error(errFieldTimeTwo)
+				c.Error(c.Env.Say(errFieldTimeTwo, command.ErrSyntax))
 				return
 			}
 			i = next
@@ -480,11 +516,14 @@ func hsetex(c *command.Ctx) {
 	n, ok := command.ParseInt(c.Argv[i+1])
 	pairs := c.Argv[i+2:]
 	switch {
+	case !ok && c.Env.Valkey:
+		c.Error(command.ErrNotInteger)
+		return
 	case !ok || n < 1 || n > math.MaxInt32:
-		c.Error("ERR invalid number of fields")
+		c.Error(c.Env.Say("ERR invalid number of fields", errFieldsValkey))
 		return
 	case int(n)*2 != len(pairs):
-		c.Error(command.WrongArity(c.Spec.Full))
+		c.Error(c.Env.Say(command.WrongArity(c.Spec.Full), errFieldsValkey))
 		return
 	}
 	if nx != 0 && xx != 0 {
@@ -535,8 +574,14 @@ func hsetex(c *command.Ctx) {
 		c.Argv[e.arg] = []byte("PXAT") // the log has the absolute time
 		c.Argv[e.arg+1] = strconv.AppendInt(nil, max(e.at, 1), 10)
 	}
-	if at := max(nx, xx); at != 0 { // Redis does not know this option
-		c.Propagate(slices.Concat(c.Argv[:at], c.Argv[at+1:])...)
+	if nx != 0 || xx != 0 || c.Env.Valkey && (fnx || fxx) { // the conditions have held, and Redis does not know all
+		var expiry [][]byte
+		if e.set {
+			expiry = c.Argv[e.arg : e.arg+2]
+		} else if e.keep {
+			expiry = c.Argv[e.arg : e.arg+1]
+		}
+		c.Propagate(slices.Concat(c.Argv[:2], expiry, c.Argv[i:])...)
 	}
 	c.Int(1)
 }
@@ -545,9 +590,12 @@ func hsetex(c *command.Ctx) {
 // so any old ones are removed. Watchers, events and the log hear of each field, whether
 // there was an old one or not.
 func hsetPast(c *command.Ctx, o *store.Obj, pairs [][]byte) {
-	c.Changed(1, "hset")
+	c.Notify(1, "hset")
+	if c.Env.Valkey {
+		c.Notify(1, "hexpire")
+	}
+	fieldsPast(c, len(pairs)/2)
 	c.Dirty += int64(len(pairs)/2 - 1)
-	c.Notify(1, "hdel")
 	for k := 0; k < len(pairs); k += 2 {
 		if o.Exists() && hashLen(o) > 0 {
 			hashDelete(o, pairs[k])

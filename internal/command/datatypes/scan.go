@@ -178,7 +178,7 @@ func scanOptions(c *command.Ctx, only *int) (f filter, count int64, ok bool) {
 		case a.Left() > 1 && a.Is("match"):
 			f.match(a.Next())
 		case a.Left() > 1 && a.Is("type"):
-			if f.typ = lowerString(a.Next()); only != nil && !isType(f.typ) {
+			if f.typ = lowerString(a.Next()); (only != nil || c.Env.Valkey) && !isType(f.typ) {
 				a.Fail("ERR unknown type name '" + f.typ + "'")
 			}
 		case only != nil && a.Left() > 1 && a.Is("slot"):
@@ -219,6 +219,9 @@ func scan(c *command.Ctx) {
 	start := c.Defer()
 	n := 0
 	next := f.walk(c, cursor, int(count), func(o *store.Obj) {
+		if c.Env.Valkey && !f.types(o) {
+			return // it stays even if it has expired
+		}
 		if f.names(o) && living(c, o, !c.World) && f.types(o) {
 			c.Bulk(o.Key())
 			n++

@@ -288,6 +288,15 @@ func set(c *command.Ctx) {
 		}
 		return
 	}
+	if c.Env.Valkey && x.given && alreadyExpired(c, expireAt) {
+		if exists {
+			deleteExpired(c, 1, o)
+		}
+		if !wantOld {
+			c.OK()
+		}
+		return
+	}
 	if keepTTL && exists {
 		expireAt = o.ExpireAt()
 	}
@@ -410,6 +419,11 @@ func getex(c *command.Ctx) {
 	}
 	if !a.Done() {
 		return
+	}
+	if x.given && c.Env.Valkey { // it looks at the time before the key
+		if _, ok := x.at(c); !ok {
+			return
+		}
 	}
 	o := c.Obj(0)
 	if !findString(c, 1, o) {
