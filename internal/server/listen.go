@@ -103,11 +103,7 @@ func (s *Server) relisten(changes []config.Change) error {
 	if !l.open {
 		return nil
 	}
-	for _, g := range []*netio.Group{l.tcp, l.tls} {
-		if g != nil {
-			g.Close()
-		}
-	}
+	l.closeTCP()
 	err := s.listenTCP(s.Config.Port.Get(), s.Config.TLSPort.Get(), s.Config.Bind.Get())
 	if err == nil {
 		return nil
@@ -122,4 +118,21 @@ func (s *Server) relisten(changes []config.Change) error {
 		}
 	}
 	return errors.New("Failed to bind to specified addresses.")
+}
+
+// stopListening closes the ports for good.
+func (s *Server) stopListening() {
+	l := &s.listeners
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open = false
+	l.closeTCP()
+}
+
+func (l *listeners) closeTCP() {
+	for _, g := range []*netio.Group{l.tcp, l.tls} {
+		if g != nil {
+			g.Close()
+		}
+	}
 }

@@ -42,6 +42,7 @@ func (s *Server) newObserver() *observe.Observer {
 		KeySizes:    func(world bool) string { return datatypes.KeySizes(s.store, world) },
 		Functions:   s.functions.Totals,
 		Scripts:     s.functions.Scripts,
+		Compiled:    s.functions.Compiled,
 		Repl:        s.replCounters,
 		EndsIn:      s.endsIn,
 		Events:      s.events.Counts,
@@ -79,6 +80,7 @@ func (s *Server) operatorSpecs() []*command.Spec {
 			if s.bus != nil && s.Config.Valkey() {
 				s.bus.ResetStat()
 			}
+			s.functions.ResetStat()
 		},
 		Shutdown: func(how admin.Shutdown, failed func()) { s.shutdown(how, failed) },
 		Restart:  s.restart,

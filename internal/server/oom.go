@@ -24,7 +24,7 @@ type oomScore struct {
 
 const oomScorePath = "/proc/self/oom_score_adj"
 
-var errOOMScore = errors.New("Failed to apply new oom_score_adj configuration, check server logs.")
+var errOOMScore = errors.New("Failed to set current oom_score_adj. Check server logs.")
 
 // apply writes the value that the settings give for a role.
 func (o *oomScore) apply(c *config.Config, replica bool) error {

@@ -190,6 +190,7 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 		AtCut:  func() func() { return s.aof.SaveCut() }, Ending: func() error { return context.Cause(s.ctx) },
 		Functions: s.functions.Sources, LoadFunction: s.functions.LoadFile, ClearFunctions: s.functions.Clear})
 	s.engine.Flushed, s.engine.Buffers = s.saver.Flushed, s.net.Held
+	s.engine.SlowScript = s.slowScript
 	s.newAOF()
 	if cfg.ClusterEnabled.Get() {
 		if err := s.newBus(); err != nil {
@@ -199,7 +200,7 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 		s.newKeeper()
 	}
 	s.functions.Table, s.functions.Log, s.functions.Memory = func() *command.Table { return s.engine.Table }, log, cfg.ScriptMemory.Get
-	s.functions.Deprecated = cfg.LuaEnableDeprecatedAPI.Get
+	s.functions.Deprecated, s.functions.Env = cfg.LuaEnableDeprecatedAPI.Get, s.env
 	s.functions.Seconds = func() float64 { return s.world.Clock.Now().Sub(s.engine.Started()).Seconds() }
 	moves := migrate.Options{Dial: s.dialTarget, Cluster: cfg.ClusterEnabled.Get(), Replicas: moveReplicas{s}}
 	if s.bus != nil {
@@ -470,6 +471,7 @@ func limits(c *config.Config) *command.Limits {
 	l.StreamBytes, l.StreamEntries = int(c.StreamNodeMaxBytes.Get()), int(c.StreamNodeMaxEntries.Get())
 	l.LazyUserDel, l.LazyExpire = c.LazyfreeLazyUserDel.Get(), c.LazyfreeLazyExpire.Get()
 	l.LazyServerDel, l.LazyFlush = c.LazyfreeLazyServerDel.Get(), c.LazyfreeLazyUserFlush.Get()
+	l.Importing, l.AnyDumpVersion, l.Zone = c.ImportMode.Get(), c.AnyRDBVersion(), c.AvailabilityZone.Get()
 	if l.ClusterMode = c.ClusterEnabled.Get(); !l.ClusterMode {
 		l.CountAlone = int(c.ClusterCompatibilitySampleRatio.Get())
 	}

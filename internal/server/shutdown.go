@@ -47,6 +47,7 @@ func (s *Server) shutdown(how admin.Shutdown, failed func()) (again bool) {
 		if err := s.aof.Flush(); err != nil {
 			s.Log.Warn("The append-only file is not durable", "err", err)
 		}
+		s.stopListening() // who sees the connection end must not get another
 		s.Exit()
 	}
 	e := &s.ending
@@ -189,9 +190,12 @@ func (s *Server) bringDown(ctx context.Context, how admin.Shutdown) error {
 }
 
 // scriptBusy reports whether a script has run for longer than busy-reply-threshold.
-func (s *Server) scriptBusy() bool {
+func (s *Server) scriptBusy() bool { return s.slowScript(false) }
+
+// slowScript is the engine's SlowScript.
+func (s *Server) slowScript(keyless bool) bool {
 	threshold := s.Config.BusyReplyThreshold.Get()
-	return threshold > 0 && s.functions.Busy(s.engine.Elapsed(), threshold)
+	return threshold > 0 && s.functions.Slow(s.engine.Elapsed(), threshold, keyless)
 }
 
 // endScripts waits until all running commands have ended, which closes over. It ends

@@ -98,7 +98,7 @@ func (d infoDifference) covers(field string, has bool) bool {
 var infoDifferences = []infoDifference{
 	{false, "redis_version redis_build_id server_name valkey_version run_id master_replid process_id executable tcp_port gcc_version mem_allocator " +
 		"atomicvar_api monotonic_clock multiplexing_api", "who it is"},
-	{false, "server_time_usec uptime* lru_clock used_cpu* rdb_last_save_time rdb_last_bgsave* paused_timeout_milliseconds expire_cycle_cpu_milliseconds " +
+	{false, "server_time_usec uptime* lru_clock used_cpu* used_active_time* rdb_last_save_time rdb_last_bgsave* paused_timeout_milliseconds expire_cycle_cpu_milliseconds " +
 		"total_net* total_connections_received total_reads_processed total_writes_processed total_commands_processed cmdstat_config|get cmdstat_info", "the moment, and what the test asks until all is ready"},
 	{false, "used_memory* allocator* mem_* rss* total_system_memory* client_recent_max* maxmemory_human", "memory is another's, and counted"},
 	{false, "eventloop* instantaneous*", "there is no event loop"},
@@ -107,7 +107,7 @@ var infoDifferences = []infoDifference{
 	{false, "repl_backlog_size", "the default, as Valkey's"},
 	{false, "db0", "an estimate of avg_ttl at once; what Redis 8 and Valkey 9 add, each in its way, is left out"},
 	{true, "module engine*", "no modules; scripts are built in"},
-	{true, "io_thread_0 io_threaded* clients_hz used_active_time_main_thread", "no I/O threads, and no main one"},
+	{true, "io_thread_0 io_threaded* clients_hz", "no I/O threads"},
 	{true, "db0_distrib*", "Redis 8 alone has it"},
 	{true, "acl_access_denied_db acl_access_denied_tls_cert", "rights on databases and certificates as users are not there"},
 	{true, "expired_keys_with_volatile_items_stale_perc", "expired_stale_perc is of keys and fields"},

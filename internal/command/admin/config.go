@@ -36,9 +36,13 @@ func (a *admin) configSet(c *command.Ctx) {
 			}
 		}
 	}
+	limit := a.Config.MaxMemory.Get()
 	if err := a.Config.Set(args, engine.SessionOf(c).Local()); err != nil {
 		c.Error(err.Error())
 		return
+	}
+	if limit != 0 || a.Config.MaxMemory.Get() != 0 {
+		engine.SessionOf(c).EvictLater()
 	}
 	c.OK()
 }

@@ -117,6 +117,9 @@ func (s *Session) mayGrow(spec *command.Spec) bool {
 // refuse replies with an error instead of running the command. If it is EXEC, its
 // transaction is discarded.
 func (s *Session) refuse(spec *command.Spec, text string) {
+	if s.e.Env.Valkey && s.special&specialAuth != 0 && (spec == nil || spec.Flags&command.NoAuth == 0) {
+		text = errNoAuth // a stranger does not learn which commands there are
+	}
 	if spec == s.e.exec && spec != nil {
 		s.discardMulti()
 		if !strings.HasPrefix(text, "REDIRECT ") { // which the client follows, as MOVED

@@ -72,7 +72,11 @@ func (s *Session) logEffects() {
 		return
 	}
 	if s.multi.running {
-		s.multi.addEffects(c.DB.Index(), c.Effects, c.NEffects)
+		if s.multi.file != nil {
+			s.multi.addParted(c)
+		} else {
+			s.multi.addEffects(c.DB.Index(), c.Effects, c.NEffects)
+		}
 		return
 	}
 	cmds := c.Effects

@@ -184,7 +184,11 @@ func (s *Session) endLocked(why ending) {
 		}
 		s.out.Error(why.text)
 		s.e.Stats.CountError(why.text)
-		s.e.Stats.perCmd[p.spec.ID].Failed.Add(1)
+		if st := s.e.Stats.Command(p.spec); s.e.Env.Valkey {
+			st.Rejected.Add(1)
+		} else {
+			st.Failed.Add(1)
+		}
 	case p.custom != nil:
 		p.custom(why.how != endCustom)
 	case why.how == endGone:

@@ -307,7 +307,7 @@ func TestBlockedStreamReaders(t *testing.T) {
 }
 
 // An expired key that appears under a waiting client is not deleted by the command that
-// brought it, but at the next tick, and the client waits on.
+// brought it, but by a later tick, and the client waits on.
 func TestExpiredKeyWakesNobody(t *testing.T) {
 	l := newLab(t)
 	log := &countingLog{}
@@ -330,6 +330,7 @@ func TestExpiredKeyWakesNobody(t *testing.T) {
 	if log.n != 1 {
 		t.Errorf("%d entries in the log after SWAPDB, want its own", log.n)
 	}
+	l.Clock.Move(time.Second)
 	l.PauseTick()
 	if log.n != 2 {
 		t.Errorf("%d entries after the tick, want the deletion too", log.n)

@@ -139,9 +139,11 @@ func (f *clientFilter) parse(c *command.Ctx, e *Engine) bool {
 			for i--; i < len(c.Argv); i++ {
 				n, ok := command.ParseInt(c.Arg(i))
 				switch {
+				case c.Env.Valkey && !ok && (len(ids) == 0 || !f.option(c.Arg(i))):
+					return refuse(command.ErrSyntax)
 				case !ok && list && (len(ids) == 0 || !f.option(c.Arg(i))):
 					return refuse("ERR Invalid client ID")
-				case !list && (!ok && len(ids) == 0 || ok && n < 1):
+				case (!list || c.Env.Valkey) && (!ok && len(ids) == 0 || ok && n < 1):
 					return refuse("ERR client-id should be greater than 0")
 				}
 				if !ok {

@@ -3,6 +3,7 @@ package engine
 import (
 	"strconv"
 	"time"
+	"unsafe"
 )
 
 // CLIENT LIST reads what it shows of other sessions from where they publish it: atomics,
@@ -101,6 +102,7 @@ func (s *Session) appendInfo(dst []byte, me *Session) []byte {
 		dst = append(dst, '=')
 		dst = append(dst, v...)
 	}
+	valkey := s.e.Env.Valkey // it has capa and watch amid the fields of Redis 7.2
 	used, capacity := s.conn.QueryBuffer()
 	used = max(used-int(s.header.Load()), 0)
 	out := int64(s.conn.OutputPending())
@@ -115,7 +117,9 @@ func (s *Session) appendInfo(dst []byte, me *Session) []byte {
 		for _, a := range s.ctx.Argv {
 			argv += int64(len(a))
 		}
-		used += wireSize(s.ctx.Argv) // it stays in the buffer until it has run
+		if !valkey { // which counts only what has yet to run
+			used += wireSize(s.ctx.Argv)
+		}
 	}
 	s.e.pubsub.mu.RLock()
 	sub, psub, ssub := len(s.sub.channels), len(s.sub.patterns), len(s.sub.shard)
@@ -153,11 +157,17 @@ func (s *Session) appendInfo(dst []byte, me *Session) []byte {
 	num("idle", idle/1000)
 	dst = append(dst, " flags="...)
 	dst = s.appendFlags(dst)
+	if valkey {
+		dst = s.appendCapabilities(append(dst, " capa="...))
+	}
 	num("db", int64(s.sdb.Load()))
 	num("sub", int64(sub))
 	num("psub", int64(psub))
 	num("ssub", int64(ssub))
 	num("multi", int64(s.queued.Load()))
+	if valkey {
+		num("watch", int64(s.watching.Load()))
+	}
 	num("qbuf", int64(used))
 	num("qbuf-free", max(0, int64(capacity-used)))
 	num("argv-mem", argv)
@@ -167,7 +177,14 @@ func (s *Session) appendInfo(dst []byte, me *Session) []byte {
 	num("obl", 0)
 	num("oll", chunks)
 	num("omem", out)
-	num("tot-mem", s.MemUsed()+argv)
+	total := s.MemUsed() + argv
+	if t := s.track.options.Load(); t != nil && valkey {
+		// As in Valkey, the table of prefixes is the server's, though maxmemory-clients counts it.
+		for _, p := range t.prefixes {
+			total -= int64(len(p)+subCost) - int64(unsafe.Sizeof(p))
+		}
+	}
+	num("tot-mem", max(total, 0))
 	text("events", events)
 	text("cmd", cmd)
 	text("user", user)
@@ -175,8 +192,10 @@ func (s *Session) appendInfo(dst []byte, me *Session) []byte {
 	num("resp", resp)
 	text("lib-name", libName)
 	text("lib-ver", libVer)
-	num("watch", int64(s.watching.Load()))
-	dst = s.appendCapabilities(append(dst, " capa="...))
+	if !valkey {
+		num("watch", int64(s.watching.Load()))
+		dst = s.appendCapabilities(append(dst, " capa="...))
+	}
 	if t, ok := s.conn.(interface{ Traffic() (in, out int64) }); ok {
 		in, out := t.Traffic()
 		num("tot-net-in", in)

@@ -130,6 +130,11 @@ type Engine struct {
 	// returns a text, that is the command's error reply. Set it before the first session.
 	Watch func(spec *command.Spec, argv [][]byte) (refuse string)
 
+	// SlowScript, when set, reports whether a script has been running for longer than
+	// busy-reply-threshold. GateBusy says the same, up to a tick of the cron later. With
+	// keyless only those count whose call names no keys.
+	SlowScript func(keyless bool) bool
+
 	// Evict, when set, frees memory down to maxmemory and opens or closes GateOOM. It is
 	// called without locks.
 	Evict func()
@@ -162,6 +167,14 @@ func (e *Engine) SyncClock() {
 func (e *Engine) evict() {
 	if e.Evict != nil && e.gates.Load()&(GatePauseAll|GatePauseWrite) == 0 {
 		e.Evict()
+	}
+}
+
+// EvictLater makes room before the present command's reply leaves, for one that may have
+// changed the limit or the policy.
+func (s *Session) EvictLater() {
+	if !s.e.Gate(GateLoading | GateReplica) {
+		s.multi.later = append(s.multi.later, s.e.evict)
 	}
 }
 

@@ -147,7 +147,11 @@ func helloRun(c *command.Ctx) {
 	s.out.Proto = proto
 	s.publishState()
 	v := s.e.View()
-	c.Map(7)
+	zone, fields := c.Env.Limits().Zone, 7
+	if zone != "" {
+		fields++
+	}
+	c.Map(fields)
 	c.BulkString("server")
 	c.BulkString("redis")
 	c.BulkString("version")
@@ -170,11 +174,16 @@ func helloRun(c *command.Ctx) {
 	}
 	c.BulkString("modules")
 	c.Array(0)
+	if zone != "" {
+		c.BulkString("availability_zone")
+		c.BulkString(zone)
+	}
 }
 
 func resetRun(c *command.Ctx) {
 	s := SessionOf(c)
 	s.discardMulti()
+	s.SetDebugger(nil)
 	s.e.dropSubscriptions(s)
 	s.e.dropTracking(s)
 	s.e.monitors.remove(s)

@@ -155,6 +155,7 @@ func (e *Engine) ExpireCycle(stop func() bool) {
 		e.expireLocal(stop)
 		return
 	}
+	e.localKeys.take() // of its time as a replica: this cycle covers every key
 	began := time.Now()
 	due, expired := 0, e.Stats.Expired.Load()
 	for i := range e.Store.DBs() {
@@ -241,7 +242,7 @@ func (e *Engine) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64
 
 // expireMet deletes expired keys that appeared under waiting clients (serveList).
 func (e *Engine) expireMet() {
-	for _, list := range e.waiters.takeExpired() {
+	for _, list := range e.waiters.takeExpired(e.nanos()) {
 		if e.Gate(GateLoading|GatePauseWrite|GatePauseAll|GateImport) || e.View().Replica {
 			continue // they are deleted later, or by the primary
 		}

@@ -32,6 +32,13 @@ func (l *localKeys) add(changes []command.Change) {
 	}
 }
 
+// LocalKeys returns how many keys that clients wrote to a replica are watched for their expiry.
+func (e *Engine) LocalKeys() int {
+	e.localKeys.mu.Lock()
+	defer e.localKeys.mu.Unlock()
+	return len(e.localKeys.m)
+}
+
 // take returns them all and forgets them.
 func (l *localKeys) take() map[localKey]struct{} {
 	l.mu.Lock()

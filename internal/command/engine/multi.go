@@ -25,17 +25,23 @@ type multiState struct {
 	watched  []watchedKey
 	casDirty atomic.Bool // a watched key was changed; set by any goroutine
 
-	changed  [][]byte // changed by the commands that ran, for broadcasting clients
-	effects  []byte
-	neffects int
-	firstDB  int
-	lastDB   int
-	slot     int // of the queued commands' keys, -1 if none has one
-	db       int // where the next command to be queued will run
+	changed [][]byte // changed by the commands that ran, for broadcasting clients
+	gathered
+	file    *gathered // if not nil, what the append-only file gets instead (readers.go)
+	unheard Readers   // who gets nothing of the command that runs
+	slot    int       // of the queued commands' keys, -1 if none has one
+	db      int       // where the next command to be queued will run
 
 	locks   store.StripeSet // the locks that EXEC needs, unless it needs all
 	world   bool
 	scripts bool // one of the commands is a script
+}
+
+// gathered holds the effects of a transaction until it ends.
+type gathered struct {
+	effects         []byte
+	neffects        int
+	firstDB, lastDB int
 }
 
 type queued struct {
@@ -68,18 +74,31 @@ func (s *Session) runSpecial(p *planned) (done bool) {
 		return false
 	}
 	switch p.spec.Full {
-	case "exec", "discard", "multi", "watch", "quit", "reset":
+	case "exec", "discard", "quit", "reset":
 		return false
+	case "multi", "watch", "client|reply":
+		if s.e.Env.Valkey {
+			s.refuseInMulti(p.spec)
+			return true
+		}
+		if p.spec.Full != "client|reply" {
+			return false
+		}
 	}
 	s.queueCommand(p)
 	return true
+}
+
+// refuseInMulti refuses a command that cannot be part of a transaction, which fails with it.
+func (s *Session) refuseInMulti(spec *command.Spec) {
+	s.refuse(spec, s.e.Env.Say(errNoMultiCmd, "ERR Command '"+spec.Full+"' not allowed inside a transaction"))
 }
 
 // queueCommand checks a command and adds it to the transaction.
 func (s *Session) queueCommand(p *planned) {
 	c, spec := &s.ctx, p.spec
 	if spec.Flags&command.NoMulti != 0 {
-		s.refuse(spec, errNoMultiCmd)
+		s.refuseInMulti(spec)
 		return
 	}
 	argv := copyArgs(p.argv)
@@ -310,7 +329,7 @@ func execRun(c *command.Ctx) {
 		began = now
 	}
 	m.running = false
-	if m.neffects > 0 {
+	if m.neffects > 0 || m.file != nil {
 		s.logTransaction()
 	}
 	s.broadcastChanged()
@@ -356,7 +375,7 @@ func (s *Session) watchedExpired() bool {
 	return false
 }
 
-func (m *multiState) addEffects(db int, cmds []byte, n int) {
+func (m *gathered) addEffects(db int, cmds []byte, n int) {
 	if m.neffects == 0 {
 		m.firstDB = db
 	} else if db != m.lastDB {
@@ -369,14 +388,22 @@ func (m *multiState) addEffects(db int, cmds []byte, n int) {
 
 func (s *Session) logTransaction() {
 	m := &s.multi
-	cmds := m.effects
-	if m.neffects > 1 {
-		s.scratch = append(s.scratch[:0], multiCommand...)
-		s.scratch = append(s.scratch, cmds...)
-		s.scratch = append(s.scratch, execCommand...)
-		cmds = s.scratch
+	if m.file != nil {
+		s.logParted()
+		return
 	}
-	s.appendLog(m.firstDB, m.lastDB, cmds)
+	s.appendLog(m.firstDB, m.lastDB, s.wrapped(&m.gathered))
+}
+
+// wrapped returns effects as they enter the log: between MULTI and EXEC if there are several.
+func (s *Session) wrapped(g *gathered) []byte {
+	if g.neffects == 1 {
+		return g.effects
+	}
+	s.scratch = append(s.scratch[:0], multiCommand...)
+	s.scratch = append(s.scratch, g.effects...)
+	s.scratch = append(s.scratch, execCommand...)
+	return s.scratch
 }
 
 // watches records which sessions watch which keys. Its lock is a leaf.

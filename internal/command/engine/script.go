@@ -78,7 +78,7 @@ func (r *Script) End() {
 	c.Reset(r.spec, r.argv)
 	c.Writer = r.to
 	c.Keys = append(c.Keys[:0], r.keys...)
-	c.NoVerbatim = true
+	c.NoVerbatim, s.multi.unheard = true, 0
 	if s.dbIndex != r.db {
 		s.dbIndex = r.db
 		s.publishState()
@@ -86,7 +86,7 @@ func (r *Script) End() {
 	c.DB = s.db()
 	if !r.nested {
 		s.multi.running = false
-		if s.multi.neffects > 0 {
+		if s.multi.neffects > 0 || s.multi.file != nil {
 			s.logTransaction()
 		}
 		s.broadcastChanged()
@@ -121,6 +121,10 @@ func (r *Script) Proto() int { return r.out.Proto }
 // SetProto sets the protocol of the replies to calls.
 func (r *Script) SetProto(n int) { r.out.Proto = n }
 
+// DB returns the database that the script's calls go to; SetDB chooses it.
+func (r *Script) DB() int      { return r.s.dbIndex }
+func (r *Script) SetDB(db int) { r.s.dbIndex = db }
+
 // Resume marks the time since the last call as the script's own, so that it does not count
 // as time of the next call.
 func (r *Script) Resume() { r.last = r.s.e.nanos() }
@@ -132,6 +136,7 @@ func (r *Script) Call(argv [][]byte) []byte {
 	r.out.Buf = r.out.Buf[:0]
 	spec := s.e.Table.Lookup(argv)
 	if text := r.run(spec, argv); text != "" {
+		text = s.e.Env.ScriptText(text)
 		r.out.Error(text)
 		s.e.Stats.reject(spec, text)
 		return r.out.Buf
@@ -355,11 +360,18 @@ func (r *Script) reach(v *View, spec *command.Spec) string {
 }
 
 // awaitScripts waits while scripts hold locks that the planned command needs. It returns
-// false if one takes too long (GateBusy).
+// false if one takes too long (GateBusy). PING needs no lock, and is told all the same: that is
+// how sentinels and health checks learn that there is a script to end.
 func (s *Session) awaitScripts(spec *command.Spec) bool {
 	e := s.e
+	if spec.Full == "ping" {
+		return e.SlowScript == nil || !e.SlowScript(false)
+	}
 	if len(s.ctx.Keys) == 0 && spec.Flags&command.World == 0 && spec.Strays == nil && spec != e.exec {
 		return true
+	}
+	if e.Gate(GateBusy) && e.SlowScript != nil && e.SlowScript(true) {
+		return false // a script that names no keys may be about any
 	}
 	var set store.StripeSet
 	if spec.Flags&command.World != 0 || spec == e.exec && s.multi.world {

@@ -94,6 +94,8 @@ type Session struct {
 	track   trackState
 	pushes  pushState
 
+	debugger Debugger
+
 	// Shared with other goroutines.
 	mu      sync.Mutex // guards name, libName, libVer and writes of user and account
 	name    string
@@ -177,6 +179,7 @@ func (s *Session) CloseAfterReply() { s.closing = true }
 func (s *Session) Close() {
 	s.end(ending{how: endGone})
 	s.discardMulti()
+	s.SetDebugger(nil)
 	s.e.dropSubscriptions(s)
 	s.e.dropTracking(s)
 	s.e.monitors.remove(s)
@@ -251,6 +254,9 @@ func (s *Session) feed(in []byte) (used int) {
 		used += n
 		if cmds > 0 {
 			s.input = int64(n)
+			if s.debugger != nil {
+				s.divert(cmds)
+			}
 			ran := s.runBatch(cmds)
 			if ran < cmds { // blocked, or closing: the rest waits in the buffer
 				used -= n

@@ -105,9 +105,10 @@ func (st *Stats) CountError(text string) {
 		kind = "ERR"
 	}
 	st.mu.Lock()
-	if _, ok := st.errors[kind]; ok || len(st.errors) < maxErrorKinds {
-		st.errors[kind]++
+	if _, ok := st.errors[kind]; !ok && len(st.errors) >= maxErrorKinds && !command.OwnErrorCode(kind) {
+		kind = "ERRORSTATS_OVERFLOW"
 	}
+	st.errors[kind]++
 	st.mu.Unlock()
 }
 

@@ -3,6 +3,7 @@ package engine
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
@@ -23,7 +24,8 @@ type waiters struct {
 	lists    map[dbKey]*waitList
 	custom   map[*parked]struct{}
 	queue    []*waitList // ready, but no running command serves them
-	expired  []*waitList // an expired key has appeared; the next tick deletes it
+	expired  []*waitList // an expired key has appeared; a tick deletes it after metWait
+	metAt    int64       // nanos when the first of them did
 	ready    atomic.Int32
 	stripes  [store.Stripes]stripeWaits
 	interest *atomic.Uint32
@@ -242,10 +244,17 @@ func (w *waiters) enqueue(list *waitList) {
 	}
 }
 
-// takeExpired empties the list of expired keys.
-func (w *waiters) takeExpired() (lists []*waitList) {
+// metWait is how long an expired key under a waiting client is left to readers and to the expiry
+// cycle, like any other. Redis 7.0 deletes it even if that cycle is off; later versions do not.
+const metWait = 500 * time.Millisecond
+
+// takeExpired empties the list of expired keys once they have waited.
+func (w *waiters) takeExpired(now int64) (lists []*waitList) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if now-w.metAt < int64(metWait) {
+		return nil
+	}
 	lists, w.expired = w.expired, nil
 	return lists
 }
@@ -348,6 +357,9 @@ func (e *Engine) serveList(l *held, list *waitList) {
 	if e.Store.DB(list.id.db).Find(id.Slot, id.Hash, key, &o) && o.Expired(e.Now()) {
 		// Nobody has asked for the key: its deletion is no part of this command.
 		e.waiters.mu.Lock()
+		if len(e.waiters.expired) == 0 {
+			e.waiters.metAt = e.nanos()
+		}
 		e.waiters.expired = append(e.waiters.expired, list)
 		e.waiters.mu.Unlock()
 		return

@@ -70,7 +70,7 @@ func (k *code) says(f command.Flags) command.Flags {
 }
 
 // compile makes a script ready to run.
-func compile(body []byte, name string) *code {
+func (l *Libraries) compile(body []byte, name string) *code {
 	k := &code{name: name}
 	src := string(body)
 	if strings.HasPrefix(src, "#!") {
@@ -82,6 +82,9 @@ func compile(body []byte, name string) *code {
 		words := strings.Fields(first)
 		if words[0] != "#!lua" {
 			k.err = "ERR Unexpected engine in script shebang: " + words[0]
+			if l.Env != nil && l.Env.Valkey {
+				k.err = "ERR Could not find scripting engine '" + words[0][2:] + "'"
+			}
 			return k
 		}
 		k.declared = true
@@ -166,7 +169,10 @@ func (l *Libraries) straying(body []byte) bool {
 const maxEval = 500
 
 // script returns the code of a script. It compiles each script only once.
-func (l *Libraries) script(body []byte) *code {
+func (l *Libraries) script(body []byte) *code { return l.scriptOf(body, true) }
+
+// scriptOf is script for EVAL, or else for SCRIPT LOAD, whose scripts take no room from those.
+func (l *Libraries) scriptOf(body []byte, eval bool) *code {
 	l.mu.Lock()
 	k := l.bodies[string(body)]
 	l.mu.Unlock()
@@ -175,19 +181,21 @@ func (l *Libraries) script(body []byte) *code {
 	}
 	sum := sha1.Sum(body)
 	digest := hex.EncodeToString(sum[:])
-	k = compile(body, digest)
+	k = l.compile(body, digest)
 	if k.err != "" {
 		return k
 	}
-	k.strays, k.eval = l.straying(body), true
+	k.strays, k.eval = l.straying(body), eval
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if old := l.bodies[string(body)]; old != nil {
 		return old
 	}
-	l.makeRoom()
+	if eval {
+		l.makeRoom()
+		l.evals = append(l.evals, evaled{digest, l.made.Add(1)})
+	}
 	l.keep(digest, body, k)
-	l.evals = append(l.evals, evaled{digest, l.made.Add(1)})
 	return k
 }
 
@@ -209,6 +217,9 @@ func (l *Libraries) keep(digest string, body []byte, k *code) {
 		s = &script{body: bytes.Clone(body)}
 		l.scripts[digest] = s
 		l.scripted += int64(len(body))
+	}
+	if s.code == nil {
+		l.compiled += int64(k.proto.Bytes())
 	}
 	s.code = k
 	l.forget(digest)
@@ -240,6 +251,7 @@ func (l *Libraries) makeRoom() {
 			delete(l.scripts, old.digest)
 			l.forget(old.digest)
 			l.scripted -= int64(len(s.body))
+			l.compiled -= int64(s.code.proto.Bytes())
 			l.evicted++
 		}
 	}
@@ -287,7 +299,7 @@ func (l *Libraries) findDigest(sha []byte) *code {
 	if s == nil {
 		return nil
 	}
-	k := compile(s.body, string(low[:]))
+	k := l.compile(s.body, string(low[:]))
 	if k.err == "" {
 		k.strays = l.straying(s.body)
 	}
@@ -363,6 +375,10 @@ func keyCount(c *command.Ctx, notNumber string) (n int, ok bool) {
 func (l *Libraries) eval(c *command.Ctx, k *code) {
 	n, ok := keyCount(c, command.ErrNotInteger)
 	if !ok || !l.may(c, k) {
+		return
+	}
+	if d := engine.SessionOf(c).Debugger(); d != nil {
+		d.(*debugger).start(c, k, n)
 		return
 	}
 	if made := l.made.Load(); k.called.Load() != made {

@@ -9,7 +9,7 @@
 // one of these runs at a time (Libraries.straying).
 //
 // Read function.go, eval.go, runner.go, reply.go, library.go, source.go, script.go,
-// commands.go.
+// commands.go, debugger.go.
 package function
 
 import (
@@ -60,6 +60,7 @@ type Libraries struct {
 	evals     []evaled           // scripts of EVAL, the oldest first
 	made      atomic.Int64       // number of scripts made so far
 	scripted  int64              // bytes of the texts of all scripts
+	compiled  int64              // and of their code
 	evicted   int64              // number of scripts from EVAL that were dropped
 	recent    [256]atomic.Pointer[recent]
 
@@ -77,6 +78,8 @@ type Libraries struct {
 	Memory     func() int64
 	Deprecated func() bool
 	Seconds    func() float64
+	// Env, if set, says in which dialect errors are.
+	Env *command.Env
 	// Changed, if set, is called when the libraries may have changed, while locks are held.
 	Changed func()
 }
@@ -257,4 +260,21 @@ func (l *Libraries) Totals() (libraries, functions int, bytes int64) {
 		bytes += int64(len(lib.Source))
 	}
 	return libraries, functions, bytes
+}
+
+// Compiled returns about how many bytes the compiled code of scripts takes, and that of libraries.
+func (l *Libraries) Compiled() (scripts, libraries int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, lib := range l.named {
+		libraries += int64(lib.proto.Bytes())
+	}
+	return l.compiled, libraries
+}
+
+// ResetStat forgets how many scripts were dropped.
+func (l *Libraries) ResetStat() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.evicted = 0
 }

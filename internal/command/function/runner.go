@@ -35,6 +35,7 @@ type runner struct {
 	began    atomic.Int64  // engine.Elapsed when the script began; 0: nothing runs
 	serial   atomic.Uint64 // number of the running script
 	function atomic.Bool   // it is running a function, not a script
+	keyless  atomic.Bool   // its call names no keys
 
 	script *engine.Script // set while a script runs
 	name   string
@@ -42,6 +43,8 @@ type runner struct {
 	call   [][]byte
 	digits []byte
 	turns  uint // value of st.Turns after the last call of a command
+
+	debugger *debugger // if the runner is one's
 
 	loading *Library // set while a library registers its functions
 	found   map[string]lua.Value
@@ -261,14 +264,19 @@ func (r *runner) api() lua.Value {
 			if len(args) != 1 {
 				r.fail("ERR redis.set_repl() requires two arguments.")
 			}
-			if n, _ := args[0].Number(); n < 0 || n > 3 {
+			n, _ := lua.ToNumber(args[0])
+			if !(n >= 0 && n <= 3) {
 				r.fail("ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
+			}
+			r.running().SetReaders(engine.Readers(n))
+			if r.debugger != nil {
+				r.debugger.readers = engine.Readers(n)
 			}
 			return nil
 		},
 		"replicate_commands": func(t *lua.Thread, _ []lua.Value) []lua.Value { return t.Return(lua.True) },
-		"breakpoint":         func(t *lua.Thread, _ []lua.Value) []lua.Value { return t.Return(lua.False) },
-		"debug":              func(*lua.Thread, []lua.Value) []lua.Value { return nil },
+		"breakpoint":         r.breakpoint,
+		"debug":              r.debug,
 		"acl_check_cmd": func(t *lua.Thread, args []lua.Value) []lua.Value {
 			argv, text := r.arguments(args)
 			if text != "" {
@@ -308,7 +316,7 @@ func versionNumber(v string) (n int) {
 // place where it was raised.
 func (r *runner) fail(text string) {
 	t := r.st.NewTable(0, 1)
-	t.SetString("err", lua.String(text))
+	t.SetString("err", lua.String(r.l.Env.ScriptText(text)))
 	r.st.Main().Raise(lua.TableValue(t))
 }
 
@@ -334,7 +342,7 @@ func (r *runner) single(t *lua.Thread, args []lua.Value, name string, f func(str
 // text.
 func (r *runner) arguments(args []lua.Value) (argv [][]byte, wrong string) {
 	if len(args) == 0 {
-		return nil, "ERR Please specify at least one argument for this redis lib call"
+		return nil, r.l.Env.ScriptText("ERR Please specify at least one argument for this redis lib call")
 	}
 	r.call, r.digits = r.call[:0], r.digits[:0]
 	for _, a := range args {
@@ -344,7 +352,7 @@ func (r *runner) arguments(args []lua.Value) (argv [][]byte, wrong string) {
 		}
 		f, ok := a.Number()
 		if !ok {
-			return nil, "ERR Lua redis lib command arguments must be strings or integers"
+			return nil, r.l.Env.ScriptText("ERR Lua redis lib command arguments must be strings or integers")
 		}
 		start := len(r.digits)
 		if i := int64(f); float64(i) == f && i > -1e17 && i < 1e17 && (i != 0 || !math.Signbit(f)) {
@@ -370,6 +378,9 @@ func (r *runner) command(t *lua.Thread, args []lua.Value, raise bool) []lua.Valu
 			s.Resume()
 		}
 		out := s.Call(argv)
+		if r.debugger != nil && r.debugger.stepping {
+			r.debugger.called(argv, out)
+		}
 		r.turns = r.st.Turns()
 		switch out[0] { // a shortcut for the usual replies
 		case '-':
@@ -429,13 +440,24 @@ func (r *runner) chunk(p *lua.Proto) lua.Value {
 }
 
 var (
-	errKilled   = &lua.Error{Value: lua.String("Script killed by user with SCRIPT KILL."), Final: true}
-	errKilledFn = &lua.Error{Value: lua.String("Script killed by user with FUNCTION KILL."), Final: true}
+	errKilled   = &lua.Error{Value: lua.String("Script killed by user with SCRIPT KILL..."), Final: true}
+	errKilledFn = &lua.Error{Value: lua.String("Script killed by user with FUNCTION KILL..."), Final: true}
 	errTimeout  = &lua.Error{Value: lua.String("FUNCTION LOAD timeout"), Final: true}
 )
 
 // execute runs f for the command c and writes its reply.
 func (r *runner) execute(c *command.Ctx, code *code, name string, f lua.Value, args ...lua.Value) {
+	e := r.begin(c, code, name)
+	if e == nil {
+		return
+	}
+	results, err := r.st.Main().Call(f, args...)
+	r.end()
+	answer(c, name, results, err, e.Proto())
+}
+
+// begin lets the runner call commands for c, until end. If it may not, it has replied and returns nil.
+func (r *runner) begin(c *command.Ctx, code *code, name string) *engine.Script {
 	l := r.l
 	e := engine.SessionOf(c).BeginScript(c)
 	e.ReadOnly, e.AllowOOM = code.readOnly || c.Spec.Flags&command.ReadOnly != 0, code.allowOOM
@@ -443,7 +465,7 @@ func (r *runner) execute(c *command.Ctx, code *code, name string, f lua.Value, a
 	if text := e.Prepare(code.declared && !code.readOnly); text != "" {
 		e.End()
 		c.Error(text)
-		return
+		return nil
 	}
 	r.script, r.name, r.argv0 = e, name, c.Argv
 	r.st.Limit(l.memoryLimit())
@@ -452,12 +474,22 @@ func (r *runner) execute(c *command.Ctx, code *code, name string, f lua.Value, a
 	if r.function.Load() != code.function {
 		r.function.Store(code.function)
 	}
+	if keyless := len(c.Keys) == 0; r.keyless.Load() != keyless {
+		r.keyless.Store(keyless)
+	}
 	r.began.Store(max(e.Began(), 1))
-	results, err := r.st.Main().Call(f, args...)
+	return e
+}
+
+func (r *runner) end() {
 	r.began.Store(0)
 	r.st.Ended()
+	r.script.End()
 	r.script = nil
-	e.End()
+}
+
+// answer replies with the outcome of a script whose calls had replies in the protocol proto.
+func answer(c *command.Ctx, name string, results []lua.Value, err error, proto int) {
 	if err != nil {
 		text, counted := failure(err, name)
 		c.Error(text)
@@ -468,7 +500,7 @@ func (r *runner) execute(c *command.Ctx, code *code, name string, f lua.Value, a
 		c.Null()
 		return
 	}
-	reply(c, results[0], e.Proto() == 3, 0)
+	reply(c, results[0], proto == 3, 0)
 }
 
 // failure returns the error reply for a script that failed. counted says that the failed
@@ -480,6 +512,7 @@ func failure(err error, name string) (text string, counted bool) {
 	}
 	text = "ERR " + e.Error()
 	if t := e.Value.Table(); t != nil {
+		text = "ERR unknown error"
 		if s, ok := t.GetString("err").Str(); ok {
 			text = s
 		}
@@ -488,8 +521,6 @@ func failure(err error, name string) (text string, counted bool) {
 		text = "ERR " + strconv.FormatBool(b)
 	} else if e.Value.IsNil() {
 		text = "ERR nil"
-	} else if e.Final && e.Chunk != "" {
-		text = "ERR " + e.Chunk + ":" + strconv.Itoa(e.Line) + ": " + e.Error()
 	}
 	if e.Chunk != "" {
 		text += " script: " + name + ", on @" + e.Chunk + ":" + strconv.Itoa(e.Line) + "."
@@ -512,14 +543,14 @@ func (l *Libraries) oldest(function bool) (best *runner, serial uint64) {
 	return best, serial
 }
 
-// Busy reports whether a script or function has been running for at least that many
-// milliseconds.
-func (l *Libraries) Busy(now, millis int64) bool {
+// Slow reports whether a script or function has been running for at least that many
+// milliseconds; with keyless, one whose call names no keys.
+func (l *Libraries) Slow(now, millis int64, keyless bool) bool {
 	l.idle.Lock()
 	defer l.idle.Unlock()
 	return slices.ContainsFunc(l.all, func(r *runner) bool {
 		at := r.began.Load()
-		return at != 0 && now-at >= millis
+		return at != 0 && now-at >= millis && (!keyless || r.keyless.Load())
 	})
 }
 
@@ -531,7 +562,7 @@ func (r *runner) ask(serial uint64, f func()) bool {
 	defer again.Stop()
 	r.st.Interrupt(func() {
 		same := r.serial.Load() == serial
-		done <- same
+		defer func() { done <- same }() // f may end the script
 		if same {
 			f()
 		}

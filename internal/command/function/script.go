@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // script is a script that can be called by its digest. saved is set if it came from a file
@@ -69,18 +70,8 @@ func (l *Libraries) scriptSpec() *command.Spec {
 				Run:  func(c *command.Ctx) { l.killed(c, false) }},
 			{Name: "show", Group: command.Scripting, Since: "8.0.0", Arity: 3, Complexity: "O(1)", Summary: "Returns the text of a script.", Syntax: "sha1",
 				Flags: command.NoScript, Categories: scripting, Run: l.scriptShow},
-			{Name: "debug", Group: command.Scripting, Since: "3.2.0", Arity: 3, Complexity: "O(1)", Summary: "Refused: there is no debugger.", Syntax: "<mode: YES | SYNC | NO> [engine@9.1.0]",
-				Flags: command.NoScript, Categories: scripting, Run: func(c *command.Ctx) {
-					if command.Word(c.Arg(2), "no") {
-						c.OK()
-						return
-					}
-					if !command.Word(c.Arg(2), "yes") && !command.Word(c.Arg(2), "sync") {
-						c.Error("ERR Use SCRIPT DEBUG YES/SYNC/NO")
-						return
-					}
-					c.Error("ERR SCRIPT DEBUG is not supported: this server has no debugger for scripts")
-				}},
+			{Name: "debug", Group: command.Scripting, Since: "3.2.0", Arity: 3, Complexity: "O(1)", Summary: "Runs the next script of EVAL in the debugger.", Syntax: "<mode: YES | SYNC | NO> [engine@9.1.0]",
+				Flags: command.NoScript, Categories: scripting, Run: l.scriptDebug},
 			{Name: "help", Group: command.Scripting, Since: "5.0.0", Arity: 2, Complexity: "O(1)",
 				Summary: "Describes the subcommands.", Flags: command.Session | command.Loading | command.Stale, Categories: scripting, Run: func(c *command.Ctx) {
 					c.Help("LOAD <script>",
@@ -89,6 +80,8 @@ func (l *Libraries) scriptSpec() *command.Spec {
 						"    Say which scripts are kept.",
 						"FLUSH [ASYNC|SYNC]",
 						"    Delete all scripts.",
+						"DEBUG <YES|SYNC|NO>",
+						"    Run the next script of EVAL in the debugger; only with SYNC it may write.",
 						"KILL",
 						"    End the script that has run longest, if it has written nothing.",
 						"SHOW <sha1>",
@@ -116,7 +109,7 @@ func (l *Libraries) scriptFlush(c *command.Ctx) {
 		return
 	}
 	l.mu.Lock()
-	l.scripts, l.bodies, l.evals, l.scripted = nil, nil, nil, 0
+	l.scripts, l.bodies, l.evals, l.scripted, l.compiled = nil, nil, nil, 0, 0
 	for i := range l.recent {
 		l.recent[i].Store(nil)
 	}
@@ -126,7 +119,7 @@ func (l *Libraries) scriptFlush(c *command.Ctx) {
 
 func (l *Libraries) scriptLoad(c *command.Ctx) {
 	body := c.Arg(2)
-	if k := l.script(body); k.err != "" {
+	if k := l.scriptOf(body, false); k.err != "" {
 		c.Error(k.err)
 		return
 	}
@@ -152,6 +145,16 @@ func (l *Libraries) scriptShow(c *command.Ctx) {
 
 // killed runs SCRIPT KILL and FUNCTION KILL.
 func (l *Libraries) killed(c *command.Ctx, function bool) {
+	if r, _ := l.oldest(function); r == nil {
+		if other, _ := l.oldest(!function); other != nil && engine.SessionOf(c).Engine().Gate(engine.GateBusy) {
+			needed := "FUNCTION"
+			if function {
+				needed = "SCRIPT"
+			}
+			c.Error("BUSY Redis is busy running a script. You can only call " + needed + " KILL or SHUTDOWN NOSAVE.")
+			return
+		}
+	}
 	if text := l.kill(function, false); text != "" {
 		c.Error(text)
 		return

@@ -50,6 +50,7 @@ const (
 // the arguments.
 var sections = []section{
 	{"server", "Server", byDefault, (*Observer).server},
+	{"tls", "TLS", never, (*Observer).tls}, // it is a part of server
 	{"clients", "Clients", byDefault, (*Observer).clients},
 	{"memory", "Memory", byDefault, (*Observer).memory},
 	{"persistence", "Persistence", byDefault, (*Observer).persistence},

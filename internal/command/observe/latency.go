@@ -20,6 +20,7 @@ type latencySample struct{ at, ms int64 } // at: Unix seconds
 type latencyEvent struct {
 	samples []latencySample // oldest first; at most latencySamples
 	worst   int64
+	sum, n  int64 // of all times, also those that are not kept
 }
 
 // Latency records when parts of the server took longer than latency-monitor-threshold.
@@ -41,7 +42,7 @@ func (l *Latency) Add(event string, at, ms int64) {
 		e = &latencyEvent{}
 		l.events[event] = e
 	}
-	e.worst = max(e.worst, ms)
+	e.worst, e.sum, e.n = max(e.worst, ms), e.sum+ms, e.n+1
 	if n := len(e.samples); n > 0 && e.samples[n-1].at == at {
 		e.samples[n-1].ms = max(e.samples[n-1].ms, ms)
 		return
@@ -98,11 +99,15 @@ func (ob *Observer) latencyLatest(c *command.Ctx) {
 	for _, name := range l.names() {
 		e := l.events[name]
 		last := e.samples[len(e.samples)-1]
-		c.Array(4)
+		figures := []int64{last.at, last.ms, e.worst}
+		if c.Env.Valkey {
+			figures = append(figures, e.sum, e.n)
+		}
+		c.Array(1 + len(figures))
 		c.BulkString(name)
-		c.Int(last.at)
-		c.Int(last.ms)
-		c.Int(e.worst)
+		for _, n := range figures {
+			c.Int(n)
+		}
 	}
 }
 

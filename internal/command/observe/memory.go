@@ -94,6 +94,7 @@ func (ob *Observer) memoryStats(c *command.Ctx) {
 		c.BulkString("overhead.hashtable.slot-to-keys")
 		c.Int(0) // every slot has its own table
 	}
+	num("overhead.db.hashtable.lut", u.index)
 	num("overhead.total", u.overhead)
 	num("keys.count", int64(keys))
 	num("keys.bytes-per-key", int64(ratio(u.used-u.startup, int64(keys))))
@@ -164,6 +165,7 @@ func (ob *Observer) memoryDoctor(c *command.Ctx) {
 func (ob *Observer) memoryMallocStats(c *command.Ctx) {
 	s := ob.o.Heap.Stats()
 	var b strings.Builder
+	fmt.Fprintf(&b, "allocator    skein-%s\n", ob.o.Build)
 	fmt.Fprintf(&b, "region       %s reserved, used up to %s\n", human(s.Reserved), human(s.Top))
 	fmt.Fprintf(&b, "used         %s (%d bytes)\n", human(s.Used), s.Used)
 	for p := range s.ByPurpose {

@@ -57,6 +57,8 @@ type Options struct {
 
 	Functions func() (libraries, functions int, bytes int64)
 	Scripts   func() (kept int, bytes, evicted int64)
+	// Compiled returns the bytes of the compiled code of scripts and of libraries.
+	Compiled func() (scripts, libraries int64)
 }
 
 // Net are totals of client connections.

@@ -86,6 +86,14 @@ func (ob *Observer) server(t *text, _ bool) {
 	if c.TLSPort.Get() != 0 {
 		listener("tls", bind, c.TLSPort.Get())
 	}
+	ob.tls(t, false)
+	t.line("skein_version", ob.o.Build)
+	t.line("skein_go_version", runtime.Version())
+	t.line("skein_cores", runtime.GOMAXPROCS(0))
+}
+
+func (ob *Observer) tls(t *text, _ bool) {
+	now := ob.o.Engine.Clock.Now()
 	var certs Certificates
 	if ob.o.Certificates != nil {
 		certs = ob.o.Certificates()
@@ -102,9 +110,6 @@ func (ob *Observer) server(t *text, _ bool) {
 	certificate("server", certs.Server)
 	certificate("client", certs.Client)
 	certificate("ca", certs.CA)
-	t.line("skein_version", ob.o.Build)
-	t.line("skein_go_version", runtime.Version())
-	t.line("skein_cores", runtime.GOMAXPROCS(0))
 }
 
 // clientMemory sums up the connections and their buffers.
@@ -195,9 +200,13 @@ func (ob *Observer) memory(t *text, _ bool) {
 	t.line("allocator_resident", u.held+u.retained)
 	t.line("allocator_muzzy", 0)
 	t.size("total_system_memory", systemMemory())
-	t.line("used_memory_lua", 0)
-	t.line("used_memory_vm_eval", 0)
-	t.line("used_memory_lua_human", human(0))
+	var scriptCode, libraryCode int64
+	if ob.o.Compiled != nil {
+		scriptCode, libraryCode = ob.o.Compiled()
+	}
+	t.line("used_memory_lua", scriptCode)
+	t.line("used_memory_vm_eval", scriptCode)
+	t.line("used_memory_lua_human", human(scriptCode))
 	var kept, libraries, functions int
 	var scripts, sources int64
 	if ob.o.Scripts != nil {
@@ -210,8 +219,8 @@ func (ob *Observer) memory(t *text, _ bool) {
 	}
 	t.line("number_of_functions", functions)
 	t.line("number_of_libraries", libraries)
-	t.line("used_memory_vm_functions", 0)
-	t.size("used_memory_vm_total", 0)
+	t.line("used_memory_vm_functions", libraryCode)
+	t.size("used_memory_vm_total", scriptCode+libraryCode)
 	t.line("used_memory_functions", sources)
 	t.size("used_memory_scripts", sources+scripts)
 	t.size("maxmemory", c.MaxMemory.Get())
@@ -332,7 +341,7 @@ func (ob *Observer) stats(t *text, _ bool) {
 	t.line("total_forks", st.Snapshots.Load())
 	kept, _ := ob.moves()
 	t.line("migrate_cached_sockets", kept)
-	t.line("slave_expires_tracked_keys", 0)
+	t.line("slave_expires_tracked_keys", ob.o.Engine.LocalKeys())
 	t.line("active_defrag_hits", 0)
 	t.line("active_defrag_misses", 0)
 	t.line("active_defrag_key_hits", 0)
@@ -389,6 +398,7 @@ func (ob *Observer) cpu(t *text, _ bool) {
 	t.line("used_cpu_user_children", "0.000000")
 	t.format("used_cpu_sys_main_thread", "%.6f", system.Seconds())
 	t.format("used_cpu_user_main_thread", "%.6f", user.Seconds())
+	t.format("used_active_time_main_thread", "%.6f", (system + user).Seconds()) // no thread is the main one, and none polls
 }
 
 func (ob *Observer) commandStats(t *text, _ bool) {
@@ -447,7 +457,9 @@ func (ob *Observer) keyspace(t *text, world bool) {
 		}
 		if keys, volatile := db.Visible(true); keys > 0 {
 			fielded := "" // many programs read three or four values only, and others not this one
-			if n := db.Fielded(); n > 0 {
+			if n := db.Fielded(); ob.o.Config.Valkey() {
+				fielded = ",keys_with_volatile_items=" + strconv.Itoa(n)
+			} else if n > 0 {
 				fielded = ",subexpiry=" + strconv.Itoa(n) + ",keys_with_volatile_items=" + strconv.Itoa(n) // Redis 8 and Valkey 9
 			}
 			t.format("db"+strconv.Itoa(i), "keys=%d,expires=%d,avg_ttl=%d%s", keys, volatile, db.AverageTTL(ob.o.Engine.Now(), rand.Uint64(), true), fielded)

@@ -55,8 +55,13 @@ func newLog() *Log {
 // Append implements engine.Log. It copies cmds and returns the offset just after them. On
 // a replica, or when nobody takes the effects, the offset does not change.
 func (l *Log) Append(db, last int, cmds []byte) (end int64) {
+	return l.AppendFor(engine.ToAll, db, last, cmds)
+}
+
+// AppendFor is Append for the replicas, for the tap, or for both.
+func (l *Log) AppendFor(to engine.Readers, db, last int, cmds []byte) (end int64) {
 	l.mu.Lock()
-	if !l.following && l.back.Active() {
+	if !l.following && l.back.Active() && to&engine.ToReplicas != 0 {
 		rest := cmds
 		if db != l.db {
 			l.scratch, rest = resp.SelectFor(l.scratch[:0], db, cmds)
@@ -65,7 +70,7 @@ func (l *Log) Append(db, last int, cmds []byte) (end int64) {
 		l.db = last
 		l.append(rest)
 	}
-	if l.tap != nil {
+	if l.tap != nil && to&engine.ToFile != 0 {
 		if !l.following && !l.back.Active() {
 			l.off++ // only gives an order to what is on disk
 		}

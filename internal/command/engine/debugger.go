@@ -1,0 +1,32 @@
+package engine
+
+import "github.com/skeindb/skein/internal/command"
+
+// Debugger is what a session has after SCRIPT DEBUG.
+type Debugger interface {
+	// Listener returns the command that stands for all that the client sends while a script is
+	// stopped, nil while none is.
+	Listener() *command.Spec
+	// Close ends a script that is stopped.
+	Close()
+}
+
+// Debugger returns the session's debugger, nil if it has none.
+func (s *Session) Debugger() Debugger { return s.debugger }
+
+// SetDebugger closes the session's debugger and gives it another, or with nil none.
+func (s *Session) SetDebugger(d Debugger) {
+	if s.debugger != nil {
+		s.debugger.Close()
+	}
+	s.debugger = d
+}
+
+// divert gives the commands of the batch to the debugger, if it listens.
+func (s *Session) divert(cmds int) {
+	if spec := s.debugger.Listener(); spec != nil {
+		for i := range s.batch[:cmds] {
+			s.batch[i] = planned{spec: spec, argv: s.batch[i].argv}
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package engine
+
+import (
+	"bytes"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
+)
+
+// Readers says who reads effects from the log. The values are those of redis.set_repl.
+type Readers uint8
+
+const (
+	ToFile Readers = 1 << iota
+	ToReplicas
+	ToAll = ToFile | ToReplicas
+)
+
+// partedLog is a Log that can give effects to one kind of readers alone.
+type partedLog interface {
+	AppendFor(to Readers, db, last int, cmds []byte) (end int64)
+}
+
+// SetReaders chooses who hears of the script's calls from now on. Until the transaction ends, its
+// effects are then gathered twice: for replicas and for the append-only file.
+func (r *Script) SetReaders(to Readers) {
+	m := &r.s.multi
+	if _, can := r.s.e.log.(partedLog); can && to != ToAll && m.file == nil {
+		file := m.gathered
+		file.effects = bytes.Clone(file.effects)
+		m.file = &file
+	}
+	m.unheard = ToAll &^ to
+}
+
+// addParted is addEffects after SetReaders. Everybody hears of keys that have expired: that is
+// not the script's doing.
+func (m *multiState) addParted(c *command.Ctx) {
+	add := func(g *gathered, who Readers) {
+		if m.unheard&who == 0 {
+			g.addEffects(c.DB.Index(), c.Effects, c.NEffects)
+			return
+		}
+		for _, ch := range c.Changes {
+			if ch.Event == "expired" {
+				g.addEffects(ch.DB, resp.AppendCommand(nil, []byte("DEL"), ch.Key), 1)
+			}
+		}
+	}
+	add(&m.gathered, ToReplicas)
+	add(m.file, ToFile)
+}
+
+// logParted is logTransaction after SetReaders.
+func (s *Session) logParted() {
+	log := func(g *gathered, who Readers) {
+		if g.neffects > 0 {
+			s.LogOffset, s.wrote = s.e.log.(partedLog).AppendFor(who, g.firstDB, g.lastDB, s.wrapped(g)), true
+		}
+	}
+	log(&s.multi.gathered, ToReplicas)
+	log(s.multi.file, ToFile)
+	s.multi.file = nil
+}
