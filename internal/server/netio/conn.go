@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"bytes"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -11,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -362,7 +362,7 @@ func (c *Conn) step(h Handler, n int) bool {
 	if used := c.w - c.r; used > readAhead && !c.mayHold(used) {
 		return false
 	}
-	if len(c.in) > 4*readAhead && n > 0 && c.w == n && n < firstBuffer && wholeCommand(c.in[:n]) {
+	if len(c.in) > 4*readAhead && n > 0 && c.w == n && n < firstBuffer && !announces(c.in[:n]) {
 		// The big requests are over. Their buffer must not count against this one's client.
 		c.in = append(make([]byte, 0, keepBuffer), c.in[:n]...)[:keepBuffer]
 		c.setCap(keepBuffer)
@@ -387,11 +387,9 @@ func (c *Conn) step(h Handler, n int) bool {
 	return true
 }
 
-// wholeCommand reports whether b begins with all of a command, not just the head of a big one.
-func wholeCommand(b []byte) bool {
-	_, _, err := new(resp.Parser).Next(b, nil)
-	return err == nil
-}
+// announces reports whether b, which is not empty, seems to end with the length of an argument. Many
+// clients send the head of a big request apart.
+func announces(b []byte) bool { return b[bytes.LastIndexByte(b[:len(b)-1], '\n')+1] == '$' }
 
 // mayHold reports whether a client may have sent used bytes that have not been run yet.
 func (c *Conn) mayHold(used int) bool {
