@@ -87,12 +87,16 @@ const (
 
 // fieldList reads FIELDS numfields field ... from argument i to the end.
 func fieldList(c *command.Ctx, i int, errCount string) (fields [][]byte, ok bool) {
+	valkeys := errFieldsValkey // for a wrong number
+	if c.Spec.Flags&command.Write == 0 {
+		valkeys = command.ErrSyntax
+	}
 	switch {
 	case i >= len(c.Argv) || !command.Word(c.Argv[i], "fields"):
 		c.Error(c.Env.Say(errFieldsWord, command.ErrSyntax))
 		return nil, false
 	case i+2 > len(c.Argv):
-		c.Error(c.Env.Say(errFieldsCount, errFieldsValkey))
+		c.Error(c.Env.Say(errFieldsCount, valkeys))
 		return nil, false
 	}
 	n, ok := command.ParseInt(c.Argv[i+1])
@@ -101,10 +105,10 @@ func fieldList(c *command.Ctx, i int, errCount string) (fields [][]byte, ok bool
 		c.Error(c.Env.Say(errCount, command.ErrNotInteger))
 		return nil, false
 	case n < 1 || n > math.MaxInt32:
-		c.Error(c.Env.Say(errCount, errFieldsValkey))
+		c.Error(c.Env.Say(errCount, valkeys))
 		return nil, false
 	case int(n) != len(c.Argv)-i-2:
-		c.Error(c.Env.Say(errFieldsCount, errFieldsValkey))
+		c.Error(c.Env.Say(errFieldsCount, valkeys))
 		return nil, false
 	}
 	return c.Argv[i+2:], true
