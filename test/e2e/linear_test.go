@@ -150,7 +150,7 @@ func underFaults(t *testing.T, c *proc.Cluster, lines *proc.Relays, rounds int, 
 	go func() {
 		whole, single := 0, 0
 		if moves {
-			whole, single = workload.Moves(ctx, c, keys)
+			whole, single = workload.Moves(ctx, c, keys, 50*time.Millisecond+20**linearPause)
 		}
 		moved <- fmt.Sprintf("%d slots moved whole, %d key by key", whole, single)
 	}()

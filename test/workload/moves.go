@@ -17,11 +17,11 @@ import (
 
 // Moves moves the slots of keys from primary to primary until ctx ends, whole and key by key. What
 // fails because of a fault is taken up again later. It returns how many moves of both kinds have
-// come to their end.
-func Moves(ctx context.Context, c *proc.Cluster, keys []string) (whole, single int) {
+// come to their end. Between two of them it rests for up to pause.
+func Moves(ctx context.Context, c *proc.Cluster, keys []string, pause time.Duration) (whole, single int) {
 	m := mover{c: c, rnd: rand.New(rand.NewPCG(7, 7))}
 	for ctx.Err() == nil {
-		time.Sleep(time.Duration(m.rnd.IntN(50)) * time.Millisecond)
+		time.Sleep(time.Duration(m.rnd.Int64N(int64(pause))))
 		slot := int(hashslot.Slot([]byte(keys[m.rnd.IntN(len(keys))])))
 		from, to, open := m.sides(slot)
 		switch {
