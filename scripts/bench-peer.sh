@@ -51,6 +51,8 @@ needs "$skein" "${peers[@]}" redis-benchmark
 # V, V1k and V100k are values.
 table() {
 	cat <<-END
+	PING|1|50|150|1|PING
+	PING|16|50|1000|1|PING
 	GET|1|50|150|0.85|GET key:K
 	SET|1|50|150|0.85|SET key:K V
 	GET|16|50|2000|0.50|GET key:K
@@ -145,9 +147,10 @@ fill() { # fill PORT: all that the rows read
 	done
 }
 ran() { cat /proc/"$1"/task/*/schedstat | awk '{ s += $1 } END { printf "%.0f", s }'; } # nanoseconds
+ticks() { awk '{ print $14, $15 }' /proc/"$1"/stat; } # in the program, in the kernel
 
-measure() { # measure PID PORT ROW: microseconds of CPU per request
-	local name pipe conns share aim cmd n args=() w before after range=$members
+measure() { # measure PID PORT ROW: microseconds of CPU per request, then ticks before and after
+	local name pipe conns share aim cmd n args=() w before after split range=$members
 	IFS='|' read -r name pipe conns share aim cmd <<<"$3"
 	n=$((requests * share / 1000))
 	case $cmd in
@@ -166,11 +169,11 @@ measure() { # measure PID PORT ROW: microseconds of CPU per request
 		args+=("$w")
 	done
 	set +f
-	before=$(ran "$1")
+	before=$(ran "$1") split=$(ticks "$1")
 	taskset -c "$ccore" redis-benchmark -p "$2" -c "$conns" -n "$n" -P "$pipe" -r "$range" -q "${args[@]}" >"$dir/bench" 2>&1 ||
 		{ cat "$dir/bench"; exit 1; }
 	after=$(ran "$1")
-	awk -v t=$((after - before)) -v n="$n" 'BEGIN { printf "%.4f\n", t / n / 1000 }'
+	awk -v t=$((after - before)) -v n="$n" -v s="$split $(ticks "$1")" 'BEGIN { printf "%.4f %s\n", t / n / 1000, s }'
 }
 
 ports=() spids=() names=(Skein) # of skein, then of the peers
@@ -193,14 +196,15 @@ for round in $(seq "$rounds"); do
 done
 
 median() { sort -n "$1" | awk '{ v[NR] = $1 } END { print (NR % 2) ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2 }'; }
+inkernel() { awk '{ u += $4 - $2; k += $5 - $3 } END { print k ? k / (u + k) : 0 }' "$1"; } # share of the time
 {
 	printf '| | pipeline'
 	printf ' | %s' "${names[@]}"
-	printf ' | ratio to the best | aim |\n|---|---'
+	printf ' | ratio to the best | of it in the kernel | aim |\n|---|---'
 	printf '|---%s' "${names[@]/*/}"
-	printf '|---|---|\n'
+	printf '|---|---|---|\n'
 	for j in "${!jobs[@]}"; do
-		for i in "${!ports[@]}"; do median "$dir/$j.$i"; done | awk -F '|' -v row="${jobs[j]}" '
+		for i in "${!ports[@]}"; do median "$dir/$j.$i"; done | awk -F '|' -v row="${jobs[j]}" -v kernel="$(inkernel "$dir/$j.0")" '
 			{ v[NR] = $1; if (NR > 1 && (best == "" || $1 < best)) best = $1 }
 			END {
 				split(row, r, "|")
@@ -208,7 +212,7 @@ median() { sort -n "$1" | awk '{ v[NR] = $1 } END { print (NR % 2) ? v[(NR + 1) 
 				for (i = 1; i <= NR; i++) printf " | %.*f", v[i] < 10 ? 2 : 1, v[i]
 				ratio = v[1] / best
 				missed = sprintf("%.2f", ratio) + 0 > r[5] + 0
-				printf " | %s%.2f%s | %.2f |\n", missed ? "**" : "", ratio, missed ? "**" : "", r[5]
+				printf " | %s%.2f%s | %.2f | %.2f |\n", missed ? "**" : "", ratio, missed ? "**" : "", ratio * kernel, r[5]
 			}'
 	done
 } | tee "$dir/table"
