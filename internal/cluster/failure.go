@@ -67,8 +67,11 @@ func (m *Machine) expireReports(n *node) {
 // until a primary claims them. If it did not, the quorum would drop for a moment, and two
 // candidates could both find a majority in the same epoch.
 func (m *Machine) countVoters() {
-	if m.size != m.seats {
-		m.size = m.seats
+	if m.leftSeats > 0 {
+		m.countLeftSeats()
+	}
+	if size := m.seats - m.leftSeats; m.size != size {
+		m.size = size
 		m.viewChanged = true
 	}
 }

@@ -108,6 +108,7 @@ func (m *Machine) tickSafe() {
 		m.resign()
 		m.askToLead()
 	default:
+		m.freeLeftSlots(m.self)
 		m.propose()
 		m.tickMoves()
 		if m.since(l.sentAt) >= m.tellPeriod() {
@@ -162,13 +163,24 @@ func (m *Machine) leadWith(term uint64, members []Member, seized bool) {
 	m.tellSet()
 }
 
-// offer makes a set the proposed one. Self is the first to record it.
+// offer makes a set the proposed one. Self is the first to record it, but with those who are to leave
+// still in it, under a number of its own. They have everything until a majority has recorded the set,
+// and if self loses its data before that, it has to know.
 func (m *Machine) offer(set *InSync) {
 	l := &m.lead
+	own := *set
+	if old := m.ownSet(); old != nil && old.Term == set.Term && old.Leader == set.Leader {
+		for _, o := range old.Members {
+			if !set.has(o.ID) {
+				own.Members = append(slices.Clip(own.Members), o)
+				set.Number = own.Number + 1
+			}
+		}
+	}
 	l.next = set
 	l.may = append(l.may, set.Members...)
 	clear(l.recorded)
-	m.keep(set)
+	m.keep(&own)
 	m.viewChanged = true
 	m.countRecorded()
 }
@@ -264,7 +276,7 @@ func (m *Machine) countRecorded() {
 		}
 		if n >= m.quorum() || m.cfg.Flaw == FlawRecord && l.set != nil {
 			first := l.set == nil
-			if l.set = l.next; !l.set.Settled {
+			if l.set = l.next; !l.set.Settled || !l.set.is(m.ownSet()) {
 				settled := *l.set
 				settled.Settled = true
 				l.set = &settled
@@ -387,7 +399,9 @@ func (m *Machine) handOver() {
 	}
 	m.event(LevelWarn, "started without all acknowledged data, hands over", to)
 	if set := m.ownSet(); set != nil && set.Leader == m.self.id {
-		m.sendSet(set) // perhaps most voters have not heard of the last one
+		again := *set
+		again.Number += 2 // beyond a smaller one that self may have proposed, and never gone by
+		m.sendSet(&again)
 	}
 	m.send(to.out, m.safeMessage(safeHandOver, appendInSync(nil, m.later)))
 }

@@ -155,3 +155,23 @@ func TestMemberAfterAVainVote(t *testing.T) {
 	w.crash(0)
 	w.until(20000, "it leads", r.confirmed)
 }
+
+// A primary that is cut off wants its replica out of the set, and loses its data before anybody has
+// recorded that. The replica has everything, and takes over.
+func TestCrashBeforeASetIsRecorded(t *testing.T) {
+	w := safeCluster(t)
+	w.partition([]int{0}, []int{1, 2, 3, 4, 5})
+	p := w.peers[0]
+	p.step(Local{Failing: []NodeID{w.id(3)}, Report: 1 << 40})
+	if p.step(Tick{}); p.m.lead.next == nil || p.m.lead.next.has(w.id(3)) {
+		t.Fatal("no smaller set is proposed")
+	}
+	w.crash(0)
+	w.run(100)
+	w.heal()
+	w.restart(0)
+	w.until(20000, "the replica leads", w.peers[3].m.confirmed)
+	if p.m.gaps != 0 {
+		t.Error("the primary has gone on without its data")
+	}
+}

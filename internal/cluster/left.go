@@ -16,8 +16,8 @@ func (m *Machine) leaveRest(successor *node, took bool) {
 // followSuccessor does the same where self learns only later that the claimant leads its own shard.
 // It reports whether there is such a node.
 func (m *Machine) followSuccessor() bool {
-	s := m.successorOf(m.self)
-	if s == nil || s.id != m.ownSet().Leader || m.loose() {
+	s := m.byID.get(&m.ownSet().Leader)
+	if s == nil || s == m.self || !s.isPrimary() || s.shard != m.self.shard || s.configEpoch < m.self.configEpoch || m.loose() {
 		return false
 	}
 	if left := m.self.shareSlots(); left != nil {
@@ -48,6 +48,20 @@ func (m *Machine) freeLeftSlots(s *node) {
 			for first, last := range r.slots.Ranges() {
 				m.setUnclaimed(first, last+1, true)
 			}
+			m.countLeftSeats()
+			m.countVoters()
+		}
+	}
+}
+
+// countLeftSeats counts, while writes are safe, the replicas that have such slots beside a successor
+// with a seat. A shard has one vote; with two the target of these slots might find no majority to
+// claim them with.
+func (m *Machine) countLeftSeats() {
+	m.leftSeats = 0
+	for _, n := range m.nodes {
+		if m.cfg.SafeWrites && n.slotCount > 0 && n.isReplica() && n.primary != nil && n.primary.votingPrimary() && m.leftSlots(n, n.primary) {
+			m.leftSeats++
 		}
 	}
 }

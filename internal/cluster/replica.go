@@ -79,13 +79,18 @@ func (m *Machine) promote() {
 	}
 	m.setPrimary(s, nil)
 	s.flags = s.flags&^FlagReplica | FlagPrimary
+	heard := m.cfg.SafeWrites && old.slotCount > 0
 	for _, n := range m.nodes {
 		// A demoted primary of the shard may still hold the slots: its successor, our old
 		// primary, died before we heard its claim.
 		if n != old && (n.shard != s.shard || !n.isReplica() || n == s) {
 			continue
 		}
-		m.rebind(n.slots, s)
+		slots := n.slots
+		if heard && m.leftSlots(n, old) { // what its claim left out has gone to another shard, or is on its way
+			slots = slots.Without(m.notGiven(slots))
+		}
+		m.rebind(slots, s)
 	}
 	m.succeedBlind(old)
 	m.changed(s)

@@ -263,7 +263,7 @@ func (m *Machine) claim(s *node, e uint64, b *SlotSet) {
 	}
 	if c.outbid {
 		if m.leadsOver(s) && m.lead.set != nil { // after a TAKEOVER s may think the same: the later term stands
-			m.send(s.out, m.setMessage(m.ownSet()))
+			m.send(s.out, m.setMessage(m.lead.set))
 		}
 		m.bumpEpoch()
 	}

@@ -16,6 +16,7 @@ type slotTable struct {
 	unclaimedSlots int                // size of notClaimed
 	assigned       int                // slots with an owner
 	seats          int                // nodes with slots
+	leftSeats      int                // those of them that do not count (left.go)
 	votesLost      uint32             // counts how often another node lost its vote
 	slotsGen       uint64             // counts changes of self's slots and epoch
 	updateBy       *node              // sender of the UPDATE that is being applied

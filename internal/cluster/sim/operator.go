@@ -188,24 +188,34 @@ func (n *node) closeSlots(gone cluster.NodeID) {
 	}
 }
 
-// cover does what redis-cli's fix does about slots that no primary has. A node that took over with an
-// old idea of its slots wins them from others, and takes them along if it loses its own.
+// cover gives an owner to slots that nobody serves after a TAKEOVER. A node that took over with an
+// old idea of its slots wins them from others, and takes them along if it loses its own; and it may
+// not know of slots that were given to its shard.
 func (f *faults) cover() {
-	var heir *node
-	var slots []int
+	owners := slices.DeleteFunc(slices.Clone(f.w.nodes), func(n *node) bool { return n.view.Mine.Empty() })
+	free := new(cluster.SlotSet)
 	for slot := range cluster.SlotCount {
-		if i := slices.IndexFunc(f.w.nodes, func(n *node) bool { return n.view.Mine.Has(slot) }); i < 0 {
-			slots = append(slots, slot)
-		} else {
-			heir = f.w.nodes[i]
+		free.Add(slot)
+	}
+	for _, n := range owners {
+		free = free.Without(n.view.Mine)
+		for _, h := range n.view.Safe.Moves {
+			if i := slices.IndexFunc(owners, func(o *node) bool { return o.view.Myself().ShardID == h.Other }); i >= 0 && h.Stage == cluster.MoveGiven {
+				owners[i].adopt(h.Slots)
+			}
 		}
 	}
-	if len(slots) == 0 || heir == nil {
-		return
+	if len(owners) > 0 && !free.Empty() {
+		owners[0].adopt(free)
 	}
-	heir.admin(cluster.DelSlots{Slots: slices.DeleteFunc(slices.Clone(slots), func(slot int) bool { return heir.view.Owner(slot) == nil })})
-	heir.admin(cluster.AddSlots{Slots: slots})
-	heir.admin(cluster.BumpEpoch{})
+}
+
+// adopt makes slots a node's own, as redis-cli's fix does.
+func (n *node) adopt(set *cluster.SlotSet) {
+	slots := slices.Collect(set.All())
+	n.admin(cluster.DelSlots{Slots: slices.DeleteFunc(slices.Clone(slots), func(slot int) bool { return n.view.Owner(slot) == nil })})
+	n.admin(cluster.AddSlots{Slots: slots})
+	n.admin(cluster.BumpEpoch{})
 }
 
 // agreedOrRepaired checks for agreement, and repairs the cluster if there is none.
