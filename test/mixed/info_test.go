@@ -105,6 +105,7 @@ var infoDifferences = []infoDifference{
 	{false, "keyspace_hits", "XREADGROUP writes, and writes count none"},
 	{false, "rdb_changes_since_last_save", "since 7.2 a consumer who waits is there"},
 	{false, "repl_backlog_size", "the default, as Valkey's"},
+	{false, "reply_buffer_*", "they depend on when the cron of the other has run"},
 	{false, "db0", "an estimate of avg_ttl at once; what Redis 8 and Valkey 9 add, each in its way, is left out"},
 	{true, "module engine*", "no modules; scripts are built in"},
 	{true, "io_thread_0 io_threaded* clients_hz", "no I/O threads"},

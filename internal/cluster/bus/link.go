@@ -29,7 +29,7 @@ type link struct {
 	closed bool
 	cancel context.CancelFunc // cancels the dial
 	to     string             // the address that is dialled
-	born   int64              // Unix ms
+	born   cluster.Millis     // Unix time
 	sent   int64              // bytes of all messages that were queued
 	taken  atomic.Int64       // bytes of all messages that the driver was given, or that were dropped
 }
@@ -149,7 +149,7 @@ func (l *link) down(refused bool) {
 // dial connects a link in the background.
 func (b *Bus) dial(d cluster.Dial) {
 	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
-	l := &link{id: d.Link, bus: b, born: b.clock.Now().UnixMilli(), wake: make(chan struct{}, 1), cancel: cancel, to: net.JoinHostPort(d.IP, strconv.Itoa(int(d.Port)))}
+	l := &link{id: d.Link, bus: b, born: b.now().Wall, wake: make(chan struct{}, 1), cancel: cancel, to: net.JoinHostPort(d.IP, strconv.Itoa(int(d.Port)))}
 	b.links.add(l)
 	b.wg.Add(1)
 	go func() {
@@ -375,7 +375,7 @@ func (b *Bus) accept(ln net.Listener) {
 		b.wg.Add(1)
 		go func() {
 			defer b.wg.Done()
-			l := &link{id: cluster.InboundLink(b.inbound.Add(1)), bus: b, born: b.clock.Now().UnixMilli(), conn: conn, wake: make(chan struct{}, 1)}
+			l := &link{id: cluster.InboundLink(b.inbound.Add(1)), bus: b, born: b.now().Wall, conn: conn, wake: make(chan struct{}, 1)}
 			b.links.add(l) // before the handshake, so that Close ends it
 			select {
 			case <-b.quit:

@@ -183,7 +183,7 @@ func linksCommand(b *Bus, c *command.Ctx) {
 		n, size := 0, 0
 		if l := b.links.get(s.Link); l != nil {
 			n, size = l.pending()
-			s.Created = cluster.Millis(l.born) // the machine's comes from two clocks, and wavers
+			s.Created = l.born // the machine's comes from two clocks, and wavers
 		}
 		events := "r"
 		if n > 0 {
