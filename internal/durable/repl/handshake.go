@@ -90,7 +90,7 @@ func (l *link) handshake(s *Settings) (*snapshot, error) {
 			continue
 		}
 		if st.must {
-			l.r.slog.Warn("Unable to AUTH to MASTER: " + printable(text))
+			l.r.slog.Warn("Unable to AUTH to " + l.r.e.Env.Say("MASTER", "PRIMARY") + ": " + printable(text))
 			return nil, errRefused
 		}
 		l.r.slog.Info("(Non critical) Master does not understand " + st.what + ": " + printable(text))
