@@ -302,6 +302,10 @@ func (m *Machine) vote(r *node, msg *Message) {
 		deny("voted about this primary not long ago", Event{})
 		return
 	}
+	if m.cfg.SafeWrites && msg.Slots.Empty() && m.successorOf(p) != nil { // it would lead the shard without its slots
+		deny("its primary has been replaced", Event{})
+		return
+	}
 	if why := m.refuseVote(r, p); why != "" {
 		deny(why, Event{})
 		m.tellLater(p)

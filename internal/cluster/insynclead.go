@@ -450,7 +450,7 @@ func (m *Machine) hearRefused(sender *node, vote uint64, known *InSync) {
 	if !sender.votingPrimary() {
 		return
 	}
-	if known != nil && known.Shard == m.self.shard && !m.complete() {
+	if known != nil && known.Shard == m.self.shard && !m.complete() && !m.willRecord(record{known, vote}) {
 		if m.word == nil {
 			m.word = map[NodeID]*InSync{}
 		}
@@ -485,6 +485,12 @@ func (m *Machine) hearRefused(sender *node, vote uint64, known *InSync) {
 		m.offer(l.next.with(members, false))
 		m.tellSet()
 	}
+}
+
+// willRecord reports whether a voter has only missed self's last set, which handOver tells again.
+func (m *Machine) willRecord(r record) bool {
+	own := m.ownSet()
+	return own.Leader == m.self.id && r.vote <= own.Term && r.set.Term == own.Term && r.follows(own)
 }
 
 // hearDenied takes the word of a voter that does not let self lead. If a majority knows of a

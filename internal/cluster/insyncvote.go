@@ -146,8 +146,10 @@ func (r *record) follows(set *InSync) bool {
 	switch {
 	case known == nil:
 		return true
+	case set.Term == known.Term && set.Leader != known.Leader: // one has taken over without votes
+		return set.Settled && set.Leader.Less(known.Leader)
 	case set.Term == known.Term:
-		return set.Leader == known.Leader && set.Number > known.Number
+		return set.Number > known.Number
 	case set.Term < known.Term:
 		return false
 	}

@@ -72,6 +72,9 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 		}
 	case safeHandOver:
 		set, _ := parseInSync(b)
+		if own := m.ownSet(); set != nil && own != nil && sender == m.self.primary && set.Leader == sender.id && own.Leader == m.self.id && own.Term > set.Term {
+			m.keep(set) // self's TAKEOVER has come to nothing
+		}
 		m.called = set != nil && set.Shard == m.self.shard && slices.Contains(set.Members, Member{m.self.id, m.life})
 		switch {
 		case !m.self.isReplica() || m.self.primary != sender:

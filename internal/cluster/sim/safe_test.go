@@ -13,6 +13,21 @@ func TestSafeWritesWithOperators(t *testing.T) {
 	seeds(t, Options{Nodes: 9, Safe: true, Faults: AllFaults(true)}, 1, few(200))
 }
 
+// Worlds that are rare, each with a rule of its own that it needs.
+func TestRareSafeWorlds(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"two leaders of one term":                   1321,
+		"a member follows a primary without slots":  8694,
+		"voters have missed the last set":           11594,
+		"slots are given to a shard that is seized": 66993,
+		"a takeover that nobody has heard of":       86577,
+	} {
+		if r := Run(seed, Options{Nodes: 9, Safe: true, Faults: AllFaults(true)}); r.Err != nil {
+			t.Errorf("%s: %v", name, r.Err)
+		}
+	}
+}
+
 // Clients notice every broken rule, so that the worlds above can fail.
 func TestFlawsAreNoticed(t *testing.T) {
 	for _, flaw := range []string{"vote", "record", "move", "answer"} {
