@@ -38,6 +38,7 @@ func infoOf(t *testing.T, p proc.Program) map[string]string {
 	n := proc.StartNode(t, p, "--save", "")
 	c := n.Raw(2)
 	do := func(c *proc.Raw, line string) { c.Do(strings.Fields(line)...) }
+	do(c, "CONFIG RESETSTAT") // the PING that waited for the start may have heard LOADING
 	for _, line := range []string{"SET k v", "SET k2 v PX 100000", "HSET h f v", "GET k", "GET nosuch", "nosuch", "LPUSH k x", "GET", "SADD s a b",
 		"CONFIG SET maxmemory 100mb", "CONFIG SET latency-tracking no", "SCRIPT LOAD return(1)", "SAVE", "SET k3 v"} {
 		do(c, line)
