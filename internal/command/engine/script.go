@@ -364,8 +364,8 @@ func (r *Script) reach(v *View, spec *command.Spec) string {
 // how sentinels and health checks learn that there is a script to end.
 func (s *Session) awaitScripts(spec *command.Spec) bool {
 	e := s.e
-	if spec.Full == "ping" {
-		return e.SlowScript == nil || !e.SlowScript(false)
+	if spec.Full == "ping" { // while data is loaded it hears LOADING instead
+		return e.SlowScript == nil || e.Gate(GateLoading) || !e.SlowScript(false)
 	}
 	if len(s.ctx.Keys) == 0 && spec.Flags&command.World == 0 && spec.Strays == nil && spec != e.exec {
 		return true
