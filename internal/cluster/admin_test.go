@@ -506,3 +506,13 @@ func TestMeetAgain(t *testing.T) {
 		t.Errorf("MEET goes on")
 	}
 }
+
+// The source of a move has become a replica of the target, and is elected in its place. The target
+// does not take that for a claim from before the move.
+func TestSourceSucceedsItsTarget(t *testing.T) {
+	w := newCluster(t, []int{1, 0, 0})
+	old := w.peers[0].m
+	old.movedIn[0] = w.sees(0, 3)
+	w.peers[3].must(Failover{Mode: FailoverForce})
+	w.until(5000, "the old primary follows", func() bool { return old.self.primary == w.sees(0, 3) })
+}

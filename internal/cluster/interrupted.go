@@ -215,6 +215,9 @@ func (m *Machine) drainTaken(slot int, s *node) bool {
 // only once for each move: two nodes must not outbid each other without end. The same holds
 // for a slot that was offered to s in vain (Revoke).
 func (m *Machine) keepMovedIn(slot int, s *node) bool {
+	if s.shard == m.self.shard { // the other side has become a replica of self, and now succeeds it
+		return false
+	}
 	if m.revoked[uint16(slot)] == s {
 		delete(m.revoked, uint16(slot))
 		m.eventX(Event{Level: LevelWarn, What: "slot claimed too late by whom it was offered to, keeping it", Slot: slot}, s)
