@@ -312,7 +312,8 @@ func (c *checker) serving(n *node) {
 		s.superseded = 0
 		return
 	}
-	if (s.divided || slices.ContainsFunc(c.w.nodes, (*node).seatHeldTwice)) && !c.hearsOfSuccessor(n) {
+	acrossCut := func(o *node) bool { return o.seatHeldTwice() && c.w.net.blocked(o.state.seizedFrom, n) }
+	if (s.divided || slices.ContainsFunc(c.w.nodes, acrossCut)) && !c.hearsOfSuccessor(n) {
 		s.untold = c.w.now
 	}
 	since := max(s.superseded, s.running, s.okSince, s.untold)
@@ -346,30 +347,37 @@ func (c *checker) rebound(n *node, old, v *cluster.View) {
 		return
 	}
 	for i, from := range old.Nodes {
-		lost := from.Slots
-		if now := counterpart(v, i, &from.ID); now != nil {
-			if lost == nil || now.Slots == lost {
-				continue
+		stays := i < len(v.Nodes) && v.Nodes[i].ID.Same(&from.ID)
+		for slot, last := range from.Slots.Ranges() {
+			const block = 64 // slots compared at once
+			for stays && slot+block <= last && *(*[block]uint16)(old.Owners[slot:]) == *(*[block]uint16)(v.Owners[slot:]) {
+				slot += block
 			}
-			lost = lost.Without(now.Slots)
-		}
-		// A run of slots that are alike in all that illegal looks at is checked once.
-		for slot, end := lost.Next(0), 0; slot >= 0; slot = lost.Next(end) {
-			to := v.Owner(slot)
-			if why := c.illegal(n, slot, old, v, from, to); why != "" {
-				c.w.fail(n, "6", "slot %d of %v went to %v: %s", slot, from.ID, idOf(to), why)
-				return
-			}
-			if to == nil {
-				break // so its owner is no primary, and may lose all
-			}
-			end = to.Slots.RunEnd(slot, lost.RunEnd(slot, cluster.SlotCount))
-			end = n.state.lastClaim.of(c.w.ids.of(&from.ID)).slots.RunEnd(slot, end)
-			for _, h := range slices.Concat(old.Safe.Moves, v.Safe.Moves) {
-				end = h.Slots.RunEnd(slot, end)
+			for ; slot <= last; slot = c.alikeEnd(n, old, slot, last+1) {
+				to := v.Owner(slot)
+				if to != nil && to.ID == from.ID {
+					continue
+				}
+				if why := c.illegal(n, slot, old, v, from, to); why != "" {
+					c.w.fail(n, "6", "slot %d of %v went to %v: %s", slot, from.ID, idOf(to), why)
+					return
+				}
 			}
 		}
 	}
+}
+
+// alikeEnd returns the end of the run of slots, up to limit, that are alike in all that illegal looks at.
+func (c *checker) alikeEnd(n *node, old *cluster.View, slot, limit int) int {
+	v, end := n.view, slot+1
+	for end < limit && v.Owners[end] == v.Owners[slot] {
+		end++
+	}
+	end = n.state.lastClaim.of(c.w.ids.of(&old.Owner(slot).ID)).slots.RunEnd(slot, end)
+	for _, h := range slices.Concat(old.Safe.Moves, v.Safe.Moves) {
+		end = h.Slots.RunEnd(slot, end)
+	}
+	return end
 }
 
 func idOf(n *cluster.NodeView) cluster.NodeID {
