@@ -22,7 +22,7 @@ type Machine struct {
 	byID      nodesByID
 	deletions uint // counts nodes deleted
 
-	slotTable      // who owns which slot (slots.go)
+	slotTable      // who owns which slot (slottable.go)
 	slotMoves      // open and interrupted moves of slots (interrupted.go)
 	identity       // of the cluster (clusterid.go)
 	clusterState   // whether it serves (state.go)
