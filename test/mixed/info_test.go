@@ -98,7 +98,7 @@ func (d infoDifference) covers(field string, has bool) bool {
 
 var infoDifferences = []infoDifference{
 	{false, "redis_version redis_build_id server_name valkey_version run_id master_replid process_id executable tcp_port gcc_version mem_allocator " +
-		"atomicvar_api monotonic_clock multiplexing_api", "who it is"},
+		"redis_git_* atomicvar_api monotonic_clock multiplexing_api", "who it is"},
 	{false, "server_time_usec uptime* lru_clock used_cpu* used_active_time* rdb_last_save_time rdb_last_bgsave* paused_timeout_milliseconds expire_cycle_cpu_milliseconds " +
 		"total_net* total_connections_received total_reads_processed total_writes_processed total_commands_processed cmdstat_config|get cmdstat_info", "the moment, and what the test asks until all is ready"},
 	{false, "used_memory* allocator* mem_* rss* total_system_memory* client_recent_max* maxmemory_human", "memory is another's, and counted"},
