@@ -57,6 +57,15 @@ func (s *InSync) is(o *InSync) bool {
 	return o != nil && s.Term == o.Term && s.Leader == o.Leader && s.Number == o.Number
 }
 
+// after reports whether s is of a later term than o, or has a higher number in the same one. Every set
+// is after nil.
+func (s *InSync) after(o *InSync) bool {
+	return o == nil || s.Term > o.Term || s.Term == o.Term && s.Number > o.Number
+}
+
+// rivals reports whether two leaders have the same term: one has taken over without votes.
+func (s *InSync) rivals(o *InSync) bool { return s.Term == o.Term && s.Leader != o.Leader }
+
 // with returns the set that follows s in its term, with other members.
 func (s *InSync) with(members []Member, settled bool) *InSync {
 	slices.SortFunc(members, func(a, b Member) int { return a.ID.compare(&b.ID) })

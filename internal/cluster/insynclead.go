@@ -455,7 +455,7 @@ func (m *Machine) hearRefused(sender *node, vote uint64, known *InSync) {
 			m.word = map[NodeID]*InSync{}
 		}
 		m.word[sender.id] = known
-		if m.later == nil || known.Term > m.later.Term || known.Term == m.later.Term && known.Number > m.later.Number {
+		if known.after(m.later) {
 			m.later = known
 		}
 	}
@@ -500,7 +500,7 @@ func (m *Machine) hearDenied(sender *node, known *InSync) {
 	if l.asked == 0 || known == nil || known.Shard != m.self.shard || known.has(m.self.id) {
 		return
 	}
-	if own != nil && (own.Term > known.Term || own.Term == known.Term && (own.Leader != known.Leader || own.Number > known.Number)) {
+	if own != nil && (own.after(known) || own.rivals(known)) {
 		if wentOn := !own.has(own.Leader); m.complete() && (wentOn || own.Leader == m.self.id) {
 			m.tellOutdated(sender, known)
 		}

@@ -146,12 +146,10 @@ func (r *record) follows(set *InSync) bool {
 	switch {
 	case known == nil:
 		return true
-	case set.Term == known.Term && set.Leader != known.Leader: // one has taken over without votes
+	case set.rivals(known):
 		return set.Settled && set.Leader.Less(known.Leader)
-	case set.Term == known.Term:
-		return set.Number > known.Number
-	case set.Term < known.Term:
-		return false
+	case set.Term <= known.Term:
+		return set.after(known)
 	}
 	return set.Settled || !slices.ContainsFunc(set.Members, func(o Member) bool { return !known.has(o.ID) })
 }
@@ -195,7 +193,7 @@ func (m *Machine) learnRecords(b []byte) {
 		set, _ := parseInSync(b[:n])
 		b = b[n:]
 		r := m.records.of(&shard)
-		if known := r.set; set != nil && (known == nil || set.Term > known.Term || set.Term == known.Term && set.Number > known.Number) {
+		if set != nil && set.after(r.set) {
 			r.set = set
 		}
 		r.vote = max(r.vote, vote)

@@ -177,6 +177,12 @@ func underFaults(t *testing.T, c *proc.Cluster, lines *proc.Relays, rounds int, 
 			lines.Cut(n, true, true)
 			time.Sleep(hold)
 			lines.Cut(n, false, false)
+		case "cut off and killed": // alone, a primary proposes a set without its replicas
+			lines.Cut(n, true, true)
+			time.Sleep(hold)
+			n.Kill()
+			lines.Cut(n, false, false)
+			n.Start()
 		}
 		c.WaitHealthy(proc.Patience)
 		ready()
@@ -212,9 +218,9 @@ func TestSafeWrites(t *testing.T) {
 	inStep()
 	rounds := *linearRounds
 	if rounds == 0 {
-		rounds = 3
+		rounds = 5
 	}
-	if !linear(t, underFaults(t, c, lines, rounds, []string{"killed", "stopped", "cut off"}, false, true, inStep)) {
+	if !linear(t, underFaults(t, c, lines, rounds, []string{"killed", "stopped", "cut off and killed", "killed", "cut off"}, false, true, inStep)) {
 		t.Error("the history is not that of registers")
 	}
 	for _, n := range c.Nodes {
