@@ -357,20 +357,16 @@ func (t table) put(e uint64) {
 		if b[7] != 0 {
 			continue
 		}
-		k := 0
-		if b[3] != 0 {
-			k = 4
-		}
-		if b[k+1] != 0 {
-			k += 2
-		}
-		if b[k] != 0 {
-			k++
-		}
+		k := 4 * taken(b[3])
+		k += 2 * taken(b[k+1])
+		k += taken(b[k])
 		b[k] = e
 		return
 	}
 }
+
+// taken returns 1 for an entry and 0 for none, without a branch, which could not be predicted.
+func taken(e uint64) uint64 { return (e | -e) >> 63 }
 
 // find returns the bucket and the position of an entry that must be there.
 func (t table) find(hash uint64, ref mem.Ref) (i uint32, k int) {

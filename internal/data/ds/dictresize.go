@@ -156,16 +156,23 @@ func (d *Dict) resize(a Arena, n uint32, of HashOf) {
 	}
 	from, to := was.main(a.Heap), d.main(a.Heap)
 	for i := range from.n {
-		for _, e := range from.bucket(i) {
-			if e == 0 {
-				break
-			}
-			to.put(to.entry(e, from.mul, of))
-		}
+		to.putAll(from.bucket(i), from.mul, of)
 	}
 	if was.n > 0 {
 		a.Heap.Free(a.Shard, mem.Ref(from.base), d.purpose())
 	}
+}
+
+// putAll adds the entries of a bucket of a table whose number is mul, and counts them.
+func (t table) putAll(b *bucket, mul uint64, of HashOf) (n uint64) {
+	for ; n < perBucket && b[n] != 0; n++ {
+		e := b[n]
+		if mul != t.mul {
+			e = t.entry(e, mul, of)
+		}
+		t.put(e)
+	}
+	return n
 }
 
 // entry returns the entry that e, of a table whose number is mul, becomes in t.
@@ -199,10 +206,50 @@ func (d *Dict) step(a Arena, of HashOf) {
 	}
 }
 
-// moveBucket moves the entries of one home bucket to the new table.
+// moveBucket moves the entries of at least one home bucket to the new table.
 func (d *Dict) moveBucket(a Arena, of HashOf) {
 	m := d.move(a.Region())
 	from, to := tableOf(a.Heap, m.old, m.n), d.main(a.Heap)
+	began := m.boundary
+	if from.mul != to.mul || !m.wholeRun(from, to) {
+		d.moveHome(a, m, from, to, of)
+	}
+	// Give the emptied part back to the system step by step: to free a gigabyte at once
+	// takes the kernel many milliseconds.
+	const chunk = 1024
+	if end := m.boundary / chunk * chunk; end > began && from.allEmpty(end-chunk, end) {
+		a.Discard(mem.Ref(from.base), int(end-chunk)*bucketSize, int(end)*bucketSize)
+	}
+	if m.boundary == m.n {
+		if m.used != 0 {
+			panic(fmt.Sprintf("ds: dict %+v moved all, %d entries are left", *d, m.used))
+		}
+		a.Heap.Free(a.Shard, mem.Ref(from.base), d.purpose())
+		d.table &^= dictMoving
+	}
+}
+
+// wholeRun moves the buckets from the boundary up to the first that is not full, since no search passes
+// that one. This saves closing the gaps. It does nothing and returns false if entries that wrap round
+// the end of the table may be among them.
+func (m *move) wholeRun(from, to table) bool {
+	last := m.boundary
+	for last < from.n && from.bucket(last)[7] != 0 {
+		last++
+	}
+	if last == from.n || m.boundary == 0 || from.bucket(m.boundary - 1)[7] != 0 {
+		return false
+	}
+	for ; m.boundary <= last; m.boundary++ {
+		b := from.bucket(m.boundary)
+		m.used -= to.putAll(b, from.mul, nil)
+		*b = bucket{}
+	}
+	return true
+}
+
+// moveHome moves the entries whose home is the boundary, one by one.
+func (d *Dict) moveHome(a Arena, m *move, from, to table, of HashOf) {
 	home := m.boundary
 	for i := home; ; {
 		b := from.bucket(i)
@@ -225,19 +272,6 @@ func (d *Dict) moveBucket(a Arena, of HashOf) {
 		}
 	}
 	m.boundary++
-	// Give the emptied part back to the system step by step: to free a gigabyte at once
-	// takes the kernel many milliseconds.
-	const chunk = 1024
-	if m.boundary%chunk == 0 && from.allEmpty(m.boundary-chunk, m.boundary) {
-		a.Discard(mem.Ref(from.base), int(m.boundary-chunk)*bucketSize, int(m.boundary)*bucketSize)
-	}
-	if m.boundary == m.n {
-		if m.used != 0 {
-			panic(fmt.Sprintf("ds: dict %+v moved all, %d entries are left", *d, m.used))
-		}
-		a.Heap.Free(a.Shard, mem.Ref(from.base), d.purpose())
-		d.table &^= dictMoving
-	}
 }
 
 // allEmpty reports whether a range of buckets is empty. Entries that wrapped round the

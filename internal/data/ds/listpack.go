@@ -315,7 +315,7 @@ func (p LP) Find(off int, elem []byte, skip int) int {
 		return -1
 	}
 	want, wantInt := ParseInt(elem)
-	if !wantInt && len(elem) < 64 {
+	if !wantInt && len(elem) < 64 && len(elem) > 0 {
 		return p.findShort(off, elem, skip)
 	}
 	pass := 0
@@ -350,18 +350,19 @@ func (p LP) Find(off int, elem []byte, skip int) int {
 // findShort is Find for a text that is no integer and whose head has one byte, like most
 // fields and members.
 func (p LP) findShort(off int, elem []byte, skip int) int {
-	head, pass := 0x80|byte(len(elem)), 0
-	for off < len(p)-1 {
-		b := p[off]
-		if pass > 0 {
-			pass--
+	n := len(elem)
+	head, last := 0x80|byte(n), elem[n-1] // names in one collection tend to begin alike
+	for end := len(p) - 1; off < end; {
+		if p[off] != head {
+			off = p.After(off)
+		} else if p[off+n] == last && string(p[off+1:off+1+n]) == string(elem) {
+			return off
 		} else {
-			if b == head && string(p[off+1:off+1+len(elem)]) == string(elem) {
-				return off
-			}
-			pass = skip
+			off += n + 2 // unlike After, this does not wait for memory
 		}
-		off = p.After(off)
+		for i := 0; i < skip && off < end; i++ {
+			off = p.After(off)
+		}
 	}
 	return -1
 }

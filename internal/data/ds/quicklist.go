@@ -17,12 +17,13 @@ import (
 // head and tail are refs of nodes, count is the number of elements, fill the node limit
 // of the last insertion. A node is one allocation:
 //
-//	| prev u64 | next u64 | used u32 | count u32 | data, used bytes | slack |
-//	0          8          16         20          24
+//	| prev u48 | lead u16 | next u64 | used u32 | count u32 | lead bytes | data, used bytes | slack |
+//	0          6          8          16         20          24
 //
 // The top bit of count marks a plain node. A node that grows gets slack, so that pushing
 // costs amortised O(1); it loses the slack when the next node is begun. At the ends of a
-// long list a new node has the size of its neighbour from the start.
+// long list a new node has the size of its neighbour from the start. The lead is slack before the
+// data: a push or pop at the front moves only the listpack's header.
 //
 // An element goes into the node at its place if the limit allows, else to the near end of
 // the neighbour, else into a new node; only an insertion in the middle of a full node
@@ -36,6 +37,7 @@ const (
 
 	qlNodeHeader = 24
 	qlPlain      = 1 << 31
+	qlMaxLead    = 1<<16 - 1
 
 	// The most bytes of a node whose limit is a number of elements, and the most elements
 	// of any node. Source: list-max-listpack-size.
@@ -98,9 +100,11 @@ type qlNode []byte
 
 func (q Quicklist) node(r mem.Ref) qlNode { return q.a.Region()[r:] }
 
-func (n qlNode) prev() mem.Ref     { return mem.Ref(binary.LittleEndian.Uint64(n)) }
+func (n qlNode) prev() mem.Ref     { return mem.Ref(binary.LittleEndian.Uint64(n) & (1<<48 - 1)) }
+func (n qlNode) lead() int         { return int(binary.LittleEndian.Uint16(n[6:])) }
+func (n qlNode) setLead(b int)     { binary.LittleEndian.PutUint16(n[6:], uint16(b)) }
 func (n qlNode) next() mem.Ref     { return mem.Ref(binary.LittleEndian.Uint64(n[8:])) }
-func (n qlNode) setPrev(r mem.Ref) { binary.LittleEndian.PutUint64(n, uint64(r)) }
+func (n qlNode) setPrev(r mem.Ref) { binary.LittleEndian.PutUint64(n, uint64(r)|uint64(n.lead())<<48) }
 func (n qlNode) setNext(r mem.Ref) { binary.LittleEndian.PutUint64(n[8:], uint64(r)) }
 func (n qlNode) used() int         { return int(binary.LittleEndian.Uint32(n[16:])) }
 func (n qlNode) setUsed(b int)     { binary.LittleEndian.PutUint32(n[16:], uint32(b)) }
@@ -116,9 +120,12 @@ func (n qlNode) setCount(c int, plain bool) {
 
 // data returns the node's listpack or plain element.
 func (n qlNode) data() []byte {
-	end := qlNodeHeader + n.used()
-	return n[qlNodeHeader:end:end]
+	end := n.end()
+	return n[qlNodeHeader+n.lead() : end : end]
 }
+
+// end returns the offset in the node at which its data ends.
+func (n qlNode) end() int { return qlNodeHeader + n.lead() + n.used() }
 
 // PushHead adds an element at the front; fill is list-max-listpack-size.
 func (q Quicklist) PushHead(elem []byte, fill int) {
@@ -234,7 +241,7 @@ func (q Quicklist) putIn(r mem.Ref, off int, e *lpEnc) bool {
 	_, n = q.splice(r, off, 0, size)
 	n.setCount(count+1, false)
 	q.setLen(q.Len() + 1)
-	p := n[qlNodeHeader : qlNodeHeader+used+size]
+	p := n.data()
 	e.put(p[off:])
 	lpFix(p, 1)
 	return true
@@ -287,6 +294,7 @@ func (q Quicklist) newPlain(prev, next mem.Ref, elem []byte) mem.Ref {
 func (q Quicklist) link(prev, next mem.Ref, size int) mem.Ref {
 	r := q.a.Alloc(q.a.Shard, size, mem.Nodes)
 	n := q.node(r)
+	n.setLead(0)
 	n.setPrev(prev)
 	n.setNext(next)
 	q.relink(r, n)
@@ -332,13 +340,9 @@ func (q Quicklist) unlink(r mem.Ref) {
 func (q Quicklist) splice(r mem.Ref, off, del, ins int) (mem.Ref, qlNode) {
 	q.changing(r)
 	n := q.node(r)
-	used := n.used()
-	now := used - del + ins
-	have, need := q.a.Size(r), qlNodeHeader+now
+	have, need := q.a.Size(r), qlNodeHeader+n.used()-del+ins
 	if need <= have && (ins > del || need > have/2 || have <= 128) {
-		d := n[qlNodeHeader:]
-		copy(d[off+ins:now], d[off+del:used])
-		n.setUsed(now)
+		n.splice(off, del, ins, min(have-need, qlMaxLead))
 		return r, n
 	}
 	want := need
@@ -351,16 +355,45 @@ func (q Quicklist) splice(r mem.Ref, off, del, ins int) (mem.Ref, qlNode) {
 	return q.move(r, want, off, del, ins)
 }
 
+// splice does so within a node, whose lead may then be up to spare. The longer side of the gap stays
+// where it is, if it can; if not, all slack goes to the other side.
+func (n qlNode) splice(off, del, ins, spare int) {
+	old, was := n.data(), n.lead()
+	front, back := old[:off], old[off+del:]
+	lead := was
+	if len(front) < len(back) {
+		if lead += del - ins; lead < 0 || lead > spare {
+			lead = spare
+		}
+	} else if lead > spare {
+		lead = 0
+	}
+	n.setLead(lead)
+	n.setUsed(len(old) - del + ins)
+	d := n.data()
+	if lead < was { // neither side may overwrite the other
+		copy(d, front)
+	}
+	if lead+ins != was+del {
+		copy(d[off+ins:], back)
+	}
+	if lead > was {
+		copy(d, front)
+	}
+}
+
 // move moves a node to a new allocation of size bytes and does the work of splice on the
 // way.
 func (q Quicklist) move(r mem.Ref, size, off, del, ins int) (mem.Ref, qlNode) {
 	q.changing(r)
 	nr := q.a.Alloc(q.a.Shard, size, mem.Nodes)
 	n, nn := q.node(r), q.node(nr)
-	used := n.used()
-	copy(nn, n[:qlNodeHeader+off])
-	copy(nn[qlNodeHeader+off+ins:], n[qlNodeHeader+off+del:qlNodeHeader+used])
-	nn.setUsed(used - del + ins)
+	old := n.data()
+	copy(nn, n[:qlNodeHeader])
+	nn.setLead(0)
+	nn.setUsed(len(old) - del + ins)
+	copy(nn.data(), old[:off])
+	copy(nn.data()[off+ins:], old[off+del:])
 	q.relink(nr, nn)
 	q.a.Free(q.a.Shard, r, mem.Nodes)
 	return nr, nn
@@ -614,7 +647,7 @@ func (q Quicklist) Check() error {
 		if n.prev() != prev {
 			return fmt.Errorf("ds: quicklist node %d: prev %v, want %v", nodes, n.prev(), prev)
 		}
-		if qlNodeHeader+n.used() > q.a.Size(r) {
+		if n.end() > q.a.Size(r) {
 			return fmt.Errorf("ds: quicklist node %d: %d bytes used of %d", nodes, n.used(), q.a.Size(r))
 		}
 		if n.plain() {

@@ -253,7 +253,7 @@ func (r *Reading) keep(ref mem.Ref, content []byte) {
 func (q Quicklist) changing(ref mem.Ref) {
 	if r := q.a.Reading; r != nil {
 		n := q.node(ref)
-		r.keep(ref, n[:qlNodeHeader+n.used()])
+		r.keep(ref, n[:n.end()])
 	}
 }
 
