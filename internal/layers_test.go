@@ -15,7 +15,7 @@ import (
 // wings are the folders of internal, lowest first, with what is in them: no arrow leads
 // from one to a later one. A wing may be a package itself.
 const wings = `
-	base: resp glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib
+	base: resp bitvec glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib
 	data: mem ds store rdb
 	command: engine datatypes function acl admin observe
 	durable: insync persist aof repl
@@ -38,6 +38,7 @@ func room(path string) string {
 // down here and in ARCHITECTURE.md.
 const layers = `
 	# bytes, texts and memory; they know no other package
+	bitvec:
 	glob:
 	hashslot:
 	resp:
@@ -66,7 +67,7 @@ const layers = `
 
 	# commands
 	command: glob hashslot rdb resp store
-	datatypes: command ds glob hashslot rdb resp store
+	datatypes: bitvec command ds glob hashslot rdb resp store
 	engine: command glob hashslot moment resp store
 
 	# what surrounds the engine: each of these knows it, and none knows another
@@ -92,7 +93,7 @@ const layers = `
 	cli: resp talk
 
 	# the composition root
-	server: acl admin aof bus cluster command config datatypes disk engine function journal logfmt mem migrate moment netio observe page persist rdb repl shared slotmove store watch
+	server: acl admin aof bus cluster command config datatypes disk engine function journal logfmt mem migrate moment netio observe page persist rdb repl shared slotmove store turns watch
 
 	# for tests: free ports; nodes without connections
 	testport:
@@ -139,6 +140,7 @@ const outside = `
 
 // modules are the imports from other modules; what is not listed has none.
 const modules = `
+	bitvec: golang.org/x/sys/cpu
 	rdb: golang.org/x/sys/cpu
 	mem: golang.org/x/sys/unix
 	disk: golang.org/x/sys/unix

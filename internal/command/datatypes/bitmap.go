@@ -1,10 +1,12 @@
 package datatypes
 
 import (
-	"encoding/binary"
+	"bytes"
 	"math"
 	"math/bits"
+	"slices"
 
+	"github.com/skeindb/skein/internal/base/bitvec"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -120,21 +122,6 @@ func getbit(c *command.Ctx) {
 	c.Int(boolInt(set))
 }
 
-// countOnes returns the number of bits set in b.
-func countOnes(b []byte) (n int64) {
-	for ; len(b) >= 32; b = b[32:] {
-		n += int64(bits.OnesCount64(binary.LittleEndian.Uint64(b)) + bits.OnesCount64(binary.LittleEndian.Uint64(b[8:])) +
-			bits.OnesCount64(binary.LittleEndian.Uint64(b[16:])) + bits.OnesCount64(binary.LittleEndian.Uint64(b[24:])))
-	}
-	for ; len(b) >= 8; b = b[8:] {
-		n += int64(bits.OnesCount64(binary.LittleEndian.Uint64(b)))
-	}
-	for _, x := range b {
-		n += int64(bits.OnesCount8(x))
-	}
-	return n
-}
-
 // bitUnit reads the optional BYTE or BIT.
 func bitUnit(a *command.Args) (inBits bool) {
 	if a.More() && !a.Is("byte") {
@@ -175,7 +162,7 @@ func bitcount(c *command.Ctx) {
 			c.Int(0)
 			return
 		}
-		c.Int(countOnes(b[first : last+1]))
+		c.Int(bitvec.Count(b[first : last+1]))
 		return
 	}
 	first, last, ok := span(start, end, int64(len(b))*8)
@@ -183,7 +170,7 @@ func bitcount(c *command.Ctx) {
 		c.Int(0)
 		return
 	}
-	n := countOnes(b[first>>3 : last>>3+1])
+	n := bitvec.Count(b[first>>3 : last>>3+1])
 	n -= int64(bits.OnesCount8(b[first>>3] & ^(0xff >> (first & 7))))
 	n -= int64(bits.OnesCount8(b[last>>3] & (0x7f >> (last & 7))))
 	c.Int(n)
@@ -268,11 +255,8 @@ func findBit(b []byte, set bool, first, last int64) int64 {
 		x := b[i] ^ skip
 		if i == first>>3 {
 			x &= 0xff >> (first & 7)
-		} else if x == 0 && i+8 <= last>>3 {
-			words := b[i : last>>3]
-			for len(words) >= 8 && binary.LittleEndian.Uint64(words) == uint64(skip)*0x0101010101010101 {
-				words, i = words[8:], i+8
-			}
+		} else if x == 0 {
+			i += int64(bitvec.Run(b[i:last>>3], skip))
 			x = b[i] ^ skip
 		}
 		if x != 0 {
@@ -291,27 +275,11 @@ func bitop(c *command.Ctx) {
 	not := false
 	switch {
 	case command.Word(op, "and"):
-		combine = func(dst, src []byte) {
-			for i := range dst {
-				if i < len(src) {
-					dst[i] &= src[i]
-				} else {
-					dst[i] = 0
-				}
-			}
-		}
+		combine = bitvec.And
 	case command.Word(op, "or"):
-		combine = func(dst, src []byte) {
-			for i, x := range src {
-				dst[i] |= x
-			}
-		}
+		combine = bitvec.Or
 	case command.Word(op, "xor"):
-		combine = func(dst, src []byte) {
-			for i, x := range src {
-				dst[i] ^= x
-			}
-		}
+		combine = bitvec.Xor
 	case command.Word(op, "not"):
 		not = true
 	default:
@@ -332,33 +300,41 @@ func bitop(c *command.Ctx) {
 			n = max(n, len(o.Bytes()))
 		}
 	}
-	// The result is built separately: the destination may be one of the sources.
-	res := make([]byte, n)
+	dst := c.Obj(1)
+	exists := c.FindWrite(2, dst)
+	if n == 0 {
+		if exists {
+			c.Delete(dst)
+			c.Changed(2, "del")
+		}
+		c.Int(0)
+		return
+	}
+	var res []byte
+	aside := slices.ContainsFunc(c.Argv[3:], func(key []byte) bool { return bytes.Equal(key, c.Argv[2]) })
+	if aside { // the destination is one of the sources
+		res = make([]byte, n)
+	} else {
+		res = newString(c, 2, dst, n, store.Raw, 0)
+	}
 	for i := 3; i < len(c.Argv); i++ {
 		var src []byte
 		if c.Peek(i, o) {
 			src = o.Bytes()
 		}
-		switch {
-		case not:
-			for k, x := range src {
-				res[k] = ^x
-			}
-		case i == 3:
-			copy(res, src)
-		default:
+		if i == 3 {
+			clear(res[copy(res, src):])
+		} else {
 			combine(res, src)
 		}
 	}
-	exists := c.FindWrite(2, o)
-	switch {
-	case n > 0:
-		putString(c, 2, o, res, store.Raw, 0)
-		c.Changed(2, "set")
-	case exists:
-		c.Delete(o)
-		c.Changed(2, "del")
+	if not {
+		bitvec.Not(res)
 	}
+	if aside {
+		putString(c, 2, dst, res, store.Raw, 0)
+	}
+	c.Changed(2, "set")
 	c.Int(int64(n))
 }
 

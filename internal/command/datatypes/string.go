@@ -149,11 +149,15 @@ func findString(c *command.Ctx, i int, o *store.Obj) (ok bool) {
 // putString makes v the value of the key in argument i, and replaces a value of any type. o
 // is on that key if it exists.
 func putString(c *command.Ctx, i int, o *store.Obj, v []byte, e store.Encoding, expireAt int64) {
+	copy(newString(c, i, o, len(v), e, expireAt), v)
+}
+
+// newString is putString for n bytes that the caller fills in.
+func newString(c *command.Ctx, i int, o *store.Obj, n int, e store.Encoding, expireAt int64) []byte {
 	if o.Exists() {
-		copy(o.ResetExpire(store.String, e, len(v), expireAt), v)
-		return
+		return o.ResetExpire(store.String, e, n, expireAt)
 	}
-	copy(c.CreateExpiring(i, o, store.String, e, len(v), expireAt), v)
+	return c.CreateExpiring(i, o, store.String, e, n, expireAt)
 }
 
 func get(c *command.Ctx) {

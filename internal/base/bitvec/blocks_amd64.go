@@ -1,0 +1,24 @@
+package bitvec
+
+import "golang.org/x/sys/cpu"
+
+// hasAVX2 is read by the assembly.
+var hasAVX2 = cpu.X86.HasAVX2
+
+// These do their work for whole blocks of 64 bytes at the start, and return how many bytes that were:
+// none without AVX2.
+
+//go:noescape
+func countBlocks(b []byte) (ones, done int)
+
+//go:noescape
+func runBlocks(b []byte, x byte) (done int)
+
+//go:noescape
+func andBlocks(dst, src []byte) (done int)
+
+//go:noescape
+func orBlocks(dst, src []byte) (done int)
+
+//go:noescape
+func notBlocks(b []byte) (done int)
