@@ -3,6 +3,7 @@ package resp
 import (
 	"encoding/binary"
 	"strconv"
+	"unsafe"
 )
 
 // Kind is the byte that begins a value in the protocol.
@@ -37,6 +38,9 @@ func AppendHeader(dst []byte, k Kind, n int64) []byte {
 	if uint64(n) < 100 {
 		return append(dst, byte(k), byte('0'+n/10), byte('0'+n%10), '\r', '\n')
 	}
+	if u := uint32(n); uint64(n) < 1000 {
+		return append(dst, byte(k), byte('0'+u/100), byte('0'+u/10%10), byte('0'+u%10), '\r', '\n')
+	}
 	dst = strconv.AppendInt(append(dst, byte(k)), n, 10)
 	return append(dst, '\r', '\n')
 }
@@ -61,28 +65,63 @@ func AppendError(dst []byte, text string) []byte {
 	return append(dst, '\r', '\n')
 }
 
-// AppendBulk appends a bulk string. Most are short: there is room for them, and their header
-// is one word.
+// shortHeads has the first line of each short bulk string as one word, with its length in the top byte.
+var shortHeads = func() (heads [129]uint64) {
+	for n := range heads {
+		var b [8]byte
+		b[7] = byte(len(AppendHeader(b[:0], Bulk, int64(n))))
+		heads[n] = binary.LittleEndian.Uint64(b[:])
+	}
+	return heads
+}()
+
+// AppendBulk appends a bulk string. Most are short and find room. They are copied here, in pieces
+// that may overlap: a call and checks of bounds would take twice as long.
 func AppendBulk(dst, b []byte) []byte {
 	at, n := len(dst), len(b)
-	if n >= 100 || cap(dst)-at < 7+n {
-		dst = AppendHeader(dst, Bulk, int64(n))
-		dst = append(dst, b...)
-		return append(dst, '\r', '\n')
+	if n >= len(shortHeads) || cap(dst)-at < n+8 {
+		return appendAnyBulk(dst, b)
 	}
-	if n < 10 {
-		dst = dst[:at+6+n]
-		binary.LittleEndian.PutUint32(dst[at:], '$'|uint32('0'+n)<<8|'\r'<<16|'\n'<<24)
-		at += 4
-	} else {
-		dst = dst[:at+7+n]
-		binary.LittleEndian.PutUint32(dst[at:], '$'|uint32('0'+n/10)<<8|uint32('0'+n%10)<<16|'\r'<<24)
-		dst[at+4] = '\n'
-		at += 5
+	head := shortHeads[n]
+	to, from := unsafe.Add(unsafe.Pointer(unsafe.SliceData(dst)), at), unsafe.Pointer(unsafe.SliceData(b))
+	binary.LittleEndian.PutUint64((*[8]byte)(to)[:], head)
+	to = unsafe.Add(to, head>>56)
+	switch {
+	case n >= 16:
+		for i := 0; i < n-16; i += 16 {
+			piece[[16]byte](to, from, i)
+		}
+		piece[[16]byte](to, from, n-16)
+	case n >= 8:
+		piece[[8]byte](to, from, 0)
+		piece[[8]byte](to, from, n-8)
+	case n >= 4:
+		piece[[4]byte](to, from, 0)
+		piece[[4]byte](to, from, n-4)
+	default:
+		for i := range n {
+			piece[byte](to, from, i)
+		}
 	}
-	copy(dst[at:], b)
-	binary.LittleEndian.PutUint16(dst[at+n:], '\r'|'\n'<<8)
-	return dst
+	*(*[2]byte)(unsafe.Add(to, n)) = [2]byte{'\r', '\n'}
+	return dst[:at+int(head>>56)+n+2]
+}
+
+// piece copies a T at an offset.
+func piece[T any](to, from unsafe.Pointer, off int) {
+	*(*T)(unsafe.Add(to, off)) = *(*T)(unsafe.Add(from, off))
+}
+
+// Between these sizes a full buffer is doubled. append adds a quarter: a long reply would be copied
+// five times over, and the collector would run for it.
+const doubleFrom, doubleTo = 32 << 10, 16 << 20
+
+func appendAnyBulk(dst, b []byte) []byte {
+	if n := len(dst); n >= doubleFrom && n <= doubleTo && cap(dst)-n < len(b)+16 {
+		dst = append(make([]byte, 0, n+max(n, len(b)+16)), dst...)
+	}
+	dst = AppendHeader(dst, Bulk, int64(len(b)))
+	return append(append(dst, b...), '\r', '\n')
 }
 
 // AppendBulkString appends a bulk string.

@@ -166,8 +166,8 @@ func (p *Parser) Args() int { return len(p.spans) }
 // Reset forgets an unfinished command; the limits stay.
 func (p *Parser) Reset() {
 	p.left, p.bulk, p.pos, p.scan, p.need, p.inBulk = 0, 0, 0, 0, 0, false
-	if cap(p.spans) > 1024 {
-		p.spans = nil // an idle connection must not keep the memory of a rare huge command
+	if cap(p.spans) > 32<<10 {
+		p.spans = nil // a connection must not keep the memory of a rare huge command
 	}
 	p.spans = p.spans[:0]
 }

@@ -13,7 +13,8 @@ import (
 type plans struct {
 	batch   [maxBatch]planned
 	touches [maxBatch]store.Touch
-	used    int // entries of batch in use
+	replies []byte // for sessions with long replies: see borrowReplies
+	used    int    // entries of batch in use
 }
 
 // takePlans makes the session ready to plan commands.
@@ -36,7 +37,29 @@ func (s *Session) givePlans() {
 // planPool recycles plans among the sessions of an engine.
 type planPool struct{ sync.Pool }
 
-// keepReplies is the biggest buffer for replies that a session keeps.
+// ownReplies is the biggest buffer for replies that a session keeps between two batches.
+const ownReplies = 16 << 10
+
+// borrowReplies gives a session whose last replies were long a buffer for as many.
+func (s *Session) borrowReplies() {
+	switch {
+	case len(s.out.Buf) > 0:
+	case s.bigReply:
+		s.out.Buf, s.bigReply = s.e.bigReplies.get(s.out.Buf), false
+	case s.longReply && s.replies != nil:
+		s.out.Buf, s.replies = s.replies, nil
+	}
+}
+
+// leaveReplies leaves a long buffer to the next session, which finds it in the processor's cache.
+func (s *Session) leaveReplies() {
+	if s.longReply = len(s.out.Buf) == 0 && cap(s.out.Buf) > ownReplies && cap(s.out.Buf) <= keepReplies; s.longReply {
+		s.replies, s.out.Buf = s.out.Buf, nil
+		s.countHeld()
+	}
+}
+
+// keepReplies is the biggest one that is left so.
 const keepReplies = 4 * flushAt
 
 // replyPool passes bigger ones on, which would cost the collector more than the replies

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -87,6 +88,7 @@ type Session struct {
 	tally      tally
 	unsampled  int  // commands until the next sample for hot
 	bigReply   bool // the last batch's replies outgrew keepReplies
+	longReply  bool // ... ownReplies
 
 	multi   multiState
 	blocked blockState
@@ -226,10 +228,10 @@ func (s *Session) Feed(in []byte) (used int) {
 		return 0
 	}
 	s.takePlans()
-	if s.bigReply && len(s.out.Buf) == 0 { // the next one may be as big
-		s.out.Buf, s.bigReply = s.e.bigReplies.get(s.out.Buf), false
+	s.borrowReplies()
+	if used = s.feed(in); !s.blocked.left {
+		s.leaveReplies()
 	}
-	used = s.feed(in)
 	s.givePlans()
 	if s.showHeader(); len(in)-used >= bigArgument && s.e.clientLimit.Load() != 0 {
 		s.e.crowded()
@@ -285,6 +287,8 @@ func (s *Session) feed(in []byte) (used int) {
 // parse cuts up to maxBatch commands from in and plans them.
 func (s *Session) parse(in []byte) (used, cmds int, err error) {
 	s.argv = s.argv[:0]
+	var name []byte // the last one that was looked up: pipelines tend to repeat it
+	var spec *command.Spec
 	for cmds < maxBatch {
 		start := len(s.argv)
 		args, n, e := s.parser.Next(in[used:], s.argv)
@@ -295,7 +299,10 @@ func (s *Session) parse(in []byte) (used, cmds int, err error) {
 		s.argv = args
 		p := &s.batch[cmds]
 		p.argv = args[start:len(args):len(args)]
-		p.plan(s.e.Table, s.called(p.argv))
+		if spec == nil || spec.Parent != nil || len(spec.Subs) > 0 || !bytes.Equal(name, p.argv[0]) {
+			name, spec = p.argv[0], s.called(p.argv)
+		}
+		p.plan(s.e.Table, spec)
 		cmds++
 		s.used = max(s.used, cmds)
 		if s.parser.Unauthenticated || s.flags&flagReplica != 0 {

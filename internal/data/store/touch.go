@@ -20,7 +20,7 @@ type Touch struct {
 
 // TouchAhead brings into the cache what a look-up of the keys will read: the headers and
 // locks of their slots, then the lines of the index that their hashes point to, then the
-// first two lines of the records found there. Each pass loads the lines of all keys at
+// first hundred bytes of the records found there. Each pass loads the lines of all keys at
 // the same time, which makes a batch of commands cheaper than the same commands one by
 // one.
 //
@@ -41,7 +41,7 @@ func (db *DB) TouchAhead(keys []Touch) {
 	for i := range keys {
 		keys[i].aim(region, &table[keys[i].Slot&(Slots-1)].dict)
 	}
-	fetch(region, keys, &addrs)
+	fetch(region, keys)
 }
 
 // TouchMembers goes on where TouchAhead has left keys: of each that is a big hash, set or sorted
@@ -62,8 +62,7 @@ func (db *DB) TouchMembers(keys []Touch, member func(i int) []byte) {
 		}
 	}
 	if n > 1 {
-		var addrs [2 * MaxTouch]uintptr
-		fetch(region, keys[:n], &addrs)
+		fetch(region, keys[:n])
 	}
 }
 
@@ -96,13 +95,15 @@ func (k *Touch) aim(region []byte, d *ds.Dict) {
 const peekLines = 4
 
 // fetch brings the lines that keys aim at into the cache, then what their entries point to, and
-// leaves line there. addrs is room to work in.
-func fetch(region []byte, keys []Touch, addrs *[2 * MaxTouch]uintptr) {
-	base, end := uintptr(unsafe.Pointer(unsafe.SliceData(region))), uint64(len(region))-128
+// leaves line there. It uses loads, since the processor drops prefetches that need a page walk when
+// there are many. No branch depends on them, so they overlap.
+func fetch(region []byte, keys []Touch) {
+	end := uint64(len(region)) - 128
+	var sum byte
 	for i := range keys {
-		addrs[2*i], addrs[2*i+1] = base+uintptr(keys[i].line), base+uintptr(keys[i].line)+64
+		line := min(keys[i].line, end)
+		sum += region[line] + region[line+64]
 	}
-	mem.Prefetch(addrs[:2*len(keys)])
 	for i := range keys {
 		k := &keys[i]
 		ref, more := uint64(0), k.line != 0
@@ -113,13 +114,9 @@ func fetch(region []byte, keys []Touch, addrs *[2 * MaxTouch]uintptr) {
 			k.line = 0
 		}
 	}
-	// These are loads, not prefetches: the processor drops prefetches that need a page
-	// walk when there are many. With 16 keys of five million, loads take 3 % less time
-	// for a batch of GET, 6 % for SET.
-	var sum byte
 	for i := range keys {
 		ref := keys[i].line
-		sum += region[ref] + region[ref+64]
+		sum += region[ref] + region[ref+48] + region[ref+96]
 	}
 	keys[0].place = uint64(sum) // otherwise the compiler leaves the loads out
 }

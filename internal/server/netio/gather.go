@@ -15,8 +15,12 @@ import (
 const maxGather = 32
 
 // maxGatherBytes is the largest transfer that is gathered. For a larger one the cost of the
-// system call hardly matters, and it would delay the others.
-const maxGatherBytes = 64 << 10
+// system call hardly matters, and it would delay the others. Replies of more than maxGatherSend
+// leave while they are in the processor's cache.
+const (
+	maxGatherBytes = 64 << 10
+	maxGatherSend  = 24 << 10
+)
 
 // maxBetween is the most transfers between two reads of a connection whose transfers are gathered.
 // With more, which means some 500 busy connections, its goroutine has left the processor's caches,
@@ -116,7 +120,7 @@ func (g *gatherer) count(t *Stats) {
 
 // do is moveFD through a batch, if that is worthwhile. r is the connection's own.
 func (g *gatherer) do(fd int, p []byte, send bool, r *rhythm) (int, error) {
-	if len(p) > maxGatherBytes || len(p) == 0 {
+	if len(p) > maxGatherBytes || send && len(p) > maxGatherSend || len(p) == 0 {
 		return moveFD(fd, p, send)
 	}
 	g.mu.Lock()
