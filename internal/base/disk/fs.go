@@ -77,7 +77,10 @@ func (OS) OpenFile(path string, flag int, perm fs.FileMode) (File, error) {
 
 func (OS) Link(from, to string) error { return os.Link(from, to) }
 
-func (OS) Remove(path string) error { return os.Remove(path) }
+func (OS) Remove(path string) error {
+	expectLong()
+	return wait(func() error { return os.Remove(path) })
+}
 
 func (OS) Rename(from, to string) error {
 	return wait(func() error { return os.Rename(from, to) })

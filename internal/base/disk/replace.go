@@ -84,6 +84,7 @@ func (r *Replacement) Write(p []byte) (int, error) {
 
 // Sync makes durable what has been written so far, so that little is left for Commit.
 func (r *Replacement) Sync() error {
+	expectLong()
 	err := r.f.Sync()
 	if err != nil {
 		err = fmt.Errorf("disk: fsync: %w", err)
@@ -121,6 +122,7 @@ func (r *Replacement) Commit() error {
 			return err
 		}
 	}
+	expectLong() // the old file is freed
 	if err := r.fs.Rename(r.temp, r.path); err != nil {
 		r.Abort()
 		return fmt.Errorf("disk: rename: %w", err)

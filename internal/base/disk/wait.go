@@ -32,6 +32,13 @@ func UseSecondProcessor() {
 	second.Unlock()
 }
 
+// expectLong says that the next wait grows with the size of a file, however short the last one was.
+func expectLong() {
+	second.Lock()
+	second.last = worthSecond
+	second.Unlock()
+}
+
 // wait runs call, which waits for a disk.
 func wait(call func() error) error {
 	s := &second
