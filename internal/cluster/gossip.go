@@ -42,7 +42,7 @@ func (m *Machine) broadcastPong() {
 func (m *Machine) gossipFor(to *node, list []GossipEntry) []GossipEntry {
 	n := len(m.nodes)
 	fresh := n - 2
-	wanted := min(max(3, n/10), fresh)
+	wanted := min(max(3, n*m.cfg.GossipPercent/100), fresh)
 	if wanted <= 0 && m.pfails == 0 {
 		return list
 	}

@@ -315,3 +315,19 @@ func TestPromotionTakesTheSlotsOfTheShard(t *testing.T) {
 		t.Errorf("took %d slots", l.m.self.slotCount)
 	}
 }
+
+func TestShareOfGossip(t *testing.T) {
+	var nodes []labNode
+	for _, name := range "abcdef0123" {
+		nodes = append(nodes, labNode{name: string(name), flags: FlagPrimary})
+	}
+	for percent, want := range map[int]int{10: 3, 60: 6} {
+		l, most := newLab(t, nodes, func(s *Settings) { s.GossipPercent = percent }), 0
+		for range 20 { // entries are drawn, and some draws miss
+			most = max(most, len(l.m.gossipFor(l.node("b"), nil)))
+		}
+		if most != want {
+			t.Errorf("%d %% of 10 nodes: %d entries, want %d", percent, most, want)
+		}
+	}
+}

@@ -8,6 +8,8 @@ type Settings struct {
 	NodeTimeout Millis
 	// PingInterval is how old the last pong may be before a ping is due; 0 = T/2.
 	PingInterval Millis
+	// GossipPercent is the share of the nodes that a message tells of; it is three at least.
+	GossipPercent int
 
 	// Ports are the ports that this node announces, each already taken from the announce
 	// directive or the listening port; 0 for those it does not serve. Its IP is AnnounceIP,
@@ -132,6 +134,7 @@ type Settings struct {
 func DefaultSettings() Settings {
 	return Settings{
 		NodeTimeout:            15000,
+		GossipPercent:          10,
 		ReplicaValidityFactor:  10,
 		ReplPingPeriod:         10000,
 		MigrationBarrier:       1,

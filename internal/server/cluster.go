@@ -114,6 +114,7 @@ func (s *Server) clusterSettings() cluster.Settings {
 	set := cluster.DefaultSettings()
 	set.NodeTimeout = cluster.Millis(c.ClusterNodeTimeout.Get())
 	set.PingInterval = cluster.Millis(c.ClusterPingInterval.Get())
+	set.GossipPercent = int(c.ClusterGossipPercent.Get())
 	set.Ports = cluster.Addr{
 		Port:    or(c.ClusterAnnouncePort.Get(), c.Port.Get()),
 		TLSPort: or(c.ClusterAnnounceTLSPort.Get(), c.TLSPort.Get()),

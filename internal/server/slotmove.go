@@ -25,6 +25,7 @@ func (s *Server) newMover() {
 				Silence:     time.Duration(c.ReplTimeout.Get()) * time.Second,
 				NodeTimeout: time.Duration(c.ClusterNodeTimeout.Get()) * time.Millisecond,
 				Patience:    2 * time.Duration(c.ClusterManualFailoverTimeout.Get()) * time.Millisecond,
+				PauseLag:    c.SlotMigrationMaxFailoverReplBytes.Get(),
 				LogLen:      int(c.ClusterSlotMigrationLogMaxLen.Get()), Safe: c.ClusterSafeWrites.Get()}
 		},
 		Dial: func(ctx context.Context, host, port string) (net.Conn, error) { return s.dialTarget(ctx, host, port) },

@@ -26,7 +26,6 @@ cluster-config-save-behavior: a node that cannot save nodes.conf goes on, and pr
 crash-log-enabled crash-memcheck-enabled use-exit-on-panic watchdog-period: Go's runtime writes the stacks of all goroutines to the log when the process crashes, and on SIGQUIT
 disable-thp: nothing forks, so huge pages cost no latency
 dual-channel-replication-enabled repl-rdb-channel replica-full-sync-buffer-limit: writers are paced during a full sync instead of being buffered at the replica (ARCHITECTURE.md)
-cluster-message-gossip-perc: a message tells of a tenth of the nodes, as by default there
 debug-context enable-debug-assert: they are for the tests of Valkey itself
 dynamic-hz: periodic work goes by what is due, not by the number of clients
 enable-module-command: no modules can be loaded, so MODULE LOAD fails in any case
@@ -45,7 +44,6 @@ propagation-error-behavior: a replica that cannot carry a command out asks for a
 rdb-del-sync-files: a full sync leaves no file
 replica-ignore-disk-write-errors: a replica whose disk fails goes on following
 sanitize-dump-payload: payloads are checked always
-slot-migration-max-failover-repl-bytes: the target takes slots when it has everything
 socket-mark-id: packets are not marked; use rules by port or user
 tls-dh-params-file tls-prefer-server-ciphers: there are no DHE ciphers, and crypto/tls orders the others by itself
 tls-session-cache-size tls-session-cache-timeout: sessions are kept by the clients, in tickets

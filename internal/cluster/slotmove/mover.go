@@ -86,6 +86,7 @@ type Settings struct {
 	NodeTimeout    time.Duration
 	Patience       time.Duration // how long a manual failover may pause writes
 	LogLen         int           // cluster-slot-migration-log-max-len
+	PauseLag       int64         // slot-migration-max-failover-repl-bytes; negative: any
 	Safe           bool          // cluster-safe-writes
 }
 
@@ -198,9 +199,14 @@ func (m *Mover) now() Times {
 }
 
 func (m *Mover) limits() Limits {
+	const anyLag = 1 << 60
 	s := m.o.Settings()
 	l := limits(s.Silence.Milliseconds(), s.NodeTimeout.Milliseconds())
 	l.Patience = max(s.Patience.Milliseconds(), l.Pause) // the target needs some time for its replicas
+	if s.PauseLag < 0 || s.PauseLag > anyLag {
+		s.PauseLag = anyLag
+	}
+	l.PauseLag = max(l.PauseLag, s.PauseLag)
 	return l
 }
 
