@@ -47,6 +47,11 @@ func flushRun(c *command.Ctx) {
 			s.multi.later = append(s.multi.later, s.e.Flushed)
 		}
 	}
+	if !async && c.MayBlock && !c.Env.Valkey && !s.e.Gate(GateCheckOOM) {
+		// Only this client waits for the memory. Under a limit the others would find it still in use.
+		async = true
+		s.multi.later = append(s.multi.later, s.e.Store.AwaitLazyfree)
+	}
 	n := s.e.FlushLocked(db, async)
 	s.e.waiters.signalDB(&s.held, db, true)
 	// Even a flush of nothing is propagated: replicas may hold keys that this node does

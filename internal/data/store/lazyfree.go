@@ -24,6 +24,7 @@ type lazyJob struct {
 	enc   Encoding
 	hdr   []byte // a copy
 	slots []slotIndex
+	done  chan struct{} // if set, the job is to close it
 }
 
 // lazyFreer frees detached memory in one goroutine.
@@ -58,6 +59,13 @@ func (l *lazyFreer) stop() {
 // and Lazyfreed the number freed there.
 func (st *Store) LazyfreePending() int64 { return st.lazy.pending.Load() }
 func (st *Store) Lazyfreed() int64       { return st.lazy.freed.Load() }
+
+// AwaitLazyfree returns when all that waits now has been freed.
+func (st *Store) AwaitLazyfree() {
+	done := make(chan struct{})
+	st.lazy.jobs <- lazyJob{done: done}
+	<-done
+}
 
 // SetLazyDelete sets whether Delete frees the memory of big values in the background
 // (lazyfree-lazy-server-del).
@@ -94,6 +102,10 @@ func (l *lazyFreer) freeSlots(slots []slotIndex, n int, async bool) {
 }
 
 func (l *lazyFreer) run(j lazyJob) (objects int) {
+	if j.done != nil {
+		close(j.done)
+		return 0
+	}
 	if j.slots == nil {
 		freeOwned(j.a, j.enc, j.hdr)
 		return 1
