@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/turns"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -15,7 +16,7 @@ func (s *Server) counted() int64 { return s.heap.Used() + s.bufferMemory() }
 
 // bufferMemory returns the part of counted that is on Go's heap.
 func (s *Server) bufferMemory() int64 {
-	return s.net.Held() + s.engine.HeldBySessions() + s.logMemory.Load()
+	return s.engine.FixedMemory() + s.net.Held() + s.engine.HeldBySessions() + s.logMemory.Load()
 }
 
 // newEvictor returns the evictor that keeps memory under maxmemory.
@@ -114,4 +115,23 @@ func (s *Server) limitClients() {
 		limit = max(limit, leastClientLimit)
 	}
 	s.engine.LimitClients(limit)
+}
+
+// collapseTime is roughly how much of each second is spent on turning small memory pages
+// into huge ones.
+const collapseTime = 8 * time.Millisecond
+
+// collapse does that, by turns with the clients.
+func (s *Server) collapse() {
+	var t *turns.Turns // mostly there is nothing to do
+	until := time.Now().Add(collapseTime)
+	s.heap.Collapse(func() bool { return time.Now().After(until) }, func() {
+		if t == nil {
+			t = turns.New()
+		}
+		t.Pass()
+	})
+	if t != nil {
+		t.End()
+	}
 }

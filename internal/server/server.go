@@ -402,10 +402,6 @@ func (s *Server) noteDBs() {
 
 const cronEvery = 100 * time.Millisecond
 
-// collapseTime is roughly how much of each second is spent on turning small memory pages
-// into huge ones.
-const collapseTime = 4 * time.Millisecond
-
 // cron does the periodic work of a node.
 func (s *Server) cron(ctx context.Context) {
 	defer s.wg.Done()
@@ -446,8 +442,7 @@ func (s *Server) cron(ctx context.Context) {
 			s.noteDBs()
 			s.renewTLS(time.Now())
 			s.observer.Note(s.events, s.world.Clock.Now())
-			until := time.Now().Add(collapseTime)
-			s.heap.Collapse(func() bool { return time.Now().After(until) })
+			s.collapse()
 		}
 		if s.env.Limits().ActiveExpire {
 			began := time.Now()

@@ -395,3 +395,56 @@ func TestFailoverStates(t *testing.T) {
 		})
 	}
 }
+
+// A limit on a replica's output that is below the backlog's size counts as that size: a write that is
+// larger than the limit does not cut the replica off.
+func TestOutputLimitBelowOneWrite(t *testing.T) {
+	primary, replica := pairOf(t, "--client-output-buffer-limit", "replica 10k 0 0")
+	primary.Must("SET", "big", strings.Repeat("x", 200_000))
+	proc.WaitInStep(t, primary, replica)
+	if st := primary.Info("stats"); st["sync_full"] != "1" || st["sync_partial_ok"] != "0" {
+		t.Errorf("%s full and %s partial syncs, want 1 and 0", st["sync_full"], st["sync_partial_ok"])
+	}
+}
+
+// A replica counts for min-replicas-to-write as soon as it is in step, and keeps what PFCOUNT has worked out.
+func TestReplicaIsOfUseAtOnce(t *testing.T) {
+	primary, replica := proc.StartNode(t, proc.Skein(t), "--min-replicas-to-write", "1"), proc.StartNode(t, proc.Skein(t))
+	replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
+	proc.WaitInStep(t, primary, replica)
+	primary.Must("PFADD", "h", "a", "b")
+	proc.WaitInStep(t, primary, replica)
+	replica.Must("PFCOUNT", "h")
+	if got := replica.Text("GETRANGE", "h", 8, 15); got != "\x02\x00\x00\x00\x00\x00\x00\x00" {
+		t.Errorf("the stored estimate is %q", got)
+	}
+}
+
+// What a stopped replica lacks shows as its memory.
+func TestMemoryOfALateReplica(t *testing.T) {
+	primary, replica := pairOf(t, "--repl-backlog-size", "16k")
+	replica.Freeze()
+	defer replica.Signal(syscall.SIGCONT)
+	for range 40 {
+		primary.Must("SET", "k", strings.Repeat("x", 1<<20))
+	}
+	if n, _ := strconv.Atoi(primary.Info("memory")["mem_clients_slaves"]); n < 1<<20 {
+		t.Errorf("mem_clients_slaves:%d", n)
+	}
+}
+
+// Of two replicas that share a snapshot, the one that does not read runs out of time alone.
+func TestStuckReplicaTimesOutAlone(t *testing.T) {
+	primary := proc.StartNode(t, proc.Skein(t), "--repl-timeout", "3", "--repl-diskless-sync-delay", "60", "--repl-diskless-sync-max-replicas", "2", "--rdbcompression", "no")
+	primary.Must("EVAL", "for i = 1, 8000 do redis.call('SET', i, string.rep('x', 10000)) end return 1", 0)
+	stuck, sound := proc.StartNode(t, proc.Skein(t)), proc.StartNode(t, proc.Skein(t))
+	stuck.Must("REPLICAOF", "127.0.0.1", primary.Port)
+	waitField(t, primary, "connected_slaves", "1")
+	stuck.Freeze()
+	defer stuck.Signal(syscall.SIGCONT)
+	sound.Must("REPLICAOF", "127.0.0.1", primary.Port)
+	proc.WaitInStep(t, primary, sound)
+	if n := primary.Info("stats")["sync_full"]; n != "2" {
+		t.Errorf("%s full syncs, want 2", n)
+	}
+}

@@ -120,11 +120,10 @@ func pfcount(c *command.Ctx) {
 	n, ok := h.Cached()
 	if !ok {
 		n = h.Count()
-		// The estimate is stored in the value, and that change is replicated. Replicas do
-		// not store one of their own, so their bytes stay the same as the primary's.
+		// The estimate is stored in the value, also by a replica. A primary replicates that change.
+		c.DB.Write(o)
+		ds.HLL(o.Bytes()).SetCached(n)
 		if c.Expire != command.ExpireHide {
-			c.DB.Write(o)
-			ds.HLL(o.Bytes()).SetCached(n)
 			c.Changed(1, "")
 			c.Propagate(c.Argv...)
 		}

@@ -129,6 +129,8 @@ func infoProgress(c *command.Ctx, s ds.Stream, g ds.StreamGroup) {
 		c.Int(0)
 	case read == ds.EntriesReadUnknown:
 		c.Null()
+	case int64(t.Added)-read > int64(t.Length) && !c.Env.Valkey: // what was trimmed cannot be read
+		c.Int(int64(t.Length))
 	default:
 		c.Int(int64(t.Added) - read)
 	}

@@ -26,6 +26,11 @@ func (s *Session) countHeld() {
 	}
 }
 
+// FixedMemory returns the bytes of locks and counters, which an empty server has too.
+func (e *Engine) FixedMemory() int64 {
+	return int64(unsafe.Sizeof(*e.Store)) + int64(len(e.Stats.perCmd))*int64(unsafe.Sizeof(CommandStats{}))
+}
+
 // HeldBySessions returns the bytes that all sessions hold, without their connections'
 // buffers. O(1).
 func (e *Engine) HeldBySessions() int64 { return e.held.Load() }

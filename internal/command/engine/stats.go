@@ -82,6 +82,16 @@ func newStats(t *command.Table) *Stats {
 // Command returns the counters of a command.
 func (st *Stats) Command(s *command.Spec) *CommandStats { return &st.perCmd[s.ID] }
 
+// CommandNanos returns the time of all commands. EXEC and scripts count by those that they run.
+func (st *Stats) CommandNanos() (sum int64) {
+	for _, spec := range st.specs {
+		if n := st.Command(spec).Nanos.Load(); n != 0 && spec.Strays == nil && spec.Name != "exec" {
+			sum += n
+		}
+	}
+	return sum
+}
+
 // Blocked returns the number of clients in blocking commands.
 func (st *Stats) Blocked() int64 { return st.blocked.Load() }
 

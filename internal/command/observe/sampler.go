@@ -2,6 +2,7 @@ package observe
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -35,6 +36,8 @@ type sampler struct {
 	mu                                       sync.Mutex
 	at                                       time.Time
 	commands, netIn, netOut, replIn, replOut series
+	cycles, cycleNanos                       series
+	ticks                                    atomic.Int64
 	rss                                      int64
 }
 
@@ -52,6 +55,8 @@ func (ob *Observer) Tick() {
 	commands := ob.o.Engine.Stats.Commands.Load()
 	rss := residentBytes()
 	s := &ob.sample
+	s.ticks.Add(1)
+	cycles, nanos, _ := ob.cycles(n.Reads)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rss = rss
@@ -64,7 +69,8 @@ func (ob *Observer) Tick() {
 	for _, x := range []struct {
 		s   *series
 		now int64
-	}{{&s.commands, commands}, {&s.netIn, n.BytesIn}, {&s.netOut, n.BytesOut}, {&s.replIn, r.BytesIn}, {&s.replOut, r.BytesOut}} {
+	}{{&s.commands, commands}, {&s.netIn, n.BytesIn}, {&s.netOut, n.BytesOut}, {&s.replIn, r.BytesIn}, {&s.replOut, r.BytesOut},
+		{&s.cycles, cycles}, {&s.cycleNanos, nanos}} {
 		if first {
 			x.s.last = x.now
 		} else {
@@ -76,17 +82,18 @@ func (ob *Observer) Tick() {
 func (s *sampler) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, x := range []*series{&s.commands, &s.netIn, &s.netOut, &s.replIn, &s.replOut} {
+	for _, x := range []*series{&s.commands, &s.netIn, &s.netOut, &s.replIn, &s.replOut, &s.cycles, &s.cycleNanos} {
 		*x = series{last: x.last}
 	}
 	s.commands.last = 0
+	s.ticks.Store(0)
 }
 
 // rates holds a copy of the present rates, per second.
-type rates struct{ commands, netIn, netOut, replIn, replOut float64 }
+type rates struct{ commands, netIn, netOut, replIn, replOut, cycles, cycleNanos float64 }
 
 func (s *sampler) rates() rates {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return rates{s.commands.rate(), s.netIn.rate(), s.netOut.rate(), s.replIn.rate(), s.replOut.rate()}
+	return rates{s.commands.rate(), s.netIn.rate(), s.netOut.rate(), s.replIn.rate(), s.replOut.rate(), s.cycles.rate(), s.cycleNanos.rate()}
 }

@@ -239,7 +239,7 @@ func (ob *Observer) memory(t *text, _ bool) {
 	t.line("mem_replicas_repl_buffer", u.buffers.Replicas)
 	t.line("mem_replica_full_sync_buffer", 0) // writers are slowed down instead
 	t.line("mem_overhead_db_hashtable_rehashing", 0)
-	t.line("mem_clients_slaves", u.clients.replicaBytes)
+	t.line("mem_clients_slaves", u.clients.replicaBytes+u.buffers.Replicas)
 	t.line("mem_clients_normal", u.clients.normalBytes)
 	t.line("mem_cluster_links", u.buffers.Links)
 	t.line("mem_aof_buffer", u.buffers.AOF)
@@ -366,11 +366,7 @@ func (ob *Observer) stats(t *text, _ bool) {
 	t.line("client_output_buffer_limit_disconnections", n.OutputCuts)
 	t.line("reply_buffer_shrinks", 0)
 	t.line("reply_buffer_expands", 0)
-	t.line("eventloop_cycles", 0)
-	t.line("eventloop_duration_sum", 0)
-	t.line("eventloop_duration_cmd_sum", 0)
-	t.line("instantaneous_eventloop_cycles_per_sec", 0)
-	t.line("instantaneous_eventloop_duration_usec", 0)
+	ob.cycleLines(t, n.Reads)
 	if env := ob.o.Engine.Env; env.Limits().CountAlone > 0 {
 		t.line("cluster_incompatible_ops", env.Alone.Load())
 	}

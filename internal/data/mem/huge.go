@@ -1,7 +1,5 @@
 package mem
 
-import "runtime"
-
 // Huge pages. A block of the region, 2 MiB, is one huge page when it is first used. It
 // breaks into small pages as soon as a part of it goes back to the system, and stays so
 // when that part is used again. In a server with five million records a seventh of the
@@ -95,8 +93,8 @@ func (p *pageHeap) unsettled(found []uint32, next int) (n, end int) {
 // Collapse makes huge pages of blocks in small pages, until none is left or enough
 // returns true. It asks enough about every 2 ms: copying a block takes 0.2 to 0.5 ms,
 // seeing that one is huge already a microsecond. One goroutine calls it, about once a
-// second.
-func (h *Heap) Collapse(enough func() bool) {
+// second. between is called after each block, to let others run.
+func (h *Heap) Collapse(enough func() bool, between func()) {
 	c := &h.huge
 	if c.do == nil || !hugeAllowed() {
 		return
@@ -122,7 +120,7 @@ func (h *Heap) Collapse(enough func() bool) {
 				return
 			}
 			c.patience = 0
-			runtime.Gosched()
+			between()
 		}
 		if n < len(found) {
 			return

@@ -174,7 +174,7 @@ func TestBlocksBecomeHugeAgain(t *testing.T) {
 	}
 	h.Discard(large, 0, 12<<20+size)
 	split, base := hugeBytes(t), resident(t)
-	h.Collapse(never)
+	h.Collapse(never, func() {})
 	mustCheck(t, h)
 	now := hugeBytes(t)
 	if gain := now - split; gain < (blocks/2-2)<<21 || gain > (blocks/2+2)<<21 {
@@ -193,14 +193,14 @@ func TestNoHugePages(t *testing.T) {
 	asked := 0
 	h.huge.do = func([]byte) bool { asked++; return false }
 	for range 200 {
-		h.Collapse(never)
+		h.Collapse(never, func() {})
 	}
 	if asked < 4 || asked > 10 {
 		t.Errorf("asked %d times in 200 calls", asked)
 	}
 	h.huge.do = func([]byte) bool { asked = 0; return true }
 	for range maxPatience + 1 {
-		h.Collapse(never)
+		h.Collapse(never, func() {})
 	}
 	if asked != 0 {
 		t.Error("not asked any more")
@@ -222,7 +222,7 @@ func TestLastBlock(t *testing.T) {
 		}
 		h.Alloc(0, (pages-firstPage)<<pageShift, Records)
 		for range 3 {
-			h.Collapse(never)
+			h.Collapse(never, func() {})
 		}
 		if most := pages / blockPages; made > most || made < most-1 { // the first may be too small
 			t.Errorf("%d pages: %d blocks", pages, made)

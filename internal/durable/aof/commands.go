@@ -37,11 +37,12 @@ func (a *AOF) bgrewrite(c *command.Ctx) {
 	}
 }
 
-// Rewriting reports whether a rewrite is in progress or about to begin.
+// Rewriting reports whether a rewrite is in progress or about to begin. One that SwitchOff has
+// cancelled is over.
 func (a *AOF) Rewriting() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.ctl.running || a.ctl.due()
+	return a.ctl.running && !a.ctl.closing || a.ctl.due()
 }
 
 // Info returns the log's part of INFO's section Persistence.

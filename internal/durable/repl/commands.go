@@ -162,6 +162,10 @@ func (r *Repl) replconf(c *command.Ctx) {
 	}
 	p := r.peerOf(s)
 	for i := 1; i+1 < len(c.Argv); i += 2 {
+		if command.Word(c.Arg(i), "ack") { // never answered
+			p.readAck(c.Argv[i+1:])
+			return
+		}
 		name, value := strings.ToLower(string(c.Arg(i))), c.Arg(i+1)
 		switch name {
 		case "listening-port":
@@ -216,25 +220,6 @@ func (r *Repl) replconf(c *command.Ctx) {
 				c.Error(text)
 				return
 			}
-		case "ack":
-			if !s.IsReplica() {
-				return
-			}
-			off, ok := command.ParseInt(value)
-			if !ok {
-				return
-			}
-			fack := int64(-1)
-			for i += 2; i+1 < len(c.Argv); i += 2 {
-				if n, err := strconv.ParseUint(string(c.Arg(i+1)), 10, 64); err != nil {
-				} else if command.Word(c.Arg(i), "fack") {
-					fack = int64(n)
-				} else if command.Word(c.Arg(i), "skein-life") {
-					p.alive(n)
-				}
-			}
-			p.ack(off, fack)
-			return // never answered
 		case "getack":
 			return // only a primary may ask
 		default:
@@ -243,6 +228,25 @@ func (r *Repl) replconf(c *command.Ctx) {
 		}
 	}
 	c.OK()
+}
+
+// readAck takes the words after REPLCONF ACK: an offset, and options with their values.
+func (p *peer) readAck(words [][]byte) {
+	off, ok := command.ParseInt(words[0])
+	if !ok || !p.s.IsReplica() {
+		return
+	}
+	fack := int64(-1)
+	for words = words[1:]; len(words) >= 2; words = words[2:] {
+		switch n, err := strconv.ParseUint(string(words[1]), 10, 64); {
+		case err != nil:
+		case command.Word(words[0], "fack"):
+			fack = int64(n)
+		case command.Word(words[0], "skein-life"):
+			p.alive(n)
+		}
+	}
+	p.ack(off, fack)
 }
 
 // filter records which parts of a snapshot the client wants: the words of

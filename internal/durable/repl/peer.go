@@ -45,7 +45,7 @@ type peer struct {
 
 	gone    chan struct{} // closed when the link must end
 	endOnce sync.Once
-	acked   chan struct{} // bound 1: an ACK has come, for a feed that waits for the first
+	acked   chan struct{} // bound 1: an ACK has come, for a feed that waits for one
 
 	ackOff  atomic.Int64 // stream bytes that the replica has applied
 	fackOff atomic.Int64 // ... and has on disk; -1: unknown
@@ -198,7 +198,7 @@ func (p *peer) serveContinue(rd *reader, h *History) {
 	if ok {
 		r.wg.Go(func() {
 			defer p.close()
-			p.counted()
+			p.cameOnline()
 			if p.conn.Write([]byte(hello)) == nil {
 				p.feed(rd)
 			}
@@ -209,6 +209,13 @@ func (p *peer) serveContinue(rd *reader, h *History) {
 		r.log.detach(rd)
 		p.close()
 	}
+}
+
+// cameOnline lets a replica count at once, for safe writes and for min-replicas-to-write.
+func (p *peer) cameOnline() {
+	p.counted()
+	s := p.r.o.Settings()
+	p.r.countGood(&s, p.r.clock.Now())
 }
 
 // addLocked adds p to the replicas. It returns false if this node is stopping. The caller
@@ -226,6 +233,7 @@ func (r *Repl) addLocked(p *peer) bool {
 func (p *peer) feed(rd *reader) {
 	l := p.r.log
 	defer l.detach(rd)
+	round := rounds{near: sameHost(p.conn.LocalAddr(), p.conn.RemoteAddr())}
 	for sent := 0; ; {
 		b, ok := l.next(rd, sent)
 		if !ok && !rd.over {
@@ -249,7 +257,9 @@ func (p *peer) feed(rd *reader) {
 				return
 			}
 		}
-		if p.write(b) != nil {
+		if !round.mayBegin(p, rd, len(b)) {
+			sent = 0
+		} else if p.write(b) != nil {
 			return
 		}
 		select {
@@ -307,6 +317,9 @@ func (r *Repl) tickPeers(s *Settings, now time.Time) {
 			if (p.state == peerWaitStart || p.chunks == nil) && now.Sub(p.nudged) >= time.Second {
 				p.nudged = now
 				p.conn.Push([]byte("\n"))
+			}
+			if len(p.chunks) == 0 && p.conn.OutputPending() == 0 {
+				p.sentAt.Set(now) // it waits for the walk, which may wait for another replica
 			}
 			if p.state == peerWaitEnd && p.chunks != nil && now.Sub(p.sentAt.Time()) > s.Timeout {
 				drop = append(drop, p)

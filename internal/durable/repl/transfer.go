@@ -479,7 +479,7 @@ func (p *peer) online() {
 	p.r.mu.Lock()
 	p.state, p.onlineAt, p.loading = peerOnline, now, p.psync
 	p.r.mu.Unlock()
-	p.counted()
+	p.cameOnline()
 }
 
 // write sends b and records the time.

@@ -49,9 +49,10 @@ type Conn struct {
 	small int  // successive reads that would have fitted in a quarter of the buffer
 	lent  bool // in comes from Server.firsts
 	wake  time.Time
-	eof   bool // the client has closed its side
-	endFD int32
-	told  bool // ended will be set if the client closes its side
+	eof   bool  // the client has closed its side
+	fd    int32 // by which ends and readiness know it
+	first bool  // it has its turn among the arrivals
+	told  bool  // ended will be set if the client closes its side
 
 	// The read deadline, which Kick and the goroutine both set.
 	dl struct {
@@ -103,6 +104,7 @@ func (c *Conn) serve() {
 	c.h = c.s.opt.Open(c)
 	if c.rc = rawConn(c.nc); c.rc != nil {
 		c.told = c.s.ends.add(c)
+		c.s.arrivals.add(c)
 	}
 	c.goOn()
 }
@@ -119,6 +121,7 @@ func (c *Conn) goOn() {
 	if c.told {
 		c.s.ends.forget(c)
 	}
+	c.s.arrivals.forget(c)
 	c.h.Close()
 	c.linger(last)
 	c.Close()
@@ -239,7 +242,9 @@ func (c *Conn) serveRaw(h Handler, need needer) (alive, rests bool) {
 	gone, full := false, false
 	read := func(fd uintptr) (done bool) {
 		c.out.useFD(int(fd))
+		defer c.s.arrivals.leave(c)
 		for {
+			c.s.arrivals.await(c)
 			if c.w == len(c.in) {
 				c.grow(need)
 			}

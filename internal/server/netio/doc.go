@@ -9,8 +9,8 @@
 // Read server.go (Server: settings, the set of connections, the sweep that
 // enforces time limits), listen.go (addresses), conn.go (a connection's life and
 // its input), output.go (replies, pushes and output limits), value.go (big values, which are
-// not copied), gather.go, ends_linux.go (clients that close their side), direct.go (the same
-// system calls for a connection that this server has made).
+// not copied), gather.go, arrival.go (who is served first), ends_linux.go (clients that close
+// their side), direct.go (the same system calls for a connection that this server has made).
 //
 // # Goroutines
 //

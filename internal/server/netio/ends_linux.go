@@ -20,7 +20,9 @@ type ends struct {
 
 // endEvents selects the event that the client has shut down its side (epoll_ctl(2)),
 // reported once.
-const endEvents = syscall.EPOLLRDHUP | 1<<31 // EPOLLET
+const endEvents = syscall.EPOLLRDHUP | edges
+
+const edges = 1 << 31 // EPOLLET
 
 func newEnds() (*ends, error) {
 	fd, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
@@ -41,9 +43,9 @@ func (e *ends) add(c *Conn) (ok bool) {
 		return false
 	}
 	c.rc.Control(func(fd uintptr) {
-		c.endFD = int32(fd)
+		c.fd = int32(fd)
 		e.mu.Lock()
-		e.conns[c.endFD] = c
+		e.conns[c.fd] = c
 		e.mu.Unlock()
 		ep, err := e.f.SyscallConn()
 		if err == nil {
@@ -58,8 +60,8 @@ func (e *ends) add(c *Conn) (ok bool) {
 // forget is called when a connection that was added has ended.
 func (e *ends) forget(c *Conn) {
 	e.mu.Lock()
-	if e.conns[c.endFD] == c { // a later connection may have the same number
-		delete(e.conns, c.endFD)
+	if e.conns[c.fd] == c { // a later connection may have the same number
+		delete(e.conns, c.fd)
 	}
 	e.mu.Unlock()
 }

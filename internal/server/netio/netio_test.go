@@ -26,7 +26,10 @@ import (
 //	VALUE n      the same by ReplyValue, of changing letters
 //	BLOCK ms     waits for serve or for ms (0: for ever), then null
 //	SUBSCRIBE    pushes, output class pubsub
+//	NEXT         a number that counts up for all connections
+//	STALL        holds its goroutine until the world's stall is closed
 type echo struct {
+	world  *world
 	c      *Conn
 	parser resp.Parser
 	argv   [][]byte
@@ -86,6 +89,10 @@ func (h *echo) run(args [][]byte) {
 		h.w.Simple("PONG")
 	case "ECHO":
 		h.w.Bulk(args[1])
+	case "NEXT":
+		h.w.Int(h.world.next.Add(1))
+	case "STALL":
+		<-h.world.stall
 	case "QUIT":
 		h.w.OK()
 		h.done = true
@@ -165,6 +172,9 @@ type world struct {
 	g  *Group
 	mu sync.Mutex
 	hs []*echo
+
+	next  atomic.Int64
+	stall chan struct{}
 }
 
 // last is the handler of the newest connection.
@@ -176,9 +186,9 @@ func (w *world) last() *echo {
 
 func start(t *testing.T, o Options) *world {
 	t.Helper()
-	w := &world{t: t}
+	w := &world{t: t, stall: make(chan struct{})}
 	o.Open = func(c *Conn) Handler {
-		h := &echo{c: c, closed: make(chan struct{})}
+		h := &echo{world: w, c: c, closed: make(chan struct{})}
 		w.mu.Lock()
 		w.hs = append(w.hs, h)
 		w.mu.Unlock()

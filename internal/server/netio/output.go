@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -164,12 +165,10 @@ func (c *Conn) sendRaw(b []byte) (n int, err error) {
 // Write sends b after everything pushed before, and blocks while the client does not read.
 // It is for data other than replies that the client waits for, such as a snapshot for a
 // replica. Any goroutine may call it, but only one at a time. It does not keep b. After an
-// error the connection is closed.
+// error the connection is closed. Nothing is queued, so b may be larger than the hard limit.
 func (c *Conn) Write(b []byte) error {
 	o := &c.out
-	if !c.allow(o.pending.Add(int64(len(b)))) {
-		return errOutputLimit
-	}
+	o.pending.Add(int64(len(b)))
 	o.wr.Lock()
 	defer o.wr.Unlock()
 	if c.closed.Load() { // the socket may still take it: see Close
@@ -298,7 +297,7 @@ func (c *Conn) sendQueue() error {
 	for {
 		o.mu.Lock()
 		from := o.first
-		list := net.Buffers(space[:0])
+		list := space[:0]
 		size := 0
 		k := from
 		for ; k != nil && len(list) < batchChunks; k = k.next {
@@ -318,7 +317,7 @@ func (c *Conn) sendQueue() error {
 		if len(list) == 1 {
 			err = c.send(list[0])
 		} else {
-			err = c.sendv(list, size)
+			err = c.sendv(slices.Clone(list), size) // or space would be allocated for each call
 		}
 		for from != k {
 			from = c.s.chunks.put(from)

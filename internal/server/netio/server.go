@@ -119,6 +119,7 @@ type Server struct {
 	gatherers []*gatherer // one for each processor; none: each transfer is a system call
 	next      atomic.Uint64
 	ends      *ends // nil: there is none
+	arrivals  arrivals
 
 	ctx  context.Context // ends with the server
 	stop context.CancelFunc
@@ -176,6 +177,7 @@ func New(o Options) *Server {
 		s.ends = e
 		s.wg.Go(e.watch)
 	}
+	s.arrivals.init()
 	s.openRings(o.rings)
 	context.AfterFunc(s.ctx, o.Clock.OnMove(s.clockMoved))
 	if !o.manualSweep {
@@ -292,6 +294,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		for _, g := range s.gatherers {
 			g.close()
 		}
+		s.arrivals.close()
 		close(done)
 	}()
 	select {
@@ -415,9 +418,11 @@ func (s *Server) sweep(now time.Time) {
 	}
 	s.swept = s.snapshot(s.swept)
 	defer clear(s.swept)
+	recent := int64(0)
 	for _, c := range s.swept {
 		c.checkLimit(now)
 		reads := c.reads.Load()
+		recent += reads - c.sweepReads
 		if reads != c.sweepReads || c.sweepAt.IsZero() {
 			c.idle.Store(reads == 0)
 			c.sweepReads, c.sweepAt = reads, now
@@ -438,4 +443,5 @@ func (s *Server) sweep(now time.Time) {
 			c.Kick()
 		}
 	}
+	s.arrivals.swept(recent)
 }
