@@ -143,6 +143,10 @@ bench-tails: build tools ## the slowest GETs beside big work, beside the same; s
 bench-growth: build tools ## how CPU time grows with the job, beside valkey-server; scripts/bench-growth.sh --help tells the options
 	scripts/bench-growth.sh $(ARGS)
 
+.PHONY: bench-tenfold
+bench-tenfold: build tools ## the rows of bench-peer with ten times the keys, value size and members
+	scripts/bench-tenfold.sh $(ARGS)
+
 .PHONY: bench-save
 bench-save: build tools ## memory and latency of writes during BGSAVE of 2 GB beside redis-server; scripts/bench-save.sh --help tells the options
 	scripts/bench-save.sh $(ARGS)

@@ -41,11 +41,13 @@ for peer in "${peers[@]}"; do
 done
 
 load() { # load PORT COMMAND...: requests a second, of 50 connections with pipelines of 16
-	redis-benchmark -p "$1" -c 50 -P 16 --threads "$cores" -n "$requests" -r "$keys" -q "${@:2}" | tr '\r' '\n' |
-		awk '/requests per second/ { for (i = 2; i <= NF; i++) if ($i == "requests") print int($(i - 1)) }'
+	local began # a client for each core; with --threads it ends only at a quarter of a second
+	began=$(date +%s%N)
+	seq "$cores" | xargs -P "$cores" -I@ redis-benchmark -p "$1" -c $(((49 + cores) / cores)) -P 16 -n $((requests / cores)) -r "$keys" -q "${@:2}" >/dev/null
+	echo $((requests * 1000000000 / ($(date +%s%N) - began)))
 }
 value=$(head -c 64 /dev/zero | tr '\0' x)
-rows=("GET|GET key:__rand_int__" "SET|SET key:__rand_int__ $value" "INCR of one key|INCR one" "SET in one slot|SET {slot}__rand_int__ $value"
+rows=("PING|PING" "GET|GET key:__rand_int__" "SET|SET key:__rand_int__ $value" "INCR of one key|INCR one" "SET in one slot|SET {slot}__rand_int__ $value"
 	"SET with an append-only file and a replica|SET key:__rand_int__ $value")
 for port in "${ports[@]}"; do load "$port" SET key:__rand_int__ "$value" >/dev/null; done
 for j in "${!rows[@]}"; do

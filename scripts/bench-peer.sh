@@ -81,6 +81,9 @@ table() {
 	ZRANGE of 10|16|50|1000|0.60|ZRANGE zset 1000 1009
 	ZRANGEBYSCORE of 10|16|50|500|1|ZRANGEBYSCORE zset R +inf LIMIT 0 10
 	GEOSEARCH of 10|16|50|100|1|GEOSEARCH geo FROMLONLAT 13.4 52.5 BYRADIUS 150 km
+	HGET, 1 of 100|16|50|1000|1|HGET hash100 field80
+	BITCOUNT of 100 kB|16|50|50|1|BITCOUNT 100k
+	BITOP of 100 kB|16|50|25|1|BITOP AND bits 100k 100k
 	PFADD|16|50|1000|1|PFADD hll R
 	XADD|16|50|1000|1|XADD stream * field V
 	XREADGROUP|16|50|500|1|XREADGROUP GROUP g c COUNT 1 NOACK STREAMS stream >
@@ -133,6 +136,7 @@ fill() { # fill PORT: all that the rows read
 	{
 		for i in $(seq 10); do echo "HSET hash10 field$i $value"; done
 		for i in $(seq 100); do
+			echo "HSET hash100 field$i value$i"
 			echo "RPUSH list100 $value"
 			echo "SADD ints1 $((i * 2))"
 			echo "SADD ints2 $((i * 3))"

@@ -74,7 +74,8 @@ for kind in pipelined plain delay; do
 	name="50 clients, 16 in a pipeline, /s"
 	[ $kind = pipelined ] || name="50 clients, /s"
 	[ $kind != delay ] || name="1 client, median delay, ms"
-	awk -v n="$name" -v a="$(median "$dir/$kind.no")" -v b="$(median "$dir/$kind.yes")" 'BEGIN { printf "%-34s %10s %10s %6.2f\n", n, a, b, b / a }'
+	paste "$dir/$kind.no" "$dir/$kind.yes" | awk '{ print $2 / $1 }' >"$dir/ratios" # of neighbours: the machine's speed drifts
+	awk -v r="$(median "$dir/ratios")" -v n="$name" -v a="$(median "$dir/$kind.no")" -v b="$(median "$dir/$kind.yes")" 'BEGIN { printf "%-34s %10s %10s %6.2f\n", n, a, b, r }'
 done
 disown "${procs##* }"
 (sleep 1; kill -9 "${procs##* }") &

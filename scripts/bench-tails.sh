@@ -6,6 +6,7 @@ usage() {
 	cat <<-END
 	usage: [PEERS=DIR] scripts/bench-tails.sh [options]
 	  --keys N, --conns N, --rounds N, --time DURATION   of test/tailbench (1000000, 10, 5, 2s)
+	  --only TEXT    the rows that contain it
 	  --quick        100000 keys, 3 rounds of a second
 	  --skein FILE   binary (bin/skein)
 	  --server-core N, --client-core N   (0, 1)
@@ -17,7 +18,7 @@ while [ $# -gt 0 ]; do
 	case $1 in
 	--quick) flags=(-keys 100000 -rounds 3 -time 1s); shift; continue ;;
 	-h | --help) usage; exit 0 ;;
-	--keys | --conns | --rounds | --time | --skein | --server-core | --client-core) ;;
+	--keys | --conns | --rounds | --time | --only | --skein | --server-core | --client-core) ;;
 	*) usage >&2; exit 2 ;;
 	esac
 	[ $# -ge 2 ] || { usage >&2; exit 2; }

@@ -5,12 +5,10 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"flag"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"runtime"
@@ -19,12 +17,15 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
 )
 
 var (
 	keys   = flag.Int("keys", 1_000_000, "number of keys")
 	conns  = flag.Int("conns", 10, "connections that send GET")
 	rounds = flag.Int("rounds", 5, "rounds, of which the median is taken")
+	only   = flag.String("only", "", "the works whose names contain this")
 	length = flag.Duration("time", 2*time.Second, "length of one measurement")
 )
 
@@ -41,14 +42,17 @@ var works = []work{
 	{"a client that reads lists of 10,000", func(c *conn) error { return c.ask("LRANGE", "list", "0", "-1") }, 10 * time.Millisecond},
 	{"a client that deletes and makes sets of 10,000", remake, 20 * time.Millisecond},
 	{"connections that come and go", visit, 2 * time.Millisecond},
+	{"scripts that leave garbage to collect", func(c *conn) error { return c.ask("EVAL", litter, "1", "litter") }, 2 * time.Millisecond},
 	{"BGREWRITEAOF", func(c *conn) error { return c.ask("BGREWRITEAOF") }, 0},
 	{"a replica that takes all data", follow, 0},
 }
 
 var million = strings.Repeat("x", 1_000_000)
 
+const litter = "local t = {} for i = 1, 500 do t[i] = {'item' .. i} end return #t"
+
 func main() {
-	runtime.GOMAXPROCS(4 * *conns) // a thread that returns from the system never waits for its turn
+	runtime.GOMAXPROCS(4 * *conns) // probes go on while the big work is prepared
 	flag.Parse()
 	if err := run(flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "tailbench:", err)
@@ -61,17 +65,20 @@ func run(servers []string) error {
 	names, addrs := make([]string, len(servers)), make([]string, len(servers))
 	for i, s := range servers {
 		names[i], addrs[i], _ = strings.Cut(s, "=")
-		if err := fill(addrs[i]); err != nil {
+		if err := cmp.Or(fill(addrs[i]), settle(addrs[i])); err != nil {
 			return fmt.Errorf("%s: %w", names[i], err)
 		}
 	}
 	fmt.Printf("| GET beside | %s | ratio to the best |\n|---%s|---|\n", strings.Join(names, " | "), strings.Repeat("|---", len(names)))
 	for _, w := range works {
+		if !strings.Contains(w.name, *only) {
+			continue
+		}
 		results := make([][]time.Duration, len(addrs))
 		for range *rounds {
 			for i, addr := range addrs {
 				d, err := measure(addr, w)
-				if err != nil {
+				if err = cmp.Or(err, settle(addr)); err != nil {
 					return fmt.Errorf("%s, %s: %w", names[i], w.name, err)
 				}
 				results[i] = append(results[i], d)
@@ -123,35 +130,23 @@ func measure(addr string, w work) (time.Duration, error) {
 	return times[len(times)*999/1000], nil
 }
 
-// probe sends a GET a millisecond and returns how long each took.
-func probe(addr string, end time.Time) ([]time.Duration, error) {
+// settle waits until a server writes no snapshot, which would be in the way of the next one.
+func settle(addr string) error {
 	c, err := dial(addr)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer c.Close()
-	f, err := c.Conn.(*net.TCPConn).File() // whose reads block a thread: the fastest to wake
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	runtime.LockOSThread()
-	var took []time.Duration
-	b := make([]byte, 4096)
-	for time.Now().Before(end) {
-		req := fmt.Appendf(b[:0], "GET key:%d\r\n", rand.IntN(*keys))
-		began := time.Now()
-		if _, err := f.Write(req); err != nil {
-			return nil, err
+	c.SetDeadline(time.Now().Add(time.Minute))
+	for r := resp.NewReader(c.r); ; time.Sleep(20 * time.Millisecond) {
+		if _, err := io.WriteString(c, "INFO persistence\r\n"); err != nil {
+			return err
 		}
-		n, err := f.Read(b)
-		if err != nil || b[0] != '$' || !bytes.HasSuffix(b[:n], []byte("\r\n")) {
-			return nil, fmt.Errorf("GET: %q, %v", b[:n], err)
+		info, err := r.Next()
+		if err != nil || !strings.Contains(info.Text(), "_in_progress:1") {
+			return err
 		}
-		took = append(took, time.Since(began))
-		time.Sleep(time.Millisecond)
 	}
-	return took, nil
 }
 
 // repeat has w done until the end, at its pace.
@@ -247,7 +242,9 @@ func (c *conn) skip() error {
 	case '-':
 		return fmt.Errorf("%s", strings.TrimSpace(head))
 	case '$':
-		_, err = c.r.Discard(n + 2)
+		if n >= 0 {
+			_, err = c.r.Discard(n + 2)
+		}
 	case '*':
 		for range n {
 			if err := c.skip(); err != nil {

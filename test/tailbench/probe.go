@@ -1,0 +1,66 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"syscall"
+	"time"
+)
+
+// probe sends a GET a millisecond and returns how long each took. The kernel says when the reply came:
+// this program shares its processor with the client of the big work, and may look much later.
+func probe(addr string, end time.Time) ([]time.Duration, error) {
+	c, err := dial(addr)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	raw, err := c.Conn.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		return nil, err
+	}
+	raw.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_TIMESTAMP, 1) })
+	if err != nil {
+		return nil, err
+	}
+	var took []time.Duration
+	b := make([]byte, 4096)
+	for time.Now().Before(end) {
+		req := fmt.Appendf(b[:0], "GET key:%d\r\n", rand.IntN(*keys))
+		began := time.Now()
+		if _, err := c.Write(req); err != nil {
+			return nil, err
+		}
+		reply, came, err := receive(raw, b)
+		if err != nil || !bytes.HasPrefix(reply, []byte("$")) || !bytes.HasSuffix(reply, []byte("\r\n")) {
+			return nil, fmt.Errorf("GET: %q, %v", reply, err)
+		}
+		took = append(took, came.Sub(began))
+		time.Sleep(time.Millisecond)
+	}
+	return took, nil
+}
+
+// receive reads once, and returns when the bytes arrived. That is now if the kernel has not noted it,
+// as for the first ones after it was asked to.
+func receive(raw syscall.RawConn, b []byte) (data []byte, at time.Time, err error) {
+	var notes [64]byte
+	var n, noted int
+	waited := raw.Read(func(fd uintptr) bool {
+		n, noted, _, _, err = syscall.Recvmsg(int(fd), b, notes[:], 0)
+		return err != syscall.EAGAIN
+	})
+	if err = cmp.Or(waited, err); err != nil {
+		return nil, at, err
+	}
+	if noted == 0 {
+		return b[:n], time.Now(), nil
+	}
+	var stamp syscall.Timeval
+	_, err = binary.Decode(notes[syscall.CmsgLen(0):noted], binary.NativeEndian, &stamp)
+	return b[:n], time.Unix(stamp.Unix()), err
+}
