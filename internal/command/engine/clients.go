@@ -80,6 +80,9 @@ func (s *Session) Local() bool {
 	return err == nil && (host == "127.0.0.1" || host == "::1")
 }
 
+// Killed reports whether Kill was called.
+func (s *Session) Killed() bool { return s.kill.Load() }
+
 // Kill closes the connection at once, from any goroutine. A running command may still go
 // on: see awaitStopped.
 func (s *Session) Kill() {

@@ -124,6 +124,9 @@ type clientMemory struct {
 
 func (ob *Observer) clientMemory() (m clientMemory) {
 	for _, s := range ob.o.Engine.Clients() {
+		if s.Killed() {
+			continue
+		}
 		_, in := s.Conn().QueryBuffer()
 		m.in, m.out = max(m.in, in), max(m.out, s.Conn().OutputPending())
 		if !s.Deadline().IsZero() {
@@ -239,7 +242,7 @@ func (ob *Observer) memory(t *text, _ bool) {
 	t.line("mem_replicas_repl_buffer", u.buffers.Replicas)
 	t.line("mem_replica_full_sync_buffer", 0) // writers are slowed down instead
 	t.line("mem_overhead_db_hashtable_rehashing", 0)
-	t.line("mem_clients_slaves", u.clients.replicaBytes+u.buffers.Replicas)
+	t.line("mem_clients_slaves", u.clients.replicaBytes)
 	t.line("mem_clients_normal", u.clients.normalBytes)
 	t.line("mem_cluster_links", u.buffers.Links)
 	t.line("mem_aof_buffer", u.buffers.AOF)

@@ -28,5 +28,6 @@ func (ob *Observer) usage() (u usage) {
 	u.dataset = u.used - u.overhead
 	u.goHeap, u.goTotal = goMemory()
 	u.clients = ob.clientMemory()
+	u.clients.replicaBytes += u.buffers.Replicas
 	return u
 }

@@ -141,6 +141,12 @@ func (st *Store) Unlock(slot uint16) { st.stripes[StripeOf(slot)].mu.Unlock() }
 func (st *Store) LockStripe(i int)   { st.stripes[i].mu.Lock() }
 func (st *Store) UnlockStripe(i int) { st.stripes[i].mu.Unlock() }
 
+// PassWorld waits while somebody has the world lock. The caller holds no locks.
+func (st *Store) PassWorld() {
+	st.Lock(0)
+	st.Unlock(0)
+}
+
 // LockWorld takes every slot lock, so that nothing else reads or changes data. If a slow
 // command holds one for long, LockWorld releases the others while it waits.
 func (st *Store) LockWorld() {

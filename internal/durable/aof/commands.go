@@ -21,7 +21,7 @@ func (a *AOF) bgrewrite(c *command.Ctx) {
 	defer a.mu.Unlock()
 	ctl := &a.ctl
 	switch {
-	case ctl.running || ctl.due():
+	case ctl.underWay():
 		c.Error("ERR Background append only file rewriting already in progress")
 	case saving:
 		ctl.scheduled = true
@@ -37,12 +37,11 @@ func (a *AOF) bgrewrite(c *command.Ctx) {
 	}
 }
 
-// Rewriting reports whether a rewrite is in progress or about to begin. One that SwitchOff has
-// cancelled is over.
+// Rewriting reports whether a rewrite is in progress or about to begin.
 func (a *AOF) Rewriting() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.ctl.running && !a.ctl.closing || a.ctl.due()
+	return a.ctl.underWay()
 }
 
 // Info returns the log's part of INFO's section Persistence.

@@ -54,6 +54,9 @@ type control struct {
 // due reports whether a rewrite should begin now.
 func (c *control) due() bool { return c.wanted && !time.Now().Before(c.next) }
 
+// underWay reports whether one is in progress or about to begin. One that SwitchOff has cancelled is over.
+func (c *control) underWay() bool { return c.running && !c.closing || c.due() }
+
 // switchover is the log's step from one increment to the next. The flusher takes it once
 // all of out is in the old one.
 type switchover struct {
