@@ -163,17 +163,7 @@ func (s *Server) bringDown(ctx context.Context, how admin.Shutdown) error {
 	if err := s.leaveCluster(ctx, how); err != nil {
 		return err
 	}
-	if how.Save || !how.NoSave && len(s.Config.Save.Get()) > 0 {
-		s.saver.Stop() // a background save would be in the way
-		s.Log.Info("Saving the final RDB snapshot before exiting.")
-		if err := s.saver.Save(); err != nil {
-			s.Log.Warn("Error trying to save the DB, can't exit.", "err", err)
-			if !how.Force {
-				return errCantExit
-			}
-		}
-	}
-	if s.aof.Enabled() {
+	if s.aof.Enabled() { // first: a refusal need not wait for the snapshot
 		s.Log.Info("Calling fsync() on the AOF file.")
 		if err := s.aof.Flush(); err != nil {
 			if errors.Is(err, aof.ErrFirstBase) {
@@ -181,6 +171,16 @@ func (s *Server) bringDown(ctx context.Context, how admin.Shutdown) error {
 			} else {
 				s.Log.Warn("The append-only file is not durable, can't exit.", "err", err)
 			}
+			if !how.Force {
+				return errCantExit
+			}
+		}
+	}
+	if how.Save || !how.NoSave && len(s.Config.Save.Get()) > 0 {
+		s.saver.Stop() // a background save would be in the way
+		s.Log.Info("Saving the final RDB snapshot before exiting.")
+		if err := s.saver.Save(); err != nil {
+			s.Log.Warn("Error trying to save the DB, can't exit.", "err", err)
 			if !how.Force {
 				return errCantExit
 			}

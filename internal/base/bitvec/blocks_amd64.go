@@ -2,7 +2,7 @@ package bitvec
 
 import "golang.org/x/sys/cpu"
 
-// hasAVX2 is read by the assembly.
+//lint:ignore U1000 the assembly reads it
 var hasAVX2 = cpu.X86.HasAVX2
 
 // These do their work for whole blocks of 64 bytes at the start, and return how many bytes that were:

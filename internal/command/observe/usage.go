@@ -27,7 +27,8 @@ func (ob *Observer) usage() (u usage) {
 	u.overhead = min(u.startup+u.index+u.used-u.data, u.used)
 	u.dataset = u.used - u.overhead
 	u.goHeap, u.goTotal = goMemory()
-	u.clients = ob.clientMemory()
-	u.clients.replicaBytes += u.buffers.Replicas
+	if u.clients = ob.clientMemory(); u.clients.replicas > 0 { // else it is the rest of a block
+		u.clients.replicaBytes += u.buffers.Replicas
+	}
 	return u
 }
