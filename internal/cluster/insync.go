@@ -66,6 +66,12 @@ func (s *InSync) after(o *InSync) bool {
 // rivals reports whether two leaders have the same term: one has taken over without votes.
 func (s *InSync) rivals(o *InSync) bool { return s.Term == o.Term && s.Leader != o.Leader }
 
+// widens reports whether s is a later set of o's leader and term, with all of o's members.
+func (s *InSync) widens(o *InSync) bool {
+	return o != nil && s.Term == o.Term && s.Leader == o.Leader && s.Number > o.Number &&
+		!slices.ContainsFunc(o.Members, func(m Member) bool { return !s.has(m.ID) })
+}
+
 // with returns the set that follows s in its term, with other members.
 func (s *InSync) with(members []Member, settled bool) *InSync {
 	slices.SortFunc(members, func(a, b Member) int { return a.ID.compare(&b.ID) })

@@ -399,11 +399,16 @@ func (m *Machine) handOver() {
 	}
 	m.event(LevelWarn, "started without all acknowledged data, hands over", to)
 	if set := m.ownSet(); set != nil && set.Leader == m.self.id {
-		again := *set
-		again.Number += 2 // beyond a smaller one that self may have proposed, and never gone by
-		m.sendSet(&again)
+		m.sendSet(set.again())
 	}
 	m.send(to.out, m.safeMessage(safeHandOver, appendInSync(nil, m.later)))
+}
+
+// again returns s with a number beyond a smaller set that its leader may have proposed, and never gone by.
+func (s *InSync) again() *InSync {
+	again := *s
+	again.Number += 2
+	return &again
 }
 
 // takeLeadBack ends the time in which a primary serves nobody for the sake of a manual
@@ -487,10 +492,11 @@ func (m *Machine) hearRefused(sender *node, vote uint64, known *InSync) {
 	}
 }
 
-// willRecord reports whether a voter has only missed self's last set, which handOver tells again.
+// willRecord reports whether a voter has only missed self's last set, or knows the smaller one after it.
+// handOver tells it again.
 func (m *Machine) willRecord(r record) bool {
 	own := m.ownSet()
-	return own.Leader == m.self.id && r.vote <= own.Term && r.set.Term == own.Term && r.follows(own)
+	return own.Leader == m.self.id && (own.again().widens(r.set) || r.vote <= own.Term && r.set.Term == own.Term && r.follows(own))
 }
 
 // hearDenied takes the word of a voter that does not let self lead. If a majority knows of a

@@ -115,6 +115,12 @@ func (m *Machine) hearSet(sender *node, set *InSync, time []byte) {
 	same := set.is(known)
 	if !same && !r.follows(set) || r.vote > set.Term {
 		if m.self.votingPrimary() {
+			if set.widens(known) {
+				// It does not count, but its members may be elected: they have all of its term. The vote
+				// may have gone to a process of the leader that was dead by then.
+				m.keep(set)
+				known = set
+			}
 			m.send(sender.out, m.safeMessage(safeRefused, appendInSync(binary.BigEndian.AppendUint64(nil, r.vote), known)))
 		} else if sender == m.self.primary && r.follows(set) {
 			m.keep(set) // a vote that came to nothing must not keep a replica from knowing that it is a member

@@ -47,3 +47,21 @@ func TestOutdatedSet(t *testing.T) {
 		t.Error("the primary is not admitted")
 	}
 }
+
+// What a primary sent while it was cut off may arrive after its death: a set without its replica, and a
+// request to lead. The replica takes over all the same.
+func TestLastWordsOfADeadPrimary(t *testing.T) {
+	w := safeCluster(t)
+	p := w.peers[0].m
+	alone := p.ownSet().with([]Member{{p.self.id, p.life}}, true)
+	w.crash(0)
+	for _, voter := range w.peers[1:3] {
+		voter.m.currentEpoch++
+		voter.m.setRecord(alone.Shard, record{alone, voter.m.currentEpoch})
+	}
+	w.restart(0)
+	w.until(20000, "the replica leads", func() bool { return w.peers[3].m.self.isPrimary() && w.peers[3].m.confirmed() })
+	if gaps := w.peers[0].m.gaps + w.peers[3].m.gaps; gaps != 0 {
+		t.Errorf("%d gaps", gaps)
+	}
+}
