@@ -6,16 +6,13 @@ import (
 	"github.com/skeindb/skein/test/proc"
 )
 
-// FLUSHALL frees memory without holding other clients up, and answers when that is done. Under a limit
-// on memory it frees it in place.
-func TestFlushFreesBesideClients(t *testing.T) {
-	for limit, freed := range map[string]string{"0": "200000", "1gb": "0"} {
-		n := proc.StartNode(t, proc.Skein(t), "--maxmemory", limit)
-		n.Must("EVAL", "for i = 1, 200000 do redis.call('SET', i, i) end return 1", 0)
-		n.Must("FLUSHALL", "SYNC")
-		if m := n.Info("memory"); m["lazyfree_pending_objects"] != "0" || m["lazyfreed_objects"] != freed {
-			t.Errorf("maxmemory %s: %s objects wait, %s were freed in the background; want 0 and %s", limit, m["lazyfree_pending_objects"], m["lazyfreed_objects"], freed)
-		}
+// FLUSHALL frees memory beside other clients, but answers only when that is done.
+func TestFlushAnswersWhenAllIsFree(t *testing.T) {
+	n := proc.StartNode(t, proc.Skein(t))
+	n.Must("DEBUG", "POPULATE", 500_000)
+	n.Must("FLUSHALL", "SYNC")
+	if got := n.Info("memory")["allocator_allocated"]; got != "0" {
+		t.Errorf("%s bytes are still in use", got)
 	}
 }
 

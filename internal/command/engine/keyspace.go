@@ -47,12 +47,12 @@ func flushRun(c *command.Ctx) {
 			s.multi.later = append(s.multi.later, s.e.Flushed)
 		}
 	}
-	if !async && c.MayBlock && !c.Env.Valkey && !s.e.Gate(GateCheckOOM) {
-		// Only this client waits for the memory. Under a limit the others would find it still in use.
-		async = true
-		s.multi.later = append(s.multi.later, s.e.Store.AwaitLazyfree)
+	var n int
+	if async || !c.MayBlock || s.e.Gate(GateCheckOOM) { // under a limit others would find the memory still in use
+		n = s.e.FlushLocked(db, async)
+	} else { // only this client waits for it
+		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.FlushLocked(db, true) }))
 	}
-	n := s.e.FlushLocked(db, async)
 	s.e.waiters.signalDB(&s.held, db, true)
 	// Even a flush of nothing is propagated: replicas may hold keys that this node does
 	// not.

@@ -24,7 +24,7 @@ type lazyJob struct {
 	enc   Encoding
 	hdr   []byte // a copy
 	slots []slotIndex
-	done  chan struct{} // if set, the job is to close it
+	do    func() // if set, the whole job
 }
 
 // lazyFreer frees detached memory in one goroutine.
@@ -34,6 +34,7 @@ type lazyFreer struct {
 	wg      sync.WaitGroup
 	pending atomic.Int64 // objects queued and not yet freed
 	freed   atomic.Int64
+	aside   bool // the jobs are those of FreeAside; for the goroutine only
 }
 
 func (l *lazyFreer) start(st *Store) {
@@ -45,7 +46,9 @@ func (l *lazyFreer) start(st *Store) {
 		for j := range l.jobs {
 			n := l.run(j)
 			l.pending.Add(int64(-n))
-			l.freed.Add(int64(n))
+			if !l.aside {
+				l.freed.Add(int64(n))
+			}
 		}
 	}()
 }
@@ -60,11 +63,17 @@ func (l *lazyFreer) stop() {
 func (st *Store) LazyfreePending() int64 { return st.lazy.pending.Load() }
 func (st *Store) Lazyfreed() int64       { return st.lazy.freed.Load() }
 
-// AwaitLazyfree returns when all that waits now has been freed.
-func (st *Store) AwaitLazyfree() {
-	done := make(chan struct{})
-	st.lazy.jobs <- lazyJob{done: done}
-	<-done
+// FreeAside calls drop, which leaves memory to the background, and returns what waits until that is free.
+// As somebody waits, it does not count as Lazyfreed. The caller holds the world lock.
+func (st *Store) FreeAside(drop func()) (wait func()) {
+	l, done := &st.lazy, make(chan struct{})
+	l.jobs <- lazyJob{do: func() { l.aside = true }}
+	drop()
+	l.jobs <- lazyJob{do: func() {
+		l.aside = false
+		close(done)
+	}}
+	return func() { <-done }
 }
 
 // SetLazyDelete sets whether Delete frees the memory of big values in the background
@@ -102,8 +111,8 @@ func (l *lazyFreer) freeSlots(slots []slotIndex, n int, async bool) {
 }
 
 func (l *lazyFreer) run(j lazyJob) (objects int) {
-	if j.done != nil {
-		close(j.done)
+	if j.do != nil {
+		j.do()
 		return 0
 	}
 	if j.slots == nil {
