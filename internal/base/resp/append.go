@@ -76,7 +76,7 @@ var shortHeads = func() (heads [129]uint64) {
 }()
 
 // AppendBulk appends a bulk string. Most are short and find room. They are copied here, in pieces
-// that may overlap: a call and checks of bounds would take twice as long.
+// that may overlap: that saves a call and checks of bounds.
 func AppendBulk(dst, b []byte) []byte {
 	at, n := len(dst), len(b)
 	if n >= len(shortHeads) || cap(dst)-at < n+8 {
