@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -68,12 +69,21 @@ func TestSafeWritesAreSwitchedOn(t *testing.T) {
 // nobody, or as without the mode if that is allowed.
 func TestSafeWritesBesideRedis(t *testing.T) {
 	t.Parallel()
-	s, r := proc.Skein(t), proc.Redis(t)
-	c := proc.FormShardsOf(t, []proc.Shard{{Primary: s}, {Primary: s}, {Primary: r}})
-	for _, n := range c.Nodes[:2] {
+	t.Run("most primaries take part", func(t *testing.T) { safeBesideRedis(t, 2) })
+	t.Run("too few to give a lease", func(t *testing.T) { safeBesideRedis(t, 1) })
+}
+
+// safeBesideRedis runs three primaries, of which so many are Skein's.
+func safeBesideRedis(t *testing.T, ours int) {
+	shards := slices.Repeat([]proc.Shard{{Primary: proc.Redis(t)}}, 3)
+	for i := range ours {
+		shards[i].Primary = proc.Skein(t)
+	}
+	c := proc.FormShardsOf(t, shards)
+	for _, n := range c.Nodes[:ours] {
 		n.Must("CONFIG", "SET", "cluster-safe-alone", "yes", "cluster-safe-writes", "yes")
 	}
-	awaitSafe(t, "mixed", c.Nodes[:2]...)
+	awaitSafe(t, "mixed", c.Nodes[:ours]...)
 	const key = "{06S}k" // in slot 0, of the first primary
 	if _, err := c.Nodes[0].Do("SET", key, 1); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN Writes are not safe") {
 		t.Errorf("SET: %v", err)

@@ -190,6 +190,9 @@ func (a *applier) show(v *cluster.View) {
 	}
 	if v.Safe.On && !v.Safe.Leads {
 		ev.Held, ev.Own = nil, new([256]uint64) // the router refuses
+		if v.State == cluster.StateOK {
+			ev.NoLease = notLeading(v)
+		}
 	}
 	if safe := v.Safe; safe.On || a.safe {
 		a.safe = safe.On

@@ -132,10 +132,7 @@ func (r *router) Route(q *engine.Query) string {
 	}
 	if owner == me {
 		if v.Safe.On && !v.Safe.Leads && !q.Shard {
-			if v.Safe.Mixed {
-				return errMixed
-			}
-			return errNoLead
+			return notLeading(v)
 		}
 		if q.Write && v.Fresh(slot) {
 			r.b.keepSlots()
@@ -143,6 +140,14 @@ func (r *router) Route(q *engine.Query) string {
 		return ""
 	}
 	return r.redirect("MOVED", slot, owner, q, set)
+}
+
+// notLeading returns the error of a primary that safe writes keep from serving.
+func notLeading(v *cluster.View) string {
+	if v.Safe.Mixed {
+		return errMixed
+	}
+	return errNoLead
 }
 
 func (r *router) redirect(kind string, slot int, to *cluster.NodeView, q *engine.Query, set RouterSettings) string {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"math/bits"
 	"sync/atomic"
 
@@ -25,8 +26,9 @@ type View struct {
 	// Held has a bit for each slot that it serves at all, even while it moves; nil: none.
 	Held   *[256]uint64
 	Router Router
-	// State is the cluster's, for commands without keys: "" when ok.
 	NodeID string
+	// NoLease is the error reply while the lease is over, if the cause is known.
+	NoLease string
 }
 
 // Owns reports whether this node serves slot unconditionally.
@@ -187,7 +189,7 @@ func (s *Session) route(v *View, spec *command.Spec, keys []command.Key) string 
 		}
 	}
 	if s.asleep && !v.Replica {
-		return errClusterDown
+		return cmp.Or(v.NoLease, errClusterDown)
 	}
 	if v.Owns(slot) {
 		return ""
