@@ -74,13 +74,13 @@ func (m *Machine) bumpEpoch() bool {
 }
 
 // resolveCollision makes the node with the smaller id take a new epoch when two primaries
-// have the same configEpoch.
+// have the same configEpoch. One that may have been replaced waits, or it would outbid its successor.
 func (m *Machine) resolveCollision(sender *node) {
 	loses := !m.self.id.Less(sender.id)
 	if m.cfg.SafeWrites && !m.mixed && sender.sharesShard(m.self) {
 		loses = false // only one of the two holds the lead
 	}
-	if m.unproven || loses || !m.holdsLead() {
+	if m.unproven || loses || !m.holdsLead() || m.rejoining() && (!m.cfg.SafeWrites || m.mixed) {
 		return
 	}
 	m.currentEpoch++

@@ -232,6 +232,20 @@ func TestEpochCollision(t *testing.T) {
 	}
 }
 
+// A primary that stood still finds a collision in its sockets, beside the epoch in which it was
+// replaced. With a newer one it would take its slots back, without the writes since.
+func TestWokenNodeLeavesACollision(t *testing.T) {
+	l := observerLab(t, func(s *Settings) { s.WakeGuard = true })
+	l.node("b").configEpoch = 1
+	m := l.msg("b", TypePing)
+	m.CurrentEpoch++
+	l.now += 2 * testTimeout
+	l.recv("b", m)
+	if got := l.m.self.configEpoch; got != 1 {
+		t.Errorf("configEpoch %d, want 1", got)
+	}
+}
+
 // Nodes that start with equal epochs end with distinct ones (invariant 5).
 func TestEpochCollisionsSettle(t *testing.T) {
 	w := newWorld(t, 5)

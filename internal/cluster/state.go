@@ -50,6 +50,12 @@ func (m *Machine) reachesMajority() bool {
 	return n >= m.quorum()
 }
 
+// rejoining reports whether self is a primary that was cut off or stood still so recently that
+// it may not have heard of a successor yet.
+func (m *Machine) rejoining() bool {
+	return m.self.isPrimary() && m.minorityTime != 0 && m.since(m.minorityTime) < m.cfg.rejoinDelay()
+}
+
 // evaluate decides whether the cluster serves.
 func (m *Machine) evaluate() {
 	now := m.now.Mono
@@ -100,7 +106,7 @@ func (m *Machine) evaluate() {
 	if state == StateOK && m.unproven {
 		return
 	}
-	if state == StateOK && m.self.isPrimary() && m.minorityTime != 0 && now-m.minorityTime < m.cfg.rejoinDelay() {
+	if state == StateOK && m.rejoining() {
 		return
 	}
 	m.state = state
