@@ -51,7 +51,7 @@ func (s *Server) newObserver() *observe.Observer {
 		Container:   func() (limit, room int64) { return s.container.limit, s.container.room() },
 		Buffers: func() observe.Buffers {
 			total, forReplicas, snapshot := s.repl.Buffered()
-			b := observe.Buffers{Backlog: total - forReplicas, Replicas: forReplicas + snapshot, AOF: s.aof.Buffered()}
+			b := observe.Buffers{Backlog: total - forReplicas, Replicas: forReplicas + snapshot, Ahead: s.repl.Ahead(), AOF: s.aof.Buffered()}
 			if s.bus != nil {
 				_, b.Links = s.bus.LinkMemory()
 			}
@@ -100,6 +100,8 @@ func (s *Server) operatorSpecs() []*command.Spec {
 		},
 		LoadAOF:      func() error { return s.loaded(s.aof.Reload) },
 		ChangeReplID: func() { s.repl.ChangeID() },
+		SyncStop:     s.setStop,
+		SyncGrace:    s.repl.SetPlaceGrace,
 		Fault: func() {
 			syscall.Kill(syscall.Getpid(), syscall.SIGSEGV)
 			select {}

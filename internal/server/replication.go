@@ -27,7 +27,7 @@ func (s *Server) newRepl() {
 	s.repl = repl.New(repl.Options{
 		Engine: s.engine, Log: s.Log.With(journal.Kind("replication")), Settings: s.replSettings, Cluster: c.ClusterEnabled.Get(),
 		Functions: s.functions.Sources, LoadFunction: s.functions.LoadFile, KeyDelay: s.Config.LoadDelay, SaveDelay: s.Config.SaveDelay, ClearFunctions: s.functions.Clear,
-		Dial: s.dialPrimary, UsedMemory: s.heap.Used,
+		Dial: s.dialPrimary, UsedMemory: s.heap.Used, Stop: s.stopProcess,
 		OnRole: func(replica bool) {
 			if s.bus == nil { // in a cluster the bus sets the role, together with the slots
 				v := *s.engine.View()
@@ -123,6 +123,7 @@ func (s *Server) replSettings() repl.Settings {
 		PingPeriod: seconds(c.ReplPingReplicaPeriod.Get()), Timeout: seconds(c.ReplTimeout.Get()),
 		Diskless: c.ReplDisklessSync.Get(), TCPDelay: c.ReplDisableTCPNodelay.Get(),
 		DisklessDelay: seconds(c.ReplDisklessSyncDelay.Get()), DisklessMax: int(c.ReplDisklessSyncMaxReplicas.Get()),
+		RDBChannel: c.ReplRDBChannel.Get(), DualChannel: c.DualChannelReplicationEnabled.Get(), SyncBuffer: c.ReplicaFullSyncBufferLimit.Get(),
 		OutputHard: out.Hard, OutputSoft: out.Soft, OutputSoftTime: seconds(out.SoftSeconds), WriteFloor: c.ReplWriteFloor.Get(),
 		MinReplicas: int(c.MinReplicasToWrite.Get()), SafeReplicas: s.safeReplicas(), AwaitDisks: s.alwaysSynced(), MinReplicasMaxLag: seconds(c.MinReplicasMaxLag.Get()),
 		User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),
@@ -189,7 +190,7 @@ func (c clusterRepl) Link() (up bool, age time.Duration) {
 // replCounters returns the totals of replication for INFO.
 func (s *Server) replCounters() observe.Repl {
 	st := &s.repl.Stats
-	return observe.Repl{Full: st.Full.Load(), PartialOK: st.PartialOK.Load(), PartialErr: st.PartialErr.Load(), BytesIn: st.BytesIn.Load(), BytesOut: st.BytesOut.Load()}
+	return observe.Repl{Full: st.Full.Load(), PartialOK: st.PartialOK.Load(), PartialErr: st.PartialErr.Load(), BytesIn: st.BytesIn.Load(), BytesOut: st.BytesOut.Load(), CutOff: st.CutOff.Load()}
 }
 
 // load loads the node's data from disk and sets its position in the replication stream. It

@@ -39,8 +39,8 @@ var syncWays = []syncWay{
 		wrong: []any{"CONFIG", "SET", "masterauth", "sesame"}, right: []any{"CONFIG", "SET", "masterauth", "open sesame"}},
 	{name: "as a user", peers: []string{"--user", "copier", "on", ">open", "+psync", "+replconf", "+ping"}, users: true,
 		args: []string{"--masteruser", "copier", "--masterauth", "open"}, wrong: []any{"CONFIG", "SET", "masteruser", "nobody"}, right: []any{"CONFIG", "SET", "masteruser", "copier"}},
-	{name: "on two connections, if both can", peers: []string{"--dual-channel-replication-enabled", "yes", "--repl-diskless-sync", "yes"}, of: proc.Valkey.Name},
-	{name: "on two connections, if both can", peers: []string{"--repl-rdb-channel", "yes", "--repl-diskless-sync", "yes"}, of: proc.Redis8.Name},
+	{name: "on two connections", says: "over a second connection|[Rr][Dd][Bb] channel|Dual channel", args: []string{"--dual-channel-replication-enabled", "yes", "--repl-diskless-sync", "yes"}, of: proc.Valkey.Name},
+	{name: "on two connections", says: "over a second connection|[Rr][Dd][Bb] channel|Dual channel", args: []string{"--repl-rdb-channel", "yes", "--repl-diskless-sync", "yes"}, of: proc.Redis8.Name},
 }
 
 // A primary, a replica of another make, and behind that one of the primary's make,

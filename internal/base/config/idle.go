@@ -25,7 +25,6 @@ rdma-port: only the value that means "not used" is taken, for it is not there
 cluster-config-save-behavior: a node that cannot save nodes.conf goes on, and promises nothing meanwhile that a restart would forget
 crash-log-enabled crash-memcheck-enabled use-exit-on-panic watchdog-period: Go's runtime writes the stacks of all goroutines to the log when the process crashes, and on SIGQUIT
 disable-thp: nothing forks, so huge pages cost no latency
-dual-channel-replication-enabled repl-rdb-channel replica-full-sync-buffer-limit: writers are paced during a full sync instead of being buffered at the replica (ARCHITECTURE.md)
 debug-context enable-debug-assert: they are for the tests of Valkey itself
 dynamic-hz: periodic work goes by what is due, not by the number of clients
 enable-module-command: no modules can be loaded, so MODULE LOAD fails in any case

@@ -244,7 +244,7 @@ func (c *Config) directives() []*Directive {
 		d("extended-redis-compatibility", boolean(&c.ExtendedRedisCompatibility, false), idle),
 		d("import-mode", boolean(&c.ImportMode, false), 0),
 		d("rdb-version-check", choice(&c.RDBVersionCheck, VersionStrict, "strict", "relaxed"), 0),
-		d("dual-channel-replication-enabled", boolean(&c.DualChannelReplicationEnabled, false), idle),
+		d("dual-channel-replication-enabled", boolean(&c.DualChannelReplicationEnabled, false), 0),
 		d("commandlog-request-larger-than", integer(&c.CommandlogRequestLargerThan, 1<<20, -1, maxLong), 0),
 		d("commandlog-large-request-max-len", integer(&c.CommandlogLargeRequestMaxLen, 128, 0, maxLong), 0),
 		d("commandlog-reply-larger-than", integer(&c.CommandlogReplyLargerThan, 1<<20, -1, maxLong), 0),
@@ -278,8 +278,8 @@ func (c *Config) directives() []*Directive {
 		d("unixsocketgroup", text(&c.UnixSocketGroup, ""), ro),
 
 		// Redis 8.
-		d("replica-full-sync-buffer-limit", memory(&c.ReplicaFullSyncBufferLimit, 0, 0, maxLong), idle),
-		d("repl-rdb-channel", boolean(&c.ReplRDBChannel, false), Hidden|idle),
+		d("replica-full-sync-buffer-limit", memory(&c.ReplicaFullSyncBufferLimit, 0, 0, maxLong), 0),
+		d("repl-rdb-channel", boolean(&c.ReplRDBChannel, false), Hidden),
 		d("watchdog-period", integer(&c.WatchdogPeriod, 0, 0, maxInt), Hidden|idle),
 
 		// Skein.

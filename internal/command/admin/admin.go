@@ -44,6 +44,11 @@ type Options struct {
 	LoadAOF func() error
 	// ChangeReplID gives the node a new replication id.
 	ChangeReplID func()
+	// SyncStop turns a point on or off at which a full sync stops the process, and reports whether
+	// it knows the name. SyncGrace sets how long a replica may take to ask for the stream behind
+	// its snapshot.
+	SyncStop  func(point string, on bool) bool
+	SyncGrace func(time.Duration)
 	// KillLink closes bus links to or from a node (DEBUG CLUSTERLINK KILL).
 	KillLink func(to, from bool, node string) error
 	// PacketFilter makes the bus drop received messages of one type; -1: none, -2: all.

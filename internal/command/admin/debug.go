@@ -97,6 +97,12 @@ func (a *admin) debug(c *command.Ctx) {
 		a.ChangeReplID()
 		a.Log.Info("Changing replication IDs after receiving change-repl-id")
 		c.OK()
+	case is("repl-pause", 3, 3) && a.SyncStop(strings.ToLower(string(c.Arg(2))), true),
+		is("pause-after-fork", 3, 3) && a.SyncStop("after-fork", atoi(c.Arg(2)) != 0):
+		c.OK()
+	case is("delay-rdb-client-free-seconds", 3, 3):
+		a.SyncGrace(time.Duration(atoi(c.Arg(2))) * time.Second)
+		c.OK()
 	case is("clusterlink", 5, 5) && command.Word(c.Arg(2), "kill"):
 		a.killLink(c)
 	case is("drop-cluster-packet-filter", 3, 3) && a.PacketFilter != nil:
@@ -367,6 +373,8 @@ func debugHelp(c *command.Ctx) {
 		"    Close the bus links to or from a node.",
 		"CRASH-AND-RECOVER [<milliseconds>]",
 		"    Start the process anew without saving anything. RESTART does so after a shutdown.",
+		"DELAY-RDB-CLIENT-FREE-SECONDS <seconds>",
+		"    How long the stream is kept for a replica that has its snapshot by a second connection.",
 		"DIGEST",
 		"    A signature of the whole data set, in hexadecimal.",
 		"DIGEST-VALUE <key> [<key> ...]",
@@ -402,6 +410,9 @@ func debugHelp(c *command.Ctx) {
 		"RELOAD [NOSAVE] [NOFLUSH] [MERGE]",
 		"    Save the data set and load it again. NOSAVE: load the file that exists;",
 		"    NOFLUSH: keep the present keys; MERGE: those of the file win.",
+		"REPL-PAUSE <AFTER-FORK|BEFORE-RDB-CHANNEL|ON-STREAMING-REPL-BUF|CLEAR>",
+		"    Stop the process until SIGCONT at this point of a full sync over two connections.",
+		"    PAUSE-AFTER-FORK <0|1> sets the first of them too.",
 		"REPLICATE <command> [<arg> ...]",
 		"    Send a command to the replicas and the append-only file without running it.",
 		"SDSLEN <key>",

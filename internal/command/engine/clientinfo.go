@@ -51,6 +51,7 @@ func (s *Session) appendFlags(dst []byte) []byte {
 		letter byte
 	}{
 		{st&flagReplica != 0, 'S'},
+		{st&flagSnapshotOnly != 0 && !s.e.Env.Valkey, 'C'},
 		{st&flagMonitor != 0, 'O'},
 		{special&specialPrimary != 0, 'M'},
 		{special&specialSub != 0, 'P'},

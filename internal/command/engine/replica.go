@@ -25,6 +25,10 @@ func (s *Session) BecomeReplica() {
 	s.publishState()
 }
 
+// MarkSnapshotOnly makes CLIENT LIST show that a replica takes only its snapshot here. It is called
+// before BecomeReplica.
+func (s *Session) MarkSnapshotOnly() { s.flags |= flagSnapshotOnly }
+
 // dropReply ends the link of a replica that has asked for an answer. It cannot have one: the
 // feed writes to the connection, and a reply would be read as part of the stream.
 func (s *Session) dropReply() {

@@ -36,6 +36,7 @@ const (
 	flagReplica      // the peer is a replica: the feed owns the connection's output
 	flagRedirect     // CLIENT CAPA redirect
 	flagImportSource // CLIENT IMPORT-SOURCE
+	flagSnapshotOnly // the second connection of a replica
 )
 
 // The special bits take a command off the fast path.

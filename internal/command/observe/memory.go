@@ -114,6 +114,7 @@ func (ob *Observer) memoryStats(c *command.Ctx) {
 	num("fragmentation.bytes", u.rss-u.used)
 	num("go.heap", u.goHeap)
 	num("go.total", u.goTotal)
+	num(c.Env.Say("replica.fullsync.buffer", "replicas.repl.buffer"), u.buffers.Ahead)
 	c.EndMap(m, n)
 }
 

@@ -83,6 +83,7 @@ type Certificate struct {
 // Repl are totals of replication.
 type Repl struct {
 	Full, PartialOK, PartialErr int64
+	CutOff                      int64 // replicas, at their output limit
 	BytesIn, BytesOut           int64
 }
 
@@ -90,7 +91,11 @@ type Repl struct {
 type Buffers struct {
 	Spare                         int64 // part of the backlog that does not count towards maxmemory
 	Backlog, Replicas, AOF, Links int64
+	Ahead                         int64 // the primary's stream, until its snapshot is loaded
 }
+
+// uncounted returns what does not count towards maxmemory.
+func (b Buffers) uncounted() int64 { return b.Replicas + b.Ahead + b.AOF + b.Spare }
 
 // used returns the memory use that clients are shown: what counts towards maxmemory, and
 // the buffers that do not. Those are left out there because evicted keys are written to
@@ -99,7 +104,7 @@ func (ob *Observer) used(b Buffers) int64 {
 	if ob.o.Counted == nil {
 		return ob.o.Heap.Used()
 	}
-	return ob.o.Counted() + b.Replicas + b.AOF + b.Spare
+	return ob.o.Counted() + b.uncounted()
 }
 
 // Observer reports on one node.

@@ -236,11 +236,11 @@ func (ob *Observer) memory(t *text, _ bool) {
 	t.line("rss_overhead_bytes", u.rss-u.held-u.retained)
 	t.format("mem_fragmentation_ratio", "%.2f", ratio(u.rss, u.used))
 	t.line("mem_fragmentation_bytes", u.rss-u.used)
-	t.line("mem_not_counted_for_evict", u.buffers.Replicas+u.buffers.AOF+u.buffers.Spare)
+	t.line("mem_not_counted_for_evict", u.buffers.uncounted())
 	t.line("mem_replication_backlog", u.buffers.Backlog)
-	t.line("mem_total_replication_buffers", u.buffers.Backlog+u.buffers.Replicas)
-	t.line("mem_replicas_repl_buffer", u.buffers.Replicas)
-	t.line("mem_replica_full_sync_buffer", 0) // writers are slowed down instead
+	t.line("mem_total_replication_buffers", u.buffers.Backlog+u.buffers.Replicas+u.buffers.Ahead)
+	t.line("mem_replicas_repl_buffer", u.buffers.Ahead)     // Valkey's name
+	t.line("mem_replica_full_sync_buffer", u.buffers.Ahead) // Redis's
 	t.line("mem_overhead_db_hashtable_rehashing", 0)
 	t.line("mem_clients_slaves", u.clients.replicaBytes)
 	t.line("mem_clients_normal", u.clients.normalBytes)
@@ -366,7 +366,7 @@ func (ob *Observer) stats(t *text, _ bool) {
 	t.line("io_threaded_reads_processed", 0)
 	t.line("io_threaded_writes_processed", 0)
 	t.line("client_query_buffer_limit_disconnections", n.InputCuts)
-	t.line("client_output_buffer_limit_disconnections", n.OutputCuts)
+	t.line("client_output_buffer_limit_disconnections", n.OutputCuts+r.CutOff)
 	t.line("reply_buffer_shrinks", 0)
 	t.line("reply_buffer_expands", 0)
 	ob.cycleLines(t, n.Reads)

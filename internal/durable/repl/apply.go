@@ -201,8 +201,14 @@ func (r *Repl) dropData(s *Settings) {
 	r.e.Store.LockWorld()
 	r.e.SetGate(engine.GateLoading, true)
 	r.log.clear()
-	r.e.FlushLocked(-1, s.LazyFlush)
+	flush, await := func() { r.e.FlushLocked(-1, true) }, func() {}
+	if s.LazyFlush {
+		flush()
+	} else {
+		await = r.e.Store.FreeAside(flush)
+	}
 	r.e.Store.UnlockWorld()
+	await() // clients hear LOADING meanwhile
 	if r.o.ClearFunctions != nil {
 		r.o.ClearFunctions()
 	}

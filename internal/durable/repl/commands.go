@@ -126,10 +126,17 @@ func (r *Repl) startFull(c *command.Ctx, p *peer, psync bool) {
 	}
 	r.mu.Lock()
 	p.psync = psync
-	sized, filter := !p.eof, p.filter
+	sized, filter, side := !p.eof, p.filter, p.isSide
 	r.mu.Unlock()
 	if filter && sized {
 		c.Error("ERR Filtered replica requires EOF capability")
+		return
+	}
+	if side && (sized || filter) {
+		c.Error("ERR An RDB channel requires EOF capability, and takes no filter")
+		return
+	}
+	if psync && r.offerSide(c, p) {
 		return
 	}
 	if sized && r.o.NewSpool == nil {
@@ -137,6 +144,9 @@ func (r *Repl) startFull(c *command.Ctx, p *peer, psync bool) {
 		return
 	}
 	r.Stats.Full.Add(1)
+	if side {
+		p.s.MarkSnapshotOnly()
+	}
 	p.become()
 	if filter {
 		r.sendFiltered(p)
@@ -193,6 +203,10 @@ func (r *Repl) replconf(c *command.Ctx) {
 				p.eof = true
 			case "psync2":
 				p.psync2 = true
+			case redisCapa:
+				p.offers |= redisWay
+			case valkeyCapa:
+				p.offers |= valkeyWay
 			}
 			r.mu.Unlock()
 		case "version":
@@ -216,6 +230,11 @@ func (r *Repl) replconf(c *command.Ctx) {
 			r.mu.Lock()
 			p.rdbOnly = n == 1
 			r.mu.Unlock()
+		case "rdb-channel", "main-ch-client-id", "set-rdb-client-id":
+			if text := p.sideOption(name, value, c.MayBlock); text != "" {
+				c.Error(text)
+				return
+			}
 		case "rdb-filter-only":
 			if text := r.filter(p, string(value)); text != "" {
 				c.Error(text)
@@ -289,6 +308,7 @@ func (r *Repl) replicaof(c *command.Ctx) {
 		r.later(s, "", 0, func() {
 			if r.IsReplica() {
 				r.Promote()
+				r.log.keepFork()
 				r.slog.Info("MASTER MODE enabled (user request from '" + s.Conn().RemoteAddr() + "')")
 			}
 		})

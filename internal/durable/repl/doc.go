@@ -14,7 +14,7 @@
 //
 // Read psync.go, backlog.go, log.go, repl.go, peer.go, transfer.go, follower.go,
 // handshake.go, apply.go, mend.go, then the commands: commands.go, wait.go, failover.go,
-// info.go.
+// info.go. A full sync over two connections is in side.go, sidelink.go and ahead.go.
 //
 // # Goroutines and locks
 //

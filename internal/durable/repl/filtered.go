@@ -2,7 +2,6 @@ package repl
 
 import (
 	"bytes"
-	"strconv"
 
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -27,7 +26,7 @@ func (r *Repl) sendFiltered(p *peer) {
 			if p.rdbOnly {
 				return
 			}
-			r.log.begin(r.o.Settings().BacklogSize)
+			r.log.begin(r.o.Settings().BacklogSize, r.o.Cluster)
 			r.updateLogOn()
 			at = r.SaveInfo()
 			r.log.reselect()
@@ -65,7 +64,7 @@ func (p *peer) sendRest(functions [][]byte, at *rdb.ReplInfo) bool {
 	mark := newID()
 	var b bytes.Buffer
 	if p.psync && at != nil {
-		b.WriteString("+FULLRESYNC " + at.ID + " " + strconv.FormatInt(at.Offset, 10) + "\r\n")
+		b.Write(fullResync(at))
 	}
 	b.WriteString("$EOF:" + mark + "\r\n")
 	w := rdb.NewWriter(&b, rdb.WriterOptions{Checksum: true})

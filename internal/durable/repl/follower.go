@@ -167,11 +167,27 @@ type link struct {
 	once sync.Once
 	down chan struct{} // closed by hangUp
 
+	helpers sync.WaitGroup // goroutines that end with the link
+	aside   atomic.Bool    // a snapshot is due on another connection: only that counts as a sign of life
+
 	session   *engine.Session // during the stream
 	ackWanted bool            // the stream holds GETACK
 	failure   *engine.Failure // the command that ended the stream, if one did
 	told      map[string]bool // skipped commands that were logged
 	life      atomic.Uint64   // of this node's data, as the primary was told
+}
+
+// dial connects to the primary.
+func (f *follower) dial(s *Settings) (*link, error) {
+	ctx, cancel := context.WithTimeout(f.ctx, s.Timeout)
+	defer cancel()
+	conn, err := f.r.o.Dial(ctx, f.host, f.port)
+	if err != nil {
+		return nil, err
+	}
+	l := &link{f: f, r: f.r, conn: conn, down: make(chan struct{})}
+	l.br = bufio.NewReaderSize(heard{l}, streamBuffer)
+	return l, nil
 }
 
 // once makes one link and serves it until it ends. It reports whether the stream was up.
@@ -180,29 +196,28 @@ func (f *follower) once() (wasUp bool) {
 	s := r.o.Settings()
 	f.setState(linkConnecting)
 	addr := net.JoinHostPort(f.host, strconv.Itoa(f.port))
-	ctx, cancel := context.WithTimeout(f.ctx, s.Timeout)
-	conn, err := r.o.Dial(ctx, f.host, f.port)
-	cancel()
+	l, err := f.dial(&s)
 	if err != nil {
 		if f.ctx.Err() == nil {
 			r.slog.Warn("Error condition on socket for SYNC: "+cause(err), "primary", addr)
 		}
 		return false
 	}
-	l := &link{f: f, r: r, conn: conn, down: make(chan struct{})}
-	l.br = bufio.NewReaderSize(heard{l}, streamBuffer)
 	f.lastIO.Set(f.r.clock.Now())
 	f.setState(linkHandshake)
 	unhook := context.AfterFunc(f.ctx, l.hangUp)
 	defer unhook()
-	var pulse sync.WaitGroup
-	pulse.Go(l.pulse)
-	defer pulse.Wait()
+	l.helpers.Go(l.pulse)
+	defer l.helpers.Wait()
 	defer l.hangUp()
 
 	next, err := l.handshake(&s)
 	if err == nil && next != nil {
-		err = l.fullSync(next, &s)
+		if next.way != 0 {
+			err = l.syncBeside(next, &s)
+		} else {
+			err = l.fullSync(next, &s)
+		}
 		f.refused(err)
 	}
 	if err == nil {
@@ -255,7 +270,9 @@ func (h heard) Read(b []byte) (int, error) {
 	n, err := h.l.conn.Read(b)
 	if n > 0 {
 		h.l.r.Stats.BytesIn.Add(int64(n))
-		h.l.f.lastIO.Set(h.l.r.clock.Now())
+		if !h.l.aside.Load() {
+			h.l.f.lastIO.Set(h.l.r.clock.Now())
+		}
 	}
 	return n, err
 }

@@ -19,6 +19,18 @@ const streamBuffer = 64 << 10
 type snapshot struct {
 	id  string // "" after SYNC: the stream has no name
 	off int64
+
+	way    sideWay // not 0: it comes over a second connection, and id and off are told there
+	client string  // the primary's id of this connection, which the other one has to name
+}
+
+// parseCut reads the name of a history and an offset in it. It returns nil if they are none.
+func parseCut(id, offset string) *snapshot {
+	n, err := strconv.ParseInt(offset, 10, 64)
+	if len(id) != 40 || err != nil || n < 0 {
+		return nil
+	}
+	return &snapshot{id: strings.ToLower(id), off: n}
 }
 
 // errRefused ends the handshake after a refusal; the link is tried again.
@@ -39,8 +51,7 @@ func (l *link) line() (string, error) {
 }
 
 // handshake introduces us and asks for the stream. It returns nil if the stream
-// continues, else the full sync that follows. For the order and the answers see the
-// replication protocol, "Handshake, replica side".
+// continues, else the full sync that follows.
 func (l *link) handshake(s *Settings) (*snapshot, error) {
 	if l.send("PING") != nil {
 		return nil, errClosed
@@ -55,47 +66,74 @@ func (l *link) handshake(s *Settings) (*snapshot, error) {
 	}
 	l.r.slog.Info("Master replied to PING, replication can continue...")
 
-	// These are all sent before the first answer is read.
-	type step struct {
-		what string
-		must bool
+	capa := []string{"REPLCONF", "capa", "eof", "capa", "psync2"}
+	if s.RDBChannel {
+		capa = append(capa, "capa", redisCapa)
 	}
-	var steps []step
-	var out []byte
-	add := func(what string, must bool, args ...string) {
-		steps = append(steps, step{what, must})
-		out = resp.AppendCommandStrings(out, args...)
+	if s.DualChannel {
+		capa = append(capa, "capa", valkeyCapa)
 	}
-	if auth := resp.AuthArgs(s.User, s.Password); auth != nil {
-		add("AUTH", true, auth...)
-	}
-	add("REPLCONF listening-port", false, "REPLCONF", "listening-port", strconv.Itoa(s.AnnouncePort))
-	if s.AnnounceIP != "" {
-		add("REPLCONF ip-address", false, "REPLCONF", "ip-address", s.AnnounceIP)
-	}
-	add("REPLCONF capa", false, "REPLCONF", "capa", "eof", "capa", "psync2")
-	add("REPLCONF version", false, "REPLCONF", "version", ourVersion)
+	var node []step
 	if id := l.r.o.NodeID(); id != "" {
-		add("REPLCONF set-cluster-node-id", false, "REPLCONF", "set-cluster-node-id", id)
+		node = append(node, optional("set-cluster-node-id", id))
 	}
-	if err := l.write(out); err != nil {
+	if err := l.introduce(s, step{args: capa}, node...); err != nil {
 		return nil, err
 	}
-	for _, st := range steps {
-		text, err := l.line()
-		if err != nil {
-			return nil, fmt.Errorf("repl: answer to %s: %w", st.what, err)
-		}
-		if text[0] != '-' {
-			continue
-		}
-		if st.must {
-			l.r.slog.Warn("Unable to AUTH to " + l.r.e.Env.Say("MASTER", "PRIMARY") + ": " + printable(text))
-			return nil, errRefused
-		}
-		l.r.slog.Info("(Non critical) Master does not understand " + st.what + ": " + printable(text))
-	}
 	return l.psync()
+}
+
+// step is a command of a handshake.
+type step struct {
+	args []string
+	must bool // an error ends the handshake
+}
+
+func optional(name, value string) step { return step{args: []string{"REPLCONF", name, value}} }
+
+// introduce tells the primary who we are and what we can. All is sent before the first answer is read.
+func (l *link) introduce(s *Settings, capa step, more ...step) error {
+	var steps []step
+	if auth := resp.AuthArgs(s.User, s.Password); auth != nil {
+		steps = append(steps, step{auth, true})
+	}
+	steps = append(steps, optional("listening-port", strconv.Itoa(s.AnnouncePort)))
+	if s.AnnounceIP != "" {
+		steps = append(steps, optional("ip-address", s.AnnounceIP))
+	}
+	steps = append(append(steps, capa, optional("version", ourVersion)), more...)
+	var out []byte
+	for _, st := range steps {
+		out = resp.AppendCommandStrings(out, st.args...)
+	}
+	if err := l.write(out); err != nil {
+		return err
+	}
+	for _, st := range steps {
+		switch text, err := l.line(); {
+		case err != nil:
+			return fmt.Errorf("repl: answer to %s: %w", st.args[0], err)
+		case text[0] != '-':
+		case st.must:
+			l.r.slog.Warn("Unable to " + st.args[0] + " to MASTER: " + printable(text))
+			return errRefused
+		default:
+			l.r.slog.Info("(Non critical) Master does not understand REPLCONF " + st.args[1] + ": " + printable(text))
+		}
+	}
+	return nil
+}
+
+// ask sends a command and returns the first line of its answer.
+func (l *link) ask(args ...string) (string, error) {
+	if err := l.send(args...); err != nil {
+		return "", err
+	}
+	text, err := l.line()
+	if err != nil {
+		return "", fmt.Errorf("repl: answer to %s: %w", args[0], err)
+	}
+	return text, nil
 }
 
 func (l *link) send(args ...string) error {
@@ -114,23 +152,24 @@ func (l *link) psync() (*snapshot, error) {
 	if f.handed {
 		args = append(args, "FAILOVER")
 	}
-	if err := l.send(args...); err != nil {
-		return nil, err
-	}
-	text, err := l.line()
+	text, err := l.ask(args...)
 	if err != nil {
-		return nil, fmt.Errorf("repl: answer to PSYNC: %w", err)
+		return nil, err
 	}
 	word, rest, _ := strings.Cut(text, " ")
 	switch word {
+	case "+RDBCHANNELSYNC":
+		l.r.failoverDone(f)
+		return &snapshot{way: redisWay, client: rest}, nil
+	case "+DUALCHANNELSYNC":
+		l.r.failoverDone(f)
+		return &snapshot{way: valkeyWay}, nil
 	case "+FULLRESYNC":
-		next := &snapshot{}
 		idText, offText, _ := strings.Cut(rest, " ")
-		n, err := strconv.ParseInt(offText, 10, 64)
-		if len(idText) != 40 || err != nil || n < 0 {
+		next := parseCut(idText, offText)
+		if next == nil {
 			return nil, fmt.Errorf("%w: PSYNC answered %q", errRefused, printable(text))
 		}
-		next.id, next.off = strings.ToLower(idText), n
 		l.r.slog.Info(fmt.Sprintf("Full resync from master: %s:%d", next.id, next.off))
 		l.r.failoverDone(f)
 		return next, nil

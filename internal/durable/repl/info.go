@@ -2,6 +2,7 @@ package repl
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -48,6 +49,9 @@ func (r *Repl) Info() string {
 		line("master_sync_in_progress:%d", truth(st.Sync))
 		line("slave_read_repl_offset:%d", max(st.Offset, f.readTo.Load()))
 		line("slave_repl_offset:%d", st.Offset)
+		buffer := r.e.Env.Say("replica_full_sync_buffer", "replicas_repl_buffer")
+		line("%s_size:%d", buffer, r.ahead.now.Load())
+		line("%s_peak:%d", buffer, r.ahead.peak.Load())
 		if st.Sync {
 			left, perc := int64(0), 0.0
 			if st.SyncTotal > 0 {
@@ -76,24 +80,26 @@ func (r *Repl) Info() string {
 	}
 
 	r.mu.Lock()
-	line("connected_slaves:%d", len(r.peers))
+	// Redis leaves sides out, Valkey shows them.
+	peers := slices.DeleteFunc(slices.Clone(r.peers), func(p *peer) bool { return p.isSide && p.way == redisWay })
+	line("connected_slaves:%d", len(peers))
 	if s.MinReplicas > 0 && s.MinReplicasMaxLag > 0 {
 		line("min_slaves_good_slaves:%d", r.goodReplica)
 	}
-	kind := ""
-	if r.e.Env.Valkey {
-		kind = ",type=replica"
-	}
-	for i, p := range r.peers {
+	for i, p := range peers {
+		kind := ""
+		if r.e.Env.Valkey {
+			kind = ",type=" + p.kindLocked()
+		}
 		ip, port := p.addrLocked()
 		lag := int64(0)
 		if p.state == peerOnline {
 			lag = max(int64(now.Sub(p.ackAt.Time())/time.Second), 0)
 		}
-		line("slave%d:ip=%s,port=%d,state=%s,offset=%d,lag=%d%s", i, ip, port, p.state, p.ackOff.Load(), lag, kind)
+		line("slave%d:ip=%s,port=%d,state=%s,offset=%d,lag=%d%s", i, ip, port, p.stateLocked(), p.ackOff.Load(), lag, kind)
 	}
 	if r.e.Env.Valkey {
-		line("replicas_waiting_psync:0") // between the two connections of a full sync; here it has one
+		line("replicas_waiting_psync:%d", len(r.places))
 	}
 	line("master_failover_state:%s", r.failover.phase)
 	r.mu.Unlock()
@@ -117,4 +123,31 @@ func (r *Repl) Info() string {
 	line("repl_backlog_first_byte_offset:%d", first)
 	line("repl_backlog_histlen:%d", length)
 	return b.String()
+}
+
+// stateLocked returns a replica's state as INFO shows it. The caller holds r.mu.
+func (p *peer) stateLocked() string {
+	switch p.state {
+	case peerWaitSide, peerWaitStart, peerWaitEnd:
+		return "wait_bgsave"
+	case peerSendBulk:
+		return "send_bulk"
+	case peerBeside:
+		if p.way == valkeyWay {
+			return "bg_transfer"
+		}
+		return "send_bulk_and_stream"
+	}
+	return "online"
+}
+
+// kindLocked returns what Valkey calls the type of a replica's connection. The caller holds r.mu.
+func (p *peer) kindLocked() string {
+	switch {
+	case p.isSide:
+		return "rdb-channel"
+	case p.state == peerBeside:
+		return "main-channel"
+	}
+	return "replica"
 }

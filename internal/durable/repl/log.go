@@ -26,6 +26,7 @@ type Log struct {
 	off       int64 // bytes of the history so far
 	db        int   // selected at the end of the stream, -1: none, the next command needs a SELECT
 	forkDB    int   // selected when this history forked from id2
+	forkKept  bool  // it does not go back to id2: see follow
 	back      Backlog
 	following bool
 	whole     bool // the data set is the one that id and off name
@@ -191,6 +192,13 @@ func (l *Log) where(r *reader) (pos, lag int64) {
 	return r.cur.pos, l.off - r.cur.pos
 }
 
+// fate reports whether the bytes that r needs are gone, and whether that is for the limit.
+func (l *Log) fate(r *reader) (lost, over bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return r.lost, r.over
+}
+
 // History returns what Decide needs.
 func (l *Log) History() History {
 	l.mu.Lock()
@@ -225,13 +233,16 @@ func (l *Log) Offset() int64 {
 }
 
 // begin makes sure that there is a backlog. A new backlog starts a new history, since
-// earlier changes had no place in one. The caller holds the world lock.
-func (l *Log) begin(size int64) {
+// earlier changes had no place in one. In a cluster it does not start at 0, which there means a
+// replica without data. The caller holds the world lock.
+func (l *Log) begin(size int64, cluster bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.back.Active() {
 		l.id, l.id2, l.second, l.db = newID(), noID, -1, -1
-		l.off++ // no offset stands for two states
+		if cluster || l.off > 0 {
+			l.off++ // no offset stands for two states
+		}
 		l.back.Start(l.off, size)
 	}
 }
@@ -256,7 +267,7 @@ func (l *Log) fork(size int64) {
 	} else {
 		l.id2, l.second = noID, -1
 	}
-	l.id = newID()
+	l.id, l.forkKept = newID(), false
 	if l.db >= 0 {
 		l.forkDB = l.db
 	}
@@ -267,13 +278,20 @@ func (l *Log) fork(size int64) {
 	l.following, l.whole, l.synced = false, true, true
 }
 
+// keepFork makes the last fork final. REPLICAOF NO ONE and back is how operators ask for a full sync.
+func (l *Log) keepFork() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.forkKept = true
+}
+
 // follow makes this the log of a replica, which records no effects of its own commands. A
 // history that was forked but has had no change since is still the old one, which the new
 // primary may know. This is so for a primary that restarts after it was replaced.
 func (l *Log) follow(size int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.id2 != noID && l.second == l.off+1 && l.whole && len(l.readers) == 0 {
+	if l.id2 != noID && l.second == l.off+1 && l.whole && len(l.readers) == 0 && !l.forkKept {
 		l.id, l.id2, l.second = l.id2, noID, -1
 		if l.db < 0 { // the primary continues with this one
 			l.db = l.forkDB

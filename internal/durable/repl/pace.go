@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -245,14 +246,17 @@ func (p *peer) rateFor(s *Settings, now time.Time) float64 {
 	if soft > 0 && (hard <= 0 || s.OutputSoftTime < leastTime) {
 		hard = soft // no time to get below the soft limit afterwards
 	}
-	heard := p.sentAt.Time()
-	elapsed := now.Sub(p.cutAt)
+	via := cmp.Or(p.other, p) // the connection of its snapshot
+	heard := via.sentAt.Time()
+	elapsed := now.Sub(via.cutAt)
 	var left time.Duration
-	if p.loading { // loading probably takes half as long as receiving did
-		heard = p.ackAt.Time()
-		left = p.onlineAt.Sub(p.cutAt)*3/2 - elapsed
+	if via.loading { // loading probably takes half as long as receiving did
+		if at := p.ackAt.Time(); via == p || at.After(heard) {
+			heard = at
+		}
+		left = via.onlineAt.Sub(via.cutAt)*3/2 - elapsed
 	} else {
-		done := p.part()
+		done := via.part()
 		send := time.Duration(float64(elapsed) * (1 - done) / max(done, 0.01))
 		left = send + (send+elapsed)/2
 		if p.chunks == nil && p.state == peerWaitEnd {

@@ -19,22 +19,13 @@ type peerState uint8
 
 const (
 	peerNone      peerState = iota // has sent REPLCONF, not yet PSYNC
+	peerWaitSide                   // waits for its second connection, and for the cut of that
 	peerWaitStart                  // waits for a snapshot to begin
 	peerWaitEnd                    // the snapshot that it will get is being made
 	peerSendBulk                   // a finished snapshot is sent to it
+	peerBeside                     // gets the stream, and its snapshot on the side
 	peerOnline
 )
-
-// String returns the state as INFO shows it.
-func (s peerState) String() string {
-	switch s {
-	case peerWaitStart, peerWaitEnd:
-		return "wait_bgsave"
-	case peerSendBulk:
-		return "send_bulk"
-	}
-	return "online"
-}
 
 // peer is a replica of ours, from its first REPLCONF on. Once there is something to send,
 // one goroutine, its feed, owns the output.
@@ -77,6 +68,13 @@ type peer struct {
 	bulk          int64 // size of its snapshot, once that is known
 	drain         flow  // how fast it takes the stream
 
+	// A full sync over two connections (side.go), under r.mu too.
+	offers sideWay // what it can
+	way    sideWay // what it does; 0: it has one connection
+	isSide bool
+	other  *peer // the side of a main connection, and the other way round
+	sideID int64 // the session that it has named as its side
+
 	bulkSent atomic.Int64
 }
 
@@ -100,15 +98,32 @@ func (p *peer) Closed() { p.close() }
 
 // close ends the link. Any goroutine may call it.
 func (p *peer) close() {
+	var orphan *peer
 	p.endOnce.Do(func() {
 		close(p.gone)
 		p.conn.Close()
-		p.r.remove(p)
+		orphan = p.r.remove(p)
 	})
+	if orphan != nil {
+		orphan.close()
+	}
 }
 
-func (r *Repl) remove(p *peer) {
+// ended reports whether close was called.
+func (p *peer) ended() bool {
+	select {
+	case <-p.gone:
+		return true
+	default:
+		return false
+	}
+}
+
+// remove forgets p, and returns the connection that has to end with it, if any.
+func (r *Repl) remove(p *peer) (orphan *peer) {
 	r.mu.Lock()
+	orphan = p.orphanLocked()
+	side := p.isSide
 	if p.reader != nil && p.fed {
 		r.log.forsake(p.reader)
 	} else if p.reader != nil {
@@ -124,10 +139,11 @@ func (r *Repl) remove(p *peer) {
 		}
 	}
 	r.mu.Unlock()
-	if i >= 0 {
+	if i >= 0 && !side {
 		p.lost()
 		r.slog.Info("Connection with replica " + p.name() + " lost.")
 	}
+	return orphan
 }
 
 // Replicas returns the number of attached replicas. It takes no lock.
@@ -193,7 +209,11 @@ func (p *peer) serveContinue(rd *reader, h *History) {
 		hello = "+CONTINUE " + h.ID + "\r\n"
 	}
 	p.ackAt.Set(now)
-	p.ackOff.Store(rd.cur.Pos())
+	if p.joinSideLocked() {
+		p.state = peerBeside
+	} else {
+		p.ackOff.Store(rd.cur.Pos())
+	}
 	ok := r.addLocked(p)
 	if ok {
 		r.wg.Go(func() {
@@ -218,10 +238,10 @@ func (p *peer) cameOnline() {
 	p.r.countGood(&s, p.r.clock.Now())
 }
 
-// addLocked adds p to the replicas. It returns false if this node is stopping. The caller
-// holds r.mu.
+// addLocked adds p to the replicas. It returns false if its link has ended, or if this node is
+// stopping. The caller holds r.mu.
 func (r *Repl) addLocked(p *peer) bool {
-	if r.closed {
+	if r.closed || p.ended() {
 		return false
 	}
 	r.peers = append(r.peers, p)
@@ -262,10 +282,8 @@ func (p *peer) feed(rd *reader) {
 		} else if p.write(b) != nil {
 			return
 		}
-		select {
-		case <-p.gone:
+		if p.ended() {
 			return
-		default:
 		}
 	}
 }
@@ -279,10 +297,16 @@ func (p *peer) ack(off, fack int64) {
 		p.fackOff.Store(fack)
 	}
 	p.ackAt.Set(p.r.clock.Now())
-	if off > 0 {
-		p.r.mu.Lock()
-		p.loading = false
-		p.r.mu.Unlock()
+	p.r.mu.Lock()
+	loaded := p.state == peerBeside
+	if loaded {
+		p.state = peerOnline
+	}
+	p.loading = p.loading && off <= 0
+	p.r.mu.Unlock()
+	if loaded {
+		p.cameOnline()
+		p.r.slog.Info("Synchronization with replica " + p.name() + " succeeded")
 	}
 	select {
 	case p.acked <- struct{}{}:
@@ -302,8 +326,8 @@ var (
 // are silent or too slow.
 func (r *Repl) tickPeers(s *Settings, now time.Time) {
 	primary := !r.IsReplica()
-	var drop []*peer
 	r.mu.Lock()
+	drop := r.tickPlacesLocked(now)
 	switch {
 	case !primary || len(r.peers) == 0:
 		r.lastPing = now // the first ping is due one period after the first replica came
@@ -313,6 +337,11 @@ func (r *Repl) tickPeers(s *Settings, now time.Time) {
 	}
 	for _, p := range r.peers {
 		switch p.state {
+		case peerWaitSide:
+			if (p.other == nil || p.other.state == peerNone) && now.Sub(p.asked) > s.Timeout {
+				drop = append(drop, p)
+				r.slog.Warn("Disconnecting timedout replica (no connection for its snapshot): " + p.nameLocked())
+			}
 		case peerWaitStart, peerWaitEnd:
 			if (p.state == peerWaitStart || p.chunks == nil) && now.Sub(p.nudged) >= time.Second {
 				p.nudged = now
@@ -339,10 +368,13 @@ func (r *Repl) tickPeers(s *Settings, now time.Time) {
 				continue
 			}
 		}
-		if p.reader == nil || s.OutputHard|s.OutputSoft == 0 {
+		if s.OutputHard|s.OutputSoft == 0 {
 			continue
 		}
-		_, lag := r.log.where(p.reader)
+		var lag int64
+		if p.reader != nil {
+			_, lag = r.log.where(p.reader)
+		}
 		if p.chunks != nil && len(p.chunks) == cap(p.chunks) {
 			lag += r.heldLocked() // the walk waits for this one
 		}

@@ -29,6 +29,10 @@ type Settings struct {
 	TCPDelay      bool          // repl-disable-tcp-nodelay
 	DisklessMax   int           // repl-diskless-sync-max-replicas, 0: no effect
 
+	RDBChannel  bool  // repl-rdb-channel
+	DualChannel bool  // dual-channel-replication-enabled
+	SyncBuffer  int64 // replica-full-sync-buffer-limit; 0: OutputHard
+
 	OutputHard, OutputSoft int64 // client-output-buffer-limit replica
 	OutputSoftTime         time.Duration
 	WriteFloor             int64 // repl-write-floor: writers are never slowed below so many bytes a second; 0: never slowed
@@ -141,6 +145,9 @@ type Options struct {
 	// It may wait, to limit how much the append-only file holds back. May be nil.
 	Applied func()
 
+	// Stop stops the process at a StopPoint, and returns when it goes on. May be nil if none is set.
+	Stop func()
+
 	UsedMemory func() int64 // recorded in a snapshot; may be nil
 }
 
@@ -148,11 +155,13 @@ type Options struct {
 type Stats struct {
 	Full, PartialOK, PartialErr atomic.Int64
 	BytesIn, BytesOut           atomic.Int64 // from the primary, to replicas
+	CutOff                      atomic.Int64 // replicas, at their output limit
 }
 
 // Reset zeroes the counters.
 func (s *Stats) Reset() {
 	s.Full.Store(0)
+	s.CutOff.Store(0)
 	s.BytesIn.Store(0)
 	s.BytesOut.Store(0)
 	s.PartialOK.Store(0)
@@ -174,6 +183,8 @@ type Repl struct {
 	retry time.Duration // retryEvery, or less in tests
 	Stats Stats
 	pace  pacer
+	ahead aheadBytes
+	stops stops
 
 	ctx  context.Context
 	stop context.CancelFunc
@@ -189,6 +200,7 @@ type Repl struct {
 	closed      bool
 	peers       []*peer // from PSYNC on, in order of arrival
 	npeers      atomic.Int32
+	places      map[int64]keptPlace // by the id of the side's session
 	waits       map[*wait]struct{}
 	syncing     bool          // the goroutine that makes snapshots runs
 	syncKick    chan struct{} // bound 1: something has changed for that goroutine
@@ -215,7 +227,7 @@ func New(o Options) *Repl {
 	if o.NodeID == nil {
 		o.NodeID = func() string { return "" }
 	}
-	r := &Repl{o: o, e: o.Engine, slog: o.Log, clock: o.Engine.Nodes, log: newLog(), waits: map[*wait]struct{}{},
+	r := &Repl{o: o, e: o.Engine, slog: o.Log, clock: o.Engine.Nodes, log: newLog(), waits: map[*wait]struct{}{}, places: map[int64]keptPlace{},
 		syncKick: make(chan struct{}, 1), noPeers: o.Engine.Nodes.Now(), retry: retryEvery, born: o.Engine.Nodes.Now()}
 	r.safe.init()
 	r.ctx, r.stop = context.WithCancel(context.Background())
@@ -701,6 +713,9 @@ func (r *Repl) Buffered() (total, forReplicas, snapshot int64) {
 	return total, max(total-l.back.size, 0), snapshot
 }
 
+// Ahead returns the memory in which a replica keeps the stream until its snapshot is loaded.
+func (r *Repl) Ahead() int64 { return r.ahead.now.Load() }
+
 // Receiving reports whether a full sync is arriving in a file while the old data is served.
 func (r *Repl) Receiving() bool {
 	f := r.follower.Load()
@@ -733,7 +748,7 @@ func (r *Repl) tickBacklog(s *Settings, now time.Time) {
 	idle := func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		return len(r.peers) == 0 && now.Sub(r.noPeers) >= s.BacklogTTL && !r.log.tailed()
+		return len(r.peers)+len(r.places) == 0 && now.Sub(r.noPeers) >= s.BacklogTTL && !r.log.tailed()
 	}
 	if !idle() {
 		return

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -208,7 +209,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 		if snap, err = r.e.Store.BeginSnapshot(c); err != nil {
 			return
 		}
-		r.log.begin(s.BacklogSize)
+		r.log.begin(s.BacklogSize, r.o.Cluster)
 		r.updateLogOn()
 		at = r.SaveInfo()
 		r.log.reselect()
@@ -241,9 +242,14 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 			p.sentAt.Set(p.cutAt)
 			p.ackOff.Store(at.Offset)
 			r.log.mu.Lock()
-			p.reader = r.log.attach(at.Offset)
+			rd := r.log.attach(at.Offset)
 			r.log.mu.Unlock()
-			if p.eof && (s.Diskless || r.o.NewSpool == nil) {
+			if p.isSide {
+				p.cutLocked(rd)
+			} else {
+				p.reader = rd
+			}
+			if p.eof && (p.isSide || s.Diskless || r.o.NewSpool == nil) {
 				p.chunks = make(chan *piece, chunkQueue)
 				t.eof = append(t.eof, p)
 			} else {
@@ -284,10 +290,16 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 	target := "replicas sockets"
 	if len(t.sized) > 0 {
 		target = "disk"
+	} else if slices.ContainsFunc(t.eof, func(p *peer) bool { return p.isSide }) {
+		target += " (rdb-channel)"
 	}
 	r.slog.Info("Starting BGSAVE for SYNC with target: " + target)
 	r.slog.Info("Background RDB transfer started by pid " + strconv.Itoa(os.Getpid()))
-	for _, p := range append(append([]*peer{}, t.eof...), t.sized...) {
+	for _, p := range slices.Concat(t.eof, t.sized) {
+		if p.isSide {
+			r.wg.Go(func() { t.serveSide(p, at) })
+			continue
+		}
 		rd := p.takeReader()
 		if rd == nil {
 			continue // disconnected already
@@ -309,16 +321,13 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 	if err != nil {
 		if errors.Is(err, errNoReplica) {
 			r.slog.Warn("Diskless rdb transfer, last replica dropped, killing fork child.")
-		} else {
-			r.slog.Warn("Background RDB transfer failed", "err", err)
 		}
+		r.slog.Warn(r.e.Env.Say("Background transfer error", "Background RDB transfer error"), "err", err)
 		return nil
 	}
 	up := 0
 	for _, p := range t.eof {
-		select {
-		case <-p.gone:
-		default:
+		if !p.ended() {
 			up++
 		}
 	}
@@ -380,9 +389,7 @@ func (r *Repl) refuseWaiting() {
 func (t *transfer) abandoned() bool {
 	for _, list := range [][]*peer{t.eof, t.sized} {
 		for _, p := range list {
-			select {
-			case <-p.gone:
-			default:
+			if !p.ended() {
 				return false
 			}
 		}
@@ -418,11 +425,9 @@ func (t *transfer) Write(b []byte) (n int, err error) {
 		b = b[size:]
 		alive := t.spool != nil && !t.abandoned()
 		for _, p := range t.eof {
-			select {
-			case <-p.gone:
+			if p.ended() {
 				t.drop(chunk)
 				continue
-			default:
 			}
 			select {
 			case p.chunks <- chunk:
@@ -444,12 +449,12 @@ func (t *transfer) Write(b []byte) (n int, err error) {
 
 // serve is the feed of one replica: it sends the snapshot, then the stream.
 func (t *transfer) serve(p *peer, rd *reader, at *rdb.ReplInfo) {
-	if p.psync && p.write([]byte("+FULLRESYNC "+at.ID+" "+strconv.FormatInt(at.Offset, 10)+"\r\n")) != nil {
+	if p.psync && p.write(fullResync(at)) != nil {
 		return
 	}
 	var ok bool
 	if p.chunks != nil {
-		ok = t.sendEOF(p)
+		ok = t.sendChunks(p) && p.write([]byte(t.mark)) == nil
 	} else {
 		ok = t.sendSized(p)
 	}
@@ -473,6 +478,10 @@ func (t *transfer) serve(p *peer, rd *reader, at *rdb.ReplInfo) {
 	p.feed(rd)
 }
 
+func fullResync(at *rdb.ReplInfo) []byte {
+	return fmt.Appendf(nil, "+FULLRESYNC %s %d\r\n", at.ID, at.Offset)
+}
+
 func (p *peer) online() {
 	now := p.r.clock.Now()
 	p.ackAt.Set(now)
@@ -490,7 +499,8 @@ func (p *peer) write(b []byte) error {
 	return err
 }
 
-func (t *transfer) sendEOF(p *peer) bool {
+// sendChunks sends the file while it is made, up to the mark at its end.
+func (t *transfer) sendChunks(p *peer) bool {
 	select { // an ACK from before the mark does not count
 	case <-p.acked:
 	default:
@@ -506,7 +516,7 @@ func (t *transfer) sendEOF(p *peer) bool {
 		}
 	}
 	<-t.done
-	return t.err == nil && p.write([]byte(t.mark)) == nil
+	return t.err == nil
 }
 
 func (t *transfer) sendSized(p *peer) bool {

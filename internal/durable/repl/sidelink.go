@@ -1,0 +1,137 @@
+package repl
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// syncBeside is a full sync whose snapshot comes over a second connection (see side.go). When it
+// returns without an error, l.br begins with the stream that has come meanwhile.
+func (l *link) syncBeside(call *snapshot, s *Settings) error {
+	r := l.r
+	r.reach(StopBeforeSide)
+	side, err := l.f.dial(s)
+	if err != nil {
+		return fmt.Errorf("repl: the connection for the snapshot: %w", err)
+	}
+	defer side.hangUp()
+	l.aside.Store(true)
+	limit := cmp.Or(s.SyncBuffer, s.OutputHard)
+	ahead := newReadAhead(l.br, limit, &r.ahead, func() {
+		r.slog.Info(fmt.Sprintf(r.e.Env.Say("Replication buffer limit has been reached (%d bytes): the primary keeps the rest",
+			"Replication buffer limit reached (%d bytes), stopping buffering"), limit))
+	})
+	var loaded atomic.Bool
+	l.helpers.Go(func() {
+		<-l.down
+		side.hangUp()
+		switch kept := ahead.drop(); {
+		case kept && loaded.Load():
+			r.slog.Warn("Master client was freed while streaming the replication buffer into the db")
+		case l.f.ctx.Err() == nil && r.e.Gate(engine.GateLoading):
+			r.slog.Warn("Aborting rdb channel sync while loading the RDB. After loading RDB, replica will try psync with master, if the RDB is whole.")
+		}
+	})
+
+	next, err := side.askSnapshot(call, s)
+	if err != nil {
+		return err
+	}
+	r.reach(StopAfterCut)
+	joined := make(chan error, 1)
+	l.helpers.Go(func() {
+		var err error
+		if call.way == valkeyWay {
+			err = l.askRest(next)
+		}
+		joined <- err
+		if err != nil || ahead.fill() != nil && !loaded.Load() {
+			l.hangUp()
+		}
+	})
+	if err := side.fullSync(next, s); err != nil {
+		return err
+	}
+	late := len(joined) == 0
+	if err := <-joined; err != nil {
+		return err
+	}
+	if late && call.way == valkeyWay {
+		r.slog.Info("Dual channel replication: Psync established after rdb load")
+	}
+	select {
+	case <-l.down:
+		return fmt.Errorf("repl: the stream was cut while its snapshot was loaded: %w", errClosed)
+	default:
+	}
+	loaded.Store(true)
+	l.f.lastIO.Set(r.clock.Now())
+	l.aside.Store(false)
+	l.br = bufio.NewReaderSize(&replay{l: l, ahead: ahead}, streamBuffer)
+	return nil
+}
+
+// replay reads a stream that begins with what was kept of it.
+type replay struct {
+	l     *link
+	ahead *readAhead
+	begun bool
+}
+
+func (p *replay) Read(b []byte) (int, error) {
+	if r := p.l.r; !p.begun {
+		p.begun = true
+		r.slog.Info("MASTER <-> REPLICA sync: Starting to stream replication buffer into the db", "bytes", r.ahead.now.Load())
+		r.reach(StopBeforeReplay)
+	}
+	return p.ahead.Read(b)
+}
+
+// askSnapshot is the handshake of a side. It returns when the primary has made its cut.
+func (l *link) askSnapshot(call *snapshot, s *Settings) (*snapshot, error) {
+	role := []string{"REPLCONF", "capa", "eof", "rdb-only", "1", "rdb-channel", "1"}
+	ask := []string{"SYNC"}
+	if call.way == redisWay {
+		role, ask = append(role, "main-ch-client-id", call.client), []string{"PSYNC", "?", "-1"}
+	}
+	if err := l.introduce(s, step{role, true}); err != nil {
+		return nil, err
+	}
+	text, err := l.ask(ask...)
+	if err != nil {
+		return nil, err
+	}
+	var next *snapshot
+	switch w := strings.Fields(text); {
+	case len(w) == 3 && w[0] == "+FULLRESYNC" && call.way == redisWay:
+		next = parseCut(w[1], w[2])
+	case len(w) == 4 && strings.HasPrefix(w[0], endOff) && call.way == valkeyWay:
+		if next = parseCut(w[1], w[0][len(endOff):]); next != nil {
+			next.client = w[3]
+		}
+	}
+	if next == nil {
+		return nil, fmt.Errorf("%w: %s for the snapshot answered %q", errRefused, ask[0], printable(text))
+	}
+	l.r.slog.Info(fmt.Sprintf("Full resync from master: %s:%d, over a second connection", next.id, next.off))
+	return next, nil
+}
+
+// askRest asks for the stream behind a snapshot, in Valkey's way.
+func (l *link) askRest(next *snapshot) error {
+	// If the primary has given the place up, its backlog may still do.
+	if _, err := l.ask("REPLCONF", "set-rdb-client-id", next.client); err != nil {
+		return err
+	}
+	text, err := l.ask("PSYNC", next.id, strconv.FormatInt(next.off+1, 10))
+	if err == nil && !strings.EqualFold(text, "+CONTINUE "+next.id) {
+		err = fmt.Errorf("%w: PSYNC behind the snapshot answered %q", errRefused, printable(text))
+	}
+	return err
+}
