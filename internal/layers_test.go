@@ -15,7 +15,7 @@ import (
 // wings are the folders of internal, lowest first, with what is in them: no arrow leads
 // from one to a later one. A wing may be a package itself.
 const wings = `
-	base: resp bitvec glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib
+	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib
 	data: mem ds store rdb
 	command: engine datatypes function acl admin observe
 	durable: insync persist aof repl
@@ -39,6 +39,7 @@ func room(path string) string {
 const layers = `
 	# bytes, texts and memory; they know no other package
 	bitvec:
+	lzf:
 	glob:
 	hashslot:
 	resp:
@@ -61,9 +62,9 @@ const layers = `
 	sim: cluster insync
 
 	# data
-	ds: mem
+	ds: lzf mem
 	store: ds hashslot mem
-	rdb: ds hashslot mem store turns
+	rdb: ds hashslot lzf mem store turns
 
 	# commands
 	command: glob hashslot rdb resp store

@@ -47,7 +47,6 @@ const EventMiss = "keymiss"
 // Limits are the settings that handlers of data types obey.
 type Limits struct {
 	rdb.Limits                   // when a collection is packed
-	ListCompress             int // list-compress-depth, accepted without effect
 	HLLSparse                int // hll-sparse-max-bytes
 	StreamBytes              int // stream-node-max-bytes, 0: no limit
 	StreamEntries            int // stream-node-max-entries, 0: no limit

@@ -231,8 +231,15 @@ func (a *admin) object(c *command.Ctx) {
 			o.Slot(), o.Encoding(), len(rdb.AppendBody(nil, o, a.Config.RDBCompression.Get())), o.Access(), o.IdleSeconds(c.Second()))
 		if o.Encoding() == store.Quicklist {
 			q := ds.OpenQuicklist(o.Arena(), o.Bytes())
-			text += fmt.Sprintf(" ql_nodes:%d ql_avg_node:%.2f ql_listpack_max:%d ql_compressed:0 ql_uncompressed_size:%d",
-				q.NodeCount(), float64(q.Len())/float64(q.NodeCount()), c.Env.Limits().ListSize, q.MemUsed())
+			compressed, size := 0, 0
+			if q.Compressed() {
+				compressed = 1
+			}
+			for data := range q.Nodes {
+				size += len(data)
+			}
+			text += fmt.Sprintf(" ql_nodes:%d ql_avg_node:%.2f ql_listpack_max:%d ql_compressed:%d ql_uncompressed_size:%d",
+				q.NodeCount(), float64(q.Len())/float64(q.NodeCount()), c.Env.Limits().ListSize, compressed, size)
 		}
 		c.Simple(text)
 	})

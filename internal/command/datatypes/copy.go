@@ -45,6 +45,7 @@ func copyValue(c *command.Ctx, src *store.Obj, db *store.DB, key []byte, dst *st
 			} else {
 				q.AppendPacked(data, fill)
 			}
+			q.Compress(c.Env.Limits().ListCompress)
 			return true
 		})
 	case store.Skiplist:

@@ -137,6 +137,7 @@ func listPushAll(c *command.Ctx, head, onlyOld bool) {
 	for _, e := range c.Argv[2:] {
 		listPush(o, head, e, fill)
 	}
+	listCompress(c, o)
 	c.Changed(1, pushEvent(head))
 	c.Dirty += int64(len(c.Argv) - 3)
 	c.Int(int64(listLen(o)))
@@ -173,6 +174,7 @@ func listSettle(c *command.Ctx, i int, o *store.Obj) {
 		return
 	}
 	listShrink(o, c.Env.Limits().ListSize)
+	listCompress(c, o)
 }
 
 // listReplyPopped replies with n elements from an end, in the order in which pops would
@@ -377,6 +379,7 @@ func lset(c *command.Ctx) {
 	l := listAt(o, i, false)
 	l.replace(c.Argv[3], fill)
 	listShrink(o, fill)
+	listCompress(c, o)
 	c.Changed(1, "lset")
 	c.OK()
 }
@@ -412,6 +415,7 @@ func linsert(c *command.Ctx) {
 		}
 	}
 	l.insert(after, c.Argv[4], fill)
+	listCompress(c, o)
 	c.Changed(1, "linsert")
 	c.Int(int64(listLen(o)))
 }

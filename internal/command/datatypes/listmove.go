@@ -102,6 +102,7 @@ func listMoveFrom(c *command.Ctx, src *store.Obj, from, to bool) bool {
 	}
 	listReserve(dst, fill, n, 1)
 	listPush(dst, to, elem, fill)
+	listCompress(c, dst)
 	c.Notify(2, pushEvent(to))
 	listPopped(c, 1, src, from, 1)
 	return true

@@ -69,6 +69,13 @@ func listShrink(o *store.Obj, fill int) {
 	ds.OpenQuicklist(o.Arena(), hdr[:]).Free()
 }
 
+// listCompress follows list-compress-depth after a change.
+func listCompress(c *command.Ctx, o *store.Obj) {
+	if depth := c.Env.Limits().ListCompress; depth > 0 && o.Encoding() == store.Quicklist {
+		ds.OpenQuicklist(o.Arena(), o.Bytes()).Compress(depth)
+	}
+}
+
 // listPush adds an element at an end. listReserve must have made room.
 func listPush(o *store.Obj, head bool, elem []byte, fill int) {
 	switch {

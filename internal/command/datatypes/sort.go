@@ -464,6 +464,7 @@ func sortStore(c *command.Ctx, items []sortItem, opt *sortOptions) {
 	}
 	enc, v := store.Listpack, lp.B
 	if big {
+		q.Compress(c.Env.Limits().ListCompress)
 		enc, v = store.Quicklist, hdr[:]
 	}
 	if exists {

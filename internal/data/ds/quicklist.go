@@ -11,16 +11,16 @@ import (
 // of neighbouring elements ("packed") or one oversized element ("plain"). Its
 // header lies in the key's record, little endian:
 //
-//	| head u64 | tail u64 | count u64 | nodes u32 | fill i32 |
-//	0          8          16          24          28         32
+//	| head u64 | tail u64 | count u64 | nodes u32 | fill i32 | resting u32 |
+//	0          8          16          24          28         32            36
 //
 // head and tail are refs of nodes, count is the number of elements, fill the node limit
-// of the last insertion. A node is one allocation:
+// of the last insertion; for resting see quicklist_lzf.go. A node is one allocation:
 //
 //	| prev u48 | lead u16 | next u64 | used u32 | count u32 | lead bytes | data, used bytes | slack |
 //	0          6          8          16         20          24
 //
-// The top bit of count marks a plain node. A node that grows gets slack, so that pushing
+// The top three bits of count are flags. A node that grows gets slack, so that pushing
 // costs amortised O(1); it loses the slack when the next node is begun. At the ends of a
 // long list a new node has the size of its neighbour from the start. The lead is slack before the
 // data: a push or pop at the front moves only the listpack's header.
@@ -33,16 +33,20 @@ import (
 // deletions do not copy each time.
 const (
 	// QuicklistHeader is the size of a quicklist's header.
-	QuicklistHeader = 32
+	QuicklistHeader = 36
 
 	qlNodeHeader = 24
-	qlPlain      = 1 << 31
 	qlMaxLead    = 1<<16 - 1
+
+	qlFlags      = 23 // the byte of a node that has them
+	qlPlain      = 0x80
+	qlCompressed = 0x40
+	qlRests      = 0x20
 
 	// The most bytes of a node whose limit is a number of elements, and the most elements
 	// of any node. Source: list-max-listpack-size.
 	qlSafetyBytes = 8192
-	qlMaxCount    = 1<<31 - 1
+	qlMaxCount    = 1<<29 - 1
 
 	qlLong = 16 // nodes from which on a new one is expected to be filled
 )
@@ -108,17 +112,17 @@ func (n qlNode) setPrev(r mem.Ref) { binary.LittleEndian.PutUint64(n, uint64(r)|
 func (n qlNode) setNext(r mem.Ref) { binary.LittleEndian.PutUint64(n[8:], uint64(r)) }
 func (n qlNode) used() int         { return int(binary.LittleEndian.Uint32(n[16:])) }
 func (n qlNode) setUsed(b int)     { binary.LittleEndian.PutUint32(n[16:], uint32(b)) }
-func (n qlNode) count() int        { return int(binary.LittleEndian.Uint32(n[20:]) &^ qlPlain) }
-func (n qlNode) plain() bool       { return n[23]&0x80 != 0 }
+func (n qlNode) count() int        { return int(binary.LittleEndian.Uint32(n[20:]) & qlMaxCount) }
+func (n qlNode) plain() bool       { return n[qlFlags]&qlPlain != 0 }
 func (n qlNode) setCount(c int, plain bool) {
 	v := uint32(c)
 	if plain {
-		v |= qlPlain
+		v |= qlPlain << 24
 	}
 	binary.LittleEndian.PutUint32(n[20:], v)
 }
 
-// data returns the node's listpack or plain element.
+// data returns the listpack or plain element of a node that is not compressed.
 func (n qlNode) data() []byte {
 	end := n.end()
 	return n[qlNodeHeader+n.lead() : end : end]
@@ -155,18 +159,18 @@ func (q Quicklist) PushTail(elem []byte, fill int) {
 func (q Quicklist) First() Elem {
 	n := q.node(q.mustNotBeEmpty(q.head()))
 	if n.plain() {
-		return Elem{Str: n.data()}
+		return Elem{Str: n.content()}
 	}
-	return LP(n.data()).Get(lpHeader)
+	return LP(n.content()).Get(lpHeader)
 }
 
 // Last returns the element at the end. The list must not be empty.
 func (q Quicklist) Last() Elem {
 	n := q.node(q.mustNotBeEmpty(q.tail()))
 	if n.plain() {
-		return Elem{Str: n.data()}
+		return Elem{Str: n.content()}
 	}
-	p := LP(n.data())
+	p := LP(n.content())
 	return p.Get(p.Last())
 }
 
@@ -181,7 +185,7 @@ func (q Quicklist) DropLast() {
 	r := q.mustNotBeEmpty(q.tail())
 	off := lpHeader
 	if n := q.node(r); !n.plain() {
-		off = LP(n.data()).Last()
+		off = LP(n.content()).Last()
 	}
 	q.cut(r, off, 1)
 }
@@ -341,6 +345,9 @@ func (q Quicklist) splice(r mem.Ref, off, del, ins int) (mem.Ref, qlNode) {
 	q.changing(r)
 	n := q.node(r)
 	have, need := q.a.Size(r), qlNodeHeader+n.used()-del+ins
+	if n.compressed() {
+		return q.move(r, need, off, del, ins)
+	}
 	if need <= have && (ins > del || need > have/2 || have <= 128) {
 		n.splice(off, del, ins, min(have-need, qlMaxLead))
 		return r, n
@@ -388,9 +395,10 @@ func (q Quicklist) move(r mem.Ref, size, off, del, ins int) (mem.Ref, qlNode) {
 	q.changing(r)
 	nr := q.a.Alloc(q.a.Shard, size, mem.Nodes)
 	n, nn := q.node(r), q.node(nr)
-	old := n.data()
+	old := n.content()
 	copy(nn, n[:qlNodeHeader])
 	nn.setLead(0)
+	nn[qlFlags] &^= qlCompressed
 	nn.setUsed(len(old) - del + ins)
 	copy(nn.data(), old[:off])
 	copy(nn.data()[off+ins:], old[off+del:])
@@ -419,7 +427,7 @@ func (q Quicklist) cut(r mem.Ref, off, k int) mem.Ref {
 		q.unlink(r)
 		return 0
 	}
-	p := LP(n.data())
+	p := LP(n.content())
 	end, i := off, 0
 	for ; i < k && p[end] != lpEnd; i++ {
 		end = p.After(end)
@@ -434,18 +442,18 @@ func (q Quicklist) cut(r mem.Ref, off, k int) mem.Ref {
 // element's place nor the end.
 func (q Quicklist) split(r mem.Ref, off int) (left, right mem.Ref) {
 	n := q.node(r)
-	p := LP(n.data())
+	p := LP(n.content())
 	total, k := n.count(), 0 // k elements stay
 	for at := lpHeader; at < off; at = p.After(at) {
 		k++
 	}
 	tailBytes := n.used() - 1 - off
 	right = q.link(r, n.next(), qlNodeHeader+LPEmptySize+tailBytes)
-	n, rn := q.node(r), q.node(right)
+	rn := q.node(right)
 	rn.setUsed(LPEmptySize + tailBytes)
 	rn.setCount(total-k, false)
 	d := rn.data()
-	copy(d[lpHeader:], n.data()[off:])
+	copy(d[lpHeader:], p[off:])
 	binary.LittleEndian.PutUint16(d[4:], uint16(min(total-k, lpCountUnknown)))
 	lpFix(d, 0)
 	left, n = q.splice(r, off, tailBytes, 0)
@@ -475,7 +483,7 @@ func (q Quicklist) join(a, b mem.Ref, share int) (to mem.Ref, shift int, ok bool
 	} else {
 		to, na = q.splice(a, at, 0, add)
 	}
-	copy(na.data()[at:], nb.data()[lpHeader:lpHeader+add])
+	copy(na.data()[at:], nb.content()[lpHeader:lpHeader+add])
 	na.setCount(na.count()+k, false)
 	lpFix(na.data(), k)
 	q.unlink(b)
@@ -494,7 +502,7 @@ func (q Quicklist) DeleteRange(start, n int) {
 			r := q.tail()
 			c := q.node(r).count()
 			if c > n {
-				q.cut(r, LP(q.node(r).data()).Seek(c-n), n)
+				q.cut(r, LP(q.node(r).content()).Seek(c-n), n)
 				return
 			}
 			q.cut(r, lpHeader, c)
@@ -508,7 +516,7 @@ func (q Quicklist) DeleteRange(start, n int) {
 		next, k := nd.next(), min(n, nd.count()-i)
 		off := lpHeader
 		if i > 0 {
-			off = LP(nd.data()).Seek(i)
+			off = LP(nd.content()).Seek(i)
 		}
 		if r = q.cut(r, off, k); r != 0 && n == k {
 			q.mergeSmall(r, nil)
@@ -579,7 +587,7 @@ func (q Quicklist) mergeSmall(r mem.Ref, it *ListIter) {
 func (q Quicklist) Nodes(yield func(data []byte, plain bool) bool) {
 	for r := q.head(); r != 0; r = q.node(r).next() {
 		n := q.node(r)
-		if !yield(n.data(), n.plain()) {
+		if !yield(n.content(), n.plain()) {
 			return
 		}
 	}
@@ -615,7 +623,7 @@ func (q Quicklist) Single() (lp []byte, ok bool) {
 	if h == 0 || h != q.tail() || q.node(h).plain() {
 		return nil, false
 	}
-	return q.node(h).data(), true
+	return q.node(h).content(), true
 }
 
 // Free frees the nodes and leaves the header of an empty list.
@@ -641,27 +649,33 @@ func (q Quicklist) MemUsed() int {
 // Check walks the list and verifies links, counts and every listpack.
 func (q Quicklist) Check() error {
 	var prev mem.Ref
-	nodes, count := 0, 0
+	nodes, count, resting := 0, 0, 0
 	for r := q.head(); r != 0; r = q.node(r).next() {
 		n := q.node(r)
 		if n.prev() != prev {
 			return fmt.Errorf("ds: quicklist node %d: prev %v, want %v", nodes, n.prev(), prev)
 		}
-		if n.end() > q.a.Size(r) {
+		if len(n.stored()) > q.a.Size(r) {
 			return fmt.Errorf("ds: quicklist node %d: %d bytes used of %d", nodes, n.used(), q.a.Size(r))
 		}
 		if n.plain() {
 			if n.count() != 1 {
 				return fmt.Errorf("ds: quicklist node %d: plain with %d elements", nodes, n.count())
 			}
-		} else if c, err := lpWalkUntrusted(n.data()); err != nil {
+		} else if c, err := lpWalkUntrusted(n.content()); err != nil {
 			return fmt.Errorf("ds: quicklist node %d: %w", nodes, err)
 		} else if c == 0 || c != n.count() {
 			return fmt.Errorf("ds: quicklist node %d: %d elements, says %d", nodes, c, n.count())
 		}
+		if n.rests() {
+			resting++
+		}
 		nodes++
 		count += n.count()
 		prev = r
+	}
+	if resting != q.resting() {
+		return fmt.Errorf("ds: quicklist: %d nodes rest, says %d", resting, q.resting())
 	}
 	if q.tail() != prev || nodes != q.NodeCount() || count != q.Len() {
 		return fmt.Errorf("ds: quicklist: tail %v want %v, nodes %d want %d, count %d want %d",

@@ -19,6 +19,20 @@ type ListIter struct {
 	off  int     // of the element in a packed node
 	idx  int     // of the element in the list
 	back bool
+
+	expanded []byte // a copy of the compressed node that was read last
+	of       mem.Ref
+}
+
+// data returns the content of n, the node that the iterator is in.
+func (it *ListIter) data(n qlNode) LP {
+	if !n.compressed() {
+		return n.data()
+	}
+	if it.of != it.node {
+		it.expanded, it.of = n.content(), it.node
+	}
+	return it.expanded
 }
 
 // Iter returns an iterator at element i, counted from the end if negative. It moves
@@ -35,7 +49,7 @@ func (q Quicklist) Iter(i int, back bool) ListIter {
 	r, in := q.locate(i)
 	it.node = r
 	if n := q.node(r); !n.plain() {
-		it.off = LP(n.data()).Seek(in)
+		it.off = it.data(n).Seek(in)
 	}
 	return it
 }
@@ -50,9 +64,9 @@ func (it *ListIter) Index() int { return it.idx }
 func (it *ListIter) Elem() Elem {
 	n := it.q.node(it.node)
 	if n.plain() {
-		return Elem{Str: n.data()}
+		return Elem{Str: it.data(n)}
 	}
-	return LP(n.data()).Get(it.off)
+	return it.data(n).Get(it.off)
 }
 
 // Next moves to the next element in the iterator's direction.
@@ -61,7 +75,7 @@ func (it *ListIter) Next() {
 	if it.back {
 		it.idx--
 		if !n.plain() {
-			if it.off = LP(n.data()).Prev(it.off); it.off >= 0 {
+			if it.off = it.data(n).Prev(it.off); it.off >= 0 {
 				return
 			}
 		}
@@ -70,7 +84,7 @@ func (it *ListIter) Next() {
 	}
 	it.idx++
 	if !n.plain() {
-		if it.off = LP(n.data()).Next(it.off); it.off >= 0 {
+		if it.off = it.data(n).Next(it.off); it.off >= 0 {
 			return
 		}
 	}
@@ -85,7 +99,7 @@ func (it *ListIter) Run() (p LP, off int, ok bool) {
 	if n.plain() {
 		return nil, 0, false
 	}
-	return n.data(), it.off, true
+	return it.data(n), it.off, true
 }
 
 // SkipRun moves a forward iterator to the first element of the next node. rest is the
@@ -100,7 +114,7 @@ func (it *ListIter) enterLast(r mem.Ref) {
 	it.node = r
 	if r != 0 {
 		if n := it.q.node(r); !n.plain() {
-			it.off = LP(n.data()).Last()
+			it.off = it.data(n).Last()
 		}
 	}
 }
@@ -141,7 +155,7 @@ func (it *ListIter) Replace(elem []byte, fill int) {
 	e := lpEnc{body: elem}
 	ok := q.packable(&e)
 	if ok && !n.plain() {
-		del, ins := LP(n.data()).After(it.off)-it.off, e.size()
+		del, ins := it.data(n).After(it.off)-it.off, e.size()
 		if ins <= del || n.count() == 1 || ListNodeFits(fill, qlNodeHeader+n.used()-del+ins, n.count()) {
 			it.node, n = q.splice(it.node, it.off, del, ins)
 			e.put(n.data()[it.off:])
@@ -175,7 +189,7 @@ func (q Quicklist) insert(r mem.Ref, off int, after bool, elem []byte) {
 	atLeft, atRight := !after, after // edges of a plain node
 	if !n.plain() {
 		if after {
-			off = LP(n.data()).After(off)
+			off = LP(n.content()).After(off)
 		}
 		atLeft, atRight = off == lpHeader, off == n.used()-1
 	}

@@ -83,6 +83,8 @@ func TestQuicklistModel(t *testing.T) {
 			longest := 0
 			for step := range 400 {
 				what := modelStep(t, r, q, &model, fill)
+				q.Compress(step / 50 % 3) // with 0, compressed nodes come to the ends
+				checkRest(t, q, step/50%3)
 				longest = max(longest, q.NodeCount())
 				checkList(t, q, model, fmt.Sprintf("step %d, %s", step, what))
 				if step%16 == 0 {
@@ -105,6 +107,16 @@ func TestQuicklistModel(t *testing.T) {
 			checkList(t, q, nil, "Free")
 			mustBeFree(t, a)
 		})
+	}
+}
+
+// checkRest checks that exactly the nodes deeper than depth are at rest.
+func checkRest(t *testing.T, q Quicklist, depth int) {
+	t.Helper()
+	for i, r := 0, q.head(); r != 0 && depth > 0; i, r = i+1, q.node(r).next() {
+		if n, inner := q.node(r), i >= depth && i < q.NodeCount()-depth; n.rests() != inner || n.compressed() && !inner {
+			t.Fatalf("depth %d: node %d of %d has the flags %#x", depth, i, q.NodeCount(), n[qlFlags])
+		}
 	}
 }
 
@@ -358,4 +370,43 @@ func TestQuicklistRuns(t *testing.T) {
 		}
 	}
 	q.Free()
+}
+
+// listTaker collects the elements of a list that is read.
+type listTaker struct {
+	Taker
+	elems []string
+}
+
+func (l *listTaker) ListNode(data []byte, plain bool) {
+	if plain {
+		l.elems = append(l.elems, string(data))
+		return
+	}
+	for it := LP(data).Iter(); it.Next(); {
+		l.elems = append(l.elems, string(it.Elem().Append(nil)))
+	}
+}
+
+// A Reading gives a list as it was, while nodes change, are compressed and are expanded.
+func TestReadingOfCompressedList(t *testing.T) {
+	a, r := newArena(t), rand.New(rand.NewPCG(3, 4))
+	hdr := make([]byte, QuicklistHeader)
+	q := InitQuicklist(a, hdr)
+	var model []string
+	for round := range 30 {
+		want, got := slices.Clone(model), &listTaker{}
+		a.Reading = q.Read(got)
+		q = OpenQuicklist(a, hdr)
+		for more := true; more; more = a.Reading.stepNode(a) {
+			modelStep(t, r, q, &model, -1)
+			q.Compress(r.IntN(4))
+		}
+		if !slices.Equal(got.elems, want) {
+			t.Fatalf("round %d: %d elements differ from the %d at the start", round, len(got.elems), len(want))
+		}
+	}
+	if !q.Compressed() {
+		t.Errorf("none of %d nodes is compressed", q.NodeCount())
+	}
 }

@@ -232,7 +232,7 @@ func (r *Reading) stepNode(a Arena) (more bool) {
 			data = Quicklist{a: a}.node(n.ref)
 		}
 		node := qlNode(data)
-		r.take.ListNode(node.data(), node.plain())
+		r.take.ListNode(node.content(), node.plain())
 	}
 	return r.next < len(r.nodes)
 }
@@ -251,9 +251,10 @@ func (r *Reading) keep(ref mem.Ref, content []byte) {
 
 // changing is told of a node that is about to change or to go.
 func (q Quicklist) changing(ref mem.Ref) {
+	n := q.node(ref)
+	q.stir(n)
 	if r := q.a.Reading; r != nil {
-		n := q.node(ref)
-		r.keep(ref, n[:n.end()])
+		r.keep(ref, n.stored())
 	}
 }
 

@@ -16,6 +16,7 @@ type Limits struct {
 	SetEntries, SetValue   int // set-max-listpack-entries, -value
 	ZSetEntries, ZSetValue int // zset-max-listpack-entries, -value
 	ListSize               int // list-max-listpack-size: > 0 entries, -1..-5 a size class
+	ListCompress           int // list-compress-depth
 }
 
 // DefaultLimits returns the documented defaults.
@@ -143,6 +144,7 @@ func (b *Builder) list(v *Value) error {
 		}
 		q := b.quicklist()
 		pushAll(q, lp, fill)
+		q.Compress(b.Limits.ListCompress)
 		return nil
 	}
 	q := b.quicklist()
@@ -159,11 +161,13 @@ func (b *Builder) list(v *Value) error {
 			default:
 				pushAll(q, data, fill)
 			}
+			q.Compress(b.Limits.ListCompress) // as it grows: it may not fit otherwise
 		}
 	}
 	var e Elem
 	for v.Next(&e) {
 		q.PushTail(e.Str, fill)
+		q.Compress(b.Limits.ListCompress)
 	}
 	return b.packList(v, q)
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+
+	"github.com/skeindb/skein/internal/base/lzf"
 )
 
 // AppendLen appends a length in its shortest form.
@@ -75,7 +77,7 @@ func appendLZFString(dst, s []byte) ([]byte, bool) {
 	start := len(dst)
 	var hole [room]byte
 	dst = append(dst, hole[:]...)
-	dst, ok := appendLZF(dst, s, len(s)-lzfMinGain)
+	dst, ok := lzf.Append(dst, s, len(s)-lzfMinGain)
 	if !ok {
 		return dst[:start], false
 	}

@@ -7,6 +7,7 @@ import (
 	"runtime/metrics"
 	"testing"
 
+	"github.com/skeindb/skein/internal/base/lzf"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
@@ -26,7 +27,7 @@ func formatError(t *testing.T, err error) {
 // bounded fails if the buffers are out of proportion to the input.
 func bounded(t *testing.T, s *source, input int) {
 	t.Helper()
-	if s.src != nil && len(s.buf) > max(minWindow, 2*input) || cap(s.expanded) > lzfMaxRatio*(input+1) {
+	if s.src != nil && len(s.buf) > max(minWindow, 2*input) || cap(s.expanded) > lzf.MaxRatio*(input+1) {
 		t.Fatalf("%d bytes of input: window %d, expanded %d", input, len(s.buf), cap(s.expanded))
 	}
 }
@@ -35,7 +36,7 @@ func bounded(t *testing.T, s *source, input int) {
 // and after being the memory in use and all that was ever allocated.
 func small(t *testing.T, input int, used int64, before uint64) {
 	t.Helper()
-	room := int64(128<<10 + 2*lzfMaxRatio*input)
+	room := int64(128<<10 + 2*lzf.MaxRatio*input)
 	if got := int64(allocated()-before) - 1<<20; used > room || got > room {
 		t.Fatalf("%d bytes of input: %d bytes of memory, %d of Go's", input, used, got)
 	}

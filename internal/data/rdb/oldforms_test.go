@@ -103,8 +103,8 @@ func intsetOf(width int, elems ...int64) []byte {
 // raw is a string as it is, with the shortest length.
 func raw(s string) []byte { return AppendString(nil, []byte(s), false) }
 
-// lzf is a string in compressed form.
-func lzf(s []byte) []byte {
+// compressed is a string in compressed form.
+func compressed(s []byte) []byte {
 	p, ok := appendLZFString(nil, s)
 	if !ok {
 		panic(fmt.Sprintf("%q does not compress", s))
@@ -215,12 +215,12 @@ func oldForms() []oldForm {
 		{"int8", 1, nil, TypeString, []byte{strInt8, 0x85}},
 		{"int16", 1, nil, TypeString, []byte{strInt16, 0x00, 0x80}},
 		{"int32", 1, nil, TypeString, []byte{strInt32, 0xff, 0xff, 0xff, 0x7f}},
-		{"lzf", 1, nil, TypeString, lzf([]byte(long))},
+		{"lzf", 1, nil, TypeString, compressed([]byte(long))},
 		{"wide length", 1, nil, TypeString, []byte{len32, 0, 0, 0, 3, 'a', 'b', 'c'}},
 		{"length of 14 bits for a short one", 1, nil, TypeString, []byte{len14, 3, 'a', 'b', 'c'}},
 		{strings.Repeat("long key ", 20), 1, nil, TypeString, raw("v")},
 		{"list", 1, nil, TypeList, counted(700, func(i int) []byte { return raw(fmt.Sprint("elem", i)) })},
-		{"list of all string forms", 1, nil, TypeList, cat([]byte{4}, raw("a"), []byte{strInt8, 0xff}, []byte{strInt32, 0, 0, 1, 0}, lzf([]byte(long)))},
+		{"list of all string forms", 1, nil, TypeList, cat([]byte{4}, raw("a"), []byte{strInt8, 0xff}, []byte{strInt32, 0, 0, 1, 0}, compressed([]byte(long)))},
 		{"set", 1, nil, TypeSet, counted(700, func(i int) []byte { return raw(fmt.Sprint("elem", i)) })},
 		{"set of integers", 1, nil, TypeSet, counted(40, func(i int) []byte { return AppendInt(nil, int64(i)*1000-7) })},
 		{"small set", 1, nil, TypeSet, cat([]byte{2}, raw("a"), raw("b"))},
@@ -230,15 +230,15 @@ func oldForms() []oldForm {
 			return cat(raw(fmt.Sprint("m", i)), scoreText(strconv.FormatFloat(float64(i)/3, 'g', 17, 64)))
 		})},
 		{"hash", 1, nil, TypeHash, counted(700, func(i int) []byte { return cat(raw(fmt.Sprint("f", i)), AppendInt(nil, int64(i))) })},
-		{"small hash", 1, nil, TypeHash, cat([]byte{1}, raw("f"), lzf([]byte(long)))},
+		{"small hash", 1, nil, TypeHash, cat([]byte{1}, raw("f"), compressed([]byte(long)))},
 		{"zipmap", 1, nil, TypeHashZipmap, raw(string(zipmapOf(0, "k", "v", "id", "42", "", "")))},
 		{"zipmap with unused bytes", 1, nil, TypeHashZipmap, raw(string(zipmapOf(3, "k", "v", "k2", "v2")))},
-		{"zipmap of long ones", 1, nil, TypeHashZipmap, lzf(zipmapOf(0, strings.Repeat("k", 253), strings.Repeat("v", 254), strings.Repeat("K", 300), strings.Repeat("V", 70000)))},
+		{"zipmap of long ones", 1, nil, TypeHashZipmap, compressed(zipmapOf(0, strings.Repeat("k", 253), strings.Repeat("v", 254), strings.Repeat("K", 300), strings.Repeat("V", 70000)))},
 		{"in the past", 1, []byte{opExpireSec, 0, 0xe4, 0x0b, 0x54}, TypeString, raw("v")},
 		{"until 2038", 1, []byte{opExpireSec, 0xff, 0xff, 0xff, 0x7f}, TypeString, raw("v")},
 		{"before the epoch", 1, []byte{opExpireSec, 0xfe, 0xff, 0xff, 0xff}, TypeString, raw("v")},
 		{"ziplist", 2, nil, TypeListZiplist, AppendString(nil, zlRaw(zl), false)},
-		{"ziplist in compressed form", 2, nil, TypeListZiplist, lzf(zlRaw(zl, 3, 4, 20))},
+		{"ziplist in compressed form", 2, nil, TypeListZiplist, compressed(zlRaw(zl, 3, 4, 20))},
 		{"zset in a ziplist", 2, nil, TypeZSetZiplist, AppendString(nil, zlRaw(sorted), false)},
 		{"hash in a ziplist", 2, nil, TypeHashZiplist, AppendString(nil, zlRaw(zlPairs), false)},
 		{"intset of 2 bytes", 2, nil, TypeSetIntset, AppendString(nil, intsetOf(2, -32768, -1, 0, 32767), false)},
@@ -246,7 +246,7 @@ func oldForms() []oldForm {
 		{"intset of 8 bytes", 2, nil, TypeSetIntset, AppendString(nil, intsetOf(8, math.MinInt64, 5, math.MaxInt64), false)},
 		{"milliseconds", 3, AppendMs([]byte{opExpireMs}, 5000000000123), TypeString, raw("v")},
 		{"milliseconds in the past", 3, AppendMs([]byte{opExpireMs}, 1000000000123), TypeHashZiplist, AppendString(nil, zlRaw(zlPairs), false)},
-		{"quicklist", 7, nil, TypeListQuicklist, cat([]byte{4}, AppendString(nil, zlRaw(zl), false), lzf(zlRaw(zl, 1)), AppendString(nil, zlRaw([][]byte{zlText("one")}), false), AppendString(nil, zlRaw([][]byte{zlInt(7), zlInt(8)}), false))},
+		{"quicklist", 7, nil, TypeListQuicklist, cat([]byte{4}, AppendString(nil, zlRaw(zl), false), compressed(zlRaw(zl, 1)), AppendString(nil, zlRaw([][]byte{zlText("one")}), false), AppendString(nil, zlRaw([][]byte{zlInt(7), zlInt(8)}), false))},
 		{"zset of doubles", 8, nil, TypeZSet, cat([]byte{5}, AppendDouble(raw("a"), 0.1), AppendDouble(raw("b"), math.Inf(1)), AppendDouble(raw("c"), math.Inf(-1)), AppendDouble(raw("d"), 5e-324), AppendDouble(raw("e"), -math.MaxFloat64))},
 		{"big zset of doubles", 8, nil, TypeZSet, counted(500, func(i int) []byte { return AppendDouble(raw(fmt.Sprint("m", i)), float64(i)/3) })},
 		{"stream", 9, nil, TypeStream1, streamBody(TypeStream1)},
@@ -256,7 +256,7 @@ func oldForms() []oldForm {
 		{"often", 9, []byte{opFreq, 200}, TypeString, raw("v")},
 		{"listpack hash", 10, nil, TypeHashListpack, AppendString(nil, lpOf("f", "1", "g", "text"), false)},
 		{"listpack zset", 10, nil, TypeZSetListpack, AppendString(nil, lpOf("a", "-1", "b", "2.5"), false)},
-		{"quicklist of listpacks", 10, nil, TypeListQuicklist2, cat([]byte{3, nodePacked}, lzf(lpOf("a", "1", long)), []byte{nodeSingle}, raw(strings.Repeat("plain", 5000)), []byte{nodePacked}, AppendString(nil, lpOf("z"), false))},
+		{"quicklist of listpacks", 10, nil, TypeListQuicklist2, cat([]byte{3, nodePacked}, compressed(lpOf("a", "1", long)), []byte{nodeSingle}, raw(strings.Repeat("plain", 5000)), []byte{nodePacked}, AppendString(nil, lpOf("z"), false))},
 		{"stream of 7.0", 10, nil, TypeStream2, streamBody(TypeStream2)},
 		{"listpack set", 11, nil, TypeSetListpack, AppendString(nil, lpOf("a", "5", "text"), false)},
 		{"stream of 7.2", 11, nil, TypeStream3, streamBody(TypeStream3)},

@@ -7,6 +7,8 @@ import (
 	"io"
 	"math"
 	"strconv"
+
+	"github.com/skeindb/skein/internal/base/lzf"
 )
 
 // ErrCorrupt is wrapped by the error for input that is not RDB. Input that ends too early
@@ -349,7 +351,7 @@ func (s *source) lzfString() []byte {
 	if cap(s.expanded) > keepWindow && size <= minWindow {
 		s.expanded = nil
 	}
-	out, err := expandLZF(s.expanded[:0], p, size)
+	out, err := lzf.Expand(s.expanded[:0], p, size)
 	if err != nil {
 		s.corrupt("%v", err)
 		return nil

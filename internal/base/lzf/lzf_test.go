@@ -1,4 +1,4 @@
-package rdb
+package lzf
 
 import (
 	"bytes"
@@ -10,7 +10,7 @@ import (
 )
 
 func unhex(s string) []byte {
-	b, err := hex.DecodeString(strings.NewReplacer(" ", "", "\n", "", "\t", "", "|", "").Replace(s))
+	b, err := hex.DecodeString(strings.NewReplacer(" ", "", "|", "").Replace(s))
 	if err != nil {
 		panic(err)
 	}
@@ -23,9 +23,9 @@ func TestExpandLZF(t *testing.T) {
 		{"01 61 61 | e0 1b 00 | 01 61 61", strings.Repeat("a", 40)},
 		{"03 61 62 63 61 | e0 0c 02 | 01 62 63", strings.Repeat("abc", 9)},
 	} {
-		got, err := expandLZF(nil, unhex(tt.packed), uint64(len(tt.want)))
+		got, err := Expand(nil, unhex(tt.packed), uint64(len(tt.want)))
 		if err != nil || string(got) != tt.want {
-			t.Errorf("expandLZF(%s) = %q, %v, want %q", tt.packed, got, err, tt.want)
+			t.Errorf("Expand(%s) = %q, %v, want %q", tt.packed, got, err, tt.want)
 		}
 	}
 	for name, packed := range map[string]string{
@@ -38,11 +38,11 @@ func TestExpandLZF(t *testing.T) {
 		"copy past the end":    "00 61 80 00",
 		"size beyond any copy": "",
 	} {
-		if got, err := expandLZF([]byte("x"), unhex(packed), 4); !errors.Is(err, errLZF) || string(got) != "x" {
-			t.Errorf("%s: expandLZF = %q, %v, want damage", name, got, err)
+		if got, err := Expand([]byte("x"), unhex(packed), 4); !errors.Is(err, errDamaged) || string(got) != "x" {
+			t.Errorf("%s: Expand = %q, %v, want damage", name, got, err)
 		}
 	}
-	if _, err := expandLZF(nil, make([]byte, 30), 1<<40); err == nil {
+	if _, err := Expand(nil, make([]byte, 30), 1<<40); err == nil {
 		t.Error("a terabyte out of 30 bytes was not refused")
 	}
 }
@@ -63,16 +63,16 @@ func TestLZFRoundTrip(t *testing.T) {
 				src[i] = byte(rnd.IntN(alphabet))
 			}
 		}
-		limit := n - lzfMinGain
-		out, ok := appendLZF([]byte("pre"), src, limit)
+		limit := n - 4
+		out, ok := Append([]byte("pre"), src, limit)
 		if string(out[:3]) != "pre" || !ok && len(out) != 3 || len(out)-3 > max(limit, 0) {
-			t.Fatalf("appendLZF of %d bytes made %d, limit %d, %v", n, len(out)-3, limit, ok)
+			t.Fatalf("Append of %d bytes made %d, limit %d, %v", n, len(out)-3, limit, ok)
 		}
 		if !ok {
 			continue
 		}
 		packed++
-		back, err := expandLZF(nil, out[3:], uint64(n))
+		back, err := Expand(nil, out[3:], uint64(n))
 		if err != nil || !bytes.Equal(back, src) {
 			t.Fatalf("round trip of %d bytes: %v", n, err)
 		}
@@ -87,12 +87,12 @@ func FuzzLZF(f *testing.F) {
 	f.Add([]byte("\x03abca\xe0\x0c\x02\x01bc"), uint64(27))
 	f.Add([]byte(strings.Repeat("a", 100)), uint64(1<<60))
 	f.Fuzz(func(t *testing.T, p []byte, size uint64) {
-		out, err := expandLZF(nil, p, size)
-		if err == nil && uint64(len(out)) != size || len(out) > len(p)*lzfMaxRatio || cap(out) > 2*len(p)*lzfMaxRatio+64 {
-			t.Fatalf("expandLZF of %d bytes to %d: %d bytes, %v", len(p), size, len(out), err)
+		out, err := Expand(nil, p, size)
+		if err == nil && uint64(len(out)) != size || len(out) > len(p)*MaxRatio || cap(out) > 2*len(p)*MaxRatio+64 {
+			t.Fatalf("Expand of %d bytes to %d: %d bytes, %v", len(p), size, len(out), err)
 		}
-		if packed, ok := appendLZF(nil, p, len(p)); ok {
-			back, err := expandLZF(nil, packed, uint64(len(p)))
+		if packed, ok := Append(nil, p, len(p)); ok {
+			back, err := Expand(nil, packed, uint64(len(p)))
 			if err != nil || !bytes.Equal(back, p) {
 				t.Fatalf("round trip: %v", err)
 			}
@@ -120,7 +120,7 @@ func BenchmarkLZF(b *testing.B) {
 			b.SetBytes(int64(len(bb.p)))
 			b.ReportAllocs()
 			for b.Loop() {
-				dst, _ = appendLZF(dst[:0], bb.p, len(bb.p)-4)
+				dst, _ = Append(dst[:0], bb.p, len(bb.p)-4)
 			}
 		})
 	}

@@ -1,4 +1,5 @@
-package rdb
+// Package lzf is the compression of strings in RDB files, and of the inner nodes of lists.
+package lzf
 
 import (
 	"encoding/binary"
@@ -14,40 +15,42 @@ import (
 //
 // A copy starts d+1 bytes back in the output and may overlap what it writes.
 const (
-	lzfMaxLiteral  = 32
-	lzfMaxDistance = 8192
-	lzfMinCopy     = 3
-	lzfMaxCopy     = 264
-	lzfMaxRatio    = lzfMaxCopy/3 + 1 // a copy of 264 bytes costs three
+	maxLiteral  = 32
+	maxDistance = 8192
+	minCopy     = 3
+	maxCopy     = 264
 )
 
-var errLZF = errors.New("LZF data is damaged")
+// MaxRatio bounds how much data can grow when it is expanded: a copy of 264 bytes costs three.
+const MaxRatio = maxCopy/3 + 1
 
-// appendLZF appends src in LZF form to dst if that takes at most limit bytes; otherwise
+var errDamaged = errors.New("LZF data is damaged")
+
+// Append appends src in LZF form to dst if that takes at most limit bytes; otherwise
 // it returns dst unchanged and false. It allocates only to grow dst.
-func appendLZF(dst, src []byte, limit int) ([]byte, bool) {
+func Append(dst, src []byte, limit int) ([]byte, bool) {
 	if len(src) <= 1024 {
-		return lzfSmall(dst, src, limit)
+		return compressSmall(dst, src, limit)
 	}
-	return lzfLarge(dst, src, limit)
+	return compressLarge(dst, src, limit)
 }
 
 // The two differ in the size of the position table, because clearing a large
 // one costs more than compressing a short string.
-func lzfSmall(dst, src []byte, limit int) ([]byte, bool) {
+func compressSmall(dst, src []byte, limit int) ([]byte, bool) {
 	var table [1 << 8]uint32
-	return lzfCompress(dst, src, table[:], 32-8, limit)
+	return compress(dst, src, table[:], 32-8, limit)
 }
 
-func lzfLarge(dst, src []byte, limit int) ([]byte, bool) {
+func compressLarge(dst, src []byte, limit int) ([]byte, bool) {
 	var table [1 << 13]uint32
-	return lzfCompress(dst, src, table[:], 32-13, limit)
+	return compress(dst, src, table[:], 32-13, limit)
 }
 
-// lzfCompress is greedy. table maps a hash of three bytes to one past the last position
+// compress is greedy. table maps a hash of three bytes to one past the last position
 // where they were seen, 0 for never. After misses it checks fewer positions, so that it
 // gives up quickly on data without repetitions.
-func lzfCompress(dst, src []byte, table []uint32, shift uint8, limit int) ([]byte, bool) {
+func compress(dst, src []byte, table []uint32, shift uint8, limit int) ([]byte, bool) {
 	if len(src) >= 1<<32-1 {
 		return dst, false
 	}
@@ -59,14 +62,14 @@ func lzfCompress(dst, src []byte, table []uint32, shift uint8, limit int) ([]byt
 		slot := &table[word*2654435761>>shift]
 		seen := int(*slot) - 1
 		*slot = uint32(i + 1)
-		if seen < 0 || i-seen > lzfMaxDistance || binary.LittleEndian.Uint32(src[seen:])<<8 != word {
+		if seen < 0 || i-seen > maxDistance || binary.LittleEndian.Uint32(src[seen:])<<8 != word {
 			misses++
 			i += 1 + misses>>6
 			continue
 		}
 		misses = 0
-		n := lzfMinCopy + lzfMatch(src[seen+lzfMinCopy:], src[i+lzfMinCopy:min(len(src), i+lzfMaxCopy)])
-		dst = lzfLiterals(dst, src[literal:i])
+		n := minCopy + match(src[seen+minCopy:], src[i+minCopy:min(len(src), i+maxCopy)])
+		dst = appendLiterals(dst, src[literal:i])
 		d := i - seen - 1
 		if n < 9 {
 			dst = append(dst, byte((n-2)<<5|d>>8), byte(d))
@@ -79,14 +82,14 @@ func lzfCompress(dst, src []byte, table []uint32, shift uint8, limit int) ([]byt
 		i += n
 		literal = i
 	}
-	if rest := len(src) - literal; len(dst)-start+rest+(rest+lzfMaxLiteral-1)/lzfMaxLiteral > limit {
+	if rest := len(src) - literal; len(dst)-start+rest+(rest+maxLiteral-1)/maxLiteral > limit {
 		return dst[:start], false
 	}
-	return lzfLiterals(dst, src[literal:]), true
+	return appendLiterals(dst, src[literal:]), true
 }
 
-// lzfMatch returns how many leading bytes a and b have in common. a is the longer.
-func lzfMatch(a, b []byte) int {
+// match returns how many leading bytes a and b have in common. a is the longer.
+func match(a, b []byte) int {
 	n := 0
 	for len(b)-n >= 8 {
 		if x := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); x != 0 {
@@ -100,9 +103,9 @@ func lzfMatch(a, b []byte) int {
 	return n
 }
 
-func lzfLiterals(dst, p []byte) []byte {
+func appendLiterals(dst, p []byte) []byte {
 	for len(p) > 0 {
-		n := min(len(p), lzfMaxLiteral)
+		n := min(len(p), maxLiteral)
 		dst = append(dst, byte(n-1))
 		dst = append(dst, p[:n]...)
 		p = p[n:]
@@ -110,12 +113,12 @@ func lzfLiterals(dst, p []byte) []byte {
 	return dst
 }
 
-// expandLZF appends the expanded src to dst. The result must have exactly size bytes, and
+// Expand appends the expanded src to dst. The result must have exactly size bytes, and
 // never gets longer than that. A size that src cannot reach is refused before anything is
 // allocated.
-func expandLZF(dst, src []byte, size uint64) ([]byte, error) {
-	if size > uint64(len(src))*lzfMaxRatio {
-		return dst, errLZF
+func Expand(dst, src []byte, size uint64) ([]byte, error) {
+	if size > uint64(len(src))*MaxRatio {
+		return dst, errDamaged
 	}
 	start := len(dst)
 	end := start + int(size)
@@ -127,10 +130,10 @@ func expandLZF(dst, src []byte, size uint64) ([]byte, error) {
 	for i := 0; i < len(src); {
 		c := int(src[i])
 		i++
-		if c < lzfMaxLiteral {
+		if c < maxLiteral {
 			n := c + 1
 			if n > len(src)-i || n > end-o {
-				return dst, errLZF
+				return dst, errDamaged
 			}
 			copy(out[o:], src[i:i+n])
 			o, i = o+n, i+n
@@ -139,19 +142,19 @@ func expandLZF(dst, src []byte, size uint64) ([]byte, error) {
 		n := c >> 5
 		if n == 7 {
 			if i == len(src) {
-				return dst, errLZF
+				return dst, errDamaged
 			}
 			n += int(src[i])
 			i++
 		}
 		if i == len(src) {
-			return dst, errLZF
+			return dst, errDamaged
 		}
 		n += 2
 		from := o - (c&0x1f<<8 | int(src[i])) - 1
 		i++
 		if from < start || n > end-o {
-			return dst, errLZF
+			return dst, errDamaged
 		}
 		if o-from >= n {
 			copy(out[o:o+n], out[from:])
@@ -163,7 +166,7 @@ func expandLZF(dst, src []byte, size uint64) ([]byte, error) {
 		o += n
 	}
 	if o != end {
-		return dst, errLZF
+		return dst, errDamaged
 	}
 	return out, nil
 }

@@ -1,0 +1,114 @@
+package ds
+
+import (
+	"encoding/binary"
+	"sync"
+
+	"github.com/skeindb/skein/internal/base/lzf"
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
+// With list-compress-depth the nodes of a list, but for so many at each end, are at rest: compressed, or
+// found not to be worth it. A compressed node has the header that it had, without a lead, and then
+//
+//	| size u32 | LZF data, size bytes |
+//
+// Readers expand it into a copy. A change expands the node itself and ends its rest.
+const (
+	qlSizeBytes = 4
+	qlMinGain   = 16 // bytes that compression has to save
+)
+
+func (q Quicklist) resting() int     { return int(binary.LittleEndian.Uint32(q.hdr[32:])) }
+func (q Quicklist) setResting(n int) { binary.LittleEndian.PutUint32(q.hdr[32:], uint32(n)) }
+
+func (n qlNode) rests() bool      { return n[qlFlags]&qlRests != 0 }
+func (n qlNode) compressed() bool { return n[qlFlags]&qlCompressed != 0 }
+
+// stored returns the bytes of a node that are in use.
+func (n qlNode) stored() []byte {
+	if n.compressed() {
+		return n[:qlNodeHeader+qlSizeBytes+int(binary.LittleEndian.Uint32(n[qlNodeHeader:]))]
+	}
+	return n[:n.end()]
+}
+
+// content is data for a node that may be compressed. It is for reading only.
+func (n qlNode) content() []byte {
+	if !n.compressed() {
+		return n.data()
+	}
+	b, err := lzf.Expand(nil, n.stored()[qlNodeHeader+qlSizeBytes:], uint64(n.used()))
+	if err != nil {
+		panic("ds: quicklist: " + err.Error())
+	}
+	return b
+}
+
+// Compressed reports whether Compress has left nodes at rest.
+func (q Quicklist) Compressed() bool { return q.resting() > 0 }
+
+// Compress puts all nodes to rest but depth at each end, which it expands; with 0 it does nothing. It
+// walks from both ends as far as the farthest node that has changed since the last call. Iterators
+// become invalid.
+func (q Quicklist) Compress(depth int) {
+	inner := q.NodeCount() - 2*min(depth, q.NodeCount())
+	if depth == 0 || inner <= 0 && q.resting() == 0 {
+		return
+	}
+	front, back := q.head(), q.tail()
+	for seen := 0; seen < q.NodeCount() && (seen/2 < depth || q.resting() < inner); seen++ {
+		if rests := seen/2 >= depth; seen%2 == 0 {
+			front = q.node(q.setRest(front, rests)).next()
+		} else {
+			back = q.node(q.setRest(back, rests)).prev()
+		}
+	}
+}
+
+// setRest begins or ends the rest of a node, and returns where it is then.
+func (q Quicklist) setRest(r mem.Ref, rests bool) mem.Ref {
+	switch n := q.node(r); {
+	case n.rests() == rests:
+	case rests:
+		r = q.compress(r)
+		q.node(r)[qlFlags] |= qlRests
+		q.setResting(q.resting() + 1)
+	case n.compressed():
+		r, _ = q.move(r, qlNodeHeader+n.used(), 0, 0, 0)
+	default:
+		q.stir(n)
+	}
+	return r
+}
+
+// stir ends the rest of a node that is about to change or to go.
+func (q Quicklist) stir(n qlNode) {
+	if n.rests() {
+		n[qlFlags] &^= qlRests
+		q.setResting(q.resting() - 1)
+	}
+}
+
+var lzfBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// compress replaces a node by its compressed form if that is smaller.
+func (q Quicklist) compress(r mem.Ref) mem.Ref {
+	buf := lzfBuffers.Get().(*[]byte)
+	defer lzfBuffers.Put(buf)
+	n, ok := q.node(r), false
+	if *buf, ok = lzf.Append((*buf)[:0], n.data(), n.used()-qlMinGain); !ok {
+		return r
+	}
+	q.changing(r)
+	to := q.a.Alloc(q.a.Shard, qlNodeHeader+qlSizeBytes+len(*buf), mem.Nodes)
+	c := q.node(to)
+	copy(c, n[:qlNodeHeader])
+	c.setLead(0)
+	c[qlFlags] |= qlCompressed
+	binary.LittleEndian.PutUint32(c[qlNodeHeader:], uint32(len(*buf)))
+	copy(c[qlNodeHeader+qlSizeBytes:], *buf)
+	q.relink(to, c)
+	q.a.Free(q.a.Shard, r, mem.Nodes)
+	return to
+}
