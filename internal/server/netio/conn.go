@@ -1,7 +1,6 @@
 package netio
 
 import (
-	"bytes"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -13,16 +12,6 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command/engine"
-)
-
-// Sizes of the input buffer. It starts small, grows while reads fill it, and shrinks when
-// it is empty and has been too big for a while. An idle connection has no buffer, unless it
-// uses TLS.
-const (
-	firstBuffer = 4 << 10
-	keepBuffer  = 16 << 10 // the most that a connection keeps if it is used only now and then
-	readAhead   = 64 << 10 // a full buffer grows to this size without further checks
-	smallReads  = 64       // this many reads of less than a quarter shrink a big buffer
 )
 
 // connBytes is roughly how much of Go's memory a connection in use takes besides its input
@@ -43,11 +32,9 @@ type Conn struct {
 	created time.Time
 
 	// For the connection's goroutine only.
-	h     Handler
-	in    []byte // in[r:w] is received and not yet used
-	r, w  int
-	small int  // successive reads that would have fitted in a quarter of the buffer
-	lent  bool // in comes from Server.firsts
+	h Handler
+	input
+	need  needer // h, if it is one
 	wake  time.Time
 	eof   bool  // the client has closed its side
 	fd    int32 // by which ends and readiness know it
@@ -154,9 +141,9 @@ func (c *Conn) look(fd uintptr) bool {
 // the connection is idle.
 func (c *Conn) talk() (last time.Duration, rests bool) {
 	h := c.h
-	need, _ := h.(needer)
+	c.need, _ = h.(needer)
 	if c.rc != nil {
-		alive, rests := c.serveRaw(h, need)
+		alive, rests := c.serveRaw(h)
 		if rests {
 			return 0, true
 		}
@@ -166,7 +153,7 @@ func (c *Conn) talk() (last time.Duration, rests bool) {
 		}
 	} else {
 		for !h.Closing() {
-			n, err := c.fill(need)
+			n, err := c.fill()
 			if c.eof = err == io.EOF; err != nil || !c.turn(h, n) {
 				c.finish(h)
 				return 0, false
@@ -238,7 +225,7 @@ func (c *Conn) turn(h Handler, n int) bool {
 // All reads are within one RawConn.Read as long as nothing interrupts it, since each call
 // of that forgets earlier edges. serveRaw returns when the connection must end, is gone, or
 // is idle and may rest.
-func (c *Conn) serveRaw(h Handler, need needer) (alive, rests bool) {
+func (c *Conn) serveRaw(h Handler) (alive, rests bool) {
 	gone, full := false, false
 	read := func(fd uintptr) (done bool) {
 		c.out.useFD(int(fd))
@@ -246,20 +233,19 @@ func (c *Conn) serveRaw(h Handler, need needer) (alive, rests bool) {
 		for {
 			c.s.arrivals.await(c)
 			if c.w == len(c.in) {
-				c.grow(need)
+				c.grow()
 			}
 			n, err := c.readFD(int(fd), c.in[c.w:])
 			switch {
 			case err == syscall.EINTR:
 				continue
 			case err == syscall.EAGAIN:
-				c.lend()
+				c.giveBack()
 				return false
 			case err != nil || n <= 0:
 				gone, c.eof = true, err == nil
 				return true
 			}
-			c.lent = false
 			drained := n < len(c.in)-c.w
 			c.took(n)
 			if gone = !c.turn(h, n); gone || h.Closing() {
@@ -367,11 +353,7 @@ func (c *Conn) step(h Handler, n int) bool {
 	if used := c.w - c.r; used > readAhead && !c.mayHold(used) {
 		return false
 	}
-	if len(c.in) > 4*readAhead && n > 0 && c.w == n && n < firstBuffer && !announces(c.in[:n]) {
-		// The big requests are over. Their buffer must not count against this one's client.
-		c.in = append(make([]byte, 0, keepBuffer), c.in[:n]...)[:keepBuffer]
-		c.setCap(keepBuffer)
-	}
+	c.endBig(n)
 	c.r += h.Feed(c.in[c.r:c.w])
 	if parked := h.Parked(); parked || c.parked.Load() {
 		c.parked.Store(parked)
@@ -381,20 +363,13 @@ func (c *Conn) step(h Handler, n int) bool {
 		}
 		c.setWake(d)
 	}
-	if c.r == c.w {
-		c.r, c.w = 0, 0
-		c.shrink(n)
-	}
+	c.fit(n)
 	used := c.w - c.r
 	if int64(used) != c.inUsed.Load() {
 		c.inUsed.Store(int64(used))
 	}
 	return true
 }
-
-// announces reports whether b, which is not empty, seems to end with the length of an argument. Many
-// clients send the head of a big request apart.
-func announces(b []byte) bool { return b[bytes.LastIndexByte(b[:len(b)-1], '\n')+1] == '$' }
 
 // mayHold reports whether a client may have sent used bytes that have not been run yet.
 func (c *Conn) mayHold(used int) bool {
@@ -412,9 +387,9 @@ func (c *Conn) mayHold(used int) bool {
 
 // fill reads once. It returns without bytes and without error after a Kick or
 // when the wake time has passed.
-func (c *Conn) fill(need needer) (n int, err error) {
+func (c *Conn) fill() (n int, err error) {
 	if c.w == len(c.in) {
-		c.grow(need)
+		c.grow()
 	}
 	n, err = c.nc.Read(c.in[c.w:])
 	if n > 0 {
@@ -425,90 +400,6 @@ func (c *Conn) fill(need needer) (n int, err error) {
 		return 0, nil
 	}
 	return 0, err
-}
-
-// grow makes room after w, by moving unused bytes to the front or by getting a larger
-// buffer.
-func (c *Conn) grow(need needer) {
-	have := c.w - c.r
-	size := len(c.in)
-	switch {
-	case size == 0:
-		size = firstBuffer
-	case size < readAhead:
-		size *= 4 // the last read filled it, so there may be much more
-	case have > size/2:
-		// A large argument of known length gets a buffer of that length, but of at most 8
-		// times the present size, because the length is only a claim. What is missing of a
-		// small argument says nothing about those that follow, and each growth copies. So
-		// the buffer always grows by at least a quarter.
-		want := 0
-		if need != nil {
-			want = have + need.Need()
-		}
-		if want > size+size/4 {
-			size = min(want, 8*size)
-		} else {
-			size *= 2
-		}
-	}
-	if size == len(c.in) {
-		copy(c.in, c.in[c.r:c.w])
-	} else if size == firstBuffer && c.idle.Load() {
-		c.in, c.lent = *c.s.firsts.Get().(*[]byte), true
-		c.setCap(size)
-	} else {
-		bigger := make([]byte, size)
-		copy(bigger, c.in[c.r:c.w])
-		c.in = bigger
-		c.setCap(size)
-	}
-	c.r, c.w = 0, have
-}
-
-// lend returns a buffer that was borrowed only to see whether an idle connection has sent
-// something.
-func (c *Conn) lend() {
-	if c.lent && c.w == 0 {
-		in := c.in
-		c.s.firsts.Put(&in)
-		c.in, c.lent = nil, false
-		c.setCap(0)
-	}
-}
-
-// shrink releases a buffer that is empty and too big. n is the size of the last read.
-func (c *Conn) shrink(n int) {
-	size := len(c.in)
-	switch {
-	case n == 0 && c.rc != nil && c.idle.Load():
-		c.in, c.small = nil, 0
-		c.setCap(0)
-		return
-	case n == size && size < readAhead:
-		// The client sends more at once than fits. The buffer is empty, so growing it now
-		// copies nothing.
-		size *= 4
-	case size <= keepBuffer || n >= size/4:
-		c.small = 0
-		return
-	case n == 0: // a kick, by the sweep if the buffer is this big
-		size = firstBuffer
-	default:
-		if c.small++; c.small < smallReads && size <= 4*readAhead {
-			return
-		}
-		size = keepBuffer
-	}
-	c.small = 0
-	c.in = make([]byte, min(size, readAhead))
-	c.setCap(len(c.in))
-}
-
-// setCap records the size of the input buffer.
-func (c *Conn) setCap(n int) {
-	c.s.held.Add(int64(n) - c.inCap.Load())
-	c.inCap.Store(int64(n))
 }
 
 // setWake makes fill return at t even if nothing has arrived; a zero t means never.
@@ -596,7 +487,7 @@ func (c *Conn) FD() int {
 }
 
 // QueryBuffer returns the number of bytes that were received but not run by the last Feed,
-// and the size of the buffer.
+// and the size of the buffer that the connection holds between two reads.
 func (c *Conn) QueryBuffer() (used, capacity int) { return int(c.inUsed.Load()), int(c.inCap.Load()) }
 
 // Traffic returns the numbers of bytes received and sent.

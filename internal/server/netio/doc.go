@@ -7,8 +7,8 @@
 // gather.go. Nothing else changes.
 //
 // Read server.go (Server: settings, the set of connections, the sweep that
-// enforces time limits), listen.go (addresses), conn.go (a connection's life and
-// its input), output.go (replies, pushes and output limits), value.go (big values, which are
+// enforces time limits), listen.go (addresses), conn.go (a connection's life), input.go (its
+// buffer), output.go (replies, pushes and output limits), value.go (big values, which are
 // not copied), gather.go, arrival.go (who is served first), ends_linux.go (clients that close
 // their side), direct.go (the same system calls for a connection that this server has made).
 //

@@ -477,11 +477,11 @@ func (n needs) Need() int { return int(n) }
 // an argument, although the rest of the last one is all that is known to be missing.
 func TestManySmallArguments(t *testing.T) {
 	for _, need := range []needs{1, 7, 30_000} {
-		c := &Conn{s: new(Server)}
+		c := &Conn{s: new(Server), need: need}
 		size, copied := 100<<20, 0
 		for len(c.in) < size {
 			copied += c.w - c.r
-			c.grow(need)
+			c.grow()
 			c.w = len(c.in) // the next read fills it, and the command is not complete
 		}
 		if copied > 2*size {
@@ -490,23 +490,32 @@ func TestManySmallArguments(t *testing.T) {
 	}
 }
 
-// An idle connection gives back the buffer that its last pipeline left.
+// A connection holds a buffer only for what has come in part, and one that is idle no more than it needs.
 func TestIdleBufferShrinks(t *testing.T) {
 	w := start(t, Options{})
-	c := w.dial()
-	const n = 20000
-	go c.Write(bytes.Repeat([]byte("*1\r\n$4\r\nPING\r\n"), n))
-	for range n {
-		c.want("+PONG")
+	c, other := w.dial(), w.dial()
+	holds := func(least, most int) {
+		t.Helper()
+		poll(t, fmt.Sprint("a buffer of ", least, " to ", most), func() bool {
+			_, capacity := c.h.c.QueryBuffer()
+			return capacity >= least && capacity <= most
+		})
 	}
-	if _, capacity := c.h.c.QueryBuffer(); capacity <= keepBuffer {
-		t.Errorf("capacity %d behind a long pipeline: nothing to shrink", capacity)
-	}
-	poll(t, "the buffer is small again", func() bool {
-		_, capacity := c.h.c.QueryBuffer()
-		return capacity <= keepBuffer
-	})
 	c.want("+PONG", "PING")
+	if _, capacity := c.h.c.QueryBuffer(); capacity != 0 {
+		t.Errorf("%d bytes held after a whole request", capacity)
+	}
+	big := bytes.Repeat([]byte("0123456789"), 50_000)
+	request := resp.AppendCommand(nil, []byte("ECHO"), big)
+	c.Write(request[:100])
+	holds(len(request), len(request))
+	holds(1, keepBuffer)
+	other.want("+PONG", "PING")
+	go c.Write(request[100:])
+	if v, err := c.Next(); err != nil || !bytes.Equal(v.Str, big) {
+		t.Fatalf("reply of %d bytes, %v", len(v.Str), err)
+	}
+	holds(0, 0)
 }
 
 func TestQueryLimit(t *testing.T) {
@@ -526,7 +535,7 @@ func TestQueryLimitBeforeCommand(t *testing.T) {
 	defer raw.Close()
 	defer other.Close()
 	in := resp.AppendCommand(nil, []byte("ECHO"), make([]byte, 1<<20))
-	c := &Conn{s: w.s, raw: raw, in: in, w: len(in)}
+	c := &Conn{s: w.s, raw: raw, input: input{in: in, w: len(in)}}
 	if c.step(nil, len(in)) { // a handler that is fed panics
 		t.Error("the connection goes on")
 	}

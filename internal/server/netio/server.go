@@ -109,7 +109,7 @@ type Server struct {
 	opt    Options
 	limits atomic.Pointer[Limits]
 	chunks chunkPools
-	firsts sync.Pool    // *[]byte of firstBuffer, for idle connections that check for input
+	inputs inputPools
 	freed  atomic.Int64 // see Freed
 	held   atomic.Int64 // see Held
 
@@ -164,10 +164,6 @@ func New(o Options) *Server {
 	s := &Server{opt: o, conns: map[*Conn]struct{}{}, asked: make(chan chan struct{})}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.chunks.init(&s.freed)
-	s.firsts.New = func() any {
-		b := make([]byte, firstBuffer)
-		return &b
-	}
 	l := DefaultLimits()
 	s.limits.Store(&l)
 	if o.Ring && o.rings == 0 {
