@@ -58,12 +58,16 @@ func (s *Saver) bgsaveRun(c *command.Ctx) {
 		c.Error(command.ErrSyntax)
 		return
 	}
+	var fixed <-chan struct{}
 	err := errRewriting
 	if !s.busy() {
-		err = s.background()
+		fixed, err = s.background()
 	}
 	switch {
 	case err == nil:
+		if c.MayBlock {
+			awaitCut(fixed)
+		}
 		c.Simple("Background saving started")
 	case schedule && err == errRewriting:
 		s.mu.Lock()
@@ -133,4 +137,13 @@ func (s *Saver) Info() string {
 		line("loading_eta_seconds", eta)
 	}
 	return b.String()
+}
+
+// awaitCut holds the reply to BGSAVE back, so that the file lacks what the client writes next. It gives
+// up if the save has to wait for another snapshot or for a long command.
+func awaitCut(fixed <-chan struct{}) {
+	select {
+	case <-fixed:
+	case <-time.After(time.Second):
+	}
 }

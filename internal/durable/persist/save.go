@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -92,7 +93,7 @@ func (s *Saver) Save() error {
 	if err != nil {
 		return err
 	}
-	err = s.write(ctx, false)
+	err = s.write(ctx, false, func() {})
 	s.end(err, false)
 	return err
 }
@@ -111,20 +112,22 @@ func (s *Saver) Flushed() {
 	}
 }
 
-// background starts a save in its own goroutine.
-func (s *Saver) background() error {
+// background starts a save in its own goroutine. fixed is closed when the instant is over whose data it
+// saves, or when it has failed before that.
+func (s *Saver) background() (fixed <-chan struct{}, err error) {
 	ctx, err := s.begin()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.opt.Engine.Stats.Snapshots.Add(1)
 	s.opt.Log.Info("Background saving started")
-	s.wg.Add(1)
-	go func() {
-		defer s.wg.Done()
-		s.end(s.write(ctx, true), true)
-	}()
-	return nil
+	c := make(chan struct{})
+	fix := sync.OnceFunc(func() { close(c) })
+	s.wg.Go(func() {
+		defer fix()
+		s.end(s.write(ctx, true, fix), true)
+	})
+	return c, nil
 }
 
 // errFlushed ends a background save after FLUSHALL if there are no save points. Then the old
@@ -133,10 +136,10 @@ var errFlushed = fmt.Errorf("the data set was flushed, and there are no save poi
 
 // write makes a snapshot that replaces the old file. If the data is flushed meanwhile, it
 // starts again, or ends with errFlushed.
-func (s *Saver) write(ctx context.Context, background bool) error {
+func (s *Saver) write(ctx context.Context, background bool, atCut func()) error {
 	for {
 		flushes := s.opt.Engine.FlushAlls()
-		err := s.writeOnce(ctx)
+		err := s.writeOnce(ctx, atCut)
 		if !errors.Is(err, store.ErrSnapshotAborted) {
 			return err
 		}
@@ -146,7 +149,7 @@ func (s *Saver) write(ctx context.Context, background bool) error {
 	}
 }
 
-func (s *Saver) writeOnce(ctx context.Context) error {
+func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 	file, err := disk.Create(s.opt.FS, s.Path(), "", true)
 	if err != nil {
 		return err
@@ -161,6 +164,7 @@ func (s *Saver) writeOnce(ctx context.Context) error {
 		Compress: s.opt.Config.RDBCompression.Get(), Checksum: s.opt.Config.RDBChecksum.Get(),
 		Version: int(s.opt.Config.RDBVersion.Get()),
 		AtCut: func() {
+			atCut()
 			dirty = s.opt.Engine.Dirty()
 			if s.opt.AtCut != nil {
 				saved = s.opt.AtCut()
