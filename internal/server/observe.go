@@ -100,6 +100,7 @@ func (s *Server) operatorSpecs() []*command.Spec {
 		},
 		LoadAOF:      func() error { return s.loaded(s.aof.Reload) },
 		ChangeReplID: func() { s.repl.ChangeID() },
+		PauseCron:    s.cronPaused.Store,
 		SyncStop:     s.setStop,
 		SyncGrace:    s.repl.SetPlaceGrace,
 		Fault: func() {

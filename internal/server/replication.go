@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -207,6 +208,10 @@ func (s *Server) load() (bus.Loaded, error) {
 		gone.Most = s.Config.ReplBacklogSize.Get()
 		err = s.saver.Load(replica, gone.Add, func(info *rdb.ReplInfo) { at = info })
 	}
+	if errors.Is(err, rdb.ErrCorrupt) { // in the words of Redis, for which logs are searched
+		s.Log.Warn("Internal error in RDB reading: integrity check failed", "err", err)
+		s.Log.Warn("Terminating server after rdb file reading failure. A file whose integrity check failed stays as it is.")
+	}
 	if err != nil {
 		return bus.Loaded{}, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
 	}
@@ -221,6 +226,8 @@ func (s *Server) load() (bus.Loaded, error) {
 	case at == nil:
 		if replica {
 			s.repl.Distrust() // an empty node, or a file without its position in the stream
+		} else if s.bus == nil { // a cluster would take it for a place in the history of its shard
+			s.repl.RestoreOffset(s.aof.LoadedOffset())
 		}
 	case replica:
 		s.repl.RestoreReplica(at)

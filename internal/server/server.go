@@ -71,23 +71,24 @@ type Server struct {
 	aof      *aof.AOF
 	repl     *repl.Repl
 
-	acl       *acl.ACL
-	functions function.Libraries
-	migrator  *migrate.Migrator
-	mover     *slotmove.Mover // nil in standalone mode
-	keeper    *shared.Keeper  // likewise
-	observer  *observe.Observer
-	listeners listeners
-	tls       atomic.Pointer[tlsConfigs] // nil: nothing speaks TLS
-	certs     atomic.Pointer[observe.Certificates]
-	refusals  refusals
-	renewal   renewal      // for the cron
-	kept      atomic.Bool  // see keepLife
-	aofLater  atomic.Bool  // see switchAOFLater
-	logMemory atomic.Int64 // bytes of the backlog and the bus, updated ten times a second
-	oom       oomScore
-	container container
-	web       web
+	acl        *acl.ACL
+	functions  function.Libraries
+	migrator   *migrate.Migrator
+	mover      *slotmove.Mover // nil in standalone mode
+	keeper     *shared.Keeper  // likewise
+	observer   *observe.Observer
+	listeners  listeners
+	tls        atomic.Pointer[tlsConfigs] // nil: nothing speaks TLS
+	certs      atomic.Pointer[observe.Certificates]
+	refusals   refusals
+	renewal    renewal      // for the cron
+	kept       atomic.Bool  // see keepLife
+	aofLater   atomic.Bool  // see switchAOFLater
+	cronPaused atomic.Bool  // by DEBUG PAUSE-CRON
+	logMemory  atomic.Int64 // bytes of the backlog and the bus, updated ten times a second
+	oom        oomScore
+	container  container
+	web        web
 
 	tend     chan chan struct{} // see Tend
 	ctx      context.Context    // ends when the node is to stop
@@ -423,6 +424,7 @@ func (s *Server) cron(ctx context.Context) {
 			close(done)
 			continue
 		}
+		tick := time.Now()
 		s.engine.SyncClock()
 		s.engine.PauseTick()
 		busy := s.scriptBusy()
@@ -444,13 +446,14 @@ func (s *Server) cron(ctx context.Context) {
 			s.observer.Note(s.events, s.world.Clock.Now())
 			s.collapse()
 		}
-		if s.env.Limits().ActiveExpire {
+		if s.env.Limits().ActiveExpire && !s.cronPaused.Load() {
 			began := time.Now()
 			// A quarter of the time, plus a fiftieth for each step of effort.
 			until := began.Add(cronEvery * time.Duration(23+2*s.Config.ActiveExpireEffort.Get()) / 100)
 			s.engine.ExpireCycle(func() bool { return time.Now().After(until) })
 			events.Event("expire-cycle", time.Since(began))
 		}
+		s.engine.Stats.CronNanos.Add(int64(time.Since(tick)))
 	}
 }
 

@@ -65,7 +65,9 @@ func (s *Server) shutdown(how admin.Shutdown, failed func()) (again bool) {
 	go func() {
 		defer abort()
 		if err := s.bringDown(ctx, how); err != nil {
-			s.Log.Warn(err.Error())
+			if err != errAborted {
+				s.Log.Warn(err.Error())
+			}
 			s.repl.HoldStream(false)
 			s.engine.Unpause("shutdown")
 			e.mu.Lock()
@@ -122,6 +124,7 @@ func (s *Server) abortShutdown() bool {
 	if e.abort == nil {
 		return false
 	}
+	s.Log.Warn(errAborted.Error())
 	e.abort()
 	e.abort = nil
 	return true
@@ -137,6 +140,13 @@ var (
 func (s *Server) bringDown(ctx context.Context, how admin.Shutdown) error {
 	if s.engine.Gate(engine.GateLoading) {
 		return nil // an incomplete data set must not replace the one on disk
+	}
+	if s.cronPaused.Load() && !how.Now { // time for SHUTDOWN ABORT
+		select {
+		case <-ctx.Done():
+			return errAborted
+		case <-time.After(time.Second):
+		}
 	}
 	s.engine.BeginPause("shutdown", 1<<62, false)
 	s.endScripts(s.engine.Running())

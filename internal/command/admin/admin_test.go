@@ -51,8 +51,9 @@ func newNode(t *testing.T, change func(*Options)) *node {
 	n.e = engine.New(engine.Options{Store: st, Env: env})
 	o := Options{
 		Config: n.cfg, Engine: n.e, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return time.UnixMicro(1_700_000_000_123_456) },
-		ResetStat: func() {}, Freeze: func() {}, Thaw: func() {}, ChangeReplID: func() {},
-		Shutdown: func(Shutdown, func()) {}, Abort: func() bool { return false },
+		ResetStat: func() {}, Freeze: func() {}, Thaw: func() {}, PauseCron: func(bool) {},
+		ChangeReplID: func() {},
+		Shutdown:     func(Shutdown, func()) {}, Abort: func() bool { return false },
 		Reload: func(Reload) error { return nil }, LoadAOF: func() error { return nil },
 	}
 	if change != nil {

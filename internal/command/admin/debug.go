@@ -100,6 +100,9 @@ func (a *admin) debug(c *command.Ctx) {
 	case is("repl-pause", 3, 3) && a.SyncStop(strings.ToLower(string(c.Arg(2))), true),
 		is("pause-after-fork", 3, 3) && a.SyncStop("after-fork", atoi(c.Arg(2)) != 0):
 		c.OK()
+	case is("pause-cron", 3, 3):
+		a.PauseCron(atoi(c.Arg(2)) != 0)
+		c.OK()
 	case is("delay-rdb-client-free-seconds", 3, 3):
 		a.SyncGrace(time.Duration(atoi(c.Arg(2))) * time.Second)
 		c.OK()
@@ -165,7 +168,7 @@ func (a *admin) debug(c *command.Ctx) {
 		}
 		c.OK()
 	case is("replybuffer", 4, 4) && (command.Word(c.Arg(2), "peak-reset-time") || command.Word(c.Arg(2), "resizing")),
-		is("pause-cron", 3, 3), is("client-enforce-reply-list", 3, 3),
+		is("client-enforce-reply-list", 3, 3),
 		is("dict-resizing", 3, 3), is("hashtable-resizing", 3, 3), is("hashtable-can-abort-shrink", 3, 3),
 		is("aof-flush-sleep", 3, 3), is("drop-cluster-packet-filter", 3, 3), is("close-cluster-link-on-packet-drop", 3, 3), is("disable-cluster-random-ping", 3, 3), is("jmap", 2, many), is("leak", 3, 3):
 		c.OK() // these concern things that Skein does not have
@@ -231,15 +234,12 @@ func (a *admin) object(c *command.Ctx) {
 			o.Slot(), o.Encoding(), len(rdb.AppendBody(nil, o, a.Config.RDBCompression.Get())), o.Access(), o.IdleSeconds(c.Second()))
 		if o.Encoding() == store.Quicklist {
 			q := ds.OpenQuicklist(o.Arena(), o.Bytes())
-			compressed, size := 0, 0
-			if q.Compressed() {
-				compressed = 1
-			}
+			size := 0
 			for data := range q.Nodes {
 				size += len(data)
 			}
 			text += fmt.Sprintf(" ql_nodes:%d ql_avg_node:%.2f ql_listpack_max:%d ql_compressed:%d ql_uncompressed_size:%d",
-				q.NodeCount(), float64(q.Len())/float64(q.NodeCount()), c.Env.Limits().ListSize, compressed, size)
+				q.NodeCount(), float64(q.Len())/float64(q.NodeCount()), c.Env.Limits().ListSize, min(c.Env.Limits().ListCompress, 1), size)
 		}
 		c.Simple(text)
 	})
@@ -404,6 +404,8 @@ func debugHelp(c *command.Ctx) {
 		"    How the value of <key> is held.",
 		"PANIC",
 		"    Crash.",
+		"PAUSE-CRON <0|1>",
+		"    With 1 the expiry cycle stops, and a shutdown can be aborted for a second.",
 		"POPULATE <count> [<prefix>] [<size>]",
 		"    Create <count> strings named <prefix>:<number> (prefix: key), of <size> bytes",
 		"    if given. They are not replicated, and may belong to slots of other nodes.",

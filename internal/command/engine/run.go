@@ -87,6 +87,7 @@ func (s *Session) runBatch(cmds int) int {
 		}
 		s.ctx.Now = s.e.nowAt(t)
 	}
+	raise(&s.e.Stats.LongestBatch, t-began)
 	return cmds
 }
 

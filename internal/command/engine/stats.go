@@ -21,6 +21,8 @@ type Stats struct {
 	Connections, Rejected                    atomic.Int64
 	ExpiredFields, ExpireCapped              atomic.Int64 // fields of hashes; cycles that ran out of time
 	ExpireNanos                              atomic.Int64 // in the expiry cycle
+	CronNanos                                atomic.Int64 // in all periodic work
+	LongestBatch, LargestBatch               atomic.Int64 // nanoseconds; commands
 	EvictedClients                           atomic.Int64
 	Snapshots                                atomic.Int64              // begun in the background, for which Redis forks
 	stale                                    atomic.Uint64             // float64 bits: percent of keys with an expiry that a cycle finds expired
@@ -151,7 +153,7 @@ func (e *Engine) ResetStats() {
 func (st *Stats) Reset() {
 	for _, c := range []*atomic.Int64{&st.Commands, &st.Hits, &st.Misses, &st.Expired, &st.Evicted, &st.ErrorReplies, &st.Unexpected,
 		&st.Connections, &st.Rejected, &st.PubSubMessages, &st.ExpiredFields, &st.ExpireCapped, &st.ExpireNanos, &st.EvictedClients,
-		&st.overNanos, &st.Snapshots} {
+		&st.overNanos, &st.Snapshots, &st.CronNanos, &st.LongestBatch, &st.LargestBatch} {
 		c.Store(0)
 	}
 	for i := range st.perCmd {
@@ -280,6 +282,7 @@ func (s *Session) foldTally() {
 	}
 	if t.commands != 0 {
 		st.Commands.Add(t.commands)
+		raise(&st.LargestBatch, t.commands)
 		s.ran.Store(s.ran.Load() + t.commands) // no other goroutine writes it
 	}
 	if t.dirty != 0 {
@@ -295,4 +298,11 @@ func (s *Session) foldTally() {
 		st.Misses.Add(c.Misses)
 	}
 	t.commands, t.dirty, t.expired, c.Hits, c.Misses = 0, 0, 0, 0, 0
+}
+
+// raise makes most at least n.
+func raise(most *atomic.Int64, n int64) {
+	for was := most.Load(); n > was && !most.CompareAndSwap(was, n); {
+		was = most.Load()
+	}
 }

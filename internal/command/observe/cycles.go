@@ -19,3 +19,12 @@ func (ob *Observer) cycleLines(t *text, reads int64) {
 	t.line("instantaneous_eventloop_cycles_per_sec", int64(r.cycles))
 	t.line("instantaneous_eventloop_duration_usec", int64(r.cycleNanos/max(r.cycles, 1)+999)/1000)
 }
+
+// cycleDetails is the section "debug". The greatest figures are those of a connection's batch.
+func (ob *Observer) cycleDetails(t *text, _ bool) {
+	st := ob.o.Engine.Stats
+	t.line("eventloop_duration_aof_sum", 0) // a goroutine of its own writes the file
+	t.line("eventloop_duration_cron_sum", st.CronNanos.Load()/1000)
+	t.line("eventloop_duration_max", (st.LongestBatch.Load()+999)/1000)
+	t.line("eventloop_cmd_per_cycle_max", st.LargestBatch.Load())
+}

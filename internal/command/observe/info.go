@@ -63,6 +63,7 @@ var sections = []section{
 	{"latencystats", "Latencystats", ofAll, (*Observer).latencyStats},
 	{"cluster", "Cluster", byDefault, (*Observer).cluster},
 	{"keyspace", "Keyspace", byDefault, (*Observer).keyspace},
+	{"debug", "Debug", never, (*Observer).cycleDetails},
 	{"keysizes", "Keysizes", never, (*Observer).keySizes}, // as it takes long
 }
 

@@ -45,9 +45,6 @@ func (n qlNode) content() []byte {
 	return b
 }
 
-// Compressed reports whether Compress has left nodes at rest.
-func (q Quicklist) Compressed() bool { return q.resting() > 0 }
-
 // Compress puts all nodes to rest but depth at each end, which it expands; with 0 it does nothing. It
 // walks from both ends as far as the farthest node that has changed since the last call. Iterators
 // become invalid.

@@ -406,7 +406,7 @@ func TestReadingOfCompressedList(t *testing.T) {
 			t.Fatalf("round %d: %d elements differ from the %d at the start", round, len(got.elems), len(want))
 		}
 	}
-	if !q.Compressed() {
+	if q.resting() == 0 {
 		t.Errorf("none of %d nodes is compressed", q.NodeCount())
 	}
 }

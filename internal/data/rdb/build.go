@@ -337,7 +337,7 @@ func (b *Builder) hash(v *Value) error {
 			distinct = fillTable(b.table(store.Hash_), lp, store.Hash_)
 		}
 		if !distinct {
-			v.s.corrupt("a field twice")
+			v.s.corrupt("listpack with dup elements: a field twice")
 		}
 		return nil
 	}

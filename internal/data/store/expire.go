@@ -12,9 +12,12 @@ func (s *slot) noteExpire(at int64) {
 // DueSlot reports whether a key of the slot may have expired by now. Without the slot's
 // lock the answer is only a hint.
 func (db *DB) DueSlot(slot uint16, now int64) bool {
-	n := db.slot(slot).nextExpire.Load()
+	n := db.NextExpiry(slot)
 	return n != 0 && n <= now
 }
+
+// NextExpiry returns when the slot is due, 0 for never.
+func (db *DB) NextExpiry(slot uint16) int64 { return db.slot(slot).nextExpire.Load() }
 
 // ExpireCursor is a position within a slot's sweep for expired keys.
 type ExpireCursor struct {

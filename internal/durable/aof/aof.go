@@ -137,6 +137,8 @@ const (
 // AOF is the append-only file of one node. Its methods may be called from any
 // goroutine.
 type AOF struct {
+	loadedOffset int64 // set by Open
+
 	o   Options
 	ctx context.Context
 	end context.CancelFunc

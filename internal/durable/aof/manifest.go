@@ -38,6 +38,8 @@ type Manifest struct {
 	Base    *FileInfo // nil: there is none
 	History []FileInfo
 	Incr    []FileInfo // ascending
+
+	last offsets // of the last increment, as it was read
 }
 
 // maxLine is the longest line of a manifest, and the longest annotation in a log, without
@@ -47,7 +49,7 @@ const maxLine = 1023
 var errFormat = errors.New("Invalid AOF manifest file format: want file <name> seq <number> type <b, h or i>")
 
 // ParseManifest reads the text of a manifest. It ignores lines that start with # and
-// pairs whose names are not file, seq or type. The errors have the words of Redis, for which
+// pairs of unknown names. The errors have the words of Redis, for which
 // logs are searched.
 func ParseManifest(text []byte) (*Manifest, error) {
 	if len(text) == 0 {
@@ -82,7 +84,7 @@ func ParseManifest(text []byte) (*Manifest, error) {
 			if i := len(m.Incr); i > 0 && f.Seq <= m.Incr[i-1].Seq {
 				return fail("Found a non-monotonic sequence number: increment %d after %d", f.Seq, m.Incr[i-1].Seq)
 			}
-			m.Incr = append(m.Incr, f)
+			m.Incr, m.last = append(m.Incr, f), parseOffsets(string(line))
 		}
 	}
 	return m, nil

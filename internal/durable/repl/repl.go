@@ -397,6 +397,14 @@ func (r *Repl) Restore(at *rdb.ReplInfo, gone *Deletions) {
 	r.updateLogOn()
 }
 
+// RestoreOffset is Restore for a primary that knows only the length of its history. No replica can
+// continue it, but the offset does not fall.
+func (r *Repl) RestoreOffset(off int64) {
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	r.log.off = max(r.log.off, off)
+}
+
 // Deletions are the keys that a primary left out when it loaded its file, because they had
 // expired. Its replicas still have them.
 type Deletions struct {

@@ -1,0 +1,165 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// expireBatch is the most keys that are expired before the lock is released.
+const expireBatch = 32
+
+// expirePlace is where the expiry cycle goes on. A cycle that ran out of time must not
+// begin with the same slots again, nor at the front of a big one. Only the cycle's
+// goroutine uses it.
+type expirePlace struct {
+	db, slot int
+
+	within  store.ExpireCursor // in slot
+	of      *store.DB
+	flushes int64
+}
+
+// ExpireCycle deletes expired keys and hash fields in all databases until it has visited
+// every slot or stop returns true; the next call goes on from there. On a replica it does
+// so only with keys that the replica's own clients have written. Only one goroutine calls
+// it.
+func (e *Engine) ExpireCycle(stop func() bool) {
+	if e.Gate(GateLoading | GatePauseWrite | GatePauseAll | GateImport) {
+		return
+	}
+	if e.View().Replica {
+		e.expireLocal(stop)
+		return
+	}
+	e.localKeys.take() // of its time as a replica: this cycle covers every key
+	began := time.Now()
+	due, expired := 0, e.Stats.Expired.Load()
+	for i := range e.Store.DBs() {
+		due += e.Store.DB(i).Expiring()
+	}
+	if !e.expireAll(stop) {
+		e.Stats.ExpireCapped.Add(1)
+	}
+	if due > 0 {
+		e.Stats.noteStale(min(100, 100*float64(e.Stats.Expired.Load()-expired)/float64(due)))
+	}
+	e.Stats.ExpireNanos.Add(int64(time.Since(began)))
+}
+
+// expireAll makes one round through all databases from where the last one stopped.
+func (e *Engine) expireAll(stop func() bool) (through bool) {
+	var c command.Ctx
+	c.Env = e.Env
+	now := e.Now()
+	at := &e.expireAt
+	n := e.Store.DBs()
+	at.db %= n
+	first := *at
+	var room [64]dueSlot
+	if db := e.Store.DB(at.db); at.of != db || at.flushes != e.flushes.Load() || db.NextOccupied(at.slot) != at.slot {
+		at.within = store.ExpireCursor{} // that slot's cursor means nothing in another
+	}
+	for i := 0; i <= n; i++ { // the database it starts in comes again at the end
+		db, end := e.Store.DB(at.db), store.Slots
+		if i == n {
+			end = first.slot
+		}
+		for next := at.slot; next < end; {
+			var due []dueSlot
+			due, next = e.dueSlots(room[:0], db, next, end, now)
+			for _, d := range due {
+				if at.slot != int(d.slot) {
+					at.slot, at.within = int(d.slot), store.ExpireCursor{}
+				}
+				if !e.expireSlot(&c, db, d.slot, now, stop) {
+					return false
+				}
+			}
+		}
+		if i < n {
+			*at = expirePlace{db: (at.db + 1) % n}
+		}
+	}
+	*at = expirePlace{}
+	return true
+}
+
+// dueSlot is a slot in which something may have expired, at since.
+type dueSlot struct {
+	slot  uint16
+	since int64
+}
+
+// dueSlots fills due with such slots between from and end, the one that has waited longest first, so that
+// a few keys expire in the order of their times. next is where the search goes on.
+func (e *Engine) dueSlots(due []dueSlot, db *store.DB, from, end int, now int64) (_ []dueSlot, next int) {
+	for next = db.NextOccupied(from); next < end && len(due) < cap(due); next = db.NextOccupied(next + 1) {
+		if slot := uint16(next); db.DueSlot(slot, now) && !e.Store.SlotHidden(slot) {
+			d := dueSlot{slot, db.NextExpiry(slot)}
+			if next == e.expireAt.slot && e.expireAt.within != (store.ExpireCursor{}) {
+				d.since = 0 // its sweep goes on
+			}
+			due = append(due, d)
+		}
+	}
+	slices.SortFunc(due, func(a, b dueSlot) int { return cmp.Compare(a.since, b.since) })
+	return due, next
+}
+
+// expireSlot is ExpireCycle for the slot at e.expireAt. It returns false if stop ended it.
+func (e *Engine) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64, stop func() bool) bool {
+	at := &e.expireAt
+	for done := false; !done; {
+		e.Store.Lock(slot)
+		at.of, at.flushes = db, e.flushes.Load()
+		if !db.DueSlot(slot, now) || e.Store.SlotHidden(slot) || e.View().Replica || e.Gate(GatePauseWrite|GatePauseAll|GateImport) {
+			e.Store.Unlock(slot)
+			at.within = store.ExpireCursor{}
+			return true
+		}
+		done = e.expireStep(c, db, slot, now, &at.within)
+		e.Store.Unlock(slot)
+		if stop() {
+			return false
+		}
+	}
+	return true
+}
+
+// expireStep deletes some of the keys of a slot whose time has come, and reports whether
+// none is left. The caller holds the slot's lock.
+func (e *Engine) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64, within *store.ExpireCursor) (done bool) {
+	c.Reset(nil, nil)
+	c.Now, c.LogOn = now, e.logOn.Load()
+	done = db.ExpireStep(slot, now, within, expireBatch, c.ExpireDue)
+	if len(c.Effects) > 0 {
+		e.log.Append(db.Index(), db.Index(), c.Effects)
+	}
+	// If a hash has many expired fields, some are left for the next step.
+	done = done && !db.DueSlot(slot, now)
+	e.Carry(c.Changes...)
+	e.dirty.Add(c.ExpiredFields + c.ExpiredKeys)
+	e.Stats.ExpiredFields.Add(c.ExpiredFields)
+	e.Stats.Expired.Add(c.ExpiredKeys)
+	c.ExpiredFields, c.ExpiredKeys = 0, 0
+	return done
+}
+
+// expireMet deletes expired keys that appeared under waiting clients (serveList).
+func (e *Engine) expireMet() {
+	for _, list := range e.waiters.takeExpired(e.nanos()) {
+		if e.Gate(GateLoading|GatePauseWrite|GatePauseAll|GateImport) || e.View().Replica {
+			continue // they are deleted later, or by the primary
+		}
+		c := command.Ctx{Env: e.Env}
+		e.Store.Lock(list.slot)
+		if !e.Store.SlotHidden(list.slot) {
+			e.expireStep(&c, e.Store.DB(list.id.db), list.slot, e.Now(), new(store.ExpireCursor))
+		}
+		e.Store.Unlock(list.slot)
+	}
+}

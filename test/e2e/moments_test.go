@@ -1,0 +1,112 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+func awaitField(t *testing.T, n *proc.Node, section, field, want string) {
+	t.Helper()
+	proc.Wait(t, proc.Patience, field+":"+want, func() string {
+		if got := n.Info(section)[field]; got != want {
+			return field + ":" + got
+		}
+		return ""
+	})
+}
+
+// Goal: the file of a BGSAVE has the data from before the client's next command.
+func TestBackupBeforeAChange(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t))
+	n.Must("SET", "k", "before")
+	p := n.Client().Pipeline()
+	p.BgSave(t.Context())
+	p.Set(t.Context(), "k", "after", 0)
+	if _, err := p.Exec(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	awaitField(t, n, "persistence", "rdb_bgsave_in_progress", "0")
+	n.Must("DEBUG", "RELOAD", "NOSAVE")
+	if got := n.Text("GET", "k"); got != "before" {
+		t.Errorf("the file has %q", got)
+	}
+}
+
+// Goal: keys of different slots that one cycle finds expired go in the order of their times.
+func TestExpiryInOrder(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--notify-keyspace-events", "Ex")
+	sub := n.Client().Subscribe(t.Context(), "__keyevent@0__:expired")
+	defer sub.Close()
+	if _, err := sub.Receive(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	n.Must("DEBUG", "PAUSE-CRON", 1)
+	for i := range 20 {
+		n.Must("SET", i, "v", "PX", 1+2*i)
+	}
+	n.Must("DEBUG", "SLEEP", 0.05)
+	n.Must("DEBUG", "PAUSE-CRON", 0)
+	for i := range 20 {
+		if m, err := sub.ReceiveMessage(t.Context()); err != nil || m.Payload != fmt.Sprint(i) {
+			t.Fatalf("event %d: %v, %v", i, m, err)
+		}
+	}
+	if longest := n.InfoInt("debug", "eventloop_duration_max"); longest < 50_000 {
+		t.Errorf("eventloop_duration_max:%d after a sleep of 50 ms", longest)
+	}
+}
+
+// Goal: the replication offset goes on from where a manifest of Redis 8 says that the log ends, and
+// the manifest no longer says so once more is written.
+func TestOffsetOfTheManifest(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--appendonly", "yes")
+	path := n.Path("appendonlydir/appendonly.aof.manifest")
+	plain, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for words, want := range map[string]int64{"startoffset 70": 70, "startoffset 70 endoffset 900": 900, "startoffset x": 0} {
+		n.Stop()
+		if err := os.WriteFile(path, fmt.Appendf(nil, "%s %s\n", plain[:len(plain)-1], words), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		n.Start()
+		now, _ := os.ReadFile(path)
+		if got := n.InfoInt("replication", "master_repl_offset"); got != want || strings.Contains(string(now), "endoffset") {
+			t.Errorf("%s: offset %d, manifest:\n%s", words, got, now)
+		}
+	}
+}
+
+// Goal: DEBUG REPL-PAUSE holds a replica between its two connections until SIGCONT.
+func TestSyncStopsWhereAsked(t *testing.T) {
+	t.Parallel()
+	args := []string{"--repl-rdb-channel", "yes", "--repl-diskless-sync-delay", "0"}
+	p, r := proc.StartNode(t, proc.Skein(t), args...), proc.StartNode(t, proc.Skein(t), args...)
+	r.Must("DEBUG", "REPL-PAUSE", "before-rdb-channel")
+	go r.Do("REPLICAOF", "127.0.0.1", p.Port) // it may stop before it answers
+	proc.Wait(t, proc.Patience, "the stop", func() string {
+		if !strings.Contains(r.Log(), "The process stops") {
+			return "not in the log"
+		}
+		return ""
+	})
+	if state := p.Info("replication")["slave0"]; !strings.Contains(state, "wait_bgsave") {
+		t.Errorf("slave0:%s", state)
+	}
+	proc.Wait(t, proc.Patience, "the sync", func() string {
+		r.Signal(syscall.SIGCONT)
+		if state := p.Info("replication")["slave0"]; !strings.Contains(state, "online") {
+			return "slave0:" + state
+		}
+		return ""
+	})
+}
