@@ -49,9 +49,11 @@ func (r *Repl) Info() string {
 		line("master_sync_in_progress:%d", truth(st.Sync))
 		line("slave_read_repl_offset:%d", max(st.Offset, f.readTo.Load()))
 		line("slave_repl_offset:%d", st.Offset)
-		buffer := r.e.Env.Say("replica_full_sync_buffer", "replicas_repl_buffer")
-		line("%s_size:%d", buffer, r.ahead.now.Load())
-		line("%s_peak:%d", buffer, r.ahead.peak.Load())
+		if s.RDBChannel || s.DualChannel {
+			buffer := r.e.Env.Say("replica_full_sync_buffer", "replicas_repl_buffer")
+			line("%s_size:%d", buffer, r.ahead.now.Load())
+			line("%s_peak:%d", buffer, r.ahead.peak.Load())
+		}
 		if st.Sync {
 			left, perc := int64(0), 0.0
 			if st.SyncTotal > 0 {
