@@ -10,16 +10,6 @@ import (
 	"github.com/skeindb/skein/test/proc"
 )
 
-func awaitField(t *testing.T, n *proc.Node, section, field, want string) {
-	t.Helper()
-	proc.Wait(t, proc.Patience, field+":"+want, func() string {
-		if got := n.Info(section)[field]; got != want {
-			return field + ":" + got
-		}
-		return ""
-	})
-}
-
 // Goal: the file of a BGSAVE has the data from before the client's next command.
 func TestBackupBeforeAChange(t *testing.T) {
 	t.Parallel()
@@ -31,7 +21,7 @@ func TestBackupBeforeAChange(t *testing.T) {
 	if _, err := p.Exec(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	awaitField(t, n, "persistence", "rdb_bgsave_in_progress", "0")
+	saved(t, n)
 	n.Must("DEBUG", "RELOAD", "NOSAVE")
 	if got := n.Text("GET", "k"); got != "before" {
 		t.Errorf("the file has %q", got)
@@ -93,12 +83,7 @@ func TestSyncStopsWhereAsked(t *testing.T) {
 	p, r := proc.StartNode(t, proc.Skein(t), args...), proc.StartNode(t, proc.Skein(t), args...)
 	r.Must("DEBUG", "REPL-PAUSE", "before-rdb-channel")
 	go r.Do("REPLICAOF", "127.0.0.1", p.Port) // it may stop before it answers
-	proc.Wait(t, proc.Patience, "the stop", func() string {
-		if !strings.Contains(r.Log(), "The process stops") {
-			return "not in the log"
-		}
-		return ""
-	})
+	logged(t, r, "The process stops")
 	if state := p.Info("replication")["slave0"]; !strings.Contains(state, "wait_bgsave") {
 		t.Errorf("slave0:%s", state)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // offsets are the places in the replication stream at which an increment begins and ends, as Redis 8
-// notes them in the manifest; 0: not noted. They are read, and not written.
+// notes them in the manifest; 0 counts as not noted. They are read, and not written.
 type offsets struct{ start, end int64 }
 
 // parseOffsets reads them from a line that parseFileInfo has taken.
