@@ -22,7 +22,8 @@ func (s *Server) bufferMemory() int64 {
 // newEvictor returns the evictor that keeps memory under maxmemory.
 func (s *Server) newEvictor() *engine.Evictor {
 	c := s.Config
-	return &engine.Evictor{Engine: s.engine, Used: func() int64 { return s.counted() + s.container.wasted(s.heap) }, Settings: func() engine.Eviction {
+	used := func() int64 { return s.counted() + s.container.wasted(s.heap) }
+	return &engine.Evictor{Engine: s.engine, Used: used, Queued: func() int64 { return s.net.Held() }, Settings: func() engine.Eviction {
 		p := c.MaxMemoryPolicy.Get()
 		set := engine.Eviction{Limit: c.MaxMemory.Get(), Volatile: p.Volatile(), Samples: int(c.MaxMemorySamples.Get()),
 			Lazy: c.LazyfreeLazyEviction.Get(), Budget: evictionBudget(c.MaxMemoryEvictionTenacity.Get())}

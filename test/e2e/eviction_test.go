@@ -663,3 +663,28 @@ func TestBacklogEvictsNothing(t *testing.T) {
 		t.Errorf("%s keys are left and %d were evicted, want 1000 and 0", size, evicted)
 	}
 }
+
+// Each key that goes is named to the clients that track keys or hear of evictions. With long names and
+// several clients that takes more memory than the key had, which must not cost further keys.
+func TestNewsOfEvictionsEvictNothing(t *testing.T) {
+	for name, listen := range map[string][]string{
+		"tracking": {"CLIENT", "TRACKING", "ON", "BCAST"},
+		"events":   {"SUBSCRIBE", "__keyevent@0__:evicted"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("GOMAXPROCS", "1") // so the news wait until the eviction is over
+			n := proc.StartNode(t, proc.Skein(t), "--maxmemory-policy", "allkeys-lru", "--maxmemory-eviction-tenacity", "100",
+				"--notify-keyspace-events", "Ee")
+			for i := range 500 {
+				n.Must("SET", strconv.Itoa(i)+strings.Repeat("k", 2000), "v")
+			}
+			for range 10 {
+				n.Raw(3).Do(listen...)
+			}
+			n.Must("CONFIG", "SET", "maxmemory", n.InfoInt("memory", "used_memory")-40_000)
+			if evicted := n.InfoInt("stats", "evicted_keys"); evicted == 0 || evicted > 250 {
+				t.Errorf("%d of 500 keys were evicted to make room for 20", evicted)
+			}
+		})
+	}
+}

@@ -39,6 +39,8 @@ type Evictor struct {
 	Engine   *Engine
 	Used     func() int64
 	Settings func() Eviction
+	// Queued returns the part of Used that waits to be sent to clients. It may be nil.
+	Queued func() int64
 
 	mu    sync.Mutex // one run at a time; the others then find the work done
 	pool  [evictPool]victim
@@ -85,11 +87,15 @@ func (v *Evictor) run(set *Eviction) {
 	}
 	began := time.Now()
 	late := func() bool { return set.Budget > 0 && time.Since(began) > set.Budget }
-	for n := 1; v.Used() > set.Limit; n++ {
-		for e.Store.LazyfreePending() > 0 && v.Used() > set.Limit && !late() {
+	// Clients that track keys or hear events are told of each key that goes, which may take more memory than
+	// the key did. If that counted, the run would end with the last key.
+	queued := v.queued()
+	over := func() bool { return v.Used()-max(v.queued()-queued, 0) > set.Limit }
+	for n := 1; over(); n++ {
+		for e.Store.LazyfreePending() > 0 && over() && !late() {
 			runtime.Gosched() // memory is being freed in the background
 		}
-		if v.Used() <= set.Limit {
+		if !over() {
 			break
 		}
 		if e.Store.ReclaimKept() {
@@ -108,6 +114,13 @@ func (v *Evictor) run(set *Eviction) {
 		}
 	}
 	v.done()
+}
+
+func (v *Evictor) queued() int64 {
+	if v.Queued == nil {
+		return 0
+	}
+	return v.Queued()
 }
 
 // done opens the gate: memory is under the limit.
