@@ -1,5 +1,5 @@
-// Package moment has the clock that a node lives by (clock.go) and stores times that several
-// goroutines read and write. They follow the monotonic clock, so that a step of the wall
+// Package moment has the clock that a node lives by (clock.go), a cheaper one for short whiles
+// (stopwatch.go), and stores times that several goroutines read and write. They follow the monotonic clock, so that a step of the wall
 // clock does not change the durations between them.
 package moment
 

@@ -124,6 +124,7 @@ type Engine struct {
 	start     time.Time
 	fastClock bool         // Now reads the system's clock
 	wallBase  atomic.Int64 // Unix nanoseconds at start, as the clock is set now
+	gauge     moment.Gauge // for the stopwatches of sessions
 	lastID    atomic.Int64
 
 	// Watch is told of the commands of watched sessions before they run, without locks. If it
@@ -145,6 +146,21 @@ type Engine struct {
 // nanos reads the monotonic clock, at half the cost of time.Now.
 func (e *Engine) nanos() int64 { return int64(e.Clock.Since(e.start)) }
 
+// nanos is the engine's, for a session that is about to run commands.
+func (s *Session) nanos() int64 {
+	now := s.e.nanos()
+	s.stopwatch.Start(now, s.e.gauge.Rate())
+	return now
+}
+
+// lap is nanos after a command, and cheaper if that was quick.
+func (s *Session) lap() int64 {
+	if now, ok := s.stopwatch.Read(); ok {
+		return now
+	}
+	return s.nanos()
+}
+
 // Elapsed returns the milliseconds since the engine was made, for durations.
 func (e *Engine) Elapsed() int64 { return e.nanos() / 1e6 }
 
@@ -160,7 +176,9 @@ func (e *Engine) nowAt(nanos int64) int64 {
 // Between calls the wall clock is the monotonic one plus an offset.
 func (e *Engine) SyncClock() {
 	now := e.Clock.Now()
-	e.wallBase.Store(now.UnixNano() - int64(now.Sub(e.start)))
+	nanos := int64(now.Sub(e.start))
+	e.gauge.Compare(nanos)
+	e.wallBase.Store(now.UnixNano() - nanos)
 }
 
 // evict makes room, except while writes are paused. The caller holds no locks.

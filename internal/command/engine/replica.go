@@ -204,13 +204,13 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 		s.e.evict()
 	}
 	err = nil // the next call finds the error again
-	t := s.e.nanos()
+	t := s.nanos()
 	s.ctx.Now = s.e.Now()
 	slots := s.e.slotStats.on.Load()
 	for i := range s.batch[:cmds] {
 		p := &s.batch[i]
 		s.runOne(p)
-		end := s.e.nanos()
+		end := max(s.lap(), t)
 		if slots != nil && p.spec != nil {
 			s.countSlot(slots, p.spec, p.argv, 0, end-t)
 		}

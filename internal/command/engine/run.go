@@ -21,7 +21,7 @@ func (s *Session) runBatch(cmds int) int {
 	if s.unsampled -= cmds; s.unsampled < 0 {
 		s.sampleHot(cmds)
 	}
-	t, lease := s.e.nanos(), s.e.lease.Load()
+	t, lease := s.nanos(), s.e.lease.Load()
 	if t > lease {
 		lease = s.e.look(t)
 	}
@@ -51,7 +51,7 @@ func (s *Session) runBatch(cmds int) int {
 			s.out.Buf, s.closing = s.out.Buf[:0], true
 			return i + 1
 		}
-		end := s.e.nanos()
+		end := max(s.lap(), t)
 		if slots != nil && p.spec != nil && !s.blocked.arming {
 			s.countSlot(slots, p.spec, p.argv, mark, end-t)
 		}

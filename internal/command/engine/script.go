@@ -60,7 +60,7 @@ func (s *Session) BeginScript(c *command.Ctx) *Script {
 	}
 	r.spec, r.argv, r.to = c.Spec, c.Argv, c.Writer
 	r.keys = append(r.keys[:0], c.Keys...)
-	r.db, r.nested, r.last = s.dbIndex, s.multi.running, s.e.nanos()
+	r.db, r.nested, r.last = s.dbIndex, s.multi.running, s.lap()
 	r.told, r.apart, r.home = time.Time{}, false, -1
 	r.ReadOnly, r.AllowOOM, r.AllowStale, r.AllowCross, r.Wrote = false, false, false, false, false
 	r.out.Proto = 2
@@ -127,7 +127,7 @@ func (r *Script) SetDB(db int) { r.s.dbIndex = db }
 
 // Resume marks the time since the last call as the script's own, so that it does not count
 // as time of the next call.
-func (r *Script) Resume() { r.last = r.s.e.nanos() }
+func (r *Script) Resume() { r.last = r.s.lap() }
 
 // Call runs a command and returns its reply, valid until the next call. The arguments
 // must not change while the server may keep them in its log.
@@ -141,7 +141,7 @@ func (r *Script) Call(argv [][]byte) []byte {
 		s.e.Stats.reject(spec, text)
 		return r.out.Buf
 	}
-	now := s.e.nanos()
+	now := max(s.lap(), r.last)
 	s.countCall(r.tally(c.Spec), c.Spec, c.Argv, time.Duration(now-r.last))
 	r.last = now
 	return r.out.Buf
