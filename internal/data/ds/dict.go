@@ -242,10 +242,10 @@ func (p *Probe) further() bool {
 	return false
 }
 
-// matches returns a bit for each entry of b with place's place24. It compares all eight
+// plainMatches returns a bit for each entry of b with place's place24. It compares all eight
 // without a branch: a loop that stops at the match would cost a mispredicted branch on
 // nearly every call.
-func matches(b *bucket, place uint64) uint8 {
+func plainMatches(b *bucket, place uint64) uint8 {
 	tag := place >> hashShift << hashShift
 	return match(b[0], tag) | match(b[1], tag)<<1 | match(b[2], tag)<<2 | match(b[3], tag)<<3 |
 		match(b[4], tag)<<4 | match(b[5], tag)<<5 | match(b[6], tag)<<6 | match(b[7], tag)<<7
@@ -291,7 +291,7 @@ func (d *Dict) Insert(a Arena, hash uint64, ref mem.Ref, flag bool, of HashOf) {
 	if old {
 		d.move(a.Region()).used++
 	}
-	t.put(makeEntry(hash*t.mul, ref, flag))
+	t.putHome(makeEntry(hash*t.mul, ref, flag))
 	d.used++
 }
 
@@ -348,6 +348,16 @@ func (d *Dict) Remove(a Arena, hash uint64, ref mem.Ref, of HashOf) {
 	} else if d.table&dictMoving == 0 {
 		d.mayShrink(a, of)
 	}
+}
+
+// putHome is put, but if the home of e is full, another entry goes further instead. What is added to a table
+// that is nearly full would else end several lines away, and what is new is looked up most.
+func (t table) putHome(e uint64) {
+	if b := t.bucket(homeOf(e, t.n)); b[7] != 0 {
+		k := e >> hashShift % perBucket
+		e, b[k] = b[k], e
+	}
+	t.put(e)
 }
 
 // put adds an entry to a table with room.

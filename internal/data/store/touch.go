@@ -90,9 +90,9 @@ func (k *Touch) aim(region []byte, d *ds.Dict) {
 	k.line, k.place = off, place
 }
 
-// peekLines is how many lines of an index are looked at. Two of them are fetched ahead: in a full
-// table every fifth entry is not in its first one.
-const peekLines = 4
+// peekRounds is how often two more lines of an index are looked at. In a full table every fifth entry is not
+// in its first line, and those that came last are furthest from it.
+const peekRounds = 4
 
 // fetch brings the lines that keys aim at into the cache, then what their entries point to, and
 // leaves line there. It uses loads, since the processor drops prefetches that need a page walk when
@@ -100,23 +100,48 @@ const peekLines = 4
 func fetch(region []byte, keys []Touch) {
 	end := uint64(len(region)) - 128
 	var sum byte
-	for i := range keys {
-		line := min(keys[i].line, end)
-		sum += region[line] + region[line+64]
+	var room [MaxTouch]uint8
+	open := room[:len(keys)] // the keys whose entries are not found yet
+	for i := range open {
+		open[i] = uint8(i)
 	}
-	for i := range keys {
-		k := &keys[i]
-		ref, more := uint64(0), k.line != 0
-		for line := k.line; more && line < min(k.line+peekLines*64, end); line += 64 {
-			ref, more = ds.Peek(region, line, k.place)
+	for round := 1; len(open) > 0; round++ {
+		for _, i := range open {
+			line := min(keys[i].line, end)
+			sum += region[line] + region[line+64]
 		}
-		if k.line = ref; ref > end {
-			k.line = 0
+		n := 0
+		for _, i := range open {
+			if k := &keys[i]; !k.peek(region, end) && round < peekRounds {
+				open[n] = i
+				n++
+			}
 		}
+		open = open[:n]
 	}
 	for i := range keys {
 		ref := keys[i].line
 		sum += region[ref] + region[ref+48] + region[ref+96]
 	}
 	keys[0].place = uint64(sum) // otherwise the compiler leaves the loads out
+}
+
+// peek looks for the key's entry in two lines of an index. It moves line to what that points to, to 0 if there
+// is none, or to the next line, and then returns false. line is at most end afterwards.
+func (k *Touch) peek(region []byte, end uint64) (done bool) {
+	if k.line == 0 || k.line > end {
+		k.line = 0
+		return true
+	}
+	ref, more := ds.Peek(region, k.line, k.place)
+	if more {
+		ref, more = ds.Peek(region, k.line+64, k.place)
+	}
+	if more {
+		ref = k.line + 128
+	}
+	if k.line = ref; ref > end {
+		k.line = 0
+	}
+	return !more
 }
