@@ -383,6 +383,7 @@ func (s *Server) netOptions() netio.Options {
 		KeepAlive:   func() time.Duration { return time.Duration(c.TCPKeepalive.Get()) * time.Second },
 		QueryLimit:  c.ClientQueryBufferLimit.Get,
 		Ring:        c.IOUring.Get(),
+		Received:    s.engine.TouchLonely,
 	}
 }
 

@@ -34,7 +34,7 @@ func (c *nullConn) SetClass(engine.Class)        {}
 func (c *nullConn) Created() time.Time           { return time.Time{} }
 
 func benchEngine(b testing.TB, keys int) (*engine.Engine, *engine.Session) {
-	h, err := mem.New(mem.Options{Shards: 8})
+	h, err := mem.New(mem.Options{Shards: 8, HugePages: true})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -57,34 +57,40 @@ func benchEngine(b testing.TB, keys int) (*engine.Engine, *engine.Session) {
 	return e, s
 }
 
-// BenchmarkFeed runs pipelined commands on random ones of many keys, without
-// sockets; an op is one command.
+// BenchmarkFeed runs pipelined commands on random keys, without sockets; an op is one command. A few keys
+// stay in the processor's cache, many do not.
 func BenchmarkFeed(b *testing.B) {
-	const keys = 2_000_000
-	_, s := benchEngine(b, keys)
 	val := make([]byte, 64)
-	for _, name := range []string{"GET", "SET"} {
-		for _, pipeline := range []int{1, 16, 64} {
+	for _, keys := range []int{100, 2_000_000} {
+		b.Run(fmt.Sprint("keys=", keys), func(b *testing.B) {
+			_, s := benchEngine(b, keys)
 			rnd := rand.New(rand.NewSource(1))
-			var batches [][]byte
-			for i := 0; i < 4096; i++ {
-				var buf []byte
-				for j := 0; j < pipeline; j++ {
-					key := fmt.Appendf(nil, "key:%012d", rnd.Intn(keys))
-					if name == "GET" {
-						buf = resp.AppendCommand(buf, []byte(name), key)
-					} else {
-						buf = resp.AppendCommand(buf, []byte(name), key, val)
-					}
+			key := func() []byte { return fmt.Appendf(nil, "key:%012d", rnd.Intn(keys)) }
+			for _, tt := range []struct {
+				name      string
+				pipelines []int
+				args      func() [][]byte
+			}{
+				{"GET", []int{1, 16, 64}, func() [][]byte { return [][]byte{key()} }},
+				{"SET", []int{1, 16, 64}, func() [][]byte { return [][]byte{key(), val} }},
+				{"MGET", []int{16}, func() [][]byte {
+					return [][]byte{key(), key(), key(), key(), key(), key(), key(), key(), key(), key()}
+				}},
+			} {
+				for _, pipeline := range tt.pipelines {
+					b.Run(fmt.Sprintf("%s/P%d", tt.name, pipeline), func(b *testing.B) {
+						batches := make([][]byte, min(keys, 200_000)/pipeline)
+						for i := range len(batches) * pipeline {
+							batches[i/pipeline] = resp.AppendCommand(batches[i/pipeline], append([][]byte{[]byte(tt.name)}, tt.args()...)...)
+						}
+						b.ReportAllocs()
+						b.ResetTimer()
+						for i := 0; i < b.N; i += pipeline {
+							s.Feed(batches[i/pipeline%len(batches)])
+						}
+					})
 				}
-				batches = append(batches, buf)
 			}
-			b.Run(fmt.Sprintf("%s/P%d", name, pipeline), func(b *testing.B) {
-				b.ReportAllocs()
-				for i := 0; i < b.N; i += pipeline {
-					s.Feed(batches[i/pipeline%len(batches)])
-				}
-			})
-		}
+		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
@@ -86,6 +87,7 @@ type Session struct {
 	LogOffset  int64         // log position after this session's last write
 	flushed    int64         // bytes of replies that are no longer in out
 	counted    int64         // the session's part of Engine.held
+	stopwatch  moment.Stopwatch
 	tally      tally
 	unsampled  int  // commands until the next sample for hot
 	bigReply   bool // the last batch's replies outgrew keepReplies
@@ -370,43 +372,6 @@ func (p *planned) plan(t *command.Table, spec *command.Spec) {
 
 // Need returns how many bytes are still missing from the unfinished command, at the least.
 func (s *Session) Need() int { return s.parser.Need() }
-
-// touch prefetches the memory that the commands of a batch will need.
-func (s *Session) touch(cmds int) {
-	var of [maxBatch]uint8 // the command of each touch
-	n, members := 0, 0
-	for i := range s.batch[:cmds] {
-		p := &s.batch[i]
-		if !p.has {
-			continue
-		}
-		if p.member() != nil {
-			members++
-		} else if n > 0 && s.touches[n-1].Hash == p.key.Hash {
-			continue
-		}
-		s.touches[n].Hash, s.touches[n].Slot, of[n] = p.key.Hash, p.key.Slot, uint8(i)
-		n++
-	}
-	if n > 1 {
-		s.db().TouchAhead(s.touches[:n])
-	}
-	if members > 1 {
-		s.db().TouchMembers(s.touches[:n], func(i int) []byte { return s.batch[of[i]].member() })
-	}
-}
-
-// member guesses which field or member of its key the command looks up, nil for none.
-func (p *planned) member() []byte {
-	switch g := p.spec.Group; {
-	case len(p.argv) < 3 || p.spec.Flags&command.Fast == 0:
-	case g == command.Hash:
-		return p.argv[2]
-	case g == command.Set || g == command.SortedSet:
-		return p.argv[len(p.argv)-1]
-	}
-	return nil
-}
 
 // db returns the selected database.
 func (s *Session) db() *store.DB { return s.e.Store.DB(s.dbIndex) }

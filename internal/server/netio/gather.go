@@ -62,6 +62,8 @@ type gatherer struct {
 	ring *uring.Ring
 	dead atomic.Bool // the ring has failed, or is closed
 
+	received func([][]byte) // Options.Received
+
 	patience int  // misses before transfers are made singly
 	always   bool // for tests: use the ring even for one transfer
 
@@ -80,6 +82,7 @@ type batch struct {
 	n    int
 	of   [maxGather]*transfer
 	ops  [maxGather]*uring.Op
+	got  [maxGather][]byte // for announce
 	next *batch
 }
 
@@ -93,7 +96,7 @@ func newGatherer(o *Options, processors int) (*gatherer, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &gatherer{ring: r, always: o.alwaysRing}
+	g := &gatherer{ring: r, always: o.alwaysRing, received: o.Received}
 	if processors == 1 {
 		g.patience = 32
 	}
@@ -246,11 +249,26 @@ func (g *gatherer) carry(b *batch, own *transfer) {
 		o.N, err = moveFD(o.FD, o.Buf, o.Send)
 		o.Err, _ = err.(syscall.Errno)
 	}
+	g.announce(b)
 	for _, t := range b.of[:b.n] {
 		if t != own {
 			t.done <- struct{}{}
 		}
 	}
+}
+
+// announce shows Options.Received what the reads of a batch have brought.
+func (g *gatherer) announce(b *batch) {
+	got := b.got[:0]
+	for _, o := range b.ops[:b.n] {
+		if !o.Send && o.N > 0 {
+			got = append(got, o.Buf[:o.N])
+		}
+	}
+	if len(got) > 1 && g.received != nil {
+		g.received(got)
+	}
+	clear(got)
 }
 
 // together runs ops on the ring and returns how many it has run.

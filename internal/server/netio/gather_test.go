@@ -183,6 +183,36 @@ func TestFullBatches(t *testing.T) {
 	}
 }
 
+// Options.Received sees what the reads of a batch have brought, and nothing of writes or of reads that found nothing.
+func TestReceived(t *testing.T) {
+	needRing(t)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const conns, rounds = 10, 50
+	var mu sync.Mutex
+	seen := map[string]int{}
+	g, err := newGatherer(&Options{Received: func(reads [][]byte) {
+		mu.Lock()
+		defer mu.Unlock()
+		for _, b := range reads {
+			seen[string(b)]++
+		}
+	}}, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer g.close()
+	ours, theirs := streams(t, conns)
+	trips(t, g, ours, theirs, rounds)
+	if len(seen) < conns*rounds/2 {
+		t.Errorf("%d of %d reads were shown", len(seen), conns*rounds)
+	}
+	for word, n := range seen {
+		if n != 1 || !strings.Contains(word, "/") || strings.Contains(word, "\x00") {
+			t.Errorf("%q was shown %d times", word, n)
+		}
+	}
+}
+
 // A ring that fails while it is in use is given up, and nothing is lost.
 func TestRingFails(t *testing.T) {
 	needRing(t)

@@ -69,6 +69,9 @@ type Options struct {
 
 	// Ring uses io_uring if the system has it, for all connections without TLS.
 	Ring bool
+	// Received is shown what several connections have read in one system call, before their Handlers are.
+	// It must not keep or change the bytes. May be nil.
+	Received func(reads [][]byte)
 	// Multipath lets clients use several network paths at once (MPTCP); others connect as
 	// before.
 	Multipath bool

@@ -1,0 +1,77 @@
+package engine
+
+import (
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// touch prefetches the memory that the commands of a batch will need.
+func (s *Session) touch(cmds int) {
+	var of [maxBatch]uint8 // the command of each touch
+	n, members := 0, 0
+	for i := range s.batch[:cmds] {
+		p := &s.batch[i]
+		if !p.has {
+			continue
+		}
+		if p.member() != nil {
+			members++
+		} else if n > 0 && s.touches[n-1].Hash == p.key.Hash {
+			continue
+		}
+		s.touches[n].Hash, s.touches[n].Slot, of[n] = p.key.Hash, p.key.Slot, uint8(i)
+		n++
+	}
+	if n > 1 {
+		s.db().TouchAhead(s.touches[:n])
+	}
+	if members > 1 {
+		s.db().TouchMembers(s.touches[:n], func(i int) []byte { return s.batch[of[i]].member() })
+	}
+}
+
+// member guesses which field or member of its key the command looks up, nil for none.
+func (p *planned) member() []byte {
+	switch g := p.spec.Group; {
+	case len(p.argv) < 3 || p.spec.Flags&command.Fast == 0:
+	case g == command.Hash:
+		return p.argv[2]
+	case g == command.Set || g == command.SortedSet:
+		return p.argv[len(p.argv)-1]
+	}
+	return nil
+}
+
+// maxLonely is the longest request that TouchLonely looks at.
+const maxLonely = 2 << 10
+
+// TouchLonely does for clients without a pipeline what touch does for one that has. It takes what several
+// connections have just received, and prefetches the keys of those that have a single command, on the guess
+// that they use database 0. Any bytes will do; nothing is kept or changed. Any goroutine may call it.
+func (e *Engine) TouchLonely(received [][]byte) {
+	var touches [32]store.Touch
+	var room [8][]byte
+	n := 0
+	for _, in := range received {
+		// Only an array whose arguments have room.
+		if len(in) < 4 || len(in) > maxLonely || in[0] != '*' || in[1] < '2' || in[1] > '0'+byte(len(room)) || in[2] != '\r' {
+			continue
+		}
+		var parser resp.Parser
+		argv, used, err := parser.Next(in, room[:0])
+		if err != nil || used < len(in) {
+			continue
+		}
+		if spec := e.Table.Lookup(argv); spec != nil {
+			if first, _, _, simple := spec.KeyRange(len(argv)); simple && first > 0 && first < len(argv) && n < len(touches) {
+				key := command.MakeKey(first, argv[first])
+				touches[n].Hash, touches[n].Slot = key.Hash, key.Slot
+				n++
+			}
+		}
+	}
+	if n > 1 {
+		e.Store.DB(0).TouchAhead(touches[:n])
+	}
+}
