@@ -143,6 +143,15 @@ func TestLinksAreCountedAndLogged(t *testing.T) {
 	asks.send("PING")
 	waitFor(t, a.log, "Replica generated a reply to command 'ping'")
 	a.becomes("INFO replication", "connected_slaves:1")
+
+	a.ok("SET k v")
+	writes := a.another()
+	writes.send("SYNC")
+	a.becomes("INFO replication", "connected_slaves:2")
+	writes.send("DEL k")
+	waitFor(t, a.log, "Replica generated a reply to command 'del'")
+	a.becomes("INFO replication", "connected_slaves:1")
+	a.is("EXISTS k", ":1")
 }
 
 func TestDebugRestart(t *testing.T) {

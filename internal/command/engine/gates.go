@@ -107,6 +107,9 @@ func (s *Session) gateSession(spec *command.Spec) string {
 	if s.special&specialAuth != 0 && spec.Flags&command.NoAuth == 0 {
 		return errNoAuth
 	}
+	if s.special&specialReplica != 0 && spec.Flags&(command.ReadOnly|command.Write|command.MayReplicate) != 0 {
+		return s.refuseReplica(spec)
+	}
 	return ""
 }
 

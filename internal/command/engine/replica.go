@@ -21,6 +21,7 @@ import (
 func (s *Session) BecomeReplica() {
 	s.flush()
 	s.flags |= flagReplica
+	s.special |= specialReplica
 	s.conn.SetClass(ClassReplica)
 	s.publishState()
 }
@@ -36,6 +37,14 @@ func (s *Session) dropReply() {
 		s.e.Log.Warn("Replica generated a reply to command '" + spec.Full + "', disconnecting it: " + s.conn.RemoteAddr())
 		s.closing = true
 	}
+}
+
+// refuseReplica returns the error for a replica that wants to use keys, which dropReply will not send.
+func (s *Session) refuseReplica(spec *command.Spec) string {
+	const text = "Replica can't interact with the keyspace"
+	s.e.Log.Warn("== CRITICAL == This master is sending an error to its replica: '" + text + "' after processing the command '" + spec.Full + "'")
+	s.lastCmd.Store(spec)
+	return "ERR " + text
 }
 
 // IsReplica reports whether the peer is a replica. Any goroutine.

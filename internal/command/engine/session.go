@@ -52,6 +52,7 @@ const (
 	specialTracking
 	specialImport  // brings slots from another node; specialPrimary is set too
 	specialWatched // Engine.Watch sees the commands
+	specialReplica // with flagReplica
 )
 
 // Session is the command side of one connection. Unless a method says
