@@ -63,7 +63,11 @@ func TestOffsetOfTheManifest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for words, want := range map[string]int64{"startoffset 70": 70, "startoffset 70 endoffset 900": 900, "startoffset x": 0} {
+	n.Must("SET", "k", "v")
+	const size = 50 // of SELECT and SET in the file
+	for words, want := range map[string]int64{
+		"startoffset 70": 70 + size, "startoffset 0": size, "startoffset 70 endoffset 900": 900, "startoffset 0 endoffset 0": 0, "startoffset x": 0,
+	} {
 		n.Stop()
 		if err := os.WriteFile(path, fmt.Appendf(nil, "%s %s\n", plain[:len(plain)-1], words), 0o644); err != nil {
 			t.Fatal(err)

@@ -77,7 +77,7 @@ func (a *AOF) Open() error {
 	if err == nil && fresh {
 		a.o.Log.Info("Creating AOF incr file " + last.Name + " on server start")
 	}
-	if a.loadedOffset = m.last.reached(size); err == nil && (fresh || m.last.end != 0) { // it no longer ends there
+	if a.loadedOffset = m.last.reached(size); err == nil && (fresh || m.last.ends) { // it no longer ends there
 		err = a.writeManifest(m)
 	}
 	if err != nil {

@@ -8,8 +8,11 @@ import (
 )
 
 // offsets are the places in the replication stream at which an increment begins and ends, as Redis 8
-// notes them in the manifest; 0 counts as not noted. They are read, and not written.
-type offsets struct{ start, end int64 }
+// notes them in the manifest. They are read, and not written.
+type offsets struct {
+	start, end   int64
+	starts, ends bool // it is noted
+}
 
 // parseOffsets reads them from a line that parseFileInfo has taken.
 func parseOffsets(line string) (o offsets) {
@@ -18,9 +21,9 @@ func parseOffsets(line string) (o offsets) {
 		switch n, err := strconv.ParseUint(words[1], 10, 62); {
 		case err != nil:
 		case strings.EqualFold(words[0], "startoffset"):
-			o.start = int64(n)
+			o.start, o.starts = int64(n), true
 		case strings.EqualFold(words[0], "endoffset"):
-			o.end = int64(n)
+			o.end, o.ends = int64(n), true
 		}
 	}
 	return o
@@ -28,7 +31,7 @@ func parseOffsets(line string) (o offsets) {
 
 // reached returns the offset behind an increment of size bytes, 0 if it is not known.
 func (o offsets) reached(size int64) int64 {
-	if o.end == 0 && o.start != 0 {
+	if o.starts && !o.ends {
 		return o.start + size
 	}
 	return o.end
