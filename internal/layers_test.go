@@ -146,6 +146,7 @@ const modules = `
 	mem: golang.org/x/sys/unix
 	disk: golang.org/x/sys/unix
 	moment: golang.org/x/sys/unix
+	netio: golang.org/x/sys/unix
 	cli: golang.org/x/term
 `
 

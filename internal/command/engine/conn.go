@@ -6,7 +6,7 @@ import "time"
 // life of a connection:
 //
 //	s := e.Open(conn)                       // accepted
-//	for {                                   // one goroutine
+//	for {                                   // one goroutine at a time
 //		n, err := conn.Read(buf[len:])      // deadline: s.Deadline()
 //		used := s.Feed(buf)                 // runs what is complete, replies via conn.Write
 //		buf = buf[used:]

@@ -10,12 +10,12 @@ import (
 )
 
 // A program that sends SUBSCRIBE on one connection and at once PUBLISH on another gets its message from
-// Redis, which serves sockets as they became readable. Go's poller wakes the last one first. So while a
+// Redis, which serves sockets as they became readable. Here several workers serve them at once. So while a
 // server is calm, its connections ask the kernel who came before them and let those go first. That is no
 // promise: nobody waits long, and a busy server gives the order up to work on all processors.
 const (
 	orderPatience = 2 * time.Millisecond // the longest wait for earlier connections
-	orderWaits    = 200                  // so many waits between two sweeps make a server busy
+	orderWaits    = 200                  // if so many turns between two sweeps have others waiting, that makes a server busy
 	calmReads     = 2000                 // it is calm again with fewer reads between two sweeps
 )
 
@@ -23,10 +23,11 @@ const (
 type arrivals struct {
 	calm     atomic.Bool
 	patience time.Duration
-	ready    *readiness // nil: the system does not tell
 
-	mu    sync.Mutex // guards what follows
-	moved sync.Cond  // somebody has left the line
+	mu    sync.Mutex    // guards what follows
+	ready *poller       // nobody waits for it; nil: the system has none
+	conns map[int]*Conn // by descriptor
+	moved sync.Cond     // somebody has left the line
 	line  []arrival
 	waits int // since the last sweep
 }
@@ -37,28 +38,34 @@ type arrival struct {
 }
 
 func (a *arrivals) init() {
-	a.patience, a.ready, a.moved.L = orderPatience, newReadiness(), &a.mu
+	a.patience, a.conns, a.moved.L = orderPatience, map[int]*Conn{}, &a.mu
+	a.ready, _ = newPoller(false)
 	a.calm.Store(a.ready != nil)
 }
 
-// await returns when it is c's turn to read, which lasts until its next call of await or leave.
+// await returns when it is c's turn to read, which lasts until leave.
 func (a *arrivals) await(c *Conn) {
-	a.leave(c)
 	if !a.calm.Load() || c.s.live.Load() < 2 || !queues(c) {
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for o := range a.ready.each {
-		if queues(o) && a.place(o) < 0 {
+	var room [64]report
+	for _, r := range a.ready.take(room[:]) { // those that have received something and not read it
+		if o := a.conns[r.fd()]; o != nil && queues(o) && a.place(o) < 0 {
 			a.line = append(a.line, arrival{c: o})
 		}
+	}
+	if a.waits > orderWaits || len(a.line) > orderWaits {
+		a.calm.Store(false)
+		a.drop(len(a.line))
 	}
 	if a.place(c) > 0 {
 		a.wait(c)
 	}
 	if c.first = a.place(c) == 0; c.first {
 		a.line[0].begun = true
+		a.waits += min(len(a.line)-1, 1)
 	}
 }
 
@@ -69,11 +76,6 @@ func (a *arrivals) place(c *Conn) int { return slices.Index(a.line, arrival{c: c
 
 // wait returns when c is first in the line, or no longer in it. The caller holds mu.
 func (a *arrivals) wait(c *Conn) {
-	if a.waits++; a.waits > orderWaits || len(a.line) > orderWaits {
-		a.calm.Store(false)
-		a.drop(len(a.line))
-		return
-	}
 	late := time.AfterFunc(a.patience, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -109,13 +111,15 @@ func (a *arrivals) leave(c *Conn) {
 func (a *arrivals) add(c *Conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.ready.add(c)
+	if a.ready != nil && a.ready.add(c.sock.fd, readable) == nil {
+		a.conns[c.sock.fd] = c
+	}
 }
 
 func (a *arrivals) forget(c *Conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.ready.forget(c)
+	delete(a.conns, c.sock.fd)
 	a.line = slices.DeleteFunc(a.line, func(o arrival) bool { return o.c == c })
 	a.moved.Broadcast()
 }
@@ -129,10 +133,12 @@ func (a *arrivals) swept(reads int64) {
 	}
 }
 
-// close may be called again, when all connections have ended.
+// close is called when all connections have ended.
 func (a *arrivals) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.ready.close()
-	a.ready = nil
+	if a.ready != nil {
+		a.ready.close()
+		a.ready = nil
+	}
 }

@@ -15,20 +15,19 @@ import (
 )
 
 // connBytes is roughly how much of Go's memory a connection in use takes besides its input
-// buffer: a stack, the session, a buffer for replies.
-const connBytes = 16 << 10
+// buffer: the session, a buffer for replies, and a stack if it has a goroutine.
+const connBytes = 8 << 10
 
 // Conn is one client connection. Its methods may be called from any goroutine
 // unless they say otherwise.
 type Conn struct {
 	s       *Server
-	raw     net.Conn // the socket
+	sock    *socket  // nil: the connection has a goroutine, which uses nc
+	raw     net.Conn // as it was accepted; with sock only for its addresses
 	nc      net.Conn // raw, or TLS over it
 	tlsConf *tls.Config
-	path    string          // of a unix socket, else ""
-	rc      syscall.RawConn // of nc if that is a plain socket, else nil
-	g       *gatherer       // nil: no ring
-	rhythm  rhythm          // for g
+	path    string  // of a unix socket, else ""
+	plain   *direct // nc, if that is a plain socket that no loop serves
 	created time.Time
 
 	// For the connection's goroutine only.
@@ -36,12 +35,10 @@ type Conn struct {
 	input
 	need  needer // h, if it is one
 	wake  time.Time
-	eof   bool  // the client has closed its side
-	fd    int32 // by which ends and readiness know it
-	first bool  // it has its turn among the arrivals
-	told  bool  // ended will be set if the client closes its side
+	eof   bool // the client has closed its side
+	first bool // it has its turn among the arrivals
 
-	// The read deadline, which Kick and the goroutine both set.
+	// The read deadline of nc, which Kick and the goroutine both set.
 	dl struct {
 		sync.Mutex
 		kicked bool
@@ -57,7 +54,6 @@ type Conn struct {
 	sends          atomic.Int64 // written under out.wr
 	bytesOut       atomic.Int64 // written under out.wr
 	closed         atomic.Bool
-	ended          atomic.Bool // the client has sent its last byte
 
 	// For the sweep only.
 	sweepReads int64
@@ -69,11 +65,10 @@ var _ engine.Conn = (*Conn)(nil)
 
 func newConn(s *Server, raw net.Conn, conf *tls.Config) *Conn {
 	c := &Conn{s: s, raw: raw, nc: raw, tlsConf: conf, created: s.opt.Clock.Now()}
-	c.out.fd = -1
 	c.idle.Store(true)
 	c.sweepKick = -1
-	if n := len(s.gatherers); n > 0 {
-		c.g = s.gatherers[int(s.next.Add(1)%uint64(n))]
+	if n := len(s.loops); n > 0 && conf == nil {
+		c.sock = takeOver(raw, s.loops[s.next.Add(1)%uint64(n)])
 	}
 	if u, ok := raw.LocalAddr().(*net.UnixAddr); ok {
 		c.path = u.Name
@@ -81,87 +76,55 @@ func newConn(s *Server, raw net.Conn, conf *tls.Config) *Conn {
 	return c
 }
 
-// serve runs the connection from beginning to end.
+// serve runs the connection from beginning to end, or until a loop has it.
 func (c *Conn) serve() {
 	if c.tlsConf != nil && !c.handshake() {
 		c.Close()
 		c.gone()
 		return
 	}
-	c.h = c.s.opt.Open(c)
-	if c.rc = rawConn(c.nc); c.rc != nil {
-		c.told = c.s.ends.add(c)
-		c.s.arrivals.add(c)
+	if c.sock == nil {
+		c.plain = newDirect(c.nc)
 	}
-	c.goOn()
-}
-
-// goOn serves the connection until it ends or is idle. The stack of a goroutine that has
-// run commands stays large, so an idle connection waits in a new goroutine.
-func (c *Conn) goOn() {
-	last, rests := c.talk()
-	if rests {
-		c.s.freed.Add(connBytes)
-		c.s.wg.Go(c.rest)
+	c.h = c.s.opt.Open(c)
+	c.need, _ = c.h.(needer)
+	if c.sock != nil {
+		c.join()
 		return
 	}
-	if c.told {
-		c.s.ends.forget(c)
+	alive := true
+	for alive && !c.h.Closing() {
+		n, err := c.fill()
+		c.eof, alive = err == io.EOF, err == nil && c.turn(n)
 	}
-	c.s.arrivals.forget(c)
-	c.h.Close()
-	c.linger(last)
+	c.linger(c.end(alive))
 	c.Close()
 	c.gone()
 }
 
-// gone does what is left after a connection was closed.
-func (c *Conn) gone() {
-	c.s.freed.Add(connBytes + c.inCap.Load() + c.out.pending.Load())
-	c.setCap(0)
-	c.endOutput()
-	c.s.forget(c)
+// join leaves the connection to its loop.
+func (c *Conn) join() {
+	c.s.wg.Add(1) // until release
+	c.s.arrivals.add(c)
+	if err := c.sock.loop.add(c); err != nil {
+		c.s.opt.Log.Warn("closing client whose socket cannot be watched", "client", c.RemoteAddr(), "err", err)
+		c.Close()
+		c.attend(0)
+	}
 }
 
-// rest waits until there is something to do, with as small a stack as possible.
-func (c *Conn) rest() {
-	c.rc.Read(c.look)
-	c.out.useFD(-1)
-	c.goOn()
-}
-
-// look reports whether there is something to read from the socket, even if it is only the
-// end of the stream.
-func (c *Conn) look(fd uintptr) bool {
-	c.out.useFD(int(fd))
-	return !drained(int(fd))
-}
-
-// talk serves the connection while it is in use. It returns how long to linger, or rests if
-// the connection is idle.
-func (c *Conn) talk() (last time.Duration, rests bool) {
-	h := c.h
-	c.need, _ = h.(needer)
-	if c.rc != nil {
-		alive, rests := c.serveRaw(h)
-		if rests {
-			return 0, true
+// end sends what is left and closes the Handler. asked says that the Handler wants that; otherwise the client
+// has gone, or was cut off. It returns how long to linger.
+func (c *Conn) end(asked bool) (last time.Duration) {
+	defer c.h.Close()
+	if !asked {
+		if c.eof && !c.h.Parked() && c.out.pending.Load() > 0 { // it has closed its side, but may still read
+			c.drain()
 		}
-		if !alive {
-			c.finish(h)
-			return 0, false
-		}
-	} else {
-		for !h.Closing() {
-			n, err := c.fill()
-			if c.eof = err == io.EOF; err != nil || !c.turn(h, n) {
-				c.finish(h)
-				return 0, false
-			}
-		}
+		return 0
 	}
 	c.drain()
-	if l, ok := h.(lingerer); ok {
+	if l, ok := c.h.(lingerer); ok {
 		last = l.Linger()
 	}
 	switch {
@@ -171,14 +134,15 @@ func (c *Conn) talk() (last time.Duration, rests bool) {
 	default:
 		c.nc.Close() // sends TLS's closing message
 	}
-	return last, false
+	return last
 }
 
-// finish sends what is left to a client that has closed its side but may still read.
-func (c *Conn) finish(h Handler) {
-	if c.eof && !h.Parked() && c.out.pending.Load() > 0 {
-		c.drain()
-	}
+// gone does what is left after a connection was closed.
+func (c *Conn) gone() {
+	c.s.freed.Add(connBytes + c.inCap.Load() + c.out.pending.Load())
+	c.setCap(0)
+	c.endOutput()
+	c.s.forget(c)
 }
 
 // linger lets the peer read what was sent last, until it closes or the time is over. If a
@@ -204,7 +168,8 @@ func (c *Conn) linger(limit time.Duration) {
 
 // turn handles one event: n new bytes have arrived or, if n is 0, the read was ended by a
 // kick or by the wake time.
-func (c *Conn) turn(h Handler, n int) bool {
+func (c *Conn) turn(n int) bool {
+	h := c.h
 	if c.parked.Load() && h.Parked() {
 		// Either its deadline has passed, or the client has sent more commands.
 		if d := h.Deadline(); !d.IsZero() && !c.s.opt.Clock.Now().Before(d) {
@@ -212,90 +177,6 @@ func (c *Conn) turn(h Handler, n int) bool {
 		}
 	}
 	return c.step(h, n)
-}
-
-// serveRaw reads from the socket itself, to save a system call for each request. A read
-// that did not fill its buffer has emptied the socket, and the poller, which reports edges,
-// will report what comes next. net's Read would ask the kernel once more before it waits.
-// This way one edge can be missed: an end of the stream that came together with data. On
-// Linux ends reports it. On other systems serveRaw too reads once more where such an end is
-// likely (mayHaveEnded), and the sweep kicks each connection once after it became quiet. A
-// kicked connection reads first.
-//
-// All reads are within one RawConn.Read as long as nothing interrupts it, since each call
-// of that forgets earlier edges. serveRaw returns when the connection must end, is gone, or
-// is idle and may rest.
-func (c *Conn) serveRaw(h Handler) (alive, rests bool) {
-	gone, full := false, false
-	read := func(fd uintptr) (done bool) {
-		c.out.useFD(int(fd))
-		defer c.s.arrivals.leave(c)
-		for {
-			c.s.arrivals.await(c)
-			if c.w == len(c.in) {
-				c.grow()
-			}
-			n, err := c.readFD(int(fd), c.in[c.w:])
-			switch {
-			case err == syscall.EINTR:
-				continue
-			case err == syscall.EAGAIN:
-				c.giveBack()
-				return false
-			case err != nil || n <= 0:
-				gone, c.eof = true, err == nil
-				return true
-			}
-			drained := n < len(c.in)-c.w
-			c.took(n)
-			if gone = !c.turn(h, n); gone || h.Closing() {
-				return true
-			}
-			if drained && !c.mayHaveEnded(full) {
-				return false
-			}
-			full = !drained
-		}
-	}
-	for !gone && !h.Closing() {
-		err := c.rc.Read(read)
-		c.out.useFD(-1)
-		if err != nil {
-			if !c.awake(err) || !c.turn(h, 0) {
-				return false, false
-			}
-			if canRest && c.idle.Load() && c.w == 0 && !c.ended.Load() && !h.Closing() {
-				return true, true
-			}
-		}
-	}
-	return !gone, false
-}
-
-// mayHaveEnded reports whether the client is likely to have closed its side right after
-// what was read last. Where ends does not report it, that holds for clients that send only
-// a few commands (a health check) or a whole file of them, which fills the buffer in the
-// read before the last. If a blocked client leaves, that must be noticed at once, or it
-// would be served.
-func (c *Conn) mayHaveEnded(full bool) bool {
-	return c.ended.Load() || c.parked.Load() || !c.told && (full || c.reads.Load() <= 4)
-}
-
-// readFD and writeFD transfer bytes without waiting for the socket, through the ring if
-// there is one.
-
-func (c *Conn) readFD(fd int, p []byte) (int, error) {
-	if c.g != nil {
-		return c.g.do(fd, p, false, &c.rhythm)
-	}
-	return readFD(fd, p)
-}
-
-func (c *Conn) writeFD(fd int, p []byte) (int, error) {
-	if c.g != nil {
-		return c.g.do(fd, p, true, &c.rhythm)
-	}
-	return writeFD(fd, p)
 }
 
 // rawConn returns the system's side of a connection that is a plain socket, else nil.
@@ -402,13 +283,16 @@ func (c *Conn) fill() (n int, err error) {
 	return 0, err
 }
 
-// setWake makes fill return at t even if nothing has arrived; a zero t means never.
+// setWake gives the connection a turn at t even if nothing has arrived; a zero t means never.
 func (c *Conn) setWake(t time.Time) {
 	if t.Equal(c.wake) {
 		return
 	}
+	if c.wake = t; c.sock != nil {
+		c.kickAt(c.s.opt.Clock.Real(t))
+		return
+	}
 	c.dl.Lock()
-	c.wake = t
 	if !c.dl.kicked {
 		c.raw.SetReadDeadline(c.s.opt.Clock.Real(t))
 	}
@@ -417,22 +301,28 @@ func (c *Conn) setWake(t time.Time) {
 
 var longAgo = time.Unix(1, 0)
 
-// Kick makes the connection's goroutine return from a blocked read and call Feed. If the
-// goroutine is not reading, it does so before it blocks again.
+// Kick has Feed called, although nothing may have arrived. If that is running, it is called again.
 func (c *Conn) Kick() {
+	if c.sock != nil {
+		c.sock.loop.kick(c)
+		return
+	}
 	c.dl.Lock()
 	c.dl.kicked = true
 	c.raw.SetReadDeadline(longAgo)
 	c.dl.Unlock()
 }
 
-// Close closes the connection at once; what is queued is lost. Its goroutine notices when a
-// read fails. Close may be called more than once.
+// Close closes the connection at once; what is queued is lost. Its Handler is closed when
+// it has returned. Close may be called more than once.
 func (c *Conn) Close() {
-	if c.closed.CompareAndSwap(false, true) {
-		// Close of package net makes reads and writes fail at once, but then waits until
-		// nobody uses the socket. serveRaw uses it all the time, and may be the caller.
-		go c.raw.Close()
+	switch {
+	case c.closed.Swap(true):
+	case c.sock != nil:
+		c.sock.wakeWriter()
+		c.Kick()
+	default:
+		go c.raw.Close() // which waits until nobody uses the socket, and the caller may
 	}
 }
 
@@ -478,12 +368,17 @@ func (c *Conn) TLSState() *tls.ConnectionState {
 // FD returns the number of the file descriptor, for display; -1 once it is closed.
 func (c *Conn) FD() int {
 	fd := -1
-	if sc, ok := c.raw.(syscall.Conn); ok {
-		if rc, err := sc.SyscallConn(); err == nil {
-			rc.Control(func(n uintptr) { fd = int(n) })
-		}
-	}
+	c.control(func(n int) { fd = n })
 	return fd
+}
+
+// control calls f with the file descriptor, if there is one.
+func (c *Conn) control(f func(fd int)) {
+	if c.sock != nil {
+		c.sock.control(f)
+	} else if rc := rawConn(c.raw); rc != nil {
+		rc.Control(func(fd uintptr) { f(int(fd)) })
+	}
 }
 
 // QueryBuffer returns the number of bytes that were received but not run by the last Feed,
@@ -500,9 +395,11 @@ func (c *Conn) Class() engine.Class     { return engine.Class(c.class.Load()) }
 // SetNoDelay sets whether small pieces are sent at once, as is the default, or collected by
 // the kernel. It has no effect on a unix socket.
 func (c *Conn) SetNoDelay(on bool) {
-	if t, ok := c.raw.(*net.TCPConn); ok {
-		t.SetNoDelay(on)
+	value := 0
+	if on {
+		value = 1
 	}
+	c.control(func(fd int) { syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, syscall.TCP_NODELAY, value) })
 }
 
 // Created returns when the connection was accepted.

@@ -11,11 +11,19 @@ import (
 // between two writes of its primary more than the write does. One goroutine may read and one write at
 // a time. What is no plain socket is returned as it is.
 func Direct(c net.Conn) io.ReadWriteCloser {
-	tcp, ok := c.(*net.TCPConn)
-	if !ok {
+	if _, ok := c.(*net.TCPConn); !ok {
 		return c
 	}
-	d := &direct{c: tcp, rc: rawConn(c)}
+	return newDirect(c)
+}
+
+// newDirect returns nil if c is no plain socket.
+func newDirect(c net.Conn) *direct {
+	rc := rawConn(c)
+	if rc == nil {
+		return nil
+	}
+	d := &direct{c: c, rc: rc}
 	d.read = func(fd uintptr) bool {
 		d.in.n, d.in.err = readFD(int(fd), d.in.buf)
 		return d.in.err != syscall.EAGAIN
@@ -28,7 +36,7 @@ func Direct(c net.Conn) io.ReadWriteCloser {
 }
 
 type direct struct {
-	c           *net.TCPConn
+	c           net.Conn
 	rc          syscall.RawConn
 	read, write func(fd uintptr) bool // of in and out; made once, as they would be allocated
 	in, out     struct {
@@ -64,12 +72,18 @@ func (d *direct) readRaw(b []byte) (int, error) {
 	return d.in.n, nil
 }
 
-func (d *direct) Write(b []byte) (int, error) {
+// writeNow writes what the socket takes without waiting.
+func (d *direct) writeNow(b []byte) (int, error) {
 	d.out.buf = b
-	if err := d.rc.Write(d.write); err != nil {
+	err := d.rc.Write(d.write)
+	if d.out.buf = nil; err != nil {
 		return 0, err
 	}
-	n := max(d.out.n, 0)
+	return max(d.out.n, 0), d.out.err
+}
+
+func (d *direct) Write(b []byte) (int, error) {
+	n, _ := d.writeNow(b)
 	if n == len(b) {
 		return n, nil
 	}

@@ -2,25 +2,26 @@
 // sockets, reads what clients send, and sends the replies. Each connection has a Handler
 // that knows what the bytes mean; in the server it is an engine.Session.
 //
-// Where Linux has io_uring, connections without TLS share system calls: the reads and
-// writes of goroutines that are runnable at the same time are carried out together, see
-// gather.go. Nothing else changes.
-//
-// Read server.go (Server: settings, the set of connections, the sweep that
-// enforces time limits), listen.go (addresses), conn.go (a connection's life), input.go (its
-// buffer), output.go (replies, pushes and output limits), value.go (big values, which are
-// not copied), gather.go, arrival.go (who is served first), ends_linux.go (clients that close
-// their side), direct.go (the same system calls for a connection that this server has made).
+// Read server.go (Server: settings, the set of connections, the sweep that enforces time
+// limits), listen.go (addresses), conn.go (a connection's life), input.go (its buffer),
+// output.go (replies, pushes and output limits), value.go (big values, which are not copied).
+// Then, for Linux: loop.go and deputy.go (who serves plain sockets), socket.go (one turn of
+// theirs), round.go (several turns that share system calls), arrival.go (who is served first).
+// direct.go has raw system calls for a connection that this server has made.
 //
 // # Goroutines
 //
-// Each connection has one goroutine, which reads, runs the Handler and writes its replies.
+// One goroutine at a time reads for a connection, runs its Handler and writes its replies:
+// "the connection's goroutine". For a plain socket on Linux that is whichever worker of a loop
+// attends to it. Any other connection has one for itself.
+//
 // Bytes from elsewhere (a published message, the reply to a client that was blocked) are
 // queued with Conn.Push and sent by a second goroutine, which exists while there is
 // something to send. It also sends the rest of a reply that the socket did not take at
-// once. wr is held while writing to the socket, even while that waits for the client, so
-// the connection's own goroutine only tries to take it. mu guards the queue and is held for
-// memory operations only. wr is taken before mu.
+// once. wr is held while writing to the socket, even while that waits for the client, and
+// while a reply waits for the end of its round. So the connection's own goroutine only tries
+// to take it. mu guards the queue and is held for memory operations only. wr is taken before
+// mu, and before the lock of a loop.
 //
 // # A slow reader
 //

@@ -6,12 +6,12 @@ import (
 	"sync"
 )
 
-// A plain socket borrows its input buffer for one read, so that all connections work with a few buffers
+// A socket of a loop borrows its input buffer for one read, so that all connections work with a few buffers
 // that are in the processor's cache. It holds one for longer while a request has come in part, while it
-// is parked, and if its requests are bigger than any that is lent. TLS waits within a read, and has a
-// buffer of its own.
+// is parked, and if its requests are bigger than any that is lent. Other connections wait within a read, and
+// have a buffer of their own.
 const (
-	firstBuffer = 4 << 10  // of TLS
+	firstBuffer = 4 << 10  // of those
 	keepBuffer  = 16 << 10 // the smallest that is lent; a connection that had to hold it does so until it is idle
 	readAhead   = 64 << 10 // a full buffer grows to this size without further checks
 	lentSizes   = 5        // each twice the one before
@@ -49,7 +49,7 @@ func (c *Conn) resize(size int) {
 	switch {
 	case size == 0:
 		c.setCap(0)
-	case c.rc != nil && size <= mostLent:
+	case c.sock != nil && size <= mostLent:
 		c.lent = c.s.inputs.get(size)
 		if c.in = *c.lent; c.inCap.Load() != 0 {
 			c.setCap(len(c.in))
@@ -121,7 +121,7 @@ func (c *Conn) fitEmpty(n int, idle bool) {
 	size, filled := len(c.in), c.w
 	c.r, c.w = 0, 0
 	switch {
-	case idle && c.rc != nil:
+	case idle && c.sock != nil:
 		c.next = 0
 		c.resize(0)
 		return

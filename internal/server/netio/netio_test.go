@@ -184,6 +184,15 @@ func (w *world) last() *echo {
 	return w.hs[len(w.hs)-1]
 }
 
+// busy ends the server's calm, so that it works in rounds.
+func (w *world) busy() {
+	w.s.arrivals.close()
+	w.s.arrivals.calm.Store(false)
+}
+
+// looped reports whether the connections are served by loops.
+func (w *world) looped() bool { return len(w.s.loops) > 0 }
+
 func start(t *testing.T, o Options) *world {
 	t.Helper()
 	w := &world{t: t, stall: make(chan struct{})}
@@ -194,10 +203,13 @@ func start(t *testing.T, o Options) *world {
 		w.mu.Unlock()
 		return h
 	}
-	if onRing {
-		o.Ring, o.alwaysRing = true, true
+	if serving != nil {
+		serving(&o)
 	}
 	w.s = New(o)
+	if o.Ring {
+		w.busy()
+	}
 	g, err := w.s.ListenTCP([]string{"127.0.0.1"}, 0, 0, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -354,7 +366,7 @@ func TestRoundTripDoesNotAllocate(t *testing.T) {
 // sweep has found it idle. Both ends are counted. Then it is as good as before.
 func TestIdleConnectionMemory(t *testing.T) {
 	w := start(t, Options{manualSweep: true})
-	const n, bound, idleBound = 300, 16 << 10, 7 << 10
+	const n, bound, idleBound = 300, 16 << 10, 3 << 10
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
@@ -385,7 +397,7 @@ func TestIdleConnectionMemory(t *testing.T) {
 	for i := range 3 {
 		w.s.sweep(time.Now().Add(time.Duration(i) * 2 * sweepEvery))
 	}
-	if canRest {
+	if w.looped() {
 		poll(t, "all connections rest", func() bool { return w.s.Freed()-freed == n*connBytes })
 		if got := each(); got > idleBound {
 			t.Errorf("an idle connection takes %d bytes, more than %d", got, idleBound)
@@ -411,7 +423,7 @@ func TestRestingConnectionWakes(t *testing.T) {
 			now = now.Add(2 * sweepEvery)
 			w.s.sweep(now)
 		}
-		if canRest {
+		if w.looped() {
 			poll(t, "the connection rests", func() bool { return w.s.Freed()-freed == connBytes })
 		}
 	}
@@ -493,6 +505,9 @@ func TestManySmallArguments(t *testing.T) {
 // A connection holds a buffer only for what has come in part, and one that is idle no more than it needs.
 func TestIdleBufferShrinks(t *testing.T) {
 	w := start(t, Options{})
+	if !w.looped() {
+		t.Skip("a connection that waits within a read needs a buffer for it")
+	}
 	c, other := w.dial(), w.dial()
 	holds := func(least, most int) {
 		t.Helper()

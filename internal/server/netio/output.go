@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/skeindb/skein/internal/server/uring"
 )
 
 // The queue of pushes is made of chunks: first a small one, which is enough for a message
@@ -70,12 +72,6 @@ func (p *chunkPools) put(k *chunk) (next *chunk) {
 type output struct {
 	wr sync.Mutex // held while writing to the socket, even while that waits for the client
 
-	// fd is the socket while serveRaw is using it, else -1. use guards it, and is held
-	// during writes that do not wait. own is a copy for the connection's goroutine, which
-	// needs no lock.
-	use     sync.Mutex
-	fd, own int
-
 	mu       sync.Mutex // guards the queue
 	first    *chunk     // oldest; nil when nothing is queued
 	last     *chunk
@@ -105,7 +101,10 @@ func (c *Conn) Reply(b []byte) (kept bool, err error) {
 		switch {
 		case c.closed.Load():
 			err = net.ErrClosed
-		case !o.queued.Load():
+		case o.queued.Load():
+		case c.sock != nil && c.sock.loop.post(c, b): // posted releases wr
+			return false, nil
+		default:
 			n, err = c.sendNow(b)
 		}
 		if n > 0 || err != nil {
@@ -135,15 +134,15 @@ func (c *Conn) Reply(b []byte) (kept bool, err error) {
 // sendNow writes what the socket takes without waiting. The caller holds wr.
 func (c *Conn) sendNow(b []byte) (n int, err error) {
 	switch {
-	case c.out.own > 0:
-		n, err = c.writeFD(c.out.own-1, b)
-	case c.rc == nil: // TLS, whose records must not be sent in part, or a pipe
+	case c.sock != nil:
+		n, err = writeFD(c.sock.fd, b)
+	case c.plain == nil: // TLS, whose records must not be sent in part, or a pipe
 		if p, ok := c.raw.(*pipeEnd); ok && p.room() < len(b) || !ok && !c.hasRoom(len(b)) {
 			return 0, nil
 		}
 		return c.nc.Write(b)
 	default:
-		n, err = c.sendRaw(b)
+		n, err = c.plain.writeNow(b)
 	}
 	if err == syscall.EAGAIN || err == syscall.EINTR {
 		err = nil
@@ -151,15 +150,29 @@ func (c *Conn) sendNow(b []byte) (n int, err error) {
 	return max(n, 0), err
 }
 
-// sendRaw writes to the socket while serveRaw is not using it.
-func (c *Conn) sendRaw(b []byte) (n int, err error) {
-	if e := c.rc.Write(func(fd uintptr) bool {
-		n, err = writeFD(int(fd), b)
-		return true
-	}); e != nil {
-		return 0, e
+// posted ends what post began: the reply in op has been written, perhaps in part. The rest goes before all that
+// was queued meanwhile.
+func (c *Conn) posted(op *uring.Op) {
+	o, n := &c.out, max(op.N, 0)
+	defer o.wr.Unlock()
+	if op.Err != 0 && op.Err != syscall.EAGAIN && op.Err != syscall.EINTR {
+		c.sent(0, len(op.Buf), op.Err)
+		return
 	}
-	return n, err
+	if c.sent(n, n, nil); n == len(op.Buf) {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.refused {
+		o.pending.Add(int64(n - len(op.Buf)))
+		return
+	}
+	first, last := o.first, o.last
+	o.first, o.last = nil, nil
+	if c.enqueue(op.Buf[n:]); first != nil {
+		o.last.next, o.last = first, last
+	}
 }
 
 // Write sends b after everything pushed before, and blocks while the client does not read.
@@ -180,7 +193,7 @@ func (c *Conn) Write(b []byte) error {
 			return err
 		}
 	}
-	return c.send(b)
+	return c.send([][]byte{b}, len(b))
 }
 
 // Push queues a copy of b and has it sent soon. It never blocks. If more than the limit
@@ -313,12 +326,7 @@ func (c *Conn) sendQueue() error {
 		if size == 0 {
 			return nil
 		}
-		var err error
-		if len(list) == 1 {
-			err = c.send(list[0])
-		} else {
-			err = c.sendv(slices.Clone(list), size) // or space would be allocated for each call
-		}
+		err := c.send(list, size)
 		for from != k {
 			from = c.s.chunks.put(from)
 		}
@@ -329,40 +337,21 @@ func (c *Conn) sendQueue() error {
 	}
 }
 
-// useFD makes writes use fd until the next call; -1: none.
-func (o *output) useFD(fd int) {
-	if o.own == fd+1 {
-		return
+// send writes list, which it spoils. Its size bytes are already counted in pending. The caller holds wr.
+func (c *Conn) send(list [][]byte, size int) (err error) {
+	var n int
+	switch {
+	case c.sock != nil:
+		n, err = c.writeAll(list)
+	case len(list) == 1:
+		n, err = c.nc.Write(list[0])
+	default:
+		var written int64
+		all := net.Buffers(slices.Clone(list)) // or the caller's list would be allocated for sockets too
+		written, err = all.WriteTo(c.nc)
+		n = int(written)
 	}
-	o.own = fd + 1
-	o.use.Lock()
-	o.fd = fd
-	o.use.Unlock()
-}
-
-// send writes b, which is already counted in pending. The caller holds wr.
-func (c *Conn) send(b []byte) error {
-	n := 0
-	c.out.use.Lock()
-	if c.out.fd >= 0 && len(b) > 0 {
-		if k, err := c.writeFD(c.out.fd, b); k > 0 && err == nil {
-			n = k
-		}
-	}
-	c.out.use.Unlock()
-	var err error
-	if n < len(b) { // the rest must wait, or fails and gives the reason
-		var k int
-		k, err = c.nc.Write(b[n:])
-		n += k
-	}
-	c.sent(n, len(b), err)
-	return err
-}
-
-func (c *Conn) sendv(list net.Buffers, size int) error {
-	n, err := list.WriteTo(c.nc)
-	c.sent(int(n), size, err)
+	c.sent(n, size, err)
 	return err
 }
 

@@ -29,15 +29,15 @@ func writeFD(fd int, p []byte) (int, error) {
 	return int(n), nil
 }
 
-// writeParts writes several pieces with one system call. It returns how much the socket has
+// writeParts writes up to batchChunks pieces with one system call. It returns how much the socket has
 // taken, which may be nothing.
-func writeParts(fd int, parts *[3][]byte) (int, error) {
-	var v [3]syscall.Iovec
+func writeParts(fd int, parts [][]byte) (int, error) {
+	var v [batchChunks]syscall.Iovec
 	for i, p := range parts {
 		v[i].Base = unsafe.SliceData(p)
 		v[i].SetLen(len(p))
 	}
-	n, _, e := syscall.RawSyscall(syscall.SYS_WRITEV, uintptr(fd), uintptr(unsafe.Pointer(&v)), uintptr(len(v)))
+	n, _, e := syscall.RawSyscall(syscall.SYS_WRITEV, uintptr(fd), uintptr(unsafe.Pointer(&v)), uintptr(len(parts)))
 	if e == syscall.EAGAIN || e == syscall.EINTR {
 		return 0, nil
 	}

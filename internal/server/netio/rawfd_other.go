@@ -7,7 +7,7 @@ import "syscall"
 func readFD(fd int, p []byte) (int, error)  { return syscall.Read(fd, p) }
 func writeFD(fd int, p []byte) (int, error) { return syscall.Write(fd, p) }
 
-func writeParts(fd int, parts *[3][]byte) (total int, err error) {
+func writeParts(fd int, parts [][]byte) (total int, err error) {
 	for _, p := range parts {
 		n, err := writeFD(fd, p)
 		if err == syscall.EAGAIN || err == syscall.EINTR {

@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"log/slog"
@@ -17,7 +18,7 @@ import (
 )
 
 // Handler runs the commands of one connection. The connection's goroutine calls all methods
-// but Parked.
+// but Parked; that may be another one each time.
 type Handler interface {
 	// Feed runs the complete commands at the start of in, sends their replies with
 	// Conn.Reply, and returns how many bytes it has used. in holds everything received and
@@ -78,8 +79,7 @@ type Options struct {
 
 	// For tests.
 	manualSweep bool // the test calls sweep, with times of its own
-	alwaysRing  bool // use the ring even for a single transfer
-	rings       int  // number to open, whatever Ring says
+	loops       int  // how many, not one for each processor; negative: none
 	newRing     func(entries int) (*uring.Ring, error)
 }
 
@@ -119,14 +119,14 @@ type Server struct {
 	swept []*Conn            // for the sweep; empty in between
 	asked chan chan struct{} // see Sweep
 
-	gatherers []*gatherer // one for each processor; none: each transfer is a system call
-	next      atomic.Uint64
-	ends      *ends // nil: there is none
-	arrivals  arrivals
+	loops    []*loop   // none: every connection has a goroutine
+	closing  sync.Once // of loops and arrivals
+	next     atomic.Uint64
+	arrivals arrivals
 
 	ctx  context.Context // ends with the server
 	stop context.CancelFunc
-	wg   sync.WaitGroup // every goroutine of the package
+	wg   sync.WaitGroup // connections, and every goroutine but those of loops
 
 	live  atomic.Int64
 	mu    sync.Mutex // guards what follows; no other lock is taken under it
@@ -169,15 +169,15 @@ func New(o Options) *Server {
 	s.chunks.init(&s.freed)
 	l := DefaultLimits()
 	s.limits.Store(&l)
-	if o.Ring && o.rings == 0 {
-		o.rings = runtime.GOMAXPROCS(0)
-	}
-	if e, err := newEnds(); err == nil {
-		s.ends = e
-		s.wg.Go(e.watch)
-	}
 	s.arrivals.init()
-	s.openRings(o.rings)
+	for range cmp.Or(o.loops, runtime.GOMAXPROCS(0)) {
+		if l, err := newLoop(s); err == nil {
+			s.loops = append(s.loops, l)
+		}
+	}
+	if o.Ring {
+		s.openRings()
+	}
 	context.AfterFunc(s.ctx, o.Clock.OnMove(s.clockMoved))
 	if !o.manualSweep {
 		s.wg.Go(s.sweepLoop)
@@ -194,20 +194,26 @@ func (s *Server) clockMoved() {
 	}
 }
 
-// openRings opens n rings, or as many as the system allows, and logs why if there are
+// openRings opens a ring for each loop, or as many as the system allows, and logs why if there are
 // fewer.
-func (s *Server) openRings(n int) {
-	for range n {
-		g, err := newGatherer(&s.opt, n)
-		if err != nil {
-			if len(s.gatherers) == 0 {
-				s.opt.Log.Info("client connections do without io_uring", "err", err)
-			} else {
-				s.opt.Log.Info("client connections share fewer io_uring rings than there are processors", "rings", len(s.gatherers), "processors", n, "err", err)
-			}
-			return
+func (s *Server) openRings() {
+	open := uring.New
+	if s.opt.newRing != nil {
+		open = s.opt.newRing
+	}
+	for i, l := range s.loops {
+		r, err := open(maxRound)
+		switch {
+		case err == nil:
+			l.ring.r = r
+			l.ring.open.Store(true)
+			continue
+		case i == 0:
+			s.opt.Log.Info("client connections do without io_uring", "err", err)
+		default:
+			s.opt.Log.Info("client connections share fewer io_uring rings than there are processors", "rings", i, "processors", len(s.loops), "err", err)
 		}
-		s.gatherers = append(s.gatherers, g)
+		return
 	}
 }
 
@@ -236,8 +242,8 @@ func (s *Server) Stats() Stats {
 	t.QueryLimitCloses = s.queryLimitCuts.Load()
 	t.OutputLimitCloses = s.outputCuts.Load()
 	t.IdleCloses = s.idleCuts.Load()
-	for _, g := range s.gatherers {
-		g.count(&t)
+	for _, l := range s.loops {
+		l.ring.count(&t)
 	}
 	return t
 }
@@ -286,14 +292,15 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	for _, c := range s.snapshot(nil) {
 		c.Close()
 	}
-	s.ends.close()
 	done := make(chan struct{})
 	go func() {
 		s.wg.Wait()
-		for _, g := range s.gatherers {
-			g.close()
-		}
-		s.arrivals.close()
+		s.closing.Do(func() {
+			for _, l := range s.loops {
+				l.close()
+			}
+			s.arrivals.close()
+		})
 		close(done)
 	}()
 	select {
@@ -435,12 +442,14 @@ func (s *Server) sweep(now time.Time) {
 			continue
 		}
 		if quiet >= sweepEvery && (c.inCap.Load() > keepBuffer || c.sweepKick != reads) {
-			// The kick makes it release its buffers, and notice an end of the stream that
-			// it may have missed (serveRaw).
+			// The kick makes it release its buffers.
 			c.sweepKick = reads
 			c.idle.Store(true)
 			c.Kick()
 		}
 	}
 	s.arrivals.swept(recent)
+	for _, l := range s.loops {
+		l.trim()
+	}
 }

@@ -2,11 +2,11 @@ package netio
 
 // ReplyValue sends the replies in b, then value and the end of its line, without copying
 // what the socket takes at once. Only the connection's goroutine calls it. It does nothing
-// and returns false if earlier output is still waiting, or the connection is not a plain
-// socket. After an error the connection is closed.
+// and returns false if earlier output is still waiting, or no loop serves the
+// connection. After an error the connection is closed.
 func (c *Conn) ReplyValue(b, value []byte) (done bool, err error) {
 	o := &c.out
-	if o.own <= 0 || !o.wr.TryLock() {
+	if c.sock == nil || !o.wr.TryLock() {
 		return false, nil
 	}
 	if o.queued.Load() || c.closed.Load() {
@@ -19,7 +19,7 @@ func (c *Conn) ReplyValue(b, value []byte) (done bool, err error) {
 		return true, errOutputLimit
 	}
 	parts := [...][]byte{b, value, lineEnd}
-	n, err := writeParts(o.own-1, &parts)
+	n, err := writeParts(c.sock.fd, parts[:])
 	c.sent(n, n, err)
 	o.wr.Unlock()
 	if n == size {

@@ -6,8 +6,7 @@
 // (MSG_DONTWAIT), so the kernel finishes it within Do, like a read or write of a
 // non-blocking socket. No transfer is ever in progress between two calls of Do. So buffers
 // and descriptors belong to the caller again when Do returns, nothing has to be cancelled,
-// and it does not matter which thread calls. To wait for a socket, use the runtime's
-// poller.
+// and it does not matter which thread calls. To wait for a socket, use epoll.
 //
 // Read op.go, then ring_linux.go.
 package uring

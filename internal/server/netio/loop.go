@@ -1,0 +1,294 @@
+package netio
+
+import (
+	"runtime"
+	"sync"
+)
+
+// A goroutine for each connection would be put to sleep and woken for each request, and with a thousand
+// connections its stack would have left the processor's cache in between. So plain sockets have none. A loop
+// keeps those that have something to do in a line, and a worker goes through it.
+//
+// A Handler may wait for anything, for as long as it likes, and the line must not wait with it. So before a
+// worker turns to one connection of several, it makes a second worker runnable. That one runs when the first
+// waits, is preempted or has finished, or at once if a processor is idle; and it does the same. No Handler has to
+// say that it will wait, and a line of quick requests costs two switches of goroutines in all.
+
+// events are reasons to attend to a connection.
+type events uint8
+
+const (
+	readable events = 1 << iota
+	writable
+	ended  // the client has sent its last byte
+	kicked // see Conn.Kick
+)
+
+// loop serves some of the plain sockets of a server. There is one for each processor.
+type loop struct {
+	s      *Server
+	poller *poller
+	deputy *deputy // may be nil
+	ring   ring
+
+	watcher, workers sync.WaitGroup
+
+	mu      sync.Mutex // guards what follows, and pending and busy of its sockets; nothing is acquired under it
+	conns   []*Conn    // by descriptor; nil when the loop is closed
+	read    line       // connections for which a round has read; they come first
+	waiting line       // the others
+	turns   uint       // of connections, so far
+	reading bool       // a worker has round
+	outbox  *outbox    // nil: no reply waits
+	spare   *outbox    // an empty one, or nil
+	called  bool       // a worker is runnable that has not looked at the lines yet
+	idle    []worker   // the one that has worked last is at the end
+
+	round round
+}
+
+// worker wakes a goroutine that waits for work, or ends it by being closed.
+type worker chan struct{}
+
+// newLoop returns an error on systems where connections need goroutines of their own.
+func newLoop(s *Server) (*loop, error) {
+	p, err := newPoller(true)
+	if err != nil {
+		return nil, err
+	}
+	l := &loop{s: s, poller: p}
+	if runtime.GOMAXPROCS(0) > 1 {
+		l.deputy = newDeputy(l)
+	}
+	l.watcher.Go(func() { p.watch(l.woken) })
+	return l, nil
+}
+
+// close ends the goroutines of a loop that has no connections left.
+func (l *loop) close() {
+	l.mu.Lock()
+	l.conns = nil
+	l.dismiss(len(l.idle))
+	l.mu.Unlock()
+	l.workers.Wait()
+	l.poller.unwatch()
+	l.deputy.unwatch()
+	l.watcher.Wait()
+	l.deputy.close()
+	l.poller.close()
+	l.ring.close()
+}
+
+// add begins to serve a connection that has its Handler.
+func (l *loop) add(c *Conn) error {
+	k := c.sock
+	l.mu.Lock()
+	if k.fd >= len(l.conns) {
+		l.conns = append(l.conns, make([]*Conn, k.fd+1-len(l.conns))...)
+	}
+	l.conns[k.fd] = c
+	l.mu.Unlock()
+	if err := l.poller.add(k.fd, readable|writable|ended); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	k.busy = false
+	l.note(c, 0) // it may have been kicked, or polled
+	return nil
+}
+
+// forget comes before a socket is closed.
+func (l *loop) forget(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.conns[c.sock.fd] = nil
+}
+
+// woken is what the poller's goroutine does when there may be reports. With several processors it is the first
+// worker itself: to make one runnable would wake a thread, which costs more than a request.
+func (l *loop) woken() {
+	l.mu.Lock()
+	itself := l.deputy != nil && !l.called
+	l.called = l.called || itself
+	l.mu.Unlock()
+	if l.poll(); itself {
+		l.deputy.standIn(true)
+		l.mu.Lock()
+		l.shift()
+		l.mu.Unlock()
+		l.deputy.standIn(false)
+	}
+}
+
+// poll puts the connections that the system reports into the line, in the order in which they became ready.
+func (l *loop) poll() {
+	var room [128]report
+	for {
+		reports := l.poller.take(room[:])
+		l.mu.Lock()
+		for _, r := range reports {
+			if r.fd() >= len(l.conns) || l.conns[r.fd()] == nil {
+				continue
+			}
+			c, ev := l.conns[r.fd()], r.events()
+			if ev&writable != 0 && c.sock.full.Load() {
+				c.sock.wakeWriter()
+			}
+			l.note(c, ev&^writable)
+		}
+		l.mu.Unlock()
+		if len(reports) < len(room) {
+			return
+		}
+	}
+}
+
+// kick has c attended to, although it may have received nothing.
+func (l *loop) kick(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.note(c, kicked)
+}
+
+// note adds to the events of c, and sees to it that they are attended to. The caller holds mu.
+func (l *loop) note(c *Conn, ev events) {
+	k := c.sock
+	if k.pending |= ev; k.pending != 0 && !k.busy {
+		k.busy = true
+		l.waiting.push(c)
+		l.call()
+	}
+}
+
+// call makes sure that a worker is runnable; those that work may never come back. The caller holds mu.
+func (l *loop) call() {
+	if l.called {
+		return
+	}
+	l.called = true
+	if n := len(l.idle) - 1; n >= 0 {
+		l.idle[n] <- struct{}{}
+		l.idle = l.idle[:n]
+	} else {
+		l.workers.Go(l.work)
+	}
+}
+
+// callIfNeeded is call, if there is anything to do. It comes before whatever takes time.
+func (l *loop) callIfNeeded() {
+	if l.read.n+l.waiting.n > 0 || l.outbox != nil {
+		l.call()
+	}
+}
+
+// work is a worker's life.
+func (l *loop) work() {
+	w := make(worker, 1)
+	for hired := true; hired; _, hired = <-w {
+		l.mu.Lock()
+		if l.shift(); l.conns == nil {
+			close(w)
+		} else {
+			l.idle = append(l.idle, w)
+		}
+		l.mu.Unlock()
+	}
+}
+
+// shift is what a worker does when it was called. The caller holds mu, which is released meanwhile.
+func (l *loop) shift() {
+	l.called = false
+	for from := l.turns; l.step() || l.pollAgain(l.turns-from); {
+	}
+}
+
+// step does one piece of work, and returns false if there is none. The caller holds mu, which is released meanwhile.
+func (l *loop) step() bool {
+	switch {
+	case l.outbox != nil && (l.read.n == 0 || l.outbox.full()):
+		l.send()
+	case l.read.n > 0:
+		l.attend(l.read.pop(), true)
+	case l.waiting.n > 1 && !l.reading && !l.s.arrivals.calm.Load():
+		l.readRound()
+	case l.waiting.n > 0:
+		l.attend(l.waiting.pop(), false)
+	default:
+		return false
+	}
+	return true
+}
+
+// pollAgain looks for more work after some turns, and reports whether there is any. To sleep and be woken by the
+// poller's goroutine costs as much as a request. But other goroutines may be runnable, and they wait no longer
+// than for a full round. The caller holds mu, which is released meanwhile.
+func (l *loop) pollAgain(turns uint) bool {
+	if turns < 2 || turns >= maxRound {
+		return false
+	}
+	l.mu.Unlock()
+	l.poll()
+	l.mu.Lock()
+	return l.step()
+}
+
+// attend gives a connection its turn. With inRound its replies may wait for those of the others.
+func (l *loop) attend(c *Conn, inRound bool) {
+	k := c.sock
+	ev := k.pending
+	k.pending, k.inRound = 0, inRound
+	l.turns++
+	l.callIfNeeded()
+	l.mu.Unlock()
+	more, open := c.attend(ev)
+	if more != 0 { // a client that never pauses must not keep the others from being seen
+		l.poll()
+		runtime.Gosched()
+	}
+	l.mu.Lock()
+	if k.pending |= more; open && k.pending != 0 {
+		l.waiting.push(c)
+	} else {
+		k.busy = !open
+	}
+}
+
+// trim ends half of the workers that wait, of which there are many after Handlers have waited.
+func (l *loop) trim() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dismiss((len(l.idle) - 1) / 2)
+}
+
+// dismiss ends the n workers that have waited longest. The caller holds mu.
+func (l *loop) dismiss(n int) {
+	for _, w := range l.idle[:n] {
+		close(w)
+	}
+	l.idle = l.idle[:copy(l.idle, l.idle[n:])]
+}
+
+// line is a queue of connections. Each is in one line at most.
+type line struct {
+	first, last *Conn
+	n           int
+}
+
+func (q *line) push(c *Conn) {
+	if q.n++; q.first == nil {
+		q.first = c
+	} else {
+		q.last.sock.next = c
+	}
+	q.last = c
+}
+
+func (q *line) pop() *Conn {
+	c := q.first
+	q.n--
+	if q.first, c.sock.next = c.sock.next, nil; q.first == nil {
+		q.last = nil
+	}
+	return c
+}

@@ -1,0 +1,211 @@
+package netio
+
+import (
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/skeindb/skein/internal/server/uring"
+)
+
+// socket is the descriptor of a connection that a loop serves. The runtime's poller does not know it, or each
+// request would be reported twice.
+type socket struct {
+	fd   int // open while the connection is attended to, and under out.wr unless Conn.closed is set
+	loop *loop
+
+	// Guarded by loop.mu.
+	pending events
+	busy    bool  // the connection is in a line or attended to; or not served yet, or no longer
+	next    *Conn // in its line
+
+	// For whoever attends to the connection.
+	read     uring.Op
+	hasRead  bool // a round has carried read out
+	inRound  bool // a reply may wait in the outbox
+	ended    bool
+	timer    *time.Timer // kicks the connection
+	lingerTo time.Time
+
+	full atomic.Bool   // a write waits for room
+	room chan struct{} // gets a token when there may be some
+
+	mu     sync.Mutex // for control
+	closed bool
+}
+
+// takeOver moves a plain socket from package net to a loop. raw is closed, but still tells its addresses. It
+// returns nil, and leaves raw as it is, if that is not possible.
+func takeOver(raw net.Conn, l *loop) *socket {
+	fd, err := -1, error(syscall.EBADF)
+	if rc := rawConn(raw); rc != nil {
+		rc.Control(func(old uintptr) { fd, err = unix.FcntlInt(old, unix.F_DUPFD_CLOEXEC, 0) })
+	}
+	if err != nil {
+		return nil
+	}
+	raw.Close()
+	return &socket{fd: fd, loop: l, busy: true, room: make(chan struct{}, 1)}
+}
+
+// control calls f with the descriptor, unless that is closed. Any goroutine may call it.
+func (k *socket) control(f func(fd int)) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !k.closed {
+		f(k.fd)
+	}
+}
+
+// attend does what ev asks for, with one read at most. It returns what is left to do, and open until the
+// connection is gone.
+func (c *Conn) attend(ev events) (more events, open bool) {
+	k, alive := c.sock, !c.closed.Load()
+	if k.lingers() {
+		return c.discard()
+	}
+	k.ended = k.ended || ev&ended != 0
+	if k.hasRead {
+		k.hasRead, more = false, ev&readable
+		ev &^= readable
+		alive = alive && c.consume(&more)
+	}
+	if alive && ev&kicked != 0 {
+		c.wake = time.Time{}
+		if alive = c.turn(0); c.idle.Load() && c.w == 0 {
+			c.s.freed.Add(connBytes)
+		}
+	}
+	if alive && ev&readable != 0 && !c.h.Closing() {
+		c.s.arrivals.await(c)
+		transfer(c.nextRead())
+		alive = c.consume(&more)
+		c.s.arrivals.leave(c)
+	}
+	if alive && !c.h.Closing() {
+		return more, true
+	}
+	c.s.arrivals.forget(c)
+	if limit := c.end(alive); limit > 0 && syscall.Shutdown(k.fd, syscall.SHUT_WR) == nil {
+		k.lingerTo = time.Now().Add(limit)
+		c.kickAt(k.lingerTo)
+		return c.discard()
+	}
+	c.release()
+	return 0, false
+}
+
+// nextRead prepares a read into the input buffer.
+func (c *Conn) nextRead() *uring.Op {
+	if c.w == len(c.in) {
+		c.grow()
+	}
+	c.sock.read = uring.Op{FD: c.sock.fd, Buf: c.in[c.w:]}
+	return &c.sock.read
+}
+
+// consume gives the Handler what the last read has brought, and returns false if the connection is to end. A
+// read that did not fill its buffer has emptied the socket, and the poller will report what comes next.
+func (c *Conn) consume(more *events) bool {
+	read := c.sock.read
+	c.sock.read.Buf = nil
+	if read.Err == syscall.EINTR || read.N == len(read.Buf) || c.sock.ended && read.N > 0 {
+		*more |= readable
+	}
+	switch {
+	case read.Err == syscall.EAGAIN || read.Err == syscall.EINTR:
+		c.giveBack()
+		return true
+	case read.N <= 0:
+		c.eof = read.Err == 0
+		return false
+	}
+	c.took(read.N)
+	return c.turn(read.N)
+}
+
+// kickAt has the connection kicked at t, a time of the system's clock, and at no other; zero means never.
+func (c *Conn) kickAt(t time.Time) {
+	switch k := c.sock; {
+	case t.IsZero() && k.timer != nil:
+		k.timer.Stop()
+	case t.IsZero():
+	case k.timer == nil:
+		k.timer = time.AfterFunc(time.Until(t), c.Kick)
+	default:
+		k.timer.Reset(time.Until(t))
+	}
+}
+
+// lingers reports whether the Handler is closed, and the peer gets time to read: see Conn.linger.
+func (k *socket) lingers() bool { return !k.lingerTo.IsZero() }
+
+// discard is attend for a connection that lingers.
+func (c *Conn) discard() (more events, open bool) {
+	var waste [4 << 10]byte
+	n, err := readFD(c.sock.fd, waste[:])
+	switch {
+	case c.closed.Load() || !time.Now().Before(c.sock.lingerTo):
+	case err == syscall.EAGAIN:
+		return 0, true
+	case n > 0 || err == syscall.EINTR:
+		return readable, true
+	}
+	c.release()
+	return 0, false
+}
+
+// release closes the descriptor, when nobody writes to it any more.
+func (c *Conn) release() {
+	k := c.sock
+	c.Close()
+	c.kickAt(time.Time{})
+	k.loop.forget(c)
+	c.out.wr.Lock()
+	k.control(func(fd int) {
+		k.closed = true
+		syscall.Close(fd)
+	})
+	c.out.wr.Unlock()
+	c.gone()
+	c.s.wg.Done()
+}
+
+// writeAll writes list, which it spoils, and waits while the socket is full. The caller holds wr.
+func (c *Conn) writeAll(list [][]byte) (total int, err error) {
+	k := c.sock
+	defer k.full.Store(false)
+	for len(list) > 0 {
+		if c.closed.Load() {
+			return total, net.ErrClosed
+		}
+		n, err := writeParts(k.fd, list)
+		if err != nil {
+			return total, err
+		}
+		stuck := n == 0
+		for total += n; len(list) > 0 && n >= len(list[0]); list = list[1:] {
+			n -= len(list[0])
+		}
+		if len(list) == 0 {
+			break
+		}
+		// Room that came before full was set is not told, so the first time there is another try.
+		if list[0] = list[0][n:]; stuck && k.full.Swap(true) {
+			<-k.room
+		}
+	}
+	return total, nil
+}
+
+// wakeWriter makes writeAll try again.
+func (k *socket) wakeWriter() {
+	select {
+	case k.room <- struct{}{}:
+	default:
+	}
+}
