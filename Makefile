@@ -35,7 +35,7 @@ test: tools lint build unit e2e apps-smoke clients page sim-smoke fuzz-smoke ## 
 .PHONY: lint
 lint: ## gofmt, go vet and staticcheck
 	@out=$$(gofmt -l *.go cmd internal skeintest test); if [ -n "$$out" ]; then echo "gofmt: not formatted:"; echo "$$out"; exit 1; fi
-	$(GO) vet ./...
+	$(GO) vet -pgo=off ./...
 	$(GO) tool staticcheck ./...
 
 .PHONY: tools
@@ -44,7 +44,7 @@ tools: # redis-server, redis-cli and redis-benchmark, which the tests drive and 
 
 .PHONY: unit
 unit:
-	$(GO) test $(UNIT)
+	$(GO) test -pgo=off $(UNIT)
 
 .PHONY: e2e
 e2e: build
@@ -126,6 +126,14 @@ bench: ## Go benchmarks of all packages, briefly
 .PHONY: bench-peer
 bench-peer: build tools ## CPU per operation beside redis-server and the servers in PEERS; scripts/bench-peer.sh --help tells the options
 	scripts/bench-peer.sh $(ARGS)
+
+# Go's compiler reads cmd/skein/default.pgo. An old one does no harm; it only helps less. A profile names the
+# binary's path, so that runs as a copy.
+.PHONY: pgo
+pgo: build tools ## make the profile that guides the compiler anew, from the rows of bench-peer
+	d=$$(mktemp -d) && trap 'rm -r "$$d"' EXIT && cp $(BIN)/skein $$d && \
+		SKEIN_CPU_PROFILE=$$d/cpu.prof PEERS= scripts/bench-peer.sh --skein $$d/skein --rounds 1 --keys 1000000 --requests 1000000 && \
+		cp $$d/cpu.prof cmd/skein/default.pgo
 
 .PHONY: bench-cores
 bench-cores: build tools ## requests a second with all cores, beside the same; scripts/bench-cores.sh --help tells the options

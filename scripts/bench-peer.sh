@@ -199,6 +199,10 @@ for round in $(seq "$rounds"); do
 	echo "round $round of $rounds done" >&2
 done
 
+redis-cli -p "${ports[0]}" shutdown nosave # so that it ends the profile, if SKEIN_CPU_PROFILE asks for one
+wait "${spids[0]}"
+pids=${pids/ ${spids[0]} / }
+
 median() { sort -n "$1" | awk '{ v[NR] = $1 } END { print (NR % 2) ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2 }'; }
 inkernel() { awk '{ u += $4 - $2; k += $5 - $3 } END { print k ? k / (u + k) : 0 }' "$1"; } # share of the time
 {

@@ -44,7 +44,7 @@ this program is "skein server".
 `
 
 func main() {
-	os.Exit(run(os.Args))
+	os.Exit(profiled(os.Getenv("SKEIN_CPU_PROFILE"), func() int { return run(os.Args) }))
 }
 
 func run(args []string) int {

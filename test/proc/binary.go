@@ -31,7 +31,7 @@ var built = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	path := filepath.Join(dir, "skein")
-	args := []string{"build", "-o", path}
+	args := []string{"build", "-pgo=off", "-o", path} // with the profile every package is compiled a second time
 	if Race {
 		args = append(args, "-race")
 	}
