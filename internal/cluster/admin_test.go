@@ -479,8 +479,8 @@ func TestExtensions(t *testing.T) {
 	}
 }
 
-// A member that does not connect back is met again,
-// until it answers.
+// A member that does not connect back is met again, until it answers. One that has just returned gets time
+// for that, or a MEET on its way would draw it back into the cluster when it is reset at once.
 func TestMeetAgain(t *testing.T) {
 	w := newWorld(t, 2)
 	w.peers[0].must(Meet{IP: w.peers[1].ip, Port: 7000})
@@ -496,9 +496,10 @@ func TestMeetAgain(t *testing.T) {
 		}
 	}
 	w.peers[1].saved = &c
+	w.run(2 * testTimeout)
 	w.restart(1)
-	if w.sees(1, 0) != nil {
-		t.Fatal("still known")
+	if w.run(testTimeout * 3 / 4); len(w.peers[1].m.nodes) > 1 {
+		t.Fatal("met again at once")
 	}
 	w.until(10*testTimeout, "known again by repeated MEET", func() bool { return w.sees(1, 0) != nil && w.sees(1, 0).out != nil })
 	w.run(testTimeout)

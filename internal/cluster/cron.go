@@ -61,7 +61,7 @@ func (m *Machine) tickLinks() {
 		}
 		if n.out != nil && n.in == nil && n.flags&(FlagHandshake|FlagMeet|FlagPFail|FlagFail) == 0 &&
 			n.is(FlagLightModule) &&
-			m.since(max(n.inboundFreed, n.created)) > handshake && m.since(n.meetSent) > handshake {
+			m.since(max(n.inboundFreed, n.out.created)) > handshake && m.since(n.meetSent) > handshake {
 			n.flags |= FlagMeet
 			m.changed(n)
 			m.event(LevelDebug, "node does not connect back, meeting it again", n)
