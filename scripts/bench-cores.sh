@@ -74,6 +74,6 @@ done
 	for j in "${!rows[@]}"; do
 		for i in "${!ports[@]}"; do sort -n "$dir/$j.$i" | sed -n "$(((rounds + 1) / 2))p"; done | awk -v name="${rows[j]%%|*}" '
 			{ v[NR] = $1; if (NR > 1 && $1 > best) best = $1 }
-			END { printf "| %s", name; for (i = 1; i <= NR; i++) printf " | %d,000", v[i] / 1000; printf " | %.2f |\n", v[1] / best }'
+			END { printf "| %s", name; for (i = 1; i <= NR; i++) printf " | %s,000", v[i] < 1e6 ? int(v[i] / 1000) : sprintf("%d,%03d", v[i] / 1e6, v[i] / 1000 % 1000); printf " | %.2f |\n", v[1] / best }'
 	done
 }
