@@ -144,7 +144,7 @@ fill() { # fill PORT: all that the rows read
 		done
 		awk -v n="$members" 'BEGIN { for (i = 0; i < n; i++) printf "ZADD zset %d member:%012d\nSADD set member:%012d\n", i, i, i }'
 		echo "XGROUP CREATE stream g 0 MKSTREAM"
-	} | taskset -c "$ccore" redis-cli -p "$1" >/dev/null
+	} | taskset -c "$ccore" redis-cli -p "$1" --pipe >/dev/null
 	for i in $(seq 10); do
 		taskset -c "$ccore" redis-cli -p "$1" subscribe channel >/dev/null 2>&1 &
 		pids="$pids $!"
