@@ -34,6 +34,7 @@ func TestReshardUnderWorkload(t *testing.T) {
 			}
 		}
 		progress("after reshard")
+		c.WaitAgreed(proc.Patience) // redis-cli tells only primaries, and refuses to work while replicas disagree
 		out = from.CLI("--cluster", "rebalance", from.Addr(), "--cluster-threshold", "0.1")
 		for _, n := range []*proc.Node{from, to} {
 			info := n.Myself()

@@ -27,6 +27,7 @@ func TestMixedReshard(t *testing.T) {
 				to := nodes[1-i]
 				out := from.CLI("--cluster", "reshard", from.Addr(), "--cluster-from", from.Myself().ID, "--cluster-to", to.Myself().ID,
 					"--cluster-slots", strconv.Itoa(slots), "--cluster-yes", "--cluster-pipeline", "3")
+				c.WaitAgreed(proc.Patience) // redis-cli tells only primaries, and refuses to work while replicas disagree
 				progress("after reshard from " + from.String())
 				for slot := range slots {
 					if me := to.Myself(); i == 0 && !me.Serves(slot) {
@@ -38,6 +39,7 @@ func TestMixedReshard(t *testing.T) {
 			from, to := nodes[0], nodes[1]
 			from.CLI("--cluster", "reshard", from.Addr(), "--cluster-from", from.Myself().ID, "--cluster-to", to.Myself().ID,
 				"--cluster-slots", strconv.Itoa(slots), "--cluster-yes")
+			c.WaitAgreed(proc.Patience)
 			out := from.CLI("--cluster", "rebalance", from.Addr(), "--cluster-threshold", "0.1")
 			for _, n := range nodes {
 				if me := n.Myself(); me.SlotCount() < 8190 || me.SlotCount() > 8194 {
