@@ -16,7 +16,7 @@ import "time"
 //
 // While s.Parked() is true (a blocked command) netio keeps reading, to notice
 // that the client has gone, but Feed runs nothing; when the session is served
-// by another goroutine that goroutine calls Kick, the read returns, and netio
+// by another goroutine that goroutine calls Kick, and netio
 // calls Feed again, even with no new bytes. When the deadline of s.Deadline()
 // passes, netio calls s.TimedOut().
 type Conn interface {
@@ -31,10 +31,10 @@ type Conn interface {
 	// Push queues bytes from any goroutine and has them sent soon. It never blocks; over
 	// the output limit the connection is closed.
 	Push(b []byte)
-	// Kick makes a blocked read return. Any goroutine.
+	// Kick has Feed called, although nothing may have arrived. Any goroutine.
 	Kick()
-	// Close closes the connection from any goroutine. The session's goroutine notices when
-	// its read fails.
+	// Close closes the connection from any goroutine. The session is closed when Feed
+	// has returned.
 	Close()
 
 	RemoteAddr() string // "ip:port", or "path:0" of a unix socket

@@ -39,7 +39,7 @@ type Evictor struct {
 	Engine   *Engine
 	Used     func() int64
 	Settings func() Eviction
-	// Queued returns the part of Used that waits to be sent to clients. It may be nil.
+	// Queued returns the part of Used in connections' buffers, where messages wait. It may be nil.
 	Queued func() int64
 
 	mu    sync.Mutex // one run at a time; the others then find the work done

@@ -91,7 +91,7 @@ func (k *Touch) aim(region []byte, d *ds.Dict) {
 }
 
 // peekRounds is how often two more lines of an index are looked at. In a full table every fifth entry is not
-// in its first line, and those that came last are furthest from it.
+// in its first line, and a few are several lines from it.
 const peekRounds = 4
 
 // fetch brings the lines that keys aim at into the cache, then what their entries point to, and

@@ -18,7 +18,7 @@ import (
 )
 
 // Handler runs the commands of one connection. The connection's goroutine calls all methods
-// but Parked; that may be another one each time.
+// but Parked; it may be another goroutine each time.
 type Handler interface {
 	// Feed runs the complete commands at the start of in, sends their replies with
 	// Conn.Reply, and returns how many bytes it has used. in holds everything received and
