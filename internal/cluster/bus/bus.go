@@ -156,6 +156,7 @@ type Bus struct {
 	noRandomPing atomic.Bool  // DEBUG DISABLE-CLUSTER-RANDOM-PING
 	noDial       atomic.Bool  // DEBUG DISABLE-CLUSTER-RECONNECTION
 	known        known        // for the driver
+	transactions transactions // for the driver
 	stalled      sync.RWMutex // held for writing while DEBUG SLEEP stalls the node
 }
 
@@ -172,6 +173,7 @@ var ErrPort = errors.New("Redis port number too high. Cluster communication port
 // Nothing is listening yet.
 func New(o Options) (*Bus, error) {
 	b := &Bus{opt: o, events: make(chan event, eventQueue), closing: make(chan struct{}), quit: make(chan struct{}), dead: make(chan struct{})}
+	b.transactions = transactions{}
 	b.links.init()
 	b.dropFilter.Store(-1)
 	b.apply.init(b)

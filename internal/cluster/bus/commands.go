@@ -24,6 +24,9 @@ func Specs(b *Bus) []*command.Spec {
 					c.Error(command.ErrNoCluster)
 					return
 				}
+				if flags&command.Admin != 0 {
+					b.holdFor(engine.SessionOf(c))
+				}
 				run(b, c)
 			}}
 	}

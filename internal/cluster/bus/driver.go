@@ -126,24 +126,8 @@ func (b *Bus) drive() {
 				break
 			}
 		}
-		err := b.obey()
-		if good != 0 {
-			b.lastTick.Store(min(good, b.safeEnd()))
-			b.renewLease()
-		}
-		b.stalled.RUnlock()
-		if err != nil {
-			return // closing
-		}
-		for _, ev := range waiting {
-			switch ev.until {
-			case untilSaved:
-				close(ev.reached)
-			case untilShown:
-				b.apply.put(applyItem{shown: ev.reached})
-			case untilInForce:
-				b.apply.put(applyItem{done: ev.reached})
-			}
+		if !b.endTurn(waiting, good) || b.transactions.hold() && !b.serveTransactions() {
+			return
 		}
 		if !armed && b.catchingUp() {
 			armed, offset = true, -1
@@ -154,6 +138,32 @@ func (b *Bus) drive() {
 			wake.Reset(time.Duration(at-b.now().Mono) * time.Millisecond)
 		}
 	}
+}
+
+// endTurn does what follows from the steps of a turn, lets go of stalled and tells those who wait.
+// good is until when the turn's tick is good, 0 without one. It returns false if the node is
+// stopping.
+func (b *Bus) endTurn(waiting []event, good int64) bool {
+	err := b.obey()
+	if good != 0 {
+		b.lastTick.Store(min(good, b.safeEnd()))
+		b.renewLease()
+	}
+	b.stalled.RUnlock()
+	if err != nil {
+		return false
+	}
+	for _, ev := range waiting {
+		switch ev.until {
+		case untilSaved:
+			close(ev.reached)
+		case untilShown:
+			b.apply.put(applyItem{shown: ev.reached})
+		case untilInForce:
+			b.apply.put(applyItem{done: ev.reached})
+		}
+	}
+	return true
 }
 
 // catchingUp reports whether this node is a replica in a manual failover.

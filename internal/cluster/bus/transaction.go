@@ -1,0 +1,81 @@
+package bus
+
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// No message and no tick comes between the administrative CLUSTER commands of a transaction.
+// redis-cli's fix gives a slot to a node by DELSLOTS, ADDSLOTS and BUMPEPOCH in one. Each waits
+// for the disk, and a ping of the old owner in between would take the slot back, while the tool
+// goes on to move the keys to a node that does not own them.
+
+// transactionLimit is how long transactions may keep the node from its peers.
+const transactionLimit = time.Second
+
+// transactions are those that have run such a command and have not ended. The value says that
+// the machine's inputs still wait for it.
+type transactions map[*engine.Session]bool
+
+// hold reports whether inputs wait for any of them.
+func (t transactions) hold() bool {
+	for _, holds := range t {
+		if holds {
+			return true
+		}
+	}
+	return false
+}
+
+// holdFor makes the machine's inputs wait until the transaction of s ends, if it is in one.
+func (b *Bus) holdFor(s *engine.Session) {
+	if !s.InTransaction() || !b.running.Load() {
+		return
+	}
+	b.call(untilSaved, func(*cluster.Machine, cluster.Times) {
+		if _, known := b.transactions[s]; !known {
+			b.transactions[s] = true
+		}
+	})
+	s.Later(func() {
+		b.call(untilRun, func(*cluster.Machine, cluster.Times) { delete(b.transactions, s) })
+	})
+}
+
+// serveTransactions takes only calls for as long as transactions hold the inputs, and then the
+// inputs that have come meanwhile. It returns false if the node is stopping.
+func (b *Bus) serveTransactions() bool {
+	limit := b.clock.NewTimer(transactionLimit)
+	defer limit.Stop()
+	var inputs []event
+	for late := false; !late && b.transactions.hold() && len(inputs) < eventQueue; {
+		select {
+		case <-b.quit:
+			return false
+		case <-limit.C:
+			late = true
+		case ev := <-b.events:
+			if ev.call == nil {
+				inputs = append(inputs, ev)
+			} else if !b.turn(ev) {
+				return false
+			}
+		}
+	}
+	for s := range b.transactions {
+		b.transactions[s] = false
+	}
+	return b.turn(inputs...)
+}
+
+// turn steps events and does what follows from them. It returns false if the node is stopping.
+func (b *Bus) turn(events ...event) bool {
+	var waiting []event
+	b.stalled.RLock()
+	for _, ev := range events {
+		waiting = b.handle(ev, waiting)
+	}
+	return b.endTurn(waiting, 0)
+}

@@ -1,0 +1,57 @@
+package bus
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/test/forged"
+)
+
+// withMeanwhile returns a node beside a primary b with a greater epoch, and a command MEANWHILE
+// that calls f.
+func withMeanwhile(t *testing.T, f func(n *node, b *forged.Peer)) *node {
+	n, _, b := movingNode(t)
+	b.Set(func(h *cluster.Message) { h.ConfigEpoch, h.CurrentEpoch = 10, 10 })
+	b.Ping()
+	n.e.SetTable(command.NewTable(engine.Specs(), Specs(n.Bus), []*command.Spec{{Name: "meanwhile", Group: command.Cluster, Arity: 1,
+		Flags: command.Session, Run: func(c *command.Ctx) { f(n, b); c.OK() }}}))
+	return n
+}
+
+// redis-cli's fix gets its slot, though the old owner claims it after each command.
+func TestNoMessageInTransaction(t *testing.T) {
+	n := withMeanwhile(t, func(n *node, b *forged.Peer) {
+		n.post(cluster.Recv{Link: n.View().Node(b.ID).Link, Msg: b.Message(cluster.TypePong)})
+	})
+	got := n.client().do(strings.Join([]string{"MULTI", "CLUSTER DELSLOTS 5000", "MEANWHILE", "CLUSTER ADDSLOTS 5000", "MEANWHILE", "CLUSTER BUMPEPOCH", "EXEC"}, "\r\n"))
+	if want := "*5\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n+BUMPED 11\r\n"; !strings.HasSuffix(got, want) {
+		t.Errorf("got %q, want the end %q", got, want)
+	}
+	n.is("CLUSTER SAVECONFIG", "+OK\r\n") // behind the messages
+	if v := n.View(); v.Owner(5000) != v.Myself() {
+		t.Errorf("the slot is not the node's:\n%s", n.NodesText(false, ""))
+	}
+}
+
+// A transaction that lasts does not keep the node from its peers for ever, or a second time.
+func TestLongTransaction(t *testing.T) {
+	var took []time.Duration
+	n := withMeanwhile(t, func(_ *node, b *forged.Peer) {
+		began := time.Now()
+		b.Ping()
+		took = append(took, time.Since(began))
+	})
+	n.client().do("MULTI\r\nCLUSTER SAVECONFIG\r\nMEANWHILE\r\nCLUSTER SAVECONFIG\r\nMEANWHILE\r\nEXEC")
+	if len(took) != 2 || took[1] >= transactionLimit {
+		t.Errorf("pings were answered after %v", took)
+	}
+	n.call(untilRun, func(*cluster.Machine, cluster.Times) {
+		if len(n.transactions) != 0 {
+			t.Error("the transaction is remembered after its end")
+		}
+	})
+}
