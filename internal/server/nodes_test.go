@@ -225,3 +225,19 @@ func TestBlockedTimeCountsForItsSlot(t *testing.T) {
 		t.Error("a command that timed out has cost its slot nothing")
 	}
 }
+
+func TestMemoryOfScriptsAndOfAnIndexThatGrows(t *testing.T) {
+	k := talkTo(t)
+	stat := func(name, number string) { k.is("MEMORY STATS", regexp.QuoteMeta(name)+"\r\n:"+number+"\r\n") }
+	stat("lua.caches", "0")
+	// Keys of one slot are added until its table is being moved to a larger one.
+	k.is(`EVAL "for i = 1, 1e6 do redis.call('set', '{a}' .. i, 1) `+
+		`if i % 500 == 0 and not redis.call('info', 'memory'):find('rehashing:0') then return 1 end end" 0`, "^:1")
+	stat("lua.caches", `[1-9]\d+`)
+	stat("script.VMs", `[1-9]\d+`)
+	stat("db.dict.rehashing.count", "1")
+	stat("overhead.db.hashtable.rehashing", `[1-9]\d{5}`)
+	k.ok("FLUSHALL")
+	stat("db.dict.rehashing.count", "0")
+	k.is("INFO memory", "mem_overhead_db_hashtable_rehashing:0\r\n")
+}

@@ -44,7 +44,7 @@ func memoryUsage(c *command.Ctx) {
 }
 
 func (ob *Observer) memoryStats(c *command.Ctx) {
-	u := ob.usage()
+	u, scripts := ob.usage(), ob.scriptMemory()
 	keys := 0
 	st := ob.o.Engine.Store
 	type dbSize struct{ i, keys, volatile int }
@@ -81,8 +81,8 @@ func (ob *Observer) memoryStats(c *command.Ctx) {
 	num("clients.normal", u.clients.normalBytes)
 	num("cluster.links", u.buffers.Links)
 	num("aof.buffer", u.buffers.AOF)
-	num("lua.caches", 0)
-	num("functions.caches", 0)
+	num("lua.caches", scripts.scriptText)
+	num("functions.caches", scripts.libraryText)
 	for _, d := range dbs {
 		n++
 		c.BulkString("db." + strconv.Itoa(d.i))
@@ -115,6 +115,10 @@ func (ob *Observer) memoryStats(c *command.Ctx) {
 	num("go.heap", u.goHeap)
 	num("go.total", u.goTotal)
 	num(c.Env.Say("replica.fullsync.buffer", "replicas.repl.buffer"), u.buffers.Ahead)
+	num("script.VMs", scripts.scriptCode+scripts.libraryCode)
+	num("overhead.db.hashtable.rehashing", ob.o.Heap.Resizing.Bytes.Load())
+	num("db.dict.rehashing.count", ob.o.Heap.Resizing.Tables.Load())
+	num("allocator.muzzy", 0) // what the system may take back counts as given back
 	c.EndMap(m, n)
 }
 

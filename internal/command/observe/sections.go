@@ -203,29 +203,18 @@ func (ob *Observer) memory(t *text, _ bool) {
 	t.line("allocator_resident", u.held+u.retained)
 	t.line("allocator_muzzy", 0)
 	t.size("total_system_memory", systemMemory())
-	var scriptCode, libraryCode int64
-	if ob.o.Compiled != nil {
-		scriptCode, libraryCode = ob.o.Compiled()
-	}
-	t.line("used_memory_lua", scriptCode)
-	t.line("used_memory_vm_eval", scriptCode)
-	t.line("used_memory_lua_human", human(scriptCode))
-	var kept, libraries, functions int
-	var scripts, sources int64
-	if ob.o.Scripts != nil {
-		kept, scripts, _ = ob.o.Scripts()
-	}
-	t.line("used_memory_scripts_eval", scripts)
-	t.line("number_of_cached_scripts", kept)
-	if ob.o.Functions != nil {
-		libraries, functions, sources = ob.o.Functions()
-	}
-	t.line("number_of_functions", functions)
-	t.line("number_of_libraries", libraries)
-	t.line("used_memory_vm_functions", libraryCode)
-	t.size("used_memory_vm_total", scriptCode+libraryCode)
-	t.line("used_memory_functions", sources)
-	t.size("used_memory_scripts", sources+scripts)
+	s := ob.scriptMemory()
+	t.line("used_memory_lua", s.scriptCode)
+	t.line("used_memory_vm_eval", s.scriptCode)
+	t.line("used_memory_lua_human", human(s.scriptCode))
+	t.line("used_memory_scripts_eval", s.scriptText)
+	t.line("number_of_cached_scripts", s.scripts)
+	t.line("number_of_functions", s.functions)
+	t.line("number_of_libraries", s.libraries)
+	t.line("used_memory_vm_functions", s.libraryCode)
+	t.size("used_memory_vm_total", s.scriptCode+s.libraryCode)
+	t.line("used_memory_functions", s.libraryText)
+	t.size("used_memory_scripts", s.libraryText+s.scriptText)
 	t.size("maxmemory", c.MaxMemory.Get())
 	t.line("maxmemory_policy", c.MaxMemoryPolicy.Get())
 	t.format("allocator_frag_ratio", "%.2f", ratio(u.held, u.data))
@@ -241,7 +230,7 @@ func (ob *Observer) memory(t *text, _ bool) {
 	t.line("mem_total_replication_buffers", u.buffers.Backlog+u.buffers.Replicas+u.buffers.Ahead)
 	t.line("mem_replicas_repl_buffer", u.buffers.Ahead)     // Valkey's name
 	t.line("mem_replica_full_sync_buffer", u.buffers.Ahead) // Redis's
-	t.line("mem_overhead_db_hashtable_rehashing", 0)
+	t.line("mem_overhead_db_hashtable_rehashing", ob.o.Heap.Resizing.Bytes.Load())
 	t.line("mem_clients_slaves", u.clients.replicaBytes)
 	t.line("mem_clients_normal", u.clients.normalBytes)
 	t.line("mem_cluster_links", u.buffers.Links)

@@ -32,3 +32,24 @@ func (ob *Observer) usage() (u usage) {
 	}
 	return u
 }
+
+// scriptMemory says how many scripts and functions there are, and the bytes of their texts and of
+// what these were compiled to.
+type scriptMemory struct {
+	scripts, libraries, functions int
+	scriptText, libraryText       int64
+	scriptCode, libraryCode       int64
+}
+
+func (ob *Observer) scriptMemory() (s scriptMemory) {
+	if ob.o.Compiled != nil {
+		s.scriptCode, s.libraryCode = ob.o.Compiled()
+	}
+	if ob.o.Scripts != nil {
+		s.scripts, s.scriptText, _ = ob.o.Scripts()
+	}
+	if ob.o.Functions != nil {
+		s.libraries, s.functions, s.libraryText = ob.o.Functions()
+	}
+	return s
+}

@@ -449,7 +449,7 @@ func (t table) distance(i, j uint32) uint32 {
 // Free frees the tables, not what the refs point to, and leaves d empty.
 func (d *Dict) Free(a Arena) {
 	if d.table&dictMoving != 0 {
-		a.Heap.Free(a.Shard, mem.Ref(d.move(a.Region()).old&baseMask), d.purpose())
+		d.freeOld(a)
 	}
 	if d.n > 0 {
 		a.Heap.Free(a.Shard, mem.Ref(d.table&baseMask), d.purpose())

@@ -152,6 +152,7 @@ func (d *Dict) resize(a Arena, n uint32, of HashOf) {
 	if slow {
 		d.table |= dictMoving
 		*d.move(a.Region()) = move{old: was.table &^ (dictNodes | dictMoving), n: was.n, used: uint64(was.used)}
+		d.countOld(a, 1)
 		return
 	}
 	from, to := was.main(a.Heap), d.main(a.Heap)
@@ -224,8 +225,22 @@ func (d *Dict) moveBucket(a Arena, of HashOf) {
 		if m.used != 0 {
 			panic(fmt.Sprintf("ds: dict %+v moved all, %d entries are left", *d, m.used))
 		}
-		a.Heap.Free(a.Shard, mem.Ref(from.base), d.purpose())
-		d.table &^= dictMoving
+		d.freeOld(a)
+	}
+}
+
+// freeOld ends a move.
+func (d *Dict) freeOld(a Arena) {
+	d.countOld(a, -1)
+	a.Heap.Free(a.Shard, mem.Ref(d.move(a.Region()).old&baseMask), d.purpose())
+	d.table &^= dictMoving
+}
+
+// countOld adds the old table of an index to the heap's books, or takes it off them.
+func (d *Dict) countOld(a Arena, sign int64) {
+	if d.purpose() == mem.Index {
+		a.Resizing.Tables.Add(sign)
+		a.Resizing.Bytes.Add(sign * int64(d.move(a.Region()).n) * bucketSize)
 	}
 }
 

@@ -105,10 +105,16 @@ type Heap struct {
 
 	huge collapser
 
+	// Resizing is kept by those who resize tables of the index.
+	Resizing Resizing
+
 	poison  bool
 	live    []uint64 // Poison: a bit per 8 bytes, set where a live allocation starts
 	release []func() error
 }
+
+// Resizing counts the old tables that entries are being moved out of, and their bytes.
+type Resizing struct{ Tables, Bytes atomic.Int64 }
 
 // New reserves a region. If the system refuses it (strict overcommit, an address-space
 // limit), New halves the size down to 1 GiB, or tries just o.Reserve if that is smaller.
