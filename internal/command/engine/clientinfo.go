@@ -17,7 +17,7 @@ func (s *Session) typeName() string {
 	switch {
 	case st>>16&specialPrimary != 0:
 		return "master"
-	case st&flagReplica != 0:
+	case st>>16&specialReplica != 0:
 		return "replica"
 	case st>>16&specialSub != 0:
 		return "pubsub"
@@ -50,7 +50,7 @@ func (s *Session) appendFlags(dst []byte) []byte {
 		on     bool
 		letter byte
 	}{
-		{st&flagReplica != 0, 'S'},
+		{special&specialReplica != 0, 'S'},
 		{st&flagSnapshotOnly != 0 && !s.e.Env.Valkey, 'C'},
 		{st&flagMonitor != 0, 'O'},
 		{special&specialPrimary != 0, 'M'},

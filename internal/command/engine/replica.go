@@ -20,7 +20,6 @@ import (
 // later ones dropped. Only commands of this session may call it.
 func (s *Session) BecomeReplica() {
 	s.flush()
-	s.flags |= flagReplica
 	s.special |= specialReplica
 	s.conn.SetClass(ClassReplica)
 	s.publishState()
@@ -48,7 +47,7 @@ func (s *Session) refuseReplica(spec *command.Spec) string {
 }
 
 // IsReplica reports whether the peer is a replica. Any goroutine.
-func (s *Session) IsReplica() bool { return s.state.Load()&flagReplica != 0 }
+func (s *Session) IsReplica() bool { return s.state.Load()>>16&specialReplica != 0 }
 
 // leave ends a replica's feed and a client's subscriptions at once when another client's
 // command closes the connection, instead of when its own goroutine notices. So whoever

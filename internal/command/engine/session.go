@@ -34,7 +34,6 @@ const (
 	flagReplySkip
 	flagReplySkipNext
 	flagMonitor
-	flagReplica      // the peer is a replica: the feed owns the connection's output
 	flagRedirect     // CLIENT CAPA redirect
 	flagImportSource // CLIENT IMPORT-SOURCE
 	flagSnapshotOnly // the second connection of a replica
@@ -52,7 +51,7 @@ const (
 	specialTracking
 	specialImport  // brings slots from another node; specialPrimary is set too
 	specialWatched // Engine.Watch sees the commands
-	specialReplica // with flagReplica
+	specialReplica // the peer is a replica: the feed owns the connection's output
 )
 
 // Session is the command side of one connection. Unless a method says
@@ -215,7 +214,7 @@ func (s *Session) Feed(in []byte) (used int) {
 	if s.Parked() {
 		return 0
 	}
-	if s.flags&flagReplica != 0 {
+	if s.special&specialReplica != 0 {
 		if x, ok := s.Ext.(interface{ Heard() }); ok {
 			x.Heard()
 		}
@@ -309,7 +308,7 @@ func (s *Session) parse(in []byte) (used, cmds int, err error) {
 		p.plan(s.e.Table, spec)
 		cmds++
 		s.used = max(s.used, cmds)
-		if s.parser.Unauthenticated || s.flags&flagReplica != 0 {
+		if s.parser.Unauthenticated || s.special&specialReplica != 0 {
 			break
 		}
 	}
@@ -382,7 +381,7 @@ func (s *Session) flush() {
 	if len(s.out.Buf) == 0 {
 		return
 	}
-	if s.flags&flagReplica != 0 {
+	if s.special&specialReplica != 0 {
 		s.dropReply()
 	} else if kept, err := s.conn.Reply(s.out.Buf); err != nil {
 		s.closing = true
