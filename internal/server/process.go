@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/server/netio"
 )
 
 // The environment variable that marks a process as the daemon.
@@ -106,14 +107,15 @@ func notifySystemd(state string, supervised bool) error {
 	return err
 }
 
-// File descriptors reserved for everything but clients: files, listeners, the bus.
-const reservedFiles = 32
+// reservedFiles returns the file descriptors for everything but clients: files, listeners, the
+// bus, and what serves the clients.
+func reservedFiles() int64 { return 32 + int64(netio.OwnFiles()) }
 
 // raiseFileLimit raises the limit of file descriptors to what maxclients needs, or lowers
 // maxclients to what the system grants.
 func raiseFileLimit(cfg *config.Config, log *slog.Logger) {
 	clients := cfg.MaxClients.Get()
-	want := uint64(clients) + reservedFiles
+	want := uint64(clients + reservedFiles())
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		log.Warn("Unable to obtain the current NOFILE limit, assuming 1024 and setting the max clients configuration accordingly.", "err", err)
@@ -135,7 +137,7 @@ func raiseFileLimit(cfg *config.Config, log *slog.Logger) {
 		log.Info(fmt.Sprintf("Increased maximum number of open files to %d (it was originally set to %d).", want, old))
 		return
 	}
-	fit := max(int64(limit.Cur)-reservedFiles, 1)
+	fit := max(int64(limit.Cur)-reservedFiles(), 1)
 	log.Warn(fmt.Sprintf("You requested maxclients of %d requiring at least %d max file descriptors.", clients, want))
 	log.Warn(fmt.Sprintf("Server can't set maximum open files to %d because of OS error: %s.", want, config.Strerror(err)))
 	log.Warn(fmt.Sprintf("Current maximum open files is %d. maxclients has been reduced to %d to compensate for low ulimit. If you need higher maxclients increase 'ulimit -n'.", limit.Cur, fit))

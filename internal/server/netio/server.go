@@ -185,6 +185,10 @@ func New(o Options) *Server {
 	return s
 }
 
+// OwnFiles returns how many file descriptors a server takes at most beside its listeners and
+// connections: each loop has a poller, one for its deputy, and a ring.
+func OwnFiles() int { return 3 * runtime.GOMAXPROCS(0) }
+
 // clockMoved makes connections with a command that waits look at its deadline again.
 func (s *Server) clockMoved() {
 	for _, c := range s.snapshot(nil) {
