@@ -124,6 +124,8 @@ type Ctx struct {
 
 	Keys []Key // the command's keys, in order
 	at   int   // index of the key that was looked up last, if not the first
+	// Fetched says that the engine has prefetched all of Keys.
+	Fetched bool
 
 	// What the run did; the engine reads and clears it.
 	Failed        bool   // an error was replied
@@ -182,7 +184,7 @@ type Block struct {
 
 // Reset prepares c for the next command.
 func (c *Ctx) Reset(s *Spec, argv [][]byte) {
-	c.Spec, c.Argv, c.at = s, argv, 0
+	c.Spec, c.Argv, c.at, c.Fetched = s, argv, 0, false
 	c.Failed, c.NoVerbatim, c.Retry, c.Scripted, c.ErrorCounted, c.TooLong = false, false, false, false, false, false
 	c.Dirty, c.NEffects = 0, 0
 	c.Changes = c.Changes[:0]
@@ -257,7 +259,7 @@ func (c *Ctx) key(i int) Key {
 		return c.Keys[n]
 	} else if n++; n < len(c.Keys) && c.Keys[n].Arg == i {
 		c.at = n
-		if n%aheadKeys == 1 && len(c.Keys)-n >= 3 {
+		if n%aheadKeys == 1 && !c.Fetched && len(c.Keys)-n >= 3 {
 			c.touchAhead(c.Keys[n:min(n+aheadKeys, len(c.Keys))])
 		}
 		return c.Keys[n]

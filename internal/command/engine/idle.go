@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -13,8 +14,9 @@ import (
 type plans struct {
 	batch   [maxBatch]planned
 	touches [maxBatch]store.Touch
-	replies []byte // for sessions with long replies: see borrowReplies
-	used    int    // entries of batch in use
+	further [2 * maxBatch]command.Key // keys behind the first of their commands, as far as there is room
+	replies []byte                    // for sessions with long replies: see borrowReplies
+	used    int                       // entries of batch in use
 }
 
 // takePlans makes the session ready to plan commands.

@@ -117,16 +117,16 @@ func (s *Session) runOne(p *planned) {
 	c.DB = s.e.Store.DB(s.dbIndex)
 	c.MayBlock = s.special&specialPrimary == 0
 	c.Keys = c.Keys[:0]
-	if p.has {
-		first, last, step, _ := spec.KeyRange(len(p.argv))
-		if p.n > 0 {
-			first, last, step = p.key.Arg, p.key.Arg+int(p.n)-1, 1
-		}
+	if p.to > p.from {
+		c.Keys = append(append(c.Keys, p.key), s.further[p.from:p.to]...)
+		c.Fetched = true
+	} else if p.has {
+		first, last, step := p.keyRange()
 		if last > first && last-first >= cap(c.Keys)*step {
 			c.Keys = make([]command.Key, 0, (last-first)/step+1)
 		}
 		c.Keys = append(c.Keys, p.key)
-		for i := first + step; i <= last && i < len(p.argv); i += step {
+		for i := first + step; i <= last; i += step {
 			c.Keys = append(c.Keys, command.MakeKey(i, p.argv[i]))
 		}
 	} else if spec.HasKeys() {

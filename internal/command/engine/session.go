@@ -139,6 +139,17 @@ type planned struct {
 	key  command.Key // first key, if spec's keys are of the simple kind or counted
 	has  bool
 	n    uint8 // the number of keys, if they are counted
+
+	from, to uint16 // where its other keys are in plans.further, if touch has put them there
+}
+
+// keyRange returns the arguments that are keys of a command that has any.
+func (p *planned) keyRange() (first, last, step int) {
+	if p.n > 0 {
+		return p.key.Arg, min(p.key.Arg+int(p.n), len(p.argv)) - 1, 1
+	}
+	first, last, step, _ = p.spec.KeyRange(len(p.argv))
+	return first, min(last, len(p.argv)-1), step
 }
 
 // Open makes the session of a new connection.
@@ -353,7 +364,7 @@ func (s *Session) called(argv [][]byte) *command.Spec {
 // client used another: in the log of effects, in MONITOR, and for the handler.
 func (p *planned) plan(t *command.Table, spec *command.Spec) {
 	p.spec = spec
-	p.has, p.n = false, 0
+	p.has, p.n, p.from, p.to = false, 0, 0, 0
 	if spec == nil {
 		return
 	}

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
@@ -9,11 +11,19 @@ import (
 // touch prefetches the memory that the commands of a batch will need.
 func (s *Session) touch(cmds int) {
 	var of [maxBatch]uint8 // the command of each touch
-	n, members := 0, 0
+	n, members, further := 0, 0, 0
 	for i := range s.batch[:cmds] {
 		p := &s.batch[i]
 		if !p.has {
 			continue
+		}
+		if first, last, step := p.keyRange(); last > first && further+(last-first)/step <= len(s.further) {
+			p.from = uint16(further)
+			for arg := first + step; arg <= last; arg += step {
+				s.further[further] = command.MakeKey(arg, p.argv[arg])
+				further++
+			}
+			p.to = uint16(further)
 		}
 		if p.member() != nil {
 			members++
@@ -28,6 +38,12 @@ func (s *Session) touch(cmds int) {
 	}
 	if members > 1 {
 		s.db().TouchMembers(s.touches[:n], func(i int) []byte { return s.batch[of[i]].member() })
+	}
+	for keys := range slices.Chunk(s.further[:further], len(s.touches)) {
+		for i, k := range keys {
+			s.touches[i].Hash, s.touches[i].Slot = k.Hash, k.Slot
+		}
+		s.db().TouchAhead(s.touches[:len(keys)])
 	}
 }
 

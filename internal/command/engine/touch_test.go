@@ -2,6 +2,8 @@ package engine_test
 
 import (
 	"bytes"
+	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -33,4 +35,26 @@ func TestTouchLonelyDoesNotAllocate(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() { e.TouchLonely(received) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
+}
+
+// The further keys of a batch are planned ahead as far as there is room, the rest when their commands run.
+func TestBatchOfCommandsWithManyKeys(t *testing.T) {
+	c := newLab(t).dial()
+	var lines, want []string
+	for i, keys := range []int{1, 2, 100, 3, 200, 2, 300, 50, 1, 9} {
+		mset, mget := "MSET", "MGET"
+		want = append(want, "+OK", fmt.Sprint("*", keys))
+		for k := range keys {
+			mset += fmt.Sprintf(" %d:%d %d%03d", i, k, i, k)
+			mget += fmt.Sprintf(" %d:%d", i, k)
+			want = append(want, fmt.Sprintf("$4 %d%03d", i, k))
+		}
+		lines = append(lines, mset, mget)
+	}
+	c.send(append(lines, "MSET a 1 b", "DEL 2:0 2:99 2:100")...)
+	c.want(strings.Join(want, " "))
+	if got := c.reply(); !strings.Contains(got, "wrong number") {
+		t.Errorf("MSET without its last value: %q", got)
+	}
+	c.want(":2")
 }
