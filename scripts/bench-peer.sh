@@ -17,16 +17,18 @@ usage() {
 	  --skein FILE    binary (bin/skein)
 	  --peer FILE     binary, may be given again (redis-server, and what is in PEERS)
 	  --server-core N, --client-core N   (0, 1)
+	  --tenfold       run each server a second time, with ten times the keys, size and members, and print what that adds
 	  --write         put the table into docs/performance.md
 	  --quick         200000 keys, 3 rounds, 100000 requests
 	END
 }
-keys=5000000 size=64 members=100000 rounds=5 requests=400000 rows=. write=
+keys=5000000 size=64 members=100000 rounds=5 requests=400000 rows=. write= scales=(1)
 cd "$(dirname "$0")/.."
 skein=bin/skein peers=() score=0 ccore=1
 while [ $# -gt 0 ]; do
 	case $1 in
 	--quick) keys=200000 rounds=3 requests=100000; shift; continue ;;
+	--tenfold) scales=(1 10); shift; continue ;;
 	--write) write=yes; shift; continue ;;
 	-h | --help) usage; exit 0 ;;
 	--keys | --size | --members | --rounds | --requests | --rows | --skein | --peer | --server-core | --client-core) ;;
@@ -115,7 +117,12 @@ script() { # script NAME: its text
 	esac
 }
 text() { head -c "$1" /dev/zero | tr '\0' x; }
-value=$(text "$size") v1k=$(text 1000) v100k=$(text 100000)
+v1k=$(text 1000) v100k=$(text 100000)
+base=("$keys" "$size" "$members")
+scale() { # scale N: what follows is for a server with N times the data
+	keys=$((base[0] * $1)) size=$((base[1] * $1)) members=$((base[2] * $1))
+	value=$(text "$size") gone=$dir/gone$1
+}
 
 commands() { # commands PREFIX N BYTES: SET of N keys that end as redis-benchmark writes random numbers
 	awk -v p="$1" -v n="$2" -v d="$3" 'BEGIN {
@@ -123,7 +130,6 @@ commands() { # commands PREFIX N BYTES: SET of N keys that end as redis-benchmar
 		for (i = 0; i < n; i++) printf "*3\r\n$3\r\nSET\r\n$%d\r\n%s:%012d\r\n$%d\r\n%s\r\n", length(p) + 13, p, i, d, v
 	}'
 }
-commands gone "$members" "$size" >"$dir/gone"
 fill() { # fill PORT: all that the rows read
 	{
 		commands key "$keys" "$size"
@@ -159,7 +165,7 @@ measure() { # measure PID PORT ROW: microseconds of CPU per request, then ticks 
 	n=$((requests * share / 1000))
 	case $cmd in
 	*key:K*) range=$keys ;;
-	DEL*) taskset -c "$ccore" redis-cli -p "$2" --pipe <"$dir/gone" >/dev/null ;;
+	DEL*) taskset -c "$ccore" redis-cli -p "$2" --pipe <"$gone" >/dev/null ;;
 	@*) cmd="EVALSHA $(redis-cli -p "$2" script load "$(script "${cmd#@}")") 1 ${cmd#@}:R 60000 100" range=10000 ;;
 	esac
 	set -f
@@ -180,19 +186,26 @@ measure() { # measure PID PORT ROW: microseconds of CPU per request, then ticks 
 	awk -v t=$((after - before)) -v n="$n" -v s="$split $(ticks "$1")" 'BEGIN { printf "%.4f %s\n", t / n / 1000, s }'
 }
 
-ports=() spids=() names=(Skein) # of skein, then of the peers
-port=$(freeport) && start "$port" "$skein" server && ports+=("$port") spids+=("$pid")
-for peer in "${peers[@]}"; do
-	port=$(freeport) && start "$port" "$peer" && ports+=("$port") spids+=("$pid")
-	names+=("$(titled "$peer")")
-done
+names=(Skein)
+for peer in "${peers[@]}"; do names+=("$(titled "$peer")"); done
 describe "$skein" "${peers[@]}"
 echo "$keys keys, $size-byte values, median of $rounds rounds, servers on core $score, client on core $ccore"
-for i in "${!ports[@]}"; do fill "${ports[i]}"; done
+ports=() spids=() # for each scale: of skein, then of the peers
+for times in "${scales[@]}"; do
+	scale "$times"
+	commands gone "$members" "$size" >"$gone"
+	for server in "$skein" "${peers[@]}"; do
+		port=$(freeport)
+		if [ "$server" = "$skein" ]; then start "$port" "$server" server; else start "$port" "$server"; fi
+		ports+=("$port") spids+=("$pid")
+		fill "$port"
+	done
+done
 
 for round in $(seq "$rounds"); do
 	for j in "${!jobs[@]}"; do
 		for i in "${!ports[@]}"; do
+			scale "${scales[i / ${#names[@]}]}"
 			measure "${spids[i]}" "${ports[i]}" "${jobs[j]}" >>"$dir/$j.$i"
 		done
 	done
@@ -205,14 +218,15 @@ pids=${pids/ ${spids[0]} / }
 
 median() { sort -n "$1" | awk '{ v[NR] = $1 } END { print (NR % 2) ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2 }'; }
 inkernel() { awk '{ u += $4 - $2; k += $5 - $3 } END { print k ? k / (u + k) : 0 }' "$1"; } # share of the time
-{
+medians() { for i in "${!ports[@]}"; do median "$dir/$1.$i"; done; }                         # of a row
+costs() {
 	printf '| | pipeline'
 	printf ' | %s' "${names[@]}"
 	printf ' | ratio to the best | of it in the kernel | aim |\n|---|---'
 	printf '|---%s' "${names[@]/*/}"
 	printf '|---|---|---|\n'
 	for j in "${!jobs[@]}"; do
-		for i in "${!ports[@]}"; do median "$dir/$j.$i"; done | awk -F '|' -v row="${jobs[j]}" -v kernel="$(inkernel "$dir/$j.0")" '
+		medians "$j" | awk -F '|' -v row="${jobs[j]}" -v kernel="$(inkernel "$dir/$j.0")" '
 			{ v[NR] = $1; if (NR > 1 && (best == "" || $1 < best)) best = $1 }
 			END {
 				split(row, r, "|")
@@ -223,5 +237,27 @@ inkernel() { awk '{ u += $4 - $2; k += $5 - $3 } END { print k ? k / (u + k) : 0
 				printf " | %s%.2f%s | %.2f | %.2f |\n", missed ? "**" : "", ratio, missed ? "**" : "", ratio * kernel, r[5]
 			}'
 	done
-} | tee "$dir/table"
-[ -z "$write" ] || intopage bench-peer "$dir/table"
+}
+growth() {
+	echo '| | pipeline | Skein | more at ten times | least of the peers | ratio to the best, before and after |'
+	echo '|---|---|---|---|---|---|'
+	for j in "${!jobs[@]}"; do
+		medians "$j" | awk -v row="${jobs[j]}" -v n="${#names[@]}" '
+			function min(a, b) { return a == "" || b < a ? b : a }
+			{ v[NR] = $1 }
+			END {
+				for (i = 2; i <= n; i++) {
+					least = min(least, v[n + i] - v[i])
+					before = min(before, v[i])
+					after = min(after, v[n + i])
+				}
+				split(row, r, "|")
+				more = v[n + 1] - v[1]
+				mark = more > least && more > v[1] / 10 ? "**" : "" # less is noise
+				printf "| %s | %d | %.2f | %s%.2f%s | %.2f | %.2f, %.2f |\n", r[1], r[2], v[1], mark, more, mark, least, v[1] / before, v[n + 1] / after
+			}'
+	done
+}
+if [ ${#scales[@]} = 1 ]; then show=costs table=bench-peer; else show=growth table=bench-tenfold; fi
+$show | tee "$dir/table"
+[ -z "$write" ] || intopage "$table" "$dir/table"

@@ -45,4 +45,9 @@ add() { # add NAME PROGRAM...
 }
 add Skein "$skein" server
 for peer in "${peers[@]}"; do add "$(titled "$peer")" "$peer"; done
+if chrt --fifo 1 true 2>/dev/null; then
+	flags+=(-core "$score")
+else
+	echo "without real-time priority the times include those in which the machine stood still"
+fi
 taskset -c "$ccore" "$dir/tailbench" "${flags[@]}" "${servers[@]}"

@@ -6,6 +6,7 @@ package main
 import (
 	"bufio"
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -26,6 +27,7 @@ var (
 	conns  = flag.Int("conns", 10, "connections that send GET")
 	rounds = flag.Int("rounds", 5, "rounds, of which the median is taken")
 	only   = flag.String("only", "", "the works whose names contain this")
+	core   = flag.Int("core", -1, "the core of the servers, to leave out the times when it stands still; needs root")
 	length = flag.Duration("time", 2*time.Second, "length of one measurement")
 )
 
@@ -101,9 +103,16 @@ func run(servers []string) error {
 // measure returns the 99.9th percentile of GET while the server does w.
 func measure(addr string, w work) (time.Duration, error) {
 	end := time.Now().Add(*length)
-	errs := make(chan error, *conns+1)
+	errs := make(chan error, *conns+2)
 	var wg sync.WaitGroup
-	all := make([][]time.Duration, *conns)
+	var stood []span
+	wg.Go(func() {
+		var err error
+		if stood, err = stalls(end); err != nil {
+			errs <- err
+		}
+	})
+	all := make([][]span, *conns)
 	for i := range all {
 		wg.Go(func() {
 			var err error
@@ -125,7 +134,10 @@ func measure(addr string, w work) (time.Duration, error) {
 		return 0, err
 	default:
 	}
-	times := slices.Concat(all...)
+	times := undisturbed(slices.Concat(all...), stood)
+	if len(times) == 0 {
+		return 0, errors.New("the machine stood still during every GET")
+	}
 	slices.Sort(times)
 	return times[len(times)*999/1000], nil
 }

@@ -11,9 +11,13 @@ import (
 	"time"
 )
 
-// probe sends a GET a millisecond and returns how long each took. The kernel says when the reply came:
+// longestWrite is how long the sending of a GET takes at most. If it took longer this program was made to wait,
+// before the request left or after, and nobody knows how long the server took.
+const longestWrite = 100 * time.Microsecond
+
+// probe sends a GET a millisecond and returns when each was sent and answered. The kernel says when the reply came:
 // this program shares its processor with the client of the big work, and may look much later.
-func probe(addr string, end time.Time) ([]time.Duration, error) {
+func probe(addr string, end time.Time) ([]span, error) {
 	c, err := dial(addr)
 	if err != nil {
 		return nil, err
@@ -27,7 +31,7 @@ func probe(addr string, end time.Time) ([]time.Duration, error) {
 	if err != nil {
 		return nil, err
 	}
-	var took []time.Duration
+	var gets []span
 	b := make([]byte, 4096)
 	for time.Now().Before(end) {
 		req := fmt.Appendf(b[:0], "GET key:%d\r\n", rand.IntN(*keys))
@@ -35,14 +39,17 @@ func probe(addr string, end time.Time) ([]time.Duration, error) {
 		if _, err := c.Write(req); err != nil {
 			return nil, err
 		}
+		known := time.Since(began) < longestWrite
 		reply, came, err := receive(raw, b)
 		if err != nil || !bytes.HasPrefix(reply, []byte("$")) || !bytes.HasSuffix(reply, []byte("\r\n")) {
 			return nil, fmt.Errorf("GET: %q, %v", reply, err)
 		}
-		took = append(took, came.Sub(began))
+		if known {
+			gets = append(gets, span{began, came})
+		}
 		time.Sleep(time.Millisecond)
 	}
-	return took, nil
+	return gets, nil
 }
 
 // receive reads once, and returns when the bytes arrived. That is now if the kernel has not noted it,

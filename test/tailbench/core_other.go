@@ -1,0 +1,12 @@
+//go:build !linux
+
+package main
+
+import (
+	"errors"
+	"time"
+)
+
+func takeCore(int) error { return errors.New("-core needs Linux") }
+
+func nap(d time.Duration) { time.Sleep(d) }

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"slices"
+	"time"
+)
+
+// The host of a virtual machine takes a core away for milliseconds, many times a second, which is more than any
+// server does. So a thread of real-time priority sleeps on the servers' core again and again. No server can keep it
+// waiting; when it wakes late the machine has stood still, and GETs of that time are left out.
+
+// beat is how long that thread sleeps, and how late it may be.
+const beat = 250 * time.Microsecond
+
+// span is the time of a GET or of a stall.
+type span struct{ from, to time.Time }
+
+// stalls returns when the servers' core stood still between now and end.
+func stalls(end time.Time) (found []span, err error) {
+	if *core < 0 {
+		return nil, nil
+	}
+	if err := takeCore(*core); err != nil {
+		return nil, err
+	}
+	for last := time.Now(); last.Before(end); {
+		nap(beat)
+		now := time.Now()
+		if now.Sub(last) > 2*beat {
+			found = append(found, span{last, now})
+		}
+		last = now
+	}
+	return found, nil
+}
+
+// undisturbed returns how long those GETs took that met no stall.
+func undisturbed(gets, stalls []span) (took []time.Duration) {
+	for _, g := range gets {
+		if !slices.ContainsFunc(stalls, func(s span) bool { return s.from.Before(g.to) && g.from.Before(s.to) }) {
+			took = append(took, g.to.Sub(g.from))
+		}
+	}
+	return took
+}
