@@ -41,7 +41,7 @@ func (s *Session) dropReply() {
 // refuseReplica returns the error for a replica that wants to use keys, which dropReply will not send.
 func (s *Session) refuseReplica(spec *command.Spec) string {
 	const text = "Replica can't interact with the keyspace"
-	s.e.Log.Warn("== CRITICAL == This master is sending an error to its replica: '" + text + "' after processing the command '" + spec.Full + "'")
+	s.e.Log.Warn("== CRITICAL == This " + s.e.Env.Say("master", "primary") + " is sending an error to its replica: '" + text + "' after processing the command '" + spec.Full + "'")
 	s.lastCmd.Store(spec)
 	return "ERR " + text
 }
