@@ -376,6 +376,7 @@ func (m *Machine) delSlots(c DelSlots) error {
 	}
 	var lost *SlotSet
 	cur := m.myPrimary()
+	m.deletedAt = m.now.Mono
 	for _, slot := range c.Slots {
 		owner := m.owner(slot)
 		if owner == cur {

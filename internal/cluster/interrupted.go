@@ -35,6 +35,7 @@ type slotMoves struct {
 	draining  map[uint16]drain  // others' slots of which self may have keys
 	blind     *SlotSet          // self's slots that may be moving without its knowledge; nil: none
 	deleted   map[uint16]*node  // slot without owner after DELSLOTS -> its last owner
+	deletedAt Millis            // when DELSLOTS was used last
 	importing map[uint16]*node  // slot -> source
 	movedIn   map[uint16]*node  // self's slot -> its last owner, which may not know yet
 	revoked   map[uint16]*node  // self's slot -> the node it was offered to in vain
@@ -60,6 +61,7 @@ func (t *slotMoves) firstOpen(set *SlotSet) int {
 func (t *slotMoves) addNoted(s *SlotSet) {
 	addKeys(s, t.migrating)
 	addKeys(s, t.importing)
+	addKeys(s, t.deleted)
 	addKeys(s, t.movedIn)
 	addKeys(s, t.revoked)
 }
@@ -228,6 +230,17 @@ func (m *Machine) keepMovedIn(slot int, s *node) bool {
 	delete(m.movedIn, uint16(slot))
 	m.eventX(Event{Level: LevelInfo, What: "slot claimed by those whom it was just moved from, keeping it", Slot: slot}, s)
 	return true
+}
+
+// addTime is how long after DELSLOTS the ADDSLOTS that belongs to it may come.
+const addTime Millis = 1000
+
+// justDeleted reports whether s owned a slot that DELSLOTS has just freed here, so that its
+// claim is not news. A tool that takes a slot sends ADDSLOTS next, and unless that is in the
+// same transaction, messages arrive meanwhile. If s got the slot back, the tool would fail
+// and leave the keys on two nodes.
+func (m *Machine) justDeleted(slot int, s *node) bool {
+	return m.cfg.MoveGuard && m.deleted[uint16(slot)] == s && m.since(m.deletedAt) < addTime
 }
 
 // openImport decides what SETSLOT IMPORTING means for a slot of which this node may already

@@ -344,6 +344,34 @@ func TestClaimWaitsForKeysElsewhere(t *testing.T) {
 	}
 }
 
+// The owner's next message does not come between the DELSLOTS and the ADDSLOTS of a tool,
+// but takes the slot back if no ADDSLOTS comes.
+func TestAddAfterDelete(t *testing.T) {
+	l := observerLab(t)
+	slot := SlotCount/5 + 3 // b's
+	slots := *l.node("b").shareSlots()
+	for _, add := range []bool{false, true} {
+		if got := l.admin(DelSlots{Slots: []int{slot}}); got != "" {
+			t.Fatal(got)
+		}
+		l.recv("b", l.claimMsg("b", 2, &slots))
+		if l.m.owner(slot) != nil {
+			t.Fatal("taken at once")
+		}
+		if add {
+			if got := l.admin(AddSlots{Slots: []int{slot}}); got != "" {
+				t.Error(got)
+			}
+			break
+		}
+		l.run(addTime)
+		l.recv("b", l.claimMsg("b", 2, &slots))
+		if l.m.owner(slot) != l.node("b") {
+			t.Error("b does not have it back")
+		}
+	}
+}
+
 // A slot that was offered to another in vain is kept against its late claim, once, also if
 // that node has told of its old slots meanwhile; not if it was offered again.
 func TestLateClaimOfOffer(t *testing.T) {

@@ -289,6 +289,9 @@ func (m *Machine) takeFor(c *claiming, slot, end int) {
 		c.outbid = true
 		return
 	}
+	if owner == nil && m.justDeleted(slot, s) {
+		return
+	}
 	for k := slot; k < end && (owner == m.self || !m.syncNow); k++ {
 		if m.cfg.keysInSlot(k) == 0 {
 			continue
