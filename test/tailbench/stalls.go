@@ -6,8 +6,9 @@ import (
 )
 
 // The host of a virtual machine takes a core away for milliseconds, many times a second, which is more than any
-// server does. So a thread of real-time priority sleeps on the servers' core again and again. No server can keep it
-// waiting; when it wakes late the machine has stood still, and GETs of that time are left out.
+// server does. So a thread of real-time priority sleeps on the servers' core again and again. When it wakes
+// late the machine has stood still, and GETs of that time are left out. That also hides what a server makes the host do,
+// such as finding memory for a new page.
 
 // beat is how long that thread sleeps, and how late it may be.
 const beat = 250 * time.Microsecond

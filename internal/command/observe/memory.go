@@ -82,7 +82,7 @@ func (ob *Observer) memoryStats(c *command.Ctx) {
 	num("cluster.links", u.buffers.Links)
 	num("aof.buffer", u.buffers.AOF)
 	num("lua.caches", scripts.scriptText)
-	num("functions.caches", scripts.libraryText)
+	num("functions.caches", scripts.functionText)
 	for _, d := range dbs {
 		n++
 		c.BulkString("db." + strconv.Itoa(d.i))
@@ -115,7 +115,7 @@ func (ob *Observer) memoryStats(c *command.Ctx) {
 	num("go.heap", u.goHeap)
 	num("go.total", u.goTotal)
 	num(c.Env.Say("replica.fullsync.buffer", "replicas.repl.buffer"), u.buffers.Ahead)
-	num("script.VMs", scripts.scriptCode+scripts.libraryCode)
+	num("script.VMs", scripts.scriptCode+scripts.functionCode)
 	num("overhead.db.hashtable.rehashing", ob.o.Heap.Resizing.Bytes.Load())
 	num("db.dict.rehashing.count", ob.o.Heap.Resizing.Tables.Load())
 	num("allocator.muzzy", 0) // what the system may take back counts as given back

@@ -37,19 +37,19 @@ func (ob *Observer) usage() (u usage) {
 // what these were compiled to.
 type scriptMemory struct {
 	scripts, libraries, functions int
-	scriptText, libraryText       int64
-	scriptCode, libraryCode       int64
+	scriptText, functionText      int64
+	scriptCode, functionCode      int64
 }
 
 func (ob *Observer) scriptMemory() (s scriptMemory) {
 	if ob.o.Compiled != nil {
-		s.scriptCode, s.libraryCode = ob.o.Compiled()
+		s.scriptCode, s.functionCode = ob.o.Compiled()
 	}
 	if ob.o.Scripts != nil {
 		s.scripts, s.scriptText, _ = ob.o.Scripts()
 	}
 	if ob.o.Functions != nil {
-		s.libraries, s.functions, s.libraryText = ob.o.Functions()
+		s.libraries, s.functions, s.functionText = ob.o.Functions()
 	}
 	return s
 }
