@@ -40,6 +40,22 @@ TEXT ·countBlocks(SB), NOSPLIT, $0-40
 	MOVQ b_len+8(FP), CX
 	XORQ DX, DX
 	BEGIN
+	CMPB ·countsBlocks(SB), $0
+	JEQ  byNibbles
+	VPXORQ Z7, Z7, Z7 // eight sums
+
+wide:
+	VPOPCNTQ (SI)(AX*1), Z0
+	VPADDQ   Z0, Z7, Z7
+	ADDQ     $64, AX
+	CMPQ     AX, CX
+	JB       wide
+
+	VEXTRACTI64X4 $1, Z7, Y0
+	VPADDQ        Y0, Y7, Y7
+	JMP           sum
+
+byNibbles:
 	VBROADCASTI128 nibbles<>+0(SB), Y4
 	VPBROADCASTB   nibbles<>+16(SB), Y5
 	VPXOR          Y6, Y6, Y6
@@ -55,6 +71,7 @@ block:
 	VPADDQ  Y0, Y7, Y7
 	NEXT
 
+sum:
 	VEXTRACTI128 $1, Y7, X0
 	VPADDQ       X0, X7, X0
 	VPEXTRQ      $1, X0, BX
