@@ -96,10 +96,13 @@ type StreamLimits struct{ Bytes, Entries int }
 // streamNodeMax is the largest size of a node, whatever the limits.
 const streamNodeMax = LPMaxSize
 
+// streamRoom is the most room that a new node gets for entries that are still to come.
+const streamRoom = 4 << 10
+
 // Append adds an entry whose pairs are field, value, field, value ..., none of which may
 // be a view of the stream. id must be after Last. O(size of the entry), amortised.
 func (s Stream) Append(id StreamID, pairs [][]byte, lim StreamLimits) {
-	t := s.tree()
+	t, room := s.tree(), 0
 	if last := t.last(); last.valid() {
 		at := last.entry()
 		p := s.node(at.ref)
@@ -110,6 +113,7 @@ func (s Stream) Append(id StreamID, pairs [][]byte, lim StreamLimits) {
 		}
 		if max := lim.Bytes; size >= streamNodeMax || max > 0 && size >= max ||
 			lim.Entries > 0 && h.live+h.deleted >= lim.Entries {
+			room = min(len(p), streamRoom) // the next node is likely to become as large
 			s.tighten(at)
 		} else {
 			s.appendTo(at, &h, id, pairs)
@@ -117,7 +121,7 @@ func (s Stream) Append(id StreamID, pairs [][]byte, lim StreamLimits) {
 			return
 		}
 	}
-	t.insert(id, s.newNode(pairs))
+	t.insert(id, s.newNode(pairs, room))
 	s.added(id)
 }
 
@@ -130,14 +134,13 @@ func (s Stream) added(id StreamID) {
 	s.setID(strLast, id)
 }
 
-// newNode makes a node whose first entry has pairs.
-func (s Stream) newNode(pairs [][]byte) mem.Ref {
+// newNode makes a node whose first entry has pairs, in at least room bytes.
+func (s Stream) newNode(pairs [][]byte, room int) mem.Ref {
 	n := len(pairs) / 2
 	w := lpWriter{off: LPEmptySize}
 	streamNewNode(&w, pairs, n)
-	room := w.off
-	if room < 256 {
-		room += room // a small entry is likely to be followed by others
+	if room = max(room, w.off); w.off < 256 {
+		room = max(room, 2*w.off) // a small entry is likely to be followed by others
 	}
 	r := s.a.Alloc(s.a.Shard, room, mem.Nodes)
 	b := s.a.Region()[r:]
