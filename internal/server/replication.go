@@ -131,9 +131,7 @@ func (s *Server) replSettings() repl.Settings {
 		AnnounceIP: c.ReplicaAnnounceIP.Get(), AnnouncePort: int(port),
 		ReadOnly: c.ReplicaReadOnly.Get(), ServeStale: c.ReplicaServeStaleData.Get(), LazyFlush: c.ReplicaLazyFlush.Get(),
 		SkipModules: c.SkipModules(), AnyVersion: c.AnyRDBVersion(),
-		// swapdb means to serve the old data during the load. Receiving the new data into a
-		// file first does that too.
-		SocketWhenNew:   c.ReplDisklessLoad.Get() == config.DisklessSwapDB,
+		Swap:            c.ReplDisklessLoad.Get() == config.DisklessSwapDB,
 		SocketWhenEmpty: c.ReplDisklessLoad.Get() == config.DisklessOnEmptyDB,
 		LoadFromSocket:  c.ReplDisklessLoad.Get() == config.DisklessFlushFirst,
 		Announced:       c.ReplicaAnnounced.Get(), Priority: int(c.ReplicaPriority.Get()),

@@ -187,8 +187,7 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 	s.newRepl()
 	s.saver = persist.New(persist.Options{Engine: s.engine, Config: cfg, Log: log, FS: s.files(), Used: heap.Used, Now: world.Clock.Now, Cut: s.repl.Cut,
 		Busy: func() bool { return s.aof.Rewriting() }, Sending: s.repl.Sending,
-		Beside: func() bool { return cfg.ReplDisklessLoad.Get() == config.DisklessSwapDB && s.repl.Receiving() },
-		AtCut:  func() func() { return s.aof.SaveCut() }, Ending: func() error { return context.Cause(s.ctx) },
+		AtCut: func() func() { return s.aof.SaveCut() }, Ending: func() error { return context.Cause(s.ctx) },
 		Functions: s.functions.Sources, LoadFunction: s.functions.LoadFile, ClearFunctions: s.functions.Clear})
 	s.engine.Flushed, s.engine.Buffers = s.saver.Flushed, s.net.Held
 	s.engine.SlowScript = s.slowScript

@@ -86,7 +86,13 @@ func TestSyncStopsWhereAsked(t *testing.T) {
 	args := []string{"--repl-rdb-channel", "yes", "--repl-diskless-sync-delay", "0"}
 	p, r := proc.StartNode(t, proc.Skein(t), args...), proc.StartNode(t, proc.Skein(t), args...)
 	r.Must("DEBUG", "REPL-PAUSE", "before-rdb-channel")
-	go r.Do("REPLICAOF", "127.0.0.1", p.Port) // it may stop before it answers
+	// It answers before it stops, even if the command behind holds the reply up.
+	busy := r.Client().Pipeline()
+	busy.Do(t.Context(), "REPLICAOF", "127.0.0.1", p.Port)
+	busy.Eval(t.Context(), "for i = 1, 2e7 do end return 1", nil)
+	if _, err := busy.Exec(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	logged(t, r, "The process stops")
 	if state := p.Info("replication")["slave0"]; !strings.Contains(state, "wait_bgsave") {
 		t.Errorf("slave0:%s", state)

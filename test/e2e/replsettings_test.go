@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/test/proc"
 )
@@ -274,6 +276,69 @@ func TestDisklessSettings(t *testing.T) {
 			proc.WaitInStep(t, primary, replica)
 		})
 	}
+}
+
+// While a snapshot arrives under swapdb, the old data is served only if it is of the same history. If the
+// snapshot fails, it is served again in either case.
+func TestSwapDBServesItsOwnHistory(t *testing.T) {
+	besideRedis(t, func(t *testing.T, start func(...string) *proc.Node) {
+		primary := start("--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0", "--rdbcompression", "no", "--repl-backlog-size", "16kb")
+		replica := start("--repl-diskless-load", "swapdb")
+		primary.Must("DEBUG", "POPULATE", 2000, "key", 20000)
+		during := func(field string, begin, check func()) {
+			t.Helper()
+			await := func(want int64) {
+				t.Helper()
+				proc.Wait(t, proc.Patience, fmt.Sprint(field, ":", want), func() string {
+					if replica.InfoInt("persistence", field) != want {
+						return "not yet"
+					}
+					return ""
+				})
+			}
+			primary.Must("CONFIG", "SET", "rdb-key-save-delay", 30000)
+			begin()
+			await(1)
+			check()
+			primary.Must("CONFIG", "SET", "repl-diskless-sync-delay", 1000, "rdb-key-save-delay", 0)
+			primary.Must("CLIENT", "KILL", "TYPE", "replica")
+			await(0)
+			if got := replica.Text("GET", "old"); got != "1" {
+				t.Errorf("after the failed snapshot: GET old = %s", got)
+			}
+			primary.Must("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+			primary.Must("SET", "old", 1)
+			proc.WaitInStep(t, primary, replica)
+		}
+		c := replica.Raw(2)
+		want := func(reply string, args ...string) {
+			t.Helper()
+			if got := c.Do(args...); !strings.Contains(got, reply) {
+				t.Errorf("%v = %q, want %s", args, got, reply)
+			}
+		}
+		replica.Must("SET", "old", 1)
+		during("loading", func() { replica.Must("REPLICAOF", "127.0.0.1", primary.Port) }, func() {
+			want("LOADING", "GET", "old")
+			want("async_loading:0", "INFO", "persistence")
+		})
+		during("async_loading", func() {
+			_, err := primary.Client().TxPipelined(t.Context(), func(tx redis.Pipeliner) error {
+				tx.ClientKillByFilter(t.Context(), "TYPE", "replica")
+				for i := range 20 { // more than the backlog holds
+					tx.Set(t.Context(), strconv.Itoa(i), strings.Repeat("x", 100<<10), 0)
+				}
+				return nil
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}, func() {
+			want("1", "GET", "old")
+			want("LOADING", "REPLICAOF", "NO", "ONE")
+			want("LOADING", "BGSAVE")
+		})
+	})
 }
 
 // repl-diskless-sync-delay: the snapshot begins so long after the request.

@@ -28,6 +28,12 @@ const (
 	// GateImport: another server's data is being brought here, and only the client that
 	// brings it decides what has expired (import-mode).
 	GateImport
+	// GateAsyncLoading: a snapshot arrives while the old data is served. It refuses the commands
+	// that are marked NoAsyncLoading.
+	GateAsyncLoading
+	// GateOtherData: a snapshot of another history arrives. It refuses the same commands as
+	// GateLoading, but the old data is whole, and is served again if the snapshot fails.
+	GateOtherData
 )
 
 // SetGate opens or closes a gate. If running commands must not miss the change, the caller
@@ -169,7 +175,7 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 	if g&GateStale != 0 && f&command.Stale == 0 {
 		return errMasterDown, false
 	}
-	if g&GateLoading != 0 && f&command.Loading == 0 {
+	if g&(GateLoading|GateOtherData) != 0 && f&command.Loading == 0 || g&GateAsyncLoading != 0 && f&command.NoAsyncLoading != 0 {
 		return ErrLoading, false
 	}
 	if g&GateStandBack != 0 && f&command.Loading == 0 {

@@ -100,6 +100,7 @@ type Session struct {
 	pushes  pushState
 
 	debugger Debugger
+	answered chan struct{} // see Answered; mostly nil
 
 	// Shared with other goroutines.
 	mu      sync.Mutex // guards name, libName, libVer and writes of user and account
@@ -420,6 +421,15 @@ func (s *Session) flush() {
 // was a primary. It may be a replica by now.
 func (s *Session) ServedAsPrimary() bool { return s.asPrimary }
 
+// Answered returns a channel that is closed when the reply to the present command has left, or cannot. The
+// session runs no further batch until then. Only a command of this session may call it.
+func (s *Session) Answered() <-chan struct{} {
+	if s.answered == nil {
+		s.answered = make(chan struct{})
+	}
+	return s.answered
+}
+
 // endBatch does the work that is due once for each batch.
 func (s *Session) endBatch() {
 	changed := s.tally.dirty != 0
@@ -434,6 +444,11 @@ func (s *Session) endBatch() {
 	}
 	s.asPrimary = false
 	s.flush()
+	if s.answered != nil {
+		s.conn.Write(nil) // waits for what is queued
+		close(s.answered)
+		s.answered = nil
+	}
 	if changed && s.e.Gate(GateCheckOOM) && !s.e.view.Load().Replica {
 		s.e.evict() // as much as the batch has used too much
 	}

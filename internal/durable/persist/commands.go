@@ -97,7 +97,7 @@ func (s *Saver) Info() string {
 	// A start begins before its first file and ends after its last, for clients and here.
 	loading := l.active || s.opt.Engine.Gate(engine.GateLoading)
 	line("loading", flag(loading))
-	line("async_loading", flag(s.opt.Beside != nil && s.opt.Beside()))
+	line("async_loading", flag(s.opt.Engine.Gate(engine.GateAsyncLoading)))
 	line("current_cow_peak", 0)
 	line("current_cow_size", 0)
 	line("current_cow_size_age", 0)

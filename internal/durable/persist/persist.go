@@ -31,8 +31,6 @@ type Options struct {
 	// Busy reports whether the append-only file is being rewritten. A save then has to
 	// wait. May be nil.
 	Busy func() bool
-	// Beside reports whether a full sync arrives while the old data is served. May be nil.
-	Beside func() bool
 	// Sending reports whether a snapshot is being sent to replicas, which INFO also shows
 	// as a background save. May be nil.
 	Sending func() bool

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
@@ -51,7 +52,8 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 		return fmt.Errorf("%w: Bad protocol from MASTER, the first byte is not '$' (we received '%s'), are you sure the host and port are right?", errRefused, printable(text))
 	}
 	body = counted{body, f}
-	if s.LoadFromSocket || s.SocketWhenEmpty && r.empty() || s.SocketWhenNew && r.newTo(next.id) || r.o.NewSpool == nil {
+	endSwap := func() {}
+	if s.LoadFromSocket || s.SocketWhenEmpty && r.empty() || s.Swap && r.newTo(next.id) || r.o.NewSpool == nil {
 		r.slog.Info("MASTER <-> REPLICA sync: receiving " + kind + " to parser")
 	} else {
 		r.slog.Info("MASTER <-> REPLICA sync: receiving " + kind + " to disk")
@@ -60,9 +62,11 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 			return fmt.Errorf("repl: place for a snapshot: %w", err)
 		}
 		defer spool.Close()
-		f.receiving.Store(true)
+		if s.Swap {
+			endSwap = l.beginSwap(next.id)
+			defer endSwap()
+		}
 		size, err := receive(spool, body, mark)
-		f.receiving.Store(false)
 		if err != nil {
 			return fmt.Errorf("repl: receiving a snapshot: %w", err)
 		}
@@ -80,6 +84,7 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 		r.o.BeforeLoad()
 	}
 	r.dropData(s)
+	endSwap()
 	r.slog.Info("MASTER <-> REPLICA sync: Loading DB in memory")
 	stats, rest, err := l.load(body)
 	if err == nil && isEOF {
@@ -133,6 +138,24 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 		r.slog.Info("MASTER <-> REPLICA sync: Finished with success")
 	}
 	return err
+}
+
+// beginSwap is for swapdb, while a snapshot of the history id arrives. The old data is served only if it is an
+// earlier state of the new; else the node is loading, for clients and for INFO. end may be called more than once.
+func (l *link) beginSwap(id string) (end func()) {
+	r := l.r
+	gate, progress := uint32(engine.GateAsyncLoading), rdb.Progress{}
+	if r.log.History().ID != id {
+		if gate = engine.GateOtherData; r.o.Loading != nil {
+			progress = r.o.Loading(l.f.syncTotal.Load())
+		}
+	}
+	r.e.SetGate(gate, true)
+	return sync.OnceFunc(func() {
+		if r.e.SetGate(gate, false); progress.Done != nil {
+			progress.Done(nil)
+		}
+	})
 }
 
 // survey checks whether a snapshot can be loaded, if there is data to lose.

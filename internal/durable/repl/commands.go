@@ -332,7 +332,7 @@ func (r *Repl) replicaof(c *command.Ctx) {
 		return
 	}
 	r.later(s, host, int(port), func() {
-		r.Follow(host, int(port), FollowOptions{})
+		r.Follow(host, int(port), FollowOptions{after: r.beforeStops(s)})
 		r.slog.Info("REPLICAOF " + host + ":" + strconv.Itoa(int(port)) + " enabled (user request from '" + s.Conn().RemoteAddr() + "')")
 	})
 	c.OK()

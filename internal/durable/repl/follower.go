@@ -39,10 +39,11 @@ func (s linkState) String() string {
 // follower keeps this node a replica of one primary. Its goroutine makes one link after
 // the other until end is called.
 type follower struct {
-	r    *Repl
-	host string
-	port int
-	born time.Time
+	r     *Repl
+	host  string
+	port  int
+	born  time.Time
+	after <-chan struct{} // see FollowOptions
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -63,13 +64,12 @@ type follower struct {
 	quiet  atomic.Int64 // bytes at the end of the stream that change nothing
 
 	syncRead, syncTotal, loadedKeys atomic.Int64
-	receiving                       atomic.Bool  // into a file, before the old data is dropped
 	syncIO                          moment.Stamp // of the last byte of a snapshot
 	loadAt                          moment.Stamp // of the last progress in loading one
 }
 
 func newFollower(r *Repl, host string, port int, o FollowOptions) *follower {
-	f := &follower{r: r, host: host, port: port, full: o.Full, handed: o.failover, wait: refuseFirst, born: r.clock.Now()}
+	f := &follower{r: r, host: host, port: port, full: o.Full, handed: o.failover, after: o.after, wait: refuseFirst, born: r.clock.Now()}
 	f.ctx, f.cancel = context.WithCancel(r.ctx)
 	f.state.Store(int32(linkConnect))
 	return f
@@ -95,6 +95,12 @@ func (f *follower) end() {
 const retryEvery = time.Second
 
 func (f *follower) run() {
+	if f.after != nil {
+		select {
+		case <-f.after:
+		case <-f.ctx.Done():
+		}
+	}
 	for f.ctx.Err() == nil {
 		began := f.r.clock.Now()
 		if f.r.e.Gate(engine.GateStall) { // DEBUG SLEEP: nothing connects

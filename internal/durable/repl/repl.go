@@ -55,7 +55,9 @@ type Settings struct {
 	// With one of these settings (repl-diskless-load), or without a Spool to receive it
 	// in, the old data is dropped first and the snapshot is loaded while it arrives.
 	LoadFromSocket, SocketWhenEmpty bool
-	SocketWhenNew                   bool // the same if the node has nothing that it could serve or fall back on
+	// Swap is swapdb: the same if the node has nothing that it could serve or fall back on. Else the old data
+	// stays until the new has arrived, and is served meanwhile if it is of the same history.
+	Swap bool
 
 	Announced bool // replica-announced
 	Priority  int  // replica-priority
@@ -455,7 +457,8 @@ type FollowOptions struct {
 	// Full asks for the whole data set, even where the stream could be continued.
 	Full bool
 
-	failover bool // PSYNC tells the target to take over
+	failover bool            // PSYNC tells the target to take over
+	after    <-chan struct{} // the first link waits for it; may be nil
 }
 
 // Follow makes this node a replica of the primary at host and port. It returns when the
@@ -723,12 +726,6 @@ func (r *Repl) Buffered() (total, forReplicas, snapshot int64) {
 
 // Ahead returns the memory in which a replica keeps the stream until its snapshot is loaded.
 func (r *Repl) Ahead() int64 { return r.ahead.now.Load() }
-
-// Receiving reports whether a full sync is arriving in a file while the old data is served.
-func (r *Repl) Receiving() bool {
-	f := r.follower.Load()
-	return f != nil && f.receiving.Load()
-}
 
 // IsReplica reports whether this node is a replica.
 func (r *Repl) IsReplica() bool { return r.follower.Load() != nil }

@@ -3,6 +3,8 @@ package repl
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // StopPoint is a set of moments in a full sync at which the process stops until SIGCONT, so that a
@@ -40,6 +42,15 @@ func (r *Repl) SetStops(at StopPoint, on bool) {
 func (r *Repl) SetPlaceGrace(d time.Duration) { r.stops.grace.Store(int64(d)) }
 
 func (r *Repl) stopsAt(at StopPoint) bool { return r.stops.points.Load()&uint32(at) != 0 }
+
+// beforeStops returns what a link that s has asked for has to wait for, or nil. A process that stopped before it
+// had answered would never be woken by that client.
+func (r *Repl) beforeStops(s *engine.Session) <-chan struct{} {
+	if r.stops.points.Load() == 0 {
+		return nil
+	}
+	return s.Answered()
+}
 
 // reach stops the process if the point is on.
 func (r *Repl) reach(at StopPoint) {
