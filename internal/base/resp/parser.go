@@ -237,7 +237,10 @@ func (p *Parser) careful(buf []byte, argv [][]byte) ([][]byte, int, error) {
 
 	b := buf[base:]
 	for p.left > 0 {
-		if !p.inBulk {
+		if size, n := shortHead(b, p.pos); n > 0 && !p.inBulk && size <= p.maxBulk() {
+			p.pos += n
+			p.bulk, p.inBulk, p.scan = size, true, 0
+		} else if !p.inBulk {
 			n, err := p.line(b[min(p.pos, len(b)):], '\r', 2, errBulkCountTooBig)
 			if err != nil {
 				return argv, base, err
@@ -276,6 +279,21 @@ func (p *Parser) careful(buf []byte, argv [][]byte) ([][]byte, int, error) {
 	n := base + p.pos
 	p.Reset()
 	return argv, n, nil
+}
+
+// shortHead returns the length that the header of an argument at b[at:] names, and the header's own, if that
+// is complete and has one or two digits. Otherwise n is 0.
+func shortHead(b []byte, at int) (size int64, n int) {
+	if at+5 > len(b) || b[at] != '$' {
+		return 0, 0
+	}
+	switch first, second := b[at+1]-'0', b[at+2]-'0'; {
+	case first <= 9 && b[at+2] == '\r':
+		return int64(first), 4
+	case first-1 <= 8 && second <= 9 && b[at+3] == '\r':
+		return int64(10*first + second), 5
+	}
+	return 0, 0
 }
 
 // line finds the line end at the start of b, continuing where the last search stopped. It
