@@ -155,23 +155,24 @@ type AOF struct {
 	syncFrom atomic.Int64 // nanoseconds since start: the flusher has been busy with something slow since then; 0: it is not
 	start    time.Time
 
-	mu       sync.Mutex
-	free     sync.Cond // signals that the flusher's role is free
-	flushing bool
-	collect  bool // Append keeps what it gets
-	overflow bool // it no longer can: there is too much
-	buf      []byte
-	bufOff   int64 // replication offset after buf
-	outLen   int   // len(out), for those who may not read out
-	db       int   // selected at the end of the increment, -1: none
-	second   int64 // of the last annotation
-	err      error // why the log cannot be written; nil: it can
-	diskOff  int64 // everything up to this replication offset is on disk
-	sizes    sizes
-	ctl      control
-	age      age
-	claimed  string     // the path that lock locks, "" if there is no lock yet
-	lock     *disk.Lock // may be nil
+	mu        sync.Mutex
+	free      sync.Cond // signals that the flusher's role is free
+	flushing  bool
+	collect   bool // Append keeps what it gets
+	overflow  bool // it no longer can: there is too much
+	buf       []byte
+	bufOff    int64 // replication offset after buf
+	outLen    int   // len(out), for those who may not read out
+	db        int   // selected at the end of the increment, -1: none
+	trimmedAt int64 // appended at the last call of trim
+	second    int64 // of the last annotation
+	err       error // why the log cannot be written; nil: it can
+	diskOff   int64 // everything up to this replication offset is on disk
+	sizes     sizes
+	ctl       control
+	age       age
+	claimed   string     // the path that lock locks, "" if there is no lock yet
+	lock      *disk.Lock // may be nil
 
 	// These fields belong to the holder of the flusher's role.
 	f          disk.File // the increment being written; nil: none

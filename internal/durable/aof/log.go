@@ -20,8 +20,12 @@ const defaultPending = 64 << 20
 // not.
 const slowSync = 2 * time.Second // persistence, 13.6
 
-// keepBuffer is the size of the largest buffer that is kept for reuse.
-const keepBuffer = 1 << 20
+// Buffers of up to keepBuffer are kept for reuse. Those of up to busyBuffer are while they are a quarter full
+// and writes keep coming: fresh memory for a megabyte holds clients up for 2 ms.
+const (
+	keepBuffer = 1 << 20
+	busyBuffer = 16 << 20
+)
 
 // Append takes effects (it is a repl.Tap). It only copies them, since it runs under
 // locks.
@@ -244,7 +248,7 @@ func (a *AOF) write() error {
 	a.size += int64(n)
 	a.written.Store(a.outEnd)
 	a.writtenOff = a.outOff
-	if a.out = a.out[:0]; cap(a.out) > keepBuffer {
+	if a.out = a.out[:0]; cap(a.out) > min(max(keepBuffer, 4*n), busyBuffer) {
 		a.out = nil
 	}
 	a.mu.Lock()
@@ -393,9 +397,25 @@ func (a *AOF) every(kick chan struct{}, do func()) {
 	}
 }
 
+// trim gives up big buffers if nothing was appended since the last call.
+func (a *AOF) trim() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	was := a.trimmedAt
+	if a.trimmedAt = a.appended.Load(); a.trimmedAt != was || a.flushing {
+		return
+	}
+	for _, b := range []*[]byte{&a.buf, &a.out} {
+		if len(*b) == 0 && cap(*b) > keepBuffer {
+			*b = nil
+		}
+	}
+}
+
 // tick writes and syncs what no client has.
 func (a *AOF) tick() {
 	a.growthCheck()
+	a.trim()
 	if a.is(off) {
 		return
 	}

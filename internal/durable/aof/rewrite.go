@@ -372,7 +372,11 @@ func (r *rewriting) atCut() {
 		a.use(r.f, 0)
 		return
 	}
-	a.out = append(a.out, a.buf...)
+	if len(a.out) == 0 { // as it is unless a write has failed
+		a.out, a.buf = a.buf, a.out
+	} else {
+		a.out = append(a.out, a.buf...)
+	}
 	a.outEnd, a.outOff, a.outLen = a.appended.Load(), a.bufOff, len(a.out)
 	a.buf = a.buf[:0]
 	a.sw = &switchover{f: r.f, info: r.incr}
