@@ -362,6 +362,33 @@ func TestRoundTripDoesNotAllocate(t *testing.T) {
 	}
 }
 
+// A connection that ends gives its borrowed buffer back. Both ends are counted.
+func TestVisitLeavesNoBuffer(t *testing.T) {
+	w := start(t, Options{manualSweep: true})
+	if len(w.s.loops) == 0 {
+		t.Skip("no buffers are lent on this system")
+	}
+	const visits = 200
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range visits {
+		c, err := net.Dial("tcp", w.g.Addrs()[0].String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.SetDeadline(time.Now().Add(20 * time.Second))
+		c.(*net.TCPConn).CloseWrite()
+		if n, err := c.Read(make([]byte, 1)); err != io.EOF {
+			t.Fatal(n, err)
+		}
+		c.Close()
+	}
+	runtime.ReadMemStats(&after)
+	if n := (after.TotalAlloc - before.TotalAlloc) / visits; n >= keepBuffer {
+		t.Errorf("%d bytes for each connection", n)
+	}
+}
+
 // An idle connection is cheap, with what its last command needed, and cheaper when the
 // sweep has found it idle. Both ends are counted. Then it is as good as before.
 func TestIdleConnectionMemory(t *testing.T) {

@@ -172,6 +172,8 @@ func (c *Conn) release() {
 	})
 	c.out.wr.Unlock()
 	c.gone()
+	c.r = c.w
+	c.resize(0) // a borrowed buffer goes back
 	c.s.wg.Done()
 }
 
