@@ -97,8 +97,8 @@ type dueSlot struct {
 // dueSlots fills due with such slots between from and end, the one that has waited longest first, so that
 // a few keys expire in the order of their times. next is where the search goes on.
 func (e *Engine) dueSlots(due []dueSlot, db *store.DB, from, end int, now int64) (_ []dueSlot, next int) {
-	for next = db.NextOccupied(from); next < end && len(due) < cap(due); next = db.NextOccupied(next + 1) {
-		if slot := uint16(next); db.DueSlot(slot, now) && !e.Store.SlotHidden(slot) {
+	for next = db.NextDue(from, now); next < end && len(due) < cap(due); next = db.NextDue(next+1, now) {
+		if slot := uint16(next); !e.Store.SlotHidden(slot) {
 			d := dueSlot{slot, db.NextExpiry(slot)}
 			if next == e.expireAt.slot && e.expireAt.within != (store.ExpireCursor{}) {
 				d.since = 0 // its sweep goes on

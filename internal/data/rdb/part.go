@@ -22,6 +22,7 @@ type part struct {
 	head     []byte
 	buf, out []byte
 	rest     []byte
+	taken    int  // bytes that went into buf, before they were compressed
 	begun    bool // the head has been written
 }
 
@@ -69,6 +70,7 @@ func (c *Collector) Begin(db int, o *store.Obj) store.Part {
 
 // Pair implements ds.Taker, as do the next methods.
 func (p *part) Pair(field, value []byte, at int64) {
+	p.taken += len(field) + len(value)
 	switch compress := p.c.opts.Compress; p.typ {
 	case TypeHashTTL:
 		p.came(appendTimedPair(p.buf, field, value, at, p.base, compress))
@@ -82,14 +84,17 @@ func (p *part) Pair(field, value []byte, at int64) {
 }
 
 func (p *part) Member(member []byte, score float64) {
+	p.taken += len(member)
 	p.came(AppendDouble(AppendString(p.buf, member, p.c.opts.Compress), score))
 }
 
 func (p *part) ListNode(data []byte, plain bool) {
+	p.taken += len(data)
 	p.came(appendListNode(p.buf, data, plain, p.c.opts.Compress))
 }
 
 func (p *part) StreamNode(base StreamID, node []byte) {
+	p.taken += len(node)
 	p.came(appendStreamNode(p.buf, base, node, p.c.opts.Compress))
 }
 
@@ -100,11 +105,11 @@ func (p *part) came(grown []byte) {
 }
 
 // Full implements store.Part.
-func (p *part) Full() bool { return len(p.buf) >= pieceSize }
+func (p *part) Full() bool { return max(len(p.buf), p.taken) >= pieceSize }
 
 // Cut implements store.Part.
 func (p *part) Cut() {
-	p.out, p.buf = p.buf, p.out[:0]
+	p.out, p.buf, p.taken = p.buf, p.out[:0], 0
 	if cap(p.buf) > keepWindow {
 		p.buf = nil
 	}

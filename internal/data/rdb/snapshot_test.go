@@ -112,6 +112,23 @@ func TestSnapshotOutputFails(t *testing.T) {
 	}
 }
 
+// A piece is full after so much work, however little is left of it when it is compressed.
+func TestPieceOfCompressibleData(t *testing.T) {
+	p, node := &part{c: &Collector{opts: RecordOptions{Compress: true}}}, make([]byte, pieceSize/4)
+	for range 2 {
+		for i := range 4 {
+			if p.Full() {
+				t.Fatalf("full after %d nodes", i)
+			}
+			p.ListNode(node, true)
+		}
+		if !p.Full() {
+			t.Fatalf("not full with %d bytes made of %d", len(p.buf), pieceSize)
+		}
+		p.Cut()
+	}
+}
+
 // limited takes n bytes and then fails.
 type limited struct{ n int }
 

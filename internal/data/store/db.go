@@ -19,6 +19,8 @@ type DB struct {
 	fielded  atomic.Int64              // hashes with fields that expire
 	inUse    atomic.Int32              // slots that hold keys
 	occupied [Slots / 64]atomic.Uint64 // a bit for each slot that holds keys; read without locks
+
+	groupExpire [Slots / groupSlots]atomic.Int64 // at most the least nextExpire of the group's slots; 0: none has one
 }
 
 type slot struct {
@@ -79,7 +81,7 @@ func (db *DB) create(slot uint16, hash uint64, key []byte, t Type, e Encoding, n
 	if expireAt != 0 {
 		s.volatile++
 		db.expiring.Add(1)
-		s.noteExpire(expireAt)
+		db.noteExpire(slot, expireAt)
 	}
 }
 
@@ -152,8 +154,13 @@ func (db *DB) SlotLen(slot uint16) int { return int(db.slot(slot).n.Load()) }
 
 // Keys returns the number of keys of the database, without locks.
 func (db *DB) Keys() (n int) {
-	for s := db.NextOccupied(0); s < Slots; s = db.NextOccupied(s + 1) {
-		n += db.SlotLen(uint16(s))
+	if db.Empty() {
+		return 0 // there may be thousands of databases
+	}
+	for i := range db.occupied {
+		for word := db.occupied[i].Load(); word != 0; word &= word - 1 {
+			n += db.SlotLen(uint16(64*i + trailingZeros(word)))
+		}
 	}
 	return n
 }

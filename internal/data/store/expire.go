@@ -1,12 +1,58 @@
 package store
 
-import "github.com/skeindb/skein/internal/data/ds"
+import (
+	"sync/atomic"
 
-// noteExpire updates the slot's lower bound for a key that now expires at at.
-func (s *slot) noteExpire(at int64) {
+	"github.com/skeindb/skein/internal/data/ds"
+)
+
+// noteExpire updates the lower bounds for a key of the slot that now expires at at.
+func (db *DB) noteExpire(slot uint16, at int64) {
+	s := db.slot(slot)
 	if next := s.nextExpire.Load(); at != 0 && (next == 0 || at < next) {
-		s.nextExpire.Store(at)
+		db.setNextExpiry(slot, at)
 	}
+}
+
+// setNextExpiry sets the slot's bound, and then its group's: NextDue relies on that order.
+func (db *DB) setNextExpiry(slot uint16, at int64) {
+	db.slot(slot).nextExpire.Store(at)
+	lower(&db.groupExpire[slot/groupSlots], at)
+}
+
+// lower sets bound to at if that is earlier. 0 is never, for both.
+func lower(bound *atomic.Int64, at int64) {
+	for was := bound.Load(); at != 0 && (was == 0 || at < was) && !bound.CompareAndSwap(was, at); {
+		was = bound.Load()
+	}
+}
+
+// groupSlots is how many slots share a bound, so that a search for expired keys need not read them all, which
+// takes a third of a millisecond.
+const groupSlots = 64
+
+// NextDue returns the first slot at or after slot for which DueSlot holds, or Slots. It needs no lock.
+func (db *DB) NextDue(slot int, now int64) int {
+	if db.Empty() {
+		return Slots // there may be thousands of databases
+	}
+	for slot < Slots {
+		bound := &db.groupExpire[slot/groupSlots]
+		end := slot - slot%groupSlots + groupSlots
+		if at := bound.Load(); at != 0 && at <= now {
+			for ; slot < end; slot++ {
+				if db.DueSlot(uint16(slot), now) {
+					return slot
+				}
+			}
+			bound.Store(0) // it may be too low
+			for s := end - groupSlots; s < end; s++ {
+				lower(bound, db.NextExpiry(uint16(s)))
+			}
+		}
+		slot = end
+	}
+	return Slots
 }
 
 // DueSlot reports whether a key of the slot may have expired by now. Without the slot's
@@ -80,7 +126,7 @@ func (db *DB) ExpireStep(slot uint16, now int64, c *ExpireCursor, max int, expir
 			if wait := now + c.looked/looksPerMilli; c.next != 0 && c.next < wait {
 				c.next = wait
 			}
-			s.nextExpire.Store(c.next)
+			db.setNextExpiry(slot, c.next)
 			*c = ExpireCursor{}
 			return true
 		}

@@ -142,7 +142,7 @@ func (o *Obj) FieldTime() int64 {
 
 // NoteFieldTime tells the sweep when the next field expires. It must be called whenever
 // that time may have become earlier.
-func (o *Obj) NoteFieldTime() { o.db.slot(o.slot).noteExpire(o.FieldTime()) }
+func (o *Obj) NoteFieldTime() { o.db.noteExpire(o.slot, o.FieldTime()) }
 
 // Key returns a view of the key.
 func (o *Obj) Key() []byte { return o.rec[o.keyOff:o.valOff:o.valOff] }
@@ -531,7 +531,7 @@ func (o *Obj) expireChanged(was, at int64) {
 			o.db.expiring.Add(-1)
 		}
 	}
-	s.noteExpire(at)
+	o.db.noteExpire(o.slot, at)
 }
 
 // release frees what the value's encoding owns. With background, big ones are freed in

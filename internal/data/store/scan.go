@@ -31,7 +31,7 @@ func (db *DB) Scan(cursor uint64, count int, world bool, visit func(o *Obj)) uin
 	if pos >= ds.CursorEnd {
 		return 0
 	}
-	for n := 0; n < count; {
+	for sc := new(scanner); sc.n < count; {
 		if s := db.NextOccupied(slot); s != slot {
 			slot, pos = s, 0
 		}
@@ -45,7 +45,7 @@ func (db *DB) Scan(cursor uint64, count int, world bool, visit func(o *Obj)) uin
 		if !world {
 			db.st.Lock(uint16(slot))
 		}
-		pos = db.scanStep(uint16(slot), pos, &n, visit)
+		pos = db.scanStep(uint16(slot), pos, sc, visit)
 		if !world {
 			db.st.Unlock(uint16(slot))
 		}
@@ -64,23 +64,28 @@ func (db *DB) Scan(cursor uint64, count int, world bool, visit func(o *Obj)) uin
 // ScanSlot visits at least count keys of one slot, or all that are left, from pos on. It
 // returns the next pos, 0 at the end. The caller holds the slot's lock.
 func (db *DB) ScanSlot(slot uint16, pos uint64, count int, visit func(o *Obj)) uint64 {
-	for n := 0; n < count; {
-		if pos = db.scanStep(slot, pos, &n, visit); pos == 0 {
+	for sc := new(scanner); sc.n < count; {
+		if pos = db.scanStep(slot, pos, sc, visit); pos == 0 {
 			return 0
 		}
 	}
 	return pos
 }
 
+// scanner is what the steps of a scan share, so that they allocate nothing.
+type scanner struct {
+	o Obj
+	n int // keys visited
+}
+
 // scanStep visits the keys of one bucket.
-func (db *DB) scanStep(slot uint16, pos uint64, n *int, visit func(o *Obj)) uint64 {
+func (db *DB) scanStep(slot uint16, pos uint64, sc *scanner, visit func(o *Obj)) uint64 {
 	var buf [64]mem.Ref
 	refs, next := db.refs(slot, pos, buf[:0])
-	var o Obj
 	for _, ref := range refs {
-		db.openRef(slot, ref, &o)
-		*n++
-		visit(&o)
+		db.openRef(slot, ref, &sc.o)
+		sc.n++
+		visit(&sc.o)
 	}
 	return next
 }
@@ -103,10 +108,11 @@ func (db *DB) refs(slot uint16, pos uint64, buf []mem.Ref) (refs []mem.Ref, next
 // EachKey visits every key of the database; the caller holds the world lock.
 // visit must not change the data.
 func (db *DB) EachKey(visit func(o *Obj) bool) {
+	sc := new(scanner)
 	for slot := db.NextOccupied(0); slot < Slots; slot = db.NextOccupied(slot + 1) {
-		for pos, n := uint64(0), 0; ; {
+		for pos := uint64(0); ; {
 			stop := false
-			pos = db.scanStep(uint16(slot), pos, &n, func(o *Obj) {
+			pos = db.scanStep(uint16(slot), pos, sc, func(o *Obj) {
 				if !stop && !visit(o) {
 					stop = true
 				}

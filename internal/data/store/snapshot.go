@@ -131,8 +131,36 @@ func (s *Snapshot) wants(slot uint16) bool {
 	return s.slots == nil || s.slots[slot>>6]&(1<<(slot&63)) != 0
 }
 
-// walkChunk is how many records are written each time a slot lock is taken.
-const walkChunk = 64
+// Each time it takes a slot lock, the walk writes buckets until it has so many records, or bytes.
+const (
+	walkChunk = 64
+	walkBytes = 32 << 10
+)
+
+// walkSome writes some records of a slot from pos on, and returns the next pos, 0 at the end. The caller
+// holds the slot's lock.
+func (s *Snapshot) walkSome(db int, slot uint16, pos uint64, sc *scanner) uint64 {
+	sc.n = 0
+	size := 0
+	visit := func(o *Obj) {
+		size += o.weight()
+		s.record(db, o)
+	}
+	for {
+		if pos = s.dbs[db].Load().scanStep(slot, pos, sc, visit); pos == 0 || sc.n >= walkChunk || size >= walkBytes {
+			return pos
+		}
+	}
+}
+
+// weight guesses how many bytes it takes to write o out, without a look at what its value owns.
+func (o *Obj) weight() int {
+	switch o.Encoding() {
+	case Hashtable, HashtableTTL, Skiplist, Quicklist, StreamTree:
+		return walkBytes / 4
+	}
+	return len(o.Key()) + o.valLen()
+}
 
 // Walk visits every record of the snapshot. It calls between, without locks, after each
 // few dozen records. between may wait for an output to drain, and should let others run
@@ -140,6 +168,7 @@ const walkChunk = 64
 // the snapshot was aborted.
 func (s *Snapshot) Walk(between func() error) error {
 	defer s.Drop()
+	sc := new(scanner)
 	for i := range s.dbs {
 		for slot := s.nextOccupied(i, 0); slot < Slots; slot = s.nextOccupied(i, slot+1) {
 			if !s.stampAll && !s.wants(uint16(slot)) {
@@ -151,7 +180,7 @@ func (s *Snapshot) Walk(between func() error) error {
 					s.st.Unlock(uint16(slot))
 					return err
 				}
-				pos = s.dbs[i].Load().ScanSlot(uint16(slot), pos, walkChunk, func(o *Obj) { s.record(i, o) })
+				pos = s.walkSome(i, uint16(slot), pos, sc)
 				s.st.Unlock(uint16(slot))
 				if err := s.finishReadings(); err != nil {
 					return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -198,6 +199,60 @@ func TestExpireSweep(t *testing.T) {
 	}
 	if db.slot(slot).volatile != 0 || !db.Empty() {
 		t.Error("keys are left")
+	}
+}
+
+// Goal: the bounds of groups hide no slot that is due.
+// Method: keys get times, lose them and are swept at random; NextDue is compared with a look at every slot.
+func TestNextDue(t *testing.T) {
+	db, rnd := newTest(t, 1).DB(0), rand.New(rand.NewSource(3))
+	found := 0
+	for now := int64(1); now < 300; now++ {
+		for range 20 {
+			put(db, fmt.Sprint(rnd.Intn(1500)), "v", (now+rnd.Int63n(100))*rnd.Int63n(2))
+		}
+		next := db.NextDue(0, now)
+		for slot := range uint16(Slots) {
+			if due := db.DueSlot(slot, now); due != (next == int(slot)) {
+				t.Fatalf("at %d: slot %d is due: %v; NextDue says %d", now, slot, due, next)
+			} else if !due {
+				continue
+			}
+			if found++; rnd.Intn(3) > 0 {
+				for c := new(ExpireCursor); !db.ExpireStep(slot, now, c, 10, db.Delete); {
+				}
+			}
+			next = db.NextDue(int(slot)+1, now)
+		}
+	}
+	if found < 1000 {
+		t.Errorf("only %d slots were due", found)
+	}
+}
+
+// counter is a Sink that counts the bytes of values.
+type counter int
+
+func (c *counter) Record(_ int, o *Obj) { *c += counter(len(o.Bytes())) }
+
+// A walk leaves a slot after a bucket of long values, and makes no garbage for each bucket.
+func TestWalkInSmallSteps(t *testing.T) {
+	st := newTest(t, 1)
+	for i := range 2000 {
+		put(st.DB(0), fmt.Sprint("{x}", i), strings.Repeat("v", 8<<10), 0)
+	}
+	var written, most counter
+	allocs := testing.AllocsPerRun(2, func() {
+		err := cut(t, st, &written).Walk(func() error {
+			most, written = max(most, written), 0
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+	if most == 0 || most > 32*8<<10 || allocs > 50 {
+		t.Errorf("%d bytes in one step, and %v allocations", most, allocs)
 	}
 }
 
