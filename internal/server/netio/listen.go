@@ -87,6 +87,9 @@ func (s *Server) ListenTCP(bind []string, port, backlog int, tlsConf func() *tls
 		if backlog > 0 {
 			setBacklog(l.(*net.TCPListener), backlog)
 		}
+		if tlsConf == nil && len(s.loops) > 0 {
+			l = bare(l)
+		}
 		g.lns = append(g.lns, l)
 		port = l.Addr().(*net.TCPAddr).Port
 	}
@@ -208,13 +211,14 @@ func setBacklog(l *net.TCPListener, n int) {
 }
 
 // setKeepAlive makes the kernel probe a peer that has been silent for d, three times at
-// intervals of d/3.
-func setKeepAlive(t *net.TCPConn, d time.Duration) {
-	if d <= 0 {
-		t.SetKeepAlive(false)
-		return
+// intervals of d/3; never if d is 0.
+func setKeepAlive(c net.Conn, d time.Duration) {
+	type tcp interface {
+		SetKeepAliveConfig(net.KeepAliveConfig) error
 	}
-	t.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: d, Interval: max(d/3, time.Second), Count: 3})
+	if t, ok := c.(tcp); ok {
+		t.SetKeepAliveConfig(net.KeepAliveConfig{Enable: d > 0, Idle: d, Interval: max(d/3, time.Second), Count: 3})
+	}
 }
 
 // local reports whether the peer is on this machine, in the sense of protected mode.

@@ -29,6 +29,13 @@ func writeFD(fd int, p []byte) (int, error) {
 	return int(n), nil
 }
 
+func closeFD(fd int) error {
+	if _, _, e := syscall.RawSyscall(syscall.SYS_CLOSE, uintptr(fd), 0, 0); e != 0 {
+		return e
+	}
+	return nil
+}
+
 // writeParts writes up to batchChunks pieces with one system call. It returns how much the socket has
 // taken, which may be nothing.
 func writeParts(fd int, parts [][]byte) (int, error) {

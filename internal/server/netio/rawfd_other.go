@@ -6,6 +6,7 @@ import "syscall"
 
 func readFD(fd int, p []byte) (int, error)  { return syscall.Read(fd, p) }
 func writeFD(fd int, p []byte) (int, error) { return syscall.Write(fd, p) }
+func closeFD(fd int) error                  { return syscall.Close(fd) }
 
 func writeParts(fd int, parts [][]byte) (total int, err error) {
 	for _, p := range parts {

@@ -346,8 +346,8 @@ func (s *Server) admit(raw net.Conn, tlsConf *tls.Config) {
 		s.refuse(raw, refusedProtected, tlsConf)
 		return
 	}
-	if t, ok := raw.(*net.TCPConn); ok && s.opt.KeepAlive != nil {
-		setKeepAlive(t, s.opt.KeepAlive()) // Go has already set TCP_NODELAY
+	if s.opt.KeepAlive != nil {
+		setKeepAlive(raw, s.opt.KeepAlive()) // the listener has already set TCP_NODELAY
 	}
 	s.accepted.Add(1)
 	c := newConn(s, raw, tlsConf)

@@ -42,13 +42,17 @@ type socket struct {
 // returns nil, and leaves raw as it is, if that is not possible.
 func takeOver(raw net.Conn, l *loop) *socket {
 	fd, err := -1, error(syscall.EBADF)
-	if rc := rawConn(raw); rc != nil {
+	if b, ok := raw.(interface{ take() (fd int) }); ok { // from a bare listener
+		fd, err = b.take(), nil
+	} else if rc := rawConn(raw); rc != nil {
 		rc.Control(func(old uintptr) { fd, err = unix.FcntlInt(old, unix.F_DUPFD_CLOEXEC, 0) })
+		if err == nil {
+			raw.Close()
+		}
 	}
 	if err != nil {
 		return nil
 	}
-	raw.Close()
 	return &socket{fd: fd, loop: l, busy: true, room: make(chan struct{}, 1)}
 }
 
@@ -168,7 +172,7 @@ func (c *Conn) release() {
 	c.out.wr.Lock()
 	k.control(func(fd int) {
 		k.closed = true
-		syscall.Close(fd)
+		closeFD(fd)
 	})
 	c.out.wr.Unlock()
 	c.gone()
