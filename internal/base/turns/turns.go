@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// A turn lasts at least as long as the connections took before it, between these two. So a
-// lone client hardly waits, and many busy ones leave the work its share.
+// A turn lasts between these two, and grows with the square of the time that the connections took before it.
+// So a few clients hardly wait, and many busy ones leave the work its share.
 const (
-	shortest = 100 * time.Microsecond
+	shortest = 50 * time.Microsecond
 	longest  = 400 * time.Microsecond
 )
 
@@ -66,7 +66,8 @@ func (t *Turns) Pass() {
 		}
 	}
 	t.since = time.Now()
-	t.least = min(max(t.since.Sub(ended), shortest), longest)
+	took := min(t.since.Sub(ended), longest)
+	t.least = max(took*took/longest, shortest)
 }
 
 // End closes the pipe. After that Pass only yields.
