@@ -98,7 +98,7 @@ func TestLoading(t *testing.T) {
 		t.Errorf("loading_loaded_perc:%v with loading_rdb_used_mem:%v", p, used)
 	}
 	number("loading_eta_seconds")
-	for _, cmd := range [][]any{{"GET", "key:1"}, {"SET", "a", "b"}, {"PING"}, {"DBSIZE"}, {"BGSAVE"}, {"SAVE"}, {"FLUSHALL"}} {
+	for _, cmd := range [][]any{{"GET", "key:1"}, {"SET", "a", "b"}, {"PING"}, {"DBSIZE"}, {"BGSAVE"}, {"SAVE"}, {"FLUSHALL"}, {"DEBUG", "POPULATE", 100000}} {
 		if _, err := n.Do(cmd...); err == nil || err.Error() != "LOADING Redis is loading the dataset in memory" {
 			t.Errorf("%v: %v", cmd, err)
 		}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -12,6 +13,10 @@ import (
 // Existing keys stay. Nothing is propagated, and keys are put into the slots of their names
 // whoever owns those.
 func (a *admin) populate(c *command.Ctx) {
+	if a.Engine.Gate(engine.GateLoading | engine.GateAsyncLoading | engine.GateOtherData) { // the file may have the same keys
+		c.Error(engine.ErrLoading)
+		return
+	}
 	count, ok := command.ParseInt(c.Arg(2))
 	if !ok || count < 0 {
 		c.Error(command.ErrMustPositive)
