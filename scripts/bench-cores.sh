@@ -10,14 +10,18 @@ usage() {
 	  --requests N   requests of one measurement (2000000)
 	  --rounds N     rounds, of which the median is taken (5)
 	  --skein FILE   binary (bin/skein)
+	  --profile      and where the time of all cores goes with Skein; needs perf
+	  --write        put the tables into docs/performance.md
 	  --quick        100000 keys, 3 rounds, 500000 requests
 	END
 }
-keys=1000000 requests=2000000 rounds=5 skein=bin/skein
+keys=1000000 requests=2000000 rounds=5 skein=bin/skein profile= write= recorder=()
 cd "$(dirname "$0")/.."
 while [ $# -gt 0 ]; do
 	case $1 in
 	--quick) keys=100000 rounds=3 requests=500000; shift; continue ;;
+	--profile) profile=perf; shift; continue ;;
+	--write) write=yes; shift; continue ;;
 	-h | --help) usage; exit 0 ;;
 	--keys | --requests | --rounds | --skein) ;;
 	*) usage >&2; exit 2 ;;
@@ -30,11 +34,11 @@ me=bench-cores
 . scripts/servers.sh
 cores=$(nproc) score=0-$(($(nproc) - 1))
 findpeers
-needs "$skein" "${peers[@]}" redis-benchmark
+needs "$skein" "${peers[@]}" redis-benchmark $profile
 describe "$skein" "${peers[@]}"
 
 ports=() names=(Skein)
-port=$(freeport) && start "$port" "$skein" server && ports+=("$port")
+port=$(freeport) && start "$port" "$skein" server && ports+=("$port") ours=$pid
 for peer in "${peers[@]}"; do
 	port=$(freeport) && start "$port" "$peer" --io-threads "$cores" && ports+=("$port")
 	names+=("$(titled "$peer")")
@@ -43,7 +47,7 @@ done
 load() { # load PORT COMMAND...: requests a second, of 50 connections with pipelines of 16
 	local began # a client for each core; with --threads it ends only at a quarter of a second
 	began=$(date +%s%N)
-	seq "$cores" | xargs -P "$cores" -I@ redis-benchmark -p "$1" -c $(((49 + cores) / cores)) -P 16 -n $((requests / cores)) -r "$keys" -q "${@:2}" >/dev/null
+	seq "$cores" | "${recorder[@]}" xargs -P "$cores" -I@ redis-benchmark -p "$1" -c $(((49 + cores) / cores)) -P 16 -n $((requests / cores)) -r "$keys" -q "${@:2}" >/dev/null
 	echo $((requests * 1000000000 / ($(date +%s%N) - began)))
 }
 value=$(head -c 64 /dev/zero | tr '\0' x)
@@ -64,6 +68,11 @@ for j in "${!rows[@]}"; do
 	for _ in $(seq "$rounds"); do
 		for i in "${!ports[@]}"; do load "${ports[i]}" ${rows[j]#*|} >>"$dir/$j.$i"; done
 	done
+	[ -z "$profile" ] || (
+		recorder=("${record[@]}" -a --)
+		load "${ports[0]}" ${rows[j]#*|} >/dev/null
+		samples | shares "${rows[j]%%|*}" "$ours" >>"$dir/profiles"
+	)
 done
 {
 	printf '|'
@@ -76,4 +85,6 @@ done
 			{ v[NR] = $1; if (NR > 1 && $1 > best) best = $1 }
 			END { printf "| %s", name; for (i = 1; i <= NR; i++) printf " | %s,000", v[i] < 1e6 ? int(v[i] / 1000) : sprintf("%d,%03d", v[i] / 1e6, v[i] / 1000 % 1000); printf " | %.2f |\n", v[1] / best }'
 	done
-}
+	[ -z "$profile" ] || { echo; sharehead; cat "$dir/profiles"; }
+} | tee "$dir/table"
+[ -z "$write" ] || intopage bench-cores "$dir/table"

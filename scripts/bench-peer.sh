@@ -18,17 +18,19 @@ usage() {
 	  --peer FILE     binary, may be given again (redis-server, and what is in PEERS)
 	  --server-core N, --client-core N   (0, 1)
 	  --tenfold       run each server a second time, with ten times the keys, size and members, and print what that adds
+	  --profile       and where Skein's time goes in the rows that miss their aim; needs perf
 	  --write         put the table into docs/performance.md
 	  --quick         200000 keys, 3 rounds, 100000 requests
 	END
 }
-keys=5000000 size=64 members=100000 rounds=5 requests=400000 rows=. write= scales=(1)
+keys=5000000 size=64 members=100000 rounds=5 requests=400000 rows=. write= profile= recorder=() scales=(1)
 cd "$(dirname "$0")/.."
 skein=bin/skein peers=() score=0 ccore=1
 while [ $# -gt 0 ]; do
 	case $1 in
 	--quick) keys=200000 rounds=3 requests=100000; shift; continue ;;
 	--tenfold) scales=(1 10); shift; continue ;;
+	--profile) profile=perf; shift; continue ;;
 	--write) write=yes; shift; continue ;;
 	-h | --help) usage; exit 0 ;;
 	--keys | --size | --members | --rounds | --requests | --rows | --skein | --peer | --server-core | --client-core) ;;
@@ -46,7 +48,7 @@ done
 me=bench-peer
 . scripts/servers.sh
 [ ${#peers[@]} -gt 0 ] || findpeers
-needs "$skein" "${peers[@]}" redis-benchmark
+needs "$skein" "${peers[@]}" redis-benchmark $profile
 
 # The rows: name, pipeline, connections, requests in a thousandth of --requests, aim beside
 # the best peer, command. R is a random number below --members, K one below --keys, and
@@ -180,7 +182,7 @@ measure() { # measure PID PORT ROW: microseconds of CPU per request, then ticks 
 	done
 	set +f
 	before=$(ran "$1") split=$(ticks "$1")
-	taskset -c "$ccore" redis-benchmark -p "$2" -c "$conns" -n "$n" -P "$pipe" -r "$range" -q "${args[@]}" >"$dir/bench" 2>&1 ||
+	taskset -c "$ccore" "${recorder[@]}" redis-benchmark -p "$2" -c "$conns" -n "$n" -P "$pipe" -r "$range" -q "${args[@]}" >"$dir/bench" 2>&1 ||
 		{ cat "$dir/bench"; exit 1; }
 	after=$(ran "$1")
 	awk -v t=$((after - before)) -v n="$n" -v s="$split $(ticks "$1")" 'BEGIN { printf "%.4f %s\n", t / n / 1000, s }'
@@ -211,10 +213,6 @@ for round in $(seq "$rounds"); do
 	done
 	echo "round $round of $rounds done" >&2
 done
-
-redis-cli -p "${ports[0]}" shutdown nosave # so that it ends the profile, if SKEIN_CPU_PROFILE asks for one
-wait "${spids[0]}"
-pids=${pids/ ${spids[0]} / }
 
 median() { sort -n "$1" | awk '{ v[NR] = $1 } END { print (NR % 2) ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2 }'; }
 inkernel() { awk '{ u += $4 - $2; k += $5 - $3 } END { print k ? k / (u + k) : 0 }' "$1"; } # share of the time
@@ -258,6 +256,25 @@ growth() {
 			}'
 	done
 }
+profiles() { # of the Skein with the most data, whose scale is still set
+	local i=$((${#ports[@]} - ${#names[@]})) name pipe
+	local recorder=("${record[@]}" -p "${spids[i]}" --) requests=$((2 * requests))
+	echo
+	{
+		sharehead
+		for j in "${!jobs[@]}"; do
+			IFS='|' read -r name pipe _ <<<"${jobs[j]}"
+			grep -F "| $name | $pipe |" "$dir/table" | grep -qF '**' || continue
+			measure "${spids[i]}" "${ports[i]}" "${jobs[j]}" >/dev/null
+			samples | shares "$name at $pipe" "${spids[i]}"
+		done
+	} | cut -d '|' -f 1-4,7-
+}
 if [ ${#scales[@]} = 1 ]; then show=costs table=bench-peer; else show=growth table=bench-tenfold; fi
 $show | tee "$dir/table"
+[ -z "$profile" ] || profiles | tee -a "$dir/table"
 [ -z "$write" ] || intopage "$table" "$dir/table"
+
+redis-cli -p "${ports[0]}" shutdown nosave # so that it ends the profile, if SKEIN_CPU_PROFILE asks for one
+wait "${spids[0]}"
+pids=${pids/ ${spids[0]} / }

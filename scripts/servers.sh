@@ -58,3 +58,26 @@ intopage() { # intopage MARK FILE: puts a table between the marks in docs/perfor
 		!skip { print }' docs/performance.md >"$dir/page"
 	cat "$dir/page" >docs/performance.md
 }
+
+record=(perf record -q -e cpu-clock -F 5000 -k monotonic -o "$dir/perf") # followed by what to watch, --, and a command
+samples() { perf script -i "$dir/perf" -F pid,time,ip,sym 2>/dev/null; } # of the last record
+sharehead() { printf "| | Skein's code | kernel for Skein | other programs | idle | largest functions of Skein | of the kernel |\n|---|---|---|---|---|---|---|\n"; }
+shares() { # shares NAME PID: a row under sharehead, from samples on standard input
+	awk -v name="$1" -v pid="$2" '
+		function part(n) { return sprintf("%.0f %%", 100 * n / (NR ? NR : 1)) }
+		function largest(of, n,   f, best, text) {
+			while (n--) {
+				best = ""
+				for (f in of) if (best == "" || of[f] > of[best]) best = f
+				if (best == "") break
+				text = text (text ? ", " : "") "`" best "` " part(of[best])
+				delete of[best]
+			}
+			return text
+		}
+		$1 == 0 { idle++; next }
+		$1 != pid { others++; next }
+		$3 ~ /^ffff/ { inkernel++; kernel[$4]++; next }
+		{ f = $4; sub(/\[.*/, "", f); sub(/.*\//, "", f); sub(/\.abi0$/, "", f); gsub(/[(*)]/, "", f); incode++; code[f]++ }
+		END { printf "| %s | %s | %s | %s | %s | %s | %s |\n", name, part(incode), part(inkernel), part(others), part(idle), largest(code, 3), largest(kernel, 2) }'
+}

@@ -5,6 +5,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"flag"
@@ -28,6 +29,7 @@ var (
 	rounds = flag.Int("rounds", 5, "rounds, of which the median is taken")
 	only   = flag.String("only", "", "the works whose names contain this")
 	core   = flag.Int("core", -1, "the core of the servers, to leave out the times when it stands still; needs root")
+	slow   = flag.String("slow", "", "a file for when the slowest GETs of each measurement began and ended, as perf -k monotonic counts")
 	length = flag.Duration("time", 2*time.Second, "length of one measurement")
 )
 
@@ -72,6 +74,7 @@ func run(servers []string) error {
 		}
 	}
 	fmt.Printf("| GET beside | %s | ratio to the best |\n|---%s|---|\n", strings.Join(names, " | "), strings.Repeat("|---", len(names)))
+	var slowest bytes.Buffer
 	for _, w := range works {
 		if !strings.Contains(w.name, *only) {
 			continue
@@ -79,11 +82,14 @@ func run(servers []string) error {
 		results := make([][]time.Duration, len(addrs))
 		for range *rounds {
 			for i, addr := range addrs {
-				d, err := measure(addr, w)
+				gets, err := measure(addr, w)
 				if err = cmp.Or(err, settle(addr)); err != nil {
 					return fmt.Errorf("%s, %s: %w", names[i], w.name, err)
 				}
-				results[i] = append(results[i], d)
+				results[i] = append(results[i], gets[len(gets)*999/1000].took())
+				for _, g := range gets[len(gets)*997/1000:] {
+					fmt.Fprintf(&slowest, "%.6f\t%.6f\t%s\t%s\n", uptime(g.from), uptime(g.to), w.name, names[i])
+				}
 			}
 		}
 		fmt.Printf("| %s", w.name)
@@ -97,11 +103,14 @@ func run(servers []string) error {
 			fmt.Printf(" | %.2f |\n", float64(medians[0])/float64(best))
 		}
 	}
-	return nil
+	if *slow == "" {
+		return nil
+	}
+	return os.WriteFile(*slow, slowest.Bytes(), 0o644)
 }
 
-// measure returns the 99.9th percentile of GET while the server does w.
-func measure(addr string, w work) (time.Duration, error) {
+// measure returns the GETs that were sent while the server did w, the quickest first.
+func measure(addr string, w work) ([]span, error) {
 	end := time.Now().Add(*length)
 	errs := make(chan error, *conns+2)
 	var wg sync.WaitGroup
@@ -131,15 +140,15 @@ func measure(addr string, w work) (time.Duration, error) {
 	wg.Wait()
 	select {
 	case err := <-errs:
-		return 0, err
+		return nil, err
 	default:
 	}
-	times := undisturbed(slices.Concat(all...), stood)
-	if len(times) == 0 {
-		return 0, errors.New("the machine stood still during every GET")
+	gets := undisturbed(slices.Concat(all...), stood)
+	if len(gets) == 0 {
+		return nil, errors.New("the machine stood still during every GET")
 	}
-	slices.Sort(times)
-	return times[len(times)*999/1000], nil
+	slices.SortFunc(gets, func(a, b span) int { return cmp.Compare(a.took(), b.took()) })
+	return gets, nil
 }
 
 // settle waits until a server writes no snapshot, which would be in the way of the next one.

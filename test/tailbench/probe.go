@@ -16,7 +16,8 @@ import (
 const longestWrite = 100 * time.Microsecond
 
 // probe sends a GET a millisecond and returns when each was sent and answered. The kernel says when the reply came:
-// this program shares its processor with the client of the big work, and may look much later.
+// this program shares its processor with the client of the big work, and may look much later. The first GET does
+// not count, since it waits for the connection to be accepted. The pauses differ, or all probes would fall into step.
 func probe(addr string, end time.Time) ([]span, error) {
 	c, err := dial(addr)
 	if err != nil {
@@ -33,13 +34,13 @@ func probe(addr string, end time.Time) ([]span, error) {
 	}
 	var gets []span
 	b := make([]byte, 4096)
-	for time.Now().Before(end) {
+	for first := true; time.Now().Before(end); first = false {
 		req := fmt.Appendf(b[:0], "GET key:%d\r\n", rand.IntN(*keys))
 		began := time.Now()
 		if _, err := c.Write(req); err != nil {
 			return nil, err
 		}
-		known := time.Since(began) < longestWrite
+		known := !first && time.Since(began) < longestWrite
 		reply, came, err := receive(raw, b)
 		if err != nil || !bytes.HasPrefix(reply, []byte("$")) || !bytes.HasSuffix(reply, []byte("\r\n")) {
 			return nil, fmt.Errorf("GET: %q, %v", reply, err)
@@ -47,7 +48,7 @@ func probe(addr string, end time.Time) ([]span, error) {
 		if known {
 			gets = append(gets, span{began, came})
 		}
-		time.Sleep(time.Millisecond)
+		time.Sleep(rand.N(2 * time.Millisecond))
 	}
 	return gets, nil
 }

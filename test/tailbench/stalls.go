@@ -3,6 +3,8 @@ package main
 import (
 	"slices"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // The host of a virtual machine takes a core away for milliseconds, many times a second, which is more than any
@@ -15,6 +17,15 @@ const beat = 250 * time.Microsecond
 
 // span is the time of a GET or of a stall.
 type span struct{ from, to time.Time }
+
+func (s span) took() time.Duration { return s.to.Sub(s.from) }
+
+// uptime returns what the system's monotonic clock said at t, in seconds.
+func uptime(t time.Time) float64 {
+	var now unix.Timespec
+	unix.ClockGettime(unix.CLOCK_MONOTONIC, &now)
+	return (time.Duration(now.Nano()) - time.Since(t)).Seconds()
+}
 
 // stalls returns when the servers' core stood still between now and end.
 func stalls(end time.Time) (found []span, err error) {
@@ -35,12 +46,9 @@ func stalls(end time.Time) (found []span, err error) {
 	return found, nil
 }
 
-// undisturbed returns how long those GETs took that met no stall.
-func undisturbed(gets, stalls []span) (took []time.Duration) {
-	for _, g := range gets {
-		if !slices.ContainsFunc(stalls, func(s span) bool { return s.from.Before(g.to) && g.from.Before(s.to) }) {
-			took = append(took, g.to.Sub(g.from))
-		}
-	}
-	return took
+// undisturbed deletes the GETs that met a stall.
+func undisturbed(gets, stalls []span) []span {
+	return slices.DeleteFunc(gets, func(g span) bool {
+		return slices.ContainsFunc(stalls, func(s span) bool { return s.from.Before(g.to) && g.from.Before(s.to) })
+	})
 }
