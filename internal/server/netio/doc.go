@@ -6,8 +6,9 @@
 // limits), listen.go (addresses), conn.go (a connection's life), input.go (its buffer),
 // output.go (replies, pushes and output limits), value.go (big values, which are not copied).
 // Then, for Linux: loop.go and deputy.go (who serves plain sockets), socket.go (one turn of
-// theirs), round.go (several turns that share system calls), arrival.go (who is served first).
-// direct.go has raw system calls for a connection that this server has made.
+// theirs), round.go (several turns that share system calls), arrival.go (who is served first),
+// accept_linux.go (how they come). direct.go has raw system calls for a connection that this server
+// has made.
 //
 // # Goroutines
 //
