@@ -96,8 +96,12 @@ type StreamLimits struct{ Bytes, Entries int }
 // streamNodeMax is the largest size of a node, whatever the limits.
 const streamNodeMax = LPMaxSize
 
-// streamRoom is the most room that a new node gets for entries that are still to come.
-const streamRoom = 4 << 10
+// A new node is likely to become as large as the one before it, and gets that room at once, up to streamRoom.
+// That is so only behind roomyFrom nodes: short streams may be many, and the room would show in their size.
+const (
+	streamRoom = 4 << 10
+	roomyFrom  = 16
+)
 
 // Append adds an entry whose pairs are field, value, field, value ..., none of which may
 // be a view of the stream. id must be after Last. O(size of the entry), amortised.
@@ -113,7 +117,9 @@ func (s Stream) Append(id StreamID, pairs [][]byte, lim StreamLimits) {
 		}
 		if max := lim.Bytes; size >= streamNodeMax || max > 0 && size >= max ||
 			lim.Entries > 0 && h.live+h.deleted >= lim.Entries {
-			room = min(len(p), streamRoom) // the next node is likely to become as large
+			if t.Len() >= roomyFrom {
+				room = min(len(p), streamRoom)
+			}
 			s.tighten(at)
 		} else {
 			s.appendTo(at, &h, id, pairs)
