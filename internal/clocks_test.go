@@ -16,7 +16,7 @@ import (
 // compares times as they come from a clock, whose differences are those of the monotonic
 // clock: when the wall clock is set no link drops and no failover is late.
 const wallReadings = `
-	the clocks themselves: engine.New engine.Engine.nowAt engine.Engine.SyncClock bus.Bus.now slotmove.Mover.now
+	the clocks themselves: engine.New engine.Engine.nowAt engine.Engine.SyncClock bus.inMillis slotmove.Mover.now
 	shown as a time of day: acl.ACL.showLog admin.admin.debug admin.admin.time bus.eventsCommand watch.Picture.text watch.Watcher.keep engine.monitors.show logfmt.appendTime
 	shown by INFO, LATENCY and the status page: observe.Observer.others observe.Observer.server observe.Observer.persistence observe.Recorder.Event
 	LASTSAVE: persist.New persist.Saver.end persist.Saver.Info

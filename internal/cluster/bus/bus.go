@@ -239,8 +239,13 @@ func (chance) Uint64() uint64 { return rand.Uint64() }
 // now reads both clocks.
 func (b *Bus) now() cluster.Times {
 	t := b.clock.Now()
-	mono := t.Sub(b.start) + b.opt.Engine.Slept() // the other nodes' clocks went on
-	return cluster.Times{Mono: cluster.Millis(mono/time.Millisecond) + 1, Wall: cluster.Millis(t.UnixMilli())}
+	return inMillis(t, t.Sub(b.start)+b.opt.Engine.Slept()) // the other nodes' clocks went on
+}
+
+// inMillis rounds both clocks down at the same instant. Else their difference would change from reading to
+// reading, and with it every time that is shown.
+func inMillis(wall time.Time, mono time.Duration) cluster.Times {
+	return cluster.Times{Mono: cluster.Millis(mono/time.Millisecond) + 1, Wall: cluster.Millis(wall.Add(-mono % time.Millisecond).UnixMilli())}
 }
 
 func (b *Bus) settings() cluster.Settings {

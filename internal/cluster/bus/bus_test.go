@@ -503,3 +503,14 @@ func TestOpenSlotsWaitForTheirNode(t *testing.T) {
 		return ""
 	})
 }
+
+// The time of a pong is shown alike whenever it is asked for.
+func TestClocksKeepTheirDistance(t *testing.T) {
+	start := time.UnixMicro(1_700_000_000_000_400)
+	first := inMillis(start, 0)
+	for d := time.Duration(0); d < 3*time.Millisecond; d += 100 * time.Microsecond {
+		if at := inMillis(start.Add(d), d); at.Wall-at.Mono != first.Wall-first.Mono {
+			t.Fatalf("%+v after %v, %+v at first", at, d, first)
+		}
+	}
+}
