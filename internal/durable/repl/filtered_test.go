@@ -79,6 +79,16 @@ func TestFilteredReplicaGetsTheStream(t *testing.T) {
 	expectCommands(t, br, "SELECT 0", "SET after 2")
 }
 
+// A replica that comes before the first tick waits a whole period for its first PING, as any other.
+func TestNoPingAtOnceAfterTheStart(t *testing.T) {
+	p := newNode(t, func(s *Settings) { s.PingPeriod = time.Hour })
+	br := viewer(t, p)
+	s := p.repl.o.Settings()
+	p.repl.tickPeers(&s, time.Now())
+	p.client().want("SET k 1", "+OK")
+	expectCommands(t, br, "SELECT 0", "SET k 1")
+}
+
 // CLIENT PAUSE stops clients, not the signs of life for replicas; a failover's pause stops
 // them, too, for its offset must stand still.
 func TestPauseKeepsPings(t *testing.T) {

@@ -229,8 +229,9 @@ func New(o Options) *Repl {
 	if o.NodeID == nil {
 		o.NodeID = func() string { return "" }
 	}
+	now := o.Engine.Nodes.Now()
 	r := &Repl{o: o, e: o.Engine, slog: o.Log, clock: o.Engine.Nodes, log: newLog(), waits: map[*wait]struct{}{}, places: map[int64]keptPlace{},
-		syncKick: make(chan struct{}, 1), noPeers: o.Engine.Nodes.Now(), retry: retryEvery, born: o.Engine.Nodes.Now()}
+		syncKick: make(chan struct{}, 1), lastPing: now, noPeers: now, retry: retryEvery, born: now}
 	r.safe.init()
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.e.SetLog(r.log)

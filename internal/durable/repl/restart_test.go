@@ -85,11 +85,9 @@ func TestReplicaRestart(t *testing.T) {
 func TestPrimaryRestart(t *testing.T) {
 	t.Parallel()
 	for _, dropped := range []bool{false, true} { // so many expired that a full sync is cheaper
-		p, a := newNode(t, nil), newNode(t, nil)
-		at := p.repl.Offset()
+		// With a PING behind the snapshot the replica would have more.
+		p, a := newNode(t, func(s *Settings) { s.PingPeriod = time.Hour }), newNode(t, nil)
 		follow(t, p, a)
-		// The first PING belongs before the snapshot: with a later one the replica has more.
-		eventually(t, "first PING", func() bool { return p.repl.Offset() > at+1 }, p.logs.String) // the backlog takes 1
 		fill(p.client(), 100)
 		inStep(t, p, a)
 		file := p.save()
