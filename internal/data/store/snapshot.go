@@ -294,6 +294,14 @@ func (s *Snapshot) abortion() error {
 // Progress returns the number of records written out and the number at the cut.
 func (s *Snapshot) Progress() (done, total int) { return int(s.done.Load()), s.total }
 
+// SnapshotProgress is Progress of the snapshot that is being made, zeros if there is none.
+func (st *Store) SnapshotProgress() (done, total int) {
+	if s := st.snap.cur.Load(); s != nil {
+		return s.Progress()
+	}
+	return 0, 0
+}
+
 func (s *Snapshot) record(db int, o *Obj) {
 	if o.epoch() == s.st.snap.epoch {
 		return

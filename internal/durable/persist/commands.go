@@ -101,11 +101,8 @@ func (s *Saver) Info() string {
 	line("current_cow_peak", 0)
 	line("current_cow_size", 0)
 	line("current_cow_size_age", 0)
-	line("current_fork_perc", "0.00")
-	done, total := int64(0), int64(0)
-	if s.running {
-		done, total = s.saved.Load(), s.toSave.Load()
-	}
+	done, total := s.opt.Engine.Store.SnapshotProgress()
+	line("current_fork_perc", fmt.Sprintf("%.2f", 100*float64(done)/float64(max(total, 1))))
 	line("current_save_keys_processed", done)
 	line("current_save_keys_total", total)
 	line("rdb_changes_since_last_save", s.opt.Engine.Dirty())

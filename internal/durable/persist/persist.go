@@ -66,8 +66,6 @@ type Saver struct {
 
 	lastSave atomic.Int64 // Unix seconds of the last successful save, or of the start, for clients
 	savedAt  time.Time    // likewise, for save points; under mu
-	saved    atomic.Int64 // keys written by the running save
-	toSave   atomic.Int64
 
 	loading loadState
 }

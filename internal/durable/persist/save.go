@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/disk"
@@ -207,7 +206,6 @@ func (s *Saver) Snapshot(ctx context.Context, w io.Writer, o SnapshotOptions) er
 		return err
 	}
 	defer end()
-	out := &output{ctx: ctx, w: w, s: s}
 	info := &rdb.Info{ServerVersion: engine.Version, CreatedSec: time.Now().Unix(), UsedMemory: s.opt.Used(), AOFBase: o.AOFBase}
 	var col *rdb.Collector
 	var snap *store.Snapshot
@@ -221,7 +219,6 @@ func (s *Saver) Snapshot(ctx context.Context, w io.Writer, o SnapshotOptions) er
 		if snap, err = e.Store.BeginSnapshot(col); err != nil {
 			return
 		}
-		out.snap.Store(snap)
 		col.KeyDelay = func() time.Duration {
 			if ctx.Err() != nil {
 				return 0
@@ -249,7 +246,7 @@ func (s *Saver) Snapshot(ctx context.Context, w io.Writer, o SnapshotOptions) er
 		}
 		return err
 	}
-	rw := rdb.NewWriter(out, rdb.WriterOptions{Version: max(col.Version(), o.Version), Compress: o.Compress, Checksum: o.Checksum})
+	rw := rdb.NewWriter(output{ctx, w}, rdb.WriterOptions{Version: max(col.Version(), o.Version), Compress: o.Compress, Checksum: o.Checksum})
 	if err := col.Write(snap, rw, info); err != nil {
 		return err
 	}
@@ -276,23 +273,15 @@ func (s *Saver) takeTurn(ctx context.Context) (end func(), err error) {
 	}
 }
 
-// output receives a snapshot. It counts the progress, and writing to it fails once the
-// save is cancelled.
+// output receives a snapshot. Writing to it fails once the save is cancelled.
 type output struct {
-	ctx  context.Context
-	w    io.Writer
-	s    *Saver
-	snap atomic.Pointer[store.Snapshot]
+	ctx context.Context
+	w   io.Writer
 }
 
-func (o *output) Write(p []byte) (int, error) {
+func (o output) Write(p []byte) (int, error) {
 	if err := o.ctx.Err(); err != nil {
 		return 0, err
-	}
-	if snap := o.snap.Load(); snap != nil {
-		done, total := snap.Progress()
-		o.s.saved.Store(int64(done))
-		o.s.toSave.Store(int64(total))
 	}
 	return o.w.Write(p)
 }
