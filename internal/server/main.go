@@ -112,11 +112,13 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 			log.Warn("Server initialized")
 		}
 		node.exec = execSelf
-		node.Exit = func() {
+		exit := func(code int) {
+			node.saver.RemoveUnfinished()
 			pid.remove()
-			os.Exit(0)
+			os.Exit(code)
 		}
-		defer catchSignals(log, node.Signal)()
+		node.Exit = func() { exit(0) }
+		defer catchSignals(log, node.Signal, exit)()
 		err = node.Run(context.Background(), func() {
 			log.Info("Ready to accept connections")
 			if err := notifySystemd("STATUS=Ready to accept connections\nREADY=1\n", supervised); err != nil {
@@ -222,10 +224,10 @@ func startLog(cfg *config.Config, sink *logfmt.Sink) error {
 }
 
 // catchSignals calls stop for each SIGTERM and SIGINT. stop reports whether a stop is
-// already under way; then SIGINT ends the process at once. SIGHUP and SIGPIPE are ignored.
+// already under way; then SIGINT ends the process by exit. SIGHUP and SIGPIPE are ignored.
 // SIGUSR1 does no harm, since the log file is opened for every line. SIGALRM writes the stacks
 // of all goroutines to the log, SIGQUIT ends the process with them.
-func catchSignals(log *slog.Logger, stop func(os.Signal) (again bool)) (release func()) {
+func catchSignals(log *slog.Logger, stop func(os.Signal) (again bool), exit func(code int)) (release func()) {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	in := make(chan os.Signal, 4) // signals come from people; more of them in a moment say nothing new
 	done := make(chan struct{})
@@ -248,7 +250,7 @@ func catchSignals(log *slog.Logger, stop func(os.Signal) (again bool)) (release 
 			}
 			if stop(sig) && sig == syscall.SIGINT {
 				log.Warn("You insist... exiting now.")
-				os.Exit(1)
+				exit(1)
 			}
 		}
 	}()

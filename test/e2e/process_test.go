@@ -109,6 +109,64 @@ func TestSignals(t *testing.T) {
 	}
 }
 
+// A process that ends in the middle of a save leaves the old file, and no part of a new one.
+func TestExitDuringSave(t *testing.T) {
+	for name, tt := range map[string]struct {
+		begin, end func(*proc.Node)
+		code       int
+	}{
+		"second SIGINT": {
+			begin: func(n *proc.Node) { n.Signal(syscall.SIGINT) },
+			end:   func(n *proc.Node) { n.Signal(syscall.SIGINT) },
+			code:  1,
+		},
+		"SHUTDOWN NOSAVE beside a script": {
+			begin: func(n *proc.Node) { n.Must("BGSAVE") },
+			end: func(n *proc.Node) {
+				go n.Do("EVAL", "while true do end", 1, "k") // ends with the process
+				proc.Wait(t, 10*time.Second, "a slow script", func() string {
+					if !strings.Contains(n.Log(), "Slow script detected") {
+						return "not in the log"
+					}
+					return ""
+				})
+				n.Do("SHUTDOWN", "NOSAVE")
+			},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := proc.StartNode(t, proc.Skein(t), "--save", "3600 1", "--busy-reply-threshold", "10")
+			n.Must("SAVE")
+			old, err := os.ReadFile(n.Path("dump.rdb"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			n.Must("DEBUG", "POPULATE", "1000")
+			n.Must("CONFIG", "SET", "rdb-key-save-delay", "100000")
+			tt.begin(n)
+			proc.Wait(t, 10*time.Second, "the save begins", func() string {
+				if n.InfoInt("persistence", "current_save_keys_total") == 0 {
+					return "no keys to save"
+				}
+				return ""
+			})
+			if _, err := os.Stat(n.Path("dump.rdb.tmp")); err != nil {
+				t.Fatal(err)
+			}
+			tt.end(n)
+			if code := n.Exit(); code != tt.code {
+				t.Errorf("exit code %d, want %d", code, tt.code)
+			}
+			if _, err := os.Stat(n.Path("dump.rdb.tmp")); !os.IsNotExist(err) {
+				t.Errorf("the unfinished file is there after the end: %v", err)
+			}
+			if now, err := os.ReadFile(n.Path("dump.rdb")); err != nil || !bytes.Equal(now, old) {
+				t.Errorf("dump.rdb has changed: %v", err)
+			}
+		})
+	}
+}
+
 // A configuration file as distributions ship them, changed at run time and
 // rewritten, does the same after a restart.
 func TestConfigFile(t *testing.T) {

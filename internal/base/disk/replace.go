@@ -144,6 +144,10 @@ func (r *Replacement) Abort() {
 	r.f.Close()
 }
 
+// Unlink removes the temporary file for a process that ends without waiting for the writer.
+// Unlike the other methods it may be called beside them.
+func (r *Replacement) Unlink() { r.fs.Remove(r.temp) }
+
 // AtomicReplace replaces the file at path by what write writes, through a buffer. With
 // sync it is durable when AtomicReplace returns without an error. If write fails, the old
 // file stays, and AtomicReplace returns the error unchanged.

@@ -67,6 +67,8 @@ type Saver struct {
 	lastSave atomic.Int64 // Unix seconds of the last successful save, or of the start, for clients
 	savedAt  time.Time    // likewise, for save points; under mu
 
+	unfinished atomic.Pointer[disk.Replacement] // what the running save writes to
+
 	loading loadState
 }
 

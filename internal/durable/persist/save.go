@@ -153,6 +153,7 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 	if err != nil {
 		return err
 	}
+	s.unfinished.Store(file)
 	var out io.Writer = file
 	if s.opt.Config.RDBSaveIncrementalFsync.Get() {
 		out = file.Syncing()
@@ -170,6 +171,7 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 			}
 		},
 	})
+	s.unfinished.Store(nil)
 	if err != nil {
 		file.Abort()
 		return err
@@ -182,6 +184,14 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 		saved()
 	}
 	return nil
+}
+
+// RemoveUnfinished removes what a running save has written so far. It is for a process that is
+// about to end without waiting for it.
+func (s *Saver) RemoveUnfinished() {
+	if file := s.unfinished.Load(); file != nil {
+		file.Unlink()
+	}
 }
 
 // SnapshotOptions are the options of Snapshot.
