@@ -134,8 +134,17 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		return 1
 	}
 	notifySystemd("STOPPING=1\n", supervised) // systemd sees the exit anyway
-	log.Warn("Skein is now ready to exit, bye bye...")
+	log.Warn(lastWords(cfg))
 	return 0
+}
+
+// lastWords returns the line by which tools that read the log tell an orderly end from a crash. They
+// look for the name of the server that Skein stands in for.
+func lastWords(cfg *config.Config) string {
+	if cfg.Valkey() {
+		return "Valkey is now ready to exit, bye bye..."
+	}
+	return "Redis is now ready to exit, bye bye..."
 }
 
 // Loader returns what reads the configuration of one node and checks what package config

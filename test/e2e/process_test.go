@@ -109,6 +109,17 @@ func TestSignals(t *testing.T) {
 	}
 }
 
+// The last line of the log is that of the dialect's server.
+func TestLastWords(t *testing.T) {
+	for dialect, name := range map[string]string{"redis": "Redis", "valkey": "Valkey"} {
+		n := proc.StartNode(t, proc.Skein(t), "--dialect", dialect)
+		n.Stop()
+		if want := " # " + name + " is now ready to exit, bye bye...\n"; !strings.HasSuffix(n.Log(), want) {
+			t.Errorf("dialect %s: the log does not end with %q", dialect, want)
+		}
+	}
+}
+
 // A process that ends in the middle of a save leaves the old file, and no part of a new one.
 func TestExitDuringSave(t *testing.T) {
 	for name, tt := range map[string]struct {
