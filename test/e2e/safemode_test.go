@@ -48,6 +48,14 @@ func TestSafeWritesAreSwitchedOn(t *testing.T) {
 	from, to := c.Nodes[0], c.Nodes[1]
 	from.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 10, "NODE", to.Myself().ID)
 	workload.WaitJob(t, from, "success")
+	proc.Wait(t, proc.Patience, "both nodes are done with the slot", func() string {
+		for _, n := range []*proc.Node{from, to} {
+			if _, err := n.Do("CLUSTER", "SETSLOT", 5, "STABLE"); err != nil {
+				return n.String() + ": " + err.Error()
+			}
+		}
+		return ""
+	})
 	workload.MoveUntil(t, to, from, 5, "source", func() {})
 	if !from.Myself().Serves(5) || !to.Myself().Serves(6) {
 		t.Errorf("%v and %v", from.Myself().Slots, to.Myself().Slots)
