@@ -135,12 +135,7 @@ func TestExitDuringSave(t *testing.T) {
 			begin: func(n *proc.Node) { n.Must("BGSAVE") },
 			end: func(n *proc.Node) {
 				go n.Do("EVAL", "while true do end", 1, "k") // ends with the process
-				proc.Wait(t, 10*time.Second, "a slow script", func() string {
-					if !strings.Contains(n.Log(), "Slow script detected") {
-						return "not in the log"
-					}
-					return ""
-				})
+				logged(t, n, "Slow script detected")
 				n.Do("SHUTDOWN", "NOSAVE")
 			},
 		},
@@ -155,7 +150,7 @@ func TestExitDuringSave(t *testing.T) {
 			n.Must("DEBUG", "POPULATE", "1000")
 			n.Must("CONFIG", "SET", "rdb-key-save-delay", "100000")
 			tt.begin(n)
-			proc.Wait(t, 10*time.Second, "the save begins", func() string {
+			proc.Wait(t, proc.Patience, "the save begins", func() string {
 				if n.InfoInt("persistence", "current_save_keys_total") == 0 {
 					return "no keys to save"
 				}
