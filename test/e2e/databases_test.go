@@ -62,7 +62,7 @@ func TestClusterDatabases(t *testing.T) {
 	check("written", a, 100)
 	check("at the replica", r, 100)
 
-	workload.Migrate(a, b, slot, slot)
+	workload.Migrate(t, a, b, slot, slot)
 	workload.WaitJob(t, a, "success")
 	workload.WaitJob(t, b, "success")
 	check("moved as a whole", b, 100)
@@ -108,7 +108,7 @@ func TestReplicaFollowsDatabases(t *testing.T) {
 	p.Start()
 	c.Nodes[0].Must("CLUSTER", "MEET", "127.0.0.1", p.Port)
 	proc.WaitKnown(t, 3, append(c.Nodes, p)...)
-	workload.Migrate(c.Nodes[1], p, 9000, 9000)
+	workload.Migrate(t, c.Nodes[1], p, 9000, 9000)
 	workload.WaitJob(t, c.Nodes[1], "success")
 	r := proc.NewNode(t, proc.Skein(t), proc.ClusterArgs("--save", "3600 1")...)
 	r.Start()

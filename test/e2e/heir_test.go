@@ -43,7 +43,7 @@ func TestHeirOfTarget(t *testing.T) {
 
 			reached := h.Relays.HoldAt("FAILOVER-GRANTED")
 			defer h.Relays.Release()
-			workload.Migrate(from, to, h.First, h.Last)
+			workload.Migrate(t, from, to, h.First, h.Last)
 			name := workload.LastJob(t, from)["name"]
 			select {
 			case <-reached:

@@ -295,7 +295,7 @@ func TestScriptsWhileSlotMoves(t *testing.T) {
 		workload.MoveUntil(t, from, to, slot, "half", nil)
 		workload.MoveUntil(t, from, to, slot, "source", nil)
 		progress("after it moved key by key")
-		workload.Migrate(to, from, slot, slot)
+		workload.Migrate(t, to, from, slot, slot)
 		workload.WaitJob(t, to, "success")
 		progress("after it moved whole")
 	}

@@ -41,7 +41,7 @@ func TestSlotMigration(t *testing.T) {
 	var pauses []int64
 	workload.Work(t, c, workload.TagsIn(60, first, slots), func(progress func(string)) {
 		for round := range rounds {
-			workload.Migrate(from, to, first, first+slots-1)
+			workload.Migrate(t, from, to, first, first+slots-1)
 			workload.WaitJob(t, from, "success")
 			workload.WaitJob(t, to, "success")
 			if !to.Myself().Serves(first) || !to.Myself().Serves(first+slots-1) {
@@ -80,7 +80,7 @@ func TestHeldSlotMigration(t *testing.T) {
 		what, state string
 	}{{from, "PREVENT-PAUSE", "waiting-to-pause"}, {to, "PREVENT-FAILOVER", "failover-granted"}} {
 		tt.holder.Must("DEBUG", "SLOTMIGRATION", tt.what, 1)
-		workload.Migrate(from, to, slot, slot)
+		workload.Migrate(t, from, to, slot, slot)
 		proc.Wait(t, proc.Patience, tt.what, func() string {
 			if j := workload.LastJob(t, from); j["state"] != tt.state {
 				return fmt.Sprint(j)
@@ -148,7 +148,7 @@ func TestSlotMigrationUnderSaturation(t *testing.T) {
 	saturate(t, c, tag, from, 4, func() {
 		for range 4 {
 			began := time.Now()
-			workload.Migrate(from, to, slot, slot)
+			workload.Migrate(t, from, to, slot, slot)
 			workload.WaitJob(t, from, "success")
 			t.Logf("took %v, %d bytes, pause %d us, %d pulses of together %d us", time.Since(began).Round(time.Millisecond),
 				from.InfoInt("cluster", "slot_migration_bytes_sent"), from.InfoInt("cluster", "slot_migration_last_pause_usec"),
@@ -174,7 +174,7 @@ func TestSlotMigrationHidesKeys(t *testing.T) {
 	from.Must("DEBUG", "POPULATE", keys, "{"+tag+"}bulk", 1000)
 	mine := tagsOf(t, to, 1)[0]
 	to.Must("SET", "{"+mine+"}own", 1)
-	workload.Migrate(from, to, slot, slot)
+	workload.Migrate(t, from, to, slot, slot)
 	waitSlotKeys(t, to, slot, 100)
 	from.Freeze()
 	defer from.Signal(syscall.SIGCONT)
@@ -298,7 +298,7 @@ func TestSlotMigrationFaults(t *testing.T) {
 	}
 	middle := func() {
 		t.Helper()
-		workload.Migrate(from, to, slot, slot)
+		workload.Migrate(t, from, to, slot, slot)
 		waitSlotKeys(t, to, slot, 1000)
 	}
 	saturate(t, c, tag, from, 2, func() {
@@ -333,7 +333,7 @@ func TestSlotMigrationFaults(t *testing.T) {
 		clean("flush of the target")
 
 		to.Must("CONFIG", "SET", "maxmemory", to.InfoInt("memory", "used_memory")+10<<20)
-		workload.Migrate(from, to, slot, slot)
+		workload.Migrate(t, from, to, slot, slot)
 		if j := workload.WaitJob(t, from, "failed"); !strings.Contains(j["message"], "OOM") {
 			t.Fatalf("a target out of memory: %v", j)
 		}
@@ -354,7 +354,7 @@ func TestSlotMigrationFaults(t *testing.T) {
 		clean("failover of the target")
 		c.WaitHealthy(proc.Patience)
 
-		workload.Migrate(from, to, slot, slot)
+		workload.Migrate(t, from, to, slot, slot)
 		workload.WaitJob(t, from, "success")
 	})
 	if n := to.Text("EXISTS", "{"+tag+"}bulk:0", "{"+tag+"}bulk:39999"); n != "2" {
@@ -387,7 +387,7 @@ func TestSlotMigrationKills(t *testing.T) {
 	}
 	start := func() {
 		t.Helper()
-		workload.Migrate(from, to, slot, slot)
+		workload.Migrate(t, from, to, slot, slot)
 		waitSlotKeys(t, to, slot, 1000)
 	}
 	clean := func(nodes ...*proc.Node) {
@@ -442,7 +442,7 @@ func TestSlotMigrationKills(t *testing.T) {
 	promoted(heirFrom)
 	clean(to, heirTo)
 	c.WaitHealthy(proc.Patience)
-	workload.Migrate(heirFrom, to, slot, slot)
+	workload.Migrate(t, heirFrom, to, slot, slot)
 	workload.WaitJob(t, heirFrom, "success")
 	if n := to.Text("EXISTS", "{"+tag+"}bulk:1", "{"+tag+"}bulk:39999"); n != "2" {
 		t.Errorf("%s of two keys arrived in the end", n)
@@ -492,7 +492,7 @@ func TestSlotMigrationCommands(t *testing.T) {
 	from.Must("CLUSTER", "SETSLOT", slot, "STABLE")
 	from.WaitSet("{"+tag+"}x", 1)
 
-	workload.Migrate(from, other, slot, slot)
+	workload.Migrate(t, from, other, slot, slot)
 	if j := workload.WaitJob(t, from, "failed"); !strings.Contains(j["message"], "unknown subcommand") {
 		t.Errorf("a node that does not know the command: %v", j)
 	}
@@ -532,7 +532,7 @@ func TestSlotMigrationCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	workload.Migrate(from, to, slot, slot)
+	workload.Migrate(t, from, to, slot, slot)
 	j := workload.WaitJob(t, from, "success")
 	if j["slot_ranges"] != fmt.Sprintf("%d-%d", slot, slot) || j["operation"] != "EXPORT" || j["source_node"] != me || j["target_node"] != target || len(j["name"]) != 40 || j["cow_size"] != "0" || j["message"] != "" {
 		t.Errorf("GETSLOTMIGRATIONS: %v", j)
@@ -580,7 +580,7 @@ func TestSlotMigrationWaitsForReplicas(t *testing.T) {
 		_, err := heir.Do("DEBUG", "SLEEP", "1")
 		asleep <- err
 	}()
-	workload.Migrate(from, to, slot, slot)
+	workload.Migrate(t, from, to, slot, slot)
 	workload.WaitJob(t, to, "success")
 	to.Kill()
 	if err := <-asleep; err != nil {
@@ -605,7 +605,7 @@ func TestHandoverWaitsForReplica(t *testing.T) {
 	writers.Progress(t, 50, "before the move")
 	reached := relays.HoldAt("PAUSED")
 	defer relays.Release()
-	workload.Migrate(from, to, first, last)
+	workload.Migrate(t, from, to, first, last)
 	select {
 	case <-reached:
 	case <-time.After(proc.Patience):

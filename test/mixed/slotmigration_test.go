@@ -25,7 +25,7 @@ import (
 // moveSlots moves first to last with their keys by CLUSTER MIGRATESLOTS.
 func moveSlots(t *testing.T, from, to *proc.Node, first, last int) {
 	t.Helper()
-	workload.Migrate(from, to, first, last)
+	workload.Migrate(t, from, to, first, last)
 	awaitMoved(t, from, to)
 }
 
@@ -368,7 +368,7 @@ func TestLateClaimOfValkey9(t *testing.T) {
 	writers.Progress(t, 50, "before the move")
 	reached := relays.HoldAt("FAILOVER-GRANTED")
 	defer relays.Release()
-	workload.Migrate(source, target, first, last)
+	workload.Migrate(t, source, target, first, last)
 	select {
 	case <-reached:
 	case <-time.After(proc.Patience):

@@ -243,10 +243,12 @@ func (c *Cluster) WaitAgreed(limit time.Duration) {
 	})
 }
 
-// claim is a node's epoch and slots, without those that are moving.
-func (p Peer) claim() string {
-	slots := slices.DeleteFunc(slices.Clone(p.Slots), func(s string) bool { return s[0] == '[' })
-	return fmt.Sprint(p.Epoch, slots)
+// claim is a node's epoch and slots.
+func (p Peer) claim() string { return fmt.Sprint(p.Epoch, p.served()) }
+
+// served is a node's slots, without the notes on those that are moving.
+func (p Peer) served() []string {
+	return slices.DeleteFunc(slices.Clone(p.Slots), func(s string) bool { return s[0] == '[' })
 }
 
 // Primaries are the running nodes that are primaries by their own opinion.

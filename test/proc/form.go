@@ -98,10 +98,16 @@ func formShards(t testing.TB, shards []Shard, prepare func(*Node), args ...strin
 }
 
 // WaitKnown waits until each of the nodes has count nodes in its table, none in
-// handshake, with links to those that have not failed.
+// handshake, with links to those that have not failed, and knows the slots of the others.
+// Gossip names no slots, so a node is in the table and has a link before they are known.
 func WaitKnown(t testing.TB, count int, nodes ...*Node) {
 	t.Helper()
 	Wait(t, Patience, fmt.Sprintf("%d nodes known", count), func() string {
+		served := map[string][]string{}
+		for _, n := range nodes {
+			me := n.Myself()
+			served[me.ID] = me.served()
+		}
 		for _, n := range nodes {
 			peers, err := n.Peers()
 			if err != nil || len(peers) != count {
@@ -110,6 +116,9 @@ func WaitKnown(t testing.TB, count int, nodes ...*Node) {
 			for _, p := range peers {
 				if p.Is("handshake") || !p.Link && !p.Is("fail") && !p.Is("myself") {
 					return fmt.Sprintf("%s sees %+v", n, p)
+				}
+				if want, asked := served[p.ID]; asked && !slices.Equal(p.served(), want) {
+					return fmt.Sprintf("%s says that port %d serves %v, it says %v", n, p.Port, p.served(), want)
 				}
 			}
 		}

@@ -135,7 +135,7 @@ func (h *Handover) run(t *testing.T, scenario string) {
 		reached = h.Relays.HoldAt(message)
 	}
 	defer h.Relays.Release()
-	Migrate(from, to, h.First, h.Last)
+	Migrate(t, from, to, h.First, h.Last)
 	name := LastJob(t, from)["name"]
 	if message == "" {
 		WaitJob(t, from, "success")

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -36,9 +37,26 @@ func LastJob(t *testing.T, n *proc.Node) SlotJob {
 
 func FinalState(s string) bool { return s == "success" || s == "failed" || s == "cancelled" }
 
-// Migrate asks for a migration of first-last.
-func Migrate(from, to *proc.Node, first, last int) {
-	from.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, last, "NODE", to.Myself().ID)
+// Migrate asks for a migration of first-last, once the target knows that the source serves them and
+// the source that the target is a primary. Until news of a failover or a move has come, they refuse.
+func Migrate(t *testing.T, from, to *proc.Node, first, last int) {
+	t.Helper()
+	source, target := from.Myself().ID, to.Myself().ID
+	waitSeen(t, to, source, func(p proc.Peer) bool { return p.Serves(first) && p.Serves(last) })
+	waitSeen(t, from, target, func(p proc.Peer) bool { return p.Is("master") })
+	from.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, last, "NODE", target)
+}
+
+// waitSeen waits until what n says of the node id is ready.
+func waitSeen(t *testing.T, n *proc.Node, id string, ready func(proc.Peer) bool) {
+	t.Helper()
+	proc.Wait(t, proc.Patience, fmt.Sprintf("%s has news of %s", n, id), func() string {
+		peers, err := n.Peers()
+		if slices.ContainsFunc(peers, func(p proc.Peer) bool { return p.ID == id && ready(p) }) {
+			return ""
+		}
+		return fmt.Sprint(peers, err)
+	})
 }
 
 // WaitJob waits for the end of the last migration at a node and wants a state.
