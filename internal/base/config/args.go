@@ -94,6 +94,19 @@ func hexDigit(c byte) int {
 
 func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }
 
+// JoinArgs returns words as a line that SplitArgs reads back as the same words. Only
+// those that need it are quoted.
+func JoinArgs(words ...string) string {
+	written := make([]string, len(words))
+	for i, w := range words {
+		if w == "" || strings.ContainsAny(w, " \t\n\v\f\r\x00\"'") {
+			w = Quote(w)
+		}
+		written[i] = w
+	}
+	return strings.Join(written, " ")
+}
+
 // Quote returns s in double quotes, in a form that SplitArgs reads back as s.
 func Quote(s string) string {
 	b := []byte{'"'}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// FuzzSplitArgs: what Quote writes SplitArgs reads, and splitting never panics.
+// FuzzSplitArgs: what Quote and JoinArgs write SplitArgs reads, and splitting never panics.
 func FuzzSplitArgs(f *testing.F) {
 	f.Add(`port 6379`)
 	f.Add(`a"b\x4"c 'd\'e' "f`)
@@ -20,9 +20,10 @@ func FuzzSplitArgs(f *testing.F) {
 		for i, a := range args {
 			quoted[i] = Quote(a)
 		}
-		again, ok := SplitArgs(strings.Join(quoted, " "))
-		if !ok || !reflect.DeepEqual(args, again) {
-			t.Fatalf("SplitArgs(%q) = %q, written and read again %q, %v", s, args, again, ok)
+		for _, line := range []string{strings.Join(quoted, " "), JoinArgs(args...)} {
+			if again, ok := SplitArgs(line); !ok || !reflect.DeepEqual(args, again) {
+				t.Fatalf("SplitArgs(%q) = %q, written as %q and read again %q, %v", s, args, line, again, ok)
+			}
 		}
 	})
 }
@@ -33,6 +34,9 @@ func FuzzLoad(f *testing.F) {
 	f.Add("port 1\nsave 1 2\nsave \"\"\nclient-output-buffer-limit normal 1gb 0 0\n")
 	f.Add("maxmemory-clients 5%\nnotify-keyspace-events KEA\nbind a -b\nreplicaof h 1\n")
 	f.Add("latency-tracking-info-percentiles 1 2\nshutdown-on-sigint now force\noom-score-adj-values 1 2 3\nrequirepass \"\\\"\"")
+	for _, word := range []string{`""`, `"a b"`, `"a'b"`, `"a\x00b"`, `"x 1\nport 2\n#"`} {
+		f.Add("bind " + word + " c\nreplicaof " + word + " 1\n")
+	}
 	f.Fuzz(func(t *testing.T, s string) {
 		if strings.Contains(strings.ToLower(s), "include") {
 			return

@@ -397,13 +397,13 @@ func percentiles(v *Value[[]float64], def ...float64) kind {
 const maxBind = 16
 
 func addresses(v *Value[[]string], def ...string) kind {
-	show := func(list []string) string { return strings.Join(list, " ") }
-	return &setting[[]string]{cell: v, def: def, many: true, show: show,
+	return &setting[[]string]{cell: v, def: def, many: true,
+		show: func(list []string) string { return strings.Join(list, " ") },
 		write: func(list []string) string {
 			if len(list) == 0 {
 				return `""`
 			}
-			return show(list)
+			return JoinArgs(list...)
 		},
 		read: func(args []string) ([]string, error) {
 			if len(args) > maxBind {
@@ -465,7 +465,7 @@ func replicaOf(primary func() string, v *Value[ReplicaOf]) kind {
 			if r.Host == "" {
 				return nil
 			}
-			return []line{{name + " " + show(r), true}}
+			return []line{{JoinArgs(name, r.Host, strconv.Itoa(r.Port)), true}}
 		}}
 }
 
