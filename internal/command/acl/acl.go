@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -218,17 +217,9 @@ func (a *ACL) allChannels() bool { return a.cfg.ACLPubsubDefault.Get() == config
 // everything.
 func (a *ACL) lines() (out []string) {
 	for _, u := range a.sorted() {
-		line := u.String()
-		if u.Name == defaultUser && line == a.byRequirePass().String() {
-			continue
+		if line := u.String(); u.Name != defaultUser || line != a.byRequirePass().String() {
+			out = append(out, config.JoinArgs(splitLine(line)...))
 		}
-		words := strings.Fields(line)
-		for i, w := range words {
-			if strings.ContainsAny(w, `"'`) { // these begin a quoted text in that file
-				words[i] = config.Quote(w)
-			}
-		}
-		out = append(out, strings.Join(words, " "))
 	}
 	return out
 }

@@ -31,13 +31,13 @@ func (a *ACL) readFile() (map[string]*User, error) {
 	n := 0
 	for line := range strings.Lines(string(text)) {
 		n++
-		if line = strings.TrimSpace(line); line == "" {
+		words := splitLine(line)
+		if len(words) == 0 {
 			continue
 		}
 		fault := func(sep, why string) {
 			faults = append(faults, fmt.Sprintf("%s:%d%s %s.", path, n, sep, strings.TrimSuffix(why, ".")))
 		}
-		words := strings.Fields(line)
 		switch {
 		case len(words) < 2 || words[0] != "user":
 			fault("", errKeyword)

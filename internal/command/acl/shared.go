@@ -34,7 +34,7 @@ func (a *ACL) SetLine(e *engine.Engine, name, rules string, gone bool) (now stri
 		return "", errors.New("the default user cannot be removed")
 	}
 	if !gone {
-		if u, err = parseUser(a.table, append([]string{name}, strings.Fields(rules)...), false); err != nil {
+		if u, err = parseUser(a.table, append([]string{name}, splitLine(rules)...), false); err != nil {
 			return "", err
 		}
 		if !strings.Contains(" "+rules+" ", "sanitize-payload ") {

@@ -31,9 +31,33 @@ var (
 	errName   = errors.New("Usernames can't contain spaces or null characters")
 )
 
+// spaces end a word in files. The other spaces of Unicode may be part of a name or a pattern.
+const spaces = " \t\n\v\f\r"
+
 // spaced reports whether a name or a pattern contains a character that ends a word, or a
 // text, in files.
-func spaced(s string) bool { return strings.ContainsAny(s, " \t\n\v\f\r\x00") }
+func spaced(s string) bool { return strings.ContainsAny(s, spaces+"\x00") }
+
+// fields splits s at spaces.
+func fields(s string) []string {
+	return strings.FieldsFunc(s, func(r rune) bool { return strings.ContainsRune(spaces, r) })
+}
+
+// splitLine splits a user line, or its rules, into words. A selector that has only tabs
+// between its rules stays one word, so that a rule in it may end in a parenthesis.
+func splitLine(line string) (words []string) {
+	for part := range strings.SplitSeq(strings.Trim(line, spaces), " ") {
+		if strings.HasPrefix(part, "(") && strings.HasSuffix(part, ")") {
+			words = append(words, part)
+		} else {
+			words = append(words, fields(part)...)
+		}
+	}
+	if strings.HasPrefix(line, "user  on ") || strings.HasPrefix(line, "user  off ") {
+		return slices.Insert(words, 1, "") // a user whose name is empty
+	}
+	return words
+}
 
 func newUser(t *command.Table, name string, allChannels bool) *User {
 	return &User{Name: name, sanitize: "sanitize-payload", own: newRights(t, allChannels)}
@@ -159,7 +183,7 @@ func (u *User) applyPassword(sign byte, value string) error {
 
 func (u *User) addSelector(rules string, allChannels bool) error {
 	r := newRights(u.own.table, allChannels)
-	for _, rule := range strings.Fields(rules) {
+	for _, rule := range fields(rules) {
 		if err := r.apply(rule); err != nil {
 			return err
 		}
@@ -248,7 +272,11 @@ func (u *User) rules() string {
 	}
 	words = append(words, u.own.words()...)
 	for _, r := range u.selectors {
-		words = append(words, "("+strings.Join(r.words(), " ")+")")
+		selector := "(" + strings.Join(r.words(), " ") + ")"
+		if strings.Contains(selector, ") ") { // read word by word, it would end at that rule
+			selector = strings.ReplaceAll(selector, " ", "\t")
+		}
+		words = append(words, selector)
 	}
 	return strings.Join(words, " ")
 }
