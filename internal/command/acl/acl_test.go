@@ -241,6 +241,12 @@ func TestFile(t *testing.T) {
 			t.Errorf("%q has changed the users", text)
 		}
 	}
+	const tabbed = "user\teve\ton (~a\t+get)\t(~b\t+set) (+del)\t~f(x)\n"
+	write(tabbed)
+	want := "user eve on sanitize-payload ~f(x) resetchannels -@all (~a resetchannels -@all +get) (~b resetchannels -@all +set) (resetchannels -@all +del)"
+	if b, err := load(); err != nil || b.users()["eve"].String() != want {
+		t.Errorf("%q: %v, %v, want %s", tabbed, b.users()["eve"], err, want)
+	}
 	do(a, `ACL SETUSER bob ~"a" ~b'`)
 	if err := a.save(); err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -43,11 +44,15 @@ func fields(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return strings.ContainsRune(spaces, r) })
 }
 
-// splitLine splits a user line, or its rules, into words. A selector that has only tabs
-// between its rules stays one word, so that a rule in it may end in a parenthesis.
+// tabbedSelector is one selector with tabs between its rules, as User.rules writes it: no
+// later rule begins another, and the last one is about commands.
+var tabbedSelector = regexp.MustCompile(`^\([^\t]*(\t[^(\t][^\t]*)*\t[+-][^\t]*\)$`)
+
+// splitLine splits a user line, or its rules, into words. A tabbedSelector stays one word,
+// so that a rule in it may end in a parenthesis.
 func splitLine(line string) (words []string) {
 	for part := range strings.SplitSeq(strings.Trim(line, spaces), " ") {
-		if strings.HasPrefix(part, "(") && strings.HasSuffix(part, ")") {
+		if tabbedSelector.MatchString(part) {
 			words = append(words, part)
 		} else {
 			words = append(words, fields(part)...)
