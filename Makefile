@@ -3,8 +3,7 @@
 
 GO      ?= go
 BIN     := bin
-# What the fuzzers get: SMOKE each in `make test`, FUZZTIME each in `make fuzz`.
-SMOKE    ?= 3s
+# How long `make fuzz` runs each fuzz target.
 FUZZTIME ?= 30s
 # make sim SEED=7 replays one world, SEEDS=1..50 a range.
 NODES ?= 50
@@ -29,7 +28,7 @@ build: ## compile bin/skein, with a link by the name skein-server
 	@ln -sf skein $(BIN)/skein-server
 
 .PHONY: test
-test: tools lint build unit e2e apps-smoke clients page sim-smoke fuzz-smoke ## what every commit passes: lint, unit and process tests, a slice of sim and fuzz
+test: tools lint build unit e2e apps-smoke clients page sim-smoke ## what every commit passes: lint, unit and process tests, the fuzz corpora, seeded simulations
 	@echo "make test: ok"
 
 .PHONY: lint
@@ -87,12 +86,8 @@ race: tools ## what runs at the same time, in its short form under the race dete
 	@echo "make race: ok"
 
 .PHONY: fuzz
-fuzz: ## every fuzz target for FUZZTIME (30s)
+fuzz: ## search for new failing inputs: every fuzz target for FUZZTIME (30s)
 	@scripts/fuzz.sh $(FUZZTIME)
-
-.PHONY: fuzz-smoke
-fuzz-smoke:
-	@scripts/fuzz.sh $(SMOKE) internal/base/resp:FuzzParser internal/data/ds:FuzzListpack internal/data/rdb:FuzzReader internal/cluster:FuzzDecode internal/base/config:FuzzLoad internal/durable/aof:FuzzLoad internal/base/lua:FuzzLoad internal/base/lua:FuzzPattern internal/base/lualib:FuzzJSON internal/base/lualib:FuzzMsgpack internal/base/lualib:FuzzStruct
 
 .PHONY: aof-kill
 aof-kill: build ## kill -9 under load with an append-only file, ROUNDS (200) times with each policy

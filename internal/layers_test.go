@@ -98,6 +98,7 @@ const layers = `
 
 	# for tests: free ports; nodes without connections
 	testport:
+	testseed:
 	labtest: command config datatypes disk disk/disktest engine mem persist repl resp store
 
 	# a user of servers, from outside

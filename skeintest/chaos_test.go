@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/testseed"
 )
 
 // Whatever is done to a cluster, in any order, it recovers, and what was acknowledged is
@@ -17,8 +19,7 @@ func TestAnythingInAnyOrder(t *testing.T) {
 	if testing.Short() {
 		steps = 4
 	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	c := Cluster(t, 3, 2)
 	rdb := c.client(t)

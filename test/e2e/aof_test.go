@@ -15,6 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/skeindb/skein/internal/testseed"
 	"github.com/skeindb/skein/test/proc"
 )
 
@@ -198,7 +199,7 @@ func TestAOFKill(t *testing.T) {
 	for policy, slack := range map[string]time.Duration{"always": 0, "everysec": 2500 * time.Millisecond} {
 		t.Run(policy, func(t *testing.T) {
 			n := proc.NewNode(t, proc.Skein(t), "--appendonly", "yes", "--appendfsync", policy, "--auto-aof-rewrite-min-size", "200kb")
-			rnd := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 1))
+			rnd := rand.New(rand.NewPCG(testseed.Get(t), 1))
 			ledgers := make([]*aofLedger, 12)
 			for i := range ledgers {
 				ledgers[i] = &aofLedger{key: fmt.Sprint("ledger", i)}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/testseed"
 	"github.com/skeindb/skein/test/proc"
 )
 
@@ -101,8 +102,7 @@ func TestVotersKilled(t *testing.T) {
 	}
 	c := proc.FormShards(t, []int{1, 1, 1}, "--cluster-node-timeout", "1000")
 	l := &ledger{t: t, vars: map[*proc.Node][2]uint64{}, epoch: map[*proc.Node]uint64{}}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	quit := make(chan struct{})
 	var wg sync.WaitGroup

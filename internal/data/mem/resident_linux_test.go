@@ -34,7 +34,7 @@ func TestReturnsMemory(t *testing.T) {
 func testReturnsMemory(t *testing.T, o Options) {
 	h := newHeap(t, o)
 	refs := make([]Ref, 1<<20)
-	perm := rand.Perm(len(refs))
+	perm := rand.New(rand.NewPCG(1, 1)).Perm(len(refs))
 	for i := range refs {
 		refs[i] = 1 // this page of the test's own is resident from now on
 	}
