@@ -52,6 +52,7 @@ func (h *host) start(args ...string) {
 	args = append([]string{"netns", "exec", h.ns, proc.Binary(h.t), "server", "--dir", h.dir, "--protected-mode", "no", "--cluster-enabled", "yes",
 		"--cluster-announce-hostname", h.name, "--cluster-node-timeout", "3000"}, args...)
 	h.cmd = exec.Command("ip", args...) // which becomes the server
+	h.cmd.Env = proc.ServerEnv(h.t)
 	h.cmd.Stdout, h.cmd.Stderr = log, log
 	if err := proc.Start(h.cmd); err != nil {
 		h.t.Fatal(err)

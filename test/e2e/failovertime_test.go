@@ -53,7 +53,7 @@ func TestFailoverTime(t *testing.T) {
 		all = slices.DeleteFunc(all, func(c *contender) bool { return c.peer })
 	}
 	for _, x := range all {
-		x.c = proc.StartClusterOf(t, slices.Repeat([]proc.Program{x.kind(t)}, 6), 1, x.args...)
+		x.c = proc.StartClusterOf(t, slices.Repeat([]proc.Program{x.kind(t).WithProcs(proc.DefaultProcs)}, 6), 1, x.args...)
 	}
 	times := map[string][]time.Duration{}
 	for round := range rounds {

@@ -20,7 +20,7 @@ func TestMemoryPerKey(t *testing.T) {
 	if proc.Race {
 		t.Skip("under the race detector the records lie in Go's memory")
 	}
-	n := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs()...)
+	n := proc.StartNode(t, proc.Skein(t).WithProcs(proc.DefaultProcs), proc.ClusterArgs()...)
 	n.Must("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
 	n.WaitSet("foo", "1")
 	n.Must("FLUSHALL")

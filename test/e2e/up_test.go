@@ -49,6 +49,7 @@ func startUp(t *testing.T, args ...string) *upRun {
 	t.Helper()
 	u := &upRun{out: &output{}}
 	u.cmd = exec.Command(proc.Binary(t), append([]string{"up"}, args...)...)
+	u.cmd.Env = proc.ServerEnv(t)
 	u.cmd.Stdout, u.cmd.Stderr = u.out, u.out
 	if err := u.cmd.Start(); err != nil {
 		t.Fatal(err)

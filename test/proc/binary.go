@@ -17,6 +17,7 @@ type Program struct {
 	Args  []string // before the directives
 	Skein bool
 	Bare  bool // Args are all that it is called with
+	Procs int  // GOMAXPROCS; 0: a value from the mix (procs.go)
 }
 
 // The variable that names a binary to test; without it one is built.

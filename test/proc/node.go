@@ -35,6 +35,7 @@ type Node struct {
 	Args    []string // directives after --port and --dir
 
 	t      testing.TB
+	procs  string // GOMAXPROCS; "": unset
 	cmd    *exec.Cmd
 	ended  chan struct{} // closed when the process was waited for
 	err    error         // of Wait; after ended
@@ -55,6 +56,9 @@ func QuietClients() { redis.SetLogger(quiet{}) }
 func NewNode(t testing.TB, p Program, args ...string) *Node {
 	t.Helper()
 	n := &Node{Program: p, Port: testport.Free(t), t: t, Args: args}
+	if p.Skein {
+		n.procs = chooseProcs(p.Procs, t.Name(), nextIndex(t))
+	}
 	var err error
 	if n.Dir, err = os.MkdirTemp("", fmt.Sprintf("%s-%d-", p.Name, n.Port)); err != nil {
 		t.Fatal(err)
@@ -91,7 +95,11 @@ func (n *Node) report() {
 		return
 	}
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	n.t.Logf("---- %s, last lines of its log:\n%s", n, strings.Join(lines[max(0, len(lines)-40):], "\n"))
+	name := n.String()
+	if n.Program.Skein {
+		name += " with " + describeProcs(n.procs)
+	}
+	n.t.Logf("---- %s, last lines of its log:\n%s", name, strings.Join(lines[max(0, len(lines)-40):], "\n"))
 }
 
 func (n *Node) String() string          { return fmt.Sprintf("%s:%d", n.Program.Name, n.Port) }
@@ -120,7 +128,7 @@ func (n *Node) Launch() {
 	cmd := exec.Command(n.Program.Path, args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Dir = n.Dir
-	cmd.Env = append(os.Environ(), "GORACE=halt_on_error=1")
+	cmd.Env = serverEnv(n.procs)
 	if err := start(cmd); err != nil {
 		n.t.Fatalf("start %s: %v", n, err)
 	}

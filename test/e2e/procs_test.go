@@ -1,0 +1,30 @@
+package e2e
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+// The servers of a test run with different numbers of processors, up to 64, unless the test
+// or the environment fixes the number.
+func TestServersRunWithMixedProcessors(t *testing.T) {
+	cores := func(p proc.Program) int64 { return proc.StartNode(t, p).InfoInt("server", "skein_cores") }
+	t.Setenv("GOMAXPROCS", "")
+	t.Setenv("SKEIN_PROCS", "")
+	var seen []int64
+	for range 5 {
+		seen = append(seen, cores(proc.Skein(t)))
+	}
+	if slices.Min(seen) != 1 || !slices.Contains(seen, 64) {
+		t.Errorf("five servers have %v processors, want 1 and 64 among them", seen)
+	}
+	t.Setenv("SKEIN_PROCS", "3")
+	if got := cores(proc.Skein(t)); got != 3 {
+		t.Errorf("with SKEIN_PROCS=3 a server has %d processors", got)
+	}
+	if got := cores(proc.Skein(t).WithProcs(5)); got != 5 {
+		t.Errorf("WithProcs(5): the server has %d processors", got)
+	}
+}
