@@ -51,7 +51,7 @@ func TestContainerIsFull(t *testing.T) {
 	const limit = 128 << 20
 	group := memoryGroup(t, limit)
 	t.Parallel()
-	p := proc.Program{Name: "skein", Path: "/bin/sh", Skein: true, Procs: proc.DefaultProcs,
+	p := proc.Program{Name: "skein", Path: "/bin/sh", Skein: true, Procs: 64,
 		Args: []string{"-c", `echo $$ >"$0"/cgroup.procs && exec "$@"`, group, proc.Binary(t), "server"}}
 	n := proc.StartNode(t, p)
 	size := func() int64 { return n.InfoInt("memory", "used_memory") }

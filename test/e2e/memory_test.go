@@ -20,7 +20,7 @@ func TestMemoryPerKey(t *testing.T) {
 	if proc.Race {
 		t.Skip("under the race detector the records lie in Go's memory")
 	}
-	n := proc.StartNode(t, proc.Skein(t).WithProcs(proc.DefaultProcs), proc.ClusterArgs()...)
+	n := proc.StartNode(t, proc.Skein(t).WithProcs(64), proc.ClusterArgs()...)
 	n.Must("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
 	n.WaitSet("foo", "1")
 	n.Must("FLUSHALL")
@@ -57,6 +57,29 @@ func TestMemoryPerKey(t *testing.T) {
 		if left := n.InfoInt("memory", "used_memory") - used; float64(left) > 0.02*usedMore {
 			t.Errorf("after %s used_memory is %d above what it was before the keys", empty, left)
 		}
+	}
+}
+
+// The same data takes about the same resident memory with 64 processors as with 2.
+func TestMemoryDoesNotGrowWithProcessors(t *testing.T) {
+	if proc.Race {
+		t.Skip("under the race detector the records lie in Go's memory")
+	}
+	t.Parallel()
+	value := make([]byte, 8000)
+	resident := func(procs int) int64 {
+		n := proc.StartNode(t, proc.Skein(t).WithProcs(procs))
+		pipe := n.Client().Pipeline()
+		for i := range 10_000 {
+			pipe.Set(t.Context(), fmt.Sprint("key:", i), value[:i*37%len(value)], 0)
+		}
+		if _, err := pipe.Exec(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		return n.Resident()
+	}
+	if few, many := resident(2), resident(64); many > few*13/10 {
+		t.Errorf("40 MB of values take %d MB with 2 processors and %d MB with 64", few>>20, many>>20)
 	}
 }
 

@@ -218,8 +218,10 @@ func (d *Dict) moveBucket(a Arena, of HashOf) {
 	// Give the emptied part back to the system step by step: to free a gigabyte at once
 	// takes the kernel many milliseconds.
 	const chunk = 1024
-	if end := m.boundary / chunk * chunk; end > began && from.allEmpty(end-chunk, end) {
-		a.Discard(mem.Ref(from.base), int(end-chunk)*bucketSize, int(end)*bucketSize)
+	if end := m.boundary / chunk * chunk; end > began {
+		if start := end - min(end, chunk+uint32(a.DiscardOverlap()/bucketSize)); from.allEmpty(start, end) {
+			a.Discard(mem.Ref(from.base), int(start)*bucketSize, int(end)*bucketSize)
+		}
 	}
 	if m.boundary == m.n {
 		if m.used != 0 {

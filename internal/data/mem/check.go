@@ -70,6 +70,7 @@ func (h *Heap) Check() error {
 		return fmt.Errorf("mem: ring has %d pages, books say %d", ringSum, h.pages.ringSum)
 	}
 	var empty int64
+	var ofClass [numClasses]int
 	_, blocks := h.pages.blocksOf(run{firstPage, h.pages.top - firstPage})
 	inBlock := make([]uint16, blocks)
 	hold := func(r run) {
@@ -107,6 +108,7 @@ func (h *Heap) Check() error {
 			if sp.live < sp.cap {
 				spans[page/minSpanPages] = true
 			}
+			ofClass[sp.class]++
 			if sp.retained {
 				empty++
 			}
@@ -150,6 +152,20 @@ func (h *Heap) Check() error {
 	for i, n := range inBlock {
 		if b := h.pages.blocks[i]; b.held != n {
 			return fmt.Errorf("mem: block %d holds %d pages, walk found %d", i, b.held, n)
+		}
+	}
+	borders := 0
+	for i := 1; h.huge.do != nil && i < len(h.pages.blocks); i++ {
+		if h.pages.blocks[i].small != h.pages.blocks[i-1].small {
+			borders++
+		}
+	}
+	if borders != h.pages.borders {
+		return fmt.Errorf("mem: %d borders between blocks, walk found %d", h.pages.borders, borders)
+	}
+	for c, n := range ofClass {
+		if got := h.spread.classes[c].spans; got != n {
+			return fmt.Errorf("mem: class %d has %d spans, walk found %d", c, got, n)
 		}
 	}
 	if h.empty.Load() != empty {

@@ -17,7 +17,7 @@ const (
 
 // A span has the fewest pages, at least minSpanPages, that leave at most 1/64 of it
 // unused at its end. The minimum also makes (first page)/minSpanPages unique. It is small
-// because each shard may have a young span of each class.
+// because each shard that serves a class may have a partly filled span of it.
 const (
 	minSpanPages = 8
 	maxSpanPages = 64

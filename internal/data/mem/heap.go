@@ -5,15 +5,15 @@
 //
 // Packages ds and store decide what is stored there and when it is freed.
 //
-// Read class.go (sizes), heap.go (the contract), span.go (small allocations),
-// pages.go (everything else, and the way back to the system), huge.go (huge pages),
-// check.go.
+// Read class.go (sizes), heap.go (the contract), span.go (small allocations), spread.go
+// (which shards serve a size), pages.go (runs of pages), system.go (the kernel's pages),
+// huge.go (huge pages), check.go.
 //
 // # Design
 //
 // Every shard owns whole spans: runs of pages cut into objects of one class. A key's
-// stripe is its shard for life, so an object is nearly always freed by the shard that
-// made it and the shard's lock is uncontended. Caches of free objects per shard, above
+// stripe selects one of the shards that serve the class, so goroutines that work on
+// different keys rarely want the same lock. Caches of free objects per shard, above
 // central lists, would pin one span for each cached object: 64 shards with 16 objects
 // each could hold 64 MiB after the last key was deleted. Here a freed object goes
 // straight to its span, so the heap knows at once when a span has no live objects, and
@@ -71,14 +71,16 @@ type Options struct {
 
 	// HugePages asks the system (Linux) for pages of 2 MiB: random access to millions of
 	// records is about a fifth faster. The usual objection, copies after a fork, does not
-	// apply, since nothing here forks. But the kernel (khugepaged) may later fill the
-	// holes of a sparse heap again. See huge.go.
+	// apply, since nothing here forks. It has no effect where the kernel's huge pages have
+	// another size. See huge.go.
 	HugePages bool
 	// Unwatched keeps the region off the Go heap also in a program with the race detector,
 	// which then does not see it: such a program may not have the memory.
 	Unwatched bool
 	// SmallPages forbids huge pages, even where the system makes them unasked.
 	SmallPages bool
+
+	sys *system // nil: the host's
 }
 
 const (
@@ -103,7 +105,10 @@ type Heap struct {
 	limit  int64                                                  // see Limit
 	beyond int64                                                  // see Full
 
-	huge collapser
+	sys    *system
+	small  bool // huge pages are forbidden
+	huge   collapser
+	spread spread
 
 	// Resizing is kept by those who resize tables of the index.
 	Resizing Resizing
@@ -126,10 +131,16 @@ func New(o Options) (*Heap, error) {
 	if o.Shards < 1 || o.Shards&(o.Shards-1) != 0 {
 		return nil, fmt.Errorf("mem: %d shards: want a power of two", o.Shards)
 	}
+	if o.sys == nil {
+		o.sys = hostSystem()
+	}
+	// Kernels with pages of 16 or 64 KiB have huge pages of 32 or 512 MiB, which one key
+	// would make resident.
+	small := o.SmallPages || o.sys.hugeBytes != blockPages<<pageShift
 	left, strict := Commitable()
 	least, size := sizes(&o, left, strict)
 	for {
-		h := &Heap{shards: make([]shard, o.Shards), mask: o.Shards - 1, poison: o.Poison, bytes: reserveBytes}
+		h := &Heap{shards: make([]shard, o.Shards), mask: o.Shards - 1, poison: o.Poison, bytes: reserveBytes, sys: o.sys, small: small}
 		if o.Unwatched {
 			h.bytes = mapBytes
 		}
@@ -137,12 +148,11 @@ func New(o Options) (*Heap, error) {
 		if err == nil {
 			h.limit = limitOf(size, o.Reserve)
 			h.beyond = h.limit + (size-h.limit)/2
-			if o.HugePages {
-				adviseHuge(h.region)
-				h.huge.do = makeHuge
-			}
-			if o.SmallPages {
-				adviseSmall(h.region)
+			if small {
+				h.sys.apply(h.sys.adviseSmall, h.region)
+			} else if o.HugePages {
+				h.sys.apply(h.sys.adviseHuge, h.region)
+				h.huge.do = h.sys.makeHuge
 			}
 			return h, nil
 		}
@@ -215,7 +225,7 @@ func (h *Heap) reserve(size int64) error {
 	links := take(nPages * int64(unsafe.Sizeof(link{})))
 	nSpans := nPages/minSpanPages + 1
 	spans := take(nSpans * int64(unsafe.Sizeof(span{})))
-	nBlocks := nPages/blockPages + 1
+	nBlocks := nPages/blockPages + 2 // a partial one, and a neighbour for the last
 	blocks := take(nBlocks * int64(unsafe.Sizeof(block{})))
 	var live []byte
 	if h.poison {
@@ -223,6 +233,9 @@ func (h *Heap) reserve(size int64) error {
 	}
 	if err != nil {
 		return err
+	}
+	for _, b := range [][]byte{tags, links, spans, blocks} {
+		h.sys.apply(h.sys.adviseSmall, b) // they are mostly untouched
 	}
 	h.tags = unsafe.Slice((*uint32)(unsafe.Pointer(&tags[0])), nPages)
 	h.spans = unsafe.Slice((*span)(unsafe.Pointer(&spans[0])), nSpans)
@@ -244,9 +257,10 @@ func (h *Heap) Zeroes(n, small int) []byte {
 		return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(words))), n)
 	}
 	h.release = append(h.release, free)
-	if n > small {
-		adviseSmall(b[small:])
+	if h.small {
+		small = 0
 	}
+	h.sys.apply(h.sys.adviseSmall, b[min(small, n):])
 	return b
 }
 
@@ -267,7 +281,7 @@ func (h *Heap) unmap() error {
 }
 
 // Alloc returns memory of at least n bytes, content undefined, counted under p. The
-// shard, any int >= 0, is a hint: calls with different shards do not wait for each other.
+// shard, any int >= 0, is a hint: calls with different shards rarely wait for each other.
 // Sizes that are multiples of 8, 16, 32 or 64 are aligned to as much, everything beyond
 // maxSmall to pages, and the rest to 2 bytes. Alloc panics when the region is full; a
 // server bounds itself by Limit and Full long before.
@@ -340,22 +354,6 @@ func (h *Heap) At(r Ref, n int) []byte { return h.region[r : r+Ref(n) : r+Ref(n)
 // Region returns the whole region, for paths that read r as region[r:].
 func (h *Heap) Region() []byte { return h.region }
 
-// Discard gives the whole pages within bytes [from, to) of the large allocation r
-// back to the system: their content is undefined (on Linux zero) until written.
-// r stays allocated and counted. It does nothing for a small allocation.
-func (h *Heap) Discard(r Ref, from, to int) {
-	if t := h.tag(r); t&kindMask != kindLarge || to > int(t&^kindMask)<<pageShift {
-		return
-	}
-	a, b := (int(r)+from+pageSize-1)&^(pageSize-1), (int(r)+to)&^(pageSize-1)
-	if a < b {
-		h.pages.mu.Lock()
-		h.pages.settle(run{uint32(a >> pageShift), uint32((b - a) >> pageShift)}, true) // or what went comes back
-		h.pages.mu.Unlock()
-		discard(h.region[a:b])
-	}
-}
-
 func (h *Heap) tag(r Ref) uint32 {
 	if page := r >> pageShift; page < Ref(len(h.tags)) {
 		return h.tags[page]
@@ -419,6 +417,7 @@ func (h *Heap) Trim() {
 // Tick calls Trim when the heap has become quiet, so that retained memory does not stay
 // for ever. Call it about once a second.
 func (h *Heap) Tick() {
+	h.narrowIdle()
 	if quiet, ring := h.pages.quiet(); quiet && (ring || h.empty.Load() > 0) {
 		h.Trim()
 	}

@@ -91,12 +91,14 @@ func randSize(r *rand.Rand) int {
 
 // Model: a list of live allocations with stamped contents. After random calls
 // no stamp is hurt, the sums agree and the books are whole.
-func TestModel(t *testing.T) {
+func TestModel(t *testing.T) { testModel(t, nil) }
+
+func testModel(t *testing.T, sys *system) {
 	ops := 60000
 	if !discardZeroes { // most likely under the race detector, which is slow
 		ops = 15000
 	}
-	h := newHeap(t, Options{Reserve: 256 << 20, Shards: 4, Poison: true})
+	h := newHeap(t, Options{Reserve: 256 << 20, Shards: 4, Poison: true, sys: sys})
 	r := rand.New(rand.NewPCG(1, 2))
 	type obj struct {
 		ref Ref

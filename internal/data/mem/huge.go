@@ -1,16 +1,26 @@
 package mem
 
 // Huge pages. A block of the region, 2 MiB, is one huge page when it is first used. It
-// breaks into small pages as soon as a part of it goes back to the system, and stays so
-// when that part is used again. In a server with five million records a seventh of the
-// memory was in such blocks, and a batch of 16 GET cost a fifth more. So blocks that are
-// mostly in use are made huge again, a few at a time.
+// breaks into small pages as soon as a part of it goes back to the system.
+//
+// The kernel's khugepaged makes a huge page of any eligible block that has a single page in
+// memory, which would bring back all that was freed. So a block with a hole is marked
+// MADV_NOHUGEPAGE. It becomes eligible again when it is entirely free, or mostly in use.
+//
+// A block that is used again stays in small pages. In a server with five million records a
+// seventh of the memory was in such blocks, and a batch of 16 GET cost a fifth more. So
+// Collapse makes blocks that are mostly in use huge again, a few at a time.
 
 // block is the state of one block.
 type block struct {
 	held    uint16 // pages in use
 	settled bool   // nothing to do until pages of it are given back
+	small   bool   // marked MADV_NOHUGEPAGE
 }
+
+// maxBorders bounds pageHeap.borders. Each border splits the kernel's mapping, and a process
+// that has vm.max_map_count mappings (65530 by default) cannot grow Go's heap.
+const maxBorders = 4096
 
 // mostPages is how many pages of a block must be in use before it is made huge, since the
 // others then take memory again.
@@ -20,7 +30,7 @@ const mostPages = blockPages * 7 / 8
 // huge page left.
 const maxPatience = 64
 
-// collapser makes blocks huge. Only Collapse uses it.
+// collapser makes blocks huge. Only Collapse changes it.
 type collapser struct {
 	do       func([]byte) bool // makeHuge; nil: no huge pages are wanted
 	next     int               // where the search continues
@@ -63,6 +73,91 @@ func (p *pageHeap) settle(r run, settled bool) {
 	for i, end := p.blocksOf(r); i < end; i++ {
 		p.blocks[i].settled = settled
 	}
+}
+
+// adviseFreed marks the blocks of a run that was given back. free is the free run that it
+// has become a part of. The caller holds mu.
+func (p *pageHeap) adviseFreed(fresh, free run) {
+	a, b := p.blocksOf(fresh)
+	if a < b && overlap(free, p.blockRun(a)) < blockPages {
+		p.forbidHuge(a, a+1)
+		a++
+	}
+	if a < b && overlap(free, p.blockRun(b-1)) < blockPages {
+		p.forbidHuge(b-1, b)
+		b--
+	}
+	if p.borders < maxBorders || a < b && !p.blocks[b].small {
+		p.mark(a, b, false)
+	}
+}
+
+// forbidHuge keeps khugepaged away from blocks [a, b). When there may be no further borders,
+// the blocks before them are marked too, back to the last marked one. That is harmless: the
+// mark does not split a huge page. The caller holds mu.
+func (p *pageHeap) forbidHuge(a, b uint32) {
+	for p.borders >= maxBorders && a > 0 && a < b && !p.blocks[a].small && !p.blocks[a-1].small {
+		a--
+	}
+	p.mark(a, b, true)
+}
+
+// mark sets block.small of blocks [a, b), and tells the kernel if that changes any. The
+// caller holds mu.
+func (p *pageHeap) mark(a, b uint32, small bool) {
+	if p.h.huge.do == nil {
+		return
+	}
+	changed := false
+	for i := a; i < b; i++ {
+		if p.blocks[i].small == small {
+			continue
+		}
+		p.borders -= p.bordersOf(i)
+		p.blocks[i].small, changed = small, true
+		p.borders += p.bordersOf(i)
+	}
+	if !changed {
+		return
+	}
+	advise := p.h.sys.adviseHuge
+	if small {
+		advise = p.h.sys.adviseSmall
+	}
+	start := p.blockRun(a).start
+	p.h.sys.apply(advise, p.h.bytesOf(run{start, min((b-a)*blockPages, p.limit-start)}))
+}
+
+// bordersOf returns how many neighbours of block i are marked differently.
+func (p *pageHeap) bordersOf(i uint32) (n int) {
+	if i > 0 && p.blocks[i-1].small != p.blocks[i].small {
+		n++
+	}
+	if p.blocks[i+1].small != p.blocks[i].small {
+		n++
+	}
+	return n
+}
+
+// collapseBlock makes block i a huge page unless it has emptied meanwhile. It returns false if
+// the system has no huge page left.
+func (p *pageHeap) collapseBlock(i uint32) bool {
+	p.mu.Lock()
+	dense := p.blocks[i].held >= mostPages
+	if dense {
+		p.mark(i, i+1, false) // MADV_COLLAPSE refuses a marked block
+	}
+	p.mu.Unlock()
+	if !dense {
+		return true
+	}
+	ok := p.h.huge.do(p.h.bytesOf(p.blockRun(i)))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.borders > maxBorders {
+		p.forbidHuge(i, i+1)
+	}
+	return ok
 }
 
 // unsettled fills found with blocks that are mostly in use and may have small pages,
@@ -108,8 +203,7 @@ func (h *Heap) Collapse(enough func() bool, between func()) {
 		n := 0
 		n, c.next = h.pages.unsettled(found[:], c.next)
 		for k, i := range found[:n] {
-			r := h.pages.blockRun(i)
-			if !c.do(h.region[int64(r.start)<<pageShift : int64(r.start+r.n)<<pageShift]) {
+			if !h.pages.collapseBlock(i) {
 				h.pages.mu.Lock()
 				for _, i := range found[k:n] {
 					h.pages.settle(h.pages.blockRun(i), false)

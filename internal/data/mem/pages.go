@@ -24,7 +24,8 @@ type pageHeap struct {
 	limit uint32
 	held  int // pages taken
 
-	blocks []block // of blockPages each, from firstBlock on; see huge.go
+	blocks  []block // of blockPages each, from firstBlock on; see huge.go
+	borders int     // between neighbouring blocks that differ in block.small
 
 	ring    [ringRuns]run // recently freed, oldest first
 	ringLen int
@@ -49,10 +50,7 @@ const (
 	ringRunPages = 512 // longer runs bypass it
 )
 
-// blockPages is the size of a huge page. The system may make one of any block that has a
-// single page in memory, which brings the block's free pages back. So a block goes to the
-// system as a whole when its last page is freed, and nothing is retained that is not
-// needed; see quiet.
+// blockPages is the size of a huge page; see huge.go.
 const blockPages = 2 << 20 >> pageShift
 
 // There is a bin for each length up to exactBins pages, then four for each doubling.
@@ -227,8 +225,9 @@ func (p *pageHeap) popRing() run {
 	return r
 }
 
-// insert makes a clean run free and merges it with its neighbours. Blocks that become
-// free as a whole go to the system with mu held: it is one call for 2 MiB.
+// insert makes a clean run free and merges it with its neighbours. Blocks and kernel pages
+// that become free as a whole go to the system with mu held, or a neighbour could be taken
+// and written meanwhile.
 func (p *pageHeap) insert(r run) {
 	p.settle(r, false)
 	fresh := r
@@ -250,11 +249,30 @@ func (p *pageHeap) insert(r run) {
 	} else {
 		p.add(r)
 	}
-	// These blocks are free now and were not before fresh was.
+	free := run{r.start, end - r.start}
+	// These blocks are free now and were not before fresh was. One that was a huge page may
+	// still have its other pages in memory.
 	from, to := p.blockAfter(r.start), p.blockOf(end)
 	from, to = max(from, p.blockOf(fresh.start)), min(to, p.blockAfter(fresh.start+fresh.n))
 	if from < to && (from < fresh.start || to > fresh.start+fresh.n) {
 		p.h.discardPages(run{from, to - from})
+	}
+	p.discardShared(fresh, free)
+	p.adviseFreed(fresh, free)
+}
+
+// discardShared gives back the kernel pages that fresh shares with its neighbours, if they
+// lie within free, the run that fresh has become a part of.
+func (p *pageHeap) discardShared(fresh, free run) {
+	sys := p.h.sys
+	reach := uint32(sys.pageBytes>>pageShift) - 1
+	if reach == 0 {
+		return
+	}
+	for _, border := range [...]uint32{fresh.start, fresh.start + fresh.n} {
+		// The only kernel page that fits into this window is one that straddles the border.
+		from, to := border-min(reach, border-free.start), min(border+reach, free.start+free.n)
+		sys.apply(sys.discard, p.h.bytesOf(run{from, to - from}))
 	}
 }
 
@@ -350,8 +368,4 @@ func (h *Heap) freeLarge(hint int, t uint32, r Ref, p Purpose) {
 	h.setTag(start, 0)
 	h.shards[hint&h.mask].used[p].Add(-int64(np) << pageShift)
 	h.pages.give(start, np)
-}
-
-func (h *Heap) discardPages(r run) {
-	discard(h.region[int64(r.start)<<pageShift : int64(r.start+r.n)<<pageShift])
 }

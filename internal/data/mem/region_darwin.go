@@ -16,6 +16,8 @@ func reserveBytes(n int64) (b []byte, free func() error, err error) { return map
 // memory.
 func discard(b []byte) { _ = unix.Madvise(b, unix.MADV_FREE) }
 
+func hugePageBytes() int { return 0 }
+
 func adviseHuge([]byte) {}
 
 func adviseSmall([]byte) {}

@@ -19,6 +19,8 @@ func reserveBytes(n int64) (b []byte, free func() error, err error) {
 
 func discard([]byte) {}
 
+func hugePageBytes() int { return 0 }
+
 func adviseHuge([]byte) {}
 
 func adviseSmall([]byte) {}

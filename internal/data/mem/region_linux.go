@@ -25,6 +25,10 @@ func discard(b []byte) {
 	}
 }
 
+// hugePageBytes returns the size of a transparent huge page: what one page of 8-byte page
+// table entries maps.
+func hugePageBytes() int { return os.Getpagesize() / 8 * os.Getpagesize() }
+
 // adviseHuge asks for huge pages. A kernel without them refuses, which does no harm.
 func adviseHuge(b []byte) { _ = unix.Madvise(b, unix.MADV_HUGEPAGE) }
 

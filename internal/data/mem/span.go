@@ -26,16 +26,16 @@ const (
 // span is a run of pages cut into objects of one class, owned by one shard. Objects from
 // bump on were never used, so a young span is touched only at its start. Freed objects
 // form a list; the first two bytes of each hold the link (number of the next object + 1,
-// 0 at the end). The owner's lock covers all fields but owner and start, which are fixed
-// while an object lives.
+// 0 at the end). The owner's lock covers all fields. start is fixed while an object lives;
+// owner changes only under the locks of the old and the new owner (adoptSpan).
 type span struct {
 	next, prev uint32 // spans with room, of one shard and class; index in Heap.spans, 0 at the end
 	start      uint32 // first page
+	owner      uint32 // index in Heap.shards; read atomically to find the lock
 	live       uint16
 	free       uint16 // first freed object + 1
 	bump       uint16
 	cap        uint16
-	owner      uint16
 	class      uint8
 	retained   bool // no live object, kept for speed; counted in Heap.empty
 }
@@ -57,12 +57,17 @@ type shard struct {
 func (h *Heap) allocSmall(hint, n int, p Purpose) Ref {
 	c := classOf(n)
 	size := classSize[c]
-	id := hint & h.mask
+	id := h.shardOf(c, uint32(hint)&h.spread.masks[c].Load())
 	s := &h.shards[id]
-	s.mu.Lock()
+	if !s.mu.TryLock() {
+		h.noteWait(c)
+		s.mu.Lock()
+	}
 	si := s.room[c]
 	if si == 0 {
-		si = h.newSpan(s, id, c)
+		if si = h.adoptSpan(id, c); si == 0 {
+			si = h.newSpan(s, id, c)
+		}
 	}
 	sp := &h.spans[si]
 	var r Ref
@@ -105,8 +110,15 @@ func (h *Heap) freeSmall(t uint32, r Ref, p Purpose) {
 	if i*size != off || r&1 != 0 {
 		panic(fmt.Sprintf("mem: free %#x: inside an object of %d bytes", uint64(r), size))
 	}
-	s := &h.shards[sp.owner]
-	s.mu.Lock()
+	var s *shard
+	for {
+		owner := atomic.LoadUint32(&sp.owner)
+		s = &h.shards[owner]
+		if s.mu.Lock(); atomic.LoadUint32(&sp.owner) == owner {
+			break
+		}
+		s.mu.Unlock() // another shard has adopted the span meanwhile
+	}
 	if sp.live == 0 || i >= uint32(sp.bump) || uint32(sp.free) == i+1 || h.poison && !h.isLive(r) {
 		s.mu.Unlock()
 		panic(fmt.Sprintf("mem: free %#x of %d bytes: already free", uint64(r), size))
@@ -150,14 +162,15 @@ func (h *Heap) retain(sp *span) bool {
 
 // newSpan makes a span of class c and puts it first in the list of those with room. The
 // caller holds the shard's lock.
-func (h *Heap) newSpan(s *shard, id int, c uint8) uint32 {
+func (h *Heap) newSpan(s *shard, id uint32, c uint8) uint32 {
 	sh := classShape[c]
 	start, _ := h.pages.take(int(sh.pages))
 	for i := range uint32(sh.pages) {
 		h.setTag(start+i, kindSmall|i<<8|uint32(c))
 	}
 	si := start / minSpanPages
-	h.spans[si] = span{start: start, cap: sh.cap, owner: uint16(id), class: c}
+	h.spans[si] = span{start: start, cap: sh.cap, owner: id, class: c}
+	h.countSpans(c, 1)
 	h.linkFront(s, si, &h.spans[si])
 	return si
 }
@@ -165,6 +178,7 @@ func (h *Heap) newSpan(s *shard, id int, c uint8) uint32 {
 // dropSpan gives back the pages of a span that is on no list and has no object.
 func (h *Heap) dropSpan(sp *span) {
 	start, n := sp.start, int(classShape[sp.class].pages)
+	h.countSpans(sp.class, -1)
 	*sp = span{}
 	for i := range n {
 		h.setTag(start+uint32(i), 0)
