@@ -1,7 +1,6 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 	"syscall"
 	"time"
@@ -121,13 +120,13 @@ func (s *Server) operatorSpecs() []*command.Spec {
 	return append(specs, command.IntrospectSpecs()...)
 }
 
-// loaded runs fn, or returns an error while data is being loaded: an incomplete data set
-// must not be saved, and nothing may be loaded over it.
+// loaded runs fn, which reloads the data set, while a replica takes nothing from its primary.
+// It fails at once if data is being loaded already.
 func (s *Server) loaded(fn func() error) error {
 	if s.engine.Gate(engine.GateLoading) {
-		return errors.New("server: a data set is being loaded")
+		return engine.ErrLoadRunning
 	}
-	return fn()
+	return s.repl.Suspend(fn)
 }
 
 // followConfig applies the configuration's initial values, and later its changes.

@@ -15,7 +15,6 @@ import (
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/logfmt"
 	"github.com/skeindb/skein/internal/cluster/bus"
-	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/observe"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -89,6 +88,7 @@ func (s *Server) newRepl() {
 			s.freeBuffers()
 			if ok {
 				s.resumeAOF()
+				s.saver.Synced()
 			}
 		},
 		Durable: func() (int64, bool) { return s.aof.Durable() },
@@ -232,7 +232,7 @@ func (s *Server) load() (bus.Loaded, error) {
 	default:
 		s.repl.Restore(at, &gone)
 	}
-	s.engine.SetGate(engine.GateLoading, false) // Run closed it; a full sync closes it again
+	s.engine.EndLoad(true)
 	if primary.Host != "" {
 		s.repl.Follow(primary.Host, primary.Port, repl.FollowOptions{})
 	}

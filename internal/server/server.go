@@ -178,7 +178,7 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 	s.acl = acl.New(cfg)
 	s.acl.Clock = world.Clock
 	s.engine = engine.New(engine.Options{Store: s.store, Env: s.env, Log: log, Auth: s.acl, Slow: s.observer.Recorder(), Clock: world.Clock, Nodes: world.Nodes})
-	s.engine.SetGate(engine.GateLoading, true) // until Run has looked for data on disk
+	s.engine.BeginLoad() // until Run has looked for data on disk
 	s.observer.Attach(s.engine)
 	if world.Watch != nil {
 		s.engine.Watch = s.watch
@@ -306,7 +306,9 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	var unsaved error
 	saves := s.saveAtExit(context.Cause(ctx))
 	if saves {
-		if unsaved = s.saver.Save(); unsaved != nil {
+		if unsaved = s.saver.SaveNow(shuttingDown); errors.Is(unsaved, store.ErrIncomplete) {
+			saves, unsaved = false, nil // a full sync has just begun to load
+		} else if unsaved != nil {
 			s.Log.Warn("Error trying to save the DB at exit", "err", unsaved)
 		}
 	}

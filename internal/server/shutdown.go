@@ -11,7 +11,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command/admin"
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
 )
 
@@ -138,8 +138,9 @@ var (
 // bringDown does what must be done before the node may stop. An error says that it must not
 // stop. If ctx ends, it stops waiting for replicas.
 func (s *Server) bringDown(ctx context.Context, how admin.Shutdown) error {
-	if s.engine.Gate(engine.GateLoading) {
-		return nil // an incomplete data set must not replace the one on disk
+	if s.store.Incomplete() {
+		s.Log.Warn(notSaved)
+		return nil
 	}
 	if s.cronPaused.Load() && !how.Now { // time for SHUTDOWN ABORT
 		select {
@@ -173,6 +174,22 @@ func (s *Server) bringDown(ctx context.Context, how admin.Shutdown) error {
 	if err := s.leaveCluster(ctx, how); err != nil {
 		return err
 	}
+	return s.saveForExit(how)
+}
+
+const (
+	shuttingDown = "the server is shutting down"
+	notSaved     = "The data set is not completely loaded, so it is not saved. The files on disk stay as they are."
+)
+
+// saveForExit makes the append-only file durable and writes the final RDB file. A full sync or
+// a slot migration that is in the way is aborted. An error says that the node must not stop.
+func (s *Server) saveForExit(how admin.Shutdown) error {
+	blocked := s.store.Transferring()
+	defer s.store.Preempt(store.ForRewrite, shuttingDown)()
+	if blocked { // a first base may have been waiting for that transfer, for any time
+		s.aof.AwaitFirstBase()
+	}
 	if s.aof.Enabled() { // first: a refusal need not wait for the snapshot
 		s.Log.Info("Calling fsync() on the AOF file.")
 		if err := s.aof.Flush(); err != nil {
@@ -189,7 +206,9 @@ func (s *Server) bringDown(ctx context.Context, how admin.Shutdown) error {
 	if how.Save || !how.NoSave && len(s.Config.Save.Get()) > 0 {
 		s.saver.Stop() // a background save would be in the way
 		s.Log.Info("Saving the final RDB snapshot before exiting.")
-		if err := s.saver.Save(); err != nil {
+		if err := s.saver.SaveNow(shuttingDown); errors.Is(err, store.ErrIncomplete) {
+			s.Log.Warn(notSaved) // a full sync has begun to load meanwhile
+		} else if err != nil {
 			s.Log.Warn("Error trying to save the DB, can't exit.", "err", err)
 			if !how.Force {
 				return errCantExit
@@ -305,5 +324,5 @@ func (s *Server) Signal(sig os.Signal) (again bool) {
 // saveAtExit reports whether the data set is saved when the node stops for the
 // given reason.
 func (s *Server) saveAtExit(cause error) bool {
-	return !errors.As(cause, new(exitOrder)) && !s.engine.Gate(engine.GateLoading) && len(s.Config.Save.Get()) > 0
+	return !errors.As(cause, new(exitOrder)) && !s.store.Incomplete() && len(s.Config.Save.Get()) > 0
 }

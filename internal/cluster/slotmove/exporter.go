@@ -533,19 +533,13 @@ func (x *exporter) freeze() {
 // happens to them afterwards. It returns false if the job is over.
 func (x *exporter) snapshot() bool {
 	e := x.m.o.Engine
-	turn := e.Store.SnapshotTurn()
-	for !turn.TryLock() {
-		select {
-		case <-x.ctx.Done():
-			return false
-		case <-time.After(2 * time.Millisecond):
-		}
-		if !x.obey() {
-			return false
-		}
-		x.mark() // shows the target that the source is alive
+	aborted, abort := context.WithCancelCause(context.Background())
+	defer abort(nil)
+	release := x.takeTurn(abort)
+	if release == nil {
+		return false
 	}
-	defer turn.Unlock()
+	defer release()
 	var snap *store.Snapshot
 	tail, err := x.m.o.OpenTail(func() (err error) {
 		x.flushes = e.Flushes()
@@ -556,6 +550,12 @@ func (x *exporter) snapshot() bool {
 		x.fail("Failed to make a snapshot: %v", err)
 		return false
 	}
+	defer context.AfterFunc(aborted, func() { // failing the job ends a write that waits for the target
+		if e.Flushes() != x.flushes {
+			x.fail(errFlushed)
+		}
+		x.fail("Failed to make a snapshot: %v", context.Cause(aborted))
+	})()
 	x.tail = tail
 	x.shared.Store(&tail)
 	if x.valkey {
@@ -602,6 +602,22 @@ func (x *exporter) snapshot() bool {
 	}
 	x.step(Event{Kind: EvWalked})
 	return true
+}
+
+// takeTurn waits until no other snapshot is being made. It returns nil if the job ends first.
+func (x *exporter) takeTurn(abort context.CancelCauseFunc) (release func()) {
+	for {
+		ctx, cancel := context.WithTimeout(x.ctx, 10*time.Millisecond)
+		release, err := x.m.o.Engine.Store.TakeTurn(ctx, store.ForTransfer, abort)
+		cancel()
+		if err == nil {
+			return release
+		}
+		if x.ctx.Err() != nil || !x.obey() {
+			return nil
+		}
+		x.mark() // shows the target that the source is alive
+	}
 }
 
 var errOver = errors.New("slotmove: the job is over")

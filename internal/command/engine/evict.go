@@ -65,7 +65,8 @@ const evictPool = 16
 const tickBudget = 25 * time.Millisecond
 
 // Run deletes keys until memory is under the limit or the budget is spent, and
-// closes GateOOM if there is nothing to delete. No locks are held.
+// closes GateOOM if there is nothing to delete. It deletes nothing while data is being
+// loaded. No locks are held.
 func (v *Evictor) Run() {
 	set := v.Settings()
 	v.run(&set)
@@ -76,9 +77,7 @@ func (v *Evictor) Run() {
 func (v *Evictor) Tick() {
 	set := v.Settings()
 	set.Budget = max(set.Budget, tickBudget)
-	if !v.Engine.Gate(GateLoading) {
-		v.run(&set)
-	}
+	v.run(&set)
 }
 
 func (v *Evictor) run(set *Eviction) {
@@ -109,6 +108,9 @@ func (v *Evictor) run(set *Eviction) {
 		}
 		if !over() {
 			break
+		}
+		if e.Gate(GateLoading) { // later commands of an append-only file would rebuild only a part of an evicted key
+			return
 		}
 		if e.Store.ReclaimKept() {
 			continue
@@ -191,7 +193,7 @@ func (v *Evictor) take(c *victim, set *Eviction) bool {
 	e.Store.Lock(k.Slot)
 	defer e.Store.Unlock(k.Slot)
 	var o store.Obj
-	if !db.Find(k.Slot, k.Hash, c.key, &o) || set.Volatile && o.ExpireAt() == 0 || e.Store.SlotHidden(k.Slot) {
+	if e.Gate(GateLoading) || !db.Find(k.Slot, k.Hash, c.key, &o) || set.Volatile && o.ExpireAt() == 0 || e.Store.SlotHidden(k.Slot) {
 		return false
 	}
 	if now := score(&o, set.Order, uint32(e.Now()/1000)); now < c.score {

@@ -116,7 +116,7 @@ func (e *Engine) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64
 	for done := false; !done; {
 		e.Store.Lock(slot)
 		at.of, at.flushes = db, e.flushes.Load()
-		if !db.DueSlot(slot, now) || e.Store.SlotHidden(slot) || e.View().Replica || e.Gate(GatePauseWrite|GatePauseAll|GateImport) {
+		if !db.DueSlot(slot, now) || e.Store.SlotHidden(slot) || e.View().Replica || e.Gate(GateLoading|GatePauseWrite|GatePauseAll|GateImport) {
 			e.Store.Unlock(slot)
 			at.within = store.ExpireCursor{}
 			return true

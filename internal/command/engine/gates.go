@@ -54,6 +54,7 @@ func (e *Engine) Gate(gates uint32) bool { return e.gates.Load()&gates != 0 }
 const (
 	MisconfRDB = iota
 	MisconfAOF
+	MisconfLoad
 	MisconfSources
 )
 

@@ -68,7 +68,7 @@ func TestHiddenSlots(t *testing.T) {
 
 // A snapshot of some slots holds exactly their keys as they were at the cut,
 // whatever is written meanwhile, there and elsewhere; full snapshots before and
-// after it are as complete as ever, also where the epoch comes round.
+// after it are as complete as ever.
 func TestSlotSnapshot(t *testing.T) {
 	st := newTest(t, 2)
 	db := st.DB(0)
@@ -132,12 +132,6 @@ func TestSlotSnapshot(t *testing.T) {
 	}
 	for range 5 {
 		check(cut(true))
-	}
-	// As if as many partial ones had gone before as make the next stamp all.
-	st.snap.partial = maxPartial
-	check(cut(true))
-	if st.snap.partial != 0 {
-		t.Error("the walk that stamps all records was not taken for one")
 	}
 	full := cut(false)
 	if want := 3 * keys; len(full.keys) != want || full.dups != 0 {

@@ -2,7 +2,7 @@ package store
 
 import (
 	"errors"
-	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -32,44 +32,61 @@ type Sink interface {
 // ErrSnapshotRunning is returned for a second snapshot while one is being walked.
 var ErrSnapshotRunning = errors.New("store: a snapshot is already running")
 
-// ErrSnapshotAborted is the error of a walk that Store.AbortSnapshot ended.
+// ErrIncomplete is returned for a snapshot of a data set that is not completely loaded.
+var ErrIncomplete = errors.New("store: the data set is not completely loaded")
+
+// ErrSnapshotAborted is the error of a snapshot that AbortSnapshot or Preempt ended.
 var ErrSnapshotAborted = errors.New("store: snapshot aborted")
 
 type snapshotState struct {
-	turn    sync.Mutex
-	epoch   uint16 // within epochMask
-	partial int    // snapshots of some slots since the last walk of all; under the world lock or the turn
-	cur     atomic.Pointer[Snapshot]
-	reads   readings
+	turns      turnQueue
+	epoch      uint16 // within epochMask
+	lag        int    // cuts since a walk last visited every record; belongs to the holder of the turn
+	incomplete atomic.Bool
+	cur        atomic.Pointer[Snapshot]
+	reads      readings
 }
 
 // Snapshot is one walk. Its methods belong to the goroutine that walks.
 type Snapshot struct {
-	st       *Store
-	sink     Sink
-	parts    PartSink             // sink, if it is one
-	dbs      []atomic.Pointer[DB] // by number at the cut; changed under the world lock
-	slots    *[Slots / 64]uint64  // only these; nil: all
-	aborted  atomic.Pointer[string]
-	stampAll bool // walk and stamp all records; see maxPartial
-	done     atomic.Int64
-	total    int
+	st      *Store
+	sink    Sink
+	parts   PartSink             // sink, if it is one
+	dbs     []atomic.Pointer[DB] // by number at the cut; changed under the world lock
+	slots   *[Slots / 64]uint64  // only these; nil: all
+	aborted atomic.Pointer[string]
+	done    atomic.Int64
+	total   int
 
 	mu    sync.Mutex // a leaf
 	kept  [][]slotIndex
 	ended bool // nobody needs what writers would keep
 }
 
-// SnapshotTurn returns the lock that whoever makes a snapshot holds, from before it takes
-// the world lock for the cut until the walk has ended. So there is one snapshot at a
-// time, and the others queue here, holding no other lock.
-func (st *Store) SnapshotTurn() *sync.Mutex { return &st.snap.turn }
+// SetIncomplete records whether the data set is only partly loaded: a load is running, or
+// has failed. No snapshot can begin meanwhile, so no file, replica or migration target
+// ever gets such data. The caller holds the global lock, unless nothing else runs yet.
+func (st *Store) SetIncomplete(is bool) { st.snap.incomplete.Store(is) }
 
-// BeginSnapshot makes the cut. The caller holds the world lock, and then calls Walk or
-// Drop once.
+// Incomplete returns what SetIncomplete has set.
+func (st *Store) Incomplete() bool { return st.snap.incomplete.Load() }
+
+// refusal returns why no snapshot can begin now, or nil.
+func (ss *snapshotState) refusal() error {
+	switch {
+	case ss.incomplete.Load():
+		return ErrIncomplete
+	case ss.cur.Load() != nil:
+		return ErrSnapshotRunning
+	}
+	return nil
+}
+
+// BeginSnapshot makes the cut. The caller holds the turn (TakeTurn) and the global lock,
+// and then calls Walk or Drop once.
 func (st *Store) BeginSnapshot(sink Sink) (*Snapshot, error) {
-	if st.snap.cur.Load() != nil {
-		return nil, ErrSnapshotRunning
+	if err := st.snap.refusal(); err != nil {
+		return nil, err
 	}
 	s := &Snapshot{st: st, sink: sink}
 	s.parts, _ = sink.(PartSink)
@@ -85,8 +102,8 @@ func (st *Store) BeginSnapshot(sink Sink) (*Snapshot, error) {
 // BeginSlotSnapshot is BeginSnapshot for the keys of some slots. The snapshot keeps
 // slots.
 func (st *Store) BeginSlotSnapshot(sink Sink, slots *[Slots / 64]uint64) (*Snapshot, error) {
-	if st.snap.cur.Load() != nil {
-		return nil, ErrSnapshotRunning
+	if err := st.snap.refusal(); err != nil {
+		return nil, err
 	}
 	s := &Snapshot{st: st, sink: sink, slots: slots}
 	s.take()
@@ -98,8 +115,6 @@ func (st *Store) BeginSlotSnapshot(sink Sink, slots *[Slots / 64]uint64) (*Snaps
 			}
 		}
 	}
-	st.snap.partial++
-	s.stampAll = st.snap.partial > maxPartial
 	st.snap.begin(s)
 	return s, nil
 }
@@ -113,13 +128,33 @@ func (s *Snapshot) take() {
 	}
 }
 
-// maxPartial is the number of snapshots of some slots after which the next one stamps
-// every record. A record that no walk has visited keeps its epoch, which must not pass
-// for the present one when the counter wraps around.
-const maxPartial = 1 << 12
+// maxLag bounds how many epochs a record may be behind. A snapshot that fails, or covers only
+// some slots, leaves records with their old epoch. If the epoch wrapped around to that
+// value, a snapshot would take those records for written already and leave them out.
+const maxLag = (epochMask + 1) / 2
+
+// restamp gives every record the present epoch. It is a snapshot without output that does
+// not advance the epoch, so it can be repeated if a flush aborts it.
+func (st *Store) restamp() {
+	s := &Snapshot{st: st, sink: discard{}}
+	st.LockWorld()
+	s.take()
+	st.snap.cur.Store(s)
+	st.UnlockWorld()
+	defer s.end()
+	s.walk(func() error { // resets lag unless it is aborted
+		runtime.Gosched()
+		return nil
+	})
+}
+
+type discard struct{}
+
+func (discard) Record(int, *Obj) {}
 
 func (ss *snapshotState) begin(s *Snapshot) {
 	ss.epoch = (ss.epoch + 1) & epochMask
+	ss.lag++
 	ss.reads.mu.Lock()
 	ss.reads.open, ss.reads.byRef = true, map[mem.Ref]*reading{}
 	ss.reads.mu.Unlock()
@@ -168,10 +203,14 @@ func (o *Obj) weight() int {
 // the snapshot was aborted.
 func (s *Snapshot) Walk(between func() error) error {
 	defer s.Drop()
+	return s.walk(between)
+}
+
+func (s *Snapshot) walk(between func() error) error {
 	sc := new(scanner)
 	for i := range s.dbs {
 		for slot := s.nextOccupied(i, 0); slot < Slots; slot = s.nextOccupied(i, slot+1) {
-			if !s.stampAll && !s.wants(uint16(slot)) {
+			if !s.wants(uint16(slot)) {
 				continue
 			}
 			for pos := uint64(0); ; {
@@ -201,8 +240,8 @@ func (s *Snapshot) Walk(between func() error) error {
 	if err := s.abortion(); err != nil {
 		return err
 	}
-	if s.slots == nil || s.stampAll {
-		s.st.snap.partial = 0 // the next cut comes after this walk: the turn is held
+	if s.slots == nil {
+		s.st.snap.lag = 0 // the next cut comes after this walk: the turn is held
 	}
 	return nil
 }
@@ -218,8 +257,15 @@ func (s *Snapshot) nextOccupied(i, slot int) int {
 	}
 }
 
-// Drop ends a snapshot whose remaining records nobody wants.
+// Drop ends a snapshot whose remaining records nobody wants. Not under slot locks.
 func (s *Snapshot) Drop() {
+	s.end()
+	for s.st.snap.lag >= maxLag {
+		s.st.restamp()
+	}
+}
+
+func (s *Snapshot) end() {
 	s.st.snap.cur.CompareAndSwap(s, nil)
 	s.st.dropReadings()
 	s.freeKept()
@@ -286,7 +332,7 @@ func (s *Snapshot) number(db *DB) int {
 // abortion returns why the snapshot was aborted, or nil.
 func (s *Snapshot) abortion() error {
 	if why := s.aborted.Load(); why != nil {
-		return fmt.Errorf("%w: %s", ErrSnapshotAborted, *why)
+		return abortError(*why)
 	}
 	return nil
 }
@@ -303,17 +349,10 @@ func (st *Store) SnapshotProgress() (done, total int) {
 }
 
 func (s *Snapshot) record(db int, o *Obj) {
-	if o.epoch() == s.st.snap.epoch {
-		return
-	}
-	in := s.wants(o.slot)
-	if !in && !s.stampAll {
+	if o.epoch() == s.st.snap.epoch || !s.wants(o.slot) {
 		return
 	}
 	o.setEpoch(s.st.snap.epoch)
-	if !in {
-		return
-	}
 	s.done.Add(1)
 	if s.parts == nil || !o.big() || !s.read(db, o) {
 		s.sink.Record(db, o)
@@ -337,6 +376,7 @@ func (st *Store) AbortSnapshot(why string) {
 		s.aborted.Store(&why)
 		st.snap.cur.Store(nil)
 		s.freeKept()
+		st.snap.turns.abortHolder(why)
 	}
 }
 

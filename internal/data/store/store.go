@@ -8,7 +8,7 @@
 // AwaitFree use timers.
 //
 // Read store.go (locks), record.go and apart.go (one key), db.go (slots), expire.go,
-// scan.go, ttl.go, hidden.go, snapshot.go, reading.go, lazyfree.go, touch.go.
+// scan.go, ttl.go, hidden.go, snapshot.go, turn.go, reading.go, lazyfree.go, touch.go.
 //
 // # Locks
 //

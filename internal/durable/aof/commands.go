@@ -23,7 +23,7 @@ func (a *AOF) bgrewrite(c *command.Ctx) {
 	switch {
 	case ctl.underWay():
 		c.Error("ERR Background append only file rewriting already in progress")
-	case saving:
+	case saving || a.o.Engine.Store.Incomplete():
 		ctl.scheduled = true
 		c.Simple("Background append only file rewriting scheduled")
 	default:

@@ -537,46 +537,47 @@ func (c *commands) truncated(where string) error {
 // Reload makes everything durable, empties the data set, and loads the log again (DEBUG
 // LOADAOF).
 func (a *AOF) Reload() error {
-	e := a.o.Engine
-	lock := func(f func()) {
-		e.Store.LockWorld()
-		f()
-		e.Store.UnlockWorld()
-	}
-	was := e.Gate(engine.GateLoading)
-	lock(func() { e.SetGate(engine.GateLoading, true) }) // from here on no client's command runs
-	defer e.SetGate(engine.GateLoading, was)
-	a.acquire()
-	defer a.release()
 	var m *Manifest
+	held := false
+	defer func() {
+		if held {
+			a.release()
+		}
+	}()
+	return a.o.Engine.Reload(func() (err error) {
+		a.acquire() // keeps a running rewrite from replacing the files
+		held = true
+		m, err = a.completeManifest()
+		return err
+	}, true, func() error {
+		if a.o.ClearFunctions != nil {
+			a.o.ClearFunctions()
+		}
+		done, err := a.load(m)
+		done()
+		return err
+	})
+}
+
+// completeManifest writes what is pending and returns the manifest of the log on disk. The
+// caller holds the flusher's role, and has closed the loading gate.
+func (a *AOF) completeManifest() (*Manifest, error) {
 	if a.is(on) {
-		if err := a.flush(true); err != nil {
-			return err
-		}
-		m = a.manifest
-	} else {
-		// No rewrite begins while the gate is closed. One that is already running decides
-		// which directory the log is in.
-		a.mu.Lock()
-		running := a.ctl.running
-		a.mu.Unlock()
-		if running {
-			return errors.New("aof: the log is being rewritten")
-		}
-		a.dir = a.path("")
-		var err error
-		if m, err = a.readManifest(); err != nil {
-			return err
-		}
-		if m == nil {
-			return errors.New("aof: there is no log to load")
-		}
+		err := a.flush(true)
+		return a.manifest, err
 	}
-	lock(func() { e.FlushLocked(-1, false) })
-	if a.o.ClearFunctions != nil {
-		a.o.ClearFunctions()
+	// No rewrite begins while the gate is closed. One that is already running decides
+	// which directory the log is in.
+	a.mu.Lock()
+	running := a.ctl.running
+	a.mu.Unlock()
+	if running {
+		return nil, errors.New("aof: the log is being rewritten")
 	}
-	done, err := a.load(m)
-	done()
-	return err
+	a.dir = a.path("")
+	m, err := a.readManifest()
+	if err == nil && m == nil {
+		err = errors.New("aof: there is no log to load")
+	}
+	return m, err
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/labtest"
 )
@@ -117,8 +118,7 @@ func TestNoSyncDuringRewrite(t *testing.T) {
 			}
 			return nil
 		})
-		turn := l.E.Store.SnapshotTurn()
-		turn.Lock() // the rewrite waits
+		resume := l.E.Store.Preempt(store.ForSave, "test") // the rewrite waits
 		c.Do("BGREWRITEAOF")
 		labtest.Eventually(t, func() string {
 			if info := l.aof.Info(); strings.Contains(info, "aof_current_rewrite_time_sec:-1\r\n") { // asked for, not begun
@@ -134,7 +134,7 @@ func TestNoSyncDuringRewrite(t *testing.T) {
 		if n := syncs.Load(); skip && n > 1 || !skip && n < 10 { // the rewrite may sync once itself
 			t.Errorf("no-appendfsync-on-rewrite %v: %d syncs of the increment for 10 writes", skip, n)
 		}
-		turn.Unlock()
+		resume()
 		l.settled()
 		before := syncs.Load()
 		c.Do("SET after 1")

@@ -91,7 +91,7 @@ func (a *AOF) controlOnce() bool {
 		a.holdReplies()
 		return true
 	}
-	if a.o.Engine.Gate(engine.GateLoading) || !(c.due() || c.scheduled && !saving) {
+	if a.o.Engine.Gate(engine.GateLoading) || a.o.Engine.Store.Incomplete() || !(c.due() || c.scheduled && !saving) {
 		a.mu.Unlock()
 		return false
 	}
@@ -118,13 +118,14 @@ func (a *AOF) rewriteDone(r *rewriting, err error) {
 	c.lastTook = time.Since(c.began)
 	c.rewrites++
 	cancelled := errors.Is(err, context.Canceled) || errors.Is(err, errStale)
-	c.lastFailed = err != nil && !cancelled
+	interrupted := errors.Is(err, store.ErrSnapshotAborted) || errors.Is(err, store.ErrIncomplete)
+	c.lastFailed = err != nil && !cancelled && !interrupted
 	again := err != nil && a.is(waiting)
 	switch {
 	case err == nil:
 		c.failures = 0
-	case errors.Is(err, store.ErrSnapshotAborted):
-		again = true // nothing is wrong with the disk
+	case interrupted:
+		again = again || c.gen == r.gen // nothing is wrong with the disk
 	case !cancelled:
 		c.failures++
 		c.next = time.Now().Add(a.pauseAfter(c.failures))
@@ -135,7 +136,7 @@ func (a *AOF) rewriteDone(r *rewriting, err error) {
 	switch {
 	case err == nil:
 		a.o.Log.Info("Background AOF rewrite finished successfully")
-	case cancelled:
+	case cancelled || interrupted:
 		a.o.Log.Info("Background AOF rewrite ended early", "err", err)
 	default:
 		a.o.Log.Warn("Background AOF rewrite failed", "err", err)
@@ -312,7 +313,7 @@ func (r *rewriting) writeBase(file *disk.Replacement) error {
 	}()
 	err := AsCommands(buf, rdb.NewReader(pr))
 	pr.CloseWithError(err)
-	if e := <-made; e != nil && (err == nil || r.ctx.Err() != nil || errors.Is(e, store.ErrSnapshotAborted)) {
+	if e := <-made; e != nil && (err == nil || r.ctx.Err() != nil || errors.Is(e, store.ErrSnapshotAborted) || errors.Is(e, store.ErrIncomplete)) {
 		err = e
 	}
 	if err != nil {

@@ -1,13 +1,17 @@
 package persist
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/store"
 )
+
+const errIncomplete = "ERR Can't save: the data set is incomplete because a full sync or a reload has not finished. The RDB file is unchanged."
 
 // Specs returns the commands that save the data set.
 func (s *Saver) Specs() []*command.Spec {
@@ -24,8 +28,10 @@ func (s *Saver) Specs() []*command.Spec {
 }
 
 func (s *Saver) saveRun(c *command.Ctx) {
-	if err := s.Save(); err == errBusy {
-		c.Error("ERR " + err.Error())
+	if err := s.Save(); errors.Is(err, errBusy) {
+		c.Error("ERR " + errBusy.Error())
+	} else if errors.Is(err, store.ErrIncomplete) {
+		c.Error(errIncomplete)
 	} else if err != nil {
 		c.Error("ERR")
 	} else {
@@ -69,11 +75,13 @@ func (s *Saver) bgsaveRun(c *command.Ctx) {
 			awaitCut(fixed)
 		}
 		c.Simple("Background saving started")
-	case schedule && err == errRewriting:
+	case schedule && (err == errRewriting || err == store.ErrIncomplete):
 		s.mu.Lock()
 		s.scheduled = true
 		s.mu.Unlock()
 		c.Simple("Background saving scheduled")
+	case err == store.ErrIncomplete:
+		c.Error(errIncomplete)
 	default:
 		c.Error("ERR " + err.Error())
 	}

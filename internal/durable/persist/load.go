@@ -194,29 +194,23 @@ func (l *loadState) progress(now time.Time) (percent float64, eta int64) {
 // it loads the file as it is. Without flush the keys stay; then a key or a function
 // library that is also in the file is an error or, with merge, is replaced by the file's.
 func (s *Saver) Reload(save, flush, merge bool) error {
-	if save {
-		if err := s.Save(); err != nil {
-			return err
-		}
-	} else if err := s.survey(); err != nil { // before the data is given up for it
-		return err
-	}
 	e := s.opt.Engine
-	if flush {
-		e.Store.LockWorld()
-		e.FlushLocked(-1, false)
-		e.Store.UnlockWorld()
+	prepare := s.survey // before the data is given up for the file
+	if save {
+		prepare = func() error { return s.SaveNow("the data set is being reloaded") }
 	}
-	var present [][]byte
-	if s.opt.ClearFunctions != nil && (flush || merge) {
-		if !flush {
-			present = s.opt.Functions()
+	return e.Reload(prepare, flush, func() error {
+		var present [][]byte
+		if s.opt.ClearFunctions != nil && (flush || merge) {
+			if !flush {
+				present = s.opt.Functions()
+			}
+			s.opt.ClearFunctions()
 		}
-		s.opt.ClearFunctions()
-	}
-	err := s.load(e.View().Replica, merge, nil, nil)
-	for _, source := range present {
-		s.opt.LoadFunction(source) // an error means that the file had one of that name
-	}
-	return err
+		err := s.load(e.View().Replica, merge, nil, nil)
+		for _, source := range present {
+			s.opt.LoadFunction(source) // an error means that the file had one of that name
+		}
+		return err
+	})
 }

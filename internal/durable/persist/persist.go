@@ -53,6 +53,7 @@ type Saver struct {
 	opt Options
 
 	mu        sync.Mutex
+	idle      sync.Cond     // signals the end of a save
 	running   bool          // a save is being written
 	cancel    func()        // of the running one
 	scheduled bool          // by BGSAVE SCHEDULE, or because a save was requested while another ran
@@ -61,8 +62,10 @@ type Saver struct {
 	lastTry   time.Time
 	failed    bool  // the last background save failed, and none has succeeded since
 	tries     int64 // saves that were begun
-	flushes   int64 // calls of FLUSHALL that were seen
 	wg        sync.WaitGroup
+
+	fullSyncs         atomic.Int64
+	savedReplacements int64 // the replacements that need no save any more; under mu
 
 	lastSave atomic.Int64 // Unix seconds of the last successful save, or of the start, for clients
 	savedAt  time.Time    // likewise, for save points; under mu
@@ -78,6 +81,7 @@ func New(o Options) *Saver {
 		o.Now = time.Now
 	}
 	s := &Saver{opt: o, lastTook: -time.Second}
+	s.idle.L = &s.mu
 	s.savedAt = o.Now()
 	s.loading.start = s.savedAt // of a load that is announced before its first file
 	s.lastSave.Store(s.savedAt.Unix())
@@ -90,7 +94,7 @@ func (s *Saver) Path() string { return s.opt.Config.Path(s.opt.Config.DBFilename
 // Tick starts a save when a save point is due, or one is scheduled. The cron
 // calls it.
 func (s *Saver) Tick() {
-	if s.opt.Engine.Gate(engine.GateLoading) || s.busy() {
+	if s.opt.Engine.Gate(engine.GateLoading) || s.opt.Engine.Store.Incomplete() || s.busy() {
 		return
 	}
 	s.mu.Lock()
@@ -99,14 +103,14 @@ func (s *Saver) Tick() {
 		return
 	}
 	due, points := false, s.opt.Config.Save.Get()
-	if n := s.opt.Engine.FlushAlls(); n != s.flushes {
-		s.flushes = n
-		s.scheduled = s.scheduled || len(points) > 0 // otherwise the next start would bring the old data set back
+	replaced := s.replacements()
+	if len(points) == 0 {
+		s.savedReplacements = replaced
 	}
 	since := int64(s.opt.Now().Sub(s.savedAt) / time.Second)
 	changes := s.opt.Engine.Dirty()
 	if !s.failed || s.opt.Now().Sub(s.lastTry) > retryAfter {
-		due = s.scheduled
+		due = s.scheduled || replaced > s.savedReplacements // or the next start would bring the old data set back
 		for _, p := range points {
 			if !due && changes >= p.Changes && since > p.Seconds {
 				due = true

@@ -24,12 +24,18 @@ func formatChanges(changes, seconds int64) string {
 	return fmt.Sprintf("%d changes in %d seconds. Saving...", changes, seconds)
 }
 
-// begin reserves the right to save.
-func (s *Saver) begin() (context.Context, error) {
+// begin reserves the right to save. If a save is running it waits for its end, or fails.
+func (s *Saver) begin(wait bool) (context.Context, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.running {
+	for wait && s.running {
+		s.idle.Wait()
+	}
+	switch {
+	case s.running:
 		return nil, errBusy
+	case s.opt.Engine.Store.Incomplete():
+		return nil, store.ErrIncomplete
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s.running, s.cancel, s.scheduled = true, cancel, false
@@ -52,6 +58,8 @@ func (s *Saver) end(err error, background bool) {
 		s.failed = false
 		s.savedAt = s.opt.Now()
 		s.lastSave.Store(s.savedAt.Unix())
+	case errors.Is(err, store.ErrIncomplete):
+		s.scheduled = s.scheduled || background // the disk is fine: save when the load is complete
 	case background && !errors.Is(err, context.Canceled):
 		s.failed = true
 	}
@@ -59,12 +67,15 @@ func (s *Saver) end(err error, background bool) {
 	s.Guard()
 	s.mu.Lock()
 	s.running, s.cancel = false, nil // last, so that whoever sees the end finds the gate already set
+	s.idle.Broadcast()
 	s.mu.Unlock()
 	switch {
 	case err == nil && background:
 		s.opt.Log.Info("Background saving terminated with success")
 	case err == nil:
 		s.opt.Log.Info("DB saved on disk")
+	case errors.Is(err, store.ErrIncomplete):
+		s.opt.Log.Info("The save was abandoned because the data set is being replaced. The RDB file is unchanged.")
 	case background:
 		s.opt.Log.Warn("Background saving error", "err", err)
 	default:
@@ -86,9 +97,29 @@ func (s *Saver) Guard() {
 	}
 }
 
-// Save writes the data set and returns when the file is in place.
+// Save writes the data set and returns when the file is in place. It fails if another save is
+// running, or if a full sync or a slot migration keeps it waiting.
 func (s *Saver) Save() error {
-	ctx, err := s.begin()
+	ctx, err := s.begin(false)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() { s.giveUpBehindTransfer(ctx, cancel) })
+	err = s.write(ctx, false, func() {})
+	cancel(nil)
+	watcher.Wait()
+	s.end(err, false)
+	return err
+}
+
+// SaveNow is Save for callers that can neither fail nor wait because of another snapshot. It
+// aborts a running full sync, slot migration or AOF rewrite, giving why as the reason, and
+// waits for a running save.
+func (s *Saver) SaveNow(why string) error {
+	defer s.opt.Engine.Store.Preempt(store.ForSave, why)()
+	ctx, err := s.begin(true)
 	if err != nil {
 		return err
 	}
@@ -100,21 +131,25 @@ func (s *Saver) Save() error {
 // Flushed writes the empty data set after FLUSHALL, if there are save points. Otherwise a
 // crash would bring back what a client was told is gone.
 func (s *Saver) Flushed() {
-	if len(s.opt.Config.Save.Get()) == 0 || s.opt.Engine.Gate(engine.GateLoading) {
-		return
-	}
-	seen := s.opt.Engine.FlushAlls()
-	if s.Save() == nil {
-		s.mu.Lock()
-		s.flushes = seen // else Tick saves
-		s.mu.Unlock()
+	if len(s.opt.Config.Save.Get()) > 0 && !s.opt.Engine.Gate(engine.GateLoading) {
+		s.SaveNow("the data set was flushed") // an error is logged, and Tick tries again
 	}
 }
+
+// Synced is called when a full sync has replaced the data set. If there are save points it
+// starts a background save, since the file on disk holds data that no longer exists.
+func (s *Saver) Synced() {
+	s.fullSyncs.Add(1)
+	s.Tick()
+}
+
+// replacements returns how often the whole data set was replaced, by FLUSHALL or a full sync.
+func (s *Saver) replacements() int64 { return s.opt.Engine.FlushAlls() + s.fullSyncs.Load() }
 
 // background starts a save in its own goroutine. fixed is closed when the instant is over whose data it
 // saves, or when it has failed before that.
 func (s *Saver) background() (fixed <-chan struct{}, err error) {
-	ctx, err := s.begin()
+	ctx, err := s.begin(false)
 	if err != nil {
 		return nil, err
 	}
@@ -158,14 +193,14 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 	if s.opt.Config.RDBSaveIncrementalFsync.Get() {
 		out = file.Syncing()
 	}
-	var dirty int64
+	var dirty, replaced int64
 	var saved func()
 	err = s.Snapshot(ctx, out, SnapshotOptions{
 		Compress: s.opt.Config.RDBCompression.Get(), Checksum: s.opt.Config.RDBChecksum.Get(),
 		Version: int(s.opt.Config.RDBVersion.Get()),
 		AtCut: func() {
 			atCut()
-			dirty = s.opt.Engine.Dirty()
+			dirty, replaced = s.opt.Engine.Dirty(), s.replacements()
 			if s.opt.AtCut != nil {
 				saved = s.opt.AtCut()
 			}
@@ -180,6 +215,9 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 		return err
 	}
 	s.opt.Engine.AddDirty(-dirty)
+	s.mu.Lock()
+	s.savedReplacements = max(s.savedReplacements, replaced)
+	s.mu.Unlock()
 	if saved != nil {
 		saved()
 	}
@@ -211,11 +249,17 @@ type SnapshotOptions struct {
 // is made at a time, so it waits for its turn. It stops when ctx is done.
 func (s *Saver) Snapshot(ctx context.Context, w io.Writer, o SnapshotOptions) error {
 	e := s.opt.Engine
-	end, err := s.takeTurn(ctx)
+	purpose := store.ForSave
+	if o.AOFBase {
+		purpose = store.ForRewrite
+	}
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	release, err := e.Store.TakeTurn(ctx, purpose, abort)
 	if err != nil {
 		return err
 	}
-	defer end()
+	defer release()
 	info := &rdb.Info{ServerVersion: engine.Version, CreatedSec: time.Now().Unix(), UsedMemory: s.opt.Used(), AOFBase: o.AOFBase}
 	var col *rdb.Collector
 	var snap *store.Snapshot
@@ -263,23 +307,23 @@ func (s *Saver) Snapshot(ctx context.Context, w io.Writer, o SnapshotOptions) er
 	return rw.Close()
 }
 
-// takeTurn waits until no other snapshot is being made. end gives the turn back.
-func (s *Saver) takeTurn(ctx context.Context) (end func(), err error) {
-	turn := s.opt.Engine.Store.SnapshotTurn()
-	got := make(chan struct{})
-	go func() {
-		turn.Lock()
+// transferPatience is how long SAVE waits for a snapshot that is being sent to another node.
+const transferPatience = 2 * time.Second
+
+// giveUpBehindTransfer cancels a save that has waited for transferPatience and finds such a
+// snapshot in its way. It returns when ctx is done.
+func (s *Saver) giveUpBehindTransfer(ctx context.Context, cancel context.CancelCauseFunc) {
+	t := time.NewTicker(transferPatience)
+	defer t.Stop()
+	for {
 		select {
-		case got <- struct{}{}:
 		case <-ctx.Done():
-			turn.Unlock()
+			return
+		case <-t.C:
+			if s.opt.Engine.Store.Transferring() {
+				cancel(errBusy)
+			}
 		}
-	}()
-	select {
-	case <-got:
-		return turn.Unlock, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
 	}
 }
 
@@ -290,7 +334,7 @@ type output struct {
 }
 
 func (o output) Write(p []byte) (int, error) {
-	if err := o.ctx.Err(); err != nil {
+	if err := context.Cause(o.ctx); err != nil {
 		return 0, err
 	}
 	return o.w.Write(p)

@@ -17,8 +17,8 @@ import (
 
 // fullSync replaces the data set by the snapshot that the primary sends. If the snapshot
 // was received to disk first and cannot be read, the data stays as it is. After any other
-// error the data set is empty, and not Complete. The next link asks for everything again
-// (see refused).
+// error the data set is empty, is not Complete, and is not written to any file. The next
+// link asks for everything again (see refused).
 func (l *link) fullSync(next *snapshot, s *Settings) error {
 	f, r := l.f, l.r
 	f.setState(linkSync)
@@ -80,6 +80,9 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 	}
 
 	r.slog.Info("MASTER <-> REPLICA sync: Flushing old data")
+	r.feed.Lock()
+	defer r.feed.Unlock()
+	r.e.BeginLoad() // first, so that no new append-only file can begin with the old data
 	if r.o.BeforeLoad != nil {
 		r.o.BeforeLoad()
 	}
@@ -115,6 +118,7 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 		}
 		f.quiet.Store(0)
 		r.log.adopt(id, off, min(db, r.e.Store.DBs()-1), s.BacklogSize)
+		r.e.AddDirty(int64(max(stats.Keys, 1))) // none of this is on disk
 		f.full = false
 		if len(rest) > 0 { // from a primary that does not wait for the acknowledgement
 			l.br = newStreamReader(rest, heard{l})
@@ -126,9 +130,7 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 		r.slog.Warn("Failed trying to load the MASTER synchronization DB from socket, check server logs.", "err", err)
 		r.dropData(s)
 	}
-	r.e.Store.LockWorld()
-	r.e.SetGate(engine.GateLoading, false)
-	r.e.Store.UnlockWorld()
+	r.e.EndLoad(ok)
 	if r.o.AfterLoad != nil {
 		r.o.AfterLoad(ok)
 	}
@@ -218,11 +220,9 @@ func receive(spool Spool, src io.Reader, mark string) (size int64, err error) {
 	}
 }
 
-// dropData empties the data set and forgets the history it belonged to. It
-// leaves the loading gate closed.
+// dropData empties the data set and forgets the history it belonged to.
 func (r *Repl) dropData(s *Settings) {
 	r.e.Store.LockWorld()
-	r.e.SetGate(engine.GateLoading, true)
 	r.log.clear()
 	flush, await := func() { r.e.FlushLocked(-1, true) }, func() {}
 	if s.LazyFlush {
@@ -336,12 +336,10 @@ func (l *link) stream() error {
 				buf = buf[:copy(buf, buf[done:])]
 			}
 			if errors.Is(rerr, engine.ErrStream) {
-				r.log.spoil()
 				r.slog.Warn("The stream from the primary is damaged; asking for everything again", "offset", r.log.Offset())
 				return rerr
 			}
 			if errors.Is(rerr, engine.ErrFailed) {
-				r.log.spoil()
 				return rerr
 			}
 			if errors.Is(rerr, resp.ErrMore) || s.Closing() {
@@ -409,13 +407,15 @@ type applier struct {
 	base   int64
 	queued int // bytes at the front of buf that were run but end inside MULTI
 	tapDB  int
-	tapped []byte // write commands for the tap
+	tapped []byte // write commands for the tap, since the last command that ended outside MULTI
 }
 
 // batch runs commands of buf and returns how many bytes at its front are finished.
 func (a *applier) batch(buf []byte) (used int, err error) {
 	l := a.l
 	r, s := l.r, l.session
+	r.feed.Lock()
+	defer r.feed.Unlock()
 	r.apply.Lock()
 	defer r.apply.Unlock()
 	r.log.mu.Lock()
@@ -434,7 +434,7 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 		if len(argv) == 2 && r.o.Ping != nil && command.Word(argv[0], "ping") {
 			r.o.Ping(argv[1])
 		}
-		if tap != nil {
+		if tap != nil || s.InMulti() { // a tap that is set before EXEC needs the whole transaction
 			a.keep(argv, buf[at:at+size], before)
 		}
 		at += size
@@ -451,7 +451,9 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 				r.log.mu.Lock()
 				tap(a.tapDB, db, a.tapped, a.base+int64(whole))
 				r.log.mu.Unlock()
-				a.tapped = a.tapped[:0]
+			}
+			if a.tapped = a.tapped[:0]; cap(a.tapped) > 16*streamBuffer {
+				a.tapped = nil
 			}
 		}
 	})
@@ -463,6 +465,9 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 		}
 	}
 	a.queued = at - whole
+	if errors.Is(err, engine.ErrStream) || errors.Is(err, engine.ErrFailed) {
+		r.log.spoil() // before a cut can record a place for this data
+	}
 	return whole, err
 }
 
@@ -477,7 +482,7 @@ func (a *applier) keep(argv [][]byte, raw []byte, db int) {
 	if spec == nil || spec.Group == command.Cluster {
 		return // slots are in nodes.conf, not in the data
 	}
-	multi := spec.Name == "multi" || spec.Name == "exec"
+	multi := spec.Name == "multi" || spec.Name == "exec" || spec.Name == "discard"
 	inside := spec.Name == "select" && len(a.tapped) > 0
 	if !multi && !inside && spec.Flags&(command.Write|command.MayReplicate) == 0 {
 		return

@@ -23,6 +23,8 @@
 // Commands run on the goroutines of their sessions. The order of locks:
 //
 //	Repl.role    role changes, one at a time
+//	Repl.feed    held while the stream or a full sync changes the data set, and
+//	             by Suspend
 //	Repl.apply   held while a piece of the primary's stream is applied and
 //	             appended: whoever cuts a snapshot takes it, so that data and
 //	             offset agree

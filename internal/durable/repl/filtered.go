@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // sendFiltered serves a client that wants no keys, such as redis-cli --replica. It sends
@@ -16,8 +17,13 @@ func (r *Repl) sendFiltered(p *peer) {
 		var functions [][]byte
 		var rd *reader
 		var at *rdb.ReplInfo
+		var err error
 		joined := true
 		r.Cut(func(*rdb.ReplInfo) {
+			if r.e.Store.Incomplete() { // the libraries may be missing too
+				err = store.ErrIncomplete
+				return
+			}
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			if p.wantFunctions && r.o.Functions != nil {
@@ -26,10 +32,9 @@ func (r *Repl) sendFiltered(p *peer) {
 			if p.rdbOnly {
 				return
 			}
-			r.log.begin(r.o.Settings().BacklogSize, r.o.Cluster)
-			r.updateLogOn()
-			at = r.SaveInfo()
-			r.log.reselect()
+			if at, err = r.beginStream(); err != nil {
+				return
+			}
 			r.log.mu.Lock()
 			rd = r.log.attach(at.Offset)
 			r.log.mu.Unlock()
@@ -38,6 +43,10 @@ func (r *Repl) sendFiltered(p *peer) {
 			p.state, p.reader, p.fed, p.cutAt = peerSendBulk, rd, true, r.clock.Now()
 			joined = r.addLocked(p)
 		})
+		if err != nil {
+			p.conn.Write([]byte(noSnapshot))
+			return
+		}
 		if !joined || !p.sendRest(functions, at) {
 			if rd != nil {
 				r.log.detach(rd)

@@ -193,6 +193,7 @@ type Repl struct {
 	wg   sync.WaitGroup
 
 	role  sync.Mutex // held during Follow, Promote, SetTap
+	feed  sync.Mutex // held while the primary changes the data set, by its stream or a full sync
 	apply sync.Mutex // held while stream bytes are applied and appended
 
 	follower atomic.Pointer[follower] // nil: primary
@@ -363,6 +364,14 @@ func (r *Repl) HoldStream(on bool) {
 	if old := r.hold.Swap(gate); old != nil {
 		close(*old)
 	}
+}
+
+// Suspend runs fn while nothing from a primary changes the data set. Unlike in Cut, fn may take
+// long, take slot locks and make snapshots.
+func (r *Repl) Suspend(fn func() error) error {
+	r.feed.Lock()
+	defer r.feed.Unlock()
+	return fn()
 }
 
 // SaveInfo returns what a snapshot records about its place in the stream, or nil if it
@@ -539,6 +548,7 @@ func (r *Repl) promoteLocked() {
 	f.end()
 	r.follower.Store(nil)
 	r.safe.roleChanged()
+	r.acceptFailedSync()
 	r.named("", 0)
 	r.e.SetPrimary("", 0)
 	s := r.o.Settings()
@@ -561,6 +571,20 @@ func (r *Repl) promoteLocked() {
 	r.Refresh()
 	h := r.log.History()
 	r.slog.Info("Setting secondary replication ID to " + h.ID2 + ", valid up to offset: " + strconv.FormatInt(h.Second, 10) + ". New replication ID is " + h.ID)
+}
+
+// acceptFailedSync makes the empty data set that a failed full sync has left count as complete.
+// The node is about to take writes as a primary, and has to be able to save them.
+func (r *Repl) acceptFailedSync() {
+	if _, _, _, whole := r.log.place(); whole {
+		return
+	}
+	r.feed.Lock()
+	defer r.feed.Unlock()
+	if r.e.Store.Incomplete() {
+		r.slog.Warn("This replica is promoted after a failed full sync. Its empty data set will replace the files on disk.")
+		r.e.EndLoad(true)
+	}
 }
 
 // named reports the node that this one is to follow.

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -81,7 +82,10 @@ const (
 	busyRetry  = 20 * time.Millisecond
 )
 
-var errNoReplica = errors.New("repl: the last waiting replica is gone")
+var (
+	errNoReplica = errors.New("repl: the last waiting replica is gone")
+	errNoPlace   = errors.New("repl: this replica is not in sync with its primary")
+)
 
 // requestFull adds a replica to those that the next snapshot is for.
 func (r *Repl) requestFull(p *peer) {
@@ -179,9 +183,13 @@ func (r *Repl) dialect(imports []rdb.SlotImport) (valkey, all bool) {
 // makeSnapshot makes a snapshot and sends it. It returns ErrSnapshotRunning if that is
 // not possible now.
 func (r *Repl) makeSnapshot(s *Settings) error {
-	turn := r.e.Store.SnapshotTurn()
-	turn.Lock()
-	defer turn.Unlock()
+	aborted, abort := context.WithCancelCause(context.Background())
+	defer abort(nil)
+	release, err := r.e.Store.TakeTurn(r.ctx, store.ForTransfer, abort)
+	if err != nil {
+		return err
+	}
+	defer release()
 	t := &transfer{r: r, done: make(chan struct{}), free: make(chan *piece, chunkQueue)}
 	var mark [20]byte
 	rand.Read(mark[:])
@@ -191,10 +199,8 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 	var c *rdb.Collector
 	var at *rdb.ReplInfo
 	var states string
-	var err error
 	r.Cut(func(*rdb.ReplInfo) {
-		if f := r.follower.Load(); f != nil && f.linkState() != linkConnected {
-			err = errClosed // the data set may be incomplete
+		if at, err = r.beginStream(); err != nil {
 			return
 		}
 		var imports []rdb.SlotImport
@@ -209,10 +215,6 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 		if snap, err = r.e.Store.BeginSnapshot(c); err != nil {
 			return
 		}
-		r.log.begin(s.BacklogSize, r.o.Cluster)
-		r.updateLogOn()
-		at = r.SaveInfo()
-		r.log.reselect()
 		if r.o.Functions != nil {
 			c.Functions = r.o.Functions()
 		}
@@ -312,7 +314,11 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 			t.serve(p, rd, at)
 		})
 	}
+	unhook := context.AfterFunc(aborted, t.disconnect)
 	err = t.write(snap, c, at, states, s)
+	if !unhook() {
+		err = context.Cause(aborted)
+	}
 	t.err = err
 	close(t.done)
 	for _, p := range t.eof {
@@ -334,6 +340,33 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 	r.slog.Info(fmt.Sprintf("Diskless rdb transfer, done reading from pipe, %d replicas still up.", up))
 	r.slog.Info("Background RDB transfer terminated with success", "keys", c.Keys(), "bytes", t.size.Load(), "replicas", len(t.eof)+len(t.sized))
 	return nil
+}
+
+// beginStream makes sure that changes are logged from here on, and returns the place at which
+// a new replica's stream begins. Call it only within Cut. It fails on a replica that has lost
+// its link, or its place in the primary's history, since the request was accepted.
+func (r *Repl) beginStream() (*rdb.ReplInfo, error) {
+	if f := r.follower.Load(); f != nil && f.linkState() != linkConnected {
+		return nil, errNoPlace
+	}
+	if r.e.Store.Incomplete() {
+		return nil, store.ErrIncomplete
+	}
+	r.log.begin(r.o.Settings().BacklogSize, r.o.Cluster)
+	r.updateLogOn()
+	at := r.SaveInfo()
+	if at == nil {
+		return nil, errNoPlace
+	}
+	r.log.reselect()
+	return at, nil
+}
+
+// disconnect closes the replicas that the snapshot is for, which ends a walk that waits for them.
+func (t *transfer) disconnect() {
+	for _, p := range slices.Concat(t.eof, t.sized) {
+		p.close()
+	}
 }
 
 // heldLocked returns how many bytes of the present snapshot are encoded and not in a
@@ -371,6 +404,9 @@ func (t *transfer) release() {
 	}
 }
 
+// noSnapshot is the reply to a replica for which no snapshot can be made.
+const noSnapshot = "-ERR BGSAVE failed, replication can't continue\r\n"
+
 // refuseWaiting tells the waiting replicas that no snapshot can be made, and disconnects
 // them.
 func (r *Repl) refuseWaiting() {
@@ -379,7 +415,7 @@ func (r *Repl) refuseWaiting() {
 		waits := p.state == peerWaitStart
 		r.mu.Unlock()
 		if waits {
-			p.conn.Write([]byte("-ERR BGSAVE failed, replication can't continue\r\n"))
+			p.conn.Write([]byte(noSnapshot))
 			p.close()
 		}
 	}

@@ -1,0 +1,60 @@
+package engine
+
+import "errors"
+
+// ErrLoadRunning is returned by Reload while a data set is being loaded.
+var ErrLoadRunning = errors.New("engine: a data set is being loaded")
+
+const errMisconfLoad = "MISCONF The data set is only partly loaded because DEBUG RELOAD or DEBUG LOADAOF failed. " +
+	"Writes are refused and nothing is saved. Check the log, then load the data again or restart the server."
+
+// BeginLoad is called before the data set is replaced. Until EndLoad, clients get -LOADING and
+// no snapshot can begin. Not under slot locks.
+func (e *Engine) BeginLoad() {
+	e.Store.LockWorld()
+	defer e.Store.UnlockWorld()
+	e.SetGate(GateLoading, true)
+	e.Store.SetIncomplete(true)
+}
+
+// EndLoad lets clients in again. If the data set is not complete, snapshots stay impossible
+// until a later EndLoad says that it is. Not under slot locks.
+func (e *Engine) EndLoad(complete bool) {
+	e.Store.LockWorld()
+	defer e.Store.UnlockWorld()
+	e.Store.SetIncomplete(!complete)
+	if complete {
+		e.SetMisconf(MisconfLoad, "")
+	}
+	e.SetGate(GateLoading, false)
+}
+
+// Reload loads a file into a running server. Clients get -LOADING from before prepare, so a
+// file that prepare writes has every acknowledged write. If prepare succeeds, the data set is
+// emptied, if flush is set, and load runs. If load then fails, the file is the only complete
+// copy: writes are refused and nothing is saved until another load succeeds.
+func (e *Engine) Reload(prepare func() error, flush bool, load func() error) error {
+	e.Store.LockWorld()
+	running := e.Gate(GateLoading)
+	e.SetGate(GateLoading, true)
+	e.Store.UnlockWorld()
+	if running {
+		return ErrLoadRunning
+	}
+	complete := !e.Store.Incomplete()
+	defer func() { e.EndLoad(complete) }()
+	if err := prepare(); err != nil {
+		return err
+	}
+	e.BeginLoad()
+	if flush {
+		e.Store.LockWorld()
+		e.FlushLocked(-1, false)
+		e.Store.UnlockWorld()
+	}
+	err := load()
+	if complete = err == nil || complete && !flush; !complete {
+		e.SetMisconf(MisconfLoad, errMisconfLoad)
+	}
+	return err
+}

@@ -1,0 +1,98 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+// 40 MB: more than a primary and the kernel buffer for a node that does not read.
+const stuckKeys, stuckSize = 400, 100_000
+
+var stuckArgs = []string{"--save", "3600 1", "--rdbcompression", "no", "--repl-timeout", "600"}
+
+// waitInfo waits until a field of INFO has a value.
+func waitInfo(t *testing.T, n *proc.Node, field, value string) {
+	t.Helper()
+	proc.Wait(t, proc.Patience, field+" of "+n.String(), func() string { return want(n.Info("everything")[field], value) })
+}
+
+// waitSnapshot waits until the node has begun a snapshot.
+func waitSnapshot(t *testing.T, n *proc.Node) {
+	t.Helper()
+	proc.Wait(t, proc.Patience, "a snapshot", func() string {
+		return want(fmt.Sprint(n.InfoInt("persistence", "current_save_keys_processed") > 0), "true")
+	})
+}
+
+// stuckFullSync returns a node whose snapshot waits for a replica that reads nothing.
+func stuckFullSync(t *testing.T) *proc.Node {
+	n := proc.StartNode(t, proc.Skein(t), stuckArgs...)
+	n.Must("DEBUG", "POPULATE", stuckKeys, "key", stuckSize)
+	replica := n.Raw(2)
+	replica.Do("REPLCONF", "capa", "eof")
+	replica.Do("PSYNC", "?", "-1")
+	waitSnapshot(t, n)
+	return n
+}
+
+// stuckMigration returns a node whose snapshot waits for a migration target that is stopped.
+func stuckMigration(t *testing.T) *proc.Node {
+	c := proc.FormShards(t, []int{0, 0}, append([]string{"--cluster-node-timeout", "600000"}, stuckArgs...)...)
+	n, target := c.Nodes[0], c.Nodes[1]
+	slot := n.Text("CLUSTER", "KEYSLOT", "{b}")
+	n.Must("DEBUG", "POPULATE", stuckKeys, "{b}", stuckSize)
+	n.Must("CONFIG", "SET", "rdb-key-save-delay", 1_000_000)
+	n.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", target.Myself().ID)
+	waitSnapshot(t, n)
+	target.Freeze()
+	n.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
+	return n
+}
+
+// Nothing that a client or an operator waits for depends on the reader of another snapshot.
+func TestNothingWaitsForAStuckSnapshot(t *testing.T) {
+	restartsWith := func(t *testing.T, n *proc.Node, keys int) {
+		t.Helper()
+		n.Start()
+		if got := n.Text("DBSIZE"); got != fmt.Sprint(keys) {
+			t.Errorf("%s keys after a restart, want %d", got, keys)
+		}
+	}
+	for holder, stuck := range map[string]func(*testing.T) *proc.Node{"full sync": stuckFullSync, "slot migration": stuckMigration} {
+		for name, test := range map[string]func(*testing.T, *proc.Node){
+			"SIGTERM behind BGSAVE": func(t *testing.T, n *proc.Node) {
+				n.Must("BGSAVE")
+				n.Stop()
+				restartsWith(t, n, stuckKeys)
+			},
+			"SIGTERM before the first AOF base": func(t *testing.T, n *proc.Node) {
+				n.Must("CONFIG", "SET", "save", "", "appendonly", "yes")
+				n.Stop()
+				n.Args = append(n.Args, "--appendonly", "yes")
+				restartsWith(t, n, stuckKeys)
+			},
+			"FLUSHALL": func(t *testing.T, n *proc.Node) {
+				n.Must("FLUSHALL")
+				if got := saveInfo(n); !strings.HasPrefix(got, "changes 0, status ok") {
+					t.Errorf("after FLUSHALL: %s", got)
+				}
+			},
+			"SAVE, then DEBUG RELOAD": func(t *testing.T, n *proc.Node) {
+				if got := errorOf(n, "SAVE"); got != "ERR Background save already in progress" {
+					t.Errorf("SAVE: %q", got)
+				}
+				n.Must("DEBUG", "RELOAD")
+				n.Kill()
+				restartsWith(t, n, stuckKeys)
+			},
+		} {
+			t.Run(holder+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				test(t, stuck(t))
+			})
+		}
+	}
+}
