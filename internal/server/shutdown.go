@@ -44,9 +44,7 @@ func (s *Server) shutdown(how admin.Shutdown, failed func()) (again bool) {
 		// Whatever waits for this script would wait for ever. Nobody sees its half-done
 		// work: its keys are locked, and its effects enter the log only when it ends.
 		s.Log.Warn("A script that has not ended is cut off, with all it has written")
-		if err := s.aof.Flush(); err != nil {
-			s.Log.Warn("The append-only file is not durable", "err", err)
-		}
+		s.flushBesideScript()
 		s.stopListening() // who sees the connection end must not get another
 		s.Exit()
 	}
@@ -82,6 +80,25 @@ func (s *Server) shutdown(how admin.Shutdown, failed func()) (again bool) {
 		s.stop(exitOrder{})
 	}()
 	return false
+}
+
+// flushPatience is how long SHUTDOWN NOSAVE waits for the append-only file while a script is stuck.
+const flushPatience = 2 * time.Second
+
+// flushBesideScript syncs the append-only file if it can. A rewrite that waits for the stuck
+// script holds the file for ever; all acknowledged writes have reached the kernel even then.
+func (s *Server) flushBesideScript() {
+	flushed := make(chan error, 1)
+	go func() { flushed <- s.aof.Flush() }() // ends with the process at the latest
+	var err error
+	select {
+	case err = <-flushed:
+	case <-time.After(flushPatience):
+		err = errors.New("server: timed out waiting for fsync")
+	}
+	if err != nil {
+		s.Log.Warn("The append-only file is not durable", "err", err)
+	}
 }
 
 // restart carries out DEBUG RESTART, or DEBUG CRASH-AND-RECOVER if it is not orderly.

@@ -131,11 +131,10 @@ func TestAOFExchange(t *testing.T) {
 }
 
 // aofLedger is a client that appends numbers to a list of its own, in pipelines, and
-// knows what was acknowledged and when.
+// knows what was acknowledged.
 type aofLedger struct {
 	key         string
 	sent, acked int
-	times       []time.Time // of acknowledgements, by number
 }
 
 func (g *aofLedger) run(ctx context.Context, addr string, seed uint64) {
@@ -150,13 +149,11 @@ func (g *aofLedger) run(ctx context.Context, addr string, seed uint64) {
 		}
 		g.sent += n
 		replies, err := p.Exec(context.Background())
-		now := time.Now()
 		for _, r := range replies {
 			if r.Err() != nil {
 				return
 			}
 			g.acked++
-			g.times = append(g.times, now)
 		}
 		if err != nil {
 			return
@@ -164,8 +161,8 @@ func (g *aofLedger) run(ctx context.Context, addr string, seed uint64) {
 	}
 }
 
-// check wants the list to be numbers from 0, at least those acknowledged before.
-func (g *aofLedger) check(t *testing.T, n *proc.Node, before time.Time) {
+// check wants the list to be numbers from 0, at least those acknowledged.
+func (g *aofLedger) check(t *testing.T, n *proc.Node) {
 	t.Helper()
 	list := n.Client().LRange(context.Background(), g.key, 0, -1).Val()
 	for i, v := range list {
@@ -173,19 +170,13 @@ func (g *aofLedger) check(t *testing.T, n *proc.Node, before time.Time) {
 			t.Fatalf("%s: element %d is %s", g.key, i, v)
 		}
 	}
-	must := g.acked
-	for must > 0 && !g.times[must-1].Before(before) {
-		must--
+	if len(list) < g.acked || len(list) > g.sent {
+		t.Fatalf("%s: %d elements on disk, %d sent, %d acknowledged", g.key, len(list), g.sent, g.acked)
 	}
-	if len(list) < must || len(list) > g.sent {
-		t.Fatalf("%s: %d elements on disk, %d sent, %d acknowledged, %d of them early enough", g.key, len(list), g.sent, g.acked, must)
-	}
-	g.times = append(g.times[:min(g.acked, len(list))], make([]time.Time, max(0, len(list)-g.acked))...)
 	g.sent, g.acked = len(list), len(list)
 }
 
-// kill -9 at random under load, rewrites in between. With always nothing
-// acknowledged is lost; with everysec at most what was so in the last 2.5 seconds.
+// kill -9 at random under load, rewrites in between. Nothing that was acknowledged is lost.
 // A kill leaves what the kernel was given: what a sync is worth, the tests of the
 // package aof show on a disk that forgets. ROUNDS sets how often; `make aof-kill` does 200.
 func TestAOFKill(t *testing.T) {
@@ -196,7 +187,7 @@ func TestAOFKill(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for policy, slack := range map[string]time.Duration{"always": 0, "everysec": 2500 * time.Millisecond} {
+	for _, policy := range []string{"always", "everysec"} {
 		t.Run(policy, func(t *testing.T) {
 			n := proc.NewNode(t, proc.Skein(t), "--appendonly", "yes", "--appendfsync", policy, "--auto-aof-rewrite-min-size", "200kb")
 			rnd := rand.New(rand.NewPCG(testseed.Get(t), 1))
@@ -217,17 +208,12 @@ func TestAOFKill(t *testing.T) {
 					n.Do("BGREWRITEAOF")
 				}
 				time.Sleep(time.Duration(20+rnd.IntN(400)) * time.Millisecond) // the moment is what is random
-				killed := time.Now()
 				n.Kill()
 				cancel()
 				wg.Wait()
 				n.Start()
-				before := killed.Add(time.Hour)
-				if slack > 0 {
-					before = killed.Add(-slack)
-				}
 				for _, g := range ledgers {
-					g.check(t, n, before)
+					g.check(t, n)
 				}
 				if round%10 == 9 { // or loading takes over
 					for _, g := range ledgers {

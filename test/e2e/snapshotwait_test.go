@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -95,4 +96,25 @@ func TestNothingWaitsForAStuckSnapshot(t *testing.T) {
 			})
 		}
 	}
+}
+
+// SHUTDOWN NOSAVE ends a script that never returns, also when an AOF rewrite waits for that script.
+func TestShutdownBehindARewriteThatWaitsForAScript(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--appendonly", "yes", "--busy-reply-threshold", "10")
+	n.Must("SET", "kept", 1)
+	script := n.NewClient(0)
+	go script.Do(t.Context(), "EVAL", "redis.call('SET', KEYS[1], 1) while true do end", 1, "lost")
+	proc.Wait(t, proc.Patience, "a busy script", func() string {
+		return want(fmt.Sprint(strings.Contains(n.Log(), "Slow script detected")), "true")
+	})
+	n.Must("BGREWRITEAOF")
+	proc.Wait(t, proc.Patience, "the rewrite's new increment", func() string {
+		_, err := os.Stat(n.Path("appendonlydir/appendonly.aof.2.incr.aof"))
+		return want(fmt.Sprint(err), "<nil>")
+	})
+	n.Do("SHUTDOWN", "NOSAVE")
+	n.Exit()
+	n.Start()
+	wantKeys(t, n, "after a restart", "1")
 }

@@ -8,7 +8,7 @@
 //
 // Read fs.go, replace.go, lock_unix.go, keep_unix.go (a locked file that can be replaced on a
 // full disk), wait.go. An FS may be used by any goroutine, a
-// File by one at a time.
+// File by one at a time, except that Sync may run beside its other methods.
 package disk
 
 import (

@@ -19,6 +19,10 @@
 // that are waiting (group commit); the periodic goroutine; or a rewrite that switches to
 // the next increment.
 //
+// No reply is sent before its write has reached the file, so a killed process loses nothing
+// that it acknowledged. To keep clients from waiting for the periodic fsync, or for a
+// rewrite's cut, the role is lent to them during these (loan).
+//
 // # When the disk fails
 //
 // After a failed write the unwritten bytes stay in memory, clients' writes are refused
@@ -32,8 +36,9 @@
 //
 // One goroutine flushes and syncs periodically; one, the controller, rewrites, and
 // switches the log on and off. mu is a leaf, taken under the locks of slots and of the
-// log of effects. Nobody waits for the flusher's role under slot locks; its holder may
-// wait for them (a rewrite's cut does).
+// log of effects. The holder of the flusher's role may wait for slot locks, so nobody waits
+// for the role under them. The exception is a rewrite's cut, which reclaims a loan: clients
+// that have borrowed the role only write.
 package aof
 
 import (
@@ -119,9 +124,8 @@ type Options struct {
 	LoadFunction func(source []byte) error
 	// ClearFunctions removes all function libraries. May be nil.
 	ClearFunctions func()
-	// Pending is how many bytes may be kept in memory, in addition to one batch of each
-	// client. Beyond that clients wait for the disk; if the disk fails, the log is given
-	// up and a new one begun. 0: 64 MB.
+	// Pending is how many bytes may be kept in memory while the disk fails. Beyond that
+	// the log is given up and a new one begun. 0: 64 MB.
 	Pending int
 }
 
@@ -152,14 +156,14 @@ type AOF struct {
 	appended atomic.Int64 // under mu
 	written  atomic.Int64 // by the flusher
 	synced   atomic.Int64 // does not change in mode waiting
-	syncFrom atomic.Int64 // nanoseconds since start: the flusher has been busy with something slow since then; 0: it is not
-	start    time.Time
+	syncing  atomic.Bool  // an fsync of the increment is running
 
 	mu        sync.Mutex
 	free      sync.Cond // signals that the flusher's role is free
 	flushing  bool
-	collect   bool // Append keeps what it gets
-	overflow  bool // it no longer can: there is too much
+	loan      *loan // nil: the role is not lent
+	collect   bool  // Append keeps what it gets
+	overflow  bool  // it no longer can: there is too much
 	buf       []byte
 	bufOff    int64 // replication offset after buf
 	outLen    int   // len(out), for those who may not read out
@@ -204,7 +208,7 @@ type sizes struct {
 
 // New returns a log that is switched off. Start starts its goroutines.
 func New(o Options) *AOF {
-	a := &AOF{o: o, start: time.Now(), db: -1, age: age{dump: 1, now: 1}, manifest: &Manifest{}, kickFlush: make(chan struct{}, 1), kickCtl: make(chan struct{}, 1)}
+	a := &AOF{o: o, db: -1, age: age{dump: 1, now: 1}, manifest: &Manifest{}, kickFlush: make(chan struct{}, 1), kickCtl: make(chan struct{}, 1)}
 	a.free.L = &a.mu
 	if a.o.Pending == 0 {
 		a.o.Pending = defaultPending
@@ -249,9 +253,6 @@ func (a *AOF) setMode(m mode) {
 	a.ctl.gen++
 	a.free.Broadcast()
 }
-
-// nanos returns the time since the start, which is never 0.
-func (a *AOF) nanos() int64 { return int64(time.Since(a.start)) + 1 }
 
 // Enabled reports whether there is a log, or the first base of one is being written.
 func (a *AOF) Enabled() bool { return !a.is(off) }

@@ -88,7 +88,7 @@ func (a *AOF) Info() string {
 		line("aof_base_size", a.sizes.atBase)
 		line("aof_pending_rewrite", 0)
 		line("aof_buffer_length", len(a.buf)+a.outLen)
-		line("aof_pending_bio_fsync", flag(a.syncFrom.Load() != 0))
+		line("aof_pending_bio_fsync", flag(a.syncing.Load()))
 		line("aof_delayed_fsync", a.sizes.delayed)
 	}
 	return b.String()

@@ -16,8 +16,8 @@ import (
 // defaultPending is used if Options.Pending is 0.
 const defaultPending = 64 << 20
 
-// slowSync is how long an fsync may take before even clients wait for it that usually do
-// not.
+// slowSync is how long clients may write beside an fsync. After that they wait for it, which
+// limits what a crash of the machine can lose.
 const slowSync = 2 * time.Second // persistence, 13.6
 
 // Buffers of up to keepBuffer are kept for reuse. Those of up to busyBuffer are while they are a quarter full
@@ -83,7 +83,7 @@ func (a *AOF) reached(target int64, strict bool) bool {
 
 // EndTurn waits before a client's replies are sent (engine.Engine.EndTurn) until
 // everything logged so far is written and, with appendfsync always, synced. With other
-// settings it waits for a slow fsync only if that takes too long or too much is pending.
+// settings it waits for a running fsync only once that has taken slowSync.
 func (a *AOF) EndTurn(_ *engine.Session, wrote bool) (ok bool) {
 	target := a.appended.Load()
 	if a.is(off) || a.synced.Load() >= target {
@@ -110,7 +110,7 @@ func (a *AOF) Applied() {
 }
 
 func (a *AOF) wait(target int64, strict, wrote bool) (ok bool) {
-	synced := false
+	synced, delayed := false, false
 	a.mu.Lock()
 	for !a.is(off) && !a.reached(target, strict) {
 		if a.err != nil {
@@ -119,7 +119,15 @@ func (a *AOF) wait(target int64, strict, wrote bool) (ok bool) {
 			return ok
 		}
 		switch {
-		case !a.flushing:
+		case a.flushing || a.loan != nil && (strict || a.loan.recalled):
+			a.free.Wait()
+		case a.loan != nil && time.Since(a.loan.since) > slowSync:
+			if !delayed {
+				delayed = true
+				a.sizes.delayed++
+			}
+			a.free.Wait()
+		default:
 			a.flushing = true
 			a.mu.Unlock()
 			a.flush(strict)
@@ -127,11 +135,6 @@ func (a *AOF) wait(target int64, strict, wrote bool) (ok bool) {
 			a.mu.Lock()
 			a.flushing = false
 			a.free.Broadcast()
-		case strict || a.mustWait():
-			a.free.Wait()
-		default:
-			a.mu.Unlock()
-			return true
 		}
 	}
 	a.mu.Unlock()
@@ -141,37 +144,49 @@ func (a *AOF) wait(target int64, strict, wrote bool) (ok bool) {
 	return true
 }
 
-// mustWait reports whether a client that does not wait for fsync must wait for the
-// flusher. The caller holds mu.
-func (a *AOF) mustWait() bool {
-	from := a.syncFrom.Load()
-	switch {
-	case from == 0: // it is writing, which is quick
-		return true
-	case a.nanos()-from > int64(slowSync):
-		a.sizes.delayed++
-		return true
-	}
-	return len(a.buf)+a.outLen > a.o.Pending
-}
-
-// acquire takes the flusher's role for work that may take long.
+// acquire takes the flusher's role.
 func (a *AOF) acquire() {
 	a.mu.Lock()
-	for a.flushing {
+	for a.flushing || a.loan != nil {
 		a.free.Wait()
 	}
 	a.flushing = true
-	a.syncFrom.Store(a.nanos())
 	a.mu.Unlock()
 }
 
 func (a *AOF) release() {
 	a.mu.Lock()
-	a.syncFrom.Store(0)
 	a.flushing = false
 	a.free.Broadcast()
 	a.mu.Unlock()
+}
+
+// loan describes a time in which the holder of the flusher's role waits for something slow.
+// Clients that need only a write, and no fsync, may take the role meanwhile. Nobody else may.
+type loan struct {
+	since    time.Time
+	recalled bool // the lender waits to get the role back
+}
+
+// lend begins a loan. The caller holds the flusher's role, and must not use it until reclaim.
+func (a *AOF) lend() {
+	a.mu.Lock()
+	a.loan, a.flushing = &loan{since: time.Now()}, false
+	a.free.Broadcast()
+	a.mu.Unlock()
+}
+
+// reclaim ends the loan, if there is one. It waits for one write at most.
+func (a *AOF) reclaim() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.loan == nil {
+		return
+	}
+	for a.loan.recalled = true; a.flushing; {
+		a.free.Wait()
+	}
+	a.loan, a.flushing = nil, true
 }
 
 func (a *AOF) tellSynced() {
@@ -207,6 +222,15 @@ func (a *AOF) flush(sync bool) error {
 	return nil
 }
 
+// flushShared is flush with sync, but lends the role to clients during the fsync. What they
+// write meanwhile is not synced when it returns.
+func (a *AOF) flushShared() error {
+	if err := a.flush(false); err != nil || a.f == nil || a.syncedSize == a.size {
+		return err
+	}
+	return a.syncFile(true)
+}
+
 // take moves appended bytes from buf to out.
 func (a *AOF) take() {
 	a.mu.Lock()
@@ -224,7 +248,7 @@ func (a *AOF) writeOut(sync bool) error {
 		return err
 	}
 	if sync && a.syncedSize < a.size {
-		return a.syncFile()
+		return a.syncFile(false)
 	}
 	return nil
 }
@@ -264,18 +288,18 @@ func (a *AOF) setOut(p []byte) {
 	a.mu.Unlock()
 }
 
-// syncFile makes the written bytes durable.
-func (a *AOF) syncFile() error {
-	upTo, off, size := a.written.Load(), a.writtenOff, a.size
-	slow := a.syncFrom.CompareAndSwap(0, a.nanos())
-	if slow { // those who wait only for the write can go on
-		a.mu.Lock()
-		a.free.Broadcast()
-		a.mu.Unlock()
+// syncFile makes the written bytes durable. If shared is set, clients may write more meanwhile.
+func (a *AOF) syncFile(shared bool) error {
+	f, upTo, off, size := a.f, a.written.Load(), a.writtenOff, a.size
+	if shared {
+		a.lend()
 	}
-	err := a.f.Sync()
-	if slow {
-		a.syncFrom.Store(0)
+	a.syncing.Store(true)
+	err := f.Sync()
+	a.syncing.Store(false)
+	a.reclaim()
+	if a.f != f { // a client has given the log up
+		return errStale
 	}
 	if err != nil {
 		return a.beginAnew(fmt.Errorf("aof: fsync: %w", err))
@@ -423,7 +447,7 @@ func (a *AOF) tick() {
 	unsynced := a.appended.Load() > a.synced.Load()
 	policy := Fsync(a.fsync.Load())
 	a.mu.Lock()
-	if a.flushing || a.err == nil && !unwritten && (!unsynced || policy == Never) {
+	if a.flushing || a.loan != nil || a.err == nil && !unwritten && (!unsynced || policy == Never) {
 		a.mu.Unlock()
 		return
 	}
@@ -431,8 +455,10 @@ func (a *AOF) tick() {
 	a.mu.Unlock()
 	due := policy == Always || policy == EverySec && time.Since(a.lastSync) >= syncPeriod
 	before := a.synced.Load()
-	if err := a.flush(false); err == nil && due && !a.spared() {
-		a.flush(true)
+	if due && !a.spared() {
+		a.flushShared()
+	} else {
+		a.flush(false)
 	}
 	a.release()
 	if a.synced.Load() != before {

@@ -323,7 +323,7 @@ func (r *rewriting) writeBase(file *disk.Replacement) error {
 }
 
 // beforeCut prepares the increment and takes the flusher's role, so that little is left
-// to be written at the cut.
+// to be written at the cut. It lends the role, since the cut may wait for a long command.
 func (r *rewriting) beforeCut() (err error) {
 	a := r.a
 	if r.mode == off {
@@ -331,7 +331,9 @@ func (r *rewriting) beforeCut() (err error) {
 	}
 	a.acquire()
 	defer func() {
-		if r.held = err == nil; err != nil {
+		if r.held = err == nil; r.held {
+			a.lend()
+		} else {
 			a.release()
 		}
 	}()
@@ -343,7 +345,7 @@ func (r *rewriting) beforeCut() (err error) {
 		r.f, err = a.openIncr(tempIncr(a.o.Name), true)
 		return err
 	}
-	if err := a.flush(true); err != nil {
+	if err := a.flushShared(); err != nil {
 		return err
 	}
 	_, seq := a.manifest.nextSeq()
@@ -355,6 +357,9 @@ func (r *rewriting) beforeCut() (err error) {
 // atCut marks the instant: what is appended later belongs to the new increment.
 func (r *rewriting) atCut() {
 	a := r.a
+	if r.held {
+		a.reclaim()
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r.at = a.age.cut()
@@ -391,6 +396,7 @@ func (r *rewriting) afterCut() error {
 			r.f.Close()
 		}
 		if r.held {
+			a.reclaim() // if atCut was not called
 			a.release()
 		}
 		return errStale
@@ -439,6 +445,11 @@ func (r *rewriting) finish(base FileInfo) error {
 	}
 	a.acquire()
 	defer a.release()
+	if r.mode == waiting && !r.stale() {
+		if err := a.flushShared(); err != nil { // leaves little for the fsync that clients wait for
+			return err
+		}
+	}
 	if r.stale() {
 		return errStale
 	}
