@@ -200,6 +200,7 @@ func (s *Server) load() (bus.Loaded, error) {
 	var at *rdb.ReplInfo
 	var gone repl.Deletions
 	var err error
+	s.aof.SeparateFromDump()
 	if s.Config.AppendOnly.Get() {
 		err = s.aof.Open()
 	} else {

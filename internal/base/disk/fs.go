@@ -33,8 +33,6 @@ type FS interface {
 	// errors.ErrUnsupported where that is impossible.
 	Exchange(a, b string) error
 	Remove(path string) error
-	// Link gives a file a second name, as durably as Rename.
-	Link(from, to string) error
 	// MkdirAll creates a directory and its missing parents. MakeDir also makes them
 	// durable.
 	MkdirAll(path string, perm fs.FileMode) error
@@ -74,8 +72,6 @@ func (OS) OpenFile(path string, flag int, perm fs.FileMode) (File, error) {
 	}
 	return osFile{f}, nil
 }
-
-func (OS) Link(from, to string) error { return os.Link(from, to) }
 
 func (OS) Remove(path string) error {
 	expectLong()

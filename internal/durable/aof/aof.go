@@ -309,6 +309,9 @@ func (a *AOF) switchOn() (begun bool, err error) {
 		return false, err
 	}
 	a.beginWithDump()
+	if !a.is(off) { // switched on by another caller during the copy
+		return false, nil
+	}
 	a.setMode(waiting)
 	a.promised.Store(false)
 	a.diskOff = 0

@@ -108,7 +108,7 @@ func (a *AOF) Open() error {
 	return nil
 }
 
-// adopt makes the file that the data set was saved to the base of a log that has none,
+// adopt copies the file that the data set was saved to as the base of a log that has none,
 // and reports whether there is such a file. Otherwise a server whose appendonly was just
 // set to yes would begin without data. The file stays in place. The manifest that adopt
 // returns is not on disk yet.
@@ -127,26 +127,11 @@ func (a *AOF) adopt(old *Manifest) (m *Manifest, found bool, err error) {
 	}
 	seq, _ := old.nextSeq()
 	base := FileInfo{Name: baseName(a.o.Name, seq, true), Seq: seq, Type: Base}
-	a.o.FS.Remove(a.at(base.Name)) // left by an interrupted attempt
-	if a.o.FS.Link(from, a.at(base.Name)) != nil {
-		if err = a.copyBase(from, base.Name); err != nil {
-			return nil, false, fmt.Errorf("aof: begin a log with %s: %w", from, err)
-		}
+	if err := a.copyBase(from, a.at(base.Name)); err != nil {
+		return nil, false, fmt.Errorf("aof: begin a log with %s: %w", from, err)
 	}
 	a.o.Log.Info("There is no append-only file yet: beginning one with the data of " + from)
 	return old.rebased(base, 0), true, nil
-}
-
-func (a *AOF) copyBase(from, name string) error {
-	f, err := disk.Open(a.o.FS, from)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return disk.AtomicReplace(a.o.FS, a.at(name), func(w io.Writer) error {
-		_, err := io.Copy(w, f)
-		return err
-	}, true)
 }
 
 // begin makes an empty base. The manifest that it returns is not on disk yet.
@@ -569,7 +554,7 @@ func (a *AOF) completeManifest() (*Manifest, error) {
 	// No rewrite begins while the gate is closed. One that is already running decides
 	// which directory the log is in.
 	a.mu.Lock()
-	running := a.ctl.running
+	running := a.ctl.running || a.ctl.copying
 	a.mu.Unlock()
 	if running {
 		return nil, errors.New("aof: the log is being rewritten")

@@ -248,49 +248,41 @@ func TestUpgradeBesideEmptyManifest(t *testing.T) {
 // A server with a saved data set and no log yet begins one with that data, wherever
 // that is interrupted; the file stays.
 func TestFirstLogBeginsWithTheDump(t *testing.T) {
-	for _, links := range []bool{true, false} {
-		for at, finished := 1, false; !finished; at++ {
-			f := labtest.NewDisk()
-			n := labtest.New(t, f, 16<<20)
-			n.Serve()
-			n.Fill(50)
-			want := n.Data()
-			if err := n.Saver.Save(); err != nil {
-				t.Fatal(err)
-			}
-			dump, err := disk.ReadFile(f, n.Saver.Path())
-			if err != nil {
-				t.Fatal(err)
-			}
-			n.Close()
-			f.Fail(func(op, _ string) error {
-				if op == "link" && !links {
-					return errors.ErrUnsupported
-				}
-				return nil
-			})
-			f.StopAt(at)
-			l := newLab(t, f, "data", nil)
-			finished = l.aof.Open() == nil
-			f.StopAt(1)
-			l.aof.Start()
-			l.stop()
-			f.Crash(rand.New(rand.NewPCG(uint64(at), 4)))
-			l = newLab(t, f, "data", nil).open()
-			if got := l.Data(); got != want {
-				t.Fatalf("links %v, stopped at %d: another data set", links, at)
-			}
-			l.Client().Do("SET after 1")
-			path := l.Saver.Path()
-			l.stop()
-			l = newLab(t, f, "data", nil).open()
-			if got := l.Client().Do("GET after"); got != "$1\r\n1" {
-				t.Fatalf("links %v, stopped at %d: the next write is lost: %q", links, at, got)
-			}
-			l.stop()
-			if got, err := disk.ReadFile(f, path); err != nil || !bytes.Equal(got, dump) {
-				t.Fatalf("links %v, stopped at %d: the file was changed: %v", links, at, err)
-			}
+	for at, finished := 1, false; !finished; at++ {
+		f := labtest.NewDisk()
+		n := labtest.New(t, f, 16<<20)
+		n.Serve()
+		n.Fill(50)
+		want := n.Data()
+		if err := n.Saver.Save(); err != nil {
+			t.Fatal(err)
+		}
+		dump, err := disk.ReadFile(f, n.Saver.Path())
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.Close()
+		f.StopAt(at)
+		l := newLab(t, f, "data", nil)
+		finished = l.aof.Open() == nil
+		f.StopAt(1)
+		l.aof.Start()
+		l.stop()
+		f.Crash(rand.New(rand.NewPCG(uint64(at), 4)))
+		l = newLab(t, f, "data", nil).open()
+		if got := l.Data(); got != want {
+			t.Fatalf("stopped at %d: another data set", at)
+		}
+		l.Client().Do("SET after 1")
+		path := l.Saver.Path()
+		l.stop()
+		l = newLab(t, f, "data", nil).open()
+		if got := l.Client().Do("GET after"); got != "$1\r\n1" {
+			t.Fatalf("stopped at %d: the next write is lost: %q", at, got)
+		}
+		l.stop()
+		if got, err := disk.ReadFile(f, path); err != nil || !bytes.Equal(got, dump) {
+			t.Fatalf("stopped at %d: the file was changed: %v", at, err)
 		}
 	}
 }

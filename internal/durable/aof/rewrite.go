@@ -39,6 +39,7 @@ type control struct {
 	shutting  bool // the file is being finished
 	running   bool // a rewrite is running
 	first     bool // ... and begins the log
+	copying   bool // beginWithDump is changing the files
 	cancel    func()
 	began     time.Time
 	next      time.Time // no rewrite before this time
@@ -81,8 +82,8 @@ func (a *AOF) controlOnce() bool {
 		a.shut()
 		a.mu.Lock()
 		c.shutting = false
-		a.keepNewest()
 		a.free.Broadcast()
+		a.keepNewest()
 		gone := a.is(off)
 		a.mu.Unlock()
 		if gone {
@@ -91,7 +92,7 @@ func (a *AOF) controlOnce() bool {
 		a.holdReplies()
 		return true
 	}
-	if a.o.Engine.Gate(engine.GateLoading) || a.o.Engine.Store.Incomplete() || !(c.due() || c.scheduled && !saving) {
+	if c.copying || a.o.Engine.Gate(engine.GateLoading) || a.o.Engine.Store.Incomplete() || !(c.due() || c.scheduled && !saving) {
 		a.mu.Unlock()
 		return false
 	}
@@ -114,7 +115,6 @@ func (a *AOF) rewriteDone(r *rewriting, err error) {
 	a.mu.Lock()
 	c := &a.ctl
 	c.running, c.first, c.cancel = false, false, nil
-	a.keepNewest()
 	c.lastTook = time.Since(c.began)
 	c.rewrites++
 	cancelled := errors.Is(err, context.Canceled) || errors.Is(err, errStale)
@@ -131,6 +131,7 @@ func (a *AOF) rewriteDone(r *rewriting, err error) {
 		c.next = time.Now().Add(a.pauseAfter(c.failures))
 	}
 	c.wanted = c.wanted || again
+	a.keepNewest()
 	a.free.Broadcast()
 	a.mu.Unlock()
 	switch {

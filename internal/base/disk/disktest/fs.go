@@ -75,7 +75,7 @@ func New() *FS {
 }
 
 // Ops returns how many changing operations (opening to write, write, truncate,
-// sync, rename, exchange, link, remove, directory sync) have been made.
+// sync, rename, exchange, remove, directory sync) have been made.
 func (f *FS) Ops() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -98,7 +98,7 @@ func (f *FS) FailAt(n int, err error) {
 }
 
 // Fail makes each changing operation for which f returns an error fail with it; nil
-// ends that. Operations are open, write, truncate, sync, rename, exchange, link, remove, syncdir.
+// ends that. Operations are open, write, truncate, sync, rename, exchange, remove, syncdir.
 func (f *FS) Fail(fail func(op, path string) error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -299,23 +299,6 @@ func (f *FS) Exchange(a, b string) error {
 	}
 	f.change(a, nb)
 	f.change(b, na)
-	return nil
-}
-
-func (f *FS) Link(from, to string) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	from, to = filepath.Clean(from), filepath.Clean(to)
-	if err := f.step("link", from); err != nil {
-		return err
-	}
-	switch {
-	case f.names[from] == nil:
-		return &fs.PathError{Op: "link", Path: from, Err: fs.ErrNotExist}
-	case f.names[to] != nil:
-		return &fs.PathError{Op: "link", Path: to, Err: fs.ErrExist}
-	}
-	f.change(to, f.names[from])
 	return nil
 }
 
