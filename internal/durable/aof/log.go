@@ -381,7 +381,8 @@ func (a *AOF) closeFile() {
 	a.setOut(nil)
 }
 
-// openIncr opens an increment for appending.
+// openIncr opens an increment for appending. A fresh one is empty, and its name is durable: a
+// manifest that outlived a file it names would stop the next start.
 func (a *AOF) openIncr(name string, fresh bool) (disk.File, error) {
 	flag := os.O_WRONLY | os.O_CREATE | os.O_APPEND
 	if fresh {
@@ -390,6 +391,12 @@ func (a *AOF) openIncr(name string, fresh bool) (disk.File, error) {
 	f, err := a.o.FS.OpenFile(a.at(name), flag, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("aof: %w", err)
+	}
+	if fresh {
+		if err := a.o.FS.SyncDir(a.dir); err != nil {
+			f.Close()
+			return nil, fmt.Errorf("aof: %w", err)
+		}
 	}
 	return f, nil
 }

@@ -468,6 +468,9 @@ func (r *rewriting) finish(base FileInfo) error {
 		if err := a.o.FS.Rename(a.at(tempIncr(a.o.Name)), a.at(r.incr.Name)); err != nil {
 			return fmt.Errorf("aof: %w", err)
 		}
+		if err := a.o.FS.SyncDir(a.dir); err != nil { // before the manifest names it
+			return fmt.Errorf("aof: %w", err)
+		}
 		m = m.withIncr(r.incr)
 	}
 	if err := a.writeManifest(m); err != nil {
