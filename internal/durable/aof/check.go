@@ -102,7 +102,7 @@ func (c *checker) check(path string) error {
 		} else if i == 0 || files[i-1].Type == Base {
 			c.say("Start to check INCR files.")
 		}
-		if err := c.file(filepath.Join(dir, info.Name), info.Name, i == len(files)-1, asRDB); err != nil {
+		if err := c.file(filepath.Join(dir, info.Name), info.Name, allEmpty(c.fs, dir, files[i+1:]), asRDB); err != nil {
 			return err
 		}
 		c.say("%s AOF %s is valid", kind, info.Name)

@@ -236,12 +236,7 @@ func (a *AOF) load(m *Manifest) (done func(), err error) {
 	l := &loader{a: a, settings: a.o.Settings(), progress: progress.At, delay: rdb.Delay{PerKey: a.o.KeyDelay}}
 	done = func() { progress.Done(l.rdb) }
 	for i, f := range files {
-		l.last = true
-		for _, later := range files[i+1:] {
-			if n, err := a.o.FS.Stat(a.at(later.Name)); err != nil || n > 0 {
-				l.last = false
-			}
-		}
+		l.last = allEmpty(a.o.FS, a.dir, files[i+1:])
 		start := time.Now()
 		if err := l.file(f); err != nil {
 			return done, err
@@ -250,6 +245,23 @@ func (a *AOF) load(m *Manifest) (done func(), err error) {
 	}
 	a.o.Log.Info(fmt.Sprintf("DB loaded from append only file: %.3f seconds", time.Since(began).Seconds()))
 	return done, nil
+}
+
+// allEmpty reports whether the files exist in dir and have no content.
+func allEmpty(fsys disk.FS, dir string, files []FileInfo) bool {
+	return !slices.ContainsFunc(files, func(f FileInfo) bool {
+		n, err := fsys.Stat(filepath.Join(dir, f.Name))
+		return err != nil || n > 0
+	})
+}
+
+// damaged adds to the error for a damaged file what the operator can do about it. fixable says
+// that the damage is in the commands of the last file.
+func (a *AOF) damaged(err error, fixable bool) error {
+	if !fixable {
+		return fmt.Errorf("%w. Restore %s from a backup: skein check-aof --fix can only cut commands off the last file", err, a.dir)
+	}
+	return fmt.Errorf("%w. Make a copy of %s, then drop everything from the damage on with: skein check-aof --fix %s", err, a.dir, a.at(manifestName(a.o.Name)))
 }
 
 // loader reads the files of a log one after another.
@@ -280,7 +292,7 @@ func (l *loader) file(info FileInfo) error {
 	}
 	c := &commands{l: l, f: f, info: info}
 	if size == 0 && info.Type == Base && strings.HasSuffix(info.Name, ".rdb") {
-		return &FormatError{info.Name, 0, "the base is empty, and an RDB file never is: its data is gone"}
+		return a.damaged(&FormatError{info.Name, 0, "the base is empty, and an RDB file never is: its data is gone"}, false)
 	}
 	if info.Type == Base && isRDB(f) {
 		r := rdb.NewReader(f)
@@ -313,7 +325,11 @@ func (l *loader) base(r *rdb.Reader, name string) error {
 		Between: func(st *rdb.LoadStats) error { return l.progress(l.done+st.Bytes, st) },
 	})
 	if err != nil {
-		return fmt.Errorf("aof: %s: %w", name, err)
+		err = fmt.Errorf("aof: %s: %w", name, err)
+		if errors.Is(err, rdb.ErrCorrupt) && !errors.Is(err, rdb.ErrType) || errors.Is(err, rdb.ErrChecksum) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return l.a.damaged(err, false)
+		}
+		return err
 	}
 	l.rdb = &st
 	st.Report(l.a.o.Log.Warn)
@@ -473,7 +489,7 @@ func clip(b []byte) []byte { return b[:min(len(b), 128)] }
 // malformed is called when there is no record at offset at. Zeros up to the end of the
 // last file are blocks that a crash left unwritten.
 func (c *commands) malformed(bad *badRecord, at int64) error {
-	fault := &FormatError{c.info.Name, c.off + int64(bad.at), "Bad file format reading the append only file: " + bad.reason}
+	fault := c.l.a.damaged(&FormatError{c.info.Name, c.off + int64(bad.at), "Bad file format reading the append only file: " + bad.reason}, c.l.last)
 	if bad.at >= len(c.buf) || c.buf[bad.at] != 0 {
 		return fault
 	}
@@ -505,7 +521,7 @@ func (c *commands) truncated(where string) error {
 		if !c.l.last {
 			hint = "it is not the last file of the log"
 		}
-		return &FormatError{c.info.Name, c.valid, "Unexpected end of file reading the append only file: it ends " + where + ", and " + hint + "; skein check-aof --fix cuts it"}
+		return a.damaged(&FormatError{c.info.Name, c.valid, "Unexpected end of file reading the append only file: it ends " + where + ", and " + hint}, c.l.last)
 	}
 	a.o.Log.Warn("!!! Warning: short read while loading the AOF file "+c.info.Name+"!!!", "ends", where)
 	err := c.f.Truncate(c.valid)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -494,5 +495,38 @@ func TestLogHasOneServer(t *testing.T) {
 	}
 	if got := second.Client().Do("GET a"); got != "$1\r\n1" {
 		t.Errorf("GET a: %q", got)
+	}
+}
+
+// The error for a damaged log says what to do, and a repair that it recommends works.
+func TestDamageComesWithAdvice(t *testing.T) {
+	const fix, restore = "skein check-aof --fix ", "Restore data/appendonlydir from a backup"
+	good, bad := cmds("SET a 1"), append(cmds("SET a 1"), "garbage"...)
+	for _, tt := range []struct {
+		name                string
+		base, first, second []byte
+		want                string
+	}{
+		{"last increment", nil, good, bad, fix},
+		{"increment before an empty one", nil, bad, nil, fix},
+		{"earlier increment", nil, bad, good, restore},
+		{"base cut short", []byte("REDIS0010\xfe"), good, good, restore},
+		{"checksum of the base", []byte("REDIS0010\xff12345678"), good, good, restore},
+	} {
+		f := labtest.NewDisk()
+		put(t, f, "appendonly.aof.manifest", []byte("file base seq 1 type b\nfile first seq 1 type i\nfile second seq 2 type i\n"))
+		for name, content := range map[string][]byte{"base": tt.base, "first": tt.first, "second": tt.second} {
+			put(t, f, name, content)
+		}
+		err := newLab(t, f, "data", nil).aof.Open()
+		_, manifest, found := strings.Cut(fmt.Sprint(err), tt.want)
+		if !found {
+			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)
+		} else if tt.want == fix {
+			aof.CheckMain([]string{"--fix", manifest}, strings.NewReader("y\n"), io.Discard, f)
+			if got := newLab(t, f, "data", nil).open().Client().Do("EXISTS a"); got != ":1" {
+				t.Errorf("%s: EXISTS a after the repair: %q", tt.name, got)
+			}
+		}
 	}
 }
