@@ -156,3 +156,23 @@ func TestAOFLoadsWithoutEviction(t *testing.T) {
 		t.Errorf("the data differs after a restart; %d keys were evicted", evicted)
 	}
 }
+
+// SAVE and BGSAVE do not fail because of the automatic save that follows a full sync.
+func TestSaveRightAfterFullSync(t *testing.T) {
+	for _, command := range []string{"SAVE", "BGSAVE"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			p, r := syncPair(t, "--save", "3600 1", "--rdb-key-save-delay", "60000000")
+			r.Must("REPLICAOF", "127.0.0.1", p.Port)
+			waitSnapshot(t, r)
+			reply := make(chan string, 1)
+			go func() { reply <- errorOf(r, command) }()
+			waitInfo(t, r, "rdb_saves", "2")
+			r.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
+			if err := <-reply; err != "" {
+				t.Error(err)
+			}
+			waitInfo(t, r, "rdb_changes_since_last_save", "0")
+		})
+	}
+}

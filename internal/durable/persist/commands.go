@@ -67,7 +67,11 @@ func (s *Saver) bgsaveRun(c *command.Ctx) {
 	var fixed <-chan struct{}
 	err := errRewriting
 	if !s.busy() {
-		fixed, err = s.background()
+		how := ifIdle
+		if c.MayBlock {
+			how = supersede
+		}
+		fixed, err = s.background(how)
 	}
 	switch {
 	case err == nil:

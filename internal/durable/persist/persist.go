@@ -55,6 +55,7 @@ type Saver struct {
 	mu        sync.Mutex
 	idle      sync.Cond     // signals the end of a save
 	running   bool          // a save is being written
+	claim     claim         // of the running one
 	cancel    func()        // of the running one
 	scheduled bool          // by BGSAVE SCHEDULE, or because a save was requested while another ran
 	began     time.Time     // of the running one
@@ -119,9 +120,13 @@ func (s *Saver) Tick() {
 			}
 		}
 	}
+	how := ifIdle
+	if replaced > s.savedReplacements {
+		how = catchUp
+	}
 	s.mu.Unlock()
 	if due {
-		s.background()
+		s.background(how)
 	}
 }
 

@@ -24,11 +24,24 @@ func formatChanges(changes, seconds int64) string {
 	return fmt.Sprintf("%d changes in %d seconds. Saving...", changes, seconds)
 }
 
-// begin reserves the right to save. If a save is running it waits for its end, or fails.
-func (s *Saver) begin(wait bool) (context.Context, error) {
+// claim says how a save deals with another one that is running.
+type claim int
+
+const (
+	ifIdle     claim = iota // it fails
+	catchUp                 // it fails. This is the automatic save after a full sync or FLUSHALL
+	supersede               // it cancels one that began with catchUp, and fails for others
+	waitForEnd              // likewise, but it waits for others
+)
+
+// begin reserves the right to save. With supersede and waitForEnd, not under slot locks.
+func (s *Saver) begin(how claim) (context.Context, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for wait && s.running {
+	for s.running && (how == waitForEnd || how == supersede && s.claim == catchUp) {
+		if s.claim == catchUp {
+			s.cancel()
+		}
 		s.idle.Wait()
 	}
 	switch {
@@ -38,7 +51,7 @@ func (s *Saver) begin(wait bool) (context.Context, error) {
 		return nil, store.ErrIncomplete
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	s.running, s.cancel, s.scheduled = true, cancel, false
+	s.running, s.claim, s.cancel, s.scheduled = true, how, cancel, false
 	s.began = s.opt.Now()
 	s.tries++
 	return ctx, nil
@@ -49,6 +62,7 @@ func (s *Saver) begin(wait bool) (context.Context, error) {
 func (s *Saver) end(err error, background bool) {
 	s.mu.Lock()
 	s.cancel()
+	superseded := s.claim == catchUp && errors.Is(err, context.Canceled)
 	if background {
 		s.lastTook = s.opt.Now().Sub(s.began)
 		s.lastTry = s.began
@@ -76,6 +90,8 @@ func (s *Saver) end(err error, background bool) {
 		s.opt.Log.Info("DB saved on disk")
 	case errors.Is(err, store.ErrIncomplete):
 		s.opt.Log.Info("The save was abandoned because the data set is being replaced. The RDB file is unchanged.")
+	case superseded:
+		s.opt.Log.Info("The automatic save of the replaced data set was cancelled")
 	case background:
 		s.opt.Log.Warn("Background saving error", "err", err)
 	default:
@@ -100,7 +116,7 @@ func (s *Saver) Guard() {
 // Save writes the data set and returns when the file is in place. It fails if another save is
 // running, or if a full sync or a slot migration keeps it waiting.
 func (s *Saver) Save() error {
-	ctx, err := s.begin(false)
+	ctx, err := s.begin(supersede)
 	if err != nil {
 		return err
 	}
@@ -119,7 +135,7 @@ func (s *Saver) Save() error {
 // waits for a running save.
 func (s *Saver) SaveNow(why string) error {
 	defer s.opt.Engine.Store.Preempt(store.ForSave, why)()
-	ctx, err := s.begin(true)
+	ctx, err := s.begin(waitForEnd)
 	if err != nil {
 		return err
 	}
@@ -138,6 +154,7 @@ func (s *Saver) Flushed() {
 
 // Synced is called when a full sync has replaced the data set. If there are save points it
 // starts a background save, since the file on disk holds data that no longer exists.
+// Clients do not expect that save, so SAVE and BGSAVE take its place instead of failing.
 func (s *Saver) Synced() {
 	s.fullSyncs.Add(1)
 	s.Tick()
@@ -148,8 +165,8 @@ func (s *Saver) replacements() int64 { return s.opt.Engine.FlushAlls() + s.fullS
 
 // background starts a save in its own goroutine. fixed is closed when the instant is over whose data it
 // saves, or when it has failed before that.
-func (s *Saver) background() (fixed <-chan struct{}, err error) {
-	ctx, err := s.begin(false)
+func (s *Saver) background(how claim) (fixed <-chan struct{}, err error) {
+	ctx, err := s.begin(how)
 	if err != nil {
 		return nil, err
 	}
