@@ -51,7 +51,8 @@ type Limits struct {
 	StreamBytes              int // stream-node-max-bytes, 0: no limit
 	StreamEntries            int // stream-node-max-entries, 0: no limit
 	MaxBulk                  int64
-	LazyUserDel, LazyExpire  bool // DEL like UNLINK; expired keys propagate as UNLINK
+	MaxString                int64 // how long a string may grow in a limited address space; 0: no limit
+	LazyUserDel, LazyExpire  bool  // DEL like UNLINK; expired keys propagate as UNLINK
 	LazyServerDel, LazyFlush bool
 	ActiveExpire             bool
 	Importing                bool   // import-mode: a time in the past deletes nothing

@@ -90,7 +90,7 @@ func (s *Server) watchContainer() {
 	}
 	c.over.Store(max(resident-c.hard(), 0))
 	if !c.fixed { // the rest is Go's, which collects garbage sooner when that is little
-		debug.SetMemoryLimit(max(c.hard()-(resident-goMemory()), containerBase*3/4))
+		debug.SetMemoryLimit(lowerLimit(max(c.hard()-(resident-goMemory()), containerBase*3/4), s.goMemoryLimit()))
 	}
 	left := c.room() - s.counted() - c.wasted(s.heap)
 	if near := left < max(c.room()/2, farFromFull); near != c.near.Load() {

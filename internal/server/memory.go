@@ -1,6 +1,7 @@
 package server
 
 import (
+	"math"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
@@ -22,7 +23,12 @@ func (s *Server) bufferMemory() int64 {
 // newEvictor returns the evictor that keeps memory under maxmemory.
 func (s *Server) newEvictor() *engine.Evictor {
 	c := s.Config
-	used := func() int64 { return s.counted() + s.container.wasted(s.heap) }
+	used := func() int64 {
+		if s.heap.Crowded() { // by holes: more than any limit, until there is room again
+			return math.MaxInt64 / 2
+		}
+		return s.counted() + s.container.wasted(s.heap)
+	}
 	return &engine.Evictor{Engine: s.engine, Used: used, Queued: func() int64 { return s.net.Held() }, Settings: func() engine.Eviction {
 		p := c.MaxMemoryPolicy.Get()
 		set := engine.Eviction{Limit: c.MaxMemory.Get(), Volatile: p.Volatile(), Samples: int(c.MaxMemorySamples.Get()),
@@ -45,6 +51,9 @@ func (s *Server) newEvictor() *engine.Evictor {
 			if s.engine.View().Replica && c.ReplicaIgnoreMaxMemory.Get() {
 				p = config.NoEviction
 			}
+		}
+		if s.heap.Crowded() {
+			set.Budget = 0 // or writers use up the spare before the keys have gone
 		}
 		switch p {
 		case config.NoEviction:
@@ -115,8 +124,11 @@ func (s *Server) limitClients() {
 	if limit > 0 {
 		limit = max(limit, leastClientLimit)
 	}
-	s.engine.LimitClients(limit)
+	s.engine.LimitClients(lowerLimit(limit, s.clientMemoryLimit()))
 }
+
+// scriptMemory returns how many bytes one script may take.
+func (s *Server) scriptMemory() int64 { return s.bufferLimit(s.Config.ScriptMemory.Get()) }
 
 // collapseTime is roughly how much of each second is spent on turning small memory pages
 // into huge ones.

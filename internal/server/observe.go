@@ -142,6 +142,7 @@ func (s *Server) followConfig() {
 	// there is no list of those that are read.
 	follow(func() error {
 		l := limits(c)
+		l.MaxString = s.bufferLimit(0)
 		l.ActiveExpire = s.env.Limits().ActiveExpire // set by DEBUG SET-ACTIVE-EXPIRE
 		s.env.SetLimits(l)
 		s.store.SetLazyDelete(l.LazyServerDel)
@@ -163,7 +164,7 @@ func (s *Server) followConfig() {
 		var l netio.Limits
 		for class, of := range map[engine.Class]int{engine.ClassNormal: config.ClassNormal, engine.ClassReplica: config.ClassReplica, engine.ClassPubSub: config.ClassPubsub} {
 			from := c.ClientOutputBufferLimit.Get()[of]
-			l[class] = netio.Limit{Hard: from.Hard, Soft: from.Soft, SoftTime: time.Duration(from.SoftSeconds) * time.Second}
+			l[class] = netio.Limit{Hard: lowerLimit(from.Hard, s.clientMemoryLimit()), Soft: from.Soft, SoftTime: time.Duration(from.SoftSeconds) * time.Second}
 		}
 		s.net.SetLimits(l)
 		s.env.ReplyLimit.Store(l[engine.ClassNormal].Hard)

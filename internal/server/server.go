@@ -88,6 +88,7 @@ type Server struct {
 	logMemory  atomic.Int64 // bytes of the backlog and the bus, updated ten times a second
 	oom        oomScore
 	container  container
+	goSpace    int64 // bytes of address space for Go's heap; 0: not limited
 	web        web
 
 	tend     chan chan struct{} // see Tend
@@ -159,6 +160,9 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 		}
 	}()
 	s = &Server{world: world, Config: cfg, Log: log, RunID: randomID(), tend: make(chan chan struct{}), events: events, plainLog: plainLog, heap: heap}
+	if !world.Guest {
+		s.keepInAddressSpace()
+	}
 	s.refusals.log = log
 	s.oom.path = oomScorePath
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
@@ -199,7 +203,7 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 		s.newMover()
 		s.newKeeper()
 	}
-	s.functions.Table, s.functions.Log, s.functions.Memory = func() *command.Table { return s.engine.Table }, log, cfg.ScriptMemory.Get
+	s.functions.Table, s.functions.Log, s.functions.Memory = func() *command.Table { return s.engine.Table }, log, s.scriptMemory
 	s.functions.Deprecated, s.functions.Env = cfg.LuaEnableDeprecatedAPI.Get, s.env
 	s.functions.Seconds = func() float64 { return s.world.Clock.Now().Sub(s.engine.Started()).Seconds() }
 	moves := migrate.Options{Dial: s.dialTarget, Cluster: cfg.ClusterEnabled.Get(), Replicas: moveReplicas{s}}
@@ -221,7 +225,11 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 
 // table returns the commands of this node.
 func (s *Server) table() *command.Table {
-	return rename(command.NewTable(engine.Specs(), datatypes.Specs(), s.clusterSpecs(), s.saver.Specs(), s.aof.Specs(), s.functions.Specs(),
+	onData := datatypes.Specs()
+	if s.heap.Limit() > 0 {
+		command.ClaimArguments(onData)
+	}
+	return rename(command.NewTable(engine.Specs(), onData, s.clusterSpecs(), s.saver.Specs(), s.aof.Specs(), s.functions.Specs(),
 		s.repl.Specs(), s.migrator.Specs(), s.operatorSpecs()), s.Config.Renames)
 }
 
@@ -382,7 +390,7 @@ func (s *Server) netOptions() netio.Options {
 		},
 		IdleTimeout: func() time.Duration { return time.Duration(c.Timeout.Get()) * time.Second },
 		KeepAlive:   func() time.Duration { return time.Duration(c.TCPKeepalive.Get()) * time.Second },
-		QueryLimit:  c.ClientQueryBufferLimit.Get,
+		QueryLimit:  func() int64 { return s.bufferLimit(c.ClientQueryBufferLimit.Get()) },
 		Ring:        c.IOUring.Get(),
 		Received:    s.engine.TouchLonely,
 	}

@@ -36,7 +36,11 @@ var built = sync.OnceValues(func() (string, error) {
 	if Race {
 		args = append(args, "-race")
 	}
-	out, err := exec.Command("go", append(args, "github.com/skeindb/skein/cmd/skein")...).CombinedOutput()
+	build := exec.Command("go", append(args, "github.com/skeindb/skein/cmd/skein")...)
+	if !Race { // as released; with cgo every thread takes 72 MB of address space
+		build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	}
+	out, err := build.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, out)
 	}

@@ -53,6 +53,11 @@ func (a *admin) populate(c *command.Ctx) {
 		if n <= embstrMax {
 			e = store.Embstr
 		}
+		need := int64(len(key) + n)
+		if !st.Heap.Claim(need, store.Growing) {
+			c.Error(command.ErrNoRoom)
+			return
+		}
 		k := command.MakeKey(0, key)
 		if !c.World {
 			st.Lock(k.Slot)
@@ -64,6 +69,7 @@ func (a *admin) populate(c *command.Ctx) {
 		if !c.World {
 			st.Unlock(k.Slot)
 		}
+		st.Heap.Unclaim(need)
 	}
 	c.OK()
 }

@@ -85,6 +85,11 @@ func setbit(c *command.Ctx) {
 	if exists {
 		had = len(o.Bytes())
 	}
+	need, fits := c.ClaimString(o, int(off>>3)+1)
+	if !fits {
+		return
+	}
+	defer c.Unclaim(need)
 	b := growString(c, 1, o, int(off>>3)+1)
 	mask := byte(0x80) >> (off & 7)
 	old := b[off>>3]&mask != 0
@@ -310,6 +315,11 @@ func bitop(c *command.Ctx) {
 		c.Int(0)
 		return
 	}
+	need := int64(n)
+	if !c.Claim(need) {
+		return
+	}
+	defer c.Unclaim(need)
 	var res []byte
 	aside := slices.ContainsFunc(c.Argv[3:], func(key []byte) bool { return bytes.Equal(key, c.Argv[2]) })
 	if aside { // the destination is one of the sources
@@ -451,6 +461,11 @@ func bitfield(c *command.Ctx) {
 		if exists {
 			had = len(o.Bytes())
 		}
+		need, fits := c.ClaimString(o, int((end+7)>>3))
+		if !fits {
+			return
+		}
+		defer c.Unclaim(need)
 		b = growString(c, 1, o, int((end+7)>>3))
 		grown = len(b) != had
 	} else {

@@ -2,11 +2,21 @@ package datatypes
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 )
+
+// copyBytes bounds what copyValue allocates.
+func copyBytes(src *store.Obj) int64 {
+	n := int64(src.MemSampled(math.MaxInt))
+	if src.Type() == store.String {
+		return n
+	}
+	return n + n/4 // a table that is being resized, nodes that are less full
+}
 
 // copyValue makes key in db, which must not exist, with a copy of src's value, encoding and
 // expiry, and points dst at it. It copies elements one by one only where the encoding keeps

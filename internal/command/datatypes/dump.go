@@ -143,7 +143,11 @@ func restore(c *command.Ctx) {
 	}
 	key := command.MakeKey(1, c.Arg(1))
 	build.Limits = c.Env.Limits().Limits
-	if err := build.Build(value, c.DB.Store().Heap, store.StripeOf(key.Slot)); err != nil {
+	build.Priority = c.Priority()
+	if err := build.Build(value, c.DB.Store().Heap, store.StripeOf(key.Slot)); errors.Is(err, store.ErrFull) {
+		c.Error(command.ErrNoRoom)
+		return
+	} else if err != nil {
 		badPayload(c, err)
 		return
 	}

@@ -220,6 +220,11 @@ func copyKey(c *command.Ctx) {
 		c.Int(0)
 		return
 	}
+	need := copyBytes(src)
+	if !c.Claim(need) {
+		return
+	}
+	defer c.Unclaim(need)
 	if exists {
 		db.Delete(dst)
 	}

@@ -94,6 +94,11 @@ func listMoveFrom(c *command.Ctx, src *store.Obj, from, to bool) bool {
 	l := listAt(src, endIndex(from), false)
 	e := l.elem()
 	n := e.Len()
+	need := int64(n)
+	if !c.Claim(need) {
+		return false
+	}
+	defer c.Unclaim(need)
 	replyElem(c, e)
 	elem := c.Buf[len(c.Buf)-n-2:][:n] // the element as replied is also the copy to push
 	listDrop(src, from, 1)

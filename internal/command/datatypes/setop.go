@@ -69,6 +69,31 @@ func (op setOperation) visit(sets []store.Obj, yield func(e ds.Elem) bool) {
 	}
 }
 
+// resultBytes bounds the memory of a table with the members of the result.
+func (op setOperation) resultBytes(sets []store.Obj) int64 {
+	n := tableBytes(&sets[0])
+	for i := 1; i < len(sets) && op != diffOp; i++ {
+		if op == interOp {
+			n = min(n, tableBytes(&sets[i]))
+		} else {
+			n += tableBytes(&sets[i])
+		}
+	}
+	return n
+}
+
+// tableBytes bounds the memory of a table with the members of a set, while it grows.
+func tableBytes(set *store.Obj) int64 {
+	if !set.Exists() {
+		return 0
+	}
+	perMember := command.ElementBytes
+	if set.Encoding() == store.Hashtable {
+		perMember = 16 // the old table during a resize
+	}
+	return int64(set.MemSampled(1) + setLen(set)*perMember)
+}
+
 // findSets finds the n sets in the arguments from position from on. A set without a key
 // does not exist. It returns false, having replied, if a key holds another type.
 func findSets(c *command.Ctx, from, n int) ([]store.Obj, bool) {
@@ -95,6 +120,13 @@ func setOp(c *command.Ctx, op setOperation, stores bool) {
 	sets, ok := findSets(c, from, len(c.Argv)-from)
 	if !ok {
 		return
+	}
+	if stores || op == unionOp && len(sets) > uniteFew {
+		need := op.resultBytes(sets)
+		if !c.Claim(need) {
+			return
+		}
+		defer c.Unclaim(need)
 	}
 	if stores {
 		var r setResult
@@ -221,6 +253,11 @@ func sunionstore(c *command.Ctx) {
 	if !ok {
 		return
 	}
+	need := unionOp.resultBytes(sets)
+	if !c.Claim(need) {
+		return
+	}
+	defer c.Unclaim(need)
 	var r setResult
 	sets = slices.DeleteFunc(sets, func(o store.Obj) bool { return !o.Exists() })
 	if len(sets) <= uniteFew && !slices.ContainsFunc(sets, func(o store.Obj) bool { return o.Encoding() == store.Hashtable }) {

@@ -430,7 +430,13 @@ func sortStore(c *command.Ctx, items []sortItem, opt *sortOptions) {
 	var q ds.Quicklist
 	big := false
 	n := 0
+	room := true
 	push := func(e []byte) {
+		need := int64(len(e) + command.ElementBytes)
+		if room = room && c.Claim(need); !room {
+			return
+		}
+		defer c.Unclaim(need)
 		n++
 		if !big {
 			if ds.ListNodeFits(fill, len(lp.B)+ds.LPElemSize(e), n) {
@@ -450,6 +456,12 @@ func sortStore(c *command.Ctx, items []sortItem, opt *sortOptions) {
 		for _, g := range opt.gets {
 			push(lookupPattern(c, g, items[i].elem))
 		}
+	}
+	if !room {
+		if big {
+			q.Free()
+		}
+		return
 	}
 
 	o := c.Obj(1)

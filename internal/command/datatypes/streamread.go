@@ -328,6 +328,10 @@ func (r *readArgs) deliver(c *command.Ctx, src *streamSource, s ds.Stream, g ds.
 			p = g.AddPending(id, user, c.Now, 1)
 		}
 		propagateClaim(c, src.key, r.name, g, p)
+		if c.DB.Store().Heap.Exhausted() { // no room for more pending entries; the next call goes on
+			n++
+			break
+		}
 	}
 	c.EndArray(mark, int(n))
 	propagateGroupID(c, src.key, r.name, g)

@@ -614,6 +614,11 @@ func appendString(c *command.Ctx) {
 		if stringTooLong(c, int64(old)+int64(len(v))) {
 			return
 		}
+		need, fits := c.ClaimString(o, old+len(v))
+		if !fits {
+			return
+		}
+		defer c.Unclaim(need)
 		o.SetEncoding(store.Raw)
 		copy(o.Grow(old + len(v))[old:], v)
 	}
@@ -663,6 +668,11 @@ func setrange(c *command.Ctx) {
 	if stringTooLong(c, off+int64(len(v))) {
 		return
 	}
+	need, fits := c.ClaimString(o, int(off)+len(v))
+	if !fits {
+		return
+	}
+	defer c.Unclaim(need)
 	copy(growString(c, 1, o, int(off)+len(v))[off:], v)
 	c.Changed(1, "setrange")
 	c.Int(int64(len(o.Bytes())))

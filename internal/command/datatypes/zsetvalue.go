@@ -266,6 +266,14 @@ func (r *zsetResult) store(c *command.Ctx, i int, event string) {
 		}
 		v = lp.B
 	} else {
+		need := int64(n) * command.ElementBytes
+		for _, e := range r.entries {
+			need += int64(len(e.member))
+		}
+		if !c.Claim(need) {
+			return
+		}
+		defer c.Unclaim(need)
 		z := ds.InitZSet(ds.Arena{Heap: c.DB.Store().Heap}, hdr[:])
 		for _, e := range r.entries {
 			z.Set(e.member, e.score)

@@ -128,8 +128,8 @@ type Failure struct {
 	Name string        // of the command
 	Spec *command.Spec // nil: there is no such command
 	Text string        // the error reply; for an unknown command without its arguments
-	// Unclear says that the command was not understood and so would fail whatever the data
-	// are. If false, it met data that it could not work on.
+	// Unclear says that the command was not understood or had no room, and so would fail
+	// whatever the data are. If false, it met data that it could not work on.
 	Unclear bool
 }
 
@@ -144,7 +144,7 @@ func (s *Session) failed(spec *command.Spec, text string, refused bool) {
 	}
 	s.e.Stats.Unexpected.Add(1)
 	if s.failure == nil {
-		s.failure = &Failure{Spec: spec, Text: text, Unclear: refused || text == command.ErrSyntax}
+		s.failure = &Failure{Spec: spec, Text: text, Unclear: refused || text == command.ErrSyntax || text == command.ErrNoRoom}
 	}
 }
 

@@ -58,7 +58,7 @@ func nextSeed(t uint64) uint64 {
 // a move.
 func (d *Dict) mayShrink(a Arena, of HashOf) {
 	used := uint64(d.used)
-	if d.n == 1 || used*10 >= uint64(d.n)*perBucket*3 || !looksAt(used) {
+	if d.n == 1 || used*10 >= uint64(d.n)*perBucket*3 || !looksAt(used) || a.Exhausted() {
 		return
 	}
 	n := uint32(used*10/(perBucket*6)) + 1 // to 60 %

@@ -89,8 +89,15 @@ func (q Quicklist) stir(n qlNode) {
 
 var lzfBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
+// qlMostCompressed is the largest node that is compressed in a heap with a limit. Any pop may
+// have to expand a node, and no room is claimed for that.
+const qlMostCompressed = 256 << 10
+
 // compress replaces a node by its compressed form if that is smaller.
 func (q Quicklist) compress(r mem.Ref) mem.Ref {
+	if q.a.Limit() > 0 && q.node(r).used() > qlMostCompressed {
+		return r
+	}
 	buf := lzfBuffers.Get().(*[]byte)
 	defer lzfBuffers.Put(buf)
 	n, ok := q.node(r), false

@@ -171,6 +171,15 @@ func (h *Heap) Check() error {
 	if h.empty.Load() != empty {
 		return fmt.Errorf("mem: %d retained spans, walk found %d", h.empty.Load(), empty)
 	}
+	usable := int64(0)
+	for _, n := range free {
+		if n >= maxSpanPages {
+			usable += int64(n)
+		}
+	}
+	if usable != h.pages.usable {
+		return fmt.Errorf("mem: %d pages in long free runs, walk found %d", h.pages.usable, usable)
+	}
 	return h.checkLists(spans, free)
 }
 

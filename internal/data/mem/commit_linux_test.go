@@ -14,31 +14,39 @@ func TestCommitable(t *testing.T) {
 	}
 }
 
-// Where address space is counted a heap leaves half of it to others, and takes little
-// beyond what it is told.
+// Where address space is limited a heap leaves some to Go's runtime and to other processes.
 func TestSizes(t *testing.T) {
+	const mb, gb = 1 << 20, 1 << 30
+	shared := func(n int64) allowance { return allowance{shared: n, strict: true} }
+	own := func(n int64) allowance { return allowance{own: n, ownSet: true} }
+	told := func(n int64) Options { return Options{Reserve: n, Spare: 4 * gb} }
 	for _, tt := range []struct {
-		name                        string
-		o                           Options
-		left                        int64
-		strict                      bool
-		least, size, limit, refused int64
+		name        string
+		o           Options
+		a           allowance
+		size, limit int64 // limit -1: too little to start
 	}{
-		{"default", Options{}, 0, false, minRegion, defaultReserve, 0, 0},
-		{"told", Options{Reserve: 32 << 20, Spare: 4 << 30}, 0, false, 32 << 20, 32<<20 + 4<<30, 32 << 20, 24 << 20},
-		{"strict", Options{Spare: 4 << 30}, 64 << 30, true, minRegion, 32 << 30, 24 << 30, 768 << 20},
-		{"strict, little left", Options{}, 1 << 30, true, minRegion, minRegion, 768 << 20, 768 << 20},
-		{"strict, told", Options{Reserve: 8 << 30, Spare: 4 << 30}, 64 << 30, true, 8 << 30, 10 << 30, 8 << 30, 6 << 30},
+		{"default", Options{}, allowance{}, defaultReserve, 0},
+		{"told little", told(32 * mb), allowance{}, 32*mb + 4*gb, 32 * mb},
+		{"told much", told(100 * gb), allowance{}, 200 * gb, 100 * gb},
+		{"strict", told(0), shared(64 * gb), 32 * gb, 24 * gb},
+		{"strict, little left", told(0), shared(gb), 512 * mb, 384 * mb},
+		{"strict, nothing left", told(0), shared(50 * mb), 25 * mb, -1},
+		{"strict, told", told(8 * gb), shared(64 * gb), 10 * gb, 8 * gb},
+		{"ulimit", told(0), own(3 * gb), 2032 * mb, 1524 * mb},
+		{"ulimit, little left", told(0), own(240 * mb), 127 * mb, 127 * mb * 3 / 4},
+		{"ulimit, nothing left", told(0), own(100 * mb), 0, -1},
+		{"ulimit, told little", told(32 * mb), own(3 * gb), 2032 * mb, 32 * mb},
+		{"ulimit, told most", told(2 * gb), own(3 * gb), 2540 * mb, 2 * gb},
+		{"ulimit, told too much", told(3 * gb), own(3*gb + 112*mb), 3048 * mb, -1},
 	} {
-		least, size := sizes(&tt.o, tt.left, tt.strict)
-		if least != tt.least || size != tt.size {
-			t.Errorf("%s: from %d down to %d bytes, want %d and %d", tt.name, size, least, tt.size, tt.least)
+		least, size := sizes(&tt.o, tt.a)
+		limit := limitOf(size, tt.o.Reserve)
+		if size < least {
+			limit = -1
 		}
-		if got := limitOf(size, tt.o.Reserve); got != tt.limit {
-			t.Errorf("%s: limit %d, want %d", tt.name, got, tt.limit)
-		}
-		if got := limitOf(least, tt.o.Reserve); tt.refused != 0 && got != tt.refused {
-			t.Errorf("%s, refused: limit %d, want %d", tt.name, got, tt.refused)
+		if size != tt.size || limit != tt.limit {
+			t.Errorf("%s: region of %d bytes with limit %d, want %d and %d", tt.name, size, limit, tt.size, tt.limit)
 		}
 	}
 }

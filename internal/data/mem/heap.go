@@ -7,7 +7,8 @@
 //
 // Read class.go (sizes), heap.go (the contract), span.go (small allocations), spread.go
 // (which shards serve a size), pages.go (runs of pages), system.go (the kernel's pages),
-// huge.go (huge pages), check.go.
+// huge.go (huge pages), reserve.go (the size of the region), room.go (when it runs out),
+// check.go.
 //
 // # Design
 //
@@ -64,7 +65,7 @@ func (p Purpose) String() string {
 type Options struct {
 	Reserve int64 // bytes for data; 0 means as many as there may ever be
 	// Spare is address space beyond Reserve, for commands that began below the limit and
-	// for holes. It costs no memory.
+	// for holes. It costs no memory. A large Reserve gets more; see sizes.
 	Spare  int64
 	Shards int  // power of two; 0 means a few per CPU
 	Poison bool // tests: fill freed memory, verify it on reuse, find double frees
@@ -87,7 +88,6 @@ const (
 	pageShift = 12
 	pageSize  = 1 << pageShift
 	maxRegion = 1 << 40 // keeps page counts in 28 bits, and a Ref well below its bound
-	minRegion = 1 << 30 // New halves a refused default no further than this
 )
 
 // Heap is one region and its books. New makes one.
@@ -101,9 +101,9 @@ type Heap struct {
 	taken  atomic.Int64 // see Taken
 	empty  atomic.Int64 // spans without live objects that shards retain
 
-	bytes  func(n int64) (b []byte, free func() error, err error) // reserveBytes or mapBytes
-	limit  int64                                                  // see Limit
-	beyond int64                                                  // see Full
+	bytes func(n int64) (b []byte, free func() error, err error) // reserveBytes or mapBytes
+	limit int64                                                  // see Limit
+	room  room
 
 	sys    *system
 	small  bool // huge pages are forbidden
@@ -121,9 +121,8 @@ type Heap struct {
 // Resizing counts the old tables that entries are being moved out of, and their bytes.
 type Resizing struct{ Tables, Bytes atomic.Int64 }
 
-// New reserves a region. If the system refuses it (strict overcommit, an address-space
-// limit), New halves the size down to 1 GiB, or tries just o.Reserve if that is smaller.
-// Stats().Reserved is the size it got.
+// New reserves a region, as large as the limits on the address space allow. If the system
+// refuses it all the same, New halves the size. Stats().Reserved is the size it got.
 func New(o Options) (*Heap, error) {
 	if o.Shards == 0 {
 		o.Shards = 1 << bits.Len(uint(4*runtime.GOMAXPROCS(0)-1))
@@ -137,8 +136,10 @@ func New(o Options) (*Heap, error) {
 	// Kernels with pages of 16 or 64 KiB have huge pages of 32 or 512 MiB, which one key
 	// would make resident.
 	small := o.SmallPages || o.sys.hugeBytes != blockPages<<pageShift
-	left, strict := Commitable()
-	least, size := sizes(&o, left, strict)
+	least, size := sizes(&o, hostAllowance())
+	if size < least {
+		return nil, fmt.Errorf("mem: data needs at least %d MB of address space, and ulimit -v, ulimit -d or vm.overcommit_memory 2 leaves %d MB for it: raise the limit or lower memory-reserve", least>>20, size>>20)
+	}
 	for {
 		h := &Heap{shards: make([]shard, o.Shards), mask: o.Shards - 1, poison: o.Poison, bytes: reserveBytes, sys: o.sys, small: small}
 		if o.Unwatched {
@@ -147,7 +148,7 @@ func New(o Options) (*Heap, error) {
 		err := h.reserve(size)
 		if err == nil {
 			h.limit = limitOf(size, o.Reserve)
-			h.beyond = h.limit + (size-h.limit)/2
+			h.pages.publishRoom()
 			if small {
 				h.sys.apply(h.sys.adviseSmall, h.region)
 			} else if o.HugePages {
@@ -157,52 +158,12 @@ func New(o Options) (*Heap, error) {
 			return h, nil
 		}
 		h.unmap()
-		switch next := (size / 2) &^ (pageSize - 1); {
-		case next >= minRegion:
-			size = next
-		case size > least:
-			size = least
-		default:
+		if size == least {
 			return nil, fmt.Errorf("mem: reserve %d bytes: %w", size, err)
 		}
+		size = max(size/2&^(pageSize-1), least)
 	}
 }
-
-// sizes returns the smallest acceptable size of the region and the size to try first.
-// Where the system counts address space, of which left bytes remain, it leaves some for
-// other processes.
-func sizes(o *Options, left int64, strict bool) (least, size int64) {
-	whole := func(n int64) int64 { return min(max(n, 1<<20)+pageSize-1, maxRegion) &^ (pageSize - 1) }
-	switch {
-	case o.Reserve > 0 && strict:
-		return whole(o.Reserve), whole(o.Reserve + min(o.Spare, o.Reserve/4))
-	case o.Reserve > 0:
-		return whole(o.Reserve), whole(min(o.Reserve+o.Spare, max(o.Reserve, defaultReserve)))
-	case strict:
-		return minRegion, whole(min(max(left/2, minRegion), defaultReserve))
-	}
-	return min(minRegion, defaultReserve), defaultReserve
-}
-
-// limitOf returns how much of a region of size bytes is for data: the wanted size, or
-// three quarters of the region if that leaves nothing to spare.
-func limitOf(size, wanted int64) int64 {
-	switch {
-	case wanted == 0 && size == defaultReserve:
-		return 0
-	case wanted > 0 && wanted < size:
-		return wanted
-	}
-	return size - size/4
-}
-
-// Limit returns how many bytes Used may reach before writes must be refused, or 0 if the
-// region is larger than any memory.
-func (h *Heap) Limit() int64 { return h.limit }
-
-// Full reports whether so much of the room beyond Limit is used that only commands that
-// free memory may still run.
-func (h *Heap) Full() bool { return h.limit > 0 && h.Used() > h.beyond }
 
 // reserve maps the region and its books. The books are touched only as far as the region
 // is used.
@@ -284,7 +245,7 @@ func (h *Heap) unmap() error {
 // shard, any int >= 0, is a hint: calls with different shards rarely wait for each other.
 // Sizes that are multiples of 8, 16, 32 or 64 are aligned to as much, everything beyond
 // maxSmall to pages, and the rest to 2 bytes. Alloc panics when the region is full; a
-// server bounds itself by Limit and Full long before.
+// server prevents that with Claim.
 func (h *Heap) Alloc(shard, n int, p Purpose) Ref {
 	if uint(n) <= maxSmall {
 		return h.allocSmall(shard, n, p)

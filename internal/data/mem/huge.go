@@ -49,7 +49,10 @@ func (p *pageHeap) blocksOf(r run) (a, b uint32) {
 }
 
 // hold counts the pages of a run as in use. The caller holds mu.
-func (p *pageHeap) hold(r run) { p.addHeld(r, 1) }
+func (p *pageHeap) hold(r run) {
+	p.addHeld(r, 1)
+	p.publishRoom()
+}
 
 // release counts the pages of a run as no longer in use. The caller holds mu.
 func (p *pageHeap) release(r run) { p.addHeld(r, -1) }

@@ -24,6 +24,9 @@ type pageHeap struct {
 	limit uint32
 	held  int // pages taken
 
+	usable int64 // pages in free runs of at least maxSpanPages; see room.go
+	nodes  [numBins]nodeBin
+
 	blocks  []block // of blockPages each, from firstBlock on; see huge.go
 	borders int     // between neighbouring blocks that differ in block.small
 
@@ -259,6 +262,7 @@ func (p *pageHeap) insert(r run) {
 	}
 	p.discardShared(fresh, free)
 	p.adviseFreed(fresh, free)
+	p.publishRoom()
 }
 
 // discardShared gives back the kernel pages that fresh shares with its neighbours, if they
@@ -314,6 +318,9 @@ func (p *pageHeap) add(r run) {
 		p.links[head].prev = r.start
 	}
 	p.bins[b] = r.start
+	if r.n >= maxSpanPages {
+		p.usable += int64(r.n)
+	}
 	p.some[b/64] |= 1 << (b % 64)
 }
 
@@ -333,6 +340,9 @@ func (p *pageHeap) remove(r run) {
 		p.links[l.next].prev = l.prev
 	}
 	p.links[r.start] = link{}
+	if r.n >= maxSpanPages {
+		p.usable -= int64(r.n)
+	}
 }
 
 // allocLarge allocates sizes beyond maxSmall in whole pages. zero reports whether the
@@ -344,6 +354,7 @@ func (h *Heap) allocLarge(hint, n int, p Purpose) (r Ref, zero bool) {
 	np := (n + pageSize - 1) >> pageShift
 	start, clean := h.pages.take(np)
 	h.setTag(start, kindLarge|uint32(np))
+	h.pages.countNode(uint32(np), p, 1)
 	h.shards[hint&h.mask].used[p].Add(int64(np) << pageShift)
 	r = Ref(start) << pageShift
 	if h.poison {
@@ -367,5 +378,6 @@ func (h *Heap) freeLarge(hint int, t uint32, r Ref, p Purpose) {
 	}
 	h.setTag(start, 0)
 	h.shards[hint&h.mask].used[p].Add(-int64(np) << pageShift)
+	h.pages.countNode(uint32(np), p, -1)
 	h.pages.give(start, np)
 }

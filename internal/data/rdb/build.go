@@ -35,22 +35,25 @@ var (
 // slot is locked while the input is slow, and a damaged value leaves no trace. It can be
 // reused, and keeps its buffers.
 type Builder struct {
-	Limits Limits
+	Limits   Limits
+	Priority mem.Priority // of its claims for room in the heap
 
-	arena  ds.Arena
-	typ    store.Type
-	enc    store.Encoding
-	inline []byte // the inline value of the record: a view, or part of packed or header
-	packed ds.SliceBuf
-	header [max(ds.TableHeader, ds.QuicklistHeader, ds.ZSetHeader, ds.StreamHeader, ds.TTLTableHeader)]byte
-	owns   bool // header refers to memory of arena
-	places []uint32
-	text   [20]byte
+	claimed int64 // for what is allocated next
+	arena   ds.Arena
+	typ     store.Type
+	enc     store.Encoding
+	inline  []byte // the inline value of the record: a view, or part of packed or header
+	packed  ds.SliceBuf
+	header  [max(ds.TableHeader, ds.QuicklistHeader, ds.ZSetHeader, ds.StreamHeader, ds.TTLTableHeader)]byte
+	owns    bool // header refers to memory of arena
+	places  []uint32
+	text    [20]byte
 }
 
 // Build builds the value, with memory of shard if it is big. On success the caller calls
 // Create, or Drop if it does not need the value, before it touches v or its Reader again.
-// After an error nothing is held. The errors are those of v, ErrEmpty and ErrModule.
+// After an error nothing is held. The errors are those of v, ErrEmpty, ErrModule and
+// store.ErrFull.
 func (b *Builder) Build(v *Value, heap *mem.Heap, shard int) (err error) {
 	b.arena, b.owns, b.inline = ds.Arena{Heap: heap, Shard: shard}, false, nil
 	switch v.Kind() {
@@ -72,6 +75,9 @@ func (b *Builder) Build(v *Value, heap *mem.Heap, shard int) (err error) {
 	default: // every type has a kind handled here
 		v.s.corrupt("value type %d is not known", uint8(v.Type()))
 	}
+	if err == nil {
+		b.claim(v, len(b.inline))
+	}
 	if v.Err() != nil {
 		err = v.Err()
 	}
@@ -88,10 +94,47 @@ func (b *Builder) Create(db *store.DB, slot uint16, hash uint64, key []byte, exp
 	copy(db.Create(slot, hash, key, b.typ, b.enc, len(b.inline), expireAtMs, second, o), b.inline)
 	o.NoteFieldTime()
 	b.owns = false
+	b.unclaim()
+}
+
+// claim makes sure that n bytes can be allocated, in the place of the claim before. If they
+// cannot, it ends the reading of v with store.ErrFull. It reports whether v is without error.
+func (b *Builder) claim(v *Value, n int) bool {
+	b.unclaim()
+	if v.s.err != nil {
+		return false
+	}
+	if !b.arena.Claim(int64(n), b.Priority) {
+		v.s.err = store.ErrFull
+		return false
+	}
+	b.claimed = int64(n)
+	return true
+}
+
+func (b *Builder) unclaim() {
+	if b.claimed != 0 {
+		b.arena.Unclaim(b.claimed)
+		b.claimed = 0
+	}
+}
+
+// elementBytes bounds what an element of a big collection takes beyond its own bytes.
+const elementBytes = 128
+
+// next is v.Next with a claim for the element.
+func (b *Builder) next(v *Value, e *Elem) bool {
+	return v.Next(e) && b.claim(v, len(e.Str)+len(e.Value)+elementBytes)
+}
+
+// claimUnpacked claims room for the elements of a listpack in a big collection.
+func (b *Builder) claimUnpacked(v *Value, lp ds.LP) bool {
+	return b.claim(v, len(lp)+lp.Count()*elementBytes)
 }
 
 // Drop frees what was built but not used. It may be called at any time.
 func (b *Builder) Drop() {
+	b.unclaim()
 	if !b.owns {
 		return
 	}
@@ -141,6 +184,8 @@ func (b *Builder) list(v *Value) error {
 		case ds.ListNodeFits(fill, len(lp), n):
 			b.is(store.List, store.Listpack, lp)
 			return nil
+		case !b.claim(v, 2*len(lp)):
+			return nil
 		}
 		q := b.quicklist()
 		pushAll(q, lp, fill)
@@ -152,7 +197,7 @@ func (b *Builder) list(v *Value) error {
 		for {
 			data, single, ok := v.Node()
 			switch {
-			case !ok:
+			case !ok || !b.claim(v, len(data)+len(data)/4):
 				return b.packList(v, q)
 			case single:
 				q.PushTail(data, fill)
@@ -165,7 +210,7 @@ func (b *Builder) list(v *Value) error {
 		}
 	}
 	var e Elem
-	for v.Next(&e) {
+	for b.next(v, &e) {
 		q.PushTail(e.Str, fill)
 		q.Compress(b.Limits.ListCompress)
 	}
@@ -229,6 +274,9 @@ func (b *Builder) setOf(v *Value, members func(yield func(member []byte) bool)) 
 	ds.IntsetInit(&b.packed)
 	n := 0
 	members(func(m []byte) bool {
+		if !b.claim(v, len(m)+elementBytes) {
+			return false
+		}
 		b.setRoom(m, n, l)
 		added := true
 		switch b.enc {
@@ -333,7 +381,7 @@ func (b *Builder) hash(v *Value) error {
 		case n <= l.HashEntries && longest(lp, 1) <= l.HashValue:
 			b.is(store.Hash_, store.Listpack, lp)
 			distinct = b.distinct(lp, n, 2)
-		default:
+		case b.claimUnpacked(v, lp):
 			distinct = fillTable(b.table(store.Hash_), lp, store.Hash_)
 		}
 		if !distinct {
@@ -345,7 +393,7 @@ func (b *Builder) hash(v *Value) error {
 	ds.LPInit(&b.packed)
 	n := 0
 	distinct := true
-	for e := (Elem{}); distinct && v.Next(&e); n++ {
+	for e := (Elem{}); distinct && b.next(v, &e); n++ {
 		if b.enc == store.Listpack && (n >= l.HashEntries || max(len(e.Str), len(e.Value)) > l.HashValue || !fits(b.packed.B, &e)) {
 			distinct = b.tableOfPacked(store.Hash_)
 		}
@@ -376,7 +424,7 @@ func (b *Builder) timedHash(v *Value) error {
 	b.is(store.Hash_, store.HashtableTTL, b.header[:ds.TTLTableHeader])
 	t := ds.InitTTLTable(b.arena, b.inline)
 	long := 0
-	for e := (Elem{}); v.Next(&e); {
+	for e := (Elem{}); b.next(v, &e); {
 		if !t.Set(e.Str, e.Value, e.ExpireAtMs) {
 			v.s.corrupt("field %q twice", e.Str)
 			return nil
@@ -430,6 +478,9 @@ func (b *Builder) zset(v *Value) error {
 			}
 			return nil
 		}
+		if !b.claimUnpacked(v, lp) {
+			return nil
+		}
 		z := b.skiplist()
 		for it := lp.Iter(); it.Next(); {
 			e := it.Elem()
@@ -445,7 +496,7 @@ func (b *Builder) zset(v *Value) error {
 	}
 	z := b.skiplist()
 	longest := 0
-	for e := (Elem{}); v.Next(&e); {
+	for e := (Elem{}); b.next(v, &e); {
 		if added, _ := z.Set(e.Str, e.Score); !added {
 			v.s.corrupt("member %q twice", e.Str)
 			return nil
@@ -481,8 +532,23 @@ func (b *Builder) stream(v *Value) error {
 	b.is(store.Stream, store.StreamTree, b.header[:ds.StreamHeader])
 	s := ds.InitStream(b.arena, b.inline)
 	var st Stream
-	if err := v.stream(&st, s.AppendNode); err != nil {
+	err := v.stream(&st, func(key StreamID, node []byte) {
+		if b.claim(v, len(node)) {
+			s.AppendNode(key, node)
+		}
+	})
+	if err != nil {
 		return err
+	}
+	need := 0
+	for _, g := range st.Groups {
+		need += len(g.Name) + (1+len(g.Consumers)+len(g.Pending))*elementBytes
+		for _, c := range g.Consumers {
+			need += len(c.Name)
+		}
+	}
+	if !b.claim(v, need) {
+		return v.Err()
 	}
 	s.SetTotals(st.StreamTotals)
 	st.fill(s)

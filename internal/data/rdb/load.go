@@ -242,6 +242,10 @@ func (l *recordLoader) load(s *source, v *Value, k *Key, slot uint16, hash uint6
 	}
 	mended := s.mended
 	err := l.b.Build(v, l.st.Heap, store.StripeOf(slot))
+	if err == nil && !l.b.claim(v, len(k.Name)+len(l.b.inline)) { // the record holds both
+		l.b.Drop()
+		err = store.ErrFull
+	}
 	l.stats.Mended += s.mended - mended
 	switch {
 	case errors.Is(err, ErrEmpty):

@@ -377,7 +377,7 @@ func (o *Obj) reshape(expireAt int64, valLen int, keep bool, slack int) {
 		} else if valLen >= longValue && o.rec[offValLen] != longValue {
 			// its length does not fit
 		} else if have := o.capacity(); total <= have {
-			fits = slack > 0 || !wasteful(have, total)
+			fits = slack > 0 || !wasteful(have, total) || o.db.st.Heap.Exhausted()
 		}
 		if fits {
 			if hasExpire {
@@ -432,7 +432,7 @@ func (o *Obj) Resize(n int) []byte {
 // FitFields gives back the spare room of a small hash whose fields expire or did. Such a hash
 // shrinks by itself, and nobody may write to it again.
 func (o *Obj) FitFields() {
-	if e := o.Encoding(); e != ListpackTTL && e != Listpack || o.db.st.Heap.SizeFor(len(o.rec)) >= o.capacity() {
+	if e := o.Encoding(); e != ListpackTTL && e != Listpack || o.db.st.Heap.SizeFor(len(o.rec)) >= o.capacity() || o.db.st.Heap.Exhausted() {
 		return
 	}
 	old, val := o.ref, o.Bytes()
@@ -446,11 +446,24 @@ func (o *Obj) FitFields() {
 // on its share falls, down to a quarter.
 func (o *Obj) Grow(n int) []byte {
 	if n > o.room() {
-		o.reshape(o.ExpireAt(), n, true, min(n, max(1<<20, n/4)))
+		o.reshape(o.ExpireAt(), n, true, growSlack(n))
 	} else {
 		o.setLen(n)
 	}
 	return o.Bytes()
+}
+
+func growSlack(n int) int { return min(n, max(1<<20, n/4)) }
+
+// GrowBytes returns about how many bytes Grow(n) allocates, or n if there is no such key.
+func (o *Obj) GrowBytes(n int) int64 {
+	switch {
+	case !o.Exists():
+		return int64(n)
+	case n <= len(o.Bytes()) || n <= o.room():
+		return 0
+	}
+	return int64(n + growSlack(n))
 }
 
 // Splice implements ds.Buf: it cuts del bytes of the inline value at off and

@@ -434,7 +434,9 @@ func (c *commands) replay(p []byte) error {
 			if c.err != nil {
 				return
 			}
-			if why := c.refused(e, argv); why != "" {
+			if c.failure != nil && c.failure.Text == command.ErrNoRoom { // the file is not at fault
+				c.err = fmt.Errorf("aof: %s: %w", c.info.Name, store.ErrFull)
+			} else if why := c.refused(e, argv); why != "" {
 				c.err = &FormatError{c.info.Name, at, why}
 			}
 			at += int64(size)

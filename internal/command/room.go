@@ -1,0 +1,75 @@
+package command
+
+import (
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// ErrNoRoom is the reply to a command whose data does not fit into the address space.
+const ErrNoRoom = "OOM command not allowed when the data does not fit into the address space of the server."
+
+// ElementBytes bounds what one element of a collection takes beyond its own bytes, including
+// its share of a hash table that is being resized.
+const ElementBytes = 128
+
+// Claim makes sure that the command can allocate n bytes, or replies with ErrNoRoom and
+// returns false. A handler calls it before it changes anything, if it may allocate much more
+// than the size of its arguments, and calls Unclaim(n) afterwards.
+func (c *Ctx) Claim(n int64) bool {
+	if c.DB.Store().Heap.Claim(n, c.Priority()) {
+		return true
+	}
+	c.Error(ErrNoRoom)
+	return false
+}
+
+// ClaimString is Claim for growing the string at o, which need not exist, to n bytes. It returns
+// what to pass to Unclaim. Replies and snapshots copy a string to Go's heap, so it must also fit
+// there.
+func (c *Ctx) ClaimString(o *store.Obj, n int) (claimed int64, ok bool) {
+	claimed = o.GrowBytes(n)
+	if most := c.Env.Limits().MaxString; most > 0 && int64(n) > most && claimed > 0 && c.Priority() != store.Replaying {
+		c.Error(ErrNoRoom)
+		return 0, false
+	}
+	return claimed, c.Claim(claimed)
+}
+
+// Unclaim ends a claim of n bytes.
+func (c *Ctx) Unclaim(n int64) { c.DB.Store().Heap.Unclaim(n) }
+
+// Priority returns the priority of the command's claims.
+func (c *Ctx) Priority() store.Priority {
+	switch {
+	case c.Expire == ExpireIgnore:
+		return store.Replaying
+	case c.Spec.Flags&DenyOOM != 0:
+		return store.Growing
+	}
+	return store.Changing
+}
+
+// ClaimArguments makes the write commands among specs claim room for their arguments, wherever
+// they run: alone, in a transaction or script, or from a primary or a log. Commands that only
+// delete keys are left alone, since they are the way out of a full heap. A server whose heap has
+// no limit does not call it, and pays nothing.
+func ClaimArguments(specs []*Spec) {
+	for _, spec := range specs {
+		ClaimArguments(spec.Subs)
+		run := spec.Run
+		if run == nil || spec.Flags&Write == 0 || onlyDeletes[spec.Name] {
+			continue
+		}
+		spec.Run = func(c *Ctx) {
+			n := int64(0)
+			for _, arg := range c.Argv {
+				n += int64(len(arg) + len(arg)/4 + ElementBytes) // with the slack of values that grow
+			}
+			if c.Claim(n) {
+				run(c)
+				c.Unclaim(n)
+			}
+		}
+	}
+}
+
+var onlyDeletes = map[string]bool{"del": true, "unlink": true, "getdel": true, "delifeq": true}
