@@ -78,8 +78,10 @@ func TestMemoryDoesNotGrowWithProcessors(t *testing.T) {
 		}
 		return n.Resident()
 	}
-	if few, many := resident(2), resident(64); many > few*13/10 {
-		t.Errorf("40 MB of values take %d MB with 2 processors and %d MB with 64", few>>20, many>>20)
+	few, many := resident(2), resident(64)
+	t.Logf("40 MB of values: %d MB resident with 2 processors, %d MB with 64", few>>20, many>>20)
+	if many > few*13/10 {
+		t.Error("resident memory grows by more than 30 %")
 	}
 }
 

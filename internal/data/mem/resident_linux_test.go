@@ -11,8 +11,18 @@ import (
 	"unsafe"
 )
 
+// needRealKernel skips a test under qemu-user, which drops advice about huge
+// pages and has memory of its own in the process.
+func needRealKernel(t *testing.T) {
+	maps, err := os.ReadFile("/proc/self/smaps")
+	if err != nil || strings.Contains(string(maps), "/qemu-") {
+		t.Skip("the kernel's view of this process is not available")
+	}
+}
+
 // resident is the process's resident set in bytes.
 func resident(t *testing.T) int64 {
+	needRealKernel(t)
 	b, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
 		t.Skip(err)
@@ -187,7 +197,8 @@ func TestBlocksBecomeHugeAgain(t *testing.T) {
 
 // A system that has no huge pages left is asked less and less often.
 func TestNoHugePages(t *testing.T) {
-	h := newHeap(t, Options{HugePages: true})
+	sys, _ := hugeAdvice()
+	h := newHeap(t, Options{HugePages: true, sys: sys})
 	r := h.Alloc(0, 8<<20, Records)
 	clear(h.At(r, 8<<20))
 	asked := 0
@@ -211,7 +222,8 @@ func TestNoHugePages(t *testing.T) {
 // it is the system's choice.
 func TestLastBlock(t *testing.T) {
 	for pages := blockPages / 2; pages <= 5*blockPages/2; pages += 16 {
-		h := newHeap(t, Options{Reserve: int64(pages) << pageShift, HugePages: true})
+		sys, _ := hugeAdvice()
+		h := newHeap(t, Options{Reserve: int64(pages) << pageShift, HugePages: true, sys: sys})
 		made := 0
 		h.huge.do = func(b []byte) bool {
 			if len(b) != blockPages<<pageShift || uintptr(unsafe.Pointer(&b[0]))%uintptr(len(b)) != 0 {
@@ -252,25 +264,43 @@ func TestHuge(t *testing.T) {
 	}
 }
 
-// Whoever wants no huge pages gets none: the region is marked so, and nothing is made huge.
-func TestSmallPages(t *testing.T) {
-	h := newHeap(t, Options{SmallPages: true})
+// closedToHugePages reports whether the kernel has the mapping at r marked MADV_NOHUGEPAGE.
+func closedToHugePages(t *testing.T, h *Heap, r Ref) bool {
+	needRealKernel(t)
 	smaps, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
 		t.Skip(err)
 	}
-	at := uint64(uintptr(unsafe.Pointer(&h.region[0])))
-	here, flags := false, ""
+	at := uint64(addressOf(h.region[r:]))
+	here := false
 	for line := range strings.Lines(string(smaps)) {
 		var from, to uint64
 		if n, _ := fmt.Sscanf(line, "%x-%x ", &from, &to); n == 2 {
 			here = from <= at && at < to
-		} else if f, ok := strings.CutPrefix(line, "VmFlags:"); ok && here {
-			flags = f
+		} else if flags, ok := strings.CutPrefix(line, "VmFlags:"); ok && here {
+			return strings.Contains(flags, " nh")
 		}
 	}
-	if !strings.Contains(flags, " nh") || h.huge.do != nil {
-		t.Errorf("flags of the region:%s, collapses %v", flags, h.huge.do != nil)
+	return false
+}
+
+// The kernel knows that it must not fill a hole again.
+func TestHoleIsClosedToKhugepaged(t *testing.T) {
+	h := newHeap(t, Options{HugePages: true})
+	h.Alloc(0, 4<<20, Records)
+	hole := h.Alloc(0, 64<<10, Records)
+	h.Alloc(0, 4<<20, Records)
+	h.Free(0, hole, Records)
+	if h.Trim(); !closedToHugePages(t, h, hole) {
+		t.Error("the block with the hole is eligible for huge pages")
+	}
+}
+
+// With SmallPages the region is marked, and nothing is made huge.
+func TestSmallPages(t *testing.T) {
+	h := newHeap(t, Options{SmallPages: true})
+	if closed := closedToHugePages(t, h, 0); !closed || h.huge.do != nil {
+		t.Errorf("the region is marked MADV_NOHUGEPAGE: %v, collapses: %v", closed, h.huge.do != nil)
 	}
 	for text, never := range map[string]bool{"always madvise [never]\n": true, "always [madvise] never\n": false, "[always] madvise never\n": false} {
 		if neverHuge(text) != never {

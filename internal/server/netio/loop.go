@@ -33,16 +33,16 @@ type loop struct {
 
 	watcher, workers sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows, and pending and busy of its sockets; nothing is acquired under it
-	conns   []*Conn    // by descriptor; nil when the loop is closed
-	read    line       // connections for which a round has read; they come first
-	waiting line       // the others
-	turns   uint       // of connections, so far
-	reading bool       // a worker has round
-	outbox  *outbox    // nil: no reply waits
-	spare   *outbox    // an empty one, or nil
-	called  bool       // a worker is runnable that has not looked at the lines yet
-	idle    []worker   // the one that has worked last is at the end
+	mu      sync.Mutex    // guards what follows, and pending and busy of its sockets; nothing is acquired under it
+	conns   map[int]*Conn // by descriptor; nil when the loop is closed.
+	read    line          // connections for which a round has read; they come first
+	waiting line          // the others
+	turns   uint          // of connections, so far
+	reading bool          // a worker has round
+	outbox  *outbox       // nil: no reply waits
+	spare   *outbox       // an empty one, or nil
+	called  bool          // a worker is runnable that has not looked at the lines yet
+	idle    []worker      // the one that has worked last is at the end
 
 	round round
 }
@@ -56,7 +56,7 @@ func newLoop(s *Server) (*loop, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &loop{s: s, poller: p}
+	l := &loop{s: s, poller: p, conns: map[int]*Conn{}}
 	if runtime.GOMAXPROCS(0) > 1 {
 		l.deputy = newDeputy(l)
 	}
@@ -83,9 +83,6 @@ func (l *loop) close() {
 func (l *loop) add(c *Conn) error {
 	k := c.sock
 	l.mu.Lock()
-	if k.fd >= len(l.conns) {
-		l.conns = append(l.conns, make([]*Conn, k.fd+1-len(l.conns))...)
-	}
 	l.conns[k.fd] = c
 	l.mu.Unlock()
 	if err := l.poller.add(k.fd, readable|writable|ended); err != nil {
@@ -102,7 +99,7 @@ func (l *loop) add(c *Conn) error {
 func (l *loop) forget(c *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.conns[c.sock.fd] = nil
+	delete(l.conns, c.sock.fd)
 }
 
 // woken is what the poller's goroutine does when there may be reports. With several processors it is the first
@@ -128,10 +125,10 @@ func (l *loop) poll() {
 		reports := l.poller.take(room[:])
 		l.mu.Lock()
 		for _, r := range reports {
-			if r.fd() >= len(l.conns) || l.conns[r.fd()] == nil {
+			c, ev := l.conns[r.fd()], r.events()
+			if c == nil {
 				continue
 			}
-			c, ev := l.conns[r.fd()], r.events()
 			if ev&writable != 0 && c.sock.full.Load() {
 				c.sock.wakeWriter()
 			}

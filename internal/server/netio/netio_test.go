@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"runtime"
 	"strconv"
 	"strings"
@@ -936,5 +937,41 @@ func TestIdleTimeout(t *testing.T) {
 	subscribed.want("+PONG", "PING")
 	if n := w.s.Stats().IdleCloses; n != 1 {
 		t.Errorf("IdleCloses = %d, want 1", n)
+	}
+}
+
+// A loop's memory depends on its own connections, not on how high their descriptors are. Otherwise
+// it would grow with the number of processors times the number of clients.
+func TestLoopMemoryWithHighDescriptors(t *testing.T) {
+	const loops, files = 64, 3000
+	w := start(t, Options{loops: loops, manualSweep: true})
+	for range files {
+		f, err := os.Open(os.DevNull)
+		if err != nil {
+			t.Skip(err)
+		}
+		defer f.Close()
+	}
+	live := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // empties the pools
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := live()
+	for range loops {
+		nc, err := net.Dial("tcp", w.g.Addrs()[0].String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer nc.Close()
+		nc.Write([]byte("PING\r\n"))
+		if _, err := io.ReadFull(nc, make([]byte, 7)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if each := (live() - before) / loops; w.looped() && each > 8<<10 {
+		t.Errorf("the first connection of a loop takes %d bytes", each)
 	}
 }
