@@ -1,6 +1,7 @@
 package aof_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/disk/disktest"
+	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/labtest"
 )
@@ -266,6 +268,12 @@ func TestFsyncFails(t *testing.T) {
 	l := newLab(t, f, "data", always).open()
 	g := &ledger{}
 	g.push(l.Client(), 5)
+	transfer, abort := context.WithCancelCause(t.Context()) // to a stuck replica: the new log must not wait for it
+	release, err := l.E.Store.TakeTurn(transfer, store.ForTransfer, abort)
+	if err != nil {
+		t.Fatal(err)
+	}
+	context.AfterFunc(transfer, release)
 	failed := false
 	f.Fail(func(op, path string) error {
 		if op == "sync" && strings.HasSuffix(path, ".incr.aof") && !failed {

@@ -356,6 +356,7 @@ func (a *AOF) beginAnew(err error) error {
 	a.mu.Lock()
 	a.collect, a.overflow, a.buf = false, false, nil
 	if !a.is(off) {
+		a.ctl.urgent = a.ctl.urgent || a.is(on)
 		a.setMode(waiting)
 		a.ctl.wanted, a.ctl.next = true, time.Time{}
 		if a.ctl.cancel != nil {

@@ -35,6 +35,7 @@ import (
 type control struct {
 	wanted    bool // a rewrite is wanted
 	scheduled bool // one is wanted as soon as no save is running
+	urgent    bool // the log was given up, and the first attempt at a new one is still to come
 	closing   bool // the log was switched off, and its file must be finished
 	shutting  bool // the file is being finished
 	running   bool // a rewrite is running
@@ -100,7 +101,14 @@ func (a *AOF) controlOnce() bool {
 	c.wanted, c.scheduled, c.running, c.cancel, c.began = false, false, true, cancel, time.Now()
 	r := &rewriting{a: a, ctx: ctx, gen: c.gen, mode: mode(a.mode.Load()), settings: a.o.Settings(), spoiled: c.spoiled}
 	c.first = r.mode == waiting
+	urgent := c.urgent && c.first
+	c.urgent = false
 	a.mu.Unlock()
+	if urgent {
+		// Writes are refused until this rewrite ends. Retries queue like any other rewrite, so
+		// that a replica can still copy the data off a disk that stays broken.
+		defer a.o.Engine.Store.Preempt(store.ForRewrite, "the append-only file has to be rebuilt")()
+	}
 	a.o.Engine.Stats.Snapshots.Add(1)
 	a.o.Log.Info("Background append only file rewriting started")
 	err := r.run()
