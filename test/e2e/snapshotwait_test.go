@@ -28,6 +28,19 @@ func waitSnapshot(t *testing.T, n *proc.Node) {
 	})
 }
 
+// waitStuck waits until the node's snapshot has filled all buffers and makes no more progress.
+func waitStuck(t *testing.T, n *proc.Node) {
+	t.Helper()
+	last, unchanged := int64(0), 0
+	proc.Wait(t, proc.Patience, "a stuck snapshot", func() string {
+		done := n.InfoInt("persistence", "current_save_keys_processed")
+		if unchanged++; done != last || done == 0 {
+			last, unchanged = done, 0
+		}
+		return want(fmt.Sprint(unchanged), "10")
+	})
+}
+
 // stuckFullSync returns a node whose snapshot waits for a replica that reads nothing.
 func stuckFullSync(t *testing.T) *proc.Node {
 	n := proc.StartNode(t, proc.Skein(t), stuckArgs...)
@@ -35,7 +48,7 @@ func stuckFullSync(t *testing.T) *proc.Node {
 	replica := n.Raw(2)
 	replica.Do("REPLCONF", "capa", "eof")
 	replica.Do("PSYNC", "?", "-1")
-	waitSnapshot(t, n)
+	waitStuck(t, n)
 	return n
 }
 
@@ -50,6 +63,7 @@ func stuckMigration(t *testing.T) *proc.Node {
 	waitSnapshot(t, n)
 	target.Freeze()
 	n.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
+	waitStuck(t, n)
 	return n
 }
 
