@@ -44,7 +44,7 @@ const systemReadings = `
 	how long work takes, and how much it may: engine.Engine.ExpireCycle engine.Evictor.run engine.Evictor.keepTold engine.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron server.Server.collapse
 	a moment's patience with running commands: engine.clientPause engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
 	disks: bus.Bus.save bus.Bus.write bus.Bus.saveAgain
-	the end of the process: server.Server.shutdown server.Server.bringDown server.Server.restart server.Server.endsIn server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver
+	the end of the process: server.Server.shutdown server.Server.bringDown server.Server.flushBesideScript server.Server.restart server.Server.endsIn server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver
 	the process's memory and log: server.Server.tidyHeap server.refusals.add
 	a time that slotmove gives: bus.Bus.TakeSlots
 `
