@@ -37,8 +37,8 @@ func resident(t *testing.T) int64 {
 // A million records cost their size and at most a tenth more; freed in random
 // order by random shards they go back to the system without a call to Trim.
 func TestReturnsMemory(t *testing.T) {
-	t.Run("small pages", func(t *testing.T) { testReturnsMemory(t, Options{Shards: 64}) })
-	t.Run("huge pages", func(t *testing.T) { testReturnsMemory(t, Options{Shards: 64, HugePages: true}) })
+	t.Run("small pages", func(t *testing.T) { testReturnsMemory(t, Options{Reserve: 1 << 30, Shards: 64}) })
+	t.Run("huge pages", func(t *testing.T) { testReturnsMemory(t, Options{Reserve: 1 << 30, Shards: 64, HugePages: true}) })
 }
 
 func testReturnsMemory(t *testing.T, o Options) {
@@ -74,7 +74,7 @@ func testReturnsMemory(t *testing.T, o Options) {
 // those that were given to it. They go once more when the last page does.
 func TestBlockReturnsAsAWhole(t *testing.T) {
 	const size, blocks = 64 << 10, 16
-	h := newHeap(t, Options{})
+	h := newHeap(t, Options{Reserve: 1 << 30})
 	var refs []Ref
 	for range 2 { // the first time so that the books are in memory
 		for _, r := range refs {
@@ -116,7 +116,7 @@ func TestBlockReturnsAsAWhole(t *testing.T) {
 
 // What is retained for speed goes when the heap is quiet.
 func TestTickWhenQuiet(t *testing.T) {
-	h := newHeap(t, Options{})
+	h := newHeap(t, Options{Reserve: 1 << 30})
 	h.Free(0, h.Alloc(0, 100<<10, Records), Records)
 	h.Tick() // sees that something moved
 	for range 20 {
@@ -133,6 +133,7 @@ func TestTickWhenQuiet(t *testing.T) {
 // hugeBytes is what the process has in huge pages.
 func hugeBytes(t *testing.T) int64 {
 	t.Helper()
+	needRealKernel(t)
 	all, err := os.ReadFile("/proc/self/smaps_rollup")
 	if err != nil {
 		t.Fatal(err)
@@ -152,7 +153,7 @@ func never() bool { return false }
 func TestBlocksBecomeHugeAgain(t *testing.T) {
 	const size, blocks = 64 << 10, 16
 	const inBlock = blockPages << pageShift / size
-	h := newHeap(t, Options{HugePages: true})
+	h := newHeap(t, Options{Reserve: 1 << 30, HugePages: true})
 	before := hugeBytes(t)
 	alloc := func() Ref {
 		r := h.Alloc(0, size, Records)
@@ -198,7 +199,7 @@ func TestBlocksBecomeHugeAgain(t *testing.T) {
 // A system that has no huge pages left is asked less and less often.
 func TestNoHugePages(t *testing.T) {
 	sys, _ := hugeAdvice()
-	h := newHeap(t, Options{HugePages: true, sys: sys})
+	h := newHeap(t, Options{Reserve: 1 << 30, HugePages: true, sys: sys})
 	r := h.Alloc(0, 8<<20, Records)
 	clear(h.At(r, 8<<20))
 	asked := 0
@@ -244,7 +245,7 @@ func TestLastBlock(t *testing.T) {
 
 // A string of 512 MiB works, counts and goes.
 func TestHuge(t *testing.T) {
-	h := newHeap(t, Options{})
+	h := newHeap(t, Options{Reserve: 1 << 30})
 	base := resident(t)
 	r := h.Alloc(3, 512<<20+100, Records)
 	b := h.Bytes(r)
@@ -286,7 +287,7 @@ func closedToHugePages(t *testing.T, h *Heap, r Ref) bool {
 
 // The kernel knows that it must not fill a hole again.
 func TestHoleIsClosedToKhugepaged(t *testing.T) {
-	h := newHeap(t, Options{HugePages: true})
+	h := newHeap(t, Options{Reserve: 1 << 30, HugePages: true})
 	h.Alloc(0, 4<<20, Records)
 	hole := h.Alloc(0, 64<<10, Records)
 	h.Alloc(0, 4<<20, Records)
@@ -298,7 +299,7 @@ func TestHoleIsClosedToKhugepaged(t *testing.T) {
 
 // With SmallPages the region is marked, and nothing is made huge.
 func TestSmallPages(t *testing.T) {
-	h := newHeap(t, Options{SmallPages: true})
+	h := newHeap(t, Options{Reserve: 1 << 30, SmallPages: true})
 	if closed := closedToHugePages(t, h, 0); !closed || h.huge.do != nil {
 		t.Errorf("the region is marked MADV_NOHUGEPAGE: %v, collapses: %v", closed, h.huge.do != nil)
 	}

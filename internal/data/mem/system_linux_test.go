@@ -183,11 +183,9 @@ func TestBlocksWithHolesAreNotEligible(t *testing.T) {
 // Holes in every other block of a large heap do not use up the mappings of the process.
 func TestBordersAreBounded(t *testing.T) {
 	const blocks, half = 2 * maxBorders, blockPages << pageShift / 2
+	const size = 2 * half * (blocks + 4)
 	sys, small := hugeAdvice()
-	h := newHeap(t, Options{HugePages: true, sys: sys})
-	if len(h.region) < 2*half*(blocks+2) {
-		t.Skip("the address space is limited")
-	}
+	h := newHeap(t, Options{Reserve: size, HugePages: true, sys: sys})
 	h.Alloc(0, int(h.pages.blockRun(1).start-firstPage)<<pageShift, Records)
 	refs := make([]Ref, 2*blocks)
 	for i := range refs {
