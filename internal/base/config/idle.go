@@ -40,7 +40,7 @@ locale-collate: SORT ALPHA compares bytes
 max-new-connections-per-cycle max-new-tls-connections-per-cycle: connections are accepted without cycles, beside everything else
 rdma-bind rdma-rx-size rdma-completion-vector: there is no RDMA
 propagation-error-behavior: a replica that cannot carry a command out asks for a full sync
-rdb-del-sync-files: a full sync leaves no file
+rdb-del-sync-files: a full sync leaves no file on a server without persistence
 replica-ignore-disk-write-errors: a replica whose disk fails goes on following
 sanitize-dump-payload: payloads are checked always
 socket-mark-id: packets are not marked; use rules by port or user
