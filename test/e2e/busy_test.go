@@ -252,6 +252,7 @@ func TestFailoverBesideSlowCommand(t *testing.T) {
 // not all that time; nobody is suspected, and everything that was acknowledged is at
 // the new primary, what the slow transaction wrote too.
 func TestPauseBesideSlowCommand(t *testing.T) {
+	t.Setenv("SKEIN_PROCS", "4") // on one processor the writers cannot finish before the slow command does
 	c := proc.FormShards(t, []int{0, 0, 1}, "--cluster-node-timeout", "1000", "--cluster-manual-failover-timeout", "60000")
 	old, next := c.Nodes[2], c.Nodes[3]
 	fillSlow(old)
