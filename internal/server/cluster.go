@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -28,7 +29,8 @@ func (s *Server) newBus() error {
 		Events:     s.events,
 		FS:         s.files(),
 		Path:       c.Path(c.ClusterConfigFile.Get()),
-		BootID:     disk.BootID(),
+		BootID:     cmp.Or(s.world.BootID, disk.BootID()),
+		NoLock:     s.world.simulated(),
 		Settings:   s.clusterSettings,
 		Bind:       c.Bind.Get(),
 		Port:       int(s.busPort),

@@ -2,6 +2,7 @@ package server
 
 import (
 	"net"
+	"os"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/journal"
@@ -9,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/durable/repl"
 	"github.com/skeindb/skein/internal/server/netio"
 )
 
@@ -89,6 +91,38 @@ func (s *Server) HasData() bool {
 	}
 	v, st := s.bus.InForce(), s.repl.Status()
 	return v != nil && v.Myself().Flags.Has(cluster.FlagReplica) == st.Replica && (!st.Replica || st.LinkUp)
+}
+
+// State is what a test can see of a cluster node without sending it a command.
+type State struct {
+	View *cluster.View
+	// Loading is set while the node answers LOADING: it reads its data, or checks whether a
+	// replica has newer data.
+	Loading bool
+	Repl    repl.Status
+	// Unapplied counts the commands of a primary or of the AOF that failed here.
+	Unapplied int64
+	// AOFCurrent is set while a restart would load the present data set from the AOF: the
+	// first rewrite is complete, and the last write succeeded.
+	AOFCurrent bool
+}
+
+// State returns the node's state. The node must be in cluster mode.
+func (s *Server) State() State {
+	durable, logging := s.aof.Durable()
+	return State{View: s.bus.View(), Loading: s.engine.Gate(engine.GateLoading | engine.GateStandBack), Repl: s.repl.Status(),
+		Unapplied: s.engine.Stats.Unexpected.Load(), AOFCurrent: logging && durable >= 0 && !s.engine.Gate(engine.GateMisconf)}
+}
+
+// simulatedSpool returns a file of World.FS that holds the snapshot of a full sync until it is closed.
+func (s *Server) simulatedSpool() (repl.Spool, error) {
+	path := s.Config.Path("temp-repl.rdb")
+	f, err := s.world.FS.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	s.world.FS.Remove(path) // if this fails, the next spool reuses the file
+	return f, nil
 }
 
 // Enter returns a client connection that may do everything, whatever the users' rights, and

@@ -94,6 +94,9 @@ func (s *Server) newRepl() {
 		Durable: func() (int64, bool) { return s.aof.Durable() },
 		Applied: func() { s.aof.Applied() },
 		NewSpool: func() (repl.Spool, error) {
+			if s.world.simulated() {
+				return s.simulatedSpool()
+			}
 			f, err := os.CreateTemp(c.Path("."), "temp-repl-*.rdb")
 			if err != nil {
 				return nil, fmt.Errorf("server: spool of a full sync: %w", err)

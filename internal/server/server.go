@@ -111,9 +111,12 @@ type World struct {
 	// Clock is the system's, a nil Nodes is Clock.
 	Clock, Nodes *moment.Clock
 
-	// FS is where the node's files are; nil: on the disk. Only the lock of nodes.conf, what
-	// nodes share, TLS files and the spool of a full sync are always there.
+	// FS is where the node's files are; nil: on the disk. The lock of nodes.conf, what nodes
+	// share and the spool of a full sync are on the disk unless BootID is set; TLS files always are.
 	FS disk.FS
+	// BootID is set for a node on a simulated machine, and changes when that machine reboots.
+	// Such a node takes no file locks, and its connections need not be sockets.
+	BootID string
 	// Opened returns a listener for an address that was opened before, or nil. The node
 	// closes it.
 	Opened func(addr string) net.Listener
@@ -127,6 +130,8 @@ type World struct {
 	// Guest says that the process belongs to another program, so its memory is left to that.
 	Guest bool
 }
+
+func (w *World) simulated() bool { return w.BootID != "" }
 
 // New builds a node from its configuration. It allocates memory, but opens no files or
 // ports yet.
@@ -391,6 +396,7 @@ func (s *Server) netOptions() netio.Options {
 		IdleTimeout: func() time.Duration { return time.Duration(c.Timeout.Get()) * time.Second },
 		KeepAlive:   func() time.Duration { return time.Duration(c.TCPKeepalive.Get()) * time.Second },
 		QueryLimit:  func() int64 { return s.bufferLimit(c.ClientQueryBufferLimit.Get()) },
+		NoPoller:    s.world.simulated(),
 		Ring:        c.IOUring.Get(),
 		Received:    s.engine.TouchLonely,
 	}

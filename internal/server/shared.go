@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/shared"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -24,13 +25,22 @@ func (s *Server) newKeeper() {
 		},
 		Peers: s.skeinNodes,
 		Load: func() (string, error) {
-			text, err := os.ReadFile(path)
+			read := os.ReadFile
+			if s.world.simulated() {
+				read = func(path string) ([]byte, error) { return disk.ReadFile(s.world.FS, path) }
+			}
+			text, err := read(path)
 			if os.IsNotExist(err) {
 				return "", nil
 			}
 			return string(text), err
 		},
-		Save:  func(text string) error { return config.ReplaceSecret(path, []byte(text)) },
+		Save: func(text string) error {
+			if s.world.simulated() {
+				return disk.AtomicWrite(s.world.FS, path, []byte(text), true)
+			}
+			return config.ReplaceSecret(path, []byte(text))
+		},
 		Log:   s.Log,
 		Clock: s.world.Clock,
 		Parts: []*shared.Part{s.sharedUsers(), s.sharedFunctions(), s.sharedSettings()},

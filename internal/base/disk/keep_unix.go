@@ -45,7 +45,9 @@ func (l *Lock) Replace(fsys FS, content []byte, durable bool) error {
 		f.Close()
 		return fmt.Errorf("disk: rename: %w", err)
 	}
-	allocate(l.f, (2*int64(len(content))+spareRoom-1)/spareRoom*spareRoom) // this is the spare file now
+	if l.f != nil {
+		allocate(l.f, (2*int64(len(content))+spareRoom-1)/spareRoom*spareRoom) // this is the spare file now
+	}
 	if real, ok := f.(osFile); ok {
 		l.f.Close()
 		l.f = real.File

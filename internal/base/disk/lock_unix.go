@@ -45,6 +45,9 @@ func LockFile(path string) (*Lock, error) {
 	}
 }
 
+// NoLock returns a Lock that locks nothing and serves only for Replace, on an FS other than OS.
+func NoLock(path string) *Lock { return &Lock{path: path} }
+
 // LockMark locks a file that is there only to be locked, and is made if it is missing.
 // Where the system cannot lock it returns a nil Lock, as on some network file systems.
 func LockMark(path string) (*Lock, error) {
@@ -101,7 +104,7 @@ func sameFile(f *os.File, path string) (bool, error) {
 
 // Unlock releases the lock, if there is one. The file stays.
 func (l *Lock) Unlock() error {
-	if l == nil {
+	if l == nil || l.f == nil {
 		return nil
 	}
 	return l.f.Close()

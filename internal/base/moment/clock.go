@@ -19,6 +19,7 @@ type Clock struct {
 	ahead atomic.Int64 // nanoseconds
 
 	mu      sync.Mutex
+	held    bool // see Hold
 	running map[*Timer]struct{}
 	moved   map[*func()]struct{}
 }
@@ -70,6 +71,22 @@ func (c *Clock) Move(d time.Duration) {
 	c.mu.Unlock()
 	for _, f := range told {
 		f()
+	}
+}
+
+// Hold keeps all timers from firing until release is called, as in a stopped process. The
+// time goes on. Do not call Move meanwhile.
+func (c *Clock) Hold() (release func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.held = true
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.held = false
+		for t := range c.running {
+			t.wake.Reset(c.Until(t.due))
+		}
 	}
 }
 
@@ -148,7 +165,7 @@ func (t *Timer) arm(d time.Duration) {
 func (t *Timer) check() {
 	t.c.mu.Lock()
 	defer t.c.mu.Unlock()
-	if _, running := t.c.running[t]; !running {
+	if _, running := t.c.running[t]; !running || t.c.held {
 		return
 	}
 	now := t.c.Now()

@@ -110,3 +110,26 @@ func BenchmarkClock(b *testing.B) {
 		}
 	})
 }
+
+func TestHoldDelaysTimersUntilRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Clock
+		second, hour := c.NewTimer(time.Second), c.NewTimer(time.Hour)
+		release := c.Hold()
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if fired(second) {
+			t.Error("a timer fired while the clock was held")
+		}
+		release()
+		synctest.Wait()
+		if due, early := fired(second), fired(hour); !due || early {
+			t.Errorf("after the release: overdue timer fired = %v, later timer fired = %v, want true, false", due, early)
+		}
+		time.Sleep(59 * time.Minute)
+		synctest.Wait()
+		if !fired(hour) {
+			t.Error("the later timer did not fire at its time")
+		}
+	})
+}

@@ -84,6 +84,7 @@ type Options struct {
 	FS     disk.FS
 	Path   string // of nodes.conf
 	BootID string // of the machine (disk.BootID); "": what is newer than nodes.conf is never put off
+	NoLock bool   // FS is private to this node, so nodes.conf is not locked
 
 	// Settings returns the machine's settings as configured now; the bus fills
 	// in Keys.
@@ -185,7 +186,10 @@ func New(o Options) (*Bus, error) {
 	if b.opt.Events == nil {
 		b.opt.Events = journal.New(1)
 	}
-	lock, err := disk.LockFile(o.Path)
+	lock, err := disk.NoLock(o.Path), error(nil)
+	if !o.NoLock {
+		lock, err = disk.LockFile(o.Path)
+	}
 	if errors.Is(err, disk.ErrLocked) {
 		return nil, fmt.Errorf("Sorry, the cluster configuration file %s is %w", filepath.Base(o.Path), ErrInUse)
 	}

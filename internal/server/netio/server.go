@@ -68,6 +68,8 @@ type Options struct {
 	// nil.
 	Refused func(client string, err error)
 
+	// NoPoller gives every connection a goroutine, for listeners whose connections are not sockets.
+	NoPoller bool
 	// Ring uses io_uring if the system has it, for all connections without TLS.
 	Ring bool
 	// Received is shown what several connections have read in one system call, before their Handlers are.
@@ -171,6 +173,9 @@ func New(o Options) *Server {
 	s.limits.Store(&l)
 	s.arrivals.init()
 	for range cmp.Or(o.loops, runtime.GOMAXPROCS(0)) {
+		if o.NoPoller {
+			break
+		}
 		if l, err := newLoop(s); err == nil {
 			s.loops = append(s.loops, l)
 		}
