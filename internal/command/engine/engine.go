@@ -457,12 +457,15 @@ func (e *Engine) PauseTick() {
 	}
 	p, now := &e.pause, e.nanos()
 	p.mu.Lock()
+	before := len(p.until)
 	for k, v := range p.until {
 		if v.until <= now {
 			delete(p.until, k)
 		}
 	}
-	e.updatePauseLocked()
+	if len(p.until) < before { // waiters call this, and must not wake each other for ever
+		e.updatePauseLocked()
+	}
 	p.mu.Unlock()
 	e.waiters.signalDB(nil, -1, false)
 	e.serveReady()
