@@ -97,6 +97,13 @@ aof-kill: build ## kill -9 under load with an append-only file, ROUNDS (200) tim
 handover: build tools ## a node killed, stopped or cut off at each point of a slot's move, key by key and atomic, in every combination
 	SLOTMOVE=all HANDOVER=all SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -count=1 -timeout 60m -run 'SlotMoveInterrupted|HandoverFaults' -v ./test/e2e
 
+# make fault SEED=7 replays a seed, SEEDS=1..1000 runs a range, SCHEDULE=name runs a scenario or a file.
+FAULT_RUN = $(if $(SCHEDULE),-run FaultScenarios -schedule '$(if $(wildcard $(SCHEDULE)),$(abspath $(SCHEDULE)),$(SCHEDULE))',-run FaultSeeds -seeds $(SEEDS) -faults $(or $(FAULTS),all))
+
+.PHONY: fault
+fault: ## whole servers under faults in virtual time: SEEDS=1..1000, SEED=7 or SCHEDULE=name; FAULTS=crash,pause selects, LOG=1 prints the logs
+	cd test/fault && $(GO) test -pgo=off -v -timeout 0 $(FAULT_RUN) $(if $(LOG),-log) $(if $(JOBS),-jobs $(JOBS)) $(if $(SHRINK),-shrink $(SHRINK))
+
 .PHONY: sim
 sim: build ## simulate clusters of NODES (50) with faults, SEEDS=1..1000 or SEED=7
 	$(BIN)/skein sim --nodes $(NODES) --seeds $(SEEDS)

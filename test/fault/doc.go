@@ -1,0 +1,19 @@
+// Package fault tests whole Skein clusters under faults. Complete nodes run in one process, on
+// a virtual clock, an in-memory network and disks that lose unsynced data. A Schedule says what
+// happens to them and when; clients read and write all the while, and checks compare what they
+// see with what the documentation promises. docs/testing.md is the user's guide.
+//
+// Reading order:
+//
+//	schedule.go  the text format          generate.go  a seed's schedule
+//	run.go       one run, start to end    runner.go    a process for each run, and shrinking
+//	node.go      a node's life            disk.go      its disk and files
+//	steps.go     faults                   operator.go  operator actions
+//	client.go    a cluster client         workload.go  what clients send
+//	monitor.go   who leads, and why       holdings.go  which writes each node must have
+//	ledger.go    which writes were lost   refusal.go   checks of error replies
+//	recovery.go  the end of a run         timeline.go  the report
+//
+// A run's goroutines share its state without locks: package simgo builds the binary so that
+// one goroutine runs at a time, until it blocks.
+package fault

@@ -1,0 +1,35 @@
+package fault
+
+// gateSeeds are the seeds that make test runs.
+const gateSeeds = "9..34"
+
+// notInGate are the ingredients that the seeds of make test leave out, because they expose
+// faults of the server that are not fixed yet.
+var notInGate = []string{"quick-restart", "destroy", "pause-shard", "pause-all", "lag", "truncated-files", "missing-files",
+	"outdated-files", "full-restart", "no-failover", "reads-when-down", "users"}
+
+// knownFailures are the scenarios in testdata whose fault is not fixed yet. Such a scenario is
+// reported as skipped. Once it passes, the test fails until its line is deleted.
+var knownFailures = []string{
+	"all-nodes-paused",
+	"election-with-slow-votes",
+	"empty-primary-with-missing-replica",
+	"empty-shard-restarts-with-aof",
+	"forced-failover-after-restart-from-aof",
+	"huge-node-timeout",
+	"lone-node-paused",
+	"lost-data-after-failover",
+	"lost-data-after-restart",
+	"lost-data-outside-database-0",
+	"lost-data-truncated-aof",
+	"lost-data-user-without-cluster",
+	"lost-data-user-without-info",
+	"no-failover-replica-has-the-data",
+	"primary-changes-address-then-dies",
+	"primary-restarts-under-moved-replica",
+	"reads-when-down-after-pause",
+	"replica-restarts-from-aof",
+	"replica-restarts-with-outdated-fail",
+	"replica-that-missed-writes",
+	"woken-replica-with-outdated-fail",
+}

@@ -1,0 +1,365 @@
+package fault
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster"
+)
+
+// operatorPatience is how long the operator waits for a reply or a result before giving up.
+const operatorPatience = 8 * time.Second
+
+// enqueue hands an action to the operator. A fault may make it fail, which is only noted.
+func (r *run) enqueue(subject string, action func() error) {
+	r.pending++
+	do := func() {
+		if err := action(); err != nil {
+			r.note(subject, "the operator gives up: %v", err)
+		}
+		r.pending--
+		r.stepAt = r.now()
+	}
+	r.actions = append(r.actions, do)
+	if r.pending == 1 {
+		go func() {
+			for len(r.actions) > 0 {
+				next := r.actions[0]
+				r.actions = r.actions[1:]
+				next()
+			}
+		}()
+	}
+}
+
+// command sends one command as the operator. An error reply is returned as a resp.ReplyError.
+func (r *run) command(n *node, args ...string) (resp.Reply, error) {
+	replies, err := r.commands(n, args)
+	if err != nil {
+		return resp.Reply{}, err
+	}
+	return replies[0], replies[0].Err()
+}
+
+// commands sends a pipeline as the operator.
+func (r *run) commands(n *node, pipeline ...[]string) ([]resp.Reply, error) {
+	c := n.console
+	if n.console = nil; c == nil || c.server != n.process {
+		var err error
+		if c, err = r.connect(n); err != nil {
+			return nil, err
+		}
+	}
+	replies, err := c.exchange(operatorPatience, pipeline...)
+	if err != nil || n.console != nil {
+		c.Close()
+	} else {
+		n.console = c
+	}
+	return replies, err
+}
+
+// inDatabase sends a command about a group's keys as the operator, after ASKING.
+func (r *run) inDatabase(n *node, g *group, args ...string) (resp.Reply, error) {
+	replies, err := r.commands(n, []string{"SELECT", strconv.Itoa(g.db)}, []string{"ASKING"}, args)
+	if err != nil {
+		return resp.Reply{}, err
+	}
+	return replies[2], replies[2].Err()
+}
+
+func (r *run) shutdown(n *node, args []string) {
+	if !n.up() {
+		return
+	}
+	if slices.Contains(args, "failover") {
+		for _, replica := range r.replicasOf(n) {
+			replica.order = order{orderGraceful, r.now()}
+		}
+	}
+	n.noSave = slices.Contains(args, "nosave")
+	go func() {
+		if c, err := r.connect(n); err == nil {
+			c.exchange(time.Minute, append([]string{"SHUTDOWN"}, args...))
+			c.Close()
+		}
+	}()
+}
+
+// restartInTurn restarts a node and waits until the cluster has taken it back.
+func (r *run) restartInTurn(n *node, args []string) error {
+	if !n.running() {
+		return errors.New("the node is not running")
+	}
+	old := n.process
+	r.shutdown(n, args)
+	n.restart = true
+	if !r.await(operatorPatience, func() bool { return n.process != old && r.settled() }) {
+		return errors.New("the cluster has not settled after the restart")
+	}
+	return nil
+}
+
+// failoverShard promotes n, or its first replica if n is a primary.
+func (r *run) failoverShard(n *node, args []string) error {
+	if replicas := r.replicasOf(n); len(replicas) > 0 {
+		n = replicas[0]
+	}
+	return r.failover(n, strings.Join(args, ""))
+}
+
+func (r *run) failover(n *node, mode string) error {
+	command, kind := []string{"CLUSTER", "FAILOVER"}, orderGraceful
+	if mode != "" {
+		command, kind = append(command, mode), orderForced
+	}
+	if r.ordered(n) && n.order.kind == orderForced {
+		kind = orderForced // the earlier order may still take effect
+	}
+	n.order = order{kind, r.now()}
+	r.tookOver = r.tookOver || mode == "takeover"
+	r.note(n.name, "gets %s", strings.ToUpper(strings.Join(command, " ")))
+	_, err := r.command(n, command...)
+	return err
+}
+
+// configure sends CONFIG SET. With persist it also changes the configuration file.
+func (r *run) configure(n *node, args []string, persist bool) error {
+	if persist {
+		n.edit(args[0], args[1:])
+	}
+	if !n.up() {
+		return nil
+	}
+	p := n.process
+	p.changedAt = r.now()
+	_, err := r.command(n, "CONFIG", "SET", args[0], strings.Trim(strings.Join(args[1:], " "), `"`))
+	p.changedAt = r.now()
+	return err
+}
+
+func (r *run) save(n *node, _ []string) error {
+	had, p, began := n.has, n.process, r.now()
+	_, err := r.command(n, "SAVE")
+	if err == nil && p == n.process && r.layoutAt < began {
+		n.rdb = had
+	}
+	return err
+}
+
+// changingLayout records a change of members, shards or slots; the caller defers the result.
+func (r *run) changingLayout() (done func()) {
+	r.layoutAt = r.now()
+	return func() { r.layoutAt = r.now() }
+}
+
+// add starts a new node and joins it to the cluster: as an empty primary, or as a replica in
+// the shard of the node that args names.
+func (r *run) add(name string, args []string) error {
+	if r.node(name) != nil {
+		return errors.New("the node exists")
+	}
+	n := r.addNode(name)
+	r.start(n)
+	time.Sleep(100 * time.Millisecond)
+	if err := r.join(n); err != nil || len(args) == 0 {
+		return err
+	}
+	return r.replicate(n, args)
+}
+
+// join introduces a node to all members.
+func (r *run) join(n *node) error {
+	defer r.changingLayout()()
+	for _, other := range r.members() {
+		if _, err := r.command(n, "CLUSTER", "MEET", other.ip, clientPortText); err != nil {
+			return err
+		}
+		n.member = true
+	}
+	if !r.await(operatorPatience, func() bool { return r.knownToAll(n) }) {
+		return errors.New("not all nodes know the new one")
+	}
+	return nil
+}
+
+// replicate makes n a replica in the shard of the node that args names. It leaves a shard's last
+// replica in place if that shard's primary is not running.
+func (r *run) replicate(n *node, args []string) error {
+	defer r.changingLayout()()
+	primary, old := r.primaryOf(r.node(args[0])), r.primaryOf(n)
+	if primary == nil || old == nil || !old.running() || !primary.running() || !n.running() {
+		return errors.New("a node of either shard is not running")
+	}
+	_, err := r.command(n, "CLUSTER", "REPLICATE", primary.id.String())
+	return err
+}
+
+// A move is an attempt to give a group's slot to another shard.
+type move struct {
+	source, target *node
+	byKeys         bool
+	began          time.Duration
+	ended          time.Duration // 0 until the move is known to be over
+}
+
+// moveGroup moves a group to the shard of n: its whole range with CLUSTER MIGRATESLOTS, or with
+// the argument "keys" its one used slot, key by key.
+func (r *run) moveGroup(n *node, args []string) error {
+	g, target := r.groups[number(args[0])], r.primaryOf(n)
+	source := g.owner
+	if target == nil || target == source || !source.running() || !target.running() || !target.member || g.move.open() {
+		return errors.New("there is nothing to move, or a node is not ready")
+	}
+	if len(args) == 1 {
+		return r.moveSlots(source, target, g.first, g.last)
+	}
+	defer r.changingLayout()()
+	m := &move{source: source, target: target, byKeys: true, began: r.now()}
+	g.move = m
+	if err := r.setSlot(target, g, "IMPORTING", source); err != nil {
+		return err
+	}
+	if err := r.setSlot(source, g, "MIGRATING", target); err != nil {
+		return err
+	}
+	if err := r.migrateKeys(g, source, target); err != nil {
+		return err
+	}
+	if err := r.setSlot(target, g, "NODE", target); err != nil {
+		return err
+	}
+	if err := r.setSlot(source, g, "NODE", target); err != nil && !source.replica() { // it follows the target after its last slot
+		return err
+	}
+	m.ended = r.now()
+	return nil
+}
+
+// open reports whether keys of the slot may be at two nodes.
+func (m *move) open() bool { return m != nil && m.byKeys && m.ended == 0 }
+
+func (r *run) setSlot(at *node, g *group, state string, other *node) error {
+	_, err := r.command(at, "CLUSTER", "SETSLOT", strconv.Itoa(g.slot), state, other.id.String())
+	return err
+}
+
+// migrateKeys moves a group's keys with MIGRATE, a few at a time so that faults can interrupt it.
+func (r *run) migrateKeys(g *group, from, to *node) error {
+	for range 200 {
+		keys, err := r.inDatabase(from, g, "CLUSTER", "GETKEYSINSLOT", strconv.Itoa(g.slot), "4")
+		if err != nil || len(keys.Elems) == 0 {
+			return err
+		}
+		migrate := []string{"MIGRATE", to.ip, clientPortText, "", strconv.Itoa(g.db), "2000", "REPLACE", "KEYS"}
+		if _, err := r.inDatabase(from, g, append(migrate, texts(keys)...)...); err != nil {
+			return err
+		}
+		time.Sleep(30 * time.Millisecond)
+	}
+	return errors.New("MIGRATE does not empty the slot")
+}
+
+// moveSlots moves the slots that source owns between first and last with CLUSTER MIGRATESLOTS.
+func (r *run) moveSlots(source, target *node, first, last int) error {
+	defer r.changingLayout()()
+	command := []string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"}
+	var moving cluster.SlotSet
+	for from, to := range source.state.View.Mine.Ranges() {
+		if from, to = max(from, first), min(to, last); from <= to {
+			command = append(command, strconv.Itoa(from), strconv.Itoa(to))
+			for slot := from; slot <= to; slot++ {
+				moving.Add(slot)
+			}
+		}
+	}
+	m := &move{source: source, target: target, began: r.now()}
+	for _, g := range r.groups {
+		if moving.Has(g.slot) {
+			if g.move.open() {
+				return fmt.Errorf("slot %d is still open", g.slot)
+			}
+			g.move = m
+		}
+	}
+	_, err := r.command(source, append(command, "NODE", target.id.String())...)
+	if errors.As(err, new(resp.ReplyError)) {
+		m.ended = r.now()
+	}
+	if err != nil {
+		return err
+	}
+	if !r.await(operatorPatience, func() bool {
+		return target.state.View != nil && target.state.View.Mine.Contains(&moving) && !source.owns(&moving)
+	}) {
+		return errors.New("the slots have not arrived")
+	}
+	m.ended = r.now()
+	return nil
+}
+
+// remove takes a node out of a settled cluster. If it is a primary, its slots and replicas go
+// to another shard first.
+func (r *run) remove(n *node, _ []string) error {
+	if !n.member || !r.await(operatorPatience, r.settled) {
+		return errors.New("the cluster has not settled")
+	}
+	defer r.changingLayout()()
+	if !n.replica() {
+		i := slices.IndexFunc(r.groups[:], func(g *group) bool { return g.owner != n })
+		if i < 0 {
+			return errors.New("it is the last shard")
+		}
+		heir, replicas := r.groups[i].owner, r.replicasOf(n)
+		if !n.state.View.Mine.Empty() {
+			if err := r.moveSlots(n, heir, 0, cluster.SlotCount-1); err != nil {
+				return err
+			}
+		}
+		for _, replica := range replicas {
+			if err := r.replicate(replica, []string{heir.name}); err != nil {
+				return err
+			}
+		}
+	}
+	if !r.await(operatorPatience, r.settled) || !n.state.View.Mine.Empty() || len(r.replicasOf(n)) > 0 {
+		return errors.New("the node is still in use")
+	}
+	r.note(n.name, "is removed")
+	r.retire(n)
+	r.forget(n.id)
+	return nil
+}
+
+func (r *run) forget(id cluster.NodeID) {
+	for _, n := range r.members() {
+		if n.running() {
+			r.command(n, "CLUSTER", "FORGET", id.String())
+		}
+	}
+}
+
+// replace adds a new node to n's shard, makes it the primary if n is, and removes n.
+func (r *run) replace(n *node, args []string) error {
+	if err := r.add(args[0], []string{n.name}); err != nil {
+		return err
+	}
+	heir := r.node(args[0])
+	if !r.await(operatorPatience, func() bool { return heir.replica() && r.settled() }) {
+		return errors.New("the new node is not in sync")
+	}
+	if !n.replica() {
+		if err := r.failover(heir, ""); err != nil {
+			return err
+		}
+		if !r.await(operatorPatience, n.replica) {
+			return errors.New("the new node has not taken over")
+		}
+	}
+	return r.remove(n, nil)
+}
