@@ -339,6 +339,9 @@ func (c *Ctx) find(slot uint16, hash uint64, key []byte, o *store.Obj) bool {
 		return false
 	}
 	if !o.Expired(c.Now) || c.Expire == ExpireIgnore {
+		if c.LogOn && c.Spec.Flags&Write != 0 {
+			c.DB.WriteDependsOn(o)
+		}
 		return true
 	}
 	if c.Expire == ExpireDelete {

@@ -148,6 +148,15 @@ func (db *DB) drop(o *Obj) {
 // existing record must call Write or Delete first: this keeps snapshots exact.
 func (db *DB) Write(o *Obj) { db.beforeWrite(o) }
 
+// WriteDependsOn declares that a write command has read the record which o is on. A snapshot
+// of some slots is applied together with the commands that follow its cut, so it has to
+// deliver the record before a command that reads it, as the source of a COPY for example.
+func (db *DB) WriteDependsOn(o *Obj) {
+	if s := db.st.snap.cur.Load(); s != nil && s.slots != nil {
+		db.beforeWrite(o)
+	}
+}
+
 // SlotLen returns the number of keys in a slot, expired ones included. It needs
 // no lock; without it the answer may be a moment old.
 func (db *DB) SlotLen(slot uint16) int { return int(db.slot(slot).n.Load()) }
