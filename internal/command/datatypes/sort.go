@@ -190,6 +190,11 @@ func sort(c *command.Ctx) {
 		eachElement(o, backward, func(e []byte) { items = append(items, sortItem{elem: e}) })
 	}
 	if !opt.noSort {
+		if opt.alpha && opt.by != nil && o.Exists() && o.Type() == store.Set {
+			// Equal weights keep the order they had, and a set's own order differs between a
+			// primary, its replicas and a server that replays the log.
+			slices.SortFunc(items, func(a, b sortItem) int { return bytes.Compare(a.elem, b.elem) })
+		}
 		if !weigh(c, items, &opt) {
 			c.Error("ERR One or more scores can't be converted into double")
 			return

@@ -3,6 +3,7 @@ package aof
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/resp"
@@ -158,9 +159,41 @@ func (c *converter) collection(key []byte, v *rdb.Value) (some bool, err error) 
 func idText(id rdb.StreamID) []byte { return fmt.Appendf(nil, "%d-%d", id.Ms, id.Seq) }
 
 // stream writes a stream that has been checked while it was read.
+//
+// A pending entry outlives the stream entry that it refers to, but XCLAIM can only recreate it
+// for an entry that exists. So each of these gets a placeholder, which is removed at the end.
 func (c *converter) stream(key []byte, st *rdb.Stream) error {
+	var waiting, gone []rdb.StreamID // pending IDs that are yet to come; those that got a placeholder
+	for i := range st.Groups {
+		for _, p := range st.Groups[i].Pending {
+			if !st.Last.Less(p.ID) && p.ID != (rdb.StreamID{}) {
+				waiting = append(waiting, p.ID)
+			}
+		}
+	}
+	slices.SortFunc(waiting, rdb.StreamID.Compare)
+	waiting = slices.Compact(waiting)
+	placeholdersUpTo := func(live rdb.StreamID, exists bool) error {
+		for ; len(waiting) > 0 && !live.Less(waiting[0]); waiting = waiting[1:] {
+			if id := waiting[0]; id != live || !exists {
+				gone = append(gone, id)
+				c.put([]byte("XADD"), key, idText(id), []byte("x"), []byte("y"))
+				if err := c.flush(convertBuffer); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}
+	var first rdb.StreamID // of the live entries
 	for i := range st.Nodes {
 		err := entries(&st.Nodes[i], func(id rdb.StreamID, fields [][]byte) error {
+			if first == (rdb.StreamID{}) {
+				first = id
+			}
+			if err := placeholdersUpTo(id, true); err != nil {
+				return err
+			}
 			c.args = append(c.args[:0], []byte("XADD"), key, idText(id))
 			c.put(append(c.args, fields...)...)
 			return c.flush(convertBuffer)
@@ -169,10 +202,40 @@ func (c *converter) stream(key []byte, st *rdb.Stream) error {
 			return err
 		}
 	}
-	if st.Length == 0 { // create it, and remove the entry again
+	if err := placeholdersUpTo(st.Last, false); err != nil {
+		return err
+	}
+	if st.Length == 0 && len(gone) == 0 { // create it, and remove the entry again
 		c.put([]byte("XADD"), key, []byte("MAXLEN"), []byte("0"), []byte("0-1"), []byte("x"), []byte("y"))
 	}
-	c.put([]byte("XSETID"), key, idText(st.Last), []byte("ENTRIESADDED"), strconv.AppendUint(nil, st.Added, 10), []byte("MAXDELETEDID"), idText(st.MaxDeleted))
+	setID := func(added uint64) {
+		c.put([]byte("XSETID"), key, idText(st.Last), []byte("ENTRIESADDED"), strconv.AppendUint(nil, added, 10), []byte("MAXDELETEDID"), idText(st.MaxDeleted))
+	}
+	setID(max(st.Added, uint64(st.Length)+uint64(len(gone))))
+	if err := c.groups(key, st); err != nil || len(gone) == 0 {
+		return err
+	}
+	// Placeholders at the head are trimmed: XDEL would set the greatest deleted ID of a stream
+	// that has none, and XSETID cannot clear that.
+	if st.Length == 0 {
+		c.put([]byte("XTRIM"), key, []byte("MAXLEN"), []byte("0"))
+	} else {
+		c.put([]byte("XTRIM"), key, []byte("MINID"), idText(first))
+		for _, id := range gone {
+			if first.Less(id) {
+				c.put([]byte("XDEL"), key, idText(id))
+				if err := c.flush(convertBuffer); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	setID(st.Added)
+	return nil
+}
+
+// groups writes the consumer groups of a stream.
+func (c *converter) groups(key []byte, st *rdb.Stream) error {
 	for i := range st.Groups {
 		g := &st.Groups[i]
 		c.put([]byte("XGROUP"), []byte("CREATE"), key, g.Name, idText(g.Last), []byte("ENTRIESREAD"), strconv.AppendInt(nil, g.EntriesRead, 10))
