@@ -25,7 +25,7 @@ const wallReadings = `
 	when keys of a file expire: aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.Repl.loadOptions
 	when keys were used: engine.Evictor.take engine.Evictor.sample repl.Repl.makeSnapshot slotmove.Mover.newExporter
 	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Replay engine.Session.pauseBatch
-	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
+	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.pauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
 	a deadline that is over: netio.longAgo slotmove.exporter.connect
 	when files changed: server.fileStates
 	which of two nodes changed something later: shared.Table.next
@@ -42,8 +42,8 @@ func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {
 const systemReadings = `
 	sockets: netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Conn.handshake netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.Bus.converse
 	how long work takes, and how much it may: engine.Engine.ExpireCycle engine.Evictor.run engine.Evictor.keepTold engine.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron server.Server.collapse
-	a moment's patience with running commands: engine.clientPause engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
-	disks: bus.Bus.save bus.Bus.write bus.Bus.saveAgain
+	a moment's patience with running commands: engine.Engine.awaitRunning engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
+	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: server.Server.shutdown server.Server.bringDown server.Server.flushBesideScript server.Server.restart server.Server.endsIn server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver
 	the process's memory and log: server.Server.tidyHeap server.refusals.add
 	a time that slotmove gives: bus.Bus.TakeSlots

@@ -80,6 +80,9 @@ const (
 	Internal
 	// KeepArgs: the handler keeps slices of Argv after the call, so they are copied first.
 	KeepArgs
+	// Freezes: the handler releases its locks while it waits for the network, and keeps
+	// its slots frozen instead (MIGRATE).
+	Freezes
 )
 
 var flagNames = []struct {

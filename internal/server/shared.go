@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"os"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/shared"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/function"
 )
 
 // newKeeper makes the node's part in sharing users, functions and settings.
@@ -94,7 +96,11 @@ func (s *Server) sharedFunctions() *shared.Part {
 			if e.Gone {
 				source = nil
 			}
-			return e.Text, s.functions.Take(s.engine, name, source)
+			err := s.functions.Take(s.engine, name, source)
+			if errors.Is(err, function.ErrPaused) {
+				err = shared.ErrLater
+			}
+			return e.Text, err
 		},
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/slotmove"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/durable/aof"
 )
 
 // newMover makes the node's part in migrations of whole slots.
@@ -39,9 +40,24 @@ func (s *Server) newMover() {
 		AwaitReplicas: func(ctx context.Context, limit time.Duration) bool {
 			return moveReplicas{s}.await(ctx, s.repl.Log().Offset(), limit)
 		},
-		AwaitMembers: s.repl.AwaitMembers,
-		Announce:     s.repl.Append, KnowImports: s.repl.KnowImports, KeyDelay: c.SaveDelay,
+		AwaitMembers: s.repl.AwaitMembers, SyncFile: s.syncAOF,
+		Announce: s.repl.Append, KnowImports: s.repl.KnowImports, KeyDelay: c.SaveDelay,
 	})
+}
+
+// syncAOF is slotmove.Options.SyncFile.
+func (s *Server) syncAOF(ctx context.Context) error {
+	for {
+		err := s.aof.Flush()
+		if !errors.Is(err, aof.ErrFirstBase) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(cronEvery):
+		}
+	}
 }
 
 // clusterSpecs returns the CLUSTER command with the subcommands of all packages that have

@@ -247,11 +247,10 @@ func TestFailoverBesideSlowCommand(t *testing.T) {
 	}
 }
 
-// A pause of writes begins at once beside a slow command, and other slots are read
-// meanwhile. A manual failover waits for the command's end, but writers of other slots do
+// A manual failover waits for the end of a slow command, but writers of other slots do
 // not all that time; nobody is suspected, and everything that was acknowledged is at
 // the new primary, what the slow transaction wrote too.
-func TestPauseBesideSlowCommand(t *testing.T) {
+func TestManualFailoverBesideSlowCommand(t *testing.T) {
 	t.Setenv("SKEIN_PROCS", "4") // on one processor the writers cannot finish before the slow command does
 	c := proc.FormShards(t, []int{0, 0, 1}, "--cluster-node-timeout", "1000", "--cluster-manual-failover-timeout", "60000")
 	old, next := c.Nodes[2], c.Nodes[3]
@@ -265,18 +264,6 @@ func TestPauseBesideSlowCommand(t *testing.T) {
 
 	write := holdSlot(t, old, 2*time.Second, []any{"SET", "{foo}written", "1"})
 	waitHeld(t, old, write)
-	began := time.Now()
-	old.Must("CLIENT", "PAUSE", "100000", "WRITE")
-	took := time.Since(began)
-	proc.Wait(t, proc.Patience, "writers wait", func() string { return want(old.Info("clients")["blocked_clients"], "2") })
-	began = time.Now()
-	old.Must("EXISTS", "{c1}nothing")
-	read := time.Since(began)
-	old.Must("CLIENT", "UNPAUSE")
-	if (took > 500*time.Millisecond || read > 500*time.Millisecond) && !m.stood(300*time.Millisecond) || write.over.Load() {
-		t.Errorf("CLIENT PAUSE took %v, a read after it %v, beside a command that is over: %v", took, read, write.over.Load())
-	}
-
 	next.Must("CLUSTER", "FAILOVER")
 	proc.Wait(t, proc.Patience, "the primary was asked", func() string {
 		if !strings.Contains(old.Log(), "manual failover: pausing writes") {
@@ -315,7 +302,7 @@ func TestPauseBesideSlowCommand(t *testing.T) {
 	if v := next.Text("GET", "{foo}written"); write.err == nil && v != "1" {
 		t.Errorf("the new primary has %q of what the slow transaction wrote", v)
 	}
-	t.Logf("CLIENT PAUSE took %v, a read after it %v, the slowest during the failover %v; the transaction: %v", took, read, worst, write.err)
+	t.Logf("the slowest read during the failover took %v; the transaction: %v", worst, write.err)
 }
 
 // waitHeld returns when the slot is held: a command on it waits.

@@ -84,7 +84,7 @@ func (m *Migrator) Specs() []*command.Spec {
 			Summary:    "Moves keys to another server.",
 			Syntax: "host port <key-selector: key | empty-string=> destination-db timeout [COPY@3.0.0] [REPLACE@3.0.0] " +
 				"[authentication: AUTH auth/password@4.0.7 | AUTH2 {auth2@6.0.0: username password}] [KEYS keys/key@3.0.6...]",
-			Flags: command.Write, Categories: []string{"dangerous"}, Tips: []string{"nondeterministic_output"},
+			Flags: command.Write | command.Freezes, Categories: []string{"dangerous"}, Tips: []string{"nondeterministic_output"},
 			Keys: []command.KeySpec{{Flags: f, Index: 3, Step: 1},
 				{Flags: f | command.Incomplete, Keyword: "KEYS", StartFrom: -2, Last: -1, Step: 1}},
 			FindKeys: findKeys, Run: m.run},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"log/slog"
 	"strings"
 	"sync"
@@ -27,6 +28,10 @@ type Part struct {
 
 	was map[string]string // result of Now as last seen or taken; nil after ok was false
 }
+
+// ErrLater is returned by Part.Take if the change cannot be made now. It is tried again
+// within a second.
+var ErrLater = errors.New("shared: the change has to wait")
 
 // Peer is another Skein node of the cluster.
 type Peer struct {
@@ -249,6 +254,8 @@ func (k *Keeper) take() {
 			k.tried[full] = e
 			now, err := p.Take(name, e)
 			switch {
+			case errors.Is(err, ErrLater):
+				delete(k.tried, full)
 			case err != nil:
 				k.opt.Log.Warn("What another node has changed cannot be taken over", "what", full, "node", e.Node, "err", err)
 			case e.Gone:

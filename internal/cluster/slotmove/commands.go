@@ -24,7 +24,7 @@ func Specs(m *Mover) []*command.Spec {
 				run(m, c)
 			}}
 	}
-	flush := sub("flushslot", -3, f|command.Write, "slot [flush-type: ASYNC | SYNC]", "Deletes the keys of a slot.", (*Mover).flushSlot)
+	flush := sub("flushslot", -3, f&^(command.Session|command.OwnLocks)|command.Write|command.World, "slot [flush-type: ASYNC | SYNC]", "Deletes the keys of a slot.", (*Mover).flushSlot)
 	flush.Categories = []string{"keyspace"}
 	return []*command.Spec{
 		sub("migrateslots", -4, f|command.Stale, "{migration-group: slotsrange-token=SLOTSRANGE {range: start-slot end-slot}... node-token=NODE node-id}...",
@@ -235,11 +235,6 @@ func (m *Mover) flushSlot(c *command.Ctx) {
 		c.Error("ERR Slot " + strconv.Itoa(int(slot)) + " is being imported.")
 		return
 	}
-	for {
-		if _, ok := e.FlushSlot(uint16(slot), c.World); ok {
-			break
-		}
-		e.WaitThaw()
-	}
+	e.FlushSlot(uint16(slot))
 	c.OK()
 }

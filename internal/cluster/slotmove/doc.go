@@ -5,19 +5,19 @@
 // The source opens a connection to the target's client port, as a replica does in the other
 // direction, and sends commands: the keys of the slots as they were at a cut (RESTORE), and
 // what happened to them since, filtered out of the log of effects. Both are sent at the
-// same time. If a writer reaches a key before the walk does, it first puts out the key's
-// record, and only then does its own effect enter the log. So the source reads the log's
-// end, takes the records that have accumulated, sends these, and then sends the log up to
-// that end. That way every record is sent before the effects on it, and nothing has to be
-// kept until the walk is over, however long it takes.
+// same time. If a write command reaches a key before the walk does, to change it or only to
+// read it, it first puts out the key's record, and only then does its own effect enter the
+// log. So the source reads the log's end, takes the records that have accumulated, sends
+// these, and then sends the log up to that end. That way every record is sent before the
+// effects that depend on it, and nothing has to be kept until the walk is over.
 //
 // The target keeps the keys in slots that are hidden (store.HideSlot): clients that name
 // them are redirected, and listings and counts leave them out, but replicas and files have
 // them like any others. When the target has caught up, it asks the source to stop writes to
 // the slots. The source does so and sends the rest, and the target asks for the slots. The
 // source grants them, and from then on serves no write to them until it knows the outcome.
-// The target takes the slots by a claim with a new configEpoch. The source learns of it as
-// of any claim, and deletes its copies.
+// The target syncs its append-only file, and then takes the slots by a claim with a new
+// configEpoch. The source learns of it as of any claim, and deletes its copies.
 //
 //	source                                     target
 //	  | CLUSTER SYNCSLOTS ESTABLISH ...  ------>  | hides the slots; replicas are told

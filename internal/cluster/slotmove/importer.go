@@ -1,7 +1,9 @@
 package slotmove
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -73,6 +75,12 @@ func (i *importer) step(ev Event) {
 				if i.safe {
 					await = m.o.AwaitMembers
 				}
+				if !short { // most of the data reaches the disk while the source still serves writes
+					if err := m.syncFile(m.o.Settings().Silence / 2); err != nil {
+						i.step(Event{Kind: EvFail, Text: err.Error()})
+						return
+					}
+				}
 				have := await(m.ctx, time.Duration(wait)*time.Millisecond)
 				if !have && !short && m.ctx.Err() == nil {
 					m.o.Log.Warn("Replicas have not acknowledged in time what a slot migration brought", "name", i.name, "millis", wait)
@@ -134,12 +142,28 @@ func (m *Mover) take(slots *Slots, from string, flushes, until int64, tell func(
 		tell(Event{Kind: EvRefused, Text: errFlushed})
 		return
 	}
+	if err := m.syncFile(time.Duration(until-m.now().Mono) * time.Millisecond); err != nil {
+		tell(Event{Kind: EvRefused, Text: err.Error()})
+		return
+	}
 	switch err := m.o.Cluster.Take(slots, from, m.start.Add(time.Duration(until)*time.Millisecond)); {
 	case err == nil:
 		tell(Event{Kind: EvTaken})
 	case !errors.Is(err, ErrUnsure):
 		tell(Event{Kind: EvRefused, Text: err.Error()})
 	}
+}
+
+// syncFile makes what has arrived durable. It must succeed before the slots are claimed: the
+// claim is saved at once and the source then deletes its keys, so a power failure would
+// otherwise leave this node with the slots and nobody with their data.
+func (m *Mover) syncFile(limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(m.ctx, limit)
+	defer cancel()
+	if err := m.o.SyncFile(ctx); err != nil {
+		return fmt.Errorf("the target cannot sync its append-only file: %w", err)
+	}
+	return nil
 }
 
 // clean deletes what was received, after the session has ended. If this node is no longer a

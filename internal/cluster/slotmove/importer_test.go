@@ -51,6 +51,7 @@ func TestImportWaitsForReplicas(t *testing.T) {
 		m := New(Options{
 			Engine: engine.New(engine.Options{Env: env}), Log: slog.New(slog.NewTextHandler(&log, nil)),
 			Settings: func() Settings { return Settings{Silence: time.Minute, NodeTimeout: time.Minute, LogLen: 1} },
+			SyncFile: func(context.Context) error { return nil },
 			AwaitReplicas: func(ctx context.Context, limit time.Duration) bool {
 				waits <- limit
 				if tt.close {

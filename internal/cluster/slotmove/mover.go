@@ -110,6 +110,9 @@ type Options struct {
 	// AwaitMembers is that while writes are safe: it waits for all whose word counts, and the
 	// own disk.
 	AwaitMembers func(ctx context.Context, limit time.Duration) bool
+	// SyncFile makes everything in the append-only file durable, if there is one. If the
+	// file's first base is still being written, it waits for that until ctx ends.
+	SyncFile func(ctx context.Context) error
 	// Announce writes a command that concerns no key to the replication stream.
 	Announce func(cmd []byte)
 	// KnowImports reports whether every replica is a Skein or a Valkey 9. If it is nil,

@@ -58,6 +58,10 @@ func (i *importer) takeGiven() {
 		i.step(Event{Kind: EvRefused, Text: errFlushed})
 		return
 	}
+	if err := m.syncFile(time.Duration(m.limits().Pause) * time.Millisecond); err != nil {
+		i.step(Event{Kind: EvRefused, Text: err.Error()})
+		return
+	}
 	i.conn.Push((&Msg{Kind: MsgFailover}).Append(nil))
 	for {
 		coming := m.o.Cluster.Coming() // first: a slot is owned before it is no longer coming

@@ -51,7 +51,7 @@ func (b *brake) slowDown(lag, limit int64) {
 }
 
 func (b *brake) beginPulse() {
-	b.e.FreezeSlots(b.slots, nil)
+	b.e.HoldSlots(b.slots)
 	b.frozen, b.pulse, b.since = true, true, time.Now()
 	began := b.since
 	b.timer = time.AfterFunc(maxPulse, func() {

@@ -282,9 +282,12 @@ func (s *Session) retry(p *parked, l *held) bool {
 	}
 	if text == "" && v.Cluster {
 		s.asleep = e.lapsed(e.nanos())
-		text = s.route(v, p.spec, c.Keys)
+		if text = s.route(v, p.spec, c.Keys); text == RouteLater {
+			text, wait = "", true
+			e.freezes.deferred.Store(true)
+		}
 	}
-	if text == "" && g != 0 {
+	if text == "" && !wait && g != 0 {
 		text, wait = s.gate(g, p.spec, false)
 	}
 	switch {
@@ -346,7 +349,7 @@ func (s *Session) recheck() {
 	s.flags |= flagAsking // commands that wait for an importing slot may stay
 	text := s.route(e.View(), p.spec, c.Keys[:1])
 	s.flags &^= flagAsking
-	if text != "" {
+	if text != "" && text != RouteLater {
 		s.endLocked(ending{how: endError, text: text})
 	}
 }

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"strings"
-	"time"
 
 	"github.com/skeindb/skein/internal/command"
 )
@@ -201,51 +200,6 @@ func (e *Engine) hasUser(name string) bool {
 		return a.HasUser(name)
 	}
 	return name == "default"
-}
-
-func clientPause(c *command.Ctx) {
-	s := SessionOf(c)
-	all := true
-	if len(c.Argv) > 4 {
-		c.Error(badSubcommand(c))
-		return
-	}
-	if len(c.Argv) == 4 {
-		switch {
-		case command.Word(c.Arg(3), "write"):
-			all = false
-		case !command.Word(c.Arg(3), "all"):
-			c.Error("ERR CLIENT PAUSE mode must be WRITE or ALL")
-			return
-		}
-	}
-	ms, ok := command.ParseInt(c.Arg(2))
-	switch {
-	case !ok:
-		c.Error("ERR timeout is not an integer or out of range")
-	case ms < 0:
-		c.Error(command.ErrTimeoutNeg)
-	case ms > (1<<63-1)-c.Now:
-		c.Error("ERR timeout is out of range")
-	default:
-		s.e.BeginPause("client", c.Now+ms, all)
-		if !c.World { // in a transaction nothing else runs
-			select {
-			case <-s.e.Running():
-			case <-time.After(pausePatience):
-			}
-		}
-		c.OK()
-	}
-}
-
-// pausePatience is how long CLIENT PAUSE waits for running commands before it replies. A
-// slower command counts as one that came at the same time: its client has no reply yet.
-const pausePatience = 50 * time.Millisecond
-
-func clientUnpause(c *command.Ctx) {
-	SessionOf(c).e.Unpause("client")
-	c.OK()
 }
 
 func clientReply(c *command.Ctx) {

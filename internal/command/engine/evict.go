@@ -192,6 +192,9 @@ func (v *Evictor) take(c *victim, set *Eviction) bool {
 	k := command.MakeKey(0, c.key)
 	e.Store.Lock(k.Slot)
 	defer e.Store.Unlock(k.Slot)
+	if !e.mayDelete() {
+		return false
+	}
 	var o store.Obj
 	if e.Gate(GateLoading) || !db.Find(k.Slot, k.Hash, c.key, &o) || set.Volatile && o.ExpireAt() == 0 || e.Store.SlotHidden(k.Slot) {
 		return false

@@ -116,7 +116,7 @@ func (e *Engine) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64
 	for done := false; !done; {
 		e.Store.Lock(slot)
 		at.of, at.flushes = db, e.flushes.Load()
-		if !db.DueSlot(slot, now) || e.Store.SlotHidden(slot) || e.View().Replica || e.Gate(GateLoading|GatePauseWrite|GatePauseAll|GateImport) {
+		if !db.DueSlot(slot, now) || e.Store.SlotHidden(slot) || e.View().Replica || !e.mayDelete() {
 			e.Store.Unlock(slot)
 			at.within = store.ExpireCursor{}
 			return true
@@ -152,12 +152,9 @@ func (e *Engine) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64
 // expireMet deletes expired keys that appeared under waiting clients (serveList).
 func (e *Engine) expireMet() {
 	for _, list := range e.waiters.takeExpired(e.nanos()) {
-		if e.Gate(GateLoading|GatePauseWrite|GatePauseAll|GateImport) || e.View().Replica {
-			continue // they are deleted later, or by the primary
-		}
 		c := command.Ctx{Env: e.Env}
 		e.Store.Lock(list.slot)
-		if !e.Store.SlotHidden(list.slot) {
+		if !e.Store.SlotHidden(list.slot) && !e.View().Replica && e.mayDelete() { // else they are deleted later, or by the primary
 			e.expireStep(&c, e.Store.DB(list.id.db), list.slot, e.Now(), new(store.ExpireCursor))
 		}
 		e.Store.Unlock(list.slot)

@@ -13,8 +13,9 @@ import (
 // keep its slot locks: whoever wants all locks (a snapshot, a change of view) would wait
 // for it, and everyone else behind that. So it releases the locks and freezes its slots
 // instead: other commands see the gate, and those that may write to a frozen slot wait as
-// they do during CLIENT PAUSE. Reads go on. Only clients' commands are held back: a key
-// that expires, is evicted or is flushed meanwhile is gone afterwards.
+// they do during CLIENT PAUSE. That includes every command that may write to keys it does
+// not name, such as FLUSHALL and some scripts. Reads go on. Only clients' commands are held
+// back: a key that expires or is evicted meanwhile is gone afterwards.
 type freezes struct {
 	mu       sync.Mutex    // a leaf
 	slots    [256]uint64   // frozen by Detach
@@ -22,6 +23,7 @@ type freezes struct {
 	shut     [256]uint64   // of these, those that nobody reads either
 	n        int           // freezes in force
 	movers   int           // how many of these are by FreezeSlots
+	queued   bool          // a command that may write to any key waits for all freezes to end
 	wake     chan struct{} // closed and replaced at each thaw
 	deferred atomic.Bool   // a blocked client's turn came and was postponed
 }
@@ -29,7 +31,8 @@ type freezes struct {
 // Detach runs fn, which may take long, without the locks of the command that s runs, but
 // with its slots frozen. It reports whether the command may still change its keys
 // afterwards: it may not if the node is no longer a primary, or is shutting down. Inside a
-// transaction or script, which must stay atomic, all locks are held while fn runs.
+// transaction or script, which must stay atomic, all locks are held while fn runs. The
+// command must have the flag command.Freezes.
 func (s *Session) Detach(fn func()) (primary bool) {
 	e, keys := s.e, s.ctx.Keys
 	if !s.ctx.MayBlock {
@@ -75,6 +78,7 @@ func (s *Session) Detach(fn func()) (primary bool) {
 func (e *Engine) endFreeze() {
 	f := &e.freezes
 	if f.n--; f.n == 0 {
+		f.queued = false
 		e.gates.And(^uint32(GateFrozen))
 	}
 	f.wakeAll()
@@ -95,32 +99,28 @@ func (f *freezes) wakeAll() {
 // frozen reports whether the command of s must wait for a thaw. The caller holds the locks
 // of its slots, so none of them can become frozen meanwhile.
 func (s *Session) frozen(spec *command.Spec) bool {
+	flags := spec.CallFlags(s.ctx.Argv)
+	writes := flags&(command.Write|command.MayReplicate) != 0 && flags&command.PubSubFlag == 0
+	anyKey := spec.Strays != nil && s.held.stray || writes && flags&command.World != 0
+	if m := &s.multi; spec == s.e.exec {
+		writes = m.writes
+		anyKey = m.scripts && m.world || slices.ContainsFunc(m.queue, func(q queued) bool {
+			return q.spec.Flags&(command.Write|command.World) == command.Write|command.World
+		})
+	}
 	f := &s.e.freezes
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if slices.ContainsFunc(s.ctx.Keys, func(k command.Key) bool { return f.isShut(k.Slot) }) {
+	switch {
+	case slices.ContainsFunc(s.ctx.Keys, func(k command.Key) bool { return f.isShut(k.Slot) }):
 		return true
-	}
-	if spec == s.e.exec {
-		if !s.multi.writes {
-			return false
-		}
-		for _, q := range s.multi.queue {
-			if f.frozenAnywhere(q.spec) {
-				return true
-			}
-		}
-		return f.anyOf(s.ctx.Keys)
-	}
-	if f.frozenAnywhere(spec) {
-		return true
-	}
-	script := spec.Group == command.Scripting && spec.Flags&command.ReadOnly == 0
-	if spec.Flags&command.Write == 0 && !script {
-		return false
-	}
-	if script && s.ctx.World {
-		return f.n > 0 // it may write to any key
+	case !writes:
+		return anyKey && f.shut != SlotSet{}
+	case anyKey:
+		f.queued = f.n > 0
+		return f.queued
+	case flags&command.Freezes != 0 && f.queued && f.n > f.movers:
+		return true // or overlapping MIGRATE commands could keep a script waiting for ever
 	}
 	return f.anyOf(s.ctx.Keys)
 }
@@ -135,10 +135,10 @@ func (f *freezes) has(slot uint16) bool {
 	return (f.slots[slot>>6]|f.moving[slot>>6])&(1<<(slot&63)) != 0
 }
 
-// waitThaw waits, without locks, for the next thaw, or until s, if not nil, is killed.
+// waitThaw waits, without locks, for the next thaw, or until s is killed.
 func (f *freezes) waitThaw(s *Session) {
 	f.mu.Lock()
-	if f.n == 0 || s != nil && s.kill.Load() {
+	if f.n == 0 || s.kill.Load() {
 		f.mu.Unlock()
 		return
 	}

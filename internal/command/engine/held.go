@@ -19,6 +19,8 @@ type held struct {
 	// scripts is the count of running scripts that this command is part of; nil if it runs
 	// none.
 	scripts *atomic.Int32
+	// keyless is the place at the write barrier of a writer that takes no lock, else nil.
+	keyless *writerGroup
 }
 
 // makeReady notes a key whose waiting clients are to be served.
@@ -64,7 +66,7 @@ func (s *Session) lockFor(spec *command.Spec, ask bool) bool {
 	default:
 		l.name(s.ctx.Keys)
 	}
-	stray := spec.Strays != nil && spec.Strays(s.ctx.Argv)
+	stray := s.excludesScripts(spec)
 	if stray && !st.TryBeginStray() {
 		if ask {
 			l.kind = heldNone
@@ -76,6 +78,9 @@ func (s *Session) lockFor(spec *command.Spec, ask bool) bool {
 	if spec.Strays != nil || spec == e.exec && s.multi.scripts {
 		l.scripts = &e.scripts
 		e.scripts.Add(1)
+	}
+	if l.kind == heldNone && !stray && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec && s.multi.writes) {
+		l.keyless = e.keyless.enter()
 	}
 	if l.try(st) {
 		return true
@@ -117,6 +122,10 @@ func (l *held) unlock(st *store.Store) {
 	if l.scripts != nil {
 		l.scripts.Add(-1)
 		l.scripts = nil
+	}
+	if l.keyless != nil {
+		l.keyless.leave()
+		l.keyless = nil
 	}
 }
 

@@ -80,6 +80,9 @@ func (e *Engine) expireLocalKey(c *command.Ctx, k localKey) (later bool) {
 	if !e.View().Replica { // promoted: the expiry cycle covers every key
 		return false
 	}
+	if !e.mayDelete() {
+		return true
+	}
 	c.Reset(nil, nil)
 	c.DB, c.Now, c.LogOn = e.Store.DB(k.db), e.Now(), e.logOn.Load()
 	var o store.Obj

@@ -304,7 +304,7 @@ func execRun(c *command.Ctx) {
 		c.DB = s.db()
 		c.PlanKeys()
 		c.MayBlock, c.World = false, world
-		c.Expire, c.LogOn = expireMode(v, s, e.gates.Load()), e.logOn.Load() && s.special&specialPrimary == 0
+		c.Expire, c.LogOn = s.expireMode(v), e.logOn.Load() && s.special&specialPrimary == 0
 		if text := ""; e.limited.Load() {
 			if text = s.lacks(q.spec, q.argv); text != "" {
 				c.Error(lost(text))

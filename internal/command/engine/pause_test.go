@@ -55,8 +55,8 @@ func TestPauseKeepsTheLogStill(t *testing.T) {
 }
 
 // A slow command, that holds its slot, keeps no pause from beginning. Writes to other
-// slots wait then, reads go on, and CLIENT PAUSE is answered. Pause itself returns when
-// the command is over.
+// slots wait then, and reads go on. CLIENT PAUSE is answered, and Pause returns, when the
+// command is over.
 func TestPauseBesideSlowCommand(t *testing.T) {
 	l := newLab(t)
 	operator, reader, writer := l.dial(), l.dial(), l.dial()
@@ -64,8 +64,11 @@ func TestPauseBesideSlowCommand(t *testing.T) {
 	l.Store.Lock(slot)
 	unlock := func() { l.Store.Unlock(slot) }
 	defer func() { unlock() }()
-	if got := operator.do("CLIENT PAUSE 100000 WRITE"); got != "+OK\r\n" {
-		t.Fatal(got)
+	operator.send("CLIENT PAUSE 100000 WRITE")
+	for end := time.Now().Add(patience); !l.Gate(engine.GatePauseWrite); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("no pause begins")
+		}
 	}
 	writer.send("SET other 1")
 	for end := time.Now().Add(patience); l.Stats.Blocked() == 0; time.Sleep(time.Millisecond) {
@@ -89,6 +92,7 @@ func TestPauseBesideSlowCommand(t *testing.T) {
 	unlock()
 	unlock = func() {}
 	<-ended
+	operator.want("+OK")
 	l.Unpause("failover")
 	l.Unpause("client")
 	writer.want("+OK")

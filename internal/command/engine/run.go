@@ -179,7 +179,8 @@ func (s *Session) execute(spec *command.Spec) {
 // carryOut runs the planned command, which has its locks and has passed all checks.
 func (s *Session) carryOut(v *View, gates uint32) {
 	c := &s.ctx
-	c.Expire = expireMode(v, s, gates)
+	s.gates = gates
+	c.Expire = s.expireMode(v)
 	s.touched |= c.Spec.Flags
 	if !v.Replica {
 		s.asPrimary = true
@@ -213,12 +214,14 @@ func (s *Session) pauseBatch(wait func()) bool {
 }
 
 // expireMode returns what happens to expired keys. While writes are paused nothing may
-// enter the log, not even because of a read.
-func expireMode(v *View, s *Session, gates uint32) command.ExpireMode {
+// enter the log, not even because of a read. A write never just hides an expired key, even
+// if the node's role has changed since it was admitted: it would create the key a second time.
+func (s *Session) expireMode(v *View) command.ExpireMode {
+	gates := s.gates
 	switch {
 	case s.special&specialPrimary != 0:
 		return command.ExpireIgnore
-	case gates&(GatePauseAll|GatePauseWrite) != 0, v.Replica && (gates&GateReadOnly != 0 || s.ctx.Spec.Flags&command.Write == 0):
+	case (v.Replica || gates&(GatePauseAll|GatePauseWrite) != 0) && s.ctx.Spec.Flags&command.Write == 0:
 		return command.ExpireHide
 	case gates&GateImport != 0 && s.flags&flagImportSource != 0:
 		return command.ExpireIgnore

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"time"
 	"unsafe"
 
@@ -193,14 +194,13 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 	if text := r.refusal(spec); text != "" {
 		return text
 	}
-	v := e.view.Load()
 	if len(c.Keys) > 0 || spec.Flags&(command.World|command.OwnLocks) != 0 || spec.WorldIf != nil {
-		if text := r.reach(v, spec); text != "" {
+		if text := r.reach(spec); text != "" {
 			return text
 		}
 	}
 	c.MayBlock, c.World = false, s.held.kind == heldWorld
-	c.Expire = expireMode(v, s, e.gates.Load())
+	c.Expire = s.expireMode(e.view.Load())
 	c.LogOn = e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
 	if spec.Flags&command.Write != 0 {
 		r.Wrote = true
@@ -301,10 +301,12 @@ func (r *Script) goesApart() bool {
 	return command.Apart(keys) || !r.AllowCross && int(keys[0].Slot) != r.home
 }
 
-// reach makes sure that the script has the locks of a call's keys.
-func (r *Script) reach(v *View, spec *command.Spec) string {
+// reach makes sure that the script has the locks of a call's keys, and that this node serves
+// them. The locks come first: the node's role and slots may change while the script waits.
+func (r *Script) reach(spec *command.Spec) string {
 	s, e, c := r.s, r.s.e, &r.s.ctx
-	if v.Cluster && s.special&specialPrimary == 0 && len(c.Keys) > 0 {
+	routed := e.view.Load().Cluster && s.special&specialPrimary == 0 && len(c.Keys) > 0
+	if routed {
 		if len(r.keys) == 0 {
 			r.keys = append(r.keys, command.Key{Arg: -1, Slot: c.Keys[0].Slot})
 		}
@@ -313,14 +315,38 @@ func (r *Script) reach(v *View, spec *command.Spec) string {
 				return errScriptCross
 			}
 		}
-		if text := s.route(v, spec, c.Keys); text != "" {
-			return errScriptRemote
-		}
+	}
+	if text := r.lock(spec); text != "" {
+		return text
+	}
+	if routed && s.route(e.view.Load(), spec, c.Keys) != "" {
+		return errScriptRemote
+	}
+	if s.gates&GateFrozen != 0 && spec.Flags&command.Write != 0 && s.special&specialPrimary == 0 && r.undeclaredFrozen() {
+		return errScriptStray
 	}
 	if !r.apart && c.Env.Limits().CountAlone > 0 && r.goesApart() {
 		r.apart = true
 		c.NeedsAlone()
 	}
+	return ""
+}
+
+// undeclaredFrozen reports whether a call names a frozen slot that the script did not declare.
+// A script that is known to use undeclared keys does not start during a freeze. This catches
+// one that was taken for harmless, and whose key happens to share a lock with a declared one.
+func (r *Script) undeclaredFrozen() bool {
+	f := &r.s.e.freezes
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(r.s.ctx.Keys, func(k command.Key) bool {
+		return f.has(k.Slot) && !slices.ContainsFunc(r.keys, func(own command.Key) bool { return own.Arg >= 0 && own.Slot == k.Slot })
+	})
+}
+
+// lock takes the locks that a call needs and the script does not hold yet.
+func (r *Script) lock(spec *command.Spec) string {
+	s, e, c := r.s, r.s.e, &r.s.ctx
 	l := &s.held
 	if l.kind == heldWorld {
 		return ""
@@ -356,7 +382,7 @@ func (r *Script) reach(v *View, spec *command.Spec) string {
 	if l.set.Len() == store.Stripes {
 		l.kind, l.world = heldWorld, true
 	}
-	return ""
+	return r.refusal(spec) // the node may have become a replica during the wait
 }
 
 // awaitScripts waits while scripts hold locks that the planned command needs. It returns
@@ -380,7 +406,7 @@ func (s *Session) awaitScripts(spec *command.Spec) bool {
 	for _, k := range s.ctx.Keys {
 		set.Add(k.Slot)
 	}
-	return e.Store.AwaitFree(&set, spec.Strays != nil && spec.Strays(s.ctx.Argv), func() bool { return e.gates.Load()&GateBusy != 0 })
+	return e.Store.AwaitFree(&set, s.excludesScripts(spec), func() bool { return e.gates.Load()&GateBusy != 0 })
 }
 
 // Prepare returns the error that forbids a script to begin, "" if there is none. write: the

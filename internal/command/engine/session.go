@@ -79,6 +79,7 @@ type Session struct {
 	touched    command.Flags // of the commands since the last endBatch
 	asPrimary  bool          // one of the batch's commands was run by a primary
 	wrote      bool          // the batch appended to the log
+	gates      uint32        // under which the running command, transaction or script was admitted
 	asleep     bool          // the engine's lease has lapsed: no slot is served
 	askingNext bool          // ASKING was the last command
 	input      int64         // bytes of the batch

@@ -11,25 +11,19 @@ import (
 // any freeze (freeze.go), and so do FLUSHALL and scripts that may write anywhere. Keys that
 // expire or are evicted meanwhile do no harm: the target drops its copies by itself.
 
-// FreezeSlots holds back writes to slots until ThawSlots. When it returns, no write to them
-// is still running. cut, if not nil, is called at that point, under the slots' locks. The
+// FreezeSlots holds back writes to slots until ThawSlots. It first waits for the running
+// commands that could write to them (barrier.go), and calls cut before any other starts. The
 // slots must not be frozen already.
 func (e *Engine) FreezeSlots(slots *SlotSet, cut func()) {
-	var set store.StripeSet
-	eachSlot(slots, set.Add)
-	e.Store.LockSet(&set)
-	e.freeze(slots)
-	if cut != nil {
+	e.exclude(slots, func() {
+		e.HoldSlots(slots)
 		cut()
-	}
-	e.Store.UnlockSet(&set)
+	})
 }
 
-// HoldSlots is FreezeSlots on a node that does not serve the slots yet, so that no write to them
-// is running. It takes no slot locks.
-func (e *Engine) HoldSlots(slots *SlotSet) { e.freeze(slots) }
-
-func (e *Engine) freeze(slots *SlotSet) {
+// HoldSlots is FreezeSlots without the wait: writes that are running go on. It takes no slot
+// locks.
+func (e *Engine) HoldSlots(slots *SlotSet) {
 	f := &e.freezes
 	f.mu.Lock()
 	for i, w := range slots {
@@ -43,16 +37,14 @@ func (e *Engine) freeze(slots *SlotSet) {
 
 // ShutSlots holds back reads of frozen slots too. When it returns, none is still running.
 func (e *Engine) ShutSlots(slots *SlotSet) {
-	var set store.StripeSet
-	eachSlot(slots, set.Add)
-	e.Store.LockSet(&set)
-	f := &e.freezes
-	f.mu.Lock()
-	for i, w := range slots {
-		f.shut[i] |= w
-	}
-	f.mu.Unlock()
-	e.Store.UnlockSet(&set)
+	e.exclude(slots, func() {
+		f := &e.freezes
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		for i, w := range slots {
+			f.shut[i] |= w
+		}
+	})
 }
 
 // SlotShut reports whether commands on a slot wait because of ShutSlots.
@@ -74,11 +66,6 @@ func (e *Engine) ThawSlots(slots *SlotSet) {
 	e.endFreeze()
 }
 
-// frozenAnywhere reports whether a command that may change any key must wait.
-func (f *freezes) frozenAnywhere(spec *command.Spec) bool {
-	return f.movers > 0 && spec.Flags&command.Write != 0 && spec.Flags&command.World != 0
-}
-
 // isMoving reports whether one of the keys' slots is frozen by FreezeSlots.
 func (f *freezes) isMoving(keys []command.Key) bool {
 	f.mu.Lock()
@@ -94,20 +81,9 @@ func (f *freezes) isMoving(keys []command.Key) bool {
 	return false
 }
 
-// FlushSlot deletes the keys of a slot as a command would, with events. If the slot is
-// frozen it does nothing and returns false; WaitThaw then waits for the thaw. The caller
-// holds either no locks or the world lock, and says so in world.
-func (e *Engine) FlushSlot(slot uint16, world bool) (n int, ok bool) {
-	if !world {
-		e.Store.Lock(slot)
-		defer e.Store.Unlock(slot)
-	}
-	e.freezes.mu.Lock()
-	frozen := e.freezes.has(slot)
-	e.freezes.mu.Unlock()
-	if frozen {
-		return 0, false
-	}
+// FlushSlot deletes the keys of a slot as a command would, with events, and returns their
+// number. The caller holds the slot's lock.
+func (e *Engine) FlushSlot(slot uint16) (n int) {
 	var changes []command.Change
 	for i := range e.Store.DBs() {
 		var effects []byte
@@ -122,8 +98,5 @@ func (e *Engine) FlushSlot(slot uint16, world bool) (n int, ok bool) {
 	}
 	e.Carry(changes...)
 	e.dirty.Add(int64(n))
-	return n, true
+	return n
 }
-
-// WaitThaw waits until any freeze ends, at most a second. The caller holds no locks.
-func (e *Engine) WaitThaw() { e.freezes.waitThaw(nil) }

@@ -206,6 +206,9 @@ func (l *Libraries) Take(e *engine.Engine, name string, source []byte) error {
 	if e.View().Replica {
 		return errReplica
 	}
+	if paused, _ := e.Paused(); paused {
+		return ErrPaused
+	}
 	cmd := resp.AppendCommand(nil, []byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), source)
 	if source == nil {
 		if l.remove(name) != nil {
@@ -219,6 +222,9 @@ func (l *Libraries) Take(e *engine.Engine, name string, source []byte) error {
 	e.Propagate(0, cmd)
 	return nil
 }
+
+// ErrPaused is the error of Take while writes are paused.
+var ErrPaused = errors.New("function: writes are paused")
 
 var errReplica = errors.New("function: a replica has the functions of its primary")
 

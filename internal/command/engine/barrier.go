@@ -1,0 +1,145 @@
+package engine
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// The write barrier tells a pause, a failover, a shutdown or a slot freeze when the writes
+// that began before it have ended. Every writer takes one of three things before it checks
+// the gates, and keeps it until its effects are in the log:
+//
+//   - the locks of the slots that it names. Expiry and eviction check the gates under the
+//     slot's lock too;
+//   - the store's lock for undeclared keys (store.BeginStray), if it is a script that may
+//     take further slot locks later, and may hold none yet;
+//   - a place in keylessWriters, if it has no keys at all, like PUBLISH.
+//
+// So once a gate is closed, a writer has either seen it or holds something that the
+// barrier waits for. A writer that has passed the gates finishes under the gates that it saw.
+
+// Running returns a channel that is closed when every command that may write, or that uses
+// keys, and is running now has ended. It holds up no other command.
+func (e *Engine) Running() <-chan struct{} {
+	over := make(chan struct{})
+	keyless := e.keyless.running()
+	go func() {
+		for _, done := range keyless {
+			<-done
+		}
+		e.Store.BeginStray()
+		e.Store.EndStray()
+		var every store.StripeSet
+		every.AddAll()
+		e.Store.Pass(&every)
+		close(over)
+	}()
+	return over
+}
+
+// exclude calls f at a moment when no running command can access the slots. The caller
+// holds no locks.
+func (e *Engine) exclude(slots *SlotSet, f func()) {
+	var set store.StripeSet
+	eachSlot(slots, set.Add)
+	e.Store.BeginStray()
+	defer e.Store.EndStray()
+	e.Store.LockSet(&set)
+	defer e.Store.UnlockSet(&set)
+	f()
+}
+
+// awaitRunning waits for Running. It gives up and returns false if a script has been
+// running for longer than busy-reply-threshold.
+func (e *Engine) awaitRunning() bool {
+	if e.scriptBusy() {
+		return false
+	}
+	over := e.Running()
+	poll := time.NewTicker(busyPoll)
+	defer poll.Stop()
+	for {
+		select {
+		case <-over:
+			return true
+		case <-poll.C:
+			if e.scriptBusy() {
+				return false
+			}
+		}
+	}
+}
+
+const busyPoll = 20 * time.Millisecond
+
+func (e *Engine) scriptBusy() bool { return e.SlowScript != nil && e.SlowScript(false) }
+
+// excludesScripts reports whether the planned command needs the lock for undeclared keys.
+// Scripts that use such keys do. So do commands that must not start while such a script is
+// halfway: one that freezes its slots, and a transaction that takes the global lock, since it
+// may contain CLIENT PAUSE.
+func (s *Session) excludesScripts(spec *command.Spec) bool {
+	if spec.Strays != nil {
+		return spec.Strays(s.ctx.Argv)
+	}
+	return spec.Flags&command.Freezes != 0 || spec == s.e.exec && s.multi.world
+}
+
+// mayDelete reports whether the gates let the node delete a key of its own accord, by expiry
+// or eviction. The caller holds the key's slot lock.
+func (e *Engine) mayDelete() bool {
+	return !e.Gate(GateLoading | GatePauseWrite | GatePauseAll | GateImport)
+}
+
+// keylessWriters counts running commands that may append to the log but take no lock. They
+// are counted in groups, so that the barrier does not wait for those that start after it.
+type keylessWriters struct {
+	mu     sync.Mutex // a leaf
+	open   *writerGroup
+	closed []*writerGroup // groups that take no new members and still have some
+}
+
+type writerGroup struct {
+	of   *keylessWriters
+	n    int
+	done chan struct{} // made when the group is closed
+}
+
+// enter counts a writer until it calls leave on the result.
+func (k *keylessWriters) enter() *writerGroup {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.open == nil {
+		k.open = &writerGroup{of: k}
+	}
+	k.open.n++
+	return k.open
+}
+
+func (g *writerGroup) leave() {
+	k := g.of
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if g.n--; g.n == 0 && g.done != nil {
+		close(g.done)
+		k.closed = slices.DeleteFunc(k.closed, func(other *writerGroup) bool { return other == g })
+	}
+}
+
+// running returns channels that are all closed once the writers counted now have left.
+func (k *keylessWriters) running() (all []<-chan struct{}) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.open != nil && k.open.n > 0 {
+		k.open.done = make(chan struct{})
+		k.closed, k.open = append(k.closed, k.open), nil
+	}
+	for _, g := range k.closed {
+		all = append(all, g.done)
+	}
+	return all
+}

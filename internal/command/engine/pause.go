@@ -1,0 +1,235 @@
+package engine
+
+import (
+	"math"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+)
+
+// pauseState holds the pauses of CLIENT PAUSE and of failovers.
+type pauseState struct {
+	mu    sync.Mutex
+	until map[string]pauseEntry // by purpose: "client", "failover"
+	wake  chan struct{}         // closed and replaced whenever the state changes
+}
+
+type pauseEntry struct {
+	until int64 // nanos
+	all   bool  // all commands, not only writes
+}
+
+func (p *pauseState) init() {
+	p.until = map[string]pauseEntry{}
+	p.wake = make(chan struct{})
+}
+
+// Pause holds back writes, or all commands, until the given time, for one purpose ("client"
+// for CLIENT PAUSE, "failover"). It does not shorten a longer pause for the same purpose.
+// It takes effect at once, and returns when no command that began earlier and is now paused
+// still runs (barrier.go). Do not call it under slot locks.
+func (e *Engine) Pause(purpose string, untilMs int64, all bool) {
+	e.BeginPause(purpose, untilMs, all)
+	<-e.Running()
+}
+
+// WhyPaused returns why commands are held back, which ones (none, write, all), and for how
+// much longer.
+func (e *Engine) WhyPaused() (reason, which string, left time.Duration) {
+	p := &e.pause
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	reason, which = "none", "none"
+	for purpose, entry := range p.until {
+		rest := time.Duration(entry.until - e.nanos())
+		if rest <= 0 || which == "all" && !entry.all || which != "none" && entry.all == (which == "all") && rest <= left {
+			continue
+		}
+		left, which = rest, "write"
+		if entry.all {
+			which = "all"
+		}
+		switch {
+		case strings.HasPrefix(purpose, "client"):
+			reason = "client_pause"
+		case purpose == "failover":
+			reason = "failover_in_progress"
+		default:
+			reason = purpose + "_in_progress"
+		}
+	}
+	return reason, which, left
+}
+
+// BeginPause is Pause without the wait for running commands. A command checks for a pause
+// once it has its locks.
+func (e *Engine) BeginPause(purpose string, untilMs int64, all bool) {
+	p := &e.pause
+	until := e.deadline(untilMs, e.Now())
+	p.mu.Lock()
+	if old, ok := p.until[purpose]; ok && old.until > e.nanos() {
+		until = max(until, old.until)
+		all = all || old.all
+	}
+	p.until[purpose] = pauseEntry{until, all}
+	e.updatePauseLocked()
+	p.mu.Unlock()
+}
+
+// Unpause ends the pause for one purpose. Blocked clients whose turn came during the pause
+// are served by the next command, or by PauseTick.
+func (e *Engine) Unpause(purpose string) {
+	p := &e.pause
+	p.mu.Lock()
+	delete(p.until, purpose)
+	e.updatePauseLocked()
+	p.mu.Unlock()
+	e.waiters.signalDB(nil, -1, false)
+}
+
+// PauseTick ends pauses whose time is over; the cron calls it.
+func (e *Engine) PauseTick() {
+	e.expireMet()
+	if e.waiters.ready.Load() != 0 {
+		e.serveReady()
+	}
+	if e.gates.Load()&(GatePauseAll|GatePauseWrite) == 0 {
+		return
+	}
+	p, now := &e.pause, e.nanos()
+	p.mu.Lock()
+	before := len(p.until)
+	for k, v := range p.until {
+		if v.until <= now {
+			delete(p.until, k)
+		}
+	}
+	if len(p.until) < before { // waiters call this, and must not wake each other for ever
+		e.updatePauseLocked()
+	}
+	p.mu.Unlock()
+	e.waiters.signalDB(nil, -1, false)
+	e.serveReady()
+}
+
+func (e *Engine) updatePauseLocked() {
+	var g uint32
+	for _, v := range e.pause.until {
+		if v.all {
+			g |= GatePauseAll
+		} else {
+			g |= GatePauseWrite
+		}
+	}
+	// A gate that stays closed must not open even for a moment.
+	e.gates.Or(g)
+	e.gates.And(^uint32((GatePauseAll | GatePauseWrite) &^ g))
+	close(e.pause.wake)
+	e.pause.wake = make(chan struct{})
+}
+
+// Paused reports whether writes are paused, and whether all commands are.
+func (e *Engine) Paused() (writes, all bool) {
+	g := e.gates.Load()
+	return g&(GatePauseWrite|GatePauseAll) != 0, g&GatePauseAll != 0
+}
+
+// PausedFor reports whether commands are paused for one of the purposes.
+func (e *Engine) PausedFor(purposes ...string) bool {
+	if writes, _ := e.Paused(); !writes {
+		return false
+	}
+	p := &e.pause
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, purpose := range purposes {
+		if _, ok := p.until[purpose]; ok {
+			return true
+		}
+	}
+	return false
+}
+
+// waitPause waits, without locks, until the pause changes or ends. If only frozen slots
+// hold commands back, it waits for the next thaw.
+func (e *Engine) waitPause(s *Session) {
+	if e.gates.Load()&(GatePauseAll|GatePauseWrite|GateFrozen) == GateFrozen {
+		e.freezes.waitThaw(s)
+		return
+	}
+	e.pause.mu.Lock()
+	wake := e.pause.wake
+	e.pause.mu.Unlock()
+	if e.gates.Load()&(GatePauseAll|GatePauseWrite) == 0 || s.kill.Load() {
+		return
+	}
+	e.Stats.blocked.Add(1)
+	defer e.Stats.blocked.Add(-1)
+	t := e.Clock.NewTimer(time.Second)
+	defer t.Stop()
+	select {
+	case <-wake:
+	case <-t.C:
+	}
+	e.PauseTick()
+}
+
+func clientPause(c *command.Ctx) {
+	s := SessionOf(c)
+	all := true
+	if len(c.Argv) > 4 {
+		c.Error(badSubcommand(c))
+		return
+	}
+	if len(c.Argv) == 4 {
+		switch {
+		case command.Word(c.Arg(3), "write"):
+			all = false
+		case !command.Word(c.Arg(3), "all"):
+			c.Error("ERR CLIENT PAUSE mode must be WRITE or ALL")
+			return
+		}
+	}
+	ms, ok := command.ParseInt(c.Arg(2))
+	switch {
+	case !ok:
+		c.Error("ERR timeout is not an integer or out of range")
+	case ms < 0:
+		c.Error(command.ErrTimeoutNeg)
+	case ms > (1<<63-1)-c.Now:
+		c.Error("ERR timeout is out of range")
+	case s.multi.running:
+		// The transaction has every lock, so only commands without keys can be running.
+		s.e.BeginPause("client", c.Now+ms, all)
+		s.Later(func() { s.e.awaitRunning() })
+		c.OK()
+	case s.pauseClients(ms, all):
+		c.OK()
+	default:
+		c.Error(errBusy)
+	}
+}
+
+// pauseClients starts a pause of ms milliseconds once the running writes have ended. New
+// writes wait from the moment of the call. If a script takes too long, it pauses nothing and
+// returns false.
+func (s *Session) pauseClients(ms int64, all bool) bool {
+	e := s.e
+	pending := "client " + strconv.FormatInt(s.ID, 10)
+	e.BeginPause(pending, math.MaxInt64, false)
+	defer e.Unpause(pending)
+	if !e.awaitRunning() {
+		return false
+	}
+	now := e.Now()
+	e.BeginPause("client", now+min(ms, math.MaxInt64-now), all)
+	return true
+}
+
+func clientUnpause(c *command.Ctx) {
+	SessionOf(c).e.Unpause("client")
+	c.OK()
+}
