@@ -152,7 +152,7 @@ func anyModulo(a, b float64) float64 {
 	case b != b:
 		return b
 	}
-	return a - math.Floor(a/b)*b
+	return a - float64(math.Floor(a/b)*b) // the conversion prevents a fused multiply-add, which rounds differently
 }
 
 func power(a, b float64) float64 {
