@@ -3,6 +3,7 @@ package slotmove
 import (
 	"bytes"
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/labtest"
 )
 
 // heldConn is a connection that keeps what is pushed.
@@ -87,6 +89,30 @@ func TestImportWaitsForReplicas(t *testing.T) {
 		}
 		if told := strings.Contains(log.String(), "Replicas have not acknowledged"); told != tt.told {
 			t.Errorf("%s: told %v: %s", tt.name, told, log.String())
+		}
+	}
+}
+
+// The source deletes its keys once the slots are claimed, so the target's disk must have them first.
+func TestSlotsAreClaimedAfterTheFileIsSynced(t *testing.T) {
+	for _, diskErr := range []error{nil, errors.New("no space left on device")} {
+		n, cl, syncs := labtest.New(t, labtest.NewDisk(), 64<<20), new(oneOwner), 0
+		m := New(Options{Engine: n.E, Log: n.Log, Cluster: cl, SyncFile: func(context.Context) error {
+			if syncs++; cl.asked > 0 {
+				t.Error("the slots were claimed before the sync")
+			}
+			return diskErr
+		}})
+		slots := someSlots(7)
+		var got Event
+		m.take(&slots, nodeA, n.E.Flushes(), m.now().Mono+60_000, func(ev Event) { got = ev })
+		switch {
+		case syncs != 1:
+			t.Errorf("%d syncs, want 1", syncs)
+		case diskErr == nil && got.Kind != EvTaken:
+			t.Errorf("with a healthy disk: %+v, want the slots taken", got)
+		case diskErr != nil && (cl.asked > 0 || got.Kind != EvRefused || !strings.Contains(got.Text, diskErr.Error())):
+			t.Errorf("with a full disk: %d claims and %+v, want none and the disk's error", cl.asked, got)
 		}
 	}
 }
