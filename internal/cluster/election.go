@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -13,8 +14,12 @@ type election struct {
 	authSent   bool
 	authEpoch  uint64
 	authRank   int
-	authPRank  int // failed-primary rank
-	authQuorum int // set at the request: if the table shrinks later, that makes no winner
+	authPRank  int    // failed-primary rank
+	authQuorum int    // set at the request: if the table shrinks later, that makes no winner
+	authAgain  Millis // when an early request is repeated; 0 = it is not
+	authFirst  uint64 // epoch of the first election about this failure; 0 = there was none
+	authLost   int    // elections about this failure that expired
+	slowVotes  bool   // a vote for one of them arrived too late
 	voters     map[*node]struct{}
 	votes      int
 	stalled    string // why no failover happens, for the log
@@ -22,15 +27,21 @@ type election struct {
 }
 
 // voteTimeout returns how long an election may wait for votes, and the time from one
-// election to the next.
-func (m *Machine) voteTimeout() (timeout, retry Millis) {
-	if m.cfg.RetryWithinTimeout {
-		timeout = min(max(m.cfg.NodeTimeout/4, minFastRetry), maxFastRetry)
-		return timeout, timeout
+// election to the next, after lost elections in a row. A new election discards the votes
+// that are still on their way, so the fast retry doubles its wait each time, until it waits
+// as long as Redis does.
+func (m *Machine) voteTimeout(lost int) (timeout, retry Millis) {
+	longest := max(2*m.cfg.NodeTimeout, minVoteTimeout)
+	if !m.cfg.RetryWithinTimeout {
+		return longest, 2 * longest
 	}
-	timeout = max(2*m.cfg.NodeTimeout, minVoteTimeout)
-	return timeout, 2 * timeout
+	timeout = min(max(m.cfg.NodeTimeout/4, minFastRetry), maxFastRetry)
+	timeout = min(timeout<<min(lost, maxBackoffs), longest)
+	return timeout, timeout
 }
+
+// resetBackoff makes the next election the first one about a failure.
+func (m *Machine) resetBackoff() { m.authFirst, m.authLost, m.slowVotes = 0, 0, false }
 
 // manualReady reports whether a manual failover may go ahead. If it relies on the primary's
 // pause, it must end before the primary resumes, whose clock may run faster.
@@ -59,10 +70,14 @@ func (m *Machine) failoverStep() {
 	if !s.isReplica() || p == nil || (!p.isFail() && !manual) ||
 		((m.cfg.ReplicaNoFailover || m.cfg.ModuleNoFailover) && !manual) || (!m.cfg.SlotlessFailover && p.slotCount == 0) {
 		m.stalled = ""
+		m.resetBackoff()
 		m.speak()
 		return
 	}
-	timeout, retry := m.voteTimeout()
+	timeout, retry := m.voteTimeout(m.authLost)
+	if m.slowVotes {
+		timeout, retry = m.voteTimeout(maxBackoffs)
+	}
 	age := m.since(m.authTime)
 	if m.local.Unsynced && m.cfg.SyncGuard {
 		m.stall("no complete data of this shard")
@@ -81,6 +96,7 @@ func (m *Machine) failoverStep() {
 	if age > retry {
 		if m.authSent && m.authTime != 0 {
 			m.stall("election expired")
+			m.authLost++
 		}
 		m.schedule(manual)
 		if m.authTime > now {
@@ -100,10 +116,11 @@ func (m *Machine) failoverStep() {
 		return
 	}
 	if !m.authSent {
-		m.askForVotes()
+		m.askForVotes(manual)
 		return
 	}
 	if m.votes < max(m.quorum(), m.authQuorum) {
+		m.askAgain()
 		m.stall("waiting for votes")
 		return
 	}
@@ -231,14 +248,20 @@ func (m *Machine) failedPrimaryRank() int {
 	return rank
 }
 
-// askForVotes begins the election.
-func (m *Machine) askForVotes() {
+// askForVotes begins the election. Only a manual failover sets FORCEACK. In any other the
+// voters must judge for themselves whether the primary has failed: this replica's FAIL may be
+// outdated, after a pause or a start from an old nodes.conf.
+func (m *Machine) askForVotes(manual bool) {
 	m.currentEpoch++
-	m.authEpoch = m.currentEpoch
+	m.authEpoch, m.authAgain = m.currentEpoch, 0
+	m.authFirst = cmp.Or(m.authFirst, m.authEpoch)
 	m.viewChanged = true
 	msg := m.header(TypeAuthRequest)
-	if m.mfEnd != 0 || m.foremost() { // so early that voters may not know of the failure
+	started := Event{Level: LevelInfo, What: "election started", Epoch: m.authEpoch, Slot: -1}
+	if manual {
 		msg.MFlags |= MFlagForceAck
+	} else if m.foremost() {
+		m.authAgain, started.Info = m.now.Mono+TickPeriod, EarlyElectionInfo
 	}
 	if m.cfg.SafeWrites {
 		m.fallSilent()
@@ -249,7 +272,27 @@ func (m *Machine) askForVotes() {
 	m.authQuorum = m.quorum()
 	m.save(true)
 	m.todo |= todoState
-	m.eventX(Event{Level: LevelInfo, What: "election started", Epoch: m.authEpoch, Slot: -1}, m.self.primary)
+	m.eventX(started, m.self.primary)
+}
+
+// EarlyElectionInfo is the Info of the event "election started" when the election began
+// without a delay.
+const EarlyElectionInfo = "no other replica has more data"
+
+// askAgain repeats the request of an early election, once, to the voters that have not
+// answered. The first request may have overtaken the FAIL message on its way to them.
+func (m *Machine) askAgain() {
+	if m.authAgain == 0 || m.now.Mono < m.authAgain || m.currentEpoch != m.authEpoch {
+		return
+	}
+	m.authAgain = 0
+	msg := m.header(TypeAuthRequest)
+	for _, n := range m.nodes {
+		if _, voted := m.voters[n]; !voted && n.votingPrimary() && n != m.self.primary {
+			m.send(n.out, msg)
+		}
+	}
+	m.save(true) // the first request was held back if its save failed, and so must this one be
 }
 
 // stall notes why the failover does not go on. It logs the reason when it changes, and
@@ -334,6 +377,9 @@ func (m *Machine) vote(r *node, msg *Message) {
 
 // countVote counts a vote (an ACK).
 func (m *Machine) countVote(sender *node, msg *Message) {
+	if m.authFirst != 0 && msg.CurrentEpoch >= m.authFirst && (msg.CurrentEpoch < m.authEpoch || !m.authSent) && m.authLost > 0 {
+		m.slowVotes = true
+	}
 	if !m.authSent || m.authTime == 0 || !sender.votingPrimary() || msg.CurrentEpoch < m.authEpoch {
 		return
 	}

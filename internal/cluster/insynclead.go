@@ -29,6 +29,7 @@ type lead struct {
 	doubted Millis
 
 	askedAt Millis // when it last asked to lead
+	asks    int    // how often it has asked since it last led
 	asked   uint64 // in which epoch
 	grants  map[*node]struct{}
 	denied  map[*node]struct{}
@@ -321,12 +322,13 @@ func (m *Machine) leaseTime() Millis { return m.cfg.NodeTimeout - m.cfg.NodeTime
 // stand for election as what it is.
 func (m *Machine) askToLead() {
 	l := &m.lead
-	timeout, _ := m.voteTimeout()
+	timeout, _ := m.voteTimeout(max(l.asks-1, 0))
 	if m.since(l.askedAt) < timeout+Millis(m.intn(int(timeout)/2+1)) || !m.reachesMajority() {
 		return
 	}
 	m.currentEpoch++
 	l.askedAt, l.asked = m.now.Mono, m.currentEpoch
+	l.asks++
 	l.grants, l.denied = map[*node]struct{}{}, map[*node]struct{}{}
 	m.lastVoteEpoch = m.currentEpoch
 	m.noteVote(m.self)
@@ -375,7 +377,7 @@ func (m *Machine) countGrants() {
 // without everything it had acknowledged.
 func (m *Machine) handOver() {
 	l := &m.lead
-	if timeout, _ := m.voteTimeout(); m.since(l.handed) < timeout {
+	if timeout, _ := m.voteTimeout(0); m.since(l.handed) < timeout {
 		return
 	}
 	if l.term != 0 {

@@ -60,8 +60,8 @@ type Settings struct {
 	EarlyElection bool
 
 	// RetryWithinTimeout starts the next election a quarter of a node timeout after one
-	// that nobody won, or two seconds if that is less. Redis and Valkey wait four node
-	// timeouts.
+	// that nobody won, or two seconds if that is less, and doubles that time with each further
+	// one, up to two node timeouts. Redis and Valkey wait four node timeouts.
 	RetryWithinTimeout bool
 	// WakeGuard makes a primary that did not run for longer than the node timeout refuse
 	// clients until it has heard from a majority again. Redis goes on serving, and if it
@@ -187,7 +187,8 @@ const (
 	reportTimeouts             = 2   // a failure report is valid for this many T
 	failUndoTimeouts           = 2
 	minFastRetry        Millis = 500  // shortest wait for votes with RetryWithinTimeout
-	maxFastRetry        Millis = 2000 // longest wait: votes take a round trip and a save
+	maxFastRetry        Millis = 2000 // longest first wait: votes take a round trip and a save
+	maxBackoffs                = 16   // how often that wait is doubled at most
 	minWakeGap          Millis = 1000 // a shorter gap between ticks does not count as a pause
 	voteSpacingTimeouts        = 2
 	slowRankDelay       Millis = 1000 // what Redis, and Valkey before 9, waits for each sibling with more data

@@ -311,8 +311,7 @@ func TestElectionDelay(t *testing.T) {
 	}
 }
 
-// With all offsets known there is nothing to wait for, and who may vote hears that it is
-// meant although the failure may be news.
+// With all offsets known there is nothing to wait for. The request does not force the votes.
 func TestEarlyElection(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
@@ -351,7 +350,7 @@ func TestEarlyElection(t *testing.T) {
 			if got := len(asked) > 0; got != tt.early {
 				t.Fatalf("asked at once: %v, want %v", got, tt.early)
 			}
-			if tt.early && (asked[0].Msg.MFlags&MFlagForceAck == 0 || asked[0].Msg.Flags&FlagPrimaryFail == 0) {
+			if tt.early && (asked[0].Msg.MFlags&MFlagForceAck != 0 || asked[0].Msg.Flags&FlagPrimaryFail == 0) {
 				t.Errorf("flags %x, message flags %x", asked[0].Msg.Flags, asked[0].Msg.MFlags)
 			}
 		})

@@ -12,7 +12,6 @@ var notInGate = []string{"quick-restart", "destroy", "pause-shard", "pause-all",
 // reported as skipped. Once it passes, the test fails until its line is deleted.
 var knownFailures = []string{
 	"all-nodes-paused",
-	"election-with-slow-votes",
 	"empty-primary-with-missing-replica",
 	"empty-shard-restarts-with-aof",
 	"forced-failover-after-restart-from-aof",
@@ -29,7 +28,5 @@ var knownFailures = []string{
 	"primary-restarts-under-moved-replica",
 	"reads-when-down-after-pause",
 	"replica-restarts-from-aof",
-	"replica-restarts-with-outdated-fail",
 	"replica-that-missed-writes",
-	"woken-replica-with-outdated-fail",
 }

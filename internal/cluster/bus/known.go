@@ -21,7 +21,6 @@ type known struct {
 
 	v, old *cluster.View // the newest view and the one before it
 	down   string        // the last reason given for the state fail
-	early  uint64        // epoch of the last election that began early
 	asking bool          // it has asked for votes, and has no outcome
 	waited bool          // the present election was scheduled with a delay
 }
@@ -59,6 +58,11 @@ func (k *known) event(e cluster.Event) {
 	switch e.What {
 	case "election started":
 		k.asking = true
+		if early := e.Info == cluster.EarlyElectionInfo; early && k.waited {
+			k.say(level, "Myself become the best ranked replica, initiate the election immediately.")
+		} else if early {
+			k.say(level, "This is the best ranked replica and can initiate the election immediately.")
+		}
 	case "manual failover: all data received", "forced manual failover":
 		if k.asking {
 			k.say(level, "Failover election in progress, but a new manual failover begins. Resetting the election.")
@@ -114,16 +118,6 @@ func (k *known) sent(m *cluster.Machine, e cluster.Envelope) {
 		}
 	case cluster.TypeUpdate:
 		k.say(verbose, "Node %s has old slots configuration, sending an UPDATE message about %s", to(), k.name(msg.Update.Node))
-	case cluster.TypeAuthRequest:
-		// Without a manual failover only a replica that no sibling can beat sets the flag.
-		if msg.MFlags&cluster.MFlagForceAck == 0 || k.v.ManualFailover || k.early == msg.CurrentEpoch {
-			return
-		}
-		if k.early = msg.CurrentEpoch; k.waited {
-			k.say(slog.LevelInfo, "Myself become the best ranked replica, initiate the election immediately.")
-		} else {
-			k.say(slog.LevelInfo, "This is the best ranked replica and can initiate the election immediately.")
-		}
 	}
 }
 

@@ -1,0 +1,117 @@
+package cluster
+
+import (
+	"fmt"
+	"testing"
+)
+
+// earlyCandidate returns a replica that has asked for votes without a delay.
+func earlyCandidate(t *testing.T) *lab {
+	l := candidateLab(t)
+	l.fail("c")
+	m := l.msg("s", TypePing)
+	m.Offset = 99
+	m.Flags |= FlagPrimaryFail
+	l.recv("s", m)
+	if len(l.sentOf(TypeAuthRequest)) == 0 {
+		t.Fatal("no early election")
+	}
+	return l
+}
+
+// A replica's FAIL may be outdated, so its requests must leave the decision to the voters.
+func TestAutomaticElectionForcesNoVote(t *testing.T) {
+	l := earlyCandidate(t)
+	l.run(testTimeout)
+	l.admin(Failover{}) // the primary never agrees to it
+	l.run(testTimeout)
+	for _, e := range l.sentOf(TypeAuthRequest) {
+		if e.Msg.MFlags&MFlagForceAck != 0 {
+			t.Fatalf("the request of epoch %d has FORCEACK", e.Msg.CurrentEpoch)
+		}
+	}
+}
+
+// Voters that got an early request before the FAIL message get it once more.
+func TestEarlyRequestIsRepeated(t *testing.T) {
+	l := earlyCandidate(t)
+	epoch := l.m.authEpoch
+	l.recv("b", l.msg("b", TypeAuthAck))
+	l.clear()
+	l.run(3 * TickPeriod)
+	again := l.sentOf(TypeAuthRequest)
+	if len(again) != 2 {
+		t.Fatalf("%d requests, want one each to d and f", len(again))
+	}
+	for i, name := range []string{"d", "f"} {
+		if e := again[i]; e.Link != l.out[nid(name)] || e.Msg.CurrentEpoch != epoch {
+			t.Errorf("request on link %d in epoch %d, want one to %s in epoch %d", e.Link, e.Msg.CurrentEpoch, name, epoch)
+		}
+		l.recv(name, l.msg(name, TypeAuthAck))
+	}
+	if !l.promoted {
+		t.Error("not elected")
+	}
+}
+
+// Votes elect a replica if they take less than the two node timeouts that Redis allows them.
+func TestSlowVotes(t *testing.T) {
+	for _, tt := range []struct {
+		delay, within Millis
+		manual        bool
+	}{
+		{700, 3000, false},
+		{2*testTimeout - 200, 5 * testTimeout, false},
+		{2200, 4500, true},
+	} {
+		t.Run(fmt.Sprint(tt.delay), func(t *testing.T) {
+			l := candidateLab(t, func(s *Settings) { s.AllowReplicaMigration = false })
+			if tt.manual {
+				l.admin(Failover{Mode: FailoverForce})
+			} else {
+				l.fail("c")
+			}
+			l.elect()
+			votesDue := map[Millis]uint64{}
+			for end := l.now + tt.within; l.now < end && !l.promoted; {
+				for _, e := range l.sentOf(TypeAuthRequest) {
+					votesDue[l.now+tt.delay] = e.Msg.CurrentEpoch
+				}
+				l.sent = nil
+				l.run(TickPeriod)
+				if epoch, due := votesDue[l.now]; due {
+					for _, from := range []string{"b", "d", "f"} {
+						m := l.msg(from, TypeAuthAck)
+						m.CurrentEpoch = epoch
+						l.recv(from, m)
+					}
+				}
+			}
+			if !l.promoted {
+				t.Errorf("not elected after %d ms and %d elections", tt.within, len(votesDue))
+			}
+		})
+	}
+}
+
+// Without any vote the wait doubles up to two node timeouts. The next failure begins with the
+// short wait again.
+func TestElectionBackoff(t *testing.T) {
+	l := candidateLab(t, func(s *Settings) {
+		s.SetElectionDelay(0)
+		s.EarlyElection, s.AllowReplicaMigration = false, false
+	})
+	for range 2 {
+		l.fail("c")
+		l.elect()
+		for _, want := range []Millis{testTimeout / 4, testTimeout / 2, testTimeout, 2 * testTimeout, 2 * testTimeout} {
+			l.clear()
+			if got := l.elect(); got != want+TickPeriod {
+				t.Fatalf("next election after %d ms, want %d", got, want+TickPeriod)
+			}
+		}
+		l.m.clearFail(l.node("c"))
+		l.run(TickPeriod)
+		l.clear()
+	}
+}
