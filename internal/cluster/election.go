@@ -80,7 +80,11 @@ func (m *Machine) failoverStep() {
 	}
 	age := m.since(m.authTime)
 	if m.local.Unsynced && m.cfg.SyncGuard {
-		m.stall("no complete data of this shard")
+		m.stallUntil("no complete data of this shard", "TAKEOVER")
+		return
+	}
+	if m.local.MissedWrites && m.cfg.SyncGuard && !manual {
+		m.stallUntil("this replica has missed writes of its primary", "FORCE")
 		return
 	}
 	if why := m.mayStand(); why != "" {
@@ -89,7 +93,7 @@ func (m *Machine) failoverStep() {
 	}
 	if f := m.cfg.ReplicaValidityFactor; f > 0 && !manual {
 		if m.dataAge() > m.cfg.ReplPingPeriod+m.cfg.NodeTimeout*Millis(f) {
-			m.stall("data too old")
+			m.stallUntil("data too old", "FORCE")
 			return
 		}
 	}
@@ -297,13 +301,20 @@ func (m *Machine) askAgain() {
 
 // stall notes why the failover does not go on. It logs the reason when it changes, and
 // otherwise every ten seconds at most.
-func (m *Machine) stall(reason string) {
+func (m *Machine) stall(reason string) { m.stallUntil(reason, "") }
+
+// stallUntil is stall for a reason that lasts until the primary returns, or until an operator
+// sends CLUSTER FAILOVER with the given option.
+func (m *Machine) stallUntil(reason, option string) {
 	if m.stalled == reason && m.since(m.stalledLog) < 10000 {
 		return
 	}
 	m.stalled, m.stalledLog = reason, m.now.Mono
-	m.eventX(Event{Level: LevelInfo, What: "failover not possible yet: " + reason, Slot: -1,
-		Info: fmt.Sprintf("votes=%d quorum=%d", m.votes, max(m.quorum(), m.authQuorum))}, m.self.primary)
+	info := fmt.Sprintf("votes=%d quorum=%d", m.votes, max(m.quorum(), m.authQuorum))
+	if option != "" {
+		info = "restart the primary, or send CLUSTER FAILOVER " + option + " to this replica to promote it with the data that it has"
+	}
+	m.eventX(Event{Level: LevelInfo, What: "failover not possible yet: " + reason, Slot: -1, Info: info}, m.self.primary)
 }
 
 // vote answers a request for a vote.

@@ -115,3 +115,18 @@ func TestElectionBackoff(t *testing.T) {
 		l.clear()
 	}
 }
+
+// A replica that could not apply a write waits for its primary or for the operator.
+func TestReplicaThatMissedWrites(t *testing.T) {
+	l := candidateLab(t, func(s *Settings) { s.AllowReplicaMigration = false })
+	l.step(Local{ReplOffset: 100, MissedWrites: true})
+	l.fail("c")
+	l.run(2 * testTimeout)
+	if len(l.sentOf(TypeAuthRequest)) > 0 || !l.said("has missed writes") {
+		t.Fatalf("asked for votes, or did not say why not: %v", l.tasks)
+	}
+	l.admin(Failover{Mode: FailoverForce})
+	if len(l.sentOf(TypeAuthRequest)) == 0 {
+		t.Error("no election on FORCE")
+	}
+}

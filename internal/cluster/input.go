@@ -76,6 +76,9 @@ type Local struct {
 	// full sync with its primary is not done. Such a replica never becomes a primary by
 	// election.
 	Unsynced bool
+	// MissedWrites says that the replica could not apply a write of its primary and has not
+	// synchronized since. It is elected only in a manual failover.
+	MissedWrites bool
 	// Joined are replicas that have caught up and without whose word no client is answered any
 	// more. Failing are members of the in-sync set that have given no word for too long. Both
 	// are for safe writes, and as of the given Report.

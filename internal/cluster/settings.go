@@ -72,8 +72,8 @@ type Settings struct {
 	// source that has not been told (interrupted.go).
 	MoveGuard bool
 	// SyncGuard keeps a replica without complete data of its shard from standing for
-	// election (Local.Unsynced). Redis and Valkey promote whatever it has, even nothing or
-	// another shard's data.
+	// election (Local.Unsynced, Local.MissedWrites). Redis and Valkey promote whatever it has,
+	// even nothing or another shard's data.
 	SyncGuard bool
 	// StalePrimaryGuard concerns a primary that was started from its nodes.conf. It does
 	// not tell its epoch until it has heard from a majority, and yields if the majority

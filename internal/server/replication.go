@@ -225,9 +225,16 @@ func (s *Server) load() (bus.Loaded, error) {
 		found.ID, found.Offset = at.ID, at.Offset
 	}
 	switch {
+	case at == nil && replica && s.bus != nil && found.Keys > 0:
+		// Files hold complete states, since a full sync replaces them only when all data has
+		// arrived. An AOF never has a position in the stream. A replica's snapshot lacks one if the
+		// replica could not apply a write.
+		if !s.Config.AppendOnly.Get() {
+			s.repl.AssumeMissedWrites()
+		}
 	case at == nil:
 		if replica {
-			s.repl.Distrust() // an empty node, or a file without its position in the stream
+			s.repl.Distrust() // it may never have been synchronized
 		} else if s.bus == nil { // a cluster would take it for a place in the history of its shard
 			s.repl.RestoreOffset(s.aof.LoadedOffset())
 		}

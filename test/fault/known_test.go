@@ -13,8 +13,6 @@ var notInGate = []string{"quick-restart", "destroy", "pause-shard", "pause-all",
 var knownFailures = []string{
 	"all-nodes-paused",
 	"empty-primary-with-missing-replica",
-	"empty-shard-restarts-with-aof",
-	"forced-failover-after-restart-from-aof",
 	"huge-node-timeout",
 	"lone-node-paused",
 	"lost-data-after-failover",
@@ -24,9 +22,6 @@ var knownFailures = []string{
 	"lost-data-user-without-cluster",
 	"lost-data-user-without-info",
 	"no-failover-replica-has-the-data",
-	"primary-changes-address-then-dies",
 	"primary-restarts-under-moved-replica",
 	"reads-when-down-after-pause",
-	"replica-restarts-from-aof",
-	"replica-that-missed-writes",
 }

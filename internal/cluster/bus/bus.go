@@ -60,6 +60,9 @@ type Replication interface {
 	// says that it is not, until the primary has been heard.
 	Complete() bool
 	Distrust()
+	// MissedWrites reports whether a write of the primary could not be applied, and no full
+	// sync has made up for it yet.
+	MissedWrites() bool
 	// SlotReplicas returns the number of online replicas that execute CLUSTER SETSLOT from
 	// the stream. Confirm appends cmd to the stream and parks the running session until n
 	// of them have it or the time is over (0: never), then calls done. late reports whether
@@ -330,10 +333,9 @@ func (b *Bus) Start() error {
 }
 
 // judgeData decides whether the data that a replica loaded at start counts as its shard's.
-// It does if the file has a position in the stream. The file may be old, but for that there
-// is the rule about the data's age. There is one exception: if the node was moved to
-// another primary and stopped before it had that one's data, the file is the old shard's.
-// It then holds keys outside the primary's slots.
+// The file may be old, but for that there is the rule about the data's age. However, if the
+// node was moved to another primary and stopped before it had that primary's data, the file is
+// the old shard's. It then holds keys outside the primary's slots.
 func (b *Bus) judgeData() {
 	v := b.view.Load()
 	p := v.Node(v.Myself().Primary)

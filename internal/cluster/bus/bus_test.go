@@ -72,6 +72,7 @@ func (f *fakeRepl) Link() (bool, time.Duration) {
 }
 func (f *fakeRepl) Complete() bool       { return !f.foreign.Load() }
 func (f *fakeRepl) Distrust()            { f.foreign.Store(true) }
+func (f *fakeRepl) MissedWrites() bool   { return false }
 func (f *fakeRepl) SlotReplicas() int    { return int(f.replicas.Load()) }
 func (f *fakeRepl) SetSafe(insync.State) {}
 func (f *fakeRepl) Silence(bool)         {}

@@ -253,6 +253,7 @@ func (b *Bus) local() cluster.Local {
 	followed := b.followed.Load() // read before the facts, which may be newer
 	up, age := b.opt.Repl.Link()
 	l := cluster.Local{FollowID: followed, Unsynced: !b.opt.Repl.Complete(), ReplOffset: uint64(max(b.opt.Repl.Offset(), 0)), PrimaryLinkUp: up, PrimaryLinkAge: -1}
+	l.MissedWrites = b.opt.Repl.MissedWrites()
 	if age >= 0 {
 		l.PrimaryLinkAge = cluster.Millis(age / time.Millisecond)
 	}

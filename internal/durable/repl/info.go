@@ -73,7 +73,7 @@ func (r *Repl) Info() string {
 			line("master_link_down_since_seconds:%d", down)
 		}
 		priority := s.Priority
-		if !r.Complete() {
+		if !r.Complete() || r.MissedWrites() {
 			priority = 0 // so that Sentinel promotes others
 		}
 		line("slave_priority:%d", priority)

@@ -45,6 +45,9 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 				w.send(before + string(stream) + set("behind", "1"))
 				want := fmt.Sprintf("is asked for again in %v", a.repl.retry<<i)
 				eventually(t, want, func() bool { return strings.Contains(a.logs.String(), want) }, a.logs.String)
+				if i == 0 && (!a.repl.MissedWrites() || !strings.Contains(a.repl.Info(), "slave_priority:0\r\n")) {
+					t.Errorf("the replica offers itself for promotion:\n%s", a.repl.Info())
+				}
 				got := a.content()
 				if got["0/before"] == "" || got["0/behind"] != "" {
 					t.Errorf("keys %v, want all up to the command and none behind it", got)
@@ -67,6 +70,9 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 			w.expect("REPLCONF ACK 100")
 			w.send(set("new", "1") + string(getackCommand))
 			w.expect(fmt.Sprintf("REPLCONF ACK %d", 100+len(set("new", "1"))))
+			if a.repl.MissedWrites() {
+				t.Error("writes are missing after a full sync")
+			}
 		})
 	}
 }

@@ -493,6 +493,12 @@ func (r *Repl) followLocked(host string, port int, o FollowOptions) {
 		r.Distrust()
 	}
 	f := newFollower(r, host, port, o)
+	if old != nil && r.o.Cluster && !o.Full {
+		// The shard is the same, so the data is as recent as it was. Elections go by that.
+		if at := old.downSince.Time(); !at.IsZero() {
+			f.downSince.Set(at)
+		}
+	}
 	r.follower.Store(f)
 	r.safe.silent.Store(false)
 	if old == nil {
@@ -526,6 +532,17 @@ func (r *Repl) Complete() bool {
 	defer r.log.mu.Unlock()
 	return r.log.synced
 }
+
+// MissedWrites reports whether this replica could not apply something that its primary sent,
+// and has not begun to load a full sync since.
+func (r *Repl) MissedWrites() bool {
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	return r.log.synced && !r.log.whole
+}
+
+// AssumeMissedWrites makes MissedWrites true, for data that was loaded at the start.
+func (r *Repl) AssumeMissedWrites() { r.log.spoil() }
 
 // Distrust records that the data set does not belong to the primary that will be
 // followed.
@@ -615,7 +632,7 @@ type Status struct {
 	Offset     int64
 	SinceIO    time.Duration // since the primary last sent something; negative: never
 	DownFor    time.Duration // since the link went down; 0 while it is up
-	NeverUp    bool          // the link has not been up since Follow
+	NeverUp    bool          // the link has not been up since Follow; in a cluster, since the node joined its shard
 	SyncRead   int64         // bytes of the snapshot received
 	SyncTotal  int64         // its size, 0 if unknown
 	LoadedKeys int
