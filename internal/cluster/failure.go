@@ -127,6 +127,9 @@ func (m *Machine) recvFail(sender *node, msg *Message) {
 		return
 	}
 	n := m.byID.get(&msg.Fail)
+	if n == m.self && n.healthyReplicas() > 0 {
+		m.onlyPaused = false // one of them may be about to be elected
+	}
 	if n == nil || n == m.self || n.isFail() {
 		return
 	}

@@ -25,6 +25,9 @@ func (m *Machine) sendGossip(l *link, t Type) {
 	if n := l.node; n != nil && n.is(FlagExtensions) {
 		m.extend(&msg.Ext, n)
 	}
+	if t != TypePong {
+		l.unanswered++
+	}
 	m.send(l, msg)
 }
 

@@ -56,7 +56,47 @@ func TestWakeGuard(t *testing.T) {
 	}
 }
 
-// The same after a restart: the nodes of nodes.conf count as reachable only once
+// After a mere pause a primary keeps its idle links, and serves shortly after a majority has
+// answered. It takes the long way if its replica may be about to be elected.
+func TestWakeGuardEndsWhenAMajorityAnswers(t *testing.T) {
+	for _, failed := range []bool{false, true} {
+		l := newLab(t, []labNode{
+			{name: "a", flags: FlagPrimary, epoch: 1, slots: slotRange(0, 99)},
+			{name: "b", flags: FlagPrimary, epoch: 2, slots: slotRange(100, 199)},
+			{name: "c", flags: FlagPrimary, epoch: 3, slots: slotRange(200, SlotCount-1)},
+			{name: "r", flags: FlagReplica, primary: "a"},
+		}, func(s *Settings) { s.WakeGuard = true })
+		for _, peer := range []string{"b", "c", "r"} {
+			for l.node(peer).out.unanswered > 0 {
+				l.pong(peer)
+			}
+		}
+		l.m.sendPing(l.node("c"))
+		idle, busy := l.out[nid("b")], l.out[nid("c")]
+		l.now += testTimeout + 2*TickPeriod
+		l.step(Tick{})
+		if l.m.state != StateFail || l.closed[idle] || !l.closed[busy] {
+			t.Fatalf("state %d, idle link closed %v, link that awaits a PONG closed %v", l.m.state, l.closed[idle], l.closed[busy])
+		}
+		want := minRejoinDelay
+		if failed {
+			fail := l.msg("b", TypeFail)
+			fail.Fail = nid("a")
+			l.recv("b", fail)
+			want = testTimeout
+		}
+		start := l.now
+		for l.m.state == StateFail && l.now < start+3*testTimeout {
+			l.pong("b")
+			l.run(TickPeriod)
+		}
+		if d := l.now - start; d < want || d > want+2*TickPeriod {
+			t.Errorf("declared failed %v: serves after %d ms, want %d", failed, d, want)
+		}
+	}
+}
+
+// The guard also holds after a restart: the nodes of nodes.conf count as reachable only once
 // they were heard; when they are, nothing is later than without the guard.
 func TestWakeGuardAfterRestart(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})

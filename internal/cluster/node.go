@@ -79,6 +79,9 @@ type link struct {
 	up      bool
 	ponged  bool // a PONG came since it was created
 	closed  bool
+
+	unanswered int    // PINGs and MEETs sent on it, less the PONGs that came back
+	pongAt     Millis // of the last PONG
 }
 
 func (n *node) is(f Flags) bool     { return n.flags&f != 0 }

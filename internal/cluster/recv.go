@@ -308,6 +308,7 @@ func (m *Machine) ponged(l *link) {
 		l.ponged = true
 		m.changed(n)
 	}
+	l.unanswered, l.pongAt = max(l.unanswered-1, 0), m.now.Mono
 	n.pongRecv = m.now.Mono
 	n.pingSent = 0
 	switch {

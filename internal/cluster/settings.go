@@ -190,6 +190,7 @@ const (
 	maxFastRetry        Millis = 2000 // longest first wait: votes take a round trip and a save
 	maxBackoffs                = 16   // how often that wait is doubled at most
 	minWakeGap          Millis = 1000 // a shorter gap between ticks does not count as a pause
+	maxWakeAnswer       Millis = 1000 // a primary that hears no majority this soon after a pause counts as cut off
 	voteSpacingTimeouts        = 2
 	slowRankDelay       Millis = 1000 // what Redis, and Valkey before 9, waits for each sibling with more data
 	newcomerDelay       Millis = 500  // extra for a replica without data, which may not know its siblings yet

@@ -7,6 +7,7 @@ type clusterState struct {
 	state        uint8
 	size         int
 	minorityTime Millis
+	onlyPaused   bool // minorityTime stems from a pause, and nothing suggests that an election is under way
 	firstEval    Millis
 	okSince      Millis // when the state became ok
 }
@@ -16,25 +17,35 @@ type clusterState struct {
 func (m *Machine) woke() {
 	gap := m.now.Mono - m.lastTick
 	m.lastTick = m.now.Mono
-	if !m.self.votingPrimary() {
+	if !m.self.votingPrimary() || m.Alone() {
 		return
 	}
+	m.onlyPaused = m.state == StateOK || m.onlyPaused
 	m.wokeAt = m.now.Mono
 	m.minorityTime = m.now.Mono
-	// What waits in the sockets is from before the pause and proves nothing. New links do:
-	// a PONG on one answers a PING sent after it.
+	// Only the answer to a PING that is sent from now on shows how things stand. On a link that
+	// still awaits a PONG, the next one may be from before the pause, so that link is replaced.
 	for _, n := range m.nodes {
-		m.closeLink(n.out)
+		switch l := n.out; {
+		case l == nil:
+		case l.ponged && l.unanswered == 0:
+			m.sendPing(n)
+		default:
+			m.closeLink(l)
+		}
 	}
 	m.eventX(Event{Level: LevelWarn, What: "woke from a pause longer than the node timeout", Slot: -1,
 		Info: fmt.Sprintf("pauseMs=%d", gap)}, nil)
 	m.todo |= todoState
 }
 
+// Alone reports whether this node knows no other, so that none can have replaced it.
+func (m *Machine) Alone() bool { return len(m.nodes) == 1 }
+
 // heardSinceWake reports whether n has answered since this primary woke or was started from
 // its nodes.conf.
 func (m *Machine) heardSinceWake(n *node) bool {
-	return m.wokeAt == 0 || n.out != nil && n.out.ponged && n.out.created >= m.wokeAt
+	return m.wokeAt == 0 || n.out != nil && n.out.ponged && n.out.pongAt >= m.wokeAt
 }
 
 // reachesMajority reports whether a majority of the voters is up, as far as known, and has
@@ -53,7 +64,11 @@ func (m *Machine) reachesMajority() bool {
 // rejoining reports whether self is a primary that was cut off or stood still so recently that
 // it may not have heard of a successor yet.
 func (m *Machine) rejoining() bool {
-	return m.self.isPrimary() && m.minorityTime != 0 && m.since(m.minorityTime) < m.cfg.rejoinDelay()
+	delay := m.cfg.rejoinDelay()
+	if m.onlyPaused { // a majority has answered at once; its UPDATE, if any, follows its PONG
+		delay = minRejoinDelay
+	}
+	return m.self.isPrimary() && m.minorityTime != 0 && m.since(m.minorityTime) < delay
 }
 
 // evaluate decides whether the cluster serves.
@@ -95,6 +110,7 @@ func (m *Machine) evaluate() {
 		state, reason = StateFail, "majority of primaries unreachable"
 		if m.size > 0 { // otherwise there is no majority that could have gone on without us
 			m.minorityTime = now
+			m.onlyPaused = m.onlyPaused && m.wokeAt != 0 && m.since(m.wokeAt) < maxWakeAnswer
 		}
 	}
 	if state == m.state {

@@ -114,7 +114,7 @@ func (s *Server) clusterSettings() cluster.Settings {
 		return uint16(own)
 	}
 	set := cluster.DefaultSettings()
-	set.NodeTimeout = cluster.Millis(c.ClusterNodeTimeout.Get())
+	set.NodeTimeout = cluster.Millis(c.NodeTimeout().Milliseconds())
 	set.PingInterval = cluster.Millis(c.ClusterPingInterval.Get())
 	set.GossipPercent = int(c.ClusterGossipPercent.Get())
 	set.Ports = cluster.Addr{
@@ -129,7 +129,7 @@ func (s *Server) clusterSettings() cluster.Settings {
 		ClientPort: uint16(c.ClusterAnnounceClientPort.Get()), ClientTLSPort: uint16(c.ClusterAnnounceClientTLSPort.Get()),
 	}
 	set.TLSCluster, set.TLSReplication = c.TLSCluster.Get(), c.TLSReplication.Get()
-	set.ReplicaValidityFactor = c.ClusterReplicaValidityFactor.Get()
+	set.ReplicaValidityFactor = min(c.ClusterReplicaValidityFactor.Get(), (1<<62)/max(int64(set.NodeTimeout), 1)) // it multiplies the timeout
 	set.ReplPingPeriod = cluster.Millis(c.ReplPingReplicaPeriod.Get() * 1000)
 	set.ReplicaNoFailover = c.ClusterReplicaNoFailover.Get()
 	set.MigrationBarrier = int(c.ClusterMigrationBarrier.Get())

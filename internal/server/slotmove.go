@@ -24,7 +24,7 @@ func (s *Server) newMover() {
 		Settings: func() slotmove.Settings {
 			return slotmove.Settings{User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),
 				Silence:     time.Duration(c.ReplTimeout.Get()) * time.Second,
-				NodeTimeout: time.Duration(c.ClusterNodeTimeout.Get()) * time.Millisecond,
+				NodeTimeout: c.NodeTimeout(),
 				Patience:    2 * time.Duration(c.ClusterManualFailoverTimeout.Get()) * time.Millisecond,
 				PauseLag:    c.SlotMigrationMaxFailoverReplBytes.Get(),
 				LogLen:      int(c.ClusterSlotMigrationLogMaxLen.Get()), Safe: c.ClusterSafeWrites.Get()}

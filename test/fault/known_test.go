@@ -11,10 +11,7 @@ var notInGate = []string{"quick-restart", "destroy", "pause-shard", "pause-all",
 // knownFailures are the scenarios in testdata whose fault is not fixed yet. Such a scenario is
 // reported as skipped. Once it passes, the test fails until its line is deleted.
 var knownFailures = []string{
-	"all-nodes-paused",
 	"empty-primary-with-missing-replica",
-	"huge-node-timeout",
-	"lone-node-paused",
 	"lost-data-after-failover",
 	"lost-data-after-restart",
 	"lost-data-outside-database-0",
@@ -23,5 +20,4 @@ var knownFailures = []string{
 	"lost-data-user-without-info",
 	"no-failover-replica-has-the-data",
 	"primary-restarts-under-moved-replica",
-	"reads-when-down-after-pause",
 }

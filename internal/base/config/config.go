@@ -280,6 +280,13 @@ func New() *Config {
 	return c
 }
 
+// NodeTimeout returns cluster-node-timeout. Values above ten years mean "never" and count as ten
+// years, so that sums and multiples of the timeout cannot overflow.
+func (c *Config) NodeTimeout() time.Duration {
+	const tenYearsMs = 10 * 365 * 24 * 3600 * 1000
+	return time.Duration(min(c.ClusterNodeTimeout.Get(), tenYearsMs)) * time.Millisecond
+}
+
 // SkipModules reports whether a load leaves out module data (rdb-module-data).
 func (c *Config) SkipModules() bool { return c.RDBModuleData.Get() == ModulesSkip }
 

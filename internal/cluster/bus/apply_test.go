@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"fmt"
 	"strconv"
 	"testing"
 	"time"
@@ -190,7 +191,14 @@ func one(slot int) *cluster.SlotSet {
 // A tick is good for the time after it began: the process may have been stopped in the
 // middle of it, and the next one, which would notice, come after the clients.
 func TestLeaseCountsFromTheTicksBegin(t *testing.T) {
-	n := servingNode(t)
+	n, other := servingNode(t), newNode(t) // a node that knows no other needs no lease
+	n.is(fmt.Sprintf("CLUSTER MEET 127.0.0.1 %d %d", other.port-10000, other.port), "+OK\r\n")
+	until(t, "the handshake", func() string {
+		if n.View().Node(other.View().Myself().ID) == nil {
+			return "the other node is unknown"
+		}
+		return ""
+	})
 	began, second, release := make(chan int64, 1), make(chan struct{}), make(chan struct{})
 	calls := 0
 	ticked := func() {

@@ -180,7 +180,7 @@ const catchUpPeriod = 2 * time.Millisecond
 // slots without another tick.
 func (b *Bus) leaseEnd() int64 {
 	set := b.m.Settings()
-	if !set.WakeGuard {
+	if !set.WakeGuard || b.m.Alone() && !set.SafeWrites {
 		return math.MaxInt64
 	}
 	gap := set.WakeGap()

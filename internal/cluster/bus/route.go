@@ -38,6 +38,9 @@ func (r *router) Unserved(slot uint16) bool { return !r.v.NoRedirect && r.v.Owne
 // Route implements engine.Router.
 func (r *router) Route(q *engine.Query) string {
 	v, slot := r.v, int(q.Slot)
+	if q.LeaseOver && (v.NoRedirect || v.Safe.On && !q.Shard) {
+		return errDown
+	}
 	if v.NoRedirect {
 		return ""
 	}
@@ -46,7 +49,7 @@ func (r *router) Route(q *engine.Query) string {
 	if owner == nil {
 		return errUnbound
 	}
-	if v.State != cluster.StateOK {
+	if v.State != cluster.StateOK || q.LeaseOver {
 		switch {
 		case q.Shard:
 			if !set.PubsubShardWhenDown {

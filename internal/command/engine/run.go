@@ -221,7 +221,7 @@ func (s *Session) expireMode(v *View) command.ExpireMode {
 	switch {
 	case s.special&specialPrimary != 0:
 		return command.ExpireIgnore
-	case (v.Replica || gates&(GatePauseAll|GatePauseWrite) != 0) && s.ctx.Spec.Flags&command.Write == 0:
+	case (v.Replica || s.asleep || gates&(GatePauseAll|GatePauseWrite) != 0) && s.ctx.Spec.Flags&command.Write == 0:
 		return command.ExpireHide
 	case gates&GateImport != 0 && s.flags&flagImportSource != 0:
 		return command.ExpireIgnore

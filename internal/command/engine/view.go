@@ -65,8 +65,11 @@ type Query struct {
 	CrossDB  bool // MOVE, or COPY to another database
 	ReadOnly bool // the client sent READONLY
 	Asking   bool // the client sent ASKING, or the command carries it
-	TLS      bool
-	LocalIP  string // address that the client connected to
+	// LeaseOver: this primary was paused and may have been replaced (lease.go), so it serves
+	// only what it would while the cluster is down.
+	LeaseOver bool
+	TLS       bool
+	LocalIP   string // address that the client connected to
 	// Present counts existing and missing keys; only asked while a slot moves.
 	Present func() (existing, missing int)
 }
@@ -188,17 +191,18 @@ func (s *Session) route(v *View, spec *command.Spec, keys []command.Key) string 
 			return command.ErrCrossSlot
 		}
 	}
-	if s.asleep && !v.Replica {
+	leaseOver := s.asleep && !v.Replica
+	if leaseOver && (v.NoLease != "" || v.Router == nil) {
 		return cmp.Or(v.NoLease, errClusterDown)
 	}
-	if v.Owns(slot) {
+	if v.Owns(slot) && !leaseOver {
 		return ""
 	}
 	q := Query{
 		Slot: slot, Write: spec.CallFlags(s.ctx.Argv)&command.Write != 0 || spec == s.e.exec && s.multi.flags&command.Write != 0,
 		Shard: spec.Flags&command.PubSubFlag != 0 || spec == s.e.exec && s.multi.onlyChannels(), Migrate: spec.Full == "migrate",
 		ReadOnly: s.flags&flagReadOnly != 0, Asking: s.flags&flagAsking != 0 || spec.Flags&command.Asking != 0,
-		TLS: s.conn.TLS(), LocalIP: s.conn.LocalIP(), Hidden: s.e.Store.SlotHidden(slot),
+		TLS: s.conn.TLS(), LocalIP: s.conn.LocalIP(), Hidden: s.e.Store.SlotHidden(slot), LeaseOver: leaseOver,
 	}
 	first := s.ctx.Argv[keys[0].Arg]
 	for _, k := range keys[1:] {
