@@ -31,8 +31,9 @@ type observed struct {
 
 // An order is the operator's request that a replica take over.
 type order struct {
-	kind int
-	at   time.Duration
+	kind  int
+	at    time.Duration
+	delay time.Duration // how long the node may take to begin
 }
 
 const (
@@ -215,7 +216,7 @@ func (r *run) trackOwner(g *group, promoted []*node) {
 // ordered reports whether the operator's order to take over may still be in effect.
 func (r *run) ordered(n *node) bool {
 	const manualFailoverTime = 10 * time.Second // twice cluster-manual-failover-timeout
-	return n.order.kind != 0 && (r.now()-n.order.at < manualFailoverTime || !r.promptSince(n.order.at) && !r.promptSince(r.now()-manualFailoverTime))
+	return n.order.kind != 0 && (r.now()-n.order.at-n.order.delay < manualFailoverTime || !r.promptSince(n.order.at) && !r.promptSince(r.now()-manualFailoverTime))
 }
 
 // judgePromotion checks that a replica which has become a primary was allowed to.

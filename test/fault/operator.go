@@ -79,7 +79,7 @@ func (r *run) shutdown(n *node, args []string) {
 	}
 	if slices.Contains(args, "failover") {
 		for _, replica := range r.replicasOf(n) {
-			replica.order = order{orderGraceful, r.now()}
+			replica.order = order{orderGraceful, r.now(), time.Duration(n.cfg.ShutdownTimeout.Get()) * time.Second}
 		}
 	}
 	n.noSave = slices.Contains(args, "nosave")
@@ -121,7 +121,7 @@ func (r *run) failover(n *node, mode string) error {
 	if r.ordered(n) && n.order.kind == orderForced {
 		kind = orderForced // the earlier order may still take effect
 	}
-	n.order = order{kind, r.now()}
+	n.order = order{kind: kind, at: r.now()}
 	r.tookOver = r.tookOver || mode == "takeover"
 	r.note(n.name, "gets %s", strings.ToUpper(strings.Join(command, " ")))
 	_, err := r.command(n, command...)

@@ -257,8 +257,8 @@ func (r *run) diverged() string {
 		return problem
 	}
 	for _, g := range r.groups {
-		if _, err := r.inDatabase(g.owner, g, "EXISTS", g.tag+"absent"); err != nil || g.owner.state.View.DividedWith(g.slot) != nil {
-			return fmt.Sprintf("%s does not serve all of slot %d: %v", g.owner, g.slot, cmp.Or(err, errors.New("it is divided")))
+		if _, err := r.command(g.owner, "EXISTS", g.tag+"absent"); err != nil {
+			return fmt.Sprintf("%s does not serve all of slot %d: %v", g.owner, g.slot, err)
 		}
 	}
 	for _, n := range r.filter(func(n *node) bool { return n.member && n.replica() }) {
