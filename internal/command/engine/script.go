@@ -48,6 +48,8 @@ const (
 	errScriptWrite   = "ERR Write commands are not allowed from read-only scripts."
 	errScriptStale   = "ERR Can not execute the command on a stale replica"
 	errScriptRemote  = "ERR Script attempted to access a non local key in a cluster node"
+	errScriptDown    = "ERR Script attempted to execute a command while the cluster is down"
+	errScriptReads   = "ERR Script attempted to execute a write command while the cluster is down and readonly"
 	errScriptCross   = "ERR Script attempted to access keys that do not hash to the same slot"
 	errScriptStray   = "ERR Script attempted to access a key that cannot be locked now"
 )
@@ -319,8 +321,16 @@ func (r *Script) reach(spec *command.Spec) string {
 	if text := r.lock(spec); text != "" {
 		return text
 	}
-	if routed && s.route(e.view.Load(), spec, c.Keys) != "" {
-		return errScriptRemote
+	if routed {
+		switch refusal := s.route(e.view.Load(), spec, c.Keys); refusal {
+		case "":
+		case errClusterDown:
+			return errScriptDown
+		case errClusterDown + " and only accepts read commands":
+			return errScriptReads
+		default:
+			return errScriptRemote
+		}
 	}
 	if s.gates&GateFrozen != 0 && spec.Flags&command.Write != 0 && s.special&specialPrimary == 0 && r.undeclaredFrozen() {
 		return errScriptStray
