@@ -64,6 +64,7 @@ func (s *Server) newObserver() *observe.Observer {
 		o.Slots = func() string { return s.mover.Info() }
 		o.ClusterInfo = func() string { return s.bus.InfoText() }
 	}
+	o.Simulated = s.world.simulated()
 	return observe.New(o)
 }
 

@@ -186,7 +186,11 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 	s.observer = s.newObserver()
 	s.acl = acl.New(cfg)
 	s.acl.Clock = world.Clock
-	s.engine = engine.New(engine.Options{Store: s.store, Env: s.env, Log: log, Auth: s.acl, Slow: s.observer.Recorder(), Clock: world.Clock, Nodes: world.Nodes})
+	asleep := moment.Asleep
+	if world.simulated() {
+		asleep = func() time.Duration { return 0 }
+	}
+	s.engine = engine.New(engine.Options{Asleep: asleep, Store: s.store, Env: s.env, Log: log, Auth: s.acl, Slow: s.observer.Recorder(), Clock: world.Clock, Nodes: world.Nodes})
 	s.engine.BeginLoad() // until Run has looked for data on disk
 	s.observer.Attach(s.engine)
 	if world.Watch != nil {

@@ -26,6 +26,8 @@ type Options struct {
 	RunID  string
 	Build  string // of Skein, for mem_allocator and redis_build_id
 	Commit string
+	// Simulated says that the node has no process of its own whose memory could be sampled.
+	Simulated bool
 
 	Net          func() Net // connections
 	Certificates func() Certificates

@@ -53,7 +53,10 @@ func (ob *Observer) Tick() {
 	}
 	n, r := ob.rawNet(), ob.repl()
 	commands := ob.o.Engine.Stats.Commands.Load()
-	rss := residentBytes()
+	var rss int64
+	if !ob.o.Simulated {
+		rss = residentBytes()
+	}
 	s := &ob.sample
 	s.ticks.Add(1)
 	cycles, nanos, _ := ob.cycles(n.Reads)
