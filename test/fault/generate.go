@@ -31,7 +31,7 @@ var ingredients = []ingredient{
 	}},
 	{name: "partition", episode: func(g *generator) { g.step(0, "partition", g.nodes()); g.step(g.span(), "repair") }},
 	{name: "one-way", episode: (*generator).oneWay},
-	{name: "lag", episode: func(g *generator) { g.step(0, "lag", g.nodes(), g.upTo(g.timeout*2/5)) }},
+	{name: "lag", episode: (*generator).lag},
 	{name: "slow-disk", episode: func(g *generator) { g.diskFault("slow-disk", g.upTo(g.timeout/4)) }},
 	{name: "failing-disk", episode: func(g *generator) { g.diskFault("fail-disk", g.one("full", "fsync", "read-only")) }},
 	{name: "truncated-files", episode: func(g *generator) { g.damage("truncate", g.one("aof", "aof", "rdb"), g.rnd.IntN(100)) }},
@@ -173,6 +173,19 @@ func (g *generator) oneWay() {
 		g.step(0, "block", strings.Join(g.names[g.rnd.IntN(len(g.names)):], ","), g.node())
 	}
 	g.step(g.span(), "repair")
+}
+
+// lag slows links once in a schedule. A round trip stays below half the node timeout, after which
+// Redis too replaces a link.
+func (g *generator) lag() {
+	if slices.ContainsFunc(g.Steps, func(s Step) bool { return s.Verb == "lag" }) {
+		return
+	}
+	if nodes := g.nodes(); strings.Contains(nodes, ",") {
+		g.step(0, "lag", nodes, g.upTo(g.timeout/5))
+	} else {
+		g.step(0, "lag", nodes, g.upTo(g.timeout*2/5))
+	}
 }
 
 func (g *generator) diskFault(verb string, how any) {

@@ -35,6 +35,9 @@ func (r *run) checkRefusal(g *group, w *write, p *process, problem string) {
 	n := w.node
 	problem = strings.TrimPrefix(problem, "EXECABORT Transaction discarded because of: ")
 	code, _, _ := strings.Cut(problem, " ")
+	if strings.HasPrefix(problem, "ERR Script attempted") && strings.Contains(problem, "while the cluster is down") {
+		code = "CLUSTERDOWN"
+	}
 	lines, known := explanations[code]
 	if !known {
 		r.fail(checkRefusal, "%s answered %v with an error that no fault explains: %s", n, w.command, problem)
