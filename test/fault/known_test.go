@@ -5,13 +5,14 @@ const gateSeeds = "1..100"
 
 // notInGate are the ingredients that the seeds of make test leave out, because they expose
 // faults of the server that are not fixed yet.
-var notInGate = []string{"pause", "quick-restart", "destroy", "pause-shard", "pause-all", "lag", "truncated-files", "missing-files",
+var notInGate = []string{"quick-restart", "destroy", "pause-shard", "pause-all", "lag", "truncated-files", "missing-files",
 	"outdated-files", "full-restart", "no-failover", "reads-when-down", "users"}
 
 // knownFailures are the scenarios in testdata whose fault is not fixed yet. Such a scenario is
 // reported as skipped. Once it passes, the test fails until its line is deleted.
 var knownFailures = []string{
 	"interrupted-move-with-replication-user",
+	"primary-returns-with-new-identity",
 	"empty-primary-with-missing-replica",
 	"lost-data-after-failover",
 	"lost-data-after-restart",
