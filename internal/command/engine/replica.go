@@ -137,14 +137,15 @@ type Failure struct {
 var ErrFailed = errors.New("engine: a command of the stream could not be carried out")
 
 // failed records that the running command, or a command of its transaction, has failed.
-// Only the first failure counts.
+// The first failure counts, unless a later command was not understood.
 func (s *Session) failed(spec *command.Spec, text string, refused bool) {
 	if s.special&(specialPrimary|specialImport) != specialPrimary {
 		return
 	}
 	s.e.Stats.Unexpected.Add(1)
-	if s.failure == nil {
-		s.failure = &Failure{Spec: spec, Text: text, Unclear: refused || text == command.ErrSyntax || text == command.ErrNoRoom}
+	unclear := refused || !command.DataMismatch(spec, text)
+	if s.failure == nil || unclear && !s.failure.Unclear {
+		s.failure = &Failure{Spec: spec, Text: text, Unclear: unclear}
 	}
 }
 

@@ -468,12 +468,13 @@ func (c *commands) refused(e *engine.Engine, argv [][]byte) string {
 			return fmt.Sprintf("Unknown command '%s' reading the append only file: %s", clip(argv[0]), failure.Text)
 		}
 		return fmt.Sprintf("Unknown command '%s' reading the append only file", clip(argv[0]))
-	case failure != nil && failure.Unclear:
-		return fmt.Sprintf("command %q: %s", failure.Name, failure.Text)
 	case spec.Name == "select" && len(argv) == 2 && !c.s.InMulti():
 		if n, ok := command.ParseInt(argv[1]); !ok || int(n) != c.s.DBIndex() {
 			return fmt.Sprintf("database %q, and only %d are configured", clip(argv[1]), e.Store.DBs())
 		}
+	}
+	if failure != nil && failure.Unclear {
+		return fmt.Sprintf("command %q: %s", failure.Name, failure.Text)
 	}
 	if failure != nil && !c.l.told[failure.Name] {
 		if c.l.told == nil {

@@ -135,6 +135,21 @@ func TestFailedCommandIsTold(t *testing.T) {
 	}
 }
 
+// Errors that come from the data, not from the arguments, do not stop the load.
+func TestMismatchesAreSkipped(t *testing.T) {
+	failing := []string{"INCR text", "INCRBYFLOAT text 1", "INCR max", "HINCRBY h f 1", "RENAME none b", "LSET l 5 x", "XADD s 1-1 a 1",
+		"XSETID s 1-1", "XGROUP CREATE s g 0", "XGROUP SETID s none 0", "XGROUP CREATE none g 0", "PFADD text a", "SORT l STORE d"}
+	data := []string{"SET text a", "SET max 9223372036854775807", "HSET h f a", "RPUSH l a", "XADD s 5-5 a 1", "XGROUP CREATE s g 0"}
+	f := labtest.NewDisk()
+	put(t, f, "appendonly.aof.1.incr.aof", cmds(append(data, failing...)...))
+	put(t, f, "appendonly.aof.manifest", []byte(oneIncr))
+	l := newLab(t, f, "data", nil).open()
+	defer l.stop()
+	if n := l.E.Stats.Unexpected.Load(); n != int64(len(failing)) {
+		t.Errorf("%d unexpected errors counted, want %d", n, len(failing))
+	}
+}
+
 // What cannot be loaded is refused with the file, the offset and the reason, and
 // nothing on disk is changed.
 func TestRefused(t *testing.T) {
@@ -149,6 +164,11 @@ func TestRefused(t *testing.T) {
 		want     string
 	}{
 		{"unknown option", oneIncr, base("SET a 1", "SET a 2 IFNEWER 1"), nil, false, `appendonly.aof.1.incr.aof: offset 27: command "set": ERR syntax error`},
+		{"unknown option, taken for an ID", oneIncr, base("XADD s FUTURE x * a 1"), nil, false, `offset 0: command "xadd": ERR`},
+		{"unknown option, taken for a number", oneIncr, base("ZADD z FUTURE x 1 a"), nil, false, `offset 0: command "zadd": ERR`},
+		{"unreadable payload", oneIncr, base("RESTORE k 0 payload-of-a-later-version"), nil, false, `offset 0: command "restore": ERR DUMP payload`},
+		{"unknown option behind another failure", oneIncr, base("SET a 1", "MULTI", "RPUSH a 1", "SET a 2 IFNEWER 1", "EXEC"), nil, false, `command "set": ERR syntax error`},
+		{"database that is missing for MOVE", oneIncr, base("SET a 1", "MOVE a 99"), nil, false, `command "move": ERR DB index`},
 		{"too few arguments", oneIncr, base("SET a 1", "SET a"), nil, false, `appendonly.aof.1.incr.aof: offset 27: command "set": ERR wrong number`},
 		{"unknown command", oneIncr, base("SET a 1", "NOSUCH x"), nil, false, `appendonly.aof.1.incr.aof: offset 27: Unknown command 'NOSUCH' reading the append only file`},
 		{"no command", oneIncr, append(base("SET a 1"), "SET b 2\r\n"...), nil, false, `offset 27: Bad file format reading the append only file: 'S' where a command should begin`},

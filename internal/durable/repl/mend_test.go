@@ -77,6 +77,25 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 	}
 }
 
+// A writable replica skips writes that meet other data, but none that it does not understand.
+func TestWritableReplicaStopsAtUnreadablePayload(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, func(s *Settings) { s.ReadOnly = false })
+	f := newFakePrimary(t)
+	a.repl.Follow("127.0.0.1", f.port, FollowOptions{Full: true})
+	w := f.accept()
+	w.shake(a.port)
+	w.expect("PSYNC ? -1")
+	w.send("+FULLRESYNC " + idA + " 100\r\n$EOF:" + mark + "\r\n" + string(snapshotOf(t, map[string]string{"old": "1"})) + mark)
+	w.expect("REPLCONF ACK 100")
+	w.send(string(resp.AppendCommandStrings(nil, "RPUSH", "old", "v")) + set("before", "1") +
+		string(resp.AppendCommandStrings(nil, "RESTORE", "k", "0", "payload-of-a-later-version")) + set("behind", "1"))
+	eventually(t, "the end of the link", a.repl.MissedWrites, a.logs.String)
+	if got := a.content(); got["0/before"] == "" || got["0/behind"] != "" {
+		t.Errorf("keys %v, want all up to RESTORE and none behind it", got)
+	}
+}
+
 // What is passed over: nothing that a snapshot would mend.
 func TestFailuresPassedOver(t *testing.T) {
 	t.Parallel()
