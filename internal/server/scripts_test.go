@@ -287,3 +287,9 @@ func TestEndlessScriptAndShutdown(t *testing.T) {
 		}
 	}
 }
+
+// TIME stands still in a script only until the script counts as busy.
+func TestScriptThatWaitsForTimeEnds(t *testing.T) {
+	k := talkTo(t, "--busy-reply-threshold", "10")
+	k.is(`EVAL "local from = redis.call('time')[2] while redis.call('time')[2] == from do end return 1" 0`, `^:1`)
+}

@@ -104,9 +104,12 @@ func (r *Script) End() {
 const keepReply = 64 << 10
 
 // Told returns the time that TIME replies in a script. It stands still there, as it does for
-// keys that expire: it is now for the first call, and the same for all after it.
+// keys that expire: it is now for the first call, and the same for all after it. Once the
+// server counts as busy it advances in steps, as in Redis, so that a script that waits for it
+// ends. Quick scripts that run meanwhile are over before the first step.
 func (s *Session) Told(now time.Time) time.Time {
-	if s.script.told.IsZero() {
+	const step = 100 * time.Millisecond
+	if s.script.told.IsZero() || s.e.Gate(GateBusy) && now.Sub(s.script.told) >= step {
 		s.script.told = now
 	}
 	return s.script.told
