@@ -42,6 +42,10 @@ func (s *Server) newMover() {
 		},
 		AwaitMembers: s.repl.AwaitMembers, SyncFile: s.syncAOF,
 		Announce: s.repl.Append, KnowImports: s.repl.KnowImports, KeyDelay: c.SaveDelay,
+		UnawareReplica: func() bool {
+			aware, unaware := s.repl.ImportReplicas()
+			return unaware > 0 && aware < s.bus.OwnLiveReplicas() // one outside the cluster cannot take over
+		},
 	})
 }
 

@@ -52,13 +52,13 @@ func TestClusterCommand(t *testing.T) {
 				}
 			}
 			run(false, "add", "--yes", addrs[0], nodes[6].Addr())
-			run(false, "add", "--yes", addrs[1], nodes[7].Addr(), "--replica-of", nodes[6].Addr())
 			if out := run(false, "rebalance", "--yes", addrs[2]); !strings.Contains(out, "4096 of 4096 slots were moved") {
 				t.Errorf("rebalance: %s", out)
 			}
 			if out := run(false, "rebalance", "--yes", addrs[2]); !strings.Contains(out, "even shares") {
 				t.Errorf("a second rebalance: %s", out)
 			}
+			run(false, "add", "--yes", addrs[1], nodes[7].Addr(), "--replica-of", nodes[6].Addr())
 			owner := nodes[6].Myself()
 			if len(owner.Slots) == 0 {
 				t.Errorf("the new primary has no slots: %+v", owner)

@@ -273,6 +273,8 @@ func (m *Mover) mayImport(msg *Msg) string {
 		return "ERR Target node does not know the source node"
 	case !src.Primary || !m.ownedBy(&msg.Slots, msg.Source):
 		return "ERR Target node does not agree about current slot ownership"
+	case m.unawareReplica():
+		return errUnawareReplica
 	}
 	return m.openError(&msg.Slots)
 }

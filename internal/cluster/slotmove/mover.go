@@ -118,6 +118,8 @@ type Options struct {
 	// KnowImports reports whether every replica is a Skein or a Valkey 9. If it is nil,
 	// that counts as no.
 	KnowImports func() bool
+	// UnawareReplica reports whether a node that could succeed this one is neither. May be nil.
+	UnawareReplica func() bool
 }
 
 // Mover is a node's part in slot migrations. Any goroutine may call its methods, without
@@ -278,6 +280,9 @@ func (m *Mover) tick() {
 		}
 		if i.flushes != m.o.Engine.Flushes() {
 			i.step(Event{Kind: EvFail, Text: errFlushed})
+		}
+		if m.unawareReplica() {
+			i.step(Event{Kind: EvFail, Text: errUnawareJoined})
 		}
 		i.lookAtSession()
 		i.step(Event{Kind: EvOwner, Owner: m.owner(&i.slots, i.source, m.o.Cluster.MyID())})

@@ -21,6 +21,18 @@ import (
 // not know. So a snapshot for such a replica lists the imports that were announced and are
 // not over. That list changes only under the lock of a slot, and so never while a cut is
 // made.
+//
+// Redis and Valkey 8 cannot be told. If such a replica took over during an import, it would
+// keep the keys that had arrived, and serve them if it got the slots later: deleted keys would
+// come back. So a primary with such a replica imports nothing.
+
+// Why an import is refused or given up then. "skein cluster" knows the first text.
+const (
+	errUnawareReplica = "ERR Target node has a replica that does not support atomic slot migration. Move the slots key by key"
+	errUnawareJoined  = "A replica that does not support atomic slot migration has connected to the target node"
+)
+
+func (m *Mover) unawareReplica() bool { return m.o.UnawareReplica != nil && m.o.UnawareReplica() }
 
 // tell puts a message for Skein replicas into the stream.
 func (m *Mover) tell(msg *Msg) {

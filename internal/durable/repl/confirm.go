@@ -59,6 +59,23 @@ func (r *Repl) KnowImports() bool {
 	return !slices.ContainsFunc(r.peers, func(p *peer) bool { return p.version < knowsImports })
 }
 
+// ImportReplicas returns how many replicas know CLUSTER SYNCSLOTS, and how many do not. Tools
+// that only fetch a snapshot or the stream are left out.
+func (r *Repl) ImportReplicas() (aware, unaware int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, p := range r.peers {
+		switch {
+		case p.isSide || p.rdbOnly || p.port == 0:
+		case p.version >= knowsImports:
+			aware++
+		default:
+			unaware++
+		}
+	}
+	return aware, unaware
+}
+
 // Confirm appends cmd, a complete command that belongs to no database, to the stream, and
 // parks session s until n replicas have acknowledged it or the time is over (0: no
 // limit). Then it calls done, from any goroutine, to reply; ok reports whether they have

@@ -81,6 +81,9 @@ func (t *tool) atOnce(m transfer, b *progress) error {
 			b.add(len(m.slots))
 			return nil
 		case "failed", "cancelled":
+			if strings.Contains(job["message"], "Target node has a replica that does not support atomic slot migration") {
+				return errNotAtOnce
+			}
 			return fmt.Errorf("the move from %s to %s has %s: %s", m.from.Addr, m.to.Addr, job["state"], job["message"])
 		}
 		select {
@@ -159,7 +162,9 @@ func (t *tool) keyByKey(p *watch.Picture, m transfer, done func(slots int)) erro
 			if n.Replica || !n.Up {
 				continue
 			}
-			if _, err := t.do(n.Addr, "CLUSTER", "SETSLOT", s, "NODE", m.to.ID); err != nil && (n == m.to || n == m.from) {
+			// A source that loses its last slot may have become the target's replica already.
+			_, err := t.do(n.Addr, "CLUSTER", "SETSLOT", s, "NODE", m.to.ID)
+			if err != nil && (n == m.to || n == m.from && !strings.Contains(err.Error(), "SETSLOT only with")) {
 				return err
 			}
 		}
