@@ -397,6 +397,7 @@ func (m *Machine) delSlots(c DelSlots) error {
 	if lost != nil {
 		m.task(SlotsLost{lost})
 	}
+	m.dropUnusedClusterID()
 	if len(c.Slots) == 1 {
 		m.saveSlot(c.Slots[0], m.claimNow, false, lost != nil)
 	} else {
@@ -426,6 +427,7 @@ func (m *Machine) flushSlots() error {
 		return errf("DB must be empty to perform CLUSTER FLUSHSLOTS.")
 	}
 	m.unbindAll(m.self)
+	m.dropUnusedClusterID()
 	m.save(true)
 	m.todo |= todoState
 	return nil

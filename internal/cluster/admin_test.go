@@ -482,11 +482,9 @@ func TestExtensions(t *testing.T) {
 // A member that does not connect back is met again, until it answers. One that has just returned gets time
 // for that, or a MEET on its way would draw it back into the cluster when it is reset at once.
 func TestMeetAgain(t *testing.T) {
-	w := newWorld(t, 2)
-	w.peers[0].must(Meet{IP: w.peers[1].ip, Port: 7000})
-	w.until(3000, "known", func() bool { return w.sees(0, 1) != nil && w.sees(1, 0) != nil })
-	w.run(2 * testTimeout)
-	// Node 1 loses its memory of node 0, but keeps its id.
+	w := newCluster(t, []int{0, 0})
+	w.until(10*testTimeout, "an id", func() bool { return w.commonClusterID() != 0 })
+	// Node 1 loses its memory of node 0, but keeps its own id and the cluster's.
 	w.crash(1)
 	c := *w.peers[1].saved
 	c.Nodes = c.Nodes[:0:0]
@@ -505,6 +503,42 @@ func TestMeetAgain(t *testing.T) {
 	w.run(testTimeout)
 	if w.sees(0, 1).is(FlagMeet) {
 		t.Errorf("MEET goes on")
+	}
+}
+
+// A node that was reset stays alone, also when its former peers restart.
+func TestResetNodeStaysAlone(t *testing.T) {
+	for _, clusterID := range []bool{true, false} {
+		w := newCluster(t, []int{1, 0, 0}, func(_ int, s *Settings) { s.ClusterIDGuard = clusterID })
+		w.run(2 * testTimeout)
+		w.peers[3].must(Reset{})
+		w.run(4 * testTimeout)
+		w.crash(1)
+		w.restart(1)
+		w.run(4 * testTimeout)
+		if n := len(w.peers[3].m.nodes); n != 1 {
+			t.Errorf("cluster id %v: the node knows %d nodes", clusterID, n)
+		}
+	}
+}
+
+// A node whose side of the handshake came to nothing is met again.
+func TestMeetAgainAfterOneSidedHandshake(t *testing.T) {
+	l := newLab(t, []labNode{{name: "a", flags: FlagPrimary, epoch: 1, slots: slotRange(0, SlotCount-1)}})
+	l.m.clusterID = 7
+	l.admin(Meet{IP: "10.0.0.9", Port: 7000})
+	l.run(TickPeriod)
+	link := l.dials[0].Link
+	l.step(LinkUp{link})
+	l.out[nid("b")] = link
+	l.pong("b")
+	l.clear()
+	for range 2 * testTimeout / TickPeriod {
+		l.pong("b")
+		l.run(TickPeriod)
+	}
+	if len(l.sentOf(TypeMeet)) == 0 {
+		t.Error("no second MEET")
 	}
 }
 

@@ -17,8 +17,8 @@ import "fmt"
 // remains, or the smallest of several such ids. Nodes without slots do not count as long as
 // a primary sends an id, or a node met by two clusters would make them one.
 //
-// An id ends with RESET, or when FORGET leaves a node without slots alone. Nodes without an
-// id, new ones or those of other implementations, meet and are met as in Redis.
+// An id ends with RESET, or when a command leaves a node alone and without slots. Nodes without
+// an id, new ones or those of other implementations, meet and are met as in Redis.
 
 // identity is the cluster's id and what is known about the ids of others.
 type identity struct {
@@ -107,6 +107,14 @@ func (m *Machine) setClusterID(id uint64, from *node) {
 // loseClusterID makes this node one without a cluster.
 func (m *Machine) loseClusterID() {
 	m.clusterID, m.idsDiffer, m.viewChanged = 0, false, true
+}
+
+// dropUnusedClusterID lets a node that has neither slots nor peers join any cluster.
+func (m *Machine) dropUnusedClusterID() {
+	if m.clusterID != 0 && len(m.nodes) == 1 && m.self.slotCount == 0 {
+		m.loseClusterID()
+		m.save(false)
+	}
 }
 
 // foreign reports whether the sender of a message belongs to another cluster, and logs it.

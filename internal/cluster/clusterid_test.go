@@ -261,3 +261,17 @@ func TestHearsayOfOwnPrimary(t *testing.T) {
 		t.Errorf("the primary is gone: %v", l.m.self.primary)
 	}
 }
+
+// A lone node that has given up its slots can join another cluster.
+func TestEmptiedLoneNodeLosesClusterID(t *testing.T) {
+	all := slotRange(0, SlotCount-1)
+	for _, empty := range []Command{FlushSlots{}, DelSlots{Slots: slotList(all)}} {
+		l := newLab(t, []labNode{{name: "a", flags: FlagPrimary, epoch: 1, slots: all}})
+		if l.run(2 * testTimeout); l.m.clusterID == 0 {
+			t.Fatal("no cluster id")
+		}
+		if err := l.admin(empty); err != "" || l.m.Conf().ClusterID != 0 {
+			t.Errorf("after %T: error %q, cluster id %x", empty, err, l.m.Conf().ClusterID)
+		}
+	}
+}

@@ -20,9 +20,7 @@ func (m *Machine) tick() {
 	m.tickSafe()
 	m.flatten()
 	m.tickDrains()
-	if s.isReplica() && s.primary != nil && m.follows.IsZero() && s.primary.addr.IP != "" && !s.primary.is(FlagNoAddr) {
-		m.follow(false)
-	}
+	m.ensureFollowing()
 	if m.mfEnd != 0 && m.now.Mono > m.mfEnd {
 		m.event(LevelWarn, "manual failover timed out", nil)
 		m.resetManualFailover()
@@ -60,7 +58,7 @@ func (m *Machine) tickLinks() {
 			continue
 		}
 		if n.out != nil && n.in == nil && n.flags&(FlagHandshake|FlagMeet|FlagPFail|FlagFail) == 0 &&
-			n.is(FlagLightModule) &&
+			n.is(FlagLightModule) && m.mayMeetAgain(n) &&
 			m.since(max(n.inboundFreed, n.out.created)) > handshake && m.since(n.meetSent) > handshake {
 			n.flags |= FlagMeet
 			m.changed(n)
@@ -71,6 +69,16 @@ func (m *Machine) tickLinks() {
 			m.dial(n)
 		}
 	}
+}
+
+// mayMeetAgain reports whether a member that does not connect back still wants to be one. It
+// does if it sends this cluster's id, or if it was just introduced and its own handshake may
+// have timed out. Any other has left by CLUSTER RESET, and a MEET would pull it back.
+func (m *Machine) mayMeetAgain(n *node) bool {
+	if n.clusterID != 0 {
+		return n.clusterID == m.clusterID
+	}
+	return n.introduced && (n.byHandshake || m.clusterID == 0)
 }
 
 // misledPause is how long a node waits before it asks again for the address of one in whose

@@ -168,6 +168,7 @@ func (m *Machine) heardOf(n, sender *node, g *GossipEntry) {
 // addFromGossip adds a node that a member told us about, under its real id.
 func (m *Machine) addFromGossip(g *GossipEntry) {
 	n := m.addNode(g.Node, consistent(g.Flags&^(FlagMyself|FlagMeet|FlagHandshake)))
+	n.introduced = true
 	n.addr = m.cfg.addrFromWire(g.IP, g.Port, g.PPort, g.BusPort)
 	n.hearsay = true
 	if n.isFail() {
@@ -213,9 +214,7 @@ func (m *Machine) forget(n *node, ttl Millis) {
 	}
 	m.passMarkers(n)
 	m.deleteNode(n)
-	if len(m.nodes) == 1 && m.self.slotCount == 0 {
-		m.loseClusterID()
-	}
+	m.dropUnusedClusterID()
 	m.todo |= todoState
 	m.save(false)
 }

@@ -39,6 +39,8 @@ type nodeRest struct {
 
 	gone        bool   // deleted from the table
 	hearsay     bool   // known from gossip only (clusterid.go)
+	introduced  bool   // added since the start, and has never connected to self
+	byHandshake bool   // added by a handshake
 	shared      bool   // slots came from outside or were given out: copy before a change
 	told        bool   // it has itself said what it owns with its configEpoch
 	idx         uint16 // identifies the node in Machine.owners; reused after deletion
@@ -311,7 +313,7 @@ func (m *Machine) bind(l *link, n *node) {
 	}
 	m.closeLink(n.in)
 	l.node = n
-	n.in = l
+	n.in, n.introduced = l, false
 }
 
 // closeLink asks the driver to close l and forgets it. l may be nil.

@@ -272,6 +272,7 @@ func (m *Machine) recvGossiping(l *link, sender *node, msg *Message, peerIP stri
 // the message is treated as a stranger's.
 func (m *Machine) completeHandshake(n *node, msg *Message) {
 	m.renameNode(n, msg.Sender)
+	n.introduced, n.byHandshake = n.in == nil, true
 	n.flags = consistent(n.flags&^FlagHandshake | msg.Flags&(FlagPrimary|FlagReplica))
 	m.event(LevelInfo, "handshake completed", n)
 	m.save(false)

@@ -53,6 +53,21 @@ func (m *Machine) notOf(p *node) *SlotSet {
 	return s
 }
 
+// ResumeReplication makes a replica that was started from its nodes.conf follow its primary
+// now, instead of at the first Tick.
+func (m *Machine) ResumeReplication(now Times) {
+	m.begin(now)
+	m.ensureFollowing()
+	m.endStep()
+}
+
+// ensureFollowing starts replication on a replica that follows nobody yet.
+func (m *Machine) ensureFollowing() {
+	if s := m.self; s.isReplica() && s.primary != nil && m.follows.IsZero() {
+		m.follow(false)
+	}
+}
+
 // follow makes replication use self's primary if its address is known. If it is not, the
 // cron calls follow again later.
 func (m *Machine) follow(fullResync bool) {

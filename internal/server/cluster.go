@@ -23,6 +23,7 @@ func (s *Server) newBus() error {
 	b, err := bus.New(bus.Options{
 		Engine:     s.engine,
 		Repl:       clusterRepl{s.repl},
+		SyncAOF:    s.aof.Flush,
 		Log:        s.Log.With(journal.Kind("cluster")),
 		Known:      s.plainLog,
 		Moving:     func() string { return s.mover.Busy() },

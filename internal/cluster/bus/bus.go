@@ -81,13 +81,15 @@ type Replication interface {
 type Options struct {
 	Engine *engine.Engine
 	Repl   Replication
-	Log    *slog.Logger
-	Events *journal.Journal // for CLUSTER EVENTS; nil: a journal that stays empty
-	Known  *slog.Logger     // for the lines of known.go, which the journal has in other words; nil: none
-	FS     disk.FS
-	Path   string // of nodes.conf
-	BootID string // of the machine (disk.BootID); "": what is newer than nodes.conf is never put off
-	NoLock bool   // FS is private to this node, so nodes.conf is not locked
+	// SyncAOF returns when all that was logged is on disk. May be nil.
+	SyncAOF func() error
+	Log     *slog.Logger
+	Events  *journal.Journal // for CLUSTER EVENTS; nil: a journal that stays empty
+	Known   *slog.Logger     // for the lines of known.go, which the journal has in other words; nil: none
+	FS      disk.FS
+	Path    string // of nodes.conf
+	BootID  string // of the machine (disk.BootID); "": what is newer than nodes.conf is never put off
+	NoLock  bool   // FS is private to this node, so nodes.conf is not locked
 
 	// Settings returns the machine's settings as configured now; the bus fills
 	// in Keys.
@@ -151,6 +153,7 @@ type Bus struct {
 	followed     atomic.Uint64                // ID of the last cluster.Follow carried out
 	inForce      atomic.Pointer[cluster.View] // the view that every running command uses
 	lastTick     atomic.Int64                 // lease of the last tick, in the engine's time
+	blocked      atomic.Pointer[saveBlock]    // the present or next wait for a claim to be saved
 	running      atomic.Bool                  // the driver takes events
 	limitHits    atomic.Int64                 // links closed because of the send limit
 	sent         tally
@@ -178,6 +181,7 @@ var ErrPort = errors.New("Redis port number too high. Cluster communication port
 func New(o Options) (*Bus, error) {
 	b := &Bus{opt: o, events: make(chan event, eventQueue), closing: make(chan struct{}), quit: make(chan struct{}), dead: make(chan struct{})}
 	b.transactions = transactions{}
+	b.blocked.Store(newSaveBlock())
 	b.links.init()
 	b.dropFilter.Store(-1)
 	b.apply.init(b)
@@ -306,6 +310,13 @@ func (b *Bus) Listen() error {
 func (b *Bus) Start() error {
 	if me := b.view.Load().Myself(); me.Flags.Has(cluster.FlagReplica) {
 		b.judgeData()
+		// Replication shows the role to clients, so it must begin before the node is ready.
+		b.m.ResumeReplication(b.now())
+		if err := b.obey(); err != nil {
+			return err
+		}
+		b.apply.drain(&b.apply.toShow, b.apply.showItem)
+		b.apply.drain(&b.apply.toCarry, b.apply.carryItem)
 	} else {
 		if drop := b.m.AdoptKeys(b.now()); !drop.Empty() {
 			for slot := range drop.All() {

@@ -120,17 +120,11 @@ func (b *Bus) admin(c *command.Ctx, cmd cluster.Command) {
 
 // adminFor is Admin for a client's command. A transaction holds the locks of its keys, so
 // there it does not wait until everything has taken effect.
-func (b *Bus) adminFor(c *command.Ctx, cmd cluster.Command) (reply cluster.AdminReply, err error) {
-	if err := b.mayChange(cmd); err != nil {
-		return cluster.AdminReply{}, err
-	}
+func (b *Bus) adminFor(c *command.Ctx, cmd cluster.Command) (cluster.AdminReply, error) {
 	if c.MayBlock {
 		return b.Admin(cmd)
 	}
-	if !b.call(untilSaved, func(m *cluster.Machine, now cluster.Times) { reply, err = m.Admin(now, cmd) }) {
-		return cluster.AdminReply{}, ErrStopping
-	}
-	return reply, err
+	return b.adminUntil(untilSaved, cmd)
 }
 
 // ErrStopping says that the node is stopping or has stopped: the command may or may not
@@ -139,14 +133,20 @@ var ErrStopping = errors.New("ERR the node is shutting down")
 
 // Admin carries out a command of the machine and waits until it has taken effect. The
 // caller must hold no slot locks.
-func (b *Bus) Admin(cmd cluster.Command) (reply cluster.AdminReply, err error) {
+func (b *Bus) Admin(cmd cluster.Command) (cluster.AdminReply, error) {
+	return b.adminUntil(untilInForce, cmd)
+}
+
+func (b *Bus) adminUntil(until stage, cmd cluster.Command) (cluster.AdminReply, error) {
 	if err := b.mayChange(cmd); err != nil {
 		return cluster.AdminReply{}, err
 	}
-	if !b.call(untilInForce, func(m *cluster.Machine, now cluster.Times) { reply, err = m.Admin(now, cmd) }) {
-		return cluster.AdminReply{}, ErrStopping
+	var reply cluster.AdminReply
+	var refusal error
+	if err := b.callForClient(until, func(m *cluster.Machine, now cluster.Times) { reply, refusal = m.Admin(now, cmd) }); err != nil {
+		return cluster.AdminReply{}, err
 	}
-	return reply, err
+	return reply, refusal
 }
 
 // parseSlot reads a slot number. If it is wrong, it replies with the error.

@@ -50,6 +50,28 @@ func (b *Bus) post(in cluster.Input) {
 // which then does nothing. It returns false if the node is stopping; then f may or may not
 // have run.
 func (b *Bus) call(until stage, f func(m *cluster.Machine, now cluster.Times)) bool {
+	return b.callUnless(nil, until, f)
+}
+
+// callForClient is call for a client's command, which must be answered even while the driver
+// waits for the disk to accept a claim. After an error f may still run, so the caller must not
+// read what f writes.
+func (b *Bus) callForClient(until stage, f func(m *cluster.Machine, now cluster.Times)) error {
+	block := b.blocked.Load()
+	if err := block.reply(); err != nil {
+		return err
+	}
+	if b.callUnless(block.begun, until, f) {
+		return nil
+	}
+	if block.reply() == nil {
+		return ErrStopping
+	}
+	return cluster.AdminError(block.reply().Error() + ". The command takes effect when the file can be saved")
+}
+
+// callUnless is call, but also returns false when giveUp is closed.
+func (b *Bus) callUnless(giveUp <-chan struct{}, until stage, f func(m *cluster.Machine, now cluster.Times)) bool {
 	if until == untilRun && !b.running.Load() {
 		return false
 	}
@@ -60,10 +82,13 @@ func (b *Bus) call(until stage, f func(m *cluster.Machine, now cluster.Times)) b
 		return false
 	case <-b.dead:
 		return false
+	case <-giveUp:
+		return false
 	}
 	select {
 	case <-reached:
 		return true
+	case <-giveUp:
 	case <-b.quit:
 	case <-b.dead:
 	}
@@ -328,21 +353,13 @@ func (b *Bus) obey() error {
 
 // checkLinks closes links whose peers do not read what is sent to them.
 func (b *Bus) checkLinks() {
-	limit := b.opt.SendLimit()
-	if limit <= 0 {
-		limit = hardSendLimit
-	}
-	for _, l := range b.links.over(limit) {
+	for _, l := range b.links.over(b.opt.SendLimit()) {
 		b.limitHits.Add(1)
 		b.opt.Log.Warn("Freeing outbound cluster link due to exceeding send buffer memory limit", "link", uint64(l))
 		b.links.close(l)
 		b.m.Step(b.now(), cluster.LinkDown{Link: l})
 	}
 }
-
-// hardSendLimit limits a link's queue when cluster-link-sendbuf-limit does not: a peer that
-// is so far behind has long been suspected.
-const hardSendLimit = 256 << 20
 
 // verbose is the log level "verbose", between slog's debug and info. The machine's own
 // messages are never below it.

@@ -82,17 +82,21 @@ func (t *linkTable) closeAll() {
 	}
 }
 
-// over returns the links with more than limit bytes waiting.
+// over returns the links with more than limit bytes waiting. A limit of 0 is none.
 func (t *linkTable) over(limit int64) (ids []cluster.LinkID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, l := range t.m {
-		if _, size := l.pending(); int64(size) > limit {
+		if _, size := l.pending(); limit > 0 && int64(size) > limit || limit <= 0 && id.Inbound() && size > inboundSendLimit {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
+
+// inboundSendLimit applies to accepted links if cluster-link-sendbuf-limit is 0. They carry only
+// answers, so closing one loses no published message, and anybody can open one.
+const inboundSendLimit = 256 << 20
 
 // send queues a message. Without a link it is lost, as it is when a link breaks.
 func (t *linkTable) send(id cluster.LinkID, msg *cluster.Message) {

@@ -19,8 +19,8 @@ import (
 func (b *Bus) status() (*cluster.View, []cluster.NodeStatus) {
 	v := b.Current()
 	var st []cluster.NodeStatus
-	if !b.call(untilRun, func(m *cluster.Machine, now cluster.Times) { st = m.NodeStatus(now, v) }) {
-		return v, make([]cluster.NodeStatus, len(v.Nodes)) // the node is stopping
+	if b.callForClient(untilRun, func(m *cluster.Machine, now cluster.Times) { st = m.NodeStatus(now, v) }) != nil {
+		return v, make([]cluster.NodeStatus, len(v.Nodes)) // the node is stopping, or waits for its disk
 	}
 	return v, st
 }
@@ -173,7 +173,10 @@ func (b *Bus) InfoText() string {
 // linksCommand runs CLUSTER LINKS.
 func linksCommand(b *Bus, c *command.Ctx) {
 	var st []cluster.LinkStatus
-	b.call(untilRun, func(m *cluster.Machine, now cluster.Times) { st = m.LinkStatus(now, nil) })
+	if b.callForClient(untilRun, func(m *cluster.Machine, now cluster.Times) { st = m.LinkStatus(now, nil) }) != nil {
+		c.Array(0) // the node is stopping, or waits for its disk
+		return
+	}
 	c.Array(len(st))
 	for _, s := range st {
 		direction := "to"

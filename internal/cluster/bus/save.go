@@ -15,7 +15,8 @@ import (
 //	a new epoch, slot or id       nothing is sent and no tick is counted until it is saved, so
 //	                              the node stops serving as one that is cut off
 //	CLUSTER commands that change  are refused from the first failure on, so that they
-//	                              do not lead there
+//	                              do not lead there; the one that meets the first failure gets
+//	                              an error, and takes effect when the file can be saved
 //
 // The file is replaced within the space that it already has (disk.Lock.Replace), so a full
 // disk alone causes none of this.
@@ -37,6 +38,10 @@ func (b *Bus) save(c *cluster.NodesConf, sync, claim bool) (saved bool, err erro
 		return false, err // the node does not start
 	}
 	b.opt.Log.Warn("The cluster configuration has a new claim of this node and cannot be saved: the node is silent until it is", "err", err)
+	block := b.blocked.Load()
+	block.cause = err
+	close(block.begun)
+	defer b.blocked.Store(newSaveBlock())
 	again := time.NewTicker(savePeriod / 10)
 	defer again.Stop()
 	for err != nil {
@@ -48,6 +53,28 @@ func (b *Bus) save(c *cluster.NodesConf, sync, claim bool) (saved bool, err erro
 		}
 	}
 	return true, nil
+}
+
+// saveBlock is one period in which the driver does nothing but try to save a claim.
+type saveBlock struct {
+	begun chan struct{} // closed when cause is set
+	cause error
+}
+
+func newSaveBlock() *saveBlock { return &saveBlock{begun: make(chan struct{})} }
+
+// reply returns the error for clients, nil if the period has not begun.
+func (s *saveBlock) reply() error {
+	select {
+	case <-s.begun:
+		return unsavedError(s.cause)
+	default:
+		return nil
+	}
+}
+
+func unsavedError(cause error) error {
+	return cluster.AdminError("ERR the cluster configuration cannot be saved: " + cause.Error())
 }
 
 // write replaces nodes.conf with text and records whether it could.
@@ -97,7 +124,7 @@ func (b *Bus) saveAgain() {
 func (b *Bus) mayChange(cmd cluster.Command) error {
 	_, question := cmd.(cluster.CountFailureReports)
 	if err := b.unsaved.Load(); err != nil && !question {
-		return cluster.AdminError("ERR the cluster configuration cannot be saved: " + (*err).Error())
+		return unsavedError(*err)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package bus
 
 import (
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -88,4 +89,34 @@ func TestFullDiskWithholdsClaims(t *testing.T) {
 	if n.unsaved.Load() != nil || n.View().Myself().ConfigEpoch <= epoch {
 		t.Errorf("epoch %d after the disk had room, was %d", n.View().Myself().ConfigEpoch, epoch)
 	}
+}
+
+// The command whose claim meets the first failure is answered, and so are questions after it.
+func TestFullDiskAnswersClaims(t *testing.T) {
+	n, g, _, _ := fullDisk(t)
+	defer g.Fail(nil)
+	epoch := n.View().CurrentEpoch
+	answer := make(chan error, 1)
+	go func() {
+		_, err := n.Admin(cluster.BumpEpoch{})
+		n.NodesText(false, "")
+		answer <- err
+	}()
+	until(t, "the answers", func() string {
+		if len(answer) == 0 {
+			return "none"
+		}
+		return ""
+	})
+	if err := <-answer; err == nil || !strings.Contains(err.Error(), "takes effect when the file can be saved") {
+		t.Errorf("BUMPEPOCH answered %v", err)
+	}
+	g.Fail(nil)
+	until(t, "the new epoch", func() string {
+		if n.View().Myself().ConfigEpoch <= epoch {
+			return "not shown"
+		}
+		return ""
+	})
+	n.is("CLUSTER ADDSLOTS 16000", "+OK\r\n")
 }

@@ -63,8 +63,11 @@ func setSlot(b *Bus, c *command.Ctx) {
 		c.Error("ERR Slot " + strconv.Itoa(cmd.Slot) + " is being imported.")
 		return
 	}
-	var err error = ErrStopping
-	b.call(untilRun, func(m *cluster.Machine, _ cluster.Times) { err = m.CheckSetSlot(cmd) })
+	var refusal error
+	err := b.callForClient(untilRun, func(m *cluster.Machine, _ cluster.Times) { refusal = m.CheckSetSlot(cmd) })
+	if err == nil {
+		err = refusal
+	}
 	if err != nil {
 		c.Error(err.Error())
 		return
@@ -130,11 +133,14 @@ func (b *Bus) handSlot(c *command.Ctx, cmd cluster.SetSlot, limit time.Duration)
 	hand := cluster.HandSlot{Slot: cmd.Slot, Node: cmd.Node, ID: newMove()}
 	for {
 		var r cluster.AdminReply
-		err := ErrStopping
-		b.call(until, func(m *cluster.Machine, now cluster.Times) {
-			r, err = m.Admin(now, hand)
+		var refusal error
+		err := b.callForClient(until, func(m *cluster.Machine, now cluster.Times) {
+			r, refusal = m.Admin(now, hand)
 			_, hand.Asked = m.View().Safe.Move(hand.ID)
 		})
+		if err == nil {
+			err = refusal
+		}
 		switch {
 		case err != nil:
 			c.Error(err.Error())

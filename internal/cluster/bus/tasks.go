@@ -106,9 +106,13 @@ func (a *applier) carryOut(e cluster.Task) {
 			eng.DropShown(uint16(slot))
 		}
 	case cluster.FlushAll:
-		eng.Store.LockWorld()
-		eng.FlushLocked(-1, true)
-		eng.Store.UnlockWorld()
+		eng.FlushAll()
+		if b.opt.SyncAOF == nil {
+			break
+		}
+		if err := b.opt.SyncAOF(); err != nil {
+			b.opt.Log.Warn("The keys are deleted, but the AOF does not record that yet. A restart now would load them again", "err", err)
+		}
 	case cluster.SlotsLost:
 		back := shardSlots(b.View()) // slots that are ours again by now
 		eng.DropShardSubscriptions(func(slot uint16) bool { return e.Slots.Has(int(slot)) && !back.Has(int(slot)) })

@@ -34,13 +34,16 @@ func (b *Bus) holdFor(s *engine.Session) {
 	if !s.InTransaction() || !b.running.Load() {
 		return
 	}
-	b.call(untilSaved, func(*cluster.Machine, cluster.Times) {
+	b.callForClient(untilSaved, func(*cluster.Machine, cluster.Times) { // the command itself reports an error
 		if _, known := b.transactions[s]; !known {
 			b.transactions[s] = true
 		}
 	})
 	s.Later(func() {
-		b.call(untilRun, func(*cluster.Machine, cluster.Times) { delete(b.transactions, s) })
+		release := func(*cluster.Machine, cluster.Times) { delete(b.transactions, s) }
+		if b.callForClient(untilRun, release) != nil {
+			go b.call(untilRun, release) // EXEC is answered meanwhile
+		}
 	})
 }
 

@@ -59,6 +59,21 @@ func flushRun(c *command.Ctx) {
 	c.OK()
 }
 
+// FlushAll does what a client's FLUSHALL does, including what the AOF, the snapshot and the
+// replicas need. The caller holds no locks.
+func (e *Engine) FlushAll() {
+	e.Store.LockWorld()
+	e.flushAlls.Add(1)
+	e.dirty.Add(int64(max(e.FlushLocked(-1, true), 1)))
+	if e.logOn.Load() {
+		e.log.Append(0, 0, []byte("*1\r\n$8\r\nFLUSHALL\r\n"))
+	}
+	e.Store.UnlockWorld()
+	if e.Flushed != nil {
+		e.Flushed()
+	}
+}
+
 // FlushLocked deletes every key of a database, or of all if db is negative, and returns
 // their number. The caller holds the world lock. A running snapshot survives the flush of
 // one database, and still contains it. It is aborted when all are flushed: nobody wants it
