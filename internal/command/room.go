@@ -15,11 +15,37 @@ const ElementBytes = 128
 // returns false. A handler calls it before it changes anything, if it may allocate much more
 // than the size of its arguments, and calls Unclaim(n) afterwards.
 func (c *Ctx) Claim(n int64) bool {
-	if c.DB.Store().Heap.Claim(n, c.Priority()) {
+	heap := c.DB.Store().Heap
+	if heap.Claim(n, c.Priority()) || len(c.Keys) > 0 && heap.ClaimWithin(n, c.Priority(), c.nodeBound()) {
 		return true
 	}
 	c.Error(ErrNoRoom)
 	return false
+}
+
+// nodeBound returns the size of the largest allocation that the command may have to copy. With
+// it, one collection that has no room to grow does not stop the writes to other keys.
+func (c *Ctx) nodeBound() (bound int64) {
+	var o store.Obj
+	st := c.DB.Store()
+	for _, k := range c.Keys {
+		for i := range st.DBs() { // MOVE and COPY write to other databases
+			if db := st.DB(i); db.SlotLen(k.Slot) > 0 {
+				bound = max(bound, db.NodeBound(k.Slot, k.Hash, c.Argv[k.Arg], &o))
+			}
+		}
+	}
+	return bound
+}
+
+// FitsScratch reports whether n bytes of working memory fit into Go's heap where address space
+// is limited. If not, it has replied with ErrNoRoom.
+func (c *Ctx) FitsScratch(n int64) bool {
+	if most := c.Env.Limits().MaxString; most > 0 && n > most && c.Priority() != store.Replaying {
+		c.Error(ErrNoRoom)
+		return false
+	}
+	return true
 }
 
 // ClaimString is Claim for growing the string at o, which need not exist, to n bytes. It returns

@@ -83,6 +83,7 @@ func (s *Server) newRepl() {
 			}
 		},
 		Loading:    func(total int64) rdb.Progress { return s.saver.Follow(total) },
+		Keep:       func(snapshot io.Reader) func(bool) { return s.saver.KeepSnapshot(snapshot) },
 		BeforeLoad: func() { s.aof.SwitchOff() },
 		AfterLoad: func(ok bool) {
 			s.freeBuffers()
@@ -123,12 +124,12 @@ func (s *Server) replSettings() repl.Settings {
 		}
 	}
 	return repl.Settings{
-		BacklogSize: c.ReplBacklogSize.Get(), BacklogTTL: seconds(c.ReplBacklogTTL.Get()),
+		BacklogSize: s.bufferLimit(c.ReplBacklogSize.Get()), BacklogTTL: seconds(c.ReplBacklogTTL.Get()),
 		PingPeriod: seconds(c.ReplPingReplicaPeriod.Get()), Timeout: seconds(c.ReplTimeout.Get()),
 		Diskless: c.ReplDisklessSync.Get(), TCPDelay: c.ReplDisableTCPNodelay.Get(),
 		DisklessDelay: seconds(c.ReplDisklessSyncDelay.Get()), DisklessMax: int(c.ReplDisklessSyncMaxReplicas.Get()),
 		RDBChannel: c.ReplRDBChannel.Get(), DualChannel: c.DualChannelReplicationEnabled.Get(), SyncBuffer: c.ReplicaFullSyncBufferLimit.Get(),
-		OutputHard: out.Hard, OutputSoft: out.Soft, OutputSoftTime: seconds(out.SoftSeconds), WriteFloor: c.ReplWriteFloor.Get(),
+		OutputHard: lowerLimit(out.Hard, s.clientMemoryLimit()), OutputSoft: out.Soft, OutputSoftTime: seconds(out.SoftSeconds), WriteFloor: c.ReplWriteFloor.Get(),
 		MinReplicas: int(c.MinReplicasToWrite.Get()), SafeReplicas: s.safeReplicas(), AwaitDisks: s.alwaysSynced(), MinReplicasMaxLag: seconds(c.MinReplicasMaxLag.Get()),
 		User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),
 		AnnounceIP: c.ReplicaAnnounceIP.Get(), AnnouncePort: int(port),

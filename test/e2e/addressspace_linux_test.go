@@ -192,3 +192,40 @@ func TestDataFromElsewhereDoesNotFit(t *testing.T) {
 		}
 	}
 }
+
+// A collection that has no room to grow costs a cache no keys, and other keys stay writable.
+func TestLargeCollectionInALimitedAddressSpace(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, smallRange(t), "--maxmemory-policy", "allkeys-lru")
+	keys := dataLimit(n) * 7 / 10 / 1024
+	n.Must("DEBUG", "POPULATE", keys, "key", 1000)
+	n.Must("HSET", "big", "f", strings.Repeat("x", dataLimit(n)/9))
+	n.Must("SET", "small", "1")
+	n.Must("HSET", "other", "f", "1")
+	if left := n.Must("DBSIZE").(int64); left < int64(keys)*9/10 {
+		t.Errorf("%d of %d keys are left", left, keys)
+	}
+}
+
+// Work that would outgrow Go's heap is refused, and a replica that does not read is dropped.
+func TestWorkingMemoryInALimitedAddressSpace(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, smallRange(t), "--repl-write-floor", "0")
+	replica := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", strconv.Itoa(n.Port))
+	proc.WaitInStep(t, n, replica)
+	replica.Freeze()
+	for range 40 {
+		n.Must("EVAL", "for i = 1, 50 do redis.call('RPUSH', KEYS[1], unpack({string.byte(string.rep('a', 2000), 1, -1)})) end return 1", 1, "list")
+	}
+	for _, call := range [][]any{
+		{"SORT", "list", "LIMIT", 0, 10},
+		{"EVAL", "local v = string.rep('x', 100000) for i = 1, 3000 do redis.call('SET', KEYS[1], v) end", 1, "k"},
+	} {
+		if _, err := n.Do(call...); !refusedOOM(t, err) {
+			t.Errorf("%s is not refused", call[0])
+		}
+	}
+	for range 200 {
+		n.Must("SET", "k", strings.Repeat("x", 1<<20))
+	}
+}

@@ -43,6 +43,21 @@ func TestFullSyncIsSaved(t *testing.T) {
 	}
 }
 
+// The received snapshot is on disk when the link is up, so a crash before any save has ended
+// does not bring the old data back.
+func TestFullSyncSurvivesAnImmediateCrash(t *testing.T) {
+	t.Parallel()
+	p, r := syncPair(t, "--save", "3600 1")
+	r.Must("SAVE")
+	r.Must("CONFIG", "SET", "rdb-key-save-delay", 60_000_000)
+	r.Must("REPLICAOF", "127.0.0.1", p.Port)
+	proc.WaitInStep(t, p, r)
+	r.Must("REPLICAOF", "NO", "ONE")
+	r.Kill()
+	r.Start()
+	wantKeys(t, r, "after a crash", "2000")
+}
+
 // A BGSAVE that a full sync interrupts leaves the file alone during the load, and is repeated
 // with the new data.
 func TestSaveMeetsFullSync(t *testing.T) {

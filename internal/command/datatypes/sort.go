@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"unsafe"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
@@ -185,6 +186,11 @@ func sort(c *command.Ctx) {
 	}
 	var items []sortItem
 	if o.Exists() {
+		count := elementCount(o)
+		if !c.FitsScratch(int64(count) * int64(unsafe.Sizeof(sortItem{}))) {
+			return
+		}
+		items = make([]sortItem, 0, count)
 		// Elements that are not sorted come in their own order, or in reverse.
 		backward := opt.noSort && opt.desc && o.Type() != store.Set
 		eachElement(o, backward, func(e []byte) { items = append(items, sortItem{elem: e}) })
@@ -286,6 +292,17 @@ func sortNumber(b []byte) (float64, bool) {
 	b = bytes.TrimLeft(b, " \t\n\v\f\r")
 	f, ok := command.ParseFloat(b)
 	return f, ok && !math.IsNaN(f)
+}
+
+// elementCount returns the number of elements of a list, set or sorted set.
+func elementCount(o *store.Obj) int {
+	switch o.Type() {
+	case store.List:
+		return listLen(o)
+	case store.Set:
+		return setLen(o)
+	}
+	return zsetLen(o)
 }
 
 // eachElement calls visit for the elements of a list, set or sorted set. The slices are

@@ -280,6 +280,8 @@ func (r *Script) refusal(spec *command.Spec) string {
 		return ErrLoading
 	case write && g&(GateReplica|GateReadOnly) == GateReplica|GateReadOnly:
 		return errReadOnly
+	case write && r.effectsFull():
+		return command.ErrNoRoom
 	case r.Wrote: // a script that has begun to write may finish
 	case write && g&GateMisconf != 0 && g&GateReplica == 0 && e.misconfText() != "":
 		return e.misconfText()
@@ -289,6 +291,13 @@ func (r *Script) refusal(spec *command.Spec) string {
 		return errOOM
 	}
 	return ""
+}
+
+// effectsFull reports whether the script's writes, which are held for the log until it ends, have
+// reached what fits into a limited address space.
+func (r *Script) effectsFull() bool {
+	most := r.s.e.Env.Limits().MaxString
+	return most > 0 && int64(len(r.s.multi.effects)) > most
 }
 
 // goesApart reports whether a cluster would refuse the call for the slots of its keys. It does

@@ -1,6 +1,7 @@
 package mem
 
 import (
+	"math"
 	"math/bits"
 	"sync/atomic"
 )
@@ -53,34 +54,47 @@ func (h *Heap) Limit() int64 { return h.limit }
 
 // Crowded reports whether the region has too little room for more data, although Used may be
 // below Limit.
-func (h *Heap) Crowded() bool { return h.limit > 0 && !h.has(0, h.spare()*5/8, Growing) }
+//
+// It asks for room to copy small nodes only. Evicting keys hardly ever frees a long run, so a
+// cache would be emptied for one large collection; writes to that one are refused instead.
+func (h *Heap) Crowded() bool {
+	return h.limit > 0 && !h.has(0, h.spare()*5/8, Growing, h.spare()/256)
+}
 
 // Full reports whether so much of the spare is used that no more data may be loaded or
 // replicated.
 func (h *Heap) Full() bool {
-	return h.limit > 0 && (h.Used() > h.limit+h.spare()/2 || !h.has(0, h.spare()/4, Replaying))
+	return h.limit > 0 && (h.Used() > h.limit+h.spare()/2 || !h.has(0, h.spare()/4, Replaying, AnyNode))
 }
 
 // Exhausted reports whether allocations that are optional must be left out.
-func (h *Heap) Exhausted() bool { return h.limit > 0 && !h.has(0, h.spare()/8, Changing) }
+func (h *Heap) Exhausted() bool { return h.limit > 0 && !h.has(0, h.spare()/8, Changing, AnyNode) }
 
 // Claim reports whether n bytes can be allocated, in one piece or in many. If so, the caller
 // calls Unclaim(n) when it has allocated them; until then other claims cannot count on them.
-func (h *Heap) Claim(n int64, p Priority) bool { return h.limit == 0 || h.claim(n, p) }
+func (h *Heap) Claim(n int64, p Priority) bool { return h.ClaimWithin(n, p, AnyNode) }
 
-func (h *Heap) claim(n int64, p Priority) bool {
+// AnyNode is the bound of ClaimWithin for work that may reallocate any node.
+const AnyNode = math.MaxInt64
+
+// ClaimWithin is Claim for work that reallocates no node larger than maxNode bytes.
+func (h *Heap) ClaimWithin(n int64, p Priority, maxNode int64) bool {
+	return h.limit == 0 || h.claim(n, p, maxNode)
+}
+
+func (h *Heap) claim(n int64, p Priority, maxNode int64) bool {
 	floor := h.spare() / [...]int64{Replaying: 16, Changing: 8, Growing: 2}[p]
 	if n <= smallClaim {
-		return h.has(n, floor, p)
+		return h.has(n, floor, p, maxNode)
 	}
 	if n > int64(len(h.region)) {
 		return false
 	}
-	if h.has(h.room.claimed.Add(n), floor, p) {
+	if h.has(h.room.claimed.Add(n), floor, p, maxNode) {
 		return true
 	}
 	h.Trim() // what is retained for speed may divide a long run
-	if h.has(h.room.claimed.Load(), floor, p) {
+	if h.has(h.room.claimed.Load(), floor, p, maxNode) {
 		return true
 	}
 	h.room.claimed.Add(-n)
@@ -97,10 +111,10 @@ func (h *Heap) Unclaim(n int64) {
 func (h *Heap) spare() int64 { return int64(len(h.region)) - h.limit }
 
 // has reports whether n adjacent bytes are free, and floor bytes besides.
-func (h *Heap) has(n, floor int64, p Priority) bool {
+func (h *Heap) has(n, floor int64, p Priority, maxNode int64) bool {
 	// A node grows by half at most. Growing leaves room to do that twice, so that data which
 	// clients could write can also be loaded again.
-	node := h.room.node.Load()
+	node := min(h.room.node.Load(), maxNode)
 	copies := node + node/2
 	if p == Growing {
 		copies += 2 * node

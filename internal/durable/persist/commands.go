@@ -48,6 +48,9 @@ func (s *Saver) bgsaveRun(c *command.Ctx) {
 	case len(c.Argv) == 2 && command.Word(c.Arg(1), "cancel"):
 		s.mu.Lock()
 		cancel, scheduled := s.cancel, s.scheduled
+		if s.claim == waitForEnd { // the save of a shutdown or a flush is not a background save
+			cancel = nil
+		}
 		s.scheduled = false
 		s.mu.Unlock()
 		switch {

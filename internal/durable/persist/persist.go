@@ -3,7 +3,7 @@
 // (package store), encoded by package rdb. Package disk writes it to a temporary file
 // that replaces the old one when it is complete and synced.
 //
-// Read persist.go, save.go, load.go, commands.go.
+// Read persist.go, save.go, synced.go, load.go, commands.go.
 package persist
 
 import (
@@ -64,6 +64,9 @@ type Saver struct {
 	failed    bool  // the last background save failed, and none has succeeded since
 	tries     int64 // saves that were begun
 	wg        sync.WaitGroup
+
+	commitMu sync.Mutex   // held while the RDB file is replaced
+	kept     atomic.Int64 // snapshots of full syncs that became the RDB file; changed under commitMu
 
 	fullSyncs         atomic.Int64
 	savedReplacements int64 // the replacements that need no save any more; under mu

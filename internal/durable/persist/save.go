@@ -210,14 +210,14 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 	if s.opt.Config.RDBSaveIncrementalFsync.Get() {
 		out = file.Syncing()
 	}
-	var dirty, replaced int64
+	var dirty, replaced, kept int64
 	var saved func()
 	err = s.Snapshot(ctx, out, SnapshotOptions{
 		Compress: s.opt.Config.RDBCompression.Get(), Checksum: s.opt.Config.RDBChecksum.Get(),
 		Version: int(s.opt.Config.RDBVersion.Get()),
 		AtCut: func() {
 			atCut()
-			dirty, replaced = s.opt.Engine.Dirty(), s.replacements()
+			dirty, replaced, kept = s.opt.Engine.Dirty(), s.replacements(), s.kept.Load()
 			if s.opt.AtCut != nil {
 				saved = s.opt.AtCut()
 			}
@@ -228,7 +228,7 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 		file.Abort()
 		return err
 	}
-	if err := file.Commit(); err != nil {
+	if err := s.commit(file, kept); err != nil {
 		return err
 	}
 	s.opt.Engine.AddDirty(-dirty)
@@ -239,6 +239,18 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 		saved()
 	}
 	return nil
+}
+
+// commit puts a saved file in place, unless a full sync has put a newer one there since the
+// save began. kept is the value of s.kept at that time.
+func (s *Saver) commit(file *disk.Replacement, kept int64) error {
+	s.commitMu.Lock()
+	defer s.commitMu.Unlock()
+	if s.kept.Load() != kept {
+		file.Abort()
+		return store.ErrSnapshotAborted
+	}
+	return file.Commit()
 }
 
 // RemoveUnfinished removes what a running save has written so far. It is for a process that is

@@ -52,7 +52,7 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 		return fmt.Errorf("%w: Bad protocol from MASTER, the first byte is not '$' (we received '%s'), are you sure the host and port are right?", errRefused, printable(text))
 	}
 	body = counted{body, f}
-	endSwap := func() {}
+	endSwap, endKeep := func() {}, func(bool) {}
 	if s.LoadFromSocket || s.SocketWhenEmpty && r.empty() || s.Swap && r.newTo(next.id) || r.o.NewSpool == nil {
 		r.slog.Info("MASTER <-> REPLICA sync: receiving " + kind + " to parser")
 	} else {
@@ -77,6 +77,9 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 		}
 		limited = &io.LimitedReader{R: io.NewSectionReader(spool, 0, size), N: size}
 		body = limited
+		if r.o.Keep != nil {
+			endKeep = r.o.Keep(io.NewSectionReader(spool, 0, size))
+		}
 	}
 
 	r.slog.Info("MASTER <-> REPLICA sync: Flushing old data")
@@ -130,6 +133,7 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 		r.slog.Warn("Failed trying to load the MASTER synchronization DB from socket, check server logs.", "err", err)
 		r.dropData(s)
 	}
+	endKeep(ok)
 	r.e.EndLoad(ok)
 	if r.o.AfterLoad != nil {
 		r.o.AfterLoad(ok)

@@ -110,6 +110,9 @@ type Options struct {
 	// set, for the code that writes the data to disk. May be nil.
 	BeforeLoad func()
 	AfterLoad  func(ok bool)
+	// Keep is given the snapshot of a full sync, if that was received to disk, as its load
+	// begins. finish is called when the load has ended, before clients are served. May be nil.
+	Keep func(snapshot io.Reader) (finish func(loaded bool))
 
 	// Loading is called before a snapshot is loaded, with its size, or 0 if that is not
 	// known. May be nil.
@@ -601,6 +604,9 @@ func (r *Repl) acceptFailedSync() {
 	if r.e.Store.Incomplete() {
 		r.slog.Warn("This replica is promoted after a failed full sync. Its empty data set will replace the files on disk.")
 		r.e.EndLoad(true)
+		if r.o.AfterLoad != nil {
+			r.o.AfterLoad(true)
+		}
 	}
 }
 
