@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -345,7 +346,10 @@ func (a *admin) reload(c *command.Ctx) {
 		c.Error("ERR DEBUG RELOAD is not allowed in a transaction")
 		return
 	}
-	if err := a.Reload(o); err != nil {
+	if err := a.Reload(o); errors.Is(err, engine.ErrLoadRunning) {
+		c.Error(engine.ErrLoading)
+		return
+	} else if err != nil {
 		a.Log.Warn("DEBUG RELOAD failed", "err", err)
 		c.Error("ERR Error trying to load the RDB dump, check server logs.")
 		return

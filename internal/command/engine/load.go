@@ -6,7 +6,7 @@ import "errors"
 var ErrLoadRunning = errors.New("engine: a data set is being loaded")
 
 const errMisconfLoad = "MISCONF The data set is only partly loaded because DEBUG RELOAD or DEBUG LOADAOF failed. " +
-	"Writes are refused and nothing is saved. Check the log, then load the data again or restart the server."
+	"Writes are refused and nothing is saved. Check the log, then run DEBUG RELOAD NOSAVE or DEBUG LOADAOF, or restart the server."
 
 // BeginLoad is called before the data set is replaced. Until EndLoad, clients get -LOADING and
 // no snapshot can begin. Not under slot locks.

@@ -437,7 +437,7 @@ func (c *commands) replay(p []byte) error {
 			if c.failure != nil && c.failure.Text == command.ErrNoRoom { // the file is not at fault
 				c.err = fmt.Errorf("aof: %s: %w", c.info.Name, store.ErrFull)
 			} else if why := c.refused(e, argv); why != "" {
-				c.err = &FormatError{c.info.Name, at, why}
+				c.err = c.notUnderstood(&FormatError{c.info.Name, at, why})
 			}
 			at += int64(size)
 			if !c.s.InMulti() {
@@ -453,6 +453,18 @@ func (c *commands) replay(p []byte) error {
 		p = p[used:]
 	}
 	return c.err
+}
+
+// notUnderstood adds advice to the error for a well-formed command that cannot be run. check-aof
+// reads only the format, so it would call the file valid.
+func (c *commands) notUnderstood(err error) error {
+	a := c.l.a
+	advice := fmt.Sprintf("restore %s from a backup", a.dir)
+	if c.l.last {
+		advice = fmt.Sprintf("make a copy of %s, then drop this command and all later ones with: truncate -s %d %s", a.dir, c.valid, a.at(c.info.Name))
+	}
+	return fmt.Errorf("%w. Check that the server and the settings that wrote the file match these. "+
+		"If the file is damaged, skein check-aof --fix cannot repair this: %s", err, advice)
 }
 
 // refused returns why a command could not be run. If a command was understood but failed,

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/metrics"
+	"slices"
 	"strings"
 	"testing"
 
@@ -530,6 +531,8 @@ func TestDamageComesWithAdvice(t *testing.T) {
 		{"last increment", nil, good, bad, fix},
 		{"increment before an empty one", nil, bad, nil, fix},
 		{"earlier increment", nil, bad, good, restore},
+		{"damaged command name", nil, good, slices.Concat(good, cmds("MULTI"), cmds("SXT b 1"), cmds("EXEC")), fmt.Sprintf("truncate -s %d data/appendonlydir/second", len(good))},
+		{"damaged command name in an earlier increment", nil, cmds("SXT b 1"), good, "restore data/appendonlydir from a backup"},
 		{"base cut short", []byte("REDIS0010\xfe"), good, good, restore},
 		{"checksum of the base", []byte("REDIS0010\xff12345678"), good, good, restore},
 	} {

@@ -91,7 +91,7 @@ func (s *Saver) end(err error, background bool) {
 	case errors.Is(err, store.ErrIncomplete):
 		s.opt.Log.Info("The save was abandoned because the data set is being replaced. The RDB file is unchanged.")
 	case superseded:
-		s.opt.Log.Info("The automatic save of the replaced data set was cancelled")
+		s.opt.Log.Info("The automatic save after a full sync or flush was cancelled, by another save, a shutdown or BGSAVE CANCEL")
 	case background:
 		s.opt.Log.Warn("Background saving error", "err", err)
 	default:
