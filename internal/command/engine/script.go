@@ -294,10 +294,11 @@ func (r *Script) refusal(spec *command.Spec) string {
 }
 
 // effectsFull reports whether the script's writes, which are held for the log until it ends, have
-// reached what fits into a limited address space.
+// reached what fits into a limited address space. Their buffer is copied as it grows, and again
+// for each log.
 func (r *Script) effectsFull() bool {
 	most := r.s.e.Env.Limits().MaxString
-	return most > 0 && int64(len(r.s.multi.effects)) > most
+	return most > 0 && int64(len(r.s.multi.effects)) > most/4
 }
 
 // goesApart reports whether a cluster would refuse the call for the slots of its keys. It does
