@@ -46,15 +46,16 @@ type holding struct {
 	node   *cluster.NodeView
 	keys   bool // whether it has any
 	id     string
+	prevID string // of the history that id continues
 	offset int64
 }
 
 // more reports whether a replica has data that is missing here. Offsets can be compared
-// only within one history. If this node does not know its data's history, the answer is yes
+// only within one history, which gets a new ID at each promotion or restart of the primary. If this node does not know its data's history, the answer is yes
 // only if it has no keys to lose.
 func (h *holding) more(own *Loaded) bool {
 	if own.ID != "" {
-		return h.id == own.ID && h.offset > own.Offset
+		return (h.id == own.ID || h.prevID == own.ID) && h.offset > own.Offset
 	}
 	return own.Keys == 0 && h.keys
 }
@@ -81,7 +82,11 @@ func (b *Bus) StandBack(ctx context.Context, own Loaded, on func() bool) {
 			return
 		}
 		best, silent := b.survey(ctx, v, &own)
-		if best == nil && (silent == 0 || b.clock.Since(began) >= patience) {
+		if best == nil && (len(silent) == 0 || b.clock.Since(began) >= patience) {
+			for _, a := range silent {
+				b.opt.Log.Warn("This primary could not ask a replica whether it has newer data, and serves what it has loaded. The replica will drop any newer data",
+					"replica", a.h.node.ID, "err", a.err)
+			}
 			return
 		}
 		if best != nil {
@@ -105,20 +110,21 @@ func (b *Bus) StandBack(ctx context.Context, own Loaded, on func() bool) {
 	}
 }
 
+// answer is the result of asking one replica.
+type answer struct {
+	h   holding
+	err error
+}
+
 // survey asks this node's replicas what they hold. It returns the one with the most data
-// that is missing here, nil if there is none, and the number of replicas that could not be
-// asked yet.
-func (b *Bus) survey(ctx context.Context, v *cluster.View, own *Loaded) (best *holding, silent int) {
+// that is missing here, nil if there is none, and the replicas that could not be asked.
+func (b *Bus) survey(ctx context.Context, v *cluster.View, own *Loaded) (best *holding, silent []answer) {
 	me := v.Myself().ID
 	var asked []*cluster.NodeView
 	for _, n := range v.Nodes {
 		if n.Primary == me && !n.Flags.Has(cluster.FlagFail) && n.Addr.IP != "" {
 			asked = append(asked, n)
 		}
-	}
-	type answer struct {
-		h   holding
-		err error
 	}
 	answers := make(chan answer, len(asked))
 	for _, n := range asked {
@@ -131,7 +137,7 @@ func (b *Bus) survey(ctx context.Context, v *cluster.View, own *Loaded) (best *h
 		a := <-answers
 		switch {
 		case a.err != nil:
-			silent++
+			silent = append(silent, a)
 		case a.h.more(own) && (best == nil || a.h.offset > best.offset):
 			best = &a.h
 		}
@@ -160,12 +166,14 @@ func (b *Bus) holdingOf(ctx context.Context, n *cluster.NodeView) (h holding, er
 		if f["role"] != "slave" {
 			return errNotReplica
 		}
-		h.id = f["master_replid"]
+		h.id, h.prevID = f["master_replid"], f["master_replid2"]
 		offset := cmp.Or(f["skein_change_offset"], f["slave_repl_offset"]) // of a Skein node: PINGs in the stream are not data
 		if h.offset, err = strconv.ParseInt(offset, 10, 64); err != nil {
 			return fmt.Errorf("bus: slave_repl_offset: %w", err)
 		}
-		h.keys = strings.HasPrefix(f["db0"], "keys=")
+		for field, value := range f {
+			h.keys = h.keys || strings.HasPrefix(field, "db") && strings.HasPrefix(value, "keys=")
+		}
 		return nil
 	})
 	return h, err

@@ -14,6 +14,8 @@ func TestHoldingMore(t *testing.T) {
 		{"same history, further", Loaded{Keys: 5, ID: "a", Offset: 10}, holding{keys: true, id: "a", offset: 11}, true},
 		{"same history, as far", Loaded{Keys: 5, ID: "a", Offset: 10}, holding{keys: true, id: "a", offset: 10}, false},
 		{"same history, behind", Loaded{Keys: 5, ID: "a", Offset: 10}, holding{keys: true, id: "a", offset: 9}, false},
+		{"the history under its next ID, further", Loaded{Keys: 5, ID: "a", Offset: 10}, holding{keys: true, id: "b", prevID: "a", offset: 11}, true},
+		{"the history under its next ID, as far", Loaded{Keys: 5, ID: "a", Offset: 10}, holding{keys: true, id: "b", prevID: "a", offset: 10}, false},
 		{"another history", Loaded{Keys: 5, ID: "a", Offset: 10}, holding{keys: true, id: "b", offset: 99}, false},
 		{"a snapshot that was empty, same history, further", Loaded{ID: "a", Offset: 10}, holding{keys: true, id: "a", offset: 99}, true},
 		{"nothing here", Loaded{}, holding{keys: true, id: "b", offset: 1}, true},
