@@ -74,8 +74,8 @@ func (m *Machine) rejoining() bool {
 // evaluate decides whether the cluster serves.
 func (m *Machine) evaluate() {
 	now := m.now.Mono
-	if m.ticks == 0 {
-		return // not running yet: the start delay begins with the first tick
+	if m.ticks == 0 && !m.self.isReplica() {
+		return // not running yet: a primary's start delay begins with the first tick
 	}
 	if m.firstEval == 0 {
 		m.firstEval = now

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/test/proc"
 	"github.com/skeindb/skein/test/workload"
 )
@@ -116,7 +117,7 @@ func TestReplicaFollowsDatabases(t *testing.T) {
 	proc.WaitKnown(t, 4, append(c.Nodes, p, r)...)
 	tag := ""
 	for i := 0; tag == ""; i++ {
-		if s := fmt.Sprintf("{%d}", i); p.Text("CLUSTER", "KEYSLOT", s) == "9000" {
+		if s := fmt.Sprintf("{%d}", i); hashslot.Slot([]byte(s)) == 9000 {
 			tag = s
 		}
 	}

@@ -162,15 +162,22 @@ func (t *tool) keyByKey(p *watch.Picture, m transfer, done func(slots int)) erro
 			if n.Replica || !n.Up {
 				continue
 			}
-			// A source that loses its last slot may have become the target's replica already.
+			// A source that loses its last slot may have become the target's replica already, and
+			// then refuses the command, or answers LOADING.
 			_, err := t.do(n.Addr, "CLUSTER", "SETSLOT", s, "NODE", m.to.ID)
-			if err != nil && (n == m.to || n == m.from && !strings.Contains(err.Error(), "SETSLOT only with")) {
+			if err != nil && (n == m.to || n == m.from && !t.isReplica(n.Addr)) {
 				return err
 			}
 		}
 		done(1)
 	}
 	return nil
+}
+
+// isReplica reports whether a node says that it is a replica. It answers that while it loads too.
+func (t *tool) isReplica(addr string) bool {
+	role, err := t.do(addr, "ROLE")
+	return err == nil && len(role.Elems) > 0 && role.Elems[0].Text() == "slave"
 }
 
 // progress shows how far a move has come.
