@@ -140,6 +140,7 @@ func saturate(t *testing.T, c *proc.Cluster, tag string, owner *proc.Node, write
 // Goal: a migration completes under writers that saturate its slots: they are
 // slowed down, which INFO shows, and every acknowledged write arrives.
 func TestSlotMigrationUnderSaturation(t *testing.T) {
+	t.Setenv("SKEIN_PROCS", "default") // the target has to keep up with writers that never rest
 	c := proc.StartCluster(t, 3, 0)
 	from, to := c.Nodes[0], c.Nodes[1]
 	tag := workload.TagsIn(1, 0, 5000)[0]
@@ -271,6 +272,7 @@ func tagsOf(t *testing.T, n *proc.Node, count int) (tags []string) {
 // fault after the other in the middle of a migration with a writer at work, then
 // one migration that is left in peace.
 func TestSlotMigrationFaults(t *testing.T) {
+	t.Setenv("SKEIN_PROCS", "default") // the target has to keep up with writers that never rest
 	c := proc.StartCluster(t, 3, 1)
 	from, to := c.Primaries()[0], c.Primaries()[1]
 	tag := tagsOf(t, from, 1)[0]

@@ -60,6 +60,8 @@ func chooseProcs(own int, test string, index int) string {
 		return ""
 	case forced != "":
 		return forced
+	case Race: // with many more threads than processors, a server under the race detector barely runs
+		return ""
 	}
 	h := fnv.New32a()
 	h.Write([]byte(test))
