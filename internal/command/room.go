@@ -53,8 +53,7 @@ func (c *Ctx) FitsScratch(n int64) bool {
 // there.
 func (c *Ctx) ClaimString(o *store.Obj, n int) (claimed int64, ok bool) {
 	claimed = o.GrowBytes(n)
-	if most := c.Env.Limits().MaxString; most > 0 && int64(n) > most && claimed > 0 && c.Priority() != store.Replaying {
-		c.Error(ErrNoRoom)
+	if claimed > 0 && !c.FitsScratch(int64(n)) {
 		return 0, false
 	}
 	return claimed, c.Claim(claimed)

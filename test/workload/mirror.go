@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,7 +17,6 @@ import (
 // reference server, and compares the replies to writes. It belongs to one goroutine.
 type Mirror struct {
 	*Random
-	Sent atomic.Int64 // requests so far; any goroutine may read it
 
 	primaries []*redis.Client
 	at        int // index of the primary that served the last request
@@ -42,7 +40,6 @@ func (m *Mirror) Send(r Request) error {
 	if err != nil {
 		return err
 	}
-	defer m.Sent.Add(1)
 	if !r.Writes {
 		return nil
 	}

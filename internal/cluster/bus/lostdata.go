@@ -51,8 +51,8 @@ type holding struct {
 }
 
 // more reports whether a replica has data that is missing here. Offsets can be compared
-// only within one history, which gets a new ID at each promotion or restart of the primary. If this node does not know its data's history, the answer is yes
-// only if it has no keys to lose.
+// only within one history, which gets a new ID at each promotion or restart of the primary.
+// If this node does not know its data's history, the answer is yes only if it has no keys to lose.
 func (h *holding) more(own *Loaded) bool {
 	if own.ID != "" {
 		return (h.id == own.ID || h.prevID == own.ID) && h.offset > own.Offset

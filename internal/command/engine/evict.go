@@ -196,7 +196,7 @@ func (v *Evictor) take(c *victim, set *Eviction) bool {
 		return false
 	}
 	var o store.Obj
-	if e.Gate(GateLoading) || !db.Find(k.Slot, k.Hash, c.key, &o) || set.Volatile && o.ExpireAt() == 0 || e.Store.SlotHidden(k.Slot) {
+	if !db.Find(k.Slot, k.Hash, c.key, &o) || set.Volatile && o.ExpireAt() == 0 || e.Store.SlotHidden(k.Slot) {
 		return false
 	}
 	if now := score(&o, set.Order, uint32(e.Now()/1000)); now < c.score {
