@@ -8,7 +8,7 @@ import (
 )
 
 // The servers of a test run with different numbers of processors, up to 64, unless the test
-// or the environment fixes the number.
+// or the environment fixes the number. The race detector turns the mix off.
 func TestServersRunWithMixedProcessors(t *testing.T) {
 	cores := func(p proc.Program) int64 { return proc.StartNode(t, p).InfoInt("server", "skein_cores") }
 	t.Setenv("GOMAXPROCS", "")
@@ -17,7 +17,11 @@ func TestServersRunWithMixedProcessors(t *testing.T) {
 	for range 5 {
 		seen = append(seen, cores(proc.Skein(t)))
 	}
-	if slices.Min(seen) != 1 || !slices.Contains(seen, 64) {
+	if proc.Race {
+		if slices.Min(seen) != slices.Max(seen) {
+			t.Errorf("under the race detector five servers have %v processors, want the default for all", seen)
+		}
+	} else if slices.Min(seen) != 1 || !slices.Contains(seen, 64) {
 		t.Errorf("five servers have %v processors, want 1 and 64 among them", seen)
 	}
 	t.Setenv("SKEIN_PROCS", "3")
