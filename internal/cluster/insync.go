@@ -144,6 +144,7 @@ type safety struct {
 type SafeLead struct {
 	On     bool     // clients are answered when every member in Must has confirmed
 	Loose  bool     // but they are answered at once for the time being (Settings.SafeMixed)
+	Idle   bool     // the shard has no slots and gets none; Loose is set too
 	Behind bool     // this node lacks acknowledged data and is about to be replaced: it serves no replicas either
 	Leads  bool     // this node may serve its slots
 	Must   []Member // members of the sets that count or may count, without this node
@@ -181,8 +182,8 @@ func (m *Machine) safeLead() SafeLead {
 	if !m.cfg.SafeWrites {
 		return SafeLead{}
 	}
-	idle := m.self.isPrimary() && m.self.slotCount == 0 // nobody writes here
-	s := SafeLead{On: true, Loose: idle || m.loose(), Mixed: m.mixed, Life: m.life, Leads: m.leads(),
+	idle := m.idle()
+	s := SafeLead{On: true, Idle: idle, Loose: idle || m.loose(), Mixed: m.mixed, Life: m.life, Leads: m.leads(),
 		Behind: m.self.votingPrimary() && !m.complete() && !m.loose(), Heeded: m.heeded, Gaps: m.gaps}
 	if m.self.isPrimary() {
 		s.Moves = m.moves()
@@ -197,6 +198,12 @@ func (m *Machine) safeLead() SafeLead {
 	}
 	s.Must = slices.DeleteFunc(s.Must, func(o Member) bool { return o.ID == m.self.id })
 	return s
+}
+
+// idle reports whether self's shard has no data to keep safe.
+func (m *Machine) idle() bool {
+	p := m.myPrimary()
+	return p != nil && p.slotCount == 0
 }
 
 // complete reports whether self has everything that its shard has acknowledged, as far as it

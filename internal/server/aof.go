@@ -46,12 +46,13 @@ func (s *Server) newAOF() {
 		Loading: s.saver.Loading, Saving: s.saver.Running, Offset: s.repl.Offset, Synced: s.repl.Synced,
 	})
 	s.engine.EndTurn = func(by *engine.Session, wrote bool) bool {
-		ok := s.aof.EndTurn(by, wrote) && s.repl.AwaitSafe(by, wrote)
+		ok := s.aof.EndTurn(by, wrote)
 		if wrote {
 			s.repl.Pace(by)
 		}
 		return ok
 	}
+	s.engine.AwaitConfirmed = s.repl.AwaitConfirmed
 	c.OnChanges(func([]config.Change) error { s.aof.Refresh(); return nil }, "appendfsync", "no-appendfsync-on-rewrite", "aof-timestamp-enabled")
 	c.OnChanges(func([]config.Change) error {
 		if s.engine.Gate(engine.GateLoading) {

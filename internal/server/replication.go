@@ -78,13 +78,16 @@ func (s *Server) newRepl() {
 			}
 		},
 		Ping: func(word []byte) {
-			if s.mover != nil {
+			if !s.repl.HearConfirmed(word) && s.mover != nil {
 				s.mover.Ping(word)
 			}
 		},
-		Loading:    func(total int64) rdb.Progress { return s.saver.Follow(total) },
-		Keep:       func(snapshot io.Reader) func(bool) { return s.saver.KeepSnapshot(snapshot) },
-		BeforeLoad: func() { s.aof.SwitchOff() },
+		Loading: func(total int64) rdb.Progress { return s.saver.Follow(total) },
+		Keep:    func(snapshot io.Reader) func(bool) { return s.saver.KeepSnapshot(snapshot) },
+		BeforeLoad: func() {
+			s.repl.DropUnconfirmed()
+			s.aof.SwitchOff()
+		},
 		AfterLoad: func(ok bool) {
 			s.freeBuffers()
 			if ok {

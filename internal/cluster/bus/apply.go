@@ -42,6 +42,7 @@ type applier struct {
 	replica bool             // the last role shown
 	safe    bool             // writes are safe
 	leads   bool             // ... and this node leads its shard
+	serves  bool             // ... and this node is a primary that holds replies back
 	slots   *cluster.SlotSet // the shard's slots as last shown
 }
 
@@ -193,7 +194,16 @@ func (a *applier) show(v *cluster.View) {
 		if v.State == cluster.StateOK {
 			ev.NoLease = notLeading(v)
 		}
+		ev.Refusal = notLeading(v)
 	}
+	ev.Safe = v.Safe.Holds()
+	if a.serves && (ev.Replica || v.Safe.Idle) {
+		// Writes that still wait were made for slots that are elsewhere now. The view comes first,
+		// so that no command of the next era uses these slots.
+		eng.SetView(ev)
+		eng.EndEra()
+	}
+	a.serves = ev.Safe && !ev.Replica
 	if safe := v.Safe; safe.On || a.safe {
 		a.safe = safe.On
 		s := insync.State{On: safe.On, Loose: safe.Loose, Leads: safe.Leads, Behind: safe.Behind, Heeded: safe.Heeded, Life: safe.Life}

@@ -40,6 +40,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 				e.waiters.widen(e.Store, l)
 			}
 		}
+		era := e.era.Load()
 		v = e.view.Load()
 		c.World = l.world
 		if s.kill.Load() && s.special&(specialPrimary|specialImport) != specialPrimary { // commands that the primary sent count as done
@@ -47,11 +48,24 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 			s.tally.idle = true
 			return nil, 0, false
 		}
+		if v.Safe && s.special&specialPrimary == 0 {
+			s.noteEra(era)
+			if len(c.Keys) == 0 && !queue {
+				if text := s.refuseKeyless(v, spec); text != "" {
+					l.unlock(e.Store)
+					if spec == e.exec {
+						s.discardMulti()
+					}
+					s.reject(spec, text)
+					return nil, 0, false
+				}
+			}
+		}
 		if v.Cluster && len(c.Keys) > 0 && s.special&specialPrimary == 0 {
 			if text := s.route(v, spec, c.Keys); text != "" {
 				l.unlock(e.Store)
 				if strings.HasPrefix(text, "ASK ") || strings.HasPrefix(text, "TRYAGAIN ") {
-					s.touched, s.asPrimary = s.touched|command.ReadOnly, true // it tells that keys are gone, as a read would
+					s.touched |= command.ReadOnly // it tells that keys are gone, as a read would
 				}
 				if text == RouteLater {
 					if !s.pauseBatch(func() { e.waitPause(s) }) {

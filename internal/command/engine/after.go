@@ -45,6 +45,9 @@ func (s *Session) after() {
 // and is not in a transaction.
 func (s *Session) Commit() (end int64) {
 	s.after()
+	if s.posting != nil {
+		s.postNotices()
+	}
 	c := &s.ctx
 	c.Dirty, c.Changes, c.Effects, c.NEffects = 0, c.Changes[:0], c.Effects[:0], 0
 	return s.LogOffset

@@ -74,7 +74,7 @@ const (
 // While replies to earlier commands are still to be sent it does nothing and returns false,
 // and the command is run again after them.
 func (s *Session) park(b *command.Block) bool {
-	if len(s.out.Buf) > 0 || s.wrote {
+	if len(s.out.Buf) > 0 || s.wrote || s.posting != nil && s.era != 0 {
 		return false
 	}
 	bs, c := &s.blocked, &s.ctx
@@ -183,6 +183,7 @@ func (s *Session) endLocked(why ending) {
 			s.out.Buf = s.out.Buf[:mark]
 		}
 		s.out.Error(why.text)
+		s.era = 0 // the reply shows no data
 		s.e.Stats.CountError(why.text)
 		if st := s.e.Stats.Command(p.spec); s.e.Env.Valkey {
 			st.Rejected.Add(1)
@@ -274,7 +275,11 @@ func (s *Session) retry(p *parked, l *held) bool {
 	}
 	st := e.slotStats.on.Load()
 	mark, began := s.replied(), e.nanos()
+	era := e.era.Load()
 	v := e.view.Load()
+	if v.Safe {
+		s.noteEra(era)
+	}
 	g := gatesFor(v, e.gates.Load()) &^ GateStall // the command that changed the key was let through
 	text, wait := "", false
 	if e.limited.Load() {
@@ -292,7 +297,7 @@ func (s *Session) retry(p *parked, l *held) bool {
 	}
 	switch {
 	case text != "":
-		p.refused = true
+		p.refused, s.era = true, 0
 		s.refuse(p.spec, text)
 		s.tally.idle = false
 	case wait:

@@ -9,7 +9,7 @@
 // values are in datatypes.
 //
 // Read engine.go, view.go, session.go, run.go, gates.go, after.go, multi.go, barrier.go,
-// block.go, waiters.go, pubsub.go, push.go, tracking.go, client.go, clients.go.
+// block.go, waiters.go, pubsub.go, push.go, confirm.go, tracking.go, client.go, clients.go.
 //
 // # Goroutines and locks
 //
@@ -77,11 +77,17 @@ type Engine struct {
 	expireAt expirePlace
 
 	// EndTurn, when set, runs after each batch that wrote (after every batch with
-	// HoldReplies), before the replies leave, and waits for what must be durable or
-	// acknowledged first. If it returns false, nobody knows what will become of what the
-	// batch did, so the replies are dropped and the connection is closed. Set it before the
-	// first session.
+	// HoldReplies), before the replies leave, and waits for what must be durable
+	// first. If it returns false, nobody knows what will become of what the
+	// batch did, so the replies are dropped and the connection is closed. s is nil if messages
+	// wait, and not a batch. Set it before the first session.
 	EndTurn func(s *Session, wrote bool) bool
+	// AwaitConfirmed waits until no failover can lose what is in the data now, and returns false
+	// if that cannot be found out. After a client's write it also returns false if too few
+	// replicas have it. Set it before the first View with Safe.
+	AwaitConfirmed func(write bool) bool
+	era            atomic.Uint32 // from 1 (confirm.go)
+	outbox         outbox
 	// Buffers returns the bytes of all connections' buffers. Set it before LimitClients.
 	Buffers     func() int64
 	clientLimit atomic.Int64 // see LimitClients
@@ -293,6 +299,7 @@ func New(o Options) *Engine {
 		e.SyncClock()
 	}
 	e.view.Store(&View{})
+	e.era.Store(1)
 	if e.asleep = o.Asleep; e.asleep == nil {
 		e.asleep = moment.Asleep
 	}
@@ -329,11 +336,8 @@ func (e *Engine) Propagate(db int, cmds []byte) {
 	}
 }
 
-// Why replies wait also if their batch wrote nothing: what they have read may be lost again.
-const (
-	HoldForDisk uint32 = 1 << iota
-	HoldForReplicas
-)
+// HoldForDisk is a reason for HoldReplies: what a batch has read may not be on the disk yet.
+const HoldForDisk uint32 = 1
 
 // HoldReplies makes EndTurn run even after batches that wrote nothing, for one of the reasons.
 func (e *Engine) HoldReplies(why uint32, on bool) {

@@ -34,6 +34,9 @@ const (
 	// GateOtherData: a snapshot of another history arrives. It refuses the same commands as
 	// GateLoading, but the old data is whole, and is served again if the snapshot fails.
 	GateOtherData
+	// GateUnconfirmed: with safe writes, this replica has writes that may still be lost, and no
+	// link on which its primary could confirm them. It refuses reads without keys.
+	GateUnconfirmed
 )
 
 // SetGate opens or closes a gate. If running commands must not miss the change, the caller

@@ -284,6 +284,7 @@ func execRun(c *command.Ctx) {
 		c.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
 	case m.casDirty.Load() || s.watchedExpired():
+		s.touched |= command.ReadOnly // the reply says that a key was changed
 		s.discardMulti()
 		c.NullArray()
 		return
@@ -312,7 +313,7 @@ func execRun(c *command.Ctx) {
 			}
 		}
 		mark := s.replied()
-		s.touched |= q.spec.Flags
+		s.markTouched(v, q.spec)
 		q.spec.Run(c)
 		s.after()
 		if big := e.volume.Load(); big != nil {

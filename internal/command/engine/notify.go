@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"fmt"
 	"strconv"
 	"strings"
@@ -102,9 +103,20 @@ func (e *Engine) notifyEvent(by *Session, ch *command.Change) {
 	}
 	db := strconv.Itoa(ch.DB)
 	if f&NotifyKeyspace != 0 {
-		e.Deliver(false, append([]byte("__keyspace@"+db+"__:"), ch.Key...), []byte(ch.Event))
+		e.announce(by, append([]byte("__keyspace@"+db+"__:"), ch.Key...), []byte(ch.Event))
 	}
 	if f&NotifyKeyevent != 0 {
-		e.Deliver(false, []byte("__keyevent@"+db+"__:"+ch.Event), ch.Key)
+		e.announce(by, []byte("__keyevent@"+db+"__:"+ch.Event), ch.Key)
+	}
+}
+
+// announce publishes a keyspace event. It keeps channel.
+func (e *Engine) announce(by *Session, channel, message []byte) {
+	switch {
+	case !e.View().Safe:
+		e.Deliver(false, channel, message)
+	case e.pubsub.listeners(false, channel) > 0:
+		message := bytes.Clone(message)
+		e.hold(by, notice{send: func() { e.Deliver(false, channel, message) }})
 	}
 }

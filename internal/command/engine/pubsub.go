@@ -332,14 +332,48 @@ func (e *Engine) unlist(s *Session) {
 func publishRun(c *command.Ctx) {
 	s := SessionOf(c)
 	shard := c.Spec.Name == "spublish"
+	s.e.Stats.PubSubMessages.Add(1)
+	if s.era != 0 && (s.usedData() || s.multi.running) {
+		c.Int(int64(s.publishConfirmed(shard, slices.Clone(c.Arg(1)), slices.Clone(c.Arg(2)))))
+		return
+	}
 	n := s.e.Deliver(shard, c.Arg(1), c.Arg(2))
 	if s.e.Publish != nil && s.special&specialPrimary == 0 {
 		s.e.Publish(shard, c.Arg(1), c.Arg(2))
 	} else if c.LogOn && s.e.Publish == nil {
 		c.Propagate(c.Argv...)
 	}
-	s.e.Stats.PubSubMessages.Add(1)
 	c.Int(int64(n))
+}
+
+// publishConfirmed publishes a message that may tell of an unconfirmed write, once that is
+// confirmed. It keeps its arguments, and returns the present number of receivers.
+func (s *Session) publishConfirmed(shard bool, channel, message []byte) int {
+	e := s.e
+	s.touched |= command.ReadOnly
+	e.hold(s, notice{send: func() {
+		e.Deliver(shard, channel, message)
+		if e.Publish != nil {
+			e.Publish(shard, channel, message)
+		}
+	}})
+	return e.pubsub.listeners(shard, channel)
+}
+
+// listeners returns how many subscribers Deliver would reach.
+func (p *pubsub) listeners(shard bool, channel []byte) int {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if shard {
+		return len(p.shard[string(channel)])
+	}
+	n := len(p.channels[string(channel)])
+	for pattern, subs := range p.patterns {
+		if glob.Match([]byte(pattern), channel, false) {
+			n += len(subs)
+		}
+	}
+	return n
 }
 
 func pubsubChannels(c *command.Ctx) {

@@ -181,10 +181,7 @@ func (s *Session) carryOut(v *View, gates uint32) {
 	c := &s.ctx
 	s.gates = gates
 	c.Expire = s.expireMode(v)
-	s.touched |= c.Spec.Flags
-	if !v.Replica {
-		s.asPrimary = true
-	}
+	s.markTouched(v, c.Spec)
 	c.LogOn = s.e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
 	if len(c.Keys) > 1 && c.Env.Limits().CountAlone > 0 && command.Apart(c.Keys) {
 		c.NeedsAlone()
@@ -193,8 +190,20 @@ func (s *Session) carryOut(v *View, gates uint32) {
 	if c.Dirty != 0 || len(c.Changes) != 0 || len(c.Effects) != 0 {
 		s.after()
 	}
+	if s.posting != nil {
+		s.postNotices()
+	}
 	if s.special&specialTracking != 0 {
 		s.rememberKeys()
+	}
+}
+
+// markTouched notes a command of the batch, for endBatch.
+func (s *Session) markTouched(v *View, spec *command.Spec) {
+	if v.Safe && len(s.ctx.Keys) == 0 {
+		s.touched |= spec.Flags&(command.MayReplicate|command.World) | dataFlags(spec, v.Replica)
+	} else {
+		s.touched |= spec.Flags
 	}
 }
 

@@ -77,7 +77,8 @@ type Session struct {
 	account    Account       // nil: no rights are checked
 	closing    bool          // close after the replies are out
 	touched    command.Flags // of the commands since the last endBatch
-	asPrimary  bool          // one of the batch's commands was run by a primary
+	era        uint32        // in which these ran, if writes are safe; else 0 (confirm.go)
+	posting    *posting      // nil unless the batch has caused messages that wait
 	wrote      bool          // the batch appended to the log
 	gates      uint32        // under which the running command, transaction or script was admitted
 	asleep     bool          // the engine's lease has lapsed: no slot is served
@@ -418,10 +419,6 @@ func (s *Session) flush() {
 	}
 }
 
-// ServedAsPrimary reports, for EndTurn, whether a command of the batch was run while this node
-// was a primary. It may be a replica by now.
-func (s *Session) ServedAsPrimary() bool { return s.asPrimary }
-
 // Answered returns a channel that is closed when the reply to the present command has left, or cannot. The
 // session runs no further batch until then. Only a command of this session may call it.
 func (s *Session) Answered() <-chan struct{} {
@@ -436,14 +433,15 @@ func (s *Session) endBatch() {
 	changed := s.tally.dirty != 0
 	s.foldTally()
 	s.active.Store(s.began)
-	if wrote := s.wrote; wrote || s.e.holdAll.Load() != 0 && s.touched&(command.ReadOnly|command.Write|command.MayReplicate) != 0 {
-		s.wrote, s.touched = false, 0
-		if s.e.EndTurn != nil && !s.e.EndTurn(s, wrote) {
-			s.out.Buf = s.out.Buf[:0]
-			s.closing = true
-		}
+	wrote, ok := s.wrote, true
+	if s.e.EndTurn != nil && (wrote || s.e.holdAll.Load() != 0 && s.touched&(command.ReadOnly|command.Write|command.MayReplicate) != 0) {
+		ok = s.e.EndTurn(s, wrote)
 	}
-	s.asPrimary = false
+	if !ok || s.era != 0 && !s.awaitConfirmed(wrote) {
+		s.out.Buf = s.out.Buf[:0]
+		s.closing = true
+	}
+	s.wrote, s.touched = false, 0
 	s.flush()
 	if s.answered != nil {
 		s.conn.Write(nil) // waits for what is queued

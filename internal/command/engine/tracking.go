@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -228,7 +229,7 @@ func (e *Engine) broadcast(by *Session, keys [][]byte) {
 	for _, n := range all {
 		for _, s := range n.to {
 			if o := s.track.options.Load(); o != nil && o.bcast && !(o.noloop && s == by) {
-				e.sendInvalid(s, o, n.keys...)
+				e.invalidateAt(by, s, o, n.keys...)
 			}
 		}
 	}
@@ -241,7 +242,7 @@ func (e *Engine) tell(ids []int64, key []byte, by *Session) {
 			continue
 		}
 		if o := s.track.options.Load(); o != nil && !o.bcast && !(o.noloop && s == by) {
-			e.sendInvalid(s, o, key)
+			e.invalidateAt(by, s, o, key)
 		}
 	}
 }
@@ -254,7 +255,11 @@ func (e *Engine) trackingFlush() {
 	}
 	e.tracking.clear()
 	for _, s := range e.Clients() {
-		if o := s.track.options.Load(); o != nil {
+		switch o := s.track.options.Load(); {
+		case o == nil:
+		case e.View().Safe:
+			e.post(true, e.invalidation(s, nil))
+		default:
 			e.sendInvalid(s, o)
 		}
 	}
@@ -272,6 +277,32 @@ func (t *tracking) clear() {
 }
 
 const invalidateChannel = "__redis__:invalidate"
+
+// invalidateAt is sendInvalid for keys that by has changed. With safe writes the message waits
+// until the change is confirmed.
+func (e *Engine) invalidateAt(by, s *Session, o *trackOptions, keys ...[]byte) {
+	if e.View().Safe {
+		e.hold(by, e.invalidation(s, copyArgs(keys)))
+	} else {
+		e.sendInvalid(s, o, keys...)
+	}
+}
+
+// invalidation returns the notice for s. If nobody knows whether the keys have changed, the
+// connection that would have been told is closed, which makes a client drop its cache.
+func (e *Engine) invalidation(s *Session, keys [][]byte) notice {
+	send := func() {
+		if o := s.track.options.Load(); o != nil {
+			e.sendInvalid(s, o, keys...)
+		}
+	}
+	drop := func() {
+		if o := s.track.options.Load(); o != nil {
+			cmp.Or(e.Client(o.redirect), s).Kill()
+		}
+	}
+	return notice{era: e.era.Load(), send: send, drop: drop}
+}
 
 // sendInvalid tells s, or the client that it redirects to, that keys have changed; no keys
 // mean all keys.

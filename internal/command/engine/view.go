@@ -29,6 +29,10 @@ type View struct {
 	NodeID string
 	// NoLease is the error reply while the lease is over, if the cause is known.
 	NoLease string
+	// Safe says that nothing may reveal a write before it is confirmed (confirm.go). Refusal is
+	// then the error reply of a primary that may not use its data at all.
+	Safe    bool
+	Refusal string
 }
 
 // Owns reports whether this node serves slot unconditionally.

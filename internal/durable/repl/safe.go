@@ -1,13 +1,17 @@
 package repl
 
 import (
+	"bytes"
 	"context"
 	"math"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/insync"
 )
@@ -15,14 +19,17 @@ import (
 // safeWrites holds clients' answers back. Its lock is a leaf.
 type safeWrites struct {
 	state  atomic.Pointer[insync.State] // never nil
+	wasOn  atomic.Bool                  // safe writes are on, or have been in this process
 	silent atomic.Bool                  // this replica confirms nothing
 	spoken atomic.Int64                 // what it confirmed last
 	live   atomic.Pointer[link]         // to the primary, while its stream is applied
 
 	mu        sync.Mutex
 	t         insync.Tracker
-	confirmed atomic.Int64
-	waits     []*safeWait // by target
+	confirmed atomic.Int64 // a replica has it from its primary
+	waits     []*safeWait  // by target
+	told      int64        // replicas need no word about the stream up to here (tellConfirmed)
+	toldAll   bool         // they were told that nothing is held back
 }
 
 // safeWait is a client whose answer is held back until every node that counts has the stream up
@@ -56,15 +63,19 @@ func (r *Repl) setSafe(s insync.State) {
 		}
 	}
 	w.state.Store(&s)
-	r.e.HoldReplies(engine.HoldForReplicas, s.Holds())
+	w.wasOn.Store(s.On || w.wasOn.Load())
 	w.t.Lead(s.Leads, s.Must, s.Heeded)
-	w.update()
+	r.updateConfirmed()
 }
 
-// update lets those answers go that may. The caller holds w.mu.
-func (w *safeWrites) update() {
-	upTo := w.t.Confirmed()
-	w.confirmed.Store(upTo)
+// updateConfirmed releases the answers that need not wait any longer. The caller holds
+// r.safe.mu.
+func (r *Repl) updateConfirmed() {
+	w := &r.safe
+	if !r.IsReplica() {
+		w.confirmed.Store(w.t.Confirmed())
+	}
+	upTo := w.confirmed.Load()
 	if !w.state.Load().Holds() {
 		upTo = math.MaxInt64
 	}
@@ -81,24 +92,95 @@ func (w *safeWrites) roleChanged() {
 	defer w.mu.Unlock()
 	w.t.Reset()
 	w.confirmed.Store(-1)
+	w.failWaits()
+}
+
+// failWaits ends all waits without a confirmation. The caller holds w.mu.
+func (w *safeWrites) failWaits() {
 	for _, c := range w.waits {
 		c.over <- false
 	}
 	w.waits = nil
 }
 
-// AwaitSafe returns when every node that counts has all that was written here before the call,
-// by anybody: what a client has read must not be lost either. It returns false if this node
-// loses its role first, or, after a write, too many replicas.
-func (r *Repl) AwaitSafe(by *engine.Session, wrote bool) bool {
+// DropUnconfirmed ends all waits of a replica whose data is about to be replaced.
+func (r *Repl) DropUnconfirmed() {
+	r.e.EndEra()
+	r.safe.roleChanged()
+}
+
+// AwaitConfirmed returns when every member of the in-sync set has all that was written here
+// before the call, by anybody: what a client has read must not be lost either. It returns false
+// if this node loses its role first, or, after a client's write, too many replicas.
+func (r *Repl) AwaitConfirmed(write bool) bool {
 	w := &r.safe
-	if !w.state.Load().Holds() || by.IsImport() { // slots that come here are waited for once (AwaitMembers)
+	switch {
+	case !w.state.Load().Holds():
 		return true
+	case r.IsReplica():
+		return w.await(r, r.lastChange())
 	}
-	if r.IsReplica() {
-		return !by.ServedAsPrimary()
+	return w.await(r, r.log.Offset()) && (!write || !w.state.Load().Holds() || r.safeEnough(len(w.state.Load().Must)))
+}
+
+// lastChange returns the offset of the last write that a replica has applied.
+func (r *Repl) lastChange() int64 {
+	r.apply.Lock() // a write is in the data before it is in the log
+	defer r.apply.Unlock()
+	return r.loggedChange()
+}
+
+func (r *Repl) loggedChange() int64 {
+	off := r.log.Offset()
+	if f := r.follower.Load(); f != nil {
+		off -= f.quiet.Load()
 	}
-	return w.await(r, r.log.Offset()) && (!wrote || r.safeEnough(len(w.state.Load().Must)))
+	return off
+}
+
+// confirmedWord begins the argument of a PING in the stream by which a primary tells its
+// replicas up to which offset writes are confirmed. Other implementations ignore it.
+const confirmedWord = "skein-confirmed:"
+
+// tellConfirmed sends that PING if there is news. Replicas need it only for their keyspace
+// events and for reads without keys, so once a tick is enough.
+func (r *Repl) tellConfirmed() {
+	w := &r.safe
+	if r.Online() == 0 || r.e.PausedFor("failover", "shutdown") { // the offset must not change then
+		return
+	}
+	w.mu.Lock()
+	holds, told, toldAll := w.state.Load().Holds(), w.told, w.toldAll
+	w.mu.Unlock()
+	upTo := min(w.confirmed.Load(), r.log.Offset())
+	switch {
+	case !holds && toldAll, holds && !toldAll && upTo <= max(told, -1):
+		return
+	case !holds:
+		upTo = math.MaxInt64
+	}
+	ping := resp.AppendCommand(nil, []byte("PING"), strconv.AppendInt([]byte(confirmedWord), upTo, 10))
+	if end := r.log.AppendControl(ping); end-int64(len(ping)) == upTo {
+		upTo = end // the PING itself needs no confirmation
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.told == told { // else a replica has come online, perhaps from a snapshot after the PING
+		w.told, w.toldAll = upTo, !holds
+	}
+}
+
+// HearConfirmed takes the argument of a PING from the primary, and reports whether it was one of
+// tellConfirmed.
+func (r *Repl) HearConfirmed(word []byte) bool {
+	number, ok := bytes.CutPrefix(word, []byte(confirmedWord))
+	if upTo, valid := command.ParseInt(number); ok && valid {
+		r.safe.mu.Lock()
+		defer r.safe.mu.Unlock()
+		r.safe.confirmed.Store(upTo)
+		r.updateConfirmed()
+	}
+	return ok
 }
 
 // AwaitMembers returns true when every node that counts, and this one's disk, has all that is in
@@ -139,7 +221,7 @@ func (w *safeWrites) await(r *Repl, target int64) bool {
 		w.mu.Unlock()
 		return true
 	}
-	if r.ctx.Err() != nil || r.IsReplica() {
+	if r.ctx.Err() != nil || r.IsReplica() && r.e.Gate(engine.GateUnconfirmed) {
 		w.mu.Unlock()
 		return false
 	}
@@ -175,17 +257,28 @@ func (r *Repl) Silence(yes bool) {
 	w.silent.Store(yes)
 }
 
-// tickSafe looks after the replicas.
+// tickSafe looks after the replicas or, on a replica, after the link to the primary.
 func (r *Repl) tickSafe() {
 	w := &r.safe
-	if !w.state.Load().On || r.IsReplica() {
+	f, state := r.follower.Load(), w.state.Load()
+	cutOff := f != nil && state.Holds() && f.linkState() != linkConnected && w.confirmed.Load() < r.loggedChange()
+	r.e.SetGate(engine.GateUnconfirmed, cutOff)
+	if cutOff {
+		w.mu.Lock()
+		w.failWaits()
+		w.mu.Unlock()
+	}
+	if f != nil || !w.wasOn.Load() {
 		return
 	}
-	end := r.log.Offset()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.t.Tick(r.clock.Now().Sub(r.born).Milliseconds(), end)
-	w.update()
+	if state.On {
+		end := r.log.Offset()
+		w.mu.Lock()
+		w.t.Tick(r.clock.Now().Sub(r.born).Milliseconds(), end)
+		r.updateConfirmed()
+		w.mu.Unlock()
+	}
+	r.tellConfirmed()
 }
 
 // counted makes the tracker look at a replica that is online now.
@@ -193,6 +286,7 @@ func (p *peer) counted() {
 	w := &p.r.safe
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.told, w.toldAll = min(w.told, 0)-1, false // a new value, so that tellConfirmed notices
 	if w.state.Load().On {
 		p.greet(w)
 	}
@@ -234,7 +328,7 @@ func (p *peer) confirm(off, fack int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.t.Ack([40]byte([]byte(id)), off)
-	w.update()
+	p.r.updateConfirmed()
 }
 
 // lost tells the tracker that a replica's connection has ended.

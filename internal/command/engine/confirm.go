@@ -1,0 +1,196 @@
+package engine
+
+import (
+	"cmp"
+	"sync"
+
+	"github.com/skeindb/skein/internal/command"
+)
+
+// With safe writes (View.Safe) nothing leaves the node that could reveal a write before that
+// write is confirmed, which means that no failover can lose it any more. Replies wait in
+// endBatch. Messages, keyspace events and invalidations wait in the outbox. MONITOR, INFO and
+// DEBUG are for diagnosis and do not wait.
+//
+// Data is read and written in an era. An era ends when the node can no longer find out whether
+// its unconfirmed writes have survived: it became a replica, lost its last slot, or replaces
+// its data. Whatever still waits from an earlier era is dropped.
+
+// errUnconfirmed is the reply of a replica to reads without keys while GateUnconfirmed is closed.
+const errUnconfirmed = "MASTERDOWN This replica has writes that its primary has not confirmed, and the link is down (cluster-safe-writes)"
+
+// EndEra drops the replies and messages that wait for confirmation. Any goroutine may call it.
+func (e *Engine) EndEra() { e.era.Add(1) }
+
+// inspectsData reports whether a command without the flag ReadOnly shows replicated data.
+func inspectsData(spec *command.Spec) bool {
+	if spec.Parent == nil {
+		return false
+	}
+	switch spec.Full {
+	case "cluster|getkeysinslot", "cluster|countkeysinslot", "function|list", "function|dump":
+		return true
+	}
+	return false
+}
+
+// dataFlags returns the flags Write and ReadOnly of a command as far as it reveals data. The
+// number of a replica's keys describes that node's copy, like INFO, and tools ask for it while
+// the primary is down.
+func dataFlags(spec *command.Spec, replica bool) command.Flags {
+	switch {
+	case spec.Full == "lolwut", replica && (spec.Full == "dbsize" || spec.Full == "cluster|countkeysinslot"):
+		return 0
+	case inspectsData(spec):
+		return command.ReadOnly
+	}
+	return spec.Flags & (command.ReadOnly | command.Write)
+}
+
+// refuseKeyless returns the error for a command without keys that would use data which this
+// node cannot vouch for, or "". Commands with keys are refused by route.
+func (s *Session) refuseKeyless(v *View, spec *command.Spec) string {
+	flags, script := dataFlags(spec, v.Replica), spec.Strays != nil
+	if spec == s.e.exec && !s.multi.dirty {
+		for _, q := range s.multi.queue {
+			flags |= dataFlags(q.spec, v.Replica)
+		}
+		script = s.multi.scripts
+	}
+	switch {
+	case v.Replica && flags == command.ReadOnly && s.e.Gate(GateUnconfirmed):
+		return errUnconfirmed
+	case !v.Replica && (flags != 0 || script) && (s.asleep || v.Refusal != ""):
+		return cmp.Or(v.Refusal, errClusterDown)
+	}
+	return ""
+}
+
+// noteEra makes the batch wait for confirmation if it turns out to use data. era was read
+// before the view that says that writes are safe.
+func (s *Session) noteEra(era uint32) {
+	if s.era == 0 {
+		s.era = era
+	}
+}
+
+// usedData reports whether the batch has read or written data since the last replies were sent.
+func (s *Session) usedData() bool { return s.touched&(command.ReadOnly|command.Write) != 0 }
+
+// awaitConfirmed waits until the batch's replies may be sent, and returns false if they never
+// may. The messages that the batch caused are sent first, as they are without safe writes.
+func (s *Session) awaitConfirmed(wrote bool) bool {
+	era, posting := s.era, s.posting
+	s.era, s.posting = 0, nil
+	if !wrote && !s.usedData() {
+		return true
+	}
+	// The deletion of an expired key needs no minimum of replicas: any successor would repeat it.
+	if !s.e.AwaitConfirmed(wrote && s.touched&command.Write != 0) {
+		return false
+	}
+	if s.touched&(command.World|command.Write) == command.World|command.Write {
+		<-s.e.post(false).sent // a flush posts its invalidations without a session
+	} else if posting != nil && posting.last != nil {
+		<-posting.last.sent
+	}
+	return s.e.era.Load() == era
+}
+
+// notice is a message, a keyspace event or an invalidation that waits for confirmation.
+type notice struct {
+	era  uint32
+	send func()
+	drop func() // called instead of send if the write is in doubt; may be nil
+}
+
+// mail is the notices that wait for the same confirmation.
+type mail struct {
+	notices []notice
+	flush   bool          // a flush, which enters the log later, holds the global lock
+	sent    chan struct{} // closed when all notices are sent or dropped
+}
+
+// posting is what a batch has for the outbox.
+type posting struct {
+	notices []notice // of the command that runs
+	last    *mail    // has those of the earlier commands
+}
+
+// outbox keeps notices in the order of their writes. It needs no limit of its own: clients that
+// cause notices wait for them, and a key expires only once. Its lock is a leaf.
+type outbox struct {
+	mu      sync.Mutex
+	next    *mail // nil: nothing is queued
+	sending bool  // the goroutine of sendMail runs
+}
+
+// hold keeps a notice until the writes of the command that by runs are confirmed. If by is nil,
+// the write must be in the log already.
+func (e *Engine) hold(by *Session, n notice) {
+	n.era = e.era.Load()
+	if by == nil {
+		e.post(false, n)
+		return
+	}
+	n.era = cmp.Or(by.era, n.era)
+	if by.posting == nil {
+		by.posting = new(posting)
+	}
+	by.posting.notices = append(by.posting.notices, n)
+}
+
+// postNotices moves the notices of a command to the outbox. The command's effects are in the
+// log, and it still has its locks.
+func (s *Session) postNotices() {
+	if p := s.posting; len(p.notices) > 0 {
+		p.last, p.notices = s.e.post(false, p.notices...), nil
+	}
+	if s.era == 0 { // the link from the primary does not wait
+		s.posting = nil
+	}
+}
+
+func (e *Engine) post(flush bool, notices ...notice) *mail {
+	o := &e.outbox
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.next == nil {
+		o.next = &mail{sent: make(chan struct{})}
+	}
+	o.next.notices = append(o.next.notices, notices...)
+	o.next.flush = o.next.flush || flush
+	if !o.sending {
+		o.sending = true
+		go e.sendMail()
+	}
+	return o.next
+}
+
+// sendMail empties the outbox. When the server stops, AwaitConfirmed fails, which ends it.
+func (e *Engine) sendMail() {
+	for m := e.outbox.take(); m != nil; m = e.outbox.take() {
+		if m.flush {
+			e.Store.Lock(0)
+			e.Store.Unlock(0)
+		}
+		ok := (e.EndTurn == nil || e.EndTurn(nil, false)) && e.AwaitConfirmed(false)
+		era := e.era.Load()
+		for _, n := range m.notices {
+			if ok && n.era == era {
+				n.send()
+			} else if n.drop != nil {
+				n.drop()
+			}
+		}
+		close(m.sent)
+	}
+}
+
+func (o *outbox) take() *mail {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	m := o.next
+	o.next, o.sending = nil, m != nil
+	return m
+}

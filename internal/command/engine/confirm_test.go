@@ -1,0 +1,164 @@
+package engine_test
+
+import (
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// replicaSet stands in for replication: writes are confirmed when the test says so.
+type replicaSet struct {
+	mu      sync.Mutex
+	changed sync.Cond
+	stalled bool
+	waiting int
+	lone    bool // too few replicas for a client's write
+}
+
+func safeLab(t *testing.T) (*lab, *replicaSet) {
+	l, r := newLab(t), &replicaSet{}
+	r.changed.L = &r.mu
+	l.AwaitConfirmed = r.await
+	l.SetView(&engine.View{Safe: true})
+	return l, r
+}
+
+func (r *replicaSet) await(write bool) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.waiting++
+	r.changed.Broadcast()
+	for r.stalled {
+		r.changed.Wait()
+	}
+	r.waiting--
+	return !write || !r.lone
+}
+
+func (r *replicaSet) stall(on bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stalled = on
+	r.changed.Broadcast()
+}
+
+func (r *replicaSet) awaitWaiters(n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for r.waiting < n {
+		r.changed.Wait()
+	}
+}
+
+// Each listener is told of a write only once it is confirmed, and never if the era ends first.
+// A PING shows that nothing was sent before its reply.
+func TestNoticesWaitForConfirmation(t *testing.T) {
+	tests := []struct {
+		name          string
+		listen, write []string
+		heard         string
+		closes        bool
+	}{
+		{"keyspace event", []string{"subscribe __keyspace@0__:k"}, []string{"set k v"}, "__keyspace@0__:k", false},
+		{"message after a write", []string{"subscribe news"}, []string{"set k v", "publish news written"}, "written", false},
+		{"message before a write in a transaction", []string{"psubscribe n*"}, []string{"multi", "publish news written", "set k v", "exec"}, "written", false},
+		{"invalidation", []string{"client tracking on", "get k"}, []string{"set k v"}, "invalidate", true},
+		{"broadcast invalidation", []string{"client tracking on bcast"}, []string{"set k v"}, "invalidate", true},
+		{"flush", []string{"client tracking on"}, []string{"flushall"}, "invalidate", true},
+	}
+	for _, tt := range tests {
+		for _, outcome := range []string{"confirmed", "in doubt"} {
+			t.Run(tt.name+"/"+outcome, func(t *testing.T) {
+				l, replicas := safeLab(t)
+				l.SetNotify(engine.NotifyKeyspace | engine.NotifyString)
+				listener, writer := l.dial(), l.dial()
+				listener.do("hello 3")
+				for _, line := range tt.listen {
+					listener.do(line)
+				}
+				replicas.stall(true)
+				defer replicas.stall(false)
+				writer.send(tt.write...)
+				replicas.awaitWaiters(2) // the writer and the outbox
+				if got := listener.do("ping"); got != "+PONG\r\n" {
+					t.Fatalf("before the confirmation the listener got %q", got)
+				}
+				if outcome == "confirmed" {
+					replicas.stall(false)
+					writer.reply()
+					if got := listener.do("ping"); !strings.Contains(got, tt.heard) {
+						t.Fatalf("after the writer's reply the listener got %q, want %s", got, tt.heard)
+					}
+					return
+				}
+				l.EndEra()
+				replicas.stall(false)
+				if got := writer.take(1); got != "" {
+					t.Fatalf("the writer got %q, want a closed connection", got)
+				}
+				if tt.closes {
+					if got := listener.take(1); got != "" {
+						t.Fatalf("the caching client got %q, want a closed connection", got)
+					}
+				} else if got := listener.do("ping"); got != "+PONG\r\n" {
+					t.Fatalf("the listener got %q", got)
+				}
+			})
+		}
+	}
+}
+
+func TestPlainMessageDoesNotWait(t *testing.T) {
+	l, replicas := safeLab(t)
+	listener := l.dial()
+	listener.do("subscribe news")
+	replicas.stall(true)
+	defer replicas.stall(false)
+	l.dial().do("publish news hello")
+	listener.want("*3 $7 message $4 news $5 hello")
+}
+
+func TestKeylessCommandsNeedALeader(t *testing.T) {
+	l, _ := safeLab(t)
+	c := l.dial()
+	l.SetView(&engine.View{Safe: true, Refusal: "CLUSTERDOWN no"})
+	for _, line := range []string{"keys *", "scan 0", "randomkey", "dbsize", "flushall"} {
+		if got := c.do(line); got != "-CLUSTERDOWN no\r\n" {
+			t.Errorf("%s = %q, want the refusal", line, got)
+		}
+	}
+	c.send("multi", "dbsize", "exec", "ping")
+	c.want("+OK +QUEUED -CLUSTERDOWN^no +PONG")
+
+	l.SetView(&engine.View{Safe: true})
+	l.DropLease()
+	if got := c.do("keys *"); !strings.HasPrefix(got, "-CLUSTERDOWN") {
+		t.Errorf("KEYS without a lease = %q", got)
+	}
+
+	l.SetView(&engine.View{Safe: true, Replica: true})
+	l.SetGate(engine.GateUnconfirmed, true)
+	if got := c.do("keys *"); !strings.HasPrefix(got, "-MASTERDOWN") {
+		t.Errorf("KEYS at a replica with unconfirmed writes = %q", got)
+	}
+	c.send("dbsize")
+	c.want(":0")
+}
+
+// A read that deletes an expired key enters the log, but is not a write that needs a replica.
+func TestExpiredKeyAtALonePrimary(t *testing.T) {
+	l, replicas := safeLab(t)
+	l.SetLog(&countingLog{})
+	l.SetLogOn(true)
+	c := l.dial()
+	c.do("set k v px 1000")
+	replicas.lone = true
+	l.Clock.Move(patience)
+	c.send("get k")
+	c.want("$-1")
+	if c.send("set k v"); c.take(1) != "" {
+		t.Error("a write was answered although no replica has it")
+	}
+}
