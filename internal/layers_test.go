@@ -78,8 +78,8 @@ const layers = `
 	observe: command config engine journal mem
 	function: command engine glob lua lualib rdb resp
 	persist: command config disk engine rdb store
-	aof: command config disk ds engine rdb resp store
 	repl: command engine insync moment rdb resp store
+	aof: command config disk ds engine rdb repl resp store
 	migrate: command engine rdb resp
 	slotmove: command config engine rdb resp store turns
 	shared: command config moment

@@ -40,11 +40,12 @@ func (s *Server) newAOF() {
 		Snapshot: func(ctx context.Context, w io.Writer, compress bool, cut aof.Cut) error {
 			return s.saver.Snapshot(ctx, w, persist.SnapshotOptions{Compress: compress, Checksum: c.RDBChecksum.Get(), AOFBase: true,
 				Version:   int(c.RDBVersion.Get()),
-				BeforeCut: cut.Before, AtCut: cut.At, AfterCut: cut.After})
+				BeforeCut: cut.Before, AtCut: cut.At, AfterCut: cut.After, Aux: cut.Aux})
 		},
 		KeyDelay: s.Config.LoadDelay, LoadFunction: s.functions.LoadFile, ClearFunctions: s.functions.Clear,
-		Loading: s.saver.Loading, Saving: s.saver.Running, Offset: s.repl.Offset, Synced: s.repl.Synced,
+		Loading: s.saver.Loading, Saving: s.saver.Running, Offset: s.repl.Offset, Position: s.repl.Position, Synced: s.repl.Synced,
 	})
+	s.repl.WatchPosition(s.aof.Moved)
 	s.engine.EndTurn = func(by *engine.Session, wrote bool) bool {
 		ok := s.aof.EndTurn(by, wrote)
 		if wrote {

@@ -204,15 +204,16 @@ func (s *Server) replCounters() observe.Repl {
 func (s *Server) load() (bus.Loaded, error) {
 	primary := s.Config.ReplicaOf.Get()
 	replica := s.engine.View().Replica || primary.Host != ""
-	var at *rdb.ReplInfo
+	var at repl.Position
 	var gone repl.Deletions
 	var err error
 	s.aof.SeparateFromDump()
 	if s.Config.AppendOnly.Get() {
 		err = s.aof.Open()
+		at = s.aof.LoadedPosition()
 	} else {
 		gone.Most = s.Config.ReplBacklogSize.Get()
-		err = s.saver.Load(replica, gone.Add, func(info *rdb.ReplInfo) { at = info })
+		err = s.saver.Load(replica, gone.Add, func(info *rdb.ReplInfo) { at = repl.PositionOf(info) })
 	}
 	if errors.Is(err, rdb.ErrCorrupt) { // in the words of Redis, for which logs are searched
 		s.Log.Warn("Internal error in RDB reading: integrity check failed", "err", err)
@@ -225,31 +226,34 @@ func (s *Server) load() (bus.Loaded, error) {
 	for i := range s.store.DBs() {
 		found.Keys += s.store.DB(i).Keys()
 	}
-	if at != nil {
-		found.ID, found.Offset = at.ID, at.Offset
-	}
+	found.ID, found.Offset = at.ID, at.Offset
 	switch {
-	case at == nil && replica && s.bus != nil && found.Keys > 0:
-		// Files hold complete states, since a full sync replaces them only when all data has
-		// arrived. An AOF never has a position in the stream. A replica's snapshot lacks one if the
-		// replica could not apply a write.
-		if !s.Config.AppendOnly.Get() {
-			s.repl.AssumeMissedWrites()
-		}
-	case at == nil:
-		if replica {
-			s.repl.Distrust() // it may never have been synchronized
-		} else if s.bus == nil { // a cluster would take it for a place in the history of its shard
-			s.repl.RestoreOffset(s.aof.LoadedOffset())
-		}
 	case replica:
+		if at.State == repl.Unknown {
+			at.State = s.replicaWithoutPosition(found.Keys)
+		}
 		s.repl.RestoreReplica(at)
-	default:
+	case at.State == repl.Known:
 		s.repl.Restore(at, &gone)
+	case s.bus == nil: // a cluster would take it for a place in the history of its shard
+		s.repl.RestoreOffset(s.aof.LoadedOffset())
 	}
 	s.engine.EndLoad(true)
 	if primary.Host != "" {
 		s.repl.Follow(primary.Host, primary.Port, repl.FollowOptions{})
 	}
 	return found, nil
+}
+
+// replicaWithoutPosition judges the data of a replica whose files record no position.
+func (s *Server) replicaWithoutPosition(keys int) repl.PositionState {
+	switch {
+	case s.bus == nil || keys == 0:
+		return repl.Unsynced // it may never have been synchronized
+	case s.Config.AppendOnly.Get():
+		// An older release or Redis wrote the files. They hold a complete state, since a full sync
+		// replaces them only when all data has arrived.
+		return repl.Unknown
+	}
+	return repl.MissedWrites // the only reason why a replica's snapshot has no position
 }

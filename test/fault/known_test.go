@@ -14,7 +14,6 @@ var knownFailures = []string{
 	"interrupted-move-with-replication-user",
 	"primary-returns-with-new-identity",
 	"empty-primary-with-missing-replica",
-	"lost-data-truncated-aof",
 	"lost-data-user-without-cluster",
 	"lost-data-user-without-info",
 	"no-failover-replica-has-the-data",

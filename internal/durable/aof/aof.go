@@ -3,7 +3,7 @@
 // it reads the log of effects (package repl) and uses the snapshots of package store, so
 // a rewrite does not fork.
 //
-// Read manifest.go and scan.go (what is in the files), aof.go (the states), log.go
+// Read manifest.go, scan.go and position.go (what is in the files), aof.go (the states), log.go
 // (how effects reach the disk, and what replies wait for), rewrite.go, load.go, dump.go
 // (saves while there is no log), ascommands.go, check.go (the tool), commands.go.
 //
@@ -12,7 +12,7 @@
 //	effects --Append--> buf --take--> out --write--> increment --fsync
 //	        appended^                      written^           synced^
 //
-// The three positions count bytes since the start. Append runs under the lock of the log
+// The three positions count bytes of commands since the start. Append runs under the lock of the log
 // of effects and only copies. Everything to the right of buf belongs to the goroutine
 // that has the flusher's role (flushing). One has it at a time: a client's goroutine at
 // the end of its batch, which then writes, and with appendfsync always syncs, for all
@@ -56,6 +56,7 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/durable/repl"
 )
 
 // Fsync is the directive appendfsync.
@@ -89,6 +90,7 @@ type Settings struct {
 type Cut struct {
 	Before, After func() error
 	At            func()
+	Aux           func() (name, value string) // a field that the base must store; valid after At
 }
 
 // Options are what New needs. All must be set except where it says otherwise.
@@ -113,6 +115,9 @@ type Options struct {
 	Saving func() bool
 	// Offset returns the length of the replication history.
 	Offset func() int64
+	// Position returns the replication position of the data set, during a cut. While the log is
+	// attached, it gets the position through Moved.
+	Position func() repl.Position
 	// Synced is called without locks whenever more has reached the disk. May be nil.
 	Synced func()
 	// KeyDelay slows loading down (rdb.Delay.PerKey). May be nil.
@@ -141,7 +146,8 @@ const (
 // AOF is the append-only file of one node. Its methods may be called from any
 // goroutine.
 type AOF struct {
-	loadedOffset int64 // set by Open
+	loadedOffset int64         // set by Open
+	loadedAt     repl.Position // likewise
 
 	o   Options
 	ctx context.Context
@@ -165,13 +171,14 @@ type AOF struct {
 	collect   bool  // Append keeps what it gets
 	overflow  bool  // it no longer can: there is too much
 	buf       []byte
-	bufOff    int64 // replication offset after buf
-	outLen    int   // len(out), for those who may not read out
-	db        int   // selected at the end of the increment, -1: none
-	trimmedAt int64 // appended at the last call of trim
-	second    int64 // of the last annotation
-	err       error // why the log cannot be written; nil: it can
-	diskOff   int64 // everything up to this replication offset is on disk
+	rec       recorder // annotates buf
+	bufOff    int64    // replication offset after buf
+	outLen    int      // len(out), for those who may not read out
+	db        int      // selected at the end of the increment, -1: none
+	trimmedAt int64    // appended at the last call of trim
+	second    int64    // of the last annotation
+	err       error    // why the log cannot be written; nil: it can
+	diskOff   int64    // everything up to this replication offset is on disk
 	sizes     sizes
 	ctl       control
 	age       age

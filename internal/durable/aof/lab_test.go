@@ -57,10 +57,11 @@ func onNode(n *labtest.Node, fsys disk.FS, dir string, change func(*aof.Settings
 			}
 		},
 		Snapshot: func(ctx context.Context, w io.Writer, compress bool, cut aof.Cut) error {
-			return l.Saver.Snapshot(ctx, w, persist.SnapshotOptions{Compress: compress, Checksum: true, AOFBase: true, BeforeCut: cut.Before, AtCut: cut.At, AfterCut: cut.After})
+			return l.Saver.Snapshot(ctx, w, persist.SnapshotOptions{Compress: compress, Checksum: true, AOFBase: true, BeforeCut: cut.Before, AtCut: cut.At, AfterCut: cut.After, Aux: cut.Aux})
 		},
-		Pending: 1 << 20, Dump: l.Saver.Path, Loading: l.Saver.Loading, Saving: l.Saver.Running, Offset: l.Repl.Offset, Synced: l.Repl.Synced,
+		Pending: 1 << 20, Dump: l.Saver.Path, Loading: l.Saver.Loading, Saving: l.Saver.Running, Offset: l.Repl.Offset, Position: l.Repl.Position, Synced: l.Repl.Synced,
 	})
+	l.Repl.WatchPosition(l.aof.Moved)
 	n.AtCut = l.aof.SaveCut
 	l.Serve(l.aof.Specs())
 	l.E.EndTurn = l.aof.EndTurn

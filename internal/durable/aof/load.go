@@ -3,6 +3,7 @@ package aof
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/repl"
 )
 
 // Open loads the log into the empty data set, or begins a log if there is none, and
@@ -51,8 +53,9 @@ func (a *AOF) Open() error {
 			return err
 		}
 	}
+	var end point // of the log
 	if loaded {
-		done, err := a.load(m)
+		done, err := a.load(m, &end)
 		defer done()
 		if err != nil {
 			return err
@@ -98,6 +101,7 @@ func (a *AOF) Open() error {
 	a.mu.Lock()
 	a.sizes = sizes{others: total - size, incr: size, atBase: base}
 	a.collect, a.db = true, -1
+	a.loadedAt, a.rec = end.at, recorder{point: end, want: end.at, stale: true}
 	a.age.log, a.age.own = a.age.cut(), true
 	a.setMode(on)
 	a.promised.Store(true)
@@ -145,6 +149,7 @@ func (a *AOF) begin(old *Manifest) (*Manifest, error) {
 		}
 		rw := rdb.NewWriter(w, rdb.WriterOptions{Checksum: true})
 		rw.Info(&rdb.Info{ServerVersion: engine.Version, CreatedSec: time.Now().Unix(), AOFBase: true})
+		rw.Aux(baseAux, new(point).baseText())
 		return rw.Close()
 	}, true)
 	if err != nil {
@@ -222,8 +227,9 @@ func (e *lostFile) Error() string {
 }
 func (e *lostFile) Unwrap() error { return e.err }
 
-// load loads all files of m into the data set. Clients get an error until done is called.
-func (a *AOF) load(m *Manifest) (done func(), err error) {
+// load loads all files of m into the data set, and sets end to the point at which they end.
+// Clients get an error until done is called.
+func (a *AOF) load(m *Manifest, end *point) (done func(), err error) {
 	files := m.live()
 	total, err := a.liveSize(m)
 	if err != nil {
@@ -244,8 +250,19 @@ func (a *AOF) load(m *Manifest) (done func(), err error) {
 		a.o.Log.Info(fmt.Sprintf("DB loaded from %s file %s: %.3f seconds", map[FileType]string{Base: "base", Incr: "incr"}[f.Type], f.Name, time.Since(start).Seconds()))
 	}
 	a.o.Log.Info(fmt.Sprintf("DB loaded from append only file: %.3f seconds", time.Since(began).Seconds()))
+	if len(l.told) > 0 { // the data is not what the commands produced when they were logged
+		l.check.ok = false
+	}
+	end.sum = l.check.sum
+	end.place(l.check.position())
+	if end.at.State != l.check.at.State {
+		a.o.Log.Info("The replication position in the append-only file does not match its commands and is ignored: another program has changed the file")
+	}
 	return done, nil
 }
+
+// LoadedPosition returns the replication position of the data that Open has loaded.
+func (a *AOF) LoadedPosition() repl.Position { return a.loadedAt }
 
 // allEmpty reports whether the files exist in dir and have no content.
 func allEmpty(fsys disk.FS, dir string, files []FileInfo) bool {
@@ -274,6 +291,7 @@ type loader struct {
 	delay    rdb.Delay       // applied to commands
 	last     bool            // nothing follows this file
 	told     map[string]bool // commands whose failure was logged
+	check    verifier
 }
 
 const readSize = 1 << 20
@@ -296,7 +314,7 @@ func (l *loader) file(info FileInfo) error {
 	}
 	if info.Type == Base && isRDB(f) {
 		r := rdb.NewReader(f)
-		if err := l.base(r, info.Name); err != nil {
+		if err := l.base(r, f, info.Name); err != nil {
 			return err
 		}
 		c.off = r.Offset()
@@ -317,11 +335,17 @@ func isRDB(f io.ReaderAt) bool {
 }
 
 // base loads an RDB. Expired keys stay, since the commands that follow rely on them.
-func (l *loader) base(r *rdb.Reader, name string) error {
+func (l *loader) base(r *rdb.Reader, f io.ReaderAt, name string) error {
 	e := l.a.o.Engine
+	cut := ""
 	st, err := rdb.Load(r, e.Store, &rdb.LoadOptions{
 		Limits: e.Env.Limits().Limits, NowMs: e.Now(),
 		SkipModules: l.settings.SkipModules, AnyVersion: l.settings.AnyVersion, KeyDelay: l.a.o.KeyDelay, Function: l.a.o.LoadFunction,
+		Aux: func(name, value []byte) {
+			if string(name) == baseAux {
+				cut = string(value)
+			}
+		},
 		Between: func(st *rdb.LoadStats) error { return l.progress(l.done+st.Bytes, st) },
 	})
 	if err != nil {
@@ -333,6 +357,16 @@ func (l *loader) base(r *rdb.Reader, name string) error {
 	}
 	l.rdb = &st
 	st.Report(l.a.o.Log.Warn)
+	if l.check.base(cut) {
+		return nil
+	}
+	// The base is a copy of dump.rdb, or another server wrote it. Its size and its last bytes,
+	// which are its checksum, identify it.
+	var tail [8]byte
+	if _, err := f.ReadAt(tail[:], r.Offset()-int64(len(tail))); err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("aof: %s: %w", name, err)
+	}
+	l.check.begin(crc32.Update(uint32(r.Offset()), castagnoli, tail[:]), repl.PositionOf(st.Info.Repl))
 	return nil
 }
 
@@ -417,7 +451,8 @@ func (c *commands) consume() (bad *badRecord, err error) {
 			c.buf = c.buf[:copy(c.buf, c.buf[to:])]
 			return bad, nil
 		}
-		to += n // an annotation
+		c.l.check.annotation(c.buf[to : to+n])
+		to += n
 		if from = to; !c.s.InMulti() {
 			c.valid = c.off + int64(to)
 		}
@@ -430,10 +465,13 @@ func (c *commands) replay(p []byte) error {
 	e := c.l.a.o.Engine
 	at := c.off + int64(cap(c.buf)-cap(p)) // p is a part of buf
 	for len(p) > 0 && c.err == nil {
+		rest := p
 		used, err := c.s.Replay(p, func(argv [][]byte, size int) {
 			if c.err != nil {
 				return
 			}
+			c.l.check.command(rest[:size], command.Word(argv[0], "select"), !c.s.InMulti(), c.s.DBIndex())
+			rest = rest[size:]
 			if c.failure != nil && c.failure.Text == command.ErrNoRoom { // the file is not at fault
 				c.err = fmt.Errorf("aof: %s: %w", c.info.Name, store.ErrFull)
 			} else if why := c.refused(e, argv); why != "" {
@@ -569,7 +607,7 @@ func (a *AOF) Reload() error {
 		if a.o.ClearFunctions != nil {
 			a.o.ClearFunctions()
 		}
-		done, err := a.load(m)
+		done, err := a.load(m, new(point))
 		done()
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/durable/repl"
 )
 
 // defaultPending is used if Options.Pending is 0.
@@ -32,26 +33,55 @@ const (
 func (a *AOF) Append(db, last int, cmds []byte, end int64) {
 	a.mu.Lock()
 	if a.collect {
-		before := len(a.buf)
 		if a.stamps.Load() {
 			if sec := a.o.Engine.Now() / 1000; sec != a.second {
 				a.second = sec
 				a.buf = appendStamp(a.buf, sec)
 			}
 		}
+		a.buf = a.rec.prepare(a.buf)
+		from := len(a.buf)
+		a.appended.Add(int64(len(cmds)))
 		if db != a.db {
 			a.buf, cmds = resp.SelectFor(a.buf, db, cmds)
 		}
 		a.db = last
-		a.buf = append(a.buf, cmds...)
+		a.buf = a.rec.add(a.buf, from, cmds, last, end)
 		a.bufOff = end
-		a.appended.Add(int64(len(a.buf) - before))
 		if a.err != nil && len(a.buf) > a.o.Pending {
-			a.collect, a.overflow, a.buf = false, true, nil
+			a.dropBuffer()
+			a.overflow = true
 			a.kick(a.kickFlush)
 		}
+	} else {
+		a.rec.skip(last, end)
 	}
 	a.mu.Unlock()
+}
+
+// Moved takes a change of the replication position (see repl.Repl.WatchPosition). No reply
+// waits for it to be written.
+func (a *AOF) Moved(at repl.Position) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if at.State != a.rec.want.State || at.ID != a.rec.want.ID {
+		a.kick(a.kickFlush)
+	}
+	a.rec.moved(at)
+}
+
+// sealBuffer completes the annotations in buf, so that it can be written. The caller holds mu.
+func (a *AOF) sealBuffer() {
+	if a.collect {
+		a.buf = a.rec.catchUp(a.buf)
+	}
+	a.buf = a.rec.seal(a.buf)
+}
+
+// dropBuffer throws away what is not taken yet, and stops collecting. The caller holds mu.
+func (a *AOF) dropBuffer() {
+	a.collect, a.overflow, a.buf = false, false, nil
+	a.rec.discard()
 }
 
 func appendStamp(dst []byte, sec int64) []byte {
@@ -235,6 +265,7 @@ func (a *AOF) flushShared() error {
 func (a *AOF) take() {
 	a.mu.Lock()
 	if len(a.out) == 0 {
+		a.sealBuffer()
 		a.out, a.buf = a.buf, a.out[:0]
 		a.outEnd, a.outOff = a.appended.Load(), a.bufOff
 		a.outLen = len(a.out)
@@ -354,7 +385,7 @@ func (a *AOF) beginAnew(err error) error {
 	a.closeFile()
 	a.failed(err)
 	a.mu.Lock()
-	a.collect, a.overflow, a.buf = false, false, nil
+	a.dropBuffer()
 	if !a.is(off) {
 		a.ctl.urgent = a.ctl.urgent || a.is(on)
 		a.setMode(waiting)
@@ -455,13 +486,18 @@ func (a *AOF) tick() {
 	unsynced := a.appended.Load() > a.synced.Load()
 	policy := Fsync(a.fsync.Load())
 	a.mu.Lock()
-	if a.flushing || a.loan != nil || a.err == nil && !unwritten && (!unsynced || policy == Never) {
+	if a.flushing || a.loan != nil {
+		a.mu.Unlock()
+		return
+	}
+	// A change of only the position is synced once a second, also with appendfsync always.
+	due := policy == Always && (unsynced || a.err != nil) || policy != Never && time.Since(a.lastSync) >= syncPeriod
+	if a.err == nil && !unwritten && !(a.collect && a.rec.behind()) && !(due && a.syncedSize < a.size) {
 		a.mu.Unlock()
 		return
 	}
 	a.flushing = true
 	a.mu.Unlock()
-	due := policy == Always || policy == EverySec && time.Since(a.lastSync) >= syncPeriod
 	before := a.synced.Load()
 	if due && !a.spared() {
 		a.flushShared()

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/disk"
@@ -193,7 +195,8 @@ func (a *AOF) shut() {
 	}
 	a.closeFile()
 	a.mu.Lock()
-	a.err, a.overflow, a.buf = nil, false, nil
+	a.err = nil
+	a.dropBuffer()
 	a.sizes = sizes{}
 	a.written.Store(a.appended.Load())
 	a.synced.Store(a.appended.Load())
@@ -218,6 +221,7 @@ type rewriting struct {
 	incr FileInfo
 	cut  bool
 	at   int64 // number of the cut, from a.age
+	from point // of the log at the cut
 	held bool  // this rewrite holds the flusher's role
 }
 
@@ -286,7 +290,7 @@ func (r *rewriting) giveUp() {
 	a.mu.Lock()
 	mine := a.ctl.gen == r.gen && r.cut
 	if mine {
-		a.collect, a.overflow, a.buf = false, false, nil
+		a.dropBuffer()
 		if a.err == nil { // nothing has been promised yet
 			a.written.Store(a.appended.Load())
 			a.synced.Store(a.appended.Load())
@@ -305,7 +309,8 @@ func (r *rewriting) writeBase(file *disk.Replacement) error {
 	if r.settings.IncrementalFsync {
 		w = file.Syncing()
 	}
-	cut := Cut{Before: r.beforeCut, At: r.atCut, After: r.afterCut}
+	cut := Cut{Before: r.beforeCut, At: r.atCut, After: r.afterCut,
+		Aux: func() (string, string) { return baseAux, r.from.baseText() }}
 	if r.settings.RDBPreamble {
 		return r.a.o.Snapshot(r.ctx, w, r.settings.Compress, cut)
 	}
@@ -320,7 +325,8 @@ func (r *rewriting) writeBase(file *disk.Replacement) error {
 		pw.CloseWithError(err)
 		made <- err
 	}()
-	err := AsCommands(buf, rdb.NewReader(pr))
+	sum := crc32.New(castagnoli)
+	err := AsCommands(io.MultiWriter(buf, sum), rdb.NewReader(pr))
 	pr.CloseWithError(err)
 	if e := <-made; e != nil && (err == nil || r.ctx.Err() != nil || errors.Is(e, store.ErrSnapshotAborted) || errors.Is(e, store.ErrIncomplete)) {
 		err = e
@@ -328,6 +334,7 @@ func (r *rewriting) writeBase(file *disk.Replacement) error {
 	if err != nil {
 		return err
 	}
+	buf.Write(r.from.endLine(sum.Sum32()))
 	return buf.Flush()
 }
 
@@ -369,6 +376,10 @@ func (r *rewriting) atCut() {
 	if r.held {
 		a.reclaim()
 	}
+	if r.mode == off {
+		r.from.sum = rand.Uint32() // no increment of another log must seem to follow this base
+		r.from.place(a.o.Position())
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r.at = a.age.cut()
@@ -382,11 +393,15 @@ func (r *rewriting) atCut() {
 	r.cut = true
 	a.db, a.second = -1, 0
 	if r.mode == waiting {
-		a.collect, a.overflow, a.buf = true, false, nil
+		a.dropBuffer()
+		a.collect, a.rec.sum = true, rand.Uint32()
+		r.from = a.rec.cut()
 		a.bufOff, a.writtenOff, a.diskOff = 0, 0, 0 // the history may be a different one
 		a.use(r.f, 0)
 		return
 	}
+	a.sealBuffer()
+	r.from = a.rec.cut()
 	if len(a.out) == 0 { // as it is unless a write has failed
 		a.out, a.buf = a.buf, a.out
 	} else {
@@ -501,7 +516,7 @@ func (r *rewriting) finish(base FileInfo) error {
 		a.setMode(on)
 		back, a.err = a.err, nil
 		a.promised.Store(true)
-		done := a.appended.Load() - int64(len(a.buf)) // in the base, or in the increment
+		done := a.outEnd // in the base, or in the increment
 		a.written.Store(done)
 		a.synced.Store(done)
 		a.diskOff = a.writtenOff

@@ -272,6 +272,8 @@ type SnapshotOptions struct {
 	// written. An error of BeforeCut or AfterCut ends the snapshot. Each may be nil.
 	AtCut               func()
 	BeforeCut, AfterCut func() error
+	// Aux returns one more AUX field for the file. It is called after the cut. May be nil.
+	Aux func() (name, value string)
 }
 
 // Snapshot writes the data set as it is at one instant to w, as an RDB. Only one snapshot
@@ -332,6 +334,11 @@ func (s *Saver) Snapshot(ctx context.Context, w io.Writer, o SnapshotOptions) er
 	rw := rdb.NewWriter(output{ctx, w}, rdb.WriterOptions{Version: max(col.Version(), o.Version), Compress: o.Compress, Checksum: o.Checksum})
 	if err := col.Write(snap, rw, info); err != nil {
 		return err
+	}
+	if o.Aux != nil {
+		if err := rw.Aux(o.Aux()); err != nil {
+			return err
+		}
 	}
 	return rw.Close()
 }

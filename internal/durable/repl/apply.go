@@ -120,6 +120,7 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 			r.o.LoadSlotImports(stats.Imports)
 		}
 		f.quiet.Store(0)
+		r.checkImports()
 		r.log.adopt(id, off, min(db, r.e.Store.DBs()-1), s.BacklogSize)
 		r.e.AddDirty(int64(max(stats.Keys, 1))) // none of this is on disk
 		f.full = false
@@ -423,7 +424,7 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 	r.apply.Lock()
 	defer r.apply.Unlock()
 	r.log.mu.Lock()
-	tap := r.log.tap
+	tap, importing := r.log.tap, r.log.importing
 	r.log.mu.Unlock()
 	whole := 0 // bytes up to the last command that ended outside MULTI
 	at := a.queued
@@ -437,6 +438,9 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 		}
 		if len(argv) == 2 && r.o.Ping != nil && command.Word(argv[0], "ping") {
 			r.o.Ping(argv[1])
+			r.checkImports()
+		} else if len(argv[0]) == len("cluster") && command.Word(argv[0], "cluster") {
+			r.checkImports()
 		}
 		if tap != nil || s.InMulti() { // a tap that is set before EXEC needs the whole transaction
 			a.keep(argv, buf[at:at+size], before)
@@ -452,9 +456,7 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 		if !s.InMulti() {
 			whole, db = at, before
 			if tap != nil && len(a.tapped) > 0 {
-				r.log.mu.Lock()
-				tap(a.tapDB, db, a.tapped, a.base+int64(whole))
-				r.log.mu.Unlock()
+				r.log.tapRaw(tap, a.tapDB, db, a.tapped, a.base+int64(whole))
 			}
 			if a.tapped = a.tapped[:0]; cap(a.tapped) > 16*streamBuffer {
 				a.tapped = nil
@@ -467,6 +469,9 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 		if quiet != 0 {
 			l.f.quiet.Store(quiet)
 		}
+	}
+	if importing { // a move can also end by what the bus reports
+		r.checkImports()
 	}
 	a.queued = at - whole
 	if errors.Is(err, engine.ErrStream) || errors.Is(err, engine.ErrFailed) {

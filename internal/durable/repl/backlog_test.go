@@ -76,7 +76,8 @@ func lagOf(l *Log, r *reader) int64 {
 // A replica that stands still must not keep the stream for ever.
 func TestLogCutsOffAReaderBeyondTheLimit(t *testing.T) {
 	l := newLog()
-	l.begin(16<<10, true)
+	l.cluster = true
+	l.begin(16<<10)
 	l.hardLimit = 64 << 10
 	r := l.attach(l.off)
 	cmd := bytes.Repeat([]byte("x"), 1000)
@@ -101,7 +102,8 @@ func TestLogCutsOffAReaderBeyondTheLimit(t *testing.T) {
 // afterwards.
 func TestReaderThatLeavesFreesItsBytes(t *testing.T) {
 	l := newLog()
-	l.begin(16<<10, true)
+	l.cluster = true
+	l.begin(16<<10)
 	r := l.attach(l.off)
 	for range 1000 {
 		l.Append(0, 0, bytes.Repeat([]byte("x"), 1000))
@@ -139,7 +141,8 @@ func TestForkEndsReaders(t *testing.T) {
 
 func TestAppendDoesNotAllocate(t *testing.T) {
 	l := newLog()
-	l.begin(1<<20, true)
+	l.cluster = true
+	l.begin(1<<20)
 	cmd := bytes.Repeat([]byte("x"), 100)
 	for range 30000 { // until blocks are reused
 		l.Append(0, 0, cmd)
@@ -151,7 +154,8 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 
 func BenchmarkAppend(b *testing.B) {
 	l := newLog()
-	l.begin(10<<20, true)
+	l.cluster = true
+	l.begin(10<<20)
 	cmd := bytes.Repeat([]byte("x"), 100)
 	b.SetBytes(100)
 	b.ReportAllocs()

@@ -12,7 +12,7 @@
 // from a connection to rdb. Others (REPLICAOF, package bus) decide who is primary, and
 // call Follow and Promote.
 //
-// Read psync.go, backlog.go, log.go, repl.go, peer.go, transfer.go, follower.go,
+// Read psync.go, backlog.go, log.go, position.go, repl.go, peer.go, transfer.go, follower.go,
 // handshake.go, apply.go, mend.go, then the commands: commands.go, wait.go, failover.go,
 // info.go. A full sync over two connections is in side.go, sidelink.go and ahead.go.
 //

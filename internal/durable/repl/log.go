@@ -37,6 +37,15 @@ type Log struct {
 	asleep    []*reader
 	hardLimit int64 // bytes that a reader may lag, 0: no limit
 	scratch   []byte
+
+	// For position.
+	watch     func(Position)
+	cluster   bool
+	used      bool     // the history has a write, or another node knows its ID
+	inherited Position // of the data when the history began
+	ownWrites bool     // a replica's data has changes that are not in the stream
+	importing bool     // see setImporting
+	midBatch  bool     // the tap has commands of the primary that off does not count yet
 }
 
 var _ engine.Log = (*Log)(nil)
@@ -62,7 +71,20 @@ func (l *Log) Append(db, last int, cmds []byte) (end int64) {
 // AppendFor is Append for the replicas, for the tap, or for both.
 func (l *Log) AppendFor(to engine.Readers, db, last int, cmds []byte) (end int64) {
 	l.mu.Lock()
-	if !l.following && l.back.Active() && to&engine.ToReplicas != 0 {
+	if l.following {
+		if !changesData(cmds) {
+			to = 0
+		} else if !l.ownWrites {
+			l.ownWrites = true
+			l.moved()
+		}
+	} else {
+		l.use()
+		if to != engine.ToAll && l.tap != nil && l.watch != nil {
+			l.watch(Position{State: Split})
+		}
+	}
+	if !l.following && l.counting() && to&engine.ToReplicas != 0 {
 		rest := cmds
 		if db != l.db {
 			l.scratch, rest = resp.SelectFor(l.scratch[:0], db, cmds)
@@ -72,10 +94,13 @@ func (l *Log) AppendFor(to engine.Readers, db, last int, cmds []byte) (end int64
 		l.append(rest)
 	}
 	if l.tap != nil && to&engine.ToFile != 0 {
-		if !l.following && !l.back.Active() {
+		if !l.following && !l.counting() {
 			l.off++ // only gives an order to what is on disk
 		}
 		l.tap(db, last, cmds, l.off)
+	}
+	if to == engine.ToReplicas {
+		l.moved()
 	}
 	end = l.off
 	l.mu.Unlock()
@@ -89,8 +114,18 @@ func (l *Log) AppendControl(cmd []byte) (end int64) {
 	defer l.mu.Unlock()
 	if !l.following && l.back.Active() {
 		l.append(cmd)
+		l.use()
+		l.moved()
 	}
 	return l.off
+}
+
+// tapRaw gives tap write commands from the primary, ahead of the AppendRaw that counts them.
+func (l *Log) tapRaw(tap Tap, db, last int, cmds []byte, end int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.midBatch = true
+	tap(db, last, cmds, end)
 }
 
 // AppendRaw adds bytes received from the primary. They end between two commands, after
@@ -98,14 +133,15 @@ func (l *Log) AppendControl(cmd []byte) (end int64) {
 func (l *Log) AppendRaw(db int, p []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.db = db
+	l.db, l.midBatch = db, false
 	l.append(p)
+	l.moved()
 }
 
 // append adds stream bytes and wakes the feeds that wait for some. The caller holds mu.
 func (l *Log) append(p []byte) {
 	l.off += int64(len(p))
-	if l.back.Append(p) {
+	if l.back.Active() && l.back.Append(p) {
 		l.trim()
 	}
 	if len(l.asleep) != 0 {
@@ -221,6 +257,7 @@ func (l *Log) tryContinue(id string, offset int64) (d Decision, r *reader, h His
 	h = l.historyLocked()
 	if d = h.Decide(id, offset); d == Continue {
 		r = l.attach(offset - 1)
+		l.use()
 	}
 	return d, r, h
 }
@@ -233,26 +270,33 @@ func (l *Log) Offset() int64 {
 }
 
 // begin makes sure that there is a backlog. A new backlog starts a new history, since
-// earlier changes had no place in one. In a cluster it does not start at 0, which there means a
-// replica without data. The caller holds the world lock.
-func (l *Log) begin(size int64, cluster bool) {
+// earlier changes had no place in one, unless they were counted for the append-only file. In a
+// cluster it does not start at 0, which there means a replica without data. The caller holds
+// the world lock.
+func (l *Log) begin(size int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.back.Active() {
-		l.id, l.id2, l.second, l.db = newID(), noID, -1, -1
-		if cluster || l.off > 0 {
+		if l.db = -1; !l.counting() {
+			l.id, l.id2, l.second = newID(), noID, -1
+		}
+		if l.cluster || l.off > 0 {
 			l.off++ // no offset stands for two states
 		}
 		l.back.Start(l.off, size)
 	}
+	l.use()
+	l.moved()
 }
 
 // end drops a backlog that nobody has needed for long. The caller holds the world lock.
 func (l *Log) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.inherited, l.used = l.position(), false
 	l.back.Stop()
 	l.id, l.id2, l.second, l.db = newID(), noID, -1, -1
+	l.moved()
 }
 
 // fork begins, at a promotion, a new history that continues the present one, unless the
@@ -262,6 +306,9 @@ func (l *Log) fork(size int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lose()
+	if l.inherited, l.used = l.position(), false; l.inherited.State != Known {
+		l.inherited = Position{}
+	}
 	if l.whole && l.back.Active() {
 		l.id2, l.second = l.id, l.off+1
 	} else {
@@ -275,7 +322,8 @@ func (l *Log) fork(size int64) {
 	if !l.back.Active() {
 		l.back.Start(l.off, size)
 	}
-	l.following, l.whole, l.synced = false, true, true
+	l.following, l.whole, l.synced, l.importing = false, true, true, false
+	l.moved()
 }
 
 // keepFork makes the last fork final. REPLICAOF NO ONE and back is how operators ask for a full sync.
@@ -283,6 +331,7 @@ func (l *Log) keepFork() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.forkKept = true
+	l.use()
 }
 
 // follow makes this the log of a replica, which records no effects of its own commands. A
@@ -301,6 +350,7 @@ func (l *Log) follow(size int64) {
 		l.back.Start(l.off, size)
 	}
 	l.following = true
+	l.moved()
 }
 
 // rename handles +CONTINUE with another id: the primary's history has forked from ours at
@@ -312,7 +362,8 @@ func (l *Log) rename(id string) bool {
 		return false
 	}
 	l.id2, l.second = l.id, l.off+1
-	l.id = id
+	l.id, l.used = id, true
+	l.moved()
 	return true
 }
 
@@ -323,6 +374,7 @@ func (l *Log) clear() {
 	l.back.Stop()
 	l.lose()
 	l.id, l.id2, l.second, l.off, l.db, l.whole, l.synced = newID(), noID, -1, 0, -1, false, false
+	l.moved()
 }
 
 // lose marks all readers as lost. The caller holds mu.
@@ -338,6 +390,8 @@ func (l *Log) adopt(id string, off int64, db int, size int64) {
 	defer l.mu.Unlock()
 	l.id, l.id2, l.second, l.off, l.db, l.whole, l.synced = id, noID, -1, off, db, true, true
 	l.back.Start(off, size)
+	l.used, l.ownWrites = true, false
+	l.moved()
 }
 
 // setSynced sets what Repl.Complete returns.
@@ -345,6 +399,8 @@ func (l *Log) setSynced(is bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.synced = is
+	l.used = l.used || is // the primary continues this history
+	l.moved()
 }
 
 // spoil records that data set and history may disagree, so that no one tries to continue
@@ -353,6 +409,7 @@ func (l *Log) spoil() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.whole = false
+	l.moved()
 }
 
 // place returns what PSYNC asks for, the selected database, and whether the data set is

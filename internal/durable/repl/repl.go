@@ -236,6 +236,7 @@ func New(o Options) *Repl {
 	now := o.Engine.Nodes.Now()
 	r := &Repl{o: o, e: o.Engine, slog: o.Log, clock: o.Engine.Nodes, log: newLog(), waits: map[*wait]struct{}{}, places: map[int64]keptPlace{},
 		syncKick: make(chan struct{}, 1), lastPing: now, noPeers: now, retry: retryEvery, born: now}
+	r.log.cluster = o.Cluster
 	r.safe.init()
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.e.SetLog(r.log)
@@ -307,9 +308,20 @@ func (r *Repl) Log() *Log { return r.log }
 func (r *Repl) SetTap(t Tap) {
 	r.e.Store.LockWorld()
 	defer r.e.Store.UnlockWorld()
-	r.log.mu.Lock()
-	r.log.tap = t
-	r.log.mu.Unlock()
+	l := r.log
+	l.mu.Lock()
+	switch {
+	case l.back.Active() || (l.tap == nil) == (t == nil):
+	case t == nil:
+		if l.cluster {
+			l.off++ // writes are no longer counted, and no offset may stand for two states
+		}
+	case !r.e.Gate(engine.GateLoading): // the data may have writes that were not counted
+		l.use()
+	}
+	l.tap = t
+	l.moved()
+	l.mu.Unlock()
 	r.updateLogOn()
 }
 
@@ -318,7 +330,7 @@ func (r *Repl) SetTap(t Tap) {
 func (r *Repl) updateLogOn() {
 	l := r.log
 	l.mu.Lock()
-	r.e.SetLogOn(l.tap != nil || !l.following && l.back.Active())
+	r.e.SetLogOn(l.tap != nil || l.following || l.back.Active()) // a replica has to notice its own writes
 	l.mu.Unlock()
 }
 
@@ -389,17 +401,16 @@ func (r *Repl) SaveInfo() *rdb.ReplInfo {
 	return &rdb.ReplInfo{ID: l.id, Offset: l.off, DB: max(l.db, 0)}
 }
 
-// Restore takes the place in the stream from the snapshot that a node has loaded at its
+// Restore takes the known position of the files that a node has loaded at its
 // start, before it serves anyone. A node that will be a replica may then continue with
 // its primary, and the replicas of a primary may continue with it. gone are the keys of the
 // file that were left out; those replicas are told to delete them.
-func (r *Repl) Restore(at *rdb.ReplInfo, gone *Deletions) {
+func (r *Repl) Restore(at Position, gone *Deletions) {
 	r.e.Store.LockWorld()
 	defer r.e.Store.UnlockWorld()
 	l := r.log
 	l.mu.Lock()
-	l.id, l.off, l.db, l.whole = at.ID, at.Offset, at.DB, true
-	l.back.Start(l.off, r.o.Settings().BacklogSize)
+	l.restore(at, r.o.Settings().BacklogSize)
 	l.mu.Unlock()
 	l.fork(0)
 	if gone.over {
@@ -451,14 +462,31 @@ func (d *Deletions) Add(db int, key []byte) {
 }
 
 // RestoreReplica is Restore for a node that will call Follow: it keeps the name of the
-// history, so that its primary can continue it.
-func (r *Repl) RestoreReplica(at *rdb.ReplInfo) {
+// history, so that its primary can continue it. Without a known position, the node only
+// remembers what was wrong with its data.
+func (r *Repl) RestoreReplica(at Position) {
 	l := r.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.id, l.off, l.db, l.whole = at.ID, at.Offset, at.DB, true
-	l.back.Start(l.off, r.o.Settings().BacklogSize)
-	l.following = true
+	switch at.State {
+	case Known:
+		l.restore(at, r.o.Settings().BacklogSize)
+		l.following = true
+	case MissedWrites:
+		l.whole = false
+	case Unsynced:
+		l.synced = false
+	}
+	l.moved()
+}
+
+// restore takes a known position. The caller holds mu.
+func (l *Log) restore(at Position, backlogSize int64) {
+	l.id, l.off, l.db, l.whole, l.used = at.ID, at.Offset, at.DB, true, true
+	if at.PrevID != "" {
+		l.id2, l.second = at.PrevID, at.ForkOffset+1
+	}
+	l.back.Start(l.off, backlogSize)
 }
 
 // Offset returns the length of the history: what a primary has logged or a replica has
@@ -543,9 +571,6 @@ func (r *Repl) MissedWrites() bool {
 	defer r.log.mu.Unlock()
 	return r.log.synced && !r.log.whole
 }
-
-// AssumeMissedWrites makes MissedWrites true, for data that was loaded at the start.
-func (r *Repl) AssumeMissedWrites() { r.log.spoil() }
 
 // Distrust records that the data set does not belong to the primary that will be
 // followed.
@@ -756,6 +781,8 @@ func (r *Repl) ChangeID() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.id, l.id2, l.second = newID(), noID, -1
+	l.use()
+	l.moved()
 }
 
 // Buffered returns how many bytes of the stream are kept, how many of these only for

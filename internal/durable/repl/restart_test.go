@@ -68,7 +68,7 @@ func TestReplicaRestart(t *testing.T) {
 	if info == nil {
 		t.Fatal("the snapshot does not say its place in the stream")
 	}
-	b.repl.RestoreReplica(info)
+	b.repl.RestoreReplica(PositionOf(info))
 	b.repl.Follow("127.0.0.1", p.port, FollowOptions{})
 	eventually(t, "link up", func() bool { return b.repl.Status().LinkUp }, b.logs.String)
 	on.Store(false)
@@ -99,7 +99,7 @@ func TestPrimaryRestart(t *testing.T) {
 			gone.Add(3, make([]byte, 1000))
 		}
 		gone.Add(0, []byte("key:2"))
-		p2.repl.Restore(at2, &gone)
+		p2.repl.Restore(PositionOf(at2), &gone)
 		p2.client().want("SET after restart", "+OK")
 		a.repl.Follow("127.0.0.1", p2.port, FollowOptions{})
 		inStep(t, p2, a)

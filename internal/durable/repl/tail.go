@@ -32,7 +32,7 @@ func (r *Repl) OpenTail(begin func() error) (t *Tail, err error) {
 		if err = begin(); err != nil {
 			return
 		}
-		r.log.begin(r.o.Settings().BacklogSize, r.o.Cluster)
+		r.log.begin(r.o.Settings().BacklogSize)
 		r.updateLogOn()
 		r.log.reselect()
 		r.log.mu.Lock()

@@ -352,7 +352,7 @@ func (r *Repl) beginStream() (*rdb.ReplInfo, error) {
 	if r.e.Store.Incomplete() {
 		return nil, store.ErrIncomplete
 	}
-	r.log.begin(r.o.Settings().BacklogSize, r.o.Cluster)
+	r.log.begin(r.o.Settings().BacklogSize)
 	r.updateLogOn()
 	at := r.SaveInfo()
 	if at == nil {

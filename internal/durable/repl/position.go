@@ -1,0 +1,141 @@
+package repl
+
+import (
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/rdb"
+)
+
+// Position says which point of which replication stream a data set corresponds to. The
+// append-only file records it. The zero value means that there is no position.
+type Position struct {
+	State PositionState
+
+	// The other fields are set only if State is Known.
+	ID     string
+	Offset int64
+	DB     int // selected in the stream at Offset
+	// PrevID is the history that ID continues, "" if there is none. The two are the same up to
+	// and including the byte at ForkOffset.
+	PrevID     string
+	ForkOffset int64
+}
+
+// PositionState says whether a data set has a position, or why not.
+type PositionState uint8
+
+const (
+	Unknown      PositionState = iota
+	Known                      // the data is exactly the stream up to the offset
+	MissedWrites               // a replica could not apply something that its primary sent
+	Unsynced                   // a replica has not received the data of its primary yet
+	// Split is reported just before a script's effects go only to the replicas or only to the
+	// tap (redis.set_repl). The data set keeps its position, but what the tap has collected has none.
+	Split
+)
+
+// PositionOf returns the position that an RDB file records. at may be nil.
+func PositionOf(at *rdb.ReplInfo) Position {
+	if at == nil {
+		return Position{}
+	}
+	return Position{State: Known, ID: at.ID, Offset: at.Offset, DB: max(at.DB, 0)}
+}
+
+// Position returns the position of the data set. The caller holds the locks of Cut, or the
+// data may be ahead of the result.
+func (r *Repl) Position() Position {
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	return r.log.position()
+}
+
+// WatchPosition makes the node call fn, while it has a tap, whenever its position changes other
+// than by the commands that the tap gets. fn runs under the same rules as the tap.
+func (r *Repl) WatchPosition(fn func(Position)) {
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	r.log.watch = fn
+}
+
+// position returns the position of the data set. The caller holds mu.
+//
+// A new history is not reported until it is used: until it has a write, or a replica knows its
+// ID. A node that restarts several times in a row thus keeps the position that the others know.
+func (l *Log) position() Position {
+	switch {
+	case !l.synced && (l.following || !l.used):
+		return Position{State: Unsynced}
+	case !l.whole:
+		return Position{State: MissedWrites}
+	case l.ownWrites || l.importing || l.midBatch || !l.counting():
+		return Position{}
+	case !l.used:
+		return l.inherited
+	}
+	p := Position{State: Known, ID: l.id, Offset: l.off, DB: max(l.db, 0)}
+	if l.id2 != noID {
+		p.PrevID, p.ForkOffset = l.id2, l.second-1
+	}
+	return p
+}
+
+// counting reports whether the offset counts the bytes of the stream. In a cluster it also
+// does for the append-only file alone, because nodes compare their positions after a restart. A
+// standalone primary without a backlog shares its history with no other node. The caller holds mu.
+func (l *Log) counting() bool { return l.back.Active() || l.cluster && l.tap != nil }
+
+// moved reports the position to the watcher. The caller holds mu.
+func (l *Log) moved() {
+	if l.tap != nil && l.watch != nil {
+		l.watch(l.position())
+	}
+}
+
+// use records that the current history is about to get a write, or that another node knows
+// its ID. The caller holds mu.
+func (l *Log) use() {
+	if l.used {
+		return
+	}
+	l.used = true
+	if !l.following {
+		l.ownWrites = false // they are part of the new history
+	}
+	l.moved()
+}
+
+// setImporting records whether slots are being moved to this replica's primary. The stream
+// announces such a move only once, so a replica that restarted meanwhile must not continue it.
+func (l *Log) setImporting(is bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.importing != is {
+		l.importing = is
+		l.moved()
+	}
+}
+
+// checkImports calls setImporting. Not under Log's lock.
+func (r *Repl) checkImports() {
+	r.log.setImporting(r.o.SlotImports != nil && len(r.o.SlotImports()) > 0)
+}
+
+// changesData reports whether cmds are more than the effects that clients of a read-only replica
+// can have: published messages, and the cached result of PFCOUNT.
+func changesData(cmds []byte) bool {
+	var p resp.Parser
+	var room [4][]byte
+	for len(cmds) > 0 {
+		argv, n, err := p.Next(cmds, room[:0])
+		if err != nil || len(argv) == 0 {
+			return true
+		}
+		is := func(name string) bool { return command.Word(argv[0], name) }
+		if !is("publish") && !is("spublish") && !is("pfcount") && !is("multi") && !is("exec") && !is("select") {
+			return true
+		}
+		cmds = cmds[n:]
+	}
+	return false
+}
