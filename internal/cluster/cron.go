@@ -17,9 +17,11 @@ func (m *Machine) tick() {
 		m.pingVoters()
 	}
 	m.tickClusterID()
+	m.tickRecovery()
 	m.tickSafe()
 	m.flatten()
 	m.tickDrains()
+	m.askDivided()
 	m.ensureFollowing()
 	if m.mfEnd != 0 && m.now.Mono > m.mfEnd {
 		m.event(LevelWarn, "manual failover timed out", nil)

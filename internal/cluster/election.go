@@ -252,7 +252,8 @@ func (m *Machine) failedPrimaryRank() int {
 	return rank
 }
 
-// askForVotes begins the election. Only a manual failover sets FORCEACK. In any other the
+// askForVotes begins the election. Only a failover that an operator or the primary itself has
+// asked for sets FORCEACK. In any other the
 // voters must judge for themselves whether the primary has failed: this replica's FAIL may be
 // outdated, after a pause or a start from an old nodes.conf.
 func (m *Machine) askForVotes(manual bool) {
@@ -349,7 +350,7 @@ func (m *Machine) vote(r *node, msg *Message) {
 	case p == nil:
 		deny("its primary is unknown", Event{})
 		return
-	case !p.isFail() && msg.MFlags&MFlagForceAck == 0:
+	case !p.isFail() && !m.hasResigned(p) && msg.MFlags&MFlagForceAck == 0:
 		deny("its primary is up", Event{})
 		return
 	case m.cfg.VoteSpacing && !m.cfg.SafeWrites && m.since(p.voted) < voteSpacingTimeouts*m.cfg.NodeTimeout:

@@ -66,6 +66,10 @@ type Local struct {
 	// ReplOffset is the node's replication offset: that of its log on a primary, that of
 	// the last applied byte on a replica.
 	ReplOffset uint64
+	// Position is that of a replica's data, without HasKeys. Loading says that the replica is
+	// loading a full sync.
+	Position Position
+	Loading  bool
 	// PrimaryLinkUp says that the replication link to the primary is up and the first sync
 	// is done.
 	PrimaryLinkUp bool

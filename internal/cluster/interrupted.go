@@ -22,23 +22,23 @@ package cluster
 // may be of this kind, the owner does not claim it on the bus while that node has keys, for
 // a minute at most (withheld).
 //
-// The driver asks the other node how many keys it has left, and steps Undivide once it has
-// none. All of this stays within the node: it is neither sent on the bus nor saved in
-// nodes.conf.
+// A slot is whole again once the other node has no keys of it (divided.go). None of this is
+// saved in nodes.conf.
 
 // slotMoves are the slots that move from or to self, and what is known about interrupted
 // moves.
 type slotMoves struct {
-	migrating map[uint16]*node  // self's slot -> target
-	divided   map[uint16]*node  // self's slot -> the node that may have keys of it (interrupted.go)
-	withheld  map[uint16]Millis // divided slots -> not claimed before then (interrupted.go)
-	draining  map[uint16]drain  // others' slots of which self may have keys
-	blind     *SlotSet          // self's slots that may be moving without its knowledge; nil: none
-	deleted   map[uint16]*node  // slot without owner after DELSLOTS -> its last owner
-	deletedAt Millis            // when DELSLOTS was used last
-	importing map[uint16]*node  // slot -> source
-	movedIn   map[uint16]*node  // self's slot -> its last owner, which may not know yet
-	revoked   map[uint16]*node  // self's slot -> the node it was offered to in vain
+	migrating map[uint16]*node    // self's slot -> target
+	divided   map[uint16]*node    // self's slot -> the node that may have keys of it (interrupted.go)
+	divisions map[uint16]division // divided slots -> what that node has answered (divided.go)
+	withheld  map[uint16]Millis   // divided slots -> not claimed before then (interrupted.go)
+	draining  map[uint16]drain    // others' slots of which self may have keys
+	blind     *SlotSet            // self's slots that may be moving without its knowledge; nil: none
+	deleted   map[uint16]*node    // slot without owner after DELSLOTS -> its last owner
+	deletedAt Millis              // when DELSLOTS was used last
+	importing map[uint16]*node    // slot -> source
+	movedIn   map[uint16]*node    // self's slot -> its last owner, which may not know yet
+	revoked   map[uint16]*node    // self's slot -> the node it was offered to in vain
 }
 
 // addOpen puts the slots into s that move key by key, or of which such a move has left keys at two
@@ -135,7 +135,7 @@ func (m *Machine) claims(n *node) *SlotSet {
 // is a dead shard: whoever gives away its slots has given up its keys.
 func (m *Machine) divide(slot int, n *node) {
 	if m.cfg.MoveGuard && n != nil && n != m.self && n.shard != m.self.shard && !n.gone && !n.top().lost() {
-		m.divided[uint16(slot)] = n
+		m.divided[uint16(slot)], m.divisions[uint16(slot)] = n, division{since: m.now.Mono}
 		m.viewChanged = true
 		m.eventX(Event{Level: LevelInfo, What: "keys of a slot may still be at another node", Slot: slot}, n)
 	}

@@ -31,6 +31,8 @@ type Machine struct {
 	proof          // that self may serve after a start or a pause (stale.go)
 	safety         // of acknowledged writes (insync.go)
 
+	recovery *recovery // nil unless self is a restarted primary that does not serve yet
+
 	links    table[link] // by id
 	lastLink LinkID
 
@@ -92,10 +94,10 @@ func New(cfg Settings, rnd Rand, boot *NodesConf, now Times) *Machine {
 		slotTable: slotTable{owners: new([SlotCount]uint16), slotsGen: 1},
 		slotMoves: slotMoves{
 			migrating: map[uint16]*node{}, importing: map[uint16]*node{},
-			divided: map[uint16]*node{}, withheld: map[uint16]Millis{}, draining: map[uint16]drain{},
+			divided: map[uint16]*node{}, divisions: map[uint16]division{}, withheld: map[uint16]Millis{}, draining: map[uint16]drain{},
 			deleted: map[uint16]*node{}, movedIn: map[uint16]*node{}, revoked: map[uint16]*node{},
 		},
-		clusterState: clusterState{state: StateFail},
+		clusterState: clusterState{state: StateFail, reason: reasonStarting},
 		election:     election{voters: map[*node]struct{}{}},
 		proof:        proof{outvoted: map[*node]NodeID{}},
 	}
@@ -281,6 +283,10 @@ func (m *Machine) Step(now Times, in Input) {
 		if m.mfEnd != 0 && m.self.isReplica() {
 			m.todo |= todoManual
 		}
+	case Probed:
+		m.takeProbed(in)
+	case PromoteDenied:
+		m.announceFailure(in)
 	case Done:
 		m.paused(in.ID)
 	default:
@@ -296,7 +302,9 @@ func (m *Machine) takeLocal(in Local) {
 		m.changed(m.self)
 	}
 	if in.FollowID != 0 && in.FollowID != m.followID && m.self.isReplica() {
-		m.local.ReplOffset = in.ReplOffset
+		m.local.ReplOffset, m.local.Position, m.local.Loading = in.ReplOffset, in.Position, in.Loading
+		m.local.Unsynced = m.local.Unsynced || in.Unsynced
+		m.local.MissedWrites = m.local.MissedWrites || in.MissedWrites
 		return
 	}
 	m.local, m.localAt = in, m.now.Mono

@@ -35,12 +35,13 @@ type peer struct {
 	tasks   []Task
 	sent    []sentMsg
 	offset  uint64
-	linkAge Millis // reported data age; -1 = never up
-	noPause bool   // PauseWrites is never confirmed
-	mute    bool   // its gossip sections are empty
+	status  ReplicaStatus // what it tells a restarted primary
+	linkAge Millis        // reported data age; -1 = never up
+	noPause bool          // PauseWrites is never confirmed
+	mute    bool          // its gossip sections are empty
 	keys    map[int]int
 	drains  int
-	old     bool // a version that knows nothing of moves of slots while writes are safe
+	old     bool // a version that knows neither peerModule nor moves of slots while writes are safe
 	views   int
 }
 
@@ -288,7 +289,7 @@ func (w *world) connect(c *conn, d Dial) {
 }
 
 func (w *world) deliver(c *conn, msg *Message) {
-	if m := msg.Module; m != nil && m.Kind >= safeAble && (c.owner.old || c.far.owner.old) {
+	if m := msg.Module; m != nil && (m.ID == peerModule || m.Kind >= safeAble) && (c.owner.old || c.far.owner.old) {
 		return
 	}
 	f := c.far
@@ -299,7 +300,8 @@ func (w *world) deliver(c *conn, msg *Message) {
 }
 
 func (p *peer) localFacts() Local {
-	l := Local{ReplOffset: p.offset, PrimaryLinkAge: p.linkAge}
+	l := Local{ReplOffset: p.offset, PrimaryLinkAge: p.linkAge,
+		Position: p.status.Position, Loading: p.status.Loading, Unsynced: p.status.Unsynced, MissedWrites: p.status.MissedWrites}
 	s := p.m.self
 	if s.isReplica() && s.primary != nil {
 		if q := p.w.byID(s.primary.id); q != nil && !q.down && !p.w.isCut(p.i, q.i) {

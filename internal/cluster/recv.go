@@ -69,6 +69,8 @@ func (m *Machine) recv(in Recv) {
 	case TypeModule:
 		if msg.Module != nil && msg.Module.ID == safeModule {
 			m.recvSafe(sender, msg)
+		} else if msg.Module != nil && msg.Module.ID == peerModule && sender != nil {
+			m.recvPeer(l, sender, msg)
 		}
 	}
 }

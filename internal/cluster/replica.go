@@ -23,6 +23,7 @@ func (m *Machine) becomeReplica(p *node, closeSlots, fullResync bool) {
 	m.changed(s)
 	m.resetManualFailover()
 	m.stepDown()
+	m.endRecovery()
 	m.resetBackoff()
 	if m.cfg.FreshElection {
 		m.authTime = 0

@@ -80,6 +80,9 @@ type Settings struct {
 	// names another node of its shard, whatever the epochs (stale.go). Otherwise a file
 	// with a high epoch takes slots back from the successor, whose writes are then lost.
 	StalePrimaryGuard bool
+	// LostDataGuard makes a restarted primary hand over to a replica that has newer data
+	// (recovery.go). Otherwise the replica drops that data.
+	LostDataGuard bool
 	// VoteOnceGuard counts each voter only once in an election, however many ACKs it sends.
 	VoteOnceGuard bool
 	// ClusterIDGuard gives clusters an id and keeps two of them from becoming one
@@ -154,6 +157,7 @@ func DefaultSettings() Settings {
 		MoveGuard:              true,
 		SyncGuard:              true,
 		StalePrimaryGuard:      true,
+		LostDataGuard:          true,
 		VoteOnceGuard:          true,
 		ClusterIDGuard:         true,
 		FreshElection:          true,

@@ -5,6 +5,7 @@ import "fmt"
 // clusterState says whether the cluster serves, and since when.
 type clusterState struct {
 	state        uint8
+	reason       string // why the state is fail
 	size         int
 	minorityTime Millis
 	onlyPaused   bool // minorityTime stems from a pause, and nothing suggests that an election is under way
@@ -71,6 +72,18 @@ func (m *Machine) rejoining() bool {
 	return m.self.isPrimary() && m.minorityTime != 0 && m.since(m.minorityTime) < delay
 }
 
+// Reasons why the state stays fail for a moment although nothing is missing.
+const (
+	reasonStarting  = "this node has just started and waits to hear whether it was replaced"
+	reasonRejoining = "this primary was cut off or paused and waits to hear whether it was replaced"
+)
+
+func (m *Machine) setReason(reason string) {
+	if m.reason != reason {
+		m.reason, m.viewChanged = reason, true
+	}
+}
+
 // evaluate decides whether the cluster serves.
 func (m *Machine) evaluate() {
 	now := m.now.Mono
@@ -113,16 +126,21 @@ func (m *Machine) evaluate() {
 			m.onlyPaused = m.onlyPaused && m.wokeAt != 0 && m.since(m.wokeAt) < maxWakeAnswer
 		}
 	}
+	if state == StateFail {
+		m.setReason(reason)
+	}
 	if state == m.state {
 		if state == StateOK {
 			m.wokeAt = 0
 		}
 		return
 	}
-	if state == StateOK && m.unproven {
+	if state == StateOK && (m.unproven || m.recovery != nil) {
+		m.setReason(reasonStarting)
 		return
 	}
 	if state == StateOK && m.rejoining() {
+		m.setReason(reasonRejoining)
 		return
 	}
 	m.state = state

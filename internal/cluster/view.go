@@ -31,6 +31,9 @@ type View struct {
 	Paused         bool   // headers carry PAUSED
 	NoRedirect     bool   // a module disabled redirection
 	Safe           SafeLead
+	Recovery       Recovery
+	// Reason says why State is StateFail, as a phrase without colons; "" if it is StateOK.
+	Reason string
 
 	table  uint64  // Machine.tableGen: views with the same value have each node at the same index
 	header Message // of a message without payload; Offset and MFlags are filled in later
@@ -145,6 +148,12 @@ func (m *Machine) View() *View {
 		State: m.state, Size: m.size,
 		CurrentEpoch: m.currentEpoch, LastVoteEpoch: m.lastVoteEpoch, ClusterID: m.clusterID,
 		ManualFailover: m.mfEnd != 0, Paused: m.mfPaused, NoRedirect: m.cfg.ModuleNoRedirect, Safe: m.safeLead(),
+	}
+	if m.state != StateOK {
+		v.Reason = m.reason
+	}
+	if m.recovery != nil {
+		v.Recovery, v.Reason = m.recovery.shown, m.recovery.shown.Reason
 	}
 	m.fillHeader(&v.header, TypePublish)
 	v.header.MFlags = 0

@@ -150,7 +150,7 @@ func (s *Server) clusterSettings() cluster.Settings {
 	set.ByHostname = c.ClusterConnectByHostname.Get()
 	set.ClusterIDGuard = c.ClusterIDGuard.Get()
 	set.StalePrimaryGuard, set.VoteOnceGuard = c.ClusterStalePrimaryGuard.Get(), c.ClusterVoteOnceGuard.Get()
-	set.MoveGuard = c.ClusterMoveGuard.Get()
+	set.MoveGuard, set.LostDataGuard = c.ClusterMoveGuard.Get(), c.ClusterLostDataGuard.Get()
 	set.SafeWrites, set.SafeMixed, set.DurableData = c.ClusterSafeWrites.Get(), c.ClusterSafeMixed.Get(), s.alwaysSynced() || s.kept.Load()
 	set.FreshElection, set.RetryWithinTimeout = c.ClusterFreshElection.Get(), c.ClusterElectionFastRetry.Get()
 	return set

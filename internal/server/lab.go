@@ -86,7 +86,7 @@ func (s *Server) Talks() bool { return s.bus == nil || s.bus.Settle() }
 // HasData reports whether the node has loaded its data and, as a replica, got that of its
 // primary, whose stream it follows.
 func (s *Server) HasData() bool {
-	if s.engine.Gate(engine.GateLoading | engine.GateStandBack) {
+	if s.engine.Gate(engine.GateLoading | engine.GateRecovery) {
 		return false
 	}
 	v, st := s.bus.InForce(), s.repl.Status()
@@ -96,8 +96,8 @@ func (s *Server) HasData() bool {
 // State is what a test can see of a cluster node without sending it a command.
 type State struct {
 	View *cluster.View
-	// Loading is set while the node answers LOADING: it reads its data, or checks whether a
-	// replica has newer data.
+	// Loading is set while the node reads its data, or checks whether a replica has
+	// newer data.
 	Loading bool
 	Repl    repl.Status
 	// Unapplied counts the commands of a primary or of the AOF that failed here.
@@ -110,7 +110,8 @@ type State struct {
 // State returns the node's state. The node must be in cluster mode.
 func (s *Server) State() State {
 	durable, logging := s.aof.Durable()
-	return State{View: s.bus.View(), Loading: s.engine.Gate(engine.GateLoading | engine.GateStandBack), Repl: s.repl.Status(),
+	v := s.bus.View()
+	return State{View: v, Loading: s.engine.Gate(engine.GateLoading|engine.GateRecovery) || v.Recovery.Active, Repl: s.repl.Status(),
 		Unapplied: s.engine.Stats.Unexpected.Load(), AOFCurrent: logging && durable >= 0 && !s.engine.Gate(engine.GateMisconf)}
 }
 

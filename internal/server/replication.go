@@ -14,7 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/logfmt"
-	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/command/observe"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -54,6 +54,12 @@ func (s *Server) newRepl() {
 				return ""
 			}
 			return s.bus.View().Myself().ID.String()
+		},
+		PrimaryID: func() string {
+			if s.bus == nil || s.bus.View().Myself().Primary.IsZero() {
+				return ""
+			}
+			return s.bus.View().Myself().Primary.String()
 		},
 		SlotStates: func() string {
 			if s.bus == nil {
@@ -182,6 +188,15 @@ type clusterRepl struct{ *repl.Repl }
 func (c clusterRepl) Follow(host string, port int, full bool) {
 	c.Repl.Follow(host, port, repl.FollowOptions{Full: full})
 }
+func (c clusterRepl) Generation(id string) uint64 { return repl.Generation(id) }
+func (c clusterRepl) Position() cluster.Position {
+	h, changed := c.LastChange()
+	p := cluster.Position{ID: h.ID, Offset: uint64(h.Next - 1), Changed: uint64(changed), Generation: repl.Generation(h.ID)}
+	if h.Second > 0 {
+		p.PrevID, p.Fork = h.ID2, uint64(h.Second-1)
+	}
+	return p
+}
 func (c clusterRepl) Link() (up bool, age time.Duration) {
 	switch st := c.Status(); {
 	case st.LinkUp:
@@ -200,8 +215,8 @@ func (s *Server) replCounters() observe.Repl {
 }
 
 // load loads the node's data from disk and sets its position in the replication stream. It
-// returns what it found.
-func (s *Server) load() (bus.Loaded, error) {
+// returns that position, without HasKeys.
+func (s *Server) load() (cluster.Position, error) {
 	primary := s.Config.ReplicaOf.Get()
 	replica := s.engine.View().Replica || primary.Host != ""
 	var at repl.Position
@@ -220,23 +235,27 @@ func (s *Server) load() (bus.Loaded, error) {
 		s.Log.Warn("Terminating server after rdb file reading failure. A file whose integrity check failed stays as it is.")
 	}
 	if err != nil {
-		return bus.Loaded{}, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
+		return cluster.Position{}, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
 	}
-	var found bus.Loaded
+	keys := 0
 	for i := range s.store.DBs() {
-		found.Keys += s.store.DB(i).Keys()
+		keys += s.store.DB(i).Keys()
 	}
-	found.ID, found.Offset = at.ID, at.Offset
+	found := cluster.Position{ID: at.ID, Offset: uint64(at.Offset), Changed: uint64(at.Offset), Generation: repl.Generation(at.ID),
+		PrevID: at.PrevID, Fork: uint64(at.ForkOffset)}
 	switch {
 	case replica:
 		if at.State == repl.Unknown {
-			at.State = s.replicaWithoutPosition(found.Keys)
+			at.State = s.replicaWithoutPosition(keys)
 		}
 		s.repl.RestoreReplica(at)
 	case at.State == repl.Known:
 		s.repl.Restore(at, &gone)
 	case s.bus == nil: // a cluster would take it for a place in the history of its shard
 		s.repl.RestoreOffset(s.aof.LoadedOffset())
+	case !s.saver.LoadedFileTime().IsZero():
+		s.repl.SetDataTime(s.saver.LoadedFileTime())
+		found.Generation = clusterRepl{s.repl}.Position().Generation
 	}
 	s.engine.EndLoad(true)
 	if primary.Host != "" {

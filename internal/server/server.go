@@ -255,7 +255,10 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	ctx = s.ctx
 	defer s.stop(nil)
 	// Clients that connect early must not write before the data is loaded.
-	s.engine.SetGate(engine.GateStandBack, s.bus != nil)
+	if s.bus != nil {
+		s.engine.SetGate(engine.GateRecovery, true)
+		s.repl.BeginRecovery()
+	}
 	if s.keeper != nil {
 		s.keeper.Start()
 	}
@@ -292,16 +295,20 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	s.switchAOFLater()
 	s.repl.Start()
 	if s.bus != nil {
-		if err := s.bus.Start(); err != nil {
+		if err := s.bus.Start(loaded); err != nil {
 			return err
 		}
-		s.bus.StandBack(ctx, loaded, s.Config.ClusterLostDataGuard.Get)
-		s.engine.SetGate(engine.GateStandBack, false)
-		s.mover.Start()
-		s.wg.Go(func() { s.keeper.Run(ctx) })
 	}
 	if err := s.followWeb(ctx); err != nil {
 		return err
+	}
+	if s.bus != nil {
+		select {
+		case <-s.bus.DataUsable():
+		case <-ctx.Done():
+		}
+		s.mover.Start()
+		s.wg.Go(func() { s.keeper.Run(ctx) })
 	}
 	s.wg.Add(1)
 	go s.cron(ctx)

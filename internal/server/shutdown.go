@@ -11,6 +11,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command/admin"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
 )
@@ -158,6 +159,9 @@ func (s *Server) bringDown(ctx context.Context, how admin.Shutdown) error {
 	if s.store.Incomplete() {
 		s.Log.Warn(notSaved)
 		return nil
+	}
+	if s.engine.Gate(engine.GateRecovery) {
+		return nil // the data is as it was loaded, and a new file would hide its age
 	}
 	if s.cronPaused.Load() && !how.Now { // time for SHUTDOWN ABORT
 		select {
@@ -341,5 +345,5 @@ func (s *Server) Signal(sig os.Signal) (again bool) {
 // saveAtExit reports whether the data set is saved when the node stops for the
 // given reason.
 func (s *Server) saveAtExit(cause error) bool {
-	return !errors.As(cause, new(exitOrder)) && !s.store.Incomplete() && len(s.Config.Save.Get()) > 0
+	return !errors.As(cause, new(exitOrder)) && !s.store.Incomplete() && !s.engine.Gate(engine.GateRecovery) && len(s.Config.Save.Get()) > 0
 }

@@ -108,8 +108,8 @@ func TestPrimaryThatLostItsData(t *testing.T) {
 			if got := heir.Text("DBSIZE"); got != fmt.Sprint(n) {
 				t.Errorf("%s keys are left, want %d", got, n)
 			}
-			if !strings.Contains(old.Log(), "standing back until it has taken over") {
-				t.Errorf("the log of %s does not say why it stood back", old)
+			if !strings.Contains(old.Log(), "and is asked to take over") {
+				t.Errorf("the log of %s does not say why it handed over", old)
 			}
 		})
 	}
@@ -126,8 +126,8 @@ func TestPrimaryThatLostItsData(t *testing.T) {
 		})
 		old, _ := crash(t, shards["old snapshot"], func(string) {})
 		c.WaitHealthy(proc.Patience)
-		if strings.Contains(old.Log(), "standing back until it has taken over") {
-			t.Errorf("%s has lost nothing and stands back", old)
+		if strings.Contains(old.Log(), "and is asked to take over") {
+			t.Errorf("%s has lost nothing and hands over", old)
 		}
 	})
 	t.Run("guard off", func(t *testing.T) {

@@ -10,12 +10,4 @@ var notInGate = []string{"quick-restart", "destroy", "pause-shard", "pause-all",
 
 // knownFailures are the scenarios in testdata whose fault is not fixed yet. Such a scenario is
 // reported as skipped. Once it passes, the test fails until its line is deleted.
-var knownFailures = []string{
-	"interrupted-move-with-replication-user",
-	"primary-returns-with-new-identity",
-	"empty-primary-with-missing-replica",
-	"lost-data-user-without-cluster",
-	"lost-data-user-without-info",
-	"no-failover-replica-has-the-data",
-	"primary-restarts-under-moved-replica",
-}
+var knownFailures = []string{}

@@ -219,7 +219,9 @@ func (a *applier) show(v *cluster.View) {
 		}
 	}
 	a.replica = ev.Replica
+	b.endRecovery(v)
 	eng.SetView(ev)
+	b.openData(v)
 	b.renewLease()
 	a.mu.Lock()
 	if a.newest != nil {

@@ -2,6 +2,7 @@ package bus
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -42,7 +43,7 @@ func (b *Bus) converse(ctx context.Context, n *cluster.NodeView, f func(do func(
 	do := func(args ...string) (resp.Reply, error) {
 		reply, err := r.Do(conn, args...)
 		// The nodes of a cluster usually have the same rename-command lines.
-		if err == nil && unknownCommand(reply.Err()) {
+		if err == nil && replyHas(reply.Err(), "ERR unknown command") {
 			if name, ok := b.opt.Engine.Table.NameFor(args[0]); ok && !strings.EqualFold(name, args[0]) {
 				reply, err = r.Do(conn, append([]string{name}, args[1:]...)...)
 			}
@@ -73,8 +74,10 @@ func (b *Bus) Ask(ctx context.Context, id cluster.NodeID, args ...string) (reply
 	return reply, err
 }
 
-func unknownCommand(err error) bool {
-	return err != nil && strings.HasPrefix(err.Error(), "ERR unknown command")
+// replyHas reports whether err is an error reply that begins with prefix.
+func replyHas(err error, prefix string) bool {
+	var reply resp.ReplyError
+	return errors.As(err, &reply) && strings.HasPrefix(string(reply), prefix)
 }
 
 // ownLine returns the fields of the line in a CLUSTER NODES reply that describes the node

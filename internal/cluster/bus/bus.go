@@ -6,7 +6,7 @@
 // All rules of the protocol are in cluster, none are here.
 //
 // Read bus.go, driver.go (the loop), save.go (nodes.conf, also on a full disk), link.go
-// (connections), apply.go (views), tasks.go, pause.go, route.go (redirects), lostdata.go
+// (connections), apply.go (views), tasks.go, pause.go, route.go (redirects), recovery.go
 // (a primary that lost data), interrupted.go (slots at two nodes), ask.go (asking nodes
 // as a client), known.go (log lines as others have them), then the CLUSTER commands: commands.go, nodes.go, setslot.go,
 // slotstats.go, take.go.
@@ -52,6 +52,13 @@ type Replication interface {
 	// Offset returns the node's replication offset: that of its log on a primary, that of
 	// the last applied byte on a replica.
 	Offset() int64
+	// Position returns how recent the node's data is, without HasKeys. Generation returns the
+	// generation in a replication ID.
+	Position() cluster.Position
+	Generation(id string) uint64
+	// EndRecovery lets replicas synchronize, which they may not from the start until then. Later
+	// calls do nothing.
+	EndRecovery()
 	// Link reports whether the link to the primary is up and its first sync is done. age is
 	// the time since the last byte came, or since the link went down; negative if it was
 	// never up.
@@ -114,7 +121,7 @@ type Options struct {
 	Moving func() (errText string)
 
 	// DialNode connects to the client port of a node. NodeAuth returns user and password
-	// for it, the same that replication uses (StandBack).
+	// for it, the same that replication uses.
 	DialNode func(ctx context.Context, a cluster.Addr) (net.Conn, error)
 	NodeAuth func() (user, password string)
 }
@@ -130,24 +137,25 @@ type Bus struct {
 	overdue func() bool
 	fresh   bool // the node's identity is new in this process
 
-	events  chan event
-	closing chan struct{} // closed first
-	quit    chan struct{}
-	dead    chan struct{}         // closed when the driver has ended
-	unsaved atomic.Pointer[error] // why nodes.conf could not be saved; nil: it was (save.go)
-	later   atomic.Bool           // the file lacks the newest state of open slots
-	onDisk  uint32                // checksum of its text
-	notes   notes                 // what is newer than the file (note.go)
-	triedAt time.Time             // when saving was last tried; for the driver
-	took    time.Duration         // how long the last attempt took
-	wg      sync.WaitGroup
-	copies  copies
-	early   earlyMarks // for the driver
-	pause   writePause
-	view    atomic.Pointer[cluster.View] // the machine's last one; View and inForce come later
-	links   linkTable
-	apply   applier
-	lns     []net.Listener
+	events   chan event
+	closing  chan struct{} // closed first
+	quit     chan struct{}
+	dead     chan struct{}         // closed when the driver has ended
+	unsaved  atomic.Pointer[error] // why nodes.conf could not be saved; nil: it was (save.go)
+	later    atomic.Bool           // the file lacks the newest state of open slots
+	onDisk   uint32                // checksum of its text
+	notes    notes                 // what is newer than the file (note.go)
+	triedAt  time.Time             // when saving was last tried; for the driver
+	took     time.Duration         // how long the last attempt took
+	wg       sync.WaitGroup
+	copies   copies
+	recovery recovery
+	early    earlyMarks // for the driver
+	pause    writePause
+	view     atomic.Pointer[cluster.View] // the machine's last one; View and inForce come later
+	links    linkTable
+	apply    applier
+	lns      []net.Listener
 
 	inbound      atomic.Uint64
 	followed     atomic.Uint64                // ID of the last cluster.Follow carried out
@@ -183,6 +191,7 @@ func New(o Options) (*Bus, error) {
 	b.transactions = transactions{}
 	b.blocked.Store(newSaveBlock())
 	b.links.init()
+	b.recovery.usable, b.recovery.busy = make(chan struct{}), map[cluster.Task]bool{}
 	b.dropFilter.Store(-1)
 	b.apply.init(b)
 	if b.opt.Dial == nil {
@@ -306,28 +315,29 @@ func (b *Bus) Listen() error {
 	return nil
 }
 
-// Start checks the loaded data against the slots and joins the cluster.
-func (b *Bus) Start() error {
+// Start checks the loaded data against the slots and joins the cluster. loaded is the position of
+// that data.
+func (b *Bus) Start(loaded cluster.Position) error {
+	b.m.Configure(b.now(), b.settings()) // they may have changed during the load
+	b.m.Recover(b.now(), loaded)
 	if me := b.view.Load().Myself(); me.Flags.Has(cluster.FlagReplica) {
 		b.judgeData()
 		// Replication shows the role to clients, so it must begin before the node is ready.
 		b.m.ResumeReplication(b.now())
-		if err := b.obey(); err != nil {
-			return err
-		}
-		b.apply.drain(&b.apply.toShow, b.apply.showItem)
-		b.apply.drain(&b.apply.toCarry, b.apply.carryItem)
-	} else {
-		if drop := b.m.AdoptKeys(b.now()); !drop.Empty() {
-			for slot := range drop.All() {
-				n := b.opt.Engine.DropSlot(uint16(slot))
-				b.opt.Log.Warn("Deleted keys of a slot that another node owns", "slot", slot, "keys", n)
-			}
-		}
-		if err := b.obey(); err != nil {
-			return err
+	} else if drop := b.m.AdoptKeys(b.now()); !drop.Empty() {
+		for slot := range drop.All() {
+			n := b.opt.Engine.DropSlot(uint16(slot))
+			b.opt.Log.Warn("Deleted keys of a slot that another node owns", "slot", slot, "keys", n)
 		}
 	}
+	if err := b.obey(); err != nil {
+		return err
+	}
+	b.apply.drain(&b.apply.toShow, b.apply.showItem)
+	b.apply.drain(&b.apply.toCarry, b.apply.carryItem)
+	b.recovery.begun = true
+	b.endRecovery(b.view.Load())
+	b.openData(b.view.Load())
 	b.wg.Add(4)
 	go b.apply.run(&b.apply.toShow, b.apply.showItem)
 	go b.apply.run(&b.apply.toCarry, b.apply.carryItem)

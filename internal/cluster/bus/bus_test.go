@@ -70,12 +70,15 @@ func (f *fakeRepl) Link() (bool, time.Duration) {
 	}
 	return true, time.Duration(f.age.Load())
 }
-func (f *fakeRepl) Complete() bool       { return !f.foreign.Load() }
-func (f *fakeRepl) Distrust()            { f.foreign.Store(true) }
-func (f *fakeRepl) MissedWrites() bool   { return false }
-func (f *fakeRepl) SlotReplicas() int    { return int(f.replicas.Load()) }
-func (f *fakeRepl) SetSafe(insync.State) {}
-func (f *fakeRepl) Silence(bool)         {}
+func (f *fakeRepl) Complete() bool             { return !f.foreign.Load() }
+func (f *fakeRepl) Distrust()                  { f.foreign.Store(true) }
+func (f *fakeRepl) MissedWrites() bool         { return false }
+func (f *fakeRepl) SlotReplicas() int          { return int(f.replicas.Load()) }
+func (f *fakeRepl) SetSafe(insync.State)       {}
+func (f *fakeRepl) EndRecovery()               {}
+func (f *fakeRepl) Generation(string) uint64   { return 0 }
+func (f *fakeRepl) Position() cluster.Position { return cluster.Position{} }
+func (f *fakeRepl) Silence(bool)               {}
 func (f *fakeRepl) SafeReport() ([]insync.Member, [][40]byte, uint64) {
 	return nil, nil, 0
 }
@@ -157,7 +160,7 @@ func (n *node) open() {
 	if err := n.Listen(); err != nil {
 		n.t.Fatal(err)
 	}
-	if err := n.Start(); err != nil {
+	if err := n.Start(cluster.Position{}); err != nil {
 		n.t.Fatal(err)
 	}
 }

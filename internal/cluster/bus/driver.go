@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // eventQueue limits what waits for the driver. When it is full link readers block, and TCP
@@ -253,6 +254,9 @@ func (b *Bus) handle(ev event, waiting []event) []event {
 	case cluster.Heard:
 		b.m.Step(now, in)
 	case cluster.Recv:
+		if in.Msg.NeedsLocal() {
+			b.m.Step(now, b.local())
+		}
 		b.m.Step(now, in)
 		if in.Msg.Pub != nil {
 			if v := b.view.Load(); v.Node(in.Msg.Sender) != nil {
@@ -279,6 +283,7 @@ func (b *Bus) local() cluster.Local {
 	up, age := b.opt.Repl.Link()
 	l := cluster.Local{FollowID: followed, Unsynced: !b.opt.Repl.Complete(), ReplOffset: uint64(max(b.opt.Repl.Offset(), 0)), PrimaryLinkUp: up, PrimaryLinkAge: -1}
 	l.MissedWrites = b.opt.Repl.MissedWrites()
+	l.Position, l.Loading = b.opt.Repl.Position(), b.opt.Engine.Gate(engine.GateLoading|engine.GateAsyncLoading)
 	if age >= 0 {
 		l.PrimaryLinkAge = cluster.Millis(age / time.Millisecond)
 	}
@@ -326,10 +331,15 @@ func (b *Bus) obey() error {
 			b.apply.put(applyItem{view: rd.View})
 		}
 		for _, e := range rd.Tasks {
-			if event, ok := e.(cluster.Event); ok {
-				b.logEvent(event)
-				b.known.event(event)
-			} else {
+			switch task := e.(type) {
+			case cluster.Event:
+				b.logEvent(task)
+				b.known.event(task)
+			case cluster.ProbeReplica:
+				b.askReplica(task, task.Node, b.probe)
+			case cluster.PromoteReplica:
+				b.askReplica(task, task.Node, b.promote)
+			default:
 				b.apply.put(applyItem{task: e})
 			}
 		}

@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -43,13 +44,13 @@ func (b *Bus) HandOver(ctx context.Context, by string, order func(cmd []byte), i
 		b.opt.Log.Info("Perform auto failover to replica " + by + " on shutdown.")
 		order(resp.AppendCommandStrings(nil, "CLUSTER", "FAILOVER", "FORCE", "REPLICAID", by))
 	} else {
-		best, _ := b.survey(ctx, b.view.Load(), &Loaded{ID: id, Offset: offset - 1})
+		best := b.replicaWith(ctx, id, uint64(offset))
 		if best == nil {
 			b.opt.Log.Info("Unable to find a replica to perform the auto failover on shutdown.")
 			return errNoSuccessor
 		}
-		b.opt.Log.Info("Perform auto failover to replica " + best.node.ID.String() + " on shutdown.")
-		if err := b.takeOver(ctx, best.node); err != nil {
+		b.opt.Log.Info("Perform auto failover to replica " + best.ID.String() + " on shutdown.")
+		if err := b.orderFailover(ctx, best, func(v *cluster.View) bool { return !v.Mine.Empty() }); err != nil {
 			return err
 		}
 	}
@@ -63,4 +64,28 @@ func (b *Bus) HandOver(ctx context.Context, by string, order func(cmd []byte), i
 		}
 	}
 	return nil
+}
+
+// replicaWith returns a replica that has the stream id up to offset, or nil.
+func (b *Bus) replicaWith(ctx context.Context, id string, offset uint64) *cluster.NodeView {
+	v := b.view.Load()
+	answers := make(chan *cluster.NodeView, len(v.Nodes))
+	asked := 0
+	for _, n := range v.Nodes {
+		if n.Primary != v.Myself().ID || n.Flags.Has(cluster.FlagFail) || n.Addr.IP == "" {
+			continue
+		}
+		asked++
+		go func() {
+			if s, err := b.statusOf(ctx, n); err != nil || s.ID != id || s.Offset < offset {
+				n = nil
+			}
+			answers <- n
+		}()
+	}
+	var found *cluster.NodeView
+	for range asked {
+		found = cmp.Or(found, <-answers)
+	}
+	return found
 }

@@ -130,6 +130,9 @@ func (b *Bus) InfoText() string {
 	var out strings.Builder
 	line := func(name string, value any) { fmt.Fprintf(&out, "%s:%v\r\n", name, value) }
 	line("cluster_state", state)
+	if v.Reason != "" {
+		line("cluster_state_reason", v.Reason)
+	}
 	line("cluster_slots_assigned", assigned)
 	line("cluster_slots_ok", ok)
 	line("cluster_slots_pfail", pfail)

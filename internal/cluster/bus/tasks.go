@@ -95,6 +95,7 @@ func (a *applier) carryOut(e cluster.Task) {
 	switch e := e.(type) {
 	case cluster.Follow:
 		b.opt.Repl.Follow(e.IP, int(e.Port), e.FullResync)
+		b.opt.Repl.EndRecovery()
 		b.followed.Store(e.ID)
 	case cluster.PauseWrites:
 		b.pauseWrites(e)

@@ -19,9 +19,9 @@ const (
 	GateCheckOOM // maxmemory is set: check memory before commands that may use more
 	GateStall    // DEBUG SLEEP: nothing runs
 	GateFrozen   // writes to some slots wait (freeze.go)
-	// GateStandBack: this primary may have lost data that a replica has, and serves nobody
-	// until that is settled. It refuses the same commands as GateLoading.
-	GateStandBack
+	// GateRecovery: this node has restarted, and a replica may have newer data
+	// (cluster/recovery.go). It refuses the same commands as GateLoading.
+	GateRecovery
 	// GateBusy: a script has been running for longer than busy-reply-threshold. Commands
 	// that want its keys get a BUSY error.
 	GateBusy
@@ -97,7 +97,7 @@ const (
 	errNoAuth      = "NOAUTH Authentication required."
 	errBusy        = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
 	ErrLoading     = "LOADING Redis is loading the dataset in memory"
-	errStandBack   = "LOADING This primary makes sure that no replica has newer data"
+	errRecovery    = "LOADING This primary makes sure that no replica has newer data"
 	errReadOnly    = "READONLY You can't write against a read only replica."
 	errMasterDown  = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
 	errOOM         = "OOM command not allowed when used memory > 'maxmemory'."
@@ -182,8 +182,8 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 	if g&(GateLoading|GateOtherData) != 0 && f&command.Loading == 0 || g&GateAsyncLoading != 0 && f&command.NoAsyncLoading != 0 {
 		return ErrLoading, false
 	}
-	if g&GateStandBack != 0 && f&command.Loading == 0 {
-		return errStandBack, false
+	if g&GateRecovery != 0 && f&command.Loading == 0 {
+		return errRecovery, false
 	}
 	if g&(GatePauseAll|GatePauseWrite) != 0 && !s.multi.running {
 		may := write || f&command.MayReplicate != 0 || f&command.PubSubFlag != 0 && spec.Full == "publish" || spec.Full == "pfcount"

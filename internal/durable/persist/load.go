@@ -23,7 +23,8 @@ type loadState struct {
 	logged  time.Time
 	// These are of the last RDB that was loaded.
 	keys, expired int
-	modules       int // pieces left out because only a module could read them
+	savedAt       time.Time // zero if the file does not say
+	modules       int       // pieces left out because only a module could read them
 }
 
 // logEvery is the time between the log lines of a load.
@@ -81,10 +82,22 @@ func (s *Saver) load(keepExpired, replace bool, expired func(db int, name []byte
 	s.opt.Log.Info(fmt.Sprintf("Done loading RDB, keys loaded: %d, keys expired: %d, empty keys skipped: %d.", st.Keys, st.Expired, st.Empty))
 	st.Report(s.opt.Log.Warn)
 	s.opt.Log.Info(fmt.Sprintf("DB loaded from disk: %.3f seconds", time.Since(start).Seconds()))
+	if sec := st.Info.CreatedSec; sec > 0 {
+		s.loading.mu.Lock()
+		s.loading.savedAt = time.Unix(sec, 0)
+		s.loading.mu.Unlock()
+	}
 	if done != nil {
 		done(st.Info.Repl)
 	}
 	return nil
+}
+
+// LoadedFileTime returns when the file that Load has read was saved, or the zero time.
+func (s *Saver) LoadedFileTime() time.Time {
+	s.loading.mu.Lock()
+	defer s.loading.mu.Unlock()
+	return s.loading.savedAt
 }
 
 // unreadable returns the error for a file that cannot be loaded. If a newer server may have

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
+	"time"
 )
 
 // The model of a backlog is the whole stream: every cursor must read it without
@@ -75,9 +76,9 @@ func lagOf(l *Log, r *reader) int64 {
 
 // A replica that stands still must not keep the stream for ever.
 func TestLogCutsOffAReaderBeyondTheLimit(t *testing.T) {
-	l := newLog()
+	l := newLog(time.Now)
 	l.cluster = true
-	l.begin(16<<10)
+	l.begin(16 << 10)
 	l.hardLimit = 64 << 10
 	r := l.attach(l.off)
 	cmd := bytes.Repeat([]byte("x"), 1000)
@@ -101,9 +102,9 @@ func TestLogCutsOffAReaderBeyondTheLimit(t *testing.T) {
 // What only a slow replica needed is freed when it leaves, though nothing is written
 // afterwards.
 func TestReaderThatLeavesFreesItsBytes(t *testing.T) {
-	l := newLog()
+	l := newLog(time.Now)
 	l.cluster = true
-	l.begin(16<<10)
+	l.begin(16 << 10)
 	r := l.attach(l.off)
 	for range 1000 {
 		l.Append(0, 0, bytes.Repeat([]byte("x"), 1000))
@@ -120,7 +121,7 @@ func TestReaderThatLeavesFreesItsBytes(t *testing.T) {
 // A replica of a node that is promoted must hear nothing of the new history under the
 // old name, whatever comes between the fork and the end of its connection.
 func TestForkEndsReaders(t *testing.T) {
-	l := newLog()
+	l := newLog(time.Now)
 	l.adopt(idA, 1000, 0, 16<<10)
 	l.follow(16 << 10)
 	l.AppendRaw(0, []byte("old history"))
@@ -140,9 +141,9 @@ func TestForkEndsReaders(t *testing.T) {
 }
 
 func TestAppendDoesNotAllocate(t *testing.T) {
-	l := newLog()
+	l := newLog(time.Now)
 	l.cluster = true
-	l.begin(1<<20)
+	l.begin(1 << 20)
 	cmd := bytes.Repeat([]byte("x"), 100)
 	for range 30000 { // until blocks are reused
 		l.Append(0, 0, cmd)
@@ -153,9 +154,9 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 }
 
 func BenchmarkAppend(b *testing.B) {
-	l := newLog()
+	l := newLog(time.Now)
 	l.cluster = true
-	l.begin(10<<20)
+	l.begin(10 << 20)
 	cmd := bytes.Repeat([]byte("x"), 100)
 	b.SetBytes(100)
 	b.ReportAllocs()

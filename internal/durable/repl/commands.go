@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -12,6 +13,8 @@ import (
 const (
 	errNoPrimaryLink = "NOMASTERLINK Can't SYNC while not connected with my master"
 	errFailingOver   = "NOMASTERLINK Can't SYNC while failing over"
+	errRecovering    = "LOADING This primary makes sure that no replica has newer data"
+	errOtherNode     = "WRONGNODE This is not the node that the replica follows. Its node ID is "
 	errOldReplica    = "ERR a full sync without the EOF capability needs a place for the snapshot, and there is none"
 	errPort          = "ERR Invalid master port"
 )
@@ -103,6 +106,10 @@ func (r *Repl) sync(c *command.Ctx) {
 func (r *Repl) maySync(c *command.Ctx) bool {
 	if f := r.follower.Load(); f != nil && f.linkState() != linkConnected {
 		c.Error(errNoPrimaryLink)
+		return false
+	}
+	if r.log.inRecovery() {
+		c.Error(errRecovering)
 		return false
 	}
 	if s := r.safe.state.Load(); s.On && s.Behind {
@@ -221,6 +228,11 @@ func (r *Repl) replconf(c *command.Ctx) {
 			r.mu.Lock()
 			p.nodeID = string(value)
 			r.mu.Unlock()
+		case "skein-primary-id":
+			if id := r.o.NodeID(); id != string(value) {
+				c.Error(errOtherNode + cmp.Or(id, "not set, since it is not in cluster mode"))
+				return
+			}
 		case "rdb-only":
 			n, ok := command.ParseInt(value)
 			if !ok {

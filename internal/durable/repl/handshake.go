@@ -77,6 +77,12 @@ func (l *link) handshake(s *Settings) (*snapshot, error) {
 	if id := l.r.o.NodeID(); id != "" {
 		node = append(node, optional("set-cluster-node-id", id))
 	}
+	if l.r.o.PrimaryID != nil {
+		// A new, empty node may have the primary's address. A full sync with it would erase the shard.
+		if id := l.r.o.PrimaryID(); id != "" {
+			node = append(node, optional("skein-primary-id", id))
+		}
+	}
 	if err := l.introduce(s, step{args: capa}, node...); err != nil {
 		return nil, err
 	}
@@ -114,6 +120,8 @@ func (l *link) introduce(s *Settings, capa step, more ...step) error {
 		case err != nil:
 			return fmt.Errorf("repl: answer to %s: %w", st.args[0], err)
 		case text[0] != '-':
+		case strings.HasPrefix(text, "-WRONGNODE"):
+			return fmt.Errorf("%w: %s", errRefused, printable(text))
 		case st.must:
 			l.r.slog.Warn("Unable to " + st.args[0] + " to MASTER: " + printable(text))
 			return errRefused

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"sync"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -38,6 +39,10 @@ type Log struct {
 	hardLimit int64 // bytes that a reader may lag, 0: no limit
 	scratch   []byte
 
+	// For nextID.
+	now        func() time.Time
+	recovering bool // see Repl.BeginRecovery
+
 	// For position.
 	watch     func(Position)
 	cluster   bool
@@ -58,8 +63,10 @@ type reader struct {
 	wake chan struct{} // bound 1: keeps a wake-up that comes before anyone waits for it
 }
 
-func newLog() *Log {
-	return &Log{id: newID(), id2: noID, second: -1, db: -1, whole: true, synced: true}
+func newLog(now func() time.Time) *Log {
+	l := &Log{now: now, id2: noID, second: -1, db: -1, whole: true, synced: true}
+	l.id = l.nextID()
+	return l
 }
 
 // Append implements engine.Log. It copies cmds and returns the offset just after them. On
@@ -278,7 +285,7 @@ func (l *Log) begin(size int64) {
 	defer l.mu.Unlock()
 	if !l.back.Active() {
 		if l.db = -1; !l.counting() {
-			l.id, l.id2, l.second = newID(), noID, -1
+			l.id, l.id2, l.second = l.nextID(), noID, -1
 		}
 		if l.cluster || l.off > 0 {
 			l.off++ // no offset stands for two states
@@ -295,7 +302,7 @@ func (l *Log) end() {
 	defer l.mu.Unlock()
 	l.inherited, l.used = l.position(), false
 	l.back.Stop()
-	l.id, l.id2, l.second, l.db = newID(), noID, -1, -1
+	l.id, l.id2, l.second, l.db = l.nextID(), noID, -1, -1
 	l.moved()
 }
 
@@ -314,7 +321,7 @@ func (l *Log) fork(size int64) {
 	} else {
 		l.id2, l.second = noID, -1
 	}
-	l.id, l.forkKept = newID(), false
+	l.id, l.forkKept = l.nextID(), false
 	if l.db >= 0 {
 		l.forkDB = l.db
 	}
@@ -373,7 +380,7 @@ func (l *Log) clear() {
 	defer l.mu.Unlock()
 	l.back.Stop()
 	l.lose()
-	l.id, l.id2, l.second, l.off, l.db, l.whole, l.synced = newID(), noID, -1, 0, -1, false, false
+	l.id, l.id2, l.second, l.off, l.db, l.whole, l.synced = l.nextID(), noID, -1, 0, -1, false, false
 	l.moved()
 }
 

@@ -9,7 +9,7 @@ import (
 // noID stands for the second history if there is none.
 const noID = "0000000000000000000000000000000000000000"
 
-// newID returns a new random name for a history: 40 lower-case hexadecimal digits.
+// newID returns 40 random lower-case hexadecimal digits.
 func newID() string {
 	var b [20]byte
 	rand.Read(b[:])

@@ -129,6 +129,9 @@ type Options struct {
 	// SlotStates returns the open slots of a primary in the form that a full sync uses.
 	// NodeID returns this node's id in its cluster, "" without one. May be nil.
 	NodeID func() string
+	// PrimaryID returns the node ID of the primary that this node is to follow, "" if it has none.
+	// May be nil.
+	PrimaryID func() string
 	// LoadSlotStates takes the primary's open slots, "" if it sent none. May be nil.
 	SlotStates     func() string
 	LoadSlotStates func(states string)
@@ -234,7 +237,7 @@ func New(o Options) *Repl {
 		o.NodeID = func() string { return "" }
 	}
 	now := o.Engine.Nodes.Now()
-	r := &Repl{o: o, e: o.Engine, slog: o.Log, clock: o.Engine.Nodes, log: newLog(), waits: map[*wait]struct{}{}, places: map[int64]keptPlace{},
+	r := &Repl{o: o, e: o.Engine, slog: o.Log, clock: o.Engine.Nodes, log: newLog(o.Engine.Nodes.Now), waits: map[*wait]struct{}{}, places: map[int64]keptPlace{},
 		syncKick: make(chan struct{}, 1), lastPing: now, noPeers: now, retry: retryEvery, born: now}
 	r.log.cluster = o.Cluster
 	r.safe.init()
@@ -780,7 +783,7 @@ func (r *Repl) ChangeID() {
 	l := r.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.id, l.id2, l.second = newID(), noID, -1
+	l.id, l.id2, l.second = l.nextID(), noID, -1
 	l.use()
 	l.moved()
 }

@@ -1,0 +1,78 @@
+package bus
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/cluster"
+)
+
+// What a primary asks of its replicas over a client connection, which every implementation understands.
+
+// errNotReplica says that the asked node is no longer a replica of this one.
+var errNotReplica = errors.New("bus: the node is not a replica of this one")
+
+// statusOf reads a replica's status from INFO. A replica that is loading answers with an error.
+func (b *Bus) statusOf(ctx context.Context, n *cluster.NodeView) (s cluster.ReplicaStatus, err error) {
+	f := map[string]string{}
+	err = b.talk(ctx, n, func(do func(args ...string) (string, error)) error {
+		if _, err := do("PING"); replyHas(err, "LOADING") { // this needs no right to INFO
+			return err
+		}
+		for _, section := range []string{"replication", "persistence", "keyspace"} {
+			info, err := do("INFO", section)
+			if err != nil {
+				return err
+			}
+			for line := range strings.Lines(info) {
+				if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
+					f[name] = value
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return s, err
+	}
+	if f["role"] != "slave" {
+		return s, errNotReplica
+	}
+	s.Loading = f["loading"] == "1" || f["async_loading"] == "1"
+	s.ID, s.Generation = f["master_replid"], b.opt.Repl.Generation(f["master_replid"])
+	if second, err := strconv.ParseUint(f["second_repl_offset"], 10, 63); err == nil && second > 0 {
+		s.PrevID, s.Fork = f["master_replid2"], second-1
+	}
+	for name, value := range f {
+		s.HasKeys = s.HasKeys || strings.HasPrefix(name, "db") && strings.HasPrefix(value, "keys=")
+	}
+	if s.Offset, err = strconv.ParseUint(f["slave_repl_offset"], 10, 63); err == nil {
+		s.Changed, err = strconv.ParseUint(cmp.Or(f["skein_change_offset"], f["slave_repl_offset"]), 10, 63)
+	}
+	if err != nil {
+		return s, fmt.Errorf("bus: offset in INFO: %w", err)
+	}
+	return s, nil
+}
+
+// orderFailover sends CLUSTER FAILOVER FORCE to a replica, if wanted still returns true for the
+// newest view just before.
+func (b *Bus) orderFailover(ctx context.Context, n *cluster.NodeView, wanted func(*cluster.View) bool) error {
+	return b.talk(ctx, n, func(do func(args ...string) (string, error)) error {
+		// Another replica may have been elected meanwhile, and this one may follow it by now.
+		table, err := do("CLUSTER", "NODES")
+		if err != nil {
+			return err
+		}
+		v := b.view.Load()
+		if f := ownLine(table); !wanted(v) || len(f) < 4 || f[3] != v.Myself().ID.String() {
+			return errNotReplica
+		}
+		_, err = do("CLUSTER", "FAILOVER", "FORCE")
+		return err
+	})
+}

@@ -1,0 +1,88 @@
+package bus
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// The driver's part in the recovery of a restarted primary (cluster/recovery.go): it keeps
+// clients and replicas out, and speaks as a client to replicas that do not answer over the bus.
+
+// recovery is the driver's state of it.
+type recovery struct {
+	usable      chan struct{} // closed when commands may use the data
+	begun, open bool          // for the goroutine that shows views
+
+	mu   sync.Mutex
+	busy map[cluster.Task]bool // the tasks that are running
+}
+
+// DataUsable returns a channel that is closed, after Start, when commands may use the loaded
+// data. Until then they get LOADING, and nothing else may change or save the data.
+func (b *Bus) DataUsable() <-chan struct{} { return b.recovery.usable }
+
+// endRecovery lets replicas synchronize with a primary whose recovery is over. A node that has
+// become a replica goes on refusing them until it follows its primary (carryOut).
+func (b *Bus) endRecovery(v *cluster.View) {
+	if b.recovery.begun && !v.Recovery.Active && v.Myself().Flags.Has(cluster.FlagPrimary) {
+		b.opt.Repl.EndRecovery()
+	}
+}
+
+// openData lets commands use the data if the view that they go by allows it.
+func (b *Bus) openData(v *cluster.View) {
+	if rc := &b.recovery; rc.begun && !rc.open && !v.Recovery.Loading {
+		rc.open = true
+		b.opt.Engine.SetGate(engine.GateRecovery, false)
+		close(rc.usable)
+	}
+}
+
+// askReplica carries out a ProbeReplica or PromoteReplica in the background, unless the same task
+// is still running.
+func (b *Bus) askReplica(task cluster.Task, id cluster.NodeID, ask func(*cluster.NodeView) cluster.Input) {
+	rc, n := &b.recovery, b.view.Load().Node(id)
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	if n == nil || rc.busy[task] {
+		return
+	}
+	rc.busy[task] = true
+	b.wg.Go(func() {
+		if in := ask(n); in != nil {
+			b.post(in)
+		}
+		rc.mu.Lock()
+		defer rc.mu.Unlock()
+		delete(rc.busy, task)
+	})
+}
+
+// probe returns the result of a ProbeReplica, or nil if the replica cannot be reached.
+func (b *Bus) probe(n *cluster.NodeView) cluster.Input {
+	switch status, err := b.statusOf(context.Background(), n); {
+	case err == nil:
+		return cluster.Probed{Node: n.ID, Status: status}
+	case replyHas(err, "LOADING"):
+		return cluster.Probed{Node: n.ID, Status: cluster.ReplicaStatus{Loading: true}}
+	case replyHas(err, ""):
+		return cluster.Probed{Node: n.ID, Denied: true}
+	}
+	return nil
+}
+
+// promote carries out a PromoteReplica. It returns PromoteDenied if the replica refuses, else nil.
+func (b *Bus) promote(n *cluster.NodeView) cluster.Input {
+	err := b.orderFailover(context.Background(), n, func(v *cluster.View) bool { return v.Recovery.Active })
+	if err != nil && !errors.Is(err, errNotReplica) {
+		b.opt.Log.Warn("The replica with newer data could not be told to take over", "replica", n.ID, "err", err)
+	}
+	if replyHas(err, "") {
+		return cluster.PromoteDenied{Node: n.ID}
+	}
+	return nil
+}

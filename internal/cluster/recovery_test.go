@@ -1,0 +1,169 @@
+package cluster
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func statusAt(offset uint64) ReplicaStatus {
+	return ReplicaStatus{Position: Position{ID: "a", Generation: 1, Offset: offset, Changed: offset}}
+}
+
+// recoveryCluster returns three shards. Peer 0 is the first one's primary, and its replicas are
+// peers 3 and up, with keys and the given statuses.
+func recoveryCluster(t *testing.T, replicas ...ReplicaStatus) *world {
+	w := newCluster(t, []int{len(replicas), 0, 0})
+	for i, s := range replicas {
+		r := w.peers[3+i]
+		r.status, r.offset, r.keys = s, s.Offset, map[int]int{0: 1}
+		r.cfg.ReplicaNoFailover = s.NoFailover
+		r.m.Configure(w.times(), r.cfg)
+	}
+	w.peers[0].keys = map[int]int{0: 1}
+	w.run(testTimeout)
+	w.peers[0].must(SaveConfig{})
+	return w
+}
+
+// restartAt restarts peer 0 at once, with data up to offset.
+func (w *world) restartAt(offset uint64) *peer {
+	w.crash(0)
+	w.restart(0)
+	p := w.peers[0]
+	p.m.Recover(w.times(), statusAt(offset).Position)
+	p.drain()
+	return p
+}
+
+func (p *peer) serves() bool { return p.m.self.isPrimary() && p.m.state == StateOK }
+
+func TestRecoveryChoosesTheLeader(t *testing.T) {
+	with := func(s ReplicaStatus, change func(*ReplicaStatus)) ReplicaStatus { change(&s); return s }
+	noFailover := with(statusAt(30), func(s *ReplicaStatus) { s.NoFailover = true })
+	for _, tt := range []struct {
+		name     string
+		replicas []ReplicaStatus
+		leader   int    // -1: the primary waits for an operator
+		reason   string // part of what it then says
+	}{
+		{"no replica is ahead", []ReplicaStatus{statusAt(10), statusAt(9)}, 0, ""},
+		{"the replica that is furthest ahead", []ReplicaStatus{statusAt(11), statusAt(12), statusAt(9)}, 4, ""},
+		{"data of another shard does not count", []ReplicaStatus{with(statusAt(99), func(s *ReplicaStatus) { s.Unsynced = true })}, 0, ""},
+		{"a replica that may fail over comes first", []ReplicaStatus{noFailover, statusAt(20)}, 4, ""},
+		{"only one that may not is ahead", []ReplicaStatus{noFailover, statusAt(10)}, -1, "cluster-replica-no-failover yes. To keep that data, run CLUSTER FAILOVER FORCE"},
+		{"one with missed writes is ahead", []ReplicaStatus{with(statusAt(20), func(s *ReplicaStatus) { s.MissedWrites = true })}, -1, "has missed writes"},
+		{"one is still loading", []ReplicaStatus{with(statusAt(0), func(s *ReplicaStatus) { s.Loading = true })}, -1, "has loaded its data"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			w := recoveryCluster(t, tt.replicas...)
+			p := w.restartAt(10)
+			for range 300 {
+				if w.run(TickPeriod); p.serves() && tt.leader != 0 {
+					t.Fatal("the primary serves its older data")
+				}
+			}
+			if leader := slices.IndexFunc(w.peers, func(q *peer) bool { return q.serves() && q.m.self.slots.Has(0) }); leader != tt.leader {
+				t.Fatalf("peer %d leads, want %d\n%s", leader, tt.leader, w.dump())
+			}
+			if tt.leader >= 0 {
+				return
+			}
+			if !strings.Contains(p.view.Reason, tt.reason) || strings.Contains(p.view.Reason, ":") || !p.view.Recovery.Loading {
+				t.Errorf("the view has %+v, want a reason with %q and no colon", p.view.Recovery, tt.reason)
+			}
+			p.cfg.LostDataGuard = false
+			p.m.Configure(w.times(), p.cfg)
+			w.until(testTimeout, "the primary serves with the guard off", p.serves)
+		})
+	}
+}
+
+// The wait for a replica that is gone does not grow with the node timeout.
+func TestRecoveryGivesUpOnAMissingReplica(t *testing.T) {
+	w := recoveryCluster(t, statusAt(20))
+	w.crash(3)
+	p := w.peers[0]
+	p.cfg.NodeTimeout, p.keys = 600_000, nil
+	w.restartAt(0)
+	w.until(maxEmptyWait+1000, "the primary serves", p.serves)
+}
+
+// A primary that starts cut off from everyone must still ask its replica when the network returns.
+func TestRecoveryOutlastsAPartition(t *testing.T) {
+	w := recoveryCluster(t, statusAt(20))
+	w.peers[3].status.NoFailover, w.peers[3].cfg.ReplicaNoFailover = true, true // keeps the others from replacing it
+	w.peers[3].m.Configure(w.times(), w.peers[3].cfg)
+	w.partition([]int{0}, []int{1, 2, 3})
+	p := w.restartAt(10)
+	w.run(3 * maxConnectedWait)
+	if r := p.view.Recovery; !r.Active || r.Loading {
+		t.Fatalf("while cut off the view has %+v, want an active recovery that admits commands", r)
+	}
+	w.heal()
+	w.run(3 * maxConnectedWait)
+	if p.serves() {
+		t.Error("the primary serves its older data")
+	}
+}
+
+// A request to take over that arrives late does nothing: the primary may be serving by then.
+func TestLateTakeOverIsIgnored(t *testing.T) {
+	w := recoveryCluster(t, statusAt(20))
+	p, r := w.peers[0], w.peers[3]
+	request := func(answeredAt Millis) {
+		p.m.send(w.sees(0, 3).out, p.m.peerMessage(peerTakeOver, appendTime(nil, answeredAt)))
+		p.drain()
+		w.run(handOverTime)
+	}
+	w.run(handOverTime)
+	if request(w.now - handOverTime); r.m.self.isPrimary() {
+		t.Fatal("a late request has promoted the replica")
+	}
+	if request(w.now); !r.m.self.isPrimary() {
+		t.Fatal("a timely request has not promoted the replica")
+	}
+}
+
+// A replica of another implementation whose client port refuses masteruser is judged by the offset
+// in its headers, and is elected because the primary announces its own failure.
+func TestRecoveryWithAReplicaThatRefusesCommands(t *testing.T) {
+	w := recoveryCluster(t, statusAt(20))
+	w.peers[3].old = true
+	p := w.restartAt(10)
+	w.until(20*testTimeout, "the replica takes over", func() bool {
+		tasks := p.tasks
+		p.tasks = nil
+		for _, task := range tasks {
+			switch task := task.(type) {
+			case ProbeReplica:
+				p.step(Probed{Node: task.Node, Denied: true})
+			case PromoteReplica:
+				p.step(PromoteDenied(task))
+			}
+		}
+		if p.serves() {
+			t.Fatal("the primary serves its older data")
+		}
+		return w.peers[3].serves()
+	})
+}
+
+// Whatever parses as a status encodes to the same status again.
+func FuzzReplicaStatus(f *testing.F) {
+	s := ReplicaStatus{Position: Position{ID: strings.Repeat("a", 40), Offset: 4, Changed: 3, Generation: 2, PrevID: "b", Fork: 1, HasKeys: true}, Unsynced: true}
+	b := appendStatus(nil, 7, s)
+	if at, got, ok := parseStatus(b); !ok || at != 7 || got != s {
+		f.Fatalf("parseStatus = %d, %+v, %v, want 7, %+v", at, got, ok, s)
+	}
+	f.Add(b)
+	f.Add(b[:statusLen-1])
+	f.Add(bytes.Repeat([]byte{0xff}, statusLen+1))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		at, s, ok := parseStatus(b)
+		if at2, s2, ok2 := parseStatus(appendStatus(nil, at, s)); ok && (!ok2 || at2 != at || s2 != s) {
+			t.Errorf("%d, %+v comes back as %d, %+v", at, s, at2, s2)
+		}
+	})
+}

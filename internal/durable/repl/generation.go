@@ -1,0 +1,102 @@
+package repl
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"hash/crc32"
+	"strconv"
+	"time"
+)
+
+// A replication ID that Skein makes contains a generation, by which two histories of a shard can
+// be ordered even if neither continues the other directly. The generation is the Unix time in
+// milliseconds at which the history began, or one more than that of the previous history if that
+// is greater. To other programs the ID is 40 random hexadecimal digits, so it passes unchanged
+// through their files and replicas. The checksum tells it from IDs that they have made.
+//
+//	| generation | random | CRC-32 (IEEE) of bytes 0 to 15 |   big endian
+//	0            6        16                               20
+
+const generationDigits = 12
+
+// idOfGeneration returns a new replication ID; generation 0 stands for an unknown one.
+func idOfGeneration(generation uint64) string {
+	id := newID()
+	if generation == 0 {
+		return id
+	}
+	b, _ := hex.DecodeString(id)
+	copy(b, binary.BigEndian.AppendUint64(nil, generation)[2:])
+	binary.BigEndian.PutUint32(b[16:], crc32.ChecksumIEEE(b[:16]))
+	return hex.EncodeToString(b)
+}
+
+// Generation returns the generation in a replication ID, or 0 if it has none.
+func Generation(id string) uint64 {
+	b, err := hex.DecodeString(id)
+	if err != nil || len(b) != 20 || binary.BigEndian.Uint32(b[16:]) != crc32.ChecksumIEEE(b[:16]) {
+		return 0
+	}
+	generation, _ := strconv.ParseUint(id[:generationDigits], 16, 64)
+	return generation
+}
+
+// nextID returns the ID for a history that follows the present one. The caller holds mu.
+func (l *Log) nextID() string {
+	generation := Generation(l.id)
+	if !l.recovering {
+		generation = max(generation+1, uint64(max(l.now().UnixMilli(), 0)))
+	}
+	return idOfGeneration(generation)
+}
+
+// BeginRecovery refuses replicas until EndRecovery. New histories keep the generation of the
+// loaded data meanwhile, so that files written in that time do not pass for newer than they are.
+// Call it before the data is loaded.
+func (r *Repl) BeginRecovery() {
+	l := r.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.id, l.recovering = idOfGeneration(0), true
+}
+
+// SetDataTime gives loaded data that has no position the generation of the time at which it was
+// saved. Call it between BeginRecovery and EndRecovery.
+func (r *Repl) SetDataTime(saved time.Time) {
+	l := r.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.id = idOfGeneration(uint64(max(saved.UnixMilli(), 0)))
+}
+
+// EndRecovery lets replicas synchronize. A primary starts a new generation: no replica knows its
+// ID yet, so the ID is simply replaced. Later calls do nothing.
+func (r *Repl) EndRecovery() {
+	l := r.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.recovering {
+		return
+	}
+	if l.recovering = false; !l.following {
+		l.id = l.nextID()
+		l.moved()
+	}
+}
+
+// inRecovery reports whether the node is between BeginRecovery and EndRecovery.
+func (l *Log) inRecovery() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.recovering
+}
+
+// LastChange returns the present history, and the offset at which the data last changed.
+func (r *Repl) LastChange() (h History, changed int64) {
+	h = r.log.History()
+	changed = h.Next - 1
+	if f := r.follower.Load(); f != nil {
+		changed -= f.quiet.Load()
+	}
+	return h, max(changed, 0)
+}
