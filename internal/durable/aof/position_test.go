@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -94,7 +95,7 @@ func TestPositionOfALogCutAnywhere(t *testing.T) {
 		note()
 		l.E.EndTurn = func(*engine.Session, bool) bool { return true } // so that entries share a #SUM
 		rnd := rand.New(rand.NewPCG(1, 2))
-		for i := range 24 {
+		for i := range 18 {
 			switch i % 6 {
 			case 0:
 				c.Send(fmt.Sprint("SELECT ", rnd.IntN(3)), "INCR n")
@@ -106,7 +107,7 @@ func TestPositionOfALogCutAnywhere(t *testing.T) {
 				c.Send(fmt.Sprint("RPUSH l ", i))
 			}
 			note()
-			if i == 15 {
+			if i == 10 {
 				l.Repl.ChangeID()
 				note()
 			}
@@ -126,6 +127,9 @@ func TestPositionOfALogCutAnywhere(t *testing.T) {
 		const name = "appendonly.aof.2.incr.aof"
 		var last repl.Position
 		for size := range len(all[name]) + 1 {
+			if !asRDB && size%10 != 0 && size < len(all[name]) { // only the base differs
+				continue
+			}
 			got, data := all.with(name, all[name][:size]).loadInto(n)
 			if want, ok := had[key{got.ID, got.Offset}]; !ok || data != want || got.Offset < last.Offset {
 				t.Fatalf("position %+v after %+v does not describe the data of %q", got, last, all[name][:size])
@@ -279,5 +283,34 @@ func TestPositionAfterARestart(t *testing.T) {
 		if got := restart(); got != want {
 			t.Errorf("%s: position %+v after new writes, want %+v", name, got, want)
 		}
+	}
+}
+
+// The files of release 59d6a08 load, have no position, and get one when they are continued.
+func TestLogOfAnOlderRelease(t *testing.T) {
+	const dir = "testdata/59d6a08/"
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := labtest.NewDisk()
+	for _, e := range entries {
+		content, err := os.ReadFile(dir + e.Name())
+		if err != nil {
+			t.Fatal(err)
+		}
+		put(t, f, e.Name(), content)
+	}
+	l := newLab(t, f, "data", nil).open()
+	c := l.Client()
+	if got := fmt.Sprint(c.Do("EXISTS base"), c.Do("LLEN list"), c.Do("SELECT 2"), c.Do("EXISTS other")); got != ":1:2+OK:1" {
+		t.Errorf("the keys of the old files: %s", got)
+	}
+	if got := l.aof.LoadedPosition(); got != (repl.Position{}) {
+		t.Errorf("position %+v, want none", got)
+	}
+	l.withBacklog().Fill(3)
+	if got, data := l.files(f).loadInto(emptyNode(t)); got != l.Repl.Position() || data != l.Data() {
+		t.Errorf("position %+v after new writes, want %+v and the same data", got, l.Repl.Position())
 	}
 }

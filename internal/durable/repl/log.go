@@ -300,7 +300,9 @@ func (l *Log) begin(size int64) {
 func (l *Log) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.inherited, l.used = l.position(), false
+	if l.inherited, l.used = l.position(), false; l.tap == nil {
+		l.inherited = Position{} // the next write will go unnoticed
+	}
 	l.back.Stop()
 	l.id, l.id2, l.second, l.db = l.nextID(), noID, -1, -1
 	l.moved()

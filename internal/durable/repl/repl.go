@@ -316,7 +316,7 @@ func (r *Repl) SetTap(t Tap) {
 	switch {
 	case l.back.Active() || (l.tap == nil) == (t == nil):
 	case t == nil:
-		if l.cluster {
+		if l.inherited = (Position{}); l.cluster {
 			l.off++ // writes are no longer counted, and no offset may stand for two states
 		}
 	case !r.e.Gate(engine.GateLoading): // the data may have writes that were not counted
