@@ -3,6 +3,7 @@ package repl
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 )
@@ -37,7 +38,7 @@ func TestPosition(t *testing.T) {
 		"so does a dropped backlog":                 {[]func(*Log){promote, (*Log).end}, start},
 		"unless later writes would not be detected": {[]func(*Log){promote, noTap, (*Log).end, demote}, Position{}},
 	} {
-		l := newLog()
+		l := newLog(time.Now)
 		l.cluster, l.tap = true, func(int, int, []byte, int64) {}
 		l.restore(start, size)
 		l.following = true
@@ -56,7 +57,7 @@ func TestPosition(t *testing.T) {
 // first replica gets the same history.
 func TestPositionWithoutABacklog(t *testing.T) {
 	t.Parallel()
-	l := newLog()
+	l := newLog(time.Now)
 	l.cluster, l.tap = true, func(int, int, []byte, int64) {}
 	if got := l.position(); got != (Position{}) {
 		t.Errorf("position %+v before the first write, want none", got)
