@@ -3,13 +3,16 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/shared"
+	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
 )
@@ -18,6 +21,7 @@ import (
 func (s *Server) newKeeper() {
 	c := s.Config
 	path := c.Path(c.ClusterConfigFile.Get()) + ".shared"
+	users, functions, settings := s.sharedUsers(), s.sharedFunctions(), s.sharedSettings()
 	s.keeper = shared.New(shared.Options{
 		On: c.ClusterACLSync.Get,
 		Me: func() shared.Me {
@@ -45,11 +49,22 @@ func (s *Server) newKeeper() {
 		},
 		Log:   s.Log,
 		Clock: s.world.Clock,
-		Parts: []*shared.Part{s.sharedUsers(), s.sharedFunctions(), s.sharedSettings()},
+		Parts: []*shared.Part{users, functions, settings},
 	})
-	s.acl.Changed, s.functions.Changed = s.keeper.Changed, s.keeper.Changed
-	c.OnChanges(func([]config.Change) error {
-		s.keeper.Changed()
+	s.acl.Changed = func(name, rules string, gone bool) {
+		s.keeper.Changed(users, name, shared.Entry{Text: rules, Gone: gone})
+	}
+	s.functions.Sharing = &function.Sharing{
+		Changed: func(name string, source []byte) {
+			s.keeper.Changed(functions, name, shared.Entry{Text: string(source), Gone: source == nil})
+		},
+		Replicated: func(name string, source []byte) { s.keeper.Adopt(functions, name, string(source)) },
+		Pending:    s.keeper.Pending,
+	}
+	c.OnChanges(func(changes []config.Change) error {
+		for _, ch := range changes {
+			s.keeper.Changed(settings, ch.Name, shared.Entry{})
+		}
 		return nil
 	})
 }
@@ -71,10 +86,21 @@ func (s *Server) skeinNodes() (peers []shared.Peer) {
 }
 
 func (s *Server) sharedUsers() *shared.Part {
+	var configured map[string]string // the users at the start
 	return &shared.Part{Name: "user",
-		Now: func() (map[string]string, bool) { return s.acl.Lines(), true },
+		Now:   func() (map[string]string, bool) { return s.acl.Lines(), true },
+		Begin: func(users map[string]string) { configured = users },
 		Take: func(name string, e shared.Entry) (string, error) {
-			return s.acl.SetLine(s.engine, name, e.Text, e.Gone)
+			now, err := s.acl.SetLine(s.engine, name, e.Text, e.Gone, s.keeper.Pending)
+			if errors.Is(err, acl.ErrLater) {
+				return "", shared.ErrLater
+			}
+			if own := acl.Passwords(configured[name]); err == nil && len(own) > 0 && !slices.Equal(own, acl.Passwords(now)) {
+				delete(configured, name)
+				s.Log.Warn("The cluster's shared users (cluster-acl-sync) override the password in this node's configuration. "+
+					"Update the configuration, or change the password everywhere with ACL SETUSER", "user", name, "deleted", e.Gone, "node", e.Node)
+			}
+			return now, err
 		},
 	}
 }
@@ -97,8 +123,11 @@ func (s *Server) sharedFunctions() *shared.Part {
 				source = nil
 			}
 			err := s.functions.Take(s.engine, name, source)
-			if errors.Is(err, function.ErrPaused) {
+			var conflict *function.ConflictError
+			if errors.Is(err, function.ErrLater) {
 				err = shared.ErrLater
+			} else if errors.As(err, &conflict) {
+				err = &shared.ConflictError{Name: conflict.Library, Err: fmt.Errorf("%w in library %s", err, conflict.Library)}
 			}
 			return e.Text, err
 		},
@@ -115,10 +144,22 @@ func (s *Server) sharedSettings() *shared.Part {
 		}
 		return values
 	}
+	var passwords map[string]string // in the configuration at the start
 	return &shared.Part{Name: "setting", Chosen: true,
+		Begin: func(map[string]string) {
+			passwords = map[string]string{}
+			for _, p := range c.Get("requirepass", "masterauth", "primaryauth") {
+				passwords[p.Name] = p.Value
+			}
+		},
 		Now: func() (map[string]string, bool) { return now(), true },
 		Take: func(name string, e shared.Entry) (string, error) {
 			err := c.Set([]string{name, e.Text}, true)
+			if own := passwords[name]; err == nil && own != "" && own != e.Text {
+				delete(passwords, name)
+				s.Log.Warn("The cluster's shared settings (cluster-sync-settings) override a password in this node's configuration. "+
+					"Update the configuration, or change the password everywhere with CONFIG SET", "directive", name, "node", e.Node)
+			}
 			return now()[name], err
 		},
 	}

@@ -93,3 +93,64 @@ func TestSharedUsers(t *testing.T) {
 		}
 	})
 }
+
+// Cluster clients send FUNCTION commands to each primary in turn. They succeed although the
+// change has arrived from the first primary by then, and a repeated one fails as in Redis.
+func TestFunctionCommandsSentToEachPrimary(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 1}, "--cluster-node-timeout", "1000", "--cluster-acl-sync", "yes", "--appendonly", "yes")
+	waitClusterID(t, c.Nodes...)
+	a, b, replica := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	inTurn := func(exists bool, again string, args ...any) {
+		t.Helper()
+		a.Must(args...)
+		proc.Wait(t, proc.Patience, "the change reaches the other primary", func() string {
+			if list := fmt.Sprint(b.Must("FUNCTION", "LIST")); strings.Contains(list, "seven") != exists {
+				return list
+			}
+			return ""
+		})
+		b.Must(args...)
+		if _, err := b.Do(args...); err == nil || !strings.Contains(err.Error(), again) {
+			t.Errorf("FUNCTION %s once more: %v, want %q", args[1], err, again)
+		}
+	}
+	inTurn(true, "already exists", "FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('seven', function() return 7 end)")
+	payload := a.Must("FUNCTION", "DUMP")
+	inTurn(false, "Library not found", "FUNCTION", "DELETE", "lib")
+	inTurn(true, "already exists", "FUNCTION", "RESTORE", payload)
+
+	proc.WaitInStep(t, b, replica)
+	if got := replica.InfoInt("stats", "unexpected_error_replies"); got != 0 {
+		t.Errorf("%d commands have failed at the replica", got)
+	}
+}
+
+// A node says so when the shared users replace a password of its configuration, also after a
+// restart.
+func TestSharedUsersOverrideAConfiguredPassword(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0}, "--cluster-node-timeout", "1000", "--cluster-acl-sync", "yes", "--user", "alice", "on", ">old")
+	waitClusterID(t, c.Nodes...)
+	a, b := c.Nodes[0], c.Nodes[1]
+	const warning = "override the password in this node's configuration"
+	waitFor := func(n *proc.Node, what string, read func() string) {
+		t.Helper()
+		proc.Wait(t, proc.Patience, fmt.Sprintf("%s has %q", n, what), func() string {
+			if text := read(); !strings.Contains(text, what) {
+				return "not in: " + text
+			}
+			return ""
+		})
+	}
+	a.Must("ACL", "SETUSER", "alice", "~cache:*")
+	waitFor(b, "~cache:*", func() string { return fmt.Sprint(b.Must("ACL", "LIST")) })
+	if strings.Contains(b.Log(), warning) {
+		t.Errorf("a warning without a change of the password:\n%s", b.Log())
+	}
+	a.Must("ACL", "SETUSER", "alice", "resetpass", ">new")
+	waitFor(b, warning, b.Log)
+	a.Stop()
+	a.Start()
+	waitFor(a, warning, a.Log)
+}

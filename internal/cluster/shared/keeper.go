@@ -4,34 +4,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"log/slog"
-	"strings"
+	"maps"
 	"sync"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/command"
 )
-
-// Part is one kind of shared things, such as users.
-type Part struct {
-	Name string // "user": begins what the table calls them
-	// Now returns the things that exist, by name. If ok is false, this node can neither
-	// change nor take over anything at the moment.
-	Now func() (things map[string]string, ok bool)
-	// Take replaces a thing with what another node has made of it, and returns its text.
-	Take func(name string, e Entry) (now string, err error)
-	// Chosen is set if a thing that appears or disappears has only been selected or
-	// deselected for sharing, not made or deleted.
-	Chosen bool
-
-	was map[string]string // result of Now as last seen or taken; nil after ok was false
-}
-
-// ErrLater is returned by Part.Take if the change cannot be made now. It is tried again
-// within a second.
-var ErrLater = errors.New("shared: the change has to wait")
 
 // Peer is another Skein node of the cluster.
 type Peer struct {
@@ -60,20 +40,24 @@ type Options struct {
 	Parts []*Part
 }
 
-// Keeper does a node's part in keeping things the same. Run needs a goroutine. Everything
-// else may be called on any goroutine that holds no slot lock.
+// Keeper does a node's part in keeping things the same. Run needs a goroutine. Changed, Adopt
+// and Pending may be called under any lock, everything else on any goroutine that holds no slot
+// lock.
 type Keeper struct {
-	opt    Options
-	change chan struct{} // capacity 1: many changes are one reason to look
+	opt  Options
+	wake chan struct{} // capacity 1: many changes are one reason to look
 
-	mu    sync.Mutex // held while things are taken, so no other lock may be held when locking it
-	table *Table
-	text  string            // of table
-	sum   string            // of text
-	tried map[string]Entry  // what was taken from the table, or could not be
-	news  *Table            // changes made here that other nodes have not been told of; may be nil
-	turn  int               // index of the peer to be asked next
-	fault map[string]string // by id: why a peer could not be asked last time
+	pendingMu sync.Mutex      // a leaf
+	pending   map[string]edit // not in the table yet, by the table's names
+
+	mu      sync.Mutex // held while things are taken, so no other lock may be held when locking it
+	table   *Table
+	text    string             // of table
+	sum     string             // of text
+	unsaved bool               // saving text has failed
+	tried   map[string]attempt // the last attempt to take an entry of the table
+	news    *Table             // changes made here that other nodes have not been told of; may be nil
+	fault   map[string]string  // by id: why a peer could not be asked last time
 }
 
 // How often a node checks whether it belongs to another cluster, and asks another node.
@@ -82,15 +66,12 @@ const (
 	askEvery  = time.Second
 )
 
-// tellAtOnce is how many nodes are told of a change at the same time.
-const tellAtOnce = 16
-
 // New returns a keeper with the table that the last process stored.
 func New(o Options) *Keeper {
 	if o.Clock == nil {
 		o.Clock = new(moment.Clock)
 	}
-	k := &Keeper{opt: o, change: make(chan struct{}, 1), table: &Table{}, tried: map[string]Entry{}, fault: map[string]string{}}
+	k := &Keeper{opt: o, wake: make(chan struct{}, 1), table: &Table{}, tried: map[string]attempt{}, fault: map[string]string{}}
 	text, err := o.Load()
 	if err == nil && text != "" {
 		var t *Table
@@ -111,31 +92,34 @@ func New(o Options) *Keeper {
 func (k *Keeper) Start() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.look("")
+	k.takePending() // reading the configuration is no change
+	for _, p := range k.opt.Parts {
+		things, _ := p.Now()
+		if p.Chosen {
+			p.was = maps.Clone(things)
+		}
+		if p.Begin != nil {
+			p.Begin(things)
+		}
+	}
 	if k.opt.On() {
 		k.take()
 	}
 }
 
-// Changed says that something may have been changed here. It returns at once.
-func (k *Keeper) Changed() {
-	select {
-	case k.change <- struct{}{}:
-	default:
-	}
-}
-
-// Run spreads changes until ctx ends.
+// Run spreads changes until ctx ends. It never waits for another node.
 func (k *Keeper) Run(ctx context.Context) {
 	look := k.opt.Clock.NewTicker(lookEvery)
 	defer look.Stop()
+	out := newCalls(k)
+	defer out.wg.Wait()
 	asked := k.opt.Clock.Now()
 	for {
 		changed := false
 		select {
 		case <-ctx.Done():
 			return
-		case <-k.change:
+		case <-k.wake:
 			changed = true
 		case <-look.C:
 		}
@@ -144,38 +128,36 @@ func (k *Keeper) Run(ctx context.Context) {
 			asked = k.opt.Clock.Now()
 		}
 		if !k.opt.On() {
+			if changed {
+				k.recordWhileOff()
+			}
 			continue
 		}
-		news := k.settle(changed || due)
-		if news == "" && !due {
-			continue
+		if news := k.settle(changed || due); news != nil {
+			out.tellAll(ctx, news)
+		} else if due {
+			out.askNext(ctx)
 		}
-		peers := k.opt.Peers()
-		if news == "" && len(peers) > 0 {
-			k.turn++
-			peers = peers[k.turn%len(peers):][:1]
-		}
-		var wg sync.WaitGroup
-		room := make(chan struct{}, tellAtOnce)
-		for _, p := range peers {
-			room <- struct{}{}
-			wg.Go(func() {
-				k.agree(ctx, p, news)
-				<-room
-			})
-		}
-		wg.Wait()
 	}
 }
 
+// recordWhileOff keeps changes in the table, which is shared once the node is switched on.
+func (k *Keeper) recordWhileOff() {
+	me := k.opt.Me()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.record(me.ID)
+	k.news = nil
+}
+
 // settle records what has changed here. It returns the changes that other nodes must hear
-// of, as a table with nothing else in it, or "".
-func (k *Keeper) settle(look bool) (news string) {
+// of, as a table with nothing else in it, or nil.
+func (k *Keeper) settle(look bool) (news *Table) {
 	me := k.opt.Me()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.table.Cluster != me.Cluster {
-		k.look(me.ID)
+		k.record(me.ID)
 		if me.Cluster == 0 || !me.Member {
 			// The node has left its cluster or has just joined one, so changes made
 			// elsewhere do not concern it.
@@ -184,99 +166,28 @@ func (k *Keeper) settle(look bool) (news string) {
 		k.table.Cluster, look = me.Cluster, true
 	}
 	if look {
-		k.look(me.ID)
+		k.record(me.ID)
 		k.take()
 		k.keep()
 	}
-	if k.news != nil {
-		k.news.Cluster = k.table.Cluster
-		news, k.news = k.news.String(), nil
+	if news, k.news = k.news, nil; news != nil {
+		news.Cluster = k.table.Cluster
 	}
 	return news
-}
-
-// look finds what was changed here since the last time. If node is empty, nothing counts as
-// changed. The caller holds mu.
-func (k *Keeper) look(node string) {
-	for _, p := range k.opt.Parts {
-		now, ok := p.Now()
-		if !ok || p.was == nil || node == "" {
-			for name := range k.tried {
-				if strings.HasPrefix(name, p.Name+" ") {
-					delete(k.tried, name)
-				}
-			}
-			if p.was = nil; ok {
-				p.was = now
-			}
-			continue
-		}
-		put := func(name string, e Entry) {
-			e.Version = k.table.next(node, k.opt.Clock.Now())
-			k.changed(p.Name+" "+name, e)
-		}
-		for name, text := range now {
-			if old, had := p.was[name]; had && old != text || !had && !p.Chosen {
-				put(name, Entry{Text: text})
-			}
-		}
-		for name := range p.was {
-			if _, has := now[name]; !has && !p.Chosen {
-				put(name, Entry{Gone: true})
-			}
-		}
-		p.was = now
-	}
-	k.table.forget()
-}
-
-// changed records a change that was made here.
-func (k *Keeper) changed(name string, e Entry) {
-	k.table.put(name, e)
-	if k.news == nil {
-		k.news = &Table{}
-	}
-	k.news.put(name, e)
-}
-
-// take changes things here to what the table says. The caller holds mu.
-func (k *Keeper) take() {
-	for _, p := range k.opt.Parts {
-		if p.was == nil {
-			continue
-		}
-		for full, e := range k.table.Entries {
-			name, mine := strings.CutPrefix(full, p.Name+" ")
-			text, has := p.was[name]
-			if !mine || has != e.Gone && text == e.Text || p.Chosen && !has || k.tried[full] == e {
-				continue
-			}
-			k.tried[full] = e
-			now, err := p.Take(name, e)
-			switch {
-			case errors.Is(err, ErrLater):
-				delete(k.tried, full)
-			case err != nil:
-				k.opt.Log.Warn("What another node has changed cannot be taken over", "what", full, "node", e.Node, "err", err)
-			case e.Gone:
-				delete(p.was, name)
-			default:
-				p.was[name] = now
-			}
-		}
-	}
 }
 
 // keep updates the text of the table and saves it. The caller holds mu.
 func (k *Keeper) keep() {
 	text := k.table.String()
-	if text == k.text {
+	if text == k.text && !k.unsaved {
 		return
 	}
 	k.text, k.sum = text, sum(text)
-	if err := k.opt.Save(text); err != nil {
+	err := k.opt.Save(text)
+	if err != nil && !k.unsaved {
 		k.opt.Log.Warn("Users and functions of the cluster cannot be saved", "err", err)
 	}
+	k.unsaved = err != nil
 }
 
 // merge takes over what another node knows better.
@@ -288,14 +199,14 @@ func (k *Keeper) merge(text string) error {
 	me := k.opt.Me()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.look(me.ID) // first, because changes made here may be newer
+	k.record(me.ID) // first, because changes made here were made without knowledge of t
 	if t.Cluster == k.table.Cluster {
 		k.table.Merge(t)
 	}
 	k.take()
 	k.keep()
 	if k.news != nil {
-		k.Changed()
+		k.kick()
 	}
 	return nil
 }
@@ -304,43 +215,6 @@ func (k *Keeper) now() (text, sum string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.text, k.sum
-}
-
-// agree makes this node's table and a peer's the same. It sends the news, if there is any,
-// and usually that is enough. If the tables still differ, the peer replies with its own,
-// and gets this node's if it lacks something.
-func (k *Keeper) agree(ctx context.Context, p Peer, news string) {
-	_, mine := k.now()
-	args := []string{"ACL", "SYNC", mine}
-	if news != "" {
-		args = append(args, news)
-	}
-	theirs, err := p.Ask(ctx, args...)
-	if err == nil && theirs != "" {
-		err = k.merge(theirs)
-		if text, mine := k.now(); err == nil && text != theirs {
-			_, err = p.Ask(ctx, "ACL", "SYNC", mine, text)
-		}
-	}
-	if ctx.Err() != nil {
-		return
-	}
-	why := ""
-	if err != nil { // only the last part of the text: before it there may be a port, which differs each time
-		why = err.Error()
-		why = why[strings.LastIndex(why, ": ")+1:]
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.fault[p.ID] == why {
-		return
-	}
-	if k.fault[p.ID] = why; err != nil {
-		k.opt.Log.Warn("A node cannot be asked about the users of the cluster", "node", p.ID, "err", err)
-		return
-	}
-	delete(k.fault, p.ID)
-	k.opt.Log.Info("A node can be asked about the users of the cluster again", "node", p.ID)
 }
 
 func sum(text string) string {
@@ -395,13 +269,17 @@ func (k *Keeper) giveAll() {
 	me := k.opt.Me()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.look(me.ID)
+	k.record(me.ID)
 	v := k.table.next(me.ID, k.opt.Clock.Now())
 	for _, p := range k.opt.Parts {
-		for name, text := range p.was {
-			k.changed(p.Name+" "+name, Entry{Version: v, Text: text})
+		things, ok := p.Now()
+		if !ok {
+			continue
+		}
+		for name, text := range things {
+			k.put(p.full(name), Entry{Version: v, Text: text})
 		}
 	}
 	k.keep()
-	k.Changed()
+	k.kick()
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -29,6 +31,9 @@ type node struct {
 	me      Me
 	away    bool
 	off     bool
+	frozen  bool // it takes calls and does not answer
+	failing int  // so many more changes cannot be taken
+	noDisk  bool
 	file    string
 	users   map[string]string
 	replica bool // has no say in functions
@@ -56,6 +61,15 @@ func (n *node) start() {
 				if e.Text == "bad" {
 					return "", errors.New("no such rule")
 				}
+				if n.failing > 0 {
+					n.failing--
+					return "", errors.New("timeout")
+				}
+				for other, text := range things() { // a text like "f()" stands for a function's name
+					if other != name && text == e.Text && strings.HasSuffix(text, "()") {
+						return "", &ConflictError{other, errors.New("exists")}
+					}
+				}
 				if things()[name] = e.Text; e.Gone {
 					delete(things(), name)
 				}
@@ -66,10 +80,18 @@ func (n *node) start() {
 	settings := part("setting", func() map[string]string { return n.chosen }, always)
 	settings.Chosen = true
 	n.Keeper = New(Options{Peers: n.peers, Log: slog.New(slog.DiscardHandler),
-		On:    func() (on bool) { n.do(func() { on = !n.off }); return on },
-		Me:    n.self,
-		Load:  func() (string, error) { return n.file, nil },
-		Save:  func(text string) error { n.do(func() { n.file = text }); return nil },
+		On:   func() (on bool) { n.do(func() { on = !n.off }); return on },
+		Me:   n.self,
+		Load: func() (string, error) { return n.file, nil },
+		Save: func(text string) error {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			if n.noDisk {
+				return errors.New("disk full")
+			}
+			n.file = text
+			return nil
+		},
 		Parts: []*Part{part("user", func() map[string]string { return n.users }, always), part("function", func() map[string]string { return n.libs }, func() bool { return !n.replica }), settings}})
 	n.Start()
 	ctx, stop := context.WithCancel(context.Background())
@@ -108,7 +130,14 @@ func (n *node) peers() (peers []Peer) {
 		if o == n || !o.reached(cluster) {
 			continue
 		}
-		peers = append(peers, Peer{o.id, func(_ context.Context, args ...string) (string, error) {
+		peers = append(peers, Peer{o.id, func(ctx context.Context, args ...string) (string, error) {
+			frozen := false
+			if o.do(func() { frozen = o.frozen }); frozen {
+				ctx, cancel := context.WithTimeout(ctx, time.Minute)
+				defer cancel()
+				<-ctx.Done()
+				return "", ctx.Err()
+			}
 			if !o.opt.On() || !o.reached(cluster) {
 				return "", errors.New("refused")
 			}
@@ -127,8 +156,9 @@ func (n *node) set(things *map[string]string, name, text string) {
 		if (*things)[name] = text; text == "" {
 			delete(*things, name)
 		}
+		part := slices.Index([]*map[string]string{&n.users, &n.libs, &n.chosen}, things)
+		n.Changed(n.opt.Parts[part], name, Entry{Text: text, Gone: text == ""})
 	})
-	n.Changed()
 }
 
 // same lets time pass until everybody has asked everybody, and compares all that nodes
@@ -249,6 +279,160 @@ func TestKeeper(t *testing.T) {
 		synctest.Wait()
 		if c.users["carol"] != "" || b.users["carol"] != "on" {
 			t.Errorf("with one switched off: %v, others %v", c.users, b.users)
+		}
+	})
+}
+
+// inWorld runs f with nodes of one cluster, which have no users.
+func inWorld(t *testing.T, nodes int, f func(w *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t}
+		for i := range nodes {
+			n := &node{id: fmt.Sprintf("n%02d", i), w: w, users: map[string]string{}, libs: map[string]string{}, chosen: map[string]string{}}
+			n.me = Me{n.id, 1, true}
+			w.nodes = append(w.nodes, n)
+		}
+		for _, n := range w.nodes {
+			n.start()
+			defer func() { n.stop() }()
+		}
+		time.Sleep(2 * lookEvery)
+		f(w)
+	})
+}
+
+// Peers that do not answer, even more than tellAtOnce of them, do not hold up the others.
+func TestFrozenPeers(t *testing.T) {
+	inWorld(t, tellAtOnce+4, func(w *world) {
+		a, b := w.nodes[0], w.nodes[len(w.nodes)-1]
+		for _, n := range w.nodes[1 : len(w.nodes)-1] {
+			n.do(func() { n.frozen = true })
+		}
+		for _, text := range []string{"on", "off"} {
+			a.set(&a.users, "alice", text)
+			time.Sleep(3 * slowCall)
+			b.do(func() {
+				if b.users["alice"] != text {
+					t.Errorf("the live peer has %v, want alice %s", b.users, text)
+				}
+			})
+		}
+	})
+}
+
+// A change counts from when it was made, however late its node gets to record it.
+func TestTimeOfAChange(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		a, b := w.nodes[0], w.nodes[1]
+		b.set(&b.users, "alice", "on")
+		w.same("at first", "map[alice:on] map[] map[]")
+		b.stop() // b no longer looks
+		b.do(func() { b.away = true })
+		synctest.Wait()
+		b.set(&b.users, "alice", "changed")
+		time.Sleep(10 * time.Millisecond)
+		a.set(&a.users, "alice", "")
+		time.Sleep(askEvery)
+		b.do(func() { b.away = false })
+		w.same("the deletion was later", "map[] map[] map[]")
+	})
+}
+
+// Libraries converge however their functions have moved while a node was away.
+func TestConflicts(t *testing.T) {
+	type step struct {
+		node       int
+		name, text string
+	}
+	for name, tt := range map[string]struct {
+		edits []step
+		want  string
+	}{
+		"a function moves to a new library":     {[]step{{0, "x", ""}, {0, "z", "f()"}}, "map[y:g() z:f()]"},
+		"two libraries swap their functions":    {[]step{{0, "x", "h()"}, {0, "y", "f()"}, {0, "x", "g()"}}, "map[x:g() y:f()]"},
+		"two nodes use one name for a function": {[]step{{1, "p", "h()"}, {0, "q", "h()"}}, "map[q:h() x:f() y:g()]"},
+		"the older version of the loser goes":   {[]step{{0, "x", "h()"}, {1, "q", "h()"}}, "map[q:h() y:g()]"},
+	} {
+		inWorld(t, 3, func(w *world) {
+			a := w.nodes[0]
+			a.set(&a.libs, "x", "f()")
+			a.set(&a.libs, "y", "g()")
+			w.same(name, "map[] map[x:f() y:g()] map[]")
+			for _, away := range []bool{true, false} {
+				for _, n := range w.nodes {
+					n.do(func() { n.away = away })
+				}
+				for _, e := range tt.edits {
+					if n := w.nodes[e.node]; away {
+						n.set(&n.libs, e.name, e.text)
+						time.Sleep(10 * time.Millisecond)
+					}
+				}
+			}
+			w.same(name, "map[] "+tt.want+" map[]")
+		})
+	}
+}
+
+// What could not be taken or saved is tried again, and a library that was never shared is
+// not deleted to make room.
+func TestRetries(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		a, b := w.nodes[0], w.nodes[1]
+		b.do(func() { b.failing, b.noDisk = 2, true })
+		a.set(&a.libs, "x", "f()")
+		time.Sleep(longestPause)
+		b.do(func() { b.noDisk, b.libs["own"] = false, "g()" })
+		time.Sleep(2 * askEvery)
+		b.do(func() {
+			if b.libs["x"] != "f()" || !strings.Contains(b.file, "f()") {
+				t.Errorf("after two failures: %v, and saved %q", b.libs, b.file)
+			}
+		})
+		a.set(&a.libs, "y", "g()")
+		time.Sleep(time.Minute)
+		b.do(func() {
+			if b.libs["own"] != "g()" {
+				t.Errorf("the node's own library is gone: %v", b.libs)
+			}
+		})
+		b.set(&b.libs, "own", "")
+		w.same("once there is room", "map[] map[x:f() y:g()] map[]")
+	})
+}
+
+// A replica shares a library whose primary has told nobody, but never overrides a real change.
+func TestAdopt(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		a, b := w.nodes[0], w.nodes[1]
+		a.do(func() { a.away = true })
+		b.do(func() { b.away = true })
+		a.set(&a.libs, "x", "new")
+		time.Sleep(askEvery)
+		b.do(func() { b.libs["x"], b.libs["y"] = "old", "untold" })
+		b.Adopt(b.opt.Parts[1], "x", "old")
+		b.Adopt(b.opt.Parts[1], "y", "untold")
+		a.do(func() { a.away = false })
+		b.do(func() { b.away = false })
+		w.same("adopted", "map[] map[x:new y:untold] map[]")
+	})
+}
+
+// A node starts from the table that release 59d6a08 has saved.
+func TestTableOfAnOlderRelease(t *testing.T) {
+	text, err := os.ReadFile("testdata/59d6a08/nodes.conf.shared")
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		n := &node{w: &world{t: t}, file: string(text), users: map[string]string{"bob": "on"}, libs: map[string]string{}}
+		n.start()
+		defer n.stop()
+		if _, bob := n.users["bob"]; bob || !strings.Contains(n.users["alice"], "~*") || !strings.Contains(n.libs["lib"], "seven") {
+			t.Errorf("users %v, libraries %v", n.users, n.libs)
+		}
+		if got, _ := n.now(); got != string(text) {
+			t.Errorf("the table reads %q, want %q", got, text)
 		}
 	})
 }

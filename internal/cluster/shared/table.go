@@ -8,7 +8,8 @@
 // up (Keeper). They talk to each other as clients with ACL SYNC, and log in with masteruser
 // and masterauth.
 //
-// Read table.go, keeper.go. The package opens no sockets and writes no files. It does not
+// Read table.go, keeper.go, record.go (changes made here), take.go (changes made elsewhere),
+// calls.go. The package opens no sockets and writes no files. It does not
 // know what users, functions and settings are; the parts that it is given do.
 package shared
 
@@ -26,7 +27,7 @@ import (
 )
 
 // Version orders the changes of one thing: the higher count wins or, if counts are equal,
-// the higher node id. The count of a change is the time in Unix milliseconds, but at least
+// the higher node id. The count of a change is the time when it was made, in Unix milliseconds, but at least
 // one more than the highest count that its node has seen. So a change made with knowledge
 // of another one wins, whatever the clocks say. Of two changes that do not know of each
 // other, the later one wins if the clocks agree.
@@ -45,13 +46,14 @@ type Entry struct {
 // compare orders entries of one thing. It also compares the rest of the entries, because a
 // node that was restored to an older state may use a version twice.
 func (e Entry) compare(o Entry) int {
-	gone := func(e Entry) int {
-		if e.Gone {
-			return 1
-		}
-		return 0
+	return cmp.Or(cmp.Compare(e.Count, o.Count), cmp.Compare(e.Node, o.Node), cmp.Compare(e.goneRank(), o.goneRank()), cmp.Compare(e.Text, o.Text))
+}
+
+func (e Entry) goneRank() int {
+	if e.Gone {
+		return 1
 	}
-	return cmp.Or(cmp.Compare(e.Count, o.Count), cmp.Compare(e.Node, o.Node), cmp.Compare(gone(e), gone(o)), cmp.Compare(e.Text, o.Text))
+	return 0
 }
 
 // Table holds the last change of each thing by its name, such as "user alice".

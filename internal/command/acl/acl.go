@@ -35,9 +35,9 @@ type ACL struct {
 	first    *Account   // of the default user
 	// limited is called with whether any user may not do everything; see OnLimited.
 	limited func(bool)
-	// Changed, if set, is called when users may have changed, while locks are held. Set it
-	// before the server runs.
-	Changed func()
+	// Changed, if set, is called when a command has changed a user, with the rules in the form of
+	// Lines, or has deleted one. Locks are held. Set it before the server runs.
+	Changed func(name, rules string, gone bool)
 }
 
 // Account is a user's name. It stays the same while the user exists.
@@ -117,18 +117,22 @@ func (a *ACL) account(name string) *Account {
 // any more. These accounts keep their last user. The caller holds mu.
 func (a *ACL) replace(users map[string]*User) (gone []*Account) {
 	for _, u := range users {
+		if old := a.account(u.Name); old == nil || old.user.Load().rules() != u.rules() {
+			a.report(u.Name, u)
+		}
 		a.put(u)
 	}
 	for name := range a.accounts.Range {
 		if users[name.(string)] == nil {
 			gone = append(gone, a.drop(name.(string)))
+			a.report(name.(string), nil)
 		}
 	}
-	a.changed()
+	a.recount()
 	return gone
 }
 
-// put makes u the present user of its name. The caller must call changed afterwards, as
+// put makes u the present user of its name. The caller must call recount afterwards, as
 // after drop.
 func (a *ACL) put(u *User) {
 	acc := a.account(u.Name)
@@ -155,11 +159,17 @@ func (a *ACL) drop(name string) *Account {
 	return acc
 }
 
-// changed tells everyone who needs to know that the users have changed.
-func (a *ACL) changed() {
-	a.limited(a.bound > 0)
-	if a.Changed != nil {
-		a.Changed()
+// recount tells the engine whether some user is limited now.
+func (a *ACL) recount() { a.limited(a.bound > 0) }
+
+// report calls Changed. u is nil if the user was deleted.
+func (a *ACL) report(name string, u *User) {
+	switch {
+	case a.Changed == nil:
+	case u == nil:
+		a.Changed(name, "", true)
+	default:
+		a.Changed(name, u.rules(), false)
 	}
 }
 
@@ -176,7 +186,8 @@ func (a *ACL) change(name string, f func(*User) error) error {
 		return err
 	}
 	a.put(u)
-	a.changed()
+	a.recount()
+	a.report(name, u)
 	return nil
 }
 

@@ -192,9 +192,10 @@ func (a *ACL) delUser(c *command.Ctx) {
 	for _, name := range c.Argv[2:] {
 		if acc := a.drop(string(name)); acc != nil {
 			gone = append(gone, acc)
+			a.report(string(name), nil)
 		}
 	}
-	a.changed()
+	a.recount()
 	a.mu.Unlock()
 	settleFor(c, gone)
 	c.Int(int64(len(gone)))

@@ -73,7 +73,7 @@ func FuzzUserIsKept(f *testing.F) {
 			same(filepath.Base(way.path), start(way.start))
 		}
 		other := start(config.CommandLine{})
-		if _, err := other.SetLine(new(engine.Engine), name, u.rules(), false); err != nil {
+		if _, err := other.SetLine(new(engine.Engine), name, u.rules(), false, func() bool { return false }); err != nil {
 			t.Fatal(err)
 		}
 		same("at another node", other)

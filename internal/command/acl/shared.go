@@ -2,6 +2,7 @@ package acl
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/skeindb/skein/internal/command/engine"
@@ -25,10 +26,21 @@ func (a *ACL) Lines() map[string]string {
 	return lines
 }
 
+// Passwords returns the password hashes in rules that have the form of Lines, sorted.
+func Passwords(rules string) []string {
+	words := slices.DeleteFunc(splitLine(rules), func(w string) bool { return w[0] != '#' })
+	slices.Sort(words)
+	return words
+}
+
+// ErrLater is the error of SetLine while a local change is pending.
+var ErrLater = errors.New("acl: the user cannot be changed now")
+
 // SetLine gives a user the rules in the form of Lines, or deletes the user if gone is set,
 // and returns the rules that the user then has. It disconnects clients that may no longer
-// be served.
-func (a *ACL) SetLine(e *engine.Engine, name, rules string, gone bool) (now string, err error) {
+// be served. Changed is not called. If pending returns true, which is asked while no command can
+// change a user, the error is ErrLater.
+func (a *ACL) SetLine(e *engine.Engine, name, rules string, gone bool, pending func() bool) (now string, err error) {
 	var u *User
 	if gone && name == defaultUser {
 		return "", errors.New("the default user cannot be removed")
@@ -42,13 +54,17 @@ func (a *ACL) SetLine(e *engine.Engine, name, rules string, gone bool) (now stri
 		}
 	}
 	a.mu.Lock()
+	if pending() {
+		a.mu.Unlock()
+		return "", ErrLater
+	}
 	var left []*Account
 	if !gone {
 		a.put(u)
 	} else if acc := a.drop(name); acc != nil {
 		left = append(left, acc)
 	}
-	a.changed()
+	a.recount()
 	a.mu.Unlock()
 	settle(e, nil, left)
 	if gone {

@@ -76,6 +76,7 @@ func (l *Libraries) load(c *command.Ctx) {
 		c.Error("ERR Unknown option given: " + strings.TrimRight(string(clip(args.Next())), "\r\n"))
 		return
 	}
+	early := false
 	lib, err := parse(args.Next())
 	if err == nil && !strings.EqualFold(lib.Engine, "lua") {
 		err = errors.New("Engine '" + lib.Engine + "' not found")
@@ -84,12 +85,17 @@ func (l *Libraries) load(c *command.Ctx) {
 		err = l.prepare(lib)
 	}
 	if err == nil {
-		err = l.add([]*Library{lib}, replace)
+		early = !replace && l.loadedEarly(lib)
+		err = l.add([]*Library{lib}, replace || early)
 	}
 	if err != nil {
 		c.Error("ERR " + err.Error())
 		return
 	}
+	if early {
+		c.Propagate(c.Arg(0), c.Arg(1), []byte("REPLACE"), lib.Source)
+	}
+	l.changed(c, lib.Name, lib.Source)
 	c.Dirty++
 	c.BulkString(lib.Name)
 }
@@ -97,11 +103,14 @@ func (l *Libraries) load(c *command.Ctx) {
 func clip(b []byte) []byte { return b[:min(len(b), 128)] }
 
 func (l *Libraries) delete(c *command.Ctx) {
-	if err := l.remove(string(c.Arg(2))); err != nil {
+	name := string(c.Arg(2))
+	if err := l.remove(name); err == nil {
+		c.Dirty++
+	} else if !l.deletedEarly(name) {
 		c.Error("ERR " + err.Error())
 		return
 	}
-	c.Dirty++
+	l.changed(c, name, nil)
 	c.OK()
 }
 
@@ -115,14 +124,14 @@ func (l *Libraries) flush(c *command.Ctx) {
 		c.Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 		return
 	}
-	l.Clear()
+	l.clear(c)
 	c.Dirty++ // replicas may have libraries that this node does not
 	c.OK()
 }
 
 func (l *Libraries) restore(c *command.Ctx) {
 	args := c.ArgsFrom(3)
-	replace, flush := false, false
+	replace, flush, early := false, false, false
 	switch {
 	case args.Left() > 1:
 		c.SubSyntax()
@@ -153,11 +162,12 @@ func (l *Libraries) restore(c *command.Ctx) {
 		err = errors.New("failed loading functions from the payload: " + err.Error())
 	case err == nil && flush:
 		if err = new(Libraries).add(libs, false); err == nil { // all are checked before the others are removed
-			l.Clear()
+			l.clear(c)
 			err = l.add(libs, false)
 		}
 	case err == nil:
-		err = l.add(libs, replace)
+		early = !replace && l.loadedEarly(libs...)
+		err = l.add(libs, replace || early)
 	}
 	var exists existsError
 	if errors.As(err, &exists) {
@@ -167,6 +177,12 @@ func (l *Libraries) restore(c *command.Ctx) {
 	if err != nil {
 		c.Error("ERR " + err.Error())
 		return
+	}
+	if early {
+		c.Propagate(c.Arg(0), c.Arg(1), c.Arg(2), []byte("REPLACE"))
+	}
+	for _, lib := range libs {
+		l.changed(c, lib.Name, lib.Source)
 	}
 	c.Dirty++
 	c.OK()

@@ -9,7 +9,7 @@
 // one of these runs at a time (Libraries.straying).
 //
 // Read function.go, eval.go, runner.go, reply.go, library.go, source.go, script.go,
-// commands.go, debugger.go.
+// commands.go, shared.go, debugger.go.
 package function
 
 import (
@@ -23,9 +23,7 @@ import (
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/lua"
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
 )
 
@@ -80,8 +78,9 @@ type Libraries struct {
 	Seconds    func() float64
 	// Env, if set, says in which dialect errors are.
 	Env *command.Env
-	// Changed, if set, is called when the libraries may have changed, while locks are held.
-	Changed func()
+	// Sharing is set in a cluster.
+	Sharing *Sharing
+	taken   map[string]*Library // last changed by Take, nil if deleted; under the world lock
 }
 
 func (l *Libraries) memoryLimit() int {
@@ -145,7 +144,7 @@ func (l *Libraries) add(libs []*Library, replace bool) error {
 	}
 	for name, at := range functions {
 		if old, ok := l.functions[name]; ok && fresh[old.lib.Name] == nil {
-			return fmt.Errorf("Function %s already exists", at.code.name)
+			return &ConflictError{at.code.name, old.lib.Name}
 		}
 	}
 	if l.named == nil {
@@ -156,7 +155,6 @@ func (l *Libraries) add(libs []*Library, replace bool) error {
 	}
 	maps.Copy(l.named, fresh)
 	maps.Copy(l.functions, functions)
-	l.changed()
 	return nil
 }
 
@@ -171,12 +169,6 @@ func (l *Libraries) drop(name string) {
 	}
 }
 
-func (l *Libraries) changed() {
-	if l.Changed != nil {
-		l.Changed()
-	}
-}
-
 var errNone = errors.New("Library not found")
 
 func (l *Libraries) remove(name string) error {
@@ -186,7 +178,6 @@ func (l *Libraries) remove(name string) error {
 		return errNone
 	}
 	l.drop(name)
-	l.changed()
 	return nil
 }
 
@@ -195,38 +186,7 @@ func (l *Libraries) Clear() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.named, l.functions = nil, nil
-	l.changed()
 }
-
-// Take replaces a library with what another primary has made of it, on replicas and in the
-// log too. Without a source it deletes the library. The caller holds no locks.
-func (l *Libraries) Take(e *engine.Engine, name string, source []byte) error {
-	e.Store.LockWorld()
-	defer e.Store.UnlockWorld()
-	if e.View().Replica {
-		return errReplica
-	}
-	if paused, _ := e.Paused(); paused {
-		return ErrPaused
-	}
-	cmd := resp.AppendCommand(nil, []byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), source)
-	if source == nil {
-		if l.remove(name) != nil {
-			return nil
-		}
-		cmd = resp.AppendCommand(nil, []byte("FUNCTION"), []byte("DELETE"), []byte(name))
-	} else if _, err := l.Load(source, true); err != nil {
-		return err
-	}
-	e.AddDirty(1)
-	e.Propagate(0, cmd)
-	return nil
-}
-
-// ErrPaused is the error of Take while writes are paused.
-var ErrPaused = errors.New("function: writes are paused")
-
-var errReplica = errors.New("function: a replica has the functions of its primary")
 
 // All returns the libraries, sorted by name.
 func (l *Libraries) All() []*Library {

@@ -1,0 +1,114 @@
+package function
+
+import (
+	"errors"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// Sharing connects the libraries to those of the cluster's other primaries (cluster-acl-sync).
+// Its functions are called while locks are held.
+type Sharing struct {
+	// Changed is called when a client has loaded a library, or deleted it: source is nil then.
+	Changed func(name string, source []byte)
+	// Replicated is called when the primary of this replica has loaded a library.
+	Replicated func(name string, source []byte)
+	// Pending reports whether a change that Changed has reported may be newer than what Take
+	// is about to apply.
+	Pending func() bool
+}
+
+// ErrLater is the error of Take while writes are paused or a local change is pending.
+var ErrLater = errors.New("function: the library cannot be changed now")
+
+// ConflictError says that another library has a function of the same name.
+type ConflictError struct{ Function, Library string }
+
+func (e *ConflictError) Error() string { return "Function " + e.Function + " already exists" }
+
+// maxTaken limits how many changes of other primaries are remembered.
+const maxTaken = 10000
+
+// Take applies another primary's change of a library, also to replicas and the append-only
+// file. A nil source deletes the library. The caller holds no locks.
+func (l *Libraries) Take(e *engine.Engine, name string, source []byte) error {
+	var lib *Library
+	if source != nil {
+		var err error
+		if lib, err = parse(source); err != nil {
+			return err
+		}
+		if err = l.prepare(lib); err != nil {
+			return err
+		}
+	}
+	e.Store.LockWorld()
+	defer e.Store.UnlockWorld()
+	if paused, _ := e.Paused(); paused || e.View().Replica || l.Sharing.Pending() {
+		return ErrLater
+	}
+	cmd := resp.AppendCommand(nil, []byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), source)
+	if lib == nil {
+		if l.remove(name) != nil {
+			return nil
+		}
+		cmd = resp.AppendCommand(nil, []byte("FUNCTION"), []byte("DELETE"), []byte(name))
+	} else if err := l.add([]*Library{lib}, true); err != nil {
+		return err
+	}
+	if l.taken == nil || len(l.taken) >= maxTaken {
+		l.taken = map[string]*Library{}
+	}
+	l.taken[name] = lib
+	e.AddDirty(1)
+	e.Propagate(0, cmd)
+	return nil
+}
+
+// Cluster clients send FUNCTION LOAD, DELETE and RESTORE to every primary. The change may arrive
+// from the first primary before the client's command does, and that command must succeed all the
+// same. A second one fails as usual.
+
+// loadedEarly reports whether some of libs exist, and each of those only because Take has
+// applied the same source.
+func (l *Libraries) loadedEarly(libs ...*Library) (early bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, lib := range libs {
+		if old := l.named[lib.Name]; old != nil {
+			if old != l.taken[lib.Name] || string(old.Source) != string(lib.Source) {
+				return false
+			}
+			early = true
+		}
+	}
+	return early
+}
+
+// deletedEarly reports whether the last change of a library was a deletion by Take.
+func (l *Libraries) deletedEarly(name string) bool {
+	lib, ok := l.taken[name]
+	return ok && lib == nil
+}
+
+// changed is called after a command has loaded a library, or deleted it: source is nil then.
+func (l *Libraries) changed(c *command.Ctx, name string, source []byte) {
+	delete(l.taken, name)
+	switch {
+	case l.Sharing == nil:
+	case c.Expire != command.ExpireIgnore: // not from the primary or the append-only file
+		l.Sharing.Changed(name, source)
+	case source != nil && !engine.SessionOf(c).Engine().Gate(engine.GateLoading):
+		l.Sharing.Replicated(name, source)
+	}
+}
+
+// clear removes all libraries for a command.
+func (l *Libraries) clear(c *command.Ctx) {
+	for _, lib := range l.All() {
+		l.changed(c, lib.Name, nil)
+	}
+	l.Clear()
+}
