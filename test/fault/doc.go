@@ -13,6 +13,7 @@
 //	monitor.go   who leads, and why       holdings.go  which writes each node must have
 //	ledger.go    which writes were lost   refusal.go   checks of error replies
 //	recovery.go  the end of a run         timeline.go  the report
+//	sharing.go   shared users and functions
 //
 // A run's goroutines share its state without locks: package simgo builds the binary so that
 // one goroutine runs at a time, until it blocks.

@@ -47,6 +47,7 @@ func (r *run) recover() {
 	if slices.Contains(r.Clients, "pubsub") {
 		r.checkBroadcast()
 	}
+	r.checkSharing()
 }
 
 // supervise starts the nodes that are down. If one refuses its damaged files, they are deleted.

@@ -86,6 +86,7 @@ type run struct {
 	lastID    int
 	published map[string]bool
 	writes    int
+	shared    []*sharedChange
 }
 
 // Run runs a schedule and calls finish, which must end the process. It must be called in a

@@ -9,7 +9,7 @@ import (
 func TestFaultSchedulesParse(t *testing.T) {
 	used := map[string]bool{"restart": true} // only scenarios use it
 	for seed := range uint64(2000) {
-		s := Generate(seed, Ingredients())
+		s := WithSharing(Generate(seed, Ingredients()))
 		if parsed, err := Parse(s.String()); err != nil || parsed.String() != s.String() {
 			t.Fatalf("Parse of\n%s= %v\n%s", s, err, parsed)
 		}

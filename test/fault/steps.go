@@ -59,6 +59,7 @@ var verbs = map[string]verb{
 	"move":            {"TARGET GROUP [keys]", queued((*run).moveGroup)},
 	"remove":          {"NODE", queued((*run).remove)},
 	"replace":         {"NODE NEW", queued((*run).replace)},
+	"share":           {"NODES user|library NAME [VALUE]", each((*run).share)},
 	"wait":            {"", func(*run, []string) {}},
 }
 

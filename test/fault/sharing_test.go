@@ -1,0 +1,28 @@
+package fault
+
+import "testing"
+
+// TestFaultSharing adds cluster-acl-sync to generated schedules: a fixed set, or those that
+// -seeds names.
+func TestFaultSharing(t *testing.T) {
+	seeds, faults := "1..12", "gate"
+	if *seedsFlag != "" {
+		seeds, faults = *seedsFlag, *faultsFlag
+	}
+	first, last := parseSeeds(t, seeds)
+	names, runner := parseFaults(t, faults), newRunner(t)
+	generate := func(i int) Schedule { return WithSharing(Generate(first+uint64(i), names)) }
+	results := make([]Result, last-first+1)
+	inParallel(len(results), func(i int) { results[i] = runner.Run(generate(i)) })
+	shrunk := 0
+	for i, result := range results {
+		if result.Check == "" {
+			continue
+		}
+		t.Errorf("seed %d: %s: %s", first+uint64(i), result.Check, result.Message)
+		if shrunk++; shrunk <= *shrinkFlag {
+			s, result := Shrink(generate(i), result, runner.Run)
+			t.Logf("this shorter schedule fails the same check:\n\n%s\n%s", s, result.Timeline)
+		}
+	}
+}
