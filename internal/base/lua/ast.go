@@ -39,6 +39,7 @@ type (
 	upvalExpr  struct {
 		i    int
 		name string
+		v    *local // of an enclosing function
 	}
 	globalExpr struct{ name string }
 	indexExpr  struct {
@@ -60,6 +61,9 @@ type (
 		op   string
 		l, r expr
 		line int
+
+		constant bool // it consists of constant numbers, and this is its value
+		value    float64
 	}
 	logicExpr struct { // and, or
 		and  bool

@@ -25,6 +25,30 @@ func (g *generator) operand(e expr, copied bool) int {
 	return r
 }
 
+// leftOperand is operand for the first operand of an instruction that writes to dst. If dst
+// is a temporary register, the operand goes there, so that a chain such as a+b+c or a.b.c needs
+// no more registers than its first link.
+func (g *generator) leftOperand(e expr, dst int) int {
+	if !g.temporary(dst) || !chained(e) {
+		return g.operand(e, false)
+	}
+	g.exprTo(e, dst)
+	return dst
+}
+
+// temporary reports whether a register was the last one taken, and is not that of a variable,
+// which the rest of the expression may still read.
+func (g *generator) temporary(r int) bool { return r == g.free-1 && r+1 != g.assigning }
+
+// chained reports whether e is itself computed from a left operand.
+func chained(e expr) bool {
+	switch e.(type) {
+	case *indexExpr, *callExpr, *binaryExpr:
+		return true
+	}
+	return false
+}
+
 // isField reports whether a key is a constant string.
 func isField(key expr) bool {
 	k, ok := key.(*constExpr)
@@ -98,9 +122,9 @@ func (g *generator) callAs(o op, c *callExpr, n int) {
 	if c.method == "" {
 		g.exprTo(c.fn, base)
 	} else {
+		obj := g.leftOperand(c.fn, base)
+		g.free = base + 1
 		g.take(1)
-		obj := g.operand(c.fn, false)
-		g.free = base + 2
 		g.line = c.line
 		pc := g.emit(inst{op: opSelf, a: uint8(base), b: uint8(obj), d: g.constant(String(c.method))})
 		g.named(pc, 0, c.fn)
@@ -151,7 +175,7 @@ func (g *generator) exprTo(e expr, dst int) {
 	case *globalExpr:
 		g.emit(inst{op: opGlobal, a: a, d: g.constant(String(e.name))})
 	case *indexExpr:
-		obj := g.operand(e.obj, false)
+		obj := g.leftOperand(e.obj, dst)
 		var pc int
 		if isField(e.key) {
 			g.line = e.line
@@ -169,10 +193,13 @@ func (g *generator) exprTo(e expr, dst int) {
 		}
 		g.named(pc, 0, e.obj)
 	case *callExpr:
-		g.call(e, 1)
-		if free != dst {
-			g.emit(inst{op: opMove, a: a, b: uint8(free)})
+		if g.temporary(dst) {
+			g.free = dst // the call begins there
+			g.call(e, 1)
+			break
 		}
+		g.call(e, 1)
+		g.emit(inst{op: opMove, a: a, b: uint8(free)})
 	case *funcExpr:
 		g.p.protos = append(g.p.protos, generate(e, g.p.chunk))
 		g.emit(inst{op: opClosure, a: a, d: int32(len(g.p.protos) - 1)})
@@ -247,19 +274,22 @@ func fold(e expr) (float64, bool) {
 			return -f, true
 		}
 	case *binaryExpr:
-		o, ok := arithmetic[e.op]
-		if !ok {
-			return 0, false
-		}
-		l, ok1 := fold(e.l)
-		r, ok2 := fold(e.r)
-		if !ok1 || !ok2 || (o == opDiv || o == opMod) && r == 0 {
-			return 0, false
-		}
-		f := calculate(o, l, r)
-		return f, f == f
+		return e.value, e.constant
 	}
 	return 0, false
+}
+
+// newBinary returns an operation, with its value if that is known.
+func newBinary(op string, left, right expr, line int) *binaryExpr {
+	e := &binaryExpr{op: op, l: left, r: right, line: line}
+	o, ok := arithmetic[op]
+	l, ok1 := fold(left)
+	r, ok2 := fold(right)
+	if ok && ok1 && ok2 && !((o == opDiv || o == opMod) && r == 0) {
+		e.value = calculate(o, l, r)
+		e.constant = e.value == e.value
+	}
+	return e
 }
 
 var arithmetic = map[string]op{"+": opAdd, "-": opSub, "*": opMul, "/": opDiv, "%": opMod, "^": opPow}
@@ -317,7 +347,7 @@ func (g *generator) binary(e *binaryExpr, a uint8) {
 		left, first := fold(e.l)
 		l := 0
 		if !first {
-			l = g.operand(e.l, false)
+			l = g.leftOperand(e.l, int(a))
 		}
 		if f, ok := fold(e.r); ok {
 			k := g.constant(Number(f))
@@ -338,6 +368,9 @@ func (g *generator) binary(e *binaryExpr, a uint8) {
 		g.named(pc, 0, e.l)
 		g.named(pc, 1, e.r)
 		return
+	}
+	if g.temporary(int(a)) {
+		g.free-- // the left operand goes there; exprTo takes the register again
 	}
 	yes := g.cond(e, true)
 	g.emit(inst{op: opBool, a: a, b: 0, c: 1})

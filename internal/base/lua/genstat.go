@@ -3,12 +3,13 @@ package lua
 import "fmt"
 
 type generator struct {
-	p       *Proto
-	free    int   // the first unused register
-	line    int   // of the code being generated
-	breaks  []int // jumps out of the current loop
-	consts  map[Value]int
-	strings map[string]int
+	p         *Proto
+	free      int   // the first unused register
+	line      int   // of the code being generated
+	breaks    []int // jumps out of the current loop
+	assigning int   // one more than the register of the variable that an expression is computed into; 0: none
+	consts    map[Value]int
+	strings   map[string]int
 }
 
 const maxRegs = 250
@@ -302,7 +303,9 @@ func (g *generator) assign(s *assignStat) {
 				g.exprTo(s.vals[0], r)
 				g.emit(inst{op: opMove, a: uint8(v.v.reg), b: uint8(r)})
 			default:
+				g.assigning = v.v.reg + 1
 				g.exprTo(s.vals[0], v.v.reg)
+				g.assigning = 0
 			}
 			return
 		}

@@ -26,7 +26,7 @@ func Inspect(src string, tables, watched []string) (sites []Site, plain bool) {
 			sites, plain = nil, false // it does not compile
 		}
 	}()
-	in := &inspector{plain: true, tables: map[string]bool{}, watched: map[string]bool{}, means: map[*local]expr{}, changed: map[*local]bool{}}
+	in := &inspector{plain: true, tables: map[string]bool{}, watched: map[string]bool{}, means: map[*local]expr{}, changed: map[*local]bool{}, callbacks: map[*funcExpr]bool{}}
 	for _, name := range tables {
 		in.tables[name], in.watched[name] = true, true
 	}
@@ -38,9 +38,9 @@ func Inspect(src string, tables, watched []string) (sites []Site, plain bool) {
 	}
 	f := parse(src, "", func() {})
 	in.pass = 1 // find out which variables change
-	in.function(f)
+	in.block(f.body)
 	in.pass, in.plain = 2, true
-	in.function(f)
+	in.block(f.body)
 	return in.sites, in.plain
 }
 
@@ -51,30 +51,12 @@ type inspector struct {
 	tables, watched map[string]bool
 	means           map[*local]expr // the expression that a variable which never changes was set to
 	changed         map[*local]bool
-	funcs           []*scopeFunc
-}
-
-func (in *inspector) function(f *funcExpr) {
-	in.funcs = append(in.funcs, f.f)
-	in.block(f.body)
-	in.funcs = in.funcs[:len(in.funcs)-1]
-}
-
-// variable returns the local variable that an upvalue refers to.
-func (in *inspector) variable(u *upvalExpr) *local {
-	i, n := u.i, len(in.funcs)-1
-	for {
-		up := in.funcs[n].upvals[i]
-		if up.from != nil {
-			return up.from
-		}
-		i, n = up.up, n-1
-	}
+	callbacks       map[*funcExpr]bool // functions that a library registers
 }
 
 // resolve replaces a variable that never changes by the expression that it stands for.
 func (in *inspector) resolve(e expr) expr {
-	for range 10 {
+	for {
 		var v *local
 		switch x := e.(type) {
 		case *parenExpr:
@@ -83,7 +65,7 @@ func (in *inspector) resolve(e expr) expr {
 		case *localExpr:
 			v = x.v
 		case *upvalExpr:
-			v = in.variable(x)
+			v = x.v
 		default:
 			return e
 		}
@@ -93,7 +75,23 @@ func (in *inspector) resolve(e expr) expr {
 		}
 		e = m
 	}
-	return e
+}
+
+// escapes reports whether the value of e must not be passed on, because calls of it could no
+// longer be followed: a watched table, a function of one that takes keys, or a callback.
+func (in *inspector) escapes(e expr) bool {
+	switch e := in.resolve(e).(type) {
+	case *globalExpr:
+		return in.watched[e.name]
+	case *funcExpr:
+		return in.callbacks[e]
+	}
+	table, key := in.element(e)
+	if k, ok := key.(*constExpr); ok && in.tables[table] {
+		name, _ := k.v.Str()
+		return name == "call" || name == "pcall" || name == "register_function"
+	}
+	return false
 }
 
 // element returns the table name and the key if e is an element of a global table.
@@ -121,15 +119,20 @@ func (in *inspector) exprs(list []expr) {
 func (in *inspector) stat(s interface{}) {
 	switch s := s.(type) {
 	case *localStat:
-		in.exprs(s.vals)
-		for i, v := range s.vars {
-			if i < len(s.vals) && !multiple(s.vals[i]) {
-				in.means[v] = s.vals[i]
+		for i, val := range s.vals {
+			if i >= len(s.vars) || multiple(val) {
+				in.expr(val)
+				continue
+			}
+			in.means[s.vars[i]] = val
+			// local call = redis.call: the uses of the variable are followed instead.
+			if table, _ := in.element(val); !in.tables[table] || !in.escapes(val) || in.changed[s.vars[i]] {
+				in.expr(val)
 			}
 		}
 	case *localFuncStat:
 		in.means[s.v] = s.f
-		in.function(s.f)
+		in.block(s.f.body)
 	case *assignStat:
 		in.exprs(s.vals)
 		for _, t := range s.targets {
@@ -137,7 +140,7 @@ func (in *inspector) stat(s interface{}) {
 			case *localExpr:
 				in.changed[t.v] = true
 			case *upvalExpr:
-				in.changed[in.variable(t)] = true
+				in.changed[t.v] = true
 			case *globalExpr:
 				if in.watched[t.name] {
 					in.plain = false
@@ -197,14 +200,14 @@ func (in *inspector) expr(e expr) {
 			in.plain = false // it is passed on, and can no longer be followed
 		}
 	case *localExpr, *upvalExpr:
-		if g, ok := in.resolve(e).(*globalExpr); ok && in.watched[g.name] {
+		if in.escapes(e) {
 			in.plain = false
 		}
 	case *indexExpr:
 		if g, ok := in.resolve(e.obj).(*globalExpr); !ok || !in.watched[g.name] {
 			in.expr(e.obj)
 		} else if in.tables[g.name] {
-			if _, ok := e.key.(*constExpr); !ok {
+			if _, ok := e.key.(*constExpr); !ok || in.escapes(e) {
 				in.plain = false
 			}
 		}
@@ -230,30 +233,52 @@ func (in *inspector) expr(e expr) {
 			in.expr(p.v)
 		}
 	case *funcExpr:
-		in.function(e)
+		in.block(e.body)
 	}
 }
 
-// callback records that the first parameter of a library function has the role that KEYS
-// has in a script.
-func (in *inspector) callback(args []expr) {
+// register inspects the arguments of register_function, and records that the first parameter
+// of the callback has the role that KEYS has in a script.
+func (in *inspector) register(args []expr) {
 	var f expr
 	if len(args) == 2 {
+		in.expr(args[0])
 		f = args[1]
-	} else if len(args) == 1 {
-		if t, ok := in.resolve(args[0]).(*tableExpr); ok {
-			for _, p := range t.pairs {
-				if k, ok := p.k.(*constExpr); ok && equal(k.v, String("callback")) {
-					f = p.v
-				}
+	} else if t, ok := only(args).(*tableExpr); ok {
+		in.exprs(t.items)
+		for _, p := range t.pairs {
+			k, ok := p.k.(*constExpr)
+			switch {
+			case !ok:
+				in.plain = false
+			case equal(k.v, String("callback")) && f == nil:
+				f = p.v
+			default:
+				in.expr(p.v)
 			}
 		}
 	}
-	if fn, ok := in.resolve(f).(*funcExpr); ok && len(fn.params) > 0 {
-		in.means[fn.params[0]] = &globalExpr{"KEYS"}
-	} else {
+	fn, ok := in.resolve(f).(*funcExpr)
+	if !ok || len(fn.params) == 0 {
 		in.plain = false
+		return
 	}
+	in.callbacks[fn] = true
+	in.means[fn.params[0]] = &globalExpr{"KEYS"}
+	if fn.params[0].shared {
+		in.plain = false // an inner function may keep the keys of one call for the next
+	}
+	if _, named := f.(*localExpr); !named {
+		in.expr(f)
+	}
+}
+
+// only returns the single element of a list, or nil.
+func only(list []expr) expr {
+	if len(list) != 1 {
+		return nil
+	}
+	return list[0]
 }
 
 func (in *inspector) call(c *callExpr) {
@@ -274,7 +299,8 @@ func (in *inspector) call(c *callExpr) {
 		site.Function, _ = k.v.Str()
 	}
 	if site.Function == "register_function" {
-		in.callback(c.args)
+		in.register(c.args)
+		return
 	}
 	for i, a := range c.args {
 		arg := SiteArg{}

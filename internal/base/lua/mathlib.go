@@ -100,21 +100,32 @@ func NewRandom() *Random {
 	return r
 }
 
-func (r *Random) seed(n uint32) { r.state.Store(uint64(n)<<16 | 0x330e) }
+func stepRandom(state uint64) uint64 { return (state*0x5deece66d + 0xb) & (1<<48 - 1) }
 
-func (r *Random) next() uint32 {
+// nextRandom returns the next number. A script that has set a seed has a sequence of its own,
+// which scripts in other states do not disturb.
+func (st *State) nextRandom() uint32 {
+	if st.seeded {
+		st.sequence = stepRandom(st.sequence)
+		return uint32(st.sequence >> 17)
+	}
 	for {
-		old := r.state.Load()
-		x := (old*0x5deece66d + 0xb) & (1<<48 - 1)
-		if r.state.CompareAndSwap(old, x) {
+		old := st.Random.state.Load()
+		if x := stepRandom(old); st.Random.state.CompareAndSwap(old, x) {
 			return uint32(x >> 17)
 		}
 	}
 }
 
+// shareSequence lets later scripts continue the sequence of one that has set a seed, as in Redis.
+func (st *State) shareSequence() {
+	st.seeded = false
+	st.Random.state.Store(st.sequence)
+}
+
 func mathRandom(t *Thread, args []Value) []Value {
 	const most = 1<<31 - 1
-	r := float64(t.st.Random.next()%most) / most
+	r := float64(t.st.nextRandom()%most) / most
 	lo, hi := 1.0, 0.0
 	switch len(args) {
 	case 0:
@@ -134,6 +145,6 @@ func mathRandom(t *Thread, args []Value) []Value {
 }
 
 func mathRandomseed(t *Thread, args []Value) []Value {
-	t.st.Random.seed(uint32(t.ArgInt(args, 1)))
+	t.st.sequence, t.st.seeded = uint64(uint32(t.ArgInt(args, 1)))<<16|0x330e, true
 	return nil
 }

@@ -12,6 +12,7 @@ type parser struct {
 	prevLine   int // of the token before tok
 	f          *scopeFunc
 	depth      int
+	height     int    // of the tallest expression that was completed within the present one
 	watch      *watch // nil unless a debugger compiles
 	pass       func() // called now and then, may panic with an *Error
 }
@@ -22,6 +23,10 @@ const (
 	maxUpvals = 60
 	maxDepth  = 200
 )
+
+// maxLinks limits the operators, fields and calls in a chain such as a+b+c or a.b:c(). Each is
+// a level of the syntax tree, which the generator and Inspect walk recursively.
+const maxLinks = 50_000
 
 func parse(src, chunk string, pass func()) *funcExpr {
 	return parseWatched(src, chunk, pass, nil)
@@ -101,6 +106,13 @@ func (p *parser) name() string {
 func (p *parser) enter() {
 	if p.depth++; p.depth > maxDepth {
 		p.fail(p.line, "chunk has too many syntax levels", "")
+	}
+}
+
+// link counts one more level on top of all that the present expression contains so far.
+func (p *parser) link() {
+	if p.height++; p.height > maxLinks {
+		p.fail(p.line, "function or expression too complex", "")
 	}
 }
 
@@ -291,7 +303,10 @@ func (p *parser) functionStatement(line int) *assignStat {
 	p.advance()
 	target := p.variable(p.name())
 	method := false
-	for p.tok.is(".") || p.tok.is(":") {
+	for n := 1; p.tok.is(".") || p.tok.is(":"); n++ {
+		if n > maxLinks {
+			p.fail(p.line, "function or expression too complex", "")
+		}
 		method = p.tok.is(":")
 		p.advance()
 		target = &indexExpr{target, &constExpr{String(p.name())}, line}
@@ -360,7 +375,7 @@ func (p *parser) variable(name string) expr {
 		return &localExpr{v}
 	}
 	if i := p.upvalue(p.f, name); i >= 0 {
-		return &upvalExpr{i, name}
+		return &upvalExpr{i, name, p.f.captured(i)}
 	}
 	return &globalExpr{name}
 }
@@ -372,6 +387,14 @@ func (f *scopeFunc) visible(name string) *local {
 		}
 	}
 	return nil
+}
+
+// captured returns the local variable that an upvalue of f refers to.
+func (f *scopeFunc) captured(i int) *local {
+	for ; f.upvals[i].from == nil; f = f.outer {
+		i = f.upvals[i].up
+	}
+	return f.upvals[i].from
 }
 
 // upvalue returns the number that the variable name has among the upvalues of f, or -1 if
@@ -438,6 +461,8 @@ func (p *parser) expr() expr { return p.operators(0) }
 // operators parses an expression whose operators have a higher priority than limit.
 func (p *parser) operators(limit int) expr {
 	p.enter()
+	beside := p.height
+	p.height = 0
 	var e expr
 	if op := p.tok; op.is("not") || op.is("-") || op.is("#") {
 		p.advance()
@@ -453,14 +478,16 @@ func (p *parser) operators(limit int) expr {
 		}
 		p.advance()
 		r := p.operators(right)
+		p.link()
 		switch op.text {
 		case "and", "or":
 			e = &logicExpr{op.text == "and", e, r}
 		default:
-			e = &binaryExpr{op.text, e, r, op.line}
+			e = newBinary(op.text, e, r, op.line)
 		}
 	}
 	p.depth--
+	p.height = max(p.height, beside)
 	return e
 }
 
@@ -498,6 +525,8 @@ func (p *parser) simple() expr {
 // suffixed parses a name or an expression in parentheses, and what follows it: fields,
 // indexes, calls.
 func (p *parser) suffixed() expr {
+	beside := p.height
+	p.height = 0
 	var e expr
 	switch line := p.tok.line; {
 	case p.tok.kind == tkName:
@@ -523,8 +552,10 @@ func (p *parser) suffixed() expr {
 		case p.tok.is("(") || p.tok.is("{") || p.tok.kind == tkString:
 			e = &callExpr{e, "", p.args(), line}
 		default:
+			p.height = max(p.height, beside)
 			return e
 		}
+		p.link()
 	}
 }
 

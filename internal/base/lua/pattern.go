@@ -5,21 +5,25 @@ import "strings"
 // matcher matches Lua patterns: characters and classes, each perhaps with * + - or ?,
 // captures, balanced pairs %bxy, frontiers %f[set], and back references %1. The rest of a
 // pattern is matched by a call within that of the item before it, so that the item can
-// give back characters. So calls are nested no deeper than the pattern is long.
+// give back characters. So calls are nested as deep as the pattern has such items,
+// up to maxMatchDepth.
 type matcher struct {
 	t        *Thread
 	src, pat string
+	depth    int // nested calls of match
 	level    int // captures that have begun
 	caps     [maxCaptures]struct{ from, size int }
 }
 
 const (
+	maxMatchDepth = 200_000 // about 40 MB of stack; Redis crashes at 300,000
+
 	maxCaptures = 32
 	unfinished  = -1
 	aPosition   = -2
 )
 
-func (m *matcher) begin(t *Thread, src, pat string) { m.t, m.src, m.pat = t, src, pat }
+func (m *matcher) begin(t *Thread, src, pat string) { m.t, m.src, m.pat, m.depth = t, src, pat, 0 }
 
 // match matches the pattern from p on at s. It returns where the match ends, or -1 if
 // there is none.
@@ -89,7 +93,7 @@ func (m *matcher) match(s, p int) int {
 		switch next {
 		case '?':
 			if one {
-				if r := m.match(s+1, end+1); r >= 0 {
+				if r := m.nested(s+1, end+1); r >= 0 {
 					return r
 				}
 			}
@@ -112,14 +116,14 @@ func (m *matcher) match(s, p int) int {
 				least = 1
 			}
 			for ; n >= least; n-- {
-				if r := m.match(s+n, end+1); r >= 0 {
+				if r := m.nested(s+n, end+1); r >= 0 {
 					return r
 				}
 			}
 			return -1
 		case '-':
 			for {
-				if r := m.match(s, end+1); r >= 0 {
+				if r := m.nested(s, end+1); r >= 0 {
 					return r
 				}
 				if s >= len(m.src) || !m.single(m.src[s], p, end) {
@@ -134,6 +138,17 @@ func (m *matcher) match(s, p int) int {
 			s, p = s+1, end
 		}
 	}
+}
+
+// nested is match for the rest of a pattern, called from within match.
+func (m *matcher) nested(s, p int) int {
+	if m.depth++; m.depth > maxMatchDepth {
+		m.depth = 0
+		m.t.Errorf("pattern too complex")
+	}
+	end := m.match(s, p)
+	m.depth--
+	return end
 }
 
 // classEnd returns the end of the class that begins at p.
@@ -276,7 +291,7 @@ func (m *matcher) open(s, p, size int) int {
 	}
 	m.caps[m.level].from, m.caps[m.level].size = s, size
 	m.level++
-	r := m.match(s, p)
+	r := m.nested(s, p)
 	if r < 0 {
 		m.level--
 	}
@@ -292,7 +307,7 @@ func (m *matcher) close(s, p int) int {
 		m.t.Errorf("invalid pattern capture")
 	}
 	m.caps[i].size = s - m.caps[i].from
-	r := m.match(s, p)
+	r := m.nested(s, p)
 	if r < 0 {
 		m.caps[i].size = unfinished
 	}

@@ -25,7 +25,11 @@ type GoFunc func(t *Thread, args []Value) []Value
 type State struct {
 	Globals *Table
 	Random  *Random // where math.random takes its numbers from
-	strings *Table  // metatable of strings
+
+	seeded   bool   // the running script has called math.randomseed
+	sequence uint64 // and this is the state of its numbers
+
+	strings *Table // metatable of strings
 	main    *Thread
 	ids     uint32
 	looks   uint32 // number of measurements
@@ -177,8 +181,12 @@ func (st *State) Stop(why *Error) {
 // grown, hardly any time has passed.
 func (st *State) Turns() uint { return st.turns }
 
-// Ended cancels what Stop and Interrupt have asked of a script that has ended.
+// Ended cancels what Stop and Interrupt have asked of a script that has ended, and passes
+// its random numbers on.
 func (st *State) Ended() {
+	if st.seeded {
+		st.shareSequence()
+	}
 	if st.stop.Load() {
 		st.Stop(nil)
 	}

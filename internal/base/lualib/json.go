@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/skeindb/skein/internal/base/lua"
@@ -25,8 +26,37 @@ func newJSON() *json {
 	return &json{ratio: 2, safe: 10, encodeDepth: 1000, decodeDepth: 1000, precision: 14, decodeInvalid: true, keep: true}
 }
 
-func openJSON(st *lua.State) lua.Value {
-	j := newJSON()
+// Settings are the settings of cjson for states that run scripts side by side. A script sees them
+// as they were when it began, plus its own changes, which later scripts then see. The zero value
+// has the defaults.
+type Settings struct{ json atomic.Pointer[json] }
+
+// Reset restores the defaults.
+func (s *Settings) Reset() { s.json.Store(newJSON()) }
+
+// Local is one state's copy of the Settings.
+type Local struct {
+	json json
+	from *json // what the copy was made of
+}
+
+// Begin brings the copy up to date before a script runs.
+func (l *Local) Begin(shared *Settings) {
+	if now := shared.json.Load(); now != nil && now != l.from {
+		l.json, l.from = *now, now
+	}
+}
+
+// End publishes the settings if the script has changed them.
+func (l *Local) End(shared *Settings) {
+	if l.json != *l.from {
+		changed := l.json
+		l.from = &changed
+		shared.json.Store(l.from)
+	}
+}
+
+func openJSON(st *lua.State, j *json) lua.Value {
 	v := st.Library(map[string]lua.GoFunc{
 		"encode": j.encode, "decode": j.decode,
 		"encode_sparse_array": func(t *lua.Thread, args []lua.Value) []lua.Value {
@@ -80,7 +110,7 @@ func openJSON(st *lua.State) lua.Value {
 			j.option(t, args, 1, &j.decodeInvalid)
 			return t.Return(lua.Bool(j.decodeInvalid))
 		},
-		"new": func(t *lua.Thread, _ []lua.Value) []lua.Value { return t.Return(openJSON(t.State())) },
+		"new": func(t *lua.Thread, _ []lua.Value) []lua.Value { return t.Return(openJSON(t.State(), newJSON())) },
 	})
 	v.Table().SetString("null", lua.Null)
 	v.Table().SetString("_NAME", lua.String("cjson"))

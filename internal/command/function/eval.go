@@ -141,6 +141,9 @@ func (l *Libraries) straying(body []byte) bool {
 		if len(s.Args) > 1 {
 			argv = append(argv, []byte(s.Args[1].Const))
 		}
+		if first := l.Table().Lookup(argv[:1]); first != nil && len(first.Subs) > 0 && len(s.Args) > 1 && !s.Args[1].IsConst {
+			return true // any subcommand
+		}
 		spec := l.Table().Lookup(argv)
 		if spec == nil {
 			return false // such a call fails

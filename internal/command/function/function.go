@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/lua"
+	"github.com/skeindb/skein/internal/base/lualib"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/rdb"
 )
@@ -67,6 +68,8 @@ type Libraries struct {
 	free   [2][]*runner // the other free runners
 	all    []*runner
 	random *lua.Random
+
+	settings [2]lualib.Settings // for scripts and for functions
 
 	// Set these before anything runs. Table returns the server's commands. The others are
 	// the server's log, how much memory a script may use (0: no limit), whether scripts have

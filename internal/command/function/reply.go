@@ -91,9 +91,30 @@ func fromReply(st *lua.State, b []byte) (v lua.Value, rest []byte) {
 // maxNesting limits how deep tables are followed in a script's reply.
 const maxNesting = 1000
 
-// reply writes what a script returned. three says that the script has selected RESP3 for
-// its calls, and so knows booleans there.
-func reply(c *command.Ctx, v lua.Value, three bool, depth int) {
+// maxReply limits the bytes of a script's reply if its memory has no limit.
+const maxReply = 4 << 30
+
+// replier writes what a script returned. Tables that occur in it several times, or in themselves,
+// can make a small value stand for an endless reply.
+type replier struct {
+	c      *command.Ctx
+	three  bool   // the script has selected RESP3 for its calls, and so knows booleans there
+	end    int    // the most that the buffer may hold
+	cuts   int    // tables that were left out because of maxNesting
+	failed string // the error that replaces the whole reply
+}
+
+const errTooDeep = "ERR reached lua stack limit"
+
+func (w *replier) reply(v lua.Value, depth int) {
+	c, three := w.c, w.three
+	if w.failed != "" || c.Overrun() {
+		return
+	}
+	if c.Len() > w.end {
+		w.failed = "ERR the reply of the script is larger than the memory that a script may use"
+		return
+	}
 	if s, ok := v.Str(); ok {
 		c.BulkString(s)
 		return
@@ -119,7 +140,12 @@ func reply(c *command.Ctx, v lua.Value, three bool, depth int) {
 		c.Null()
 		return
 	case depth > maxNesting:
-		c.Error("ERR reached lua stack limit")
+		// A table that contains itself once ends here, as in Redis. With two such elements
+		// there would be 2^maxNesting of these errors.
+		if w.cuts++; w.cuts > maxNesting {
+			w.failed = errTooDeep
+		}
+		c.Error(errTooDeep)
 		return
 	}
 	if s, ok := t.GetString("err").Str(); ok {
@@ -138,8 +164,8 @@ func reply(c *command.Ctx, v lua.Value, three bool, depth int) {
 	if m := t.GetString("map").Table(); m != nil {
 		mark, n := c.Defer(), 0
 		each(m, func(k, v lua.Value) {
-			reply(c, k, three, depth+1)
-			reply(c, v, three, depth+1)
+			w.reply(k, depth+1)
+			w.reply(v, depth+1)
 			n++
 		})
 		c.EndMap(mark, n)
@@ -148,7 +174,7 @@ func reply(c *command.Ctx, v lua.Value, three bool, depth int) {
 	if m := t.GetString("set").Table(); m != nil {
 		mark, n := c.Defer(), 0
 		each(m, func(k, _ lua.Value) {
-			reply(c, k, three, depth+1)
+			w.reply(k, depth+1)
 			n++
 		})
 		c.EndSet(mark, n)
@@ -172,7 +198,7 @@ func reply(c *command.Ctx, v lua.Value, three bool, depth int) {
 		if x.IsNil() {
 			break
 		}
-		reply(c, x, three, depth+1)
+		w.reply(x, depth+1)
 	}
 	c.EndArray(mark, n)
 }

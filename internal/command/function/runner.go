@@ -1,6 +1,7 @@
 package function
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha1"
 	"encoding/hex"
@@ -24,6 +25,7 @@ import (
 type runner struct {
 	l          *Libraries
 	st         *lua.State
+	settings   *lualib.Local
 	keys, argv *lua.Table
 	chunks     map[*lua.Proto]lua.Value
 	deprecated bool                              // see Libraries.deprecated
@@ -127,7 +129,7 @@ func (l *Libraries) randomNumbers() *lua.Random {
 func (l *Libraries) newRunner(place int) *runner {
 	r := &runner{l: l, place: place, deprecated: l.deprecated(), st: lua.NewState(), chunks: map[*lua.Proto]lua.Value{}, libs: map[*Library]map[string]lua.Value{}}
 	st := r.st
-	lualib.Open(st)
+	r.settings = lualib.Open(st)
 	st.Random = l.randomNumbers()
 	g := st.Globals
 	if t, _ := st.Load(`return getmetatable("")`, "="); t != nil {
@@ -453,7 +455,7 @@ func (r *runner) execute(c *command.Ctx, code *code, name string, f lua.Value, a
 	}
 	results, err := r.st.Main().Call(f, args...)
 	r.end()
-	answer(c, name, results, err, e.Proto())
+	answer(c, name, results, err, e.Proto(), r.l.memoryLimit())
 }
 
 // begin lets the runner call commands for c, until end. If it may not, it has replied and returns nil.
@@ -469,6 +471,7 @@ func (r *runner) begin(c *command.Ctx, code *code, name string) *engine.Script {
 	}
 	r.script, r.name, r.argv0 = e, name, c.Argv
 	r.st.Limit(l.memoryLimit())
+	r.settings.Begin(&l.settings[r.place])
 	r.turns = r.st.Turns()
 	r.serial.Add(1)
 	if r.function.Load() != code.function {
@@ -484,12 +487,14 @@ func (r *runner) begin(c *command.Ctx, code *code, name string) *engine.Script {
 func (r *runner) end() {
 	r.began.Store(0)
 	r.st.Ended()
+	r.settings.End(&r.l.settings[r.place])
 	r.script.End()
 	r.script = nil
 }
 
 // answer replies with the outcome of a script whose calls had replies in the protocol proto.
-func answer(c *command.Ctx, name string, results []lua.Value, err error, proto int) {
+// most is the memory limit of scripts, which holds for the reply too.
+func answer(c *command.Ctx, name string, results []lua.Value, err error, proto, most int) {
 	if err != nil {
 		text, counted := failure(err, name)
 		c.Error(text)
@@ -500,7 +505,12 @@ func answer(c *command.Ctx, name string, results []lua.Value, err error, proto i
 		c.Null()
 		return
 	}
-	reply(c, results[0], proto == 3, 0)
+	mark := c.Defer()
+	w := replier{c: c, three: proto == 3, end: c.Len() + cmp.Or(most, maxReply)}
+	if w.reply(results[0], 0); w.failed != "" {
+		c.Rewind(mark)
+		c.Error(w.failed)
+	}
 }
 
 // failure returns the error reply for a script that failed. counted says that the failed

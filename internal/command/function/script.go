@@ -114,6 +114,7 @@ func (l *Libraries) scriptFlush(c *command.Ctx) {
 		l.recent[i].Store(nil)
 	}
 	l.mu.Unlock()
+	l.settings[forScripts].Reset()
 	c.OK()
 }
 
