@@ -53,12 +53,17 @@ type Conn struct {
 	reads, bytesIn atomic.Int64 // written by one goroutine
 	sends          atomic.Int64 // written under out.wr
 	bytesOut       atomic.Int64 // written under out.wr
+	partSent       atomic.Int64 // writes that have sent a part of something long
+	feeding        atomic.Bool  // the Handler is running commands, or waiting within one
+	opened         atomic.Bool  // h is set; before that a kick would end the TLS handshake
 	closed         atomic.Bool
 
 	// For the sweep only.
 	sweepReads int64
-	sweepKick  int64 // reads at the last kick
-	sweepAt    time.Time
+	sweepKick  int64     // reads at the last kick
+	sweepAt    time.Time // when reads had changed last
+	sweepSends int64
+	activeAt   time.Time // when the connection was last seen to do anything
 }
 
 var _ engine.Conn = (*Conn)(nil)
@@ -88,6 +93,7 @@ func (c *Conn) serve() {
 	}
 	c.h = c.s.opt.Open(c)
 	c.need, _ = c.h.(needer)
+	c.opened.Store(true)
 	if c.sock != nil {
 		c.join()
 		return
@@ -235,7 +241,9 @@ func (c *Conn) step(h Handler, n int) bool {
 		return false
 	}
 	c.endBig(n)
+	c.feeding.Store(c.w > c.r)
 	c.r += h.Feed(c.in[c.r:c.w])
+	c.feeding.Store(false)
 	if parked := h.Parked(); parked || c.parked.Load() {
 		c.parked.Store(parked)
 		var d time.Time

@@ -318,3 +318,26 @@ func TestConnectionsInLog(t *testing.T) {
 		}
 	}
 }
+
+// The sweep leaves a connection alone that is in its handshake.
+func TestSlowHandshake(t *testing.T) {
+	w := start(t, Options{manualSweep: true})
+	conf := certificate(t, "one")
+	g, err := w.s.ListenTCP([]string{"127.0.0.1"}, 0, 0, func() *tls.Config { return conf })
+	if err != nil {
+		t.Fatal(err)
+	}
+	raw, err := net.Dial("tcp", g.Addrs()[0].String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer raw.Close()
+	raw.SetDeadline(time.Now().Add(20 * time.Second))
+	nc := tls.Client(raw, &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error {
+		for i := range 3 {
+			w.s.sweep(time.Now().Add(time.Duration(i) * sweepEvery))
+		}
+		return nil
+	}})
+	(&client{Conn: nc, Reader: resp.NewReader(nc), t: t}).want("+PONG", "PING")
+}

@@ -21,6 +21,7 @@ const (
 	readable events = 1 << iota
 	writable
 	ended  // the client has sent its last byte
+	urgent // the client has sent TCP urgent data, at which a read stops although more has come
 	kicked // see Conn.Kick
 )
 
@@ -85,7 +86,7 @@ func (l *loop) add(c *Conn) error {
 	l.mu.Lock()
 	l.conns[k.fd] = c
 	l.mu.Unlock()
-	if err := l.poller.add(k.fd, readable|writable|ended); err != nil {
+	if err := l.poller.add(k.fd, readable|writable|ended|urgent); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -131,6 +132,9 @@ func (l *loop) poll() {
 			}
 			if ev&writable != 0 && c.sock.full.Load() {
 				c.sock.wakeWriter()
+			}
+			if ev&ended != 0 {
+				c.sock.hangUp()
 			}
 			l.note(c, ev&^writable)
 		}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -920,7 +921,11 @@ func TestIdleTimeout(t *testing.T) {
 	idle, blocked, subscribed, busy := w.dial(), w.dial(), w.dial(), w.dial()
 	blocked.send("BLOCK", "0")
 	subscribed.want("+OK", "SUBSCRIBE")
+	stalled := w.dial()
+	stalled.send("STALL")
 	poll(t, "parked", func() bool { return blocked.h.c.parked.Load() })
+	poll(t, "stalled", func() bool { return stalled.h.c.reads.Load() == 2 && stalled.h.c.feeding.Load() })
+	poll(t, "idle", func() bool { return idle.h.c.sends.Load() == 1 && !idle.h.c.feeding.Load() })
 	now := time.Now()
 	w.s.sweep(now)
 	w.s.sweep(now.Add(time.Minute))
@@ -934,6 +939,10 @@ func TestIdleTimeout(t *testing.T) {
 	busy.want("+PONG", "PING")
 	blocked.h.serve("+served\r\n")
 	blocked.want("+served")
+	w.s.sweep(now.Add(time.Minute + 2*time.Second)) // its idle time begins with the reply
+	blocked.want("+PONG", "PING")
+	close(w.stall)
+	stalled.want("+PONG", "PING")
 	subscribed.want("+PONG", "PING")
 	if n := w.s.Stats().IdleCloses; n != 1 {
 		t.Errorf("IdleCloses = %d, want 1", n)
@@ -973,5 +982,40 @@ func TestLoopMemoryWithHighDescriptors(t *testing.T) {
 	}
 	if each := (live() - before) / loops; w.looped() && each > 8<<10 {
 		t.Errorf("the first connection of a loop takes %d bytes", each)
+	}
+}
+
+// A read stops at TCP's urgent mark, and what follows is read all the same.
+func TestInputBehindUrgentByte(t *testing.T) {
+	w := start(t, Options{})
+	c := w.dial()
+	c.send("STALL")
+	poll(t, "stalled", func() bool { return c.h.c.reads.Load() == 2 })
+	c.send("ECHO", "before")
+	rawConn(c.Conn).Control(func(fd uintptr) { syscall.Sendto(int(fd), []byte("!"), syscall.MSG_OOB, nil) })
+	c.send("ECHO", "behind")
+	close(w.stall)
+	for _, want := range []string{"before", "behind"} {
+		if v, err := c.Next(); err != nil || string(v.Str) != want {
+			t.Fatalf("%q, %v; want %q", v.Str, err, want)
+		}
+	}
+}
+
+// A Handler that waits within Feed can learn that its client has gone.
+func TestHangup(t *testing.T) {
+	w := start(t, Options{})
+	defer close(w.stall)
+	c := w.dial()
+	c.send("STALL")
+	poll(t, "stalled", func() bool { return c.h.c.reads.Load() == 2 })
+	hangup := c.h.c.Hangup()
+	if c.h.c.Gone() {
+		t.Error("gone while it is connected")
+	}
+	c.Close()
+	poll(t, "gone", c.h.c.Gone)
+	if w.looped() {
+		<-hangup
 	}
 }

@@ -343,6 +343,8 @@ func (c *Conn) send(list [][]byte, size int) (err error) {
 	switch {
 	case c.sock != nil:
 		n, err = c.writeAll(list)
+	case size > largePart:
+		n, err = c.writeInParts(list)
 	case len(list) == 1:
 		n, err = c.nc.Write(list[0])
 	default:
@@ -353,6 +355,22 @@ func (c *Conn) send(list [][]byte, size int) (err error) {
 	}
 	c.sent(n, size, err)
 	return err
+}
+
+// largePart is the most that is written to nc at once, so that the sweep sees a slow reader's progress.
+const largePart = 256 << 10
+
+func (c *Conn) writeInParts(list [][]byte) (total int, err error) {
+	for _, b := range list {
+		for part := range slices.Chunk(b, largePart) {
+			n, err := c.nc.Write(part)
+			if total += n; err != nil {
+				return total, err
+			}
+			c.partSent.Add(1)
+		}
+	}
+	return total, nil
 }
 
 func (c *Conn) sent(n, counted int, err error) {

@@ -4,6 +4,8 @@ import (
 	"os"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // poller is an epoll instance that reports each change of a socket once, oldest first.
@@ -46,7 +48,7 @@ func (p *poller) change(fd int, of events)    { p.control(syscall.EPOLL_CTL_MOD,
 
 func (p *poller) control(op, fd int, of events) error {
 	ev := syscall.EpollEvent{Events: edges, Fd: int32(fd)}
-	for i, bit := range [...]uint32{syscall.EPOLLIN, syscall.EPOLLOUT, syscall.EPOLLRDHUP} { // in the order of events
+	for i, bit := range [...]uint32{syscall.EPOLLIN, syscall.EPOLLOUT, syscall.EPOLLRDHUP, syscall.EPOLLPRI} { // in the order of events
 		if of&(1<<i) != 0 {
 			ev.Events |= bit
 		}
@@ -84,5 +86,15 @@ func (r *report) events() (ev events) {
 	if r.Events&(syscall.EPOLLRDHUP|broken) != 0 {
 		ev |= readable | ended
 	}
+	if r.Events&syscall.EPOLLPRI != 0 {
+		ev |= readable | urgent
+	}
 	return ev
+}
+
+// peerClosed reports whether the peer has closed its side, even if input is still unread.
+func peerClosed(fd int) bool {
+	p := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
+	n, err := unix.Poll(p, 0)
+	return err == nil && n > 0
 }

@@ -47,6 +47,10 @@ type needer interface{ Need() int }
 // peer to read the last bytes and to close too; see Conn.linger.
 type lingerer interface{ Linger() time.Duration }
 
+// A Handler may have this method, which any goroutine may call. It reports whether the client
+// only listens, as a monitor does, and so is never closed for being idle.
+type onlyListener interface{ Listens() bool }
+
 // Options are the settings of a Server. The functions are called each time a setting is
 // needed, on any goroutine; nil means the default.
 type Options struct {
@@ -440,17 +444,20 @@ func (s *Server) sweep(now time.Time) {
 		recent += reads - c.sweepReads
 		if reads != c.sweepReads || c.sweepAt.IsZero() {
 			c.idle.Store(reads == 0)
-			c.sweepReads, c.sweepAt = reads, now
+			c.active()
+			c.sweepReads, c.sweepAt, c.activeAt = reads, now, now
 			continue
 		}
-		quiet := now.Sub(c.sweepAt)
-		if idle > 0 && quiet > idle && c.Class() == engine.ClassNormal && !c.parked.Load() {
+		if c.active() {
+			c.activeAt = now
+		}
+		if idle > 0 && now.Sub(c.activeAt) > idle && c.timesOut() {
 			s.idleCuts.Add(1)
 			c.tell("Closing idle client")
 			c.Close()
 			continue
 		}
-		if quiet >= sweepEvery && (c.inCap.Load() > keepBuffer || c.sweepKick != reads) {
+		if now.Sub(c.sweepAt) >= sweepEvery && c.opened.Load() && (c.inCap.Load() > keepBuffer || c.sweepKick != reads) {
 			// The kick makes it release its buffers.
 			c.sweepKick = reads
 			c.idle.Store(true)
@@ -461,4 +468,23 @@ func (s *Server) sweep(now time.Time) {
 	for _, l := range s.loops {
 		l.trim()
 	}
+}
+
+// active reports whether a command of the connection is running or waiting, or whether
+// anything was sent since the sweep asked last.
+func (c *Conn) active() bool {
+	busy := c.feeding.Load() || c.parked.Load()
+	was := c.sweepSends
+	c.sweepSends = c.sends.Load() + c.partSent.Load()
+	return busy || c.sweepSends != was
+}
+
+// timesOut reports whether IdleTimeout applies to the connection.
+func (c *Conn) timesOut() bool {
+	if c.opened.Load() {
+		if l, ok := c.h.(onlyListener); ok && l.Listens() {
+			return false
+		}
+	}
+	return c.Class() == engine.ClassNormal
 }

@@ -22,12 +22,14 @@ type socket struct {
 	pending events
 	busy    bool  // the connection is in a line or attended to; or not served yet, or no longer
 	next    *Conn // in its line
+	hungUp  bool
+	hangup  chan struct{} // see Conn.Hangup; mostly nil
 
 	// For whoever attends to the connection.
 	read     uring.Op
-	hasRead  bool // a round has carried read out
-	inRound  bool // a reply may wait in the outbox
-	ended    bool
+	hasRead  bool        // a round has carried read out
+	inRound  bool        // a reply may wait in the outbox
+	drains   bool        // a short read may have left input, or the end of it, unread
 	timer    *time.Timer // kicks the connection
 	lingerTo time.Time
 
@@ -72,7 +74,7 @@ func (c *Conn) attend(ev events) (more events, open bool) {
 	if k.lingers() {
 		return c.discard()
 	}
-	k.ended = k.ended || ev&ended != 0
+	k.drains = k.drains || ev&(ended|urgent) != 0
 	if k.hasRead {
 		k.hasRead, more = false, ev&readable
 		ev &^= readable
@@ -117,7 +119,7 @@ func (c *Conn) nextRead() *uring.Op {
 func (c *Conn) consume(more *events) bool {
 	read := c.sock.read
 	c.sock.read.Buf = nil
-	if read.Err == syscall.EINTR || read.N == len(read.Buf) || c.sock.ended && read.N > 0 {
+	if read.Err == syscall.EINTR || read.N == len(read.Buf) || c.sock.drains && read.N > 0 {
 		*more |= readable
 	}
 	switch {
@@ -199,6 +201,9 @@ func (c *Conn) writeAll(list [][]byte) (total int, err error) {
 		}
 		if len(list) == 0 {
 			break
+		}
+		if !stuck {
+			c.partSent.Add(1)
 		}
 		// Room that came before full was set is not told, so the first time there is another try.
 		if list[0] = list[0][n:]; stuck && k.full.Swap(true) {
