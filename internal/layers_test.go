@@ -75,7 +75,7 @@ const layers = `
 	netio: engine moment uring
 	acl: command config engine glob moment
 	admin: command config ds engine glob rdb store
-	observe: command config engine journal mem
+	observe: command config engine journal mem store
 	function: command engine glob lua lualib rdb resp
 	persist: command config disk engine rdb store
 	repl: command engine insync moment rdb resp store
@@ -120,7 +120,7 @@ const outside = `
 	resp: net os time
 	mem: net time
 	ds: net os time
-	store: net os time(Duration Millisecond Minute NewTimer)
+	store: net os time(Duration Microsecond Millisecond Minute NewTicker NewTimer Sleep)
 	rdb: net os
 	command: net os time
 	datatypes: net os time

@@ -310,8 +310,9 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		s.mover.Start()
 		s.wg.Go(func() { s.keeper.Run(ctx) })
 	}
-	s.wg.Add(1)
+	s.wg.Add(2)
 	go s.cron(ctx)
+	go s.watchScripts(ctx)
 	if !s.world.Guest {
 		s.wg.Add(1)
 		go s.tidyHeap(ctx)
@@ -454,11 +455,6 @@ func (s *Server) cron(ctx context.Context) {
 		tick := time.Now()
 		s.engine.SyncClock()
 		s.engine.PauseTick()
-		busy := s.scriptBusy()
-		if busy && !s.engine.Gate(engine.GateBusy) {
-			s.Log.Warn(fmt.Sprintf("Slow script detected: still in execution after %d milliseconds. SCRIPT KILL or FUNCTION KILL ends it, unless it has written.", s.Config.BusyReplyThreshold.Get()))
-		}
-		s.engine.SetGate(engine.GateBusy, busy)
 		s.saver.Tick()
 		s.switchAOFLater()
 		s.observer.Tick()
@@ -481,6 +477,26 @@ func (s *Server) cron(ctx context.Context) {
 			events.Event("expire-cycle", time.Since(began))
 		}
 		s.engine.Stats.CronNanos.Add(int64(time.Since(tick)))
+	}
+}
+
+// watchScripts closes GateBusy while a script has run for too long. It is not part of the
+// cron, which may itself be waiting for a key of that script.
+func (s *Server) watchScripts(ctx context.Context) {
+	defer s.wg.Done()
+	t := s.world.Clock.NewTicker(cronEvery)
+	defer t.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.C:
+		}
+		busy := s.scriptBusy()
+		if busy && !s.engine.Gate(engine.GateBusy) {
+			s.Log.Warn(fmt.Sprintf("Slow script detected: still in execution after %d milliseconds. SCRIPT KILL or FUNCTION KILL ends it, unless it has written.", s.Config.BusyReplyThreshold.Get()))
+		}
+		s.engine.SetGate(engine.GateBusy, busy)
 	}
 }
 

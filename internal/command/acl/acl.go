@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -198,6 +199,11 @@ func (a *ACL) users() map[string]*User {
 		users[name.(string)] = acc.(*Account).user.Load()
 	}
 	return users
+}
+
+// byName returns the present users in the order of their names, as replies list them.
+func (a *ACL) byName() []*User {
+	return slices.SortedFunc(maps.Values(a.users()), func(x, y *User) int { return strings.Compare(x.Name, y.Name) })
 }
 
 // sorted returns the present users by name, the default one first.

@@ -52,7 +52,7 @@ type client interface{ User() string }
 func whoami(c *command.Ctx) { c.BulkString(c.Client.(client).User()) }
 
 func (a *ACL) userNames(c *command.Ctx) {
-	users := a.sorted()
+	users := a.byName()
 	c.Array(len(users))
 	for _, u := range users {
 		c.BulkString(u.Name)
@@ -60,7 +60,7 @@ func (a *ACL) userNames(c *command.Ctx) {
 }
 
 func (a *ACL) list(c *command.Ctx) {
-	users := a.sorted()
+	users := a.byName()
 	c.Array(len(users))
 	for _, u := range users {
 		c.BulkString(shown(c, u).String())

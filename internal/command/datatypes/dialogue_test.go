@@ -102,6 +102,10 @@ func (w *world) run(args ...[]byte) []byte {
 		c.Reset(spec, args)
 		c.PlanKeys()
 		c.World = spec.NeedsWorld(args)
+		if spec.Name == "dbsize" { // commands take no locks here, and it is their release that publishes the counts
+			w.st.LockWorld()
+			w.st.UnlockWorld()
+		}
 		spec.Run(c)
 	}
 	return c.Buf

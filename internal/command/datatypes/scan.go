@@ -264,10 +264,6 @@ func lowerString(b []byte) string {
 // all keys are searched.
 const randomTries = 100
 
-// randomDraws is the number of slots drawn, of which one is chosen by the number of its
-// keys. Slots differ in size, but each key should have the same chance.
-const randomDraws = 8
-
 func randomkey(c *command.Ctx) {
 	own := !c.World
 	if drawKey(c, own) {
@@ -290,24 +286,13 @@ func randomkey(c *command.Ctx) {
 // living.
 func drawKey(c *command.Ctx, own bool) bool {
 	for range randomTries {
-		slot, most := store.Slots, 0
-		for range randomDraws {
-			s := c.DB.RandomSlot(rand.Uint64())
-			if s == store.Slots {
-				return false
-			}
-			n := withSlot(c, s, func() int { return c.DB.SlotLen(uint16(s)) })
-			// Keep this slot with a chance in proportion to its keys.
-			if most += n; n > 0 && rand.IntN(most) < n {
-				slot = s
-			}
-		}
-		if slot == store.Slots {
-			continue
+		slot, ok := c.DB.RandomSlot()
+		if !ok {
+			return false
 		}
 		found := withSlot(c, slot, func() int {
 			o := c.Obj(0)
-			if !c.DB.Random(uint16(slot), rand.Uint64(), o) || !living(c, o, own) {
+			if !c.DB.Random(slot, rand.Uint64(), o) || !living(c, o, own) {
 				return 0
 			}
 			c.Bulk(o.Key())
@@ -347,16 +332,26 @@ func drawKey(c *command.Ctx, own bool) bool {
 }
 
 // withSlot calls f with the slot locked.
-func withSlot(c *command.Ctx, slot int, f func() int) int {
+func withSlot(c *command.Ctx, slot uint16, f func() int) int {
 	if !c.World {
 		st := c.DB.Store()
-		st.Lock(uint16(slot))
-		defer st.Unlock(uint16(slot))
+		st.Lock(slot)
+		defer st.Unlock(slot)
 	}
 	return f()
 }
 
 func dbsize(c *command.Ctx) {
-	n, _ := c.DB.Visible(c.World)
-	c.Int(int64(n))
+	var n [1]store.Count
+	c.DB.Store().Counts(n[:], selectedDB(c), c.World)
+	c.Int(int64(n[0].Keys))
+}
+
+// selectedDB returns the number of the command's database. SWAPDB may change that of c.DB
+// while a command without locks runs.
+func selectedDB(c *command.Ctx) int {
+	if s, ok := c.Client.(interface{ DBIndex() int }); ok {
+		return s.DBIndex()
+	}
+	return c.DB.Index()
 }

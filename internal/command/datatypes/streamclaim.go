@@ -229,7 +229,7 @@ func xclaim(c *command.Ctx) {
 			if !x.force {
 				continue
 			}
-			p = g.AddPending(id, user, c.Now, 0)
+			p = g.AddPending(id, user, c.Now, 1)
 		} else if x.minIdle > 0 && c.Now-p.Delivered() < x.minIdle {
 			continue
 		}

@@ -132,7 +132,7 @@ func infoProgress(c *command.Ctx, s ds.Stream, g ds.StreamGroup) {
 	case int64(t.Added)-read > int64(t.Length) && !c.Env.Valkey: // what was trimmed cannot be read
 		c.Int(int64(t.Length))
 	default:
-		c.Int(int64(t.Added) - read)
+		c.Int(max(int64(t.Added)-read, 0)) // ENTRIESREAD may have named any number
 	}
 }
 

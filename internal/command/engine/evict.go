@@ -170,10 +170,11 @@ func (v *Evictor) evictOne(set *Eviction) bool {
 		samples, v.n = 1, 0
 	}
 	found := false
-	if db := v.pickDB(set); db != nil {
-		for range samples {
-			found = v.sample(db, set) || found
+	for range samples {
+		if !v.sample(set) {
+			break
 		}
+		found = true
 	}
 	for v.n > 0 {
 		v.n--
@@ -188,10 +189,12 @@ func (v *Evictor) evictOne(set *Eviction) bool {
 // another now scores higher, it goes back into the pool.
 func (v *Evictor) take(c *victim, set *Eviction) bool {
 	e := v.Engine
-	db := e.Store.DB(c.db)
 	k := command.MakeKey(0, c.key)
-	e.Store.Lock(k.Slot)
+	if !e.lockOrSkip(k.Slot) {
+		return false
+	}
 	defer e.Store.Unlock(k.Slot)
+	db := e.Store.DB(c.db)
 	if !e.mayDelete() {
 		return false
 	}
@@ -214,57 +217,47 @@ func (v *Evictor) take(c *victim, set *Eviction) bool {
 	}
 	v.buf = resp.AppendCommand(v.buf[:0], []byte(name), c.key)
 	e.Propagate(db.Index(), v.buf)
+	e.Store.Publish(k.Slot)
 	e.Carry(command.Change{DB: db.Index(), Slot: k.Slot, Key: c.key, Event: "evicted"})
 	e.Stats.Evicted.Add(1)
 	e.dirty.Add(1)
 	return true
 }
 
-// pickDB returns a random database that has keys which may be evicted.
-func (v *Evictor) pickDB(set *Eviction) *store.DB {
-	n := v.Engine.Store.DBs()
-	first := rand.IntN(n)
-	for i := range n {
-		if db := v.Engine.Store.DB((first + i) % n); set.Volatile && db.Expiring() > 0 || !set.Volatile && !db.Empty() {
-			return db
+// sample draws one of all keys that the settings allow, each with the same chance, and puts it
+// into the pool. It reports whether there was one.
+func (v *Evictor) sample(set *Eviction) bool {
+	e, st := v.Engine, v.Engine.Store
+	second := uint32(e.Now() / 1000)
+	for skipped := 0; ; {
+		i, slot, ok := st.RandomSlot(set.Volatile)
+		if !ok {
+			return false
 		}
-	}
-	return nil
-}
-
-// sample draws a key that the settings allow and puts it into the pool. For keys with an
-// expiry it searches from a random slot until it finds one. It reports whether there was
-// one.
-func (v *Evictor) sample(db *store.DB, set *Eviction) bool {
-	st := db.Store()
-	second := uint32(v.Engine.Now() / 1000)
-	slot := db.RandomSlot(rand.Uint64())
-	for tries := 0; tries <= store.Slots; tries++ {
-		if slot = db.NextOccupied(slot); slot >= store.Slots {
-			if slot = db.NextOccupied(0); slot >= store.Slots {
+		if !e.lockOrSkip(slot) {
+			if skipped++; skipped < maxSkipped {
+				continue
+			}
+			if !st.LockUnless(slot, e.scriptBusy) { // the script holds nearly all keys
 				return false
 			}
 		}
-		s := uint16(slot)
-		slot++
-		if st.SlotHidden(s) {
-			continue
-		}
-		st.Lock(s)
-		found := v.draw(db, s, set)
+		found := !st.SlotHidden(slot) && v.draw(st.DB(i), slot, set)
 		if found {
 			v.spare.score = score(&v.obj, set.Order, second)
-			v.spare.db, v.spare.slot = db.Index(), s
+			v.spare.db, v.spare.slot = i, slot
 			v.spare.key = append(v.spare.key[:0], v.obj.Key()...)
 		}
-		st.Unlock(s)
+		st.Unlock(slot)
 		if found {
 			v.put(&v.spare)
 			return true
 		}
 	}
-	return false
 }
+
+// maxSkipped is how many slots sample skips, because a script holds them, before it waits.
+const maxSkipped = 100
 
 // draw points v.obj at a key of the slot, whose lock is held.
 func (v *Evictor) draw(db *store.DB, slot uint16, set *Eviction) (ok bool) {

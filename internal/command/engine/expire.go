@@ -114,7 +114,10 @@ func (e *Engine) dueSlots(due []dueSlot, db *store.DB, from, end int, now int64)
 func (e *Engine) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64, stop func() bool) bool {
 	at := &e.expireAt
 	for done := false; !done; {
-		e.Store.Lock(slot)
+		if !e.lockOrSkip(slot) {
+			at.within = store.ExpireCursor{}
+			return !stop()
+		}
 		at.of, at.flushes = db, e.flushes.Load()
 		if !db.DueSlot(slot, now) || e.Store.SlotHidden(slot) || e.View().Replica || !e.mayDelete() {
 			e.Store.Unlock(slot)
@@ -141,6 +144,7 @@ func (e *Engine) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64
 	}
 	// If a hash has many expired fields, some are left for the next step.
 	done = done && !db.DueSlot(slot, now)
+	e.Store.Publish(slot)
 	e.Carry(c.Changes...)
 	e.dirty.Add(c.ExpiredFields + c.ExpiredKeys)
 	e.Stats.ExpiredFields.Add(c.ExpiredFields)
@@ -153,7 +157,9 @@ func (e *Engine) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64
 func (e *Engine) expireMet() {
 	for _, list := range e.waiters.takeExpired(e.nanos()) {
 		c := command.Ctx{Env: e.Env}
-		e.Store.Lock(list.slot)
+		if !e.lockOrSkip(list.slot) {
+			continue // left to the expiry cycle
+		}
 		if !e.Store.SlotHidden(list.slot) && !e.View().Replica && e.mayDelete() { // else they are deleted later, or by the primary
 			e.expireStep(&c, e.Store.DB(list.id.db), list.slot, e.Now(), new(store.ExpireCursor))
 		}

@@ -429,7 +429,28 @@ func (s *Session) awaitScripts(spec *command.Spec) bool {
 	for _, k := range s.ctx.Keys {
 		set.Add(k.Slot)
 	}
-	return e.Store.AwaitFree(&set, s.excludesScripts(spec), func() bool { return e.gates.Load()&GateBusy != 0 })
+	return s.awaitFree(&set, s.excludesScripts(spec))
+}
+
+func (s *Session) awaitFree(set *store.StripeSet, stray bool) bool {
+	st, busy := s.e.Store, func() bool { return s.e.Gate(GateBusy) }
+	if stray {
+		if !st.BeginStrayUnless(busy) {
+			return false
+		}
+		st.EndStray()
+	}
+	if !st.LockSetUnless(set, busy) {
+		return false
+	}
+	st.UnlockSet(set)
+	return true
+}
+
+// lockOrSkip locks a slot for work in the background, such as expiry. It returns false instead
+// of waiting for more than some milliseconds while scripts run, since a script may never end.
+func (e *Engine) lockOrSkip(slot uint16) bool {
+	return e.Store.TryLock(slot) || e.Store.LockUnless(slot, func() bool { return e.scripts.Load() != 0 })
 }
 
 // Prepare returns the error that forbids a script to begin, "" if there is none. write: the

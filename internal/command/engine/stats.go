@@ -108,6 +108,9 @@ func (st *Stats) reject(spec *command.Spec, text string) {
 	st.CountError(text)
 }
 
+// infoName replaces the characters that have a meaning in the lines of INFO, as Redis does.
+var infoName = strings.NewReplacer(":", "_", "#", "_", "\r", "_", "\n", "_")
+
 // CountError counts an error reply by its first word. An error of a single word has no code
 // and counts as ERR.
 func (st *Stats) CountError(text string) {
@@ -116,6 +119,7 @@ func (st *Stats) CountError(text string) {
 	if !code {
 		kind = "ERR"
 	}
+	kind = infoName.Replace(kind)
 	st.mu.Lock()
 	if _, ok := st.errors[kind]; !ok && len(st.errors) >= maxErrorKinds && !command.OwnErrorCode(kind) {
 		kind = "ERRORSTATS_OVERFLOW"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // usageSamples is how many nodes of a value MEMORY USAGE looks at by default.
@@ -49,18 +50,13 @@ func (ob *Observer) memoryStats(c *command.Ctx) {
 	st := ob.o.Engine.Store
 	type dbSize struct{ i, keys, volatile int }
 	var dbs []dbSize
-	if !c.World {
-		st.LockWorld()
-	}
-	for i := range st.DBs() {
-		if db := st.DB(i); !db.Empty() {
-			n, v := db.Len(true)
-			keys += n
-			dbs = append(dbs, dbSize{i, n, v})
+	counts := make([]store.Count, st.DBs())
+	st.Counts(counts, 0, c.World)
+	for i, n := range counts {
+		if n.Keys > 0 {
+			keys += n.Keys
+			dbs = append(dbs, dbSize{i, n.Keys, n.Volatile})
 		}
-	}
-	if !c.World {
-		st.UnlockWorld()
 	}
 	m, n := c.Defer(), 0
 	num := func(name string, v int64) {

@@ -100,7 +100,9 @@ func TestKeyspaceCountsKeysAndExpiries(t *testing.T) {
 	var o store.Obj
 	for i := range 5 {
 		k := command.MakeKey(0, fmt.Append(nil, "k", i))
+		db.Store().Lock(k.Slot)
 		db.Create(k.Slot, k.Hash, fmt.Append(nil, "k", i), store.String, store.Raw, 3, int64(i%2)*1e15, 0, &o)
+		db.Store().Unlock(k.Slot)
 	}
 	left := 1e15 - ob.o.Engine.Now() // of both that expire
 	var ttl int64

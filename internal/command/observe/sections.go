@@ -11,6 +11,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 func (ob *Observer) server(t *text, _ bool) {
@@ -434,23 +435,17 @@ func (ob *Observer) cluster(t *text, _ bool) {
 
 func (ob *Observer) keyspace(t *text, world bool) {
 	st := ob.o.Engine.Store
-	if !world { // otherwise the only key might be missed while it is being renamed
-		st.LockWorld()
-		defer st.UnlockWorld()
-	}
-	for i := range st.DBs() {
-		db := st.DB(i)
-		if db.Empty() {
-			continue
-		}
-		if keys, volatile := db.Visible(true); keys > 0 {
+	counts := make([]store.Count, st.DBs())
+	st.Counts(counts, 0, world)
+	for i, count := range counts {
+		if db := st.DB(i); count.Keys > 0 {
 			fielded := "" // many programs read three or four values only, and others not this one
 			if n := db.Fielded(); ob.o.Config.Valkey() {
 				fielded = ",keys_with_volatile_items=" + strconv.Itoa(n)
 			} else if n > 0 {
 				fielded = ",subexpiry=" + strconv.Itoa(n) + ",keys_with_volatile_items=" + strconv.Itoa(n) // Redis 8 and Valkey 9
 			}
-			t.format("db"+strconv.Itoa(i), "keys=%d,expires=%d,avg_ttl=%d%s", keys, volatile, db.AverageTTL(ob.o.Engine.Now(), rand.Uint64(), true), fielded)
+			t.format("db"+strconv.Itoa(i), "keys=%d,expires=%d,avg_ttl=%d%s", count.Keys, count.Volatile, db.AverageTTL(ob.o.Engine.Now(), rand.Uint64(), world), fielded)
 		}
 	}
 }

@@ -48,7 +48,8 @@ import (
 // others in the old one; each table keeps the invariants by itself.
 //
 // Deletions in the order of a scan leave the entries of the last places, as dense as they
-// were. Such a table gets another seed when it shrinks (dictresize.go).
+// were. Such a table gets another seed when it shrinks, or when new entries crowd those
+// places (dictresize.go).
 //
 // The caller holds the slot's lock for all methods but Bucket.
 type Dict struct {
@@ -291,8 +292,11 @@ func (d *Dict) Insert(a Arena, hash uint64, ref mem.Ref, flag bool, of HashOf) {
 	if old {
 		d.move(a.Region()).used++
 	}
-	t.putHome(makeEntry(hash*t.mul, ref, flag))
+	passed := t.putHome(makeEntry(hash*t.mul, ref, flag))
 	d.used++
+	if passed > fewBuckets && d.table&dictMoving == 0 {
+		d.maySpread(a, passed, of)
+	}
 }
 
 // grown returns the buckets of the table that follows one of n. Small tables stay in the
@@ -352,26 +356,27 @@ func (d *Dict) Remove(a Arena, hash uint64, ref mem.Ref, of HashOf) {
 
 // putHome is put, but if the home of e is full, another entry goes further instead. What is added to a table
 // that is nearly full would else end several lines away, and what is new is looked up most.
-func (t table) putHome(e uint64) {
+func (t table) putHome(e uint64) (passed uint32) {
 	if b := t.bucket(homeOf(e, t.n)); b[7] != 0 {
 		k := e >> hashShift % perBucket
 		e, b[k] = b[k], e
 	}
-	t.put(e)
+	return t.put(e)
 }
 
-// put adds an entry to a table with room.
-func (t table) put(e uint64) {
+// put adds an entry to a table with room, and returns how many full buckets it passed.
+func (t table) put(e uint64) (passed uint32) {
 	for i := homeOf(e, t.n); ; i = t.next(i) {
 		b := t.bucket(i)
 		if b[7] != 0 {
+			passed++
 			continue
 		}
 		k := 4 * taken(b[3])
 		k += 2 * taken(b[k+1])
 		k += taken(b[k])
 		b[k] = e
-		return
+		return passed
 	}
 }
 

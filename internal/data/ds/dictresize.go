@@ -28,6 +28,8 @@ const (
 	mostShrink = 256
 	// This many full buckets in a row are acceptable.
 	fewBuckets = 16
+	// This many are worth another seed, in a table that is too empty to grow.
+	cloggedBuckets = 512
 )
 
 // A seed is 23 bits. Its low tagBits are the tag that cursors carry, which is never 0.
@@ -86,6 +88,27 @@ func (d *Dict) mayShrink(a Arena, of HashOf) {
 	}
 	if n <= d.n-d.n/4 {
 		d.resize(a, n, of)
+	}
+}
+
+// maySpread is told that an insert has passed that many full buckets. If the table's load
+// does not explain that, its entries are uneven: a client deletes in the order of a scan, and
+// adds others. It must not be called during a move.
+//
+// Growth comes first, since another seed makes every scan under way start again. A single scan
+// that replaces each entry it meets raises the density ahead of it by a factor of e (2.72) at
+// most, which a load of 32 % absorbs. So such a scan ends.
+func (d *Dict) maySpread(a Arena, passed uint32, of HashOf) {
+	// With even entries, a run of 40/free² places has a probability of about e^-20. In huge
+	// tables, entries that share their place24 add to it.
+	free := 1 - float64(d.used)/(float64(d.n)*perBucket)
+	if float64(passed) <= 40/(free*free)/perBucket+float64(d.n>>20) || of == nil || a.Exhausted() {
+		return
+	}
+	if n := min(grown(d.n), uint32(uint64(d.used)*100/(32*perBucket))); n > d.n+d.n/16 {
+		d.resize(a, n, nil)
+	} else if passed > min(cloggedBuckets, d.n/8) && a.Reading == nil { // a value that is read in pieces must keep its order
+		d.resize(a, d.n, of)
 	}
 }
 

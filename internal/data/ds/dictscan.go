@@ -121,39 +121,43 @@ func (d *Dict) WalkFrom(h *mem.Heap, rnd uint64, fn func(ref mem.Ref, flag bool)
 	}
 }
 
-// Random returns a random entry, each with the same probability if rnd is uniform. It
-// returns false if there is none.
-func (d *Dict) Random(h *mem.Heap, rnd uint64) (mem.Ref, bool) {
+// Sample calls fn for entries at random positions, each with the same probability if rnd is
+// uniform, until fn returns false or a hundred positions were tried. fn must not change the Dict.
+func (d *Dict) Sample(h *mem.Heap, rnd uint64, fn func(ref mem.Ref, flag bool) bool) {
 	if d.used == 0 {
-		return 0, false
+		return
 	}
 	t, old := d.main(h), table{}
 	if d.table&dictMoving != 0 {
 		m := d.move(h.Region())
 		old = tableOf(h, m.old, m.n)
 	}
-	// Pick random positions until one holds an entry. No table stays less than 30 % full
-	// for long, but one of a single bucket may have one entry.
+	// No table stays less than 30 % full for long, but one of a single bucket may have one entry.
 	const tries = 100
-	at := func(i uint64) *bucket {
-		if i < uint64(t.n) {
-			return t.bucket(uint32(i))
-		}
-		return old.bucket(uint32(i - uint64(t.n)))
-	}
-	all := uint64(t.n) + uint64(old.n)
-	var i uint64
 	for range tries {
-		var k uint64
 		rnd = mix(rnd)
-		i, k = bits.Mul64(rnd, all)
-		if e := at(i)[k>>61]; e != 0 {
-			return refOf(e), true
+		i, k := bits.Mul64(rnd, uint64(t.n)+uint64(old.n))
+		var e uint64
+		if i < uint64(t.n) {
+			e = t.bucket(uint32(i))[k>>61]
+		} else {
+			e = old.bucket(uint32(i - uint64(t.n)))[k>>61]
+		}
+		if e != 0 && !fn(refOf(e), e&flagBit != 0) {
+			return
 		}
 	}
-	for ; ; i++ {
-		if e := at(i % all)[0]; e != 0 {
-			return refOf(e), true
-		}
+}
+
+// Random returns a random entry, each with the same probability if rnd is uniform. It
+// returns false if there is none.
+func (d *Dict) Random(h *mem.Heap, rnd uint64) (found mem.Ref, ok bool) {
+	take := func(ref mem.Ref, _ bool) bool {
+		found, ok = ref, true
+		return false
 	}
+	if d.Sample(h, rnd, take); !ok {
+		d.WalkFrom(h, rnd, take)
+	}
+	return found, ok
 }

@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"math/bits"
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/data/ds"
@@ -15,6 +14,7 @@ type DB struct {
 	st       *Store
 	index    int // number that SELECT uses; changed under the world lock
 	table    *[Slots]slot
+	sizes    *dbSizes
 	expiring atomic.Int64              // keys with an expiry
 	fielded  atomic.Int64              // hashes with fields that expire
 	inUse    atomic.Int32              // slots that hold keys
@@ -26,7 +26,7 @@ type DB struct {
 type slot struct {
 	dict       ds.Dict
 	n          atomic.Int32 // keys; the dict's length for readers without the lock
-	volatile   int32        // keys with an expiry
+	volatile   atomic.Int32 // keys with an expiry
 	nextExpire atomic.Int64 // no key expires before this time; 0: none ever does
 }
 
@@ -77,12 +77,12 @@ func (db *DB) create(slot uint16, hash uint64, key []byte, t Type, e Encoding, n
 	if e.FieldsExpire() {
 		db.fielded.Add(1)
 	}
-	s.n.Store(int32(s.dict.Len()))
-	if expireAt != 0 {
-		s.volatile++
-		db.expiring.Add(1)
-		db.noteExpire(slot, expireAt)
+	if expireAt == 0 {
+		db.addKeys(slot, 1, 0)
+		return
 	}
+	db.addKeys(slot, 1, 1)
+	db.noteExpire(slot, expireAt)
 }
 
 // Delete removes the record that o is on. o is on no key afterwards. Memory of a
@@ -123,10 +123,11 @@ func (db *DB) MoveTo(o *Obj, dst *DB, slot uint16, hash uint64, key []byte, to *
 // value owns.
 func (db *DB) drop(o *Obj) {
 	s := db.slot(o.slot)
-	if o.rec[offFlags]&flagExpire != 0 {
-		s.volatile--
-		db.expiring.Add(-1)
-		if s.volatile == 0 && db.fielded.Load() == 0 {
+	if o.rec[offFlags]&flagExpire == 0 {
+		db.addKeys(o.slot, -1, 0)
+	} else {
+		db.addKeys(o.slot, -1, -1)
+		if s.volatile.Load() == 0 && db.fielded.Load() == 0 {
 			s.nextExpire.Store(0)
 		}
 	}
@@ -135,7 +136,6 @@ func (db *DB) drop(o *Obj) {
 	}
 	a := db.st.arena(o.slot) // the index has no part in a reading of the value
 	s.dict.Remove(a, o.hash, o.ref, keyHash)
-	s.n.Store(int32(s.dict.Len()))
 	a.Free(a.Shard, o.ref, mem.Records)
 	if s.dict.Len() == 0 {
 		db.occupied[o.slot>>6].And(^uint64(1 << (o.slot & 63)))
@@ -210,43 +210,6 @@ func (db *DB) Fielded() int { return int(db.fielded.Load()) }
 // be stale.
 func (db *DB) Empty() bool { return db.inUse.Load() == 0 }
 
-// RandomSlot returns a random slot that holds keys and is not hidden, each with the same
-// probability, or Slots if there is none. It needs no lock; its answer may be stale.
-func (db *DB) RandomSlot(rnd uint64) int {
-	n := 0
-	seen := func(i int) uint64 {
-		word := db.occupied[i].Load()
-		if db.st.hidden.n.Load() != 0 {
-			word &^= db.st.hidden.bits[i].Load()
-		}
-		return word
-	}
-	for i := range db.occupied {
-		n += bits.OnesCount64(seen(i))
-	}
-	if n == 0 {
-		return Slots
-	}
-	skip := int(rnd % uint64(n))
-	for i := range db.occupied {
-		word := seen(i)
-		if k := bits.OnesCount64(word); skip >= k {
-			skip -= k
-			continue
-		}
-		for ; skip > 0; skip-- {
-			word &= word - 1
-		}
-		return i<<6 + trailingZeros(word)
-	}
-	for i := range db.occupied { // slots were emptied in the meantime
-		if word := seen(i); word != 0 {
-			return i<<6 + trailingZeros(word)
-		}
-	}
-	return Slots
-}
-
 // Clear removes every key and returns how many there were. With async the memory is freed
 // in the background, or when a snapshot that needs it ends. A snapshot of some slots is
 // aborted, since their keys and later changes to them travel together. The caller holds
@@ -267,11 +230,10 @@ func (db *DB) Clear(async bool) int {
 	}
 	for _, x := range old {
 		s := db.slot(x.slot)
-		s.dict, s.volatile = ds.Dict{}, 0
-		s.n.Store(0)
+		s.dict = ds.Dict{}
+		db.addKeys(x.slot, -s.n.Load(), -s.volatile.Load())
 		s.nextExpire.Store(0)
 	}
-	db.expiring.Store(0)
 	db.fielded.Store(0)
 	for i := range db.occupied {
 		db.occupied[i].Store(0)
@@ -321,9 +283,7 @@ func (db *DB) ClearSlot(slot uint16, before func(o *Obj)) int {
 		}
 	}
 	s.dict.Free(a)
-	s.n.Store(0)
-	db.expiring.Add(-int64(s.volatile))
-	s.volatile = 0
+	db.addKeys(slot, -s.n.Load(), -s.volatile.Load())
 	s.nextExpire.Store(0)
 	db.occupied[slot>>6].And(^uint64(1 << (slot & 63)))
 	db.inUse.Add(-1)
@@ -334,31 +294,4 @@ func (db *DB) ClearSlot(slot uint16, before func(o *Obj)) int {
 func (db *DB) openRef(slot uint16, ref mem.Ref, o *Obj) {
 	o.open(db, slot, 0, ref)
 	o.hash = Hash(o.Key())
-}
-
-// RandomVolatile points o at a key of a slot that has an expiry: the next one after a
-// random place in the index. It reads no records of keys without an expiry.
-func (db *DB) RandomVolatile(slot uint16, rnd uint64, o *Obj) (found bool) {
-	if db.slot(slot).volatile == 0 {
-		return false
-	}
-	db.slot(slot).dict.WalkFrom(db.st.Heap, rnd, func(ref mem.Ref, flag bool) bool {
-		if flag {
-			db.openRef(slot, ref, o)
-			found = o.ExpireAt() != 0 // otherwise only fields of a hash expire
-		}
-		return !found
-	})
-	return found
-}
-
-// Random points o at a random key of a slot.
-func (db *DB) Random(slot uint16, rnd uint64, o *Obj) bool {
-	ref, ok := db.slot(slot).dict.Random(db.st.Heap, rnd)
-	if !ok {
-		o.rec = nil
-		return false
-	}
-	db.openRef(slot, ref, o)
-	return true
 }

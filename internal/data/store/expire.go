@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math"
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/data/ds"
@@ -8,8 +9,13 @@ import (
 
 // noteExpire updates the lower bounds for a key of the slot that now expires at at.
 func (db *DB) noteExpire(slot uint16, at int64) {
-	s := db.slot(slot)
-	if next := s.nextExpire.Load(); at != 0 && (next == 0 || at < next) {
+	if at == 0 {
+		return
+	}
+	if s := &db.st.stripes[StripeOf(slot)]; s.noted == 0 || at < s.noted {
+		s.noted = at
+	}
+	if next := db.slot(slot).nextExpire.Load(); next == 0 || at < next {
 		db.setNextExpiry(slot, at)
 	}
 }
@@ -68,8 +74,9 @@ func (db *DB) NextExpiry(slot uint16) int64 { return db.slot(slot).nextExpire.Lo
 // ExpireCursor is a position within a slot's sweep for expired keys.
 type ExpireCursor struct {
 	pos    uint64
-	next   int64 // earliest expiry seen in this sweep of the slot, 0: none
-	looked int64 // records looked at
+	next   int64  // earliest expiry seen in this sweep of the slot, 0: none
+	looked int64  // records looked at
+	sweep  uint32 // the stripe's number for this sweep; 0: it has not begun
 }
 
 // looksPerMilli spaces sweeps out. A sweep looks at each key of the slot that has an
@@ -85,6 +92,11 @@ const looksPerMilli = 100
 func (db *DB) ExpireStep(slot uint16, now int64, c *ExpireCursor, max int, expire func(o *Obj)) (done bool) {
 	s := db.slot(slot)
 	h := db.st.Heap
+	stripe := &db.st.stripes[StripeOf(slot)]
+	if c.sweep == 0 {
+		stripe.sweep = stripe.sweep%math.MaxUint32 + 1
+		c.sweep, stripe.noted = stripe.sweep, 0
+	}
 	var due [64]Obj
 	for n := 0; n < max; {
 		k, more := 0, false
@@ -118,10 +130,10 @@ func (db *DB) ExpireStep(slot uint16, now int64, c *ExpireCursor, max int, expir
 		}
 		c.pos = next
 		if next == 0 {
-			// Keys that got an expiry during the sweep have lowered nextExpire
-			// themselves; for those before the cursor, c.next is right or too low.
-			if was := s.nextExpire.Load(); was > now && (c.next == 0 || was < c.next) {
-				c.next = was
+			// Between two steps, keys that the cursor had passed may have got an expiry.
+			c.saw(stripe.noted)
+			if stripe.sweep != c.sweep { // another sweep has reset that note
+				c.saw(now + 1)
 			}
 			if wait := now + c.looked/looksPerMilli; c.next != 0 && c.next < wait {
 				c.next = wait

@@ -16,12 +16,26 @@ func (st *Store) HideSlot(slot uint16, hide bool) {
 	bit := uint64(1) << (slot & 63)
 	was := st.hidden.bits[slot>>6].Load()&bit != 0
 	switch {
-	case hide && !was:
+	case hide == was:
+		return
+	case hide:
 		st.hidden.bits[slot>>6].Or(bit)
 		st.hidden.n.Add(1)
-	case !hide && was:
+	default:
 		st.hidden.bits[slot>>6].And(^bit)
 		st.hidden.n.Add(-1)
+	}
+	for i := range st.DBs() {
+		db := st.DB(i)
+		if db.Empty() {
+			continue
+		}
+		n, v := db.slot(slot).n.Load(), db.slot(slot).volatile.Load()
+		if hide {
+			db.addVisible(slot, n, v, -n, -v)
+		} else {
+			db.addVisible(slot, 0, 0, n, v)
+		}
 	}
 }
 
@@ -29,24 +43,4 @@ func (st *Store) HideSlot(slot uint16, hide bool) {
 // answer may be a moment old.
 func (st *Store) SlotHidden(slot uint16) bool {
 	return st.hidden.n.Load() != 0 && st.hidden.bits[slot>>6].Load()&(1<<(slot&63)) != 0
-}
-
-// Visible is Len without the keys of hidden slots. It adds up the visible slots:
-// subtracting the hidden ones would be wrong, since they grow all the while.
-func (db *DB) Visible(world bool) (keys, volatile int) {
-	if db.st.hidden.n.Load() == 0 {
-		return db.Len(world)
-	}
-	if !world {
-		db.st.LockWorld()
-		defer db.st.UnlockWorld()
-	}
-	for slot := db.NextOccupied(0); slot < Slots; slot = db.NextOccupied(slot + 1) {
-		s := uint16(slot)
-		if !db.st.SlotHidden(s) {
-			keys += db.slot(s).dict.Len()
-			volatile += int(db.slot(s).volatile)
-		}
-	}
-	return keys, volatile
 }

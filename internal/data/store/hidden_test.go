@@ -28,8 +28,9 @@ func TestHiddenSlots(t *testing.T) {
 				break
 			}
 		}
-		for r := range uint64(64) {
-			drawn = drawn || db.RandomSlot(r) == int(slot)
+		for range 64 {
+			s, _ := db.RandomSlot()
+			drawn = drawn || s == slot
 		}
 		return scanned, drawn
 	}
@@ -40,8 +41,8 @@ func TestHiddenSlots(t *testing.T) {
 	if n, drawn := look(); n != shown || drawn {
 		t.Errorf("hidden: %d scanned, drawn %v; want %d, false", n, drawn, shown)
 	}
-	if n, v := db.Visible(false); n != shown || v != shown {
-		t.Errorf("Visible = %d, %d, want %d twice", n, v, shown)
+	if got := counts(t, st)[0]; got != (Count{shown, shown}) {
+		t.Errorf("Counts = %v, want %d twice", got, shown)
 	}
 	if n := db.Keys(); n != shown+hidden {
 		t.Errorf("Keys = %d, want all %d", n, shown+hidden)
@@ -52,7 +53,7 @@ func TestHiddenSlots(t *testing.T) {
 	for i := range shown {
 		del(db, fmt.Sprint("{s}", i))
 	}
-	if s := db.RandomSlot(3); s != Slots {
+	if s, ok := db.RandomSlot(); ok {
 		t.Errorf("RandomSlot = %d with only hidden keys, want none", s)
 	}
 	st.Lock(slot)

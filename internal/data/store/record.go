@@ -537,11 +537,9 @@ func (o *Obj) expireChanged(was, at int64) {
 	if (was != 0) != (at != 0) {
 		s.dict.SetFlag(o.db.st.arena(o.slot), o.hash, o.ref, o.sweepable())
 		if at != 0 {
-			s.volatile++
-			o.db.expiring.Add(1)
+			o.db.addKeys(o.slot, 0, 1)
 		} else {
-			s.volatile--
-			o.db.expiring.Add(-1)
+			o.db.addKeys(o.slot, 0, -1)
 		}
 	}
 	o.db.noteExpire(o.slot, at)

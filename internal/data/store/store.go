@@ -4,25 +4,23 @@
 //
 // The packages above (command, engine) decide what commands mean, what is replicated and
 // when keys expire; the one below (ds) decides how values are encoded inside a record.
-// store reads no clock: times are arguments, in Unix milliseconds. Only LockWorld and
-// AwaitFree use timers.
+// store reads no clock: times are arguments, in Unix milliseconds. Only waits for locks use
+// timers.
 //
-// Read store.go (locks), record.go and apart.go (one key), db.go (slots), expire.go,
-// scan.go, ttl.go, hidden.go, snapshot.go, turn.go, reading.go, lazyfree.go, touch.go.
+// Read store.go, stripes.go and lock.go (locks), record.go and apart.go (one key), db.go
+// (slots), count.go, sample.go, expire.go, scan.go, ttl.go, hidden.go, snapshot.go, turn.go,
+// reading.go, lazyfree.go, touch.go.
 //
 // # Locks
 //
 // Slots share striped locks. Everything that takes a slot number needs that
 // slot's stripe locked, unless its comment says otherwise. A caller that needs
-// several stripes takes them in ascending order (LockSlots does). LockWorld
-// takes them all, in the same order, so the two cannot deadlock. No other lock
-// is taken while acquiring one.
+// several stripes takes them with LockSet, or all of them with LockWorld, and holds no
+// other stripe when it does. Only a stray (BeginStray) adds locks to those it has.
 package store
 
 import (
-	"sync"
 	"sync/atomic"
-	"time"
 	"unsafe"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
@@ -37,24 +35,37 @@ const Slots = hashslot.Count
 // connections rarely meet, few enough that LockWorld takes microseconds.
 const Stripes = 1024
 
+// stripe is a slot lock with what it guards besides the slots. It fills one cache line.
 type stripe struct {
-	mu sync.Mutex
-	_  [56]byte // one cache line each
+	mu lock
+
+	// Changes in the number of keys that are not published yet, and the published ones of
+	// database 0 (count.go).
+	first   delta
+	more    *[]delta // of other databases than first's
+	count   keyCounter
+	changed bool
+
+	sweep uint32 // number of the last sweep for expired keys that began here (expire.go)
+	noted int64  // the earliest expiry that was set since then, 0: none
 }
 
 // Store is a set of databases that share memory and slot locks.
 type Store struct {
+	stripes [Stripes]stripe // first, so that each begins at a cache line
+
 	Heap *mem.Heap
 
-	dbs     []atomic.Pointer[DB] // replaced only under the world lock
-	seen    atomic.Int32         // how many of them clients can use
-	stripes [Stripes]stripe
-	stray   sync.Mutex // held by a Stray
-	snap    snapshotState
-	hidden  hiddenSlots
-	lazy    lazyFreer
-	access  accessSettings
+	dbs    []atomic.Pointer[DB] // replaced only under the world lock
+	seen   atomic.Int32         // how many of them clients can use
+	stray  lock                 // held by a Stray
+	wanted wantedLock
+	snap   snapshotState
+	hidden hiddenSlots
+	lazy   lazyFreer
+	access accessSettings
 
+	published  published
 	lazyDelete atomic.Bool
 }
 
@@ -62,9 +73,11 @@ type Store struct {
 func New(heap *mem.Heap, n int) *Store {
 	st := &Store{Heap: heap, dbs: make([]atomic.Pointer[DB], n)}
 	tables := tablesOf(heap, n)
+	sizes := unsafe.Slice((*dbSizes)(unsafe.Pointer(unsafe.SliceData(heap.Zeroes(n*int(unsafe.Sizeof(dbSizes{})), 0)))), n)
 	for i := range st.dbs {
-		st.dbs[i].Store(&DB{st: st, index: i, table: &tables[i]})
+		st.dbs[i].Store(&DB{st: st, index: i, table: &tables[i], sizes: &sizes[i]})
 	}
+	st.published.dbs = make([]keyCounter, n)
 	st.seen.Store(int32(n))
 	st.lazy.start(st)
 	return st
@@ -120,7 +133,11 @@ func (st *Store) DB(i int) *DB { return st.dbs[i].Load() }
 // SwapDB exchanges two databases. The caller holds the world lock.
 func (st *Store) SwapDB(i, j int) {
 	a, b := st.dbs[i].Load(), st.dbs[j].Load()
+	a.noteAll(-1)
+	b.noteAll(-1)
 	a.index, b.index = j, i
+	a.noteAll(1)
+	b.noteAll(1)
 	st.dbs[i].Store(b)
 	st.dbs[j].Store(a)
 }
@@ -134,12 +151,21 @@ func (st *Store) Lock(slot uint16) { st.stripes[StripeOf(slot)].mu.Lock() }
 // TryLock takes the lock of one slot if it is free, and reports whether it did.
 func (st *Store) TryLock(slot uint16) bool { return st.stripes[StripeOf(slot)].mu.TryLock() }
 
-// Unlock releases the lock of one slot.
-func (st *Store) Unlock(slot uint16) { st.stripes[StripeOf(slot)].mu.Unlock() }
+// LockUnless is Lock for a caller that must not wait for ever. While the lock is taken it
+// calls giveUp now and then, and returns false once that returns true. A nil giveUp never does.
+func (st *Store) LockUnless(slot uint16, giveUp func() bool) bool {
+	mu := &st.stripes[StripeOf(slot)].mu
+	return mu.TryLock() || mu.lockUnless(giveUp)
+}
 
-// LockStripe and UnlockStripe take and release one lock by its number.
-func (st *Store) LockStripe(i int)   { st.stripes[i].mu.Lock() }
-func (st *Store) UnlockStripe(i int) { st.stripes[i].mu.Unlock() }
+// Unlock releases the lock of one slot.
+func (st *Store) Unlock(slot uint16) {
+	s := &st.stripes[StripeOf(slot)]
+	if s.changed {
+		st.publishStripe(s)
+	}
+	s.mu.Unlock()
+}
 
 // PassWorld waits while somebody has the world lock. The caller holds no locks.
 func (st *Store) PassWorld() {
@@ -149,55 +175,20 @@ func (st *Store) PassWorld() {
 
 // LockWorld takes every slot lock, so that nothing else reads or changes data. If a slow
 // command holds one for long, LockWorld releases the others while it waits.
-func (st *Store) LockWorld() {
-	for patience := worldPatience; ; patience = min(2*patience, time.Minute) {
-		if st.tryWorld(patience) {
-			return
-		}
-	}
-}
+func (st *Store) LockWorld() { st.LockWorldUnless(nil) }
 
-// worldPatience is how long LockWorld at first waits for a lock while it holds others. It
-// grows with each try, so that LockWorld succeeds even on a server where some slow
-// command is always running.
-const worldPatience = 2 * time.Millisecond
-
-// tryWorld takes all locks and returns true. If one is held for longer than patience, it
-// releases all, waits until that one is free, and returns false.
-func (st *Store) tryWorld(patience time.Duration) bool {
-	for i := range st.stripes {
-		mu := &st.stripes[i].mu
-		if mu.TryLock() {
-			continue
-		}
-		// Lock in a goroutine, since a wait for a mutex cannot be given up; and wait in
-		// the mutex's queue, since TryLock never finds a lock free that is always wanted.
-		got := make(chan struct{})
-		go func() {
-			mu.Lock()
-			close(got)
-		}()
-		timer := time.NewTimer(patience)
-		select {
-		case <-got:
-			timer.Stop()
-		case <-timer.C:
-			for j := range i {
-				st.stripes[j].mu.Unlock()
-			}
-			<-got
-			mu.Unlock()
-			return false
-		}
-	}
-	return true
+// LockWorldUnless is LockWorld for a caller that may give up, as LockUnless describes.
+func (st *Store) LockWorldUnless(giveUp func() bool) bool {
+	var all StripeSet
+	all.AddAll()
+	return st.lockInOrder(&all, worldPatience, giveUp)
 }
 
 // UnlockWorld releases every slot lock.
 func (st *Store) UnlockWorld() {
-	for i := range st.stripes {
-		st.stripes[i].mu.Unlock()
-	}
+	var all StripeSet
+	all.AddAll()
+	st.UnlockSet(&all)
 }
 
 // Pass returns when everyone who held a lock of the set at the start has released it. It
@@ -222,8 +213,8 @@ func (st *Store) Pass(set *StripeSet) {
 			return
 		}
 		// The other locks are released meanwhile, so most are free on the next round.
-		st.LockStripe(busy)
-		st.UnlockStripe(busy)
+		st.Lock(uint16(busy))
+		st.Unlock(uint16(busy))
 		left.remove(busy)
 	}
 }

@@ -197,7 +197,7 @@ func TestExpireSweep(t *testing.T) {
 	if n := sweep(1000); n != 2001 {
 		t.Errorf("last sweep deleted %d, want 2001", n)
 	}
-	if db.slot(slot).volatile != 0 || !db.Empty() {
+	if db.slot(slot).volatile.Load() != 0 || !db.Empty() {
 		t.Error("keys are left")
 	}
 }
@@ -522,7 +522,7 @@ func TestAbortSnapshot(t *testing.T) {
 func TestLockWorldLeavesOthersFree(t *testing.T) {
 	st := newTest(t, 1)
 	const slow, other = Stripes / 2, Stripes / 4
-	st.LockStripe(slow)
+	st.Lock(uint16(slow))
 	have := make(chan struct{})
 	go func() {
 		st.LockWorld()
@@ -532,8 +532,8 @@ func TestLockWorldLeavesOthersFree(t *testing.T) {
 	go func() {
 		defer close(free)
 		for start := time.Now(); time.Since(start) < 50*worldPatience; time.Sleep(worldPatience / 4) {
-			st.LockStripe(other)
-			st.UnlockStripe(other)
+			st.Lock(uint16(other))
+			st.Unlock(uint16(other))
 		}
 	}()
 	select {
@@ -543,7 +543,7 @@ func TestLockWorldLeavesOthersFree(t *testing.T) {
 	case <-time.After(30 * time.Second):
 		t.Fatal("another lock is not to be had while one is held")
 	}
-	st.UnlockStripe(slow)
+	st.Unlock(uint16(slow))
 	select {
 	case <-have:
 	case <-time.After(30 * time.Second):
@@ -563,7 +563,7 @@ func TestPass(t *testing.T) {
 	const first, second, outside = 3, 700, 900
 	set.remove(outside)
 	for _, i := range []int{first, second, outside} {
-		st.LockStripe(i)
+		st.Lock(uint16(i))
 	}
 	passed := make(chan struct{})
 	go func() {
@@ -573,24 +573,24 @@ func TestPass(t *testing.T) {
 	for range 20 {
 		for i := range Stripes {
 			if i != first && i != second && i != outside {
-				st.LockStripe(i)
-				st.UnlockStripe(i)
+				st.Lock(uint16(i))
+				st.Unlock(uint16(i))
 			}
 		}
 	}
-	st.UnlockStripe(first)
+	st.Unlock(uint16(first))
 	select {
 	case <-passed:
 		t.Fatal("passed a lock that is held")
 	case <-time.After(20 * time.Millisecond):
 	}
-	st.UnlockStripe(second)
+	st.Unlock(uint16(second))
 	select {
 	case <-passed:
 	case <-time.After(30 * time.Second):
 		t.Fatal("waits although no lock of the set is held")
 	}
-	st.UnlockStripe(outside)
+	st.Unlock(uint16(outside))
 }
 
 // Locks that are taken again and again by others do not keep it from an end.
@@ -601,10 +601,10 @@ func TestLockWorldUnderContention(t *testing.T) {
 	for i := range 8 {
 		wg.Go(func() {
 			for !stop.Load() {
-				st.LockStripe(i % 4)
+				st.Lock(uint16(i % 4))
 				for start := time.Now(); time.Since(start) < 3*worldPatience/2; {
 				}
-				st.UnlockStripe(i % 4)
+				st.Unlock(uint16(i % 4))
 			}
 		})
 	}

@@ -2,7 +2,6 @@ package store
 
 import (
 	"math/bits"
-	"runtime"
 	"sync"
 	"time"
 )
@@ -26,10 +25,9 @@ func (s *StripeSet) Add(slot uint16) {
 }
 
 // Has reports whether the lock of slot is in the set.
-func (s *StripeSet) Has(slot uint16) bool {
-	i := StripeOf(slot)
-	return s[i>>6]&(1<<(i&63)) != 0
-}
+func (s *StripeSet) Has(slot uint16) bool { return s.has(StripeOf(slot)) }
+
+func (s *StripeSet) has(i int) bool { return s[i>>6]&(1<<(i&63)) != 0 }
 
 // Len returns the number of locks in the set.
 func (s *StripeSet) Len() (n int) {
@@ -65,25 +63,28 @@ func (s *StripeSet) Each(f func(stripe int)) {
 	}
 }
 
-// LockSet takes all locks of the set. A caller that has to wait for a lock holds none of
-// the others while it waits, so that a Stray may wait while it holds some.
-func (st *Store) LockSet(s *StripeSet) {
-	if i := st.tryRest(s, -1); i >= 0 {
-		st.lockSetFrom(s, i)
+// UnlockSet releases all locks of the set.
+func (st *Store) UnlockSet(s *StripeSet) {
+	st.PublishSet(s)
+	st.unlockBelow(s, Stripes)
+}
+
+// unlockBelow releases the locks of the set whose numbers are below end.
+func (st *Store) unlockBelow(s *StripeSet, end int) {
+	for w, word := range s {
+		for ; word != 0; word &= word - 1 {
+			i := w<<6 + trailingZeros(word)
+			if i >= end {
+				return
+			}
+			st.stripes[i].mu.Unlock()
+		}
 	}
 }
 
 // TryLockSet takes all locks of the set if they are free. It returns false, holding none,
 // if one is taken.
 func (st *Store) TryLockSet(s *StripeSet) bool { return st.tryRest(s, -1) < 0 }
-
-// lockSetFrom is LockSet after lock i was found taken.
-func (st *Store) lockSetFrom(s *StripeSet, i int) {
-	for i >= 0 {
-		st.stripes[i].mu.Lock()
-		i = st.tryRest(s, i)
-	}
-}
 
 // tryRest takes the locks of a set except held, which the caller holds already (-1:
 // none). It returns -1, or the number of a lock that is taken; then it holds none, not
@@ -98,91 +99,129 @@ func (st *Store) tryRest(s *StripeSet, held int) (busy int) {
 			if held > i {
 				st.stripes[held].mu.Unlock()
 			}
-			for v := 0; v <= w; v++ {
-				taken := s[v]
-				if v == w {
-					taken &= 1<<(i&63) - 1
-				}
-				for ; taken != 0; taken &= taken - 1 {
-					st.stripes[v<<6+trailingZeros(taken)].mu.Unlock()
-				}
-			}
+			st.unlockBelow(s, i)
 			return i
 		}
 	}
 	return -1
 }
 
-// AwaitFree returns true when all locks of a set, and with stray also that of BeginStray,
-// have been free at one moment; others may take them again at once. It returns false as
-// soon as giveUp, which it calls now and then, returns true.
-func (st *Store) AwaitFree(s *StripeSet, stray bool, giveUp func() bool) bool {
-	for {
-		mu := st.busyOne(s, stray)
-		if mu == nil {
+// LockSet takes all locks of the set.
+func (st *Store) LockSet(s *StripeSet) { st.LockSetUnless(s, nil) }
+
+// LockSetUnless is LockSet for a caller that may give up, as LockUnless describes. It then
+// returns false and holds none of the locks.
+//
+// At first it waits for one lock at a time, holding no other, which delays nobody. That never
+// ends if the locks are busy in turn, so after a few rounds it keeps those it has got.
+func (st *Store) LockSetUnless(s *StripeSet, giveUp func() bool) bool {
+	busy := st.tryRest(s, -1)
+	for range politeRounds {
+		if busy < 0 {
 			return true
 		}
-		for range 50 { // it is usually held for microseconds
-			runtime.Gosched()
-			if mu.TryLock() {
-				mu.Unlock()
-				mu = nil
-				break
-			}
-		}
-		if mu != nil && !await(mu, giveUp) {
+		if !st.stripes[busy].mu.lockUnless(giveUp) {
 			return false
 		}
+		busy = st.tryRest(s, busy)
 	}
+	return busy < 0 || st.lockInOrder(s, setPatience, giveUp)
 }
 
-// busyOne returns a lock that is taken, or nil.
-func (st *Store) busyOne(s *StripeSet, stray bool) *sync.Mutex {
-	if stray {
-		if !st.stray.TryLock() {
-			return &st.stray
+const politeRounds = 2
+
+// How long lockInOrder at first waits for a lock while it holds others. With the global lock
+// that stops nearly every client.
+const (
+	setPatience   = 20 * time.Millisecond
+	worldPatience = 2 * time.Millisecond
+)
+
+// lockInOrder takes the locks of a set in ascending order, and keeps them while it waits for
+// the next. It releases them and starts again in two cases:
+//
+//   - A lock stays taken for longer than patience, which doubles each time. So one slow command
+//     does not stop the others, and a server that always runs one does not starve the caller.
+//   - A script on undeclared keys waits for one of them, which could be a deadlock. The caller
+//     then keeps further such scripts from starting until it has its locks.
+func (st *Store) lockInOrder(s *StripeSet, patience time.Duration, giveUp func() bool) bool {
+	for exclusive := false; ; {
+		if exclusive && !st.stray.lockUnless(giveUp) {
+			return false
 		}
-		st.stray.Unlock()
+		busy, why := st.tryInOrder(s, patience, giveUp)
+		if exclusive {
+			st.stray.Unlock()
+		}
+		switch why {
+		case gotLock:
+			return true
+		case gaveUp:
+			return false
+		case strayWaits:
+			exclusive = true
+		case timedOut:
+			patience = min(2*patience, time.Minute)
+			if !st.stripes[busy].mu.lockUnless(giveUp) {
+				return false
+			}
+			st.stripes[busy].mu.Unlock()
+		}
 	}
-	if i := st.tryRest(s, -1); i >= 0 {
-		return &st.stripes[i].mu
-	}
-	st.UnlockSet(s)
-	return nil
 }
 
-// giveUpEvery is how often await calls giveUp.
-const giveUpEvery = 20 * time.Millisecond
-
-// await waits until it has had mu for a moment. A wait for a mutex cannot be given up, so
-// another goroutine does it, and is left behind when giveUp returns true.
-func await(mu *sync.Mutex, giveUp func() bool) bool {
-	got := make(chan struct{})
-	go func() {
-		mu.Lock()
-		//lint:ignore SA2001 it was free
-		mu.Unlock()
-		close(got)
-	}()
-	t := time.NewTimer(giveUpEvery)
-	defer t.Stop()
-	for ; ; t.Reset(giveUpEvery) {
-		select {
-		case <-got:
-			return true
-		case <-t.C:
-			if giveUp() {
-				return false
+// tryInOrder is one attempt of lockInOrder. Unless it returns gotLock, it holds no lock, and
+// busy is the one that it waited for.
+func (st *Store) tryInOrder(s *StripeSet, patience time.Duration, giveUp func() bool) (busy int, why outcome) {
+	for w, word := range s {
+		for ; word != 0; word &= word - 1 {
+			i := w<<6 + trailingZeros(word)
+			if st.stripes[i].mu.TryLock() {
+				continue
+			}
+			if why := st.awaitNext(s, i, patience, giveUp); why != gotLock {
+				st.unlockBelow(s, i)
+				return i, why
 			}
 		}
 	}
+	return -1, gotLock
 }
 
-// BeginStray begins a stray: a command, such as a script, that may need more locks while
-// it holds some. There is one at a time, and nobody else waits for a lock while holding
-// one (except for LockWorld, which gives up), so there is no deadlock. BeginStray comes
-// before the stray's first lock.
+// awaitNext waits for lock i on behalf of a caller that holds the lower ones of s.
+func (st *Store) awaitNext(s *StripeSet, i int, patience time.Duration, giveUp func() bool) outcome {
+	t := st.stripes[i].mu.enqueue()
+	late := time.NewTimer(patience)
+	defer late.Stop()
+	poll := time.NewTicker(giveUpEvery)
+	defer poll.Stop()
+	for {
+		wanted, changed := st.wanted.watch()
+		if wanted >= 0 && wanted < i && s.has(wanted) {
+			return t.cancel(strayWaits)
+		}
+		select {
+		case <-t.got:
+			return gotLock
+		case <-late.C:
+			return t.cancel(timedOut)
+		case <-poll.C:
+			if giveUp != nil && giveUp() {
+				return t.cancel(gaveUp)
+			}
+		case <-changed:
+		}
+	}
+}
+
+// BeginStray begins a stray: a command, such as a script on undeclared keys, that may need
+// more locks, in any order, while it holds some. There is one at a time, and everybody else who
+// waits while holding locks makes way for it (lockInOrder), so there is no deadlock.
+// BeginStray comes before the stray's first lock.
 func (st *Store) BeginStray() { st.stray.Lock() }
+
+// BeginStrayUnless is BeginStray for a caller that may give up, as LockUnless describes.
+func (st *Store) BeginStrayUnless(giveUp func() bool) bool { return st.stray.lockUnless(giveUp) }
 
 // TryBeginStray is BeginStray if there is no other stray now; it reports whether it began
 // one.
@@ -195,19 +234,69 @@ func (st *Store) EndStray() { st.stray.Unlock() }
 func (st *Store) Stray(held, s *StripeSet) {
 	for w, word := range s {
 		for word &^= held[w]; word != 0; word &= word - 1 {
-			st.stripes[w<<6+trailingZeros(word)].mu.Lock()
+			i := w<<6 + trailingZeros(word)
+			if mu := &st.stripes[i].mu; !mu.TryLock() {
+				st.wanted.set(i)
+				mu.Lock()
+				st.wanted.set(-1)
+			}
 		}
 		held[w] |= s[w]
 	}
 }
 
-// UnlockSet releases all locks of the set.
-func (st *Store) UnlockSet(s *StripeSet) {
-	for w, word := range s {
-		for word != 0 {
-			i := w<<6 + trailingZeros(word)
-			st.stripes[i].mu.Unlock()
-			word &= word - 1
+// deadlockAfter is how often in a row StrayLate finds the running stray waiting for one of the
+// caller's locks before it fails. That takes at least a second.
+const deadlockAfter = 5000
+
+// StrayLate is Stray for a caller that took its first locks without BeginStray. It becomes
+// the stray (began) as soon as there is no other, and until then takes only locks that are free.
+// If each of the two needs a lock of the other, it fails and leaves held as it was.
+func (st *Store) StrayLate(held, s *StripeSet) (began, ok bool) {
+	var missing StripeSet
+	for w := range s {
+		missing[w] = s[w] &^ held[w]
+	}
+	for stuck := 0; ; time.Sleep(200 * time.Microsecond) {
+		if st.stray.TryLock() {
+			st.Stray(held, s)
+			return true, true
+		}
+		if st.TryLockSet(&missing) {
+			held.Union(s)
+			return false, true
+		}
+		if wanted, _ := st.wanted.watch(); wanted < 0 || !held.has(wanted) {
+			stuck = 0
+		} else if stuck++; stuck > deadlockAfter {
+			return false, false
 		}
 	}
+}
+
+// wantedLock tells which lock the stray waits for.
+type wantedLock struct {
+	mu      sync.Mutex // a leaf
+	plusOne int        // the number of the lock plus one; 0: none
+	changed chan struct{}
+}
+
+func (w *wantedLock) set(stripe int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.plusOne = stripe + 1; stripe >= 0 && w.changed != nil {
+		close(w.changed)
+		w.changed = nil
+	}
+}
+
+// watch returns the lock's number, or -1, and a channel that is closed when the stray begins
+// to wait for another.
+func (w *wantedLock) watch() (stripe int, changed <-chan struct{}) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.changed == nil {
+		w.changed = make(chan struct{})
+	}
+	return w.plusOne - 1, w.changed
 }

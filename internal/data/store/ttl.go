@@ -10,7 +10,8 @@ const (
 
 // AverageTTL estimates how many milliseconds are left for keys with an expiry, from a
 // sample that begins at a random slot, given by rnd. It returns 0 if it finds none. It
-// locks one slot at a time, unless the caller holds the world lock (world).
+// locks one slot at a time and skips those that are busy, unless the caller holds the global
+// lock (world).
 func (db *DB) AverageTTL(nowMs int64, rnd uint64, world bool) int64 {
 	if db.Expiring() == 0 {
 		return 0
@@ -22,8 +23,8 @@ func (db *DB) AverageTTL(nowMs int64, rnd uint64, world bool) int64 {
 		if db.slot(slot).nextExpire.Load() == 0 || db.st.SlotHidden(slot) {
 			continue
 		}
-		if !world {
-			db.st.Lock(slot)
+		if !world && !db.st.TryLock(slot) {
+			continue
 		}
 		found := 0
 		for pos, step := uint64(0), 0; step < ttlSteps && found < ttlPerSlot; step++ {

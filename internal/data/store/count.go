@@ -1,0 +1,201 @@
+package store
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// DBSIZE and INFO must see the keyspace as it is between two commands, without waiting for
+// one that runs. So a change in the number of keys is first noted beside the slot's lock, and
+// is published when the lock is released. A command that holds several locks publishes the
+// sum in one step: no reader sees half of a RENAME, a transaction or a script.
+//
+// The published count of database 0 is spread over the stripes, whose cache lines a writer
+// has anyway. While a reader adds them up, writers wait before they publish. Those that were
+// already publishing hold different locks, so it does not matter which of them it sees.
+type published struct {
+	mu      sync.Mutex   // a leaf
+	reading atomic.Bool  // a reader holds mu
+	dbs     []keyCounter // by number of the database; 0 is unused
+}
+
+type keyCounter struct{ keys, volatile atomic.Int64 }
+
+// Count is the number of visible keys in a database, and of those with an expiry.
+type Count struct{ Keys, Volatile int }
+
+// delta is a change of a database's Count.
+type delta struct{ db, keys, volatile int32 }
+
+// addKeys changes the number of keys in a slot, and of those with an expiry.
+func (db *DB) addKeys(slot uint16, keys, volatile int32) {
+	s := db.slot(slot)
+	n, v := s.n.Load(), s.volatile.Load()
+	if keys != 0 {
+		s.n.Store(n + keys)
+	}
+	if volatile != 0 {
+		s.volatile.Store(v + volatile)
+		db.expiring.Add(int64(volatile))
+	}
+	if !db.st.SlotHidden(slot) {
+		db.addVisible(slot, n, v, keys, volatile)
+	}
+}
+
+// addVisible records that clients, who saw n keys in a slot and v of them with an expiry, will
+// see that many more.
+func (db *DB) addVisible(slot uint16, n, v, keys, volatile int32) {
+	if from, to := sizeClass(n), sizeClass(n+keys); from != to {
+		db.sizes.all.move(slot, from, to)
+	}
+	if from, to := sizeClass(v), sizeClass(v+volatile); from != to {
+		db.sizes.volatile.move(slot, from, to)
+	}
+	db.st.stripes[StripeOf(slot)].note(delta{int32(db.index), keys, volatile})
+}
+
+// note keeps a change until the lock is released.
+func (s *stripe) note(d delta) {
+	switch {
+	case !s.changed:
+		s.changed, s.first = true, d
+	case s.first.db == d.db:
+		s.first.keys += d.keys
+		s.first.volatile += d.volatile
+	default:
+		if s.more == nil {
+			s.more = new([]delta)
+		}
+		*s.more = merge(*s.more, d)
+	}
+}
+
+// merge adds d to a list that has one entry for each database.
+func merge(list []delta, d delta) []delta {
+	for i := len(list) - 1; i >= 0; i-- {
+		if l := &list[i]; l.db == d.db {
+			l.keys += d.keys
+			l.volatile += d.volatile
+			return list
+		}
+	}
+	return append(list, d)
+}
+
+// takeChanges moves what was noted in s to list.
+func (s *stripe) takeChanges(list []delta) []delta {
+	s.changed = false
+	list = merge(list, s.first)
+	if s.more != nil {
+		for _, d := range *s.more {
+			list = merge(list, d)
+		}
+		*s.more = (*s.more)[:0]
+	}
+	return list
+}
+
+// Publish makes Counts show what was changed under the lock of a slot, which the caller
+// holds. Unlock does that too; Publish is for telling others of a change before then.
+func (st *Store) Publish(slot uint16) {
+	if s := &st.stripes[StripeOf(slot)]; s.changed {
+		st.publishStripe(s)
+	}
+}
+
+func (st *Store) publishStripe(s *stripe) {
+	var room [2]delta
+	st.publish(s, s.takeChanges(room[:0]))
+}
+
+// PublishSet is Publish for several locks.
+func (st *Store) PublishSet(set *StripeSet) {
+	var room [4]delta
+	var last *stripe
+	list := room[:0]
+	for w, word := range set {
+		for ; word != 0; word &= word - 1 {
+			if s := &st.stripes[w<<6+trailingZeros(word)]; s.changed {
+				last, list = s, s.takeChanges(list)
+			}
+		}
+	}
+	if last != nil {
+		st.publish(last, list)
+	}
+}
+
+// publish adds changes to the published counts. The caller holds the lock of s.
+func (st *Store) publish(s *stripe, list []delta) {
+	p := &st.published
+	exclusive := len(list) > 1 || p.reading.Load()
+	if exclusive {
+		p.mu.Lock()
+	}
+	for _, d := range list {
+		c := &s.count
+		if d.db != 0 {
+			c = &p.dbs[d.db]
+		}
+		if d.keys != 0 {
+			c.keys.Add(int64(d.keys))
+		}
+		if d.volatile != 0 {
+			c.volatile.Add(int64(d.volatile))
+		}
+	}
+	if exclusive {
+		p.mu.Unlock()
+	}
+}
+
+// Counts fills dst with the counts of the databases from number first on, as they were after
+// the last completed command. It waits for no command. A caller that holds the global lock
+// (world) also sees its own changes.
+func (st *Store) Counts(dst []Count, first int, world bool) {
+	if world {
+		for i := range dst {
+			dst[i] = st.DB(first + i).visible()
+		}
+		return
+	}
+	p := &st.published
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.reading.Store(true)
+	defer p.reading.Store(false)
+	for i := range dst {
+		var keys, volatile int64
+		add := func(c *keyCounter) { keys, volatile = keys+c.keys.Load(), volatile+c.volatile.Load() }
+		if first+i > 0 {
+			add(&p.dbs[first+i])
+		} else {
+			for k := range st.stripes {
+				add(&st.stripes[k].count)
+			}
+		}
+		dst[i] = Count{int(keys), int(min(volatile, keys))} // a writer may be between the two
+	}
+}
+
+// visible adds up the slots that are not hidden. The caller holds the global lock.
+func (db *DB) visible() (c Count) {
+	for slot := db.NextOccupied(0); slot < Slots; slot = db.NextOccupied(slot + 1) {
+		if s := db.slot(uint16(slot)); !db.st.SlotHidden(uint16(slot)) {
+			c.Keys += int(s.n.Load())
+			c.Volatile += int(s.volatile.Load())
+		}
+	}
+	return c
+}
+
+// noteAll adds the visible keys of db to the count of its number (sign 1), or takes them off
+// (-1). The caller holds the global lock.
+func (db *DB) noteAll(sign int32) {
+	for slot := db.NextOccupied(0); slot < Slots; slot = db.NextOccupied(slot + 1) {
+		if s := db.slot(uint16(slot)); !db.st.SlotHidden(uint16(slot)) {
+			db.st.stripes[StripeOf(uint16(slot))].note(delta{int32(db.index), sign * s.n.Load(), sign * s.volatile.Load()})
+		}
+	}
+}

@@ -1,0 +1,89 @@
+package store
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// lock is a mutex for which a wait can be given up.
+type lock struct {
+	sync.Mutex
+	abandoned atomic.Int32 // tickets that are still in the queue although nobody waits for them
+}
+
+// outcome is how a wait for a lock ended.
+type outcome uint8
+
+const (
+	gotLock outcome = iota
+	gaveUp
+	timedOut
+	strayWaits
+)
+
+// giveUpEvery is how often a waiter is asked whether it gives up.
+const giveUpEvery = 20 * time.Millisecond
+
+// lockUnless is Store.LockUnless.
+func (l *lock) lockUnless(giveUp func() bool) bool {
+	if giveUp == nil {
+		l.Lock()
+		return true
+	}
+	for range 50 { // it is usually held for microseconds
+		if l.TryLock() {
+			return true
+		}
+		if l.abandoned.Load() > 0 && giveUp() {
+			return false // the holder has outlasted another waiter already
+		}
+		runtime.Gosched()
+	}
+	t := l.enqueue()
+	poll := time.NewTicker(giveUpEvery)
+	defer poll.Stop()
+	for {
+		select {
+		case <-t.got:
+			return true
+		case <-poll.C:
+			if giveUp() {
+				return t.cancel(gaveUp) == gotLock
+			}
+		}
+	}
+}
+
+// A ticket is a place in the queue of a lock. A wait for a sync.Mutex cannot be given up, and
+// TryLock never finds a lock free that is always wanted, so a goroutine waits in the owner's stead.
+type ticket struct {
+	l       *lock
+	got     chan struct{} // closed once the owner holds the lock
+	decided atomic.Bool   // set by the goroutine or by cancel, whichever is first
+}
+
+func (l *lock) enqueue() *ticket {
+	t := &ticket{l: l, got: make(chan struct{})}
+	go func() {
+		l.Lock()
+		if t.decided.CompareAndSwap(false, true) {
+			close(t.got)
+			return
+		}
+		l.abandoned.Add(-1)
+		l.Unlock()
+	}()
+	return t
+}
+
+// cancel ends the wait and returns why, or gotLock if the lock came first.
+func (t *ticket) cancel(why outcome) outcome {
+	if t.decided.CompareAndSwap(false, true) {
+		t.l.abandoned.Add(1)
+		return why
+	}
+	<-t.got
+	return gotLock
+}

@@ -1,0 +1,50 @@
+package server
+
+import (
+	"strings"
+	"testing"
+)
+
+// Goal: small replies that client libraries and exporters depend on.
+func TestSmallReplies(t *testing.T) {
+	start(t, serverCommand).expect(t, `
+		GEOADD g 2.1909389952632 41.433791470673 p ~> :1
+		GEORADIUS g 2.191 41.433 1000 m STOREDIST d => :1
+		ZSCORE d p => 88.05060698409301$
+		XADD s 1-1 a 1
+		XADD s 2-1 a 1
+		XGROUP CREATE s g 0
+		XCLAIM s g c 0 1-1 FORCE
+		XCLAIM s g c 0 2-1 FORCE JUSTID
+		XPENDING s g - + 9 => 1-1 \$1 c :\d+ :2 .* 2-1 \$1 c :\d+ :1$
+		XGROUP SETID s g 1-1 ENTRIESREAD 10
+		XINFO GROUPS s => lag :0$
+		ACL SETUSER al
+		ACL USERS => al \$7 default$
+		EVAL 'return redis.error_reply("order:17 is closed")' 0
+		INFO errorstats => errorstat_order_17:count=1`)
+}
+
+// Goal: long scripts run, and endless ones end in an error.
+func TestScriptLimits(t *testing.T) {
+	p := start(t, serverCommand, "--script-memory-limit", "4mb")
+	p.expect(t, "SET k v ~> OK")
+	for script, want := range map[string]string{
+		"local a = 1 return a" + strings.Repeat(" + a", 4999):                             ":5000",
+		"local a = 1 a = a" + strings.Repeat(" + a", 4999) + " return a":                  ":5000",
+		"return 1" + strings.Repeat(" + 1", 39999):                                        ":40000",
+		"local s = 'x' return #s" + strings.Repeat(":lower()", 3000):                      ":1",
+		"local t = {n = 7} t.t = t return t" + strings.Repeat(".t['t']", 999) + ".n":      ":7",
+		"local function f() return f end return type(f" + strings.Repeat("()", 999) + ")": "function",
+		"local a = true return a" + strings.Repeat(" == a", 999):                          ":1",
+		"local a = 1 return a" + strings.Repeat("+a", 60000):                              "too complex",
+		"return string.find('', string.rep('a-', 3e5))":                                   "pattern too complex",
+		"local t = {} t[1] = t return t":                                                  "*1\r\n-ERR reached lua stack limit",
+		"local t = {} t[1] = t t[2] = t return t":                                         "-ERR reached lua stack limit",
+		"local t = {'x'} for i = 1, 60 do t = {t, t} end return t":                        "-ERR the reply of the script is larger",
+	} {
+		if got := p.raw(t, "EVAL", script, "0"); !strings.Contains(got, want) {
+			t.Errorf("%.60s: %.100q, want %q", script, got, want)
+		}
+	}
+}
