@@ -203,13 +203,20 @@ const (
 	notSaved     = "The data set is not completely loaded, so it is not saved. The files on disk stay as they are."
 )
 
+// firstBasePatience is how long a shutdown waits for the first rewrite of the append-only file.
+const firstBasePatience = 3 * time.Second
+
 // saveForExit makes the append-only file durable and writes the final RDB file. A full sync or
 // a slot migration that is in the way is aborted. An error says that the node must not stop.
 func (s *Server) saveForExit(how admin.Shutdown) error {
 	blocked := s.store.Transferring()
 	defer s.store.Preempt(store.ForRewrite, shuttingDown)()
 	if blocked { // a first base may have been waiting for that transfer, for any time
-		s.aof.AwaitFirstBase()
+		s.aof.AwaitFirstBase(context.Background())
+	} else if !how.Force {
+		ctx, cancel := context.WithTimeout(context.Background(), firstBasePatience)
+		defer cancel()
+		s.aof.AwaitFirstBase(ctx)
 	}
 	if s.aof.Enabled() { // first: a refusal need not wait for the snapshot
 		s.Log.Info("Calling fsync() on the AOF file.")

@@ -406,7 +406,7 @@ func (a *AOF) Flush() error {
 // Close ends the log of a node that is stopping, when the data no longer changes. It lets
 // a first base that is being written be completed.
 func (a *AOF) Close() error {
-	a.AwaitFirstBase()
+	a.AwaitFirstBase(context.Background())
 	a.end()
 	a.mu.Lock()
 	a.free.Broadcast() // wake those who wait for what will not happen any more
@@ -429,13 +429,19 @@ func (a *AOF) Close() error {
 }
 
 // AwaitFirstBase waits until a log that was switched on has its first base. It returns
-// earlier if an error occurs, or if the data set is incomplete and so cannot be written.
-func (a *AOF) AwaitFirstBase() {
+// earlier if an error occurs, or if the data set is incomplete and so cannot be written,
+// or when ctx ends.
+func (a *AOF) AwaitFirstBase(ctx context.Context) {
+	defer context.AfterFunc(ctx, func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.free.Broadcast()
+	})()
 	a.mu.Lock()
 	failures := a.ctl.failures
 	a.ctl.next = time.Time{} // if an attempt has failed, make the next one now
 	a.kick(a.kickCtl)
-	for a.is(waiting) && a.err == nil && a.ctl.failures == failures && a.ctx.Err() == nil && !a.o.Engine.Store.Incomplete() {
+	for a.is(waiting) && a.err == nil && a.ctl.failures == failures && a.ctx.Err() == nil && ctx.Err() == nil && !a.o.Engine.Store.Incomplete() {
 		a.free.Wait()
 	}
 	a.mu.Unlock()

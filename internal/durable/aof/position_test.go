@@ -233,7 +233,7 @@ func TestPositionAcrossRewrites(t *testing.T) {
 	if err := l.aof.SwitchOn(); err != nil {
 		t.Fatal(err)
 	}
-	l.aof.AwaitFirstBase()
+	l.aof.AwaitFirstBase(t.Context())
 	l.settled()
 	check("after appendonly yes", l.files(f), l.Repl.Position())
 	l.Fill(10)
