@@ -29,6 +29,7 @@ type Machine struct {
 	election       // that self stands for (election.go)
 	manualFailover // that self takes part in, on either side (manual.go)
 	proof          // that self may serve after a start or a pause (stale.go)
+	circle         // of two nodes that follow each other (circle.go)
 	safety         // of acknowledged writes (insync.go)
 
 	recovery *recovery // nil unless self is a restarted primary that does not serve yet

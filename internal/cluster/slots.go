@@ -92,6 +92,9 @@ func (m *Machine) resolveCollision(sender *node) {
 // takeRole applies a role change seen in the header of a known sender. It returns true when
 // the message is stale and the rest of it must be ignored.
 func (m *Machine) takeRole(sender *node, msg *Message) (stale bool) {
+	if sender == m.circleWith && msg.ReplicaOf != m.self.id {
+		m.circleWith = nil
+	}
 	if msg.ReplicaOf.IsZero() {
 		if !sender.isPrimary() {
 			m.event(LevelInfo, "node is a primary now", sender)
@@ -106,6 +109,7 @@ func (m *Machine) takeRole(sender *node, msg *Message) (stale bool) {
 		x = nil
 	}
 	if x == m.self && m.self.primary == sender && !m.takeBack(sender, msg) {
+		m.breakCircle(sender)
 		return true // it has not yet heard that self left its slots to it
 	}
 	if !sender.isReplica() {

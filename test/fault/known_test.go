@@ -5,8 +5,7 @@ const gateSeeds = "1..100"
 
 // notInGate are the ingredients that the seeds of make test leave out, because they expose
 // faults of the server that are not fixed yet.
-var notInGate = []string{"quick-restart", "destroy", "pause-shard", "pause-all", "lag", "truncated-files", "missing-files",
-	"outdated-files", "full-restart", "no-failover", "reads-when-down", "users"}
+var notInGate = []string{}
 
 // knownFailures are the scenarios in testdata whose fault is not fixed yet. Such a scenario is
 // reported as skipped. Once it passes, the test fails until its line is deleted.

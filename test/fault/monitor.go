@@ -261,7 +261,7 @@ func (r *run) judgeTakeover(g *group, n *node, promoted bool) {
 		if !r.promptSince(m.began) || !old.up() || old.startedAt > m.began {
 			g.forced = true // the source may not hear of the claim at once
 		}
-	case promoted && r.ordered(n) && !g.forced && r.promptSince(n.order.at-time.Second) && old.up() && old.opened && old.startedAt < n.order.at:
+	case promoted && r.ordered(n) && !g.forced && r.promptSince(n.order.at-time.Second) && old.up() && old.opened && old.openedAt < n.order.at:
 		g.addGap(n.has[g.index], r.now(), false, "%s took over from %s in a graceful failover, which must lose nothing", n, old)
 	case promoted || n.shard == old.shard || r.tookOver:
 		g.addGap(n.has[g.index], r.now(), true, "")

@@ -143,8 +143,9 @@ func (r *run) checkWake() {
 			r.fail(checkServes, "%s after all nodes were resumed together, %s", seconds(r.now()-woke), problem)
 		}
 	}
-	// A link on which a ping was under way may be replaced.
-	if made := dials() - before; made > len(r.nodes) && r.stepAt <= woke {
+	// A link on which a ping was under way may be replaced. A node that is gone is dialled again and again.
+	gone := slices.ContainsFunc(r.nodes, func(n *node) bool { return n.retired })
+	if made := dials() - before; made > len(r.nodes) && !gone && r.stepAt <= woke {
 		r.fail(checkServes, "the nodes replaced %d healthy bus links after all of them were resumed together", made)
 	}
 }
