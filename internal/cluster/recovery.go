@@ -49,6 +49,7 @@ type recovery struct {
 	askedAt    Millis
 	answers    map[*node]*replicaAnswer
 
+	behind     bool   // a replica is ahead
 	successor  *node  // the replica that is asked to take over
 	chosenAt   Millis // when it was chosen
 	promotedAt Millis // when it was last asked
@@ -64,6 +65,8 @@ type Recovery struct {
 	Active bool
 	// Loading says that the node must not use or change its data at all. Once false, it stays so.
 	Loading bool
+	// Behind says that a replica is known to have newer data.
+	Behind bool
 	// Reason says what the node is waiting for.
 	Reason string
 }
@@ -160,6 +163,7 @@ func (m *Machine) tickRecovery() {
 			best = r
 		}
 	}
+	rc.behind = best != nil || manual != nil
 	switch {
 	case awaited != nil && rc.successor == nil:
 		reason := reasonAsking
@@ -168,7 +172,7 @@ func (m *Machine) tickRecovery() {
 		} else if !loading {
 			reason = fmt.Sprintf("this primary has restarted and can reach neither a majority of the primaries nor replica %s, whose data may be newer", awaited.id)
 		}
-		m.showRecovery(loading || best != nil || manual != nil, reason, awaited)
+		m.showRecovery(loading || rc.behind, reason, awaited)
 	case best != nil:
 		m.askToTakeOver(best)
 	case manual != nil:
@@ -269,7 +273,7 @@ func (m *Machine) askToTakeOver(r *node) {
 // showRecovery publishes what the recovery waits for. If that is a replica, it also logs it.
 func (m *Machine) showRecovery(loading bool, reason string, r *node) {
 	rc := m.recovery
-	shown := Recovery{Active: true, Loading: loading && rc.shown.Loading, Reason: reason}
+	shown := Recovery{Active: true, Loading: loading && rc.shown.Loading, Behind: rc.behind, Reason: reason}
 	if r != nil && reason != reasonAsking && (reason != rc.shown.Reason || m.since(rc.loggedAt) >= recoveryLogPeriod) {
 		rc.loggedAt = m.now.Mono
 		m.eventX(Event{Level: LevelWarn, What: strings.ToUpper(reason[:1]) + reason[1:], Slot: -1,

@@ -19,10 +19,22 @@ import (
 func (b *Bus) status() (*cluster.View, []cluster.NodeStatus) {
 	v := b.Current()
 	var st []cluster.NodeStatus
-	if b.callForClient(untilRun, func(m *cluster.Machine, now cluster.Times) { st = m.NodeStatus(now, v) }) != nil {
-		return v, make([]cluster.NodeStatus, len(v.Nodes)) // the node is stopping, or waits for its disk
+	for {
+		block := b.blocked.Load()
+		if block.reply() != nil {
+			last := make([]cluster.NodeStatus, len(v.Nodes))
+			for i, n := range v.Nodes {
+				last[i] = block.status[n.ID]
+			}
+			return v, last
+		}
+		if b.callUnless(block.begun, untilRun, func(m *cluster.Machine, now cluster.Times) { st = m.NodeStatus(now, v) }) {
+			return v, st
+		}
+		if block.reply() == nil {
+			return v, make([]cluster.NodeStatus, len(v.Nodes)) // the bus is not running: it has no pings to report
+		}
 	}
-	return v, st
 }
 
 // nodesCommand runs CLUSTER NODES.
@@ -177,7 +189,11 @@ func (b *Bus) InfoText() string {
 func linksCommand(b *Bus, c *command.Ctx) {
 	var st []cluster.LinkStatus
 	if b.callForClient(untilRun, func(m *cluster.Machine, now cluster.Times) { st = m.LinkStatus(now, nil) }) != nil {
-		c.Array(0) // the node is stopping, or waits for its disk
+		if err := b.blocked.Load().reply(); err != nil {
+			c.Error(err.Error())
+		} else {
+			c.Array(0) // the bus is not running
+		}
 		return
 	}
 	c.Array(len(st))

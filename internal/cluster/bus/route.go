@@ -29,6 +29,7 @@ const (
 	errNoLead   = "CLUSTERDOWN The other primaries have not confirmed this one yet (cluster-safe-writes)"
 	errMixed    = "CLUSTERDOWN Writes are not safe: a primary takes no part in cluster-safe-writes"
 	errGiven    = "CLUSTERDOWN The slot is another node's, which has not answered yet"
+	errBehind   = "CLUSTERDOWN This primary has restarted with older data than its replica has. See cluster_state_reason in CLUSTER INFO"
 	errTryAgain = "TRYAGAIN Multiple keys request during rehashing of slot"
 )
 
@@ -55,6 +56,8 @@ func (r *router) Route(q *engine.Query) string {
 			if !set.PubsubShardWhenDown {
 				return errDown
 			}
+		case v.Recovery.Behind && owner == me && (q.Write || !set.ReadsWhenDown):
+			return errBehind
 		case !set.ReadsWhenDown:
 			return errDown
 		case q.Write:

@@ -39,7 +39,11 @@ func (b *Bus) save(c *cluster.NodesConf, sync, claim bool) (saved bool, err erro
 	}
 	b.opt.Log.Warn("The cluster configuration has a new claim of this node and cannot be saved: the node is silent until it is", "err", err)
 	block := b.blocked.Load()
-	block.cause = err
+	block.cause, block.status = err, map[cluster.NodeID]cluster.NodeStatus{}
+	v := b.view.Load()
+	for i, status := range b.m.NodeStatus(b.now(), v) {
+		block.status[v.Nodes[i].ID] = status
+	}
 	close(block.begun)
 	defer b.blocked.Store(newSaveBlock())
 	again := time.NewTicker(savePeriod / 10)
@@ -57,8 +61,9 @@ func (b *Bus) save(c *cluster.NodesConf, sync, claim bool) (saved bool, err erro
 
 // saveBlock is one period in which the driver does nothing but try to save a claim.
 type saveBlock struct {
-	begun chan struct{} // closed when cause is set
-	cause error
+	begun  chan struct{} // closed when the other fields are set
+	cause  error
+	status map[cluster.NodeID]cluster.NodeStatus // which does not change during the period
 }
 
 func newSaveBlock() *saveBlock { return &saveBlock{begun: make(chan struct{})} }

@@ -2,6 +2,7 @@ package bus
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -99,7 +100,9 @@ func TestFullDiskAnswersClaims(t *testing.T) {
 	answer := make(chan error, 1)
 	go func() {
 		_, err := n.Admin(cluster.BumpEpoch{})
-		n.NodesText(false, "")
+		if _, status := n.status(); !slices.ContainsFunc(status, func(s cluster.NodeStatus) bool { return s.PongReceived != 0 }) {
+			t.Error("CLUSTER NODES shows no time of a PONG")
+		}
 		answer <- err
 	}()
 	until(t, "the answers", func() string {
@@ -110,6 +113,9 @@ func TestFullDiskAnswersClaims(t *testing.T) {
 	})
 	if err := <-answer; err == nil || !strings.Contains(err.Error(), "takes effect when the file can be saved") {
 		t.Errorf("BUMPEPOCH answered %v", err)
+	}
+	if got := n.client().do("CLUSTER LINKS"); !strings.HasPrefix(got, "-ERR the cluster configuration cannot be saved") {
+		t.Errorf("CLUSTER LINKS answered %q", got)
 	}
 	g.Fail(nil)
 	until(t, "the new epoch", func() string {

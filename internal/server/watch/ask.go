@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -17,6 +18,7 @@ type source struct {
 
 	err     string // why it did not answer; "": it did
 	info    map[string]string
+	refuses string // why its cluster state is fail; "" if it is ok
 	table   string // of CLUSTER NODES; "" in standalone mode
 	exports []Migration
 	after   int64 // id of the last event that it reported
@@ -74,6 +76,14 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 		return err
 	}
 	s.table = table.Text()
+	state, err := s.do("CLUSTER", "INFO")
+	if err != nil && !talk.Refused(err) {
+		return err
+	}
+	s.refuses = ""
+	if f := talk.Fields(state.Text()); f["cluster_state"] == "fail" {
+		s.refuses = cmp.Or(f["cluster_state_reason"], "its log says why")
+	}
 	if id := s.info["run_id"]; id != s.runID { // a new process counts from the start again
 		s.runID, s.after, s.silent, s.plain = id, 0, false, false
 	}

@@ -44,7 +44,8 @@ type Node struct {
 	Clients   int64  `json:"clients"`
 	Uptime    int64  `json:"uptime"` // seconds
 	Loading   bool   `json:"loading"`
-	LinkUp    bool   `json:"linkUp"` // of a replica, to its primary
+	Refuses   string `json:"refuses,omitempty"` // why it has cluster_state:fail
+	LinkUp    bool   `json:"linkUp"`            // of a replica, to its primary
 	Syncing   bool   `json:"syncing"`
 	Offset    int64  `json:"offset"`
 	Lag       int64  `json:"lag"` // bytes that a replica is behind
@@ -133,6 +134,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 		n.Up, n.Error = s.err == "", s.err
 		if n.Up {
 			n.fill(s.info)
+			n.Refuses = s.refuses
 		}
 	}
 	p.group()

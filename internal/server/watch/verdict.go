@@ -93,6 +93,13 @@ func (p *Picture) findings() (found []finding) {
 			add(unready, "nobody can take over from "+n.Addr, "Give it a replica: CLUSTER REPLICATE "+n.ID+" at a spare node.")
 		}
 	}
+	if !slices.ContainsFunc(found, func(f finding) bool { return f.weight >= notServed }) { // else that is the reason
+		for _, s := range p.Shards {
+			if n := p.Nodes[s.Primary]; n.Up && s.Count > 0 && n.Refuses != "" {
+				add(notServed, n.Addr+" refuses clients", n.Addr+" has cluster_state:fail: "+n.Refuses+".")
+			}
+		}
+	}
 	for _, n := range p.Nodes {
 		switch {
 		case !n.Replica:

@@ -40,6 +40,8 @@ func sources(table string, down ...string) map[string]*source {
 
 // What is said of a cluster, with the worst first.
 func TestVerdict(t *testing.T) {
+	refusing := sources(table())
+	refusing["10.0.0.2:7000"].refuses = "a replica has newer data"
 	for _, tt := range []struct {
 		name, level, verdict string
 		at                   map[string]*source
@@ -48,6 +50,7 @@ func TestVerdict(t *testing.T) {
 		{"replica down", Warning, "The replica 10.0.0.5:7000 is down. One more thing needs a look.", sources(table(), "10.0.0.5:7000")},
 		{"primary down", Alarm, "10.0.0.2:7000 is down; 10.0.0.5:7000 is to take over.", sources(table(), "10.0.0.2:7000")},
 		{"shard down", Alarm, "10.0.0.2:7000 is down and nobody can take over: slots 5461-10922 are not served. One more thing needs a look.", sources(table(), "10.0.0.2:7000", "10.0.0.5:7000")},
+		{"a primary refuses", Alarm, "10.0.0.2:7000 refuses clients.", refusing},
 		{"free slots", Alarm, "Slots 10923-11000, 12000-16383 belong to nobody.", sources(table("10923-16383", "11001-11999"))},
 		{"all down", Alarm, "No node answers: connection refused", sources("", "10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.3:7000", "10.0.0.4:7000", "10.0.0.5:7000", "10.0.0.6:7000")},
 	} {
