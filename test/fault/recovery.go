@@ -279,7 +279,8 @@ func (r *run) diverged() string {
 // checkBroadcast checks that a published message reaches a subscriber at every node.
 func (r *run) checkBroadcast() {
 	members, problem := r.members(), ""
-	delivered := r.await(r.longestTimeout()+time.Second, func() bool { // a bus link may be reconnecting
+	// A bus link may be reconnecting, and an attempt whose message it drops takes clientTimeout.
+	delivered := r.await(r.longestTimeout()+time.Second+clientTimeout, func() bool {
 		id := r.newID("m")
 		r.published[id] = true
 		var conns []*connection
