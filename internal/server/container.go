@@ -92,7 +92,7 @@ func (s *Server) watchContainer() {
 	if !c.fixed { // the rest is Go's, which collects garbage sooner when that is little
 		debug.SetMemoryLimit(lowerLimit(max(c.hard()-(resident-goMemory()), containerBase*3/4), s.goMemoryLimit()))
 	}
-	left := c.room() - s.counted() - c.wasted(s.heap)
+	left := c.room() - s.counted() - s.net.Queued() - c.wasted(s.heap)
 	if near := left < max(c.room()/2, farFromFull); near != c.near.Load() {
 		c.near.Store(near)
 		s.limitMemory()

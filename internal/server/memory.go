@@ -10,14 +10,21 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// counted returns the memory that maxmemory limits, as in Redis: the data, and the buffers
-// of clients, of the backlog and of the bus. It leaves out what replicas and the
-// append-only file have yet to receive, because that grows with every key that is evicted.
+// memoryLimits are the settings that eviction goes by, as of the last successful CONFIG SET.
+type memoryLimits struct {
+	max, clients   int64
+	policy         config.EvictionPolicy
+	replicaIgnores bool
+}
+
+// counted returns the memory that maxmemory limits: the data, scripts, and the buffers of
+// clients, of the backlog and of the bus. It leaves out what clients, replicas and the append-only
+// file have yet to receive. That has limits of its own, and may grow with every evicted key.
 func (s *Server) counted() int64 { return s.heap.Used() + s.bufferMemory() }
 
 // bufferMemory returns the part of counted that is on Go's heap.
 func (s *Server) bufferMemory() int64 {
-	return s.engine.FixedMemory() + s.net.Held() + s.engine.HeldBySessions() + s.logMemory.Load()
+	return s.engine.FixedMemory() + s.net.Input() + s.engine.HeldBySessions() + s.sampledMemory.Load()
 }
 
 // newEvictor returns the evictor that keeps memory under maxmemory.
@@ -29,11 +36,12 @@ func (s *Server) newEvictor() *engine.Evictor {
 		}
 		return s.counted() + s.container.wasted(s.heap)
 	}
-	return &engine.Evictor{Engine: s.engine, Used: used, Queued: func() int64 { return s.net.Held() }, Settings: func() engine.Eviction {
-		p := c.MaxMemoryPolicy.Get()
-		set := engine.Eviction{Limit: c.MaxMemory.Get(), Volatile: p.Volatile(), Samples: int(c.MaxMemorySamples.Get()),
+	return &engine.Evictor{Engine: s.engine, Used: used, Settings: func() engine.Eviction {
+		limits := s.memory.Load()
+		p := limits.policy
+		set := engine.Eviction{Limit: limits.max, Volatile: p.Volatile(), Samples: int(c.MaxMemorySamples.Get()),
 			Lazy: c.LazyfreeLazyEviction.Get(), Budget: evictionBudget(c.MaxMemoryEvictionTenacity.Get())}
-		if s.engine.View().Replica && c.ReplicaIgnoreMaxMemory.Get() {
+		if s.engine.View().Replica && limits.replicaIgnores {
 			set.Limit = 0 // the primary deletes what must go
 		}
 		room := s.heap.Limit() // what is left for data
@@ -41,14 +49,14 @@ func (s *Server) newEvictor() *engine.Evictor {
 			room += s.bufferMemory()
 		}
 		if r := s.container.room(); r > 0 && (room == 0 || r < room) {
-			room = r
+			room = max(r-s.net.Queued(), r/2) // the container counts unread replies too
 			if s.container.wasted(s.heap) > 0 {
 				set.Budget = 0 // or writers are faster than the keys that go
 			}
 		}
 		if room > 0 && (set.Limit == 0 || set.Limit > room) {
 			set.Limit = room
-			if s.engine.View().Replica && c.ReplicaIgnoreMaxMemory.Get() {
+			if s.engine.View().Replica && limits.replicaIgnores {
 				p = config.NoEviction
 			}
 		}
@@ -117,9 +125,10 @@ const leastClientLimit = 128 << 10
 // limitClients applies maxmemory-clients: client connections are closed while they together
 // take more.
 func (s *Server) limitClients() {
-	limit := s.Config.MaxMemoryClients.Get()
+	limits := s.memory.Load()
+	limit := limits.clients
 	if limit < 0 { // a percentage of maxmemory
-		limit = int64(float64(s.Config.MaxMemory.Get()) / 100 * float64(-limit))
+		limit = int64(float64(limits.max) / 100 * float64(-limit))
 	}
 	if limit > 0 {
 		limit = max(limit, leastClientLimit)

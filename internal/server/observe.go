@@ -14,10 +14,9 @@ import (
 	"github.com/skeindb/skein/internal/server/netio"
 )
 
-// countedBacklog is the most of the backlog that counts towards maxmemory: the size of
-// Redis's default backlog. Ours is larger, and with a small maxmemory it would evict every
-// key.
-const countedBacklog = 1 << 20
+// countedBacklog returns the most of the backlog that counts towards maxmemory. Our default backlog
+// is ten times as large as Redis's, and with a small maxmemory it would evict every key.
+func (s *Server) countedBacklog() int64 { return max(1<<20, s.memory.Load().max/4) }
 
 // newObserver makes the observer through which INFO and similar commands read the node's
 // state.
@@ -54,8 +53,9 @@ func (s *Server) newObserver() *observe.Observer {
 			if s.bus != nil {
 				_, b.Links = s.bus.LinkMemory()
 			}
-			b.Spare = max(b.Backlog-countedBacklog, 0)
-			s.logMemory.Store(b.Backlog - b.Spare + b.Links)
+			b.Spare = max(b.Backlog-s.countedBacklog(), 0)
+			b.Unread = s.net.Queued()
+			s.sampledMemory.Store(b.Backlog - b.Spare + b.Links + s.functions.MemUsed())
 			return b
 		},
 	}
@@ -82,9 +82,10 @@ func (s *Server) operatorSpecs() []*command.Spec {
 			}
 			s.functions.ResetStat()
 		},
-		Shutdown: func(how admin.Shutdown, failed func()) { s.shutdown(how, failed) },
-		Restart:  s.restart,
-		Abort:    s.abortShutdown,
+		Shutdown:   func(how admin.Shutdown, failed func()) { s.shutdown(how, failed) },
+		Restart:    s.restart,
+		Configured: s.enforceLimits,
+		Abort:      s.abortShutdown,
 		Freeze: func() {
 			if s.bus != nil {
 				thaw = s.bus.Stall()
@@ -130,6 +131,28 @@ func (s *Server) loaded(fn func() error) error {
 	return s.repl.Suspend(fn)
 }
 
+// enforceLimits applies the settings that delete keys, close connections or drop entries. That
+// cannot be undone, so it waits until a CONFIG SET has succeeded as a whole.
+func (s *Server) enforceLimits() {
+	c := s.Config
+	c.Settled(func() {
+		s.memory.Store(&memoryLimits{max: c.MaxMemory.Get(), policy: c.MaxMemoryPolicy.Get(),
+			clients: c.MaxMemoryClients.Get(), replicaIgnores: c.ReplicaIgnoreMaxMemory.Get()})
+		s.engine.SetTrackingMaxKeys(c.TrackingTableMaxKeys.Get())
+		var l netio.Limits
+		for class, of := range map[engine.Class]int{engine.ClassNormal: config.ClassNormal, engine.ClassReplica: config.ClassReplica, engine.ClassPubSub: config.ClassPubsub} {
+			from := c.ClientOutputBufferLimit.Get()[of]
+			l[class] = netio.Limit{Hard: lowerLimit(from.Hard, s.clientMemoryLimit()), Soft: from.Soft, SoftTime: time.Duration(from.SoftSeconds) * time.Second}
+		}
+		s.net.SetLimits(l)
+		s.env.ReplyLimit.Store(l[engine.ClassNormal].Hard)
+		s.observer.Slow.Trim(int(c.SlowlogMaxLen.Get()))
+		s.observer.Requests.Trim(int(c.CommandlogLargeRequestMaxLen.Get()))
+		s.observer.Replies.Trim(int(c.CommandlogLargeReplyMaxLen.Get()))
+		s.limitClients()
+	})
+}
+
 // followConfig applies the configuration's initial values, and later its changes.
 func (s *Server) followConfig() {
 	c := s.Config
@@ -157,27 +180,13 @@ func (s *Server) followConfig() {
 		s.engine.SetNotify(f)
 		return nil
 	}, "notify-keyspace-events")
-	follow(func() error {
-		s.engine.SetTrackingMaxKeys(c.TrackingTableMaxKeys.Get())
-		return nil
-	}, "tracking-table-max-keys")
-	follow(func() error {
-		var l netio.Limits
-		for class, of := range map[engine.Class]int{engine.ClassNormal: config.ClassNormal, engine.ClassReplica: config.ClassReplica, engine.ClassPubSub: config.ClassPubsub} {
-			from := c.ClientOutputBufferLimit.Get()[of]
-			l[class] = netio.Limit{Hard: lowerLimit(from.Hard, s.clientMemoryLimit()), Soft: from.Soft, SoftTime: time.Duration(from.SoftSeconds) * time.Second}
-		}
-		s.net.SetLimits(l)
-		s.env.ReplyLimit.Store(l[engine.ClassNormal].Hard)
-		return nil
-	}, "client-output-buffer-limit")
+	s.enforceLimits()
 	c.OnSet(func([]config.Change) error { // before relisten, which needs it
 		if err := s.reloadTLS(); err != nil {
 			return fmt.Errorf("Unable to update TLS configuration. Check server logs. %w", err)
 		}
 		return nil
 	}, tlsDirectives...)
-	c.OnChanges(func([]config.Change) error { s.limitClients(); return nil }, "maxmemory-clients")
 	c.OnChanges(s.relisten, "port", "tls-port", "bind")
 	if s.bus != nil {
 		c.OnChanges(func([]config.Change) error {
@@ -203,12 +212,6 @@ func (s *Server) followConfig() {
 		return nil
 	}, "oom-score-adj", "oom-score-adj-values")
 	c.OnChanges(func([]config.Change) error { s.saver.Guard(); return nil }, "save", "stop-writes-on-bgsave-error")
-	follow(func() error {
-		s.observer.Slow.Trim(int(c.SlowlogMaxLen.Get()))
-		s.observer.Requests.Trim(int(c.CommandlogLargeRequestMaxLen.Get()))
-		s.observer.Replies.Trim(int(c.CommandlogLargeReplyMaxLen.Get()))
-		return nil
-	}, "slowlog-max-len", "commandlog-large-request-max-len", "commandlog-large-reply-max-len")
 	follow(func() error {
 		s.engine.SetVolumes(c.CommandlogRequestLargerThan.Get(), c.CommandlogReplyLargerThan.Get())
 		return nil

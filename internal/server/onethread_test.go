@@ -1,6 +1,7 @@
 package server
 
 import (
+	"net"
 	"strings"
 	"testing"
 )
@@ -47,4 +48,39 @@ func TestScriptLimits(t *testing.T) {
 			t.Errorf("%.60s: %.100q, want %q", script, got, want)
 		}
 	}
+}
+
+// Goal: a CONFIG SET that is refused, or taken back in its transaction, closes no client and
+// drops nothing.
+func TestRefusedConfigSetHasNoEffect(t *testing.T) {
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	_, port, _ := net.SplitHostPort(taken.Addr().String())
+	start(t, serverCommand, "--bind", "127.0.0.1").expect(t, `
+		SET a 1 ~> OK
+		HELLO 3
+		CLIENT TRACKING ON
+		MGET a b c
+		CONFIG SET tracking-table-max-keys 1 port `+port+` => ^-ERR
+		MULTI
+		CONFIG SET tracking-table-max-keys 1
+		CONFIG SET tracking-table-max-keys 100
+		EXEC => OK .OK$
+		INFO stats => tracking_total_keys:3`)
+}
+
+// Goal: replies that a client does not read are shown as used memory, and cost no keys.
+func TestUnreadRepliesEvictNothing(t *testing.T) {
+	p := start(t, serverCommand, "--maxmemory", "16mb", "--maxmemory-policy", "allkeys-lru")
+	p.expect(t, "SETRANGE big 1000000 x ~> :1000001")
+	if _, err := p.again(t).c.Write([]byte(strings.Repeat("GET big\r\n", 60))); err != nil {
+		t.Fatal(err)
+	}
+	p.expect(t, `
+		INFO memory ~> mem_not_counted_for_evict:[3-6]\d{7}
+		SET k v => OK
+		DBSIZE => :2`)
 }

@@ -71,25 +71,26 @@ type Server struct {
 	aof      *aof.AOF
 	repl     *repl.Repl
 
-	acl        *acl.ACL
-	functions  function.Libraries
-	migrator   *migrate.Migrator
-	mover      *slotmove.Mover // nil in standalone mode
-	keeper     *shared.Keeper  // likewise
-	observer   *observe.Observer
-	listeners  listeners
-	tls        atomic.Pointer[tlsConfigs] // nil: nothing speaks TLS
-	certs      atomic.Pointer[observe.Certificates]
-	refusals   refusals
-	renewal    renewal      // for the cron
-	kept       atomic.Bool  // see keepLife
-	aofLater   atomic.Bool  // see switchAOFLater
-	cronPaused atomic.Bool  // by DEBUG PAUSE-CRON
-	logMemory  atomic.Int64 // bytes of the backlog and the bus, updated ten times a second
-	oom        oomScore
-	container  container
-	goSpace    int64 // bytes of address space for Go's heap; 0: not limited
-	web        web
+	acl           *acl.ACL
+	functions     function.Libraries
+	migrator      *migrate.Migrator
+	mover         *slotmove.Mover // nil in standalone mode
+	keeper        *shared.Keeper  // likewise
+	observer      *observe.Observer
+	listeners     listeners
+	tls           atomic.Pointer[tlsConfigs] // nil: nothing speaks TLS
+	certs         atomic.Pointer[observe.Certificates]
+	refusals      refusals
+	renewal       renewal      // for the cron
+	kept          atomic.Bool  // see keepLife
+	aofLater      atomic.Bool  // see switchAOFLater
+	cronPaused    atomic.Bool  // by DEBUG PAUSE-CRON
+	sampledMemory atomic.Int64 // bytes of the backlog, the bus and scripts, updated ten times a second
+	memory        atomic.Pointer[memoryLimits]
+	oom           oomScore
+	container     container
+	goSpace       int64 // bytes of address space for Go's heap; 0: not limited
+	web           web
 
 	tend     chan chan struct{} // see Tend
 	ctx      context.Context    // ends when the node is to stop

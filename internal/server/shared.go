@@ -155,6 +155,7 @@ func (s *Server) sharedSettings() *shared.Part {
 		Now: func() (map[string]string, bool) { return now(), true },
 		Take: func(name string, e shared.Entry) (string, error) {
 			err := c.Set([]string{name, e.Text}, true)
+			s.enforceLimits()
 			if own := passwords[name]; err == nil && own != "" && own != e.Text {
 				delete(passwords, name)
 				s.Log.Warn("The cluster's shared settings (cluster-sync-settings) override a password in this node's configuration. "+

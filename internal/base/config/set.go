@@ -181,6 +181,14 @@ func (c *Config) Set(args []string, local bool) error {
 	return nil
 }
 
+// Settled calls fn while no Set is under way. Set stores its values before it knows whether
+// it succeeds, so what cannot be undone, such as an eviction, must go by values read in fn.
+func (c *Config) Settled(fn func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	fn()
+}
+
 // maySet returns why a directive cannot be set now, or nil. The same name twice is
 // refused. As in Redis, one directive under two of its names is not: the last one wins.
 func (c *Config) maySet(d *Directive, duplicate, local bool) error {

@@ -27,6 +27,9 @@ type Options struct {
 	// ResetStat zeroes the counters that the engine does not keep itself.
 	ResetStat func()
 
+	// Configured, if set, is called after a CONFIG SET has succeeded, or after its transaction.
+	Configured func()
+
 	// Shutdown begins to stop the node and returns at once. If that fails, failed is called
 	// once, on any goroutine. Abort cancels a shutdown in progress, and reports whether
 	// there was one.

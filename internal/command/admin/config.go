@@ -41,6 +41,9 @@ func (a *admin) configSet(c *command.Ctx) {
 		c.Error(err.Error())
 		return
 	}
+	if a.Configured != nil {
+		engine.SessionOf(c).Later(a.Configured)
+	}
 	if limit != 0 || a.Config.MaxMemory.Get() != 0 {
 		engine.SessionOf(c).EvictLater()
 	}

@@ -273,7 +273,7 @@ func randomkey(c *command.Ctx) {
 		st := c.DB.Store()
 		st.LockWorld()
 		defer st.UnlockWorld()
-		c.World = true
+		c.DB, c.World = st.DB(selectedDB(c)), true
 		defer func() { c.World = false }()
 		if drawKey(c, own) {
 			return

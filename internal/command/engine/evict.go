@@ -39,8 +39,6 @@ type Evictor struct {
 	Engine   *Engine
 	Used     func() int64
 	Settings func() Eviction
-	// Queued returns the part of Used in connections' buffers, where messages wait. It may be nil.
-	Queued func() int64
 
 	mu    sync.Mutex // one run at a time; the others then find the work done
 	pool  [evictPool]victim
@@ -49,14 +47,7 @@ type Evictor struct {
 	spare victim        // its buffer is reused
 	obj   store.Obj
 	buf   []byte
-
-	told   int64     // the part of Queued that tells clients of evicted keys
-	toldAt time.Time // since when there is such a part
 }
-
-// tellingTime is how long messages about evicted keys may wait before they count as used memory, as
-// they have to for a client that does not read.
-const tellingTime = 100 * time.Millisecond
 
 // evictPool is how many candidates are kept (16 in Redis).
 const evictPool = 16
@@ -93,15 +84,7 @@ func (v *Evictor) run(set *Eviction) {
 	}
 	began := time.Now()
 	late := func() bool { return set.Budget > 0 && time.Since(began) > set.Budget }
-	// Clients that track keys or hear events are told of each key that goes, which may take more memory than
-	// the key did. If that counted, this run or the next would end with the last key.
-	if began.Sub(v.toldAt) > tellingTime {
-		v.told = 0
-	}
-	other := max(v.queued()-v.told, 0)
-	told := func() int64 { return max(v.queued()-other, 0) }
-	defer func() { v.keepTold(told()) }()
-	over := func() bool { return v.Used()-told() > set.Limit }
+	over := func() bool { return v.Used() > set.Limit }
 	for n := 1; over(); n++ {
 		for e.Store.LazyfreePending() > 0 && over() && !late() {
 			runtime.Gosched() // memory is being freed in the background
@@ -128,21 +111,6 @@ func (v *Evictor) run(set *Eviction) {
 		}
 	}
 	v.done()
-}
-
-// keepTold notes for the next run how many bytes of messages wait.
-func (v *Evictor) keepTold(n int64) {
-	if v.told == 0 && n > 0 {
-		v.toldAt = time.Now()
-	}
-	v.told = n
-}
-
-func (v *Evictor) queued() int64 {
-	if v.Queued == nil {
-		return 0
-	}
-	return v.Queued()
 }
 
 // done opens the gate: memory is under the limit.

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
@@ -58,35 +57,6 @@ func TestEvictionKeepsTheLimit(t *testing.T) {
 			}
 		})
 	}
-}
-
-// Messages about evicted keys cost no further keys, in that run or the next, unless they stay unread.
-func TestMessagesOfEvictionCostNoKeys(t *testing.T) {
-	e, s := benchEngine(t, 0)
-	for i := range 5000 {
-		s.Feed(resp.AppendCommand(nil, []byte("SET"), fmt.Appendf(nil, "k%d", i), make([]byte, 1000)))
-	}
-	limit := e.Store.Heap.Used() - 40_000
-	queued := func() int64 { return 10_000 * e.Stats.Evicted.Load() } // ten clients, which read nothing
-	v := &engine.Evictor{Engine: e, Queued: queued, Used: func() int64 { return e.Store.Heap.Used() + queued() },
-		Settings: func() engine.Eviction { return engine.Eviction{Limit: limit, Order: engine.EvictRandom} }}
-	synctest.Test(t, func(t *testing.T) {
-		v.Run()
-		first := e.Stats.Evicted.Load()
-		if first < 30 || first > 40 {
-			t.Fatalf("%d keys of 1 kB were evicted for 40 kB", first)
-		}
-		time.Sleep(20 * time.Millisecond)
-		v.Tick()
-		if n := e.Stats.Evicted.Load(); n != first {
-			t.Errorf("%d more keys were evicted while messages were on their way", n-first)
-		}
-		time.Sleep(time.Second)
-		v.Tick()
-		if n := e.Stats.Evicted.Load(); n < 9*first {
-			t.Errorf("%d more keys were evicted for unread messages of %d kB", n-first, 10*first)
-		}
-	})
 }
 
 // A budget ends a run before memory is under the limit; nobody is refused, ticks do

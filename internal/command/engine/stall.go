@@ -5,14 +5,14 @@ package engine
 // runs beside the commands (the bus, replication). The caller holds no locks or, with world
 // set, the world lock.
 func (e *Engine) Stall(wait func(), world bool, freeze, thaw func()) {
+	if !world {
+		e.Store.LockWorld() // first, as for a caller that has it already
+		defer e.Store.UnlockWorld()
+	}
 	e.stall.Lock()
 	defer e.stall.Unlock()
 	e.gates.Or(GateStall)
 	defer e.gates.And(^uint32(GateStall))
-	if !world {
-		e.Store.LockWorld()
-		defer e.Store.UnlockWorld()
-	}
 	if freeze != nil {
 		freeze()
 	}

@@ -94,10 +94,11 @@ type Buffers struct {
 	Spare                         int64 // part of the backlog that does not count towards maxmemory
 	Backlog, Replicas, AOF, Links int64
 	Ahead                         int64 // the primary's stream, until its snapshot is loaded
+	Unread                        int64 // replies and messages that are queued for clients
 }
 
 // uncounted returns what does not count towards maxmemory.
-func (b Buffers) uncounted() int64 { return b.Replicas + b.Ahead + b.AOF + b.Spare }
+func (b Buffers) uncounted() int64 { return b.Replicas + b.Ahead + b.AOF + b.Spare + b.Unread }
 
 // used returns the memory use that clients are shown: what counts towards maxmemory, and
 // the buffers that do not. Those are left out there because evicted keys are written to

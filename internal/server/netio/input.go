@@ -156,7 +156,7 @@ func (c *Conn) giveBack() {
 // setCap records the size of the buffer that the connection holds.
 func (c *Conn) setCap(n int) {
 	if was := c.inCap.Load(); int64(n) != was {
-		c.s.held.Add(int64(n) - was)
+		c.s.input.Add(int64(n) - was)
 		c.inCap.Store(int64(n))
 	}
 }

@@ -123,7 +123,7 @@ func (c *Conn) Reply(b []byte) (kept bool, err error) {
 	}
 	if kept = len(b) >= ownChunk && len(b) >= cap(b)/2; kept {
 		o.link(&chunk{buf: b})
-		c.s.held.Add(int64(len(b)))
+		c.s.queued.Add(int64(len(b)))
 		c.startFlush()
 	} else {
 		c.enqueue(b)
@@ -219,7 +219,7 @@ func (c *Conn) Push(b []byte) {
 // holds mu.
 func (c *Conn) enqueue(b []byte) {
 	o := &c.out
-	c.s.held.Add(int64(len(b)))
+	c.s.queued.Add(int64(len(b)))
 	for len(b) > 0 {
 		k := o.last
 		if k == nil || len(k.buf) == cap(k.buf) {
@@ -281,7 +281,7 @@ func (c *Conn) drop() {
 	o := &c.out
 	o.refused = true
 	for k := o.first; k != nil; k = k.next {
-		c.s.held.Add(-int64(len(k.buf)))
+		c.s.queued.Add(-int64(len(k.buf)))
 	}
 	o.first, o.last = nil, nil
 	o.queued.Store(false)
@@ -330,7 +330,7 @@ func (c *Conn) sendQueue() error {
 		for from != k {
 			from = c.s.chunks.put(from)
 		}
-		c.s.held.Add(-int64(size))
+		c.s.queued.Add(-int64(size))
 		if err != nil {
 			return err
 		}

@@ -120,7 +120,8 @@ type Server struct {
 	chunks chunkPools
 	inputs inputPools
 	freed  atomic.Int64 // see Freed
-	held   atomic.Int64 // see Held
+	input  atomic.Int64 // see Input
+	queued atomic.Int64 // see Queued
 
 	swept []*Conn            // for the sweep; empty in between
 	asked chan chan struct{} // see Sweep
@@ -272,9 +273,11 @@ func (t *Stats) add(c *Conn) {
 // or by becoming idle. Go's garbage collector finds them when it runs.
 func (s *Server) Freed() int64 { return s.freed.Load() }
 
-// Held returns the size of all input buffers and of everything queued for clients, in
-// bytes. O(1).
-func (s *Server) Held() int64 { return s.held.Load() }
+// Input returns the bytes of all input buffers, Queued those of everything that is queued for
+// clients, and Held their sum. O(1).
+func (s *Server) Input() int64  { return s.input.Load() }
+func (s *Server) Queued() int64 { return s.queued.Load() }
+func (s *Server) Held() int64   { return s.Input() + s.Queued() }
 
 // Each calls f for every connection until f returns false, in any order. It visits those
 // that are open at the start.
