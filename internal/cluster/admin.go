@@ -318,6 +318,11 @@ func (m *Machine) emptyPrimary() {
 }
 
 func (m *Machine) failover(c Failover) error {
+	if c.Mode == FailoverTakeover {
+		if done, err := m.takeOverBest(); done {
+			return err
+		}
+	}
 	p := m.self.primary
 	switch {
 	case !m.self.isReplica():
@@ -326,6 +331,8 @@ func (m *Machine) failover(c Failover) error {
 		return errf("I'm a replica but my master is unknown to me")
 	case c.Mode == FailoverDefault && (p.isFail() || p.out == nil):
 		return errf("Master is down or failed, please use CLUSTER FAILOVER FORCE")
+	case c.Mode == FailoverForce && m.cfg.SafeWrites && m.ownSet() != nil:
+		return m.forceSafely()
 	}
 	m.startManual(c.Mode)
 	return nil
@@ -479,7 +486,7 @@ func (m *Machine) reset(c Reset) error {
 	m.forgetMoves(nil)
 	m.resetManualFailover()
 	m.authTime, m.authSent = 0, false
-	m.safety = safety{life: m.life}
+	m.safety = safety{life: m.life, gaps: m.gaps}
 	m.unbindAll(s)
 	for _, n := range slices.Clone(m.nodes) {
 		if n != s {

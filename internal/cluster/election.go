@@ -68,7 +68,7 @@ func (m *Machine) failoverStep() {
 	s, now, manual := m.self, m.now.Mono, m.manualReady()
 	p := s.primary
 	if !s.isReplica() || p == nil || (!p.isFail() && !manual) ||
-		((m.cfg.ReplicaNoFailover || m.cfg.ModuleNoFailover) && !manual) || (!m.cfg.SlotlessFailover && p.slotCount == 0) {
+		((m.cfg.ReplicaNoFailover || m.cfg.ModuleNoFailover) && !manual) || (!m.cfg.SlotlessFailover && p.slotCount == 0 && (!m.cfg.SafeWrites || m.idle())) {
 		m.stalled = ""
 		m.resetBackoff()
 		m.speak()
@@ -91,7 +91,11 @@ func (m *Machine) failoverStep() {
 		m.stall(why)
 		return
 	}
-	if f := m.cfg.ReplicaValidityFactor; f > 0 && !manual {
+	if m.restart != nil && !m.mfHasOffs && !m.compared(m.restart.began) {
+		m.stall("comparing the loaded data with the other nodes of the shard")
+		return
+	}
+	if f := m.cfg.ReplicaValidityFactor; f > 0 && !manual && !m.inSet() {
 		if m.dataAge() > m.cfg.ReplPingPeriod+m.cfg.NodeTimeout*Millis(f) {
 			m.stallUntil("data too old", "FORCE")
 			return

@@ -89,6 +89,8 @@ type Local struct {
 	Joined  []Member
 	Failing []NodeID
 	Report  uint64
+	// Unsaved says that nodes.conf lacks something that had to be saved.
+	Unsaved bool
 	// FollowID is the ID of the last Follow carried out. The machine ignores facts about
 	// the link to the primary of an earlier Follow; 0 turns this check off.
 	FollowID uint64

@@ -23,7 +23,8 @@ import "slices"
 // majority before it votes itself.
 //
 // A voter that has recorded a set, or hears of it again, promises not to vote about that
-// shard for a while. Until then, less a margin for clocks that run at different speeds, the
+// shard for the leader's node timeout, also if it is restarted.
+// Until then, less a margin for clocks that run at different speeds, the
 // primary may serve reads (SafeUntil). Voters keep time by the monotonic clock.
 //
 // A replica that stands for election gives its old primary no word any more (Ready.Silence):
@@ -121,23 +122,43 @@ func (m *Machine) ownSet() *InSync { return m.records.of(&m.self.shard).set }
 
 // safety is the machine's part in safe writes.
 type safety struct {
-	life    uint64
-	records records
-	leases  map[NodeID]Millis // by shard: no vote about it before that time
-	freed   map[NodeID]uint64 // by shard: the term whose leader has given up its lease
-	lead    lead
-	later   *InSync             // what voters know of self's shard while self is not complete
-	word    map[NodeID]*InSync  // ... and what each of them has said last
-	former  *node               // whose place as a voter self has taken, until a majority has recorded a set
-	silent  bool                // self has stood for election and gives its primary no word
-	heeded  uint64              // the last Local.Report that was taken account of
-	lost    map[NodeID]struct{} // members that have told self that they are not complete either
-	gaps    int                 // see SafeLead
-	mixed   bool                // a voter takes no part, or may not
-	outside *node               // that voter
-	called  bool                // voters have said that self is a member, whatever self knows: during a manual failover
-	offers  map[MoveID]struct{} // moves that self may still give slots to
-	wanted  Millis              // when slots were last to come here (AwaitSlots)
+	life       uint64
+	records    records
+	leases     map[NodeID]Millis // by shard: no vote about it before that time
+	freed      map[NodeID]uint64 // by shard: the term whose leader has given up its lease
+	lead       lead
+	later      *InSync             // what voters know of self's shard while self is not complete
+	word       map[NodeID]*InSync  // ... and what each of them has said last
+	former     *node               // whose place as a voter self has taken, until a majority has recorded a set
+	silent     bool                // self has stood for election and gives its primary no word
+	heeded     uint64              // the last Local.Report that was taken account of
+	lost       map[NodeID]struct{} // members that have told self that they are not complete either
+	gaps       int                 // see SafeLead
+	mixed      bool                // a voter takes no part, or may not
+	outside    *node               // that voter
+	called     bool                // voters have said that self is a member, whatever self knows: during a manual failover
+	offers     map[MoveID]struct{} // moves that self may still give slots to
+	wanted     Millis              // when slots were last to come here (AwaitSlots)
+	seated     bool                // lead.voter of self's last term, which holds for the next one if that term got no set
+	blank      bool                // self has been an idle primary since it last led, so it has nothing to lose
+	lapsed     bool                // self leads, but its lease is over
+	oldPrimary bool                // self's primary is of a release that does not tell replicas what is confirmed
+
+	// The longest lease that self may have given, and when a leader last asked for one so long.
+	longestLease, longestLeaseAt Millis
+
+	// After a restart (insyncrestart.go).
+	lifeOffset      uint64 // see NodesConf
+	restart         *restart
+	doubt           *doubt
+	copies          map[NodeID]*copyStatus
+	copiesAskedAt   Millis
+	bestAskedAt     Millis // when self last told a member that it has the best copy
+	best            bool   // self was told so
+	waiting         string // why the shard has no leader
+	waitingLoggedAt Millis
+	primaryWaits    string // the same, as self's primary last said it
+	primaryWaitsAt  Millis
 }
 
 // SafeLead is what the data side of a primary has to obey.
@@ -156,10 +177,24 @@ type SafeLead struct {
 	Mixed bool
 	Life  uint64     // of this node's data
 	Moves []SlotMove // to and from this node
+	// Refusal says why the shard serves no clients and what to do, or is "". Stuck says that the
+	// reason is missing data, and so more important than any other.
+	Refusal string
+	Stuck   bool
+	Barred  []NodeID // replicas that must not synchronize yet
 }
 
 // Holds reports whether writes are safe.
 func (s *SafeLead) Holds() bool { return s.On && !s.Loose }
+
+// SafeRefusal returns why safe writes keep the node's shard from serving, unless the cluster state
+// has a more important reason.
+func (v *View) SafeRefusal() string {
+	if v.State == StateOK || v.Safe.Stuck {
+		return v.Safe.Refusal
+	}
+	return ""
+}
 
 // Life returns the life of this node's data.
 func (m *Machine) Life() uint64 { return m.life }
@@ -175,7 +210,7 @@ func (m *Machine) leads() bool {
 // SafeUntil returns the end of the lease within which self may serve clients. ok is false if
 // it needs none.
 func (m *Machine) SafeUntil() (until Millis, ok bool) {
-	return m.lead.until, m.cfg.SafeWrites && m.self.isPrimary() && !m.loose() && (m.self.slotCount > 0 || len(m.moves()) > 0)
+	return m.lead.until, m.cfg.SafeWrites && m.self.isPrimary() && !m.loose() && !m.idle()
 }
 
 func (m *Machine) safeLead() SafeLead {
@@ -183,8 +218,10 @@ func (m *Machine) safeLead() SafeLead {
 		return SafeLead{}
 	}
 	idle := m.idle()
-	s := SafeLead{On: true, Idle: idle, Loose: idle || m.loose(), Mixed: m.mixed, Life: m.life, Leads: m.leads(),
-		Behind: m.self.votingPrimary() && !m.complete() && !m.loose(), Heeded: m.heeded, Gaps: m.gaps}
+	s := SafeLead{On: true, Idle: idle, Loose: idle || m.loose() || m.self.isReplica() && (m.oldPrimary || m.ownSet() == nil), Mixed: m.mixed, Life: m.life, Leads: m.leads(),
+		Behind: m.self.isPrimary() && !idle && !m.complete() && !m.loose(), Heeded: m.heeded, Gaps: m.gaps,
+		Refusal: m.refusalReason(), Barred: m.barred()}
+	s.Stuck = s.Refusal != "" && s.Refusal == m.waiting
 	if m.self.isPrimary() {
 		s.Moves = m.moves()
 	}
@@ -200,10 +237,10 @@ func (m *Machine) safeLead() SafeLead {
 	return s
 }
 
-// idle reports whether self's shard has no data to keep safe.
+// idle reports whether self's shard has no data to keep safe: it has no slots, and no keys of any.
 func (m *Machine) idle() bool {
 	p := m.myPrimary()
-	return p != nil && p.slotCount == 0
+	return p != nil && p.slotCount == 0 && len(m.importing)+len(m.draining)+len(m.moves()) == 0
 }
 
 // complete reports whether self has everything that its shard has acknowledged, as far as it
@@ -212,6 +249,10 @@ func (m *Machine) complete() bool {
 	set := m.ownSet()
 	return set == nil || slices.Contains(set.Members, Member{m.self.id, m.life})
 }
+
+// inSet reports whether self is a member of its shard's in-sync set, so that its data is recent
+// however long it has not heard of its primary.
+func (m *Machine) inSet() bool { return m.cfg.SafeWrites && m.ownSet() != nil && m.complete() }
 
 // holders returns the members of the newest in-sync sets of self's shard that are known, with
 // their nodes, nil for those that are unknown by now.
@@ -278,12 +319,33 @@ func (m *Machine) bornSafe(boot *NodesConf) {
 		for _, c := range boot.Shards {
 			m.setRecord(c.Shard, record{c.Set, c.Vote})
 		}
-		m.life = boot.Life // it is there only if the data is complete
+		m.life, m.lifeOffset = boot.Life, boot.LifeOffset // there only if the data is complete
+		m.seated = boot.Seated != 0
+		m.gaps, m.longestLease, m.longestLeaseAt = int(boot.Gaps), Millis(boot.Lease), m.now.Mono
 		if m.life != 0 && !m.cfg.DurableData {
-			m.save(true) // before this process confirms anything
+			m.claimNow = true // this process must not confirm anything before the life is out of the file
+			m.save(true)
 		}
+		m.holdVotes()
 	}
 	m.drawLife()
+}
+
+// configureSafe takes account of new settings, before they replace the old ones.
+func (m *Machine) configureSafe(cfg *Settings) {
+	if m.cfg.SafeWrites != cfg.SafeWrites || m.cfg.DurableData != cfg.DurableData {
+		m.save(true) // nodes.conf says whether the data outlives the process
+	}
+	if cfg.DataOffset != m.cfg.DataOffset && cfg.DataOffset != 0 {
+		m.lifeOffset = cfg.DataOffset
+		m.save(false)
+	}
+	if cfg.SafeWrites && cfg.NodeTimeout != m.cfg.NodeTimeout { // the lease so far was counted with the old one
+		m.lead.until = max(m.lead.until-max(m.cfg.NodeTimeout-cfg.NodeTimeout, 0), 0)
+		for _, n := range m.nodes {
+			n.echo = 0
+		}
+	}
 }
 
 // switchSafe takes account of a change of Settings.SafeWrites. What was recorded until then says
@@ -293,7 +355,7 @@ func (m *Machine) switchSafe() {
 	if m.silent {
 		m.out.Silence = -1
 	}
-	m.safety = safety{life: m.life, mixed: m.cfg.SafeWrites && m.cfg.SafeMixed}
+	m.safety = safety{life: m.life, gaps: m.gaps, mixed: m.cfg.SafeWrites && m.cfg.SafeMixed}
 	m.drawLife()
 }
 
@@ -303,11 +365,16 @@ func (m *Machine) drawLife() {
 	}
 }
 
-func (m *Machine) savedLife() uint64 {
-	if m.cfg.SafeWrites && m.cfg.DurableData {
-		return m.life
+// saveSafe puts into nodes.conf what concerns safe writes.
+func (m *Machine) saveSafe(c *NodesConf) {
+	c.Life, c.LifeOffset, c.Seated = 0, 0, 0
+	if m.seated && m.self.isPrimary() {
+		c.Seated = 1
 	}
-	return 0
+	if m.cfg.SafeWrites && m.cfg.DurableData {
+		c.Life, c.LifeOffset = m.life, m.lifeOffset
+	}
+	c.Lease, c.Gaps, c.Shards = uint64(m.longestLease), uint64(m.gaps), m.savedRecords(c.Shards[:0])
 }
 
 // savedRecords returns the records for nodes.conf, by shard, without those of shards that are

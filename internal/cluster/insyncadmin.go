@@ -11,18 +11,52 @@ func (m *Machine) seize() {
 	if !m.cfg.SafeWrites || !m.leadsShard() {
 		return
 	}
-	m.gaps++
+	m.countGap("This node leads its shard by CLUSTER FAILOVER TAKEOVER. Acknowledged writes may be missing", nil)
+	m.restart = nil
+	m.endRecovery()
 	m.holdVotes()
 	m.leadWith(m.self.configEpoch, []Member{{m.self.id, m.life}}, true)
 }
 
-// endLife ends the life of self's data, which is about to be deleted or replaced by that of another
-// shard. Should self come back, it is not the member that its old shard may still wait for.
+// forcePatience is how long CLUSTER FAILOVER FORCE waits for a primary to give up its lease.
+const forcePatience Millis = 500
+
+// forceSafely is CLUSTER FAILOVER FORCE. Voters elect nobody while the primary has a lease, so a
+// primary that still runs is asked to give it up, as in a coordinated failover.
+func (m *Machine) forceSafely() error {
+	if !m.complete() {
+		return errf("This replica is not in the in-sync set and may lack acknowledged writes. Promote a replica that is, or use CLUSTER FAILOVER TAKEOVER")
+	}
+	m.startManual(FailoverDefault)
+	if m.mfForceAt = m.now.Mono + forcePatience; m.self.primary.isFail() || m.self.primary.out == nil {
+		m.mfForceAt = m.now.Mono
+		m.todo |= todoManual
+	}
+	return nil
+}
+
+// forceWhenDue goes on without the primary, for long enough to outlast its lease.
+func (m *Machine) forceWhenDue() {
+	if m.mfForceAt != 0 && m.now.Mono >= m.mfForceAt && !m.mfCanStart {
+		if !m.mfHasOffs {
+			m.mfEnd += max(m.longestLease, m.cfg.NodeTimeout)
+		}
+		m.mfForceAt, m.mfCanStart = 0, true
+		m.authTime, m.authSent = 0, false
+		m.event(LevelInfo, "forced manual failover", m.self.primary)
+	}
+}
+
+// endLife ends the life of self's data, which has turned out incomplete, or is about to be deleted
+// or replaced by that of another shard. Self is then not the member that its shard may wait for.
 func (m *Machine) endLife() {
 	if !m.cfg.SafeWrites {
 		return
 	}
-	m.life = 0
+	m.life, m.lifeOffset = 0, 0
+	if m.recovery == nil {
+		m.restart = nil
+	}
 	m.drawLife()
 	m.viewChanged = true
 	m.save(true)

@@ -54,24 +54,6 @@ func (m *Machine) tellPeriod() Millis {
 	return max(m.cfg.NodeTimeout/8, TickPeriod)
 }
 
-// goOn lets a primary lead that is not complete, if no member is left that could be. It
-// reports whether that is so.
-func (m *Machine) goOn() bool {
-	if !m.loose() {
-		for id, n := range m.holders() {
-			if _, lost := m.lost[id]; !lost && n != nil && n.shard == m.self.shard && !m.ruledOut(id) {
-				return false // it may have everything, although it may be silent now
-			}
-		}
-		m.gaps++
-		m.event(LevelWarn, "no node has surely all acknowledged writes of this shard, the last ones may be missing", nil)
-	}
-	set := m.ownSet()
-	m.keep(set.with([]Member{{m.self.id, m.life}}, set.Settled)) // what it claims when it asks to lead
-	m.viewChanged = true
-	return true
-}
-
 // ruledOut reports whether a node that self takes for a member cannot be elected, as it is none for
 // too many voters. Then no majority has recorded that it is.
 func (m *Machine) ruledOut(id NodeID) bool {
@@ -90,6 +72,12 @@ func (m *Machine) tickSafe() {
 	if len(m.word)+len(m.lost) > 0 && m.complete() {
 		m.word, m.later, m.lost = nil, nil, nil // what others said then says nothing about a later loss
 	}
+	if m.cfg.SafeWrites {
+		defer m.tickCopies()
+		m.seated = m.seated && m.self.isPrimary()
+		defer m.noteWaiting()
+		m.blank = m.self.isPrimary() && (m.idle() || m.blank && m.lead.set == nil)
+	}
 	if !m.cfg.SafeWrites || !m.leadsShard() {
 		m.stepDown()
 		return
@@ -98,7 +86,7 @@ func (m *Machine) tickSafe() {
 	switch {
 	case l.released:
 	case !m.complete() && m.followSuccessor():
-	case !m.complete() && !m.goOn():
+	case !m.complete() && !m.leadIncomplete():
 		m.handOver()
 	case l.term == 0:
 		if m.state == StateOK { // else nobody is served, and a node that is still to join keeps its epoch
@@ -136,6 +124,13 @@ func (m *Machine) beginTerm(term uint64) {
 	if !m.cfg.SafeWrites {
 		return
 	}
+	switch {
+	case m.best && !m.complete():
+		m.countGap(noCompleteCopy, nil)
+	case m.restart != nil:
+		m.trustFiles()
+	}
+	m.best, m.restart = false, nil
 	members := []Member{{m.self.id, m.life}}
 	if old := m.ownSet(); old != nil {
 		for _, o := range old.Members { // they have all that was acknowledged, but for the old leader's own unconfirmed end
@@ -150,7 +145,8 @@ func (m *Machine) beginTerm(term uint64) {
 // leadWith proposes the first set of a term. seized says that nobody has voted.
 func (m *Machine) leadWith(term uint64, members []Member, seized bool) {
 	old := m.ownSet()
-	voter := seized || old == nil || old.Settled && old.Leader == m.self.id
+	voter := seized || old == nil || (old.Settled || m.seated) && old.Leader == m.self.id
+	m.seated = voter
 	m.lead = lead{term: term, voter: voter, since: m.now.Mono, recorded: map[*node]struct{}{}, taken: map[MoveID]struct{}{}}
 	for _, n := range m.nodes {
 		n.echo = 0
@@ -245,7 +241,7 @@ func (m *Machine) tellSet() {
 }
 
 func (m *Machine) setMessage(set *InSync) *Message {
-	return m.safeMessage(safePropose, appendInSync(binary.BigEndian.AppendUint64(nil, uint64(m.now.Mono)), set))
+	return m.safeMessage(safePropose, appendInSync(binary.BigEndian.AppendUint64(nil, m.leaseRequest()), set))
 }
 
 func (m *Machine) sendSet(set *InSync) {
@@ -315,8 +311,22 @@ func (m *Machine) renewLease() {
 	}
 }
 
+// A leader sends each set with a lease request, which voters send back: the length of the lease in
+// the upper 24 bits, and its own clock in the lower 40. Older releases ask for length 0, which means
+// the voter's node timeout.
+const (
+	leaseShift = 40
+	maxLease   = 1<<(64-leaseShift) - 1
+)
+
+func (m *Machine) leaseRequest() uint64 {
+	return uint64(min(m.cfg.NodeTimeout, maxLease))<<leaseShift | uint64(m.now.Mono)
+}
+
 // leaseTime is how long self may serve after it has told what a majority confirms.
-func (m *Machine) leaseTime() Millis { return m.cfg.NodeTimeout - m.cfg.NodeTimeout/leaseMargin }
+func (m *Machine) leaseTime() Millis { return usableLease(min(m.cfg.NodeTimeout, maxLease)) }
+
+func usableLease(length Millis) Millis { return length - length/leaseMargin }
 
 // askToLead makes a primary that was started, or whose term the voters do not know any more,
 // stand for election as what it is.
@@ -396,10 +406,9 @@ func (m *Machine) handOver() {
 		to = able[m.intn(len(able))] // the voters know which of them has everything
 	}
 	if to == nil {
-		m.event(LevelWarn, "started without all acknowledged data, waits for a replica that has it", nil)
 		return
 	}
-	m.event(LevelWarn, "started without all acknowledged data, hands over", to)
+	m.event(LevelInfo, "started without all acknowledged data, hands over", to)
 	if set := m.ownSet(); set != nil && set.Leader == m.self.id {
 		m.sendSet(set.again())
 	}
@@ -437,11 +446,13 @@ func (m *Machine) leadsOver(s *node) bool {
 	return m.cfg.SafeWrites && !m.mixed && s.sharesShard(m.self) && m.holdsLead()
 }
 
-func (m *Machine) hearRecorded(sender *node, term, number uint64, sent Millis) {
+func (m *Machine) hearRecorded(sender *node, term, number, request uint64) {
 	l := &m.lead
+	sent := Millis(request & (1<<leaseShift - 1))
 	if l.term == 0 || term != l.term || sent > m.now.Mono {
 		return
 	}
+	sent -= max(m.leaseTime()-usableLease(Millis(request>>leaseShift)), 0) // the node timeout has been raised since
 	if l.next != nil && number == l.next.Number {
 		l.recorded[sender] = struct{}{}
 	}

@@ -177,10 +177,17 @@ func (m *Machine) givenTo(slot int, s *node) bool {
 // leadsShard reports whether self has a shard to lead: it has slots, or is about to get some.
 func (m *Machine) leadsShard() bool {
 	s := m.self
-	return s.votingPrimary() || s.isPrimary() && (m.wanted != 0 && m.since(m.wanted) < wantTime || len(m.moves()) > 0)
+	return s.votingPrimary() || s.isPrimary() && (m.wanted != 0 && m.since(m.wanted) < wantTime || m.cfg.SafeWrites && !m.idle())
 }
 
 const wantTime Millis = 10000
+
+// ExpectSlots makes a primary without slots lead its shard, because it is about to import some.
+func (m *Machine) ExpectSlots(now Times) {
+	m.begin(now)
+	m.wanted = m.now.Mono
+	m.endStep()
+}
 
 // confirmed reports whether self leads its shard, and nobody else does.
 func (m *Machine) confirmed() bool {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
 )
@@ -32,16 +33,10 @@ func (m *Machine) refuseVote(r, p *node) string {
 		return "it is not in its shard's in-sync set"
 	case p == m.self && r != p && m.holdsLead():
 		return "this node leads that shard"
-	case set != nil && m.leases[p.shard] > m.now.Mono && m.freed[p.shard] != set.Term && set.Leader != r.id && !m.crashed(set.Leader):
+	case set != nil && m.leases[p.shard] > m.now.Mono && m.freed[p.shard] != set.Term && set.Leader != r.id:
 		return "its primary may still serve"
 	}
 	return ""
-}
-
-// crashed reports whether a node's host says that its process has ended.
-func (m *Machine) crashed(id NodeID) bool {
-	n := m.byID.get(&id)
-	return m.cfg.CrashDetection && n != nil && n.refusedSince != 0 && m.since(n.refusedSince) >= m.cfg.RefusedPeriod
 }
 
 // noteVote notes a vote about p's shard.
@@ -102,7 +97,11 @@ func (m *Machine) speak() {
 }
 
 // hearSet records a set that a leader tells, if it may follow what is known, and answers.
-func (m *Machine) hearSet(sender *node, set *InSync, time []byte) {
+func (m *Machine) hearSet(sender *node, set *InSync, request []byte) {
+	length := Millis(binary.BigEndian.Uint64(request) >> leaseShift)
+	if sender == m.self.primary && m.oldPrimary != (length == 0) {
+		m.oldPrimary, m.viewChanged = length == 0, true
+	}
 	if sender.isPrimary() {
 		m.takeShard(sender, set.Shard) // it may not have told yet
 	}
@@ -136,14 +135,34 @@ func (m *Machine) hearSet(sender *node, set *InSync, time []byte) {
 	if !m.self.votingPrimary() && (set.Settled || m.self.shard != set.Shard) {
 		return // only a former primary has to answer, to its successor's first set
 	}
-	if m.leases == nil {
-		m.leases = map[NodeID]Millis{}
+	if m.local.Unsaved {
+		m.abstain(sender)
+		return
 	}
-	m.leases[set.Shard] = m.now.Mono + m.cfg.NodeTimeout
+	m.giveLease(set.Shard, cmp.Or(length, min(m.cfg.NodeTimeout, maxLease)))
 	b := append(make([]byte, 0, 64), set.Shard[:]...)
 	b = binary.BigEndian.AppendUint64(b, set.Term)
 	b = binary.BigEndian.AppendUint64(b, set.Number)
-	m.send(sender.out, m.safeMessage(safeRecorded, append(b, time...)))
+	m.send(sender.out, m.safeMessage(safeRecorded, append(b, request...)))
+}
+
+// giveLease promises not to vote about a shard for a time. nodes.conf has only the longest such
+// time, for which a restarted node votes about no shard.
+func (m *Machine) giveLease(shard NodeID, length Millis) {
+	m.extendLease(shard, length)
+	if length >= m.longestLease || m.since(m.longestLeaseAt) > m.longestLease {
+		if length != m.longestLease {
+			m.save(true)
+		}
+		m.longestLease, m.longestLeaseAt = length, m.now.Mono
+	}
+}
+
+func (m *Machine) extendLease(shard NodeID, length Millis) {
+	if m.leases == nil {
+		m.leases = map[NodeID]Millis{}
+	}
+	m.leases[shard] = max(m.leases[shard], m.now.Mono+length)
 }
 
 // follows reports whether a set may take the place of what is recorded.
@@ -185,7 +204,7 @@ func (m *Machine) tellRecords(to *node) {
 		b = binary.BigEndian.AppendUint64(b, c.Vote)
 		b = append(binary.BigEndian.AppendUint16(b, uint16(len(rest))), rest...)
 	}
-	m.send(to.out, m.safeMessage(safeKnown, b))
+	m.send(to.out, m.safeMessage(safeKnown, binary.BigEndian.AppendUint64(b, uint64(m.longestLease))))
 }
 
 // learnRecords takes what a voter has recorded, where it is newer.
@@ -205,17 +224,19 @@ func (m *Machine) learnRecords(b []byte) {
 		r.vote = max(r.vote, vote)
 		m.setRecord(shard, r)
 	}
+	if len(b) == 8 { // older releases send no lease
+		m.longestLease, m.longestLeaseAt = max(m.longestLease, Millis(min(binary.BigEndian.Uint64(b), maxLease))), m.now.Mono
+	}
+	m.holdVotes()
 	m.save(true)
 }
 
-// holdVotes makes self, which has just become a voter, respect leases of which it does not know.
+// holdVotes makes self, which has just started or become a voter, respect leases of which it does
+// not know.
 func (m *Machine) holdVotes() {
-	if m.leases == nil {
-		m.leases = map[NodeID]Millis{}
-	}
 	for _, c := range m.records {
-		if c.Shard != m.self.shard {
-			m.leases[c.Shard] = m.now.Mono + m.cfg.NodeTimeout
+		if m.self == nil || c.Shard != m.self.shard {
+			m.extendLease(c.Shard, cmp.Or(m.longestLease, m.cfg.NodeTimeout))
 		}
 	}
 }
@@ -229,7 +250,7 @@ func (m *Machine) tellLater(p *node) {
 
 // grantLead votes for a primary that asks to lead its own shard.
 func (m *Machine) grantLead(p *node, msg *Message, epoch uint64) {
-	if m.seatLeaves(p.shard) {
+	if m.seatLeaves(p.shard) || m.local.Unsaved {
 		m.abstain(p)
 		return
 	}

@@ -17,21 +17,26 @@ const safeModule = uint64(0x656661736e6b73) // "sknsafe"
 
 // Kinds of these messages.
 const (
-	safePropose  uint8 = 1 + iota // a leader to voters and replicas: InSync, time
-	safeRecorded                  // the answer: shard, term, number, time
+	safePropose  uint8 = 1 + iota // a leader to voters and replicas: lease request, InSync
+	safeRecorded                  // the answer: shard, term, number, lease request
 	safeRefused                   // or: vote, InSync
 	safeAsk                       // a primary asks to lead: epoch
 	safeGrant                     // epoch
 	safeHandOver                  // a primary without all its data to a member: take over. What voters know, if that is something else
 	safeLost                      // the answer: neither has this one all its data
 	safeRelease                   // a candidate: its primary has given up the lease of this term. Shard, term
-	safeKnown                     // with a vote: all that the voter has recorded
+	safeKnown                     // with a vote: all that the voter has recorded, the longest lease
 	safeAble                      // 0: do you know moves of slots? 1: yes
 	safeWhose                     // a target to the source: has this move's source given the slots?
 	safeYours                     // the answer, or unasked: yes
 	safeKept                      // no, and it will not
 	safeTake                      // a source to the target: an operator wants this move to end
 	safeOutdated                  // a primary to a voter that refuses it: your set has been left behind. InSync
+	safeAskCopy                   // to the nodes of the own shard: how new is your data? From a primary, why it cannot lead
+	safeCopy                      // the answer: whether it is complete (1 byte), status (peerwire.go)
+	safeBest                      // a primary to a member: no member is complete, and you have the most. The time from safeCopy
+	safeChoose                    // a replica to a primary that cannot lead: an operator has sent TAKEOVER.
+	safeSeize                     // to the node with the best data: carry out that TAKEOVER. The time from safeCopy
 )
 
 // recvSafe handles a message about safe writes.
@@ -50,7 +55,7 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 		}
 	case safeRecorded:
 		if len(b) == 64 {
-			m.hearRecorded(sender, binary.BigEndian.Uint64(b[40:]), binary.BigEndian.Uint64(b[48:]), Millis(binary.BigEndian.Uint64(b[56:])))
+			m.hearRecorded(sender, binary.BigEndian.Uint64(b[40:]), binary.BigEndian.Uint64(b[48:]), binary.BigEndian.Uint64(b[56:]))
 		}
 	case safeRefused:
 		if len(b) >= 8 {
@@ -75,13 +80,14 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 		if own := m.ownSet(); set != nil && own != nil && sender == m.self.primary && set.Leader == sender.id && own.Leader == m.self.id && own.Term > set.Term {
 			m.keep(set) // self's TAKEOVER has come to nothing
 		}
-		m.called = set != nil && set.Shard == m.self.shard && slices.Contains(set.Members, Member{m.self.id, m.life})
+		m.called = m.best && m.mfEnd != 0 || set != nil && set.Shard == m.self.shard && slices.Contains(set.Members, Member{m.self.id, m.life})
 		switch {
 		case !m.self.isReplica() || m.self.primary != sender:
 		case m.mayStand() != "" && !m.called || m.local.Unsynced:
 			m.send(sender.out, m.safeMessage(safeLost, nil))
+		case m.mfEnd == 0 && m.replicaStatus().NoFailover:
 		default:
-			if m.mfEnd == 0 { // else an operator or the guard against lost data has told it already
+			if m.mfEnd == 0 { // else an operator has told it already
 				m.event(LevelInfo, "the primary has lost data that is here", sender)
 				m.startManual(FailoverForce)
 			}
@@ -120,6 +126,22 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 			m.endAwaited(sender, h.ID, false)
 		case safeTake:
 			m.hearTake(sender, h)
+		}
+	case safeAskCopy:
+		m.tellCopy(sender, string(b))
+	case safeCopy:
+		m.hearCopy(sender, b)
+	case safeBest:
+		if len(b) >= timeLen && m.self.primary == sender {
+			m.hearBest(parseTime(b), msg.ConfigEpoch)
+		}
+	case safeChoose:
+		if sender.primary == m.self {
+			m.takeOverBest()
+		}
+	case safeSeize:
+		if len(b) >= timeLen && m.self.primary != nil && sender.sharesShard(m.self) && m.since(parseTime(b)) <= handOverTime {
+			m.startManual(FailoverTakeover)
 		}
 	case safeLost:
 		if m.lost == nil {

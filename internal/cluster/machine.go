@@ -221,9 +221,7 @@ func (m *Machine) Configure(now Times, cfg Settings) {
 	if m.cfg.AnnounceIP != "" && cfg.AnnounceIP == "" {
 		m.self.addr.IP = "" // until the next PING or MEET tells it
 	}
-	if m.cfg.SafeWrites != cfg.SafeWrites || m.cfg.DurableData != cfg.DurableData {
-		m.save(true) // nodes.conf says whether the data outlives the process
-	}
+	m.configureSafe(&cfg)
 	m.viewChanged = m.viewChanged || m.cfg.SafeWrites != cfg.SafeWrites || m.cfg.SafeMixed != cfg.SafeMixed
 	switched := m.cfg.SafeWrites != cfg.SafeWrites
 	m.cfg = cfg
@@ -376,7 +374,7 @@ func (m *Machine) Conf() *NodesConf {
 		c.Nodes = make([]ConfNode, 0, len(m.nodes)+len(m.nodes)/8)
 	}
 	c.CurrentEpoch, c.LastVoteEpoch, c.ClusterID, c.Nodes = m.currentEpoch, m.lastVoteEpoch, m.clusterID, c.Nodes[:0]
-	c.Life, c.Shards = m.savedLife(), m.savedRecords(c.Shards[:0])
+	m.saveSafe(c)
 	for _, n := range m.nodes {
 		if n.inHandshake() {
 			continue

@@ -16,7 +16,9 @@ type manualFailover struct {
 	mfLink     *link  // primary side: where MFSTART came in
 	mfCanStart bool   // replica side: the offset is reached, or FORCE
 	mfOffset   uint64 // replica side: the primary's offset while paused
+	mfUnasked  bool   // replica side: MFSTART is still to be sent
 	mfHasOffs  bool
+	mfForceAt  Millis // replica side: when it stops waiting for the primary (forceSafely); 0 = never
 	mfEpoch    uint64 // replica side: the primary serves nobody in the terms up to this one
 }
 
@@ -43,8 +45,18 @@ func (m *Machine) startManual(mode FailoverMode) {
 		m.todo |= todoManual
 		return
 	}
-	m.event(LevelInfo, "manual failover: asking the primary to pause", m.self.primary)
-	m.send(m.self.primary.out, m.header(TypeMFStart))
+	m.mfUnasked = true
+	m.askToPause()
+}
+
+// askToPause sends MFSTART once. With safe writes it waits until self is in the in-sync set, which
+// does not change while the primary pauses.
+func (m *Machine) askToPause() {
+	if m.mfUnasked && m.mayStand() == "" {
+		m.mfUnasked = false
+		m.event(LevelInfo, "manual failover: asking the primary to pause", m.self.primary)
+		m.send(m.self.primary.out, m.header(TypeMFStart))
+	}
 }
 
 // recvMFStart pauses writes for a replica that wants to take over.
@@ -86,6 +98,8 @@ func (m *Machine) paused(id uint64) {
 // have more than the announced offset: what enters the stream after the pause is not a
 // client's write (a GETACK, deleted keys of a slot).
 func (m *Machine) manualStep() {
+	m.askToPause()
+	m.forceWhenDue()
 	if m.mfEnd == 0 || m.mfCanStart || !m.mfHasOffs || m.local.ReplOffset < m.mfOffset {
 		return
 	}
@@ -105,7 +119,7 @@ func (m *Machine) resetManualFailover() {
 	m.mfEnd = 0
 	m.mfReplica, m.mfLink = nil, nil
 	m.mfPaused, m.mfPromised = false, false
-	m.mfCanStart = false
+	m.mfCanStart, m.mfUnasked, m.mfForceAt = false, false, 0
 	m.mfHasOffs, m.mfOffset, m.mfEpoch = false, 0, 0
 	m.viewChanged = true
 }

@@ -289,7 +289,7 @@ func (w *world) connect(c *conn, d Dial) {
 }
 
 func (w *world) deliver(c *conn, msg *Message) {
-	if m := msg.Module; m != nil && (m.ID == peerModule || m.Kind >= safeAble) && (c.owner.old || c.far.owner.old) {
+	if m := msg.Module; m != nil && (m.ID == peerModule || m.Kind >= safeAble) && (c.owner.old || c.far != nil && c.far.owner.old) {
 		return
 	}
 	f := c.far

@@ -14,7 +14,8 @@ import (
 // nodes.conf is text, a line per node and a last line of variables:
 //
 //	<id> <addr> <flags> <primary id or -> <ping-sent> <pong-received> <configEpoch> <link-state> [<slots> ...]
-//	vars currentEpoch <n> lastVoteEpoch <n> [clusterId <n> [hearsay <id>[,<id> ...]]] [life <n>] [inSync <shard> ...]
+//	vars currentEpoch <n> lastVoteEpoch <n> [clusterId <n> [hearsay <id>[,<id> ...]]] [life <n>]
+//	     [lifeOffset <n>] [lease <n>] [seated 1] [gaps <n>] [inSync <shard> ...]
 //
 //	addr   ip:port@cport[,hostname[,name=value ...]]   ip and hostname may be empty
 //	slots  n, a-b, [n->-id] migrating to, [n-<-id] importing from
@@ -86,9 +87,16 @@ func (c *NodesConf) Encode() []byte {
 			}
 		}
 	}
-	if c.Life != 0 {
-		dst = strconv.AppendUint(append(dst, " life "...), c.Life, 10)
+	optional := func(name string, n uint64) {
+		if n != 0 {
+			dst = strconv.AppendUint(append(dst, name...), n, 10)
+		}
 	}
+	optional(" life ", c.Life)
+	optional(" lifeOffset ", c.LifeOffset)
+	optional(" lease ", c.Lease)
+	optional(" seated ", c.Seated)
+	optional(" gaps ", c.Gaps)
 	for i := range c.Shards {
 		dst = c.Shards[i].append(append(dst, " inSync "...))
 	}
@@ -268,6 +276,14 @@ func (p *confParser) vars(f []string) (err error) {
 			p.conf.ClusterID, err = confUint(f[i+1], math.MaxUint64)
 		case "life":
 			p.conf.Life, err = confUint(f[i+1], math.MaxUint64)
+		case "lifeOffset":
+			p.conf.LifeOffset, err = confUint(f[i+1], math.MaxUint64)
+		case "lease":
+			p.conf.Lease, err = confUint(f[i+1], maxLease)
+		case "seated":
+			p.conf.Seated, err = confUint(f[i+1], 1)
+		case "gaps":
+			p.conf.Gaps, err = confUint(f[i+1], math.MaxInt32)
 		case "inSync":
 			var s ConfShard
 			if s, err = parseShard(f[i+1]); err == nil {

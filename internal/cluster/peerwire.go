@@ -24,7 +24,7 @@ const (
 
 // NeedsLocal reports whether the driver must step a fresh Local before this message.
 func (msg *Message) NeedsLocal() bool {
-	return msg.Module != nil && msg.Module.ID == peerModule && msg.Module.Kind == peerAskStatus
+	return msg.isModule(peerModule, peerAskStatus) || msg.isModule(safeModule, safeAskCopy)
 }
 
 func (m *Machine) peerMessage(kind uint8, payload []byte) *Message {

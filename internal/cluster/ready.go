@@ -57,6 +57,14 @@ func (msg *Message) Promises() bool {
 	return msg.Type == TypeAuthAck || msg.Type == TypeAuthRequest || msg.Module != nil && msg.Module.ID == safeModule
 }
 
+// Confirms reports whether msg confirms an in-sync set. It may be sent only while everything that
+// had to be saved is, since the set may have come with an earlier Save.
+func (msg *Message) Confirms() bool { return msg.isModule(safeModule, safeRecorded) }
+
+func (msg *Message) isModule(id uint64, kind uint8) bool {
+	return msg.Module != nil && msg.Module.ID == id && msg.Module.Kind == kind
+}
+
 // Task is something to be done outside the cluster protocol, in the order given.
 type Task interface{ task() }
 

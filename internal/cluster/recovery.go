@@ -115,12 +115,16 @@ func (PromoteDenied) input() {}
 func (m *Machine) Recover(now Times, own Position) {
 	m.begin(now)
 	own.HasKeys = m.cfg.keys() > 0
-	if m.cfg.LostDataGuard && m.self.votingPrimary() && !m.Alone() {
-		m.recovery = &recovery{own: own, began: m.now.Mono, answers: map[*node]*replicaAnswer{}}
-		m.recovery.shown = Recovery{Active: true, Loading: len(m.self.replicas) > 0, Reason: reasonAsking}
-		m.viewChanged = true
+	if !m.recoverSafe(own) && m.cfg.LostDataGuard && m.self.votingPrimary() && !m.Alone() {
+		m.beginRecovery(own)
 	}
 	m.endStep()
+}
+
+func (m *Machine) beginRecovery(own Position) {
+	m.recovery = &recovery{own: own, began: m.now.Mono, answers: map[*node]*replicaAnswer{}}
+	m.recovery.shown = Recovery{Active: true, Loading: len(m.self.replicas) > 0, Reason: reasonAsking}
+	m.viewChanged = true
 }
 
 const reasonAsking = "this primary has restarted and is checking whether a replica has newer data"
@@ -131,14 +135,18 @@ func (m *Machine) tickRecovery() {
 	if rc == nil {
 		return
 	}
-	if !m.self.votingPrimary() || !m.cfg.LostDataGuard {
-		m.endRecovery()
-		return
-	}
 	if !m.reachesMajority() {
 		rc.majorityAt = 0
 	} else if rc.majorityAt == 0 {
 		rc.majorityAt = m.now.Mono
+	}
+	if m.restart != nil && !m.loose() {
+		m.tickSafeRecovery()
+		return
+	}
+	if m.restart = nil; !m.self.votingPrimary() || !m.cfg.LostDataGuard {
+		m.endRecovery()
+		return
 	}
 	m.askReplicas()
 

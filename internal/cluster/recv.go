@@ -421,7 +421,7 @@ func (m *Machine) linkUp(id LinkID) {
 	if pending != 0 {
 		n.pingSent = pending
 	}
-	if n == m.self.primary && m.mfEnd != 0 && !m.mfCanStart && !m.mfHasOffs {
+	if n == m.self.primary && m.mfEnd != 0 && !m.mfCanStart && !m.mfHasOffs && !m.mfUnasked {
 		m.send(l, m.header(TypeMFStart)) // an earlier request may have been lost with the old link
 	}
 }

@@ -102,6 +102,8 @@ type Settings struct {
 	// says that what this node has confirmed is on its disk, and so outlives the process.
 	SafeWrites  bool
 	DurableData bool
+	// DataOffset is a replication offset that the files have reached, with DurableData; 0: no news.
+	DataOffset uint64
 	// Flaw breaks a rule of safe writes, to show that the simulator notices it.
 	Flaw Flaw
 	// SafeMixed lets primaries serve without that while voters do not take part in it.

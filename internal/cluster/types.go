@@ -151,6 +151,10 @@ type NodesConf struct {
 	LastVoteEpoch uint64
 	ClusterID     uint64 // 0: none
 	Life          uint64 // 0: the data does not outlive the process (insync.go)
+	LifeOffset    uint64 // with Life: the data files reach at least this offset
+	Lease         uint64 // the longest lease that may be in force, in milliseconds
+	Seated        uint64 // 1: self surely was a voter when its last term began
+	Gaps          uint64 // see SafeLead
 	Shards        []ConfShard
 	Nodes         []ConfNode // exactly one has FlagMyself
 }

@@ -151,7 +151,8 @@ func (s *Server) clusterSettings() cluster.Settings {
 	set.ClusterIDGuard = c.ClusterIDGuard.Get()
 	set.StalePrimaryGuard, set.VoteOnceGuard = c.ClusterStalePrimaryGuard.Get(), c.ClusterVoteOnceGuard.Get()
 	set.MoveGuard, set.LostDataGuard = c.ClusterMoveGuard.Get(), c.ClusterLostDataGuard.Get()
-	set.SafeWrites, set.SafeMixed, set.DurableData = c.ClusterSafeWrites.Get(), c.ClusterSafeMixed.Get(), s.alwaysSynced() || s.kept.Load()
+	set.SafeWrites, set.SafeMixed, set.DurableData = c.ClusterSafeWrites.Get(), c.ClusterSafeMixed.Get(), s.safeFiles.complete.Load()
+	set.DataOffset = uint64(s.safeFiles.offset.Load())
 	set.FreshElection, set.RetryWithinTimeout = c.ClusterFreshElection.Get(), c.ClusterElectionFastRetry.Get()
 	return set
 }

@@ -81,8 +81,8 @@ type Server struct {
 	tls           atomic.Pointer[tlsConfigs] // nil: nothing speaks TLS
 	certs         atomic.Pointer[observe.Certificates]
 	refusals      refusals
-	renewal       renewal      // for the cron
-	kept          atomic.Bool  // see keepLife
+	renewal       renewal // for the cron
+	safeFiles     safeFiles
 	aofLater      atomic.Bool  // see switchAOFLater
 	cronPaused    atomic.Bool  // by DEBUG PAUSE-CRON
 	sampledMemory atomic.Int64 // bytes of the backlog, the bus and scripts, updated ten times a second
@@ -205,6 +205,7 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 		Functions: s.functions.Sources, LoadFunction: s.functions.LoadFile, ClearFunctions: s.functions.Clear})
 	s.engine.Flushed, s.engine.Buffers = s.saver.Flushed, s.net.Held
 	s.engine.SlowScript = s.slowScript
+	s.followDurability()
 	s.newAOF()
 	if cfg.ClusterEnabled.Get() {
 		if err := s.newBus(); err != nil {
@@ -338,7 +339,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 			s.Log.Warn("Error trying to save the DB at exit", "err", unsaved)
 		}
 	}
-	if s.aof.Enabled() && s.aof.Flush() == nil || !s.aof.Enabled() && saves && unsaved == nil {
+	if s.aof.Enabled() && s.aof.Flush() == nil || !s.aof.Enabled() && s.engine.Dirty() == 0 && !s.store.Incomplete() {
 		s.keepLife()
 	}
 	return errors.Join(unsaved, s.close(stopCtx))
@@ -458,6 +459,7 @@ func (s *Server) cron(ctx context.Context) {
 		s.engine.PauseTick()
 		s.saver.Tick()
 		s.switchAOFLater()
+		s.tickSafeFiles()
 		s.observer.Tick()
 		s.evict.Tick()
 		s.limitClients()

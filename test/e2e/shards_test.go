@@ -38,6 +38,7 @@ func TestClusterDirectives(t *testing.T) {
 		{"cluster-vote-once-guard", "no", "maybe"}, {"cluster-id-guard", "no", "maybe"}, {"cluster-fresh-election", "no", "maybe"}, {"cluster-election-fast-retry", "no", "maybe"},
 		{"cluster-lost-data-guard", "no", "maybe"}, {"cluster-connect-by-hostname", "yes", "maybe"},
 		{"cluster-safe-writes", "yes", "maybe"}, {"cluster-safe-mixed", "yes", "maybe"}, {"cluster-safe-alone", "yes", "maybe"},
+		{"cluster-safe-replica-timeout", "5000", "10"},
 		{"cluster-port", strconv.Itoa(testport.Free(t)), "70000"},
 	}
 	get := func(n *proc.Node, name string) string { return fmt.Sprint(n.Must("CONFIG", "GET", name).([]any)[1]) }

@@ -223,6 +223,7 @@ type Config struct {
 	ClusterModuleNoFailover, ClusterMigrateWaitsReplicas                                                            Bool
 	ClusterMoveGuard, ClusterACLSync                                                                                Bool
 	ClusterSyncSettings                                                                                             Text // names of directives
+	ClusterSafeReplicaTimeout                                                                                       Int  // milliseconds
 	ClusterSlotMigrationLogMaxLen                                                                                   Int
 	ClusterLinkSendbufLimit                                                                                         Int // bytes; 0 = none
 	ClusterPingInterval                                                                                             Int // milliseconds; 0 = derived

@@ -236,6 +236,7 @@ func (c *Config) directives() []*Directive {
 		d("cluster-safe-writes", boolean(&c.ClusterSafeWrites, false), 0),
 		d("cluster-safe-mixed", boolean(&c.ClusterSafeMixed, false), 0),
 		d("cluster-safe-alone", boolean(&c.ClusterSafeAlone, false), 0),
+		d("cluster-safe-replica-timeout", integer(&c.ClusterSafeReplicaTimeout, 1000, 200, maxInt), 0),
 		d("cluster-slot-stats-enabled", boolean(&c.ClusterSlotStatsEnabled, false), 0),
 		d("log-format", choice(&c.LogFormat, LogLegacy, "legacy", "logfmt", "json"), 0),
 		d("log-timestamp-format", choice(&c.LogTimestampFormat, TimestampLegacy, "legacy", "iso8601", "milliseconds"), 0),

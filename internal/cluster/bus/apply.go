@@ -189,7 +189,7 @@ func (a *applier) show(v *cluster.View) {
 		eng.ResetSlotUsage(func(slot int) bool { return slots.Has(slot) != old.Has(slot) })
 		a.slots = slots
 	}
-	if v.Safe.On && !v.Safe.Leads {
+	if v.Safe.On && !v.Safe.Leads && !v.Safe.Idle {
 		ev.Held, ev.Own = nil, new([256]uint64) // the router refuses
 		if v.State == cluster.StateOK {
 			ev.NoLease = notLeading(v)
@@ -209,6 +209,9 @@ func (a *applier) show(v *cluster.View) {
 		s := insync.State{On: safe.On, Loose: safe.Loose, Leads: safe.Leads, Behind: safe.Behind, Heeded: safe.Heeded, Life: safe.Life}
 		for _, o := range safe.Must {
 			s.Must = append(s.Must, insync.Member{ID: o.ID, Life: o.Life})
+		}
+		for _, id := range safe.Barred {
+			s.Barred = append(s.Barred, id)
 		}
 		b.opt.Repl.SetSafe(s)
 	}

@@ -142,6 +142,7 @@ type Bus struct {
 	quit     chan struct{}
 	dead     chan struct{}         // closed when the driver has ended
 	unsaved  atomic.Pointer[error] // why nodes.conf could not be saved; nil: it was (save.go)
+	owed     atomic.Bool           // what had to be durable is not
 	later    atomic.Bool           // the file lacks the newest state of open slots
 	onDisk   uint32                // checksum of its text
 	notes    notes                 // what is newer than the file (note.go)

@@ -262,6 +262,9 @@ func unknownForm(c *command.Ctx) {
 func failover(b *Bus, c *command.Ctx) {
 	mode := cluster.FailoverDefault
 	switch {
+	case !b.running.Load() && !engine.SessionOf(c).IsPrimary():
+		c.Error(engine.ErrLoading)
+		return
 	case len(c.Argv) == 5 && command.Word(c.Arg(2), "force") && command.Word(c.Arg(3), "replicaid") && engine.SessionOf(c).IsPrimary():
 		// A primary that is about to stop sends this to all its replicas, and names the one
 		// it means.
@@ -282,7 +285,7 @@ func failover(b *Bus, c *command.Ctx) {
 		c.Error(command.ErrSyntax)
 		return
 	}
-	if mode == cluster.FailoverTakeover && b.view.Load().Safe.Holds() {
+	if safe := b.view.Load().Safe; mode == cluster.FailoverTakeover && (safe.Holds() || safe.Stuck) {
 		if _, err := b.adminFor(c, cluster.Failover{Mode: mode}); err != nil {
 			c.Error(err.Error())
 			return

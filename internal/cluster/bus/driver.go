@@ -295,7 +295,7 @@ func (b *Bus) local() cluster.Local {
 		for _, id := range failing {
 			l.Failing = append(l.Failing, id)
 		}
-		l.Report = number
+		l.Report, l.Unsaved = number, b.owed.Load()
 	}
 	return l
 }
@@ -350,7 +350,7 @@ func (b *Bus) obey() error {
 			b.dial(d)
 		}
 		for _, e := range rd.Send {
-			if saved || !e.Msg.Promises() {
+			if (saved || !e.Msg.Promises()) && !(b.owed.Load() && e.Msg.Confirms()) {
 				b.links.send(e.Link, e.Msg)
 				b.known.sent(b.m, e)
 			}

@@ -136,14 +136,14 @@ func (b *Bus) InfoText() string {
 		}
 	}
 	state := "ok"
-	if v.State != cluster.StateOK {
+	if v.State != cluster.StateOK || v.SafeRefusal() != "" {
 		state = "fail"
 	}
 	var out strings.Builder
 	line := func(name string, value any) { fmt.Fprintf(&out, "%s:%v\r\n", name, value) }
 	line("cluster_state", state)
-	if v.Reason != "" {
-		line("cluster_state_reason", v.Reason)
+	if reason := cmp.Or(v.SafeRefusal(), v.Reason); reason != "" {
+		line("cluster_state_reason", reason)
 	}
 	line("cluster_slots_assigned", assigned)
 	line("cluster_slots_ok", ok)
@@ -157,7 +157,7 @@ func (b *Bus) InfoText() string {
 		switch {
 		case safe.Mixed:
 			state = "mixed"
-		case !safe.Leads && v.Myself().Flags.Has(cluster.FlagPrimary) && !v.Mine.Empty():
+		case !safe.Leads && v.Myself().Flags.Has(cluster.FlagPrimary) && !safe.Idle:
 			state = "waiting"
 		}
 		line("cluster_safe_writes", state)

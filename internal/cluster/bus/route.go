@@ -27,7 +27,6 @@ const (
 	errDown     = "CLUSTERDOWN The cluster is down"
 	errDownRead = "CLUSTERDOWN The cluster is down and only accepts read commands"
 	errNoLead   = "CLUSTERDOWN The other primaries have not confirmed this one yet (cluster-safe-writes)"
-	errMixed    = "CLUSTERDOWN Writes are not safe: a primary takes no part in cluster-safe-writes"
 	errGiven    = "CLUSTERDOWN The slot is another node's, which has not answered yet"
 	errBehind   = "CLUSTERDOWN This primary has restarted with older data than its replica has. See cluster_state_reason in CLUSTER INFO"
 	errTryAgain = "TRYAGAIN Multiple keys request during rehashing of slot"
@@ -39,6 +38,9 @@ func (r *router) Unserved(slot uint16) bool { return !r.v.NoRedirect && r.v.Owne
 // Route implements engine.Router.
 func (r *router) Route(q *engine.Query) string {
 	v, slot := r.v, int(q.Slot)
+	if v.Safe.Stuck && !q.Shard && r.inShard(slot) {
+		return notLeading(v)
+	}
 	if q.LeaseOver && (v.NoRedirect || v.Safe.On && !q.Shard) {
 		return errDown
 	}
@@ -89,6 +91,9 @@ func (r *router) Route(q *engine.Query) string {
 		}
 	}
 	moving := target != nil || importing || other != nil || draining
+	if (importing || draining) && (q.Asking || q.Migrate) && isPrimary && v.Safe.Holds() && !v.Safe.Leads && !q.Shard {
+		return notLeading(v)
+	}
 	if moving && q.Migrate && isPrimary {
 		r.b.keepSlots()
 		return ""
@@ -148,10 +153,16 @@ func (r *router) Route(q *engine.Query) string {
 	return r.redirect("MOVED", slot, owner, q, set)
 }
 
+// inShard reports whether a slot belongs to this node's shard.
+func (r *router) inShard(slot int) bool {
+	slots := shardSlots(r.v)
+	return slots != nil && slots.Has(slot)
+}
+
 // notLeading returns the error of a primary that safe writes keep from serving.
 func notLeading(v *cluster.View) string {
-	if v.Safe.Mixed {
-		return errMixed
+	if v.Safe.Refusal != "" {
+		return "CLUSTERDOWN " + v.Safe.Refusal
 	}
 	return errNoLead
 }

@@ -12,6 +12,7 @@ import (
 // forgotten after its next start:
 //
 //	votes, requests for votes     are not sent; elections go on without them
+//	confirmations of in-sync sets are not sent either
 //	a new epoch, slot or id       nothing is sent and no tick is counted until it is saved, so
 //	                              the node stops serving as one that is cut off
 //	CLUSTER commands that change  are refused from the first failure on, so that they
@@ -85,7 +86,9 @@ func unsavedError(cause error) error {
 // write replaces nodes.conf with text and records whether it could.
 func (b *Bus) write(text []byte, sync bool) error {
 	b.triedAt = time.Now()
+	sync = sync || b.owed.Load()
 	err := b.lock.Replace(b.opt.FS, text, sync)
+	b.owed.Store(sync && err != nil)
 	b.took = time.Since(b.triedAt)
 	if err == nil {
 		b.onDisk = sum(text)
@@ -101,6 +104,9 @@ func (b *Bus) write(text []byte, sync bool) error {
 	}
 	return err
 }
+
+// Saved reports whether nodes.conf has everything that had to be durable.
+func (b *Bus) Saved() bool { return !b.owed.Load() }
 
 // keepSlots makes what this node knows of open slots durable before a key of one moves. It
 // is not done at each change, because redis-cli opens and closes thousands of empty slots

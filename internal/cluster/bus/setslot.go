@@ -85,6 +85,9 @@ func setSlot(b *Bus, c *command.Ctx) {
 		b.handSlot(c, cmd, time.Duration(timeout)*time.Millisecond)
 		return
 	}
+	if v.Safe.Idle && cmd.Action == cluster.SlotImporting && c.MayBlock && me.Flags.Has(cluster.FlagPrimary) {
+		b.prepareImport()
+	}
 	r := b.opt.Repl
 	n := r.SlotReplicas()
 	// A primary that gives its last slot away becomes a replica when the new owner's claim
@@ -115,6 +118,25 @@ func setSlot(b *Bus, c *command.Ctx) {
 			r.Append(stream)
 		}
 	})
+}
+
+// prepareImport waits a moment until a primary without slots has been confirmed by the others and
+// has its replicas in the in-sync set. It would refuse the first keys otherwise.
+func (b *Bus) prepareImport() {
+	again := b.clock.NewTicker(handPoll)
+	defer again.Stop()
+	for end := b.clock.Now().Add(handPatience); b.clock.Now().Before(end); {
+		if b.callForClient(untilShown, func(m *cluster.Machine, now cluster.Times) { m.ExpectSlots(now) }) != nil {
+			return
+		}
+		if safe := b.View().Safe; safe.Mixed || safe.Leads && len(safe.Must) >= min(b.OwnLiveReplicas(), 1) {
+			return
+		}
+		select {
+		case <-again.C:
+		case <-b.quit:
+		}
+	}
 }
 
 // handPatience is how long SETSLOT NODE at least waits for the other side while writes are safe.

@@ -252,7 +252,7 @@ func (c *checker) promoted(n *node, old *cluster.View) {
 		w.fail(n, "15", "won without a complete copy of the data")
 	}
 	if !old.ManualFailover {
-		if f := w.cfg.ReplicaValidityFactor; f > 0 {
+		if f := w.cfg.ReplicaValidityFactor; f > 0 && !w.cfg.SafeWrites { // a member of the in-sync set lacks nothing
 			// The machine measures the age in whole seconds, less one T, at each tick.
 			most := w.cfg.ReplPingPeriod + w.cfg.NodeTimeout*cluster.Millis(f+1) + 1200
 			if age := n.local().PrimaryLinkAge; age < 0 || age > most {

@@ -19,6 +19,9 @@ import (
 // errUnconfirmed is the reply of a replica to reads without keys while GateUnconfirmed is closed.
 const errUnconfirmed = "MASTERDOWN This replica has writes that its primary has not confirmed, and the link is down (cluster-safe-writes)"
 
+// adviceNoReplicas follows errNoReplicas while writes are safe.
+const adviceNoReplicas = " With cluster-safe-writes a primary needs a replica that is in sync: start or add one, or set cluster-safe-alone yes."
+
 // EndEra drops the replies and messages that wait for confirmation. Any goroutine may call it.
 func (e *Engine) EndEra() { e.era.Add(1) }
 

@@ -20,7 +20,8 @@ const (
 	GateStall    // DEBUG SLEEP: nothing runs
 	GateFrozen   // writes to some slots wait (freeze.go)
 	// GateRecovery: this node has restarted, and a replica may have newer data
-	// (cluster/recovery.go). It refuses the same commands as GateLoading.
+	// (cluster/recovery.go). It refuses the same commands as GateLoading, except for CLUSTER
+	// FAILOVER, with which an operator can end the wait.
 	GateRecovery
 	// GateBusy: a script has been running for longer than busy-reply-threshold. Commands
 	// that want its keys get a BUSY error.
@@ -164,6 +165,9 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 	}
 	if write {
 		if g&GateMinReplicas != 0 && g&GateReplica == 0 {
+			if s.era != 0 {
+				return errNoReplicas + adviceNoReplicas, false
+			}
 			return errNoReplicas, false
 		}
 		if g&(GateReplica|GateReadOnly) == GateReplica|GateReadOnly {
@@ -182,7 +186,7 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 	if g&(GateLoading|GateOtherData) != 0 && f&command.Loading == 0 || g&GateAsyncLoading != 0 && f&command.NoAsyncLoading != 0 {
 		return ErrLoading, false
 	}
-	if g&GateRecovery != 0 && f&command.Loading == 0 {
+	if g&GateRecovery != 0 && f&command.Loading == 0 && spec.Full != "cluster|failover" {
 		return errRecovery, false
 	}
 	if g&(GatePauseAll|GatePauseWrite) != 0 && !s.multi.running {

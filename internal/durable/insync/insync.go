@@ -20,10 +20,11 @@ type Member struct {
 
 // State is what the cluster says about the shard of this node.
 type State struct {
-	On     bool // clients are answered when every member in Must has the stream
-	Loose  bool // but they are answered at once for the time being
-	Leads  bool // this node may serve its slots
-	Behind bool // it lacks data and is about to be replaced: replicas get nothing from it
+	On     bool       // clients are answered when every member in Must has the stream
+	Loose  bool       // but they are answered at once for the time being
+	Leads  bool       // this node may serve its slots
+	Behind bool       // it lacks data and is about to be replaced: replicas get nothing from it
+	Barred [][40]byte // replicas that must not synchronize yet
 	Must   []Member
 	Heeded uint64
 	Life   uint64 // of this node's data
@@ -34,7 +35,7 @@ func (s *State) Holds() bool { return s.On && !s.Loose }
 
 // Times are milliseconds that only go forward, offsets places in the stream.
 const (
-	Patience     = 1000 // a replica may be so far behind, and
+	Patience     = 1000 // by default a replica may be so far behind, and
 	LostPatience = 200  // without a connection for so long
 	nearBytes    = 1 << 20
 )
@@ -43,6 +44,8 @@ const (
 type Tracker struct {
 	peers map[[40]byte]*peer
 	ends  []mark // where the stream ended at the last ticks, oldest first
+
+	patience int64 // 0: Patience
 
 	leads  bool
 	must   []Member
@@ -83,6 +86,9 @@ func (t *Tracker) peer(id [40]byte) *peer {
 
 // Reset forgets everything, for a node that begins to be a primary.
 func (t *Tracker) Reset() { *t = Tracker{report: t.report} }
+
+// SetPatience sets how many milliseconds a member may be behind; 0 means Patience.
+func (t *Tracker) SetPatience(ms int64) { t.patience = ms }
 
 // Up says that a replica is connected, and which life its data has. It has confirmed nothing
 // with that connection yet.
@@ -139,13 +145,17 @@ func (t *Tracker) Confirmed() int64 {
 // report.
 func (t *Tracker) Tick(now, end int64) bool {
 	t.ends = append(t.ends, mark{now, end})
-	for len(t.ends) > 1 && t.ends[1].at <= now-Patience {
+	patience := cmp.Or(t.patience, Patience)
+	for len(t.ends) > 1 && t.ends[1].at <= now-patience {
 		t.ends = t.ends[1:]
 	}
 	old := t.ends[0] // what was written before the patience began
 	late := func(p *peer) bool {
-		return now-old.at >= Patience && p.ack < old.end || !p.up && now-p.downAt >= LostPatience
+		return now-old.at >= patience && p.ack < old.end || !p.up && now-p.downAt >= LostPatience
 	}
+	// Clients wait for a replica that joins, so one that has stopped must not try again and again.
+	recent := t.ends[(len(t.ends)-1)/2]
+	keepsUp := func(p *peer) bool { return p.ack >= end-nearBytes && (len(t.ends) == 1 || p.ack >= recent.end) }
 	var joined []Member
 	var failing [][40]byte
 	for _, m := range t.must {
@@ -158,7 +168,7 @@ func (t *Tracker) Tick(now, end int64) bool {
 		switch {
 		case counted:
 			p.joinAt, p.vouched, p.dropped = 0, 0, 0
-		case p.joinAt == 0 && p.up && p.life != 0 && p.ack >= end-nearBytes && t.leads:
+		case p.joinAt == 0 && p.up && p.life != 0 && keepsUp(p) && t.leads:
 			p.joinAt, p.vouched, p.dropped = max(end, 1), 0, 0
 		case p.joinAt == 0:
 		case p.dropped != 0:

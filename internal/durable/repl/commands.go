@@ -112,7 +112,7 @@ func (r *Repl) maySync(c *command.Ctx) bool {
 		c.Error(errRecovering)
 		return false
 	}
-	if s := r.safe.state.Load(); s.On && s.Behind {
+	if s := r.safe.state.Load(); s.On && (s.Behind || r.barred(c)) {
 		c.Error(errNoPrimaryLink) // its data would replace what others have
 		return false
 	}
@@ -269,16 +269,20 @@ func (p *peer) readAck(words [][]byte) {
 		return
 	}
 	fack := int64(-1)
+	safe := int64(-1)
 	for words = words[1:]; len(words) >= 2; words = words[2:] {
 		switch n, err := strconv.ParseUint(string(words[1]), 10, 64); {
 		case err != nil:
 		case command.Word(words[0], "fack"):
 			fack = int64(n)
+		case command.Word(words[0], "skein-safe"):
+			safe = int64(n)
 		case command.Word(words[0], "skein-life"):
 			p.alive(n)
 		}
 	}
 	p.ack(off, fack)
+	p.confirm(off, fack, safe)
 }
 
 // filter records which parts of a snapshot the client wants: the words of

@@ -346,6 +346,14 @@ func (l *link) ack(off int64) {
 		option("FACK")
 		b = resp.AppendBulkInt(b, min(durable, off))
 	}
+	if l.r.safe.state.Load().On {
+		option("SKEIN-SAFE")
+		if l.r.o.Settings().AwaitDisks {
+			b = resp.AppendBulkInt(b, max(min(durable, off), 0))
+		} else {
+			b = resp.AppendBulkInt(b, off)
+		}
+	}
 	if life := l.r.safe.state.Load().Life; life != l.life.Swap(life) { // others ignore this word
 		option("SKEIN-LIFE")
 		b = resp.AppendBulk(b, strconv.AppendUint(nil, life, 10))

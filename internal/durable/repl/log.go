@@ -38,6 +38,7 @@ type Log struct {
 	asleep    []*reader
 	hardLimit int64 // bytes that a reader may lag, 0: no limit
 	scratch   []byte
+	written   int64 // see Repl.LastWrite
 
 	// For nextID.
 	now        func() time.Time
@@ -106,6 +107,9 @@ func (l *Log) AppendFor(to engine.Readers, db, last int, cmds []byte) (end int64
 		}
 		l.tap(db, last, cmds, l.off)
 	}
+	if !l.following && to == engine.ToAll {
+		l.written = l.off
+	}
 	if to == engine.ToReplicas {
 		l.moved()
 	}
@@ -131,7 +135,7 @@ func (l *Log) AppendControl(cmd []byte) (end int64) {
 func (l *Log) tapRaw(tap Tap, db, last int, cmds []byte, end int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.midBatch = true
+	l.midBatch, l.written = true, end
 	tap(db, last, cmds, end)
 }
 
@@ -381,6 +385,7 @@ func (l *Log) clear() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.back.Stop()
+	l.written = 0
 	l.lose()
 	l.id, l.id2, l.second, l.off, l.db, l.whole, l.synced = l.nextID(), noID, -1, 0, -1, false, false
 	l.moved()
@@ -399,6 +404,7 @@ func (l *Log) adopt(id string, off int64, db int, size int64) {
 	defer l.mu.Unlock()
 	l.id, l.id2, l.second, l.off, l.db, l.whole, l.synced = id, noID, -1, off, db, true, true
 	l.back.Start(off, size)
+	l.written = 0
 	l.used, l.ownWrites = true, false
 	l.moved()
 }

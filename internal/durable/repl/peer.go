@@ -312,7 +312,6 @@ func (p *peer) ack(off, fack int64) {
 	case p.acked <- struct{}{}:
 	default:
 	}
-	p.confirm(off, fack)
 	p.r.checkWaits()
 	p.r.checkFailover()
 }

@@ -37,8 +37,9 @@ type Settings struct {
 	OutputSoftTime         time.Duration
 	WriteFloor             int64 // repl-write-floor: writers are never slowed below so many bytes a second; 0: never slowed
 
-	MinReplicas       int // min-replicas-to-write
-	SafeReplicas      int // the same while writes are safe
+	MinReplicas       int           // min-replicas-to-write
+	SafeReplicas      int           // the same while writes are safe
+	SafeTimeout       time.Duration // cluster-safe-replica-timeout; 0: the default
 	MinReplicasMaxLag time.Duration
 
 	User, Password string // masteruser, masterauth
@@ -50,7 +51,7 @@ type Settings struct {
 	LazyFlush   bool // replica-lazy-flush
 	SkipModules bool // rdb-module-data skip
 	AnyVersion  bool // rdb-version-check relaxed
-	AwaitDisks  bool // appendfsync always: with safe writes a replica counts for what it has on disk
+	AwaitDisks  bool // with safe writes this node confirms only what it has on disk
 	// By default a snapshot is received completely, and the old data is served meanwhile.
 	// With one of these settings (repl-diskless-load), or without a Spool to receive it
 	// in, the old data is dropped first and the snapshot is loaded while it arrives.

@@ -26,10 +26,11 @@ type safeWrites struct {
 
 	mu        sync.Mutex
 	t         insync.Tracker
-	confirmed atomic.Int64 // a replica has it from its primary
-	waits     []*safeWait  // by target
-	told      int64        // replicas need no word about the stream up to here (tellConfirmed)
-	toldAll   bool         // they were told that nothing is held back
+	confirmed atomic.Int64       // a replica has it from its primary
+	links     map[[40]byte]*peer // the connection that counts for each replica; an earlier one may be half open
+	waits     []*safeWait        // by target
+	told      int64              // replicas need no word about the stream up to here (tellConfirmed)
+	toldAll   bool               // they were told that nothing is held back
 }
 
 // safeWait is a client whose answer is held back until every node that counts has the stream up
@@ -41,7 +42,10 @@ type safeWait struct {
 
 var safeWaits = sync.Pool{New: func() any { return &safeWait{over: make(chan bool, 1)} }}
 
-func (w *safeWrites) init() { w.state.Store(&insync.State{}) }
+func (w *safeWrites) init() {
+	w.state.Store(&insync.State{})
+	w.links = map[[40]byte]*peer{}
+}
 
 // SetSafe takes what the cluster says now.
 func (r *Repl) SetSafe(s insync.State) {
@@ -131,11 +135,28 @@ func (r *Repl) lastChange() int64 {
 }
 
 func (r *Repl) loggedChange() int64 {
-	off := r.log.Offset()
-	if f := r.follower.Load(); f != nil {
-		off -= f.quiet.Load()
+	_, changed := r.LastChange()
+	return changed
+}
+
+// LastWrite returns the offset of the last write that this node has made as a primary or passed
+// to its append-only file, 0 if there has been none since its data was loaded.
+func (r *Repl) LastWrite() int64 {
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	return r.log.written
+}
+
+// barred reports whether a replica has to tell the cluster how new its data is before it may
+// replace it.
+func (r *Repl) barred(c *command.Ctx) bool {
+	p, _ := engine.SessionOf(c).Ext.(*peer)
+	if p == nil {
+		return false
 	}
-	return off
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(r.safe.state.Load().Barred, func(id [40]byte) bool { return string(id[:]) == p.nodeID })
 }
 
 // confirmedWord begins the argument of a PING in the stream by which a primary tells its
@@ -272,8 +293,9 @@ func (r *Repl) tickSafe() {
 		return
 	}
 	if state.On {
-		end := r.log.Offset()
+		end, timeout := r.log.Offset(), r.o.Settings().SafeTimeout
 		w.mu.Lock()
+		w.t.SetPatience(timeout.Milliseconds())
 		w.t.Tick(r.clock.Now().Sub(r.born).Milliseconds(), end)
 		r.updateConfirmed()
 		w.mu.Unlock()
@@ -298,6 +320,7 @@ func (p *peer) greet(w *safeWrites) {
 	id, life, online := p.nodeID, p.life, p.state == peerOnline
 	p.r.mu.Unlock()
 	if len(id) == 40 && life != 0 && online {
+		w.links[[40]byte([]byte(id))] = p
 		w.t.Up(insync.Member{ID: [40]byte([]byte(id)), Life: life})
 	}
 }
@@ -310,13 +333,16 @@ func (p *peer) alive(life uint64) {
 	p.counted()
 }
 
-// confirm takes a replica's word.
-func (p *peer) confirm(off, fack int64) {
+// confirm takes a replica's acknowledgement. safe is the offset that it confirms by its own
+// settings; an older release sends none (-1), and is taken to have those of this node.
+func (p *peer) confirm(off, fack, safe int64) {
 	w := &p.r.safe
 	if !w.state.Load().On {
 		return
 	}
-	if p.r.o.Settings().AwaitDisks {
+	if safe >= 0 {
+		off = min(off, safe)
+	} else if p.r.o.Settings().AwaitDisks {
 		off = min(off, fack)
 	}
 	p.r.mu.Lock()
@@ -327,8 +353,10 @@ func (p *peer) confirm(off, fack int64) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.t.Ack([40]byte([]byte(id)), off)
-	p.r.updateConfirmed()
+	if id := [40]byte([]byte(id)); w.links[id] == p {
+		w.t.Ack(id, off)
+		p.r.updateConfirmed()
+	}
 }
 
 // lost tells the tracker that a replica's connection has ended.
@@ -337,12 +365,15 @@ func (p *peer) lost() {
 	p.r.mu.Lock()
 	id := p.nodeID
 	p.r.mu.Unlock()
-	if len(id) != 40 || !w.state.Load().On {
+	if len(id) != 40 {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.t.Down([40]byte([]byte(id)), p.r.clock.Now().Sub(p.r.born).Milliseconds())
+	if id := [40]byte([]byte(id)); w.links[id] == p {
+		delete(w.links, id)
+		w.t.Down(id, p.r.clock.Now().Sub(p.r.born).Milliseconds())
+	}
 }
 
 // speak confirms to the primary what has been applied since the last time.

@@ -1,0 +1,439 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// What a restart means for safe writes (insync.go). This is the stricter form of recovery.go.
+//
+// A node keeps the life of its data over a restart if it was shut down cleanly, or if it confirms
+// only what is on its disk. Files can be damaged or replaced all the same, so it checks them twice:
+//
+//   - nodes.conf has an offset that the files had reached. They must not end before it.
+//   - Before it leads or stands for election, it compares positions with the other nodes of its
+//     shard. If one is ahead, its life ends.
+//
+// A member that does not answer is given a few seconds. If the node then leads, that member may not
+// synchronize until it has told its position, so that a loss is at least reported.
+//
+// If no member is complete, the one with the most data leads and counts a gap. The shard waits for
+// an operator if a member that may be complete is silent, or if the best copy is outside the set.
+
+// restart is the state of a node whose data, loaded from files, has not been checked against others.
+type restart struct {
+	own    Position
+	began  Millis
+	target uint64 // a replica is checked when it has reached this offset of its primary; 0: not known yet
+}
+
+// copyStatus is what another node of the shard has said about its data.
+type copyStatus struct {
+	ReplicaStatus
+	complete bool
+	at       Millis // when it arrived
+	theirAt  Millis // that node's clock when it was sent
+}
+
+// doubt is kept by a leader that has not heard the position of some members since its restart.
+type doubt struct {
+	own    Position
+	silent map[*node]Millis // since when each is connected; 0: it is not
+}
+
+// recoverSafe checks the loaded data against nodes.conf, and begins the comparison. It reports
+// whether safe writes are in charge of the recovery.
+func (m *Machine) recoverSafe(own Position) bool {
+	if !m.cfg.SafeWrites || m.ownSet() == nil || m.idle() {
+		return false
+	}
+	if m.complete() && own.Offset < m.lifeOffset {
+		m.eventX(Event{Level: LevelWarn, What: "The data files end before the offset that nodes.conf records, so they lack acknowledged writes", Slot: -1,
+			Info: fmt.Sprintf("offset=%d expected=%d", own.Offset, m.lifeOffset)}, nil)
+		m.endLife()
+	}
+	if m.self.isPrimary() {
+		m.beginRecovery(own)
+		m.recovery.shown.Loading = true
+	} else if !m.complete() {
+		return true
+	}
+	m.restart = &restart{own: own, began: m.now.Mono}
+	return true
+}
+
+// tickSafeRecovery is tickRecovery with safe writes. An incomplete primary is left to tickSafe.
+func (m *Machine) tickSafeRecovery() {
+	rc := m.recovery
+	switch {
+	case !m.leadsShard():
+		m.restart = nil
+		m.endRecovery()
+	case !m.complete():
+	case m.since(rc.began) < min(recoveryListen, m.cfg.StartDelay):
+	case m.compared(cmp.Or(rc.majorityAt, m.now.Mono)):
+		m.trustFiles()
+		m.endRecovery()
+	}
+}
+
+// compared reports whether self may rely on its files: no node is ahead, and every member has
+// answered or was waited for long enough since a time. If a node is ahead, self's life ends.
+func (m *Machine) compared(since Millis) bool {
+	if n := m.betterCopy(); n != nil {
+		m.event(LevelWarn, "Another node of this shard has newer data than this node has loaded, so this node leaves the in-sync set", n)
+		m.endLife()
+		return false
+	}
+	for _, n := range m.holders() {
+		if n == nil || n.shard != m.self.shard {
+			continue
+		}
+		patience := minReplicaWait
+		if n.out != nil && n.out.up {
+			patience = min(max(m.cfg.NodeTimeout, minReplicaWait), maxConnectedWait)
+		}
+		if c := m.copyOf(n); c == nil && m.since(since) < patience || c != nil && c.Loading {
+			return false
+		}
+	}
+	return true
+}
+
+// trustFiles ends the comparison of a node that is about to lead.
+func (m *Machine) trustFiles() {
+	own, silent, confirmed := m.ownPosition(), map[*node]Millis{}, false
+	m.restart = nil
+	for _, n := range m.holders() {
+		if c := m.copyOf(n); c != nil {
+			confirmed = confirmed || c.complete
+		} else if n != nil && n.shard == m.self.shard {
+			silent[n] = 0
+		}
+	}
+	if len(silent) > 0 {
+		m.doubt, m.viewChanged = &doubt{own, silent}, true
+	}
+	if !confirmed {
+		m.event(LevelWarn, "The data files of this node could not be compared with another copy. If they were damaged, acknowledged writes may be missing", nil)
+	}
+}
+
+// tickCopies asks the other nodes of the shard about their data, for as long as that matters.
+func (m *Machine) tickCopies() {
+	p := m.self.primary
+	if rs := m.restart; rs != nil && p != nil && m.local.PrimaryLinkUp && p.dataRecv != 0 {
+		if rs.target = cmp.Or(rs.target, p.offset); rs.target != 0 && m.local.ReplOffset >= rs.target {
+			m.restart = nil
+		}
+	}
+	m.tickDoubt()
+	stuck := !m.complete() && (m.leadsShard() || p != nil && p.isFail())
+	if m.restart == nil && m.doubt == nil && !stuck || m.since(m.copiesAskedAt) < recoveryAskPeriod {
+		return
+	}
+	m.copiesAskedAt = m.now.Mono
+	var waits []byte
+	if m.self.isPrimary() && !m.complete() {
+		waits = []byte(m.waiting)
+	}
+	for _, n := range m.nodes {
+		if n != m.self && n.sharesShard(m.self) && n.out != nil && n.out.up {
+			m.send(n.out, m.safeMessage(safeAskCopy, waits))
+		}
+	}
+}
+
+// tickDoubt gives up on members that are connected and do not answer, as older releases do.
+func (m *Machine) tickDoubt() {
+	d := m.doubt
+	if d == nil {
+		return
+	}
+	for n, since := range d.silent {
+		switch {
+		case n.gone || n.shard != m.self.shard || since != 0 && n.pongRecv-since > minReplicaWait:
+			delete(d.silent, n)
+			m.viewChanged = true
+		case n.out == nil || !n.out.ponged:
+			d.silent[n] = 0
+		case since == 0:
+			d.silent[n] = m.now.Mono
+		}
+	}
+	if len(d.silent) == 0 || !m.self.isPrimary() {
+		m.doubt, m.viewChanged = nil, true
+	}
+}
+
+// barred returns the nodes that must not replace their data with self's yet.
+func (m *Machine) barred() (ids []NodeID) {
+	if m.doubt != nil {
+		for _, n := range m.nodes {
+			if _, silent := m.doubt.silent[n]; silent {
+				ids = append(ids, n.id)
+			}
+		}
+	}
+	return ids
+}
+
+// tellCopy answers safeAskCopy. waits is why the sender, a primary, cannot lead; often "".
+func (m *Machine) tellCopy(sender *node, waits string) {
+	if sender == m.self.primary {
+		m.primaryWaits, m.primaryWaitsAt = printable(waits), m.now.Mono
+	}
+	status := m.replicaStatus()
+	status.Position = m.ownPosition()
+	complete := byte(0)
+	if m.ownSet() != nil && m.complete() {
+		complete = 1
+	}
+	m.send(sender.out, m.safeMessage(safeCopy, appendStatus([]byte{complete}, m.now.Mono, status)))
+}
+
+// printable makes a text from another node fit for a line of CLUSTER INFO.
+func printable(text string) string {
+	const longest = 1000
+	return string(slices.DeleteFunc([]byte(text[:min(len(text), longest)]), func(c byte) bool { return c < ' ' || c > '~' }))
+}
+
+func (m *Machine) hearCopy(sender *node, b []byte) {
+	if len(b) == 0 || !sender.sharesShard(m.self) {
+		return
+	}
+	at, status, ok := parseStatus(b[1:])
+	if !ok {
+		return
+	}
+	if m.copies == nil {
+		m.copies = map[NodeID]*copyStatus{}
+	}
+	m.copies[sender.id] = &copyStatus{status, b[0] != 0, m.now.Mono, at}
+	if d := m.doubt; d != nil && !status.Loading {
+		if _, silent := d.silent[sender]; !silent {
+			return
+		}
+		delete(d.silent, sender)
+		m.viewChanged = true
+		if !status.Unsynced && status.ahead(&d.own) {
+			m.countGap("A member of the in-sync set has returned with newer data than this node had when it began to lead. Acknowledged writes may be missing", sender)
+		}
+	}
+}
+
+// copyOf returns what a node has recently said about its data, or nil.
+func (m *Machine) copyOf(n *node) *copyStatus {
+	if n != nil && n.sharesShard(m.self) {
+		if c := m.copies[n.id]; c != nil && m.since(c.at) <= minReplicaWait {
+			return c
+		}
+	}
+	return nil
+}
+
+// ownPosition returns the position of self's data. That of a restarted primary is the loaded one.
+func (m *Machine) ownPosition() Position {
+	if m.recovery != nil {
+		return m.recovery.own
+	}
+	p := m.local.Position
+	p.HasKeys = m.cfg.keys() > 0
+	return p
+}
+
+// betterCopy returns the reachable node of the shard with the newest data, nil if that is self.
+func (m *Machine) betterCopy() (best *node) {
+	newest := m.ownPosition()
+	empty := m.self.isReplica() && m.local.Unsynced
+	for _, n := range m.nodes {
+		if c := m.copyOf(n); c != nil && !c.Unsynced && !c.Loading && (empty && best == nil || c.ahead(&newest)) {
+			best, newest = n, c.Position
+		}
+	}
+	return best
+}
+
+// completeCopy returns a reachable member that has all acknowledged writes, or nil.
+func (m *Machine) completeCopy() *node {
+	for _, n := range m.nodes {
+		if c := m.copyOf(n); c != nil && c.complete && !c.Unsynced {
+			return n
+		}
+	}
+	return nil
+}
+
+// countGap reports that acknowledged writes may be lost.
+func (m *Machine) countGap(what string, n *node) {
+	m.gaps++
+	m.viewChanged = true
+	m.save(true)
+	m.event(LevelWarn, what, n)
+}
+
+const noCompleteCopy = "No node of this shard is known to have all acknowledged writes. This node has the newest data and leads; the last writes may be missing"
+
+// wayOut ends every reason for which a shard may wait for ever.
+const wayOut = "run CLUSTER FAILOVER TAKEOVER on any node of this shard. It promotes the reachable node with the newest data, and acknowledged writes may be lost"
+
+// leadIncomplete lets a primary lead that is not complete, if no node is left that could be and
+// none has more. It reports whether that is so.
+func (m *Machine) leadIncomplete() bool {
+	if !m.loose() && !m.blank {
+		if m.awaitedMember() != nil || m.yieldToBest() {
+			return false
+		}
+		m.countGap(noCompleteCopy, nil)
+	}
+	set := m.ownSet()
+	m.keep(set.with([]Member{{m.self.id, m.life}}, set.Settled)) // what it claims when it asks to lead
+	m.restart = nil
+	m.endRecovery()
+	m.viewChanged = true
+	return true
+}
+
+// awaitedMember returns a member that may have everything, although it may be silent now.
+func (m *Machine) awaitedMember() (first *node) {
+	for id, n := range m.holders() {
+		if _, lost := m.lost[id]; !lost && n != nil && n.shard == m.self.shard && !m.ruledOut(id) && (first == nil || id.Less(first.id)) {
+			first = n
+		}
+	}
+	return first
+}
+
+// yieldToBest reports whether a primary of a shard without a complete member must leave the lead
+// to a node with more data, or still has to find out. A member is asked to take over.
+func (m *Machine) yieldToBest() bool {
+	if rc := m.recovery; rc != nil && m.restart != nil && m.since(rc.began) < recoveryListen {
+		return true
+	}
+	if slices.ContainsFunc(m.nodes, func(n *node) bool { c := m.copyOf(n); return c != nil && c.Loading }) {
+		return true
+	}
+	best := m.betterCopy()
+	if best == nil {
+		return m.bestAskedAt != 0 && m.since(m.bestAskedAt) <= handOverTime // it may still win
+	}
+	if c := m.copyOf(best); m.mayBeBest(best) && c.at > m.bestAskedAt {
+		m.bestAskedAt = m.now.Mono
+		m.send(best.out, m.safeMessage(safeBest, appendTime(nil, c.theirAt)))
+	}
+	return true
+}
+
+// mayBeBest reports whether voters would elect a node, and no operator is needed for that.
+func (m *Machine) mayBeBest(n *node) bool {
+	_, member := m.holders()[n.id]
+	return member && n.primary == m.self && !m.copyOf(n).NoFailover
+}
+
+// hearBest makes self stand for election although it is not complete: no member is, and it has
+// the most. answeredAt is when self sent the status that the primary goes by.
+func (m *Machine) hearBest(answeredAt Millis, epoch uint64) {
+	m.takeOver(answeredAt)
+	if m.mfEnd != 0 {
+		m.called, m.best, m.mfEpoch = true, true, epoch
+	}
+}
+
+// whyWaiting returns why self's shard has no leader and what an operator can do, or "" if self
+// does not know that it has none.
+func (m *Machine) whyWaiting() string {
+	p := m.self.primary
+	switch {
+	case m.idle():
+	case m.self.isPrimary() && !m.complete() && !m.loose():
+		return m.whyIncomplete()
+	case p == nil:
+	case m.primaryWaits != "" && m.since(m.primaryWaitsAt) <= recoveryListen:
+		return m.primaryWaits
+	case p.isFail() && m.since(p.failTime) > minReplicaWait && (!m.complete() || m.local.Unsynced) && m.completeCopy() == nil:
+		return fmt.Sprintf("primary %s has failed, and no reachable replica is known to have all acknowledged writes. Start the failed nodes of this shard. If they are gone for good, %s", p.id, wayOut)
+	}
+	return ""
+}
+
+func (m *Machine) whyIncomplete() string {
+	const lacks = "the primary may lack acknowledged writes after its restart"
+	if n := m.completeCopy(); n != nil {
+		if m.copyOf(n).NoFailover {
+			return fmt.Sprintf("%s. Replica %s has them, but has cluster-replica-no-failover yes. Run CLUSTER FAILOVER FORCE on that replica", lacks, n.id)
+		}
+		if m.restart != nil && m.since(m.restart.began) > handOverPatience+m.cfg.NodeTimeout {
+			return fmt.Sprintf("%s. Replica %s has them, but has not been elected. Start the missing primaries. If they are gone for good, %s", lacks, n.id, wayOut)
+		}
+		return fmt.Sprintf("%s. Replica %s has them and is taking over", lacks, n.id)
+	}
+	if m.restart != nil && m.since(m.restart.began) < minReplicaWait {
+		return lacks + " and is asking its replicas"
+	}
+	if n := m.awaitedMember(); n != nil {
+		return fmt.Sprintf("%s, and waits for node %s, which may have them. Start that node. If it is gone for good, %s", lacks, n.id, wayOut)
+	}
+	if n := m.betterCopy(); n != nil {
+		return fmt.Sprintf("%s. Node %s has newer data. If it does not take over, %s", lacks, n.id, wayOut)
+	}
+	return lacks + " and is asking its replicas"
+}
+
+// noteWaiting publishes and logs why the shard has no leader.
+func (m *Machine) noteWaiting() {
+	why := m.whyWaiting()
+	if why != "" && (why != m.waiting || m.since(m.waitingLoggedAt) >= recoveryLogPeriod) {
+		m.waitingLoggedAt = m.now.Mono
+		m.event(LevelWarn, "This shard refuses clients: "+why, nil)
+	}
+	lapsed := m.lead.set != nil && m.now.Mono >= m.lead.until && !m.lead.released
+	if why != m.waiting || lapsed != m.lapsed {
+		m.waiting, m.lapsed, m.viewChanged = why, lapsed, true
+	}
+}
+
+// refusalReason returns why safe writes keep self's shard from serving, or "".
+func (m *Machine) refusalReason() string {
+	switch {
+	case m.idle() || m.loose():
+		return ""
+	case m.waiting != "" && !m.leads():
+		return m.waiting
+	case !m.self.isPrimary():
+		return ""
+	case m.mixed:
+		return "Writes are not safe: a primary takes no part in cluster-safe-writes. Set it on all primaries, or set cluster-safe-mixed yes"
+	case !m.leads() || m.lapsed:
+		return "The other primaries have not confirmed this one yet (cluster-safe-writes). A majority of the primaries must be reachable and able to save nodes.conf"
+	}
+	return ""
+}
+
+// takeOverBest is CLUSTER FAILOVER TAKEOVER in a shard that has no leader: it promotes the
+// reachable node with the best data. It reports whether it has dealt with the command; if not,
+// self is a replica that is to take over itself.
+func (m *Machine) takeOverBest() (done bool, err error) {
+	p := m.self.primary
+	switch {
+	case !m.cfg.SafeWrites || m.whyWaiting() == "":
+		return false, nil
+	case p != nil && !p.isFail():
+		m.send(p.out, m.safeMessage(safeChoose, nil))
+		return true, nil
+	case m.restart != nil && m.since(m.restart.began) < recoveryListen:
+		return true, errf("This node has just started and is asking the other nodes of its shard. Try again in a second")
+	}
+	if best := cmp.Or(m.completeCopy(), m.betterCopy()); best != nil {
+		m.event(LevelWarn, "CLUSTER FAILOVER TAKEOVER is passed on to the node with the best data", best)
+		m.send(best.out, m.safeMessage(safeSeize, appendTime(nil, m.copyOf(best).theirAt)))
+		return true, nil
+	}
+	if p != nil {
+		return false, nil
+	}
+	m.setOwnEpoch(m.topEpoch() + 1)
+	m.todo |= todoPong
+	m.seize()
+	return true, nil
+}
