@@ -14,6 +14,8 @@
 //	ledger.go    which writes were lost   refusal.go   checks of error replies
 //	recovery.go  the end of a run         timeline.go  the report
 //	sharing.go   shared users and functions
+//	safe.go      rules of safe writes     observers.go what clients see of them
+//	linear.go    linearizability
 //
 // A run's goroutines share its state without locks: package simgo builds the binary so that
 // one goroutine runs at a time, until it blocks.

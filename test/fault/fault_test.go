@@ -209,6 +209,8 @@ func parseFaults(t *testing.T, text string) (names []string) {
 		switch {
 		case word == "all":
 			names = Ingredients()
+		case word == AlwaysSafe:
+			names = append(names, word)
 		case word == "gate":
 			names = slices.DeleteFunc(Ingredients(), func(name string) bool { return slices.Contains(notInGate, name) })
 		case !slices.Contains(Ingredients(), name):

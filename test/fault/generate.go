@@ -58,7 +58,15 @@ var ingredients = []ingredient{
 	{name: "reads-when-down", setup: func(g *generator) { g.config("all", "cluster-allow-reads-when-down yes") }},
 	{name: "users", setup: (*generator).replicationUser},
 	{name: "databases", setup: func(g *generator) { g.Databases = [][]int{{0, 1, 2}, {3}}[g.rnd.IntN(2)] }},
+	{name: safeWrites}, // decided by the seed, so that other seeds give the same schedule with it and without
 }
+
+// With the ingredient safeWrites every fourth seed has cluster-safe-writes. With AlwaysSafe, which
+// is no ingredient, all have.
+const (
+	safeWrites = "safe-writes"
+	AlwaysSafe = "always-safe"
+)
 
 // Ingredients returns the names that Generate accepts.
 func Ingredients() (names []string) {
@@ -74,16 +82,18 @@ type generator struct {
 	timeout time.Duration
 	at      time.Duration // of the last step
 	names   []string
+	safe    bool
 }
 
 // Generate returns the schedule of a seed, made of the named ingredients.
 func Generate(seed uint64, names []string) Schedule {
 	g := &generator{Schedule: Schedule{Seed: seed}, rnd: rand.New(rand.NewPCG(seed, 0))}
+	g.safe = slices.Contains(names, AlwaysSafe) || slices.Contains(names, safeWrites) && seed%4 == 0
 	g.layOut()
 	var episodes []func(*generator)
 	for _, in := range ingredients {
 		switch {
-		case !slices.Contains(names, in.name):
+		case !slices.Contains(names, in.name) || in.name == safeWrites:
 		case in.episode != nil:
 			episodes = append(episodes, in.episode)
 		case g.rnd.IntN(4) == 0:
@@ -112,7 +122,11 @@ func (g *generator) layOut() {
 	shards := []int{3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 2, 1}[g.rnd.IntN(12)]
 	for range shards {
 		var shard []string
-		for range []int{1, 2, 2, 2, 2, 3}[g.rnd.IntN(6)] {
+		sizes := []int{1, 2, 2, 2, 2, 3}
+		if g.safe {
+			sizes[0] = 3
+		}
+		for range sizes[g.rnd.IntN(6)] {
 			shard = append(shard, g.newNode())
 		}
 		g.Shards = append(g.Shards, shard)
@@ -129,8 +143,17 @@ func (g *generator) layOut() {
 		g.config("all", g.setting())
 	}
 	for _, name := range slices.Sorted(maps.Keys(workloads)) {
-		if name == "strings" || g.rnd.IntN(3) > 0 {
+		if name == "history" && g.safe || name != "history" && (name == "strings" || g.rnd.IntN(3) > 0) {
 			g.Clients = append(g.Clients, name)
+		}
+	}
+	if g.safe {
+		g.config("all", "cluster-safe-writes yes")
+		g.config("all", "notify-keyspace-events E$")
+		g.config("all", "cluster-safe-alone "+g.one("no", "no", "yes"))
+		if g.rnd.IntN(3) == 0 {
+			g.config("all", "appendonly yes")
+			g.config("all", "appendfsync always")
 		}
 	}
 }
@@ -214,7 +237,11 @@ func (g *generator) outdatedFiles() {
 
 func (g *generator) clocks() {
 	if g.rnd.IntN(2) == 0 {
-		g.step(0, "drift", g.nodes(), 1+g.rnd.IntN(10))
+		most := 10
+		if g.safe {
+			most = 6 // what leases allow for
+		}
+		g.step(0, "drift", g.nodes(), 1+g.rnd.IntN(most))
 	} else {
 		g.damage("skew", g.upTo(3*time.Second))
 	}

@@ -58,6 +58,7 @@ type ledger struct {
 	gaps          []gap
 	divided       bool // a failover or restart has hit the slot while its keys were at two nodes
 	allowedLosses int
+	promise
 }
 
 type miss struct {
@@ -80,6 +81,9 @@ func (l *ledger) find(set, id string) *item {
 
 // excuse reports whether the documentation allows the loss of a write, and if not, why not.
 func (l *ledger) excuse(w *write) (allowed bool, reason string) {
+	if l.strict {
+		return l.excuseSafe(w)
+	}
 	if w.excused {
 		return true, ""
 	}

@@ -141,6 +141,7 @@ func (r *run) sample() {
 			r.trackAOF(n)
 		}
 	}
+	r.trackSafe()
 }
 
 func (r *run) update(n *node, state server.State) {
@@ -223,7 +224,7 @@ func (r *run) ordered(n *node) bool {
 func (r *run) judgePromotion(n *node) {
 	r.interruptMoves(n, true)
 	i := slices.IndexFunc(r.groups[:], func(g *group) bool { return n.state.View.Mine.Has(g.slot) && g.owner != n })
-	if i < 0 || r.ordered(n) {
+	if i < 0 || r.ordered(n) || r.safe && n.state.View.Myself().ConfigEpoch < r.groups[i].epoch { // its votes came too late to count
 		return
 	}
 	if n.cfg.ClusterReplicaNoFailover.Get() && n.changedAt < r.now()-2*n.timeout() {

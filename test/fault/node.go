@@ -35,7 +35,7 @@ dir /
 memory-reserve 64mb
 enable-debug-command yes
 cluster-node-timeout 2000
-user app on >app ~* &* +@all -@admin -@dangerous
+user app on >app ~* &* +@all -@admin -@dangerous +keys
 `
 
 // A node is a machine with its disk, and the server process that may be running on it.

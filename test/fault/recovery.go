@@ -39,6 +39,7 @@ func (r *run) recover() {
 		r.fail(checkConverge, "%s after the clients stopped, %s", convergeWithin, problem)
 	}
 	r.note("", "the cluster has converged: %s", r.describe())
+	r.auditSafe()
 	for _, g := range r.groups {
 		readAt := r.now()
 		data, register := r.readGroup(g)
@@ -86,8 +87,8 @@ func (r *run) introduce() {
 func (r *run) awaitService() {
 	bound := cmp.Or(r.RecoverWithin, 5*r.longestTimeout()+10*time.Second)
 	problem := ""
-	serves := func() bool { r.supervise(); problem = r.notServing(); return problem == "" }
-	if !r.await(bound, serves) && !(r.help() && r.await(bound, serves)) {
+	serves := func() bool { r.supervise(); r.allowLonePrimaries(); problem = r.notServing(); return problem == "" }
+	if !r.await(bound, serves) && !((r.helpSafe() || r.help()) && r.await(bound, serves)) {
 		r.fail(checkServes, "%s after the faults ended, %s (%s)", bound, problem, r.describe())
 	}
 	r.note("", "the cluster serves")

@@ -43,7 +43,7 @@ func (r *run) checkRefusal(g *group, w *write, p *process, problem string) {
 		r.fail(checkRefusal, "%s answered %v with an error that no fault explains: %s", n, w.command, problem)
 	}
 	if strings.HasPrefix(problem, "CLUSTERDOWN The cluster is down") {
-		if w.command[0] == "EXISTS" && p.cfg.ClusterAllowReadsWhenDown.Get() && p.changedAt < w.sent-time.Second {
+		if w.command[0] == "EXISTS" && !r.safe && p.cfg.ClusterAllowReadsWhenDown.Get() && p.changedAt < w.sent-time.Second {
 			r.fail(checkServes, "%s refused a read, although it has cluster-allow-reads-when-down yes: %s", n, problem)
 		}
 		if len(r.nodes) == 1 && p.opened && w.sent-p.openedAt > explainAfter && r.diskAt < w.sent-time.Second {

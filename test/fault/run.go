@@ -24,6 +24,8 @@ const (
 	checkServes   = "serves"   // the cluster serves within a bound
 	checkRefusal  = "refusal"  // a node that refuses clients says why
 	checkProcess  = "process"  // nodes start, and neither panic nor spin
+	checkLinear   = "linear"   // with safe writes, what clients see is linearizable
+	checkReport   = "report"   // cluster_safe_gaps counts no clean shutdown, and survives a restart
 )
 
 // Result is the outcome of a run.
@@ -79,6 +81,7 @@ type run struct {
 	cut      bool // the network is partitioned
 	lag      time.Duration
 	history
+	safety
 	wake wake
 
 	clients   int // that are still running
@@ -198,6 +201,7 @@ func (r *run) form() {
 		}
 	}
 	wait("the nodes did not agree on their roles", func() bool { r.sample(); return r.settled() })
+	r.beginSafe()
 	r.origin = time.Now()
 	r.history = newHistory()
 	for _, n := range r.nodes {

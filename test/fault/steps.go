@@ -67,6 +67,7 @@ var verbs = map[string]verb{
 func (r *run) take(step Step) {
 	r.sample()
 	r.note("", "> %s", step)
+	r.noteStep(step)
 	verbs[step.Verb].do(r, step.Args)
 	r.noteFaults()
 	if step.Verb != "wait" {

@@ -34,30 +34,36 @@ var workloads = map[string]func(*client){
 	"multi":    (*client).useTransaction,
 	"expiry":   (*client).useExpiry,
 	"pubsub":   (*client).publish,
+	"history":  (*client).useHistory, // observers.go
 }
 
 func (r *run) startClients() {
 	if len(r.Clients) == 0 {
 		return
 	}
-	loop := func(g *group, act func(*client)) {
-		r.clients++
-		go func() {
-			for c := r.newClient(g); !r.stopping; time.Sleep(time.Duration(r.rnd.IntN(250_000)) * time.Microsecond) {
-				act(c)
-			}
-			r.clients--
-		}()
-	}
 	for _, g := range r.groups {
-		loop(g, func(c *client) { workloads[r.Clients[r.rnd.IntN(len(r.Clients))]](c) })
+		r.loop(g, func(c *client) { workloads[r.Clients[r.rnd.IntN(len(r.Clients))]](c) })
 		if slices.Contains(r.Clients, "blocking") && g.index%2 == 0 {
-			loop(g, func(c *client) { c.pop("BLPOP", c.key(listSet), "1") })
+			r.loop(g, func(c *client) { c.pop("BLPOP", c.key(listSet), "1") })
 		}
 	}
 	if slices.Contains(r.Clients, "pubsub") {
 		go r.listen()
 	}
+	if slices.Contains(r.Clients, "history") {
+		r.startObservers()
+	}
+}
+
+// loop starts a client that acts again and again.
+func (r *run) loop(g *group, act func(*client)) {
+	r.clients++
+	go func() {
+		for c := r.newClient(g); !r.stopping; time.Sleep(time.Duration(r.rnd.IntN(250_000)) * time.Microsecond) {
+			act(c)
+		}
+		r.clients--
+	}()
 }
 
 func (c *client) key(name string) string { return c.g.tag + name }

@@ -1,0 +1,204 @@
+package fault
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/server/talk"
+)
+
+// With cluster-safe-writes the monitor's reasons for a loss do not count. A write may be lost only
+// as docs/safe-writes.md says, and cluster_safe_gaps must then report it.
+
+// safety is what a run with safe writes keeps track of.
+type safety struct {
+	safe      bool
+	announced map[string]announced
+	sets      map[cluster.NodeID][]*process // by shard: the members that its leader last waited for
+	gapsSeen  map[*node]int
+	unclean   bool // a step may have cost a node some of its data
+	outside   bool // a step has broken an assumption of safe writes
+	damagedAt time.Duration
+}
+
+// promise is what safe writes promise about one group.
+type promise struct {
+	strict    bool
+	registers registers
+	// Writes up to waivedTo may be lost, and from waivedFrom on clients may notice that.
+	waivedFrom, waivedTo time.Duration
+	witness              string // a member that kept its data when the last gap was reported
+}
+
+// excuseSafe is ledger.excuse with safe writes.
+func (p *promise) excuseSafe(w *write) (allowed bool, reason string) {
+	if p.witness != "" {
+		return w.sent <= p.waivedTo, "a gap was reported, although " + p.witness + " was in the in-sync set and kept its data"
+	}
+	return w.sent <= p.waivedTo, "safe writes allow no loss here, and cluster_safe_gaps reports none"
+}
+
+func (p *promise) waive(from, to time.Duration) {
+	p.waivedFrom, p.waivedTo = min(p.waivedFrom, from), max(p.waivedTo, to)
+}
+
+// beginSafe waits until all replicas of a cluster with safe writes are in sync.
+func (r *run) beginSafe() {
+	r.safety = safety{announced: map[string]announced{}, sets: map[cluster.NodeID][]*process{}, gapsSeen: map[*node]int{}, damagedAt: never,
+		safe: !slices.ContainsFunc(r.nodes, func(n *node) bool { return !n.cfg.ClusterSafeWrites.Get() })}
+	for _, g := range r.groups {
+		g.promise = promise{strict: r.safe, registers: registers{}, waivedFrom: never, waivedTo: longAgo}
+	}
+	behind := func(g *group) bool {
+		v := g.owner.server.State().View
+		return !v.Safe.Leads || len(v.Safe.Must) < len(r.replicasOf(g.owner))
+	}
+	if r.safe && !r.await(30*time.Second, func() bool { return !slices.ContainsFunc(r.groups[:], behind) }) {
+		r.fail(checkServes, "while the cluster was formed, the replicas did not join the in-sync sets")
+	}
+}
+
+// noteStep records what a step means for the promise.
+func (r *run) noteStep(step Step) {
+	switch step.Verb {
+	case "truncate", "delete-files", "restore":
+		r.unclean, r.damagedAt = true, min(r.damagedAt, r.now())
+		if step.Verb != "truncate" && fileSet(step.Args[1]).has("nodes.conf") {
+			r.outside = r.outside || step.Verb == "restore"
+			for _, n := range r.selected(step.Args[0]) {
+				delete(r.gapsSeen, n)
+			}
+		}
+	case "crash", "power-loss", "destroy", "fail-disk", "set", "set-unsaved", "replicate", "remove", "replace":
+		r.unclean = true
+	case "shutdown", "restart", "rolling-restart":
+		for _, n := range r.selected(step.Args[0]) {
+			r.unclean = r.unclean || slices.Contains(step.Args, "nosave") || n.up() && !n.cfg.AppendOnly.Get() && len(n.cfg.Save.Get()) == 0
+		}
+	}
+}
+
+// trackSafe follows the in-sync sets and the reports of gaps.
+func (r *run) trackSafe() {
+	if !r.safe {
+		return
+	}
+	for _, n := range r.nodes {
+		if !n.up() || n.state.View == nil {
+			continue
+		}
+		safe := n.state.View.Safe
+		switch seen := r.gapsSeen[n]; {
+		case safe.Gaps > seen:
+			r.judgeGap(n)
+		case safe.Gaps < seen && r.diskAt == longAgo && !r.outside:
+			r.fail(checkReport, "cluster_safe_gaps of %s has fallen from %d to %d", n, seen, safe.Gaps)
+		}
+		r.gapsSeen[n] = safe.Gaps
+		if safe.Leads && !n.replica() && slices.ContainsFunc(r.groups[:], func(g *group) bool { return g.owner == n || g.move.open() && g.move.target == n }) {
+			members := []*process{n.process}
+			for _, o := range r.nodes {
+				if v := o.state.View; o.up() && v != nil && slices.Contains(safe.Must, cluster.Member{ID: o.id, Life: v.Safe.Life}) {
+					members = append(members, o.process)
+				}
+			}
+			r.sets[n.shard] = members
+		}
+	}
+}
+
+// judgeGap decides which writes a node's report of a gap excuses.
+func (r *run) judgeGap(n *node) {
+	r.note(n.name, "reports a gap")
+	if !r.unclean && !r.tookOver {
+		r.fail(checkReport, "%s reports a gap, although no node has lost data", n)
+	}
+	witnesses := r.filter(func(o *node) bool {
+		return o.member && o.process != nil && o.shard == n.shard && slices.Contains(r.sets[n.shard], o.process)
+	})
+	for _, g := range r.groups {
+		switch m := g.move; {
+		case r.tookOver: // the replaced primary may serve on, and slots that were on their way may go astray
+			g.waive(r.now()-2*sampleEvery, never)
+		case g.owner.shard != n.shard && (m == nil || m.source.shard != n.shard && m.target.shard != n.shard):
+		case len(witnesses) > 0 && r.damagedAt == never:
+			g.witness = witnesses[0].name
+		default:
+			g.waive(min(r.damagedAt, r.now()-2*sampleEvery), r.now())
+		}
+	}
+}
+
+// unverifiedStart is what a node logs if it cannot compare its files with another copy.
+const unverifiedStart = "could not be compared with another copy"
+
+// auditSafe checks the recorded histories.
+func (r *run) auditSafe() {
+	if !r.safe {
+		return
+	}
+	for _, e := range r.events {
+		if at := e.at.Sub(r.origin); at > r.damagedAt && e.log != nil && strings.Contains(e.log.record.Message, unverifiedStart) {
+			for _, g := range r.groups {
+				if n, m := r.node(e.node), g.move; n == nil || m != nil || g.owner.shard == n.shard {
+					g.waive(r.damagedAt, at)
+				}
+			}
+		}
+	}
+	for _, g := range r.groups {
+		if r.outside {
+			g.waive(r.damagedAt, never)
+		}
+		r.readRegisters(g)
+		if problem := g.registers.violation(g.waivedFrom - 1); problem != "" {
+			r.fail(checkLinear, "in group %d, %s", g.index, problem)
+		}
+	}
+}
+
+// allowLonePrimaries lets primaries take writes that the schedule has left without a replica.
+func (r *run) allowLonePrimaries() {
+	for _, n := range r.members() {
+		if r.safe && n.up() && !n.cfg.ClusterSafeAlone.Get() && len(r.shardOf(n)) == 1 {
+			r.note(n.name, "is alone in its shard: the operator sets cluster-safe-alone")
+			r.configure(n, []string{"cluster-safe-alone", "yes"}, true)
+		}
+	}
+}
+
+// helpSafe sends CLUSTER FAILOVER TAKEOVER where CLUSTER INFO asks for it, and reports whether it
+// did. It chooses the node with the least data, because the command must find the best copy.
+func (r *run) helpSafe() (helped bool) {
+	var done []cluster.NodeID
+	for _, g := range r.groups {
+		asking := r.filter(func(n *node) bool {
+			if !r.safe || !n.member || !n.up() || n.shard != g.owner.shard && (g.move == nil || n.shard != g.move.target.shard) {
+				return false
+			}
+			info, _ := r.command(n, "CLUSTER", "INFO")
+			return !slices.Contains(done, n.shard) && strings.Contains(talk.Fields(info.Text())["cluster_state_reason"], "CLUSTER FAILOVER TAKEOVER")
+		})
+		if len(asking) == 0 {
+			continue
+		}
+		if !r.unclean {
+			r.fail(checkServes, "%s waits for an operator, although no node has lost data", asking[0])
+		}
+		n := slices.MinFunc(asking, func(a, b *node) int { return cmp.Compare(a.has[g.index], b.has[g.index]) })
+		if !r.logged(n, "CLUSTER FAILOVER TAKEOVER") {
+			r.fail(checkRefusal, "%s waits for an operator, but its log does not name the command to send", n)
+		}
+		for _, o := range r.shardOf(n) {
+			o.order = order{kind: orderForced, at: r.now()}
+		}
+		if err := r.failover(n, "takeover"); err != nil {
+			r.note(n.name, "refuses: %v", err)
+		}
+		done, helped = append(done, n.shard), true
+	}
+	return helped
+}
