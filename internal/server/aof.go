@@ -47,7 +47,7 @@ func (s *Server) newAOF() {
 	})
 	s.repl.WatchPosition(s.aof.Moved)
 	s.engine.EndTurn = func(by *engine.Session, wrote bool) bool {
-		ok := s.aof.EndTurn(by, wrote)
+		ok := s.aof.EndTurn(by, wrote || s.awaitsDisk())
 		if wrote {
 			s.repl.Pace(by)
 		}

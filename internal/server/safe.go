@@ -45,32 +45,60 @@ func (s *Server) followDurability() {
 		}
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if f.complete.Swap(false) {
-			s.bus.Reconfigure()
-			if s.Config.ClusterSafeWrites.Get() && !s.bus.Saved() {
-				f.complete.Store(true)
-				return errors.New("With cluster-safe-writes this change must first be recorded in the cluster configuration, which cannot be saved")
-			}
+		if !s.stopAwaitingDisk() {
+			return errors.New("With cluster-safe-writes this change must first be recorded in the cluster configuration, which cannot be saved")
 		}
-		f.waits.Store(false)
 		return nil
 	}, "appendonly", "appendfsync", "no-appendfsync-on-rewrite")
+}
+
+// stopAwaitingDisk lets the node confirm what is not on its disk, and reports whether nodes.conf
+// could be told so. The caller holds safeFiles.mu.
+func (s *Server) stopAwaitingDisk() bool {
+	f := &s.safeFiles
+	if f.complete.Swap(false) {
+		s.bus.Reconfigure()
+		if s.Config.ClusterSafeWrites.Get() && !s.bus.Saved() {
+			f.complete.Store(true)
+			s.bus.Reconfigure()
+			return false
+		}
+	}
+	f.waits.Store(false)
+	return true
+}
+
+// awaitsDisk reports whether a read must not show a write that has failed to reach the disk.
+func (s *Server) awaitsDisk() bool {
+	return s.safeFiles.waits.Load() && s.engine.View().Safe && !s.repl.IsReplica()
+}
+
+// aofFailing reports whether this primary has writes that it cannot put on its disk.
+func (s *Server) aofFailing() bool {
+	durable, _ := s.aof.Durable()
+	return s.engine.Gate(engine.GateMisconf) && !s.repl.IsReplica() && durable < s.repl.LastWrite()
 }
 
 // tickSafeFiles tells the cluster what is new about the files. It does not wait for that.
 func (s *Server) tickSafeFiles() {
 	f := &s.safeFiles
-	if s.bus == nil || !s.Config.ClusterSafeWrites.Get() || !f.mu.TryLock() {
+	if s.bus == nil || !s.Config.ClusterSafeWrites.Get() || !s.alwaysSynced() || !f.mu.TryLock() {
 		return
 	}
-	if !s.alwaysSynced() || !s.noteFiles() {
+	var tell func()
+	switch failing := s.aofFailing(); {
+	case failing && f.waits.Load() && s.bus.Saved():
+		tell = func() { s.stopAwaitingDisk() } // so that reads can go on
+	case !failing && s.noteFiles():
+		tell = s.bus.Reconfigure
+	default:
 		f.mu.Unlock()
 		return
 	}
 	f.toldAt = s.world.Clock.Now()
 	go func() { // Reconfigure returns at the latest when the bus is closed
 		defer f.mu.Unlock()
-		s.bus.Reconfigure()
+		tell()
 	}()
 }
 
