@@ -139,6 +139,8 @@ type safety struct {
 	called     bool                // voters have said that self is a member, whatever self knows: during a manual failover
 	offers     map[MoveID]struct{} // moves that self may still give slots to
 	wanted     Millis              // when slots were last to come here (AwaitSlots)
+	dropsKeys  bool                // if self is idle, it may still have keys of writes that were lost
+	busyAt     Millis              // when self was last not idle
 	seated     bool                // lead.voter of self's last term, which holds for the next one if that term got no set
 	blank      bool                // self has been an idle primary since it last led, so it has nothing to lose
 	lapsed     bool                // self leads, but its lease is over
@@ -165,7 +167,7 @@ type safety struct {
 type SafeLead struct {
 	On     bool     // clients are answered when every member in Must has confirmed
 	Loose  bool     // but they are answered at once for the time being (Settings.SafeMixed)
-	Idle   bool     // the shard has no slots and gets none; Loose is set too
+	Idle   bool     // the shard has no slots and gets none
 	Behind bool     // this node lacks acknowledged data and is about to be replaced: it serves no replicas either
 	Leads  bool     // this node may serve its slots
 	Must   []Member // members of the sets that count or may count, without this node
@@ -218,7 +220,7 @@ func (m *Machine) safeLead() SafeLead {
 		return SafeLead{}
 	}
 	idle := m.idle()
-	s := SafeLead{On: true, Idle: idle, Loose: idle || m.loose() || m.self.isReplica() && (m.oldPrimary || m.ownSet() == nil), Mixed: m.mixed, Life: m.life, Leads: m.leads(),
+	s := SafeLead{On: true, Idle: idle, Loose: idle && m.self.isPrimary() && (!m.dropsKeys || m.cfg.keys() == 0) || m.loose() || m.self.isReplica() && (m.oldPrimary || m.ownSet() == nil), Mixed: m.mixed, Life: m.life, Leads: m.leads(),
 		Behind: m.self.isPrimary() && !idle && !m.complete() && !m.loose(), Heeded: m.heeded, Gaps: m.gaps,
 		Refusal: m.refusalReason(), Barred: m.barred()}
 	s.Stuck = s.Refusal != "" && s.Refusal == m.waiting
@@ -248,6 +250,20 @@ func (m *Machine) idle() bool {
 func (m *Machine) complete() bool {
 	set := m.ownSet()
 	return set == nil || slices.Contains(set.Members, Member{m.self.id, m.life})
+}
+
+// maxDropTime limits how long an idle primary hides the keys of slots that it has lost.
+const maxDropTime Millis = 2000
+
+// noteIdle keeps what self has to remember of being idle.
+func (m *Machine) noteIdle() {
+	idle := m.idle()
+	if !idle {
+		m.busyAt = m.now.Mono
+	}
+	drops := !idle || m.busyAt != 0 && m.since(m.busyAt) < maxDropTime && m.cfg.keys() > 0
+	m.dropsKeys, m.viewChanged = drops, m.viewChanged || drops != m.dropsKeys
+	m.blank = m.self.isPrimary() && (idle || m.blank && m.lead.set == nil)
 }
 
 // inSet reports whether self is a member of its shard's in-sync set, so that its data is recent

@@ -76,7 +76,7 @@ func (m *Machine) tickSafe() {
 		defer m.tickCopies()
 		m.seated = m.seated && m.self.isPrimary()
 		defer m.noteWaiting()
-		m.blank = m.self.isPrimary() && (m.idle() || m.blank && m.lead.set == nil)
+		m.noteIdle()
 	}
 	if !m.cfg.SafeWrites || !m.leadsShard() {
 		m.stepDown()

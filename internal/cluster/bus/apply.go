@@ -189,7 +189,7 @@ func (a *applier) show(v *cluster.View) {
 		eng.ResetSlotUsage(func(slot int) bool { return slots.Has(slot) != old.Has(slot) })
 		a.slots = slots
 	}
-	if v.Safe.On && !v.Safe.Leads && !v.Safe.Idle {
+	if v.Safe.On && !v.Safe.Leads && (!v.Safe.Idle || v.Safe.Holds()) {
 		ev.Held, ev.Own = nil, new([256]uint64) // the router refuses
 		if v.State == cluster.StateOK {
 			ev.NoLease = notLeading(v)
@@ -203,10 +203,10 @@ func (a *applier) show(v *cluster.View) {
 		eng.SetView(ev)
 		eng.EndEra()
 	}
-	a.serves = ev.Safe && !ev.Replica
+	a.serves = ev.Safe && !ev.Replica && !v.Safe.Idle
 	if safe := v.Safe; safe.On || a.safe {
 		a.safe = safe.On
-		s := insync.State{On: safe.On, Loose: safe.Loose, Leads: safe.Leads, Behind: safe.Behind, Heeded: safe.Heeded, Life: safe.Life}
+		s := insync.State{On: safe.On, Loose: safe.Loose, Idle: safe.Idle, Leads: safe.Leads, Behind: safe.Behind, Heeded: safe.Heeded, Life: safe.Life}
 		for _, o := range safe.Must {
 			s.Must = append(s.Must, insync.Member{ID: o.ID, Life: o.Life})
 		}

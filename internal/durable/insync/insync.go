@@ -22,6 +22,7 @@ type Member struct {
 type State struct {
 	On     bool       // clients are answered when every member in Must has the stream
 	Loose  bool       // but they are answered at once for the time being
+	Idle   bool       // the shard has no slots
 	Leads  bool       // this node may serve its slots
 	Behind bool       // it lacks data and is about to be replaced: replicas get nothing from it
 	Barred [][40]byte // replicas that must not synchronize yet

@@ -107,7 +107,7 @@ func (w *safeWrites) failWaits() {
 	w.waits = nil
 }
 
-// DropUnconfirmed ends all waits of a replica whose data is about to be replaced.
+// DropUnconfirmed ends all waits of a replica whose unconfirmed writes never will be confirmed.
 func (r *Repl) DropUnconfirmed() {
 	r.e.EndEra()
 	r.safe.roleChanged()
@@ -163,24 +163,35 @@ func (r *Repl) barred(c *command.Ctx) bool {
 // replicas up to which offset writes are confirmed. Other implementations ignore it.
 const confirmedWord = "skein-confirmed:"
 
+// neverConfirmed stands for the offset when the primary has lost its slots: what is not confirmed
+// yet never will be.
+const neverConfirmed = -2
+
+func confirmedPing(upTo int64) []byte {
+	return resp.AppendCommand(nil, []byte("PING"), strconv.AppendInt([]byte(confirmedWord), upTo, 10))
+}
+
 // tellConfirmed sends that PING if there is news. Replicas need it only for their keyspace
 // events and for reads without keys, so once a tick is enough.
 func (r *Repl) tellConfirmed() {
 	w := &r.safe
-	if r.Online() == 0 || r.e.PausedFor("failover", "shutdown") { // the offset must not change then
+	if r.Online() == 0 || r.e.View().Replica || r.e.PausedFor("failover", "shutdown") { // the offset must not change then
 		return
 	}
 	w.mu.Lock()
-	holds, told, toldAll := w.state.Load().Holds(), w.told, w.toldAll
+	state, told, toldAll, upTo := w.state.Load(), w.told, w.toldAll, w.confirmed.Load()
 	w.mu.Unlock()
-	upTo := min(w.confirmed.Load(), r.log.Offset())
+	holds, upTo := state.Holds(), min(upTo, r.log.Offset())
 	switch {
 	case !holds && toldAll, holds && !toldAll && upTo <= max(told, -1):
 		return
 	case !holds:
 		upTo = math.MaxInt64
+		if state.Idle {
+			r.log.AppendControl(confirmedPing(neverConfirmed))
+		}
 	}
-	ping := resp.AppendCommand(nil, []byte("PING"), strconv.AppendInt([]byte(confirmedWord), upTo, 10))
+	ping := confirmedPing(upTo)
 	if end := r.log.AppendControl(ping); end-int64(len(ping)) == upTo {
 		upTo = end // the PING itself needs no confirmation
 	}
@@ -195,7 +206,11 @@ func (r *Repl) tellConfirmed() {
 // tellConfirmed.
 func (r *Repl) HearConfirmed(word []byte) bool {
 	number, ok := bytes.CutPrefix(word, []byte(confirmedWord))
-	if upTo, valid := command.ParseInt(number); ok && valid {
+	switch upTo, valid := command.ParseInt(number); {
+	case !ok || !valid:
+	case upTo == neverConfirmed:
+		r.DropUnconfirmed()
+	default:
 		r.safe.mu.Lock()
 		defer r.safe.mu.Unlock()
 		r.safe.confirmed.Store(upTo)
