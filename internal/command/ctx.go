@@ -113,15 +113,16 @@ type Ctx struct {
 	Argv   [][]byte
 	Client any // the engine's session
 
-	Now      int64 // Unix milliseconds, the same for a whole transaction
-	DB       *store.DB
-	Expire   ExpireMode
-	World    bool // every slot lock is held, not just those of the keys
-	MayBlock bool // not in a transaction, a script, or from the primary
-	Retry    bool // a blocked command is run again
-	LogOn    bool // someone reads the log of effects: propagate
-	Scripted bool // a script called it
-	NoTouch  bool // CLIENT NO-TOUCH: lookups do not count as accesses; the engine sets it, Reset keeps it
+	Now          int64 // Unix milliseconds, the same for a whole transaction
+	DB           *store.DB
+	Expire       ExpireMode
+	World        bool // every slot lock is held, not just those of the keys
+	MayBlock     bool // not in a transaction, a script, or from the primary
+	Retry        bool // a blocked command is run again
+	LogOn        bool // someone reads the log of effects: propagate
+	Scripted     bool // a script called it
+	NoReplyLimit bool // the replies go to nobody, as on the link from the primary
+	NoTouch      bool // CLIENT NO-TOUCH: lookups do not count as accesses; the engine sets it, Reset keeps it
 
 	Keys []Key // the command's keys, in order
 	at   int   // index of the key that was looked up last, if not the first
@@ -537,12 +538,20 @@ func (c *Ctx) Value(b []byte) {
 
 // Overrun reports whether the reply is longer than the client may have waiting. Then the
 // handler stops: the reply is dropped and the connection closed. It is for loops whose length
-// the client chooses. In a transaction or a script it is always false.
+// the client chooses. For a command that a script calls it is always false.
 func (c *Ctx) Overrun() bool {
-	if limit := c.Env.ReplyLimit.Load(); limit > 0 && c.MayBlock && int64(len(c.Buf)) > limit {
+	if limit := c.Env.ReplyLimit.Load(); limit > 0 && !c.Scripted && !c.NoReplyLimit && int64(len(c.Buf)) > limit {
 		c.TooLong = true
 	}
 	return c.TooLong
+}
+
+// Bulk replies with a string, unless the reply is too long already (Overrun). A handler that
+// reads its reply back uses c.Writer.Bulk.
+func (c *Ctx) Bulk(b []byte) {
+	if len(b) < cap(c.Buf)-len(c.Buf) || !c.Overrun() {
+		c.Writer.Bulk(b)
+	}
 }
 
 // NoPropagate keeps the command out of the log of effects.

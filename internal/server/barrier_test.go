@@ -12,10 +12,9 @@ import (
 // heldScript starts a script that declares no keys and holds no slot lock. It runs body once
 // the test calls release.
 func heldScript(k talker, body string) (script talker, release func()) {
-	started, script := k.another(), k.another()
-	started.is("SUBSCRIBE started", "subscribe")
-	script.send(`EVAL "redis.call('PUBLISH', 'started', '') while redis.call('PUBSUB', 'NUMSUB', 'go')[2] == 0 do end ` + body + `" 0`)
-	started.hears("message")
+	script = k.another()
+	script.send(`EVAL "redis.pcall('ECHO') while redis.call('PUBSUB', 'NUMSUB', 'go')[2] == 0 do end ` + body + `" 0`)
+	k.becomes("INFO commandstats", "cmdstat_echo:.*rejected_calls=1") // which is counted at once
 	return script, func() { k.another().is("SUBSCRIBE go", "subscribe") }
 }
 

@@ -1,6 +1,9 @@
 package server
 
 import (
+	"crypto/sha1"
+	"fmt"
+	"io"
 	"net"
 	"strings"
 	"testing"
@@ -83,4 +86,62 @@ func TestUnreadRepliesEvictNothing(t *testing.T) {
 		INFO memory ~> mem_not_counted_for_evict:[3-6]\d{7}
 		SET k v => OK
 		DBSIZE => :2`)
+}
+
+// Goal: a paused write is checked when it runs, and is dropped if its client has gone.
+func TestPausedWrites(t *testing.T) {
+	admin := start(t, serverCommand)
+	admin.expect(t, "SET n 0 ~> OK\nACL SETUSER u on nopass ~* +@all => OK")
+	revoked, gone := admin.again(t), admin.again(t)
+	revoked.expect(t, "AUTH u any => OK")
+	admin.expect(t, "CLIENT PAUSE 600000 WRITE => OK")
+	revoked.c.Write([]byte("INCR n\r\n"))
+	gone.c.Write([]byte("INCR n\r\n"))
+	admin.expect(t, "INFO clients ~> blocked_clients:2")
+	gone.c.Close()
+	admin.expect(t, `
+		INFO clients ~> connected_clients:2
+		ACL SETUSER u -incr => OK
+		CLIENT UNPAUSE => OK`)
+	if line, err := revoked.r.ReadString('\n'); !strings.HasPrefix(line, "-NOPERM") {
+		t.Errorf("the write of a user who has lost the right: %q, %v", line, err)
+	}
+	admin.expect(t, `GET n => ^\$1 0$`)
+}
+
+// Goal: a script that does not end stops only those who want its keys. Its messages and its new
+// keys are not seen before it has ended.
+func TestRunawayScriptStopsNobodyElse(t *testing.T) {
+	p := start(t, serverCommand, "--busy-reply-threshold", "50")
+	p.expect(t, "DBSIZE ~> :0")
+	listener, runner := p.again(t), p.again(t)
+	listener.expect(t, "SUBSCRIBE done => :1")
+	runner.c.Write([]byte(`EVAL "redis.call('publish', 'done', 'script') redis.call('set', KEYS[1], 1, 'px', 1) while redis.call('exists', KEYS[1]) do end" 1 {s}new` + "\r\n"))
+	p.expect(t, `
+		GET {s}other ~> ^-BUSY
+		SET expires 1 PX 1 => OK
+		INFO stats ~> expired_keys:1
+		DBSIZE => :0
+		INFO keyspace => Keyspace
+		MEMORY STATS => keys.count
+		PUBLISH done client => :1`)
+	for line := ""; !strings.HasPrefix(line, "client"); {
+		var err error
+		if line, err = listener.r.ReadString('\n'); err != nil || strings.HasPrefix(line, "script") {
+			t.Fatalf("heard %q, %v", line, err)
+		}
+	}
+	p.c.Write([]byte("SHUTDOWN NOSAVE\r\n"))
+	io.Copy(io.Discard, p.r)
+}
+
+// Goal: a script that is loaded in the transaction that calls it may use undeclared keys.
+func TestScriptLoadedInItsTransaction(t *testing.T) {
+	const script = `return redis.call("incr", KEYS[1] .. ":seen")`
+	start(t, serverCommand).expect(t, fmt.Sprintf(`
+		SET k v ~> OK
+		MULTI
+		SCRIPT LOAD '%s'
+		EVALSHA %x 1 k
+		EXEC => :1$`, script, sha1.Sum([]byte(script))))
 }

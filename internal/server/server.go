@@ -215,6 +215,7 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 		s.newKeeper()
 	}
 	s.functions.Table, s.functions.Log, s.functions.Memory = func() *command.Table { return s.engine.Table }, log, s.scriptMemory
+	s.functions.Added = s.engine.RulesChanged
 	s.functions.Deprecated, s.functions.Env = cfg.LuaEnableDeprecatedAPI.Get, s.env
 	s.functions.Seconds = func() float64 { return s.world.Clock.Now().Sub(s.engine.Started()).Seconds() }
 	moves := migrate.Options{Dial: s.dialTarget, Cluster: cfg.ClusterEnabled.Get(), Replicas: moveReplicas{s}}
@@ -457,6 +458,7 @@ func (s *Server) cron(ctx context.Context) {
 		tick := time.Now()
 		s.engine.SyncClock()
 		s.engine.PauseTick()
+		s.engine.TickTracking()
 		s.saver.Tick()
 		s.switchAOFLater()
 		s.tickSafeFiles()

@@ -15,7 +15,13 @@ import (
 // ZSCAN, and the choice of random elements.
 
 // replyElem replies with an element's text.
-func replyElem(c *command.Ctx, e ds.Elem) { c.Buf = appendElem(c.Buf, e) }
+func replyElem(c *command.Ctx, e ds.Elem) {
+	if e.IsInt {
+		c.BulkInt(e.Int)
+	} else {
+		c.Bulk(e.Str)
+	}
+}
 
 // appendElem appends an element's text as a bulk string.
 func appendElem(buf []byte, e ds.Elem) []byte {

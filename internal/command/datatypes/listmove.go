@@ -99,7 +99,7 @@ func listMoveFrom(c *command.Ctx, src *store.Obj, from, to bool) bool {
 		return false
 	}
 	defer c.Unclaim(need)
-	replyElem(c, e)
+	c.Buf = appendElem(c.Buf, e)
 	elem := c.Buf[len(c.Buf)-n-2:][:n] // the element as replied is also the copy to push
 	listDrop(src, from, 1)
 	if !dst.Exists() {

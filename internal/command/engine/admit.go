@@ -12,9 +12,11 @@ import (
 // script's calls by Script.run, under the script's.)
 //
 // It takes the locks first, so that nothing it finds can change before the command has run.
-// Then it checks where the keys are, since clients must learn that a slot has moved even
-// from a node that would refuse them, and then the gates. A command that has to wait does
-// so without locks, and is then checked from the start.
+// Everything that the command goes by is decided here, after its last wait: the time, the
+// database, and whether the user's rights and the script's properties are still those that it
+// was planned with. Then admit checks where the keys are, since clients must learn that a slot
+// has moved even from a node that would refuse them, and then the gates. A command that has to
+// wait does so without locks, and is then checked from the start.
 //
 // If ok is true, the command has its locks and goes by v and g. If not, it has its reply,
 // or the session is to end. A command that is only queued takes just the locks of its own
@@ -22,23 +24,37 @@ import (
 func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok bool) {
 	c, e, l := &s.ctx, s.e, &s.held
 	patient := spec.Flags&command.AllowBusy != 0 || s.special&specialPrimary != 0
-	for evicted, tries := false, 0; ; {
-		if e.scripts.Load() != 0 && !patient && !s.awaitScripts(spec) {
+	for evicted, again := false, false; ; again = true {
+		if e.scripts.Load() != 0 && !patient && s.toldBusy(spec) {
 			s.refuse(spec, errBusy)
 			return nil, 0, false
 		}
+		waited, ok := s.lockFor(spec, queue, patient)
+		if !ok {
+			s.refuse(spec, errBusy)
+			return nil, 0, false
+		}
+		if !queue && e.interest.Load()&interestBlock != 0 && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec) {
+			waited = e.waiters.widen(e.Store, l) || waited
+		}
+		if e.rules.Load() != s.rules {
+			l.unlock(e.Store)
+			if !s.checkRights(spec, s.sent(spec)) {
+				return nil, 0, false
+			}
+			if spec == e.exec {
+				s.planExec()
+			}
+			continue
+		}
+		if waited || again {
+			now := s.nanos()
+			c.Now, s.asleep = e.nowAt(now), e.lapsed(now)
+		}
 		if queue {
-			l.kind, l.world = heldNone, false
-			l.name(c.Keys)
-			l.lock(e.Store)
+			c.DB = e.Store.DB(s.multi.db)
 		} else {
-			if !s.lockFor(spec, !patient && tries < maxTries) {
-				tries++ // in a lock's queue everyone gets a turn
-				continue
-			}
-			if e.interest.Load()&interestBlock != 0 && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec) {
-				e.waiters.widen(e.Store, l)
-			}
+			c.DB = s.db()
 		}
 		era := e.era.Load()
 		v = e.view.Load()
@@ -68,7 +84,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 					s.touched |= command.ReadOnly // it tells that keys are gone, as a read would
 				}
 				if text == RouteLater {
-					if !s.pauseBatch(func() { e.waitPause(s) }) {
+					if !s.sitOutPause() {
 						return nil, 0, false
 					}
 					evicted = false
@@ -90,7 +106,6 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 		if g&GateStall != 0 {
 			l.unlock(e.Store)
 			e.waitStall()
-			s.asleep = e.lapsed(e.nanos())
 			evicted = false
 			continue
 		}
@@ -105,7 +120,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 		switch {
 		case wait:
 			l.unlock(e.Store)
-			if !s.pauseBatch(func() { e.waitPause(s) }) {
+			if !s.sitOutPause() {
 				return nil, 0, false
 			}
 			evicted = false
@@ -119,9 +134,13 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 	}
 }
 
-// maxTries is how often a command lets others go first while scripts run, before it queues
-// for its locks.
-const maxTries = 16
+// sent returns the arguments of the planned command as the client sent them.
+func (s *Session) sent(spec *command.Spec) [][]byte {
+	if spec == s.e.exec {
+		return s.ctx.Argv[:1] // planExec has added those of the queue
+	}
+	return s.ctx.Argv
+}
 
 // mayGrow reports whether the planned command may use more memory.
 func (s *Session) mayGrow(spec *command.Spec) bool {

@@ -35,6 +35,9 @@ func (s *Session) after() {
 	}
 	if len(c.Changes) != 0 && s.special&specialImport == 0 { // nobody knows an import's keys yet
 		if in := e.interest.Load(); in != 0 {
+			if in&(interestNotify|interestTracking) != 0 && !s.multi.running {
+				s.held.publish(e.Store)
+			}
 			e.carry(in, s, c.Changes)
 		}
 	}
@@ -59,7 +62,9 @@ func (s *Session) ExpireMet(o *store.Obj) {
 	if s.e.View().Replica || s.e.Gate(GatePauseWrite|GatePauseAll) {
 		return
 	}
+	slot := o.Slot()
 	s.ctx.ExpireObj(o)
+	s.e.Store.Publish(slot)
 	s.Commit()
 }
 

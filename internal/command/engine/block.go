@@ -303,7 +303,10 @@ func (s *Session) retry(p *parked, l *held) bool {
 	case wait:
 		c.Blocked = &command.Block{} // checked again after the pause
 	default:
-		s.carryOut(v, g)
+		if s.carryOut(v, g); c.TooLong {
+			s.dropTooLong()
+			s.blocked.thenClose = true
+		}
 	}
 	s.flags &^= flagAsking
 	if c.Blocked != nil {

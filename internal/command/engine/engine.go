@@ -17,8 +17,9 @@
 // holds blockState.own (block.go). Methods that other goroutines may call say so. The order
 // of locks: slot locks (ascending), a blocked session, then at most one leaf lock (log,
 // waiters, watches, clients, tracking). While a leaf lock is held no other lock is taken,
-// with one exception: the locks of pub/sub and monitors are held while messages are pushed
-// to sessions, which takes a session's push lock, then its connection's.
+// with these exceptions: the locks of pub/sub and monitors are held while messages are pushed
+// to sessions, which takes a session's push lock, then its connection's; pubsub.publishing is
+// held while a message enters the log; and tracking.mu is held while a shard of its table is cleaned.
 package engine
 
 import (
@@ -100,7 +101,9 @@ type Engine struct {
 
 	Auth     Authenticator
 	clients  clients
-	limited  atomic.Bool // some user may do less than everything
+	rules    atomic.Uint32 // version of users and functions (rights.go)
+	busy     func() bool   // whether commands give up waiting for a script
+	limited  atomic.Bool   // some user may do less than everything
 	waiters  waiters
 	watches  watches
 	pubsub   pubsub
@@ -299,6 +302,7 @@ func New(o Options) *Engine {
 		e.SyncClock()
 	}
 	e.view.Store(&View{})
+	e.busy = func() bool { return e.Gate(GateBusy) && (e.SlowScript == nil || e.SlowScript(false)) }
 	e.era.Store(1)
 	if e.asleep = o.Asleep; e.asleep == nil {
 		e.asleep = moment.Asleep

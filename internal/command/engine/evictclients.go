@@ -32,8 +32,8 @@ func (e *Engine) FixedMemory() int64 {
 }
 
 // HeldBySessions returns the bytes that all sessions hold, without their connections'
-// buffers. O(1).
-func (e *Engine) HeldBySessions() int64 { return e.held.Load() }
+// buffers, and with the table of the keys that they cache. O(1).
+func (e *Engine) HeldBySessions() int64 { return e.held.Load() + e.tracking.bytes() }
 
 // LimitClients sets how many bytes all clients together may take (0: no limit), and closes
 // some if they take more now. From then on that is checked after every batch. The caller

@@ -60,7 +60,7 @@ func (s *Session) Detach(fn func()) (primary bool) {
 			break // it may never end: the server is being shut down
 		}
 		s.held.unlock(e.Store)
-		e.waitPause(s)
+		e.waitPause(s, nil)
 		s.held.lock(e.Store)
 	}
 	f.mu.Lock()

@@ -50,15 +50,17 @@ const (
 	heldWorld
 )
 
-// lockFor takes the locks that the planned command needs and notes them in held. With ask
-// set, it takes none and returns false if a script may hold one of them, because a command
-// in a lock's queue cannot be told that the script takes too long. Scripts are counted
-// before they take their first lock, so that none is missed.
-func (s *Session) lockFor(spec *command.Spec, ask bool) bool {
+// lockFor takes the locks that the planned command needs and notes them in held; with queue,
+// only those of its keys. It reports whether it had to wait. Unless the command is patient, it
+// fails when a script that may hold one of the locks takes too long. Scripts are counted before
+// they take their first slot lock, so that none is missed.
+func (s *Session) lockFor(spec *command.Spec, queue, patient bool) (waited, ok bool) {
 	e, l := s.e, &s.held
 	st := e.Store
 	l.kind, l.world = heldNone, false
 	switch {
+	case queue:
+		l.name(s.ctx.Keys)
 	case spec == e.exec:
 		s.multi.needs(l)
 	case spec.Flags&command.World != 0 || spec.WorldIf != nil && spec.WorldIf(s.ctx.Argv):
@@ -66,36 +68,38 @@ func (s *Session) lockFor(spec *command.Spec, ask bool) bool {
 	default:
 		l.name(s.ctx.Keys)
 	}
-	stray := s.excludesScripts(spec)
-	if stray && !st.TryBeginStray() {
-		if ask {
-			l.kind = heldNone
-			return false
-		}
-		st.BeginStray()
-	}
-	l.stray = stray
-	if spec.Strays != nil || spec == e.exec && s.multi.scripts {
-		l.scripts = &e.scripts
-		e.scripts.Add(1)
-	}
-	if l.kind == heldNone && !stray && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec && s.multi.writes) {
-		l.keyless = e.keyless.enter()
-	}
-	if l.try(st) {
-		return true
+	giveUp := e.busy
+	if patient {
+		giveUp = nil
 	}
 	own := int32(0)
-	if l.scripts != nil {
-		own = 1
+	if !queue {
+		stray := s.excludesScripts(spec)
+		if waited = stray && !st.TryBeginStray(); waited && !st.BeginStrayUnless(giveUp) {
+			l.kind = heldNone
+			return true, false
+		}
+		l.stray = stray
+		if spec.Strays != nil || spec == e.exec && s.multi.scripts {
+			l.scripts, own = &e.scripts, 1
+			e.scripts.Add(1)
+		}
+		if l.kind == heldNone && !stray && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec && s.multi.writes) {
+			l.keyless = e.keyless.enter()
+		}
 	}
-	if ask && e.scripts.Load() > own {
+	if l.try(st) {
+		return waited, true
+	}
+	if e.scripts.Load() == own {
+		giveUp = nil // a plain wait is cheaper
+	}
+	if !l.lockUnless(st, giveUp) {
 		l.kind = heldNone
 		l.unlock(st)
-		return false
+		return true, false
 	}
-	l.lock(st)
-	return true
+	return true, true
 }
 
 // name notes in l which locks the keys need.
@@ -142,14 +146,33 @@ func (l *held) release(st *store.Store) {
 }
 
 // lock takes the locks noted in l.
-func (l *held) lock(st *store.Store) {
+func (l *held) lock(st *store.Store) { l.lockUnless(st, nil) }
+
+// lockUnless is lock for a caller that may give up (store.Store.LockUnless).
+func (l *held) lockUnless(st *store.Store, giveUp func() bool) bool {
 	switch l.kind {
 	case heldSlot:
-		st.Lock(l.slot)
+		return st.LockUnless(l.slot, giveUp)
 	case heldSet:
-		st.LockSet(&l.set)
+		return st.LockSetUnless(&l.set, giveUp)
 	case heldWorld:
-		st.LockWorld()
+		return st.LockWorldUnless(giveUp)
+	}
+	return true
+}
+
+// publish lets DBSIZE and INFO see what was changed under l. It comes before another client
+// is told of the change.
+func (l *held) publish(st *store.Store) {
+	switch l.kind {
+	case heldSlot:
+		st.Publish(l.slot)
+	case heldSet:
+		st.PublishSet(&l.set)
+	case heldWorld:
+		var all store.StripeSet
+		all.AddAll()
+		st.PublishSet(&all)
 	}
 }
 

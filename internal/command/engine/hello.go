@@ -187,6 +187,7 @@ func resetRun(c *command.Ctx) {
 	s.e.dropSubscriptions(s)
 	s.e.dropTracking(s)
 	s.e.monitors.remove(s)
+	s.pushesFirst()
 	s.flags = 0
 	s.special &= specialWatched
 	s.ctx.NoTouch = false

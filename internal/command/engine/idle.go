@@ -90,6 +90,7 @@ func (s *Session) letGo() {
 	}
 	s.parser.Trim()
 	s.argv, s.scratch, s.out.Buf = nil, nil, nil
+	s.multi.effects, s.script = nil, nil
 	s.ctx.LetGo()
 	s.countHeld()
 }

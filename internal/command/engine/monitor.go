@@ -165,3 +165,6 @@ func redact(spec *command.Spec, argv [][]byte) [][]byte {
 	}
 	return argv
 }
+
+// Listens reports whether the client is a monitor, which the idle timeout spares. Any goroutine.
+func (s *Session) Listens() bool { return s.state.Load()&flagMonitor != 0 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
@@ -13,17 +14,20 @@ import (
 // multiState is a session's transaction: the queue between MULTI and EXEC, and
 // the keys it watches.
 type multiState struct {
-	queue   []queued
-	bytes   int
-	flags   command.Flags // of all queued commands
-	lacking command.Flags // flags that at least one of them lacks
-	writes  bool
-	dirty   bool // a command was refused while queueing
-	running bool // EXEC is running the queue
-	later   []func()
-
-	watched  []watchedKey
+	queue    []queued
+	bytes    int
+	flags    command.Flags // of all queued commands
+	lacking  command.Flags // flags that at least one of them lacks
+	writes   bool
+	dirty    bool        // a command was refused while queueing
+	running  bool        // EXEC is running the queue
 	casDirty atomic.Bool // a watched key was changed; set by any goroutine
+	later    []func()
+
+	watched []watchedKey
+
+	kept    *keptMessages // nil unless the commands that ran have published some (pubsub.go)
+	replyAt int           // where the reply to EXEC begins in the buffer
 
 	changed [][]byte // changed by the commands that ran, for broadcasting clients
 	gathered
@@ -35,6 +39,7 @@ type multiState struct {
 	locks   store.StripeSet // the locks that EXEC needs, unless it needs all
 	world   bool
 	scripts bool // one of the commands is a script
+	users   bool // one of them changes users
 }
 
 // gathered holds the effects of a transaction until it ends.
@@ -48,6 +53,13 @@ type queued struct {
 	spec *command.Spec
 	argv [][]byte
 }
+
+// queuedCost is about what a queued command takes besides its arguments: its entry in a queue
+// that grows by copying, and the rounding of two allocations.
+const queuedCost = 80
+
+// watchCost is about what a watched key takes besides its name.
+const watchCost = 300
 
 type watchedKey struct{ id dbKey }
 
@@ -103,7 +115,6 @@ func (s *Session) queueCommand(p *planned) {
 	}
 	argv := copyArgs(p.argv)
 	c.Reset(spec, argv)
-	c.DB = s.e.Store.DB(s.multi.db)
 	c.PlanKeys()
 	if _, _, ok := s.admit(spec, true); !ok {
 		return
@@ -111,26 +122,31 @@ func (s *Session) queueCommand(p *planned) {
 	s.held.unlock(s.e.Store)
 	m := &s.multi
 	m.queue = append(m.queue, queued{spec, argv})
+	m.bytes += queuedCost
 	for _, a := range argv {
-		m.bytes += len(a)
+		m.bytes += len(a) + int(unsafe.Sizeof(a))
 	}
 	if spec.Full == "select" {
 		if n, ok := command.ParseInt(argv[1]); ok && n >= 0 && n < int64(s.e.Store.DBs()) {
 			m.db = int(n)
 		}
 	}
-	f := spec.CallFlags(argv)
-	m.flags |= f
-	m.lacking |= ^f
+	m.noteFlags(spec.CallFlags(argv))
 	if spec.NeedsWorld(argv) {
 		m.flags |= command.World
 	}
-	m.writes = m.writes || f&(command.Write|command.MayReplicate) != 0
 	s.tally.idle = true
 	s.queued.Store(int32(len(m.queue)))
 	s.queuedSize.Store(int64(m.bytes))
 	s.countQueued(argv, c.Keys)
 	s.out.Simple("QUEUED")
+}
+
+// noteFlags adds the flags of a queued command to those of the transaction.
+func (m *multiState) noteFlags(f command.Flags) {
+	m.flags |= f
+	m.lacking |= ^f
+	m.writes = m.writes || f&(command.Write|command.MayReplicate) != 0
 }
 
 func copyArgs(argv [][]byte) [][]byte {
@@ -161,7 +177,7 @@ func (s *Session) unwatch() {
 	if len(s.multi.watched) > 0 {
 		s.e.watches.remove(s)
 		for _, w := range s.multi.watched {
-			s.subSize.Add(-int64(len(w.id.key) + subCost))
+			s.subSize.Add(-int64(len(w.id.key) + watchCost))
 		}
 		s.multi.watched = nil
 	}
@@ -205,9 +221,10 @@ func watchRun(c *command.Ctx) {
 		id := dbKey{s.dbIndex, string(c.Argv[k.Arg])}
 		o := c.Obj(0)
 		expired := c.DB.Find(k.Slot, k.Hash, c.Argv[k.Arg], o) && o.Expired(c.Now)
-		s.multi.watched = append(s.multi.watched, watchedKey{id})
-		s.subSize.Add(int64(len(id.key) + subCost))
-		s.e.watches.add(id, expired, s)
+		if s.e.watches.add(id, expired, s) {
+			s.multi.watched = append(s.multi.watched, watchedKey{id})
+			s.subSize.Add(int64(len(id.key) + watchCost))
+		}
 	}
 }
 
@@ -221,7 +238,7 @@ func unwatchRun(c *command.Ctx) {
 func (s *Session) planExec() {
 	c, m := &s.ctx, &s.multi
 	c.Keys = c.Keys[:0]
-	m.locks, m.world, m.scripts = store.StripeSet{}, false, false
+	m.locks, m.world, m.scripts, m.users = store.StripeSet{}, false, false, false
 	if s.special&specialMulti == 0 || m.dirty {
 		return
 	}
@@ -233,6 +250,10 @@ func (s *Session) planExec() {
 		if q.spec.Strays != nil {
 			m.scripts = true
 			m.world = m.world || q.spec.Strays(q.argv)
+			m.noteFlags(q.spec.CallFlags(q.argv)) // a function may have been replaced since it was queued
+		}
+		if changesUsers(q.spec) {
+			m.users, m.world = true, true
 		}
 		for _, k := range c.Keys {
 			k.Arg += len(argv)
@@ -291,15 +312,16 @@ func execRun(c *command.Ctx) {
 	}
 	v := e.view.Load()
 	queue := m.queue
-	watched := len(m.watched) > 0
-	if watched {
-		e.watches.remove(s)
-		m.watched = nil
+	s.unwatch()
+	if m.users {
+		e.rules.Add(rulesChanging)
+		defer e.rules.Add(rulesChanging)
 	}
 	s.special &^= specialMulti
 	m.running, m.effects, m.neffects = true, m.effects[:0], 0
+	m.replyAt = len(s.out.Buf)
 	c.Array(len(queue))
-	began := time.Now()
+	began, tooLong := time.Now(), false
 	for _, q := range queue {
 		c.Reset(q.spec, q.argv)
 		c.DB = s.db()
@@ -319,6 +341,9 @@ func execRun(c *command.Ctx) {
 		if big := e.volume.Load(); big != nil {
 			s.noteVolume(big, q.spec, q.argv, s.replied()-mark)
 		}
+		if tooLong = tooLong || c.Overrun(); tooLong { // the other commands run all the same
+			s.out.Buf, m.replyAt = s.out.Buf[:0], 0
+		}
 		if s.special&specialTracking != 0 {
 			s.rememberKeys()
 		}
@@ -329,14 +354,28 @@ func execRun(c *command.Ctx) {
 		s.measureCall(q.spec, q.argv, now.Sub(began))
 		began = now
 	}
+	s.endTransaction()
+	c.Reset(exec, execArgv)
+	c.NoVerbatim, c.TooLong = true, tooLong
+	s.discardMulti()
+}
+
+// endTransaction passes on what a transaction or a script has done, while it still has its locks.
+func (s *Session) endTransaction() {
+	m := &s.multi
 	m.running = false
+	if m.kept != nil || len(m.changed) > 0 {
+		s.held.publish(s.e.Store)
+	}
+	if m.kept != nil {
+		s.e.pubsub.publishing.Lock()
+		defer s.e.pubsub.publishing.Unlock()
+	}
 	if m.neffects > 0 || m.file != nil {
 		s.logTransaction()
 	}
+	s.sendMessages()
 	s.broadcastChanged()
-	c.Reset(exec, execArgv)
-	c.NoVerbatim = true
-	s.discardMulti()
 }
 
 // runLater runs what a command, or those of a transaction, have postponed to its end.
@@ -419,17 +458,20 @@ func (w *watches) init(interest *atomic.Uint32) {
 	w.interest = interest
 }
 
-func (w *watches) add(id dbKey, expired bool, s *Session) {
+// add reports whether s did not watch the key yet.
+func (w *watches) add(id dbKey, expired bool, s *Session) (added bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.keys[id] == nil {
 		w.keys[id] = map[*Session]bool{}
 	}
-	if _, again := w.keys[id][s]; !again {
+	_, again := w.keys[id][s]
+	if !again {
 		s.watching.Add(1)
 	}
 	w.keys[id][s] = expired
 	w.interest.Or(interestWatch)
+	return !again
 }
 
 func (w *watches) remove(s *Session) {

@@ -111,12 +111,16 @@ func (e *Engine) notifyEvent(by *Session, ch *command.Change) {
 }
 
 // announce publishes a keyspace event. It keeps channel.
-func (e *Engine) announce(by *Session, channel, message []byte) {
+func (e *Engine) announce(by *Session, channel, text []byte) {
 	switch {
+	case !e.View().Safe && by != nil && by.multi.running:
+		if e.pubsub.listeners(false, channel) > 0 {
+			by.keepMessage(message{channel: channel, text: text})
+		}
 	case !e.View().Safe:
-		e.Deliver(false, channel, message)
+		e.Deliver(false, channel, text)
 	case e.pubsub.listeners(false, channel) > 0:
-		message := bytes.Clone(message)
-		e.hold(by, notice{send: func() { e.Deliver(false, channel, message) }})
+		text := bytes.Clone(text)
+		e.hold(by, notice{send: func() { e.Deliver(false, channel, text) }})
 	}
 }

@@ -153,9 +153,31 @@ func (e *Engine) PausedFor(purposes ...string) bool {
 	return false
 }
 
-// waitPause waits, without locks, until the pause changes or ends. If only frozen slots
-// hold commands back, it waits for the next thaw.
-func (e *Engine) waitPause(s *Session) {
+// hangupConn is a Conn that can tell that its client has gone while nobody reads from it.
+type hangupConn interface {
+	Hangup() <-chan struct{} // closed then; may be nil
+	Gone() bool
+}
+
+// sitOutPause makes the planned command wait for a change of the pause, or for a thaw. It returns
+// false if the session is to end. The command of a client that has closed during a pause is
+// dropped: that client has given up on it, and may well send it again.
+func (s *Session) sitOutPause() bool {
+	return s.pauseBatch(func() {
+		conn, ok := s.conn.(hangupConn)
+		if paused, _ := s.e.Paused(); !ok || !paused || s.special&specialPrimary != 0 {
+			s.e.waitPause(s, nil)
+			return
+		}
+		if s.e.waitPause(s, conn.Hangup()); conn.Gone() {
+			s.closing, s.tally.idle = true, true
+		}
+	})
+}
+
+// waitPause waits, without locks, until the pause changes or ends, or hangup is closed. If only
+// frozen slots hold commands back, it waits for the next thaw.
+func (e *Engine) waitPause(s *Session, hangup <-chan struct{}) {
 	if e.gates.Load()&(GatePauseAll|GatePauseWrite|GateFrozen) == GateFrozen {
 		e.freezes.waitThaw(s)
 		return
@@ -172,6 +194,7 @@ func (e *Engine) waitPause(s *Session) {
 	defer t.Stop()
 	select {
 	case <-wake:
+	case <-hangup:
 	case <-t.C:
 	}
 	e.PauseTick()

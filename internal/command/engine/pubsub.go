@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unsafe"
 
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/base/hashslot"
@@ -31,9 +32,13 @@ type pubsub struct {
 	patterns map[string]map[*Session]struct{}
 	shard    map[string]map[*Session]struct{}
 
-	// order is held while a message of a channel is delivered, so that all subscribers see
-	// the messages of one channel in the same order. It is taken under mu.
-	order [64]turn
+	// order is held while a message is delivered, so that all subscribers see all messages in
+	// the same order. It is taken under mu.
+	order turn
+
+	// publishing is held while a client's message is delivered and passed to replicas and other
+	// nodes, so that their subscribers see that order too. It is taken before mu.
+	publishing sync.Mutex
 }
 
 // turn is the right to deliver messages, and the last one in both protocols.
@@ -86,8 +91,8 @@ func leave(m map[string]map[*Session]struct{}, name string, s *Session) {
 	}
 }
 
-// subCost is roughly what a subscription takes in two maps, besides its name.
-const subCost = 100
+// subCost is roughly what a subscription takes in three maps, besides its name.
+const subCost = 280
 
 // Deliver sends a message to this node's subscribers and returns how many got it. Any
 // goroutine may call it, holding any locks but leaf ones.
@@ -104,7 +109,7 @@ func (e *Engine) Deliver(shard bool, channel, message []byte) int {
 	if len(m[string(channel)]) == 0 && (shard || len(p.patterns) == 0) {
 		return 0
 	}
-	turn := &p.order[int(hashslot.Slot(channel))%len(p.order)]
+	turn := &p.order
 	turn.Lock()
 	defer turn.end()
 	turn.two, turn.three = turn.two[:0], turn.three[:0]
@@ -184,6 +189,7 @@ func subscribeRun(c *command.Ctx) {
 	s := SessionOf(c)
 	p := &s.e.pubsub
 	pattern := c.Spec.Name == "psubscribe"
+	s.sendMessages()
 	s.holdPushesNow() // no message may come before the confirmation
 	for _, a := range c.Argv[1:] {
 		name := string(a)
@@ -209,6 +215,7 @@ func subscribeRun(c *command.Ctx) {
 
 func unsubscribeRun(c *command.Ctx) {
 	s := SessionOf(c)
+	s.sendMessages()
 	p := &s.e.pubsub
 	mine, all := &s.sub.channels, p.channels
 	if c.Spec.Name == "punsubscribe" {
@@ -230,6 +237,7 @@ func unsubscribeRun(c *command.Ctx) {
 			leave(all, string(a), s)
 		}
 		p.mu.Unlock()
+		s.pushesFirst()
 		s.subReply(&s.out, c.Spec.Name, a, len(s.sub.channels)+len(s.sub.patterns))
 	}
 	s.subChanged()
@@ -237,6 +245,7 @@ func unsubscribeRun(c *command.Ctx) {
 
 func ssubscribeRun(c *command.Ctx) {
 	s := SessionOf(c)
+	s.sendMessages()
 	s.holdPushesNow()
 	p := &s.e.pubsub
 	for _, a := range c.Argv[1:] {
@@ -255,6 +264,7 @@ func ssubscribeRun(c *command.Ctx) {
 
 func sunsubscribeRun(c *command.Ctx) {
 	s := SessionOf(c)
+	s.sendMessages()
 	p := &s.e.pubsub
 	names := c.Argv[1:]
 	if len(names) == 0 {
@@ -275,6 +285,7 @@ func sunsubscribeRun(c *command.Ctx) {
 		}
 		n := len(s.sub.shard)
 		p.mu.Unlock()
+		s.pushesFirst()
 		s.subReply(&s.out, "sunsubscribe", a, n)
 	}
 	s.subChanged()
@@ -337,13 +348,75 @@ func publishRun(c *command.Ctx) {
 		c.Int(int64(s.publishConfirmed(shard, slices.Clone(c.Arg(1)), slices.Clone(c.Arg(2)))))
 		return
 	}
-	n := s.e.Deliver(shard, c.Arg(1), c.Arg(2))
-	if s.e.Publish != nil && s.special&specialPrimary == 0 {
-		s.e.Publish(shard, c.Arg(1), c.Arg(2))
-	} else if c.LogOn && s.e.Publish == nil {
+	m := message{shard: shard, channel: c.Arg(1), text: c.Arg(2), forward: s.e.Publish != nil && s.special&specialPrimary == 0}
+	if c.LogOn && s.e.Publish == nil {
 		c.Propagate(c.Argv...)
 	}
-	c.Int(int64(n))
+	p := &s.e.pubsub
+	switch {
+	case s.multi.running:
+		n := p.listeners(shard, m.channel)
+		if n > 0 || m.forward {
+			s.keepMessage(m)
+		}
+		c.Int(int64(n))
+	case c.NEffects > 0 || m.forward:
+		p.publishing.Lock()
+		defer p.publishing.Unlock()
+		c.Int(int64(s.e.send(m)))
+		s.Commit()
+	default:
+		c.Int(int64(s.e.send(m)))
+	}
+}
+
+// message is a published message or a keyspace event.
+type message struct {
+	channel, text  []byte
+	shard, forward bool // forward: it goes to the other nodes too
+}
+
+// send delivers a message and returns how many local subscribers got it.
+func (e *Engine) send(m message) int {
+	n := e.Deliver(m.shard, m.channel, m.text)
+	if m.forward {
+		e.Publish(m.shard, m.channel, m.text)
+	}
+	return n
+}
+
+// maxKeptMessages is how many bytes of messages a transaction or a script holds back. Beyond
+// that they are sent at once, and the subscribers' output limits apply.
+const maxKeptMessages = 16 << 20
+
+type keptMessages struct {
+	list  []message
+	bytes int
+}
+
+// keepMessage holds a copy of a message back until the running transaction or script has ended,
+// so that whoever hears it finds all of its writes.
+func (s *Session) keepMessage(m message) {
+	if s.multi.kept == nil {
+		s.multi.kept = new(keptMessages)
+	}
+	k := s.multi.kept
+	m.channel, m.text = slices.Clone(m.channel), slices.Clone(m.text)
+	k.list = append(k.list, m)
+	if k.bytes += len(m.channel) + len(m.text) + int(unsafe.Sizeof(m)); k.bytes > maxKeptMessages {
+		s.sendMessages()
+	}
+}
+
+// sendMessages sends what keepMessage has held back. A transaction also does so before it
+// changes its own subscriptions.
+func (s *Session) sendMessages() {
+	if k := s.multi.kept; k != nil {
+		s.multi.kept = nil
+		for _, m := range k.list {
+			s.e.send(m)
+		}
+	}
 }
 
 // publishConfirmed publishes a message that may tell of an unconfirmed write, once that is

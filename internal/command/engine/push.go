@@ -1,6 +1,9 @@
 package engine
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // pushState keeps what is sent to a client besides its replies (messages, invalidations,
 // MONITOR lines) until the command that runs has replied; then they follow that reply.
@@ -49,6 +52,23 @@ func (s *Session) mergePushes() {
 	defer p.mu.Unlock()
 	if len(p.later) > 0 {
 		s.out.Buf = append(s.out.Buf, p.later...)
+		p.reuse()
+	}
+}
+
+// pushesFirst puts what was held back before the reply of the running command, which has just
+// ended a subscription. After that reply, the client would take a message for its next reply.
+func (s *Session) pushesFirst() {
+	p := &s.pushes
+	if !s.multi.running {
+		s.mergePushes()
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s.out.Proto == 2 { // RESP3 tells pushes from replies, and these may be about the transaction's own
+		s.out.Buf = slices.Insert(s.out.Buf, s.multi.replyAt, p.later...)
+		s.multi.replyAt += len(p.later)
 		p.reuse()
 	}
 }

@@ -2,23 +2,73 @@ package engine
 
 import "github.com/skeindb/skein/internal/command"
 
-// A client's rights are checked once for each command, before it runs, and only while some
-// user may not do everything.
+// A client's rights are checked before its command waits for locks, and only while some user
+// may not do everything. Engine.rules is a version of the users and the functions: if it has
+// changed by the time the command has its locks, admit checks and plans the command again.
 
-// SetLimited sets whether there is such a user.
-func (e *Engine) SetLimited(on bool) { e.limited.Store(on) }
+// rulesChanging is set in Engine.rules while a transaction changes users. That transaction
+// holds the global lock, and nobody is checked against what it has done halfway.
+const rulesChanging = 1
+
+// RulesChanged must be called after a user or a function was added or changed.
+func (e *Engine) RulesChanged() { e.rules.Add(2 * rulesChanging) }
+
+// SetLimited is called after each change of users, with whether one may not do everything.
+func (e *Engine) SetLimited(on bool) {
+	e.limited.Store(on)
+	e.RulesChanged()
+}
+
+// changesUsers reports whether a command may change what users can do.
+func changesUsers(spec *command.Spec) bool {
+	return spec.Full == "acl|setuser" || spec.Full == "acl|deluser" || spec.Full == "acl|load"
+}
+
+// checkRights refuses a command that the user may not run, and reports whether it may go on.
+// The caller holds no locks.
+func (s *Session) checkRights(spec *command.Spec, argv [][]byte) bool {
+	e := s.e
+	for {
+		s.rules = e.rules.Load()
+		if s.rules&rulesChanging != 0 && spec.Flags&command.AllowBusy == 0 && e.Store.LockUnless(0, e.busy) {
+			e.Store.Unlock(0)
+			continue
+		}
+		if !e.limited.Load() || s.special&specialAuth != 0 {
+			return true
+		}
+		lack, object := s.missing(spec, argv)
+		if lack == LackNothing {
+			return true
+		}
+		if e.rules.Load() == s.rules {
+			s.refuse(spec, s.deny(spec, argv, lack, object))
+			return false
+		}
+	}
+}
 
 // lacks returns the error for a command that the user has no right to run, "" if it may
 // run.
 func (s *Session) lacks(spec *command.Spec, argv [][]byte) string {
-	if s.account == nil || s.account.Free() || s.special&specialPrimary != 0 {
-		return ""
+	if lack, object := s.missing(spec, argv); lack != LackNothing {
+		return s.deny(spec, argv, lack, object)
 	}
-	lack, object := s.account.Check(s.Call(spec, argv))
+	return ""
+}
+
+// missing returns which right the user lacks for a command.
+func (s *Session) missing(spec *command.Spec, argv [][]byte) (lack Lack, object string) {
+	if s.account == nil || s.account.Free() || s.special&specialPrimary != 0 {
+		return LackNothing, ""
+	}
+	return s.account.Check(s.Call(spec, argv))
+}
+
+// deny counts and logs a refusal, and returns its error.
+func (s *Session) deny(spec *command.Spec, argv [][]byte, lack Lack, object string) string {
 	st := s.e.Stats
 	switch lack {
-	case LackNothing:
-		return ""
 	case LackCommand:
 		st.DeniedCommand.Add(1)
 	case LackKey:

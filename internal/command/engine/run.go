@@ -39,6 +39,8 @@ func (s *Session) runBatch(cmds int) int {
 			if s.closing {
 				return i
 			}
+			t = s.nanos()
+			s.ctx.Now = s.e.nowAt(t)
 		}
 		mark := s.replied()
 		s.began = t
@@ -47,8 +49,8 @@ func (s *Session) runBatch(cmds int) int {
 			return i + 1 // the session is no longer ours
 		}
 		if s.ctx.TooLong {
-			s.e.Log.Warn("Client " + s.conn.RemoteAddr() + " scheduled to be closed ASAP for overcoming of output buffer limits.")
-			s.out.Buf, s.closing = s.out.Buf[:0], true
+			s.dropTooLong()
+			s.closing = true
 			return i + 1
 		}
 		end := max(s.lap(), t)
@@ -84,11 +86,19 @@ func (s *Session) runBatch(cmds int) int {
 			if s.closing {
 				return i + 1
 			}
+			t = s.nanos() // endBatch may have waited for the disk or for replicas
 		}
 		s.ctx.Now = s.e.nowAt(t)
 	}
 	raise(&s.e.Stats.LongestBatch, t-began)
 	return cmds
+}
+
+// dropTooLong drops the replies of a client that is over its output limit (Ctx.Overrun). The
+// caller closes the connection.
+func (s *Session) dropTooLong() {
+	s.e.Log.Warn("Client " + s.conn.RemoteAddr() + " scheduled to be closed ASAP for overcoming of output buffer limits.")
+	s.out.Buf = s.out.Buf[:0]
 }
 
 // runOne takes one command from its arguments to its reply.
@@ -102,11 +112,8 @@ func (s *Session) runOne(p *planned) {
 		s.refuse(spec, s.badCall(spec, p.argv))
 		return
 	}
-	if s.e.limited.Load() && s.special&specialAuth == 0 {
-		if text := s.lacks(spec, p.argv); text != "" {
-			s.refuse(spec, text)
-			return
-		}
+	if s.rules = s.e.rules.Load(); (s.e.limited.Load() || s.rules&rulesChanging != 0) && !s.checkRights(spec, p.argv) {
+		return
 	}
 	if s.special != 0 {
 		if done := s.runSpecial(p); done {
@@ -114,8 +121,8 @@ func (s *Session) runOne(p *planned) {
 		}
 	}
 	c.Reset(spec, p.argv)
-	c.DB = s.e.Store.DB(s.dbIndex)
 	c.MayBlock = s.special&specialPrimary == 0
+	c.NoReplyLimit = !c.MayBlock
 	c.Keys = c.Keys[:0]
 	if p.to > p.from {
 		c.Keys = append(append(c.Keys, p.key), s.further[p.from:p.to]...)

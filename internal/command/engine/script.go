@@ -88,11 +88,7 @@ func (r *Script) End() {
 	}
 	c.DB = s.db()
 	if !r.nested {
-		s.multi.running = false
-		if s.multi.neffects > 0 || s.multi.file != nil {
-			s.logTransaction()
-		}
-		s.broadcastChanged()
+		s.endTransaction()
 	}
 	if cap(r.out.Buf) > keepReply {
 		r.out.Buf = nil
@@ -388,9 +384,6 @@ func (r *Script) lock(spec *command.Spec) string {
 	if l.covers(&set) {
 		return ""
 	}
-	if !l.stray {
-		return errScriptStray
-	}
 	switch l.kind {
 	case heldNone:
 		l.kind, l.set = heldSet, store.StripeSet{}
@@ -401,50 +394,34 @@ func (r *Script) lock(spec *command.Spec) string {
 	if e.interest.Load()&interestBlock != 0 {
 		e.waiters.extend(&set)
 	}
-	e.Store.Stray(&l.set, &set)
+	if l.stray {
+		e.Store.Stray(&l.set, &set)
+	} else { // its text, or that of the function that it has replaced, showed only declared keys
+		var ok bool
+		if l.stray, ok = e.Store.StrayLate(&l.set, &set); !ok {
+			return errScriptStray
+		}
+		s.gates |= e.gates.Load() & GateFrozen // a freeze did not wait for this script
+	}
 	if l.set.Len() == store.Stripes {
 		l.kind, l.world = heldWorld, true
 	}
 	return r.refusal(spec) // the node may have become a replica during the wait
 }
 
-// awaitScripts waits while scripts hold locks that the planned command needs. It returns
-// false if one takes too long (GateBusy). PING needs no lock, and is told all the same: that is
-// how sentinels and health checks learn that there is a script to end.
-func (s *Session) awaitScripts(spec *command.Spec) bool {
+// toldBusy reports whether the planned command hears BUSY although no script may hold its locks.
+// PING does: that is how sentinels and health checks learn that there is a script to end.
+func (s *Session) toldBusy(spec *command.Spec) bool {
 	e := s.e
-	if spec.Full == "ping" { // while data is loaded it hears LOADING instead
-		return e.SlowScript == nil || e.Gate(GateLoading) || !e.SlowScript(false)
-	}
-	if len(s.ctx.Keys) == 0 && spec.Flags&command.World == 0 && spec.Strays == nil && spec != e.exec {
-		return true
-	}
-	if e.Gate(GateBusy) && e.SlowScript != nil && e.SlowScript(true) {
-		return false // a script that names no keys may be about any
-	}
-	var set store.StripeSet
-	if spec.Flags&command.World != 0 || spec == e.exec && s.multi.world {
-		set.AddAll()
-	}
-	for _, k := range s.ctx.Keys {
-		set.Add(k.Slot)
-	}
-	return s.awaitFree(&set, s.excludesScripts(spec))
-}
-
-func (s *Session) awaitFree(set *store.StripeSet, stray bool) bool {
-	st, busy := s.e.Store, func() bool { return s.e.Gate(GateBusy) }
-	if stray {
-		if !st.BeginStrayUnless(busy) {
-			return false
-		}
-		st.EndStray()
-	}
-	if !st.LockSetUnless(set, busy) {
+	switch {
+	case e.SlowScript == nil:
+		return false
+	case spec.Full == "ping": // while data is loaded it hears LOADING instead
+		return !e.Gate(GateLoading) && e.SlowScript(false)
+	case len(s.ctx.Keys) == 0 && spec.Flags&command.World == 0 && spec.Strays == nil && spec != e.exec:
 		return false
 	}
-	st.UnlockSet(set)
-	return true
+	return e.Gate(GateBusy) && e.SlowScript(true) // a script that names no keys may be about any
 }
 
 // lockOrSkip locks a slot for work in the background, such as expiry. It returns false instead

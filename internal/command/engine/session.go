@@ -73,27 +73,28 @@ type Session struct {
 	dbIndex    int
 	flags      uint32
 	special    uint32
-	user       string
-	account    Account       // nil: no rights are checked
-	closing    bool          // close after the replies are out
 	touched    command.Flags // of the commands since the last endBatch
 	era        uint32        // in which these ran, if writes are safe; else 0 (confirm.go)
-	posting    *posting      // nil unless the batch has caused messages that wait
-	wrote      bool          // the batch appended to the log
+	rules      uint32        // Engine.rules when the command's rights were checked
 	gates      uint32        // under which the running command, transaction or script was admitted
+	closing    bool          // close after the replies are out
+	wrote      bool          // the batch appended to the log
 	asleep     bool          // the engine's lease has lapsed: no slot is served
 	askingNext bool          // ASKING was the last command
-	input      int64         // bytes of the batch
-	began      int64         // nanos when the command that runs began
-	until      int64         // the whole lease when the batch began
-	LogOffset  int64         // log position after this session's last write
-	flushed    int64         // bytes of replies that are no longer in out
-	counted    int64         // the session's part of Engine.held
+	bigReply   bool          // the last batch's replies outgrew keepReplies
+	longReply  bool          // ... ownReplies
+	user       string
+	account    Account  // nil: no rights are checked
+	posting    *posting // nil unless the batch has caused messages that wait
+	input      int64    // bytes of the batch
+	began      int64    // nanos when the command that runs began
+	until      int64    // the whole lease when the batch began
+	LogOffset  int64    // log position after this session's last write
+	flushed    int64    // bytes of replies that are no longer in out
+	counted    int64    // the session's part of Engine.held
 	stopwatch  moment.Stopwatch
 	tally      tally
-	unsampled  int  // commands until the next sample for hot
-	bigReply   bool // the last batch's replies outgrew keepReplies
-	longReply  bool // ... ownReplies
+	unsampled  int // commands until the next sample for hot
 
 	multi   multiState
 	blocked blockState

@@ -22,13 +22,14 @@ import (
 // about.
 //
 // The table names clients by id and is cleaned lazily: ids of clients that have gone or
-// have stopped tracking are skipped.
+// have stopped tracking are skipped, and TickTracking removes them once they are many.
 
 // trackState is a session's state of client-side caching.
 type trackState struct {
 	options atomic.Pointer[trackOptions] // nil: off
 	broken  atomic.Bool                  // the client that invalidations are redirected to has gone
 	caching bool                         // CLIENT CACHING came before this command; owner only
+	added   int64                        // pairs that it has put into the table; owner only
 }
 
 // trackOptions are the options of CLIENT TRACKING ON. They are immutable.
@@ -44,16 +45,20 @@ const trackShards = 64
 // defaultTrackingKeys is the default of tracking-table-max-keys.
 const defaultTrackingKeys = 1_000_000
 
-// tracking records which clients cache which keys. Its locks are leaves.
+// tracking records which clients cache which keys. Its locks are leaves, except that a
+// shard may be locked under mu.
 type tracking struct {
 	interest *atomic.Uint32
 	maxKeys  atomic.Int64 // 0: no limit
 	keys     atomic.Int64 // in the table
 	items    atomic.Int64 // pairs of a key and a client
+	names    atomic.Int64 // bytes of the keys
 	shards   [trackShards]trackShard
 
 	mu       sync.RWMutex
-	clients  int
+	clients  map[int64]struct{}               // by id
+	stale    int64                            // at most this many pairs belong to clients that have left since the last cleaning began
+	cleaning int                              // shards that the present cleaning has yet to visit
 	prefixes map[string]map[*Session]struct{} // of broadcasting clients
 	lengths  []int                            // the different lengths of the prefixes, ascending
 	ofLength map[int]int                      // how many prefixes have that length
@@ -65,7 +70,7 @@ type trackShard struct {
 }
 
 func (t *tracking) init(interest *atomic.Uint32) {
-	t.interest = interest
+	t.interest, t.clients = interest, map[int64]struct{}{}
 	t.maxKeys.Store(defaultTrackingKeys)
 	t.prefixes, t.ofLength = map[string]map[*Session]struct{}{}, map[int]int{}
 	for i := range t.shards {
@@ -88,7 +93,7 @@ func (e *Engine) TrackingCounts() (clients int, keys, items int64, prefixes int)
 	t := &e.tracking
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.clients, t.keys.Load(), t.items.Load(), len(t.prefixes)
+	return len(t.clients), t.keys.Load(), t.items.Load(), len(t.prefixes)
 }
 
 func (t *tracking) shard(key []byte) *trackShard {
@@ -104,21 +109,23 @@ func (s *Session) rememberKeys() {
 		return
 	}
 	for _, k := range c.Keys {
-		s.e.remember(s.ID, c.Argv[k.Arg])
+		s.e.remember(s, c.Argv[k.Arg])
 	}
 }
 
-func (e *Engine) remember(id int64, key []byte) {
-	t := &e.tracking
+func (e *Engine) remember(s *Session, key []byte) {
+	t, id := &e.tracking, s.ID
 	sh := t.shard(key)
 	sh.mu.Lock()
 	ids, known := sh.keys[string(key)]
 	if i, ok := slices.BinarySearch(ids, id); !ok {
 		sh.keys[string(key)] = slices.Insert(ids, i, id)
 		t.items.Add(1)
+		s.track.added++
 	}
 	sh.mu.Unlock()
 	if !known {
+		t.names.Add(int64(len(key)))
 		n := t.keys.Add(1)
 		if limit := t.maxKeys.Load(); limit > 0 {
 			if n > limit {
@@ -152,6 +159,7 @@ func (e *Engine) forgetOne(keep []byte) {
 func (t *tracking) dropLocked(sh *trackShard, key string, ids []int64) {
 	delete(sh.keys, key)
 	t.keys.Add(-1)
+	t.names.Add(-int64(len(key)))
 	t.items.Add(-int64(len(ids)))
 }
 
@@ -272,7 +280,47 @@ func (t *tracking) clear() {
 		for key, ids := range sh.keys {
 			t.dropLocked(sh, key, ids)
 		}
+		sh.keys = map[string][]int64{} // an emptied map keeps its memory
 		sh.mu.Unlock()
+	}
+}
+
+// bytes returns about how much memory the table takes.
+func (t *tracking) bytes() int64 {
+	const perKey, perClient = 80, 12
+	return t.names.Load() + perKey*t.keys.Load() + perClient*t.items.Load()
+}
+
+// TickTracking removes some of the clients that have left from the table, if they may be a
+// quarter of it. The cron calls it.
+func (e *Engine) TickTracking() {
+	const shardsPerTick = 4
+	for range shardsPerTick {
+		e.tracking.cleanShard()
+	}
+}
+
+func (t *tracking) cleanShard() {
+	t.mu.Lock() // no client begins to track meanwhile
+	defer t.mu.Unlock()
+	if t.cleaning == 0 {
+		if 4*t.stale <= t.items.Load() {
+			return
+		}
+		t.stale, t.cleaning = 0, trackShards
+	}
+	t.cleaning--
+	sh := &t.shards[t.cleaning]
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	for key, ids := range sh.keys {
+		left := slices.DeleteFunc(ids, func(id int64) bool { _, on := t.clients[id]; return !on })
+		t.items.Add(int64(len(left) - len(ids)))
+		if len(left) == 0 {
+			t.dropLocked(sh, key, nil)
+		} else if len(left) < len(ids) {
+			sh.keys[key] = slices.Clone(left)
+		}
 	}
 }
 
@@ -351,7 +399,7 @@ func (e *Engine) startTracking(s *Session, o *trackOptions) {
 	t.mu.Lock()
 	old := s.track.options.Load()
 	if old == nil {
-		t.clients++
+		t.clients[s.ID] = struct{}{}
 		t.interest.Or(interestTracking)
 	}
 	for _, p := range o.prefixes {
@@ -393,15 +441,15 @@ func (e *Engine) dropTracking(s *Session) {
 		}
 	}
 	s.track.options.Store(nil)
-	t.clients--
-	last := t.clients == 0
-	if last {
+	delete(t.clients, s.ID)
+	t.stale += s.track.added
+	if len(t.clients) == 0 {
 		t.interest.And(^uint32(interestTracking))
+		t.clear() // under mu, or it would drop the keys of the next client
+		t.stale, t.cleaning = 0, 0
 	}
 	t.mu.Unlock()
-	if last {
-		t.clear()
-	}
+	s.track.added = 0
 	s.track.broken.Store(false)
 	s.track.caching = false
 	s.special &^= specialTracking

@@ -173,19 +173,19 @@ func (w *waiters) addCustom(p *parked) {
 }
 
 // widen adds to l the locks needed by the commands that wait for keys under the locks in l.
-// When it returns, l holds them all, but it may have released l in between.
-func (w *waiters) widen(st *store.Store, l *held) {
+// When it returns, l holds them all, but it may have released l in between (again).
+func (w *waiters) widen(st *store.Store, l *held) (again bool) {
 	if l.kind == heldNone || l.kind == heldWorld || l.kind == heldSlot && w.stripes[store.StripeOf(l.slot)].n.Load() == 0 {
-		return
+		return false
 	}
-	for {
+	for ; ; again = true {
 		set := l.set
 		if l.kind == heldSlot {
 			set = store.StripeSet{}
 			set.Add(l.slot)
 		}
 		if !w.extend(&set) {
-			return
+			return again
 		}
 		l.release(st)
 		l.kind, l.set = heldSet, set
@@ -399,6 +399,7 @@ func (s *Session) serve(p *parked, l *held) {
 	}
 	s.held.ready = s.held.ready[:0]
 	if answered {
+		l.publish(s.e.Store)
 		s.unpark()
 	}
 }
@@ -406,9 +407,20 @@ func (s *Session) serve(p *parked, l *held) {
 // serveReady serves keys that nobody served when they became ready, as after a pause or
 // when a key has expired. The caller holds no locks.
 func (e *Engine) serveReady() {
+	var skipped []*waitList // a script holds their keys
+	defer func() {
+		for _, list := range skipped {
+			e.waiters.mu.Lock()
+			e.waiters.enqueue(list)
+			e.waiters.mu.Unlock()
+		}
+	}()
 	for list := e.waiters.next(); list != nil; list = e.waiters.next() {
+		if !e.lockOrSkip(list.slot) {
+			skipped = append(skipped, list)
+			continue
+		}
 		l := held{kind: heldSlot, slot: list.slot}
-		e.Store.Lock(list.slot)
 		e.waiters.widen(e.Store, &l)
 		l.makeReady(list)
 		e.serveWaiting(&l)

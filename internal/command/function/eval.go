@@ -320,7 +320,7 @@ func (l *Libraries) evalSpecs() []*command.Spec {
 			Flags:  scriptFlags | f, Categories: []string{"scripting"}, Keys: scriptKeys(keys), Run: run,
 			Strays: func(argv [][]byte) bool {
 				k := find(argv)
-				return k != nil && k.strays
+				return k == nil || k.strays // an unknown script may be loaded before the call runs
 			},
 			Says: func(argv [][]byte) command.Flags { return find(argv).says(scriptFlags | f) }}
 	}

@@ -86,6 +86,8 @@ type Libraries struct {
 	Seconds    func() float64
 	// Env, if set, says in which dialect errors are.
 	Env *command.Env
+	// Added, if set, is called after functions were added or replaced.
+	Added func()
 	// Sharing is set in a cluster.
 	Sharing *Sharing
 	taken   map[string]*Library // last changed by Take, nil if deleted; under the world lock
@@ -164,6 +166,9 @@ func (l *Libraries) add(libs []*Library, replace bool) error {
 	}
 	maps.Copy(l.named, fresh)
 	maps.Copy(l.functions, functions)
+	if l.Added != nil {
+		l.Added()
+	}
 	return nil
 }
 
