@@ -28,7 +28,7 @@ const wallReadings = `
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.pauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
 	a deadline that is over: netio.longAgo slotmove.exporter.connect
 	when files changed: server.fileStates
-	which of two histories is later: repl.Log.nextID repl.Repl.SetDataTime
+	which of two histories is later: repl.generationTime
 	which of two nodes changed something later: shared.Table.next
 `
 

@@ -15,7 +15,7 @@ import (
 //   - If no replica is ahead, the primary serves.
 //   - If one is ahead, the primary asks it to take over. That is an election like any other, in
 //     which the voters do not need to see the primary as failed.
-//   - If the only replicas that are ahead must not be promoted without an operator, the primary
+//   - If the replica that is furthest ahead must not be promoted without an operator, the primary
 //     waits and says which command to send.
 //   - A replica that does not answer is given a few seconds, counted from when the primary can
 //     reach a majority. One that is ahead counts until the cluster agrees that it has failed.
@@ -171,14 +171,17 @@ func (m *Machine) tickRecovery() {
 			best = r
 		}
 	}
+	if best != nil && manual != nil && !rc.answers[manual].MissedWrites && rc.answers[manual].ahead(&rc.answers[best].Position) {
+		best = nil // its promotion would destroy the newest copy
+	}
 	rc.behind = best != nil || manual != nil
 	switch {
 	case awaited != nil && rc.successor == nil:
 		reason := reasonAsking
 		if a := m.answerOf(awaited); a != nil {
-			reason = fmt.Sprintf("this primary has restarted and waits until replica %s has loaded its data, which may be newer. %s", awaited.id, serveAnyway)
+			reason = fmt.Sprintf("this primary has restarted and waits until replica %s has loaded its data, which may be newer. %s", m.nameOf(awaited), serveAnyway)
 		} else if !loading {
-			reason = fmt.Sprintf("this primary has restarted and can reach neither a majority of the primaries nor replica %s, whose data may be newer", awaited.id)
+			reason = fmt.Sprintf("this primary has restarted and can reach neither a majority of the primaries nor replica %s, whose data may be newer", m.nameOf(awaited))
 		}
 		m.showRecovery(loading || rc.behind, reason, awaited)
 	case best != nil:
@@ -188,7 +191,11 @@ func (m *Machine) tickRecovery() {
 		if !rc.answers[manual].NoFailover && !manual.is(FlagNoFailover) {
 			why = "has missed writes"
 		}
-		m.showRecovery(true, fmt.Sprintf("replica %s has newer data than this restarted primary, but %s. %s", manual.id, why, operatorChoice), manual)
+		has := "has"
+		if rc.answers[manual].overAt == 0 {
+			has = "may have" // its offset also counts PINGs
+		}
+		m.showRecovery(true, fmt.Sprintf("replica %s %s newer data than this restarted primary, but %s. %s", m.nameOf(manual), has, why, operatorChoice), manual)
 	case rc.successor != nil && m.since(rc.promotedAt) <= handOverTime: // it may still win
 	case m.since(rc.began) < min(recoveryListen, m.cfg.StartDelay):
 		m.showRecovery(false, reasonAsking, nil)
@@ -221,7 +228,7 @@ func (m *Machine) askReplicas() {
 		if r.out != nil && r.out.up {
 			m.send(r.out, m.peerMessage(peerAskStatus, nil))
 		}
-		if a := rc.answers[r]; m.since(rc.began) >= 2*recoveryAskPeriod && (a == nil || a.overAt == 0) && r.addr.IP != "" {
+		if a := rc.answers[r]; m.since(rc.began) >= 2*recoveryAskPeriod && (a == nil || a.overAt == 0 || m.since(a.at) > recoveryListen) && r.addr.IP != "" {
 			m.task(ProbeReplica{r.id})
 		}
 	}
@@ -265,17 +272,26 @@ func (m *Machine) askToTakeOver(r *node) {
 		m.task(PromoteReplica{r.id})
 		rc.promotedAt = m.now.Mono
 	}
-	reason := fmt.Sprintf("replica %s has newer data than this restarted primary and is taking over", r.id)
+	reason := fmt.Sprintf("replica %s has newer data than this restarted primary and is taking over", m.nameOf(r))
 	switch {
 	case m.since(rc.chosenAt) < handOverPatience:
 		r = nil // nothing more to log yet
 	case rc.majorityAt == 0:
 		reason = fmt.Sprintf("replica %s has newer data than this restarted primary, but needs the votes of a majority of the primaries. "+
-			"Start the missing primaries, or run CLUSTER FAILOVER TAKEOVER on the replica", r.id)
+			"Start the missing primaries, or run CLUSTER FAILOVER TAKEOVER on the replica", m.nameOf(r))
 	default:
-		reason = fmt.Sprintf("replica %s has newer data than this restarted primary, but has not taken over; its log says why. %s", r.id, operatorChoice)
+		reason = fmt.Sprintf("replica %s has newer data than this restarted primary, but has not taken over; its log says why. %s", m.nameOf(r), operatorChoice)
 	}
 	m.showRecovery(true, reason, r)
+}
+
+// nameOf names a node in a reason. Some clients cannot parse a value of CLUSTER INFO that has a
+// colon, so an IPv6 address is left out.
+func (m *Machine) nameOf(n *node) string {
+	if n.addr.IP == "" || strings.Contains(n.addr.IP, ":") {
+		return n.id.String()
+	}
+	return fmt.Sprintf("%s (%s port %d)", n.id, n.addr.IP, m.cfg.replPort(n.addr))
 }
 
 // showRecovery publishes what the recovery waits for. If that is a replica, it also logs it.
@@ -302,11 +318,17 @@ func (m *Machine) endRecovery() {
 // takeProbed stores what the driver has found out about a replica.
 func (m *Machine) takeProbed(in Probed) {
 	rc, r := m.recovery, m.byID.get(&in.Node)
-	if rc == nil || r == nil || rc.answers[r] != nil && rc.answers[r].overAt != 0 {
+	if rc == nil || r == nil {
 		return
 	}
-	if !in.Status.Loading && (r.dataRecv == 0 || m.since(rc.began) < recoveryListen) {
-		return // it may still answer over the bus, where it says more
+	if in.Denied && r.out != nil && r.out.up && m.since(r.dataRecv) > recoveryListen && m.since(rc.began) >= recoveryListen {
+		// Its process runs and is silent on the bus, as a Skein node is while it loads its files.
+		in = Probed{Status: ReplicaStatus{Loading: true}}
+	}
+	old := rc.answers[r]
+	overBus := old != nil && old.overAt != 0
+	if overBus && m.since(old.at) <= recoveryListen || !in.Status.Loading && (overBus || r.dataRecv == 0 || m.since(rc.began) < recoveryListen) {
+		return // it answers over the bus, where it says more, or may still do so
 	}
 	if in.Denied {
 		in.Status.Position = Position{ID: rc.own.ID, Offset: r.offset, Changed: r.offset, HasKeys: r.offset > 0}

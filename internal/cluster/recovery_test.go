@@ -51,7 +51,8 @@ func TestRecoveryChoosesTheLeader(t *testing.T) {
 		{"no replica is ahead", []ReplicaStatus{statusAt(10), statusAt(9)}, 0, ""},
 		{"the replica that is furthest ahead", []ReplicaStatus{statusAt(11), statusAt(12), statusAt(9)}, 4, ""},
 		{"data of another shard does not count", []ReplicaStatus{with(statusAt(99), func(s *ReplicaStatus) { s.Unsynced = true })}, 0, ""},
-		{"a replica that may fail over comes first", []ReplicaStatus{noFailover, statusAt(20)}, 4, ""},
+		{"with the same data, the replica that may fail over", []ReplicaStatus{noFailover, statusAt(30)}, 4, ""},
+		{"one that may not is furthest ahead", []ReplicaStatus{noFailover, statusAt(20)}, -1, "cluster-replica-no-failover yes"},
 		{"only one that may not is ahead", []ReplicaStatus{noFailover, statusAt(10)}, -1, "cluster-replica-no-failover yes. To keep that data, run CLUSTER FAILOVER FORCE"},
 		{"one with missed writes is ahead", []ReplicaStatus{with(statusAt(20), func(s *ReplicaStatus) { s.MissedWrites = true })}, -1, "has missed writes"},
 		{"one is still loading", []ReplicaStatus{with(statusAt(0), func(s *ReplicaStatus) { s.Loading = true })}, -1, "has loaded its data"},
@@ -148,6 +149,35 @@ func TestRecoveryWithAReplicaThatRefusesCommands(t *testing.T) {
 		}
 		return w.peers[3].serves()
 	})
+}
+
+// A replica that restarts while the primary waits is silent on the bus until it has loaded its
+// files. The primary goes on waiting, even if it may not ask over the client port.
+func TestRecoveryWaitsForAReplicaThatRestarts(t *testing.T) {
+	for _, probed := range []Probed{{Status: ReplicaStatus{Loading: true}}, {Denied: true}} {
+		status := statusAt(20)
+		status.NoFailover = true
+		w := recoveryCluster(t, status)
+		p, r := w.restartAt(10), w.peers[3]
+		w.until(testTimeout, "the primary waits", func() bool { return p.view.Recovery.Behind })
+		r.down, probed.Node = true, w.id(3) // its sockets stay open
+		for range 100 {
+			p.tasks = nil
+			w.run(TickPeriod)
+			if l := w.sees(0, 3).out; l != nil {
+				l.up = true
+			} else {
+				p.m.dial(w.sees(0, 3))
+				w.sees(0, 3).out.up = true
+			}
+			if slices.Contains(p.tasks, Task(ProbeReplica{probed.Node})) {
+				p.step(probed)
+			}
+		}
+		if !w.sees(0, 3).isFail() || p.m.recovery == nil {
+			t.Errorf("with %+v: the replica is FAIL: %v; the primary has %+v", probed, w.sees(0, 3).isFail(), p.view.Recovery)
+		}
+	}
 }
 
 // Whatever parses as a status encodes to the same status again.

@@ -221,15 +221,20 @@ func (s *Server) load() (cluster.Position, error) {
 	primary := s.Config.ReplicaOf.Get()
 	replica := s.engine.View().Replica || primary.Host != ""
 	var at repl.Position
+	var quiet int64
 	var gone repl.Deletions
 	var err error
 	s.aof.SeparateFromDump()
 	if s.Config.AppendOnly.Get() {
 		err = s.aof.Open()
-		at = s.aof.LoadedPosition()
+		at, quiet = s.aof.LoadedPosition(), s.aof.LoadedQuiet()
 	} else {
 		gone.Most = s.Config.ReplBacklogSize.Get()
-		err = s.saver.Load(replica, gone.Add, func(info *rdb.ReplInfo) { at = repl.PositionOf(info) })
+		err = s.saver.Load(replica, gone.Add, func(info *rdb.ReplInfo) {
+			if at = repl.PositionOf(info); info != nil {
+				quiet = info.Quiet
+			}
+		})
 	}
 	if errors.Is(err, rdb.ErrCorrupt) { // in the words of Redis, for which logs are searched
 		s.Log.Warn("Internal error in RDB reading: integrity check failed", "err", err)
@@ -250,6 +255,7 @@ func (s *Server) load() (cluster.Position, error) {
 			at.State = s.replicaWithoutPosition(keys)
 		}
 		s.repl.RestoreReplica(at)
+		s.repl.RestoreQuiet(quiet)
 	case at.State == repl.Known:
 		s.repl.Restore(at, &gone)
 	case s.bus == nil: // a cluster would take it for a place in the history of its shard

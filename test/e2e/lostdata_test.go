@@ -145,3 +145,37 @@ func TestPrimaryThatLostItsData(t *testing.T) {
 		}
 	})
 }
+
+// A replica that restarts still knows that the last bytes of its stream were only PINGs.
+// Otherwise a restarted primary with the same data would take it for newer.
+func TestReplicaRemembersItsLastChange(t *testing.T) {
+	t.Parallel()
+	for name, args := range map[string][]string{"AOF": {"--appendonly", "yes"}, "snapshot": {"--save", "3600", "1"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := proc.FormShards(t, []int{1}, append(args, "--repl-ping-replica-period", "1")...)
+			primary, replica := c.Nodes[0], c.Nodes[1]
+			proc.WaitInStep(t, primary, replica)
+			proc.Wait(t, proc.Patience, "the replica's first AOF base", func() string {
+				info := replica.Info("persistence")
+				return strings.Trim(info["aof_rewrite_in_progress"]+info["aof_rewrite_scheduled"], "0")
+			})
+			primary.WaitSet("k", "v")
+			proc.WaitInStep(t, primary, replica)
+			changed := replica.InfoInt("persistence", "skein_change_offset")
+			proc.Wait(t, proc.Patience, "a PING", func() string {
+				if replica.InfoInt("replication", "slave_repl_offset") == changed {
+					return "none"
+				}
+				return ""
+			})
+			primary.Kill()
+			replica.Stop()
+			replica.Start()
+			got, offset := replica.InfoInt("persistence", "skein_change_offset"), replica.InfoInt("replication", "slave_repl_offset")
+			if got != changed || offset <= changed {
+				t.Errorf("the last change is at %d of %d, want %d and PINGs after it", got, offset, changed)
+			}
+		})
+	}
+}

@@ -162,7 +162,7 @@ func (g *generator) layOut() {
 func (g *generator) setting() string {
 	return g.one("appendonly yes", "appendonly no", "appendfsync always", "appendfsync everysec", "appendfsync no",
 		`save ""`, "save 2 1", "no-appendfsync-on-rewrite yes", "aof-use-rdb-preamble no", "auto-aof-rewrite-min-size 4kb",
-		"repl-diskless-load swapdb", "repl-diskless-sync no", "repl-diskless-sync-delay 1", "repl-rdb-channel yes", "repl-backlog-size 16kb",
+		"repl-diskless-load swapdb", "repl-diskless-sync no", "repl-diskless-sync-delay 1", "repl-rdb-channel yes", "repl-backlog-size 16kb", "repl-backlog-ttl 1",
 		fmt.Sprint("cluster-node-timeout ", g.timeout.Milliseconds()*3/2), "cluster-replica-validity-factor 0",
 		"cluster-require-full-coverage no", "cluster-allow-replica-migration no", "cluster-crash-detection refused")
 }

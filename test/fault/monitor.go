@@ -112,6 +112,7 @@ func (r *run) sample() {
 		}
 		wasReplica := n.replica()
 		r.update(n, state)
+		n.wasPrimary = n.wasPrimary || !n.replica()
 		switch {
 		case n.replica() || !n.member:
 		case wasReplica:
@@ -235,8 +236,8 @@ func (r *run) judgePromotion(n *node) {
 	}
 	old := r.groups[i].owner
 	began := r.epochAt[n.state.View.Myself().ConfigEpoch] - 2*sampleEvery
-	if !old.running() || !old.opened || old.openedAt >= began {
-		return // a primary that is starting may hand over
+	if !old.running() || !old.opened || old.openedAt >= began || !old.wasPrimary {
+		return // a primary that is starting may hand over, and one with an old nodes.conf may start as a replica
 	}
 	if old.suspectedAt < began {
 		r.fail(checkDeposed, "%s replaced %s, which was running and which no voter had as FAIL during the election", n, old)
@@ -264,6 +265,10 @@ func (r *run) judgeTakeover(g *group, n *node, promoted bool) {
 		}
 	case promoted && r.ordered(n) && !g.forced && r.promptSince(n.order.at-time.Second) && old.up() && old.opened && old.openedAt < n.order.at:
 		g.addGap(n.has[g.index], r.now(), false, "%s took over from %s in a graceful failover, which must lose nothing", n, old)
+	case promoted && !r.ordered(n) && old.up() && (!old.opened || old.openedAt == r.now()) && old.suspectedAt < old.startedAt:
+		loaded := max(old.has[g.index], n.has[g.index])
+		g.addGap(n.has[g.index], loaded, false, "%s restarted with the write and handed over to %s, which lacks it", old, n)
+		g.addGap(loaded, r.now(), true, "")
 	case promoted || n.shard == old.shard || r.tookOver:
 		g.addGap(n.has[g.index], r.now(), true, "")
 	default:

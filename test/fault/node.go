@@ -63,18 +63,19 @@ type node struct {
 
 // process is one run of a server.
 type process struct {
-	server    *server.Server // nil until it is built
-	cfg       *config.Config
-	net       *memnet.Process
-	clock     *moment.Clock
-	release   func() // ends a pause; nil if the process is not paused
-	startedAt time.Duration
-	pausedAt  time.Duration
-	resumedAt time.Duration
-	changedAt time.Duration // last CONFIG SET
-	opened    bool          // it has been seen to serve the data that it loaded
-	openedAt  time.Duration
-	refusals  map[string]*refusal
+	server     *server.Server // nil until it is built
+	cfg        *config.Config
+	net        *memnet.Process
+	clock      *moment.Clock
+	release    func() // ends a pause; nil if the process is not paused
+	startedAt  time.Duration
+	pausedAt   time.Duration
+	resumedAt  time.Duration
+	changedAt  time.Duration // last CONFIG SET
+	opened     bool          // it has been seen to serve the data that it loaded
+	openedAt   time.Duration
+	wasPrimary bool // it has been seen as a primary
+	refusals   map[string]*refusal
 }
 
 func (n *node) String() string { return n.name }

@@ -56,6 +56,8 @@ type Replication interface {
 	// generation in a replication ID.
 	Position() cluster.Position
 	Generation(id string) uint64
+	// SetEpoch tells the configEpoch of this node as a primary, which goes into its replication IDs.
+	SetEpoch(epoch uint64)
 	// EndRecovery lets replicas synchronize, which they may not from the start until then. Later
 	// calls do nothing.
 	EndRecovery()

@@ -75,6 +75,7 @@ func (f *fakeRepl) Distrust()                  { f.foreign.Store(true) }
 func (f *fakeRepl) MissedWrites() bool         { return false }
 func (f *fakeRepl) SlotReplicas() int          { return int(f.replicas.Load()) }
 func (f *fakeRepl) SetSafe(insync.State)       {}
+func (f *fakeRepl) SetEpoch(uint64)            {}
 func (f *fakeRepl) EndRecovery()               {}
 func (f *fakeRepl) Generation(string) uint64   { return 0 }
 func (f *fakeRepl) Position() cluster.Position { return cluster.Position{} }

@@ -322,6 +322,9 @@ func (b *Bus) obey() error {
 		if rd.Silence != 0 {
 			b.opt.Repl.Silence(rd.Silence > 0)
 		}
+		if v := rd.View; v != nil && v.Myself().Flags.Has(cluster.FlagPrimary) {
+			b.opt.Repl.SetEpoch(v.Myself().ConfigEpoch)
+		}
 		if rd.Promote {
 			b.apply.put(applyItem{promote: true})
 		}

@@ -309,6 +309,8 @@ func (i *Info) set(name, value []byte) {
 		if len(value) == 40 {
 			i.Repl.ID = string(value)
 		}
+	case "skein-repl-quiet":
+		i.Repl.Quiet = max(number(), 0)
 	case "repl-offset":
 		i.Repl.Offset = number()
 	}

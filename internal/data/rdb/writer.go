@@ -53,6 +53,8 @@ type ReplInfo struct {
 	DB     int    // selected in the stream, -1 for none
 	ID     string // 40 hex digits
 	Offset int64
+	// Quiet is how many bytes before Offset have changed no data, such as PINGs. Only a replica counts them.
+	Quiet int64
 }
 
 // Info writes the usual AUX fields.
@@ -65,6 +67,9 @@ func (w *Writer) Info(i *Info) error {
 		w.Aux("repl-stream-db", strconv.Itoa(r.DB))
 		w.Aux("repl-id", r.ID)
 		w.Aux("repl-offset", strconv.FormatInt(r.Offset, 10))
+		if r.Quiet > 0 {
+			w.Aux("skein-repl-quiet", strconv.FormatInt(r.Quiet, 10))
+		}
 	}
 	if i.SlotStates != "" {
 		w.Aux("cluster-slot-states", i.SlotStates)

@@ -148,6 +148,7 @@ const (
 type AOF struct {
 	loadedOffset int64         // set by Open
 	loadedAt     repl.Position // likewise
+	loadedQuiet  int64         // likewise
 
 	o   Options
 	ctx context.Context

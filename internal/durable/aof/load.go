@@ -255,6 +255,7 @@ func (a *AOF) load(m *Manifest, end *point) (done func(), err error) {
 	}
 	end.sum = l.check.sum
 	end.place(l.check.position())
+	a.loadedQuiet = max(end.at.Offset-l.check.changed, 0)
 	if end.at.State != l.check.at.State {
 		a.o.Log.Info("The replication position in the append-only file does not match its commands and is ignored: another program has changed the file")
 	}
@@ -263,6 +264,9 @@ func (a *AOF) load(m *Manifest, end *point) (done func(), err error) {
 
 // LoadedPosition returns the replication position of the data that Open has loaded.
 func (a *AOF) LoadedPosition() repl.Position { return a.loadedAt }
+
+// LoadedQuiet returns how many bytes before that position have changed no data.
+func (a *AOF) LoadedQuiet() int64 { return a.loadedQuiet }
 
 // allEmpty reports whether the files exist in dir and have no content.
 func allEmpty(fsys disk.FS, dir string, files []FileInfo) bool {

@@ -296,10 +296,11 @@ func (r *recorder) cut() point {
 
 // verifier follows the annotations while a log is loaded.
 type verifier struct {
-	point        // after the last whole entry; at is what the log claims
-	ok    bool   // the claim is verified
-	run   uint32 // sum that includes an open transaction
-	size  int64  // of the entry so far, and skew
+	point          // after the last whole entry; at is what the log claims
+	ok      bool   // the claim is verified
+	run     uint32 // sum that includes an open transaction
+	size    int64  // of the entry so far, and skew
+	changed int64  // the offset after the last entry, or after the base
 
 	// From the last #SUM, if the claim was verified there and its last entry is still to come.
 	open   bool
@@ -327,6 +328,7 @@ func (v *verifier) command(raw []byte, isSelect, whole bool, db int) {
 		return
 	}
 	v.at.Offset, v.at.DB, v.size = v.at.Offset+v.size, db, 0
+	v.changed = v.at.Offset
 	switch c := v.check(); {
 	case !v.open:
 		v.ok = false
@@ -355,6 +357,9 @@ func (v *verifier) annotation(line []byte) {
 	case posPrefix:
 		at, parsed := parsePosition(rest, v.at)
 		if parsed {
+			if v.at.State != repl.Known || at.ID != v.at.ID && at.PrevID != v.at.ID {
+				v.changed = at.Offset
+			}
 			v.place(at)
 		}
 		v.ok = valid && parsed && check == v.posCheck()
@@ -384,6 +389,6 @@ func (v *verifier) base(text string) bool {
 
 // begin starts over after a base.
 func (v *verifier) begin(sum uint32, at repl.Position) {
-	*v = verifier{point: point{sum: sum}, run: sum, ok: true}
+	*v = verifier{point: point{sum: sum}, run: sum, ok: true, changed: at.Offset}
 	v.place(at)
 }

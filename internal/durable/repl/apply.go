@@ -119,7 +119,7 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 		if r.o.LoadSlotImports != nil {
 			r.o.LoadSlotImports(stats.Imports)
 		}
-		f.quiet.Store(0)
+		r.quiet.Store(0)
 		r.checkImports()
 		r.log.adopt(id, off, min(db, r.e.Store.DBs()-1), s.BacklogSize)
 		r.e.AddDirty(int64(max(stats.Keys, 1))) // none of this is on disk
@@ -430,7 +430,7 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 	at := a.queued
 	db := s.DBIndex()
 	before := db
-	quiet := l.f.quiet.Load()
+	quiet := r.quiet.Load()
 	_, err = s.Replay(buf[a.queued:], func(argv [][]byte, size int) {
 		if l.ackWanted { // the answer does not count the GETACK itself
 			l.ackWanted = false
@@ -450,7 +450,7 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 			quiet += int64(size)
 		} else if quiet != 0 {
 			quiet = 0
-			l.f.quiet.Store(0) // before the log has the change
+			r.quiet.Store(0) // before the log has the change
 		}
 		before = s.DBIndex()
 		if !s.InMulti() {
@@ -467,7 +467,7 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 		r.log.AppendRaw(db, buf[:whole])
 		a.base += int64(whole)
 		if quiet != 0 {
-			l.f.quiet.Store(quiet)
+			r.quiet.Store(quiet)
 		}
 	}
 	if importing { // a move can also end by what the bus reports

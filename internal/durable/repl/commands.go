@@ -13,7 +13,7 @@ import (
 const (
 	errNoPrimaryLink = "NOMASTERLINK Can't SYNC while not connected with my master"
 	errFailingOver   = "NOMASTERLINK Can't SYNC while failing over"
-	errRecovering    = "LOADING This primary makes sure that no replica has newer data"
+	errRecovering    = "LOADING This primary makes sure that no replica has newer data. See cluster_state_reason in its CLUSTER INFO"
 	errOtherNode     = "WRONGNODE This is not the node that the replica follows. Its node ID is "
 	errOldReplica    = "ERR a full sync without the EOF capability needs a place for the snapshot, and there is none"
 	errPort          = "ERR Invalid master port"

@@ -61,7 +61,6 @@ type follower struct {
 	downSince moment.Stamp // zero: never was up, or is up
 
 	readTo atomic.Int64 // place in the stream up to which it has been read
-	quiet  atomic.Int64 // bytes at the end of the stream that change nothing
 
 	syncRead, syncTotal, loadedKeys atomic.Int64
 	syncIO                          moment.Stamp // of the last byte of a snapshot

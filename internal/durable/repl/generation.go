@@ -4,20 +4,26 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"hash/crc32"
-	"strconv"
 	"time"
 )
 
 // A replication ID that Skein makes contains a generation, by which two histories of a shard can
-// be ordered even if neither continues the other directly. The generation is the Unix time in
-// milliseconds at which the history began, or one more than that of the previous history if that
-// is greater. To other programs the ID is 40 random hexadecimal digits, so it passes unchanged
-// through their files and replicas. The checksum tells it from IDs that they have made.
+// be ordered even if neither continues the other directly. It consists of the primary's
+// configEpoch, so that nothing a deposed primary does can outrank its successor, and of the Unix
+// time in milliseconds at which the history began. Neither part falls from one history to the
+// next. To other programs the ID is 40 random hexadecimal digits, so it passes unchanged through
+// their files and replicas. The checksum tells it from IDs that they have made.
 //
-//	| generation | random | CRC-32 (IEEE) of bytes 0 to 15 |   big endian
-//	0            6        16                               20
+//	| epoch (20 bits), time (44 bits) | random | CRC-32 (IEEE) of bytes 0 to 15 |   big endian
+//	0                                 8        16                               20
 
-const generationDigits = 12
+const (
+	timeBits = 44
+	maxTime  = 1<<timeBits - 1
+	maxEpoch = 1<<(64-timeBits) - 1 // beyond it, the time alone decides
+)
+
+func generationTime(t time.Time) uint64 { return uint64(min(max(t.UnixMilli(), 0), maxTime)) }
 
 // idOfGeneration returns a new replication ID; generation 0 stands for an unknown one.
 func idOfGeneration(generation uint64) string {
@@ -26,7 +32,7 @@ func idOfGeneration(generation uint64) string {
 		return id
 	}
 	b, _ := hex.DecodeString(id)
-	copy(b, binary.BigEndian.AppendUint64(nil, generation)[2:])
+	binary.BigEndian.PutUint64(b, generation)
 	binary.BigEndian.PutUint32(b[16:], crc32.ChecksumIEEE(b[:16]))
 	return hex.EncodeToString(b)
 }
@@ -37,17 +43,24 @@ func Generation(id string) uint64 {
 	if err != nil || len(b) != 20 || binary.BigEndian.Uint32(b[16:]) != crc32.ChecksumIEEE(b[:16]) {
 		return 0
 	}
-	generation, _ := strconv.ParseUint(id[:generationDigits], 16, 64)
-	return generation
+	return binary.BigEndian.Uint64(b)
 }
 
 // nextID returns the ID for a history that follows the present one. The caller holds mu.
 func (l *Log) nextID() string {
 	generation := Generation(l.id)
 	if !l.recovering {
-		generation = max(generation+1, uint64(max(l.now().UnixMilli(), 0)))
+		epoch := max(generation>>timeBits, min(l.epoch, maxEpoch))
+		generation = epoch<<timeBits | min(max(generation&maxTime+1, generationTime(l.now())), maxTime)
 	}
 	return idOfGeneration(generation)
+}
+
+// SetEpoch sets the configEpoch for the histories that this node begins as a primary.
+func (r *Repl) SetEpoch(epoch uint64) {
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	r.log.epoch = epoch
 }
 
 // BeginRecovery refuses replicas until EndRecovery. New histories keep the generation of the
@@ -66,7 +79,7 @@ func (r *Repl) SetDataTime(saved time.Time) {
 	l := r.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.id = idOfGeneration(uint64(max(saved.UnixMilli(), 0)))
+	l.id = idOfGeneration(generationTime(saved))
 }
 
 // EndRecovery lets replicas synchronize. A primary starts a new generation: no replica knows its
@@ -94,9 +107,9 @@ func (l *Log) inRecovery() bool {
 // LastChange returns the present history, and the offset at which the data last changed.
 func (r *Repl) LastChange() (h History, changed int64) {
 	h = r.log.History()
-	changed = h.Next - 1
-	if f := r.follower.Load(); f != nil {
-		changed -= f.quiet.Load()
-	}
-	return h, max(changed, 0)
+	return h, max(h.Next-1-r.quiet.Load(), 0)
 }
+
+// RestoreQuiet tells a replica, after RestoreReplica, how many bytes at the end of its stream have
+// changed nothing.
+func (r *Repl) RestoreQuiet(bytes int64) { r.quiet.Store(bytes) }

@@ -14,7 +14,7 @@ func (r *Repl) ChangeInfo() string {
 	if f == nil {
 		return ""
 	}
-	return fmt.Sprintf("skein_change_offset:%d\r\n", st.Offset-f.quiet.Load())
+	return fmt.Sprintf("skein_change_offset:%d\r\n", st.Offset-r.quiet.Load())
 }
 
 // Info returns the section "replication" of INFO, without its heading.

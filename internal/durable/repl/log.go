@@ -42,6 +42,7 @@ type Log struct {
 
 	// For nextID.
 	now        func() time.Time
+	epoch      uint64
 	recovering bool // see Repl.BeginRecovery
 
 	// For position.

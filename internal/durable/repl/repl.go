@@ -186,6 +186,7 @@ type Repl struct {
 	o     Options
 	e     *engine.Engine
 	log   *Log
+	quiet atomic.Int64 // on a replica, the bytes at the end of the stream that change nothing
 	cuts  atomic.Int64 // snapshots begun for replicas
 	slog  *slog.Logger
 	clock *moment.Clock // the time between nodes
@@ -402,7 +403,7 @@ func (r *Repl) SaveInfo() *rdb.ReplInfo {
 	if !l.back.Active() || !l.whole {
 		return nil
 	}
-	return &rdb.ReplInfo{ID: l.id, Offset: l.off, DB: max(l.db, 0)}
+	return &rdb.ReplInfo{ID: l.id, Offset: l.off, DB: max(l.db, 0), Quiet: r.quiet.Load()}
 }
 
 // Restore takes the known position of the files that a node has loaded at its
@@ -607,6 +608,7 @@ func (r *Repl) promoteLocked() {
 	if still {
 		r.e.Store.LockWorld()
 	}
+	r.quiet.Store(0)
 	r.log.fork(s.BacklogSize)
 	r.updateLogOn()
 	if still {

@@ -143,6 +143,8 @@ func (p *Picture) text(events []Event, last int, colour bool) string {
 			state = "down"
 		case n.Loading:
 			state = "loading"
+		case !n.Replica && n.Refuses != "":
+			state = "refusing"
 		case n.Syncing:
 			state = "copying"
 		case n.Replica && !n.LinkUp:

@@ -108,7 +108,7 @@ func (p *Picture) findings() (found []finding) {
 		case n.Syncing:
 			add(halfway, "the replica "+n.Addr+" is copying all data", "It can take over when that is done.")
 		case !n.LinkUp && !n.Loading:
-			add(halfway, "the replica "+n.Addr+" has no link to its primary", "Its log says why.")
+			add(halfway, "the replica "+n.Addr+" has no link to its primary", "The log of "+n.Addr+" says why it has no link to its primary.")
 		}
 	}
 	return found
