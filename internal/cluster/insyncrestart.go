@@ -12,8 +12,8 @@ import (
 // only what is on its disk. Files can be damaged or replaced all the same, so it checks them twice:
 //
 //   - nodes.conf has an offset that the files had reached. They must not end before it.
-//   - Before it leads or stands for election, it compares positions with the other nodes of its
-//     shard. If one is ahead, its life ends.
+//   - Before it leads or stands for election, it compares positions with the other members.
+//     If one is ahead, its life ends.
 //
 // A member that does not answer is given a few seconds. If the node then leads, that member may not
 // synchronize until it has told its position, so that a loss is at least reported.
@@ -31,9 +31,10 @@ type restart struct {
 // copyStatus is what another node of the shard has said about its data.
 type copyStatus struct {
 	ReplicaStatus
-	complete bool
-	at       Millis // when it arrived
-	theirAt  Millis // that node's clock when it was sent
+	complete  bool
+	restarted bool   // its data comes from files and has not been checked
+	at        Millis // when it arrived
+	theirAt   Millis // that node's clock when it was sent
 }
 
 // doubt is kept by a leader that has not heard the position of some members since its restart.
@@ -78,15 +79,16 @@ func (m *Machine) tickSafeRecovery() {
 	}
 }
 
-// compared reports whether self may rely on its files: no node is ahead, and every member has
-// answered or was waited for long enough since a time. If a node is ahead, self's life ends.
+// compared reports whether self may rely on its files: no member is ahead, and each has
+// answered or was waited for long enough since a time. If one is ahead, self's life ends.
 func (m *Machine) compared(since Millis) bool {
-	if n := m.betterCopy(); n != nil {
-		m.event(LevelWarn, "Another node of this shard has newer data than this node has loaded, so this node leaves the in-sync set", n)
+	members := m.holders() // any other node may be ahead by writes that were never acknowledged
+	if n := m.betterCopyAmong(func(n *node) bool { return members[n.id] != nil }); n != nil {
+		m.event(LevelWarn, "Another member of the in-sync set has newer data than this node has loaded, so this node leaves the set", n)
 		m.endLife()
 		return false
 	}
-	for _, n := range m.holders() {
+	for _, n := range members {
 		if n == nil || n.shard != m.self.shard {
 			continue
 		}
@@ -103,11 +105,13 @@ func (m *Machine) compared(since Millis) bool {
 
 // trustFiles ends the comparison of a node that is about to lead.
 func (m *Machine) trustFiles() {
-	own, silent, confirmed := m.ownPosition(), map[*node]Millis{}, false
+	own, silent, checked, level := m.ownPosition(), map[*node]Millis{}, false, LevelWarn
 	m.restart = nil
 	for _, n := range m.holders() {
 		if c := m.copyOf(n); c != nil {
-			confirmed = confirmed || c.complete
+			if checked = checked || c.complete && !c.restarted; c.complete {
+				level = LevelInfo
+			}
 		} else if n != nil && n.shard == m.self.shard {
 			silent[n] = 0
 		}
@@ -115,8 +119,8 @@ func (m *Machine) trustFiles() {
 	if len(silent) > 0 {
 		m.doubt, m.viewChanged = &doubt{own, silent}, true
 	}
-	if !confirmed {
-		m.event(LevelWarn, "The data files of this node could not be compared with another copy. If they were damaged, acknowledged writes may be missing", nil)
+	if !checked {
+		m.event(level, "The data files of this node could not be checked against a node that kept running. If all copies were damaged, acknowledged writes may be missing", nil)
 	}
 }
 
@@ -179,6 +183,12 @@ func (m *Machine) barred() (ids []NodeID) {
 	return ids
 }
 
+// Flags in safeCopy.
+const (
+	copyComplete = 1 << iota
+	copyRestarted
+)
+
 // tellCopy answers safeAskCopy. waits is why the sender, a primary, cannot lead; often "".
 func (m *Machine) tellCopy(sender *node, waits string) {
 	if sender == m.self.primary {
@@ -186,11 +196,14 @@ func (m *Machine) tellCopy(sender *node, waits string) {
 	}
 	status := m.replicaStatus()
 	status.Position = m.ownPosition()
-	complete := byte(0)
-	if m.ownSet() != nil && m.complete() {
-		complete = 1
+	var flags byte
+	if m.inSet() {
+		flags |= copyComplete
 	}
-	m.send(sender.out, m.safeMessage(safeCopy, appendStatus([]byte{complete}, m.now.Mono, status)))
+	if m.restart != nil {
+		flags |= copyRestarted
+	}
+	m.send(sender.out, m.safeMessage(safeCopy, appendStatus([]byte{flags}, m.now.Mono, status)))
 }
 
 // printable makes a text from another node fit for a line of CLUSTER INFO.
@@ -210,7 +223,7 @@ func (m *Machine) hearCopy(sender *node, b []byte) {
 	if m.copies == nil {
 		m.copies = map[NodeID]*copyStatus{}
 	}
-	m.copies[sender.id] = &copyStatus{status, b[0] != 0, m.now.Mono, at}
+	m.copies[sender.id] = &copyStatus{status, b[0]&copyComplete != 0, b[0]&copyRestarted != 0, m.now.Mono, at}
 	if d := m.doubt; d != nil && !status.Loading {
 		if _, silent := d.silent[sender]; !silent {
 			return
@@ -244,11 +257,13 @@ func (m *Machine) ownPosition() Position {
 }
 
 // betterCopy returns the reachable node of the shard with the newest data, nil if that is self.
-func (m *Machine) betterCopy() (best *node) {
+func (m *Machine) betterCopy() *node { return m.betterCopyAmong(func(*node) bool { return true }) }
+
+func (m *Machine) betterCopyAmong(counts func(*node) bool) (best *node) {
 	newest := m.ownPosition()
 	empty := m.self.isReplica() && m.local.Unsynced
 	for _, n := range m.nodes {
-		if c := m.copyOf(n); c != nil && !c.Unsynced && !c.Loading && (empty && best == nil || c.ahead(&newest)) {
+		if c := m.copyOf(n); c != nil && counts(n) && !c.Unsynced && !c.Loading && (empty && best == nil || c.ahead(&newest)) {
 			best, newest = n, c.Position
 		}
 	}

@@ -33,7 +33,7 @@ const (
 	safeTake                      // a source to the target: an operator wants this move to end
 	safeOutdated                  // a primary to a voter that refuses it: your set has been left behind. InSync
 	safeAskCopy                   // to the nodes of the own shard: how new is your data? From a primary, why it cannot lead
-	safeCopy                      // the answer: whether it is complete (1 byte), status (peerwire.go)
+	safeCopy                      // the answer: flags (1 byte), status (peerwire.go)
 	safeBest                      // a primary to a member: no member is complete, and you have the most. The time from safeCopy
 	safeChoose                    // a replica to a primary that cannot lead: an operator has sent TAKEOVER.
 	safeSeize                     // to the node with the best data: carry out that TAKEOVER. The time from safeCopy

@@ -71,6 +71,11 @@ func TestNodesConfText(t *testing.T) {
 		back.Life != c.Life || !reflect.DeepEqual(back.Shards, c.Shards) {
 		t.Errorf("read back: %+v, %v, %v", back, skipped, err)
 	}
+	c.LifeOffset, c.Lease, c.Seated, c.Gaps = 900, 15000, 1, 2
+	want = strings.Replace(want, " life 12 ", " life 12 lifeOffset 900 lease 15000 seated 1 gaps 2 ", 1)
+	if back, _, err := ParseNodesConf([]byte(want), false); err != nil || string(c.Encode()) != want || string(back.Encode()) != want {
+		t.Errorf("Encode:\n%s\nwant:\n%s\nread back: %+v, %v", c.Encode(), want, back, err)
+	}
 }
 
 // Files as older and other servers write them, and what they mean.

@@ -133,7 +133,7 @@ func (r *run) judgeGap(n *node) {
 }
 
 // unverifiedStart is what a node logs if it cannot compare its files with another copy.
-const unverifiedStart = "could not be compared with another copy"
+const unverifiedStart = "could not be checked against a node that kept running"
 
 // auditSafe checks the recorded histories.
 func (r *run) auditSafe() {

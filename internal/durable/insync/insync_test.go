@@ -131,3 +131,30 @@ func TestNothingIsConfirmedThatAMemberLacks(t *testing.T) {
 		}
 	}
 }
+
+// A frozen replica is close to the end of a slow stream for a long time. Clients must not wait for it.
+func TestAFrozenReplicaDoesNotRejoin(t *testing.T) {
+	a, frozen := member(1), member(2)
+	tr := lead(a)
+	tr.Up(frozen)
+	tr.Ack(frozen.ID, 10)
+	for now := int64(0); now < 10*Patience; now += 100 {
+		end := 11 + now
+		tr.Ack(a.ID, end)
+		if tr.Tick(now, end); now > Patience && tr.Confirmed() != end {
+			t.Fatalf("at %d ms clients wait for the frozen replica", now)
+		}
+	}
+}
+
+func TestPatienceCanBeSet(t *testing.T) {
+	a := member(1)
+	tr := lead(a)
+	tr.SetPatience(5000)
+	for now := int64(0); now <= 5000; now += 100 {
+		tr.Tick(now, 11+now)
+		if _, failing, _ := tr.Report(); len(failing) > 0 != (now == 5000) {
+			t.Fatalf("failing %v after %d ms", failing, now)
+		}
+	}
+}
