@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/insync"
 )
 
 // status returns the view that commands use, so that a client that reads of a promotion
@@ -161,6 +162,9 @@ func (b *Bus) InfoText() string {
 			state = "waiting"
 		}
 		line("cluster_safe_writes", state)
+		if safe.Holds() && safe.Leads && b.opt.Engine.Gate(engine.GateMinReplicas) {
+			line("cluster_safe_reason", insync.ReadOnlyReason)
+		}
 		line("cluster_safe_members", len(safe.Must))
 		line("cluster_safe_gaps", safe.Gaps)
 	}

@@ -74,7 +74,7 @@ const (
 // While replies to earlier commands are still to be sent it does nothing and returns false,
 // and the command is run again after them.
 func (s *Session) park(b *command.Block) bool {
-	if len(s.out.Buf) > 0 || s.wrote || s.posting != nil && s.era != 0 {
+	if len(s.out.Buf) > 0 || s.wrote {
 		return false
 	}
 	bs, c := &s.blocked, &s.ctx

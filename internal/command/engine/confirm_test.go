@@ -162,3 +162,13 @@ func TestExpiredKeyAtALonePrimary(t *testing.T) {
 		t.Error("a write was answered although no replica has it")
 	}
 }
+
+// A blocking command that announces a miss must still be parked, not run again and again.
+func TestBlockedCommandWithANotice(t *testing.T) {
+	l, _ := safeLab(t)
+	l.SetNotify(engine.NotifyKeyevent | engine.NotifyMiss)
+	l.dial().do("subscribe __keyevent@0__:keymiss")
+	c := l.dial()
+	c.send("xread block 1 streams s $")
+	c.want("*-1")
+}

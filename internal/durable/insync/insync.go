@@ -34,6 +34,9 @@ type State struct {
 // Holds reports whether answers are held back.
 func (s *State) Holds() bool { return s.On && !s.Loose }
 
+// ReadOnlyReason explains a primary that refuses safe writes for lack of replicas.
+const ReadOnlyReason = "this primary refuses writes because too few replicas are in sync. Start or add a replica, or set cluster-safe-alone yes"
+
 // Times are milliseconds that only go forward, offsets places in the stream.
 const (
 	Patience     = 1000 // by default a replica may be so far behind, and

@@ -24,6 +24,8 @@ type safeWrites struct {
 	spoken atomic.Int64                 // what it confirmed last
 	live   atomic.Pointer[link]         // to the primary, while its stream is applied
 
+	readOnlyTicks int // for the ticking goroutine
+
 	mu        sync.Mutex
 	t         insync.Tracker
 	confirmed atomic.Int64       // a replica has it from its primary
@@ -315,7 +317,19 @@ func (r *Repl) tickSafe() {
 		r.updateConfirmed()
 		w.mu.Unlock()
 	}
+	r.noteReadOnly(state.Holds() && state.Leads && r.e.Gate(engine.GateMinReplicas))
 	r.tellConfirmed()
+}
+
+// noteReadOnly logs that writes are refused for lack of replicas, once that has lasted longer
+// than a replica takes to join.
+func (r *Repl) noteReadOnly(is bool) {
+	const ticks = int(3 * time.Second / tickEvery)
+	if !is {
+		r.safe.readOnlyTicks = 0
+	} else if r.safe.readOnlyTicks++; r.safe.readOnlyTicks == ticks {
+		r.slog.Warn("Safe writes: " + insync.ReadOnlyReason)
+	}
 }
 
 // counted makes the tracker look at a replica that is online now.
