@@ -533,7 +533,9 @@ func (c *Ctx) Value(b []byte) {
 			return
 		}
 	}
-	c.Bulk(b)
+	if len(b) < cap(c.Buf)-len(c.Buf) || !c.Overrun() { // Bulk, which is too long to be inlined
+		c.Writer.Bulk(b)
+	}
 }
 
 // Overrun reports whether the reply is longer than the client may have waiting. Then the

@@ -20,6 +20,8 @@ type json struct {
 	encodeInvalid int // 0: an error, 1: written as they are, 2: null
 	decodeInvalid bool
 	keep          bool
+
+	changed bool // a script has set one of them
 }
 
 func newJSON() *json {
@@ -37,23 +39,28 @@ func (s *Settings) Reset() { s.json.Store(newJSON()) }
 // Local is one state's copy of the Settings.
 type Local struct {
 	json json
-	from *json // what the copy was made of
+	from *json // what the copy was made of; nil: the defaults
 }
 
 // Begin brings the copy up to date before a script runs.
 func (l *Local) Begin(shared *Settings) {
-	if now := shared.json.Load(); now != nil && now != l.from {
+	if now := shared.json.Load(); now != l.from {
 		l.json, l.from = *now, now
 	}
 }
 
 // End publishes the settings if the script has changed them.
 func (l *Local) End(shared *Settings) {
-	if l.json != *l.from {
-		changed := l.json
-		l.from = &changed
-		shared.json.Store(l.from)
+	if l.json.changed {
+		l.publish(shared)
 	}
+}
+
+func (l *Local) publish(shared *Settings) {
+	l.json.changed = false
+	now := l.json
+	l.from = &now
+	shared.json.Store(l.from)
 }
 
 func openJSON(st *lua.State, j *json) lua.Value {
@@ -89,6 +96,7 @@ func openJSON(st *lua.State, j *json) lua.Value {
 		"encode_invalid_numbers": func(t *lua.Thread, args []lua.Value) []lua.Value {
 			t.Most(args, 1)
 			if v := lua.Arg(args, 1); !v.IsNil() {
+				j.changed = true
 				switch s, _ := v.Str(); {
 				case s == "null":
 					j.encodeInvalid = 2
@@ -124,6 +132,7 @@ func (j *json) option(t *lua.Thread, args []lua.Value, n int, to *bool) {
 	if v.IsNil() {
 		return
 	}
+	j.changed = true
 	if b, ok := v.Bool(); ok {
 		*to = b
 		return
@@ -144,7 +153,7 @@ func (j *json) number(t *lua.Thread, args []lua.Value, n int, to *int, lo, hi in
 	if i < lo || i > hi {
 		t.ArgError(1, "expected integer between "+strconv.Itoa(lo)+" and "+strconv.Itoa(hi))
 	}
-	*to = i
+	*to, j.changed = i, true
 }
 
 // deepest is how deep tables may be nested, whatever the settings.

@@ -364,18 +364,22 @@ func execRun(c *command.Ctx) {
 func (s *Session) endTransaction() {
 	m := &s.multi
 	m.running = false
-	if m.kept != nil || len(m.changed) > 0 {
-		s.held.publish(s.e.Store)
-	}
-	if m.kept != nil {
+	publishes := m.kept != nil
+	if publishes {
 		s.e.pubsub.publishing.Lock()
-		defer s.e.pubsub.publishing.Unlock()
 	}
 	if m.neffects > 0 || m.file != nil {
 		s.logTransaction()
 	}
-	s.sendMessages()
-	s.broadcastChanged()
+	if publishes {
+		s.held.publish(s.e.Store)
+		s.sendMessages()
+		s.e.pubsub.publishing.Unlock()
+	}
+	if len(m.changed) > 0 {
+		s.held.publish(s.e.Store)
+		s.broadcastChanged()
+	}
 }
 
 // runLater runs what a command, or those of a transaction, have postponed to its end.

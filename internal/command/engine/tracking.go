@@ -176,10 +176,9 @@ func (e *Engine) invalidate(by *Session, key []byte) {
 
 // broadcastChanged is broadcast for what a transaction or a script has changed.
 func (s *Session) broadcastChanged() {
-	if changed := s.multi.changed; len(changed) > 0 {
-		s.multi.changed = nil
-		s.e.broadcast(s, changed)
-	}
+	changed := s.multi.changed
+	s.multi.changed = nil
+	s.e.broadcast(s, changed)
 }
 
 // broadcasts reports whether some client hears of every change under a prefix.

@@ -107,7 +107,7 @@ type replier struct {
 const errTooDeep = "ERR reached lua stack limit"
 
 func (w *replier) reply(v lua.Value, depth int) {
-	c, three := w.c, w.three
+	c := w.c
 	if w.failed != "" || c.Overrun() {
 		return
 	}
@@ -115,29 +115,10 @@ func (w *replier) reply(v lua.Value, depth int) {
 		w.failed = "ERR the reply of the script is larger than the memory that a script may use"
 		return
 	}
-	if s, ok := v.Str(); ok {
-		c.BulkString(s)
-		return
-	}
-	if f, ok := v.Number(); ok {
-		c.Int(toInt(f))
-		return
-	}
-	if b, ok := v.Bool(); ok {
-		switch {
-		case three:
-			c.Bool(b)
-		case b:
-			c.Int(1)
-		default:
-			c.Null()
-		}
-		return
-	}
 	t := v.Table()
 	switch {
 	case t == nil:
-		c.Null()
+		replyPlain(c, v, w.three)
 		return
 	case depth > maxNesting:
 		// A table that contains itself once ends here, as in Redis. With two such elements
@@ -201,6 +182,30 @@ func (w *replier) reply(v lua.Value, depth int) {
 		w.reply(x, depth+1)
 	}
 	c.EndArray(mark, n)
+}
+
+// replyPlain writes a value that is not a table.
+func replyPlain(c *command.Ctx, v lua.Value, three bool) {
+	if s, ok := v.Str(); ok {
+		c.BulkString(s)
+		return
+	}
+	if f, ok := v.Number(); ok {
+		c.Int(toInt(f))
+		return
+	}
+	if b, ok := v.Bool(); ok {
+		switch {
+		case three:
+			c.Bool(b)
+		case b:
+			c.Int(1)
+		default:
+			c.Null()
+		}
+		return
+	}
+	c.Null()
 }
 
 func each(t *lua.Table, f func(k, v lua.Value)) {

@@ -505,6 +505,10 @@ func answer(c *command.Ctx, name string, results []lua.Value, err error, proto, 
 		c.Null()
 		return
 	}
+	if results[0].Table() == nil {
+		replyPlain(c, results[0], proto == 3)
+		return
+	}
 	mark := c.Defer()
 	w := replier{c: c, three: proto == 3, end: c.Len() + cmp.Or(most, maxReply)}
 	if w.reply(results[0], 0); w.failed != "" {

@@ -32,16 +32,54 @@ func (l *lock) lockUnless(giveUp func() bool) bool {
 		l.Lock()
 		return true
 	}
-	for range 50 { // it is usually held for microseconds
-		if l.TryLock() {
-			return true
+	// A ticket that hands the lock over keeps it idle until its owner is scheduled, which slows
+	// a busy key down. So the first ones only wait until it is free.
+	const plainTickets = 3
+	for round := 0; ; round++ {
+		for range 50 { // it is usually held for microseconds
+			if l.TryLock() {
+				return true
+			}
+			if l.abandoned.Load() > 0 && giveUp() {
+				return false // the holder has outlasted another waiter already
+			}
+			runtime.Gosched()
 		}
-		if l.abandoned.Load() > 0 && giveUp() {
-			return false // the holder has outlasted another waiter already
+		keep := round == plainTickets
+		if ok := l.enqueue(keep).await(giveUp); keep || !ok {
+			return ok
 		}
-		runtime.Gosched()
 	}
-	t := l.enqueue()
+}
+
+// A ticket is a place in the queue of a lock. A wait for a sync.Mutex cannot be given up, and
+// TryLock never finds a lock free that is always wanted, so a goroutine waits in the owner's stead.
+type ticket struct {
+	l       *lock
+	got     chan struct{} // closed when it is the ticket's turn
+	decided atomic.Bool   // set by the goroutine or by cancel, whichever is first
+}
+
+// enqueue returns a new ticket. Without keep, the lock is released again before got is closed.
+func (l *lock) enqueue(keep bool) *ticket {
+	t := &ticket{l: l, got: make(chan struct{})}
+	go func() {
+		l.Lock()
+		if !t.decided.CompareAndSwap(false, true) {
+			l.abandoned.Add(-1)
+			l.Unlock()
+			return
+		}
+		if !keep {
+			l.Unlock()
+		}
+		close(t.got)
+	}()
+	return t
+}
+
+// await returns true when it is the ticket's turn, or false once giveUp returns true.
+func (t *ticket) await(giveUp func() bool) bool {
 	poll := time.NewTicker(giveUpEvery)
 	defer poll.Stop()
 	for {
@@ -54,28 +92,6 @@ func (l *lock) lockUnless(giveUp func() bool) bool {
 			}
 		}
 	}
-}
-
-// A ticket is a place in the queue of a lock. A wait for a sync.Mutex cannot be given up, and
-// TryLock never finds a lock free that is always wanted, so a goroutine waits in the owner's stead.
-type ticket struct {
-	l       *lock
-	got     chan struct{} // closed once the owner holds the lock
-	decided atomic.Bool   // set by the goroutine or by cancel, whichever is first
-}
-
-func (l *lock) enqueue() *ticket {
-	t := &ticket{l: l, got: make(chan struct{})}
-	go func() {
-		l.Lock()
-		if t.decided.CompareAndSwap(false, true) {
-			close(t.got)
-			return
-		}
-		l.abandoned.Add(-1)
-		l.Unlock()
-	}()
-	return t
 }
 
 // cancel ends the wait and returns why, or gotLock if the lock came first.

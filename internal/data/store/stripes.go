@@ -190,7 +190,7 @@ func (st *Store) tryInOrder(s *StripeSet, patience time.Duration, giveUp func() 
 
 // awaitNext waits for lock i on behalf of a caller that holds the lower ones of s.
 func (st *Store) awaitNext(s *StripeSet, i int, patience time.Duration, giveUp func() bool) outcome {
-	t := st.stripes[i].mu.enqueue()
+	t := st.stripes[i].mu.enqueue(true)
 	late := time.NewTimer(patience)
 	defer late.Stop()
 	poll := time.NewTicker(giveUpEvery)
