@@ -243,8 +243,8 @@ func (l *Libraries) Totals() (libraries, functions int, bytes int64) {
 	return libraries, functions, bytes
 }
 
-// scriptOverhead is about what a stored script takes in maps and structs.
-const scriptOverhead = 400
+// scriptOverhead is about what a stored script takes in maps and structs, as measured.
+const scriptOverhead = 1200
 
 // MemUsed returns about how many bytes scripts and libraries take. A script's text is kept twice.
 func (l *Libraries) MemUsed() int64 {
