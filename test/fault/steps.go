@@ -175,6 +175,9 @@ func (r *run) slowDisk(n *node, args []string) {
 
 func (r *run) truncateFile(n *node, args []string) {
 	n.disk.truncate(fileSet(args[0]), number(args[1]))
+	for _, g := range r.groups {
+		g.divided = g.divided || g.move != nil // the AOF may now end among the keys of a slot that was imported
+	}
 	n.setFiles(fileSet(args[0]), watermarks{}, watermarks{})
 }
 

@@ -125,3 +125,28 @@ func TestLockReplaceOnFullDisk(t *testing.T) {
 		}
 	}
 }
+
+// A file whose fsync has failed is not used again: a later fsync of it may write nothing.
+func TestLockReplaceAfterFailedSync(t *testing.T) {
+	l, f, p := kept(t)
+	if err := l.Replace(f, version(0), true); err != nil {
+		t.Fatal(err)
+	}
+	f.Fail(func(op, _ string) error {
+		if op == "sync" {
+			return syscall.EIO
+		}
+		return nil
+	})
+	if l.Replace(f, version(1), true) == nil {
+		t.Fatal("Replace succeeded without an fsync")
+	}
+	f.Fail(nil)
+	if err := l.Replace(f, version(2), true); err != nil {
+		t.Fatal(err)
+	}
+	f.Crash(rand.New(rand.NewPCG(1, 1)))
+	if got, err := disk.ReadFile(f, p); !bytes.Equal(got, version(2)) {
+		t.Errorf("after a crash the file has %q, %v", got, err)
+	}
+}

@@ -29,6 +29,12 @@ func (l *Lock) Replace(fsys FS, content []byte, durable bool) error {
 		return err
 	}
 	spare := l.path + SpareSuffix
+	if l.spareFailed {
+		if err := fsys.Remove(spare); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("disk: spare file: %w", err)
+		}
+		l.spareFailed = false
+	}
 	f, err := openSpare(fsys, spare)
 	if err != nil {
 		return fmt.Errorf("disk: spare file: %w", err)
@@ -36,6 +42,11 @@ func (l *Lock) Replace(fsys FS, content []byte, durable bool) error {
 	if err := fill(f, content); err != nil {
 		f.Close() // the spare file keeps its disk space
 		return err
+	}
+	if err := f.Sync(); err != nil {
+		f.Close()
+		l.spareFailed = fsys.Remove(spare) != nil // a later fsync of this file may report success and write nothing
+		return fmt.Errorf("disk: fsync: %w", err)
 	}
 	l.settled = false
 	if err = fsys.Exchange(spare, l.path); errors.Is(err, errors.ErrUnsupported) || errors.Is(err, fs.ErrNotExist) {
@@ -99,7 +110,7 @@ func openSpare(fsys FS, path string) (File, error) {
 	}
 }
 
-// fill makes content the whole of f, durably, in the disk space that f has.
+// fill makes content the whole of f, in the disk space that f has.
 func fill(f File, content []byte) error {
 	_, err := f.Write(content)
 	if err == nil {
@@ -107,9 +118,6 @@ func fill(f File, content []byte) error {
 	}
 	if err != nil {
 		return fmt.Errorf("disk: write: %w", err)
-	}
-	if err := f.Sync(); err != nil {
-		return fmt.Errorf("disk: fsync: %w", err)
 	}
 	return nil
 }

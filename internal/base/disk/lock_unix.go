@@ -21,9 +21,10 @@ var ErrLocked = errors.New("locked by another server")
 // name still refers to the locked file, and Replace locks the new file before it gets the
 // name. At no moment could another server take the lock.
 type Lock struct {
-	path    string
-	f       *os.File
-	settled bool // the present names are on disk (Replace)
+	path        string
+	f           *os.File
+	settled     bool // the present names are on disk (Replace)
+	spareFailed bool // an fsync of the spare file has failed, and the file is still there
 }
 
 // LockFile locks the file at path, which it creates if it is missing. It does not wait:
