@@ -533,7 +533,7 @@ func (c *Ctx) Value(b []byte) {
 			return
 		}
 	}
-	if len(b) < cap(c.Buf)-len(c.Buf) || !c.Overrun() { // Bulk, which is too long to be inlined
+	if len(b) < cap(c.Buf)-len(c.Buf) && !c.TooLong || !c.Overrun() { // Bulk, which is too long to be inlined
 		c.Writer.Bulk(b)
 	}
 }
@@ -551,7 +551,7 @@ func (c *Ctx) Overrun() bool {
 // Bulk replies with a string, unless the reply is too long already (Overrun). A handler that
 // reads its reply back uses c.Writer.Bulk.
 func (c *Ctx) Bulk(b []byte) {
-	if len(b) < cap(c.Buf)-len(c.Buf) || !c.Overrun() {
+	if len(b) < cap(c.Buf)-len(c.Buf) && !c.TooLong || !c.Overrun() {
 		c.Writer.Bulk(b)
 	}
 }
