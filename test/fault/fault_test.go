@@ -24,12 +24,15 @@ import (
 
 var (
 	seedsFlag    = flag.String("seeds", "", "run a seed, or a range such as 1..1000, in place of the fixed set")
-	faultsFlag   = flag.String("faults", "all", "with -seeds: the ingredients, separated by commas; all and gate name sets, and -NAME takes one out")
+	faultsFlag   = flag.String("faults", "all", "with -seeds: the ingredients, separated by commas; all names every one, and -NAME takes one out")
 	scheduleFlag = flag.String("schedule", "", "run the schedule in a file, or the scenario with this name")
 	logFlag      = flag.Bool("log", false, "print the timeline with the nodes' whole logs, also if all checks pass")
 	shrinkFlag   = flag.Int("shrink", 1, "how many failing seeds to shrink and print")
 	jobsFlag     = flag.Int("jobs", runtime.GOMAXPROCS(0), "runs at a time")
 )
+
+// fixedSeeds are the seeds that make test runs.
+const fixedSeeds = "1..100"
 
 var binaryDir string
 
@@ -94,7 +97,7 @@ func TestChild(t *testing.T) {
 
 // TestFaultSeeds runs generated schedules: the fixed set, or those that -seeds names.
 func TestFaultSeeds(t *testing.T) {
-	seeds, faults := gateSeeds, "gate"
+	seeds, faults := fixedSeeds, "all"
 	if *seedsFlag != "" {
 		seeds, faults = *seedsFlag, *faultsFlag
 	}
@@ -149,11 +152,7 @@ func TestFaultScenarios(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			result := runner.Run(readSchedule(t, path))
-			switch known := slices.Contains(knownFailures, name) && *scheduleFlag == ""; {
-			case known && result.Check == "":
-				t.Errorf("the scenario passes: take it out of knownFailures")
-			case known && result.Check != checkProcess:
-				t.Skipf("known failure: %s: %s", result.Check, result.Message)
+			switch {
 			case result.Check != "":
 				t.Errorf("%s: %s\n%s", result.Check, result.Message, result.Timeline)
 			case *logFlag:
@@ -211,10 +210,8 @@ func parseFaults(t *testing.T, text string) (names []string) {
 			names = Ingredients()
 		case word == AlwaysSafe:
 			names = append(names, word)
-		case word == "gate":
-			names = slices.DeleteFunc(Ingredients(), func(name string) bool { return slices.Contains(notInGate, name) })
 		case !slices.Contains(Ingredients(), name):
-			t.Fatalf("-faults %q: want all, gate or some of %s", word, strings.Join(Ingredients(), ","))
+			t.Fatalf("-faults %q: want all or some of %s", word, strings.Join(Ingredients(), ","))
 		case without:
 			names = slices.DeleteFunc(names, func(n string) bool { return n == name })
 		default:

@@ -88,7 +88,10 @@ func (r *run) awaitService() {
 	bound := cmp.Or(r.RecoverWithin, 5*r.longestTimeout()+10*time.Second)
 	problem := ""
 	serves := func() bool { r.supervise(); r.allowLonePrimaries(); problem = r.notServing(); return problem == "" }
-	if !r.await(bound, serves) && !((r.helpSafe() || r.help()) && r.await(bound, serves)) {
+	for helps := 0; !r.await(bound, serves); helps++ {
+		if helps < len(r.Shards) && (r.helpCircle() || r.helpSafe() || r.help()) { // one shard may have kept another from recovering
+			continue
+		}
 		r.fail(checkServes, "%s after the faults ended, %s (%s)", bound, problem, r.describe())
 	}
 	r.note("", "the cluster serves")
@@ -147,6 +150,24 @@ func (r *run) help() (helped bool) {
 		helped = true
 	}
 	return r.coverSlots() || helped
+}
+
+// helpCircle promotes one of two nodes that follow each other, if its log asks for that.
+func (r *run) helpCircle() bool {
+	for _, g := range r.groups {
+		n, p := g.owner, r.primaryOf(g.owner)
+		if p == nil || p == n || r.primaryOf(p) != n || !n.up() || !r.logged(n, "follow each other. Run CLUSTER FAILOVER TAKEOVER") {
+			continue
+		}
+		if p.up() && p.has[g.index] > n.has[g.index] {
+			n = p
+		}
+		if err := r.failover(n, "takeover"); err != nil {
+			r.note(n.name, "refuses: %v", err)
+		}
+		return true
+	}
+	return false
 }
 
 // mustBeElected reports whether Redis would have elected a replica of a primary that is gone.

@@ -113,7 +113,7 @@ func (r *run) pauseNodes(args []string) {
 	for _, n := range r.selected(args[0]) {
 		r.pause(n)
 	}
-	r.wake.pausedAt, r.wake.pending = r.now(), settled && !slices.ContainsFunc(r.nodes, (*node).running)
+	r.wake.pausedAt, r.wake.pending = r.now(), settled && !r.safe && !slices.ContainsFunc(r.nodes, (*node).running) // a lease that has run out takes an election
 }
 
 func (r *run) resumeNodes(args []string) {

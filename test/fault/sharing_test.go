@@ -5,7 +5,7 @@ import "testing"
 // TestFaultSharing adds cluster-acl-sync to generated schedules: a fixed set, or those that
 // -seeds names.
 func TestFaultSharing(t *testing.T) {
-	seeds, faults := "1..12", "gate"
+	seeds, faults := "1..12", "all"
 	if *seedsFlag != "" {
 		seeds, faults = *seedsFlag, *faultsFlag
 	}

@@ -130,7 +130,8 @@ func (r *run) destroy(n *node, _ []string) {
 // another node.
 func (r *run) expendable(n *node) bool {
 	intact := !slices.ContainsFunc(r.nodes, func(o *node) bool { return o.lost })
-	if !intact || r.pending > 0 || len(r.shardOf(n)) < 2 {
+	meeting := r.now()-r.layoutAt < 2*r.longestTimeout() // a MEET of its address would pull in the next node there, as in Redis
+	if !intact || meeting || r.pending > 0 || len(r.shardOf(n)) < 2 {
 		r.note(n.name, "is spared: the cluster needs it")
 		return false
 	}
