@@ -73,8 +73,8 @@ func Specs(b *Bus) []*command.Spec {
 				sub("refusecopies", 4, f|command.Admin|command.Internal, "7.2.4", "slot ticket", "Refuses copies of keys that a node has given up.", refuseCopies),
 				sub("help", 2, f|command.Loading, "5.0.0", "", "Lists the subcommands.", help),
 			}},
-		session("readonly", "3.0.0", "Lets a replica serve reads of this connection.", command.Loading|command.Stale, func(c *command.Ctx) { engine.SessionOf(c).SetReadOnly(true); c.OK() }),
-		session("readwrite", "3.0.0", "Ends READONLY.", command.Loading|command.Stale, func(c *command.Ctx) { engine.SessionOf(c).SetReadOnly(false); c.OK() }),
+		session("readonly", "3.0.0", "Lets a replica serve reads of this connection.", command.Loading|command.Stale, setReadOnly(b, true)),
+		session("readwrite", "3.0.0", "Ends READONLY.", command.Loading|command.Stale, setReadOnly(b, false)),
 		session("asking", "3.0.0", "Lets the next command use a slot that is being imported.", 0, func(c *command.Ctx) {
 			if b == nil {
 				c.Error(command.ErrNoCluster)
@@ -377,5 +377,19 @@ func help(_ *Bus, c *command.Ctx) {
 	c.Array(len(lines))
 	for _, l := range lines {
 		c.Simple(l)
+	}
+}
+
+// setReadOnly returns the handler of READONLY or READWRITE. Without a cluster Redis refuses both.
+// Valkey takes them, for clients that have sent CLIENT CAPA redirect.
+func setReadOnly(b *Bus, on bool) func(*command.Ctx) {
+	return func(c *command.Ctx) {
+		s := engine.SessionOf(c)
+		if b == nil && !c.Env.Valkey && !s.FollowsRedirects() {
+			c.Error(command.ErrNoCluster)
+			return
+		}
+		s.SetReadOnly(on)
+		c.OK()
 	}
 }

@@ -80,9 +80,12 @@ func (s *Session) appendFlags(dst []byte) []byte {
 	return dst
 }
 
+// FollowsRedirects reports whether the client has sent CLIENT CAPA redirect.
+func (s *Session) FollowsRedirects() bool { return s.state.Load()&flagRedirect != 0 }
+
 // appendCapabilities appends the letters of the capa field.
 func (s *Session) appendCapabilities(dst []byte) []byte {
-	if s.state.Load()&flagRedirect != 0 {
+	if s.FollowsRedirects() {
 		dst = append(dst, 'r')
 	}
 	return dst
