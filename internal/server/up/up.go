@@ -4,11 +4,11 @@
 // of the cluster until it is told to stop.
 //
 // It uses only the nodes' command line, signals and the client protocol, so it works with
-// redis-server as well. The nodes manage their own directories and ids. The only file kept
-// here says that the cluster has been formed.
+// redis-server as well. The nodes manage their own directories and ids. This package only marks
+// those directories as its own, and records that the cluster has been formed.
 //
-// Read up.go, plan.go, process.go, form.go, status.go. Run's goroutine forms the cluster
-// and shows the status. One goroutine for each node keeps its process running.
+// Read up.go, plan.go, dirs.go, process.go, form.go, status.go. Run's goroutine forms the
+// cluster and shows the status. One goroutine for each node keeps its process running.
 package up
 
 import (
@@ -69,7 +69,7 @@ func parse(args []string, stdout, stderr io.Writer) (o Options, code int, done b
 	fs.IntVar(&o.Replicas, "replicas", 1, "replicas of each primary")
 	fs.IntVar(&o.Port, "port", 7000, "port of the first node; the others follow")
 	fs.StringVar(&o.Dir, "dir", "skein-data", "directory of the nodes' data")
-	fs.BoolVar(&o.Fresh, "fresh", false, "forget the cluster and the data of the last time")
+	fs.BoolVar(&o.Fresh, "fresh", false, "delete the data and logs of the nodes that skein up ran in --dir before")
 	server := fs.String("server", "", "program to run as a node (default: this one)")
 	fs.Usage = func() {
 		fmt.Fprint(fs.Output(), "Usage: skein up [flags] [-- --directive value ...]\n\nRuns a cluster on this machine until Ctrl-C. What follows -- goes to every node.\n\n")
@@ -106,6 +106,7 @@ type Cluster struct {
 	opts   Options
 	auth   string // password of the nodes, "" = none
 	nodes  []*node
+	files  []string // patterns for what a node writes to its directory
 	out    *console
 	launch launcher
 	start  time.Time
@@ -132,7 +133,7 @@ func New(o Options, stdout io.Writer) (*Cluster, error) {
 	if err := (config.Loader{}).Load(cfg, config.CommandLine{Options: config.ParseCommandLine(o.Args).Options}, nil); err != nil {
 		return nil, fmt.Errorf("up: options of the nodes: %w", err)
 	}
-	c := &Cluster{opts: o, auth: cfg.RequirePass.Get(), out: newConsole(stdout), every: lineEvery}
+	c := &Cluster{opts: o, auth: cfg.RequirePass.Get(), out: newConsole(stdout), every: lineEvery, files: nodeFiles(cfg)}
 	if c.out.tty {
 		c.every = liveEvery
 	}
@@ -189,6 +190,16 @@ func (c *Cluster) Run(ctx context.Context) error {
 
 // prepare makes the directories, or returns an error if the cluster could not work.
 func (c *Cluster) prepare() error {
+	for _, n := range c.nodes { // first, so that --fresh deletes nothing if the cluster cannot start
+		for _, port := range []int{n.port, n.port + cluster.BusOffset} {
+			if err := portFree(port); err != nil {
+				return fmt.Errorf("up: %w; another cluster may be running, or choose another --port", err)
+			}
+		}
+		if err := c.checkDir(n.dir); err != nil {
+			return err
+		}
+	}
 	if c.opts.Fresh {
 		if err := c.forget(); err != nil {
 			return err
@@ -200,12 +211,7 @@ func (c *Cluster) prepare() error {
 		return fmt.Errorf("up: %s has a cluster of %d nodes, not %d: give the same numbers as before, another --dir, or --fresh to start anew", c.opts.Dir, was, len(c.nodes))
 	}
 	for _, n := range c.nodes {
-		for _, port := range []int{n.port, n.port + cluster.BusOffset} {
-			if err := portFree(port); err != nil {
-				return fmt.Errorf("up: %w; another cluster may be running, or choose another --port", err)
-			}
-		}
-		if err := os.MkdirAll(n.dir, 0o755); err != nil {
+		if err := markDir(n.dir); err != nil {
 			return fmt.Errorf("up: %w", err)
 		}
 	}
@@ -226,28 +232,6 @@ func (c *Cluster) formed() (int, error) {
 		return 0, fmt.Errorf("up: %s: want a number of nodes, have %q", filepath.Join(c.opts.Dir, formedFile), text)
 	}
 	return n, nil
-}
-
-// forget deletes the nodes' directories, which it knows by their numeric names, and nothing
-// else.
-func (c *Cluster) forget() error {
-	entries, err := os.ReadDir(c.opts.Dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("up: %w", err)
-	}
-	for _, e := range entries {
-		_, err := strconv.ParseUint(e.Name(), 10, 16)
-		if e.Name() != formedFile && (err != nil || !e.IsDir()) {
-			continue
-		}
-		if err := os.RemoveAll(filepath.Join(c.opts.Dir, e.Name())); err != nil {
-			return fmt.Errorf("up: %w", err)
-		}
-	}
-	return nil
 }
 
 // bringUp waits for the nodes, forms the cluster if necessary, and prints how to use it.

@@ -3,7 +3,10 @@ package up
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -76,34 +79,51 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// --fresh deletes what nodes left, not what else lies in the directory.
-func TestForget(t *testing.T) {
-	dir := t.TempDir()
-	for _, d := range []string{"7000", "7001", "mine", "70000000"} {
-		if err := os.MkdirAll(filepath.Join(dir, d, "x"), 0o755); err != nil {
+// --fresh deletes the files of its own nodes, also those of a release that wrote no marker, and
+// nothing else.
+func TestFreshDeletesOnlyItsOwnFiles(t *testing.T) {
+	dir, port := t.TempDir(), testport.FreeRange(t, 4)
+	in := func(i int, name string) string { return filepath.Join(dir, strconv.Itoa(port+i), name) }
+	deleted := []string{in(0, "dump.rdb"), in(0, "appendonlydir/a.aof"), in(1, "output.log"), in(1, "node.log"), in(1, "nodes.conf"),
+		in(2, markerFile), in(2, "dump.rdb"), filepath.Join(dir, formedFile)}
+	kept := []string{in(0, markerFile), in(0, "backup.rdb"), in(3, "dump.rdb"), in(3, "nodes.conf"), filepath.Join(dir, "2024", "invoices.txt")}
+	for _, path := range append(deleted, kept...) {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte("6\n"), 0o644)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, f := range []string{"8000", formedFile, "notes"} {
-		if err := os.WriteFile(filepath.Join(dir, f), []byte("6\n"), 0o644); err != nil {
+	fresh := func(port int) error {
+		c, err := New(Options{Primaries: 1, Port: port, Dir: dir, Fresh: true}, io.Discard)
+		if err != nil {
 			t.Fatal(err)
 		}
+		return c.prepare()
 	}
-	c := &Cluster{opts: Options{Dir: dir}}
-	if n, err := c.formed(); n != 6 || err != nil {
-		t.Errorf("formed = %d, %v", n, err)
+	exist := func(want bool, paths ...string) {
+		t.Helper()
+		for _, path := range paths {
+			if _, err := os.Stat(path); (err == nil) != want {
+				t.Errorf("%s: exists = %v, want %v", path, err == nil, want)
+			}
+		}
 	}
-	if err := c.forget(); err != nil {
+	if err := fresh(port + 3); err == nil {
+		t.Error("a node may start in the directory of another server")
+	}
+	running, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port+2))
+	if err != nil {
 		t.Fatal(err)
 	}
-	var left []string
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		left = append(left, e.Name())
+	if err := fresh(port); err == nil {
+		t.Error("--fresh succeeds while a node is running")
 	}
-	if want := []string{"70000000", "8000", "mine", "notes"}; !reflect.DeepEqual(left, want) {
-		t.Errorf("left: %v, want %v", left, want)
+	running.Close()
+	exist(true, deleted...)
+	if err := fresh(port); err != nil {
+		t.Fatal(err)
 	}
+	exist(true, kept...)
+	exist(false, append(deleted, in(1, ""), in(2, ""))...)
 }
 
 // output is a console's writer that can be waited on.
