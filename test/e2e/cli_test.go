@@ -70,3 +70,26 @@ func TestCLI(t *testing.T) {
 		}
 	}
 }
+
+// A transaction that is redirected runs as a whole or not at all.
+func TestCLIRedirectedTransaction(t *testing.T) {
+	t.Parallel()
+	c := proc.StartCluster(t, 3, 0)
+	here, there := "{"+shardTags[0]+"}", "{"+shardTags[1]+"}"
+	for _, tt := range []struct{ name, script, says, want string }{
+		{"the first command is redirected", "MULTI\nINCR THERE\nINCR THERE\nEXEC\n", "OK\nQUEUED\nQUEUED\n1\n2\n", "2"},
+		{"it is discarded", "MULTI\nINCR THERE\nDISCARD\n", "OK\nQUEUED\nOK\n", ""},
+		{"a later command is redirected", "MULTI\nINCR HERE\nINCR THERE\nEXEC\n", "EXECABORT", ""},
+		{"a key is watched on the first node", "WATCH HERE\nMULTI\nINCR THERE\nEXEC\n", "EXECABORT", ""},
+		{"a redirect ends the watch", "WATCH HERE\nGET THERE\nMULTI\nINCR THERE\nEXEC\n", "the transaction was not run", ""},
+		{"the watch is redirected", "WATCH THERE\nMULTI\nINCR THERE\nEXEC\n", "QUEUED", "1"},
+	} {
+		c.Client().Del(t.Context(), there)
+		script := strings.NewReplacer("THERE", there, "HERE", here).Replace(tt.script)
+		out, _ := proc.Run(t, proc.ToolPatience, script, proc.Binary(t), "cli", "-p", strconv.Itoa(c.Nodes[0].Port))
+		got := c.Client().Get(t.Context(), there).Val()
+		if !strings.Contains(out, tt.says) || got != tt.want || c.Client().Exists(t.Context(), here).Val() != 0 {
+			t.Errorf("%s: the counter is %q, want %q; output %q, want %q", tt.name, got, tt.want, out, tt.says)
+		}
+	}
+}

@@ -2,8 +2,8 @@
 // server and shows the replies as redis-cli does. It follows a cluster's redirects by
 // itself.
 //
-// Read cli.go (the command line), session.go (connections), print.go (replies), line.go
-// (words and completion), pipe.go (--pipe).
+// Read cli.go (the command line), session.go (connections), transaction.go, print.go (replies),
+// line.go (words and completion), pipe.go (--pipe).
 package cli
 
 import (

@@ -92,7 +92,7 @@ func (s *session) talk(in *os.File, stderr io.Writer) int {
 		} else if s.db != 0 {
 			prompt += "[" + strconv.Itoa(s.db) + "]"
 		}
-		if s.multi {
+		if s.tx.open {
 			prompt += "(TX)"
 		}
 		t.SetPrompt(prompt + "> ")
@@ -184,7 +184,7 @@ func (h *hints) complete(line string, pos int, key rune) (string, int, bool) {
 // transaction or a subscription.
 func (h *hints) load() {
 	h.docs = map[string]string{}
-	own := &session{addr: h.s.addr, user: h.s.user, password: h.s.password, out: io.Discard}
+	own := &session{addr: h.s.addr, user: h.s.user, password: h.s.password, dial: h.s.dial, out: io.Discard}
 	defer own.hangUp()
 	v, err := own.ask([]string{"COMMAND", "DOCS"})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -24,13 +25,15 @@ type session struct {
 
 	conn   *talk.Conn
 	failed int // 1: the last command got an error reply
-	multi  bool
+	tx     transaction
+	used   time.Time // when the last reply arrived
 }
 
 func (s *session) hangUp() {
 	if s.conn != nil {
 		s.conn.Close()
 		s.conn = nil
+		s.tx.lost = s.tx.open || s.tx.watching
 	}
 }
 
@@ -44,7 +47,6 @@ func (s *session) connect() error {
 		s.conn = nil
 		return fmt.Errorf("AUTH: %w", err)
 	}
-	s.multi = false
 	var first [][]string
 	if s.resp3 {
 		first = append(first, []string{"HELLO", "3"})
@@ -68,31 +70,70 @@ const loginTime = 10 * time.Second
 // seems to have its keys.
 const maxRedirects = 16
 
-// ask sends a command and returns the reply. If the reply is a redirect, it asks the node
-// that is named there.
+// idleTime is how long a connection may be unused before it is checked. Servers close idle
+// connections after a second at the earliest.
+const idleTime = 200 * time.Millisecond
+
+// dropIfClosed hangs up if the server has closed the connection while it was idle. That has to be
+// found out before a command is sent: afterwards nobody knows whether the command ran.
+func (s *session) dropIfClosed() {
+	if s.conn == nil || time.Since(s.used) < idleTime {
+		return
+	}
+	s.conn.SetReadDeadline(time.Now().Add(5 * time.Millisecond))
+	_, err := s.conn.Peek(1)
+	s.conn.SetReadDeadline(time.Time{})
+	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		s.hangUp()
+	}
+}
+
+// send sends a command once and returns the reply.
+func (s *session) send(args ...string) (resp.Reply, error) {
+	v, err := s.conn.Do(s.conn.Conn, args...)
+	if err != nil {
+		s.hangUp()
+		return v, fmt.Errorf("lost the connection to %s before the reply to %s, which may or may not have run: %w", s.addr, strings.ToUpper(args[0]), err)
+	}
+	s.used = time.Now()
+	return v, nil
+}
+
+// ask sends a command and returns the reply. It follows redirects, except in the middle of a
+// transaction: there it returns the redirect, and the server refuses EXEC.
 func (s *session) ask(args []string) (v resp.Reply, err error) {
-	asking := false
+	name := strings.ToLower(args[0])
+	s.dropIfClosed()
+	if err := s.tx.refuse(name); err != nil {
+		return v, err
+	}
+	var first []string // commands that must precede it after a redirect
 	for range maxRedirects {
-		fresh := s.conn == nil
-		if fresh {
+		if s.conn == nil {
 			if err := s.connect(); err != nil {
 				return v, err
 			}
 		}
-		if asking {
-			if _, err = s.conn.Do(s.conn.Conn, "ASKING"); err != nil {
+		for _, command := range first {
+			if v, err = s.send(command); err != nil {
 				return v, err
+			} else if v.Err() != nil {
+				s.hangUp()
+				return v, fmt.Errorf("%s: %s: %w", s.addr, command, v.Err())
 			}
 		}
-		if v, err = s.conn.Do(s.conn.Conn, args...); err != nil {
-			s.hangUp()
-			if fresh || s.multi {
-				return v, err
+		if s.tx.open {
+			s.tx.lost = false // MULTI was repeated on this connection
+		}
+		if v, err = s.send(args...); err != nil {
+			if name == "exec" {
+				s.tx = transaction{}
 			}
-			continue // the server had closed an idle connection
+			return v, err
 		}
 		word := strings.Fields(v.Text())
-		if v.Err() == nil || len(word) != 3 || word[0] != "MOVED" && word[0] != "ASK" {
+		if v.Err() == nil || len(word) != 3 || word[0] != "MOVED" && word[0] != "ASK" || !s.tx.movable() {
+			s.tx.record(name, v.Err() == nil)
 			return v, nil
 		}
 		if host, port, err := net.SplitHostPort(word[2]); err == nil && host == "" {
@@ -103,7 +144,13 @@ func (s *session) ask(args []string) (v resp.Reply, err error) {
 			fmt.Fprintf(s.out, "-> Redirected to slot [%s] located at %s\n", word[1], word[2])
 		}
 		s.hangUp()
-		s.addr, asking = word[2], word[0] == "ASK"
+		s.addr, first = word[2], nil
+		if word[0] == "ASK" {
+			first = append(first, "ASKING") // it lasts until the end of a transaction
+		}
+		if s.tx.open {
+			first = append(first, "MULTI")
+		}
 	}
 	return v, errors.New("redirected too often")
 }
@@ -132,10 +179,6 @@ func (s *session) run(args []string) error {
 		if len(args) == 2 {
 			s.db, _ = strconv.Atoi(args[1])
 		}
-	case "multi":
-		s.multi = true
-	case "exec", "discard":
-		s.multi = false
 	case "hello":
 		s.resp3 = len(args) > 1 && args[1] == "3"
 	case "subscribe", "psubscribe", "ssubscribe", "monitor":
