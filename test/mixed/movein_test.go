@@ -141,3 +141,94 @@ func TestClusterMovesIn(t *testing.T) {
 		}
 	})
 }
+
+// Goal: changes that client tracking does not report are at the target after the hand-over.
+func TestImportCopiesUntrackedChanges(t *testing.T) {
+	forEach(t, func(t *testing.T, r proc.Real) {
+		for name, commands := range map[string][]string{
+			"consumer groups": {"XREADGROUP GROUP g c STREAMS jobs >", "XACK jobs g 1-1", "XCLAIM jobs g d 0 2-1", "XGROUP CREATE jobs audit $",
+				"XGROUP CREATECONSUMER jobs g e", "XSETID jobs 9-9", "XGROUP DESTROY empty g"},
+			"swapped databases":  {"SWAPDB 0 1", "SWAPDB 1 5"},
+			"statistics reset":   {"SWAPDB 0 1", "CONFIG RESETSTAT"},
+			"a deleted function": {"FUNCTION DELETE lib"},
+		} {
+			t.Run(name, func(t *testing.T) {
+				from, to := proc.StartNode(t, r.Program(t)), proc.StartNode(t, proc.Skein(t))
+				runAll(from, "XADD jobs 1-1 a b", "XADD jobs 2-1 a b", "XGROUP CREATE jobs g 0", "XGROUP CREATE empty g 0 MKSTREAM", "SET k zero", "COPY jobs k DB 1")
+				from.Must("FUNCTION", "LOAD", testLibrary)
+				m := startMoveIn(t, from.Addr(), to.Addr())
+				m.says("Press Enter")
+				runAll(from, commands...)
+				io.WriteString(m.stdin, "\n")
+				m.end()
+				proc.CompareKeys(t, 16, from, to)
+				for _, key := range []string{"jobs", "empty"} {
+					if got, want := groupsOf(t, to, key), groupsOf(t, from, key); got != want {
+						t.Errorf("groups of %s are %s, want %s", key, got, want)
+					}
+				}
+				if got, want := fmt.Sprint(libraries(to)), fmt.Sprint(libraries(from)); got != want {
+					t.Errorf("functions are %s, want %s", got, want)
+				}
+			})
+		}
+	})
+}
+
+const testLibrary = "#!lua name=lib\nredis.register_function('f', function() return 1 end)"
+
+func runAll(n *proc.Node, commands ...string) {
+	for _, line := range commands {
+		var args []any
+		for _, word := range strings.Fields(line) {
+			args = append(args, word)
+		}
+		n.Must(args...)
+	}
+}
+
+func groupsOf(t *testing.T, n *proc.Node, key string) (text string) {
+	for _, g := range n.Client().XInfoGroups(t.Context(), key).Val() {
+		text += fmt.Sprintln(g.Name, g.Consumers, g.Pending, g.LastDeliveredID)
+	}
+	return text
+}
+
+// Goal: an import that cannot succeed, or would delete keys without consent, writes nothing; and
+// one that names a database touches no other.
+func TestImportChecksFirst(t *testing.T) {
+	from, to := proc.StartNode(t, proc.Redis7.Program(t)), proc.StartNode(t, proc.Skein(t), "--databases", "2")
+	runAll(from, "SET k v", "COPY k three DB 3")
+	from.Must("FUNCTION", "LOAD", testLibrary)
+	for _, denied := range []string{"function|dump", "pexpiretime", "client|pause"} {
+		runAll(from, "ACL SETUSER "+strings.ReplaceAll(denied, "|", "-")+" on >pw ~* +@all -"+denied)
+	}
+	runAll(to, "SET mine v")
+	run := func(in string, args ...string) (string, error) {
+		return proc.Run(t, proc.ToolPatience, in, proc.Binary(t), append([]string{"import", "--now", "--hold", "1ms"}, args...)...)
+	}
+	url := func(login string, n *proc.Node, db string) string { return "redis://" + login + n.Addr() + db }
+	for _, tt := range []struct{ from, to, says string }{
+		{to.Addr(), to.Addr(), "the same server"},
+		{from.Addr(), to.Addr(), "keys in database 3, which the target refuses"},
+		{from.Addr(), url("", to, "/1"), "also has keys in database 3"},
+		{url("function-dump:pw@", from, "/0"), to.Addr(), "--no-functions"},
+		{url("pexpiretime:pw@", from, "/0"), to.Addr(), "PEXPIRETIME"},
+		{url("client-pause:pw@", from, "/0"), to.Addr(), "--stopped"},
+		{url("", from, "/0"), to.Addr(), "will delete 1 keys"},
+	} {
+		out, err := run("\n", "--again", tt.from, tt.to)
+		if keys := fmt.Sprint(to.Must("KEYS", "*")); err == nil || !strings.Contains(out, tt.says) || keys != "[mine]" {
+			t.Errorf("import %s %s: %v, and the target has %s; want %q in:\n%s", tt.from, tt.to, err, keys, tt.says, out)
+		}
+	}
+	if out, err := run("", url("", from, "/3"), url("", to, "/1")); err != nil {
+		t.Fatalf("one database: %v\n%s", err, out)
+	}
+	if out, err := run("yes\n", "--again", url("", from, "/0"), to.Addr()); err != nil {
+		t.Fatalf("--again with consent: %v\n%s", err, out)
+	}
+	if got := fmt.Sprint(to.Must("KEYS", "*"), to.NewClient(1).Keys(t.Context(), "*").Val()); got != "[k] [three]" {
+		t.Errorf("databases 0 and 1 have %s, want [k] [three]", got)
+	}
+}

@@ -81,10 +81,7 @@ type state struct {
 var sizeOf = map[string]string{"string": "STRLEN", "list": "LLEN", "set": "SCARD", "zset": "ZCARD", "hash": "HLEN", "stream": "XLEN"}
 
 func (r *round) states(ask asker, keys []key) ([]state, error) {
-	expiry := "PTTL"
-	if r.from.expires {
-		expiry = "PEXPIRETIME"
-	}
+	expiry := r.from.expiryCommand()
 	all := make([]state, len(keys))
 	var cmds [][]string
 	for _, k := range keys {
@@ -125,9 +122,9 @@ func (s state) parts() int {
 	switch s.kind {
 	case "string":
 		return int((s.size + partBytes - 1) / partBytes)
-	case "list", "zset", "stream":
+	case "list", "zset":
 		return int((s.size + partSize - 1) / partSize)
-	case "set", "hash":
+	case "set", "hash", "stream": // a stream without entries may still have groups
 		return 1
 	}
 	return 0
@@ -197,7 +194,7 @@ func digests(ask asker, parts []part) ([]sum, error) {
 		return nil, err
 	}
 	for i, p := range parts {
-		if p.kind == "stream" && p.n == 0 { // entries are found by the id of the last one, not by number
+		if p.kind == "stream" { // entries are found by the id of the last one, not by number
 			all, err := entries(ask, p.name)
 			if err != nil {
 				return nil, err

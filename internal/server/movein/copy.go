@@ -27,7 +27,7 @@ func (r *round) worker(ctx context.Context, s *shard) error {
 		if batch == nil {
 			return nil
 		}
-		if err := r.copy(ctx, from, to, batch); err != nil {
+		if err := r.copy(ctx, s, from, to, batch); err != nil {
 			return err
 		}
 		s.done(batch)
@@ -35,31 +35,44 @@ func (r *round) worker(ctx context.Context, s *shard) error {
 }
 
 // copy makes keys of one database at the target what they are at the origin.
-func (r *round) copy(ctx context.Context, from *link, to *writer, batch []key) error {
+func (r *round) copy(ctx context.Context, s *shard, from *link, to *writer, batch []key) error {
 	db := batch[0].db
-	ask := make([][]string, 0, 2*len(batch))
-	expiry := "PTTL"
-	if r.from.expires {
-		expiry = "PEXPIRETIME"
-	}
+	ask := make([][]string, 0, 3*len(batch))
+	expiry := r.from.expiryCommand()
 	for _, k := range batch {
-		ask = append(ask, []string{"MEMORY", "USAGE", k.name}, []string{expiry, k.name})
+		ask = append(ask, []string{"MEMORY", "USAGE", k.name}, []string{expiry, k.name}, []string{"TYPE", k.name})
 	}
 	sizes, times := make([]int64, len(batch)), make([]int64, len(batch))
-	var moved error
+	kinds := make([]string, len(batch))
+	var failed error
 	err := from.run(db, ask, func(i int, v resp.Reply) {
-		if strings.HasPrefix(v.Text(), "MOVED") {
-			moved = errTopology
-		}
-		if i%2 == 1 {
-			times[i/2] = max(v.Int, 0)
-		} else if sizes[i/2] = v.Int; v.Err() != nil {
-			sizes[i/2] = groupBytes / 16 // it does not say
+		switch n := i / 3; {
+		case v.Err() != nil && strings.HasPrefix(v.Text(), "MOVED"):
+			failed = errTopology
+		case i%3 == 0:
+			if sizes[n] = v.Int; v.Err() != nil {
+				sizes[n] = groupBytes / 16 // it does not say
+			}
+		case v.Err() != nil:
+			failed = fmt.Errorf("%s: %s %q: %w", from.RemoteAddr(), ask[i][0], batch[n].name, v.Err())
+		case i%3 == 2:
+			kinds[n] = v.Text()
+		case v.Int >= 0:
+			times[n] = max(v.Int, 1) // to RESTORE, 0 means no expiry
 		}
 	})
-	if err := errors.Join(err, moved); err != nil {
+	if err := errors.Join(err, failed); err != nil {
 		return err
 	}
+	s.locked(func() {
+		for i, k := range batch {
+			if kinds[i] == "stream" {
+				s.streams[k] = struct{}{}
+			} else {
+				delete(s.streams, k)
+			}
+		}
+	})
 	for first := 0; first < len(batch); {
 		last, size := first, int64(0)
 		for ; last < len(batch) && (last == first || size+sizes[last] <= groupBytes); last++ {

@@ -30,7 +30,7 @@ func (r *round) handOver() error {
 		return err
 	}
 	if r.from.tracks {
-		r.t.say("In step. Changes follow within moments.")
+		r.t.say("In step. Changes follow within moments; consumer groups, SWAPDB and functions follow at the hand-over.")
 	} else {
 		r.t.say("Copied. %s does not tell of changes: what changes from now on follows at the hand-over, which takes as long as this copy did.", r.from.what)
 	}
@@ -75,7 +75,14 @@ func (r *round) handOver() error {
 		}
 		r.t.say("Writes at the origin wait for %v more, then they succeed there and are missing here.", r.t.hold)
 	}
-	r.t.say("Handed over in %.1f s: %s has everything. Send your clients there.", time.Since(began).Seconds(), r.to.addr)
+	what := "everything"
+	if r.from.dbNamed {
+		what = fmt.Sprintf("all keys of database %d, in its database %d", r.from.db, r.to.db)
+	}
+	if r.t.noFunctions {
+		what += ", without functions"
+	}
+	r.t.say("Handed over in %.1f s: %s has %s. Send your clients there.", time.Since(began).Seconds(), r.to.addr, what)
 	return nil
 }
 
@@ -94,10 +101,14 @@ func (r *round) last() error {
 	if err := r.sweepFlushed(); err != nil {
 		return err
 	}
-	all := !r.from.tracks
+	all, err := r.catchUntracked()
+	if err != nil {
+		return err
+	}
+	all = all || !r.from.tracks
 	for _, s := range r.from.shards {
 		s.locked(func() { all = all || s.many })
-		all = all || s.lost.Load()
+		all = s.lost.Swap(false) || all
 	}
 	if all {
 		if err := r.pass(true); err != nil {

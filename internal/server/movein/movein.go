@@ -7,7 +7,8 @@
 // in step the operator hands over: writes at the origin are paused, the last changes are
 // copied and compared, and clients go to the target.
 //
-// Read round.go (the story), shard.go (what must be copied), copy.go, check.go, handover.go;
+// Read preflight.go, round.go (the story), shard.go (what must be copied), copy.go, check.go,
+// handover.go, untracked.go (changes that the origin does not report), functions.go;
 // origin.go and target.go know who has which keys.
 package movein
 
@@ -30,7 +31,8 @@ const usage = `Usage: skein import [flags] ORIGIN TARGET
 
 ORIGIN is a running Redis or Valkey: a server, any node of a cluster, or a sentinel.
 TARGET is a Skein server or any node of a Skein cluster, and empty.
-Each is HOST:PORT, or a URL as clients take it: redis[s]://[user:password@]HOST:PORT.
+Each is HOST:PORT, or a URL as clients take it: redis[s]://[user:password@]HOST:PORT[/DB].
+With /DB only that database is copied.
 
 `
 
@@ -44,6 +46,12 @@ type tool struct {
 	stopped bool
 	check   bool
 	hold    time.Duration
+
+	in          *bufio.Reader
+	yes         bool // delete keys without asking
+	noFunctions bool
+	runIDs      map[string]string // of the origin's primaries, by address
+	libraries   map[string]bool   // the function libraries that were copied
 }
 
 // final is an error that another round would meet again.
@@ -59,7 +67,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		fmt.Fprint(fs.Output(), usage)
 		fs.PrintDefaults()
 	}
-	t := &tool{out: stdout, chosen: make(chan struct{}, 1)}
+	t := &tool{out: stdout, chosen: make(chan struct{}, 1), in: bufio.NewReader(stdin), runIDs: map[string]string{}, libraries: map[string]bool{}}
 	user := fs.String("user", "", "name of the user at the target")
 	password := fs.String("a", os.Getenv("REDISCLI_AUTH"), "password at the target (default: $REDISCLI_AUTH)")
 	originUser := fs.String("origin-user", "", "name of the user at the origin")
@@ -67,6 +75,8 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	secure := talk.TLS(fs)
 	name := fs.String("name", "", "which primary of a sentinel")
 	again := fs.Bool("again", false, "go on with an import that was interrupted: keys at the target that the origin lacks are deleted")
+	fs.BoolVar(&t.yes, "yes", false, "let --again delete keys without asking")
+	fs.BoolVar(&t.noFunctions, "no-functions", false, "do not copy function libraries")
 	fs.BoolVar(&t.now, "now", false, "hand over as soon as all is in step")
 	fs.BoolVar(&t.stopped, "stopped", false, "nobody writes at the origin any more: do not pause its clients")
 	fs.DurationVar(&t.hold, "hold", time.Minute, "how long writes at the origin wait after the hand-over")
@@ -90,12 +100,13 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	from, err := parsePlace(addrs[0], *originUser, *originPassword, tls.String() == "true")
 	to, err2 := parsePlace(addrs[1], *user, *password, tls.String() == "true")
 	if err = errors.Join(err, err2); err == nil {
+		pairDatabases(&from, &to)
 		err = connect(secure, tls, &from, &to)
 	}
 	if err == nil {
 		ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 		defer cancel()
-		t.listen(stdin)
+		t.listenForSignal()
 		err = t.run(ctx, from, to, *name, *again)
 		if ctx.Err() != nil {
 			err = errors.New("interrupted; run it again with --again to go on")
@@ -126,27 +137,31 @@ func connect(secure func() (talk.DialFunc, error), tls flag.Value, places ...*pl
 	return err
 }
 
-// listen waits for the operator's choice to hand over: Enter, or a signal.
-func (t *tool) listen(stdin io.Reader) {
+// choose records the operator's choice to hand over.
+func (t *tool) choose() {
+	select {
+	case t.chosen <- struct{}{}:
+	default:
+	}
+}
+
+func (t *tool) listenForSignal() {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGUSR1)
-	choose := func() {
-		select {
-		case t.chosen <- struct{}{}:
-		default:
-		}
-	}
 	go func() {
 		for range signals {
-			choose()
+			t.choose()
 		}
 	}()
+}
+
+func (t *tool) listenForEnter() {
 	go func() {
-		for in := bufio.NewReader(stdin); ; {
-			if _, err := in.ReadString('\n'); err != nil {
+		for {
+			if _, err := t.in.ReadString('\n'); err != nil {
 				return
 			}
-			choose()
+			t.choose()
 		}
 	}()
 }
@@ -159,22 +174,34 @@ func (t *tool) run(ctx context.Context, from, to place, name string, again bool)
 	if err := goal.learn(ctx); err != nil {
 		return err
 	}
-	if !again {
-		if err := goal.empty(ctx); err != nil {
-			return err
-		}
-	}
+	admitted := false // the target is empty, or the operator has agreed to delete keys there
 	for n := 1; ; n++ {
 		o, err := find(ctx, from, name)
+		r := &round{t: t, from: o, to: goal}
 		if err == nil {
 			t.say("From %s, %s, to %s", o.what, from.addr, to.addr)
-			err = (&round{t: t, from: o, to: goal}).run(ctx, again)
+			err = r.preflight(ctx)
+		}
+		if err == nil && !admitted {
+			if again {
+				err = r.confirmDeletion(ctx)
+			} else {
+				err = goal.empty(ctx)
+			}
+			if err != nil {
+				return err
+			}
+			admitted = true
+			t.listenForEnter()
+		}
+		if err == nil {
+			err = r.run(ctx, again)
 		}
 		if err == nil || ctx.Err() != nil || n == maxRounds || errors.As(err, new(final)) || talk.Refused(err) {
 			return err
 		}
 		t.say("%v. It begins anew, with what is there.", err)
-		again = true
+		again = again || admitted
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Second):
@@ -196,7 +223,7 @@ func (t *target) empty(ctx context.Context) error {
 		}
 		for db, n := range sizes {
 			if n > 0 {
-				return fmt.Errorf("%s has %d keys in database %d: name an empty target, or go on with an interrupted import by --again, which deletes what the origin lacks", addr, n, db)
+				return fmt.Errorf("%s has %d keys in database %d: name an empty target, or go on with an interrupted import by --again, which deletes what the origin lacks", addr, n, l.first+db)
 			}
 		}
 	}

@@ -22,8 +22,17 @@ type origin struct {
 	shards []*shard
 	owners []*shard // by slot; nil outside of a cluster
 
-	tracks  bool // it says which keys change
-	expires bool // it knows PEXPIRETIME
+	tracks    bool // it says which keys change
+	expires   bool // it knows PEXPIRETIME
+	functions bool // it knows FUNCTION
+}
+
+// expiryCommand returns the command that asks when a key expires.
+func (o *origin) expiryCommand() string {
+	if o.expires {
+		return "PEXPIRETIME"
+	}
+	return "PTTL"
 }
 
 // find makes the origin of what answers at a place: a server, a node of a cluster, or a
@@ -73,7 +82,7 @@ func (o *origin) knows(info map[string]string) {
 	o.what = kind + " " + version
 	major, _, _ := strings.Cut(info["redis_version"], ".")
 	n, _ := strconv.Atoi(major)
-	o.tracks, o.expires = n >= 6, n >= 7
+	o.tracks, o.expires, o.functions = n >= 6, n >= 7, n >= 7
 }
 
 // watched asks a sentinel for the address of a primary.
@@ -158,8 +167,17 @@ func databases(l *link) (map[int]int64, error) {
 	if err != nil {
 		return nil, err
 	}
+	keys := keyCounts(talk.Fields(v.Text()))
+	if !l.oneDB {
+		return keys, nil
+	}
+	return map[int]int64{0: keys[l.first]}, nil
+}
+
+// keyCounts returns the number of keys in each database, from the fields of INFO.
+func keyCounts(info map[string]string) map[int]int64 {
 	keys := map[int]int64{}
-	for name, value := range talk.Fields(v.Text()) {
+	for name, value := range info {
 		number, ok := strings.CutPrefix(name, "db")
 		db, err := strconv.Atoi(number)
 		if !ok || err != nil {
@@ -169,8 +187,11 @@ func databases(l *link) (map[int]int64, error) {
 		n, _ := strconv.ParseInt(first, 10, 64)
 		keys[db] = n
 	}
-	return keys, nil
+	return keys
 }
+
+// errEnough ends a scan early.
+var errEnough = errors.New("scan ended early")
 
 // scan passes all keys of a database on, in pages.
 func scan(l *link, db int, page func(names []string) error) error {

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/server/talk"
 )
 
 // round is one try to bring origin and target in step and to hand over. If a connection to
@@ -24,10 +23,11 @@ type round struct {
 	from *origin
 	to   *target
 
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	wg     sync.WaitGroup
-	copied atomic.Int64
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
+	wg       sync.WaitGroup
+	copied   atomic.Int64
+	sweeping sync.Mutex // held by sweepFlushed, so that the hand-over waits for a sweep under way
 
 	mu      sync.Mutex
 	refused map[key]string // by the target
@@ -63,6 +63,9 @@ func (r *round) run(ctx context.Context, again bool) error {
 	defer r.cancel(nil)
 	for _, s := range r.from.shards {
 		defer s.end()
+		if err := s.checkUntracked(r.ctx); err != nil {
+			return err
+		}
 		if r.from.tracks {
 			ready := make(chan struct{})
 			r.start(func() error { return s.listen(r.ctx, func() { close(ready) }) })
@@ -72,7 +75,9 @@ func (r *round) run(ctx context.Context, again bool) error {
 				return context.Cause(r.ctx)
 			}
 			r.start(func() error {
-				return r.every(askEvery, func() error { return errors.Join(s.heard(r.ctx), s.scanAll(r.ctx, false)) })
+				return r.every(askEvery, func() error {
+					return errors.Join(s.heard(r.ctx), s.scanAll(r.ctx, false), s.checkUntracked(r.ctx))
+				})
 			})
 		}
 		for range workers {
@@ -182,6 +187,8 @@ func (r *round) pass(sweep bool) error {
 
 // sweepFlushed sweeps if a database was flushed.
 func (r *round) sweepFlushed() error {
+	r.sweeping.Lock()
+	defer r.sweeping.Unlock()
 	any := false
 	for _, s := range r.from.shards {
 		any = s.flushed.Swap(false) || any
@@ -195,6 +202,11 @@ func (r *round) sweepFlushed() error {
 // sweep finds keys at the target that the origin lacks. They count as changed, and are then
 // deleted as such.
 func (r *round) sweep() error {
+	return r.eachSurplusKey(r.ctx, func(s *shard, k key) { s.locked(func() { s.mark(k) }) })
+}
+
+// eachSurplusKey calls found for each key of the target that the origin lacks.
+func (r *round) eachSurplusKey(ctx context.Context, found func(*shard, key)) error {
 	links := map[*shard]*link{}
 	defer func() {
 		for _, l := range links {
@@ -202,14 +214,14 @@ func (r *round) sweep() error {
 		}
 	}()
 	for _, s := range r.from.shards {
-		l, err := s.o.open(r.ctx, s.addr)
+		l, err := s.o.open(ctx, s.addr)
 		if err != nil {
 			return err
 		}
 		links[s] = l
 	}
 	for _, addr := range r.to.primaries() {
-		l, err := r.to.open(r.ctx, addr)
+		l, err := r.to.open(ctx, addr)
 		if err != nil {
 			return err
 		}
@@ -226,12 +238,18 @@ func (r *round) sweep() error {
 					by[s] = append(by[s], []string{"EXISTS", name})
 				}
 				for s, cmds := range by {
+					var failed error
 					err := links[s].run(db, cmds, func(i int, v resp.Reply) {
-						if v.Err() == nil && v.Int == 0 {
-							s.locked(func() { s.mark(key{db, cmds[i][1]}) })
+						switch {
+						case v.Err() != nil && strings.HasPrefix(v.Text(), "MOVED"):
+							failed = errTopology
+						case v.Err() != nil:
+							failed = fmt.Errorf("%s: EXISTS: %w", s.addr, v.Err())
+						case v.Int == 0:
+							found(s, key{db, cmds[i][1]})
 						}
 					})
-					if err != nil {
+					if err := errors.Join(err, failed); err != nil {
 						return err
 					}
 				}
@@ -345,33 +363,6 @@ func (r *round) compareAgain() (differ []key, err error) {
 		}
 	}
 	return differ, nil
-}
-
-// functions brings the libraries of functions to the target. Old servers have none.
-func (r *round) functions() error {
-	l, err := r.from.open(r.ctx, r.from.shards[0].addr)
-	if err != nil {
-		return err
-	}
-	defer l.Close()
-	v, err := l.one("FUNCTION", "DUMP")
-	if talk.Refused(err) || err == nil && len(v.Str) == 0 {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for _, addr := range r.to.primaries() {
-		l, err := r.to.open(r.ctx, addr)
-		if err != nil {
-			return err
-		}
-		defer l.Close()
-		if _, err := l.one("FUNCTION", "RESTORE", string(v.Str), "REPLACE"); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // pause stops writes at the origin for a while. It returns the refusal of a server that

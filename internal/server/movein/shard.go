@@ -35,6 +35,11 @@ type shard struct {
 	noted   map[key]struct{} // all that changed since the check began; nil: none is noted
 	many    bool             // they were too many to be noted
 	dbs     map[int]bool     // that have or had keys
+	streams map[key]struct{} // the copied keys that are streams
+
+	polls    sync.Mutex // guards the next two
+	counters *counters  // at the last checkUntracked
+	swapped  bool       // SWAPDB may have run
 
 	flushed atomic.Bool // keys have gone that were not named
 	lost    atomic.Bool // changes are unknown: all keys must be copied again
@@ -52,7 +57,7 @@ const (
 )
 
 func newShard(o *origin, addr string) *shard {
-	s := &shard{o: o, addr: addr, changed: map[key]struct{}{}, due: map[key]struct{}{}, busy: map[key]struct{}{}, dbs: map[int]bool{}, pongs: make(chan struct{}, 1)}
+	s := &shard{o: o, addr: addr, changed: map[key]struct{}{}, due: map[key]struct{}{}, busy: map[key]struct{}{}, dbs: map[int]bool{}, streams: map[key]struct{}{}, pongs: make(chan struct{}, 1)}
 	s.wake.L = &s.mu
 	return s
 }
@@ -223,6 +228,11 @@ func (s *shard) listen(ctx context.Context, ready func()) error {
 			default:
 			}
 		case len(v.Elems) == 2 && v.Elems[0].Text() == "invalidate" && v.Elems[1].Null:
+			s.locked(func() {
+				for k := range s.busy { // these may reach the target after the sweep
+					s.mark(k)
+				}
+			})
 			s.flushed.Store(true)
 		case len(v.Elems) == 2 && v.Elems[0].Text() == "invalidate":
 			s.locked(func() {
