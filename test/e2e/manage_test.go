@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -74,6 +75,31 @@ func TestClusterCommand(t *testing.T) {
 			for i := range keys {
 				if got := client.Get(context.Background(), fmt.Sprint("k", i)).Val(); got != fmt.Sprint(i) {
 					t.Fatalf("k%d is %q", i, got)
+				}
+			}
+		})
+	}
+}
+
+// A node that has lost its identity, and answers at a member's address, is not taken for the
+// cluster and gets no slots.
+func TestToolsCheckNodeIDs(t *testing.T) {
+	t.Parallel()
+	for _, how := range []string{"HARD", "SOFT"} {
+		t.Run(how, func(t *testing.T) {
+			c := proc.StartCluster(t, 3, 0)
+			// Of equally good tables, that of the lowest address is used.
+			nodes := slices.SortedFunc(slices.Values(c.Nodes), func(a, b *proc.Node) int { return a.Port - b.Port })
+			empty, member := nodes[0], nodes[1]
+			empty.Must("CLUSTER", "RESET", how)
+			out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "status", member.Addr())
+			if err == nil || !strings.Contains(out, "is down and nobody can take over") || strings.Contains(out, "belong to nobody") {
+				t.Errorf("status: %v\n%s", err, out)
+			}
+			for _, seed := range []*proc.Node{member, empty} {
+				out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "cluster", "fix", "--yes", seed.Addr())
+				if n := empty.Myself().SlotCount(); err == nil || n != 0 {
+					t.Errorf("fix at %s: %v, and the empty node has %d slots\n%s", seed, err, n, out)
 				}
 			}
 		})

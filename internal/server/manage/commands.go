@@ -131,7 +131,7 @@ func (t *tool) healthy(seed string) error {
 			return err.Error()
 		}
 		verdict = p.Verdict
-		if p.Level == watch.Alarm || slices.ContainsFunc(p.Nodes, func(n *watch.Node) bool { return n.Syncing || n.Replica && !n.LinkUp }) {
+		if p.Level == watch.Alarm || slices.ContainsFunc(p.Nodes, func(n *watch.Node) bool { return n.Syncing || n.Replica && !n.LinkUp && !n.Replaced }) {
 			return p.Verdict
 		}
 		return t.disagreement(p)
@@ -160,7 +160,8 @@ func (t *tool) disagreement(p *watch.Picture) string {
 		}
 		var seen []string
 		for line := range strings.Lines(table.Text()) {
-			if f := strings.Fields(line); len(f) >= 8 {
+			// Nodes that joined later never hear of a member that has lost its address.
+			if f := strings.Fields(line); len(f) > 8 || len(f) == 8 && !strings.Contains(f[2], "noaddr") {
 				seen = append(seen, fmt.Sprint(f[0], strings.Contains(f[2], "slave"), f[3], f[8:]))
 			}
 		}
@@ -210,7 +211,7 @@ func (t *tool) add(seed, addr, of string) error {
 	if err := t.agree(); err != nil {
 		return err
 	}
-	if err := t.meet(p.Nodes[0].Addr, addr); err != nil {
+	if err := t.meet(seed, addr); err != nil {
 		return err
 	}
 	if err := t.settled("the new node", func() string { return t.known([]string{addr, seed}) }); err != nil {
@@ -372,6 +373,9 @@ func (t *tool) fix(seed string) error {
 	if err != nil {
 		return err
 	}
+	if !slices.ContainsFunc(p.Shards, func(s watch.Shard) bool { return s.Count > 0 }) {
+		return fmt.Errorf("%s knows no node that owns slots, so it is new or has lost its data. Name a member of the cluster, or make a new cluster with skein cluster create", seed)
+	}
 	var plan []transfer
 	for _, m := range p.Moves {
 		a, err := node(p, m.From)
@@ -384,13 +388,23 @@ func (t *tool) fix(seed string) error {
 		}
 		plan = append(plan, transfer{a, b, []int{m.Slot}})
 	}
+	if err := reachable(plan); err != nil {
+		return err
+	}
 	t.show(plan)
 	nodes, owned := primaries(p)
+	nodes = slices.DeleteFunc(nodes, func(n *watch.Node) bool { return !n.Up })
+	if len(nodes) == 0 {
+		return errors.New("no primary answers. " + p.Verdict)
+	}
 	slices.SortStableFunc(nodes, func(a, b *watch.Node) int { return len(owned[a]) - len(owned[b]) })
 	for _, r := range p.Free {
 		fmt.Fprintf(t.out, "slots %d-%d, which nobody has, go to %s\n", r[0], r[1], nodes[0].Addr)
 	}
 	if len(plan)+len(p.Free) == 0 {
+		if p.Level == watch.Alarm || slices.ContainsFunc(p.Nodes, func(n *watch.Node) bool { return n.Replaced }) {
+			return errors.New("this command cannot repair the cluster; skein cluster check says what to do. " + p.Verdict)
+		}
 		fmt.Fprintln(t.out, p.Verdict+" There is nothing to fix.")
 		return nil
 	}

@@ -55,7 +55,7 @@ func (t *tool) fit(args []string, shrink bool) error {
 			return nil // whatever else is wrong, the change to come may mend it
 		}
 		for _, addr := range slices.Concat(shards...) {
-			i := slices.IndexFunc(going, func(n *watch.Node) bool { return !n.Up && !r.named[n] })
+			i := slices.IndexFunc(going, func(n *watch.Node) bool { return !n.Up && !n.Replaced && !r.named[n] })
 			if r.of[addr] == nil && i >= 0 {
 				return fmt.Errorf("%s does not answer and may be the node %s, which is down: start it, or name it by that address", addr, going[i].Addr)
 			}
@@ -156,7 +156,9 @@ func (t *tool) roster(seed string, shards [][]string) (*roster, error) {
 	byID := map[string]*watch.Node{}
 	for _, n := range p.Nodes {
 		byID[n.ID] = n
-		r.of[n.Addr] = n
+		if !n.Replaced {
+			r.of[n.Addr] = n
+		}
 	}
 	table, err := t.do(seed, "CLUSTER", "NODES")
 	if err != nil {
@@ -164,7 +166,7 @@ func (t *tool) roster(seed string, shards [][]string) (*roster, error) {
 	}
 	for line := range strings.Lines(table.Text()) {
 		f := strings.Fields(line)
-		if len(f) < 2 || byID[f[0]] == nil {
+		if len(f) < 2 || byID[f[0]] == nil || byID[f[0]].Replaced {
 			continue
 		}
 		parts := strings.Split(f[1], ",")

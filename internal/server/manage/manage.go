@@ -172,10 +172,10 @@ func node(p *watch.Picture, name string) (*watch.Node, error) {
 	}
 	var found []*watch.Node
 	for _, n := range p.Nodes {
-		if n.Addr == name {
+		if n.Addr == name && !n.Replaced {
 			return n, nil
 		}
-		if name != "" && strings.HasPrefix(n.ID, name) {
+		if name != "" && (strings.HasPrefix(n.ID, name) || n.Addr == name) {
 			found = append(found, n)
 		}
 	}

@@ -32,6 +32,9 @@ func (t *tool) carry(p *watch.Picture, plan []transfer) error {
 	if total == 0 {
 		return nil
 	}
+	if err := reachable(plan); err != nil {
+		return err
+	}
 	b := &progress{t: t, total: total, start: time.Now()}
 	defer b.end()
 	for _, m := range plan {
@@ -47,6 +50,19 @@ func (t *tool) carry(p *watch.Picture, plan []transfer) error {
 			}
 			if err != nil {
 				return err
+			}
+		}
+	}
+	return nil
+}
+
+// reachable returns an error if a plan involves a node that is down. Its address may belong to
+// another server by now.
+func reachable(plan []transfer) error {
+	for _, m := range plan {
+		for _, n := range []*watch.Node{m.from, m.to} {
+			if !n.Up {
+				return fmt.Errorf("cannot move slots from or to %s: %s", n.Addr, n.Error)
 			}
 		}
 	}

@@ -27,6 +27,8 @@ type source struct {
 	plain   bool // it does not know CLUSTER GETSLOTMIGRATIONS
 	brief   bool // do not ask for events
 	runID   string
+
+	outsider bool // it is not a member of the cluster that is watched
 }
 
 func (s *source) hangUp() {

@@ -35,6 +35,8 @@ type Node struct {
 	Error   string `json:"error,omitempty"` // why it does not
 	Failed  bool   `json:"failed"`          // the other nodes say that it has failed
 	Suspect bool   `json:"suspect"`
+	// Replaced says that another server answers at its address, or that it was reset. It is not Up.
+	Replaced bool `json:"replaced,omitempty"`
 
 	Kind      string `json:"kind"` // program and version
 	Ops       int64  `json:"ops"`
@@ -107,7 +109,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 	*p = Picture{}
 	var table *source // from the best-informed node
 	for _, s := range at {
-		if asked[s.addr] && s.err == "" && s.table != "" && (table == nil || better(s, table)) {
+		if asked[s.addr] && s.err == "" && s.table != "" && !s.outsider && (table == nil || better(s, table)) {
 			table = s
 		}
 	}
@@ -115,7 +117,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 		p.Cluster = true
 		p.fromTable(table)
 		for _, s := range at {
-			if asked[s.addr] && s.err == "" {
+			if asked[s.addr] && s.err == "" && !s.outsider {
 				p.moves(s.table)
 				p.Migrations = append(p.Migrations, s.exports...)
 			}
@@ -126,12 +128,23 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 		p.fromInfo(at, asked)
 	}
 	for _, n := range p.Nodes {
+		if n.Replaced { // its address is unknown
+			continue
+		}
 		s := at[n.Addr]
 		if !asked[n.Addr] || s == nil {
 			missing = append(missing, n.Addr)
 			continue
 		}
 		n.Up, n.Error = s.err == "", s.err
+		if n.Up && p.Cluster {
+			n.Error = s.mismatch(n.ID, len(p.Nodes))
+		} else if n.Up && s.outsider {
+			n.Error = "a node of an unknown cluster answers at this address"
+		}
+		if n.Up && n.Error != "" {
+			n.Up, n.Replaced = false, true
+		}
 		if n.Up {
 			n.fill(s.info)
 			n.Refuses = s.refuses
@@ -141,10 +154,17 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 	return missing
 }
 
-// better reports whether a's table is preferred to b's. It is if it has fewer nodes marked
-// as unreachable or, if the numbers are equal, if a's address is smaller, so that the
-// choice does not change.
+// better reports whether a's table is preferred to b's. In this order, it prefers a table that
+// lists other nodes at all; one with more members that have lost their address, of which nodes
+// that joined later never hear; one with fewer unreachable nodes; and the smaller address, so
+// that the choice is stable.
 func better(a, b *source) bool {
+	if x, y := strings.Count(a.table, "\n") > 1, strings.Count(b.table, "\n") > 1; x != y {
+		return x
+	}
+	if x, y := strings.Count(a.table, "noaddr"), strings.Count(b.table, "noaddr"); x != y {
+		return x > y
+	}
 	if x, y := doubts(a.table), doubts(b.table); x != y {
 		return x < y
 	}
@@ -159,7 +179,7 @@ func doubts(table string) int { return strings.Count(table, "fail") }
 func (p *Picture) fromTable(s *source) {
 	for line := range strings.Lines(s.table) {
 		f := strings.Fields(line)
-		if len(f) < 8 || strings.Contains(f[2], "handshake") || strings.Contains(f[2], "noaddr") {
+		if len(f) < 8 || strings.Contains(f[2], "handshake") {
 			continue
 		}
 		addr, _, _ := strings.Cut(f[1], "@")
@@ -171,6 +191,9 @@ func (p *Picture) fromTable(s *source) {
 		}
 		flags := strings.Split(f[2], ",")
 		n := &Node{ID: f[0], Addr: addr, Replica: slices.Contains(flags, "slave"), Failed: slices.Contains(flags, "fail"), Suspect: slices.Contains(flags, "fail?")}
+		if slices.Contains(flags, "noaddr") { // it remains a member, and may own slots
+			n.Addr, n.Replaced, n.Error = "node "+n.ID[:min(len(n.ID), 8)], true, "another node answered at its address"
+		}
 		if f[3] != "-" {
 			n.Primary = f[3]
 		}

@@ -102,6 +102,8 @@ func (p *Picture) findings() (found []finding) {
 	}
 	for _, n := range p.Nodes {
 		switch {
+		case n.Replaced:
+			add(gone, n.Addr+" is no longer in the cluster: "+n.Error, "Start node "+n.ID+" with its original data directory. If that is lost and the node owns no slots, remove it with skein cluster remove, then add the new server with skein cluster add.")
 		case !n.Replica:
 		case !n.Up:
 			add(gone, "the replica "+n.Addr+" is down", "Start it again.")

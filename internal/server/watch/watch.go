@@ -110,10 +110,13 @@ func (w *Watcher) Look(ctx context.Context) *Picture {
 	p := &Picture{}
 	asked := map[string]bool{}
 	wanted := w.o.Seeds
-	if last := w.Picture(); len(last.Nodes) > 0 {
+	last := w.Picture()
+	if slices.ContainsFunc(last.Nodes, func(n *Node) bool { return !n.Replaced }) {
 		wanted = nil
 		for _, n := range last.Nodes {
-			wanted = append(wanted, n.Addr)
+			if !n.Replaced {
+				wanted = append(wanted, n.Addr)
+			}
 		}
 	}
 	// The answers name other nodes, which are asked in a second round.
@@ -133,7 +136,10 @@ func (w *Watcher) Look(ctx context.Context) *Picture {
 			wg.Go(func() { s.ask(ctx, &w.o) })
 		}
 		wg.Wait()
+		w.markOutsiders(last)
+		p = &Picture{}
 		wanted = p.build(w.at, asked)
+		last = p
 	}
 	p.judge()
 	for addr, s := range w.at {
@@ -155,6 +161,9 @@ func (w *Watcher) keep(p *Picture, now time.Time) {
 		s := w.at[n.Addr]
 		if s == nil {
 			continue
+		}
+		if s.outsider && p.Cluster {
+			s.events = nil
 		}
 		for _, e := range s.events {
 			w.number++

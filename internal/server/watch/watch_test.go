@@ -115,3 +115,19 @@ func TestStandalone(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 }
+
+// A primary that has lost its address still owns its slots, although a node that joined later
+// does not know it.
+func TestMemberWithoutAddress(t *testing.T) {
+	at := sources(table("10.0.0.3:7000@17000 master", ":0@0 master,fail,noaddr"))
+	at["10.0.0.2:7000"].table = id("b") + " :7000@17000 myself,master - 0 0 2 connected 5461-10922\n" + id("a") + " 10.0.0.1:7000@17000 master - 0 0 1 connected 0-5460\n"
+	asked := map[string]bool{}
+	for addr := range at {
+		asked[addr] = true
+	}
+	p := &Picture{}
+	missing := p.build(at, asked)
+	if p.judge(); len(missing)+len(p.Free) > 0 || !strings.HasPrefix(p.Verdict, "Node cccccccc is down") {
+		t.Errorf("asks for %v, free slots %v: %s", missing, p.Free, p.Verdict)
+	}
+}
