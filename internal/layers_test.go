@@ -87,7 +87,7 @@ const layers = `
 
 	# users of servers, from outside
 	talk: resp
-	watch: resp talk
+	watch: config resp talk
 	page: watch
 	manage: resp talk watch
 	movein: hashslot resp talk

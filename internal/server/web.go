@@ -54,7 +54,11 @@ func (s *Server) serveWeb(ctx context.Context) error {
 	login := func() page.Login {
 		return page.Login{User: s.Config.MetricsUser.Get(), Password: s.Config.MetricsPassword.Get(), Token: s.Config.MetricsToken.Get()}
 	}
-	live := page.New(page.Options{Watcher: look, Login: login})
+	private := func() bool {
+		_, password := s.ownLogin() // it opens other nodes, even if this one needs no password
+		return s.acl.Required() || password != ""
+	}
+	live := page.New(page.Options{Watcher: look, Login: login, Private: private})
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		if s.protected() && !page.Loopback(r.RemoteAddr) {

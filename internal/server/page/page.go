@@ -6,7 +6,6 @@
 package page
 
 import (
-	"crypto/subtle"
 	"embed"
 	"encoding/json"
 	"fmt"
@@ -25,6 +24,8 @@ import (
 type Options struct {
 	Watcher *watch.Watcher
 	Login   func() Login // what readers need; nil: the zero Login
+	// Private reports whether the data is protected by a password; nil: it is not.
+	Private func() bool
 	// Actions are the buttons, by name; nil: there are none. They need Token.
 	Actions map[string]Action
 	Token   string
@@ -165,6 +166,9 @@ func (p *Page) live(w http.ResponseWriter, r *http.Request) {
 			for _, e := range events {
 				seen = max(seen, e.Number)
 			}
+			if p.hidesData(r) {
+				redactEvents(events)
+			}
 			io.WriteString(w, send("events", events))
 		}
 		flush.Flush()
@@ -192,13 +196,21 @@ func (p *Page) node(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, addr+" does not answer: "+err.Error(), http.StatusBadGateway)
 		return
 	}
+	if p.hidesData(r) {
+		redactDetails(d)
+	}
 	reply(w, d)
+}
+
+// hasToken reports whether a request carries the token of the buttons.
+func (p *Page) hasToken(r *http.Request) bool {
+	return p.o.Token != "" && same(r.Header.Get("X-Skein-Token"), p.o.Token) == 1
 }
 
 // do runs a button's action. Other sites cannot trigger it: they do not know the token, and
 // may not send this header.
 func (p *Page) do(w http.ResponseWriter, r *http.Request) {
-	if p.o.Token == "" || subtle.ConstantTimeCompare([]byte(r.Header.Get("X-Skein-Token")), []byte(p.o.Token)) != 1 {
+	if !p.hasToken(r) {
 		http.Error(w, "Open the page by the address that skein up has printed: the buttons need its token.", http.StatusForbidden)
 		return
 	}

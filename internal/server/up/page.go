@@ -53,7 +53,7 @@ func (c *Cluster) servePage(ctx context.Context) (string, error) {
 	secret := make([]byte, 16)
 	crand.Read(secret)
 	token := hex.EncodeToString(secret)
-	p := page.New(page.Options{Watcher: b.look, Token: token, Actions: map[string]page.Action{
+	p := page.New(page.Options{Watcher: b.look, Token: token, Private: func() bool { return c.auth != "" }, Actions: map[string]page.Action{
 		"kill": b.signal(syscall.SIGKILL, "killed; it is started again"), "pause": b.signal(syscall.SIGSTOP, "paused"),
 		"resume": b.signal(syscall.SIGCONT, "goes on"), "restart": b.signal(syscall.SIGTERM, "stops, and is started again"),
 		"cut": b.cut(-2, "hears no other node any more"), "join": b.cut(-1, "hears the others again"),

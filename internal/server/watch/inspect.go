@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/server/talk"
 )
@@ -21,6 +22,8 @@ type Details struct {
 	Slots   []Heat   `json:"slots"`   // the same for slots, or slots by processor time
 	Clients []Client `json:"clients"` // by memory
 	Sampled int      `json:"sampled"` // number of keys in the sample
+
+	Redacted bool `json:"redacted,omitempty"` // keys and values were removed
 }
 
 // Slow is a slow command.
@@ -213,10 +216,19 @@ type Difference struct {
 var own = []string{"port", "tls-port", "dir", "bind", "logfile", "pidfile", "unixsocket", "cluster-config-file", "cluster-port", "dbfilename", "appendfilename",
 	"replicaof", "slaveof", "metrics-port", "syslog-ident", "memory-reserve", "availability-zone"}
 
+// secret reports whether a setting's value must not be shown. A setting that only another kind
+// of server or a module has is judged by its name.
+func secret(directives *config.Config, name string) bool {
+	if d := directives.Directive(name); d != nil {
+		return d.Has(config.Sensitive)
+	}
+	return slices.ContainsFunc([]string{"pass", "auth", "token", "secret"}, func(word string) bool { return strings.Contains(name, word) })
+}
+
 // Differences compares the settings of all nodes that answer. It leaves out secrets.
 func (w *Watcher) Differences(ctx context.Context) []Difference {
 	values := map[string]map[string]string{}
-	asked := 0
+	asked, directives := 0, config.New()
 	for _, n := range w.Picture().Nodes {
 		s := &source{addr: n.Addr, brief: true}
 		if !n.Up || s.questions(ctx, &w.o) != nil {
@@ -233,10 +245,8 @@ func (w *Watcher) Differences(ctx context.Context) []Difference {
 			if slices.Contains(own, name) || strings.HasPrefix(name, "cluster-announce") || strings.HasPrefix(name, "replica-announce") || strings.HasPrefix(name, "slave-announce") {
 				continue
 			}
-			if strings.Contains(name, "pass") || strings.Contains(name, "auth") {
-				if value != "" {
-					value = "(set)"
-				}
+			if value != "" && secret(directives, name) {
+				value = "(set)"
 			}
 			if values[name] == nil {
 				values[name] = map[string]string{}

@@ -151,7 +151,7 @@ async function look(addr) {
   $('node-buttons').replaceChildren(...buttons(n));
   if (!box.open) box.showModal();
   try {
-    const answer = await fetch('node?addr=' + encodeURIComponent(addr));
+    const answer = await fetch('node?addr=' + encodeURIComponent(addr), { headers: { 'X-Skein-Token': token } });
     if (!answer.ok) throw new Error(await answer.text());
     const d = await answer.json();
     if (open === addr) $('node-body').replaceChildren(...details(n, d));
@@ -180,6 +180,7 @@ function line(points, what) {
 
 function details(n, d) {
   const parts = [make('h3', { textContent: `${n.kind}, up for ${span(n.uptime)}, ${number(n.keys)} keys` })];
+  if (d.redacted) parts.push(make('p', { textContent: 'Keys and values are hidden because the server requires a password. To see them, set metrics-password or metrics-token and log in. With skein up, open the address that it printed.' }));
   if (d.history.length > 1) {
     for (const [what, title] of [['ops', 'operations per second'], ['memory', 'memory']]) {
       const most = Math.max(...d.history.map(p => p[what]));
