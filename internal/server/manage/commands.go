@@ -131,7 +131,7 @@ func (t *tool) healthy(seed string) error {
 			return err.Error()
 		}
 		verdict = p.Verdict
-		if p.Level == watch.Alarm || slices.ContainsFunc(p.Nodes, func(n *watch.Node) bool { return n.Syncing || n.Replica && !n.LinkUp && !n.Replaced }) {
+		if p.Unserved || slices.ContainsFunc(p.Nodes, func(n *watch.Node) bool { return n.Syncing || n.Replica && !n.LinkUp && !n.Replaced }) {
 			return p.Verdict
 		}
 		return t.disagreement(p)

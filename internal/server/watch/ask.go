@@ -28,7 +28,8 @@ type source struct {
 	brief   bool // do not ask for events
 	runID   string
 
-	outsider bool // it is not a member of the cluster that is watched
+	refusals []refusal // of writes
+	outsider bool      // it is not a member of the cluster that is watched
 }
 
 func (s *source) hangUp() {
@@ -71,7 +72,7 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 	s.info = talk.Fields(info.Text())
 	if s.info["cluster_enabled"] != "1" {
 		s.table = ""
-		return nil
+		return s.askWrites(nil)
 	}
 	table, err := s.do("CLUSTER", "NODES")
 	if err != nil {
@@ -83,8 +84,12 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 		return err
 	}
 	s.refuses = ""
-	if f := talk.Fields(state.Text()); f["cluster_state"] == "fail" {
-		s.refuses = cmp.Or(f["cluster_state_reason"], "its log says why")
+	cluster := talk.Fields(state.Text())
+	if cluster["cluster_state"] == "fail" {
+		s.refuses = cmp.Or(cluster["cluster_state_reason"], "its log says why")
+	}
+	if err := s.askWrites(cluster); err != nil {
+		return err
 	}
 	if id := s.info["run_id"]; id != s.runID { // a new process counts from the start again
 		s.runID, s.after, s.silent, s.plain = id, 0, false, false

@@ -23,6 +23,9 @@ type Picture struct {
 	Moves   []Move   `json:"moves,omitempty"` // open slots
 
 	Migrations []Migration `json:"migrations,omitempty"`
+
+	// Unserved says that some keys cannot even be read. An Alarm without it is about refused writes.
+	Unserved bool `json:"-"`
 }
 
 // Node is a node in the picture.
@@ -52,8 +55,9 @@ type Node struct {
 	Offset    int64  `json:"offset"`
 	Lag       int64  `json:"lag"` // bytes that a replica is behind
 
-	slots []Range
-	info  map[string]string
+	slots    []Range
+	refusals []refusal // of writes
+	info     map[string]string
 }
 
 // Shard is a primary with its replicas, by their indexes in Nodes, and its slots.
@@ -147,7 +151,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 		}
 		if n.Up {
 			n.fill(s.info)
-			n.Refuses = s.refuses
+			n.Refuses, n.refusals = s.refuses, s.refusals
 		}
 	}
 	p.group()
@@ -303,10 +307,7 @@ func (p *Picture) fromInfo(at map[string]*source, asked map[string]bool) {
 
 // fill sets the figures of a node that answered.
 func (n *Node) fill(info map[string]string) {
-	num := func(name string) int64 {
-		v, _ := strconv.ParseInt(info[name], 10, 64)
-		return v
-	}
+	num := func(name string) int64 { return number(info[name]) }
 	n.info = info
 	n.Kind = "redis " + info["redis_version"]
 	switch {

@@ -17,8 +17,8 @@ import (
 )
 
 // Main runs the command "skein status". The exit code is 0 while all is well, 1 if
-// something needs attention, 2 if some keys are not served, and 3 if the state could not be
-// found out.
+// something needs attention, 2 if some reads or writes are refused, and 3 if the state could
+// not be found out.
 func Main(args []string, stdout, stderr io.Writer) int {
 	fs := flag.NewFlagSet("skein status", flag.ContinueOnError)
 	fs.SetOutput(stderr)
@@ -29,7 +29,7 @@ func Main(args []string, stdout, stderr io.Writer) int {
 	last := fs.Int("events", 10, "how many of the last events to show")
 	dialer := talk.TLS(fs)
 	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), "Usage: skein status [flags] HOST:PORT ...\n\nShows a cluster, or a server with its replicas, as any one of its nodes tells of it.\nExit code: 0 healthy, 1 something to look at, 2 not served, 3 nobody answers.\n\n")
+		fmt.Fprint(fs.Output(), "Usage: skein status [flags] HOST:PORT ...\n\nShows a cluster, or a server with its replicas, as any one of its nodes tells of it.\nExit code: 0 healthy, 1 something to look at, 2 reads or writes are refused, 3 nobody answers.\n\n")
 		fs.PrintDefaults()
 	}
 	seeds, err := talk.Flags(fs, args)
@@ -145,6 +145,8 @@ func (p *Picture) text(events []Event, last int, colour bool) string {
 			state = "loading"
 		case !n.Replica && n.Refuses != "":
 			state = "refusing"
+		case len(n.refusals) > 0:
+			state = "refusing writes"
 		case n.Syncing:
 			state = "copying"
 		case n.Replica && !n.LinkUp:

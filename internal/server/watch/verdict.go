@@ -24,6 +24,7 @@ const (
 	unready = iota // all is served, but one more failure would be too many
 	halfway
 	gone
+	readOnly // a primary refuses writes
 	notServed
 	lost
 )
@@ -34,6 +35,7 @@ func (p *Picture) judge() {
 	found := p.findings()
 	slices.SortStableFunc(found, func(a, b finding) int { return b.weight - a.weight })
 	p.Advice = nil
+	p.Unserved = len(p.Nodes) > 0 && p.silence() != 0 || len(found) > 0 && found[0].weight >= notServed
 	for _, f := range found {
 		p.Advice = append(p.Advice, f.advice)
 	}
@@ -44,7 +46,7 @@ func (p *Picture) judge() {
 	case len(found) == 0:
 		p.Level, p.Verdict = OK, p.fine()
 		return
-	case found[0].weight >= notServed:
+	case found[0].weight >= readOnly:
 		p.Level = Alarm
 	default:
 		p.Level = Warning
@@ -85,6 +87,9 @@ func (p *Picture) findings() (found []finding) {
 			add(notServed, n.Addr+" is down; "+strings.Join(heirs, " or ")+" is to take over", "Wait for the election, at most a few node timeouts. If none comes: CLUSTER FAILOVER FORCE at the replica.")
 		default:
 			add(lost, n.Addr+" is down and nobody can take over"+slotsOf(s), "Start "+n.Addr+" again: only it has the data.")
+		}
+		for _, r := range n.refusals {
+			add(readOnly, n.Addr+" refuses writes with "+r.code+": "+r.reason, r.advice)
 		}
 		if n.Up && n.MaxMemory > 0 && n.Memory > n.MaxMemory/10*9 {
 			add(halfway, fmt.Sprintf("%s has used %d%% of its memory", n.Addr, 100*n.Memory/n.MaxMemory), "Raise maxmemory, or move slots away from it.")
