@@ -218,3 +218,39 @@ func TestUpRestartsNodes(t *testing.T) {
 		return ""
 	})
 }
+
+// --fresh knows every file that a node writes: it deletes them all and keeps a user's file.
+func TestUpFreshKnowsAllNodeFiles(t *testing.T) {
+	port, dir := strconv.Itoa(testport.Free(t)), t.TempDir()
+	run := func(commands string) string {
+		cmd := exec.Command(proc.Binary(t), "up", "--fresh", "--primaries", "1", "--replicas", "0", "--port", port, "--dir", dir, "--",
+			"--appendonly", "yes", "--cluster-safe-writes", "yes", "--cluster-safe-alone", "yes")
+		log, err := os.Create(filepath.Join(t.TempDir(), "out"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer log.Close()
+		cmd.Stdout, cmd.Stderr = log, log
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		defer cmd.Wait()
+		defer cmd.Process.Signal(os.Interrupt)
+		var out []byte
+		proc.Wait(t, proc.ToolPatience, "skein up", func() string {
+			if out, _ = os.ReadFile(log.Name()); !strings.Contains(string(out), "cluster is ready") {
+				return "only " + string(out)
+			}
+			return ""
+		})
+		proc.Run(t, proc.ToolPatience, commands, proc.Binary(t), "cli", "-p", port)
+		return string(out)
+	}
+	run("SET k v\nACL SETUSER ann on\nSAVE\nCLUSTER SAVECONFIG\n")
+	if err := os.WriteFile(filepath.Join(dir, port, "notes.txt"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if out := run(""); !strings.Contains(out, "data or logs: notes.txt\n") {
+		t.Errorf("want only notes.txt to be kept:\n%s", out)
+	}
+}
