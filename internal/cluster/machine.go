@@ -98,7 +98,7 @@ func New(cfg Settings, rnd Rand, boot *NodesConf, now Times) *Machine {
 			divided: map[uint16]*node{}, divisions: map[uint16]division{}, withheld: map[uint16]Millis{}, draining: map[uint16]drain{},
 			deleted: map[uint16]*node{}, movedIn: map[uint16]*node{}, revoked: map[uint16]*node{},
 		},
-		clusterState: clusterState{state: StateFail, reason: reasonStarting},
+		clusterState: clusterState{state: StateFail, reason: "this node has just started"},
 		election:     election{voters: map[*node]struct{}{}},
 		proof:        proof{outvoted: map[*node]NodeID{}},
 	}

@@ -120,8 +120,9 @@ func (m *Machine) evaluate() {
 		return
 	}
 	if reachable < m.quorum() {
-		state, reason = StateFail, "majority of primaries unreachable"
+		state, reason = StateFail, "slots without owner"
 		if m.size > 0 { // otherwise there is no majority that could have gone on without us
+			reason = "majority of primaries unreachable"
 			m.minorityTime = now
 			m.onlyPaused = m.onlyPaused && m.wokeAt != 0 && m.since(m.wokeAt) < maxWakeAnswer
 		}
