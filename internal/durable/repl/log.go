@@ -340,6 +340,13 @@ func (l *Log) fork(size int64) {
 	l.moved()
 }
 
+// ofReplica reports whether the log is in a state that only a replica's can have.
+func (l *Log) ofReplica() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.following || !l.synced || !l.whole
+}
+
 // keepFork makes the last fork final. REPLICAOF NO ONE and back is how operators ask for a full sync.
 func (l *Log) keepFork() {
 	l.mu.Lock()

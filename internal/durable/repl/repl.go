@@ -591,11 +591,11 @@ func (r *Repl) Promote() {
 }
 
 func (r *Repl) promoteLocked() {
-	f := r.follower.Load()
-	if f == nil {
+	if f := r.follower.Load(); f != nil {
+		f.end()
+	} else if !r.log.ofReplica() { // else a cluster replica has restarted and has no address of its primary
 		return
 	}
-	f.end()
 	r.follower.Store(nil)
 	r.safe.roleChanged()
 	r.acceptFailedSync()
