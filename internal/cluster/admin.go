@@ -555,6 +555,9 @@ func (m *Machine) CheckSetSlot(c SetSlot) error {
 
 // setSlot opens, closes and assigns a slot.
 func (m *Machine) setSlot(c SetSlot) error {
+	if c.Propagated {
+		m.closeOppositeMarker(c)
+	}
 	if err := m.CheckSetSlot(c); err != nil {
 		return err
 	}
@@ -583,6 +586,23 @@ func (m *Machine) setSlot(c SetSlot) error {
 	m.saveSlot(c.Slot, claimed, had, c.Action == SlotStable || c.Propagated) // the stream's acknowledgement promises that it is saved
 	m.todo |= todoState
 	return nil
+}
+
+// closeOppositeMarker ends an earlier move of a slot when the primary's stream opens one in the
+// other direction. A replica that has restarted from older files replays both. The end of the first
+// came over the bus, and the second is refused because the slot has its present owner.
+func (m *Machine) closeOppositeMarker(c SetSlot) {
+	marks := m.migrating
+	if c.Action == SlotMigrating {
+		marks = m.importing
+	} else if c.Action != SlotImporting {
+		return
+	}
+	if marks[uint16(c.Slot)] != nil {
+		delete(marks, uint16(c.Slot))
+		m.viewChanged = true
+		m.save(true)
+	}
 }
 
 // assignSlot does SETSLOT NODE; mine says that the slot belonged to this shard.
