@@ -41,7 +41,10 @@ func (s *Server) newEvictor() *engine.Evictor {
 		p := limits.policy
 		set := engine.Eviction{Limit: limits.max, Volatile: p.Volatile(), Samples: int(c.MaxMemorySamples.Get()),
 			Lazy: c.LazyfreeLazyEviction.Get(), Budget: evictionBudget(c.MaxMemoryEvictionTenacity.Get())}
-		if s.engine.View().Replica && limits.replicaIgnores {
+		// With safe writes a replica that evicted would be elected without acknowledged keys.
+		v := s.engine.View()
+		keepsKeys := v.Replica && (limits.replicaIgnores || v.Cluster && c.ClusterSafeWrites.Get())
+		if keepsKeys {
 			set.Limit = 0 // the primary deletes what must go
 		}
 		room := s.heap.Limit() // what is left for data
@@ -56,7 +59,7 @@ func (s *Server) newEvictor() *engine.Evictor {
 		}
 		if room > 0 && (set.Limit == 0 || set.Limit > room) {
 			set.Limit = room
-			if s.engine.View().Replica && limits.replicaIgnores {
+			if keepsKeys {
 				p = config.NoEviction
 			}
 		}

@@ -26,12 +26,13 @@ const adviceNoReplicas = " With cluster-safe-writes a primary needs a replica th
 func (e *Engine) EndEra() { e.era.Add(1) }
 
 // inspectsData reports whether a command without the flag ReadOnly shows replicated data.
+// Libraries are such data, so FCALL does even if the function uses no key.
 func inspectsData(spec *command.Spec) bool {
 	if spec.Parent == nil {
-		return false
+		return spec.Strays != nil && spec.Full == "fcall"
 	}
 	switch spec.Full {
-	case "cluster|getkeysinslot", "cluster|countkeysinslot", "function|list", "function|dump":
+	case "cluster|getkeysinslot", "cluster|countkeysinslot", "cluster|slot-stats", "function|list", "function|dump", "function|stats":
 		return true
 	}
 	return false
@@ -42,7 +43,7 @@ func inspectsData(spec *command.Spec) bool {
 // the primary is down.
 func dataFlags(spec *command.Spec, replica bool) command.Flags {
 	switch {
-	case spec.Full == "lolwut", replica && (spec.Full == "dbsize" || spec.Full == "cluster|countkeysinslot"):
+	case spec.Full == "lolwut", replica && (spec.Full == "dbsize" || spec.Full == "cluster|countkeysinslot" || spec.Full == "cluster|slot-stats"):
 		return 0
 	case inspectsData(spec):
 		return command.ReadOnly

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -171,4 +173,28 @@ func TestBlockedCommandWithANotice(t *testing.T) {
 	c := l.dial()
 	c.send("xread block 1 streams s $")
 	c.want("*-1")
+}
+
+// A command that takes over the connection must not send earlier replies before their confirmation.
+func TestHandOverWaitsForConfirmation(t *testing.T) {
+	for name, become := range map[string]func(*engine.Session){
+		"replica": (*engine.Session).BecomeReplica,
+		"import":  func(s *engine.Session) { s.BecomeImport([]byte("+OK\r\n")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, replicas := safeLab(t)
+			l.SetTable(command.NewTable(engine.Specs(), datatypes.Specs(), []*command.Spec{{Name: "become", Group: command.Generic,
+				Since: "7.0.0", Arity: 1, Complexity: "O(1)", Summary: "Takes over the connection.", Flags: command.Session,
+				Run: func(c *command.Ctx) { become(engine.SessionOf(c)) }}}))
+			c := l.dial()
+			replicas.stall(true)
+			c.send("set k v", "become")
+			replicas.awaitWaiters(1)
+			l.EndEra()
+			replicas.stall(false)
+			if got := c.take(1); got != "" {
+				t.Errorf("the writer got %q, want a closed connection", got)
+			}
+		})
+	}
 }

@@ -29,10 +29,11 @@ const (
 
 // BecomeImport makes the session that runs the present command an import session. Replies
 // made so far are sent, then reply, and nothing after it. Ext must be an Importer. Only a
-// command of this session may call it.
+// command of this session may call it, without locks.
 func (s *Session) BecomeImport(reply []byte) {
-	s.flush()
-	s.conn.Write(reply)
+	if s.sendReplies(); !s.closing { // or reply would be taken for a dropped one
+		s.conn.Write(reply)
+	}
 	s.special |= specialPrimary | specialImport
 	s.parser.MaxBulk = -1
 	s.publishState()

@@ -17,9 +17,9 @@ import (
 // which runs them without gates, redirects, ACL and propagation.
 
 // BecomeReplica hands the connection's output to the caller. Replies made so far are sent,
-// later ones dropped. Only commands of this session may call it.
+// later ones dropped. Only commands of this session may call it, without locks.
 func (s *Session) BecomeReplica() {
-	s.flush()
+	s.sendReplies()
 	s.special |= specialReplica
 	s.conn.SetClass(ClassReplica)
 	s.publishState()

@@ -210,7 +210,15 @@ func (s *Session) markTouched(v *View, spec *command.Spec) {
 	if v.Safe && len(s.ctx.Keys) == 0 {
 		s.touched |= spec.Flags&(command.MayReplicate|command.World) | dataFlags(spec, v.Replica)
 	} else {
-		s.touched |= spec.Flags
+		s.markFlags(v, spec)
+	}
+}
+
+// markFlags is markTouched for a command that has keys or is called by a script.
+func (s *Session) markFlags(v *View, spec *command.Spec) {
+	s.touched |= spec.Flags
+	if v.Safe && inspectsData(spec) {
+		s.touched |= command.ReadOnly
 	}
 }
 

@@ -201,13 +201,14 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 		}
 	}
 	c.MayBlock, c.World = false, s.held.kind == heldWorld
-	c.Expire = s.expireMode(e.view.Load())
+	v := e.view.Load()
+	c.Expire = s.expireMode(v)
 	c.LogOn = e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
 	if spec.Flags&command.Write != 0 {
 		r.Wrote = true
 	}
 	s.MonitorCall(spec, argv)
-	s.touched |= spec.Flags
+	s.markFlags(v, spec)
 	spec.Run(c)
 	if c.Dirty != 0 || len(c.Changes) != 0 || len(c.Effects) != 0 {
 		s.after()

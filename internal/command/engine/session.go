@@ -429,11 +429,9 @@ func (s *Session) Answered() <-chan struct{} {
 	return s.answered
 }
 
-// endBatch does the work that is due once for each batch.
-func (s *Session) endBatch() {
-	changed := s.tally.dirty != 0
-	s.foldTally()
-	s.active.Store(s.began)
+// sendReplies sends the replies so far, once their writes are as durable and as confirmed as the
+// settings demand. If they never will be, it drops them and closes the session. The caller holds no locks.
+func (s *Session) sendReplies() {
 	wrote, ok := s.wrote, true
 	if s.e.EndTurn != nil && (wrote || s.e.holdAll.Load() != 0 && s.touched&(command.ReadOnly|command.Write|command.MayReplicate) != 0) {
 		ok = s.e.EndTurn(s, wrote)
@@ -444,6 +442,14 @@ func (s *Session) endBatch() {
 	}
 	s.wrote, s.touched = false, 0
 	s.flush()
+}
+
+// endBatch does the work that is due once for each batch.
+func (s *Session) endBatch() {
+	changed := s.tally.dirty != 0
+	s.foldTally()
+	s.active.Store(s.began)
+	s.sendReplies()
 	if s.answered != nil {
 		s.conn.Write(nil) // waits for what is queued
 		close(s.answered)

@@ -1,0 +1,25 @@
+package engine
+
+import (
+	"testing"
+
+	"github.com/skeindb/skein/internal/command"
+)
+
+// These commands lack the flag ReadOnly, and their replies must wait for confirmation all the same.
+func TestCommandsThatShowDataWait(t *testing.T) {
+	parent := &command.Spec{}
+	for _, spec := range []*command.Spec{
+		{Full: "fcall", Strays: func(argv [][]byte) bool { panic("not called") }},
+		{Full: "function|stats", Parent: parent},
+		{Full: "cluster|slot-stats", Parent: parent},
+		{Full: "cluster|getkeysinslot", Parent: parent},
+	} {
+		var direct, nested Session
+		direct.markTouched(&View{Safe: true}, spec)
+		nested.markFlags(&View{Safe: true}, spec)
+		if !direct.usedData() || !nested.usedData() {
+			t.Errorf("%s waits: without keys %v, with keys or in a script %v", spec.Full, direct.usedData(), nested.usedData())
+		}
+	}
+}
