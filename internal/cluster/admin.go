@@ -107,6 +107,9 @@ func (KillLinks) command()           {}
 
 // AdminReply is the reply of a command that succeeded: OK, unless a field says more.
 type AdminReply struct {
+	// TAKEOVER sets one of these: the node that takes over, or the primary that will choose it.
+	Promoted, Chooser NodeID
+
 	Bumped bool   // BumpEpoch: a new epoch was taken
 	Epoch  uint64 // BumpEpoch: own configEpoch
 	Count  int    // CountFailureReports
@@ -138,7 +141,7 @@ func (m *Machine) Admin(now Times, cmd Command) (AdminReply, error) {
 		m.leave()
 		return AdminReply{}, nil
 	case Failover:
-		return AdminReply{}, m.failover(c)
+		return m.failover(c)
 	case AddSlots:
 		return AdminReply{}, m.addSlots(c)
 	case DelSlots:
@@ -317,12 +320,17 @@ func (m *Machine) emptyPrimary() {
 	m.task(FlushAll{})
 }
 
-func (m *Machine) failover(c Failover) error {
-	if c.Mode == FailoverTakeover {
-		if done, err := m.takeOverBest(); done {
-			return err
-		}
+func (m *Machine) failover(c Failover) (AdminReply, error) {
+	if c.Mode != FailoverTakeover {
+		return AdminReply{}, m.promoteSelf(c)
 	}
+	if reply, done, err := m.takeOverBest(); done {
+		return reply, err
+	}
+	return AdminReply{Promoted: m.self.id}, m.promoteSelf(c)
+}
+
+func (m *Machine) promoteSelf(c Failover) error {
 	p := m.self.primary
 	switch {
 	case !m.self.isReplica():

@@ -152,7 +152,9 @@ type safety struct {
 	// After a restart (insyncrestart.go).
 	lifeOffset      uint64 // see NodesConf
 	restart         *restart
-	doubt           *doubt
+	unchecked       []Unchecked       // ordered by ID; replaced, never changed
+	connectedAt     map[NodeID]Millis // since when an unchecked node is connected
+	stuckAt         Millis            // since when the shard seems to have no leader; 0: it has one
 	copies          map[NodeID]*copyStatus
 	copiesAskedAt   Millis
 	bestAskedAt     Millis // when self last told a member that it has the best copy
@@ -161,6 +163,10 @@ type safety struct {
 	waitingLoggedAt Millis
 	primaryWaits    string // the same, as self's primary last said it
 	primaryWaitsAt  Millis
+
+	// Why a primary that has its data refuses clients: as self has told it, and as self was told.
+	refusalTold, primaryRefuses     string
+	refusalToldAt, primaryRefusesAt Millis
 }
 
 // SafeLead is what the data side of a primary has to obey.
@@ -303,7 +309,7 @@ func (m *Machine) findStrangers() {
 		}
 	}
 	if who != nil && m.outside == nil {
-		m.event(LevelWarn, "safe writes are not in force: a primary takes no part in them", who)
+		m.event(LevelWarn, "safe writes are not in force: this primary does not have cluster-safe-writes", who)
 	}
 	m.outside = who
 	l := &m.lead
@@ -337,6 +343,9 @@ func (m *Machine) bornSafe(boot *NodesConf) {
 		}
 		m.life, m.lifeOffset = boot.Life, boot.LifeOffset // there only if the data is complete
 		m.seated = boot.Seated != 0
+		if m.cfg.SafeWrites {
+			m.unchecked = boot.Unchecked
+		}
 		m.gaps, m.longestLease, m.longestLeaseAt = int(boot.Gaps), Millis(boot.Lease), m.now.Mono
 		if m.life != 0 && !m.cfg.DurableData {
 			m.claimNow = true // this process must not confirm anything before the life is out of the file
@@ -383,7 +392,7 @@ func (m *Machine) drawLife() {
 
 // saveSafe puts into nodes.conf what concerns safe writes.
 func (m *Machine) saveSafe(c *NodesConf) {
-	c.Life, c.LifeOffset, c.Seated = 0, 0, 0
+	c.Life, c.LifeOffset, c.Seated, c.Unchecked = 0, 0, 0, m.unchecked
 	if m.seated && m.self.isPrimary() {
 		c.Seated = 1
 	}

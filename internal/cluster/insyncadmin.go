@@ -18,6 +18,74 @@ func (m *Machine) seize() {
 	m.leadWith(m.self.configEpoch, []Member{{m.self.id, m.life}}, true)
 }
 
+// takeOverBest is CLUSTER FAILOVER TAKEOVER in a shard that has no working primary: it promotes the
+// reachable node with the best data. It reports whether it has dealt with the command; if not,
+// self is a replica that is to take over itself.
+func (m *Machine) takeOverBest() (reply AdminReply, done bool, err error) {
+	p := m.self.primary
+	if !m.cfg.SafeWrites || m.whyWaiting() == "" && !m.primarySilent() {
+		return reply, false, nil
+	}
+	if err := m.cannotCompare(); err != nil {
+		return reply, true, err
+	}
+	if m.primaryCannotLead() && m.answers(p) {
+		m.send(p.out, m.safeMessage(safeChoose, nil))
+		return AdminReply{Chooser: p.id}, true, nil
+	}
+	if best := m.bestCopy(); best != nil {
+		m.event(LevelWarn, "CLUSTER FAILOVER TAKEOVER is passed on to the node with the best data", best)
+		m.send(best.out, m.safeMessage(safeSeize, appendTime(nil, m.copyOf(best).theirAt)))
+		return AdminReply{Promoted: best.id}, true, nil
+	}
+	if p != nil {
+		return reply, false, nil
+	}
+	m.setOwnEpoch(m.topEpoch() + 1)
+	m.todo |= todoPong
+	m.seize()
+	return AdminReply{Promoted: m.self.id}, true, nil
+}
+
+// cannotCompare returns an error while a node of the shard may still turn out to have the best data.
+func (m *Machine) cannotCompare() error {
+	if m.restart != nil && m.since(m.restart.began) < recoveryListen {
+		return errf("This node has just started and is asking the other nodes of its shard. Try again in a second")
+	}
+	early := m.stuckAt == 0 || m.since(m.stuckAt) < minReplicaWait
+	for _, n := range m.nodes {
+		if n == m.self || !n.sharesShard(m.self) {
+			continue
+		}
+		c := m.copyOf(n)
+		switch {
+		case c != nil && c.Loading:
+			return errf("Node %s is loading its data, which may be the newest. Try again when it has finished, or stop that node", n.id)
+		case c != nil:
+		case n == m.self.primary && (n.out == nil || !n.out.up || n.out.ponged): // it is known to be silent
+		case early:
+			return errf("This node is asking node %s how new its data is. Try again in two seconds", n.id)
+		case m.answers(n):
+			return errf("Node %s is reachable but does not say how new its data is. Set cluster-safe-writes yes on it, or stop it", n.id)
+		}
+	}
+	return nil
+}
+
+// bestCopy returns the reachable replica that TAKEOVER promotes, nil if self is at least as good.
+// The newest data wins, because a node may not know that it has left the set. A member wins a tie.
+func (m *Machine) bestCopy() *node {
+	best := m.betterCopyAmong(func(n *node) bool { return n != m.self.primary })
+	newest, member := m.ownPosition(), m.inSet() && !m.local.Unsynced
+	if best != nil {
+		newest, member = m.copyOf(best).Position, m.copyOf(best).complete
+	}
+	if n := m.completeCopy(); !member && n != nil && n != m.self.primary && !newest.ahead(&m.copyOf(n).Position) {
+		return n
+	}
+	return best
+}
+
 // forcePatience is how long CLUSTER FAILOVER FORCE waits for a primary to give up its lease.
 const forcePatience Millis = 500
 

@@ -220,7 +220,7 @@ func (m *Machine) mayMove() string {
 	l := &m.lead
 	switch {
 	case m.mixed || m.loose():
-		return "Slots do not move while a primary takes no part in cluster-safe-writes"
+		return "Slots do not move, because " + m.whyMixed()
 	case !m.confirmed():
 		return "The other primaries have not confirmed this one (cluster-safe-writes)"
 	case len(appendInSync(nil, cmp.Or(l.next, l.set))) > maxMoveBytes:

@@ -16,7 +16,7 @@ import (
 //     If one is ahead, its life ends.
 //
 // A member that does not answer is given a few seconds. If the node then leads, that member may not
-// synchronize until it has told its position, so that a loss is at least reported.
+// synchronize until it has told its position, so that a loss is at least reported (insyncunchecked.go).
 //
 // If no member is complete, the one with the most data leads and counts a gap. The shard waits for
 // an operator if a member that may be complete is silent, or if the best copy is outside the set.
@@ -35,12 +35,6 @@ type copyStatus struct {
 	restarted bool   // its data comes from files and has not been checked
 	at        Millis // when it arrived
 	theirAt   Millis // that node's clock when it was sent
-}
-
-// doubt is kept by a leader that has not heard the position of some members since its restart.
-type doubt struct {
-	own    Position
-	silent map[*node]Millis // since when each is connected; 0: it is not
 }
 
 // recoverSafe checks the loaded data against nodes.conf, and begins the comparison. It reports
@@ -105,7 +99,7 @@ func (m *Machine) compared(since Millis) bool {
 
 // trustFiles ends the comparison of a node that is about to lead.
 func (m *Machine) trustFiles() {
-	own, silent, checked, level := m.ownPosition(), map[*node]Millis{}, false, LevelWarn
+	checked, level := false, LevelWarn
 	m.restart = nil
 	for _, n := range m.holders() {
 		if c := m.copyOf(n); c != nil {
@@ -113,11 +107,8 @@ func (m *Machine) trustFiles() {
 				level = LevelInfo
 			}
 		} else if n != nil && n.shard == m.self.shard {
-			silent[n] = 0
+			m.addUnchecked(n.id)
 		}
-	}
-	if len(silent) > 0 {
-		m.doubt, m.viewChanged = &doubt{own, silent}, true
 	}
 	if !checked {
 		m.event(level, "The data files of this node could not be checked against a node that kept running. If all copies were damaged, acknowledged writes may be missing", nil)
@@ -132,9 +123,14 @@ func (m *Machine) tickCopies() {
 			m.restart = nil
 		}
 	}
-	m.tickDoubt()
-	stuck := !m.complete() && (m.leadsShard() || p != nil && p.isFail())
-	if m.restart == nil && m.doubt == nil && !stuck || m.since(m.copiesAskedAt) < recoveryAskPeriod {
+	m.tickUnchecked()
+	stuck := !m.complete() && m.leadsShard() || m.primarySilent() || m.primaryCannotLead()
+	if !stuck {
+		m.stuckAt = 0
+	} else if m.stuckAt == 0 {
+		m.stuckAt = m.now.Mono
+	}
+	if m.restart == nil && len(m.unchecked) == 0 && !stuck || m.since(m.copiesAskedAt) < recoveryAskPeriod {
 		return
 	}
 	m.copiesAskedAt = m.now.Mono
@@ -142,45 +138,35 @@ func (m *Machine) tickCopies() {
 	if m.self.isPrimary() && !m.complete() {
 		waits = []byte(m.waiting)
 	}
+	m.tellShard(safeAskCopy, waits)
+	if m.self.isPrimary() && len(m.unchecked) > 0 {
+		m.tellShard(safeUnchecked, appendUnchecked(nil, m.unchecked...))
+	}
+}
+
+// tellShard sends a message to the other nodes of self's shard that are connected.
+func (m *Machine) tellShard(kind uint8, payload []byte) {
 	for _, n := range m.nodes {
 		if n != m.self && n.sharesShard(m.self) && n.out != nil && n.out.up {
-			m.send(n.out, m.safeMessage(safeAskCopy, waits))
+			m.send(n.out, m.safeMessage(kind, payload))
 		}
 	}
 }
 
-// tickDoubt gives up on members that are connected and do not answer, as older releases do.
-func (m *Machine) tickDoubt() {
-	d := m.doubt
-	if d == nil {
-		return
-	}
-	for n, since := range d.silent {
-		switch {
-		case n.gone || n.shard != m.self.shard || since != 0 && n.pongRecv-since > minReplicaWait:
-			delete(d.silent, n)
-			m.viewChanged = true
-		case n.out == nil || !n.out.ponged:
-			d.silent[n] = 0
-		case since == 0:
-			d.silent[n] = m.now.Mono
-		}
-	}
-	if len(d.silent) == 0 || !m.self.isPrimary() {
-		m.doubt, m.viewChanged = nil, true
-	}
+// answers reports whether a node is connected and has no overdue PING.
+func (m *Machine) answers(n *node) bool {
+	return n.out != nil && n.out.up && n.out.ponged && (n.pingSent == 0 || m.since(n.pingSent) <= min(minReplicaWait, m.cfg.NodeTimeout))
 }
 
-// barred returns the nodes that must not replace their data with self's yet.
-func (m *Machine) barred() (ids []NodeID) {
-	if m.doubt != nil {
-		for _, n := range m.nodes {
-			if _, silent := m.doubt.silent[n]; silent {
-				ids = append(ids, n.id)
-			}
-		}
-	}
-	return ids
+// primarySilent reports whether self is a replica whose primary may be down. That needs no majority.
+func (m *Machine) primarySilent() bool {
+	p := m.self.primary
+	return p != nil && !m.idle() && (p.isFail() || !m.answers(p))
+}
+
+// primaryCannotLead reports whether self's primary has just said that it lacks data.
+func (m *Machine) primaryCannotLead() bool {
+	return m.self.primary != nil && m.primaryWaits != "" && m.since(m.primaryWaitsAt) <= recoveryListen
 }
 
 // Flags in safeCopy.
@@ -204,6 +190,9 @@ func (m *Machine) tellCopy(sender *node, waits string) {
 		flags |= copyRestarted
 	}
 	m.send(sender.out, m.safeMessage(safeCopy, appendStatus([]byte{flags}, m.now.Mono, status)))
+	if sender.primary == m.self { // it may have missed the end of the list
+		m.send(sender.out, m.safeMessage(safeUnchecked, appendUnchecked(nil, m.unchecked...)))
+	}
 }
 
 // printable makes a text from another node fit for a line of CLUSTER INFO.
@@ -224,16 +213,7 @@ func (m *Machine) hearCopy(sender *node, b []byte) {
 		m.copies = map[NodeID]*copyStatus{}
 	}
 	m.copies[sender.id] = &copyStatus{status, b[0]&copyComplete != 0, b[0]&copyRestarted != 0, m.now.Mono, at}
-	if d := m.doubt; d != nil && !status.Loading {
-		if _, silent := d.silent[sender]; !silent {
-			return
-		}
-		delete(d.silent, sender)
-		m.viewChanged = true
-		if !status.Unsynced && status.ahead(&d.own) {
-			m.countGap("A member of the in-sync set has returned with newer data than this node had when it began to lead. Acknowledged writes may be missing", sender)
-		}
-	}
+	m.checkReturned(sender, &status)
 }
 
 // copyOf returns what a node has recently said about its data, or nil.
@@ -364,12 +344,39 @@ func (m *Machine) whyWaiting() string {
 	case m.self.isPrimary() && !m.complete() && !m.loose():
 		return m.whyIncomplete()
 	case p == nil:
-	case m.primaryWaits != "" && m.since(m.primaryWaitsAt) <= recoveryListen:
+	case m.primaryCannotLead():
 		return m.primaryWaits
-	case p.isFail() && m.since(p.failTime) > minReplicaWait && (!m.complete() || m.local.Unsynced) && m.completeCopy() == nil:
-		return fmt.Sprintf("primary %s has failed, and no reachable replica is known to have all acknowledged writes. Start the failed nodes of this shard. If they are gone for good, %s", p.id, wayOut)
+	case m.primarySilent() && m.stuckAt != 0:
+		return m.whyNoSuccessor(p)
 	}
 	return ""
+}
+
+// whyNoSuccessor returns why no replica replaces self's silent primary, or "" if one still may.
+func (m *Machine) whyNoSuccessor(p *node) string {
+	if m.since(m.stuckAt) > m.cfg.NodeTimeout+minReplicaWait && !m.reachesMajority() {
+		return fmt.Sprintf("primary %s is unreachable, and no replica can be elected without a majority of the primaries. Start or reconnect the missing nodes. If they are gone for good, %s", p.id, wayOut)
+	}
+	if !p.isFail() || m.since(p.failTime) <= minReplicaWait {
+		return ""
+	}
+	var unwilling *node
+	for _, n := range m.nodes {
+		c := m.copyOf(n)
+		if n == m.self {
+			c = &copyStatus{ReplicaStatus: m.replicaStatus(), complete: m.complete()}
+		}
+		if c != nil && c.complete && !c.Unsynced {
+			if !c.NoFailover {
+				return ""
+			}
+			unwilling = n
+		}
+	}
+	if unwilling != nil {
+		return fmt.Sprintf("primary %s has failed. Replica %s has all acknowledged writes, but has cluster-replica-no-failover yes. Start the primary, or run CLUSTER FAILOVER FORCE on that replica", p.id, unwilling.id)
+	}
+	return fmt.Sprintf("primary %s has failed, and no reachable replica is known to have all acknowledged writes. Start the failed nodes of this shard. If they are gone for good, %s", p.id, wayOut)
 }
 
 func (m *Machine) whyIncomplete() string {
@@ -406,6 +413,31 @@ func (m *Machine) noteWaiting() {
 	if why != m.waiting || lapsed != m.lapsed {
 		m.waiting, m.lapsed, m.viewChanged = why, lapsed, true
 	}
+	m.shareRefusal()
+}
+
+// shareRefusal tells the replicas for as long as their primary refuses clients, and when that ends.
+// On a replica it lets that message expire.
+func (m *Machine) shareRefusal() {
+	if m.primaryRefuses != "" && (m.self.isPrimary() || m.since(m.primaryRefusesAt) > minReplicaWait) {
+		m.primaryRefuses, m.viewChanged = "", true
+	}
+	why := ""
+	if m.self.isPrimary() && m.waiting == "" { // safeAskCopy has the other reasons
+		why = m.refusalReason()
+	}
+	if why != m.refusalTold || why != "" && m.since(m.refusalToldAt) >= recoveryAskPeriod {
+		m.viewChanged = m.viewChanged || why != m.refusalTold
+		m.refusalTold, m.refusalToldAt = why, m.now.Mono
+		m.tellShard(safeRefusing, []byte(why))
+	}
+}
+
+func (m *Machine) hearRefusing(sender *node, why string) {
+	if sender == m.self.primary {
+		m.viewChanged = m.viewChanged || why != m.primaryRefuses
+		m.primaryRefuses, m.primaryRefusesAt = why, m.now.Mono
+	}
 }
 
 // refusalReason returns why safe writes keep self's shard from serving, or "".
@@ -416,39 +448,19 @@ func (m *Machine) refusalReason() string {
 	case m.waiting != "" && !m.leads():
 		return m.waiting
 	case !m.self.isPrimary():
-		return ""
+		return m.primaryRefuses
 	case m.mixed:
-		return "Writes are not safe: a primary takes no part in cluster-safe-writes. Set it on all primaries, or set cluster-safe-mixed yes"
+		return "Writes are not safe, because " + m.whyMixed() + ". Set it on all primaries, or set cluster-safe-mixed yes"
 	case !m.leads() || m.lapsed:
 		return "The other primaries have not confirmed this one yet (cluster-safe-writes). A majority of the primaries must be reachable and able to save nodes.conf"
 	}
 	return ""
 }
 
-// takeOverBest is CLUSTER FAILOVER TAKEOVER in a shard that has no leader: it promotes the
-// reachable node with the best data. It reports whether it has dealt with the command; if not,
-// self is a replica that is to take over itself.
-func (m *Machine) takeOverBest() (done bool, err error) {
-	p := m.self.primary
-	switch {
-	case !m.cfg.SafeWrites || m.whyWaiting() == "":
-		return false, nil
-	case p != nil && !p.isFail():
-		m.send(p.out, m.safeMessage(safeChoose, nil))
-		return true, nil
-	case m.restart != nil && m.since(m.restart.began) < recoveryListen:
-		return true, errf("This node has just started and is asking the other nodes of its shard. Try again in a second")
+// whyMixed names the primary that keeps safe writes from being in force.
+func (m *Machine) whyMixed() string {
+	if m.outside == nil {
+		return "not all primaries are known to have cluster-safe-writes"
 	}
-	if best := cmp.Or(m.completeCopy(), m.betterCopy()); best != nil {
-		m.event(LevelWarn, "CLUSTER FAILOVER TAKEOVER is passed on to the node with the best data", best)
-		m.send(best.out, m.safeMessage(safeSeize, appendTime(nil, m.copyOf(best).theirAt)))
-		return true, nil
-	}
-	if p != nil {
-		return false, nil
-	}
-	m.setOwnEpoch(m.topEpoch() + 1)
-	m.todo |= todoPong
-	m.seize()
-	return true, nil
+	return fmt.Sprintf("primary %s does not have cluster-safe-writes", m.outside.id)
 }

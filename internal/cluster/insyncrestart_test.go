@@ -155,3 +155,82 @@ func TestForcedFailoverWithSafeWrites(t *testing.T) {
 		t.Errorf("FORCE outside the set: %q", got)
 	}
 }
+
+// The member is compared although the node that led without it has restarted or was replaced.
+func TestLateMemberIsRemembered(t *testing.T) {
+	for name, change := range map[string]func(*world) *peer{
+		"restart": func(w *world) *peer { w.crash(0); w.startAt(0, 60); return w.peers[0] },
+		"failover": func(w *world) *peer {
+			w.crash(0)
+			w.crash(4)
+			w.startAt(4, 60)
+			return w.peers[4]
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := safeShard(t, true)
+			w.crash(0)
+			w.crash(3)
+			w.crash(4)
+			w.startAt(0, 20)
+			w.startAt(4, 20)
+			w.until(30000, "the primary leads", func() bool { return w.peers[0].m.confirmed() })
+			w.peers[0].step(Local{Failing: []NodeID{w.id(3)}, Report: 1 << 40})
+			w.peers[0].step(Tick{})
+			w.until(5000, "the silent replica is out of the set", func() bool { return !w.peers[0].m.lead.set.has(w.id(3)) })
+			w.run(1000)
+			leader := change(w)
+			w.until(30000, "the shard has a leader again", func() bool { return leader.m.confirmed() })
+			w.startAt(3, 50)
+			w.until(10000, "a gap is counted", func() bool { return leader.saved.Gaps == 1 })
+		})
+	}
+}
+
+// TAKEOVER on an empty replica promotes the complete one, also where no election is possible.
+func TestTakeoverWithoutAnElection(t *testing.T) {
+	for name, replicas := range map[string][]int{"one primary": {2}, "two primaries": {2, 1}, "no failover": {2, 1, 1}} {
+		t.Run(name, func(t *testing.T) {
+			good, empty := len(replicas), len(replicas)+1
+			w := newCluster(t, replicas, func(i int, s *Settings) {
+				s.SafeWrites, s.ReplicaNoFailover = true, i == good && len(replicas) == 3
+			})
+			w.until(20000, "both replicas are members", func() bool { return w.peers[good].m.inSet() && w.peers[empty].m.inSet() })
+			w.peers[good].status, w.peers[good].offset, w.peers[good].keys = statusAt(50), 50, map[int]int{0: 1}
+			w.run(testTimeout)
+			w.peers[empty].must(SaveConfig{})
+			w.crash(0)
+			w.crash(empty)
+			w.restart(empty)
+			p := w.peers[empty]
+			if got := p.admin(Failover{Mode: FailoverTakeover}); !strings.Contains(got, "Try again") {
+				t.Fatalf("TAKEOVER before the copies are compared: %q, want a refusal", got)
+			}
+			w.run(5 * testTimeout)
+			for _, i := range []int{good, empty} {
+				if reason := w.peers[i].view.SafeRefusal(); !strings.Contains(reason, "CLUSTER FAILOVER") {
+					t.Errorf("the reason at peer %d is %q, want the way out", i, reason)
+				}
+			}
+			reply, err := p.m.Admin(w.times(), Failover{Mode: FailoverTakeover})
+			if p.drain(); err != nil || reply.Promoted != w.id(good) {
+				t.Fatalf("TAKEOVER promotes %v, %v; want %v", reply.Promoted, err, w.id(good))
+			}
+			w.until(5000, "the complete replica is the primary", func() bool { return w.peers[good].m.self.isPrimary() })
+		})
+	}
+}
+
+func TestReplicasReportAMixedCluster(t *testing.T) {
+	w := safeShard(t, true)
+	set := func(on bool) {
+		p := w.peers[1]
+		p.cfg.SafeWrites = on
+		p.m.Configure(w.times(), p.cfg)
+		p.drain()
+	}
+	set(false)
+	w.until(20000, "the replica names the primary", func() bool { return strings.Contains(w.peers[3].view.SafeRefusal(), w.idText(1)) })
+	set(true)
+	w.until(20000, "the replica reports no refusal", func() bool { return w.peers[3].view.SafeRefusal() == "" })
+}

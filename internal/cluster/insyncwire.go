@@ -17,26 +17,28 @@ const safeModule = uint64(0x656661736e6b73) // "sknsafe"
 
 // Kinds of these messages.
 const (
-	safePropose  uint8 = 1 + iota // a leader to voters and replicas: lease request, InSync
-	safeRecorded                  // the answer: shard, term, number, lease request
-	safeRefused                   // or: vote, InSync
-	safeAsk                       // a primary asks to lead: epoch
-	safeGrant                     // epoch
-	safeHandOver                  // a primary without all its data to a member: take over. What voters know, if that is something else
-	safeLost                      // the answer: neither has this one all its data
-	safeRelease                   // a candidate: its primary has given up the lease of this term. Shard, term
-	safeKnown                     // with a vote: all that the voter has recorded, the longest lease
-	safeAble                      // 0: do you know moves of slots? 1: yes
-	safeWhose                     // a target to the source: has this move's source given the slots?
-	safeYours                     // the answer, or unasked: yes
-	safeKept                      // no, and it will not
-	safeTake                      // a source to the target: an operator wants this move to end
-	safeOutdated                  // a primary to a voter that refuses it: your set has been left behind. InSync
-	safeAskCopy                   // to the nodes of the own shard: how new is your data? From a primary, why it cannot lead
-	safeCopy                      // the answer: flags (1 byte), status (peerwire.go)
-	safeBest                      // a primary to a member: no member is complete, and you have the most. The time from safeCopy
-	safeChoose                    // a replica to a primary that cannot lead: an operator has sent TAKEOVER.
-	safeSeize                     // to the node with the best data: carry out that TAKEOVER. The time from safeCopy
+	safePropose   uint8 = 1 + iota // a leader to voters and replicas: lease request, InSync
+	safeRecorded                   // the answer: shard, term, number, lease request
+	safeRefused                    // or: vote, InSync
+	safeAsk                        // a primary asks to lead: epoch
+	safeGrant                      // epoch
+	safeHandOver                   // a primary without all its data to a member: take over. What voters know, if that is something else
+	safeLost                       // the answer: neither has this one all its data
+	safeRelease                    // a candidate: its primary has given up the lease of this term. Shard, term
+	safeKnown                      // with a vote: all that the voter has recorded, the longest lease
+	safeAble                       // 0: do you know moves of slots? 1: yes
+	safeWhose                      // a target to the source: has this move's source given the slots?
+	safeYours                      // the answer, or unasked: yes
+	safeKept                       // no, and it will not
+	safeTake                       // a source to the target: an operator wants this move to end
+	safeOutdated                   // a primary to a voter that refuses it: your set has been left behind. InSync
+	safeAskCopy                    // to the nodes of the own shard: how new is your data? From a primary, why it cannot lead
+	safeCopy                       // the answer: flags (1 byte), status (peerwire.go)
+	safeBest                       // a primary to a member: no member is complete, and you have the most. The time from safeCopy
+	safeChoose                     // a replica to a primary that cannot lead: an operator has sent TAKEOVER.
+	safeSeize                      // to the node with the best data: carry out that TAKEOVER. The time from safeCopy
+	safeUnchecked                  // a primary to its replicas: the former members whose data is still to be compared (appendUnchecked)
+	safeRefusing                   // a primary to its replicas: why it refuses clients; empty when that ends
 )
 
 // recvSafe handles a message about safe writes.
@@ -137,8 +139,16 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 		}
 	case safeChoose:
 		if sender.primary == m.self {
-			m.takeOverBest()
+			if _, _, err := m.takeOverBest(); err != nil {
+				m.eventX(Event{Level: LevelWarn, What: "CLUSTER FAILOVER TAKEOVER from a replica is refused", Slot: -1, Info: err.Error()}, sender)
+			}
 		}
+	case safeUnchecked:
+		if list, ok := parseUnchecked(b); ok && sender == m.self.primary {
+			m.setUnchecked(list)
+		}
+	case safeRefusing:
+		m.hearRefusing(sender, printable(string(b)))
 	case safeSeize:
 		if len(b) >= timeLen && m.self.primary != nil && sender.sharesShard(m.self) && m.since(parseTime(b)) <= handOverTime {
 			m.startManual(FailoverTakeover)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"cmp"
+	"encoding/hex"
 	"fmt"
 	"math"
 	"net/netip"
@@ -15,7 +16,7 @@ import (
 //
 //	<id> <addr> <flags> <primary id or -> <ping-sent> <pong-received> <configEpoch> <link-state> [<slots> ...]
 //	vars currentEpoch <n> lastVoteEpoch <n> [clusterId <n> [hearsay <id>[,<id> ...]]] [life <n>]
-//	     [lifeOffset <n>] [lease <n>] [seated 1] [gaps <n>] [inSync <shard> ...]
+//	     [lifeOffset <n>] [lease <n>] [seated 1] [gaps <n>] [unchecked <hex> ...] [inSync <shard> ...]
 //
 //	addr   ip:port@cport[,hostname[,name=value ...]]   ip and hostname may be empty
 //	slots  n, a-b, [n->-id] migrating to, [n-<-id] importing from
@@ -97,6 +98,9 @@ func (c *NodesConf) Encode() []byte {
 	optional(" lease ", c.Lease)
 	optional(" seated ", c.Seated)
 	optional(" gaps ", c.Gaps)
+	for _, u := range c.Unchecked {
+		dst = hex.AppendEncode(append(dst, " unchecked "...), appendUnchecked(nil, u))
+	}
 	for i := range c.Shards {
 		dst = c.Shards[i].append(append(dst, " inSync "...))
 	}
@@ -284,6 +288,13 @@ func (p *confParser) vars(f []string) (err error) {
 			p.conf.Seated, err = confUint(f[i+1], 1)
 		case "gaps":
 			p.conf.Gaps, err = confUint(f[i+1], math.MaxInt32)
+		case "unchecked":
+			b, bad := hex.DecodeString(f[i+1])
+			list, ok := parseUnchecked(b)
+			if bad != nil || !ok {
+				err = fmt.Errorf("%q is no node ID with a replication position", f[i+1])
+			}
+			p.conf.Unchecked = append(p.conf.Unchecked, list...)
 		case "inSync":
 			var s ConfShard
 			if s, err = parseShard(f[i+1]); err == nil {

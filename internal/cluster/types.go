@@ -155,6 +155,7 @@ type NodesConf struct {
 	Lease         uint64 // the longest lease that may be in force, in milliseconds
 	Seated        uint64 // 1: self surely was a voter when its last term began
 	Gaps          uint64 // see SafeLead
+	Unchecked     []Unchecked
 	Shards        []ConfShard
 	Nodes         []ConfNode // exactly one has FlagMyself
 }

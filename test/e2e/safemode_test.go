@@ -281,3 +281,17 @@ func TestSafeTakeover(t *testing.T) {
 	old.Start()
 	proc.WaitInStep(t, replica, old)
 }
+
+// Goal: a member keeps all acknowledged keys, whatever its own memory limit is.
+func TestSafeReplicaDoesNotEvict(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1}, "--cluster-safe-writes", "yes")
+	primary, replica := c.Nodes[0], c.Nodes[1]
+	replica.Must("CONFIG", "SET", "replica-ignore-maxmemory", "no", "maxmemory-policy", "allkeys-lru", "maxmemory", 1)
+	for i := range 10 {
+		primary.WaitSet(fmt.Sprint("k", i), "v")
+	}
+	if got := fmt.Sprint(replica.Must("DBSIZE")); got != "10" {
+		t.Errorf("the replica has %s keys, want 10", got)
+	}
+}

@@ -286,11 +286,15 @@ func failover(b *Bus, c *command.Ctx) {
 		return
 	}
 	if safe := b.view.Load().Safe; mode == cluster.FailoverTakeover && (safe.Holds() || safe.Stuck) {
-		if _, err := b.adminFor(c, cluster.Failover{Mode: mode}); err != nil {
+		const warning = ". Acknowledged writes may be missing"
+		switch reply, err := b.adminFor(c, cluster.Failover{Mode: mode}); {
+		case err != nil:
 			c.Error(err.Error())
-			return
+		case reply.Chooser != (cluster.NodeID{}):
+			c.Simple("OK, primary " + reply.Chooser.String() + " promotes the node with the newest data" + warning)
+		default:
+			c.Simple("OK, node " + reply.Promoted.String() + " takes over without an election" + warning)
 		}
-		c.Simple("OK, but acknowledged writes may be missing: nobody was asked")
 		return
 	}
 	b.admin(c, cluster.Failover{Mode: mode})
