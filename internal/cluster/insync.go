@@ -226,7 +226,9 @@ func (m *Machine) safeLead() SafeLead {
 		return SafeLead{}
 	}
 	idle := m.idle()
-	s := SafeLead{On: true, Idle: idle, Loose: idle && m.self.isPrimary() && (!m.dropsKeys || m.cfg.keys() == 0) || m.loose() || m.self.isReplica() && (m.oldPrimary || m.ownSet() == nil), Mixed: m.mixed, Life: m.life, Leads: m.leads(),
+	// Until its first sync, a replica may hold unconfirmed writes of the shard that it has left.
+	unchecked := m.self.isReplica() && (m.oldPrimary || m.ownSet() == nil) && !m.local.Unsynced
+	s := SafeLead{On: true, Idle: idle, Loose: idle && m.self.isPrimary() && (!m.dropsKeys || m.cfg.keys() == 0) || m.loose() || unchecked, Mixed: m.mixed, Life: m.life, Leads: m.leads(),
 		Behind: m.self.isPrimary() && !idle && !m.complete() && !m.loose(), Heeded: m.heeded, Gaps: m.gaps,
 		Refusal: m.refusalReason(), Barred: m.barred()}
 	s.Stuck = s.Refusal != "" && s.Refusal == m.waiting

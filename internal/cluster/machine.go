@@ -297,6 +297,7 @@ func (m *Machine) Step(now Times, in Input) {
 // takeLocal stores facts about the node's data. Facts from before the last Follow took
 // effect say nothing about the present primary.
 func (m *Machine) takeLocal(in Local) {
+	m.viewChanged = m.viewChanged || m.cfg.SafeWrites && in.Unsynced != m.local.Unsynced
 	if (in.ReplOffset > 0) != (m.local.ReplOffset > 0) {
 		m.changed(m.self)
 	}
