@@ -90,6 +90,7 @@ func (r *run) awaitService() {
 	serves := func() bool { r.supervise(); r.allowLonePrimaries(); problem = r.notServing(); return problem == "" }
 	for helps := 0; !r.await(bound, serves); helps++ {
 		if helps < len(r.Shards) && (r.helpCircle() || r.helpSafe() || r.help()) { // one shard may have kept another from recovering
+			r.helpedAt = r.now()
 			continue
 		}
 		r.fail(checkServes, "%s after the faults ended, %s (%s)", bound, problem, r.describe())

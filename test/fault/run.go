@@ -77,8 +77,9 @@ type run struct {
 	stepAt  time.Duration
 	// layoutAt is when the operator last changed the members, the shards or their slots.
 	layoutAt time.Duration
-	tookOver bool // CLUSTER FAILOVER TAKEOVER was sent
-	cut      bool // the network is partitioned
+	helpedAt time.Duration // when the operator last helped the recovery
+	tookOver bool          // CLUSTER FAILOVER TAKEOVER was sent
+	cut      bool          // the network is partitioned
 	lag      time.Duration
 	history
 	safety
@@ -103,7 +104,7 @@ func Run(s Schedule, verbose bool, finish func(Result)) {
 	}
 	r := &run{Schedule: s, rnd: rand.New(rand.NewPCG(s.Seed, 1)), net: memnet.New(rand.New(rand.NewPCG(s.Seed, 2))),
 		byIP: map[string]*node{}, origin: time.Now().Add(time.Hour), finish: finish,
-		history: newHistory(), published: map[string]bool{}, stepAt: longAgo, layoutAt: longAgo}
+		history: newHistory(), published: map[string]bool{}, stepAt: longAgo, layoutAt: longAgo, helpedAt: longAgo}
 	r.verbose = verbose
 	r.office = r.net.AddHost(netip.MustParseAddr("10.9.9.9")).Start()
 	r.form()
