@@ -63,10 +63,10 @@ func formShards(t testing.TB, shards []Shard, prepare func(*Node), args ...strin
 	}
 	for i, node := range c.Nodes {
 		node.WaitReady()
+		node.Must("CLUSTER", "SET-CONFIG-EPOCH", i+1) // first: with safe writes a node with all slots takes an epoch by itself
 		if i < n {
 			node.Must("CLUSTER", "ADDSLOTSRANGE", i*16384/n, (i+1)*16384/n-1)
 		}
-		node.Must("CLUSTER", "SET-CONFIG-EPOCH", i+1)
 	}
 	for _, node := range c.Nodes[1:] {
 		c.Nodes[0].Must("CLUSTER", "MEET", "127.0.0.1", node.Port)
