@@ -280,6 +280,11 @@ func (r *run) diverged() string {
 	if problem := r.unsettled(); problem != "" {
 		return problem
 	}
+	for _, n := range r.members() {
+		if v := n.server.State().View; v.ManualFailover || v.Myself().Primary != n.follows {
+			return n.name + " takes part in a failover"
+		}
+	}
 	for _, g := range r.groups {
 		if _, err := r.command(g.owner, "EXISTS", g.tag+"absent"); err != nil {
 			return fmt.Sprintf("%s does not serve all of slot %d: %v", g.owner, g.slot, err)
