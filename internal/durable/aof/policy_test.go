@@ -22,10 +22,13 @@ func TestGroupCommit(t *testing.T) {
 	l := newLab(t, f, "data", always).open()
 	var syncs atomic.Int32
 	late := make(chan string, 1)
+	// A key exists a moment before its command is in the log. Without a replication backlog the
+	// offset counts the commands in the log.
+	logged := l.Repl.Offset() + clients
 	f.Fail(func(op, path string) error {
 		if op == "sync" && strings.Contains(path, ".incr.") && syncs.Add(1) == 1 {
 			end := time.Now().Add(20 * time.Second)
-			for l.E.Store.DB(0).Keys() < clients {
+			for l.Repl.Offset() < logged {
 				if time.Now().After(end) {
 					late <- fmt.Sprintf("only %d writes were run while the first waited for the disk", l.E.Store.DB(0).Keys())
 					break
@@ -50,9 +53,8 @@ func TestGroupCommit(t *testing.T) {
 		t.Error(what)
 	default:
 	}
-	// The first, and those who waited; one more where a client was between its
-	// command and the wait when they began.
-	if n := syncs.Load(); n < 2 || n > 4 {
+	// The first, and one for those who waited, if the first did not cover them.
+	if n := syncs.Load(); n < 1 || n > 4 {
 		t.Errorf("%d syncs for %d writes", n, clients)
 	}
 	want := l.Data()
