@@ -257,8 +257,8 @@ func (m *Machine) failedPrimaryRank() int {
 }
 
 // askForVotes begins the election. Only a failover that an operator or the primary itself has
-// asked for sets FORCEACK. In any other the
-// voters must judge for themselves whether the primary has failed: this replica's FAIL may be
+// asked for sets FORCEACK. In any other
+// the voters must judge for themselves whether the primary has failed: this replica's FAIL may be
 // outdated, after a pause or a start from an old nodes.conf.
 func (m *Machine) askForVotes(manual bool) {
 	m.currentEpoch++

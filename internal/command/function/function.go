@@ -55,18 +55,18 @@ type Function struct {
 // while data is loaded, so that snapshots are consistent. The lock in here is a leaf.
 // Methods that only read may be called from anywhere.
 type Libraries struct {
-	mu           sync.Mutex
-	named        map[string]*Library
-	functions    map[string]place   // by name in lower case
-	scripts      map[string]*script // by digest (script.go)
-	bodies       map[string]*code   // by text
-	evals        []evaled           // scripts of EVAL, the oldest first
-	made         atomic.Int64       // number of scripts made so far
-	scripted     int64              // bytes of the texts of all scripts
-	compiled     int64              // and of their code
-	libraryBytes int64              // of the sources and the code of all libraries
-	evicted      int64              // number of scripts from EVAL that were dropped
-	recent       [256]atomic.Pointer[recent]
+	mu        sync.Mutex
+	named     map[string]*Library
+	functions map[string]place   // by name in lower case
+	scripts   map[string]*script // by digest (script.go)
+	bodies    map[string]*code   // by text
+	evals     []evaled           // scripts of EVAL, the oldest first
+	made      atomic.Int64       // number of scripts made so far
+	scripted  int64              // bytes of the texts of all scripts
+	compiled  int64              // and of their code
+	libBytes  int64              // of the sources and the code of all libraries
+	evicted   int64              // number of scripts from EVAL that were dropped
+	recent    [256]atomic.Pointer[recent]
 
 	hot    [2]atomic.Pointer[runner] // the runner that became free last, for scripts and for functions
 	idle   sync.Mutex
@@ -162,7 +162,7 @@ func (l *Libraries) add(libs []*Library, replace bool) error {
 	}
 	for name, lib := range fresh {
 		l.drop(name)
-		l.libraryBytes += lib.bytes()
+		l.libBytes += lib.bytes()
 	}
 	maps.Copy(l.named, fresh)
 	maps.Copy(l.functions, functions)
@@ -180,7 +180,7 @@ func (l *Libraries) drop(name string) {
 			delete(l.functions, strings.ToLower(f.Name))
 		}
 		delete(l.named, name)
-		l.libraryBytes -= lib.bytes()
+		l.libBytes -= lib.bytes()
 	}
 }
 
@@ -200,7 +200,7 @@ func (l *Libraries) remove(name string) error {
 func (l *Libraries) Clear() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.named, l.functions, l.libraryBytes = nil, nil, 0
+	l.named, l.functions, l.libBytes = nil, nil, 0
 }
 
 // All returns the libraries, sorted by name.
@@ -250,7 +250,7 @@ const scriptOverhead = 1200
 func (l *Libraries) MemUsed() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return 2*l.scripted + l.compiled + scriptOverhead*int64(len(l.scripts)) + l.libraryBytes
+	return 2*l.scripted + l.compiled + scriptOverhead*int64(len(l.scripts)) + l.libBytes
 }
 
 // Compiled returns about how many bytes the compiled code of scripts takes, and that of libraries.

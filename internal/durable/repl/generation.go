@@ -9,7 +9,7 @@ import (
 
 // A replication ID that Skein makes contains a generation, by which two histories of a shard can
 // be ordered even if neither continues the other directly. It consists of the primary's
-// configEpoch, so that nothing a deposed primary does can outrank its successor, and of the Unix
+// configEpoch, so that the histories of a deposed primary rank below those of its successor, and of the Unix
 // time in milliseconds at which the history began. Neither part falls from one history to the
 // next. To other programs the ID is 40 random hexadecimal digits, so it passes unchanged through
 // their files and replicas. The checksum tells it from IDs that they have made.
