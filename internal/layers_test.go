@@ -20,7 +20,8 @@ const wings = `
 	command: engine datatypes function acl admin observe
 	durable: insync persist aof repl
 	cluster: sim bus slotmove migrate shared
-	server: netio uring guest up talk watch page manage movein cli
+	tools: client health dashboard clusteradmin importer cli devcluster
+	server: netio uring guest
 `
 
 // room is how layers calls a package: by its path without the wing.
@@ -86,15 +87,15 @@ const layers = `
 	bus: cluster command config disk engine hashslot insync journal moment resp store
 
 	# users of servers, from outside
-	talk: resp
-	watch: config resp talk
-	page: watch
-	manage: resp talk watch
-	movein: hashslot resp talk
-	cli: resp talk
+	client: resp
+	health: config resp client
+	dashboard: health
+	clusteradmin: resp client health
+	importer: hashslot resp client
+	cli: resp client
 
 	# the composition root
-	server: acl admin aof bus cluster command config datatypes disk engine function journal logfmt mem migrate moment netio observe page persist rdb repl shared slotmove store turns watch
+	server: acl admin aof bus cluster command config datatypes disk engine function journal logfmt mem migrate moment netio observe dashboard persist rdb repl shared slotmove store turns health
 
 	# for tests: free ports; nodes without connections
 	testport:
@@ -102,14 +103,14 @@ const layers = `
 	labtest: command config datatypes disk disk/disktest engine mem persist repl resp store
 
 	# a user of servers, from outside
-	up: cluster config hashslot mem page talk watch
+	devcluster: cluster config hashslot mem dashboard client health
 
 	# nodes inside other programs, and the packages for those
 	guest: config server
 	..: guest
-	../skeintest: bus cluster disk guest hashslot journal moment resp server talk
+	../skeintest: bus cluster disk guest hashslot journal moment resp server client
 
-	../cmd/skein: aof cli manage movein sim disk rdb server up watch
+	../cmd/skein: aof cli clusteradmin importer sim disk rdb server devcluster health
 `
 
 // outside says what else packages may not have of the standard library. A name

@@ -8,7 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/server/talk"
+	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // do runs a command on the node, past its users, faults and Calls.
@@ -22,7 +22,7 @@ func (n *Node) do(args ...string) (resp.Reply, error) {
 		return resp.Reply{}, err
 	}
 	defer conn.Close()
-	c, err := talk.On(conn, "", "", time.Minute)
+	c, err := client.On(conn, "", "", time.Minute)
 	if err != nil {
 		return resp.Reply{}, err
 	}

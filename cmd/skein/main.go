@@ -16,11 +16,11 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/server"
-	"github.com/skeindb/skein/internal/server/cli"
-	"github.com/skeindb/skein/internal/server/manage"
-	"github.com/skeindb/skein/internal/server/movein"
-	"github.com/skeindb/skein/internal/server/up"
-	"github.com/skeindb/skein/internal/server/watch"
+	"github.com/skeindb/skein/internal/tools/cli"
+	"github.com/skeindb/skein/internal/tools/clusteradmin"
+	"github.com/skeindb/skein/internal/tools/devcluster"
+	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/importer"
 )
 
 const usage = `skein: a Redis Cluster server
@@ -67,13 +67,13 @@ func run(args []string) int {
 	case "server":
 		return server.Main(rest, os.Stdin, os.Stdout, os.Stderr)
 	case "up":
-		return up.Main(rest, os.Stdout, os.Stderr)
+		return devcluster.Main(rest, os.Stdout, os.Stderr)
 	case "status":
-		return watch.Main(rest, os.Stdout, os.Stderr)
+		return health.Main(rest, os.Stdout, os.Stderr)
 	case "cluster":
-		return manage.Main(rest, os.Stdin, os.Stdout, os.Stderr)
+		return clusteradmin.Main(rest, os.Stdin, os.Stdout, os.Stderr)
 	case "import":
-		return movein.Main(rest, os.Stdin, os.Stdout, os.Stderr)
+		return importer.Main(rest, os.Stdin, os.Stdout, os.Stderr)
 	case "cli":
 		return cli.Main(rest, os.Stdin, os.Stdout, os.Stderr)
 	case "ping":

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/server/cli"
+	"github.com/skeindb/skein/internal/tools/cli"
 )
 
 // "skein ping" tells a node that lives from one that serves, with passwords and TLS.

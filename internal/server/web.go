@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/server/page"
-	"github.com/skeindb/skein/internal/server/watch"
+	"github.com/skeindb/skein/internal/tools/dashboard"
+	"github.com/skeindb/skein/internal/tools/health"
 )
 
 // web is what is served on metrics-port: /metrics and the live page. The cron's goroutine
@@ -44,24 +44,24 @@ func (s *Server) serveWeb(ctx context.Context) error {
 		return nil
 	}
 	ctx, stop := context.WithCancel(ctx)
-	look := watch.New(watch.Options{Seeds: []string{s.ownAddr()}, Auth: s.ownLogin, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+	look := health.New(health.Options{Seeds: []string{s.ownAddr()}, Auth: s.ownLogin, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		host, port, err := net.SplitHostPort(addr)
 		if err != nil {
 			return nil, err
 		}
 		return s.dial(ctx, host, port, s.Config.Port.Get() == 0, false)
 	}})
-	login := func() page.Login {
-		return page.Login{User: s.Config.MetricsUser.Get(), Password: s.Config.MetricsPassword.Get(), Token: s.Config.MetricsToken.Get()}
+	login := func() dashboard.Login {
+		return dashboard.Login{User: s.Config.MetricsUser.Get(), Password: s.Config.MetricsPassword.Get(), Token: s.Config.MetricsToken.Get()}
 	}
 	private := func() bool {
 		_, password := s.ownLogin() // it opens other nodes, even if this one needs no password
 		return s.acl.Required() || password != ""
 	}
-	live := page.New(page.Options{Watcher: look, Login: login, Private: private})
+	live := dashboard.New(dashboard.Options{Watcher: look, Login: login, Private: private})
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
-		if s.protected() && !page.Loopback(r.RemoteAddr) {
+		if s.protected() && !dashboard.Loopback(r.RemoteAddr) {
 			http.Error(w, "protected mode: only connections from this machine", http.StatusForbidden)
 			return
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/server/talk"
+	toolclient "github.com/skeindb/skein/internal/tools/client"
 )
 
 // explainAfter is how long a node may refuse clients before its status must show why.
@@ -74,7 +74,7 @@ func (r *run) checkExplanation(g *group, n *node, p *process, code string) {
 		if err != nil || n.process != p {
 			return
 		}
-		status := talk.Fields(replies[1].Text() + replies[2].Text())
+		status := toolclient.Fields(replies[1].Text() + replies[2].Text())
 		shown := func(line string) bool { name, value, _ := strings.Cut(line, ":"); return status[name] == value }
 		if problem = firstError(replies[3:]); !strings.HasPrefix(problem, code) || slices.ContainsFunc(explanations[code], shown) {
 			return

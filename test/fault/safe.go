@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/server/talk"
+	toolclient "github.com/skeindb/skein/internal/tools/client"
 )
 
 // With cluster-safe-writes the monitor's reasons for a loss do not count. A write may be lost only
@@ -180,7 +180,7 @@ func (r *run) helpSafe() (helped bool) {
 				return false
 			}
 			info, _ := r.command(n, "CLUSTER", "INFO")
-			return !slices.Contains(done, n.shard) && strings.Contains(talk.Fields(info.Text())["cluster_state_reason"], "CLUSTER FAILOVER TAKEOVER")
+			return !slices.Contains(done, n.shard) && strings.Contains(toolclient.Fields(info.Text())["cluster_state_reason"], "CLUSTER FAILOVER TAKEOVER")
 		})
 		if len(asking) == 0 {
 			continue

@@ -1,0 +1,83 @@
+// Package client speaks to servers of any kind as a client: for commands of skein that look at
+// nodes, or change them, from outside.
+package client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// dialTimeout is how long a connection may take to be made.
+const dialTimeout = 5 * time.Second
+
+// Dial connects to host:port.
+func Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
+}
+
+// Conn is a connection to a server. One goroutine uses it.
+type Conn struct {
+	net.Conn
+	*resp.Reader
+}
+
+// Read reads through the Reader, which has read ahead.
+func (c *Conn) Read(b []byte) (int, error) { return c.Reader.Read(b) }
+
+// On begins to talk over conn, and logs in unless user and password are "". It closes conn
+// if that fails.
+func On(conn net.Conn, user, password string, limit time.Duration) (*Conn, error) {
+	c := &Conn{conn, resp.NewReader(conn)}
+	if auth := resp.AuthArgs(user, password); auth != nil {
+		if _, err := c.Ask(limit, auth...); err != nil {
+			conn.Close()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// Ask sends a command and returns its reply, within the limit. An error reply is an error
+// (Refused); after any other the connection is done for.
+func (c *Conn) Ask(limit time.Duration, args ...string) (resp.Reply, error) {
+	if err := c.SetDeadline(time.Now().Add(limit)); err != nil {
+		return resp.Reply{}, err
+	}
+	v, err := c.Do(c.Conn, args...)
+	if err == nil {
+		err = v.Err()
+	}
+	return v, err
+}
+
+// Refused reports whether err is the reply of a server that can be asked again.
+func Refused(err error) bool { return errors.As(err, new(resp.ReplyError)) }
+
+// Addr completes the address of a node as people type it: ":7000" is on this machine, and
+// the port is 6379 if none is named.
+func Addr(text string) string {
+	host, port, err := net.SplitHostPort(text)
+	if err != nil {
+		host, port = strings.Trim(text, "[]"), "6379"
+	}
+	if host == "" {
+		host = "127.0.0.1"
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// Fields returns the "name:value" lines of INFO.
+func Fields(text string) map[string]string {
+	m := map[string]string{}
+	for line := range strings.Lines(text) {
+		if name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":"); ok {
+			m[name] = value
+		}
+	}
+	return m
+}

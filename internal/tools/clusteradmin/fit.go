@@ -1,0 +1,413 @@
+package clusteradmin
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// fit gives a cluster the shards that are named, whatever it is like now: it makes it, adds
+// nodes, moves slots, and lets nodes go that were not named. Each shard is the addresses of
+// its nodes, with commas between them. It may be repeated at any time, so it suits what only
+// knows how things should be, such as Kubernetes.
+//
+// With shrink it does only what has to happen before nodes are taken away: they lose their
+// slots and leave. Nodes that do not exist yet may be named.
+func (t *tool) fit(args []string, shrink bool) error {
+	shards, seen := make([][]string, len(args)), map[string]bool{}
+	for i, a := range args {
+		shards[i] = strings.Split(a, ",")
+		for _, addr := range shards[i] {
+			if _, _, err := net.SplitHostPort(addr); err != nil {
+				return fmt.Errorf("shard %q: %w", a, err)
+			}
+			if seen[addr] {
+				return fmt.Errorf("%s is named twice", addr)
+			}
+			seen[addr] = true
+		}
+	}
+	seed, err := t.member(shards, shrink)
+	if err != nil {
+		return err
+	}
+	if seed == "" {
+		if shrink {
+			fmt.Fprintln(t.out, "There is no cluster yet.")
+			return nil
+		}
+		return t.form(seatsOf(shards))
+	}
+	if shrink {
+		r, err := t.roster(seed, shards)
+		if err != nil {
+			return err
+		}
+		going := r.strangers(shards)
+		if len(going) == 0 {
+			fmt.Fprintln(t.out, "No node has to go.")
+			return nil // whatever else is wrong, the change to come may mend it
+		}
+		for _, addr := range slices.Concat(shards...) {
+			i := slices.IndexFunc(going, func(n *health.Node) bool { return !n.Up && !n.Replaced && !r.named[n] })
+			if r.of[addr] == nil && i >= 0 {
+				return fmt.Errorf("%s does not answer and may be the node %s, which is down: start it, or name it by that address", addr, going[i].Addr)
+			}
+		}
+	} else if err := t.join(seed, shards); err != nil {
+		return err
+	}
+	if err := t.lead(seed, shards); err != nil {
+		return err
+	}
+	if err := t.share(seed, shards, shrink); err != nil {
+		return err
+	}
+	if !shrink {
+		if err := t.follow(seed, shards); err != nil {
+			return err
+		}
+	}
+	if err := t.dismiss(seed, shards); err != nil {
+		return err
+	}
+	return t.healthy(seed)
+}
+
+// seatsOf gives the first node of each shard its slots.
+func seatsOf(shards [][]string) (all []seat) {
+	for i, s := range shards {
+		primary := len(all)
+		for k, addr := range s {
+			all = append(all, seat{addr: addr, primary: primary})
+			if k == 0 {
+				all[primary].slots = health.Range{i * health.SlotCount / len(shards), (i+1)*health.SlotCount/len(shards) - 1}
+			}
+		}
+	}
+	return all
+}
+
+// patience is how long a node that was named may take to start.
+const patience = 5 * time.Minute
+
+// member returns the address of a node that is in the cluster, "" if there is none yet. It
+// waits for all nodes, unless some need not exist.
+func (t *tool) member(shards [][]string, some bool) (seed string, err error) {
+	most, followed, answered := 0, false, false
+	for _, addr := range slices.Concat(shards...) {
+		var info string
+		ask := func() string {
+			v, err := t.do(addr, "CLUSTER", "INFO")
+			if info = v.Text(); err != nil {
+				return err.Error()
+			}
+			return ""
+		}
+		if some {
+			if missing := ask(); missing != "" {
+				fmt.Fprintf(t.out, "%s is left out: %s\n", addr, missing)
+				continue
+			}
+		} else if err := t.within(patience, addr, ask); err != nil {
+			return "", err
+		}
+		answered = true
+		table, err := t.do(addr, "CLUSTER", "NODES")
+		if err != nil {
+			return "", err
+		}
+		followed = followed || strings.Contains(table.Text(), "slave")
+		_, count, _ := strings.Cut(info, "cluster_slots_assigned:")
+		count, _, _ = strings.Cut(count, "\r")
+		if n, _ := strconv.Atoi(count); n > most {
+			seed, most = addr, n
+		}
+	}
+	if !answered {
+		return "", errors.New("none of the named nodes answers, so nobody knows who has to go")
+	}
+	if most < health.SlotCount && !followed && !some {
+		return "", nil // no cluster, or one whose making was interrupted
+	}
+	return seed, nil
+}
+
+// roster is the cluster as a member sees it, by the names that fit was given.
+type roster struct {
+	*health.Picture
+	of    map[string]*health.Node // by address or by host name and port
+	named map[*health.Node]bool   // they announce a host name
+}
+
+// roster asks a member for the cluster. It knows nodes by their names, also those that are down.
+func (t *tool) roster(seed string, shards [][]string) (*roster, error) {
+	p, err := t.look(seed)
+	if err != nil {
+		return nil, err
+	}
+	r := &roster{p, map[string]*health.Node{}, map[*health.Node]bool{}}
+	byID := map[string]*health.Node{}
+	for _, n := range p.Nodes {
+		byID[n.ID] = n
+		if !n.Replaced {
+			r.of[n.Addr] = n
+		}
+	}
+	table, err := t.do(seed, "CLUSTER", "NODES")
+	if err != nil {
+		return nil, err
+	}
+	for line := range strings.Lines(table.Text()) {
+		f := strings.Fields(line)
+		if len(f) < 2 || byID[f[0]] == nil || byID[f[0]].Replaced {
+			continue
+		}
+		parts := strings.Split(f[1], ",")
+		if _, port, err := net.SplitHostPort(strings.Split(parts[0], "@")[0]); err == nil && len(parts) > 1 && parts[1] != "" {
+			r.of[net.JoinHostPort(parts[1], port)] = byID[f[0]]
+			r.named[byID[f[0]]] = true
+		}
+	}
+	for _, addr := range slices.Concat(shards...) {
+		if r.of[addr] == nil { // it may be called otherwise than it calls itself
+			if id, err := t.do(addr, "CLUSTER", "MYID"); err == nil && byID[id.Text()] != nil {
+				r.of[addr] = byID[id.Text()]
+			}
+		}
+	}
+	return r, nil
+}
+
+// head returns the node that is, or becomes, a shard's primary: the one that has slots, or
+// else the first one.
+func (r *roster) head(shard []string, owned map[*health.Node][]int) *health.Node {
+	var head *health.Node
+	for _, addr := range shard {
+		if n := r.of[addr]; n != nil && (head == nil || len(owned[n]) > len(owned[head])) {
+			head = n
+		}
+	}
+	return head
+}
+
+// strangers returns the nodes that belong to no shard.
+func (r *roster) strangers(shards [][]string) []*health.Node {
+	var named []*health.Node
+	for _, addr := range slices.Concat(shards...) {
+		named = append(named, r.of[addr])
+	}
+	return slices.DeleteFunc(slices.Clone(r.Nodes), func(n *health.Node) bool { return slices.Contains(named, n) })
+}
+
+// join lets nodes in that are not in the cluster.
+func (t *tool) join(seed string, shards [][]string) error {
+	r, err := t.roster(seed, shards)
+	if err != nil {
+		return err
+	}
+	var fresh []string
+	for _, addr := range slices.Concat(shards...) {
+		if r.of[addr] != nil {
+			continue
+		}
+		if size, err := t.do(addr, "DBSIZE"); err != nil {
+			return err
+		} else if size.Int > 0 {
+			return fmt.Errorf("%s has %d keys: a new node is to be empty", addr, size.Int)
+		}
+		fmt.Fprintln(t.out, addr+" joins")
+		fresh = append(fresh, addr)
+	}
+	if len(fresh) == 0 {
+		return nil
+	}
+	if err := t.agree(); err != nil {
+		return err
+	}
+	for _, addr := range fresh {
+		if err := t.meet(seed, addr); err != nil {
+			return err
+		}
+	}
+	return t.settled("the new nodes", func() string {
+		r, err := t.roster(seed, shards)
+		if err != nil {
+			return err.Error()
+		}
+		for _, addr := range fresh {
+			if r.of[addr] == nil {
+				return addr + " is not in the cluster"
+			}
+		}
+		return t.disagreement(r.Picture)
+	})
+}
+
+// lead sees to it that a primary that goes is replaced by a node of its shard that stays.
+func (t *tool) lead(seed string, shards [][]string) error {
+	r, err := t.roster(seed, shards)
+	if err != nil {
+		return err
+	}
+	_, owned := primaries(r.Picture)
+	for _, old := range r.strangers(shards) {
+		if len(owned[old]) == 0 || !old.Up {
+			continue
+		}
+		i := slices.IndexFunc(shards, func(s []string) bool {
+			return slices.ContainsFunc(s, func(addr string) bool { n := r.of[addr]; return n != nil && n.Primary == old.ID && n.Up })
+		})
+		if i < 0 {
+			continue
+		}
+		k := slices.IndexFunc(shards[i], func(addr string) bool { n := r.of[addr]; return n != nil && n.Primary == old.ID && n.Up })
+		next := r.of[shards[i][k]]
+		fmt.Fprintf(t.out, "%s takes over from %s\n", next.Addr, old.Addr)
+		if err := t.agree(); err != nil {
+			return err
+		}
+		if err := t.settled(next.Addr, func() string {
+			role, err := t.do(next.Addr, "ROLE")
+			if err != nil {
+				return err.Error()
+			}
+			if len(role.Elems) > 0 && role.Elems[0].Text() == "master" {
+				return ""
+			}
+			if _, err := t.do(next.Addr, "CLUSTER", "FAILOVER"); err != nil {
+				return err.Error()
+			}
+			time.Sleep(time.Second) // a failover under way must not be begun anew
+			return "it has not taken over"
+		}); err != nil {
+			return err
+		}
+	}
+	return t.agreed(seed)
+}
+
+// agreed waits until all nodes see the same roles and slots.
+func (t *tool) agreed(seed string) error {
+	return t.settled("the cluster", func() string {
+		p, err := t.look(seed)
+		if err != nil {
+			return err.Error()
+		}
+		return t.disagreement(p)
+	})
+}
+
+// share gives the shards even shares of the slots, with shrink only if others have some.
+func (t *tool) share(seed string, shards [][]string, shrink bool) error {
+	r, err := t.roster(seed, shards)
+	if err != nil {
+		return err
+	}
+	if len(r.Moves) > 0 {
+		return errors.New("a move was interrupted: skein cluster fix ends it")
+	}
+	nodes, owned := primaries(r.Picture)
+	var heads []*health.Node
+	kept := 0
+	for _, s := range shards {
+		n := r.head(s, owned)
+		switch {
+		case n == nil && shrink:
+			continue // it does not exist yet
+		case n == nil:
+			return fmt.Errorf("no node of %s is in the cluster", strings.Join(s, ","))
+		case shrink && len(owned[n]) == 0:
+			continue
+		case n.Replica: // of another shard, and the first of its own
+			if _, err := t.do(n.Addr, "CLUSTER", "REPLICATE", "NO", "ONE"); err != nil {
+				return err
+			}
+		}
+		heads = append(heads, n)
+		kept += len(owned[n])
+	}
+	if len(heads) == 0 {
+		return errors.New("none of the named nodes has slots: is this another cluster?")
+	}
+	if shrink && kept == health.SlotCount {
+		return nil
+	}
+	for _, n := range nodes {
+		if !n.Up && len(owned[n]) > 0 {
+			return errors.New(n.Addr + " is down and has slots: " + n.Error)
+		}
+	}
+	plan := level(owned, shares(heads))
+	if len(plan) == 0 {
+		return nil
+	}
+	t.show(plan)
+	if err := t.agree(); err != nil {
+		return err
+	}
+	if err := t.carry(r.Picture, plan); err != nil {
+		return err
+	}
+	return t.agreed(seed)
+}
+
+// follow makes the other nodes of each shard replicas of its primary.
+func (t *tool) follow(seed string, shards [][]string) error {
+	r, err := t.roster(seed, shards)
+	if err != nil {
+		return err
+	}
+	_, owned := primaries(r.Picture)
+	for _, s := range shards {
+		head := r.head(s, owned)
+		for _, addr := range s {
+			n := r.of[addr]
+			if n == nil || n == head || n.Primary == head.ID {
+				continue
+			}
+			fmt.Fprintf(t.out, "%s becomes a replica of %s\n", addr, head.Addr)
+			if err := t.settled(addr, func() string {
+				if _, err := t.do(n.Addr, "CLUSTER", "REPLICATE", head.ID); err != nil {
+					return err.Error()
+				}
+				return ""
+			}); err != nil {
+				return err
+			}
+		}
+	}
+	return t.agreed(seed)
+}
+
+// dismiss removes the nodes that were not named, replicas first. They have no slots any more.
+func (t *tool) dismiss(seed string, shards [][]string) error {
+	for {
+		r, err := t.roster(seed, shards)
+		if err != nil {
+			return err
+		}
+		left := r.strangers(shards)
+		if len(left) == 0 {
+			return nil
+		}
+		slices.SortStableFunc(left, func(a, b *health.Node) int {
+			switch {
+			case a.Replica == b.Replica:
+				return 0
+			case a.Replica:
+				return -1
+			}
+			return 1
+		})
+		if err := t.remove(seed, left[0].ID); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,234 @@
+package clusteradmin
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// show prints a plan of moves.
+func (t *tool) show(plan []transfer) {
+	for _, m := range plan {
+		fmt.Fprintf(t.out, "%d slots from %s to %s\n", len(m.slots), m.from.Addr, m.to.Addr)
+	}
+}
+
+// jobSlots is how many slots one atomic move takes. If it is interrupted, no more than
+// these must be moved again.
+const jobSlots = 512
+
+// carry carries out a plan. It moves whole slots at once if both nodes can do that,
+// otherwise key by key.
+func (t *tool) carry(p *health.Picture, plan []transfer) error {
+	total := 0
+	for _, m := range plan {
+		total += len(m.slots)
+	}
+	if total == 0 {
+		return nil
+	}
+	if err := reachable(plan); err != nil {
+		return err
+	}
+	b := &progress{t: t, total: total, start: time.Now()}
+	defer b.end()
+	for _, m := range plan {
+		for len(m.slots) > 0 {
+			if t.ctx.Err() != nil {
+				return errInterrupted
+			}
+			part := transfer{m.from, m.to, m.slots[:min(len(m.slots), jobSlots)]}
+			m.slots = m.slots[len(part.slots):]
+			err := t.atOnce(part, b)
+			if errors.Is(err, errNotAtOnce) {
+				err = t.keyByKey(p, part, b.add)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// reachable returns an error if a plan involves a node that is down. Its address may belong to
+// another server by now.
+func reachable(plan []transfer) error {
+	for _, m := range plan {
+		for _, n := range []*health.Node{m.from, m.to} {
+			if !n.Up {
+				return fmt.Errorf("cannot move slots from or to %s: %s", n.Addr, n.Error)
+			}
+		}
+	}
+	return nil
+}
+
+// errNotAtOnce says that one of the nodes can only move slots key by key.
+var errNotAtOnce = errors.New("no atomic moves")
+
+// atOnce moves slots with CLUSTER MIGRATESLOTS. Clients see no ASK, and either everything
+// is moved or nothing.
+func (t *tool) atOnce(m transfer, b *progress) error {
+	args := []string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"}
+	for _, r := range ranges(m.slots) {
+		args = append(args, strconv.Itoa(r[0]), strconv.Itoa(r[1]))
+	}
+	for _, n := range []*health.Node{m.to, m.from} { // a target that does not know the command would let the move fail
+		if _, err := t.do(n.Addr, "CLUSTER", "GETSLOTMIGRATIONS"); err != nil {
+			return errNotAtOnce
+		}
+	}
+	if _, err := t.do(m.from.Addr, append(args, "NODE", m.to.ID)...); err != nil {
+		return err
+	}
+	for began := time.Now(); ; { // asks so often that the next move begins hardly later
+		job, err := t.lastJob(m.from.Addr)
+		if err != nil && !strings.Contains(err.Error(), "LOADING") { // without slots it copies the data of another
+			return err
+		}
+		switch job["state"] {
+		case "success":
+			b.add(len(m.slots))
+			return nil
+		case "failed", "cancelled":
+			if strings.Contains(job["message"], "Target node has a replica that does not support atomic slot migration") {
+				return errNotAtOnce
+			}
+			return fmt.Errorf("the move from %s to %s has %s: %s", m.from.Addr, m.to.Addr, job["state"], job["message"])
+		}
+		select {
+		case <-t.ctx.Done():
+			if _, err := t.do(m.from.Addr, "CLUSTER", "CANCELSLOTMIGRATIONS"); err != nil {
+				return err
+			}
+			return errInterrupted
+		case <-time.After(min(max(time.Since(began)/16, time.Millisecond), 50*time.Millisecond)):
+			b.draw()
+		}
+	}
+}
+
+// lastJob returns the latest migration that a node reports.
+func (t *tool) lastJob(addr string) (map[string]string, error) {
+	v, err := t.do(addr, "CLUSTER", "GETSLOTMIGRATIONS")
+	if err != nil {
+		return nil, err
+	}
+	job := map[string]string{}
+	if len(v.Elems) > 0 {
+		for i := 0; i+1 < len(v.Elems[0].Elems); i += 2 {
+			job[v.Elems[0].Elems[i].Text()] = v.Elems[0].Elems[i+1].Text()
+		}
+	}
+	return job, nil
+}
+
+// migrateKeys is how many keys one MIGRATE takes.
+const migrateKeys = 100
+
+// keyByKey moves slots in the way that all nodes support. After an interrupt it first
+// completes the present slot.
+func (t *tool) keyByKey(p *health.Picture, m transfer, done func(slots int)) error {
+	host, port, err := net.SplitHostPort(m.to.Addr)
+	if err != nil {
+		return err
+	}
+	for _, slot := range m.slots {
+		if t.ctx.Err() != nil {
+			return errInterrupted
+		}
+		s := strconv.Itoa(slot)
+		if _, err := t.do(m.to.Addr, "CLUSTER", "SETSLOT", s, "IMPORTING", m.from.ID); err != nil && !strings.Contains(err.Error(), "already the owner") {
+			return err
+		}
+		if _, err := t.do(m.from.Addr, "CLUSTER", "SETSLOT", s, "MIGRATING", m.to.ID); err != nil && !strings.Contains(err.Error(), "not the owner") {
+			return err
+		}
+		for {
+			keys, err := t.do(m.from.Addr, "CLUSTER", "GETKEYSINSLOT", s, strconv.Itoa(migrateKeys))
+			if err != nil {
+				return err
+			}
+			if len(keys.Elems) == 0 {
+				break
+			}
+			args := []string{"MIGRATE", host, port, "", "0", "60000", "REPLACE"}
+			if t.user != "" && t.password != "" {
+				args = append(args, "AUTH2", t.user, t.password)
+			} else if t.password != "" {
+				args = append(args, "AUTH", t.password)
+			}
+			args = append(args, "KEYS")
+			for _, k := range keys.Elems {
+				args = append(args, k.Text())
+			}
+			if _, err := t.do(m.from.Addr, args...); err != nil {
+				return err
+			}
+		}
+		// Tell the target first: if this is then interrupted, the slot's owner is the node
+		// that has the keys.
+		for _, n := range append([]*health.Node{m.to, m.from}, p.Nodes...) {
+			if n.Replica || !n.Up {
+				continue
+			}
+			// A source that loses its last slot may have become the target's replica already, and
+			// then refuses the command, or answers LOADING.
+			_, err := t.do(n.Addr, "CLUSTER", "SETSLOT", s, "NODE", m.to.ID)
+			if err != nil && (n == m.to || n == m.from && !t.isReplica(n.Addr)) {
+				return err
+			}
+		}
+		done(1)
+	}
+	return nil
+}
+
+// isReplica reports whether a node says that it is a replica. It answers that while it loads too.
+func (t *tool) isReplica(addr string) bool {
+	role, err := t.do(addr, "ROLE")
+	return err == nil && len(role.Elems) > 0 && role.Elems[0].Text() == "slave"
+}
+
+// progress shows how far a move has come.
+type progress struct {
+	t           *tool
+	done, total int
+	start       time.Time
+	drawn       time.Time
+}
+
+func (b *progress) add(slots int) {
+	b.done += slots
+	b.draw()
+}
+
+const barWidth = 40
+
+// draw shows the bar on a terminal, with an estimate of the time left.
+func (b *progress) draw() {
+	if !b.t.bar || time.Since(b.drawn) < 100*time.Millisecond && b.done < b.total {
+		return
+	}
+	b.drawn = time.Now()
+	full := barWidth * b.done / b.total
+	left := ""
+	if b.done > 0 && b.done < b.total {
+		rest := time.Duration(float64(time.Since(b.start)) / float64(b.done) * float64(b.total-b.done))
+		left = fmt.Sprintf(", %.0f s left", rest.Seconds())
+	}
+	fmt.Fprintf(b.t.out, "\r\x1b[K%s%s %d of %d slots%s", strings.Repeat("█", full), strings.Repeat("░", barWidth-full), b.done, b.total, left)
+}
+
+func (b *progress) end() {
+	if b.t.bar {
+		fmt.Fprintln(b.t.out)
+	}
+	fmt.Fprintf(b.t.out, "%d of %d slots were moved in %.1f s\n", b.done, b.total, time.Since(b.start).Seconds())
+}

@@ -1,0 +1,233 @@
+// Package dashboard serves the live page: an overview of the cluster, recent events, and details
+// of each node. The data comes from a health.Watcher. The page itself is three static files,
+// which need no build step and load nothing from other servers.
+//
+// A server shows it on metrics-port; "skein up" adds buttons (Action).
+package dashboard
+
+import (
+	"embed"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// Options say what to show, and to whom.
+type Options struct {
+	Watcher *health.Watcher
+	Login   func() Login // what readers need; nil: the zero Login
+	// Private reports whether the data is protected by a password; nil: it is not.
+	Private func() bool
+	// Actions are the buttons, by name; nil: there are none. They need Token.
+	Actions map[string]Action
+	Token   string
+}
+
+// Action does what a button is for. args come from the page. It returns a message about the
+// result.
+type Action func(args map[string]string) (string, error)
+
+// Page is an http.Handler.
+type Page struct {
+	o       Options
+	mux     http.ServeMux
+	viewers atomic.Int64
+}
+
+//go:embed static
+var static embed.FS
+
+// New returns the page.
+func New(o Options) *Page {
+	p := &Page{o: o}
+	for _, f := range []struct{ path, name, kind string }{
+		{"GET /{$}", "static/index.html", "text/html"}, {"GET /page.css", "static/page.css", "text/css"}, {"GET /page.js", "static/page.js", "text/javascript"},
+	} {
+		body, err := static.ReadFile(f.name)
+		if err != nil {
+			panic(err) // the files are built in
+		}
+		p.mux.HandleFunc(f.path, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", f.kind+"; charset=utf-8")
+			w.Write(body)
+		})
+	}
+	p.mux.HandleFunc("GET /live", p.live)
+	p.mux.HandleFunc("GET /node", p.node)
+	p.mux.HandleFunc("GET /differences", func(w http.ResponseWriter, r *http.Request) { reply(w, o.Watcher.Differences(r.Context())) })
+	p.mux.HandleFunc("POST /do", p.do)
+	return p
+}
+
+// Viewers returns the number of live connections. While there are none, the watcher can be
+// idle.
+func (p *Page) Viewers() int { return int(p.viewers.Load()) }
+
+// ServeHTTP serves a request if the reader is admitted.
+func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "no-referrer")
+	h.Set("Cache-Control", "no-store")
+	login := Login{}
+	if p.o.Login != nil {
+		login = p.o.Login()
+	}
+	switch {
+	case !login.Needed():
+		if why := stranger(r); why != "" {
+			http.Error(w, why, http.StatusForbidden)
+			return
+		}
+	case login.keepToken(w, r):
+		return
+	case !login.Admits(r):
+		login.Refuse(w)
+		return
+	}
+	p.mux.ServeHTTP(w, r)
+}
+
+// stranger returns why a reader is refused while no login is needed, "" if he is not.
+func stranger(r *http.Request) string {
+	if !Loopback(r.RemoteAddr) {
+		return "Only readers on this machine are let in. Set metrics-password or metrics-token to let others read."
+	}
+	// Refuse other host names: another site may have pointed its own name to this address.
+	if host := hostOf(r.Host); host != "localhost" && !loopbackIP(host) {
+		return "Call this page by 127.0.0.1 or localhost."
+	}
+	return ""
+}
+
+func hostOf(hostport string) string {
+	if host, _, err := net.SplitHostPort(hostport); err == nil {
+		return host
+	}
+	return strings.Trim(hostport, "[]")
+}
+
+func loopbackIP(host string) bool {
+	ip := net.ParseIP(host)
+	return ip != nil && ip.IsLoopback()
+}
+
+// Loopback reports whether a peer's address is on this machine.
+func Loopback(addr string) bool { return loopbackIP(hostOf(addr)) }
+
+func reply(w http.ResponseWriter, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	json.NewEncoder(w).Encode(v) // an error means that the reader has gone
+}
+
+// live sends the picture whenever it changes, and events as they arrive.
+func (p *Page) live(w http.ResponseWriter, r *http.Request) {
+	flush, ok := w.(http.Flusher)
+	if !ok {
+		http.Error(w, "no stream", http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "text/event-stream")
+	p.viewers.Add(1)
+	defer p.viewers.Add(-1)
+	var names []string
+	for name := range p.o.Actions {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	send := func(kind string, v any) (text string) {
+		b, err := json.Marshal(v)
+		if err != nil {
+			panic(err) // the type is ours, so this cannot fail
+		}
+		return fmt.Sprintf("event: %s\ndata: %s\n\n", kind, b)
+	}
+	io.WriteString(w, send("actions", names))
+	p.o.Watcher.Refresh(r.Context())
+	last, seen := "", int64(0)
+	beat := time.NewTicker(15 * time.Second) // so that a dead connection is noticed
+	defer beat.Stop()
+	for {
+		changed := p.o.Watcher.Changed()
+		if text := send("picture", p.o.Watcher.Picture()); text != last {
+			last = text
+			io.WriteString(w, text)
+		}
+		if events := p.o.Watcher.Events(seen); len(events) > 0 {
+			for _, e := range events {
+				seen = max(seen, e.Number)
+			}
+			if p.hidesData(r) {
+				redactEvents(events)
+			}
+			io.WriteString(w, send("events", events))
+		}
+		flush.Flush()
+		select {
+		case <-r.Context().Done():
+			return
+		case <-beat.C:
+			if _, err := io.WriteString(w, ": still here\n\n"); err != nil {
+				return
+			}
+		case <-changed:
+		}
+	}
+}
+
+// node serves the details of one node.
+func (p *Page) node(w http.ResponseWriter, r *http.Request) {
+	addr := r.FormValue("addr")
+	if !slices.ContainsFunc(p.o.Watcher.Picture().Nodes, func(n *health.Node) bool { return n.Addr == addr }) {
+		http.Error(w, "no such node", http.StatusNotFound)
+		return
+	}
+	d, err := p.o.Watcher.Inspect(r.Context(), addr)
+	if err != nil {
+		http.Error(w, addr+" does not answer: "+err.Error(), http.StatusBadGateway)
+		return
+	}
+	if p.hidesData(r) {
+		redactDetails(d)
+	}
+	reply(w, d)
+}
+
+// hasToken reports whether a request carries the token of the buttons.
+func (p *Page) hasToken(r *http.Request) bool {
+	return p.o.Token != "" && same(r.Header.Get("X-Skein-Token"), p.o.Token) == 1
+}
+
+// do runs a button's action. Other sites cannot trigger it: they do not know the token, and
+// may not send this header.
+func (p *Page) do(w http.ResponseWriter, r *http.Request) {
+	if !p.hasToken(r) {
+		http.Error(w, "Open the page by the address that skein up has printed: the buttons need its token.", http.StatusForbidden)
+		return
+	}
+	var args map[string]string
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 64<<10)).Decode(&args); err != nil {
+		http.Error(w, "not understood: "+err.Error(), http.StatusBadRequest)
+		return
+	}
+	action := p.o.Actions[args["action"]]
+	if action == nil {
+		http.Error(w, "no such button", http.StatusNotFound)
+		return
+	}
+	text, err := action(args)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+		return
+	}
+	reply(w, text)
+}

@@ -1,0 +1,86 @@
+package dashboard
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// Who may read, from where and by which name, and who may press a button.
+func TestWhoIsLetIn(t *testing.T) {
+	login := Login{}
+	pressed := 0
+	p := New(Options{Watcher: health.New(health.Options{Dial: func(context.Context, string) (net.Conn, error) { return nil, errors.New("nobody is there") }}),
+		Login:   func() Login { return login },
+		Actions: map[string]Action{"kill": func(map[string]string) (string, error) { pressed++; return "done", nil }}, Token: "t0ken"})
+	for _, tt := range []struct {
+		name, method, path, from, host, token string
+		login                                 Login
+		as                                    [2]string
+		bearer, cookie                        string
+		code                                  int
+	}{
+		{name: "this machine", path: "/", from: "127.0.0.1:5", host: "127.0.0.1:80", code: 200},
+		{name: "by name", path: "/page.css", from: "[::1]:5", host: "localhost:80", code: 200},
+		{name: "another machine", path: "/", from: "10.0.0.9:5", host: "10.0.0.1:80", code: 403},
+		{name: "a name that points here", path: "/", from: "127.0.0.1:5", host: "evil.example:80", code: 403},
+		{name: "a password is set", path: "/", from: "127.0.0.1:5", host: "127.0.0.1:80", login: Login{Password: "pw"}, code: 401},
+		{name: "with it", path: "/", from: "10.0.0.9:5", host: "node1:80", login: Login{Password: "pw"}, as: [2]string{"", "pw"}, code: 200},
+		{name: "with another", path: "/", from: "10.0.0.9:5", host: "node1:80", login: Login{User: "ann", Password: "pw"}, as: [2]string{"ann", "p"}, code: 401},
+		{name: "a token is set", path: "/", from: "127.0.0.1:5", host: "127.0.0.1:80", login: Login{Token: "t"}, code: 401},
+		{name: "with it", path: "/", from: "10.0.0.9:5", host: "node1:80", login: Login{Token: "t"}, bearer: "t", code: 200},
+		{name: "with another one", path: "/", from: "10.0.0.9:5", host: "node1:80", login: Login{Token: "t"}, bearer: "u", code: 401},
+		{name: "with it in the address", path: "/?token=t", from: "10.0.0.9:5", host: "node1:80", login: Login{Token: "t"}, code: 303},
+		{name: "with the cookie of that", path: "/page.js", from: "10.0.0.9:5", host: "node1:80", login: Login{Token: "t"}, cookie: hash("t"), code: 200},
+		{name: "with the cookie of an older one", path: "/page.js", from: "10.0.0.9:5", host: "node1:80", login: Login{Token: "t"}, cookie: hash("s"), code: 401},
+		{name: "password and token, with the password", path: "/", from: "10.0.0.9:5", host: "node1:80", login: Login{Password: "pw", Token: "t"}, as: [2]string{"", "pw"}, code: 200},
+		{name: "password and token, with the token", path: "/", from: "10.0.0.9:5", host: "node1:80", login: Login{Password: "pw", Token: "t"}, bearer: "t", code: 200},
+		{name: "an empty token where there is a password", path: "/?token=", from: "10.0.0.9:5", host: "node1:80", login: Login{Password: "pw"}, bearer: "", code: 401},
+		{name: "button without token", method: "POST", path: "/do", from: "127.0.0.1:5", host: "127.0.0.1:80", code: 403},
+		{name: "button with another", method: "POST", path: "/do", from: "127.0.0.1:5", host: "127.0.0.1:80", token: "token", code: 403},
+		{name: "button", method: "POST", path: "/do", from: "127.0.0.1:5", host: "127.0.0.1:80", token: "t0ken", code: 200},
+		{name: "no such page", path: "/other", from: "127.0.0.1:5", host: "127.0.0.1:80", code: 404},
+		{name: "no such node", path: "/node?addr=10.0.0.7:1", from: "127.0.0.1:5", host: "127.0.0.1:80", code: 404},
+	} {
+		login = tt.login
+		if tt.method == "" {
+			tt.method = "GET"
+		}
+		r := httptest.NewRequest(tt.method, tt.path, strings.NewReader(`{"action":"kill"}`))
+		r.RemoteAddr, r.Host = tt.from, tt.host
+		r.Header.Set("X-Skein-Token", tt.token)
+		if tt.as[1] != "" {
+			r.SetBasicAuth(tt.as[0], tt.as[1])
+		}
+		if tt.bearer != "" {
+			r.Header.Set("Authorization", "Bearer "+tt.bearer)
+		}
+		if tt.cookie != "" {
+			r.AddCookie(&http.Cookie{Name: tokenCookie, Value: tt.cookie})
+		}
+		w := httptest.NewRecorder()
+		if p.ServeHTTP(w, r); w.Code != tt.code {
+			t.Errorf("%s: %d, want %d: %s", tt.name, w.Code, tt.code, w.Body)
+		}
+	}
+	if pressed != 1 {
+		t.Errorf("the button was pressed %d times, want once", pressed)
+	}
+	if code := get(p, "/metrics"); code != http.StatusNotFound {
+		t.Errorf("/metrics is not the page's: %d", code)
+	}
+}
+
+func get(p *Page, path string) int {
+	r := httptest.NewRequest("GET", path, nil)
+	r.RemoteAddr, r.Host = "127.0.0.1:5", "localhost"
+	w := httptest.NewRecorder()
+	p.ServeHTTP(w, r)
+	return w.Code
+}

@@ -1,0 +1,39 @@
+package dashboard
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// hidesData reports whether keys and values must be left out of a response: the nodes demand a
+// password from their clients, and the reader has shown neither a login nor the buttons' token.
+func (p *Page) hidesData(r *http.Request) bool {
+	if p.o.Private == nil || !p.o.Private() || p.hasToken(r) {
+		return false
+	}
+	return p.o.Login == nil || !p.o.Login().Admits(r)
+}
+
+// redactDetails removes key names and the arguments of commands.
+func redactDetails(d *health.Details) {
+	d.Redacted = true
+	d.Hot = []health.Heat{}
+	for i := range d.Big {
+		d.Big[i].Name = "(hidden)"
+	}
+	for i := range d.Slow {
+		d.Slow[i].Command, _, _ = strings.Cut(d.Slow[i].Command, " ")
+	}
+}
+
+// redactEvents reduces the events about slow commands, which quote arguments, to the command's name.
+func redactEvents(events []health.Event) {
+	for i, e := range events {
+		if e.Kind == "slow" {
+			name, _, _ := strings.Cut(e.Text, " ")
+			events[i].Text = name + " was slow"
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package devcluster
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/skeindb/skein/internal/tools/client"
+)
+
+// replyTimeout is the longest time to wait for one reply.
+const replyTimeout = 2 * time.Second
+
+// nodeConn is a connection to one node, for one goroutine. After an error of the connection,
+// unlike an error reply, it cannot be used any more.
+type nodeConn struct{ conn *client.Conn }
+
+func dial(port int, auth string) (*nodeConn, error) {
+	conn, err := client.Dial(context.Background(), fmt.Sprintf("127.0.0.1:%d", port))
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.On(conn, "", auth, replyTimeout)
+	if err != nil {
+		return nil, err
+	}
+	return &nodeConn{c}, nil
+}
+
+func (c *nodeConn) close() { c.conn.Close() }
+
+// do sends one command and returns its reply as text.
+func (c *nodeConn) do(args ...string) (string, error) {
+	v, err := c.conn.Ask(replyTimeout, args...)
+	if err != nil {
+		return "", err
+	}
+	return v.Text(), nil
+}

@@ -1,0 +1,252 @@
+package devcluster
+
+import (
+	"context"
+	crand "crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/dashboard"
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// pageOffset is the difference between the first node's port and the page's, if that port
+// is free.
+const pageOffset = 1000
+
+// bench carries out the actions of the page's buttons: they break things, and show how the
+// cluster repairs them.
+type bench struct {
+	c    *Cluster
+	look *health.Watcher
+
+	mu   sync.Mutex
+	load context.CancelFunc // stops the load; nil: there is none
+}
+
+// servePage serves the live page, with buttons, until ctx ends. It returns the page's
+// address, which contains the token that the buttons need. Only clients on this machine may
+// connect.
+func (c *Cluster) servePage(ctx context.Context) (string, error) {
+	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", c.nodes[0].port+pageOffset))
+	if err != nil {
+		if l, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+			return "", fmt.Errorf("up: the page: %w", err)
+		}
+	}
+	var seeds []string
+	for _, n := range c.nodes {
+		seeds = append(seeds, n.addr())
+	}
+	b := &bench{c: c, look: health.New(health.Options{Seeds: seeds, Auth: func() (user, password string) { return "", c.auth },
+		Dial: client.Dial})}
+	secret := make([]byte, 16)
+	crand.Read(secret)
+	token := hex.EncodeToString(secret)
+	p := dashboard.New(dashboard.Options{Watcher: b.look, Token: token, Private: func() bool { return c.auth != "" }, Actions: map[string]dashboard.Action{
+		"kill": b.signal(syscall.SIGKILL, "killed; it is started again"), "pause": b.signal(syscall.SIGSTOP, "paused"),
+		"resume": b.signal(syscall.SIGCONT, "goes on"), "restart": b.signal(syscall.SIGTERM, "stops, and is started again"),
+		"cut": b.cut(-2, "hears no other node any more"), "join": b.cut(-1, "hears the others again"),
+		"failover": b.failover, "move": b.move, "load": b.startLoad, "quiet": b.stopLoad,
+	}})
+	srv := &http.Server{Handler: p, ReadHeaderTimeout: 10 * time.Second}
+	go srv.Serve(l)
+	go b.look.Run(ctx, func() bool { return p.Viewers() == 0 })
+	context.AfterFunc(ctx, func() {
+		b.stopLoad(nil)
+		srv.Close()
+	})
+	return fmt.Sprintf("http://%s/#token=%s", l.Addr(), token), nil
+}
+
+func (n *node) addr() string { return "127.0.0.1:" + strconv.Itoa(n.port) }
+
+// node returns the node that a button is about.
+func (b *bench) node(args map[string]string) (*node, error) {
+	for _, n := range b.c.nodes {
+		if n.addr() == args["node"] {
+			return n, nil
+		}
+	}
+	return nil, fmt.Errorf("no node %q", args["node"])
+}
+
+func (b *bench) signal(sig syscall.Signal, what string) dashboard.Action {
+	return func(args map[string]string) (string, error) {
+		n, err := b.node(args)
+		if err != nil {
+			return "", err
+		}
+		if pid, _ := n.process(); pid == 0 {
+			return "", fmt.Errorf("%d does not run now", n.port)
+		}
+		if sig == syscall.SIGTERM {
+			n.signal(syscall.SIGCONT) // a stopped process would not get the other signal
+		}
+		n.signal(sig)
+		return fmt.Sprintf("%d %s", n.port, what), nil
+	}
+}
+
+// ask sends one command to a node.
+func (b *bench) ask(n *node, args ...string) (string, error) {
+	conn, err := dial(n.port, b.c.auth)
+	if err != nil {
+		return "", err
+	}
+	defer conn.close()
+	return conn.do(args...)
+}
+
+func (b *bench) cut(filter int, what string) dashboard.Action {
+	return func(args map[string]string) (string, error) {
+		n, err := b.node(args)
+		if err != nil {
+			return "", err
+		}
+		if _, err := b.ask(n, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", strconv.Itoa(filter)); err != nil {
+			return "", err
+		}
+		return fmt.Sprintf("%d %s", n.port, what), nil
+	}
+}
+
+func (b *bench) failover(args map[string]string) (string, error) {
+	n, err := b.node(args)
+	if err != nil {
+		return "", err
+	}
+	if _, err := b.ask(n, "CLUSTER", "FAILOVER"); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%d takes over", n.port), nil
+}
+
+// moveSlots is how many slots are moved by one press of the button.
+const moveSlots = 1000
+
+// move moves slots to the named primary from the one that has most.
+func (b *bench) move(args map[string]string) (string, error) {
+	p := b.look.Picture()
+	var to *health.Node
+	var from *health.Shard
+	for i, s := range p.Shards {
+		if n := p.Nodes[s.Primary]; n.Addr == args["node"] {
+			to = n
+		} else if n.Up && (from == nil || s.Count > from.Count) {
+			from = &p.Shards[i]
+		}
+	}
+	if to == nil || from == nil || from.Count == 0 {
+		return "", errors.New("there is nobody to take slots from")
+	}
+	last := from.Slots[len(from.Slots)-1]
+	first := max(last[0], last[1]-moveSlots+1)
+	source, err := b.node(map[string]string{"node": p.Nodes[from.Primary].Addr})
+	if err != nil {
+		return "", err
+	}
+	if _, err := b.ask(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", strconv.Itoa(first), strconv.Itoa(last[1]), "NODE", to.ID); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("slots %d-%d move from %d to %s", first, last[1], source.port, to.Addr), nil
+}
+
+// The load consists of loadBatch writes to some primary every loadEvery.
+const (
+	loadEvery = 20 * time.Millisecond
+	loadBatch = 50
+	loadKeys  = 100_000
+)
+
+func (b *bench) startLoad(map[string]string) (string, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.load != nil {
+		return "The load is on.", nil
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	b.load = cancel
+	go b.write(ctx)
+	return fmt.Sprintf("%d writes per second begin.", int(loadBatch*time.Second/loadEvery)), nil
+}
+
+func (b *bench) stopLoad(map[string]string) (string, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.load != nil {
+		b.load()
+		b.load = nil
+	}
+	return "The load is off.", nil
+}
+
+// write produces the load. It does not repeat a write that fails, since the page is to show
+// that.
+func (b *bench) write(ctx context.Context) {
+	conns := map[string]*nodeConn{}
+	defer func() {
+		for _, c := range conns {
+			c.close()
+		}
+	}()
+	t := time.NewTicker(loadEvery)
+	defer t.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.C:
+		}
+		owners := b.owners()
+		for range loadBatch {
+			key := "load:" + strconv.Itoa(rand.IntN(loadKeys))
+			addr := owners[hashslot.Slot([]byte(key))]
+			if addr == "" {
+				continue
+			}
+			c := conns[addr]
+			if c == nil {
+				_, port, _ := net.SplitHostPort(addr)
+				n, _ := strconv.Atoi(port)
+				var err error
+				if c, err = dial(n, b.c.auth); err != nil {
+					break
+				}
+				conns[addr] = c
+			}
+			if _, err := c.do("SET", key, "0123456789abcdef"); err != nil && !client.Refused(err) {
+				c.close()
+				delete(conns, addr)
+				break
+			}
+		}
+	}
+}
+
+// owners returns, for each slot, the address of the primary that serves it.
+func (b *bench) owners() (owners [health.SlotCount]string) {
+	p := b.look.Picture()
+	for _, s := range p.Shards {
+		n := p.Nodes[s.Primary]
+		if !n.Up {
+			continue
+		}
+		for _, r := range s.Slots {
+			for slot := r[0]; slot <= r[1]; slot++ {
+				owners[slot] = n.Addr
+			}
+		}
+	}
+	return owners
+}

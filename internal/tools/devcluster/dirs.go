@@ -1,0 +1,132 @@
+package devcluster
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/config"
+)
+
+// markerFile identifies a directory in which "skein up" runs a node.
+const markerFile = ".skein-up"
+
+// nodeFiles returns patterns for the names of everything that a node with the given
+// configuration, or the default one, writes to its directory.
+func nodeFiles(cfg *config.Config) []string {
+	patterns := []string{"node.log", "output.log", "temp-*.rdb", "temp-*.aof"}
+	for _, c := range []*config.Config{config.New(), cfg} {
+		patterns = append(patterns, c.AppendFilename.Get()+".lock")
+		for _, name := range []string{"nodes.conf", "nodes.conf.shared", "nodes.conf.newer", c.DBFilename.Get(), c.AppendDirname.Get()} {
+			patterns = append(patterns, name, name+"*.tmp*", name+".spare")
+		}
+	}
+	return patterns
+}
+
+// filesIn splits the entries of dir into those that a node writes and all others.
+func (c *Cluster) filesIn(dir string) (ours, others []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		matches := func(pattern string) bool {
+			ok, _ := filepath.Match(pattern, e.Name())
+			return ok || pattern == e.Name()
+		}
+		if slices.ContainsFunc(c.files, matches) {
+			ours = append(ours, e.Name())
+		} else if e.Name() != markerFile {
+			others = append(others, e.Name())
+		}
+	}
+	return ours, others, err
+}
+
+// isNodeDir reports whether "skein up" has run a node in dir. Releases that wrote no marker
+// are recognized by the three files that they left for every node.
+func isNodeDir(dir string) bool {
+	has := func(name string) bool {
+		info, err := os.Lstat(filepath.Join(dir, name))
+		return err == nil && info.Mode().IsRegular()
+	}
+	return has(markerFile) || has("output.log") && has("node.log") && has("nodes.conf")
+}
+
+// checkDir returns an error if a node in dir would overwrite the files of another server.
+func (c *Cluster) checkDir(dir string) error {
+	if isNodeDir(dir) {
+		return nil
+	}
+	found, _, err := c.filesIn(dir)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("up: %w", err)
+	}
+	if len(found) > 0 {
+		return fmt.Errorf("up: %s was not created by skein up, and a node would overwrite it; choose another --dir or --port", filepath.Join(dir, found[0]))
+	}
+	return nil
+}
+
+// markDir creates a node's directory with its marker.
+func markDir(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, markerFile), []byte("skein up --fresh deletes the data and logs of the node in this directory.\n"), 0o644)
+}
+
+// forget deletes the data and logs of the nodes that ran in Dir, and their directories unless
+// other files remain there. It deletes nothing while one of those nodes may be running.
+func (c *Cluster) forget() error {
+	entries, err := os.ReadDir(c.opts.Dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("up: %w", err)
+	}
+	if _, err := c.formed(); err != nil { // the file is somebody else's
+		return err
+	}
+	var dirs []string
+	for _, e := range entries {
+		dir := filepath.Join(c.opts.Dir, e.Name())
+		port, err := strconv.ParseUint(e.Name(), 10, 16)
+		if err != nil || !e.IsDir() || !isNodeDir(dir) {
+			continue
+		}
+		if err := portFree(int(port)); err != nil {
+			return fmt.Errorf("up: the node in %s may still be running, so nothing was deleted: %w", dir, err)
+		}
+		dirs = append(dirs, dir)
+	}
+	for _, dir := range dirs {
+		if err := c.clearDir(dir); err != nil {
+			return fmt.Errorf("up: %w", err)
+		}
+	}
+	if err := os.Remove(filepath.Join(c.opts.Dir, formedFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("up: %w", err)
+	}
+	return nil
+}
+
+func (c *Cluster) clearDir(dir string) error {
+	ours, others, err := c.filesIn(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range append(ours, markerFile) {
+		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	if len(others) > 0 {
+		c.out.println("kept in %s, because they are not a node's data or logs: %s", dir, strings.Join(others, ", "))
+		return nil
+	}
+	return os.Remove(dir)
+}

@@ -1,0 +1,272 @@
+// Package devcluster is the command "skein up": a whole cluster on one machine, every node a
+// process of its own, for trying things out and for tests of clients. It starts the nodes,
+// makes a cluster of them the first time, restarts the ones that die, and shows the state
+// of the cluster until it is told to stop.
+//
+// It uses only the nodes' command line, signals and the client protocol, so it works with
+// redis-server as well. The nodes manage their own directories and ids. This package only marks
+// those directories as its own, and records that the cluster has been formed.
+//
+// Read up.go, plan.go, dirs.go, process.go, form.go, status.go. Run's goroutine forms the
+// cluster and shows the status. One goroutine for each node keeps its process running.
+package devcluster
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
+// Options say which cluster to run.
+type Options struct {
+	Primaries int
+	Replicas  int      // for each primary
+	Port      int      // of the first node; the others use the next ones
+	Dir       string   // each node's data is in Dir/<port>
+	Fresh     bool     // delete what an earlier cluster left in Dir
+	Server    []string // the nodes' program and its first arguments
+	Args      []string // directives for every node, "--name value ..."
+}
+
+// Main runs the command line after "up" until Ctrl-C, and returns the exit code.
+func Main(args []string, stdout, stderr io.Writer) int {
+	o, code, done := parse(args, stdout, stderr)
+	if done {
+		return code
+	}
+	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	defer cancel()
+	c, err := New(o, stdout)
+	if err == nil {
+		err = c.Run(ctx)
+	}
+	if err != nil {
+		fmt.Fprintln(stderr, "skein "+err.Error())
+		return 1
+	}
+	return 0
+}
+
+// parse reads the command line. If done is true, there is nothing to run.
+func parse(args []string, stdout, stderr io.Writer) (o Options, code int, done bool) {
+	fs := flag.NewFlagSet("skein up", flag.ContinueOnError)
+	fs.SetOutput(stderr)
+	fs.IntVar(&o.Primaries, "primaries", 3, "number of primaries")
+	fs.IntVar(&o.Replicas, "replicas", 1, "replicas of each primary")
+	fs.IntVar(&o.Port, "port", 7000, "port of the first node; the others follow")
+	fs.StringVar(&o.Dir, "dir", "skein-data", "directory of the nodes' data")
+	fs.BoolVar(&o.Fresh, "fresh", false, "delete the data and logs of the nodes that skein up ran in --dir before")
+	server := fs.String("server", "", "program to run as a node (default: this one)")
+	fs.Usage = func() {
+		fmt.Fprint(fs.Output(), "Usage: skein up [flags] [-- --directive value ...]\n\nRuns a cluster on this machine until Ctrl-C. What follows -- goes to every node.\n\n")
+		fs.PrintDefaults()
+	}
+	for _, a := range args { // asking for help is not an error
+		if a == "--" {
+			break
+		}
+		if a == "-h" || a == "-help" || a == "--help" {
+			fs.SetOutput(stdout)
+			fs.Usage()
+			return o, 0, true
+		}
+	}
+	if fs.Parse(args) != nil {
+		return o, 1, true
+	}
+	o.Args = fs.Args()
+	o.Server = []string{*server}
+	if *server == "" {
+		exe, err := os.Executable()
+		if err != nil {
+			fmt.Fprintln(stderr, "skein up: find own program:", err)
+			return o, 1, true
+		}
+		o.Server = []string{exe, "server"}
+	}
+	return o, 0, false
+}
+
+// Cluster holds the nodes of one Run.
+type Cluster struct {
+	opts   Options
+	auth   string // password of the nodes, "" = none
+	nodes  []*node
+	files  []string // patterns for what a node writes to its directory
+	out    *console
+	launch launcher
+	start  time.Time
+	every  time.Duration // between two status lines
+	share  int64         // memory-reserve of each node, on systems that limit address space; 0: the nodes' default
+}
+
+// The file in Options.Dir that says that the cluster was formed, and with how many nodes.
+const formedFile = "formed"
+
+// New checks the options and the directory. It does not start anything yet.
+func New(o Options, stdout io.Writer) (*Cluster, error) {
+	plan, err := newPlan(o.Primaries, o.Replicas, o.Port)
+	if err != nil {
+		return nil, err
+	}
+	if len(o.Args) > 0 && !strings.HasPrefix(o.Args[0], "--") {
+		return nil, fmt.Errorf("up: unexpected argument %q: want flags, then --, then --directive value ...", o.Args[0])
+	}
+	if o.Dir, err = filepath.Abs(o.Dir); err != nil {
+		return nil, fmt.Errorf("up: %w", err)
+	}
+	cfg := config.New()
+	if err := (config.Loader{}).Load(cfg, config.CommandLine{Options: config.ParseCommandLine(o.Args).Options}, nil); err != nil {
+		return nil, fmt.Errorf("up: options of the nodes: %w", err)
+	}
+	c := &Cluster{opts: o, auth: cfg.RequirePass.Get(), out: newConsole(stdout), every: lineEvery, files: nodeFiles(cfg)}
+	if c.out.tty {
+		c.every = liveEvery
+	}
+	if c.auth != "" && cfg.MasterAuth.Get() == "" {
+		c.opts.Args = append(c.opts.Args[:len(c.opts.Args):len(c.opts.Args)], "--masterauth", c.auth)
+	}
+	if left, strict := mem.Commitable(); strict {
+		c.share = left / int64(len(plan)+1) // one share is left for everything else
+	}
+	for _, p := range plan {
+		c.nodes = append(c.nodes, &node{place: p, dir: filepath.Join(o.Dir, strconv.Itoa(p.port))})
+	}
+	return c, nil
+}
+
+// Run starts the nodes, serves until ctx ends, and then stops them, without an error. If
+// the cluster cannot be started, it stops the nodes and returns an error.
+func (c *Cluster) Run(ctx context.Context) error {
+	c.start = time.Now()
+	if err := c.prepare(); err != nil {
+		return err
+	}
+	c.launch = newLauncher()
+	defer close(c.launch)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, n := range c.nodes {
+		wg.Go(func() { c.keep(ctx, n) })
+	}
+	url, err := c.servePage(ctx)
+	if err == nil {
+		c.out.println("watch the cluster, and break it, at %s", url)
+		err = c.bringUp(ctx)
+	}
+	if err == nil {
+		c.watch(ctx)
+	}
+	c.out.still()
+	stopped := ctx.Err() != nil
+	if stopped {
+		c.out.println("stopping all nodes")
+	}
+	cancel()
+	c.waitStopped(&wg)
+	if err != nil && !stopped {
+		return err
+	}
+	if stopped {
+		c.out.println("all nodes have stopped; their data is in %s", c.opts.Dir)
+	}
+	return nil
+}
+
+// prepare makes the directories, or returns an error if the cluster could not work.
+func (c *Cluster) prepare() error {
+	for _, n := range c.nodes { // first, so that --fresh deletes nothing if the cluster cannot start
+		for _, port := range []int{n.port, n.port + cluster.BusOffset} {
+			if err := portFree(port); err != nil {
+				return fmt.Errorf("up: %w; another cluster may be running, or choose another --port", err)
+			}
+		}
+		if err := c.checkDir(n.dir); err != nil {
+			return err
+		}
+	}
+	if c.opts.Fresh {
+		if err := c.forget(); err != nil {
+			return err
+		}
+	}
+	if was, err := c.formed(); err != nil {
+		return err
+	} else if was != 0 && was != len(c.nodes) {
+		return fmt.Errorf("up: %s has a cluster of %d nodes, not %d: give the same numbers as before, another --dir, or --fresh to start anew", c.opts.Dir, was, len(c.nodes))
+	}
+	for _, n := range c.nodes {
+		if err := markDir(n.dir); err != nil {
+			return fmt.Errorf("up: %w", err)
+		}
+	}
+	return nil
+}
+
+// formed returns the number of nodes in the cluster in Dir, 0 if there is none.
+func (c *Cluster) formed() (int, error) {
+	text, err := os.ReadFile(filepath.Join(c.opts.Dir, formedFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, fmt.Errorf("up: %w", err)
+	}
+	n, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil || n < 1 {
+		return 0, fmt.Errorf("up: %s: want a number of nodes, have %q", filepath.Join(c.opts.Dir, formedFile), text)
+	}
+	return n, nil
+}
+
+// bringUp waits for the nodes, forms the cluster if necessary, and prints how to use it.
+func (c *Cluster) bringUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	was, err := c.formed()
+	if err != nil {
+		return err
+	}
+	if err := c.answer(ctx); err != nil {
+		return err
+	}
+	if was == 0 {
+		if err := c.form(ctx); err != nil {
+			return err
+		}
+	}
+	if err := c.settle(ctx); err != nil {
+		return err
+	}
+	if was == 0 {
+		text := fmt.Appendf(nil, "%d\n", len(c.nodes))
+		if err := os.WriteFile(filepath.Join(c.opts.Dir, formedFile), text, 0o644); err != nil {
+			return fmt.Errorf("up: %w", err)
+		}
+	}
+	auth := ""
+	if c.auth != "" {
+		auth = " -a <password>"
+	}
+	c.out.println("cluster is ready after %.1f s; connect with: redis-cli -c -p %d%s", time.Since(c.start).Seconds(), c.nodes[0].port, auth)
+	c.out.println("data and logs are in %s; Ctrl-C stops all nodes", c.opts.Dir)
+	return nil
+}
+
+// The longest time for all nodes to load their data and find each other.
+const startTimeout = 10 * time.Minute

@@ -1,0 +1,63 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// An address does not identify a node: a machine that has lost its disk comes back at the same
+// address with a new node ID, and one that was reset keeps its ID but knows no other node. What
+// such a node reports says nothing about the cluster.
+
+// identity returns the node's own ID and the IDs of the others in its table.
+func (s *source) identity() (id string, peers []string) {
+	for line := range strings.Lines(s.table) {
+		if f := strings.Fields(line); len(f) >= 8 && strings.Contains(f[2], "myself") {
+			id = f[0]
+		} else if len(f) >= 8 {
+			peers = append(peers, f[0])
+		}
+	}
+	return id, peers
+}
+
+// mismatch returns why the server that answered is not the member with the given ID of a cluster
+// of the given size, or "" if it is.
+func (s *source) mismatch(want string, size int) string {
+	id, peers := s.identity()
+	switch {
+	case s.info["cluster_enabled"] == "0":
+		return fmt.Sprintf("a server without cluster mode answers at the address of node %.8s", want)
+	case id == "":
+		return ""
+	case id != want:
+		return fmt.Sprintf("node %.8s answers at the address of node %.8s", id, want)
+	case size > 1 && len(peers) == 0:
+		return fmt.Sprintf("node %.8s was reset and knows no other node", id)
+	}
+	return ""
+}
+
+// markOutsiders marks the sources whose tables must not be used, because they are not members of
+// the cluster in the last picture. If no member answers, only the seeds are trusted.
+func (w *Watcher) markOutsiders(last *Picture) {
+	members := map[string]bool{}
+	if last.Cluster {
+		for _, n := range last.Nodes {
+			members[n.ID] = true
+		}
+	}
+	found := false
+	for _, s := range w.at {
+		id, _ := s.identity()
+		s.outsider = !members[id] || s.mismatch(id, len(members)) != ""
+		found = found || !s.outsider && s.err == ""
+	}
+	if found {
+		return
+	}
+	for _, s := range w.at {
+		s.outsider = s.table != "" && !slices.Contains(w.o.Seeds, s.addr)
+	}
+}

@@ -1,0 +1,392 @@
+package health
+
+import (
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// SlotCount is the number of slots of a cluster.
+const SlotCount = 16384
+
+// Picture is the state of a cluster at one moment. The page and "skein status --json" use
+// its JSON names.
+type Picture struct {
+	Cluster bool     `json:"cluster"` // false: a single server with its replicas
+	Level   string   `json:"level"`   // ok, warning, alarm
+	Verdict string   `json:"verdict"` // one sentence
+	Advice  []string `json:"advice,omitempty"`
+	Nodes   []*Node  `json:"nodes"`
+	Shards  []Shard  `json:"shards"`
+	Free    []Range  `json:"free,omitempty"`  // slots that no node serves
+	Moves   []Move   `json:"moves,omitempty"` // open slots
+
+	Migrations []Migration `json:"migrations,omitempty"`
+
+	// Unserved says that some keys cannot even be read. An Alarm without it is about refused writes.
+	Unserved bool `json:"-"`
+}
+
+// Node is a node in the picture.
+type Node struct {
+	ID      string `json:"id"`
+	Addr    string `json:"addr"`              // of the client port
+	Primary string `json:"primary,omitempty"` // id of the node that it follows
+	Replica bool   `json:"replica"`
+	Up      bool   `json:"up"`              // it answers
+	Error   string `json:"error,omitempty"` // why it does not
+	Failed  bool   `json:"failed"`          // the other nodes say that it has failed
+	Suspect bool   `json:"suspect"`
+	// Replaced says that another server answers at its address, or that it was reset. It is not Up.
+	Replaced bool `json:"replaced,omitempty"`
+
+	Kind      string `json:"kind"` // program and version
+	Ops       int64  `json:"ops"`
+	Keys      int64  `json:"keys"`
+	Memory    int64  `json:"memory"`
+	MaxMemory int64  `json:"maxMemory"`
+	Clients   int64  `json:"clients"`
+	Uptime    int64  `json:"uptime"` // seconds
+	Loading   bool   `json:"loading"`
+	Refuses   string `json:"refuses,omitempty"` // why it has cluster_state:fail
+	LinkUp    bool   `json:"linkUp"`            // of a replica, to its primary
+	Syncing   bool   `json:"syncing"`
+	Offset    int64  `json:"offset"`
+	Lag       int64  `json:"lag"` // bytes that a replica is behind
+
+	slots    []Range
+	refusals []refusal // of writes
+	info     map[string]string
+}
+
+// Shard is a primary with its replicas, by their indexes in Nodes, and its slots.
+type Shard struct {
+	Primary  int     `json:"primary"`
+	Replicas []int   `json:"replicas"`
+	Slots    []Range `json:"slots"`
+	Count    int     `json:"count"`
+}
+
+// Range is a range of slots, both ends included.
+type Range [2]int
+
+// Move is a slot that is being moved key by key.
+type Move struct {
+	Slot int    `json:"slot"`
+	From string `json:"from"` // ids
+	To   string `json:"to"`
+}
+
+// Migration is a range of slots that is being moved as a whole.
+type Migration struct {
+	Slots Range  `json:"slots"`
+	From  string `json:"from"` // ids
+	To    string `json:"to"`
+}
+
+// Event is an entry of a node's journal.
+type Event struct {
+	Number int64  `json:"number"` // in the order in which they reached this watcher
+	At     int64  `json:"at"`     // Unix milliseconds, of the node's clock
+	By     string `json:"by"`     // address of the node that reports it
+	Kind   string `json:"kind"`
+	Alarm  bool   `json:"alarm,omitempty"`
+	Text   string `json:"text"`
+	Node   string `json:"node,omitempty"`
+	Other  string `json:"other,omitempty"`
+	id     int64  // the node's own number
+}
+
+// Point holds a node's figures at one time.
+type Point struct {
+	At      int64 `json:"at"` // Unix seconds
+	Ops     int64 `json:"ops"`
+	Memory  int64 `json:"memory"`
+	Clients int64 `json:"clients"`
+	Up      bool  `json:"up"`
+}
+
+// build makes the picture from what the nodes said, and returns the addresses of nodes that
+// have not been asked yet.
+func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing []string) {
+	*p = Picture{}
+	var table *source // from the best-informed node
+	for _, s := range at {
+		if asked[s.addr] && s.err == "" && s.table != "" && !s.outsider && (table == nil || better(s, table)) {
+			table = s
+		}
+	}
+	if table != nil {
+		p.Cluster = true
+		p.fromTable(table)
+		for _, s := range at {
+			if asked[s.addr] && s.err == "" && !s.outsider {
+				p.moves(s.table)
+				p.Migrations = append(p.Migrations, s.exports...)
+			}
+		}
+		slices.SortFunc(p.Moves, func(a, b Move) int { return a.Slot - b.Slot })
+		slices.SortFunc(p.Migrations, func(a, b Migration) int { return a.Slots[0] - b.Slots[0] })
+	} else {
+		p.fromInfo(at, asked)
+	}
+	for _, n := range p.Nodes {
+		if n.Replaced { // its address is unknown
+			continue
+		}
+		s := at[n.Addr]
+		if !asked[n.Addr] || s == nil {
+			missing = append(missing, n.Addr)
+			continue
+		}
+		n.Up, n.Error = s.err == "", s.err
+		if n.Up && p.Cluster {
+			n.Error = s.mismatch(n.ID, len(p.Nodes))
+		} else if n.Up && s.outsider {
+			n.Error = "a node of an unknown cluster answers at this address"
+		}
+		if n.Up && n.Error != "" {
+			n.Up, n.Replaced = false, true
+		}
+		if n.Up {
+			n.fill(s.info)
+			n.Refuses, n.refusals = s.refuses, s.refusals
+		}
+	}
+	p.group()
+	return missing
+}
+
+// better reports whether a's table is preferred to b's. In this order, it prefers a table that
+// lists other nodes at all; one with more members that have lost their address, of which nodes
+// that joined later never hear; one with fewer unreachable nodes; and the smaller address, so
+// that the choice is stable.
+func better(a, b *source) bool {
+	if x, y := strings.Count(a.table, "\n") > 1, strings.Count(b.table, "\n") > 1; x != y {
+		return x
+	}
+	if x, y := strings.Count(a.table, "noaddr"), strings.Count(b.table, "noaddr"); x != y {
+		return x > y
+	}
+	if x, y := doubts(a.table), doubts(b.table); x != y {
+		return x < y
+	}
+	return compareAddr(a.addr, b.addr) < 0
+}
+
+// doubts counts the nodes that a table marks as unreachable. A node that is cut off has the
+// most.
+func doubts(table string) int { return strings.Count(table, "fail") }
+
+// fromTable reads nodes and slots from CLUSTER NODES.
+func (p *Picture) fromTable(s *source) {
+	for line := range strings.Lines(s.table) {
+		f := strings.Fields(line)
+		if len(f) < 8 || strings.Contains(f[2], "handshake") {
+			continue
+		}
+		addr, _, _ := strings.Cut(f[1], "@")
+		host, port, _ := net.SplitHostPort(addr)
+		if strings.Contains(f[2], "myself") {
+			addr = s.addr // a node may not know its own address
+		} else {
+			addr = net.JoinHostPort(host, port)
+		}
+		flags := strings.Split(f[2], ",")
+		n := &Node{ID: f[0], Addr: addr, Replica: slices.Contains(flags, "slave"), Failed: slices.Contains(flags, "fail"), Suspect: slices.Contains(flags, "fail?")}
+		if slices.Contains(flags, "noaddr") { // it remains a member, and may own slots
+			n.Addr, n.Replaced, n.Error = "node "+n.ID[:min(len(n.ID), 8)], true, "another node answered at its address"
+		}
+		if f[3] != "-" {
+			n.Primary = f[3]
+		}
+		for _, word := range f[8:] {
+			if word[0] == '[' { // an open slot, see moves
+				continue
+			}
+			if r, ok := parseRange(word); ok {
+				n.slots = append(n.slots, r)
+			}
+		}
+		p.Nodes = append(p.Nodes, n)
+	}
+	slices.SortFunc(p.Nodes, func(a, b *Node) int { return compareAddr(a.Addr, b.Addr) })
+}
+
+// parseRange reads "7" or "7-9".
+func parseRange(word string) (r Range, ok bool) {
+	first, last, two := strings.Cut(word, "-")
+	if !two {
+		last = first
+	}
+	a, err := strconv.Atoi(first)
+	b, err2 := strconv.Atoi(last)
+	return Range{a, b}, err == nil && err2 == nil
+}
+
+// compareAddr orders addresses by host and by port number.
+func compareAddr(a, b string) int {
+	ah, ap, _ := net.SplitHostPort(a)
+	bh, bp, _ := net.SplitHostPort(b)
+	if ah != bh {
+		return strings.Compare(ah, bh)
+	}
+	x, _ := strconv.Atoi(ap)
+	y, _ := strconv.Atoi(bp)
+	return x - y
+}
+
+// moves reads the open slots that a node lists in its own line: "[93->-id]" and
+// "[93-<-id]". Replicas list those of their primary as well.
+func (p *Picture) moves(table string) {
+	for line := range strings.Lines(table) {
+		f := strings.Fields(line)
+		if len(f) < 8 || !strings.Contains(f[2], "myself") || strings.Contains(f[2], "slave") {
+			continue
+		}
+		for _, word := range f[8:] {
+			slot, rest, _ := strings.Cut(strings.Trim(word, "[]"), "-")
+			n, err := strconv.Atoi(slot)
+			if word[0] != '[' || err != nil || len(rest) < 2 {
+				continue
+			}
+			m := Move{Slot: n, From: f[0], To: rest[2:]}
+			if rest[0] == '<' {
+				m.From, m.To = m.To, m.From
+			}
+			if !slices.Contains(p.Moves, m) {
+				p.Moves = append(p.Moves, m)
+			}
+		}
+	}
+}
+
+// fromInfo reads a server and its replicas from INFO.
+func (p *Picture) fromInfo(at map[string]*source, asked map[string]bool) {
+	known := map[string]*Node{}
+	add := func(addr string) *Node {
+		if known[addr] == nil {
+			known[addr] = &Node{ID: addr, Addr: addr}
+			p.Nodes = append(p.Nodes, known[addr])
+		}
+		return known[addr]
+	}
+	var seen []*source
+	for _, s := range at {
+		if asked[s.addr] {
+			seen = append(seen, s)
+		}
+	}
+	slices.SortFunc(seen, func(a, b *source) int { return compareAddr(a.addr, b.addr) })
+	for _, s := range seen {
+		n := add(s.addr)
+		if s.err != "" {
+			continue
+		}
+		if s.info["role"] == "slave" {
+			n.Replica = true
+			n.Primary = add(net.JoinHostPort(s.info["master_host"], s.info["master_port"])).ID
+		}
+		for i := 0; ; i++ {
+			line, ok := s.info["slave"+strconv.Itoa(i)]
+			if !ok {
+				break
+			}
+			part := map[string]string{}
+			for _, f := range strings.Split(line, ",") {
+				name, value, _ := strings.Cut(f, "=")
+				part[name] = value
+			}
+			r := add(net.JoinHostPort(part["ip"], part["port"]))
+			r.Replica, r.Primary = true, n.ID
+		}
+	}
+	slices.SortFunc(p.Nodes, func(a, b *Node) int { return compareAddr(a.Addr, b.Addr) })
+}
+
+// fill sets the figures of a node that answered.
+func (n *Node) fill(info map[string]string) {
+	num := func(name string) int64 { return number(info[name]) }
+	n.info = info
+	n.Kind = "redis " + info["redis_version"]
+	switch {
+	case strings.Contains(info["mem_allocator"], "skein"):
+		n.Kind = strings.Replace(info["mem_allocator"], "-", " ", 1)
+	case info["valkey_version"] != "":
+		n.Kind = "valkey " + info["valkey_version"]
+	}
+	n.Ops, n.Memory, n.MaxMemory, n.Clients, n.Uptime = num("instantaneous_ops_per_sec"), num("used_memory"), num("maxmemory"), num("connected_clients"), num("uptime_in_seconds")
+	n.Loading, n.LinkUp, n.Syncing = info["loading"] == "1", info["master_link_status"] == "up", info["master_sync_in_progress"] == "1"
+	n.Offset = num("master_repl_offset")
+	if info["role"] == "slave" {
+		n.Offset = num("slave_repl_offset")
+	}
+	for name, value := range info {
+		if db, ok := strings.CutPrefix(name, "db"); ok && strings.HasPrefix(value, "keys=") {
+			if _, err := strconv.Atoi(db); err == nil {
+				keys, _, _ := strings.Cut(value[len("keys="):], ",")
+				k, _ := strconv.ParseInt(keys, 10, 64)
+				n.Keys += k
+			}
+		}
+	}
+}
+
+// group puts the nodes into shards and finds slots without an owner.
+func (p *Picture) group() {
+	place := map[string]int{}
+	for i, n := range p.Nodes {
+		place[n.ID] = i
+	}
+	shard := map[int]int{}
+	owned := make([]bool, SlotCount)
+	for i, n := range p.Nodes {
+		if n.Replica {
+			continue
+		}
+		s := Shard{Primary: i, Slots: n.slots, Replicas: []int{}}
+		if s.Slots == nil {
+			s.Slots = []Range{}
+		}
+		for _, r := range n.slots {
+			s.Count += r[1] - r[0] + 1
+			for slot := max(r[0], 0); slot <= min(r[1], SlotCount-1); slot++ {
+				owned[slot] = true
+			}
+		}
+		shard[i] = len(p.Shards)
+		p.Shards = append(p.Shards, s)
+	}
+	for i, n := range p.Nodes {
+		if top, ok := place[n.Primary]; ok && n.Replica {
+			if at, ok := shard[top]; ok {
+				p.Shards[at].Replicas = append(p.Shards[at].Replicas, i)
+			}
+			if q := p.Nodes[top]; q.Up && n.Up {
+				n.Lag = max(q.Offset-n.Offset, 0)
+			}
+		}
+	}
+	if !p.Cluster {
+		return
+	}
+	slices.SortStableFunc(p.Shards, func(a, b Shard) int { return firstSlot(a) - firstSlot(b) })
+	for slot, ok := range owned {
+		if ok {
+			continue
+		}
+		if k := len(p.Free) - 1; k >= 0 && p.Free[k][1] == slot-1 {
+			p.Free[k][1] = slot
+		} else {
+			p.Free = append(p.Free, Range{slot, slot})
+		}
+	}
+}
+
+func firstSlot(s Shard) int {
+	if len(s.Slots) == 0 {
+		return SlotCount
+	}
+	return s.Slots[0][0]
+}

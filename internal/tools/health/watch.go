@@ -1,0 +1,226 @@
+// Package health makes a picture of a cluster, or of a server with its replicas, from what
+// any client can find out. It asks the nodes for INFO, one of them for CLUSTER NODES, and
+// Skein nodes for CLUSTER EVENTS. So it works with every kind of node, both inside a server
+// and outside.
+//
+// Read picture.go (what is known), verdict.go (what it means), watch.go, ask.go.
+package health
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Options say which nodes to watch.
+type Options struct {
+	Seeds []string // host:port of the first nodes to ask; they name the others
+	Dial  func(ctx context.Context, addr string) (net.Conn, error)
+	Auth  func() (user, password string) // nil: no login is needed
+	Every time.Duration                  // time between two looks of Run; 0: a second
+}
+
+// The last keepEvents events are kept. Of the figures, one point each pointEvery is kept
+// for an hour.
+const (
+	keepEvents = 2000
+	pointEvery = 10 * time.Second
+	keepPoints = int(time.Hour / pointEvery)
+	askTimeout = 2 * time.Second
+)
+
+// Watcher asks the nodes again and again. All methods may be called on any goroutine.
+type Watcher struct {
+	o Options
+
+	look sync.Mutex // held during a look; guards the following fields
+	at   map[string]*source
+	next time.Time // when the next point is due
+	seen time.Time // time of the last look
+
+	mu      sync.Mutex
+	picture *Picture
+	events  []Event // sorted by time
+	number  int64   // number of the last event
+	history map[string][]Point
+	changed chan struct{}
+}
+
+// New returns a watcher that has not asked any node yet.
+func New(o Options) *Watcher {
+	if o.Every == 0 {
+		o.Every = time.Second
+	}
+	return &Watcher{o: o, at: map[string]*source{}, picture: &Picture{}, history: map[string][]Point{}, changed: make(chan struct{})}
+}
+
+// Run looks at the nodes until ctx ends. While idle returns true, it looks only when a
+// point is due.
+func (w *Watcher) Run(ctx context.Context, idle func() bool) {
+	t := time.NewTicker(w.o.Every)
+	defer t.Stop()
+	defer w.Close()
+	for {
+		if !idle() || w.pointDue() {
+			w.Look(ctx)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.C:
+		}
+	}
+}
+
+func (w *Watcher) pointDue() bool {
+	w.look.Lock()
+	defer w.look.Unlock()
+	return !time.Now().Before(w.next)
+}
+
+// Refresh looks if the last look was long ago. It is for a reader who arrives while Run is
+// idle.
+func (w *Watcher) Refresh(ctx context.Context) {
+	w.look.Lock()
+	old := time.Since(w.seen) > 2*w.o.Every
+	w.look.Unlock()
+	if old {
+		w.Look(ctx)
+	}
+}
+
+// Close closes the connections. Run calls it at its end.
+func (w *Watcher) Close() {
+	w.look.Lock()
+	defer w.look.Unlock()
+	for _, s := range w.at {
+		s.hangUp()
+	}
+}
+
+// Look asks all nodes once, all at the same time, and returns the picture.
+func (w *Watcher) Look(ctx context.Context) *Picture {
+	w.look.Lock()
+	defer w.look.Unlock()
+	now := time.Now()
+	w.seen = now
+	p := &Picture{}
+	asked := map[string]bool{}
+	wanted := w.o.Seeds
+	last := w.Picture()
+	if slices.ContainsFunc(last.Nodes, func(n *Node) bool { return !n.Replaced }) {
+		wanted = nil
+		for _, n := range last.Nodes {
+			if !n.Replaced {
+				wanted = append(wanted, n.Addr)
+			}
+		}
+	}
+	// The answers name other nodes, which are asked in a second round.
+	for len(wanted) > 0 {
+		var round []*source
+		for _, addr := range wanted {
+			if !asked[addr] {
+				asked[addr] = true
+				if w.at[addr] == nil {
+					w.at[addr] = &source{addr: addr}
+				}
+				round = append(round, w.at[addr])
+			}
+		}
+		var wg sync.WaitGroup
+		for _, s := range round {
+			wg.Go(func() { s.ask(ctx, &w.o) })
+		}
+		wg.Wait()
+		w.markOutsiders(last)
+		p = &Picture{}
+		wanted = p.build(w.at, asked)
+		last = p
+	}
+	p.judge()
+	for addr, s := range w.at {
+		if !asked[addr] {
+			s.hangUp()
+			delete(w.at, addr)
+		}
+	}
+	w.keep(p, now)
+	return p
+}
+
+// keep stores a picture, and the events that the nodes reported.
+func (w *Watcher) keep(p *Picture, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.picture = p
+	for _, n := range p.Nodes {
+		s := w.at[n.Addr]
+		if s == nil {
+			continue
+		}
+		if s.outsider && p.Cluster {
+			s.events = nil
+		}
+		for _, e := range s.events {
+			w.number++
+			e.Number, e.By = w.number, n.Addr
+			w.events = append(w.events, e)
+		}
+		s.events = nil
+	}
+	slices.SortStableFunc(w.events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
+	if over := len(w.events) - keepEvents; over > 0 {
+		w.events = slices.Delete(w.events, 0, over)
+	}
+	if !now.Before(w.next) {
+		w.next = now.Add(pointEvery)
+		for _, n := range p.Nodes {
+			h := append(w.history[n.Addr], Point{At: now.Unix(), Ops: n.Ops, Memory: n.Memory, Clients: n.Clients, Up: n.Up})
+			w.history[n.Addr] = h[max(len(h)-keepPoints, 0):]
+		}
+		for addr := range w.history {
+			if w.at[addr] == nil {
+				delete(w.history, addr)
+			}
+		}
+	}
+	close(w.changed)
+	w.changed = make(chan struct{})
+}
+
+// Picture returns the last picture.
+func (w *Watcher) Picture() *Picture {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.picture
+}
+
+// Changed returns a channel that the next look closes.
+func (w *Watcher) Changed() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.changed
+}
+
+// Events returns the events that came after the one with the given number, sorted by time.
+func (w *Watcher) Events(after int64) (events []Event) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, e := range w.events {
+		if e.Number > after {
+			events = append(events, e)
+		}
+	}
+	return events
+}
+
+// History returns the points of a node's last hour.
+func (w *Watcher) History(addr string) []Point {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.history[addr])
+}

@@ -1,0 +1,133 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// id makes a node id of one letter.
+func id(c string) string { return strings.Repeat(c, 40) }
+
+// table is CLUSTER NODES of node a in a cluster of three shards, b's replica is e; more is
+// put in the place of words.
+func table(replace ...string) string {
+	return strings.NewReplacer(replace...).Replace(
+		id("a") + " :7000@17000 myself,master - 0 0 1 connected 0-5460\n" +
+			id("b") + " 10.0.0.2:7000@17000,host-b,,shard-id=x master - 0 1 2 connected 5461-10922\n" +
+			id("c") + " 10.0.0.3:7000@17000 master - 0 1 3 connected 10923-16383\n" +
+			id("d") + " 10.0.0.4:7000@17000 slave " + id("a") + " 0 1 1 connected\n" +
+			id("e") + " 10.0.0.5:7000@17000 slave " + id("b") + " 0 1 2 connected\n" +
+			id("f") + " 10.0.0.6:7000@17000 slave " + id("c") + " 0 1 3 connected\n")
+}
+
+func sources(table string, down ...string) map[string]*source {
+	at := map[string]*source{}
+	for i := range 6 {
+		addr := fmt.Sprintf("10.0.0.%d:7000", i+1)
+		s := &source{addr: addr, info: map[string]string{"redis_version": "7.2.4", "role": "master", "instantaneous_ops_per_sec": "10", "master_repl_offset": "500"}}
+		if i >= 3 {
+			s.info["role"], s.info["master_link_status"], s.info["slave_repl_offset"] = "slave", "up", "480"
+		}
+		at[addr] = s
+	}
+	at["10.0.0.1:7000"].table = table
+	for _, addr := range down {
+		at[addr].err, at[addr].table = "connection refused", ""
+	}
+	return at
+}
+
+// What is said of a cluster, with the worst first.
+func TestVerdict(t *testing.T) {
+	refusing := sources(table())
+	refusing["10.0.0.2:7000"].refuses = "a replica has newer data"
+	for _, tt := range []struct {
+		name, level, verdict string
+		at                   map[string]*source
+	}{
+		{"healthy", OK, "Healthy: 3 shards, 6 nodes, 30 operations per second.", sources(table())},
+		{"replica down", Warning, "The replica 10.0.0.5:7000 is down. One more thing needs a look.", sources(table(), "10.0.0.5:7000")},
+		{"primary down", Alarm, "10.0.0.2:7000 is down; 10.0.0.5:7000 is to take over.", sources(table(), "10.0.0.2:7000")},
+		{"shard down", Alarm, "10.0.0.2:7000 is down and nobody can take over: slots 5461-10922 are not served. One more thing needs a look.", sources(table(), "10.0.0.2:7000", "10.0.0.5:7000")},
+		{"a primary refuses", Alarm, "10.0.0.2:7000 refuses clients.", refusing},
+		{"free slots", Alarm, "Slots 10923-11000, 12000-16383 belong to nobody.", sources(table("10923-16383", "11001-11999"))},
+		{"all down", Alarm, "No node answers: connection refused", sources("", "10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.3:7000", "10.0.0.4:7000", "10.0.0.5:7000", "10.0.0.6:7000")},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			asked := map[string]bool{}
+			for addr := range tt.at {
+				asked[addr] = true
+			}
+			p := &Picture{}
+			if missing := p.build(tt.at, asked); len(missing) > 0 {
+				t.Errorf("asks for %v", missing)
+			}
+			p.judge()
+			if p.Level != tt.level || p.Verdict != tt.verdict {
+				t.Errorf("%s: %s\nwant %s: %s", p.Level, p.Verdict, tt.level, tt.verdict)
+			}
+		})
+	}
+}
+
+// Roles, shards, slots under way and lags come from the table and INFO.
+func TestPicture(t *testing.T) {
+	at := sources(table("0-5460", "0-5460 [93->-"+id("b")+"] [5461-<-"+id("c")+"]"))
+	delete(at, "10.0.0.6:7000")
+	asked := map[string]bool{}
+	for addr := range at {
+		asked[addr] = true
+	}
+	p := &Picture{}
+	if missing := p.build(at, asked); fmt.Sprint(missing) != "[10.0.0.6:7000]" {
+		t.Errorf("asks for %v, want the one that is missing", missing)
+	}
+	var got []string
+	for _, s := range p.Shards {
+		line := fmt.Sprint(p.Nodes[s.Primary].Addr, s.Slots, s.Count)
+		for _, r := range s.Replicas {
+			line += fmt.Sprintf(" %s-%d", p.Nodes[r].Addr, p.Nodes[r].Lag)
+		}
+		got = append(got, line)
+	}
+	want := "10.0.0.1:7000[[0 5460]] 5461 10.0.0.4:7000-20\n10.0.0.2:7000[[5461 10922]] 5462 10.0.0.5:7000-20\n10.0.0.3:7000[[10923 16383]] 5461 10.0.0.6:7000-0"
+	if strings.Join(got, "\n") != want {
+		t.Errorf("shards\n%s\nwant\n%s", strings.Join(got, "\n"), want)
+	}
+	if moves := fmt.Sprint(p.Moves); moves != fmt.Sprint([]Move{{93, id("a"), id("b")}, {5461, id("c"), id("a")}}) {
+		t.Errorf("moves %s", moves)
+	}
+}
+
+// A server and its replicas without a cluster, known from either side.
+func TestStandalone(t *testing.T) {
+	at := map[string]*source{"10.0.0.2:6379": {addr: "10.0.0.2:6379", info: map[string]string{"role": "slave", "master_host": "10.0.0.1", "master_port": "6379", "master_link_status": "up"}}}
+	p := &Picture{}
+	if missing := p.build(at, map[string]bool{"10.0.0.2:6379": true}); fmt.Sprint(missing) != "[10.0.0.1:6379]" {
+		t.Fatalf("asks for %v, want the primary", missing)
+	}
+	at["10.0.0.1:6379"] = &source{addr: "10.0.0.1:6379", info: map[string]string{"role": "master", "slave0": "ip=10.0.0.2,port=6379,state=online,offset=1,lag=0", "slave1": "ip=10.0.0.3,port=6380,state=online,offset=1,lag=0"}}
+	if missing := p.build(at, map[string]bool{"10.0.0.2:6379": true, "10.0.0.1:6379": true}); fmt.Sprint(missing) != "[10.0.0.3:6380]" {
+		t.Errorf("asks for %v, want the other replica", missing)
+	}
+	if len(p.Shards) != 1 || len(p.Shards[0].Replicas) != 2 || p.Cluster {
+		t.Errorf("%+v", p)
+	}
+}
+
+// A primary that has lost its address still owns its slots, although a node that joined later
+// does not know it.
+func TestMemberWithoutAddress(t *testing.T) {
+	at := sources(table("10.0.0.3:7000@17000 master", ":0@0 master,fail,noaddr"))
+	at["10.0.0.2:7000"].table = id("b") + " :7000@17000 myself,master - 0 0 2 connected 5461-10922\n" + id("a") + " 10.0.0.1:7000@17000 master - 0 0 1 connected 0-5460\n"
+	asked := map[string]bool{}
+	for addr := range at {
+		asked[addr] = true
+	}
+	p := &Picture{}
+	missing := p.build(at, asked)
+	if p.judge(); len(missing)+len(p.Free) > 0 || !strings.HasPrefix(p.Verdict, "Node cccccccc is down") {
+		t.Errorf("asks for %v, free slots %v: %s", missing, p.Free, p.Verdict)
+	}
+}

@@ -1,0 +1,264 @@
+package importer
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// asker sends commands of one database and passes on the replies: a link to the origin, or a
+// writer of the target.
+type asker func(cmds [][]string, each func(i int, v resp.Reply)) error
+
+// compare returns those of some keys of one database that differ between origin and target,
+// in type, expiry or any part of their value.
+func (r *round) compare(ctx context.Context, from *link, to *writer, keys []key) (differ []key, err error) {
+	db := keys[0].db
+	sides := [2]asker{
+		func(cmds [][]string, each func(int, resp.Reply)) error { return from.run(db, cmds, each) },
+		func(cmds [][]string, each func(int, resp.Reply)) error { return to.run(ctx, db, cmds, each) },
+	}
+	var got [2][]state
+	for i, ask := range sides {
+		if got[i], err = r.states(ask, keys); err != nil {
+			return nil, err
+		}
+	}
+	differs := make([]bool, len(keys))
+	var parts []part
+	for i, k := range keys {
+		a, b := got[0][i], got[1][i]
+		differs[i] = a.kind != b.kind || a.size != b.size || !near(a.expires, b.expires, r.from.expires)
+		for n := 0; !differs[i] && n < a.parts(); n++ {
+			parts = append(parts, part{i, n, k.name, a})
+		}
+	}
+	for first := 0; first < len(parts); {
+		last, cost := first, int64(0)
+		for ; last < len(parts) && (last == first || cost+parts[last].cost() <= partBytes); last++ {
+			cost += parts[last].cost()
+		}
+		var sums [2][]sum
+		for side, ask := range sides {
+			if sums[side], err = digests(ask, parts[first:last]); err != nil {
+				return nil, err
+			}
+		}
+		for i, p := range parts[first:last] {
+			differs[p.key] = differs[p.key] || sums[0][i] != sums[1][i]
+		}
+		first = last
+	}
+	for i, k := range keys {
+		if differs[i] {
+			differ = append(differ, k)
+		}
+	}
+	return differ, nil
+}
+
+// near compares two expiries: Unix times, or the time left, which passes between two looks.
+func near(a, b int64, exact bool) bool {
+	const slack = 3000 // ms
+	return a == b || !exact && a > 0 && b > 0 && max(a-b, b-a) < slack
+}
+
+// state is what is looked at of every key, before its value.
+type state struct {
+	kind    string
+	expires int64
+	size    int64
+}
+
+// sizeOf are the commands that return the number of elements, or the length of a string.
+var sizeOf = map[string]string{"string": "STRLEN", "list": "LLEN", "set": "SCARD", "zset": "ZCARD", "hash": "HLEN", "stream": "XLEN"}
+
+func (r *round) states(ask asker, keys []key) ([]state, error) {
+	expiry := r.from.expiryCommand()
+	all := make([]state, len(keys))
+	var cmds [][]string
+	for _, k := range keys {
+		cmds = append(cmds, []string{"TYPE", k.name}, []string{expiry, k.name})
+	}
+	err := ask(cmds, func(i int, v resp.Reply) {
+		if i%2 == 0 {
+			all[i/2].kind = v.Text()
+		} else {
+			all[i/2].expires = v.Int
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	cmds = nil
+	var of []int
+	for i, k := range keys {
+		if c := sizeOf[all[i].kind]; c != "" {
+			cmds, of = append(cmds, []string{c, k.name}), append(of, i)
+		}
+	}
+	if len(cmds) == 0 {
+		return all, nil
+	}
+	return all, ask(cmds, func(i int, v resp.Reply) { all[of[i]].size = v.Int })
+}
+
+// partSize is how many elements of a value, or partBytes of a string, are read at once where
+// they have an order. Other values are read whole.
+const (
+	partSize  = 10_000
+	partBytes = 4 << 20
+	itemBytes = partBytes / partSize // that an element is taken for
+)
+
+func (s state) parts() int {
+	switch s.kind {
+	case "string":
+		return int((s.size + partBytes - 1) / partBytes)
+	case "list", "zset":
+		return int((s.size + partSize - 1) / partSize)
+	case "set", "hash", "stream": // a stream without entries may still have groups
+		return 1
+	}
+	return 0
+}
+
+// part is a part of a value.
+type part struct {
+	key, n int // which of the keys, which of its parts
+	name   string
+	state
+}
+
+// cost estimates the bytes of a part.
+func (p part) cost() int64 {
+	if p.kind == "string" {
+		return min(p.size, partBytes)
+	}
+	return min(p.size, partSize) * itemBytes
+}
+
+type sum = [sha256.Size]byte
+
+// digests returns the hashes of parts, whatever the order in which a server keeps them.
+func digests(ask asker, parts []part) ([]sum, error) {
+	cmds := make([][]string, 0, len(parts))
+	for _, p := range parts {
+		first, last := strconv.Itoa(p.n*partSize), strconv.Itoa((p.n+1)*partSize-1)
+		switch p.kind {
+		case "string":
+			cmds = append(cmds, []string{"GETRANGE", p.name, strconv.Itoa(p.n * partBytes), strconv.Itoa((p.n+1)*partBytes - 1)})
+		case "list":
+			cmds = append(cmds, []string{"LRANGE", p.name, first, last})
+		case "zset":
+			cmds = append(cmds, []string{"ZRANGE", p.name, first, last, "WITHSCORES"})
+		case "set":
+			cmds = append(cmds, []string{"SMEMBERS", p.name})
+		case "hash":
+			cmds = append(cmds, []string{"HGETALL", p.name})
+		case "stream":
+			cmds = append(cmds, []string{"XINFO", "GROUPS", p.name})
+		}
+	}
+	sums := make([]sum, len(parts))
+	var bad error
+	err := ask(cmds, func(i int, v resp.Reply) {
+		switch parts[i].kind {
+		case "set":
+			sums[i] = unordered(v.Elems, 1)
+		case "hash":
+			sums[i] = unordered(v.Elems, 2)
+		case "stream":
+			sums[i] = groups(v)
+		case "zset":
+			for i := 1; i < len(v.Elems); i += 2 { // the same score may be written in several ways
+				f, err := strconv.ParseFloat(v.Elems[i].Text(), 64)
+				if err != nil {
+					bad = fmt.Errorf("ZRANGE: score %q", v.Elems[i].Text())
+				}
+				v.Elems[i] = resp.Reply{Kind: resp.Integer, Int: int64(math.Float64bits(f))}
+			}
+			fallthrough
+		default:
+			sums[i] = sha256.Sum256(flat(nil, v))
+		}
+	})
+	if err = errors.Join(err, bad); err != nil {
+		return nil, err
+	}
+	for i, p := range parts {
+		if p.kind == "stream" { // entries are found by the id of the last one, not by number
+			all, err := entries(ask, p.name)
+			if err != nil {
+				return nil, err
+			}
+			for j := range all {
+				sums[i][j] ^= all[j]
+			}
+		}
+	}
+	return sums, nil
+}
+
+// unordered returns the hash of elements, so many of which belong together, in any order.
+func unordered(elems []resp.Reply, together int) (all sum) {
+	for item := range slices.Chunk(elems, together) {
+		one := sha256.Sum256(flat(nil, item...))
+		for j := range all {
+			all[j] ^= one[j] // members are distinct
+		}
+	}
+	return all
+}
+
+// entries returns the hash of a stream's entries.
+func entries(ask asker, name string) (all sum, err error) {
+	h := sha256.New()
+	for from := "-"; ; {
+		var v resp.Reply
+		if err := ask([][]string{{"XRANGE", name, from, "+", "COUNT", strconv.Itoa(partSize)}}, func(_ int, reply resp.Reply) { v = reply }); err != nil {
+			return all, err
+		}
+		h.Write(flat(nil, v.Elems...))
+		if len(v.Elems) < partSize {
+			h.Sum(all[:0])
+			return all, nil
+		}
+		from = "(" + v.Elems[len(v.Elems)-1].Elems[0].Text()
+	}
+}
+
+// groups returns the hash of what a stream's groups are: their names, how far they have
+// read, and how many entries are pending.
+func groups(v resp.Reply) sum {
+	var b []byte
+	for _, g := range v.Elems {
+		for i := 0; i+1 < len(g.Elems); i += 2 {
+			switch g.Elems[i].Text() {
+			case "name", "pending", "last-delivered-id":
+				b = flat(b, g.Elems[i+1])
+			}
+		}
+	}
+	return sha256.Sum256(b)
+}
+
+// flat appends replies so that different ones never give the same bytes.
+func flat(b []byte, replies ...resp.Reply) []byte {
+	for _, v := range replies {
+		text := v.Text()
+		b = append(b, byte(v.Kind))
+		b = binary.AppendUvarint(b, uint64(len(text)))
+		b = append(b, text...)
+		b = binary.AppendUvarint(b, uint64(len(v.Elems)))
+		b = flat(b, v.Elems...)
+	}
+	return b
+}

@@ -1,0 +1,122 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// groupBytes is how much memory the values may have that are asked for at once.
+const groupBytes = 4 << 20
+
+// worker copies keys from one shard until its work ends.
+func (r *round) worker(ctx context.Context, s *shard) error {
+	from, err := s.o.open(ctx, s.addr)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	to := r.to.writer()
+	defer to.close()
+	for {
+		batch := s.take()
+		if batch == nil {
+			return nil
+		}
+		if err := r.copy(ctx, s, from, to, batch); err != nil {
+			return err
+		}
+		s.done(batch)
+	}
+}
+
+// copy makes keys of one database at the target what they are at the origin.
+func (r *round) copy(ctx context.Context, s *shard, from *link, to *writer, batch []key) error {
+	db := batch[0].db
+	ask := make([][]string, 0, 3*len(batch))
+	expiry := r.from.expiryCommand()
+	for _, k := range batch {
+		ask = append(ask, []string{"MEMORY", "USAGE", k.name}, []string{expiry, k.name}, []string{"TYPE", k.name})
+	}
+	sizes, times := make([]int64, len(batch)), make([]int64, len(batch))
+	kinds := make([]string, len(batch))
+	var failed error
+	err := from.run(db, ask, func(i int, v resp.Reply) {
+		switch n := i / 3; {
+		case v.Err() != nil && strings.HasPrefix(v.Text(), "MOVED"):
+			failed = errTopology
+		case i%3 == 0:
+			if sizes[n] = v.Int; v.Err() != nil {
+				sizes[n] = groupBytes / 16 // it does not say
+			}
+		case v.Err() != nil:
+			failed = fmt.Errorf("%s: %s %q: %w", from.RemoteAddr(), ask[i][0], batch[n].name, v.Err())
+		case i%3 == 2:
+			kinds[n] = v.Text()
+		case v.Int >= 0:
+			times[n] = max(v.Int, 1) // to RESTORE, 0 means no expiry
+		}
+	})
+	if err := errors.Join(err, failed); err != nil {
+		return err
+	}
+	s.locked(func() {
+		for i, k := range batch {
+			if kinds[i] == "stream" {
+				s.streams[k] = struct{}{}
+			} else {
+				delete(s.streams, k)
+			}
+		}
+	})
+	for first := 0; first < len(batch); {
+		last, size := first, int64(0)
+		for ; last < len(batch) && (last == first || size+sizes[last] <= groupBytes); last++ {
+			size += sizes[last]
+		}
+		if err := r.copyGroup(ctx, from, to, batch[first:last], times[first:last]); err != nil {
+			return err
+		}
+		first = last
+	}
+	return nil
+}
+
+// errTopology says that slots of the origin have moved.
+var errTopology = errors.New("slots of the origin have moved")
+
+func (r *round) copyGroup(ctx context.Context, from *link, to *writer, group []key, times []int64) error {
+	dumps := make([][]string, len(group))
+	for i, k := range group {
+		dumps[i] = []string{"DUMP", k.name}
+	}
+	writes := make([][]string, len(group))
+	var failed error
+	err := from.run(group[0].db, dumps, func(i int, v resp.Reply) {
+		switch name := group[i].name; {
+		case v.Err() != nil:
+			failed = fmt.Errorf("%s: DUMP: %w", from.RemoteAddr(), v.Err())
+		case v.Null:
+			writes[i] = []string{"UNLINK", name}
+		default:
+			writes[i] = []string{"RESTORE", name, strconv.FormatInt(times[i], 10), string(v.Str), "REPLACE"}
+			if r.from.expires && times[i] != 0 {
+				writes[i] = append(writes[i], "ABSTTL")
+			}
+		}
+	})
+	if err := errors.Join(err, failed); err != nil {
+		return err
+	}
+	return to.run(ctx, group[0].db, writes, func(i int, v resp.Reply) {
+		if err := v.Err(); err != nil {
+			r.refuse(group[i], err)
+			return
+		}
+		r.copied.Add(1)
+	})
+}

@@ -1,0 +1,173 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/skeindb/skein/internal/tools/client"
+)
+
+const (
+	pauseTime  = 30 * time.Second
+	pauseAgain = 10 * time.Second
+)
+
+// handOver checks what was copied, waits for the operator, stops writes at the origin and
+// brings over what changed last. From then on the target has everything.
+func (r *round) handOver() error {
+	if err := r.functions(); err != nil {
+		return err
+	}
+	if r.t.check && r.from.tracks {
+		if err := r.compareAll(); err != nil {
+			return err
+		}
+	}
+	if err := r.report(); err != nil {
+		return err
+	}
+	if r.from.tracks {
+		r.t.say("In step. Changes follow within moments; consumer groups, SWAPDB and functions follow at the hand-over.")
+	} else {
+		r.t.say("Copied. %s does not tell of changes: what changes from now on follows at the hand-over, which takes as long as this copy did.", r.from.what)
+	}
+	if !r.t.now {
+		r.t.say("Press Enter to hand over (or send SIGUSR1): writes at the origin stop then, and clients go to the target. Ctrl-C leaves everything as it is.")
+		chosen := false
+		err := r.wait(func() bool {
+			select {
+			case <-r.t.chosen:
+				chosen = true
+			default:
+			}
+			return chosen
+		}, func() string {
+			n, _ := r.behind()
+			return fmt.Sprintf("%d keys behind", n)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	began := time.Now()
+	if !r.t.stopped {
+		if err := r.pause(r.ctx, pauseFor(pauseTime)...); client.Refused(err) {
+			return fmt.Errorf("the origin cannot stop writes (%w): stop your writers, then run this again with --again --stopped", err)
+		} else if err != nil {
+			return err
+		}
+		r.start(func() error {
+			return r.every(pauseAgain, func() error { return r.pause(r.ctx, pauseFor(pauseTime)...) })
+		})
+	}
+	if err := r.last(); err != nil {
+		if !r.t.stopped {
+			r.pause(context.WithoutCancel(r.ctx), "UNPAUSE") // its clients go on
+		}
+		return err
+	}
+	if !r.t.stopped {
+		if err := r.pause(r.ctx, pauseFor(r.t.hold)...); err != nil {
+			return err
+		}
+		r.t.say("Writes at the origin wait for %v more, then they succeed there and are missing here.", r.t.hold)
+	}
+	what := "everything"
+	if r.from.dbNamed {
+		what = fmt.Sprintf("all keys of database %d, in its database %d", r.from.db, r.to.db)
+	}
+	if r.t.noFunctions {
+		what += ", without functions"
+	}
+	r.t.say("Handed over in %.1f s: %s has %s. Send your clients there.", time.Since(began).Seconds(), r.to.addr, what)
+	return nil
+}
+
+// last brings over what changed before writes stopped, and compares it.
+func (r *round) last() error {
+	if r.from.tracks {
+		for _, s := range r.from.shards {
+			if err := s.heard(r.ctx); err != nil {
+				return err
+			}
+			if err := s.scanAll(r.ctx, false); err != nil { // a new database
+				return err
+			}
+		}
+	}
+	if err := r.sweepFlushed(); err != nil {
+		return err
+	}
+	all, err := r.catchUntracked()
+	if err != nil {
+		return err
+	}
+	all = all || !r.from.tracks
+	for _, s := range r.from.shards {
+		s.locked(func() { all = all || s.many })
+		all = s.lost.Swap(false) || all
+	}
+	if all {
+		if err := r.pass(true); err != nil {
+			return err
+		}
+	}
+	drained := func() error {
+		return r.wait(func() bool { n, passing := r.behind(); return n == 0 && !passing }, func() string {
+			n, _ := r.behind()
+			return fmt.Sprintf("%d keys are left", n)
+		})
+	}
+	if err := drained(); err != nil {
+		return err
+	}
+	if err := r.functions(); err != nil {
+		return err
+	}
+	if !r.t.check {
+		return r.report()
+	}
+	if all {
+		r.suspect = nil
+		if err := r.compareAll(); err != nil {
+			return err
+		}
+	}
+	differ, err := r.compareAgain()
+	if err != nil {
+		return err
+	}
+	if len(differ) > 0 { // nothing changes any more, so one more copy must do
+		for _, k := range differ {
+			s := r.from.shard(k.name)
+			s.locked(func() { s.changed[k] = struct{}{} })
+		}
+		if err := drained(); err != nil {
+			return err
+		}
+		if differ, err = r.compareAgain(); err != nil {
+			return err
+		}
+	}
+	if err := r.report(); err != nil {
+		return err
+	}
+	if len(differ) > 0 {
+		return final{fmt.Errorf("%d keys differ from the origin's: %s", len(differ), names(differ))}
+	}
+	return nil
+}
+
+// report returns what the target could not take.
+func (r *round) report() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.refused) == 0 {
+		return nil
+	}
+	keys := slices.Collect(maps.Keys(r.refused))
+	return final{fmt.Errorf("%d keys cannot be copied, for instance %q: %s", len(keys), keys[0].name, r.refused[keys[0]])}
+}

@@ -1,0 +1,217 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/client"
+)
+
+// origin is what is moved in: one primary, or those of a cluster.
+type origin struct {
+	place
+	what   string // for people
+	shards []*shard
+	owners []*shard // by slot; nil outside of a cluster
+
+	tracks    bool // it says which keys change
+	expires   bool // it knows PEXPIRETIME
+	functions bool // it knows FUNCTION
+}
+
+// expiryCommand returns the command that asks when a key expires.
+func (o *origin) expiryCommand() string {
+	if o.expires {
+		return "PEXPIRETIME"
+	}
+	return "PTTL"
+}
+
+// find makes the origin of what answers at a place: a server, a node of a cluster, or a
+// sentinel, which is asked for the primary called name.
+func find(ctx context.Context, p place, name string) (*origin, error) {
+	for range 3 { // a sentinel and a replica name another server
+		l, err := p.open(ctx, p.addr)
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close()
+		v, err := l.one("INFO")
+		if err != nil {
+			return nil, err
+		}
+		info := client.Fields(v.Text())
+		switch {
+		case info["redis_mode"] == "sentinel":
+			if p.addr, err = watched(l, name); err != nil {
+				return nil, err
+			}
+			continue
+		case info["cluster_enabled"] != "1" && info["role"] == "slave":
+			p.addr = net.JoinHostPort(info["master_host"], info["master_port"])
+			continue
+		}
+		o := &origin{place: p}
+		o.knows(info)
+		if info["cluster_enabled"] != "1" {
+			o.shards = []*shard{newShard(o, p.addr)}
+			return o, nil
+		}
+		return o, o.readSlots(l)
+	}
+	return nil, errors.New(p.addr + " follows a server that is no primary")
+}
+
+// knows reads from the version what the servers can do.
+func (o *origin) knows(info map[string]string) {
+	kind, version := "Redis", info["redis_version"]
+	if v := info["valkey_version"]; v != "" {
+		kind, version = "Valkey", v
+	}
+	if name := info["server_name"]; name == "skein" {
+		kind, version = "Skein", info["redis_version"]
+	}
+	o.what = kind + " " + version
+	major, _, _ := strings.Cut(info["redis_version"], ".")
+	n, _ := strconv.Atoi(major)
+	o.tracks, o.expires, o.functions = n >= 6, n >= 7, n >= 7
+}
+
+// watched asks a sentinel for the address of a primary.
+func watched(l *link, name string) (string, error) {
+	v, err := l.one("SENTINEL", "MASTERS")
+	if err != nil {
+		return "", err
+	}
+	found := map[string]string{}
+	for _, m := range v.Elems {
+		f := map[string]string{}
+		for i := 0; i+1 < len(m.Elems); i += 2 {
+			f[m.Elems[i].Text()] = m.Elems[i+1].Text()
+		}
+		if name == "" || name == f["name"] {
+			found[f["name"]] = net.JoinHostPort(f["ip"], f["port"])
+		}
+	}
+	names := slices.Sorted(maps.Keys(found))
+	if len(names) != 1 {
+		return "", fmt.Errorf("the sentinel watches %d such primaries (%s): choose one with --name", len(names), strings.Join(names, ", "))
+	}
+	return found[names[0]], nil
+}
+
+// readSlots reads which primary has which slots.
+func (o *origin) readSlots(l *link) error {
+	owners, err := slotOwners(l, o.addr)
+	if err != nil {
+		return err
+	}
+	by := map[string]*shard{}
+	o.owners = make([]*shard, len(owners))
+	for slot, addr := range owners {
+		if addr == "" {
+			return fmt.Errorf("%s: nobody has slot %d: mend the cluster first", o.addr, slot)
+		}
+		if by[addr] == nil {
+			by[addr] = newShard(o, addr)
+			o.shards = append(o.shards, by[addr])
+		}
+		o.owners[slot] = by[addr]
+	}
+	o.what += fmt.Sprintf(", a cluster of %d shards", len(o.shards))
+	return nil
+}
+
+// slotOwners asks a node for the address of each slot's primary, "" for a slot that nobody
+// has.
+func slotOwners(l *link, asked string) ([]string, error) {
+	v, err := l.one("CLUSTER", "SLOTS")
+	if err != nil {
+		return nil, err
+	}
+	owners := make([]string, hashslot.Count)
+	for _, r := range v.Elems {
+		if len(r.Elems) < 3 || len(r.Elems[2].Elems) < 2 {
+			return nil, errors.New(asked + ": CLUSTER SLOTS is not understood")
+		}
+		host, port := r.Elems[2].Elems[0].Text(), r.Elems[2].Elems[1].Text()
+		if host == "" || host == "?" || r.Elems[2].Elems[0].Null { // the one that was asked
+			host, _, _ = net.SplitHostPort(asked)
+		}
+		for slot := max(r.Elems[0].Int, 0); slot <= min(r.Elems[1].Int, int64(len(owners)-1)); slot++ {
+			owners[slot] = net.JoinHostPort(host, port)
+		}
+	}
+	return owners, nil
+}
+
+// shard returns who has a key.
+func (o *origin) shard(name string) *shard {
+	if o.owners == nil {
+		return o.shards[0]
+	}
+	return o.owners[hashslot.Slot([]byte(name))]
+}
+
+// databases asks a server which databases have keys, and how many.
+func databases(l *link) (map[int]int64, error) {
+	v, err := l.one("INFO", "keyspace")
+	if err != nil {
+		return nil, err
+	}
+	keys := keyCounts(client.Fields(v.Text()))
+	if !l.oneDB {
+		return keys, nil
+	}
+	return map[int]int64{0: keys[l.first]}, nil
+}
+
+// keyCounts returns the number of keys in each database, from the fields of INFO.
+func keyCounts(info map[string]string) map[int]int64 {
+	keys := map[int]int64{}
+	for name, value := range info {
+		number, ok := strings.CutPrefix(name, "db")
+		db, err := strconv.Atoi(number)
+		if !ok || err != nil {
+			continue
+		}
+		first, _, _ := strings.Cut(strings.TrimPrefix(value, "keys="), ",")
+		n, _ := strconv.ParseInt(first, 10, 64)
+		keys[db] = n
+	}
+	return keys
+}
+
+// errEnough ends a scan early.
+var errEnough = errors.New("scan ended early")
+
+// scan passes all keys of a database on, in pages.
+func scan(l *link, db int, page func(names []string) error) error {
+	for cursor := "0"; ; {
+		var v resp.Reply
+		if err := l.run(db, [][]string{{"SCAN", cursor, "COUNT", "500"}}, func(_ int, reply resp.Reply) { v = reply }); err != nil {
+			return err
+		}
+		if err := v.Err(); err != nil {
+			return fmt.Errorf("%s: SCAN: %w", l.RemoteAddr(), err)
+		}
+		names := make([]string, len(v.Elems[1].Elems))
+		for i, e := range v.Elems[1].Elems {
+			names[i] = e.Text()
+		}
+		if err := page(names); err != nil {
+			return err
+		}
+		if cursor = v.Elems[0].Text(); cursor == "0" {
+			return nil
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/client"
+)
+
+// place is a server, and how to log in there.
+type place struct {
+	addr, user, password string
+	secure               bool // by TLS
+	dial                 client.DialFunc
+
+	// With oneDB, only the database db is used, and the rest of this package calls it 0.
+	db      int
+	oneDB   bool
+	dbNamed bool // by the URL
+}
+
+// parsePlace reads HOST:PORT, or a URL as clients take it: redis[s]://[user:password@]HOST:PORT[/DB].
+// secure says whether the former speaks TLS.
+func parsePlace(text, user, password string, secure bool) (place, error) {
+	p := place{user: user, password: password, secure: secure}
+	if strings.Contains(text, "://") {
+		u, err := url.Parse(text)
+		if err != nil {
+			return p, errors.New("this is no address: " + text)
+		}
+		switch u.Scheme {
+		case "redis", "valkey":
+			p.secure = false
+		case "rediss", "valkeys":
+			p.secure = true
+		default:
+			return p, fmt.Errorf("%s: want HOST:PORT, redis:// or rediss://", text)
+		}
+		if db := cmp.Or(strings.Trim(u.Path, "/"), u.Query().Get("db")); db != "" {
+			if p.db, err = strconv.Atoi(db); err != nil || p.db < 0 {
+				return p, fmt.Errorf("%s: %q is not a database number", u.Redacted(), db)
+			}
+			p.dbNamed = true
+		}
+		text = u.Host
+		if pw, set := u.User.Password(); set {
+			p.user, p.password = u.User.Username(), pw
+		}
+	}
+	p.addr = client.Addr(text)
+	return p, nil
+}
+
+// pairDatabases restricts the import to one database if either URL names one. The origin's
+// defaults to 0, and the target's to the origin's.
+func pairDatabases(from, to *place) {
+	from.oneDB = from.dbNamed || to.dbNamed
+	if to.oneDB = from.oneDB; !to.dbNamed {
+		to.db = from.db
+	}
+}
+
+// replyTime is how long one reply may take, and maxReply how long it may be.
+const (
+	replyTime = time.Minute
+	maxReply  = 8 << 30
+)
+
+// link is a connection on which many commands are sent in one piece. One goroutine uses it.
+type link struct {
+	*client.Conn
+	db    int  // selected, by the server's number
+	first int  // the server's number for database 0
+	oneDB bool // the other databases are ignored
+}
+
+// open connects to a server that belongs to this place. The connection ends with ctx.
+func (p place) open(ctx context.Context, addr string) (*link, error) {
+	for {
+		conn, err := p.dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		c, err := client.On(conn, p.user, p.password, replyTime)
+		if err == nil {
+			c.MaxBytes = maxReply
+			context.AfterFunc(ctx, func() { c.Close() })
+			return &link{Conn: c, first: p.db, oneDB: p.oneDB}, nil
+		}
+		// A sentinel often has no password where its servers have one.
+		if text := err.Error(); p.password == "" || !strings.Contains(text, "no password is set") && !strings.Contains(text, "without any password") {
+			return nil, fmt.Errorf("%s: %w", addr, err)
+		}
+		p.user, p.password = "", ""
+	}
+}
+
+// run sends commands in one piece and passes on the reply to each, errors too.
+func (l *link) run(db int, cmds [][]string, each func(i int, v resp.Reply)) error {
+	if len(cmds) == 0 {
+		return nil
+	}
+	if db += l.first; db != l.db { // not pipelined: if SELECT fails, the commands must not run
+		if _, err := l.Ask(replyTime, "SELECT", strconv.Itoa(db)); err != nil {
+			return fmt.Errorf("%s: database %d: %w", l.RemoteAddr(), db, err)
+		}
+		l.db = db
+	}
+	var b []byte
+	for _, args := range cmds {
+		b = resp.AppendCommandStrings(b, args...)
+	}
+	if err := l.SetDeadline(time.Now().Add(replyTime)); err != nil {
+		return err
+	}
+	if _, err := l.Write(b); err != nil {
+		return err
+	}
+	for i := range cmds {
+		if err := l.SetDeadline(time.Now().Add(replyTime)); err != nil {
+			return err
+		}
+		v, err := l.Next()
+		if err != nil {
+			return err
+		}
+		each(i, v)
+	}
+	return nil
+}
+
+// one runs a single command that needs no particular database. An error reply is an error.
+func (l *link) one(args ...string) (v resp.Reply, err error) {
+	v, err = l.Ask(replyTime, args...)
+	if err != nil {
+		err = fmt.Errorf("%s: %s: %w", l.RemoteAddr(), strings.Join(args[:min(len(args), 2)], " "), err)
+	}
+	return v, err
+}

@@ -1,0 +1,167 @@
+package importer
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/client"
+)
+
+// preflight finds out, before anything is written, whether the import can succeed. It changes no
+// data on either side.
+func (r *round) preflight(ctx context.Context) error {
+	targets := map[string]string{} // addresses by run_id
+	for _, addr := range r.to.primaries() {
+		l, err := r.to.open(ctx, addr)
+		if err != nil {
+			return err
+		}
+		v, err := l.one("INFO", "server")
+		l.Close()
+		if err != nil {
+			return err
+		}
+		targets[client.Fields(v.Text())["run_id"]] = addr
+	}
+	to := r.to.writer()
+	defer to.close()
+	for _, s := range r.from.shards {
+		if err := r.preflightShard(ctx, s, to, targets); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *round) preflightShard(ctx context.Context, s *shard, to *writer, targets map[string]string) error {
+	l, err := s.o.open(ctx, s.addr)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	v, err := l.one("INFO")
+	if err != nil {
+		return err
+	}
+	info := client.Fields(v.Text())
+	id := info["run_id"]
+	if addr, same := targets[id]; same {
+		return final{fmt.Errorf("the origin %s and the target %s are the same server", s.addr, addr)}
+	}
+	if was, known := r.t.runIDs[s.addr]; known && was != id {
+		return final{fmt.Errorf("%s has restarted and may have lost data that the target still has; check it, then run this again with --again", s.addr)}
+	}
+	r.t.runIDs[s.addr] = id
+	if !r.t.stopped {
+		if _, err := l.one("CLIENT", "PAUSE", "0", "WRITE"); client.Refused(err) {
+			return fmt.Errorf("the origin cannot pause writes (%w); run this with --stopped, and stop your writers before the hand-over", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	if _, _, err := r.dumpFunctions(l); err != nil {
+		return err
+	}
+	if l.oneDB {
+		for db, n := range keyCounts(info) {
+			if db == l.first || n == 0 {
+				continue
+			}
+			if !r.from.dbNamed {
+				return final{fmt.Errorf("the target's URL names one database, but %s also has keys in database %d; name the database to copy in the origin's URL", s.addr, db)}
+			}
+			r.t.say("Database %d of %s is not copied: the URL names database %d.", db, s.addr, l.first)
+		}
+	}
+	sizes, err := databases(l)
+	if err != nil {
+		return err
+	}
+	for db := range sizes {
+		if err := r.tryDatabase(ctx, l, to, db); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tryDatabase rehearses the copy of one key. That tests the rights on both sides, whether the
+// target has the database, and whether it reads the origin's DUMP format.
+func (r *round) tryDatabase(ctx context.Context, from *link, to *writer, db int) error {
+	name, found := "", false
+	err := scan(from, db, func(names []string) error {
+		if found = len(names) > 0; found {
+			name = names[0]
+			return errEnough
+		}
+		return nil
+	})
+	if !found {
+		return err
+	}
+	var payload resp.Reply
+	var refusal error
+	reads := [][]string{{"TYPE", name}, {"EXISTS", name}, {r.from.expiryCommand(), name}, {"DUMP", name}}
+	err = from.run(db, reads, func(i int, v resp.Reply) {
+		if payload = v; v.Err() != nil {
+			refusal = fmt.Errorf("%s: %s: %w", from.RemoteAddr(), reads[i][0], v.Err())
+		}
+	})
+	if err != nil {
+		return err
+	} else if refusal != nil {
+		return refusal
+	}
+	unused := name + ":" + rand.Text()
+	writes := [][]string{{"UNLINK", unused}}
+	if !payload.Null { // with an expiry in the past, RESTORE checks the payload and stores nothing
+		writes = append(writes, []string{"RESTORE", unused, "1", string(payload.Str), "ABSTTL"})
+	}
+	err = to.run(ctx, db, writes, func(i int, v resp.Reply) {
+		if v.Err() != nil {
+			refusal = fmt.Errorf("the target cannot take the key %q from %s: %s: %w", name, r.from.what, writes[i][0], v.Err())
+		}
+	})
+	if client.Refused(err) {
+		return fmt.Errorf("the origin has keys in database %d, which the target refuses (%w); to copy one database, name it in the URLs: redis://ORIGIN/%[1]d redis://TARGET/0", from.first+db, err)
+	} else if err != nil {
+		return err
+	}
+	return refusal
+}
+
+// confirmDeletion asks the operator before --again deletes keys that only the target has.
+func (r *round) confirmDeletion(ctx context.Context) error {
+	count := 0
+	var some []key
+	err := r.eachSurplusKey(ctx, func(_ *shard, k key) {
+		if count++; len(some) < 10 {
+			some = append(some, k)
+		}
+	})
+	if err != nil || count == 0 {
+		return err
+	}
+	r.t.say("--again will delete %d keys from %s that the origin does not have: %s", count, r.to.addr, names(some))
+	if r.t.yes {
+		return nil
+	}
+	fmt.Fprint(r.t.out, "Type yes to delete them: ")
+	answers := make(chan string, 1)
+	go func() {
+		line, _ := r.t.in.ReadString('\n')
+		answers <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case answer := <-answers:
+		if answer != "yes" && answer != "y" {
+			return final{fmt.Errorf("nothing was changed; add --yes to delete the %d keys without being asked", count)}
+		}
+	}
+	return nil
+}

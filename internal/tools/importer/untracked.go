@@ -1,0 +1,91 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/tools/client"
+)
+
+// Client tracking reports only changes that a cache has to know about. It is silent about
+// consumer groups and other stream metadata (XREADGROUP, XACK, XCLAIM, XGROUP, XSETID), about
+// SWAPDB, and about a failover that sends the writes to another server. This file covers those.
+
+// counters are the statistics of a server from which a SWAPDB can be detected.
+type counters struct {
+	swaps, commands, connections int64
+}
+
+// checkUntracked returns an error if the shard is no longer a primary. If its databases may have
+// been swapped since the last call, it arranges that all keys are copied again.
+func (s *shard) checkUntracked(ctx context.Context) error {
+	s.polls.Lock()
+	defer s.polls.Unlock()
+	l, err := s.o.open(ctx, s.addr)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	v, err := l.one("INFO")
+	if err != nil {
+		return err
+	}
+	info := client.Fields(v.Text())
+	if info["role"] != "master" {
+		return fmt.Errorf("%s is no longer a primary", s.addr)
+	}
+	if v, err = l.one("INFO", "commandstats"); err != nil && !client.Refused(err) {
+		return err
+	}
+	stats := client.Fields(v.Text())
+	var now counters
+	calls, _, _ := strings.Cut(strings.TrimPrefix(stats["cmdstat_swapdb"], "calls="), ",")
+	now.swaps, _ = strconv.ParseInt(calls, 10, 64)
+	now.commands, _ = strconv.ParseInt(info["total_commands_processed"], 10, 64)
+	now.connections, _ = strconv.ParseInt(info["total_connections_received"], 10, 64)
+	if was := s.counters; was != nil && s.o.owners == nil { // a cluster has no SWAPDB
+		hidden := stats["cmdstat_info"] == ""
+		reset := now.commands <= was.commands || now.connections <= was.connections // CONFIG RESETSTAT
+		if hidden || reset || now.swaps != was.swaps {
+			s.swapped = true
+		}
+	}
+	s.counters = &now
+	return nil
+}
+
+// catchUntracked runs after writes have stopped. It marks all streams as changed, and reports
+// whether all keys must be copied again.
+func (r *round) catchUntracked() (all bool, err error) {
+	for _, s := range r.from.shards {
+		if err := s.checkUntracked(r.ctx); err != nil {
+			return false, err
+		}
+		s.polls.Lock()
+		all = all || s.swapped
+		s.polls.Unlock()
+		s.locked(func() {
+			for k := range s.streams {
+				s.mark(k)
+			}
+		})
+	}
+	if r.from.owners == nil {
+		return all, nil
+	}
+	asked := r.from.shards[0].addr
+	l, err := r.from.open(r.ctx, asked)
+	if err != nil {
+		return false, err
+	}
+	defer l.Close()
+	owners, err := slotOwners(l, asked)
+	for slot, addr := range owners {
+		if addr != r.from.owners[slot].addr {
+			return false, errTopology
+		}
+	}
+	return all, err
+}
