@@ -20,7 +20,7 @@ const wings = `
 	command: engine datatypes function acl admin observe
 	durable: insync persist aof repl
 	cluster: sim bus slotmove migrate shared
-	tools: client health dashboard clusteradmin importer cli devcluster
+	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster
 	server: netio uring guest
 `
 
@@ -87,12 +87,15 @@ const layers = `
 	bus: cluster command config disk engine hashslot insync journal moment resp store
 
 	# users of servers, from outside
+	terminal:
 	client: resp
-	health: config resp client
+	cmdline: client terminal
+	health: config resp client terminal
+	status: client cmdline health terminal
 	dashboard: health
-	clusteradmin: resp client health
-	importer: hashslot resp client
-	cli: resp client
+	clusteradmin: resp client cmdline health terminal
+	importer: hashslot resp client cmdline terminal
+	cli: hashslot resp client cmdline terminal
 
 	# the composition root
 	server: acl admin aof bus cluster command config datatypes disk engine function journal logfmt mem migrate moment netio observe dashboard persist rdb repl shared slotmove store turns health
@@ -103,14 +106,14 @@ const layers = `
 	labtest: command config datatypes disk disk/disktest engine mem persist repl resp store
 
 	# a user of servers, from outside
-	devcluster: cluster config hashslot mem dashboard client health
+	devcluster: cluster config hashslot mem dashboard client cmdline health terminal
 
 	# nodes inside other programs, and the packages for those
 	guest: config server
 	..: guest
 	../skeintest: bus cluster disk guest hashslot journal moment resp server client
 
-	../cmd/skein: aof cli clusteradmin importer sim disk rdb server devcluster health
+	../cmd/skein: aof cli clusteradmin cmdline importer sim disk rdb server devcluster status
 `
 
 // outside says what else packages may not have of the standard library. A name
@@ -149,7 +152,14 @@ const modules = `
 	disk: golang.org/x/sys/unix
 	moment: golang.org/x/sys/unix
 	netio: golang.org/x/sys/unix
-	cli: golang.org/x/term
+	terminal: golang.org/x/term
+	cmdline: github.com/spf13/cobra github.com/spf13/pflag
+	status: github.com/spf13/cobra
+	clusteradmin: github.com/spf13/cobra
+	importer: github.com/spf13/cobra
+	devcluster: github.com/spf13/cobra
+	cli: github.com/spf13/cobra golang.org/x/term
+	../cmd/skein: github.com/spf13/cobra
 `
 
 const module = "github.com/skeindb/skein/"

@@ -8,7 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/tools/cli"
+	"github.com/skeindb/skein/internal/tools/cmdline"
+	"github.com/skeindb/skein/internal/tools/status"
 )
 
 // "skein ping" tells a node that lives from one that serves, with passwords and TLS.
@@ -18,7 +19,10 @@ func TestPing(t *testing.T) {
 	a.issue("client", 2)
 	ask := func(args ...string) (code int, out string) {
 		var b bytes.Buffer
-		code = cli.PingMain(args, &b, &b)
+		cmd := status.PingCommand()
+		cmd.SetOut(&b)
+		cmd.SetErr(&b)
+		code = cmdline.Run(cmd, args)
 		return code, b.String()
 	}
 	portOf := func(p *peer) string {

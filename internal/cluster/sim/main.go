@@ -2,7 +2,6 @@ package sim
 
 import (
 	"cmp"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -18,74 +17,76 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 )
 
-// Main runs the command "skein sim": it runs a campaign of worlds and prints the results.
-// It returns the exit code: 0 if every world kept the invariants and healed, 1 if one did
-// not, 2 for wrong arguments.
-func Main(args []string, stdout io.Writer) int {
-	fs := flag.NewFlagSet("sim", flag.ContinueOnError)
-	fs.SetOutput(stdout)
-	nodes := fs.Int("nodes", 50, "nodes of a cluster")
-	seeds := fs.String("seeds", "1..100", "seeds to run, A or A..B")
-	faultList := fs.String("faults", "", "comma list of faults that may strike (default all but those an operator must mend; all; none)")
-	faultTime := fs.Duration("fault-time", 0, "how long faults strike (default 10 node timeouts)")
-	refused := fs.Bool("refused", false, "cluster-crash-detection refused in all worlds, not in a third of them")
-	safe := fs.Bool("safe", false, "cluster-safe-writes yes, with clients that write and read")
-	flaw := fs.String("flaw", "", "rule of safe writes to break, to see it noticed: vote (for anybody), record (of a set, by nobody), move (of slots, before their source has given them) or answer (before replicas have the write)")
-	traceName := fs.String("trace", "", "file for what happened; with one seed only")
-	jobs := fs.Int("jobs", runtime.GOMAXPROCS(0), "worlds at the same time")
-	story := fs.String("scenario", "", "file of a scenario to run instead")
-	reportDir := fs.String("report", "", "directory for a report on clusters of several sizes, instead")
-	sizes := fs.String("sizes", "10,20,50,100,200,500,1000,2000", "sizes of the report")
-	verbose := fs.Bool("v", false, "a line for every seed; with -trace every message too")
-	fs.Usage = func() {
-		fmt.Fprintln(stdout, "usage: skein sim [--nodes N] [--seeds A..B] [--faults LIST] [--trace FILE] [-v]")
-		fs.PrintDefaults()
-		fmt.Fprintln(stdout, "faults:")
-		for _, k := range kinds {
-			fmt.Fprintf(stdout, "  %-10s %s\n", k.name, k.doc)
-		}
+// Flags are the flags of "skein sim".
+type Flags struct {
+	nodes, jobs                       int
+	seeds, faults, flaw               string
+	trace, scenario, reportDir, sizes string
+	faultTime                         time.Duration
+	refused, safe, verbose            bool
+}
+
+// Define adds the flags to fs.
+func (f *Flags) Define(fs *flag.FlagSet) {
+	fs.IntVar(&f.nodes, "nodes", 50, "`number` of nodes in the cluster")
+	fs.StringVar(&f.seeds, "seeds", "1..100", "`seeds` to run: A or A..B")
+	fs.StringVar(&f.faults, "faults", "", "comma-separated `list` of faults to inject, or all, or none (default: all that need no operator)")
+	fs.DurationVar(&f.faultTime, "fault-time", 0, "how long to inject faults (default: 10 node timeouts)")
+	fs.BoolVar(&f.refused, "refused", false, "set cluster-crash-detection refused in every run, not in a third of them")
+	fs.BoolVar(&f.safe, "safe", false, "set cluster-safe-writes yes, and run clients that write and read")
+	fs.StringVar(&f.flaw, "flaw", "", "break a `rule` of safe writes, to see that the checks notice: vote, record, move or answer")
+	fs.StringVar(&f.trace, "trace", "", "write the events of a single seed to this `file`")
+	fs.IntVar(&f.jobs, "jobs", 0, "`number` of runs at the same time (default: one for each CPU)")
+	fs.StringVar(&f.scenario, "scenario", "", "run the scenario in this `file` instead of seeds")
+	fs.StringVar(&f.reportDir, "report", "", "measure clusters of several sizes, and write a report into this `directory`")
+	fs.StringVar(&f.sizes, "sizes", "10,20,50,100,200,500,1000,2000", "`list` of cluster sizes for --report")
+	fs.BoolVar(&f.verbose, "v", false, "print a line for every seed; with --trace, record every message too")
+}
+
+// FaultHelp lists the faults that --faults can name, one on each line.
+func FaultHelp() string {
+	var b strings.Builder
+	for _, k := range kinds {
+		fmt.Fprintf(&b, "  %-10s %s\n", k.name, k.doc)
 	}
-	if err := fs.Parse(args); err != nil {
-		if errors.Is(err, flag.ErrHelp) {
-			return 0
-		}
-		return 2
-	}
-	if *story != "" || *reportDir != "" {
-		if err := runOther(*story, *traceName, *reportDir, *sizes, stdout); err != nil {
+	return b.String()
+}
+
+// Run runs the simulations and prints the results. It returns the exit code: 0 if every run kept
+// the invariants and recovered, 1 if one did not, 2 for wrong flags.
+func (f *Flags) Run(stdout io.Writer) int {
+	if f.scenario != "" || f.reportDir != "" {
+		if err := runOther(f.scenario, f.trace, f.reportDir, f.sizes, stdout); err != nil {
 			fmt.Fprintln(stdout, err)
 			return 1
 		}
 		return 0
 	}
-	opt := Options{Nodes: *nodes, FaultTime: cluster.Millis(faultTime.Milliseconds()), Messages: *verbose, Refused: *refused, Safe: *safe || *flaw != "", Flaw: *flaw}
-	first, last, err := parseSeeds(*seeds)
+	opt := Options{Nodes: f.nodes, FaultTime: cluster.Millis(f.faultTime.Milliseconds()), Messages: f.verbose, Refused: f.refused, Safe: f.safe || f.flaw != "", Flaw: f.flaw}
+	first, last, err := parseSeeds(f.seeds)
 	switch {
-	case *faultList == "all":
+	case f.faults == "all":
 		opt.Faults = AllFaults(opt.Safe)
-	case *faultList == "none":
+	case f.faults == "none":
 		opt.Faults = []string{}
-	case *faultList != "":
-		opt.Faults = strings.Split(*faultList, ",")
+	case f.faults != "":
+		opt.Faults = strings.Split(f.faults, ",")
 	}
 	if err == nil {
 		err = CheckFaults(opt.Faults)
 	}
-	if err == nil && fs.NArg() > 0 {
-		err = fmt.Errorf("sim: argument %q", fs.Arg(0))
+	if err == nil && !slices.Contains([]string{"", "vote", "record", "move", "answer"}, f.flaw) {
+		err = fmt.Errorf("sim: --flaw %s: want vote, record, move or answer", f.flaw)
 	}
-	if err == nil && !slices.Contains([]string{"", "vote", "record", "move", "answer"}, *flaw) {
-		err = fmt.Errorf("sim: --flaw %s: want vote, record, move or answer", *flaw)
+	if err == nil && f.nodes < 1 {
+		err = fmt.Errorf("sim: --nodes %d: want at least 1", f.nodes)
 	}
-	if err == nil && *nodes < 1 {
-		err = fmt.Errorf("sim: --nodes %d: want at least 1", *nodes)
-	}
-	if err == nil && *traceName != "" {
+	if err == nil && f.trace != "" {
 		if first != last {
 			err = fmt.Errorf("sim: --trace needs a single seed")
 		} else {
 			var file *os.File
-			if file, err = os.Create(*traceName); err == nil {
+			if file, err = os.Create(f.trace); err == nil {
 				defer file.Close()
 				opt.Trace = file
 			}
@@ -95,8 +96,8 @@ func Main(args []string, stdout io.Writer) int {
 		fmt.Fprintln(stdout, err)
 		return 2
 	}
-	c := campaign{opt: opt, out: stdout, verbose: *verbose, replay: replay(*nodes, *faultList, *faultTime, *refused, *safe, *flaw)}
-	return c.run(first, last, *jobs)
+	c := campaign{opt: opt, out: stdout, verbose: f.verbose, replay: replay(f.nodes, f.faults, f.faultTime, f.refused, f.safe, f.flaw)}
+	return c.run(first, last, cmp.Or(f.jobs, runtime.GOMAXPROCS(0)))
 }
 
 // runOther runs a scenario or writes a report.

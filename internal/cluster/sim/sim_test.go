@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -581,7 +582,13 @@ func TestPowerLossForgetsUnsynced(t *testing.T) {
 func TestCommand(t *testing.T) {
 	run := func(args ...string) (int, string) {
 		var out bytes.Buffer
-		return Main(args, &out), out.String()
+		var f Flags
+		fs := flag.NewFlagSet("sim", flag.ContinueOnError)
+		f.Define(fs)
+		if err := fs.Parse(args); err != nil {
+			t.Fatal(err)
+		}
+		return f.Run(&out), out.String()
 	}
 	for _, tt := range []struct {
 		args, want string
@@ -590,14 +597,11 @@ func TestCommand(t *testing.T) {
 		{"--nodes 3 --seeds 1..3", "3 worlds of 3 nodes, 0 failed", 0},
 		{"--nodes 3 --seeds 2 -v", "seed 2: ok, hash ", 0},
 		{"--nodes 3 --seeds 2 --faults none", "1 worlds of 3 nodes, 0 failed", 0},
-		{"--help", "partition  two groups", 0},
 		{"--seeds 5..4", `--seeds "5..4": want A or A..B`, 2},
 		{"--seeds x", "want A or A..B", 2},
 		{"--faults kill,frogs", `no fault "frogs"`, 2},
 		{"--nodes 0", "want at least 1", 2},
 		{"--seeds 1..2 --trace /tmp/x", "single seed", 2},
-		{"--nope", "not defined", 2},
-		{"more", `argument "more"`, 2},
 	} {
 		code, out := run(strings.Fields(tt.args)...)
 		if code != tt.code || !strings.Contains(out, tt.want) {

@@ -7,79 +7,66 @@
 package cli
 
 import (
-	"errors"
-	"flag"
-	"fmt"
-	"io"
+	"net"
 	"os"
-	"strings"
 
-	"golang.org/x/term"
+	"github.com/spf13/cobra"
 
 	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/cmdline"
+	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
-const usage = `Usage: skein cli [flags] [command [argument ...]]
-
-Without a command it reads lines: typed ones with history and completion (Tab), others as
-they come. --pipe sends what it reads as it is and counts the replies.
-
-`
-
-// Main runs the command line after "cli" and returns the exit code: 1 if a given command
-// failed, or if no server answered.
-func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	fs := flag.NewFlagSet("skein cli", flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	s := &session{out: stdout}
-	host := fs.String("h", "127.0.0.1", "host")
-	port := fs.String("p", "6379", "port")
-	fs.StringVar(&s.user, "user", "", "name of the user")
-	fs.StringVar(&s.password, "a", os.Getenv("REDISCLI_AUTH"), "password (default: $REDISCLI_AUTH)")
-	fs.BoolVar(&s.resp3, "3", false, "speak RESP3")
-	db := fs.Int("n", 0, "database")
-	raw := fs.Bool("raw", false, "replies as they are, also on a terminal")
-	pretty := fs.Bool("no-raw", false, "replies for people, also into a file")
-	pipe := fs.Bool("pipe", false, "send the input as it is")
-	fs.Bool("c", true, "follow redirects: always done")
-	fs.Bool("no-auth-warning", true, "there is none")
-	dialer := client.TLS(fs)
-	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), usage)
-		fs.PrintDefaults()
+// Command returns "skein cli".
+func Command() *cobra.Command {
+	var (
+		s                 session
+		tls               client.TLS
+		host, port        string
+		raw, pretty, pipe bool
+	)
+	cmd := &cobra.Command{
+		Use:   "cli [flags] [command [argument ...]]",
+		Short: "Send commands to a server, like redis-cli",
+		Long: `Send a command to a server and print the reply. Without a command, read commands
+from standard input. Cluster redirects are followed.`,
+		Example: `  skein cli -p 7000
+  skein cli -h 10.0.0.1 GET greeting`,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if s.dial, err = tls.Dialer(); err != nil {
+				return err
+			}
+			stdin, stderr := cmd.InOrStdin(), cmd.ErrOrStderr()
+			s.out, s.addr = cmd.OutOrStdout(), net.JoinHostPort(host, port)
+			s.people = (terminal.Is(s.out) || pretty) && !raw
+			defer s.hangUp()
+			switch {
+			case pipe:
+				return cmdline.Exit(s.pipe(stdin, stderr))
+			case len(args) > 0:
+				if err := s.run(args); err != nil {
+					return err
+				}
+				return cmdline.Exit(s.failed)
+			case terminal.Is(stdin):
+				return cmdline.Exit(s.talk(stdin.(*os.File), stderr))
+			}
+			return cmdline.Exit(s.script(stdin, stderr))
+		},
 	}
-	if err := fs.Parse(args); errors.Is(err, flag.ErrHelp) {
-		return 0
-	} else if err != nil {
-		return 1
-	}
-	var err error
-	if s.dial, err = dialer(); err != nil {
-		fmt.Fprintln(stderr, "skein cli:", err)
-		return 1
-	}
-	in, typed := stdin.(*os.File)
-	typed = typed && term.IsTerminal(int(in.Fd()))
-	if f, ok := stdout.(*os.File); ok {
-		s.people = term.IsTerminal(int(f.Fd()))
-	}
-	s.people = (s.people || *pretty) && !*raw
-	s.addr, s.db = *host+":"+*port, *db
-	if strings.Contains(*host, ":") {
-		s.addr = "[" + *host + "]:" + *port
-	}
-	defer s.hangUp()
-	switch {
-	case *pipe:
-		return s.pipe(stdin, stderr)
-	case fs.NArg() > 0:
-		if err := s.run(fs.Args()); err != nil {
-			fmt.Fprintln(stderr, "skein cli: "+err.Error())
-			return 1
-		}
-		return s.failed
-	case typed:
-		return s.talk(in, stderr)
-	}
-	return s.script(stdin, stderr)
+	fs := cmd.Flags()
+	fs.Bool("help", false, "help for cli")
+	fs.StringVarP(&host, "host", "h", "127.0.0.1", "server host")
+	fs.StringVarP(&port, "port", "p", "6379", "server port")
+	fs.BoolVarP(&s.resp3, "resp3", "3", false, "use RESP3")
+	fs.IntVarP(&s.db, "db", "n", 0, "database number")
+	fs.BoolVar(&raw, "raw", false, "print raw replies, also on a terminal")
+	fs.BoolVar(&pretty, "no-raw", false, "print formatted replies, also into a pipe")
+	fs.BoolVar(&pipe, "pipe", false, "send standard input as it is, and count the replies")
+	fs.BoolP("follow", "c", true, "follow cluster redirects")
+	fs.Bool("no-auth-warning", false, "accepted for compatibility with redis-cli")
+	cmdline.AuthFlags(fs, &s.user, &s.password)
+	cmdline.TLSFlags(fs, &tls)
+	cmdline.FlagsFirst(cmd)
+	return cmd
 }

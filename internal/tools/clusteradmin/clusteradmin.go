@@ -3,48 +3,32 @@
 // kind. Each command shows its plan before it acts. It may be interrupted at any time, and
 // continues from there when it is run again.
 //
-// Read manage.go (the commands), plan.go (who gets what), move.go (slots on their way),
-// fit.go (all of it for those who only say how it should be).
+// Read cmd.go (flags and help), commands.go (the subcommands), plan.go (which node gets which
+// slots), move.go (slot migration), fit.go (declarative topology).
 package clusteradmin
 
 import (
 	"bufio"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
-	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/terminal"
 )
-
-const usage = `Usage: skein cluster create [--replicas N] HOST:PORT ...
-       skein cluster add [--replica-of NODE] HOST:PORT NEW-HOST:PORT    with --replica-of auto: of the primary that has fewest
-       skein cluster remove HOST:PORT NODE                              its slots go to the others first
-       skein cluster rebalance HOST:PORT                                even shares for all primaries
-       skein cluster move HOST:PORT --from NODE --to NODE SLOTS         SLOTS is a number, or a range such as 0-99
-       skein cluster fit [--shrink] HOST:PORT,HOST:PORT ...             makes it what is named: the nodes of a shard, those of the next
-       skein cluster check HOST:PORT
-       skein cluster fix HOST:PORT                                      ends interrupted moves, gives free slots an owner
-
-HOST:PORT is any node of the cluster; NODE an address, or the beginning of an id.
-`
 
 // tool is one run of the command.
 type tool struct {
 	ctx            context.Context
 	in             *bufio.Reader
-	out            io.Writer
+	out            *terminal.Progress
 	user, password string
 	yes            bool
-	bar            bool // show a progress bar, since there is a terminal
+	tls            client.TLS
 	dial           client.DialFunc
 	conns          map[string]*client.Conn
 }
@@ -52,74 +36,6 @@ type tool struct {
 // replyTime is how long one reply may take. The longest is that of a MIGRATE with many
 // keys.
 const replyTime = time.Minute
-
-// Main runs the command line after "cluster" and returns the exit code.
-func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	fs := flag.NewFlagSet("skein cluster", flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), usage+"\n")
-		fs.PrintDefaults()
-	}
-	t := &tool{in: bufio.NewReader(stdin), out: stdout, conns: map[string]*client.Conn{}}
-	fs.StringVar(&t.user, "user", "", "name of the user")
-	fs.StringVar(&t.password, "a", os.Getenv("REDISCLI_AUTH"), "password (default: $REDISCLI_AUTH)")
-	fs.BoolVar(&t.yes, "yes", false, "act without asking")
-	replicas := fs.Int("replicas", 0, "replicas of each primary (create)")
-	of := fs.String("replica-of", "", "make the new node a replica (add)")
-	from := fs.String("from", "", "who gives slots (move)")
-	to := fs.String("to", "", "who gets them (move)")
-	shrink := fs.Bool("shrink", false, "only let nodes go that are not named (fit)")
-	dialer := client.TLS(fs)
-	if len(args) == 0 {
-		fs.Usage()
-		return 1
-	}
-	name := args[0]
-	rest, err := client.Flags(fs, args[1:])
-	if errors.Is(err, flag.ErrHelp) {
-		return 0
-	} else if err != nil {
-		return 1
-	}
-	if t.dial, err = dialer(); err != nil {
-		fmt.Fprintln(stderr, "skein cluster:", err)
-		return 1
-	}
-	if f, ok := stdout.(*os.File); ok {
-		info, err := f.Stat()
-		t.bar = err == nil && info.Mode()&os.ModeCharDevice != 0
-	}
-	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer cancel()
-	t.ctx = ctx
-	defer t.close()
-	want := map[string]int{"create": -1, "add": 2, "remove": 2, "rebalance": 1, "move": 2, "check": 1, "fix": 1, "fit": -1}[name]
-	if want == 0 || want > 0 && len(rest) != want || want < 0 && len(rest) == 0 {
-		fs.Usage()
-		return 1
-	}
-	for i := range rest {
-		if strings.HasPrefix(rest[i], ":") {
-			rest[i] = "127.0.0.1" + rest[i]
-		}
-	}
-	err = map[string]func() error{
-		"create":    func() error { return t.create(rest, *replicas) },
-		"add":       func() error { return t.add(rest[0], rest[1], *of) },
-		"remove":    func() error { return t.remove(rest[0], rest[1]) },
-		"rebalance": func() error { return t.rebalance(rest[0]) },
-		"move":      func() error { return t.move(rest[0], *from, *to, rest[1]) },
-		"check":     func() error { return t.check(rest[0]) },
-		"fix":       func() error { return t.fix(rest[0]) },
-		"fit":       func() error { return t.fit(rest, *shrink) },
-	}[name]()
-	if err != nil {
-		fmt.Fprintln(stderr, "skein cluster "+name+": "+err.Error())
-		return 1
-	}
-	return 0
-}
 
 func (t *tool) close() {
 	for _, c := range t.conns {

@@ -201,7 +201,6 @@ type progress struct {
 	t           *tool
 	done, total int
 	start       time.Time
-	drawn       time.Time
 }
 
 func (b *progress) add(slots int) {
@@ -209,26 +208,9 @@ func (b *progress) add(slots int) {
 	b.draw()
 }
 
-const barWidth = 40
-
-// draw shows the bar on a terminal, with an estimate of the time left.
-func (b *progress) draw() {
-	if !b.t.bar || time.Since(b.drawn) < 100*time.Millisecond && b.done < b.total {
-		return
-	}
-	b.drawn = time.Now()
-	full := barWidth * b.done / b.total
-	left := ""
-	if b.done > 0 && b.done < b.total {
-		rest := time.Duration(float64(time.Since(b.start)) / float64(b.done) * float64(b.total-b.done))
-		left = fmt.Sprintf(", %.0f s left", rest.Seconds())
-	}
-	fmt.Fprintf(b.t.out, "\r\x1b[K%s%s %d of %d slots%s", strings.Repeat("█", full), strings.Repeat("░", barWidth-full), b.done, b.total, left)
-}
+func (b *progress) draw() { b.t.out.Count(b.done, b.total, "slots", b.start) }
 
 func (b *progress) end() {
-	if b.t.bar {
-		fmt.Fprintln(b.t.out)
-	}
+	b.t.out.Done()
 	fmt.Fprintf(b.t.out, "%d of %d slots were moved in %.1f s\n", b.done, b.total, time.Since(b.start).Seconds())
 }

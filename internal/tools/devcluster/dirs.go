@@ -125,7 +125,7 @@ func (c *Cluster) clearDir(dir string) error {
 		}
 	}
 	if len(others) > 0 {
-		c.out.println("kept in %s, because they are not a node's data or logs: %s", dir, strings.Join(others, ", "))
+		c.out.Linef("kept in %s, because they are not a node's data or logs: %s", dir, strings.Join(others, ", "))
 		return nil
 	}
 	return os.Remove(dir)

@@ -156,7 +156,7 @@ func (c *Cluster) settle(ctx context.Context) error {
 				continue
 			}
 			ready[i] = true
-			c.out.println("node %d ready: %s  id %s", n.port, me, me.id)
+			c.out.Linef("node %d ready: %s  id %s", n.port, me, me.id)
 		}
 		return missing
 	})

@@ -97,7 +97,7 @@ func (c *Cluster) keep(ctx context.Context, n *node) {
 		if time.Since(began) > steady {
 			pause = minPause
 		}
-		c.out.println("node %d ended (%v), next start in %v; its log is %s", n.port, err, pause, filepath.Join(n.dir, "node.log"))
+		c.out.Linef("node %d ended (%v), next start in %v; its log is %s", n.port, err, pause, filepath.Join(n.dir, "node.log"))
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
@@ -167,7 +167,7 @@ func (c *Cluster) waitStopped(wg *sync.WaitGroup) {
 	select {
 	case <-stopped:
 	case <-time.After(stopTimeout):
-		c.out.println("some nodes do not stop within %v and are killed", stopTimeout)
+		c.out.Linef("some nodes do not stop within %v and are killed", stopTimeout)
 		for _, n := range c.nodes {
 			n.signal(syscall.SIGKILL)
 		}

@@ -3,10 +3,7 @@ package devcluster
 import (
 	"context"
 	"fmt"
-	"io"
-	"os"
 	"strconv"
-	"sync"
 	"time"
 )
 
@@ -29,7 +26,7 @@ func (c *Cluster) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			c.out.status(c.status(seen))
+			c.out.Status(c.status(seen))
 		}
 	}
 }
@@ -99,55 +96,4 @@ func (c *Cluster) status(seen []sample) string {
 		state, covered = "down", 0
 	}
 	return fmt.Sprintf("state %s | slots %d/%d | %d/%d nodes up, %d primaries | %.0f ops/s", state, covered, slots, up, len(c.nodes), primaries, rate)
-}
-
-// console prints lines. On a terminal it keeps a live line below them, which is overwritten
-// again and again. Any goroutine may use it.
-type console struct {
-	mu   sync.Mutex
-	w    io.Writer
-	tty  bool
-	live string
-}
-
-func newConsole(w io.Writer) *console {
-	c := &console{w: w}
-	if f, ok := w.(*os.File); ok {
-		info, err := f.Stat()
-		c.tty = err == nil && info.Mode()&os.ModeCharDevice != 0
-	}
-	return c
-}
-
-// println prints one line above the live one.
-func (c *console) println(format string, args ...any) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	text := fmt.Sprintf(format, args...) + "\n"
-	if c.live != "" {
-		text = "\r\x1b[K" + text + c.live
-	}
-	io.WriteString(c.w, text)
-}
-
-// still ends the live line, if there is one.
-func (c *console) still() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.live != "" {
-		io.WriteString(c.w, "\n")
-		c.live = ""
-	}
-}
-
-// status replaces the live line. If it is not on a terminal, it prints an ordinary line.
-func (c *console) status(line string) {
-	if !c.tty {
-		c.println("%s", line)
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.live = line
-	io.WriteString(c.w, "\r\x1b[K"+line)
 }

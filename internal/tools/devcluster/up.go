@@ -14,21 +14,19 @@ package devcluster
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
 // Options say which cluster to run.
@@ -42,72 +40,13 @@ type Options struct {
 	Args      []string // directives for every node, "--name value ..."
 }
 
-// Main runs the command line after "up" until Ctrl-C, and returns the exit code.
-func Main(args []string, stdout, stderr io.Writer) int {
-	o, code, done := parse(args, stdout, stderr)
-	if done {
-		return code
-	}
-	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
-	defer cancel()
-	c, err := New(o, stdout)
-	if err == nil {
-		err = c.Run(ctx)
-	}
-	if err != nil {
-		fmt.Fprintln(stderr, "skein "+err.Error())
-		return 1
-	}
-	return 0
-}
-
-// parse reads the command line. If done is true, there is nothing to run.
-func parse(args []string, stdout, stderr io.Writer) (o Options, code int, done bool) {
-	fs := flag.NewFlagSet("skein up", flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	fs.IntVar(&o.Primaries, "primaries", 3, "number of primaries")
-	fs.IntVar(&o.Replicas, "replicas", 1, "replicas of each primary")
-	fs.IntVar(&o.Port, "port", 7000, "port of the first node; the others follow")
-	fs.StringVar(&o.Dir, "dir", "skein-data", "directory of the nodes' data")
-	fs.BoolVar(&o.Fresh, "fresh", false, "delete the data and logs of the nodes that skein up ran in --dir before")
-	server := fs.String("server", "", "program to run as a node (default: this one)")
-	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), "Usage: skein up [flags] [-- --directive value ...]\n\nRuns a cluster on this machine until Ctrl-C. What follows -- goes to every node.\n\n")
-		fs.PrintDefaults()
-	}
-	for _, a := range args { // asking for help is not an error
-		if a == "--" {
-			break
-		}
-		if a == "-h" || a == "-help" || a == "--help" {
-			fs.SetOutput(stdout)
-			fs.Usage()
-			return o, 0, true
-		}
-	}
-	if fs.Parse(args) != nil {
-		return o, 1, true
-	}
-	o.Args = fs.Args()
-	o.Server = []string{*server}
-	if *server == "" {
-		exe, err := os.Executable()
-		if err != nil {
-			fmt.Fprintln(stderr, "skein up: find own program:", err)
-			return o, 1, true
-		}
-		o.Server = []string{exe, "server"}
-	}
-	return o, 0, false
-}
-
 // Cluster holds the nodes of one Run.
 type Cluster struct {
 	opts   Options
 	auth   string // password of the nodes, "" = none
 	nodes  []*node
 	files  []string // patterns for what a node writes to its directory
-	out    *console
+	out    *terminal.Progress
 	launch launcher
 	start  time.Time
 	every  time.Duration // between two status lines
@@ -133,8 +72,9 @@ func New(o Options, stdout io.Writer) (*Cluster, error) {
 	if err := (config.Loader{}).Load(cfg, config.CommandLine{Options: config.ParseCommandLine(o.Args).Options}, nil); err != nil {
 		return nil, fmt.Errorf("up: options of the nodes: %w", err)
 	}
-	c := &Cluster{opts: o, auth: cfg.RequirePass.Get(), out: newConsole(stdout), every: lineEvery, files: nodeFiles(cfg)}
-	if c.out.tty {
+	c := &Cluster{opts: o, auth: cfg.RequirePass.Get(), out: terminal.NewProgress(stdout), every: lineEvery, files: nodeFiles(cfg)}
+	c.out.Interval = 0 // watch sets the pace
+	if c.out.Live() {
 		c.every = liveEvery
 	}
 	if c.auth != "" && cfg.MasterAuth.Get() == "" {
@@ -166,16 +106,16 @@ func (c *Cluster) Run(ctx context.Context) error {
 	}
 	url, err := c.servePage(ctx)
 	if err == nil {
-		c.out.println("watch the cluster, and break it, at %s", url)
+		c.out.Linef("watch the cluster, and break it, at %s", url)
 		err = c.bringUp(ctx)
 	}
 	if err == nil {
 		c.watch(ctx)
 	}
-	c.out.still()
+	c.out.Done()
 	stopped := ctx.Err() != nil
 	if stopped {
-		c.out.println("stopping all nodes")
+		c.out.Linef("stopping all nodes")
 	}
 	cancel()
 	c.waitStopped(&wg)
@@ -183,7 +123,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 		return err
 	}
 	if stopped {
-		c.out.println("all nodes have stopped; their data is in %s", c.opts.Dir)
+		c.out.Linef("all nodes have stopped; their data is in %s", c.opts.Dir)
 	}
 	return nil
 }
@@ -263,8 +203,8 @@ func (c *Cluster) bringUp(ctx context.Context) error {
 	if c.auth != "" {
 		auth = " -a <password>"
 	}
-	c.out.println("cluster is ready after %.1f s; connect with: redis-cli -c -p %d%s", time.Since(c.start).Seconds(), c.nodes[0].port, auth)
-	c.out.println("data and logs are in %s; Ctrl-C stops all nodes", c.opts.Dir)
+	c.out.Linef("cluster is ready after %.1f s; connect with: redis-cli -c -p %d%s", time.Since(c.start).Seconds(), c.nodes[0].port, auth)
+	c.out.Linef("data and logs are in %s; Ctrl-C stops all nodes", c.opts.Dir)
 	return nil
 }
 

@@ -55,17 +55,12 @@ func TestPlan(t *testing.T) {
 }
 
 func TestParse(t *testing.T) {
-	var out, errOut bytes.Buffer
-	o, _, done := parse(strings.Fields("--primaries 5 --replicas 0 --port 9000 --dir d --fresh --server x -- --maxmemory 1gb"), &out, &errOut)
+	var o Options
+	cmd := command(func(parsed Options, _ io.Writer) error { o = parsed; return nil })
+	cmd.SetArgs(strings.Fields("--primaries 5 --replicas 0 --port 9000 --dir d --fresh --server x -- --maxmemory 1gb"))
 	want := Options{5, 0, 9000, "d", true, []string{"x"}, []string{"--maxmemory", "1gb"}}
-	if done || !reflect.DeepEqual(o, want) {
-		t.Errorf("parse = %+v, %v, want %+v", o, done, want)
-	}
-	if _, code, done := parse([]string{"--bogus"}, &out, &errOut); !done || code != 1 || errOut.Len() == 0 {
-		t.Errorf("a bad flag: code %d, done %v", code, done)
-	}
-	if _, code, done := parse([]string{"--help"}, &out, &errOut); !done || code != 0 || !strings.Contains(out.String(), "-primaries") {
-		t.Errorf("--help: code %d, done %v, prints %q", code, done, out.String())
+	if err := cmd.Execute(); err != nil || !reflect.DeepEqual(o, want) {
+		t.Errorf("options = %+v, %v, want %+v", o, err, want)
 	}
 	for args, want := range map[string]string{
 		"--bogus 1":   "Bad directive",
@@ -73,7 +68,7 @@ func TestParse(t *testing.T) {
 		"maxmemory 1": "unexpected argument",
 	} {
 		o.Args = strings.Fields(args)
-		if _, err := New(o, &out); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := New(o, io.Discard); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("New with %q: %v, want %s", args, err, want)
 		}
 	}
@@ -293,19 +288,4 @@ func TestHopeless(t *testing.T) {
 		t.Fatalf("Run does not give up:\n%s", s.out)
 	}
 	s.stop()
-}
-
-// On a terminal lines appear above the live one.
-func TestConsole(t *testing.T) {
-	var b bytes.Buffer
-	c := newConsole(&b)
-	c.tty = true
-	c.status("one")
-	c.println("line %d", 1)
-	c.status("two")
-	c.still()
-	c.println("end")
-	if want := "\r\x1b[Kone\r\x1b[Kline 1\none\r\x1b[Ktwo\nend\n"; b.String() != want {
-		t.Errorf("printed %q, want %q", b.String(), want)
-	}
 }

@@ -35,12 +35,12 @@ func (p *Picture) judge() {
 	found := p.findings()
 	slices.SortStableFunc(found, func(a, b finding) int { return b.weight - a.weight })
 	p.Advice = nil
-	p.Unserved = len(p.Nodes) > 0 && p.silence() != 0 || len(found) > 0 && found[0].weight >= notServed
+	p.Unserved = len(p.Nodes) > 0 && p.Silent() || len(found) > 0 && found[0].weight >= notServed
 	for _, f := range found {
 		p.Advice = append(p.Advice, f.advice)
 	}
 	switch {
-	case len(p.Nodes) > 0 && p.silence() != 0:
+	case len(p.Nodes) > 0 && p.Silent():
 		p.Level, p.Verdict, p.Advice = Alarm, "No node answers: "+p.Nodes[0].Error, nil
 		return
 	case len(found) == 0:
@@ -158,4 +158,14 @@ func slotsText(ranges []Range) string {
 		}
 	}
 	return "slots " + strings.Join(parts, ", ")
+}
+
+// Silent reports whether no node answers.
+func (p *Picture) Silent() bool {
+	for _, n := range p.Nodes {
+		if n.Up {
+			return false
+		}
+	}
+	return true
 }

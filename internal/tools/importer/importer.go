@@ -16,31 +16,19 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"syscall"
 	"time"
 
 	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/terminal"
 )
-
-const usage = `Usage: skein import [flags] ORIGIN TARGET
-
-ORIGIN is a running Redis or Valkey: a server, any node of a cluster, or a sentinel.
-TARGET is a Skein server or any node of a Skein cluster, and empty.
-Each is HOST:PORT, or a URL as clients take it: redis[s]://[user:password@]HOST:PORT[/DB].
-With /DB only that database is copied.
-
-`
 
 // tool is one run of the command.
 type tool struct {
-	out     io.Writer
-	bar     bool // progress is redrawn, since there is a terminal
-	drawn   time.Time
+	out     *terminal.Progress
 	chosen  chan struct{} // the operator says when to hand over
 	now     bool
 	stopped bool
@@ -58,84 +46,6 @@ type tool struct {
 type final struct{ error }
 
 func (f final) Unwrap() error { return f.error }
-
-// Main runs the command line after "import" and returns the exit code.
-func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	fs := flag.NewFlagSet("skein import", flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), usage)
-		fs.PrintDefaults()
-	}
-	t := &tool{out: stdout, chosen: make(chan struct{}, 1), in: bufio.NewReader(stdin), runIDs: map[string]string{}, libraries: map[string]bool{}}
-	user := fs.String("user", "", "name of the user at the target")
-	password := fs.String("a", os.Getenv("REDISCLI_AUTH"), "password at the target (default: $REDISCLI_AUTH)")
-	originUser := fs.String("origin-user", "", "name of the user at the origin")
-	originPassword := fs.String("origin-a", os.Getenv("ORIGIN_AUTH"), "password at the origin (default: $ORIGIN_AUTH)")
-	secure := client.TLS(fs)
-	name := fs.String("name", "", "which primary of a sentinel")
-	again := fs.Bool("again", false, "go on with an import that was interrupted: keys at the target that the origin lacks are deleted")
-	fs.BoolVar(&t.yes, "yes", false, "let --again delete keys without asking")
-	fs.BoolVar(&t.noFunctions, "no-functions", false, "do not copy function libraries")
-	fs.BoolVar(&t.now, "now", false, "hand over as soon as all is in step")
-	fs.BoolVar(&t.stopped, "stopped", false, "nobody writes at the origin any more: do not pause its clients")
-	fs.DurationVar(&t.hold, "hold", time.Minute, "how long writes at the origin wait after the hand-over")
-	skip := fs.Bool("no-check", false, "do not compare the keys")
-	addrs, err := client.Flags(fs, args)
-	if errors.Is(err, flag.ErrHelp) {
-		return 0
-	} else if err != nil {
-		return 1
-	}
-	if len(addrs) != 2 {
-		fs.Usage()
-		return 1
-	}
-	t.check = !*skip
-	if f, ok := stdout.(*os.File); ok {
-		info, err := f.Stat()
-		t.bar = err == nil && info.Mode()&os.ModeCharDevice != 0
-	}
-	tls := fs.Lookup("tls").Value
-	from, err := parsePlace(addrs[0], *originUser, *originPassword, tls.String() == "true")
-	to, err2 := parsePlace(addrs[1], *user, *password, tls.String() == "true")
-	if err = errors.Join(err, err2); err == nil {
-		pairDatabases(&from, &to)
-		err = connect(secure, tls, &from, &to)
-	}
-	if err == nil {
-		ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-		defer cancel()
-		t.listenForSignal()
-		err = t.run(ctx, from, to, *name, *again)
-		if ctx.Err() != nil {
-			err = errors.New("interrupted; run it again with --again to go on")
-		}
-	}
-	if err != nil {
-		fmt.Fprintln(stderr, "skein import: "+err.Error())
-		return 1
-	}
-	return 0
-}
-
-// connect gives each place the way to connect to it. TLS is as the flags say, or a URL.
-func connect(secure func() (client.DialFunc, error), tls flag.Value, places ...*place) error {
-	for _, p := range places {
-		if p.secure {
-			if err := tls.Set("true"); err != nil {
-				return err
-			}
-		}
-	}
-	dial, err := secure()
-	for _, p := range places {
-		if p.dial = dial; !p.secure {
-			p.dial = client.Dial
-		}
-	}
-	return err
-}
 
 // choose records the operator's choice to hand over.
 func (t *tool) choose() {
@@ -231,29 +141,4 @@ func (t *target) empty(ctx context.Context) error {
 }
 
 // say prints a line that stays.
-func (t *tool) say(format string, args ...any) {
-	if t.bar {
-		fmt.Fprint(t.out, "\r\x1b[K")
-	}
-	fmt.Fprintf(t.out, format+"\n", args...)
-}
-
-// show prints a line of progress: on a terminal in place of the last one, else now and then.
-func (t *tool) show(line string) {
-	every := 10 * time.Second
-	if t.bar {
-		every = 100 * time.Millisecond
-	}
-	if t.drawn.IsZero() {
-		t.drawn = time.Now()
-	}
-	if time.Since(t.drawn) < every {
-		return
-	}
-	t.drawn = time.Now()
-	if t.bar {
-		fmt.Fprint(t.out, "\r\x1b[K"+line)
-	} else {
-		fmt.Fprintln(t.out, line)
-	}
-}
+func (t *tool) say(format string, args ...any) { fmt.Fprintf(t.out, format+"\n", args...) }

@@ -117,7 +117,7 @@ func (r *round) wait(ok func() bool, line func() string) error {
 		case <-r.ctx.Done():
 			return context.Cause(r.ctx)
 		case <-t.C:
-			r.t.show(line())
+			r.t.out.Status(line())
 		}
 	}
 	return nil

@@ -1,0 +1,130 @@
+package main
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/skeindb/skein/internal/tools/cmdline"
+)
+
+func execute(root *cobra.Command, args ...string) (code int, stdout, stderr string) {
+	var out, errOut strings.Builder
+	root.SetOut(&out)
+	root.SetErr(&errOut)
+	return cmdline.Run(root, args), out.String(), errOut.String()
+}
+
+func walk(cmd *cobra.Command, visit func(*cobra.Command)) {
+	visit(cmd)
+	for _, sub := range cmd.Commands() {
+		walk(sub, visit)
+	}
+}
+
+func TestEveryCommandHasHelp(t *testing.T) {
+	t.Setenv("REDISCLI_AUTH", "hunter2")
+	t.Setenv("ORIGIN_AUTH", "hunter2")
+	walk(rootCommand(), func(cmd *cobra.Command) {
+		path := strings.Fields(cmd.CommandPath())[1:]
+		ways := [][]string{append([]string{"help"}, path...)}
+		if !cmd.DisableFlagParsing {
+			ways = append(ways, strings.Fields(strings.Join(path, " ")+" --help"), strings.Fields(strings.Join(path, " ")+" -help"))
+		}
+		for _, args := range ways {
+			code, out, _ := execute(rootCommand(), args...)
+			if code != 0 || !strings.Contains(out, "Usage:") || !strings.Contains(out, "Examples:") || strings.Contains(out, "hunter2") {
+				t.Errorf("skein %q: exit code %d, want 0 and help with examples and without passwords:\n%s", args, code, out)
+			}
+		}
+	})
+}
+
+// The first release parsed its flags with package flag.
+func TestOldFlagSpellings(t *testing.T) {
+	for _, tt := range []struct{ line, flags, args string }{
+		{"status -json -events 3 :1 -watch", "json=true events=3 watch=true", ":1"},
+		{"status :1 :2 -events=3 --a x -user u", "events=3 pass=x user=u", ":1 :2"},
+		{"status -a -json -watch=false", "pass=-json json=false watch=false", ""},
+		{"status -a= -tls -cacert c -cert=d --key e -sni f -insecure", "pass= tls=true cacert=c cert=d key=e sni=f insecure=true", ""},
+		{"ping :1 -ready -a=x=y", "ready=true pass=x=y", ":1"},
+		{"cluster create :1 -replicas 1 :2 -yes", "replicas=1 yes=true", ":1 :2"},
+		{"cluster add -replica-of=auto :1 :2 -a --", "replica-of=auto pass=--", ":1 :2"},
+		{"cluster move :1 -from a -to b 0-99", "from=a to=b", ":1 0-99"},
+		{"cluster fit -shrink :1,:2", "shrink=true", ":1,:2"},
+		{"cluster check -yes -replicas 1 -shrink -from a -to b -replica-of c :1", "yes=true", ":1"},
+		{"import -origin-a x -origin-user u :1 :2 -now -hold=5s -no-check -again -stopped -name m", "origin-a=x origin-user=u now=true hold=5s no-check=true again=true stopped=true name=m", ":1 :2"},
+		{"up -primaries 5 -replicas=0 -port 9000 -dir d -fresh -server x -- --port 1 -dir", "primaries=5 replicas=0 port=9000 dir=d fresh=true server=x", "--port 1 -dir"},
+		{"cli -h a -p 1 -n 2 -3 -c -raw -no-auth-warning lrange k 0 -1 -raw --help", "host=a port=1 db=2 resp3=true raw=true", "lrange k 0 -1 -raw --help"},
+		{"cli --h=a --p 1 --n=2 --3 --c --a x -user u -no-raw -pipe", "host=a port=1 db=2 resp3=true pass=x user=u no-raw=true pipe=true", ""},
+		{"cli -- -x", "", "-x"},
+		{"sim -nodes 3 -seeds=1..2 -v -fault-time 1s", "nodes=3 seeds=1..2 v=true fault-time=1s", ""},
+		{"sim --v", "v=true", ""},
+		{"check-aof --truncate-to-timestamp 5 f", "truncate-to-timestamp=5", "f"},
+	} {
+		root, ran := rootCommand(), false
+		walk(root, func(cmd *cobra.Command) {
+			cmd.RunE = func(cmd *cobra.Command, args []string) error {
+				ran = true
+				if got := strings.Join(args, " "); got != tt.args {
+					t.Errorf("skein %s: arguments %q, want %q", tt.line, got, tt.args)
+				}
+				for pair := range strings.FieldsSeq(tt.flags) {
+					name, want, _ := strings.Cut(pair, "=")
+					if got := cmd.Flag(name).Value.String(); got != want {
+						t.Errorf("skein %s: --%s is %q, want %q", tt.line, name, got, want)
+					}
+				}
+				return nil
+			}
+		})
+		if _, _, stderr := execute(root, strings.Fields(tt.line)...); !ran {
+			t.Errorf("skein %s: %s", tt.line, stderr)
+		}
+	}
+}
+
+func TestExitCodes(t *testing.T) {
+	for _, tt := range []struct {
+		line string
+		code int
+		want string
+	}{
+		{"", 1, "Usage:"},
+		{"-h", 0, "Usage:"},
+		{"-v", 0, "\nSkein "},
+		{"--version", 0, "\nSkein "},
+		{"stats", 1, `no command "stats"; did you mean "status"?`},
+		{"cluster", 1, "Usage:"},
+		{"cluster frob", 1, `no command "frob"`},
+		{"cluster add :1", 1, "skein cluster add: too few arguments"},
+		{"status -nope", 3, "unknown flag: --nope"},
+		{"status --cacert x", 3, "--tls"},
+		{"ping a b", 1, `unexpected argument "b"`},
+		{"up --primaries x", 1, "--primaries"},
+		{"up word", 1, `skein up: unexpected argument "word"`},
+		{"sim --nope", 2, "--nope"},
+		{"sim more", 2, `argument "more"`},
+		{"sim -h", 0, "partition  two groups"},
+	} {
+		code, stdout, stderr := execute(rootCommand(), strings.Fields(tt.line)...)
+		if code != tt.code || !strings.Contains(stdout+stderr, tt.want) {
+			t.Errorf("skein %s: exit code %d, want %d and %q:\n%s%s", tt.line, code, tt.code, tt.want, stdout, stderr)
+		}
+	}
+}
+
+// Programs that embed a server or use skeintest do not link the libraries of the command line.
+func TestLibrariesDoNotImportCobra(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", "../..", "../../skeintest").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for pkg := range strings.FieldsSeq(string(out)) {
+		if strings.HasPrefix(pkg, "github.com/") && !strings.HasPrefix(pkg, "github.com/skeindb/") {
+			t.Errorf("package skein or skeintest imports %s", pkg)
+		}
+	}
+}

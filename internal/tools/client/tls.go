@@ -1,0 +1,100 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+)
+
+// DialFunc connects to host:port.
+type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
+
+// TLS holds the TLS flags of a tool, which are those of redis-cli.
+type TLS struct {
+	Enabled           bool
+	CACert, CACertDir string
+	Cert, Key         string
+	ServerName        string
+	Insecure          bool
+}
+
+// Dialer returns a function that connects as the flags say.
+func (t TLS) Dialer() (DialFunc, error) {
+	if !t.Enabled {
+		if t != (TLS{}) {
+			return nil, errors.New("--cacert, --cert, --key, --sni and --insecure want --tls")
+		}
+		return Dial, nil
+	}
+	conf := &tls.Config{ServerName: t.ServerName, MinVersion: tls.VersionTLS12}
+	roots, err := t.roots()
+	if err != nil {
+		return nil, err
+	}
+	if (t.Cert == "") != (t.Key == "") {
+		return nil, errors.New("--cert and --key belong together")
+	}
+	if t.Cert != "" {
+		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
+		if err != nil {
+			return nil, fmt.Errorf("--cert %s: %w", t.Cert, err)
+		}
+		conf.Certificates = []tls.Certificate{pair}
+	}
+	// Redirects lead to addresses, which certificates seldom name. So the name counts
+	// only if one is given, as in redis-cli; the authority always does.
+	conf.InsecureSkipVerify = true
+	if !t.Insecure {
+		conf.VerifyConnection = func(s tls.ConnectionState) error {
+			o := x509.VerifyOptions{Roots: roots, DNSName: t.ServerName, Intermediates: x509.NewCertPool()}
+			for _, c := range s.PeerCertificates[1:] {
+				o.Intermediates.AddCert(c)
+			}
+			_, err := s.PeerCertificates[0].Verify(o)
+			return err
+		}
+	}
+	d := &tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: conf}
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout) // the handshake too
+		defer cancel()
+		return d.DialContext(ctx, "tcp", addr)
+	}, nil
+}
+
+// roots returns the CA certificates to trust, or nil for those of the system.
+func (t TLS) roots() (*x509.CertPool, error) {
+	if t.CACert == "" && t.CACertDir == "" {
+		return nil, nil
+	}
+	roots := x509.NewCertPool()
+	if t.CACert != "" {
+		text, err := os.ReadFile(t.CACert)
+		if err != nil {
+			return nil, fmt.Errorf("--cacert: %w", err)
+		}
+		if !roots.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("--cacert: %s: no certificate in it", t.CACert)
+		}
+	}
+	if t.CACertDir != "" {
+		files, err := os.ReadDir(t.CACertDir)
+		if err != nil {
+			return nil, fmt.Errorf("--cacertdir: %w", err)
+		}
+		found := false
+		for _, f := range files { // the directory may hold other things too
+			text, err := os.ReadFile(filepath.Join(t.CACertDir, f.Name()))
+			found = err == nil && roots.AppendCertsFromPEM(text) || found
+		}
+		if !found {
+			return nil, fmt.Errorf("--cacertdir: %s: no certificate in it", t.CACertDir)
+		}
+	}
+	return roots, nil
+}

@@ -1,0 +1,193 @@
+package clusteradmin
+
+import (
+	"bufio"
+	"context"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/cmdline"
+	"github.com/skeindb/skein/internal/tools/terminal"
+)
+
+// Command returns "skein cluster".
+func Command() *cobra.Command {
+	t := &tool{conns: map[string]*client.Conn{}}
+	cmd := &cobra.Command{
+		Use:   "cluster COMMAND",
+		Short: "Create, resize and repair a cluster",
+		Long: `Create, resize and repair a cluster of Skein, Redis or Valkey nodes.
+
+Each command shows its plan and asks before it changes anything. If a command is
+interrupted, run it again to continue.
+
+HOST:PORT is any node of the cluster. NODE is a node's address, or the beginning
+of its ID.`,
+		Example: `  skein cluster create --replicas 1 :7000 :7001 :7002 :7003 :7004 :7005
+  skein cluster check :7000`,
+	}
+	cmdline.Group(cmd)
+	fs := cmd.PersistentFlags()
+	fs.BoolVar(&t.yes, "yes", false, "do not ask for confirmation")
+	cmdline.AuthFlags(fs, &t.user, &t.password)
+	cmdline.TLSFlags(fs, &t.tls)
+	cmd.AddCommand(acceptSiblingFlags(t.createCommand(), t.addCommand(), t.removeCommand(), t.rebalanceCommand(),
+		t.moveCommand(), t.fitCommand(), t.checkCommand(), t.fixCommand())...)
+	return cmd
+}
+
+// acceptSiblingFlags lets the subcommands of the first release accept and ignore each other's
+// flags, because scripts may pass the same flags to all of them. New subcommands do not need it.
+func acceptSiblingFlags(cmds ...*cobra.Command) []*cobra.Command {
+	for _, cmd := range cmds {
+		fs := cmd.Flags()
+		for _, name := range []string{"replicas", "replica-of", "from", "to", "shrink"} {
+			if fs.Lookup(name) != nil {
+				continue
+			}
+			if name == "shrink" {
+				fs.Bool(name, false, "")
+			} else {
+				fs.String(name, "", "")
+			}
+			fs.Lookup(name).Hidden = true
+		}
+	}
+	return cmds
+}
+
+// action returns a RunE that prepares the tool and calls run.
+func (t *tool) action(run func(args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) (err error) {
+		if t.dial, err = t.tls.Dialer(); err != nil {
+			return err
+		}
+		t.in, t.out = bufio.NewReader(cmd.InOrStdin()), terminal.NewProgress(cmd.OutOrStdout())
+		defer t.out.Done()
+		ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+		defer cancel()
+		t.ctx = ctx
+		defer t.close()
+		for i := range args {
+			if strings.HasPrefix(args[i], ":") {
+				args[i] = "127.0.0.1" + args[i]
+			}
+		}
+		return run(args)
+	}
+}
+
+func (t *tool) createCommand() *cobra.Command {
+	var replicas int
+	cmd := &cobra.Command{
+		Use:   "create [flags] HOST:PORT ...",
+		Short: "Form a new cluster from running nodes",
+		Long: `Form a new cluster from running nodes that have cluster-enabled yes and belong to
+no other cluster. The slots are divided evenly among the primaries.`,
+		Example: `  # Three primaries, each with one replica
+  skein cluster create --replicas 1 :7000 :7001 :7002 :7003 :7004 :7005`,
+		Args: cmdline.Args(1, -1),
+		RunE: t.action(func(args []string) error { return t.create(args, replicas) }),
+	}
+	cmd.Flags().IntVar(&replicas, "replicas", 0, "`number` of replicas for each primary")
+	return cmd
+}
+
+func (t *tool) addCommand() *cobra.Command {
+	var primary string
+	cmd := &cobra.Command{
+		Use:   "add [flags] HOST:PORT NEW-HOST:PORT",
+		Short: "Add an empty node as a primary or a replica",
+		Long: `Add an empty node to the cluster. Without --replica-of it becomes a primary that
+has no slots; "skein cluster rebalance" then gives it its share.`,
+		Example: `  skein cluster add 10.0.0.1:6379 10.0.0.7:6379
+  skein cluster add --replica-of auto 10.0.0.1:6379 10.0.0.8:6379`,
+		Args: cmdline.Args(2, 2),
+		RunE: t.action(func(args []string) error { return t.add(args[0], args[1], primary) }),
+	}
+	cmd.Flags().StringVar(&primary, "replica-of", "", "add a replica of this `NODE`; \"auto\" picks the primary with the fewest replicas")
+	return cmd
+}
+
+func (t *tool) removeCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove [flags] HOST:PORT NODE",
+		Short: "Remove a node from the cluster",
+		Long: `Remove a node from the cluster. If the node has slots, they first move to the
+other primaries. NODE is an address, or the beginning of a node ID.`,
+		Example: `  skein cluster remove 10.0.0.1:6379 10.0.0.7:6379`,
+		Args:    cmdline.Args(2, 2),
+		RunE:    t.action(func(args []string) error { return t.remove(args[0], args[1]) }),
+	}
+}
+
+func (t *tool) rebalanceCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "rebalance [flags] HOST:PORT",
+		Short:   "Give all primaries the same number of slots",
+		Long:    `Move slots until all primaries have the same number. Clients keep working meanwhile.`,
+		Example: `  skein cluster rebalance 10.0.0.1:6379`,
+		Args:    cmdline.Args(1, 1),
+		RunE:    t.action(func(args []string) error { return t.rebalance(args[0]) }),
+	}
+}
+
+func (t *tool) moveCommand() *cobra.Command {
+	var from, to string
+	cmd := &cobra.Command{
+		Use:   "move [flags] HOST:PORT --from NODE --to NODE SLOTS",
+		Short: "Move slots from one primary to another",
+		Long: `Move slots and their keys from one primary to another. SLOTS is a number of
+slots, or a range such as 0-99. NODE is an address, or the beginning of a node ID.`,
+		Example: `  skein cluster move :7000 --from :7000 --to :7001 500
+  skein cluster move :7000 --from :7000 --to :7001 0-99`,
+		Args: cmdline.Args(2, 2),
+		RunE: t.action(func(args []string) error { return t.move(args[0], from, to, args[1]) }),
+	}
+	cmd.Flags().StringVar(&from, "from", "", "the `NODE` that has the slots now")
+	cmd.Flags().StringVar(&to, "to", "", "the `NODE` that receives the slots")
+	return cmd
+}
+
+func (t *tool) fitCommand() *cobra.Command {
+	var shrink bool
+	cmd := &cobra.Command{
+		Use:   "fit [flags] HOST:PORT[,HOST:PORT...] ...",
+		Short: "Apply a topology declaratively",
+		Long: `Bring the cluster into the given shape. Each argument lists the nodes of one
+shard, separated by commas. The command creates the cluster if there is none, adds
+nodes, moves slots, and removes the nodes that are not listed. It is safe to repeat.`,
+		Example: `  # Three shards of two nodes each
+  skein cluster fit --yes a:6379,b:6379 c:6379,d:6379 e:6379,f:6379`,
+		Args: cmdline.Args(1, -1),
+		RunE: t.action(func(args []string) error { return t.fit(args, shrink) }),
+	}
+	cmd.Flags().BoolVar(&shrink, "shrink", false, "only remove the nodes that are not listed")
+	return cmd
+}
+
+func (t *tool) checkCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "check [flags] HOST:PORT",
+		Short:   "Check that all slots are served",
+		Long:    `Check that all slots are served and that no slot migration was interrupted. The exit code is 1 otherwise.`,
+		Example: `  skein cluster check 10.0.0.1:6379`,
+		Args:    cmdline.Args(1, 1),
+		RunE:    t.action(func(args []string) error { return t.check(args[0]) }),
+	}
+}
+
+func (t *tool) fixCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "fix [flags] HOST:PORT",
+		Short:   "Finish interrupted migrations and assign unowned slots",
+		Long:    `Finish interrupted slot migrations, and give slots that have no owner to the primary with the fewest slots.`,
+		Example: `  skein cluster fix 10.0.0.1:6379`,
+		Args:    cmdline.Args(1, 1),
+		RunE:    t.action(func(args []string) error { return t.fix(args[0]) }),
+	}
+}

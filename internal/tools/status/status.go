@@ -1,0 +1,111 @@
+// Package status implements "skein status" and "skein ping". Package health does the inspection.
+// The commands are kept apart from it because the server imports health.
+package status
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/cmdline"
+	"github.com/skeindb/skein/internal/tools/health"
+	"github.com/skeindb/skein/internal/tools/terminal"
+)
+
+// Exit codes of "skein status".
+const (
+	exitWarning = 1
+	exitAlarm   = 2
+	exitUnknown = 3
+)
+
+type options struct {
+	user, password string
+	tls            client.TLS
+	watch, json    bool
+	events         int
+}
+
+// Command returns "skein status".
+func Command() *cobra.Command {
+	var o options
+	cmd := &cobra.Command{
+		Use:   "status [flags] [HOST:PORT ...]",
+		Short: "Show the health of a cluster and its recent events",
+		Long: `Show the health of a cluster, or of a server and its replicas. Name any node;
+the default is 127.0.0.1:6379.
+
+The exit code is 0 if all is healthy, 1 if something needs attention, 2 if reads
+or writes are refused, and 3 if the state could not be determined.`,
+		Example: `  skein status 10.0.0.1:7000
+  skein status --watch :7000
+  skein status --json :7000 | jq .verdict`,
+		RunE: func(cmd *cobra.Command, seeds []string) error { return o.run(seeds, cmd.OutOrStdout()) },
+	}
+	fs := cmd.Flags()
+	fs.BoolVar(&o.watch, "watch", false, "refresh every second until Ctrl-C")
+	fs.BoolVar(&o.json, "json", false, "print JSON, one line for each refresh")
+	fs.IntVar(&o.events, "events", 10, "`number` of recent events to show")
+	cmdline.AuthFlags(fs, &o.user, &o.password)
+	cmdline.TLSFlags(fs, &o.tls)
+	cmdline.FailWith(cmd, exitUnknown)
+	return cmd
+}
+
+func (o *options) run(seeds []string, stdout io.Writer) error {
+	if len(seeds) == 0 {
+		seeds = []string{""}
+	}
+	for i, s := range seeds {
+		seeds[i] = client.Addr(s)
+	}
+	dial, err := o.tls.Dialer()
+	if err != nil {
+		return err
+	}
+	w := health.New(health.Options{Seeds: seeds, Auth: func() (string, string) { return o.user, o.password }, Dial: dial})
+	defer w.Close()
+	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer cancel()
+	colour := os.Getenv("NO_COLOR") == "" && terminal.Is(stdout)
+	for {
+		p := w.Look(ctx)
+		if o.json {
+			json.NewEncoder(stdout).Encode(p)
+		} else {
+			text := p.Text(w.Events(0), max(o.events, 0), colour)
+			if o.watch && colour {
+				text = "\x1b[H\x1b[2J" + text
+			}
+			io.WriteString(stdout, text)
+		}
+		if !o.watch {
+			return outcome(p)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// outcome returns the exit code for a picture.
+func outcome(p *health.Picture) error {
+	switch {
+	case p.Silent():
+		return cmdline.Exit(exitUnknown)
+	case p.Level == health.Alarm:
+		return cmdline.Exit(exitAlarm)
+	case p.Level == health.Warning:
+		return cmdline.Exit(exitWarning)
+	}
+	return nil
+}
