@@ -167,6 +167,9 @@ type safety struct {
 	// Why a primary that has its data refuses clients: as self has told it, and as self was told.
 	refusalTold, primaryRefuses     string
 	refusalToldAt, primaryRefusesAt Millis
+
+	// When self has last told its replicas, or was told, that a voter takes no part.
+	mixedToldAt, primaryMixedAt Millis
 }
 
 // SafeLead is what the data side of a primary has to obey.
@@ -228,7 +231,7 @@ func (m *Machine) safeLead() SafeLead {
 	idle := m.idle()
 	// Until its first sync, a replica may hold unconfirmed writes of the shard that it has left.
 	unchecked := m.self.isReplica() && (m.oldPrimary || m.ownSet() == nil) && !m.local.Unsynced
-	s := SafeLead{On: true, Idle: idle, Loose: idle && m.self.isPrimary() && (!m.dropsKeys || m.cfg.keys() == 0) || m.loose() || unchecked, Mixed: m.mixed, Life: m.life, Leads: m.leads(),
+	s := SafeLead{On: true, Idle: idle, Loose: idle && m.self.isPrimary() && (!m.dropsKeys || m.cfg.keys() == 0) || m.loose() || unchecked, Mixed: m.mixed && m.self.isPrimary() || m.primaryMixedAt != 0, Life: m.life, Leads: m.leads(),
 		Behind: m.self.isPrimary() && !idle && !m.complete() && !m.loose(), Heeded: m.heeded, Gaps: m.gaps,
 		Refusal: m.refusalReason(), Barred: m.barred()}
 	s.Stuck = s.Refusal != "" && s.Refusal == m.waiting

@@ -11,7 +11,8 @@ import (
 // A node keeps the life of its data over a restart if it was shut down cleanly, or if it confirms
 // only what is on its disk. Files can be damaged or replaced all the same, so it checks them twice:
 //
-//   - nodes.conf has an offset that the files had reached. They must not end before it.
+//   - nodes.conf has an offset that the files had reached. They must not end before it, nor
+//     before the point of their last fsync (Settings.TruncatedLife).
 //   - Before it leads or stands for election, it compares positions with the other members.
 //     If one is ahead, its life ends.
 //
@@ -46,6 +47,10 @@ func (m *Machine) recoverSafe(own Position) bool {
 	if m.complete() && own.Offset < m.lifeOffset {
 		m.eventX(Event{Level: LevelWarn, What: "The data files end before the offset that nodes.conf records, so they lack acknowledged writes", Slot: -1,
 			Info: fmt.Sprintf("offset=%d expected=%d", own.Offset, m.lifeOffset)}, nil)
+		m.endLife()
+	}
+	if m.complete() && m.cfg.TruncatedLife == m.life {
+		m.event(LevelWarn, "The append-only file is shorter than it was at its last fsync, so it may lack acknowledged writes", nil)
 		m.endLife()
 	}
 	if m.self.isPrimary() {
@@ -414,6 +419,7 @@ func (m *Machine) noteWaiting() {
 		m.waiting, m.lapsed, m.viewChanged = why, lapsed, true
 	}
 	m.shareRefusal()
+	m.shareMixed()
 }
 
 // shareRefusal tells the replicas for as long as their primary refuses clients, and when that ends.
@@ -437,6 +443,25 @@ func (m *Machine) hearRefusing(sender *node, why string) {
 	if sender == m.self.primary {
 		m.viewChanged = m.viewChanged || why != m.primaryRefuses
 		m.primaryRefuses, m.primaryRefusesAt = why, m.now.Mono
+	}
+}
+
+// shareMixed tells the replicas for as long as safe writes are not in force. On a replica it lets
+// that message expire.
+func (m *Machine) shareMixed() {
+	if m.primaryMixedAt != 0 && (m.self.isPrimary() || m.since(m.primaryMixedAt) > minReplicaWait) {
+		m.primaryMixedAt, m.viewChanged = 0, true
+	}
+	if m.mixed && m.self.isPrimary() && m.since(m.mixedToldAt) >= recoveryAskPeriod {
+		m.mixedToldAt = m.now.Mono
+		m.tellShard(safeMixed, nil)
+	}
+}
+
+func (m *Machine) hearMixed(sender *node) {
+	if sender == m.self.primary {
+		m.viewChanged = m.viewChanged || m.primaryMixedAt == 0
+		m.primaryMixedAt = m.now.Mono
 	}
 }
 

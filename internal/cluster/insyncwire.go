@@ -39,6 +39,7 @@ const (
 	safeSeize                      // to the node with the best data: carry out that TAKEOVER. The time from safeCopy
 	safeUnchecked                  // a primary to its replicas: the former members whose data is still to be compared (appendUnchecked)
 	safeRefusing                   // a primary to its replicas: why it refuses clients; empty when that ends
+	safeMixed                      // a primary to its replicas: a voter takes no part in safe writes
 )
 
 // recvSafe handles a message about safe writes.
@@ -149,6 +150,8 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 		}
 	case safeRefusing:
 		m.hearRefusing(sender, printable(string(b)))
+	case safeMixed:
+		m.hearMixed(sender)
 	case safeSeize:
 		if len(b) >= timeLen && m.self.primary != nil && sender.sharesShard(m.self) && m.since(parseTime(b)) <= handOverTime {
 			m.startManual(FailoverTakeover)

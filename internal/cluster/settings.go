@@ -104,6 +104,8 @@ type Settings struct {
 	DurableData bool
 	// DataOffset is a replication offset that the files have reached, with DurableData; 0: no news.
 	DataOffset uint64
+	// TruncatedLife is a life whose files are known to lack writes that were synced; 0: none.
+	TruncatedLife uint64
 	// Flaw breaks a rule of safe writes, to show that the simulator notices it.
 	Flaw Flaw
 	// SafeMixed lets primaries serve without that while voters do not take part in it.

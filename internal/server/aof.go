@@ -44,6 +44,7 @@ func (s *Server) newAOF() {
 		},
 		KeyDelay: s.Config.LoadDelay, LoadFunction: s.functions.LoadFile, ClearFunctions: s.functions.Clear,
 		Loading: s.saver.Loading, Saving: s.saver.Running, Offset: s.repl.Offset, Position: s.repl.Position, Synced: s.repl.Synced,
+		Durable: s.writeSyncMark,
 	})
 	s.repl.WatchPosition(s.aof.Moved)
 	s.engine.EndTurn = func(by *engine.Session, wrote bool) bool {

@@ -152,7 +152,7 @@ func (s *Server) clusterSettings() cluster.Settings {
 	set.StalePrimaryGuard, set.VoteOnceGuard = c.ClusterStalePrimaryGuard.Get(), c.ClusterVoteOnceGuard.Get()
 	set.MoveGuard, set.LostDataGuard = c.ClusterMoveGuard.Get(), c.ClusterLostDataGuard.Get()
 	set.SafeWrites, set.SafeMixed, set.DurableData = c.ClusterSafeWrites.Get(), c.ClusterSafeMixed.Get(), s.safeFiles.complete.Load()
-	set.DataOffset = uint64(s.safeFiles.offset.Load())
+	set.DataOffset, set.TruncatedLife = uint64(s.safeFiles.offset.Load()), s.safeFiles.truncated.Load()
 	set.FreshElection, set.RetryWithinTimeout = c.ClusterFreshElection.Get(), c.ClusterElectionFastRetry.Get()
 	return set
 }

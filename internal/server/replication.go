@@ -226,6 +226,7 @@ func (s *Server) load() (cluster.Position, error) {
 	var err error
 	s.aof.SeparateFromDump()
 	if s.Config.AppendOnly.Get() {
+		s.checkSyncMark()
 		err = s.aof.Open()
 		at, quiet = s.aof.LoadedPosition(), s.aof.LoadedQuiet()
 	} else {

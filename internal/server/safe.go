@@ -18,9 +18,10 @@ import (
 // nodes.conf must never say more than is true. So the node first begins to confirm only what is on
 // the disk, and says so once the disk has caught up. It takes that back before it stops to wait.
 type safeFiles struct {
-	waits    atomic.Bool  // the node confirms only what is on the disk
-	complete atomic.Bool  // ... and the disk has all that it confirmed before; or it has shut down cleanly
-	offset   atomic.Int64 // of a write that the files have; 0: unknown
+	waits     atomic.Bool   // the node confirms only what is on the disk
+	complete  atomic.Bool   // ... and the disk has all that it confirmed before; or it has shut down cleanly
+	offset    atomic.Int64  // of a write that the files have; 0: unknown
+	truncated atomic.Uint64 // the life whose AOF ended too early at the start (syncMark); 0: none
 
 	mu     sync.Mutex // held while the fields change, until nodes.conf is saved
 	goal   int64      // the offset at which the disk has caught up
@@ -37,6 +38,7 @@ func (s *Server) alwaysSynced() bool {
 // followDurability keeps safeFiles true to the settings. Its hook must come before those of the AOF.
 func (s *Server) followDurability() {
 	f := &s.safeFiles
+	s.syncMark.fs, s.syncMark.path = s.files(), s.Config.Path(s.Config.ClusterConfigFile.Get())+".synced"
 	f.waits.Store(s.alwaysSynced())
 	f.complete.Store(s.alwaysSynced())
 	s.Config.OnChanges(func([]config.Change) error {
@@ -138,6 +140,10 @@ func (s *Server) keepLife() {
 	}
 	s.safeFiles.complete.Store(true)
 	s.bus.Reconfigure()
+	if s.bus.Saved() { // the exact offset makes the mark needless, and holds for data files of any kind
+		s.syncMark.close()
+		s.syncMark.fs.Remove(s.syncMark.path)
+	}
 }
 
 // safeReplicas returns how many replicas a safe write needs: a lone primary takes none, unless

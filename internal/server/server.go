@@ -83,6 +83,7 @@ type Server struct {
 	refusals      refusals
 	renewal       renewal // for the cron
 	safeFiles     safeFiles
+	syncMark      syncMark
 	aofLater      atomic.Bool  // see switchAOFLater
 	cronPaused    atomic.Bool  // by DEBUG PAUSE-CRON
 	sampledMemory atomic.Int64 // bytes of the backlog, the bus and scripts, updated ten times a second
@@ -361,6 +362,7 @@ func (s *Server) close(ctx context.Context) error {
 	if err := s.aof.Close(); err != nil {
 		s.Log.Warn("Error making the append-only file durable at exit", "err", err)
 	}
+	s.syncMark.close()
 	s.engine.KillAll() // also those that wait for the end of the pause
 	s.net.Shutdown(ctx)
 	s.store.Close()

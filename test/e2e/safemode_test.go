@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -196,7 +198,7 @@ func TestFailoverWhileMixed(t *testing.T) {
 	old := c.Nodes[0]
 	successor := c.Replicas(old)[0]
 	c.Nodes[2].Must("CONFIG", "SET", "cluster-safe-writes", "no")
-	awaitSafe(t, "mixed", c.Nodes[:2]...)
+	awaitSafe(t, "mixed", old, successor, c.Nodes[1])
 	old.Freeze()
 	proc.Wait(t, proc.Patience, "a failover", func() string {
 		if !successor.Myself().Serves(0) {
@@ -293,5 +295,57 @@ func TestSafeReplicaDoesNotEvict(t *testing.T) {
 	}
 	if got := fmt.Sprint(replica.Must("DBSIZE")); got != "10" {
 		t.Errorf("the replica has %s keys, want 10", got)
+	}
+}
+
+// Goal: a loss is counted when no other copy can show it, and a crash alone counts none.
+func TestSafeTruncatedLastCopy(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0}, "--cluster-safe-writes", "yes", "--cluster-safe-alone", "yes", "--appendonly", "yes", "--appendfsync", "always")
+	n := c.Nodes[0]
+	restartCounts := func(want string) {
+		t.Helper()
+		n.Start()
+		n.WaitSet("k", "v")
+		if info, err := n.ClusterInfo(); err != nil || info["cluster_safe_gaps"] != want {
+			t.Fatalf("%q gaps, want %s; %v", info["cluster_safe_gaps"], want, err)
+		}
+	}
+	n.WaitSet("k", "v")
+	n.Kill()
+	restartCounts("0")
+
+	incr := filepath.Join(n.Dir, "appendonlydir", "appendonly.aof.1.incr.aof")
+	before, err := os.Stat(incr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Must("SET", "last", "acknowledged")
+	n.Kill()
+	if err := os.Truncate(incr, before.Size()); err != nil {
+		t.Fatal(err)
+	}
+	restartCounts("1")
+	n.Kill()
+	restartCounts("1")
+}
+
+// Goal: SHUTDOWN FAILOVER does not choose a replica for which nobody would vote.
+func TestSafeShutdownSkipsNonMember(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1}, "--cluster-safe-writes", "yes", "--cluster-safe-alone", "yes")
+	primary, replica := c.Nodes[0], c.Nodes[1]
+	replica.Must("CONFIG", "SET", "cluster-safe-writes", "no")
+	primary.WaitSet("k", "v")
+	proc.Wait(t, proc.Patience, "the replica leaves the set", func() string {
+		if info, _ := primary.ClusterInfo(); info["cluster_safe_members"] != "0" {
+			return info["cluster_safe_members"]
+		}
+		return ""
+	})
+	proc.WaitInStep(t, primary, replica)
+	primary.Do("SHUTDOWN", "NOSAVE", "FAILOVER")
+	if log := primary.Log(); !strings.Contains(log, "Unable to find a replica") {
+		t.Errorf("the primary has chosen a successor:\n%s", log)
 	}
 }

@@ -21,6 +21,7 @@ type safety struct {
 	gapsSeen  map[*node]int
 	unclean   bool // a step may have cost a node some of its data
 	outside   bool // a step has broken an assumption of safe writes
+	markLost  bool // a step may have left a node with an old nodes.conf.synced, or none
 	damagedAt time.Duration
 }
 
@@ -63,6 +64,7 @@ func (r *run) beginSafe() {
 
 // noteStep records what a step means for the promise.
 func (r *run) noteStep(step Step) {
+	r.markLost = r.markLost || step.Verb == "power-loss" || step.Verb == "fail-disk"
 	switch step.Verb {
 	case "truncate", "delete-files", "restore":
 		r.unclean, r.damagedAt = true, min(r.damagedAt, r.now())
@@ -132,7 +134,8 @@ func (r *run) judgeGap(n *node) {
 	}
 }
 
-// unverifiedStart is what a node logs if it cannot compare its files with another copy.
+// unverifiedStart is what a node logs if it cannot compare its files with another copy. That
+// excuses a loss only if the node may also lack the record of its last fsync.
 const unverifiedStart = "could not be checked against a node that kept running"
 
 // auditSafe checks the recorded histories.
@@ -141,7 +144,7 @@ func (r *run) auditSafe() {
 		return
 	}
 	for _, e := range r.events {
-		if at := e.at.Sub(r.origin); at > r.damagedAt && e.log != nil && strings.Contains(e.log.record.Message, unverifiedStart) {
+		if at := e.at.Sub(r.origin); r.markLost && at > r.damagedAt && e.log != nil && strings.Contains(e.log.record.Message, unverifiedStart) {
 			for _, g := range r.groups {
 				if n, m := r.node(e.node), g.move; n == nil || m != nil || g.owner.shard == n.shard {
 					g.waive(r.damagedAt, at)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
@@ -66,7 +67,7 @@ func (b *Bus) HandOver(ctx context.Context, by string, order func(cmd []byte), i
 	return nil
 }
 
-// replicaWith returns a replica that has the stream id up to offset, or nil.
+// replicaWith returns a replica that has the stream id up to offset and can be elected, or nil.
 func (b *Bus) replicaWith(ctx context.Context, id string, offset uint64) *cluster.NodeView {
 	v := b.view.Load()
 	answers := make(chan *cluster.NodeView, len(v.Nodes))
@@ -74,6 +75,9 @@ func (b *Bus) replicaWith(ctx context.Context, id string, offset uint64) *cluste
 	for _, n := range v.Nodes {
 		if n.Primary != v.Myself().ID || n.Flags.Has(cluster.FlagFail) || n.Addr.IP == "" {
 			continue
+		}
+		if v.Safe.Holds() && !slices.ContainsFunc(v.Safe.Must, func(m cluster.Member) bool { return m.ID == n.ID }) {
+			continue // nobody would vote for it
 		}
 		asked++
 		go func() {

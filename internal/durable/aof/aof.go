@@ -120,6 +120,8 @@ type Options struct {
 	Position func() repl.Position
 	// Synced is called without locks whenever more has reached the disk. May be nil.
 	Synced func()
+	// Durable is called after each fsync, before the replies that waited for it are released. May be nil.
+	Durable func(End)
 	// KeyDelay slows loading down (rdb.Delay.PerKey). May be nil.
 	KeyDelay func() time.Duration
 	// Dump returns the file to which the data set is saved when there is no log. A first

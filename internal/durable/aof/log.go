@@ -337,6 +337,9 @@ func (a *AOF) syncFile(shared bool) error {
 	}
 	a.syncedSize = size
 	a.lastSync = time.Now()
+	if a.is(on) {
+		a.tellDurable()
+	}
 	a.mu.Lock()
 	if a.is(on) {
 		a.synced.Store(upTo)

@@ -503,6 +503,9 @@ func (r *rewriting) finish(base FileInfo) error {
 		return err
 	}
 	a.manifest = m
+	if r.mode == waiting {
+		a.tellDurable()
+	}
 	a.mu.Lock()
 	a.age.log, a.age.own = r.at, true
 	a.ctl.spoiled = 0

@@ -770,7 +770,7 @@ func (r *Repl) Successor() (node string) {
 		if p.version < takesOrders {
 			return ""
 		}
-		if p.ackOff.Load() >= end && p.nodeID != "" {
+		if p.ackOff.Load() >= end && p.nodeID != "" && r.mayLead(p.nodeID) {
 			node = p.nodeID
 		}
 	}

@@ -161,6 +161,12 @@ func (r *Repl) barred(c *command.Ctx) bool {
 	return slices.ContainsFunc(r.safe.state.Load().Barred, func(id [40]byte) bool { return string(id[:]) == p.nodeID })
 }
 
+// mayLead reports whether safe writes allow a replica to be elected.
+func (r *Repl) mayLead(nodeID string) bool {
+	s := r.safe.state.Load()
+	return !s.Holds() || slices.ContainsFunc(s.Must, func(m insync.Member) bool { return string(m.ID[:]) == nodeID })
+}
+
 // confirmedWord begins the argument of a PING in the stream by which a primary tells its
 // replicas up to which offset writes are confirmed. Other implementations ignore it.
 const confirmedWord = "skein-confirmed:"

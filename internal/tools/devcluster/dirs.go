@@ -21,7 +21,7 @@ func nodeFiles(cfg *config.Config) []string {
 	patterns := []string{"node.log", "output.log", "temp-*.rdb", "temp-*.aof"}
 	for _, c := range []*config.Config{config.New(), cfg} {
 		patterns = append(patterns, c.AppendFilename.Get()+".lock")
-		for _, name := range []string{"nodes.conf", "nodes.conf.shared", "nodes.conf.newer", c.DBFilename.Get(), c.AppendDirname.Get()} {
+		for _, name := range []string{"nodes.conf", "nodes.conf.shared", "nodes.conf.synced", "nodes.conf.newer", c.DBFilename.Get(), c.AppendDirname.Get()} {
 			patterns = append(patterns, name, name+"*.tmp*", name+".spare")
 		}
 	}
