@@ -370,8 +370,9 @@ func (m *Machine) configureSafe(cfg *Settings) {
 		m.lifeOffset = cfg.DataOffset
 		m.save(false)
 	}
-	if cfg.SafeWrites && cfg.NodeTimeout != m.cfg.NodeTimeout { // the lease so far was counted with the old one
-		m.lead.until = max(m.lead.until-max(m.cfg.NodeTimeout-cfg.NodeTimeout, 0), 0)
+	if cfg.SafeWrites && cfg.NodeTimeout != m.cfg.NodeTimeout {
+		// Voters drop their promise when they elect self again, so no lease may outlast the next one.
+		m.lead.until = min(m.lead.until, m.now.Mono+usableLease(cfg.NodeTimeout))
 		for _, n := range m.nodes {
 			n.echo = 0
 		}
@@ -379,13 +380,14 @@ func (m *Machine) configureSafe(cfg *Settings) {
 }
 
 // switchSafe takes account of a change of Settings.SafeWrites. What was recorded until then says
-// nothing about what happens without it. With SafeMixed a cluster that serves goes on, and it is
-// not in force before all voters take part.
+// nothing about what happens without it, but the leases that self has given still run. With
+// SafeMixed a cluster that serves goes on, and it is not in force before all voters take part.
 func (m *Machine) switchSafe() {
 	if m.silent {
 		m.out.Silence = -1
 	}
-	m.safety = safety{life: m.life, gaps: m.gaps, mixed: m.cfg.SafeWrites && m.cfg.SafeMixed}
+	m.safety = safety{life: m.life, gaps: m.gaps, mixed: m.cfg.SafeWrites && m.cfg.SafeMixed,
+		leases: m.leases, longestLease: m.longestLease, longestLeaseAt: m.longestLeaseAt}
 	m.drawLife()
 }
 

@@ -465,6 +465,9 @@ func (m *Machine) hearMixed(sender *node) {
 	}
 }
 
+// NotConfirmed is why a primary without a lease refuses clients.
+const NotConfirmed = "The other primaries have not confirmed this one yet (cluster-safe-writes). A majority of the primaries must be reachable and able to save nodes.conf"
+
 // refusalReason returns why safe writes keep self's shard from serving, or "".
 func (m *Machine) refusalReason() string {
 	switch {
@@ -477,7 +480,7 @@ func (m *Machine) refusalReason() string {
 	case m.mixed:
 		return "Writes are not safe, because " + m.whyMixed() + ". Set it on all primaries, or set cluster-safe-mixed yes"
 	case !m.leads() || m.lapsed:
-		return "The other primaries have not confirmed this one yet (cluster-safe-writes). A majority of the primaries must be reachable and able to save nodes.conf"
+		return NotConfirmed
 	}
 	return ""
 }

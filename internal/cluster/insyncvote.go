@@ -33,7 +33,8 @@ func (m *Machine) refuseVote(r, p *node) string {
 		return "it is not in its shard's in-sync set"
 	case p == m.self && r != p && m.holdsLead():
 		return "this node leads that shard"
-	case set != nil && m.leases[p.shard] > m.now.Mono && m.freed[p.shard] != set.Term && set.Leader != r.id:
+	case set == nil && m.leases[p.shard] > m.now.Mono && r != p,
+		set != nil && m.leases[p.shard] > m.now.Mono && m.freed[p.shard] != set.Term && set.Leader != r.id:
 		return "its primary may still serve"
 	}
 	return ""

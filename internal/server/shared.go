@@ -51,6 +51,7 @@ func (s *Server) newKeeper() {
 		Clock: s.world.Clock,
 		Parts: []*shared.Part{users, functions, settings},
 	})
+	s.engine.AwaitConfirmed = s.awaitConfirmed
 	s.acl.Changed = func(name, rules string, gone bool) {
 		s.keeper.Changed(users, name, shared.Entry{Text: rules, Gone: gone})
 	}
@@ -67,6 +68,21 @@ func (s *Server) newKeeper() {
 		}
 		return nil
 	})
+}
+
+// awaitConfirmed is engine.Engine.AwaitConfirmed with a keeper: a change of a library is safe only
+// when the members of the in-sync set also know that it is the newest.
+func (s *Server) awaitConfirmed(write bool) bool {
+	if !s.repl.AwaitConfirmed(write) {
+		return false
+	}
+	if s.keeper.Unflushed() {
+		members := s.bus.View().Safe.Must
+		s.keeper.Flush(s.ctx, func(id string) bool {
+			return slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID.String() == id })
+		})
+	}
+	return true
 }
 
 // skeinNodes returns the other Skein nodes that can be reached.
@@ -109,7 +125,7 @@ func (s *Server) sharedUsers() *shared.Part {
 // from their primary.
 func (s *Server) sharedFunctions() *shared.Part {
 	ready := func() bool { return !s.engine.View().Replica && !s.engine.Gate(engine.GateLoading) }
-	return &shared.Part{Name: "function",
+	return &shared.Part{Name: "function", Awaited: true,
 		Now: func() (map[string]string, bool) {
 			before, libs := ready(), map[string]string{}
 			for _, l := range s.functions.All() {

@@ -349,3 +349,22 @@ func TestSafeShutdownSkipsNonMember(t *testing.T) {
 		t.Errorf("the primary has chosen a successor:\n%s", log)
 	}
 }
+
+// Goal: a primary that refuses clients because it cannot save nodes.conf says so.
+func TestSafePrimaryThatCannotSave(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1}, "--cluster-safe-writes", "yes")
+	primary := c.Nodes[0]
+	primary.WaitSet("k", "v")
+	breakConf(t, primary)
+	c.Nodes[1].Kill() // the in-sync set changes
+	const cause = "cannot save its cluster configuration"
+	proc.Wait(t, proc.Patience, "the reply and CLUSTER INFO name the cause", func() string {
+		info, _ := primary.ClusterInfo()
+		_, err := primary.Do("GET", "k")
+		if info["cluster_state"] != "fail" || !strings.Contains(info["cluster_state_reason"], cause) || !strings.Contains(fmt.Sprint(err), cause) {
+			return fmt.Sprint(info, err)
+		}
+		return ""
+	})
+}

@@ -163,10 +163,11 @@ type Bus struct {
 	inbound      atomic.Uint64
 	followed     atomic.Uint64                // ID of the last cluster.Follow carried out
 	inForce      atomic.Pointer[cluster.View] // the view that every running command uses
-	lastTick     atomic.Int64                 // lease of the last tick, in the engine's time
-	blocked      atomic.Pointer[saveBlock]    // the present or next wait for a claim to be saved
-	running      atomic.Bool                  // the driver takes events
-	limitHits    atomic.Int64                 // links closed because of the send limit
+	lease        leaseState
+	lastTick     atomic.Int64              // lease of the last tick, in the engine's time
+	blocked      atomic.Pointer[saveBlock] // the present or next wait for a claim to be saved
+	running      atomic.Bool               // the driver takes events
+	limitHits    atomic.Int64              // links closed because of the send limit
 	sent         tally
 	received     tally
 	dropFilter   atomic.Int32 // DEBUG DROP-CLUSTER-PACKET-FILTER

@@ -3,7 +3,6 @@ package bus
 import (
 	"context"
 	"log/slog"
-	"math"
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
@@ -170,6 +169,7 @@ func (b *Bus) drive() {
 // good is until when the turn's tick is good, 0 without one. It returns false if the node is
 // stopping.
 func (b *Bus) endTurn(waiting []event, good int64) bool {
+	b.limitLease() // before any message goes out that relies on the new settings
 	err := b.obey()
 	if good != 0 {
 		b.lastTick.Store(min(good, b.safeEnd()))
@@ -201,41 +201,6 @@ func (b *Bus) catchingUp() bool {
 // catchUpPeriod is how often a replica in a manual failover checks whether it has reached
 // its paused primary's offset. Clients wait meanwhile.
 const catchUpPeriod = 2 * time.Millisecond
-
-// leaseEnd returns the time, on the engine's clock, after which the engine must not serve
-// slots without another tick.
-func (b *Bus) leaseEnd() int64 {
-	set := b.m.Settings()
-	if !set.WakeGuard || b.m.Alone() && !set.SafeWrites {
-		return math.MaxInt64
-	}
-	gap := set.WakeGap()
-	if set.SafeWrites { // it may get its first slots before the next tick, and a lease that is no longer than this
-		gap = min(gap, set.NodeTimeout*7/8)
-	}
-	return b.opt.Engine.Until(int64(gap))
-}
-
-// safeEnd returns the end of the lease that the voters have given, on the engine's clock.
-func (b *Bus) safeEnd() int64 {
-	from := b.opt.Engine.Until(0) // first: the process may be stopped between the two readings
-	until, needed := b.m.SafeUntil()
-	if !needed {
-		return math.MaxInt64
-	}
-	return max(from+int64(until-b.now().Mono)*1e6, 1)
-}
-
-// renewLease lets the engine serve for as long as the last tick is good for, if it already
-// routes by the machine's newest view. The driver calls it after a tick, and the applier
-// after a view. It reads the tick before the views, because the driver writes it after
-// them.
-func (b *Bus) renewLease() {
-	until := b.lastTick.Load()
-	if until != 0 && b.View() == b.view.Load() {
-		b.opt.Engine.RenewLease(until)
-	}
-}
 
 func (b *Bus) handle(ev event, waiting []event) []event {
 	now := b.now()

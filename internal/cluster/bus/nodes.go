@@ -136,14 +136,14 @@ func (b *Bus) InfoText() string {
 			ok++
 		}
 	}
-	state := "ok"
-	if v.State != cluster.StateOK || v.SafeRefusal() != "" {
+	state, refusal := "ok", cmp.Or(v.SafeRefusal(), b.whyLeaseOver(v))
+	if v.State != cluster.StateOK || refusal != "" {
 		state = "fail"
 	}
 	var out strings.Builder
 	line := func(name string, value any) { fmt.Fprintf(&out, "%s:%v\r\n", name, value) }
 	line("cluster_state", state)
-	if reason := cmp.Or(v.SafeRefusal(), v.Reason); reason != "" {
+	if reason := cmp.Or(refusal, v.Reason); reason != "" {
 		line("cluster_state_reason", reason)
 	}
 	line("cluster_slots_assigned", assigned)

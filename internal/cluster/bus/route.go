@@ -42,6 +42,9 @@ func (r *router) Route(q *engine.Query) string {
 		return notLeading(v)
 	}
 	if q.LeaseOver && (v.NoRedirect || v.Safe.On && !q.Shard) {
+		if why := r.b.whyLeaseOver(v); why != "" && v.Safe.On {
+			return "CLUSTERDOWN " + why
+		}
 		return errDown
 	}
 	if v.NoRedirect {

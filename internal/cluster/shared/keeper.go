@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/moment"
@@ -46,6 +47,9 @@ type Options struct {
 type Keeper struct {
 	opt  Options
 	wake chan struct{} // capacity 1: many changes are one reason to look
+
+	awaited, flushed atomic.Uint64 // changes of Awaited parts, and how many of them Flush has covered
+	flushMu          sync.Mutex    // held during Flush, before mu
 
 	pendingMu sync.Mutex      // a leaf
 	pending   map[string]edit // not in the table yet, by the table's names
@@ -270,14 +274,14 @@ func (k *Keeper) giveAll() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.record(me.ID)
-	v := k.table.next(me.ID, k.opt.Clock.Now())
+	now := k.opt.Clock.Now()
 	for _, p := range k.opt.Parts {
 		things, ok := p.Now()
 		if !ok {
 			continue
 		}
 		for name, text := range things {
-			k.put(p.full(name), Entry{Version: v, Text: text})
+			k.put(p.full(name), Entry{Version: k.table.next(p.full(name), me.ID, now), Text: text})
 		}
 	}
 	k.keep()

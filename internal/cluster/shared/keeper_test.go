@@ -436,3 +436,43 @@ func TestTableOfAnOlderRelease(t *testing.T) {
 		}
 	})
 }
+
+// After Flush a change outlives its node, here without any help from Run.
+func TestFlush(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		a, b := w.nodes[0], w.nodes[1]
+		a.set(&a.libs, "x", "old")
+		w.same("before", "map[] map[x:old] map[]")
+		a.stop()
+		synctest.Wait()
+		a.opt.Parts[1].Awaited = true
+		a.set(&a.libs, "x", "new")
+		if !a.Unflushed() {
+			t.Fatal("nothing waits for the change")
+		}
+		a.Flush(t.Context(), func(id string) bool { return id == b.id })
+		if a.Unflushed() || !strings.Contains(a.file, "new") || !strings.Contains(b.file, "new") {
+			t.Errorf("after Flush the files have %q and %q", a.file, b.file)
+		}
+	})
+}
+
+// Many changes at one node do not make its last one beat a later change at another node.
+func TestBurstDoesNotOutrankLaterChange(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		a, b := w.nodes[0], w.nodes[1]
+		a.do(func() { a.away = true })
+		b.do(func() { b.away = true })
+		for i := range 100 {
+			a.set(&a.users, fmt.Sprint("u", i), "")
+			synctest.Wait()
+		}
+		a.set(&a.users, "alice", "on")
+		time.Sleep(3 * time.Millisecond)
+		b.set(&b.users, "alice", "")
+		synctest.Wait()
+		a.do(func() { a.away = false })
+		b.do(func() { b.away = false })
+		w.same("deleted", "map[] map[] map[]")
+	})
+}

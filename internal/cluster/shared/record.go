@@ -1,9 +1,7 @@
 package shared
 
 import (
-	"cmp"
 	"maps"
-	"slices"
 	"time"
 )
 
@@ -22,6 +20,8 @@ type Part struct {
 	// deselected for sharing, not made or deleted. Changes of such things are found by comparing
 	// results of Now, and Keeper.Changed only says when they were made.
 	Chosen bool
+	// Awaited is set if Keeper.Flush waits for changes of these things.
+	Awaited bool
 
 	was map[string]string // if Chosen: the result of Now as last seen or taken
 }
@@ -44,6 +44,9 @@ const adoptedCount = 1
 // holds the lock that orders the changes of that thing. Changed returns at once.
 func (k *Keeper) Changed(p *Part, name string, e Entry) {
 	k.queue(p.full(name), edit{Entry: e, part: p, at: k.opt.Clock.Now()})
+	if p.Awaited {
+		k.awaited.Add(1)
+	}
 }
 
 // Adopt says that a thing has come to this node by replication. It is shared from here if the
@@ -88,8 +91,7 @@ func (k *Keeper) takePending() (changes map[string]edit) {
 	return changes
 }
 
-// record enters the changes made here into the table, in the order in which they were made.
-// The caller holds mu.
+// record enters the changes made here into the table. The caller holds mu.
 func (k *Keeper) record(node string) {
 	pending := k.takePending()
 	changes := maps.Clone(pending)
@@ -117,12 +119,9 @@ func (k *Keeper) record(node string) {
 	if len(changes) == 0 {
 		return
 	}
-	for _, full := range slices.SortedFunc(maps.Keys(changes), func(a, b string) int {
-		return cmp.Or(changes[a].at.Compare(changes[b].at), cmp.Compare(a, b))
-	}) {
-		c := changes[full]
+	for full, c := range changes {
 		if _, known := k.table.Entries[full]; !c.adopted {
-			c.Version = k.table.next(node, c.at)
+			c.Version = k.table.next(full, node, c.at)
 		} else if c.Version = (Version{adoptedCount, node}); known {
 			continue
 		}

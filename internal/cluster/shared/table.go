@@ -28,7 +28,7 @@ import (
 
 // Version orders the changes of one thing: the higher count wins or, if counts are equal,
 // the higher node id. The count of a change is the time when it was made, in Unix milliseconds, but at least
-// one more than the highest count that its node has seen. So a change made with knowledge
+// one more than that of the change which it replaces. So a change made with knowledge
 // of another one wins, whatever the clocks say. Of two changes that do not know of each
 // other, the later one wins if the clocks agree.
 type Version struct {
@@ -60,7 +60,6 @@ func (e Entry) goneRank() int {
 type Table struct {
 	Cluster uint64 // the id of the cluster, 0: none yet
 	Entries map[string]Entry
-	most    uint64 // the highest count seen
 }
 
 // maxGone is how many deletions are remembered. If a node was away during more than that,
@@ -83,7 +82,6 @@ func (t *Table) put(name string, e Entry) {
 		t.Entries = map[string]Entry{}
 	}
 	t.Entries[name] = e
-	t.most = max(t.most, e.Count)
 }
 
 // forget drops the oldest deletions beyond maxGone.
@@ -103,9 +101,10 @@ func (t *Table) forget() {
 	}
 }
 
-// next returns the version for a change that node makes now.
-func (t *Table) next(node string, now time.Time) Version {
-	return Version{max(uint64(max(now.UnixMilli(), 0)), t.most+1), node}
+// next returns the version for a change of a thing that node makes now. Other things do not count,
+// or a burst of changes would push the versions into the future.
+func (t *Table) next(name, node string, now time.Time) Version {
+	return Version{max(uint64(max(now.UnixMilli(), 0)), max(t.Entries[name].Count, adoptedCount)+1), node}
 }
 
 // maxCount is far beyond any time. After a count close to the largest number there could be

@@ -34,7 +34,7 @@ func TestMergeRule(t *testing.T) {
 	table.put("user a", change(7, "x", ""))
 	table.put("user b", gone)
 	for ms, want := range map[int64]uint64{0: 8, 5: 8, 100: 100} {
-		if got := table.next("n", time.UnixMilli(ms)); got != (Version{want, "n"}) {
+		if got := table.next("user a", "n", time.UnixMilli(ms)); got != (Version{want, "n"}) {
 			t.Errorf("at %d the next version is %v, want %d of n", ms, got, want)
 		}
 	}
@@ -54,11 +54,12 @@ func TestMergeConverges(t *testing.T) {
 				nodes[i].Merge(nodes[rnd.IntN(len(nodes))])
 				continue
 			}
-			e := Entry{Version: nodes[i].next(fmt.Sprint("node", i), time.UnixMilli(rnd.Int64N(30))), Gone: rnd.IntN(4) == 0}
+			name := fmt.Sprint("user ", rnd.IntN(3))
+			e := Entry{Version: nodes[i].next(name, fmt.Sprint("node", i), time.UnixMilli(rnd.Int64N(30))), Gone: rnd.IntN(4) == 0}
 			if !e.Gone {
 				e.Text = fmt.Sprint(rnd.IntN(1000))
 			}
-			nodes[i].put(fmt.Sprint("user ", rnd.IntN(3)), e)
+			nodes[i].put(name, e)
 		}
 		for range 2 { // there and back
 			for i := range nodes {

@@ -67,6 +67,17 @@ func (e *Engine) RenewLease(until int64) {
 	}
 }
 
+// LimitLease shortens the lease, if it ends after the given time (see Until). It must not run
+// beside RenewLease.
+func (e *Engine) LimitLease(until int64) {
+	if old := e.until.Load(); until < old && e.until.CompareAndSwap(old, until) {
+		e.lease.Store(0) // the next batch looks
+	}
+}
+
+// LeaseOver reports whether commands on slots are refused because the lease has run out.
+func (e *Engine) LeaseOver() bool { return e.awake(e.nanos()) > e.until.Load() }
+
 // EndLease lets this engine serve without a time limit, as before the first RenewLease.
 func (e *Engine) EndLease() {
 	e.until.Store(noLease)

@@ -1,0 +1,89 @@
+package bus
+
+import (
+	"math"
+	"sync"
+
+	"github.com/skeindb/skein/internal/cluster"
+)
+
+// leaseState is what the bus remembers about the engine's lease (engine/lease.go).
+type leaseState struct {
+	mu sync.Mutex // orders changes of the lease; a leaf
+
+	// The settings by which it was last renewed, for the driver only.
+	timeout cluster.Millis
+	safe    bool
+}
+
+// leaseEnd returns the time, on the engine's clock, after which the engine must not serve
+// slots without another tick.
+func (b *Bus) leaseEnd() int64 {
+	set := b.m.Settings()
+	if !set.WakeGuard || b.m.Alone() && !set.SafeWrites {
+		return math.MaxInt64
+	}
+	gap := set.WakeGap()
+	if set.SafeWrites { // it may get its first slots before the next tick, and a lease that is no longer than this
+		gap = min(gap, set.NodeTimeout*7/8)
+	}
+	return b.opt.Engine.Until(int64(gap))
+}
+
+// safeEnd returns the end of the lease that the voters have given, on the engine's clock.
+func (b *Bus) safeEnd() int64 {
+	from := b.opt.Engine.Until(0) // first: the process may be stopped between the two readings
+	until, needed := b.m.SafeUntil()
+	if !needed {
+		return math.MaxInt64
+	}
+	return max(from+int64(until-b.now().Mono)*1e6, 1)
+}
+
+// renewLease lets the engine serve for as long as the last tick is good for, if it already
+// routes by the machine's newest view. The driver calls it after a tick, and the applier
+// after a view. It reads the tick before the views, because the driver writes it after
+// them.
+func (b *Bus) renewLease() {
+	b.lease.mu.Lock()
+	defer b.lease.mu.Unlock()
+	until := b.lastTick.Load()
+	if until != 0 && b.View() == b.view.Load() {
+		b.opt.Engine.RenewLease(until)
+	}
+}
+
+// limitLease shortens the engine's lease after a change of settings that allows only shorter ones.
+// Other nodes would otherwise take over while this one still serves.
+func (b *Bus) limitLease() {
+	l, set := &b.lease, b.m.Settings()
+	shorter := set.NodeTimeout < l.timeout || set.SafeWrites && !l.safe
+	if l.timeout, l.safe = set.NodeTimeout, set.SafeWrites; !shorter {
+		return
+	}
+	until := b.leaseEnd()
+	if set.SafeWrites {
+		until = min(until, b.opt.Engine.Until(int64(set.NodeTimeout*7/8)))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if b.lastTick.Load() > until {
+		b.lastTick.Store(until)
+		b.opt.Engine.LimitLease(until)
+	}
+}
+
+// whyLeaseOver returns why this primary refuses clients although its view does not say so, or "".
+// The driver publishes no view while it waits for the disk.
+func (b *Bus) whyLeaseOver(v *cluster.View) string {
+	if v.Mine.Empty() || !b.opt.Engine.LeaseOver() {
+		return ""
+	}
+	if block := b.blocked.Load(); block.reply() != nil {
+		return "This primary cannot save its cluster configuration: " + block.cause.Error() + ". It serves again when the file can be written"
+	}
+	if v.Safe.Holds() && v.State == cluster.StateOK && !v.ManualFailover {
+		return cluster.NotConfirmed
+	}
+	return ""
+}
