@@ -124,7 +124,8 @@ func (p *Proto) Bytes() int {
 }
 
 func (p *Proto) ownBytes() int {
-	return 100 + 12*len(p.words) + int(unsafe.Sizeof(constant{}))*len(p.consts) + 60*len(p.names)
+	const perName = 100 // an entry of a map that is partly empty, and its text
+	return 100 + int(unsafe.Sizeof(word(0)))*len(p.words) + 4*cap(p.lines) + int(unsafe.Sizeof(constant{}))*cap(p.consts) + perName*len(p.names)
 }
 
 // sized records how much memory the code takes.

@@ -19,7 +19,8 @@ type SiteArg struct {
 // Inspect returns all calls of the functions of some global tables in a chunk. plain
 // reports that the chunk only reads elements of these tables, and of the other watched
 // ones, and creates no code at run time. Then it can make no other calls of these
-// functions.
+// functions. Whatever Inspect cannot follow makes plain false: callers rely on that to decide
+// which locks a script needs.
 func Inspect(src string, tables, watched []string) (sites []Site, plain bool) {
 	defer func() {
 		if recover() != nil {
@@ -33,15 +34,17 @@ func Inspect(src string, tables, watched []string) (sites []Site, plain bool) {
 	for _, name := range watched {
 		in.watched[name] = true
 	}
-	for _, name := range [...]string{"load", "loadstring", "getfenv", "setfenv", "_G"} {
-		in.watched[name] = true
-	}
 	f := parse(src, "", func() {})
 	in.pass = 1 // find out which variables change
 	in.block(f.body)
 	in.pass, in.plain = 2, true
 	in.block(f.body)
 	return in.sites, in.plain
+}
+
+// opensGlobals reports whether a global variable gives access to the others without naming them.
+func opensGlobals(name string) bool {
+	return name == "_G" || name == "load" || name == "loadstring" || name == "getfenv" || name == "setfenv"
 }
 
 type inspector struct {
@@ -102,6 +105,24 @@ func (in *inspector) element(e expr) (table string, key expr) {
 		}
 	}
 	return "", nil
+}
+
+// outlivesCall reports whether e takes its value from a variable of an enclosing function, in a
+// library. The inner function may be kept, and then sees the value of an earlier call.
+func (in *inspector) outlivesCall(e expr) bool {
+	for len(in.callbacks) > 0 {
+		switch x := e.(type) {
+		case *parenExpr:
+			e = x.e
+		case *localExpr:
+			e = in.means[x.v]
+		case *upvalExpr:
+			return true
+		default:
+			return false
+		}
+	}
+	return false
 }
 
 func (in *inspector) block(list []stat) {
@@ -196,7 +217,7 @@ func (in *inspector) stat(s interface{}) {
 func (in *inspector) expr(e expr) {
 	switch e := e.(type) {
 	case *globalExpr:
-		if in.watched[e.name] {
+		if in.watched[e.name] || opensGlobals(e.name) {
 			in.plain = false // it is passed on, and can no longer be followed
 		}
 	case *localExpr, *upvalExpr:
@@ -308,7 +329,9 @@ func (in *inspector) call(c *callExpr) {
 		if k, ok := r.(*constExpr); ok {
 			arg.Const, arg.IsConst = toText(k.v)
 		}
-		arg.Of, _ = in.element(a)
+		if !in.outlivesCall(a) {
+			arg.Of, _ = in.element(a)
+		}
 		if i == len(c.args)-1 && multiple(a) {
 			site.Open = true
 			if u, ok := a.(*callExpr); ok && len(u.args) > 0 {

@@ -24,7 +24,8 @@ func (l *Libraries) Specs() []*command.Spec {
 	scripting := []string{"scripting"}
 	strays := func(argv [][]byte) bool {
 		_, k := l.find(argv[1])
-		return k != nil && k.strays
+		// A call without keys holds no slot lock, so FUNCTION LOAD may still replace its function.
+		return k != nil && k.strays || string(argv[2]) == "0"
 	}
 	says := func(f command.Flags) func([][]byte) command.Flags {
 		return func(argv [][]byte) command.Flags {

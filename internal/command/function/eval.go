@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"crypto/sha1"
 	"encoding/hex"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/skeindb/skein/internal/base/lua"
 	"github.com/skeindb/skein/internal/command"
@@ -69,10 +71,13 @@ func (k *code) says(f command.Flags) command.Flags {
 	return f
 }
 
-// compile makes a script ready to run.
+// bodyText returns the body of a script, which never changes, as a string without a copy.
+func bodyText(body []byte) string { return unsafe.String(unsafe.SliceData(body), len(body)) }
+
+// compile makes a script ready to run. The code refers to body, which must not change.
 func (l *Libraries) compile(body []byte, name string) *code {
 	k := &code{name: name}
-	src := string(body)
+	src := bodyText(body)
 	if strings.HasPrefix(src, "#!") {
 		first, _, ok := strings.Cut(src, "\n")
 		if !ok {
@@ -115,9 +120,9 @@ func (l *Libraries) compile(body []byte, name string) *code {
 
 // straying reports whether a script may use keys that its call does not name. It does not
 // if all it does with commands is to call them by a constant name, with keys taken from
-// KEYS.
+// KEYS. When in doubt it must return true: only then the script can always get further locks.
 func (l *Libraries) straying(body []byte) bool {
-	src := string(body)
+	src := bodyText(body)
 	if strings.HasPrefix(src, "#!") {
 		_, src, _ = strings.Cut(src, "\n")
 	}
@@ -154,7 +159,11 @@ func (l *Libraries) straying(body []byte) bool {
 		if !spec.HasKeys() {
 			return false
 		}
-		first, last, step, simple := spec.KeyRange(len(s.Args))
+		argc := len(s.Args)
+		if s.Open { // the last argument stands for any number of values, which may be keys too
+			argc = math.MaxInt32
+		}
+		first, last, step, simple := spec.KeyRange(argc)
 		if !simple || step != 1 {
 			return true
 		}
@@ -163,7 +172,6 @@ func (l *Libraries) straying(body []byte) bool {
 				return true
 			}
 		}
-		// The values that "..." stands for may also be keys.
 		return s.Open && last >= len(s.Args)-1 && s.Args[len(s.Args)-1].Of != "KEYS"
 	})
 }
@@ -184,6 +192,7 @@ func (l *Libraries) scriptOf(body []byte, eval bool) *code {
 	}
 	sum := sha1.Sum(body)
 	digest := hex.EncodeToString(sum[:])
+	body = bytes.Clone(body)
 	k = l.compile(body, digest)
 	if k.err != "" {
 		return k
@@ -210,14 +219,14 @@ func (l *Libraries) forget(digest string) {
 	}
 }
 
-// keep stores a script by its text and its digest. The caller holds l.mu.
+// keep stores a script by its text, which must not change, and its digest. The caller holds l.mu.
 func (l *Libraries) keep(digest string, body []byte, k *code) {
 	if l.scripts == nil {
 		l.scripts, l.bodies = make(map[string]*script), make(map[string]*code)
 	}
 	s := l.scripts[digest]
 	if s == nil {
-		s = &script{body: bytes.Clone(body)}
+		s = &script{body: body}
 		l.scripts[digest] = s
 		l.scripted += int64(len(body))
 	}
@@ -226,7 +235,7 @@ func (l *Libraries) keep(digest string, body []byte, k *code) {
 	}
 	s.code = k
 	l.forget(digest)
-	l.bodies[string(s.body)] = k
+	l.bodies[bodyText(s.body)] = k
 }
 
 // evaled is a script from EVAL, in the queue of those that may be dropped. since is the

@@ -73,3 +73,24 @@ func TestDeprecatedAPI(t *testing.T) {
 		}
 	}
 }
+
+// What is counted for scripts and libraries returns to zero when they are deleted.
+func TestCountedMemoryReturnsToZero(t *testing.T) {
+	s, _, l := open(t)
+	do := func(args ...string) { s.Feed(resp.AppendCommandStrings(nil, args...)) }
+	for i := range 600 {
+		do("EVAL", fmt.Sprint("return ", i), "0")
+		do("SCRIPT", "LOAD", fmt.Sprint("return ", 3*i))
+		do("FUNCTION", "LOAD", "REPLACE", fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%[1]d', function() return %d end)", i%3, i))
+	}
+	do("SCRIPT", "FLUSH")
+	if l.MemUsed() == 0 {
+		t.Error("libraries are not counted")
+	}
+	for i := range 3 {
+		do("FUNCTION", "DELETE", fmt.Sprint("l", i))
+	}
+	if n := l.MemUsed(); n != 0 {
+		t.Errorf("%d bytes are still counted", n)
+	}
+}

@@ -246,11 +246,11 @@ func (l *Libraries) Totals() (libraries, functions int, bytes int64) {
 // scriptOverhead is about what a stored script takes in maps and structs, as measured.
 const scriptOverhead = 1200
 
-// MemUsed returns about how many bytes scripts and libraries take. A script's text is kept twice.
+// MemUsed returns about how many bytes scripts and libraries take.
 func (l *Libraries) MemUsed() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return 2*l.scripted + l.compiled + scriptOverhead*int64(len(l.scripts)) + l.libBytes
+	return l.scripted + l.compiled + scriptOverhead*int64(len(l.scripts)) + l.libBytes
 }
 
 // Compiled returns about how many bytes the compiled code of scripts takes, and that of libraries.
