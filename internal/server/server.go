@@ -407,6 +407,8 @@ func (s *Server) netOptions() netio.Options {
 		MaxClients: func() int { return int(c.MaxClients.Get()) },
 		Multipath:  c.MPTCP.Get(),
 		Protected:  s.protected,
+		// The CONFIG SET that opens a port may also set a password.
+		BeforeAccept: func() { c.Settled(func() {}) },
 		Refused: func(client string, err error) {
 			s.refusals.add("TLS handshake with a client failed", "client", client, err)
 		},

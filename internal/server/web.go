@@ -76,6 +76,7 @@ func (s *Server) serveWeb(ctx context.Context) error {
 	srv := &http.Server{ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, Handler: mux}
 	for _, l := range lns {
 		s.wg.Go(func() {
+			s.Config.Settled(func() {}) // the CONFIG SET that opens the port may also set a password
 			if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 				s.Log.Warn("Metrics are no longer served", "err", err)
 			}

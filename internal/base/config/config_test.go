@@ -393,15 +393,35 @@ func TestHooks(t *testing.T) {
 		log = nil
 	}
 	check(c.Set([]string{"maxmemory", "1kb", "port", "7", "bind", "a"}, false), "",
-		"maxmemory 0->1024 now 1024", "port 6379->7", "bind * -::*->a")
+		"port 6379->7", "bind * -::*->a", "maxmemory 0->1024 now 1024")
 	check(c.Set([]string{"maxmemory", "1024"}, false), "") // no change, no call
 	check(c.Set([]string{"maxmemory", "5", "hz", "20", "port", "1"}, false),
 		"ERR CONFIG SET failed (possibly related to argument 'port') - Unable to listen on this port. Check server logs.",
-		"maxmemory 1024->5 now 5", "port 7->1", "maxmemory 5->1024 now 1024")
+		"port 7->1")
 	if c.MaxMemory.Get() != 1024 || c.Hz.Get() != 10 || c.Port.Get() != 7 {
 		t.Errorf("after a refusal maxmemory %d, hz %d, port %d", c.MaxMemory.Get(), c.Hz.Get(), c.Port.Get())
 	}
 	check(c.Assign("port", "9"), "")
+}
+
+// While a CONFIG SET may still be refused, nobody sees its other values. Hooks that have succeeded
+// are taken back.
+func TestRefusedSetIsNotSeen(t *testing.T) {
+	c := New()
+	var log []string
+	c.OnChange("appendonly", func(_, now string) error { log = append(log, now); return nil })
+	c.OnChange("port", func(_, _ string) error {
+		if c.MaxMemory.Get() != 0 || c.RequirePass.Get() != "" {
+			t.Error("values are stored before the port is open")
+		}
+		return errors.New("in use")
+	})
+	if c.Set([]string{"maxmemory", "5", "requirepass", "x", "appendonly", "yes", "port", "1"}, false) == nil {
+		t.Error("no error")
+	}
+	if got := strings.Join(log, " "); got != "yes no" || c.AppendOnly.Get() {
+		t.Errorf("the hook of appendonly saw %q", got)
+	}
 }
 
 func (c *Config) maxmemory() string { return formatInt(c.MaxMemory.Get()) }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,8 +31,8 @@ func (c *Config) OnChange(name string, fn func(old, new string) error) {
 }
 
 // OnChanges registers fn for several directives that take effect together, such as bind
-// and port. It is called once for all that one CONFIG SET has changed. Without names it
-// follows all directives.
+// and port. It is called once for all that one CONFIG SET has changed, or twice if only some of
+// these are set first (setFirst). Without names it follows all directives, and is called once.
 func (c *Config) OnChanges(fn func([]Change) error, names ...string) {
 	c.addHook(hook{fn: fn}, names)
 }
@@ -158,31 +159,44 @@ func (c *Config) Set(args []string, local bool) error {
 		given[name] = true
 		changes = append(changes, change{asked: args[i], value: args[i+1], d: d})
 	}
-	undo := func(n int) {
-		for i := n - 1; i >= 0; i-- {
-			changes[i].d.kind.store(changes[i].old)
-		}
-	}
-	for i := range changes {
-		ch := &changes[i]
-		ch.old = ch.d.kind.load()
+	var first, rest []change
+	for _, ch := range changes {
 		v, err := ch.d.parse([]string{ch.value})
 		if err != nil {
-			undo(i)
 			return &SetError{ch.asked, err}
 		}
-		ch.new = v
-		ch.d.kind.store(v)
+		ch.old, ch.new = ch.d.kind.load(), v
+		if ch.d.setFirst() {
+			first = append(first, ch)
+		} else {
+			rest = append(rest, ch)
+		}
 	}
-	if i, err := c.runHooks(changes); err != nil {
-		undo(len(changes))
-		return &SetError{changes[i].asked, err}
+	// Other clients read values without the lock. So a value is stored only after everything that
+	// can fail has succeeded, unless it is needed to find that out.
+	a := attempt{hooks: c.hooks}
+	a.store(first)
+	if err := a.notify(first, nil); err != nil {
+		return err
 	}
-	return nil
+	a.store(rest)
+	return a.notify(rest, a.stored)
 }
 
-// Settled calls fn while no Set is under way. Set stores its values before it knows whether
-// it succeeds, so what cannot be undone, such as an eviction, must go by values read in fn.
+// setFirst reports whether the directive is followed or read by a hook that the operating system
+// can make fail: one that opens a port, reads certificates, begins the append-only file or sets the
+// OOM score.
+func (d *Directive) setFirst() bool {
+	switch d.Name {
+	case "port", "bind", "dir", "no-appendfsync-on-rewrite":
+		return true
+	}
+	return slices.ContainsFunc([]string{"tls-", "metrics-", "append", "aof-", "rdb", "oom-score-"},
+		func(prefix string) bool { return strings.HasPrefix(d.Name, prefix) })
+}
+
+// Settled calls fn while no Set is under way. Set stores its values one by one, and some before
+// it knows whether it succeeds. So what cannot be undone must go by values read in fn.
 func (c *Config) Settled(fn func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -203,42 +217,54 @@ func (c *Config) maySet(d *Directive, duplicate, local bool) error {
 	return nil
 }
 
-// runHooks calls the hooks that follow the changes. If one fails, it restores the old
-// values, calls those that had succeeded again, and returns the index of the change to
-// blame.
-func (c *Config) runHooks(changes []change) (blame int, err error) {
-	var ran []func()
-	for _, h := range c.hooks {
-		var list []Change
-		first := -1
-		for i, ch := range changes {
+// attempt is what one Set has done so far.
+type attempt struct {
+	hooks  []hook
+	stored []change
+	undo   []func() // calls the hooks that have succeeded again, with old and new exchanged
+}
+
+func (a *attempt) store(changes []change) {
+	for _, ch := range changes {
+		ch.d.kind.store(ch.new)
+	}
+	a.stored = append(a.stored, changes...)
+}
+
+// notify passes named to the hooks that follow these directives, and all to the hooks that follow
+// every directive. If one fails, notify takes the whole attempt back.
+func (a *attempt) notify(named, all []change) error {
+	for _, h := range a.hooks {
+		changes := named
+		if len(h.names) == 0 {
+			changes = all
+		}
+		var list, back []Change
+		blame := ""
+		for _, ch := range changes {
 			old, now := ch.d.kind.format(ch.old), ch.d.kind.format(ch.new)
 			if (len(h.names) == 0 || h.names[ch.d.Name]) && (h.same || old != now) {
-				list = append(list, Change{ch.d.Name, old, now})
-				if first < 0 {
-					first = i
-				}
+				list, back = append(list, Change{ch.d.Name, old, now}), append(back, Change{ch.d.Name, now, old})
+				blame = cmp.Or(blame, ch.asked)
 			}
 		}
 		if len(list) == 0 {
 			continue
 		}
 		if err := h.fn(list); err != nil {
-			for i := len(changes) - 1; i >= 0; i-- {
-				changes[i].d.kind.store(changes[i].old)
-			}
-			for i := len(ran) - 1; i >= 0; i-- {
-				ran[i]()
-			}
-			return first, err
+			a.takeBack()
+			return &SetError{blame, err}
 		}
-		ran = append(ran, func() {
-			back := make([]Change, len(list))
-			for i, ch := range list {
-				back[i] = Change{ch.Name, ch.New, ch.Old}
-			}
-			h.fn(back) // an error cannot be handled here; the old value was accepted before
-		})
+		a.undo = append(a.undo, func() { h.fn(back) }) // an error cannot be handled then; the old value was accepted before
 	}
-	return 0, nil
+	return nil
+}
+
+func (a *attempt) takeBack() {
+	for _, ch := range slices.Backward(a.stored) {
+		ch.d.kind.store(ch.old)
+	}
+	for _, undo := range slices.Backward(a.undo) {
+		undo()
+	}
 }

@@ -151,6 +151,9 @@ func (s *Server) start(g *Group) {
 		open.Add(1)
 		s.wg.Go(func() {
 			defer open.Done()
+			if s.opt.BeforeAccept != nil {
+				s.opt.BeforeAccept()
+			}
 			s.acceptLoop(g, l)
 		})
 	}

@@ -62,6 +62,9 @@ type Options struct {
 	// Opened returns a listener for an address that is open already, or nil. May be nil.
 	Opened func(addr string) net.Listener
 
+	// BeforeAccept is called before a listener accepts its first client, and may wait. May be nil.
+	BeforeAccept func()
+
 	MaxClients  func() int           // connections at once; nil or 0: no limit
 	Protected   func() bool          // refuse peers from other machines
 	IdleTimeout func() time.Duration // close idle normal clients; 0: never
