@@ -23,26 +23,64 @@ func worthTidying(freed, live int64, calm bool) bool {
 	return freed >= max(8<<20, live/8)
 }
 
-// tidyHeap returns memory that clients have released to the system, until ctx ends.
+// A burst of work leaves garbage too, which used_memory does not show: SCRIPT LOAD of many scripts,
+// or big transactions. It is collected when the server has allocated less than burstBytes in a tick,
+// and again when idle sessions have had the time to release their buffers.
+const (
+	burstTick  = time.Second
+	burstBytes = 1 << 20
+	quietTicks = 4
+)
+
+// burst finds the ends of bursts of allocation.
+type burst struct {
+	done, last int64 // bytes allocated since the start: at the last collection, at the last tick
+	quiet      int   // ticks since the last big allocation
+	again      bool  // the second collection is still to come
+}
+
+// ended is called at each tick, and reports whether a collection is due.
+func (b *burst) ended(allocated, live int64) bool {
+	if b.quiet++; allocated-b.last >= burstBytes {
+		b.quiet = 0
+	}
+	b.last = allocated
+	switch {
+	case b.quiet > 0 && worthTidying(allocated-b.done, live, false):
+		b.done, b.again = allocated, b.quiet < quietTicks
+		return true
+	case b.again && b.quiet >= quietTicks:
+		b.again = false
+		return true
+	}
+	return false
+}
+
+// tidyHeap returns memory that is no longer used to the system, until ctx ends.
 func (s *Server) tidyHeap(ctx context.Context) {
 	defer s.wg.Done()
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	t := time.NewTicker(tidyEvery)
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	t := time.NewTicker(burstTick)
 	defer t.Stop()
-	var done, last int64 // values of freed: at the last collection, at the last tick
-	for {
+	var b burst
+	var done, last int64 // values of freed: at the last collection, at the last look
+	for tick := time.Duration(1); ; tick++ {
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.C:
 		}
-		metrics.Read(live)
-		freed := s.net.Freed()
-		if worthTidying(freed-done, int64(live[0].Value.Uint64()), freed == last) {
+		metrics.Read(heap)
+		live, freed := int64(heap[0].Value.Uint64()), s.net.Freed()
+		due := b.ended(int64(heap[1].Value.Uint64()), live)
+		if tick%(tidyEvery/burstTick) == 0 {
+			due = due || worthTidying(freed-done, live, freed == last)
+			last = freed
+		}
+		if due {
 			done = freed
 			runtime.GC() // memory in pools is freed by the second collection
 			debug.FreeOSMemory()
 		}
-		last = freed
 	}
 }
