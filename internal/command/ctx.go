@@ -21,6 +21,9 @@ type Env struct {
 	Valkey bool
 	// ReplyLimit is the most bytes that a client may have waiting, 0: no limit.
 	ReplyLimit atomic.Int64
+	// Busy reports whether a script has run for longer than busy-reply-threshold. Commands then
+	// stop waiting for locks. May be nil.
+	Busy func() bool
 	// BadPayload is told why RESTORE refused a payload, in a few words. May be nil.
 	BadPayload func(kind string, why error)
 	// AnyChecksum makes RESTORE take payloads with a wrong checksum, for tests (DEBUG).
@@ -518,41 +521,6 @@ func (c *Ctx) Propagate(args ...[]byte) {
 	if c.LogOn {
 		c.Effects = resp.AppendCommand(c.Effects, args...)
 		c.NEffects++
-	}
-}
-
-// bigValue is the size from which a string is sent from where it lies.
-const bigValue = 64 << 10
-
-// Value replies with a string of the keyspace. A big one may leave at once, with all replies
-// before it. So only commands that write nothing may use it, when they cannot fail any more
-// and no mark (Writer.Defer) is open.
-func (c *Ctx) Value(b []byte) {
-	if len(b) >= bigValue && !c.Scripted {
-		if s, ok := c.Client.(interface{ SendValue([]byte) bool }); ok && s.SendValue(b) {
-			return
-		}
-	}
-	if len(b) < cap(c.Buf)-len(c.Buf) && !c.TooLong || !c.Overrun() { // Bulk, which is too long to be inlined
-		c.Writer.Bulk(b)
-	}
-}
-
-// Overrun reports whether the reply is longer than the client may have waiting. Then the
-// handler stops: the reply is dropped and the connection closed. It is for loops whose length
-// the client chooses. For a command that a script calls it is always false.
-func (c *Ctx) Overrun() bool {
-	if limit := c.Env.ReplyLimit.Load(); limit > 0 && !c.Scripted && !c.NoReplyLimit && int64(len(c.Buf)) > limit {
-		c.TooLong = true
-	}
-	return c.TooLong
-}
-
-// Bulk replies with a string, unless the reply is too long already (Overrun). A handler that
-// reads its reply back uses c.Writer.Bulk.
-func (c *Ctx) Bulk(b []byte) {
-	if len(b) < cap(c.Buf)-len(c.Buf) && !c.TooLong || !c.Overrun() {
-		c.Writer.Bulk(b)
 	}
 }
 

@@ -37,7 +37,7 @@ func (s *Server) newObserver() *observe.Observer {
 		},
 		Persistence: func() string { return s.saver.Info() + s.aof.Info() + s.repl.ChangeInfo() },
 		Replication: func() string { return s.repl.Info() },
-		KeySizes:    func(world bool) string { return datatypes.KeySizes(s.store, world) },
+		KeySizes:    func(world bool) string { return datatypes.KeySizes(s.store, world, s.env.Busy) },
 		Functions:   s.functions.Totals,
 		Scripts:     s.functions.Scripts,
 		Compiled:    s.functions.Compiled,

@@ -145,3 +145,22 @@ func TestScriptLoadedInItsTransaction(t *testing.T) {
 		EVALSHA %x 1 k
 		EXEC => :1$`, script, sha1.Sum([]byte(script))))
 }
+
+// Goal: nobody who logs in sees the users as they are in the middle of a transaction.
+func TestLoginWaitsForUserChanges(t *testing.T) {
+	p := start(t, serverCommand)
+	p.expect(t, "ACL SETUSER u on >secret +@all ~> OK")
+	changer, done := p.again(t), make(chan error, 1)
+	go func() {
+		const pause = "EVAL 'for i = 1, 1e6 do end' 0\r\n"
+		fmt.Fprint(changer.c, strings.Repeat("MULTI\r\nACL SETUSER u off\r\n"+pause+"ACL SETUSER u on\r\nEXEC\r\n", 10)+"QUIT\r\n")
+		_, err := io.Copy(io.Discard, changer.r)
+		done <- err
+	}()
+	for len(done) == 0 && !t.Failed() {
+		p.expect(t, "AUTH u secret => OK")
+	}
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+}

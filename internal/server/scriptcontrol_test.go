@@ -28,6 +28,28 @@ func TestWhoHearsBusy(t *testing.T) {
 	}
 }
 
+// Goal: commands that walk over all slots answer BUSY behind a script that does not end.
+func TestWalksHearBusy(t *testing.T) {
+	p := start(t, serverCommand, "--busy-reply-threshold", "300", "--enable-debug-command", "yes")
+	p.expect(t, "SET k v ~> OK")
+	commands := []string{"SCAN 0", "SCAN 0 MATCH k", "KEYS *", "KEYS k", "RANDOMKEY", "SAVE", "BGSAVE", "FLUSHALL",
+		"SWAPDB 0 1", "DEBUG DIGEST", "DEBUG OBJECT k", "DEBUG RELOAD", "PSYNC ? -1", "SYNC", "REPLICAOF NO ONE", "RPUSH source x"}
+	fmt.Fprint(p.again(t).c, "BLMOVE source k LEFT LEFT 0\r\n")
+	p.expect(t, "INFO clients ~> blocked_clients:1")
+	fmt.Fprint(p.again(t).c, "EVAL \"redis.call('get', KEYS[1]) while true do end\" 1 k\r\n")
+	p.expect(t, "PING ~> ^-BUSY")
+	for _, line := range commands {
+		p.expect(t, line+" => ^-BUSY")
+	}
+	p.expect(t, `
+		MULTI
+		BGSAVE
+		EXEC => ^-EXECABORT .*BUSY
+		INFO everything keysizes => redis_version
+		SCRIPT KILL => OK
+		SCAN 0 ~> k$`)
+}
+
 // Goal: redis.set_repl chooses who hears of a write, until the script ends.
 func TestSetRepl(t *testing.T) {
 	p := start(t, serverCommand, "--appendonly", "yes")

@@ -307,7 +307,8 @@ func TestRewrittenLine(t *testing.T) {
 
 type user string
 
-func (u user) User() string { return string(u) }
+func (u user) User() string          { return string(u) }
+func (u user) ReadUsers(read func()) { read() }
 
 // do runs an ACL command and returns the reply's bytes.
 func do(a *ACL, line string) string {

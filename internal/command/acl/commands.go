@@ -32,22 +32,37 @@ func (a *ACL) Specs() []*command.Spec {
 		Subs: []*command.Spec{
 			sub("cat", "6.0.0", -2, anyone, "[category]", "O(1)", "Lists the categories, or the commands of one.", a.cat),
 			sub("whoami", "6.0.0", 2, anyone, "", "O(1)", "Returns the name under which the client is logged in.", whoami),
-			sub("users", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Lists the names of the users.", a.userNames),
-			sub("list", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Lists the users with their rules.", a.list),
-			sub("getuser", "6.0.0", 3, operator, "username", "O(N), N being the number of rules.", "Returns the rules of a user.", a.getUser),
+			sub("users", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Lists the names of the users.", consistent(a.userNames)),
+			sub("list", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Lists the users with their rules.", consistent(a.list)),
+			sub("getuser", "6.0.0", 3, operator, "username", "O(N), N being the number of rules.", "Returns the rules of a user.", consistent(a.getUser)),
 			sub("genpass", "6.0.0", -2, anyone, "[bits]", "O(1)", "Makes a random password.", genPass),
 			sub("log", "6.0.0", -2, operator, "[operation: count | RESET]", "O(N), N being the number of entries.", "Lists what was refused for lack of rights.", a.showLog),
 			everywhere(sub("setuser", "6.0.0", -3, operator, "username [rule...]", "O(N), N being the number of rules.", "Changes the passwords and rights of a user.", a.setUser)),
 			everywhere(sub("deluser", "6.0.0", -3, operator, "username...", "O(N), N being the number of users given.", "Deletes users.", a.delUser)),
 			sub("load", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Reads the ACL file anew.", a.loadCommand),
 			everywhere(sub("save", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Writes the ACL file anew.", a.saveCommand)),
-			sub("dryrun", "7.0.0", -4, operator, "username command [arg...]", "O(1)", "Tells whether a user may run a command.", a.dryRun),
+			sub("dryrun", "7.0.0", -4, operator, "username command [arg...]", "O(1)", "Tells whether a user may run a command.", consistent(a.dryRun)),
 			sub("help", "6.0.0", 2, command.Session|command.Loading|command.Stale, "", "O(1)", "Explains the subcommands.", help),
 		}}}
 }
 
 // client is what the ACL commands need of the engine's session.
-type client interface{ User() string }
+type client interface {
+	User() string
+	ReadUsers(read func())
+}
+
+// consistent keeps a handler that only reads users from seeing half of a transaction.
+func consistent(run func(*command.Ctx)) func(*command.Ctx) {
+	return func(c *command.Ctx) {
+		start := c.Defer()
+		c.Client.(client).ReadUsers(func() {
+			c.Rewind(start)
+			c.Failed = false
+			run(c)
+		})
+	}
+}
 
 func whoami(c *command.Ctx) { c.BulkString(c.Client.(client).User()) }
 

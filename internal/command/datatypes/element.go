@@ -31,14 +31,6 @@ func appendElem(buf []byte, e ds.Elem) []byte {
 	return resp.AppendBulk(buf, e.Str)
 }
 
-// appendBulks appends bulk strings.
-func appendBulks(buf []byte, texts [][]byte) []byte {
-	for _, t := range texts {
-		buf = resp.AppendBulk(buf, t)
-	}
-	return buf
-}
-
 // elemText returns an element's text: either a view of it, or digits written to tmp.
 func elemText(e ds.Elem, tmp []byte) []byte {
 	if e.IsInt {

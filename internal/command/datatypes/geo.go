@@ -200,7 +200,9 @@ func replyPosition(c *command.Ctx, p geoPoint) {
 		text := strings.TrimRight(fixed(f, 17), "0")
 		text = strings.TrimSuffix(text, ".")
 		if c.RESP3() {
-			c.RawString("," + text + "\r\n")
+			if c.Fits(len(text)) {
+				c.RawString("," + text + "\r\n")
+			}
 		} else {
 			c.BulkString(text)
 		}

@@ -24,19 +24,23 @@ var sizeLines = [...]struct {
 // KeySizes returns the lines of INFO keysizes: for each database and type how many values
 // have 0, 1, 2 to 3, 4 to 7 and so on bytes or elements, as "db0_distrib_sets_items:1=5,4=2".
 // Nothing is counted beforehand, so it looks at every key. It locks one slot at a time,
-// unless the caller holds the world lock (world).
-func KeySizes(st *store.Store, world bool) string {
+// unless the caller holds the world lock (world). If it gives up waiting for a slot
+// (store.Store.LockUnless), it returns no lines rather than wrong counts.
+func KeySizes(st *store.Store, world bool, giveUp func() bool) string {
 	var out []byte
 	for i := range st.DBs() {
 		var counts [len(sizeLines)][65]int
-		for cursor := uint64(0); ; {
-			cursor = st.DB(i).Scan(cursor, 1000, world, func(o *store.Obj) {
+		for cursor, ok := uint64(0), true; ; {
+			cursor, ok = st.DB(i).ScanUnless(cursor, 1000, world, giveUp, func(o *store.Obj) {
 				for k := range sizeLines {
 					if l := &sizeLines[k]; l.kind == o.Type() {
 						counts[k][bits.Len(uint(l.size(o)))]++
 					}
 				}
 			})
+			if !ok {
+				return ""
+			}
 			if cursor == 0 {
 				break
 			}

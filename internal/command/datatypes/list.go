@@ -296,7 +296,7 @@ func listReplyRange(c *command.Ctx, o *store.Obj, first, n int) {
 		listReplyRun(c, p, p.Seek(first), n)
 		return
 	}
-	for it := ds.OpenQuicklist(o.Arena(), o.Bytes()).Iter(first, false); n > 0; {
+	for it := ds.OpenQuicklist(o.Arena(), o.Bytes()).Iter(first, false); n > 0 && !c.Overrun(); {
 		if p, off, ok := it.Run(); ok {
 			k := listReplyRun(c, p, off, n)
 			it.SkipRun(k)

@@ -92,30 +92,35 @@ func (f *filter) names(o *store.Obj) bool {
 func (f *filter) types(o *store.Obj) bool { return f.typ == "" || f.typ == o.Type().String() }
 
 // walk visits about count keys from cursor on and returns the next cursor. If only one slot
-// can match, it walks only that one.
-func (f *filter) walk(c *command.Ctx, cursor uint64, count int, visit func(o *store.Obj)) uint64 {
+// can match, it walks only that one. It returns false if a slow script keeps a slot.
+func (f *filter) walk(c *command.Ctx, cursor uint64, count int, visit func(o *store.Obj)) (next uint64, ok bool) {
 	if f.slot == hashslot.AnySlot {
-		return c.DB.Scan(cursor, count, c.World, visit)
+		return c.DB.ScanUnless(cursor, count, c.World, c.Env.Busy, visit)
 	}
 	slot, pos := store.SplitCursor(cursor)
 	switch {
 	case int(slot) > f.slot || pos >= ds.CursorEnd:
-		return 0
+		return 0, true
 	case int(slot) < f.slot:
 		pos = 0
 	}
-	st := c.DB.Store()
-	if st.SlotHidden(uint16(f.slot)) {
-		return 0
+	if c.DB.Store().SlotHidden(uint16(f.slot)) {
+		return 0, true
 	}
-	if !c.World {
-		st.Lock(uint16(f.slot))
-		defer st.Unlock(uint16(f.slot))
+	if !c.LockSlot(uint16(f.slot)) {
+		return 0, false
 	}
+	defer c.UnlockSlot(uint16(f.slot))
 	if pos = c.DB.ScanSlot(uint16(f.slot), pos, count, visit); pos == 0 {
-		return 0
+		return 0, true
 	}
-	return store.CursorOf(uint16(f.slot), pos)
+	return store.CursorOf(uint16(f.slot), pos), true
+}
+
+// replyBusy replaces what was replied since m with the error for a slow script.
+func replyBusy(c *command.Ctx, m resp.Mark) {
+	c.Rewind(m)
+	c.Error(command.ErrBusy)
 }
 
 func keysNeedsWorld(argv [][]byte) bool {
@@ -127,13 +132,17 @@ func keys(c *command.Ctx) {
 	f.match(c.Argv[1])
 	n := 0
 	m := c.Defer()
-	for cursor := uint64(0); ; {
-		cursor = f.walk(c, cursor, math.MaxInt, func(o *store.Obj) {
+	for cursor, ok := uint64(0), true; ; {
+		cursor, ok = f.walk(c, cursor, math.MaxInt, func(o *store.Obj) {
 			if !c.Overrun() && f.names(o) && visible(c, o) {
 				c.Bulk(o.Key())
 				n++
 			}
 		})
+		if !ok {
+			replyBusy(c, m)
+			return
+		}
 		if cursor == 0 || c.Overrun() {
 			break
 		}
@@ -218,7 +227,7 @@ func scan(c *command.Ctx) {
 	}
 	start := c.Defer()
 	n := 0
-	next := f.walk(c, cursor, int(count), func(o *store.Obj) {
+	next, ok := f.walk(c, cursor, int(count), func(o *store.Obj) {
 		if c.Env.Valkey && !f.types(o) {
 			return // it stays even if it has expired
 		}
@@ -227,6 +236,10 @@ func scan(c *command.Ctx) {
 			n++
 		}
 	})
+	if !ok {
+		replyBusy(c, start)
+		return
+	}
 	c.EndArray(start, n)
 	endCursor(c, start, next)
 }
@@ -271,7 +284,10 @@ func randomkey(c *command.Ctx) {
 	}
 	if own { // the only key may have been moving from slot to slot
 		st := c.DB.Store()
-		st.LockWorld()
+		if !st.LockWorldUnless(c.Env.Busy) {
+			c.Error(command.ErrBusy)
+			return
+		}
 		defer st.UnlockWorld()
 		c.DB, c.World = st.DB(selectedDB(c)), true
 		defer func() { c.World = false }()
@@ -282,23 +298,25 @@ func randomkey(c *command.Ctx) {
 	c.Null()
 }
 
-// drawKey replies with a random key, and reports whether it found one. own is that of
-// living.
+// drawKey replies with a random key or an error, or returns false if it finds no key. own is
+// that of living.
 func drawKey(c *command.Ctx, own bool) bool {
 	for range randomTries {
 		slot, ok := c.DB.RandomSlot()
 		if !ok {
 			return false
 		}
-		found := withSlot(c, slot, func() int {
-			o := c.Obj(0)
-			if !c.DB.Random(slot, rand.Uint64(), o) || !living(c, o, own) {
-				return 0
-			}
+		if !c.LockSlot(slot) {
+			c.Error(command.ErrBusy)
+			return true
+		}
+		o := c.Obj(0)
+		found := c.DB.Random(slot, rand.Uint64(), o) && living(c, o, own)
+		if found {
 			c.Bulk(o.Key())
-			return 1
-		})
-		if found == 1 {
+		}
+		c.UnlockSlot(slot)
+		if found {
 			return true
 		}
 	}
@@ -307,8 +325,8 @@ func drawKey(c *command.Ctx, own bool) bool {
 	// these is better than to say that the database is empty.
 	found := false
 	var expired []byte
-	for cursor := uint64(0); ; {
-		cursor = c.DB.Scan(cursor, 1000, c.World, func(o *store.Obj) {
+	for cursor, ok := uint64(0), true; ; {
+		cursor, ok = c.DB.ScanUnless(cursor, 1000, c.World, c.Env.Busy, func(o *store.Obj) {
 			switch {
 			case found:
 			case visible(c, o):
@@ -321,6 +339,10 @@ func drawKey(c *command.Ctx, own bool) bool {
 		if found {
 			return true
 		}
+		if !ok {
+			c.Error(command.ErrBusy)
+			return true
+		}
 		if cursor == 0 {
 			break
 		}
@@ -329,16 +351,6 @@ func drawKey(c *command.Ctx, own bool) bool {
 		c.Bulk(expired)
 	}
 	return expired != nil
-}
-
-// withSlot calls f with the slot locked.
-func withSlot(c *command.Ctx, slot uint16, f func() int) int {
-	if !c.World {
-		st := c.DB.Store()
-		st.Lock(slot)
-		defer st.Unlock(slot)
-	}
-	return f()
 }
 
 func dbsize(c *command.Ctx) {

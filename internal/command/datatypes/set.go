@@ -370,12 +370,10 @@ func setReply(c *command.Ctx, o *store.Obj) {
 		listReplyRun(c, p, p.First(), p.Count())
 		return
 	}
-	buf := c.Buf
 	setEach(o, func(e ds.Elem) bool {
-		buf = appendElem(buf, e)
-		return true
+		replyElem(c, e)
+		return !c.TooLong
 	})
-	c.Buf = buf
 }
 
 func spop(c *command.Ctx) {

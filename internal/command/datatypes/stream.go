@@ -275,7 +275,8 @@ func xadd(c *command.Ctx) {
 	l := c.Env.Limits()
 	s.Append(id, pairs, ds.StreamLimits{Bytes: l.StreamBytes, Entries: l.StreamEntries})
 	mark := len(c.Buf)
-	replyStreamID(c, id)
+	var text [41]byte
+	c.Writer.Bulk(id.Append(text[:0]))
 	c.Changed(1, "xadd")
 	if t.id.kind != idExact { // the log gets the id from the reply, a bulk string
 		reply := c.Buf[mark : len(c.Buf)-2]

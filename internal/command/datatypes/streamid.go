@@ -17,7 +17,7 @@ func appendUint(dst []byte, n uint64) []byte { return strconv.AppendUint(dst, n,
 // replyStreamID replies with an id as a bulk string.
 func replyStreamID(c *command.Ctx, id ds.StreamID) {
 	var text [41]byte
-	c.Writer.Bulk(id.Append(text[:0]))
+	c.Bulk(id.Append(text[:0]))
 }
 
 // parseID reads "ms-seq" or "ms"; with the latter the sequence number is seq.

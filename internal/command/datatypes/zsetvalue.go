@@ -188,11 +188,13 @@ func zsetReply(c *command.Ctx, o *store.Obj, first, n int, back, scores, pairs b
 		return
 	}
 	var run ds.ZRun
-	for it := zsetTree(o).ByRank(first); n > 0; {
+	for it := zsetTree(o).ByRank(first); n > 0 && !c.TooLong; {
 		k := it.Read(&run, n, back)
 		n -= k
 		if !scores {
-			c.Buf = appendBulks(c.Buf, run.Member[:k])
+			for _, member := range run.Member[:k] {
+				c.Bulk(member)
+			}
 			continue
 		}
 		for i := range k {

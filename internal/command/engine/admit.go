@@ -29,13 +29,25 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 			s.refuse(spec, errBusy)
 			return nil, 0, false
 		}
-		waited, ok := s.lockFor(spec, queue, patient)
-		if !ok {
+		waited := false
+		if len(c.Keys) == 1 && locksOnlyKeys(spec) && spec != e.exec && e.Store.TryLock(c.Keys[0].Slot) { // the usual case of lockFor
+			l.kind, l.slot, l.world = heldSlot, c.Keys[0].Slot, false
+		} else if waited, ok = s.lockFor(spec, queue, patient); !ok {
 			s.refuse(spec, errBusy)
 			return nil, 0, false
 		}
 		if !queue && e.interest.Load()&interestBlock != 0 && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec) {
-			waited = e.waiters.widen(e.Store, l) || waited
+			giveUp := e.busy
+			if patient || e.scripts.Load() == 0 {
+				giveUp = nil
+			}
+			widened, ok := e.waiters.widen(e.Store, l, giveUp)
+			if !ok {
+				l.unlock(e.Store)
+				s.refuse(spec, errBusy)
+				return nil, 0, false
+			}
+			waited = waited || widened
 		}
 		if e.rules.Load() != s.rules {
 			l.unlock(e.Store)
@@ -48,7 +60,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 			continue
 		}
 		if waited || again {
-			now := s.nanos()
+			now := max(s.lap(), s.began)
 			c.Now, s.asleep = e.nowAt(now), e.lapsed(now)
 		}
 		if queue {

@@ -303,6 +303,7 @@ func New(o Options) *Engine {
 	}
 	e.view.Store(&View{})
 	e.busy = func() bool { return e.Gate(GateBusy) && (e.SlowScript == nil || e.SlowScript(false)) }
+	e.Env.Busy = e.busy
 	e.era.Store(1)
 	if e.asleep = o.Asleep; e.asleep == nil {
 		e.asleep = moment.Asleep

@@ -20,10 +20,23 @@ func (s *Session) countHeld() {
 	if n != s.replyBuffer.Load() {
 		s.replyBuffer.Store(n)
 	}
-	if n += s.queuedSize.Load() + s.subSize.Load(); n != s.counted {
+	if n += s.queuedSize.Load() + s.subSize.Load() + s.keptEffects(); n != s.counted {
 		s.e.held.Add(n - s.counted)
 		s.counted = n
 	}
+}
+
+// keepEffects is the most that a session keeps of the buffers in which transactions go to the log.
+const keepEffects = 1 << 20
+
+// keptEffects returns the size of these buffers, after it has released them if they are too big.
+func (s *Session) keptEffects() int64 {
+	n := cap(s.multi.effects) + cap(s.scratch)
+	if n > keepEffects && !s.multi.running {
+		s.multi.effects, s.scratch = nil, nil
+		return 0
+	}
+	return int64(n)
 }
 
 // FixedMemory returns the bytes of locks and counters, which an empty server has too.

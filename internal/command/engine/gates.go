@@ -96,7 +96,7 @@ func (e *Engine) misconfText() string {
 // Error replies, without the leading dash (documented texts).
 const (
 	errNoAuth      = "NOAUTH Authentication required."
-	errBusy        = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
+	errBusy        = command.ErrBusy
 	ErrLoading     = "LOADING Redis is loading the dataset in memory"
 	errRecovery    = "LOADING This primary makes sure that no replica has newer data. See cluster_state_reason in its CLUSTER INFO"
 	errReadOnly    = "READONLY You can't write against a read only replica."

@@ -102,6 +102,11 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient bool) (waited, ok b
 	return true, true
 }
 
+// locksOnlyKeys reports whether a command needs nothing of lockFor but the locks of its keys.
+func locksOnlyKeys(spec *command.Spec) bool {
+	return spec.Flags&(command.World|command.Freezes) == 0 && spec.WorldIf == nil && spec.Strays == nil
+}
+
 // name notes in l which locks the keys need.
 func (l *held) name(keys []command.Key) {
 	switch len(keys) {
@@ -118,7 +123,11 @@ func (l *held) name(keys []command.Key) {
 
 // unlock releases the locks for good.
 func (l *held) unlock(st *store.Store) {
-	l.release(st)
+	if l.kind == heldSlot { // the usual case of release
+		st.Unlock(l.slot)
+	} else {
+		l.release(st)
+	}
 	if l.stray {
 		l.stray = false
 		st.EndStray()

@@ -36,7 +36,7 @@ func helloSpecs() []*command.Spec {
 func (s *Session) login(user string, pass []byte) bool {
 	var acc Account
 	if s.e.Auth != nil {
-		acc = s.e.Auth.Authenticate(user, pass)
+		s.ReadUsers(func() { acc = s.e.Auth.Authenticate(user, pass) })
 	}
 	if acc == nil {
 		s.e.Stats.DeniedAuth.Add(1)
@@ -90,7 +90,7 @@ func authRun(c *command.Ctx) {
 		return
 	case len(c.Argv) == 3:
 		user, pass = string(c.Arg(1)), c.Arg(2)
-	case s.e.Auth == nil || !s.e.Auth.Required():
+	case !s.loginRequired():
 		c.Error(errNoPassword)
 		return
 	}
@@ -200,7 +200,7 @@ func resetRun(c *command.Ctx) {
 	}
 	s.mu.Unlock()
 	s.conn.SetClass(ClassNormal)
-	if s.e.Auth != nil && s.e.Auth.Required() {
+	if s.loginRequired() {
 		s.special |= specialAuth
 		s.parser.Unauthenticated = true
 	}

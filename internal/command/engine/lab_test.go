@@ -44,6 +44,15 @@ func newLab(t testing.TB, change ...func(*engine.Options)) *lab {
 		if err := h.Check(); err != nil {
 			t.Error(err)
 		}
+		// In every test, what was counted for clients must return to zero when they have gone.
+		if l.ClientCount() == 0 {
+			for range 1000 {
+				l.TickTracking()
+			}
+			if bytes, keys := l.HeldBySessions(), l.WatchedKeys(); bytes != 0 || keys != 0 {
+				t.Errorf("without clients, %d bytes and %d watched keys are counted", bytes, keys)
+			}
+		}
 		st.Close()
 		h.Close()
 	})

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,8 +15,8 @@ import (
 // multiState is a session's transaction: the queue between MULTI and EXEC, and
 // the keys it watches.
 type multiState struct {
-	queue    []queued
-	bytes    int
+	queue    []queued      // complete once EXEC is planned; until then only the last commands
+	earlier  *[][]queued   // the commands before these, queuePart each; mostly nil
 	flags    command.Flags // of all queued commands
 	lacking  command.Flags // flags that at least one of them lacks
 	writes   bool
@@ -54,9 +55,13 @@ type queued struct {
 	argv [][]byte
 }
 
-// queuedCost is about what a queued command takes besides its arguments: its entry in a queue
-// that grows by copying, and the rounding of two allocations.
-const queuedCost = 80
+// queuedCost is about what a queued command takes besides its arguments: its entry in the queue,
+// and the rounding of two allocations.
+const queuedCost = 48
+
+// queuePart is the size of the parts of a long queue. One slice that grows by copying would leave
+// more garbage than the commands themselves take.
+const queuePart = 1024
 
 // watchCost is about what a watched key takes besides its name.
 const watchCost = 300
@@ -121,10 +126,10 @@ func (s *Session) queueCommand(p *planned) {
 	}
 	s.held.unlock(s.e.Store)
 	m := &s.multi
-	m.queue = append(m.queue, queued{spec, argv})
-	m.bytes += queuedCost
+	m.enqueue(queued{spec, argv})
+	size := queuedCost
 	for _, a := range argv {
-		m.bytes += len(a) + int(unsafe.Sizeof(a))
+		size += len(a) + int(unsafe.Sizeof(a))
 	}
 	if spec.Full == "select" {
 		if n, ok := command.ParseInt(argv[1]); ok && n >= 0 && n < int64(s.e.Store.DBs()) {
@@ -136,10 +141,20 @@ func (s *Session) queueCommand(p *planned) {
 		m.flags |= command.World
 	}
 	s.tally.idle = true
-	s.queued.Store(int32(len(m.queue)))
-	s.queuedSize.Store(int64(m.bytes))
+	s.queued.Add(1)
+	s.queuedSize.Add(int64(size))
 	s.countQueued(argv, c.Keys)
 	s.out.Simple("QUEUED")
+}
+
+func (m *multiState) enqueue(q queued) {
+	if len(m.queue) == queuePart {
+		if m.earlier == nil {
+			m.earlier = new([][]queued)
+		}
+		*m.earlier, m.queue = append(*m.earlier, m.queue), make([]queued, 0, queuePart)
+	}
+	m.queue = append(m.queue, q)
 }
 
 // noteFlags adds the flags of a queued command to those of the transaction.
@@ -167,7 +182,7 @@ func copyArgs(argv [][]byte) [][]byte {
 func (s *Session) discardMulti() {
 	s.special &^= specialMulti
 	m := &s.multi
-	m.queue, m.bytes, m.flags, m.lacking, m.writes, m.dirty = nil, 0, 0, 0, false, false
+	m.queue, m.earlier, m.flags, m.lacking, m.writes, m.dirty = nil, nil, 0, 0, false, false
 	s.queued.Store(-1)
 	s.queuedSize.Store(0)
 	s.unwatch()
@@ -242,6 +257,9 @@ func (s *Session) planExec() {
 	if s.special&specialMulti == 0 || m.dirty {
 		return
 	}
+	if m.earlier != nil {
+		m.queue, m.earlier = slices.Concat(append(*m.earlier, m.queue)...), nil
+	}
 	exec, all, argv := c.Spec, []command.Key(nil), c.Argv[:1:1]
 	m.world = m.flags&(command.World|command.OwnLocks) != 0
 	for _, q := range m.queue {
@@ -252,7 +270,7 @@ func (s *Session) planExec() {
 			m.world = m.world || q.spec.Strays(q.argv)
 			m.noteFlags(q.spec.CallFlags(q.argv)) // a function may have been replaced since it was queued
 		}
-		if changesUsers(q.spec) {
+		if changesUsers(q.spec, q.argv) {
 			m.users, m.world = true, true
 		}
 		for _, k := range c.Keys {

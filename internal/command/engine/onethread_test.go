@@ -137,3 +137,45 @@ func TestReplyLimitInEveryCommand(t *testing.T) {
 	other.send("LLEN to", "XLEN s", "LINDEX to 0")
 	other.wantRaw(":1\r\n:1\r\n$100000\r\n" + strings.Repeat("x", 100_000) + "\r\n")
 }
+
+// A reply with a whole collection stops growing at the limit.
+func TestReplyLimitStopsCollections(t *testing.T) {
+	l := newLab(t, func(o *engine.Options) { o.Log = slog.New(slog.DiscardHandler) })
+	other := l.dial()
+	for i := range 200 {
+		v := fmt.Sprint(i, strings.Repeat("x", 20_000))
+		for _, add := range []string{"RPUSH l ", "SADD s ", "ZADD z 1 ", "HSET h " + fmt.Sprint(i) + " ", "XADD x * f ", "INCR "} {
+			other.do(add + v)
+		}
+	}
+	for range 100 {
+		other.do("RPUSH short" + strings.Repeat(" "+strings.Repeat("x", 40), 1000))
+	}
+	l.Env.ReplyLimit.Store(50_000)
+	for _, line := range []string{"LRANGE l 0 -1", "LRANGE short 0 -1", "SMEMBERS s", "SRANDMEMBER s -1000", "SSCAN s 0 COUNT 1000", "ZRANGE z 0 -1",
+		"ZRANGE z 0 -1 WITHSCORES", "HGETALL h", "HVALS h", "XRANGE x - +", "KEYS *", "SCAN 0 COUNT 1000", "LPOP short 100000"} {
+		var before, after runtime.MemStats
+		c := l.dial()
+		runtime.ReadMemStats(&before)
+		c.send(line)
+		l.until("the client is closed", func() bool { return len(l.Clients()) == 1 })
+		runtime.ReadMemStats(&after)
+		if n := after.TotalAlloc - before.TotalAlloc; n > 2<<20 {
+			t.Errorf("%s has allocated %d bytes", line, n)
+		}
+	}
+}
+
+// A long transaction runs all its commands in order.
+func TestLongTransaction(t *testing.T) {
+	const n = 2500
+	c := newLab(t).dial()
+	c.do("MULTI")
+	want := fmt.Sprintf("*%d\r\n", n)
+	for i := range n {
+		c.do(fmt.Sprint("INCRBY n ", i))
+		want += fmt.Sprintf(":%d\r\n", i*(i+1)/2)
+	}
+	c.send("EXEC")
+	c.wantRaw(want)
+}

@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/skeindb/skein/internal/command"
+import (
+	"slices"
+
+	"github.com/skeindb/skein/internal/command"
+)
 
 // A client's rights are checked before its command waits for locks, and only while some user
 // may not do everything. Engine.rules is a version of the users and the functions: if it has
@@ -20,8 +24,35 @@ func (e *Engine) SetLimited(on bool) {
 }
 
 // changesUsers reports whether a command may change what users can do.
-func changesUsers(spec *command.Spec) bool {
+func changesUsers(spec *command.Spec, argv [][]byte) bool {
+	if spec.Full == "config|set" {
+		return slices.ContainsFunc(argv, func(arg []byte) bool { return command.Word(arg, "requirepass") })
+	}
 	return spec.Full == "acl|setuser" || spec.Full == "acl|deluser" || spec.Full == "acl|load"
+}
+
+// ReadUsers calls read, again if necessary, so that its last call sees no half of a transaction
+// that changes users. It does not wait for a slow script in such a transaction, because the
+// operator must be able to log in and kill it.
+func (s *Session) ReadUsers(read func()) {
+	for e := s.e; ; {
+		rules := e.rules.Load()
+		if rules&rulesChanging != 0 && !s.multi.running && e.Store.LockUnless(0, e.busy) {
+			e.Store.Unlock(0)
+			continue
+		}
+		if read(); e.rules.Load() == rules {
+			return
+		}
+	}
+}
+
+// loginRequired reports whether new clients have to authenticate.
+func (s *Session) loginRequired() (required bool) {
+	if s.e.Auth != nil {
+		s.ReadUsers(func() { required = s.e.Auth.Required() })
+	}
+	return required
 }
 
 // checkRights refuses a command that the user may not run, and reports whether it may go on.

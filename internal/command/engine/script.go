@@ -328,8 +328,10 @@ func (r *Script) reach(spec *command.Spec) string {
 			}
 		}
 	}
-	if text := r.lock(spec); text != "" {
-		return text
+	if !r.holdsOnlyKey(spec) {
+		if text := r.lock(spec); text != "" {
+			return text
+		}
 	}
 	if routed {
 		switch refusal := s.route(e.view.Load(), spec, c.Keys); refusal {
@@ -364,6 +366,13 @@ func (r *Script) undeclaredFrozen() bool {
 	})
 }
 
+// holdsOnlyKey reports whether the call needs one slot lock, and that is the script's only one.
+func (r *Script) holdsOnlyKey(spec *command.Spec) bool {
+	l, keys := &r.s.held, r.s.ctx.Keys
+	return l.kind == heldSlot && len(keys) == 1 && store.StripeOf(l.slot) == store.StripeOf(keys[0].Slot) &&
+		spec.Flags&(command.World|command.OwnLocks) == 0 && spec.WorldIf == nil
+}
+
 // lock takes the locks that a call needs and the script does not hold yet.
 func (r *Script) lock(spec *command.Spec) string {
 	s, e, c := r.s, r.s.e, &r.s.ctx
@@ -375,9 +384,6 @@ func (r *Script) lock(spec *command.Spec) string {
 	if spec.Flags&(command.World|command.OwnLocks) != 0 || spec.WorldIf != nil && spec.WorldIf(c.Argv) {
 		set.AddAll()
 	} else {
-		if l.kind == heldSlot && len(c.Keys) == 1 && store.StripeOf(l.slot) == store.StripeOf(c.Keys[0].Slot) {
-			return ""
-		}
 		for _, k := range c.Keys {
 			set.Add(k.Slot)
 		}
@@ -397,7 +403,7 @@ func (r *Script) lock(spec *command.Spec) string {
 	}
 	if l.stray {
 		e.Store.Stray(&l.set, &set)
-	} else { // its text, or that of the function that it has replaced, showed only declared keys
+	} else { // a safety net: inspection has promised that the script uses only declared keys
 		var ok bool
 		if l.stray, ok = e.Store.StrayLate(&l.set, &set); !ok {
 			return errScriptStray
@@ -419,10 +425,32 @@ func (s *Session) toldBusy(spec *command.Spec) bool {
 		return false
 	case spec.Full == "ping": // while data is loaded it hears LOADING instead
 		return !e.Gate(GateLoading) && e.SlowScript(false)
+	case s.locksAllLater(spec):
+		return !e.awaitRunning()
 	case len(s.ctx.Keys) == 0 && spec.Flags&command.World == 0 && spec.Strays == nil && spec != e.exec:
 		return false
 	}
 	return e.Gate(GateBusy) && e.SlowScript(true) // a script that names no keys may be about any
+}
+
+// locksAllLater reports whether the planned command may take any slot lock while it runs, at a
+// point where it cannot give up. Such a command first waits for the scripts that are running.
+func (s *Session) locksAllLater(spec *command.Spec) bool {
+	if spec == s.e.exec {
+		return s.multi.flags&command.Admin != 0 && slices.ContainsFunc(s.multi.queue, func(q queued) bool { return cannotGiveUp(q.spec, q.argv) })
+	}
+	return len(s.ctx.Keys) == 0 && s.special&specialMulti == 0 && cannotGiveUp(spec, s.ctx.Argv)
+}
+
+func cannotGiveUp(spec *command.Spec, argv [][]byte) bool {
+	switch spec.Full {
+	case "save", "bgsave", "sync", "psync", "replicaof", "slaveof", "cluster|getkeysinslot":
+		return true
+	case "debug":
+		return slices.ContainsFunc([]string{"sleep", "digest", "digest-value", "populate", "object", "sdslen", "listpack", "ziplist", "quicklist",
+			"htstats", "htstats-key", "reload", "loadaof", "change-repl-id"}, func(sub string) bool { return len(argv) > 1 && command.Word(argv[1], sub) })
+	}
+	return false
 }
 
 // lockOrSkip locks a slot for work in the background, such as expiry. It returns false instead

@@ -168,7 +168,7 @@ func (e *Engine) Open(conn Conn) *Session {
 		s.account = e.Auth.First()
 	}
 	s.parser.MaxBulk = e.Env.Limits().MaxBulk
-	if e.Auth != nil && e.Auth.Required() {
+	if s.loginRequired() {
 		s.special |= specialAuth
 		s.parser.Unauthenticated = true
 	}

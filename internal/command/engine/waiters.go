@@ -173,10 +173,11 @@ func (w *waiters) addCustom(p *parked) {
 }
 
 // widen adds to l the locks needed by the commands that wait for keys under the locks in l.
-// When it returns, l holds them all, but it may have released l in between (again).
-func (w *waiters) widen(st *store.Store, l *held) (again bool) {
+// When it returns, l holds them all, but it may have released l in between (again). If the
+// caller gives up (store.Store.LockUnless), ok is false and l holds no slot lock.
+func (w *waiters) widen(st *store.Store, l *held, giveUp func() bool) (again, ok bool) {
 	if l.kind == heldNone || l.kind == heldWorld || l.kind == heldSlot && w.stripes[store.StripeOf(l.slot)].n.Load() == 0 {
-		return false
+		return false, true
 	}
 	for ; ; again = true {
 		set := l.set
@@ -185,11 +186,14 @@ func (w *waiters) widen(st *store.Store, l *held) (again bool) {
 			set.Add(l.slot)
 		}
 		if !w.extend(&set) {
-			return again
+			return again, true
 		}
 		l.release(st)
 		l.kind, l.set = heldSet, set
-		st.LockSet(&l.set)
+		if !st.LockSetUnless(&l.set, giveUp) {
+			l.kind = heldNone
+			return true, false
+		}
 	}
 }
 
@@ -421,7 +425,7 @@ func (e *Engine) serveReady() {
 			continue
 		}
 		l := held{kind: heldSlot, slot: list.slot}
-		e.waiters.widen(e.Store, &l)
+		e.waiters.widen(e.Store, &l, nil)
 		l.makeReady(list)
 		e.serveWaiting(&l)
 		l.unlock(e.Store)

@@ -21,6 +21,15 @@ type published struct {
 
 type keyCounter struct{ keys, volatile atomic.Int64 }
 
+func (c *keyCounter) add(d delta) {
+	if d.keys != 0 {
+		c.keys.Add(int64(d.keys))
+	}
+	if d.volatile != 0 {
+		c.volatile.Add(int64(d.volatile))
+	}
+}
+
 // Count is the number of visible keys in a database, and of those with an expiry.
 type Count struct{ Keys, Volatile int }
 
@@ -49,8 +58,10 @@ func (db *DB) addVisible(slot uint16, n, v, keys, volatile int32) {
 	if from, to := sizeClass(n), sizeClass(n+keys); from != to {
 		db.sizes.all.move(slot, from, to)
 	}
-	if from, to := sizeClass(v), sizeClass(v+volatile); from != to {
-		db.sizes.volatile.move(slot, from, to)
+	if volatile != 0 {
+		if from, to := sizeClass(v), sizeClass(v+volatile); from != to {
+			db.sizes.volatile.move(slot, from, to)
+		}
 	}
 	db.st.stripes[StripeOf(slot)].note(delta{int32(db.index), keys, volatile})
 }
@@ -105,6 +116,11 @@ func (st *Store) Publish(slot uint16) {
 }
 
 func (st *Store) publishStripe(s *stripe) {
+	if d := s.first; d.db == 0 && (s.more == nil || len(*s.more) == 0) && !st.published.reading.Load() { // the usual case of publish
+		s.changed = false
+		s.count.add(d)
+		return
+	}
 	var room [2]delta
 	st.publish(s, s.takeChanges(room[:0]))
 }
@@ -138,12 +154,7 @@ func (st *Store) publish(s *stripe, list []delta) {
 		if d.db != 0 {
 			c = &p.dbs[d.db]
 		}
-		if d.keys != 0 {
-			c.keys.Add(int64(d.keys))
-		}
-		if d.volatile != 0 {
-			c.volatile.Add(int64(d.volatile))
-		}
+		c.add(d)
 	}
 	if exclusive {
 		p.mu.Unlock()

@@ -26,24 +26,30 @@ func SplitCursor(cursor uint64) (slot uint16, pos uint64) {
 // cursor to continue from, 0 at the end. It locks one slot at a time, unless the caller
 // holds the world lock (world). visit runs under that lock and may delete its key.
 func (db *DB) Scan(cursor uint64, count int, world bool, visit func(o *Obj)) uint64 {
+	next, _ := db.ScanUnless(cursor, count, world, nil, visit)
+	return next
+}
+
+// ScanUnless is Scan for a caller that may give up, as LockUnless describes. It then returns false.
+func (db *DB) ScanUnless(cursor uint64, count int, world bool, giveUp func() bool, visit func(o *Obj)) (next uint64, ok bool) {
 	slot := int(cursor & (Slots - 1))
 	pos := cursor >> slotBits
 	if pos >= ds.CursorEnd {
-		return 0
+		return 0, true
 	}
 	for sc := new(scanner); sc.n < count; {
 		if s := db.NextOccupied(slot); s != slot {
 			slot, pos = s, 0
 		}
 		if slot >= Slots {
-			return 0
+			return 0, true
 		}
 		if db.st.SlotHidden(uint16(slot)) {
 			slot, pos = slot+1, 0
 			continue
 		}
-		if !world {
-			db.st.Lock(uint16(slot))
+		if !world && !db.st.LockUnless(uint16(slot), giveUp) {
+			return 0, false
 		}
 		pos = db.scanStep(uint16(slot), pos, sc, visit)
 		if !world {
@@ -54,11 +60,11 @@ func (db *DB) Scan(cursor uint64, count int, world bool, visit func(o *Obj)) uin
 		}
 	}
 	if slot >= Slots {
-		return 0
+		return 0, true
 	}
 	// Never return 0 for a scan that is not over: position 0 of slot 0 can only be the
 	// start.
-	return pos<<slotBits | uint64(slot)
+	return pos<<slotBits | uint64(slot), true
 }
 
 // ScanSlot visits at least count keys of one slot, or all that are left, from pos on. It
