@@ -195,7 +195,10 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 	if text := r.refusal(spec); text != "" {
 		return text
 	}
-	if len(c.Keys) > 0 || spec.Flags&(command.World|command.OwnLocks) != 0 || spec.WorldIf != nil {
+	switch {
+	case r.holdsOnlyKey(spec) && !e.view.Load().Cluster && s.gates&GateFrozen == 0 && len(r.keys) == 1 && c.Keys[0].Slot == r.keys[0].Slot:
+		// The usual case, in which reach has nothing to do.
+	case len(c.Keys) > 0 || spec.Flags&(command.World|command.OwnLocks) != 0 || spec.WorldIf != nil:
 		if text := r.reach(spec); text != "" {
 			return text
 		}

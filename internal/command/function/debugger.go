@@ -149,7 +149,7 @@ func (d *debugger) turn(c *command.Ctx) {
 	}
 	d.said = nil
 	if !alive {
-		answer(c, d.code.name, d.results, d.err, d.proto, d.l.memoryLimit())
+		d.l.answer(c, d.code.name, d.results, d.err, d.proto)
 		engine.SessionOf(c).CloseAfterReply()
 	}
 }

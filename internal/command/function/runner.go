@@ -455,7 +455,7 @@ func (r *runner) execute(c *command.Ctx, code *code, name string, f lua.Value, a
 	}
 	results, err := r.st.Main().Call(f, args...)
 	r.end()
-	answer(c, name, results, err, e.Proto(), r.l.memoryLimit())
+	r.l.answer(c, name, results, err, e.Proto())
 }
 
 // begin lets the runner call commands for c, until end. If it may not, it has replied and returns nil.
@@ -493,8 +493,8 @@ func (r *runner) end() {
 }
 
 // answer replies with the outcome of a script whose calls had replies in the protocol proto.
-// most is the memory limit of scripts, which holds for the reply too.
-func answer(c *command.Ctx, name string, results []lua.Value, err error, proto, most int) {
+// The memory limit of scripts holds for the reply too.
+func (l *Libraries) answer(c *command.Ctx, name string, results []lua.Value, err error, proto int) {
 	if err != nil {
 		text, counted := failure(err, name)
 		c.Error(text)
@@ -510,7 +510,7 @@ func answer(c *command.Ctx, name string, results []lua.Value, err error, proto, 
 		return
 	}
 	mark := c.Defer()
-	w := replier{c: c, three: proto == 3, end: c.Len() + cmp.Or(most, maxReply)}
+	w := replier{c: c, three: proto == 3, end: c.Len() + cmp.Or(l.memoryLimit(), maxReply)}
 	if w.reply(results[0], 0); w.failed != "" {
 		c.Rewind(mark)
 		c.Error(w.failed)

@@ -52,6 +52,18 @@ func (db *DB) addKeys(slot uint16, keys, volatile int32) {
 	}
 }
 
+// addKey is addKeys for one new key without an expiry, the most frequent case.
+func (db *DB) addKey(slot uint16) {
+	s := db.slot(slot)
+	n := s.n.Load()
+	if n&(n+1) == 0 || db.st.SlotHidden(slot) { // the size class can change only at a power of two
+		db.addKeys(slot, 1, 0)
+		return
+	}
+	s.n.Store(n + 1)
+	db.st.stripes[StripeOf(slot)].note(delta{db: int32(db.index), keys: 1})
+}
+
 // addVisible records that clients, who saw n keys in a slot and v of them with an expiry, will
 // see that many more.
 func (db *DB) addVisible(slot uint16, n, v, keys, volatile int32) {

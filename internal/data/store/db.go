@@ -78,7 +78,7 @@ func (db *DB) create(slot uint16, hash uint64, key []byte, t Type, e Encoding, n
 		db.fielded.Add(1)
 	}
 	if expireAt == 0 {
-		db.addKeys(slot, 1, 0)
+		db.addKey(slot)
 		return
 	}
 	db.addKeys(slot, 1, 1)
