@@ -95,7 +95,7 @@ const layers = `
 	dashboard: health
 	clusteradmin: resp client cmdline health terminal
 	importer: hashslot resp client cmdline terminal
-	cli: hashslot resp client cmdline terminal
+	cli: config hashslot resp client clusteradmin cmdline terminal
 
 	# the composition root
 	server: acl admin aof bus cluster command config datatypes disk engine function journal logfmt mem migrate moment netio observe dashboard persist rdb repl shared slotmove store turns health
@@ -158,7 +158,7 @@ const modules = `
 	clusteradmin: github.com/spf13/cobra
 	importer: github.com/spf13/cobra
 	devcluster: github.com/spf13/cobra
-	cli: github.com/spf13/cobra golang.org/x/term
+	cli: github.com/spf13/cobra github.com/spf13/pflag github.com/reeflective/readline golang.org/x/term
 	../cmd/skein: github.com/spf13/cobra
 `
 

@@ -25,8 +25,8 @@ func rootCommand() *cobra.Command {
 		Long: `Skein is a drop-in replacement for redis-server and Redis Cluster. This program
 is the server and all of its tools.
 
-Through a link named redis-server, redis-check-rdb or redis-check-aof it acts as
-that program. The prefixes valkey- and skein- work too.`,
+Through a link named redis-server, redis-cli, redis-check-rdb or redis-check-aof
+it acts as that program. The prefixes valkey- and skein- work too.`,
 		Example: `  skein server --port 6379    # one server
   skein up                    # a cluster of six nodes on ports 7000-7005
   skein cli -p 7000           # type commands

@@ -1,7 +1,6 @@
-// Command skein is a Redis Cluster server and what is needed around it, in one
-// binary. The first argument says what it does; called by the name of a server,
-// such as skein-server or redis-server, it is that server, and by the name
-// redis-check-rdb or redis-check-aof that checker.
+// Command skein is a Redis-compatible server and its tools in one binary. The first argument
+// selects a subcommand. Through a link named redis-server, redis-cli, redis-check-rdb or
+// redis-check-aof, or the same with valkey- or skein-, it acts as that program.
 package main
 
 import (
@@ -14,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/server"
+	"github.com/skeindb/skein/internal/tools/cli"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 )
 
@@ -32,6 +32,10 @@ func run(args []string) int {
 		return checkAOF(args[1:])
 	case strings.Contains(name, "-server"):
 		return server.Main(args[1:], os.Stdin, os.Stdout, os.Stderr)
+	case strings.HasPrefix(name, "redis-cli"), strings.HasPrefix(name, "valkey-cli"):
+		return cmdline.Run(cli.Compatible(name, server.RedisVersion+" (Skein "+server.Release()+")"), args[1:])
+	case name == "skein-cli":
+		return cmdline.Run(rootCommand(), append([]string{"cli"}, args[1:]...))
 	case len(args) > 1 && args[1] == "server": // a server does not build the tree of commands
 		return server.Main(args[2:], os.Stdin, os.Stdout, os.Stderr)
 	}

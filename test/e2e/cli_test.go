@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/testport"
 	"github.com/skeindb/skein/test/proc"
 )
 
@@ -56,7 +57,7 @@ func TestCLI(t *testing.T) {
 	if out, failed := run("", ours, "cli", "-p", port, "GET", "greeting"); out != "hello world\n" || failed {
 		t.Errorf("one command: %q, %v", out, failed)
 	}
-	if _, failed := run("", ours, "cli", "-p", "1", "PING"); !failed {
+	if _, failed := run("", ours, "cli", "-p", strconv.Itoa(testport.Free(t)), "PING"); !failed {
 		t.Error("nobody answers, and it is no failure")
 	}
 	if out, failed := run("SET p 1\r\nINCR p\r\nLPUSH p x\r\n", ours, "cli", "-p", port, "--pipe"); !strings.Contains(out, "errors: 1, replies: 3") || !failed {

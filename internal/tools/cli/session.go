@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"net"
 	"os"
 	"strconv"
@@ -15,18 +15,64 @@ import (
 	"github.com/skeindb/skein/internal/tools/client"
 )
 
-// session is a connection to a server, or to the nodes of a cluster in turn.
-type session struct {
-	addr, user, password string
-	db                   int
-	resp3, people        bool
-	out                  io.Writer
-	dial                 client.DialFunc
+// login is what a new connection must be told to continue the session.
+type login struct {
+	user, password string
+	db             int
+	resp3          bool
+}
 
-	conn   *client.Conn
-	failed int // 1: the last command got an error reply
-	tx     transaction
-	used   time.Time // when the last reply arrived
+// session is a connection to a server, or to the nodes of a cluster in turn. It reconnects when
+// needed, but never sends a command twice. One goroutine uses it.
+type session struct {
+	ctx    context.Context // when it ends, the connection is closed and the call returns errInterrupted
+	dial   client.DialFunc
+	addr   string
+	state  login
+	follow bool // follow redirects
+
+	onRedirect func(slot, addr string) // may be nil
+	onPush     func(resp.Reply)        // may be nil
+	onRefusal  func(error)             // if not nil, a refused AUTH, SELECT or HELLO is not fatal
+
+	conn *client.Conn
+	tx   transaction
+	used time.Time // when the last reply arrived
+}
+
+const (
+	// loginTime is the longest wait for a reply before the first command.
+	loginTime = 10 * time.Second
+	// maxRedirects is how many redirects one command follows.
+	maxRedirects = 16
+	// idleTime is how long a connection may be unused before it is checked. Servers close idle
+	// connections after a second at the earliest.
+	idleTime = 200 * time.Millisecond
+)
+
+var errInterrupted = errors.New("interrupted")
+
+// dialError is a failure to connect. No command was sent.
+type dialError struct {
+	addr string
+	err  error
+}
+
+func (e *dialError) Error() string {
+	if op, ok := errors.AsType[*net.OpError](e.err); ok {
+		return fmt.Sprintf("cannot connect to %s: %v", e.addr, op.Err)
+	}
+	return fmt.Sprintf("cannot connect to %s: %v", e.addr, e.err)
+}
+
+// at returns a new session with the same login for one node. It speaks RESP2 and prints nothing.
+func (s *session) at(addr string) *session {
+	other := &session{ctx: s.ctx, dial: s.dial, addr: addr, state: s.state}
+	other.state.resp3 = false
+	if s.onRefusal != nil {
+		other.onRefusal = func(error) {}
+	}
+	return other
 }
 
 func (s *session) hangUp() {
@@ -37,42 +83,51 @@ func (s *session) hangUp() {
 	}
 }
 
-// connect connects to s.addr, logs in and selects the database.
+// connect makes sure that there is a connection, logged in and on the right database.
 func (s *session) connect() error {
-	conn, err := s.dial(context.Background(), s.addr)
-	if err != nil {
-		return err
+	if s.conn != nil {
+		return nil
 	}
-	if s.conn, err = client.On(conn, s.user, s.password, loginTime); err != nil {
-		s.conn = nil
-		return fmt.Errorf("AUTH: %w", err)
+	conn, err := s.dial(s.ctx, s.addr)
+	if s.ctx.Err() != nil && err != nil {
+		return errInterrupted
+	} else if err != nil {
+		return &dialError{s.addr, err}
 	}
-	var first [][]string
-	if s.resp3 {
-		first = append(first, []string{"HELLO", "3"})
+	s.conn = &client.Conn{Conn: conn, Reader: resp.NewReader(conn)}
+	s.conn.MaxBytes = math.MaxInt64
+	conn.SetDeadline(time.Now().Add(loginTime))
+	var steps [][]string
+	if auth := resp.AuthArgs(s.state.user, s.state.password); auth != nil {
+		steps = append(steps, auth)
 	}
-	if s.db != 0 {
-		first = append(first, []string{"SELECT", strconv.Itoa(s.db)})
+	if s.state.db != 0 {
+		steps = append(steps, []string{"SELECT", strconv.Itoa(s.state.db)})
 	}
-	for _, args := range first {
-		if _, err := s.conn.Ask(loginTime, args...); err != nil {
-			s.hangUp()
-			return fmt.Errorf("%s: %w", args[0], err)
+	if s.state.resp3 {
+		steps = append(steps, []string{"HELLO", "3"})
+	}
+	for _, args := range steps {
+		v, err := s.send(args...)
+		if err != nil {
+			return err
 		}
+		if v.Err() == nil {
+			continue
+		}
+		what := args[0]
+		if what != "AUTH" {
+			what += " " + args[1]
+		}
+		err = fmt.Errorf("%s failed: %w", what, v.Err())
+		if s.onRefusal == nil {
+			s.hangUp()
+			return err
+		}
+		s.onRefusal(err)
 	}
-	return s.conn.SetDeadline(time.Time{}) // a command may take as long as it likes
+	return conn.SetDeadline(time.Time{}) // a command may take as long as it likes
 }
-
-// loginTime is the longest time to wait for a reply before the first command.
-const loginTime = 10 * time.Second
-
-// maxRedirects is how many redirects one command follows. After more than that no node
-// seems to have its keys.
-const maxRedirects = 16
-
-// idleTime is how long a connection may be unused before it is checked. Servers close idle
-// connections after a second at the earliest.
-const idleTime = 200 * time.Millisecond
 
 // dropIfClosed hangs up if the server has closed the connection while it was idle. That has to be
 // found out before a command is sent: afterwards nobody knows whether the command ran.
@@ -88,19 +143,97 @@ func (s *session) dropIfClosed() {
 	}
 }
 
-// send sends a command once and returns the reply.
-func (s *session) send(args ...string) (resp.Reply, error) {
-	v, err := s.conn.Do(s.conn.Conn, args...)
-	if err != nil {
+// use calls work, which reads and writes the connection, and hangs up if that fails or is interrupted.
+func (s *session) use(work func(*client.Conn) error) error {
+	conn := s.conn
+	stop := context.AfterFunc(s.ctx, func() { conn.Close() })
+	err := work(conn)
+	if !stop() || err != nil {
 		s.hangUp()
-		return v, fmt.Errorf("lost the connection to %s before the reply to %s, which may or may not have run: %w", s.addr, strings.ToUpper(args[0]), err)
+		if s.ctx.Err() != nil {
+			return errInterrupted
+		}
+		return err
 	}
 	s.used = time.Now()
-	return v, nil
+	return nil
 }
 
-// ask sends a command and returns the reply. It follows redirects, except in the middle of a
-// transaction: there it returns the redirect, and the server refuses EXEC.
+// send sends a command once on the open connection and returns the reply.
+func (s *session) send(args ...string) (v resp.Reply, err error) {
+	name := strings.ToLower(args[0])
+	err = s.use(func(c *client.Conn) error {
+		if _, err := c.Write(resp.AppendCommandStrings(nil, args...)); err != nil {
+			return err
+		}
+		for {
+			if v, err = c.Next(); err != nil || v.Kind != resp.Push {
+				return err
+			}
+			if len(v.Elems) > 0 && v.Elems[0].Text() == name {
+				return nil // in RESP3, SUBSCRIBE and its relatives are answered with pushes
+			}
+			if s.onPush != nil {
+				s.onPush(v)
+			}
+		}
+	})
+	if err != nil && err != errInterrupted {
+		err = fmt.Errorf("lost the connection to %s before the reply to %s, which may or may not have run: %w", s.addr, strings.ToUpper(name), err)
+	}
+	return v, err
+}
+
+// query sends a command of the tool's own to this node. An error reply is an error.
+func (s *session) query(args ...string) (resp.Reply, error) {
+	s.dropIfClosed()
+	if err := s.connect(); err != nil {
+		return resp.Reply{}, err
+	}
+	v, err := s.send(args...)
+	if err == nil && v.Err() != nil {
+		err = fmt.Errorf("%s: %s: %w", s.addr, args[0], v.Err())
+	}
+	return v, err
+}
+
+// pipeline sends n encoded commands at once and returns their replies. If limit is not 0, it is
+// the longest wait for each reply.
+func (s *session) pipeline(commands []byte, n int, limit time.Duration) ([]resp.Reply, error) {
+	if n == 0 {
+		return nil, nil
+	}
+	s.dropIfClosed()
+	if err := s.connect(); err != nil {
+		return nil, err
+	}
+	replies := make([]resp.Reply, 0, n)
+	err := s.use(func(c *client.Conn) error {
+		written := make(chan error, 1)
+		go func() { // the server may stop reading until its replies are read
+			_, err := c.Write(commands)
+			written <- err
+		}()
+		defer c.SetReadDeadline(time.Time{})
+		for len(replies) < n {
+			if limit > 0 {
+				c.SetReadDeadline(time.Now().Add(limit))
+			}
+			v, err := c.Next()
+			if err != nil {
+				return fmt.Errorf("%s answered only %d of %d commands; the others may or may not have run: %w", s.addr, len(replies), n, err)
+			}
+			if v.Kind != resp.Push {
+				replies = append(replies, v)
+			}
+		}
+		return <-written
+	})
+	return replies, err
+}
+
+// ask sends a user's command and returns the reply. It follows redirects, except in the middle of
+// a transaction: there it returns the redirect, and the server refuses EXEC.
 func (s *session) ask(args []string) (v resp.Reply, err error) {
 	name := strings.ToLower(args[0])
 	s.dropIfClosed()
@@ -109,10 +242,8 @@ func (s *session) ask(args []string) (v resp.Reply, err error) {
 	}
 	var first []string // commands that must precede it after a redirect
 	for range maxRedirects {
-		if s.conn == nil {
-			if err := s.connect(); err != nil {
-				return v, err
-			}
+		if err := s.connect(); err != nil {
+			return v, err
 		}
 		for _, command := range first {
 			if v, err = s.send(command); err != nil {
@@ -131,21 +262,18 @@ func (s *session) ask(args []string) (v resp.Reply, err error) {
 			}
 			return v, err
 		}
-		word := strings.Fields(v.Text())
-		if v.Err() == nil || len(word) != 3 || word[0] != "MOVED" && word[0] != "ASK" || !s.tx.movable() {
+		to, redirected := s.redirect(v)
+		if !redirected || !s.follow || !s.tx.movable() {
+			s.remember(name, args, v)
 			s.tx.record(name, v.Err() == nil)
 			return v, nil
 		}
-		if host, port, err := net.SplitHostPort(word[2]); err == nil && host == "" {
-			own, _, _ := net.SplitHostPort(s.addr)
-			word[2] = net.JoinHostPort(own, port)
-		}
-		if s.people {
-			fmt.Fprintf(s.out, "-> Redirected to slot [%s] located at %s\n", word[1], word[2])
+		if s.onRedirect != nil {
+			s.onRedirect(strconv.Itoa(to.slot), to.addr)
 		}
 		s.hangUp()
-		s.addr, first = word[2], nil
-		if word[0] == "ASK" {
+		s.addr, first = to.addr, nil
+		if to.ask {
 			first = append(first, "ASKING") // it lasts until the end of a transaction
 		}
 		if s.tx.open {
@@ -155,40 +283,45 @@ func (s *session) ask(args []string) (v resp.Reply, err error) {
 	return v, errors.New("redirected too often")
 }
 
-// run runs one command and prints its reply. After SUBSCRIBE or MONITOR it prints what the
-// server sends until the connection ends.
-func (s *session) run(args []string) error {
-	name := strings.ToLower(args[0])
-	v, err := s.ask(args)
-	if errors.Is(err, io.EOF) && (name == "shutdown" || name == "quit") {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	s.failed = 0
-	if v.Err() != nil {
-		s.failed = 1
-	}
-	s.print(v)
-	if s.failed != 0 {
-		return nil
-	}
-	switch name {
-	case "select":
-		if len(args) == 2 {
-			s.db, _ = strconv.Atoi(args[1])
+// remember notes what a command changed about the connection, to restore it on the next one.
+func (s *session) remember(name string, args []string, v resp.Reply) {
+	switch {
+	case v.Err() != nil:
+	case name == "reset":
+		s.state = login{}
+	case name == "exec" && s.tx.open:
+		queued := s.tx.queued
+		s.tx.open = false
+		for i := range min(len(queued), len(v.Elems)) {
+			s.remember(strings.ToLower(queued[i][0]), queued[i], v.Elems[i])
 		}
-	case "hello":
-		s.resp3 = len(args) > 1 && args[1] == "3"
-	case "subscribe", "psubscribe", "ssubscribe", "monitor":
-		for {
-			v, err := s.conn.Next()
-			if err != nil {
-				return err
+		s.tx.open = true
+	case s.tx.open:
+		s.tx.queued = append(s.tx.queued, args)
+	case name == "select" && len(args) == 2:
+		s.state.db, _ = strconv.Atoi(args[1])
+	case name == "auth" && len(args) == 2:
+		s.state.user, s.state.password = "", args[1]
+	case name == "auth" && len(args) == 3:
+		s.state.user, s.state.password = args[1], args[2]
+	case name == "hello" && len(args) > 1:
+		s.state.resp3 = args[1] == "3"
+		for i := 2; i+2 < len(args); i += 2 { // SETNAME has one argument
+			if strings.EqualFold(args[i], "auth") {
+				s.state.user, s.state.password = args[i+1], args[i+2]
+				break
 			}
-			s.print(v)
 		}
 	}
-	return nil
+}
+
+// sleep waits, and reports whether the session may go on.
+func (s *session) sleep(d time.Duration) bool {
+	if d > 0 {
+		select {
+		case <-s.ctx.Done():
+		case <-time.After(d):
+		}
+	}
+	return s.ctx.Err() == nil
 }

@@ -24,7 +24,7 @@ func TestLostConnection(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var received, failed []string
 			var servers sync.WaitGroup
-			s := &session{out: io.Discard, dial: func(context.Context, string) (net.Conn, error) {
+			s := &session{ctx: t.Context(), dial: func(context.Context, string) (net.Conn, error) {
 				ours, theirs := net.Pipe()
 				servers.Go(func() {
 					defer theirs.Close()
@@ -45,7 +45,7 @@ func TestLostConnection(t *testing.T) {
 				return ours, nil
 			}}
 			for _, name := range strings.Fields(tt.typed) {
-				if s.run([]string{name}) != nil {
+				if _, err := s.ask([]string{name}); err != nil {
 					failed = append(failed, name)
 				}
 				if name == "IDLE" {

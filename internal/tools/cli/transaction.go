@@ -9,6 +9,8 @@ type transaction struct {
 	begun    bool // a command was sent after MULTI
 	watching bool // WATCH has succeeded
 	lost     bool // the connection that was in MULTI, or that watched keys, is closed
+
+	queued [][]string // the commands that EXEC will run
 }
 
 var errTransactionLost = errors.New("the transaction was not run: the connection that had its MULTI or WATCH was closed or redirected; end it with EXEC or DISCARD, then start it again")

@@ -27,11 +27,18 @@ func TestArguments(t *testing.T) {
 	}
 }
 
-// What may hold a password is not kept.
-func TestSecret(t *testing.T) {
-	for line, want := range map[string]bool{"AUTH x": true, "acl setuser a >p": true, "CONFIG SET requirepass x": true, "config get save": false, "GET auth": false} {
-		if got := secret(strings.Fields(line)); got != want {
-			t.Errorf("%s: %v, want %v", line, got, want)
+func TestComplete(t *testing.T) {
+	m := manual{{name: "config", group: "server"}, {name: "config get", group: "server"}, {name: "set", group: "string", syntax: "key value [NX | XX] [EX seconds]"}}
+	for line, want := range map[string]string{
+		"con":       "config connect",
+		"SE":        "SET",
+		"CONFIG ":   "GET",
+		"set k v n": "nx",
+		"help @s":   "@server @string",
+		"nosuch ":   "",
+	} {
+		if got := strings.Join(m.complete(line), " "); got != want {
+			t.Errorf("%q: %q, want %q", line, got, want)
 		}
 	}
 }
