@@ -15,6 +15,7 @@ mkdir "$work/skein"
 scripts/binary.sh linux "$arch" "$work/skein/skein"
 cp -R deploy/debian "$work/skein/debian"
 cp deploy/package/* "$work/skein"
+scripts/manuals.sh "$work/skein"
 cd "$work/skein"
 # Where debhelper looks for them.
 mv skein.service skein.logrotate debian
@@ -26,7 +27,7 @@ skein ($version) unstable; urgency=medium
 
  -- $maintainer  $(date -uR -d "@$stamp")
 EOT
-mkdir completions && mv skein.bash completions/skein
+mv completions/skein.bash completions/skein
 SOURCE_DATE_EPOCH=$stamp DEB_BUILD_OPTIONS=nocheck dpkg-buildpackage -b -uc -us -d --host-arch "$arch" >../log 2>&1 || { cat ../log >&2; exit 1; }
 cp ../skein_*.deb "$OLDPWD/dist/"
 cd "$OLDPWD"

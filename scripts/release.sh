@@ -14,13 +14,13 @@ pack() { # folder below $work, archive
 }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+scripts/manuals.sh "$work/manuals"
 for target in ${TARGETS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}; do
 	name=skein_${version}_${target%/*}_${target#*/}
 	mkdir "$work/$name"
 	scripts/binary.sh "${target%/*}" "${target#*/}" "$work/$name/skein"
-	cp LICENSE README.md deploy/package/skein.conf deploy/package/skein.1 "$work/$name"
-	mkdir "$work/$name/completions"
-	cp deploy/package/skein.bash deploy/package/_skein "$work/$name/completions"
+	cp LICENSE README.md deploy/package/skein.conf "$work/$name"
+	cp -R "$work/manuals/man" "$work/manuals/completions" "$work/$name"
 	pack "$name" "$dist/$name.tar.gz"
 done
 cp -RL deploy/chart "$work/skein" # with what its links lead to

@@ -31,6 +31,7 @@ it acts as that program. The prefixes valkey- and skein- work too.`,
   skein up                    # a cluster of six nodes on ports 7000-7005
   skein cli -p 7000           # type commands
   skein status :7000          # check the cluster's health`,
+		Annotations: map[string]string{cmdline.ManSections: rootManSections},
 	}
 	cmdline.Group(root)
 	version, noCommand := versionCommand(), root.RunE
@@ -42,8 +43,60 @@ it acts as that program. The prefixes valkey- and skein- work too.`,
 		return noCommand(cmd, args)
 	}
 	root.AddCommand(serverCommand(), devcluster.Command(), cli.Command(), status.Command(), status.PingCommand(),
-		clusteradmin.Command(), importer.Command(), checkRDBCommand(), checkAOFCommand(), simCommand(), version)
+		clusteradmin.Command(), importer.Command(), checkRDBCommand(), checkAOFCommand(), simCommand(), version, manCommand())
+	completeNoFiles(root)
 	return root
+}
+
+// rootManSections ends the page skein(1).
+const rootManSections = `.SH ENVIRONMENT
+.TP
+.B REDISCLI_AUTH
+The password with which the tools log in.
+.SH FILES
+.TP
+.I /etc/skein/skein.conf
+The configuration of the server that skein.service runs.
+.TP
+.I /var/lib/skein
+The server's data.
+.TP
+.I /var/log/skein/skein.log
+The server's log.
+.SH SIGNALS
+SIGTERM and SIGINT stop the server, which first saves if it has save points.
+SIGQUIT stops it with a dump of all goroutines.
+.SH SEE ALSO
+.BR skein\-takeover (8)
+`
+
+// completeNoFiles keeps shells from offering file names as arguments, except for the commands that
+// have their own ValidArgsFunction.
+func completeNoFiles(cmd *cobra.Command) {
+	if cmd.ValidArgsFunction == nil {
+		cmd.ValidArgsFunction = cobra.NoFileCompletions
+	}
+	for _, sub := range cmd.Commands() {
+		completeNoFiles(sub)
+	}
+}
+
+func completeFiles(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	return nil, cobra.ShellCompDirectiveDefault
+}
+
+// manCommand is for packagers, so the help does not list it.
+func manCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "man DIRECTORY",
+		Short:   "Write the manual pages into a directory",
+		Example: `  skein man /usr/local/share/man/man1`,
+		Hidden:  true,
+		Args:    cmdline.Args(1, 1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return cmdline.WriteManPages(cmd.Root(), args[0]) },
+
+		ValidArgsFunction: completeFiles,
+	}
 }
 
 // serverCommand describes "skein server" for help, completions and manual pages. The server
@@ -57,6 +110,7 @@ followed by directives that override it. "-" reads the configuration from
 standard input. --check-system looks for harmful settings of the operating system.`,
 		Example: `  skein server /etc/skein/skein.conf
   skein server --port 7000 --cluster-enabled yes`,
+		ValidArgsFunction:     completeFiles,
 		DisableFlagParsing:    true,
 		DisableFlagsInUseLine: true,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -73,6 +127,8 @@ func checkRDBCommand() *cobra.Command {
 		Example: `  skein check-rdb /var/lib/skein/dump.rdb`,
 		Args:    cmdline.Args(1, 1),
 		RunE:    func(_ *cobra.Command, args []string) error { return cmdline.Exit(checkRDB(args)) },
+
+		ValidArgsFunction: completeFiles,
 	}
 }
 
@@ -86,7 +142,8 @@ single file. The exit code is 1 if it is not valid.
 --fix and --truncate-to-timestamp discard data. Stop the server and copy the files first.`,
 		Example: `  skein check-aof appendonlydir/appendonly.aof.manifest
   skein check-aof --fix appendonlydir/appendonly.aof.manifest`,
-		Args: cmdline.Args(1, 1),
+		Args:              cmdline.Args(1, 1),
+		ValidArgsFunction: completeFiles,
 	}
 	fix := cmd.Flags().Bool("fix", false, "truncate the file at the first damaged command")
 	until := cmd.Flags().String("truncate-to-timestamp", "", "discard commands after this Unix `time`; needs aof-timestamp-enabled")

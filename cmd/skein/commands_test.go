@@ -1,11 +1,14 @@
 package main
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/skeindb/skein/internal/tools/cmdline"
 )
@@ -39,6 +42,31 @@ func TestEveryCommandHasHelp(t *testing.T) {
 				t.Errorf("skein %q: exit code %d, want 0 and help with examples and without passwords:\n%s", args, code, out)
 			}
 		}
+	})
+}
+
+func TestManPagesAndCompletionsHaveEveryFlag(t *testing.T) {
+	dir := t.TempDir()
+	if code, _, stderr := execute(rootCommand(), "man", dir); code != 0 {
+		t.Fatal(stderr)
+	}
+	walk(rootCommand(), func(cmd *cobra.Command) {
+		if cmd.Hidden {
+			return
+		}
+		path := strings.Fields(cmd.CommandPath())
+		page, err := os.ReadFile(filepath.Join(dir, strings.Join(path, "-")+".1"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, offered, _ := execute(rootCommand(), append(append([]string{cobra.ShellCompRequestCmd}, path[1:]...), "--")...)
+		cmd.InheritedFlags() // adds them to Flags
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			inPage := strings.Contains(string(page), strings.ReplaceAll("--"+f.Name, "-", `\-`)+`\fR`)
+			if completed := strings.Contains(offered, "--"+f.Name+"\t"); inPage == f.Hidden || completed == f.Hidden {
+				t.Errorf("%s --%s: hidden %v, in the manual page %v, completed %v", cmd.CommandPath(), f.Name, f.Hidden, inPage, completed)
+			}
+		})
 	})
 }
 

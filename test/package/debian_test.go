@@ -189,7 +189,8 @@ func TestDebianPackage(t *testing.T) {
 			t.Errorf("systemd-analyze security: %s", out)
 		}
 		m.says("logrotate --force /etc/logrotate.d/skein && skein cli PING && ls /var/log/skein", "skein.log.1.gz")
-		m.says("bash -c '. /usr/share/bash-completion/completions/skein; COMP_WORDS=(skein st); COMP_CWORD=1; _skein; echo $COMPREPLY'", "status")
+		m.says("bash -c '. /usr/share/bash-completion/completions/skein; complete -p skein; skein __complete st'", "status")
+		m.says("man -w skein skein-server skein-cluster-create", "skein-cluster-create.1")
 		m.says("zsh -fc 'autoload -Uz compinit; compinit -u; echo $_comps[skein]'", "_skein")
 	})
 	t.Run("upgrade", func(t *testing.T) {

@@ -255,7 +255,6 @@ func parseURL(text string) (map[string]string, error) {
 		flags["tls"] = "true"
 	case "redis", "valkey":
 	default:
-		//lint:ignore ST1005 the message of redis-cli
 		return nil, errors.New("Invalid URI scheme")
 	}
 	if at := strings.LastIndexByte(rest, '@'); at >= 0 {

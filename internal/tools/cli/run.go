@@ -52,7 +52,6 @@ func (t *tool) buildCommand(args []string) (_ []string, err error) {
 	if t.evalFile != "" {
 		script, err := os.ReadFile(t.evalFile)
 		if err != nil {
-			//lint:ignore ST1005 the message of redis-cli
 			return nil, fmt.Errorf("Can't open file '%s': %s", t.evalFile, reason(err))
 		}
 		keys := len(args)
@@ -107,7 +106,6 @@ func (t *tool) runScript() error {
 
 var (
 	errQuit = errors.New("quit")
-	//lint:ignore ST1005 the message of redis-cli
 	errBadQuotes = errors.New("Invalid argument(s)")
 )
 
