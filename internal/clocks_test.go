@@ -17,7 +17,7 @@ import (
 // clock: when the wall clock is set no link drops and no failover is late.
 const wallReadings = `
 	the clocks themselves: engine.New engine.Engine.nowAt engine.Engine.SyncClock bus.inMillis slotmove.Mover.now
-	shown as a time of day: acl.ACL.showLog admin.admin.debug admin.admin.time bus.eventsCommand health.Picture.Text health.Watcher.keep engine.monitors.show logfmt.appendTime
+	shown as a time of day: acl.ACL.showLog admin.admin.debug admin.admin.time bus.ReplyEvents health.Picture.Text health.Watcher.keep engine.monitors.show logfmt.appendTime
 	shown by INFO, LATENCY and the status page: observe.Observer.others observe.Observer.server observe.Observer.persistence observe.Recorder.Event
 	LASTSAVE: persist.New persist.Saver.end persist.Saver.Info
 	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase persist.Saver.Snapshot repl.transfer.write repl.peer.sendRest

@@ -69,6 +69,11 @@ func (s *Server) syncAOF(ctx context.Context) error {
 func (s *Server) clusterSpecs() []*command.Spec {
 	specs := bus.Specs(s.bus)
 	i := slices.IndexFunc(specs, func(c *command.Spec) bool { return c.Name == "cluster" })
+	for _, sub := range specs[i].Subs {
+		if sub.Name == "events" && s.bus == nil {
+			sub.Run = func(c *command.Ctx) { bus.ReplyEvents(s.events, c) }
+		}
+	}
 	specs[i].Subs = append(specs[i].Subs, slotmove.Specs(s.mover)...)
 	return specs
 }

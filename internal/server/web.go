@@ -14,7 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
-// web is what is served on metrics-port: /metrics and the live page. The cron's goroutine
+// web is what is served on metrics-port: /metrics and the dashboard. The cron's goroutine
 // and CONFIG SET use it, one at a time.
 type web struct {
 	http *http.Server
@@ -44,7 +44,11 @@ func (s *Server) serveWeb(ctx context.Context) error {
 		return nil
 	}
 	ctx, stop := context.WithCancel(ctx)
-	look := health.New(health.Options{Seeds: []string{s.ownAddr()}, Auth: s.ownLogin, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+	flags := ""
+	if s.Config.Port.Get() == 0 {
+		flags = "--tls"
+	}
+	look := health.New(health.Options{Seeds: []string{s.ownAddr()}, Flags: flags, Auth: s.ownLogin, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		host, port, err := net.SplitHostPort(addr)
 		if err != nil {
 			return nil, err
@@ -129,7 +133,11 @@ func (s *Server) ownAddr() string {
 	}
 	host := "127.0.0.1"
 	if bind := s.Config.Bind.Get(); len(bind) > 0 {
-		if first := strings.TrimPrefix(bind[0], "-"); net.ParseIP(first) != nil {
+		switch first := strings.TrimPrefix(bind[0], "-"); first {
+		case "*", "0.0.0.0":
+		case "::*", "::":
+			host = "::1"
+		default:
 			host = first
 		}
 	}

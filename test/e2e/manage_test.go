@@ -93,7 +93,7 @@ func TestToolsCheckNodeIDs(t *testing.T) {
 			empty, member := nodes[0], nodes[1]
 			empty.Must("CLUSTER", "RESET", how)
 			out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "status", member.Addr())
-			if err == nil || !strings.Contains(out, "is down and nobody can take over") || strings.Contains(out, "belong to nobody") {
+			if err == nil || !strings.Contains(out, "has no running replica") || strings.Contains(out, "No node owns") {
 				t.Errorf("status: %v\n%s", err, out)
 			}
 			for _, seed := range []*proc.Node{member, empty} {

@@ -1,8 +1,9 @@
 package e2e
 
 import (
-	"errors"
+	"bytes"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -11,14 +12,63 @@ import (
 	"github.com/skeindb/skein/test/proc"
 )
 
-// "skein status" reports a primary that refuses writes, and the command that it recommends helps.
-func TestStatusReportsRefusedWrites(t *testing.T) {
+// awaitSkein repeats a skein command until it exits with the given code and prints want. It
+// returns the output.
+func awaitSkein(t *testing.T, exit int, want string, args ...string) (out string) {
+	t.Helper()
+	proc.Wait(t, proc.Patience, fmt.Sprintf("skein %v exits with %d and says %q", args, exit, want), func() string {
+		cmd := exec.Command(proc.Binary(t), args...)
+		text, err := cmd.CombinedOutput()
+		if out = string(text); cmd.ProcessState.ExitCode() != exit || !strings.Contains(out, want) {
+			return fmt.Sprint(err, "\n", out)
+		}
+		return ""
+	})
+	return out
+}
+
+// followAdvice runs the command that a report gives for the finding that contains text, after
+// replacing the placeholders, which are given in pairs.
+func followAdvice(t *testing.T, report, text string, placeholders ...string) {
+	t.Helper()
+	_, rest, _ := strings.Cut(report, text)
+	_, rest, _ = strings.Cut(rest, "→")
+	line, _, _ := strings.Cut(rest, "\n")
+	_, command, ok := strings.Cut(line, "run: skein ")
+	if !ok {
+		t.Fatalf("no command for %q in\n%s", text, report)
+	}
+	command = strings.NewReplacer(placeholders...).Replace(command)
+	if out, err := proc.Run(t, proc.ToolPatience, "yes\n", proc.Binary(t), strings.Fields(command)...); err != nil {
+		t.Fatalf("skein %s: %v\n%s", command, err, out)
+	}
+}
+
+// rawCommand sends an inline command on a connection of its own, and does not wait for the reply.
+func rawCommand(t *testing.T, n *proc.Node, line string) net.Conn {
+	t.Helper()
+	conn, err := net.Dial("tcp", n.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	fmt.Fprintf(conn, "%s\r\n", line)
+	return conn
+}
+
+// "skein status" and "skein ping --ready" report a server that refuses clients, and the
+// recommended command helps.
+func TestStatusReportsRefusals(t *testing.T) {
 	t.Parallel()
+	config := func(args ...any) func(*testing.T, *proc.Node) func() {
+		return func(_ *testing.T, n *proc.Node) func() { n.Must(args...); return nil }
+	}
 	for _, tt := range []struct {
-		code  string
-		cause func(*testing.T, *proc.Node) (repair func())
+		name, finding string
+		readable      bool
+		cause         func(*testing.T, *proc.Node) (repair func())
 	}{
-		{"MISCONF", func(t *testing.T, n *proc.Node) func() {
+		{"MISCONF", "refuses writes with MISCONF", true, func(t *testing.T, n *proc.Node) func() {
 			if err := os.MkdirAll(n.Path("dump.rdb/in-the-way"), 0o755); err != nil {
 				t.Fatal(err)
 			}
@@ -26,40 +76,135 @@ func TestStatusReportsRefusedWrites(t *testing.T) {
 			n.Must("BGSAVE")
 			return func() { os.RemoveAll(n.Path("dump.rdb")) }
 		}},
-		{"OOM", func(_ *testing.T, n *proc.Node) func() {
+		{"OOM", "refuses writes with OOM", true, func(_ *testing.T, n *proc.Node) func() {
 			n.Must("SETRANGE", "big", 8<<20, "x")
 			n.Must("CONFIG", "SET", "maxmemory", "4mb")
-			return func() {}
+			return nil
 		}},
-		{"NOREPLICAS", func(_ *testing.T, n *proc.Node) func() {
-			n.Must("CONFIG", "SET", "min-replicas-to-write", 1)
-			return func() {}
+		{"NOREPLICAS", "refuses writes with NOREPLICAS", true, config("CONFIG", "SET", "min-replicas-to-write", 1)},
+		{"paused writes", "holds writes", true, config("CLIENT", "PAUSE", 3600000, "WRITE")},
+		{"paused", "holds all commands", false, config("CLIENT", "PAUSE", 3600000, "ALL")},
+		{"busy script", "refuses clients with BUSY", false, func(t *testing.T, n *proc.Node) func() {
+			n.Must("CONFIG", "SET", "busy-reply-threshold", 10)
+			rawCommand(t, n, `EVAL "while true do end" 0`)
+			return nil
+		}},
+		{"busy function", "refuses clients with BUSY", false, func(t *testing.T, n *proc.Node) func() {
+			n.Must("CONFIG", "SET", "busy-reply-threshold", 10)
+			n.Must("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() while true do end end)")
+			rawCommand(t, n, "FCALL f 0")
+			return nil
+		}},
+		{"maxclients", "refuses new connections", false, func(t *testing.T, n *proc.Node) func() {
+			conn := rawCommand(t, n, "CONFIG SET maxclients 1")
+			reply := make([]byte, 5)
+			if conn.Read(reply); !bytes.HasPrefix(reply, []byte("+OK")) {
+				t.Fatalf("CONFIG SET: %q", reply)
+			}
+			return func() {
+				fmt.Fprint(conn, "CLIENT KILL TYPE normal SKIPME no\r\n")
+				awaitSkein(t, 0, "PONG", "ping", n.Addr())
+			}
 		}},
 	} {
-		t.Run(tt.code, func(t *testing.T) {
+		t.Run(tt.name, func(t *testing.T) {
 			n := proc.StartNode(t, proc.Skein(t))
 			repair := tt.cause(t, n)
-			status := func(wantExit int, wantText string) (out string) {
-				t.Helper()
-				proc.Wait(t, proc.Patience, "status says "+wantText, func() string {
-					cmd := exec.Command(proc.Binary(t), "status", n.Addr())
-					text, err := cmd.CombinedOutput()
-					if out = string(text); err != nil && !errors.As(err, new(*exec.ExitError)) || cmd.ProcessState.ExitCode() != wantExit || !strings.Contains(out, wantText) {
-						return fmt.Sprint(err, "\n", out)
-					}
-					return ""
-				})
-				return out
+			report := awaitSkein(t, 2, n.Addr()+" "+tt.finding, "status", n.Addr())
+			awaitSkein(t, 1, "", "ping", "--ready", n.Addr())
+			if tt.readable {
+				awaitSkein(t, 0, "PONG", "ping", "--ready", "--allow-read-only", n.Addr())
 			}
-			out := status(2, n.Addr()+" refuses writes with "+tt.code)
-			_, advice, _ := strings.Cut(out, "run: skein ")
-			advice, _, _ = strings.Cut(advice, "\n")
-			repair()
-			if out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), strings.Fields(advice)...); err != nil {
-				t.Fatalf("skein %s: %v\n%s", advice, err, out)
+			if repair != nil {
+				repair()
+			}
+			if tt.name == "maxclients" { // the probe's connection may not be free yet
+				_, command, _ := strings.Cut(report, "run: skein ")
+				command, _, _ = strings.Cut(command, "\n")
+				awaitSkein(t, 0, "OK", strings.Fields(command)...)
+			} else {
+				followAdvice(t, report, tt.finding)
 			}
 			n.WaitSet("k", "v")
-			status(0, "Healthy")
+			awaitSkein(t, 0, "Healthy", "status", n.Addr())
+			awaitSkein(t, 0, "PONG", "ping", "--ready", n.Addr())
 		})
 	}
+}
+
+// A standalone primary and its replica: a missing password, a missing masterauth, a stale
+// replica and a dead primary are each named, and the server's events are shown.
+func TestStatusOfStandaloneReplication(t *testing.T) {
+	t.Parallel()
+	primary, replica := proc.StartNode(t, proc.Skein(t)), proc.StartNode(t, proc.Skein(t))
+	primary.Must("CONFIG", "SET", "requirepass", "pw")
+	replica.Must("CONFIG", "SET", "replica-serve-stale-data", "no", "requirepass", "pw")
+	awaitSkein(t, 3, "requires a password", "status", primary.Addr())
+	awaitSkein(t, 0, "OK", "cli", "-a", "pw", "-p", fmt.Sprint(replica.Port), "REPLICAOF", "127.0.0.1", fmt.Sprint(primary.Port))
+
+	report := awaitSkein(t, 1, "masterauth is not set", "status", "-a", "pw", replica.Addr())
+	followAdvice(t, report, "refuses reads with MASTERDOWN", "cli ", "cli -a pw ")
+	awaitSkein(t, 1, "not in sync", "ping", "--ready", "-a", "pw", replica.Addr())
+	followAdvice(t, report, "masterauth is not set", "cli ", "cli -a pw ", "PASSWORD", "pw")
+	if out := awaitSkein(t, 0, "Healthy: 2 nodes", "status", "-a", "pw", fmt.Sprint("localhost:", primary.Port)); !strings.Contains(out, "Recent events") {
+		t.Errorf("no events:\n%s", out)
+	}
+	awaitSkein(t, 0, "PONG", "ping", "--ready", "-a", "pw", replica.Addr())
+
+	primary.Kill()
+	followAdvice(t, awaitSkein(t, 2, primary.Addr()+" is down", "status", "-a", "pw", replica.Addr()), "is down", "cli ", "cli -a pw ")
+	awaitSkein(t, 0, "Healthy: 1 node", "status", "-a", "pw", replica.Addr())
+}
+
+// "skein status" says when a shard could not fail over. After the primary has died it gives the
+// command that promotes a replica.
+func TestStatusReportsFailover(t *testing.T) {
+	t.Parallel()
+	t.Run("no majority", func(t *testing.T) {
+		c := proc.FormShards(t, []int{1})
+		primary := c.Primaries()[0]
+		replica := c.Replicas(primary)[0]
+		awaitSkein(t, 1, "an election needs at least 3 primaries", "status", replica.Addr())
+		primary.Kill()
+		followAdvice(t, awaitSkein(t, 2, "cannot be elected", "status", replica.Addr()), "cannot be elected")
+		replica.WaitSet("k", "v")
+	})
+	t.Run("no replica, no-failover", func(t *testing.T) {
+		c := proc.FormShards(t, []int{0, 0, 0})
+		primary, other := c.Nodes[0], c.Nodes[1]
+		replica := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs("--cluster-replica-no-failover", "yes")...)
+		awaitSkein(t, 1, "not a member", "ping", "--ready", replica.Addr())
+		finding := primary.Addr() + " has no replica"
+		followAdvice(t, awaitSkein(t, 1, finding, "status", other.Addr()), finding, "NEW-HOST:PORT", replica.Addr())
+		awaitSkein(t, 0, "PONG", "ping", "--ready", replica.Addr())
+
+		finding = primary.Addr() + " cannot fail over automatically"
+		followAdvice(t, awaitSkein(t, 1, finding, "status", other.Addr()), finding)
+		proc.Wait(t, proc.Patience, "the finding is gone", func() string {
+			if out := awaitSkein(t, 1, "", "status", other.Addr()); strings.Contains(out, finding) {
+				return out
+			}
+			return ""
+		})
+
+		replica.Must("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+		primary.Kill()
+		awaitSkein(t, 1, "CLUSTERDOWN", "ping", "--ready", other.Addr())
+		finding = "has cluster-replica-no-failover yes"
+		followAdvice(t, awaitSkein(t, 2, finding, "status", other.Addr()), finding)
+		awaitSkein(t, 0, "PONG", "ping", "--ready", other.Addr())
+		awaitSkein(t, 0, "PONG", "ping", "--ready", replica.Addr())
+	})
+	t.Run("replica without data", func(t *testing.T) {
+		c := proc.FormShards(t, []int{1, 0, 0}, "--save", "")
+		primary := c.Nodes[0]
+		replica := c.Replicas(primary)[0]
+		replica.Kill()
+		awaitSkein(t, 1, primary.Addr()+" has no replica in sync", "status", primary.Addr())
+		primary.Kill()
+		os.Remove(replica.Path("dump.rdb"))
+		replica.Start()
+		followAdvice(t, awaitSkein(t, 2, "cannot be elected", "status", replica.Addr()), "cannot be elected")
+		awaitSkein(t, 0, "PONG", "ping", "--ready", replica.Addr())
+	})
 }

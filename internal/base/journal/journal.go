@@ -7,6 +7,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -18,7 +19,7 @@ import (
 
 // Event is one entry.
 type Event struct {
-	ID    int64 // from 1 on, without gaps
+	ID    int64 // counts from 1
 	At    time.Time
 	Kind  string // its subject: server, cluster, replication, slots, slow, refused
 	Alarm bool   // logged as a warning
@@ -30,8 +31,8 @@ type Event struct {
 // Journal holds the last events. All methods may be called from any goroutine.
 type Journal struct {
 	mu    sync.Mutex
-	ring  []Event // the event with ID n is at (n-1) % most
-	most  int
+	ring  ring
+	slow  ring // slow commands are kept apart, so that they cannot displace other events
 	last  int64
 	added chan struct{} // the next event closes it
 	count map[string]int64
@@ -43,9 +44,41 @@ type Journal struct {
 // Most is how many events a node keeps.
 const Most = 10_000
 
+// mostSlow is how many events of the kind "slow" a journal keeps besides the others.
+const mostSlow = 200
+
+// ring holds the last most events that were added to it.
+type ring struct {
+	events []Event
+	most   int
+	oldest int // index into events
+}
+
+func (r *ring) add(e Event) {
+	if len(r.events) < r.most {
+		r.events = append(r.events, e)
+		return
+	}
+	r.events[r.oldest] = e
+	r.oldest = (r.oldest + 1) % r.most
+}
+
+// appendAfter appends the last events with an ID above id, up to count, newest first.
+func (r *ring) appendAfter(dst []Event, id int64, count int) []Event {
+	n := len(r.events)
+	for i := range min(n, count) {
+		e := r.events[(r.oldest+n-1-i)%n]
+		if e.ID <= id {
+			break
+		}
+		dst = append(dst, e)
+	}
+	return dst
+}
+
 // New returns an empty journal of the last most events.
 func New(most int) *Journal {
-	return &Journal{most: most, added: make(chan struct{}), count: map[string]int64{}}
+	return &Journal{ring: ring{most: most}, slow: ring{most: min(most, mostSlow)}, added: make(chan struct{}), count: map[string]int64{}}
 }
 
 // Add appends an event. It sets the ID, and At if that is zero.
@@ -58,10 +91,10 @@ func (j *Journal) Add(e Event) {
 	j.last++
 	e.ID = j.last
 	j.count[e.Kind]++
-	if len(j.ring) < j.most {
-		j.ring = append(j.ring, e)
+	if e.Kind == "slow" {
+		j.slow.add(e)
 	} else {
-		j.ring[(e.ID-1)%int64(j.most)] = e
+		j.ring.add(e)
 	}
 	close(j.added)
 	j.added = make(chan struct{})
@@ -78,15 +111,9 @@ func (j *Journal) now() time.Time {
 func (j *Journal) After(id int64, count int) []Event {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	first := max(id, j.last-int64(count), j.last-int64(len(j.ring)), 0) + 1
-	if first > j.last {
-		return nil
-	}
-	out := make([]Event, 0, j.last-first+1)
-	for i := first; i <= j.last; i++ {
-		out = append(out, j.ring[(i-1)%int64(j.most)])
-	}
-	return out
+	out := j.slow.appendAfter(j.ring.appendAfter(nil, id, count), id, count)
+	slices.SortFunc(out, func(a, b Event) int { return cmp.Compare(a.ID, b.ID) })
+	return out[max(len(out)-max(count, 0), 0):]
 }
 
 // Counts returns how many events of each kind there have been.

@@ -73,3 +73,14 @@ func TestTap(t *testing.T) {
 		t.Errorf("the log has %q", got)
 	}
 }
+
+func TestSlowCommandsDisplaceNoOtherEvents(t *testing.T) {
+	j := New(10)
+	j.Add(Event{Kind: "cluster", Text: "election won"})
+	for range 100 {
+		j.Add(Event{Kind: "slow"})
+	}
+	if got := j.After(0, 100); len(got) != 11 || got[0].Text != "election won" || got[10].ID != 101 {
+		t.Errorf("After(0, 100) = %v, want the election and the last 10 slow commands", got)
+	}
+}

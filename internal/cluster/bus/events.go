@@ -3,12 +3,15 @@ package bus
 import (
 	"math"
 
+	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/command"
 )
 
-// eventsCommand runs CLUSTER EVENTS: it returns the entries of this node's journal after an
-// id, oldest first.
-func eventsCommand(b *Bus, c *command.Ctx) {
+func eventsCommand(b *Bus, c *command.Ctx) { ReplyEvents(b.opt.Events, c) }
+
+// ReplyEvents runs CLUSTER EVENTS: it returns the entries of a journal after an id, oldest
+// first. It needs no bus, because a standalone server has events too.
+func ReplyEvents(j *journal.Journal, c *command.Ctx) {
 	after, count := int64(0), int64(100)
 	a := c.ArgsFrom(2)
 	for a.More() {
@@ -27,7 +30,7 @@ func eventsCommand(b *Bus, c *command.Ctx) {
 	if !a.Done() {
 		return
 	}
-	events := b.opt.Events.After(after, int(min(count, math.MaxInt32)))
+	events := j.After(after, int(min(count, math.MaxInt32)))
 	c.Array(len(events))
 	for _, e := range events {
 		level := "notice"

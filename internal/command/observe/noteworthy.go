@@ -27,7 +27,7 @@ const refusedEvery = 10 * time.Second
 // refusals gives the meaning of the error codes with which commands are refused because of
 // the node's state.
 var refusals = map[string]string{
-	"OOM": "maxmemory is used up", "MISCONF": "the data set cannot be saved", "NOREPLICAS": "too few replicas are in step",
+	"OOM": "maxmemory is used up", "MISCONF": "the data set cannot be saved", "NOREPLICAS": "too few replicas are in sync",
 	"READONLY": "this node is a replica", "MASTERDOWN": "the link to the primary is down", "CLUSTERDOWN": "the cluster is down",
 	"LOADING": "data is being loaded", "BUSY": "a script takes too long",
 }

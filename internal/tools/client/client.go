@@ -59,16 +59,30 @@ func (c *Conn) Ask(limit time.Duration, args ...string) (resp.Reply, error) {
 func Refused(err error) bool { return errors.As(err, new(resp.ReplyError)) }
 
 // Addr completes the address of a node as people type it: ":7000" is on this machine, and
-// the port is 6379 if none is named.
+// the port is 6379 if none is named. An IPv6 address without brackets is taken to end with a
+// port if its last group is a decimal number of four or five digits, as in CLUSTER NODES.
 func Addr(text string) string {
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
 		host, port = strings.Trim(text, "[]"), "6379"
+		if h, p, err := net.SplitHostPort(Bracket(text)); err == nil && net.ParseIP(h) != nil && len(p) >= 4 && strings.Trim(p, "0123456789") == "" {
+			host, port = h, p
+		}
 	}
 	if host == "" {
 		host = "127.0.0.1"
 	}
 	return net.JoinHostPort(host, port)
+}
+
+// Bracket turns an address as servers print it, "::1:7000", into one that can be dialed,
+// "[::1]:7000". It leaves other addresses as they are.
+func Bracket(addr string) string {
+	i := strings.LastIndexByte(addr, ':')
+	if i < 0 || strings.HasPrefix(addr, "[") {
+		return addr
+	}
+	return net.JoinHostPort(addr[:i], addr[i+1:])
 }
 
 // Fields returns the "name:value" lines of INFO.

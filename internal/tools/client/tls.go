@@ -27,7 +27,7 @@ type TLS struct {
 func (t TLS) Dialer() (DialFunc, error) {
 	if !t.Enabled {
 		if t != (TLS{}) {
-			return nil, errors.New("--cacert, --cert, --key, --sni and --insecure want --tls")
+			return nil, errors.New("--cacert, --cacertdir, --cert, --key, --sni and --insecure require --tls")
 		}
 		return Dial, nil
 	}
@@ -37,7 +37,7 @@ func (t TLS) Dialer() (DialFunc, error) {
 		return nil, err
 	}
 	if (t.Cert == "") != (t.Key == "") {
-		return nil, errors.New("--cert and --key belong together")
+		return nil, errors.New("--cert and --key must be given together")
 	}
 	if t.Cert != "" {
 		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,24 +14,45 @@ import (
 
 // source is a node that is asked, and its last answers.
 type source struct {
-	addr string
-	conn *client.Conn
+	addr   string
+	conn   *client.Conn
+	reused bool // conn is from an earlier look
+	brief  bool // ask only what decides whether the node serves
 
-	err     string // why it did not answer; "": it did
-	info    map[string]string
-	refuses string // why its cluster state is fail; "" if it is ok
-	table   string // of CLUSTER NODES; "" in standalone mode
-	exports []Migration
-	after   int64 // id of the last event that it reported
-	events  []Event
-	silent  bool // it does not know CLUSTER EVENTS
-	plain   bool // it does not know CLUSTER GETSLOTMIGRATIONS
-	brief   bool // do not ask for events
-	runID   string
+	err      string // why it did not answer; "": it did
+	rejected bool   // err is an error reply, so the node runs; refusals explains it
+	info     map[string]string
+	cluster  map[string]string // of CLUSTER INFO
+	table    string            // of CLUSTER NODES; "" in standalone mode
+	refuses  string            // why its cluster state is fail; "" if it is ok
+	refusals []refusal
+	outsider bool // it is not a member of the cluster that is watched
 
-	refusals []refusal // of writes
-	outsider bool      // it is not a member of the cluster that is watched
+	password     bool // it requires a password
+	noMasterAuth bool // it is a replica without a link and without masterauth
+
+	hitRate, latency ratio
+
+	runID        string
+	exports      []Migration
+	events       []Event
+	after        int64 // id of the last event that it reported
+	stall        stall
+	noEvents     bool // it does not know CLUSTER EVENTS
+	noMigrations bool // it does not know CLUSTER GETSLOTMIGRATIONS
 }
+
+// stall is a replica's report that it cannot be elected without an operator.
+type stall struct {
+	at     int64 // Unix milliseconds, of the node's clock
+	reason string
+	option string // of CLUSTER FAILOVER, that promotes it anyway
+}
+
+// stallMillis is how long a stall counts. The replica repeats the event every ten seconds.
+const stallMillis = 15_000
+
+var stallEvent = regexp.MustCompile(`^failover not possible yet: ([^:,]+).*CLUSTER FAILOVER (FORCE|TAKEOVER)`)
 
 func (s *source) hangUp() {
 	if s.conn != nil {
@@ -42,86 +64,125 @@ func (s *source) hangUp() {
 // ask asks the node for its present state.
 func (s *source) ask(ctx context.Context, o *Options) {
 	err := s.questions(ctx, o)
-	s.err = ""
-	if err != nil {
-		s.err = err.Error()
-		s.hangUp()
+	s.err, s.rejected = "", false
+	if err == nil {
+		return
 	}
+	s.err, s.refusals = err.Error(), nil
+	if r := rejection(err); r != nil {
+		s.rejected, s.refusals = true, []refusal{*r}
+	}
+	s.hangUp()
 }
 
 func (s *source) questions(ctx context.Context, o *Options) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	if s.conn == nil {
-		conn, err := o.Dial(ctx, s.addr)
-		if err != nil {
-			return err
-		}
-		user, password := "", ""
-		if o.Auth != nil {
-			user, password = o.Auth()
-		}
-		if s.conn, err = client.On(conn, user, password, askTimeout); err != nil {
-			return err
-		}
+	if err := s.connect(ctx, o); err != nil {
+		return err
 	}
 	info, err := s.do("INFO")
 	if err != nil {
 		return err
 	}
 	s.info = client.Fields(info.Text())
+	if id := s.info["run_id"]; id != s.runID { // a new process counts from the start again
+		s.runID, s.after, s.noEvents, s.noMigrations, s.stall = id, 0, false, false, stall{}
+	}
+	if err := s.askCluster(); err != nil {
+		return err
+	}
+	if err := s.askRefusals(); err != nil || s.paused() {
+		return err
+	}
+	if err := s.askMasterAuth(); err != nil || s.brief {
+		return err
+	}
+	for _, ask := range []func() error{s.askMetrics, s.askExports, s.askEvents} {
+		if err := ask(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *source) connect(ctx context.Context, o *Options) error {
+	if s.reused = s.conn != nil; s.reused {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	conn, err := o.Dial(ctx, s.addr)
+	if err != nil {
+		return err
+	}
+	user, password := "", ""
+	if o.Auth != nil {
+		user, password = o.Auth()
+	}
+	s.password = password != ""
+	s.conn, err = client.On(conn, user, password, askTimeout)
+	return err
+}
+
+func (s *source) askCluster() error {
+	s.table, s.cluster, s.refuses = "", nil, ""
 	if s.info["cluster_enabled"] != "1" {
-		s.table = ""
-		return s.askWrites(nil)
+		return nil
 	}
 	table, err := s.do("CLUSTER", "NODES")
-	if err != nil {
+	if client.Refused(err) && s.loading() { // Redis 7.0 does not tell while it loads
+		return nil
+	} else if err != nil {
 		return err
 	}
 	s.table = table.Text()
-	state, err := s.do("CLUSTER", "INFO")
-	if err != nil && !client.Refused(err) {
-		return err
+	state, err := s.tell("CLUSTER", "INFO")
+	if s.cluster = client.Fields(state.Text()); s.cluster["cluster_state"] == "fail" {
+		s.refuses = cmp.Or(s.cluster["cluster_state_reason"], "its log has the reason")
 	}
-	s.refuses = ""
-	cluster := client.Fields(state.Text())
-	if cluster["cluster_state"] == "fail" {
-		s.refuses = cmp.Or(cluster["cluster_state_reason"], "its log says why")
-	}
-	if err := s.askWrites(cluster); err != nil {
-		return err
-	}
-	if id := s.info["run_id"]; id != s.runID { // a new process counts from the start again
-		s.runID, s.after, s.silent, s.plain = id, 0, false, false
-	}
-	if s.brief {
+	return err
+}
+
+// askMasterAuth checks the most common reason for which a replica has no link.
+func (s *source) askMasterAuth() error {
+	if s.noMasterAuth = false; s.info["master_link_status"] != "down" {
 		return nil
 	}
-	if err := s.askExports(); err != nil || s.silent {
-		return err
-	}
-	list, err := s.do("CLUSTER", "EVENTS", "AFTER", strconv.FormatInt(s.after, 10), "COUNT", "500")
-	if s.silent = client.Refused(err); s.silent {
+	v, err := s.tell("CONFIG", "GET", "masterauth")
+	s.noMasterAuth = len(v.Elems) == 2 && v.Elems[1].Text() == ""
+	return err
+}
+
+func (s *source) askEvents() error {
+	if s.noEvents {
 		return nil
 	}
-	if err != nil {
-		return err
+	list, err := s.do("CLUSTER", "EVENTS", "AFTER", strconv.FormatInt(s.after, 10), "COUNT", strconv.Itoa(keepEvents))
+	if client.Refused(err) {
+		s.noEvents = !s.loading()
+		return nil
 	}
-	for _, e := range list.Elems {
-		s.events = append(s.events, eventOf(e.Elems))
-		s.after = s.events[len(s.events)-1].id
+	for _, elem := range list.Elems {
+		e := eventOf(elem.Elems)
+		s.events, s.after = append(s.events, e), e.id
+		if m := stallEvent.FindStringSubmatch(e.Text); m != nil && e.Kind == "cluster" {
+			s.stall = stall{e.At, m[1], m[2]}
+		}
 	}
-	return nil
+	if number(s.info["server_time_usec"])/1000-s.stall.at > stallMillis || s.info["master_link_status"] != "down" {
+		s.stall = stall{}
+	}
+	return err
 }
 
 // askExports asks a primary which slots it is giving away as a whole.
 func (s *source) askExports() error {
 	s.exports = nil
-	if s.plain || s.info["role"] != "master" {
+	if s.noMigrations || s.table == "" || s.info["role"] != "master" {
 		return nil
 	}
 	jobs, err := s.do("CLUSTER", "GETSLOTMIGRATIONS")
-	if s.plain = client.Refused(err); s.plain {
+	if client.Refused(err) {
+		s.noMigrations = strings.HasPrefix(err.Error(), "ERR")
 		return nil
 	}
 	for _, job := range jobs.Elems {

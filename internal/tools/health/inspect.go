@@ -14,14 +14,15 @@ import (
 
 // Details are what one node reports when somebody looks at it more closely.
 type Details struct {
-	Addr    string   `json:"addr"`
-	History []Point  `json:"history"`
-	Slow    []Slow   `json:"slow"`    // newest first
-	Big     []Key    `json:"big"`     // the largest keys of a sample
-	Hot     []Heat   `json:"hot"`     // the keys that most commands are for
-	Slots   []Heat   `json:"slots"`   // the same for slots, or slots by processor time
-	Clients []Client `json:"clients"` // by memory
-	Sampled int      `json:"sampled"` // number of keys in the sample
+	Addr    string    `json:"addr"`
+	History []Point   `json:"history"`
+	Latency []Latency `json:"latency"` // the commands with the highest p99
+	Slow    []Slow    `json:"slow"`    // newest first
+	Big     []Key     `json:"big"`     // the largest keys of a sample
+	Hot     []Heat    `json:"hot"`     // the keys that most commands are for
+	Slots   []Heat    `json:"slots"`   // the same for slots, or slots by processor time
+	Clients []Client  `json:"clients"` // by memory
+	Sampled int       `json:"sampled"` // number of keys in the sample
 
 	Redacted bool `json:"redacted,omitempty"` // keys and values were removed
 }
@@ -73,8 +74,8 @@ func (w *Watcher) Inspect(ctx context.Context, addr string) (*Details, error) {
 	if err := s.questions(ctx, &w.o); err != nil {
 		return nil, err
 	}
-	d := &Details{Addr: addr, History: w.History(addr), Slow: []Slow{}, Big: []Key{}, Hot: []Heat{}, Slots: []Heat{}, Clients: []Client{}}
-	for _, look := range []func(*source) error{d.slow, d.keys, d.heat, d.clients} {
+	d := &Details{Addr: addr, History: w.History(addr), Latency: []Latency{}, Slow: []Slow{}, Big: []Key{}, Hot: []Heat{}, Slots: []Heat{}, Clients: []Client{}}
+	for _, look := range []func(*source) error{d.latencies, d.slow, d.keys, d.heat, d.clients} {
 		if err := look(s); err != nil {
 			return nil, err
 		}

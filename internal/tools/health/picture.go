@@ -1,26 +1,30 @@
 package health
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // SlotCount is the number of slots of a cluster.
 const SlotCount = 16384
 
-// Picture is the state of a cluster at one moment. The page and "skein status --json" use
+// Picture is the state of a cluster at one moment. The dashboard and "skein status --json" use
 // its JSON names.
 type Picture struct {
-	Cluster bool     `json:"cluster"` // false: a single server with its replicas
-	Level   string   `json:"level"`   // ok, warning, alarm
-	Verdict string   `json:"verdict"` // one sentence
-	Advice  []string `json:"advice,omitempty"`
-	Nodes   []*Node  `json:"nodes"`
-	Shards  []Shard  `json:"shards"`
-	Free    []Range  `json:"free,omitempty"`  // slots that no node serves
-	Moves   []Move   `json:"moves,omitempty"` // open slots
+	Cluster  bool      `json:"cluster"` // false: a single server with its replicas
+	Level    string    `json:"level"`   // ok, warning, alarm
+	Verdict  string    `json:"verdict"` // one sentence
+	Advice   []string  `json:"advice,omitempty"`
+	Findings []Finding `json:"findings,omitempty"` // worst first; Advice has their remedies
+	Nodes    []*Node   `json:"nodes"`
+	Shards   []Shard   `json:"shards"`
+	Free     []Range   `json:"free,omitempty"`  // slots that no node serves
+	Moves    []Move    `json:"moves,omitempty"` // open slots
 
 	Migrations []Migration `json:"migrations,omitempty"`
 
@@ -55,9 +59,73 @@ type Node struct {
 	Offset    int64  `json:"offset"`
 	Lag       int64  `json:"lag"` // bytes that a replica is behind
 
-	slots    []Range
-	refusals []refusal // of writes
-	info     map[string]string
+	State       string   `json:"state"`                   // in a word or two: ok, in sync, down, ...
+	Level       string   `json:"level"`                   // of the worst finding about this node
+	Latency     *float64 `json:"latencyMicros,omitempty"` // mean execution time of recent commands
+	HitRate     *float64 `json:"hitRate,omitempty"`       // share of recent lookups that found their key, 0 to 1
+	Persistence string   `json:"persistence,omitempty"`   // state of the append-only file or snapshots
+
+	Safe bool `json:"-"` // cluster-safe-writes is in force
+
+	slots        []Range
+	refusals     []refusal
+	info         map[string]string
+	stall        stall
+	safeMembers  int64 // replicas in the in-sync set
+	rejected     bool  // it runs, but refuses to report its state
+	roleKnown    bool
+	noFailover   bool // cluster-replica-no-failover
+	noMasterAuth bool
+	password     bool // it requires one
+}
+
+// Running reports whether the node's process runs, even if it refuses to report its state.
+func (n *Node) Running() bool { return n.Up || n.rejected }
+
+// InSync reports whether the node is a replica that has its primary's data and follows it.
+func (n *Node) InSync() bool { return n.Up && n.Replica && n.LinkUp && !n.Syncing && !n.Loading }
+
+// HasAddr reports whether Addr is an address. The cluster forgets the address of a member when
+// another node answers there.
+func (n *Node) HasAddr() bool { return !strings.HasPrefix(n.Addr, "node ") }
+
+// LacksMasterAuth reports whether the node is a replica that cannot log in to its primary.
+func (p *Picture) LacksMasterAuth(n *Node) bool {
+	primary := p.ByID(n.Primary)
+	return n.Up && n.noMasterAuth && primary != nil && primary.password
+}
+
+// ByID returns the node with the given ID, or nil.
+func (p *Picture) ByID(id string) *Node {
+	if i := slices.IndexFunc(p.Nodes, func(n *Node) bool { return n.ID == id }); i >= 0 {
+		return p.Nodes[i]
+	}
+	return nil
+}
+
+// name returns the address of the node with the given ID, or the beginning of an unknown ID.
+func (p *Picture) name(id string) string {
+	if n := p.ByID(id); n != nil {
+		return n.Addr
+	}
+	if len(id) == 40 {
+		return id[:8]
+	}
+	return id
+}
+
+// Successor returns the running replica of a shard that is best suited to take over, or nil. It
+// prefers one that may be elected automatically, and then the one with the most data.
+func (p *Picture) Successor(s Shard) (best *Node) {
+	manual := func(n *Node) bool { return n.noFailover || n.stall.option != "" }
+	for _, i := range s.Replicas {
+		switch r := p.Nodes[i]; {
+		case !r.Running():
+		case best == nil, manual(best) && !manual(r), manual(best) == manual(r) && r.Offset > best.Offset:
+			best = r
+		}
+	}
+	return best
 }
 
 // Shard is a primary with its replicas, by their indexes in Nodes, and its slots.
@@ -98,7 +166,7 @@ type Event struct {
 	id     int64  // the node's own number
 }
 
-// Point holds a node's figures at one time.
+// Point holds a node's metrics at one time.
 type Point struct {
 	At      int64 `json:"at"` // Unix seconds
 	Ops     int64 `json:"ops"`
@@ -151,10 +219,18 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 		}
 		if n.Up {
 			n.fill(s.info)
-			n.Refuses, n.refusals = s.refuses, s.refusals
+			n.Refuses, n.stall, n.Latency, n.HitRate = s.refuses, s.stall, s.latency.value, s.hitRate.value
+			n.Safe, n.safeMembers = s.safe(), number(s.cluster["cluster_safe_members"])
+			n.password, n.noMasterAuth, n.roleKnown = s.password, s.noMasterAuth, true
+		}
+		if n.rejected = s.rejected; n.Running() {
+			n.refusals = s.refusals
 		}
 	}
 	p.group()
+	for _, n := range p.Nodes {
+		n.State = n.state()
+	}
 	return missing
 }
 
@@ -187,14 +263,14 @@ func (p *Picture) fromTable(s *source) {
 			continue
 		}
 		addr, _, _ := strings.Cut(f[1], "@")
-		host, port, _ := net.SplitHostPort(addr)
 		if strings.Contains(f[2], "myself") {
 			addr = s.addr // a node may not know its own address
 		} else {
-			addr = net.JoinHostPort(host, port)
+			addr = client.Bracket(addr)
 		}
 		flags := strings.Split(f[2], ",")
 		n := &Node{ID: f[0], Addr: addr, Replica: slices.Contains(flags, "slave"), Failed: slices.Contains(flags, "fail"), Suspect: slices.Contains(flags, "fail?")}
+		n.roleKnown, n.noFailover = true, slices.Contains(flags, "nofailover")
 		if slices.Contains(flags, "noaddr") { // it remains a member, and may own slots
 			n.Addr, n.Replaced, n.Error = "node "+n.ID[:min(len(n.ID), 8)], true, "another node answered at its address"
 		}
@@ -265,7 +341,12 @@ func (p *Picture) moves(table string) {
 // fromInfo reads a server and its replicas from INFO.
 func (p *Picture) fromInfo(at map[string]*source, asked map[string]bool) {
 	known := map[string]*Node{}
+	first := map[string]string{} // by run_id, the address under which a server is listed
 	add := func(addr string) *Node {
+		if s := at[addr]; asked[addr] && s.err == "" && s.info["run_id"] != "" { // it may have a name and an IP address
+			addr = cmp.Or(first[s.info["run_id"]], addr)
+			first[s.info["run_id"]] = addr
+		}
 		if known[addr] == nil {
 			known[addr] = &Node{ID: addr, Addr: addr}
 			p.Nodes = append(p.Nodes, known[addr])
@@ -293,11 +374,7 @@ func (p *Picture) fromInfo(at map[string]*source, asked map[string]bool) {
 			if !ok {
 				break
 			}
-			part := map[string]string{}
-			for _, f := range strings.Split(line, ",") {
-				name, value, _ := strings.Cut(f, "=")
-				part[name] = value
-			}
+			part := pairs(line)
 			r := add(net.JoinHostPort(part["ip"], part["port"]))
 			r.Replica, r.Primary = true, n.ID
 		}
@@ -305,10 +382,31 @@ func (p *Picture) fromInfo(at map[string]*source, asked map[string]bool) {
 	slices.SortFunc(p.Nodes, func(a, b *Node) int { return compareAddr(a.Addr, b.Addr) })
 }
 
-// fill sets the figures of a node that answered.
+// state describes the node in a word or two.
+func (n *Node) state() string {
+	switch {
+	case !n.Running():
+		return "down"
+	case n.Loading:
+		return "loading"
+	case len(n.refusals) > 0:
+		return n.refusals[0].state
+	case !n.Replica && n.Refuses != "":
+		return "refusing"
+	case !n.Replica:
+		return "ok"
+	case n.Syncing:
+		return "full sync"
+	case !n.LinkUp:
+		return "link down"
+	}
+	return "in sync"
+}
+
+// fill sets the metrics of a node that answered.
 func (n *Node) fill(info map[string]string) {
 	num := func(name string) int64 { return number(info[name]) }
-	n.info = info
+	n.info, n.Persistence = info, persistence(info)
 	n.Kind = "redis " + info["redis_version"]
 	switch {
 	case strings.Contains(info["mem_allocator"], "skein"):
@@ -360,7 +458,11 @@ func (p *Picture) group() {
 	}
 	for i, n := range p.Nodes {
 		if top, ok := place[n.Primary]; ok && n.Replica {
-			if at, ok := shard[top]; ok {
+			root := top // a replica may follow another replica
+			for hops := 0; p.Nodes[root].Replica && !p.Cluster && hops < len(p.Nodes); hops++ {
+				root = place[p.Nodes[root].Primary]
+			}
+			if at, ok := shard[root]; ok {
 				p.Shards[at].Replicas = append(p.Shards[at].Replicas, i)
 			}
 			if q := p.Nodes[top]; q.Up && n.Up {

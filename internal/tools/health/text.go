@@ -12,87 +12,114 @@ import (
 // Terminal colours: for levels, and for shards in turn.
 var (
 	levelColour = map[string]string{OK: "32", Warning: "33", Alarm: "31"}
-	shardColour = []string{"36", "35", "34", "33", "32", "96", "95", "94"}
+	shardColour = []string{"36", "34", "35", "96", "94", "95"} // none that signals a level
 )
 
 // bandWidth is how many characters the band of slots takes.
 const bandWidth = 64
 
-// Text returns the picture and the last events for a terminal, with control characters escaped.
-func (p *Picture) Text(events []Event, last int, colour bool) string {
-	paint := func(code, text string) string {
-		if !colour || code == "" {
-			return text
-		}
-		return "\x1b[" + code + "m" + text + "\x1b[0m"
+// maxSlowLines is how many slow commands Text shows.
+const maxSlowLines = 5
+
+// painter colours text for a terminal, if it is true.
+type painter bool
+
+func (on painter) paint(code, text string) string {
+	if !on || code == "" {
+		return text
+	}
+	return "\x1b[" + code + "m" + text + "\x1b[0m"
+}
+
+// Report returns the findings with their remedies, or that all is healthy, with control
+// characters escaped.
+func (p *Picture) Report(colour bool) string {
+	paint := painter(colour).paint
+	if len(p.Findings) == 0 {
+		return paint("1;"+levelColour[p.Level], terminal.Escape(p.Verdict)) + "\n"
 	}
 	var b strings.Builder
-	fmt.Fprintln(&b, paint("1;"+levelColour[p.Level], terminal.Escape(p.Verdict)))
-	for _, a := range p.Advice {
-		fmt.Fprintln(&b, "  → "+terminal.Escape(a))
+	for _, f := range p.Findings {
+		fmt.Fprintln(&b, paint("1;"+levelColour[f.Level], terminal.Escape(f.Text)))
+		fmt.Fprintln(&b, "  → "+terminal.Escape(f.Remedy()))
 	}
+	return b.String()
+}
+
+// Text returns the picture and the last events for a terminal, with control characters escaped.
+func (p *Picture) Text(events []Event, last int, colour bool) string {
+	paint := painter(colour).paint
+	var b strings.Builder
+	b.WriteString(p.Report(colour))
 	if p.Cluster {
 		fmt.Fprintln(&b, "\n"+p.band(paint))
 	}
-	names := map[string]string{}
-	for _, n := range p.Nodes {
-		names[n.ID] = n.Addr
-	}
 	fmt.Fprintln(&b)
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NODE\tROLE\tSLOTS\tKEYS\tOPS/S\tMEMORY\tCLIENTS\tSTATE")
-	row := func(n *Node, slots string) {
-		role, state := "primary", "ok"
-		if n.Replica {
-			role, slots = "  replica", ""
-			if state = "in step"; n.Lag > 0 {
-				state = fmt.Sprintf("%d bytes behind", n.Lag)
-			}
-		}
-		switch {
-		case !n.Up:
-			state = "down"
-		case n.Loading:
-			state = "loading"
-		case !n.Replica && n.Refuses != "":
-			state = "refusing"
-		case len(n.refusals) > 0:
-			state = "refusing writes"
-		case n.Syncing:
-			state = "copying"
-		case n.Replica && !n.LinkUp:
-			state = "no link"
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%.1f MB\t%d\t%s\n", terminal.Escape(n.Addr), role, slots, n.Keys, n.Ops, float64(n.Memory)/1e6, n.Clients, state)
-	}
+	fmt.Fprintln(t, "NODE\tROLE\tSLOTS\tKEYS\tOPS/S\tMEMORY\tCLIENTS\tSTATE\tLATENCY\tHITS\tPERSISTENCE")
 	for _, s := range p.Shards {
-		row(p.Nodes[s.Primary], fmt.Sprint(s.Count))
+		slots := "-"
+		if p.Cluster {
+			slots = fmt.Sprint(s.Count)
+		}
+		fmt.Fprintln(t, p.Nodes[s.Primary].row(slots))
 		for _, i := range s.Replicas {
-			row(p.Nodes[i], "")
+			fmt.Fprintln(t, p.Nodes[i].row(""))
 		}
 	}
 	t.Flush()
-	var told []Event
+
+	var slow, others []Event
 	for _, e := range events {
-		if e.Kind != "server" && e.Kind != "replication" {
-			told = append(told, e)
+		switch {
+		case e.Kind == "slow":
+			slow = append(slow, e)
+		case !p.Cluster, e.Kind != "server" && e.Kind != "replication": // routine in a cluster
+			others = append(others, e)
 		}
 	}
-	if told = told[max(len(told)-last, 0):]; len(told) > 0 {
-		fmt.Fprintln(&b)
-	}
-	for _, e := range told {
-		about := ""
-		if n := names[e.Node]; n != "" {
-			about = " (" + n + ")"
+	list := func(title string, events []Event, last int) {
+		if events = events[max(len(events)-last, 0):]; len(events) > 0 {
+			fmt.Fprintln(&b, "\n"+title)
 		}
-		line := terminal.Escape(fmt.Sprintf("%s  %-11s %s: %s%s", time.UnixMilli(e.At).Format("15:04:05.000"), e.Kind, e.By, e.Text, about))
-		if e.Alarm {
-			line = paint(levelColour[Alarm], line)
+		for _, e := range events {
+			line := terminal.Escape(fmt.Sprintf("%s  %-11s %s: %s", time.UnixMilli(e.At).Format("15:04:05.000"), e.Kind, e.By, e.Text))
+			if e.Node != "" {
+				line += terminal.Escape(" (" + p.name(e.Node) + ")")
+			}
+			if e.Alarm {
+				line = paint(levelColour[Warning], line)
+			}
+			fmt.Fprintln(&b, line)
 		}
-		fmt.Fprintln(&b, line)
 	}
+	list("Recent events", others, last)
+	list("Recent slow commands", slow, min(last, maxSlowLines))
 	return b.String()
+}
+
+// row returns the node's cells in the table, separated by tabs.
+func (n *Node) row(slots string) string {
+	role, state, latency, hits := "primary", n.State, "-", "-"
+	if n.Replica {
+		role = "  replica"
+	} else if !n.roleKnown {
+		role = "unknown"
+	}
+	if !n.Up {
+		return fmt.Sprintf("%s\t%s\t%s\t-\t-\t-\t-\t%s\t-\t-\t-", terminal.Escape(n.Addr), role, slots, state)
+	}
+	if state == "in sync" && n.Lag > 0 {
+		state = fmt.Sprintf("%d bytes behind", n.Lag)
+	}
+	if n.Latency != nil {
+		latency = fmt.Sprintf("%.3f ms", *n.Latency/1000)
+	}
+	if n.HitRate != nil {
+		hits = fmt.Sprintf("%.0f%%", *n.HitRate*100)
+	}
+	return fmt.Sprintf("%s\t%s\t%s\t%d\t%d\t%.1f MB\t%d\t%s\t%s\t%s\t%s", terminal.Escape(n.Addr), role, slots, n.Keys, n.Ops,
+		float64(n.Memory)/1e6, n.Clients, state, latency, hits, n.Persistence)
 }
 
 // band shows which shard has which slots; "!" marks slots without an owner, "x" slots whose

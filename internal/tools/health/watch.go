@@ -3,7 +3,7 @@
 // Skein nodes for CLUSTER EVENTS. So it works with every kind of node, both inside a server
 // and outside.
 //
-// Read picture.go (what is known), verdict.go (what it means), watch.go, ask.go.
+// Read picture.go (what is known), findings.go and refusals.go (what it means), watch.go, ask.go.
 package health
 
 import (
@@ -21,12 +21,17 @@ type Options struct {
 	Dial  func(ctx context.Context, addr string) (net.Conn, error)
 	Auth  func() (user, password string) // nil: no login is needed
 	Every time.Duration                  // time between two looks of Run; 0: a second
+	// Flags are added to the commands that findings recommend, such as "--tls".
+	Flags string
+	// Brief leaves out events, metrics and running migrations.
+	Brief bool
 }
 
-// The last keepEvents events are kept. Of the figures, one point each pointEvery is kept
-// for an hour.
+// The last keepEvents events are kept, of which at most keepSlow are slow commands. Of the
+// metrics, one point each pointEvery is kept for an hour.
 const (
 	keepEvents = 2000
+	keepSlow   = 200
 	pointEvery = 10 * time.Second
 	keepPoints = int(time.Hour / pointEvery)
 	askTimeout = 2 * time.Second
@@ -126,7 +131,7 @@ func (w *Watcher) Look(ctx context.Context) *Picture {
 			if !asked[addr] {
 				asked[addr] = true
 				if w.at[addr] == nil {
-					w.at[addr] = &source{addr: addr}
+					w.at[addr] = &source{addr: addr, brief: w.o.Brief}
 				}
 				round = append(round, w.at[addr])
 			}
@@ -141,7 +146,7 @@ func (w *Watcher) Look(ctx context.Context) *Picture {
 		wanted = p.build(w.at, asked)
 		last = p
 	}
-	p.judge()
+	p.judge(w.o.Flags)
 	for addr, s := range w.at {
 		if !asked[addr] {
 			s.hangUp()
@@ -173,6 +178,19 @@ func (w *Watcher) keep(p *Picture, now time.Time) {
 		s.events = nil
 	}
 	slices.SortStableFunc(w.events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
+	slow := 0
+	for _, e := range w.events {
+		if e.Kind == "slow" {
+			slow++
+		}
+	}
+	w.events = slices.DeleteFunc(w.events, func(e Event) bool {
+		if e.Kind != "slow" || slow <= keepSlow {
+			return false
+		}
+		slow--
+		return true
+	})
 	if over := len(w.events) - keepEvents; over > 0 {
 		w.events = slices.Delete(w.events, 0, over)
 	}

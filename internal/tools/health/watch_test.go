@@ -47,12 +47,12 @@ func TestVerdict(t *testing.T) {
 		at                   map[string]*source
 	}{
 		{"healthy", OK, "Healthy: 3 shards, 6 nodes, 30 operations per second.", sources(table())},
-		{"replica down", Warning, "The replica 10.0.0.5:7000 is down. One more thing needs a look.", sources(table(), "10.0.0.5:7000")},
-		{"primary down", Alarm, "10.0.0.2:7000 is down; 10.0.0.5:7000 is to take over.", sources(table(), "10.0.0.2:7000")},
-		{"shard down", Alarm, "10.0.0.2:7000 is down and nobody can take over: slots 5461-10922 are not served. One more thing needs a look.", sources(table(), "10.0.0.2:7000", "10.0.0.5:7000")},
-		{"a primary refuses", Alarm, "10.0.0.2:7000 refuses clients.", refusing},
-		{"free slots", Alarm, "Slots 10923-11000, 12000-16383 belong to nobody.", sources(table("10923-16383", "11001-11999"))},
-		{"all down", Alarm, "No node answers: connection refused", sources("", "10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.3:7000", "10.0.0.4:7000", "10.0.0.5:7000", "10.0.0.6:7000")},
+		{"replica down", Warning, "Replica 10.0.0.5:7000 is down. 1 more problem found.", sources(table(), "10.0.0.5:7000")},
+		{"primary down", Alarm, "Primary 10.0.0.2:7000 is down. Replica 10.0.0.5:7000 is expected to take over.", sources(table(), "10.0.0.2:7000")},
+		{"shard down", Alarm, "Primary 10.0.0.2:7000 is down and has no running replica. No node serves slots 5461-10922. 1 more problem found.", sources(table(), "10.0.0.2:7000", "10.0.0.5:7000")},
+		{"a primary refuses", Alarm, "Primary 10.0.0.2:7000 refuses clients with CLUSTERDOWN: a replica has newer data.", refusing},
+		{"free slots", Alarm, "No node owns slots 10923-11000, 12000-16383.", sources(table("10923-16383", "11001-11999"))},
+		{"all down", Alarm, "No node answers: connection refused.", sources("", "10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.3:7000", "10.0.0.4:7000", "10.0.0.5:7000", "10.0.0.6:7000")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			asked := map[string]bool{}
@@ -63,7 +63,7 @@ func TestVerdict(t *testing.T) {
 			if missing := p.build(tt.at, asked); len(missing) > 0 {
 				t.Errorf("asks for %v", missing)
 			}
-			p.judge()
+			p.judge("")
 			if p.Level != tt.level || p.Verdict != tt.verdict {
 				t.Errorf("%s: %s\nwant %s: %s", p.Level, p.Verdict, tt.level, tt.verdict)
 			}
@@ -127,7 +127,7 @@ func TestMemberWithoutAddress(t *testing.T) {
 	}
 	p := &Picture{}
 	missing := p.build(at, asked)
-	if p.judge(); len(missing)+len(p.Free) > 0 || !strings.HasPrefix(p.Verdict, "Node cccccccc is down") {
+	if p.judge(""); len(missing)+len(p.Free) > 0 || !strings.HasPrefix(p.Verdict, "Primary node cccccccc is down") {
 		t.Errorf("asks for %v, free slots %v: %s", missing, p.Free, p.Verdict)
 	}
 }

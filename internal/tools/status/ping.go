@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/cmdline"
+	"github.com/skeindb/skein/internal/tools/health"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
@@ -20,9 +20,9 @@ const pingTime = 3 * time.Second
 // PingCommand returns "skein ping".
 func PingCommand() *cobra.Command {
 	var (
-		user, password string
-		tls            client.TLS
-		ready          bool
+		user, password  string
+		tls             client.TLS
+		ready, readOnly bool
 	)
 	cmd := &cobra.Command{
 		Use:   "ping [flags] [HOST:PORT]",
@@ -30,8 +30,10 @@ func PingCommand() *cobra.Command {
 		Long: `Check that a node is alive, for init systems and container probes. A node that is
 loading its data or asks for a password counts as alive.
 
-With --ready the node must also serve clients: its data is loaded and, on a
-replica, in sync with the primary. Only --ready needs --user and --pass.
+With --ready the node must also serve clients. Its data must be loaded, a primary
+must accept reads and writes, and a replica must be in sync. In cluster mode the
+node must be a member of a cluster and report cluster_state:ok. Only --ready
+needs --user and --pass.
 
 The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`,
 		Example: `  skein ping :7000
@@ -43,7 +45,12 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 			if err != nil {
 				return fmt.Errorf("%s: %w", addr, err)
 			}
-			answer, err := ping(dial, addr, ready, user, password)
+			answer := "PONG"
+			if ready {
+				err = health.Ready(cmd.Context(), health.Options{Dial: dial, Auth: func() (string, string) { return user, password }}, addr, readOnly)
+			} else {
+				answer, err = ping(cmd.Context(), dial, addr)
+			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", addr, err)
 			}
@@ -52,37 +59,28 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 		},
 	}
 	cmd.Flags().BoolVar(&ready, "ready", false, "require that the node serves clients")
+	cmd.Flags().BoolVar(&readOnly, "allow-read-only", false, "with --ready, accept a primary that serves reads but refuses writes")
 	cmdline.AuthFlags(cmd.Flags(), &user, &password)
 	cmdline.TLSFlags(cmd.Flags(), &tls)
 	return cmd
 }
 
-// ping returns what the node answered, or why it is not alive or not ready.
-func ping(dial client.DialFunc, addr string, ready bool, user, password string) (answer string, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), pingTime)
+// ping returns what the node answers to PING. An error reply counts as an answer.
+func ping(ctx context.Context, dial client.DialFunc, addr string) (answer string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, pingTime)
 	defer cancel()
 	conn, err := dial(ctx, addr)
 	if err != nil {
 		return "", err
 	}
-	if !ready {
-		user, password = "", ""
-	}
-	c, err := client.On(conn, user, password, pingTime)
+	c, err := client.On(conn, "", "", pingTime)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
 	v, err := c.Ask(pingTime, "PING")
-	if !ready && client.Refused(err) {
-		return err.Error(), nil // a refusal is an answer
-	}
-	if err != nil || !ready {
-		return v.Text(), err
-	}
-	info, err := c.Ask(pingTime, "INFO", "replication")
-	if err == nil && strings.Contains(info.Text(), "master_link_status:down") {
-		err = errors.New("the replica has no link to its primary, or does not have its data yet")
+	if client.Refused(err) {
+		return err.Error(), nil
 	}
 	return v.Text(), err
 }

@@ -5,6 +5,7 @@ package status
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 	"os/signal"
@@ -42,6 +43,9 @@ func Command() *cobra.Command {
 		Long: `Show the health of a cluster, or of a server and its replicas. Name any node;
 the default is 127.0.0.1:6379.
 
+Each problem comes with a command that helps. If the nodes have a password, set
+REDISCLI_AUTH before you paste the command.
+
 The exit code is 0 if all is healthy, 1 if something needs attention, 2 if reads
 or writes are refused, and 3 if the state could not be determined.`,
 		Example: `  skein status 10.0.0.1:7000
@@ -66,11 +70,14 @@ func (o *options) run(seeds []string, stdout io.Writer) error {
 	for i, s := range seeds {
 		seeds[i] = client.Addr(s)
 	}
+	if o.events < 0 {
+		return fmt.Errorf("--events %d: the number cannot be negative", o.events)
+	}
 	dial, err := o.tls.Dialer()
 	if err != nil {
 		return err
 	}
-	w := health.New(health.Options{Seeds: seeds, Auth: func() (string, string) { return o.user, o.password }, Dial: dial})
+	w := health.New(health.Options{Seeds: seeds, Auth: func() (string, string) { return o.user, o.password }, Dial: dial, Flags: client.Flags(o.user, o.tls)})
 	defer w.Close()
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()
@@ -80,7 +87,7 @@ func (o *options) run(seeds []string, stdout io.Writer) error {
 		if o.json {
 			json.NewEncoder(stdout).Encode(p)
 		} else {
-			text := p.Text(w.Events(0), max(o.events, 0), colour)
+			text := p.Text(w.Events(0), o.events, colour)
 			if o.watch && colour {
 				text = "\x1b[H\x1b[2J" + text
 			}

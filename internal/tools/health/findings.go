@@ -1,0 +1,341 @@
+package health
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+)
+
+// examination collects the findings of a picture.
+type examination struct {
+	p     *Picture
+	flags string // that every recommended command needs
+	found []Finding
+
+	seed            string // a node that answers
+	voters, running int    // primaries that own slots, and those of them that run
+}
+
+func (e *examination) run() []Finding {
+	p := e.p
+	if len(p.Nodes) > 0 && !slices.ContainsFunc(p.Nodes, (*Node).Running) {
+		n := p.Nodes[0]
+		e.add(noCopyLeft, n, "No node answers: "+n.Error, "Check that a server runs at "+n.Addr+", and whether it requires --tls.", "")
+		return e.found
+	}
+	if i := slices.IndexFunc(p.Nodes, func(n *Node) bool { return n.Up }); i >= 0 {
+		e.seed = p.Nodes[i].Addr
+	}
+	for _, s := range p.Shards {
+		if s.Count > 0 {
+			e.voters++
+			if p.Nodes[s.Primary].Running() {
+				e.running++
+			}
+		}
+	}
+	e.slots()
+	for _, s := range p.Shards {
+		if n := p.Nodes[s.Primary]; e.serves(s) && !n.Running() {
+			e.primaryDown(s, n)
+		} else if !n.Running() {
+			e.add(nodeDown, n, n.title()+" "+n.absence()+". It owns no slots", "Start it again. To remove it", e.cluster("remove", e.seed, n.ID))
+		}
+	}
+	outage := slices.ContainsFunc(e.found, func(f Finding) bool { return f.severity >= notServed })
+	for _, s := range p.Shards {
+		if n := p.Nodes[s.Primary]; e.serves(s) && n.Running() {
+			e.refusals(n, writesRefused, notServed)
+			e.clusterDown(s, n, outage)
+			e.failover(s, n)
+		} else if n.Running() && n.Refuses != "" && !outage {
+			e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, busAdvice, e.cli(n, "CLUSTER NODES"))
+		}
+	}
+	e.majority()
+	outage = slices.ContainsFunc(e.found, func(f Finding) bool { return f.severity >= notServed })
+	for _, n := range p.Nodes {
+		if n.Replica {
+			e.replica(n, outage)
+		}
+		if n.Up {
+			e.resources(n)
+		}
+	}
+	return e.found
+}
+
+// add notes a finding. If there is a command, the advice is the beginning of a sentence that
+// leads to it.
+func (e *examination) add(s severity, n *Node, text, advice, command string) {
+	f := Finding{Level: Warning, Text: strings.TrimSuffix(text, ".") + ".", Advice: advice, Command: command, severity: s}
+	if s >= writesRefused {
+		f.Level = Alarm
+	}
+	if n != nil {
+		f.Node = n.Addr
+	}
+	switch {
+	case command == "":
+	case strings.HasSuffix(advice, "then"):
+		f.Advice += " run:"
+	default:
+		f.Advice += ", run:"
+	}
+	e.found = append(e.found, f)
+}
+
+// cli returns the command line that sends a command to a node.
+func (e *examination) cli(n *Node, command string) string {
+	host, port, _ := net.SplitHostPort(n.Addr)
+	return words("skein cli", e.flags, "-h", host, "-p", port, command)
+}
+
+// cluster returns the command line of a subcommand of "skein cluster".
+func (e *examination) cluster(name string, args ...string) string {
+	for i, a := range args {
+		if strings.HasPrefix(a, "[") { // an IPv6 address is a pattern to the shell
+			args[i] = "'" + a + "'"
+		}
+	}
+	return words("skein cluster", name, e.flags, words(args...))
+}
+
+func words(list ...string) string {
+	return strings.Join(slices.DeleteFunc(list, func(s string) bool { return s == "" }), " ")
+}
+
+// newNode is the placeholder for the address of a node that the operator has to start.
+const newNode = "NEW-HOST:PORT"
+
+func (e *examination) serves(s Shard) bool { return s.Count > 0 || !e.p.Cluster }
+
+// slots reports slots that have no owner or are open.
+func (e *examination) slots() {
+	switch p := e.p; {
+	case p.Cluster && e.voters == 0:
+		e.add(noCopyLeft, p.Nodes[0], "Node "+e.seed+" is not a member of a cluster: no node that it knows owns slots",
+			"To form a new cluster, use skein cluster create. To join one", e.cluster("add", "MEMBER-HOST:PORT", e.seed))
+	case len(p.Free) > 0:
+		e.add(noCopyLeft, nil, "No node owns "+SlotsText(p.Free), "To assign the slots to a primary", e.cluster("fix", e.seed))
+	}
+	if moves := e.p.Moves; len(moves) > 0 {
+		m := moves[0]
+		text := fmt.Sprintf("The migration of slot %d from %s to %s is not finished", m.Slot, e.p.name(m.From), e.p.name(m.To))
+		if len(moves) > 1 {
+			text += fmt.Sprintf(", and %d slots are open in all", len(moves))
+		}
+		e.add(degraded, e.p.ByID(m.From), text, "If no tool is moving slots now", e.cluster("fix", e.seed))
+	}
+}
+
+// primaryDown reports a primary that owns slots and does not run, and how its shard can recover.
+func (e *examination) primaryDown(s Shard, n *Node) {
+	down, best := n.title()+" "+n.absence(), e.p.Successor(s)
+	if best == nil {
+		if !e.p.Cluster {
+			e.add(noCopyLeft, n, down, "Start it again.", "")
+			return
+		}
+		e.add(noCopyLeft, n, down+" and has no running replica. No node serves "+SlotsText(s.Slots),
+			"Start a node of this shard with its data directory. If all are gone for good, accept the loss of the shard's data, then", e.cluster("abandon", e.seed, n.ID))
+		return
+	}
+	const forGood = "Start the primary again. If it is gone for good, accept the loss of writes that the replica lacks, then"
+	switch stalled := best.stall; {
+	case !e.p.Cluster:
+		e.add(notServed, n, down, "Start it again, or wait for Sentinel. To promote replica "+best.Addr+" yourself", e.cli(best, "REPLICAOF NO ONE"))
+	case e.running <= e.voters/2:
+		e.add(notServed, n, fmt.Sprintf("%s, and replica %s cannot be elected: only %d of %d primaries can vote", down, best.Addr, e.running, e.voters),
+			forGood, e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
+	case stalled.option != "":
+		e.add(notServed, n, fmt.Sprintf("%s, and replica %s cannot be elected: %s", down, best.Addr, stalled.reason), forGood, e.cli(best, "CLUSTER FAILOVER "+stalled.option))
+	case strings.Contains(best.Refuses, "TAKEOVER"):
+		e.add(notServed, n, fmt.Sprintf("%s, and replica %s reports: %s", down, best.Addr, best.Refuses), forGood, e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
+	case best.noFailover:
+		e.add(notServed, n, fmt.Sprintf("%s, and replica %s has cluster-replica-no-failover yes", down, best.Addr),
+			"Start the primary again. To promote the replica instead", e.cli(best, "CLUSTER FAILOVER FORCE"))
+	default:
+		option := "FORCE"
+		if best.Safe { // FORCE is refused outside the in-sync set, whose members are elected anyway
+			option = "TAKEOVER"
+		}
+		e.add(notServed, n, down+". Replica "+best.Addr+" is expected to take over",
+			"Wait for the election, which begins after cluster-node-timeout. If none succeeds and the primary is gone for good", e.cli(best, "CLUSTER FAILOVER "+option))
+	}
+}
+
+// refusals reports why a running node refuses its clients.
+func (e *examination) refusals(n *Node, ofWrites, ofReads severity) {
+	if n.Loading {
+		e.add(ofReads, n, n.title()+" is loading its data", "Wait until it has finished. To see the progress", e.cli(n, "INFO persistence"))
+	}
+	for _, r := range n.refusals {
+		s, command := ofReads, ""
+		if r.writes {
+			s = ofWrites
+		}
+		if r.command != "" {
+			command = e.cli(n, r.command)
+		}
+		e.add(s, n, n.title()+" "+r.text, r.advice, command)
+	}
+}
+
+const busAdvice = "If this lasts, check that the nodes reach each other's cluster bus port (by default the client port plus 10000). To see which nodes it reaches"
+
+// clusterDown reports a primary that answers CLUSTERDOWN, unless that only follows from an outage
+// that has been reported.
+func (e *examination) clusterDown(s Shard, n *Node, outage bool) {
+	if n.Loading {
+		return
+	}
+	text, best := n.title()+" refuses clients with CLUSTERDOWN: "+n.Refuses, e.p.Successor(s)
+	switch {
+	case strings.Contains(n.Refuses, "FAILOVER TAKEOVER"):
+		e.add(notServed, n, text, "Start the missing nodes of its shard. If they are gone for good", e.cli(n, "CLUSTER FAILOVER TAKEOVER"))
+	case strings.Contains(n.Refuses, "FAILOVER FORCE") && best != nil:
+		e.add(notServed, n, text, "To keep the replica's data", e.cli(best, "CLUSTER FAILOVER FORCE"))
+	case strings.Contains(n.Refuses, "cluster-lost-data-guard"):
+		e.add(notServed, n, text, "Wait for the replica. To serve now and drop any newer data", e.cli(n, "CONFIG SET cluster-lost-data-guard no"))
+	case strings.Contains(n.Refuses, "cluster-safe-mixed"):
+		e.add(notServed, n, text, "To turn safe writes on at all nodes", e.cluster("call", e.seed, "CONFIG SET cluster-safe-writes yes"))
+	case outage:
+	case n.Refuses != "":
+		e.add(notServed, n, text, busAdvice, e.cli(n, "CLUSTER NODES"))
+	case n.Failed:
+		e.add(notServed, n, n.title()+" is running, but the other nodes have marked it as failed", busAdvice, e.cli(n, "CLUSTER NODES"))
+	}
+}
+
+// failover reports a running primary that no replica could succeed.
+func (e *examination) failover(s Shard, n *Node) {
+	if !e.p.Cluster || !n.Up {
+		return
+	}
+	var inSync []*Node
+	for _, i := range s.Replicas {
+		if r := e.p.Nodes[i]; r.InSync() {
+			inSync = append(inSync, r)
+		}
+	}
+	switch {
+	case len(s.Replicas) == 0:
+		e.add(noFailover, n, n.title()+" has no replica, so it cannot fail over", "Start an empty node, then", e.cluster("add", "--replica-of", n.Addr, n.Addr, newNode))
+	case len(inSync) == 0, n.Safe && n.safeMembers == 0:
+		r := e.p.Nodes[s.Replicas[0]]
+		e.add(noFailover, n, n.title()+" has no replica in sync, so it cannot fail over",
+			"Bring replica "+r.Addr+" back in sync, or start an empty node, then", e.cluster("add", "--replica-of", n.Addr, n.Addr, newNode))
+	case !slices.ContainsFunc(inSync, func(r *Node) bool { return !r.noFailover }):
+		e.add(noFailover, n, n.title()+" cannot fail over automatically: replica "+inSync[0].Addr+" has cluster-replica-no-failover yes",
+			"To let the replica take over", e.cli(inSync[0], "CONFIG SET cluster-replica-no-failover no"))
+	}
+}
+
+// minVoters is the smallest number of primaries of which a majority is left when one fails.
+const minVoters = 3
+
+// majority reports a cluster that has replicas, but is too small to elect one.
+func (e *examination) majority() {
+	if e.voters == 0 || e.voters >= minVoters || e.running < e.voters {
+		return
+	}
+	for _, s := range e.p.Shards {
+		if n := e.p.Nodes[s.Primary]; s.Count > 0 && len(s.Replicas) > 0 {
+			advice, command := "To give slots to all primaries", e.cluster("rebalance", e.seed)
+			if len(e.p.Shards) < minVoters {
+				advice, command = "Add primaries until there are 3. For each, start an empty node, then", e.cluster("add", e.seed, newNode)
+			}
+			e.add(noFailover, n, fmt.Sprintf("%s cannot fail over automatically: an election needs at least %d primaries with slots, and the cluster has %d", n.title(), minVoters, e.voters), advice, command)
+			return
+		}
+	}
+}
+
+// replica reports a replica that is down, refuses clients or is not in sync.
+func (e *examination) replica(n *Node, outage bool) {
+	primary := e.p.ByID(n.Primary)
+	switch {
+	case !n.Running() && !e.p.Cluster:
+		e.add(nodeDown, n, n.title()+" "+n.absence(), "Start it again.", "")
+		return
+	case !n.Running():
+		e.add(nodeDown, n, n.title()+" "+n.absence(), "Start it again with its data directory. If that is lost, start an empty node, then", e.replace(n))
+		return
+	}
+	e.refusals(n, degraded, degraded)
+	switch {
+	case !n.Up, n.Loading, primary != nil && !primary.Running(): // reported already
+	case n.Syncing:
+		e.add(degraded, n, n.title()+" is receiving a full copy of its primary's data", "Wait until it has finished. To see the progress", e.cli(n, "INFO replication"))
+	case e.p.LacksMasterAuth(n):
+		e.add(degraded, n, n.title()+" cannot log in to primary "+primary.Addr+": masterauth is not set",
+			"Add masterauth to the configuration of every node. To set it now", e.cli(n, "CONFIG SET masterauth PASSWORD"))
+	case !n.LinkUp:
+		e.add(degraded, n, n.title()+" has no link to primary "+e.p.name(n.Primary), "Check masterauth and the network. To see why the link fails", e.cli(n, n.diagnosis()))
+	case n.Refuses != "" && !outage:
+		e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, busAdvice, e.cli(n, "CLUSTER NODES"))
+	case n.Failed && !outage:
+		e.add(degraded, n, n.title()+" is running, but the other nodes have marked it as failed", busAdvice, e.cli(n, "CLUSTER NODES"))
+	}
+}
+
+// replace returns the command that replaces a node.
+func (e *examination) replace(n *Node) string {
+	if n.Replaced && n.HasAddr() {
+		return e.cluster("replace", e.seed, n.ID, n.Addr)
+	}
+	return e.cluster("replace", e.seed, n.ID, newNode)
+}
+
+// resources reports trouble with memory, connections and the disk that does not make the node
+// refuse clients yet.
+func (e *examination) resources(n *Node) {
+	refused := func(code string) bool {
+		return slices.ContainsFunc(n.refusals, func(r refusal) bool { return strings.Contains(r.text, code) })
+	}
+	if !n.Replica && n.MaxMemory > 0 && n.Memory > n.MaxMemory/10*9 && nothingToEvict(n.info) && !refused("OOM") {
+		e.add(degraded, n, fmt.Sprintf("%s has used %d%% of maxmemory and cannot evict keys", n.title(), 100*n.Memory/n.MaxMemory), moreMemoryAdvice, e.cli(n, moreMemory(n.Memory)))
+	}
+	if limit := number(n.info["maxclients"]); limit > 0 && n.Clients*10 > limit*9 && !refused("maxclients") {
+		e.add(degraded, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limit), "To raise the limit", e.cli(n, full(limit).command))
+	}
+	switch {
+	case refused("MISCONF"):
+	case n.info["rdb_last_bgsave_status"] == "err":
+		e.add(degraded, n, n.title()+" could not save its last snapshot", snapshotAdvice, e.cli(n, "BGSAVE"))
+	case n.info["aof_enabled"] == "1" && (n.info["aof_last_write_status"] == "err" || n.info["aof_last_bgrewrite_status"] == "err"):
+		e.add(degraded, n, n.title()+" could not write its append-only file", snapshotAdvice, e.cli(n, "BGREWRITEAOF"))
+	}
+}
+
+// title returns the node as the subject of a sentence.
+func (n *Node) title() string {
+	switch {
+	case n.Replica:
+		return "Replica " + n.Addr
+	case n.roleKnown:
+		return "Primary " + n.Addr
+	}
+	return "Node " + n.Addr
+}
+
+// diagnosis returns the command that tells most about a node's trouble.
+func (n *Node) diagnosis() string {
+	if strings.HasPrefix(n.Kind, "skein") {
+		return "CLUSTER EVENTS COUNT 10"
+	}
+	return "INFO replication"
+}
+
+// absence says how a node that does not run is missing.
+func (n *Node) absence() string {
+	switch {
+	case n.Replaced:
+		return "is down (" + n.Error + ")"
+	case strings.Contains(n.Error, "timeout"):
+		return "does not answer"
+	}
+	return "is down"
+}

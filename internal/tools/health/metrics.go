@@ -1,0 +1,114 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/tools/client"
+)
+
+// ratio follows the quotient of two counters. Its value is that of the last interval in which the
+// denominator grew; the first interval begins with the server's start.
+type ratio struct {
+	numerator, denominator int64
+	value                  *float64 // nil until the denominator has grown
+}
+
+func (r *ratio) update(numerator, denominator int64) {
+	if numerator < r.numerator || denominator < r.denominator { // a restart, or CONFIG RESETSTAT
+		*r = ratio{}
+	}
+	if denominator > r.denominator {
+		r.value = new(float64(numerator-r.numerator) / float64(denominator-r.denominator))
+	}
+	r.numerator, r.denominator = numerator, denominator
+}
+
+// housekeeping reports whether a command is one that monitoring tools and other nodes send, whose
+// latency says nothing about what applications see.
+func housekeeping(command string) bool {
+	name, _, _ := strings.Cut(command, "|")
+	return slices.Contains([]string{"info", "cluster", "config", "ping", "auth", "hello", "client", "command", "replconf", "psync",
+		"slowlog", "latency", "memory", "randomkey", "readonly", "role", "dbsize", "select"}, name)
+}
+
+// askMetrics updates the hit rate and the mean latency of commands.
+func (s *source) askMetrics() error {
+	hits := number(s.info["keyspace_hits"])
+	s.hitRate.update(hits, hits+number(s.info["keyspace_misses"]))
+	v, err := s.tell("INFO", "commandstats")
+	var micros, calls int64
+	for name, value := range client.Fields(v.Text()) {
+		if command, ok := strings.CutPrefix(name, "cmdstat_"); ok && !housekeeping(command) {
+			f := pairs(value)
+			micros, calls = micros+number(f["usec"]), calls+number(f["calls"])
+		}
+	}
+	s.latency.update(micros, calls)
+	return err
+}
+
+// pairs reads the value of an INFO field of the form "a=1,b=2".
+func pairs(value string) map[string]string {
+	m := map[string]string{}
+	for pair := range strings.SplitSeq(value, ",") {
+		name, value, _ := strings.Cut(pair, "=")
+		m[name] = value
+	}
+	return m
+}
+
+// Latency holds the percentiles of a command's execution time since the server's start, in
+// microseconds.
+type Latency struct {
+	Command string  `json:"command"`
+	P50     float64 `json:"p50"`
+	P99     float64 `json:"p99"`
+	P999    float64 `json:"p999"`
+}
+
+func (d *Details) latencies(s *source) error {
+	v, err := s.tell("INFO", "latencystats")
+	for name, value := range client.Fields(v.Text()) {
+		if command, ok := strings.CutPrefix(name, "latency_percentiles_usec_"); ok && !housekeeping(command) {
+			f := pairs(value)
+			get := func(name string) float64 { x, _ := strconv.ParseFloat(f[name], 64); return x }
+			d.Latency = append(d.Latency, Latency{command, get("p50"), get("p99"), get("p99.9")})
+		}
+	}
+	slices.SortFunc(d.Latency, func(a, b Latency) int { return cmp.Or(cmp.Compare(b.P99, a.P99), cmp.Compare(a.Command, b.Command)) })
+	d.Latency = d.Latency[:min(len(d.Latency), showMost)]
+	return err
+}
+
+// persistence describes the state of the append-only file and of snapshots in a few words.
+func persistence(info map[string]string) string {
+	aof := info["aof_enabled"] == "1"
+	switch {
+	case aof && (info["aof_last_write_status"] == "err" || info["aof_last_bgrewrite_status"] == "err"):
+		return "AOF failing"
+	case info["rdb_last_bgsave_status"] == "err":
+		return "snapshot failed"
+	case info["aof_rewrite_in_progress"] == "1":
+		return "AOF rewriting"
+	case aof:
+		return "AOF on"
+	case info["rdb_bgsave_in_progress"] == "1":
+		return "saving"
+	case info["rdb_changes_since_last_save"] == "0":
+		return "nothing unsaved"
+	}
+	age := time.Duration(number(info["server_time_usec"])/1e6-number(info["rdb_last_save_time"])) * time.Second
+	switch {
+	case info["rdb_saves"] == "0":
+		return "not saved yet"
+	case age >= 2*time.Hour:
+		return "saved " + strconv.Itoa(int(age.Hours())) + " h ago"
+	case age >= time.Minute:
+		return "saved " + strconv.Itoa(int(age.Minutes())) + " min ago"
+	}
+	return "saved just now"
+}

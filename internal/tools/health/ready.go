@@ -1,0 +1,37 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"strings"
+)
+
+// Ready returns nil if the node at addr serves clients, and otherwise why it does not. It asks no
+// other node. A replica must be in sync with its primary, and a node in cluster mode must be a
+// member of a cluster. With readOnly, a primary that refuses only writes counts as ready.
+func Ready(ctx context.Context, o Options, addr string, readOnly bool) error {
+	s := &source{addr: addr, brief: true}
+	defer s.hangUp()
+	if err := s.questions(ctx, &o); err != nil {
+		return err
+	}
+	for _, r := range s.refusals {
+		if !r.writes || !readOnly {
+			return errors.New("the node " + r.text)
+		}
+	}
+	replica := s.info["role"] == "slave"
+	switch {
+	case s.loading():
+		return errors.New("the node is loading its data (LOADING)")
+	case s.info["cluster_enabled"] == "1" && s.cluster["cluster_state"] == "":
+		return errors.New("cannot check the cluster state: the node refuses CLUSTER INFO")
+	case s.cluster["cluster_slots_assigned"] == "0":
+		return errors.New("the node is not a member of a cluster yet")
+	case s.refuses != "":
+		return errors.New("the node refuses clients with CLUSTERDOWN: " + s.refuses)
+	case replica && s.info["master_link_status"] != "up", !replica && strings.Contains(s.table, "myself,slave"):
+		return errors.New("the replica is not in sync with its primary")
+	}
+	return nil
+}

@@ -1,0 +1,215 @@
+package health
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/tools/client"
+)
+
+// refusal is a reason for which a node refuses its clients, and the remedy.
+type refusal struct {
+	state   string // for the node's row in a table
+	text    string // continues a sentence that begins with the node
+	writes  bool   // only writes are refused
+	advice  string
+	command string // for the node itself; "" if none helps
+}
+
+// defaultMaxClients is the default of maxclients, for a node that cannot be asked for its own.
+const defaultMaxClients = 10000
+
+// rejection explains an error reply with which a node has refused even to report its state. It
+// returns nil for other errors, after which the node counts as down.
+func rejection(err error) *refusal {
+	if !client.Refused(err) {
+		return nil
+	}
+	text := err.Error()
+	switch code, _, _ := strings.Cut(text, " "); {
+	case code == "BUSY":
+		return busy(strings.Contains(text, "FUNCTION KILL"))
+	case strings.Contains(text, "max number of clients"):
+		return full(defaultMaxClients)
+	case code == "DENIED":
+		return &refusal{state: "protected", text: "is in protected mode and refuses clients from other machines",
+			advice: "Set requirepass and masterauth in its configuration, and restart it."}
+	case code == "NOPERM":
+		return &refusal{state: noAccess, text: "denies this user a command: " + text,
+			advice: "Log in with --user as a user that may run INFO, PING, CLUSTER NODES and CLUSTER INFO."}
+	case code == "NOAUTH":
+		return &refusal{state: noAccess, text: "requires a password (NOAUTH)", advice: passwordAdvice}
+	case code == "WRONGPASS", strings.Contains(text, "AUTH"):
+		return &refusal{state: noAccess, text: "rejects the login: " + text, advice: passwordAdvice}
+	}
+	return &refusal{state: "refusing", text: "refuses to report its state: " + text, advice: "Its log has the details."}
+}
+
+// noAccess is the state of a node that rejects our login. It may serve other clients well.
+const noAccess = "no access"
+
+const passwordAdvice = "Give the password with -a or REDISCLI_AUTH; the dashboard uses masterauth. All nodes need the same password."
+
+func busy(function bool) *refusal {
+	kill := "SCRIPT KILL"
+	if function {
+		kill = "FUNCTION KILL"
+	}
+	return &refusal{state: "busy", text: "refuses clients with BUSY: a script has exceeded busy-reply-threshold",
+		advice: "A script that has already written can only be stopped by SHUTDOWN NOSAVE. To stop any other", command: kill}
+}
+
+func full(limit int64) *refusal {
+	return &refusal{state: "max clients", text: "refuses new connections: it has reached maxclients",
+		advice: "Stop one client to free a connection. Then, to raise the limit", command: fmt.Sprint("CONFIG SET maxclients ", 2*limit)}
+}
+
+// askRefusals finds out why the node refuses clients, without sending a write: that would wait
+// during CLIENT PAUSE, and needs rights that a monitoring user lacks. A cluster_state of fail is
+// left to the findings, because its cause is often at another node.
+func (s *source) askRefusals() error {
+	s.refusals = nil
+	// A connection that has just been accepted is about to be free again.
+	if limit, clients := number(s.info["maxclients"]), number(s.info["connected_clients"]); limit > 0 && (clients > limit || clients == limit && s.reused) {
+		s.refuse(*full(limit))
+	}
+	s.notePause()
+	if s.paused() || s.loading() {
+		return nil
+	}
+	v, err := s.do("PING")
+	if client.Refused(err) {
+		s.notePing(v.Text())
+	} else if err != nil {
+		return err
+	}
+	if s.info["role"] != "master" {
+		return nil
+	}
+	used, limit := number(s.info["used_memory"])-number(s.info["mem_not_counted_for_evict"]), number(s.info["maxmemory"])
+	if limit > 0 && used > limit && nothingToEvict(s.info) {
+		s.refuseWrites("OOM", "it has reached maxmemory and cannot evict keys", moreMemoryAdvice, moreMemory(used))
+	}
+	return s.askMinReplicas()
+}
+
+const moreMemoryAdvice = "Delete keys or, if its machine has the memory"
+
+func moreMemory(used int64) string { return fmt.Sprintf("CONFIG SET maxmemory %dmb", used*3/2>>20+1) }
+
+func (s *source) refuse(r refusal) { s.refusals = append(s.refusals, r) }
+
+func (s *source) refuseWrites(code, reason, advice, command string) {
+	s.refuse(refusal{state: "refusing writes", text: "refuses writes with " + code + ": " + reason, writes: true, advice: advice, command: command})
+}
+
+// paused reports whether CLIENT PAUSE holds all commands but INFO, CLUSTER NODES and CLUSTER INFO.
+func (s *source) paused() bool { return s.info["paused_actions"] == "all" }
+
+func (s *source) loading() bool { return s.info["loading"] == "1" }
+
+// notePause notes pauses that last until somebody ends them. Those of a slot migration and of
+// CLUSTER FAILOVER end by themselves within moments.
+func (s *source) notePause() {
+	r := refusal{state: "writes paused", writes: true}
+	switch reason, failover := s.info["paused_reason"], s.info["master_failover_state"]; {
+	case reason == "client_pause":
+		what := "writes"
+		if s.paused() {
+			r.state, r.writes, what = "paused", false, "all commands"
+		}
+		r.text = fmt.Sprintf("holds %s for another %d s because of CLIENT PAUSE", what, (number(s.info["paused_timeout_milliseconds"])+999)/1000)
+		r.advice, r.command = "To end the pause now", "CLIENT UNPAUSE"
+	case reason == "shutdown_in_progress":
+		r.text, r.advice, r.command = "holds writes while it shuts down", "To cancel the shutdown", "SHUTDOWN ABORT"
+	case failover != "" && failover != "no-failover":
+		r.text, r.advice, r.command = "holds writes during a FAILOVER", "If the failover does not finish", "FAILOVER ABORT"
+	default:
+		return
+	}
+	s.refuse(r)
+}
+
+// notePing interprets an error reply to PING, which a node refuses whenever it refuses reads, and
+// also when it cannot persist writes.
+func (s *source) notePing(reply string) {
+	switch code, text, _ := strings.Cut(reply, " "); {
+	case code == "NOPERM": // the other checks still apply
+	case code == "BUSY":
+		stats, _ := s.tell("FUNCTION", "STATS") // begins with running_script, which is null unless a function runs
+		s.refuse(*busy(len(stats.Elems) > 1 && !stats.Elems[1].Null))
+	case code == "MISCONF" && strings.Contains(text, "RDB snapshots"):
+		s.refuseWrites(code, "its last snapshot failed", snapshotAdvice, "BGSAVE")
+	case code == "MISCONF" && strings.Contains(text, "AOF file"):
+		s.refuseWrites(code, "it cannot write its append-only file", "Fix the disk error ("+text+"). The node retries by itself.", "")
+	case code == "MISCONF":
+		s.refuseWrites(code, "it cannot persist its data", "The node reports: "+text, "")
+	case code == "MASTERDOWN":
+		s.refuse(refusal{state: "refusing", text: "refuses reads with MASTERDOWN: its link to the primary is down",
+			advice: "Restore the link. To serve possibly stale data meanwhile", command: "CONFIG SET replica-serve-stale-data yes"})
+	case code == "LOADING" && s.cluster["cluster_state_reason"] != "": // a restarted primary compares its data
+	default:
+		s.refuse(refusal{state: "refusing", text: "refuses clients: " + reply, advice: "If this lasts, read its log."})
+	}
+}
+
+const snapshotAdvice = "Fix the disk error that its log names, then"
+
+// askMinReplicas notes that a primary has too few replicas in sync to accept writes.
+func (s *source) askMinReplicas() error {
+	good, counted := s.info["min_slaves_good_slaves"]
+	if s.safe() {
+		good = s.cluster["cluster_safe_members"]
+	}
+	if counted {
+		want, err := s.setting("min-replicas-to-write")
+		if err != nil {
+			return err
+		}
+		if need := max(number(want), 1); number(good) < need { // INFO has the count only if the setting is at least 1
+			s.refuseWrites("NOREPLICAS", fmt.Sprintf("it needs %s in sync and has %s", Plural(int(need), "replica"), good),
+				"Start or add a replica. To accept writes with fewer copies", "CONFIG SET min-replicas-to-write "+good)
+		}
+	}
+	if !s.safe() || good != "0" {
+		return nil
+	}
+	alone, err := s.setting("cluster-safe-alone")
+	if alone == "no" || alone == "" && s.cluster["cluster_safe_reason"] != "" {
+		s.refuseWrites("NOREPLICAS", "safe writes need a replica in sync",
+			"Start or add a replica. To accept writes without a second copy", "CONFIG SET cluster-safe-alone yes")
+	}
+	return err
+}
+
+func (s *source) safe() bool { return s.cluster["cluster_safe_writes"] == "yes" }
+
+// nothingToEvict reports whether the eviction policy in INFO allows no key to be evicted.
+func nothingToEvict(info map[string]string) bool {
+	policy := info["maxmemory_policy"]
+	if !strings.HasPrefix(policy, "volatile") {
+		return policy == "noeviction"
+	}
+	for name, value := range info {
+		if strings.HasPrefix(name, "db") && strings.HasPrefix(value, "keys=") && !strings.Contains(value, ",expires=0,") {
+			return false
+		}
+	}
+	return true
+}
+
+// setting returns the value of a directive, or "" if the node does not tell.
+func (s *source) setting(name string) (string, error) {
+	v, err := s.tell("CONFIG", "GET", name)
+	if len(v.Elems) < 2 {
+		return "", err
+	}
+	return v.Elems[1].Text(), nil
+}
+
+// number returns the value of a numeric INFO field, 0 if it is missing.
+func number(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 64)
+	return n
+}
