@@ -59,7 +59,7 @@ func (m *moveIn) says(text string) {
 	m.t.Helper()
 	proc.Wait(m.t, proc.ToolPatience, "import says "+text, func() string {
 		if said := m.said(); !strings.Contains(said, text) {
-			return said
+			return "it has said: " + said
 		}
 		return ""
 	})

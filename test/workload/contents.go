@@ -70,6 +70,31 @@ func ReadContents(t testing.TB, n *proc.Node, dbs int) Contents {
 	return all
 }
 
+// ReadStreams describes only the streams of the first dbs databases, without their entries. It
+// works with every kind of server.
+func ReadStreams(t testing.TB, n *proc.Node, dbs int) Contents {
+	t.Helper()
+	ctx, all := context.Background(), Contents{}
+	conn := n.Client().Conn()
+	defer conn.Close()
+	defer conn.Select(ctx, 0)
+	for db := range dbs {
+		conn.Select(ctx, db)
+		keys := conn.ScanType(ctx, 0, "*", 1000, "stream").Iterator()
+		for keys.Next(ctx) {
+			info, err := conn.Do(ctx, "XINFO", "STREAM", keys.Val(), "FULL").Slice()
+			if err != nil {
+				t.Fatalf("reading stream %s of %s: %v", keys.Val(), n, err)
+			}
+			all[fmt.Sprint(db, " ", keys.Val())] = streamState(info)
+		}
+		if err := keys.Err(); err != nil {
+			t.Fatalf("reading the streams of %s: %v", n, err)
+		}
+	}
+	return all
+}
+
 func expiry(unixMs any) string {
 	if at := unixMs.(int64); at > 0 && at < time.Now().AddDate(1, 0, 0).UnixMilli() {
 		return "soon"

@@ -65,12 +65,16 @@ return failed`
 const RandomLibrary = "#!lua name=random\nredis.register_function('run', function(KEYS, ARGV)" + runCommands + " end)"
 
 // NewRandom returns the generator for a client of servers like n. It fails the test if n has
-// a write command that it knows nothing about.
-func NewRandom(t testing.TB, n *proc.Node, seed uint64, client int) *Random {
+// a write command that it knows nothing about. It leaves out writes that one of others lacks.
+func NewRandom(t testing.TB, n *proc.Node, seed uint64, client int, others ...*proc.Node) *Random {
 	t.Helper()
 	r := &Random{rnd: rand.New(rand.NewPCG(seed, uint64(client))), client: client, nextID: 3, DB: 2 * client, OtherDB: 2*client + 1}
 	standalone := n.Info("cluster")["cluster_enabled"] != "1"
 	_, writes := Commands(t, n)
+	for _, o := range others {
+		known, _ := Commands(t, o)
+		maps.DeleteFunc(writes, func(name string, _ bool) bool { return !known[name] })
+	}
 	for _, name := range slices.Sorted(maps.Keys(writes)) {
 		switch {
 		case templates[name] != nil:

@@ -30,7 +30,7 @@ func (r *round) handOver() error {
 		return err
 	}
 	if r.from.tracks {
-		r.t.say("In step. Changes follow within moments; consumer groups, SWAPDB and functions follow at the hand-over.")
+		r.t.say("In step. Changed keys are copied continuously. Functions, SWAPDB and the last state of consumer groups follow at the hand-over.")
 	} else {
 		r.t.say("Copied. %s does not tell of changes: what changes from now on follows at the hand-over, which takes as long as this copy did.", r.from.what)
 	}
@@ -90,7 +90,7 @@ func (r *round) handOver() error {
 func (r *round) last() error {
 	if r.from.tracks {
 		for _, s := range r.from.shards {
-			if err := s.heard(r.ctx); err != nil {
+			if err := s.feed.catchUp(r.ctx); err != nil {
 				return err
 			}
 			if err := s.scanAll(r.ctx, false); err != nil { // a new database

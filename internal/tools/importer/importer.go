@@ -1,14 +1,14 @@
 // Package importer implements "skein import": it brings a running Redis or Valkey into a Skein
 // cluster of any shape without a stop.
 //
-// The origin is used as any client uses it, so it may be a managed service that lets no
-// replica in. Each of its primaries tells which keys change (client-side caching, Redis 6),
-// and keys are copied with DUMP and RESTORE, again whenever they have changed. When all is
-// in step the operator hands over: writes at the origin are paused, the last changes are
+// Keys are copied with DUMP and RESTORE, and again whenever they have changed, so origin and
+// target may have different shards. Each primary of the origin reports its changes through its
+// replication stream or, if it lets no replica in, through client tracking. When the target is
+// in sync the operator hands over: writes at the origin are paused, the last changes are
 // copied and compared, and clients go to the target.
 //
-// Read preflight.go, round.go (the story), shard.go (what must be copied), copy.go, check.go,
-// handover.go, untracked.go (changes that the origin does not report), functions.go;
+// Read preflight.go, round.go (the main path), shard.go (what must be copied), feed.go, copy.go,
+// check.go, handover.go, untracked.go (changes that the origin does not report), functions.go;
 // origin.go and target.go know who has which keys.
 package importer
 
@@ -35,11 +35,12 @@ type tool struct {
 	check   bool
 	hold    time.Duration
 
-	in          *bufio.Reader
-	yes         bool // delete keys without asking
-	noFunctions bool
-	runIDs      map[string]string // of the origin's primaries, by address
-	libraries   map[string]bool   // the function libraries that were copied
+	in            *bufio.Reader
+	yes           bool // delete keys without asking
+	noFunctions   bool
+	noReplication bool
+	runIDs        map[string]string // of the origin's primaries, by address
+	libraries     map[string]bool   // the function libraries that were copied
 }
 
 // final is an error that another round would meet again.

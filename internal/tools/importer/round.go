@@ -63,22 +63,19 @@ func (r *round) run(ctx context.Context, again bool) error {
 	defer r.cancel(nil)
 	for _, s := range r.from.shards {
 		defer s.end()
-		if err := s.checkUntracked(r.ctx); err != nil {
-			return err
-		}
 		if r.from.tracks {
-			ready := make(chan struct{})
-			r.start(func() error { return s.listen(r.ctx, func() { close(ready) }) })
-			select {
-			case <-ready:
-			case <-r.ctx.Done():
-				return context.Cause(r.ctx)
+			if err := r.openFeed(s); err != nil {
+				return err
 			}
+			r.start(func() error { return s.feed.run(r.ctx) })
 			r.start(func() error {
 				return r.every(askEvery, func() error {
-					return errors.Join(s.heard(r.ctx), s.scanAll(r.ctx, false), s.checkUntracked(r.ctx))
+					return errors.Join(s.feed.catchUp(r.ctx), s.scanAll(r.ctx, false), s.checkUntracked(r.ctx))
 				})
 			})
+		}
+		if err := s.checkUntracked(r.ctx); err != nil {
+			return err
 		}
 		for range workers {
 			r.start(func() error { return r.worker(r.ctx, s) })

@@ -2,13 +2,8 @@ package importer
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
-
-	"github.com/skeindb/skein/internal/base/resp"
 )
 
 // key is a key of the origin.
@@ -37,16 +32,14 @@ type shard struct {
 	dbs     map[int]bool     // that have or had keys
 	streams map[key]struct{} // the copied keys that are streams
 
-	polls    sync.Mutex // guards the next two
+	polls    sync.Mutex // guards counters
 	counters *counters  // at the last checkUntracked
-	swapped  bool       // SWAPDB may have run
 
+	swapped atomic.Bool // keys may have changed unreported, as by SWAPDB: all keys must be copied again at the hand-over
 	flushed atomic.Bool // keys have gone that were not named
 	lost    atomic.Bool // changes are unknown: all keys must be copied again
 
-	feed  *link // tells of changes
-	asks  sync.Mutex
-	pongs chan struct{}
+	feed feed // set before the round's goroutines start; nil if the origin reports no changes
 }
 
 // Limits of what waits in memory.
@@ -57,7 +50,7 @@ const (
 )
 
 func newShard(o *origin, addr string) *shard {
-	s := &shard{o: o, addr: addr, changed: map[key]struct{}{}, due: map[key]struct{}{}, busy: map[key]struct{}{}, dbs: map[int]bool{}, streams: map[key]struct{}{}, pongs: make(chan struct{}, 1)}
+	s := &shard{o: o, addr: addr, changed: map[key]struct{}{}, due: map[key]struct{}{}, busy: map[key]struct{}{}, dbs: map[int]bool{}, streams: map[key]struct{}{}}
 	s.wake.L = &s.mu
 	return s
 }
@@ -85,6 +78,25 @@ func (s *shard) mark(k key) {
 	if len(s.noted) > maxChanged {
 		s.noted, s.many = nil, true
 	}
+}
+
+// markName notes that a key of this name has changed in some database.
+func (s *shard) markName(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for db := range s.dbs {
+		s.mark(key{db, name})
+	}
+}
+
+// markFlush notes that a database was emptied.
+func (s *shard) markFlush() {
+	s.locked(func() {
+		for k := range s.busy { // these may reach the target after the sweep
+			s.mark(k)
+		}
+	})
+	s.flushed.Store(true)
 }
 
 // turn makes what has changed due. Between two turns a key that changes all the time is
@@ -192,79 +204,6 @@ func (s *shard) scanAll(ctx context.Context, again bool) error {
 		})
 		if err != nil {
 			return err
-		}
-	}
-	return nil
-}
-
-// listen asks the server to tell of each key that changes, by any client, by expiry or by
-// eviction, and returns when the connection ends.
-func (s *shard) listen(ctx context.Context, ready func()) error {
-	l, err := s.o.open(ctx, s.addr)
-	if err != nil {
-		return err
-	}
-	defer l.Close()
-	stop := context.AfterFunc(ctx, func() { l.Close() })
-	defer stop()
-	for _, args := range [][]string{{"HELLO", "3"}, {"CLIENT", "TRACKING", "ON", "BCAST"}} {
-		if _, err := l.one(args...); err != nil {
-			return err
-		}
-	}
-	s.feed = l
-	ready()
-	for {
-		if err := l.SetReadDeadline(time.Now().Add(replyTime)); err != nil {
-			return err
-		}
-		v, err := l.Next()
-		switch {
-		case err != nil:
-			return fmt.Errorf("%s: the connection that tells of changes is lost: %w", s.addr, err)
-		case v.Kind != resp.Push:
-			select {
-			case s.pongs <- struct{}{}:
-			default:
-			}
-		case len(v.Elems) == 2 && v.Elems[0].Text() == "invalidate" && v.Elems[1].Null:
-			s.locked(func() {
-				for k := range s.busy { // these may reach the target after the sweep
-					s.mark(k)
-				}
-			})
-			s.flushed.Store(true)
-		case len(v.Elems) == 2 && v.Elems[0].Text() == "invalidate":
-			s.locked(func() {
-				for _, e := range v.Elems[1].Elems {
-					for db := range s.dbs { // it does not say in which
-						s.mark(key{db, e.Text()})
-					}
-				}
-			})
-		}
-	}
-}
-
-// heard waits until all changes made before the call have been told. The reply to a PING may
-// overtake what changed right before it, that to the next cannot.
-func (s *shard) heard(ctx context.Context) error {
-	s.asks.Lock()
-	defer s.asks.Unlock()
-	for range 2 {
-		select {
-		case <-s.pongs: // of an earlier call
-		default:
-		}
-		if _, err := s.feed.Write(resp.AppendCommandStrings(nil, "PING")); err != nil {
-			return err
-		}
-		select {
-		case <-s.pongs:
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(replyTime):
-			return errors.New(s.addr + " does not answer")
 		}
 	}
 	return nil

@@ -11,15 +11,16 @@ import (
 
 // Client tracking reports only changes that a cache has to know about. It is silent about
 // consumer groups and other stream metadata (XREADGROUP, XACK, XCLAIM, XGROUP, XSETID), about
-// SWAPDB, and about a failover that sends the writes to another server. This file covers those.
+// SWAPDB and PFDEBUG, and about a failover that sends the writes to another server. This file covers those.
+// Replication reports more, but not the delivery counts and times that reading pending entries changes.
 
-// counters are the statistics of a server from which a SWAPDB can be detected.
+// counters are the statistics of a server from which SWAPDB and PFDEBUG can be detected.
 type counters struct {
-	swaps, commands, connections int64
+	silent, commands, connections int64
 }
 
-// checkUntracked returns an error if the shard is no longer a primary. If its databases may have
-// been swapped since the last call, it arranges that all keys are copied again.
+// checkUntracked returns an error if the shard is no longer a primary. If keys may have changed
+// unreported since the last call, it arranges that all keys are copied again.
 func (s *shard) checkUntracked(ctx context.Context) error {
 	s.polls.Lock()
 	defer s.polls.Unlock()
@@ -41,15 +42,18 @@ func (s *shard) checkUntracked(ctx context.Context) error {
 	}
 	stats := client.Fields(v.Text())
 	var now counters
-	calls, _, _ := strings.Cut(strings.TrimPrefix(stats["cmdstat_swapdb"], "calls="), ",")
-	now.swaps, _ = strconv.ParseInt(calls, 10, 64)
+	for _, name := range []string{"swapdb", "pfdebug"} {
+		calls, _, _ := strings.Cut(strings.TrimPrefix(stats["cmdstat_"+name], "calls="), ",")
+		n, _ := strconv.ParseInt(calls, 10, 64)
+		now.silent += n
+	}
 	now.commands, _ = strconv.ParseInt(info["total_commands_processed"], 10, 64)
 	now.connections, _ = strconv.ParseInt(info["total_connections_received"], 10, 64)
-	if was := s.counters; was != nil && s.o.owners == nil { // a cluster has no SWAPDB
+	if was := s.counters; was != nil && !s.replicated() {
 		hidden := stats["cmdstat_info"] == ""
 		reset := now.commands <= was.commands || now.connections <= was.connections // CONFIG RESETSTAT
-		if hidden || reset || now.swaps != was.swaps {
-			s.swapped = true
+		if now.silent != was.silent || (hidden || reset) && s.o.owners == nil {     // a cluster has no SWAPDB
+			s.swapped.Store(true)
 		}
 	}
 	s.counters = &now
@@ -63,9 +67,7 @@ func (r *round) catchUntracked() (all bool, err error) {
 		if err := s.checkUntracked(r.ctx); err != nil {
 			return false, err
 		}
-		s.polls.Lock()
-		all = all || s.swapped
-		s.polls.Unlock()
+		all = all || s.swapped.Load()
 		s.locked(func() {
 			for k := range s.streams {
 				s.mark(k)
