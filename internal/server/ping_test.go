@@ -50,8 +50,8 @@ func TestPing(t *testing.T) {
 		{"TLS, a name that it has not", append(tls, "--sni", "other.example", ":"+tlsPort), 1, "certificate"},
 		{"TLS, an authority that nobody knows", []string{"--tls", ":" + tlsPort}, 1, "certificate signed by unknown authority"},
 		{"TLS without a certificate of one's own", append(tls[:3:3], ":"+tlsPort), 1, "certificate required"},
-		{"flags of TLS without TLS", []string{"--insecure", ":" + port}, 1, "want --tls"},
-		{"half a key pair", []string{"--tls", "--cert", a.path("client.crt"), ":" + port}, 1, "belong together"},
+		{"flags of TLS without TLS", []string{"--insecure", ":" + port}, 1, "require --tls"},
+		{"half a key pair", []string{"--tls", "--cert", a.path("client.crt"), ":" + port}, 1, "must be given together"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if code, out := ask(tt.args...); code != tt.code || !strings.Contains(out, tt.want) {

@@ -3,8 +3,9 @@
 // kind. Each command shows its plan before it acts. It may be interrupted at any time, and
 // continues from there when it is run again.
 //
-// Read cmd.go (flags and help), commands.go (the subcommands), plan.go (which node gets which
-// slots), move.go (slot migration), fit.go (declarative topology).
+// Read cmd.go (flags and help), commands.go (create, add, remove, rebalance, move), repair.go
+// (check, fix, replace, abandon), plan.go (which node gets which slots), move.go (slot
+// migration), fit.go (declarative topology).
 package clusteradmin
 
 import (
@@ -17,7 +18,6 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/client"
-	"github.com/skeindb/skein/internal/tools/health"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
@@ -43,117 +43,71 @@ func (t *tool) close() {
 	}
 }
 
+// silentTime is how long the tool waits for a reply without saying so.
+const silentTime = 2 * time.Second
+
+// connect returns the connection to a node, and opens it if necessary.
+func (t *tool) connect(addr string) (*client.Conn, error) {
+	if c := t.conns[addr]; c != nil {
+		return c, nil
+	}
+	conn, err := t.dial(context.WithoutCancel(t.ctx), addr)
+	if err != nil {
+		return nil, fmt.Errorf("cannot connect to %s: %w", addr, err)
+	}
+	c, err := client.On(conn, t.user, t.password, replyTime)
+	if err != nil {
+		return nil, fmt.Errorf("cannot log in to %s: %w", addr, err)
+	}
+	t.conns[addr] = c
+	return c, nil
+}
+
 // do sends a command to a node. An error reply is returned as an error.
 func (t *tool) do(addr string, args ...string) (resp.Reply, error) {
-	c := t.conns[addr]
-	if c == nil {
-		conn, err := t.dial(context.WithoutCancel(t.ctx), addr)
-		if err != nil {
-			return resp.Reply{}, err
-		}
-		if c, err = client.On(conn, t.user, t.password, replyTime); err != nil {
-			return resp.Reply{}, fmt.Errorf("%s: %w", addr, err)
-		}
-		t.conns[addr] = c
+	name := args[0] // without further arguments, which may be secret
+	if name == "CLUSTER" && len(args) > 1 {
+		name += " " + args[1]
+	}
+	defer time.AfterFunc(silentTime, func() { t.out.Linef("Waiting for %s to answer %s", addr, name) }).Stop()
+	c, err := t.connect(addr)
+	if err != nil {
+		return resp.Reply{}, err
 	}
 	v, err := c.Ask(replyTime, args...)
 	switch {
-	case client.Refused(err):
-		err = fmt.Errorf("%s: %s: %w", addr, strings.Join(args[:min(len(args), 3)], " "), err)
-	case err != nil:
+	case err == nil:
+		return v, nil
+	case !client.Refused(err):
 		c.Close()
 		delete(t.conns, addr)
+	case strings.HasPrefix(err.Error(), "NOAUTH"):
+		return v, fmt.Errorf("%s requires a password; give it with -a or REDISCLI_AUTH: %w", addr, err)
 	}
-	return v, err
+	return v, fmt.Errorf("%s: %s: %w", addr, name, err)
 }
 
-// look returns the cluster as a node sees it.
-func (t *tool) look(seed string) (*health.Picture, error) {
-	w := health.New(health.Options{Seeds: []string{seed}, Dial: t.dial, Auth: func() (string, string) { return t.user, t.password }})
-	defer w.Close()
-	p := w.Look(context.WithoutCancel(t.ctx))
-	switch {
-	case len(p.Nodes) > 0 && !p.Nodes[0].Up && len(p.Nodes) == 1:
-		return nil, errors.New(p.Nodes[0].Addr + " does not answer: " + p.Nodes[0].Error)
-	case !p.Cluster:
-		return nil, errors.New(seed + " is no node of a cluster: it wants cluster-enabled yes")
-	}
-	return p, nil
-}
-
-// node returns the node that an operator has named.
-func node(p *health.Picture, name string) (*health.Node, error) {
-	if strings.HasPrefix(name, ":") {
-		name = "127.0.0.1" + name
-	}
-	var found []*health.Node
-	for _, n := range p.Nodes {
-		if n.Addr == name && !n.Replaced {
-			return n, nil
-		}
-		if name != "" && (strings.HasPrefix(n.ID, name) || n.Addr == name) {
-			found = append(found, n)
-		}
-	}
-	if len(found) != 1 {
-		return nil, fmt.Errorf("%d nodes of the cluster are called %q", len(found), name)
-	}
-	return found[0], nil
-}
-
-// agree asks whether to carry out the plan that was shown.
-func (t *tool) agree() error {
+// confirm asks whether to carry out the plan that was shown.
+func (t *tool) confirm() error {
 	if t.yes {
 		return nil
 	}
-	fmt.Fprint(t.out, "Go on? (yes) ")
-	answer, _ := t.in.ReadString('\n')
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "yes" && answer != "y" {
-		return errors.New("nothing was done")
-	}
-	return nil
-}
-
-// settleTime is how long the nodes may take to agree.
-const settleTime = time.Minute
-
-// settled waits until the cluster is as wanted. ok returns what is still missing, "" if
-// nothing is.
-func (t *tool) settled(what string, ok func() string) error { return t.within(settleTime, what, ok) }
-
-func (t *tool) within(limit time.Duration, what string, ok func() string) error {
-	for end := time.Now().Add(limit); ; {
-		missing := ok()
-		if missing == "" {
+	fmt.Fprint(t.out, "Proceed? Type yes: ")
+	answers := make(chan string, 1)
+	go func() { // a read of the terminal cannot be cancelled; it ends with the process
+		answer, _ := t.in.ReadString('\n')
+		answers <- answer
+	}()
+	select {
+	case answer := <-answers:
+		if word := strings.ToLower(strings.TrimSpace(answer)); word == "yes" || word == "y" {
 			return nil
+		} else if answer == "" {
+			fmt.Fprintln(t.out)
+			return errors.New("cancelled, because there was no answer; scripts can pass --yes")
 		}
-		if time.Now().After(end) {
-			return fmt.Errorf("%s: %s after %v", what, missing, limit)
-		}
-		select {
-		case <-t.ctx.Done():
-			return errInterrupted
-		case <-time.After(100 * time.Millisecond):
-		}
+	case <-t.ctx.Done():
+		fmt.Fprintln(t.out)
 	}
-}
-
-var errInterrupted = errors.New("interrupted; run it again to go on")
-
-func (t *tool) check(seed string) error {
-	p, err := t.look(seed)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(t.out, p.Verdict)
-	for _, m := range p.Moves {
-		fmt.Fprintf(t.out, "slot %d is in the middle of a move from %.8s to %.8s: skein cluster fix ends it\n", m.Slot, m.From, m.To)
-	}
-	for _, a := range p.Advice {
-		fmt.Fprintln(t.out, "  → "+a)
-	}
-	if p.Level == health.Alarm || len(p.Moves) > 0 {
-		return errors.New("the cluster needs mending")
-	}
-	return nil
+	return errors.New("cancelled")
 }

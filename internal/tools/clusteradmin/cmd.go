@@ -3,14 +3,18 @@ package clusteradmin
 import (
 	"bufio"
 	"context"
+	"errors"
+	"fmt"
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/cmdline"
+	"github.com/skeindb/skein/internal/tools/health"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
@@ -22,8 +26,8 @@ func Command() *cobra.Command {
 		Short: "Create, resize and repair a cluster",
 		Long: `Create, resize and repair a cluster of Skein, Redis or Valkey nodes.
 
-Each command shows its plan and asks before it changes anything. If a command is
-interrupted, run it again to continue.
+Each command except call shows its plan and asks before it changes anything. If a
+command is interrupted, run it again to continue.
 
 HOST:PORT is any node of the cluster. NODE is a node's address, or the beginning
 of its ID.`,
@@ -37,6 +41,7 @@ of its ID.`,
 	cmdline.TLSFlags(fs, &t.tls)
 	cmd.AddCommand(acceptSiblingFlags(t.createCommand(), t.addCommand(), t.removeCommand(), t.rebalanceCommand(),
 		t.moveCommand(), t.fitCommand(), t.checkCommand(), t.fixCommand())...)
+	cmd.AddCommand(t.replaceCommand(), t.abandonCommand(), t.failoverCommand(), t.callCommand())
 	return cmd
 }
 
@@ -60,6 +65,9 @@ func acceptSiblingFlags(cmds ...*cobra.Command) []*cobra.Command {
 	return cmds
 }
 
+// statusInterval is the time between two status lines in a pipe or file.
+const statusInterval = 5 * time.Second
+
 // action returns a RunE that prepares the tool and calls run.
 func (t *tool) action(run func(args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) (err error) {
@@ -70,13 +78,12 @@ func (t *tool) action(run func(args []string) error) func(*cobra.Command, []stri
 		defer t.out.Done()
 		ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 		defer cancel()
+		context.AfterFunc(ctx, cancel) // a second signal ends the process at once
+		if !t.out.Live() {
+			t.out.Interval = statusInterval
+		}
 		t.ctx = ctx
 		defer t.close()
-		for i := range args {
-			if strings.HasPrefix(args[i], ":") {
-				args[i] = "127.0.0.1" + args[i]
-			}
-		}
 		return run(args)
 	}
 }
@@ -107,7 +114,7 @@ has no slots; "skein cluster rebalance" then gives it its share.`,
 		Example: `  skein cluster add 10.0.0.1:6379 10.0.0.7:6379
   skein cluster add --replica-of auto 10.0.0.1:6379 10.0.0.8:6379`,
 		Args: cmdline.Args(2, 2),
-		RunE: t.action(func(args []string) error { return t.add(args[0], args[1], primary) }),
+		RunE: t.action(func(args []string) error { return t.add(client.Addr(args[0]), client.Addr(args[1]), primary) }),
 	}
 	cmd.Flags().StringVar(&primary, "replica-of", "", "add a replica of this `NODE`; \"auto\" picks the primary with the fewest replicas")
 	return cmd
@@ -121,7 +128,7 @@ func (t *tool) removeCommand() *cobra.Command {
 other primaries. NODE is an address, or the beginning of a node ID.`,
 		Example: `  skein cluster remove 10.0.0.1:6379 10.0.0.7:6379`,
 		Args:    cmdline.Args(2, 2),
-		RunE:    t.action(func(args []string) error { return t.remove(args[0], args[1]) }),
+		RunE:    t.action(func(args []string) error { return t.remove(client.Addr(args[0]), args[1]) }),
 	}
 }
 
@@ -132,7 +139,7 @@ func (t *tool) rebalanceCommand() *cobra.Command {
 		Long:    `Move slots until all primaries have the same number. Clients keep working meanwhile.`,
 		Example: `  skein cluster rebalance 10.0.0.1:6379`,
 		Args:    cmdline.Args(1, 1),
-		RunE:    t.action(func(args []string) error { return t.rebalance(args[0]) }),
+		RunE:    t.action(func(args []string) error { return t.rebalance(client.Addr(args[0])) }),
 	}
 }
 
@@ -146,7 +153,7 @@ slots, or a range such as 0-99. NODE is an address, or the beginning of a node I
 		Example: `  skein cluster move :7000 --from :7000 --to :7001 500
   skein cluster move :7000 --from :7000 --to :7001 0-99`,
 		Args: cmdline.Args(2, 2),
-		RunE: t.action(func(args []string) error { return t.move(args[0], from, to, args[1]) }),
+		RunE: t.action(func(args []string) error { return t.move(client.Addr(args[0]), from, to, args[1]) }),
 	}
 	cmd.Flags().StringVar(&from, "from", "", "the `NODE` that has the slots now")
 	cmd.Flags().StringVar(&to, "to", "", "the `NODE` that receives the slots")
@@ -172,22 +179,128 @@ nodes, moves slots, and removes the nodes that are not listed. It is safe to rep
 
 func (t *tool) checkCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "check [flags] HOST:PORT",
-		Short:   "Check that all slots are served",
-		Long:    `Check that all slots are served and that no slot migration was interrupted. The exit code is 1 otherwise.`,
+		Use:   "check [flags] HOST:PORT",
+		Short: "Check the cluster for faults",
+		Long: `Check that all nodes run and accept clients, all replicas are in sync, and every
+slot is served and not open. The exit code is 1 otherwise.
+
+Risks, such as a primary that was never given a replica, are printed but do not
+change the exit code. "skein status" exits with 1 for those too.`,
 		Example: `  skein cluster check 10.0.0.1:6379`,
 		Args:    cmdline.Args(1, 1),
-		RunE:    t.action(func(args []string) error { return t.check(args[0]) }),
+		RunE:    t.action(func(args []string) error { return t.check(client.Addr(args[0])) }),
 	}
 }
 
 func (t *tool) fixCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "fix [flags] HOST:PORT",
-		Short:   "Finish interrupted migrations and assign unowned slots",
-		Long:    `Finish interrupted slot migrations, and give slots that have no owner to the primary with the fewest slots.`,
+		Use:   "fix [flags] HOST:PORT",
+		Short: "Finish interrupted migrations and assign unowned slots",
+		Long: `Finish interrupted slot migrations, and give slots that have no owner to the
+primary with the fewest slots.
+
+It never discards data: see "replace" and "abandon" for
+dead nodes. The exit code is 1 if "check" would still fail afterwards.`,
 		Example: `  skein cluster fix 10.0.0.1:6379`,
 		Args:    cmdline.Args(1, 1),
-		RunE:    t.action(func(args []string) error { return t.fix(args[0]) }),
+		RunE:    t.action(func(args []string) error { return t.fix(client.Addr(args[0])) }),
 	}
+}
+
+func (t *tool) replaceCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "replace [flags] HOST:PORT NODE [NEW-HOST:PORT]",
+		Short: "Replace a dead node with an empty one",
+		Long: `Replace a dead node with an empty one that is already running. The new node
+becomes a replica in the dead node's shard, and the cluster forgets the dead node.
+If the dead node still owns slots, one of its replicas is promoted first.
+
+Leave out NEW-HOST:PORT if the new node has the address of the dead one.`,
+		Example: `  skein cluster replace 10.0.0.1:6379 10.0.0.4:6379 10.0.0.9:6379
+
+  # The new node runs at the dead node's address
+  skein cluster replace 10.0.0.1:6379 10.0.0.4:6379`,
+		Args: cmdline.Args(2, 3),
+		RunE: t.action(func(args []string) error {
+			return t.replace(client.Addr(args[0]), args[1], strings.Join(args[2:], ""))
+		}),
+	}
+}
+
+func (t *tool) abandonCommand() *cobra.Command {
+	var to string
+	cmd := &cobra.Command{
+		Use:   "abandon [flags] HOST:PORT NODE",
+		Short: "Give up a shard whose nodes are all lost, and its data",
+		Long: `Give up the shard of NODE when all its nodes are gone for good. ALL KEYS OF THE
+SHARD ARE LOST. Its slots go, empty, to another primary, and the cluster forgets
+its nodes. The command refuses while any node of the shard is running.`,
+		Example: `  skein cluster abandon 10.0.0.1:6379 10.0.0.3:6379
+
+  # Give the slots to a new, empty node
+  skein cluster abandon --to 10.0.0.9:6379 10.0.0.1:6379 10.0.0.3:6379`,
+		Args: cmdline.Args(2, 2),
+		RunE: t.action(func(args []string) error { return t.abandon(client.Addr(args[0]), args[1], to) }),
+	}
+	cmd.Flags().StringVar(&to, "to", "", "the primary or new `NODE` that receives the slots (default: the primary with the fewest)")
+	return cmd
+}
+
+func (t *tool) failoverCommand() *cobra.Command {
+	var force, takeover bool
+	cmd := &cobra.Command{
+		Use:   "failover [flags] HOST:PORT [NODE]",
+		Short: "Promote a replica to primary",
+		Long: `Promote a replica, and wait until the cluster agrees. NODE is the replica, or a
+primary whose best replica is to take over. The default is the node at HOST:PORT.
+
+Without --force or --takeover, the primary hands over and no write is lost.`,
+		Example: `  # Before maintenance on the primary 10.0.0.2:6379
+  skein cluster failover 10.0.0.2:6379
+
+  # The primary 10.0.0.3:6379 is dead, and no replica was elected
+  skein cluster failover --force 10.0.0.1:6379 10.0.0.3:6379`,
+		Args: cmdline.Args(1, 2),
+		RunE: t.action(func(args []string) error {
+			args[0] = client.Addr(args[0])
+			option := ""
+			if takeover {
+				option = "TAKEOVER"
+			} else if force {
+				option = "FORCE"
+			}
+			return t.failover(args[0], args[len(args)-1], option)
+		}),
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "do not wait for the primary; writes that the replica lacks are lost")
+	cmd.Flags().BoolVar(&takeover, "takeover", false, "like --force, and skip the election; for when most primaries are gone")
+	return cmd
+}
+
+func (t *tool) callCommand() *cobra.Command {
+	var onlyPrimaries, onlyReplicas bool
+	cmd := &cobra.Command{
+		Use:   "call [flags] HOST:PORT COMMAND [ARG ...]",
+		Short: "Run one command on all nodes",
+		Long: `Run one command on each node in turn and print the replies. It does not ask for
+confirmation. The exit code is 1 if a node is down or replies with an error.
+
+Flags must come before HOST:PORT.`,
+		Example: `  skein cluster call 10.0.0.1:6379 CONFIG SET maxmemory 4gb
+  skein cluster call --only-primaries 10.0.0.1:6379 DBSIZE`,
+		Args: cmdline.Args(2, -1),
+		RunE: t.action(func(args []string) error {
+			if onlyPrimaries && onlyReplicas {
+				return errors.New("--only-primaries and --only-replicas exclude each other")
+			}
+			if strings.HasPrefix(args[1], "-") {
+				return fmt.Errorf("put %s before %s", args[1], args[0])
+			}
+			return t.call(client.Addr(args[0]), func(n *health.Node) bool { return n.Replica && !onlyPrimaries || !n.Replica && !onlyReplicas }, args[1:])
+		}),
+	}
+	cmdline.FlagsFirst(cmd)
+	cmd.Flags().BoolVar(&onlyPrimaries, "only-primaries", false, "run the command only on primaries")
+	cmd.Flags().BoolVar(&onlyReplicas, "only-replicas", false, "run the command only on replicas")
+	return cmd
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -20,20 +21,17 @@ import (
 // With shrink it does only what has to happen before nodes are taken away: they lose their
 // slots and leave. Nodes that do not exist yet may be named.
 func (t *tool) fit(args []string, shrink bool) error {
-	shards, seen := make([][]string, len(args)), map[string]bool{}
+	shards := make([][]string, len(args))
 	for i, a := range args {
 		shards[i] = strings.Split(a, ",")
-		for _, addr := range shards[i] {
-			if _, _, err := net.SplitHostPort(addr); err != nil {
-				return fmt.Errorf("shard %q: %w", a, err)
-			}
-			if seen[addr] {
-				return fmt.Errorf("%s is named twice", addr)
-			}
-			seen[addr] = true
+		if err := normalize(shards[i]); err != nil {
+			return err
 		}
 	}
-	seed, err := t.member(shards, shrink)
+	if err := normalize(slices.Concat(shards...)); err != nil {
+		return err
+	}
+	seed, err := t.findMember(shards, shrink)
 	if err != nil {
 		return err
 	}
@@ -51,8 +49,8 @@ func (t *tool) fit(args []string, shrink bool) error {
 		}
 		going := r.strangers(shards)
 		if len(going) == 0 {
-			fmt.Fprintln(t.out, "No node has to go.")
-			return nil // whatever else is wrong, the change to come may mend it
+			fmt.Fprintln(t.out, "No node has to be removed.")
+			return nil // whatever else is wrong, the change to come may fix it
 		}
 		for _, addr := range slices.Concat(shards...) {
 			i := slices.IndexFunc(going, func(n *health.Node) bool { return !n.Up && !n.Replaced && !r.named[n] })
@@ -66,6 +64,11 @@ func (t *tool) fit(args []string, shrink bool) error {
 	if err := t.lead(seed, shards); err != nil {
 		return err
 	}
+	if !shrink {
+		if err := t.prepareSafeShards(seed, shards); err != nil {
+			return err
+		}
+	}
 	if err := t.share(seed, shards, shrink); err != nil {
 		return err
 	}
@@ -77,7 +80,7 @@ func (t *tool) fit(args []string, shrink bool) error {
 	if err := t.dismiss(seed, shards); err != nil {
 		return err
 	}
-	return t.healthy(seed)
+	return t.finish(seed)
 }
 
 // seatsOf gives the first node of each shard its slots.
@@ -97,26 +100,37 @@ func seatsOf(shards [][]string) (all []seat) {
 // patience is how long a node that was named may take to start.
 const patience = 5 * time.Minute
 
-// member returns the address of a node that is in the cluster, "" if there is none yet. It
+// findMember returns the address of a node that is in the cluster, "" if there is none yet. It
 // waits for all nodes, unless some need not exist.
-func (t *tool) member(shards [][]string, some bool) (seed string, err error) {
+func (t *tool) findMember(shards [][]string, some bool) (seed string, err error) {
 	most, followed, answered := 0, false, false
 	for _, addr := range slices.Concat(shards...) {
 		var info string
+		var mistake error // that waiting does not cure
 		ask := func() string {
 			v, err := t.do(addr, "CLUSTER", "INFO")
 			if info = v.Text(); err != nil {
+				if text := err.Error(); strings.Contains(text, "NOAUTH") || strings.Contains(text, "WRONGPASS") || strings.Contains(text, "cluster support disabled") {
+					mistake = err
+					return ""
+				}
 				return err.Error()
 			}
 			return ""
 		}
 		if some {
 			if missing := ask(); missing != "" {
-				fmt.Fprintf(t.out, "%s is left out: %s\n", addr, missing)
+				fmt.Fprintf(t.out, "Skipping %s: %s\n", addr, missing)
 				continue
 			}
-		} else if err := t.within(patience, addr, ask); err != nil {
+		} else if err := t.within(patience, addr+" to start", ask); err != nil {
 			return "", err
+		}
+		if mistake != nil && some {
+			fmt.Fprintf(t.out, "Skipping %s: %s\n", addr, mistake)
+			continue
+		} else if mistake != nil {
+			return "", mistake
 		}
 		answered = true
 		table, err := t.do(addr, "CLUSTER", "NODES")
@@ -131,7 +145,7 @@ func (t *tool) member(shards [][]string, some bool) (seed string, err error) {
 		}
 	}
 	if !answered {
-		return "", errors.New("none of the named nodes answers, so nobody knows who has to go")
+		return "", errors.New("none of the listed nodes answers, so the nodes to remove cannot be determined")
 	}
 	if most < health.SlotCount && !followed && !some {
 		return "", nil // no cluster, or one whose making was interrupted
@@ -170,7 +184,7 @@ func (t *tool) roster(seed string, shards [][]string) (*roster, error) {
 			continue
 		}
 		parts := strings.Split(f[1], ",")
-		if _, port, err := net.SplitHostPort(strings.Split(parts[0], "@")[0]); err == nil && len(parts) > 1 && parts[1] != "" {
+		if _, port, err := net.SplitHostPort(client.Bracket(strings.Split(parts[0], "@")[0])); err == nil && len(parts) > 1 && parts[1] != "" {
 			r.of[net.JoinHostPort(parts[1], port)] = byID[f[0]]
 			r.named[byID[f[0]]] = true
 		}
@@ -220,15 +234,15 @@ func (t *tool) join(seed string, shards [][]string) error {
 		if size, err := t.do(addr, "DBSIZE"); err != nil {
 			return err
 		} else if size.Int > 0 {
-			return fmt.Errorf("%s has %d keys: a new node is to be empty", addr, size.Int)
+			return fmt.Errorf("%s has %d keys, but a new node must be empty", addr, size.Int)
 		}
-		fmt.Fprintln(t.out, addr+" joins")
+		fmt.Fprintln(t.out, "Add "+addr+" to the cluster")
 		fresh = append(fresh, addr)
 	}
 	if len(fresh) == 0 {
 		return nil
 	}
-	if err := t.agree(); err != nil {
+	if err := t.confirm(); err != nil {
 		return err
 	}
 	for _, addr := range fresh {
@@ -236,14 +250,14 @@ func (t *tool) join(seed string, shards [][]string) error {
 			return err
 		}
 	}
-	return t.settled("the new nodes", func() string {
+	return t.await("the new nodes to join", func() string {
 		r, err := t.roster(seed, shards)
 		if err != nil {
 			return err.Error()
 		}
 		for _, addr := range fresh {
 			if r.of[addr] == nil {
-				return addr + " is not in the cluster"
+				return addr + " has not joined" + busHint
 			}
 		}
 		return t.disagreement(r.Picture)
@@ -269,39 +283,46 @@ func (t *tool) lead(seed string, shards [][]string) error {
 		}
 		k := slices.IndexFunc(shards[i], func(addr string) bool { n := r.of[addr]; return n != nil && n.Primary == old.ID && n.Up })
 		next := r.of[shards[i][k]]
-		fmt.Fprintf(t.out, "%s takes over from %s\n", next.Addr, old.Addr)
-		if err := t.agree(); err != nil {
+		fmt.Fprintf(t.out, "Promote replica %s in place of %s\n", next.Addr, old.Addr)
+		if err := t.confirm(); err != nil {
 			return err
 		}
-		if err := t.settled(next.Addr, func() string {
-			role, err := t.do(next.Addr, "ROLE")
-			if err != nil {
-				return err.Error()
-			}
-			if len(role.Elems) > 0 && role.Elems[0].Text() == "master" {
-				return ""
-			}
-			if _, err := t.do(next.Addr, "CLUSTER", "FAILOVER"); err != nil {
-				return err.Error()
-			}
-			time.Sleep(time.Second) // a failover under way must not be begun anew
-			return "it has not taken over"
-		}); err != nil {
+		if err := t.promote(next, ""); err != nil {
 			return err
 		}
 	}
 	return t.agreed(seed)
 }
 
-// agreed waits until all nodes see the same roles and slots.
-func (t *tool) agreed(seed string) error {
-	return t.settled("the cluster", func() string {
-		p, err := t.look(seed)
-		if err != nil {
-			return err.Error()
+// prepareSafeShards gives new shards their replicas before they get slots, as safe writes require.
+func (t *tool) prepareSafeShards(seed string, shards [][]string) error {
+	r, err := t.roster(seed, shards)
+	if err != nil {
+		return err
+	}
+	_, owned := primaries(r.Picture)
+	for _, s := range shards {
+		head := r.head(s, owned)
+		if head == nil || head.Replica || len(s) == 1 || len(owned[head]) > 0 || t.canReceive(r.Picture, head) == nil {
+			continue
 		}
-		return t.disagreement(p)
-	})
+		if err := t.follow(seed, [][]string{s}); err != nil {
+			return err
+		}
+		if err := t.await("a replica of "+head.Addr, func() string {
+			p, err := t.look(seed)
+			if err == nil {
+				err = t.canReceive(p, head)
+			}
+			if err != nil {
+				return err.Error()
+			}
+			return ""
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // share gives the shards even shares of the slots, with shrink only if others have some.
@@ -311,7 +332,7 @@ func (t *tool) share(seed string, shards [][]string, shrink bool) error {
 		return err
 	}
 	if len(r.Moves) > 0 {
-		return errors.New("a move was interrupted: skein cluster fix ends it")
+		return errOpenSlots
 	}
 	nodes, owned := primaries(r.Picture)
 	var heads []*health.Node
@@ -348,8 +369,7 @@ func (t *tool) share(seed string, shards [][]string, shrink bool) error {
 	if len(plan) == 0 {
 		return nil
 	}
-	t.show(plan)
-	if err := t.agree(); err != nil {
+	if err := t.propose(r.Picture, plan); err != nil {
 		return err
 	}
 	if err := t.carry(r.Picture, plan); err != nil {
@@ -372,13 +392,11 @@ func (t *tool) follow(seed string, shards [][]string) error {
 			if n == nil || n == head || n.Primary == head.ID {
 				continue
 			}
-			fmt.Fprintf(t.out, "%s becomes a replica of %s\n", addr, head.Addr)
-			if err := t.settled(addr, func() string {
-				if _, err := t.do(n.Addr, "CLUSTER", "REPLICATE", head.ID); err != nil {
-					return err.Error()
-				}
-				return ""
-			}); err != nil {
+			fmt.Fprintf(t.out, "Make %s a replica of %s\n", addr, head.Addr)
+			if err := t.checkLogin(n.Addr, head.Addr); err != nil {
+				return err
+			}
+			if err := t.replicate(n.Addr, head.ID); err != nil {
 				return err
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,11 +12,37 @@ import (
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
-// show prints a plan of moves.
-func (t *tool) show(plan []transfer) {
+var errOpenSlots = errors.New("a slot migration was interrupted; run skein cluster fix first")
+
+// propose checks a plan of moves, prints it with any further steps, and asks for confirmation.
+func (t *tool) propose(p *health.Picture, plan []transfer, steps ...string) error {
 	for _, m := range plan {
-		fmt.Fprintf(t.out, "%d slots from %s to %s\n", len(m.slots), m.from.Addr, m.to.Addr)
+		if err := reachable(m); err != nil {
+			return err
+		}
+		if err := t.canReceive(p, m.to); err != nil {
+			return err
+		}
 	}
+	for _, m := range plan {
+		fmt.Fprintf(t.out, "Move %s from %s to %s\n", health.Plural(len(m.slots), "slot"), m.from.Addr, m.to.Addr)
+	}
+	for _, step := range steps {
+		fmt.Fprintln(t.out, step)
+	}
+	return t.confirm()
+}
+
+// canReceive returns an error if a primary would refuse slots, because safe writes require it to
+// have a replica.
+func (t *tool) canReceive(p *health.Picture, n *health.Node) error {
+	if !n.Safe || slices.ContainsFunc(p.Nodes, func(r *health.Node) bool { return r.Primary == n.ID && r.InSync() }) {
+		return nil
+	}
+	if alone, err := t.do(n.Addr, "CONFIG", "GET", "cluster-safe-alone"); err == nil && field(alone, "cluster-safe-alone").Text() == "yes" {
+		return nil
+	}
+	return fmt.Errorf("%s has no replica in sync, which it needs to receive slots while cluster-safe-writes is on. Start its replica, or add one: skein cluster add --replica-of %[1]s %[1]s NEW-HOST:PORT", n.Addr)
 }
 
 // jobSlots is how many slots one atomic move takes. If it is interrupted, no more than
@@ -31,9 +58,6 @@ func (t *tool) carry(p *health.Picture, plan []transfer) error {
 	}
 	if total == 0 {
 		return nil
-	}
-	if err := reachable(plan); err != nil {
-		return err
 	}
 	b := &progress{t: t, total: total, start: time.Now()}
 	defer b.end()
@@ -56,14 +80,12 @@ func (t *tool) carry(p *health.Picture, plan []transfer) error {
 	return nil
 }
 
-// reachable returns an error if a plan involves a node that is down. Its address may belong to
+// reachable returns an error if a move involves a node that is down. Its address may belong to
 // another server by now.
-func reachable(plan []transfer) error {
-	for _, m := range plan {
-		for _, n := range []*health.Node{m.from, m.to} {
-			if !n.Up {
-				return fmt.Errorf("cannot move slots from or to %s: %s", n.Addr, n.Error)
-			}
+func reachable(m transfer) error {
+	for _, n := range []*health.Node{m.from, m.to} {
+		if !n.Up {
+			return fmt.Errorf("cannot move slots from or to %s: %s", n.Addr, n.Error)
 		}
 	}
 	return nil
@@ -100,7 +122,10 @@ func (t *tool) atOnce(m transfer, b *progress) error {
 			if strings.Contains(job["message"], "Target node has a replica that does not support atomic slot migration") {
 				return errNotAtOnce
 			}
-			return fmt.Errorf("the move from %s to %s has %s: %s", m.from.Addr, m.to.Addr, job["state"], job["message"])
+			if err := t.checkLogin(m.from.Addr, m.to.Addr); err != nil {
+				return err
+			}
+			return fmt.Errorf("the migration from %s to %s ended as %s: %s", m.from.Addr, m.to.Addr, job["state"], job["message"])
 		}
 		select {
 		case <-t.ctx.Done():
@@ -181,19 +206,13 @@ func (t *tool) keyByKey(p *health.Picture, m transfer, done func(slots int)) err
 			// A source that loses its last slot may have become the target's replica already, and
 			// then refuses the command, or answers LOADING.
 			_, err := t.do(n.Addr, "CLUSTER", "SETSLOT", s, "NODE", m.to.ID)
-			if err != nil && (n == m.to || n == m.from && !t.isReplica(n.Addr)) {
+			if err != nil && (n == m.to || n == m.from && t.role(n.Addr) != "slave") {
 				return err
 			}
 		}
 		done(1)
 	}
 	return nil
-}
-
-// isReplica reports whether a node says that it is a replica. It answers that while it loads too.
-func (t *tool) isReplica(addr string) bool {
-	role, err := t.do(addr, "ROLE")
-	return err == nil && len(role.Elems) > 0 && role.Elems[0].Text() == "slave"
 }
 
 // progress shows how far a move has come.

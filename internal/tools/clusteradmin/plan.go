@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -19,13 +20,29 @@ type seat struct {
 	slots   health.Range
 }
 
+// normalize completes addresses in place. It returns an error if one occurs twice.
+func normalize(addrs []string) error {
+	for i, addr := range addrs {
+		if addr == "" {
+			return errors.New("an address is empty")
+		}
+		if addrs[i] = client.Addr(addr); slices.Contains(addrs[:i], addrs[i]) {
+			return fmt.Errorf("%s is named twice", addrs[i])
+		}
+	}
+	return nil
+}
+
 // seats assigns the nodes' parts. It takes primaries from different hosts as far as
 // possible, and puts each replica on another host than its primary if one is left.
 func seats(addrs []string, replicas int) ([]seat, error) {
-	n := len(addrs) / (replicas + 1)
-	if n < 1 || len(addrs)%(replicas+1) != 0 {
-		return nil, fmt.Errorf("%d nodes do not make shards of a primary and %d replicas", len(addrs), replicas)
+	if replicas < 0 {
+		return nil, fmt.Errorf("--replicas %d: the number cannot be negative", replicas)
 	}
+	if replicas >= len(addrs) || len(addrs)%(replicas+1) != 0 {
+		return nil, fmt.Errorf("%s cannot be divided into shards of one primary and %s", health.Plural(len(addrs), "node"), health.Plural(replicas, "replica"))
+	}
+	n := len(addrs) / (replicas + 1)
 	byHost := map[string][]string{}
 	var hosts []string
 	for _, a := range addrs {
@@ -143,22 +160,22 @@ func parseSlots(text string, owned []int) ([]int, error) {
 	first, last, isRange := strings.Cut(text, "-")
 	a, err := strconv.Atoi(first)
 	if err != nil || a < 0 {
-		return nil, fmt.Errorf("%q is no number and no range of slots", text)
+		return nil, fmt.Errorf("%q is neither a number of slots nor a range such as 0-99", text)
 	}
 	if !isRange {
 		if a == 0 || a > len(owned) {
-			return nil, fmt.Errorf("the node has %d slots, not %d", len(owned), a)
+			return nil, fmt.Errorf("cannot move %d slots: the source has %d", a, len(owned))
 		}
 		return owned[len(owned)-a:], nil
 	}
 	b, err := strconv.Atoi(last)
 	if err != nil || b < a || b >= health.SlotCount {
-		return nil, fmt.Errorf("%q is no range of slots", text)
+		return nil, fmt.Errorf("%q is not a range within 0-16383", text)
 	}
 	var slots []int
 	for s := a; s <= b; s++ {
 		if !slices.Contains(owned, s) {
-			return nil, errors.New("the node does not have slot " + strconv.Itoa(s))
+			return nil, errors.New("the source does not own slot " + strconv.Itoa(s))
 		}
 		slots = append(slots, s)
 	}

@@ -27,14 +27,7 @@ func (e *examination) run() []Finding {
 	if i := slices.IndexFunc(p.Nodes, func(n *Node) bool { return n.Up }); i >= 0 {
 		e.seed = p.Nodes[i].Addr
 	}
-	for _, s := range p.Shards {
-		if s.Count > 0 {
-			e.voters++
-			if p.Nodes[s.Primary].Running() {
-				e.running++
-			}
-		}
-	}
+	e.voters, e.running = p.voters()
 	e.slots()
 	for _, s := range p.Shards {
 		if n := p.Nodes[s.Primary]; e.serves(s) && !n.Running() {
@@ -146,7 +139,7 @@ func (e *examination) primaryDown(s Shard, n *Node) {
 	switch stalled := best.stall; {
 	case !e.p.Cluster:
 		e.add(notServed, n, down, "Start it again, or wait for Sentinel. To promote replica "+best.Addr+" yourself", e.cli(best, "REPLICAOF NO ONE"))
-	case e.running <= e.voters/2:
+	case !e.p.HasMajority():
 		e.add(notServed, n, fmt.Sprintf("%s, and replica %s cannot be elected: only %d of %d primaries can vote", down, best.Addr, e.running, e.voters),
 			forGood, e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
 	case stalled.option != "":
@@ -222,13 +215,13 @@ func (e *examination) failover(s Shard, n *Node) {
 	}
 	switch {
 	case len(s.Replicas) == 0:
-		e.add(noFailover, n, n.title()+" has no replica, so it cannot fail over", "Start an empty node, then", e.cluster("add", "--replica-of", n.Addr, n.Addr, newNode))
+		e.add(atRisk, n, n.title()+" has no replica, so it cannot fail over", "Start an empty node, then", e.cluster("add", "--replica-of", n.Addr, n.Addr, newNode))
 	case len(inSync) == 0, n.Safe && n.safeMembers == 0:
 		r := e.p.Nodes[s.Replicas[0]]
-		e.add(noFailover, n, n.title()+" has no replica in sync, so it cannot fail over",
+		e.add(atRisk, n, n.title()+" has no replica in sync, so it cannot fail over",
 			"Bring replica "+r.Addr+" back in sync, or start an empty node, then", e.cluster("add", "--replica-of", n.Addr, n.Addr, newNode))
 	case !slices.ContainsFunc(inSync, func(r *Node) bool { return !r.noFailover }):
-		e.add(noFailover, n, n.title()+" cannot fail over automatically: replica "+inSync[0].Addr+" has cluster-replica-no-failover yes",
+		e.add(atRisk, n, n.title()+" cannot fail over automatically: replica "+inSync[0].Addr+" has cluster-replica-no-failover yes",
 			"To let the replica take over", e.cli(inSync[0], "CONFIG SET cluster-replica-no-failover no"))
 	}
 }
@@ -247,7 +240,7 @@ func (e *examination) majority() {
 			if len(e.p.Shards) < minVoters {
 				advice, command = "Add primaries until there are 3. For each, start an empty node, then", e.cluster("add", e.seed, newNode)
 			}
-			e.add(noFailover, n, fmt.Sprintf("%s cannot fail over automatically: an election needs at least %d primaries with slots, and the cluster has %d", n.title(), minVoters, e.voters), advice, command)
+			e.add(atRisk, n, fmt.Sprintf("%s cannot fail over automatically: an election needs at least %d primaries with slots, and the cluster has %d", n.title(), minVoters, e.voters), advice, command)
 			return
 		}
 	}
@@ -296,10 +289,10 @@ func (e *examination) resources(n *Node) {
 		return slices.ContainsFunc(n.refusals, func(r refusal) bool { return strings.Contains(r.text, code) })
 	}
 	if !n.Replica && n.MaxMemory > 0 && n.Memory > n.MaxMemory/10*9 && nothingToEvict(n.info) && !refused("OOM") {
-		e.add(degraded, n, fmt.Sprintf("%s has used %d%% of maxmemory and cannot evict keys", n.title(), 100*n.Memory/n.MaxMemory), moreMemoryAdvice, e.cli(n, moreMemory(n.Memory)))
+		e.add(atRisk, n, fmt.Sprintf("%s has used %d%% of maxmemory and cannot evict keys", n.title(), 100*n.Memory/n.MaxMemory), moreMemoryAdvice, e.cli(n, moreMemory(n.Memory)))
 	}
 	if limit := number(n.info["maxclients"]); limit > 0 && n.Clients*10 > limit*9 && !refused("maxclients") {
-		e.add(degraded, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limit), "To raise the limit", e.cli(n, full(limit).command))
+		e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limit), "To raise the limit", e.cli(n, full(limit).command))
 	}
 	switch {
 	case refused("MISCONF"):

@@ -85,6 +85,9 @@ func (n *Node) Running() bool { return n.Up || n.rejected }
 // InSync reports whether the node is a replica that has its primary's data and follows it.
 func (n *Node) InSync() bool { return n.Up && n.Replica && n.LinkUp && !n.Syncing && !n.Loading }
 
+// Slots returns the slots that the node owns.
+func (n *Node) Slots() []Range { return n.slots }
+
 // HasAddr reports whether Addr is an address. The cluster forgets the address of a member when
 // another node answers there.
 func (n *Node) HasAddr() bool { return !strings.HasPrefix(n.Addr, "node ") }
@@ -380,6 +383,35 @@ func (p *Picture) fromInfo(at map[string]*source, asked map[string]bool) {
 		}
 	}
 	slices.SortFunc(p.Nodes, func(a, b *Node) int { return compareAddr(a.Addr, b.Addr) })
+}
+
+// voters counts the primaries that own slots, and those of them that run.
+func (p *Picture) voters() (all, running int) {
+	for _, s := range p.Shards {
+		if s.Count > 0 {
+			all++
+			if p.Nodes[s.Primary].Running() {
+				running++
+			}
+		}
+	}
+	return all, running
+}
+
+// HasMajority reports whether enough primaries run to elect a replica.
+func (p *Picture) HasMajority() bool {
+	all, running := p.voters()
+	return running > all/2
+}
+
+// Promotion returns the mildest option of CLUSTER FAILOVER that promotes the Successor of a shard
+// whose primary is down. The shard must have one.
+func (p *Picture) Promotion(s Shard) string {
+	best := p.Successor(s)
+	if !p.HasMajority() || best.stall.option == "TAKEOVER" || strings.Contains(best.Refuses, "TAKEOVER") {
+		return "TAKEOVER"
+	}
+	return "FORCE"
 }
 
 // state describes the node in a word or two.

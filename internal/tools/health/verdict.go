@@ -31,7 +31,7 @@ func (f Finding) Remedy() string { return strings.TrimSpace(f.Advice + " " + f.C
 type severity int
 
 const (
-	noFailover severity = iota // everything is served, but would not be after one more failure
+	atRisk severity = iota // nothing has failed, but one failure or more load would cause an outage
 	degraded
 	nodeDown // a node that serves no slots
 	writesRefused
@@ -80,6 +80,9 @@ func (p *Picture) healthy() string {
 func (p *Picture) Silent() bool {
 	return !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.Running() && n.State != noAccess })
 }
+
+// Faulty reports whether a finding is about something that has failed, not merely about a risk.
+func (p *Picture) Faulty() bool { return len(p.Findings) > 0 && p.Findings[0].severity > atRisk }
 
 // Plural returns "1 node" or "2 nodes".
 func Plural(n int, noun string) string {

@@ -1,0 +1,382 @@
+package clusteradmin
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+var errFaulty = errors.New("the cluster has the problems listed above")
+
+// check prints the findings, and fails if one of them is a fault.
+func (t *tool) check(seed string) error {
+	p, err := t.inspect(seed, false)
+	if err != nil {
+		return err
+	}
+	fmt.Fprint(t.out, p.Report(false))
+	if p.Faulty() {
+		return errFaulty
+	}
+	return nil
+}
+
+// fix closes open slots, and gives slots without an owner to the primary with the fewest slots.
+// It discards no data.
+func (t *tool) fix(seed string) error {
+	p, err := t.inspect(seed, false)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(p.Shards, func(s health.Shard) bool { return s.Count > 0 }) {
+		return fmt.Errorf("%s knows no node that owns slots, so it is new or has lost its data. Name a member of the cluster, or make a new cluster with skein cluster create", seed)
+	}
+	if len(p.Moves)+len(p.Free) == 0 {
+		fmt.Fprint(t.out, p.Report(false))
+		if p.Faulty() {
+			return errors.New("fix only repairs open and unassigned slots; follow the advice above")
+		}
+		fmt.Fprintln(t.out, "There is nothing to fix.")
+		return nil
+	}
+	var finish, cancel []transfer
+	for _, m := range p.Moves {
+		from, to := p.ByID(m.From), p.ByID(m.To)
+		if from == nil || to == nil {
+			return fmt.Errorf("slot %d is being moved to or from a node that has left the cluster. Close it with CLUSTER SETSLOT %d STABLE on the other node", m.Slot, m.Slot)
+		}
+		move := transfer{from, to, []int{m.Slot}}
+		if err := reachable(move); err != nil {
+			return fmt.Errorf("slot %d is open: %w. Start that node, or use skein cluster replace or skein cluster abandon", m.Slot, err)
+		}
+		switch err := t.canReceive(p, to); {
+		case err == nil:
+			fmt.Fprintf(t.out, "Finish moving slot %d from %s to %s\n", m.Slot, from.Addr, to.Addr)
+			finish = append(finish, move)
+		case t.untouched(p, move):
+			fmt.Fprintf(t.out, "Cancel moving slot %d from %s to %s, which has no replica in sync and none of the slot's keys\n", m.Slot, from.Addr, to.Addr)
+			cancel = append(cancel, move)
+		default:
+			return fmt.Errorf("slot %d is partly moved: %w", m.Slot, err)
+		}
+	}
+	var owner *health.Node
+	if len(p.Free) > 0 {
+		if owner, err = t.leastLoaded(p); err != nil {
+			return err
+		}
+		fmt.Fprintf(t.out, "Assign unowned %s to %s\n", health.SlotsText(p.Free), owner.Addr)
+	}
+	if err := t.confirm(); err != nil {
+		return err
+	}
+	if owner != nil {
+		if _, err := t.do(owner.Addr, slotRanges("ADDSLOTSRANGE", p.Free)...); err != nil {
+			return err
+		}
+	}
+	for _, m := range cancel {
+		for _, n := range []*health.Node{m.to, m.from} { // the target first, so that it accepts no more keys
+			if err := t.closeSlot(n, m.slots[0]); err != nil {
+				return err
+			}
+			if !t.untouched(p, m) {
+				return fmt.Errorf("keys of slot %d have just arrived at %s; run the command again", m.slots[0], m.to.Addr)
+			}
+		}
+	}
+	for _, m := range finish {
+		if err := t.keyByKey(p, m, func(int) {}); err != nil {
+			return err
+		}
+	}
+	if p, err = t.converge(seed); err == nil && p.Faulty() {
+		err = errFaulty
+	}
+	return err
+}
+
+// untouched reports whether the source of a move still owns the slot and has all its keys.
+func (t *tool) untouched(p *health.Picture, m transfer) bool {
+	_, owned := primaries(p)
+	keys, err := t.do(m.to.Addr, "CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(m.slots[0]))
+	return err == nil && keys.Int == 0 && slices.Contains(owned[m.from], m.slots[0])
+}
+
+func (t *tool) closeSlot(n *health.Node, slot int) error {
+	_, err := t.do(n.Addr, "CLUSTER", "SETSLOT", strconv.Itoa(slot), "STABLE")
+	return err
+}
+
+// leastLoaded returns the running primary with the fewest slots that can take more.
+func (t *tool) leastLoaded(p *health.Picture) (*health.Node, error) {
+	nodes, owned := primaries(p)
+	nodes = slices.DeleteFunc(nodes, func(n *health.Node) bool { return !n.Up })
+	if len(nodes) == 0 {
+		return nil, errors.New("no primary answers. " + p.Verdict)
+	}
+	slices.SortStableFunc(nodes, func(a, b *health.Node) int { return len(owned[a]) - len(owned[b]) })
+	return nodes[max(slices.IndexFunc(nodes, func(n *health.Node) bool { return t.canReceive(p, n) == nil }), 0)], nil
+}
+
+func slotRanges(subcommand string, ranges []health.Range) []string {
+	args := []string{"CLUSTER", subcommand}
+	for _, r := range ranges {
+		args = append(args, strconv.Itoa(r[0]), strconv.Itoa(r[1]))
+	}
+	return args
+}
+
+// deadNode returns the member that an operator has named, which must not be running. When a new
+// server answers at a member's address, the cluster forgets that address. The address then names
+// the member that lost it, if there is only one.
+func (t *tool) deadNode(p *health.Picture, name string) (*health.Node, error) {
+	n, err := node(p, name)
+	if strings.Contains(name, ":") && (errors.Is(err, errNoSuchNode) || err == nil && n.Up && !n.Replica && len(n.Slots()) == 0) {
+		lost := slices.DeleteFunc(slices.Clone(p.Nodes), func(o *health.Node) bool {
+			return !o.Replaced || o.HasAddr() && !sameAddr(o.Addr, client.Addr(name))
+		})
+		if len(lost) == 1 {
+			if m, err := t.describe(client.Addr(name)); err == nil && !m.hasSlots {
+				return lost[0], nil
+			}
+		}
+	}
+	if err == nil && n.Running() {
+		return nil, fmt.Errorf("%s is running. To take a running node out of the cluster, use skein cluster remove", n.Addr)
+	}
+	return n, err
+}
+
+// label names a node together with its ID, because a dead node's address may be in use again.
+func label(n *health.Node) string {
+	if !n.HasAddr() {
+		return n.Addr
+	}
+	return fmt.Sprintf("%s (node %.8s)", n.Addr, n.ID)
+}
+
+// replace puts the empty node at addr in the place of a dead one. If addr is "", the new node
+// has the dead one's address.
+func (t *tool) replace(seed, name, addr string) error {
+	p, err := t.inspect(seed, false)
+	if err != nil {
+		return err
+	}
+	old, err := t.deadNode(p, name)
+	switch {
+	case err != nil:
+		return err
+	case addr != "":
+		addr = client.Addr(addr)
+	case strings.Contains(name, ":"):
+		addr = client.Addr(name)
+	case old.HasAddr():
+		addr = old.Addr
+	default:
+		return fmt.Errorf("the cluster no longer knows the address of %s: add the new node's HOST:PORT", old.Addr)
+	}
+	id, err := t.checkNew(p, addr)
+	if err != nil {
+		return fmt.Errorf("the new node: %w", err)
+	}
+	shard, known := shardOf(p, old)
+	var primary *health.Node
+	option := ""
+	switch {
+	case known && p.Nodes[shard.Primary].Up:
+		primary = p.Nodes[shard.Primary]
+	case shard.Count == 0: // a primary that has been failed over
+		if primary, err = t.successorOf(p, seed, old); err != nil {
+			return err
+		}
+	case p.Successor(shard) == nil:
+		return fmt.Errorf("no running node has the data of %s. Start a node of that shard with its data directory. To give the data up instead, run: skein cluster abandon --to %s %s %s",
+			health.SlotsText(shard.Slots), addr, seed, old.ID)
+	case old.Replica:
+		return fmt.Errorf("the primary of %s is down too: replace %s first", label(old), label(p.Nodes[shard.Primary]))
+	default:
+		primary, option = p.Successor(shard), p.Promotion(shard)
+		fmt.Fprintf(t.out, "Promote replica %s with CLUSTER FAILOVER %s. Writes that it has not received are lost\n", primary.Addr, option)
+	}
+	if err := t.checkLogin(addr, primary.Addr); err != nil {
+		return err
+	}
+	fmt.Fprintf(t.out, "Add %s as a replica of %s\nRemove %s from the cluster\n", addr, primary.Addr, label(old))
+	if err := t.confirm(); err != nil {
+		return err
+	}
+	if option != "" {
+		if err := t.promote(primary, option); err != nil {
+			return err
+		}
+	}
+	if err := t.admit(seed, addr, id, primary); err != nil {
+		return err
+	}
+	for _, n := range p.Nodes {
+		if n.Up && n.Primary == old.ID && n != primary { // a node cannot forget its primary
+			if err := t.replicate(n.Addr, primary.ID); err != nil {
+				return err
+			}
+		}
+	}
+	if p, err = t.look(seed); err != nil { // now with the new node, which may have heard of the old one
+		return err
+	}
+	if err := t.forget(p, old); err != nil {
+		return err
+	}
+	return t.finish(seed)
+}
+
+// successorOf returns the primary that took over from a dead one. If the cluster does not
+// remember which that was, it returns the one that needs a replica most.
+func (t *tool) successorOf(p *health.Picture, seed string, old *health.Node) (*health.Node, error) {
+	shards, _ := t.do(seed, "CLUSTER", "SHARDS")
+	for _, shard := range shards.Elems {
+		var members []*health.Node
+		for _, n := range field(shard, "nodes").Elems {
+			members = append(members, p.ByID(field(n, "id").Text()))
+		}
+		i := slices.IndexFunc(members, func(n *health.Node) bool { return n != nil && n.Up && len(n.Slots()) > 0 })
+		if i >= 0 && slices.Contains(members, old) {
+			return members[i], nil
+		}
+	}
+	return neediest(p)
+}
+
+// abandon gives up a shard of which no node runs: its slots go, empty, to another primary, and
+// its nodes leave the cluster. to names that primary, or a new node; "" lets the tool choose.
+func (t *tool) abandon(seed, name, to string) error {
+	p, err := t.look(seed)
+	if err != nil {
+		return err
+	}
+	named, err := t.deadNode(p, name)
+	if err != nil {
+		return err
+	}
+	shard, ok := shardOf(p, named)
+	if !ok {
+		return fmt.Errorf("%s belongs to no shard: use skein cluster remove", label(named))
+	}
+	primary := p.Nodes[shard.Primary]
+	gone := []*health.Node{primary}
+	for _, i := range shard.Replicas {
+		gone = append(gone, p.Nodes[i])
+	}
+	if i := slices.IndexFunc(gone, (*health.Node).Running); i >= 0 {
+		return fmt.Errorf("the shard is not lost: %s is running and has its data. Use skein cluster replace or skein cluster failover", gone[i].Addr)
+	}
+	for _, n := range p.Nodes {
+		if n.Up && len(n.Slots()) > 0 && t.reaches(n, primary) {
+			return fmt.Errorf("%s does not answer this command, but %s has not marked it as unreachable. If it has just died, wait for cluster-node-timeout and try again", label(primary), n.Addr)
+		}
+	}
+	owner, newID, err := t.heir(p, to)
+	if err != nil {
+		return err
+	}
+	if shard.Count > 0 {
+		fmt.Fprintf(t.out, "WARNING: all keys in %s are lost for good. Assign these %d slots, empty, to %s\n", health.SlotsText(shard.Slots), shard.Count, owner.Addr)
+	}
+	for _, n := range gone {
+		fmt.Fprintf(t.out, "Remove %s from the cluster. Never start it again with its old data directory\n", label(n))
+	}
+	if err := t.confirm(); err != nil {
+		return err
+	}
+	if newID != "" {
+		if err := t.admit(seed, owner.Addr, newID, nil); err != nil {
+			return err
+		}
+	}
+	if err := t.reassign(p, primary, owner); err != nil {
+		return err
+	}
+	if p, err = t.look(seed); err != nil {
+		return err
+	}
+	if err := t.forget(p, gone...); err != nil {
+		return err
+	}
+	return t.finish(seed)
+}
+
+// reaches reports whether a node takes another for alive. If so, only our own network may be at
+// fault.
+func (t *tool) reaches(n, other *health.Node) bool {
+	table, _ := t.do(n.Addr, "CLUSTER", "NODES")
+	for line := range strings.Lines(table.Text()) {
+		if f := strings.Fields(line); len(f) >= 8 && f[0] == other.ID {
+			return !other.Replaced && !strings.Contains(f[2], "fail") && f[7] == "connected"
+		}
+	}
+	return false
+}
+
+// heir returns the primary that is to receive abandoned slots. For a node that has yet to join, it
+// also returns its ID.
+func (t *tool) heir(p *health.Picture, name string) (owner *health.Node, newID string, err error) {
+	if name == "" {
+		owner, err = t.leastLoaded(p)
+		return owner, "", err
+	}
+	owner, err = node(p, name)
+	if strings.Contains(name, ":") && (errors.Is(err, errNoSuchNode) || err == nil && owner.Replaced) {
+		addr := client.Addr(name)
+		newID, err = t.checkNew(p, addr)
+		return &health.Node{ID: newID, Addr: addr}, newID, err
+	}
+	if err == nil && (!owner.Up || owner.Replica) {
+		err = fmt.Errorf("--to %s is not a running primary", owner.Addr)
+	}
+	return owner, "", err
+}
+
+// reassign gives the slots of a dead primary to owner, and closes the slots that were on their way
+// to or from the dead one. A slot that was partly moved goes to the node that has some of its keys.
+func (t *tool) reassign(p *health.Picture, dead, owner *health.Node) error {
+	_, owned := primaries(p)
+	claims := map[*health.Node][]int{owner: owned[dead]}
+	for _, m := range p.Moves {
+		from, to := p.ByID(m.From), p.ByID(m.To)
+		live := from
+		if from == dead {
+			live = to
+		}
+		if from != dead && to != dead || live == nil || !live.Up {
+			continue
+		}
+		if err := t.closeSlot(live, m.Slot); err != nil {
+			return err
+		}
+		if i := slices.Index(claims[owner], m.Slot); i >= 0 && live != owner {
+			claims[owner] = slices.Delete(claims[owner], i, i+1)
+			claims[live] = append(claims[live], m.Slot)
+		}
+	}
+	for n, slots := range claims {
+		if len(slots) == 0 {
+			continue
+		}
+		// A node that has just joined may not know that the slots have an owner.
+		if _, err := t.do(n.Addr, slotRanges("DELSLOTSRANGE", ranges(slots))...); err != nil && !strings.Contains(err.Error(), "already unassigned") {
+			return err
+		}
+		// With the highest epoch, the claim wins over the dead node's at all other nodes.
+		for _, args := range [][]string{slotRanges("ADDSLOTSRANGE", ranges(slots)), {"CLUSTER", "BUMPEPOCH"}} {
+			if _, err := t.do(n.Addr, args...); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,154 @@
+package clusteradmin
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// settleTime is how long the nodes may take to agree.
+const settleTime = time.Minute
+
+var errInterrupted = errors.New("interrupted; run the command again to continue")
+
+// await waits until check, which returns what is still missing, returns "". what completes the
+// phrase "waiting for".
+func (t *tool) await(what string, check func() string) error {
+	return t.within(settleTime, what, check)
+}
+
+func (t *tool) within(limit time.Duration, what string, check func() string) error {
+	defer t.out.Done()
+	for end := time.Now().Add(limit); ; {
+		missing := check()
+		if missing == "" {
+			return nil
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("gave up waiting for %s after %v: %s", what, limit, missing)
+		}
+		t.out.Status("Waiting for " + what + ": " + missing)
+		select {
+		case <-t.ctx.Done():
+			return errInterrupted
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// retry repeats a command until the node accepts it.
+func (t *tool) retry(what, addr string, args ...string) error {
+	return t.await(what, func() string {
+		if _, err := t.do(addr, args...); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
+}
+
+// converge ends a change. It waits until the running nodes agree, all slots are served and the
+// running replicas are in sync, and prints the state of the cluster. It does not wait for what
+// only an operator can repair.
+func (t *tool) converge(seed string) (*health.Picture, error) {
+	var p *health.Picture
+	for {
+		copying, stuck := false, false
+		err := t.await("the cluster", func() string {
+			var err error
+			if p, err = t.look(seed); err != nil {
+				return err.Error()
+			}
+			if stuck = needsOperator(p); stuck {
+				return ""
+			}
+			copying = slices.ContainsFunc(p.Nodes, func(n *health.Node) bool { return n.Syncing || n.Loading })
+			if p.Unserved {
+				return p.Findings[0].Text
+			}
+			for _, n := range p.Nodes {
+				if primary := p.ByID(n.Primary); n.Up && n.Replica && !n.InSync() && (primary == nil || primary.Up) {
+					return "replica " + n.Addr + " is not in sync (" + n.State + ")"
+				}
+			}
+			return t.disagreement(p)
+		})
+		if err != nil && copying && t.ctx.Err() == nil {
+			continue // a full sync takes as long as the data requires
+		}
+		if p != nil && !errors.Is(err, errInterrupted) {
+			fmt.Fprint(t.out, p.Report(false))
+		}
+		if stuck {
+			err = errors.New("the change was made, but the cluster still has the problems listed above")
+		}
+		return p, err
+	}
+}
+
+// finish is converge for commands that do not need the result.
+func (t *tool) finish(seed string) error {
+	_, err := t.converge(seed)
+	return err
+}
+
+// needsOperator reports whether waiting cannot make the cluster serve or its replicas sync.
+func needsOperator(p *health.Picture) bool {
+	return slices.ContainsFunc(p.Nodes, p.LacksMasterAuth) || slices.ContainsFunc(p.Shards, func(s health.Shard) bool {
+		return s.Count > 0 && !p.Nodes[s.Primary].Running() && (p.Successor(s) == nil || !p.HasMajority())
+	})
+}
+
+// agreed waits until all nodes see the same roles and slots.
+func (t *tool) agreed(seed string) error {
+	return t.await("the nodes to agree", func() string {
+		p, err := t.look(seed)
+		if err != nil {
+			return err.Error()
+		}
+		return t.disagreement(p)
+	})
+}
+
+// disagreement returns which node sees other roles or slots than the first one, or does not
+// serve yet; "" if there is none.
+func (t *tool) disagreement(p *health.Picture) string {
+	var first *health.Node
+	firstView := ""
+	for _, n := range p.Nodes {
+		if !n.Up {
+			continue
+		}
+		info, err := t.do(n.Addr, "CLUSTER", "INFO")
+		if err != nil || !strings.Contains(info.Text(), "cluster_state:ok") {
+			return n.Addr + " does not report cluster_state:ok"
+		}
+		table, err := t.do(n.Addr, "CLUSTER", "NODES")
+		if err != nil {
+			return err.Error()
+		}
+		var seen []string
+		for line := range strings.Lines(table.Text()) {
+			f := strings.Fields(line)
+			if len(f) < 8 {
+				continue
+			}
+			// Nodes that joined later may never hear of a member that is down, or of its role.
+			if known := p.ByID(f[0]); len(f) == 8 && (strings.Contains(f[2], "noaddr") || known != nil && !known.Running()) {
+				continue
+			}
+			slots := slices.DeleteFunc(f[8:], func(word string) bool { return word[0] == '[' }) // only its two ends list an open slot
+			seen = append(seen, fmt.Sprint(f[0], strings.Contains(f[2], "slave"), f[3], slots))
+		}
+		slices.Sort(seen)
+		if view := strings.Join(seen, "\n"); first == nil {
+			first, firstView = n, view
+		} else if view != firstView {
+			return n.Addr + " and " + first.Addr + " disagree about nodes or slots"
+		}
+	}
+	return ""
+}
