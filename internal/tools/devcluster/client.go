@@ -2,7 +2,6 @@ package devcluster
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/skeindb/skein/internal/tools/client"
@@ -15,8 +14,8 @@ const replyTimeout = 2 * time.Second
 // unlike an error reply, it cannot be used any more.
 type nodeConn struct{ conn *client.Conn }
 
-func dial(port int, auth string) (*nodeConn, error) {
-	conn, err := client.Dial(context.Background(), fmt.Sprintf("127.0.0.1:%d", port))
+func dial(addr, auth string) (*nodeConn, error) {
+	conn, err := client.Dial(context.Background(), addr)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package devcluster
 
 import (
+	"cmp"
 	"context"
 	crand "crypto/rand"
 	"encoding/hex"
@@ -20,11 +21,10 @@ import (
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
-// pageOffset is the difference between the first node's port and the page's, if that port
-// is free.
-const pageOffset = 1000
+// dashboardOffset is the difference between the first node's port and the dashboard's default.
+const dashboardOffset = 1000
 
-// bench carries out the actions of the page's buttons: they break things, and show how the
+// bench carries out the actions of the dashboard's buttons: they break things, and show how the
 // cluster repairs them.
 type bench struct {
 	c    *Cluster
@@ -34,16 +34,22 @@ type bench struct {
 	load context.CancelFunc // stops the load; nil: there is none
 }
 
-// servePage serves the live page, with buttons, until ctx ends. It returns the page's
-// address, which contains the token that the buttons need. Only clients on this machine may
-// connect.
-func (c *Cluster) servePage(ctx context.Context) (string, error) {
-	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", c.nodes[0].port+pageOffset))
-	if err != nil {
-		if l, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
-			return "", fmt.Errorf("up: the page: %w", err)
-		}
+// listenDashboard opens the dashboard's port. Only clients on this machine can connect.
+func (c *Cluster) listenDashboard() (net.Listener, error) {
+	port := cmp.Or(c.opts.DashboardPort, c.nodes[0].port+dashboardOffset)
+	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+	if err != nil && c.opts.DashboardPort == 0 {
+		l, err = net.Listen("tcp", "127.0.0.1:0")
 	}
+	if err != nil {
+		return nil, fmt.Errorf("up: %w; choose another --dashboard-port", err)
+	}
+	return l, nil
+}
+
+// serveDashboard serves the dashboard, with buttons, until ctx ends. It returns the URL, which
+// contains the token that the buttons need.
+func (c *Cluster) serveDashboard(ctx context.Context, l net.Listener) string {
 	var seeds []string
 	for _, n := range c.nodes {
 		seeds = append(seeds, n.addr())
@@ -54,9 +60,9 @@ func (c *Cluster) servePage(ctx context.Context) (string, error) {
 	crand.Read(secret)
 	token := hex.EncodeToString(secret)
 	p := dashboard.New(dashboard.Options{Watcher: b.look, Token: token, Private: func() bool { return c.auth != "" }, Actions: map[string]dashboard.Action{
-		"kill": b.signal(syscall.SIGKILL, "killed; it is started again"), "pause": b.signal(syscall.SIGSTOP, "paused"),
-		"resume": b.signal(syscall.SIGCONT, "goes on"), "restart": b.signal(syscall.SIGTERM, "stops, and is started again"),
-		"cut": b.cut(-2, "hears no other node any more"), "join": b.cut(-1, "hears the others again"),
+		"kill": b.signal(syscall.SIGKILL, "was killed and will be restarted"), "pause": b.signal(syscall.SIGSTOP, "is paused"),
+		"resume": b.signal(syscall.SIGCONT, "is running again"), "restart": b.signal(syscall.SIGTERM, "is restarting"),
+		"cut": b.cut(-2, "drops all cluster bus messages from other nodes"), "join": b.cut(-1, "accepts cluster bus messages again"),
 		"failover": b.failover, "move": b.move, "load": b.startLoad, "quiet": b.stopLoad,
 	}})
 	srv := &http.Server{Handler: p, ReadHeaderTimeout: 10 * time.Second}
@@ -66,10 +72,10 @@ func (c *Cluster) servePage(ctx context.Context) (string, error) {
 		b.stopLoad(nil)
 		srv.Close()
 	})
-	return fmt.Sprintf("http://%s/#token=%s", l.Addr(), token), nil
+	return fmt.Sprintf("http://%s/#token=%s", l.Addr(), token)
 }
 
-func (n *node) addr() string { return "127.0.0.1:" + strconv.Itoa(n.port) }
+func (n *node) addr() string { return net.JoinHostPort(n.host, strconv.Itoa(n.port)) }
 
 // node returns the node that a button is about.
 func (b *bench) node(args map[string]string) (*node, error) {
@@ -78,7 +84,7 @@ func (b *bench) node(args map[string]string) (*node, error) {
 			return n, nil
 		}
 	}
-	return nil, fmt.Errorf("no node %q", args["node"])
+	return nil, fmt.Errorf("unknown node %q", args["node"])
 }
 
 func (b *bench) signal(sig syscall.Signal, what string) dashboard.Action {
@@ -88,19 +94,19 @@ func (b *bench) signal(sig syscall.Signal, what string) dashboard.Action {
 			return "", err
 		}
 		if pid, _ := n.process(); pid == 0 {
-			return "", fmt.Errorf("%d does not run now", n.port)
+			return "", fmt.Errorf("node %d is not running", n.port)
 		}
 		if sig == syscall.SIGTERM {
 			n.signal(syscall.SIGCONT) // a stopped process would not get the other signal
 		}
 		n.signal(sig)
-		return fmt.Sprintf("%d %s", n.port, what), nil
+		return fmt.Sprintf("Node %d %s.", n.port, what), nil
 	}
 }
 
 // ask sends one command to a node.
 func (b *bench) ask(n *node, args ...string) (string, error) {
-	conn, err := dial(n.port, b.c.auth)
+	conn, err := dial(n.addr(), b.c.auth)
 	if err != nil {
 		return "", err
 	}
@@ -117,7 +123,7 @@ func (b *bench) cut(filter int, what string) dashboard.Action {
 		if _, err := b.ask(n, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", strconv.Itoa(filter)); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("%d %s", n.port, what), nil
+		return fmt.Sprintf("Node %d %s.", n.port, what), nil
 	}
 }
 
@@ -129,7 +135,7 @@ func (b *bench) failover(args map[string]string) (string, error) {
 	if _, err := b.ask(n, "CLUSTER", "FAILOVER"); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%d takes over", n.port), nil
+	return fmt.Sprintf("Replica %d has started a failover.", n.port), nil
 }
 
 // moveSlots is how many slots are moved by one press of the button.
@@ -148,7 +154,7 @@ func (b *bench) move(args map[string]string) (string, error) {
 		}
 	}
 	if to == nil || from == nil || from.Count == 0 {
-		return "", errors.New("there is nobody to take slots from")
+		return "", errors.New("no other running primary has slots")
 	}
 	last := from.Slots[len(from.Slots)-1]
 	first := max(last[0], last[1]-moveSlots+1)
@@ -159,7 +165,7 @@ func (b *bench) move(args map[string]string) (string, error) {
 	if _, err := b.ask(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", strconv.Itoa(first), strconv.Itoa(last[1]), "NODE", to.ID); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("slots %d-%d move from %d to %s", first, last[1], source.port, to.Addr), nil
+	return fmt.Sprintf("Moving slots %d-%d from node %d to %s.", first, last[1], source.port, to.Addr), nil
 }
 
 // The load consists of loadBatch writes to some primary every loadEvery.
@@ -173,12 +179,12 @@ func (b *bench) startLoad(map[string]string) (string, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.load != nil {
-		return "The load is on.", nil
+		return "The test load is already running.", nil
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	b.load = cancel
 	go b.write(ctx)
-	return fmt.Sprintf("%d writes per second begin.", int(loadBatch*time.Second/loadEvery)), nil
+	return fmt.Sprintf("Started a test load of up to %d writes per second.", int(loadBatch*time.Second/loadEvery)), nil
 }
 
 func (b *bench) stopLoad(map[string]string) (string, error) {
@@ -188,10 +194,10 @@ func (b *bench) stopLoad(map[string]string) (string, error) {
 		b.load()
 		b.load = nil
 	}
-	return "The load is off.", nil
+	return "Stopped the test load.", nil
 }
 
-// write produces the load. It does not repeat a write that fails, since the page is to show
+// write produces the load. It does not repeat a write that fails, since the dashboard is to show
 // that.
 func (b *bench) write(ctx context.Context) {
 	conns := map[string]*nodeConn{}
@@ -217,10 +223,8 @@ func (b *bench) write(ctx context.Context) {
 			}
 			c := conns[addr]
 			if c == nil {
-				_, port, _ := net.SplitHostPort(addr)
-				n, _ := strconv.Atoi(port)
 				var err error
-				if c, err = dial(n, b.c.auth); err != nil {
+				if c, err = dial(addr, b.c.auth); err != nil {
 					break
 				}
 				conns[addr] = c

@@ -70,6 +70,36 @@ func (c *Cluster) checkDir(dir string) error {
 	return nil
 }
 
+// checkPorts returns an error if the cluster in Dir was formed on other ports. Its nodes would
+// not be found, and new ones would never become a cluster.
+func (c *Cluster) checkPorts() error {
+	if !slices.ContainsFunc(c.nodes, func(n *node) bool { return !hasClusterState(n.dir) }) {
+		return nil
+	}
+	entries, err := os.ReadDir(c.opts.Dir)
+	if err != nil {
+		return fmt.Errorf("up: %w", err)
+	}
+	var ports []int
+	for _, e := range entries {
+		dir := filepath.Join(c.opts.Dir, e.Name())
+		if port, err := strconv.Atoi(e.Name()); err == nil && isNodeDir(dir) && hasClusterState(dir) {
+			ports = append(ports, port)
+		}
+	}
+	slices.Sort(ports)
+	if n := len(c.nodes); len(ports) >= n && ports[n-1] == ports[0]+n-1 {
+		return fmt.Errorf("up: the cluster in %s was created with --port %d: use that port, another --dir, or --fresh to delete it", c.opts.Dir, ports[0])
+	}
+	missing := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return !hasClusterState(n.dir) })]
+	return fmt.Errorf("up: the cluster in %s has no node on port %d: use the same --port as before, another --dir, or --fresh to delete the cluster", c.opts.Dir, missing.port)
+}
+
+func hasClusterState(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "nodes.conf"))
+	return err == nil
+}
+
 // markDir creates a node's directory with its marker.
 func markDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -98,7 +128,7 @@ func (c *Cluster) forget() error {
 		if err != nil || !e.IsDir() || !isNodeDir(dir) {
 			continue
 		}
-		if err := portFree(int(port)); err != nil {
+		if err := portFree(c.host, int(port)); err != nil {
 			return fmt.Errorf("up: the node in %s may still be running, so nothing was deleted: %w", dir, err)
 		}
 		dirs = append(dirs, dir)

@@ -17,15 +17,19 @@ const pollPause = 20 * time.Millisecond
 
 // await calls ok until it returns "", or until ctx ends. In that case the error says what
 // was still missing.
-func await(ctx context.Context, what string, ok func() string) error {
-	for {
+func (c *Cluster) await(ctx context.Context, what string, ok func() string) error {
+	for said := time.Now(); ; {
 		missing := ok()
 		if missing == "" {
 			return nil
 		}
+		if time.Since(said) >= lineEvery {
+			said = time.Now()
+			c.out.Linef("waiting for %s: %s", what, missing)
+		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("up: %s: %s: %w", what, missing, ctx.Err())
+			return fmt.Errorf("up: waiting for %s: %s: %w", what, missing, ctx.Err())
 		case <-time.After(pollPause):
 		}
 	}
@@ -34,7 +38,7 @@ func await(ctx context.Context, what string, ok func() string) error {
 // do sends a command to node n. After an error it connects again at the next call.
 func (c *Cluster) do(n *node, args ...string) (string, error) {
 	if n.conn == nil {
-		conn, err := dial(n.port, c.auth)
+		conn, err := dial(n.addr(), c.auth)
 		if err != nil {
 			return "", err
 		}
@@ -55,7 +59,7 @@ const hopeless = 4
 func (c *Cluster) answer(ctx context.Context) error {
 	for _, n := range c.nodes {
 		var failed error
-		err := await(ctx, "start", func() string {
+		err := c.await(ctx, "the nodes to start", func() string {
 			if pid, starts := n.process(); pid == 0 && starts >= hopeless {
 				failed = fmt.Errorf("up: node %d does not start; see the logs in %s", n.port, n.dir)
 				return ""
@@ -100,12 +104,12 @@ func (c *Cluster) form(ctx context.Context) error {
 	const friends = 8
 	for i, n := range c.nodes {
 		for j := i + 1; j < min(i+1+friends, len(c.nodes)); j++ {
-			if _, err := c.do(n, "CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(c.nodes[j].port)); err != nil {
+			if _, err := c.do(n, "CLUSTER", "MEET", c.host, strconv.Itoa(c.nodes[j].port)); err != nil {
 				return fmt.Errorf("up: node %d: MEET: %w", n.port, err)
 			}
 		}
 	}
-	err := await(ctx, "introduce nodes", func() string {
+	err := c.await(ctx, "the nodes to meet", func() string {
 		for _, n := range c.nodes {
 			view, err := c.view(n)
 			if err != nil {
@@ -127,7 +131,7 @@ func (c *Cluster) form(ctx context.Context) error {
 			continue
 		}
 		// The node may not have heard yet that its primary has slots.
-		err := await(ctx, "replicate", func() string {
+		err := c.await(ctx, "the replicas", func() string {
 			if _, err := c.do(n, "CLUSTER", "REPLICATE", ids[n.primary]); err != nil {
 				return fmt.Sprintf("node %d: %v", n.port, err)
 			}
@@ -144,7 +148,7 @@ func (c *Cluster) form(ctx context.Context) error {
 // its primary. It prints a line for each node that is ready.
 func (c *Cluster) settle(ctx context.Context) error {
 	ready := make([]bool, len(c.nodes))
-	return await(ctx, "form cluster", func() string {
+	return c.await(ctx, "the cluster", func() string {
 		missing := ""
 		for i, n := range c.nodes {
 			if ready[i] {
@@ -187,7 +191,7 @@ func (c *Cluster) ready(n *node) (me peer, why string) {
 		return not("does not answer: %v", err)
 	}
 	if f := fields(repl); f["master_link_status"] != "up" {
-		return not("has its link to the primary %s", f["master_link_status"])
+		return not("has master_link_status:%s", f["master_link_status"])
 	}
 	return me, ""
 }

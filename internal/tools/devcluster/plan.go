@@ -19,11 +19,11 @@ type place struct {
 // the replicas in turn: of n primaries, node n+j follows primary j mod n.
 func newPlan(primaries, replicas, port int) ([]place, error) {
 	if primaries < 1 || primaries > slots || replicas < 0 {
-		return nil, fmt.Errorf("up: %d primaries with %d replicas each: want at least 1 and 0", primaries, replicas)
+		return nil, fmt.Errorf("up: --primaries %d --replicas %d: there must be 1 to %d primaries, and the number of replicas cannot be negative", primaries, replicas, slots)
 	}
-	n := primaries * (replicas + 1)
+	n := primaries * (min(replicas, 65535) + 1) // without overflow
 	if last := 65535 - cluster.BusOffset; port < 1 || n > last || port+n-1 > last {
-		return nil, fmt.Errorf("up: %d nodes from port %d: want ports in 1..%d, the bus needs those %d above", n, port, last, cluster.BusOffset)
+		return nil, fmt.Errorf("up: %d nodes do not fit from --port %d: client ports must be in 1..%d, because the cluster bus uses the port plus %d", n, port, last, cluster.BusOffset)
 	}
 	plan := make([]place, n)
 	for i := range plan {

@@ -17,7 +17,8 @@ import (
 // node is one server process and what is known about it.
 type node struct {
 	place
-	dir string
+	host string // IP address
+	dir  string
 
 	mu     sync.Mutex
 	proc   *os.Process // nil while it is not running
@@ -67,7 +68,7 @@ func (c *Cluster) command(n *node) *exec.Cmd {
 		"--bind", "127.0.0.1",
 		"--logfile", filepath.Join(n.dir, "node.log"),
 		"--cluster-node-timeout", "5000",
-		"--enable-debug-command", "local", // for "Cut off" on the page
+		"--enable-debug-command", "local", // for the dashboard's Disconnect button
 		"--repl-diskless-sync-delay", "0")
 	if c.share > 0 {
 		args = append(args, "--memory-reserve", strconv.FormatInt(c.share, 10))
@@ -97,7 +98,7 @@ func (c *Cluster) keep(ctx context.Context, n *node) {
 		if time.Since(began) > steady {
 			pause = minPause
 		}
-		c.out.Linef("node %d ended (%v), next start in %v; its log is %s", n.port, err, pause, filepath.Join(n.dir, "node.log"))
+		c.out.Linef("node %d ended (%v) and restarts in %v; its log is %s", n.port, err, pause, filepath.Join(n.dir, "node.log"))
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
@@ -167,7 +168,7 @@ func (c *Cluster) waitStopped(wg *sync.WaitGroup) {
 	select {
 	case <-stopped:
 	case <-time.After(stopTimeout):
-		c.out.Linef("some nodes do not stop within %v and are killed", stopTimeout)
+		c.out.Linef("killing the nodes that did not stop within %v", stopTimeout)
 		for _, n := range c.nodes {
 			n.signal(syscall.SIGKILL)
 		}
@@ -176,8 +177,8 @@ func (c *Cluster) waitStopped(wg *sync.WaitGroup) {
 }
 
 // portFree returns an error if something already listens on the port.
-func portFree(port int) error {
-	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+func portFree(host string, port int) error {
+	l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	if err != nil {
 		return err
 	}

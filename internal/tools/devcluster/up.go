@@ -16,8 +16,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -31,19 +33,21 @@ import (
 
 // Options say which cluster to run.
 type Options struct {
-	Primaries int
-	Replicas  int      // for each primary
-	Port      int      // of the first node; the others use the next ones
-	Dir       string   // each node's data is in Dir/<port>
-	Fresh     bool     // delete what an earlier cluster left in Dir
-	Server    []string // the nodes' program and its first arguments
-	Args      []string // directives for every node, "--name value ..."
+	Primaries     int
+	Replicas      int      // for each primary
+	Port          int      // of the first node; the others use the next ones
+	DashboardPort int      // 0: Port plus 1000, or any port if that is taken
+	Dir           string   // each node's data is in Dir/<port>
+	Fresh         bool     // delete what an earlier cluster left in Dir
+	Server        []string // the nodes' program and its first arguments
+	Args          []string // directives for every node, "--name value ..."
 }
 
 // Cluster holds the nodes of one Run.
 type Cluster struct {
 	opts   Options
 	auth   string // password of the nodes, "" = none
+	host   string // IP address of the nodes
 	nodes  []*node
 	files  []string // patterns for what a node writes to its directory
 	out    *terminal.Progress
@@ -63,16 +67,24 @@ func New(o Options, stdout io.Writer) (*Cluster, error) {
 		return nil, err
 	}
 	if len(o.Args) > 0 && !strings.HasPrefix(o.Args[0], "--") {
-		return nil, fmt.Errorf("up: unexpected argument %q: want flags, then --, then --directive value ...", o.Args[0])
+		return nil, fmt.Errorf("up: unexpected argument %q: directives for the nodes go after --, as in: skein up -- --appendonly yes", o.Args[0])
 	}
 	if o.Dir, err = filepath.Abs(o.Dir); err != nil {
 		return nil, fmt.Errorf("up: %w", err)
 	}
 	cfg := config.New()
 	if err := (config.Loader{}).Load(cfg, config.CommandLine{Options: config.ParseCommandLine(o.Args).Options}, nil); err != nil {
-		return nil, fmt.Errorf("up: options of the nodes: %w", err)
+		return nil, fmt.Errorf("up: directives for the nodes: %w", err)
 	}
 	c := &Cluster{opts: o, auth: cfg.RequirePass.Get(), out: terminal.NewProgress(stdout), every: lineEvery, files: nodeFiles(cfg)}
+	if c.host, err = hostOf(cfg, o.Args); err != nil {
+		return nil, err
+	}
+	if port := o.DashboardPort; port < 0 || port > 65535 {
+		return nil, fmt.Errorf("up: --dashboard-port %d is not a port", port)
+	} else if slices.ContainsFunc(plan, func(p place) bool { return port == p.port || port == p.port+cluster.BusOffset }) {
+		return nil, fmt.Errorf("up: --dashboard-port %d is needed by a node", port)
+	}
 	c.out.Interval = 0 // watch sets the pace
 	if c.out.Live() {
 		c.every = liveEvery
@@ -84,15 +96,41 @@ func New(o Options, stdout io.Writer) (*Cluster, error) {
 		c.share = left / int64(len(plan)+1) // one share is left for everything else
 	}
 	for _, p := range plan {
-		c.nodes = append(c.nodes, &node{place: p, dir: filepath.Join(o.Dir, strconv.Itoa(p.port))})
+		c.nodes = append(c.nodes, &node{place: p, host: c.host, dir: filepath.Join(o.Dir, strconv.Itoa(p.port))})
 	}
 	return c, nil
+}
+
+// hostOf returns the IP address at which the nodes are reached: 127.0.0.1, unless the directives
+// bind them to other addresses only.
+func hostOf(cfg *config.Config, args []string) (string, error) {
+	const loopback = "127.0.0.1"
+	bind := cfg.Bind.Get()
+	if !slices.Contains(args, "--bind") || len(bind) == 0 || slices.ContainsFunc(bind, func(addr string) bool {
+		return slices.Contains([]string{loopback, "*", "0.0.0.0"}, strings.TrimPrefix(addr, "-"))
+	}) {
+		return loopback, nil
+	}
+	host := strings.TrimPrefix(bind[0], "-")
+	if host == "::*" || host == "::" {
+		return "::1", nil
+	}
+	ip, err := net.ResolveIPAddr("ip", host)
+	if err != nil {
+		return "", fmt.Errorf("up: --bind: %w", err)
+	}
+	return ip.String(), nil
 }
 
 // Run starts the nodes, serves until ctx ends, and then stops them, without an error. If
 // the cluster cannot be started, it stops the nodes and returns an error.
 func (c *Cluster) Run(ctx context.Context) error {
 	c.start = time.Now()
+	listener, err := c.listenDashboard() // first, so that --fresh deletes nothing if the port is taken
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
 	if err := c.prepare(); err != nil {
 		return err
 	}
@@ -104,12 +142,8 @@ func (c *Cluster) Run(ctx context.Context) error {
 	for _, n := range c.nodes {
 		wg.Go(func() { c.keep(ctx, n) })
 	}
-	url, err := c.servePage(ctx)
-	if err == nil {
-		c.out.Linef("watch the cluster, and break it, at %s", url)
-		err = c.bringUp(ctx)
-	}
-	if err == nil {
+	c.out.Linef("dashboard: %s", c.serveDashboard(ctx, listener))
+	if err = c.bringUp(ctx); err == nil {
 		c.watch(ctx)
 	}
 	c.out.Done()
@@ -132,7 +166,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 func (c *Cluster) prepare() error {
 	for _, n := range c.nodes { // first, so that --fresh deletes nothing if the cluster cannot start
 		for _, port := range []int{n.port, n.port + cluster.BusOffset} {
-			if err := portFree(port); err != nil {
+			if err := portFree(c.host, port); err != nil {
 				return fmt.Errorf("up: %w; another cluster may be running, or choose another --port", err)
 			}
 		}
@@ -148,7 +182,11 @@ func (c *Cluster) prepare() error {
 	if was, err := c.formed(); err != nil {
 		return err
 	} else if was != 0 && was != len(c.nodes) {
-		return fmt.Errorf("up: %s has a cluster of %d nodes, not %d: give the same numbers as before, another --dir, or --fresh to start anew", c.opts.Dir, was, len(c.nodes))
+		return fmt.Errorf("up: %s has a cluster of %d nodes, not %d: use the same --primaries and --replicas as before, another --dir, or --fresh to delete it", c.opts.Dir, was, len(c.nodes))
+	} else if was != 0 {
+		if err := c.checkPorts(); err != nil {
+			return err
+		}
 	}
 	for _, n := range c.nodes {
 		if err := markDir(n.dir); err != nil {
@@ -169,7 +207,7 @@ func (c *Cluster) formed() (int, error) {
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil || n < 1 {
-		return 0, fmt.Errorf("up: %s: want a number of nodes, have %q", filepath.Join(c.opts.Dir, formedFile), text)
+		return 0, fmt.Errorf("up: %s should hold the number of nodes, but holds %q", filepath.Join(c.opts.Dir, formedFile), text)
 	}
 	return n, nil
 }
@@ -199,11 +237,14 @@ func (c *Cluster) bringUp(ctx context.Context) error {
 			return fmt.Errorf("up: %w", err)
 		}
 	}
-	auth := ""
-	if c.auth != "" {
-		auth = " -a <password>"
+	flags := ""
+	if c.host != "127.0.0.1" {
+		flags = " -h " + c.host
 	}
-	c.out.Linef("cluster is ready after %.1f s; connect with: redis-cli -c -p %d%s", time.Since(c.start).Seconds(), c.nodes[0].port, auth)
+	if c.auth != "" {
+		flags += " -a <password>"
+	}
+	c.out.Linef("cluster is ready after %.1f s; connect with: redis-cli -c -p %d%s", time.Since(c.start).Seconds(), c.nodes[0].port, flags)
 	c.out.Linef("data and logs are in %s; Ctrl-C stops all nodes", c.opts.Dir)
 	return nil
 }

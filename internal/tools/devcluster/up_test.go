@@ -57,8 +57,8 @@ func TestPlan(t *testing.T) {
 func TestParse(t *testing.T) {
 	var o Options
 	cmd := command(func(parsed Options, _ io.Writer) error { o = parsed; return nil })
-	cmd.SetArgs(strings.Fields("--primaries 5 --replicas 0 --port 9000 --dir d --fresh --server x -- --maxmemory 1gb"))
-	want := Options{5, 0, 9000, "d", true, []string{"x"}, []string{"--maxmemory", "1gb"}}
+	cmd.SetArgs(strings.Fields("--primaries 5 --replicas 0 --port 9000 --dashboard-port 9100 --dir d --fresh --server x -- --maxmemory 1gb"))
+	want := Options{5, 0, 9000, 9100, "d", true, []string{"x"}, []string{"--maxmemory", "1gb"}}
 	if err := cmd.Execute(); err != nil || !reflect.DeepEqual(o, want) {
 		t.Errorf("options = %+v, %v, want %+v", o, err, want)
 	}
@@ -188,7 +188,7 @@ func (s *session) end(t *testing.T) {
 		if pid, _ := n.process(); pid != 0 {
 			t.Errorf("node %d still runs as %d", n.port, pid)
 		}
-		if err := portFree(n.port); err != nil {
+		if err := portFree(n.host, n.port); err != nil {
 			t.Error(err)
 		}
 	}
@@ -226,7 +226,7 @@ func TestCluster(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	s.out.await(t, fmt.Sprintf(`node %d ended \(signal: killed\), next start in 200ms`, victim.port))
+	s.out.await(t, fmt.Sprintf(`node %d ended \(signal: killed\) and restarts in 200ms`, victim.port))
 	s.out.await(t, `state ok \| slots 16384/16384 \| 6/6 nodes up, 3 primaries \| \d+ ops/s`)
 	if again, _ := victim.process(); again == pid || again == 0 {
 		t.Errorf("process of the killed node: %d, was %d", again, pid)
@@ -259,7 +259,7 @@ func TestCluster(t *testing.T) {
 
 func dialNode(t *testing.T, port int) *nodeConn {
 	t.Helper()
-	c, err := dial(port, "secret")
+	c, err := dial("127.0.0.1:"+strconv.Itoa(port), "secret")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -288,4 +288,23 @@ func TestHopeless(t *testing.T) {
 		t.Fatalf("Run does not give up:\n%s", s.out)
 	}
 	s.stop()
+}
+
+func TestAnotherPortOnOldData(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"7000/" + markerFile, "7000/nodes.conf"} {
+		os.MkdirAll(filepath.Join(dir, "7000"), 0o755)
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for port, want := range map[int]string{7000: "<nil>", 9000: "was created with --port 7000"} {
+		c, err := New(Options{Primaries: 1, Port: port, Dir: dir}, io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(c.checkPorts()); !strings.Contains(got, want) {
+			t.Errorf("--port %d: %s, want %q", port, got, want)
+		}
+	}
 }
