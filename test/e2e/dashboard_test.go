@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/testport"
 	"github.com/skeindb/skein/test/proc"
 )
@@ -62,5 +63,26 @@ func TestDashboardKeepsSecrets(t *testing.T) {
 		if got := until(path, want); strings.Contains(got, "secret-") {
 			t.Errorf("%s shows data without a login: %s", path, got)
 		}
+	}
+}
+
+// The slow log hides the value of every directive that the table marks as a secret, also if CONFIG
+// has another name.
+func TestSlowLogHidesSecretDirectives(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--rename-command", "CONFIG", "SETTINGS", "--slowlog-log-slower-than", "0")
+	secrets := 0
+	for _, d := range config.New().Directives() {
+		if !d.Has(config.Sensitive) {
+			continue
+		}
+		for _, name := range append([]string{d.Name}, d.Aliases...) {
+			n.Do("SETTINGS", "SET", "maxmemory", "invalid", strings.ToUpper(name), "secret-value") // fails, so nothing changes
+			secrets++
+		}
+	}
+	log := fmt.Sprint(n.Must("SLOWLOG", "GET", -1))
+	if strings.Contains(log, "secret-value") || secrets == 0 || strings.Count(log, "invalid") != secrets {
+		t.Errorf("slow log after %d secrets: %s", secrets, log)
 	}
 }

@@ -322,6 +322,15 @@ func (c *Config) SetPrimary(host string, port int) { c.ReplicaOf.set(ReplicaOf{h
 // Directive returns the directive with that name, in any spelling, or nil.
 func (c *Config) Directive(name string) *Directive { return c.lookup(name) }
 
+// IsSensitive reports whether the directive with that name, in any spelling, holds a secret.
+func IsSensitive(name string) bool {
+	d := defaults().lookup(name)
+	return d != nil && d.Has(Sensitive)
+}
+
+// defaults returns a configuration that is never changed, for questions about the directives.
+var defaults = sync.OnceValue(New)
+
 func (c *Config) lookup(name string) *Directive {
 	if d := c.byName[name]; d != nil {
 		return d

@@ -121,7 +121,8 @@ func monitorRun(c *command.Ctx) {
 
 var redacted = []byte("(redacted)")
 
-// redact returns argv without passwords and names of users, for MONITOR and SLOWLOG.
+// redact returns argv without passwords and names of users, for MONITOR and SLOWLOG. MONITOR
+// never shows CONFIG SET, and the slow log hides its secrets by the table of directives.
 func redact(spec *command.Spec, argv [][]byte) [][]byte {
 	hide := func(from, to int) [][]byte {
 		out := slices.Clone(argv)
@@ -151,13 +152,6 @@ func redact(spec *command.Spec, argv [][]byte) [][]byte {
 				return hide(i+1, i+3)
 			case command.Word(argv[i], "keys"):
 				return argv
-			}
-		}
-	case "config|set":
-		for i := 2; i+1 < len(argv); i += 2 {
-			switch strings.ToLower(string(argv[i])) {
-			case "requirepass", "masterauth", "masteruser", "tls-key-file-pass", "tls-client-key-file-pass":
-				argv = hide(i+1, i+2)
 			}
 		}
 	case "acl|setuser", "acl|getuser", "acl|deluser":

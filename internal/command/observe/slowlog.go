@@ -3,7 +3,7 @@ package observe
 import (
 	"fmt"
 	"math"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
@@ -119,21 +119,10 @@ func secret(argv [][]byte, i int) bool {
 				return true
 			}
 		}
-	case command.Word(name, "config") && i > 2 && command.Word(argv[1], "set"):
-		return i%2 == 1 && sensitiveDirective(string(argv[i-1]))
 	case command.Word(name, "acl") && i > 1:
 		return command.Word(argv[1], "setuser")
 	case command.Word(name, "migrate"):
 		return command.Word(argv[i-1], "auth") || i > 2 && command.Word(argv[i-2], "auth2") || command.Word(argv[i-1], "auth2")
-	}
-	return false
-}
-
-// sensitiveDirective reports whether a directive's value is a secret.
-func sensitiveDirective(name string) bool {
-	switch strings.ToLower(name) {
-	case "requirepass", "masterauth", "primaryauth", "masteruser", "primaryuser", "tls-key-file-pass", "tls-client-key-file-pass", "metrics-password", "metrics-token":
-		return true
 	}
 	return false
 }
@@ -167,7 +156,7 @@ func (r *Recorder) ThresholdMicros() int64 {
 func (r *Recorder) Add(nowMs, micros int64, argv [][]byte, addr, name string) {
 	if limit := r.Config.SlowlogLogSlowerThan.Get(); limit >= 0 && micros >= limit {
 		if keep := int(r.Config.SlowlogMaxLen.Get()); keep > 0 {
-			r.Slow.Add(nowMs, micros, argv, addr, name, keep)
+			r.Slow.Add(nowMs, micros, r.hideSecrets(argv), addr, name, keep)
 		}
 	}
 	event := "command"
@@ -184,7 +173,7 @@ func (r *Recorder) AddLarge(reply bool, nowMs, bytes int64, argv [][]byte, addr,
 		log, keep = r.Replies, r.Config.CommandlogLargeReplyMaxLen.Get()
 	}
 	if keep > 0 {
-		log.Add(nowMs, bytes, argv, addr, name, int(min(keep, math.MaxInt32)))
+		log.Add(nowMs, bytes, r.hideSecrets(argv), addr, name, int(min(keep, math.MaxInt32)))
 	}
 }
 
@@ -284,4 +273,19 @@ func slowlogHelp(c *command.Ctx) {
 		"    The number of commands in the slow log.",
 		"RESET",
 		"    Empty the slow log.")
+}
+
+// hideSecrets returns argv without the values that CONFIG SET, under whatever name it has been
+// given, assigns to sensitive directives.
+func (r *Recorder) hideSecrets(argv [][]byte) [][]byte {
+	if s := r.Table().Written(argv); s == nil || s.Full != "config|set" {
+		return argv
+	}
+	argv = slices.Clone(argv)
+	for i := 2; i+1 < len(argv); i += 2 {
+		if config.IsSensitive(string(argv[i])) {
+			argv[i+1] = []byte("(redacted)")
+		}
+	}
+	return argv
 }
