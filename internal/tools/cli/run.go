@@ -105,7 +105,7 @@ func (t *tool) runScript() error {
 }
 
 var (
-	errQuit = errors.New("quit")
+	errQuit      = errors.New("quit")
 	errBadQuotes = errors.New("Invalid argument(s)")
 )
 

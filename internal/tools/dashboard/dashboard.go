@@ -1,4 +1,4 @@
-// Package dashboard serves the live page: an overview of the cluster, recent events, and details
+// Package dashboard serves a live web page: an overview of the cluster, recent events, and details
 // of each node. The data comes from a health.Watcher. The page itself is three static files,
 // which need no build step and load nothing from other servers.
 //
@@ -62,7 +62,7 @@ func New(o Options) *Page {
 	}
 	p.mux.HandleFunc("GET /live", p.live)
 	p.mux.HandleFunc("GET /node", p.node)
-	p.mux.HandleFunc("GET /differences", func(w http.ResponseWriter, r *http.Request) { reply(w, o.Watcher.Differences(r.Context())) })
+	p.mux.HandleFunc("GET /differences", p.differences)
 	p.mux.HandleFunc("POST /do", p.do)
 	return p
 }
@@ -84,7 +84,7 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case !login.Needed():
-		if why := stranger(r); why != "" {
+		if why := whyRefused(r); why != "" {
 			http.Error(w, why, http.StatusForbidden)
 			return
 		}
@@ -97,14 +97,14 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mux.ServeHTTP(w, r)
 }
 
-// stranger returns why a reader is refused while no login is needed, "" if he is not.
-func stranger(r *http.Request) string {
+// whyRefused returns why a reader is refused while no login is needed, "" otherwise.
+func whyRefused(r *http.Request) string {
 	if !Loopback(r.RemoteAddr) {
-		return "Only readers on this machine are let in. Set metrics-password or metrics-token to let others read."
+		return "The dashboard only accepts connections from this machine. Set metrics-password or metrics-token to allow others."
 	}
 	// Refuse other host names: another site may have pointed its own name to this address.
 	if host := hostOf(r.Host); host != "localhost" && !loopbackIP(host) {
-		return "Call this page by 127.0.0.1 or localhost."
+		return "Open the dashboard as 127.0.0.1 or localhost, or set metrics-password or metrics-token."
 	}
 	return ""
 }
@@ -133,7 +133,7 @@ func reply(w http.ResponseWriter, v any) {
 func (p *Page) live(w http.ResponseWriter, r *http.Request) {
 	flush, ok := w.(http.Flusher)
 	if !ok {
-		http.Error(w, "no stream", http.StatusInternalServerError)
+		http.Error(w, "The connection does not support streaming.", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -188,7 +188,7 @@ func (p *Page) live(w http.ResponseWriter, r *http.Request) {
 func (p *Page) node(w http.ResponseWriter, r *http.Request) {
 	addr := r.FormValue("addr")
 	if !slices.ContainsFunc(p.o.Watcher.Picture().Nodes, func(n *health.Node) bool { return n.Addr == addr }) {
-		http.Error(w, "no such node", http.StatusNotFound)
+		http.Error(w, "The cluster has no such node.", http.StatusNotFound)
 		return
 	}
 	d, err := p.o.Watcher.Inspect(r.Context(), addr)
@@ -202,6 +202,15 @@ func (p *Page) node(w http.ResponseWriter, r *http.Request) {
 	reply(w, d)
 }
 
+// differences serves the settings that differ between nodes.
+func (p *Page) differences(w http.ResponseWriter, r *http.Request) {
+	all := p.o.Watcher.Differences(r.Context())
+	if p.hidesData(r) {
+		redactSettings(all)
+	}
+	reply(w, all)
+}
+
 // hasToken reports whether a request carries the token of the buttons.
 func (p *Page) hasToken(r *http.Request) bool {
 	return p.o.Token != "" && same(r.Header.Get("X-Skein-Token"), p.o.Token) == 1
@@ -211,17 +220,17 @@ func (p *Page) hasToken(r *http.Request) bool {
 // may not send this header.
 func (p *Page) do(w http.ResponseWriter, r *http.Request) {
 	if !p.hasToken(r) {
-		http.Error(w, "Open the page by the address that skein up has printed: the buttons need its token.", http.StatusForbidden)
+		http.Error(w, "The buttons need a token. Open the URL that skein up printed.", http.StatusForbidden)
 		return
 	}
 	var args map[string]string
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 64<<10)).Decode(&args); err != nil {
-		http.Error(w, "not understood: "+err.Error(), http.StatusBadRequest)
+		http.Error(w, "Invalid request: "+err.Error(), http.StatusBadRequest)
 		return
 	}
 	action := p.o.Actions[args["action"]]
 	if action == nil {
-		http.Error(w, "no such button", http.StatusNotFound)
+		http.Error(w, "Unknown action.", http.StatusNotFound)
 		return
 	}
 	text, err := action(args)

@@ -26,9 +26,9 @@ func (l Login) Needed() bool { return l != Login{} }
 // Refuse tells a reader who is not let in what to show. Browsers then ask for a password, if
 // there is one.
 func (l Login) Refuse(w http.ResponseWriter) {
-	scheme, why := "Basic", "metrics-user and metrics-password, please."
+	scheme, why := "Basic", "Log in with metrics-user and metrics-password."
 	if l.User+l.Password == "" {
-		scheme, why = "Bearer", "This needs metrics-token: in the address as ?token=..., or in a header as \"Authorization: Bearer ...\"."
+		scheme, why = "Bearer", "Log in with metrics-token: add ?token=... to the URL, or send the header \"Authorization: Bearer ...\"."
 	}
 	w.Header().Set("WWW-Authenticate", scheme+` realm="skein", charset="UTF-8"`)
 	http.Error(w, why, http.StatusUnauthorized)

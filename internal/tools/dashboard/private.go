@@ -16,15 +16,29 @@ func (p *Page) hidesData(r *http.Request) bool {
 	return p.o.Login == nil || !p.o.Login().Admits(r)
 }
 
-// redactDetails removes key names and the arguments of commands.
+const hidden = "(hidden)"
+
+// redactDetails removes the names of keys and clients, and the arguments of commands.
 func redactDetails(d *health.Details) {
 	d.Redacted = true
 	d.Hot = []health.Heat{}
 	for i := range d.Big {
-		d.Big[i].Name = "(hidden)"
+		d.Big[i].Name = hidden
+	}
+	for i := range d.Clients {
+		d.Clients[i].Name = ""
 	}
 	for i := range d.Slow {
 		d.Slow[i].Command, _, _ = strings.Cut(d.Slow[i].Command, " ")
+	}
+}
+
+// redactSettings removes the values of settings, which clients cannot read without the password.
+func redactSettings(all []health.Difference) {
+	for _, d := range all {
+		for addr := range d.Values {
+			d.Values[addr] = hidden
+		}
 	}
 }
 

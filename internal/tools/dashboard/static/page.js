@@ -1,5 +1,5 @@
 'use strict';
-// The live page. Everything that comes from nodes or users is set as text, never as HTML.
+// The dashboard. Everything that comes from nodes or users is set as text, never as HTML.
 
 const $ = id => document.getElementById(id);
 const make = (tag, props = {}, ...kids) => {
@@ -8,7 +8,7 @@ const make = (tag, props = {}, ...kids) => {
   return e;
 };
 const SLOTS = 16384;
-let picture = null, actions = [], events = [], open = null;
+let picture = null, actions = [], events = [], slow = [], open = null;
 
 // Names -----------------------------------------------------------------------
 
@@ -31,17 +31,21 @@ const bytes = n => {
 const span = s => s < 90 ? `${s} s` : s < 5400 ? `${Math.round(s / 60)} min` : s < 172800 ? `${Math.round(s / 3600)} h` : `${Math.round(s / 86400)} days`;
 const clock = ms => new Date(ms).toLocaleTimeString('en-GB', { hour12: false }) + '.' + String(ms % 1000).padStart(3, '0').slice(0, 1);
 
-// A shard keeps its colour when its primary changes: it is that of its slots.
-const hue = shard => Math.round(25 + 310 * (shard.slots.length ? shard.slots[0][0] : 0) / SLOTS);
+const micros = us => us < 1000 ? `${us < 10 ? us.toFixed(1) : Math.round(us)} µs` : `${(us / 1000).toFixed(1)} ms`;
+const count = (n, noun) => `${n < 100000 ? n.toLocaleString('en') : number(n)} ${noun}${n === 1 ? '' : 's'}`;
 
-// The glance ------------------------------------------------------------------
+// A shard's colour follows from its slots, so it survives a failover. The hues run from teal to
+// violet, because red, amber and green are reserved for health.
+const hue = shard => Math.round(195 + 130 * (shard.slots.length ? shard.slots[0][0] : 0) / SLOTS);
+
+// Overview --------------------------------------------------------------------
 
 function draw() {
   const p = picture, verdict = $('verdict');
   if (verdict.textContent !== p.verdict) verdict.textContent = p.verdict;
   verdict.className = p.level;
   document.title = (p.level === 'ok' ? '' : '● ') + 'Skein';
-  $('advice').replaceChildren(...(p.advice || []).slice(0, 4).map(text => make('li', { textContent: text })));
+  findings(p.findings || []);
 
   const band = $('band'), parts = [];
   band.hidden = $('scale').hidden = !p.cluster;
@@ -54,7 +58,7 @@ function draw() {
   for (const s of p.shards) {
     const primary = p.nodes[s.primary];
     for (const [first, last] of s.slots) {
-      const i = at(first, last, `${first}-${last}: ${name(primary.addr)}${primary.up ? '' : ', which is down'}`);
+      const i = at(first, last, `${first}-${last}: ${name(primary.addr)}${primary.up ? '' : ' (down)'}`);
       i.style.setProperty('--hue', hue(s));
       i.classList.toggle('down', !primary.up || primary.failed);
       parts.push(i);
@@ -62,7 +66,7 @@ function draw() {
   }
   for (const m of [...(p.moves || []).map(m => ({ ...m, slots: [m.slot, m.slot] })), ...(p.migrations || [])]) {
     const [first, last] = m.slots;
-    const i = at(first, last, `${first === last ? first : `${first}-${last}`} moves from ${who(m.from)} to ${who(m.to)}`);
+    const i = at(first, last, `${first === last ? first : `${first}-${last}`} migrating from ${who(m.from)} to ${who(m.to)}`);
     i.className = 'move';
     parts.push(i);
   }
@@ -75,70 +79,99 @@ function draw() {
   box.replaceChildren(...p.shards.map(s => {
     const primary = p.nodes[s.primary];
     const card = make('div', { className: 'shard' },
-      make('h2', {}, make('span', { textContent: p.cluster ? (s.count ? `${s.count} slots` : 'no slots') : 'server' }),
-        make('span', { textContent: `${number(primary.keys)} keys` })),
-      row(primary), ...s.replicas.map(i => row(p.nodes[i])));
+      make('h2', {}, make('span', { textContent: p.cluster ? count(s.count, 'slot') : 'Standalone server' }),
+        make('span', { textContent: primary.up ? count(primary.keys, 'key') : '' })),
+      metrics(primary), row(primary), ...s.replicas.map(i => row(p.nodes[i])));
     card.style.setProperty('--hue', hue(s));
     return card;
   }));
   if (focus) box.querySelector(`[data-addr="${CSS.escape(focus)}"]`)?.focus();
 }
 
+// The list is redrawn only when it changes, so that a command stays selected for copying.
+function findings(list) {
+  const text = JSON.stringify(list);
+  if (findings.shown === text) return;
+  findings.shown = text;
+  $('advice').replaceChildren(...list.map(f => make('li', { className: f.level },
+    ...(list.length > 1 ? [make('b', { textContent: f.text })] : []), make('p', { textContent: f.advice }),
+    ...(f.command ? [make('code', { textContent: f.command })] : []))));
+}
+
+function metrics(n) {
+  const item = (label, title, value, className = '') => make('div', { title }, make('dt', { textContent: label }), make('dd', { textContent: n.up && value || '–', className }));
+  return make('dl', { className: 'metrics' },
+    item('Ops/s', 'Commands per second', number(n.ops)),
+    item('Mean latency', 'Execution time of recent commands, without the network', n.latencyMicros !== undefined && micros(n.latencyMicros)),
+    item('Hit rate', 'Share of recent lookups that found their key', n.hitRate !== undefined && `${Math.round(100 * n.hitRate)}%`),
+    item('Persistence', 'State of the append-only file, or of snapshots if there is none', n.persistence, /fail/.test(n.persistence) ? 'trouble' : ''));
+}
+
 function row(n) {
-  const state = !n.up || n.failed ? 'down' : n.suspect || n.loading || n.syncing || (n.replica && !n.linkUp) ? 'suspect' : '';
-  const what = !n.up ? 'down' : n.loading ? 'loading' : n.syncing ? 'copying' : n.replica && !n.linkUp ? 'no link' :
-    n.replica ? (n.lag ? `${bytes(n.lag)} behind` : 'in step') : `${number(n.ops)}/s`;
-  const b = make('button', { className: `node ${n.replica ? 'replica' : ''} ${state}`, title: `${n.addr}, ${n.kind || n.error}` },
+  const state = n.state === 'down' ? 'down' : n.level === 'ok' && n.suspect ? 'warning' : n.level;
+  const what = n.state === 'ok' ? 'primary' : n.state === 'in sync' && n.lag ? `${bytes(n.lag)} behind` : n.state;
+  const b = make('button', { className: `node ${n.replica ? 'replica' : ''} ${state}`, title: `${n.addr}: ${n.kind || n.error}` },
     make('span', { className: 'dot' }), make('b', { textContent: name(n.addr) }),
     make('small', { textContent: what }),
     make('small', { textContent: n.up ? bytes(n.memory) + (n.maxMemory ? ` of ${bytes(n.maxMemory)}` : '') : '' }),
-    make('small', { textContent: n.up ? `${n.clients} clients` : '' }));
+    make('small', { textContent: n.up ? count(n.clients, 'client') : '' }));
   b.dataset.addr = n.addr;
   b.setAttribute('aria-label', `${n.replica ? 'replica' : 'primary'} ${name(n.addr)}, ${what}`);
   b.onclick = () => look(n.addr);
   return b;
 }
 
-// The timeline ----------------------------------------------------------------
+// Events ----------------------------------------------------------------------
 
-const kinds = ['cluster', 'slots', 'replication', 'slow', 'refused', 'server'];
-const hidden = new Set(JSON.parse(localStorage.getItem('hidden') || '["server","replication"]'));
-// What one wants to find at a glance in a long list.
+const kinds = { cluster: 'Cluster', slots: 'Slot migration', replication: 'Replication', refused: 'Refused commands', server: 'Server' };
+let hidden = new Set();
+// Events that are shown in bold.
 const key = /^(election won|this node is a primary now|node failed|cluster state)/;
 
 function filters() {
-  $('filter').replaceChildren(...kinds.map(kind => {
-    const b = make('button', { textContent: kind });
+  $('filter').replaceChildren(...Object.keys(kinds).map(kind => {
+    const b = make('button', { textContent: kinds[kind] });
     b.setAttribute('aria-pressed', !hidden.has(kind));
     b.onclick = () => {
       hidden.has(kind) ? hidden.delete(kind) : hidden.add(kind);
       localStorage.setItem('hidden', JSON.stringify([...hidden]));
       filters();
-      story();
+      drawEvents();
     };
     return b;
   }));
 }
 
+// sentence returns an event's text with the nodes that it is about.
+function sentence(e, by) {
+  if (e.text.startsWith('failure reported') && e.node && e.other) return `${who(e.other)} reports that ${who(e.node)} is unreachable`;
+  const text = e.text.replace(/^this node\b/i, by);
+  const about = [...new Set([e.node, e.other].filter(Boolean).map(who))];
+  if (about.length === 0) return text;
+  return /^node /.test(text) && about.length === 1 ? `${about[0]} ${text.slice(5)}` : `${text} (${about.join(', ')})`;
+}
+
+const entry = (e, className, text, by) => make('li', { className },
+  make('time', { textContent: clock(e.at), dateTime: new Date(e.at).toISOString() }),
+  make('small', { textContent: e.kind }), make('span', { textContent: text }), make('small', { textContent: `seen by ${by}` }));
+
 // What several nodes saw within two seconds is one line.
-function story() {
+function drawEvents() {
   if (!picture) return;
   const lines = [];
   for (const e of events) {
     if (hidden.has(e.kind)) continue;
-    const same = lines.slice(-40).find(l => l.text === e.text && l.node === e.node && l.kind === e.kind && e.at - l.at < 2000);
+    const same = lines.slice(-40).find(l => l.text === e.text && l.node === e.node && (l.other === e.other || !/^failure reported/.test(e.text)) && l.kind === e.kind && e.at - l.at < 2000);
     if (same) same.seen.add(e.by);
     else lines.push({ ...e, seen: new Set([e.by]) });
   }
   $('quiet').hidden = lines.length > 0;
   $('events').replaceChildren(...lines.slice(-300).reverse().map(l => {
-    const about = [l.node, l.other].filter(Boolean).map(who).filter((x, i, all) => all.indexOf(x) === i).join(', ');
-    return make('li', { className: (l.alarm ? 'alarm ' : '') + (key.test(l.text) ? 'key' : '') },
-      make('time', { textContent: clock(l.at), dateTime: new Date(l.at).toISOString() }),
-      make('small', { textContent: l.kind }),
-      make('span', { textContent: l.text + (about ? ` (${about})` : '') }),
-      make('small', { textContent: l.seen.size > 1 ? `${l.seen.size} nodes` : name(l.by) }));
+    const by = l.seen.size > 1 ? `${l.seen.size} nodes` : name(l.by);
+    return entry(l, (l.alarm ? 'alarm ' : '') + (key.test(l.text) ? 'key' : ''), sentence(l, l.seen.size > 1 ? 'this node' : by), by);
   }));
+  $('slow-section').hidden = slow.length === 0;
+  $('slow').replaceChildren(...slow.toReversed().map(e => entry(e, '', e.text + (e.other ? ` (client ${e.other})` : ''), name(e.by))));
 }
 
 // One node --------------------------------------------------------------------
@@ -147,7 +180,7 @@ async function look(addr) {
   open = addr;
   const n = byId(addr), box = $('node');
   $('node-name').textContent = `${n.replica ? 'Replica' : 'Primary'} ${addr}`;
-  $('node-body').replaceChildren(make('p', { textContent: 'Asking…' }));
+  $('node-body').replaceChildren(make('p', { textContent: 'Loading…' }));
   $('node-buttons').replaceChildren(...buttons(n));
   if (!box.open) box.showModal();
   try {
@@ -160,9 +193,9 @@ async function look(addr) {
   }
 }
 
-function table(title, rows, none) {
+function table(title, head, rows, none) {
   return [make('h3', { textContent: title }), rows.length
-    ? make('table', {}, ...rows.map(r => make('tr', {}, ...r.map(c => make('td', { textContent: c })))))
+    ? make('table', {}, make('tr', {}, ...head.map(c => make('th', { textContent: c }))), ...rows.map(r => make('tr', {}, ...r.map(c => make('td', { textContent: c })))))
     : make('p', { textContent: none })];
 }
 
@@ -179,24 +212,25 @@ function line(points, what) {
 }
 
 function details(n, d) {
-  const parts = [make('h3', { textContent: `${n.kind}, up for ${span(n.uptime)}, ${number(n.keys)} keys` })];
-  if (d.redacted) parts.push(make('p', { textContent: 'Keys and values are hidden because the server requires a password. To see them, set metrics-password or metrics-token and log in. With skein up, open the address that it printed.' }));
+  const parts = [make('h3', { textContent: `${n.kind}, up for ${span(n.uptime)}, ${count(n.keys, 'key')}` }), metrics(n)];
+  if (d.redacted) parts.push(make('p', { textContent: 'Keys, values and settings are hidden because the server requires a password. To see them, set metrics-password or metrics-token and log in. With skein up, open the URL that it printed.' }));
   if (d.history.length > 1) {
-    for (const [what, title] of [['ops', 'operations per second'], ['memory', 'memory']]) {
+    for (const [what, title] of [['ops', 'Operations per second'], ['memory', 'Memory']]) {
       const most = Math.max(...d.history.map(p => p[what]));
-      parts.push(make('h3', { textContent: `${title}, last ${span(10 * d.history.length)}, at most ${what === 'ops' ? number(most) : bytes(most)}` }), line(d.history, what));
+      parts.push(make('h3', { textContent: `${title} in the last ${span(10 * d.history.length)}, peak ${what === 'ops' ? number(most) : bytes(most)}` }), line(d.history, what));
     }
   }
-  parts.push(...table('Slowest of late', d.slow.sort((a, b) => b.micros - a.micros).map(s => [s.command, s.client, `${(s.micros / 1000).toFixed(1)} ms`]), 'No slow commands.'),
-    ...table(`Biggest of ${d.sampled} keys by chance`, d.big.map(k => [k.name, k.kind, bytes(k.bytes)]), 'No keys.'));
+  parts.push(...table('Latency since the server started', ['Command', 'p50', 'p99', 'p99.9'], d.latency.map(l => [l.command.toUpperCase(), micros(l.p50), micros(l.p99), micros(l.p999)]), 'No commands yet.'),
+    ...table('Recent slow commands', ['Command', 'Client', 'Time'], d.slow.sort((a, b) => b.micros - a.micros).map(s => [s.command, s.client, micros(s.micros)]), 'No slow commands.'),
+    ...table(`Largest keys (${d.sampled} sampled)`, ['Key', 'Type', 'Memory'], d.big.map(k => [k.name, k.kind, bytes(k.bytes)]), 'No keys.'));
   const heat = h => h.micros ? `${(h.micros / 1000).toFixed(1)} ms` : `${h.share}% of commands`;
-  if (d.hot.length) parts.push(...table('Hottest keys', d.hot.map(h => [h.key, heat(h)]), ''));
-  if (d.slots.length && picture.cluster) parts.push(...table('Hottest slots', d.slots.map(h => [`slot ${h.slot}`, heat(h)]), ''));
-  parts.push(...table('Clients by memory', d.clients.map(c => [c.name || c.addr, c.command, `idle ${span(c.idle)}`, bytes(c.memory)]), 'None.'));
-  const more = make('button', { textContent: 'Settings that differ between nodes' }), list = make('div');
+  if (d.hot.length) parts.push(...table('Hot keys', ['Key', 'Load'], d.hot.map(h => [h.key, heat(h)]), ''));
+  if (d.slots.length && picture.cluster) parts.push(...table('Hot slots', ['Slot', 'Load'], d.slots.map(h => [h.slot, heat(h)]), ''));
+  parts.push(...table('Clients that use the most memory', ['Client', 'Last command', 'Idle', 'Memory'], d.clients.map(c => [c.name || c.addr, c.command, span(c.idle), bytes(c.memory)]), 'No clients.'));
+  const more = make('button', { textContent: 'Compare settings across nodes' }), list = make('div');
   more.onclick = async () => {
-    const all = await (await fetch('differences')).json();
-    list.replaceChildren(...table('', all.map(s => [s.name, Object.entries(s.values).map(([a, v]) => `${name(a)}: ${v || '""'}`).join('\n')]), 'All nodes agree.'));
+    const all = await (await fetch('differences', { headers: { 'X-Skein-Token': token } })).json();
+    list.replaceChildren(...table('Settings that differ', ['Setting', 'Values'], all.map(s => [s.name, Object.entries(s.values).map(([a, v]) => `${name(a)}: ${v || '""'}`).join('\n')]), 'All nodes have the same settings.'));
   };
   parts.push(make('h3'), more, list);
   return parts;
@@ -225,7 +259,7 @@ async function act(args) {
 }
 
 const labels = {
-  kill: 'Kill', pause: 'Pause', resume: 'Resume', cut: 'Cut off', join: 'Let back', restart: 'Restart', failover: 'Take over', move: 'Move 1,000 slots here', load: 'Load on', quiet: 'Load off',
+  kill: 'Kill', pause: 'Pause', resume: 'Resume', cut: 'Disconnect', join: 'Reconnect', restart: 'Restart', failover: 'Promote to primary', move: 'Move 1,000 slots here', load: 'Start test load', quiet: 'Stop test load',
 };
 
 function buttons(n) {
@@ -243,11 +277,10 @@ function buttons(n) {
 $('close').onclick = () => $('node').close();
 $('node').onclose = () => open = null;
 $('node').onclick = e => { if (e.target === $('node')) $('node').close(); };
-filters();
 
 const live = new EventSource('live');
-live.onopen = () => { $('link').className = 'on'; events = []; };
-live.onerror = () => { $('link').className = ''; $('verdict').textContent = 'No answer from the node that serves this page. Trying again…'; $('verdict').className = 'alarm'; };
+live.onopen = () => { $('link').className = 'on'; events = []; slow = []; };
+live.onerror = () => { $('link').className = ''; $('verdict').textContent = 'The dashboard\'s server does not answer. Reconnecting…'; $('verdict').className = 'alarm'; };
 live.addEventListener('actions', e => {
   actions = JSON.parse(e.data) || [];
   if (!token) return;
@@ -263,9 +296,15 @@ live.addEventListener('picture', e => {
   const first = !picture;
   picture = JSON.parse(e.data);
   draw();
-  if (first) story();
+  if (!first) return;
+  // In a cluster, the events of servers and replication are routine.
+  hidden = new Set(JSON.parse(localStorage.getItem('hidden') || (picture.cluster ? '["server","replication"]' : '[]')));
+  filters();
+  drawEvents();
 });
 live.addEventListener('events', e => {
-  events = events.concat(JSON.parse(e.data)).sort((a, b) => a.at - b.at).slice(-2000);
-  story();
+  const fresh = JSON.parse(e.data), byTime = (a, b) => a.at - b.at;
+  events = events.concat(fresh.filter(e => e.kind !== 'slow')).sort(byTime).slice(-2000);
+  slow = slow.concat(fresh.filter(e => e.kind === 'slow')).sort(byTime).slice(-20);
+  drawEvents();
 });
