@@ -11,7 +11,10 @@ SEEDS ?= $(if $(SEED),$(SEED),1..1000)
 # make test T=Failover runs the process tests whose names match.
 T ?= .
 
-UNIT := $$($(GO) list ./... | grep -v /test/)
+# Tests that need a client library are in the module test/, so that importing Skein does not raise a
+# program's version of that library. Those in LIBRARY_TESTS start no processes, and run with the unit tests.
+LIBRARY_TESTS := ./embedded ./migrate ./skeintest
+MODULES := . $(patsubst %/go.mod,%,$(wildcard test/go.mod test/*/go.mod))
 
 .PHONY: help
 help: ## print the targets
@@ -32,10 +35,10 @@ test: tools lint build unit e2e apps-smoke clients page sim-smoke ## what every 
 	@echo "make test: ok"
 
 .PHONY: lint
-lint: ## gofmt, go vet and staticcheck
+lint: ## gofmt, go vet and staticcheck, in every module
 	@out=$$(gofmt -l *.go cmd internal skeintest test); if [ -n "$$out" ]; then echo "gofmt: not formatted:"; echo "$$out"; exit 1; fi
-	$(GO) vet -pgo=off ./...
-	$(GO) tool staticcheck ./...
+	@for m in $(MODULES); do echo "vet and staticcheck: $$m"; \
+		(cd $$m && $(GO) vet -pgo=off ./... && GO=$(GO) $(CURDIR)/scripts/staticcheck.sh ./...) || exit 1; done
 
 .PHONY: tools
 tools: # redis-server, redis-cli and redis-benchmark, which the tests drive and compare with
@@ -43,14 +46,16 @@ tools: # redis-server, redis-cli and redis-benchmark, which the tests drive and 
 
 .PHONY: unit
 unit:
-	$(GO) test -pgo=off $(UNIT)
+	$(GO) test -pgo=off ./...
+	$(GO) test -C test -pgo=off $(LIBRARY_TESTS)
 
 .PHONY: e2e
 e2e: build
-	SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -count=1 -p 1 -parallel 4 -timeout 20m -run '$(T)' ./test/...
+	SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -p 1 -parallel 4 -timeout 20m -run '$(T)' \
+		$$($(GO) list -C test ./... | grep -vF $(patsubst .%,-e /test%,$(LIBRARY_TESTS)))
 
 # A module of its own: the programs' libraries are not the server's.
-APPS = cd test/apps && $(GO) vet . && SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -count=1 -timeout 20m -run '$(T)'
+APPS = cd test/apps && SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -count=1 -timeout 20m -run '$(T)'
 
 .PHONY: apps
 apps: build tools ## job queues, locks and limiters that use scripts, on Skein and redis-server; T=Node selects
@@ -62,16 +67,16 @@ apps-smoke: build
 
 .PHONY: clients
 clients: ## clusters of package skeintest with the client libraries that its users have
-	cd test/clients && $(GO) vet . && $(GO) test -count=1 .
+	cd test/clients && $(GO) test -count=1 .
 
 .PHONY: page
 page: build tools ## the live page of a running cluster in headless Chromium
-	cd test/page && $(GO) vet . && SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -count=1 -timeout 10m .
+	cd test/page && SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -count=1 -timeout 10m .
 
 # make mixed PEERS=dir takes valkey-server, 8 or 9, and redis-server 8 from there, and runs what fits the versions.
 .PHONY: mixed
 mixed: build tools ## Skein beside redis-server 7 and, from PEERS=dir, Valkey and Redis 8, in every way; T=name selects
-	SKEIN_BIN=$(CURDIR)/$(BIN)/skein PEERS=$(if $(PEERS),$(abspath $(PEERS))) $(GO) test -v -count=1 -timeout 60m -run '$(T)' ./test/mixed -long
+	SKEIN_BIN=$(CURDIR)/$(BIN)/skein PEERS=$(if $(PEERS),$(abspath $(PEERS))) $(GO) test -C test -v -count=1 -timeout 60m -run '$(T)' ./mixed -long
 
 # What starts goroutines or locks. Worlds of the simulator share nothing, and scripts run by package function.
 SHARES = $$(grep -rlE --include=*.go --exclude=*_test.go '"sync(/atomic)?"|^\s*go ' internal | xargs -n1 dirname | sort -u | grep -vE 'base/lua$$|cluster/sim$$' | sed 's|^|./|')
@@ -82,7 +87,8 @@ UNSHARED = ContainerIsFull|CreateByRedisCLI|ClusterTool|ClusterCommand|CLI|Board
 .PHONY: race
 race: tools ## what runs at the same time, in its short form under the race detector, the servers too
 	CGO_ENABLED=1 $(GO) test -race -short -timeout 15m . ./skeintest $(SHARES)
-	CGO_ENABLED=1 $(GO) test -race -short -count=1 -p 1 -parallel 4 -skip '$(UNSHARED)' -timeout 30m ./test/e2e
+	CGO_ENABLED=1 $(GO) test -C test -race -short -timeout 15m $(LIBRARY_TESTS)
+	CGO_ENABLED=1 $(GO) test -C test -race -short -count=1 -p 1 -parallel 4 -skip '$(UNSHARED)' -timeout 30m ./e2e
 	@echo "make race: ok"
 
 .PHONY: fuzz
@@ -91,11 +97,11 @@ fuzz: ## search for new failing inputs: every fuzz target for FUZZTIME (30s)
 
 .PHONY: aof-kill
 aof-kill: build ## kill -9 under load with an append-only file, ROUNDS (200) times with each policy
-	ROUNDS=$(or $(ROUNDS),200) SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -count=1 -timeout 60m -run 'AOFKill' -v ./test/e2e
+	ROUNDS=$(or $(ROUNDS),200) SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 60m -run 'AOFKill' -v ./e2e
 
 .PHONY: handover
 handover: build tools ## a node killed, stopped or cut off at each point of a slot's move, key by key and atomic, in every combination
-	SLOTMOVE=all HANDOVER=all SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -count=1 -timeout 60m -run 'SlotMoveInterrupted|HandoverFaults' -v ./test/e2e
+	SLOTMOVE=all HANDOVER=all SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 60m -run 'SlotMoveInterrupted|HandoverFaults' -v ./e2e
 
 # make fault SEED=7 replays a seed, SEEDS=1..1000 runs a range, SCHEDULE=name runs a scenario or a file.
 FAULT_RUN = $(if $(SCHEDULE),-run FaultScenarios -schedule '$(if $(wildcard $(SCHEDULE)),$(abspath $(SCHEDULE)),$(SCHEDULE))',-run FaultSeeds -seeds $(SEEDS) -faults $(or $(FAULTS),all))
@@ -123,7 +129,8 @@ sim-smoke: build
 
 .PHONY: bench
 bench: ## Go benchmarks of all packages, briefly
-	$(GO) test -run '^$$' -bench . -benchtime 200ms -timeout 30m $(UNIT)
+	$(GO) test -run '^$$' -bench . -benchtime 200ms -timeout 30m ./...
+	$(GO) test -C test -run '^$$' -bench . -benchtime 200ms -timeout 30m $(LIBRARY_TESTS)
 
 .PHONY: bench-peer
 bench-peer: build tools ## CPU per operation beside redis-server and the servers in PEERS; scripts/bench-peer.sh --help tells the options
@@ -188,7 +195,7 @@ deb: ## dist/: a Debian package, for ARCH=amd64 or arm64; with VERSION as above,
 .PHONY: package-test
 package-test: ## the packages in use: Debian with systemd, a container, a Helm chart; T=Debian selects
 	@scripts/package-tools.sh
-	cd test/package && $(GO) vet . && $(GO) test -v -count=1 -timeout 30m -run '$(T)' .
+	cd test/package && $(GO) test -v -count=1 -timeout 30m -run '$(T)' .
 
 .PHONY: clean
 clean: ## remove what was built; cluster data in skein-data stays

@@ -1,43 +1,32 @@
 package skein_test
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"log"
+	"net"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/skeindb/skein"
 )
 
+// Any Redis client can connect to Addr. With go-redis, that is
+// redis.NewClient(&redis.Options{Addr: server.Addr()}).
 func Example() {
-	ctx, stop := context.WithCancel(context.Background())
-	defer stop()
-	server, err := skein.Start(ctx, skein.Options{Settings: map[string]string{"maxmemory": "100mb"}})
+	server, err := skein.Start(context.Background(), skein.Options{Settings: map[string]string{"maxmemory": "100mb"}})
 	if err != nil {
 		log.Fatal(err)
 	}
-	client := redis.NewClient(&redis.Options{Addr: server.Addr()})
-	defer client.Close()
-	client.Set(ctx, "greeting", "hello", 0)
-	fmt.Println(client.Get(ctx, "greeting").Val())
-	// Output: hello
-}
-
-// A server without a port, for the program that has it in itself.
-func ExampleServer_Dial() {
-	ctx := context.Background()
-	server, err := skein.Start(ctx, skein.Options{Settings: map[string]string{"port": "0"}})
+	defer server.Stop()
+	conn, err := net.Dial("tcp", server.Addr())
 	if err != nil {
 		log.Fatal(err)
 	}
-	client := redis.NewClient(&redis.Options{Dialer: server.Dial})
-	client.RPush(ctx, "queue", "a", "b", "c")
-	fmt.Println(client.LPop(ctx, "queue").Val(), client.LLen(ctx, "queue").Val())
-	client.Close()
-	if err := server.Stop(); err != nil {
-		log.Fatal(err)
-	}
-	// Output: a 2
+	defer conn.Close()
+	fmt.Fprint(conn, "PING\r\n")
+	reply, _, _ := bufio.NewReader(conn).ReadLine()
+	fmt.Println(string(reply))
+	// Output: +PONG
 }
 
 // Data that outlives the program.

@@ -20,6 +20,7 @@ const wallReadings = `
 	shown as a time of day: acl.ACL.showLog admin.admin.debug admin.admin.time bus.ReplyEvents health.Picture.Text health.Watcher.keep engine.monitors.show logfmt.appendTime
 	shown by INFO, LATENCY and the status page: observe.Observer.others observe.Observer.server observe.Observer.persistence observe.Recorder.Event
 	LASTSAVE: persist.New persist.Saver.end persist.Saver.Info
+	a forged message of the bus, in tests: forged.Peer.Entry
 	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase persist.Saver.Snapshot repl.transfer.write repl.peer.sendRest
 	when keys expire: engine.Engine.expireAll engine.Engine.expireLocalKey engine.Engine.expireMet engine.Engine.serveList observe.Observer.keyspace
 	when keys of a file expire: aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.Repl.loadOptions

@@ -103,6 +103,7 @@ const layers = `
 	# for tests: free ports; nodes without connections
 	testport:
 	testseed:
+	forged: cluster
 	labtest: command config datatypes disk disk/disktest engine mem persist repl resp store
 
 	# a user of servers, from outside

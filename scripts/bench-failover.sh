@@ -13,7 +13,7 @@ export PEERS
 while [ "$rounds" -gt 0 ]; do
 	n=5
 	[ "$rounds" -lt 5 ] && n=$rounds
-	go test -count=1 -run 'TestFailoverTime$' -v -timeout 20m ./test/e2e -failover-rounds "$n" -failover-out "$out" | grep -E 'median|FAIL|ok' || true
+	go test -C test -count=1 -run 'TestFailoverTime$' -v -timeout 20m ./e2e -failover-rounds "$n" -failover-out "$out" | grep -E 'median|FAIL|ok' || true
 	rounds=$((rounds - n))
 done
 echo "times in $out"

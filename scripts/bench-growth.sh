@@ -35,7 +35,7 @@ done
 me=bench-growth
 . scripts/servers.sh
 needs "$skein" "$peer" go
-CGO_ENABLED=0 go build -o "$dir/growthbench" ./test/growthbench
+CGO_ENABLED=0 go build -C test -o "$dir/growthbench" ./growthbench
 
 pair() { # pair PROGRAM...: a server alone and one in cluster mode, sets at
 	local common="--enable-debug-command yes --maxclients 12000" port

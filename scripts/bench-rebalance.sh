@@ -37,7 +37,7 @@ done
 me=bench-rebalance
 . scripts/servers.sh
 needs "$skein" "$peer"
-CGO_ENABLED=0 go build -o "$dir/fill" ./test/clusterfill
+CGO_ENABLED=0 go build -C test -o "$dir/fill" ./clusterfill
 describe "$skein" "$peer"
 
 settled() { # settled PORT...: until all nodes know four primaries and say that all is well

@@ -49,7 +49,7 @@ trap clean EXIT
 trap 'exit 1' INT TERM
 
 ln -s "$skein" "$work/skein-server"
-(cd "$root" && CGO_ENABLED=0 go build -o "$work/savebench" ./test/savebench)
+(cd "$root" && CGO_ENABLED=0 go build -C test -o "$work/savebench" ./savebench)
 port=$((20000 + $$ % 10000))
 
 printf '%-14s | %7s | %7s | %6s | %6s | %5s | %6s | %6s | %5s | %5s | %5s | %5s\n' "$keys keys" SET/s saving p99.9 saving ratio p99 worst MB peak ratio s

@@ -7,4 +7,4 @@
 #                                       that the replica's link carries, 0: no limit
 set -eu
 cd "$(dirname "$0")/.."
-exec go test -count=1 -run 'TestFullSyncUnderLoad$' -v -timeout 40m ./test/e2e -sync-mb "${1:-2048}" -sync-link "${2:-0}" ${SYNC_PRIMARY:+-sync-primary "$SYNC_PRIMARY"}
+exec go test -C test -count=1 -run 'TestFullSyncUnderLoad$' -v -timeout 40m ./e2e -sync-mb "${1:-2048}" -sync-link "${2:-0}" ${SYNC_PRIMARY:+-sync-primary "$SYNC_PRIMARY"}

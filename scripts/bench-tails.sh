@@ -38,7 +38,7 @@ me=bench-tails
 . scripts/servers.sh
 findpeers
 needs "$skein" "${peers[@]}" $profile
-CGO_ENABLED=0 go build -o "$dir/tailbench" ./test/tailbench
+CGO_ENABLED=0 go build -C test -o "$dir/tailbench" ./tailbench
 describe "$skein" "${peers[@]}"
 servers=()
 add() { # add NAME PROGRAM...

@@ -1,12 +1,23 @@
 // Package skeintest gives a Go test a Redis server, or a whole Redis Cluster: real nodes of
 // Skein in the test's own process, with its own clock, gone when the test ends.
 //
-//	func TestOrders(t *testing.T) {
-//		c := skeintest.Cluster(t, 3, 1) // three primaries with a replica each
-//		rdb := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs()})
-//		...
-//		c.Owner("order:1").Kill() // its replica takes over
-//		c.Advance(time.Hour)      // keys expire, time-outs pass
+//	func TestFailover(t *testing.T) {
+//		c := skeintest.Cluster(t, 3, 1) // three primaries, each with one replica
+//		rdb := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), MaxRedirects: 20})
+//		defer rdb.Close()
+//		ctx := t.Context()
+//
+//		rdb.Set(ctx, "user:1", "Ada", time.Hour)
+//		c.Owner("user:1").Kill() // returns when a replica has taken over
+//		rdb.ReloadState(ctx)     // otherwise go-redis tries the dead node for up to a minute
+//		if name, err := rdb.Get(ctx, "user:1").Result(); name != "Ada" {
+//			t.Errorf("after a failover: %q, %v", name, err)
+//		}
+//
+//		c.Advance(time.Hour) // the key expires
+//		if v := c.Value("user:1"); v != nil {
+//			t.Errorf("after an hour the key still holds %v", v)
+//		}
 //	}
 //
 // The nodes listen on free ports of 127.0.0.1 and keep their data in memory. Tests may run in
@@ -25,7 +36,8 @@ package skeintest
 
 import (
 	"fmt"
-	"maps"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,6 +64,8 @@ type Nodes struct{ w *world }
 // Cluster starts a cluster with that many primaries, and that many replicas for each. All
 // nodes have the given settings. It returns when every node serves. As in every cluster, most
 // of the primaries must live for a replica to take over, so that takes three.
+//
+// With requirepass, the nodes also log in to each other with that password, unless masterauth is set.
 func Cluster(t testing.TB, primaries, replicas int, settings ...Settings) *Nodes {
 	t.Helper()
 	if primaries < 1 || replicas < 0 {
@@ -60,6 +74,9 @@ func Cluster(t testing.TB, primaries, replicas int, settings ...Settings) *Nodes
 	w := newWorld(t)
 	set := merge(settings)
 	set["cluster-enabled"] = "yes"
+	if password := set["requirepass"]; password != "" && !has(set, "masterauth", "primaryauth") {
+		set["masterauth"] = password
+	}
 	for range primaries * (1 + replicas) {
 		w.add(set)
 	}
@@ -70,10 +87,17 @@ func Cluster(t testing.TB, primaries, replicas int, settings ...Settings) *Nodes
 	return &Nodes{w}
 }
 
+func has(set Settings, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { _, ok := set[name]; return ok })
+}
+
+// merge combines settings. Their names are not case-sensitive.
 func merge(all []Settings) Settings {
 	set := Settings{}
 	for _, s := range all {
-		maps.Copy(set, s)
+		for name, value := range s {
+			set[strings.ToLower(name)] = value
+		}
 	}
 	return set
 }

@@ -1,68 +1,13 @@
 package skeintest
 
 import (
-	"flag"
 	"fmt"
 	"os"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 )
-
-func TestMain(m *testing.M) {
-	flag.Parse()
-	flag.Set("test.parallel", "20") // however few processors there are
-	os.Exit(m.Run())
-}
-
-// Twenty tests at once have clusters and servers of their own, and nothing of them is left.
-func TestNothingIsLeft(t *testing.T) {
-	tests := 20
-	if testing.Short() {
-		tests = 4
-	}
-	round := func(tests int) {
-		t.Run("all", func(t *testing.T) {
-			for i := range tests {
-				t.Run(strconv.Itoa(i), func(t *testing.T) {
-					t.Parallel()
-					c, s := Cluster(t, 3, 1), Server(t)
-					rdb := c.client(t)
-					set(t, rdb, "k", strconv.Itoa(i))
-					s.Delay("get", time.Hour, -1)
-					conn, err := s.Dial(t.Context(), "", "")
-					if err != nil {
-						t.Fatal(err)
-					}
-					fmt.Fprint(conn, "GET k\r\n") // is answered only by the end
-					c.Owner("k").Kill()
-					if v := c.Value("k"); v != strconv.Itoa(i) {
-						t.Errorf("the value is %v, want %d: a cluster of another test?", v, i)
-					}
-					c.Nodes()[0].Pause()
-					c.Partition(c.Nodes()[1])
-				})
-			}
-		})
-	}
-	round(1) // what is made once and kept
-	goroutines, files := runtime.NumGoroutine(), openFiles()
-	round(tests)
-	for end := time.Now().Add(10 * time.Second); runtime.NumGoroutine() > goroutines || openFiles() > files; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			buf := make([]byte, 1<<20)
-			t.Fatalf("%d goroutines, were %d; %d open files, were %d\n%s", runtime.NumGoroutine(), goroutines, openFiles(), files, buf[:runtime.Stack(buf, true)])
-		}
-	}
-}
-
-// openFiles returns the number of open files of this process, 0 where that is unknown.
-func openFiles() int {
-	files, _ := os.ReadDir("/proc/self/fd")
-	return len(files)
-}
 
 // failing is a test that fails, and keeps its log.
 type failing struct {
@@ -97,6 +42,24 @@ func TestStoryOfAFailedTest(t *testing.T) {
 	if strings.Contains(log, n.id.String()) {
 		t.Errorf("the log has ids of nodes instead of names:\n%s", log)
 	}
+}
+
+// A client can end a node too.
+func TestShutdownByClient(t *testing.T) {
+	t.Parallel()
+	s := Server(t)
+	conn, err := s.Dial(t.Context(), "", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	fmt.Fprint(conn, "SHUTDOWN NOSAVE\r\n")
+	<-s.run.Done()
+	if _, err := s.Dial(t.Context(), "", ""); err == nil {
+		t.Error("a server that was shut down lets clients in")
+	}
+	s.Restart()
+	s.must("SET", "k", "v")
 }
 
 // BenchmarkCluster measures how long six nodes take to serve, a failover, and their memory.

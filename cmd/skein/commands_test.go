@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -140,6 +142,25 @@ func TestExitCodes(t *testing.T) {
 		code, stdout, stderr := execute(rootCommand(), strings.Fields(tt.line)...)
 		if code != tt.code || !strings.Contains(stdout+stderr, tt.want) {
 			t.Errorf("skein %s: exit code %d, want %d and %q:\n%s%s", tt.line, code, tt.code, tt.want, stdout, stderr)
+		}
+	}
+}
+
+// A module that imports Skein gets at least these versions, so tests and linters must not add to them.
+func TestModuleRequiresOnlyWhatTheBinaryLinks(t *testing.T) {
+	list := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", ".")
+	linked, err := list.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	mod, err := os.ReadFile("../../go.mod")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`(?m)^(?:require |\t)(\S+) v`).FindAllStringSubmatch(string(mod), -1) {
+		const cobraOnWindows = "github.com/inconshreveable/mousetrap"
+		if m[1] != cobraOnWindows && !slices.Contains(strings.Fields(string(linked)), m[1]) {
+			t.Errorf("go.mod requires %s, which the binary does not link: move the test that needs it to the module test/", m[1])
 		}
 	}
 }

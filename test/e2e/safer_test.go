@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/test/forged"
+	"github.com/skeindb/skein/internal/forged"
 	"github.com/skeindb/skein/test/proc"
 )
 

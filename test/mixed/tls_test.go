@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/forged"
 	"github.com/skeindb/skein/internal/testport"
-	"github.com/skeindb/skein/test/forged"
 	"github.com/skeindb/skein/test/proc"
 )
 

@@ -36,7 +36,12 @@ var built = sync.OnceValues(func() (string, error) {
 	if Race {
 		args = append(args, "-race")
 	}
-	build := exec.Command("go", append(args, "github.com/skeindb/skein/cmd/skein")...)
+	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/skeindb/skein").Output()
+	if err != nil {
+		return "", fmt.Errorf("find the root module: %w", err)
+	}
+	build := exec.Command("go", append(args, "./cmd/skein")...)
+	build.Dir = strings.TrimSpace(string(root)) // so that it has the dependencies of a release, not those of the tests
 	if !Race { // as released; with cgo every thread takes 72 MB of address space
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	}

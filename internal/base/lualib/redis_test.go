@@ -1,8 +1,8 @@
 package lualib
 
 import (
-	"context"
 	"flag"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,15 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/skeindb/skein/internal/base/lua"
+	"github.com/skeindb/skein/internal/tools/client"
 )
 
 var rounds = flag.Int("rounds", 3000, "random expressions that are compared with redis-server")
 
 // redisServer starts redis-server 7.0; the test is skipped without it.
-func redisServer(t *testing.T) *redis.Client {
+func redisServer(t *testing.T) *client.Conn {
 	t.Helper()
 	server, err := exec.LookPath("redis-server")
 	if err != nil {
@@ -36,28 +35,25 @@ func redisServer(t *testing.T) *redis.Client {
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
-	c := redis.NewClient(&redis.Options{Network: "unix", Addr: sock, ReadTimeout: time.Minute})
-	t.Cleanup(func() { c.Close() })
-	for deadline := time.Now().Add(10 * time.Second); c.Ping(context.Background()).Err() != nil; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("redis-server does not answer")
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
+		if conn, err := net.Dial("unix", sock); err == nil {
+			t.Cleanup(func() { conn.Close() })
+			c, _ := client.On(conn, "", "", 0) // cannot fail without a password
+			return c
+		} else if time.Now().After(deadline) {
+			t.Fatalf("redis-server does not answer: %v", err)
 		}
 	}
-	return c
 }
 
 // compare runs chunks here and there.
-func compare(t *testing.T, c *redis.Client, chunks []string) {
+func compare(t *testing.T, c *client.Conn, chunks []string) {
 	t.Helper()
 	program, err := os.ReadFile("testdata/show.lua")
 	if err != nil {
 		t.Fatal(err)
 	}
-	args := make([]any, len(chunks))
-	for i := range chunks {
-		args[i] = chunks[i]
-	}
-	want, err := c.Eval(context.Background(), string(program), nil, args...).StringSlice()
+	reply, err := c.Ask(time.Minute, append([]string{"EVAL", string(program), "0"}, chunks...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,8 +74,8 @@ func compare(t *testing.T, c *redis.Client, chunks []string) {
 		t.Fatal(err)
 	}
 	for i := range chunks {
-		if got, _ := out[0].Table().GetInt(i + 1).Str(); got != want[i] {
-			t.Errorf("%s\n\tis  %.500s\n\twant %.500s", chunks[i], got, want[i])
+		if got, _ := out[0].Table().GetInt(i + 1).Str(); got != reply.Elems[i].Text() {
+			t.Errorf("%s\n\tis  %.500s\n\twant %.500s", chunks[i], got, reply.Elems[i].Text())
 		}
 	}
 }

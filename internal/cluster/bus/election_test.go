@@ -15,7 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/test/forged"
+	"github.com/skeindb/skein/internal/forged"
 )
 
 // Elections of a node on real sockets among forged peers. The row numbers are

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/test/forged"
+	"github.com/skeindb/skein/internal/forged"
 )
 
 // An accepted link asks a silent peer in time, and gives up in time.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/test/forged"
+	"github.com/skeindb/skein/internal/forged"
 )
 
 // movingNode owns a quarter of the slots, on a file system that a test can stop; b owns

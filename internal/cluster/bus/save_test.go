@@ -9,7 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/test/forged"
+	"github.com/skeindb/skein/internal/forged"
 )
 
 // fullDisk starts a node with slots whose file system is then full, and the forged

@@ -8,7 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/test/forged"
+	"github.com/skeindb/skein/internal/forged"
 )
 
 // withMeanwhile returns a node beside a primary b with a greater epoch, and a command MEANWHILE

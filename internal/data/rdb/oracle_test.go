@@ -6,25 +6,26 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // oracle is a real server that loads the same files. It follows a primary that does
 // not exist, since a replica keeps keys whose time has come.
 type oracle struct {
-	c   *redis.Client
+	c   *client.Conn
 	dir string
 }
 
 func newOracle(t *testing.T, bin string, args ...string) *oracle {
 	t.Helper()
 	dir := t.TempDir()
-	return &oracle{startServer(t, bin, dir, append([]string{"--replicaof", "127.0.0.1", "1", "--dbfilename", "oracle.rdb"}, args...)...), dir}
+	return &oracle{startServer(t, bin, dir, append([]string{"--replicaof", "127.0.0.1", strconv.Itoa(testport.Free(t)), "--dbfilename", "oracle.rdb"}, args...)...), dir}
 }
 
 // load makes the server's data set that of a file.

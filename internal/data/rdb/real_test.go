@@ -2,9 +2,10 @@ package rdb
 
 import (
 	"bytes"
-	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,15 +14,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // startRedis runs a real redis-server with its data in dir until the test ends.
-func startRedis(t *testing.T, dir string, args ...string) *redis.Client {
+func startRedis(t *testing.T, dir string, args ...string) *client.Conn {
 	t.Helper()
 	return startServer(t, "redis-server", dir, args...)
 }
@@ -37,7 +37,7 @@ func peer(t *testing.T, name string) string {
 }
 
 // startServer is startRedis for any kind of server.
-func startServer(t *testing.T, name, dir string, args ...string) *redis.Client {
+func startServer(t *testing.T, name, dir string, args ...string) *client.Conn {
 	t.Helper()
 	bin, err := exec.LookPath(name)
 	if err != nil {
@@ -52,9 +52,7 @@ func startServer(t *testing.T, name, dir string, args ...string) *redis.Client {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	c := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, MaxRetries: -1, ReadTimeout: time.Minute})
 	t.Cleanup(func() {
-		c.Close()
 		cmd.Process.Kill()
 		cmd.Wait()
 		if t.Failed() {
@@ -62,8 +60,13 @@ func startServer(t *testing.T, name, dir string, args ...string) *redis.Client {
 		}
 	})
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
-		if err = c.Ping(context.Background()).Err(); err == nil {
-			return c
+		conn, err := net.Dial("tcp", addr)
+		if err == nil {
+			t.Cleanup(func() { conn.Close() })
+			c, _ := client.On(conn, "", "", 0) // cannot fail without a password
+			if _, err = ask(c, "ping"); err == nil {
+				return c
+			}
 		}
 		if time.Now().After(deadline) {
 			t.Fatalf("redis-server does not answer: %v", err)
@@ -71,21 +74,35 @@ func startServer(t *testing.T, name, dir string, args ...string) *redis.Client {
 	}
 }
 
-func do(t *testing.T, c *redis.Client, args ...any) string {
+// ask returns the text of a reply, or all elements of an array.
+func ask(c *client.Conn, args ...any) (string, error) {
+	words := make([]string, len(args))
+	for i, arg := range args {
+		words[i] = fmt.Sprint(arg)
+	}
+	v, err := c.Ask(time.Minute, words...)
+	if v.Elems != nil {
+		return v.String(), err
+	}
+	if v.Null {
+		return "", errors.New("nil reply")
+	}
+	return v.Text(), err
+}
+
+func do(t *testing.T, c *client.Conn, args ...any) string {
 	t.Helper()
-	v, err := c.Do(context.Background(), args...).Result()
+	text, err := ask(c, args...)
 	if err != nil {
 		t.Fatalf("%.80v: %v", args, err)
 	}
-	return fmt.Sprint(v)
+	return text
 }
 
 // fillRedis makes values of every type and encoding in two databases.
-func fillRedis(t *testing.T, c *redis.Client) {
-	ctx := context.Background()
+func fillRedis(t *testing.T, c *client.Conn) {
 	rnd := rand.New(rand.NewPCG(11, 12))
 	do(t, c, "debug", "populate", 3000, "pop", 64)
-	pipe := c.Pipeline()
 	text := func(n int) string {
 		p := make([]byte, n)
 		for i := range p {
@@ -95,29 +112,26 @@ func fillRedis(t *testing.T, c *redis.Client) {
 	}
 	for i, s := range []string{"", "0", "-1", "127", "128", "-32769", "2147483647", "2147483648", "-9223372036854775808", "012", "+1", " 1",
 		text(20), text(21), text(5000), strings.Repeat("a", 1<<20), text(1 << 17)} {
-		pipe.Set(ctx, fmt.Sprint("str", i), s, 0)
+		do(t, c, "set", fmt.Sprint("str", i), s)
 	}
 	for _, n := range []int{1, 5, 127, 128, 129, 511, 512, 513, 3000} {
 		for i := range n {
 			s := strconv.Itoa(i)
-			pipe.RPush(ctx, fmt.Sprint("list", n), s, text(rnd.IntN(30)), rnd.Int64()>>rnd.IntN(64))
-			pipe.SAdd(ctx, fmt.Sprint("ints", n), rnd.Int64()>>rnd.IntN(64))
-			pipe.SAdd(ctx, fmt.Sprint("set", n), s, "m"+s)
-			pipe.HSet(ctx, fmt.Sprint("hash", n), "f"+s, text(rnd.IntN(60)), s, i)
-			pipe.ZAdd(ctx, fmt.Sprint("zset", n), redis.Z{Score: float64(rnd.IntN(50)) / 8, Member: "m" + s}, redis.Z{Score: float64(i), Member: s})
+			do(t, c, "rpush", fmt.Sprint("list", n), s, text(rnd.IntN(30)), rnd.Int64()>>rnd.IntN(64))
+			do(t, c, "sadd", fmt.Sprint("ints", n), rnd.Int64()>>rnd.IntN(64))
+			do(t, c, "sadd", fmt.Sprint("set", n), s, "m"+s)
+			do(t, c, "hset", fmt.Sprint("hash", n), "f"+s, text(rnd.IntN(60)), s, i)
+			do(t, c, "zadd", fmt.Sprint("zset", n), float64(rnd.IntN(50))/8, "m"+s, i, s)
 		}
 	}
-	pipe.RPush(ctx, "huge elements", text(9000), "x", text(20000), strings.Repeat("z", 70000))
-	pipe.RPush(ctx, "63 64", text(63), text(64), text(4095), text(4096), text(126), text(127), text(125))
-	pipe.HSet(ctx, "long value", "f", text(65))
-	pipe.Do(ctx, "zadd", "inf", "inf", "a", "-inf", "b", "0.1", "c", "3.0e20", "d", "-0", "e", "1e-300", "f")
-	pipe.Expire(ctx, "hash5", 100*time.Hour)
-	pipe.Expire(ctx, "str0", 100*time.Hour)
-	pipe.Do(ctx, "copy", "zset129", "zset129", "db", 5)
-	pipe.Do(ctx, "copy", "list5", "list5", "db", 5)
-	if _, err := pipe.Exec(ctx); err != nil {
-		t.Fatal(err)
-	}
+	do(t, c, "rpush", "huge elements", text(9000), "x", text(20000), strings.Repeat("z", 70000))
+	do(t, c, "rpush", "63 64", text(63), text(64), text(4095), text(4096), text(126), text(127), text(125))
+	do(t, c, "hset", "long value", "f", text(65))
+	do(t, c, "zadd", "inf", "inf", "a", "-inf", "b", "0.1", "c", "3.0e20", "d", "-0", "e", "1e-300", "f")
+	do(t, c, "expire", "hash5", 100*3600)
+	do(t, c, "expire", "str0", 100*3600)
+	do(t, c, "copy", "zset129", "zset129", "db", 5)
+	do(t, c, "copy", "list5", "list5", "db", 5)
 }
 
 // What a real server saves is loaded; what is written from that is accepted by
@@ -130,7 +144,8 @@ func TestRealServerThereAndBack(t *testing.T) {
 			fillRedis(t, c)
 			do(t, c, "save")
 			want := do(t, c, "debug", "digest")
-			keys := c.DBSize(context.Background()).Val() + 2
+			keys, _ := strconv.ParseInt(do(t, c, "dbsize"), 10, 64)
+			keys += 2 // in database 5
 
 			f, err := os.Open(filepath.Join(dir, "dump.rdb"))
 			if err != nil {
@@ -155,7 +170,8 @@ func TestRealServerThereAndBack(t *testing.T) {
 				if got := o.Encoding().String(); got != enc && !(k == "list5" && got == "listpack") {
 					t.Errorf("%s is %s here, %s there", k, got, enc)
 				}
-				theirs, err := c.Dump(context.Background(), k).Bytes()
+				dump, err := ask(c, "dump", k)
+				theirs := []byte(dump)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -211,12 +227,11 @@ func TestRealServerReadsDumps(t *testing.T) {
 		if err := put(st, fmt.Sprint(i), open(t, p), DefaultLimits(), &o); err != nil {
 			t.Fatal(err)
 		}
-		ctx := context.Background()
-		if err := c.Restore(ctx, "theirs", 0, string(p)).Err(); err != nil {
+		if _, err := ask(c, "restore", "theirs", 0, string(p)); err != nil {
 			t.Errorf("%s: the real server refuses the payload: %v", tt.name, err)
 			continue
 		}
-		if err := c.Restore(ctx, "ours", 0, string(AppendDump(nil, &o, true))).Err(); err != nil {
+		if _, err := ask(c, "restore", "ours", 0, string(AppendDump(nil, &o, true))); err != nil {
 			t.Errorf("%s: the real server refuses ours: %v", tt.name, err)
 			continue
 		}
@@ -250,7 +265,8 @@ func TestRealServerStreams(t *testing.T) {
 		do(t, c, "xadd", "trimmed", "maxlen", 40, "*", "a", "b")
 	}
 	for _, k := range []string{"s", "empty", "trimmed"} {
-		p, err := c.Dump(context.Background(), k).Bytes()
+		dump, err := ask(c, "dump", k)
+		p := []byte(dump)
 		if err != nil {
 			t.Fatal(err)
 		}

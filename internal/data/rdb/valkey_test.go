@@ -2,7 +2,6 @@ package rdb
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -160,7 +159,8 @@ func TestValkey9ThereAndBack(t *testing.T) {
 		if !st.DB(0).Find(hashslot.Slot([]byte(k)), store.Hash([]byte(k)), []byte(k), &obj) {
 			t.Fatalf("key %s is not there", k)
 		}
-		theirs, err := o.c.Dump(context.Background(), k).Bytes()
+		dump, err := ask(o.c, "dump", k)
+		theirs := []byte(dump)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -168,7 +168,7 @@ func TestValkey9ThereAndBack(t *testing.T) {
 		if a, b := elements(t, open(t, theirs)), elements(t, open(t, ours)); a != b {
 			t.Errorf("%s is\n%.300s there, here\n%.300s", k, a, b)
 		}
-		if err := o.c.RestoreReplace(context.Background(), k, 0, string(ours)).Err(); err != nil {
+		if _, err := ask(o.c, "restore", k, 0, string(ours), "replace"); err != nil {
 			t.Errorf("%s: the payload is refused: %v", k, err)
 		}
 	}

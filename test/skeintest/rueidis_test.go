@@ -1,34 +1,23 @@
-package engine_test
+package skeintest_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/redis/rueidis"
 
-	"github.com/skeindb/skein/internal/server/netio"
+	"github.com/skeindb/skein/skeintest"
 )
 
 // rueidis with its default options (RESP3, CLIENT TRACKING ON OPTIN, SETINFO)
 // caches values and hears of changes, over real sockets.
 func TestRueidisCachesValues(t *testing.T) {
-	l := newLab(t)
-	srv := netio.New(netio.Options{Open: func(c *netio.Conn) netio.Handler { return l.Open(c) }})
-	group, err := srv.ListenTCP([]string{"127.0.0.1"}, 0, 0, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	t.Parallel()
+	addr := skeintest.Server(t).Addr()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		if err := srv.Shutdown(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	addr := group.Addrs()[0].String()
 	dial := func() rueidis.Client {
 		c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, ForceSingleClient: true})
 		if err != nil {
@@ -62,18 +51,17 @@ func TestRueidisCachesValues(t *testing.T) {
 		t.Errorf("second read %q, from the cache %v", v, hit)
 	}
 	set("2")
-	l.until("the change is seen", func() bool { v, _ := get(); return v == "2" })
+	for v, _ := get(); v != "2"; v, _ = get() {
+		if ctx.Err() != nil {
+			t.Fatal("the reader does not hear of the change")
+		}
+		time.Sleep(time.Millisecond)
+	}
 	if v, hit := get(); v != "2" || !hit {
 		t.Errorf("read %q, from the cache %v", v, hit)
 	}
-	names := 0
-	for _, s := range l.Clients() {
-		if s.Library() == "rueidis" {
-			names++
-		}
-	}
-	if names == 0 {
-		t.Error("no client has told its library")
+	if list, err := writer.Do(ctx, writer.B().ClientList().Build()).ToString(); !strings.Contains(list, "lib-name=rueidis") {
+		t.Errorf("no client has told its library: %q, %v", list, err)
 	}
 
 	// Blocking commands and messages through the same client.

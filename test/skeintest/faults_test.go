@@ -1,4 +1,4 @@
-package skeintest
+package skeintest_test
 
 import (
 	"context"
@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/skeindb/skein/skeintest"
 )
 
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	s := Server(t)
+	s := skeintest.Server(t)
 	ctx := context.Background()
 	rdb := redis.NewClient(&redis.Options{Addr: s.Addr(), MaxRetries: -1})
 	defer rdb.Close()
@@ -25,8 +27,8 @@ func TestFaults(t *testing.T) {
 			t.Errorf("GET %d: error %s, want %q", i, got, want)
 		}
 	}
-	end := s.Fail("", Loading, -1)
-	if err := rdb.Set(ctx, "k", "w", 0).Err(); err == nil || err.Error() != Loading {
+	end := s.Fail("", skeintest.Loading, -1)
+	if err := rdb.Set(ctx, "k", "w", 0).Err(); err == nil || err.Error() != skeintest.Loading {
 		t.Errorf("SET while loading: %v", err)
 	}
 	end()
@@ -68,8 +70,8 @@ func TestFaults(t *testing.T) {
 
 func TestMovedLoop(t *testing.T) {
 	t.Parallel()
-	c := Cluster(t, 2, 0)
-	rdb := c.client(t)
+	c := skeintest.Cluster(t, 2, 0)
+	rdb := clusterClient(t, c)
 	set(t, rdb, "k", "v")
 	end := c.MovedLoop("k")
 	if err := rdb.Get(t.Context(), "k").Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED") {
@@ -84,7 +86,7 @@ func TestMovedLoop(t *testing.T) {
 
 func TestInspection(t *testing.T) {
 	t.Parallel()
-	s := Server(t, Settings{"requirepass": "secret"})
+	s := skeintest.Server(t, skeintest.Settings{"requirepass": "secret"})
 	ctx := context.Background()
 	rdb := redis.NewClient(&redis.Options{Addr: s.Addr(), Password: "secret"})
 	defer rdb.Close()

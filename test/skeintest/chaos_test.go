@@ -1,4 +1,4 @@
-package skeintest
+package skeintest_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/testseed"
+	"github.com/skeindb/skein/skeintest"
 )
 
 // Whatever is done to a cluster, in any order, it recovers, and what was acknowledged is
@@ -21,8 +22,8 @@ func TestAnythingInAnyOrder(t *testing.T) {
 	}
 	seed := testseed.Get(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
-	c := Cluster(t, 3, 2)
-	rdb := c.client(t)
+	c := skeintest.Cluster(t, 3, 2)
+	rdb := clusterClient(t, c)
 	written := map[string]string{}
 	for n := range steps {
 		for range 20 {

@@ -1,4 +1,5 @@
-package skeintest
+// These tests use package skeintest as a team does: from another module, with a client library.
+package skeintest_test
 
 import (
 	"context"
@@ -11,13 +12,26 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/skeintest"
 )
 
-// client returns a client that learns of changes as soon as it asks.
-func (c *Nodes) client(t *testing.T) *redis.ClusterClient {
+// clusterClient returns a client that learns of changes as soon as it asks.
+func clusterClient(t *testing.T, c *skeintest.Nodes) *redis.ClusterClient {
 	rdb := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), Dialer: c.Dial, ClusterStateReloadInterval: time.Millisecond, MaxRedirects: 20})
 	t.Cleanup(func() { rdb.Close() })
 	return rdb
+}
+
+// do sends one command to one node. A nil reply is not an error.
+func do(n *skeintest.Node, args ...any) (any, error) {
+	rdb := redis.NewClient(&redis.Options{Dialer: n.Dial, MaxRetries: -1, ReadTimeout: time.Minute})
+	defer rdb.Close()
+	rdb.ReadOnly(context.Background()) // lets a replica answer
+	v, err := rdb.Do(context.Background(), args...).Result()
+	if err == redis.Nil {
+		return nil, nil
+	}
+	return v, err
 }
 
 func set(t *testing.T, rdb redis.Cmdable, key, value string) {
@@ -31,8 +45,23 @@ func set(t *testing.T, rdb redis.Cmdable, key, value string) {
 // each.
 func TestCluster(t *testing.T) {
 	t.Parallel()
-	c := Cluster(t, 3, 1)
-	rdb := c.client(t)
+	c := skeintest.Cluster(t, 3, 1)
+	breakAndCheck(t, c, clusterClient(t, c))
+}
+
+// requirepass alone is enough: the nodes log in to each other with it.
+func TestClusterWithPassword(t *testing.T) {
+	t.Parallel()
+	c := skeintest.Cluster(t, 3, 1, skeintest.Settings{"requirepass": "secret"})
+	if _, err := do(c.Nodes()[0], "PING"); err == nil || !strings.HasPrefix(err.Error(), "NOAUTH") {
+		t.Errorf("PING without the password: %v", err)
+	}
+	rdb := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), Dialer: c.Dial, Password: "secret", ClusterStateReloadInterval: time.Millisecond, MaxRedirects: 20})
+	defer rdb.Close()
+	breakAndCheck(t, c, rdb)
+}
+
+func breakAndCheck(t *testing.T, c *skeintest.Nodes, rdb *redis.ClusterClient) {
 	ctx := context.Background()
 	keys := map[string]string{}
 	for i := range 100 {
@@ -106,14 +135,14 @@ func TestCluster(t *testing.T) {
 // Everything that has a time limit meets it when the clock is moved.
 func TestAdvance(t *testing.T) {
 	t.Parallel()
-	c, s := Cluster(t, 2, 1), Server(t, Settings{"timeout": "300"})
+	c, s := skeintest.Cluster(t, 2, 1), skeintest.Server(t, skeintest.Settings{"timeout": "300"})
 	for _, tt := range []struct {
 		name    string
 		rdb     redis.Cmdable
 		advance func(time.Duration)
 		keys    func() []string
 	}{
-		{"cluster", c.client(t), c.Advance, c.Keys},
+		{"cluster", clusterClient(t, c), c.Advance, c.Keys},
 		{"server", redis.NewClient(&redis.Options{Addr: s.Addr()}), s.Advance, s.Keys},
 	} {
 		ctx := context.Background()
@@ -149,9 +178,9 @@ func TestAdvance(t *testing.T) {
 }
 
 // blocked reports whether some client waits in a command.
-func blocked(c *Nodes, s *Node) bool {
+func blocked(c *skeintest.Nodes, s *skeintest.Node) bool {
 	for _, n := range append(c.Nodes(), s) {
-		if strings.Contains(n.must("INFO", "clients").Text(), "blocked_clients:1") {
+		if info, _ := do(n, "INFO", "clients"); strings.Contains(fmt.Sprint(info), "blocked_clients:1") {
 			return true
 		}
 	}
@@ -161,18 +190,18 @@ func blocked(c *Nodes, s *Node) bool {
 // Without a replica nobody can take over: the others know, and say so.
 func TestKillWithoutReplica(t *testing.T) {
 	t.Parallel()
-	c := Cluster(t, 3, 0)
+	c := skeintest.Cluster(t, 3, 0)
 	n := c.Owner("k")
 	n.Kill()
 	for _, o := range c.Nodes() {
 		if o != n {
-			if _, err := o.do("GET", "k"); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") {
+			if _, err := do(o, "GET", "k"); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") {
 				t.Errorf("%v answers %v, want CLUSTERDOWN", o, err)
 			}
 		}
 	}
 	n.Restart()
-	if _, err := n.do("GET", "k"); err != nil {
+	if _, err := do(n, "GET", "k"); err != nil {
 		t.Errorf("after Restart: %v", err)
 	}
 }
@@ -180,38 +209,23 @@ func TestKillWithoutReplica(t *testing.T) {
 // A minority that is cut off stops serving.
 func TestMinority(t *testing.T) {
 	t.Parallel()
-	c := Cluster(t, 3, 0, Settings{"cluster-require-full-coverage": "no"})
+	c := skeintest.Cluster(t, 3, 0, skeintest.Settings{"cluster-require-full-coverage": "no"})
 	n := c.Owner("k")
 	c.Partition(n)
 	c.Advance(time.Minute)
-	if _, err := n.do("SET", "k", "v"); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") {
+	if _, err := do(n, "SET", "k", "v"); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") {
 		t.Errorf("a primary without a majority answers %v, want CLUSTERDOWN", err)
 	}
 	c.Heal()
-	if _, err := n.do("SET", "k", "v"); err != nil {
+	if _, err := do(n, "SET", "k", "v"); err != nil {
 		t.Errorf("after Heal: %v", err)
 	}
-}
-
-// A client can end a node too.
-func TestShutdownByClient(t *testing.T) {
-	t.Parallel()
-	s := Server(t)
-	rdb := redis.NewClient(&redis.Options{Addr: s.Addr(), MaxRetries: -1})
-	defer rdb.Close()
-	rdb.ShutdownNoSave(t.Context())
-	<-s.run.Done()
-	if _, err := s.Dial(t.Context(), "", ""); err == nil {
-		t.Error("a server that was shut down lets clients in")
-	}
-	s.Restart()
-	set(t, rdb, "k", "v")
 }
 
 // What a node has on its disk is there after Restart.
 func TestDataOnDisk(t *testing.T) {
 	t.Parallel()
-	s := Server(t, Settings{"appendonly": "yes", "appendfsync": "always"})
+	s := skeintest.Server(t, skeintest.Settings{"appendonly": "yes", "appendfsync": "always"})
 	rdb := redis.NewClient(&redis.Options{Addr: s.Addr()})
 	defer rdb.Close()
 	set(t, rdb, "k", "v")
@@ -234,8 +248,8 @@ func TestDataOnDisk(t *testing.T) {
 // After a power cut the nodes come back one by one.
 func TestAllButOne(t *testing.T) {
 	t.Parallel()
-	c := Cluster(t, 3, 1)
-	set(t, c.client(t), "k", "v")
+	c := skeintest.Cluster(t, 3, 1)
+	set(t, clusterClient(t, c), "k", "v")
 	last := c.Owner("k").Replicas()[0]
 	for _, n := range c.Nodes() {
 		if n != last {
@@ -250,5 +264,5 @@ func TestAllButOne(t *testing.T) {
 	if v := c.Value("k"); v != "v" {
 		t.Errorf("the value is %v", v)
 	}
-	set(t, c.client(t), "k", "w")
+	set(t, clusterClient(t, c), "k", "w")
 }

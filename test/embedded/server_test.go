@@ -1,4 +1,5 @@
-package skein_test
+// Package embedded tests package skein, a server inside a program, with go-redis as its client.
+package embedded
 
 import (
 	"context"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/skeindb/skein"
+	"github.com/skeindb/skein/internal/testport"
 )
 
 func start(t *testing.T, settings map[string]string) *skein.Server {
@@ -158,9 +160,10 @@ func TestLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client(t, &redis.Options{Dialer: s.Dial}).Do(t.Context(), "replicaof", "127.0.0.1", "1")
+	port := fmt.Sprint(testport.Free(t))
+	client(t, &redis.Options{Dialer: s.Dial}).Do(t.Context(), "replicaof", "127.0.0.1", port)
 	s.Stop()
-	if log := strings.Join(h.lines, "\n"); !strings.Contains(log, "REPLICAOF 127.0.0.1:1 enabled") {
+	if log := strings.Join(h.lines, "\n"); !strings.Contains(log, "REPLICAOF 127.0.0.1:"+port+" enabled") {
 		t.Errorf("the log is:\n%s", log)
 	}
 }

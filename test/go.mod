@@ -1,0 +1,24 @@
+module github.com/skeindb/skein/test
+
+go 1.26.0
+
+require (
+	github.com/anishathalye/porcupine v1.3.1
+	github.com/creack/pty v1.1.24
+	github.com/redis/go-redis/v9 v9.23.0
+	github.com/redis/rueidis v1.0.79
+	golang.org/x/sys v0.51.0
+)
+
+require (
+	golang.org/x/net v0.59.0 // indirect
+	golang.org/x/term v0.46.0 // indirect
+)
+
+require (
+	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	github.com/skeindb/skein v0.0.0
+	go.uber.org/atomic v1.12.0 // indirect
+)
+
+replace github.com/skeindb/skein => ..
