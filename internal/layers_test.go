@@ -114,7 +114,7 @@ const layers = `
 	..: guest
 	../skeintest: bus cluster disk guest hashslot journal moment resp server client
 
-	../cmd/skein: aof cli clusteradmin cmdline importer sim disk rdb server devcluster status
+	../cmd/skein: aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
 `
 
 // outside says what else packages may not have of the standard library. A name

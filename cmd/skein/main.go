@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/server"
 	"github.com/skeindb/skein/internal/tools/cli"
 	"github.com/skeindb/skein/internal/tools/cmdline"
+	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
 func main() {
@@ -43,7 +44,16 @@ func run(args []string) int {
 }
 
 func checkRDB(args []string) int {
-	return rdb.CheckMain(args, os.Stdout, func(path string) (io.ReadCloser, error) { return os.Open(path) })
+	return rdb.CheckMain(args, checkOutput(), func(path string) (io.ReadCloser, error) { return os.Open(path) })
 }
 
-func checkAOF(args []string) int { return aof.CheckMain(args, os.Stdin, os.Stdout, disk.OS{}) }
+func checkAOF(args []string) int { return aof.CheckMain(args, os.Stdin, checkOutput(), disk.OS{}) }
+
+// checkOutput returns standard output. On a terminal it escapes control characters, because a
+// report on a damaged file quotes keys and bytes from that file.
+func checkOutput() io.Writer {
+	if terminal.Is(os.Stdout) {
+		return terminal.NewProgress(os.Stdout)
+	}
+	return os.Stdout
+}
