@@ -93,6 +93,9 @@ func TestCLIAsRedisCLI(t *testing.T) {
 		same(nodes[0].Port, "", strings.Fields(line)...)
 	}
 	same(nodes[0].Port, "GET foo\nGET bar\n", "-c")
+	if r := runClient(t, "", ours, "--cluster", "call", addrs[0], "PING", "--cluster-only-masters"); r.code != 0 || strings.Count(r.stdout, "PONG") != 3 {
+		t.Errorf("--cluster call: %+v", r)
+	}
 	if r := runClient(t, "", ours, "--cluster", "del-node", addrs[0], nodes[1].Text("CLUSTER", "MYID")); r.code != 1 || !strings.Contains(r.stderr, "has slots") {
 		t.Errorf("--cluster del-node of a primary with slots: %+v", r)
 	}

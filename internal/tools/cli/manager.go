@@ -21,6 +21,7 @@ import (
 type manager struct {
 	command                            string
 	replicas, primary, from, to, slots string
+	onlyPrimaries, onlyReplicas        bool
 	yes, replica, useEmpty             bool
 }
 
@@ -29,6 +30,7 @@ const managerHelp = `These --cluster commands are carried out by "skein cluster"
   create     HOST:PORT ... [--cluster-replicas N]
   check      HOST:PORT
   fix        HOST:PORT
+  call       HOST:PORT COMMAND ... [--cluster-only-masters | --cluster-only-replicas]
   add-node   NEW-HOST:PORT HOST:PORT [--cluster-slave [--cluster-master-id ID]]
   del-node   HOST:PORT ID
   reshard    HOST:PORT --cluster-from ID --cluster-to ID --cluster-slots N
@@ -52,6 +54,9 @@ func newManager(fs *pflag.FlagSet) *manager {
 	own.BoolVar(&m.replica, "cluster-replica", false, "")
 	own.BoolVar(&m.useEmpty, "cluster-use-empty-masters", false, "")
 	own.BoolVar(&m.useEmpty, "cluster-use-empty-primaries", false, "")
+	own.BoolVar(&m.onlyPrimaries, "cluster-only-masters", false, "")
+	own.BoolVar(&m.onlyPrimaries, "cluster-only-primaries", false, "")
+	own.BoolVar(&m.onlyReplicas, "cluster-only-replicas", false, "")
 	own.VisitAll(func(f *pflag.Flag) { f.Hidden = true })
 	fs.AddFlagSet(own)
 	return m
@@ -75,15 +80,15 @@ func (m *manager) run(cmd *cobra.Command, t *tool, args []string) error {
 	if err := t.credentials(fs); err != nil {
 		return err
 	}
-	line = append(line, "--pass="+t.login.password)
+	flags := []string{"--pass=" + t.login.password}
 	for _, name := range []string{"user", "tls", "cacert", "cacertdir", "cert", "key", "sni", "insecure"} {
 		if fs.Changed(name) {
-			line = append(line, "--"+name+"="+fs.Lookup(name).Value.String())
+			flags = append(flags, "--"+name+"="+fs.Lookup(name).Value.String())
 		}
 	}
 	// redis-cli asks for confirmation only before these commands.
 	if m.yes || os.Getenv("REDISCLI_CLUSTER_YES") == "1" || !slices.Contains([]string{"create", "fix", "reshard"}, m.command) {
-		line = append(line, "--yes")
+		flags = append(flags, "--yes")
 	}
 	if m.command == "del-node" {
 		if err := refuseSlotOwner(t, line[1], line[2]); err != nil {
@@ -94,7 +99,7 @@ func (m *manager) run(cmd *cobra.Command, t *tool, args []string) error {
 	admin.SetIn(cmd.InOrStdin())
 	admin.SetOut(cmd.OutOrStdout())
 	admin.SetErr(cmd.ErrOrStderr())
-	return cmdline.Exit(cmdline.Run(admin, line))
+	return cmdline.Exit(cmdline.Run(admin, slices.Insert(line, 1, flags...)))
 }
 
 // translate returns the arguments for "skein cluster", or nil if it has no equivalent.
@@ -105,6 +110,8 @@ func (m *manager) translate(args []string) []string {
 	switch {
 	case m.command == "create":
 		return append([]string{"create", "--replicas=" + m.replicas}, args...)
+	case m.command == "call":
+		return append([]string{"call", fmt.Sprint("--only-primaries=", m.onlyPrimaries), fmt.Sprint("--only-replicas=", m.onlyReplicas)}, args...)
 	case m.command == "check", m.command == "fix", m.command == "rebalance" && m.useEmpty:
 		return append([]string{m.command}, args...)
 	case m.command == "add-node" && len(args) == 2 && m.replica:
