@@ -42,7 +42,7 @@ var built = sync.OnceValues(func() (string, error) {
 	}
 	build := exec.Command("go", append(args, "./cmd/skein")...)
 	build.Dir = strings.TrimSpace(string(root)) // so that it has the dependencies of a release, not those of the tests
-	if !Race { // as released; with cgo every thread takes 72 MB of address space
+	if !Race {                                  // as released; with cgo every thread takes 72 MB of address space
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	}
 	out, err := build.CombinedOutput()
