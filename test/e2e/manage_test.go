@@ -92,9 +92,8 @@ func TestToolsCheckNodeIDs(t *testing.T) {
 			nodes := slices.SortedFunc(slices.Values(c.Nodes), func(a, b *proc.Node) int { return a.Port - b.Port })
 			empty, member := nodes[0], nodes[1]
 			empty.Must("CLUSTER", "RESET", how)
-			out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "status", member.Addr())
-			if err == nil || !strings.Contains(out, "has no running replica") || strings.Contains(out, "No node owns") {
-				t.Errorf("status: %v\n%s", err, out)
+			if out := awaitSkein(t, 2, "has no running replica", "status", member.Addr()); strings.Contains(out, "No node owns") {
+				t.Errorf("status:\n%s", out)
 			}
 			for _, seed := range []*proc.Node{member, empty} {
 				out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "cluster", "fix", "--yes", seed.Addr())

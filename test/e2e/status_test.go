@@ -208,3 +208,43 @@ func TestStatusReportsFailover(t *testing.T) {
 		awaitSkein(t, 0, "PONG", "ping", "--ready", replica.Addr())
 	})
 }
+
+// The commands that "skein status" recommends end each cause of CLUSTERDOWN.
+func TestStatusEndsClusterDown(t *testing.T) {
+	t.Parallel()
+	safe := []string{"--cluster-safe-writes", "yes", "--cluster-safe-alone", "yes", "--save", ""}
+	for _, tt := range []struct {
+		name, finding string
+		args          []string
+		cause         func(primary, replica *proc.Node)
+	}{
+		{"replica with newer data", "has newer data than", []string{"--save", ""}, func(primary, replica *proc.Node) {
+			replica.Must("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+			primary.Kill()
+			primary.Launch()
+		}},
+		{"safe writes on some primaries only", "does not have cluster-safe-writes", safe, func(primary, _ *proc.Node) {
+			primary.Must("CONFIG", "SET", "cluster-safe-writes", "no")
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := proc.FormShards(t, []int{1, 0, 0}, tt.args...)
+			primary, seed := c.Nodes[0], c.Nodes[1]
+			replica := c.Replicas(primary)[0]
+			primary.WaitSet("{"+shardTags[0]+"}", 1)
+			proc.WaitInStep(t, primary, replica)
+			tt.cause(primary, replica)
+			followAdvice(t, awaitSkein(t, 2, tt.finding, "status", seed.Addr()), tt.finding)
+			awaitSkein(t, 0, "", "cluster", "check", seed.Addr())
+		})
+	}
+}
+
+func TestStatusReportsUnassignedSlots(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs()...)
+	awaitSkein(t, 2, "is not a member of a cluster", "status", n.Addr())
+	n.Must("CLUSTER", "ADDSLOTSRANGE", 1, 16383)
+	followAdvice(t, awaitSkein(t, 2, "No node owns slot 0", "status", n.Addr()), "No node owns slot 0")
+	n.WaitSet("k", "v")
+}

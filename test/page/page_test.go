@@ -1,4 +1,4 @@
-// Package page opens the live page of "skein up" in a headless Chromium. It is a module of
+// Package page opens the dashboard of "skein up" in a headless Chromium. It is a module of
 // its own: the browser's driver is none of the server's libraries.
 package page
 
@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -94,9 +95,9 @@ func freePorts(t *testing.T, n int) int {
 	return 0
 }
 
-// Whoever presses "Pause" on the page sees the election in the timeline and another primary
-// for the same slots, and after "Resume" the node as its replica. The buttons work for
-// nobody without the token.
+// After "Pause", the dashboard shows the election and another primary for the same slots, and
+// after "Resume" the node as its replica. The buttons do not work without the token. If
+// SKEIN_SCREENSHOTS names a directory, screenshots go there; recovered.png is docs/page.png.
 func TestButtons(t *testing.T) {
 	browser, err := exec.LookPath("chromium")
 	if err != nil {
@@ -109,7 +110,7 @@ func TestButtons(t *testing.T) {
 	defer cancel()
 	ctx, cancel = context.WithTimeout(ctx, 2*patience)
 	defer cancel()
-	if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
+	if err := chromedp.Do(ctx, chromedp.EmulateViewport(1280, 760), chromedp.Navigate(url)); err != nil {
 		t.Fatal(err)
 	}
 	wait := func(what, js string) time.Duration {
@@ -126,8 +127,21 @@ func TestButtons(t *testing.T) {
 			}
 		}
 	}
+	screenshot := func(name string) {
+		t.Helper()
+		if dir := os.Getenv("SKEIN_SCREENSHOTS"); dir != "" {
+			png, err := chromedp.Run(ctx, chromedp.CaptureScreenshot())
+			if err == nil {
+				err = os.WriteFile(filepath.Join(dir, name+".png"), png, 0o644)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
 	wait("a healthy cluster", `document.querySelector("#verdict.ok")?.textContent.startsWith("Healthy: 3 shards, 6 nodes")`)
 	wait("three colours", `new Set([...document.querySelectorAll("#band i")].map(i => getComputedStyle(i).backgroundColor)).size === 3`)
+	wait("no red shard", `[...document.querySelectorAll("#band i")].every(i => i.style.getPropertyValue("--hue") > 180 && i.style.getPropertyValue("--hue") < 330)`)
 	if got, err := chromedp.Run(ctx, chromedp.Evaluate[string]("location.href")); err != nil || strings.Contains(got, "token") {
 		t.Errorf("the token stays in the address: %s, %v", got, err)
 	}
@@ -144,12 +158,22 @@ func TestButtons(t *testing.T) {
 		press("[...document.querySelectorAll('#node-buttons button')].find(b => b.textContent === '" + text + "')")
 		press("document.querySelector('#close')")
 	}
+	press("[...document.querySelectorAll('header button')].find(b => b.textContent === 'Start test load')")
+	wait("latency and hit rate", `[...document.querySelectorAll(".shard .metrics")].every(m => /[µm]s/.test(m.textContent) && /%/.test(m.textContent))`)
+	press("document.querySelector('" + first + "')")
+	wait("the node's details", `/p99.9.*SET/.test(document.querySelector("#node-body").textContent)`)
+	screenshot("node")
 	button("Pause")
 	wait("the alarm", `document.querySelector("#verdict.alarm") !== null`)
+	wait("a command that helps", `document.querySelector("#advice code")?.textContent.startsWith("skein ")`)
+	screenshot("alarm")
 	wait("the election in the timeline", `[...document.querySelectorAll('#events .key')].some(l => /election won.*the primary was silent for .*2 of 3 votes/.test(l.textContent))`)
 	wait("the replica is the primary of the first slots", `!document.querySelector('`+heir+`').classList.contains('replica')`)
 	button("Resume")
 	wait("the paused node is back as its replica", `document.querySelector('`+first+`.replica') !== null && document.querySelector("#verdict.ok") !== null`)
+	wait("the message is gone", `getComputedStyle(document.querySelector("#said")).opacity === "0"`)
+	wait("the election in view", `(document.querySelector("#events").scrollTop = [...document.querySelectorAll("#events .key")].find(l => /election won/.test(l.textContent)).offsetTop - document.querySelector("#events").offsetTop - 165, true)`)
+	screenshot("recovered")
 
 	status, err := chromedp.Run(ctx, chromedp.Evaluate[float64](`fetch('do', {method: 'POST', body: '{"action": "kill", "node": "127.0.0.1:`+fmt.Sprint(port)+`"}'}).then(r => r.status)`, chromedp.EvalAwaitPromise))
 	if err != nil || status != 403 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/health"
@@ -181,6 +182,9 @@ func (t *tool) replace(seed, name, addr string) error {
 	default:
 		return fmt.Errorf("the cluster no longer knows the address of %s: add the new node's HOST:PORT", old.Addr)
 	}
+	if err := t.confirmDead(p, old); err != nil {
+		return err
+	}
 	id, err := t.checkNew(p, addr)
 	if err != nil {
 		return fmt.Errorf("the new node: %w", err)
@@ -273,12 +277,10 @@ func (t *tool) abandon(seed, name, to string) error {
 		gone = append(gone, p.Nodes[i])
 	}
 	if i := slices.IndexFunc(gone, (*health.Node).Running); i >= 0 {
-		return fmt.Errorf("the shard is not lost: %s is running and has its data. Use skein cluster replace or skein cluster failover", gone[i].Addr)
+		return fmt.Errorf("the shard is not lost: %s is running. Use skein cluster replace or skein cluster failover", gone[i].Addr)
 	}
-	for _, n := range p.Nodes {
-		if n.Up && len(n.Slots()) > 0 && t.reaches(n, primary) {
-			return fmt.Errorf("%s does not answer this command, but %s has not marked it as unreachable. If it has just died, wait for cluster-node-timeout and try again", label(primary), n.Addr)
-		}
+	if err := t.confirmDead(p, gone...); err != nil {
+		return err
 	}
 	owner, newID, err := t.heir(p, to)
 	if err != nil {
@@ -310,16 +312,31 @@ func (t *tool) abandon(seed, name, to string) error {
 	return t.finish(seed)
 }
 
-// reaches reports whether a node takes another for alive. If so, only our own network may be at
-// fault.
-func (t *tool) reaches(n, other *health.Node) bool {
-	table, _ := t.do(n.Addr, "CLUSTER", "NODES")
-	for line := range strings.Lines(table.Text()) {
-		if f := strings.Fields(line); len(f) >= 8 && f[0] == other.ID {
-			return !other.Replaced && !strings.Contains(f[2], "fail") && f[7] == "connected"
+// noticeTime is how long the nodes may take to notice that a process has ended.
+const noticeTime = 5 * time.Second
+
+// confirmDead returns an error if a running node is still in contact with one of the given nodes.
+// Then only our own network may be at fault.
+func (t *tool) confirmDead(p *health.Picture, nodes ...*health.Node) error {
+	return t.within(noticeTime, "the cluster to notice the failure", func() string {
+		for _, witness := range p.Nodes {
+			if !witness.Up {
+				continue
+			}
+			table, err := t.do(witness.Addr, "CLUSTER", "NODES")
+			if err != nil {
+				return err.Error()
+			}
+			for line := range strings.Lines(table.Text()) {
+				f := strings.Fields(line)
+				i := slices.IndexFunc(nodes, func(n *health.Node) bool { return len(f) >= 8 && n.ID == f[0] && !n.Replaced })
+				if i >= 0 && f[7] == "connected" && !strings.Contains(f[2], ",fail") {
+					return fmt.Sprintf("%s still has a link to %s. If that node is dead, try again after cluster-node-timeout", witness.Addr, label(nodes[i]))
+				}
+			}
 		}
-	}
-	return false
+		return ""
+	})
 }
 
 // heir returns the primary that is to receive abandoned slots. For a node that has yet to join, it

@@ -72,6 +72,8 @@ func (t *tool) converge(seed string) (*health.Picture, error) {
 			for _, n := range p.Nodes {
 				if primary := p.ByID(n.Primary); n.Up && n.Replica && !n.InSync() && (primary == nil || primary.Up) {
 					return "replica " + n.Addr + " is not in sync (" + n.State + ")"
+				} else if n.InSync() && primary != nil && primary.Unprotected() {
+					return "replica " + n.Addr + " has not joined the in-sync set"
 				}
 			}
 			return t.disagreement(p)
@@ -98,7 +100,7 @@ func (t *tool) finish(seed string) error {
 // needsOperator reports whether waiting cannot make the cluster serve or its replicas sync.
 func needsOperator(p *health.Picture) bool {
 	return slices.ContainsFunc(p.Nodes, p.LacksMasterAuth) || slices.ContainsFunc(p.Shards, func(s health.Shard) bool {
-		return s.Count > 0 && !p.Nodes[s.Primary].Running() && (p.Successor(s) == nil || !p.HasMajority())
+		return s.Count > 0 && p.Nodes[s.Primary].Dead() && (p.Successor(s) == nil || !p.HasMajority())
 	})
 }
 

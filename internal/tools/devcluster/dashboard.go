@@ -168,11 +168,11 @@ func (b *bench) move(args map[string]string) (string, error) {
 	return fmt.Sprintf("Moving slots %d-%d from node %d to %s.", first, last[1], source.port, to.Addr), nil
 }
 
-// The load consists of loadBatch writes to some primary every loadEvery.
+// The load consists of loadBatch reads and writes every loadEvery.
 const (
 	loadEvery = 20 * time.Millisecond
 	loadBatch = 50
-	loadKeys  = 100_000
+	loadKeys  = 10_000
 )
 
 func (b *bench) startLoad(map[string]string) (string, error) {
@@ -184,7 +184,7 @@ func (b *bench) startLoad(map[string]string) (string, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	b.load = cancel
 	go b.write(ctx)
-	return fmt.Sprintf("Started a test load of up to %d writes per second.", int(loadBatch*time.Second/loadEvery)), nil
+	return fmt.Sprintf("Started a test load of up to %d commands per second.", int(loadBatch*time.Second/loadEvery)), nil
 }
 
 func (b *bench) stopLoad(map[string]string) (string, error) {
@@ -197,7 +197,7 @@ func (b *bench) stopLoad(map[string]string) (string, error) {
 	return "Stopped the test load.", nil
 }
 
-// write produces the load. It does not repeat a write that fails, since the dashboard is to show
+// write produces the load. It does not repeat a command that fails, since the dashboard is to show
 // that.
 func (b *bench) write(ctx context.Context) {
 	conns := map[string]*nodeConn{}
@@ -229,7 +229,11 @@ func (b *bench) write(ctx context.Context) {
 				}
 				conns[addr] = c
 			}
-			if _, err := c.do("SET", key, "0123456789abcdef"); err != nil && !client.Refused(err) {
+			command := []string{"SET", key, "0123456789abcdef"}
+			if rand.IntN(2) == 0 {
+				command = []string{"GET", key}
+			}
+			if _, err := c.do(command...); err != nil && !client.Refused(err) {
 				c.close()
 				delete(conns, addr)
 				break

@@ -19,14 +19,15 @@ type source struct {
 	reused bool // conn is from an earlier look
 	brief  bool // ask only what decides whether the node serves
 
-	err      string // why it did not answer; "": it did
-	rejected bool   // err is an error reply, so the node runs; refusals explains it
-	info     map[string]string
-	cluster  map[string]string // of CLUSTER INFO
-	table    string            // of CLUSTER NODES; "" in standalone mode
-	refuses  string            // why its cluster state is fail; "" if it is ok
-	refusals []refusal
-	outsider bool // it is not a member of the cluster that is watched
+	err        string // why it did not answer; "": it did
+	rejected   bool   // err is an error reply, so the node runs; refusals explains it
+	info       map[string]string
+	cluster    map[string]string // of CLUSTER INFO
+	table      string            // of CLUSTER NODES; "" in standalone mode
+	refuses    string            // why its cluster state is fail; "" if it is ok
+	recovering bool              // it has restarted, and answers LOADING until it has compared its data
+	refusals   []refusal
+	outsider   bool // it is not a member of the cluster that is watched
 
 	password     bool // it requires a password
 	noMasterAuth bool // it is a replica without a link and without masterauth
@@ -166,6 +167,8 @@ func (s *source) askEvents() error {
 		s.events, s.after = append(s.events, e), e.id
 		if m := stallEvent.FindStringSubmatch(e.Text); m != nil && e.Kind == "cluster" {
 			s.stall = stall{e.At, m[1], m[2]}
+		} else if strings.HasPrefix(e.Text, "failover not possible yet: not in the in-sync set") {
+			s.stall = stall{e.At, "it is not in the in-sync set", "TAKEOVER"}
 		}
 	}
 	if number(s.info["server_time_usec"])/1000-s.stall.at > stallMillis || s.info["master_link_status"] != "down" {

@@ -33,7 +33,8 @@ func (e *examination) run() []Finding {
 		if n := p.Nodes[s.Primary]; e.serves(s) && !n.Running() {
 			e.primaryDown(s, n)
 		} else if !n.Running() {
-			e.add(nodeDown, n, n.title()+" "+n.absence()+". It owns no slots", "Start it again. To remove it", e.cluster("remove", e.seed, n.ID))
+			e.add(nodeDown, n, n.title()+" "+n.absence()+". It owns no slots",
+				"Start it again, or take it out with skein cluster remove. To replace it, start an empty node, then", e.replace(n))
 		}
 	}
 	outage := slices.ContainsFunc(e.found, func(f Finding) bool { return f.severity >= notServed })
@@ -42,8 +43,11 @@ func (e *examination) run() []Finding {
 			e.refusals(n, writesRefused, notServed)
 			e.clusterDown(s, n, outage)
 			e.failover(s, n)
-		} else if n.Running() && n.Refuses != "" && !outage {
-			e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, busAdvice, e.cli(n, "CLUSTER NODES"))
+		} else if n.Running() {
+			e.refusals(n, atRisk, degraded) // without slots it gets no writes
+			if n.Refuses != "" && !outage {
+				e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, busAdvice, e.cli(n, "CLUSTER NODES"))
+			}
 		}
 	}
 	e.majority()
@@ -62,7 +66,7 @@ func (e *examination) run() []Finding {
 // add notes a finding. If there is a command, the advice is the beginning of a sentence that
 // leads to it.
 func (e *examination) add(s severity, n *Node, text, advice, command string) {
-	f := Finding{Level: Warning, Text: strings.TrimSuffix(text, ".") + ".", Advice: advice, Command: command, severity: s}
+	f := Finding{Level: Warning, Text: strings.TrimRight(text, ".?") + ".", Advice: advice, Command: command, severity: s}
 	if s >= writesRefused {
 		f.Level = Alarm
 	}
@@ -126,6 +130,11 @@ func (e *examination) slots() {
 // primaryDown reports a primary that owns slots and does not run, and how its shard can recover.
 func (e *examination) primaryDown(s Shard, n *Node) {
 	down, best := n.title()+" "+n.absence(), e.p.Successor(s)
+	if n.linked && !n.Replaced && (best == nil || !e.p.HasMajority()) { // too early for drastic advice
+		e.add(notServed, n, n.title()+" cannot be reached, but the cluster has not marked it as failed: "+n.Error, "Check that this machine can reach "+n.Addr+
+			". If the node hangs, the cluster notices after cluster-node-timeout. To see the cluster's view", e.cli(&Node{Addr: e.seed}, "CLUSTER NODES"))
+		return
+	}
 	if best == nil {
 		if !e.p.Cluster {
 			e.add(noCopyLeft, n, down, "Start it again.", "")
@@ -184,7 +193,7 @@ func (e *examination) clusterDown(s Shard, n *Node, outage bool) {
 	if n.Loading {
 		return
 	}
-	text, best := n.title()+" refuses clients with CLUSTERDOWN: "+n.Refuses, e.p.Successor(s)
+	text, best := n.title()+" refuses clients with "+n.downCode+": "+n.Refuses, e.p.Successor(s)
 	switch {
 	case strings.Contains(n.Refuses, "FAILOVER TAKEOVER"):
 		e.add(notServed, n, text, "Start the missing nodes of its shard. If they are gone for good", e.cli(n, "CLUSTER FAILOVER TAKEOVER"))
@@ -204,7 +213,7 @@ func (e *examination) clusterDown(s Shard, n *Node, outage bool) {
 
 // failover reports a running primary that no replica could succeed.
 func (e *examination) failover(s Shard, n *Node) {
-	if !e.p.Cluster || !n.Up {
+	if !e.p.Cluster || !n.Up || n.withholdsData() && len(s.Replicas) > 0 {
 		return
 	}
 	var inSync []*Node
@@ -216,7 +225,7 @@ func (e *examination) failover(s Shard, n *Node) {
 	switch {
 	case len(s.Replicas) == 0:
 		e.add(atRisk, n, n.title()+" has no replica, so it cannot fail over", "Start an empty node, then", e.cluster("add", "--replica-of", n.Addr, n.Addr, newNode))
-	case len(inSync) == 0, n.Safe && n.safeMembers == 0:
+	case len(inSync) == 0, n.Unprotected():
 		r := e.p.Nodes[s.Replicas[0]]
 		e.add(atRisk, n, n.title()+" has no replica in sync, so it cannot fail over",
 			"Bring replica "+r.Addr+" back in sync, or start an empty node, then", e.cluster("add", "--replica-of", n.Addr, n.Addr, newNode))
@@ -250,7 +259,7 @@ func (e *examination) majority() {
 func (e *examination) replica(n *Node, outage bool) {
 	primary := e.p.ByID(n.Primary)
 	switch {
-	case !n.Running() && !e.p.Cluster:
+	case !n.Running() && (!e.p.Cluster || primary != nil && !primary.Running()):
 		e.add(nodeDown, n, n.title()+" "+n.absence(), "Start it again.", "")
 		return
 	case !n.Running():
@@ -265,6 +274,7 @@ func (e *examination) replica(n *Node, outage bool) {
 	case e.p.LacksMasterAuth(n):
 		e.add(degraded, n, n.title()+" cannot log in to primary "+primary.Addr+": masterauth is not set",
 			"Add masterauth to the configuration of every node. To set it now", e.cli(n, "CONFIG SET masterauth PASSWORD"))
+	case !n.LinkUp && primary != nil && primary.withholdsData(): // reported already
 	case !n.LinkUp:
 		e.add(degraded, n, n.title()+" has no link to primary "+e.p.name(n.Primary), "Check masterauth and the network. To see why the link fails", e.cli(n, n.diagnosis()))
 	case n.Refuses != "" && !outage:
@@ -301,6 +311,11 @@ func (e *examination) resources(n *Node) {
 	case n.info["aof_enabled"] == "1" && (n.info["aof_last_write_status"] == "err" || n.info["aof_last_bgrewrite_status"] == "err"):
 		e.add(degraded, n, n.title()+" could not write its append-only file", snapshotAdvice, e.cli(n, "BGREWRITEAOF"))
 	}
+}
+
+// withholdsData reports whether a primary may be refusing its replicas as well as its clients.
+func (n *Node) withholdsData() bool {
+	return !n.Replica && len(n.slots) > 0 && n.Refuses != "" || n.Loading
 }
 
 // title returns the node as the subject of a sentence.

@@ -71,8 +71,10 @@ type Node struct {
 	refusals     []refusal
 	info         map[string]string
 	stall        stall
-	safeMembers  int64 // replicas in the in-sync set
-	rejected     bool  // it runs, but refuses to report its state
+	downCode     string // the error that clients get because of Refuses
+	safeMembers  int64  // replicas in the in-sync set
+	rejected     bool   // it runs, but refuses to report its state
+	linked       bool   // another node has a bus link to it and does not suspect it
 	roleKnown    bool
 	noFailover   bool // cluster-replica-no-failover
 	noMasterAuth bool
@@ -82,8 +84,17 @@ type Node struct {
 // Running reports whether the node's process runs, even if it refuses to report its state.
 func (n *Node) Running() bool { return n.Up || n.rejected }
 
+// Dead reports whether the node does not run, and is not merely slow to answer.
+func (n *Node) Dead() bool {
+	return !n.Running() && (n.Failed || n.Replaced || !strings.Contains(n.Error, "timeout"))
+}
+
 // InSync reports whether the node is a replica that has its primary's data and follows it.
 func (n *Node) InSync() bool { return n.Up && n.Replica && n.LinkUp && !n.Syncing && !n.Loading }
+
+// Unprotected reports whether the node is a primary with safe writes whose in-sync set has no
+// replica. A replica joins the set a moment after it has caught up.
+func (n *Node) Unprotected() bool { return n.Safe && len(n.slots) > 0 && n.safeMembers == 0 }
 
 // Slots returns the slots that the node owns.
 func (n *Node) Slots() []Range { return n.slots }
@@ -166,7 +177,11 @@ type Event struct {
 	Text   string `json:"text"`
 	Node   string `json:"node,omitempty"`
 	Other  string `json:"other,omitempty"`
-	id     int64  // the node's own number
+
+	// Summary is Text with the nodes that it is about. Events about slow commands have none.
+	Summary string `json:"summary,omitempty"`
+
+	id int64 // the node's own number
 }
 
 // Point holds a node's metrics at one time.
@@ -223,6 +238,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 		if n.Up {
 			n.fill(s.info)
 			n.Refuses, n.stall, n.Latency, n.HitRate = s.refuses, s.stall, s.latency.value, s.hitRate.value
+			n.downCode = s.downCode()
 			n.Safe, n.safeMembers = s.safe(), number(s.cluster["cluster_safe_members"])
 			n.password, n.noMasterAuth, n.roleKnown = s.password, s.noMasterAuth, true
 		}
@@ -256,7 +272,7 @@ func better(a, b *source) bool {
 
 // doubts counts the nodes that a table marks as unreachable. A node that is cut off has the
 // most.
-func doubts(table string) int { return strings.Count(table, "fail") }
+func doubts(table string) int { return strings.Count(table, ",fail") }
 
 // fromTable reads nodes and slots from CLUSTER NODES.
 func (p *Picture) fromTable(s *source) {
@@ -274,6 +290,7 @@ func (p *Picture) fromTable(s *source) {
 		flags := strings.Split(f[2], ",")
 		n := &Node{ID: f[0], Addr: addr, Replica: slices.Contains(flags, "slave"), Failed: slices.Contains(flags, "fail"), Suspect: slices.Contains(flags, "fail?")}
 		n.roleKnown, n.noFailover = true, slices.Contains(flags, "nofailover")
+		n.linked = f[7] == "connected" && !n.Failed && !n.Suspect
 		if slices.Contains(flags, "noaddr") { // it remains a member, and may own slots
 			n.Addr, n.Replaced, n.Error = "node "+n.ID[:min(len(n.ID), 8)], true, "another node answered at its address"
 		}

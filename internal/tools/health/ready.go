@@ -29,7 +29,7 @@ func Ready(ctx context.Context, o Options, addr string, readOnly bool) error {
 	case s.cluster["cluster_slots_assigned"] == "0":
 		return errors.New("the node is not a member of a cluster yet")
 	case s.refuses != "":
-		return errors.New("the node refuses clients with CLUSTERDOWN: " + s.refuses)
+		return errors.New("the node refuses clients with " + s.downCode() + ": " + s.refuses)
 	case replica && s.info["master_link_status"] != "up", !replica && strings.Contains(s.table, "myself,slave"):
 		return errors.New("the replica is not in sync: it has no link to its primary, or does not have the data yet")
 	}

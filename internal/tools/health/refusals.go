@@ -69,7 +69,7 @@ func full(limit int64) *refusal {
 // during CLIENT PAUSE, and needs rights that a monitoring user lacks. A cluster_state of fail is
 // left to the findings, because its cause is often at another node.
 func (s *source) askRefusals() error {
-	s.refusals = nil
+	s.refusals, s.recovering = nil, false
 	// A connection that has just been accepted is about to be free again.
 	if limit, clients := number(s.info["maxclients"]), number(s.info["connected_clients"]); limit > 0 && (clients > limit || clients == limit && s.reused) {
 		s.refuse(*full(limit))
@@ -149,6 +149,7 @@ func (s *source) notePing(reply string) {
 		s.refuse(refusal{state: "refusing", text: "refuses reads with MASTERDOWN: its link to the primary is down",
 			advice: "Restore the link. To serve possibly stale data meanwhile", command: "CONFIG SET replica-serve-stale-data yes"})
 	case code == "LOADING" && s.cluster["cluster_state_reason"] != "": // a restarted primary compares its data
+		s.recovering = true
 	default:
 		s.refuse(refusal{state: "refusing", text: "refuses clients: " + reply, advice: "If this lasts, read its log."})
 	}
@@ -181,6 +182,14 @@ func (s *source) askMinReplicas() error {
 			"Start or add a replica. To accept writes without a second copy", "CONFIG SET cluster-safe-alone yes")
 	}
 	return err
+}
+
+// downCode returns the error that clients get while the node's cluster_state is fail.
+func (s *source) downCode() string {
+	if s.recovering {
+		return "LOADING"
+	}
+	return "CLUSTERDOWN"
 }
 
 func (s *source) safe() bool { return s.cluster["cluster_safe_writes"] == "yes" }

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"text/tabwriter"
@@ -83,17 +84,14 @@ func (p *Picture) Text(events []Event, last int, colour bool) string {
 			fmt.Fprintln(&b, "\n"+title)
 		}
 		for _, e := range events {
-			line := terminal.Escape(fmt.Sprintf("%s  %-11s %s: %s", time.UnixMilli(e.At).Format("15:04:05.000"), e.Kind, e.By, e.Text))
-			if e.Node != "" {
-				line += terminal.Escape(" (" + p.name(e.Node) + ")")
-			}
+			line := terminal.Escape(fmt.Sprintf("%s  %-11s %s: %s", time.UnixMilli(e.At).Format("15:04:05.000"), e.Kind, e.By, cmp.Or(e.Summary, e.Text)))
 			if e.Alarm {
 				line = paint(levelColour[Warning], line)
 			}
 			fmt.Fprintln(&b, line)
 		}
 	}
-	list("Recent events", others, last)
+	list("Recent events", distinct(others), last)
 	list("Recent slow commands", slow, min(last, maxSlowLines))
 	return b.String()
 }
@@ -123,7 +121,7 @@ func (n *Node) row(slots string) string {
 }
 
 // band shows which shard has which slots; "!" marks slots without an owner, "x" slots whose
-// owner is down.
+// owner is down or refuses clients.
 func (p *Picture) band(paint func(code, text string) string) string {
 	owner := make([]int, SlotCount) // 1 + index of the shard
 	for i, s := range p.Shards {
@@ -139,7 +137,7 @@ func (p *Picture) band(paint func(code, text string) string) string {
 		switch {
 		case s == 0:
 			b.WriteString(paint("1;"+levelColour[Alarm], "!"))
-		case !p.Nodes[p.Shards[s-1].Primary].Up:
+		case p.Nodes[p.Shards[s-1].Primary].Level == Alarm:
 			b.WriteString(paint(levelColour[Alarm], "x"))
 		default:
 			b.WriteString(paint(shardColour[(s-1)%len(shardColour)], "█"))

@@ -173,6 +173,9 @@ func (w *Watcher) keep(p *Picture, now time.Time) {
 		for _, e := range s.events {
 			w.number++
 			e.Number, e.By = w.number, n.Addr
+			if e.Kind != "slow" {
+				e.Summary = p.summary(e)
+			}
 			w.events = append(w.events, e)
 		}
 		s.events = nil

@@ -49,7 +49,8 @@ func TestVerdict(t *testing.T) {
 		{"healthy", OK, "Healthy: 3 shards, 6 nodes, 30 operations per second.", sources(table())},
 		{"replica down", Warning, "Replica 10.0.0.5:7000 is down. 1 more problem found.", sources(table(), "10.0.0.5:7000")},
 		{"primary down", Alarm, "Primary 10.0.0.2:7000 is down. Replica 10.0.0.5:7000 is expected to take over.", sources(table(), "10.0.0.2:7000")},
-		{"shard down", Alarm, "Primary 10.0.0.2:7000 is down and has no running replica. No node serves slots 5461-10922. 1 more problem found.", sources(table(), "10.0.0.2:7000", "10.0.0.5:7000")},
+		{"shard down", Alarm, "Primary 10.0.0.2:7000 is down and has no running replica. No node serves slots 5461-10922. 1 more problem found.", sources(table("2 connected 5461", "2 disconnected 5461"), "10.0.0.2:7000", "10.0.0.5:7000")},
+		{"only we cannot reach a shard", Alarm, "Primary 10.0.0.2:7000 cannot be reached, but the cluster has not marked it as failed: connection refused. 1 more problem found.", sources(table(), "10.0.0.2:7000", "10.0.0.5:7000")},
 		{"a primary refuses", Alarm, "Primary 10.0.0.2:7000 refuses clients with CLUSTERDOWN: a replica has newer data.", refusing},
 		{"free slots", Alarm, "No node owns slots 10923-11000, 12000-16383.", sources(table("10923-16383", "11001-11999"))},
 		{"all down", Alarm, "No node answers: connection refused.", sources("", "10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.3:7000", "10.0.0.4:7000", "10.0.0.5:7000", "10.0.0.6:7000")},
@@ -129,5 +130,21 @@ func TestMemberWithoutAddress(t *testing.T) {
 	missing := p.build(at, asked)
 	if p.judge(""); len(missing)+len(p.Free) > 0 || !strings.HasPrefix(p.Verdict, "Primary node cccccccc is down") {
 		t.Errorf("asks for %v, free slots %v: %s", missing, p.Free, p.Verdict)
+	}
+}
+
+func TestEventsNameTheirNodes(t *testing.T) {
+	p := &Picture{Nodes: []*Node{{ID: id("a"), Addr: "127.0.0.1:7001"}, {ID: id("b"), Addr: "127.0.0.1:7004"}}}
+	for _, tt := range []struct {
+		e    Event
+		want string
+	}{
+		{Event{Text: "failure reported", Node: id("b"), Other: id("a")}, "7001 reports that 7004 is unreachable"},
+		{Event{Text: "this node is a primary now, epoch 7", By: "127.0.0.1:7004", Other: id("c")}, "7004 is now a primary in place of cccccccc, epoch 7"},
+		{Event{Text: "anything else", Node: id("a")}, "anything else (7001)"},
+	} {
+		if got := p.summary(tt.e); got != tt.want {
+			t.Errorf("summary(%q) = %q, want %q", tt.e.Text, got, tt.want)
+		}
 	}
 }

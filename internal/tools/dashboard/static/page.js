@@ -58,9 +58,9 @@ function draw() {
   for (const s of p.shards) {
     const primary = p.nodes[s.primary];
     for (const [first, last] of s.slots) {
-      const i = at(first, last, `${first}-${last}: ${name(primary.addr)}${primary.up ? '' : ' (down)'}`);
+      const i = at(first, last, `${first}-${last}: ${name(primary.addr)}${primary.state === 'ok' ? '' : ` (${primary.state})`}`);
       i.style.setProperty('--hue', hue(s));
-      i.classList.toggle('down', !primary.up || primary.failed);
+      i.classList.toggle('down', primary.level === 'alarm');
       parts.push(i);
     }
   }
@@ -142,15 +142,6 @@ function filters() {
   }));
 }
 
-// sentence returns an event's text with the nodes that it is about.
-function sentence(e, by) {
-  if (e.text.startsWith('failure reported') && e.node && e.other) return `${who(e.other)} reports that ${who(e.node)} is unreachable`;
-  const text = e.text.replace(/^this node\b/i, by);
-  const about = [...new Set([e.node, e.other].filter(Boolean).map(who))];
-  if (about.length === 0) return text;
-  return /^node /.test(text) && about.length === 1 ? `${about[0]} ${text.slice(5)}` : `${text} (${about.join(', ')})`;
-}
-
 const entry = (e, className, text, by) => make('li', { className },
   make('time', { textContent: clock(e.at), dateTime: new Date(e.at).toISOString() }),
   make('small', { textContent: e.kind }), make('span', { textContent: text }), make('small', { textContent: `seen by ${by}` }));
@@ -161,14 +152,14 @@ function drawEvents() {
   const lines = [];
   for (const e of events) {
     if (hidden.has(e.kind)) continue;
-    const same = lines.slice(-40).find(l => l.text === e.text && l.node === e.node && (l.other === e.other || !/^failure reported/.test(e.text)) && l.kind === e.kind && e.at - l.at < 2000);
+    const same = lines.slice(-40).find(l => l.summary === e.summary && l.kind === e.kind && e.at - l.at < 2000);
     if (same) same.seen.add(e.by);
     else lines.push({ ...e, seen: new Set([e.by]) });
   }
   $('quiet').hidden = lines.length > 0;
   $('events').replaceChildren(...lines.slice(-300).reverse().map(l => {
     const by = l.seen.size > 1 ? `${l.seen.size} nodes` : name(l.by);
-    return entry(l, (l.alarm ? 'alarm ' : '') + (key.test(l.text) ? 'key' : ''), sentence(l, l.seen.size > 1 ? 'this node' : by), by);
+    return entry(l, (l.alarm ? 'alarm ' : '') + (key.test(l.text) ? 'key' : ''), l.summary, by);
   }));
   $('slow-section').hidden = slow.length === 0;
   $('slow').replaceChildren(...slow.toReversed().map(e => entry(e, '', e.text + (e.other ? ` (client ${e.other})` : ''), name(e.by))));
@@ -259,13 +250,13 @@ async function act(args) {
 }
 
 const labels = {
-  kill: 'Kill', pause: 'Pause', resume: 'Resume', cut: 'Disconnect', join: 'Reconnect', restart: 'Restart', failover: 'Promote to primary', move: 'Move 1,000 slots here', load: 'Start test load', quiet: 'Stop test load',
+  pause: 'Pause', resume: 'Resume', cut: 'Disconnect', join: 'Reconnect', restart: 'Restart', kill: 'Kill', failover: 'Promote to primary', move: 'Move 1,000 slots here', load: 'Start test load', quiet: 'Stop test load',
 };
 
 function buttons(n) {
   if (!token) return [];
   const fits = { failover: n.replica && n.up, move: !n.replica && n.up && picture.cluster };
-  return actions.filter(a => labels[a] && fits[a] !== false && !['load', 'quiet'].includes(a)).map(a => {
+  return Object.keys(labels).filter(a => actions.includes(a) && fits[a] !== false && !['load', 'quiet'].includes(a)).map(a => {
     const b = make('button', { textContent: labels[a] });
     b.onclick = () => act({ action: a, node: n.addr });
     return b;
