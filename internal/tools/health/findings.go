@@ -44,7 +44,7 @@ func (e *examination) run() []Finding {
 			e.clusterDown(s, n, outage)
 			e.failover(s, n)
 		} else if n.Running() {
-			e.refusals(n, atRisk, degraded) // without slots it gets no writes
+			e.refusals(n, degraded, degraded)
 			if n.Refuses != "" && !outage {
 				e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, busAdvice, e.cli(n, "CLUSTER NODES"))
 			}
@@ -174,6 +174,9 @@ func (e *examination) refusals(n *Node, ofWrites, ofReads severity) {
 		e.add(ofReads, n, n.title()+" is loading its data", "Wait until it has finished. To see the progress", e.cli(n, "INFO persistence"))
 	}
 	for _, r := range n.refusals {
+		if r.writes && e.p.Cluster && !n.Replica && len(n.slots) == 0 {
+			continue // without slots it gets no writes
+		}
 		s, command := ofReads, ""
 		if r.writes {
 			s = ofWrites
