@@ -195,7 +195,7 @@ deb: ## dist/: a Debian package, for ARCH=amd64 or arm64; with VERSION as above,
 .PHONY: package-test
 package-test: ## the packages in use: Debian with systemd, a container, a Helm chart; T=Debian selects
 	@scripts/package-tools.sh
-	cd test/package && $(GO) test -v -count=1 -timeout 30m -run '$(T)' .
+	cd test/package && PATH="$$PATH:$$HOME/.cache/skein-kubernetes/bin" $(GO) test -v -count=1 -timeout 45m -run '$(T)' .
 
 .PHONY: clean
 clean: ## remove what was built; cluster data in skein-data stays

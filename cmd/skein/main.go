@@ -35,6 +35,8 @@ func run(args []string) int {
 		return server.Main(args[1:], os.Stdin, os.Stdout, os.Stderr)
 	case strings.HasPrefix(name, "redis-cli"), strings.HasPrefix(name, "valkey-cli"):
 		return cmdline.Run(cli.Compatible(name, server.RedisVersion+" (Skein "+server.Release()+")"), args[1:])
+	case name == "skein-entrypoint":
+		return entrypoint(args[1:])
 	case name == "skein-cli":
 		return cmdline.Run(rootCommand(), append([]string{"cli"}, args[1:]...))
 	case len(args) > 1 && args[1] == "server": // a server does not build the tree of commands

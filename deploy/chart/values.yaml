@@ -27,9 +27,13 @@ spread:
   whenUnsatisfiable: ScheduleAnyway
 
 # A Secret with the password that clients and nodes log in with. "": none.
+# To change or remove the password, keep the old one in its Secret and name that as previous.
 password:
   secret: ""
   key: password
+  previous:
+    secret: ""
+    key: password
 
 # A Secret with tls.crt, tls.key and ca.crt, as cert-manager makes them. With it there is no
 # port without TLS. clients says whether clients must show a certificate, too: "yes", "no" or
@@ -38,7 +42,8 @@ tls:
   secret: ""
   clients: "optional"
 
-# More directives of skein.conf, such as maxmemory-policy: allkeys-lru.
+# More directives of skein.conf, such as maxmemory-policy: allkeys-lru. A list repeats the
+# directive, and "" gives it an empty value, as in save: "".
 config:
   appendonly: "yes"
   cluster-node-timeout: 5000

@@ -70,6 +70,8 @@ func render(t *testing.T, values string) (*rendered, error) {
 			s := new(appsv1.StatefulSet)
 			strict(doc, s)
 			r.sets = append(r.sets, s)
+		case "Deployment":
+			strict(doc, new(appsv1.Deployment))
 		case "Job":
 			j := new(batchv1.Job)
 			strict(doc, j)
@@ -106,7 +108,7 @@ password: {secret: login}
 tls: {secret: certs}
 metrics: {secret: figures, monitor: true, rules: true, dashboard: true}
 storage: {class: fast}
-config: {maxmemory-policy: allkeys-lru, hash-max-listpack-entries: 256, io-uring: false}
+config: {maxmemory-policy: allkeys-lru, hash-max-listpack-entries: 256, io-uring: false, save: "", user: [a on, b on]}
 nodeSelector: {disk: ssd}
 tolerations: [{key: db, operator: Exists}]
 podAnnotations: {a: b}
@@ -135,11 +137,11 @@ func TestChartTemplates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]int{"StatefulSet": 4, "PodDisruptionBudget": 4, "Job": 2, "ConfigMap": 2, "Service": 2, "NetworkPolicy": 1, "ServiceMonitor": 1, "PrometheusRule": 1}
+	want := map[string]int{"StatefulSet": 4, "PodDisruptionBudget": 4, "Job": 2, "Deployment": 1, "ConfigMap": 2, "Service": 2, "NetworkPolicy": 1, "ServiceMonitor": 1, "PrometheusRule": 1}
 	if !maps.Equal(r.kinds, want) {
 		t.Errorf("kinds %v, want %v", r.kinds, want)
 	}
-	for _, line := range []string{"port 0", "tls-cluster yes", "maxmemory-policy allkeys-lru", "hash-max-listpack-entries 256", "io-uring no"} {
+	for _, line := range []string{"port 0", "tls-cluster yes", "maxmemory-policy allkeys-lru", "hash-max-listpack-entries 256", "io-uring no", `save ""`, "user a on", "user b on"} {
 		if !slices.Contains(strings.Split(r.config, "\n"), line) {
 			t.Errorf("skein.conf lacks %q:\n%s", line, r.config)
 		}
@@ -153,6 +155,7 @@ func TestChartTemplates(t *testing.T) {
 		{"no image", "{}", "image: want the image"},
 		{"too few shards", "{image: x, shards: 2}", "shards"},
 		{"a value that is none", "{image: x, shard: 4}", "shard"},
+		{"two lines in a value", `{image: x, config: {save: "1 1\nport 1"}}`, "save"},
 		{"how clients show certificates", "{image: x, tls: {clients: maybe}}", "clients"},
 	} {
 		if _, err := render(t, tt.values); err == nil || !strings.Contains(err.Error(), tt.want) {

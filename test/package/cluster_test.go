@@ -9,193 +9,20 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
-	"os"
-	"os/exec"
-	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"helm.sh/helm/v3/pkg/action"
+	"helm.sh/helm/v3/pkg/chart"
+	"helm.sh/helm/v3/pkg/chart/loader"
+	"helm.sh/helm/v3/pkg/chartutil"
+	"helm.sh/helm/v3/pkg/kube"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 )
-
-// kubernetes runs the pods of a rendered chart as a cluster would, as far as this chart can
-// tell: each in a container with an address of its own and a name that leads there.
-type kubernetes struct {
-	*engine
-	lan     string // the network namespace of the switch
-	names   string // the hosts file, in place of a name server
-	secrets map[string]map[string]string
-	pods    map[string]*pod
-	made    int // addresses given out
-}
-
-type pod struct {
-	name, ns, ip string
-	spec         *corev1.PodSpec
-	conf         string
-}
-
-func newKubernetes(t *testing.T, e *engine) *kubernetes {
-	t.Helper()
-	k := &kubernetes{engine: e, lan: fmt.Sprintf("skein%d-lan", os.Getpid()), names: filepath.Join(e.dir, "hosts"), pods: map[string]*pod{}}
-	run(t, "ip", "netns", "add", k.lan)
-	t.Cleanup(func() {
-		for _, p := range k.pods {
-			k.delete(p)
-		}
-		run(t, "ip", "netns", "del", k.lan)
-	})
-	run(t, "ip", "-n", k.lan, "link", "add", "lan", "type", "bridge")
-	run(t, "ip", "-n", k.lan, "link", "set", "lan", "up")
-	return k
-}
-
-// create starts a pod at an address that none has had.
-func (k *kubernetes) create(name, conf string, spec *corev1.PodSpec, more ...string) *pod {
-	k.t.Helper()
-	k.made++
-	p := &pod{name: name, ns: fmt.Sprintf("skein%d-%d", os.Getpid(), k.made), ip: fmt.Sprintf("10.78.%d.%d", k.made/200, k.made%200+1), spec: spec, conf: conf}
-	k.pods[name] = p
-	link := fmt.Sprint("pod", k.made)
-	for _, args := range []string{
-		"netns add " + p.ns, fmt.Sprintf("-n %s link add eth0 type veth peer name %s netns %s", p.ns, link, k.lan),
-		fmt.Sprintf("-n %s link set %s master lan up", k.lan, link), fmt.Sprintf("-n %s addr add %s/16 dev eth0", p.ns, p.ip),
-		fmt.Sprintf("-n %s link set eth0 up", p.ns), fmt.Sprintf("-n %s link set lo up", p.ns),
-	} {
-		run(k.t, "ip", strings.Fields(args)...)
-	}
-	k.publish()
-	c := spec.Containers[0]
-	env := map[string]string{"POD_NAME": name, "POD_IP": p.ip}
-	for _, v := range c.Env {
-		if s := v.ValueFrom.SecretKeyRef; s != nil {
-			env[v.Name] = k.secrets[s.Name][s.Key]
-		}
-	}
-	args := append([]string{"run", "--name", name, "--network", "ns:/run/netns/" + p.ns, "--no-hosts", "--volume", k.names + ":/etc/hosts:ro",
-		"--user", fmt.Sprintf("%d:%d", *spec.SecurityContext.RunAsUser, *spec.SecurityContext.RunAsGroup), "--cap-drop", "all", "--read-only",
-		"--memory", fmt.Sprint(c.Resources.Limits.Memory().Value()), "--entrypoint", c.Command[0]}, limits...)
-	for name, value := range env {
-		args = append(args, "--env", name+"="+value)
-	}
-	for _, m := range c.VolumeMounts {
-		from := name // the pod's own volume
-		for _, v := range spec.Volumes {
-			files := map[string]string{"skein.conf": conf}
-			if v.Name != m.Name {
-				continue
-			}
-			if v.Secret != nil {
-				files = k.secrets[v.Secret.SecretName]
-			}
-			from = filepath.Join(k.dir, v.Name)
-			if err := os.MkdirAll(from, 0o755); err != nil {
-				k.t.Fatal(err)
-			}
-			for file, text := range files {
-				if err := os.WriteFile(filepath.Join(from, file), []byte(text), 0o644); err != nil {
-					k.t.Fatal(err)
-				}
-			}
-		}
-		args = append(args, "--volume", from+":"+m.MountPath)
-	}
-	args = append(append(args, more...), image)
-	for _, a := range c.Command[1:] {
-		for name, value := range env {
-			a = strings.ReplaceAll(a, "$("+name+")", value)
-		}
-		args = append(args, a)
-	}
-	if out, err := k.podman(args...); err != nil {
-		k.t.Fatalf("%s: %v\n%s", name, err, out)
-	} else if len(more) == 0 {
-		k.t.Logf("%s:\n%s", name, out)
-	}
-	return p
-}
-
-// publish writes the names of all pods.
-func (k *kubernetes) publish() {
-	text := "127.0.0.1 localhost\n"
-	for _, p := range k.pods {
-		text += fmt.Sprintf("%s %s.shop-skein-nodes.prod.svc\n", p.ip, p.name)
-	}
-	if err := os.WriteFile(k.names, []byte(text), 0o644); err != nil {
-		k.t.Fatal(err)
-	}
-}
-
-// delete stops a pod; its volume stays.
-func (k *kubernetes) delete(p *pod) {
-	k.podman("stop", "--time", "30", p.name)
-	k.podman("rm", "--force", p.name)
-	exec.Command("ip", "netns", "del", p.ns).Run()
-	delete(k.pods, p.name)
-}
-
-// apply does what helm upgrade --install does: jobs before, pods, jobs after.
-func (k *kubernetes) apply(values string, install bool) {
-	k.t.Helper()
-	r, err := render(k.t, values)
-	if err != nil {
-		k.t.Fatal(err)
-	}
-	hook := func(name string) {
-		k.t.Helper()
-		k.delete(k.create(name, "", &r.jobs[name].Spec.Template.Spec))
-	}
-	if !install {
-		hook("pre-upgrade")
-	}
-	wanted := map[string]bool{}
-	for _, s := range r.sets {
-		for i := range int(*s.Spec.Replicas) {
-			name := fmt.Sprintf("%s-%d", s.Name, i)
-			wanted[name] = true
-			if k.pods[name] == nil {
-				k.create(name, r.config, &s.Spec.Template.Spec, "--detach")
-			}
-		}
-	}
-	for name, p := range k.pods {
-		if !wanted[name] {
-			k.delete(p)
-		}
-	}
-	if install {
-		hook("post-install")
-	} else {
-		hook("post-upgrade")
-	}
-	k.ready()
-}
-
-// probe runs a probe of a pod.
-func (k *kubernetes) probe(p *pod, probe *corev1.Probe) (string, error) {
-	return k.podman(append([]string{"exec", p.name}, probe.Exec.Command...)...)
-}
-
-// ready waits until all pods are ready. None may fail the probe that would have it killed.
-func (k *kubernetes) ready() {
-	k.t.Helper()
-	for _, p := range k.pods {
-		for end := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
-			out, err := k.probe(p, p.spec.Containers[0].ReadinessProbe)
-			if err == nil {
-				break
-			}
-			if time.Now().After(end) {
-				log, _ := k.podman("logs", "--tail", "30", p.name)
-				k.t.Fatalf("%s is not ready: %s\n%s", p.name, out, log)
-			}
-		}
-		if out, err := k.probe(p, p.spec.Containers[0].LivenessProbe); err != nil {
-			k.t.Errorf("%s would be killed: %s", p.name, out)
-		}
-	}
-}
 
 // certificate returns a certificate that is its own authority, and its key.
 func certificate(t *testing.T) (cert, key string) {
@@ -217,78 +44,200 @@ func certificate(t *testing.T) (cert, key string) {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
 }
 
-// testChart: the chart's pods and jobs make a cluster that grows, is restarted as a whole with other
-// addresses, and shrinks, with TLS and a password, and no key is lost.
-func testChart(t *testing.T, e *engine) {
-	need(t, "ip")
-	k := newKubernetes(t, e)
-	cert, key := certificate(t)
-	k.secrets = map[string]map[string]string{
-		"login": {"password": "secret"},
-		"certs": {"tls.crt": cert, "ca.crt": cert, "tls.key": key},
-	}
-	const values = "{image: x, password: {secret: login}, tls: {secret: certs}, resources: {limits: {memory: 256Mi}}, shards: "
-	const keys = 200
-	each := func(command ...string) (replies []string) {
-		t.Helper()
-		for i := range keys {
-			args := append([]string{}, command...)
-			args[1] += fmt.Sprint(i)
-			replies = append(replies, strings.Join(args, " "))
-		}
-		out, err := k.feed(strings.Join(replies, "\n")+"\n", "exec", "--interactive", "shop-skein-0-0", "skein", "cli", "--tls", "--cacert", "/tls/ca.crt")
-		if err != nil {
-			t.Fatalf("%v: %v\n%s", command, err, out)
-		}
-		return strings.Fields(out)
-	}
-	complete := func(when string, shards int) {
-		t.Helper()
-		if got := each("GET", "key"); strings.Count(strings.Join(got, " "), "kept") != keys {
-			t.Errorf("%s: keys are missing: %v", when, got)
-		}
-		out, err := k.podman("exec", "shop-skein-0-0", "skein", "status", "--tls", "--cacert", "/tls/ca.crt")
-		if err != nil || !strings.Contains(out, fmt.Sprintf("%d shards, %d nodes", shards, 2*shards)) {
-			t.Errorf("%s: %v\n%s", when, err, out)
-		}
-	}
+// deployment is the chart, installed by Helm under the name shop.
+type deployment struct {
+	t        *testing.T
+	k        *kubelet
+	helm     *action.Configuration
+	password string // that the nodes are to have
+}
 
-	k.apply(values+"3}", true)
-	each("SET", "key", "kept")
-	complete("installed", 3)
-	k.apply(values+"4}", false)
-	complete("grown", 4)
-
-	r, err := render(t, values+"4}")
+func (d *deployment) load(values string) (*chart.Chart, map[string]any) {
+	d.t.Helper()
+	ch, err := loader.Load(chartDir)
 	if err != nil {
-		t.Fatal(err)
+		d.t.Fatal(err)
 	}
-	// replace stops pods at once and starts others in their place, elsewhere.
-	replace := func(ordinals ...int) {
-		t.Helper()
-		var names []string
-		for _, i := range ordinals {
-			for _, s := range r.sets {
-				names = append(names, fmt.Sprintf("%s-%d", s.Name, i))
+	vals, err := chartutil.ReadValues([]byte(`{image: x, tls: {secret: certs}, resources: {requests: {memory: 256Mi}, limits: {memory: 256Mi}},
+config: {save: "", cluster-node-timeout: 3000}, ` + values + "}"))
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	return ch, vals
+}
+
+func (d *deployment) upgrade(values string) {
+	d.t.Helper()
+	up := action.NewUpgrade(d.helm)
+	up.Namespace, up.Timeout = namespace, patience
+	ch, vals := d.load(values)
+	if _, err := up.Run("shop", ch, vals); err != nil {
+		d.t.Fatalf("helm upgrade with %s: %v", values, err)
+	}
+}
+
+const chartKeys = 200
+
+// each sends a command for every key, and returns the replies.
+func (d *deployment) each(format string) (string, error) {
+	var lines strings.Builder
+	for i := range chartKeys {
+		fmt.Fprintf(&lines, format+"\n", i)
+	}
+	return d.k.exec("shop-skein-0-0", d.password, lines.String(), "/usr/bin/skein", "cli", "--tls", "--cacert", "/tls/ca.crt")
+}
+
+// settles waits until all pods run the present template, the Service has exactly these, and they
+// are a healthy cluster with all keys.
+func (d *deployment) settles(when string, shards int) {
+	t, api := d.t, d.k.api
+	t.Helper()
+	eventually(t, when, func() error {
+		sets, err := api.AppsV1().StatefulSets(namespace).List(t.Context(), metav1.ListOptions{})
+		if err != nil {
+			return err
+		}
+		for _, s := range sets.Items {
+			if st := s.Status; st.ObservedGeneration != s.Generation || st.UpdatedReplicas != 2 || st.ReadyReplicas != 2 {
+				return fmt.Errorf("%s has the status %+v", s.Name, st)
 			}
 		}
-		for _, name := range names {
-			k.podman("kill", "--signal", "TERM", name)
+		service, err := api.CoreV1().Endpoints(namespace).Get(t.Context(), "shop-skein", metav1.GetOptions{})
+		if err != nil || len(service.Subsets) != 1 || len(service.Subsets[0].Addresses) != 2*shards {
+			return fmt.Errorf("the Service has %v; %v", service.Subsets, err)
 		}
-		for _, name := range names {
-			k.delete(k.pods[name])
+		out, err := d.k.exec("shop-skein-0-0", d.password, "", "/usr/bin/skein", "status", "--tls", "--cacert", "/tls/ca.crt")
+		if err != nil || !strings.Contains(out, fmt.Sprintf("%d shards, %d nodes", shards, 2*shards)) {
+			return fmt.Errorf("%v: %s", err, out)
 		}
-		for i, name := range names {
-			k.create(name, r.config, &r.sets[i%len(r.sets)].Spec.Template.Spec, "--detach")
+		return nil
+	})
+	if when == "installed" {
+		if out, err := d.each("SET key%d kept"); err != nil {
+			t.Fatalf("%v: %s", err, out)
 		}
-		k.ready()
 	}
-	replace(0, 1)
-	complete("all with other addresses", 4)
-	replace(1) // as Kubernetes does when a template has changed
-	replace(0)
-	complete("updated", 4)
+	if out, err := d.each("GET key%d"); strings.Count(out, "kept") != chartKeys {
+		t.Fatalf("%s: keys are missing: %v\n%s", when, err, out)
+	}
+	t.Log("=====", when)
+}
 
-	k.apply(values+"3}", false)
-	complete("shrunk", 3)
+// deletePods deletes pods at once, and waits until they are gone. With volumes, their data is lost.
+func (d *deployment) deletePods(volumes bool, names ...string) {
+	t, core := d.t, d.k.api.CoreV1()
+	t.Helper()
+	var old []*corev1.Pod
+	for _, name := range names {
+		p, err := core.Pods(namespace).Get(t.Context(), name, metav1.GetOptions{})
+		if err == nil && volumes {
+			err = core.PersistentVolumeClaims(namespace).Delete(t.Context(), "data-"+name, metav1.DeleteOptions{})
+		}
+		if err == nil {
+			err = core.Pods(namespace).Delete(t.Context(), name, metav1.DeleteOptions{})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		old = append(old, p)
+	}
+	eventually(t, "new pods", func() error {
+		for _, p := range old {
+			if now, err := core.Pods(namespace).Get(t.Context(), p.Name, metav1.GetOptions{}); err != nil || now.UID == p.UID || now.Status.PodIP == "" {
+				return fmt.Errorf("%s is not replaced; %v", p.Name, err)
+			}
+		}
+		return nil
+	})
+}
+
+// accepts checks with which passwords a client can use each node of the first shard.
+func (d *deployment) accepts(want ...string) {
+	d.t.Helper()
+	for _, pod := range []string{"shop-skein-0-0", "shop-skein-0-1"} {
+		for _, password := range []string{"", "first", "second"} {
+			out, _ := d.k.exec(pod, password, "", "/usr/bin/skein", "cli", "--tls", "--cacert", "/tls/ca.crt", "PING")
+			if (out == "PONG") != slices.Contains(want, password) {
+				d.t.Errorf("%s with the password %q: %s", pod, password, out)
+			}
+		}
+	}
+}
+
+// testChart takes a release through its life on a real API server, with TLS. No key is lost.
+func testChart(t *testing.T, e *engine) {
+	api := startControlPlane(t)
+	d := &deployment{t: t, k: startKubelet(t, e, api), helm: new(action.Configuration)}
+	if err := d.helm.Init(kube.GetConfig(api.kubeconfig, "", namespace), namespace, "secret", func(string, ...any) {}); err != nil {
+		t.Fatal(err)
+	}
+	cert, key := certificate(t)
+	for name, data := range map[string]map[string]string{
+		"first": {"password": "first"}, "second": {"password": "second"}, "certs": {"tls.crt": cert, "ca.crt": cert, "tls.key": key},
+	} {
+		if _, err := api.CoreV1().Secrets(namespace).Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, StringData: data}, metav1.CreateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	install := action.NewInstall(d.helm)
+	install.ReleaseName, install.Namespace, install.Wait, install.Timeout = "shop", namespace, true, patience
+	if _, err := install.Run(d.load("shards: 3")); err != nil {
+		t.Fatalf("helm install --wait: %v", err)
+	}
+	d.settles("installed", 3)
+	if out, err := d.k.exec("shop-skein-0-0", "", "", "/usr/bin/skein", "ping", "--tls", "--cacert", "/tls/ca.crt"); err != nil {
+		t.Errorf("the liveness probe fails: %s", out)
+	}
+
+	d.deletePods(true, "shop-skein-1-0", "shop-skein-2-1")
+	d.settles("a primary and a replica have lost their volumes", 3)
+
+	d.upgrade("shards: 4")
+	d.settles("grown", 4)
+	d.upgrade("shards: 3")
+	d.settles("shrunk", 3)
+	for _, shards := range []int{4, 3} { // each rollback undoes the step before it
+		back := action.NewRollback(d.helm)
+		back.Timeout = patience
+		if err := back.Run("shop"); err != nil {
+			t.Fatalf("helm rollback to %d shards: %v", shards, err)
+		}
+		d.settles(fmt.Sprintf("rolled back to %d shards", shards), shards)
+	}
+
+	d.password = "first"
+	d.upgrade("password: {secret: first}")
+	d.settles("a password is set", 3)
+	d.accepts("first")
+	d.password = "second"
+	d.upgrade("password: {secret: second, previous: {secret: first}}")
+	d.settles("the password is changed", 3)
+	d.accepts("second")
+
+	// Larger volumes, as the manual describes it.
+	podID := func() string {
+		p, err := api.CoreV1().Pods(namespace).Get(t.Context(), "shop-skein-0-1", metav1.GetOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(p.UID)
+	}
+	before := podID()
+	if err := api.AppsV1().StatefulSets(namespace).DeleteCollection(t.Context(), metav1.DeleteOptions{PropagationPolicy: ptr.To(metav1.DeletePropagationOrphan)}, metav1.ListOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the StatefulSets to go", func() error {
+		if sets, err := api.AppsV1().StatefulSets(namespace).List(t.Context(), metav1.ListOptions{}); err != nil || len(sets.Items) > 0 {
+			return fmt.Errorf("some are left; %v", err)
+		}
+		return nil
+	})
+	d.upgrade("password: {secret: second}, storage: {size: 8Gi}")
+	d.settles("the claim templates are larger", 3)
+	if podID() != before {
+		t.Error("the pods were restarted")
+	}
+
+	d.deletePods(false, "shop-skein-0-0", "shop-skein-0-1", "shop-skein-1-0", "shop-skein-1-1", "shop-skein-2-0", "shop-skein-2-1")
+	d.settles("all pods have other addresses", 3)
 }

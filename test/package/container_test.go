@@ -18,12 +18,15 @@ type engine struct {
 	dir string
 }
 
-const image = "localhost/skein:test"
+const (
+	image      = "localhost/skein:test"
+	shellImage = "localhost/skein:test-shell"
+)
 
 // The tests of containers share one engine, since making the image takes longer than they do.
 func TestContainers(t *testing.T) {
 	e := newEngine(t)
-	for name, test := range map[string]func(*testing.T, *engine){"Image": testImage, "Chart": testChart} {
+	for name, test := range map[string]func(*testing.T, *engine){"Image": testImage, "Compose": testComposeCommand, "Shell": testShellImage, "Chart": testChart} {
 		t.Run(name, func(t *testing.T) { test(t, &engine{t, e.dir}) })
 	}
 }
@@ -54,10 +57,13 @@ func newEngine(t *testing.T) *engine {
 	run(t, "tar", "--transform", "s,^"+strings.TrimPrefix(goroot, "/")+",usr/local/go,", "-C", "/", "-rf", base, strings.TrimPrefix(goroot, "/"))
 	e.must("import", "--quiet", "--change", "ENV PATH=/usr/local/go/bin:/usr/bin:/bin", base, "docker.io/library/golang:1.26")
 	os.Remove(base)
-	e.must("build", "--isolation", "chroot", "--pull=never", "--network", "host", "--format", "docker", "--build-arg", "VERSION=0.0.1",
-		"--volume", strings.TrimSpace(run(t, "go", "env", "GOMODCACHE"))+":/root/go/pkg/mod",
-		"--volume", strings.TrimSpace(run(t, "go", "env", "GOCACHE"))+":/root/.cache/go-build",
-		"--file", repo+"/deploy/Dockerfile", "--ignorefile", repo+"/deploy/Dockerfile.dockerignore", "--tag", image, repo)
+	for tag, target := range map[string][]string{image: nil, shellImage: {"--target", "shell"}} {
+		e.must(append(append([]string{"build", "--isolation", "chroot", "--pull=never", "--network", "host", "--format", "docker", "--layers",
+			"--build-arg", "VERSION=0.0.1", "--build-arg", "SHELL_BASE=docker.io/library/golang:1.26", // which is Debian here
+			"--volume", strings.TrimSpace(run(t, "go", "env", "GOMODCACHE")) + ":/root/go/pkg/mod",
+			"--volume", strings.TrimSpace(run(t, "go", "env", "GOCACHE")) + ":/root/.cache/go-build",
+			"--file", repo + "/deploy/Dockerfile", "--ignorefile", repo + "/deploy/Dockerfile.dockerignore", "--tag", tag}, target...), repo)...)
+	}
 	return e
 }
 
@@ -138,5 +144,27 @@ func testImage(t *testing.T, e *engine) {
 	e.start("two", "--network", "none", "--volume", "data:/data", image)
 	if got := e.must("exec", "two", "skein", "cli", "GET", "kept"); got != "yes" {
 		t.Errorf("GET after a restart: %q", got)
+	}
+}
+
+// testComposeCommand: commands that were written for the images of Redis and Valkey work.
+func testComposeCommand(t *testing.T, e *engine) {
+	for _, kind := range []string{"redis", "valkey"} {
+		e.start(kind, "--network", "none", image, kind+"-server", "--appendonly", "yes")
+		for name, want := range map[string]string{"appendonly": "yes", "protected-mode": "no"} {
+			if got := e.must("exec", kind, kind+"-cli", "CONFIG", "GET", name); got != name+"\n"+want {
+				t.Errorf("%s-server: %q, want %s", kind, got, want)
+			}
+		}
+		e.must("rm", "--force", "--time", "0", kind)
+	}
+}
+
+// testShellImage: the variant with a shell runs the server from a script, as an ordinary user.
+func testShellImage(t *testing.T, e *engine) {
+	e.start("shell", "--network", "none", shellImage, "sh", "-c", "exec redis-server --maxmemory 32mb")
+	defer e.must("rm", "--force", "--time", "0", "shell")
+	if got, want := e.must("exec", "shell", "bash", "-c", "whoami; redis-cli CONFIG GET maxmemory | tail -n 1"), "skein\n33554432"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -35,6 +35,14 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 {{- end }}
 
+{{/* Naming the user lets a tool with a password log in to a node that has none yet. */}}
+{{- define "skein.login" -}}
+{{- include "skein.reach" . }}
+{{- if .Values.password.secret }}
+- --user=default
+{{- end }}
+{{- end }}
+
 {{- define "skein.passwordEnv" -}}
 {{- if .Values.password.secret }}
 - name: REDISCLI_AUTH
@@ -60,7 +68,84 @@ fsGroupChangePolicy: OnRootMismatch
 seccompProfile: {type: RuntimeDefault}
 {{- end }}
 
-{{/* A job that brings the cluster to the shards of the values. */}}
+{{/* One line of skein.conf, from a list of a name and a value. */}}
+{{- define "skein.directive" -}}
+{{- $value := index . 1 -}}
+{{ index . 0 }}{{ " " }}
+{{- if kindIs "bool" $value }}{{ ternary "yes" "no" $value }}
+{{- else if and (kindIs "float64" $value) (eq (floor $value) $value) }}{{ int64 $value }}
+{{- else }}{{ toString $value | trim | default `""` }}
+{{- end }}
+{{- end }}
+
+{{/* A container that runs "skein cluster" with .args and the nodes of each shard. */}}
+{{- define "skein.tool" -}}
+{{- $top := .top -}}
+- name: {{ .name }}
+  image: {{ include "skein.image" $top }}
+  imagePullPolicy: {{ $top.Values.imagePullPolicy }}
+  command:
+    - /usr/bin/skein
+    - cluster
+    {{- range .args }}
+    - {{ . }}
+    {{- end }}
+    - --yes
+    {{- include "skein.login" $top | nindent 4 }}
+    {{- range $i := until (int $top.Values.shards) }}
+    {{- $nodes := list }}
+    {{- range $k := until (int (add1 $top.Values.replicas)) }}
+    {{- $nodes = append $nodes (printf "%s-%d-%d.%s:6379" (include "skein.name" $top) $i $k (include "skein.domain" $top)) }}
+    {{- end }}
+    - {{ join "," $nodes }}
+    {{- end }}
+  env:
+    {{- include "skein.passwordEnv" $top | nindent 4 }}
+    {{- if and (eq .name "password") ($top.Values.password.previous).secret }}
+    - name: SKEIN_OLD_AUTH
+      valueFrom:
+        secretKeyRef:
+          name: {{ ($top.Values.password.previous).secret }}
+          key: {{ $top.Values.password.previous.key | default "password" }}
+          optional: true
+    {{- end }}
+  securityContext:
+    {{- include "skein.security" $top | nindent 4 }}
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 256Mi}
+  {{- if $top.Values.tls.secret }}
+  volumeMounts:
+    - {name: tls, mountPath: /tls, readOnly: true}
+  {{- end }}
+{{- end }}
+
+{{/* What the pods of such containers have in common. */}}
+{{- define "skein.toolPod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  {{- include "skein.podSecurity" . | nindent 2 }}
+{{- with .Values.imagePullSecrets }}
+imagePullSecrets:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- if .Values.tls.secret }}
+volumes:
+  - name: tls
+    secret: {secretName: {{ .Values.tls.secret }}, defaultMode: 0440}
+{{- end }}
+{{- end }}
+
+{{/* A hook that runs "skein cluster fit" with .flag. With .password it first prepares the nodes for a new password. */}}
 {{- define "skein.fit" -}}
 {{- $top := .top -}}
 apiVersion: batch/v1
@@ -81,56 +166,12 @@ spec:
         app.kubernetes.io/component: fit
     spec:
       restartPolicy: Never
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext:
-        {{- include "skein.podSecurity" $top | nindent 8 }}
-      {{- with $top.Values.imagePullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with $top.Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with $top.Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
+      {{- include "skein.toolPod" $top | nindent 6 }}
+      {{- if and .password (or $top.Values.password.secret ($top.Values.password.previous).secret) }}
+      initContainers:
+        {{- $args := ternary (list "add-password" "--none") (list "add-password") (empty $top.Values.password.secret) }}
+        {{- include "skein.tool" (dict "top" $top "name" "password" "args" $args) | nindent 8 }}
       {{- end }}
       containers:
-        - name: fit
-          image: {{ include "skein.image" $top }}
-          imagePullPolicy: {{ $top.Values.imagePullPolicy }}
-          command:
-            - /usr/bin/skein
-            - cluster
-            - fit
-            - --yes
-            {{- range .flags }}
-            - {{ . }}
-            {{- end }}
-            {{- include "skein.reach" $top | nindent 12 }}
-            {{- range $i := until (int $top.Values.shards) }}
-            {{- $nodes := list }}
-            {{- range $k := until (int (add1 $top.Values.replicas)) }}
-            {{- $nodes = append $nodes (printf "%s-%d-%d.%s:6379" (include "skein.name" $top) $i $k (include "skein.domain" $top)) }}
-            {{- end }}
-            - {{ join "," $nodes }}
-            {{- end }}
-          env:
-            {{- include "skein.passwordEnv" $top | nindent 12 }}
-          securityContext:
-            {{- include "skein.security" $top | nindent 12 }}
-          resources:
-            requests: {cpu: 50m, memory: 64Mi}
-            limits: {memory: 256Mi}
-          {{- if $top.Values.tls.secret }}
-          volumeMounts:
-            - {name: tls, mountPath: /tls, readOnly: true}
-          {{- end }}
-      {{- if $top.Values.tls.secret }}
-      volumes:
-        - name: tls
-          secret: {secretName: {{ $top.Values.tls.secret }}, defaultMode: 0440}
-      {{- end }}
+        {{- include "skein.tool" (dict "top" $top "name" "fit" "args" (list "fit" .flag)) | nindent 8 }}
 {{- end }}

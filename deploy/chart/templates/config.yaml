@@ -32,6 +32,16 @@ data:
     {{- if .Values.metrics.enabled }}
     metrics-port 9121
     {{- end }}
+    {{- if .Values.password.secret }}
+    # Lets a node log in to one that has no password yet.
+    masteruser default
+    {{- end }}
     {{- range $name, $value := .Values.config }}
-    {{ $name }} {{ if kindIs "float64" $value }}{{ int64 $value }}{{ else if kindIs "bool" $value }}{{ ternary "yes" "no" $value }}{{ else }}{{ $value }}{{ end }}
+    {{- if kindIs "slice" $value }}
+    {{- range $value }}
+    {{ include "skein.directive" (list $name .) }}
+    {{- end }}
+    {{- else if not (kindIs "invalid" $value) }}
+    {{ include "skein.directive" (list $name $value) }}
+    {{- end }}
     {{- end }}

@@ -1,5 +1,5 @@
-{{- /* Nodes that will go give their slots away and leave, while they are still there. */ -}}
-{{ include "skein.fit" (dict "top" . "name" "shrink" "hooks" "pre-upgrade,pre-rollback" "tries" 3 "flags" (list "--shrink")) }}
+{{- /* Nodes that are about to be deleted give their slots away and leave the cluster. */ -}}
+{{ include "skein.fit" (dict "top" . "name" "shrink" "hooks" "pre-upgrade,pre-rollback" "tries" 3 "flag" "--shrink" "password" true) }}
 ---
-{{- /* Nodes that are new join and get their share; the first time they become a cluster. */}}
-{{ include "skein.fit" (dict "top" . "name" "fit" "hooks" "post-install,post-upgrade,post-rollback" "tries" 20 "flags" list) }}
+{{- /* New shards get their share of the slots. */}}
+{{ include "skein.fit" (dict "top" . "name" "fit" "hooks" "post-install,post-upgrade,post-rollback" "tries" 20 "flag" "--no-join") }}

@@ -1,4 +1,4 @@
-# Where clients begin: any node that is ready.
+# Where clients begin: any ready pod, which is a member of the cluster.
 apiVersion: v1
 kind: Service
 metadata:

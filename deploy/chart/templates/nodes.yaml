@@ -111,8 +111,9 @@ spec:
             {{- if .Values.metrics.enabled }}
             - {name: metrics, containerPort: 9121}
             {{- end }}
-          # A node that loads its data answers, and so is not killed; clients come when it is
-          # ready. A pod is replaced only when the one before it is in step again.
+          # A node that is loading its data is alive but not ready. Ready means a member of the
+          # cluster and, for a replica, in sync. A primary that is full stays ready, so that an
+          # upgrade can give it more memory.
           livenessProbe:
             exec:
               command:
@@ -129,7 +130,8 @@ spec:
                 - /usr/bin/skein
                 - ping
                 - --ready
-                {{- include "skein.reach" . | nindent 16 }}
+                - --allow-read-only
+                {{- include "skein.login" . | nindent 16 }}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -41,7 +43,7 @@ of its ID.`,
 	cmdline.TLSFlags(fs, &t.tls)
 	cmd.AddCommand(acceptSiblingFlags(t.createCommand(), t.addCommand(), t.removeCommand(), t.rebalanceCommand(),
 		t.moveCommand(), t.fitCommand(), t.checkCommand(), t.fixCommand())...)
-	cmd.AddCommand(t.replaceCommand(), t.abandonCommand(), t.failoverCommand(), t.callCommand())
+	cmd.AddCommand(t.replaceCommand(), t.abandonCommand(), t.failoverCommand(), t.callCommand(), t.addPasswordCommand())
 	return cmd
 }
 
@@ -161,19 +163,39 @@ slots, or a range such as 0-99. NODE is an address, or the beginning of a node I
 }
 
 func (t *tool) fitCommand() *cobra.Command {
-	var shrink bool
+	var shrink, onlyJoin, noJoin bool
 	cmd := &cobra.Command{
 		Use:   "fit [flags] HOST:PORT[,HOST:PORT...] ...",
 		Short: "Apply a topology declaratively",
 		Long: `Bring the cluster into the given shape. Each argument lists the nodes of one
 shard, separated by commas. The command creates the cluster if there is none, adds
-nodes, moves slots, and removes the nodes that are not listed. It is safe to repeat.`,
+nodes, moves slots, and removes the nodes that are not listed. It is safe to repeat.
+
+--only-join and --no-join divide the work between two processes, as in the Helm
+chart. The first runs until it is stopped. It forms the cluster, and adds listed
+nodes that are new or have lost their data. The second waits for that, and does
+the rest.`,
 		Example: `  # Three shards of two nodes each
   skein cluster fit --yes a:6379,b:6379 c:6379,d:6379 e:6379,f:6379`,
 		Args: cmdline.Args(1, -1),
-		RunE: t.action(func(args []string) error { return t.fit(args, shrink) }),
+		RunE: t.action(func(args []string) error {
+			shards, err := parseShards(args)
+			if err == nil && onlyJoin {
+				return t.keepJoined(shards)
+			}
+			if err == nil && noJoin {
+				err = t.awaitMembers(shards)
+			}
+			if err != nil {
+				return err
+			}
+			return t.fit(shards, shrink)
+		}),
 	}
+	cmd.Flags().BoolVar(&onlyJoin, "only-join", false, "keep running, and add listed nodes to the cluster; move no slots")
+	cmd.Flags().BoolVar(&noJoin, "no-join", false, "first wait until another process has added the listed nodes")
 	cmd.Flags().BoolVar(&shrink, "shrink", false, "only remove the nodes that are not listed")
+	cmd.MarkFlagsMutuallyExclusive("shrink", "only-join", "no-join")
 	return cmd
 }
 
@@ -302,5 +324,37 @@ Flags must come before HOST:PORT.`,
 	cmdline.FlagsFirst(cmd)
 	cmd.Flags().BoolVar(&onlyPrimaries, "only-primaries", false, "run the command only on primaries")
 	cmd.Flags().BoolVar(&onlyReplicas, "only-replicas", false, "run the command only on replicas")
+	return cmd
+}
+
+func (t *tool) addPasswordCommand() *cobra.Command {
+	var old string
+	var none bool
+	cmd := &cobra.Command{
+		Use:   "add-password [flags] HOST:PORT ...",
+		Short: "Prepare all nodes for a new password",
+		Long: `Prepare a cluster for a change of requirepass and masterauth. All nodes then accept
+the new password (--pass) beside the old one, and use it to log in to each other.
+Afterwards, move the clients to the new password, put it into the configuration,
+and restart the nodes one at a time. A node without a password stays open until
+that restart.
+
+The command uses the first HOST:PORT that answers to find the other nodes.`,
+		Example: `  REDISCLI_AUTH=new SKEIN_OLD_AUTH=old skein cluster add-password 10.0.0.1:6379`,
+		Args:    cmdline.Args(1, -1),
+		RunE: t.action(func(args []string) error {
+			if none != (t.password == "") {
+				return errors.New("give either the new password, with --pass or REDISCLI_AUTH, or --none")
+			}
+			shards, err := parseShards(args)
+			if err != nil {
+				return err
+			}
+			return t.addPassword(slices.Concat(shards...), old)
+		}),
+	}
+	cmd.Flags().StringVar(&old, "old-pass", "", "the `password` that the nodes have now (default $SKEIN_OLD_AUTH)")
+	old = os.Getenv("SKEIN_OLD_AUTH") // not the flag's default, which --help would print
+	cmd.Flags().BoolVar(&none, "none", false, "let the nodes accept clients without a password")
 	return cmd
 }

@@ -3,39 +3,38 @@ package clusteradmin
 import (
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
-// fit gives a cluster the shards that are named, whatever it is like now: it makes it, adds
-// nodes, moves slots, and lets nodes go that were not named. Each shard is the addresses of
-// its nodes, with commas between them. It may be repeated at any time, so it suits what only
-// knows how things should be, such as Kubernetes.
-//
-// With shrink it does only what has to happen before nodes are taken away: they lose their
-// slots and leave. Nodes that do not exist yet may be named.
-func (t *tool) fit(args []string, shrink bool) error {
+// parseShards reads the arguments of fit: for each shard its addresses, separated by commas.
+func parseShards(args []string) ([][]string, error) {
 	shards := make([][]string, len(args))
 	for i, a := range args {
 		shards[i] = strings.Split(a, ",")
 		if err := normalize(shards[i]); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	if err := normalize(slices.Concat(shards...)); err != nil {
-		return err
-	}
-	seed, err := t.findMember(shards, shrink)
+	return shards, normalize(slices.Concat(shards...))
+}
+
+// fit gives a cluster the listed shards, whatever its shape is now. It forms the cluster, adds
+// nodes, moves slots, and removes the nodes that are not listed. It may be repeated at any time,
+// so it suits declarative systems such as Kubernetes.
+//
+// With shrink it does only what has to happen before nodes are taken away: they lose their
+// slots and leave. Nodes that do not exist yet may be listed.
+func (t *tool) fit(shards [][]string, shrink bool) error {
+	seed, formed, err := t.findMember(shards, shrink)
 	if err != nil {
 		return err
 	}
-	if seed == "" {
+	if seed == "" || !formed && !shrink {
 		if shrink {
 			fmt.Fprintln(t.out, "There is no cluster yet.")
 			return nil
@@ -58,8 +57,14 @@ func (t *tool) fit(args []string, shrink bool) error {
 				return fmt.Errorf("%s does not answer and may be the node %s, which is down: start it, or name it by that address", addr, going[i].Addr)
 			}
 		}
-	} else if err := t.join(seed, shards); err != nil {
+	}
+	if err := t.awaitFailovers(seed, shards); err != nil {
 		return err
+	}
+	if !shrink {
+		if err := t.join(seed, shards); err != nil {
+			return err
+		}
 	}
 	if err := t.lead(seed, shards); err != nil {
 		return err
@@ -100,9 +105,10 @@ func seatsOf(shards [][]string) (all []seat) {
 // patience is how long a node that was named may take to start.
 const patience = 5 * time.Minute
 
-// findMember returns the address of a node that is in the cluster, "" if there is none yet. It
-// waits for all nodes, unless some need not exist.
-func (t *tool) findMember(shards [][]string, some bool) (seed string, err error) {
+// findMember returns the address of the node that knows the most slots, "" if none knows any. formed
+// is false if there is no cluster, or if forming it was interrupted. findMember waits for all nodes,
+// unless some need not exist.
+func (t *tool) findMember(shards [][]string, some bool) (seed string, formed bool, err error) {
 	most, followed, answered := 0, false, false
 	for _, addr := range slices.Concat(shards...) {
 		var info string
@@ -124,18 +130,18 @@ func (t *tool) findMember(shards [][]string, some bool) (seed string, err error)
 				continue
 			}
 		} else if err := t.within(patience, addr+" to start", ask); err != nil {
-			return "", err
+			return "", false, err
 		}
 		if mistake != nil && some {
 			fmt.Fprintf(t.out, "Skipping %s: %s\n", addr, mistake)
 			continue
 		} else if mistake != nil {
-			return "", mistake
+			return "", false, mistake
 		}
 		answered = true
 		table, err := t.do(addr, "CLUSTER", "NODES")
 		if err != nil {
-			return "", err
+			return "", false, err
 		}
 		followed = followed || strings.Contains(table.Text(), "slave")
 		_, count, _ := strings.Cut(info, "cluster_slots_assigned:")
@@ -145,82 +151,29 @@ func (t *tool) findMember(shards [][]string, some bool) (seed string, err error)
 		}
 	}
 	if !answered {
-		return "", errors.New("none of the listed nodes answers, so the nodes to remove cannot be determined")
+		return "", false, errors.New("none of the listed nodes answers, so the nodes to remove cannot be determined")
 	}
-	if most < health.SlotCount && !followed && !some {
-		return "", nil // no cluster, or one whose making was interrupted
-	}
-	return seed, nil
+	return seed, most == health.SlotCount || followed, nil
 }
 
-// roster is the cluster as a member sees it, by the names that fit was given.
-type roster struct {
-	*health.Picture
-	of    map[string]*health.Node // by address or by host name and port
-	named map[*health.Node]bool   // they announce a host name
-}
-
-// roster asks a member for the cluster. It knows nodes by their names, also those that are down.
-func (t *tool) roster(seed string, shards [][]string) (*roster, error) {
-	p, err := t.look(seed)
-	if err != nil {
-		return nil, err
-	}
-	r := &roster{p, map[string]*health.Node{}, map[*health.Node]bool{}}
-	byID := map[string]*health.Node{}
-	for _, n := range p.Nodes {
-		byID[n.ID] = n
-		if !n.Replaced {
-			r.of[n.Addr] = n
+// awaitFailovers waits while a dead node that is not listed owns slots. Its replicas have the only
+// copies of its data, so they must not be told to follow an empty node that has taken its name.
+func (t *tool) awaitFailovers(seed string, shards [][]string) error {
+	return t.await("a failover", func() string {
+		r, err := t.roster(seed, shards)
+		if err != nil {
+			return err.Error()
 		}
-	}
-	table, err := t.do(seed, "CLUSTER", "NODES")
-	if err != nil {
-		return nil, err
-	}
-	for line := range strings.Lines(table.Text()) {
-		f := strings.Fields(line)
-		if len(f) < 2 || byID[f[0]] == nil || byID[f[0]].Replaced {
-			continue
-		}
-		parts := strings.Split(f[1], ",")
-		if _, port, err := net.SplitHostPort(client.Bracket(strings.Split(parts[0], "@")[0])); err == nil && len(parts) > 1 && parts[1] != "" {
-			r.of[net.JoinHostPort(parts[1], port)] = byID[f[0]]
-			r.named[byID[f[0]]] = true
-		}
-	}
-	for _, addr := range slices.Concat(shards...) {
-		if r.of[addr] == nil { // it may be called otherwise than it calls itself
-			if id, err := t.do(addr, "CLUSTER", "MYID"); err == nil && byID[id.Text()] != nil {
-				r.of[addr] = byID[id.Text()]
+		for _, n := range r.strangers(shards) {
+			if !n.Running() && len(n.Slots()) > 0 {
+				return fmt.Sprintf("%s is down and owns slots. If its whole shard is lost, give it up with: skein cluster abandon %s %s", label(n), seed, n.ID)
 			}
 		}
-	}
-	return r, nil
+		return ""
+	})
 }
 
-// head returns the node that is, or becomes, a shard's primary: the one that has slots, or
-// else the first one.
-func (r *roster) head(shard []string, owned map[*health.Node][]int) *health.Node {
-	var head *health.Node
-	for _, addr := range shard {
-		if n := r.of[addr]; n != nil && (head == nil || len(owned[n]) > len(owned[head])) {
-			head = n
-		}
-	}
-	return head
-}
-
-// strangers returns the nodes that belong to no shard.
-func (r *roster) strangers(shards [][]string) []*health.Node {
-	var named []*health.Node
-	for _, addr := range slices.Concat(shards...) {
-		named = append(named, r.of[addr])
-	}
-	return slices.DeleteFunc(slices.Clone(r.Nodes), func(n *health.Node) bool { return slices.Contains(named, n) })
-}
-
-// join lets nodes in that are not in the cluster.
+// join adds the listed nodes that are not in the cluster.
 func (t *tool) join(seed string, shards [][]string) error {
 	r, err := t.roster(seed, shards)
 	if err != nil {

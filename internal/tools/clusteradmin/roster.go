@@ -1,0 +1,81 @@
+package clusteradmin
+
+import (
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// roster is the cluster as a member sees it, by the names that fit was given.
+type roster struct {
+	*health.Picture
+	of    map[string]*health.Node // by address or by host name and port
+	named map[*health.Node]bool   // they announce a host name
+}
+
+// roster asks a member for the cluster. It knows nodes by their names, also those that are down.
+func (t *tool) roster(seed string, shards [][]string) (*roster, error) {
+	p, err := t.look(seed)
+	if err != nil {
+		return nil, err
+	}
+	r := &roster{p, map[string]*health.Node{}, map[*health.Node]bool{}}
+	byID := map[string]*health.Node{}
+	for _, n := range p.Nodes {
+		byID[n.ID] = n
+		if !n.Replaced {
+			r.of[n.Addr] = n
+		}
+	}
+	table, err := t.do(seed, "CLUSTER", "NODES")
+	if err != nil {
+		return nil, err
+	}
+	for line := range strings.Lines(table.Text()) {
+		f := strings.Fields(line)
+		if len(f) < 2 || byID[f[0]] == nil || byID[f[0]].Replaced {
+			continue
+		}
+		parts := strings.Split(f[1], ",")
+		if _, port, err := net.SplitHostPort(client.Bracket(strings.Split(parts[0], "@")[0])); err == nil && len(parts) > 1 && parts[1] != "" {
+			if name := net.JoinHostPort(parts[1], port); r.of[name] == nil || !r.of[name].Up {
+				r.of[name] = byID[f[0]]
+			}
+			r.named[byID[f[0]]] = true
+		}
+	}
+	for _, addr := range slices.Concat(shards...) {
+		// A node may be listed under a name that it does not announce. And a new node may have
+		// taken the name of a dead one, as a pod does that has lost its volume.
+		if n := r.of[addr]; n == nil || !n.Up {
+			if id, err := t.do(addr, "CLUSTER", "MYID"); err == nil {
+				r.of[addr] = byID[id.Text()]
+			}
+		}
+	}
+	return r, nil
+}
+
+// head returns the node that is, or becomes, a shard's primary: the one that has slots, or
+// else the first one.
+func (r *roster) head(shard []string, owned map[*health.Node][]int) *health.Node {
+	var head *health.Node
+	for _, addr := range shard {
+		if n := r.of[addr]; n != nil && (head == nil || len(owned[n]) > len(owned[head])) {
+			head = n
+		}
+	}
+	return head
+}
+
+// strangers returns the nodes that belong to no shard.
+func (r *roster) strangers(shards [][]string) []*health.Node {
+	var named []*health.Node
+	for _, addr := range slices.Concat(shards...) {
+		named = append(named, r.of[addr])
+	}
+	return slices.DeleteFunc(slices.Clone(r.Nodes), func(n *health.Node) bool { return slices.Contains(named, n) })
+}

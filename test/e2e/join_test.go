@@ -1,0 +1,102 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+// startJoiner starts three shards of two nodes, and lets "skein cluster fit --only-join" form them.
+func startJoiner(t *testing.T) (nodes []*proc.Node) {
+	var shards []string
+	for i := range 6 {
+		nodes = append(nodes, proc.StartNode(t, proc.Skein(t), proc.ClusterArgs("--cluster-allow-replica-migration", "no")...))
+		if i%2 == 1 {
+			shards = append(shards, nodes[i-1].Addr()+","+nodes[i].Addr())
+		}
+	}
+	joiner := exec.Command(proc.Skein(t).Path, append([]string{"cluster", "fit", "--yes", "--only-join"}, shards...)...)
+	var log strings.Builder
+	joiner.Stdout, joiner.Stderr = &log, &log
+	if err := joiner.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		joiner.Process.Kill()
+		joiner.Wait()
+		t.Log(log.String())
+	})
+	mustClusterTool(t, append([]string{"fit", "--no-join"}, shards...)...)
+	return nodes
+}
+
+func mustClusterTool(t *testing.T, args ...string) {
+	t.Helper()
+	if out, err := proc.Run(t, proc.ToolPatience, "", proc.Skein(t).Path, append([]string{"cluster", "--yes"}, args...)...); err != nil {
+		t.Fatalf("skein cluster %v: %v\n%s", args, err, out)
+	}
+}
+
+// Goal: a primary that returns empty becomes a replica of its successor, which keeps the data.
+func TestJoinerReplacesEmptiedNode(t *testing.T) {
+	t.Parallel()
+	nodes := startJoiner(t)
+	const key = "{06S}k" // in slot 0
+	lost, heir := nodes[0], nodes[1]
+	lost.WaitSet(key, "kept")
+	proc.WaitInStep(t, lost, heir)
+	old := lost.Myself().ID
+	lost.Kill()
+	if err := os.Remove(lost.Path("nodes.conf")); err != nil {
+		t.Fatal(err)
+	}
+	lost.Start()
+	proc.Wait(t, proc.ToolPatience, "the node is replaced", func() string {
+		if table := heir.Text("CLUSTER", "NODES"); strings.Contains(table, old) || lost.Myself().Primary != heir.Myself().ID {
+			return table
+		}
+		return ""
+	})
+	if got := heir.Text("GET", key); got != "kept" {
+		t.Errorf("GET: %q", got)
+	}
+}
+
+// Goal: after add-password, a node that restarts with only the new password stays in the cluster.
+func TestAddPassword(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1})
+	primary, replica := c.Nodes[0], c.Nodes[1]
+	linkUp := func(password string) {
+		t.Helper()
+		proc.Wait(t, proc.Patience, "the replica is ready", func() string {
+			if out, err := proc.Run(t, proc.ToolPatience, "", proc.Skein(t).Path, "ping", "--ready", "--user", "default", "-a", password, replica.Addr()); err != nil {
+				return fmt.Sprint(err, out)
+			}
+			return ""
+		})
+	}
+	cli := func(n *proc.Node, password string, args ...string) string {
+		out, _ := proc.Run(t, proc.ToolPatience, "", proc.Skein(t).Path, append([]string{"cli", "-p", fmt.Sprint(n.Port), "--user", "default", "-a", password}, args...)...)
+		return out
+	}
+	for _, step := range []struct{ old, new string }{{"none", "first"}, {"first", "second"}} {
+		mustClusterTool(t, "add-password", "-a", step.new, "--old-pass", step.old, primary.Addr())
+		if got := cli(primary, step.old, "PING"); !strings.Contains(got, "PONG") {
+			t.Errorf("the old password no longer works: %s", got)
+		}
+		for _, n := range []*proc.Node{primary, replica} { // as a restart would
+			cli(n, step.new, "CONFIG", "SET", "requirepass", step.new)
+			cli(primary, step.new, "CLIENT", "KILL", "TYPE", "replica")
+			linkUp(step.new)
+		}
+	}
+	out, err := proc.Run(t, proc.ToolPatience, "", proc.Skein(t).Path, "cluster", "--yes", "add-password", "-a", "third", "--old-pass", "first", primary.Addr())
+	if err == nil || !strings.Contains(out, "accepts neither") {
+		t.Errorf("with a wrong old password: %v\n%s", err, out)
+	}
+}
