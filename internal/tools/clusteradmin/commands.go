@@ -43,16 +43,18 @@ func (t *tool) form(all []seat) error {
 				return fmt.Errorf("%s belongs to another cluster: it knows node %s", s.addr, peer)
 			}
 		}
+		keys, err := t.countKeys(s.addr)
+		if err != nil {
+			return err
+		}
 		if s.primary == i {
 			continue
 		}
 		if members[i].hasSlots {
 			return fmt.Errorf("%s owns slots, so it cannot become a replica. The cluster may already be formed", s.addr)
 		}
-		if size, err := t.do(s.addr, "DBSIZE"); err != nil {
-			return err
-		} else if size.Int > 0 {
-			return fmt.Errorf("%s has %s, but must be empty to become a replica", s.addr, health.Plural(int(size.Int), "key"))
+		if keys > 0 {
+			return fmt.Errorf("%s has %s, but must be empty to become a replica", s.addr, health.Plural(keys, "key"))
 		}
 		if err := t.checkLogin(s.addr, all[s.primary].addr); err != nil {
 			return err

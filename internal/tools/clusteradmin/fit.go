@@ -184,10 +184,10 @@ func (t *tool) join(seed string, shards [][]string) error {
 		if r.of[addr] != nil {
 			continue
 		}
-		if size, err := t.do(addr, "DBSIZE"); err != nil {
+		if keys, err := t.countKeys(addr); err != nil {
 			return err
-		} else if size.Int > 0 {
-			return fmt.Errorf("%s has %d keys, but a new node must be empty", addr, size.Int)
+		} else if keys > 0 {
+			return fmt.Errorf("%s has %d keys, but a new node must be empty", addr, keys)
 		}
 		fmt.Fprintln(t.out, "Add "+addr+" to the cluster")
 		fresh = append(fresh, addr)

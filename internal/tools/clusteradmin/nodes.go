@@ -1,6 +1,7 @@
 package clusteradmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,11 +140,24 @@ func (t *tool) checkNew(p *health.Picture, addr string) (id string, err error) {
 	if m.hasSlots {
 		return "", fmt.Errorf("%s owns slots, so it belongs to another cluster", addr)
 	}
-	size, err := t.do(addr, "DBSIZE")
-	if err == nil && size.Int > 0 {
-		err = fmt.Errorf("%s has %s, but a new node must be empty", addr, health.Plural(int(size.Int), "key"))
+	keys, err := t.countKeys(addr)
+	if err == nil && keys > 0 {
+		err = fmt.Errorf("%s has %s, but a new node must be empty", addr, health.Plural(keys, "key"))
 	}
 	return m.id, err
+}
+
+// countKeys returns the number of a node's keys. It waits for a node that is still loading, as
+// every node is for a moment after its start.
+func (t *tool) countKeys(addr string) (keys int, err error) {
+	waitErr := t.await(addr+" to load its data", func() string {
+		size, askErr := t.do(addr, "DBSIZE")
+		if keys, err = int(size.Int), askErr; strings.HasPrefix(size.Text(), "LOADING") {
+			return size.Text()
+		}
+		return ""
+	})
+	return keys, cmp.Or(waitErr, err)
 }
 
 // checkLogin returns an error if the node at from could not log in to the node at to, as it has
