@@ -20,7 +20,8 @@ type Env struct {
 	// dialect). It does not change while the server runs.
 	Valkey bool
 	// ReplyLimit is the most bytes that a client may have waiting, 0: no limit.
-	ReplyLimit atomic.Int64
+	// SubscriberReplyLimit replaces it for a client with subscriptions.
+	ReplyLimit, SubscriberReplyLimit atomic.Int64
 	// Busy reports whether a script has run for longer than busy-reply-threshold. Commands then
 	// stop waiting for locks. May be nil.
 	Busy func() bool
@@ -117,6 +118,7 @@ type Ctx struct {
 	Client any // the engine's session
 
 	Now          int64 // Unix milliseconds, the same for a whole transaction
+	Waited       int64 // milliseconds that a script has fallen behind the clock by waiting for locks
 	DB           *store.DB
 	Expire       ExpireMode
 	World        bool // every slot lock is held, not just those of the keys
@@ -125,6 +127,7 @@ type Ctx struct {
 	LogOn        bool // someone reads the log of effects: propagate
 	Scripted     bool // a script called it
 	NoReplyLimit bool // the replies go to nobody, as on the link from the primary
+	Subscriber   bool // the client has subscriptions; the engine sets it, Reset keeps it
 	NoTouch      bool // CLIENT NO-TOUCH: lookups do not count as accesses; the engine sets it, Reset keeps it
 
 	Keys []Key // the command's keys, in order
@@ -135,9 +138,9 @@ type Ctx struct {
 	// What the run did; the engine reads and clears it.
 	Failed        bool   // an error was replied
 	NoVerbatim    bool   // Effects, even if empty, replaces the command itself
-	ErrorText     string // the last error, when Failed
-	ErrorCounted  bool   // it was counted where it arose, in a script
+	ErrorCounted  bool   // the error was counted where it arose, in a script
 	TooLong       bool   // see Overrun
+	ErrorText     string // the last error, when Failed
 	Dirty         int64
 	Changes       []Change
 	Effects       []byte // commands to propagate, as RESP arrays; see Propagate
@@ -180,8 +183,8 @@ func (c *Ctx) Objs() []store.Obj {
 type Block struct {
 	DeadlineMs int64 // Unix milliseconds, 0 for ever
 	NullArray  bool  // reply on timeout: null array rather than null
-	Args       []int // positions of the keys waited for
 	Gone       bool  // run again even when the key is gone
+	Args       []int // positions of the keys waited for
 	// Idle reports, faster than the command would, that a changed key has nothing for it,
 	// so that it need not run again; nil: it always runs again. Idle must not keep o.
 	Idle func(o *store.Obj) bool
@@ -211,6 +214,19 @@ func (c *Ctx) Error(text string) {
 	c.Failed, c.ErrorText = true, text
 	c.Writer.Error(text)
 }
+
+// TTLStart returns the time from which a TTL counts. That is Now, unless a script has waited for a
+// lock: the wait must not use up a TTL that it sets afterwards. A TTL that is not positive has
+// always run out.
+func (c *Ctx) TTLStart(ttl int64) int64 {
+	if ttl <= 0 {
+		return c.Now
+	}
+	return c.Now + c.Waited
+}
+
+// TTLLeft returns the milliseconds until an expiry time, by the clock of TTLStart.
+func (c *Ctx) TTLLeft(at int64) int64 { return max(at-c.Now-c.Waited, 0) }
 
 // Second returns the time in seconds that accesses are recorded with.
 func (c *Ctx) Second() uint32 { return uint32(c.Now / 1000) }

@@ -11,7 +11,11 @@ func (c *Ctx) Overrun() bool { return c.overrunBy(0) }
 
 // overrunBy is Overrun for a reply that is about to grow by n bytes.
 func (c *Ctx) overrunBy(n int) bool {
-	if limit := c.Env.ReplyLimit.Load(); limit > 0 && !c.Scripted && !c.NoReplyLimit && int64(len(c.Buf)+n) > max(limit, alwaysFits) {
+	limit := c.Env.ReplyLimit.Load()
+	if c.Subscriber {
+		limit = c.Env.SubscriberReplyLimit.Load()
+	}
+	if limit > 0 && !c.Scripted && !c.NoReplyLimit && int64(len(c.Buf)+n) > max(limit, alwaysFits) {
 		c.TooLong = true
 	}
 	return c.TooLong

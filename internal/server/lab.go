@@ -158,7 +158,5 @@ func (s *Server) watch(spec *command.Spec, argv [][]byte) string {
 // insider is the account of the program that the node is in.
 type insider struct{}
 
-func (insider) Name() string                            { return "default" }
-func (insider) Free() bool                              { return true }
-func (insider) Check(engine.Call) (engine.Lack, string) { return engine.LackNothing, "" }
-func (insider) ReadsAll(engine.Call) bool               { return true }
+func (insider) Name() string          { return "default" }
+func (insider) Rights() engine.Rights { return nil }

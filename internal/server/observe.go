@@ -146,6 +146,7 @@ func (s *Server) enforceLimits() {
 		}
 		s.net.SetLimits(l)
 		s.env.ReplyLimit.Store(l[engine.ClassNormal].Hard)
+		s.env.SubscriberReplyLimit.Store(l[engine.ClassPubSub].Hard)
 		s.observer.Slow.Trim(int(c.SlowlogMaxLen.Get()))
 		s.observer.Requests.Trim(int(c.CommandlogLargeRequestMaxLen.Get()))
 		s.observer.Replies.Trim(int(c.CommandlogLargeReplyMaxLen.Get()))

@@ -23,6 +23,8 @@ func TestSmallReplies(t *testing.T) {
 		XPENDING s g - + 9 => 1-1 \$1 c :\d+ :2 .* 2-1 \$1 c :\d+ :1$
 		XGROUP SETID s g 1-1 ENTRIESREAD 10
 		XINFO GROUPS s => lag :0$
+		XGROUP SETID s g 0 ENTRIESREAD 100
+		XINFO GROUPS s => lag :2$
 		ACL SETUSER al
 		ACL USERS => al \$7 default$
 		EVAL 'return redis.error_reply("order:17 is closed")' 0
@@ -163,4 +165,63 @@ func TestLoginWaitsForUserChanges(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
+}
+
+// Goal: a transaction's own changes of users count for its later commands.
+func TestRightsChangeWithinTransaction(t *testing.T) {
+	start(t, serverCommand).expect(t, `
+		SET a 1 ~> OK
+		MULTI
+		ACL SETUSER default -set
+		SET a 2
+		ACL SETUSER default +set
+		SET b 2
+		EXEC => OK .NOPERM.*OK .OK$
+		GET a => 1$`)
+}
+
+// Goal: nobody sees a setting that a transaction changes and takes back.
+func TestConfigSetInTransactionIsHidden(t *testing.T) {
+	p := start(t, serverCommand)
+	p.expect(t, "CONFIG SET timeout 1000 ~> OK")
+	const round = "MULTI\r\nCONFIG SET timeout 2000\r\nEVAL 'for i = 1, 1e5 do end' 0\r\nCONFIG SET timeout 1000\r\nEXEC\r\n"
+	fmt.Fprint(p.again(t).c, strings.Repeat(round, 50)+"SET done 1\r\n")
+	for done := false; !done; done = strings.Contains(p.raw(t, "EXISTS", "done"), ":1") {
+		for range 20 {
+			p.expect(t, "CONFIG GET timeout => 1000$")
+		}
+	}
+}
+
+// Goal: paused writes are dropped when their client closes, even if it has sent more than the
+// socket takes. Those of a client that stays are all carried out.
+func TestPausedPipelineOfClosedClient(t *testing.T) {
+	p := start(t, serverCommand)
+	p.expect(t, "CLIENT PAUSE 600000 WRITE ~> OK")
+	value := strings.Repeat("x", 1000)
+	stays := p.again(t)
+	fmt.Fprint(stays.c, strings.Repeat("APPEND kept "+value+"\r\n", 1000))
+	closes := p.again(t)
+	fmt.Fprint(closes.c, strings.Repeat("APPEND dropped "+value+"\r\n", 1000))
+	p.expect(t, "INFO clients ~> blocked_clients:2")
+	closes.c.Close()
+	p.expect(t, `
+		INFO clients ~> connected_clients:2\s
+		CLIENT UNPAUSE => OK
+		STRLEN kept ~> :1000000
+		EXISTS dropped => :0`)
+}
+
+// Goal: changes of slots answer BUSY behind a script that does not end.
+func TestSlotChangesHearBusy(t *testing.T) {
+	p := start(t, serverCommand, "--busy-reply-threshold", "1", "--cluster-enabled", "yes", "--cluster-port", freePort(t), "--bind", "127.0.0.1")
+	p.expect(t, "CLUSTER ADDSLOTSRANGE 0 16383 ~> OK\nGET k ~> ^\\$-1")
+	fmt.Fprint(p.again(t).c, "EVAL 'while true do end' 1 k\r\n")
+	p.expect(t, `
+		PING ~> ^-BUSY
+		CLUSTER DELSLOTS 7629 => ^-BUSY
+		CLUSTER FLUSHSLOTS => ^-BUSY
+		CLUSTER SETSLOT 7629 STABLE => ^-BUSY
+		SCRIPT KILL => OK
+		CLUSTER DELSLOTS 7629 ~> OK`)
 }

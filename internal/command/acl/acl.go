@@ -45,7 +45,7 @@ type ACL struct {
 type Account struct {
 	name string
 	user atomic.Pointer[User]
-	free atomic.Bool // the user may do everything
+	held atomic.Pointer[User] // user, or nil if that may do everything
 
 	line  string // rules of shown; under ACL.mu
 	shown *User
@@ -141,10 +141,13 @@ func (a *ACL) put(u *User) {
 		if acc = a.first; u.Name != defaultUser {
 			acc = &Account{name: u.Name}
 		}
-		acc.free.Store(true)
 	}
-	was, free := acc.free.Load(), u.own.unlimited()
-	acc.free.Store(free)
+	was, free := acc.Free(), u.own.unlimited()
+	if free {
+		acc.held.Store(nil)
+	} else {
+		acc.held.Store(u)
+	}
 	acc.user.Store(u)
 	a.accounts.Store(u.Name, acc)
 	a.bound += count(!free) - count(!was)
@@ -155,7 +158,7 @@ func (a *ACL) drop(name string) *Account {
 	acc := a.account(name)
 	if acc != nil {
 		a.accounts.Delete(name)
-		a.bound -= count(!acc.free.Load())
+		a.bound -= count(!acc.Free())
 	}
 	return acc
 }
@@ -287,11 +290,19 @@ func (a *ACL) Denied(d engine.Denial) { a.log.add(d, int(a.cfg.ACLLogMaxLen.Get(
 func (acc *Account) Name() string { return acc.name }
 
 // Free reports whether the user may do everything.
-func (acc *Account) Free() bool { return acc.free.Load() }
+func (acc *Account) Free() bool { return acc.held.Load() == nil }
+
+// Rights returns the present user, nil if that may do everything.
+func (acc *Account) Rights() engine.Rights {
+	if u := acc.held.Load(); u != nil {
+		return u
+	}
+	return nil
+}
 
 // Check returns what a call lacks, and the object that the user has no right to.
-func (acc *Account) Check(c engine.Call) (lack engine.Lack, object string) {
-	switch l, arg := acc.user.Load().check(&c); l {
+func (u *User) Check(c engine.Call) (lack engine.Lack, object string) {
+	switch l, arg := u.check(&c); l {
 	case noCommand:
 		return engine.LackCommand, c.Spec.Full
 	case noKey:
@@ -308,6 +319,6 @@ func (acc *Account) Check(c engine.Call) (lack engine.Lack, object string) {
 }
 
 // ReadsAll reports whether the rights that allow a call also allow reading every key.
-func (acc *Account) ReadsAll(c engine.Call) bool { return acc.user.Load().readsAll(&c) }
+func (u *User) ReadsAll(c engine.Call) bool { return u.readsAll(&c) }
 
 const defaultUser = "default"

@@ -32,7 +32,7 @@ func BenchmarkCheck(b *testing.B) {
 			acc, call := asker(b, tt.rules)
 			b.ReportAllocs()
 			for b.Loop() {
-				if lack, _ := acc.Check(call); lack != engine.LackNothing {
+				if lack, _ := acc.Rights().Check(call); lack != engine.LackNothing {
 					b.Fatal(lack)
 				}
 			}
@@ -43,7 +43,7 @@ func BenchmarkCheck(b *testing.B) {
 func TestCheckDoesNotAllocate(t *testing.T) {
 	for _, tt := range askers {
 		acc, call := asker(t, tt.rules)
-		if n := testing.AllocsPerRun(100, func() { acc.Check(call) }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { acc.Rights().Check(call) }); n != 0 {
 			t.Errorf("%s: %v allocations a check", tt.name, n)
 		}
 	}

@@ -336,7 +336,7 @@ func (a *ACL) dryRun(c *command.Ctx) {
 		if s, ok := c.Client.(*engine.Session); ok {
 			call = s.Call(spec, argv)
 		}
-		switch lack, object := acc.Check(call); lack {
+		switch lack, object := acc.user.Load().Check(call); lack {
 		case engine.LackNothing:
 			c.OK()
 		case engine.LackCommand:

@@ -11,7 +11,8 @@ func (a *admin) configGet(c *command.Ctx) {
 	for i := range patterns {
 		patterns[i] = string(c.Arg(i + 2))
 	}
-	pairs := a.Config.Get(patterns...)
+	var pairs []config.Pair
+	engine.SessionOf(c).ReadUsers(func() { pairs = a.Config.Get(patterns...) })
 	c.Map(len(pairs))
 	for _, p := range pairs {
 		c.BulkString(p.Name)

@@ -154,7 +154,8 @@ func restore(c *command.Ctx) {
 
 	at := ttl
 	if ttl != 0 && !opt.absolute {
-		at = c.Now + min(ttl, math.MaxInt64-c.Now)
+		start := c.TTLStart(ttl)
+		at = start + min(ttl, math.MaxInt64-start)
 	}
 	// The lookup above removed the key if it had expired, so if o is on one now, that is
 	// really replaced.

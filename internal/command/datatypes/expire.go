@@ -110,11 +110,11 @@ func expire(c *command.Ctx, unit int64, absolute bool) {
 	}
 	at *= unit
 	if !absolute {
-		if at > math.MaxInt64-c.Now {
+		if at > math.MaxInt64-c.TTLStart(at) {
 			c.Error(command.InvalidExpire(c.Spec.Full))
 			return
 		}
-		at += c.Now
+		at += c.TTLStart(at)
 	}
 
 	o := c.Obj(0)
@@ -163,7 +163,7 @@ func ttl(c *command.Ctx, unit int64, absolute bool) {
 		return
 	}
 	if !absolute {
-		at = max(at-c.Now, 0)
+		at = c.TTLLeft(at)
 	}
 	if rest := at % unit; unit > 1 { // round to the nearest
 		if at /= unit; rest >= unit/2 {

@@ -126,7 +126,7 @@ func sentFieldTime(c *command.Ctx, i int, unit int64, absolute bool) (at int64, 
 		return latestFieldTime, true
 	}
 	if n *= unit; !absolute {
-		n += c.Now
+		n += c.TTLStart(n)
 	}
 	return min(n, latestFieldTime), true
 }
@@ -150,7 +150,7 @@ func fieldTime(c *command.Ctx, i int, unit int64, absolute bool) (at int64, ok b
 	case n < 0:
 		c.Error(c.Env.Say(errFieldTimeNeg, command.InvalidExpire(c.Spec.Full)))
 		return 0, false
-	case c.Env.Valkey && n <= math.MaxInt64/unit && (absolute || n*unit <= math.MaxInt64-c.Now):
+	case c.Env.Valkey && n <= math.MaxInt64/unit && (absolute || n*unit <= math.MaxInt64-c.TTLStart(n)):
 		return sentFieldTime(c, i, unit, absolute)
 	case n > maxFieldTime/unit:
 		c.Error(command.InvalidExpire(c.Spec.Full))
@@ -158,11 +158,11 @@ func fieldTime(c *command.Ctx, i int, unit int64, absolute bool) (at int64, ok b
 	}
 	n *= unit
 	if !absolute {
-		if n > maxFieldTime-c.Now {
+		if n > maxFieldTime-c.TTLStart(n) {
 			c.Error(command.InvalidExpire(c.Spec.Full))
 			return 0, false
 		}
-		n += c.Now
+		n += c.TTLStart(n)
 	}
 	return n, true
 }
@@ -321,7 +321,7 @@ func httl(c *command.Ctx, unit int64, absolute bool) {
 			c.Int(fieldForever)
 		default:
 			if !absolute {
-				at = max(at-c.Now, 0)
+				at = c.TTLLeft(at)
 			}
 			c.Int((at + unit - 1) / unit)
 		}

@@ -127,6 +127,8 @@ func infoProgress(c *command.Ctx, s ds.Stream, g ds.StreamGroup) {
 	switch {
 	case t.Added == 0:
 		c.Int(0)
+	case !c.Env.Valkey && g.Last().Less(t.First) && t.MaxDeleted.Less(t.First): // all entries are unread
+		c.Int(int64(t.Length))
 	case read == ds.EntriesReadUnknown:
 		c.Null()
 	case int64(t.Added)-read > int64(t.Length) && !c.Env.Valkey: // what was trimmed cannot be read

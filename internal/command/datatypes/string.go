@@ -218,11 +218,11 @@ func (x *expiry) at(c *command.Ctx) (int64, bool) {
 	}
 	n *= x.unit
 	if !x.absolute {
-		if n > math.MaxInt64-c.Now {
+		if n > math.MaxInt64-c.TTLStart(n) {
 			c.Error(command.InvalidExpire(c.Spec.Full))
 			return 0, false
 		}
-		n += c.Now
+		n += c.TTLStart(n)
 	}
 	return n, true
 }

@@ -38,7 +38,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 		}
 		if !queue && e.interest.Load()&interestBlock != 0 && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec) {
 			giveUp := e.busy
-			if patient || e.scripts.Load() == 0 {
+			if patient {
 				giveUp = nil
 			}
 			widened, ok := e.waiters.widen(e.Store, l, giveUp)

@@ -55,11 +55,10 @@ func (e *Engine) exclude(slots *SlotSet, f func()) {
 
 // awaitRunning waits for Running. It gives up and returns false if a script has been
 // running for longer than busy-reply-threshold.
-func (e *Engine) awaitRunning() bool {
-	if e.scriptBusy() {
-		return false
-	}
-	over := e.Running()
+func (e *Engine) awaitRunning() bool { return !e.scriptBusy() && e.awaitUnlessBusy(e.Running()) }
+
+// awaitUnlessBusy waits until over is closed, and gives up as awaitRunning does.
+func (e *Engine) awaitUnlessBusy(over <-chan struct{}) bool {
 	poll := time.NewTicker(busyPoll)
 	defer poll.Stop()
 	for {

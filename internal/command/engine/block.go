@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
@@ -30,8 +31,8 @@ type blockState struct {
 
 	// Between ParkUntil and the end of the batch the session is not parked yet. Until then
 	// the fields below keep what others want of it. own guards them.
-	arming bool
 	early  ending
+	arming bool
 
 	left      bool // for the session's goroutine only: the last command was parked
 	thenClose bool // close after the reply
@@ -57,9 +58,9 @@ type parked struct {
 
 // ending tells how a blocked command is ended from outside.
 type ending struct {
-	how     int
 	text    string // endError
-	closing bool   // close the connection afterwards
+	how     uint8
+	closing bool // close the connection afterwards
 }
 
 const (
@@ -95,12 +96,43 @@ func (s *Session) park(b *command.Block) bool {
 	s.releasePushes()
 	bs.left = true
 	s.e.waiters.add(p, b.Args)
+	s.countBlocked(p.size())
 	s.e.Stats.blocked.Add(1)
 	bs.own.Lock()
 	bs.cmd = p
 	bs.parked.Store(true)
 	bs.own.Unlock()
 	return true
+}
+
+// countBlocked changes the memory that a parked session holds. No batch ends while it is parked, so
+// countHeld never sees this part.
+func (s *Session) countBlocked(n int64) {
+	s.subSize.Add(n)
+	s.e.held.Add(n)
+}
+
+// size returns about how much memory a parked command takes, with its entries in the waiting lists.
+func (p *parked) size() int64 {
+	if p.custom != nil {
+		return 0
+	}
+	const (
+		perArg  = 48  // its slices in the copy and in the session
+		perKey  = 220 // its place, its list and that list's entry in the map
+		perLock = 200 // an entry in stripeWaits.sets
+	)
+	n := int(unsafe.Sizeof(*p))
+	for _, a := range p.argv {
+		n += perArg + len(a)
+	}
+	for i := range p.places {
+		n += perKey + len(p.places[i].list.id.key)
+	}
+	if locks := p.locks.Len(); locks > 1 {
+		n += locks * perLock
+	}
+	return int64(n)
 }
 
 // deadline converts a wall clock time in Unix milliseconds (0: never) to nanos, so that
@@ -212,6 +244,7 @@ func (s *Session) unpark() {
 		st[p.places[0].list.slot].Nanos.Add(int64(p.spent))
 	}
 	s.e.waiters.remove(p)
+	s.countBlocked(-p.size())
 	s.afterSpecial(&p.planned, true)
 	if p.custom == nil && !p.refused {
 		s.countParked(p)
@@ -282,7 +315,7 @@ func (s *Session) retry(p *parked, l *held) bool {
 	}
 	g := gatesFor(v, e.gates.Load()) &^ GateStall // the command that changed the key was let through
 	text, wait := "", false
-	if e.limited.Load() {
+	if s.fixRights(); s.limited() {
 		text = s.lacks(p.spec, p.argv)
 	}
 	if text == "" && v.Cluster {

@@ -9,7 +9,7 @@
 // values are in datatypes.
 //
 // Read engine.go, view.go, session.go, run.go, gates.go, after.go, multi.go, barrier.go,
-// block.go, waiters.go, pubsub.go, push.go, confirm.go, tracking.go, client.go, clients.go.
+// block.go, waiters.go, pubsub.go, kept.go, push.go, confirm.go, tracking.go, client.go, clients.go.
 //
 // # Goroutines and locks
 //
@@ -112,6 +112,7 @@ type Engine struct {
 	pause    pauseState
 	freezes  freezes
 	keyless  keylessWriters
+	plain    plainWaits
 	stall    sync.Mutex   // held while GateStall is closed
 	lease    atomic.Int64 // nanos until which slots may be served without checking until (lease.go)
 	until    atomic.Int64 // end of the whole lease, in nanos and slept
@@ -236,8 +237,12 @@ type Authenticator interface {
 // Account is who a client is. What it may do can change at any time.
 type Account interface {
 	Name() string
-	// Free reports whether the account may do everything, so that Check need not be called.
-	Free() bool
+	// Rights returns what the account may do now, nil if that is everything.
+	Rights() Rights
+}
+
+// Rights are what an account could do at one moment. They never change.
+type Rights interface {
 	// Check returns which right is missing for a call, and the command, key, channel or
 	// database concerned.
 	Check(Call) (lack Lack, object string)
@@ -315,6 +320,7 @@ func New(o Options) *Engine {
 	e.pubsub.init()
 	e.tracking.init(&e.interest)
 	e.pause.init()
+	e.plain.left.L = &e.plain.mu
 	return e
 }
 

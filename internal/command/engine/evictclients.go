@@ -7,7 +7,7 @@ import (
 )
 
 // MemUsed returns the bytes that a connection takes: its session, buffers, queued
-// transaction and subscriptions. Any goroutine.
+// transaction, blocked command and subscriptions. Any goroutine.
 func (s *Session) MemUsed() int64 {
 	_, in := s.conn.QueryBuffer()
 	return int64(unsafe.Sizeof(*s)) + int64(in) + int64(s.conn.OutputPending()) + s.queuedSize.Load() + s.replyBuffer.Load() + s.subSize.Load()

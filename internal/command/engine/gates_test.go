@@ -98,11 +98,5 @@ func (p password) Authenticate(user string, pass []byte) engine.Account {
 
 type anyone struct{}
 
-func (anyone) Name() string { return "default" }
-func (anyone) Free() bool   { return true }
-func (anyone) ReadsAll(engine.Call) bool {
-	return true
-}
-func (anyone) Check(engine.Call) (engine.Lack, string) {
-	return engine.LackNothing, ""
-}
+func (anyone) Name() string          { return "default" }
+func (anyone) Rights() engine.Rights { return nil }

@@ -75,15 +75,21 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient bool) (waited, ok b
 	own := int32(0)
 	if !queue {
 		stray := s.excludesScripts(spec)
-		if waited = stray && !st.TryBeginStray(); waited && !st.BeginStrayUnless(giveUp) {
-			l.kind = heldNone
-			return true, false
-		}
-		l.stray = stray
 		if spec.Strays != nil || spec == e.exec && s.multi.scripts {
 			l.scripts, own = &e.scripts, 1
 			e.scripts.Add(1)
+			if waited = e.plain.all.Load() != 0; waited {
+				e.awaitPlainWaits(l, stray)
+			}
 		}
+		if stray && !st.TryBeginStray() {
+			if waited = true; !st.BeginStrayUnless(giveUp) {
+				l.kind = heldNone
+				l.unlock(st)
+				return true, false
+			}
+		}
+		l.stray = stray
 		if l.kind == heldNone && !stray && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec && s.multi.writes) {
 			l.keyless = e.keyless.enter()
 		}
@@ -91,8 +97,8 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient bool) (waited, ok b
 	if l.try(st) {
 		return waited, true
 	}
-	if e.scripts.Load() == own {
-		giveUp = nil // a plain wait is cheaper
+	if !patient && e.lockPlainly(l, own) {
+		return true, true
 	}
 	if !l.lockUnless(st, giveUp) {
 		l.kind = heldNone

@@ -52,6 +52,7 @@ func (s *Session) LogIn(acc Account) {
 	s.mu.Lock()
 	s.user, s.account = acc.Name(), acc
 	s.mu.Unlock()
+	s.fixRights()
 	s.special &^= specialAuth
 	s.parser.Unauthenticated = false
 	s.publishState()
@@ -200,6 +201,8 @@ func resetRun(c *command.Ctx) {
 	}
 	s.mu.Unlock()
 	s.conn.SetClass(ClassNormal)
+	s.ctx.Subscriber = false
+	s.fixRights()
 	if s.loginRequired() {
 		s.special |= specialAuth
 		s.parser.Unauthenticated = true

@@ -47,9 +47,9 @@ func flushRun(c *command.Ctx) {
 	}
 	var n int
 	if async || !c.MayBlock || s.e.Gate(GateCheckOOM) { // under a limit others would find the memory still in use
-		n = s.e.FlushLocked(db, async)
+		n = s.e.flush(s, db, async)
 	} else { // only this client waits for it
-		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.FlushLocked(db, true) }))
+		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.flush(s, db, true) }))
 	}
 	s.e.waiters.signalDB(&s.held, db, true)
 	// Even a flush of nothing is propagated: replicas may hold keys that this node does
@@ -78,12 +78,15 @@ func (e *Engine) FlushAll() {
 // their number. The caller holds the world lock. A running snapshot survives the flush of
 // one database, and still contains it. It is aborted when all are flushed: nobody wants it
 // any more, and its file must not appear after the empty one.
-func (e *Engine) FlushLocked(db int, async bool) int {
+func (e *Engine) FlushLocked(db int, async bool) int { return e.flush(nil, db, async) }
+
+// flush is FlushLocked for a command of by, which may be nil.
+func (e *Engine) flush(by *Session, db int, async bool) int {
 	e.watches.touchDB(db, func(db int, key string) (was, alive, expired bool) {
 		was, _ = e.present(db, key, 0)
 		return was, false, false
 	})
-	e.trackingFlush()
+	e.trackingFlush(by)
 	n := 0
 	e.flushes.Add(1)
 	if db < 0 {
@@ -141,7 +144,7 @@ func swapdbRun(c *command.Ctx) {
 		c.DB = e.Store.DB(s.dbIndex)
 		e.waiters.signalDB(&s.held, int(i), false)
 		e.waiters.signalDB(&s.held, int(j), false)
-		e.trackingFlush()
+		e.trackingFlush(s)
 	}
 	c.Dirty++
 	c.OK()

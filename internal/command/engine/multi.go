@@ -27,7 +27,7 @@ type multiState struct {
 
 	watched []watchedKey
 
-	kept    *keptMessages // nil unless the commands that ran have published some (pubsub.go)
+	kept    *keptMessages // nil unless the commands that ran have published some (kept.go)
 	replyAt int           // where the reply to EXEC begins in the buffer
 
 	changed [][]byte // changed by the commands that ran, for broadcasting clients
@@ -40,7 +40,7 @@ type multiState struct {
 	locks   store.StripeSet // the locks that EXEC needs, unless it needs all
 	world   bool
 	scripts bool // one of the commands is a script
-	users   bool // one of them changes users
+	users   bool // one of them changes users or settings
 }
 
 // gathered holds the effects of a transaction until it ends.
@@ -270,7 +270,7 @@ func (s *Session) planExec() {
 			m.world = m.world || q.spec.Strays(q.argv)
 			m.noteFlags(q.spec.CallFlags(q.argv)) // a function may have been replaced since it was queued
 		}
-		if changesUsers(q.spec, q.argv) {
+		if changesRules(q.spec) {
 			m.users, m.world = true, true
 		}
 		for _, k := range c.Keys {
@@ -346,8 +346,11 @@ func execRun(c *command.Ctx) {
 		c.PlanKeys()
 		c.MayBlock, c.World = false, world
 		c.Expire, c.LogOn = s.expireMode(v), e.logOn.Load() && s.special&specialPrimary == 0
-		if text := ""; e.limited.Load() {
-			if text = s.lacks(q.spec, q.argv); text != "" {
+		if m.users {
+			s.fixRights() // the transaction's own changes count at once
+		}
+		if s.limited() {
+			if text := s.lacks(q.spec, q.argv); text != "" {
 				c.Error(lost(text))
 				continue
 			}
@@ -381,7 +384,7 @@ func execRun(c *command.Ctx) {
 // endTransaction passes on what a transaction or a script has done, while it still has its locks.
 func (s *Session) endTransaction() {
 	m := &s.multi
-	m.running = false
+	m.running, s.ctx.Waited = false, 0
 	publishes := m.kept != nil
 	if publishes {
 		s.e.pubsub.publishing.Lock()

@@ -114,9 +114,7 @@ func (e *Engine) notifyEvent(by *Session, ch *command.Change) {
 func (e *Engine) announce(by *Session, channel, text []byte) {
 	switch {
 	case !e.View().Safe && by != nil && by.multi.running:
-		if e.pubsub.listeners(false, channel) > 0 {
-			by.keepMessage(message{channel: channel, text: text})
-		}
+		by.keepMessage(message{channel: channel, text: text})
 	case !e.View().Safe:
 		e.Deliver(false, channel, text)
 	case e.pubsub.listeners(false, channel) > 0:

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"unsafe"
 
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/base/hashslot"
@@ -39,6 +38,10 @@ type pubsub struct {
 	// publishing is held while a client's message is delivered and passed to replicas and other
 	// nodes, so that their subscribers see that order too. It is taken before mu.
 	publishing sync.Mutex
+
+	// open has the kept messages whose receivers are chosen (kept.go). openMu is taken under mu.
+	openMu sync.Mutex
+	open   map[*keptMessages]struct{}
 }
 
 // turn is the right to deliver messages, and the last one in both protocols.
@@ -57,6 +60,7 @@ func (t *turn) end() {
 }
 
 func (p *pubsub) init() {
+	p.open = map[*keptMessages]struct{}{}
 	p.channels = map[string]map[*Session]struct{}{}
 	p.patterns = map[string]map[*Session]struct{}{}
 	p.shard = map[string]map[*Session]struct{}{}
@@ -175,7 +179,7 @@ func (s *Session) subReply(w *resp.Writer, kind string, name []byte, count int) 
 }
 
 func (s *Session) subChanged() {
-	if s.subs() > 0 {
+	if s.ctx.Subscriber = s.subs() > 0; s.ctx.Subscriber {
 		s.special |= specialSub
 		s.conn.SetClass(ClassPubSub)
 	} else {
@@ -232,11 +236,14 @@ func unsubscribeRun(c *command.Ctx) {
 	}
 	for _, a := range names {
 		p.mu.Lock()
+		var due []*keptMessages
 		if _, ok := (*mine)[string(a)]; ok {
 			delete(*mine, string(a))
 			leave(all, string(a), s)
+			due = s.beginLeaving()
 		}
 		p.mu.Unlock()
+		s.awaitKept(due)
 		s.pushesFirst()
 		s.subReply(&s.out, c.Spec.Name, a, len(s.sub.channels)+len(s.sub.patterns))
 	}
@@ -355,11 +362,7 @@ func publishRun(c *command.Ctx) {
 	p := &s.e.pubsub
 	switch {
 	case s.multi.running:
-		n := p.listeners(shard, m.channel)
-		if n > 0 || m.forward {
-			s.keepMessage(m)
-		}
-		c.Int(int64(n))
+		c.Int(int64(s.keepMessage(m)))
 	case c.NEffects > 0 || m.forward:
 		p.publishing.Lock()
 		defer p.publishing.Unlock()
@@ -383,40 +386,6 @@ func (e *Engine) send(m message) int {
 		e.Publish(m.shard, m.channel, m.text)
 	}
 	return n
-}
-
-// maxKeptMessages is how many bytes of messages a transaction or a script holds back. Beyond
-// that they are sent at once, and the subscribers' output limits apply.
-const maxKeptMessages = 16 << 20
-
-type keptMessages struct {
-	list  []message
-	bytes int
-}
-
-// keepMessage holds a copy of a message back until the running transaction or script has ended,
-// so that whoever hears it finds all of its writes.
-func (s *Session) keepMessage(m message) {
-	if s.multi.kept == nil {
-		s.multi.kept = new(keptMessages)
-	}
-	k := s.multi.kept
-	m.channel, m.text = slices.Clone(m.channel), slices.Clone(m.text)
-	k.list = append(k.list, m)
-	if k.bytes += len(m.channel) + len(m.text) + int(unsafe.Sizeof(m)); k.bytes > maxKeptMessages {
-		s.sendMessages()
-	}
-}
-
-// sendMessages sends what keepMessage has held back. A transaction also does so before it
-// changes its own subscriptions.
-func (s *Session) sendMessages() {
-	if k := s.multi.kept; k != nil {
-		s.multi.kept = nil
-		for _, m := range k.list {
-			s.e.send(m)
-		}
-	}
 }
 
 // publishConfirmed publishes a message that may tell of an unconfirmed write, once that is

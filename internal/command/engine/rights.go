@@ -1,17 +1,17 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/skeindb/skein/internal/command"
 )
 
 // A client's rights are checked before its command waits for locks, and only while some user
 // may not do everything. Engine.rules is a version of the users and the functions: if it has
 // changed by the time the command has its locks, admit checks and plans the command again.
+// From then on it keeps these rights, so that no change of its user stops a transaction or a script
+// halfway.
 
-// rulesChanging is set in Engine.rules while a transaction changes users. That transaction
-// holds the global lock, and nobody is checked against what it has done halfway.
+// rulesChanging is set in Engine.rules while a transaction changes users or settings. That
+// transaction holds the global lock, and nobody sees what it has done halfway.
 const rulesChanging = 1
 
 // RulesChanged must be called after a user or a function was added or changed.
@@ -23,16 +23,27 @@ func (e *Engine) SetLimited(on bool) {
 	e.RulesChanged()
 }
 
-// changesUsers reports whether a command may change what users can do.
-func changesUsers(spec *command.Spec, argv [][]byte) bool {
-	if spec.Full == "config|set" {
-		return slices.ContainsFunc(argv, func(arg []byte) bool { return command.Word(arg, "requirepass") })
+// fixRights makes the user's present rights those of the command that runs or is being admitted.
+func (s *Session) fixRights() {
+	s.rights, s.rightsAt = nil, s.rules
+	if s.account != nil {
+		s.rights = s.account.Rights()
 	}
-	return spec.Full == "acl|setuser" || spec.Full == "acl|deluser" || spec.Full == "acl|load"
+}
+
+// limited reports whether s.rights restrict the command. While no user is restricted, commands do not
+// call fixRights, and what an earlier one left there has an older version.
+func (s *Session) limited() bool {
+	return s.rights != nil && s.rightsAt == s.rules && s.special&specialPrimary == 0
+}
+
+// changesRules reports whether a command may change users or settings.
+func changesRules(spec *command.Spec) bool {
+	return spec.Full == "config|set" || spec.Full == "acl|setuser" || spec.Full == "acl|deluser" || spec.Full == "acl|load"
 }
 
 // ReadUsers calls read, again if necessary, so that its last call sees no half of a transaction
-// that changes users. It does not wait for a slow script in such a transaction, because the
+// that changes users or settings. It does not wait for a slow script in such a transaction, because the
 // operator must be able to log in and kill it.
 func (s *Session) ReadUsers(read func()) {
 	for e := s.e; ; {
@@ -65,7 +76,7 @@ func (s *Session) checkRights(spec *command.Spec, argv [][]byte) bool {
 			e.Store.Unlock(0)
 			continue
 		}
-		if !e.limited.Load() || s.special&specialAuth != 0 {
+		if s.fixRights(); s.special&specialAuth != 0 {
 			return true
 		}
 		lack, object := s.missing(spec, argv)
@@ -90,10 +101,10 @@ func (s *Session) lacks(spec *command.Spec, argv [][]byte) string {
 
 // missing returns which right the user lacks for a command.
 func (s *Session) missing(spec *command.Spec, argv [][]byte) (lack Lack, object string) {
-	if s.account == nil || s.account.Free() || s.special&specialPrimary != 0 {
+	if !s.limited() {
 		return LackNothing, ""
 	}
-	return s.account.Check(s.Call(spec, argv))
+	return s.rights.Check(s.Call(spec, argv))
 }
 
 // deny counts and logs a refusal, and returns its error.
@@ -149,7 +160,7 @@ func (s *Session) Call(spec *command.Spec, argv [][]byte) Call {
 // ReadsAll reports whether the client may read any key with the running command, as SORT
 // does, where elements name keys.
 func (s *Session) ReadsAll() bool {
-	return s.account == nil || s.account.Free() || s.special&specialPrimary != 0 || s.account.ReadsAll(s.Call(s.ctx.Spec, s.ctx.Argv))
+	return !s.limited() || s.rights.ReadsAll(s.Call(s.ctx.Spec, s.ctx.Argv))
 }
 
 // lost returns EXEC's error for a command that was allowed when it was queued.
@@ -197,7 +208,7 @@ func (e *Engine) KillListeners(by *Session, lost func(acc Account, name string, 
 				s.mu.Lock()
 				acc := s.account
 				s.mu.Unlock()
-				if acc != nil && !hit[s] && !acc.Free() && lost(acc, name, i == 2) {
+				if acc != nil && !hit[s] && acc.Rights() != nil && lost(acc, name, i == 2) {
 					hit[s] = true
 				}
 			}

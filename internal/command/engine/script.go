@@ -251,7 +251,7 @@ func (r *Script) plan(spec *command.Spec) {
 // flags forbid a call.
 func (r *Script) refusal(spec *command.Spec) string {
 	s, e := r.s, r.s.e
-	if e.limited.Load() {
+	if s.limited() {
 		if text := s.lacks(spec, s.ctx.Argv); text != "" {
 			switch text {
 			case errLackKey:
@@ -394,6 +394,7 @@ func (r *Script) lock(spec *command.Spec) string {
 	if l.covers(&set) {
 		return ""
 	}
+	first, waited := l.kind == heldNone, true
 	switch l.kind {
 	case heldNone:
 		l.kind, l.set = heldSet, store.StripeSet{}
@@ -405,7 +406,7 @@ func (r *Script) lock(spec *command.Spec) string {
 		e.waiters.extend(&set)
 	}
 	if l.stray {
-		e.Store.Stray(&l.set, &set)
+		waited = e.Store.Stray(&l.set, &set)
 	} else { // a safety net: inspection has promised that the script uses only declared keys
 		var ok bool
 		if l.stray, ok = e.Store.StrayLate(&l.set, &set); !ok {
@@ -416,7 +417,24 @@ func (r *Script) lock(spec *command.Spec) string {
 	if l.set.Len() == store.Stripes {
 		l.kind, l.world = heldWorld, true
 	}
+	c.DB = s.db() // SWAPDB may have run until the script had its first lock
+	if waited {
+		r.catchUp(first)
+	}
 	return r.refusal(spec) // the node may have become a replica during the wait
+}
+
+// catchUp reads the clock after a wait for a lock. A script that has seen neither keys nor the time
+// simply begins now. For any other, no key may expire halfway, so only its TTLs count from now.
+func (r *Script) catchUp(firstLock bool) {
+	s, c := r.s, &r.s.ctx
+	at := s.nanos()
+	s.asleep = s.e.lapsed(at)
+	if now := s.e.nowAt(at); firstLock && !r.nested && r.told.IsZero() {
+		c.Now = now
+	} else {
+		c.Waited = max(now-c.Now, c.Waited)
+	}
 }
 
 // toldBusy reports whether the planned command hears BUSY although no script may hold its locks.
@@ -447,7 +465,9 @@ func (s *Session) locksAllLater(spec *command.Spec) bool {
 
 func cannotGiveUp(spec *command.Spec, argv [][]byte) bool {
 	switch spec.Full {
-	case "save", "bgsave", "sync", "psync", "replicaof", "slaveof", "cluster|getkeysinslot":
+	case "save", "bgsave", "sync", "psync", "replicaof", "slaveof", "cluster|getkeysinslot",
+		"cluster|addslots", "cluster|addslotsrange", "cluster|delslots", "cluster|delslotsrange", "cluster|flushslots",
+		"cluster|setslot", "cluster|reset", "cluster|replicate":
 		return true
 	case "debug":
 		return slices.ContainsFunc([]string{"sleep", "digest", "digest-value", "populate", "object", "sdslen", "listpack", "ziplist", "quicklist",
@@ -496,9 +516,6 @@ func (r *Script) Allowed(argv [][]byte) (allowed, known bool) {
 	if spec == nil {
 		return false, false
 	}
-	if a := r.s.account; a != nil && !a.Free() {
-		lack, _ := a.Check(r.s.Call(spec, argv))
-		return lack == LackNothing, true
-	}
-	return true, true
+	lack, _ := r.s.missing(spec, argv)
+	return lack == LackNothing, true
 }

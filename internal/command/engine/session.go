@@ -76,6 +76,7 @@ type Session struct {
 	touched    command.Flags // of the commands since the last endBatch
 	era        uint32        // in which these ran, if writes are safe; else 0 (confirm.go)
 	rules      uint32        // Engine.rules when the command's rights were checked
+	rightsAt   uint32        // rules when rights was set
 	gates      uint32        // under which the running command, transaction or script was admitted
 	closing    bool          // close after the replies are out
 	wrote      bool          // the batch appended to the log
@@ -83,8 +84,10 @@ type Session struct {
 	askingNext bool          // ASKING was the last command
 	bigReply   bool          // the last batch's replies outgrew keepReplies
 	longReply  bool          // ... ownReplies
+	leaving    bool          // it waits for kept messages of a subscription that has ended; under pubsub.mu
 	user       string
 	account    Account  // nil: no rights are checked
+	rights     Rights   // of account, if rightsAt equals rules (rights.go)
 	posting    *posting // nil unless the batch has caused messages that wait
 	input      int64    // bytes of the batch
 	began      int64    // nanos when the command that runs began
@@ -120,7 +123,7 @@ type Session struct {
 	queued  atomic.Int32 // commands in the transaction, -1 outside of one
 	queuedSize,
 	replyBuffer, // bytes of their arguments; of out's buffer
-	subSize, // of names subscribed to, and of watched keys
+	subSize, // of names subscribed to, of watched keys and of a blocked command
 	header atomic.Int64 // see showHeader
 	watching atomic.Int32 // keys
 	ran      atomic.Int64 // commands

@@ -255,8 +255,8 @@ func (e *Engine) tell(ids []int64, key []byte, by *Session) {
 }
 
 // trackingFlush tells every client in tracking to drop its whole cache. The caller holds
-// the world lock.
-func (e *Engine) trackingFlush() {
+// the world lock. by is the session whose command this is, or nil.
+func (e *Engine) trackingFlush(by *Session) {
 	if e.interest.Load()&interestTracking == 0 {
 		return
 	}
@@ -267,7 +267,7 @@ func (e *Engine) trackingFlush() {
 		case e.View().Safe:
 			e.post(true, e.invalidation(s, nil))
 		default:
-			e.sendInvalid(s, o)
+			e.invalidateAt(by, s, o)
 		}
 	}
 }
@@ -326,11 +326,14 @@ func (t *tracking) cleanShard() {
 const invalidateChannel = "__redis__:invalidate"
 
 // invalidateAt is sendInvalid for keys that by has changed. With safe writes the message waits
-// until the change is confirmed.
+// until the change is confirmed, and otherwise until its transaction or script has ended.
 func (e *Engine) invalidateAt(by, s *Session, o *trackOptions, keys ...[]byte) {
-	if e.View().Safe {
+	switch {
+	case e.View().Safe:
 		e.hold(by, e.invalidation(s, copyArgs(keys)))
-	} else {
+	case by != nil && by.multi.running:
+		by.keepInvalidation(s, keys)
+	default:
 		e.sendInvalid(s, o, keys...)
 	}
 }

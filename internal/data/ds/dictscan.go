@@ -50,7 +50,7 @@ func (d *Dict) Scan(h *mem.Heap, cursor uint64, fn func(ref mem.Ref, flag bool))
 		end = firstPlace(m.boundary, m.n) // after it, entries are in the old table
 	}
 	home := homeOf(place<<hashShift, t.n)
-	next = min(end, firstPlace(home+1, t.n))
+	next = min(end, firstPlace(t.pastEmpty(home), t.n))
 	i := home
 	for range t.n {
 		b := t.bucket(i)
@@ -71,6 +71,17 @@ func (d *Dict) Scan(h *mem.Heap, cursor uint64, fn func(ref mem.Ref, flag bool))
 		return tagOf(d.table) << hashBits
 	}
 	return 0
+}
+
+// pastEmpty returns the bucket after i or, if i is empty, after a limited run of empty ones. A client
+// that always scans from 0 and deletes what it gets empties the front of the table.
+func (t table) pastEmpty(i uint32) uint32 {
+	const most = 256
+	end, j := min(t.n, i+most), i
+	for j < end && t.bucket(j)[0] == 0 {
+		j++
+	}
+	return max(j, i+1)
 }
 
 // passed reports whether a scan that is at cursor has already visited the entry that is

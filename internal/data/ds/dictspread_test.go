@@ -59,3 +59,20 @@ func TestReplacingInScanOrder(t *testing.T) {
 		}
 	}
 }
+
+// A scan passes the emptied front of a table in few steps.
+func TestScanSkipsEmptyBuckets(t *testing.T) {
+	a, d := dictArena(t), Dict{}
+	of := func(_ []byte, r mem.Ref) uint64 { return spread(r) }
+	d.Reserve(a, 20_000)
+	d.Insert(a, spread(8), 8, false, of)
+	steps, found := 1, 0
+	for cursor := uint64(0); ; steps++ {
+		if cursor = d.Scan(a.Heap, cursor, func(mem.Ref, bool) { found++ }); cursor == 0 {
+			break
+		}
+	}
+	if found != 1 || steps > int(d.n)/100 {
+		t.Errorf("%d entries found in %d steps over %d buckets", found, steps, d.n)
+	}
+}

@@ -230,8 +230,9 @@ func (st *Store) TryBeginStray() bool { return st.stray.TryLock() }
 // EndStray ends the stray.
 func (st *Store) EndStray() { st.stray.Unlock() }
 
-// Stray takes the locks of s that are not in held, and adds them to held.
-func (st *Store) Stray(held, s *StripeSet) {
+// Stray takes the locks of s that are not in held, and adds them to held. It reports whether it
+// had to wait.
+func (st *Store) Stray(held, s *StripeSet) (waited bool) {
 	for w, word := range s {
 		for word &^= held[w]; word != 0; word &= word - 1 {
 			i := w<<6 + trailingZeros(word)
@@ -239,10 +240,12 @@ func (st *Store) Stray(held, s *StripeSet) {
 				st.wanted.set(i)
 				mu.Lock()
 				st.wanted.set(-1)
+				waited = true
 			}
 		}
 		held[w] |= s[w]
 	}
+	return waited
 }
 
 // deadlockAfter is how often in a row StrayLate finds the running stray waiting for one of the

@@ -33,6 +33,7 @@ type Conn struct {
 	// For the connection's goroutine only.
 	h Handler
 	input
+	ahead []byte // input that follows that in the buffer: see Gone
 	need  needer // h, if it is one
 	wake  time.Time
 	eof   bool // the client has closed its side
@@ -147,6 +148,7 @@ func (c *Conn) end(asked bool) (last time.Duration) {
 func (c *Conn) gone() {
 	c.s.freed.Add(connBytes + c.inCap.Load() + c.out.pending.Load())
 	c.setCap(0)
+	c.dropAhead()
 	c.endOutput()
 	c.s.forget(c)
 }
@@ -252,6 +254,9 @@ func (c *Conn) step(h Handler, n int) bool {
 		}
 		c.setWake(d)
 	}
+	if len(c.ahead) > 0 && !h.Closing() {
+		return c.step(h, c.takeAhead())
+	}
 	c.fit(n)
 	used := c.w - c.r
 	if int64(used) != c.inUsed.Load() {
@@ -260,13 +265,16 @@ func (c *Conn) step(h Handler, n int) bool {
 	return true
 }
 
+func (c *Conn) queryLimit() int64 {
+	if c.s.opt.QueryLimit != nil {
+		return c.s.opt.QueryLimit()
+	}
+	return defaultQueryLimit
+}
+
 // mayHold reports whether a client may have sent used bytes that have not been run yet.
 func (c *Conn) mayHold(used int) bool {
-	limit := int64(defaultQueryLimit)
-	if c.s.opt.QueryLimit != nil {
-		limit = c.s.opt.QueryLimit()
-	}
-	if int64(used) <= limit {
+	if int64(used) <= c.queryLimit() {
 		return true
 	}
 	c.s.queryLimitCuts.Add(1)
