@@ -42,9 +42,9 @@ func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {
 // not change how long these wait. The rooms aof, slotmove, migrate and function have none:
 // they wait for disks, peers and scripts.
 const systemReadings = `
-	sockets: netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Conn.handshake netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.Bus.converse
+	sockets: netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Conn.handshake netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.Bus.converse
 	how long work takes, and how much it may: engine.Engine.ExpireCycle engine.Evictor.run engine.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron server.Server.collapse
-	a moment's patience with running commands: engine.Engine.awaitRunning engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
+	a moment's patience with running commands: engine.Engine.awaitUnlessBusy engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: server.Server.shutdown server.Server.bringDown server.Server.flushBesideScript server.Server.restart server.Server.endsIn server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver
 	the process's memory and log: server.Server.tidyHeap server.refusals.add

@@ -55,6 +55,13 @@ func TestScriptLimits(t *testing.T) {
 	}
 }
 
+// Goal: a reply that shared tables make endless fails before it has filled script-memory-limit.
+func TestEndlessReplyFailsEarly(t *testing.T) {
+	start(t, serverCommand).expect(t, `
+		EVAL 'local t = {1} for i = 1, 40 do t = {t, t} end return t' 0 ~> ^-ERR the reply of the script is larger
+		INFO memory => mem_go_heap:\d{1,8}\s`)
+}
+
 // Goal: a CONFIG SET that is refused, or taken back in its transaction, closes no client and
 // drops nothing.
 func TestRefusedConfigSetHasNoEffect(t *testing.T) {

@@ -74,6 +74,9 @@ func (n *node) do(args ...string) string {
 	if spec == nil || !spec.ArityOK(len(argv)) {
 		n.t.Fatalf("bad call %v", args)
 	}
+	if n.ctx.Client == nil {
+		n.ctx.Client = n.e.Open(nil)
+	}
 	n.out.Buf = n.out.Buf[:0]
 	n.ctx.Reset(spec, argv)
 	n.ctx.DB = n.e.Store.DB(0)

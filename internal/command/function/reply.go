@@ -98,13 +98,55 @@ const maxReply = 4 << 30
 // can make a small value stand for an endless reply.
 type replier struct {
 	c      *command.Ctx
+	root   lua.Value
+	tables int    // written so far
 	three  bool   // the script has selected RESP3 for its calls, and so knows booleans there
 	end    int    // the most that the buffer may hold
 	cuts   int    // tables that were left out because of maxNesting
 	failed string // the error that replaces the whole reply
 }
 
-const errTooDeep = "ERR reached lua stack limit"
+const (
+	errTooDeep  = "ERR reached lua stack limit"
+	errTooLarge = "ERR the reply of the script is larger than the memory that a script may use"
+)
+
+// measureAfter is the number of tables written after which the size of the whole reply is estimated,
+// so that a hopeless one fails before it has filled the memory.
+const measureAfter = 1 << 18
+
+// leastSize returns a lower bound of the bytes that v takes in a reply, or anything above w.end.
+// It looks at each table once; known has their sizes.
+func (w *replier) leastSize(v lua.Value, depth int, known map[*lua.Table]int) int {
+	const shortest = len("_\r\n")
+	t := v.Table()
+	if t == nil || depth > maxNesting {
+		s, _ := v.Str()
+		return shortest + len(s)
+	}
+	if size, ok := known[t]; ok {
+		return size
+	}
+	size := shortest
+	known[t] = size // for a table within itself
+	for _, name := range [...]string{"err", "ok", "double", "big_number", "verbatim_string"} {
+		if !t.GetString(name).IsNil() {
+			return size
+		}
+	}
+	add := func(x lua.Value) { size = min(size+w.leastSize(x, depth+1, known), w.end+1) }
+	if m := t.GetString("map").Table(); m != nil {
+		each(m, func(k, x lua.Value) { add(k); add(x) })
+	} else if m := t.GetString("set").Table(); m != nil {
+		each(m, func(k, _ lua.Value) { add(k) })
+	} else {
+		for i := 1; !t.GetInt(i).IsNil(); i++ {
+			add(t.GetInt(i))
+		}
+	}
+	known[t] = size
+	return size
+}
 
 func (w *replier) reply(v lua.Value, depth int) {
 	c := w.c
@@ -112,7 +154,7 @@ func (w *replier) reply(v lua.Value, depth int) {
 		return
 	}
 	if c.Len() > w.end {
-		w.failed = "ERR the reply of the script is larger than the memory that a script may use"
+		w.failed = errTooLarge
 		return
 	}
 	t := v.Table()
@@ -127,6 +169,10 @@ func (w *replier) reply(v lua.Value, depth int) {
 			w.failed = errTooDeep
 		}
 		c.Error(errTooDeep)
+		return
+	}
+	if w.tables++; w.tables == measureAfter && w.leastSize(w.root, 0, map[*lua.Table]int{}) > w.end {
+		w.failed = errTooLarge
 		return
 	}
 	if s, ok := t.GetString("err").Str(); ok {
