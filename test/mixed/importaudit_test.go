@@ -40,7 +40,7 @@ func forEachFeed(t *testing.T, test func(t *testing.T, from, to *proc.Node, duri
 					change()
 					io.WriteString(m.stdin, "\n")
 					m.end()
-					if strings.Contains(m.said(), "begins anew") {
+					if strings.Contains(m.said(), "Starting over") || strings.Contains(m.said(), "different numbers of keys") {
 						t.Errorf("the import started over:\n%s", m.said())
 					}
 					proc.CompareKeys(t, 16, from, to)
@@ -50,7 +50,6 @@ func forEachFeed(t *testing.T, test func(t *testing.T, from, to *proc.Node, duri
 					if got, want := fmt.Sprint(libraries(to)), fmt.Sprint(libraries(from)); got != want {
 						t.Errorf("functions are %s, want %s", got, want)
 					}
-					from.Must("CLIENT", "UNPAUSE")
 				})
 			})
 		}
@@ -142,4 +141,68 @@ func TestImportAsReplica(t *testing.T) {
 		m.end()
 		m.says("by client tracking, because replication is not possible")
 	})
+}
+
+// Goal: the import does not claim that the target has everything after the target has lost keys.
+func TestImportNoticesLossAtTarget(t *testing.T) {
+	for name, tt := range map[string]struct {
+		lose  func(to *proc.Node)
+		fails string
+	}{
+		"restart": {lose: func(to *proc.Node) { to.Kill(); to.Start() }},
+		"delete":  {lose: func(to *proc.Node) { to.Must("DEL", "a") }},
+		"evict": {fails: "has evicted keys", lose: func(to *proc.Node) {
+			to.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", 1)
+			to.Do("SET", "c", "v")
+			to.Must("CONFIG", "SET", "maxmemory", 0)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			from, to := proc.StartNode(t, proc.Redis7.Program(t)), proc.StartNode(t, proc.Skein(t))
+			runAll(from, "MSET a 1 b 2")
+			m := startMoveIn(t, "--hold", "1ms", from.Addr(), to.Addr())
+			m.says("Press Enter")
+			tt.lose(to)
+			var err error
+			proc.Wait(t, proc.ToolPatience, "the end of the import", func() string {
+				select {
+				case err = <-m.ended:
+					return ""
+				default:
+					io.WriteString(m.stdin, "\n") // again, if it has started over
+					return "it has said: " + m.said()
+				}
+			})
+			if (err != nil) != (tt.fails != "") || !strings.Contains(m.said(), tt.fails) {
+				t.Fatalf("%v\n%s", err, m.said())
+			}
+			if err == nil {
+				proc.CompareKeys(t, 1, from, to)
+			}
+			from.Must("SET", "paused", "no longer")
+		})
+	}
+}
+
+// Goal: the import refuses an origin with an open slot, and asks before it undoes clients' writes.
+func TestImportRefusals(t *testing.T) {
+	real := proc.Redis7.Program(t)
+	from, to := proc.StartClusterOf(t, []proc.Program{real, real, real}, 0), proc.StartNode(t, proc.Skein(t))
+	refuses := func(says string) {
+		t.Helper()
+		out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "import", "--now", "--again", from.Nodes[2].Addr(), to.Addr())
+		if err == nil || !strings.Contains(out, says) {
+			t.Errorf("%v, want %q in:\n%s", err, says, out)
+		}
+	}
+	const key = "{06S}k" // in slot 0
+	from.Nodes[0].Must("SET", key, "old")
+	to.Must("SET", key, "new")
+	refuses("Other clients have written to the target (SET)")
+	from.Nodes[1].Must("CLUSTER", "SETSLOT", 0, "IMPORTING", from.Nodes[0].Myself().ID)
+	refuses("slot 0 of the origin is open")
+	if got := to.Text("GET", key); got != "new" {
+		t.Errorf("the target has %q", got)
+	}
 }

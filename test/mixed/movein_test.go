@@ -215,7 +215,7 @@ func TestImportChecksFirst(t *testing.T) {
 		{url("function-dump:pw@", from, "/0"), to.Addr(), "--no-functions"},
 		{url("pexpiretime:pw@", from, "/0"), to.Addr(), "PEXPIRETIME"},
 		{url("client-pause:pw@", from, "/0"), to.Addr(), "--stopped"},
-		{url("", from, "/0"), to.Addr(), "will delete 1 keys"},
+		{url("", from, "/0"), to.Addr(), "will delete 1 key "},
 	} {
 		out, err := run("\n", "--again", tt.from, tt.to)
 		if keys := fmt.Sprint(to.Must("KEYS", "*")); err == nil || !strings.Contains(out, tt.says) || keys != "[mine]" {

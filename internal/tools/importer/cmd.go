@@ -33,7 +33,7 @@ func Command() *cobra.Command {
 		Use:   "import [flags] ORIGIN TARGET",
 		Short: "Copy a running Redis or Valkey into Skein",
 		Long: `Copy a running Redis or Valkey into Skein and keep the copy in sync. Press Enter
-or send SIGUSR1 to cut over: writes at the origin are paused, and the last changes
+or send SIGUSR1 to hand over: writes at the origin are paused, and the last changes
 are copied and compared.
 
 ORIGIN is a server, any node of a cluster, or a sentinel. TARGET is an empty Skein
@@ -58,12 +58,12 @@ redis[s]://[user:password@]HOST:PORT[/DB]. With /DB only that database is copied
 	cmdline.TLSFlags(fs, &o.tls)
 	fs.StringVar(&o.name, "name", "", "`name` of the primary, if ORIGIN is a sentinel")
 	fs.BoolVar(&o.again, "again", false, "resume an interrupted import; deletes keys at the target that the origin does not have")
-	fs.BoolVar(&t.yes, "yes", false, "let --again delete keys without asking")
+	fs.BoolVar(&t.yes, "yes", false, "let --again delete or overwrite keys without asking")
 	fs.BoolVar(&t.noFunctions, "no-functions", false, "do not copy function libraries")
 	fs.BoolVar(&t.noReplication, "no-replication", false, "do not connect to the origin as a replica; use client tracking")
-	fs.BoolVar(&t.now, "now", false, "cut over as soon as the target is in sync")
+	fs.BoolVar(&t.now, "now", false, "hand over as soon as the target is in sync")
 	fs.BoolVar(&t.stopped, "stopped", false, "do not pause the origin, because its writers have been stopped")
-	fs.DurationVar(&t.hold, "hold", time.Minute, "how long writes at the origin stay paused after the cutover")
+	fs.DurationVar(&t.hold, "hold", time.Minute, "how long writes at the origin stay paused after the hand-over")
 	fs.BoolVar(&o.noCheck, "no-check", false, "do not compare the keys")
 	return cmd
 }
@@ -84,8 +84,8 @@ func (t *tool) start(o options, origin, target string) error {
 	defer cancel()
 	t.listenForSignal()
 	err = t.run(ctx, from, to, o.name, o.again)
-	if ctx.Err() != nil {
-		return errors.New("interrupted; run it again with --again to go on")
+	if err != nil && ctx.Err() != nil {
+		return errors.New("interrupted; run it again with --again to resume")
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,7 +31,7 @@ func (r *round) handOver() error {
 		return err
 	}
 	if r.from.tracks {
-		r.t.say("In step. Changed keys are copied continuously. Functions, SWAPDB and the last state of consumer groups follow at the hand-over.")
+		r.t.say("In step: the target is in sync. Changed keys are copied continuously. Functions, SWAPDB and the last state of consumer groups follow at the hand-over.")
 	} else {
 		r.t.say("Copied. %s does not tell of changes: what changes from now on follows at the hand-over, which takes as long as this copy did.", r.from.what)
 	}
@@ -63,7 +64,11 @@ func (r *round) handOver() error {
 			return r.every(pauseAgain, func() error { return r.pause(r.ctx, pauseFor(pauseTime)...) })
 		})
 	}
-	if err := r.last(); err != nil {
+	err := r.last()
+	if err == nil {
+		err = r.checkTarget()
+	}
+	if err != nil {
 		if !r.t.stopped {
 			r.pause(context.WithoutCancel(r.ctx), "UNPAUSE") // its clients go on
 		}
@@ -84,6 +89,20 @@ func (r *round) handOver() error {
 	}
 	r.t.say("Handed over in %.1f s: %s has %s. Send your clients there.", time.Since(began).Seconds(), r.to.addr, what)
 	return nil
+}
+
+// release ends the origin's pause after a short --hold. A longer one ends by itself, but CLIENT
+// PAUSE cannot shorten the pause of the hand-over.
+func (r *round) release(ctx context.Context) error {
+	if r.t.stopped || r.t.hold >= pauseTime {
+		return nil
+	}
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-time.After(r.t.hold):
+		return r.pause(ctx, "UNPAUSE")
+	}
 }
 
 // last brings over what changed before writes stopped, and compares it.
@@ -124,6 +143,18 @@ func (r *round) last() error {
 	if err := drained(); err != nil {
 		return err
 	}
+	if err := r.checkTarget(); err != nil {
+		return err
+	}
+	if same, err := r.sameCounts(); err != nil {
+		return err
+	} else if !same && !all {
+		r.t.say("The two sides have different numbers of keys, so all keys are copied again.")
+		all = true
+		if err := errors.Join(r.pass(true), drained()); err != nil {
+			return err
+		}
+	}
 	if err := r.functions(); err != nil {
 		return err
 	}
@@ -156,7 +187,7 @@ func (r *round) last() error {
 		return err
 	}
 	if len(differ) > 0 {
-		return final{fmt.Errorf("%d keys differ from the origin's: %s", len(differ), names(differ))}
+		return final{fmt.Errorf("the target differs from the origin in %s: %s", keysText(len(differ)), names(differ))}
 	}
 	return nil
 }
@@ -169,5 +200,5 @@ func (r *round) report() error {
 		return nil
 	}
 	keys := slices.Collect(maps.Keys(r.refused))
-	return final{fmt.Errorf("%d keys cannot be copied, for instance %q: %s", len(keys), keys[0].name, r.refused[keys[0]])}
+	return final{fmt.Errorf("%s cannot be copied, for instance %q: %s", keysText(len(keys)), keys[0].name, r.refused[keys[0]])}
 }

@@ -8,7 +8,7 @@
 // copied and compared, and clients go to the target.
 //
 // Read preflight.go, round.go (the main path), shard.go (what must be copied), feed.go, copy.go,
-// check.go, handover.go, untracked.go (changes that the origin does not report), functions.go;
+// check.go, handover.go, untracked.go (changes that the origin does not report), intact.go, functions.go;
 // origin.go and target.go know who has which keys.
 package importer
 
@@ -95,7 +95,7 @@ func (t *tool) run(ctx context.Context, from, to place, name string, again bool)
 		}
 		if err == nil && !admitted {
 			if again {
-				err = r.confirmDeletion(ctx)
+				err = r.confirmLoss(ctx)
 			} else {
 				err = goal.empty(ctx)
 			}
@@ -108,10 +108,13 @@ func (t *tool) run(ctx context.Context, from, to place, name string, again bool)
 		if err == nil {
 			err = r.run(ctx, again)
 		}
-		if err == nil || ctx.Err() != nil || n == maxRounds || errors.As(err, new(final)) || client.Refused(err) {
+		if err == nil {
+			return r.release(ctx)
+		}
+		if ctx.Err() != nil || n == maxRounds || errors.As(err, new(final)) || client.Refused(err) {
 			return err
 		}
-		t.say("%v. It begins anew, with what is there.", err)
+		t.say("%v. Starting over: all keys are copied again.", err)
 		again = again || admitted
 		select {
 		case <-ctx.Done():
@@ -134,11 +137,18 @@ func (t *target) empty(ctx context.Context) error {
 		}
 		for db, n := range sizes {
 			if n > 0 {
-				return fmt.Errorf("%s has %d keys in database %d: name an empty target, or go on with an interrupted import by --again, which deletes what the origin lacks", addr, n, l.first+db)
+				return fmt.Errorf("%s has %s in database %d: name an empty target, or resume an interrupted import with --again, which deletes what the origin lacks", addr, keysText(n), l.first+db)
 			}
 		}
 	}
 	return nil
+}
+
+func keysText[N int | int64](n N) string {
+	if n == 1 {
+		return "1 key"
+	}
+	return fmt.Sprintf("%d keys", n)
 }
 
 // say prints a line that stays.

@@ -77,7 +77,7 @@ func (o *origin) knows(info map[string]string) {
 		kind, version = "Valkey", v
 	}
 	if name := info["server_name"]; name == "skein" {
-		kind, version = "Skein", info["redis_version"]
+		kind, version = "Skein", info["skein_version"]
 	}
 	o.what = kind + " " + version
 	major, _, _ := strings.Cut(info["redis_version"], ".")
@@ -118,7 +118,7 @@ func (o *origin) readSlots(l *link) error {
 	o.owners = make([]*shard, len(owners))
 	for slot, addr := range owners {
 		if addr == "" {
-			return fmt.Errorf("%s: nobody has slot %d: mend the cluster first", o.addr, slot)
+			return fmt.Errorf("%s: slot %d has no owner; run skein cluster fix %[1]s", o.addr, slot)
 		}
 		if by[addr] == nil {
 			by[addr] = newShard(o, addr)
@@ -167,27 +167,11 @@ func databases(l *link) (map[int]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys := keyCounts(client.Fields(v.Text()))
+	keys := keyspaceCounts(client.Fields(v.Text()), "keys")
 	if !l.oneDB {
 		return keys, nil
 	}
 	return map[int]int64{0: keys[l.first]}, nil
-}
-
-// keyCounts returns the number of keys in each database, from the fields of INFO.
-func keyCounts(info map[string]string) map[int]int64 {
-	keys := map[int]int64{}
-	for name, value := range info {
-		number, ok := strings.CutPrefix(name, "db")
-		db, err := strconv.Atoi(number)
-		if !ok || err != nil {
-			continue
-		}
-		first, _, _ := strings.Cut(strings.TrimPrefix(value, "keys="), ",")
-		n, _ := strconv.ParseInt(first, 10, 64)
-		keys[db] = n
-	}
-	return keys
 }
 
 // errEnough ends a scan early.

@@ -3,7 +3,6 @@ package importer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -30,10 +29,17 @@ type place struct {
 // secure says whether the former speaks TLS.
 func parsePlace(text, user, password string, secure bool) (place, error) {
 	p := place{user: user, password: password, secure: secure}
+	shown := text // in messages
+	if at := strings.LastIndex(text, "@"); at >= 0 {
+		shown = "..." + text[at:]
+	}
+	if !strings.Contains(text, "://") && shown != text {
+		return p, fmt.Errorf("%s: an address with a password must begin with redis:// or rediss://", shown)
+	}
 	if strings.Contains(text, "://") {
 		u, err := url.Parse(text)
-		if err != nil {
-			return p, errors.New("this is no address: " + text)
+		if err != nil || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
+			return p, fmt.Errorf("%s is not a valid URL; characters such as / # ? and %% in a password must be percent-encoded", shown)
 		}
 		switch u.Scheme {
 		case "redis", "valkey":
@@ -41,11 +47,11 @@ func parsePlace(text, user, password string, secure bool) (place, error) {
 		case "rediss", "valkeys":
 			p.secure = true
 		default:
-			return p, fmt.Errorf("%s: want HOST:PORT, redis:// or rediss://", text)
+			return p, fmt.Errorf("%s: want HOST:PORT, redis:// or rediss://", shown)
 		}
 		if db := cmp.Or(strings.Trim(u.Path, "/"), u.Query().Get("db")); db != "" {
 			if p.db, err = strconv.Atoi(db); err != nil || p.db < 0 {
-				return p, fmt.Errorf("%s: %q is not a database number", u.Redacted(), db)
+				return p, fmt.Errorf("%s: %q is not a database number", shown, db)
 			}
 			p.dbNamed = true
 		}
@@ -100,6 +106,18 @@ func (p place) open(ctx context.Context, addr string) (*link, error) {
 		}
 		p.user, p.password = "", ""
 	}
+}
+
+// info returns the fields of INFO from a server that belongs to this place.
+func (p place) info(ctx context.Context, addr string, sections ...string) (map[string]string, error) {
+	ctx, cancel := context.WithCancel(ctx) // closes the connection
+	defer cancel()
+	l, err := p.open(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	v, err := l.one(append([]string{"INFO"}, sections...)...)
+	return client.Fields(v.Text()), err
 }
 
 // run sends commands in one piece and passes on the reply to each, errors too.

@@ -1,6 +1,9 @@
 package importer
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestParsePlace(t *testing.T) {
 	for _, tt := range []struct {
@@ -22,6 +25,14 @@ func TestParsePlace(t *testing.T) {
 		got, err := parsePlace(tt.text, "u", "p", true)
 		if tt.refuse != (err != nil) || err == nil && (got.addr != tt.want.addr || got.user != tt.want.user || got.password != tt.want.password || got.secure != tt.want.secure || got.db != tt.want.db) {
 			t.Errorf("parsePlace(%q) = %+v, %v, want %+v", tt.text, got, err, tt.want)
+		}
+	}
+}
+
+func TestMistakesShowNoPassword(t *testing.T) {
+	for _, text := range []string{"redis://u:s3c%zzret@h:1", "redis://u:s3c/ret@h:1", "redis://u:1/s3cret@h:1", "redis://u:1#s3c@h:1", "u:s3cret@h:1", "http://u:s3cret@h:1", "redis://u:s3cret@h:1/x"} {
+		if _, err := parsePlace(text, "", "", false); err == nil || strings.Contains(err.Error(), "s3c") {
+			t.Errorf("%s: %v", text, err)
 		}
 	}
 }

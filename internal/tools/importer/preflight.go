@@ -3,6 +3,7 @@ package importer
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -15,16 +16,14 @@ import (
 func (r *round) preflight(ctx context.Context) error {
 	targets := map[string]string{} // addresses by run_id
 	for _, addr := range r.to.primaries() {
-		l, err := r.to.open(ctx, addr)
+		info, err := r.to.info(ctx, addr, "server")
 		if err != nil {
 			return err
 		}
-		v, err := l.one("INFO", "server")
-		l.Close()
-		if err != nil {
-			return err
-		}
-		targets[client.Fields(v.Text())["run_id"]] = addr
+		targets[info["run_id"]] = addr
+	}
+	if err := r.from.checkOpenSlots(ctx); err != nil {
+		return err
 	}
 	to := r.to.writer()
 	defer to.close()
@@ -66,7 +65,7 @@ func (r *round) preflightShard(ctx context.Context, s *shard, to *writer, target
 		return err
 	}
 	if l.oneDB {
-		for db, n := range keyCounts(info) {
+		for db, n := range keyspaceCounts(info, "keys") {
 			if db == l.first || n == 0 {
 				continue
 			}
@@ -133,8 +132,9 @@ func (r *round) tryDatabase(ctx context.Context, from *link, to *writer, db int)
 	return refusal
 }
 
-// confirmDeletion asks the operator before --again deletes keys that only the target has.
-func (r *round) confirmDeletion(ctx context.Context) error {
+// confirmLoss asks the operator before --again deletes keys that only the target has, or
+// overwrites what other clients have written there.
+func (r *round) confirmLoss(ctx context.Context) error {
 	count := 0
 	var some []key
 	err := r.eachSurplusKey(ctx, func(_ *shard, k key) {
@@ -142,14 +142,26 @@ func (r *round) confirmDeletion(ctx context.Context) error {
 			some = append(some, k)
 		}
 	})
-	if err != nil || count == 0 {
+	if err != nil {
 		return err
 	}
-	r.t.say("--again will delete %d keys from %s that the origin does not have: %s", count, r.to.addr, names(some))
+	if count > 0 {
+		r.t.say("--again will delete %s from %s that the origin does not have: %s", keysText(count), r.to.addr, names(some))
+	}
+	switch writes, err := r.to.foreignWrites(ctx); {
+	case client.Refused(err):
+		r.t.say("Cannot check whether other clients have written to the target (%v). --again replaces its values with the origin's.", err)
+	case err != nil:
+		return err
+	case len(writes) > 0:
+		r.t.say("Other clients have written to the target (%s). --again replaces their values with the origin's.", strings.Join(writes[:min(len(writes), 5)], ", "))
+	case count == 0:
+		return nil
+	}
 	if r.t.yes {
 		return nil
 	}
-	fmt.Fprint(r.t.out, "Type yes to delete them: ")
+	fmt.Fprint(r.t.out, "Proceed? Type yes: ")
 	answers := make(chan string, 1)
 	go func() {
 		line, _ := r.t.in.ReadString('\n')
@@ -160,7 +172,7 @@ func (r *round) confirmDeletion(ctx context.Context) error {
 		return ctx.Err()
 	case answer := <-answers:
 		if answer != "yes" && answer != "y" {
-			return final{fmt.Errorf("nothing was changed; add --yes to delete the %d keys without being asked", count)}
+			return final{errors.New("nothing was changed; add --yes to proceed without being asked")}
 		}
 	}
 	return nil

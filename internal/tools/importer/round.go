@@ -23,11 +23,12 @@ type round struct {
 	from *origin
 	to   *target
 
-	ctx      context.Context
-	cancel   context.CancelCauseFunc
-	wg       sync.WaitGroup
-	copied   atomic.Int64
-	sweeping sync.Mutex // held by sweepFlushed, so that the hand-over waits for a sweep under way
+	ctx          context.Context
+	cancel       context.CancelCauseFunc
+	wg           sync.WaitGroup
+	incarnations map[string]incarnation // of the target's primaries when the round began
+	copied       atomic.Int64
+	sweeping     sync.Mutex // held by sweepFlushed, so that the hand-over waits for a sweep under way
 
 	mu      sync.Mutex
 	refused map[key]string // by the target
@@ -61,6 +62,11 @@ func (r *round) run(ctx context.Context, again bool) error {
 	r.refused = map[key]string{}
 	defer r.wg.Wait()
 	defer r.cancel(nil)
+	var err error
+	if r.incarnations, err = r.to.incarnations(r.ctx); err != nil {
+		return err
+	}
+	r.start(func() error { return r.every(askEvery, r.watchTarget) })
 	for _, s := range r.from.shards {
 		defer s.end()
 		if r.from.tracks {
@@ -278,7 +284,7 @@ func (r *round) compareAll() error {
 		return fmt.Sprintf("%d keys are compared, %.0f a second", n, float64(n)/time.Since(began).Seconds())
 	})
 	if err == nil && r.ctx.Err() == nil {
-		r.t.say("%d keys were compared in %.1f s", compared.Load(), time.Since(began).Seconds())
+		r.t.say("Compared %s in %.1f s", keysText(compared.Load()), time.Since(began).Seconds())
 	}
 	return errors.Join(err, context.Cause(r.ctx))
 }

@@ -22,29 +22,28 @@ type target struct {
 
 // learn asks who has which slots.
 func (t *target) learn(ctx context.Context) error {
-	l, err := t.open(ctx, t.addr)
+	info, err := t.info(ctx, t.addr)
 	if err != nil {
 		return err
 	}
-	defer l.Close()
-	v, err := l.one("INFO")
-	if err != nil {
-		return err
-	}
-	info := client.Fields(v.Text())
 	if info["cluster_enabled"] != "1" {
 		if info["role"] != "master" {
 			return errors.New(t.addr + " is a replica: name its primary")
 		}
 		return nil
 	}
+	l, err := t.open(ctx, t.addr)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
 	owners, err := slotOwners(l, t.addr)
 	if err != nil {
 		return err
 	}
 	for slot, addr := range owners {
 		if addr == "" {
-			return fmt.Errorf("%s: nobody has slot %d: skein cluster fix mends that", t.addr, slot)
+			return fmt.Errorf("%s: slot %d has no owner; run skein cluster fix %[1]s", t.addr, slot)
 		}
 	}
 	t.mu.Lock()

@@ -24,23 +24,17 @@ type counters struct {
 func (s *shard) checkUntracked(ctx context.Context) error {
 	s.polls.Lock()
 	defer s.polls.Unlock()
-	l, err := s.o.open(ctx, s.addr)
+	info, err := s.o.info(ctx, s.addr)
 	if err != nil {
 		return err
 	}
-	defer l.Close()
-	v, err := l.one("INFO")
-	if err != nil {
-		return err
-	}
-	info := client.Fields(v.Text())
 	if info["role"] != "master" {
 		return fmt.Errorf("%s is no longer a primary", s.addr)
 	}
-	if v, err = l.one("INFO", "commandstats"); err != nil && !client.Refused(err) {
+	stats, err := s.o.info(ctx, s.addr, "commandstats")
+	if err != nil && !client.Refused(err) {
 		return err
 	}
-	stats := client.Fields(v.Text())
 	var now counters
 	for _, name := range []string{"swapdb", "pfdebug"} {
 		calls, _, _ := strings.Cut(strings.TrimPrefix(stats["cmdstat_"+name], "calls="), ",")
@@ -76,6 +70,9 @@ func (r *round) catchUntracked() (all bool, err error) {
 	}
 	if r.from.owners == nil {
 		return all, nil
+	}
+	if err := r.from.checkOpenSlots(r.ctx); err != nil {
+		return false, err
 	}
 	asked := r.from.shards[0].addr
 	l, err := r.from.open(r.ctx, asked)
