@@ -248,6 +248,11 @@ func (ob *Observer) memory(t *text, _ bool) {
 	}
 	t.line("mem_container_limit", limit)
 	t.line("mem_container_room", room)
+	oom := 0
+	if ob.o.Engine.Gate(engine.GateOOM) {
+		oom = 1
+	}
+	t.line("mem_oom", oom)
 }
 
 func percent(part, whole int64) float64 {

@@ -87,11 +87,28 @@ func (s *source) askRefusals() error {
 	if s.info["role"] != "master" {
 		return nil
 	}
-	used, limit := number(s.info["used_memory"])-number(s.info["mem_not_counted_for_evict"]), number(s.info["maxmemory"])
-	if limit > 0 && used > limit && nothingToEvict(s.info) {
-		s.refuseWrites("OOM", "it has reached maxmemory and cannot evict keys", moreMemoryAdvice, moreMemory(used))
-	}
+	s.noteMemory()
 	return s.askMinReplicas()
+}
+
+// noteMemory notes that a primary refuses writes with OOM, and which limit it has reached. Skein
+// reports the refusal in mem_oom, at most one tick late. For other servers it follows from maxmemory.
+func (s *source) noteMemory() {
+	used, limit := number(s.info["used_memory"])-number(s.info["mem_not_counted_for_evict"]), number(s.info["maxmemory"])
+	overLimit := limit > 0 && used > limit
+	if s.info["mem_oom"] != "1" && !(overLimit && nothingToEvict(s.info)) {
+		return
+	}
+	switch room := number(s.info["mem_container_room"]); {
+	case room > 0 && (limit == 0 || limit > room):
+		s.refuseWrites("OOM", "it has reached the memory limit of its container and cannot evict keys",
+			"Delete keys, add a shard, or restart the node with a higher container memory limit.", "")
+	case limit > 0 && used > limit/10*9: // usage varies with the clients' buffers
+		s.refuseWrites("OOM", "it has reached maxmemory and cannot evict keys", moreMemoryAdvice, moreMemory(used))
+	default:
+		s.refuseWrites("OOM", "it has used up the address space for data (memory-reserve, or ulimit -v) and cannot evict keys",
+			"Delete keys, add a shard, or restart the node with a higher limit.", "")
+	}
 }
 
 const moreMemoryAdvice = "Delete keys or, if its machine has the memory"
@@ -197,11 +214,12 @@ func (s *source) safe() bool { return s.cluster["cluster_safe_writes"] == "yes" 
 // nothingToEvict reports whether the eviction policy in INFO allows no key to be evicted.
 func nothingToEvict(info map[string]string) bool {
 	policy := info["maxmemory_policy"]
-	if !strings.HasPrefix(policy, "volatile") {
-		return policy == "noeviction"
+	if policy == "noeviction" {
+		return true
 	}
+	volatile := strings.HasPrefix(policy, "volatile")
 	for name, value := range info {
-		if strings.HasPrefix(name, "db") && strings.HasPrefix(value, "keys=") && !strings.Contains(value, ",expires=0,") {
+		if strings.HasPrefix(name, "db") && strings.HasPrefix(value, "keys=") && !(volatile && strings.Contains(value, ",expires=0,")) {
 			return false
 		}
 	}
