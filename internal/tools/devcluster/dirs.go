@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,31 +17,41 @@ import (
 // markerFile identifies a directory in which "skein up" runs a node.
 const markerFile = ".skein-up"
 
-// nodeFiles returns patterns for the names of everything that a node with the given
-// configuration, or the default one, writes to its directory.
-func nodeFiles(cfg *config.Config) []string {
-	patterns := []string{"node.log", "output.log", "temp-*.rdb", "temp-*.aof"}
+// nodeFiles matches the paths, relative to its directory, of everything that a Skein or Redis node
+// with the given configuration, or the default one, writes.
+func nodeFiles(cfg *config.Config) *regexp.Regexp {
+	const (
+		temp    = `(\.spare|(\.sync)?\.tmp\d*|\.tmp-\d+-\d+)?`
+		rewrite = `temp-rewriteaof-(bg|bg-\d+|\d+)\.aof\d*`
+	)
+	patterns := []string{`(node|output)\.log`, `nodes\.conf(\.shared|\.synced|\.newer)?` + temp, `temp-(repl|repl-\d+|\d+|\d+\.\d+)\.rdb`, rewrite}
 	for _, c := range []*config.Config{config.New(), cfg} {
-		patterns = append(patterns, c.AppendFilename.Get()+".lock")
-		for _, name := range []string{"nodes.conf", "nodes.conf.shared", "nodes.conf.synced", "nodes.conf.newer", c.DBFilename.Get(), c.AppendDirname.Get()} {
-			patterns = append(patterns, name, name+"*.tmp*", name+".spare")
-		}
+		dir, aof := regexp.QuoteMeta(c.AppendDirname.Get()), regexp.QuoteMeta(c.AppendFilename.Get())
+		patterns = append(patterns, regexp.QuoteMeta(c.DBFilename.Get())+temp, aof+`\.lock`, dir, dir+`/`+rewrite,
+			dir+`/`+aof+`(\.lock|\.manifest|\.unused|\.\d+\.(base\.rdb|base\.aof|incr\.aof)(\.tmp\d*)?)?`, dir+`/temp-`+aof+`\.(manifest\d*|incr)`)
 	}
-	return patterns
+	return regexp.MustCompile(`^(` + strings.Join(patterns, "|") + `)$`)
 }
 
-// filesIn splits the entries of dir into those that a node writes and all others.
-func (c *Cluster) filesIn(dir string) (ours, others []string, err error) {
-	entries, err := os.ReadDir(dir)
+// filesIn splits what dir holds into the paths that a node writes and all others. A directory of
+// the node follows its files, and is left out if it holds others.
+func (c *Cluster) filesIn(dir, sub string) (ours, others []string, err error) {
+	entries, err := os.ReadDir(filepath.Join(dir, sub))
 	for _, e := range entries {
-		matches := func(pattern string) bool {
-			ok, _ := filepath.Match(pattern, e.Name())
-			return ok || pattern == e.Name()
-		}
-		if slices.ContainsFunc(c.files, matches) {
-			ours = append(ours, e.Name())
-		} else if e.Name() != markerFile {
-			others = append(others, e.Name())
+		switch name := path.Join(sub, e.Name()); {
+		case name == markerFile:
+		case !c.files.MatchString(name):
+			others = append(others, name)
+		case !e.IsDir():
+			ours = append(ours, name)
+		default:
+			files, foreign, err := c.filesIn(dir, name)
+			if err != nil {
+				return nil, nil, err
+			}
+			if ours, others = append(ours, files...), append(others, foreign...); len(foreign) == 0 {
+				ours = append(ours, name)
+			}
 		}
 	}
 	return ours, others, err
@@ -60,7 +72,7 @@ func (c *Cluster) checkDir(dir string) error {
 	if isNodeDir(dir) {
 		return nil
 	}
-	found, _, err := c.filesIn(dir)
+	found, _, err := c.filesIn(dir, "")
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("up: %w", err)
 	}
@@ -145,12 +157,12 @@ func (c *Cluster) forget() error {
 }
 
 func (c *Cluster) clearDir(dir string) error {
-	ours, others, err := c.filesIn(dir)
+	ours, others, err := c.filesIn(dir, "")
 	if err != nil {
 		return err
 	}
 	for _, name := range append(ours, markerFile) {
-		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,7 +50,7 @@ type Cluster struct {
 	auth   string // password of the nodes, "" = none
 	host   string // IP address of the nodes
 	nodes  []*node
-	files  []string // patterns for what a node writes to its directory
+	files  *regexp.Regexp // matches what a node writes to its directory
 	out    *terminal.Progress
 	launch launcher
 	start  time.Time

@@ -79,9 +79,11 @@ func TestParse(t *testing.T) {
 func TestFreshDeletesOnlyItsOwnFiles(t *testing.T) {
 	dir, port := t.TempDir(), testport.FreeRange(t, 4)
 	in := func(i int, name string) string { return filepath.Join(dir, strconv.Itoa(port+i), name) }
-	deleted := []string{in(0, "dump.rdb"), in(0, "appendonlydir/a.aof"), in(1, "output.log"), in(1, "node.log"), in(1, "nodes.conf"),
+	deleted := []string{in(0, "dump.rdb"), in(0, "dump.rdb.tmp"), in(0, "temp-repl-12.rdb"),
+		in(0, "appendonlydir/appendonly.aof.1.base.rdb"), in(1, "appendonlydir/appendonly.aof.manifest"), in(1, "output.log"), in(1, "node.log"), in(1, "nodes.conf"),
 		in(2, markerFile), in(2, "dump.rdb"), filepath.Join(dir, formedFile)}
-	kept := []string{in(0, markerFile), in(0, "backup.rdb"), in(3, "dump.rdb"), in(3, "nodes.conf"), filepath.Join(dir, "2024", "invoices.txt")}
+	kept := []string{in(0, markerFile), in(0, "backup.rdb"), in(0, "dump.rdb.2024.tmp.bak"), in(0, "temp-mine.rdb"), in(0, "appendonlydir/backup.tar"),
+		in(3, "dump.rdb"), in(3, "nodes.conf"), filepath.Join(dir, "2024", "invoices.txt")}
 	for _, path := range append(deleted, kept...) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte("6\n"), 0o644)); err != nil {
 			t.Fatal(err)
