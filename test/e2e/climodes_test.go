@@ -148,6 +148,9 @@ func TestCLICoversTheCluster(t *testing.T) {
 	if r := cli("SET a 1\n*2\r\n$3\r\nGET", "--pipe"); r.code != 1 || !strings.Contains(r.stderr, "middle of a command") {
 		t.Errorf("--pipe with truncated input: %+v", r)
 	}
+	if r := cli("MULTI\nFLUSHALL\nEXEC\n", "--pipe"); r.code != 1 || !strings.Contains(r.stderr, "FLUSHALL must reach all primaries") {
+		t.Errorf("--pipe with FLUSHALL in a transaction: %+v", r)
+	}
 	to.Kill()
 	if r := cli("", "--scan"); r.code != 1 || !strings.Contains(r.stderr, to.Addr()) {
 		t.Errorf("--scan without one shard: exit code %d, %q", r.code, r.stderr)

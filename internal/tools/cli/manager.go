@@ -129,6 +129,9 @@ func (m *manager) translate(args []string) []string {
 // refuseSlotOwner returns an error if the node has slots. redis-cli does not remove such a node,
 // while "skein cluster remove" would first move its slots.
 func refuseSlotOwner(t *tool, seed, id string) error {
+	if err := cmdline.CheckAddrs(seed); err != nil {
+		return err
+	}
 	dial, err := t.dialer()
 	if err != nil {
 		return err

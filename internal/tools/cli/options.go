@@ -163,6 +163,8 @@ func (f formatFlag) Set(text string) error {
 // configure checks the flags, and makes the session and the printer.
 func (t *tool) configure(fs *pflag.FlagSet) error {
 	switch {
+	case cmdline.CheckAddrs(t.host) != nil, t.evalFile == "" && strings.Contains(fs.Arg(0), "://"):
+		return errors.New("give a URL with -u; -h takes only a host name or IP address")
 	case t.resp2 && t.login.resp3:
 		return errors.New("-2 and -3 cannot be used together")
 	case t.stdinLast && t.stdinTag != "":

@@ -94,6 +94,9 @@ func (l *loader) add(args [][]byte) error {
 	if l.open == nil && forAllPrimaries(name) {
 		return l.broadcast(name, args)
 	}
+	if forAllPrimaries(name) && name != "unwatch" && len(l.slots.primaries) > 1 {
+		return fmt.Errorf("%s must reach all primaries, but a transaction runs on only one. The transaction was not sent; move the command out of it", strings.ToUpper(name))
+	}
 	slot, err := l.slotOf(name, args)
 	if err != nil {
 		return err

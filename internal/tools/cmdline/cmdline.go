@@ -96,7 +96,7 @@ func Run(root *cobra.Command, args []string) int {
 	if code, ok := errors.AsType[Exit](err); ok {
 		return int(code)
 	}
-	cmd.PrintErrf("%s: %s\n", cmd.CommandPath(), terminal.EscapeLines(err.Error()))
+	cmd.PrintErrf("%s: %s\n", cmd.CommandPath(), terminal.EscapeLines(redact(err.Error(), args)))
 	if errors.As(err, new(usageError)) {
 		cmd.PrintErrf("Usage: %s\nRun \"%s --help\" for details.\n", cmd.UseLine(), cmd.CommandPath())
 	}

@@ -64,6 +64,9 @@ or writes are refused, and 3 if the state could not be determined.`,
 }
 
 func (o *options) run(seeds []string, stdout io.Writer) error {
+	if err := cmdline.CheckAddrs(seeds...); err != nil {
+		return err
+	}
 	if len(seeds) == 0 {
 		seeds = []string{""}
 	}
@@ -85,7 +88,11 @@ func (o *options) run(seeds []string, stdout io.Writer) error {
 	for {
 		p := w.Look(ctx)
 		if o.json {
-			json.NewEncoder(stdout).Encode(p)
+			text, err := json.Marshal(p)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintln(stdout, terminal.EscapeJSON(string(text)))
 		} else {
 			text := p.Text(w.Events(0), o.events, colour)
 			if o.watch && colour {

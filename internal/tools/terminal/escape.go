@@ -26,11 +26,28 @@ func Escape(s string) string { return escape(s, "") }
 // EscapeLines is Escape for text of several lines. It keeps line ends (LF or CRLF) and tabs.
 func EscapeLines(s string) string { return escape(strings.ReplaceAll(s, "\r\n", "\n"), "\n\t") }
 
+// EscapeJSON is Escape for compact JSON. It uses \uXXXX, so the value stays the same.
+func EscapeJSON(s string) string {
+	var b strings.Builder
+	for _, r := range s {
+		if isControl(r) {
+			fmt.Fprintf(&b, `\u%04x`, r)
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+func isControl(r rune) bool {
+	return unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
+}
+
 func escape(s, keep string) string {
 	var b strings.Builder
 	for len(s) > 0 {
 		r, size := utf8.DecodeRuneInString(s)
-		unsafe := r == utf8.RuneError && size == 1 || unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
+		unsafe := r == utf8.RuneError && size == 1 || isControl(r)
 		switch i := strings.IndexRune("\n\r\t\a\b", r); {
 		case !unsafe || strings.ContainsRune(keep, r):
 			b.WriteString(s[:size])

@@ -47,3 +47,9 @@ func TestProgressInAPipe(t *testing.T) {
 		t.Errorf("printed %q, want %q", b.String(), want)
 	}
 }
+
+func TestEscapeJSON(t *testing.T) {
+	if got, want := EscapeJSON("\"é\u009b\x7f\u202e\""), `"é\u009b\u007f\u202e"`; got != want {
+		t.Errorf("EscapeJSON = %q, want %q", got, want)
+	}
+}
