@@ -1,6 +1,9 @@
 package e2e
 
 import (
+	"bufio"
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -99,4 +102,32 @@ func TestAddPassword(t *testing.T) {
 	if err == nil || !strings.Contains(out, "accepts neither") {
 		t.Errorf("with a wrong old password: %v\n%s", err, out)
 	}
+	replica.Kill()
+	skeinCluster(t, false, "skipped 1 node: "+replica.Addr(), "add-password", "-a", "third", "--old-pass", "second", primary.Addr(), replica.Addr())
+}
+
+// Goal: when no election is possible, fit gives the advice of status, and that advice works.
+func TestFitAdvisesTakeover(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1, 0})
+	lost, other := c.Primaries()[0], c.Primaries()[1]
+	heir := c.Replicas(lost)[0]
+	lost.Kill()
+	restartEmpty(t, lost)
+	ctx, cancel := context.WithTimeout(t.Context(), proc.ToolPatience)
+	defer cancel()
+	joiner := exec.CommandContext(ctx, proc.Binary(t), "cluster", "fit", "--yes", "--only-join", lost.Addr()+","+heir.Addr(), other.Addr())
+	out, err := joiner.StdoutPipe()
+	if err = errors.Join(err, joiner.Start()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { joiner.Wait() })
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		if t.Log(lines.Text()); strings.HasSuffix(lines.Text(), "TAKEOVER") {
+			followAdvice(t, "→"+lines.Text(), "")
+			awaitSkein(t, 0, "PONG", "ping", "--ready", lost.Addr())
+			return
+		}
+	}
+	t.Error("fit does not advise CLUSTER FAILOVER TAKEOVER")
 }

@@ -132,6 +132,17 @@ func TestStatusReportsRefusals(t *testing.T) {
 	}
 }
 
+func TestStatusReportsMemoryReserve(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--memory-reserve", "16mb")
+	const fill = "for i = 1, 2000 do redis.call('SETRANGE', i, 10000, 'x') end return 1"
+	n.Must("EVAL", fill, 0) // a script that has written is not stopped at the limit
+	awaitSkein(t, 2, "memory-reserve", "status", n.Addr())
+	awaitSkein(t, 1, "OOM", "ping", "--ready", n.Addr())
+	n.Must("FLUSHALL")
+	awaitSkein(t, 0, "Healthy", "status", n.Addr())
+}
+
 // A standalone primary and its replica: a missing password, a missing masterauth, a stale
 // replica and a dead primary are each named, and the server's events are shown.
 func TestStatusOfStandaloneReplication(t *testing.T) {

@@ -5,7 +5,8 @@
 //
 // Read cmd.go (flags and help), commands.go (create, add, remove, rebalance, move), repair.go
 // (check, fix, replace, abandon), plan.go (which node gets which slots), move.go (slot
-// migration), fit.go (declarative topology), join.go (its long-running form), password.go.
+// migration), unowned.go (slots without an owner), erase.go (checks against data loss), fit.go
+// (declarative topology), join.go (its long-running form), password.go.
 package clusteradmin
 
 import (

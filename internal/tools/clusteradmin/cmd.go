@@ -73,6 +73,9 @@ const statusInterval = 5 * time.Second
 // action returns a RunE that prepares the tool and calls run.
 func (t *tool) action(run func(args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) (err error) {
+		if err := cmdline.CheckAddrs(addresses(cmd, args)...); err != nil {
+			return err
+		}
 		if t.dial, err = t.tls.Dialer(); err != nil {
 			return err
 		}
@@ -90,13 +93,27 @@ func (t *tool) action(run func(args []string) error) func(*cobra.Command, []stri
 	}
 }
 
+// addresses returns the arguments and flag values that may name nodes.
+func addresses(cmd *cobra.Command, args []string) []string {
+	if cmd.Name() == "call" {
+		return args[:1]
+	}
+	addrs := slices.Clone(args)
+	for _, name := range []string{"replica-of", "from", "to"} {
+		if f := cmd.Flags().Lookup(name); f != nil {
+			addrs = append(addrs, f.Value.String())
+		}
+	}
+	return addrs
+}
+
 func (t *tool) createCommand() *cobra.Command {
 	var replicas int
 	cmd := &cobra.Command{
 		Use:   "create [flags] HOST:PORT ...",
 		Short: "Form a new cluster from running nodes",
-		Long: `Form a new cluster from running nodes that have cluster-enabled yes and belong to
-no other cluster. The slots are divided evenly among the primaries.`,
+		Long: `Form a new cluster from running nodes that have cluster-enabled yes, have no keys
+and belong to no other cluster. The primaries get even shares of the slots.`,
 		Example: `  # Three primaries, each with one replica
   skein cluster create --replicas 1 :7000 :7001 :7002 :7003 :7004 :7005`,
 		Args: cmdline.Args(1, -1),
@@ -127,7 +144,9 @@ func (t *tool) removeCommand() *cobra.Command {
 		Use:   "remove [flags] HOST:PORT NODE",
 		Short: "Remove a node from the cluster",
 		Long: `Remove a node from the cluster. If the node has slots, they first move to the
-other primaries. NODE is an address, or the beginning of a node ID.`,
+other primaries. NODE is an address, or the beginning of a node ID.
+
+The node's data is erased, so a replica cannot be removed while its primary is down.`,
 		Example: `  skein cluster remove 10.0.0.1:6379 10.0.0.7:6379`,
 		Args:    cmdline.Args(2, 2),
 		RunE:    t.action(func(args []string) error { return t.remove(client.Addr(args[0]), args[1]) }),
@@ -218,11 +237,12 @@ func (t *tool) fixCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "fix [flags] HOST:PORT",
 		Short: "Finish interrupted migrations and assign unowned slots",
-		Long: `Finish interrupted slot migrations, and give slots that have no owner to the
-primary with the fewest slots.
+		Long: `Finish interrupted slot migrations, and assign slots that have no owner. Such a
+slot goes to the primary that has most of its keys, and keys at other primaries
+are moved there. An empty slot goes to the primary with the fewest slots.
 
-It never discards data: see "replace" and "abandon" for
-dead nodes. The exit code is 1 if "check" would still fail afterwards.`,
+For dead nodes, see "replace" and "abandon".
+The exit code is 1 if "check" would still fail afterwards.`,
 		Example: `  skein cluster fix 10.0.0.1:6379`,
 		Args:    cmdline.Args(1, 1),
 		RunE:    t.action(func(args []string) error { return t.fix(client.Addr(args[0])) }),
@@ -339,7 +359,12 @@ Afterwards, move the clients to the new password, put it into the configuration,
 and restart the nodes one at a time. A node without a password stays open until
 that restart.
 
-The command uses the first HOST:PORT that answers to find the other nodes.`,
+CONFIG REWRITE saves both passwords in a "user default" line, which overrides
+requirepass. Delete that line before the restart, or the old password stays valid.
+
+The command uses the first HOST:PORT that answers to find the other nodes. Nodes
+that do not answer are skipped and listed at the end, and the exit code is still 0.
+Put the new password into their configuration before they start.`,
 		Example: `  REDISCLI_AUTH=new SKEIN_OLD_AUTH=old skein cluster add-password 10.0.0.1:6379`,
 		Args:    cmdline.Args(1, -1),
 		RunE: t.action(func(args []string) error {

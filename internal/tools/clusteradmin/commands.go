@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/skeindb/skein/internal/tools/health"
 )
@@ -43,18 +42,23 @@ func (t *tool) form(all []seat) error {
 				return fmt.Errorf("%s belongs to another cluster: it knows node %s", s.addr, peer)
 			}
 		}
-		keys, err := t.countKeys(s.addr)
-		if err != nil {
+		// An interrupted run leaves a primary with exactly its slots. Once it has met the
+		// others, it and its replicas can have keys from clients.
+		m := members[i]
+		assigned := s.primary == i && slices.Equal(m.slots, []string{s.slotsField()})
+		if assigned && (len(m.peers) > 0 || len(all) == 1) || m.primary == ids[s.primary] {
+			continue
+		}
+		if assigned {
+			m.slots = nil
+		} else if m.hasSlots() && len(m.peers) > 0 {
+			return fmt.Errorf("%s owns other slots than planned, so the cluster may already be formed. Use skein cluster check to see its state, and skein cluster add or fit to change it", s.addr)
+		}
+		if err := t.checkEmpty(s.addr, m); err != nil {
 			return err
 		}
 		if s.primary == i {
 			continue
-		}
-		if members[i].hasSlots {
-			return fmt.Errorf("%s owns slots, so it cannot become a replica. The cluster may already be formed", s.addr)
-		}
-		if keys > 0 {
-			return fmt.Errorf("%s has %s, but must be empty to become a replica", s.addr, health.Plural(keys, "key"))
 		}
 		if err := t.checkLogin(s.addr, all[s.primary].addr); err != nil {
 			return err
@@ -74,8 +78,10 @@ func (t *tool) form(all []seat) error {
 		if s.primary != i {
 			continue
 		}
-		if _, err := t.do(s.addr, "CLUSTER", "ADDSLOTSRANGE", strconv.Itoa(s.slots[0]), strconv.Itoa(s.slots[1])); err != nil && !strings.Contains(err.Error(), "already busy") {
-			return err
+		if !members[i].hasSlots() {
+			if _, err := t.do(s.addr, slotRanges("ADDSLOTSRANGE", []health.Range{s.slots})...); err != nil {
+				return err
+			}
 		}
 		t.do(s.addr, "CLUSTER", "SET-CONFIG-EPOCH", strconv.Itoa(i+1)) // a node that already has an epoch refuses this
 	}
@@ -88,7 +94,7 @@ func (t *tool) form(all []seat) error {
 		return err
 	}
 	for i, s := range all {
-		if s.primary != i {
+		if s.primary != i && members[i].primary != ids[s.primary] {
 			if err := t.replicate(s.addr, ids[s.primary]); err != nil {
 				return err
 			}
@@ -169,6 +175,9 @@ func (t *tool) remove(seed, name string) error {
 	if err != nil {
 		return err
 	}
+	if err := checkErasable(p, n); err != nil {
+		return err
+	}
 	left := slices.IndexFunc(p.Nodes, func(o *health.Node) bool { return o != n && o.Up })
 	if left < 0 {
 		return fmt.Errorf("%s is the only running node of its cluster", n.Addr)
@@ -206,6 +215,15 @@ func (t *tool) remove(seed, name string) error {
 	// A primary without slots may follow another by now, and load its data.
 	reset := func() error { return t.retry(n.Addr+" to reset", n.Addr, "CLUSTER", "RESET", "HARD") }
 	if n.Up && n.Replica {
+		now, err := t.look(p.Nodes[left].Addr) // the primary may have failed while the plan was shown
+		if err != nil {
+			return err
+		}
+		if again := now.ByID(n.ID); again != nil {
+			if err := checkErasable(now, again); err != nil {
+				return err
+			}
+		}
 		if err := reset(); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package clusteradmin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -166,35 +167,61 @@ func (t *tool) awaitFailovers(seed string, shards [][]string) error {
 		}
 		for _, n := range r.strangers(shards) {
 			if !n.Running() && len(n.Slots()) > 0 {
-				return fmt.Sprintf("%s is down and owns slots. If its whole shard is lost, give it up with: skein cluster abandon %s %s", label(n), seed, n.ID)
+				return t.diagnose(seed, n)
 			}
 		}
 		return ""
 	})
 }
 
-// join adds the listed nodes that are not in the cluster.
+// diagnose returns what "skein status" reports about a dead primary, with its advice.
+func (t *tool) diagnose(seed string, dead *health.Node) string {
+	p, err := t.inspect(seed, false)
+	if err != nil {
+		return err.Error()
+	}
+	for _, f := range p.Findings {
+		if f.Node == dead.Addr {
+			return f.Text + " " + f.Remedy()
+		}
+	}
+	return label(dead) + " is down and owns slots"
+}
+
+// join adds the listed nodes that are not in the cluster. If some of them are not empty, it adds
+// the others and returns errNotEmpty.
 func (t *tool) join(seed string, shards [][]string) error {
 	r, err := t.roster(seed, shards)
 	if err != nil {
 		return err
 	}
 	var fresh []string
+	var refused error
 	for _, addr := range slices.Concat(shards...) {
 		if r.of[addr] != nil {
 			continue
 		}
-		if keys, err := t.countKeys(addr); err != nil {
+		m, err := t.describe(addr)
+		if err == nil {
+			err = t.checkEmpty(addr, m)
+		}
+		if errors.Is(err, errNotEmpty) {
+			refused = errors.Join(refused, err)
+			continue
+		} else if err != nil {
 			return err
-		} else if keys > 0 {
-			return fmt.Errorf("%s has %d keys, but a new node must be empty", addr, keys)
 		}
 		fmt.Fprintln(t.out, "Add "+addr+" to the cluster")
 		fresh = append(fresh, addr)
 	}
 	if len(fresh) == 0 {
-		return nil
+		return refused
 	}
+	return cmp.Or(t.introduce(seed, shards, fresh), refused)
+}
+
+// introduce makes the fresh nodes meet the cluster, and waits until all nodes agree.
+func (t *tool) introduce(seed string, shards [][]string, fresh []string) error {
 	if err := t.confirm(); err != nil {
 		return err
 	}
@@ -300,6 +327,9 @@ func (t *tool) share(seed string, shards [][]string, shrink bool) error {
 		case shrink && len(owned[n]) == 0:
 			continue
 		case n.Replica: // of another shard, and the first of its own
+			if err := checkErasable(r.Picture, n); err != nil {
+				return err
+			}
 			if _, err := t.do(n.Addr, "CLUSTER", "REPLICATE", "NO", "ONE"); err != nil {
 				return err
 			}
@@ -345,6 +375,9 @@ func (t *tool) follow(seed string, shards [][]string) error {
 			if n == nil || n == head || n.Primary == head.ID {
 				continue
 			}
+			if err := checkErasable(r.Picture, n); err != nil {
+				return err
+			}
 			fmt.Fprintf(t.out, "Make %s a replica of %s\n", addr, head.Addr)
 			if err := t.checkLogin(n.Addr, head.Addr); err != nil {
 				return err
@@ -367,6 +400,11 @@ func (t *tool) dismiss(seed string, shards [][]string) error {
 		left := r.strangers(shards)
 		if len(left) == 0 {
 			return nil
+		}
+		for _, n := range left { // remove none if one must stay
+			if err := checkErasable(r.Picture, n); err != nil {
+				return err
+			}
 		}
 		slices.SortStableFunc(left, func(a, b *health.Node) int {
 			switch {

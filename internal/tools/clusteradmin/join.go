@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/tools/client"
@@ -43,7 +44,7 @@ func (t *tool) awaitMembers(shards [][]string) error {
 				return err.Error()
 			}
 			if s.peers < len(all) || s.slots == 0 {
-				return fmt.Sprintf("it knows %d of %d nodes", s.peers, len(all))
+				return fmt.Sprintf("it knows %d of %d nodes. If this lasts, read the log of skein cluster fit --only-join", s.peers, len(all))
 			}
 			return ""
 		}); err != nil {
@@ -84,7 +85,9 @@ func (t *tool) keepJoined(shards [][]string) error {
 				lastErr = ""
 			} else if err.Error() != lastErr && t.ctx.Err() == nil {
 				lastErr = err.Error()
-				t.out.Linef("Will try again: %s", lastErr)
+				for _, line := range strings.Split(lastErr, "\n") {
+					t.out.Linef("Will try again: %s", line)
+				}
 			}
 		}
 		select {
@@ -126,8 +129,9 @@ func (t *tool) joinPresent(shards, present [][]string) error {
 	if err := t.awaitFailovers(seed, shards); err != nil {
 		return err
 	}
-	if err := t.join(seed, present); err != nil {
-		return err
+	refused := t.join(seed, present)
+	if refused != nil && !errors.Is(refused, errNotEmpty) {
+		return refused
 	}
 	r, err := t.roster(seed, shards)
 	if err != nil {
@@ -136,8 +140,8 @@ func (t *tool) joinPresent(shards, present [][]string) error {
 	if err := t.seatSpares(r, shards); err != nil {
 		return err
 	}
-	if absent != nil { // a dead node might be the absent one
-		return absent
+	if err := errors.Join(refused, absent); err != nil { // a dead node might be the missing one
+		return err
 	}
 	return t.forgetDead(r, shards)
 }

@@ -160,10 +160,6 @@ const migrateKeys = 100
 // keyByKey moves slots in the way that all nodes support. After an interrupt it first
 // completes the present slot.
 func (t *tool) keyByKey(p *health.Picture, m transfer, done func(slots int)) error {
-	host, port, err := net.SplitHostPort(m.to.Addr)
-	if err != nil {
-		return err
-	}
 	for _, slot := range m.slots {
 		if t.ctx.Err() != nil {
 			return errInterrupted
@@ -175,27 +171,8 @@ func (t *tool) keyByKey(p *health.Picture, m transfer, done func(slots int)) err
 		if _, err := t.do(m.from.Addr, "CLUSTER", "SETSLOT", s, "MIGRATING", m.to.ID); err != nil && !strings.Contains(err.Error(), "not the owner") {
 			return err
 		}
-		for {
-			keys, err := t.do(m.from.Addr, "CLUSTER", "GETKEYSINSLOT", s, strconv.Itoa(migrateKeys))
-			if err != nil {
-				return err
-			}
-			if len(keys.Elems) == 0 {
-				break
-			}
-			args := []string{"MIGRATE", host, port, "", "0", "60000", "REPLACE"}
-			if t.user != "" && t.password != "" {
-				args = append(args, "AUTH2", t.user, t.password)
-			} else if t.password != "" {
-				args = append(args, "AUTH", t.password)
-			}
-			args = append(args, "KEYS")
-			for _, k := range keys.Elems {
-				args = append(args, k.Text())
-			}
-			if _, err := t.do(m.from.Addr, args...); err != nil {
-				return err
-			}
+		if err := t.migrateSlot(m.from, m.to, s); err != nil {
+			return err
 		}
 		// Tell the target first: if this is then interrupted, the slot's owner is the node
 		// that has the keys.
@@ -213,6 +190,33 @@ func (t *tool) keyByKey(p *health.Picture, m transfer, done func(slots int)) err
 		done(1)
 	}
 	return nil
+}
+
+// migrateSlot sends all keys that a node has in an open slot to another node.
+func (t *tool) migrateSlot(from, to *health.Node, slot string) error {
+	host, port, err := net.SplitHostPort(to.Addr)
+	if err != nil {
+		return err
+	}
+	for {
+		keys, err := t.do(from.Addr, "CLUSTER", "GETKEYSINSLOT", slot, strconv.Itoa(migrateKeys))
+		if err != nil || len(keys.Elems) == 0 {
+			return err
+		}
+		args := []string{"MIGRATE", host, port, "", "0", "60000", "REPLACE"}
+		if t.user != "" && t.password != "" {
+			args = append(args, "AUTH2", t.user, t.password)
+		} else if t.password != "" {
+			args = append(args, "AUTH", t.password)
+		}
+		args = append(args, "KEYS")
+		for _, k := range keys.Elems {
+			args = append(args, k.Text())
+		}
+		if _, err := t.do(from.Addr, args...); err != nil {
+			return err
+		}
+	}
 }
 
 // progress shows how far a move has come.

@@ -1,7 +1,6 @@
 package clusteradmin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,9 +89,12 @@ func shardOf(p *health.Picture, n *health.Node) (s health.Shard, ok bool) {
 // member is a node as it describes itself in CLUSTER NODES.
 type member struct {
 	id, busPort string
-	hasSlots    bool
+	primary     string            // ID, or "-"
+	slots       []string          // ranges, and open slots
 	peers       map[string]string // addresses by ID
 }
+
+func (m member) hasSlots() bool { return len(m.slots) > 0 }
 
 func (t *tool) describe(addr string) (member, error) {
 	table, err := t.do(addr, "CLUSTER", "NODES")
@@ -108,7 +110,7 @@ func (t *tool) describe(addr string) (member, error) {
 		address, _, _ := strings.Cut(f[1], ",")
 		address, busPort, _ := strings.Cut(address, "@")
 		if strings.Contains(f[2], "myself") {
-			m.id, m.busPort, m.hasSlots = f[0], busPort, len(f) > 8
+			m.id, m.busPort, m.primary, m.slots = f[0], busPort, f[3], f[8:]
 		} else {
 			m.peers[f[0]] = client.Bracket(address)
 		}
@@ -127,37 +129,17 @@ func (t *tool) checkNew(p *health.Picture, addr string) (id string, err error) {
 	switch {
 	case known != nil && known.Replaced:
 		return "", fmt.Errorf("%s was reset but still has the ID of a member. Give it a new ID with CLUSTER RESET HARD", addr)
-	case known != nil && m.hasSlots:
+	case known != nil && m.hasSlots():
 		return "", fmt.Errorf("%s is already a primary of this cluster", addr)
 	case known != nil:
-		return m.id, nil
+		return m.id, checkErasable(p, known)
 	}
 	for id, peer := range m.peers {
 		if p.ByID(id) == nil {
 			return "", fmt.Errorf("%s belongs to another cluster: it knows node %s", addr, peer)
 		}
 	}
-	if m.hasSlots {
-		return "", fmt.Errorf("%s owns slots, so it belongs to another cluster", addr)
-	}
-	keys, err := t.countKeys(addr)
-	if err == nil && keys > 0 {
-		err = fmt.Errorf("%s has %s, but a new node must be empty", addr, health.Plural(keys, "key"))
-	}
-	return m.id, err
-}
-
-// countKeys returns the number of a node's keys. It waits for a node that is still loading, as
-// every node is for a moment after its start.
-func (t *tool) countKeys(addr string) (keys int, err error) {
-	waitErr := t.await(addr+" to load its data", func() string {
-		size, askErr := t.do(addr, "DBSIZE")
-		if keys, err = int(size.Int), askErr; strings.HasPrefix(size.Text(), "LOADING") {
-			return size.Text()
-		}
-		return ""
-	})
-	return keys, cmp.Or(waitErr, err)
+	return m.id, t.checkEmpty(addr, m)
 }
 
 // checkLogin returns an error if the node at from could not log in to the node at to, as it has

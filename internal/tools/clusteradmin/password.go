@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/health"
 )
 
 // addPassword makes all nodes accept the tool's password beside old, and then makes them log in to
@@ -15,11 +17,13 @@ import (
 func (t *tool) addPassword(seeds []string, old string) error {
 	lacks := map[string]bool{} // by the address of each node that runs: it refuses the new password
 	var seed string
+	var skipped []string
 	for _, addr := range seeds {
 		if err := t.logInEither(addr, old, lacks); client.Refused(err) {
 			return err
 		} else if err != nil {
 			fmt.Fprintf(t.out, "Skipping %s: %v\n", addr, err)
+			skipped = append(skipped, addr)
 			continue
 		}
 		if m, err := t.describe(addr); err != nil {
@@ -32,8 +36,14 @@ func (t *tool) addPassword(seeds []string, old string) error {
 		return errors.New("none of the listed nodes answers")
 	}
 	if seed != "" {
-		if err := t.logInToPeers(seed, old, lacks); err != nil {
+		absent, err := t.logInToPeers(seed, old, lacks)
+		if err != nil {
 			return err
+		}
+		for _, addr := range absent {
+			if !slices.ContainsFunc(skipped, func(listed string) bool { return sameAddr(listed, addr) }) {
+				skipped = append(skipped, addr)
+			}
 		}
 	}
 	nodes := slices.Sorted(maps.Keys(lacks))
@@ -41,7 +51,7 @@ func (t *tool) addPassword(seeds []string, old string) error {
 	if t.password == "" {
 		rule, plan = "nopass", "accept clients WITHOUT A PASSWORD"
 	}
-	fmt.Fprintf(t.out, "Make %d nodes %s\n", len(nodes), plan)
+	fmt.Fprintf(t.out, "Make %s %s\n", health.Plural(len(nodes), "node"), plan)
 	if err := t.confirm(); err != nil {
 		return err
 	}
@@ -57,22 +67,28 @@ func (t *tool) addPassword(seeds []string, old string) error {
 			return err
 		}
 	}
+	fmt.Fprintf(t.out, "Updated %s. The old password stays valid at a node until it restarts with the new configuration.\n", health.Plural(len(nodes), "node"))
+	if len(skipped) > 0 {
+		fmt.Fprintf(t.out, "WARNING: skipped %s: %s. Start a skipped node only with the new configuration. If it is running, make it reachable and run this command again.\n",
+			health.Plural(len(skipped), "node"), strings.Join(skipped, ", "))
+	}
 	return nil
 }
 
-// logInToPeers logs in to the members of seed's cluster that lacks does not have yet.
-func (t *tool) logInToPeers(seed, old string, lacks map[string]bool) error {
+// logInToPeers logs in to the members of seed's cluster that lacks does not have yet. It returns
+// the addresses of those that it could not reach.
+func (t *tool) logInToPeers(seed, old string, lacks map[string]bool) (skipped []string, err error) {
 	known := map[string]bool{}
 	for addr := range lacks {
 		m, err := t.describe(addr)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		known[m.id] = true
 	}
 	m, err := t.describe(seed)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, id := range slices.Sorted(maps.Keys(m.peers)) {
 		addr := m.peers[id]
@@ -80,15 +96,17 @@ func (t *tool) logInToPeers(seed, old string, lacks map[string]bool) error {
 			continue
 		}
 		if err := t.logInEither(addr, old, lacks); client.Refused(err) {
-			return err
+			return nil, err
 		} else if err != nil {
-			fmt.Fprintf(t.out, "Skipping %s, which must get the new password before it starts: %v\n", addr, err)
+			fmt.Fprintf(t.out, "Skipping %s: %v\n", addr, err)
+			skipped = append(skipped, addr)
 		} else if there, err := t.describe(addr); err != nil || there.id != id {
 			fmt.Fprintf(t.out, "Skipping %s, where another server answers\n", addr)
 			delete(lacks, addr)
+			skipped = append(skipped, addr)
 		}
 	}
-	return nil
+	return skipped, nil
 }
 
 // logInEither opens the tool's connection to a node as the default user, with the new password or

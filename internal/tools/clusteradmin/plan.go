@@ -20,6 +20,14 @@ type seat struct {
 	slots   health.Range
 }
 
+// slotsField returns the seat's slots as CLUSTER NODES lists them.
+func (s seat) slotsField() string {
+	if s.slots[0] == s.slots[1] {
+		return strconv.Itoa(s.slots[0])
+	}
+	return fmt.Sprintf("%d-%d", s.slots[0], s.slots[1])
+}
+
 // normalize completes addresses in place. It returns an error if one occurs twice.
 func normalize(addrs []string) error {
 	for i, addr := range addrs {

@@ -27,8 +27,7 @@ func (t *tool) check(seed string) error {
 	return nil
 }
 
-// fix closes open slots, and gives slots without an owner to the primary with the fewest slots.
-// It discards no data.
+// fix closes open slots, and assigns slots that have no owner.
 func (t *tool) fix(seed string) error {
 	p, err := t.inspect(seed, false)
 	if err != nil {
@@ -66,20 +65,15 @@ func (t *tool) fix(seed string) error {
 			return fmt.Errorf("slot %d is partly moved: %w", m.Slot, err)
 		}
 	}
-	var owner *health.Node
-	if len(p.Free) > 0 {
-		if owner, err = t.leastLoaded(p); err != nil {
-			return err
-		}
-		fmt.Fprintf(t.out, "Assign unowned %s to %s\n", health.SlotsText(p.Free), owner.Addr)
+	adoption, err := t.planUnowned(p)
+	if err != nil {
+		return err
 	}
 	if err := t.confirm(); err != nil {
 		return err
 	}
-	if owner != nil {
-		if _, err := t.do(owner.Addr, slotRanges("ADDSLOTSRANGE", p.Free)...); err != nil {
-			return err
-		}
+	if err := t.assignUnowned(adoption); err != nil {
+		return err
 	}
 	for _, m := range cancel {
 		for _, n := range []*health.Node{m.to, m.from} { // the target first, so that it accepts no more keys
@@ -143,7 +137,7 @@ func (t *tool) deadNode(p *health.Picture, name string) (*health.Node, error) {
 			return !o.Replaced || o.HasAddr() && !sameAddr(o.Addr, client.Addr(name))
 		})
 		if len(lost) == 1 {
-			if m, err := t.describe(client.Addr(name)); err == nil && !m.hasSlots {
+			if m, err := t.describe(client.Addr(name)); err == nil && !m.hasSlots() {
 				return lost[0], nil
 			}
 		}
