@@ -386,7 +386,8 @@ func (m *Machine) whyNoSuccessor(p *node) string {
 
 func (m *Machine) whyIncomplete() string {
 	const lacks = "the primary may lack acknowledged writes after its restart"
-	if n := m.completeCopy(); n != nil {
+	// A replica that was down may not know that it has left the set.
+	if n := m.completeCopy(); n != nil && m.holders()[n.id] != nil {
 		if m.copyOf(n).NoFailover {
 			return fmt.Sprintf("%s. Replica %s has them, but has cluster-replica-no-failover yes. Run CLUSTER FAILOVER FORCE on that replica", lacks, n.id)
 		}

@@ -232,7 +232,11 @@ func (r *run) tidyUp() {
 	}
 	for _, g := range r.groups {
 		var err error
-		if g.move.open() && !r.await(convergeWithin, func() bool { r.supervise(); err = r.closeSlot(g); return err == nil }) {
+		closes := func() bool {
+			return r.await(convergeWithin, func() bool { r.supervise(); err = r.closeSlot(g); return err == nil })
+		}
+		// The target's shard has no clients yet, so nobody has seen it ask for an operator.
+		if g.move.open() && !closes() && !(r.helpSafe() && closes()) {
 			r.fail(checkConverge, "the operator cannot close slot %d after an interrupted move: %v", g.slot, err)
 		}
 	}

@@ -93,6 +93,9 @@ func probe(g *group) []string { return []string{"SET", g.tag + "probe", "1"} }
 func (r *run) checkSilence(w *write, p *process, err error) {
 	const aftermath = 12 * time.Second // of a fault or an action; writes wait during a failover or a shutdown
 	if p == w.node.process && r.pending == 0 && max(r.stepAt, r.helpedAt) < w.sent-aftermath && r.calmSince(w.sent-aftermath) {
+		if r.grantCluster(w.node) {
+			return
+		}
 		how := "closed the connection"
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			how = "did not answer"

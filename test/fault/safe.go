@@ -21,6 +21,7 @@ type safety struct {
 	gapsSeen  map[*node]int
 	unclean   bool // a step may have cost a node some of its data
 	outside   bool // a step has broken an assumption of safe writes
+	granted   bool // see grantCluster
 	markLost  bool // a step may have left a node with an old nodes.conf.synced, or none
 	damagedAt time.Duration
 }
@@ -204,4 +205,18 @@ func (r *run) helpSafe() (helped bool) {
 		done, helped = append(done, n.shard), true
 	}
 	return helped
+}
+
+// grantCluster gives the replication user the right to CLUSTER if a node has logged that writes wait
+// for lack of it, and reports whether it did.
+func (r *run) grantCluster(n *node) bool {
+	if !r.safe || r.granted || !r.logged(n, "Writes to a migrating slot wait") {
+		return false
+	}
+	r.note(n.name, "cannot end a move: the operator lets the replication user run CLUSTER")
+	r.granted, r.helpedAt = true, r.now()
+	for _, o := range r.filter((*node).up) {
+		r.command(o, "ACL", "SETUSER", "repl", "+cluster")
+	}
+	return true
 }
