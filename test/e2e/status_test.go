@@ -245,7 +245,15 @@ func TestStatusEndsClusterDown(t *testing.T) {
 			primary.WaitSet("{"+shardTags[0]+"}", 1)
 			proc.WaitInStep(t, primary, replica)
 			tt.cause(primary, replica)
-			followAdvice(t, awaitSkein(t, 2, tt.finding, "status", seed.Addr()), tt.finding)
+			var report string
+			proc.Wait(t, proc.Patience, "a finding with advice", func() string { // the events below the findings may have the text first
+				report = awaitSkein(t, 2, tt.finding, "status", seed.Addr())
+				if _, rest, _ := strings.Cut(report, tt.finding); !strings.Contains(rest, "→") {
+					return report
+				}
+				return ""
+			})
+			followAdvice(t, report, tt.finding)
 			awaitSkein(t, 0, "", "cluster", "check", seed.Addr())
 		})
 	}
