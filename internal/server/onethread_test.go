@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -57,9 +58,21 @@ func TestScriptLimits(t *testing.T) {
 
 // Goal: a reply that shared tables make endless fails before it has filled script-memory-limit.
 func TestEndlessReplyFailsEarly(t *testing.T) {
-	start(t, serverCommand).expect(t, `
-		EVAL 'local t = {1} for i = 1, 40 do t = {t, t} end return t' 0 ~> ^-ERR the reply of the script is larger
-		INFO memory => mem_go_heap:\d{1,8}\s`)
+	c := start(t, serverCommand)
+	goHeap := func() int {
+		_, rest, _ := strings.Cut(c.raw(t, "INFO", "memory"), "mem_go_heap:")
+		digits, _, _ := strings.Cut(rest, "\r")
+		n, err := strconv.Atoi(digits)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return n
+	}
+	before := goHeap() // large under the race detector
+	c.expect(t, `EVAL 'local t = {1} for i = 1, 40 do t = {t, t} end return t' 0 ~> ^-ERR the reply of the script is larger`)
+	if grown := goHeap() - before; grown > 100<<20 {
+		t.Errorf("Go's heap has grown by %d bytes", grown)
+	}
 }
 
 // Goal: a CONFIG SET that is refused, or taken back in its transaction, closes no client and

@@ -335,14 +335,16 @@ func TestSafeShutdownSkipsNonMember(t *testing.T) {
 	t.Parallel()
 	c := proc.FormShards(t, []int{1}, "--cluster-safe-writes", "yes", "--cluster-safe-alone", "yes")
 	primary, replica := c.Nodes[0], c.Nodes[1]
-	replica.Must("CONFIG", "SET", "cluster-safe-writes", "no")
-	primary.WaitSet("k", "v")
+	replica.Kill()
+	replica.Args = append(replica.Args, "--cluster-safe-writes", "no") // so that it cannot join again
 	proc.Wait(t, proc.Patience, "the replica leaves the set", func() string {
+		primary.WaitSet("k", "v")
 		if info, _ := primary.ClusterInfo(); info["cluster_safe_members"] != "0" {
-			return info["cluster_safe_members"]
+			return "members: " + info["cluster_safe_members"]
 		}
 		return ""
 	})
+	replica.Start()
 	proc.WaitInStep(t, primary, replica)
 	primary.Do("SHUTDOWN", "NOSAVE", "FAILOVER")
 	if log := primary.Log(); !strings.Contains(log, "Unable to find a replica") {
