@@ -55,13 +55,14 @@ func newEngine(t *testing.T) *engine {
 	run(t, "mmdebstrap", "--quiet", "--variant=minbase", "--include=ca-certificates", "bookworm", base)
 	goroot := strings.TrimSpace(run(t, "go", "env", "GOROOT"))
 	run(t, "tar", "--transform", "s,^"+strings.TrimPrefix(goroot, "/")+",usr/local/go,", "-C", "/", "-rf", base, strings.TrimPrefix(goroot, "/"))
-	e.must("import", "--quiet", "--change", "ENV PATH=/usr/local/go/bin:/usr/bin:/bin", base, "docker.io/library/golang:1.26")
+	e.must("import", "--quiet", "--change", "ENV PATH=/usr/local/go/bin:/usr/bin:/bin",
+		"--change", "ENV GOMODCACHE=/cache/mod", "--change", "ENV GOCACHE=/cache/build", base, "docker.io/library/golang:1.26")
 	os.Remove(base)
 	for tag, target := range map[string][]string{image: nil, shellImage: {"--target", "shell"}} {
 		e.must(append(append([]string{"build", "--isolation", "chroot", "--pull=never", "--network", "host", "--format", "docker", "--layers",
 			"--build-arg", "VERSION=0.0.1", "--build-arg", "SHELL_BASE=docker.io/library/golang:1.26", // which is Debian here
-			"--volume", strings.TrimSpace(run(t, "go", "env", "GOMODCACHE")) + ":/root/go/pkg/mod",
-			"--volume", strings.TrimSpace(run(t, "go", "env", "GOCACHE")) + ":/root/.cache/go-build",
+			"--volume", strings.TrimSpace(run(t, "go", "env", "GOMODCACHE")) + ":/cache/mod",
+			"--volume", strings.TrimSpace(run(t, "go", "env", "GOCACHE")) + ":/cache/build",
 			"--file", repo + "/deploy/Dockerfile", "--ignorefile", repo + "/deploy/Dockerfile.dockerignore", "--tag", tag}, target...), repo)...)
 	}
 	return e

@@ -31,6 +31,7 @@ func (r *round) handOver() error {
 		return err
 	}
 	if r.from.tracks {
+		// Scripts written for earlier releases wait for the first two words.
 		r.t.say("In step: the target is in sync. Changed keys are copied continuously. Functions, SWAPDB and the last state of consumer groups follow at the hand-over.")
 	} else {
 		r.t.say("Copied. %s does not tell of changes: what changes from now on follows at the hand-over, which takes as long as this copy did.", r.from.what)
