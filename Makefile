@@ -120,8 +120,8 @@ sim-long: build ## the scenario of 1000 primaries too (half an hour, 20 GB), and
 	$(BIN)/skein sim --nodes 9 --seeds 1..1000 --faults all
 
 .PHONY: sim-report
-sim-report: build ## measure simulated clusters of SIZES (10 to 2000 nodes: hours, and 20 GB at 2000), write docs/sim-report.md and its plots
-	$(BIN)/skein sim --report docs $(if $(SIZES),--sizes $(SIZES))
+sim-report: build ## measure simulated clusters of SIZES (10 to 2000 nodes: hours, and 20 GB at 2000), write docs/dev/sim-report.md and its plots
+	$(BIN)/skein sim --report docs/dev $(if $(SIZES),--sizes $(SIZES))
 
 .PHONY: sim-smoke
 sim-smoke: build

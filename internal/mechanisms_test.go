@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// docs/mechanisms.md has the 77 rows in order, and every test it names is there,
+// docs/dev/mechanisms.md has the 77 rows in order, and every test it names is there,
 // in the directory that it names.
 func TestMechanismsDoc(t *testing.T) {
-	text, err := os.ReadFile("../docs/mechanisms.md")
+	text, err := os.ReadFile("../docs/dev/mechanisms.md")
 	if err != nil {
 		t.Fatal(err)
 	}

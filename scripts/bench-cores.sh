@@ -11,7 +11,7 @@ usage() {
 	  --rounds N     rounds, of which the median is taken (5)
 	  --skein FILE   binary (bin/skein)
 	  --profile      and where the time of all cores goes with Skein; needs perf
-	  --write        put the tables into docs/performance.md
+	  --write        put the tables into docs/dev/benchmarks.md
 	  --quick        100000 keys, 3 rounds, 500000 requests
 	END
 }

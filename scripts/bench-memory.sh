@@ -10,7 +10,7 @@ usage() {
 	  --rows REGEXP   only these rows, such as '^(string|set)' (all)
 	  --skein FILE    binary (bin/skein)
 	  --peer FILE     binary, may be given again (redis-server, and what is in PEERS)
-	  --write         put the table into docs/performance.md
+	  --write         put the table into docs/dev/benchmarks.md
 	END
 }
 cd "$(dirname "$0")/.."

@@ -19,7 +19,7 @@ usage() {
 	  --server-core N, --client-core N   (0, 1)
 	  --tenfold       run each server a second time, with ten times the keys, size and members, and print what that adds
 	  --profile       and where Skein's time goes in the rows that miss their aim; needs perf
-	  --write         put the table into docs/performance.md
+	  --write         put the table into docs/dev/benchmarks.md
 	  --quick         200000 keys, 3 rounds, 100000 requests
 	END
 }

@@ -8,7 +8,7 @@ usage() {
 	  --keys N, --conns N, --rounds N, --time DURATION   of test/tailbench (1000000, 10, 5, 2s)
 	  --only TEXT    the rows that contain it
 	  --profile      and what the core does during Skein's slowest GETs; needs perf, and slows all servers a little
-	  --write        put the tables into docs/performance.md
+	  --write        put the tables into docs/dev/benchmarks.md
 	  --quick        100000 keys, 3 rounds of a second
 	  --skein FILE   binary (bin/skein)
 	  --server-core N, --client-core N   (0, 1)

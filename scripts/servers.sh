@@ -51,12 +51,12 @@ describe() { # describe SKEIN PEER...: what is measured, and where
 	for p in "${@:2}"; do echo "peer $((n += 1)): $("$p" --version)"; done
 	echo "machine: $(awk -F': ' '/model name/ { print $2; exit }' /proc/cpuinfo), $(nproc) cores, load $(cut -d' ' -f1 /proc/loadavg), Linux $(uname -r)"
 }
-intopage() { # intopage MARK FILE: puts a table between the marks in docs/performance.md
+intopage() { # intopage MARK FILE: puts a table between the marks in docs/dev/benchmarks.md
 	awk -v mark="$1" -v table="$2" '
 		$0 ~ "^<!-- " mark { print; print ""; while ((getline line < table) > 0) print line; print ""; skip = 1; next }
 		$0 ~ "^<!-- end of " mark { skip = 0 }
-		!skip { print }' docs/performance.md >"$dir/page"
-	cat "$dir/page" >docs/performance.md
+		!skip { print }' docs/dev/benchmarks.md >"$dir/page"
+	cat "$dir/page" >docs/dev/benchmarks.md
 }
 
 record=(perf record -q -e cpu-clock -F 5000 -k monotonic -o "$dir/perf") # followed by what to watch, --, and a command

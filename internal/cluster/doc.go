@@ -23,7 +23,7 @@
 // tick), gossip.go, failure.go, slots.go, election.go, manual.go, replica.go,
 // state.go, admin.go, view.go, check.go. codec.go and nodesconf.go turn messages and state into bytes.
 //
-// docs/protocol.md has the messages byte by byte and the rules by name. Where Redis 7,
+// docs/dev/protocol.md has the messages byte by byte and the rules by name. Where Redis 7,
 // Redis 8 and Valkey differ the machine follows Valkey unless a Setting says otherwise.
 //
 // One goroutine at a time may use a Machine. Views, Messages and NodesConfs

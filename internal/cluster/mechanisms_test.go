@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Rules of which docs/mechanisms.md names the test, by exact times and counts.
+// Rules of which docs/dev/mechanisms.md names the test, by exact times and counts.
 
 // Row 16: a node of which only gossip has told, and that takes no connection, is
 // suspected T after the first attempt.

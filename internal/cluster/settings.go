@@ -4,7 +4,7 @@ package cluster
 // Redis and Valkey differ. DefaultSettings returns the documented defaults;
 // Machine.Configure changes them at run time.
 type Settings struct {
-	// NodeTimeout is T in comments and in docs/protocol.md.
+	// NodeTimeout is T in comments and in docs/dev/protocol.md.
 	NodeTimeout Millis
 	// PingInterval is how old the last pong may be before a ping is due; 0 = T/2.
 	PingInterval Millis

@@ -16,7 +16,7 @@ import (
 
 // These tests put one process among forged peers: what those say, and when, is
 // known to the message, and so is what the process must make of it. The row
-// numbers are those of docs/mechanisms.md.
+// numbers are those of docs/dev/mechanisms.md.
 
 const busOffset = 10000
 

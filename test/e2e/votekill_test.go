@@ -89,7 +89,7 @@ func (l *ledger) votes(n *proc.Node) (count int) {
 // Goal: nodes.conf is whole and never goes back whenever a node dies, so that no
 // vote is given twice and no primary comes back with an older claim than it made.
 // (Two can win one epoch all the same, by the votes of a shard's old and new
-// primary: docs/protocol.md, invariant 4.)
+// primary: docs/dev/protocol.md, invariant 4.)
 // Method: elections by CLUSTER FAILOVER FORCE all the time, while a random node is
 // killed after a random time, its file read, and it is started again.
 func TestVotersKilled(t *testing.T) {

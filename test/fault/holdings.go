@@ -18,7 +18,7 @@ func (w watermarks) lowest(o watermarks) watermarks {
 	return w
 }
 
-// holdings is what a node must have, by the promises of docs/persistence.md and by what
+// holdings is what a node must have, by the promises of docs/reference/persistence.md and by what
 // replication was seen to deliver. The node may have more.
 type holdings struct {
 	has        watermarks // in memory

@@ -11,7 +11,7 @@ import (
 )
 
 // With cluster-safe-writes the monitor's reasons for a loss do not count. A write may be lost only
-// as docs/safe-writes.md says, and cluster_safe_gaps must then report it.
+// as docs/reference/safe-writes.md says, and cluster_safe_gaps must then report it.
 
 // safety is what a run with safe writes keeps track of.
 type safety struct {

@@ -42,7 +42,7 @@ func TestDocsShowTheExample(t *testing.T) {
 		return strings.NewReplacer("\n//\t", "\n", "\n//", "\n").Replace(string(text))
 	}
 	example := regexp.MustCompile(`(?ms)^func TestFailover.*?^}`).FindString(read("example_test.go"))
-	for _, path := range []string{"../../docs/embedding.md", "../../skeintest/skeintest.go"} {
+	for _, path := range []string{"../../docs/guides/embedding.md", "../../skeintest/skeintest.go"} {
 		if example == "" || !strings.Contains(read(path), example) {
 			t.Errorf("%s does not show TestFailover", path)
 		}

@@ -302,7 +302,7 @@ func (c *Config) directives() []*Directive {
 		d("cluster-slotless-failover", boolean(&c.ClusterSlotlessFailover, true), 0),
 		d("cluster-module-no-failover", boolean(&c.ClusterModuleNoFailover, false), 0),
 
-		// Skein: failover. docs/operations.md explains these.
+		// Skein: failover. docs/reference/cluster.md explains these.
 		d("cluster-crash-detection", choice(&c.ClusterCrashDetection, CrashTimeout, "timeout", "refused"), 0),
 		d("cluster-refused-period", integer(&c.ClusterRefusedPeriod, 300, 0, maxInt), 0),
 		d("cluster-election-delay", text(&c.ClusterElectionDelay, ElectionAuto, validElectionDelay), 0),
@@ -311,7 +311,7 @@ func (c *Config) directives() []*Directive {
 		d("cluster-connect-by-hostname", boolean(&c.ClusterConnectByHostname, false), 0),
 
 		// Skein: safer than the original. Each directive turns on the safe behaviour by
-		// default; docs/operations.md explains what is lost without it.
+		// default; docs/reference/cluster.md explains what is lost without it.
 		d("cluster-wake-guard", boolean(&c.ClusterWakeGuard, true), 0),
 		d("cluster-sync-guard", boolean(&c.ClusterSyncGuard, true), 0),
 		d("cluster-stale-primary-guard", boolean(&c.ClusterStalePrimaryGuard, true), 0),

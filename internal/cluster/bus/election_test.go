@@ -19,7 +19,7 @@ import (
 )
 
 // Elections of a node on real sockets among forged peers. The row numbers are
-// those of docs/mechanisms.md.
+// those of docs/dev/mechanisms.md.
 
 // quarter of the slots.
 func quarter(k int) *cluster.SlotSet {

@@ -26,7 +26,7 @@ import (
 // the framing is broken; the state stays consistent, epochs never fall, and what
 // the node would save it can load (invariants 3, 8, 22, 23, 24, 30). Which
 // messages are well formed is judged by wellFormed below, which knows
-// docs/protocol.md and nothing of the codec.
+// docs/dev/protocol.md and nothing of the codec.
 //
 // An input is a program (see receiveStream) that makes the stream of templates
 // and edits, so that mutations fall on fields rather than on bitmaps.
@@ -193,7 +193,7 @@ func (e *receiveEnv) receiveStream(program []byte) []byte {
 	return out
 }
 
-// wellFormed judges one message by docs/protocol.md.
+// wellFormed judges one message by docs/dev/protocol.md.
 func wellFormed(b []byte) bool {
 	be := binary.BigEndian
 	if be.Uint16(b[8:]) != 1 {

@@ -7,7 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 )
 
-// checker checks the world against the invariants of docs/protocol.md, and reports their
+// checker checks the world against the invariants of docs/dev/protocol.md, and reports their
 // numbers. It sees only what leaves the machines: messages, saves and views.
 type checker struct {
 	w       *World

@@ -127,7 +127,7 @@ func TestTableHeaderMoves(t *testing.T) {
 	mustCheckTable(t, OpenTable(a, hdr), want)
 }
 
-// What a member costs is promised: docs/performance.md compares it with peers.
+// What a member costs is promised: docs/reference/performance.md compares it with peers.
 func TestTableMemory(t *testing.T) {
 	const n = 100000
 	hash, set := newTable(t), newTable(t)
