@@ -57,10 +57,11 @@ func TestFixFindsKeysOfUnownedSlot(t *testing.T) {
 	t.Parallel()
 	// Each node owns slot 0 only before they meet, so no gossip can give it an owner again.
 	start := func(first, last int, keys ...string) *proc.Node {
-		n := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs()...)
+		n := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs("--cluster-databases", "4")...)
 		n.Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
 		for _, key := range keys {
 			n.WaitSet(key, "v")
+			n.Must("COPY", key, key, "DB", 3)
 		}
 		n.Must("CLUSTER", "DELSLOTSRANGE", 0, 16383)
 		n.Must("CLUSTER", "ADDSLOTSRANGE", first, last)
@@ -74,6 +75,9 @@ func TestFixFindsKeysOfUnownedSlot(t *testing.T) {
 	skeinCluster(t, false, "Assign unowned slot 0 to "+most.Addr(), "fix", few.Addr())
 	if got := most.Must("EXISTS", "{06S}a", "{06S}b", "{06S}c"); got != int64(3) {
 		t.Errorf("the owner has %v of 3 keys", got)
+	}
+	if got := most.NewClient(3).Exists(t.Context(), "{06S}a", "{06S}b", "{06S}c").Val(); got != 3 {
+		t.Errorf("the owner has %v of 3 keys in database 3", got)
 	}
 }
 

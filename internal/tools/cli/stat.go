@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/tools/client"
@@ -54,13 +53,7 @@ func statLine(info map[string]string, lastRequests int64) (line string, requests
 		n, _ := strconv.ParseInt(info[name], 10, 64)
 		return n
 	}
-	var keys int64
-	for name, value := range info {
-		var n int64
-		if _, err := fmt.Sscanf(value, "keys=%d", &n); err == nil && strings.HasPrefix(name, "db") {
-			keys += n
-		}
-	}
+	keys := client.KeyspaceTotal(info, "keys")
 	requests = number("total_commands_processed")
 	if lastRequests < 0 {
 		lastRequests = requests

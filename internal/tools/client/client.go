@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strconv"
 	"strings"
 	"time"
 
@@ -94,4 +95,31 @@ func Fields(text string) map[string]string {
 		}
 	}
 	return m
+}
+
+// Keyspace returns one number of each database that has keys, such as "keys" or "expires", from
+// the fields of INFO.
+func Keyspace(info map[string]string, what string) map[int]int64 {
+	counts := map[int]int64{}
+	for name, value := range info {
+		number, ok := strings.CutPrefix(name, "db")
+		db, err := strconv.Atoi(number)
+		if !ok || err != nil {
+			continue
+		}
+		for pair := range strings.SplitSeq(value, ",") {
+			if text, ok := strings.CutPrefix(pair, what+"="); ok {
+				counts[db], _ = strconv.ParseInt(text, 10, 64)
+			}
+		}
+	}
+	return counts
+}
+
+// KeyspaceTotal returns the sum of such a number over all databases.
+func KeyspaceTotal(info map[string]string, what string) (total int64) {
+	for _, n := range Keyspace(info, what) {
+		total += n
+	}
+	return total
 }

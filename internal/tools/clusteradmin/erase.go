@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/skeindb/skein/internal/tools/client"
@@ -45,12 +44,7 @@ func (t *tool) countKeys(addr string) (keys int, err error) {
 		return 0, err
 	}
 	info, err := t.do(addr, "INFO", "keyspace")
-	for _, db := range client.Fields(info.Text()) {
-		count, _, _ := strings.Cut(strings.TrimPrefix(db, "keys="), ",")
-		n, _ := strconv.Atoi(count)
-		keys += n
-	}
-	return keys, err
+	return int(client.KeyspaceTotal(client.Fields(info.Text()), "keys")), err
 }
 
 // checkErasable returns an error if n is a running replica whose data may be the last or the newest

@@ -250,9 +250,8 @@ func (t *tool) lead(seed string, shards [][]string) error {
 	if err != nil {
 		return err
 	}
-	_, owned := primaries(r.Picture)
 	for _, old := range r.strangers(shards) {
-		if len(owned[old]) == 0 || !old.Up {
+		if len(r.owned[old]) == 0 || !old.Up {
 			continue
 		}
 		i := slices.IndexFunc(shards, func(s []string) bool {
@@ -280,10 +279,9 @@ func (t *tool) prepareSafeShards(seed string, shards [][]string) error {
 	if err != nil {
 		return err
 	}
-	_, owned := primaries(r.Picture)
 	for _, s := range shards {
-		head := r.head(s, owned)
-		if head == nil || head.Replica || len(s) == 1 || len(owned[head]) > 0 || t.canReceive(r.Picture, head) == nil {
+		head := r.head(s)
+		if head == nil || head.Replica || len(s) == 1 || len(r.owned[head]) > 0 || t.canReceive(r.Picture, head) == nil {
 			continue
 		}
 		if err := t.follow(seed, [][]string{s}); err != nil {
@@ -314,11 +312,11 @@ func (t *tool) share(seed string, shards [][]string, shrink bool) error {
 	if len(r.Moves) > 0 {
 		return errOpenSlots
 	}
-	nodes, owned := primaries(r.Picture)
+	nodes, owned := r.primaries, r.owned
 	var heads []*health.Node
 	kept := 0
 	for _, s := range shards {
-		n := r.head(s, owned)
+		n := r.head(s)
 		switch {
 		case n == nil && shrink:
 			continue // it does not exist yet
@@ -367,9 +365,8 @@ func (t *tool) follow(seed string, shards [][]string) error {
 	if err != nil {
 		return err
 	}
-	_, owned := primaries(r.Picture)
 	for _, s := range shards {
-		head := r.head(s, owned)
+		head := r.head(s)
 		for _, addr := range s {
 			n := r.of[addr]
 			if n == nil || n == head || n.Primary == head.ID {

@@ -148,12 +148,11 @@ func (t *tool) joinPresent(shards, present [][]string) error {
 
 // seatSpares makes each listed node that has neither slots nor a role a replica in its shard.
 func (t *tool) seatSpares(r *roster, shards [][]string) error {
-	_, owned := primaries(r.Picture)
 	for _, s := range shards {
-		head := r.head(s, owned)
+		head := r.head(s)
 		for _, addr := range s {
 			n := r.of[addr]
-			if n == nil || !n.Up || n == head || n.Replica || len(owned[n]) > 0 || head.Replica ||
+			if n == nil || !n.Up || n == head || n.Replica || len(r.owned[n]) > 0 || head.Replica ||
 				slices.ContainsFunc(r.Nodes, func(o *health.Node) bool { return o.Primary == n.ID }) {
 				continue
 			}

@@ -194,6 +194,11 @@ func (t *tool) keyByKey(p *health.Picture, m transfer, done func(slots int)) err
 
 // migrateSlot sends all keys that a node has in an open slot to another node.
 func (t *tool) migrateSlot(from, to *health.Node, slot string) error {
+	return t.eachDatabase(from.Addr, func(db string) error { return t.migrateDatabase(from, to, slot, db) })
+}
+
+// migrateDatabase is migrateSlot for the selected database.
+func (t *tool) migrateDatabase(from, to *health.Node, slot, db string) error {
 	host, port, err := net.SplitHostPort(to.Addr)
 	if err != nil {
 		return err
@@ -203,7 +208,7 @@ func (t *tool) migrateSlot(from, to *health.Node, slot string) error {
 		if err != nil || len(keys.Elems) == 0 {
 			return err
 		}
-		args := []string{"MIGRATE", host, port, "", "0", "60000", "REPLACE"}
+		args := []string{"MIGRATE", host, port, "", db, "60000", "REPLACE"}
 		if t.user != "" && t.password != "" {
 			args = append(args, "AUTH2", t.user, t.password)
 		} else if t.password != "" {

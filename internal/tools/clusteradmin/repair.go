@@ -99,8 +99,8 @@ func (t *tool) fix(seed string) error {
 // untouched reports whether the source of a move still owns the slot and has all its keys.
 func (t *tool) untouched(p *health.Picture, m transfer) bool {
 	_, owned := primaries(p)
-	keys, err := t.do(m.to.Addr, "CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(m.slots[0]))
-	return err == nil && keys.Int == 0 && slices.Contains(owned[m.from], m.slots[0])
+	keys, err := t.keysPerSlot(m.to.Addr, m.slots[:1])
+	return err == nil && keys[m.slots[0]] == 0 && slices.Contains(owned[m.from], m.slots[0])
 }
 
 func (t *tool) closeSlot(n *health.Node, slot int) error {

@@ -14,6 +14,9 @@ type roster struct {
 	*health.Picture
 	of    map[string]*health.Node // by address or by host name and port
 	named map[*health.Node]bool   // they announce a host name
+
+	primaries []*health.Node
+	owned     map[*health.Node][]int // the slots of each primary
 }
 
 // roster asks a member for the cluster. It knows nodes by their names, also those that are down.
@@ -22,7 +25,8 @@ func (t *tool) roster(seed string, shards [][]string) (*roster, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &roster{p, map[string]*health.Node{}, map[*health.Node]bool{}}
+	r := &roster{Picture: p, of: map[string]*health.Node{}, named: map[*health.Node]bool{}}
+	r.primaries, r.owned = primaries(p)
 	byID := map[string]*health.Node{}
 	for _, n := range p.Nodes {
 		byID[n.ID] = n
@@ -61,10 +65,10 @@ func (t *tool) roster(seed string, shards [][]string) (*roster, error) {
 
 // head returns the node that is, or becomes, a shard's primary: the one that has slots, or
 // else the first one.
-func (r *roster) head(shard []string, owned map[*health.Node][]int) *health.Node {
+func (r *roster) head(shard []string) *health.Node {
 	var head *health.Node
 	for _, addr := range shard {
-		if n := r.of[addr]; n != nil && (head == nil || len(owned[n]) > len(owned[head])) {
+		if n := r.of[addr]; n != nil && (head == nil || len(r.owned[n]) > len(r.owned[head])) {
 			head = n
 		}
 	}

@@ -74,13 +74,18 @@ func (t *tool) planUnowned(p *health.Picture) (a assignment, err error) {
 // countBatch is how many slots are counted in one round trip. The replies fit a socket's buffer.
 const countBatch = 512
 
-// keysPerSlot returns how many keys a node has in each of the slots.
+// keysPerSlot returns how many keys a node has in each of the slots, in all databases.
 func (t *tool) keysPerSlot(addr string, slots []int) (map[int]int, error) {
+	keys := map[int]int{}
+	return keys, t.eachDatabase(addr, func(string) error { return t.addKeyCounts(keys, addr, slots) })
+}
+
+// addKeyCounts adds the keys that the selected database has in each of the slots.
+func (t *tool) addKeyCounts(keys map[int]int, addr string, slots []int) error {
 	c, err := t.connect(addr)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	keys := map[int]int{}
 	for batch := range slices.Chunk(slots, countBatch) {
 		var commands []byte
 		for _, slot := range batch {
@@ -88,7 +93,7 @@ func (t *tool) keysPerSlot(addr string, slots []int) (map[int]int, error) {
 		}
 		c.SetDeadline(time.Now().Add(replyTime))
 		if _, err := c.Write(commands); err != nil {
-			return nil, fmt.Errorf("%s: %w", addr, err)
+			return fmt.Errorf("%s: %w", addr, err)
 		}
 		for _, slot := range batch {
 			v, err := c.Next()
@@ -96,12 +101,12 @@ func (t *tool) keysPerSlot(addr string, slots []int) (map[int]int, error) {
 				err = v.Err()
 			}
 			if err != nil {
-				return nil, fmt.Errorf("%s: CLUSTER COUNTKEYSINSLOT: %w", addr, err)
+				return fmt.Errorf("%s: CLUSTER COUNTKEYSINSLOT: %w", addr, err)
 			}
-			keys[slot] = int(v.Int)
+			keys[slot] += int(v.Int)
 		}
 	}
-	return keys, nil
+	return nil
 }
 
 // assignUnowned carries out the plan. It ignores a first interrupt, because a later fix would not

@@ -469,15 +469,7 @@ func (n *Node) fill(info map[string]string) {
 	if info["role"] == "slave" {
 		n.Offset = num("slave_repl_offset")
 	}
-	for name, value := range info {
-		if db, ok := strings.CutPrefix(name, "db"); ok && strings.HasPrefix(value, "keys=") {
-			if _, err := strconv.Atoi(db); err == nil {
-				keys, _, _ := strings.Cut(value[len("keys="):], ",")
-				k, _ := strconv.ParseInt(keys, 10, 64)
-				n.Keys += k
-			}
-		}
-	}
+	n.Keys = client.KeyspaceTotal(info, "keys")
 }
 
 // group puts the nodes into shards and finds slots without an owner.

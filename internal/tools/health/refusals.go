@@ -34,7 +34,7 @@ func rejection(err error) *refusal {
 		return full(defaultMaxClients)
 	case code == "DENIED":
 		return &refusal{state: "protected", text: "is in protected mode and refuses clients from other machines",
-			advice: "Set requirepass and masterauth in its configuration, and restart it."}
+			advice: "Set requirepass and masterauth in its configuration, and restart it. Then give the password with -a."}
 	case code == "NOPERM":
 		return &refusal{state: noAccess, text: "denies this user a command: " + text,
 			advice: "Log in with --user as a user that may run INFO, PING, CLUSTER NODES and CLUSTER INFO."}
@@ -159,7 +159,7 @@ func (s *source) notePing(reply string) {
 	case code == "MISCONF" && strings.Contains(text, "RDB snapshots"):
 		s.refuseWrites(code, "its last snapshot failed", snapshotAdvice, "BGSAVE")
 	case code == "MISCONF" && strings.Contains(text, "AOF file"):
-		s.refuseWrites(code, "it cannot write its append-only file", "Fix the disk error ("+text+"). The node retries by itself.", "")
+		s.refuseWrites(code, "it cannot write its append-only file", "Fix the disk error ("+strings.TrimPrefix(text, "Errors writing to the AOF file: ")+"). The node retries by itself.", "")
 	case code == "MISCONF":
 		s.refuseWrites(code, "it cannot persist its data", "The node reports: "+text, "")
 	case code == "MASTERDOWN":
@@ -213,17 +213,13 @@ func (s *source) safe() bool { return s.cluster["cluster_safe_writes"] == "yes" 
 
 // nothingToEvict reports whether the eviction policy in INFO allows no key to be evicted.
 func nothingToEvict(info map[string]string) bool {
-	policy := info["maxmemory_policy"]
-	if policy == "noeviction" {
+	switch policy := info["maxmemory_policy"]; {
+	case policy == "noeviction":
 		return true
+	case strings.HasPrefix(policy, "volatile"):
+		return client.KeyspaceTotal(info, "expires") == 0
 	}
-	volatile := strings.HasPrefix(policy, "volatile")
-	for name, value := range info {
-		if strings.HasPrefix(name, "db") && strings.HasPrefix(value, "keys=") && !(volatile && strings.Contains(value, ",expires=0,")) {
-			return false
-		}
-	}
-	return true
+	return client.KeyspaceTotal(info, "keys") == 0
 }
 
 // setting returns the value of a directive, or "" if the node does not tell.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/skeindb/skein/internal/tools/client"
@@ -71,9 +70,9 @@ func (r *round) sameCounts() (bool, error) {
 	surplus := map[int]int64{}
 	add := func(p place, addr string, sign int64) error {
 		info, err := p.info(r.ctx, addr, "keyspace")
-		for db, n := range keyspaceCounts(info, "keys") {
+		for db, n := range client.Keyspace(info, "keys") {
 			if !p.oneDB || db == p.db {
-				surplus[db-p.db] += sign * (n - keyspaceCounts(info, "expires")[db])
+				surplus[db-p.db] += sign * (n - client.Keyspace(info, "expires")[db])
 			}
 		}
 		return err
@@ -159,22 +158,4 @@ func (t *target) foreignWrites(ctx context.Context) (names []string, err error) 
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
-}
-
-// keyspaceCounts returns one number of each database, such as "keys", from the fields of INFO.
-func keyspaceCounts(info map[string]string, what string) map[int]int64 {
-	counts := map[int]int64{}
-	for name, value := range info {
-		number, ok := strings.CutPrefix(name, "db")
-		db, err := strconv.Atoi(number)
-		if !ok || err != nil {
-			continue
-		}
-		for pair := range strings.SplitSeq(value, ",") {
-			if text, ok := strings.CutPrefix(pair, what+"="); ok {
-				counts[db], _ = strconv.ParseInt(text, 10, 64)
-			}
-		}
-	}
-	return counts
 }

@@ -167,7 +167,7 @@ func databases(l *link) (map[int]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys := keyspaceCounts(client.Fields(v.Text()), "keys")
+	keys := client.Keyspace(client.Fields(v.Text()), "keys")
 	if !l.oneDB {
 		return keys, nil
 	}

@@ -65,7 +65,7 @@ func (r *round) preflightShard(ctx context.Context, s *shard, to *writer, target
 		return err
 	}
 	if l.oneDB {
-		for db, n := range keyspaceCounts(info, "keys") {
+		for db, n := range client.Keyspace(info, "keys") {
 			if db == l.first || n == 0 {
 				continue
 			}
