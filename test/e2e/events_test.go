@@ -68,7 +68,7 @@ func TestEvents(t *testing.T) {
 	if _, err := heir.Do("SET", "{foo}k", "1"); err == nil {
 		t.Error("SET without memory")
 	}
-	wait(heir, before, "refused warning 1 commands were refused (OOM): maxmemory is used up")
+	wait(heir, before, "refused warning 1 command was refused (OOM): this node has reached maxmemory")
 	if lines, _ := eventsAt(t, heir, before); len(lines) < 2 {
 		t.Error(lines)
 	}

@@ -3,6 +3,7 @@ package observe
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -27,9 +28,9 @@ const refusedEvery = 10 * time.Second
 // refusals gives the meaning of the error codes with which commands are refused because of
 // the node's state.
 var refusals = map[string]string{
-	"OOM": "maxmemory is used up", "MISCONF": "the data set cannot be saved", "NOREPLICAS": "too few replicas are in sync",
+	"OOM": "this node has reached", "MISCONF": "the data cannot be written to disk", "NOREPLICAS": "too few replicas are in sync",
 	"READONLY": "this node is a replica", "MASTERDOWN": "the link to the primary is down", "CLUSTERDOWN": "the cluster is down",
-	"LOADING": "data is being loaded", "BUSY": "a script takes too long",
+	"LOADING": "this node is loading its data", "BUSY": "a script has exceeded busy-reply-threshold",
 }
 
 // Note is called once a second and writes to the journal what is worth an event.
@@ -47,7 +48,9 @@ func (ob *Observer) Note(j *journal.Journal, now time.Time) {
 			args = args[:slowBytes] + "..."
 		}
 		text := fmt.Sprintf("%s took %.1f ms", args, float64(e.micros)/1000)
-		if more := len(entries) - slowEvents; i == slowEvents-1 && more > 0 {
+		if more := len(entries) - slowEvents; i == slowEvents-1 && more == 1 {
+			text += "; 1 more command was slow"
+		} else if i == slowEvents-1 && more > 1 {
 			text += fmt.Sprintf("; %d more commands were slow", more)
 		}
 		j.Add(journal.Event{At: now, Kind: "slow", Text: text, Other: e.addr})
@@ -63,9 +66,30 @@ func (ob *Observer) Note(j *journal.Journal, now time.Time) {
 			}
 			return
 		}
-		j.Add(journal.Event{At: now, Kind: "refused", Alarm: true, Text: fmt.Sprintf("%d commands were refused (%s): %s", count-n.refused[kind], kind, why)})
+		if kind == "OOM" {
+			why += " " + ob.memoryLimit()
+		}
+		subject := "1 command was"
+		if added := count - n.refused[kind]; added > 1 {
+			subject = fmt.Sprint(added, " commands were")
+		}
+		j.Add(journal.Event{At: now, Kind: "refused", Alarm: true, Text: fmt.Sprintf("%s refused (%s): %s", subject, kind, why)})
 		n.refused[kind], n.told[kind] = count, now
 	})
+}
+
+// memoryLimit names the lowest limit on memory, which is the one that refuses writes.
+func (ob *Observer) memoryLimit() string {
+	name, lowest := "the end of its address space for data (memory-reserve, or ulimit -v)", cmp.Or(ob.o.Heap.Limit(), math.MaxInt64)
+	if ob.o.Container != nil {
+		if _, room := ob.o.Container(); room > 0 && room < lowest {
+			name, lowest = "the memory limit of its container", room
+		}
+	}
+	if limit := ob.o.Config.MaxMemory.Get(); limit > 0 && limit <= lowest {
+		name = "maxmemory"
+	}
+	return name
 }
 
 // since returns the entries from id on, oldest first.

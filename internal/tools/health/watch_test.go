@@ -141,6 +141,9 @@ func TestEventsNameTheirNodes(t *testing.T) {
 	}{
 		{Event{Text: "failure reported", Node: id("b"), Other: id("a")}, "7001 reports that 7004 is unreachable"},
 		{Event{Text: "this node is a primary now, epoch 7", By: "127.0.0.1:7004", Other: id("c")}, "7004 is now a primary in place of cccccccc, epoch 7"},
+		{Event{Text: "cluster state: ok", By: "127.0.0.1:7001"}, "7001 serves clients (cluster_state:ok)"},
+		{Event{Text: "failover not possible yet: data too old: votes=0 quorum=2", By: "127.0.0.1:7004", Node: id("a")},
+			"7004 cannot replace 7001 yet: its data is too old, votes received 0, needed 2"},
 		{Event{Text: "anything else", Node: id("a")}, "anything else (7001)"},
 	} {
 		if got := p.summary(tt.e); got != tt.want {
