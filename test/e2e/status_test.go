@@ -191,12 +191,7 @@ func TestStatusReportsFailover(t *testing.T) {
 
 		finding = primary.Addr() + " cannot fail over automatically"
 		followAdvice(t, awaitSkein(t, 1, finding, "status", other.Addr()), finding)
-		proc.Wait(t, proc.Patience, "the finding is gone", func() string {
-			if out := awaitSkein(t, 1, "", "status", other.Addr()); strings.Contains(out, finding) {
-				return out
-			}
-			return ""
-		})
+		awaitNoFinding(t, other, finding)
 
 		replica.Must("CONFIG", "SET", "cluster-replica-no-failover", "yes")
 		primary.Kill()
@@ -245,15 +240,7 @@ func TestStatusEndsClusterDown(t *testing.T) {
 			primary.WaitSet("{"+shardTags[0]+"}", 1)
 			proc.WaitInStep(t, primary, replica)
 			tt.cause(primary, replica)
-			var report string
-			proc.Wait(t, proc.Patience, "a finding with advice", func() string { // the events below the findings may have the text first
-				report = awaitSkein(t, 2, tt.finding, "status", seed.Addr())
-				if _, rest, _ := strings.Cut(report, tt.finding); !strings.Contains(rest, "→") {
-					return report
-				}
-				return ""
-			})
-			followAdvice(t, report, tt.finding)
+			followAdvice(t, awaitFinding(t, seed, tt.finding), tt.finding)
 			awaitSkein(t, 0, "", "cluster", "check", seed.Addr())
 		})
 	}

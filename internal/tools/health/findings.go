@@ -198,6 +198,8 @@ func (e *examination) clusterDown(s Shard, n *Node, outage bool) {
 	}
 	text, best := n.title()+" refuses clients with "+n.downCode+": "+n.Refuses, e.p.Successor(s)
 	switch {
+	case strings.Contains(n.Refuses, "FAILOVER TAKEOVER on the replica") && best != nil:
+		e.add(notServed, n, text, "Start the missing primaries. To promote the replica without their votes", e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
 	case strings.Contains(n.Refuses, "FAILOVER TAKEOVER"):
 		e.add(notServed, n, text, "Start the missing nodes of its shard. If they are gone for good", e.cli(n, "CLUSTER FAILOVER TAKEOVER"))
 	case strings.Contains(n.Refuses, "FAILOVER FORCE") && best != nil:

@@ -1,0 +1,299 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+// findings returns the findings that "skein status" reports about a node and its cluster, with
+// their advice. The events below them may repeat a finding's words, so they are left out.
+func findings(t *testing.T, seed *proc.Node) string {
+	t.Helper()
+	out, _ := proc.Run(t, proc.Patience, "", proc.Binary(t), "status", seed.Addr())
+	out, _, _ = strings.Cut(out, "\n\n")
+	return out
+}
+
+// awaitFinding waits until "skein status" reports a finding, and returns all findings.
+func awaitFinding(t *testing.T, seed *proc.Node, text string) (report string) {
+	t.Helper()
+	proc.Wait(t, proc.Patience, "the finding "+text, func() string {
+		if report = findings(t, seed); !strings.Contains(report, text) {
+			return "status says:\n" + report
+		}
+		return ""
+	})
+	return report
+}
+
+// awaitNoFinding waits until "skein status" no longer reports a finding.
+func awaitNoFinding(t *testing.T, seed *proc.Node, text string) {
+	t.Helper()
+	proc.Wait(t, proc.Patience, "the end of the finding "+text, func() string {
+		if report := findings(t, seed); strings.Contains(report, text) {
+			return report
+		}
+		return ""
+	})
+}
+
+// resolve waits for a finding, runs its command, and waits until the finding is gone.
+func resolve(t *testing.T, seed *proc.Node, text string, placeholders ...string) {
+	t.Helper()
+	followAdvice(t, awaitFinding(t, seed, text), text, placeholders...)
+	awaitNoFinding(t, seed, text)
+}
+
+func TestAdviceForOneServer(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]func(*testing.T, *proc.Node){
+		"no node answers": func(t *testing.T, n *proc.Node) {
+			n.Kill()
+			awaitFinding(t, n, "Check that a server runs at "+n.Addr())
+			n.Start()
+		},
+		"90% of maxmemory": func(t *testing.T, n *proc.Node) {
+			n.Must("SETRANGE", "big", 32<<20, "x")
+			n.Must("CONFIG", "SET", "maxmemory", n.InfoInt("memory", "used_memory")*100/95)
+			resolve(t, n, "of maxmemory and cannot evict keys")
+		},
+		"90% of maxclients": func(t *testing.T, n *proc.Node) {
+			n.Must("CONFIG", "SET", "maxclients", 100)
+			for range 92 {
+				rawCommand(t, n, "PING")
+			}
+			resolve(t, n, "of at most 100 clients")
+		},
+		"failed snapshot": func(t *testing.T, n *proc.Node) {
+			if err := os.MkdirAll(n.Path("dump.rdb/in-the-way"), 0o755); err != nil {
+				t.Fatal(err)
+			}
+			n.Must("BGSAVE")
+			awaitFinding(t, n, "could not save its last snapshot")
+			os.RemoveAll(n.Path("dump.rdb"))
+			resolve(t, n, "could not save its last snapshot")
+		},
+		"loading": func(t *testing.T, n *proc.Node) {
+			n.Must("DEBUG", "POPULATE", 10_000)
+			n.Must("SAVE")
+			n.Kill()
+			n.Args = []string{"--key-load-delay", "20000", "--loading-process-events-interval-bytes", "1024"}
+			n.Launch()
+			followAdvice(t, awaitFinding(t, n, "is loading its data"), "is loading its data")
+			n.Kill()
+			n.Args = nil
+			n.Start()
+		},
+		"missing rights": func(t *testing.T, n *proc.Node) {
+			n.Must("ACL", "SETUSER", "monitor", "on", ">pw", "+get")
+			status := []string{"status", "--user", "monitor", "-a", "pw", n.Addr()}
+			_, advice, _ := strings.Cut(awaitSkein(t, 3, "NOPERM", status...), "a user that may run ")
+			advice, _, _ = strings.Cut(advice, ".")
+			for command := range strings.SplitSeq(strings.Replace(advice, " and ", ", ", 1), ", ") {
+				n.Must("ACL", "SETUSER", "monitor", "+"+strings.ReplaceAll(command, " ", "|"))
+			}
+			awaitSkein(t, 0, "Healthy", status...)
+		},
+		"wrong password": func(t *testing.T, n *proc.Node) {
+			n.Must("CONFIG", "SET", "requirepass", "pw")
+			awaitSkein(t, 3, "Give the password with -a", "status", "-a", "other", n.Addr())
+			awaitSkein(t, 0, "OK", "cli", "-a", "pw", "-p", fmt.Sprint(n.Port), "CONFIG", "SET", "requirepass", "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := proc.StartNode(t, proc.Skein(t))
+			test(t, n)
+			awaitSkein(t, 0, "Healthy", "status", n.Addr())
+		})
+	}
+}
+
+// On a full disk, writes resume by themselves when there is space, and a failed rewrite is repeated.
+func TestAdviceForAppendOnlyFile(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, proc.Skein(t), "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0", "--rdbcompression", "no")
+	dir := n.Path("appendonlydir")
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := mountSmall(dir); err != nil {
+		t.Skipf("a full disk is not tried: no small file system can be mounted: %v", err)
+	}
+	t.Cleanup(func() {
+		n.Kill()
+		syscall.Unmount(dir, 0)
+	})
+	n.Start()
+	if err := os.WriteFile(dir+"/ballast", make([]byte, 1200<<10), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	n.Must("SET", "big", strings.Repeat("x", 500<<10)) // a second copy does not fit
+	n.Must("BGREWRITEAOF")
+	awaitFinding(t, n, "could not write its append-only file")
+	os.Remove(dir + "/ballast")
+	resolve(t, n, "could not write its append-only file")
+
+	fillUp(t, dir+"/ballast")
+	rawCommand(t, n, "SET k "+strings.Repeat("x", 20_000))
+	awaitFinding(t, n, "Fix the disk error (No space left on device). The node retries by itself.")
+	os.Remove(dir + "/ballast")
+	n.WaitSet("k", "v")
+	awaitSkein(t, 0, "Healthy", "status", n.Addr())
+}
+
+func TestAdviceForPrimaryAndReplica(t *testing.T) {
+	t.Parallel()
+	// stall makes a command wait for a replica that lags.
+	stall := func(command, finding string) func(*testing.T, *proc.Node, *proc.Node) {
+		return func(t *testing.T, primary, replica *proc.Node) {
+			replica.Freeze()
+			primary.Must("SET", "k", "v")
+			rawCommand(t, primary, command)
+			followAdvice(t, awaitFinding(t, primary, finding), finding)
+			primary.WaitSet("k", "w")
+			replica.Signal(syscall.SIGCONT)
+		}
+	}
+	for name, test := range map[string]func(t *testing.T, primary, replica *proc.Node){
+		"SHUTDOWN": stall("SHUTDOWN", "holds writes while it shuts down"),
+		"FAILOVER": stall("FAILOVER", "holds writes during a FAILOVER"),
+		"full sync": func(t *testing.T, primary, replica *proc.Node) {
+			primary.Must("DEBUG", "POPULATE", 100)
+			primary.Must("CONFIG", "SET", "rdb-key-save-delay", 600_000_000)
+			replica.Must("REPLICAOF", "NO", "ONE")
+			replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
+			followAdvice(t, awaitFinding(t, replica, "is receiving a full copy"), "is receiving a full copy")
+			primary.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
+		},
+		"wrong masterauth": func(t *testing.T, primary, replica *proc.Node) {
+			replica.Must("CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")
+			replica.Must("CLIENT", "KILL", "TYPE", "master")
+			followAdvice(t, awaitFinding(t, replica, "has no link to primary"), "has no link to primary")
+			replica.Must("CONFIG", "SET", "masteruser", "", "masterauth", "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			primary := proc.StartNode(t, proc.Skein(t), "--shutdown-timeout", "3600")
+			replica := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))
+			proc.WaitInStep(t, primary, replica)
+			test(t, primary, replica)
+			awaitSkein(t, 0, "Healthy: 2 nodes", "status", primary.Addr())
+		})
+	}
+}
+
+func TestAdviceForCluster(t *testing.T) {
+	t.Parallel()
+	const placeholder = "NEW-HOST:PORT"
+	key := "{" + shardTags[0] + "}"
+	empty := func(t *testing.T, args ...string) *proc.Node {
+		return proc.StartNode(t, proc.Skein(t), proc.ClusterArgs(args...)...)
+	}
+	// hang stops a primary long before the cluster would notice.
+	hang := func(args ...string) func(*testing.T) {
+		return func(t *testing.T) {
+			c := proc.FormShards(t, []int{1, 0, 0}, args...)
+			primary, replica := c.Nodes[0], c.Nodes[3]
+			primary.WaitSet(key, 1)
+			proc.WaitInStep(t, primary, replica)
+			for _, n := range c.Nodes {
+				n.Must("CONFIG", "SET", "cluster-node-timeout", 600_000)
+			}
+			primary.Freeze()
+			followAdvice(t, awaitFinding(t, replica, "is expected to take over"), "is expected to take over")
+			primary.Signal(syscall.SIGCONT)
+			replica.WaitSet(key, 2)
+		}
+	}
+	for name, test := range map[string]func(*testing.T){
+		"growing to three primaries": func(t *testing.T) {
+			seed := proc.FormShards(t, []int{1}).Nodes[0]
+			for range 2 {
+				report := awaitFinding(t, seed, "Add primaries until there are 3")
+				followAdvice(t, report, "an election needs", placeholder, empty(t).Addr())
+			}
+			resolve(t, seed, "an election needs")
+		},
+		"joining a cluster": func(t *testing.T) {
+			member, n := proc.FormShards(t, []int{0}).Nodes[0], empty(t)
+			resolve(t, n, "is not a member of a cluster", "MEMBER-HOST:PORT", member.Addr())
+			n.Kill()
+			resolve(t, member, "It owns no slots", placeholder, empty(t).Addr())
+		},
+		"no replica in sync": func(t *testing.T) {
+			c := proc.FormShards(t, []int{1})
+			c.Nodes[1].Kill()
+			resolve(t, c.Nodes[0], "has no replica in sync", placeholder, empty(t).Addr())
+		},
+		"safe writes without a replica": func(t *testing.T) {
+			n := empty(t, "--cluster-safe-writes", "yes")
+			n.Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+			resolve(t, n, "safe writes need a replica in sync")
+			n.WaitSet(key, 1)
+		},
+		"a primary hangs":                  hang(),
+		"a primary with safe writes hangs": hang("--cluster-safe-writes", "yes", "--cluster-safe-alone", "yes"),
+		"a primary without a replica hangs": func(t *testing.T) {
+			c := proc.FormShards(t, []int{0, 0}, "--cluster-node-timeout", "600000")
+			c.Nodes[0].Freeze()
+			followAdvice(t, awaitFinding(t, c.Nodes[1], "has not marked it as failed"), "has not marked it as failed")
+			c.Nodes[0].Signal(syscall.SIGCONT)
+			awaitSkein(t, 0, "", "cluster", "check", c.Nodes[1].Addr())
+		},
+		"newer data at a replica that lacks votes": func(t *testing.T) {
+			c := proc.FormShards(t, []int{1, 0})
+			primary, other, replica := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+			primary.WaitSet(key, 1)
+			proc.WaitInStep(t, primary, replica)
+			other.Kill()
+			primary.Kill()
+			primary.Launch()
+			followAdvice(t, awaitFinding(t, replica, "needs the votes of a majority"), "needs the votes of a majority")
+			other.Start()
+			replica.WaitSet(key+"other", 1)
+			if got := replica.Text("GET", key); got != "1" {
+				t.Errorf("GET = %s, want 1", got)
+			}
+		},
+		"a restarted primary waits for its replica": func(t *testing.T) {
+			c := proc.FormShards(t, []int{1}, "--cluster-node-timeout", "600000")
+			primary, replica := c.Nodes[0], c.Nodes[1]
+			primary.WaitSet(key, 1)
+			primary.Must("EVAL", "for i = 1, 10000 do redis.call('SET', KEYS[1] .. i, i) end return 1", 1, key)
+			proc.WaitInStep(t, primary, replica)
+			replica.Must("SAVE")
+			primary.Kill()
+			replica.Kill()
+			replica.Args = append(replica.Args, "--key-load-delay", "20000", "--loading-process-events-interval-bytes", "1024")
+			replica.Launch()
+			awaitFinding(t, replica, "is loading its data")
+			primary.Launch()
+			followAdvice(t, awaitFinding(t, primary, "has loaded its data, which may be newer"), "has loaded its data, which may be newer")
+			primary.WaitSet(key, 2)
+		},
+		"safe writes without a complete copy": func(t *testing.T) {
+			c := proc.FormShards(t, []int{1, 0, 0}, "--cluster-safe-writes", "yes", "--cluster-safe-alone", "yes")
+			primary, replica := c.Nodes[0], c.Nodes[3]
+			primary.WaitSet(key, 1)
+			awaitNoFinding(t, primary, "has no replica in sync")
+			primary.Freeze()
+			replica.Kill()
+			primary.Kill()
+			primary.Launch()
+			followAdvice(t, awaitFinding(t, c.Nodes[1], "FAILOVER TAKEOVER on any node"), "FAILOVER TAKEOVER on any node")
+			primary.WaitSet(key, 2)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
+	}
+}
