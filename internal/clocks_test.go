@@ -21,15 +21,15 @@ const wallReadings = `
 	shown by INFO, LATENCY and the status page: observe.Observer.others observe.Observer.server observe.Observer.persistence observe.Recorder.Event
 	LASTSAVE: persist.New persist.Saver.end persist.Saver.Info
 	a forged message of the bus, in tests: forged.Peer.Entry
-	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase persist.Saver.Snapshot repl.transfer.write repl.peer.sendRest
+	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase snapshot.Dataset.Write repl.transfer.write repl.peer.sendRest
 	when keys expire: engine.Engine.expireAll engine.Engine.expireLocalKey engine.Engine.expireMet engine.Engine.serveList observe.Observer.keyspace
 	when keys of a file expire: aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.Repl.loadOptions
-	when keys were used: engine.Evictor.take engine.Evictor.sample repl.Repl.makeSnapshot slotmove.Mover.newExporter
+	when keys were used: engine.Evictor.take engine.Evictor.sample snapshot.Dataset.Begin slotmove.Mover.newExporter
 	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Replay engine.Session.pauseBatch
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.pauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
 	a deadline that is over: netio.longAgo slotmove.exporter.connect
 	when files changed: server.fileStates
-	which of two histories is later: repl.generationTime
+	which of two histories is later: changelog.generationTime
 	which of two nodes changed something later: shared.Table.next
 `
 
@@ -52,7 +52,7 @@ const systemReadings = `
 `
 
 func TestNodesGoByTheirClock(t *testing.T) {
-	for _, dir := range []string{"command/engine", "command/acl", "command/observe", "durable/repl", "cluster/bus", "cluster/shared", "server/netio", "server"} {
+	for _, dir := range []string{"command/engine", "command/acl", "command/observe", "durable/changelog", "durable/repl", "cluster/durability", "cluster/bus", "cluster/shared", "server/netio", "server"} {
 		var own strings.Builder
 		names, rules := parseRules(t, systemReadings)
 		for _, name := range names {

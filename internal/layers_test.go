@@ -18,8 +18,8 @@ const wings = `
 	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib
 	data: mem ds store rdb
 	command: engine datatypes function acl admin observe
-	durable: insync persist aof repl
-	cluster: sim bus slotmove migrate shared
+	durable: insync changelog snapshot persist aof repl ack
+	cluster: sim bus slotmove migrate shared durability
 	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster
 	server: netio uring guest
 `
@@ -78,13 +78,21 @@ const layers = `
 	admin: command config ds engine glob rdb store
 	observe: command config engine journal mem store
 	function: command engine glob lua lualib rdb resp
-	persist: command config disk engine rdb store
-	repl: command engine insync moment rdb resp store
-	aof: command config disk ds engine rdb repl resp store
+
+	# files and replicas: the change log and snapshots lie below their three users
+	changelog: command engine rdb resp
+	snapshot: changelog engine rdb store
+	persist: command config disk engine rdb snapshot store
+	aof: changelog command config disk ds engine persist rdb resp snapshot store
+	repl: changelog command engine insync moment rdb resp snapshot store
+	ack: aof engine repl
+
+	# the cluster around its state machine
 	migrate: command engine rdb resp
 	slotmove: command config engine rdb resp store turns
 	shared: command config moment
 	bus: cluster command config disk engine hashslot insync journal moment resp store
+	durability: ack aof bus changelog cluster config disk engine moment
 
 	# users of servers, from outside
 	terminal:
@@ -98,13 +106,13 @@ const layers = `
 	cli: config hashslot resp client clusteradmin cmdline terminal
 
 	# the composition root
-	server: acl admin aof bus cluster command config datatypes disk engine function journal logfmt mem migrate moment netio observe dashboard persist rdb repl shared slotmove store turns health
+	server: ack changelog durability snapshot acl admin aof bus cluster command config datatypes disk engine function journal logfmt mem migrate moment netio observe dashboard persist rdb repl shared slotmove store turns health
 
 	# for tests: free ports; nodes without connections
 	testport:
 	testseed:
 	forged: cluster
-	labtest: command config datatypes disk disk/disktest engine mem persist repl resp store
+	labtest: changelog snapshot command config datatypes disk disk/disktest engine mem persist repl resp store
 
 	# a user of servers, from outside
 	devcluster: cluster config hashslot mem dashboard client cmdline health terminal
@@ -133,12 +141,14 @@ const outside = `
 	acl: net os
 	admin: net os
 	config: net
+	changelog: net os
+	snapshot: net os
 	persist: net os
 	function: net os time(AfterFunc Duration Millisecond NewTimer)
 	lua: net os time
 	lualib: net os time
 	aof: net
-	repl: net(JoinHostPort SplitHostPort) os(Getpid)
+	repl: net(JoinHostPort SplitHostPort) os
 	cluster: net os time sync math/rand math/rand/v2 crypto/rand
 	sim: net
 	bus: os

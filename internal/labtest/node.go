@@ -1,5 +1,5 @@
 // Package labtest makes nodes without connections for tests of what must survive:
-// engine, data types, log of effects and RDB files on any file system, with
+// engine, data types, change log and RDB files on any file system, with
 // clients that run commands by calls. What else a test needs, such as an
 // append-only file, it adds before Serve.
 //
@@ -8,6 +8,7 @@ package labtest
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"log/slog"
 	"runtime"
@@ -24,8 +25,10 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/persist"
 	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/snapshot"
 )
 
 // Patience bounds every wait for something that must happen.
@@ -54,14 +57,15 @@ func NewDisk() *disktest.FS {
 
 // Node is one node. The file of its data set is dump.rdb in the present directory.
 type Node struct {
-	T     testing.TB
-	E     *engine.Engine
-	Repl  *repl.Repl
-	Saver *persist.Saver
-	Conf  *config.Config
-	Book  *Book
-	Log   *slog.Logger
-	AtCut func() (saved func()) // of saves; may be nil
+	T       testing.TB
+	E       *engine.Engine
+	Changes *changelog.Log
+	Dataset *snapshot.Dataset
+	Repl    *repl.Repl
+	Saver   *persist.Saver
+	Conf    *config.Config
+	Book    *Book
+	Log     *slog.Logger
 
 	heap *mem.Heap
 }
@@ -97,22 +101,18 @@ func New(t testing.TB, fsys disk.FS, reserve int64) *Node {
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())
 	n.E = engine.New(engine.Options{Store: store.New(heap, 4), Env: env, Log: n.Log})
-	n.Repl = repl.New(repl.Options{Engine: n.E, Log: n.Log, Settings: repl.DefaultSettings})
+	n.Changes = changelog.New(n.E, false)
+	n.Dataset = snapshot.New(context.Background(), n.E, n.Changes, n.Log)
+	n.Dataset.SaveDelay, n.Dataset.LoadDelay = n.Conf.SaveDelay, n.Conf.LoadDelay
+	n.Repl = repl.New(repl.Options{Data: n.Dataset, Log: n.Log, Settings: repl.DefaultSettings})
 	n.Set("dbfilename", "dump.rdb")
-	n.NewSaver(fsys, nil, nil)
+	n.NewSaver(fsys, nil)
 	return n
 }
 
-// NewSaver gives the node another saver, with a clock, and a judge of whether
-// something else is writing; before Serve. Both may be nil.
-func (n *Node) NewSaver(fsys disk.FS, now func() time.Time, busy func() bool) {
-	atCut := func() func() {
-		if n.AtCut == nil {
-			return nil
-		}
-		return n.AtCut()
-	}
-	n.Saver = persist.New(persist.Options{Engine: n.E, Config: n.Conf, Log: n.Log, FS: fsys, Used: n.heap.Used, Cut: n.Repl.Cut, Now: now, Busy: busy, AtCut: atCut})
+// NewSaver gives the node another saver, with a clock that may be nil. Call it before Serve.
+func (n *Node) NewSaver(fsys disk.FS, now func() time.Time) {
+	n.Saver = persist.New(persist.Options{Data: n.Dataset, Config: n.Conf, Log: n.Log, FS: fsys, Now: now})
 }
 
 // Serve lets the node run commands: those of the data types, of saving, and more.
@@ -138,7 +138,7 @@ func (n *Node) Close() {
 	n.Repl.Close()
 	n.E.Store.Close()
 	n.heap.Close()
-	n.E, n.Repl, n.Saver, n.Conf, n.heap = nil, nil, nil, nil, nil
+	n.E, n.Changes, n.Dataset, n.Repl, n.Saver, n.Conf, n.heap = nil, nil, nil, nil, nil, nil, nil
 }
 
 // Data is the whole data set as text.
@@ -176,9 +176,9 @@ func (n *Node) Fill(count int) {
 }
 
 // Reset makes the node hold nothing again, for a fuzz target that takes the next
-// input: no data, no log messages, no tap on the log of effects, no primary.
+// input: no data, no log messages, no tap on the change log, no primary.
 func (n *Node) Reset() {
-	n.Repl.SetTap(nil)
+	n.Changes.SetTap(nil)
 	if n.Repl.IsReplica() {
 		n.Repl.Promote()
 	}

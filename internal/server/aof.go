@@ -1,15 +1,12 @@
 package server
 
 import (
-	"context"
 	"errors"
-	"io"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/aof"
-	"github.com/skeindb/skein/internal/durable/persist"
 )
 
 // files returns the file system. If a directory cannot be synced, that is logged once.
@@ -28,33 +25,10 @@ func (s *Server) files() disk.FS {
 func (s *Server) newAOF() {
 	c := s.Config
 	s.aof = aof.New(aof.Options{
-		Engine: s.engine, Log: s.Log, FS: s.files(), Settings: s.aofSettings, Dump: s.saver.Path,
+		Data: s.data, Saver: s.saver, Log: s.Log, FS: s.files(), Settings: s.aofSettings,
 		Dir: func() string { return c.Path(".") }, Name: c.AppendFilename.Get(), DirName: c.AppendDirname.Get(),
-		Attach: func(on bool) {
-			if on {
-				s.repl.SetTap(s.aof.Append)
-			} else {
-				s.repl.SetTap(nil)
-			}
-		},
-		Snapshot: func(ctx context.Context, w io.Writer, compress bool, cut aof.Cut) error {
-			return s.saver.Snapshot(ctx, w, persist.SnapshotOptions{Compress: compress, Checksum: c.RDBChecksum.Get(), AOFBase: true,
-				Version:   int(c.RDBVersion.Get()),
-				BeforeCut: cut.Before, AtCut: cut.At, AfterCut: cut.After, Aux: cut.Aux})
-		},
-		KeyDelay: s.Config.LoadDelay, LoadFunction: s.functions.LoadFile, ClearFunctions: s.functions.Clear,
-		Loading: s.saver.Loading, Saving: s.saver.Running, Offset: s.repl.Offset, Position: s.repl.Position, Synced: s.repl.Synced,
-		Durable: s.writeSyncMark,
+		OnFsync: s.durability.WriteSyncMark,
 	})
-	s.repl.WatchPosition(s.aof.Moved)
-	s.engine.EndTurn = func(by *engine.Session, wrote bool) bool {
-		ok := s.aof.EndTurn(by, wrote || s.awaitsDisk())
-		if wrote {
-			s.repl.Pace(by)
-		}
-		return ok
-	}
-	s.engine.AwaitConfirmed = s.repl.AwaitConfirmed
 	c.OnChanges(func([]config.Change) error { s.aof.Refresh(); return nil }, "appendfsync", "no-appendfsync-on-rewrite", "aof-timestamp-enabled")
 	c.OnChanges(func([]config.Change) error {
 		if s.engine.Gate(engine.GateLoading) {
@@ -94,6 +68,7 @@ func (s *Server) aofSettings() aof.Settings {
 		SkipModules: c.SkipModules(), AnyVersion: c.AnyRDBVersion(),
 		RDBPreamble: c.AOFUseRDBPreamble.Get(), IncrementalFsync: c.AOFRewriteIncrementalFsync.Get(), KeepHistory: c.AOFDisableAutoGC.Get(),
 		GrowthPercent: c.AutoAOFRewritePercentage.Get(), MinSize: c.AutoAOFRewriteMinSize.Get(), Compress: c.RDBCompression.Get(),
+		Checksum: c.RDBChecksum.Get(), RDBVersion: int(c.RDBVersion.Get()),
 	}
 }
 

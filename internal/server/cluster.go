@@ -22,7 +22,7 @@ func (s *Server) newBus() error {
 	s.busPort = s.findBusPort()
 	b, err := bus.New(bus.Options{
 		Engine:     s.engine,
-		Repl:       clusterRepl{s.repl},
+		Repl:       clusterRepl{s.repl, s.changes},
 		SyncAOF:    s.aof.Flush,
 		Log:        s.Log.With(journal.Kind("cluster")),
 		Known:      s.plainLog,
@@ -60,6 +60,8 @@ func (s *Server) newBus() error {
 		return err
 	}
 	s.bus = b
+	s.data.SlotStates = slotStateSection{b}
+	s.durability.SetBus(b)
 	s.engine.Publish = b.Publish
 	return nil
 }
@@ -151,8 +153,8 @@ func (s *Server) clusterSettings() cluster.Settings {
 	set.ClusterIDGuard = c.ClusterIDGuard.Get()
 	set.StalePrimaryGuard, set.VoteOnceGuard = c.ClusterStalePrimaryGuard.Get(), c.ClusterVoteOnceGuard.Get()
 	set.MoveGuard, set.LostDataGuard = c.ClusterMoveGuard.Get(), c.ClusterLostDataGuard.Get()
-	set.SafeWrites, set.SafeMixed, set.DurableData = c.ClusterSafeWrites.Get(), c.ClusterSafeMixed.Get(), s.safeFiles.complete.Load()
-	set.DataOffset, set.TruncatedLife = uint64(s.safeFiles.offset.Load()), s.safeFiles.truncated.Load()
+	set.SafeWrites, set.SafeMixed = c.ClusterSafeWrites.Get(), c.ClusterSafeMixed.Get()
+	s.durability.Describe(&set)
 	set.FreshElection, set.RetryWithinTimeout = c.ClusterFreshElection.Get(), c.ClusterElectionFastRetry.Get()
 	return set
 }

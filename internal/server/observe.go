@@ -100,7 +100,7 @@ func (s *Server) operatorSpecs() []*command.Spec {
 			return s.loaded(func() error { return s.saver.Reload(!o.NoSave, !o.NoFlush, o.Merge) })
 		},
 		LoadAOF:      func() error { return s.loaded(s.aof.Reload) },
-		ChangeReplID: func() { s.repl.ChangeID() },
+		ChangeReplID: func() { s.changes.ChangeID() },
 		PauseCron:    s.cronPaused.Store,
 		SyncStop:     s.setStop,
 		SyncGrace:    s.repl.SetPlaceGrace,

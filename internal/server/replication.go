@@ -17,6 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/command/observe"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/repl"
 	"github.com/skeindb/skein/internal/server/netio"
 )
@@ -24,101 +25,94 @@ import (
 // newRepl makes the node's replication.
 func (s *Server) newRepl() {
 	c := s.Config
-	s.repl = repl.New(repl.Options{
-		Engine: s.engine, Log: s.Log.With(journal.Kind("replication")), Settings: s.replSettings, Cluster: c.ClusterEnabled.Get(),
-		Functions: s.functions.Sources, LoadFunction: s.functions.LoadFile, KeyDelay: s.Config.LoadDelay, SaveDelay: s.Config.SaveDelay, ClearFunctions: s.functions.Clear,
-		Dial: s.dialPrimary, UsedMemory: s.heap.Used, Stop: s.stopProcess,
-		OnRole: func(replica bool) {
-			if s.bus == nil { // in a cluster the bus sets the role, together with the slots
-				v := *s.engine.View()
-				v.Replica = replica
-				s.engine.SetView(&v)
-			}
-			role := logfmt.Primary
-			if replica {
-				role = logfmt.Replica
-			}
-			if sink := logfmt.SinkOf(s.Log); sink != nil { // the log is not another program's
-				sink.SetRole(role)
-			}
-			if err := s.oom.apply(c, replica); err != nil {
-				s.Log.Warn("The new role has no effect on the OOM score", "err", err)
-			}
-			if !replica {
-				s.resumeAOF() // a failed full sync has left it off
-			}
-		},
-		OnPrimary: c.SetPrimary,
-		NodeID: func() string {
-			if s.bus == nil {
-				return ""
-			}
-			return s.bus.View().Myself().ID.String()
-		},
-		PrimaryID: func() string {
-			if s.bus == nil || s.bus.View().Myself().Primary.IsZero() {
-				return ""
-			}
-			return s.bus.View().Myself().Primary.String()
-		},
-		SlotStates: func() string {
-			if s.bus == nil {
-				return ""
-			}
-			return s.bus.SlotStates()
-		},
-		LoadSlotStates: func(states string) {
-			if s.bus != nil {
-				s.bus.LoadSlotStates(states)
-			}
-		},
-		SlotImports: func() []rdb.SlotImport {
-			if s.mover == nil {
-				return nil
-			}
-			return s.mover.SlotImports()
-		},
-		LoadSlotImports: func(all []rdb.SlotImport) {
-			if s.mover != nil {
-				s.mover.Synced(all)
-			}
-		},
-		Ping: func(word []byte) {
-			if !s.repl.HearConfirmed(word) && s.mover != nil {
-				s.mover.Ping(word)
-			}
-		},
-		Loading: func(total int64) rdb.Progress { return s.saver.Follow(total) },
-		Keep:    func(snapshot io.Reader) func(bool) { return s.saver.KeepSnapshot(snapshot) },
-		BeforeLoad: func() {
-			s.repl.DropUnconfirmed()
-			s.aof.SwitchOff()
-		},
-		AfterLoad: func(ok bool) {
-			s.freeBuffers()
-			if ok {
-				s.resumeAOF()
-				s.saver.Synced()
-			}
-		},
-		Durable: func() (int64, bool) { return s.aof.Durable() },
-		Applied: func() { s.aof.Applied() },
-		NewSpool: func() (repl.Spool, error) {
-			if s.world.simulated() {
-				return s.simulatedSpool()
-			}
-			f, err := os.CreateTemp(c.Path("."), "temp-repl-*.rdb")
-			if err != nil {
-				return nil, fmt.Errorf("server: spool of a full sync: %w", err)
-			}
-			os.Remove(f.Name()) // the file exists until it is closed
-			return f, nil
-		},
-	})
+	o := repl.Options{Data: s.data, Log: s.Log.With(journal.Kind("replication")), Settings: s.replSettings,
+		Storage: replStorage{s}, Observer: roleObserver{s}, Dial: s.dialPrimary, NewSpool: s.newSpool, Stop: s.stopProcess}
+	if c.ClusterEnabled.Get() {
+		o.Cluster = replCluster{s}
+	}
+	s.repl = repl.New(o)
 	s.engine.Replicas = s.repl.Replicas
 	c.OnChanges(func([]config.Change) error { s.repl.ForgetSlow(); return nil }, "client-output-buffer-limit", "repl-write-floor")
 	c.OnChanges(func([]config.Change) error { s.repl.Refresh(); return nil },
 		"min-replicas-to-write", "min-replicas-max-lag", "replica-read-only", "replica-serve-stale-data", "repl-backlog-size", "client-output-buffer-limit")
+}
+
+// replCluster implements repl.Cluster. Its methods are called only once the bus exists.
+type replCluster struct{ s *Server }
+
+func (c replCluster) NodeID() string     { return c.s.bus.View().Myself().ID.String() }
+func (c replCluster) Message(arg []byte) { c.s.mover.Ping(arg) }
+
+func (c replCluster) PrimaryID() string {
+	if id := c.s.bus.View().Myself().Primary; !id.IsZero() {
+		return id.String()
+	}
+	return ""
+}
+
+// replStorage implements repl.Storage.
+type replStorage struct{ s *Server }
+
+func (r replStorage) KeepSnapshot(received io.Reader) func(bool) {
+	return r.s.saver.KeepSnapshot(received)
+}
+func (r replStorage) BeforeLoad() { r.s.aof.SwitchOff() }
+
+func (r replStorage) AfterLoad(ok bool) {
+	r.s.freeBuffers()
+	if ok {
+		r.s.resumeAOF()
+		r.s.saver.Synced()
+	}
+}
+
+// roleObserver implements repl.RoleObserver.
+type roleObserver struct{ s *Server }
+
+func (o roleObserver) PrimaryChanged(host string, port int) { o.s.Config.SetPrimary(host, port) }
+
+func (o roleObserver) RoleChanged(replica bool) {
+	s := o.s
+	if s.bus == nil { // in a cluster the bus sets the role, together with the slots
+		v := *s.engine.View()
+		v.Replica = replica
+		s.engine.SetView(&v)
+	}
+	role := logfmt.Primary
+	if replica {
+		role = logfmt.Replica
+	}
+	if sink := logfmt.SinkOf(s.Log); sink != nil { // the log is not another program's
+		sink.SetRole(role)
+	}
+	if err := s.oom.apply(s.Config, replica); err != nil {
+		s.Log.Warn("The new role has no effect on the OOM score", "err", err)
+	}
+	if !replica {
+		s.resumeAOF() // a failed full sync has left it off
+	}
+}
+
+// newSpool returns a temporary file for the snapshot of a full sync.
+func (s *Server) newSpool() (repl.Spool, error) {
+	if s.world.simulated() {
+		return s.simulatedSpool()
+	}
+	f, err := os.CreateTemp(s.Config.Path("."), "temp-repl-*.rdb")
+	if err != nil {
+		return nil, fmt.Errorf("server: spool of a full sync: %w", err)
+	}
+	os.Remove(f.Name()) // the file exists until it is closed
+	return f, nil
+}
+
+// safeReplicas returns how many replicas a safe write needs: a lone primary takes none, unless
+// the settings let it.
+func (s *Server) safeReplicas() int {
+	if s.Config.ClusterSafeAlone.Get() {
+		return 0
+	}
+	return 1
 }
 
 func (s *Server) replSettings() repl.Settings {
@@ -139,7 +133,7 @@ func (s *Server) replSettings() repl.Settings {
 		DisklessDelay: seconds(c.ReplDisklessSyncDelay.Get()), DisklessMax: int(c.ReplDisklessSyncMaxReplicas.Get()),
 		RDBChannel: c.ReplRDBChannel.Get(), DualChannel: c.DualChannelReplicationEnabled.Get(), SyncBuffer: c.ReplicaFullSyncBufferLimit.Get(),
 		OutputHard: lowerLimit(out.Hard, s.clientMemoryLimit()), OutputSoft: out.Soft, OutputSoftTime: seconds(out.SoftSeconds), WriteFloor: c.ReplWriteFloor.Get(),
-		MinReplicas: int(c.MinReplicasToWrite.Get()), SafeReplicas: s.safeReplicas(), AwaitDisks: s.safeFiles.waits.Load(),
+		MinReplicas: int(c.MinReplicasToWrite.Get()), SafeReplicas: s.safeReplicas(), AwaitDisks: s.ack.RequireDisk.Load(),
 		SafeTimeout: time.Duration(c.ClusterSafeReplicaTimeout.Get()) * time.Millisecond, MinReplicasMaxLag: seconds(c.MinReplicasMaxLag.Get()),
 		User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),
 		AnnounceIP: c.ReplicaAnnounceIP.Get(), AnnouncePort: int(port),
@@ -184,15 +178,24 @@ func (s *Server) dial(ctx context.Context, host, port string, secure, multipath 
 }
 
 // clusterRepl is the replication as the cluster bus needs it.
-type clusterRepl struct{ *repl.Repl }
+type clusterRepl struct {
+	*repl.Repl
+	changes *changelog.Log
+}
+
+func (c clusterRepl) SetEpoch(epoch uint64) { c.changes.SetEpoch(epoch) }
+func (c clusterRepl) EndRecovery()          { c.changes.EndRecovery() }
+func (c clusterRepl) Complete() bool        { return c.changes.Complete() }
+func (c clusterRepl) Distrust()             { c.changes.SetComplete(false) }
+func (c clusterRepl) MissedWrites() bool    { return c.changes.MissedWrites() }
 
 func (c clusterRepl) Follow(host string, port int, full bool) {
 	c.Repl.Follow(host, port, repl.FollowOptions{Full: full})
 }
-func (c clusterRepl) Generation(id string) uint64 { return repl.Generation(id) }
+func (c clusterRepl) Generation(id string) uint64 { return changelog.Generation(id) }
 func (c clusterRepl) Position() cluster.Position {
-	h, changed := c.LastChange()
-	p := cluster.Position{ID: h.ID, Offset: uint64(h.Next - 1), Changed: uint64(changed), Generation: repl.Generation(h.ID)}
+	h, changed := c.changes.LastChange()
+	p := cluster.Position{ID: h.ID, Offset: uint64(h.Next - 1), Changed: uint64(changed), Generation: changelog.Generation(h.ID)}
 	if h.Second > 0 {
 		p.PrevID, p.Fork = h.ID2, uint64(h.Second-1)
 	}
@@ -220,19 +223,19 @@ func (s *Server) replCounters() observe.Repl {
 func (s *Server) load() (cluster.Position, error) {
 	primary := s.Config.ReplicaOf.Get()
 	replica := s.engine.View().Replica || primary.Host != ""
-	var at repl.Position
+	var at changelog.Position
 	var quiet int64
-	var gone repl.Deletions
+	var gone changelog.Deletions
 	var err error
 	s.aof.SeparateFromDump()
 	if s.Config.AppendOnly.Get() {
-		s.checkSyncMark()
+		s.durability.CheckSyncMark()
 		err = s.aof.Open()
 		at, quiet = s.aof.LoadedPosition(), s.aof.LoadedQuiet()
 	} else {
 		gone.Most = s.Config.ReplBacklogSize.Get()
 		err = s.saver.Load(replica, gone.Add, func(info *rdb.ReplInfo) {
-			if at = repl.PositionOf(info); info != nil {
+			if at = changelog.PositionOf(info); info != nil {
 				quiet = info.Quiet
 			}
 		})
@@ -248,22 +251,22 @@ func (s *Server) load() (cluster.Position, error) {
 	for i := range s.store.DBs() {
 		keys += s.store.DB(i).Keys()
 	}
-	found := cluster.Position{ID: at.ID, Offset: uint64(at.Offset), Changed: uint64(at.Offset), Generation: repl.Generation(at.ID),
+	found := cluster.Position{ID: at.ID, Offset: uint64(at.Offset), Changed: uint64(at.Offset), Generation: changelog.Generation(at.ID),
 		PrevID: at.PrevID, Fork: uint64(at.ForkOffset)}
 	switch {
 	case replica:
-		if at.State == repl.Unknown {
+		if at.State == changelog.Unknown {
 			at.State = s.replicaWithoutPosition(keys)
 		}
-		s.repl.RestoreReplica(at)
-		s.repl.RestoreQuiet(quiet)
-	case at.State == repl.Known:
-		s.repl.Restore(at, &gone)
+		s.changes.RestoreReplica(at, s.replSettings().BacklogSize)
+		s.changes.SetKeepAliveBytes(quiet)
+	case at.State == changelog.Known:
+		s.changes.Restore(at, &gone, s.replSettings().BacklogSize)
 	case s.bus == nil: // a cluster would take it for a place in the history of its shard
-		s.repl.RestoreOffset(s.aof.LoadedOffset())
+		s.changes.RestoreOffset(s.aof.LoadedOffset())
 	case !s.saver.LoadedFileTime().IsZero():
-		s.repl.SetDataTime(s.saver.LoadedFileTime())
-		found.Generation = clusterRepl{s.repl}.Position().Generation
+		s.changes.SetDataTime(s.saver.LoadedFileTime())
+		found.Generation = clusterRepl{s.repl, s.changes}.Position().Generation
 	}
 	s.engine.EndLoad(true)
 	if primary.Host != "" {
@@ -273,14 +276,14 @@ func (s *Server) load() (cluster.Position, error) {
 }
 
 // replicaWithoutPosition judges the data of a replica whose files record no position.
-func (s *Server) replicaWithoutPosition(keys int) repl.PositionState {
+func (s *Server) replicaWithoutPosition(keys int) changelog.PositionState {
 	switch {
 	case s.bus == nil || keys == 0:
-		return repl.Unsynced // it may never have been synchronized
+		return changelog.Unsynced // it may never have been synchronized
 	case s.Config.AppendOnly.Get():
 		// An older release or Redis wrote the files. They hold a complete state, since a full sync
 		// replaces them only when all data has arrived.
-		return repl.Unknown
+		return changelog.Unknown
 	}
-	return repl.MissedWrites // the only reason why a replica's snapshot has no position
+	return changelog.MissedWrites // the only reason why a replica's snapshot has no position
 }

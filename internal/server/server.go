@@ -25,6 +25,7 @@ import (
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/durability"
 	"github.com/skeindb/skein/internal/cluster/migrate"
 	"github.com/skeindb/skein/internal/cluster/shared"
 	"github.com/skeindb/skein/internal/cluster/slotmove"
@@ -36,9 +37,12 @@ import (
 	"github.com/skeindb/skein/internal/command/observe"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/ack"
 	"github.com/skeindb/skein/internal/durable/aof"
+	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/persist"
 	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/server/netio"
 )
 
@@ -67,6 +71,9 @@ type Server struct {
 	net      *netio.Server
 	bus      *bus.Bus // nil in standalone mode
 	busPort  int64
+	changes  *changelog.Log
+	data     *snapshot.Dataset
+	ack      ack.Policy
 	saver    *persist.Saver
 	aof      *aof.AOF
 	repl     *repl.Repl
@@ -82,8 +89,7 @@ type Server struct {
 	certs         atomic.Pointer[observe.Certificates]
 	refusals      refusals
 	renewal       renewal // for the cron
-	safeFiles     safeFiles
-	syncMark      syncMark
+	durability    *durability.Tracker
 	aofLater      atomic.Bool  // see switchAOFLater
 	cronPaused    atomic.Bool  // by DEBUG PAUSE-CRON
 	sampledMemory atomic.Int64 // bytes of the backlog, the bus and scripts, updated ten times a second
@@ -199,15 +205,15 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 		s.engine.Watch = s.watch
 	}
 	s.net = netio.New(s.netOptions())
+	s.newDataset()
 	s.newRepl()
-	s.saver = persist.New(persist.Options{Engine: s.engine, Config: cfg, Log: log, FS: s.files(), Used: heap.Used, Now: world.Clock.Now, Cut: s.repl.Cut,
-		Busy: func() bool { return s.aof.Rewriting() }, Sending: s.repl.Sending,
-		AtCut: func() func() { return s.aof.SaveCut() }, Ending: func() error { return context.Cause(s.ctx) },
-		Functions: s.functions.Sources, LoadFunction: s.functions.LoadFile, ClearFunctions: s.functions.Clear})
+	s.saver = persist.New(persist.Options{Data: s.data, Config: cfg, Log: log, FS: s.files(), Now: world.Clock.Now})
 	s.engine.Flushed, s.engine.Buffers = s.saver.Flushed, s.net.Held
 	s.engine.SlowScript = s.slowScript
-	s.followDurability()
+	s.durability = durability.New(durability.Options{Config: cfg, Log: log, FS: s.files(), Clock: world.Clock, Engine: s.engine, Changes: s.changes, Ack: &s.ack})
 	s.newAOF()
+	s.ack.Engine, s.ack.AOF, s.ack.Repl = s.engine, s.aof, s.repl
+	s.ack.Install()
 	if cfg.ClusterEnabled.Get() {
 		if err := s.newBus(); err != nil {
 			return nil, err
@@ -261,7 +267,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	// Clients that connect early must not write before the data is loaded.
 	if s.bus != nil {
 		s.engine.SetGate(engine.GateRecovery, true)
-		s.repl.BeginRecovery()
+		s.changes.BeginRecovery()
 	}
 	if s.keeper != nil {
 		s.keeper.Start()
@@ -342,7 +348,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		}
 	}
 	if s.aof.Enabled() && s.aof.Flush() == nil || !s.aof.Enabled() && s.engine.Dirty() == 0 && !s.store.Incomplete() {
-		s.keepLife()
+		s.durability.RecordCleanShutdown()
 	}
 	return errors.Join(unsaved, s.close(stopCtx))
 }
@@ -362,7 +368,7 @@ func (s *Server) close(ctx context.Context) error {
 	if err := s.aof.Close(); err != nil {
 		s.Log.Warn("Error making the append-only file durable at exit", "err", err)
 	}
-	s.syncMark.close()
+	s.durability.Close()
 	s.engine.KillAll() // also those that wait for the end of the pause
 	s.net.Shutdown(ctx)
 	s.store.Close()
@@ -465,7 +471,7 @@ func (s *Server) cron(ctx context.Context) {
 		s.engine.TickTracking()
 		s.saver.Tick()
 		s.switchAOFLater()
-		s.tickSafeFiles()
+		s.durability.Tick()
 		s.observer.Tick()
 		s.evict.Tick()
 		s.limitClients()

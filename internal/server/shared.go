@@ -51,7 +51,7 @@ func (s *Server) newKeeper() {
 		Clock: s.world.Clock,
 		Parts: []*shared.Part{users, functions, settings},
 	})
-	s.engine.AwaitConfirmed = s.awaitConfirmed
+	s.ack.AwaitShared = s.awaitShared
 	s.acl.Changed = func(name, rules string, gone bool) {
 		s.keeper.Changed(users, name, shared.Entry{Text: rules, Gone: gone})
 	}
@@ -70,19 +70,15 @@ func (s *Server) newKeeper() {
 	})
 }
 
-// awaitConfirmed is engine.Engine.AwaitConfirmed with a keeper: a change of a library is safe only
-// when the members of the in-sync set also know that it is the newest.
-func (s *Server) awaitConfirmed(write bool) bool {
-	if !s.repl.AwaitConfirmed(write) {
-		return false
-	}
+// awaitShared is ack.Policy.AwaitShared. A change of a function library is safe only when the
+// members of the in-sync set also know that it is the newest.
+func (s *Server) awaitShared() {
 	if s.keeper.Unflushed() {
 		members := s.bus.View().Safe.Must
 		s.keeper.Flush(s.ctx, func(id string) bool {
 			return slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID.String() == id })
 		})
 	}
-	return true
 }
 
 // skeinNodes returns the other Skein nodes that can be reached.

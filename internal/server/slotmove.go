@@ -38,7 +38,7 @@ func (s *Server) newMover() {
 			return t, nil
 		},
 		AwaitReplicas: func(ctx context.Context, limit time.Duration) bool {
-			return moveReplicas{s}.await(ctx, s.repl.Log().Offset(), limit)
+			return moveReplicas{s}.await(ctx, s.changes.Offset(), limit)
 		},
 		AwaitMembers: s.repl.AwaitMembers, SyncFile: s.syncAOF,
 		Announce: s.repl.Append, KnowImports: s.repl.KnowImports, KeyDelay: c.SaveDelay,
@@ -47,6 +47,7 @@ func (s *Server) newMover() {
 			return unaware > 0 && aware < s.bus.OwnLiveReplicas() // one outside the cluster cannot take over
 		},
 	})
+	s.data.SlotImports = slotImportSection{s.mover}
 }
 
 // syncAOF is slotmove.Options.SyncFile.

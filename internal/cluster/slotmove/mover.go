@@ -68,7 +68,7 @@ type Coming struct {
 // ErrUnsure is an error of Cluster.Take.
 var ErrUnsure = errors.New("slotmove: the node ends while it takes slots")
 
-// Tail reads the log of effects from a cut on (repl.Tail). Any goroutine may call Lag and Lost.
+// Tail reads the change log from a cut on (changelog.Tail). Any goroutine may call Lag and Lost.
 type Tail interface {
 	Next(max int64) (p []byte, ok bool)
 	Wake() <-chan struct{}

@@ -1,7 +1,7 @@
 // Package aof keeps the data set in an append-only file: a base, which is the data set at
 // one instant, and the commands since then, in files that a manifest lists. Like replicas
-// it reads the log of effects (package repl) and uses the snapshots of package store, so
-// a rewrite does not fork.
+// it reads the change log (package changelog). A rewrite uses package snapshot, so it does
+// not fork.
 //
 // Read manifest.go, scan.go and position.go (what is in the files), aof.go (the states), log.go
 // (how effects reach the disk, and what replies wait for), rewrite.go, load.go, dump.go
@@ -12,8 +12,8 @@
 //	effects --Append--> buf --take--> out --write--> increment --fsync
 //	        appended^                      written^           synced^
 //
-// The three positions count bytes of commands since the start. Append runs under the lock of the log
-// of effects and only copies. Everything to the right of buf belongs to the goroutine
+// The three positions count bytes of commands since the start. Append runs under the lock of the change
+// log and only copies. Everything to the right of buf belongs to the goroutine
 // that has the flusher's role (flushing). One has it at a time: a client's goroutine at
 // the end of its batch, which then writes, and with appendfsync always syncs, for all
 // that are waiting (group commit); the periodic goroutine; or a rewrite that switches to
@@ -36,7 +36,7 @@
 //
 // One goroutine flushes and syncs periodically; one, the controller, rewrites, and
 // switches the log on and off. mu is a leaf, taken under the locks of slots and of the
-// log of effects. The holder of the flusher's role may wait for slot locks, so nobody waits
+// change log. The holder of the flusher's role may wait for slot locks, so nobody waits
 // for the role under them. The exception is a rewrite's cut, which reclaims a loan: clients
 // that have borrowed the role only write.
 package aof
@@ -45,7 +45,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"path/filepath"
@@ -55,8 +54,9 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/data/rdb"
-	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/changelog"
+	"github.com/skeindb/skein/internal/durable/persist"
+	"github.com/skeindb/skein/internal/durable/snapshot"
 )
 
 // Fsync is the directive appendfsync.
@@ -83,19 +83,17 @@ type Settings struct {
 	GrowthPercent    int64
 	MinSize          int64
 	Compress         bool // rdbcompression
-}
-
-// Cut holds what a rewrite does around the instant of its snapshot: At runs while no data
-// changes, Before and After run without locks.
-type Cut struct {
-	Before, After func() error
-	At            func()
-	Aux           func() (name, value string) // a field that the base must store; valid after At
+	Checksum         bool // rdbchecksum
+	RDBVersion       int  // rdb-version
 }
 
 // Options are what New needs. All must be set except where it says otherwise.
 type Options struct {
-	Engine   *engine.Engine
+	Data *snapshot.Dataset
+	// Saver writes the RDB file. Saves and rewrites take turns, and a first log begins with
+	// that file.
+	Saver *persist.Saver
+
 	Log      *slog.Logger
 	FS       disk.FS
 	Settings func() Settings
@@ -103,34 +101,9 @@ type Options struct {
 	Name     string        // appendfilename
 	DirName  string        // appenddirname
 
-	// Attach makes Append take the log of effects, or stops that. It takes the world
-	// lock.
-	Attach func(on bool)
-	// Snapshot writes the data set to w as a base.
-	Snapshot func(ctx context.Context, w io.Writer, compress bool, c Cut) error
-	// Loading is called before a load of so many bytes. Clients get an error until Done
-	// is called.
-	Loading func(total int64) rdb.Progress
-	// Saving reports whether a save to an RDB file is in progress.
-	Saving func() bool
-	// Offset returns the length of the replication history.
-	Offset func() int64
-	// Position returns the replication position of the data set, during a cut. While the log is
-	// attached, it gets the position through Moved.
-	Position func() repl.Position
-	// Synced is called without locks whenever more has reached the disk. May be nil.
-	Synced func()
-	// Durable is called after each fsync, before the replies that waited for it are released. May be nil.
-	Durable func(End)
-	// KeyDelay slows loading down (rdb.Delay.PerKey). May be nil.
-	KeyDelay func() time.Duration
-	// Dump returns the file to which the data set is saved when there is no log. A first
-	// log begins with it. May be nil.
-	Dump func() string
-	// LoadFunction loads a function library of a base. May be nil.
-	LoadFunction func(source []byte) error
-	// ClearFunctions removes all function libraries. May be nil.
-	ClearFunctions func()
+	// OnFsync is called after each fsync, before the replies that waited for it are released.
+	// May be nil.
+	OnFsync func(End)
 	// Pending is how many bytes may be kept in memory while the disk fails. Beyond that
 	// the log is given up and a new one begun. 0: 64 MB.
 	Pending int
@@ -148,11 +121,12 @@ const (
 // AOF is the append-only file of one node. Its methods may be called from any
 // goroutine.
 type AOF struct {
-	loadedOffset int64         // set by Open
-	loadedAt     repl.Position // likewise
-	loadedQuiet  int64         // likewise
+	loadedOffset int64              // set by Open
+	loadedAt     changelog.Position // likewise
+	loadedQuiet  int64              // likewise
 
 	o   Options
+	e   *engine.Engine
 	ctx context.Context
 	end context.CancelFunc
 	wg  sync.WaitGroup
@@ -218,13 +192,15 @@ type sizes struct {
 
 // New returns a log that is switched off. Start starts its goroutines.
 func New(o Options) *AOF {
-	a := &AOF{o: o, db: -1, age: age{dump: 1, now: 1}, manifest: &Manifest{}, kickFlush: make(chan struct{}, 1), kickCtl: make(chan struct{}, 1)}
+	a := &AOF{o: o, e: o.Data.Engine, db: -1, age: age{dump: 1, now: 1}, manifest: &Manifest{}, kickFlush: make(chan struct{}, 1), kickCtl: make(chan struct{}, 1)}
 	a.free.L = &a.mu
 	if a.o.Pending == 0 {
 		a.o.Pending = defaultPending
 	}
 	a.ctl.lastTook = -1
 	a.ctx, a.end = context.WithCancel(context.Background())
+	o.Data.Changes.SetFile(a)
+	o.Saver.SetAOF(a)
 	a.Refresh()
 	return a
 }
@@ -248,7 +224,7 @@ func (a *AOF) Refresh() {
 // holdReplies tells the engine whether clients may read data that is not durable yet. If
 // so, their replies wait like the writer's.
 func (a *AOF) holdReplies() {
-	a.o.Engine.HoldReplies(engine.HoldForDisk, a.is(on) && Fsync(a.fsync.Load()) == Always)
+	a.e.HoldReplies(engine.HoldForDisk, a.is(on) && Fsync(a.fsync.Load()) == Always)
 }
 
 func (a *AOF) is(m mode) bool { return mode(a.mode.Load()) == m }
@@ -282,7 +258,7 @@ func (a *AOF) Durable() (int64, bool) {
 	}
 	// Effects are appended before the offset moves. So if everything appended is on disk
 	// now, everything up to this offset is.
-	end := a.o.Offset()
+	end := a.o.Data.Changes.Offset()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.is(waiting) && a.diskOff == 0 || a.ctl.first {
@@ -306,7 +282,7 @@ func (a *AOF) SwitchOn() error {
 }
 
 func (a *AOF) switchOn() (begun bool, err error) {
-	saving := a.o.Saving()
+	saving := a.o.Saver.Running()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.is(off) {
@@ -354,7 +330,7 @@ func (a *AOF) claim() error {
 // takes no locks but its own.
 func (a *AOF) SwitchOff() {
 	if a.switchOff() {
-		a.o.Log.Info("Killing the running AOF rewrite (a goroutine, not a child process)")
+		a.o.Log.Info("Cancelling the running AOF rewrite")
 	}
 }
 
@@ -399,7 +375,7 @@ func (a *AOF) Flush() error {
 	a.acquire()
 	err := a.flush(true)
 	a.release()
-	a.tellSynced()
+	a.o.Data.Changes.Synced()
 	if err == nil && a.is(waiting) {
 		err = ErrFirstBase
 	}
@@ -444,7 +420,7 @@ func (a *AOF) AwaitFirstBase(ctx context.Context) {
 	failures := a.ctl.failures
 	a.ctl.next = time.Time{} // if an attempt has failed, make the next one now
 	a.kick(a.kickCtl)
-	for a.is(waiting) && a.err == nil && a.ctl.failures == failures && a.ctx.Err() == nil && ctx.Err() == nil && !a.o.Engine.Store.Incomplete() {
+	for a.is(waiting) && a.err == nil && a.ctl.failures == failures && a.ctx.Err() == nil && ctx.Err() == nil && !a.e.Store.Incomplete() {
 		a.free.Wait()
 	}
 	a.mu.Unlock()

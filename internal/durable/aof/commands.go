@@ -16,14 +16,14 @@ func (a *AOF) Specs() []*command.Spec {
 }
 
 func (a *AOF) bgrewrite(c *command.Ctx) {
-	saving := a.o.Saving()
+	saving := a.o.Saver.Running()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	ctl := &a.ctl
 	switch {
 	case ctl.underWay():
 		c.Error("ERR Background append only file rewriting already in progress")
-	case saving || a.o.Engine.Store.Incomplete():
+	case saving || a.e.Store.Incomplete():
 		ctl.scheduled = true
 		c.Simple("Background append only file rewriting scheduled")
 	default:

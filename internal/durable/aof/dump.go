@@ -39,7 +39,7 @@ func (a *age) cut() int64 {
 	return a.now
 }
 
-// SaveCut is called at the instant that a save to Dump shows. It returns a function to
+// SaveCut is called at the instant that a save to the RDB file shows. It returns a function to
 // call without locks once the file is in place, or nil.
 func (a *AOF) SaveCut() (saved func()) {
 	a.mu.Lock()
@@ -75,10 +75,10 @@ func (a *AOF) beginWithDump() {
 	for c.copying {
 		a.free.Wait()
 	}
-	if a.is(on) || a.age.dump <= a.age.log || a.o.Dump == nil || c.running || c.closing || c.shutting {
+	if a.is(on) || a.age.dump <= a.age.log || c.running || c.closing || c.shutting {
 		return // a rewrite, or the end of the log, owns the manifest then, and calls this afterwards
 	}
-	at, spoiled, from := a.age.dump, c.spoiled, a.o.Dump()
+	at, spoiled, from := a.age.dump, c.spoiled, a.o.Saver.Path()
 	c.copying = true
 	a.mu.Unlock()
 	done, err := a.rebaseOn(from, spoiled)
@@ -151,14 +151,14 @@ func (a *AOF) copyBase(from, path string) error {
 // SeparateFromDump replaces a base that is a hard link to Options.Dump, as earlier versions made
 // them, by a copy. Call it at every start, before Open, and also if appendonly is off.
 func (a *AOF) SeparateFromDump() {
-	if _, ok := a.o.FS.(disk.OS); !ok || a.o.Dump == nil {
+	if _, ok := a.o.FS.(disk.OS); !ok {
 		return
 	}
 	m, err := a.manifestIn(a.path(""))
 	if err != nil || m == nil || m.Base == nil {
 		return // Open reports a manifest that cannot be read
 	}
-	dumpPath, basePath := a.o.Dump(), a.path(m.Base.Name)
+	dumpPath, basePath := a.o.Saver.Path(), a.path(m.Base.Name)
 	dump, dumpErr := os.Stat(dumpPath)
 	base, baseErr := os.Stat(basePath)
 	if dumpErr != nil || baseErr != nil || !os.SameFile(dump, base) {

@@ -32,7 +32,7 @@ func (a *AOF) EndOnDisk() End {
 // tellDurable reports the End of what is synced. Only the holder of the flusher's role calls it,
 // and only while the manifest names the increment that is being written.
 func (a *AOF) tellDurable() {
-	if incr := a.manifest.Incr; a.o.Durable != nil {
-		a.o.Durable(End{incr[len(incr)-1].Seq, a.syncedSize})
+	if incr := a.manifest.Incr; a.o.OnFsync != nil {
+		a.o.OnFsync(End{incr[len(incr)-1].Seq, a.syncedSize})
 	}
 }

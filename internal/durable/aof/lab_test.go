@@ -1,15 +1,12 @@
 package aof_test
 
 import (
-	"context"
-	"io"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/durable/aof"
-	"github.com/skeindb/skein/internal/durable/persist"
 	"github.com/skeindb/skein/internal/labtest"
 )
 
@@ -25,7 +22,7 @@ type lab struct {
 	running bool
 }
 
-var defaults = aof.Settings{Fsync: aof.EverySec, LoadTruncated: true, RDBPreamble: true, IncrementalFsync: true, GrowthPercent: 100, MinSize: 64 << 20}
+var defaults = aof.Settings{Fsync: aof.EverySec, LoadTruncated: true, RDBPreamble: true, Checksum: true, IncrementalFsync: true, GrowthPercent: 100, MinSize: 64 << 20}
 
 // newLab makes a node whose log is off.
 func newLab(t testing.TB, fsys disk.FS, dir string, change func(*aof.Settings)) *lab {
@@ -47,22 +44,10 @@ func onNode(n *labtest.Node, fsys disk.FS, dir string, change func(*aof.Settings
 		change(&l.set)
 	}
 	l.aof = aof.New(aof.Options{
-		Engine: l.E, Log: l.Log, FS: fsys, Name: "appendonly.aof", DirName: "appendonlydir", Dir: func() string { return dir },
+		Data: l.Dataset, Saver: l.Saver, Log: l.Log, FS: fsys, Name: "appendonly.aof", DirName: "appendonlydir", Dir: func() string { return dir },
 		Settings: func() aof.Settings { l.mu.Lock(); defer l.mu.Unlock(); return l.set },
-		Attach: func(on bool) {
-			if on {
-				l.Repl.SetTap(l.aof.Append)
-			} else {
-				l.Repl.SetTap(nil)
-			}
-		},
-		Snapshot: func(ctx context.Context, w io.Writer, compress bool, cut aof.Cut) error {
-			return l.Saver.Snapshot(ctx, w, persist.SnapshotOptions{Compress: compress, Checksum: true, AOFBase: true, BeforeCut: cut.Before, AtCut: cut.At, AfterCut: cut.After, Aux: cut.Aux})
-		},
-		Pending: 1 << 20, Dump: l.Saver.Path, Loading: l.Saver.Loading, Saving: l.Saver.Running, Offset: l.Repl.Offset, Position: l.Repl.Position, Synced: l.Repl.Synced,
+		Pending:  1 << 20,
 	})
-	l.Repl.WatchPosition(l.aof.Moved)
-	n.AtCut = l.aof.SaveCut
 	l.Serve(l.aof.Specs())
 	l.E.EndTurn = l.aof.EndTurn
 	return l

@@ -18,7 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // Open loads the log into the empty data set, or begins a log if there is none, and
@@ -26,7 +26,7 @@ import (
 // before Start, in place of SwitchOn.
 func (a *AOF) Open() error {
 	// No client may write before the log records it.
-	e := a.o.Engine
+	e := a.e
 	was := e.Gate(engine.GateLoading)
 	e.SetGate(engine.GateLoading, true)
 	defer e.SetGate(engine.GateLoading, was)
@@ -107,7 +107,7 @@ func (a *AOF) Open() error {
 	a.promised.Store(true)
 	a.mu.Unlock()
 	a.holdReplies()
-	a.o.Attach(true)
+	a.o.Data.Changes.SetTap(a.Append)
 	a.dropHistory()
 	return nil
 }
@@ -120,10 +120,7 @@ func (a *AOF) adopt(old *Manifest) (m *Manifest, found bool, err error) {
 	if old == nil {
 		old = &Manifest{}
 	}
-	if a.o.Dump == nil {
-		return old, false, nil
-	}
-	from := a.o.Dump()
+	from := a.o.Saver.Path()
 	if size, err := a.o.FS.Stat(from); errors.Is(err, fs.ErrNotExist) || err == nil && size == 0 {
 		return old, false, nil
 	} else if err != nil {
@@ -235,11 +232,11 @@ func (a *AOF) load(m *Manifest, end *point) (done func(), err error) {
 	if err != nil {
 		return func() {}, err
 	}
-	progress := a.o.Loading(total)
+	progress := a.o.Data.Progress.Begin(total)
 	began := time.Now()
-	dirty := a.o.Engine.Dirty()
-	defer func() { a.o.Engine.AddDirty(dirty - a.o.Engine.Dirty()) }() // loading is not a change
-	l := &loader{a: a, settings: a.o.Settings(), progress: progress.At, delay: rdb.Delay{PerKey: a.o.KeyDelay}}
+	dirty := a.e.Dirty()
+	defer func() { a.e.AddDirty(dirty - a.e.Dirty()) }() // loading is not a change
+	l := &loader{a: a, settings: a.o.Settings(), progress: progress.At, delay: rdb.Delay{PerKey: a.o.Data.LoadDelay}}
 	done = func() { progress.Done(l.rdb) }
 	for i, f := range files {
 		l.last = allEmpty(a.o.FS, a.dir, files[i+1:])
@@ -263,7 +260,7 @@ func (a *AOF) load(m *Manifest, end *point) (done func(), err error) {
 }
 
 // LoadedPosition returns the replication position of the data that Open has loaded.
-func (a *AOF) LoadedPosition() repl.Position { return a.loadedAt }
+func (a *AOF) LoadedPosition() changelog.Position { return a.loadedAt }
 
 // LoadedQuiet returns how many bytes before that position have changed no data.
 func (a *AOF) LoadedQuiet() int64 { return a.loadedQuiet }
@@ -340,11 +337,11 @@ func isRDB(f io.ReaderAt) bool {
 
 // base loads an RDB. Expired keys stay, since the commands that follow rely on them.
 func (l *loader) base(r *rdb.Reader, f io.ReaderAt, name string) error {
-	e := l.a.o.Engine
+	e := l.a.e
 	cut := ""
 	st, err := rdb.Load(r, e.Store, &rdb.LoadOptions{
 		Limits: e.Env.Limits().Limits, NowMs: e.Now(),
-		SkipModules: l.settings.SkipModules, AnyVersion: l.settings.AnyVersion, KeyDelay: l.a.o.KeyDelay, Function: l.a.o.LoadFunction,
+		SkipModules: l.settings.SkipModules, AnyVersion: l.settings.AnyVersion, KeyDelay: l.a.o.Data.LoadDelay, Function: l.a.o.Data.LoadFunction,
 		Aux: func(name, value []byte) {
 			if string(name) == baseAux {
 				cut = string(value)
@@ -370,7 +367,7 @@ func (l *loader) base(r *rdb.Reader, f io.ReaderAt, name string) error {
 	if _, err := f.ReadAt(tail[:], r.Offset()-int64(len(tail))); err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("aof: %s: %w", name, err)
 	}
-	l.check.begin(crc32.Update(uint32(r.Offset()), castagnoli, tail[:]), repl.PositionOf(st.Info.Repl))
+	l.check.begin(crc32.Update(uint32(r.Offset()), castagnoli, tail[:]), changelog.PositionOf(st.Info.Repl))
 	return nil
 }
 
@@ -393,7 +390,7 @@ type commands struct {
 
 func (c *commands) run() error {
 	a := c.l.a
-	c.s = a.o.Engine.OpenPrimary("append-only file", func() {})
+	c.s = a.e.OpenPrimary("append-only file", func() {})
 	defer c.s.Close()
 	c.s.OnFailure = func(f *engine.Failure) bool {
 		c.failure = f
@@ -427,7 +424,7 @@ func (c *commands) run() error {
 		if eof = errors.Is(err, io.EOF); err != nil && !eof {
 			return fmt.Errorf("aof: %w", err)
 		}
-		if a.o.Engine.Store.Full() {
+		if a.e.Store.Full() {
 			return fmt.Errorf("aof: %s: %w", c.info.Name, store.ErrFull)
 		}
 		if err := c.l.progress(c.l.done+c.off, nil); err != nil {
@@ -466,7 +463,7 @@ func (c *commands) consume() (bad *badRecord, err error) {
 // replay runs whole commands, which begin in the file at offset off plus their place in
 // buf.
 func (c *commands) replay(p []byte) error {
-	e := c.l.a.o.Engine
+	e := c.l.a.e
 	at := c.off + int64(cap(c.buf)-cap(p)) // p is a part of buf
 	for len(p) > 0 && c.err == nil {
 		rest := p
@@ -602,15 +599,13 @@ func (a *AOF) Reload() error {
 			a.release()
 		}
 	}()
-	return a.o.Engine.Reload(func() (err error) {
+	return a.e.Reload(func() (err error) {
 		a.acquire() // keeps a running rewrite from replacing the files
 		held = true
 		m, err = a.completeManifest()
 		return err
 	}, true, func() error {
-		if a.o.ClearFunctions != nil {
-			a.o.ClearFunctions()
-		}
+		a.o.Data.Functions.Clear()
 		done, err := a.load(m, new(point))
 		done()
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // defaultPending is used if Options.Pending is 0.
@@ -28,13 +28,13 @@ const (
 	busyBuffer = 16 << 20
 )
 
-// Append takes effects (it is a repl.Tap). It only copies them, since it runs under
+// Append takes effects (it is a changelog.Tap). It only copies them, since it runs under
 // locks.
 func (a *AOF) Append(db, last int, cmds []byte, end int64) {
 	a.mu.Lock()
 	if a.collect {
 		if a.stamps.Load() {
-			if sec := a.o.Engine.Now() / 1000; sec != a.second {
+			if sec := a.e.Now() / 1000; sec != a.second {
 				a.second = sec
 				a.buf = appendStamp(a.buf, sec)
 			}
@@ -59,9 +59,9 @@ func (a *AOF) Append(db, last int, cmds []byte, end int64) {
 	a.mu.Unlock()
 }
 
-// Moved takes a change of the replication position (see repl.Repl.WatchPosition). No reply
+// Moved takes a change of the replication position (changelog.File). No reply
 // waits for it to be written.
-func (a *AOF) Moved(at repl.Position) {
+func (a *AOF) Moved(at changelog.Position) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if at.State != a.rec.want.State || at.ID != a.rec.want.ID {
@@ -101,7 +101,7 @@ func (a *AOF) spared() bool {
 	a.mu.Lock()
 	running := a.ctl.running
 	a.mu.Unlock()
-	return running || a.o.Saving()
+	return running || a.o.Saver.Running()
 }
 
 func (a *AOF) reached(target int64, strict bool) bool {
@@ -169,7 +169,7 @@ func (a *AOF) wait(target int64, strict, wrote bool) (ok bool) {
 	}
 	a.mu.Unlock()
 	if synced {
-		a.tellSynced()
+		a.o.Data.Changes.Synced()
 	}
 	return true
 }
@@ -217,12 +217,6 @@ func (a *AOF) reclaim() {
 		a.free.Wait()
 	}
 	a.loan, a.flushing = nil, true
-}
-
-func (a *AOF) tellSynced() {
-	if a.o.Synced != nil {
-		a.o.Synced()
-	}
 }
 
 // flush writes what is pending and, if sync is set, syncs it. Only the holder of the
@@ -355,7 +349,7 @@ func (a *AOF) failed(err error) error {
 		a.lastLog = now
 		a.o.Log.Warn("Error writing to the AOF file", "err", err)
 	}
-	a.o.Engine.SetMisconf(engine.MisconfAOF, "MISCONF Errors writing to the AOF file: "+config.Strerror(err))
+	a.e.SetMisconf(engine.MisconfAOF, "MISCONF Errors writing to the AOF file: "+config.Strerror(err))
 	a.mu.Lock()
 	a.err = err
 	a.mu.Unlock()
@@ -375,7 +369,7 @@ func (a *AOF) recovered() {
 	a.mu.Unlock()
 	if was != nil {
 		a.lastLog = time.Time{}
-		a.o.Engine.SetMisconf(engine.MisconfAOF, "")
+		a.e.SetMisconf(engine.MisconfAOF, "")
 		a.o.Log.Warn("AOF write error looks solved. The server can write again.")
 	}
 }
@@ -509,6 +503,6 @@ func (a *AOF) tick() {
 	}
 	a.release()
 	if a.synced.Load() != before {
-		a.tellSynced()
+		a.o.Data.Changes.Synced()
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // The log records the replication position of its data in annotations, which Redis skips:
@@ -49,27 +49,27 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // stateWords are the states without a position, as the log spells them.
-var stateWords = [...]string{repl.Unknown: "none", repl.MissedWrites: "missed", repl.Unsynced: "unsynced"}
+var stateWords = [...]string{changelog.Unknown: "none", changelog.MissedWrites: "missed", changelog.Unsynced: "unsynced"}
 
 // point is a point of the log.
 type point struct {
 	sum     uint32
-	at      repl.Position
+	at      changelog.Position
 	history uint32 // checksum of the fields of at that entries do not change
 }
 
 // place sets the position.
-func (p *point) place(at repl.Position) {
+func (p *point) place(at changelog.Position) {
 	if !sameHistory(at, p.at) {
 		p.history = 0
-		if at.State != repl.Unknown {
+		if at.State != changelog.Unknown {
 			p.history = crc32.Checksum(fmt.Appendf(nil, "%d %s %s %d", at.State, at.ID, at.PrevID, at.ForkOffset), castagnoli)
 		}
 	}
 	p.at = at
 }
 
-func sameHistory(a, b repl.Position) bool {
+func sameHistory(a, b changelog.Position) bool {
 	return a.State == b.State && a.ID == b.ID && a.PrevID == b.PrevID && a.ForkOffset == b.ForkOffset
 }
 
@@ -98,8 +98,8 @@ func shortCheck(c uint32) [shortLen]byte {
 }
 
 // appendPosition appends a position as #POS has it after the check.
-func appendPosition(dst []byte, at repl.Position, withID bool) []byte {
-	if at.State != repl.Known {
+func appendPosition(dst []byte, at changelog.Position, withID bool) []byte {
+	if at.State != changelog.Known {
 		return append(dst, stateWords[at.State]...)
 	}
 	dst = strconv.AppendInt(dst, at.Offset, 10)
@@ -114,9 +114,9 @@ func appendPosition(dst []byte, at repl.Position, withID bool) []byte {
 }
 
 // parsePosition reverses appendPosition. A position without an ID is in the history of last.
-func parsePosition(text string, last repl.Position) (at repl.Position, ok bool) {
+func parsePosition(text string, last changelog.Position) (at changelog.Position, ok bool) {
 	if i := slices.Index(stateWords[:], text); i >= 0 && text != "" {
-		return repl.Position{State: repl.PositionState(i)}, true
+		return changelog.Position{State: changelog.PositionState(i)}, true
 	}
 	words := strings.Split(text, " ")
 	ok = true
@@ -129,14 +129,14 @@ func parsePosition(text string, last repl.Position) (at repl.Position, ok bool) 
 	case 2:
 		at = last
 	case 3:
-		at = repl.Position{State: repl.Known, ID: words[2]}
+		at = changelog.Position{State: changelog.Known, ID: words[2]}
 	case 5:
-		at = repl.Position{State: repl.Known, ID: words[2], PrevID: words[3], ForkOffset: number(words[4], 63)}
+		at = changelog.Position{State: changelog.Known, ID: words[2], PrevID: words[3], ForkOffset: number(words[4], 63)}
 	default:
 		return at, false
 	}
 	at.Offset, at.DB = number(words[0], 63), int(number(words[1], 31))
-	return at, ok && at.State == repl.Known
+	return at, ok && at.State == changelog.Known
 }
 
 // baseText returns what a base that was cut at p stores.
@@ -154,10 +154,10 @@ func (p *point) endLine(sum uint32) []byte {
 // recorder adds the annotations to the bytes that go to an increment. Its methods take the
 // buffer of unwritten bytes and return it. seal must be called before the buffer is written.
 type recorder struct {
-	point               // at the end of the buffer
-	want  repl.Position // of the data set
-	split bool          // the log has other commands than the stream, until the next base
-	stale bool          // the next #POS must be written, and in full
+	point                    // at the end of the buffer
+	want  changelog.Position // of the data set
+	split bool               // the log has other commands than the stream, until the next base
+	stale bool               // the next #POS must be written, and in full
 
 	// The entries whose #SUM is not in the buffer yet.
 	entries int
@@ -168,8 +168,8 @@ type recorder struct {
 }
 
 // moved takes a new position of the data set.
-func (r *recorder) moved(at repl.Position) {
-	if at.State == repl.Split {
+func (r *recorder) moved(at changelog.Position) {
+	if at.State == changelog.Split {
 		r.split = true
 		return
 	}
@@ -177,9 +177,9 @@ func (r *recorder) moved(at repl.Position) {
 }
 
 // wanted returns the position that the log should have.
-func (r *recorder) wanted() repl.Position {
-	if r.split && r.want.State == repl.Known {
-		return repl.Position{}
+func (r *recorder) wanted() changelog.Position {
+	if r.split && r.want.State == changelog.Known {
+		return changelog.Position{}
 	}
 	return r.want
 }
@@ -207,7 +207,7 @@ func (r *recorder) note(buf []byte) []byte {
 
 // prepare is called before an entry is appended. A change of only the offset needs no #POS then.
 func (r *recorder) prepare(buf []byte) []byte {
-	if r.stale && r.want.State == repl.Known || !sameHistory(r.wanted(), r.at) {
+	if r.stale && r.want.State == changelog.Known || !sameHistory(r.wanted(), r.at) {
 		return r.note(buf)
 	}
 	return buf
@@ -217,7 +217,7 @@ func (r *recorder) prepare(buf []byte) []byte {
 // The bytes of buf from offset from on are the beginning of the first entry.
 func (r *recorder) add(buf []byte, from int, cmds []byte, db int, end int64) []byte {
 	r.skip(db, end)
-	if r.at.State != repl.Known {
+	if r.at.State != changelog.Known {
 		buf = append(buf, cmds...)
 		r.sum = crc32.Update(r.sum, castagnoli, buf[from:])
 		return buf
@@ -243,7 +243,7 @@ const multiRecord = "*1\r\n$5\r\nMULTI\r\n"
 
 // skip is add for commands that the log does not take.
 func (r *recorder) skip(db int, end int64) {
-	if r.want.State == repl.Known {
+	if r.want.State == changelog.Known {
 		r.want.Offset, r.want.DB = end, max(db, 0)
 	}
 }
@@ -310,9 +310,9 @@ type verifier struct {
 
 // position returns the verified position of what was loaded. A replica that had no position
 // has not got one by another program's changes, so the reason is kept in any case.
-func (v *verifier) position() repl.Position {
-	if v.at.State == repl.Known && !v.ok {
-		return repl.Position{}
+func (v *verifier) position() changelog.Position {
+	if v.at.State == changelog.Known && !v.ok {
+		return changelog.Position{}
 	}
 	return v.at
 }
@@ -324,7 +324,7 @@ func (v *verifier) command(raw []byte, isSelect, whole bool, db int) {
 	if !whole {
 		return
 	}
-	if v.sum = v.run; isSelect || v.at.State != repl.Known {
+	if v.sum = v.run; isSelect || v.at.State != changelog.Known {
 		return
 	}
 	v.at.Offset, v.at.DB, v.size = v.at.Offset+v.size, db, 0
@@ -357,7 +357,7 @@ func (v *verifier) annotation(line []byte) {
 	case posPrefix:
 		at, parsed := parsePosition(rest, v.at)
 		if parsed {
-			if v.at.State != repl.Known || at.ID != v.at.ID && at.PrevID != v.at.ID {
+			if v.at.State != changelog.Known || at.ID != v.at.ID && at.PrevID != v.at.ID {
 				v.changed = at.Offset
 			}
 			v.place(at)
@@ -380,7 +380,7 @@ func (v *verifier) annotation(line []byte) {
 func (v *verifier) base(text string) bool {
 	word, rest, _ := strings.Cut(text, " ")
 	sum, valid := parseCheck(word)
-	at, parsed := parsePosition(rest, repl.Position{})
+	at, parsed := parsePosition(rest, changelog.Position{})
 	if valid && parsed {
 		v.begin(sum, at)
 	}
@@ -388,7 +388,7 @@ func (v *verifier) base(text string) bool {
 }
 
 // begin starts over after a base.
-func (v *verifier) begin(sum uint32, at repl.Position) {
+func (v *verifier) begin(sum uint32, at changelog.Position) {
 	*v = verifier{point: point{sum: sum}, run: sum, ok: true, changed: at.Offset}
 	v.place(at)
 }

@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // BenchmarkAppend appends the SET of redis-benchmark, and takes the buffer after 32 of them.
 func BenchmarkAppend(b *testing.B) {
 	set := resp.AppendCommandStrings(nil, "SET", "key:000000012345", "xxx")
-	for name, at := range map[string]repl.Position{"no position": {}, "position": {State: repl.Known, ID: strings.Repeat("a", 40)}} {
+	for name, at := range map[string]changelog.Position{"no position": {}, "position": {State: changelog.Known, ID: strings.Repeat("a", 40)}} {
 		b.Run(name, func(b *testing.B) {
 			a := &AOF{collect: true}
 			a.Moved(at)

@@ -12,7 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/aof"
-	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/labtest"
 )
 
@@ -53,7 +53,7 @@ func (all files) with(name string, content []byte) files {
 }
 
 // loadInto loads the files into n, and returns the position and the data.
-func (all files) loadInto(n *labtest.Node) (repl.Position, string) {
+func (all files) loadInto(n *labtest.Node) (changelog.Position, string) {
 	n.T.Helper()
 	f := labtest.NewDisk()
 	for name, content := range all {
@@ -89,7 +89,7 @@ func TestPositionOfALogCutAnywhere(t *testing.T) {
 		}
 		had := map[key]string{}
 		note := func() {
-			at := l.Repl.Position()
+			at := l.Changes.Position()
 			had[key{at.ID, at.Offset}] = l.Data()
 		}
 		note()
@@ -108,16 +108,16 @@ func TestPositionOfALogCutAnywhere(t *testing.T) {
 			}
 			note()
 			if i == 10 {
-				l.Repl.ChangeID()
+				l.Changes.ChangeID()
 				note()
 			}
 			if rnd.IntN(4) == 0 {
 				l.aof.Flush()
 			}
 		}
-		at := l.Repl.Position()
+		at := l.Changes.Position()
 		del := cmds("DEL absent")
-		l.Repl.Log().Append(at.DB, at.DB, bytes.Repeat(del, 2))
+		l.Changes.Append(at.DB, at.DB, bytes.Repeat(del, 2))
 		had[key{at.ID, at.Offset + int64(len(del))}] = l.Data()
 		l.Repl.Append(cmds("PING"))
 		had[key{at.ID, at.Offset + 2*int64(len(del))}] = l.Data()
@@ -125,7 +125,7 @@ func TestPositionOfALogCutAnywhere(t *testing.T) {
 
 		all, n := l.files(f), emptyNode(t)
 		const name = "appendonly.aof.2.incr.aof"
-		var last repl.Position
+		var last changelog.Position
 		for size := range len(all[name]) + 1 {
 			if !asRDB && size%10 != 0 && size < len(all[name]) { // only the base differs
 				continue
@@ -136,7 +136,7 @@ func TestPositionOfALogCutAnywhere(t *testing.T) {
 			}
 			last = got
 		}
-		if want := l.Repl.Position(); last != want {
+		if want := l.Changes.Position(); last != want {
 			t.Errorf("the whole log is at %+v, want %+v", last, want)
 		}
 	}
@@ -153,8 +153,8 @@ func TestChangedLogHasNoPosition(t *testing.T) {
 	c.Do("SET a 1")
 	c.Send("SET b 1", "SET c 1", "SET d 1", "SET e 1")
 	all, n := l.files(f), emptyNode(t)
-	if got, _ := all.loadInto(n); got != l.Repl.Position() {
-		t.Fatalf("the unchanged log is at %+v, want %+v", got, l.Repl.Position())
+	if got, _ := all.loadInto(n); got != l.Changes.Position() {
+		t.Fatalf("the unchanged log is at %+v, want %+v", got, l.Changes.Position())
 	}
 	edit := func(name string, old, new []byte) files {
 		if !bytes.Contains(all[name], old) {
@@ -174,9 +174,9 @@ func TestChangedLogHasNoPosition(t *testing.T) {
 		"the base appended to":        all.with(base, append(bytes.Clone(all[base]), cmds("SET x 1")...)),
 		"the base replaced":           all.with(base, cmds("SET x 1")),
 		"the base removed":            all.with("appendonly.aof.manifest", []byte("file "+incr+" seq 2 type i\n")),
-		"the offset in the base only": edit(base, fmt.Appendf(nil, " 0 %s", l.Repl.Position().ID), fmt.Appendf(nil, "0 0 %s", l.Repl.Position().ID)),
+		"the offset in the base only": edit(base, fmt.Appendf(nil, " 0 %s", l.Changes.Position().ID), fmt.Appendf(nil, "0 0 %s", l.Changes.Position().ID)),
 	} {
-		if got, _ := changed.loadInto(n); got != (repl.Position{}) {
+		if got, _ := changed.loadInto(n); got != (changelog.Position{}) {
 			t.Errorf("%s: position %+v, want none", name, got)
 		}
 	}
@@ -187,7 +187,7 @@ func TestPositionAcrossRewrites(t *testing.T) {
 	f := labtest.NewDisk()
 	l := newLab(t, f, "data", func(s *aof.Settings) { s.KeepHistory = true }).open()
 	n := emptyNode(t)
-	check := func(when string, all files, want repl.Position) {
+	check := func(when string, all files, want changelog.Position) {
 		t.Helper()
 		if got, _ := all.loadInto(n); got != want {
 			t.Errorf("%s: position %+v, want %+v", when, got, want)
@@ -199,45 +199,45 @@ func TestPositionAcrossRewrites(t *testing.T) {
 			t.Errorf("%s of a standalone node without replicas has annotations", name)
 		}
 	}
-	check("without a backlog", l.files(f), repl.Position{})
+	check("without a backlog", l.files(f), changelog.Position{})
 
 	l.withBacklog().Fill(400)
-	atCut := l.Repl.Position()
+	atCut := l.Changes.Position()
 	check("after the first replica", l.files(f), atCut)
 	l.rewrite()
 	l.Fill(10)
-	check("after a rewrite", l.files(f), l.Repl.Position())
+	check("after a rewrite", l.files(f), l.Changes.Position())
 	manifest := func(lines ...string) files {
 		return l.files(f).with("appendonly.aof.manifest", []byte("file appendonly.aof."+strings.Join(lines, "\nfile appendonly.aof.")+"\n"))
 	}
 	const oldBase, oldIncr, newIncr = "1.base.rdb seq 1 type b", "1.incr.aof seq 1 type i", "2.incr.aof seq 2 type i"
-	check("during the rewrite", manifest(oldBase, oldIncr, newIncr), l.Repl.Position())
+	check("during the rewrite", manifest(oldBase, oldIncr, newIncr), l.Changes.Position())
 	check("without the last increment", manifest(oldBase, oldIncr), atCut)
 	check("with the new base alone", manifest("2.base.rdb seq 2 type b"), atCut)
-	check("without the middle increment", manifest(oldBase, newIncr), repl.Position{})
+	check("without the middle increment", manifest(oldBase, newIncr), changelog.Position{})
 
 	// A script has sent its effects to the replicas alone.
-	l.Repl.Log().AppendFor(engine.ToReplicas, 0, 0, cmds("SET x 1"))
+	l.Changes.AppendFor(engine.ToReplicas, 0, 0, cmds("SET x 1"))
 	l.Fill(10)
-	check("after a write that is not in the file", l.files(f), repl.Position{})
+	check("after a write that is not in the file", l.files(f), changelog.Position{})
 	l.rewrite()
 	l.Fill(10)
-	check("after the next rewrite", l.files(f), l.Repl.Position())
-	check("during that rewrite", manifest(oldBase, oldIncr, newIncr, "3.incr.aof seq 3 type i"), repl.Position{})
+	check("after the next rewrite", l.files(f), l.Changes.Position())
+	check("during that rewrite", manifest(oldBase, oldIncr, newIncr, "3.incr.aof seq 3 type i"), changelog.Position{})
 
 	l.aof.SwitchOff()
 	l.Fill(10)
 	l.rewrite()
-	check("after a rewrite with appendonly no", l.files(f), l.Repl.Position())
+	check("after a rewrite with appendonly no", l.files(f), l.Changes.Position())
 	l.Fill(10)
 	if err := l.aof.SwitchOn(); err != nil {
 		t.Fatal(err)
 	}
 	l.aof.AwaitFirstBase(t.Context())
 	l.settled()
-	check("after appendonly yes", l.files(f), l.Repl.Position())
+	check("after appendonly yes", l.files(f), l.Changes.Position())
 	l.Fill(10)
-	check("after more writes", l.files(f), l.Repl.Position())
+	check("after more writes", l.files(f), l.Changes.Position())
 }
 
 // A node continues a log that was cut, or that another program has appended to, and the
@@ -255,28 +255,28 @@ func TestPositionAfterARestart(t *testing.T) {
 		content := l.files(f)[incr]
 		l.stop()
 		put(t, f, incr, change(content))
-		restart := func() repl.Position {
+		restart := func() changelog.Position {
 			l.stop()
 			l = newLab(t, f, "data", nil)
 			if err := l.aof.Open(); err != nil {
 				t.Fatal(err)
 			}
 			at := l.aof.LoadedPosition()
-			if at.State == repl.Known {
-				l.Repl.Restore(at, new(repl.Deletions))
+			if at.State == changelog.Known {
+				l.Changes.Restore(at, new(changelog.Deletions), 10<<20)
 			}
 			l.aof.Start()
 			return at
 		}
 		first := restart()
-		if (first.State == repl.Known) != (name != "appended to") {
+		if (first.State == changelog.Known) != (name != "appended to") {
 			t.Errorf("%s: position %+v", name, first)
 		}
 		if got := restart(); got != first {
 			t.Errorf("%s: position %+v after a second restart, want %+v", name, got, first)
 		}
 		l.withBacklog().Fill(3)
-		want := l.Repl.Position()
+		want := l.Changes.Position()
 		if want.ID == first.ID || want.PrevID != first.ID || want.ForkOffset != first.Offset {
 			t.Errorf("%s: new writes are at %+v, which is no fork of %+v", name, want, first)
 		}
@@ -306,11 +306,11 @@ func TestLogOfAnOlderRelease(t *testing.T) {
 	if got := fmt.Sprint(c.Do("EXISTS base"), c.Do("LLEN list"), c.Do("SELECT 2"), c.Do("EXISTS other")); got != ":1:2+OK:1" {
 		t.Errorf("the keys of the old files: %s", got)
 	}
-	if got := l.aof.LoadedPosition(); got != (repl.Position{}) {
+	if got := l.aof.LoadedPosition(); got != (changelog.Position{}) {
 		t.Errorf("position %+v, want none", got)
 	}
 	l.withBacklog().Fill(3)
-	if got, data := l.files(f).loadInto(emptyNode(t)); got != l.Repl.Position() || data != l.Data() {
-		t.Errorf("position %+v after new writes, want %+v and the same data", got, l.Repl.Position())
+	if got, data := l.files(f).loadInto(emptyNode(t)); got != l.Changes.Position() || data != l.Data() {
+		t.Errorf("position %+v after new writes, want %+v and the same data", got, l.Changes.Position())
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/snapshot"
 )
 
 // A rewrite replaces the log by a base, which shows the data set at one instant, and an
@@ -76,7 +77,7 @@ func (a *AOF) control() {
 
 // controlOnce does one thing that is due, and reports whether there was one.
 func (a *AOF) controlOnce() bool {
-	saving := a.o.Saving()
+	saving := a.o.Saver.Running()
 	a.mu.Lock()
 	c := &a.ctl
 	if c.closing {
@@ -90,12 +91,12 @@ func (a *AOF) controlOnce() bool {
 		gone := a.is(off)
 		a.mu.Unlock()
 		if gone {
-			a.o.Attach(false)
+			a.o.Data.Changes.SetTap(nil)
 		}
 		a.holdReplies()
 		return true
 	}
-	if c.copying || a.o.Engine.Gate(engine.GateLoading) || a.o.Engine.Store.Incomplete() || !(c.due() || c.scheduled && !saving) {
+	if c.copying || a.e.Gate(engine.GateLoading) || a.e.Store.Incomplete() || !(c.due() || c.scheduled && !saving) {
 		a.mu.Unlock()
 		return false
 	}
@@ -109,14 +110,14 @@ func (a *AOF) controlOnce() bool {
 	if urgent {
 		// Writes are refused until this rewrite ends. Retries queue like any other rewrite, so
 		// that a replica can still copy the data off a disk that stays broken.
-		defer a.o.Engine.Store.Preempt(store.ForRewrite, "the append-only file has to be rebuilt")()
+		defer a.e.Store.Preempt(store.ForRewrite, "the append-only file has to be rebuilt")()
 	}
-	a.o.Engine.Stats.Snapshots.Add(1)
+	a.e.Stats.Snapshots.Add(1)
 	a.o.Log.Info("Background append only file rewriting started")
 	err := r.run()
 	cancel()
 	a.rewriteDone(r, err)
-	a.tellSynced()
+	a.o.Data.Changes.Synced()
 	return true
 }
 
@@ -167,7 +168,7 @@ func (a *AOF) pauseAfter(failures int) time.Duration {
 // growthCheck asks for a rewrite when the log has grown enough.
 func (a *AOF) growthCheck() {
 	s := a.o.Settings()
-	if s.GrowthPercent == 0 || !a.is(on) || a.o.Saving() {
+	if s.GrowthPercent == 0 || !a.is(on) || a.o.Saver.Running() {
 		return
 	}
 	a.mu.Lock()
@@ -202,7 +203,7 @@ func (a *AOF) shut() {
 	a.synced.Store(a.appended.Load())
 	a.mu.Unlock()
 	a.release()
-	a.o.Engine.SetMisconf(engine.MisconfAOF, "")
+	a.e.SetMisconf(engine.MisconfAOF, "")
 }
 
 // errStale ends a rewrite if the log was switched off, or given up, in the meantime.
@@ -253,7 +254,7 @@ func (r *rewriting) run() (err error) {
 		}
 	}
 	if r.mode == waiting {
-		a.o.Attach(true)
+		a.o.Data.Changes.SetTap(a.Append)
 	}
 	a.acquire() // it may be in the middle of a switch that has just failed
 	seq, _ := a.manifest.nextSeq()
@@ -309,19 +310,22 @@ func (r *rewriting) writeBase(file *disk.Replacement) error {
 	if r.settings.IncrementalFsync {
 		w = file.Syncing()
 	}
-	cut := Cut{Before: r.beforeCut, At: r.atCut, After: r.afterCut,
+	set := r.a.o.Settings()
+	o := snapshot.Options{AOFBase: true, Checksum: set.Checksum, Version: set.RDBVersion,
+		BeforeCut: r.beforeCut, AtCut: r.atCut, AfterCut: r.afterCut,
 		Aux: func() (string, string) { return baseAux, r.from.baseText() }}
 	if r.settings.RDBPreamble {
-		return r.a.o.Snapshot(r.ctx, w, r.settings.Compress, cut)
+		o.Compress = r.settings.Compress
+		return r.a.o.Data.Write(r.ctx, w, o)
 	}
 	buf := bufio.NewWriterSize(w, 256<<10)
 	if r.settings.Timestamps {
-		buf.Write(appendStamp(nil, r.a.o.Engine.Now()/1000))
+		buf.Write(appendStamp(nil, r.a.e.Now()/1000))
 	}
 	pr, pw := io.Pipe()
 	made := make(chan error, 1)
 	go func() {
-		err := r.a.o.Snapshot(r.ctx, pw, false, cut)
+		err := r.a.o.Data.Write(r.ctx, pw, o)
 		pw.CloseWithError(err)
 		made <- err
 	}()
@@ -378,7 +382,7 @@ func (r *rewriting) atCut() {
 	}
 	if r.mode == off {
 		r.from.sum = rand.Uint32() // no increment of another log must seem to follow this base
-		r.from.place(a.o.Position())
+		r.from.place(a.o.Data.Changes.Position())
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -433,7 +437,7 @@ func (r *rewriting) afterCut() error {
 		err = a.flush(true)
 	}
 	a.release()
-	a.tellSynced()
+	a.o.Data.Changes.Synced()
 	return err
 }
 
@@ -527,7 +531,7 @@ func (r *rewriting) finish(base FileInfo) error {
 	a.mu.Unlock()
 	if r.mode == waiting {
 		a.holdReplies()
-		a.o.Engine.SetMisconf(engine.MisconfAOF, "")
+		a.e.SetMisconf(engine.MisconfAOF, "")
 		if back != nil {
 			a.o.Log.Warn("There is a whole append-only file again.")
 		}

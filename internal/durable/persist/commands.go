@@ -106,22 +106,18 @@ func (s *Saver) Info() string {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.loading.mu.Lock()
-	defer s.loading.mu.Unlock()
-	l := &s.loading
-	// A start begins before its first file and ends after its last, for clients and here.
-	loading := l.active || s.opt.Engine.Gate(engine.GateLoading)
-	line("loading", flag(loading))
-	line("async_loading", flag(s.opt.Engine.Gate(engine.GateAsyncLoading)))
+	l := s.opt.Data.Progress.Status()
+	line("loading", flag(l.Loading))
+	line("async_loading", flag(s.e.Gate(engine.GateAsyncLoading)))
 	line("current_cow_peak", 0)
 	line("current_cow_size", 0)
 	line("current_cow_size_age", 0)
-	done, total := s.opt.Engine.Store.SnapshotProgress()
+	done, total := s.e.Store.SnapshotProgress()
 	line("current_fork_perc", fmt.Sprintf("%.2f", 100*float64(done)/float64(max(total, 1))))
 	line("current_save_keys_processed", done)
 	line("current_save_keys_total", total)
-	line("rdb_changes_since_last_save", s.opt.Engine.Dirty())
-	line("rdb_bgsave_in_progress", flag(s.running || s.opt.Sending != nil && s.opt.Sending()))
+	line("rdb_changes_since_last_save", s.e.Dirty())
+	line("rdb_bgsave_in_progress", flag(s.running || s.opt.Data.Sending.Load()))
 	line("rdb_last_save_time", s.lastSave.Load())
 	status := "ok"
 	if s.failed {
@@ -136,17 +132,16 @@ func (s *Saver) Info() string {
 	line("rdb_current_bgsave_time_sec", current)
 	line("rdb_saves", s.tries)
 	line("rdb_last_cow_size", 0)
-	line("rdb_last_load_keys_expired", l.expired)
-	line("rdb_last_load_keys_loaded", l.keys)
-	line("rdb_last_load_module_data_skipped", l.modules)
-	if loading {
-		percent, eta := l.progress(time.Now())
-		line("loading_start_time", l.start.Unix())
-		line("loading_total_bytes", l.total)
-		line("loading_rdb_used_mem", l.usedMem)
-		line("loading_loaded_bytes", l.loaded)
-		line("loading_loaded_perc", fmt.Sprintf("%.2f", percent))
-		line("loading_eta_seconds", eta)
+	line("rdb_last_load_keys_expired", l.Expired)
+	line("rdb_last_load_keys_loaded", l.Keys)
+	line("rdb_last_load_module_data_skipped", l.ModuleDataSkipped)
+	if l.Loading {
+		line("loading_start_time", l.Start.Unix())
+		line("loading_total_bytes", l.TotalBytes)
+		line("loading_rdb_used_mem", l.UsedMemory)
+		line("loading_loaded_bytes", l.LoadedBytes)
+		line("loading_loaded_perc", fmt.Sprintf("%.2f", l.Percent))
+		line("loading_eta_seconds", l.ETASeconds)
 	}
 	return b.String()
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/durable/persist"
+	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/labtest"
 )
 
@@ -327,7 +327,8 @@ func TestSavePoints(t *testing.T) {
 	n.Set("save", "100 3 10 50")
 	now := time.Unix(1_800_000_000, 0)
 	busy := false
-	n.NewSaver(f, func() time.Time { return now }, func() bool { return busy })
+	n.NewSaver(f, func() time.Time { return now })
+	n.Saver.SetAOF(fakeAOF{&busy})
 	n.Serve()
 	c := n.Client()
 	saved := 0
@@ -513,7 +514,7 @@ func TestGivenUpAfterCut(t *testing.T) {
 	c := n.Client()
 	c.Do("SET big " + strings.Repeat("x", 100_000))
 	enough := errors.New("enough")
-	err := n.Saver.Snapshot(context.Background(), io.Discard, persist.SnapshotOptions{AfterCut: func() error {
+	err := n.Dataset.Write(context.Background(), io.Discard, snapshot.Options{AfterCut: func() error {
 		c.Do("APPEND big y") // begins to write it out
 		return enough
 	}})
@@ -521,7 +522,7 @@ func TestGivenUpAfterCut(t *testing.T) {
 		t.Errorf("Snapshot: %v, want %v", err, enough)
 	}
 	var file bytes.Buffer
-	if err := n.Saver.Snapshot(context.Background(), &file, persist.SnapshotOptions{}); err != nil || file.Len() < 100_000 {
+	if err := n.Dataset.Write(context.Background(), &file, snapshot.Options{}); err != nil || file.Len() < 100_000 {
 		t.Errorf("the next one has %d bytes, %v", file.Len(), err)
 	}
 }
@@ -631,3 +632,9 @@ func TestLoadWithoutRoom(t *testing.T) {
 		t.Errorf("Load: %v, want %v", err, store.ErrFull)
 	}
 }
+
+// fakeAOF is an append-only file whose rewrites the test controls.
+type fakeAOF struct{ rewriting *bool }
+
+func (a fakeAOF) Rewriting() bool { return *a.rewriting }
+func (fakeAOF) SaveCut() func()   { return nil }

@@ -17,7 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/durable/persist"
+	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/labtest"
 )
 
@@ -271,7 +271,7 @@ func TestExactAtCut(t *testing.T) {
 			out.fail = 50_000
 		}
 		var want map[string]string
-		err := n.Saver.Snapshot(context.Background(), out, persist.SnapshotOptions{Compress: round%2 == 0, Checksum: true,
+		err := n.Dataset.Write(context.Background(), out, snapshot.Options{Compress: round%2 == 0, Checksum: true,
 			AtCut: func() { want = content(n.E.Store) }})
 		if err != nil && out.fail == 0 {
 			t.Fatalf("round %d: %v", round, err)
@@ -364,7 +364,7 @@ func TestClearedUnderAReading(t *testing.T) {
 			c.Do("SELECT 2")
 			grow(c, rnd) // where the memory was
 		}}
-		if err := n.Saver.Snapshot(context.Background(), out, persist.SnapshotOptions{AtCut: func() { want = content(n.E.Store) }}); err != nil {
+		if err := n.Dataset.Write(context.Background(), out, snapshot.Options{AtCut: func() { want = content(n.E.Store) }}); err != nil {
 			t.Fatal(err)
 		}
 		if out.at > 0 {

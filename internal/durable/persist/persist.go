@@ -1,7 +1,6 @@
 // Package persist keeps the data set in an RDB file: SAVE, BGSAVE, save points, the save
-// at shutdown, and loading at start. It never forks: a save is a snapshot of the store
-// (package store), encoded by package rdb. Package disk writes it to a temporary file
-// that replaces the old one when it is complete and synced.
+// at shutdown, and loading at start. Package snapshot produces the contents, without
+// forking. They go to a temporary file that replaces the old one when it is complete and synced.
 //
 // Read persist.go, save.go, synced.go, load.go, commands.go.
 package persist
@@ -15,42 +14,32 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/durable/snapshot"
 )
 
 // Options are what a Saver needs.
 type Options struct {
-	Engine *engine.Engine
+	Data   *snapshot.Dataset
 	Config *config.Config
 	Log    *slog.Logger
 	FS     disk.FS
-	Used   func() int64 // used_memory, which is recorded in the file
-	// Cut calls fn while no data changes, with the place in the replication stream that
-	// the data corresponds to, nil if there is none.
-	Cut func(fn func(at *rdb.ReplInfo))
-	// Busy reports whether the append-only file is being rewritten. A save then has to
-	// wait. May be nil.
-	Busy func() bool
-	// Sending reports whether a snapshot is being sent to replicas, which INFO also shows
-	// as a background save. May be nil.
-	Sending func() bool
-	// AtCut is called at the instant that a saved file shows, and must be quick. The
-	// function that it returns is called once the file is in place. Either may be nil.
-	AtCut func() (saved func())
-	Now   func() time.Time // time.Now if nil
-	// Functions returns the sources of all function libraries, LoadFunction loads one
-	// from a file, and ClearFunctions removes all.
-	Functions      func() [][]byte
-	LoadFunction   func(source []byte) error
-	ClearFunctions func()
-	// Ending returns an error if the node is stopping and a load need not be finished.
-	// May be nil.
-	Ending func() error
+	Now    func() time.Time // time.Now if nil
+}
+
+// AppendOnlyFile is what saves have to coordinate with.
+type AppendOnlyFile interface {
+	// Rewriting reports whether a rewrite is in progress. A background save then has to wait.
+	Rewriting() bool
+	// SaveCut is called at the instant that a saved file shows, and must be quick. The function
+	// that it returns, if not nil, is called once the file is in place.
+	SaveCut() (saved func())
 }
 
 // Saver saves and loads the data set of one node. It is safe for concurrent use.
 type Saver struct {
 	opt Options
+	e   *engine.Engine
+	aof AppendOnlyFile // may be nil
 
 	mu        sync.Mutex
 	idle      sync.Cond     // signals the end of a save
@@ -76,7 +65,7 @@ type Saver struct {
 
 	unfinished atomic.Pointer[disk.Replacement] // what the running save writes to
 
-	loading loadState
+	loadedFileTime time.Time // see LoadedFileTime; under mu
 }
 
 // New returns a Saver. The present counts as the time of the last save.
@@ -84,13 +73,15 @@ func New(o Options) *Saver {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	s := &Saver{opt: o, lastTook: -time.Second}
+	s := &Saver{opt: o, e: o.Data.Engine, lastTook: -time.Second}
 	s.idle.L = &s.mu
 	s.savedAt = o.Now()
-	s.loading.start = s.savedAt // of a load that is announced before its first file
 	s.lastSave.Store(s.savedAt.Unix())
 	return s
 }
+
+// SetAOF registers the append-only file. Call it before the node starts.
+func (s *Saver) SetAOF(a AppendOnlyFile) { s.aof = a }
 
 // Path returns the path of the data set's file.
 func (s *Saver) Path() string { return s.opt.Config.Path(s.opt.Config.DBFilename.Get()) }
@@ -98,7 +89,7 @@ func (s *Saver) Path() string { return s.opt.Config.Path(s.opt.Config.DBFilename
 // Tick starts a save when a save point is due, or one is scheduled. The cron
 // calls it.
 func (s *Saver) Tick() {
-	if s.opt.Engine.Gate(engine.GateLoading) || s.opt.Engine.Store.Incomplete() || s.busy() {
+	if s.e.Gate(engine.GateLoading) || s.e.Store.Incomplete() || s.busy() {
 		return
 	}
 	s.mu.Lock()
@@ -112,7 +103,7 @@ func (s *Saver) Tick() {
 		s.savedReplacements = replaced
 	}
 	since := int64(s.opt.Now().Sub(s.savedAt) / time.Second)
-	changes := s.opt.Engine.Dirty()
+	changes := s.e.Dirty()
 	if !s.failed || s.opt.Now().Sub(s.lastTry) > retryAfter {
 		due = s.scheduled || replaced > s.savedReplacements // or the next start would bring the old data set back
 		for _, p := range points {
@@ -133,7 +124,7 @@ func (s *Saver) Tick() {
 	}
 }
 
-func (s *Saver) busy() bool { return s.opt.Busy != nil && s.opt.Busy() }
+func (s *Saver) busy() bool { return s.aof != nil && s.aof.Rewriting() }
 
 // Running reports whether a save is being written.
 func (s *Saver) Running() bool {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/snapshot"
 )
 
 var (
@@ -47,7 +47,7 @@ func (s *Saver) begin(how claim) (context.Context, error) {
 	switch {
 	case s.running:
 		return nil, errBusy
-	case s.opt.Engine.Store.Incomplete():
+	case s.e.Store.Incomplete():
 		return nil, store.ErrIncomplete
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -107,9 +107,9 @@ func (s *Saver) Guard() {
 	bad := s.failed && c.StopWritesOnBgsaveError.Get() && len(c.Save.Get()) > 0
 	s.mu.Unlock()
 	if bad {
-		s.opt.Engine.SetMisconf(engine.MisconfRDB, engine.ErrMisconfBGSave)
+		s.e.SetMisconf(engine.MisconfRDB, engine.ErrMisconfBGSave)
 	} else {
-		s.opt.Engine.SetMisconf(engine.MisconfRDB, "")
+		s.e.SetMisconf(engine.MisconfRDB, "")
 	}
 }
 
@@ -134,7 +134,7 @@ func (s *Saver) Save() error {
 // aborts a running full sync, slot migration or AOF rewrite, giving why as the reason, and
 // waits for a running save.
 func (s *Saver) SaveNow(why string) error {
-	defer s.opt.Engine.Store.Preempt(store.ForSave, why)()
+	defer s.e.Store.Preempt(store.ForSave, why)()
 	ctx, err := s.begin(waitForEnd)
 	if err != nil {
 		return err
@@ -147,7 +147,7 @@ func (s *Saver) SaveNow(why string) error {
 // Flushed writes the empty data set after FLUSHALL, if there are save points. Otherwise a
 // crash would bring back what a client was told is gone.
 func (s *Saver) Flushed() {
-	if len(s.opt.Config.Save.Get()) > 0 && !s.opt.Engine.Gate(engine.GateLoading) {
+	if len(s.opt.Config.Save.Get()) > 0 && !s.e.Gate(engine.GateLoading) {
 		s.SaveNow("the data set was flushed") // an error is logged, and Tick tries again
 	}
 }
@@ -161,7 +161,7 @@ func (s *Saver) Synced() {
 }
 
 // replacements returns how often the whole data set was replaced, by FLUSHALL or a full sync.
-func (s *Saver) replacements() int64 { return s.opt.Engine.FlushAlls() + s.fullSyncs.Load() }
+func (s *Saver) replacements() int64 { return s.e.FlushAlls() + s.fullSyncs.Load() }
 
 // background starts a save in its own goroutine. fixed is closed when the instant is over whose data it
 // saves, or when it has failed before that.
@@ -170,7 +170,7 @@ func (s *Saver) background(how claim) (fixed <-chan struct{}, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s.opt.Engine.Stats.Snapshots.Add(1)
+	s.e.Stats.Snapshots.Add(1)
 	s.opt.Log.Info("Background saving started")
 	c := make(chan struct{})
 	fix := sync.OnceFunc(func() { close(c) })
@@ -189,12 +189,12 @@ var errFlushed = fmt.Errorf("the data set was flushed, and there are no save poi
 // starts again, or ends with errFlushed.
 func (s *Saver) write(ctx context.Context, background bool, atCut func()) error {
 	for {
-		flushes := s.opt.Engine.FlushAlls()
+		flushes := s.e.FlushAlls()
 		err := s.writeOnce(ctx, atCut)
 		if !errors.Is(err, store.ErrSnapshotAborted) {
 			return err
 		}
-		if background && s.opt.Engine.FlushAlls() != flushes && len(s.opt.Config.Save.Get()) == 0 {
+		if background && s.e.FlushAlls() != flushes && len(s.opt.Config.Save.Get()) == 0 {
 			return errFlushed
 		}
 	}
@@ -212,14 +212,14 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 	}
 	var dirty, replaced, kept int64
 	var saved func()
-	err = s.Snapshot(ctx, out, SnapshotOptions{
+	err = s.opt.Data.Write(ctx, out, snapshot.Options{
 		Compress: s.opt.Config.RDBCompression.Get(), Checksum: s.opt.Config.RDBChecksum.Get(),
 		Version: int(s.opt.Config.RDBVersion.Get()),
 		AtCut: func() {
 			atCut()
-			dirty, replaced, kept = s.opt.Engine.Dirty(), s.replacements(), s.kept.Load()
-			if s.opt.AtCut != nil {
-				saved = s.opt.AtCut()
+			dirty, replaced, kept = s.e.Dirty(), s.replacements(), s.kept.Load()
+			if s.aof != nil {
+				saved = s.aof.SaveCut()
 			}
 		},
 	})
@@ -231,7 +231,7 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 	if err := s.commit(file, kept); err != nil {
 		return err
 	}
-	s.opt.Engine.AddDirty(-dirty)
+	s.e.AddDirty(-dirty)
 	s.mu.Lock()
 	s.savedReplacements = max(s.savedReplacements, replaced)
 	s.mu.Unlock()
@@ -261,88 +261,6 @@ func (s *Saver) RemoveUnfinished() {
 	}
 }
 
-// SnapshotOptions are the options of Snapshot.
-type SnapshotOptions struct {
-	Compress, Checksum bool
-	Version            int  // the lowest version to use; 0: the one that the values need; rdb.ValkeyVersion: what Valkey 9 reads
-	AOFBase            bool // the file becomes the base of an append-only log, so it names no place in the stream
-	// AtCut runs at the instant that the snapshot shows, while no data changes; it must
-	// be quick. BeforeCut runs just before, once no other snapshot is in progress.
-	// AfterCut runs just after, even if the cut has failed, before most of the data is
-	// written. An error of BeforeCut or AfterCut ends the snapshot. Each may be nil.
-	AtCut               func()
-	BeforeCut, AfterCut func() error
-	// Aux returns one more AUX field for the file. It is called after the cut. May be nil.
-	Aux func() (name, value string)
-}
-
-// Snapshot writes the data set as it is at one instant to w, as an RDB. Only one snapshot
-// is made at a time, so it waits for its turn. It stops when ctx is done.
-func (s *Saver) Snapshot(ctx context.Context, w io.Writer, o SnapshotOptions) error {
-	e := s.opt.Engine
-	purpose := store.ForSave
-	if o.AOFBase {
-		purpose = store.ForRewrite
-	}
-	ctx, abort := context.WithCancelCause(ctx)
-	defer abort(nil)
-	release, err := e.Store.TakeTurn(ctx, purpose, abort)
-	if err != nil {
-		return err
-	}
-	defer release()
-	info := &rdb.Info{ServerVersion: engine.Version, CreatedSec: time.Now().Unix(), UsedMemory: s.opt.Used(), AOFBase: o.AOFBase}
-	var col *rdb.Collector
-	var snap *store.Snapshot
-	if o.BeforeCut != nil {
-		if err := o.BeforeCut(); err != nil {
-			return err
-		}
-	}
-	s.opt.Cut(func(at *rdb.ReplInfo) {
-		col = rdb.NewCollector(e.Store, rdb.RecordOptions{Compress: o.Compress, Second: uint32(e.Now() / 1000), Valkey: o.Version == rdb.ValkeyVersion})
-		if snap, err = e.Store.BeginSnapshot(col); err != nil {
-			return
-		}
-		col.KeyDelay = func() time.Duration {
-			if ctx.Err() != nil {
-				return 0
-			}
-			return s.opt.Config.SaveDelay()
-		}
-		if s.opt.Functions != nil {
-			col.Functions = s.opt.Functions()
-		}
-		if !o.AOFBase {
-			info.Repl = at
-		}
-		if o.AtCut != nil {
-			o.AtCut()
-		}
-	})
-	if o.AfterCut != nil {
-		if e := o.AfterCut(); err == nil {
-			err = e
-		}
-	}
-	if err != nil {
-		if snap != nil {
-			snap.Drop()
-		}
-		return err
-	}
-	rw := rdb.NewWriter(output{ctx, w}, rdb.WriterOptions{Version: max(col.Version(), o.Version), Compress: o.Compress, Checksum: o.Checksum})
-	if err := col.Write(snap, rw, info); err != nil {
-		return err
-	}
-	if o.Aux != nil {
-		if err := rw.Aux(o.Aux()); err != nil {
-			return err
-		}
-	}
-	return rw.Close()
-}
-
 // transferPatience is how long SAVE waits for a snapshot that is being sent to another node.
 const transferPatience = 2 * time.Second
 
@@ -356,22 +274,9 @@ func (s *Saver) giveUpBehindTransfer(ctx context.Context, cancel context.CancelC
 		case <-ctx.Done():
 			return
 		case <-t.C:
-			if s.opt.Engine.Store.Transferring() {
+			if s.e.Store.Transferring() {
 				cancel(errBusy)
 			}
 		}
 	}
-}
-
-// output receives a snapshot. Writing to it fails once the save is cancelled.
-type output struct {
-	ctx context.Context
-	w   io.Writer
-}
-
-func (o output) Write(p []byte) (int, error) {
-	if err := context.Cause(o.ctx); err != nil {
-		return 0, err
-	}
-	return o.w.Write(p)
 }

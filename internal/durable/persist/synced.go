@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/durable/snapshot"
 )
 
 // KeepSnapshot starts to copy the snapshot of a full sync while it is being loaded. The caller
@@ -13,7 +14,7 @@ import (
 //
 // It keeps nothing on a node without save points, or on one that starts from its append-only
 // file. A failure is only logged: the save that Synced starts tries the disk again.
-func (s *Saver) KeepSnapshot(snapshot io.Reader) (finish func(loaded bool)) {
+func (s *Saver) KeepSnapshot(received io.Reader) (finish func(loaded bool)) {
 	if c := s.opt.Config; len(c.Save.Get()) == 0 || c.AppendOnly.Get() {
 		return func(bool) {}
 	}
@@ -28,7 +29,7 @@ func (s *Saver) KeepSnapshot(snapshot io.Reader) (finish func(loaded bool)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	copied := make(chan error, 1)
 	go func() {
-		_, err := io.CopyBuffer(output{ctx, file.Syncing()}, snapshot, make([]byte, 1<<20))
+		_, err := io.CopyBuffer(snapshot.CancellableWriter(ctx, file.Syncing()), received, make([]byte, 1<<20))
 		copied <- err
 	}()
 	return func(loaded bool) {

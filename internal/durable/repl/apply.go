@@ -13,13 +13,14 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // fullSync replaces the data set by the snapshot that the primary sends. If the snapshot
 // was received to disk first and cannot be read, the data stays as it is. After any other
 // error the data set is empty, is not Complete, and is not written to any file. The next
 // link asks for everything again (see refused).
-func (l *link) fullSync(next *snapshot, s *Settings) error {
+func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 	f, r := l.f, l.r
 	f.setState(linkSync)
 	f.syncRead.Store(0)
@@ -77,8 +78,8 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 		}
 		limited = &io.LimitedReader{R: io.NewSectionReader(spool, 0, size), N: size}
 		body = limited
-		if r.o.Keep != nil {
-			endKeep = r.o.Keep(io.NewSectionReader(spool, 0, size))
+		if r.o.Storage != nil {
+			endKeep = r.o.Storage.KeepSnapshot(io.NewSectionReader(spool, 0, size))
 		}
 	}
 
@@ -86,8 +87,9 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 	r.feed.Lock()
 	defer r.feed.Unlock()
 	r.e.BeginLoad() // first, so that no new append-only file can begin with the old data
-	if r.o.BeforeLoad != nil {
-		r.o.BeforeLoad()
+	r.dropUnconfirmed()
+	if r.o.Storage != nil {
+		r.o.Storage.BeforeLoad()
 	}
 	r.dropData(s)
 	endSwap()
@@ -104,24 +106,21 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 	if err == nil && limited != nil && limited.N+int64(len(rest)) > 0 {
 		err = fmt.Errorf("repl: the snapshot ends %d bytes before its size", limited.N+int64(len(rest)))
 	}
+	if err == nil {
+		err = errors.Join(r.data.SlotStates.Load(stats.Info.SlotStates), r.data.SlotImports.Load(stats.Imports))
+	}
 	ok := err == nil
 	if ok {
 		id, off, db := next.id, next.off, 0
 		if id == "" { // SYNC: nobody else can continue this history
-			id = newID()
+			id = changelog.NewID()
 		}
 		if at := stats.Info.Repl; at != nil && at.DB >= 0 {
 			db = at.DB
 		}
-		if r.o.LoadSlotStates != nil {
-			r.o.LoadSlotStates(stats.Info.SlotStates)
-		}
-		if r.o.LoadSlotImports != nil {
-			r.o.LoadSlotImports(stats.Imports)
-		}
-		r.quiet.Store(0)
+		r.log.SetKeepAliveBytes(0)
 		r.checkImports()
-		r.log.adopt(id, off, min(db, r.e.Store.DBs()-1), s.BacklogSize)
+		r.log.Adopt(id, off, min(db, r.e.Store.DBs()-1), s.BacklogSize)
 		r.e.AddDirty(int64(max(stats.Keys, 1))) // none of this is on disk
 		f.full = false
 		if len(rest) > 0 { // from a primary that does not wait for the acknowledgement
@@ -136,8 +135,8 @@ func (l *link) fullSync(next *snapshot, s *Settings) error {
 	}
 	endKeep(ok)
 	r.e.EndLoad(ok)
-	if r.o.AfterLoad != nil {
-		r.o.AfterLoad(ok)
+	if r.o.Storage != nil {
+		r.o.Storage.AfterLoad(ok)
 	}
 	if ok {
 		r.slog.Info("Done loading RDB", "keys", stats.Keys, "bytes", stats.Bytes)
@@ -153,9 +152,7 @@ func (l *link) beginSwap(id string) (end func()) {
 	r := l.r
 	gate, progress := uint32(engine.GateAsyncLoading), rdb.Progress{}
 	if r.log.History().ID != id {
-		if gate = engine.GateOtherData; r.o.Loading != nil {
-			progress = r.o.Loading(l.f.syncTotal.Load())
-		}
+		gate, progress = engine.GateOtherData, r.data.Progress.Track(l.f.syncTotal.Load())
 	}
 	r.e.SetGate(gate, true)
 	return sync.OnceFunc(func() {
@@ -191,10 +188,10 @@ func (r *Repl) empty() bool {
 // while it arrives. An empty data set is worth keeping if it is a state of that history, or of
 // the node's shard.
 func (r *Repl) newTo(id string) bool {
-	if r.log.History().ID == id || r.o.Cluster && r.Complete() {
+	if r.log.History().ID == id || r.o.Cluster != nil && r.log.Complete() {
 		return false
 	}
-	return r.empty() && (r.o.Functions == nil || len(r.o.Functions()) == 0)
+	return r.empty() && len(r.data.Functions.Save()) == 0
 }
 
 // receive copies a snapshot into spool and returns its size. The snapshot ends where src
@@ -228,7 +225,7 @@ func receive(spool Spool, src io.Reader, mark string) (size int64, err error) {
 // dropData empties the data set and forgets the history it belonged to.
 func (r *Repl) dropData(s *Settings) {
 	r.e.Store.LockWorld()
-	r.log.clear()
+	r.log.Clear()
 	flush, await := func() { r.e.FlushLocked(-1, true) }, func() {}
 	if s.LazyFlush {
 		flush()
@@ -237,9 +234,7 @@ func (r *Repl) dropData(s *Settings) {
 	}
 	r.e.Store.UnlockWorld()
 	await() // clients hear LOADING meanwhile
-	if r.o.ClearFunctions != nil {
-		r.o.ClearFunctions()
-	}
+	r.data.Functions.Clear()
 	r.dropPeers()
 }
 
@@ -251,32 +246,25 @@ func (r *Repl) loadOptions() rdb.LoadOptions {
 // load reads the snapshot into the keyspace and returns the bytes read beyond its end.
 func (l *link) load(body io.Reader) (rdb.LoadStats, []byte, error) {
 	r := l.r
-	var progress rdb.Progress
-	if r.o.Loading != nil {
-		progress = r.o.Loading(l.f.syncTotal.Load())
-	}
+	progress := r.data.Progress.Track(l.f.syncTotal.Load())
 	rd := rdb.NewReader(body)
 	o := r.loadOptions()
-	o.Function, o.KeyDelay = r.o.LoadFunction, r.o.KeyDelay
+	o.Function, o.KeyDelay = r.data.LoadFunction, r.data.LoadDelay
 	o.Between = func(s *rdb.LoadStats) error {
 		l.f.loadedKeys.Store(int64(s.Keys))
 		l.f.loadAt.Set(l.r.clock.Now())
-		if progress.At != nil {
-			if err := progress.At(s.Bytes, s); err != nil {
-				return err
-			}
+		if err := progress.At(s.Bytes, s); err != nil {
+			return err
 		}
 		return l.f.ctx.Err()
 	}
 	stats, err := rdb.Load(rd, r.e.Store, &o)
 	l.f.loadedKeys.Store(int64(stats.Keys))
 	l.f.loadAt.Set(l.r.clock.Now())
-	if progress.Done != nil {
-		if err != nil {
-			progress.Done(nil)
-		} else {
-			progress.Done(&stats)
-		}
+	if err != nil {
+		progress.Done(nil)
+	} else {
+		progress.Done(&stats)
 	}
 	return stats, rd.Buffered(), err
 }
@@ -301,7 +289,7 @@ const maxUnit = 4 << 30
 // stream applies what the primary sends until the link ends.
 func (l *link) stream() error {
 	r := l.r
-	_, _, db, _ := r.log.place()
+	_, _, db, _ := r.log.State()
 	s := r.e.OpenPrimary(l.f.host+":"+strconv.Itoa(l.f.port), l.hangUp)
 	defer s.Close()
 	s.Ext, s.OnFailure = l, l.failed
@@ -312,7 +300,7 @@ func (l *link) stream() error {
 	for {
 		if len(buf) == cap(buf) {
 			if len(buf) > maxUnit {
-				r.log.spoil()
+				r.log.MarkMissedWrites()
 				return fmt.Errorf("repl: a transaction of more than %d bytes from the primary", maxUnit)
 			}
 			buf = append(make([]byte, 0, 2*cap(buf)), buf...)
@@ -333,9 +321,7 @@ func (l *link) stream() error {
 		for done := 0; ; {
 			used, rerr := a.batch(buf[done:])
 			done += used
-			if r.o.Applied != nil {
-				r.o.Applied()
-			}
+			r.log.Applied()
 			if rerr != nil || s.Closing() {
 				// Keep what belongs to an open transaction, at the front.
 				buf = buf[:copy(buf, buf[done:])]
@@ -421,23 +407,23 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 	r, s := l.r, l.session
 	r.feed.Lock()
 	defer r.feed.Unlock()
-	r.apply.Lock()
-	defer r.apply.Unlock()
-	r.log.mu.Lock()
-	tap, importing := r.log.tap, r.log.importing
-	r.log.mu.Unlock()
+	r.log.LockApply()
+	defer r.log.UnlockApply()
+	tap, importing := r.log.TapState()
 	whole := 0 // bytes up to the last command that ended outside MULTI
 	at := a.queued
 	db := s.DBIndex()
 	before := db
-	quiet := r.quiet.Load()
+	quiet := r.log.KeepAliveBytes()
 	_, err = s.Replay(buf[a.queued:], func(argv [][]byte, size int) {
 		if l.ackWanted { // the answer does not count the GETACK itself
 			l.ackWanted = false
 			l.ack(a.base + int64(whole))
 		}
-		if len(argv) == 2 && r.o.Ping != nil && command.Word(argv[0], "ping") {
-			r.o.Ping(argv[1])
+		if len(argv) == 2 && command.Word(argv[0], "ping") {
+			if !r.hearConfirmed(argv[1]) && r.o.Cluster != nil {
+				r.o.Cluster.Message(argv[1])
+			}
 			r.checkImports()
 		} else if len(argv[0]) == len("cluster") && command.Word(argv[0], "cluster") {
 			r.checkImports()
@@ -450,13 +436,13 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 			quiet += int64(size)
 		} else if quiet != 0 {
 			quiet = 0
-			r.quiet.Store(0) // before the log has the change
+			r.log.SetKeepAliveBytes(0) // before the log has the change
 		}
 		before = s.DBIndex()
 		if !s.InMulti() {
 			whole, db = at, before
 			if tap != nil && len(a.tapped) > 0 {
-				r.log.tapRaw(tap, a.tapDB, db, a.tapped, a.base+int64(whole))
+				r.log.TapRaw(tap, a.tapDB, db, a.tapped, a.base+int64(whole))
 			}
 			if a.tapped = a.tapped[:0]; cap(a.tapped) > 16*streamBuffer {
 				a.tapped = nil
@@ -467,7 +453,7 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 		r.log.AppendRaw(db, buf[:whole])
 		a.base += int64(whole)
 		if quiet != 0 {
-			r.quiet.Store(quiet)
+			r.log.SetKeepAliveBytes(quiet)
 		}
 	}
 	if importing { // a move can also end by what the bus reports
@@ -475,7 +461,7 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 	}
 	a.queued = at - whole
 	if errors.Is(err, engine.ErrStream) || errors.Is(err, engine.ErrFailed) {
-		r.log.spoil() // before a cut can record a place for this data
+		r.log.MarkMissedWrites() // before a cut can record a place for this data
 	}
 	return whole, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 const (
@@ -71,20 +72,20 @@ func (r *Repl) psync(c *command.Ctx) {
 	p := r.peerOf(s)
 	id := string(c.Arg(1))
 	r.e.Store.PassWorld() // a transaction that has cut this replica off ends first
-	d, rd, h := r.log.tryContinue(id, off)
+	d, rd, h := r.log.TryContinue(id, off)
 	r.slog.Info("Replica " + p.name() + " asks for synchronization")
 	switch d {
-	case Continue:
+	case changelog.Continue:
 		r.Stats.PartialOK.Add(1)
 		r.slog.Info(fmt.Sprintf("Partial resynchronization request from %s accepted. Sending %d bytes of backlog starting from offset %d.", p.name(), h.Next-off, off))
 		p.serveContinue(rd, &h)
 		return
-	case FullAsked:
+	case changelog.FullAsked:
 		r.slog.Info("Full resync requested by replica " + p.name())
-	case FullID:
+	case changelog.FullID:
 		r.Stats.PartialErr.Add(1)
 		r.slog.Info(fmt.Sprintf("Partial resynchronization not accepted: Replication ID mismatch (Replica asked for '%s', my replication IDs are '%s' and '%s')", printable(id), h.ID, h.ID2))
-	case FullOffset:
+	case changelog.FullOffset:
 		r.Stats.PartialErr.Add(1)
 		r.slog.Info(fmt.Sprintf("Unable to partial resync with replica %s for lack of backlog (Replica request was: %d).", p.name(), off))
 	}
@@ -108,7 +109,7 @@ func (r *Repl) maySync(c *command.Ctx) bool {
 		c.Error(errNoPrimaryLink)
 		return false
 	}
-	if r.log.inRecovery() {
+	if r.log.InRecovery() {
 		c.Error(errRecovering)
 		return false
 	}
@@ -229,7 +230,7 @@ func (r *Repl) replconf(c *command.Ctx) {
 			p.nodeID = string(value)
 			r.mu.Unlock()
 		case "skein-primary-id":
-			if id := r.o.NodeID(); id != string(value) {
+			if id := r.nodeID(); id != string(value) {
 				c.Error(errOtherNode + cmp.Or(id, "not set, since it is not in cluster mode"))
 				return
 			}
@@ -305,7 +306,7 @@ func (r *Repl) filter(p *peer, words string) (errText string) {
 // INFO shows change at once, so that a CONFIG REWRITE in the transaction saves it.
 func (r *Repl) replicaof(c *command.Ctx) {
 	s := engine.SessionOf(c)
-	if r.o.Cluster {
+	if r.o.Cluster != nil {
 		c.Error("ERR REPLICAOF not allowed in cluster mode.")
 		return
 	}
@@ -324,7 +325,7 @@ func (r *Repl) replicaof(c *command.Ctx) {
 		r.later(s, "", 0, func() {
 			if r.IsReplica() {
 				r.Promote()
-				r.log.keepFork()
+				r.log.KeepFork()
 				r.slog.Info("MASTER MODE enabled (user request from '" + s.Conn().RemoteAddr() + "')")
 			}
 		})

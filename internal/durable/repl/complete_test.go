@@ -15,13 +15,13 @@ func TestComplete(t *testing.T) {
 	p, r := newNode(t, nil), newNode(t, nil)
 	is := func(want bool, when string) {
 		t.Helper()
-		if got := r.repl.Complete(); got != want {
+		if got := r.repl.log.Complete(); got != want {
 			t.Errorf("%s: Complete() = %v, want %v", when, got, want)
 		}
 	}
 	becomes := func(when string) {
 		t.Helper()
-		eventually(t, when, r.repl.Complete, func() string { return fmt.Sprintf("%+v", r.repl.Status()) })
+		eventually(t, when, r.repl.log.Complete, func() string { return fmt.Sprintf("%+v", r.repl.Status()) })
 	}
 	p.client().want("SET k v", "+OK")
 	is(true, "a primary")
@@ -37,7 +37,7 @@ func TestComplete(t *testing.T) {
 	is(true, "promoted")
 	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
 	is(true, "follows again and may continue")
-	r.repl.Distrust()
+	r.repl.log.SetComplete(false)
 	is(false, "distrusted")
 	r.links.cut(false)
 	becomes("continued or synced")

@@ -1,34 +1,31 @@
-// Package repl keeps replicas in step with their primary, in both roles.
+// Package repl keeps replicas in sync with their primary, in both roles.
 //
-// As a primary it gives every change a place in one stream (Log), keeps the recent part
-// of it (Backlog), decides what to send to a replica that asks (History.Decide), and
-// feeds each replica: the rest of the stream, or a snapshot first (transfer). As a
-// replica it dials, shakes hands, loads a snapshot or continues, and applies the stream
-// (follower). A replica of a replica is served from the same Log: the bytes, their
-// offsets and the id of the history are those of the top primary.
+// As a primary it feeds each replica from the change log (package changelog): either the rest of
+// the stream, or a snapshot first (transfer). As a replica it connects, performs the handshake,
+// loads a snapshot or continues, and applies the stream (follower). A replica of a replica is
+// served from the same log: the bytes, their offsets and the replication ID are those of the top
+// primary.
 //
-// repl opens no sockets and writes no files: connections come from Options.Dial and from
-// sessions that send PSYNC, and the bytes of a snapshot go from rdb to a connection, or
-// from a connection to rdb. Others (REPLICAOF, package bus) decide who is primary, and
-// call Follow and Promote.
+// repl opens no sockets and writes no files. Connections come from Options.Dial and from
+// sessions that send PSYNC. REPLICAOF or package bus decides who is primary, and calls Follow
+// and Promote. What repl needs from the layers above it is in three interfaces: Cluster, Storage
+// and RoleObserver.
 //
-// Read psync.go, backlog.go, log.go, position.go, repl.go, peer.go, transfer.go, follower.go,
-// handshake.go, apply.go, mend.go, then the commands: commands.go, wait.go, failover.go,
-// info.go. A full sync over two connections is in side.go, sidelink.go and ahead.go.
+// Read repl.go, peer.go, transfer.go, follower.go, handshake.go, apply.go, mend.go, then the
+// commands: commands.go, wait.go, failover.go, info.go. A full sync over two connections is in
+// side.go, sidelink.go and ahead.go. Safe writes are in safe.go.
 //
 // # Goroutines and locks
 //
 // One goroutine does the periodic work; one feeds each replica; one makes snapshots while
 // replicas wait for them; one follows the primary, and another one acknowledges to it.
-// Commands run on the goroutines of their sessions. The order of locks:
+// Commands run on the goroutines of their sessions. Take locks in this order:
 //
-//	Repl.role    role changes, one at a time
-//	Repl.feed    held while the stream or a full sync changes the data set, and
-//	             by Suspend
-//	Repl.apply   held while a piece of the primary's stream is applied and
-//	             appended: whoever cuts a snapshot takes it, so that data and
-//	             offset agree
-//	slot locks   of store
-//	Repl.mu      replicas and what they wait for
-//	Log.mu       a leaf
+//	Repl.role                 role changes, one at a time
+//	Repl.feed                 held while the stream or a full sync changes the data set,
+//	                          and by Suspend
+//	changelog.Log.LockApply   held while a part of the primary's stream is applied
+//	slot locks                of package store
+//	Repl.mu                   replicas and what they wait for
+//	the change log's own lock
 package repl

@@ -44,7 +44,7 @@ const failoverPauseMs = 1 << 52
 
 // failoverCommand implements FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms].
 func (r *Repl) failoverCommand(c *command.Ctx) {
-	if r.o.Cluster {
+	if r.o.Cluster != nil {
 		c.Error("ERR FAILOVER not allowed in cluster mode.")
 		return
 	}
@@ -254,7 +254,7 @@ func (r *Repl) takeOver(c *command.Ctx) bool {
 		c.Error("ERR PSYNC FAILOVER can't be sent to a master.")
 		return false
 	}
-	if id, _, _, _ := r.log.place(); !strings.EqualFold(id, string(c.Arg(1))) {
+	if id, _, _, _ := r.log.State(); !strings.EqualFold(id, string(c.Arg(1))) {
 		c.Error("ERR PSYNC FAILOVER replid must match my replid.")
 		return false
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // sendFiltered serves a client that wants no keys, such as redis-cli --replica. It sends
@@ -15,19 +16,19 @@ func (r *Repl) sendFiltered(p *peer) {
 	r.wg.Go(func() {
 		defer p.close()
 		var functions [][]byte
-		var rd *reader
+		var rd *changelog.Reader
 		var at *rdb.ReplInfo
 		var err error
 		joined := true
-		r.Cut(func(*rdb.ReplInfo) {
+		r.log.Cut(func() {
 			if r.e.Store.Incomplete() { // the libraries may be missing too
 				err = store.ErrIncomplete
 				return
 			}
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			if p.wantFunctions && r.o.Functions != nil {
-				functions = r.o.Functions()
+			if p.wantFunctions {
+				functions = r.data.Functions.Save()
 			}
 			if p.rdbOnly {
 				return
@@ -35,9 +36,7 @@ func (r *Repl) sendFiltered(p *peer) {
 			if at, err = r.beginStream(); err != nil {
 				return
 			}
-			r.log.mu.Lock()
-			rd = r.log.attach(at.Offset)
-			r.log.mu.Unlock()
+			rd = r.log.Attach(at.Offset)
 			p.ackOff.Store(at.Offset)
 			p.sentAt.Set(r.clock.Now())
 			p.state, p.reader, p.fed, p.cutAt = peerSendBulk, rd, true, r.clock.Now()
@@ -49,7 +48,7 @@ func (r *Repl) sendFiltered(p *peer) {
 		}
 		if !joined || !p.sendRest(functions, at) {
 			if rd != nil {
-				r.log.detach(rd)
+				r.log.Detach(rd)
 			}
 			return
 		}
@@ -62,7 +61,7 @@ func (r *Repl) sendFiltered(p *peer) {
 		case <-p.acked:
 			p.feed(rd)
 		case <-p.gone:
-			r.log.detach(rd)
+			r.log.Detach(rd)
 		}
 	})
 }
@@ -70,7 +69,7 @@ func (r *Repl) sendFiltered(p *peer) {
 // sendRest sends a snapshot that holds only the libraries. at is its place in the stream,
 // nil if no stream follows.
 func (p *peer) sendRest(functions [][]byte, at *rdb.ReplInfo) bool {
-	mark := newID()
+	mark := changelog.NewID()
 	var b bytes.Buffer
 	if p.psync && at != nil {
 		b.Write(fullResync(at))

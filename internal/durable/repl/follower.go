@@ -330,7 +330,7 @@ func (l *link) pulse() {
 
 // ack tells the primary how far we are.
 func (l *link) ack(off int64) {
-	durable, logged := l.r.durable()
+	durable, logged := l.r.log.Durable()
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	if l.r.safe.silent.Load() {

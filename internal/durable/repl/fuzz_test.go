@@ -71,14 +71,14 @@ func newLonely(f *testing.F) *lonely {
 	l.MaxBulk = 1 << 20
 	env.SetLimits(l)
 	fo.e = engine.New(engine.Options{Store: store.New(heap, 2), Env: env})
-	fo.r = New(Options{Engine: fo.e,
+	fo.r = New(Options{Data: newDataset(fo.e),
 		Settings: func() Settings { s := DefaultSettings(); s.LoadFromSocket = !fo.toDisk; return s },
 		Dial:     func(context.Context, string, int) (io.ReadWriteCloser, error) { return fo.conn, nil },
 		NewSpool: func() (Spool, error) { return &bytesSpool{}, nil }})
 	fo.e.SetTable(command.NewTable(engine.Specs(), datatypes.Specs(), fo.r.Specs()))
 	fo.r.publishRole(true)
-	fo.r.log.follow(1 << 20)
-	fo.r.updateLogOn()
+	fo.r.log.Follow(1 << 20)
+	fo.r.log.UpdateEngine()
 	f.Cleanup(func() { fo.r.Close(); fo.e.Store.Close(); heap.Close() })
 	return fo
 }
@@ -88,7 +88,7 @@ func (fo *lonely) empty() {
 	s := DefaultSettings()
 	fo.r.dropData(&s)
 	fo.r.e.SetGate(engine.GateLoading, false)
-	fo.r.log.adopt(idA, 100, 0, 1<<20)
+	fo.r.log.Adopt(idA, 100, 0, 1<<20)
 }
 
 // settled checks what must hold after any link: it left no session and no gate
@@ -165,7 +165,7 @@ func FuzzStream(f *testing.F) {
 			l := &link{f: fl, r: fo.r, conn: &bytesConn{in, piece}, down: make(chan struct{})}
 			l.br = bufio.NewReaderSize(heard{l}, streamBuffer)
 			errs[i] = l.stream()
-			_, offs[i], _, whole[i] = fo.r.log.place()
+			_, offs[i], _, whole[i] = fo.r.log.State()
 			if offs[i] < 100 || offs[i] > 100+int64(len(in)) {
 				t.Fatalf("offset %d after %d bytes from 100 on", offs[i], len(in))
 			}
@@ -214,7 +214,7 @@ func FuzzSync(f *testing.F) {
 		fl := newFollower(fo.r, "127.0.0.1", 1, FollowOptions{Full: how&2 != 0})
 		up := fl.once()
 		fo.settled(t, len(in), before)
-		_, off, _, whole := fo.r.log.place()
+		_, off, _, whole := fo.r.log.State()
 		if !up && fo.e.Store.DB(0).Keys()+fo.e.Store.DB(1).Keys() != 0 {
 			t.Fatalf("no stream, and %d keys", fo.e.Store.DB(0).Keys())
 		}

@@ -15,8 +15,8 @@ import (
 // streamBuffer is how many bytes are read from a primary at once.
 const streamBuffer = 64 << 10
 
-// snapshot is what the primary said about the full sync that follows.
-type snapshot struct {
+// fullResyncReply is what the primary said about the full sync that follows.
+type fullResyncReply struct {
 	id  string // "" after SYNC: the stream has no name
 	off int64
 
@@ -25,12 +25,12 @@ type snapshot struct {
 }
 
 // parseCut reads the name of a history and an offset in it. It returns nil if they are none.
-func parseCut(id, offset string) *snapshot {
+func parseCut(id, offset string) *fullResyncReply {
 	n, err := strconv.ParseInt(offset, 10, 64)
 	if len(id) != 40 || err != nil || n < 0 {
 		return nil
 	}
-	return &snapshot{id: strings.ToLower(id), off: n}
+	return &fullResyncReply{id: strings.ToLower(id), off: n}
 }
 
 // errRefused ends the handshake after a refusal; the link is tried again.
@@ -52,7 +52,7 @@ func (l *link) line() (string, error) {
 
 // handshake introduces us and asks for the stream. It returns nil if the stream
 // continues, else the full sync that follows.
-func (l *link) handshake(s *Settings) (*snapshot, error) {
+func (l *link) handshake(s *Settings) (*fullResyncReply, error) {
 	if l.send("PING") != nil {
 		return nil, errClosed
 	}
@@ -74,12 +74,12 @@ func (l *link) handshake(s *Settings) (*snapshot, error) {
 		capa = append(capa, "capa", valkeyCapa)
 	}
 	var node []step
-	if id := l.r.o.NodeID(); id != "" {
+	if id := l.r.nodeID(); id != "" {
 		node = append(node, optional("set-cluster-node-id", id))
 	}
-	if l.r.o.PrimaryID != nil {
+	if l.r.o.Cluster != nil {
 		// A new, empty node may have the primary's address. A full sync with it would erase the shard.
-		if id := l.r.o.PrimaryID(); id != "" {
+		if id := l.r.o.Cluster.PrimaryID(); id != "" {
 			node = append(node, optional("skein-primary-id", id))
 		}
 	}
@@ -149,9 +149,9 @@ func (l *link) send(args ...string) error {
 }
 
 // psync asks the primary to continue where our history ends.
-func (l *link) psync() (*snapshot, error) {
+func (l *link) psync() (*fullResyncReply, error) {
 	f, log := l.f, l.r.log
-	id, off, _, whole := log.place()
+	id, off, _, whole := log.State()
 	args := []string{"PSYNC", "?", "-1"}
 	if whole && !f.full {
 		args = []string{"PSYNC", id, strconv.FormatInt(off+1, 10)}
@@ -168,10 +168,10 @@ func (l *link) psync() (*snapshot, error) {
 	switch word {
 	case "+RDBCHANNELSYNC":
 		l.r.failoverDone(f)
-		return &snapshot{way: redisWay, client: rest}, nil
+		return &fullResyncReply{way: redisWay, client: rest}, nil
 	case "+DUALCHANNELSYNC":
 		l.r.failoverDone(f)
-		return &snapshot{way: valkeyWay}, nil
+		return &fullResyncReply{way: valkeyWay}, nil
 	case "+FULLRESYNC":
 		idText, offText, _ := strings.Cut(rest, " ")
 		next := parseCut(idText, offText)
@@ -186,11 +186,11 @@ func (l *link) psync() (*snapshot, error) {
 			return nil, fmt.Errorf("%w: PSYNC ? answered %q", errRefused, printable(text))
 		}
 		l.r.slog.Info("Successful partial resynchronization with master.")
-		if newID := strings.ToLower(rest); len(newID) == 40 && log.rename(newID) {
+		if newID := strings.ToLower(rest); len(newID) == 40 && log.Rename(newID) {
 			l.r.slog.Info("Master replication ID changed to " + newID)
 			l.r.dropPeers()
 		}
-		log.setSynced(true)
+		log.SetComplete(true)
 		l.r.failoverDone(f)
 		l.r.slog.Info("MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.")
 		return nil, nil
@@ -206,7 +206,7 @@ func (l *link) psync() (*snapshot, error) {
 		if err := l.write([]byte("SYNC\r\n")); err != nil {
 			return nil, err
 		}
-		return &snapshot{}, nil
+		return &fullResyncReply{}, nil
 	}
 	return nil, fmt.Errorf("%w: PSYNC answered %q", errRefused, printable(text))
 }

@@ -14,7 +14,7 @@ func (r *Repl) ChangeInfo() string {
 	if f == nil {
 		return ""
 	}
-	return fmt.Sprintf("skein_change_offset:%d\r\n", st.Offset-r.quiet.Load())
+	return fmt.Sprintf("skein_change_offset:%d\r\n", st.Offset-r.log.KeepAliveBytes())
 }
 
 // Info returns the section "replication" of INFO, without its heading.
@@ -29,7 +29,6 @@ func (r *Repl) Info() string {
 		}
 		return 0
 	}
-	l := r.log
 	if f, st := r.shown(); f == nil {
 		line("role:master")
 	} else {
@@ -73,7 +72,7 @@ func (r *Repl) Info() string {
 			line("master_link_down_since_seconds:%d", down)
 		}
 		priority := s.Priority
-		if !r.Complete() || r.MissedWrites() {
+		if !r.log.Complete() || r.log.MissedWrites() {
 			priority = 0 // so that Sentinel promotes others
 		}
 		line("slave_priority:%d", priority)
@@ -110,15 +109,14 @@ func (r *Repl) Info() string {
 	line("repl_write_limit_waits:%d", r.pace.waits.Load())
 	line("repl_write_limit_wait_msec:%d", r.pace.waited.Load()/1e6)
 
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	line("master_replid:%s", l.id)
-	line("master_replid2:%s", l.id2)
-	line("master_repl_offset:%d", l.off)
-	line("second_repl_offset:%d", l.second)
-	active, first, length := l.back.Active(), int64(0), int64(0)
+	h := r.log.History()
+	line("master_replid:%s", h.ID)
+	line("master_replid2:%s", h.ID2)
+	line("master_repl_offset:%d", h.Next-1)
+	line("second_repl_offset:%d", h.Second)
+	active, first, length := h.Backlog, h.First, int64(0)
 	if active {
-		first, length = l.back.From()+1, l.back.To()-l.back.From()
+		length = h.Next - h.First
 	}
 	line("repl_backlog_active:%d", truth(active))
 	line("repl_backlog_size:%d", s.BacklogSize)

@@ -45,7 +45,7 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 				w.send(before + string(stream) + set("behind", "1"))
 				want := fmt.Sprintf("is asked for again in %v", a.repl.retry<<i)
 				eventually(t, want, func() bool { return strings.Contains(a.logs.String(), want) }, a.logs.String)
-				if i == 0 && (!a.repl.MissedWrites() || !strings.Contains(a.repl.Info(), "slave_priority:0\r\n")) {
+				if i == 0 && (!a.repl.log.MissedWrites() || !strings.Contains(a.repl.Info(), "slave_priority:0\r\n")) {
 					t.Errorf("the replica offers itself for promotion:\n%s", a.repl.Info())
 				}
 				got := a.content()
@@ -70,7 +70,7 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 			w.expect("REPLCONF ACK 100")
 			w.send(set("new", "1") + string(getackCommand))
 			w.expect(fmt.Sprintf("REPLCONF ACK %d", 100+len(set("new", "1"))))
-			if a.repl.MissedWrites() {
+			if a.repl.log.MissedWrites() {
 				t.Error("writes are missing after a full sync")
 			}
 		})
@@ -90,7 +90,7 @@ func TestWritableReplicaStopsAtUnreadablePayload(t *testing.T) {
 	w.expect("REPLCONF ACK 100")
 	w.send(string(resp.AppendCommandStrings(nil, "RPUSH", "old", "v")) + set("before", "1") +
 		string(resp.AppendCommandStrings(nil, "RESTORE", "k", "0", "payload-of-a-later-version")) + set("behind", "1"))
-	eventually(t, "the end of the link", a.repl.MissedWrites, a.logs.String)
+	eventually(t, "the end of the link", a.repl.log.MissedWrites, a.logs.String)
 	if got := a.content(); got["0/before"] == "" || got["0/behind"] != "" {
 		t.Errorf("keys %v, want all up to RESTORE and none behind it", got)
 	}

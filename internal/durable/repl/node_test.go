@@ -24,6 +24,8 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/changelog"
+	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/testport"
 )
@@ -129,7 +131,7 @@ func newNode(t testing.TB, change func(*Settings)) *node {
 	n.port = testport.Free(t)
 	n.set.AnnouncePort = n.port
 	dir := t.TempDir()
-	n.repl = New(Options{Engine: n.e, Log: log, Dial: n.links.dial, Settings: func() Settings {
+	n.repl = New(Options{Data: newDataset(n.e), Log: log, Dial: n.links.dial, Settings: func() Settings {
 		n.asked.Add(1)
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -262,4 +264,29 @@ func difference(want, got map[string]string) string {
 		}
 	}
 	return strings.Join(out[:min(len(out), 10)], "\n")
+}
+
+func newDataset(e *engine.Engine) *snapshot.Dataset {
+	return snapshot.New(context.Background(), e, changelog.New(e, false), slog.New(slog.DiscardHandler))
+}
+
+// fakeCluster makes a node behave as in cluster mode.
+type fakeCluster struct{}
+
+func (fakeCluster) NodeID() string    { return "" }
+func (fakeCluster) PrimaryID() string { return "" }
+func (fakeCluster) Message([]byte)    {}
+
+// primaryWatcher is a RoleObserver that passes on changes of the primary.
+type primaryWatcher struct {
+	e       *engine.Engine
+	changed func(host string, port int)
+}
+
+func (w primaryWatcher) PrimaryChanged(host string, port int) { w.changed(host, port) }
+
+func (w primaryWatcher) RoleChanged(replica bool) {
+	v := *w.e.View()
+	v.Replica = replica
+	w.e.SetView(&v)
 }

@@ -230,7 +230,7 @@ func (p *peer) rateFor(s *Settings, now time.Time) float64 {
 	if p.reader == nil {
 		return unpaced
 	}
-	pos, lag := p.r.log.where(p.reader)
+	pos, lag := p.r.log.ReaderLag(p.reader)
 	hard, soft := s.limits()
 	if p.state == peerOnline && !p.loading {
 		p.drain.note(pos, now)

@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // peerState is a replica's progress.
@@ -56,11 +57,11 @@ type peer struct {
 	life          uint64 // of its data, with safe writes
 	version       int    // 0xMMmmpp as it sent, in Valkey's numbering; 0: none sent
 	state         peerState
-	asked         time.Time // when it asked for a full sync
-	reader        *reader   // its place in the stream; nil before it has one
-	fed           bool      // the feed owns reader
-	soft          time.Time // since when it has lagged beyond the soft limit
-	nudged        time.Time // the last newline
+	asked         time.Time         // when it asked for a full sync
+	reader        *changelog.Reader // its place in the stream; nil before it has one
+	fed           bool              // the feed owns reader
+	soft          time.Time         // since when it has lagged beyond the soft limit
+	nudged        time.Time         // the last newline
 	chunks        chan *piece
 	cutAt         time.Time // of its snapshot
 	onlineAt      time.Time
@@ -125,9 +126,9 @@ func (r *Repl) remove(p *peer) (orphan *peer) {
 	orphan = p.orphanLocked()
 	side := p.isSide
 	if p.reader != nil && p.fed {
-		r.log.forsake(p.reader)
+		r.log.Abandon(p.reader)
 	} else if p.reader != nil {
-		r.log.detach(p.reader)
+		r.log.Detach(p.reader)
 	}
 	p.reader = nil
 	i := slices.Index(r.peers, p)
@@ -198,7 +199,7 @@ func (p *peer) become() {
 }
 
 // serveContinue begins to feed a replica whose stream continues.
-func (p *peer) serveContinue(rd *reader, h *History) {
+func (p *peer) serveContinue(rd *changelog.Reader, h *changelog.History) {
 	r := p.r
 	p.become()
 	now := p.r.clock.Now()
@@ -212,7 +213,8 @@ func (p *peer) serveContinue(rd *reader, h *History) {
 	if p.joinSideLocked() {
 		p.state = peerBeside
 	} else {
-		p.ackOff.Store(rd.cur.Pos())
+		pos, _ := r.log.ReaderLag(rd)
+		p.ackOff.Store(pos)
 	}
 	ok := r.addLocked(p)
 	if ok {
@@ -226,7 +228,7 @@ func (p *peer) serveContinue(rd *reader, h *History) {
 	}
 	r.mu.Unlock()
 	if !ok {
-		r.log.detach(rd)
+		r.log.Detach(rd)
 		p.close()
 	}
 }
@@ -250,17 +252,17 @@ func (r *Repl) addLocked(p *peer) bool {
 }
 
 // feed sends the stream until the link ends.
-func (p *peer) feed(rd *reader) {
+func (p *peer) feed(rd *changelog.Reader) {
 	l := p.r.log
-	defer l.detach(rd)
+	defer l.Detach(rd)
 	round := rounds{near: sameHost(p.conn.LocalAddr(), p.conn.RemoteAddr())}
 	for sent := 0; ; {
-		b, ok := l.next(rd, sent)
-		if !ok && !rd.over {
-			return
-		}
+		b, ok := l.Next(rd, sent)
 		if !ok {
-			_, lag := l.where(rd)
+			if _, over := l.ReaderLost(rd); !over {
+				return
+			}
+			_, lag := l.ReaderLag(rd)
 			p.r.mu.Lock()
 			p.r.cutOffLocked(p, lag, p.r.clock.Now())
 			p.r.mu.Unlock()
@@ -268,7 +270,7 @@ func (p *peer) feed(rd *reader) {
 		}
 		if sent = len(b); sent == 0 {
 			select {
-			case <-rd.wake:
+			case <-rd.Wake():
 				// Let the goroutines that can run now add to the stream first, so that
 				// one write carries the effects of a round of connections.
 				runtime.Gosched()
@@ -372,7 +374,7 @@ func (r *Repl) tickPeers(s *Settings, now time.Time) {
 		}
 		var lag int64
 		if p.reader != nil {
-			_, lag = r.log.where(p.reader)
+			_, lag = r.log.ReaderLag(p.reader)
 		}
 		if p.chunks != nil && len(p.chunks) == cap(p.chunks) {
 			lag += r.heldLocked() // the walk waits for this one

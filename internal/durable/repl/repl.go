@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/moment"
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/durable/changelog"
+	"github.com/skeindb/skein/internal/durable/snapshot"
 )
 
 // Settings holds the directives that replication obeys, which may change at any time.
@@ -82,82 +82,64 @@ type Spool interface {
 	io.Closer
 }
 
-// Options are what New needs. Functions may be nil only where it says so.
+// Options are what New needs. Fields may be nil only where it says so.
 type Options struct {
-	Engine   *engine.Engine
+	Data     *snapshot.Dataset
 	Log      *slog.Logger // nil: silent
 	Settings func() Settings
-	Cluster  bool // REPLICAOF and FAILOVER are refused
+
+	// Cluster is nil on a standalone node. In a cluster, REPLICAOF and FAILOVER are refused.
+	Cluster Cluster
+	// Storage is nil if a full sync has no effect on the node's files.
+	Storage Storage
+	// Observer may be nil. A change of role then only changes the engine's View.Replica.
+	Observer RoleObserver
 
 	// Dial connects to a primary. It obeys ctx. Deadlines of the connection are not used:
 	// closing it must end a blocked Read or Write.
 	Dial func(ctx context.Context, host string, port int) (io.ReadWriteCloser, error)
 
-	// OnRole publishes the role, replacing the engine's View. It is called without locks,
-	// before a replica takes its first byte and after a promoted node has begun to log
-	// effects. If it is nil, only View.Replica is changed.
-	OnRole func(replica bool)
-
-	// OnPrimary is called with the address of the node that this one is to follow, "" for
-	// none, whenever that changes. The caller may hold any locks but slot locks. May be
-	// nil.
-	OnPrimary func(host string, port int)
-
-	// NewSpool makes a place for a snapshot whose size must be known before it is sent.
-	// If it is nil, replicas without "capa eof" are refused.
+	// NewSpool creates temporary storage for a snapshot whose size must be known before it is
+	// sent. If it is nil, replicas without "capa eof" are refused.
 	NewSpool func() (Spool, error)
 
-	// BeforeLoad and AfterLoad are called before and after a full sync replaces the data
-	// set, for the code that writes the data to disk. May be nil.
-	BeforeLoad func()
-	AfterLoad  func(ok bool)
-	// Keep is given the snapshot of a full sync, if that was received to disk, as its load
-	// begins. finish is called when the load has ended, before clients are served. May be nil.
-	Keep func(snapshot io.Reader) (finish func(loaded bool))
-
-	// Loading is called before a snapshot is loaded, with its size, or 0 if that is not
-	// known. May be nil.
-	Loading func(total int64) rdb.Progress
-
-	// Functions returns the sources of all function libraries; ClearFunctions
-	// and LoadFunction replace them in a full sync. May be nil.
-	Functions      func() [][]byte
-	ClearFunctions func()
-	LoadFunction   func(source []byte) error
-	KeyDelay       func() time.Duration // slows loading down (rdb.Delay.PerKey); may be nil
-	SaveDelay      func() time.Duration // likewise slows down the making of a snapshot
-
-	// SlotStates returns the open slots of a primary in the form that a full sync uses.
-	// NodeID returns this node's id in its cluster, "" without one. May be nil.
-	NodeID func() string
-	// PrimaryID returns the node ID of the primary that this node is to follow, "" if it has none.
-	// May be nil.
-	PrimaryID func() string
-	// LoadSlotStates takes the primary's open slots, "" if it sent none. May be nil.
-	SlotStates     func() string
-	LoadSlotStates func(states string)
-
-	// SlotImports returns the moves of slots to this node, or to its primary, that a
-	// snapshot for a Valkey 9 must hold. LoadSlotImports takes those of the primary. May
-	// be nil.
-	SlotImports     func() []rdb.SlotImport
-	LoadSlotImports func([]rdb.SlotImport)
-	// Ping takes the argument of a PING in the primary's stream, which only a Skein node
-	// sends. May be nil.
-	Ping func(word []byte)
-
-	// Durable returns the offset up to which the append-only file is on disk, and whether
-	// that file is in use. May be nil.
-	Durable func() (off int64, on bool)
-
-	// Applied is called without locks after a piece of the primary's stream was applied.
-	// It may wait, to limit how much the append-only file holds back. May be nil.
-	Applied func()
-
-	// Stop stops the process at a StopPoint, and returns when it goes on. May be nil if none is set.
+	// Stop stops the process at a StopPoint, and returns when it continues. May be nil if no
+	// stop point is set.
 	Stop func()
+}
 
-	UsedMemory func() int64 // recorded in a snapshot; may be nil
+// Cluster is all that replication asks of the cluster. The cluster's state in a snapshot travels
+// in snapshot.Sections.
+type Cluster interface {
+	// NodeID returns this node's ID.
+	NodeID() string
+	// PrimaryID returns the ID of the node that this one is to follow, "" if there is none.
+	PrimaryID() string
+	// Message delivers the argument of a PING in the primary's stream. Skein primaries announce
+	// slot migrations that way.
+	Message(arg []byte)
+}
+
+// Storage keeps the node's files consistent with its data while a full sync replaces the data.
+type Storage interface {
+	// KeepSnapshot is given the snapshot of a full sync, if that was received to disk, as its
+	// load begins. finish is called when the load has ended, before clients are served.
+	KeepSnapshot(received io.Reader) (finish func(loaded bool))
+	// BeforeLoad is called before the old data is dropped.
+	BeforeLoad()
+	// AfterLoad is called when the load has ended. ok says that the data set is complete.
+	AfterLoad(ok bool)
+}
+
+// RoleObserver is told when the node's role or its primary changes.
+type RoleObserver interface {
+	// RoleChanged publishes the role, and must see to it that the engine's View shows it. It is
+	// called without locks, before a replica takes its first byte and after a promoted node has
+	// begun to log changes.
+	RoleChanged(replica bool)
+	// PrimaryChanged reports the address of the node that this one is to follow, "" for none.
+	// The caller may hold any locks but slot locks.
+	PrimaryChanged(host string, port int)
 }
 
 // Stats counts synchronisations since the start, or the last CONFIG RESETSTAT.
@@ -185,8 +167,8 @@ type Repl struct {
 	hold  atomic.Pointer[chan struct{}] // closed once the stream may continue; nil: it is not paused
 	o     Options
 	e     *engine.Engine
-	log   *Log
-	quiet atomic.Int64 // on a replica, the bytes at the end of the stream that change nothing
+	data  *snapshot.Dataset
+	log   *changelog.Log
 	cuts  atomic.Int64 // snapshots begun for replicas
 	slog  *slog.Logger
 	clock *moment.Clock // the time between nodes
@@ -200,9 +182,8 @@ type Repl struct {
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
-	role  sync.Mutex // held during Follow, Promote, SetTap
-	feed  sync.Mutex // held while the primary changes the data set, by its stream or a full sync
-	apply sync.Mutex // held while stream bytes are applied and appended
+	role sync.Mutex // held during Follow and Promote
+	feed sync.Mutex // held while the primary changes the data set, by its stream or a full sync
 
 	follower atomic.Pointer[follower] // nil: primary
 	next     atomic.Pointer[follower] // what REPLICAOF in the running transaction will make of follower, not started; host "": a primary
@@ -226,25 +207,21 @@ type Repl struct {
 	slow        slowReplicas
 }
 
-// New returns the replication of a node that is a primary with an empty history, and
-// makes its Log the engine's. Start begins the work.
+// New returns the replication of a node that is a primary. Start begins the work.
 func New(o Options) *Repl {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	if o.Engine.Env.Valkey {
+	e := o.Data.Engine
+	if e.Env.Valkey {
 		o.Log = slog.New(valkeyWords{o.Log.Handler()})
 	}
-	if o.NodeID == nil {
-		o.NodeID = func() string { return "" }
-	}
-	now := o.Engine.Nodes.Now()
-	r := &Repl{o: o, e: o.Engine, slog: o.Log, clock: o.Engine.Nodes, log: newLog(o.Engine.Nodes.Now), waits: map[*wait]struct{}{}, places: map[int64]keptPlace{},
+	now := e.Nodes.Now()
+	r := &Repl{o: o, e: e, data: o.Data, log: o.Data.Changes, slog: o.Log, clock: e.Nodes, waits: map[*wait]struct{}{}, places: map[int64]keptPlace{},
 		syncKick: make(chan struct{}, 1), lastPing: now, noPeers: now, retry: retryEvery, born: now}
-	r.log.cluster = o.Cluster
 	r.safe.init()
 	r.ctx, r.stop = context.WithCancel(context.Background())
-	r.e.SetLog(r.log)
+	r.log.OnSynced(r.aofSynced)
 	r.Refresh()
 	return r
 }
@@ -305,72 +282,14 @@ func (r *Repl) Close() {
 	r.wg.Wait()
 }
 
-// Log returns the stream of effects.
-func (r *Repl) Log() *Log { return r.log }
-
-// SetTap makes t take the stream of effects too; with nil nothing does. Not under slot
-// locks.
-func (r *Repl) SetTap(t Tap) {
-	r.e.Store.LockWorld()
-	defer r.e.Store.UnlockWorld()
-	l := r.log
-	l.mu.Lock()
-	switch {
-	case l.back.Active() || (l.tap == nil) == (t == nil):
-	case t == nil:
-		if l.inherited = (Position{}); l.cluster {
-			l.off++ // writes are no longer counted, and no offset may stand for two states
-		}
-	case !r.e.Gate(engine.GateLoading): // the data may have writes that were not counted
-		l.use()
-	}
-	l.tap = t
-	l.moved()
-	l.mu.Unlock()
-	r.updateLogOn()
-}
-
-// updateLogOn tells the engine whether effects are to be logged. The caller holds the
-// world lock if commands with effects may be running.
-func (r *Repl) updateLogOn() {
-	l := r.log
-	l.mu.Lock()
-	r.e.SetLogOn(l.tap != nil || l.following || l.back.Active()) // a replica has to notice its own writes
-	l.mu.Unlock()
-}
-
 // Refresh applies changed settings. This also happens ten times a second.
 func (r *Repl) Refresh() {
 	s := r.o.Settings()
-	l := r.log
-	l.mu.Lock()
-	l.hardLimit = s.OutputHard
-	if l.back.Active() && l.back.size != s.BacklogSize {
-		l.back.Resize(s.BacklogSize)
-		l.trim()
-	}
-	l.mu.Unlock()
+	r.log.SetLimits(s.BacklogSize, s.OutputHard)
 	r.e.SetGate(engine.GateReadOnly, s.ReadOnly)
 	f := r.follower.Load()
 	r.e.SetGate(engine.GateStale, f != nil && !s.ServeStale && f.linkState() != linkConnected)
 	r.countGood(&s, r.clock.Now())
-}
-
-// Cut calls fn while no data changes, with the place in the stream that the data
-// corresponds to. Every snapshot begins with it. Not under slot locks; fn must be quick.
-func (r *Repl) Cut(fn func(at *rdb.ReplInfo)) {
-	r.apply.Lock()
-	defer r.apply.Unlock()
-	r.e.Store.LockWorld()
-	defer r.e.Store.UnlockWorld()
-	at := r.SaveInfo()
-	if r.o.SlotImports != nil && r.e.View().Replica && len(r.o.SlotImports()) > 0 {
-		// A file does not list slots that are on their way to the primary, and the stream
-		// announces them only once. A node that started from the file would show their
-		// keys, so make it ask for everything.
-		at = nil
-	}
-	fn(at)
 }
 
 // HoldStream makes a replica stop taking its primary's stream, or continue. A node that
@@ -386,112 +305,12 @@ func (r *Repl) HoldStream(on bool) {
 	}
 }
 
-// Suspend runs fn while nothing from a primary changes the data set. Unlike in Cut, fn may take
+// Suspend runs fn while nothing from a primary changes the data set. Unlike in a cut, fn may take
 // long, take slot locks and make snapshots.
 func (r *Repl) Suspend(fn func() error) error {
 	r.feed.Lock()
 	defer r.feed.Unlock()
 	return fn()
-}
-
-// SaveInfo returns what a snapshot records about its place in the stream, or nil if it
-// has none. Call it only within Cut.
-func (r *Repl) SaveInfo() *rdb.ReplInfo {
-	l := r.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.back.Active() || !l.whole {
-		return nil
-	}
-	return &rdb.ReplInfo{ID: l.id, Offset: l.off, DB: max(l.db, 0), Quiet: r.quiet.Load()}
-}
-
-// Restore takes the known position of the files that a node has loaded at its
-// start, before it serves anyone. A node that will be a replica may then continue with
-// its primary, and the replicas of a primary may continue with it. gone are the keys of the
-// file that were left out; those replicas are told to delete them.
-func (r *Repl) Restore(at Position, gone *Deletions) {
-	r.e.Store.LockWorld()
-	defer r.e.Store.UnlockWorld()
-	l := r.log
-	l.mu.Lock()
-	l.restore(at, r.o.Settings().BacklogSize)
-	l.mu.Unlock()
-	l.fork(0)
-	if gone.over {
-		l.mu.Lock()
-		l.id2, l.second = noID, -1
-		l.mu.Unlock()
-	} else if len(gone.cmds) > 0 {
-		l.Append(gone.first, gone.last, gone.cmds)
-	}
-	r.updateLogOn()
-}
-
-// RestoreOffset is Restore for a primary that knows only the length of its history. No replica can
-// continue it, but the offset does not fall.
-func (r *Repl) RestoreOffset(off int64) {
-	r.log.mu.Lock()
-	defer r.log.mu.Unlock()
-	r.log.off = max(r.log.off, off)
-}
-
-// Deletions are the keys that a primary left out when it loaded its file, because they had
-// expired. Its replicas still have them.
-type Deletions struct {
-	Most int64 // bytes of commands to keep; beyond that the replicas need a full sync
-
-	mu          sync.Mutex
-	cmds        []byte
-	first, last int // databases selected before and after cmds
-	over        bool
-}
-
-// Add records a key, which it does not keep. Any goroutine may call it.
-func (d *Deletions) Add(db int, key []byte) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	switch {
-	case d.over:
-		return
-	case len(d.cmds) == 0:
-		d.first = db
-	case d.last != db:
-		d.cmds = resp.AppendSelect(d.cmds, db)
-	}
-	d.last = db
-	d.cmds = resp.AppendCommand(d.cmds, []byte("DEL"), key)
-	if int64(len(d.cmds)) > d.Most {
-		d.cmds, d.over = nil, true
-	}
-}
-
-// RestoreReplica is Restore for a node that will call Follow: it keeps the name of the
-// history, so that its primary can continue it. Without a known position, the node only
-// remembers what was wrong with its data.
-func (r *Repl) RestoreReplica(at Position) {
-	l := r.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch at.State {
-	case Known:
-		l.restore(at, r.o.Settings().BacklogSize)
-		l.following = true
-	case MissedWrites:
-		l.whole = false
-	case Unsynced:
-		l.synced = false
-	}
-	l.moved()
-}
-
-// restore takes a known position. The caller holds mu.
-func (l *Log) restore(at Position, backlogSize int64) {
-	l.id, l.off, l.db, l.whole, l.used = at.ID, at.Offset, at.DB, true, true
-	if at.PrevID != "" {
-		l.id2, l.second = at.PrevID, at.ForkOffset+1
-	}
-	l.back.Start(l.off, backlogSize)
 }
 
 // Offset returns the length of the history: what a primary has logged or a replica has
@@ -526,10 +345,10 @@ func (r *Repl) followLocked(host string, port int, o FollowOptions) {
 		old.end()
 	}
 	if o.Full {
-		r.Distrust()
+		r.log.SetComplete(false)
 	}
 	f := newFollower(r, host, port, o)
-	if old != nil && r.o.Cluster && !o.Full {
+	if old != nil && r.o.Cluster != nil && !o.Full {
 		// The shard is the same, so the data is as recent as it was. Elections go by that.
 		if at := old.downSince.Time(); !at.IsZero() {
 			f.downSince.Set(at)
@@ -540,7 +359,7 @@ func (r *Repl) followLocked(host string, port int, o FollowOptions) {
 	if old == nil {
 		r.safe.roleChanged()
 	}
-	if !r.o.Cluster && !o.failover { // until the target has taken over, it would redirect them to us
+	if r.o.Cluster == nil && !o.failover { // until the target has taken over, it would redirect them to us
 		r.e.SetPrimary(host, port)
 	}
 	if old == nil {
@@ -548,8 +367,8 @@ func (r *Repl) followLocked(host string, port int, o FollowOptions) {
 		// After this no client's write can start; those that were running are in the old
 		// log.
 		r.e.Store.LockWorld()
-		r.log.follow(r.o.Settings().BacklogSize)
-		r.updateLogOn()
+		r.log.Follow(r.o.Settings().BacklogSize)
+		r.log.UpdateEngine()
 		r.e.Store.UnlockWorld()
 		r.e.RecheckBlocked(true)
 	}
@@ -557,29 +376,6 @@ func (r *Repl) followLocked(host string, port int, o FollowOptions) {
 	r.slog.Info("Connecting to MASTER " + net.JoinHostPort(host, strconv.Itoa(port)))
 	f.start()
 }
-
-// Complete reports whether the data set is a complete state, perhaps an old one, of the
-// data that this node replicates: that of its primary or of one that the primary
-// succeeded. It returns false after a Follow with Full, and after a full sync has dropped
-// the data, until the primary has sent all its data or has agreed to continue the stream.
-// A primary's data is always complete.
-func (r *Repl) Complete() bool {
-	r.log.mu.Lock()
-	defer r.log.mu.Unlock()
-	return r.log.synced
-}
-
-// MissedWrites reports whether this replica could not apply something that its primary sent,
-// and has not begun to load a full sync since.
-func (r *Repl) MissedWrites() bool {
-	r.log.mu.Lock()
-	defer r.log.mu.Unlock()
-	return r.log.synced && !r.log.whole
-}
-
-// Distrust records that the data set does not belong to the primary that will be
-// followed.
-func (r *Repl) Distrust() { r.log.setSynced(false) }
 
 // Promote makes a replica a primary that continues its history under a new name. Data and
 // backlog stay. Replicas of this node are disconnected, since they must learn the new
@@ -593,7 +389,7 @@ func (r *Repl) Promote() {
 func (r *Repl) promoteLocked() {
 	if f := r.follower.Load(); f != nil {
 		f.end()
-	} else if !r.log.ofReplica() { // else a cluster replica has restarted and has no address of its primary
+	} else if !r.log.OfReplica() { // else a cluster replica has restarted and has no address of its primary
 		return
 	}
 	r.follower.Store(nil)
@@ -604,13 +400,13 @@ func (r *Repl) promoteLocked() {
 	s := r.o.Settings()
 	// In a cluster, clients of a replica write nothing. So nobody needs to be stopped,
 	// and a slow read does not hold up the promotion.
-	still := !r.o.Cluster || !s.ReadOnly
+	still := r.o.Cluster == nil || !s.ReadOnly
 	if still {
 		r.e.Store.LockWorld()
 	}
-	r.quiet.Store(0)
-	r.log.fork(s.BacklogSize)
-	r.updateLogOn()
+	r.log.SetKeepAliveBytes(0)
+	r.log.Fork(s.BacklogSize)
+	r.log.UpdateEngine()
 	if still {
 		r.e.Store.UnlockWorld()
 	}
@@ -627,7 +423,7 @@ func (r *Repl) promoteLocked() {
 // acceptFailedSync makes the empty data set that a failed full sync has left count as complete.
 // The node is about to take writes as a primary, and has to be able to save them.
 func (r *Repl) acceptFailedSync() {
-	if _, _, _, whole := r.log.place(); whole {
+	if _, _, _, whole := r.log.State(); whole {
 		return
 	}
 	r.feed.Lock()
@@ -635,22 +431,22 @@ func (r *Repl) acceptFailedSync() {
 	if r.e.Store.Incomplete() {
 		r.slog.Warn("This replica is promoted after a failed full sync. Its empty data set will replace the files on disk.")
 		r.e.EndLoad(true)
-		if r.o.AfterLoad != nil {
-			r.o.AfterLoad(true)
+		if r.o.Storage != nil {
+			r.o.Storage.AfterLoad(true)
 		}
 	}
 }
 
 // named reports the node that this one is to follow.
 func (r *Repl) named(host string, port int) {
-	if r.o.OnPrimary != nil {
-		r.o.OnPrimary(host, port)
+	if r.o.Observer != nil {
+		r.o.Observer.PrimaryChanged(host, port)
 	}
 }
 
 func (r *Repl) publishRole(replica bool) {
-	if r.o.OnRole != nil {
-		r.o.OnRole(replica)
+	if r.o.Observer != nil {
+		r.o.Observer.RoleChanged(replica)
 		return
 	}
 	v := *r.e.View()
@@ -780,29 +576,12 @@ func (r *Repl) Successor() (node string) {
 // AskAcks makes the replicas report their progress at once rather than within a second.
 func (r *Repl) AskAcks() { r.askAcks(r.log.Offset()) }
 
-// ChangeID gives the history a new name that continues no other (DEBUG CHANGE-REPL-ID):
-// every replica that reconnects needs a full sync.
-func (r *Repl) ChangeID() {
-	l := r.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.id, l.id2, l.second = l.nextID(), noID, -1
-	l.use()
-	l.moved()
-}
-
 // Buffered returns how many bytes of the stream are kept, how many of these only for
 // replicas that lack them, and how many bytes of a snapshot wait to be sent.
-func (r *Repl) Buffered() (total, forReplicas, snapshot int64) {
-	snapshot = r.snapshotHeld()
-	l := r.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.back.Active() {
-		return 0, 0, snapshot
-	}
-	total = l.back.To() - l.back.From()
-	return total, max(total-l.back.size, 0), snapshot
+func (r *Repl) Buffered() (total, forReplicas, unsent int64) {
+	unsent = r.snapshotHeld()
+	total, forReplicas = r.log.Buffered()
+	return total, forReplicas, unsent
 }
 
 // Ahead returns the memory in which a replica keeps the stream until its snapshot is loaded.
@@ -834,7 +613,7 @@ func (r *Repl) tickBacklog(s *Settings, now time.Time) {
 	idle := func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		return len(r.peers)+len(r.places) == 0 && now.Sub(r.noPeers) >= s.BacklogTTL && !r.log.tailed()
+		return len(r.peers)+len(r.places) == 0 && now.Sub(r.noPeers) >= s.BacklogTTL && !r.log.HasTails()
 	}
 	if !idle() {
 		return
@@ -849,10 +628,37 @@ func (r *Repl) tickBacklog(s *Settings, now time.Time) {
 	if !idle() {
 		return
 	}
-	r.log.end()
-	r.updateLogOn()
+	r.log.DropBacklog()
+	r.log.UpdateEngine()
 	r.slog.Info("Replication backlog freed after " + strconv.Itoa(int(s.BacklogTTL/time.Second)) + " seconds without connected replicas.")
 }
 
 // errClosed is the error of work that ends because the node stops or changes its role.
 var errClosed = errors.New("repl: closed")
+
+// nodeID returns this node's ID in its cluster, "" on a standalone node.
+func (r *Repl) nodeID() string {
+	if r.o.Cluster == nil {
+		return ""
+	}
+	return r.o.Cluster.NodeID()
+}
+
+// checkImports tells the log whether slots are being migrated to this replica's primary.
+func (r *Repl) checkImports() { r.log.SetImporting(len(r.data.SlotImports.Save()) > 0) }
+
+// ErrNotPrimary is returned on a replica, which has no changes of its own.
+var ErrNotPrimary = errors.New("repl: not a primary")
+
+// OpenTail makes a cut, like that of a snapshot, calls begin there, and returns a reader of the
+// changes that follow. The caller holds no slot locks.
+func (r *Repl) OpenTail(begin func() error) (t *changelog.Tail, err error) {
+	r.log.Cut(func() {
+		if r.IsReplica() {
+			err = ErrNotPrimary
+		} else if err = begin(); err == nil {
+			t = r.log.NewTail(r.o.Settings().BacklogSize)
+		}
+	})
+	return t, err
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // save makes a snapshot of a node as a file would hold it.
@@ -21,7 +22,8 @@ func (n *node) save() []byte {
 	var snap *store.Snapshot
 	var info rdb.Info
 	var err error
-	n.repl.Cut(func(at *rdb.ReplInfo) {
+	n.repl.log.Cut(func() {
+		at := n.repl.log.ReplInfo()
 		c = rdb.NewCollector(n.st, rdb.RecordOptions{})
 		info.Repl = at
 		snap, err = n.st.BeginSnapshot(c)
@@ -68,7 +70,7 @@ func TestReplicaRestart(t *testing.T) {
 	if info == nil {
 		t.Fatal("the snapshot does not say its place in the stream")
 	}
-	b.repl.RestoreReplica(PositionOf(info))
+	b.repl.log.RestoreReplica(changelog.PositionOf(info), 10<<20)
 	b.repl.Follow("127.0.0.1", p.port, FollowOptions{})
 	eventually(t, "link up", func() bool { return b.repl.Status().LinkUp }, b.logs.String)
 	on.Store(false)
@@ -92,14 +94,14 @@ func TestPrimaryRestart(t *testing.T) {
 		inStep(t, p, a)
 		file := p.save()
 		p2 := newNode(t, nil)
-		at2, gone := p2.load(file), Deletions{Most: 1000}
+		at2, gone := p2.load(file), changelog.Deletions{Most: 1000}
 		p2.client().do("DEL key:1 key:2")
 		gone.Add(0, []byte("key:1"))
 		if dropped {
 			gone.Add(3, make([]byte, 1000))
 		}
 		gone.Add(0, []byte("key:2"))
-		p2.repl.Restore(PositionOf(at2), &gone)
+		p2.repl.log.Restore(changelog.PositionOf(at2), &gone, p2.set.BacklogSize)
 		p2.client().want("SET after restart", "+OK")
 		a.repl.Follow("127.0.0.1", p2.port, FollowOptions{})
 		inStep(t, p2, a)
@@ -145,14 +147,14 @@ func TestTap(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
 	own, copied := &tapLog{}, &tapLog{}
-	p.repl.SetTap(own.take)
+	p.repl.log.SetTap(own.take)
 	c := p.client()
 	c.want("SET before 1", "+OK")
 	if own.end == 0 {
 		t.Errorf("without replicas the tap's offset stays 0")
 	}
 	follow(t, p, a)
-	a.repl.SetTap(copied.take)
+	a.repl.log.SetTap(copied.take)
 	for _, line := range []string{"SELECT 3", "SET a 1 EX 100", "MULTI", "INCR n", "SELECT 4", "INCR n", "GET n", "EXEC", "GET a", "SELECT 0", "DEL none", "INCR last"} {
 		c.do(line)
 	}
@@ -164,7 +166,7 @@ func TestTap(t *testing.T) {
 		if name == "replica" {
 			n = a
 		}
-		n.repl.SetTap(nil)
+		n.repl.log.SetTap(nil)
 		for i, cmd := range l.cmds { // the time is not known
 			if strings.HasPrefix(cmd, "SET a") {
 				l.cmds[i] = cmd[:strings.LastIndexByte(cmd, ' ')]
@@ -246,7 +248,7 @@ func TestSilentReplica(t *testing.T) {
 func TestClusterRefusesRoleCommands(t *testing.T) {
 	t.Parallel()
 	p := newNode(t, nil)
-	p.repl.o.Cluster = true
+	p.repl.o.Cluster = fakeCluster{}
 	c := p.client()
 	c.want("REPLICAOF NO ONE", "-ERR REPLICAOF not allowed in cluster mode.")
 	c.want("SLAVEOF 127.0.0.1 1", "-ERR REPLICAOF not allowed in cluster mode.")
@@ -256,7 +258,7 @@ func TestClusterRefusesRoleCommands(t *testing.T) {
 // The stream applies at the speed of a batch, without the Go heap.
 func BenchmarkApply(b *testing.B) {
 	n := newNode(b, nil)
-	n.repl.log.follow(10 << 20)
+	n.repl.log.Follow(10 << 20)
 	s := n.e.OpenPrimary("test:1", func() {})
 	defer s.Close()
 	a := applier{l: &link{r: n.repl, session: s, f: new(follower)}}

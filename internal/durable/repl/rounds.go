@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"runtime"
 	"time"
+
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // While writes are safe a replica answers each piece of the stream. If it runs on the primary's machine,
@@ -31,11 +33,11 @@ func sameHost(local, remote string) bool {
 
 // mayBegin reports whether the next n bytes of rd are to be sent now. If not, it has waited for the
 // last round, and there may be more of them.
-func (o *rounds) mayBegin(p *peer, rd *reader, n int) bool {
+func (o *rounds) mayBegin(p *peer, rd *changelog.Reader, n int) bool {
 	if !o.near || !p.r.safe.state.Load().Holds() {
 		return true
 	}
-	pos, lag := p.r.log.where(rd)
+	pos, lag := p.r.log.ReaderLag(rd)
 	open := o.open
 	o.open = 0
 	if lag < roundBytes && p.ackOff.Load() < open && !p.r.o.Settings().AwaitDisks {

@@ -109,8 +109,8 @@ func (w *safeWrites) failWaits() {
 	w.waits = nil
 }
 
-// DropUnconfirmed ends all waits of a replica whose unconfirmed writes never will be confirmed.
-func (r *Repl) DropUnconfirmed() {
+// dropUnconfirmed ends all waits of a replica whose unconfirmed writes never will be confirmed.
+func (r *Repl) dropUnconfirmed() {
 	r.e.EndEra()
 	r.safe.roleChanged()
 }
@@ -131,22 +131,14 @@ func (r *Repl) AwaitConfirmed(write bool) bool {
 
 // lastChange returns the offset of the last write that a replica has applied.
 func (r *Repl) lastChange() int64 {
-	r.apply.Lock() // a write is in the data before it is in the log
-	defer r.apply.Unlock()
+	r.log.LockApply() // a write is in the data before it is in the log
+	defer r.log.UnlockApply()
 	return r.loggedChange()
 }
 
 func (r *Repl) loggedChange() int64 {
-	_, changed := r.LastChange()
+	_, changed := r.log.LastChange()
 	return changed
-}
-
-// LastWrite returns the offset of the last write that this node has made as a primary or passed
-// to its append-only file, 0 if there has been none since its data was loaded.
-func (r *Repl) LastWrite() int64 {
-	r.log.mu.Lock()
-	defer r.log.mu.Unlock()
-	return r.log.written
 }
 
 // barred reports whether a replica has to tell the cluster how new its data is before it may
@@ -210,14 +202,14 @@ func (r *Repl) tellConfirmed() {
 	}
 }
 
-// HearConfirmed takes the argument of a PING from the primary, and reports whether it was one of
+// hearConfirmed takes the argument of a PING from the primary, and reports whether it was one of
 // tellConfirmed.
-func (r *Repl) HearConfirmed(word []byte) bool {
+func (r *Repl) hearConfirmed(word []byte) bool {
 	number, ok := bytes.CutPrefix(word, []byte(confirmedWord))
 	switch upTo, valid := command.ParseInt(number); {
 	case !ok || !valid:
 	case upTo == neverConfirmed:
-		r.DropUnconfirmed()
+		r.dropUnconfirmed()
 	default:
 		r.safe.mu.Lock()
 		defer r.safe.mu.Unlock()
@@ -236,7 +228,7 @@ func (r *Repl) AwaitMembers(ctx context.Context, limit time.Duration) bool {
 	for {
 		have := w.confirmed.Load() >= target && r.safeEnough(len(w.state.Load().Must))
 		if have && r.o.Settings().AwaitDisks {
-			off, on := r.durable()
+			off, on := r.log.Durable()
 			have = on && off >= target
 		}
 		if have || r.clock.Now().After(end) {
@@ -419,7 +411,7 @@ func (l *link) speak() {
 	}
 	off := l.r.log.Offset()
 	if l.r.o.Settings().AwaitDisks {
-		durable, _ := l.r.durable()
+		durable, _ := l.r.log.Durable()
 		off = min(off, durable)
 	}
 	if w.spoken.Swap(off) != off || l.life.Load() != w.state.Load().Life {

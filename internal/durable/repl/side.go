@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // A snapshot may go over a connection of its own, the side, while the main connection carries the
@@ -44,7 +45,7 @@ const endOff = "$ENDOFF:"
 // Valkey's way. It outlives its side, since a small snapshot may be through before that.
 type keptPlace struct {
 	side   *peer
-	reader *reader
+	reader *changelog.Reader
 }
 
 // placeGrace is how long a place is kept after its snapshot was sent.
@@ -131,13 +132,13 @@ func (p *peer) nameSide(id int64, mayBlock bool) bool {
 }
 
 // cutLocked gives the main connection of side p its place in the stream. The caller holds r.mu.
-func (p *peer) cutLocked(rd *reader) {
+func (p *peer) cutLocked(rd *changelog.Reader) {
 	r, main := p.r, p.other
 	switch {
 	case p.way == valkeyWay:
 		r.places[p.s.ID] = keptPlace{p, rd}
 	case main.ended():
-		r.log.detach(rd)
+		r.log.Detach(rd)
 	default:
 		main.state, main.reader, main.fed = peerBeside, rd, true
 		r.wg.Go(func() {
@@ -177,7 +178,7 @@ func (p *peer) joinSideLocked() bool {
 
 func (r *Repl) dropPlaceLocked(id int64) {
 	if place, ok := r.places[id]; ok {
-		r.log.detach(place.reader)
+		r.log.Detach(place.reader)
 		delete(r.places, id)
 	}
 }
@@ -198,9 +199,9 @@ func (r *Repl) tickPlacesLocked(now time.Time) (drop []*peer) {
 	grace := cmp.Or(time.Duration(r.stops.grace.Load()), placeGrace)
 	for id, place := range r.places {
 		p := place.side
-		switch lost, over := r.log.fate(place.reader); {
+		switch lost, over := r.log.ReaderLost(place.reader); {
 		case over:
-			_, lag := r.log.where(place.reader)
+			_, lag := r.log.ReaderLag(place.reader)
 			r.cutOffLocked(p, lag, now)
 		case p.loading && now.Sub(p.onlineAt) > grace:
 			r.slog.Warn(fmt.Sprintf("Replica main channel failed to establish PSYNC within the grace period (%v): %s", grace, p.nameLocked()))

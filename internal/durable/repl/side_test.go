@@ -43,7 +43,7 @@ func TestReplicaKeepsTheStream(t *testing.T) {
 	eachWay(t, func(t *testing.T, on func(*Settings), state string) {
 		p, r, last := newNode(t, on), newNode(t, on), newNode(t, on)
 		p.change(func(s *Settings) { s.BacklogSize, s.OutputHard, s.WriteFloor = 16<<10, 1<<20, 0 })
-		release := holdKeys(&p.repl.o.SaveDelay)
+		release := holdKeys(&p.repl.data.SaveDelay)
 		c := p.client()
 		fill(c, 1000)
 		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
@@ -76,7 +76,7 @@ func TestSyncBufferLimit(t *testing.T) {
 		p, r, plain := newNode(t, on), newNode(t, on), newNode(t, nil)
 		p.change(func(s *Settings) { s.DisklessDelay, s.DisklessMax = time.Hour, 2 })
 		r.change(func(s *Settings) { s.SyncBuffer = 2 * aheadBlock })
-		release := holdKeys(&p.repl.o.SaveDelay)
+		release := holdKeys(&p.repl.data.SaveDelay)
 		fill(p.client(), 1000)
 		var done atomic.Bool
 		wait := writeLoad(t, p.port, func() bool { return !done.Load() })
@@ -99,7 +99,7 @@ func TestOneOfTwoIsCut(t *testing.T) {
 	eachWay(t, func(t *testing.T, on func(*Settings), state string) {
 		for which := range 2 {
 			p, r := newNode(t, on), newNode(t, on)
-			release := holdKeys(&p.repl.o.SaveDelay)
+			release := holdKeys(&p.repl.data.SaveDelay)
 			fill(p.client(), 1000)
 			r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
 			p.awaitInfo("state=" + state)
@@ -120,7 +120,7 @@ func TestOneOfTwoIsCut(t *testing.T) {
 func TestStreamIsCutDuringTheLoad(t *testing.T) {
 	eachWay(t, func(t *testing.T, on func(*Settings), _ string) {
 		p, r := newNode(t, on), newNode(t, on)
-		release := holdKeys(&r.repl.o.KeyDelay)
+		release := holdKeys(&r.repl.data.LoadDelay)
 		fill(p.client(), 1000)
 		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
 		r.awaitLine("Loading DB in memory")

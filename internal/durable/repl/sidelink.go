@@ -13,7 +13,7 @@ import (
 
 // syncBeside is a full sync whose snapshot comes over a second connection (see side.go). When it
 // returns without an error, l.br begins with the stream that has come meanwhile.
-func (l *link) syncBeside(call *snapshot, s *Settings) error {
+func (l *link) syncBeside(call *fullResyncReply, s *Settings) error {
 	r := l.r
 	r.reach(StopBeforeSide)
 	side, err := l.f.dial(s)
@@ -94,7 +94,7 @@ func (p *replay) Read(b []byte) (int, error) {
 }
 
 // askSnapshot is the handshake of a side. It returns when the primary has made its cut.
-func (l *link) askSnapshot(call *snapshot, s *Settings) (*snapshot, error) {
+func (l *link) askSnapshot(call *fullResyncReply, s *Settings) (*fullResyncReply, error) {
 	role := []string{"REPLCONF", "capa", "eof", "rdb-only", "1", "rdb-channel", "1"}
 	ask := []string{"SYNC"}
 	if call.way == redisWay {
@@ -107,7 +107,7 @@ func (l *link) askSnapshot(call *snapshot, s *Settings) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	var next *snapshot
+	var next *fullResyncReply
 	switch w := strings.Fields(text); {
 	case len(w) == 3 && w[0] == "+FULLRESYNC" && call.way == redisWay:
 		next = parseCut(w[1], w[2])
@@ -124,7 +124,7 @@ func (l *link) askSnapshot(call *snapshot, s *Settings) (*snapshot, error) {
 }
 
 // askRest asks for the stream behind a snapshot, in Valkey's way.
-func (l *link) askRest(next *snapshot) error {
+func (l *link) askRest(next *fullResyncReply) error {
 	// If the primary has given the place up, its backlog may still do.
 	if _, err := l.ask("REPLCONF", "set-rdb-client-id", next.client); err != nil {
 		return err

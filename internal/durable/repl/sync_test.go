@@ -353,12 +353,12 @@ func TestReplicaOfInTransaction(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, nil), newNode(t, nil)
 	var named atomic.Value
-	a.repl.o.OnPrimary = func(host string, port int) {
+	a.repl.o.Observer = primaryWatcher{a.e, func(host string, port int) {
 		if host != "" {
 			host = net.JoinHostPort(host, strconv.Itoa(port))
 		}
 		named.Store(host)
-	}
+	}}
 	follow(t, p, a)
 	c := a.client()
 	again := "REPLICAOF 127.0.0.1 " + strconv.Itoa(p.port)
@@ -431,7 +431,7 @@ func TestFailoverCommand(t *testing.T) {
 func TestPromotionBesideSlowRead(t *testing.T) {
 	for _, readOnly := range []bool{true, false} {
 		p, r := newNode(t, nil), newNode(t, func(s *Settings) { s.ReadOnly = readOnly })
-		r.repl.o.Cluster = true
+		r.repl.o.Cluster = fakeCluster{}
 		p.client().want("SET k 1", "+OK")
 		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
 		inStep(t, p, r)

@@ -28,15 +28,15 @@ func TestTapGetsWholeTransactions(t *testing.T) {
 	stream := []string{"MULTI", "SET a 1", "SET b 1", "EXEC", "SET c 1"}
 	const exec = 3
 	n := newNode(t, nil)
-	n.repl.log.follow(1 << 20)
+	n.repl.log.Follow(1 << 20)
 	for states := range 1 << len(stream) { // bit i: the tap is set during command i
 		session := n.e.OpenPrimary("test", func() {})
 		a := applier{l: &link{r: n.repl, f: &follower{}, session: session}, base: n.repl.Offset()}
 		log := &tapLog{}
 		var buf []byte
 		for i, line := range stream {
-			if n.repl.SetTap(nil); states>>i&1 != 0 {
-				n.repl.SetTap(log.take)
+			if n.repl.log.SetTap(nil); states>>i&1 != 0 {
+				n.repl.log.SetTap(log.take)
 			}
 			buf = resp.AppendCommandStrings(buf, strings.Fields(line)...)
 			used, err := a.batch(buf)
@@ -70,7 +70,7 @@ func TestChainedSyncWithoutAPlace(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, nil)
 			followFake(t, n)
-			n.repl.log.spoil()
+			n.repl.log.MarkMissedWrites()
 			c := n.client()
 			for _, line := range hello {
 				c.want(line, "+OK")

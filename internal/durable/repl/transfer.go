@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
 // A transfer is one snapshot on its way to all replicas that waited for it. One goroutine
@@ -163,7 +163,7 @@ func (r *Repl) pause(d time.Duration) {
 // dialect reports whether to write the next snapshot in Valkey's dialect, which is
 // decided by the replica that has waited longest. all reports that the dialects do not
 // differ now, since no hash has fields that expire and no slots are on their way here;
-// then the snapshot serves all who wait. The caller holds the world lock.
+// then the snapshot serves all who wait. The caller holds the global lock.
 func (r *Repl) dialect(imports []rdb.SlotImport) (valkey, all bool) {
 	all = len(imports) == 0
 	for i := range r.e.Store.DBs() {
@@ -199,37 +199,20 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 	var c *rdb.Collector
 	var at *rdb.ReplInfo
 	var states string
-	r.Cut(func(*rdb.ReplInfo) {
+	r.log.Cut(func() {
 		if at, err = r.beginStream(); err != nil {
 			return
 		}
-		var imports []rdb.SlotImport
-		if r.o.SlotImports != nil {
-			imports = r.o.SlotImports()
-		}
+		imports := r.data.SlotImports.Save()
 		valkey, all := r.dialect(imports)
-		c = rdb.NewCollector(r.e.Store, rdb.RecordOptions{Compress: s.Compress, Second: uint32(r.e.Now() / 1000), Valkey: valkey})
+		if snap, c, err = r.data.Begin(s.Compress, valkey, func() bool { return r.ctx.Err() != nil || t.abandoned() }); err != nil {
+			return
+		}
 		if valkey {
 			c.Imports(imports)
 		}
-		if snap, err = r.e.Store.BeginSnapshot(c); err != nil {
-			return
-		}
-		if r.o.Functions != nil {
-			c.Functions = r.o.Functions()
-		}
-		if r.o.SaveDelay != nil {
-			c.KeyDelay = func() time.Duration {
-				if r.ctx.Err() != nil || t.abandoned() {
-					return 0
-				}
-				return r.o.SaveDelay()
-			}
-		}
 		r.cuts.Add(1) // before the states are read: see Confirm
-		if r.o.SlotStates != nil {
-			states = r.o.SlotStates()
-		}
+		states = r.data.SlotStates.Save()
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		for _, p := range r.peers {
@@ -243,9 +226,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 			p.state, p.cutAt = peerWaitEnd, r.clock.Now()
 			p.sentAt.Set(p.cutAt)
 			p.ackOff.Store(at.Offset)
-			r.log.mu.Lock()
-			rd := r.log.attach(at.Offset)
-			r.log.mu.Unlock()
+			rd := r.log.Attach(at.Offset)
 			if p.isSide {
 				p.cutLocked(rd)
 			} else {
@@ -265,10 +246,12 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 	if err == nil {
 		r.mu.Lock()
 		t.snap, t.c, r.sending = snap, c, t
+		r.data.Sending.Store(true)
 		r.mu.Unlock()
 		defer func() {
 			r.mu.Lock()
 			r.sending = nil
+			r.data.Sending.Store(false)
 			r.mu.Unlock()
 		}()
 	}
@@ -296,7 +279,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 		target += " (rdb-channel)"
 	}
 	r.slog.Info("Starting BGSAVE for SYNC with target: " + target)
-	r.slog.Info("Background RDB transfer started by pid " + strconv.Itoa(os.Getpid()))
+	r.slog.Info("Background RDB transfer started")
 	for _, p := range slices.Concat(t.eof, t.sized) {
 		if p.isSide {
 			r.wg.Go(func() { t.serveSide(p, at) })
@@ -310,7 +293,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 		r.wg.Go(func() {
 			defer t.release()
 			defer p.close()
-			defer r.log.detach(rd)
+			defer r.log.Detach(rd)
 			t.serve(p, rd, at)
 		})
 	}
@@ -326,7 +309,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 	}
 	if err != nil {
 		if errors.Is(err, errNoReplica) {
-			r.slog.Warn("Diskless rdb transfer, last replica dropped, killing fork child.")
+			r.slog.Warn("Diskless rdb transfer, last replica dropped, cancelling the snapshot.")
 		}
 		r.slog.Warn(r.e.Env.Say("Background transfer error", "Background RDB transfer error"), "err", err)
 		return nil
@@ -337,13 +320,13 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 			up++
 		}
 	}
-	r.slog.Info(fmt.Sprintf("Diskless rdb transfer, done reading from pipe, %d replicas still up.", up))
+	r.slog.Info(fmt.Sprintf("Diskless rdb transfer, done writing the snapshot, %d replicas still up.", up))
 	r.slog.Info("Background RDB transfer terminated with success", "keys", c.Keys(), "bytes", t.size.Load(), "replicas", len(t.eof)+len(t.sized))
 	return nil
 }
 
 // beginStream makes sure that changes are logged from here on, and returns the place at which
-// a new replica's stream begins. Call it only within Cut. It fails on a replica that has lost
+// a new replica's stream begins. Call it only within a cut. It fails on a replica that has lost
 // its link, or its place in the primary's history, since the request was accepted.
 func (r *Repl) beginStream() (*rdb.ReplInfo, error) {
 	if f := r.follower.Load(); f != nil && f.linkState() != linkConnected {
@@ -352,13 +335,13 @@ func (r *Repl) beginStream() (*rdb.ReplInfo, error) {
 	if r.e.Store.Incomplete() {
 		return nil, store.ErrIncomplete
 	}
-	r.log.begin(r.o.Settings().BacklogSize)
-	r.updateLogOn()
-	at := r.SaveInfo()
+	r.log.StartBacklog(r.o.Settings().BacklogSize)
+	r.log.UpdateEngine()
+	at := r.log.ReplInfo()
 	if at == nil {
 		return nil, errNoPlace
 	}
-	r.log.reselect()
+	r.log.Reselect()
 	return at, nil
 }
 
@@ -390,7 +373,7 @@ func (r *Repl) snapshotHeld() int64 {
 }
 
 // takeReader returns a peer's place in the stream, or nil if the peer is gone.
-func (p *peer) takeReader() *reader {
+func (p *peer) takeReader() *changelog.Reader {
 	p.r.mu.Lock()
 	defer p.r.mu.Unlock()
 	p.fed = p.reader != nil
@@ -436,10 +419,7 @@ func (t *transfer) abandoned() bool {
 // write makes the file.
 func (t *transfer) write(snap *store.Snapshot, c *rdb.Collector, at *rdb.ReplInfo, states string, s *Settings) error {
 	w := rdb.NewWriter(t, rdb.WriterOptions{Version: c.Version(), Compress: s.Compress, Checksum: s.Checksum})
-	info := rdb.Info{ServerVersion: engine.Version, CreatedSec: t.r.clock.Now().Unix(), SlotStates: states, Repl: at}
-	if t.r.o.UsedMemory != nil {
-		info.UsedMemory = t.r.o.UsedMemory()
-	}
+	info := rdb.Info{ServerVersion: engine.Version, CreatedSec: t.r.clock.Now().Unix(), SlotStates: states, Repl: at, UsedMemory: t.r.e.Store.Heap.Used()}
 	if err := c.Write(snap, w, &info); err != nil {
 		return err
 	}
@@ -484,7 +464,7 @@ func (t *transfer) Write(b []byte) (n int, err error) {
 }
 
 // serve is the feed of one replica: it sends the snapshot, then the stream.
-func (t *transfer) serve(p *peer, rd *reader, at *rdb.ReplInfo) {
+func (t *transfer) serve(p *peer, rd *changelog.Reader, at *rdb.ReplInfo) {
 	if p.psync && p.write(fullResync(at)) != nil {
 		return
 	}
@@ -586,11 +566,4 @@ func (t *transfer) sendSized(p *peer) bool {
 		p.bulkSent.Store(off)
 	}
 	return true
-}
-
-// Sending reports whether a snapshot is being sent to replicas.
-func (r *Repl) Sending() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.sending != nil
 }

@@ -68,7 +68,7 @@ func (r *Repl) waitaof(c *command.Ctx) {
 		c.Error(errWaitAOFReplica)
 		return
 	}
-	if _, on := r.durable(); local > 0 && !on {
+	if _, on := r.log.Durable(); local > 0 && !on {
 		c.Error(errWaitAOFLocal)
 		return
 	}
@@ -134,7 +134,7 @@ func (r *Repl) parkUntil(w *wait, deadlineMs int64, reply func()) {
 
 // askAcks puts a GETACK into the stream, unless there is one after target already.
 func (r *Repl) askAcks(target int64) {
-	if r.o.Cluster && r.e.PausedFor("failover") {
+	if r.o.Cluster != nil && r.e.PausedFor("failover") {
 		return // the offset must not change; ACKs arrive every second anyway
 	}
 	r.mu.Lock()
@@ -170,16 +170,9 @@ func (r *Repl) countLocked(w *wait) (n int) {
 	return n
 }
 
-func (r *Repl) durable() (int64, bool) {
-	if r.o.Durable == nil {
-		return 0, false
-	}
-	return r.o.Durable()
-}
-
 // localCount returns 1 if the own disk has what w waits for, else 0.
 func (r *Repl) localCount(w *wait) int {
-	if off, on := r.durable(); on && off >= w.target {
+	if off, on := r.log.Durable(); on && off >= w.target {
 		return 1
 	}
 	return 0
@@ -226,8 +219,8 @@ func (r *Repl) Unlogged() {
 	}
 }
 
-// Synced is called when the append-only file has reached the disk.
-func (r *Repl) Synced() {
+// aofSynced is called when the append-only file has reached the disk.
+func (r *Repl) aofSynced() {
 	r.checkWaits()
 	if l := r.safe.live.Load(); l != nil {
 		l.speak()

@@ -277,8 +277,8 @@ func TestUnknownSnapshot(t *testing.T) {
 		if disk {
 			keys, priority = 1, "100"
 		}
-		if got := len(a.content()); got != keys || a.repl.Complete() != disk || a.info("slave_priority") != priority {
-			t.Errorf("received to disk first: %v: %d keys, complete: %v, slave_priority %s", disk, got, a.repl.Complete(), a.info("slave_priority"))
+		if got := len(a.content()); got != keys || a.repl.log.Complete() != disk || a.info("slave_priority") != priority {
+			t.Errorf("received to disk first: %v: %d keys, complete: %v, slave_priority %s", disk, got, a.repl.log.Complete(), a.info("slave_priority"))
 		}
 	}
 }
@@ -338,7 +338,7 @@ func TestModuleDataInSnapshot(t *testing.T) {
 func TestLongLoadKeepsLink(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, func(s *Settings) { s.Timeout = time.Second })
-	a.repl.o.KeyDelay = func() time.Duration { return 100 * time.Millisecond }
+	a.repl.data.LoadDelay = func() time.Duration { return 100 * time.Millisecond }
 	f := newFakePrimary(t)
 	keys := map[string]string{}
 	for i := range 16 {

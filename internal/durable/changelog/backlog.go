@@ -1,4 +1,4 @@
-package repl
+package changelog
 
 // Backlog holds the recent bytes of a stream in a chain of blocks, which all replicas'
 // feeds share:

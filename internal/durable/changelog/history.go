@@ -1,4 +1,4 @@
-package repl
+package changelog
 
 import (
 	"crypto/rand"
@@ -9,8 +9,8 @@ import (
 // noID stands for the second history if there is none.
 const noID = "0000000000000000000000000000000000000000"
 
-// newID returns 40 random lower-case hexadecimal digits.
-func newID() string {
+// NewID returns 40 random lower-case hexadecimal digits.
+func NewID() string {
 	var b [20]byte
 	rand.Read(b[:])
 	return hex.EncodeToString(b[:])

@@ -1,4 +1,4 @@
-package repl
+package changelog
 
 import (
 	"testing"
@@ -9,33 +9,33 @@ import (
 // during a recovery.
 func TestGenerations(t *testing.T) {
 	now := time.UnixMilli(5000)
-	r := &Repl{log: newLog(func() time.Time { return now })}
+	l := newLog(func() time.Time { return now })
 	want := func(step string, generation uint64) {
 		t.Helper()
-		if id := r.log.History().ID; len(id) != 40 || Generation(id) != generation {
+		if id := l.History().ID; len(id) != 40 || Generation(id) != generation {
 			t.Fatalf("%s: the ID %s has generation %d, want %d", step, id, Generation(id), generation)
 		}
 	}
 	want("at the start", 5000)
 	now = time.UnixMilli(1000)
-	r.log.fork(1 << 10)
+	l.Fork(1 << 10)
 	want("after a promotion with the clock set back", 5001)
-	r.SetEpoch(7)
-	r.log.fork(1 << 10)
+	l.SetEpoch(7)
+	l.Fork(1 << 10)
 	want("after an election", 7<<timeBits|5002)
-	r.SetEpoch(0)
-	r.log.end()
+	l.SetEpoch(0)
+	l.DropBacklog()
 	want("with a smaller epoch", 7<<timeBits|5003)
-	r.BeginRecovery()
+	l.BeginRecovery()
 	want("before the data is loaded", 0)
-	r.SetDataTime(time.UnixMilli(700))
-	r.log.fork(1 << 10)
+	l.SetDataTime(time.UnixMilli(700))
+	l.Fork(1 << 10)
 	want("during the recovery", 700)
-	before := r.log.History()
-	r.EndRecovery()
-	r.EndRecovery()
+	before := l.History()
+	l.EndRecovery()
+	l.EndRecovery()
 	want("after the recovery", 1000)
-	if h := r.log.History(); h.ID2 != before.ID2 || h.Second != before.Second {
+	if h := l.History(); h.ID2 != before.ID2 || h.Second != before.Second {
 		t.Errorf("the previous history is %s up to %d, want %s up to %d", h.ID2, h.Second, before.ID2, before.Second)
 	}
 	for _, id := range []string{"", "?", noID, "8f1e0c5b7a3d49e2b6c1f0a9d8e7c6b5a4f3e2d1"} {

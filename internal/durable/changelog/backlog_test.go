@@ -1,4 +1,4 @@
-package repl
+package changelog
 
 import (
 	"bytes"
@@ -69,8 +69,8 @@ func TestBacklogKeepsWhatItMust(t *testing.T) {
 	}
 }
 
-func lagOf(l *Log, r *reader) int64 {
-	_, lag := l.where(r)
+func lagOf(l *Log, r *Reader) int64 {
+	_, lag := l.ReaderLag(r)
 	return lag
 }
 
@@ -78,20 +78,20 @@ func lagOf(l *Log, r *reader) int64 {
 func TestLogCutsOffAReaderBeyondTheLimit(t *testing.T) {
 	l := newLog(time.Now)
 	l.cluster = true
-	l.begin(16 << 10)
+	l.StartBacklog(16 << 10)
 	l.hardLimit = 64 << 10
 	r := l.attach(l.off)
 	cmd := bytes.Repeat([]byte("x"), 1000)
 	for range 60 {
 		l.Append(0, 0, cmd)
 	}
-	if _, ok := l.next(r, 0); !ok {
+	if _, ok := l.Next(r, 0); !ok {
 		t.Fatalf("cut off at a lag of %d, the limit is %d", lagOf(l, r), l.hardLimit)
 	}
 	for range 60 {
 		l.Append(0, 0, cmd)
 	}
-	if _, ok := l.next(r, 0); ok {
+	if _, ok := l.Next(r, 0); ok {
 		t.Errorf("still served at a lag of %d, the limit is %d", lagOf(l, r), l.hardLimit)
 	}
 	if held := l.back.To() - l.back.From(); held > 32<<10 {
@@ -104,7 +104,7 @@ func TestLogCutsOffAReaderBeyondTheLimit(t *testing.T) {
 func TestReaderThatLeavesFreesItsBytes(t *testing.T) {
 	l := newLog(time.Now)
 	l.cluster = true
-	l.begin(16 << 10)
+	l.StartBacklog(16 << 10)
 	r := l.attach(l.off)
 	for range 1000 {
 		l.Append(0, 0, bytes.Repeat([]byte("x"), 1000))
@@ -112,7 +112,7 @@ func TestReaderThatLeavesFreesItsBytes(t *testing.T) {
 	if held := l.back.To() - l.back.From(); held < 1000_000 {
 		t.Fatalf("%d bytes kept for a reader that needs 1000000", held)
 	}
-	l.detach(r)
+	l.Detach(r)
 	if held := l.back.To() - l.back.From(); held > 32<<10 {
 		t.Errorf("%d bytes kept for nobody", held)
 	}
@@ -122,20 +122,20 @@ func TestReaderThatLeavesFreesItsBytes(t *testing.T) {
 // old name, whatever comes between the fork and the end of its connection.
 func TestForkEndsReaders(t *testing.T) {
 	l := newLog(time.Now)
-	l.adopt(idA, 1000, 0, 16<<10)
-	l.follow(16 << 10)
+	l.Adopt(idA, 1000, 0, 16<<10)
+	l.Follow(16 << 10)
 	l.AppendRaw(0, []byte("old history"))
 	r := l.attach(1000)
-	p, ok := l.next(r, 0)
+	p, ok := l.Next(r, 0)
 	if !ok || string(p) != "old history" {
 		t.Fatalf("next = %q, %v", p, ok)
 	}
-	l.fork(16 << 10)
-	l.AppendControl(pingCommand)
-	if p, ok := l.next(r, len(p)); ok {
+	l.Fork(16 << 10)
+	l.AppendControl(commandOf("PING"))
+	if p, ok := l.Next(r, len(p)); ok {
 		t.Errorf("a reader of the old history is served %q of the new", p)
 	}
-	if d, _, _ := l.tryContinue(idA, 1000+int64(len(p))+1); d != Continue {
+	if d, _, _ := l.TryContinue(idA, 1000+int64(len(p))+1); d != Continue {
 		t.Errorf("who has all of the old history cannot continue: %v", d)
 	}
 }
@@ -143,7 +143,7 @@ func TestForkEndsReaders(t *testing.T) {
 func TestAppendDoesNotAllocate(t *testing.T) {
 	l := newLog(time.Now)
 	l.cluster = true
-	l.begin(1 << 20)
+	l.StartBacklog(1 << 20)
 	cmd := bytes.Repeat([]byte("x"), 100)
 	for range 30000 { // until blocks are reused
 		l.Append(0, 0, cmd)
@@ -156,7 +156,7 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 func BenchmarkAppend(b *testing.B) {
 	l := newLog(time.Now)
 	l.cluster = true
-	l.begin(10 << 20)
+	l.StartBacklog(10 << 20)
 	cmd := bytes.Repeat([]byte("x"), 100)
 	b.SetBytes(100)
 	b.ReportAllocs()

@@ -1,4 +1,4 @@
-package repl
+package changelog
 
 import (
 	"strings"
@@ -7,6 +7,8 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 )
+
+const idA = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 
 func commandOf(line string) []byte { return resp.AppendCommandStrings(nil, strings.Fields(line)...) }
 
@@ -17,9 +19,9 @@ func TestPosition(t *testing.T) {
 	start := Position{State: Known, ID: idA, Offset: 100, DB: 3}
 	set := commandOf("SET k v")
 	own := func(line string) func(*Log) { return func(l *Log) { l.Append(0, 0, commandOf(line)) } }
-	promote := func(l *Log) { l.fork(size) }
-	demote := func(l *Log) { l.follow(size) }
-	fullSync := func(l *Log) { l.clear(); l.adopt(idA, 100, 3, size) }
+	promote := func(l *Log) { l.Fork(size) }
+	demote := func(l *Log) { l.Follow(size) }
+	fullSync := func(l *Log) { l.Clear(); l.Adopt(idA, 100, 3, size) }
 	noTap := func(l *Log) { l.tap = nil }
 	for name, tt := range map[string]struct {
 		events []func(*Log)
@@ -29,14 +31,14 @@ func TestPosition(t *testing.T) {
 		"a message of a client keeps it":            {[]func(*Log){own("PUBLISH c m")}, start},
 		"a write of a client ends it":               {[]func(*Log){own("SET k v")}, Position{}},
 		"also without a tap":                        {[]func(*Log){noTap, own("SET k v")}, Position{}},
-		"also after a promotion and back":           {[]func(*Log){own("SET k v"), promote, demote, func(l *Log) { l.setSynced(true) }}, Position{}},
+		"also after a promotion and back":           {[]func(*Log){own("SET k v"), promote, demote, func(l *Log) { l.SetComplete(true) }}, Position{}},
 		"a full sync brings it back":                {[]func(*Log){own("SET k v"), fullSync}, start},
-		"a missed write is reported":                {[]func(*Log){(*Log).spoil}, Position{State: MissedWrites}},
-		"dropped data is reported":                  {[]func(*Log){(*Log).clear}, Position{State: Unsynced}},
-		"an import hides it":                        {[]func(*Log){func(l *Log) { l.setImporting(true) }}, Position{}},
+		"a missed write is reported":                {[]func(*Log){(*Log).MarkMissedWrites}, Position{State: MissedWrites}},
+		"dropped data is reported":                  {[]func(*Log){(*Log).Clear}, Position{State: Unsynced}},
+		"an import hides it":                        {[]func(*Log){func(l *Log) { l.SetImporting(true) }}, Position{}},
 		"an unused history keeps the old position":  {[]func(*Log){promote}, start},
-		"so does a dropped backlog":                 {[]func(*Log){promote, (*Log).end}, start},
-		"unless later writes would not be detected": {[]func(*Log){promote, noTap, (*Log).end, demote}, Position{}},
+		"so does a dropped backlog":                 {[]func(*Log){promote, (*Log).DropBacklog}, start},
+		"unless later writes would not be detected": {[]func(*Log){promote, noTap, (*Log).DropBacklog, demote}, Position{}},
 	} {
 		l := newLog(time.Now)
 		l.cluster, l.tap = true, func(int, int, []byte, int64) {}
@@ -67,7 +69,7 @@ func TestPositionWithoutABacklog(t *testing.T) {
 	if got := l.position(); got != want {
 		t.Errorf("position %+v, want %+v", got, want)
 	}
-	l.begin(1 << 20)
+	l.StartBacklog(1 << 20)
 	if got := l.position(); got.ID != want.ID || got.Offset <= want.Offset {
 		t.Errorf("position %+v with a backlog, want it to continue %+v", got, want)
 	}

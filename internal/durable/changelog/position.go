@@ -1,4 +1,4 @@
-package repl
+package changelog
 
 import (
 	"github.com/skeindb/skein/internal/base/resp"
@@ -44,18 +44,10 @@ func PositionOf(at *rdb.ReplInfo) Position {
 
 // Position returns the position of the data set. The caller holds the locks of Cut, or the
 // data may be ahead of the result.
-func (r *Repl) Position() Position {
-	r.log.mu.Lock()
-	defer r.log.mu.Unlock()
-	return r.log.position()
-}
-
-// WatchPosition makes the node call fn, while it has a tap, whenever its position changes other
-// than by the commands that the tap gets. fn runs under the same rules as the tap.
-func (r *Repl) WatchPosition(fn func(Position)) {
-	r.log.mu.Lock()
-	defer r.log.mu.Unlock()
-	r.log.watch = fn
+func (l *Log) Position() Position {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.position()
 }
 
 // position returns the position of the data set. The caller holds mu.
@@ -105,20 +97,15 @@ func (l *Log) use() {
 	l.moved()
 }
 
-// setImporting records whether slots are being moved to this replica's primary. The stream
+// SetImporting records whether slots are being moved to this replica's primary. The stream
 // announces such a move only once, so a replica that restarted meanwhile must not continue it.
-func (l *Log) setImporting(is bool) {
+func (l *Log) SetImporting(is bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.importing != is {
 		l.importing = is
 		l.moved()
 	}
-}
-
-// checkImports calls setImporting. Not under Log's lock.
-func (r *Repl) checkImports() {
-	r.log.setImporting(r.o.SlotImports != nil && len(r.o.SlotImports()) > 0)
 }
 
 // changesData reports whether cmds are more than the effects that clients of a read-only replica

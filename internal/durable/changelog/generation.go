@@ -1,4 +1,4 @@
-package repl
+package changelog
 
 import (
 	"encoding/binary"
@@ -27,7 +27,7 @@ func generationTime(t time.Time) uint64 { return uint64(min(max(t.UnixMilli(), 0
 
 // idOfGeneration returns a new replication ID; generation 0 stands for an unknown one.
 func idOfGeneration(generation uint64) string {
-	id := newID()
+	id := NewID()
 	if generation == 0 {
 		return id
 	}
@@ -57,17 +57,16 @@ func (l *Log) nextID() string {
 }
 
 // SetEpoch sets the configEpoch for the histories that this node begins as a primary.
-func (r *Repl) SetEpoch(epoch uint64) {
-	r.log.mu.Lock()
-	defer r.log.mu.Unlock()
-	r.log.epoch = epoch
+func (l *Log) SetEpoch(epoch uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.epoch = epoch
 }
 
 // BeginRecovery refuses replicas until EndRecovery. New histories keep the generation of the
 // loaded data meanwhile, so that files written in that time do not pass for newer than they are.
 // Call it before the data is loaded.
-func (r *Repl) BeginRecovery() {
-	l := r.log
+func (l *Log) BeginRecovery() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.id, l.recovering = idOfGeneration(0), true
@@ -75,8 +74,7 @@ func (r *Repl) BeginRecovery() {
 
 // SetDataTime gives loaded data that has no position the generation of the time at which it was
 // saved. Call it between BeginRecovery and EndRecovery.
-func (r *Repl) SetDataTime(saved time.Time) {
-	l := r.log
+func (l *Log) SetDataTime(saved time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.id = idOfGeneration(generationTime(saved))
@@ -84,8 +82,7 @@ func (r *Repl) SetDataTime(saved time.Time) {
 
 // EndRecovery lets replicas synchronize. A primary starts a new generation: no replica knows its
 // ID yet, so the ID is simply replaced. Later calls do nothing.
-func (r *Repl) EndRecovery() {
-	l := r.log
+func (l *Log) EndRecovery() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.recovering {
@@ -97,19 +94,21 @@ func (r *Repl) EndRecovery() {
 	}
 }
 
-// inRecovery reports whether the node is between BeginRecovery and EndRecovery.
-func (l *Log) inRecovery() bool {
+// InRecovery reports whether the node is between BeginRecovery and EndRecovery.
+func (l *Log) InRecovery() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.recovering
 }
 
 // LastChange returns the present history, and the offset at which the data last changed.
-func (r *Repl) LastChange() (h History, changed int64) {
-	h = r.log.History()
-	return h, max(h.Next-1-r.quiet.Load(), 0)
+func (l *Log) LastChange() (h History, changed int64) {
+	h = l.History()
+	return h, max(h.Next-1-l.quiet.Load(), 0)
 }
 
-// RestoreQuiet tells a replica, after RestoreReplica, how many bytes at the end of its stream have
-// changed nothing.
-func (r *Repl) RestoreQuiet(bytes int64) { r.quiet.Store(bytes) }
+// KeepAliveBytes returns how many bytes at the end of a replica's stream change no data.
+func (l *Log) KeepAliveBytes() int64 { return l.quiet.Load() }
+
+// SetKeepAliveBytes sets what KeepAliveBytes returns.
+func (l *Log) SetKeepAliveBytes(n int64) { l.quiet.Store(n) }

@@ -1,25 +1,27 @@
-package repl
+package changelog
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// Tap takes the effects of commands for the append-only file. The first of cmds needs
-// database db, the last leaves database last selected, and end is the replication offset
-// after them. Tap runs under Log's lock and usually slot locks, must not block, and must
-// not keep cmds.
-type Tap func(db, last int, cmds []byte, end int64)
-
-// Log is the one ordered stream of effects, with the name and the length of the history
-// it is part of. A primary makes the stream (Append). A replica receives it (AppendRaw),
-// and leaves out what its own clients change.
+// Log is the ordered stream of a node's changes, with the ID and the offset of the replication
+// history that it belongs to. A primary produces the stream (Append). A replica receives it
+// (AppendRaw), and leaves out the writes of its own clients.
 //
-// Offsets never fall while ID stays the same. Every method locks mu, a leaf.
+// Offsets never fall while ID stays the same. Any goroutine may call the methods.
 type Log struct {
+	e        *engine.Engine
+	file     File   // may be nil
+	onSynced func() // may be nil
+
+	apply sync.Mutex   // see LockApply
+	quiet atomic.Int64 // see KeepAliveBytes
+
 	mu        sync.Mutex
 	id        string
 	id2       string
@@ -27,23 +29,23 @@ type Log struct {
 	off       int64 // bytes of the history so far
 	db        int   // selected at the end of the stream, -1: none, the next command needs a SELECT
 	forkDB    int   // selected when this history forked from id2
-	forkKept  bool  // it does not go back to id2: see follow
+	forkKept  bool  // it does not go back to id2: see Follow
 	back      Backlog
 	following bool
 	whole     bool // the data set is the one that id and off name
-	synced    bool // Repl.Complete
+	synced    bool // see Complete
 	tap       Tap
-	readers   []*reader
+	readers   []*Reader
 	tails     int // readers that serve no replica
-	asleep    []*reader
+	asleep    []*Reader
 	hardLimit int64 // bytes that a reader may lag, 0: no limit
 	scratch   []byte
-	written   int64 // see Repl.LastWrite
+	written   int64 // see LastWrite
 
 	// For nextID.
 	now        func() time.Time
 	epoch      uint64
-	recovering bool // see Repl.BeginRecovery
+	recovering bool // see BeginRecovery
 
 	// For position.
 	watch     func(Position)
@@ -51,18 +53,19 @@ type Log struct {
 	used      bool     // the history has a write, or another node knows its ID
 	inherited Position // of the data when the history began
 	ownWrites bool     // a replica's data has changes that are not in the stream
-	importing bool     // see setImporting
+	importing bool     // see SetImporting
 	midBatch  bool     // the tap has commands of the primary that off does not count yet
 }
 
 var _ engine.Log = (*Log)(nil)
 
-// reader is one feed's place in the stream.
-type reader struct {
-	cur  Cursor
-	lost bool          // the bytes it needs are gone, or no longer ours
-	over bool          // ... because it lagged beyond the limit
-	wake chan struct{} // bound 1: keeps a wake-up that comes before anyone waits for it
+// New returns the log of a primary with an empty history, and makes it the engine's log.
+// cluster says that the node runs in cluster mode.
+func New(e *engine.Engine, cluster bool) *Log {
+	l := newLog(e.Nodes.Now)
+	l.e, l.cluster = e, cluster
+	e.SetLog(l)
+	return l
 }
 
 func newLog(now func() time.Time) *Log {
@@ -132,14 +135,6 @@ func (l *Log) AppendControl(cmd []byte) (end int64) {
 	return l.off
 }
 
-// tapRaw gives tap write commands from the primary, ahead of the AppendRaw that counts them.
-func (l *Log) tapRaw(tap Tap, db, last int, cmds []byte, end int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.midBatch, l.written = true, end
-	tap(db, last, cmds, end)
-}
-
 // AppendRaw adds bytes received from the primary. They end between two commands, after
 // which db is selected.
 func (l *Log) AppendRaw(db int, p []byte) {
@@ -185,68 +180,6 @@ func (l *Log) trim() {
 	l.back.Trim(keep)
 }
 
-// attach makes a reader of the bytes after pos, which must be in the backlog. The caller
-// holds a lock that keeps them there: see Repl.Cut, or mu through attachAt.
-func (l *Log) attach(pos int64) *reader {
-	r := &reader{wake: make(chan struct{}, 1)}
-	l.back.Seek(&r.cur, pos)
-	l.readers = append(l.readers, r)
-	return r
-}
-
-// detach ends a reader.
-func (l *Log) detach(r *reader) {
-	l.forsake(r)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.back.Drop(&r.cur)
-	for i := range l.readers {
-		if l.readers[i] == r {
-			l.readers = append(l.readers[:i], l.readers[i+1:]...)
-			break
-		}
-	}
-}
-
-// forsake keeps nothing for r any more, whose goroutine is still to detach it. What only r
-// needed is dropped at once, since no write may follow that would do so.
-func (l *Log) forsake(r *reader) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if r.lost = true; l.back.Active() {
-		l.trim()
-	}
-}
-
-// next moves r past the sent bytes and returns the bytes that follow. If there are none
-// it returns nil, and r.wake tells when there are some. ok is false once r is lost.
-func (l *Log) next(r *reader, sent int) (p []byte, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if r.lost {
-		return nil, false
-	}
-	l.back.Advance(&r.cur, sent)
-	if p = l.back.Read(&r.cur); p == nil {
-		l.asleep = append(l.asleep, r)
-	}
-	return p, true
-}
-
-// where returns the position of r and how many bytes it has still to send.
-func (l *Log) where(r *reader) (pos, lag int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return r.cur.pos, l.off - r.cur.pos
-}
-
-// fate reports whether the bytes that r needs are gone, and whether that is for the limit.
-func (l *Log) fate(r *reader) (lost, over bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return r.lost, r.over
-}
-
 // History returns what Decide needs.
 func (l *Log) History() History {
 	l.mu.Lock()
@@ -262,8 +195,8 @@ func (l *Log) historyLocked() History {
 	return h
 }
 
-// tryContinue answers PSYNC. It returns a reader if the stream can be continued.
-func (l *Log) tryContinue(id string, offset int64) (d Decision, r *reader, h History) {
+// TryContinue answers PSYNC. It returns a reader if the stream can be continued.
+func (l *Log) TryContinue(id string, offset int64) (d Decision, r *Reader, h History) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h = l.historyLocked()
@@ -281,11 +214,11 @@ func (l *Log) Offset() int64 {
 	return l.off
 }
 
-// begin makes sure that there is a backlog. A new backlog starts a new history, since
+// StartBacklog makes sure that there is a backlog. A new backlog starts a new history, since
 // earlier changes had no place in one, unless they were counted for the append-only file. In a
 // cluster it does not start at 0, which there means a replica without data. The caller holds
-// the world lock.
-func (l *Log) begin(size int64) {
+// the global lock.
+func (l *Log) StartBacklog(size int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.back.Active() {
@@ -301,8 +234,8 @@ func (l *Log) begin(size int64) {
 	l.moved()
 }
 
-// end drops a backlog that nobody has needed for long. The caller holds the world lock.
-func (l *Log) end() {
+// DropBacklog drops a backlog that nobody has needed for long. The caller holds the global lock.
+func (l *Log) DropBacklog() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.inherited, l.used = l.position(), false; l.tap == nil {
@@ -313,10 +246,10 @@ func (l *Log) end() {
 	l.moved()
 }
 
-// fork begins, at a promotion, a new history that continues the present one, unless the
+// Fork begins, at a promotion, a new history that continues the present one, unless the
 // data set is not whole. Readers of the old history get nothing of the new one, not even
 // a PING: a replica would count it as part of the old history, and be ahead of it.
-func (l *Log) fork(size int64) {
+func (l *Log) Fork(size int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lose()
@@ -340,25 +273,25 @@ func (l *Log) fork(size int64) {
 	l.moved()
 }
 
-// ofReplica reports whether the log is in a state that only a replica's can have.
-func (l *Log) ofReplica() bool {
+// OfReplica reports whether the log is in a state that only a replica's can have.
+func (l *Log) OfReplica() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.following || !l.synced || !l.whole
 }
 
-// keepFork makes the last fork final. REPLICAOF NO ONE and back is how operators ask for a full sync.
-func (l *Log) keepFork() {
+// KeepFork makes the last fork final. REPLICAOF NO ONE and back is how operators ask for a full sync.
+func (l *Log) KeepFork() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.forkKept = true
 	l.use()
 }
 
-// follow makes this the log of a replica, which records no effects of its own commands. A
+// Follow makes this the log of a replica, which records no effects of its own commands. A
 // history that was forked but has had no change since is still the old one, which the new
 // primary may know. This is so for a primary that restarts after it was replaced.
-func (l *Log) follow(size int64) {
+func (l *Log) Follow(size int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.id2 != noID && l.second == l.off+1 && l.whole && len(l.readers) == 0 && !l.forkKept {
@@ -374,9 +307,9 @@ func (l *Log) follow(size int64) {
 	l.moved()
 }
 
-// rename handles +CONTINUE with another id: the primary's history has forked from ours at
+// Rename handles +CONTINUE with another id: the primary's history has forked from ours at
 // this offset. It reports whether the id has changed.
-func (l *Log) rename(id string) bool {
+func (l *Log) Rename(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if id == l.id {
@@ -388,8 +321,8 @@ func (l *Log) rename(id string) bool {
 	return true
 }
 
-// clear records that the data set is being replaced and belongs to no history.
-func (l *Log) clear() {
+// Clear records that the data set is being replaced and belongs to no history.
+func (l *Log) Clear() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.back.Stop()
@@ -406,8 +339,8 @@ func (l *Log) lose() {
 	}
 }
 
-// adopt takes the history of a snapshot that was loaded.
-func (l *Log) adopt(id string, off int64, db int, size int64) {
+// Adopt takes the history of a snapshot that was loaded.
+func (l *Log) Adopt(id string, off int64, db int, size int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.id, l.id2, l.second, l.off, l.db, l.whole, l.synced = id, noID, -1, off, db, true, true
@@ -417,8 +350,8 @@ func (l *Log) adopt(id string, off int64, db int, size int64) {
 	l.moved()
 }
 
-// setSynced sets what Repl.Complete returns.
-func (l *Log) setSynced(is bool) {
+// SetComplete sets what Complete returns.
+func (l *Log) SetComplete(is bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.synced = is
@@ -426,30 +359,98 @@ func (l *Log) setSynced(is bool) {
 	l.moved()
 }
 
-// spoil records that data set and history may disagree, so that no one tries to continue
+// MarkMissedWrites records that data set and history may disagree, so that no one tries to continue
 // the history.
-func (l *Log) spoil() {
+func (l *Log) MarkMissedWrites() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.whole = false
 	l.moved()
 }
 
-// place returns what PSYNC asks for, the selected database, and whether the data set is
-// the one that id and off name.
-func (l *Log) place() (id string, off int64, db int, whole bool) {
+// State returns the ID and offset that PSYNC asks for, the selected database, and whether the
+// data set corresponds to them.
+func (l *Log) State() (id string, off int64, db int, whole bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.id, l.off, l.db, l.whole
 }
 
-// reselect makes the next command start with a SELECT, and returns the database selected
+// Reselect makes the next command start with a SELECT, and returns the database selected
 // so far, 0 for none.
-func (l *Log) reselect() (db int) {
+func (l *Log) Reselect() (db int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if db = max(l.db, 0); !l.following {
 		l.db = -1
 	}
 	return db
+}
+
+// UpdateEngine tells the engine whether effects are to be logged. The caller holds the
+// global lock if commands with effects may be running.
+func (l *Log) UpdateEngine() {
+	l.mu.Lock()
+	l.e.SetLogOn(l.tap != nil || l.following || l.back.Active()) // a replica has to notice its own writes
+	l.mu.Unlock()
+}
+
+// Complete reports whether the data set is a complete state, perhaps an old one, of the
+// data that this node replicates: that of its primary or of one that the primary
+// succeeded. It returns false after SetComplete(false), and after a full sync has dropped
+// the data, until the primary has sent all its data or has agreed to continue the stream.
+// A primary's data is always complete.
+func (l *Log) Complete() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.synced
+}
+
+// MissedWrites reports whether this replica could not apply something that its primary sent,
+// and has not begun to load a full sync since.
+func (l *Log) MissedWrites() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.synced && !l.whole
+}
+
+// ChangeID gives the history a new name that continues no other (DEBUG CHANGE-REPL-ID):
+// every replica that reconnects needs a full sync.
+func (l *Log) ChangeID() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.id, l.id2, l.second = l.nextID(), noID, -1
+	l.use()
+	l.moved()
+}
+
+// LastWrite returns the offset of the last write that this node has made as a primary or passed
+// to its append-only file, 0 if there has been none since its data was loaded.
+func (l *Log) LastWrite() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.written
+}
+
+// SetLimits sets the size of the backlog, and how many bytes a reader may lag (0: no limit).
+func (l *Log) SetLimits(backlogSize, readerLimit int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hardLimit = readerLimit
+	if l.back.Active() && l.back.size != backlogSize {
+		l.back.Resize(backlogSize)
+		l.trim()
+	}
+}
+
+// Buffered returns how many bytes of the stream are kept, and how many of them only for readers
+// that lag.
+func (l *Log) Buffered() (total, forReaders int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.back.Active() {
+		return 0, 0
+	}
+	total = l.back.To() - l.back.From()
+	return total, max(total-l.back.size, 0)
 }

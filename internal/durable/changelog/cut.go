@@ -1,0 +1,30 @@
+package changelog
+
+import "github.com/skeindb/skein/internal/data/rdb"
+
+// Cut calls fn while no data changes and the data corresponds exactly to the log's offset. Every
+// snapshot begins with it. The caller holds no slot locks, and fn must be quick.
+func (l *Log) Cut(fn func()) {
+	l.apply.Lock()
+	defer l.apply.Unlock()
+	l.e.Store.LockWorld()
+	defer l.e.Store.UnlockWorld()
+	fn()
+}
+
+// LockApply keeps Cut out while a replica's data is ahead of its log. Take it before slot locks.
+func (l *Log) LockApply() { l.apply.Lock() }
+
+// UnlockApply undoes LockApply.
+func (l *Log) UnlockApply() { l.apply.Unlock() }
+
+// ReplInfo returns what a snapshot records about its position in the stream, or nil if it
+// has none. Call it only within Cut.
+func (l *Log) ReplInfo() *rdb.ReplInfo {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.back.Active() || !l.whole {
+		return nil
+	}
+	return &rdb.ReplInfo{ID: l.id, Offset: l.off, DB: max(l.db, 0), Quiet: l.quiet.Load()}
+}

@@ -1,0 +1,82 @@
+package changelog
+
+// Reader is one consumer's position in the stream. The backlog keeps the bytes that a Reader
+// has not read, up to the limit given to SetLimits.
+type Reader struct {
+	cur  Cursor
+	lost bool          // the bytes it needs are gone, or no longer ours
+	over bool          // ... because it lagged beyond the limit
+	wake chan struct{} // bound 1: keeps a wake-up that comes before anyone waits for it
+}
+
+// Wake returns a channel that, after Next returned nil, signals that there are more bytes.
+func (r *Reader) Wake() <-chan struct{} { return r.wake }
+
+// Attach returns a reader of the bytes after pos, which must be in the backlog. Call it within
+// Cut, so that they stay there.
+func (l *Log) Attach(pos int64) *Reader {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.attach(pos)
+}
+
+// attach is Attach for a caller that holds mu.
+func (l *Log) attach(pos int64) *Reader {
+	r := &Reader{wake: make(chan struct{}, 1)}
+	l.back.Seek(&r.cur, pos)
+	l.readers = append(l.readers, r)
+	return r
+}
+
+// Detach ends a reader.
+func (l *Log) Detach(r *Reader) {
+	l.Abandon(r)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.back.Drop(&r.cur)
+	for i := range l.readers {
+		if l.readers[i] == r {
+			l.readers = append(l.readers[:i], l.readers[i+1:]...)
+			break
+		}
+	}
+}
+
+// Abandon keeps nothing for r any more, whose goroutine is still to detach it. What only r
+// needed is dropped at once, since no write may follow that would do so.
+func (l *Log) Abandon(r *Reader) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if r.lost = true; l.back.Active() {
+		l.trim()
+	}
+}
+
+// Next moves r past the sent bytes and returns the bytes that follow. If there are none
+// it returns nil, and r.Wake tells when there are some. ok is false once r is lost.
+func (l *Log) Next(r *Reader, sent int) (p []byte, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if r.lost {
+		return nil, false
+	}
+	l.back.Advance(&r.cur, sent)
+	if p = l.back.Read(&r.cur); p == nil {
+		l.asleep = append(l.asleep, r)
+	}
+	return p, true
+}
+
+// ReaderLag returns the position of r and how many bytes it has still to send.
+func (l *Log) ReaderLag(r *Reader) (pos, lag int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return r.cur.pos, l.off - r.cur.pos
+}
+
+// ReaderLost reports whether the bytes that r needs are gone, and whether that is for the limit.
+func (l *Log) ReaderLost(r *Reader) (lost, over bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return r.lost, r.over
+}

@@ -1,0 +1,127 @@
+package snapshot
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/rdb"
+)
+
+// Progress tracks the loading of an RDB file, an append-only file or a full sync, for INFO and
+// the log. It is safe for concurrent use.
+type Progress struct {
+	ctx context.Context
+	e   *engine.Engine
+	log *slog.Logger
+
+	mu      sync.Mutex
+	active  bool
+	start   time.Time
+	total   int64 // bytes, 0: unknown
+	loaded  int64
+	usedMem int64 // of the server that wrote the file, 0: unknown
+	logged  time.Time
+	// These are of the last RDB that was loaded.
+	keys, expired int
+	modules       int // pieces left out because only a module could read them
+}
+
+// logEvery is the time between the log lines of a load.
+const logEvery = 5 * time.Second
+
+// Begin is called before a load of so many bytes. Until Done is called clients get
+// -LOADING, and INFO and the log show the progress. If clients got -LOADING before, as at
+// the start of a node, they still do after Done, since one loaded file does not complete
+// the start.
+func (p *Progress) Begin(total int64) rdb.Progress {
+	was := p.e.Gate(engine.GateLoading)
+	p.e.SetGate(engine.GateLoading, true)
+	tracked := p.Track(total)
+	return rdb.Progress{At: tracked.At, Done: func(st *rdb.LoadStats) {
+		tracked.Done(st)
+		p.e.SetGate(engine.GateLoading, was)
+	}}
+}
+
+// Track is Begin for a caller that refuses clients itself.
+func (p *Progress) Track(total int64) rdb.Progress {
+	now := time.Now()
+	p.mu.Lock()
+	p.active, p.start, p.total, p.loaded, p.usedMem, p.logged = true, now, total, 0, 0, now
+	p.mu.Unlock()
+	return rdb.Progress{At: func(loaded int64, st *rdb.LoadStats) error {
+		if err := context.Cause(p.ctx); err != nil {
+			return err
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.loaded = loaded
+		if st != nil {
+			p.usedMem = st.Info.UsedMemory
+		}
+		if now := time.Now(); now.Sub(p.logged) >= logEvery {
+			p.logged = now
+			percent, eta := p.progress(now)
+			line := fmt.Sprintf("Loading: %.0f%% done, about %d seconds to go", percent, eta)
+			if st != nil {
+				line += fmt.Sprintf(", %d keys so far", st.Keys)
+			}
+			p.log.Info(line)
+		}
+		return nil
+	}, Done: func(st *rdb.LoadStats) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.active = false
+		if st != nil {
+			p.keys, p.expired, p.modules = st.Keys, st.Expired, st.Modules+st.ModuleAux
+		}
+	}}
+}
+
+// progress returns how much is loaded, in percent, and how many seconds the rest will
+// take. If the size is unknown it uses the memory of the server that wrote the file,
+// which is a rough estimate. The caller holds p.mu.
+func (p *Progress) progress(now time.Time) (percent float64, eta int64) {
+	total, most := p.total, 100.0
+	if total <= 0 {
+		total, most = p.usedMem, 99.99
+	}
+	if total <= 0 {
+		return 0, 1
+	}
+	percent = min(float64(p.loaded)*100/float64(total), most)
+	elapsed := now.Sub(p.start).Seconds()
+	if elapsed < 1 || p.loaded == 0 {
+		return percent, 1
+	}
+	return percent, max(int64(elapsed*float64(total-p.loaded)/float64(p.loaded)), 0)
+}
+
+// Status is the state of the current load and the result of the last one.
+type Status struct {
+	Loading                 bool
+	Start                   time.Time
+	TotalBytes, LoadedBytes int64 // TotalBytes is 0 if the size is unknown
+	UsedMemory              int64 // of the server that wrote the file, 0: unknown
+	Percent                 float64
+	ETASeconds              int64
+
+	// These describe the last RDB that was loaded.
+	Keys, Expired, ModuleDataSkipped int
+}
+
+// Status returns the current state.
+func (p *Progress) Status() Status {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	// At startup the node counts as loading before its first file and after its last.
+	st := Status{Loading: p.active || p.e.Gate(engine.GateLoading), Start: p.start, TotalBytes: p.total, LoadedBytes: p.loaded,
+		UsedMemory: p.usedMem, Keys: p.keys, Expired: p.expired, ModuleDataSkipped: p.modules}
+	st.Percent, st.ETASeconds = p.progress(time.Now())
+	return st
+}

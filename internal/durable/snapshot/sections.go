@@ -1,0 +1,39 @@
+package snapshot
+
+import "github.com/skeindb/skein/internal/data/rdb"
+
+// Section is state other than keys that a snapshot carries. T is its form in package rdb. The
+// owner of the state implements Section, so the code that saves, loads and replicates needs to
+// know neither scripts nor the cluster.
+type Section[T any] interface {
+	// Save returns the current state. It may be called under the global lock, and must be quick.
+	Save() T
+	// Load takes what a snapshot contains.
+	Load(T) error
+}
+
+// Sections are all the extra sections of a snapshot. None of them is nil.
+type Sections struct {
+	// Functions are the sources of the function libraries, which every snapshot has. Load adds
+	// libraries, and Clear removes all of them.
+	Functions interface {
+		Section[[][]byte]
+		Clear()
+	}
+	// SlotStates are the slots that are marked as migrating or importing. Only a full sync
+	// carries them. Load replaces them.
+	SlotStates Section[string]
+	// SlotImports are the atomic slot migrations into this shard. Only a full sync to a replica
+	// that reads Valkey 9's format carries them. Load replaces them.
+	SlotImports Section[[]rdb.SlotImport]
+}
+
+// LoadFunction adds one function library. It serves as rdb.LoadOptions.Function.
+func (s *Sections) LoadFunction(source []byte) error { return s.Functions.Load([][]byte{source}) }
+
+// empty is the section of a node that has no such state.
+type empty[T any] struct{}
+
+func (empty[T]) Save() (none T) { return none }
+func (empty[T]) Load(T) error   { return nil }
+func (empty[T]) Clear()         {}

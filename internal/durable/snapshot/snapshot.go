@@ -1,0 +1,169 @@
+// Package snapshot writes a node's data set as it is at one instant, in the RDB format. It is the
+// part that SAVE (package persist), the rewrite of the append-only file (aof) and a full sync
+// (repl) have in common. It also tracks the progress of loading such a snapshot.
+//
+// No process is forked. A snapshot begins with a cut of the change log, which holds the global
+// lock for microseconds. Package store then supplies every key as it was at the cut, while
+// clients keep writing. Only one snapshot is written at a time.
+//
+// Read snapshot.go, sections.go, progress.go.
+package snapshot
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/changelog"
+)
+
+// Dataset is a node's data as snapshots see it: the keys, the position in the change log, and the
+// extra sections. Set the fields before the node starts. After that, any goroutine may call the
+// methods.
+type Dataset struct {
+	Engine  *engine.Engine
+	Changes *changelog.Log
+	Sections
+	Progress *Progress
+
+	// SaveDelay and LoadDelay return a pause for each key (rdb-key-save-delay, key-load-delay).
+	// They may be nil.
+	SaveDelay, LoadDelay func() time.Duration
+
+	// Sending is set while a snapshot is being sent to replicas, which INFO shows as a
+	// background save.
+	Sending atomic.Bool
+}
+
+// New returns a Dataset whose sections are empty. Loads are aborted when ctx ends.
+func New(ctx context.Context, e *engine.Engine, changes *changelog.Log, log *slog.Logger) *Dataset {
+	return &Dataset{Engine: e, Changes: changes,
+		Sections: Sections{Functions: empty[[][]byte]{}, SlotStates: empty[string]{}, SlotImports: empty[[]rdb.SlotImport]{}},
+		Progress: &Progress{ctx: ctx, e: e, log: log, start: e.Clock.Now()}}
+}
+
+// Options are the options of Dataset.Write.
+type Options struct {
+	Compress, Checksum bool
+	Version            int  // the lowest version to use; 0: the one that the values need; rdb.ValkeyVersion: what Valkey 9 reads
+	AOFBase            bool // the file becomes the base of an append-only log, so it records no position in the stream
+	// AtCut runs at the instant that the snapshot shows, while no data changes; it must
+	// be quick. BeforeCut runs just before, once no other snapshot is in progress.
+	// AfterCut runs just after, even if the cut has failed, before most of the data is
+	// written. An error of BeforeCut or AfterCut ends the snapshot. Each may be nil.
+	AtCut               func()
+	BeforeCut, AfterCut func() error
+	// Aux returns one more AUX field for the file. It is called after the cut. May be nil.
+	Aux func() (name, value string)
+}
+
+// Write writes the data set as it is at one instant to w, as an RDB. Only one snapshot
+// is made at a time, so it waits for its turn. It stops when ctx is done.
+func (d *Dataset) Write(ctx context.Context, w io.Writer, o Options) error {
+	e := d.Engine
+	purpose := store.ForSave
+	if o.AOFBase {
+		purpose = store.ForRewrite
+	}
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	release, err := e.Store.TakeTurn(ctx, purpose, abort)
+	if err != nil {
+		return err
+	}
+	defer release()
+	info := &rdb.Info{ServerVersion: engine.Version, CreatedSec: time.Now().Unix(), UsedMemory: e.Store.Heap.Used(), AOFBase: o.AOFBase}
+	var col *rdb.Collector
+	var snap *store.Snapshot
+	if o.BeforeCut != nil {
+		if err := o.BeforeCut(); err != nil {
+			return err
+		}
+	}
+	d.Changes.Cut(func() {
+		if snap, col, err = d.Begin(o.Compress, o.Version == rdb.ValkeyVersion, func() bool { return ctx.Err() != nil }); err != nil {
+			return
+		}
+		if !o.AOFBase {
+			info.Repl = d.filePosition()
+		}
+		if o.AtCut != nil {
+			o.AtCut()
+		}
+	})
+	if o.AfterCut != nil {
+		if e := o.AfterCut(); err == nil {
+			err = e
+		}
+	}
+	if err != nil {
+		if snap != nil {
+			snap.Drop()
+		}
+		return err
+	}
+	rw := rdb.NewWriter(output{ctx, w}, rdb.WriterOptions{Version: max(col.Version(), o.Version), Compress: o.Compress, Checksum: o.Checksum})
+	if err := col.Write(snap, rw, info); err != nil {
+		return err
+	}
+	if o.Aux != nil {
+		if err := rw.Aux(o.Aux()); err != nil {
+			return err
+		}
+	}
+	return rw.Close()
+}
+
+// Begin starts a snapshot of the keys and the function libraries. The caller has the store's turn
+// for snapshots, and is within a cut of the change log. SaveDelay is skipped once cancelled
+// returns true.
+func (d *Dataset) Begin(compress, valkey bool, cancelled func() bool) (*store.Snapshot, *rdb.Collector, error) {
+	e := d.Engine
+	col := rdb.NewCollector(e.Store, rdb.RecordOptions{Compress: compress, Second: uint32(e.Now() / 1000), Valkey: valkey})
+	snap, err := e.Store.BeginSnapshot(col)
+	if err != nil {
+		return nil, nil, err
+	}
+	if d.SaveDelay != nil {
+		col.KeyDelay = func() time.Duration {
+			if cancelled() {
+				return 0
+			}
+			return d.SaveDelay()
+		}
+	}
+	col.Functions = d.Functions.Save()
+	return snap, col, nil
+}
+
+// filePosition returns the replication position that an RDB file records, or nil for none. Call
+// it within a cut.
+func (d *Dataset) filePosition() *rdb.ReplInfo {
+	if d.Engine.View().Replica && len(d.SlotImports.Save()) > 0 {
+		// A file does not list slots that are being migrated to the primary, and the stream
+		// announces them only once. A node that started from the file would show their
+		// keys, so make it ask for a full sync.
+		return nil
+	}
+	return d.Changes.ReplInfo()
+}
+
+// CancellableWriter returns a writer to w that fails once ctx has ended.
+func CancellableWriter(ctx context.Context, w io.Writer) io.Writer { return output{ctx, w} }
+
+type output struct {
+	ctx context.Context
+	w   io.Writer
+}
+
+func (o output) Write(p []byte) (int, error) {
+	if err := context.Cause(o.ctx); err != nil {
+		return 0, err
+	}
+	return o.w.Write(p)
+}
