@@ -28,7 +28,7 @@ const wallReadings = `
 	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Replay engine.Session.pauseBatch
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.pauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
 	a deadline that is over: netio.longAgo slotmove.exporter.connect
-	when files changed: server.fileStates
+	when files changed: tlsconf.fileStates
 	which of two histories is later: changelog.generationTime
 	which of two nodes changed something later: shared.Table.next
 `
@@ -43,16 +43,16 @@ func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {
 // they wait for disks, peers and scripts.
 const systemReadings = `
 	sockets: netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Conn.handshake netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.Bus.converse
-	how long work takes, and how much it may: engine.Engine.ExpireCycle engine.Evictor.run engine.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron server.Server.collapse
+	how long work takes, and how much it may: engine.Engine.ExpireCycle engine.Evictor.run engine.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron memlimit.Limiter.CollapsePages
 	a moment's patience with running commands: engine.Engine.awaitUnlessBusy engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: server.Server.shutdown server.Server.bringDown server.Server.flushBesideScript server.Server.restart server.Server.endsIn server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver
-	the process's memory and log: server.Server.tidyHeap server.refusals.add
+	the process's memory and log: memlimit.Limiter.ReleaseGarbage tlsconf.failureLog.add
 	a time that slotmove gives: bus.Bus.TakeSlots
 `
 
 func TestNodesGoByTheirClock(t *testing.T) {
-	for _, dir := range []string{"command/engine", "command/acl", "command/observe", "durable/changelog", "durable/repl", "cluster/durability", "cluster/bus", "cluster/shared", "server/netio", "server"} {
+	for _, dir := range []string{"command/engine", "command/acl", "command/observe", "durable/changelog", "durable/repl", "cluster/durability", "cluster/bus", "cluster/shared", "server/netio", "server/memlimit", "server/network", "server/tlsconf", "server/web", "server"} {
 		var own strings.Builder
 		names, rules := parseRules(t, systemReadings)
 		for _, name := range names {

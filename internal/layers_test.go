@@ -21,7 +21,7 @@ const wings = `
 	durable: insync changelog snapshot persist aof repl ack
 	cluster: sim bus slotmove migrate shared durability
 	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster
-	server: netio uring guest
+	server: netio uring tlsconf network web process memlimit confcheck guest
 `
 
 // room is how layers calls a package: by its path without the wing.
@@ -105,8 +105,16 @@ const layers = `
 	importer: hashslot resp client cmdline terminal
 	cli: config hashslot resp client clusteradmin cmdline terminal
 
+	# the parts of a server process
+	tlsconf: config observe
+	network: cluster config netio tlsconf
+	web: acl config dashboard health network observe
+	process: config logfmt netio
+	memlimit: config engine mem moment netio store turns
+	confcheck: acl command config datatypes engine
+
 	# the composition root
-	server: ack changelog durability snapshot acl admin aof bus cluster command config datatypes disk engine function journal logfmt mem migrate moment netio observe dashboard persist rdb repl shared slotmove store turns health
+	server: ack acl admin aof bus changelog cluster command confcheck config datatypes disk durability engine function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot store tlsconf web
 
 	# for tests: free ports; nodes without connections
 	testport:
@@ -118,7 +126,7 @@ const layers = `
 	devcluster: cluster config hashslot mem dashboard client cmdline health terminal
 
 	# nodes inside other programs, and the packages for those
-	guest: config server
+	guest: confcheck config server
 	..: guest
 	../skeintest: bus cluster disk guest hashslot journal moment resp server client
 

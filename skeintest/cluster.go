@@ -101,7 +101,7 @@ func (c *Nodes) MoveSlots(first, last int, to *Node) {
 }
 
 // agree reports whether all nodes that run say that the slots are n's.
-func (w *world) agree(first, last int, n *Node) bool {
+func (w *group) agree(first, last int, n *Node) bool {
 	for _, o := range w.nodes {
 		s := o.server()
 		if s == nil || o.paused() {

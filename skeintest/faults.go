@@ -38,7 +38,7 @@ type rule struct {
 // mostCalls is how many calls a node remembers.
 const mostCalls = 10_000
 
-// watch is World.Watch.
+// watch is Env.Watch.
 func (f *faults) watch(name string, args []string) (refuse string) {
 	f.mu.Lock()
 	if len(f.calls) == mostCalls {

@@ -23,8 +23,8 @@ import (
 
 // Node is a server, alone or in a cluster.
 type Node struct {
-	w            *world
-	i            int // place in world.nodes
+	w            *group
+	i            int // place in group.nodes
 	id, shard    cluster.NodeID
 	settings     Settings
 	dir          string
@@ -66,7 +66,7 @@ func (n *Node) start() error {
 	for name, value := range n.settings {
 		set[name] = value
 	}
-	o := guest.Options{Settings: set, World: server.World{
+	o := guest.Options{Settings: set, Env: server.Env{
 		Clock: &n.w.clock, Nodes: &n.w.between, FS: &n.drive, Dial: n.dial, Watch: n.faults.watch,
 	}}
 	var err error

@@ -50,7 +50,7 @@ type Settings map[string]string
 // Server starts a single server.
 func Server(t testing.TB, settings ...Settings) *Node {
 	t.Helper()
-	w := newWorld(t)
+	w := newGroup(t)
 	n := w.add(merge(settings))
 	if err := n.start(); err != nil {
 		t.Fatalf("skeintest: %v", err)
@@ -59,7 +59,7 @@ func Server(t testing.TB, settings ...Settings) *Node {
 }
 
 // Nodes is a cluster that runs.
-type Nodes struct{ w *world }
+type Nodes struct{ w *group }
 
 // Cluster starts a cluster with that many primaries, and that many replicas for each. All
 // nodes have the given settings. It returns when every node serves. As in every cluster, most
@@ -71,7 +71,7 @@ func Cluster(t testing.TB, primaries, replicas int, settings ...Settings) *Nodes
 	if primaries < 1 || replicas < 0 {
 		t.Fatalf("skeintest: a cluster of %d primaries with %d replicas each", primaries, replicas)
 	}
-	w := newWorld(t)
+	w := newGroup(t)
 	set := merge(settings)
 	set["cluster-enabled"] = "yes"
 	if password := set["requirepass"]; password != "" && !has(set, "masterauth", "primaryauth") {
@@ -104,7 +104,7 @@ func merge(all []Settings) Settings {
 
 // form gives every node the same configuration, as they had it before a restart, and starts
 // them. The first ones are the primaries.
-func (w *world) form(primaries int) error {
+func (w *group) form(primaries int) error {
 	conf := cluster.NodesConf{CurrentEpoch: uint64(primaries), ClusterID: newClusterID()}
 	for i, n := range w.nodes {
 		c := cluster.ConfNode{ID: n.id, Addr: cluster.Addr{IP: "127.0.0.1", Port: uint16(n.clients.number), BusPort: uint16(n.bus.number)}}

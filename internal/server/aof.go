@@ -11,8 +11,8 @@ import (
 
 // files returns the file system. If a directory cannot be synced, that is logged once.
 func (s *Server) files() disk.FS {
-	if s.world.FS != nil {
-		return s.world.FS
+	if s.env.FS != nil {
+		return s.env.FS
 	}
 	return disk.OS{Unsynced: func(dir string, err error) {
 		s.unsynced.Do(func() {

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"strconv"
@@ -21,40 +22,22 @@ func (s *Server) newBus() error {
 	c := s.Config
 	s.busPort = s.findBusPort()
 	b, err := bus.New(bus.Options{
-		Engine:     s.engine,
-		Repl:       clusterRepl{s.repl, s.changes},
-		SyncAOF:    s.aof.Flush,
-		Log:        s.Log.With(journal.Kind("cluster")),
-		Known:      s.plainLog,
-		Moving:     func() string { return s.mover.Busy() },
-		Events:     s.events,
-		FS:         s.files(),
-		Path:       c.Path(c.ClusterConfigFile.Get()),
-		BootID:     cmp.Or(s.world.BootID, disk.BootID()),
-		NoLock:     s.world.simulated(),
-		Settings:   s.clusterSettings,
-		Bind:       c.Bind.Get(),
-		Port:       int(s.busPort),
-		Opened:     s.world.Opened,
-		Dial:       s.world.Dial,
-		SourceAddr: c.BindSourceAddr.Get,
-		SendLimit:  c.ClusterLinkSendbufLimit.Get,
-		Router: func() bus.RouterSettings {
-			return bus.RouterSettings{Endpoint: c.ClusterPreferredEndpointType.Get(),
-				ReadsWhenDown: c.ClusterAllowReadsWhenDown.Get(), PubsubShardWhenDown: c.ClusterAllowPubsubshardWhenDown.Get()}
-		},
-		TLS: s.busTLS,
-		Refused: func(peer string, err error) {
-			s.refusals.add("TLS handshake with a cluster node failed", "node", peer, err)
-		},
-		DialNode: func(ctx context.Context, a cluster.Addr) (net.Conn, error) {
-			port := a.Port
-			if c.TLSReplication.Get() {
-				port = a.TLSPort
-			}
-			return s.dial(ctx, a.IP, strconv.Itoa(int(port)), c.TLSReplication.Get(), false)
-		},
-		NodeAuth: func() (user, password string) { return c.MasterUser.Get(), c.MasterAuth.Get() },
+		Engine:    s.engine,
+		Repl:      clusterRepl{s.repl, s.changes},
+		SyncAOF:   s.aof.Flush,
+		Log:       s.Log.With(journal.Kind("cluster")),
+		Known:     s.plainLog,
+		Moving:    func() string { return s.mover.Busy() },
+		Events:    s.events,
+		FS:        s.files(),
+		Path:      c.Path(c.ClusterConfigFile.Get()),
+		BootID:    cmp.Or(s.env.BootID, disk.BootID()),
+		NoLock:    s.env.simulated(),
+		Settings:  s.clusterSettings,
+		Bind:      c.Bind.Get(),
+		Port:      int(s.busPort),
+		Config:    c,
+		Transport: busTransport{s},
 	})
 	if err != nil {
 		return err
@@ -64,6 +47,21 @@ func (s *Server) newBus() error {
 	s.durability.SetBus(b)
 	s.engine.Publish = b.Publish
 	return nil
+}
+
+// busTransport implements bus.Transport.
+type busTransport struct{ s *Server }
+
+func (t busTransport) Opened(addr string) net.Listener        { return t.s.env.Opened(addr) }
+func (t busTransport) TLS() (accept, dial *tls.Config)        { return t.s.tls.ForBus() }
+func (t busTransport) HandshakeFailed(addr string, err error) { t.s.tls.NodeFailed(addr, err) }
+
+func (t busTransport) Dial(ctx context.Context, d *net.Dialer, addr string) (net.Conn, error) {
+	return t.s.env.Dial(ctx, d, addr)
+}
+
+func (t busTransport) DialClientPort(ctx context.Context, a cluster.Addr) (net.Conn, error) {
+	return t.s.dialer.Node(ctx, a)
 }
 
 // moveReplicas provides waits for replicas: those on both sides of a MIGRATE, and those of

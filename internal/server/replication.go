@@ -1,14 +1,10 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/netip"
 	"os"
-	"strconv"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
@@ -19,14 +15,13 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/repl"
-	"github.com/skeindb/skein/internal/server/netio"
 )
 
 // newRepl makes the node's replication.
 func (s *Server) newRepl() {
 	c := s.Config
 	o := repl.Options{Data: s.data, Log: s.Log.With(journal.Kind("replication")), Settings: s.replSettings,
-		Storage: replStorage{s}, Observer: roleObserver{s}, Dial: s.dialPrimary, NewSpool: s.newSpool, Stop: s.stopProcess}
+		Storage: replStorage{s}, Observer: roleObserver{s}, Dial: s.dialer.Primary, NewSpool: s.newSpool, Stop: s.stopProcess}
 	if c.ClusterEnabled.Get() {
 		o.Cluster = replCluster{s}
 	}
@@ -85,7 +80,7 @@ func (o roleObserver) RoleChanged(replica bool) {
 	if sink := logfmt.SinkOf(s.Log); sink != nil { // the log is not another program's
 		sink.SetRole(role)
 	}
-	if err := s.oom.apply(s.Config, replica); err != nil {
+	if err := s.oom.Apply(s.Config, replica); err != nil {
 		s.Log.Warn("The new role has no effect on the OOM score", "err", err)
 	}
 	if !replica {
@@ -95,7 +90,7 @@ func (o roleObserver) RoleChanged(replica bool) {
 
 // newSpool returns a temporary file for the snapshot of a full sync.
 func (s *Server) newSpool() (repl.Spool, error) {
-	if s.world.simulated() {
+	if s.env.simulated() {
 		return s.simulatedSpool()
 	}
 	f, err := os.CreateTemp(s.Config.Path("."), "temp-repl-*.rdb")
@@ -127,12 +122,12 @@ func (s *Server) replSettings() repl.Settings {
 		}
 	}
 	return repl.Settings{
-		BacklogSize: s.bufferLimit(c.ReplBacklogSize.Get()), BacklogTTL: seconds(c.ReplBacklogTTL.Get()),
+		BacklogSize: s.memory.BufferLimit(c.ReplBacklogSize.Get()), BacklogTTL: seconds(c.ReplBacklogTTL.Get()),
 		PingPeriod: seconds(c.ReplPingReplicaPeriod.Get()), Timeout: seconds(c.ReplTimeout.Get()),
 		Diskless: c.ReplDisklessSync.Get(), TCPDelay: c.ReplDisableTCPNodelay.Get(),
 		DisklessDelay: seconds(c.ReplDisklessSyncDelay.Get()), DisklessMax: int(c.ReplDisklessSyncMaxReplicas.Get()),
 		RDBChannel: c.ReplRDBChannel.Get(), DualChannel: c.DualChannelReplicationEnabled.Get(), SyncBuffer: c.ReplicaFullSyncBufferLimit.Get(),
-		OutputHard: lowerLimit(out.Hard, s.clientMemoryLimit()), OutputSoft: out.Soft, OutputSoftTime: seconds(out.SoftSeconds), WriteFloor: c.ReplWriteFloor.Get(),
+		OutputHard: s.memory.OutputLimit(out.Hard), OutputSoft: out.Soft, OutputSoftTime: seconds(out.SoftSeconds), WriteFloor: c.ReplWriteFloor.Get(),
 		MinReplicas: int(c.MinReplicasToWrite.Get()), SafeReplicas: s.safeReplicas(), AwaitDisks: s.ack.RequireDisk.Load(),
 		SafeTimeout: time.Duration(c.ClusterSafeReplicaTimeout.Get()) * time.Millisecond, MinReplicasMaxLag: seconds(c.MinReplicasMaxLag.Get()),
 		User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),
@@ -145,36 +140,6 @@ func (s *Server) replSettings() repl.Settings {
 		Announced:       c.ReplicaAnnounced.Get(), Priority: int(c.ReplicaPriority.Get()),
 		Compress: c.RDBCompression.Get(), Checksum: c.RDBChecksum.Get(),
 	}
-}
-
-// dialPrimary connects to a primary.
-func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.ReadWriteCloser, error) {
-	conn, err := s.dial(ctx, host, strconv.Itoa(port), s.Config.TLSReplication.Get(), s.Config.ReplMPTCP.Get())
-	if err != nil {
-		return nil, err
-	}
-	return netio.Direct(conn), nil
-}
-
-// dialTarget connects to the server to which MIGRATE sends keys.
-func (s *Server) dialTarget(ctx context.Context, host, port string) (net.Conn, error) {
-	return s.dial(ctx, host, port, s.Config.TLSCluster.Get(), false)
-}
-
-// dial connects to another server from the address in the settings.
-func (s *Server) dial(ctx context.Context, host, port string, secure, multipath bool) (net.Conn, error) {
-	d := net.Dialer{KeepAlive: -1}
-	d.SetMultipathTCP(multipath)
-	if src := s.Config.BindSourceAddr.Get(); src != "" {
-		if ip, err := netip.ParseAddr(src); err == nil {
-			d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))
-		}
-	}
-	conn, err := s.world.Dial(ctx, &d, net.JoinHostPort(host, port))
-	if err != nil || !secure {
-		return conn, err
-	}
-	return s.dialTLS(ctx, conn)
 }
 
 // clusterRepl is the replication as the cluster bus needs it.

@@ -1,6 +1,9 @@
-// Package server puts a node together: memory, store, engine, connections, replication,
-// cluster bus and persistence, in the order in which they start and stop. It has no logic
-// of its own. main.go is the program around it: command line, configuration file, signals.
+// Package server assembles a node from the other packages: memory, store, engine, connections,
+// persistence, replication and the cluster bus. It translates the configuration into their
+// settings, connects them with small adapters, and starts and stops them in order.
+//
+// Read server.go (construction, start and the cron), shutdown.go, and main.go (the program
+// skein-server). Each other file connects one part.
 package server
 
 import (
@@ -43,7 +46,12 @@ import (
 	"github.com/skeindb/skein/internal/durable/persist"
 	"github.com/skeindb/skein/internal/durable/repl"
 	"github.com/skeindb/skein/internal/durable/snapshot"
+	"github.com/skeindb/skein/internal/server/memlimit"
 	"github.com/skeindb/skein/internal/server/netio"
+	"github.com/skeindb/skein/internal/server/network"
+	"github.com/skeindb/skein/internal/server/process"
+	"github.com/skeindb/skein/internal/server/tlsconf"
+	"github.com/skeindb/skein/internal/server/web"
 )
 
 // Server is one node.
@@ -60,12 +68,12 @@ type Server struct {
 
 	exec     func() error // replaces the process by a new one of the same program; nil in a guest
 	again    atomic.Bool  // ... which is due when the node has stopped
-	world    World
+	env      Env
 	events   *journal.Journal
 	plainLog *slog.Logger // Log without the journal
 	heap     *mem.Heap
 	store    *store.Store
-	env      *command.Env
+	cmdEnv   *command.Env
 	engine   *engine.Engine
 	evict    *engine.Evictor
 	net      *netio.Server
@@ -78,26 +86,20 @@ type Server struct {
 	aof      *aof.AOF
 	repl     *repl.Repl
 
-	acl           *acl.ACL
-	functions     function.Libraries
-	migrator      *migrate.Migrator
-	mover         *slotmove.Mover // nil in standalone mode
-	keeper        *shared.Keeper  // likewise
-	observer      *observe.Observer
-	listeners     listeners
-	tls           atomic.Pointer[tlsConfigs] // nil: nothing speaks TLS
-	certs         atomic.Pointer[observe.Certificates]
-	refusals      refusals
-	renewal       renewal // for the cron
-	durability    *durability.Tracker
-	aofLater      atomic.Bool  // see switchAOFLater
-	cronPaused    atomic.Bool  // by DEBUG PAUSE-CRON
-	sampledMemory atomic.Int64 // bytes of the backlog, the bus and scripts, updated ten times a second
-	memory        atomic.Pointer[memoryLimits]
-	oom           oomScore
-	container     container
-	goSpace       int64 // bytes of address space for Go's heap; 0: not limited
-	web           web
+	acl        *acl.ACL
+	functions  function.Libraries
+	migrator   *migrate.Migrator
+	mover      *slotmove.Mover // nil in standalone mode
+	keeper     *shared.Keeper  // likewise
+	observer   *observe.Observer
+	tls        *tlsconf.Provider
+	listeners  *network.Listeners
+	dialer     *network.Dialer
+	durability *durability.Tracker
+	aofLater   atomic.Bool // see switchAOFLater
+	cronPaused atomic.Bool // by DEBUG PAUSE-CRON
+	memory     *memlimit.Limiter
+	oom        process.OOMScore
 
 	tend     chan chan struct{} // see Tend
 	ctx      context.Context    // ends when the node is to stop
@@ -111,9 +113,9 @@ type Server struct {
 // at once, made by commands that began before the limit was reached.
 const spareReserve = 4 << 30
 
-// World is what a node has around it. The zero value is the real one; tests of our users
-// bring another.
-type World struct {
+// Env is a node's environment: its clocks, files and network. The zero value is the real one.
+// Package skeintest and the fault tests substitute their own.
+type Env struct {
 	// Clock is the time of keys and clients, Nodes the time between nodes: links, time-outs,
 	// elections. Nodes may be behind, if a time in which nothing happens is skipped. A nil
 	// Clock is the system's, a nil Nodes is Clock.
@@ -139,31 +141,34 @@ type World struct {
 	Guest bool
 }
 
-func (w *World) simulated() bool { return w.BootID != "" }
+func (e *Env) simulated() bool { return e.BootID != "" }
 
 // New builds a node from its configuration. It allocates memory, but opens no files or
 // ports yet.
-func New(cfg *config.Config, log *slog.Logger) (*Server, error) { return NewIn(World{}, cfg, log) }
+func New(cfg *config.Config, log *slog.Logger) (*Server, error) { return NewIn(Env{}, cfg, log) }
 
-// NewIn is New for a node in the given world.
-func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err error) {
-	if world.Clock == nil {
-		world.Clock = new(moment.Clock)
+// NewIn is New for a node in the given environment.
+func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error) {
+	if env.Clock == nil {
+		env.Clock = new(moment.Clock)
 	}
-	if world.Nodes == nil {
-		world.Nodes = world.Clock
+	if env.Nodes == nil {
+		env.Nodes = env.Clock
 	}
-	if world.Dial == nil {
-		world.Dial = func(ctx context.Context, d *net.Dialer, addr string) (net.Conn, error) {
+	if env.Opened == nil {
+		env.Opened = func(string) net.Listener { return nil }
+	}
+	if env.Dial == nil {
+		env.Dial = func(ctx context.Context, d *net.Dialer, addr string) (net.Conn, error) {
 			return d.DialContext(ctx, "tcp", addr)
 		}
 	}
-	heap, err := mem.New(mem.Options{Reserve: cfg.MemoryReserve.Get(), Spare: spareReserve, HugePages: cfg.HugePages.Get(), SmallPages: !cfg.HugePages.Get(), Unwatched: world.Guest})
+	heap, err := mem.New(mem.Options{Reserve: cfg.MemoryReserve.Get(), Spare: spareReserve, HugePages: cfg.HugePages.Get(), SmallPages: !cfg.HugePages.Get(), Unwatched: env.Guest})
 	if err != nil {
 		return nil, fmt.Errorf("server: %w", err)
 	}
 	events := journal.New(journal.Most)
-	events.Now = world.Clock.Now
+	events.Now = env.Clock.Now
 	plainLog := log
 	log = events.Tap(log)
 	var s *Server
@@ -172,12 +177,13 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 			s.abandon()
 		}
 	}()
-	s = &Server{world: world, Config: cfg, Log: log, RunID: randomID(), tend: make(chan chan struct{}), events: events, plainLog: plainLog, heap: heap}
-	if !world.Guest {
-		s.keepInAddressSpace()
+	s = &Server{env: env, Config: cfg, Log: log, RunID: randomID(), tend: make(chan chan struct{}), events: events, plainLog: plainLog, heap: heap}
+	s.memory = memlimit.New(cfg, log, env.Clock, heap)
+	if !env.Guest {
+		s.memory.UseAddressSpaceLimit()
 	}
-	s.refusals.log = log
-	s.oom.path = oomScorePath
+	s.tls = tlsconf.New(cfg, log)
+	s.dialer = &network.Dialer{Config: cfg, TLS: s.tls, Connect: env.Dial}
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	dbs := int(cfg.Databases.Get())
 	most := dbs
@@ -187,30 +193,32 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 	}
 	s.store = store.New(heap, most)
 	s.store.Reserve(dbs)
-	s.env = &command.Env{Valkey: cfg.Valkey(), BadPayload: func(kind string, why error) {
+	s.cmdEnv = &command.Env{Valkey: cfg.Valkey(), BadPayload: func(kind string, why error) {
 		log.Warn(kind+" integrity check failed", "command", "restore", "err", why)
 	}}
-	s.env.SetLimits(limits(cfg))
+	s.cmdEnv.SetLimits(limits(cfg))
 	s.observer = s.newObserver()
 	s.acl = acl.New(cfg)
-	s.acl.Clock = world.Clock
+	s.acl.Clock = env.Clock
 	asleep := moment.Asleep
-	if world.simulated() {
+	if env.simulated() {
 		asleep = func() time.Duration { return 0 }
 	}
-	s.engine = engine.New(engine.Options{Asleep: asleep, Store: s.store, Env: s.env, Log: log, Auth: s.acl, Slow: s.observer.Recorder(), Clock: world.Clock, Nodes: world.Nodes})
+	s.engine = engine.New(engine.Options{Asleep: asleep, Store: s.store, Env: s.cmdEnv, Log: log, Auth: s.acl, Slow: s.observer.Recorder(), Clock: env.Clock, Nodes: env.Nodes})
 	s.engine.BeginLoad() // until Run has looked for data on disk
 	s.observer.Attach(s.engine)
-	if world.Watch != nil {
+	if env.Watch != nil {
 		s.engine.Watch = s.watch
 	}
 	s.net = netio.New(s.netOptions())
+	s.listeners = network.NewListeners(cfg, log, s.tls, s.net)
+	s.memory.Attach(s.engine, s.net)
 	s.newDataset()
 	s.newRepl()
-	s.saver = persist.New(persist.Options{Data: s.data, Config: cfg, Log: log, FS: s.files(), Now: world.Clock.Now})
+	s.saver = persist.New(persist.Options{Data: s.data, Config: cfg, Log: log, FS: s.files(), Now: env.Clock.Now})
 	s.engine.Flushed, s.engine.Buffers = s.saver.Flushed, s.net.Held
 	s.engine.SlowScript = s.slowScript
-	s.durability = durability.New(durability.Options{Config: cfg, Log: log, FS: s.files(), Clock: world.Clock, Engine: s.engine, Changes: s.changes, Ack: &s.ack})
+	s.durability = durability.New(durability.Options{Config: cfg, Log: log, FS: s.files(), Clock: env.Clock, Engine: s.engine, Changes: s.changes, Ack: &s.ack})
 	s.newAOF()
 	s.ack.Engine, s.ack.AOF, s.ack.Repl = s.engine, s.aof, s.repl
 	s.ack.Install()
@@ -221,11 +229,11 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 		s.newMover()
 		s.newKeeper()
 	}
-	s.functions.Table, s.functions.Log, s.functions.Memory = func() *command.Table { return s.engine.Table }, log, s.scriptMemory
+	s.functions.Table, s.functions.Log, s.functions.Memory = func() *command.Table { return s.engine.Table }, log, s.memory.ScriptLimit
 	s.functions.Added = s.engine.RulesChanged
-	s.functions.Deprecated, s.functions.Env = cfg.LuaEnableDeprecatedAPI.Get, s.env
-	s.functions.Seconds = func() float64 { return s.world.Clock.Now().Sub(s.engine.Started()).Seconds() }
-	moves := migrate.Options{Dial: s.dialTarget, Cluster: cfg.ClusterEnabled.Get(), Replicas: moveReplicas{s}}
+	s.functions.Deprecated, s.functions.Env = cfg.LuaEnableDeprecatedAPI.Get, s.cmdEnv
+	s.functions.Seconds = func() float64 { return s.env.Clock.Now().Sub(s.engine.Started()).Seconds() }
+	moves := migrate.Options{Dial: s.dialer.MigrationTarget, Cluster: cfg.ClusterEnabled.Get(), Replicas: moveReplicas{s}}
 	if s.bus != nil {
 		moves.Safe = s.bus
 	}
@@ -236,7 +244,7 @@ func NewIn(world World, cfg *config.Config, log *slog.Logger) (_ *Server, err er
 		return nil, fmt.Errorf("Aborting Redis startup because of ACL errors: %w", err)
 	}
 	s.acl.OnLimited(s.engine.SetLimited)
-	s.evict = s.newEvictor()
+	s.evict = s.memory.NewEvictor()
 	s.engine.Evict = s.evict.Run
 	s.followConfig()
 	return s, nil
@@ -272,7 +280,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	if s.keeper != nil {
 		s.keeper.Start()
 	}
-	if err := s.listen(); err != nil {
+	if err := s.listeners.Open(); err != nil {
 		var op *net.OpError
 		if errors.As(err, &op) && strings.HasPrefix(op.Net, "tcp") {
 			port := cmp.Or(s.Config.Port.Get(), s.Config.TLSPort.Get())
@@ -309,7 +317,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 			return err
 		}
 	}
-	if err := s.followWeb(ctx); err != nil {
+	if err := web.Serve(ctx, &s.wg, web.Options{Config: s.Config, Log: s.Log, ACL: s.acl, Observer: s.observer, Dialer: s.dialer, Protected: s.protected}); err != nil {
 		return err
 	}
 	if s.bus != nil {
@@ -323,9 +331,8 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	s.wg.Add(2)
 	go s.cron(ctx)
 	go s.watchScripts(ctx)
-	if !s.world.Guest {
-		s.wg.Add(1)
-		go s.tidyHeap(ctx)
+	if !s.env.Guest {
+		s.wg.Go(func() { s.memory.ReleaseGarbage(ctx) })
 	}
 	served = true
 	ready()
@@ -378,7 +385,7 @@ func (s *Server) close(ctx context.Context) error {
 // abandon frees what a node has that does not serve. In a process of its own it leaves that
 // to the system, so that nothing can keep the process from ending.
 func (s *Server) abandon() {
-	if !s.world.Guest {
+	if !s.env.Guest {
 		return
 	}
 	s.stop(nil)
@@ -392,7 +399,7 @@ func (s *Server) abandon() {
 
 // freeBuffers returns the buffers of loading to the system, some megabytes.
 func (s *Server) freeBuffers() {
-	if !s.world.Guest {
+	if !s.env.Guest {
 		debug.FreeOSMemory()
 	}
 }
@@ -402,30 +409,6 @@ func (s *Server) Dial() (net.Conn, error) { return s.net.Dial(false) }
 
 // Stop makes Run return.
 func (s *Server) Stop() { s.stop(nil) }
-
-func (s *Server) netOptions() netio.Options {
-	c := s.Config
-	return netio.Options{
-		Open:       s.open,
-		Log:        s.Log,
-		Clock:      s.world.Clock,
-		Opened:     s.world.Opened,
-		MaxClients: func() int { return int(c.MaxClients.Get()) },
-		Multipath:  c.MPTCP.Get(),
-		Protected:  s.protected,
-		// The CONFIG SET that opens a port may also set a password.
-		BeforeAccept: func() { c.Settled(func() {}) },
-		Refused: func(client string, err error) {
-			s.refusals.add("TLS handshake with a client failed", "client", client, err)
-		},
-		IdleTimeout: func() time.Duration { return time.Duration(c.Timeout.Get()) * time.Second },
-		KeepAlive:   func() time.Duration { return time.Duration(c.TCPKeepalive.Get()) * time.Second },
-		QueryLimit:  func() int64 { return s.bufferLimit(c.ClientQueryBufferLimit.Get()) },
-		NoPoller:    s.world.simulated(),
-		Ring:        c.IOUring.Get(),
-		Received:    s.engine.TouchLonely,
-	}
-}
 
 // spareDBs is how many databases a cluster node can have whatever its configuration says:
 // it needs as many as its primary uses.
@@ -447,7 +430,7 @@ const cronEvery = 100 * time.Millisecond
 // cron does the periodic work of a node.
 func (s *Server) cron(ctx context.Context) {
 	defer s.wg.Done()
-	t := s.world.Clock.NewTicker(cronEvery)
+	t := s.env.Clock.NewTicker(cronEvery)
 	defer t.Stop()
 	events := s.observer.Recorder()
 	for n := 1; ; n++ {
@@ -459,7 +442,7 @@ func (s *Server) cron(ctx context.Context) {
 			s.engine.SyncClock()
 			s.engine.PauseTick()
 			s.evict.Tick()
-			if s.env.Limits().ActiveExpire {
+			if s.cmdEnv.Limits().ActiveExpire {
 				s.engine.ExpireCycle(func() bool { return false })
 			}
 			close(done)
@@ -474,17 +457,16 @@ func (s *Server) cron(ctx context.Context) {
 		s.durability.Tick()
 		s.observer.Tick()
 		s.evict.Tick()
-		s.limitClients()
-		s.watchContainer()
+		s.memory.Tick()
 		if n%int(time.Second/cronEvery) == 0 {
 			s.heap.Tick()
 			s.engine.TickHot()
 			s.noteDBs()
-			s.renewTLS(time.Now())
-			s.observer.Note(s.events, s.world.Clock.Now())
-			s.collapse()
+			s.tls.Renew(time.Now())
+			s.observer.Note(s.events, s.env.Clock.Now())
+			s.memory.CollapsePages()
 		}
-		if s.env.Limits().ActiveExpire && !s.cronPaused.Load() {
+		if s.cmdEnv.Limits().ActiveExpire && !s.cronPaused.Load() {
 			began := time.Now()
 			// A quarter of the time, plus a fiftieth for each step of effort.
 			until := began.Add(cronEvery * time.Duration(23+2*s.Config.ActiveExpireEffort.Get()) / 100)
@@ -499,7 +481,7 @@ func (s *Server) cron(ctx context.Context) {
 // cron, which may itself be waiting for a key of that script.
 func (s *Server) watchScripts(ctx context.Context) {
 	defer s.wg.Done()
-	t := s.world.Clock.NewTicker(cronEvery)
+	t := s.env.Clock.NewTicker(cronEvery)
 	defer t.Stop()
 	for {
 		select {
@@ -515,27 +497,17 @@ func (s *Server) watchScripts(ctx context.Context) {
 	}
 }
 
-// limits returns the settings of the data types.
-func limits(c *config.Config) *command.Limits {
-	l := command.DefaultLimits()
-	l.HashEntries, l.HashValue = int(c.HashMaxListpackEntries.Get()), int(c.HashMaxListpackValue.Get())
-	l.SetIntset = int(c.SetMaxIntsetEntries.Get())
-	l.SetEntries, l.SetValue = int(c.SetMaxListpackEntries.Get()), int(c.SetMaxListpackValue.Get())
-	l.ZSetEntries, l.ZSetValue = int(c.ZsetMaxListpackEntries.Get()), int(c.ZsetMaxListpackValue.Get())
-	l.ListSize, l.ListCompress = int(c.ListMaxListpackSize.Get()), int(c.ListCompressDepth.Get())
-	l.HLLSparse, l.MaxBulk = int(c.HLLSparseMaxBytes.Get()), c.ProtoMaxBulkLen.Get()
-	l.StreamBytes, l.StreamEntries = int(c.StreamNodeMaxBytes.Get()), int(c.StreamNodeMaxEntries.Get())
-	l.LazyUserDel, l.LazyExpire = c.LazyfreeLazyUserDel.Get(), c.LazyfreeLazyExpire.Get()
-	l.LazyServerDel, l.LazyFlush = c.LazyfreeLazyServerDel.Get(), c.LazyfreeLazyUserFlush.Get()
-	l.Importing, l.AnyDumpVersion, l.Zone = c.ImportMode.Get(), c.AnyRDBVersion(), c.AvailabilityZone.Get()
-	if l.ClusterMode = c.ClusterEnabled.Get(); !l.ClusterMode {
-		l.CountAlone = int(c.ClusterCompatibilitySampleRatio.Get())
-	}
-	return l
-}
-
 func randomID() string {
 	var b [20]byte
 	rand.Read(b[:])
 	return hex.EncodeToString(b[:])
+}
+
+// rename gives the commands of a table the names in the configuration. Lines about commands
+// that this server does not have are checked only by package confcheck.
+func rename(t *command.Table, lines []config.Rename) *command.Table {
+	for _, l := range lines {
+		t.Rename(l.From, l.To)
+	}
+	return t
 }

@@ -32,8 +32,8 @@ func (s *Server) newKeeper() {
 		Peers: s.skeinNodes,
 		Load: func() (string, error) {
 			read := os.ReadFile
-			if s.world.simulated() {
-				read = func(path string) ([]byte, error) { return disk.ReadFile(s.world.FS, path) }
+			if s.env.simulated() {
+				read = func(path string) ([]byte, error) { return disk.ReadFile(s.env.FS, path) }
 			}
 			text, err := read(path)
 			if os.IsNotExist(err) {
@@ -42,13 +42,13 @@ func (s *Server) newKeeper() {
 			return string(text), err
 		},
 		Save: func(text string) error {
-			if s.world.simulated() {
-				return disk.AtomicWrite(s.world.FS, path, []byte(text), true)
+			if s.env.simulated() {
+				return disk.AtomicWrite(s.env.FS, path, []byte(text), true)
 			}
 			return config.ReplaceSecret(path, []byte(text))
 		},
 		Log:   s.Log,
-		Clock: s.world.Clock,
+		Clock: s.env.Clock,
 		Parts: []*shared.Part{users, functions, settings},
 	})
 	s.ack.AwaitShared = s.awaitShared

@@ -46,7 +46,7 @@ func (s *Server) shutdown(how admin.Shutdown, failed func()) (again bool) {
 		// work: its keys are locked, and its effects enter the log only when it ends.
 		s.Log.Warn("A script that has not ended is cut off, with all it has written")
 		s.flushBesideScript()
-		s.stopListening() // who sees the connection end must not get another
+		s.listeners.Close() // who sees the connection end must not get another
 		s.Exit()
 	}
 	e := &s.ending
@@ -276,7 +276,7 @@ func (s *Server) endScripts(over <-chan struct{}) {
 // be killed, so it ends them: at once those that have written nothing, the others after
 // shutdown-timeout, or at once if the node is killed.
 func (s *Server) awaitCommands(over <-chan struct{}) {
-	if !s.world.Guest {
+	if !s.env.Guest {
 		<-over
 		return
 	}

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"net"
 	"slices"
 	"strconv"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/slotmove"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/durable/aof"
+	"github.com/skeindb/skein/internal/durable/repl"
 )
 
 // newMover makes the node's part in migrations of whole slots.
@@ -29,25 +29,33 @@ func (s *Server) newMover() {
 				PauseLag:    c.SlotMigrationMaxFailoverReplBytes.Get(),
 				LogLen:      int(c.ClusterSlotMigrationLogMaxLen.Get()), Safe: c.ClusterSafeWrites.Get()}
 		},
-		Dial: func(ctx context.Context, host, port string) (net.Conn, error) { return s.dialTarget(ctx, host, port) },
-		OpenTail: func(begin func() error) (slotmove.Tail, error) {
-			t, err := s.repl.OpenTail(begin)
-			if err != nil {
-				return nil, err
-			}
-			return t, nil
-		},
-		AwaitReplicas: func(ctx context.Context, limit time.Duration) bool {
-			return moveReplicas{s}.await(ctx, s.changes.Offset(), limit)
-		},
-		AwaitMembers: s.repl.AwaitMembers, SyncFile: s.syncAOF,
-		Announce: s.repl.Append, KnowImports: s.repl.KnowImports, KeyDelay: c.SaveDelay,
-		UnawareReplica: func() bool {
-			aware, unaware := s.repl.ImportReplicas()
-			return unaware > 0 && aware < s.bus.OwnLiveReplicas() // one outside the cluster cannot take over
-		},
+		Dial: s.dialer.MigrationTarget,
+		Repl: moverRepl{s.repl, s}, SyncFile: s.syncAOF, KeyDelay: c.SaveDelay,
 	})
 	s.data.SlotImports = slotImportSection{s.mover}
+}
+
+// moverRepl implements slotmove.Replication.
+type moverRepl struct {
+	*repl.Repl
+	s *Server
+}
+
+func (r moverRepl) OpenTail(begin func() error) (slotmove.Tail, error) {
+	t, err := r.Repl.OpenTail(begin)
+	if err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+func (r moverRepl) AwaitReplicas(ctx context.Context, limit time.Duration) bool {
+	return moveReplicas{r.s}.await(ctx, r.Offset(), limit)
+}
+
+func (r moverRepl) UnawareReplica() bool {
+	aware, unaware := r.ImportReplicas()
+	return unaware > 0 && aware < r.s.bus.OwnLiveReplicas() // one outside the cluster cannot take over
 }
 
 // syncAOF is slotmove.Options.SyncFile.

@@ -1,11 +1,8 @@
 package server
 
 import (
-	"os"
-	"os/signal"
-	"syscall"
-
 	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/server/process"
 )
 
 // stopPoints are the points of DEBUG REPL-PAUSE.
@@ -32,10 +29,5 @@ func (s *Server) stopProcess() {
 		s.Log.Warn("A node inside another program cannot stop its process")
 		return
 	}
-	woken := make(chan os.Signal, 1)
-	signal.Notify(woken, syscall.SIGCONT)
-	defer signal.Stop(woken)
-	s.Log.Warn("The process stops, as DEBUG has asked; SIGCONT lets it go on")
-	syscall.Kill(os.Getpid(), syscall.SIGSTOP)
-	<-woken
+	process.Pause(s.Log)
 }

@@ -3,18 +3,14 @@ package server
 import (
 	"bufio"
 	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/base/logfmt"
+	"github.com/skeindb/skein/internal/server/process"
 )
 
 // statusField reads a field of a status file under /proc.
@@ -35,7 +31,7 @@ func statusField(t *testing.T, path, name string) string {
 
 // All threads run on the processors of server_cpulist, later ones too.
 func TestServerCPUList(t *testing.T) {
-	allowed, err := parseCPUs(statusField(t, "/proc/self/status", "Cpus_allowed_list"))
+	allowed, err := process.ParseCPUs(statusField(t, "/proc/self/status", "Cpus_allowed_list"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,18 +94,6 @@ func TestMultipathTCP(t *testing.T) {
 	}
 }
 
-func TestParseCPUs(t *testing.T) {
-	for list, want := range map[string][]int{
-		"0": {0}, "0-3": {0, 1, 2, 3}, "0-7:2,9": {0, 2, 4, 6, 9}, "1, 3": {1, 3},
-		"": nil, "a": nil, "3-1": nil, "-1": nil, "0-3:0": nil, "0-5000": nil, "1,,2": nil,
-	} {
-		got, err := parseCPUs(list)
-		if (err == nil) != (want != nil) || err == nil && !slices.Equal(got, want) {
-			t.Errorf("%q: %v, %v, want %v", list, got, err, want)
-		}
-	}
-}
-
 // The kernel's score of the process follows settings and role.
 func TestOOMScore(t *testing.T) {
 	var cmd *exec.Cmd
@@ -139,37 +123,5 @@ func TestOOMScore(t *testing.T) {
 		if got := score(); got != step.want {
 			t.Errorf("after %s the score is %s, want %s", step.command, got, step.want)
 		}
-	}
-}
-
-// Lines go to the system's log too, with its facility and level.
-func TestSyslog(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "log")
-	system, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer system.Close()
-	cfg := config.New()
-	for name, value := range map[string]string{"syslog-enabled": "yes", "syslog-ident": "shop", "syslog-facility": "local3"} {
-		if err := cfg.Assign(name, value); err != nil {
-			t.Fatal(err)
-		}
-	}
-	var out strings.Builder
-	sink := logfmt.New(&out)
-	if err := startSyslog(cfg, sink, "unixgram", path); err != nil {
-		t.Fatal(err)
-	}
-	sink.Logger().Warn("disk is full", slog.String("file", "dump.rdb"))
-	buf := make([]byte, 1024)
-	system.SetReadDeadline(time.Now().Add(10 * time.Second))
-	n, err := system.Read(buf)
-	// 19 is local3, 4 a warning (RFC 3164).
-	if got := string(buf[:n]); err != nil || !strings.HasPrefix(got, fmt.Sprintf("<%d>", 19*8+4)) || !strings.Contains(got, "shop[") || !strings.Contains(got, "disk is full file=dump.rdb") {
-		t.Errorf("the system was sent %q, %v", got, err)
-	}
-	if !strings.Contains(out.String(), "# disk is full file=dump.rdb") {
-		t.Errorf("the log has %q", out.String())
 	}
 }

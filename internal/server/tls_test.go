@@ -14,13 +14,14 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/server/tlsconf"
 )
 
 // authority is a CA whose files lie in a directory: ca.crt, and what issue adds.
@@ -264,96 +265,6 @@ func TestTLSCluster(t *testing.T) {
 	is(b, "-MOVED 7629 127.0.0.1:"+tlsPortA+"\r\n", "SET", "k", "w")
 }
 
-// A cipher string means what it means to OpenSSL, as far as there are such ciphers.
-func TestCipherSuites(t *testing.T) {
-	for text, want := range map[string]string{
-		"":                  "",
-		"DEFAULT:!MEDIUM":   "EA1 EA2 EC RA1 RA2 RC EA1s EA2s RA1s RA2s",
-		"HIGH:!aNULL:!MD5":  "EA1 EA2 EC RA1 RA2 RC EA1s EA2s RA1s RA2s",
-		"ECDHE+AESGCM":      "EA1 EA2 RA1 RA2",
-		"ALL:!SHA1:-aRSA":   "EA1 EA2 EC",
-		"!aRSA:ALL:!AESGCM": "EC EA1s EA2s",
-		"ECDHE-RSA-AES256-GCM-SHA384, DHE-RSA-AES256-GCM-SHA384": "RA2",
-		"AES256-SHA":            "A2s",
-		"DHE-RSA-AES256-SHA":    "none",
-		"HIGH:!ECDHE":           "none",
-		"ecdhe-rsa-aes256-sha":  "none",
-		"ECDHE-RSA-AES256-SHA:": "RA2s",
-	} {
-		ids, err := cipherSuites(text)
-		var names []string
-		for _, id := range ids {
-			names = append(names, map[uint16]string{
-				tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: "EA1", tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384: "EA2",
-				tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256: "EC", tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256: "RC",
-				tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256: "RA1", tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384: "RA2",
-				tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA: "EA1s", tls.TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA: "EA2s",
-				tls.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA: "RA1s", tls.TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA: "RA2s",
-				tls.TLS_RSA_WITH_AES_256_CBC_SHA: "A2s",
-			}[id])
-		}
-		if got := strings.Join(names, " "); (err != nil) != (want == "none") || err == nil && got != want {
-			t.Errorf("%q: %s, %v, want %s", text, got, err, want)
-		}
-	}
-	for text, ok := range map[string]bool{"": true, "TLS_AES_256_GCM_SHA384": true, "x:TLS_AES_128_GCM_SHA256": true, "TLS_AES_512": false} {
-		if err := checkSuites13(text); (err == nil) != ok {
-			t.Errorf("tls-ciphersuites %q: %v", text, err)
-		}
-	}
-}
-
-// Keys with a password, in every form that openssl writes, open with it alone.
-func TestKeysWithPassword(t *testing.T) {
-	openssl, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("openssl is not installed")
-	}
-	ca := newAuthority(t)
-	plain, err := tls.LoadX509KeyPair(ca.path("ca.crt"), ca.path("ca.key"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, form := range []string{
-		"pkcs8 -topk8", "pkcs8 -topk8 -v2 aes-128-cbc", "pkcs8 -topk8 -v2 aes-192-cbc -v2prf hmacWithSHA1", "pkcs8 -topk8 -v2 des3",
-		"pkcs8 -topk8 -v2prf hmacWithSHA512 -iter 1000", "ec -aes256",
-	} {
-		args := append(strings.Fields(form), "-in", ca.path("ca.key"), "-passout", "pass:op en")
-		key, err := exec.Command(openssl, args...).Output()
-		if err != nil {
-			t.Fatalf("openssl %s: %v", form, err)
-		}
-		text, err := decryptKey(key, "op en")
-		if err != nil {
-			t.Errorf("%s: %v", form, err)
-			continue
-		}
-		block, _ := pem.Decode(text)
-		var got any
-		if got, err = x509.ParsePKCS8PrivateKey(block.Bytes); block.Type == "EC PRIVATE KEY" {
-			got, err = x509.ParseECPrivateKey(block.Bytes)
-		}
-		if err != nil || !plain.PrivateKey.(*ecdsa.PrivateKey).Equal(got.(*ecdsa.PrivateKey)) {
-			t.Errorf("%s: another key, %v", form, err)
-		}
-		if text, err := decryptKey(key, "open"); err == nil {
-			if block, _ = pem.Decode(text); block.Type == "PRIVATE KEY" {
-				_, err = x509.ParsePKCS8PrivateKey(block.Bytes)
-			} else {
-				_, err = x509.ParseECPrivateKey(block.Bytes)
-			}
-			if err == nil {
-				t.Errorf("%s: a wrong password opens it", form)
-			}
-		}
-	}
-	if out, err := exec.Command(openssl, "pkcs8", "-topk8", "-scrypt", "-in", ca.path("ca.key"), "-passout", "pass:x").Output(); err == nil {
-		if _, err := decryptKey(out, "x"); err == nil || !strings.Contains(err.Error(), "only PBKDF2 is known") {
-			t.Errorf("a form that is not known: %v", err)
-		}
-	}
-}
-
 // Refused certificates are in the log with their reason, a few lines a second.
 func TestRefusalsAreLogged(t *testing.T) {
 	ca, stranger := newAuthority(t), newAuthority(t)
@@ -361,7 +272,7 @@ func TestRefusalsAreLogged(t *testing.T) {
 	stranger.issue("client", 3)
 	port, log := freePort(t), filepath.Join(t.TempDir(), "log")
 	start(t, serverCommand, append(ca.args("server"), "--tls-port", port, "--logfile", log)...)
-	for range 3 * refusalsPerSecond {
+	for range 3 * tlsconf.FailuresPerSecond {
 		stranger.dial(port, "client")
 	}
 	waitFor(t, log, `# TLS handshake with a client failed client=127\.0\.0\.1:\d+ err=".*certificate signed by unknown authority`)

@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/server"
+	"github.com/skeindb/skein/internal/server/confcheck"
 	"github.com/skeindb/skein/test/fault/memnet"
 )
 
@@ -147,7 +148,7 @@ func (r *run) start(n *node) {
 		text += c.Name + " " + c.Value + "\n"
 	}
 	cfg := config.New()
-	if err := server.Loader().Load(cfg, config.CommandLine{Options: text}, nil); err != nil {
+	if err := confcheck.Loader().Load(cfg, config.CommandLine{Options: text}, nil); err != nil {
 		r.fail(checkProcess, "the configuration of %s is invalid: %v", n, err)
 	}
 	p := &process{cfg: cfg, net: n.host.Start(), clock: new(moment.Clock), refusals: map[string]*refusal{},
@@ -156,13 +157,13 @@ func (r *run) start(n *node) {
 	n.process, n.restart, n.startErr = p, false, nil
 	n.state, n.unapplied, n.lacksWrite = server.State{}, 0, false
 	n.load()
-	world := server.World{
+	env := server.Env{
 		Clock: p.clock, FS: processFS{n.disk, p.net}, BootID: "boot-" + strconv.Itoa(n.boots), Guest: true,
 		Opened: func(addr string) net.Listener { return p.net.Listen(netip.MustParseAddrPort(addr).Port()) },
 		Dial:   func(ctx context.Context, _ *net.Dialer, addr string) (net.Conn, error) { return p.net.Dial(ctx, addr) },
 	}
 	go func() {
-		s, err := server.NewIn(world, cfg, slog.New(&logHandler{r: r, n: n, p: p}))
+		s, err := server.NewIn(env, cfg, slog.New(&logHandler{r: r, n: n, p: p}))
 		if p.net.Wait(); err == nil {
 			p.server = s
 			r.identify(n, s.State().View.Myself().ID)

@@ -31,7 +31,7 @@ func (b *Bus) talk(ctx context.Context, n *cluster.NodeView, f func(do func(args
 func (b *Bus) converse(ctx context.Context, n *cluster.NodeView, f func(do func(args ...string) (resp.Reply, error)) error) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	conn, err := b.opt.DialNode(ctx, n.Addr)
+	conn, err := b.opt.Transport.DialClientPort(ctx, n.Addr)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (b *Bus) converse(ctx context.Context, n *cluster.NodeView, f func(do func(
 		}
 		return reply, err
 	}
-	if auth := resp.AuthArgs(b.opt.NodeAuth()); auth != nil {
+	if auth := resp.AuthArgs(b.opt.Config.MasterUser.Get(), b.opt.Config.MasterAuth.Get()); auth != nil {
 		if _, err := do(auth...); err != nil {
 			return err
 		}

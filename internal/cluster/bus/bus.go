@@ -21,8 +21,6 @@ package bus
 
 import (
 	"cmp"
-	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -34,6 +32,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/moment"
@@ -102,30 +101,16 @@ type Options struct {
 
 	// Settings returns the machine's settings as configured now; the bus fills
 	// in Keys.
-	Settings func() cluster.Settings
-	Bind     []string // addresses to listen on, as the bind directive
-	Port     int      // bus port to listen on
-	// Opened returns a listener for an address that is open already, or nil. May be nil.
-	Opened func(addr string) net.Listener
-	// Dial connects to another node's bus port; nil: d.DialContext.
-	Dial func(ctx context.Context, d *net.Dialer, addr string) (net.Conn, error)
-	// TLS returns the configurations for accepted and dialled connections of the bus, asked
-	// for at each connection; nil means no encryption. TLS itself may be nil.
-	TLS func() (accept, dial *tls.Config)
-	// Refused is called when a TLS handshake with another node fails, on either side; this
-	// may be often. May be nil.
-	Refused    func(peer string, err error)
-	SourceAddr func() string // bind-source-addr
-	SendLimit  func() int64  // cluster-link-sendbuf-limit, 0: no limit
-	Router     func() RouterSettings
+	Settings  func() cluster.Settings
+	Bind      []string  // addresses to listen on, as the bind directive
+	Port      int       // bus port to listen on
+	Transport Transport // nil: plain TCP
+	// Config has the directives that the bus reads itself: those on redirects, bind-source-addr,
+	// cluster-link-sendbuf-limit, and the credentials for other nodes.
+	Config *config.Config
 
 	// Moving returns an error reply while whole slots move from or to this node. May be nil.
 	Moving func() (errText string)
-
-	// DialNode connects to the client port of a node. NodeAuth returns user and password
-	// for it, the same that replication uses.
-	DialNode func(ctx context.Context, a cluster.Addr) (net.Conn, error)
-	NodeAuth func() (user, password string)
 }
 
 // Bus is one node's part in the cluster.
@@ -198,10 +183,8 @@ func New(o Options) (*Bus, error) {
 	b.recovery.usable, b.recovery.busy = make(chan struct{}), map[cluster.Task]bool{}
 	b.dropFilter.Store(-1)
 	b.apply.init(b)
-	if b.opt.Dial == nil {
-		b.opt.Dial = func(ctx context.Context, d *net.Dialer, addr string) (net.Conn, error) {
-			return d.DialContext(ctx, "tcp", addr)
-		}
+	if b.opt.Transport == nil {
+		b.opt.Transport = plainTCP{}
 	}
 	if b.opt.Events == nil {
 		b.opt.Events = journal.New(1)

@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/command"
@@ -132,8 +134,7 @@ func (n *node) options() Options {
 			return s
 		},
 		Bind: []string{"127.0.0.1"}, Port: n.port,
-		SourceAddr: func() string { return "" }, SendLimit: func() int64 { return 0 },
-		Router: func() RouterSettings { return RouterSettings{PubsubShardWhenDown: true} },
+		Config: configWith(redirectSettings{PubsubShardWhenDown: true}),
 	}
 	if n.edit != nil {
 		n.edit(&o)
@@ -518,4 +519,27 @@ func TestClocksKeepTheirDistance(t *testing.T) {
 			t.Fatalf("%+v after %v, %+v at first", at, d, first)
 		}
 	}
+}
+
+// configWith returns a configuration with these settings for redirects.
+func configWith(set redirectSettings) *config.Config {
+	c := config.New()
+	word := map[bool]string{false: "no", true: "yes"}
+	endpoint := map[config.EndpointType]string{config.EndpointIP: "ip", config.EndpointHostname: "hostname", config.EndpointUnknown: "unknown-endpoint"}
+	if err := errors.Join(c.Assign("cluster-preferred-endpoint-type", endpoint[set.Endpoint]),
+		c.Assign("cluster-allow-reads-when-down", word[set.ReadsWhenDown]),
+		c.Assign("cluster-allow-pubsubshard-when-down", word[set.PubsubShardWhenDown])); err != nil {
+		panic(err)
+	}
+	return c
+}
+
+// clientPorts is a Transport whose connections to client ports the test supplies.
+type clientPorts struct {
+	plainTCP
+	dial func(context.Context, cluster.Addr) (net.Conn, error)
+}
+
+func (c clientPorts) DialClientPort(ctx context.Context, a cluster.Addr) (net.Conn, error) {
+	return c.dial(ctx, a)
 }

@@ -331,7 +331,7 @@ func (b *Bus) obey() error {
 
 // checkLinks closes links whose peers do not read what is sent to them.
 func (b *Bus) checkLinks() {
-	for _, l := range b.links.over(b.opt.SendLimit()) {
+	for _, l := range b.links.over(b.opt.Config.ClusterLinkSendbufLimit.Get()) {
 		b.limitHits.Add(1)
 		b.opt.Log.Warn("Freeing outbound cluster link due to exceeding send buffer memory limit", "link", uint64(l))
 		b.links.close(l)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -47,7 +48,7 @@ func TestRouteOfDividedSlots(t *testing.T) {
 		{"draining, MIGRATE", q{Slot: 6000, Migrate: true}, 0, 1, ""},
 	} {
 		tt.q.Present = func() (int, int) { return tt.existing, tt.missing }
-		r := &router{b: &Bus{opt: Options{Router: func() RouterSettings { return RouterSettings{} }}}, v: v}
+		r := &router{b: &Bus{opt: Options{Config: configWith(redirectSettings{})}}, v: v}
 		if got := r.Route(&tt.q); got != tt.want {
 			t.Errorf("%s: Route = %q, want %q", tt.name, got, tt.want)
 		}
@@ -100,7 +101,7 @@ func TestKeysAtOtherNode(t *testing.T) {
 			}()
 			return near, nil
 		}
-		b := &Bus{opt: Options{DialNode: dial, NodeAuth: func() (string, string) { return "", "" }}}
+		b := &Bus{opt: Options{Transport: clientPorts{dial: dial}, Config: config.New()}}
 		keys, importing, err := b.keysAt(t.Context(), &cluster.NodeView{}, 7)
 		if (err != nil) != tt.fails || !tt.fails && (keys != tt.keys || importing != tt.importing) {
 			t.Errorf("%s: %d keys, importing %v, %v", tt.name, keys, importing, err)

@@ -159,16 +159,16 @@ func (b *Bus) dial(d cluster.Dial) {
 	go func() {
 		defer b.wg.Done()
 		nd := &net.Dialer{KeepAlive: -1}
-		if src := b.opt.SourceAddr(); src != "" {
+		if src := b.opt.Config.BindSourceAddr.Get(); src != "" {
 			if ip, err := netip.ParseAddr(src); err == nil {
 				nd.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))
 			}
 		}
 		conn, err := b.connect(ctx, nd, d)
-		if _, conf := b.tls(); err == nil && conf != nil {
+		if _, conf := b.opt.Transport.TLS(); err == nil && conf != nil {
 			t := tls.Client(conn, conf)
 			if err = t.HandshakeContext(ctx); err != nil {
-				b.refused(conn, err)
+				b.opt.Transport.HandshakeFailed(conn.RemoteAddr().String(), err)
 				conn.Close()
 			} else {
 				conn = t
@@ -207,7 +207,7 @@ func (b *Bus) connect(ctx context.Context, nd *net.Dialer, d cluster.Dial) (conn
 		addrs, lookup := net.DefaultResolver.LookupHost(short, d.Host)
 		cancel()
 		for _, a := range addrs {
-			if conn, err = b.opt.Dial(ctx, nd, net.JoinHostPort(a, port)); err == nil {
+			if conn, err = b.opt.Transport.Dial(ctx, nd, net.JoinHostPort(a, port)); err == nil {
 				return conn, nil
 			}
 		}
@@ -215,20 +215,7 @@ func (b *Bus) connect(ctx context.Context, nd *net.Dialer, d cluster.Dial) (conn
 			return nil, err
 		}
 	}
-	return b.opt.Dial(ctx, nd, net.JoinHostPort(d.IP, port))
-}
-
-func (b *Bus) refused(conn net.Conn, err error) {
-	if b.opt.Refused != nil {
-		b.opt.Refused(conn.RemoteAddr().String(), err)
-	}
-}
-
-func (b *Bus) tls() (accept, dial *tls.Config) {
-	if b.opt.TLS == nil {
-		return nil, nil
-	}
-	return b.opt.TLS()
+	return b.opt.Transport.Dial(ctx, nd, net.JoinHostPort(d.IP, port))
 }
 
 // keepAlive returns the settings that end an accepted link when the peer's machine is gone:
@@ -387,13 +374,13 @@ func (b *Bus) accept(ln net.Listener) {
 				return
 			default:
 			}
-			if conf, _ := b.tls(); conf != nil {
+			if conf, _ := b.opt.Transport.TLS(); conf != nil {
 				t := tls.Server(conn, conf)
 				ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
 				err := t.HandshakeContext(ctx)
 				cancel()
 				if err != nil {
-					b.refused(conn, err)
+					b.opt.Transport.HandshakeFailed(conn.RemoteAddr().String(), err)
 					b.links.close(l.id)
 					return
 				}
@@ -423,10 +410,8 @@ func (b *Bus) listen(addr string) (l net.Listener, skip bool, err error) {
 		network = "tcp6"
 	}
 	at := net.JoinHostPort(host, strconv.Itoa(b.opt.Port))
-	if b.opt.Opened != nil {
-		if l := b.opt.Opened(at); l != nil {
-			return l, false, nil
-		}
+	if l := b.opt.Transport.Opened(at); l != nil {
+		return l, false, nil
 	}
 	var lc net.ListenConfig
 	lc.SetMultipathTCP(false)

@@ -238,7 +238,7 @@ func byID(a, b *cluster.NodeView) int { return bytes.Compare(a.ID[:], b.ID[:]) }
 func slotsCommand(b *Bus, c *command.Ctx) {
 	v := b.Current()
 	s := engine.SessionOf(c)
-	set := b.opt.Router()
+	set := b.redirects()
 	replicas := map[cluster.NodeID][]*cluster.NodeView{}
 	for _, n := range v.Nodes {
 		if !n.Primary.IsZero() && n.HasOffset && !n.Flags.Has(cluster.FlagFail) {
@@ -271,7 +271,7 @@ func slotsCommand(b *Bus, c *command.Ctx) {
 	c.EndArray(mark, count)
 }
 
-func slotsNode(c *command.Ctx, n *cluster.NodeView, s *engine.Session, set RouterSettings) {
+func slotsNode(c *command.Ctx, n *cluster.NodeView, s *engine.Session, set redirectSettings) {
 	c.Array(4)
 	if set.Endpoint == config.EndpointUnknown {
 		c.Null()
@@ -311,7 +311,7 @@ func slotsNode(c *command.Ctx, n *cluster.NodeView, s *engine.Session, set Route
 func shardsCommand(b *Bus, c *command.Ctx) {
 	v, st := b.status()
 	s := engine.SessionOf(c)
-	set := b.opt.Router()
+	set := b.redirects()
 	var order []cluster.NodeID
 	shards := map[cluster.NodeID][]int{}
 	for i, n := range v.Nodes {
@@ -356,7 +356,7 @@ func shardsCommand(b *Bus, c *command.Ctx) {
 	}
 }
 
-func shardNode(c *command.Ctx, n *cluster.NodeView, st cluster.NodeStatus, s *engine.Session, set RouterSettings) {
+func shardNode(c *command.Ctx, n *cluster.NodeView, st cluster.NodeStatus, s *engine.Session, set redirectSettings) {
 	size := 6
 	for _, has := range []bool{n.Addr.Port != 0, n.Addr.TLSPort != 0, n.Hostname != "", n.Zone != ""} {
 		if has {

@@ -22,7 +22,7 @@ func movingNode(t *testing.T) (n *node, g *disktest.FS, b *forged.Peer) {
 	n = newNodeWith(t, func(o *Options) {
 		g.Mkdir(filepath.Dir(o.Path))
 		o.FS, o.BootID = g, fmt.Sprint("boot ", g.Crashes())
-		o.DialNode = func(context.Context, cluster.Addr) (net.Conn, error) { return nil, errors.New("b is no server") }
+		o.Transport = clientPorts{dial: func(context.Context, cluster.Addr) (net.Conn, error) { return nil, errors.New("b is no server") }}
 		tuned(o, func(s *cluster.Settings) { s.NodeTimeout, s.RequireFullCoverage = 15000, false })
 	})
 	n.is("CLUSTER ADDSLOTSRANGE 0 4095", "+OK\r\n")

@@ -9,11 +9,17 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// RouterSettings are the directives that redirects obey.
-type RouterSettings struct {
+// redirectSettings are the directives that redirects obey.
+type redirectSettings struct {
 	Endpoint            config.EndpointType
 	ReadsWhenDown       bool // cluster-allow-reads-when-down
 	PubsubShardWhenDown bool // cluster-allow-pubsubshard-when-down
+}
+
+func (b *Bus) redirects() redirectSettings {
+	c := b.opt.Config
+	return redirectSettings{Endpoint: c.ClusterPreferredEndpointType.Get(),
+		ReadsWhenDown: c.ClusterAllowReadsWhenDown.Get(), PubsubShardWhenDown: c.ClusterAllowPubsubshardWhenDown.Get()}
 }
 
 // router decides, by one view, where a command's slot is served.
@@ -50,7 +56,7 @@ func (r *router) Route(q *engine.Query) string {
 	if v.NoRedirect {
 		return ""
 	}
-	set := r.b.opt.Router()
+	set := r.b.redirects()
 	owner, me := v.Owner(slot), v.Myself()
 	if owner == nil {
 		return errUnbound
@@ -170,7 +176,7 @@ func notLeading(v *cluster.View) string {
 	return errNoLead
 }
 
-func (r *router) redirect(kind string, slot int, to *cluster.NodeView, q *engine.Query, set RouterSettings) string {
+func (r *router) redirect(kind string, slot int, to *cluster.NodeView, q *engine.Query, set redirectSettings) string {
 	var b strings.Builder
 	b.WriteString(kind)
 	b.WriteByte(' ')

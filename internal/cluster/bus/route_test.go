@@ -62,7 +62,7 @@ func TestRoute(t *testing.T) {
 	tests := []struct {
 		name              string
 		replica, fail     bool // who decides, and whether the cluster is down
-		set               RouterSettings
+		set               redirectSettings
 		q                 q
 		existing, missing int
 		want              string
@@ -70,9 +70,9 @@ func TestRoute(t *testing.T) {
 		{name: "own slot", q: q{Slot: 5}},
 		{name: "slot of another", q: q{Slot: 5461}, want: "MOVED 5461 10.0.0.2:7002"},
 		{name: "slot of another, TLS client", q: q{Slot: 5461, TLS: true}, want: "MOVED 5461 10.0.0.2:7102"},
-		{name: "slot of another by host name", set: RouterSettings{Endpoint: config.EndpointHostname}, q: q{Slot: 5461}, want: "MOVED 5461 host-b:7002"},
-		{name: "slot of another without host name", set: RouterSettings{Endpoint: config.EndpointHostname}, q: q{Slot: 10923}, want: "MOVED 10923 ?:7003"},
-		{name: "slot of another, unknown endpoint", set: RouterSettings{Endpoint: config.EndpointUnknown}, q: q{Slot: 5461}, want: "MOVED 5461 :7002"},
+		{name: "slot of another by host name", set: redirectSettings{Endpoint: config.EndpointHostname}, q: q{Slot: 5461}, want: "MOVED 5461 host-b:7002"},
+		{name: "slot of another without host name", set: redirectSettings{Endpoint: config.EndpointHostname}, q: q{Slot: 10923}, want: "MOVED 10923 ?:7003"},
+		{name: "slot of another, unknown endpoint", set: redirectSettings{Endpoint: config.EndpointUnknown}, q: q{Slot: 5461}, want: "MOVED 5461 :7002"},
 		{name: "slot of nobody", q: q{Slot: 16383}, want: unbound},
 		{name: "asking for the slot of another that is not imported", q: q{Slot: 5461, Asking: true}, want: "MOVED 5461 10.0.0.2:7002"},
 		{name: "migrating, all keys here", q: q{Slot: 100}, existing: 1},
@@ -96,11 +96,11 @@ func TestRoute(t *testing.T) {
 		{name: "down", fail: true, q: q{Slot: 5}, want: down},
 		{name: "down, slot of another", fail: true, q: q{Slot: 5461}, want: down},
 		{name: "down, slot of nobody", fail: true, q: q{Slot: 16383}, want: unbound},
-		{name: "down, reads allowed", fail: true, set: RouterSettings{ReadsWhenDown: true}, q: q{Slot: 5}},
-		{name: "down, reads allowed, elsewhere", fail: true, set: RouterSettings{ReadsWhenDown: true}, q: q{Slot: 5461}, want: "MOVED 5461 10.0.0.2:7002"},
-		{name: "down, reads allowed, write", fail: true, set: RouterSettings{ReadsWhenDown: true}, q: q{Slot: 5, Write: true}, want: downRead},
+		{name: "down, reads allowed", fail: true, set: redirectSettings{ReadsWhenDown: true}, q: q{Slot: 5}},
+		{name: "down, reads allowed, elsewhere", fail: true, set: redirectSettings{ReadsWhenDown: true}, q: q{Slot: 5461}, want: "MOVED 5461 10.0.0.2:7002"},
+		{name: "down, reads allowed, write", fail: true, set: redirectSettings{ReadsWhenDown: true}, q: q{Slot: 5, Write: true}, want: downRead},
 		{name: "down, shard channel", fail: true, q: q{Slot: 5, Shard: true}, want: down},
-		{name: "down, shard channel allowed", fail: true, set: RouterSettings{PubsubShardWhenDown: true}, q: q{Slot: 5, Shard: true}},
+		{name: "down, shard channel allowed", fail: true, set: redirectSettings{PubsubShardWhenDown: true}, q: q{Slot: 5, Shard: true}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -110,7 +110,7 @@ func TestRoute(t *testing.T) {
 			}
 			asked := 0
 			tt.q.Present = func() (int, int) { asked++; return tt.existing, tt.missing }
-			r := &router{b: &Bus{opt: Options{Router: func() RouterSettings { return tt.set }}}, v: v}
+			r := &router{b: &Bus{opt: Options{Config: configWith(tt.set)}}, v: v}
 			if got := r.Route(&tt.q); got != tt.want {
 				t.Errorf("Route(%+v) = %q, want %q", tt.q, got, tt.want)
 			}

@@ -541,7 +541,7 @@ func (x *exporter) snapshot() bool {
 	}
 	defer release()
 	var snap *store.Snapshot
-	tail, err := x.m.o.OpenTail(func() (err error) {
+	tail, err := x.m.o.Repl.OpenTail(func() (err error) {
 		x.flushes = e.Flushes()
 		snap, err = e.Store.BeginSlotSnapshot(&x.recs, x.slots.set())
 		return err

@@ -71,9 +71,9 @@ func (i *importer) step(ev Event) {
 			i.s.EndImport()
 		case ActReplicas:
 			m.spawn(func() {
-				await := m.o.AwaitReplicas
+				await := m.o.Repl.AwaitReplicas
 				if i.safe {
-					await = m.o.AwaitMembers
+					await = m.o.Repl.AwaitMembers
 				}
 				if !short { // most of the data reaches the disk while the source still serves writes
 					if err := m.syncFile(m.o.Settings().Silence / 2); err != nil {
@@ -273,7 +273,7 @@ func (m *Mover) mayImport(msg *Msg) string {
 		return "ERR Target node does not know the source node"
 	case !src.Primary || !m.ownedBy(&msg.Slots, msg.Source):
 		return "ERR Target node does not agree about current slot ownership"
-	case m.unawareReplica():
+	case m.o.Repl.UnawareReplica():
 		return errUnawareReplica
 	}
 	return m.openError(&msg.Slots)

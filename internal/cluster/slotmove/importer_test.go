@@ -54,13 +54,13 @@ func TestImportWaitsForReplicas(t *testing.T) {
 			Engine: engine.New(engine.Options{Env: env}), Log: slog.New(slog.NewTextHandler(&log, nil)),
 			Settings: func() Settings { return Settings{Silence: time.Minute, NodeTimeout: time.Minute, LogLen: 1} },
 			SyncFile: func(context.Context) error { return nil },
-			AwaitReplicas: func(ctx context.Context, limit time.Duration) bool {
+			Repl: fakeRepl{await: func(ctx context.Context, limit time.Duration) bool {
 				waits <- limit
 				if tt.close {
 					<-ctx.Done()
 				}
 				return tt.acked || tt.paused && limit > time.Second
-			},
+			}},
 		})
 		i := &importer{m: m, s: m.o.Engine.Open(conn), conn: conn, name: "n"}
 		i.i = NewImport(Job{Name: "n"}, m.limits(), m.now())

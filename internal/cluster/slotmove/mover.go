@@ -79,6 +79,25 @@ type Tail interface {
 	Close()
 }
 
+// Replication is what a Mover needs from replication.
+type Replication interface {
+	// OpenTail makes a cut of the data, calls begin at that point, and returns a reader of
+	// the changes that follow.
+	OpenTail(begin func() error) (Tail, error)
+	// Append writes a command that concerns no key to the replication stream.
+	Append(cmd []byte)
+	// AwaitReplicas returns true when this node's replicas have everything that is in the
+	// stream now, or false when the time is over or ctx is done.
+	AwaitReplicas(ctx context.Context, limit time.Duration) bool
+	// AwaitMembers is AwaitReplicas for safe writes: it waits for the in-sync set and for this
+	// node's disk.
+	AwaitMembers(ctx context.Context, limit time.Duration) bool
+	// KnowImports reports whether every replica is a Skein or a Valkey 9.
+	KnowImports() bool
+	// UnawareReplica reports whether a node that could succeed this one is neither.
+	UnawareReplica() bool
+}
+
 // Settings are read whenever they are needed.
 type Settings struct {
 	User, Password string        // with which the nodes of the cluster log in to each other
@@ -96,30 +115,15 @@ type Options struct {
 	Log      *slog.Logger
 	Settings func() Settings
 	Cluster  Cluster
+	Repl     Replication
 
 	// KeyDelay slows the snapshot down (rdb.Delay.PerKey). May be nil.
 	KeyDelay func() time.Duration
 	// Dial connects to the client port of another node.
 	Dial func(ctx context.Context, host, port string) (net.Conn, error)
-	// OpenTail makes a cut of the data, calls begin at that point, and returns a reader of
-	// the effects that follow.
-	OpenTail func(begin func() error) (Tail, error)
-	// AwaitReplicas returns true when this node's replicas have everything that is in the
-	// stream now, or false when the time is over or ctx is done.
-	AwaitReplicas func(ctx context.Context, limit time.Duration) bool
-	// AwaitMembers is that while writes are safe: it waits for all whose word counts, and the
-	// own disk.
-	AwaitMembers func(ctx context.Context, limit time.Duration) bool
 	// SyncFile makes everything in the append-only file durable, if there is one. If the
 	// file's first base is still being written, it waits for that until ctx ends.
 	SyncFile func(ctx context.Context) error
-	// Announce writes a command that concerns no key to the replication stream.
-	Announce func(cmd []byte)
-	// KnowImports reports whether every replica is a Skein or a Valkey 9. If it is nil,
-	// that counts as no.
-	KnowImports func() bool
-	// UnawareReplica reports whether a node that could succeed this one is neither. May be nil.
-	UnawareReplica func() bool
 }
 
 // Mover is a node's part in slot migrations. Any goroutine may call its methods, without
@@ -281,7 +285,7 @@ func (m *Mover) tick() {
 		if i.flushes != m.o.Engine.Flushes() {
 			i.step(Event{Kind: EvFail, Text: errFlushed})
 		}
-		if m.unawareReplica() {
+		if m.o.Repl.UnawareReplica() {
 			i.step(Event{Kind: EvFail, Text: errUnawareJoined})
 		}
 		i.lookAtSession()

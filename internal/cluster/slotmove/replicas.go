@@ -32,11 +32,9 @@ const (
 	errUnawareJoined  = "A replica that does not support atomic slot migration has connected to the target node"
 )
 
-func (m *Mover) unawareReplica() bool { return m.o.UnawareReplica != nil && m.o.UnawareReplica() }
-
 // tell puts a message for Skein replicas into the stream.
 func (m *Mover) tell(msg *Msg) {
-	m.o.Announce(resp.AppendCommand(nil, []byte("PING"), msg.Append(nil)))
+	m.o.Repl.Append(resp.AppendCommand(nil, []byte("PING"), msg.Append(nil)))
 }
 
 // Ping handles the argument of a PING in the stream from the primary.
@@ -53,7 +51,7 @@ func (m *Mover) Ping(word []byte) {
 
 // tellValkey announces the beginning of an import, unless a replica would refuse that.
 func (m *Mover) tellValkey(i *importer) {
-	if m.o.KnowImports == nil || !m.o.KnowImports() {
+	if !m.o.Repl.KnowImports() {
 		return
 	}
 	m.retell(i.name, &i.slots, &Msg{Kind: MsgEstablish, Source: i.source, Name: i.name, Slots: i.slots, Valkey: true})
@@ -81,7 +79,7 @@ func (m *Mover) retell(name string, slots *Slots, msg *Msg) {
 	st.Lock(lock)
 	defer st.Unlock(lock)
 	m.noteTold(name, slots, msg.Kind == MsgEstablish)
-	m.o.Announce(msg.Append(nil))
+	m.o.Repl.Append(msg.Append(nil))
 }
 
 func (m *Mover) noteTold(name string, slots *Slots, on bool) {

@@ -1,6 +1,7 @@
 package slotmove
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -41,7 +42,7 @@ func TestValkeyReplicasAreTold(t *testing.T) {
 		var out stream
 		m := New(Options{Engine: n.E, Log: n.Log, Cluster: new(oneOwner),
 			Settings: func() Settings { return Settings{Silence: time.Minute, NodeTimeout: time.Second, LogLen: 5} },
-			Announce: func(cmd []byte) { out = append(out, cmd) }, KnowImports: func() bool { return know }})
+			Repl:     fakeRepl{appended: func(cmd []byte) { out = append(out, cmd) }, knowImports: know}})
 		i := &importer{m: m, name: jobN, source: nodeA, slots: someSlots(5, 6, 9)}
 		m.tell(i.hello())
 		m.tellValkey(i)
@@ -76,7 +77,7 @@ func TestImportsOfPrimary(t *testing.T) {
 	primary := labtest.New(t, labtest.NewDisk(), 64<<20)
 	defer primary.Close()
 	var out stream
-	p := New(Options{Engine: primary.E, Announce: func(cmd []byte) { out = append(out, cmd) }, KnowImports: func() bool { return true }})
+	p := New(Options{Engine: primary.E, Repl: fakeRepl{appended: func(cmd []byte) { out = append(out, cmd) }, knowImports: true}})
 	i := &importer{m: p, name: jobN, source: nodeA, slots: someSlots(5)}
 	p.tell(i.hello())
 	p.tellValkey(i)
@@ -97,7 +98,7 @@ func TestImportsOfPrimary(t *testing.T) {
 	} {
 		n := labtest.New(t, labtest.NewDisk(), 64<<20)
 		n.Serve()
-		m := New(Options{Engine: n.E, Log: n.Log, Cluster: new(oneOwner), Announce: func([]byte) {},
+		m := New(Options{Engine: n.E, Log: n.Log, Cluster: new(oneOwner), Repl: fakeRepl{appended: func([]byte) {}},
 			Settings: func() Settings { return Settings{Silence: time.Minute, NodeTimeout: time.Second, LogLen: 5} }})
 		n.Client().Do("SET k v")
 		tt.begin(m)
@@ -118,4 +119,20 @@ func TestImportsOfPrimary(t *testing.T) {
 		}
 		n.Close()
 	}
+}
+
+// fakeRepl is replication without replicas. Methods that a test does not provide for panic.
+type fakeRepl struct {
+	Replication
+	appended    func(cmd []byte)
+	await       func(context.Context, time.Duration) bool
+	knowImports bool
+}
+
+func (f fakeRepl) Append(cmd []byte)    { f.appended(cmd) }
+func (f fakeRepl) KnowImports() bool    { return f.knowImports }
+func (f fakeRepl) UnawareReplica() bool { return false }
+
+func (f fakeRepl) AwaitReplicas(ctx context.Context, limit time.Duration) bool {
+	return f.await(ctx, limit)
 }

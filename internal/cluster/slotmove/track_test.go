@@ -130,7 +130,7 @@ func TestHeirOfTarget(t *testing.T) {
 		var told, questions []string
 		m := New(Options{
 			Engine: n.E, Log: n.Log, Cluster: cl, Settings: func() Settings { return Settings{Silence: time.Minute, NodeTimeout: time.Second, LogLen: 5} },
-			Announce: func(cmd []byte) { told = append(told, string(cmd)) }, Dial: answering(tt.answers, &questions),
+			Repl: fakeRepl{appended: func(cmd []byte) { told = append(told, string(cmd)) }}, Dial: answering(tt.answers, &questions),
 			SyncFile: func(context.Context) error { return nil },
 		})
 		slot := int(hashslot.Slot([]byte("key")))

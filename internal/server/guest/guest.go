@@ -19,6 +19,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/server"
+	"github.com/skeindb/skein/internal/server/confcheck"
 )
 
 // Options are what New needs.
@@ -27,7 +28,7 @@ type Options struct {
 	// times, such as user, has a line for each.
 	Settings map[string]string
 	Log      *slog.Logger // nil: nothing is logged
-	World    server.World // Guest and Opened are set here
+	Env      server.Env   // Guest and Opened are set here
 
 	// Listeners are open already: for clients and, in a cluster, for the bus. Those that are
 	// missing are opened, on ports that the settings name or the system chooses.
@@ -71,8 +72,8 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	o.World.Guest, o.World.Opened = true, open.take
-	if n.Server, err = server.NewIn(o.World, cfg, o.Log); err != nil {
+	o.Env.Guest, o.Env.Opened = true, open.take
+	if n.Server, err = server.NewIn(o.Env, cfg, o.Log); err != nil {
 		return nil, err
 	}
 	if o.Made != nil {
@@ -116,7 +117,7 @@ func (n *Node) configure(o *Options, open *opened) (*config.Config, error) {
 			fmt.Fprintf(&text, "%s %s\n", name, strings.TrimSpace(line))
 		}
 	}
-	err := server.Loader().Load(cfg, config.CommandLine{Options: text.String()}, nil)
+	err := confcheck.Loader().Load(cfg, config.CommandLine{Options: text.String()}, nil)
 	if le := (*config.LoadError)(nil); errors.As(err, &le) {
 		name, _, _ := strings.Cut(le.Text, " ")
 		return nil, fmt.Errorf("setting %s: %w", name, le.Reason)

@@ -14,7 +14,7 @@ import (
 func TestAcceptedSocket(t *testing.T) {
 	for _, loops := range []int{1, -1} {
 		var keepAlive atomic.Int64
-		w := start(t, Options{loops: loops, KeepAlive: func() time.Duration { return time.Duration(keepAlive.Load()) }})
+		w := start(t, Options{loops: loops, Settings: func() Settings { return Settings{KeepAlive: time.Duration(keepAlive.Load())} }})
 		for _, host := range []string{"127.0.0.1", "::1"} {
 			var err error
 			if w.g, err = w.s.ListenTCP([]string{host}, 0, 0, nil); err != nil {

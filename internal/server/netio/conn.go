@@ -226,8 +226,8 @@ func (c *Conn) handshake() bool {
 	t := tls.Server(c.raw, c.tlsConf)
 	if err := t.HandshakeContext(c.s.ctx); err != nil {
 		c.s.tlsFails.Add(1)
-		if c.s.opt.Refused != nil {
-			c.s.opt.Refused(c.RemoteAddr(), err)
+		if c.s.opt.Hooks != nil {
+			c.s.opt.Hooks.HandshakeFailed(c.RemoteAddr(), err)
 		}
 		return false
 	}

@@ -104,8 +104,8 @@ func (s *Server) ListenTCP(bind []string, port, backlog int, tlsConf func() *tls
 }
 
 func (s *Server) listen(network, addr string) (net.Listener, error) {
-	if s.opt.Opened != nil {
-		if l := s.opt.Opened(addr); l != nil {
+	if s.opt.Hooks != nil {
+		if l := s.opt.Hooks.Opened(addr); l != nil {
 			return l, nil
 		}
 	}
@@ -151,8 +151,8 @@ func (s *Server) start(g *Group) {
 		open.Add(1)
 		s.wg.Go(func() {
 			defer open.Done()
-			if s.opt.BeforeAccept != nil {
-				s.opt.BeforeAccept()
+			if s.opt.Hooks != nil {
+				s.opt.Hooks.BeforeAccept()
 			}
 			s.acceptLoop(g, l)
 		})

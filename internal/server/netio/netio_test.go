@@ -896,7 +896,7 @@ func TestCloseFromElsewhere(t *testing.T) {
 }
 
 func TestMaxClients(t *testing.T) {
-	w := start(t, Options{MaxClients: func() int { return 2 }})
+	w := start(t, Options{Settings: func() Settings { return Settings{MaxClients: 2} }})
 	a := w.dial()
 	w.dial()
 	third, err := net.Dial("tcp", w.g.Addrs()[0].String())
@@ -917,7 +917,7 @@ func TestMaxClients(t *testing.T) {
 
 // Only normal clients that wait for nothing are idle.
 func TestIdleTimeout(t *testing.T) {
-	w := start(t, Options{manualSweep: true, IdleTimeout: func() time.Duration { return time.Minute }})
+	w := start(t, Options{manualSweep: true, Settings: func() Settings { return Settings{IdleTimeout: time.Minute} }})
 	idle, blocked, subscribed, busy := w.dial(), w.dial(), w.dial(), w.dial()
 	blocked.send("BLOCK", "0")
 	subscribed.want("+OK", "SUBSCRIBE")

@@ -51,6 +51,23 @@ type lingerer interface{ Linger() time.Duration }
 // only listens, as a monitor does, and so is never closed for being idle.
 type onlyListener interface{ Listens() bool }
 
+// Settings are read for each new connection and for each sweep of idle ones.
+type Settings struct {
+	MaxClients  int           // connections at once; 0: no limit
+	IdleTimeout time.Duration // close idle normal clients; 0: never
+	KeepAlive   time.Duration // TCP keepalive of new connections; 0: off
+}
+
+// ListenerHooks lets the owner of a Server take part in opening ports and accepting clients.
+type ListenerHooks interface {
+	// Opened returns a listener for an address that is open already, or nil.
+	Opened(addr string) net.Listener
+	// BeforeAccept is called before a listener accepts its first client, and may block.
+	BeforeAccept()
+	// HandshakeFailed reports a failed TLS handshake, perhaps for many clients at once.
+	HandshakeFailed(client string, err error)
+}
+
 // Options are the settings of a Server. The functions are called each time a setting is
 // needed, on any goroutine; nil means the default.
 type Options struct {
@@ -59,21 +76,11 @@ type Options struct {
 	// Clock is what deadlines of commands and idle times go by; nil: the system's.
 	Clock *moment.Clock
 
-	// Opened returns a listener for an address that is open already, or nil. May be nil.
-	Opened func(addr string) net.Listener
+	Hooks    ListenerHooks // may be nil
+	Settings func() Settings
 
-	// BeforeAccept is called before a listener accepts its first client, and may wait. May be nil.
-	BeforeAccept func()
-
-	MaxClients  func() int           // connections at once; nil or 0: no limit
-	Protected   func() bool          // refuse peers from other machines
-	IdleTimeout func() time.Duration // close idle normal clients; 0: never
-	KeepAlive   func() time.Duration // TCP keepalive of new connections; 0: off
-	QueryLimit  func() int64         // bytes that a client may have sent ahead of what has run; nil: 1 GiB
-
-	// Refused is called when a TLS handshake has failed, perhaps for many at once. May be
-	// nil.
-	Refused func(client string, err error)
+	Protected  func() bool  // refuse peers from other machines
+	QueryLimit func() int64 // bytes that a client may have sent ahead of what has run; nil: 1 GiB
 
 	// NoPoller gives every connection a goroutine, for listeners whose connections are not sockets.
 	NoPoller bool
@@ -351,8 +358,8 @@ func (s *Server) admit(raw net.Conn, tlsConf *tls.Config) {
 		return
 	}
 	n := s.live.Add(1)
-	if s.opt.MaxClients != nil {
-		if most := s.opt.MaxClients(); most > 0 && n > int64(most) {
+	if s.opt.Settings != nil {
+		if most := s.opt.Settings().MaxClients; most > 0 && n > int64(most) {
 			s.refuse(raw, refusedFull, tlsConf)
 			return
 		}
@@ -361,8 +368,8 @@ func (s *Server) admit(raw net.Conn, tlsConf *tls.Config) {
 		s.refuse(raw, refusedProtected, tlsConf)
 		return
 	}
-	if s.opt.KeepAlive != nil {
-		setKeepAlive(raw, s.opt.KeepAlive()) // the listener has already set TCP_NODELAY
+	if s.opt.Settings != nil {
+		setKeepAlive(raw, s.opt.Settings().KeepAlive) // the listener has already set TCP_NODELAY
 	}
 	s.accepted.Add(1)
 	c := newConn(s, raw, tlsConf)
@@ -438,8 +445,8 @@ func (s *Server) Sweep() {
 
 func (s *Server) sweep(now time.Time) {
 	var idle time.Duration
-	if s.opt.IdleTimeout != nil {
-		idle = s.opt.IdleTimeout()
+	if s.opt.Settings != nil {
+		idle = s.opt.Settings().IdleTimeout
 	}
 	s.swept = s.snapshot(s.swept)
 	defer clear(s.swept)

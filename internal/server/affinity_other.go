@@ -1,9 +1,0 @@
-//go:build !linux
-
-package server
-
-import "errors"
-
-func setAffinity([]int) error {
-	return errors.New("server: this system cannot bind a process to processors")
-}

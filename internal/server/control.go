@@ -1,0 +1,144 @@
+package server
+
+import (
+	"net"
+	"os"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/journal"
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/durable/repl"
+)
+
+// This file has what package skeintest and the fault tests need to control and inspect a node.
+
+// Kill ends the node at once: its data is not saved.
+func (s *Server) Kill() { s.stop(exitOrder{}) }
+
+// Freeze stops the node as if its process were stopped, until the returned function is
+// called: connections stay, and nothing answers.
+func (s *Server) Freeze() (thaw func()) {
+	frozen, over, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		var resume func()
+		s.engine.Stall(func() { close(frozen); <-over }, false, func() {
+			if s.bus != nil {
+				resume = s.bus.Stall()
+			}
+		}, func() {
+			if resume != nil {
+				resume()
+			}
+		})
+	}()
+	<-frozen
+	return func() {
+		close(over)
+		<-ended
+	}
+}
+
+// Tend does the periodic work that depends on the time: keys that have expired are deleted,
+// and idle clients are found. It returns at once if the node is stopping.
+func (s *Server) Tend() {
+	done := make(chan struct{})
+	select {
+	case s.tend <- done:
+	case <-s.ctx.Done():
+		return
+	}
+	select {
+	case <-done:
+	case <-s.ctx.Done():
+	}
+	s.net.Sweep()
+}
+
+// Events returns the journal.
+func (s *Server) Events() *journal.Journal { return s.events }
+
+// Bus returns the node's part in the cluster, nil outside one.
+func (s *Server) Bus() *bus.Bus { return s.bus }
+
+// AskReplicas makes the replicas say at once how far they are, and InSync reports whether
+// all that are connected have everything.
+func (s *Server) AskReplicas() { s.repl.AskAcks() }
+
+func (s *Server) InSync() bool {
+	in, of, _ := s.repl.InSync()
+	return in == of
+}
+
+// LogFails reports whether the append-only file cannot be written.
+func (s *Server) LogFails() bool {
+	return s.aof.Enabled() && strings.Contains(s.aof.Info(), "aof_last_write_status:err")
+}
+
+// Talks reports whether the node takes part in its cluster, if it has one.
+func (s *Server) Talks() bool { return s.bus == nil || s.bus.Settle() }
+
+// HasData reports whether the node has loaded its data and, as a replica, got that of its
+// primary, whose stream it follows.
+func (s *Server) HasData() bool {
+	if s.engine.Gate(engine.GateLoading | engine.GateRecovery) {
+		return false
+	}
+	v, st := s.bus.InForce(), s.repl.Status()
+	return v != nil && v.Myself().Flags.Has(cluster.FlagReplica) == st.Replica && (!st.Replica || st.LinkUp)
+}
+
+// State is what a test can see of a cluster node without sending it a command.
+type State struct {
+	View *cluster.View
+	// Loading is set while the node reads its data, or checks whether a replica has
+	// newer data.
+	Loading bool
+	Repl    repl.Status
+	// Unapplied counts the commands of a primary or of the AOF that failed here.
+	Unapplied int64
+	// AOFCurrent is set while a restart would load the present data set from the AOF: the
+	// first rewrite is complete, and the last write succeeded.
+	AOFCurrent bool
+}
+
+// State returns the node's state. The node must be in cluster mode.
+func (s *Server) State() State {
+	durable, logging := s.aof.Durable()
+	v := s.bus.View()
+	return State{View: v, Loading: s.engine.Gate(engine.GateLoading|engine.GateRecovery) || v.Recovery.Active, Repl: s.repl.Status(),
+		Unapplied: s.engine.Stats.Unexpected.Load(), AOFCurrent: logging && durable >= 0 && !s.engine.Gate(engine.GateMisconf)}
+}
+
+// simulatedSpool returns a file of Env.FS that holds the snapshot of a full sync until it is closed.
+func (s *Server) simulatedSpool() (repl.Spool, error) {
+	path := s.Config.Path("temp-repl.rdb")
+	f, err := s.env.FS.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	s.env.FS.Remove(path) // if this fails, the next spool reuses the file
+	return f, nil
+}
+
+// Enter returns a client connection that may do everything, whatever the users' rights, and
+// that Env.Watch does not see.
+func (s *Server) Enter() (net.Conn, error) { return s.net.Dial(true) }
+
+// watch passes a command on to Env.Watch.
+func (s *Server) watch(spec *command.Spec, argv [][]byte) string {
+	words := make([]string, len(argv))
+	for i, a := range argv {
+		words[i] = string(a)
+	}
+	return s.env.Watch(strings.Split(spec.Full, "|")[0], words)
+}
+
+// insider is the account of the program that the node is in.
+type insider struct{}
+
+func (insider) Name() string          { return "default" }
+func (insider) Rights() engine.Rights { return nil }

@@ -1,0 +1,218 @@
+// Package memlimit keeps a node within its memory limits: maxmemory and maxmemory-clients, the
+// limit of its control group, and a limited address space. It decides what counts as used and when
+// the engine evicts, and it returns unused memory to the system.
+//
+// Read memlimit.go, cgroup.go, addressspace.go, goheap.go.
+package memlimit
+
+import (
+	"log/slog"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/moment"
+	"github.com/skeindb/skein/internal/base/turns"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/server/netio"
+)
+
+// Limiter applies the memory limits of one node. Set it up with New, Attach and Refresh before the
+// node starts. After that any goroutine may call its methods, but only one may call Tick.
+type Limiter struct {
+	cfg    *config.Config
+	log    *slog.Logger
+	clock  *moment.Clock
+	heap   *mem.Heap
+	engine *engine.Engine
+	net    *netio.Server
+
+	limits    atomic.Pointer[memoryLimits]
+	sampled   atomic.Int64 // see SetSampled
+	container container
+	goSpace   int64 // bytes of address space for Go's heap; 0: not limited
+}
+
+// New returns the Limiter of a node whose data is in heap.
+func New(cfg *config.Config, log *slog.Logger, clock *moment.Clock, heap *mem.Heap) *Limiter {
+	return &Limiter{cfg: cfg, log: log, clock: clock, heap: heap}
+}
+
+// Attach gives the Limiter the other users of memory.
+func (l *Limiter) Attach(e *engine.Engine, clients *netio.Server) { l.engine, l.net = e, clients }
+
+// Refresh reads the limits from the configuration. Eviction cannot be undone, so call it only
+// once a CONFIG SET has succeeded as a whole.
+func (l *Limiter) Refresh() {
+	c := l.cfg
+	l.limits.Store(&memoryLimits{max: c.MaxMemory.Get(), policy: c.MaxMemoryPolicy.Get(),
+		clients: c.MaxMemoryClients.Get(), replicaIgnores: c.ReplicaIgnoreMaxMemory.Get()})
+}
+
+// Tick does the periodic work. The cron calls it ten times a second.
+func (l *Limiter) Tick() {
+	l.LimitClients()
+	l.watchContainer()
+}
+
+// SetSampled records the bytes of the backlog, the cluster bus and scripts that count as used.
+func (l *Limiter) SetSampled(bytes int64) { l.sampled.Store(bytes) }
+
+// CountedBacklog returns the most of the backlog that counts towards maxmemory. Our default backlog
+// is ten times as large as Redis's, and with a small maxmemory it would evict every key.
+func (l *Limiter) CountedBacklog() int64 { return max(1<<20, l.limits.Load().max/4) }
+
+// memoryLimits are the settings that eviction goes by, as of the last successful CONFIG SET.
+type memoryLimits struct {
+	max, clients   int64
+	policy         config.EvictionPolicy
+	replicaIgnores bool
+}
+
+// Used returns the memory that maxmemory limits: the data, scripts, and the buffers of
+// clients, of the backlog and of the bus. It leaves out what clients, replicas and the append-only
+// file have yet to receive. That has limits of its own, and may grow with every evicted key.
+func (l *Limiter) Used() int64 { return l.heap.Used() + l.bufferMemory() }
+
+// bufferMemory returns the part of Used that is on Go's heap.
+func (l *Limiter) bufferMemory() int64 {
+	return l.engine.FixedMemory() + l.net.Input() + l.engine.HeldBySessions() + l.sampled.Load()
+}
+
+// NewEvictor returns the evictor that keeps memory under maxmemory.
+func (l *Limiter) NewEvictor() *engine.Evictor {
+	c := l.cfg
+	used := func() int64 {
+		if l.heap.Crowded() { // by holes: more than any limit, until there is room again
+			return math.MaxInt64 / 2
+		}
+		return l.Used() + l.container.wasted(l.heap)
+	}
+	return &engine.Evictor{Engine: l.engine, Used: used, Settings: func() engine.Eviction {
+		limits := l.limits.Load()
+		p := limits.policy
+		set := engine.Eviction{Limit: limits.max, Volatile: p.Volatile(), Samples: int(c.MaxMemorySamples.Get()),
+			Lazy: c.LazyfreeLazyEviction.Get(), Budget: evictionBudget(c.MaxMemoryEvictionTenacity.Get())}
+		// With safe writes a replica that evicted would be elected without acknowledged keys.
+		v := l.engine.View()
+		keepsKeys := v.Replica && (limits.replicaIgnores || v.Cluster && c.ClusterSafeWrites.Get())
+		if keepsKeys {
+			set.Limit = 0 // the primary deletes what must go
+		}
+		room := l.heap.Limit() // what is left for data
+		if room > 0 {
+			room += l.bufferMemory()
+		}
+		if r := l.container.room(); r > 0 && (room == 0 || r < room) {
+			room = max(r-l.net.Queued(), r/2) // the container counts unread replies too
+			if l.container.wasted(l.heap) > 0 {
+				set.Budget = 0 // or writers are faster than the keys that go
+			}
+		}
+		if room > 0 && (set.Limit == 0 || set.Limit > room) {
+			set.Limit = room
+			if keepsKeys {
+				p = config.NoEviction
+			}
+		}
+		if l.heap.Crowded() {
+			set.Budget = 0 // or writers use up the spare before the keys have gone
+		}
+		switch p {
+		case config.NoEviction:
+			set.Order, set.Volatile = engine.EvictNothing, false
+		case config.VolatileRandom, config.AllKeysRandom:
+			set.Order = engine.EvictRandom
+		case config.VolatileTTL:
+			set.Order = engine.EvictSoonest
+		case config.VolatileLFU, config.AllKeysLFU:
+			set.Order = engine.EvictUnused
+		default:
+			set.Order = engine.EvictIdle
+		}
+		return set
+	}}
+}
+
+// evictionBudget returns how long evictions may delay a command: 50 us for each point of
+// maxmemory-eviction-tenacity up to 10, 15 % more for each further point, and no limit (0)
+// at 100. Source: the description of the directive.
+func evictionBudget(tenacity int64) time.Duration {
+	if tenacity >= 100 {
+		return 0
+	}
+	d := float64(50*min(tenacity, 10)) * float64(time.Microsecond)
+	for ; tenacity > 10; tenacity-- {
+		d *= 1.15
+	}
+	return max(time.Duration(d), 1)
+}
+
+// ApplyMaxMemory applies maxmemory.
+func (l *Limiter) ApplyMaxMemory() error {
+	on := l.cfg.MaxMemory.Get() > 0 || l.heap.Limit() > 0 || l.container.near.Load()
+	l.engine.SetGate(engine.GateCheckOOM, on)
+	if !on {
+		l.engine.SetGate(engine.GateOOM, false)
+	}
+	return nil
+}
+
+// ApplyPolicy makes records keep what the eviction policy needs: access times or
+// counters.
+func (l *Limiter) ApplyPolicy() error {
+	c := l.cfg
+	kind := store.AccessClock
+	switch p := c.MaxMemoryPolicy.Get(); {
+	case p.LFU():
+		kind = store.AccessUses
+	case p == config.VolatileLRU || p == config.AllKeysLRU:
+		kind = store.AccessIdle
+	}
+	l.engine.Store.SetAccess(kind, c.LFULogFactor.Get(), c.LFUDecayTime.Get())
+	return nil
+}
+
+// leastClientLimit is the lowest effective value of maxmemory-clients: with less, no client
+// could connect to correct the setting.
+const leastClientLimit = 128 << 10
+
+// LimitClients applies maxmemory-clients: client connections are closed while they together
+// take more.
+func (l *Limiter) LimitClients() {
+	limits := l.limits.Load()
+	limit := limits.clients
+	if limit < 0 { // a percentage of maxmemory
+		limit = int64(float64(limits.max) / 100 * float64(-limit))
+	}
+	if limit > 0 {
+		limit = max(limit, leastClientLimit)
+	}
+	l.engine.LimitClients(lowerLimit(limit, l.clientMemoryLimit()))
+}
+
+// ScriptLimit returns how many bytes one script may take.
+func (l *Limiter) ScriptLimit() int64 { return l.BufferLimit(l.cfg.ScriptMemory.Get()) }
+
+// collapseTime is roughly how much of each second is spent on turning small memory pages
+// into huge ones.
+const collapseTime = 8 * time.Millisecond
+
+// CollapsePages turns small memory pages into huge ones for about collapseTime, taking turns with
+// the clients.
+func (l *Limiter) CollapsePages() {
+	var t *turns.Turns // mostly there is nothing to do
+	until := time.Now().Add(collapseTime)
+	l.heap.Collapse(func() bool { return time.Now().After(until) }, func() {
+		if t == nil {
+			t = turns.New()
+		}
+		t.Pass()
+	})
+	if t != nil {
+		t.End()
+	}
+}

@@ -1,0 +1,150 @@
+// Package network opens a node's sockets as its configuration says: the ports on which it accepts
+// clients (Listeners), and its connections to other servers (Dialer). Package netio serves the
+// accepted clients.
+package network
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/user"
+	"strconv"
+	"sync"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/server/netio"
+	"github.com/skeindb/skein/internal/server/tlsconf"
+)
+
+// Listeners are the TCP ports and the Unix socket on which a node accepts clients. CONFIG SET may
+// change the ports. It is safe for concurrent use.
+type Listeners struct {
+	cfg     *config.Config
+	log     *slog.Logger
+	certs   *tlsconf.Provider
+	clients *netio.Server
+
+	mu      sync.Mutex
+	open    bool         // between Open and Close
+	tcp     *netio.Group // nil: no plain port
+	tls     *netio.Group // nil: no TLS port
+	port    int64        // the port of tcp
+	tlsPort int64        // the port of tls
+	bind    []string
+}
+
+// NewListeners returns listeners that are not open yet, and that pass their connections to clients.
+func NewListeners(cfg *config.Config, log *slog.Logger, certs *tlsconf.Provider, clients *netio.Server) *Listeners {
+	return &Listeners{cfg: cfg, log: log, certs: certs, clients: clients}
+}
+
+// Open loads the TLS files and begins to accept clients.
+func (l *Listeners) Open() error {
+	if l.certs.Reload() != nil {
+		return tlsconf.ErrConfig
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.cfg
+	if err := l.listenTCP(c.Port.Get(), c.TLSPort.Get(), c.Bind.Get()); err != nil {
+		return err
+	}
+	l.open = true
+	if path := c.UnixSocket.Get(); path != "" {
+		if _, err := l.clients.ListenUnix(path, fs.FileMode(c.UnixSocketPerm.Get())); err != nil {
+			return err
+		}
+		if err := giveToGroup(path, c.UnixSocketGroup.Get()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// giveToGroup changes the group of a file (unixsocketgroup); "" leaves it as it is.
+func giveToGroup(path, name string) error {
+	if name == "" {
+		return nil
+	}
+	g, err := user.LookupGroup(name)
+	if err != nil {
+		return fmt.Errorf("server: unixsocketgroup: %w", err)
+	}
+	gid, err := strconv.Atoi(g.Gid)
+	if err != nil {
+		return fmt.Errorf("server: unixsocketgroup %s: id %q", name, g.Gid)
+	}
+	if err := os.Chown(path, -1, gid); err != nil {
+		return fmt.Errorf("server: unixsocketgroup: %w", err)
+	}
+	return nil
+}
+
+// listenTCP opens the plain port and the TLS port; 0 means not to open that one. The caller
+// holds l.mu. After an error none is open.
+func (l *Listeners) listenTCP(port, tlsPort int64, bind []string) error {
+	open := func(port int64, conf func() *tls.Config) (*netio.Group, error) {
+		if port == 0 || len(bind) == 0 {
+			return nil, nil
+		}
+		return l.clients.ListenTCP(bind, int(port), int(l.cfg.TCPBacklog.Get()), conf)
+	}
+	plain, err := open(port, nil)
+	if err != nil {
+		return err
+	}
+	secure, err := open(tlsPort, l.certs.ForClients)
+	if err != nil {
+		if plain != nil {
+			plain.Close()
+		}
+		return err
+	}
+	l.tcp, l.tls, l.port, l.tlsPort, l.bind = plain, secure, port, tlsPort, bind
+	return nil
+}
+
+// Reopen applies changes of the ports and of bind. Existing connections stay. It closes
+// the old listeners first, since the new ones may use the same addresses, and opens them
+// again if the new ones fail.
+func (l *Listeners) Reopen(changes []config.Change) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.open {
+		return nil
+	}
+	l.closeTCP()
+	err := l.listenTCP(l.cfg.Port.Get(), l.cfg.TLSPort.Get(), l.cfg.Bind.Get())
+	if err == nil {
+		return nil
+	}
+	l.log.Warn("Cannot listen on the new addresses", "err", err)
+	if err := l.listenTCP(l.port, l.tlsPort, l.bind); err != nil {
+		l.log.Warn("Cannot listen on the old addresses any more", "err", err)
+	}
+	for _, ch := range changes {
+		if ch.Name == "port" || ch.Name == "tls-port" {
+			return errors.New("Unable to listen on this port. Check server logs.")
+		}
+	}
+	return errors.New("Failed to bind to specified addresses.")
+}
+
+// Close closes the ports for good.
+func (l *Listeners) Close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open = false
+	l.closeTCP()
+}
+
+func (l *Listeners) closeTCP() {
+	for _, g := range []*netio.Group{l.tcp, l.tls} {
+		if g != nil {
+			g.Close()
+		}
+	}
+}

@@ -1,0 +1,119 @@
+package server
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/server/netio"
+	"github.com/skeindb/skein/internal/server/process"
+	"github.com/skeindb/skein/internal/server/tlsconf"
+)
+
+// followConfig applies the configuration's initial values, and later its changes.
+func (s *Server) followConfig() {
+	c := s.Config
+	follow := func(apply func() error, names ...string) {
+		if err := apply(); err != nil {
+			s.Log.Warn("Configuration has no effect", "directives", names, "err", err)
+		}
+		c.OnChanges(func([]config.Change) error { return apply() }, names...)
+	}
+	// If no names are given, apply is called for every directive. It is so here, because
+	// there is no list of those that are read.
+	follow(func() error {
+		l := limits(c)
+		l.MaxString = s.memory.BufferLimit(0)
+		l.ActiveExpire = s.cmdEnv.Limits().ActiveExpire // set by DEBUG SET-ACTIVE-EXPIRE
+		s.cmdEnv.SetLimits(l)
+		s.store.SetLazyDelete(l.LazyServerDel)
+		return nil
+	})
+	follow(func() error {
+		f, err := engine.ParseNotify(c.NotifyKeyspaceEvents.Get().String())
+		if err != nil {
+			return err
+		}
+		s.engine.SetNotify(f)
+		return nil
+	}, "notify-keyspace-events")
+	s.enforceLimits()
+	c.OnSet(func([]config.Change) error { // before Reopen, which needs it
+		if err := s.tls.Reload(); err != nil {
+			return fmt.Errorf("Unable to update TLS configuration. Check server logs. %w", err)
+		}
+		return nil
+	}, tlsconf.Directives...)
+	c.OnChanges(s.listeners.Reopen, "port", "tls-port", "bind")
+	if s.bus != nil {
+		c.OnChanges(func([]config.Change) error {
+			s.bus.Reconfigure()
+			return nil
+		}, clusterDirectives(c)...)
+		follow(func() error {
+			s.engine.CountSlots(c.ClusterSlotStatsEnabled.Get())
+			return nil
+		}, "cluster-slot-stats-enabled")
+	}
+	follow(func() error {
+		s.engine.SetGate(engine.GateImport, c.ImportMode.Get())
+		return nil
+	}, "import-mode")
+	follow(s.memory.ApplyMaxMemory)
+	follow(s.memory.ApplyPolicy, "maxmemory-policy", "lfu-log-factor", "lfu-decay-time")
+	follow(func() error {
+		if err := s.oom.Apply(c, s.engine.View().Replica); err != nil {
+			s.Log.Warn("Failed to change the OOM score", "err", err)
+			return process.ErrOOMScore
+		}
+		return nil
+	}, "oom-score-adj", "oom-score-adj-values")
+	c.OnChanges(func([]config.Change) error { s.saver.Guard(); return nil }, "save", "stop-writes-on-bgsave-error")
+	follow(func() error {
+		s.engine.SetVolumes(c.CommandlogRequestLargerThan.Get(), c.CommandlogReplyLargerThan.Get())
+		return nil
+	}, "commandlog-request-larger-than", "commandlog-reply-larger-than")
+}
+
+// enforceLimits applies the settings that delete keys, close connections or drop entries. That
+// cannot be undone, so it waits until a CONFIG SET has succeeded as a whole.
+func (s *Server) enforceLimits() {
+	c := s.Config
+	c.Settled(func() {
+		s.memory.Refresh()
+		s.engine.SetTrackingMaxKeys(c.TrackingTableMaxKeys.Get())
+		var l netio.Limits
+		for class, of := range map[engine.Class]int{engine.ClassNormal: config.ClassNormal, engine.ClassReplica: config.ClassReplica, engine.ClassPubSub: config.ClassPubsub} {
+			from := c.ClientOutputBufferLimit.Get()[of]
+			l[class] = netio.Limit{Hard: s.memory.OutputLimit(from.Hard), Soft: from.Soft, SoftTime: time.Duration(from.SoftSeconds) * time.Second}
+		}
+		s.net.SetLimits(l)
+		s.cmdEnv.ReplyLimit.Store(l[engine.ClassNormal].Hard)
+		s.cmdEnv.SubscriberReplyLimit.Store(l[engine.ClassPubSub].Hard)
+		s.observer.Slow.Trim(int(c.SlowlogMaxLen.Get()))
+		s.observer.Requests.Trim(int(c.CommandlogLargeRequestMaxLen.Get()))
+		s.observer.Replies.Trim(int(c.CommandlogLargeReplyMaxLen.Get()))
+		s.memory.LimitClients()
+	})
+}
+
+// limits returns the settings of the data types.
+func limits(c *config.Config) *command.Limits {
+	l := command.DefaultLimits()
+	l.HashEntries, l.HashValue = int(c.HashMaxListpackEntries.Get()), int(c.HashMaxListpackValue.Get())
+	l.SetIntset = int(c.SetMaxIntsetEntries.Get())
+	l.SetEntries, l.SetValue = int(c.SetMaxListpackEntries.Get()), int(c.SetMaxListpackValue.Get())
+	l.ZSetEntries, l.ZSetValue = int(c.ZsetMaxListpackEntries.Get()), int(c.ZsetMaxListpackValue.Get())
+	l.ListSize, l.ListCompress = int(c.ListMaxListpackSize.Get()), int(c.ListCompressDepth.Get())
+	l.HLLSparse, l.MaxBulk = int(c.HLLSparseMaxBytes.Get()), c.ProtoMaxBulkLen.Get()
+	l.StreamBytes, l.StreamEntries = int(c.StreamNodeMaxBytes.Get()), int(c.StreamNodeMaxEntries.Get())
+	l.LazyUserDel, l.LazyExpire = c.LazyfreeLazyUserDel.Get(), c.LazyfreeLazyExpire.Get()
+	l.LazyServerDel, l.LazyFlush = c.LazyfreeLazyServerDel.Get(), c.LazyfreeLazyUserFlush.Get()
+	l.Importing, l.AnyDumpVersion, l.Zone = c.ImportMode.Get(), c.AnyRDBVersion(), c.AvailabilityZone.Get()
+	if l.ClusterMode = c.ClusterEnabled.Get(); !l.ClusterMode {
+		l.CountAlone = int(c.ClusterCompatibilitySampleRatio.Get())
+	}
+	return l
+}

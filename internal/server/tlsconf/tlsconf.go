@@ -1,0 +1,306 @@
+// Package tlsconf turns the tls-* directives into configurations for crypto/tls. It reads
+// certificates and encrypted keys, understands OpenSSL's cipher strings, reloads the files when
+// they change, and logs failed handshakes.
+//
+// Read tlsconf.go first.
+package tlsconf
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/command/observe"
+)
+
+// Provider holds a node's current TLS configuration. Any goroutine may call its methods, but
+// only one may call Renew.
+type Provider struct {
+	cfg *config.Config
+	log *slog.Logger
+
+	current  atomic.Pointer[tlsConfigs] // nil until something uses TLS
+	certs    atomic.Pointer[observe.Certificates]
+	renewal  renewal
+	failures failureLog
+}
+
+// New returns a Provider that has not read any files yet; Reload does that.
+func New(cfg *config.Config, log *slog.Logger) *Provider {
+	return &Provider{cfg: cfg, log: log, failures: failureLog{log: log}}
+}
+
+// tlsConfigs hold the result of the tls directives for each kind of connection. They are
+// immutable: a change makes new ones, for new connections.
+type tlsConfigs struct {
+	clients *tls.Config // for clients that connect to tls-port
+	peers   *tls.Config // for nodes that connect to the cluster bus, always with a certificate
+	dial    *tls.Config // for connections to a primary and to other nodes' bus ports
+}
+
+// ErrConfig ends the start of a node. The log has the details.
+var ErrConfig = errors.New("Failed to configure TLS. Check logs for more info.")
+
+// Directives are the directives that Reload reads.
+var Directives = []string{"tls-port", "tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-client-cert-file", "tls-client-key-file",
+	"tls-client-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-protocols", "tls-ciphers", "tls-ciphersuites", "tls-auth-clients", "tls-replication",
+	"tls-cluster", "tls-session-caching"}
+
+// enabled reports whether anything uses TLS.
+func (p *Provider) enabled() bool {
+	c := p.cfg
+	return c.TLSPort.Get() != 0 || c.TLSReplication.Get() || c.TLSCluster.Get()
+}
+
+// Reload reads the certificates again.
+func (p *Provider) Reload() error {
+	if !p.enabled() {
+		return nil
+	}
+	t, err := newTLS(p.cfg)
+	if err != nil {
+		p.log.Warn("Failed to configure TLS", "err", err)
+		return err
+	}
+	p.current.Store(t)
+	certs := certificates(p.cfg, t)
+	p.certs.Store(&certs)
+	return nil
+}
+
+// Renew reloads the certificates if one of their files has changed and
+// tls-auto-reload-interval has passed. The cron calls it each second.
+func (p *Provider) Renew(now time.Time) {
+	every := time.Duration(p.cfg.TLSAutoReloadInterval.Get()) * time.Second
+	if every == 0 || !p.enabled() || now.Sub(p.renewal.looked) < every {
+		return
+	}
+	p.renewal.looked = now
+	state := fileStates(p.cfg)
+	was := p.renewal.state
+	if p.renewal.state = state; was != "" && was != state && p.Reload() == nil {
+		p.log.Info("TLS files have changed and were loaded")
+	}
+}
+
+// renewal is what the cron remembers about the TLS files.
+type renewal struct {
+	looked time.Time
+	state  string // "" until they were looked at
+}
+
+// fileStates returns a text that changes when one of the TLS files does.
+func fileStates(c *config.Config) string {
+	var b strings.Builder
+	for _, f := range []string{c.TLSCertFile.Get(), c.TLSKeyFile.Get(), c.TLSClientCertFile.Get(), c.TLSClientKeyFile.Get(), c.TLSCACertFile.Get(), c.TLSCACertDir.Get()} {
+		if info, err := os.Stat(c.Path(f)); f != "" && err == nil {
+			fmt.Fprintf(&b, "%s %d %d\n", f, info.Size(), info.ModTime().UnixNano())
+		}
+	}
+	return b.String()
+}
+
+// ForClients returns the configuration for the next connection to tls-port.
+func (p *Provider) ForClients() *tls.Config { return p.current.Load().clients }
+
+// ForBus returns the configurations for the next bus connection, accepted and dialled; nil
+// without tls-cluster.
+func (p *Provider) ForBus() (accept, dial *tls.Config) {
+	t := p.current.Load()
+	if t == nil || !p.cfg.TLSCluster.Get() {
+		return nil, nil
+	}
+	return t.peers, t.dial
+}
+
+// Handshake does the TLS handshake on a new connection to another server. On an error it
+// closes the connection.
+func (p *Provider) Handshake(ctx context.Context, conn net.Conn) (net.Conn, error) {
+	t := p.current.Load()
+	if t == nil {
+		conn.Close()
+		return nil, ErrConfig
+	}
+	tc := tls.Client(conn, t.dial)
+	if err := tc.HandshakeContext(ctx); err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("server: TLS with %s: %w", conn.RemoteAddr(), err)
+	}
+	return tc, nil
+}
+
+func newTLS(c *config.Config) (*tlsConfigs, error) {
+	switch {
+	case c.TLSCertFile.Get() == "":
+		return nil, errors.New("No tls-cert-file configured!")
+	case c.TLSKeyFile.Get() == "":
+		return nil, errors.New("No tls-key-file configured!")
+	}
+	noCA := c.TLSCACertFile.Get() == "" && c.TLSCACertDir.Get() == ""
+	if noCA && (c.TLSCluster.Get() || c.TLSReplication.Get() || c.TLSAuthClients.Get() != config.AuthClientsNo) {
+		return nil, errors.New("Either tls-ca-cert-file or tls-ca-cert-dir must be specified when tls-cluster, tls-replication or tls-auth-clients are enabled!")
+	}
+	cert, err := keyPair(c, c.TLSCertFile.Get(), c.TLSKeyFile.Get(), c.TLSKeyFilePass.Get())
+	if err != nil {
+		return nil, err
+	}
+	own := cert // what this server shows to those it connects to
+	if c.TLSClientCertFile.Get() != "" {
+		if own, err = keyPair(c, c.TLSClientCertFile.Get(), c.TLSClientKeyFile.Get(), c.TLSClientKeyFilePass.Get()); err != nil {
+			return nil, err
+		}
+	}
+	cas, err := caPool(c)
+	if err != nil {
+		return nil, err
+	}
+	base := &tls.Config{ClientCAs: cas, RootCAs: cas, SessionTicketsDisabled: !c.TLSSessionCaching.Get()}
+	if base.CipherSuites, err = cipherSuites(c.TLSCiphers.Get()); err != nil {
+		return nil, err
+	}
+	if err := checkSuites13(c.TLSCipherSuites.Get()); err != nil {
+		return nil, err
+	}
+	if base.MinVersion, base.MaxVersion, err = tlsVersions(c.TLSProtocols.Get()); err != nil {
+		return nil, err
+	}
+	t := &tlsConfigs{clients: base.Clone(), peers: base.Clone(), dial: base.Clone()}
+	t.clients.Certificates = []tls.Certificate{cert}
+	switch c.TLSAuthClients.Get() {
+	case config.AuthClientsYes:
+		t.clients.ClientAuth = tls.RequireAndVerifyClientCert
+	case config.AuthClientsOptional:
+		t.clients.ClientAuth = tls.VerifyClientCertIfGiven
+	}
+	t.peers.Certificates = t.clients.Certificates
+	t.peers.ClientAuth = tls.RequireAndVerifyClientCert
+	t.dial.Certificates = []tls.Certificate{own}
+	// The addresses of nodes change, so the certificate chain is verified but not the name,
+	// as in Redis.
+	t.dial.InsecureSkipVerify = true
+	t.dial.VerifyConnection = func(st tls.ConnectionState) error {
+		o := x509.VerifyOptions{Roots: cas, Intermediates: x509.NewCertPool()}
+		for _, c := range st.PeerCertificates[1:] {
+			o.Intermediates.AddCert(c)
+		}
+		_, err := st.PeerCertificates[0].Verify(o)
+		return err
+	}
+	return t, nil
+}
+
+// keyPair reads a certificate with its chain, and its private key.
+func keyPair(c *config.Config, certFile, keyFile, pass string) (tls.Certificate, error) {
+	fail := func(what string, err error) (tls.Certificate, error) {
+		return tls.Certificate{}, fmt.Errorf("Failed to load %s: %w", what, err)
+	}
+	cert, err := os.ReadFile(c.Path(certFile))
+	if err != nil {
+		return fail("certificate: "+certFile, err)
+	}
+	key, err := os.ReadFile(c.Path(keyFile))
+	if err != nil {
+		return fail("private key: "+keyFile, err)
+	}
+	if pass != "" {
+		if key, err = decryptKey(key, pass); err != nil {
+			return fail("private key: "+keyFile, err)
+		}
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return fail("certificate: "+certFile, err)
+	}
+	return pair, nil
+}
+
+// decryptKey decrypts a key with a password, in PKCS #8 or in OpenSSL's traditional form.
+// It returns a plain key as it is.
+func decryptKey(key []byte, pass string) ([]byte, error) {
+	block, _ := pem.Decode(key)
+	switch {
+	case block == nil:
+		return nil, errors.New("no PEM data")
+	case block.Type == "ENCRYPTED PRIVATE KEY":
+		der, err := decryptPKCS8(block.Bytes, pass)
+		if err != nil {
+			return nil, err
+		}
+		return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
+	//lint:ignore SA1019 the form is weak, but files have it
+	case !x509.IsEncryptedPEMBlock(block):
+		return key, nil
+	}
+	//lint:ignore SA1019 likewise
+	der, err := x509.DecryptPEMBlock(block, []byte(pass))
+	if err != nil {
+		return nil, err
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: der}), nil
+}
+
+// caPool returns the authorities in tls-ca-cert-file and tls-ca-cert-dir, nil if neither is
+// set.
+func caPool(c *config.Config) (*x509.CertPool, error) {
+	file, dir := c.TLSCACertFile.Get(), c.TLSCACertDir.Get()
+	if file == "" && dir == "" {
+		return nil, nil
+	}
+	pool, found := x509.NewCertPool(), false
+	add := func(path string) error {
+		b, err := os.ReadFile(path)
+		if err == nil && pool.AppendCertsFromPEM(b) {
+			found = true
+		}
+		return err
+	}
+	if file != "" {
+		if err := add(c.Path(file)); err != nil {
+			return nil, fmt.Errorf("Failed to configure CA certificate(s) file/directory: %w", err)
+		}
+	}
+	if dir != "" {
+		entries, err := os.ReadDir(c.Path(dir))
+		if err != nil {
+			return nil, fmt.Errorf("Failed to configure CA certificate(s) file/directory: %w", err)
+		}
+		for _, e := range entries {
+			if !e.IsDir() {
+				add(filepath.Join(c.Path(dir), e.Name())) // files that are not certificates are skipped
+			}
+		}
+	}
+	if !found {
+		return nil, errors.New("Failed to configure CA certificate(s) file/directory: no certificate found")
+	}
+	return pool, nil
+}
+
+// tlsVersions reads tls-protocols; the default is 1.2 and 1.3.
+func tlsVersions(text string) (lowest, highest uint16, err error) {
+	if text == "" {
+		return tls.VersionTLS12, tls.VersionTLS13, nil
+	}
+	for _, name := range strings.Fields(strings.ToLower(text)) {
+		v, ok := map[string]uint16{"tlsv1": tls.VersionTLS10, "tlsv1.1": tls.VersionTLS11, "tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}[name]
+		if !ok {
+			return 0, 0, fmt.Errorf("Invalid tls-protocols specified: %q, want some of TLSv1 TLSv1.1 TLSv1.2 TLSv1.3", name)
+		}
+		if lowest == 0 || v < lowest {
+			lowest = v
+		}
+		highest = max(highest, v)
+	}
+	return lowest, highest, nil
+}

@@ -1,0 +1,174 @@
+// Package web serves /metrics and the dashboard over HTTP on metrics-port.
+package web
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/command/acl"
+	"github.com/skeindb/skein/internal/command/observe"
+	"github.com/skeindb/skein/internal/server/network"
+	"github.com/skeindb/skein/internal/tools/dashboard"
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// Options are what Serve needs.
+type Options struct {
+	Config   *config.Config
+	Log      *slog.Logger
+	ACL      *acl.ACL
+	Observer *observe.Observer
+	Dialer   *network.Dialer
+	// Protected reports whether only clients on this machine may connect.
+	Protected func() bool
+}
+
+// server is the HTTP server on the current port. Serve and then CONFIG SET use it, one at a time.
+type server struct {
+	Options
+	wg   *sync.WaitGroup
+	http *http.Server       // nil: no port is open
+	stop context.CancelFunc // stops the dashboard's watcher
+}
+
+// Serve opens metrics-port, if it is set, and follows changes of the directive until ctx ends. It
+// returns at once, and adds its goroutines to wg.
+func Serve(ctx context.Context, wg *sync.WaitGroup, o Options) error {
+	s := &server{Options: o, wg: wg}
+	s.Config.OnChange("metrics-port", func(_, _ string) error { return s.reopen(ctx) })
+	return s.reopen(ctx)
+}
+
+// reopen starts to serve on the present metrics-port at the addresses in bind, and closes
+// the previous port.
+func (s *server) reopen(ctx context.Context) error {
+	port := s.Config.MetricsPort.Get()
+	lns, err := listenAll(s.Config.Bind.Get(), port)
+	if err != nil {
+		return fmt.Errorf("server: metrics-port: %w", err)
+	}
+	if s.http != nil {
+		s.stop()
+		s.http.Close()
+		s.http, s.stop = nil, nil
+	}
+	if port == 0 {
+		return nil
+	}
+	ctx, stop := context.WithCancel(ctx)
+	flags := ""
+	if s.Config.Port.Get() == 0 {
+		flags = "--tls"
+	}
+	look := health.New(health.Options{Seeds: []string{s.ownAddr()}, Flags: flags, Auth: s.ownLogin, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		host, port, err := net.SplitHostPort(addr)
+		if err != nil {
+			return nil, err
+		}
+		return s.Dialer.Dial(ctx, host, port, s.Config.Port.Get() == 0, false)
+	}})
+	login := func() dashboard.Login {
+		return dashboard.Login{User: s.Config.MetricsUser.Get(), Password: s.Config.MetricsPassword.Get(), Token: s.Config.MetricsToken.Get()}
+	}
+	private := func() bool {
+		_, password := s.ownLogin() // it opens other nodes, even if this one needs no password
+		return s.ACL.Required() || password != ""
+	}
+	live := dashboard.New(dashboard.Options{Watcher: look, Login: login, Private: private})
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
+		if s.Protected() && !dashboard.Loopback(r.RemoteAddr) {
+			http.Error(w, "protected mode: only connections from this machine", http.StatusForbidden)
+			return
+		}
+		if l := login(); l.Needed() && !l.Admits(r) {
+			l.Refuse(w)
+			return
+		}
+		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+		w.Write(s.Observer.Metrics())
+	})
+	mux.Handle("/", live)
+	srv := &http.Server{ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, Handler: mux}
+	for _, l := range lns {
+		s.wg.Go(func() {
+			s.Config.Settled(func() {}) // the CONFIG SET that opens the port may also set a password
+			if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+				s.Log.Warn("Metrics are no longer served", "err", err)
+			}
+		})
+	}
+	s.wg.Go(func() { look.Run(ctx, func() bool { return live.Viewers() == 0 }) })
+	s.wg.Go(func() {
+		<-ctx.Done()
+		srv.Close()
+	})
+	s.http, s.stop = srv, stop
+	return nil
+}
+
+// listenAll listens on a port at all addresses of the directive bind. For port 0 it opens
+// none.
+func listenAll(bind []string, port int64) (lns []net.Listener, err error) {
+	if port == 0 {
+		return nil, nil
+	}
+	for _, addr := range bind {
+		host, optional := strings.CutPrefix(addr, "-")
+		family := "tcp"
+		switch host {
+		case "*":
+			host, family = "", "tcp4"
+		case "::*":
+			host, family = "", "tcp6"
+		}
+		l, err := net.Listen(family, net.JoinHostPort(host, strconv.FormatInt(port, 10)))
+		if err != nil && optional {
+			continue
+		}
+		if err != nil {
+			for _, l := range lns {
+				l.Close()
+			}
+			return nil, err
+		}
+		lns = append(lns, l)
+	}
+	return lns, nil
+}
+
+// ownAddr returns the address where this node's clients connect.
+func (s *server) ownAddr() string {
+	port := s.Config.Port.Get()
+	if port == 0 {
+		port = s.Config.TLSPort.Get()
+	}
+	host := "127.0.0.1"
+	if bind := s.Config.Bind.Get(); len(bind) > 0 {
+		switch first := strings.TrimPrefix(bind[0], "-"); first {
+		case "*", "0.0.0.0":
+		case "::*", "::":
+			host = "::1"
+		default:
+			host = first
+		}
+	}
+	return net.JoinHostPort(host, strconv.FormatInt(port, 10))
+}
+
+// ownLogin returns the user and password that the nodes of a cluster use with each other.
+func (s *server) ownLogin() (user, password string) {
+	if password = s.Config.MasterAuth.Get(); password != "" {
+		return s.Config.MasterUser.Get(), password
+	}
+	return "", s.Config.RequirePass.Get()
+}
