@@ -19,7 +19,7 @@ const wings = `
 	data: mem ds store rdb
 	command: engine datatypes function acl admin observe
 	durable: insync changelog snapshot persist aof repl ack
-	cluster: sim bus slotmove migrate shared durability
+	cluster: wire nodesconf sim bus slotmove migrate shared durability
 	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster
 	server: netio uring tlsconf network web process memlimit confcheck guest
 `
@@ -60,7 +60,9 @@ const layers = `
 	# side of the data
 	insync:
 	cluster: hashslot
-	sim: cluster insync
+	wire: cluster
+	nodesconf: cluster
+	sim: cluster insync nodesconf wire
 
 	# data
 	ds: lzf mem
@@ -91,7 +93,7 @@ const layers = `
 	migrate: command engine rdb resp
 	slotmove: command config engine rdb resp store turns
 	shared: command config moment
-	bus: cluster command config disk engine hashslot insync journal moment resp store
+	bus: cluster command config disk engine hashslot insync journal moment nodesconf resp store wire
 	durability: ack aof bus changelog cluster config disk engine moment
 
 	# users of servers, from outside
@@ -119,7 +121,7 @@ const layers = `
 	# for tests: free ports; nodes without connections
 	testport:
 	testseed:
-	forged: cluster
+	forged: cluster wire
 	labtest: changelog snapshot command config datatypes disk disk/disktest engine mem persist repl resp store
 
 	# a user of servers, from outside
@@ -128,7 +130,7 @@ const layers = `
 	# nodes inside other programs, and the packages for those
 	guest: confcheck config server
 	..: guest
-	../skeintest: bus cluster disk guest hashslot journal moment resp server client
+	../skeintest: bus cluster disk guest hashslot journal moment nodesconf resp server client
 
 	../cmd/skein: aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
 `
@@ -158,6 +160,8 @@ const outside = `
 	aof: net
 	repl: net(JoinHostPort SplitHostPort) os
 	cluster: net os time sync math/rand math/rand/v2 crypto/rand
+	wire: net os time
+	nodesconf: net os time
 	sim: net
 	bus: os
 	netio: os/exec

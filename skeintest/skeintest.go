@@ -42,6 +42,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
 )
 
 // Settings are directives of redis.conf by name, such as "maxmemory": "10mb".
@@ -124,7 +125,7 @@ func (w *group) form(primaries int) error {
 		own := conf
 		own.Nodes = append([]cluster.ConfNode(nil), conf.Nodes...)
 		own.Nodes[i].Flags |= cluster.FlagMyself
-		if err := n.write("nodes.conf", own.Encode()); err != nil {
+		if err := n.write("nodes.conf", nodesconf.Encode(&own)); err != nil {
 			return err
 		}
 	}

@@ -231,7 +231,7 @@ func TestHearsayOutlivesRestart(t *testing.T) {
 		if m.ClusterID = 7; spoke {
 			l.recv("e", m)
 		}
-		conf, _, err := ParseNodesConf(l.m.Conf().Encode(), false)
+		conf, _, err := SaveAndLoad(l.m.Conf())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,7 +2,7 @@
 // slot claims, elections, manual failover, replica migration, and what the CLUSTER commands
 // change. It only decides: it has no socket, file, clock, goroutine or source of randomness
 // of its own. Two drivers run the same Machine: package bus on real sockets, package
-// cluster/sim in a virtual world.
+// cluster/sim in a deterministic simulation.
 //
 // A driver calls Step with one input after another, then Ready, and obeys what
 // Ready returns in this order:
@@ -21,7 +21,8 @@
 // Read types.go, message.go, input.go, ready.go, settings.go, then machine.go
 // (the life of one Step), node.go (the table), recv.go (a message), cron.go (a
 // tick), gossip.go, failure.go, slots.go, election.go, manual.go, replica.go,
-// state.go, admin.go, view.go, check.go. codec.go and nodesconf.go turn messages and state into bytes.
+// state.go, admin.go, view.go, check.go. Packages wire and nodesconf turn messages and
+// state into bytes.
 //
 // docs/dev/protocol.md has the messages byte by byte and the rules by name. Where Redis 7,
 // Redis 8 and Valkey differ the machine follows Valkey unless a Setting says otherwise.

@@ -316,15 +316,15 @@ func (m *Machine) renewLease() {
 // the voter's node timeout.
 const (
 	leaseShift = 40
-	maxLease   = 1<<(64-leaseShift) - 1
+	MaxLease   = 1<<(64-leaseShift) - 1 // the longest lease, in milliseconds
 )
 
 func (m *Machine) leaseRequest() uint64 {
-	return uint64(min(m.cfg.NodeTimeout, maxLease))<<leaseShift | uint64(m.now.Mono)
+	return uint64(min(m.cfg.NodeTimeout, MaxLease))<<leaseShift | uint64(m.now.Mono)
 }
 
 // leaseTime is how long self may serve after it has told what a majority confirms.
-func (m *Machine) leaseTime() Millis { return usableLease(min(m.cfg.NodeTimeout, maxLease)) }
+func (m *Machine) leaseTime() Millis { return usableLease(min(m.cfg.NodeTimeout, MaxLease)) }
 
 func usableLease(length Millis) Millis { return length - length/leaseMargin }
 

@@ -175,3 +175,14 @@ func TestCrashBeforeASetIsRecorded(t *testing.T) {
 		t.Error("the primary has gone on without its data")
 	}
 }
+
+func randomMoves(r *rand.Rand, ids []NodeID) (moves []SlotMove) {
+	for range r.IntN(3) {
+		h := SlotMove{ids[r.IntN(len(ids))], ids[r.IntN(len(ids))], MoveStage(r.IntN(4)), slotRange(r.IntN(100), 100)}
+		for range r.IntN(3) * 700 {
+			h.Slots.Add(r.IntN(SlotCount))
+		}
+		moves = append(moves, h)
+	}
+	return moves
+}

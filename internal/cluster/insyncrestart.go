@@ -145,7 +145,7 @@ func (m *Machine) tickCopies() {
 	}
 	m.tellShard(safeAskCopy, waits)
 	if m.self.isPrimary() && len(m.unchecked) > 0 {
-		m.tellShard(safeUnchecked, appendUnchecked(nil, m.unchecked...))
+		m.tellShard(safeUnchecked, AppendUnchecked(nil, m.unchecked...))
 	}
 }
 
@@ -196,7 +196,7 @@ func (m *Machine) tellCopy(sender *node, waits string) {
 	}
 	m.send(sender.out, m.safeMessage(safeCopy, appendStatus([]byte{flags}, m.now.Mono, status)))
 	if sender.primary == m.self { // it may have missed the end of the list
-		m.send(sender.out, m.safeMessage(safeUnchecked, appendUnchecked(nil, m.unchecked...)))
+		m.send(sender.out, m.safeMessage(safeUnchecked, AppendUnchecked(nil, m.unchecked...)))
 	}
 }
 

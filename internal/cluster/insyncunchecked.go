@@ -35,7 +35,7 @@ func (m *Machine) setUnchecked(list []Unchecked) {
 	m.unchecked, m.connectedAt, m.viewChanged = list, nil, true
 	m.save(true)
 	if m.self.isPrimary() {
-		m.tellShard(safeUnchecked, appendUnchecked(nil, list...))
+		m.tellShard(safeUnchecked, AppendUnchecked(nil, list...))
 	}
 }
 
@@ -84,8 +84,9 @@ func (m *Machine) barred() (ids []NodeID) {
 	return ids
 }
 
-// appendUnchecked writes, for each node, its ID and a status (peerwire.go) with the position.
-func appendUnchecked(b []byte, list ...Unchecked) []byte {
+// AppendUnchecked writes, for each node, its ID and a status (peerwire.go) with the position.
+// Messages and nodes.conf both use this form.
+func AppendUnchecked(b []byte, list ...Unchecked) []byte {
 	const noTime = 1 // a status with the time 0 is invalid
 	for _, u := range list {
 		b = appendStatus(append(b, u.ID[:]...), noTime, ReplicaStatus{Position: u.From})
@@ -93,7 +94,8 @@ func appendUnchecked(b []byte, list ...Unchecked) []byte {
 	return b
 }
 
-func parseUnchecked(b []byte) (list []Unchecked, ok bool) {
+// ParseUnchecked reads what AppendUnchecked has written.
+func ParseUnchecked(b []byte) (list []Unchecked, ok bool) {
 	for entry := range slices.Chunk(b, IDLen+statusLen) {
 		if len(entry) < IDLen+statusLen {
 			return nil, false

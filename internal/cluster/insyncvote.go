@@ -140,7 +140,7 @@ func (m *Machine) hearSet(sender *node, set *InSync, request []byte) {
 		m.abstain(sender)
 		return
 	}
-	m.giveLease(set.Shard, cmp.Or(length, min(m.cfg.NodeTimeout, maxLease)))
+	m.giveLease(set.Shard, cmp.Or(length, min(m.cfg.NodeTimeout, MaxLease)))
 	b := append(make([]byte, 0, 64), set.Shard[:]...)
 	b = binary.BigEndian.AppendUint64(b, set.Term)
 	b = binary.BigEndian.AppendUint64(b, set.Number)
@@ -226,7 +226,7 @@ func (m *Machine) learnRecords(b []byte) {
 		m.setRecord(shard, r)
 	}
 	if len(b) == 8 { // older releases send no lease
-		m.longestLease, m.longestLeaseAt = max(m.longestLease, Millis(min(binary.BigEndian.Uint64(b), maxLease))), m.now.Mono
+		m.longestLease, m.longestLeaseAt = max(m.longestLease, Millis(min(binary.BigEndian.Uint64(b), MaxLease))), m.now.Mono
 	}
 	m.holdVotes()
 	m.save(true)

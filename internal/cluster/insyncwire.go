@@ -2,14 +2,10 @@ package cluster
 
 import (
 	"encoding/binary"
-	"fmt"
-	"math"
 	"slices"
-	"strconv"
-	"strings"
 )
 
-// Messages about safe writes, and their place in nodes.conf.
+// Messages about safe writes.
 
 // safeModule marks a MODULE message as one about safe writes. Other implementations ignore
 // modules that they do not have.
@@ -37,7 +33,7 @@ const (
 	safeBest                       // a primary to a member: no member is complete, and you have the most. The time from safeCopy
 	safeChoose                     // a replica to a primary that cannot lead: an operator has sent TAKEOVER.
 	safeSeize                      // to the node with the best data: carry out that TAKEOVER. The time from safeCopy
-	safeUnchecked                  // a primary to its replicas: the former members whose data is still to be compared (appendUnchecked)
+	safeUnchecked                  // a primary to its replicas: the former members whose data is still to be compared (AppendUnchecked)
 	safeRefusing                   // a primary to its replicas: why it refuses clients; empty when that ends
 	safeMixed                      // a primary to its replicas: a voter takes no part in safe writes
 )
@@ -145,7 +141,7 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 			}
 		}
 	case safeUnchecked:
-		if list, ok := parseUnchecked(b); ok && sender == m.self.primary {
+		if list, ok := ParseUnchecked(b); ok && sender == m.self.primary {
 			m.setUnchecked(list)
 		}
 	case safeRefusing:
@@ -169,83 +165,6 @@ func (m *Machine) safeMessage(kind uint8, payload []byte) *Message {
 	msg := m.header(TypeModule)
 	msg.Module = &Module{ID: safeModule, Kind: kind, Payload: payload}
 	return msg
-}
-
-// append writes a record as nodes.conf has it, without blanks:
-//
-//	shard:vote[:term:leader:number:settled:member/life[,member/life ...][:move ...]]
-func (c *ConfShard) append(b []byte) []byte {
-	num := func(before byte, n uint64) { b = strconv.AppendUint(append(b, before), n, 10) }
-	b = append(b, c.Shard[:]...)
-	num(':', c.Vote)
-	s := c.Set
-	if s == nil {
-		return b
-	}
-	num(':', s.Term)
-	b = append(append(b, ':'), s.Leader[:]...)
-	num(':', s.Number)
-	settled := uint64(0)
-	if s.Settled {
-		settled = 1
-	}
-	num(':', settled)
-	for i, o := range s.Members {
-		b = append(append(b, ":,"[min(i, 1)]), o.ID[:]...)
-		num('/', o.Life)
-	}
-	for i := range s.Moves {
-		b = s.Moves[i].appendText(append(b, ':'))
-	}
-	return b
-}
-
-func parseShard(text string) (c ConfShard, err error) {
-	bad := fmt.Errorf("%q is no in-sync set", text)
-	f := strings.Split(text, ":")
-	if len(f) != 2 && len(f) < 7 {
-		return c, bad
-	}
-	var ok bool
-	if c.Shard, ok = ParseID(f[0]); !ok {
-		return c, bad
-	}
-	var numbers [6]uint64
-	for i := range min(len(f), len(numbers)) {
-		if i == 0 || i == 3 {
-			continue
-		}
-		if numbers[i], err = confUint(f[i], math.MaxUint64); err != nil {
-			return c, bad
-		}
-	}
-	if c.Vote = numbers[1]; len(f) == 2 {
-		return c, nil
-	}
-	s := &InSync{Shard: c.Shard, Term: numbers[2], Number: numbers[4], Settled: numbers[5] != 0}
-	if s.Leader, ok = ParseID(f[3]); !ok {
-		return c, bad
-	}
-	for word := range strings.SplitSeq(f[6], ",") {
-		id, life, _ := strings.Cut(word, "/")
-		o := Member{}
-		if o.ID, ok = ParseID(id); !ok {
-			return c, bad
-		}
-		if o.Life, err = confUint(life, math.MaxUint64); err != nil {
-			return c, bad
-		}
-		s.Members = append(s.Members, o)
-	}
-	for _, word := range f[7:] {
-		h, ok := parseMove(word)
-		if !ok {
-			return c, bad
-		}
-		s.Moves = append(s.Moves, h)
-	}
-	c.Set = s
-	return c, nil
 }
 
 // An in-sync set in a message:
@@ -362,7 +281,7 @@ func parseMoves(b []byte) (moves []SlotMove, ok bool) {
 			return nil, false
 		default:
 			for ; n > 0; n, b = n-1, b[4:] {
-				if !h.addRange(uint64(binary.BigEndian.Uint16(b)), uint64(binary.BigEndian.Uint16(b[2:]))) {
+				if !h.AddRange(uint64(binary.BigEndian.Uint16(b)), uint64(binary.BigEndian.Uint16(b[2:]))) {
 					return nil, false
 				}
 			}
@@ -375,47 +294,11 @@ func parseMoves(b []byte) (moves []SlotMove, ok bool) {
 	return moves, len(moves) > 0 && (len(b) == 0 || b[0] == 0)
 }
 
-func (h *SlotMove) addRange(first, last uint64) (ok bool) {
+// AddRange adds the slots from first to last to h.Slots, and reports whether they are a valid range.
+func (h *SlotMove) AddRange(first, last uint64) (ok bool) {
 	if first > last || last >= SlotCount {
 		return false
 	}
 	h.Slots.setRange(int(first), int(last)+1, true)
 	return true
-}
-
-// appendText writes a move as nodes.conf has it: id/other shard/stage/a-b,c-d ...
-func (h *SlotMove) appendText(b []byte) []byte {
-	b = append(append(append(b, h.ID[:]...), '/'), h.Other[:]...)
-	b = strconv.AppendUint(append(b, '/'), uint64(h.Stage), 10)
-	before := byte('/')
-	for first, last := range h.Slots.Ranges() {
-		b = strconv.AppendInt(append(b, before), int64(first), 10)
-		b = strconv.AppendInt(append(b, '-'), int64(last), 10)
-		before = ','
-	}
-	return b
-}
-
-func parseMove(text string) (h SlotMove, ok bool) {
-	f := strings.Split(text, "/")
-	if len(f) != 4 {
-		return h, false
-	}
-	var other bool
-	h.ID, ok = ParseID(f[0])
-	h.Other, other = ParseID(f[1])
-	stage, err := confUint(f[2], uint64(MoveAsked))
-	if !ok || !other || err != nil {
-		return h, false
-	}
-	h.Stage, h.Slots = MoveStage(stage), new(SlotSet)
-	for word := range strings.SplitSeq(f[3], ",") {
-		a, b, _ := strings.Cut(word, "-")
-		first, err := confUint(a, SlotCount-1)
-		last, err2 := confUint(b, SlotCount-1)
-		if err != nil || err2 != nil || !h.addRange(first, last) {
-			return h, false
-		}
-	}
-	return h, true
 }

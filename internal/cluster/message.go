@@ -40,7 +40,7 @@ const (
 	MFlagExtData                    // sender supports ping extensions
 )
 
-// Message is a bus message as a Go struct; codec.go converts it to bytes and back. It is
+// Message is a bus message as a Go struct; package wire converts it to bytes and back. It is
 // immutable once sent or received: one Message may be queued to many links, and the machine
 // keeps the sets inside it.
 //

@@ -182,3 +182,6 @@ func (s *SlotSet) Ranges() func(yield func(first, last int) bool) {
 		}
 	}
 }
+
+// noSlots is the empty set. It is never modified.
+var noSlots SlotSet

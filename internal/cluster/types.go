@@ -32,7 +32,7 @@ type Times struct {
 }
 
 // Rand is the machine's source of randomness: each call returns uniformly random bits.
-// Simulated worlds pass a seeded generator.
+// Simulations pass a seeded generator.
 type Rand interface {
 	Uint64() uint64
 }

@@ -65,7 +65,7 @@ func TestRestartIsIdentity(t *testing.T) {
 	w.crash(4)
 	w.run(3 * testTimeout)
 	for i, p := range w.peers {
-		c, skipped, err := ParseNodesConf(p.m.Conf().Encode(), false)
+		c, skipped, err := SaveAndLoad(p.m.Conf())
 		if err != nil || len(skipped) > 0 {
 			t.Fatalf("node %d: %v, skipped %q", i, err, skipped)
 		}

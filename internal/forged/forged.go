@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
 // patience is how long a test waits for something that must happen.
@@ -201,8 +202,8 @@ func (p *Peer) accept() {
 func (p *Peer) read(i int, c net.Conn) {
 	defer p.wg.Done()
 	defer c.Close()
-	var f cluster.Framer
-	var dec cluster.Decoder
+	var f wire.Framer
+	var dec wire.Decoder
 	for {
 		p.gate.RLock()
 		//lint:ignore SA2001 it waits while the gate is shut
@@ -272,7 +273,7 @@ func (p *Peer) Message(t cluster.Type) *cluster.Message {
 // write sends; a connection that is gone shows when somebody waits for an answer.
 func (p *Peer) write(c net.Conn, m *cluster.Message) {
 	c.SetWriteDeadline(time.Now().Add(patience))
-	c.Write(cluster.Encode(nil, m))
+	c.Write(wire.Encode(nil, m))
 }
 
 // Send sends a message on the connection that it dialled.

@@ -37,6 +37,7 @@ import (
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/insync"
 )
@@ -213,7 +214,7 @@ func New(o Options) (*Bus, error) {
 		b.later.Store(true)
 	}
 	set := b.settings()
-	boot, skipped, err := cluster.ParseNodesConf(text, set.TLSCluster)
+	boot, skipped, err := nodesconf.Parse(text, set.TLSCluster)
 	if err != nil {
 		lock.Unlock()
 		o.Log.Warn("The cluster configuration cannot be read", "file", o.Path, "err", err)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -273,7 +274,7 @@ func (b *Bus) obey() error {
 		saved := true
 		switch {
 		case rd.Save == nil:
-		case rd.Later && b.running.Load() && b.notes.add(rd.Save.Encode(), b.onDisk):
+		case rd.Later && b.running.Load() && b.notes.add(nodesconf.Encode(rd.Save), b.onDisk):
 			b.later.Store(true)
 		default:
 			var err error

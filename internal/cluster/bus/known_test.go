@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
 // An event that is renamed in the machine would lose its known line unnoticed.
@@ -44,7 +45,7 @@ func TestKnownLinesOfAFailure(t *testing.T) {
 // Light and damaged messages count like others, until a reset.
 func TestTally(t *testing.T) {
 	var b Bus
-	frame := cluster.Encode(nil, &cluster.Message{Type: cluster.TypePublish, Light: true, Pub: &cluster.Publish{Channel: []byte("c")}})
+	frame := wire.Encode(nil, &cluster.Message{Type: cluster.TypePublish, Light: true, Pub: &cluster.Publish{Channel: []byte("c")}})
 	b.sent.add(frame)
 	b.sent.add(frame[:len(frame)-1])
 	b.sent.add(frame[:4])

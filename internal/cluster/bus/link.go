@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
 // link is one connection of the bus, perhaps still being made. Messages queue up until the
@@ -101,7 +102,7 @@ const inboundSendLimit = 256 << 20
 // send queues a message. Without a link it is lost, as it is when a link breaks.
 func (t *linkTable) send(id cluster.LinkID, msg *cluster.Message) {
 	if l := t.get(id); l != nil {
-		l.write(cluster.Encode(nil, msg))
+		l.write(wire.Encode(nil, msg))
 	}
 }
 
@@ -269,8 +270,8 @@ func (l *link) writeLoop() {
 }
 
 func (l *link) readLoop() {
-	var f cluster.Framer
-	var dec cluster.Decoder
+	var f wire.Framer
+	var dec wire.Decoder
 	peer, local := addrIP(l.conn.RemoteAddr()), addrIP(l.conn.LocalAddr())
 	for {
 		n, err := l.conn.Read(f.Space())
@@ -305,13 +306,13 @@ func (l *link) readLoop() {
 
 // receive decodes one message and hands it to the driver. It returns false if the link must
 // be closed.
-func (l *link) receive(dec *cluster.Decoder, frame []byte, peer, local string) bool {
+func (l *link) receive(dec *wire.Decoder, frame []byte, peer, local string) bool {
 	b := l.bus
 	b.received.add(frame)
 	msg, err := dec.Decode(frame)
 	if err != nil {
 		b.opt.Log.Debug("cluster message dropped", "peer", peer, "err", err)
-		return !errors.Is(err, cluster.ErrCloseLink)
+		return !errors.Is(err, wire.ErrCloseLink)
 	}
 	if drop := b.dropFilter.Load(); drop == int32(msg.Type) || drop == -2 {
 		return !b.dropClose.Load()
@@ -453,14 +454,14 @@ func (b *Bus) Publish(shard bool, channel, message []byte) {
 		}
 		if n.Light {
 			if light == nil {
-				light = cluster.Encode(nil, &cluster.Message{Type: t, Light: true, Pub: pub})
+				light = wire.Encode(nil, &cluster.Message{Type: t, Light: true, Pub: pub})
 			}
 			l.write(light)
 		} else {
 			if full == nil {
 				msg := v.Header(t, uint64(max(b.opt.Repl.Offset(), 0)))
 				msg.Pub = pub
-				full = cluster.Encode(nil, msg)
+				full = wire.Encode(nil, msg)
 			}
 			l.write(full)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
@@ -64,7 +65,7 @@ func nodeLine(v *cluster.View, i int, st cluster.NodeStatus, tls bool, localIP s
 		line = append(line, n.Hostname...)
 	}
 	line = append(line, ' ')
-	line = cluster.AppendFlags(line, n.Flags)
+	line = nodesconf.AppendFlags(line, n.Flags)
 	line = append(line, ' ')
 	if n.Primary.IsZero() {
 		line = append(line, '-')
@@ -76,7 +77,7 @@ func nodeLine(v *cluster.View, i int, st cluster.NodeStatus, tls bool, localIP s
 		link = "connected"
 	}
 	line = fmt.Appendf(line, " %d %d %d %s", st.PingSent, st.PongReceived, n.ConfigEpoch, link)
-	line = cluster.AppendRanges(line, n.Slots)
+	line = nodesconf.AppendRanges(line, n.Slots)
 	if i == v.Me && !v.Open.Empty() {
 		for slot := range v.Open.All() {
 			if to := v.MigratingTo(slot); to != nil {

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
+	"github.com/skeindb/skein/internal/cluster/wire"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
@@ -71,7 +73,7 @@ func newReceiveEnv(tb testing.TB) *receiveEnv {
 	cmd.SetLimits(command.DefaultLimits())
 	e.engine = engine.New(engine.Options{Store: st, Env: cmd, Log: slog.New(slog.DiscardHandler)})
 
-	names, _ := filepath.Glob("../testdata/bus/*.bin")
+	names, _ := filepath.Glob("../wire/testdata/bus/*.bin")
 	for _, name := range names {
 		b, err := os.ReadFile(name)
 		if err != nil {
@@ -117,13 +119,13 @@ func newReceiveEnv(tb testing.TB) *receiveEnv {
 			case cluster.TypePublish, cluster.TypePublishShard:
 				m.Pub = &cluster.Publish{Channel: []byte("ch"), Payload: []byte("hello")}
 				light := &cluster.Message{Type: typ, Light: true, Pub: m.Pub}
-				e.templates = append(e.templates, cluster.Encode(nil, light))
+				e.templates = append(e.templates, wire.Encode(nil, light))
 			case cluster.TypeModule:
 				m.Module = &cluster.Module{ID: 1, Payload: []byte("x")}
 			case cluster.TypeUpdate:
 				m.Update = &cluster.Update{ConfigEpoch: 9, Node: member("acr"[k%3]), Slots: third(k % 3)}
 			}
-			e.templates = append(e.templates, cluster.Encode(nil, m))
+			e.templates = append(e.templates, wire.Encode(nil, m))
 		}
 	}
 	for i := range e.confs {
@@ -264,7 +266,7 @@ func judge(b []byte) (messages int, broken bool) {
 		if b[12]&0x80 != 0 {
 			least = 16
 		}
-		if total < least || total > cluster.MaxFrame {
+		if total < least || total > wire.MaxFrame {
 			return messages, true
 		}
 		if uint64(total) > uint64(len(b)) {
@@ -351,12 +353,12 @@ func (e *receiveEnv) run(t *testing.T, program []byte) {
 	}
 	// What it would save makes the same node again (24).
 	conf := m.Conf()
-	text := conf.Encode()
-	back, skipped, err := cluster.ParseNodesConf(text, false)
+	text := nodesconf.Encode(conf)
+	back, skipped, err := nodesconf.Parse(text, false)
 	if err != nil || len(skipped) > 0 {
 		t.Fatalf("own nodes.conf: %v, skipped %q\n%s", err, skipped, text)
 	}
-	if again := back.Encode(); !bytes.Equal(again, text) {
+	if again := nodesconf.Encode(back); !bytes.Equal(again, text) {
 		t.Fatalf("nodes.conf\n%s\nis read and written as\n%s", text, again)
 	}
 	if len(stream)%8 != 0 { // the dearest check, on some
@@ -377,7 +379,7 @@ func timeless(c *cluster.NodesConf) []byte {
 	for i := range c.Nodes {
 		c.Nodes[i].PingSent, c.Nodes[i].PongReceived = 0, 0
 	}
-	return c.Encode()
+	return nodesconf.Encode(c)
 }
 
 // handle passes one event on as the driver does and looks at what came of it.
@@ -405,7 +407,7 @@ func (e *receiveEnv) handle(t *testing.T, b *Bus, ev event, lid cluster.LinkID, 
 		open = open && l != lid
 	}
 	for _, env := range rd.Send {
-		raw := cluster.Encode(nil, env.Msg)
+		raw := wire.Encode(nil, env.Msg)
 		if !wellFormed(raw) {
 			t.Fatalf("sends a malformed %v", env.Msg.Type)
 		}

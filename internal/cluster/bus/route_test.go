@@ -6,6 +6,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -37,7 +38,7 @@ func routeMachine(t *testing.T, replica, coverage bool) *cluster.Machine {
 		a, r, marks = "master", "myself,slave", ""
 	}
 	text := strings.NewReplacer(" A ", " "+a+" ", " R ", " "+r+" ", " B ", " ", " MARKS", " "+marks).Replace(routeNodes)
-	boot, _, err := cluster.ParseNodesConf([]byte(text), false)
+	boot, _, err := nodesconf.Parse([]byte(text), false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
 )
 
 // While nodes.conf cannot be saved the node goes on: it serves, and sends and receives
@@ -30,7 +31,7 @@ const savePeriod = time.Second
 // new one. saved is false if that failed. err is set if nothing that depends on it may
 // happen.
 func (b *Bus) save(c *cluster.NodesConf, sync, claim bool) (saved bool, err error) {
-	text := c.Encode()
+	text := nodesconf.Encode(c)
 	err = b.write(text, sync)
 	if err == nil || !claim {
 		return err == nil, nil

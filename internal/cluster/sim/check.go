@@ -5,16 +5,17 @@ import (
 	"slices"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
 )
 
-// checker checks the world against the invariants of docs/dev/protocol.md, and reports their
+// checker checks the simulation against the invariants of docs/dev/protocol.md, and reports their
 // numbers. It sees only what leaves the machines: messages, saves and views.
 type checker struct {
-	w       *World
+	w       *Simulation
 	votes   map[vote]cluster.NodeID   // the candidate that got it
 	tally   map[vote]int              // votes sent to a candidate, by candidate and epoch
 	sound   map[vote]int              // ... counting only voters whose seat is not held twice
-	shards  int                       // shards with slots; nothing in a world changes it
+	shards  int                       // shards with slots; nothing in a simulation changes it
 	winners map[uint64]cluster.NodeID // by election epoch
 	byID    map[cluster.NodeID]*node  // the host that runs under an id
 }
@@ -41,7 +42,7 @@ type checkState struct {
 	known      evidence
 }
 
-func (c *checker) init(w *World) {
+func (c *checker) init(w *Simulation) {
 	c.w = w
 	c.votes = map[vote]cluster.NodeID{}
 	c.tally = map[vote]int{}
@@ -486,10 +487,10 @@ func (c *checker) agreed() error {
 			case own == nil:
 				return fmt.Errorf("node %d knows %v, which is nobody's id", i, nv.ID)
 			case nv.Flags.Any(cluster.FlagPFail | cluster.FlagFail | cluster.FlagHandshake | cluster.FlagNoAddr):
-				return fmt.Errorf("node %d sees %v with flags %s", i, nv.ID, cluster.AppendFlags(nil, nv.Flags))
+				return fmt.Errorf("node %d sees %v with flags %s", i, nv.ID, nodesconf.AppendFlags(nil, nv.Flags))
 			case nv.Flags&role != own.Flags&role || nv.Primary != own.Primary:
 				return fmt.Errorf("node %d sees %v as %s of %v, it is %s of %v", i, nv.ID,
-					cluster.AppendFlags(nil, nv.Flags), nv.Primary, cluster.AppendFlags(nil, own.Flags), own.Primary)
+					nodesconf.AppendFlags(nil, nv.Flags), nv.Primary, nodesconf.AppendFlags(nil, own.Flags), own.Primary)
 			case nv.Flags.Has(cluster.FlagPrimary) && nv.ConfigEpoch != own.ConfigEpoch && !own.Slots.Empty():
 				return fmt.Errorf("node %d thinks %v has configEpoch %d, it has %d", i, nv.ID, nv.ConfigEpoch, own.ConfigEpoch)
 			case !nv.Slots.Equal(own.Slots):

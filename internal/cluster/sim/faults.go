@@ -9,9 +9,9 @@ import (
 )
 
 // faults starts faults at random, by the seed. Each is undone after a while, or when the
-// world heals.
+// simulation heals.
 type faults struct {
-	w      *World
+	w      *Simulation
 	names  []string
 	until  int64
 	active []*undo
@@ -92,7 +92,7 @@ func CheckFaults(names []string) error {
 }
 
 // begin lets faults start until the given time, at most T apart.
-func (f *faults) begin(w *World, until int64) {
+func (f *faults) begin(w *Simulation, until int64) {
 	f.w, f.until = w, until
 	if f.names = w.opt.Faults; f.names == nil {
 		f.names = DefaultFaults(w.opt.Safe)
@@ -137,7 +137,7 @@ func (u *undo) run() {
 }
 
 // heal ends all faults at once.
-func (f *faults) heal(w *World) {
+func (f *faults) heal(w *Simulation) {
 	f.until = w.now
 	for _, u := range f.active {
 		u.run()
@@ -345,7 +345,7 @@ func (f *faults) bump() {
 	}
 }
 
-// takeover breaks the promise of safe writes, so it strikes in one of four such worlds only.
+// takeover breaks the promise of safe writes, so it strikes in one of four such simulations only.
 func (f *faults) takeover() {
 	if f.w.opt.Safe && f.w.seed%4 != 1 {
 		return

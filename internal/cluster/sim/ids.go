@@ -7,7 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 )
 
-// ids numbers the node ids of a world in the order in which they are first seen. What is
+// ids numbers the node ids of a simulation in the order in which they are first seen. What is
 // recorded about nodes for each message can then be kept in slices, and not in maps with
 // keys of 40 bytes.
 type ids struct {
@@ -52,7 +52,7 @@ func (s *numbers) add(k int) {
 func (s *numbers) has(k int) bool { return k>>6 < len(*s) && (*s)[k>>6]&(1<<(k&63)) != 0 }
 
 // accusations records which node called which other one failing, and when, by their
-// numbers. There is a row for each accusing node, as these are few even in large worlds.
+// numbers. There is a row for each accusing node, as these are few even in large simulations.
 type accusations []accuser
 
 // accuser is what one node says. Most gossip is about nodes that it does not accuse, which
@@ -64,7 +64,7 @@ type accuser struct {
 
 type accusation struct {
 	about int32
-	at    int32 // milliseconds, since a world lasts only minutes
+	at    int32 // milliseconds, since a simulation lasts only minutes
 }
 
 // find returns the index in the list of an accused node.

@@ -159,7 +159,7 @@ func replay(nodes int, faults string, faultTime time.Duration, refused, safe boo
 	return s + " --trace sim.trace --seeds "
 }
 
-// campaign runs worlds at the same time and reports them in the order of their seeds.
+// campaign runs simulations at the same time and reports them in the order of their seeds.
 type campaign struct {
 	opt     Options
 	out     io.Writer
@@ -174,7 +174,7 @@ type campaign struct {
 
 func (c *campaign) run(first, last uint64, jobs int) int {
 	// A higher value would cost more for new memory than it saves in garbage collections.
-	// Large worlds keep most of what they allocate, which is gigabytes.
+	// Large simulations keep most of what they allocate, which is gigabytes.
 	percent := 150
 	switch {
 	case c.opt.Nodes > 300:

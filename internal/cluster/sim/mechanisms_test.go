@@ -9,7 +9,7 @@ import (
 )
 
 // countTicks lets d microseconds pass and counts the ticks of each node.
-func countTicks(w *World, d int64) map[*node]int {
+func countTicks(w *Simulation, d int64) map[*node]int {
 	ticks := map[*node]int{}
 	for end := w.now + d; len(w.queue) > 0 && w.queue[0].at <= end && w.err == nil; {
 		e := w.pop()
@@ -24,7 +24,7 @@ func countTicks(w *World, d int64) map[*node]int {
 // The cluster's periodic work runs ten times a second at every node, by the
 // node's own clock, which may be a little off.
 func TestTenTicksASecond(t *testing.T) {
-	w := newWorld(3, Options{Nodes: 6, Faults: []string{}})
+	w := newSimulation(3, Options{Nodes: 6, Faults: []string{}})
 	w.createFromFiles()
 	w.runUntil(5*second, nil)
 	const seconds = 20
@@ -45,7 +45,7 @@ func TestReportsMeetWithin2T(t *testing.T) {
 	}
 	late := 0
 	for seed := uint64(1); seed <= seeds; seed++ {
-		w := newWorld(seed, Options{Nodes: 100, Faults: []string{}})
+		w := newSimulation(seed, Options{Nodes: 100, Faults: []string{}})
 		w.createFromFiles()
 		T := int64(w.cfg.NodeTimeout) * ms
 		w.runUntil(w.now+4*T, nil)
@@ -81,7 +81,7 @@ func TestReportsMeetWithin2T(t *testing.T) {
 
 // A node's monotonic clock runs up to 2 % fast or slow, but never goes back.
 func TestClockNeverGoesBack(t *testing.T) {
-	w := newWorld(5, Options{Nodes: 1})
+	w := newSimulation(5, Options{Nodes: 1})
 	n := w.nodes[0]
 	last := n.elapsed()
 	for range 3000 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 // attempt is repeated until it succeeds or gives up. A message is lost only if its
 // connection is.
 type network struct {
-	w     *World
+	w     *Simulation
 	cuts  []uint8 // [from * nodes + to]: number of partitions that block this direction
 	base  []int32 // [from * nodes + to]: shortest delay, µs
 	slow  []int64 // extra delay of a host, µs
@@ -74,7 +75,7 @@ const bytesShare = 16
 // gossip.
 const maxSpareFrames = 1 << 13
 
-func (nw *network) init(w *World) {
+func (nw *network) init(w *Simulation) {
 	n := len(w.nodes)
 	nw.w = w
 	nw.cuts = make([]uint8, n*n)
@@ -313,8 +314,8 @@ func (nw *network) track(c *conn) {
 // encode makes the frame of a message, with one reference, and takes over the message. The
 // codec would take more time than the machines themselves, and does not change the
 // messages. So only one message in bytesShare is converted to bytes, and compared with the
-// original. TestBytesOfEveryMessage shows that worlds are the same if all messages are.
-func (w *World) encode(m *cluster.Message) *frame {
+// original. TestBytesOfEveryMessage shows that simulations are the same if all messages are.
+func (w *Simulation) encode(m *cluster.Message) *frame {
 	var f *frame
 	if n := len(w.frames); n > 0 {
 		f, w.frames = w.frames[n-1], w.frames[:n-1]
@@ -324,12 +325,12 @@ func (w *World) encode(m *cluster.Message) *frame {
 	if m.Type == taken {
 		panic("sim: a message is sent again after another")
 	}
-	f.refs, f.size = 1, cluster.EncodedLen(m)
+	f.refs, f.size = 1, wire.EncodedLen(m)
 	if w.opt.Bytes || w.net.frames%bytesShare == 0 {
 		if n := len(w.bufs); n > 0 {
 			f.buf, w.bufs = w.bufs[n-1], w.bufs[:n-1]
 		}
-		f.buf = cluster.Encode(f.buf, m)
+		f.buf = wire.Encode(f.buf, m)
 		if len(f.buf) != f.size {
 			panic(fmt.Sprintf("sim: %v has %d bytes, not %d", m.Type, len(f.buf), f.size))
 		}
@@ -343,7 +344,7 @@ func (w *World) encode(m *cluster.Message) *frame {
 // taken is the type of a message whose content has moved into a frame.
 const taken = ^cluster.Type(0)
 
-func (w *World) release(f *frame) {
+func (w *Simulation) release(f *frame) {
 	if f == nil {
 		return
 	}
@@ -360,7 +361,7 @@ func (w *World) release(f *frame) {
 // decode reads a frame. The frame must be kept until the message is no longer used. What a
 // machine has sent must be well formed and mean what it was meant to, so some are
 // encoded again and compared.
-func (w *World) decode(n *node, f *frame) *cluster.Message {
+func (w *Simulation) decode(n *node, f *frame) *cluster.Message {
 	if len(f.buf) == 0 {
 		return &f.msg
 	}
@@ -369,7 +370,7 @@ func (w *World) decode(n *node, f *frame) *cluster.Message {
 		w.fail(n, "23", "received %v", err)
 		return nil
 	}
-	if w.res.Messages%64 == 0 && (!bytes.Equal(cluster.Encode(nil, m), f.buf) || !bytes.Equal(cluster.Encode(nil, &f.msg), f.buf)) {
+	if w.res.Messages%64 == 0 && (!bytes.Equal(wire.Encode(nil, m), f.buf) || !bytes.Equal(wire.Encode(nil, &f.msg), f.buf)) {
 		w.fail(n, "23", "%v of %d bytes is encoded differently again", m.Type, len(f.buf))
 	}
 	return m

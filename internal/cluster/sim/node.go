@@ -5,12 +5,13 @@ import (
 	"math/rand/v2"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
 )
 
 // node is a host with one server process. It drives a Machine, and has a clock, a disk, and
 // a replication offset in place of data.
 type node struct {
-	w  *World
+	w  *Simulation
 	i  int
 	ip string
 
@@ -73,7 +74,7 @@ type disk struct {
 	newest *cluster.NodesConf
 	pool   *cluster.Pool
 	// between are versions between the two. If there are many, some are left out. In large
-	// worlds all are, because they would fill the memory.
+	// simulations all are, because they would fill the memory.
 	between []*cluster.NodesConf
 	many    int // how many of them are kept at most
 }
@@ -110,7 +111,7 @@ func (d *disk) crash(intn func(int) int) {
 	d.between = nil
 }
 
-// empty gives back all versions when the world is over.
+// empty gives back all versions when the simulation is over.
 func (d *disk) empty() {
 	if d.newest != d.synced {
 		d.spare(d.newest)
@@ -169,8 +170,8 @@ func (n *node) drift(ppm int64) {
 func (n *node) start() {
 	conf := n.disk.newest
 	if conf != nil { // passes through the real text, whoever wrote it
-		text := conf.Encode()
-		parsed, skipped, err := cluster.ParseNodesConf(text, false)
+		text := nodesconf.Encode(conf)
+		parsed, skipped, err := nodesconf.Parse(text, false)
 		if err != nil || len(skipped) > 0 {
 			n.w.fail(n, "24", "own nodes.conf: %v, skipped %q", err, skipped)
 			return
@@ -210,10 +211,10 @@ func (n *node) start() {
 	n.tickAt(n.w.now + n.w.between(0, 100*ms))
 }
 
-// shareSets makes all processes of a world share the slot sets and addresses that they read
+// shareSets makes all processes of a simulation share the slot sets and addresses that they read
 // from their files, as is done with those in messages. With thousands of nodes they would
 // otherwise fill the memory.
-func (w *World) shareSets(conf *cluster.NodesConf) {
+func (w *Simulation) shareSets(conf *cluster.NodesConf) {
 	for i := range conf.Nodes {
 		cn := &conf.Nodes[i]
 		if n := w.byIP[cn.Addr.IP]; n != nil {

@@ -219,7 +219,7 @@ func (n *node) adopt(set *cluster.SlotSet) {
 }
 
 // agreedOrRepaired checks for agreement, and repairs the cluster if there is none.
-func (w *World) agreedOrRepaired() error {
+func (w *Simulation) agreedOrRepaired() error {
 	if w.faults.membership {
 		if n := w.faults.repair(); n > 0 {
 			return fmt.Errorf("the operator had %d things to mend", n)

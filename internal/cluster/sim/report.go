@@ -16,17 +16,17 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 )
 
-// sample holds the measurements from one world.
+// sample holds the measurements from one simulation.
 type sample struct {
 	detect, failover cluster.Millis // after the death of a primary
 	messages, bytes  float64        // sent per node and second, while idle
 }
 
-// measure runs one world. The cluster is idle for two ping rounds, then one of its
+// measure runs one simulation. The cluster is idle for two ping rounds, then one of its
 // primaries loses power. Detection is complete when every other primary sees it as FAIL,
 // and the failover when its replica owns its slots.
 func measure(seed uint64, nodes int, T cluster.Millis) (s sample, err error) {
-	w := newWorld(seed, Options{Nodes: nodes, Faults: []string{}})
+	w := newSimulation(seed, Options{Nodes: nodes, Faults: []string{}})
 	w.defaultSettings(T)
 	primaries := max(nodes/2, 3)
 	w.createShards(primaries)
@@ -77,7 +77,7 @@ const reportTimeout = 15000
 // Report measures clusters of several sizes and writes sim-report.md and its plots into a
 // directory, once after each size. It keeps what an existing report says about other sizes.
 func Report(dir string, sizes []int, progress io.Writer) error {
-	// Large worlds keep most of what they allocate, which is gigabytes.
+	// Large simulations keep most of what they allocate, which is gigabytes.
 	defer debug.SetGCPercent(debug.SetGCPercent(30))
 	rows, err := readRows(filepath.Join(dir, "sim-report.md"))
 	if err != nil {
@@ -102,7 +102,7 @@ func Report(dir string, sizes []int, progress io.Writer) error {
 	return nil
 }
 
-// measureSize runs some worlds of one size, fewer if they are large.
+// measureSize runs some simulations of one size, fewer if they are large.
 func measureSize(n int) (row, error) {
 	r := row{nodes: n, worlds: min(max(2000/n, 1), 20)}
 	var detect, failover []cluster.Millis

@@ -9,7 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/durable/insync"
 )
 
-// In worlds with safe writes (Options.Safe) nodes have data: a few values, each in a slot of
+// In simulations with safe writes (Options.Safe) nodes have data: a few values, each in a slot of
 // its own, whose versions only grow; version 0 means that it is not there. Primaries change and read them for clients and answer
 // when their in-sync set has the stream up to that point. The invariant is that of a register:
 // whoever answers, an answer is never older than what any client was told before it asked.
@@ -204,7 +204,7 @@ func (n *node) obeySafe(rd *cluster.Ready) {
 
 // hasMember reports whether a primary is wrong to say that no node has all data of its shard: it
 // knows one that all other voters have recorded as a member, with the data that it still has.
-func (w *World) hasMember(v *cluster.View) bool {
+func (w *Simulation) hasMember(v *cluster.View) bool {
 	me := v.Myself()
 	return slices.ContainsFunc(w.nodes, func(o *node) bool {
 		if nv := v.Node(o.id); nv == nil || nv == me || nv.ShardID != me.ShardID || o.repl.partial || !o.up && !w.cfg.DurableData {

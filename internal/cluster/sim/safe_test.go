@@ -28,7 +28,7 @@ func TestRareSafeWorlds(t *testing.T) {
 	}
 }
 
-// Clients notice every broken rule, so that the worlds above can fail.
+// Clients notice every broken rule, so that the simulations above can fail.
 func TestFlawsAreNoticed(t *testing.T) {
 	for _, flaw := range []string{"vote", "record", "move", "answer"} {
 		t.Run(flaw, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 // step, and somebody else goes on later with the slots that are open.
 
 type keyMove struct {
-	w        *World
+	w        *Simulation
 	slot     int
 	from, to *node
 	id       cluster.MoveID

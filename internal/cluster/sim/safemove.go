@@ -22,7 +22,7 @@ const (
 )
 
 type slotMove struct {
-	w            *World
+	w            *Simulation
 	id           cluster.MoveID
 	slots        *cluster.SlotSet
 	from, to     *node

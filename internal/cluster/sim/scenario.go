@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
 )
 
 // A scenario is a story from the field, told in a file, a command a line:
@@ -31,7 +32,7 @@ import (
 // (the nodes that run see one whole cluster that serves), fail SET (state fail
 // at all of them), serve SET, merged (a node knows one of the other cluster).
 type scenario struct {
-	w        *World
+	w        *Simulation
 	clusters int
 	nodes    int
 	prims    int
@@ -190,7 +191,7 @@ func (s *scenario) begin(trace *os.File) {
 	if trace != nil {
 		opt.Trace = trace
 	}
-	w := newWorld(s.seed, opt)
+	w := newSimulation(s.seed, opt)
 	w.defaultSettings(s.timeout)
 	s.w, s.owner = w, map[cluster.NodeID]int{}
 	all := w.nodes
@@ -334,7 +335,7 @@ func (s *scenario) agree(c int) error {
 			o := s.w.checker.byID[nv.ID]
 			runs := o != nil && o.up && !o.paused
 			if runs && nv.Flags.Any(cluster.FlagFail|cluster.FlagPFail|cluster.FlagHandshake) {
-				return fmt.Errorf("%v sees %v with flags %s", n, o, cluster.AppendFlags(nil, nv.Flags))
+				return fmt.Errorf("%v sees %v with flags %s", n, o, nodesconf.AppendFlags(nil, nv.Flags))
 			}
 			if nv.Slots.Empty() || !nv.Flags.Has(cluster.FlagPrimary) {
 				continue

@@ -9,7 +9,7 @@ import (
 // shape chooses the number of primaries; the other nodes become replicas, usually one or
 // two for each primary. It returns that number, which is at least three if there are that
 // many nodes.
-func (w *World) shape() int {
+func (w *Simulation) shape() int {
 	perShard := []int{2, 2, 2, 3, 3, 3, 5, 1}[w.rnd.IntN(8)]
 	w.checker.shards = min(max(len(w.nodes)/perShard, 3), len(w.nodes))
 	return w.checker.shards
@@ -21,9 +21,9 @@ func slotsOf(i, n int) (first, last int) {
 }
 
 // createFromFiles starts all nodes with the nodes.conf of a complete cluster.
-func (w *World) createFromFiles() { w.createShards(w.shape()) }
+func (w *Simulation) createFromFiles() { w.createShards(w.shape()) }
 
-func (w *World) createShards(primaries int) {
+func (w *Simulation) createShards(primaries int) {
 	w.checker.shards = primaries
 	all := make([]cluster.ConfNode, len(w.nodes))
 	for i := range all {
@@ -55,7 +55,7 @@ func (w *World) createShards(primaries int) {
 
 // createByCommands does what redis-cli --cluster create does: it sets slots and epochs,
 // sends MEET through the first node and, when all nodes know each other, adds the replicas.
-func (w *World) createByCommands() {
+func (w *Simulation) createByCommands() {
 	primaries := w.shape()
 	epochs := !w.chance(4) // if not set, all primaries start with the same epoch
 	must := func(n *node, cmd cluster.Command) {
@@ -90,7 +90,7 @@ func (w *World) createByCommands() {
 	w.runUntil(w.now+second, nil) // the news must have left before agreement counts
 }
 
-func (w *World) randomID() (id cluster.NodeID) {
+func (w *Simulation) randomID() (id cluster.NodeID) {
 	copy(id[:], fmt.Sprintf("%016x%016x%08x", w.rnd.Uint64(), w.rnd.Uint64(), w.rnd.Uint32()))
 	return id
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 )
 
-// seeds runs worlds as subtests named after their seeds.
+// seeds runs simulations as subtests named after their seeds.
 func seeds(t *testing.T, opt Options, first, last uint64) {
 	for seed := first; seed <= last; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -32,7 +32,7 @@ func TestMediumClusters(t *testing.T) {
 }
 
 // With crash detection a refused connection is evidence, and FAIL comes in half a
-// second: every world has it here, a third of them elsewhere.
+// second: every simulation has it here, a third of them elsewhere.
 func TestCrashDetection(t *testing.T) {
 	seeds(t, Options{Nodes: 13, Refused: true, Faults: []string{"kill", "power", "reset", "isolate", "pause"}}, 1, few(16))
 }
@@ -87,7 +87,7 @@ func TestSameSeedSameHistory(t *testing.T) {
 	}
 }
 
-// Memory that is used again changes nothing. Seeds 19 and 12 were other worlds when
+// Memory that is used again changes nothing. Seeds 19 and 12 were other simulations when
 // messages that told several nodes of suspects had one gossip section for all, which
 // the next messages then filled together.
 func TestMemoryUsedAgain(t *testing.T) {
@@ -176,7 +176,7 @@ func TestCheckerNotices(t *testing.T) {
 	}
 	// give moves a slot of node 1 to node 2 in n's view, with the epoch that
 	// node 2 then has.
-	give := func(w *World, n *node, e uint64) {
+	give := func(w *Simulation, n *node, e uint64) {
 		old, v := n.view, *n.view
 		v.Nodes = slices.Clone(old.Nodes)
 		owners := *old.Owners
@@ -194,7 +194,7 @@ func TestCheckerNotices(t *testing.T) {
 		n.view = &v
 		w.checker.viewChanged(n, old)
 	}
-	edit := func(w *World, n *node, f func(v *cluster.View)) {
+	edit := func(w *Simulation, n *node, f func(v *cluster.View)) {
 		old, v := n.view, *n.view
 		v.Nodes = slices.Clone(old.Nodes)
 		f(&v)
@@ -202,7 +202,7 @@ func TestCheckerNotices(t *testing.T) {
 		w.checker.viewChanged(n, old)
 	}
 	// win promotes a replica, prepared by f, with the next epoch.
-	win := func(w *World, f func(r *node, v *cluster.View)) {
+	win := func(w *Simulation, f func(r *node, v *cluster.View)) {
 		i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.view.Myself().Flags.Has(cluster.FlagReplica) })
 		r := w.nodes[i]
 		before := *r.view
@@ -219,7 +219,7 @@ func TestCheckerNotices(t *testing.T) {
 		return &cluster.Message{Type: cluster.TypeAuthAck, Sender: n.id, CurrentEpoch: e}
 	}
 	// replace elects a replica of n by the votes of voters.
-	replace := func(w *World, n *node, voters ...*node) {
+	replace := func(w *Simulation, n *node, voters ...*node) {
 		win(w, func(r *node, v *cluster.View) {
 			if v.Myself().Primary != n.id {
 				t.Fatalf("the first replica follows another node")
@@ -237,16 +237,16 @@ func TestCheckerNotices(t *testing.T) {
 			t.Fatalf("nobody was replaced")
 		}
 	}
-	servesLate := func(w *World, n *node) { // later than it may who was replaced
+	servesLate := func(w *Simulation, n *node) { // later than it may who was replaced
 		w.now += 3*second + int64(2*w.cfg.NodeTimeout)*ms + 1
 		w.checker.serving(n)
 	}
 	takeover := func(n *node) { n.admin(cluster.Failover{Mode: cluster.FailoverTakeover}) }
 	for _, tt := range []struct {
 		name, want string
-		do         func(w *World, n *node)
+		do         func(w *Simulation, n *node)
 	}{
-		{"two votes in one epoch", "invariant 1", func(w *World, n *node) {
+		{"two votes in one epoch", "invariant 1", func(w *Simulation, n *node) {
 			synced := *n.disk.synced
 			synced.LastVoteEpoch = n.view.CurrentEpoch
 			n.disk.synced = &synced
@@ -256,28 +256,28 @@ func TestCheckerNotices(t *testing.T) {
 			}
 			w.checker.sending(n, w.nodes[5], ack(n, n.view.CurrentEpoch))
 		}},
-		{"a vote that is not on disk", "invariant 2", func(w *World, n *node) { w.checker.sending(n, w.nodes[5], ack(n, n.view.CurrentEpoch)) }},
-		{"an election that is not on disk", "invariant 10", func(w *World, n *node) {
+		{"a vote that is not on disk", "invariant 2", func(w *Simulation, n *node) { w.checker.sending(n, w.nodes[5], ack(n, n.view.CurrentEpoch)) }},
+		{"an election that is not on disk", "invariant 10", func(w *Simulation, n *node) {
 			w.checker.sending(n, w.nodes[5], &cluster.Message{Type: cluster.TypeAuthRequest, Sender: n.id, ReplicaOf: id('p'), CurrentEpoch: n.disk.synced.CurrentEpoch + 1})
 		}},
-		{"an epoch that is not on disk", "invariant 10", func(w *World, n *node) {
+		{"an epoch that is not on disk", "invariant 10", func(w *Simulation, n *node) {
 			w.checker.sending(n, w.nodes[5], &cluster.Message{Type: cluster.TypePing, Sender: n.id, ConfigEpoch: n.disk.synced.CurrentEpoch + 1})
 		}},
-		{"currentEpoch falls", "invariant 3", func(w *World, n *node) {
+		{"currentEpoch falls", "invariant 3", func(w *Simulation, n *node) {
 			edit(w, n, func(v *cluster.View) { v.CurrentEpoch-- })
 		}},
-		{"lastVoteEpoch falls", "invariant 2", func(w *World, n *node) {
+		{"lastVoteEpoch falls", "invariant 2", func(w *Simulation, n *node) {
 			edit(w, n, func(v *cluster.View) { v.LastVoteEpoch = 5 })
 			w.err = nil
 			edit(w, n, func(v *cluster.View) { v.LastVoteEpoch = 4 })
 		}},
-		{"a configEpoch above currentEpoch", "invariant 3", func(w *World, n *node) {
+		{"a configEpoch above currentEpoch", "invariant 3", func(w *Simulation, n *node) {
 			edit(w, n, func(v *cluster.View) { v.Nodes[1] = epoch(v.Nodes[1], v.CurrentEpoch+1) })
 		}},
-		{"a configEpoch falls", "invariant 7", func(w *World, n *node) {
+		{"a configEpoch falls", "invariant 7", func(w *Simulation, n *node) {
 			edit(w, n, func(v *cluster.View) { v.Nodes[1] = epoch(v.Nodes[1], 0) })
 		}},
-		{"two winners of an epoch", "invariant 4", func(w *World, n *node) {
+		{"two winners of an epoch", "invariant 4", func(w *Simulation, n *node) {
 			for _, r := range w.nodes {
 				if me := r.view.Myself(); me.Flags.Has(cluster.FlagReplica) {
 					edit(w, r, func(v *cluster.View) {
@@ -288,28 +288,28 @@ func TestCheckerNotices(t *testing.T) {
 				}
 			}
 		}},
-		{"a slot goes to an older claim", "invariant 6", func(w *World, n *node) { give(w, n, 1) }},
-		{"a slot goes to an equal claim", "invariant 6", func(w *World, n *node) { give(w, n, 2) }},
-		{"a slot goes to a newer claim", "", func(w *World, n *node) { give(w, n, 9) }},
-		{"a slot that its owner gave up goes to an older claim", "", func(w *World, n *node) {
+		{"a slot goes to an older claim", "invariant 6", func(w *Simulation, n *node) { give(w, n, 1) }},
+		{"a slot goes to an equal claim", "invariant 6", func(w *Simulation, n *node) { give(w, n, 2) }},
+		{"a slot goes to a newer claim", "", func(w *Simulation, n *node) { give(w, n, 9) }},
+		{"a slot that its owner gave up goes to an older claim", "", func(w *Simulation, n *node) {
 			n.state.heard(&w.ids, &cluster.Message{Type: cluster.TypePing, Sender: w.nodes[1].id, ConfigEpoch: 2})
 			give(w, n, 1)
 		}},
-		{"a slot that only an old claim of its owner lacked goes to an older claim", "invariant 6", func(w *World, n *node) {
+		{"a slot that only an old claim of its owner lacked goes to an older claim", "invariant 6", func(w *Simulation, n *node) {
 			n.state.heard(&w.ids, &cluster.Message{Type: cluster.TypePing, Sender: w.nodes[1].id, Slots: w.nodes[1].view.Mine, ConfigEpoch: 2})
 			n.state.heard(&w.ids, &cluster.Message{Type: cluster.TypePing, Sender: w.nodes[1].id, ConfigEpoch: 1})
 			give(w, n, 1)
 		}},
-		{"a primary serves before it has heard from anyone", "invariant 14", func(w *World, n *node) {
+		{"a primary serves before it has heard from anyone", "invariant 14", func(w *Simulation, n *node) {
 			n.state.awake(w.now)
 			w.checker.serving(n)
 		}},
-		{"a primary serves that has heard from a majority", "", func(w *World, n *node) {
+		{"a primary serves that has heard from a majority", "", func(w *Simulation, n *node) {
 			n.state.awake(w.now)
 			n.state.fresh.add(w.ids.of(&w.nodes[1].id))
 			w.checker.serving(n)
 		}},
-		{"a primary serves long after its successor was elected", "invariant 14", func(w *World, n *node) {
+		{"a primary serves long after its successor was elected", "invariant 14", func(w *Simulation, n *node) {
 			n.state.superseded, n.state.lost, n.state.successor = w.now, n.view.Mine, 99
 			w.checker.serving(n)
 			if w.err != nil {
@@ -317,36 +317,36 @@ func TestCheckerNotices(t *testing.T) {
 			}
 			servesLate(w, n)
 		}},
-		{"a primary serves on with a slot that its successor did not win", "", func(w *World, n *node) {
+		{"a primary serves on with a slot that its successor did not win", "", func(w *Simulation, n *node) {
 			n.state.superseded, n.state.lost, n.state.successor = w.now, w.nodes[1].view.Mine, 99
 			servesLate(w, n)
 		}},
-		{"a primary serves long after two who hold their seats alone replaced it", "invariant 14", func(w *World, n *node) {
+		{"a primary serves long after two who hold their seats alone replaced it", "invariant 14", func(w *Simulation, n *node) {
 			replace(w, n, w.nodes[1], w.nodes[2])
 			servesLate(w, n)
 		}},
-		{"a primary serves that was replaced by the votes of a seat held twice", "", func(w *World, n *node) {
+		{"a primary serves that was replaced by the votes of a seat held twice", "", func(w *Simulation, n *node) {
 			takeover(w.nodes[4])
 			replace(w, n, w.nodes[4], w.nodes[2])
 			servesLate(w, n)
 		}},
-		{"the same, and that was no majority", "invariant 14", func(w *World, n *node) {
+		{"the same, and that was no majority", "invariant 14", func(w *Simulation, n *node) {
 			takeover(w.nodes[4])
 			replace(w, n, w.nodes[4])
 			servesLate(w, n)
 		}},
-		{"the same, and a majority held its seats alone", "invariant 14", func(w *World, n *node) {
+		{"the same, and a majority held its seats alone", "invariant 14", func(w *Simulation, n *node) {
 			takeover(w.nodes[4])
 			replace(w, n, w.nodes[4], w.nodes[2], w.nodes[1])
 			servesLate(w, n)
 		}},
-		{"the same, and the other holder of the seat knew", "invariant 14", func(w *World, n *node) {
+		{"the same, and the other holder of the seat knew", "invariant 14", func(w *Simulation, n *node) {
 			takeover(w.nodes[4])
 			edit(w, w.nodes[1], func(v *cluster.View) { v.Mine = new(cluster.SlotSet) })
 			replace(w, n, w.nodes[4], w.nodes[2])
 			servesLate(w, n)
 		}},
-		{"the same, and one that it hears has known for long", "invariant 14", func(w *World, n *node) {
+		{"the same, and one that it hears has known for long", "invariant 14", func(w *Simulation, n *node) {
 			takeover(w.nodes[4])
 			replace(w, n, w.nodes[4], w.nodes[2])
 			servesLate(w, n)
@@ -368,20 +368,20 @@ func TestCheckerNotices(t *testing.T) {
 			}
 			servesLate(w, n)
 		}},
-		{"a replica without all data wins", "invariant 15", func(w *World, n *node) {
+		{"a replica without all data wins", "invariant 15", func(w *Simulation, n *node) {
 			win(w, func(r *node, v *cluster.View) { r.repl.partial = true })
 		}},
-		{"a replica with old data wins", "invariant 15", func(w *World, n *node) {
+		{"a replica with old data wins", "invariant 15", func(w *Simulation, n *node) {
 			win(w, func(r *node, v *cluster.View) { r.repl.lastByte = w.now - 200*second })
 		}},
-		{"a replica with fresh data wins", "", func(w *World, n *node) { win(w, func(r *node, v *cluster.View) {}) }},
-		{"a manual failover loses writes", "invariant 16", func(w *World, n *node) {
+		{"a replica with fresh data wins", "", func(w *Simulation, n *node) { win(w, func(r *node, v *cluster.View) {}) }},
+		{"a manual failover loses writes", "invariant 16", func(w *Simulation, n *node) {
 			win(w, func(r *node, v *cluster.View) {
 				v.ManualFailover = true
 				r.repl.offset = 0
 			})
 		}},
-		{"a slot is lost", "invariant 6", func(w *World, n *node) {
+		{"a slot is lost", "invariant 6", func(w *Simulation, n *node) {
 			edit(w, n, func(v *cluster.View) {
 				owners := *v.Owners
 				owners[w.nodes[1].view.Mine.Next(0)] = cluster.NoSlotOwner
@@ -389,7 +389,7 @@ func TestCheckerNotices(t *testing.T) {
 			})
 		}},
 	} {
-		w := newWorld(1, Options{Nodes: 6})
+		w := newSimulation(1, Options{Nodes: 6})
 		w.createFromFiles()
 		w.runUntil(60*second, w.checker.agreed)
 		if err := w.checker.agreed(); err != nil {
@@ -443,7 +443,7 @@ func TestKeptSeeds(t *testing.T) {
 // took the place of the one it tells, which its new replica drops. Seed 2708 of 13
 // nodes had FAIL declared by a quorum that was not counted.
 func TestLateMessageWithdrawsNoReport(t *testing.T) {
-	w := newWorld(1, Options{Nodes: 6})
+	w := newSimulation(1, Options{Nodes: 6})
 	w.createFromFiles()
 	n := w.nodes[3]
 	by, about := n.view.Myself().Primary, w.nodes[1].id
@@ -482,19 +482,19 @@ func TestLateMessageWithdrawsNoReport(t *testing.T) {
 func TestAgreedNotices(t *testing.T) {
 	for _, tt := range []struct {
 		name, want string
-		do         func(w *World)
+		do         func(w *Simulation)
 	}{
-		{"a node is down", "does not run", func(w *World) { w.nodes[3].kill() }},
-		{"a node is paused", "does not run", func(w *World) { w.nodes[3].pause() }},
-		{"slots without owner", "slots have an owner", func(w *World) {
+		{"a node is down", "does not run", func(w *Simulation) { w.nodes[3].kill() }},
+		{"a node is paused", "does not run", func(w *Simulation) { w.nodes[3].pause() }},
+		{"slots without owner", "slots have an owner", func(w *Simulation) {
 			w.nodes[0].admin(cluster.FlushSlots{})
 		}},
-		{"an epoch not yet known", "configEpoch", func(w *World) { w.nodes[0].admin(cluster.BumpEpoch{}) }},
-		{"a node forgotten by one", "nodes", func(w *World) {
+		{"an epoch not yet known", "configEpoch", func(w *Simulation) { w.nodes[0].admin(cluster.BumpEpoch{}) }},
+		{"a node forgotten by one", "nodes", func(w *Simulation) {
 			w.nodes[0].admin(cluster.Forget{Node: w.nodes[5].id.String()})
 		}},
 	} {
-		w := newWorld(1, Options{Nodes: 6})
+		w := newSimulation(1, Options{Nodes: 6})
 		w.createFromFiles()
 		w.runUntil(60*second, w.checker.agreed)
 		if err := w.checker.agreed(); err != nil {
@@ -510,7 +510,7 @@ func TestAgreedNotices(t *testing.T) {
 // What is held back in shorthand is delivered as it was sent, also after its node has
 // changed its address.
 func TestShorthand(t *testing.T) {
-	w := newWorld(1, Options{Nodes: 3})
+	w := newSimulation(1, Options{Nodes: 3})
 	w.createFromFiles()
 	entry := func(node int, ip string, port uint16, sent uint32, flags cluster.Flags) cluster.GossipEntry {
 		return cluster.GossipEntry{Node: w.nodes[node].id, IP: ip, Port: port, PPort: port + 1, BusPort: port + 2, PingSentSec: sent, PongRecvSec: 9, Flags: flags}
@@ -540,7 +540,7 @@ func TestShorthand(t *testing.T) {
 
 // Events come out in the order of time, those of one time as they went in.
 func TestQueueOrder(t *testing.T) {
-	w := &World{}
+	w := &Simulation{}
 	r := rand.New(rand.NewPCG(1, 1))
 	var last event
 	for range 20_000 {
@@ -561,7 +561,7 @@ func TestQueueOrder(t *testing.T) {
 func TestPowerLossForgetsUnsynced(t *testing.T) {
 	old, mid := &cluster.NodesConf{CurrentEpoch: 1}, &cluster.NodesConf{CurrentEpoch: 2}
 	seen := map[uint64]int{}
-	w := newWorld(3, Options{Nodes: 1})
+	w := newSimulation(3, Options{Nodes: 1})
 	n := w.nodes[0]
 	for range 200 {
 		n.disk = disk{synced: old, newest: mid}

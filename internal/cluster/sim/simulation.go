@@ -1,4 +1,4 @@
-// Package sim runs a whole cluster of real cluster.Machines in one virtual world and checks
+// Package sim runs a whole cluster of real cluster.Machines in a simulation and checks
 // how it behaves under faults. Time is an event queue, the network carries the bytes of the
 // real bus codec, disks hold the real nodes.conf text, and everything that happens follows
 // from one seed. The same seed gives the same history, event by event, which the trace hash
@@ -8,10 +8,10 @@
 // healed. Safety invariants are checked after every step of every machine. After healing,
 // all nodes must agree within a limited time.
 //
-// Read world.go (queue and run), node.go (the driver of one machine: clock, disk,
+// Read simulation.go (queue and run), node.go (the driver of one machine: clock, disk,
 // replication), net.go (connections), faults.go, check.go (invariants), main.go (the
 // command). The package uses no sockets, no real time, and no goroutines but main.go's
-// workers; each World belongs to one goroutine.
+// workers; each Simulation belongs to one goroutine.
 package sim
 
 import (
@@ -20,15 +20,17 @@ import (
 	"math/rand/v2"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
+	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
-// Options describe the worlds of a campaign. A seed fills in the rest.
+// Options describe the simulations of a campaign. A seed fills in the rest.
 type Options struct {
 	Nodes  int
 	Faults []string // names of faults that may happen; nil = DefaultFaults
 	// FaultTime is how long faults happen; 0 = the seed chooses.
 	FaultTime cluster.Millis
-	// Refused sets cluster-crash-detection to refused in all worlds, not only in a third of
+	// Refused sets cluster-crash-detection to refused in all simulations, not only in a third of
 	// them.
 	Refused bool
 	// Safe lets clients write and read, and checks that they are never told less than before.
@@ -42,12 +44,12 @@ type Options struct {
 	newMemory bool // for a test: do not reuse memory that machines have returned
 }
 
-// Result is the outcome of one world.
+// Result is the outcome of one simulation.
 type Result struct {
 	Seed      uint64
 	Err       error          // nil: no invariant violated, the cluster healed
 	Hash      uint64         // of the whole history
-	Virtual   cluster.Millis // time passed in the world
+	Virtual   cluster.Millis // time passed in the simulation
 	HealTime  cluster.Millis // from the end of the faults to agreement
 	Steps     int
 	Messages  int
@@ -56,15 +58,15 @@ type Result struct {
 	Moves     int // of slots, with Options.Safe, that their source has agreed to
 }
 
-// Virtual times are microseconds since the world began.
+// Virtual times are microseconds since the simulation began.
 const (
 	us     = int64(1)
 	ms     = 1000 * us
 	second = 1000 * ms
 )
 
-// World is one simulated cluster.
-type World struct {
+// Simulation is one run of a simulated cluster, determined by its seed.
+type Simulation struct {
 	opt   Options
 	seed  uint64
 	rnd   *rand.Rand
@@ -80,7 +82,7 @@ type World struct {
 	net     network
 	faults  faults
 	checker checker
-	decoder cluster.Decoder
+	decoder wire.Decoder
 	message cluster.Message // the one being received
 	frames  []*frame        // free list
 	bufs    [][]byte        // of frames, to be used again
@@ -119,13 +121,13 @@ const (
 	evAccept                   // node, conn: an accepted connection
 	evUp                       // node, conn: a dialled connection is open
 	evNode                     // fn runs in the process of node, unless that has ended
-	evWorld                    // fn
+	evGlobal                   // fn
 )
 
-// Run builds the world of a seed and runs it to its end.
+// Run builds the simulation of a seed and runs it to its end.
 func Run(seed uint64, opt Options) Result { return new(runner).run(seed, opt) }
 
-// A runner runs worlds one after the other, each in the memory of the previous one.
+// A runner runs simulations one after the other, each in the memory of the previous one.
 type runner struct {
 	pool   cluster.Pool
 	frames []*frame
@@ -133,7 +135,7 @@ type runner struct {
 }
 
 func (r *runner) run(seed uint64, opt Options) Result {
-	w := newWorld(seed, opt)
+	w := newSimulation(seed, opt)
 	w.pool, w.frames, w.queue = r.pool, r.frames, r.queue
 	w.live()
 	for i := range w.queue {
@@ -149,7 +151,7 @@ func (r *runner) run(seed uint64, opt Options) Result {
 }
 
 // defaultSettings uses the settings of a new server, except for the node timeout.
-func (w *World) defaultSettings(timeout cluster.Millis) {
+func (w *Simulation) defaultSettings(timeout cluster.Millis) {
 	w.cfg = cluster.DefaultSettings()
 	if !w.opt.newMemory {
 		w.cfg.Pool = &w.pool
@@ -159,8 +161,8 @@ func (w *World) defaultSettings(timeout cluster.Millis) {
 	w.cfg.Ports = cluster.Addr{Port: clientPort, BusPort: busPort}
 }
 
-func newWorld(seed uint64, opt Options) *World {
-	w := &World{
+func newSimulation(seed uint64, opt Options) *Simulation {
+	w := &Simulation{
 		opt: opt, seed: seed, rnd: rand.New(rand.NewPCG(seed, 0x736b65696e)),
 		byIP: map[string]*node{}, hash: 14695981039346656037,
 	}
@@ -204,8 +206,8 @@ func newWorld(seed uint64, opt Options) *World {
 	return w
 }
 
-// live sets up a cluster, lets faults happen, heals the world, and waits for agreement.
-func (w *World) live() {
+// live sets up a cluster, lets faults happen, heals all faults, and waits for agreement.
+func (w *Simulation) live() {
 	T := int64(w.cfg.NodeTimeout) * ms
 	if w.seed%8 == 0 {
 		w.createByCommands()
@@ -240,7 +242,7 @@ func (w *World) live() {
 		if err := w.checker.agreed(); err != nil {
 			w.fail(nil, "18", "no agreement %d ms after healing: %v", w.res.HealTime, err)
 			for _, n := range w.nodes {
-				w.tracef(n, "ends with nodes.conf\n%s", n.m.Conf().Encode())
+				w.tracef(n, "ends with nodes.conf\n%s", nodesconf.Encode(n.m.Conf()))
 			}
 		}
 	}
@@ -254,9 +256,9 @@ func (w *World) live() {
 	}
 }
 
-// runUntil runs the world until the time end, or until the function until returns nil; it
+// runUntil runs the simulation until the time end, or until the function until returns nil; it
 // is called once a second.
-func (w *World) runUntil(end int64, until func() error) {
+func (w *Simulation) runUntil(end int64, until func() error) {
 	ask := w.now + second
 	for w.err == nil && len(w.queue) > 0 {
 		at := w.queue[0].at
@@ -274,10 +276,10 @@ func (w *World) runUntil(end int64, until func() error) {
 	}
 }
 
-func (w *World) handle(e event) {
+func (w *Simulation) handle(e event) {
 	w.now = e.at
 	switch e.kind {
-	case evWorld:
+	case evGlobal:
 		e.fn()
 	case evConnect:
 		w.net.connect(e.conn)
@@ -291,11 +293,11 @@ func (w *World) handle(e event) {
 }
 
 // after runs fn after d.
-func (w *World) after(d int64, fn func()) { w.push(event{at: w.now + d, kind: evWorld, fn: fn}) }
+func (w *Simulation) after(d int64, fn func()) { w.push(event{at: w.now + d, kind: evGlobal, fn: fn}) }
 
 // The queue is a heap in which each node has four children, stored by value. It has half
 // the depth of a binary heap and needs no allocation.
-func (w *World) push(e event) {
+func (w *Simulation) push(e event) {
 	w.seq++
 	e.seq = w.seq
 	q := append(w.queue, e)
@@ -312,7 +314,7 @@ func (w *World) push(e event) {
 	w.queue = q
 }
 
-func (w *World) pop() event {
+func (w *Simulation) pop() event {
 	q := w.queue
 	top := q[0]
 	last := q[len(q)-1]
@@ -343,8 +345,8 @@ func before(a, b *event) bool {
 	return a.at < b.at || a.at == b.at && a.seq < b.seq
 }
 
-// fail ends the world because an invariant does not hold. n may be nil.
-func (w *World) fail(n *node, rule, format string, args ...any) {
+// fail ends the simulation because an invariant does not hold. n may be nil.
+func (w *Simulation) fail(n *node, rule, format string, args ...any) {
 	if w.err != nil {
 		return
 	}
@@ -356,7 +358,7 @@ func (w *World) fail(n *node, rule, format string, args ...any) {
 	w.tracef(n, "%v", w.err)
 }
 
-func (w *World) tracef(n *node, format string, args ...any) {
+func (w *Simulation) tracef(n *node, format string, args ...any) {
 	if w.opt.Trace == nil {
 		return
 	}
@@ -368,7 +370,7 @@ func (w *World) tracef(n *node, format string, args ...any) {
 }
 
 // mix adds facts to the trace hash (FNV-1a, one word at a time).
-func (w *World) mix(facts ...uint64) {
+func (w *Simulation) mix(facts ...uint64) {
 	for _, f := range facts {
 		w.hash = (w.hash ^ f) * 1099511628211
 		w.hash ^= w.hash >> 29
@@ -376,7 +378,7 @@ func (w *World) mix(facts ...uint64) {
 }
 
 // between returns a random number from [lo, hi).
-func (w *World) between(lo, hi int64) int64 { return lo + w.rnd.Int64N(max(hi-lo, 1)) }
+func (w *Simulation) between(lo, hi int64) int64 { return lo + w.rnd.Int64N(max(hi-lo, 1)) }
 
 // chance is true once in n times on average.
-func (w *World) chance(n int) bool { return w.rnd.IntN(n) == 0 }
+func (w *Simulation) chance(n int) bool { return w.rnd.IntN(n) == 0 }

@@ -2,7 +2,7 @@ package sim
 
 import "testing"
 
-// BenchmarkWorld100 lives a world of 100 nodes with faults: what a campaign pays
+// BenchmarkWorld100 lives a simulation of 100 nodes with faults: what a campaign pays
 // for a seed.
 func BenchmarkWorld100(b *testing.B) {
 	b.ReportAllocs()

@@ -1,4 +1,7 @@
-package cluster
+// Package nodesconf reads and writes the text of nodes.conf, in which a cluster node keeps its
+// identity, epochs and view of the cluster across restarts. It reads the files of Redis and Valkey,
+// and they can read what it writes. It converts between bytes and cluster.NodesConf, and does no I/O.
+package nodesconf
 
 import (
 	"bytes"
@@ -10,6 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/skeindb/skein/internal/cluster"
 )
 
 // nodes.conf is text, a line per node and a last line of variables:
@@ -25,21 +30,21 @@ import (
 
 // confFlags are the flags with a name, in the order they are written.
 var confFlags = []struct {
-	flag Flags
+	flag cluster.Flags
 	name string
 }{
-	{FlagMyself, "myself"},
-	{FlagPrimary, "master"},
-	{FlagReplica, "slave"},
-	{FlagPFail, "fail?"},
-	{FlagFail, "fail"},
-	{FlagHandshake, "handshake"},
-	{FlagNoAddr, "noaddr"},
-	{FlagNoFailover, "nofailover"},
+	{cluster.FlagMyself, "myself"},
+	{cluster.FlagPrimary, "master"},
+	{cluster.FlagReplica, "slave"},
+	{cluster.FlagPFail, "fail?"},
+	{cluster.FlagFail, "fail"},
+	{cluster.FlagHandshake, "handshake"},
+	{cluster.FlagNoAddr, "noaddr"},
+	{cluster.FlagNoFailover, "nofailover"},
 }
 
 // AppendFlags appends f as CLUSTER NODES and nodes.conf show it.
-func AppendFlags(dst []byte, f Flags) []byte {
+func AppendFlags(dst []byte, f cluster.Flags) []byte {
 	start := len(dst)
 	for _, cf := range confFlags {
 		if f.Has(cf.flag) {
@@ -57,7 +62,7 @@ func AppendFlags(dst []byte, f Flags) []byte {
 
 // AppendRanges appends the slots of s as CLUSTER NODES and nodes.conf show
 // them, each item after a space.
-func AppendRanges(dst []byte, s *SlotSet) []byte {
+func AppendRanges(dst []byte, s *cluster.SlotSet) []byte {
 	for first, last := range s.Ranges() {
 		dst = strconv.AppendInt(append(dst, ' '), int64(first), 10)
 		if last > first {
@@ -69,10 +74,10 @@ func AppendRanges(dst []byte, s *SlotSet) []byte {
 
 // Encode returns the text of nodes.conf. It leaves out names and addresses that the format
 // cannot hold, so that the file always loads.
-func (c *NodesConf) Encode() []byte {
+func Encode(c *cluster.NodesConf) []byte {
 	dst := make([]byte, 0, 64+256*len(c.Nodes))
 	for i := range c.Nodes {
-		dst = c.Nodes[i].append(dst)
+		dst = appendNode(dst, &c.Nodes[i])
 	}
 	dst = append(dst, "vars currentEpoch "...)
 	dst = strconv.AppendUint(dst, c.CurrentEpoch, 10)
@@ -82,7 +87,7 @@ func (c *NodesConf) Encode() []byte {
 		dst = strconv.AppendUint(append(dst, " clusterId "...), c.ClusterID, 10)
 		before := " hearsay "
 		for i := range c.Nodes {
-			if n := &c.Nodes[i]; n.Hearsay && !n.Flags.Has(FlagMyself) {
+			if n := &c.Nodes[i]; n.Hearsay && !n.Flags.Has(cluster.FlagMyself) {
 				dst = append(append(dst, before...), n.ID[:]...)
 				before = ","
 			}
@@ -99,15 +104,15 @@ func (c *NodesConf) Encode() []byte {
 	optional(" seated ", c.Seated)
 	optional(" gaps ", c.Gaps)
 	for _, u := range c.Unchecked {
-		dst = hex.AppendEncode(append(dst, " unchecked "...), appendUnchecked(nil, u))
+		dst = hex.AppendEncode(append(dst, " unchecked "...), cluster.AppendUnchecked(nil, u))
 	}
 	for i := range c.Shards {
-		dst = c.Shards[i].append(append(dst, " inSync "...))
+		dst = appendShard(append(dst, " inSync "...), &c.Shards[i])
 	}
 	return append(dst, '\n')
 }
 
-func (n *ConfNode) append(dst []byte) []byte {
+func appendNode(dst []byte, n *cluster.ConfNode) []byte {
 	dst = append(dst, n.ID[:]...)
 	dst = append(dst, ' ')
 	if confText(n.Addr.IP) {
@@ -155,7 +160,7 @@ func (n *ConfNode) append(dst []byte) []byte {
 	}
 	dst = AppendRanges(dst, n.Slots)
 	for _, m := range n.Migrating {
-		dst = m.append(dst, "->-")
+		dst = appendMark(dst, m, "->-")
 	}
 	i := 0 // both lists ascend; for a slot with two markers only migrating is written
 	for _, m := range n.Importing {
@@ -163,13 +168,13 @@ func (n *ConfNode) append(dst []byte) []byte {
 			i++
 		}
 		if i == len(n.Migrating) || n.Migrating[i].Slot != m.Slot {
-			dst = m.append(dst, "-<-")
+			dst = appendMark(dst, m, "-<-")
 		}
 	}
 	return append(dst, '\n')
 }
 
-func (m SlotMark) append(dst []byte, arrow string) []byte {
+func appendMark(dst []byte, m cluster.SlotMark, arrow string) []byte {
 	dst = strconv.AppendUint(append(dst, " ["...), uint64(m.Slot), 10)
 	dst = append(append(dst, arrow...), m.Node[:]...)
 	return append(dst, ']')
@@ -191,17 +196,17 @@ func isIP(s string) bool {
 	return err == nil
 }
 
-// ParseNodesConf reads the text of nodes.conf as all versions of Redis and Valkey write it.
+// Parse reads the text of nodes.conf as all versions of Redis and Valkey write it.
 // Empty text gives nil: there is no configuration yet. tlsCluster says whether the port in
 // an old file, which has no tls-port, is the TLS port. skipped lists unknown variables, for
 // the log. An error names the line; then the process must not start.
 //
-// The result is what the file says. New decides what a machine makes of it at start.
-func ParseNodesConf(text []byte, tlsCluster bool) (c *NodesConf, skipped []string, err error) {
+// The result is what the file says. cluster.New decides what a machine makes of it at start.
+func Parse(text []byte, tlsCluster bool) (c *cluster.NodesConf, skipped []string, err error) {
 	if len(text) == 0 {
 		return nil, nil, nil
 	}
-	p := confParser{conf: &NodesConf{}, tlsCluster: tlsCluster, myself: -1, index: map[NodeID]int{}}
+	p := confParser{conf: &cluster.NodesConf{}, tlsCluster: tlsCluster, myself: -1, index: map[cluster.NodeID]int{}}
 	for line := 1; len(text) > 0; line++ {
 		var row []byte
 		row, text, _ = bytes.Cut(text, []byte{'\n'})
@@ -231,20 +236,20 @@ func ParseNodesConf(text []byte, tlsCluster bool) (c *NodesConf, skipped []strin
 }
 
 type confParser struct {
-	conf       *NodesConf
+	conf       *cluster.NodesConf
 	tlsCluster bool
 	myself     int // index in conf.Nodes, -1 while unknown
-	index      map[NodeID]int
-	assigned   SlotSet
-	migrating  map[uint16]NodeID
-	importing  map[uint16]NodeID
-	hearsay    []NodeID
+	index      map[cluster.NodeID]int
+	assigned   cluster.SlotSet
+	migrating  map[uint16]cluster.NodeID
+	importing  map[uint16]cluster.NodeID
+	hearsay    []cluster.NodeID
 	skipped    []string
 }
 
-func parseIDs(s string) (ids []NodeID, err error) {
+func parseIDs(s string) (ids []cluster.NodeID, err error) {
 	for text := range strings.SplitSeq(s, ",") {
-		id, ok := ParseID(text)
+		id, ok := cluster.ParseID(text)
 		if !ok {
 			return nil, fmt.Errorf("invalid node id %q", text)
 		}
@@ -254,15 +259,15 @@ func parseIDs(s string) (ids []NodeID, err error) {
 }
 
 // marks returns the markers of a slot map in ascending order.
-func marks(of *map[uint16]NodeID) []SlotMark {
+func marks(of *map[uint16]cluster.NodeID) []cluster.SlotMark {
 	if len(*of) == 0 {
 		return nil
 	}
-	list := make([]SlotMark, 0, len(*of))
+	list := make([]cluster.SlotMark, 0, len(*of))
 	for slot, id := range *of {
-		list = append(list, SlotMark{slot, id})
+		list = append(list, cluster.SlotMark{Slot: slot, Node: id})
 	}
-	slices.SortFunc(list, func(a, b SlotMark) int { return cmp.Compare(a.Slot, b.Slot) })
+	slices.SortFunc(list, func(a, b cluster.SlotMark) int { return cmp.Compare(a.Slot, b.Slot) })
 	return list
 }
 
@@ -283,20 +288,20 @@ func (p *confParser) vars(f []string) (err error) {
 		case "lifeOffset":
 			p.conf.LifeOffset, err = confUint(f[i+1], math.MaxUint64)
 		case "lease":
-			p.conf.Lease, err = confUint(f[i+1], maxLease)
+			p.conf.Lease, err = confUint(f[i+1], cluster.MaxLease)
 		case "seated":
 			p.conf.Seated, err = confUint(f[i+1], 1)
 		case "gaps":
 			p.conf.Gaps, err = confUint(f[i+1], math.MaxInt32)
 		case "unchecked":
 			b, bad := hex.DecodeString(f[i+1])
-			list, ok := parseUnchecked(b)
+			list, ok := cluster.ParseUnchecked(b)
 			if bad != nil || !ok {
 				err = fmt.Errorf("%q is no node ID with a replication position", f[i+1])
 			}
 			p.conf.Unchecked = append(p.conf.Unchecked, list...)
 		case "inSync":
-			var s ConfShard
+			var s cluster.ConfShard
 			if s, err = parseShard(f[i+1]); err == nil {
 				p.conf.Shards = append(p.conf.Shards, s)
 			}
@@ -316,9 +321,9 @@ func (p *confParser) node(f []string) (err error) {
 	if len(f) < 8 {
 		return fmt.Errorf("%d fields, want at least 8", len(f))
 	}
-	n := ConfNode{}
+	n := cluster.ConfNode{}
 	var ok bool
-	if n.ID, ok = ParseID(f[0]); !ok {
+	if n.ID, ok = cluster.ParseID(f[0]); !ok {
 		return fmt.Errorf("invalid node id %q", f[0])
 	}
 	if err := p.addr(&n, f[1]); err != nil {
@@ -328,16 +333,16 @@ func (p *confParser) node(f []string) (err error) {
 		return err
 	}
 	if f[3] != "-" {
-		if n.Primary, ok = ParseID(f[3]); !ok {
+		if n.Primary, ok = cluster.ParseID(f[3]); !ok {
 			return fmt.Errorf("invalid primary id %q", f[3])
 		}
 	}
-	for i, to := range []*Millis{&n.PingSent, &n.PongReceived} {
+	for i, to := range []*cluster.Millis{&n.PingSent, &n.PongReceived} {
 		v, err := confUint(f[4+i], math.MaxInt64)
 		if err != nil {
 			return fmt.Errorf("time: %w", err)
 		}
-		*to = Millis(v)
+		*to = cluster.Millis(v)
 	}
 	if n.ConfigEpoch, err = confUint(f[6], math.MaxUint64); err != nil {
 		return fmt.Errorf("configEpoch: %w", err)
@@ -353,7 +358,7 @@ func (p *confParser) node(f []string) (err error) {
 		p.index[n.ID] = at
 		p.conf.Nodes = append(p.conf.Nodes, n)
 	}
-	if n.Flags.Has(FlagMyself) {
+	if n.Flags.Has(cluster.FlagMyself) {
 		if p.myself >= 0 {
 			return fmt.Errorf("a second node is flagged myself")
 		}
@@ -369,7 +374,7 @@ func (p *confParser) node(f []string) (err error) {
 	return nil
 }
 
-func (p *confParser) addr(n *ConfNode, s string) error {
+func (p *confParser) addr(n *cluster.ConfNode, s string) error {
 	s, rest, hasHost := strings.Cut(s, ",")
 	colon := strings.LastIndexByte(s, ':')
 	if colon < 0 {
@@ -381,7 +386,7 @@ func (p *confParser) addr(n *ConfNode, s string) error {
 	if err != nil {
 		return fmt.Errorf("port: %w", err)
 	}
-	bus := port + BusOffset
+	bus := port + cluster.BusOffset
 	if hasBus {
 		bus, err = confUint(busText, math.MaxUint16)
 	}
@@ -416,7 +421,7 @@ func (p *confParser) addr(n *ConfNode, s string) error {
 					port = v
 				}
 			case "shard-id":
-				if n.ShardID, ok = ParseID(value); !ok {
+				if n.ShardID, ok = cluster.ParseID(value); !ok {
 					return fmt.Errorf("invalid shard id %q", value)
 				}
 			case "client-tcp-port", "client-tls-port":
@@ -455,7 +460,7 @@ func (p *confParser) addr(n *ConfNode, s string) error {
 	return nil
 }
 
-func parseFlags(s string) (f Flags, err error) {
+func parseFlags(s string) (f cluster.Flags, err error) {
 next:
 	for name := range strings.SplitSeq(s, ",") {
 		switch name {
@@ -477,7 +482,7 @@ next:
 	return f, nil
 }
 
-func (p *confParser) slots(n *ConfNode, item string) error {
+func (p *confParser) slots(n *cluster.ConfNode, item string) error {
 	if mark, ok := strings.CutPrefix(item, "["); ok {
 		to := &p.migrating
 		slotText, idText, found := strings.Cut(mark, "->-")
@@ -485,14 +490,14 @@ func (p *confParser) slots(n *ConfNode, item string) error {
 			to = &p.importing
 			slotText, idText, found = strings.Cut(mark, "-<-")
 		}
-		slot, err := confUint(slotText, SlotCount-1)
+		slot, err := confUint(slotText, cluster.SlotCount-1)
 		idText, closed := strings.CutSuffix(idText, "]")
-		id, valid := ParseID(idText)
+		id, valid := cluster.ParseID(idText)
 		if !found || err != nil || !closed || !valid {
 			return fmt.Errorf("malformed slot marker %q", item)
 		}
 		if *to == nil {
-			*to = map[uint16]NodeID{}
+			*to = map[uint16]cluster.NodeID{}
 		}
 		(*to)[uint16(slot)] = id
 		return nil
@@ -501,13 +506,13 @@ func (p *confParser) slots(n *ConfNode, item string) error {
 	if !isRange {
 		lastText = firstText
 	}
-	first, err1 := confUint(firstText, SlotCount-1)
-	last, err2 := confUint(lastText, SlotCount-1)
+	first, err1 := confUint(firstText, cluster.SlotCount-1)
+	last, err2 := confUint(lastText, cluster.SlotCount-1)
 	if err1 != nil || err2 != nil || first > last {
 		return fmt.Errorf("malformed slots %q", item)
 	}
 	if n.Slots == nil {
-		n.Slots = new(SlotSet)
+		n.Slots = new(cluster.SlotSet)
 	}
 	for slot := int(first); slot <= int(last); slot++ {
 		if slot&7 == 0 && slot+7 <= int(last) && p.assigned[slot>>3] == 0 { // eight at once

@@ -1,4 +1,4 @@
-package cluster
+package wire
 
 import (
 	"errors"
@@ -8,11 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/testport"
 )
 
@@ -20,31 +22,31 @@ import (
 // least driver that lets it live among real servers.
 type live struct {
 	t     *testing.T
-	m     *Machine
+	m     *cluster.Machine
 	port  uint16
 	start time.Time
 	do    chan func()
 	quit  chan struct{}
-	conns map[LinkID]net.Conn
-	wait  map[LinkID][]byte // for links that are still connecting
+	conns map[cluster.LinkID]net.Conn
+	wait  map[cluster.LinkID][]byte // for links that are still connecting
 	n     uint64
-	facts Local
+	facts cluster.Local
 	said  []string
 }
 
 func startLive(t *testing.T) *live {
 	l := &live{t: t, port: uint16(testport.Free(t)), start: time.Now(), do: make(chan func(), 1000), quit: make(chan struct{}),
-		conns: map[LinkID]net.Conn{}, wait: map[LinkID][]byte{}}
-	cfg := DefaultSettings()
+		conns: map[cluster.LinkID]net.Conn{}, wait: map[cluster.LinkID][]byte{}}
+	cfg := cluster.DefaultSettings()
 	cfg.NodeTimeout = 1000
-	cfg.Ports = Addr{Port: l.port, BusPort: l.port + 10000}
+	cfg.Ports = cluster.Addr{Port: l.port, BusPort: l.port + 10000}
 	cfg.Hostname = "skein.example"
-	l.facts = Local{ReplOffset: 1}
+	l.facts = cluster.Local{ReplOffset: 1}
 	ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", l.port+10000))
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.m = New(cfg, rand.NewPCG(1, uint64(l.port)), nil, l.now())
+	l.m = cluster.New(cfg, rand.NewPCG(1, uint64(l.port)), nil, l.now())
 	go func() {
 		for {
 			c, err := ln.Accept()
@@ -53,9 +55,9 @@ func startLive(t *testing.T) *live {
 			}
 			l.post(func() {
 				l.n++
-				id := InboundLink(l.n)
+				id := cluster.InboundLink(l.n)
 				l.conns[id] = c
-				l.step(Accepted{id})
+				l.step(cluster.Accepted{Link: id})
 				go l.read(id, c)
 			})
 		}
@@ -63,7 +65,7 @@ func startLive(t *testing.T) *live {
 	finished := make(chan struct{})
 	go func() {
 		defer close(finished)
-		tick := time.NewTicker(time.Duration(TickPeriod) * time.Millisecond)
+		tick := time.NewTicker(time.Duration(cluster.TickPeriod) * time.Millisecond)
 		defer tick.Stop()
 		for {
 			select {
@@ -71,7 +73,7 @@ func startLive(t *testing.T) *live {
 				f()
 			case <-tick.C:
 				l.step(l.facts)
-				l.step(Tick{})
+				l.step(cluster.Tick{})
 			case <-l.quit:
 				for _, c := range l.conns {
 					c.Close()
@@ -88,8 +90,8 @@ func startLive(t *testing.T) *live {
 	return l
 }
 
-func (l *live) now() Times {
-	return Times{Mono: 1 + Millis(time.Since(l.start).Milliseconds()), Wall: Millis(time.Now().UnixMilli())}
+func (l *live) now() cluster.Times {
+	return cluster.Times{Mono: 1 + cluster.Millis(time.Since(l.start).Milliseconds()), Wall: cluster.Millis(time.Now().UnixMilli())}
 }
 
 func (l *live) post(f func()) {
@@ -106,7 +108,7 @@ func (l *live) ask(f func()) {
 	<-done
 }
 
-func (l *live) must(c Command) {
+func (l *live) must(c cluster.Command) {
 	l.t.Helper()
 	var err error
 	l.ask(func() {
@@ -118,7 +120,7 @@ func (l *live) must(c Command) {
 	}
 }
 
-func (l *live) step(in Input) {
+func (l *live) step(in cluster.Input) {
 	l.m.Step(l.now(), in)
 	l.obey()
 }
@@ -130,8 +132,8 @@ func (l *live) obey() {
 	rd := l.m.Ready()
 	for _, e := range rd.Tasks {
 		l.said = append(l.said, fmt.Sprintf("%d %v", l.now().Mono, e))
-		if p, ok := e.(PauseWrites); ok {
-			l.post(func() { l.step(l.facts); l.step(Done{p.ID}) })
+		if p, ok := e.(cluster.PauseWrites); ok {
+			l.post(func() { l.step(l.facts); l.step(cluster.Done{ID: p.ID}) })
 		}
 	}
 	for _, id := range rd.Close {
@@ -149,7 +151,7 @@ func (l *live) obey() {
 				queued, wanted := l.wait[d.Link]
 				delete(l.wait, d.Link)
 				if err != nil {
-					l.step(LinkDown{Link: d.Link, Refused: errors.Is(err, syscall.ECONNREFUSED)})
+					l.step(cluster.LinkDown{Link: d.Link, Refused: errors.Is(err, syscall.ECONNREFUSED)})
 					return
 				}
 				if !wanted {
@@ -158,7 +160,7 @@ func (l *live) obey() {
 				}
 				l.conns[d.Link] = c
 				c.Write(queued)
-				l.step(LinkUp{d.Link})
+				l.step(cluster.LinkUp{Link: d.Link})
 				go l.read(d.Link, c)
 			})
 		}()
@@ -173,7 +175,16 @@ func (l *live) obey() {
 	}
 }
 
-func (l *live) read(id LinkID, c net.Conn) {
+func (l *live) myself() *cluster.NodeView        { return l.m.View().Myself() }
+func (l *live) node(id string) *cluster.NodeView { return l.m.View().Node(mustID(id)) }
+
+// offset returns the replication offset that the machine has heard from a node.
+func (l *live) offset(id string) uint64 {
+	v := l.m.View()
+	return l.m.NodeStatus(l.now(), v)[slices.Index(v.Nodes, v.Node(mustID(id)))].Offset
+}
+
+func (l *live) read(id cluster.LinkID, c net.Conn) {
 	host := func(a net.Addr) string { return a.(*net.TCPAddr).IP.String() }
 	var fr Framer
 	for {
@@ -189,14 +200,16 @@ func (l *live) read(id LinkID, c net.Conn) {
 				l.t.Errorf("a real server sent what does not decode: %v", bad)
 				continue
 			}
-			l.post(func() { l.step(Recv{Link: id, Msg: msg, PeerIP: host(c.RemoteAddr()), LocalIP: host(c.LocalAddr())}) })
+			l.post(func() {
+				l.step(cluster.Recv{Link: id, Msg: msg, PeerIP: host(c.RemoteAddr()), LocalIP: host(c.LocalAddr())})
+			})
 		}
 		if err != nil {
 			c.Close()
 			l.post(func() {
 				if l.conns[id] == c {
 					delete(l.conns, id)
-					l.step(LinkDown{Link: id})
+					l.step(cluster.LinkDown{Link: id})
 				}
 			})
 			return
@@ -233,7 +246,7 @@ func machineAmong(t *testing.T, path string) {
 	dir := t.TempDir()
 	a, b, c, d := startReal(t, path, dir, "a"), startReal(t, path, dir, "b"), startReal(t, path, dir, "c"), startReal(t, path, dir, "d")
 	for i, s := range []*realServer{a, b, c} {
-		s.cli(t, "CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(i*SlotCount/3), fmt.Sprint((i+1)*SlotCount/3-1))
+		s.cli(t, "CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(i*cluster.SlotCount/3), fmt.Sprint((i+1)*cluster.SlotCount/3-1))
 		s.cli(t, "CLUSTER", "SET-CONFIG-EPOCH", fmt.Sprint(i+1))
 	}
 	l := startLive(t)
@@ -241,7 +254,7 @@ func machineAmong(t *testing.T, path string) {
 		a.cli(t, "CLUSTER", "MEET", "127.0.0.1", s.port)
 	}
 	port := func(s *realServer) (p int64) { fmt.Sscan(s.port, &p); return }
-	l.must(Meet{IP: "127.0.0.1", Port: port(a)})
+	l.must(cluster.Meet{IP: "127.0.0.1", Port: port(a)})
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(strings.Join(l.said[max(0, len(l.said)-60):], "\n"))
@@ -249,7 +262,8 @@ func machineAmong(t *testing.T, path string) {
 	})
 
 	id := func(s *realServer) string { return strings.TrimSpace(s.cli(t, "CLUSTER", "MYID")) }
-	my := text(l.m.self.id)
+	var my string
+	l.ask(func() { my = text(l.myself().ID) })
 	// line is what a server says about a node, "" if nothing.
 	line := func(s *realServer, id string) string {
 		for _, x := range strings.Split(s.cli(t, "CLUSTER", "NODES"), "\n") {
@@ -267,7 +281,7 @@ func machineAmong(t *testing.T, path string) {
 				return false, n
 			}
 		}
-		return ask(func() bool { return len(l.m.nodes) == 5 && l.m.state == StateOK }), "the machine itself"
+		return ask(func() bool { return len(l.m.View().Nodes) == 5 && l.m.View().State == cluster.StateOK }), "the machine itself"
 	})
 	idA, idB, idC, idD := id(a), id(b), id(c), id(d)
 	for i, s := range everyone {
@@ -277,17 +291,17 @@ func machineAmong(t *testing.T, path string) {
 		s := line(b, my)
 		return strings.Contains(s, ",skein.example ") &&
 			ask(func() bool {
-				return l.m.lookup(idA).Hostname == "host-0.example" && l.m.lookup(idD).Hostname == "host-3.example"
+				return l.node(idA).Hostname == "host-0.example" && l.node(idD).Hostname == "host-3.example"
 			}), s
 	})
 	shard := func(s *realServer) string { return strings.TrimSpace(s.cli(t, "CLUSTER", "MYSHARDID")) }
 	d.cli(t, "CLUSTER", "REPLICATE", idC)
-	l.must(Replicate{idA})
+	l.must(cluster.Replicate{Node: idA})
 	l.ask(func() { l.facts.PrimaryLinkUp = true })
 	eventually(t, "replicas known", func() (bool, string) {
 		s := line(b, my) + "\n" + line(b, idD) + "\n" + line(c, my)
 		return strings.Count(s, "slave "+idA) == 2 && strings.Contains(s, "slave "+idC) &&
-			ask(func() bool { return l.m.lookup(idD).isReplica() }), s
+			ask(func() bool { return l.node(idD).Flags.Has(cluster.FlagReplica) }), s
 	})
 	eventually(t, "the real replica to be in sync", func() (bool, string) {
 		s := d.cli(t, "INFO", "replication")
@@ -295,7 +309,7 @@ func machineAmong(t *testing.T, path string) {
 	})
 
 	a.kill()
-	l.ask(func() { l.facts = Local{ReplOffset: 1} })
+	l.ask(func() { l.facts = cluster.Local{ReplOffset: 1} })
 	eventually(t, "the machine elected", func() (bool, string) {
 		s := line(b, my) + "\n" + line(c, my) + "\n" + line(d, my)
 		return strings.Count(s, "connected 0-5460") == 3 && strings.Count(s, "master") == 3, s
@@ -316,32 +330,35 @@ func machineAmong(t *testing.T, path string) {
 		return strings.Contains(s, "myself,master") && strings.Contains(s, "10922-16383"), s
 	})
 	eventually(t, "the machine to see it", func() (bool, string) {
-		return ask(func() bool { n := l.m.lookup(idD); return n.isPrimary() && n.slotCount > 5000 && l.m.state == StateOK }), "not yet"
+		return ask(func() bool {
+			n := l.node(idD)
+			return n.Flags.Has(cluster.FlagPrimary) && n.Slots.Len() > 5000 && l.m.View().State == cluster.StateOK
+		}), "not yet"
 	})
 	if modern {
 		eventually(t, "shard ids to agree", func() (bool, string) {
 			for _, s := range []*realServer{a, b, d} {
-				if !ask(func() bool { return text(l.m.lookup(id(s)).shard) == shard(s) }) {
+				if !ask(func() bool { return text(l.node(id(s)).ShardID) == shard(s) }) {
 					return false, s.name
 				}
 			}
-			return ask(func() bool { return text(l.m.self.shard) == shard(a) }), "own shard"
+			return ask(func() bool { return text(l.myself().ShardID) == shard(a) }), "own shard"
 		})
 	}
 
 	// A real replica takes over from the machine, in agreement with it: its
 	// offset is the one that the paused machine announces.
-	l.ask(func() { l.facts.ReplOffset = l.m.lookup(idA).offset })
+	l.ask(func() { l.facts.ReplOffset = l.offset(idA) })
 	a.cli(t, "CLUSTER", "FAILOVER")
 	eventually(t, "a to take over from the machine", func() (bool, string) {
 		s := line(b, my) + "\n" + line(a, my) + "\n" + line(a, idA)
 		return strings.Count(s, "slave "+idA) == 2 && strings.Contains(s, "myself,master") &&
-			ask(func() bool { return l.m.self.isReplica() && l.m.self.primary == l.m.lookup(idA) }), s
+			ask(func() bool { return l.myself().Flags.Has(cluster.FlagReplica) && text(l.myself().Primary) == idA }), s
 	})
 	// And back: the machine waits for the real primary's pause and its offset,
 	// which is 0, as nobody wrote.
-	l.ask(func() { l.facts = Local{PrimaryLinkUp: true}; l.step(l.facts) })
-	l.must(Failover{})
+	l.ask(func() { l.facts = cluster.Local{PrimaryLinkUp: true}; l.step(l.facts) })
+	l.must(cluster.Failover{})
 	eventually(t, "the machine to take over from a", func() (bool, string) {
 		s := line(a, idA) + "\n" + line(b, my)
 		return strings.Contains(s, "myself,slave "+my) && strings.Contains(s, "master"), s
@@ -351,7 +368,7 @@ func machineAmong(t *testing.T, path string) {
 	}
 
 	// FORGET reaches everyone by gossip, if the servers know that.
-	l.must(Forget{idC})
+	l.must(cluster.Forget{Node: idC})
 	if !modern {
 		for _, s := range []*realServer{a, b, d} {
 			s.cli(t, "CLUSTER", "FORGET", idC)
@@ -369,3 +386,5 @@ func machineAmong(t *testing.T, path string) {
 		t.Errorf("the machine did not vote, yet with two voters of three left its vote was needed")
 	}
 }
+
+func text(id cluster.NodeID) string { return string(id[:]) }

@@ -1,4 +1,4 @@
-package cluster
+package nodesconf
 
 import (
 	"bytes"
@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster"
 )
 
 const (
@@ -17,8 +19,8 @@ const (
 	idC = "292f8b365bb7edb5e285caf0b7e6ddc7265d2f4f"
 )
 
-func mustID(s string) NodeID {
-	id, ok := ParseID(s)
+func mustID(s string) cluster.NodeID {
+	id, ok := cluster.ParseID(s)
 	if !ok {
 		panic(s)
 	}
@@ -27,12 +29,12 @@ func mustID(s string) NodeID {
 
 // The text of a small cluster, each part of the grammar once.
 func TestNodesConfText(t *testing.T) {
-	c := &NodesConf{CurrentEpoch: 7, LastVoteEpoch: 6, Nodes: []ConfNode{
-		{ID: mustID(idA), Addr: Addr{"127.0.0.1", 7000, 0, 17000}, Flags: FlagMyself | FlagPrimary | FlagLightPubSub,
+	c := &cluster.NodesConf{CurrentEpoch: 7, LastVoteEpoch: 6, Nodes: []cluster.ConfNode{
+		{ID: mustID(idA), Addr: cluster.Addr{IP: "127.0.0.1", Port: 7000, TLSPort: 0, BusPort: 17000}, Flags: cluster.FlagMyself | cluster.FlagPrimary | cluster.FlagLightPubSub,
 			ShardID: mustID(idC), ConfigEpoch: 3, Connected: true, Slots: ranges(0, 5460, 5462, 5462, 16383, 16383),
-			Migrating: []SlotMark{{10, mustID(idB)}}, Importing: []SlotMark{{10, mustID(idC)}, {9000, mustID(idB)}}},
-		{ID: mustID(idB), Addr: Addr{"fe80::1", 7001, 7101, 17001}, Names: Names{Hostname: "host-b", Nodename: "b one",
-			ClientIPv4: "10.0.0.1", ClientIPv6: "::2", ClientPort: 1, ClientTLSPort: 2, Zone: "z"}, ShardID: mustID(idC), Flags: FlagReplica | FlagPFail | FlagNoFailover,
+			Migrating: []cluster.SlotMark{{Slot: 10, Node: mustID(idB)}}, Importing: []cluster.SlotMark{{Slot: 10, Node: mustID(idC)}, {Slot: 9000, Node: mustID(idB)}}},
+		{ID: mustID(idB), Addr: cluster.Addr{IP: "fe80::1", Port: 7001, TLSPort: 7101, BusPort: 17001}, Names: cluster.Names{Hostname: "host-b", Nodename: "b one",
+			ClientIPv4: "10.0.0.1", ClientIPv6: "::2", ClientPort: 1, ClientTLSPort: 2, Zone: "z"}, ShardID: mustID(idC), Flags: cluster.FlagReplica | cluster.FlagPFail | cluster.FlagNoFailover,
 			Primary: mustID(idA), PingSent: 1700000000001, PongReceived: 1700000000002, ConfigEpoch: 3},
 		{ID: mustID(idC)},
 	}}
@@ -42,105 +44,105 @@ func TestNodesConfText(t *testing.T) {
 		" slave,fail?,nofailover " + idA + " 1700000000001 1700000000002 3 disconnected\n" +
 		idC + " :0@0,,tls-port=0 noflags - 0 0 0 disconnected\n" +
 		"vars currentEpoch 7 lastVoteEpoch 6\n"
-	if got := string(c.Encode()); got != want {
+	if got := string(Encode(c)); got != want {
 		t.Errorf("Encode:\n%s\nwant:\n%s", got, want)
 	}
 	c.ClusterID, c.Nodes[1].Hearsay, c.Nodes[2].Hearsay = 9, true, true
 	want = strings.TrimSuffix(want, "\n") + " clusterId 9 hearsay " + idB + "," + idC + "\n"
-	if got := string(c.Encode()); got != want {
+	if got := string(Encode(c)); got != want {
 		t.Errorf("Encode:\n%s\nwant:\n%s", got, want)
 	}
 	c.Life = 12
-	c.Shards = []ConfShard{{Shard: mustID(idB), Vote: 4}, {mustID(idC), 7, &InSync{Shard: mustID(idC), Term: 6, Leader: mustID(idA),
-		Number: 3, Settled: true, Members: []Member{{mustID(idA), 12}, {mustID(idB), 13}}}}}
+	c.Shards = []cluster.ConfShard{{Shard: mustID(idB), Vote: 4}, {Shard: mustID(idC), Vote: 7, Set: &cluster.InSync{Shard: mustID(idC), Term: 6, Leader: mustID(idA),
+		Number: 3, Settled: true, Members: []cluster.Member{{ID: mustID(idA), Life: 12}, {ID: mustID(idB), Life: 13}}}}}
 	want = strings.TrimSuffix(want, "\n") + " life 12 inSync " + idB + ":4 inSync " + idC + ":7:6:" + idA + ":3:1:" + idA + "/12," + idB + "/13\n"
-	if got := string(c.Encode()); got != want {
+	if got := string(Encode(c)); got != want {
 		t.Errorf("Encode:\n%s\nwant:\n%s", got, want)
 	}
-	if back, _, err := ParseNodesConf([]byte(want), false); err != nil || !reflect.DeepEqual(back.Shards, c.Shards) { // as versions without moves write it
+	if back, _, err := Parse([]byte(want), false); err != nil || !reflect.DeepEqual(back.Shards, c.Shards) { // as versions without moves write it
 		t.Errorf("read back: %+v, %v", back, err)
 	}
-	c.Shards[1].Set.Moves = []SlotMove{{mustID(idA), mustID(idB), MoveGiven, slotRange(3, 5)}, {mustID(idB), mustID(idA), MoveAwaited, slotRange(9, 9)}}
+	c.Shards[1].Set.Moves = []cluster.SlotMove{{ID: mustID(idA), Other: mustID(idB), Stage: cluster.MoveGiven, Slots: slotRange(3, 5)}, {ID: mustID(idB), Other: mustID(idA), Stage: cluster.MoveAwaited, Slots: slotRange(9, 9)}}
 	c.Shards[1].Set.Moves[0].Slots.Add(8)
 	want = strings.TrimSuffix(want, "\n") + ":" + idA + "/" + idB + "/2/3-5,8-8:" + idB + "/" + idA + "/0/9-9\n"
-	if got := string(c.Encode()); got != want {
+	if got := string(Encode(c)); got != want {
 		t.Errorf("Encode:\n%s\nwant:\n%s", got, want)
 	}
-	back, skipped, err := ParseNodesConf([]byte(want), false)
+	back, skipped, err := Parse([]byte(want), false)
 	if err != nil || len(skipped) > 0 || back.Nodes[0].Hearsay || !back.Nodes[1].Hearsay || !back.Nodes[2].Hearsay ||
 		back.Life != c.Life || !reflect.DeepEqual(back.Shards, c.Shards) {
 		t.Errorf("read back: %+v, %v, %v", back, skipped, err)
 	}
 	c.LifeOffset, c.Lease, c.Seated, c.Gaps = 900, 15000, 1, 2
 	want = strings.Replace(want, " life 12 ", " life 12 lifeOffset 900 lease 15000 seated 1 gaps 2 ", 1)
-	if back, _, err := ParseNodesConf([]byte(want), false); err != nil || string(c.Encode()) != want || string(back.Encode()) != want {
-		t.Errorf("Encode:\n%s\nwant:\n%s\nread back: %+v, %v", c.Encode(), want, back, err)
+	if back, _, err := Parse([]byte(want), false); err != nil || string(Encode(c)) != want || string(Encode(back)) != want {
+		t.Errorf("Encode:\n%s\nwant:\n%s\nread back: %+v, %v", Encode(c), want, back, err)
 	}
 }
 
 // Files as older and other servers write them, and what they mean.
 func TestParseNodesConf(t *testing.T) {
 	const me = idA + " :0@0 myself,master - 0 0 0 connected\n"
-	node := func(c *NodesConf, id string) ConfNode {
+	node := func(c *cluster.NodesConf, id string) cluster.ConfNode {
 		for _, n := range c.Nodes {
 			if n.ID == mustID(id) {
 				return n
 			}
 		}
-		return ConfNode{}
+		return cluster.ConfNode{}
 	}
 	for _, tt := range []struct {
 		name, text string
 		tls        bool
-		got        func(c *NodesConf) any
+		got        func(c *cluster.NodesConf) any
 		want       any
 	}{
 		{"address without bus port", idA + " 1.2.3.4:7000 myself,master - 0 0 0 connected", false,
-			func(c *NodesConf) any { return c.Nodes[0].Addr }, Addr{"1.2.3.4", 7000, 0, 17000}},
+			func(c *cluster.NodesConf) any { return c.Nodes[0].Addr }, cluster.Addr{IP: "1.2.3.4", Port: 7000, TLSPort: 0, BusPort: 17000}},
 		{"an old file of a TLS cluster", idA + " 1.2.3.4:7000@17000 myself,master - 0 0 0 connected", true,
-			func(c *NodesConf) any { return c.Nodes[0].Addr }, Addr{"1.2.3.4", 0, 7000, 17000}},
+			func(c *cluster.NodesConf) any { return c.Nodes[0].Addr }, cluster.Addr{IP: "1.2.3.4", Port: 0, TLSPort: 7000, BusPort: 17000}},
 		{"a new file of a TLS cluster", idA + " 1.2.3.4:0@17000,,tls-port=7000 myself,master - 0 0 0 connected", true,
-			func(c *NodesConf) any { return c.Nodes[0].Addr }, Addr{"1.2.3.4", 0, 7000, 17000}},
+			func(c *cluster.NodesConf) any { return c.Nodes[0].Addr }, cluster.Addr{IP: "1.2.3.4", Port: 0, TLSPort: 7000, BusPort: 17000}},
 		{"tcp-port overrides", idA + " 1.2.3.4:7000@17000,,tcp-port=7005 myself,master - 0 0 0 connected", false,
-			func(c *NodesConf) any { return c.Nodes[0].Addr }, Addr{"1.2.3.4", 7005, 0, 17000}},
+			func(c *cluster.NodesConf) any { return c.Nodes[0].Addr }, cluster.Addr{IP: "1.2.3.4", Port: 7005, TLSPort: 0, BusPort: 17000}},
 		{"bare IPv6", idA + " ::1:7000@17000 myself,master - 0 0 0 connected", false,
-			func(c *NodesConf) any { return c.Nodes[0].Addr.IP }, "::1"},
+			func(c *cluster.NodesConf) any { return c.Nodes[0].Addr.IP }, "::1"},
 		{"hostname of Redis 7.0", idA + " 1.2.3.4:7000@17000,host.example myself,master - 0 0 0 connected", false,
-			func(c *NodesConf) any { return c.Nodes[0].Hostname }, "host.example"},
+			func(c *cluster.NodesConf) any { return c.Nodes[0].Hostname }, "host.example"},
 		{"flags by their new names", me + idB + " :0@0 replica,fail " + idA + " 0 0 0 connected", false,
-			func(c *NodesConf) any { return node(c, idB).Flags }, FlagReplica | FlagFail},
+			func(c *cluster.NodesConf) any { return node(c, idB).Flags }, cluster.FlagReplica | cluster.FlagFail},
 		{"no flags", me + idB + " :0@0 noflags - 0 0 0 connected", false,
-			func(c *NodesConf) any { return node(c, idB).Flags }, Flags(0)},
+			func(c *cluster.NodesConf) any { return node(c, idB).Flags }, cluster.Flags(0)},
 		{"padding of Redis 7.0", me + "vars currentEpoch 5 lastVoteEpoch 4\n\n\n\n", false,
-			func(c *NodesConf) any { return [2]uint64{c.CurrentEpoch, c.LastVoteEpoch} }, [2]uint64{5, 4}},
+			func(c *cluster.NodesConf) any { return [2]uint64{c.CurrentEpoch, c.LastVoteEpoch} }, [2]uint64{5, 4}},
 		{"no line end", me + "vars currentEpoch 5 lastVoteEpoch 4", false,
-			func(c *NodesConf) any { return c.CurrentEpoch }, uint64(5)},
+			func(c *cluster.NodesConf) any { return c.CurrentEpoch }, uint64(5)},
 		{"quoted fields", strings.Replace(me, "-", `"\x2d"`, 1), false,
-			func(c *NodesConf) any { return c.Nodes[0].Primary }, NodeID{}},
+			func(c *cluster.NodesConf) any { return c.Nodes[0].Primary }, cluster.NodeID{}},
 		{"a slot of two lines is the first's", strings.Replace(me, "connected", "connected 5-7", 1) +
 			idB + " :0@0 master - 0 0 0 connected 7-8", false,
-			func(c *NodesConf) any { return [2]int{node(c, idA).Slots.Len(), node(c, idB).Slots.Len()} }, [2]int{3, 1}},
+			func(c *cluster.NodesConf) any { return [2]int{node(c, idA).Slots.Len(), node(c, idB).Slots.Len()} }, [2]int{3, 1}},
 		{"a node's second line fills it in", me + idB + " 1.1.1.1:1@1 master - 0 0 0 connected 7\n" +
 			idB + " 2.2.2.2:2@2 master - 0 0 4 connected 8", false,
-			func(c *NodesConf) any {
+			func(c *cluster.NodesConf) any {
 				n := node(c, idB)
 				return fmt.Sprint(n.Addr, n.ConfigEpoch, n.Slots.Len(), len(c.Nodes))
 			}, "{2.2.2.2 2 0 2} 4 2 2"},
 		{"markers", strings.Replace(me, "connected", "connected 5 [5->-"+idB+"] [3-<-"+idC+"]", 1), false,
-			func(c *NodesConf) any { return fmt.Sprint(c.Nodes[0].Migrating, c.Nodes[0].Importing) },
-			fmt.Sprint([]SlotMark{{5, mustID(idB)}}, []SlotMark{{3, mustID(idC)}})},
+			func(c *cluster.NodesConf) any { return fmt.Sprint(c.Nodes[0].Migrating, c.Nodes[0].Importing) },
+			fmt.Sprint([]cluster.SlotMark{{Slot: 5, Node: mustID(idB)}}, []cluster.SlotMark{{Slot: 3, Node: mustID(idC)}})},
 	} {
-		c, skipped, err := ParseNodesConf([]byte(tt.text), tt.tls)
+		c, skipped, err := Parse([]byte(tt.text), tt.tls)
 		if err != nil || len(skipped) > 0 {
 			t.Errorf("%s: %v, skipped %q", tt.name, err, skipped)
 		} else if got := tt.got(c); !reflect.DeepEqual(got, tt.want) {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}
-	if _, skipped, err := ParseNodesConf([]byte(me+"vars newVar x currentEpoch 1"), false); err != nil || !reflect.DeepEqual(skipped, []string{"newVar"}) {
+	if _, skipped, err := Parse([]byte(me+"vars newVar x currentEpoch 1"), false); err != nil || !reflect.DeepEqual(skipped, []string{"newVar"}) {
 		t.Errorf("an unknown variable: skipped %q, %v", skipped, err)
 	}
-	if c, _, err := ParseNodesConf(nil, false); c != nil || err != nil {
+	if c, _, err := Parse(nil, false); c != nil || err != nil {
 		t.Errorf("an empty file: %v, %v, want nothing", c, err)
 	}
 }
@@ -186,7 +188,7 @@ func TestParseNodesConfRefuses(t *testing.T) {
 		{"open quote", me + "\nvars \"currentEpoch 1", "line 2: unbalanced quotes"},
 		{"text after a quote", me + "\nvars \"currentEpoch\"x 1", "line 2: text after closing quote"},
 	} {
-		c, _, err := ParseNodesConf([]byte(tt.text), false)
+		c, _, err := Parse([]byte(tt.text), false)
 		if c != nil || err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, %v, want an error with %q", tt.name, c, err, tt.want)
 		}
@@ -194,17 +196,17 @@ func TestParseNodesConfRefuses(t *testing.T) {
 }
 
 // randomConf draws a configuration the grammar can hold completely.
-func randomConf(r *rand.Rand) *NodesConf {
+func randomConf(r *rand.Rand) *cluster.NodesConf {
 	pick := func(s ...string) string { return s[r.IntN(len(s))] }
-	c := &NodesConf{CurrentEpoch: r.Uint64(), LastVoteEpoch: r.Uint64()}
-	ids := make([]NodeID, 1+r.IntN(8))
+	c := &cluster.NodesConf{CurrentEpoch: r.Uint64(), LastVoteEpoch: r.Uint64()}
+	ids := make([]cluster.NodeID, 1+r.IntN(8))
 	for i := range ids {
 		for k := range ids[i] {
 			ids[i][k] = "0123456789abcdef"[r.IntN(16)]
 		}
 	}
-	owner := make([]int, SlotCount)
-	for s, to := 0, 0; s < SlotCount; s++ {
+	owner := make([]int, cluster.SlotCount)
+	for s, to := 0, 0; s < cluster.SlotCount; s++ {
 		if r.IntN(200) == 0 {
 			to = r.IntN(len(ids) + 1)
 		}
@@ -212,13 +214,13 @@ func randomConf(r *rand.Rand) *NodesConf {
 	}
 	me := r.IntN(len(ids))
 	for i, id := range ids {
-		n := ConfNode{
+		n := cluster.ConfNode{
 			ID:   id,
-			Addr: Addr{pick("", "10.0.0.1", "fe80::7"), uint16(r.Uint32()), uint16(r.Uint32()), uint16(r.Uint32())},
-			Names: Names{Hostname: pick("", "host-7.example"), Nodename: pick("", "n:1", "ünï/x.y"), Zone: pick("", "eu-1a"),
+			Addr: cluster.Addr{IP: pick("", "10.0.0.1", "fe80::7"), Port: uint16(r.Uint32()), TLSPort: uint16(r.Uint32()), BusPort: uint16(r.Uint32())},
+			Names: cluster.Names{Hostname: pick("", "host-7.example"), Nodename: pick("", "n:1", "ünï/x.y"), Zone: pick("", "eu-1a"),
 				ClientIPv4: pick("", "1.2.3.4"), ClientIPv6: pick("", "::1"), ClientPort: uint16(r.Uint32()), ClientTLSPort: uint16(r.Uint32())},
-			Flags:    Flags(r.IntN(4))<<2&^FlagMyself | []Flags{FlagPrimary, FlagReplica, 0}[r.IntN(3)] | Flags(r.IntN(2))*FlagNoFailover,
-			PingSent: Millis(r.Int64()), PongReceived: Millis(r.Int64()), ConfigEpoch: r.Uint64(), Connected: r.IntN(2) == 0,
+			Flags:    cluster.Flags(r.IntN(4))<<2&^cluster.FlagMyself | []cluster.Flags{cluster.FlagPrimary, cluster.FlagReplica, 0}[r.IntN(3)] | cluster.Flags(r.IntN(2))*cluster.FlagNoFailover,
+			PingSent: cluster.Millis(r.Int64()), PongReceived: cluster.Millis(r.Int64()), ConfigEpoch: r.Uint64(), Connected: r.IntN(2) == 0,
 		}
 		if r.IntN(2) == 0 {
 			n.ShardID = ids[r.IntN(len(ids))]
@@ -229,53 +231,42 @@ func randomConf(r *rand.Rand) *NodesConf {
 		for s, to := range owner {
 			if to == i {
 				if n.Slots == nil {
-					n.Slots = new(SlotSet)
+					n.Slots = new(cluster.SlotSet)
 				}
 				n.Slots.Add(s)
 			}
 		}
 		if i == me {
-			n.Flags |= FlagMyself
-			for s := r.IntN(4000); s < SlotCount; s += 1 + r.IntN(4000) {
+			n.Flags |= cluster.FlagMyself
+			for s := r.IntN(4000); s < cluster.SlotCount; s += 1 + r.IntN(4000) {
 				list := &n.Migrating
 				if r.IntN(2) == 0 {
 					list = &n.Importing
 				}
-				*list = append(*list, SlotMark{uint16(s), ids[r.IntN(len(ids))]})
+				*list = append(*list, cluster.SlotMark{Slot: uint16(s), Node: ids[r.IntN(len(ids))]})
 			}
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
 	if r.IntN(2) == 0 {
 		c.Life = r.Uint64() | 1
-		c.Shards = []ConfShard{{ids[0], r.Uint64(), &InSync{Shard: ids[0], Term: r.Uint64(), Leader: ids[0], Number: r.Uint64(),
-			Settled: r.IntN(2) == 0, Members: []Member{{ids[0], r.Uint64()}}, Moves: randomMoves(r, ids)}}, {Shard: ids[len(ids)-1], Vote: r.Uint64()}}
+		c.Shards = []cluster.ConfShard{{Shard: ids[0], Vote: r.Uint64(), Set: &cluster.InSync{Shard: ids[0], Term: r.Uint64(), Leader: ids[0], Number: r.Uint64(),
+			Settled: r.IntN(2) == 0, Members: []cluster.Member{{ID: ids[0], Life: r.Uint64()}}, Moves: randomMoves(r, ids)}}, {Shard: ids[len(ids)-1], Vote: r.Uint64()}}
 	}
 	return c
-}
-
-func randomMoves(r *rand.Rand, ids []NodeID) (moves []SlotMove) {
-	for range r.IntN(3) {
-		h := SlotMove{ids[r.IntN(len(ids))], ids[r.IntN(len(ids))], MoveStage(r.IntN(4)), slotRange(r.IntN(100), 100)}
-		for range r.IntN(3) * 700 {
-			h.Slots.Add(r.IntN(SlotCount))
-		}
-		moves = append(moves, h)
-	}
-	return moves
 }
 
 // load(save(state)) = state, and saving again gives the same text.
 func TestNodesConfRoundTrip(t *testing.T) {
 	for seed := range uint64(300) {
 		c := randomConf(rand.New(rand.NewPCG(seed, 1)))
-		text := c.Encode()
-		back, skipped, err := ParseNodesConf(text, false)
+		text := Encode(c)
+		back, skipped, err := Parse(text, false)
 		if err != nil || len(skipped) > 0 {
 			t.Fatalf("seed %d: %v, skipped %q in\n%s", seed, err, skipped, text)
 		}
 		if !reflect.DeepEqual(back, c) {
-			t.Fatalf("seed %d: read back\n%s\nwant\n%s", seed, back.Encode(), text)
+			t.Fatalf("seed %d: read back\n%s\nwant\n%s", seed, Encode(back), text)
 		}
 	}
 }
@@ -283,9 +274,9 @@ func TestNodesConfRoundTrip(t *testing.T) {
 // What peers sent may not make the file unreadable.
 func TestNodesConfLeavesOutWhatCannotBeRead(t *testing.T) {
 	for _, bad := range []string{"a b", "a\nb", "a,b", "a=b", `"`, "'", "a\x00b", "a\x7fb", "x{y}", "a@b", "a\\b", "~"} {
-		c := &NodesConf{Nodes: []ConfNode{{ID: mustID(idA), Flags: FlagMyself, Addr: Addr{IP: bad}, Names: Names{Hostname: bad,
+		c := &cluster.NodesConf{Nodes: []cluster.ConfNode{{ID: mustID(idA), Flags: cluster.FlagMyself, Addr: cluster.Addr{IP: bad}, Names: cluster.Names{Hostname: bad,
 			Nodename: bad, ClientIPv4: bad, ClientIPv6: bad, Zone: bad}}}}
-		back, _, err := ParseNodesConf(c.Encode(), false)
+		back, _, err := Parse(Encode(c), false)
 		if err != nil {
 			t.Errorf("%q: %v", bad, err)
 		} else if n := back.Nodes[0]; n.Addr.IP+n.Hostname+n.Nodename+n.ClientIPv4+n.ClientIPv6+n.Zone != "" {
@@ -296,7 +287,7 @@ func TestNodesConfLeavesOutWhatCannotBeRead(t *testing.T) {
 
 // Files of real servers load, and mean the same after we wrote them again.
 func TestParseRealNodesConf(t *testing.T) {
-	files, _ := filepath.Glob("testdata/nodesconf/*.conf")
+	files, _ := filepath.Glob("testdata/*.conf")
 	if len(files) == 0 {
 		t.Fatal("no files")
 	}
@@ -305,7 +296,7 @@ func TestParseRealNodesConf(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, skipped, err := ParseNodesConf(text, false)
+		c, skipped, err := Parse(text, false)
 		if err != nil || len(skipped) > 0 {
 			t.Errorf("%s: %v, skipped %q", name, err, skipped)
 			continue
@@ -313,9 +304,9 @@ func TestParseRealNodesConf(t *testing.T) {
 		if len(c.Nodes) != bytes.Count(bytes.TrimRight(text, "\n"), []byte("\n")) {
 			t.Errorf("%s: %d nodes", name, len(c.Nodes))
 		}
-		back, _, err := ParseNodesConf(c.Encode(), false)
+		back, _, err := Parse(Encode(c), false)
 		if err != nil || !reflect.DeepEqual(back, c) {
-			t.Errorf("%s: written again: %v\n%s", name, err, c.Encode())
+			t.Errorf("%s: written again: %v\n%s", name, err, Encode(c))
 		}
 	}
 }
@@ -323,29 +314,29 @@ func TestParseRealNodesConf(t *testing.T) {
 // Whatever loads can be saved and loads as the same again; a machine starts from
 // it, consistent and with no epoch less than the file's, and what that machine
 // saves loads, too (invariants 3, 24).
-func FuzzParseNodesConf(f *testing.F) {
-	files, _ := filepath.Glob("testdata/nodesconf/*.conf")
+func FuzzParse(f *testing.F) {
+	files, _ := filepath.Glob("testdata/*.conf")
 	for _, name := range files {
 		if b, err := os.ReadFile(name); err == nil {
 			f.Add(b)
 		}
 	}
-	f.Add(randomConf(rand.New(rand.NewPCG(1, 1))).Encode())
+	f.Add(Encode(randomConf(rand.New(rand.NewPCG(1, 1)))))
 	f.Add([]byte(idA + " 1.2.3.4:7000@17000,h,nodename='x' myself,master - 0 0 0 connected 1-2 [1->-" + idB + "]\nvars a b"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		c, _, err := ParseNodesConf(text, false)
+		c, _, err := Parse(text, false)
 		if err != nil || c == nil {
 			return
 		}
-		again := c.Encode()
-		back, _, err := ParseNodesConf(again, false)
+		again := Encode(c)
+		back, _, err := Parse(again, false)
 		if err != nil {
 			t.Fatalf("%v in our own\n%s", err, again)
 		}
-		if text := back.Encode(); !bytes.Equal(text, again) {
+		if text := Encode(back); !bytes.Equal(text, again) {
 			t.Fatalf("saved\n%s\nloaded and saved\n%s", again, text)
 		}
-		m := New(DefaultSettings(), rand.New(rand.NewPCG(1, 2)), c, Times{Mono: 1000, Wall: 1_700_000_000_000})
+		m := cluster.New(cluster.DefaultSettings(), rand.New(rand.NewPCG(1, 2)), c, cluster.Times{Mono: 1000, Wall: 1_700_000_000_000})
 		if err := m.CheckInvariants(); err != nil {
 			t.Fatalf("%v after\n%s", err, text)
 		}
@@ -353,14 +344,51 @@ func FuzzParseNodesConf(f *testing.F) {
 		if own.CurrentEpoch < c.CurrentEpoch || own.LastVoteEpoch < c.LastVoteEpoch {
 			t.Fatalf("epochs %d/%d, the file has %d/%d", own.CurrentEpoch, own.LastVoteEpoch, c.CurrentEpoch, c.LastVoteEpoch)
 		}
-		saved := own.Encode()
-		back, skipped, err := ParseNodesConf(saved, false)
+		saved := Encode(own)
+		back, skipped, err := Parse(saved, false)
 		if err != nil || len(skipped) > 0 {
 			t.Fatalf("a machine's own file: %v, skipped %q\n%s", err, skipped, saved)
 		}
-		m = New(DefaultSettings(), rand.New(rand.NewPCG(1, 3)), back, Times{Mono: 1000, Wall: 1_700_000_000_000})
-		if again := m.Conf().Encode(); !bytes.Equal(again, saved) {
+		m = cluster.New(cluster.DefaultSettings(), rand.New(rand.NewPCG(1, 3)), back, cluster.Times{Mono: 1000, Wall: 1_700_000_000_000})
+		if again := Encode(m.Conf()); !bytes.Equal(again, saved) {
 			t.Fatalf("saved\n%s\nstarted from it and saved\n%s", saved, again)
 		}
 	})
+}
+
+func randomMoves(r *rand.Rand, ids []cluster.NodeID) (moves []cluster.SlotMove) {
+	for range r.IntN(3) {
+		h := cluster.SlotMove{ID: ids[r.IntN(len(ids))], Other: ids[r.IntN(len(ids))], Stage: cluster.MoveStage(r.IntN(4)), Slots: slotRange(r.IntN(100), 100)}
+		for range r.IntN(3) * 700 {
+			h.Slots.Add(r.IntN(cluster.SlotCount))
+		}
+		moves = append(moves, h)
+	}
+	return moves
+}
+
+func slotRange(first, last int) *cluster.SlotSet {
+	s := new(cluster.SlotSet)
+	for i := first; i <= last; i++ {
+		s.Add(i)
+	}
+	return s
+}
+
+func testID(c byte) (id cluster.NodeID) {
+	for i := range id {
+		id[i] = c
+	}
+	return id
+}
+
+// ranges builds a set of slots from pairs of first and last.
+func ranges(pairs ...int) *cluster.SlotSet {
+	s := new(cluster.SlotSet)
+	for i := 0; i < len(pairs); i += 2 {
+		for slot := pairs[i]; slot <= pairs[i+1]; slot++ {
+			s.Add(slot)
+		}
+	}
+	return s
 }

@@ -1,8 +1,10 @@
-package cluster
+package wire
 
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/skeindb/skein/internal/cluster"
 )
 
 // MaxFrame is the longest message accepted from a peer. Only PUBLISH and MODULE grow beyond
@@ -31,31 +33,31 @@ func FrameLen(b []byte) (int, error) {
 }
 
 // EncodedLen returns the number of bytes that Encode makes of m.
-func EncodedLen(m *Message) int {
+func EncodedLen(m *cluster.Message) int {
 	n := headerLen
 	if m.Light {
 		n = lightLen
 	}
 	switch m.Type {
-	case TypePing, TypePong, TypeMeet:
+	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
 		n += len(m.Gossip) * gossipLen
-		if m.MFlags&MFlagExtData != 0 {
-			n += m.Ext.encodedLen()
+		if m.MFlags&cluster.MFlagExtData != 0 {
+			n += extensionsLen(&m.Ext)
 		}
-	case TypeFail:
-		n += IDLen
-	case TypePublish, TypePublishShard:
+	case cluster.TypeFail:
+		n += cluster.IDLen
+	case cluster.TypePublish, cluster.TypePublishShard:
 		n += publishHeader + len(m.Pub.Channel) + len(m.Pub.Payload)
-	case TypeUpdate:
+	case cluster.TypeUpdate:
 		n += updateLen
-	case TypeModule:
+	case cluster.TypeModule:
 		n += moduleHeader + len(m.Module.Payload)
 	}
 	return n
 }
 
-func (e *Extensions) encodedLen() int {
-	n := len(e.Forgotten) * (extHeaderLen + IDLen + 8)
+func extensionsLen(e *cluster.Extensions) int {
+	n := len(e.Forgotten) * (extHeaderLen + cluster.IDLen + 8)
 	for _, s := range [...]string{e.Hostname, e.Nodename, e.ClientIPv4, e.ClientIPv6, e.Zone} {
 		if s != "" {
 			n += extHeaderLen + (len(s)+1+7)&^7
@@ -67,10 +69,10 @@ func (e *Extensions) encodedLen() int {
 		}
 	}
 	if !e.ShardID.IsZero() {
-		n += extHeaderLen + IDLen
+		n += extHeaderLen + cluster.IDLen
 	}
-	if len(e.Secret) == IDLen {
-		n += extHeaderLen + IDLen
+	if len(e.Secret) == cluster.IDLen {
+		n += extHeaderLen + cluster.IDLen
 	}
 	return n
 }

@@ -1,4 +1,4 @@
-package cluster
+package wire
 
 import (
 	"bytes"
@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/testport"
 )
 
@@ -48,16 +50,18 @@ func TestRealBus(t *testing.T) {
 			return strings.Count(nodes, " connected") == 4 && !strings.Contains(nodes, "handshake"), nodes
 		})
 	}
-	peer.await(t, "a ping with gossip", func(m *Message) bool { return m.Type == TypePing && len(m.Gossip) > 0 })
+	peer.await(t, "a ping with gossip", func(m *cluster.Message) bool { return m.Type == cluster.TypePing && len(m.Gossip) > 0 })
 
 	a.cli(t, "PUBLISH", "channel", "text")
-	peer.await(t, "PUBLISH", func(m *Message) bool { return m.Type == TypePublish && string(m.Pub.Channel) == "channel" })
+	peer.await(t, "PUBLISH", func(m *cluster.Message) bool {
+		return m.Type == cluster.TypePublish && string(m.Pub.Channel) == "channel"
+	})
 
 	// A claim of slots that b owns at a higher epoch is answered with UPDATE.
 	b.cli(t, "CLUSTER", "BUMPEPOCH")
-	peer.await(t, "the bumped epoch", func(m *Message) bool { return m.ConfigEpoch > 0 && m.Slots.Has(5461) })
+	peer.await(t, "the bumped epoch", func(m *cluster.Message) bool { return m.ConfigEpoch > 0 && m.Slots.Has(5461) })
 	peer.claim(ranges(5461, 5470))
-	peer.await(t, "UPDATE", func(m *Message) bool { return m.Type == TypeUpdate && m.Update.Slots.Has(5461) })
+	peer.await(t, "UPDATE", func(m *cluster.Message) bool { return m.Type == cluster.TypeUpdate && m.Update.Slots.Has(5461) })
 
 	// As a primary of one slot the peer gets a replica, and with a vote to give
 	// sees the election after its death.
@@ -68,29 +72,29 @@ func TestRealBus(t *testing.T) {
 	})
 	c.cli(t, "CLUSTER", "REPLICATE", peer.id.String())
 	c.cli(t, "CLUSTER", "FAILOVER")
-	peer.await(t, "MFSTART", func(m *Message) bool { return m.Type == TypeMFStart })
+	peer.await(t, "MFSTART", func(m *cluster.Message) bool { return m.Type == cluster.TypeMFStart })
 	bID := strings.TrimSpace(b.cli(t, "CLUSTER", "MYID"))
 	c.cli(t, "CLUSTER", "REPLICATE", bID)
-	peer.await(t, "the replica's new primary", func(m *Message) bool { return m.ReplicaOf.String() == bID })
+	peer.await(t, "the replica's new primary", func(m *cluster.Message) bool { return m.ReplicaOf.String() == bID })
 	eventually(t, "the replica to be in sync", func() (bool, string) {
 		info := c.cli(t, "INFO", "replication")
 		return strings.Contains(info, "master_link_status:up"), info
 	})
 	b.kill()
 	peer.accuse(bID)
-	peer.await(t, "FAIL", func(m *Message) bool { return m.Type == TypeFail && m.Fail.String() == bID })
-	peer.await(t, "AUTH_REQUEST", func(m *Message) bool { return m.Type == TypeAuthRequest })
+	peer.await(t, "FAIL", func(m *cluster.Message) bool { return m.Type == cluster.TypeFail && m.Fail.String() == bID })
+	peer.await(t, "AUTH_REQUEST", func(m *cluster.Message) bool { return m.Type == cluster.TypeAuthRequest })
 
 	for _, s := range []*realServer{a, c} {
 		text, err := os.ReadFile(s.conf)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if conf, skipped, err := ParseNodesConf(text, false); err != nil || len(skipped) > 0 || len(conf.Nodes) < 4 {
+		if conf, skipped, err := nodesconf.Parse(text, false); err != nil || len(skipped) > 0 || len(conf.Nodes) < 4 {
 			t.Errorf("nodes.conf of %s: %v, skipped %q\n%s", s.name, err, skipped, text)
 		}
 		if *update {
-			writeGolden(t, "testdata/nodesconf/"+version+"-"+s.name+".conf", text)
+			writeGolden(t, "../nodesconf/testdata/"+version+"-"+s.name+".conf", text)
 		}
 	}
 	peer.stop()
@@ -109,13 +113,13 @@ func TestRealServerLoadsOurConf(t *testing.T) {
 	}
 	dir := t.TempDir()
 	port := uint16(testport.Free(t))
-	c := &NodesConf{CurrentEpoch: 12, LastVoteEpoch: 11, Nodes: []ConfNode{
-		{ID: mustID(idA), Addr: Addr{"127.0.0.1", port, 0, port + 10000}, Flags: FlagMyself | FlagPrimary, ShardID: mustID(idC),
-			ConfigEpoch: 9, Connected: true, Slots: ranges(0, 99, 200, 200), Migrating: []SlotMark{{7, mustID(idB)}}},
-		{ID: mustID(idB), Addr: Addr{"127.0.0.1", 1, 0, 10001}, Flags: FlagPrimary | FlagFail, ConfigEpoch: 8, Slots: ranges(100, 199)},
-		{ID: mustID(idC), Addr: Addr{"127.0.0.1", 2, 0, 10002}, Flags: FlagReplica, Primary: mustID(idA), ConfigEpoch: 9},
+	c := &cluster.NodesConf{CurrentEpoch: 12, LastVoteEpoch: 11, Nodes: []cluster.ConfNode{
+		{ID: mustID(idA), Addr: cluster.Addr{IP: "127.0.0.1", Port: port, TLSPort: 0, BusPort: port + 10000}, Flags: cluster.FlagMyself | cluster.FlagPrimary, ShardID: mustID(idC),
+			ConfigEpoch: 9, Connected: true, Slots: ranges(0, 99, 200, 200), Migrating: []cluster.SlotMark{{Slot: 7, Node: mustID(idB)}}},
+		{ID: mustID(idB), Addr: cluster.Addr{IP: "127.0.0.1", Port: 1, TLSPort: 0, BusPort: 10001}, Flags: cluster.FlagPrimary | cluster.FlagFail, ConfigEpoch: 8, Slots: ranges(100, 199)},
+		{ID: mustID(idC), Addr: cluster.Addr{IP: "127.0.0.1", Port: 2, TLSPort: 0, BusPort: 10002}, Flags: cluster.FlagReplica, Primary: mustID(idA), ConfigEpoch: 9},
 	}}
-	if err := os.WriteFile(filepath.Join(dir, "ours-nodes.conf"), c.Encode(), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "ours-nodes.conf"), nodesconf.Encode(c), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	s := startRealOn(t, path, dir, "ours", port)
@@ -229,7 +233,7 @@ func writeGolden(t *testing.T, name string, b []byte) {
 // realPeer speaks just enough of the bus to be a member: it answers PING and
 // MEET, connects back to whoever connected to it, and pings once a while.
 type realPeer struct {
-	id     NodeID
+	id     cluster.NodeID
 	port   uint16
 	listen net.Listener
 	wg     sync.WaitGroup
@@ -237,10 +241,10 @@ type realPeer struct {
 	mu       sync.Mutex
 	conns    map[net.Conn]bool
 	dialled  map[string]net.Conn // by bus address
-	slots    *SlotSet
-	accused  []GossipEntry
+	slots    *cluster.SlotSet
+	accused  []cluster.GossipEntry
 	epoch    uint64
-	received []*Message
+	received []*cluster.Message
 	shapes   map[string][]byte // one frame of each shape
 	faults   []error
 	stopped  bool
@@ -284,10 +288,10 @@ func (p *realPeer) stop() {
 }
 
 // message makes one of the peer's own; p.mu is held.
-func (p *realPeer) message(t Type) *Message {
-	m := &Message{Type: t, Port: p.port, BusPort: p.port + 10000, CurrentEpoch: p.epoch, Sender: p.id, Slots: p.slots,
-		Flags: FlagPrimary | FlagMyself, Offset: 1}
-	if t <= TypeMeet {
+func (p *realPeer) message(t cluster.Type) *cluster.Message {
+	m := &cluster.Message{Type: t, Port: p.port, BusPort: p.port + 10000, CurrentEpoch: p.epoch, Sender: p.id, Slots: p.slots,
+		Flags: cluster.FlagPrimary | cluster.FlagMyself, Offset: 1}
+	if t <= cluster.TypeMeet {
 		m.Gossip = p.accused
 	}
 	return m
@@ -300,7 +304,7 @@ func (p *realPeer) meet(t *testing.T, s *realServer) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	conn.Write(Encode(nil, p.message(TypeMeet)))
+	conn.Write(Encode(nil, p.message(cluster.TypeMeet)))
 }
 
 // dial opens the link to a bus address unless there is one.
@@ -323,7 +327,7 @@ func (p *realPeer) dial(addr string) net.Conn {
 }
 
 // claim changes the slots the peer says it owns and pings everyone with them.
-func (p *realPeer) claim(s *SlotSet) {
+func (p *realPeer) claim(s *cluster.SlotSet) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.slots = s
@@ -334,13 +338,13 @@ func (p *realPeer) claim(s *SlotSet) {
 func (p *realPeer) accuse(id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.accused = []GossipEntry{{Node: mustID(id), IP: "127.0.0.1", Port: 1, BusPort: 1, Flags: FlagPrimary | FlagPFail}}
+	p.accused = []cluster.GossipEntry{{Node: mustID(id), IP: "127.0.0.1", Port: 1, BusPort: 1, Flags: cluster.FlagPrimary | cluster.FlagPFail}}
 	p.pingAll()
 }
 
 func (p *realPeer) pingAll() {
 	for _, conn := range p.dialled {
-		conn.Write(Encode(nil, p.message(TypePing)))
+		conn.Write(Encode(nil, p.message(cluster.TypePing)))
 	}
 }
 
@@ -396,15 +400,15 @@ func (p *realPeer) fault(err error) {
 	p.faults = append(p.faults, err)
 }
 
-func (p *realPeer) take(conn net.Conn, m *Message, frame []byte) {
+func (p *realPeer) take(conn net.Conn, m *cluster.Message, frame []byte) {
 	if again := Encode(nil, m); !bytes.Equal(again, frame) {
 		i := firstDiff(again, frame)
 		p.fault(fmt.Errorf("%v of %d bytes is written again as %d, differs at %d: % x, want % x", m.Type, len(frame),
 			len(again), i, again[i:min(len(again), i+16)], frame[i:min(len(frame), i+16)]))
 	}
-	if m.Type == TypePing || m.Type == TypeMeet {
+	if m.Type == cluster.TypePing || m.Type == cluster.TypeMeet {
 		p.mu.Lock()
-		conn.Write(Encode(nil, p.message(TypePong)))
+		conn.Write(Encode(nil, p.message(cluster.TypePong)))
 		p.mu.Unlock()
 		p.dial(fmt.Sprintf("127.0.0.1:%d", m.BusPort))
 	}
@@ -434,13 +438,13 @@ func (p *realPeer) take(conn net.Conn, m *Message, frame []byte) {
 }
 
 // bytes2message decodes a copy, which outlives the frame.
-func bytes2message(frame []byte) *Message {
+func bytes2message(frame []byte) *cluster.Message {
 	m, _ := Decode(bytes.Clone(frame))
 	return m
 }
 
 // await waits for a message, pinging all the while so that links stay alive.
-func (p *realPeer) await(t *testing.T, what string, is func(m *Message) bool) {
+func (p *realPeer) await(t *testing.T, what string, is func(m *cluster.Message) bool) {
 	t.Helper()
 	eventually(t, what, func() (bool, string) {
 		p.mu.Lock()
@@ -460,4 +464,18 @@ func (p *realPeer) await(t *testing.T, what string, is func(m *Message) bool) {
 		sort.Strings(seen)
 		return false, fmt.Sprint(seen, errors.Join(p.faults...))
 	})
+}
+
+const (
+	idA = "07c37dfeb235213a872192d90877d0cd55635b91"
+	idB = "67ed2db8d677e59ec4a4cefb06858cf2a1a89fa1"
+	idC = "292f8b365bb7edb5e285caf0b7e6ddc7265d2f4f"
+)
+
+func mustID(s string) cluster.NodeID {
+	id, ok := cluster.ParseID(s)
+	if !ok {
+		panic(s)
+	}
+	return id
 }

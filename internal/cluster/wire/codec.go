@@ -1,4 +1,8 @@
-package cluster
+// Package wire is the codec of the cluster bus: it converts between cluster.Message and the bytes
+// that Redis, Valkey and Skein nodes exchange. It does no I/O.
+//
+// Read codec.go (the layout, Encode and Decoder), then frame.go (splitting a stream into messages).
+package wire
 
 import (
 	"bytes"
@@ -7,6 +11,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"github.com/skeindb/skein/internal/cluster"
 )
 
 // The bytes of a bus message, all integers big endian.
@@ -69,7 +75,7 @@ const (
 	offState        = 2252
 	offMFlags       = 2253
 
-	updateLen     = 8 + IDLen + SlotCount/8
+	updateLen     = 8 + cluster.IDLen + cluster.SlotCount/8
 	publishHeader = 4 + 4     // channel length, payload length
 	moduleHeader  = 8 + 4 + 1 // module id, payload length, kind
 
@@ -82,7 +88,7 @@ const (
 	maxExtLen = 1<<16 - 8
 )
 
-// Ping extension types. Type 4 has two meanings: see decodeExt.
+// Ping extension types. Type 4 has two meanings: see decodeExtension.
 const (
 	extHostname uint16 = iota
 	extNodename
@@ -110,10 +116,10 @@ func discard(format string, args ...any) error {
 // has MFlagExtData, since receivers look at them only then. A message of an unknown type is
 // only its header. Encode panics on a Message that no layout can hold (a light PING, more
 // than 65535 gossip entries, texts of 64 KiB). Addresses are cut to 45 bytes.
-func Encode(dst []byte, m *Message) []byte {
+func Encode(dst []byte, m *cluster.Message) []byte {
 	start := len(dst)
 	if m.Light {
-		if m.Type != TypePublish && m.Type != TypePublishShard && m.Type != TypeModule {
+		if m.Type != cluster.TypePublish && m.Type != cluster.TypePublishShard && m.Type != cluster.TypeModule {
 			panic(fmt.Sprintf("cluster: encode: no light form of %v", m.Type))
 		}
 		dst = append(dst, signature...)
@@ -125,7 +131,7 @@ func Encode(dst []byte, m *Message) []byte {
 		encodeHeader((*[headerLen]byte)(dst[start:]), m)
 	}
 	switch m.Type {
-	case TypePing, TypePong, TypeMeet:
+	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
 		if len(m.Gossip) > 1<<16-1 {
 			panic(fmt.Sprintf("cluster: encode: %d gossip entries", len(m.Gossip)))
 		}
@@ -135,23 +141,23 @@ func Encode(dst []byte, m *Message) []byte {
 		for i := range m.Gossip {
 			encodeGossip((*[gossipLen]byte)(dst[n+i*gossipLen:]), &m.Gossip[i])
 		}
-		if m.MFlags&MFlagExtData != 0 {
+		if m.MFlags&cluster.MFlagExtData != 0 {
 			var n int
 			dst, n = encodeExtensions(dst, &m.Ext)
 			binary.BigEndian.PutUint16(dst[start+offExtensions:], uint16(n))
 		}
-	case TypeFail:
+	case cluster.TypeFail:
 		dst = append(dst, m.Fail[:]...)
-	case TypePublish, TypePublishShard:
+	case cluster.TypePublish, cluster.TypePublishShard:
 		dst = be32(dst, uint32(len(m.Pub.Channel)))
 		dst = be32(dst, uint32(len(m.Pub.Payload)))
 		dst = append(dst, m.Pub.Channel...)
 		dst = append(dst, m.Pub.Payload...)
-	case TypeUpdate:
+	case cluster.TypeUpdate:
 		dst = binary.BigEndian.AppendUint64(dst, m.Update.ConfigEpoch)
 		dst = append(dst, m.Update.Node[:]...)
 		dst = appendSlots(dst, m.Update.Slots)
-	case TypeModule:
+	case cluster.TypeModule:
 		dst = binary.LittleEndian.AppendUint64(dst, m.Module.ID)
 		dst = be32(dst, uint32(len(m.Module.Payload)))
 		dst = append(dst, m.Module.Kind)
@@ -167,7 +173,7 @@ func Encode(dst []byte, m *Message) []byte {
 
 // encodeHeader writes the full header except for totlen, count and the number of
 // extensions, which stay zero.
-func encodeHeader(b *[headerLen]byte, m *Message) {
+func encodeHeader(b *[headerLen]byte, m *cluster.Message) {
 	copy(b[:], signature)
 	binary.BigEndian.PutUint32(b[offTotlen:], 0)
 	binary.BigEndian.PutUint16(b[offVersion:], busVersion)
@@ -177,13 +183,13 @@ func encodeHeader(b *[headerLen]byte, m *Message) {
 	binary.BigEndian.PutUint64(b[offCurrentEpoch:], m.CurrentEpoch)
 	binary.BigEndian.PutUint64(b[offConfigEpoch:], m.ConfigEpoch)
 	binary.BigEndian.PutUint64(b[offOffset:], m.Offset)
-	*(*NodeID)(b[offSender:]) = m.Sender
+	*(*cluster.NodeID)(b[offSender:]) = m.Sender
 	if m.Slots != nil {
-		*(*SlotSet)(b[offSlots:]) = *m.Slots
+		*(*cluster.SlotSet)(b[offSlots:]) = *m.Slots
 	} else {
-		*(*SlotSet)(b[offSlots:]) = SlotSet{}
+		*(*cluster.SlotSet)(b[offSlots:]) = cluster.SlotSet{}
 	}
-	*(*NodeID)(b[offReplicaOf:]) = m.ReplicaOf
+	*(*cluster.NodeID)(b[offReplicaOf:]) = m.ReplicaOf
 	clear(b[offIP:offClusterID])
 	copy(b[offIP:offIP+ipLen-1], m.IP)
 	binary.BigEndian.PutUint64(b[offClusterID:], m.ClusterID)
@@ -193,8 +199,8 @@ func encodeHeader(b *[headerLen]byte, m *Message) {
 	b[offState], b[offMFlags], b[offMFlags+1], b[offMFlags+2] = m.State, m.MFlags, 0, 0
 }
 
-func encodeGossip(b *[gossipLen]byte, g *GossipEntry) {
-	*(*NodeID)(b[:]) = g.Node
+func encodeGossip(b *[gossipLen]byte, g *cluster.GossipEntry) {
+	*(*cluster.NodeID)(b[:]) = g.Node
 	binary.BigEndian.PutUint32(b[40:], g.PingSentSec)
 	binary.BigEndian.PutUint32(b[44:], g.PongRecvSec)
 	*(*[ipLen]byte)(b[48:]) = [ipLen]byte{}
@@ -209,7 +215,7 @@ func encodeGossip(b *[gossipLen]byte, g *GossipEntry) {
 // encodeExtensions appends the extensions present in e in the order in which Valkey sends
 // them, then those of later versions, and finally Redis 8's secret. It returns their
 // number.
-func encodeExtensions(dst []byte, e *Extensions) ([]byte, int) {
+func encodeExtensions(dst []byte, e *cluster.Extensions) ([]byte, int) {
 	n := 0
 	text := func(kind uint16, s string) {
 		if s == "" {
@@ -239,20 +245,20 @@ func encodeExtensions(dst []byte, e *Extensions) ([]byte, int) {
 		panic(fmt.Sprintf("cluster: encode: %d forgotten nodes", len(e.Forgotten)))
 	}
 	for i := range e.Forgotten {
-		dst = extHeader(dst, extForgotten, extHeaderLen+IDLen+8)
+		dst = extHeader(dst, extForgotten, extHeaderLen+cluster.IDLen+8)
 		dst = append(dst, e.Forgotten[i].Node[:]...)
 		dst = binary.BigEndian.AppendUint64(dst, e.Forgotten[i].TTLSec)
 		n++
 	}
 	if !e.ShardID.IsZero() {
-		dst = append(extHeader(dst, extShardID, extHeaderLen+IDLen), e.ShardID[:]...)
+		dst = append(extHeader(dst, extShardID, extHeaderLen+cluster.IDLen), e.ShardID[:]...)
 		n++
 	}
 	port(extClientPort, e.ClientPort)
 	port(extClientTLSPort, e.ClientTLSPort)
 	text(extZone, e.Zone)
-	if len(e.Secret) == IDLen {
-		dst = append(extHeader(dst, extIPv4OrSecret, extHeaderLen+IDLen), e.Secret...)
+	if len(e.Secret) == cluster.IDLen {
+		dst = append(extHeader(dst, extIPv4OrSecret, extHeaderLen+cluster.IDLen), e.Secret...)
 		n++
 	}
 	return dst, n
@@ -267,7 +273,7 @@ func extHeader(dst []byte, kind uint16, size int) []byte {
 // Decode reads one complete message; frame must be exactly the bytes that FrameLen cut off.
 // The error is ErrDiscard or ErrCloseLink, wrapped with the reason. Only the payloads of
 // Pub and Module point into frame.
-func Decode(frame []byte) (*Message, error) {
+func Decode(frame []byte) (*cluster.Message, error) {
 	var d Decoder
 	return d.Decode(frame)
 }
@@ -278,12 +284,12 @@ func Decode(frame []byte) (*Message, error) {
 // concurrent use.
 type Decoder struct {
 	ips  memo[ipText]
-	sets memo[*SlotSet] // the last set of each sender
+	sets memo[*cluster.SlotSet] // the last set of each sender
 }
 
 // Decode does what the function Decode does.
-func (d *Decoder) Decode(frame []byte) (*Message, error) {
-	m := new(Message)
+func (d *Decoder) Decode(frame []byte) (*cluster.Message, error) {
+	m := new(cluster.Message)
 	if err := d.DecodeInto(m, frame); err != nil {
 		return nil, err
 	}
@@ -292,7 +298,7 @@ func (d *Decoder) Decode(frame []byte) (*Message, error) {
 
 // DecodeInto decodes into an existing message, whose gossip section it overwrites. After an
 // error the contents of m are useless.
-func (d *Decoder) DecodeInto(m *Message, frame []byte) error {
+func (d *Decoder) DecodeInto(m *cluster.Message, frame []byte) error {
 	n, err := FrameLen(frame)
 	if err != nil {
 		return err
@@ -304,13 +310,13 @@ func (d *Decoder) DecodeInto(m *Message, frame []byte) error {
 		return discard("message version %d", v)
 	}
 	kind := binary.BigEndian.Uint16(frame[offType:])
-	*m = Message{Type: Type(kind &^ lightBit), Gossip: m.Gossip[:0]}
+	*m = cluster.Message{Type: cluster.Type(kind &^ lightBit), Gossip: m.Gossip[:0]}
 	if kind&lightBit != 0 {
 		m.Light = true
 		switch m.Type {
-		case TypePublish, TypePublishShard:
+		case cluster.TypePublish, cluster.TypePublishShard:
 			err = decodePublish(m, frame[lightLen:])
-		case TypeModule:
+		case cluster.TypeModule:
 			err = decodeModule(m, frame[lightLen:])
 		default:
 			err = discard("light message of type %d", m.Type)
@@ -320,31 +326,31 @@ func (d *Decoder) DecodeInto(m *Message, frame []byte) error {
 	data := frame[headerLen:]
 	m.MFlags = frame[offMFlags]
 	switch m.Type {
-	case TypePing, TypePong, TypeMeet:
+	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
 		// Validated and read below, once the sender's flags are known.
-	case TypeFail:
-		if len(data) != IDLen {
+	case cluster.TypeFail:
+		if len(data) != cluster.IDLen {
 			return badLength(m.Type, frame)
 		}
-		m.Fail = NodeID(data)
-	case TypePublish, TypePublishShard:
+		m.Fail = cluster.NodeID(data)
+	case cluster.TypePublish, cluster.TypePublishShard:
 		if err := decodePublish(m, data); err != nil {
 			return err
 		}
-	case TypeAuthRequest, TypeAuthAck, TypeMFStart:
+	case cluster.TypeAuthRequest, cluster.TypeAuthAck, cluster.TypeMFStart:
 		if len(data) != 0 {
 			return badLength(m.Type, frame)
 		}
-	case TypeUpdate:
+	case cluster.TypeUpdate:
 		if len(data) != updateLen {
 			return badLength(m.Type, frame)
 		}
-		m.Update = &Update{
+		m.Update = &cluster.Update{
 			ConfigEpoch: binary.BigEndian.Uint64(data),
-			Node:        NodeID(data[8:]),
+			Node:        cluster.NodeID(data[8:]),
 		}
-		m.Update.Slots = d.slots(m.Update.Node, data[8+IDLen:])
-	case TypeModule:
+		m.Update.Slots = d.slots(m.Update.Node, data[8+cluster.IDLen:])
+	case cluster.TypeModule:
 		if err := decodeModule(m, data); err != nil {
 			return err
 		}
@@ -356,14 +362,14 @@ func (d *Decoder) DecodeInto(m *Message, frame []byte) error {
 	m.CurrentEpoch = binary.BigEndian.Uint64(frame[offCurrentEpoch:])
 	m.ConfigEpoch = binary.BigEndian.Uint64(frame[offConfigEpoch:])
 	m.Offset = binary.BigEndian.Uint64(frame[offOffset:])
-	m.Sender = NodeID(frame[offSender:])
-	m.ReplicaOf = NodeID(frame[offReplicaOf:])
-	m.Flags = Flags(binary.BigEndian.Uint16(frame[offFlags:]))
+	m.Sender = cluster.NodeID(frame[offSender:])
+	m.ReplicaOf = cluster.NodeID(frame[offReplicaOf:])
+	m.Flags = cluster.Flags(binary.BigEndian.Uint16(frame[offFlags:]))
 	m.State = frame[offState]
-	if m.Type <= TypeMeet {
+	if m.Type <= cluster.TypeMeet {
 		count := int(binary.BigEndian.Uint16(frame[offCount:]))
 		exts := int(binary.BigEndian.Uint16(frame[offExtensions:]))
-		if m.MFlags&MFlagExtData == 0 {
+		if m.MFlags&cluster.MFlagExtData == 0 {
 			exts = 0
 		}
 		if err := d.decodePing(m, data, count, exts); err != nil {
@@ -375,11 +381,11 @@ func (d *Decoder) DecodeInto(m *Message, frame []byte) error {
 	return nil
 }
 
-func badLength(t Type, frame []byte) error {
+func badLength(t cluster.Type, frame []byte) error {
 	return discard("%v of %d bytes", t, len(frame))
 }
 
-func decodePublish(m *Message, data []byte) error {
+func decodePublish(m *cluster.Message, data []byte) error {
 	if len(data) < publishHeader {
 		return discard("%v without lengths", m.Type)
 	}
@@ -389,18 +395,18 @@ func decodePublish(m *Message, data []byte) error {
 	if c+p != uint64(len(data)) {
 		return discard("%v of %d + %d bytes in %d", m.Type, c, p, len(data))
 	}
-	m.Pub = &Publish{Channel: data[:c:c], Payload: data[c:]}
+	m.Pub = &cluster.Publish{Channel: data[:c:c], Payload: data[c:]}
 	return nil
 }
 
-func decodeModule(m *Message, data []byte) error {
+func decodeModule(m *cluster.Message, data []byte) error {
 	if len(data) < moduleHeader {
 		return discard("module message without header")
 	}
 	if n := uint64(binary.BigEndian.Uint32(data[8:])); n != uint64(len(data)-moduleHeader) {
 		return discard("module message of %d bytes in %d", n, len(data)-moduleHeader)
 	}
-	m.Module = &Module{
+	m.Module = &cluster.Module{
 		ID:      binary.LittleEndian.Uint64(data),
 		Kind:    data[12],
 		Payload: data[moduleHeader:],
@@ -410,7 +416,7 @@ func decodeModule(m *Message, data []byte) error {
 
 // decodePing reads gossip and extensions, and checks in this order: the gossip count must
 // fit, then each extension, then the total length must be exact.
-func (d *Decoder) decodePing(m *Message, data []byte, count, exts int) error {
+func (d *Decoder) decodePing(m *cluster.Message, data []byte, count, exts int) error {
 	if count*gossipLen > len(data) {
 		return discard("%v with %d gossip entries in %d bytes", m.Type, count, len(data))
 	}
@@ -424,7 +430,7 @@ func (d *Decoder) decodePing(m *Message, data []byte, count, exts int) error {
 			return discard("%v: extension of length %d in %d bytes", m.Type, n, len(rest))
 		}
 		kind := binary.BigEndian.Uint16(rest[4:])
-		if err := m.Ext.decode(kind, rest[extHeaderLen:n], m.Flags); err != nil {
+		if err := decodeExtension(&m.Ext, kind, rest[extHeaderLen:n], m.Flags); err != nil {
 			return err
 		}
 		rest = rest[n:]
@@ -441,44 +447,44 @@ func (d *Decoder) decodePing(m *Message, data []byte, count, exts int) error {
 	return nil
 }
 
-func (d *Decoder) decodeGossip(g *GossipEntry, b []byte) {
+func (d *Decoder) decodeGossip(g *cluster.GossipEntry, b []byte) {
 	b = b[:gossipLen]
-	g.Node = NodeID(b)
+	g.Node = cluster.NodeID(b)
 	g.PingSentSec = binary.BigEndian.Uint32(b[40:])
 	g.PongRecvSec = binary.BigEndian.Uint32(b[44:])
 	g.IP = d.ip(b[48:])
 	g.Port = binary.BigEndian.Uint16(b[94:])
 	g.BusPort = binary.BigEndian.Uint16(b[96:])
-	g.Flags = Flags(binary.BigEndian.Uint16(b[98:]))
+	g.Flags = cluster.Flags(binary.BigEndian.Uint16(b[98:]))
 	g.PPort = binary.BigEndian.Uint16(b[100:])
 }
 
-// decode reads the data of one extension. If one is repeated the last counts, except that
+// decodeExtension reads the data of one extension. If one is repeated the last counts, except that
 // forgotten nodes add up. Type 4 is a client's IPv4 address if Valkey sends it, and 40
 // bytes of secret if Redis 8 does. Only Valkey sets bit LightPubSub in its header. To take
 // one for the other would spread the secret as an address.
-func (e *Extensions) decode(kind uint16, data []byte, sender Flags) error {
+func decodeExtension(e *cluster.Extensions, kind uint16, data []byte, sender cluster.Flags) error {
 	switch kind {
 	case extHostname:
 		return extText(&e.Hostname, kind, data)
 	case extNodename:
 		return extText(&e.Nodename, kind, data)
 	case extForgotten:
-		if len(data) < IDLen+8 {
+		if len(data) < cluster.IDLen+8 {
 			return discard("extension %d with %d bytes of data", kind, len(data))
 		}
-		e.Forgotten = append(e.Forgotten, Forgotten{NodeID(data), binary.BigEndian.Uint64(data[IDLen:])})
+		e.Forgotten = append(e.Forgotten, cluster.Forgotten{Node: cluster.NodeID(data), TTLSec: binary.BigEndian.Uint64(data[cluster.IDLen:])})
 	case extShardID:
-		if len(data) < IDLen {
+		if len(data) < cluster.IDLen {
 			return discard("extension %d with %d bytes of data", kind, len(data))
 		}
 		// An id that nodes.conf could not hold is treated as absent.
-		if id := NodeID(data); id.Valid() {
+		if id := cluster.NodeID(data); id.Valid() {
 			e.ShardID = id
 		}
 	case extIPv4OrSecret:
-		if !sender.Has(FlagLightPubSub) {
-			if len(data) == IDLen {
+		if !sender.Has(cluster.FlagLightPubSub) {
+			if len(data) == cluster.IDLen {
 				e.Secret = bytes.Clone(data)
 			}
 			return nil
@@ -553,8 +559,8 @@ func (t *ipText) is(b []byte) bool {
 }
 
 // slots reads a bitmap and returns nil if it is empty.
-func (d *Decoder) slots(node NodeID, b []byte) *SlotSet {
-	set := (*SlotSet)(b)
+func (d *Decoder) slots(node cluster.NodeID, b []byte) *cluster.SlotSet {
+	set := (*cluster.SlotSet)(b)
 	places := d.sets.places(binary.LittleEndian.Uint64(node[:]))
 	for i := range places {
 		if places[i] != nil && *places[i] == *set {
@@ -596,13 +602,13 @@ func (t *memo[T]) missed() { t.misses++ }
 
 var (
 	zeros   [8]byte // the most padding that an extension needs
-	noSlots SlotSet
+	noSlots cluster.SlotSet
 )
 
 func be16(dst []byte, v uint16) []byte { return binary.BigEndian.AppendUint16(dst, v) }
 func be32(dst []byte, v uint32) []byte { return binary.BigEndian.AppendUint32(dst, v) }
 
-func appendSlots(dst []byte, s *SlotSet) []byte {
+func appendSlots(dst []byte, s *cluster.SlotSet) []byte {
 	if s == nil {
 		s = &noSlots
 	}

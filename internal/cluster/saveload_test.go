@@ -1,0 +1,12 @@
+package cluster_test
+
+import (
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodesconf"
+)
+
+func init() {
+	cluster.SaveAndLoad = func(c *cluster.NodesConf) (*cluster.NodesConf, []string, error) {
+		return nodesconf.Parse(nodesconf.Encode(c), false)
+	}
+}
