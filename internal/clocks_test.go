@@ -46,7 +46,7 @@ const systemReadings = `
 	how long work takes, and how much it may: engine.Engine.ExpireCycle engine.Evictor.run engine.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron memlimit.Limiter.CollapsePages
 	a moment's patience with running commands: engine.Engine.awaitUnlessBusy engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
-	the end of the process: server.Server.shutdown server.Server.bringDown server.Server.flushBesideScript server.Server.restart server.Server.endsIn server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver
+	the end of the process: server.Server.shutdown server.Server.flushBesideScript server.Server.restart server.Server.endsIn server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver
 	the process's memory and log: memlimit.Limiter.ReleaseGarbage tlsconf.failureLog.add
 	a time that slotmove gives: bus.Bus.TakeSlots
 `

@@ -123,7 +123,7 @@ type drive struct {
 func (n *Node) FullDisk(full bool) {
 	n.drive.full.Store(full)
 	if s := n.server(); !full && s != nil {
-		n.w.awaitReal(func() bool { return !s.LogFails() }) // it tries again ten times a second
+		n.w.awaitReal(func() bool { return !s.AOFFailing() }) // it tries again ten times a second
 	}
 }
 

@@ -157,7 +157,7 @@ func (w *group) start(nodes ...*Node) error {
 		}
 		// A node that has begun to talk to the others waits for them. It does not need the
 		// clock before.
-		if !w.clustered() || slices.ContainsFunc(nodes, func(n *Node) bool { s := n.server(); return s == nil || !s.Talks() }) {
+		if !w.clustered() || slices.ContainsFunc(nodes, func(n *Node) bool { s := n.server(); return s == nil || !s.BusSettled() }) {
 			time.Sleep(20 * time.Microsecond)
 		} else {
 			w.step(step)
@@ -224,7 +224,7 @@ func (w *group) advance(d time.Duration) {
 func (w *group) tend() {
 	for _, n := range w.nodes {
 		if s := n.server(); s != nil && !n.paused() {
-			s.Tend()
+			s.RunTimers()
 		}
 	}
 	w.inStep()

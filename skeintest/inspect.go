@@ -17,7 +17,7 @@ func (n *Node) do(args ...string) (resp.Reply, error) {
 	if s == nil {
 		return resp.Reply{}, fmt.Errorf("%v is down", n)
 	}
-	conn, err := s.Enter()
+	conn, err := s.DialUnrestricted()
 	if err != nil {
 		return resp.Reply{}, err
 	}

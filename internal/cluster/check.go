@@ -7,7 +7,7 @@ import (
 
 // CheckInvariants checks the whole state and returns the first contradiction: the local
 // part of the protocol's invariants 3 and 6 to 9, and whether table, lists and links agree.
-// O(nodes), and O(slots) after a slot changed; for tests and simulated worlds.
+// O(nodes), and O(slots) after a slot changed; for tests and simulations.
 func (m *Machine) CheckInvariants() error {
 	if len(m.nodes) != m.byID.count {
 		return fmt.Errorf("cluster: %d nodes in the table, %d by id", len(m.nodes), m.byID.count)

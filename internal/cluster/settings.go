@@ -126,9 +126,9 @@ type Settings struct {
 
 	// Pool provides the memory for what a Ready holds; nil: it is newly allocated.
 	Pool *Pool
-	// NoEvents leaves Events out of Ready, for worlds whose log nobody reads.
+	// NoEvents leaves Events out of Ready, for simulations whose log nobody reads.
 	NoEvents bool
-	// NoViews saves the cost of views in worlds that do not read them: Ready.View stays
+	// NoViews saves the cost of views in simulations that do not read them: Ready.View stays
 	// nil, but Machine.View still builds one on demand.
 	NoViews bool
 

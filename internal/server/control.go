@@ -42,12 +42,12 @@ func (s *Server) Freeze() (thaw func()) {
 	}
 }
 
-// Tend does the periodic work that depends on the time: keys that have expired are deleted,
+// RunTimers does the periodic work that depends on the time: keys that have expired are deleted,
 // and idle clients are found. It returns at once if the node is stopping.
-func (s *Server) Tend() {
+func (s *Server) RunTimers() {
 	done := make(chan struct{})
 	select {
-	case s.tend <- done:
+	case s.timers <- done:
 	case <-s.ctx.Done():
 		return
 	}
@@ -64,22 +64,23 @@ func (s *Server) Events() *journal.Journal { return s.events }
 // Bus returns the node's part in the cluster, nil outside one.
 func (s *Server) Bus() *bus.Bus { return s.bus }
 
-// AskReplicas makes the replicas say at once how far they are, and InSync reports whether
-// all that are connected have everything.
+// AskReplicas makes the replicas report their offsets at once.
 func (s *Server) AskReplicas() { s.repl.AskAcks() }
 
+// InSync reports whether every connected replica has all writes.
 func (s *Server) InSync() bool {
 	in, of, _ := s.repl.InSync()
 	return in == of
 }
 
-// LogFails reports whether the append-only file cannot be written.
-func (s *Server) LogFails() bool {
+// AOFFailing reports whether the append-only file cannot be written.
+func (s *Server) AOFFailing() bool {
 	return s.aof.Enabled() && strings.Contains(s.aof.Info(), "aof_last_write_status:err")
 }
 
-// Talks reports whether the node takes part in its cluster, if it has one.
-func (s *Server) Talks() bool { return s.bus == nil || s.bus.Settle() }
+// BusSettled waits until the cluster bus has handled what is pending, and reports
+// whether it is running. On a standalone node it returns true.
+func (s *Server) BusSettled() bool { return s.bus == nil || s.bus.Settle() }
 
 // HasData reports whether the node has loaded its data and, as a replica, got that of its
 // primary, whose stream it follows.
@@ -124,9 +125,9 @@ func (s *Server) simulatedSpool() (repl.Spool, error) {
 	return f, nil
 }
 
-// Enter returns a client connection that may do everything, whatever the users' rights, and
+// DialUnrestricted returns a client connection that may do everything, whatever the users' rights, and
 // that Env.Watch does not see.
-func (s *Server) Enter() (net.Conn, error) { return s.net.Dial(true) }
+func (s *Server) DialUnrestricted() (net.Conn, error) { return s.net.Dial(true) }
 
 // watch passes a command on to Env.Watch.
 func (s *Server) watch(spec *command.Spec, argv [][]byte) string {

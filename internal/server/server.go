@@ -101,7 +101,7 @@ type Server struct {
 	memory     *memlimit.Limiter
 	oom        process.OOMScore
 
-	tend     chan chan struct{} // see Tend
+	timers   chan chan struct{} // see RunTimers
 	ctx      context.Context    // ends when the node is to stop
 	stop     context.CancelCauseFunc
 	ending   ending
@@ -177,7 +177,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 			s.abandon()
 		}
 	}()
-	s = &Server{env: env, Config: cfg, Log: log, RunID: randomID(), tend: make(chan chan struct{}), events: events, plainLog: plainLog, heap: heap}
+	s = &Server{env: env, Config: cfg, Log: log, RunID: randomID(), timers: make(chan chan struct{}), events: events, plainLog: plainLog, heap: heap}
 	s.memory = memlimit.New(cfg, log, env.Clock, heap)
 	if !env.Guest {
 		s.memory.UseAddressSpaceLimit()
@@ -438,7 +438,7 @@ func (s *Server) cron(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-t.C:
-		case done := <-s.tend:
+		case done := <-s.timers:
 			s.engine.SyncClock()
 			s.engine.PauseTick()
 			s.evict.Tick()

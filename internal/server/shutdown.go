@@ -163,13 +163,6 @@ func (s *Server) bringDown(ctx context.Context, how admin.Shutdown) error {
 	if s.engine.Gate(engine.GateRecovery) {
 		return nil // the data is as it was loaded, and a new file would hide its age
 	}
-	if s.cronPaused.Load() && !how.Now { // time for SHUTDOWN ABORT
-		select {
-		case <-ctx.Done():
-			return errAborted
-		case <-time.After(time.Second):
-		}
-	}
 	s.engine.BeginPause("shutdown", 1<<62, false)
 	s.endScripts(s.engine.Running())
 	s.repl.HoldStream(true) // pauses what a primary writes here too

@@ -7,7 +7,7 @@ import (
 )
 
 // Settle returns when the driver has taken everything that was due or in its queue at the
-// call, and has obeyed the machine. It is for worlds whose clock moves in steps. It returns
+// call, and has obeyed the machine. It is for tests whose clock moves in steps. It returns
 // false if the bus is not running.
 func (b *Bus) Settle() bool {
 	for due := true; due; {

@@ -375,13 +375,6 @@ func slotRange(first, last int) *cluster.SlotSet {
 	return s
 }
 
-func testID(c byte) (id cluster.NodeID) {
-	for i := range id {
-		id[i] = c
-	}
-	return id
-}
-
 // ranges builds a set of slots from pairs of first and last.
 func ranges(pairs ...int) *cluster.SlotSet {
 	s := new(cluster.SlotSet)

@@ -105,7 +105,7 @@ func (m *Mover) fromStream(msg *Msg) {
 }
 
 // SlotImports returns the imports that a snapshot for a Valkey replica lists. The caller
-// holds the world lock.
+// holds the global lock.
 func (m *Mover) SlotImports() (all []rdb.SlotImport) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

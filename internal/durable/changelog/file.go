@@ -2,7 +2,7 @@ package changelog
 
 import "github.com/skeindb/skein/internal/command/engine"
 
-// Tap takes the effects of commands for the append-only file. The first of cmds needs
+// Tap receives the changes for the append-only file. The first of cmds needs
 // database db, the last leaves database last selected, and end is the replication offset
 // after them. Tap runs under Log's lock and usually slot locks, must not block, and must
 // not keep cmds.

@@ -75,7 +75,7 @@ func newLog(now func() time.Time) *Log {
 }
 
 // Append implements engine.Log. It copies cmds and returns the offset just after them. On
-// a replica, or when nobody takes the effects, the offset does not change.
+// a replica, or when neither a backlog nor a tap exists, the offset does not change.
 func (l *Log) Append(db, last int, cmds []byte) (end int64) {
 	return l.AppendFor(engine.ToAll, db, last, cmds)
 }
@@ -247,7 +247,7 @@ func (l *Log) DropBacklog() {
 }
 
 // Fork begins, at a promotion, a new history that continues the present one, unless the
-// data set is not whole. Readers of the old history get nothing of the new one, not even
+// data set may lack writes. Readers of the old history get nothing of the new one, not even
 // a PING: a replica would count it as part of the old history, and be ahead of it.
 func (l *Log) Fork(size int64) {
 	l.mu.Lock()
@@ -280,7 +280,8 @@ func (l *Log) OfReplica() bool {
 	return l.following || !l.synced || !l.whole
 }
 
-// KeepFork makes the last fork final. REPLICAOF NO ONE and back is how operators ask for a full sync.
+// KeepFork makes the last fork final. Operators force a full sync with REPLICAOF NO ONE followed
+// by REPLICAOF, so Follow must not undo that fork.
 func (l *Log) KeepFork() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -288,7 +289,7 @@ func (l *Log) KeepFork() {
 	l.use()
 }
 
-// Follow makes this the log of a replica, which records no effects of its own commands. A
+// Follow makes this the log of a replica, which does not record the writes of its own clients. A
 // history that was forked but has had no change since is still the old one, which the new
 // primary may know. This is so for a primary that restarts after it was replaced.
 func (l *Log) Follow(size int64) {
@@ -387,8 +388,8 @@ func (l *Log) Reselect() (db int) {
 	return db
 }
 
-// UpdateEngine tells the engine whether effects are to be logged. The caller holds the
-// global lock if commands with effects may be running.
+// UpdateEngine tells the engine whether changes are to be logged. The caller holds the
+// global lock if writes may be running.
 func (l *Log) UpdateEngine() {
 	l.mu.Lock()
 	l.e.SetLogOn(l.tap != nil || l.following || l.back.Active()) // a replica has to notice its own writes
@@ -414,7 +415,7 @@ func (l *Log) MissedWrites() bool {
 	return l.synced && !l.whole
 }
 
-// ChangeID gives the history a new name that continues no other (DEBUG CHANGE-REPL-ID):
+// ChangeID gives the history a new ID that continues no other (DEBUG CHANGE-REPL-ID):
 // every replica that reconnects needs a full sync.
 func (l *Log) ChangeID() {
 	l.mu.Lock()

@@ -42,8 +42,8 @@ func (l *Log) Detach(r *Reader) {
 	}
 }
 
-// Abandon keeps nothing for r any more, whose goroutine is still to detach it. What only r
-// needed is dropped at once, since no write may follow that would do so.
+// Abandon marks r as lost; its goroutine still has to call Detach. The bytes that only r needed
+// are freed at once, because there may be no later write to free them.
 func (l *Log) Abandon(r *Reader) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,7 +74,8 @@ func (l *Log) ReaderLag(r *Reader) (pos, lag int64) {
 	return r.cur.pos, l.off - r.cur.pos
 }
 
-// ReaderLost reports whether the bytes that r needs are gone, and whether that is for the limit.
+// ReaderLost reports whether the bytes that r needs are gone, and whether the reason is that
+// it lagged beyond the limit.
 func (l *Log) ReaderLost(r *Reader) (lost, over bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -5,9 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// Tail reads the stream of effects from a cut on, for a reader that is not a replica: a
-// slot on its way to another node. What it has not read is not dropped from the log,
-// within the output limit of replicas.
+// Tail reads the stream of changes from a cut on, for a reader that is not a replica: a
+// slot migration. The log keeps what a Tail has not read, up to the output limit of replicas.
 type Tail struct {
 	l    *Log
 	rd   *Reader

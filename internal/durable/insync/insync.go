@@ -1,10 +1,10 @@
-// Package insync decides when a primary may answer its clients while writes are safe: when
-// every node has the stream that counts in its shard. The cluster says which nodes count, and
+// Package insync decides when a primary may acknowledge a write under cluster-safe-writes: when
+// every member of the shard's in-sync set has received it. The cluster names the members, and
 // is told which replicas have caught up and which have fallen behind (package cluster,
 // insync.go).
 //
-// A Tracker does nothing by itself. Package repl drives it in a server, and the simulator in
-// its worlds. Its owner lets one goroutine in at a time.
+// A Tracker does nothing by itself. Package repl drives it in a server, and package sim in a
+// simulation. It is not safe for concurrent use.
 package insync
 
 import (

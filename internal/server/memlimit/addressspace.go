@@ -10,8 +10,8 @@ import (
 
 // UseAddressSpaceLimit logs the size of the range for data if the system has limited it. Under
 // ulimit -v, ulimit -d or strict overcommit it also bounds what grows on Go's heap, because the
-// runtime ends the process when it cannot map memory. It is for a process that is nothing but
-// this node, and comes before the settings are applied.
+// runtime ends the process when it cannot map memory. Call it before the settings are applied,
+// and not for a node that is embedded in another program.
 func (l *Limiter) UseAddressSpaceLimit() {
 	left, limited := mem.Mappable()
 	if shared, strict := mem.Commitable(); strict {

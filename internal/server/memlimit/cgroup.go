@@ -17,21 +17,21 @@ import (
 
 // container is the memory limit of the control group.
 //
-// A process whose control group uses more memory than it may is killed, and in a container
-// without a snapshot its data is gone. So the limit of the group acts like maxmemory, which
-// itself stays as it is set: beyond room, writes get the OOM error, or the policy makes room.
+// The kernel kills a process whose control group exceeds its limit. So the limit acts like
+// maxmemory, whose own value is not changed: above room, writes get the OOM error or keys are
+// evicted.
 //
-//	0 |------ room ------|-- holes --|-- buffers that maxmemory leaves out, garbage --| hard |--| limit
+//	0 |------ room ------|-- fragmentation --|-- buffers outside maxmemory, garbage --| hard |--| limit
 //
-// What deleted keys have left as holes counts as used beyond a thirty-second of the limit,
-// since data of another size cannot use it. And so does, as a last resort, what is resident
-// beyond hard, such as huge pages that the kernel has made of holes.
+// Fragmentation beyond 1/32 of the limit counts as used, because data of another size cannot reuse
+// it. As a last resort, so does resident memory above hard, such as huge pages that the kernel has
+// rebuilt from partly freed ones.
 type container struct {
 	limit int64        // bytes that the group may use; 0: any number
 	over  atomic.Int64 // resident bytes beyond hard
 	near  atomic.Bool  // so little is left that each write has to look
 	freed time.Time    // when garbage was last collected because of this; for the cron
-	fixed bool         // GOMEMLIMIT rules Go's heap
+	fixed bool         // GOMEMLIMIT limits Go's heap
 }
 
 const (
@@ -60,7 +60,7 @@ func (c *container) wasted(h *mem.Heap) int64 {
 func (c *container) hard() int64 { return c.limit - c.limit/16 }
 
 // UseCgroupLimit looks for a limit, unless memory-reserve says how much data there may be.
-// It is for a process that is nothing but this node, since it also rules Go's heap.
+// It also limits Go's heap, so a node that is embedded in another program must not call it.
 func (l *Limiter) UseCgroupLimit() {
 	if l.cfg.MemoryReserve.Get() > 0 {
 		return
