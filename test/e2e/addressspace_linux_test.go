@@ -68,6 +68,7 @@ func TestAddressSpaceLimits(t *testing.T) {
 // Values of shifting sizes, of which a tenth stays, fill the range with holes while used_memory
 // is low. The server refuses writes, or evicts keys if it may.
 func TestHolesFillTheAddressRange(t *testing.T) {
+	proc.Long(t)
 	t.Parallel()
 	n := proc.StartNode(t, smallRange(t))
 	r := rand.New(rand.NewPCG(1, 1))
@@ -109,7 +110,7 @@ func TestCommandsThatDoNotFit(t *testing.T) {
 		dump   = ` dump = redis.call('DUMP', 'src')`
 	)
 	n := proc.StartNode(t, smallRange(t), "--busy-reply-threshold", "0")
-	for _, tt := range []struct{ prepare, call string }{
+	for i, tt := range []struct{ prepare, call string }{
 		{"", `'SET', key, kb`},
 		{"", `'HSET', 'hash', key, kb`},
 		{"", `'SETRANGE', key, 9e6, 'x'`},
@@ -130,6 +131,9 @@ func TestCommandsThatDoNotFit(t *testing.T) {
 		{list + dump, `'RESTORE', key, 0, dump`},
 		{stream + dump, `'RESTORE', key, 0, dump`},
 	} {
+		if testing.Short() && i%5 != 0 {
+			continue
+		}
 		got, err := n.Do("EVAL", `local kb, dump = string.rep('x', 1000) `+tt.prepare+`
 			for i = 1, 1e6 do
 				local key = 'key' .. i
@@ -168,6 +172,7 @@ func TestBuffersInALimitedAddressSpace(t *testing.T) {
 // Data that does not fit stops a replica's stream, its full sync, and the loading of either
 // kind of file, each with a message.
 func TestDataFromElsewhereDoesNotFit(t *testing.T) {
+	proc.Long(t)
 	t.Parallel()
 	const full = "needs more memory than memory-reserve"
 	primary := proc.StartNode(t, proc.Skein(t), "--appendonly", "yes")
@@ -209,6 +214,7 @@ func TestLargeCollectionInALimitedAddressSpace(t *testing.T) {
 
 // Work that would outgrow Go's heap is refused, and a replica that does not read is dropped.
 func TestWorkingMemoryInALimitedAddressSpace(t *testing.T) {
+	proc.Long(t)
 	t.Parallel()
 	n := proc.StartNode(t, smallRange(t), "--repl-write-floor", "0")
 	replica := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", strconv.Itoa(n.Port))

@@ -83,7 +83,7 @@ func TestBigValuesDoNotStall(t *testing.T) {
 	digestOf := func() string { return fmt.Sprint(n.Must("DEBUG", "DIGEST-VALUE", "zset", "hash", "set", "list")) }
 	best, before, peak := time.Hour, n.Resident(), int64(0)
 	said := ""
-	for round := 0; round < 4 && best > limit; round++ {
+	for round := 0; round == 0 || proc.Timed() && round < 4 && best > limit; round++ {
 		ctx, stop := context.WithCancel(context.Background())
 		var wg sync.WaitGroup
 		worst := make([]atomic.Int64, len(bigValues)+1)
@@ -136,9 +136,7 @@ func TestBigValuesDoNotStall(t *testing.T) {
 		}
 	}
 	t.Logf("resident %d MB before, %d MB at most%s", before>>20, peak>>20, said)
-	if best > limit {
-		t.Errorf("in each save somebody waited for more than %v", limit)
-	}
+	proc.AtMost(t, "longest wait during the best save", best, limit)
 	if status := n.Info("persistence")["rdb_last_bgsave_status"]; status != "ok" {
 		t.Errorf("rdb_last_bgsave_status:%s", status)
 	}

@@ -91,15 +91,14 @@ func TestBusyNode(t *testing.T) {
 	}
 	t.Logf("slot held %v, a command on it waited %v; %d commands on another slot, the slowest %v", took.Round(time.Millisecond),
 		waited.Round(time.Millisecond), served, worst.Round(time.Millisecond))
-	if m.stood(300 * time.Millisecond) {
-		t.Logf("the machine stood still for %v: that other slots were served in time is not proven", time.Duration(m.longest.Load()))
-	}
+
 	if took < length*8/10 || waited < took/2 {
 		t.Errorf("the slot was held for %v, and a command on it waited %v: nothing proven", took, waited)
 	}
-	if served < 20 || worst > time.Second && !m.stood(300*time.Millisecond) || len(changes) > 0 {
+	if served < 20 || len(changes) > 0 {
 		t.Errorf("%d commands on another slot, the slowest %v; %d changes of the view not made", served, worst, len(changes))
 	}
+	proc.AtMost(t, "slowest command on another slot", worst, time.Second)
 
 	go busy.Do("DEBUG", "SLEEP", "3")
 	proc.Wait(t, proc.Patience, "the others suspect the sleeping node", func() string {
@@ -293,9 +292,7 @@ func TestManualFailoverBesideSlowCommand(t *testing.T) {
 		t.Error("the failover did not wait for the slow command")
 	}
 	<-write.took
-	if worst > time.Second && !m.stood(300*time.Millisecond) {
-		t.Errorf("a read of another slot took %v", worst)
-	}
+	proc.AtMost(t, "slowest read of another slot", worst, time.Second)
 	writers.Progress(t, 50, "after the failover")
 	stop()
 	t.Log(writers.Check(t, c))

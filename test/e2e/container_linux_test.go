@@ -48,6 +48,7 @@ func memoryGroup(t *testing.T, limit int64) (dir string) {
 // another in the holes of the first, with clients and saves beside that. It refuses writes
 // or evicts keys, whichever is set, and is never killed. maxmemory stays as it is set.
 func TestContainerIsFull(t *testing.T) {
+	proc.Long(t)
 	const limit = 128 << 20
 	group := memoryGroup(t, limit)
 	t.Parallel()

@@ -63,8 +63,8 @@ func TestFailoverUnderWriters(t *testing.T) {
 		times = append(times, took)
 	}
 	slices.Sort(times)
-	if median := times[rounds/2]; rounds > 2 && median > failoverGoal {
-		t.Errorf("half of %d failovers took more than %v, want at most %v", rounds, median, failoverGoal)
+	if rounds > 2 {
+		proc.AtMost(t, "median time without service", times[rounds/2], failoverGoal)
 	}
 	t.Logf("time without service in %d rounds: median %v, longest %v", rounds, times[rounds/2].Round(time.Millisecond), times[rounds-1].Round(time.Millisecond))
 }
@@ -127,9 +127,7 @@ func failoverRound(t *testing.T, c *proc.Cluster, round int, tag string, loops [
 		return ""
 	})
 	took = time.Since(killed)
-	if took > failoverLimit {
-		t.Errorf("served again %v after the kill, want at most %v", took, failoverLimit)
-	}
+	proc.AtMost(t, "time without service after the kill", took, failoverLimit)
 	if p := heir.Myself(); !p.Is("master") {
 		t.Errorf("%s has flags %v after the failover", heir, p.Flags)
 	}
@@ -190,9 +188,7 @@ func TestPausedPrimaryIsDemoted(t *testing.T) {
 	sleeper.Freeze()
 	start := time.Now()
 	heir.WaitSet("{foo}new", "2")
-	if took := time.Since(start); took > failoverLimit {
-		t.Errorf("served again %v after SIGSTOP, want at most %v", took, failoverLimit)
-	}
+	proc.AtMost(t, "time without service after SIGSTOP", time.Since(start), failoverLimit)
 	proc.Wait(t, proc.Patience, "the others agree", func() string {
 		for _, n := range others {
 			if info, err := n.ClusterInfo(); err != nil || info["cluster_state"] != "ok" {

@@ -36,7 +36,7 @@ const refusedMedian = 1200 * time.Millisecond
 // successor. The long form (-failover-rounds) kills in turn, round by round, a
 // primary of each contender, at a random phase of its timers, and compares
 // medians; scripts/bench-failover.sh runs it. The short form is a round of Skein's
-// three ways, with generous limits; the machine may be busy in two of three.
+// three ways.
 func TestFailoverTime(t *testing.T) {
 	refused := []string{"--cluster-crash-detection", "refused"}
 	valkey := func(t testing.TB) proc.Program { return proc.Valkey.Program(t) }
@@ -59,13 +59,8 @@ func TestFailoverTime(t *testing.T) {
 	for round := range rounds {
 		for _, x := range all {
 			took := failoverTime(t, x.c, shardTags[round%len(shardTags)])
-			for again := 0; *failoverRounds == 0 && took > x.limit && again < 2; again++ {
-				t.Logf("%s: served again after %v, once more", x.name, took)
-				took = min(took, failoverTime(t, x.c, shardTags[(round+again)%len(shardTags)]))
-			}
-			if took > x.limit {
-				t.Errorf("%s: served again after %v, want at most %v", x.name, took, x.limit)
-			}
+
+			proc.AtMost(t, x.name+": time without service", took, x.limit)
 			times[x.name] = append(times[x.name], took)
 		}
 	}

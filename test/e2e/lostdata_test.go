@@ -134,11 +134,9 @@ func TestPrimaryThatLostItsData(t *testing.T) {
 		tag := shards["emptied directory"]
 		p := owner(t, c, tag)
 		p.Args = append(p.Args, "--cluster-lost-data-guard", "no")
+		c.Replicas(p)[0].Must("CONFIG", "SET", "cluster-replica-no-failover", "yes") // however long the restart takes
 		old, heir := crash(t, tag, empty)
 		c.WaitHealthy(proc.Patience)
-		if !old.IsPrimary() {
-			t.Skipf("%s was replaced before it was back: nothing to compare", old)
-		}
 		proc.WaitInStep(t, old, heir)
 		if got := heir.Text("DBSIZE"); got != "0" {
 			t.Errorf("the replica has %s keys, want 0: something else than the guard keeps the data", got)

@@ -20,6 +20,9 @@ func TestClusterCommand(t *testing.T) {
 		other func(testing.TB) proc.Program
 	}{{"skein", proc.Skein}, {"beside redis", proc.Redis}} {
 		t.Run(tt.name, func(t *testing.T) {
+			if tt.name != "skein" {
+				proc.Long(t) // thousands of slots move key by key
+			}
 			var nodes []*proc.Node
 			for i := range 8 {
 				program := proc.Skein

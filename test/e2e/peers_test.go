@@ -268,14 +268,18 @@ func TestSuspicion(t *testing.T) {
 		t.Fatalf("x is not suspected: %v", line(t, n, x.ID))
 	}
 	// One tick, and what a busy machine takes to answer CLUSTER NODES.
-	if took := suspectedAt.Sub(time.UnixMilli(ping)); took < T || took > T+500*time.Millisecond {
+	took := suspectedAt.Sub(time.UnixMilli(ping))
+	if took < T {
 		t.Errorf("suspected %v after the ping, want %v", took, T)
 	}
+	proc.AtMost(t, "suspicion after the ping", took, T+500*time.Millisecond)
 	// The ping that is not answered leaves T/2 after the last pong at the latest.
 	if reconnectedAt.IsZero() {
 		t.Errorf("the black hole was never replaced")
-	} else if took := reconnectedAt.Sub(deafAt); took < T/2 || took > T+500*time.Millisecond {
-		t.Errorf("new connection %v after the old one fell silent, want %v to %v", took, T/2, T)
+	} else if took := reconnectedAt.Sub(deafAt); took < T/2 {
+		t.Errorf("new connection %v after the old one fell silent, want at least %v", took, T/2)
+	} else {
+		proc.AtMost(t, "new connection after the old one fell silent", took, T+500*time.Millisecond)
 	}
 }
 
@@ -513,9 +517,7 @@ func TestReconnect(t *testing.T) {
 		mark := x.Mark()
 		x.AwaitFrom(mark-1, "PING on it", func(r forged.Received) bool { return r.Conn == conns+1 && r.Msg.Type == cluster.TypePing })
 	}
-	if best > 300*time.Millisecond { // three ticks
-		t.Errorf("connected again after %v at best", best)
-	}
+	proc.AtMost(t, "quickest new connection", best, 300*time.Millisecond) // three ticks
 	for i := 1; i <= x.Conns(); i++ {
 		if got := x.Remote(i); !strings.HasPrefix(got, "127.0.0.2:") {
 			t.Errorf("connection %d comes from %s", i, got)
@@ -566,9 +568,11 @@ func TestMeetDeadPort(t *testing.T) {
 			return ""
 		})
 		want := max(time.Duration(T)*time.Millisecond, time.Second)
-		if took := time.Since(start); took < want-20*time.Millisecond || took > want+5*time.Second {
+		took := time.Since(start)
+		if took < want-20*time.Millisecond {
 			t.Errorf("T = %d ms: handshake ended after %v, want %v", T, took, want)
 		}
+		proc.AtMost(t, "end of the handshake", took, want+5*time.Second)
 	}
 }
 
@@ -596,9 +600,11 @@ func TestManualFailoverAborts(t *testing.T) {
 	if _, err := n.Do("SET", "k", "1"); err != nil { // waits
 		t.Fatal(err)
 	}
-	if took := time.Since(start); took < 4900*time.Millisecond || took > 9*time.Second {
-		t.Errorf("a write waited until %v after MFSTART, want 5 s, and not twice that", took)
+	took := time.Since(start)
+	if took < 4900*time.Millisecond {
+		t.Errorf("a write waited until %v after MFSTART, want 5 s", took)
 	}
+	proc.AtMost(t, "wait of a write after MFSTART", took, 9*time.Second)
 	paused, pings := 0, 0
 	for _, m := range r.Since(mark) {
 		if m.Msg.MFlags&cluster.MFlagPaused == 0 {

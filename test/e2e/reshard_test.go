@@ -57,6 +57,7 @@ func TestClusterTool(t *testing.T) {
 // then served there. Method: redis-cli's fix does it. Keys are written again, also those
 // that the dead node had; when that comes back it has no slots, and the new values stay.
 func TestFixWithoutAPrimary(t *testing.T) {
+	proc.Long(t)
 	t.Parallel()
 	c := proc.StartCluster(t, 3, 0)
 	alive, dead := c.Nodes[0], c.Nodes[2]

@@ -80,9 +80,7 @@ func TestLostElectionIsRetried(t *testing.T) {
 	second := b.AwaitFrom(0, "a second request", func(r forged.Received) bool {
 		return r.Msg.Type == cluster.TypeAuthRequest && r.Msg.CurrentEpoch > first.Msg.CurrentEpoch
 	})
-	if took := second.At.Sub(first.At); took > 2*time.Second {
-		t.Errorf("asked again after %v, want at most the node timeout", took)
-	}
+	proc.AtMost(t, "time between two requests for votes", second.At.Sub(first.At), 2*time.Second)
 	for _, p := range []*forged.Peer{b, d} {
 		ack(p, second.Msg.CurrentEpoch)
 	}

@@ -137,9 +137,7 @@ func TestShardsByCommand(t *testing.T) {
 		}
 		return ""
 	})
-	if took > proc.NodeTimeout/2+700*time.Millisecond {
-		t.Errorf("the no-failover flag was known after %v, want T/2", took)
-	}
+	proc.AtMost(t, "spread of the no-failover flag", took, proc.NodeTimeout/2+700*time.Millisecond)
 	r.Must("CONFIG", "SET", "cluster-replica-no-failover", "no")
 
 	for _, tt := range []struct {
@@ -180,9 +178,7 @@ func TestShardsByCommand(t *testing.T) {
 		}
 		return ""
 	})
-	if took := time.Since(start); took > 5*time.Second { // TestManualFailoverPause measures it
-		t.Errorf("CLUSTER FAILOVER took %v", took)
-	}
+	proc.AtMost(t, "CLUSTER FAILOVER", time.Since(start), 5*time.Second)
 	if err := <-told; err == nil || !strings.HasPrefix(err.Error(), "UNBLOCKED ") && !strings.HasPrefix(err.Error(), "MOVED ") {
 		t.Errorf("the blocked client was told %v", err)
 	}

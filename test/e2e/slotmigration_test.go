@@ -54,9 +54,7 @@ func TestSlotMigration(t *testing.T) {
 	})
 	slices.Sort(pauses)
 	t.Logf("pauses of writes at hand-over, microseconds: %v", pauses)
-	if median := pauses[len(pauses)/2]; median > 50_000 && !proc.Race {
-		t.Errorf("writes paused for %d us (median), want under 50 ms", median)
-	}
+	proc.AtMost(t, "median pause of writes", time.Duration(pauses[len(pauses)/2])*time.Microsecond, 50*time.Millisecond)
 	for _, n := range c.Nodes {
 		for _, code := range []string{"ASK", "TRYAGAIN"} {
 			if s := errorStat(n, code); s != "" {

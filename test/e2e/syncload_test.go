@@ -223,7 +223,7 @@ func measureSync(t *testing.T, primary *proc.Node, l *loader, follow []any, limi
 // the primary's memory has a bound. The form of the suite has a link as slow, and limits
 // as small, beside a small data set as the defaults beside 2 GB on a link of 400 MB/s.
 func TestFullSyncUnderLoad(t *testing.T) {
-	if testing.Short() {
+	if proc.Race {
 		t.Skip("a replica ten times slower, as under the race detector, cannot keep up with limits this small")
 	}
 	mb, link, args := *syncMB, int64(*syncLink*(1<<20)), []string{}

@@ -102,24 +102,6 @@ func (u *upRun) stop(t *testing.T) {
 	}
 }
 
-// inTime checks that a start is ready within three seconds. A machine busy with
-// something else gets three more chances with the same arguments.
-func inTime(t *testing.T, what string, took float64, args ...string) {
-	t.Helper()
-	const limit = 3.0
-	t.Logf("%s: ready after %v s", what, took)
-	for try := 0; took >= limit && !testing.Short(); try++ { // the race detector makes it slower
-		if try == 3 {
-			t.Errorf("%s: ready after %v s, want less than %v", what, took, limit)
-			return
-		}
-		u := startUp(t, args...)
-		took, _ = u.ready(t)
-		t.Logf("%s, once more: ready after %v s", what, took)
-		u.stop(t)
-	}
-}
-
 // "skein up" has a cluster ready in three seconds, the first time and after
 // Ctrl-C, the second time with the same node ids and data.
 func TestUp(t *testing.T) {
@@ -181,8 +163,9 @@ func TestUp(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, strconv.Itoa(port), "nodes.conf")); err != nil {
 		t.Error(err)
 	}
-	inTime(t, "with data", took[1], args...)
-	inTime(t, "new", took[0], append(args, "--fresh")...)
+	for i, what := range []string{"start of a new cluster", "start with data"} {
+		proc.AtMost(t, what, time.Duration(took[i]*float64(time.Second)), 3*time.Second)
+	}
 }
 
 // A node of "skein up" that dies comes back, and so does the cluster.

@@ -141,7 +141,5 @@ func TestManualFailoverPause(t *testing.T) {
 		proc.WaitInStep(t, old, heir)
 	}
 	slices.Sort(waits)
-	if limit := 200 * time.Millisecond; waits[1] > limit && !testing.Short() {
-		t.Errorf("writes waited %v during manual failovers, want at most %v", waits, limit)
-	}
+	proc.AtMost(t, "median wait of writes during a manual failover", waits[1], 200*time.Millisecond)
 }

@@ -92,9 +92,7 @@ func (l *layout) kill() {
 	l.top.Kill()
 	took := l.sub.WaitSet(l.tag+"after", "1")
 	l.t.Logf("%s serves %v after %s was killed", l.sub, took.Round(10*time.Millisecond), l.top)
-	if took > failoverLimit {
-		l.t.Errorf("%s serves %v after %s was killed, want at most %v", l.sub, took, l.top, failoverLimit)
-	}
+	proc.AtMost(l.t, "failover", took, failoverLimit)
 	l.sub.Must("DEL", l.tag+"after")
 	if got := l.sub.Digest(); got != digest {
 		l.t.Errorf("digest %s after the failover, %s before", got, digest)
@@ -157,9 +155,7 @@ func TestMixedForcedFailover(t *testing.T) {
 			l.sub.Must("CLUSTER", "FAILOVER", form)
 			took := l.sub.WaitSet(l.tag+"forced", form)
 			t.Logf("%s serves %v after FAILOVER %s", l.sub, took.Round(time.Millisecond), form)
-			if took > proc.NodeTimeout {
-				t.Errorf("%s serves %v after FAILOVER %s, want less than the node timeout", l.sub, took, form)
-			}
+			proc.AtMost(t, "FAILOVER "+form, took, proc.NodeTimeout)
 			l.top.Signal(syscall.SIGCONT)
 			exchanged(t, l.sub, l.top)
 			l.swap()

@@ -192,9 +192,7 @@ func (c *chain) restart() {
 	if code := c.replica.Exit(); code != 0 {
 		c.t.Errorf("%s: exit code %d after SHUTDOWN SAVE", c.replica, code)
 	}
-	if took := time.Since(start); took > 8*time.Second {
-		c.t.Errorf("%s needed %v to shut down", c.replica, took)
-	}
+	proc.AtMost(c.t, "shutdown of the replica", time.Since(start), 8*time.Second)
 	c.mix.Await(c.calls / 4)
 	c.replica.Args = append(c.replica.Args, "--replicaof", "127.0.0.1", strconv.Itoa(c.line.Port))
 	c.replica.Start()

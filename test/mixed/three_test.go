@@ -73,9 +73,7 @@ func (c *three) killPrimary(i int) {
 	old.Kill()
 	took := heir.WaitSet(c.tags[i]+"after", "1")
 	c.t.Logf("%s serves %v after %s was killed", heir, took.Round(10*time.Millisecond), old)
-	if took > failoverLimit {
-		c.t.Errorf("%s serves %v after %s was killed, want at most %v", heir, took, old, failoverLimit)
-	}
+	proc.AtMost(c.t, "failover", took, failoverLimit)
 	heir.Must("DEL", c.tags[i]+"after")
 	if got := heir.Digest(); got != digest {
 		c.t.Errorf("digest %s after the failover to %s, %s before", got, heir, digest)
