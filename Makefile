@@ -8,7 +8,7 @@ FUZZTIME ?= 30s
 # make sim SEED=7 replays one world, SEEDS=1..50 a range.
 NODES ?= 50
 SEEDS ?= $(if $(SEED),$(SEED),1..1000)
-# make test T=Failover runs the process tests whose names match.
+# make e2e T=Failover runs the process tests whose names match.
 T ?= .
 
 # Tests that need a client library are in the module test/, so that importing Skein does not raise a
@@ -30,53 +30,130 @@ build: ## compile bin/skein, with a link by the name skein-server
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(BIN)/skein ./cmd/skein
 	@ln -sf skein $(BIN)/skein-server
 
+# All tests and linters compile with the same settings, so each package is compiled once. The profile
+# of `make build` would make the compiler repeat all of them.
+TEST_TARGETS := lint lint-all unit test-bin race-bin e2e mixed-smoke guides fault-smoke apps apps-smoke clients page mixed race race-smoke cross cross-all compile compile-rest
+TEST_GOFLAGS := $(GOFLAGS) -trimpath -pgo=off
+$(TEST_TARGETS): export GOFLAGS := $(TEST_GOFLAGS)
+$(TEST_TARGETS): export CGO_ENABLED := 0
+
+# Tests run in their short form. LONG=1 selects the full sizes, seed counts and rounds.
+SHORT = $(if $(LONG),,-short)
+TEST_BIN ?= $(CURDIR)/$(BIN)/test/skein
+RACE_BIN := $(CURDIR)/$(BIN)/race/skein
+PROCESS_TEST = SKEIN_BIN=$(TEST_BIN) $(GO) test -C $(1) -vet=off -count=1 -timeout 40m -run '$(T)'
+
+.PHONY: check
+check: lint unit ## the quick check before a commit: lint, unit and dialogue tests
+	@echo "make check: ok"
+
 .PHONY: test
-test: tools lint build unit e2e apps-smoke clients page sim-smoke ## what every commit passes: lint, unit and process tests, the fuzz corpora, seeded simulations
+test: tools unit e2e mixed-smoke guides fault-smoke apps-smoke clients page sim-smoke lint ## what every commit passes: all kinds of tests in their short form, and lint
 	@echo "make test: ok"
 
-.PHONY: lint
-lint: ## gofmt, go vet and staticcheck, in every module
+# Each step runs even if an earlier one has failed.
+NIGHTLY := lint-all cross-all unit bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault handover aof-kill package-test upstream
+
+.PHONY: nightly
+nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator, faults, packages, the upstream suites; needs PEERS=dir
+	@test -n "$(PEERS)" || { echo "make nightly needs PEERS=dir; scripts/peers.sh installs Valkey and Redis 8"; exit 2; }
+	@$(MAKE) build; failed=; for step in $(NIGHTLY); do \
+		echo "== make $$step ($$(date -u +%H:%M:%S))"; \
+		$(MAKE) $$step LONG=1 PEERS=$(abspath $(PEERS)) TEST_BIN=$(CURDIR)/$(BIN)/skein || failed="$$failed $$step"; \
+	done; echo "make nightly: $${failed:+failed:}$${failed:-ok}"; test -z "$$failed"
+
+# test/package is left to lint-all, because it compiles Helm and the Kubernetes client.
+.PHONY: lint lint-all
+lint: LINTED = $(filter-out test/package,$(MODULES))
+lint-all: LINTED = $(MODULES)
+lint: ## gofmt, go vet and staticcheck; lint-all includes test/package
+lint lint-all:
 	@out=$$(gofmt -l *.go cmd internal skeintest test); if [ -n "$$out" ]; then echo "gofmt: not formatted:"; echo "$$out"; exit 1; fi
-	@for m in $(MODULES); do echo "vet and staticcheck: $$m"; \
-		(cd $$m && $(GO) vet -pgo=off ./... && GO=$(GO) $(CURDIR)/scripts/staticcheck.sh ./...) || exit 1; done
+	@for m in $(LINTED); do echo "vet and staticcheck: $$m"; \
+		(cd $$m && $(GO) vet ./... && GO=$(GO) $(CURDIR)/scripts/staticcheck.sh ./...) || exit 1; done
 
 .PHONY: tools
 tools: # redis-server, redis-cli and redis-benchmark, which the tests drive and compare with
 	@scripts/tools.sh
 
+.PHONY: test-bin race-bin
+test-bin:
+	$(GO) build -o $(BIN)/test/skein ./cmd/skein
+	@ln -sf skein $(BIN)/test/skein-server
+race-bin:
+	CGO_ENABLED=1 $(GO) build -race -o $(RACE_BIN) ./cmd/skein
+
+# Many of these tests wait, so more packages run at once than two cores would allow by default.
 .PHONY: unit
 unit:
-	$(GO) test -pgo=off ./...
-	$(GO) test -C test -pgo=off $(LIBRARY_TESTS)
+	$(GO) test -vet=off $(SHORT) -p 4 ./...
+	$(GO) test -C test -vet=off $(SHORT) -p 4 $(LIBRARY_TESTS)
 
 .PHONY: e2e
-e2e: build
-	SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -p 1 -parallel 4 -timeout 20m -run '$(T)' \
-		$$($(GO) list -C test ./... | grep -vF $(patsubst .%,-e /test%,$(LIBRARY_TESTS)))
+e2e: test-bin ## tests with real processes; T=Failover selects, LONG=1 runs the long form
+	$(call PROCESS_TEST,test) $(SHORT) -parallel 6 ./e2e
 
-# A module of its own: the programs' libraries are not the server's.
-APPS = cd test/apps && SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -count=1 -timeout 20m -run '$(T)'
+.PHONY: bench-limits
+bench-limits: build ## on an idle machine: the process tests in their long form, with their limits on wall-clock time
+	SKEIN_TIMED=1 SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -p 1 -parallel 4 -timeout 60m -run '$(T)' ./e2e ./mixed
+
+.PHONY: mixed-smoke
+mixed-smoke: test-bin
+	$(call PROCESS_TEST,test) $(SHORT) -parallel 4 ./mixed
+
+# The packages of the module test/ that no other target names, such as the commands of the guides.
+.PHONY: guides
+guides: test-bin
+	$(call PROCESS_TEST,test) $(SHORT) -p 1 -parallel 4 \
+		$$($(GO) list -C test ./... | grep -vF $(patsubst .%,-e /test%,$(LIBRARY_TESTS) ./e2e ./mixed ./fault))
+
+.PHONY: fault-smoke
+fault-smoke: test-bin
+	$(call PROCESS_TEST,test) $(SHORT) ./fault/...
 
 .PHONY: apps
-apps: build tools ## job queues, locks and limiters that use scripts, on Skein and redis-server; T=Node selects
-	$(APPS) -v .
+apps: test-bin tools ## job queues, locks and limiters that use scripts, on Skein and redis-server; T=Node selects
+	$(call PROCESS_TEST,test/apps) -v .
 
 .PHONY: apps-smoke
-apps-smoke: build
-	$(APPS) -short .
+apps-smoke: test-bin
+	$(call PROCESS_TEST,test/apps) -short .
 
 .PHONY: clients
 clients: ## clusters of package skeintest with the client libraries that its users have
-	cd test/clients && $(GO) test -count=1 .
+	$(GO) test -C test/clients -vet=off -count=1 .
 
 .PHONY: page
-page: build tools ## the live page of a running cluster in headless Chromium
-	cd test/page && SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -count=1 -timeout 10m .
+page: test-bin tools ## the dashboard of a running cluster in headless Chromium
+	$(call PROCESS_TEST,test/page) .
 
 # make mixed PEERS=dir takes valkey-server, 8 or 9, and redis-server 8 from there, and runs what fits the versions.
 .PHONY: mixed
-mixed: build tools ## Skein beside redis-server 7 and, from PEERS=dir, Valkey and Redis 8, in every way; T=name selects
-	SKEIN_BIN=$(CURDIR)/$(BIN)/skein PEERS=$(if $(PEERS),$(abspath $(PEERS))) $(GO) test -C test -v -count=1 -timeout 60m -run '$(T)' ./mixed -long
+mixed: test-bin tools ## Skein beside redis-server 7 and, from PEERS=dir, Valkey and Redis 8, in every way; T=name selects
+	SKEIN_TIMED=$(LONG) PEERS=$(if $(PEERS),$(abspath $(PEERS))) $(call PROCESS_TEST,test) -v -timeout 60m ./mixed -long
+
+SUITES ?= $(basename $(notdir $(wildcard test/upstream/expected/*.txt)))
+
+.PHONY: upstream
+upstream: build ## the Tcl suites of Redis and Valkey against the expected failures; needs PEERS=dir; SUITES=redis-8.0.6 and T=unit/type select
+	$(GO) run -C test ./upstream -skein $(CURDIR)/$(BIN)/skein -peers '$(if $(PEERS),$(abspath $(PEERS)))' -run '$(T)' $(ARGS) $(SUITES)
+
+# The gate compiles for one system that differs in both kernel and processor.
+.PHONY: cross cross-all
+cross:
+	GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l -dwarf=false' ./...
+cross-all:
+	for target in linux/arm64 darwin/amd64 darwin/arm64; do for m in . test; do \
+		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -C $$m ./... || exit 1; done; done
+
+# The gate's share of the race detector: the packages with the most locks, and servers under concurrent load.
+RACE_PACKAGES := ./internal/command/engine ./internal/durable/repl
+RACE_E2E := ^Test(Differential|FailoverUnderWriters|SlotMigration|SafeSlotTravels|ScriptsAreAtomic|SharedUsers|Standalone)$$
+
+.PHONY: race-smoke
+race-smoke: race-bin tools
+	CGO_ENABLED=1 $(GO) test -vet=off -race -short $(RACE_PACKAGES)
+	SKEIN_BIN=$(RACE_BIN) $(GO) test -C test -vet=off -short -count=1 -parallel 4 -run '$(RACE_E2E)' ./e2e
 
 # What starts goroutines or locks. Worlds of the simulator share nothing, and scripts run by package function.
 SHARES = $$(grep -rlE --include=*.go --exclude=*_test.go '"sync(/atomic)?"|^\s*go ' internal | xargs -n1 dirname | sort -u | grep -vE 'base/lua$$|cluster/sim$$' | sed 's|^|./|')
@@ -90,6 +167,15 @@ race: tools ## what runs at the same time, in its short form under the race dete
 	CGO_ENABLED=1 $(GO) test -C test -race -short -timeout 15m $(LIBRARY_TESTS)
 	CGO_ENABLED=1 $(GO) test -C test -race -short -count=1 -p 1 -parallel 4 -skip '$(UNSHARED)' -timeout 30m ./e2e
 	@echo "make race: ok"
+
+# For .ci/run: these fill the build cache for `make unit e2e`, and for the steps after them.
+.PHONY: compile compile-rest
+compile:
+	$(GO) list -export -test ./... >/dev/null
+	$(GO) list -C test -export -test ./... >/dev/null
+compile-rest:
+	for m in test/apps test/clients test/page; do $(GO) list -C $$m -export -test ./... >/dev/null || exit 1; done
+	CGO_ENABLED=1 $(GO) list -race -export -test ./cmd/skein $(RACE_PACKAGES) >/dev/null
 
 .PHONY: fuzz
 fuzz: ## search for new failing inputs: every fuzz target for FUZZTIME (30s)
@@ -124,8 +210,14 @@ sim-report: build ## measure simulated clusters of SIZES (10 to 2000 nodes: hour
 	$(BIN)/skein sim --report docs/dev $(if $(SIZES),--sizes $(SIZES))
 
 .PHONY: sim-smoke
-sim-smoke: build
-	$(BIN)/skein sim --nodes 12 --seeds 1..24
+sim-smoke: test-bin
+	$(TEST_BIN) sim --nodes 12 --seeds 1..24
+
+.PHONY: sim-nightly
+sim-nightly: build
+	$(BIN)/skein sim --nodes 9 --seeds 1..10000 --faults all
+	$(BIN)/skein sim --nodes 9 --seeds 1..10000 --faults all --safe
+	$(BIN)/skein sim --nodes 50 --seeds 1..200
 
 .PHONY: bench
 bench: ## Go benchmarks of all packages, briefly

@@ -1,0 +1,49 @@
+name: nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: # together, the list NIGHTLY of the Makefile; one job would exceed GitHub's time limit
+          - lint-all cross-all unit bench-limits guides clients page apps mixed
+          - race fuzz sim-nightly
+          - fault-smoke fault handover aof-kill package-test
+          - upstream
+    container:
+      image: golang:1.26-bookworm
+      options: --init --privileged # tests create namespaces, control groups and small file systems
+    env:
+      PEERS: /opt/peers/host-bin
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Install the peers and the tests' programs
+        run: |
+          apt-get update -q
+          apt-get install -y -q debootstrap dpkg-dev iproute2 procps tcl
+          scripts/peers.sh /opt/peers
+      - run: make nightly NIGHTLY="$STEPS"
+        env:
+          STEPS: ${{ matrix.steps }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: failures-${{ strategy.job-index }}
+          if-no-files-found: ignore
+          path: |
+            internal/**/testdata/fuzz
+            ~/.cache/skein-upstream/logs
