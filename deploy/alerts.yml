@@ -9,50 +9,58 @@ groups:
         labels: {severity: page}
         annotations:
           summary: The cluster does not serve all keys
-          description: A primary is down and nobody has taken over. `skein status` says which, and what to do.
+          description: A primary is down and no replica has taken over, or a node is cut off. Run `skein status`.
+          runbook: docs/guides/alerts.md#slotsnotserved
       - alert: NodeDown
         expr: up{job="skein"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: One failure more may stop its slots from being served.
+          description: One more failure in its shard can stop the cluster.
+          runbook: docs/guides/alerts.md#nodedown
       - alert: WritesRefused
         expr: increase(redis_errors_total{err=~"OOM|MISCONF|NOREPLICAS"}[5m]) > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} refuses writes ({{ $labels.err }})"
-          description: OOM - maxmemory is used up. MISCONF - the data set cannot be saved. NOREPLICAS - too few replicas are in step.
+          description: OOM means that a memory limit is reached, MISCONF that the disk cannot be written, and NOREPLICAS that too few replicas are in sync.
+          runbook: docs/guides/alerts.md#writesrefused
       - alert: MemoryNearlyUsed
         expr: redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has used more than 90 % of maxmemory"
-          description: Raise maxmemory, or move slots away.
+          summary: "{{ $labels.instance }} has used more than 90% of maxmemory"
+          description: Raise maxmemory, delete keys or add a shard.
+          runbook: docs/guides/alerts.md#memorynearlyused
       - alert: ReplicaWithoutPrimary
         expr: redis_master_link_up == 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no link to its primary"
-          description: It cannot take over with all data. Its log and CLUSTER EVENTS say why.
+          description: The replica's data is getting old. Its log says why the link is down.
+          runbook: docs/guides/alerts.md#replicawithoutprimary
       - alert: SaveFailed
         expr: redis_rdb_last_bgsave_status == 0 or redis_aof_last_write_status == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot write its data to disk"
-          description: Look for space and permissions in dir. Writes are refused soon, if they are not yet.
+          description: Check the free space and permissions of its data directory. Do not restart the node.
+          runbook: docs/guides/alerts.md#savefailed
       - alert: ManyFullSyncs
         expr: increase(redis_replica_resyncs_full[1h]) > 5
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} copies all its data to replicas again and again"
-          description: A larger repl-backlog-size lets them go on where they were.
+          summary: "{{ $labels.instance }} has sent more than five full syncs in an hour"
+          description: Its replicas may need a larger repl-backlog-size, or be too slow.
+          runbook: docs/guides/alerts.md#manyfullsyncs
       - alert: CertificateExpires
         expr: (redis_tls_server_cert_expires_in_seconds > 0) < 7 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} holds for less than a week"
-          description: Write the new one to tls-cert-file. Nodes take it up by themselves.
+          summary: "The certificate of {{ $labels.instance }} expires in less than a week"
+          description: Write the new certificate to tls-cert-file, and reload it with CONFIG SET tls-cert-file.
+          runbook: docs/guides/alerts.md#certificateexpires

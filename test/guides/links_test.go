@@ -1,0 +1,153 @@
+package guides
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// sourceFiles lists the files of the repository, without what builds and package managers leave.
+func sourceFiles(t *testing.T) []string {
+	var files []string
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && slices.Contains([]string{".git", "bin", "dist", "node_modules", "skein-data", "testdata"}, d.Name()):
+			return filepath.SkipDir
+		case d.Type().IsRegular():
+			files = append(files, path)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// checkTarget reports an error unless the file exists and has the anchor, if one is given.
+func checkTarget(path, fragment string) error {
+	if _, err := os.Stat(path); err != nil || fragment == "" || filepath.Ext(path) != ".md" {
+		return err
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	seen := map[string]int{}
+	for _, e := range parseMarkdown(string(text)) {
+		if level, title := e.heading(); level > 0 {
+			name := anchor(title)
+			if n := seen[name]; fragment == name || n > 0 && fragment == fmt.Sprintf("%s-%d", name, n) {
+				return nil
+			}
+			seen[name]++
+		}
+	}
+	return fmt.Errorf("%s has no heading #%s", path, fragment)
+}
+
+var (
+	codeSpan = regexp.MustCompile("`[^`]*`")
+	link     = regexp.MustCompile(`(?:\]\(|^\[[^\]]+\]: )([^)\s]+)`)
+	docsPath = regexp.MustCompile(`\b(docs/[\w/-]+\.(?:md|png|svg))(?:#([\w-]+))?`)
+)
+
+func TestLinks(t *testing.T) {
+	t.Parallel()
+	for _, path := range sourceFiles(t) {
+		if filepath.Ext(path) != ".md" {
+			continue
+		}
+		for _, e := range parseMarkdown(readFile(t, path)) {
+			if e.fenced {
+				continue
+			}
+			for _, m := range link.FindAllStringSubmatch(codeSpan.ReplaceAllString(e.text, ""), -1) {
+				if strings.Contains(m[1], ":") { // a URL
+					continue
+				}
+				file, fragment, _ := strings.Cut(m[1], "#")
+				target := path
+				if file != "" {
+					target = filepath.Join(filepath.Dir(path), file)
+				}
+				if err := checkTarget(target, fragment); err != nil {
+					t.Errorf("%s:%d: %v", path, e.line, err)
+				}
+			}
+		}
+	}
+}
+
+// Comments, messages, scripts and deployment files name pages by their path from the root.
+func TestPagesNamedInSource(t *testing.T) {
+	t.Parallel()
+	for _, path := range sourceFiles(t) {
+		for _, m := range docsPath.FindAllStringSubmatch(readFile(t, path), -1) {
+			if err := checkTarget(filepath.Join(root, m[1]), m[2]); err != nil {
+				t.Errorf("%s: %v", path, err)
+			}
+		}
+	}
+}
+
+func TestREADMEListsEveryUserPage(t *testing.T) {
+	t.Parallel()
+	readme := readFile(t, root+"/README.md")
+	for _, path := range sourceFiles(t) {
+		page := strings.TrimPrefix(path, root+"/")
+		dir := filepath.Dir(page)
+		if (dir == "docs/guides" || dir == "docs/reference") && filepath.Ext(page) == ".md" && !strings.Contains(readme, "("+page+")") {
+			t.Errorf("README.md has no link to %s", page)
+		}
+	}
+}
+
+func TestEveryAlertHasARunbook(t *testing.T) {
+	t.Parallel()
+	const page = "docs/guides/alerts.md"
+	rules := strings.Split(readFile(t, root+"/deploy/alerts.yml"), "- alert: ")[1:]
+	var alerts, runbooks []string
+	for _, rule := range rules {
+		name, _, _ := strings.Cut(rule, "\n")
+		alerts = append(alerts, name)
+		if want := page + "#" + anchor(name) + "\n"; !strings.Contains(rule, want) {
+			t.Errorf("alert %s does not link to %s", name, want)
+		}
+	}
+	for _, e := range parseMarkdown(readFile(t, root+"/"+page)) {
+		if level, title := e.heading(); level == 2 {
+			runbooks = append(runbooks, title)
+		}
+	}
+	if len(alerts) == 0 || !slices.Equal(alerts, runbooks) {
+		t.Errorf("the alerts are %v, but %s has runbooks for %v", alerts, page, runbooks)
+	}
+}
+
+// The benchmark scripts write their tables into the contributor's page. The user's page has the
+// same rows, without the last columns.
+func TestPerformanceAgreesWithBenchmarks(t *testing.T) {
+	t.Parallel()
+	const page, source = "docs/reference/performance.md", "docs/dev/benchmarks.md"
+	benchmarks := strings.ReplaceAll(readFile(t, root+"/"+source), "**", "")
+	tables := strings.Split(readFile(t, root+"/"+page), "<!-- copied from "+source+" -->\n")[1:]
+	if len(tables) == 0 {
+		t.Errorf("%s has no table from %s", page, source)
+	}
+	for _, table := range tables {
+		table, _, _ = strings.Cut(table, "\n\n")
+		for _, row := range strings.Split(table, "\n")[2:] {
+			if !strings.Contains(benchmarks, "\n"+row) {
+				t.Errorf("%s has a row that %s lacks: %s", page, source, row)
+			}
+		}
+	}
+}

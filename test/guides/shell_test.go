@@ -1,0 +1,143 @@
+package guides
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/test/proc"
+)
+
+// patience bounds one command, and the repetitions of one step.
+const patience = 3 * time.Minute
+
+// prologue starts every script. Each script has a process group of its own, which its background
+// servers share. The group kills itself when descriptor 3 ends, so nothing outlives the test,
+// however the test ends.
+const prologue = `(read -r _ <&3; kill -KILL 0) &
+exec 3<&-
+. "$STATE"
+trap '{ export -p; printf "cd %q\n" "$PWD"; } >"$STATE"' EXIT
+set -e
+`
+
+// A shell is the reader's terminal.
+type shell struct {
+	t        *testing.T
+	dir      string // holds the binary's link, the output files, and the reader's directory
+	env      []string
+	lifeline *os.File // descriptor 3 of the scripts
+	base     int      // the real port for 7000
+}
+
+// guidePorts are the ports that guides may use. The real ones follow each other in this order.
+var guidePorts = func() (ports []string) {
+	for port := 7000; port < 7020; port++ {
+		ports = append(ports, strconv.Itoa(port))
+	}
+	return append(ports, "6379", "6380", "8000", "9121")
+}()
+
+func newShell(t *testing.T) *shell {
+	check := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	// Not t.TempDir, whose cleanup fails the test if a dying server still writes a file.
+	dir, err := os.MkdirTemp("", "skein-guide-")
+	check(err)
+	repository, err := filepath.Abs(root)
+	check(err)
+	r, w, err := os.Pipe()
+	check(err)
+	t.Cleanup(func() {
+		w.Close()
+		r.Close()
+		for deadline := time.Now().Add(patience); os.RemoveAll(dir) != nil && time.Now().Before(deadline); {
+			time.Sleep(50 * time.Millisecond)
+		}
+	})
+	check(os.Mkdir(filepath.Join(dir, "work"), 0o755))
+	check(os.Symlink(proc.Binary(t), filepath.Join(dir, "skein")))
+	check(os.WriteFile(filepath.Join(dir, "state"), []byte("unset REDISCLI_AUTH\n"), 0o644))
+	return &shell{t: t, dir: dir, lifeline: r, base: testport.FreeRange(t, len(guidePorts)), env: append(os.Environ(),
+		"PATH="+dir+":"+os.Getenv("PATH"), "STATE="+filepath.Join(dir, "state"), "REPOSITORY="+repository, "no_proxy=127.0.0.1")}
+}
+
+var number = regexp.MustCompile(`\b\d+\b`)
+
+// realPorts replaces the guide's ports in text by this shell's.
+func (s *shell) realPorts(text string) string {
+	return number.ReplaceAllStringFunc(text, func(n string) string {
+		for i, port := range guidePorts {
+			if n == port {
+				return strconv.Itoa(s.base + i)
+			}
+		}
+		return n
+	})
+}
+
+// shownPorts is the reverse of realPorts.
+func (s *shell) shownPorts(text string) string {
+	return number.ReplaceAllStringFunc(text, func(n string) string {
+		if port, _ := strconv.Atoi(n); port >= s.base && port < s.base+len(guidePorts) {
+			return guidePorts[port-s.base]
+		}
+		return n
+	})
+}
+
+// run executes a script and returns what it has printed by the time it ends.
+func (s *shell) run(script string) (string, error) {
+	// A file, because a background server would keep a pipe open.
+	out, err := os.CreateTemp(s.dir, "output-")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer out.Close()
+	cmd := exec.Command("bash", "-c", prologue+s.realPorts(script))
+	cmd.Dir, cmd.Env = filepath.Join(s.dir, "work"), s.env
+	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = out, out, []*os.File{s.lifeline}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := cmd.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+	timer := time.AfterFunc(patience, func() { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
+	err = cmd.Wait()
+	if !timer.Stop() {
+		s.t.Fatalf("no end after %v:\n%s\noutput:\n%s", patience, script, readFile(s.t, out.Name()))
+	}
+	return strings.ReplaceAll(readFile(s.t, out.Name()), "\r", ""), err
+}
+
+var crash = regexp.MustCompile(`^(panic|fatal error): `)
+
+// logs returns the last lines of the servers' logs, or those around a crash.
+func (s *shell) logs() string {
+	var b strings.Builder
+	paths, _ := filepath.Glob(filepath.Join(s.dir, "work", "*", "*.log"))
+	others, _ := filepath.Glob(filepath.Join(s.dir, "work", "*.log"))
+	for _, path := range append(paths, others...) {
+		lines := strings.SplitAfter(readFile(s.t, path), "\n")
+		end := len(lines)
+		if i := slices.IndexFunc(lines, crash.MatchString); i >= 0 {
+			end = min(end, i+40)
+			lines = lines[max(0, i-8):end]
+		} else {
+			lines = lines[max(0, end-8):]
+		}
+		fmt.Fprintf(&b, "--- %s\n%s", path, strings.Join(lines, ""))
+	}
+	return s.shownPorts(b.String())
+}
