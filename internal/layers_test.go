@@ -17,7 +17,8 @@ import (
 const wings = `
 	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib
 	data: mem ds store rdb
-	command: engine datatypes function acl admin observe
+	command: engine function acl admin observe
+	types: types/*
 	durable: insync changelog snapshot persist aof repl ack
 	cluster: wire nodesconf sim bus slotmove migrate shared durability
 	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster
@@ -27,6 +28,9 @@ const wings = `
 // room is how layers calls a package: by its path without the wing.
 func room(path string) string {
 	wing, name, ok := strings.Cut(path, "/")
+	if ok && wing == "types" {
+		return "types/*"
+	}
 	if _, rules := parseRules(nil, wings); ok && rules[wing] != nil {
 		return name
 	}
@@ -67,17 +71,19 @@ const layers = `
 	# data
 	ds: lzf mem
 	store: ds hashslot mem
-	rdb: ds hashslot lzf mem store turns
+	rdb: ds hashslot lzf mem resp store turns
 
 	# commands
 	command: glob hashslot rdb resp store
-	datatypes: bitvec command ds glob hashslot rdb resp store
+	# The packages below internal/types share one rule, and may import each other.
+	types/*: bitvec command ds glob hashslot rdb resp store
+	types: types/* command store
 	engine: command glob hashslot moment resp store
 
 	# what surrounds the engine: each of these knows it, and none knows another
 	netio: engine moment uring
 	acl: command config engine glob moment
-	admin: command config ds engine glob rdb store
+	admin: command config engine glob rdb store
 	observe: command config engine journal mem store
 	function: command engine glob lua lualib rdb resp
 
@@ -85,7 +91,7 @@ const layers = `
 	changelog: command engine rdb resp
 	snapshot: changelog engine rdb store
 	persist: command config disk engine rdb snapshot store
-	aof: changelog command config disk ds engine persist rdb resp snapshot store
+	aof: changelog command config disk engine persist rdb resp snapshot store
 	repl: changelog command engine insync moment rdb resp snapshot store
 	ack: aof engine repl
 
@@ -113,16 +119,16 @@ const layers = `
 	web: acl config dashboard health network observe
 	process: config logfmt netio
 	memlimit: config engine mem moment netio store turns
-	confcheck: acl command config datatypes engine
+	confcheck: acl command config types engine
 
 	# the composition root
-	server: ack acl admin aof bus changelog cluster command confcheck config datatypes disk durability engine function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot store tlsconf web
+	server: ack acl admin aof bus changelog cluster command confcheck config types disk durability engine function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot store tlsconf web
 
 	# for tests: free ports; nodes without connections
 	testport:
 	testseed:
 	forged: cluster wire
-	labtest: changelog snapshot command config datatypes disk disk/disktest engine mem persist repl resp store
+	labtest: changelog snapshot command config types disk disk/disktest engine mem persist repl resp store
 
 	# a user of servers, from outside
 	devcluster: cluster config hashslot mem dashboard client cmdline health terminal
@@ -132,7 +138,7 @@ const layers = `
 	..: guest
 	../skeintest: bus cluster disk guest hashslot journal moment nodesconf resp server client
 
-	../cmd/skein: aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
+	../cmd/skein: types aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
 `
 
 // outside says what else packages may not have of the standard library. A name
@@ -146,7 +152,7 @@ const outside = `
 	store: net os time(Duration Microsecond Millisecond Minute NewTicker NewTimer Sleep)
 	rdb: net os
 	command: net os time
-	datatypes: net os time
+	types/*: net os time
 	engine: os
 	acl: net os
 	admin: net os
@@ -262,7 +268,7 @@ func TestLayers(t *testing.T) {
 					}
 					own = room(own)
 					used[pkg+" "+own] = true
-					if !slices.Contains(rules[pkg], own) {
+					if own != pkg && !slices.Contains(rules[pkg], own) {
 						t.Errorf("%s imports %s: layers lets %s import %v", path, own, pkg, rules[pkg])
 					}
 				case strings.Contains(strings.SplitN(imported, "/", 2)[0], "."):

@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/tools/cli"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/terminal"
+	"github.com/skeindb/skein/internal/types"
 )
 
 func main() {
@@ -46,10 +47,12 @@ func run(args []string) int {
 }
 
 func checkRDB(args []string) int {
-	return rdb.CheckMain(args, checkOutput(), func(path string) (io.ReadCloser, error) { return os.Open(path) })
+	return rdb.CheckMain(args, types.Table(), checkOutput(), func(path string) (io.ReadCloser, error) { return os.Open(path) })
 }
 
-func checkAOF(args []string) int { return aof.CheckMain(args, os.Stdin, checkOutput(), disk.OS{}) }
+func checkAOF(args []string) int {
+	return aof.CheckMain(args, types.Table(), os.Stdin, checkOutput(), disk.OS{})
+}
 
 // checkOutput returns standard output. On a terminal it escapes control characters, because a
 // report on a damaged file quotes keys and bytes from that file.

@@ -50,7 +50,7 @@ const EventMiss = "keymiss"
 
 // Limits are the settings that handlers of data types obey.
 type Limits struct {
-	rdb.Limits                   // when a collection is packed
+	store.Limits                 // when a collection is packed
 	HLLSparse                int // hll-sparse-max-bytes
 	StreamBytes              int // stream-node-max-bytes, 0: no limit
 	StreamEntries            int // stream-node-max-entries, 0: no limit
@@ -68,7 +68,7 @@ type Limits struct {
 
 // DefaultLimits returns the documented defaults.
 func DefaultLimits() *Limits {
-	return &Limits{Limits: rdb.DefaultLimits(), HLLSparse: 3000, StreamBytes: 4096, StreamEntries: 100,
+	return &Limits{Limits: store.DefaultLimits(), HLLSparse: 3000, StreamBytes: 4096, StreamEntries: 100,
 		MaxBulk: 512 << 20, ActiveExpire: true}
 }
 
@@ -82,15 +82,6 @@ func (e *Env) Limits() *Limits {
 
 // SetLimits replaces the settings.
 func (e *Env) SetLimits(l *Limits) { e.limits.Store(l) }
-
-// ExpireMode says how a lookup treats an expired key.
-type ExpireMode uint8
-
-const (
-	ExpireDelete ExpireMode = iota // a primary: delete it and propagate the deletion
-	ExpireHide                     // a replica: treat it as absent, leave it
-	ExpireIgnore                   // commands from the primary, loading: treat it as present
-)
 
 // Key is a key of the command, with its slot and hash.
 type Key struct {
@@ -386,7 +377,7 @@ func (c *Ctx) FindWrite(i int, o *store.Obj) bool {
 
 // Typed reports whether o is on no key or on one of type t. If not, it has replied
 // WRONGTYPE.
-func (c *Ctx) Typed(o *store.Obj, t store.Type) bool {
+func (c *Ctx) Typed(o *store.Obj, t store.TypeID) bool {
 	if o.Exists() && o.Type() != t {
 		c.Error(ErrWrongType)
 		return false
@@ -396,22 +387,22 @@ func (c *Ctx) Typed(o *store.Obj, t store.Type) bool {
 
 // Create makes the key in argument i, which must not exist, with an inline value of n
 // undefined bytes, and points o at it.
-func (c *Ctx) Create(i int, o *store.Obj, t store.Type, e store.Encoding, n int) []byte {
-	return c.CreateExpiring(i, o, t, e, n, 0)
+func (c *Ctx) Create(i int, o *store.Obj, id store.LayoutID, n int) []byte {
+	return c.CreateExpiring(i, o, id, n, 0)
 }
 
 // CreateExpiring is Create with an expiry, 0 for none.
-func (c *Ctx) CreateExpiring(i int, o *store.Obj, t store.Type, e store.Encoding, n int, expireAt int64) []byte {
+func (c *Ctx) CreateExpiring(i int, o *store.Obj, id store.LayoutID, n int, expireAt int64) []byte {
 	k := c.key(i)
 	c.Appeared(c.DB, k.Slot, c.Argv[i])
-	return c.DB.Create(k.Slot, k.Hash, c.Argv[i], t, e, n, expireAt, c.Second(), o)
+	return c.DB.Create(k.Slot, k.Hash, c.Argv[i], id, n, expireAt, c.Second(), o)
 }
 
 // CreateIn is Create for any database and key, with an expiry (0: none).
-func (c *Ctx) CreateIn(db *store.DB, key []byte, o *store.Obj, t store.Type, e store.Encoding, n int, expireAt int64) []byte {
+func (c *Ctx) CreateIn(db *store.DB, key []byte, o *store.Obj, id store.LayoutID, n int, expireAt int64) []byte {
 	k := MakeKey(0, key)
 	c.Appeared(db, k.Slot, key)
-	return db.Create(k.Slot, k.Hash, key, t, e, n, expireAt, c.Second(), o)
+	return db.Create(k.Slot, k.Hash, key, id, n, expireAt, c.Second(), o)
 }
 
 // Appeared records that a key was made; the Create methods call it. key must stay valid
@@ -424,85 +415,6 @@ func (c *Ctx) Appeared(db *store.DB, slot uint16, key []byte) {
 
 // Delete removes the key that o is on.
 func (c *Ctx) Delete(o *store.Obj) { o.DB().Delete(o) }
-
-// ExpireObj deletes an expired key, writes that to the log and records the event.
-func (c *Ctx) ExpireObj(o *store.Obj) {
-	key := append([]byte(nil), o.Key()...)
-	slot, db, lazy := o.Slot(), o.DB(), c.Env.Limits().LazyExpire
-	db.DeleteIn(o, lazy)
-	c.ExpiredKeys++
-	c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: slot, Key: key, Event: "expired"})
-	name := "DEL"
-	if lazy {
-		name = "UNLINK"
-	}
-	if c.LogOn {
-		// This comes before the command's own effect: the command still counts as not
-		// propagated, so it is appended after this.
-		c.Effects = resp.AppendCommand(c.Effects, []byte(name), key)
-		c.NEffects++
-	}
-}
-
-// reapBatch is the most expired fields that are deleted from one hash at a time.
-const reapBatch = 256
-
-// ReapFields deletes expired fields of a hash if this command may do so: all that are in
-// named, and some others unless DEBUG SET-ACTIVE-EXPIRE 0 has asked to leave them. It
-// writes that to the log and records the event. A hash that becomes empty is deleted, and o
-// is then on no key. It does nothing unless o is a hash with expiring fields.
-//
-// A command that writes must name its fields. Readers of the log keep a field until they
-// are told that it is gone, and would otherwise change one that no longer exists here.
-func (c *Ctx) ReapFields(o *store.Obj, named [][]byte) {
-	most := reapBatch
-	if !c.Env.Limits().ActiveExpire {
-		most = 0
-	}
-	c.reapFields(o, most, named)
-}
-
-// ReapAnyFields is ReapFields for a command that was asked for any field, and so for all.
-func (c *Ctx) ReapAnyFields(o *store.Obj) { c.reapFields(o, reapBatch, nil) }
-
-func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
-	if !o.Exists() || !o.Encoding().FieldsExpire() || c.Expire != ExpireDelete || most+len(named) == 0 {
-		return
-	}
-	if c.Env.Valkey && c.Spec != nil && c.Spec.Flags&Write == 0 {
-		return // Valkey's reads only pass over them
-	}
-	if at := o.FieldTime(); at == 0 || at > c.Now {
-		return
-	}
-	key := append([]byte(nil), o.Key()...)
-	slot, db := o.Slot(), o.DB()
-	db.Write(o)
-	n, empty := o.ReapFields(c.Now, most, named, func(field []byte) {
-		if c.LogOn {
-			c.Effects = resp.AppendCommand(c.Effects, []byte("HDEL"), key, field)
-			c.NEffects++
-		}
-	})
-	if n == 0 {
-		return
-	}
-	c.ExpiredFields += int64(n)
-	c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: slot, Key: key, Event: "hexpired"})
-	if empty {
-		db.Delete(o)
-		c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: slot, Key: key, Event: "del"})
-	}
-}
-
-// ExpireDue deletes the key that o is on if it has expired, or else its expired fields.
-func (c *Ctx) ExpireDue(o *store.Obj) {
-	if o.Expired(c.Now) {
-		c.ExpireObj(o)
-	} else {
-		c.ReapFields(o, nil)
-	}
-}
 
 // Changed records that the key in argument i was changed. It is the basis for the dirty
 // count, WATCH, client-side caching, keyspace events, waiting clients and, unless Propagate

@@ -163,7 +163,7 @@ func writeDocs(c *Ctx, list []*Spec) {
 func writeDoc(c *Ctx, s *Spec) {
 	args := s.Arguments()
 	m, n := c.Defer(), 4
-	for _, p := range [...][2]string{{"summary", s.Summary}, {"since", s.Since}, {"group", s.Group.String()}, {"complexity", s.Complexity}} {
+	for _, p := range [...][2]string{{"summary", s.Summary}, {"since", s.Since}, {"group", s.Group.Name}, {"complexity", s.Complexity}} {
 		c.BulkString(p[0])
 		c.BulkString(p[1])
 	}

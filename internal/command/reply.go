@@ -109,3 +109,11 @@ func (c *Ctx) Map(n int) {
 		c.Writer.Map(n)
 	}
 }
+
+// BoolInt returns 1 for true and 0 for false, as integer replies have them.
+func BoolInt(v bool) int64 {
+	if v {
+		return 1
+	}
+	return 0
+}

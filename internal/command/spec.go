@@ -1,44 +1,14 @@
 // Package command defines what a command is: its declaration (Spec), the table of all
 // commands (Table), where the keys are (keys.go), how arguments are read (Args), and what a
 // handler works with (Ctx). It runs nothing: engine does that, and the handlers are in
-// datatypes, engine and the packages whose state they serve.
+// the packages under internal/types, in engine, and in the packages whose state they serve.
 //
-// Read spec.go, keys.go, table.go, ctx.go, args.go, errors.go.
+// Read spec.go, keys.go, table.go, group.go, datatype.go, ctx.go, args.go, errors.go.
 package command
 
 import (
-	"slices"
 	"strings"
 )
-
-// Group is the family under which a command is documented.
-type Group uint8
-
-// The groups, with the names that COMMAND DOCS prints (groupNames).
-const (
-	Generic Group = iota
-	String
-	List
-	Set
-	SortedSet
-	Hash
-	PubSub
-	Transactions
-	Connection
-	Server
-	Scripting
-	HyperLogLog
-	Cluster
-	Geo
-	Stream
-	Bitmap
-	Sentinel
-)
-
-var groupNames = [...]string{"generic", "string", "list", "set", "sorted-set", "hash", "pubsub", "transactions",
-	"connection", "server", "scripting", "hyperloglog", "cluster", "geo", "stream", "bitmap", "sentinel"}
-
-func (g Group) String() string { return groupNames[g] }
 
 // Flags say how a command is treated. The low ones are those that COMMAND INFO prints, the
 // high ones are Skein's own.
@@ -109,7 +79,7 @@ func (f Flags) Names() []string {
 // categories, redirects and gates are derived from it.
 type Spec struct {
 	Name       string // lower case; for a subcommand only its own word
-	Group      Group
+	Group      *Group // nil: Generic
 	Since      string
 	Deprecated string // since which version, and what is used instead: "5.0.0 REPLICAOF"
 	Arity      int    // as COMMAND INFO: exact count including the name, or minus the minimum
@@ -147,57 +117,6 @@ type Spec struct {
 	first, last, step int  // key range, if a single key spec of the simple kind covers all keys
 	simple            bool // first, last and step are valid
 	count             int  // position of the number of keys, if a single key spec of that kind covers all
-}
-
-// Categories are the ACL categories in the order in which ACL CAT lists them.
-var Categories = []string{"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
-	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting"}
-
-// ACLCategories returns the categories of the command, without '@', in the order of
-// Categories.
-func (s *Spec) ACLCategories() []string {
-	var out []string
-	add := func(ok bool, name string) {
-		if ok {
-			out = append(out, name)
-		}
-	}
-	f := s.Flags
-	add(f&Write != 0, "write")
-	add(f&ReadOnly != 0 && s.Group != Scripting, "read")
-	switch s.Group {
-	case Generic:
-		add(len(s.Keys) > 0 || f&(World|OwnLocks) != 0, "keyspace")
-	case String, List, Set, Hash, Stream, HyperLogLog, Geo, Bitmap, Scripting:
-		add(true, s.Group.String())
-	case SortedSet:
-		add(true, "sortedset")
-	case PubSub:
-		add(true, "pubsub")
-	case Transactions:
-		add(true, "transaction")
-	case Connection:
-		add(true, "connection")
-	}
-	add(f&Admin != 0, "admin")
-	add(f&Admin != 0, "dangerous")
-	add(f&PubSubFlag != 0 && s.Group != PubSub, "pubsub")
-	add(f&Fast != 0, "fast")
-	add(f&Fast == 0, "slow")
-	add(f&Blocking != 0, "blocking")
-	for _, c := range s.Categories {
-		if c[0] == '-' {
-			out = slices.DeleteFunc(out, func(o string) bool { return o == c[1:] })
-			continue
-		}
-		dup := false
-		for _, o := range out {
-			dup = dup || o == c
-		}
-		add(!dup, c)
-	}
-	slices.SortFunc(out, func(a, b string) int { return slices.Index(Categories, a) - slices.Index(Categories, b) })
-	return out
 }
 
 // CallFlags returns the flags that hold for a call.

@@ -90,6 +90,9 @@ func (t *Table) add(s, parent *Spec) {
 	if s.Name != strings.ToLower(s.Name) || s.Arity == 0 || s.Run == nil && len(s.Subs) == 0 || t.names[s.Full] != nil {
 		panic(fmt.Sprintf("command: bad or doubled literal %q", s.Full))
 	}
+	if s.Group == nil {
+		s.Group = Generic
+	}
 	s.derive()
 	s.ID = len(t.all)
 	t.all = append(t.all, s)

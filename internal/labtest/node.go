@@ -21,7 +21,6 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
@@ -29,6 +28,7 @@ import (
 	"github.com/skeindb/skein/internal/durable/persist"
 	"github.com/skeindb/skein/internal/durable/repl"
 	"github.com/skeindb/skein/internal/durable/snapshot"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // Patience bounds every wait for something that must happen.
@@ -100,7 +100,7 @@ func New(t testing.TB, fsys disk.FS, reserve int64) *Node {
 	n.Log = slog.New(slog.NewTextHandler(n.Book, nil))
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())
-	n.E = engine.New(engine.Options{Store: store.New(heap, 4), Env: env, Log: n.Log})
+	n.E = engine.New(engine.Options{Store: store.New(heap, types.Table(), 4), Env: env, Log: n.Log})
 	n.Changes = changelog.New(n.E, false)
 	n.Dataset = snapshot.New(context.Background(), n.E, n.Changes, n.Log)
 	n.Dataset.SaveDelay, n.Dataset.LoadDelay = n.Conf.SaveDelay, n.Conf.LoadDelay
@@ -117,7 +117,7 @@ func (n *Node) NewSaver(fsys disk.FS, now func() time.Time) {
 
 // Serve lets the node run commands: those of the data types, of saving, and more.
 func (n *Node) Serve(more ...[]*command.Spec) {
-	n.E.SetTable(command.NewTable(append([][]*command.Spec{engine.Specs(), datatypes.Specs(), n.Repl.Specs(), n.Saver.Specs()}, more...)...))
+	n.E.SetTable(command.NewTable(append([][]*command.Spec{engine.Specs(), types.Specs(), n.Repl.Specs(), n.Saver.Specs()}, more...)...))
 }
 
 // Set gives a directive a value, as a configuration file does.

@@ -58,7 +58,7 @@ func commandsDoc(s *Server) string {
 		if len(c.Subs) > 0 && c.Run == nil {
 			continue
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", c, c.Since, strings.ReplaceAll(c.Usage(), "|", "\\|"), c.Group)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", c, c.Since, strings.ReplaceAll(c.Usage(), "|", "\\|"), c.Group.Name)
 	}
 	return b.String()
 }

@@ -3,7 +3,6 @@ package server
 import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/admin"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/observe"
 	"github.com/skeindb/skein/internal/server/process"
@@ -23,7 +22,6 @@ func (s *Server) newObserver() *observe.Observer {
 		Certificates: s.tls.Certificates,
 		Persistence:  func() string { return s.saver.Info() + s.aof.Info() + s.repl.ChangeInfo() },
 		Replication:  func() string { return s.repl.Info() },
-		KeySizes:     func(locked bool) string { return datatypes.KeySizes(s.store, locked, s.cmdEnv.Busy) },
 		Functions:    s.functions.Totals,
 		Scripts:      s.functions.Scripts,
 		Compiled:     s.functions.Compiled,

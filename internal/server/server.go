@@ -34,7 +34,6 @@ import (
 	"github.com/skeindb/skein/internal/cluster/slotmove"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
 	"github.com/skeindb/skein/internal/command/observe"
@@ -52,6 +51,7 @@ import (
 	"github.com/skeindb/skein/internal/server/process"
 	"github.com/skeindb/skein/internal/server/tlsconf"
 	"github.com/skeindb/skein/internal/server/web"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // Server is one node.
@@ -191,7 +191,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 		dbs = int(cfg.ClusterDatabases.Get())
 		most = max(dbs, spareDBs)
 	}
-	s.store = store.New(heap, most)
+	s.store = store.New(heap, types.Table(), most)
 	s.store.Reserve(dbs)
 	s.cmdEnv = &command.Env{Valkey: cfg.Valkey(), BadPayload: func(kind string, why error) {
 		log.Warn(kind+" integrity check failed", "command", "restore", "err", why)
@@ -252,7 +252,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 
 // table returns the commands of this node.
 func (s *Server) table() *command.Table {
-	onData := datatypes.Specs()
+	onData := types.Specs()
 	if s.heap.Limit() > 0 {
 		command.ClaimArguments(onData)
 	}

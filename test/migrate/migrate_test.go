@@ -18,11 +18,11 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/migrate"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/server/netio"
+	"github.com/skeindb/skein/internal/types"
 )
 
 const patience = 20 * time.Second
@@ -80,7 +80,7 @@ func newNode(t *testing.T, cluster bool, safe ...migrate.Safe) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := store.New(h, 16)
+	st := store.New(h, types.Table(), 16)
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())
 	n := &node{e: engine.New(engine.Options{Store: st, Env: env, Now: func() int64 { return 1_700_000_000_000 }})}
@@ -91,7 +91,7 @@ func newNode(t *testing.T, cluster bool, safe ...migrate.Safe) *node {
 		o.Safe = safe[0]
 	}
 	m := migrate.New(o)
-	n.e.SetTable(command.NewTable(engine.Specs(), datatypes.Specs(), m.Specs(), command.IntrospectSpecs()))
+	n.e.SetTable(command.NewTable(engine.Specs(), types.Specs(), m.Specs(), command.IntrospectSpecs()))
 	n.e.SetLog(n)
 	n.e.SetLogOn(true)
 	srv := netio.New(netio.Options{Open: func(nc *netio.Conn) netio.Handler { return n.e.Open(nc) }})

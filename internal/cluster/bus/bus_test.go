@@ -19,12 +19,12 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/insync"
 	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // patience is how long a test waits for something that must happen.
@@ -149,7 +149,7 @@ func (n *node) open() {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	st := store.New(h, 1)
+	st := store.New(h, types.Table(), 1)
 	n.t.Cleanup(func() { st.Close(); h.Close() })
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())
@@ -158,7 +158,7 @@ func (n *node) open() {
 		n.t.Fatal(err)
 	}
 	n.e.Publish = n.Bus.Publish
-	n.e.SetTable(command.NewTable(engine.Specs(), datatypes.Specs(), Specs(n.Bus)))
+	n.e.SetTable(command.NewTable(engine.Specs(), types.Specs(), Specs(n.Bus)))
 	if err := n.Listen(); err != nil {
 		n.t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // FuzzReceive sends bytes through everything that a peer's bytes pass: the
@@ -66,7 +67,7 @@ func newReceiveEnv(tb testing.TB) *receiveEnv {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	st := store.New(h, 1)
+	st := store.New(h, types.Table(), 1)
 	tb.Cleanup(func() { st.Close(); h.Close() })
 	e := &receiveEnv{}
 	cmd := &command.Env{}

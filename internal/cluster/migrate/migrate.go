@@ -207,7 +207,7 @@ func (m *Migrator) run(c *command.Ctx) {
 		t.scratch = rdb.AppendDump(t.scratch[:0], o, true)
 		t.body = t.restore(t.body, c.Arg(i), ttl, t.scratch)
 		t.args = append(t.args, i)
-		if o.Encoding().FieldsExpire() {
+		if o.FieldsExpire() {
 			t.scratch = rdb.AppendValkeyDump(t.scratch[:0], o, true)
 			t.others = append(t.others, other{from, len(t.body), t.restore(nil, c.Arg(i), ttl, t.scratch)})
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // How long or how often a key was used travels with it, whichever this node keeps.
@@ -17,12 +18,12 @@ func TestRecordsTellUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	st := store.New(h, 1)
+	st := store.New(h, types.Table(), 1)
 	defer st.Close()
 	const now = 1_800_000_000
 	key := []byte("k")
 	var o store.Obj
-	copy(st.DB(0).Create(hashslot.Slot(key), store.Hash(key), key, store.String, store.Raw, 1, 0, now, &o), "v")
+	copy(st.DB(0).Create(hashslot.Slot(key), store.Hash(key), key, store.Raw, 1, 0, now, &o), "v")
 	for _, tt := range []struct {
 		kind store.AccessKind
 		idle int64

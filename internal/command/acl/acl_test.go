@@ -10,8 +10,8 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/types"
 )
 
 func TestAuthenticate(t *testing.T) {
@@ -53,7 +53,7 @@ func with(t *testing.T, name, value string) *ACL {
 
 // table has the commands that the rules in these tests name.
 func table(a *ACL) *command.Table {
-	return command.NewTable(a.Specs(), engine.Specs(), datatypes.Specs())
+	return command.NewTable(a.Specs(), engine.Specs(), types.Specs())
 }
 
 const (

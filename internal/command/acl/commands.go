@@ -248,13 +248,14 @@ func (a *ACL) cat(c *command.Ctx) {
 	case len(c.Argv) > 3:
 		c.SubSyntax()
 	case len(c.Argv) == 2:
-		c.Array(len(command.Categories))
-		for _, name := range command.Categories {
+		all := c.Env.Table.Categories()
+		c.Array(len(all))
+		for _, name := range all {
 			c.BulkString(name)
 		}
 	default:
 		name := string(c.Arg(2))
-		if !slices.ContainsFunc(command.Categories, func(known string) bool { return command.Word(c.Arg(2), known) }) {
+		if !slices.ContainsFunc(c.Env.Table.Categories(), func(known string) bool { return command.Word(c.Arg(2), known) }) {
 			c.Error("ERR Unknown category '" + name[:min(len(name), 128)] + "'")
 			return
 		}

@@ -175,7 +175,7 @@ func (r *Rights) letOne(s *command.Spec, on bool) {
 // command|subcommand or, only after +, command|first argument.
 func (r *Rights) applyCommand(on bool, name string) error {
 	if cat, ok := strings.CutPrefix(name, "@"); ok {
-		if !slices.Contains(command.Categories, cat) {
+		if !slices.Contains(r.table.Categories(), cat) {
 			return errCommand
 		}
 		for _, s := range r.table.All() {

@@ -18,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // node is a store with the commands of this package, without connections.
@@ -36,7 +37,7 @@ func newNode(t *testing.T, change func(*Options)) *node {
 		t.Fatal(err)
 	}
 	n := &node{t: t, cfg: config.New()}
-	st := store.New(heap, 4)
+	st := store.New(heap, types.Table(), 4)
 	t.Cleanup(func() {
 		if err := heap.Check(); err != nil {
 			t.Error(err)
@@ -131,14 +132,14 @@ func restore(t *testing.T, n *node, key string, dump []byte, expire int64, encod
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := rdb.Builder{Limits: rdb.DefaultLimits()}
+	b := rdb.Builder{Limits: store.DefaultLimits()}
 	k := command.MakeKey(0, []byte(key))
-	if err := b.Build(v, n.e.Store.Heap, store.StripeOf(k.Slot)); err != nil {
+	if err := b.Build(v, n.e.Store, store.StripeOf(k.Slot)); err != nil {
 		t.Fatal(err)
 	}
 	var o store.Obj
 	b.Create(n.e.Store.DB(0), k.Slot, k.Hash, []byte(key), expire, 0, &o)
-	encodings[o.Encoding().String()] = true
+	encodings[o.Encoding()] = true
 }
 
 func TestPopulate(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -231,82 +230,52 @@ func (a *admin) withKey(c *command.Ctx, i int, f func(o *store.Obj)) {
 
 func (a *admin) object(c *command.Ctx) {
 	a.withKey(c, 2, func(o *store.Obj) {
-		text := fmt.Sprintf("Value at:0x%x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
-			o.Slot(), o.Encoding(), len(rdb.AppendBody(nil, o, a.Config.RDBCompression.Get())), o.Access(), o.IdleSeconds(c.Second()))
-		if o.Encoding() == store.Quicklist {
-			q := ds.OpenQuicklist(o.Arena(), o.Bytes())
-			size := 0
-			for data := range q.Nodes {
-				size += len(data)
-			}
-			text += fmt.Sprintf(" ql_nodes:%d ql_avg_node:%.2f ql_listpack_max:%d ql_compressed:%d ql_uncompressed_size:%d",
-				q.NodeCount(), float64(q.Len())/float64(q.NodeCount()), c.Env.Limits().ListSize, min(c.Env.Limits().ListCompress, 1), size)
+		body := rdb.AppendBody(nil, o, store.EncodeOptions{Compress: a.Config.RDBCompression.Get()})
+		c.Simple(fmt.Sprintf("Value at:%p refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d%s",
+			o.Bytes(), o.Encoding(), len(body), o.Access(), o.IdleSeconds(c.Second()), layoutText(c, o, "object")))
+	})
+}
+
+// layoutText returns what the layout of o says to a subcommand, or "".
+func layoutText(c *command.Ctx, o *store.Obj, subcommand string) string {
+	if l, ok := o.Impl().(store.DebugLayout); ok {
+		return l.Debug(subcommand, o, &c.Env.Limits().Limits)
+	}
+	return ""
+}
+
+// askLayout runs a subcommand that applies only to some layouts. refusal is the error for others.
+func (a *admin) askLayout(c *command.Ctx, subcommand, refusal string, reply func(text string)) {
+	a.withKey(c, 2, func(o *store.Obj) {
+		if text := layoutText(c, o, subcommand); text != "" {
+			reply(text)
+		} else {
+			c.Error(refusal)
 		}
-		c.Simple(text)
 	})
 }
 
 func (a *admin) sdslen(c *command.Ctx) {
-	a.withKey(c, 2, func(o *store.Obj) {
-		if o.Type() != store.String || o.Encoding() == store.Int {
-			c.Error("ERR Not an sds encoded string.")
-			return
-		}
-		key, val := len(o.Key()), len(o.Bytes())
-		c.Simple(fmt.Sprintf("key_sds_len:%d, key_sds_avail:0, key_zmalloc: %d, val_sds_len:%d, val_sds_avail:0, val_zmalloc: %d", key, key, val, o.MemUsed()-key))
-	})
+	a.askLayout(c, "sdslen", "ERR Not an sds encoded string.", c.Simple)
 }
 
 func (a *admin) listpack(c *command.Ctx) {
-	a.withKey(c, 2, func(o *store.Obj) {
-		if o.Encoding() != store.Listpack {
-			c.Error("ERR Not a listpack encoded object.")
-			return
-		}
-		lp := ds.LP(o.Bytes())
-		a.Log.Info(fmt.Sprintf("{total bytes %d} {num entries %d}", len(lp), lp.Count()))
+	a.askLayout(c, "listpack", "ERR Not a listpack encoded object.", func(text string) {
+		a.Log.Info(text)
 		c.Simple("Listpack structure printed on stdout")
 	})
 }
 
 func (a *admin) quicklist(c *command.Ctx) {
-	a.withKey(c, 2, func(o *store.Obj) {
-		if o.Encoding() != store.Quicklist {
-			c.Error("ERR Not a quicklist encoded object.")
-			return
-		}
-		q := ds.OpenQuicklist(o.Arena(), o.Bytes())
-		a.Log.Info(fmt.Sprintf("{count : %d} {nodes : %d} {bytes : %d}", q.Len(), q.NodeCount(), q.MemUsed()))
+	a.askLayout(c, "quicklist", "ERR Not a quicklist encoded object.", func(text string) {
+		a.Log.Info(text)
 		c.Simple("Quicklist structure printed on stdout")
 	})
 }
 
-// htstatsKey replies with the size of a collection's hash table.
 func (a *admin) htstatsKey(c *command.Ctx) {
-	a.withKey(c, 2, func(o *store.Obj) {
-		var n, used int
-		switch o.Encoding() {
-		case store.Hashtable, store.HashtableTTL:
-			t := ds.OpenTable(o.Arena(), o.Bytes())
-			n, used = t.Len(), t.MemUsed()
-		case store.Skiplist:
-			z := ds.OpenZSet(o.Arena(), o.Bytes())
-			n, used = z.Len(), z.MemUsed()
-		default:
-			c.Error("ERR The value stored at the specified key is not represented using an hash table")
-			return
-		}
-		c.Verbatim("txt", fmt.Sprintf("Hash table 0 stats (main hash table):\n table size: %d\n number of elements: %d\n bytes: %d\n", tableSize(n), n, used))
-	})
-}
-
-// tableSize returns the least number of places in a table of n elements.
-func tableSize(n int) int {
-	size := 8
-	for size < n {
-		size *= 2
-	}
-	return size
+	a.askLayout(c, "htstats-key", "ERR The value stored at the specified key is not represented using an hash table",
+		func(text string) { c.Verbatim("txt", text) })
 }
 
 func (a *admin) htstats(c *command.Ctx) {

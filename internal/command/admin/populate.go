@@ -49,10 +49,6 @@ func (a *admin) populate(c *command.Ctx) {
 		if n == 0 {
 			n = len(value)
 		}
-		e := store.Raw
-		if n <= embstrMax {
-			e = store.Embstr
-		}
 		need := int64(len(key) + n)
 		if !st.Heap.Claim(need, store.Growing) {
 			c.Error(command.ErrNoRoom)
@@ -63,7 +59,7 @@ func (a *admin) populate(c *command.Ctx) {
 			st.Lock(k.Slot)
 		}
 		if !db.Find(k.Slot, k.Hash, key, o) {
-			v := db.Create(k.Slot, k.Hash, key, store.String, e, n, 0, c.Second(), o)
+			v := db.Create(k.Slot, k.Hash, key, store.TextLayout(n), n, 0, c.Second(), o)
 			clear(v[copy(v, value):])
 		}
 		if !c.World {
@@ -73,6 +69,3 @@ func (a *admin) populate(c *command.Ctx) {
 	}
 	c.OK()
 }
-
-// The longest string that OBJECT ENCODING calls embstr.
-const embstrMax = 44

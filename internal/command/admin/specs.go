@@ -8,7 +8,7 @@ const (
 )
 
 func (a *admin) specs() []*command.Spec {
-	const server = command.Server
+	server := command.Server
 	allNodes := []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
 	random := []string{"nondeterministic_output"}
 	return []*command.Spec{

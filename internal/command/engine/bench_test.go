@@ -8,10 +8,10 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // nullConn takes replies and drops them.
@@ -38,12 +38,12 @@ func benchEngine(b testing.TB, keys int) (*engine.Engine, *engine.Session) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	st := store.New(h, 1)
+	st := store.New(h, types.Table(), 1)
 	b.Cleanup(func() { st.Close(); h.Close() })
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())
 	e := engine.New(engine.Options{Store: st, Env: env})
-	e.SetTable(command.NewTable(engine.Specs(), datatypes.Specs()))
+	e.SetTable(command.NewTable(engine.Specs(), types.Specs()))
 	s := e.Open(&nullConn{})
 	var buf []byte
 	val := make([]byte, 64)

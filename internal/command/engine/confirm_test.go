@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // replicaSet stands in for replication: writes are confirmed when the test says so.
@@ -183,7 +183,7 @@ func TestHandOverWaitsForConfirmation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, replicas := safeLab(t)
-			l.SetTable(command.NewTable(engine.Specs(), datatypes.Specs(), []*command.Spec{{Name: "become", Group: command.Generic,
+			l.SetTable(command.NewTable(engine.Specs(), types.Specs(), []*command.Spec{{Name: "become", Group: command.Generic,
 				Since: "7.0.0", Arity: 1, Complexity: "O(1)", Summary: "Takes over the connection.", Flags: command.Session,
 				Run: func(c *command.Ctx) { become(engine.SessionOf(c)) }}}))
 			c := l.dial()

@@ -6,7 +6,7 @@
 //
 // engine opens no sockets (netio does, behind Conn), writes no files and knows nothing of
 // replication: it appends effects to a Log and asks a Router where slots are. Commands on
-// values are in datatypes.
+// values are under internal/types.
 //
 // Read engine.go, view.go, session.go, run.go, gates.go, after.go, multi.go, barrier.go,
 // block.go, waiters.go, pubsub.go, kept.go, push.go, confirm.go, tracking.go, client.go, clients.go.

@@ -49,7 +49,7 @@ func TestFieldsExpireInTheSweep(t *testing.T) {
 	c.is("HLEN {x}later", ":2")
 	c.is("OBJECT ENCODING {x}renamed", "$8 listpack")
 	for i := range l.Store.DBs() {
-		if n := l.Store.DB(i).Fielded(); i == 0 && n != 1 || i > 0 && n != 0 {
+		if n := l.Store.DB(i).HashesWithTTL(); i == 0 && n != 1 || i > 0 && n != 0 {
 			t.Errorf("database %d counts %d hashes of which fields expire", i, n)
 		}
 	}

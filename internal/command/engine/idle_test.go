@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // A session that has run commands and is fed nothing for a while takes as little as one
@@ -17,7 +18,7 @@ func TestIdleSessionMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := store.New(h, 1)
+	st := store.New(h, types.Table(), 1)
 	defer func() { st.Close(); h.Close() }()
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())

@@ -11,10 +11,10 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // patience is how long a test waits for something that must happen.
@@ -31,7 +31,7 @@ func newLab(t testing.TB, change ...func(*engine.Options)) *lab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := store.New(h, 16)
+	st := store.New(h, types.Table(), 16)
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())
 	o := engine.Options{Store: st, Env: env}
@@ -39,7 +39,7 @@ func newLab(t testing.TB, change ...func(*engine.Options)) *lab {
 		f(&o)
 	}
 	l := &lab{engine.New(o), t}
-	l.SetTable(command.NewTable(engine.Specs(), datatypes.Specs()))
+	l.SetTable(command.NewTable(engine.Specs(), types.Specs()))
 	t.Cleanup(func() {
 		if err := h.Check(); err != nil {
 			t.Error(err)

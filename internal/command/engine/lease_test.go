@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // ownAll is the view of a primary that serves every slot.
@@ -66,7 +66,7 @@ func TestLapsedLeaseDoesNotConcernReplicas(t *testing.T) {
 func longLab(t *testing.T, v *engine.View, f func(l *lab)) *lab {
 	l := newLab(t)
 	l.SetLog(nullLog{})
-	l.SetTable(command.NewTable(engine.Specs(), datatypes.Specs(), []*command.Spec{{Name: "long", Group: command.Generic, Since: "7.0.0", Arity: 1,
+	l.SetTable(command.NewTable(engine.Specs(), types.Specs(), []*command.Spec{{Name: "long", Group: command.Generic, Since: "7.0.0", Arity: 1,
 		Complexity: "O(1)", Summary: "Takes long.", Run: func(c *command.Ctx) {
 			f(l)
 			c.OK()
@@ -129,7 +129,7 @@ func (c *takingConn) Reply(b []byte) (bool, error) { return false, c.Write(b) }
 func TestSuspensionEndsLease(t *testing.T) {
 	var slept atomic.Int64
 	l := newLab(t, func(o *engine.Options) { o.Asleep = func() time.Duration { return time.Duration(slept.Load()) } })
-	l.SetTable(command.NewTable(engine.Specs(), datatypes.Specs(), []*command.Spec{{Name: "suspend", Group: command.Generic, Since: "7.0.0", Arity: 1,
+	l.SetTable(command.NewTable(engine.Specs(), types.Specs(), []*command.Spec{{Name: "suspend", Group: command.Generic, Since: "7.0.0", Arity: 1,
 		Complexity: "O(1)", Summary: "Suspends the machine.", Run: func(c *command.Ctx) {
 			slept.Add(int64(time.Hour))
 			for end := l.Until(2); l.Until(0) <= end; time.Sleep(time.Millisecond) {

@@ -98,5 +98,5 @@ func (e *Engine) expireLocalKey(c *command.Ctx, k localKey) (later bool) {
 	e.Stats.ExpiredFields.Add(c.ExpiredFields)
 	e.Stats.Expired.Add(c.ExpiredKeys)
 	c.ExpiredFields, c.ExpiredKeys = 0, 0
-	return c.DB.Find(at.Slot, at.Hash, key, &o) && (o.ExpireAt() != 0 || o.Encoding().FieldsExpire())
+	return c.DB.Find(at.Slot, at.Hash, key, &o) && (o.ExpireAt() != 0 || o.FieldsExpire())
 }

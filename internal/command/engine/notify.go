@@ -78,19 +78,8 @@ func eventClass(by *Session, event string) uint32 {
 		return f
 	}
 	if by != nil && by.ctx.Spec != nil {
-		switch by.ctx.Spec.Group {
-		case command.String, command.Bitmap, command.HyperLogLog:
-			return NotifyString
-		case command.List:
-			return NotifyList
-		case command.Set:
-			return NotifySet
-		case command.Hash:
-			return NotifyHash
-		case command.SortedSet, command.Geo:
-			return NotifyZSet
-		case command.Stream:
-			return NotifyStream
+		if i := strings.IndexByte(notifyLetters, by.ctx.Spec.Group.Events); i >= 0 {
+			return 1 << i
 		}
 	}
 	return NotifyGeneric

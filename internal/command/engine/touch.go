@@ -49,14 +49,14 @@ func (s *Session) touch(cmds int) {
 
 // member guesses which field or member of its key the command looks up, nil for none.
 func (p *planned) member() []byte {
-	switch g := p.spec.Group; {
-	case len(p.argv) < 3 || p.spec.Flags&command.Fast == 0:
-	case g == command.Hash:
-		return p.argv[2]
-	case g == command.Set || g == command.SortedSet:
+	switch at := p.spec.Group.Member; {
+	case at == 0 || len(p.argv) < 3 || p.spec.Flags&command.Fast == 0:
+		return nil
+	case at < 0:
 		return p.argv[len(p.argv)-1]
+	default:
+		return p.argv[at]
 	}
-	return nil
 }
 
 // maxLonely is the longest request that TouchLonely looks at.

@@ -7,11 +7,11 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // nullConn takes replies and keeps the last.
@@ -35,13 +35,13 @@ func open(tb testing.TB) (*engine.Session, *nullConn, *function.Libraries) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	st := store.New(h, 1)
+	st := store.New(h, types.Table(), 1)
 	tb.Cleanup(func() { st.Close(); h.Close() })
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())
 	e := engine.New(engine.Options{Store: st, Env: env})
 	l := &function.Libraries{Table: func() *command.Table { return e.Table }}
-	e.SetTable(command.NewTable(engine.Specs(), datatypes.Specs(), l.Specs()))
+	e.SetTable(command.NewTable(engine.Specs(), types.Specs(), l.Specs()))
 	conn := &nullConn{}
 	return e.Open(conn), conn, l
 }

@@ -4,12 +4,12 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // Only scripts whose every call can be followed count as keeping to their declared keys.
 func TestStraying(t *testing.T) {
-	table := command.NewTable(datatypes.Specs())
+	table := command.NewTable(types.Specs())
 	l := &Libraries{Table: func() *command.Table { return table }}
 	const read = "local function read(keys) return redis.call('get', keys[1]) end "
 	for script, want := range map[string]bool{

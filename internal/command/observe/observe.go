@@ -36,7 +36,6 @@ type Options struct {
 	Persistence func() string
 	Replication func() string
 	Slots       func() string // of section Cluster
-	KeySizes    func(world bool) string
 
 	// ClusterInfo is the text of CLUSTER INFO, for the metrics; nil in
 	// standalone mode.

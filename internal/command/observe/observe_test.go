@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // newTest returns an observer of an empty node without connections.
@@ -21,7 +22,7 @@ func newTest(t *testing.T) (*Observer, *config.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := store.New(heap, 2)
+	st := store.New(heap, types.Table(), 2)
 	t.Cleanup(func() {
 		st.Close()
 		heap.Close()
@@ -101,7 +102,7 @@ func TestKeyspaceCountsKeysAndExpiries(t *testing.T) {
 	for i := range 5 {
 		k := command.MakeKey(0, fmt.Append(nil, "k", i))
 		db.Store().Lock(k.Slot)
-		db.Create(k.Slot, k.Hash, fmt.Append(nil, "k", i), store.String, store.Raw, 3, int64(i%2)*1e15, 0, &o)
+		db.Create(k.Slot, k.Hash, fmt.Append(nil, "k", i), store.Raw, 3, int64(i%2)*1e15, 0, &o)
 		db.Store().Unlock(k.Slot)
 	}
 	left := 1e15 - ob.o.Engine.Now() // of both that expire

@@ -445,7 +445,7 @@ func (ob *Observer) keyspace(t *text, world bool) {
 	for i, count := range counts {
 		if db := st.DB(i); count.Keys > 0 {
 			fielded := "" // many programs read three or four values only, and others not this one
-			if n := db.Fielded(); ob.o.Config.Valkey() {
+			if n := db.HashesWithTTL(); ob.o.Config.Valkey() {
 				fielded = ",keys_with_volatile_items=" + strconv.Itoa(n)
 			} else if n > 0 {
 				fielded = ",subexpiry=" + strconv.Itoa(n) + ",keys_with_volatile_items=" + strconv.Itoa(n) // Redis 8 and Valkey 9
@@ -456,7 +456,6 @@ func (ob *Observer) keyspace(t *text, world bool) {
 }
 
 func (ob *Observer) keySizes(t *text, world bool) {
-	if ob.o.KeySizes != nil {
-		t.b = append(t.b, ob.o.KeySizes(world)...)
-	}
+	e := ob.o.Engine
+	t.b = append(t.b, keySizes(e.Store, world, e.Env.Busy)...)
 }

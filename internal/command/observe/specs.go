@@ -4,8 +4,8 @@ import "github.com/skeindb/skein/internal/command"
 
 // Specs returns the declarations of the package's commands.
 func (ob *Observer) Specs() []*command.Spec {
+	server := command.Server
 	const (
-		server   = command.Server
 		anyone   = command.Session | command.Loading | command.Stale
 		operator = anyone | command.Admin
 		logs     = "<type: SLOW | LARGE-REQUEST | LARGE-REPLY>"

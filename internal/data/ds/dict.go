@@ -107,6 +107,9 @@ func (d *Dict) Store(b []byte) {
 // Len returns the number of entries.
 func (d *Dict) Len() int { return int(d.used) }
 
+// Capacity returns how many entries the table has room for. During a resize it is that of the new table.
+func (d *Dict) Capacity() int { return int(d.n) * perBucket }
+
 func (d *Dict) purpose() mem.Purpose {
 	if d.table&dictNodes != 0 {
 		return mem.Nodes

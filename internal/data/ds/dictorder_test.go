@@ -173,13 +173,10 @@ func TestDictScanWhileDrained(t *testing.T) {
 	}
 }
 
-// pairs is a Taker of fields.
+// pairs collects the fields of a Reading.
 type pairs map[string]int
 
-func (p pairs) Pair(field, value []byte, at int64)    { p[string(field)+"="+string(value)]++ }
-func (p pairs) Member(member []byte, score float64)   { panic("a member") }
-func (p pairs) ListNode(data []byte, plain bool)      { panic("a node") }
-func (p pairs) StreamNode(base StreamID, node []byte) { panic("a node") }
+func (p pairs) Pair(field, value []byte, at int64) { p[string(field)+"="+string(value)]++ }
 
 // A reading of a hash gives what was there when it began, each field once, also if the
 // fields are just on their way to other places, or would have to go there.
@@ -214,7 +211,7 @@ func TestReadingWhileReseeded(t *testing.T) {
 		want := map[string]int{}
 		tab.Each(func(f, v []byte) bool { want[string(f)+"="+string(v)]++; return true })
 		got := pairs{}
-		r := tab.Read(got)
+		r := tab.Read(got.Pair)
 		a.Reading = r
 		tab = OpenTable(a, hdr[:])
 		i, more := 0, true

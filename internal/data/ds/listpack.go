@@ -566,3 +566,11 @@ func decimalLen(v int64) int {
 	}
 	return n
 }
+
+// Text returns the element's text: a view of it, or digits that are written to buf.
+func (e Elem) Text(buf []byte) []byte {
+	if e.IsInt {
+		return e.Append(buf[:0])
+	}
+	return e.Str
+}

@@ -374,7 +374,6 @@ func TestQuicklistRuns(t *testing.T) {
 
 // listTaker collects the elements of a list that is read.
 type listTaker struct {
-	Taker
 	elems []string
 }
 
@@ -396,7 +395,7 @@ func TestReadingOfCompressedList(t *testing.T) {
 	var model []string
 	for round := range 30 {
 		want, got := slices.Clone(model), &listTaker{}
-		a.Reading = q.Read(got)
+		a.Reading = q.Read(got.ListNode)
 		q = OpenQuicklist(a, hdr)
 		for more := true; more; more = a.Reading.stepNode(a) {
 			modelStep(t, r, q, &model, -1)

@@ -8,7 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 )
 
-// A Reading gives the elements of a big value to a Taker in pieces, as they were when it
+// A Reading gives the elements of a big value to a function in pieces, as they were when it
 // began, while others change the value between the pieces. Changes go through an Arena
 // that has the Reading: what is about to change and was not given yet is then given, or
 // copied. So the time of a step does not depend on the size of the value, and only what
@@ -24,7 +24,13 @@ import (
 //
 // The caller holds the value's lock for every call and every change.
 type Reading struct {
-	take Taker
+	// The function of the value's kind. It gets views that are valid during the call. Nodes
+	// come in order, fields and members in any.
+	takePair       func(field, value []byte, at int64)
+	takeMember     func(member []byte, score float64)
+	takeListNode   func(data []byte, plain bool)
+	takeStreamNode func(base StreamID, node []byte)
+
 	kind readingKind
 	skip map[mem.Ref]struct{}
 
@@ -54,28 +60,20 @@ type readNode struct {
 	base StreamID
 }
 
-// Taker takes elements, which are views that are valid during the call. at is when a
-// field expires, 0 for never. Nodes come in order, fields and members in any.
-type Taker interface {
-	Pair(field, value []byte, at int64)
-	Member(member []byte, score float64)
-	ListNode(data []byte, plain bool)
-	StreamNode(base StreamID, node []byte)
-}
-
-// Read begins to read the table, whether its fields expire or not.
-func (t Table) Read(to Taker) *Reading {
-	return &Reading{kind: readTable, take: to, skip: map[mem.Ref]struct{}{}}
+// Read begins to read the table, whether its fields expire or not. at is when a field
+// expires, 0 for never.
+func (t Table) Read(to func(field, value []byte, at int64)) *Reading {
+	return &Reading{kind: readTable, takePair: to, skip: map[mem.Ref]struct{}{}}
 }
 
 // Read begins to read the sorted set.
-func (z ZSet) Read(to Taker) *Reading {
-	return &Reading{kind: readZSet, take: to, skip: map[mem.Ref]struct{}{}}
+func (z ZSet) Read(to func(member []byte, score float64)) *Reading {
+	return &Reading{kind: readZSet, takeMember: to, skip: map[mem.Ref]struct{}{}}
 }
 
 // Read begins to read the list. O(nodes).
-func (q Quicklist) Read(to Taker) *Reading {
-	r := &Reading{kind: readList, take: to, nodes: make([]readNode, 0, q.NodeCount())}
+func (q Quicklist) Read(to func(data []byte, plain bool)) *Reading {
+	r := &Reading{kind: readList, takeListNode: to, nodes: make([]readNode, 0, q.NodeCount())}
 	for n := q.head(); n != 0; n = q.node(n).next() {
 		r.nodes = append(r.nodes, readNode{ref: n})
 	}
@@ -83,8 +81,8 @@ func (q Quicklist) Read(to Taker) *Reading {
 }
 
 // Read begins to read the stream's nodes. O(nodes).
-func (s Stream) Read(to Taker) *Reading {
-	r := &Reading{kind: readStream, take: to, nodes: make([]readNode, 0, s.NodeCount())}
+func (s Stream) Read(to func(base StreamID, node []byte)) *Reading {
+	r := &Reading{kind: readStream, takeStreamNode: to, nodes: make([]readNode, 0, s.NodeCount())}
 	for it := s.tree().first(); it.valid(); it.next() {
 		r.nodes = append(r.nodes, readNode{it.ref(), it.key()})
 	}
@@ -136,7 +134,7 @@ func (r *Reading) stepTable(a Arena, hdr []byte) (more bool) {
 	d := t.dict()
 	next := d.Scan(a.Heap, r.cursor, func(ref mem.Ref, flag bool) {
 		if !r.skipped(ref) {
-			r.take.Pair(t.timed(ref, flag))
+			r.takePair(t.timed(ref, flag))
 		}
 	})
 	if next == 0 {
@@ -157,7 +155,7 @@ func (t Table) changing(hash uint64, ref mem.Ref, at int64) {
 		return
 	}
 	field, value := t.pair(ref)
-	r.take.Pair(field, value, at)
+	r.takePair(field, value, at)
 	r.born(ref)
 }
 
@@ -189,7 +187,7 @@ func (r *Reading) stepZSet(z ZSet) (more bool) {
 			r.member = append(r.member[:0], m...)
 		}
 		if !r.skipped(ref) {
-			r.take.Member(z.member(ref), r.score)
+			r.takeMember(z.member(ref), r.score)
 		}
 		it.Prev()
 	}
@@ -208,7 +206,7 @@ func (z ZSet) changing(ref mem.Ref) {
 	score, member := z.score(ref), z.member(ref)
 	given := r.begun && (score > r.score || score == r.score && bytes.Compare(member, r.member) >= 0)
 	if !given {
-		r.take.Member(member, score)
+		r.takeMember(member, score)
 	}
 	r.born(ref)
 }
@@ -226,13 +224,13 @@ func (r *Reading) stepNode(a Arena) (more bool) {
 		if !kept {
 			data = Stream{a: a}.node(n.ref)
 		}
-		r.take.StreamNode(n.base, data)
+		r.takeStreamNode(n.base, data)
 	} else {
 		if !kept {
 			data = Quicklist{a: a}.node(n.ref)
 		}
 		node := qlNode(data)
-		r.take.ListNode(node.content(), node.plain())
+		r.takeListNode(node.content(), node.plain())
 	}
 	return r.next < len(r.nodes)
 }

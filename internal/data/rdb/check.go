@@ -8,30 +8,31 @@ import (
 	"slices"
 	"time"
 
-	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // CheckReport is what Check found in a file.
 type CheckReport struct {
 	Keys, Expires, AlreadyExpired int
 	Functions                     int
-	ByKind                        [KindModule + 1]int
+	ByType                        map[string]int // keys, by the name of their type
 	Modules                       map[string]int // values, by type of module
 	ModuleAux                     map[string]int // data outside the keys, by type of module
 }
 
 // Check reads a whole RDB, with every value, and writes a report to out as it goes. Each
 // line has the offset that it is about. Check returns the error that ended it.
-func Check(src io.Reader, name string, nowMs int64, out io.Writer) (rep CheckReport, err error) {
-	return CheckReader(NewReader(src), name, nowMs, out)
+func Check(src io.Reader, types *store.Types, name string, nowMs int64, out io.Writer) (rep CheckReport, err error) {
+	return CheckReader(NewReader(src), types, name, nowMs, out)
 }
 
 // CheckReader is Check for a new Reader, from which the caller can then learn where
 // reading ended.
-func CheckReader(r *Reader, name string, nowMs int64, out io.Writer) (rep CheckReport, err error) {
+func CheckReader(r *Reader, types *store.Types, name string, nowMs int64, out io.Writer) (rep CheckReport, err error) {
 	say := func(format string, args ...any) {
 		fmt.Fprintf(out, "[offset %d] %s\n", r.Offset(), fmt.Sprintf(format, args...))
 	}
+	r.s.types = types
 	say("Checking RDB file %s", name)
 	var key []byte
 	for {
@@ -40,7 +41,6 @@ func CheckReader(r *Reader, name string, nowMs int64, out io.Writer) (rep CheckR
 			k := r.Key()
 			key = append(key[:0], k.Name...)
 			rep.Keys++
-			rep.ByKind[r.Value().Kind()]++
 			if k.ExpireAtMs != 0 {
 				rep.Expires++
 				if k.ExpireAtMs <= nowMs {
@@ -48,9 +48,17 @@ func CheckReader(r *Reader, name string, nowMs int64, out io.Writer) (rep CheckR
 				}
 			}
 			v := r.Value()
-			if err = checkValue(v); err == nil && v.Kind() == KindModule {
-				count(&rep.Modules, moduleName(v.module))
+			if codec := codecOf(types, v.typ); codec != nil {
+				count(&rep.ByType, codec.Info().Name)
+				codec.Check(v)
+				v.done = true
+			} else {
+				count(&rep.ByType, "module")
+				if v.skip(); v.Err() == nil {
+					count(&rep.Modules, moduleName(v.module))
+				}
 			}
+			err = v.Err()
 		}
 		if err != nil {
 			fmt.Fprintln(out, "--- RDB ERROR DETECTED ---")
@@ -59,7 +67,7 @@ func CheckReader(r *Reader, name string, nowMs int64, out io.Writer) (rep CheckR
 			if rep.Keys > 0 {
 				fmt.Fprintf(out, "[additional info] Last key: %q\n", clip(key))
 			}
-			rep.print(out)
+			rep.print(out, types)
 			return rep, err
 		}
 		switch event {
@@ -83,7 +91,7 @@ func CheckReader(r *Reader, name string, nowMs int64, out io.Writer) (rep CheckR
 				say("Bytes follow the end of the RDB")
 			}
 			say("\\o/ RDB looks OK! \\o/")
-			rep.print(out)
+			rep.print(out, types)
 			return rep, nil
 		}
 	}
@@ -96,15 +104,19 @@ func count(m *map[string]int, name string) {
 	(*m)[name]++
 }
 
-func (rep *CheckReport) print(out io.Writer) {
+func (rep *CheckReport) print(out io.Writer, types *store.Types) {
 	fmt.Fprintf(out, "[info] %d keys read\n", rep.Keys)
 	fmt.Fprintf(out, "[info] %d expires\n", rep.Expires)
 	fmt.Fprintf(out, "[info] %d already expired\n", rep.AlreadyExpired)
-	for k := KindString; k <= KindModule; k++ {
-		if n := rep.ByKind[k]; n > 0 {
-			fmt.Fprintf(out, "[info] %d of type %v\n", n, k)
+	ofType := func(name string) {
+		if n := rep.ByType[name]; n > 0 {
+			fmt.Fprintf(out, "[info] %d of type %s\n", n, name)
 		}
 	}
+	for t := range types.All {
+		ofType(t.Name)
+	}
+	ofType("module")
 	for _, name := range slices.Sorted(maps.Keys(rep.Modules)) {
 		fmt.Fprintf(out, "[info] %d values of module type %s: %s\n", rep.Modules[name], name, withoutModule)
 	}
@@ -118,34 +130,9 @@ func (rep *CheckReport) print(out io.Writer) {
 
 const withoutModule = "a server without the module refuses the file, this one unless rdb-module-data is skip"
 
-// checkValue reads a value to its end. It also checks the order of a packed sorted set.
-func checkValue(v *Value) error {
-	switch v.Kind() {
-	case KindString:
-		v.Str()
-	case KindStream:
-		v.Stream()
-	case KindModule:
-		v.skip()
-	case KindZSet:
-		if lp, ok := v.Listpack(); ok {
-			if err := ds.ValidateLPZ(lp, true); err != nil {
-				v.s.corrupt("%v", err)
-			}
-			break
-		}
-		fallthrough
-	default:
-		var e Elem
-		for v.Next(&e) {
-		}
-	}
-	return v.Err()
-}
-
 // CheckMain implements the command "skein check-rdb <file>". It prints a report and
 // returns the exit code, 0 for a sound file. open opens the file.
-func CheckMain(args []string, out io.Writer, open func(path string) (io.ReadCloser, error)) int {
+func CheckMain(args []string, types *store.Types, out io.Writer, open func(path string) (io.ReadCloser, error)) int {
 	if len(args) != 1 {
 		fmt.Fprintln(out, "Usage: skein check-rdb <rdb-file-name>")
 		return 1
@@ -156,7 +143,7 @@ func CheckMain(args []string, out io.Writer, open func(path string) (io.ReadClos
 		return 1
 	}
 	defer f.Close()
-	if _, err := Check(f, args[0], time.Now().UnixMilli(), out); err != nil {
+	if _, err := Check(f, types, args[0], time.Now().UnixMilli(), out); err != nil {
 		return 1
 	}
 	return 0

@@ -49,7 +49,7 @@ func TestCheckMain(t *testing.T) {
 		{"two files", 1, []string{"Usage:"}},
 	} {
 		var out strings.Builder
-		if code := CheckMain(strings.Fields(tt.args), &out, open); code != tt.code {
+		if code := CheckMain(strings.Fields(tt.args), AllTypes, &out, open); code != tt.code {
 			t.Errorf("%q: exit code %d, want %d", tt.args, code, tt.code)
 		}
 		for _, want := range tt.want {

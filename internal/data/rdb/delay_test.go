@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // A delay is as long as it says, told of meanwhile, and given up at once.
@@ -14,7 +16,7 @@ func TestKeyDelay(t *testing.T) {
 	file := manyBlocks(t, 100, false)
 	file = ended(file)
 	began, calls := time.Now(), 0
-	_, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: DefaultLimits(),
+	_, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(),
 		KeyDelay: func() time.Duration { return 200 * time.Microsecond }, Between: func(*LoadStats) error { calls++; return nil }})
 	if took := time.Since(began); err != nil || took < 18*time.Millisecond || calls < 10 {
 		t.Errorf("100 keys of 200 us took %v, %d calls of Between, %v", took, calls, err)
@@ -22,7 +24,7 @@ func TestKeyDelay(t *testing.T) {
 	enough := errors.New("enough")
 	left := 3
 	began = time.Now()
-	_, err = Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: DefaultLimits(),
+	_, err = Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(),
 		KeyDelay: func() time.Duration { return time.Hour }, Between: func(*LoadStats) error {
 			if left--; left == 0 {
 				return enough

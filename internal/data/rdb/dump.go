@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // A DUMP payload is one value without its key:
@@ -112,7 +113,7 @@ func OpenDump(r *Reader, payload []byte) (*Value, error) {
 	r.s.what, r.s.exact = "value type", false
 	b := r.s.u8()
 	t := r.s.typeOf(b)
-	if r.s.err == nil && t.Kind() == KindNone {
+	if r.s.err == nil && r.s.info(t).kind == KindNone {
 		r.s.corrupt("value type %d is not known", b)
 	}
 	if r.s.err != nil {
@@ -129,13 +130,16 @@ type Payloads struct {
 	Builder
 }
 
-// Open is OpenDump.
-func (p *Payloads) Open(payload []byte) (*Value, error) { return OpenDump(&p.r, payload) }
+// Open is OpenDump for values of the given types.
+func (p *Payloads) Open(payload []byte, types *store.Types) (*Value, error) {
+	p.r.s.types = types
+	return OpenDump(&p.r, payload)
+}
 
 // Close lets go of the payload, and of buffers that a big one has left.
 func (p *Payloads) Close() {
 	p.r.s.buf, p.r.value.blob, p.r.value.lp, p.inline = nil, nil, ds.LPIter{}, nil
-	if cap(p.r.s.expanded)+cap(p.r.value.first)+cap(p.r.value.value)+cap(p.packed.B)+8*cap(p.places) > keepPayload {
+	if cap(p.r.s.expanded)+cap(p.r.value.first)+cap(p.r.value.value)+cap(p.Packed.B)+8*cap(p.places) > keepPayload {
 		*p = Payloads{}
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/skeindb/skein/internal/base/lzf"
 	"github.com/skeindb/skein/internal/data/ds"
-	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -51,21 +50,23 @@ func allocated() uint64 {
 }
 
 // sound verifies the structure of what was built.
-func sound(a ds.Arena, e store.Encoding, inline []byte) error {
-	switch e {
-	case store.Quicklist:
+func sound(a ds.Arena, id store.LayoutID, inline []byte) error {
+	l := AllTypes.Layout(id)
+	switch _, expiring := l.(store.ExpiringLayout); l.Info().Encoding {
+	case "quicklist":
 		return ds.OpenQuicklist(a, inline).Check()
-	case store.Hashtable:
+	case "hashtable":
+		if expiring {
+			return ds.OpenTTLTable(a, inline).Check()
+		}
 		return ds.OpenTable(a, inline).Check()
-	case store.Skiplist:
+	case "skiplist":
 		return ds.OpenZSet(a, inline).Check()
-	case store.HashtableTTL:
-		return ds.OpenTTLTable(a, inline).Check()
-	case store.StreamTree:
+	case "stream":
 		return ds.OpenStream(a, inline).Check()
-	case store.Intset:
+	case "intset":
 		return ds.ValidateIntset(inline)
-	case store.Listpack, store.ListpackTTL:
+	case "listpack", "listpackex":
 		return ds.ValidateLP(inline)
 	}
 	return nil
@@ -81,16 +82,14 @@ func FuzzReader(f *testing.F) {
 		f.Add(append(append(file, p[1:len(p)-footerLen]...), opEOF, 0, 0, 0, 0, 0, 0, 0, 0))
 	}
 	f.Add(ended(append(importOf(AppendHeader(nil, ValkeyVersion), [2]uint16{0, 99}, [2]uint16{16383, 16383}), opSelectDB, 0)))
-	h, err := mem.New(mem.Options{Reserve: 128 << 20, Poison: true})
-	if err != nil {
-		f.Fatal(err)
-	}
+	st := newStore(f)
+	h := st.Heap
 	f.Fuzz(func(t *testing.T, in []byte) {
-		_, err := Check(bytes.NewReader(in), "fuzz", 0, io.Discard)
+		_, err := Check(bytes.NewReader(in), AllTypes, "fuzz", 0, io.Discard)
 		formatError(t, err)
 
 		before, goBefore := h.Used(), allocated()
-		r, b := NewReader(bytes.NewReader(in)), Builder{Limits: DefaultLimits()}
+		r, b := NewReader(bytes.NewReader(in)), Builder{Limits: store.DefaultLimits()}
 		for {
 			e, err := r.Next()
 			formatError(t, err)
@@ -98,10 +97,10 @@ func FuzzReader(f *testing.F) {
 				break
 			}
 			if e == EventKey {
-				err := b.Build(r.Value(), h, 0)
+				err := b.Build(r.Value(), st, 0)
 				formatError(t, err)
 				if err == nil {
-					err = sound(ds.Arena{Heap: h}, b.enc, b.inline)
+					err = sound(ds.Arena{Heap: h}, b.layout, b.inline)
 				} else {
 					err = nil
 				}
@@ -160,12 +159,12 @@ func FuzzValue(f *testing.F) {
 		}
 		used, before := st.Heap.Used(), allocated()
 		var o store.Obj
-		if err := put(st, "k", v, DefaultLimits(), &o); err != nil {
+		if err := put(st, "k", v, store.DefaultLimits(), &o); err != nil {
 			formatError(t, err)
 			return
 		}
 		small(t, len(body), st.Heap.Used()-used, before)
-		if err := sound(o.Arena(), o.Encoding(), o.Bytes()); err != nil {
+		if err := sound(o.Arena(), o.Layout(), o.Bytes()); err != nil {
 			t.Fatal(err)
 		}
 		bounded(t, &r.s, len(p))

@@ -14,7 +14,7 @@ import (
 
 // LoadOptions are the options of Load.
 type LoadOptions struct {
-	Limits Limits
+	Limits store.Limits
 	NowMs  int64
 	// DropExpired leaves out keys that have expired, as a primary does with its own file.
 	// A replica keeps them until its primary deletes them, and so does the base of a log.
@@ -54,7 +54,7 @@ type LoadStats struct {
 	Module    string       // type of one of them
 	Functions int          // libraries; without LoadOptions.Function they are left out
 	Imports   []SlotImport // of slots whose keys are in the file but belong to another primary
-	Mended    int          // streams with a wrong number of entries
+	Recounted int          // streams with a wrong number of entries
 	Bytes     int64        // consumed
 	Version   int          // of the format
 	Info      Info         // from AUX fields; Repl is nil unless id and offset were there
@@ -92,8 +92,8 @@ func (s *LoadStats) Report(warn func(msg string, args ...any)) {
 	if len(s.Imports) > 0 {
 		warn("What was loaded was written while slots were moving in: it has keys of theirs, which another primary may have as well", "moves", len(s.Imports))
 	}
-	if s.Mended > 0 {
-		warn("Streams that were loaded told a wrong number of entries, they were counted", "streams", s.Mended)
+	if s.Recounted > 0 {
+		warn("Streams that were loaded told a wrong number of entries, they were counted", "streams", s.Recounted)
 	}
 }
 
@@ -133,7 +133,7 @@ const (
 // remain, even keys that come after the error; the caller deletes them.
 func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 	s.Info.Repl = &ReplInfo{DB: -1, Offset: -1}
-	r.AnyVersion = o.AnyVersion
+	r.AnyVersion, r.s.types = o.AnyVersion, st.Types
 	p := newPipeline(&r.s, st, o)
 	defer func() {
 		if werr := p.close(&s); werr != nil {
@@ -240,13 +240,13 @@ func (l *recordLoader) load(s *source, v *Value, k *Key, slot uint16, hash uint6
 		v.skip()
 		return s.err
 	}
-	mended := s.mended
-	err := l.b.Build(v, l.st.Heap, store.StripeOf(slot))
-	if err == nil && !l.b.claim(v, len(k.Name)+len(l.b.inline)) { // the record holds both
+	recounted := s.recounted
+	err := l.b.Build(v, l.st, store.StripeOf(slot))
+	if err == nil && !l.b.Claim(v, len(k.Name)+len(l.b.inline)) { // the record holds both
 		l.b.Drop()
 		err = store.ErrFull
 	}
-	l.stats.Mended += s.mended - mended
+	l.stats.Recounted += s.recounted - recounted
 	switch {
 	case errors.Is(err, ErrEmpty):
 		l.stats.Empty++

@@ -22,16 +22,16 @@ func newStore(t testing.TB) *store.Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := store.New(h, 16)
+	st := store.New(h, AllTypes, 16)
 	t.Cleanup(func() { st.Close(); h.Close() })
 	return st
 }
 
 // put builds v under key in database 0.
-func put(st *store.Store, key string, v *Value, l Limits, o *store.Obj) error {
+func put(st *store.Store, key string, v *Value, l store.Limits, o *store.Obj) error {
 	b := Builder{Limits: l}
 	slot := hashslot.Slot([]byte(key))
-	if err := b.Build(v, st.Heap, store.StripeOf(slot)); err != nil {
+	if err := b.Build(v, st, store.StripeOf(slot)); err != nil {
 		return err
 	}
 	b.Create(st.DB(0), slot, store.Hash([]byte(key)), []byte(key), 0, 0, o)
@@ -41,8 +41,8 @@ func put(st *store.Store, key string, v *Value, l Limits, o *store.Obj) error {
 // buildStream makes a stream of v in memory, to be checked and written again.
 func buildStream(t testing.TB, st *store.Store, v *Value) (ds.Stream, error) {
 	t.Helper()
-	b := Builder{Limits: DefaultLimits()}
-	if err := b.Build(v, st.Heap, 0); err != nil {
+	b := Builder{Limits: store.DefaultLimits()}
+	if err := b.Build(v, st, 0); err != nil {
 		return ds.Stream{}, err
 	}
 	t.Cleanup(b.Drop)
@@ -94,7 +94,7 @@ func TestDumpsBuild(t *testing.T) {
 	for i, tt := range dumps {
 		p := payload(t, tt.name, tt.hex)
 		var o store.Obj
-		err := put(st, "k"+strconv.Itoa(i), open(t, p), DefaultLimits(), &o)
+		err := put(st, "k"+strconv.Itoa(i), open(t, p), store.DefaultLimits(), &o)
 		switch {
 		case tt.name == "no elements":
 			if err != ErrEmpty {
@@ -161,43 +161,43 @@ func TestBuildEncodings(t *testing.T) {
 	for i, tt := range []struct {
 		name string
 		p    []byte
-		want store.Encoding
+		want string
 	}{
-		{"short list", plainBody(TypeList, 100, list), store.Listpack},
-		{"long list", plainBody(TypeList, 2000, list), store.Quicklist},
-		{"list with a long element", plainBody(TypeList, 3, longAt(1, list)), store.Listpack},
+		{"short list", plainBody(TypeList, 100, list), "listpack"},
+		{"long list", plainBody(TypeList, 2000, list), "quicklist"},
+		{"list with a long element", plainBody(TypeList, 3, longAt(1, list)), "listpack"},
 		{"list with a huge element", plainBody(TypeList, 1, func(d []byte, i int) []byte {
 			return AppendString(d, bytes.Repeat([]byte("y"), 10000), false)
-		}), store.Quicklist},
-		{"512 fields", plainBody(TypeHash, 512, hash), store.Listpack},
-		{"513 fields", plainBody(TypeHash, 513, hash), store.Hashtable},
-		{"long field", plainBody(TypeHash, 5, longAt(3, hash)), store.Hashtable},
-		{"512 integers", plainBody(TypeSet, 512, ints), store.Intset},
-		{"513 integers", plainBody(TypeSet, 513, ints), store.Hashtable},
-		{"128 members", plainBody(TypeSet, 128, list), store.Listpack},
-		{"129 members", plainBody(TypeSet, 129, list), store.Hashtable},
-		{"long member", plainBody(TypeSet, 5, longAt(4, list)), store.Hashtable},
+		}), "quicklist"},
+		{"512 fields", plainBody(TypeHash, 512, hash), "listpack"},
+		{"513 fields", plainBody(TypeHash, 513, hash), "hashtable"},
+		{"long field", plainBody(TypeHash, 5, longAt(3, hash)), "hashtable"},
+		{"512 integers", plainBody(TypeSet, 512, ints), "intset"},
+		{"513 integers", plainBody(TypeSet, 513, ints), "hashtable"},
+		{"128 members", plainBody(TypeSet, 128, list), "listpack"},
+		{"129 members", plainBody(TypeSet, 129, list), "hashtable"},
+		{"long member", plainBody(TypeSet, 5, longAt(4, list)), "hashtable"},
 		{"integers and one text", plainBody(TypeSet, 100, func(d []byte, i int) []byte {
 			if i == 60 {
 				return list(d, i)
 			}
 			return ints(d, i)
-		}), store.Listpack},
+		}), "listpack"},
 		{"200 integers and one text", plainBody(TypeSet, 200, func(d []byte, i int) []byte {
 			if i == 199 {
 				return list(d, i)
 			}
 			return ints(d, i)
-		}), store.Hashtable},
-		{"128 scores", plainBody(TypeZSet, 128, zset), store.Listpack},
-		{"129 scores", plainBody(TypeZSet, 129, zset), store.Skiplist},
-		{"long zset member", plainBody(TypeZSet, 5, longAt(2, zset)), store.Skiplist},
-		{"int string", AppendDumpFooter(AppendString([]byte{0}, []byte("123456789012345678"), false), 0), store.Int},
-		{"44 bytes", AppendDumpFooter(AppendString([]byte{0}, bytes.Repeat([]byte("z"), 44), false), 0), store.Embstr},
-		{"45 bytes", AppendDumpFooter(AppendString([]byte{0}, bytes.Repeat([]byte("z"), 45), false), 0), store.Raw},
+		}), "hashtable"},
+		{"128 scores", plainBody(TypeZSet, 128, zset), "listpack"},
+		{"129 scores", plainBody(TypeZSet, 129, zset), "skiplist"},
+		{"long zset member", plainBody(TypeZSet, 5, longAt(2, zset)), "skiplist"},
+		{"int string", AppendDumpFooter(AppendString([]byte{0}, []byte("123456789012345678"), false), 0), "int"},
+		{"44 bytes", AppendDumpFooter(AppendString([]byte{0}, bytes.Repeat([]byte("z"), 44), false), 0), "embstr"},
+		{"45 bytes", AppendDumpFooter(AppendString([]byte{0}, bytes.Repeat([]byte("z"), 45), false), 0), "raw"},
 	} {
 		var o store.Obj
-		if err := put(st, "k"+strconv.Itoa(i), open(t, tt.p), DefaultLimits(), &o); err != nil {
+		if err := put(st, "k"+strconv.Itoa(i), open(t, tt.p), store.DefaultLimits(), &o); err != nil {
 			t.Errorf("%s: %v", tt.name, err)
 			continue
 		}
@@ -215,7 +215,7 @@ func TestBuildEncodings(t *testing.T) {
 			}
 			// And the packed forms, under settings that forbid packing.
 			var big store.Obj
-			l := Limits{ListSize: 2}
+			l := store.Limits{ListSize: 2}
 			if err := put(st, fmt.Sprint("big", i), open(t, again), l, &big); err != nil {
 				t.Errorf("%s, unpacked: %v", tt.name, err)
 			} else if got := elements(t, open(t, AppendDump(nil, &big, false))); got != want {
@@ -284,7 +284,7 @@ func TestBuildRefuses(t *testing.T) {
 		"string beyond data":        unhex("00 81 00 00 00 ff ff ff ff ff 61"),
 		"empty listpack bytes":      unhex("10 00"),
 	} {
-		for _, l := range []Limits{DefaultLimits(), {ListSize: -2}} {
+		for _, l := range []store.Limits{store.DefaultLimits(), {ListSize: -2}} {
 			v, err := OpenDump(&Reader{}, AppendDumpFooter(bytes.Clone(p), 0))
 			if err == nil {
 				var o store.Obj
@@ -326,14 +326,14 @@ func TestSaveLoad(t *testing.T) {
 	file.WriteString("tail")
 
 	var report bytes.Buffer
-	rep, err := Check(bytes.NewReader(file.Bytes()), "x.rdb", 0, &report)
+	rep, err := Check(bytes.NewReader(file.Bytes()), AllTypes, "x.rdb", 0, &report)
 	if err != nil || rep.Keys != len(want) || !strings.Contains(report.String(), "looks OK") {
 		t.Errorf("Check: %d keys, %v, want %d\n%s", rep.Keys, err, len(want), &report)
 	}
 
 	st2 := newStore(t)
 	r := NewReader(bytes.NewReader(file.Bytes()))
-	s, err := Load(r, st2, &LoadOptions{Limits: DefaultLimits(), NowMs: 1})
+	s, err := Load(r, st2, &LoadOptions{Limits: store.DefaultLimits(), NowMs: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -354,13 +354,13 @@ func TestSaveLoad(t *testing.T) {
 	}
 
 	// Twice into the same keyspace is a duplicate; a cut is an error.
-	if _, err := Load(NewReader(bytes.NewReader(file.Bytes())), st2, &LoadOptions{Limits: DefaultLimits()}); !errors.Is(err, ErrCorrupt) {
+	if _, err := Load(NewReader(bytes.NewReader(file.Bytes())), st2, &LoadOptions{Limits: store.DefaultLimits()}); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("second load: %v, want %v", err, ErrCorrupt)
 	}
 	flipped := bytes.Clone(file.Bytes())
 	flipped[len(flipped)-6] ^= 1
 	st3 := newStore(t)
-	if _, err := Load(NewReader(bytes.NewReader(flipped)), st3, &LoadOptions{Limits: DefaultLimits()}); !errors.Is(err, ErrChecksum) {
+	if _, err := Load(NewReader(bytes.NewReader(flipped)), st3, &LoadOptions{Limits: store.DefaultLimits()}); !errors.Is(err, ErrChecksum) {
 		t.Errorf("flipped checksum: %v, want %v", err, ErrChecksum)
 	}
 
@@ -418,8 +418,8 @@ func fillRandom(t *testing.T, st *store.Store, rnd *rand.Rand, n int) {
 		}
 		key := fmt.Appendf(word(), "-%d", i)
 		slot := hashslot.Slot(key)
-		b := Builder{Limits: DefaultLimits()}
-		if err := b.Build(open(t, p), st.Heap, store.StripeOf(slot)); err != nil {
+		b := Builder{Limits: store.DefaultLimits()}
+		if err := b.Build(open(t, p), st, store.StripeOf(slot)); err != nil {
 			t.Fatal(err)
 		}
 		var o store.Obj
@@ -475,7 +475,7 @@ func TestLoadOptions(t *testing.T) {
 		st := newStore(t)
 		var libs, aux []string
 		s, err := Load(NewReader(bytes.NewReader(f)), st, &LoadOptions{
-			Limits: DefaultLimits(), NowMs: 1000, DropExpired: drop, SkipModules: true,
+			Limits: store.DefaultLimits(), NowMs: 1000, DropExpired: drop, SkipModules: true,
 			Function: func(source []byte) error { libs = append(libs, string(source)); return nil },
 			Aux:      func(name, value []byte) { aux = append(aux, string(name)) },
 		})
@@ -492,7 +492,7 @@ func TestLoadOptions(t *testing.T) {
 		if got, want := s.LeftOut(), "1 keys with values of modules (such as ReJSON-RL version 3), 1 pieces of data of modules beside the keys (such as of ReJSON-RL version 3)"; got != want {
 			t.Errorf("LeftOut = %q, want %q", got, want)
 		}
-		plain, err := Load(NewReader(bytes.NewReader(f)), newStore(t), &LoadOptions{Limits: DefaultLimits(), NowMs: 1000, DropExpired: drop, SkipModules: true})
+		plain, err := Load(NewReader(bytes.NewReader(f)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), NowMs: 1000, DropExpired: drop, SkipModules: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -517,7 +517,7 @@ func TestLoadOptions(t *testing.T) {
 		"signature":      []byte("VALKEY080"),
 		"nothing at all": nil,
 	} {
-		if _, err := Load(NewReader(bytes.NewReader(bad)), newStore(t), &LoadOptions{Limits: DefaultLimits()}); err == nil {
+		if _, err := Load(NewReader(bytes.NewReader(bad)), newStore(t), &LoadOptions{Limits: store.DefaultLimits()}); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
@@ -551,12 +551,12 @@ func TestModuleDataRefused(t *testing.T) {
 		"big value":            {big, `key "big" of database 3: value: of module type ReJSON-RL version 3: `, "1 keys"},
 	} {
 		file := append(tt.file, end...)
-		_, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: DefaultLimits(), held: testHeld})
+		_, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), held: testHeld})
 		var fe *FormatError
 		if !errors.Is(err, ErrModuleData) || !errors.As(err, &fe) || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), "rdb-module-data") {
 			t.Errorf("%s: error %v, want one with %q", name, err, tt.want)
 		}
-		s, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: DefaultLimits(), SkipModules: true})
+		s, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), SkipModules: true})
 		if err != nil || s.Keys != 1 || !strings.HasPrefix(s.LeftOut(), tt.left) {
 			t.Errorf("%s, skipped: %+v, %v", name, s, err)
 		}
@@ -564,7 +564,7 @@ func TestModuleDataRefused(t *testing.T) {
 	// A value whose time has come is left out as such.
 	past := AppendKey(AppendHeader(nil, 10), &Key{Name: []byte("past"), ExpireAtMs: 5, IdleSec: NoIdle, Freq: NoFreq}, TypeModule, false)
 	past = append(append(append(past, id...), 0), end...)
-	if s, err := Load(NewReader(bytes.NewReader(past)), newStore(t), &LoadOptions{Limits: DefaultLimits(), NowMs: 6, DropExpired: true}); err != nil || s.Expired != 1 {
+	if s, err := Load(NewReader(bytes.NewReader(past)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), NowMs: 6, DropExpired: true}); err != nil || s.Expired != 1 {
 		t.Errorf("expired: %+v, %v", s, err)
 	}
 }
@@ -590,9 +590,9 @@ func TestSurvey(t *testing.T) {
 		"newer":              {ended(AppendHeader(nil, 13)), LoadOptions{}, 3, false},
 		"newer, but relaxed": {ended(AppendHeader(nil, 13)), LoadOptions{AnyVersion: true}, 3, true},
 	} {
-		tt.o.Limits = DefaultLimits()
-		_, want := Load(NewReader(bytes.NewReader(tt.file)), store.New(newStore(t).Heap, tt.dbs), &tt.o)
-		err := Survey(NewReader(bytes.NewReader(tt.file)), &tt.o, tt.dbs)
+		tt.o.Limits = store.DefaultLimits()
+		_, want := Load(NewReader(bytes.NewReader(tt.file)), store.New(newStore(t).Heap, AllTypes, tt.dbs), &tt.o)
+		err := Survey(NewReader(bytes.NewReader(tt.file)), store.New(newStore(t).Heap, AllTypes, tt.dbs), &tt.o)
 		if (err == nil) != tt.ok || fmt.Sprint(err) != fmt.Sprint(want) {
 			t.Errorf("%s: %v, and Load says %v", name, err, want)
 		}
@@ -603,13 +603,13 @@ func TestSurvey(t *testing.T) {
 func TestNewerVersion(t *testing.T) {
 	file := append(AppendKey(AppendHeader(nil, 13), &Key{Name: []byte("k"), IdleSec: NoIdle, Freq: NoFreq}, TypeString, false), 1, 'v')
 	whole := append(bytes.Clone(file), opEOF, 0, 0, 0, 0, 0, 0, 0, 0)
-	if _, err := Load(NewReader(bytes.NewReader(whole)), newStore(t), &LoadOptions{Limits: DefaultLimits()}); !errors.Is(err, ErrVersion) {
+	if _, err := Load(NewReader(bytes.NewReader(whole)), newStore(t), &LoadOptions{Limits: store.DefaultLimits()}); !errors.Is(err, ErrVersion) {
 		t.Errorf("strict: %v, want %v", err, ErrVersion)
 	}
-	if s, err := Load(NewReader(bytes.NewReader(whole)), newStore(t), &LoadOptions{Limits: DefaultLimits(), AnyVersion: true}); err != nil || s.Keys != 1 || s.Version != 13 {
+	if s, err := Load(NewReader(bytes.NewReader(whole)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), AnyVersion: true}); err != nil || s.Keys != 1 || s.Version != 13 {
 		t.Errorf("relaxed: %+v, %v", s, err)
 	}
-	if _, err := Load(NewReader(bytes.NewReader(append(file, 60, 1, 'n', 0))), newStore(t), &LoadOptions{Limits: DefaultLimits(), AnyVersion: true}); !errors.Is(err, ErrCorrupt) {
+	if _, err := Load(NewReader(bytes.NewReader(append(file, 60, 1, 'n', 0))), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), AnyVersion: true}); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("relaxed, an unknown type: %v, want %v", err, ErrCorrupt)
 	}
 }
@@ -623,7 +623,7 @@ func TestWriteAllocatesNothing(t *testing.T) {
 		plainBody(TypeSet, 100, func(dst []byte, i int) []byte { return AppendString(dst, text(i), true) }),
 	} {
 		var o store.Obj
-		if err := put(st, fmt.Sprint(i), open(t, p), DefaultLimits(), &o); err != nil {
+		if err := put(st, fmt.Sprint(i), open(t, p), store.DefaultLimits(), &o); err != nil {
 			t.Fatal(err)
 		}
 		dst := AppendRecord(nil, &o, &RecordOptions{Compress: true})
@@ -648,9 +648,9 @@ func TestStreamLengthIsCounted(t *testing.T) {
 		f = AppendKey(f, &Key{Name: []byte("s"), IdleSec: NoIdle, Freq: NoFreq}, TypeStream2, false)
 		f = append(AppendStream(f, st, TypeStream2, false), opEOF, 0, 0, 0, 0, 0, 0, 0, 0)
 		into := newStore(t)
-		stats, err := Load(NewReader(bytes.NewReader(f)), into, &LoadOptions{Limits: DefaultLimits()})
-		if err != nil || stats.Mended != off*off {
-			t.Fatalf("length off by %d: %v, %d mended", off, err, stats.Mended)
+		stats, err := Load(NewReader(bytes.NewReader(f)), into, &LoadOptions{Limits: store.DefaultLimits()})
+		if err != nil || stats.Recounted != off*off {
+			t.Fatalf("length off by %d: %v, %d recounted", off, err, stats.Recounted)
 		}
 		var o store.Obj
 		k := []byte("s")

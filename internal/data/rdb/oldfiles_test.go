@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // Files that old servers really wrote are the test data of Go modules about them.
@@ -98,7 +100,7 @@ func TestFilesOfOldServers(t *testing.T) {
 // and returns how many keys it has beside that.
 func withoutModules(t *testing.T, file []byte) int {
 	t.Helper()
-	options := LoadOptions{Limits: DefaultLimits()}
+	options := LoadOptions{Limits: store.DefaultLimits()}
 	if _, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &options); !errors.Is(err, ErrModuleData) {
 		t.Errorf("loading it: %v, want %v", err, ErrModuleData)
 	}

@@ -256,7 +256,7 @@ func oldForms() []oldForm {
 		{"often", 9, []byte{opFreq, 200}, TypeString, raw("v")},
 		{"listpack hash", 10, nil, TypeHashListpack, AppendString(nil, lpOf("f", "1", "g", "text"), false)},
 		{"listpack zset", 10, nil, TypeZSetListpack, AppendString(nil, lpOf("a", "-1", "b", "2.5"), false)},
-		{"quicklist of listpacks", 10, nil, TypeListQuicklist2, cat([]byte{3, nodePacked}, compressed(lpOf("a", "1", long)), []byte{nodeSingle}, raw(strings.Repeat("plain", 5000)), []byte{nodePacked}, AppendString(nil, lpOf("z"), false))},
+		{"quicklist of listpacks", 10, nil, TypeListQuicklist2, cat([]byte{3, NodePacked}, compressed(lpOf("a", "1", long)), []byte{NodeSingle}, raw(strings.Repeat("plain", 5000)), []byte{NodePacked}, AppendString(nil, lpOf("z"), false))},
 		{"stream of 7.0", 10, nil, TypeStream2, streamBody(TypeStream2)},
 		{"listpack set", 11, nil, TypeSetListpack, AppendString(nil, lpOf("a", "5", "text"), false)},
 		{"stream of 7.2", 11, nil, TypeStream3, streamBody(TypeStream3)},

@@ -78,7 +78,7 @@ func (o *oracle) compare(t *testing.T, file []byte) map[string]string {
 func loaded(t *testing.T, file []byte) (*store.Store, map[string]string) {
 	t.Helper()
 	st := newStore(t)
-	s, err := Load(NewReader(bytes.NewReader(file)), st, &LoadOptions{Limits: DefaultLimits(), NowMs: time.Now().UnixMilli()})
+	s, err := Load(NewReader(bytes.NewReader(file)), st, &LoadOptions{Limits: store.DefaultLimits(), NowMs: time.Now().UnixMilli()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -108,6 +108,7 @@ func newPipeline(s *source, st *store.Store, o *LoadOptions) *pipeline {
 	p.free = make(chan *block, n+2)
 	for range n {
 		w := &worker{p: p}
+		w.src.types = st.Types
 		w.recordLoader = recordLoader{st: st, o: o, b: Builder{Limits: o.Limits}, stats: &w.mine}
 		p.loaders = append(p.loaders, w)
 		p.workers.Go(w.run)
@@ -133,7 +134,7 @@ func (p *pipeline) close(s *LoadStats) error {
 		s.Empty += w.mine.Empty
 		s.nameEmpty(w.mine.EmptyKeys...)
 		s.Modules += w.mine.Modules
-		s.Mended += w.mine.Mended
+		s.Recounted += w.mine.Recounted
 		if w.mine.Module != "" {
 			s.Module = w.mine.Module
 		}

@@ -131,7 +131,7 @@ func TestLoadBlocks(t *testing.T) {
 		empty := st.Heap.Used()
 		called, last := 0, LoadStats{}
 		r := NewReader(in)
-		s, err := Load(r, st, &LoadOptions{Limits: DefaultLimits(), held: testHeld, Between: func(s *LoadStats) error {
+		s, err := Load(r, st, &LoadOptions{Limits: store.DefaultLimits(), held: testHeld, Between: func(s *LoadStats) error {
 			if called++; s.Keys < last.Keys || s.Bytes <= last.Bytes {
 				t.Errorf("%s: progress went from %d keys, %d bytes to %d, %d", name, last.Keys, last.Bytes, s.Keys, s.Bytes)
 			}
@@ -185,7 +185,7 @@ func TestLoadBigInTurn(t *testing.T) {
 	f = ended(f)
 	for _, room := range []int64{1, 600 << 10, bigRoom} {
 		st := newStore(t)
-		s, err := Load(NewReader(trickle{bytes.NewReader(f), rand.New(rand.NewPCG(7, uint64(room)))}), st, &LoadOptions{Limits: DefaultLimits(), room: room})
+		s, err := Load(NewReader(trickle{bytes.NewReader(f), rand.New(rand.NewPCG(7, uint64(room)))}), st, &LoadOptions{Limits: store.DefaultLimits(), room: room})
 		if err != nil || s.Keys != 2*n {
 			t.Errorf("room %d: %d keys, %v", room, s.Keys, err)
 		}
@@ -233,7 +233,7 @@ func TestLoadBlocksDamaged(t *testing.T) {
 		{"the checksum is wrong", zeros, int64(len(zeros)), ErrChecksum},
 	} {
 		for range 2 {
-			_, err := Load(NewReader(bytes.NewReader(tt.file)), st, &LoadOptions{Limits: DefaultLimits()})
+			_, err := Load(NewReader(bytes.NewReader(tt.file)), st, &LoadOptions{Limits: store.DefaultLimits()})
 			var fe *FormatError
 			if !errors.Is(err, tt.is) || !errors.As(err, &fe) || tt.at != 0 && fe.Offset != tt.at {
 				t.Fatalf("%s: %v, want %v at %d", tt.name, err, tt.is, tt.at)
@@ -242,7 +242,7 @@ func TestLoadBlocksDamaged(t *testing.T) {
 		}
 	}
 	enough := errors.New("enough")
-	if _, err := Load(NewReader(bytes.NewReader(good)), st, &LoadOptions{Limits: DefaultLimits(), Between: func(*LoadStats) error { return enough }}); err != enough {
+	if _, err := Load(NewReader(bytes.NewReader(good)), st, &LoadOptions{Limits: store.DefaultLimits(), Between: func(*LoadStats) error { return enough }}); err != enough {
 		t.Errorf("given up: %v", err)
 	}
 }
@@ -255,17 +255,17 @@ func FuzzLoad(f *testing.F) {
 		p := payload(f, d.name, d.hex)
 		f.Add(append(append([]byte{p[0], 1, 'k'}, p[1:len(p)-footerLen]...), 0, 1, 'k', 1, 'v'))
 	}
-	limits := DefaultLimits()
+	limits := store.DefaultLimits()
 	h, err := mem.New(mem.Options{Reserve: 128 << 20, Poison: true})
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, records []byte) {
 		in := append(AppendHeader(nil, 12), records...)
-		st := store.New(h, 2)
+		st := store.New(h, AllTypes, 2)
 		defer st.Close()
 		one := func() (keys int, err error) {
-			st := store.New(h, 2)
+			st := store.New(h, AllTypes, 2)
 			defer st.Close()
 			var s LoadStats
 			l := recordLoader{st: st, o: &LoadOptions{Limits: limits}, b: Builder{Limits: limits}, stats: &s}

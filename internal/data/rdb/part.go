@@ -1,29 +1,25 @@
 package rdb
 
 import (
-	"bytes"
-
-	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
 // part is a value that comes to a Collector in pieces:
 //
-//	head                 key, type, number of elements
+//	head                 key and type
 //	elements             in buf as they come, in out as they go
-//	rest                 of a stream: totals and groups; or the text of a string
+//	rest                 what follows the elements
 //
 // The value is written as it was when the part was begun.
 type part struct {
-	c        *Collector
-	db       int
-	typ      Type
-	base     int64 // for a hash with fields that expire
-	head     []byte
-	buf, out []byte
-	rest     []byte
-	taken    int  // bytes that went into buf, before they were compressed
-	begun    bool // the head has been written
+	c          *Collector
+	db         int
+	head       []byte
+	buf, out   []byte
+	rest       []byte
+	restIsText bool // rest is a string that is not encoded yet
+	taken      int  // bytes that went into buf, before they were compressed
+	begun      bool // the head has been written
 }
 
 // pieceSize is how many bytes are encoded each time a lock is taken.
@@ -32,76 +28,29 @@ const pieceSize = writerBuffer
 var _ store.PartSink = (*Collector)(nil)
 
 // Begin implements store.PartSink.
-func (c *Collector) Begin(db int, o *store.Obj) store.Part {
-	p := &part{c: c, db: db, typ: typeIn(o, c.opts.Valkey), head: appendKeyOf(nil, o, &c.opts)}
-	a, v := o.Arena(), o.Bytes()
-	n := 0
-	switch p.typ {
-	case TypeString:
-		p.rest = bytes.Clone(v) // compressed later
-		c.inParts.Add(int64(len(p.head) + len(v)))
-		return p
-	case TypeSet, TypeHash:
-		n = ds.OpenTable(a, v).Len()
-	case TypeHashTTL:
-		t := ds.OpenTTLTable(a, v)
-		p.base, n = t.FirstTime(), t.Len()
-		p.head = AppendMs(p.head, p.base)
-	case TypeHashValkey:
-		if o.Encoding() != store.HashtableTTL {
-			return nil
-		}
-		n = ds.OpenTTLTable(a, v).Len()
-	case TypeZSet:
-		n = ds.OpenZSet(a, v).Len()
-	case TypeListQuicklist2:
-		n = ds.OpenQuicklist(a, v).NodeCount()
-	case TypeStream2:
-		s := ds.OpenStream(a, v)
-		n = s.NodeCount()
-		p.rest = appendStreamRest(nil, s, p.typ, c.opts.Compress)
-	default:
-		return nil
-	}
-	p.head = AppendLen(p.head, uint64(n))
-	c.inParts.Add(int64(len(p.head) + len(p.rest)))
-	return p
+func (c *Collector) Begin(db int, o *store.Obj) (store.Part, store.Reader) {
+	p := &part{c: c, db: db, head: appendKeyOf(nil, o, &c.opts)}
+	c.inParts.Add(int64(len(p.head)))
+	return p, o.Impl().BeginRead(o.Arena(), o.Bytes(), c.opts.encode(), p)
 }
 
-// Pair implements ds.Taker, as do the next methods.
-func (p *part) Pair(field, value []byte, at int64) {
-	p.taken += len(field) + len(value)
-	switch compress := p.c.opts.Compress; p.typ {
-	case TypeHashTTL:
-		p.came(appendTimedPair(p.buf, field, value, at, p.base, compress))
-	case TypeHashValkey:
-		p.came(appendValkeyField(p.buf, field, value, at, compress))
-	case TypeHash:
-		p.came(AppendString(AppendString(p.buf, field, compress), value, compress))
-	default:
-		p.came(AppendString(p.buf, field, compress))
-	}
+// Buffer implements store.PieceWriter, as do the next methods.
+func (p *part) Buffer() []byte { return p.buf }
+
+func (p *part) Extend(piece []byte, size int) {
+	p.c.inParts.Add(int64(len(piece) - len(p.buf)))
+	p.buf = piece
+	p.taken += size
 }
 
-func (p *part) Member(member []byte, score float64) {
-	p.taken += len(member)
-	p.came(AppendDouble(AppendString(p.buf, member, p.c.opts.Compress), score))
+func (p *part) Tail(encoded []byte) {
+	p.c.inParts.Add(int64(len(encoded)))
+	p.rest = encoded
 }
 
-func (p *part) ListNode(data []byte, plain bool) {
-	p.taken += len(data)
-	p.came(appendListNode(p.buf, data, plain, p.c.opts.Compress))
-}
-
-func (p *part) StreamNode(base StreamID, node []byte) {
-	p.taken += len(node)
-	p.came(appendStreamNode(p.buf, base, node, p.c.opts.Compress))
-}
-
-// came replaces buf by its extended version.
-func (p *part) came(grown []byte) {
-	p.c.inParts.Add(int64(len(grown) - len(p.buf)))
-	p.buf = grown
+func (p *part) TailString(s []byte) {
+	p.Tail(s)
+	p.restIsText = true
 }
 
 // Full implements store.Part.
@@ -128,7 +77,7 @@ func (p *part) Put(last bool) error {
 		c.w.Write(p.head)
 	}
 	c.w.Write(p.out)
-	if last && p.typ == TypeString {
+	if last && p.restIsText {
 		p.out = AppendString(p.out[:0], p.rest, c.opts.Compress)
 		c.inParts.Add(int64(len(p.out) - len(p.rest)))
 		c.w.Write(p.out)

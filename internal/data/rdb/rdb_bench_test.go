@@ -49,7 +49,7 @@ func benchStore(b *testing.B) *store.Store {
 	if err != nil {
 		b.Fatal(err)
 	}
-	st := store.New(h, 1)
+	st := store.New(h, AllTypes, 1)
 	b.Cleanup(func() { st.Close(); h.Close() })
 	return st
 }
@@ -62,7 +62,7 @@ func benchmarkLoad(b *testing.B, file []byte) {
 	b.SetBytes(int64(len(file)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := Load(NewReader(bytes.NewReader(file)), st, &LoadOptions{Limits: DefaultLimits()}); err != nil {
+		if _, err := Load(NewReader(bytes.NewReader(file)), st, &LoadOptions{Limits: store.DefaultLimits()}); err != nil {
 			b.Fatal(err)
 		}
 		b.StopTimer()
@@ -76,7 +76,7 @@ func benchmarkLoad(b *testing.B, file []byte) {
 func BenchmarkSave(b *testing.B) {
 	file := benchFile()
 	st := benchStore(b)
-	if _, err := Load(NewReader(bytes.NewReader(file)), st, &LoadOptions{Limits: DefaultLimits()}); err != nil {
+	if _, err := Load(NewReader(bytes.NewReader(file)), st, &LoadOptions{Limits: store.DefaultLimits()}); err != nil {
 		b.Fatal(err)
 	}
 	b.SetBytes(int64(len(file)))

@@ -194,7 +194,7 @@ func expiry(ms int64) int64 { return max(ms, 1) }
 func (r *Reader) record(op byte) {
 	s := &r.s
 	t := s.typeOf(op)
-	if info := t.info(); info.name == "" || info.form == formRejected {
+	if info := s.info(t); info.name == "" || info.form == formRejected {
 		s.r--
 		if t == TypeModuleOld {
 			s.corrupt("value type %d, of a module in the form of a 4.0 release candidate, which no release reads", uint8(t))
@@ -215,7 +215,7 @@ func (r *Reader) record(op byte) {
 // and finds the same fault.
 func (r *Reader) pass(t Type) bool {
 	s := &r.s
-	info := t.info()
+	info := s.info(t)
 	if info.kind == KindNone {
 		return false
 	}

@@ -153,7 +153,7 @@ func TestRealServerThereAndBack(t *testing.T) {
 			}
 			defer f.Close()
 			st := newStore(t)
-			s, err := Load(NewReader(f), st, &LoadOptions{Limits: DefaultLimits(), NowMs: time.Now().UnixMilli(), DropExpired: true})
+			s, err := Load(NewReader(f), st, &LoadOptions{Limits: store.DefaultLimits(), NowMs: time.Now().UnixMilli(), DropExpired: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -167,7 +167,7 @@ func TestRealServerThereAndBack(t *testing.T) {
 					continue
 				}
 				enc := do(t, c, "object", "encoding", k)
-				if got := o.Encoding().String(); got != enc && !(k == "list5" && got == "listpack") {
+				if got := o.Encoding(); got != enc && !(k == "list5" && got == "listpack") {
 					t.Errorf("%s is %s here, %s there", k, got, enc)
 				}
 				dump, err := ask(c, "dump", k)
@@ -224,7 +224,7 @@ func TestRealServerReadsDumps(t *testing.T) {
 			continue
 		}
 		var o store.Obj
-		if err := put(st, fmt.Sprint(i), open(t, p), DefaultLimits(), &o); err != nil {
+		if err := put(st, fmt.Sprint(i), open(t, p), store.DefaultLimits(), &o); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := ask(c, "restore", "theirs", 0, string(p)); err != nil {

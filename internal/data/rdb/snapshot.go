@@ -51,7 +51,7 @@ type dbSize struct{ keys, expiring int }
 func NewCollector(st *store.Store, opts RecordOptions) *Collector {
 	c := &Collector{opts: opts, db: -1, announced: make([]bool, st.MaxDBs()), sizes: make([]dbSize, st.MaxDBs()), version: DefaultVersion}
 	for i := range c.sizes {
-		if st.DB(i).Fielded() > 0 {
+		if st.DB(i).HashesWithTTL() > 0 {
 			if c.version = TypeHashTTL.MinVersion(); opts.Valkey {
 				c.version = ValkeyVersion
 			}

@@ -34,9 +34,9 @@ func TestSnapshotUnderWriters(t *testing.T) {
 			return
 		case found:
 			db.Write(&o)
-			o.Reset(store.String, store.Raw, 8)
+			o.Reset(store.Raw, 8)
 		default:
-			db.Create(slot, hash, k, store.String, store.Raw, 8, 0, 0, &o)
+			db.Create(slot, hash, k, store.Raw, 8, 0, 0, &o)
 		}
 		binary.LittleEndian.PutUint64(o.Bytes(), value)
 	}
@@ -75,7 +75,7 @@ func TestSnapshotUnderWriters(t *testing.T) {
 			t.Fatal(err)
 		}
 		st2 := newStore(t)
-		if _, err := Load(NewReader(&file), st2, &LoadOptions{Limits: DefaultLimits()}); err != nil {
+		if _, err := Load(NewReader(&file), st2, &LoadOptions{Limits: store.DefaultLimits()}); err != nil {
 			t.Fatal(err)
 		}
 		n := 0
@@ -120,7 +120,7 @@ func TestPieceOfCompressibleData(t *testing.T) {
 			if p.Full() {
 				t.Fatalf("full after %d nodes", i)
 			}
-			p.ListNode(node, true)
+			p.Extend(AppendString(p.Buffer(), node, true), len(node))
 		}
 		if !p.Full() {
 			t.Fatalf("not full with %d bytes made of %d", len(p.buf), pieceSize)

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/lzf"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // ErrCorrupt is wrapped by the error for input that is not RDB. Input that ends too early
@@ -49,22 +50,23 @@ const (
 // after several reads. Slices that reads return are views of the window or of a scratch
 // buffer, valid until the next read.
 type source struct {
-	src      io.Reader // nil: buf is the whole input and is never written to
-	buf      []byte
-	r, w     int
-	crcAt    int
-	base     int64
-	crc      uint64
-	checksum bool // keep crc
-	pipe     *pipeline
-	held     int  // -1: nothing
-	valkey   bool // the input is in Valkey's dialect
-	exact    bool // a stream whose length is wrong is not mended
-	mended   int  // streams whose length was wrong
-	what     string
-	err      error
-	text     [20]byte // integer strings
-	expanded []byte   // LZF strings
+	src       io.Reader // nil: buf is the whole input and is never written to
+	buf       []byte
+	r, w      int
+	crcAt     int
+	base      int64
+	crc       uint64
+	checksum  bool         // keep crc
+	types     *store.Types // for formats that only a Codec knows; may be nil
+	pipe      *pipeline
+	held      int  // -1: nothing
+	valkey    bool // the input is in Valkey's dialect
+	exact     bool // a stream whose length is wrong is an error
+	recounted int  // streams whose length was wrong
+	what      string
+	err       error
+	text      [20]byte // integer strings
+	expanded  []byte   // LZF strings
 }
 
 // reset makes the source read from src.
@@ -73,12 +75,12 @@ func (s *source) reset(src io.Reader) {
 	if s.src == nil || len(buf) == 0 {
 		buf = make([]byte, minWindow)
 	}
-	*s = source{src: src, buf: buf, checksum: true, held: -1, expanded: s.expanded}
+	*s = source{src: src, buf: buf, checksum: true, held: -1, expanded: s.expanded, types: s.types}
 }
 
 // resetBytes makes the source read p, which it keeps and does not modify.
 func (s *source) resetBytes(p []byte) {
-	*s = source{buf: p, w: len(p), held: -1, expanded: s.expanded}
+	*s = source{buf: p, w: len(p), held: -1, expanded: s.expanded, types: s.types}
 }
 
 // typeOf returns the type that b stands for in this input.

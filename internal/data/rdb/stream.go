@@ -51,7 +51,7 @@ type StreamConsumer struct {
 // Stream returns the value of a stream, checked in full.
 func (v *Value) Stream() (*Stream, error) {
 	var st Stream
-	err := v.stream(&st, func(key StreamID, lp []byte) {
+	err := v.ReadStream(&st, func(key StreamID, lp []byte) {
 		st.Nodes = append(st.Nodes, StreamNode{key, bytes.Clone(lp)})
 	})
 	if err != nil {
@@ -60,9 +60,9 @@ func (v *Value) Stream() (*Stream, error) {
 	return &st, nil
 }
 
-// stream reads a stream into st, except for its nodes. It checks these and passes them to
+// ReadStream reads a stream into st, except for its nodes. It checks these and passes them to
 // node one after another; the listpack is a view.
-func (v *Value) stream(st *Stream, node func(key StreamID, lp []byte)) error {
+func (v *Value) ReadStream(st *Stream, node func(key StreamID, lp []byte)) error {
 	v.begun, v.done = true, true
 	readStream(v.s, v.typ, st, node)
 	return v.s.err
@@ -103,7 +103,7 @@ func readStream(s *source, t Type, st *Stream, node func(key StreamID, lp []byte
 		if walk.live != st.Length && s.exact {
 			s.corrupt("Stream length inconsistent with the number of valid entries: %d, not %d", st.Length, walk.live)
 		} else if walk.live != st.Length { // servers write the number that they have counted, and load it without a check
-			s.mended++
+			s.recounted++
 			st.Length, st.Added = walk.live, max(st.Added, walk.live)
 		}
 		if st.Last.Less(walk.last) {
@@ -260,8 +260,8 @@ func (g *StreamGroup) findPending(id StreamID) int {
 	return -1
 }
 
-// fill adds the groups to the stream to.
-func (st *Stream) fill(to ds.Stream) {
+// AddGroups adds the groups to the stream to.
+func (st *Stream) AddGroups(to ds.Stream) {
 	for i := range st.Groups {
 		from := &st.Groups[i]
 		g, _ := to.CreateGroup(from.Name, from.Last, from.EntriesRead)
@@ -283,19 +283,20 @@ func (st *Stream) fill(to ds.Stream) {
 func AppendStream(dst []byte, s ds.Stream, t Type, compress bool) []byte {
 	dst = AppendLen(dst, uint64(s.NodeCount()))
 	s.Nodes(func(base StreamID, node []byte) bool {
-		dst = appendStreamNode(dst, base, node, compress)
+		dst = AppendStreamNode(dst, base, node, compress)
 		return true
 	})
-	return appendStreamRest(dst, s, t, compress)
+	return AppendStreamRest(dst, s, t, compress)
 }
 
-func appendStreamNode(dst []byte, base StreamID, node []byte, compress bool) []byte {
+// AppendStreamNode appends one node of a stream.
+func AppendStreamNode(dst []byte, base StreamID, node []byte, compress bool) []byte {
 	dst = appendRawID(AppendLen(dst, 16), base)
 	return AppendString(dst, node, compress)
 }
 
-// appendStreamRest appends what follows the nodes.
-func appendStreamRest(dst []byte, s ds.Stream, t Type, compress bool) []byte {
+// AppendStreamRest appends what follows the nodes.
+func AppendStreamRest(dst []byte, s ds.Stream, t Type, compress bool) []byte {
 	dst = AppendLen(dst, uint64(s.Len()))
 	dst = appendID(dst, s.Last())
 	dst = appendID(dst, s.First())

@@ -1,12 +1,17 @@
 package rdb
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/skeindb/skein/internal/data/store"
+)
 
 // Survey reads a whole RDB from r, skipping the contents of values, and returns the error
-// for which Load would refuse it: an unknown version, type or database, module data, a
+// for which Load would refuse to put it into st: an unknown version, type or database, module data, a
 // wrong checksum, or a missing end. Call it before giving up data for that of the file.
-func Survey(r *Reader, o *LoadOptions, dbs int) error {
-	r.AnyVersion = o.AnyVersion
+func Survey(r *Reader, st *store.Store, o *LoadOptions) error {
+	r.AnyVersion, r.s.types = o.AnyVersion, st.Types
+	dbs := st.MaxDBs()
 	for n := 0; ; n++ {
 		event, err := r.Next()
 		if err != nil {

@@ -13,8 +13,8 @@
 // caller's buffer, and a Writer, which writes header, records and trailer to an io.Writer
 // and computes the checksum.
 //
-// Read types.go, encode.go, writer.go, source.go, reader.go, value.go, then
-// object.go and build.go, the bridge to package store, load.go and parallel.go. No
+// Read types.go, encode.go, writer.go, source.go, reader.go, value.go, then codec.go (what a
+// value type supplies), object.go and build.go, the bridge to package store, load.go and parallel.go. No
 // value here is safe for use by two goroutines at once; Load starts some of its own.
 //
 // Source of all layouts: the published descriptions of the RDB format and files
@@ -24,7 +24,7 @@ package rdb
 import "fmt"
 
 // Versions of the format. MaxVersion is the highest of Redis that is read. DefaultVersion
-// is written unless a value needs a higher one; with the types that AppendValue chooses,
+// is written unless a value needs a higher one; with the types that TypeOf chooses,
 // every server since Redis 7.0 reads it.
 //
 // Valkey has a format of its own from version 80 on: files begin with VALKEY080, and
@@ -99,6 +99,7 @@ const (
 	KindHash
 	KindStream
 	KindModule
+	KindOther // in a format that only its Codec knows
 )
 
 // form is how the elements of a value are packed.
@@ -110,6 +111,7 @@ const (
 	formNodes                // a count, then nodes, each a compact encoding
 	formStream               // body of section "streams"
 	formModule               // self-describing items
+	formCodec                // only the Codec knows it
 	formRejected             // known and refused
 )
 

@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -46,7 +47,7 @@ func TestValkeyHeaders(t *testing.T) {
 	} {
 		file := ended(append([]byte(tt.header), tt.body...))
 		st := newStore(t)
-		s, err := Load(NewReader(bytes.NewReader(file)), st, &LoadOptions{Limits: DefaultLimits(), AnyVersion: tt.any})
+		s, err := Load(NewReader(bytes.NewReader(file)), st, &LoadOptions{Limits: store.DefaultLimits(), AnyVersion: tt.any})
 		if !errors.Is(err, tt.want) || err == nil && s.Keys != 1 {
 			t.Errorf("%s: %d keys, %v, want %v", tt.name, s.Keys, err, tt.want)
 		}
@@ -58,14 +59,14 @@ func TestValkeySlotImports(t *testing.T) {
 	many := [][2]uint16{{0, 99}, {5000, 5000}, {16383, 16383}}
 	file := importOf(importOf(AppendHeader(nil, ValkeyVersion), many...), [2]uint16{7, 8})
 	file = ended(append(file, opSelectDB, 0, byte(TypeString), 1, 'k', 1, 'v'))
-	s, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: DefaultLimits()})
+	s, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: store.DefaultLimits()})
 	job := strings.Repeat("ab", 20)
 	if want := []SlotImport{{job, many}, {job, [][2]uint16{{7, 8}}}}; err != nil || s.Keys != 1 || !reflect.DeepEqual(s.Imports, want) {
 		t.Errorf("%+v, %v, want the imports %v", s, err, want)
 	}
 	for _, bad := range [][2]uint16{{2, 1}, {0, 16384}} {
 		file := ended(importOf(AppendHeader(nil, ValkeyVersion), bad))
-		if _, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: DefaultLimits()}); !errors.Is(err, ErrCorrupt) {
+		if _, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: store.DefaultLimits()}); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("slots %v: %v", bad, err)
 		}
 	}
@@ -81,13 +82,13 @@ func timed(t *testing.T, st *store.Store) {
 			if i%2 == 1 {
 				at = 0
 			}
-			p = appendValkeyField(p, fmt.Append(nil, "f", i), fmt.Append(nil, i), at, false)
+			p = AppendMs(AppendString(AppendString(p, fmt.Append(nil, "f", i), false), fmt.Append(nil, i), false), cmp.Or(at, ValkeyNever))
 		}
 		var o store.Obj
-		if err := put(st, fmt.Sprint("hash", n), open(t, appendDumpFooter(p, 0, ValkeyVersion)), DefaultLimits(), &o); err != nil {
+		if err := put(st, fmt.Sprint("hash", n), open(t, appendDumpFooter(p, 0, ValkeyVersion)), store.DefaultLimits(), &o); err != nil {
 			t.Fatal(err)
 		}
-		if !o.Encoding().FieldsExpire() {
+		if !o.FieldsExpire() {
 			t.Fatalf("encoding %v", o.Encoding())
 		}
 	}
@@ -110,7 +111,7 @@ func savedFor(t *testing.T, st *store.Store, valkey bool) []byte {
 func TestWriteForValkey(t *testing.T) {
 	st := newStore(t)
 	var o store.Obj
-	if err := put(st, "s", open(t, payload(t, "string", dumps[0].hex)), DefaultLimits(), &o); err != nil {
+	if err := put(st, "s", open(t, payload(t, "string", dumps[0].hex)), store.DefaultLimits(), &o); err != nil {
 		t.Fatal(err)
 	}
 	if got := savedFor(t, st, true); !bytes.HasPrefix(got, []byte("REDIS0010")) {

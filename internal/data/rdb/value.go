@@ -14,6 +14,7 @@ import (
 //	                       one after another however they are packed
 //	stream                 Stream, once
 //	module                 nothing: the Reader passes over it
+//	other                  ReadLen, ReadString, ReadDouble and ReadMs, as its format says
 //
 // A caller that can use the packed forms unchanged tries Listpack, Intset or Node first.
 // A collection without elements is not an error here: a file may contain one, and its key
@@ -56,7 +57,7 @@ type Elem struct {
 }
 
 func (v *Value) open(s *source, t Type) {
-	*v = Value{s: s, typ: t, info: t.info(), first: v.first[:0], value: v.value[:0]}
+	*v = Value{s: s, typ: t, info: s.info(t), first: v.first[:0], value: v.value[:0]}
 }
 
 // Type returns the type byte.
@@ -207,13 +208,13 @@ func (v *Value) nextNode() bool {
 		switch c := s.length(); {
 		case s.err != nil:
 			return false
-		case c == nodeSingle:
+		case c == NodeSingle:
 			v.blob, v.inBlob, v.single, v.at = s.str(), true, true, 0
 			if len(v.blob) == 0 {
 				s.corrupt("a node for a big element, which is empty")
 			}
 			return s.err == nil
-		case c != nodePacked:
+		case c != NodePacked:
 			s.corrupt("node container %d", c)
 			return false
 		}
@@ -224,8 +225,8 @@ func (v *Value) nextNode() bool {
 
 // Containers of a list node in type 18.
 const (
-	nodeSingle = 1
-	nodePacked = 2
+	NodeSingle = 1
+	NodePacked = 2
 )
 
 // Next reads the next element into e. It returns false at the end and after an error; Err
@@ -299,16 +300,16 @@ func (v *Value) plain(e *Elem) {
 			e.Value = v.value
 		}
 		switch at := int64(s.u64()); {
-		case at < valkeyNever:
+		case at < ValkeyNever:
 			s.corrupt("field expiry %d", at)
-		case at != valkeyNever: // clients may set any time there, also a past one
+		case at != ValkeyNever: // clients may set any time there, also a past one
 			e.ExpireAtMs = min(max(at, 1), maxFieldTTLMs)
 		}
 	}
 }
 
-// valkeyNever is the time of a field that does not expire, in TypeHashValkey.
-const valkeyNever = -1
+// ValkeyNever is the time of a field that does not expire, in TypeHashValkey.
+const ValkeyNever = -1
 
 // keep copies the first half of a pair, which reading the second may overwrite.
 func (v *Value) keep(p []byte) []byte {
@@ -413,6 +414,8 @@ func (v *Value) skip() {
 	switch v.info.form {
 	case formStream:
 		readStream(s, v.typ, nil, nil)
+	case formCodec:
+		codecOf(s.types, v.typ).Check(v)
 	case formModule:
 		s.what = "module value"
 		v.idAt = s.offset()

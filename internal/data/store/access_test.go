@@ -17,7 +17,7 @@ func touched(t *testing.T, st *Store, n int, second uint32) *Obj {
 	slot := uint16(7)
 	var o Obj
 	if !db.Find(slot, Hash([]byte("k")), []byte("k"), &o) {
-		db.Create(slot, Hash([]byte("k")), []byte("k"), String, Raw, 3, 0, second, &o)
+		db.Create(slot, Hash([]byte("k")), []byte("k"), Raw, 3, 0, second, &o)
 	}
 	for range n {
 		o.Touch(second)
@@ -116,8 +116,8 @@ func TestDeleteIn(t *testing.T) {
 		{"in the background", true, func(db *DB, o *Obj) { db.Delete(o) }, 1, 100},
 		{"in place by choice", true, func(db *DB, o *Obj) { db.DeleteIn(o, false) }, 0, 100},
 		{"in the background by choice", false, func(db *DB, o *Obj) { db.DeleteIn(o, true) }, 1, 100},
-		{"overwritten", true, func(db *DB, o *Obj) { o.Reset(String, Raw, 1) }, 1, 100},
-		{"overwritten in place", false, func(db *DB, o *Obj) { o.Reset(String, Raw, 1) }, 0, 100},
+		{"overwritten", true, func(db *DB, o *Obj) { o.Reset(Raw, 1) }, 1, 100},
+		{"overwritten in place", false, func(db *DB, o *Obj) { o.Reset(Raw, 1) }, 0, 100},
 		{"in place, but too big for it", false, func(db *DB, o *Obj) { db.Delete(o) }, 1, inPlaceElements + 1},
 		{"small", true, func(db *DB, o *Obj) { db.Delete(o) }, 0, 64},
 	} {
@@ -145,7 +145,7 @@ func bigSet(db *DB, key string, n int) *Obj {
 	db.st.Lock(slot)
 	defer db.st.Unlock(slot)
 	o := &Obj{}
-	table := ds.InitTable(db.st.arena(slot), db.Create(slot, Hash(k), k, Set, Hashtable, ds.TableHeader, 0, 0, o))
+	table := ds.InitTable(db.st.arena(slot), db.Create(slot, Hash(k), k, testTable, ds.TableHeader, 0, 0, o))
 	for i := range n {
 		table.Add(fmt.Append(nil, i))
 	}

@@ -25,7 +25,7 @@ func TestLongStrings(t *testing.T) {
 		return bytes.Clone(b)
 	}
 	var o, to Obj
-	want := fill(db.Create(slot, hash, key, String, Raw, 20_000, 0, 1, &o))
+	want := fill(db.Create(slot, hash, key, Raw, 20_000, 0, 1, &o))
 	at := int64(0)
 	for i := range 3000 {
 		if !db.Find(slot, hash, key, &o) {
@@ -50,13 +50,13 @@ func TestLongStrings(t *testing.T) {
 			old := len(want)
 			want = append(want, fill(o.Grow(old + n/8)[old:])...)
 		case 4:
-			want = fill(o.Reset(String, Raw, n))
+			want = fill(o.Reset(Raw, n))
 		case 5:
 			at = int64(r.IntN(3))
-			want = fill(o.ResetExpire(String, Raw, n, at))
+			want = fill(o.ResetExpire(Raw, n, at))
 		case 6:
-			o.Reset(Hash_, Listpack, r.IntN(40_000))
-			want = fill(o.Reset(String, Raw, n))
+			o.Reset(testBlob, r.IntN(40_000))
+			want = fill(o.Reset(Raw, n))
 		case 7:
 			dst := st.DB(r.IntN(2))
 			other := []byte("other")
@@ -77,7 +77,7 @@ func TestLongStringStaysWhereItIs(t *testing.T) {
 	key, other := []byte("key"), []byte("other")
 	db := st.DB(0)
 	var o, to Obj
-	b := db.Create(hashslot.Slot(key), Hash(key), key, String, Raw, 1<<20, 0, 1, &o)
+	b := db.Create(hashslot.Slot(key), Hash(key), key, Raw, 1<<20, 0, 1, &o)
 	at := &b[0]
 	o.SetExpire(100)
 	o.SetExpire(200)

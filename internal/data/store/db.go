@@ -11,14 +11,14 @@ import (
 // DB is one database: 16384 slots, whatever the mode, so that hash tags place
 // keys in standalone mode as they do in a cluster.
 type DB struct {
-	st       *Store
-	index    int // number that SELECT uses; changed under the world lock
-	table    *[Slots]slot
-	sizes    *dbSizes
-	expiring atomic.Int64              // keys with an expiry
-	fielded  atomic.Int64              // hashes with fields that expire
-	inUse    atomic.Int32              // slots that hold keys
-	occupied [Slots / 64]atomic.Uint64 // a bit for each slot that holds keys; read without locks
+	st           *Store
+	index        int // number that SELECT uses; changed under the world lock
+	table        *[Slots]slot
+	sizes        *dbSizes
+	expiring     atomic.Int64              // keys with an expiry
+	withFieldTTL atomic.Int64              // hashes with fields that expire
+	inUse        atomic.Int32              // slots that hold keys
+	occupied     [Slots / 64]atomic.Uint64 // a bit for each slot that holds keys; read without locks
 
 	groupExpire [Slots / groupSlots]atomic.Int64 // at most the least nextExpire of the group's slots; 0: none has one
 }
@@ -54,28 +54,28 @@ func (db *DB) Find(slot uint16, hash uint64, key []byte, o *Obj) bool {
 
 // Create makes a record for a key that does not exist and points o at it. The
 // n bytes of the inline value are undefined.
-func (db *DB) Create(slot uint16, hash uint64, key []byte, t Type, e Encoding, n int, expireAt int64, second uint32, o *Obj) []byte {
-	if t == String && n >= apartFrom {
-		db.create(slot, hash, key, t, e, apartBytes, true, expireAt, second, o)
+func (db *DB) Create(slot uint16, hash uint64, key []byte, id LayoutID, n int, expireAt int64, second uint32, o *Obj) []byte {
+	if id.Type() == String && n >= apartFrom {
+		db.create(slot, hash, key, id, apartBytes, true, expireAt, second, o)
 		o.setApart(db.st.Heap.Alloc(StripeOf(slot), n, mem.Records), n)
 		return o.Bytes()
 	}
-	db.create(slot, hash, key, t, e, n, n >= longValue, expireAt, second, o)
+	db.create(slot, hash, key, id, n, n >= longValue, expireAt, second, o)
 	return o.Bytes()
 }
 
-func (db *DB) create(slot uint16, hash uint64, key []byte, t Type, e Encoding, n int, long bool, expireAt int64, second uint32, o *Obj) {
+func (db *DB) create(slot uint16, hash uint64, key []byte, id LayoutID, n int, long bool, expireAt int64, second uint32, o *Obj) {
 	size := headerLen(len(key), expireAt != 0, long) + len(key) + n
 	ref := db.st.Heap.Alloc(StripeOf(slot), size, mem.Records)
-	o.write(db, slot, hash, ref, key, t, e, n, long, expireAt, db.st.firstAccess(second))
+	o.write(db, slot, hash, ref, key, id, n, long, expireAt, db.st.firstAccess(second))
 	s := db.slot(slot)
 	if s.dict.Len() == 0 {
 		db.occupied[slot>>6].Or(1 << (slot & 63))
 		db.inUse.Add(1)
 	}
 	s.dict.Insert(db.st.arena(slot), hash, ref, o.sweepable(), keyHash)
-	if e.FieldsExpire() {
-		db.fielded.Add(1)
+	if o.FieldsExpire() {
+		db.withFieldTTL.Add(1)
 	}
 	if expireAt == 0 {
 		db.addKey(slot)
@@ -98,14 +98,14 @@ func (db *DB) DeleteIn(o *Obj, background bool) {
 	db.drop(o)
 }
 
-// MoveTo renames the record that o is on, or moves it to another database. Type,
-// encoding, value, expiry and access field go along; memory that the value owns stays
+// MoveTo renames the record that o is on, or moves it to another database. Layout,
+// value, expiry and access field go along; memory that the value owns stays
 // where it is. The new key must not exist, and the caller holds the locks of both slots.
 // o is on no key afterwards, to is on the new one.
 func (db *DB) MoveTo(o *Obj, dst *DB, slot uint16, hash uint64, key []byte, to *Obj) {
 	db.beforeWrite(o)
 	inline := o.rec[o.valOff:]
-	dst.create(slot, hash, key, o.Type(), o.Encoding(), len(inline), o.valLen() >= longValue, o.ExpireAt(), 0, to)
+	dst.create(slot, hash, key, o.Layout(), len(inline), o.valLen() >= longValue, o.ExpireAt(), 0, to)
 	copy(to.rec[to.valOff:], inline)
 	if ref := o.apart(); ref != 0 {
 		to.setApart(ref, o.valLen())
@@ -127,12 +127,12 @@ func (db *DB) drop(o *Obj) {
 		db.addKeys(o.slot, -1, 0)
 	} else {
 		db.addKeys(o.slot, -1, -1)
-		if s.volatile.Load() == 0 && db.fielded.Load() == 0 {
+		if s.volatile.Load() == 0 && db.withFieldTTL.Load() == 0 {
 			s.nextExpire.Store(0)
 		}
 	}
-	if o.Encoding().FieldsExpire() {
-		db.fielded.Add(-1)
+	if o.FieldsExpire() {
+		db.withFieldTTL.Add(-1)
 	}
 	a := db.st.arena(o.slot) // the index has no part in a reading of the value
 	s.dict.Remove(a, o.hash, o.ref, keyHash)
@@ -203,8 +203,8 @@ func (db *DB) NextOccupied(slot int) int {
 // Expiring returns the number of keys with an expiry, without locks.
 func (db *DB) Expiring() int { return int(db.expiring.Load()) }
 
-// Fielded returns the number of hashes with fields that expire, without locks.
-func (db *DB) Fielded() int { return int(db.fielded.Load()) }
+// HashesWithTTL returns the number of hashes with fields that expire, without locks.
+func (db *DB) HashesWithTTL() int { return int(db.withFieldTTL.Load()) }
 
 // Empty reports whether no slot holds a key. It needs no lock; its answer may
 // be stale.
@@ -234,7 +234,7 @@ func (db *DB) Clear(async bool) int {
 		db.addKeys(x.slot, -s.n.Load(), -s.volatile.Load())
 		s.nextExpire.Store(0)
 	}
-	db.fielded.Store(0)
+	db.withFieldTTL.Store(0)
 	for i := range db.occupied {
 		db.occupied[i].Store(0)
 	}
@@ -271,8 +271,8 @@ func (db *DB) ClearSlot(slot uint16, before func(o *Obj)) int {
 				before(&o)
 			}
 			db.beforeWrite(&o)
-			if o.Encoding().FieldsExpire() {
-				db.fielded.Add(-1)
+			if o.FieldsExpire() {
+				db.withFieldTTL.Add(-1)
 			}
 			o.release(true)
 			o.freeApart()

@@ -3,8 +3,6 @@ package store
 import (
 	"math"
 	"sync/atomic"
-
-	"github.com/skeindb/skein/internal/data/ds"
 )
 
 // noteExpire updates the lower bounds for a key of the slot that now expires at at.
@@ -160,84 +158,4 @@ func (c *ExpireCursor) saw(at int64) {
 	if at != 0 && (c.next == 0 || at < c.next) {
 		c.next = at
 	}
-}
-
-// ReapFields deletes up to max expired fields of a hash, earliest first, and then those
-// in named that have expired. It calls fn with each. The key stays even when no field is
-// left; empty reports that. The caller calls DB.Write.
-func (o *Obj) ReapFields(now int64, max int, named [][]byte, fn func(field []byte)) (n int, empty bool) {
-	due := func() bool {
-		at := o.FieldTime()
-		return at != 0 && at <= now
-	}
-	var text [20]byte
-	for ; n < max && due(); n++ {
-		if o.Encoding() == ListpackTTL {
-			p := ds.LP(o.Bytes())
-			if e := p.Get(p.First()); e.IsInt {
-				fn(e.Append(text[:0]))
-			} else {
-				fn(e.Str)
-			}
-			ds.LPDelete(o, p.First(), 3)
-			continue
-		}
-		t := ds.OpenTTLTable(o.Arena(), o.Bytes())
-		field := append([]byte(nil), t.First()...)
-		fn(field)
-		t.Delete(field)
-	}
-	for i := 0; i < len(named) && due(); i++ {
-		if field := named[i]; o.reapField(now, field) {
-			fn(field)
-			n++
-		}
-	}
-	if n == 0 {
-		return 0, false
-	}
-	if o.Encoding() == ListpackTTL {
-		empty = ds.LP(o.Bytes()).First() < 0
-	} else {
-		empty = ds.OpenTTLTable(o.Arena(), o.Bytes()).Len() == 0
-	}
-	if !empty {
-		o.SettleFields()
-		o.FitFields()
-	}
-	return n, empty
-}
-
-// reapField deletes a field if it has expired. field must not be a view of the hash.
-func (o *Obj) reapField(now int64, field []byte) bool {
-	if o.Encoding() == ListpackTTL {
-		p := ds.LP(o.Bytes())
-		_, _, time := p.FindTriplet(field)
-		return time >= 0 && p.Get(time).Int != 0 && p.Get(time).Int <= now && ds.LPDeleteTriplet(o, field)
-	}
-	t := ds.OpenTTLTable(o.Arena(), o.Bytes())
-	_, at, _ := t.Get(field)
-	return at != 0 && at <= now && t.Delete(field)
-}
-
-// SettleFields gives a hash whose fields no longer expire the encoding of an ordinary
-// hash.
-func (o *Obj) SettleFields() {
-	if !o.Encoding().FieldsExpire() || o.FieldTime() != 0 {
-		return
-	}
-	if o.Encoding() == HashtableTTL {
-		o.retype(o.Type(), Hashtable)
-		o.Resize(ds.TableHeader) // the tree is empty and has no memory
-		return
-	}
-	for off := ds.LP(o.Bytes()).First(); off >= 0; {
-		p := ds.LP(o.Bytes())
-		off = p.After(p.After(off))
-		ds.LPDelete(o, off, 1)
-		if off == ds.LP(o.Bytes()).End() {
-			break
-		}
-	}
-	o.retype(o.Type(), Listpack)
 }

@@ -20,11 +20,11 @@ const inPlaceElements = 1 << 18
 const lazyQueue = 1024
 
 type lazyJob struct {
-	a     ds.Arena
-	enc   Encoding
-	hdr   []byte // a copy
-	slots []slotIndex
-	do    func() // if set, the whole job
+	a      ds.Arena
+	layout Layout
+	hdr    []byte // a copy
+	slots  []slotIndex
+	do     func() // if set, the whole job
 }
 
 // lazyFreer frees detached memory in one goroutine.
@@ -83,11 +83,11 @@ func (st *Store) SetLazyDelete(background bool) { st.lazyDelete.Store(background
 // ResetLazyfreed sets the count of Lazyfreed to zero.
 func (st *Store) ResetLazyfreed() { st.lazy.freed.Store(0) }
 
-// free releases what an encoding owns: in the background if it is big and background is
+// free releases what a value owns: in the background if it is big and background is
 // set, or if it is very big. It only reads hdr.
-func (l *lazyFreer) free(a ds.Arena, enc Encoding, hdr []byte, background bool) {
-	if n := elements(a, enc, hdr); n > lazyElements && (background || n > inPlaceElements) {
-		j := lazyJob{a: a, enc: enc, hdr: append([]byte(nil), hdr...)}
+func (l *lazyFreer) free(a ds.Arena, layout Layout, hdr []byte, background bool) {
+	if n := layout.Len(a, hdr); n > lazyElements && (background || n > inPlaceElements) {
+		j := lazyJob{a: a, layout: layout, hdr: append([]byte(nil), hdr...)}
 		l.pending.Add(1)
 		select {
 		case l.jobs <- j:
@@ -96,7 +96,7 @@ func (l *lazyFreer) free(a ds.Arena, enc Encoding, hdr []byte, background bool) 
 			l.pending.Add(-1)
 		}
 	}
-	freeOwned(a, enc, hdr)
+	layout.Free(a, hdr)
 }
 
 // freeSlots releases the indexes of slots with their records, n in all.
@@ -116,7 +116,7 @@ func (l *lazyFreer) run(j lazyJob) (objects int) {
 		return 0
 	}
 	if j.slots == nil {
-		freeOwned(j.a, j.enc, j.hdr)
+		j.layout.Free(j.a, j.hdr)
 		return 1
 	}
 	h, db := l.st.Heap, &DB{st: l.st}
@@ -128,7 +128,9 @@ func (l *lazyFreer) run(j lazyJob) (objects int) {
 			pos = d.Scan(h, pos, func(ref mem.Ref, _ bool) {
 				var o Obj
 				o.open(db, slot, 0, ref)
-				freeOwned(a, o.Encoding(), o.Bytes())
+				if o.has(ownsMemory) {
+					o.Impl().Free(a, o.Bytes())
+				}
 				o.freeApart()
 				h.Free(a.Shard, ref, mem.Records)
 			})
@@ -139,35 +141,4 @@ func (l *lazyFreer) run(j lazyJob) (objects int) {
 		d.Free(a)
 	}
 	return objects
-}
-
-func elements(a ds.Arena, enc Encoding, hdr []byte) int {
-	switch enc {
-	case Hashtable:
-		return ds.OpenTable(a, hdr).Len()
-	case Quicklist:
-		return ds.OpenQuicklist(a, hdr).Len()
-	case Skiplist:
-		return ds.OpenZSet(a, hdr).Len()
-	case StreamTree:
-		return ds.OpenStream(a, hdr).Len()
-	case HashtableTTL:
-		return ds.OpenTTLTable(a, hdr).Len()
-	}
-	return 0
-}
-
-func freeOwned(a ds.Arena, enc Encoding, hdr []byte) {
-	switch enc {
-	case Hashtable:
-		ds.OpenTable(a, hdr).Free()
-	case Quicklist:
-		ds.OpenQuicklist(a, hdr).Free()
-	case Skiplist:
-		ds.OpenZSet(a, hdr).Free()
-	case StreamTree:
-		ds.OpenStream(a, hdr).Free()
-	case HashtableTTL:
-		ds.OpenTTLTable(a, hdr).Free()
-	}
 }

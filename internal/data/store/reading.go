@@ -4,14 +4,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 )
 
 // A big value is written out in pieces. The first writer or walk that meets it begins its
 // reading, in a time that does not depend on its size, and queues it; the walk then takes
 // piece after piece, holding the slot's lock for one at a time. Meanwhile a writer hands
-// out each part before it changes it (ds.Reading); Obj.Arena sees to that, and
+// out each part before it changes it (Reader), and
 // flagReading in the record says that a reading may be under way.
 //
 // A reading follows its value into another record, key or database. Whoever deletes the
@@ -20,14 +19,12 @@ import (
 // PartSink is a Sink that takes big values in pieces.
 type PartSink interface {
 	Sink
-	// Begin begins a value, under the lock of its slot. If it returns nil, the value goes
-	// to Record.
-	Begin(db int, o *Obj) Part
+	// Begin begins a value, under the lock of its slot. It returns what Layout.BeginRead returns.
+	Begin(db int, o *Obj) (Part, Reader)
 }
 
-// Part takes one value. Its elements arrive under the lock of the value's slot.
+// Part takes one value.
 type Part interface {
-	ds.Taker
 	// Full reports whether there is enough for one piece. Under the lock.
 	Full() bool
 	// Cut ends a piece: the next Put writes what has arrived so far. Under the lock.
@@ -36,46 +33,16 @@ type Part interface {
 	Put(last bool) error
 }
 
-// Values of at least these sizes are read in pieces: in elements, in bytes, and in nodes
-// of a list and of a stream. A piece takes about a tenth of a millisecond, as does the
-// largest value below these sizes.
-const (
-	bigElements  = 512
-	bigBytes     = 64 << 10
-	bigString    = 16 << 10
-	bigListNodes = 4
-	bigNodes     = 16
-)
-
-// big reports whether the value is read in pieces.
-func (o *Obj) big() bool {
-	a, v := ds.Arena{Heap: o.db.st.Heap}, o.Bytes()
-	switch o.Encoding() {
-	case Raw:
-		return len(v) > bigString
-	case Hashtable, HashtableTTL:
-		t := ds.OpenTable(a, v)
-		return t.Len() > bigElements || t.MemUsed() > bigBytes
-	case Skiplist:
-		return ds.OpenZSet(a, v).Len() > bigElements
-	case Quicklist:
-		return ds.OpenQuicklist(a, v).NodeCount() > bigListNodes
-	case StreamTree:
-		return ds.OpenStream(a, v).NodeCount() > bigNodes
-	}
-	return false
-}
-
 // reading is one value that is being written out. Its place changes under the lock of its
 // slot, or of both slots when it moves between two.
 type reading struct {
-	*ds.Reading // nil: the part has everything already
-	part        Part
-	db          *DB
-	slot        atomic.Uint32
-	ref         mem.Ref
-	own         []byte // the header of a value that was deleted, else nil
-	enc         Encoding
+	Reader // nil: the part has everything already
+	part   Part
+	db     *DB
+	slot   atomic.Uint32
+	ref    mem.Ref
+	own    []byte // the header of a value that was deleted, else nil
+	layout Layout // of own
 }
 
 // readings holds the readings under way. Its lock is a leaf.
@@ -86,49 +53,36 @@ type readings struct {
 	queue []*reading           // not finished, in the order they were begun
 }
 
-// read begins to read the value of o, and reports whether the sink takes it in pieces.
-func (s *Snapshot) read(db int, o *Obj) bool {
-	part := s.parts.Begin(db, o)
-	if part == nil {
-		return false
-	}
-	rd := &reading{part: part, db: o.db, ref: o.ref}
+// read begins to write out the value of o in pieces.
+func (s *Snapshot) read(db int, o *Obj) {
+	rd := &reading{db: o.db, ref: o.ref}
+	rd.part, rd.Reader = s.parts.Begin(db, o)
 	rd.slot.Store(uint32(o.slot))
-	a, v := s.st.arena(o.slot), o.Bytes()
-	switch o.Encoding() {
-	case Hashtable, HashtableTTL:
-		rd.Reading = ds.OpenTable(a, v).Read(part)
-	case Skiplist:
-		rd.Reading = ds.OpenZSet(a, v).Read(part)
-	case Quicklist:
-		rd.Reading = ds.OpenQuicklist(a, v).Read(part)
-	case StreamTree:
-		rd.Reading = ds.OpenStream(a, v).Read(part)
-	}
 	r := &s.st.snap.reads
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.open {
-		return true // the walk has just ended, with an error
+		return // the walk has just ended, with an error
 	}
 	r.queue = append(r.queue, rd)
-	if rd.Reading != nil {
+	if rd.Reader != nil {
 		r.byRef[o.ref] = rd
 		o.rec[offFlags] |= flagReading
 	}
-	return true
 }
 
-// reading returns the reading of o's value, or nil. flagReading may be left over from a
-// snapshot that has ended; it is cleared then.
-func (o *Obj) reading() *ds.Reading {
+// Reader returns the Reader that is writing out o's value for a snapshot, or nil.
+func (o *Obj) Reader() Reader {
+	if o.rec[offFlags]&flagReading == 0 {
+		return nil
+	}
 	r := &o.db.st.snap.reads
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if rd := r.byRef[o.ref]; rd != nil {
-		return rd.Reading
+		return rd.Reader
 	}
-	o.rec[offFlags] &^= flagReading
+	o.rec[offFlags] &^= flagReading // left over from a snapshot that has ended
 	return nil
 }
 
@@ -170,7 +124,7 @@ func (o *Obj) detach() bool {
 		return false
 	}
 	delete(r.byRef, o.ref)
-	rd.own, rd.enc = append([]byte(nil), o.Bytes()...), o.Encoding()
+	rd.own, rd.layout = append([]byte(nil), o.Bytes()...), o.Impl()
 	return true
 }
 
@@ -210,7 +164,7 @@ func (s *Snapshot) step(rd *reading) (more bool, err error) {
 		return false, err
 	}
 	switch {
-	case rd.Reading == nil:
+	case rd.Reader == nil:
 	case rd.own != nil:
 		more = rd.Step(s.st.arena(slot), rd.own, rd.part.Full)
 	default:
@@ -250,7 +204,7 @@ func (st *Store) endReading(rd *reading, slot uint16) {
 	}
 	r.mu.Unlock()
 	if rd.own != nil {
-		st.lazy.free(st.arena(slot), rd.enc, rd.own, true)
+		st.lazy.free(st.arena(slot), rd.layout, rd.own, true)
 	}
 }
 
@@ -263,7 +217,7 @@ func (st *Store) dropReadings() {
 	r.mu.Unlock()
 	for _, rd := range left {
 		if rd.own != nil {
-			st.lazy.free(st.arena(uint16(rd.slot.Load())), rd.enc, rd.own, true)
+			st.lazy.free(st.arena(uint16(rd.slot.Load())), rd.layout, rd.own, true)
 		}
 	}
 }

@@ -11,16 +11,16 @@ import (
 
 // A record is one key with its value, little endian:
 //
-//	| typeEnc u8 | keyLen u8 | epoch 13 bits, flags 3 | access u24 | valLen u8 |
+//	| layout u8  | keyLen u8 | epoch 13 bits, flags 3 | access u24 | valLen u8 |
 //	0            1           2                        4            7           8
 //	| expireAt i64? | valLen u32? | keyLen u32? | key | value |
 //
-// typeEnc holds the type in its low, the encoding in its high half. expireAt is present
+// layout is a LayoutID (layout.go). expireAt is present
 // with flagExpire. A length of 255 means that a u32 with the length follows; valLen may be
 // so written for any length. epoch is the last snapshot that wrote the record out
 // (snapshot.go). access is when, or how often, the key was used (access.go). The value is
-// the string itself, if it is not too long (apart.go), a listpack or an intset, or the
-// fixed-size header of an encoding that owns further memory (ds).
+// what the layout keeps inline: the whole value, or a header that refers to more memory. A
+// long string lies outside the record (apart.go).
 const (
 	offKeyLen = 1
 	offEpoch  = 2
@@ -38,51 +38,6 @@ const (
 	// MaxValue bounds the inline value of a record.
 	MaxValue = 1<<32 - 1
 )
-
-// Type is the type of a value as the TYPE command names it.
-type Type uint8
-
-// The types, in the order of the record's type field. None is no key at all.
-const (
-	None Type = iota
-	String
-	List
-	Set
-	ZSet
-	Hash_
-	Stream
-)
-
-var typeNames = [...]string{"none", "string", "list", "set", "zset", "hash", "stream"}
-
-func (t Type) String() string { return typeNames[t] }
-
-// Encoding is how a value lies in memory, as OBJECT ENCODING names it.
-type Encoding uint8
-
-// The encodings. Int, Embstr and Raw hold the same bytes, the text of the
-// string; they differ in name only.
-const (
-	Raw Encoding = iota
-	Embstr
-	Int
-	Listpack
-	Intset
-	Hashtable
-	Quicklist
-	Skiplist
-	StreamTree
-	ListpackTTL  // a hash with at least one field that expires (ds/lpttl.go)
-	HashtableTTL // likewise (ds.TTLTable)
-)
-
-var encodingNames = [...]string{"raw", "embstr", "int", "listpack", "intset", "hashtable", "quicklist", "skiplist", "stream",
-	"listpackex", "hashtable"}
-
-// FieldsExpire reports whether a hash in this encoding has fields that expire.
-func (e Encoding) FieldsExpire() bool { return e >= ListpackTTL }
-
-func (e Encoding) String() string { return encodingNames[e] }
 
 // Obj is a cursor on one record. It is valid while the slot's lock is held, until a
 // method is called on the same key through another Obj. The zero value is on no key. Obj
@@ -104,40 +59,55 @@ var _ ds.Buf = (*Obj)(nil)
 func (o *Obj) Exists() bool { return o.rec != nil }
 
 // Type returns the value's type.
-func (o *Obj) Type() Type { return Type(o.rec[0] & 15) }
+func (o *Obj) Type() TypeID { return o.Layout().Type() }
 
-// Encoding returns the value's encoding.
-func (o *Obj) Encoding() Encoding { return Encoding(o.rec[0] >> 4) }
+// TypeInfo returns the facts about the value's type.
+func (o *Obj) TypeInfo() *TypeInfo { return o.db.st.Types.Info(o.Type()) }
 
-// SetEncoding changes the encoding's name without touching the value.
-func (o *Obj) SetEncoding(e Encoding) { o.retype(o.Type(), e) }
+// Layout returns how the value lies in memory. Only the package of the value's type should
+// compare it with anything; other code goes through Impl.
+func (o *Obj) Layout() LayoutID { return LayoutID(o.rec[0]) }
 
-// retype changes type and encoding, and updates the index to match.
-func (o *Obj) retype(t Type, e Encoding) {
-	was := o.Encoding().FieldsExpire()
-	o.rec[0] = byte(t) | byte(e)<<4
-	if is := e.FieldsExpire(); was != is {
+// Impl returns the implementation of the value's layout.
+func (o *Obj) Impl() Layout { return o.db.st.Types.layouts[o.rec[0]] }
+
+// Encoding returns the name that OBJECT ENCODING gives the value's layout.
+func (o *Obj) Encoding() string { return o.Impl().Info().Encoding }
+
+// Len returns the number of the value's elements, or of a string's bytes.
+func (o *Obj) Len() int { return o.Impl().Len(o.Arena(), o.Bytes()) }
+
+func (o *Obj) has(t traits) bool { return o.db.st.traits[o.rec[0]]&t != 0 }
+
+// FieldsExpire reports whether the value has elements that expire (ExpiringLayout).
+func (o *Obj) FieldsExpire() bool { return o.has(elementsExpire) }
+
+// SetLayout changes the layout without touching the inline value, and updates the index to match.
+func (o *Obj) SetLayout(id LayoutID) {
+	if o.Layout() == id {
+		return
+	}
+	was := o.FieldsExpire()
+	o.rec[0] = byte(id)
+	if is := o.FieldsExpire(); was != is {
 		if is {
-			o.db.fielded.Add(1)
+			o.db.withFieldTTL.Add(1)
 		} else {
-			o.db.fielded.Add(-1)
+			o.db.withFieldTTL.Add(-1)
 		}
 		o.db.slot(o.slot).dict.SetFlag(o.db.st.arena(o.slot), o.hash, o.ref, o.sweepable())
 	}
 }
 
 // sweepable reports whether the sweep for expired keys and fields looks at the key.
-func (o *Obj) sweepable() bool { return o.rec[offFlags]&flagExpire != 0 || o.Encoding().FieldsExpire() }
+func (o *Obj) sweepable() bool { return o.rec[offFlags]&flagExpire != 0 || o.FieldsExpire() }
 
-// FieldTime returns when the next field of a hash expires, 0 for never.
+// FieldTime returns when the value's next element expires, 0 for never.
 func (o *Obj) FieldTime() int64 {
-	switch o.Encoding() {
-	case ListpackTTL:
-		return ds.LP(o.Bytes()).FirstTime()
-	case HashtableTTL:
-		return ds.OpenTTLTable(o.Arena(), o.Bytes()).FirstTime()
+	if !o.FieldsExpire() {
+		return 0
 	}
-	return 0
+	return o.Impl().(ExpiringLayout).NextExpiry(o.Arena(), o.Bytes())
 }
 
 // NoteFieldTime tells the sweep when the next field expires. It must be called whenever
@@ -157,7 +127,7 @@ func (o *Obj) DB() *DB { return o.db }
 func (o *Obj) Arena() ds.Arena {
 	a := o.db.st.arena(o.slot)
 	if o.rec[offFlags]&flagReading != 0 {
-		a.Reading = o.reading()
+		a.Reading, _ = o.Reader().(*ds.Reading)
 	}
 	return a
 }
@@ -217,25 +187,15 @@ func (o *Obj) MemSampled(samples int) int {
 	return o.capacity() + 8 + o.owned(samples)
 }
 
-// owned returns the bytes that the value's encoding owns outside the record.
+// owned returns the bytes that the value owns outside the record.
 func (o *Obj) owned(samples int) int {
 	if ref := o.apart(); ref != 0 {
 		return o.db.st.Heap.Size(ref)
 	}
-	a, hdr := o.Arena(), o.Bytes()
-	switch o.Encoding() {
-	case Hashtable:
-		return ds.OpenTable(a, hdr).MemUsed()
-	case Quicklist:
-		return ds.OpenQuicklist(a, hdr).MemSampled(samples)
-	case Skiplist:
-		return ds.OpenZSet(a, hdr).MemUsed()
-	case StreamTree:
-		return ds.OpenStream(a, hdr).MemSampled(samples)
-	case HashtableTTL:
-		return ds.OpenTTLTable(a, hdr).MemSampled(samples)
+	if !o.has(ownsMemory) {
+		return 0
 	}
-	return 0
+	return o.Impl().MemUsage(o.Arena(), o.Bytes(), samples)
 }
 
 // headerLen returns the number of bytes before the key. With long there is a u32 for the
@@ -298,12 +258,12 @@ func keyHash(region []byte, ref mem.Ref) uint64 {
 	return Hash(rec[off : off+n])
 }
 
-// capacity returns how many bytes the record may take without moving. It reads the
-// allocator's books, so paths that only read data avoid it.
+// capacity returns how many bytes the record may take without moving. It asks the
+// allocator, so paths that only read data avoid it.
 func (o *Obj) capacity() int { return o.db.st.Heap.Size(o.ref) }
 
-// room returns how many bytes the value may take without moving.
-func (o *Obj) room() int {
+// Room returns how many bytes the value may take without moving.
+func (o *Obj) Room() int {
 	if ref := o.apart(); ref != 0 {
 		return o.db.st.Heap.Size(ref)
 	}
@@ -328,9 +288,9 @@ func (o *Obj) setLen(n int) {
 }
 
 // write fills the head of a new record and points o at it.
-func (o *Obj) write(db *DB, slot uint16, hash uint64, ref mem.Ref, key []byte, t Type, e Encoding, valLen int, long bool, expireAt int64, access uint32) {
+func (o *Obj) write(db *DB, slot uint16, hash uint64, ref mem.Ref, key []byte, id LayoutID, valLen int, long bool, expireAt int64, access uint32) {
 	rec := db.st.Heap.At(ref, headerLen(len(key), expireAt != 0, long)+len(key)+valLen)
-	rec[0] = byte(t) | byte(e)<<4
+	rec[0] = byte(id)
 	binary.LittleEndian.PutUint16(rec[offEpoch:], db.st.snap.epoch) // and no flags
 	n := headSize
 	if expireAt != 0 {
@@ -410,7 +370,7 @@ func (o *Obj) move(expireAt int64, valLen, slack int, long bool) {
 	size := headerLen(len(key), expireAt != 0, long) + len(key) + valLen + slack
 	ref := o.db.st.Heap.Alloc(StripeOf(o.slot), size, mem.Records)
 	epoch, read := o.epoch(), oldRec[offFlags]&flagReading
-	o.write(o.db, o.slot, o.hash, ref, key, Type(oldRec[0]&15), Encoding(oldRec[0]>>4), valLen, long, expireAt, o.Access())
+	o.write(o.db, o.slot, o.hash, ref, key, LayoutID(oldRec[0]), valLen, long, expireAt, o.Access())
 	o.setEpoch(epoch)
 	if read != 0 {
 		o.rec[offFlags] |= read
@@ -429,23 +389,45 @@ func (o *Obj) Resize(n int) []byte {
 	return o.Bytes()
 }
 
-// FitFields gives back the spare room of a small hash whose fields expire or did. Such a hash
-// shrinks by itself, and nobody may write to it again.
-func (o *Obj) FitFields() {
-	if e := o.Encoding(); e != ListpackTTL && e != Listpack || o.db.st.Heap.SizeFor(len(o.rec)) >= o.capacity() || o.db.st.Heap.Exhausted() {
-		return
+// Shrink gives back the spare room after an inline value that will probably not grow again.
+func (o *Obj) Shrink() {
+	if o.db.st.Heap.SizeFor(len(o.rec)) < o.capacity() && !o.db.st.Heap.Exhausted() {
+		o.moveRecord()
 	}
-	old, val := o.ref, o.Bytes()
-	o.move(o.ExpireAt(), len(val), 0, len(val) >= longValue)
-	copy(o.Bytes(), val)
+}
+
+// moveRecord moves the record to a new allocation without spare room.
+func (o *Obj) moveRecord() {
+	old, inline, apart, n := o.ref, o.rec[o.valOff:], o.apart(), o.valLen()
+	o.move(o.ExpireAt(), len(inline), 0, n >= longValue)
+	copy(o.rec[o.valOff:], inline)
+	if apart != 0 {
+		o.setApart(apart, n)
+	}
 	o.db.st.Heap.Free(StripeOf(o.slot), old, mem.Records)
+}
+
+// Relocate moves the record, and the memory that its value owns, to new allocations, so that the
+// old ones can be given back. The value does not change, so no snapshot needs to know; but memory
+// that a snapshot is reading stays where it is.
+func (o *Obj) Relocate(lim *Limits) {
+	if was := o.apart(); was != 0 {
+		h, text := o.db.st.Heap, o.Bytes()
+		ref := h.Alloc(StripeOf(o.slot), len(text), mem.Records)
+		copy(h.At(ref, len(text)), text)
+		o.setApart(ref, len(text))
+		h.Free(StripeOf(o.slot), was, mem.Records)
+	} else if o.has(ownsMemory) && o.Reader() == nil {
+		o.Impl().Relocate(o.Arena(), o.Bytes(), lim)
+	}
+	o.moveRecord()
 }
 
 // Grow is Resize with spare room after the value, so that a value that is appended to
 // again and again is copied O(log n) times. The room is as big as the value; from 1 MiB
 // on its share falls, down to a quarter.
 func (o *Obj) Grow(n int) []byte {
-	if n > o.room() {
+	if n > o.Room() {
 		o.reshape(o.ExpireAt(), n, true, growSlack(n))
 	} else {
 		o.setLen(n)
@@ -460,7 +442,7 @@ func (o *Obj) GrowBytes(n int) int64 {
 	switch {
 	case !o.Exists():
 		return int64(n)
-	case n <= len(o.Bytes()) || n <= o.room():
+	case n <= len(o.Bytes()) || n <= o.Room():
 		return 0
 	}
 	return int64(n + growSlack(n))
@@ -473,7 +455,7 @@ func (o *Obj) Splice(off, del, ins int) []byte {
 	grow := ins - del
 	switch {
 	case grow > 0:
-		if n+grow > o.room() {
+		if n+grow > o.Room() {
 			// Keep an eighth spare: small collections change often.
 			o.reshape(o.ExpireAt(), n+grow, true, (n+grow)/8)
 		} else {
@@ -491,27 +473,27 @@ func (o *Obj) Splice(off, del, ins int) []byte {
 	return o.Bytes()
 }
 
-// Reset replaces type, encoding and inline value. It frees the memory that the old
-// encoding owned, and the new value is n bytes of undefined content. The expiry stays.
-func (o *Obj) Reset(t Type, e Encoding, n int) []byte {
+// Reset replaces the layout and the inline value. It frees the memory that the old
+// layout owned, and the new value is n bytes of undefined content. The expiry stays.
+func (o *Obj) Reset(id LayoutID, n int) []byte {
 	o.release(o.db.st.lazyDelete.Load())
-	o.retype(t, e)
+	o.SetLayout(id)
 	o.reshape(o.ExpireAt(), n, false, 0)
 	return o.Bytes()
 }
 
-// Recode replaces encoding and inline value like Reset, but does not free the memory of
-// the old encoding: the caller has moved the elements and freed it.
-func (o *Obj) Recode(e Encoding, n int) []byte {
-	o.retype(o.Type(), e)
+// Recode is like Reset, but does not free the memory of
+// the old layout: the caller has moved the elements and freed it.
+func (o *Obj) Recode(id LayoutID, n int) []byte {
+	o.SetLayout(id)
 	o.reshape(o.ExpireAt(), n, false, 0)
 	return o.Bytes()
 }
 
 // ResetExpire is Reset with another expiry, in one move of the record.
-func (o *Obj) ResetExpire(t Type, e Encoding, n int, at int64) []byte {
+func (o *Obj) ResetExpire(id LayoutID, n int, at int64) []byte {
 	o.release(o.db.st.lazyDelete.Load())
-	o.retype(t, e)
+	o.SetLayout(id)
 	was := o.ExpireAt()
 	o.reshape(at, n, false, 0)
 	o.expireChanged(was, at)
@@ -551,9 +533,8 @@ func (o *Obj) release(background bool) {
 	if o.rec[offFlags]&flagReading != 0 && o.detach() {
 		return
 	}
-	switch o.Encoding() {
-	case Hashtable, Quicklist, Skiplist, StreamTree, HashtableTTL:
-		o.db.st.lazy.free(o.Arena(), o.Encoding(), o.Bytes(), background)
+	if o.has(ownsMemory) {
+		o.db.st.lazy.free(o.Arena(), o.Impl(), o.Bytes(), background)
 	}
 }
 

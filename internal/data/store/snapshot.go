@@ -190,8 +190,7 @@ func (s *Snapshot) walkSome(db int, slot uint16, pos uint64, sc *scanner) uint64
 
 // weight guesses how many bytes it takes to write o out, without a look at what its value owns.
 func (o *Obj) weight() int {
-	switch o.Encoding() {
-	case Hashtable, HashtableTTL, Skiplist, Quicklist, StreamTree:
+	if o.has(ownsMemory) {
 		return walkBytes / 4
 	}
 	return len(o.Key()) + o.valLen()
@@ -354,7 +353,9 @@ func (s *Snapshot) record(db int, o *Obj) {
 	}
 	o.setEpoch(s.st.snap.epoch)
 	s.done.Add(1)
-	if s.parts == nil || !o.big() || !s.read(db, o) {
+	if s.parts != nil && o.Impl().Big(s.st.arena(o.slot), o.Bytes()) {
+		s.read(db, o)
+	} else {
 		s.sink.Record(db, o)
 	}
 }

@@ -3,11 +3,12 @@
 // records, keeps the expiry of keys, scans, and takes point-in-time snapshots.
 //
 // The packages above (command, engine) decide what commands mean, what is replicated and
-// when keys expire; the one below (ds) decides how values are encoded inside a record.
+// when keys expire; how a value lies in its record is up to the value's Layout.
 // store reads no clock: times are arguments, in Unix milliseconds. Only waits for locks use
 // timers.
 //
-// Read store.go, stripes.go and lock.go (locks), record.go and apart.go (one key), db.go
+// Read store.go, stripes.go and lock.go (locks), record.go and apart.go (one key), layout.go and
+// types.go (what a value type supplies), db.go
 // (slots), count.go, sample.go, expire.go, scan.go, ttl.go, hidden.go, snapshot.go, turn.go,
 // reading.go, lazyfree.go, touch.go.
 //
@@ -54,7 +55,10 @@ type stripe struct {
 type Store struct {
 	stripes [Stripes]stripe // first, so that each begins at a cache line
 
-	Heap *mem.Heap
+	traits [256]traits // of Types, one load nearer
+
+	Heap  *mem.Heap
+	Types *Types
 
 	dbs    []atomic.Pointer[DB] // replaced only under the world lock
 	seen   atomic.Int32         // how many of them clients can use
@@ -69,9 +73,9 @@ type Store struct {
 	lazyDelete atomic.Bool
 }
 
-// New returns a store of n empty databases in heap.
-func New(heap *mem.Heap, n int) *Store {
-	st := &Store{Heap: heap, dbs: make([]atomic.Pointer[DB], n)}
+// New returns a store of n empty databases in heap, for values of the given types.
+func New(heap *mem.Heap, types *Types, n int) *Store {
+	st := &Store{Heap: heap, Types: types, traits: types.traits, dbs: make([]atomic.Pointer[DB], n)}
 	tables := tablesOf(heap, n)
 	sizes := unsafe.Slice((*dbSizes)(unsafe.Pointer(unsafe.SliceData(heap.Zeroes(n*int(unsafe.Sizeof(dbSizes{})), 0)))), n)
 	for i := range st.dbs {

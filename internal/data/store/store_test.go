@@ -21,7 +21,7 @@ func newTest(t testing.TB, dbs int) *Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := New(h, dbs)
+	st := New(h, testTypes, dbs)
 	t.Cleanup(func() {
 		st.Close()
 		if err := h.Check(); err != nil {
@@ -41,11 +41,11 @@ func put(db *DB, key, val string, expireAt int64) {
 	var o Obj
 	if db.Find(slot, hash, k, &o) {
 		db.Write(&o)
-		copy(o.Reset(String, Raw, len(val)), val)
+		copy(o.Reset(Raw, len(val)), val)
 		o.SetExpire(expireAt)
 		return
 	}
-	copy(db.Create(slot, hash, k, String, Raw, len(val), expireAt, 0, &o), val)
+	copy(db.Create(slot, hash, k, Raw, len(val), expireAt, 0, &o), val)
 }
 
 func get(db *DB, key string) (val string, expireAt int64, ok bool) {
@@ -403,12 +403,12 @@ func TestSnapshotIsExactAtTheCut(t *testing.T) {
 					if rnd.Intn(4) == 0 { // delete and make anew
 						db.Delete(o)
 						s := fmt.Sprint(v)
-						copy(db.Create(slot, Hash(key), key, String, Raw, len(s), 0, 0, o), s)
+						copy(db.Create(slot, Hash(key), key, Raw, len(s), 0, 0, o), s)
 						return
 					}
 					db.Write(o)
 					s := fmt.Sprint(v)
-					copy(o.Reset(String, Raw, len(s)), s)
+					copy(o.Reset(Raw, len(s)), s)
 				}
 				set1(&oa, sa, ka, va-d)
 				db.Find(sb, Hash(kb), kb, &ob)

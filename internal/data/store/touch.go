@@ -53,7 +53,7 @@ func (db *DB) TouchMembers(keys []Touch, member func(i int) []byte) {
 	}
 	region, n := db.st.Heap.Region(), 0
 	for i := range keys {
-		if d, ok := peekDict(region, keys[i].line); ok {
+		if d, ok := db.st.peekDict(region, keys[i].line); ok {
 			if m := member(i); m != nil {
 				keys[n].Hash = ds.Hash(m)
 				keys[n].aim(region, &d)
@@ -68,9 +68,9 @@ func (db *DB) TouchMembers(keys []Touch, member func(i int) []byte) {
 
 // peekDict returns the index with which the value of a record begins, if there is one. ref may be
 // stale, or 0.
-func peekDict(region []byte, ref uint64) (d ds.Dict, ok bool) {
+func (st *Store) peekDict(region []byte, ref uint64) (d ds.Dict, ok bool) {
 	rec := region[ref:]
-	if e := Encoding(rec[0] >> 4); ref == 0 || e != Hashtable && e != Skiplist && e != HashtableTTL {
+	if ref == 0 || st.traits[rec[0]]&startsWithDict == 0 {
 		return d, false
 	}
 	keyLen := int(rec[offKeyLen])

@@ -20,7 +20,7 @@ func TestTouchMembers(t *testing.T) {
 	put(db, "set", "", 1<<60)
 	var o Obj
 	db.Find(hashslot.Slot(key), Hash(key), key, &o)
-	table := ds.InitTable(o.Arena(), o.Reset(Set, Hashtable, ds.TableHeader))
+	table := ds.InitTable(o.Arena(), o.Reset(testTable, ds.TableHeader))
 	member := func(i int) []byte { return []byte("member" + strconv.Itoa(i)) }
 	table.Reserve(1000)
 	for i := range MaxTouch {

@@ -15,12 +15,14 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 const checkUsage = "Usage: skein check-aof [--fix|--truncate-to-timestamp $timestamp] <file.manifest|file.aof>\n"
 
 // checker is one run of the tool.
 type checker struct {
+	types *store.Types
 	fs    disk.FS
 	in    *bufio.Reader
 	out   io.Writer
@@ -31,8 +33,8 @@ type checker struct {
 // CheckMain implements the command "skein check-aof". It reads the files of a log,
 // reports whether they are sound, and cuts the last one if asked to. It returns the exit
 // code: 0 if the log is sound, or was repaired.
-func CheckMain(args []string, in io.Reader, out io.Writer, fsys disk.FS) int {
-	c := &checker{fs: fsys, in: bufio.NewReader(in), out: out}
+func CheckMain(args []string, types *store.Types, in io.Reader, out io.Writer, fsys disk.FS) int {
+	c := &checker{types: types, fs: fsys, in: bufio.NewReader(in), out: out}
 	switch {
 	case len(args) == 1:
 	case len(args) == 2 && args[0] == "--fix":
@@ -188,7 +190,7 @@ func truncate(f disk.File, size int64) error {
 
 // preamble checks the whole of an RDB.
 func (c *checker) preamble(r *rdb.Reader, name string) error {
-	if _, err := rdb.CheckReader(r, name, time.Now().UnixMilli(), c.out); err != nil {
+	if _, err := rdb.CheckReader(r, c.types, name, time.Now().UnixMilli(), c.out); err != nil {
 		return fmt.Errorf("RDB preamble of AOF file %s is not sane, aborting.", name)
 	}
 	c.say("RDB preamble is OK, proceeding with AOF tail...")

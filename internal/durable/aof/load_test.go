@@ -18,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/types"
 )
 
 const logDir = "data/appendonlydir/"
@@ -483,7 +484,7 @@ func TestCheckAgreesWithLoader(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		code := aof.CheckMain([]string{"--fix", path}, strings.NewReader("y\n"), &out, disk.OS{})
+		code := aof.CheckMain([]string{"--fix", path}, types.Table(), strings.NewReader("y\n"), &out, disk.OS{})
 		fixed, _ := os.ReadFile(path)
 		f := labtest.NewDisk()
 		put(t, f, "appendonly.aof.1.incr.aof", content[:cut])
@@ -546,7 +547,7 @@ func TestDamageComesWithAdvice(t *testing.T) {
 		if !found {
 			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)
 		} else if tt.want == fix {
-			aof.CheckMain([]string{"--fix", manifest}, strings.NewReader("y\n"), io.Discard, f)
+			aof.CheckMain([]string{"--fix", manifest}, types.Table(), strings.NewReader("y\n"), io.Discard, f)
 			if got := newLab(t, f, "data", nil).open().Client().Do("EXISTS a"); got != ":1" {
 				t.Errorf("%s: EXISTS a after the repair: %q", tt.name, got)
 			}

@@ -330,7 +330,7 @@ func (r *rewriting) writeBase(file *disk.Replacement) error {
 		made <- err
 	}()
 	sum := crc32.New(castagnoli)
-	err := AsCommands(io.MultiWriter(buf, sum), rdb.NewReader(pr))
+	err := rdb.AsCommands(io.MultiWriter(buf, sum), rdb.NewReader(pr), r.a.e.Store.Types)
 	pr.CloseWithError(err)
 	if e := <-made; e != nil && (err == nil || r.ctx.Err() != nil || errors.Is(e, store.ErrSnapshotAborted) || errors.Is(e, store.ErrIncomplete)) {
 		err = e

@@ -33,63 +33,63 @@ func describe(o *store.Obj) string {
 		}
 		return out
 	}
-	switch o.Encoding() {
-	case store.Intset:
+	switch encoding(o) {
+	case "intset":
 		for i := range ds.Intset(v).Len() {
 			add("%d", ds.Intset(v).At(i))
 		}
-	case store.Listpack:
+	case "listpack":
 		p := ds.LP(v)
 		e := texts()
-		switch o.Type() {
-		case store.ZSet:
+		switch o.TypeInfo().Name {
+		case "zset":
 			for off, i := p.First(), 0; off >= 0; off, i = p.Next(p.Next(off)), i+2 {
 				add("%s=%v", e[i], p.ZScore(p.Next(off)))
 			}
-		case store.Hash_:
+		case "hash":
 			for i := 0; i < len(e); i += 2 {
 				add("%s=%s@0", e[i], e[i+1])
 			}
 		default:
 			parts = e
 		}
-	case store.ListpackTTL:
+	case "listpackex":
 		for e := texts(); len(e) > 0; e = e[3:] {
 			add("%s=%s@%s", e[0], e[1], e[2])
 		}
-	case store.Hashtable:
+	case "hashtable":
 		ds.OpenTable(a, v).Each(func(field, value []byte) bool {
-			if o.Type() == store.Set {
+			if o.TypeInfo().Name == "set" {
 				add("%s", field)
 			} else {
 				add("%s=%s@0", field, value)
 			}
 			return true
 		})
-	case store.HashtableTTL:
+	case "hashtable with times":
 		ds.OpenTTLTable(a, v).Each(func(field, value []byte, at int64) bool {
 			add("%s=%s@%d", field, value, at)
 			return true
 		})
-	case store.Skiplist:
+	case "skiplist":
 		ds.OpenZSet(a, v).Each(func(member []byte, score float64) bool {
 			add("%s=%v", member, score)
 			return true
 		})
-	case store.Quicklist:
+	case "quicklist":
 		for it := ds.OpenQuicklist(a, v).Iter(0, false); it.Valid(); it.Next() {
 			add("%s", it.Elem().Append(nil))
 		}
-	case store.StreamTree:
+	case "stream":
 		add("%s", hex.EncodeToString(rdb.AppendStream(nil, ds.OpenStream(a, v), rdb.TypeStream2, false)))
 	default:
 		add("%s", v)
 	}
-	switch o.Type() {
-	case store.Set, store.ZSet, store.Hash_:
+	switch o.TypeInfo().Name {
+	case "set", "zset", "hash":
 		slices.Sort(parts)
 	}
-	return fmt.Sprintf("%v expires %d: %s", o.Type(), o.ExpireAt(), strings.Join(parts, " "))
+	return fmt.Sprintf("%v expires %d: %s", o.TypeInfo().Name, o.ExpireAt(), strings.Join(parts, " "))
 }
 
 // content describes all keys. World lock, or nobody else there.
@@ -282,7 +282,7 @@ func TestExactAtCut(t *testing.T) {
 		}
 		m := labtest.New(t, f, 256<<20)
 		m.Serve()
-		if _, err := rdb.Load(rdb.NewReader(&out.Buffer), m.E.Store, &rdb.LoadOptions{Limits: rdb.DefaultLimits()}); err != nil {
+		if _, err := rdb.Load(rdb.NewReader(&out.Buffer), m.E.Store, &rdb.LoadOptions{Limits: store.DefaultLimits()}); err != nil {
 			t.Fatalf("round %d: load: %v", round, err)
 		}
 		got := content(m.E.Store)
@@ -372,7 +372,7 @@ func TestClearedUnderAReading(t *testing.T) {
 		}
 		m := labtest.New(t, f, 64<<20)
 		t.Cleanup(m.Close)
-		if _, err := rdb.Load(rdb.NewReader(&out.Buffer), m.E.Store, &rdb.LoadOptions{Limits: rdb.DefaultLimits()}); err != nil {
+		if _, err := rdb.Load(rdb.NewReader(&out.Buffer), m.E.Store, &rdb.LoadOptions{Limits: store.DefaultLimits()}); err != nil {
 			t.Fatalf("%s: load: %v", kind, err)
 		}
 		got := content(m.E.Store)
@@ -411,16 +411,16 @@ func (w *hooked) Write(p []byte) (int, error) {
 // check verifies the encoding of a value.
 func check(o *store.Obj) error {
 	a, v := o.Arena(), o.Bytes()
-	switch o.Encoding() {
-	case store.Hashtable:
+	switch encoding(o) {
+	case "hashtable":
 		return ds.OpenTable(a, v).Check()
-	case store.HashtableTTL:
+	case "hashtable with times":
 		return ds.OpenTTLTable(a, v).Check()
-	case store.Skiplist:
+	case "skiplist":
 		return ds.OpenZSet(a, v).Check()
-	case store.Quicklist:
+	case "quicklist":
 		return ds.OpenQuicklist(a, v).Check()
-	case store.StreamTree:
+	case "stream":
 		return ds.OpenStream(a, v).Check()
 	}
 	return nil
@@ -435,4 +435,12 @@ func difference(got, want string) string {
 		}
 	}
 	return fmt.Sprintf("%d words, want %d", len(g), len(w))
+}
+
+// encoding names the layout of o's value.
+func encoding(o *store.Obj) string {
+	if o.Encoding() == "hashtable" && o.FieldsExpire() {
+		return "hashtable with times"
+	}
+	return o.Encoding()
 }

@@ -105,7 +105,7 @@ func (s *Saver) survey() error {
 	}
 	defer f.Close()
 	o := rdb.LoadOptions{SkipModules: c.SkipModules(), AnyVersion: c.AnyRDBVersion()}
-	if err := rdb.Survey(rdb.NewReader(f), &o, s.e.Store.MaxDBs()); err != nil {
+	if err := rdb.Survey(rdb.NewReader(f), s.e.Store, &o); err != nil {
 		return s.unreadable(path, err)
 	}
 	return nil

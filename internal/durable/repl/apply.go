@@ -169,7 +169,7 @@ func (l *link) survey(snapshot io.Reader) error {
 	}
 	o := l.r.loadOptions()
 	o.Between = func(*rdb.LoadStats) error { return l.f.ctx.Err() }
-	return rdb.Survey(rdb.NewReader(snapshot), &o, l.r.e.Store.MaxDBs())
+	return rdb.Survey(rdb.NewReader(snapshot), l.r.e.Store, &o)
 }
 
 // empty reports whether there is no key at all.

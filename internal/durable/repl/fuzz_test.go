@@ -13,10 +13,10 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // bytesConn is a primary that has said all it will ever say, in pieces of at
@@ -70,12 +70,12 @@ func newLonely(f *testing.F) *lonely {
 	l := command.DefaultLimits()
 	l.MaxBulk = 1 << 20
 	env.SetLimits(l)
-	fo.e = engine.New(engine.Options{Store: store.New(heap, 2), Env: env})
+	fo.e = engine.New(engine.Options{Store: store.New(heap, types.Table(), 2), Env: env})
 	fo.r = New(Options{Data: newDataset(fo.e),
 		Settings: func() Settings { s := DefaultSettings(); s.LoadFromSocket = !fo.toDisk; return s },
 		Dial:     func(context.Context, string, int) (io.ReadWriteCloser, error) { return fo.conn, nil },
 		NewSpool: func() (Spool, error) { return &bytesSpool{}, nil }})
-	fo.e.SetTable(command.NewTable(engine.Specs(), datatypes.Specs(), fo.r.Specs()))
+	fo.e.SetTable(command.NewTable(engine.Specs(), types.Specs(), fo.r.Specs()))
 	fo.r.publishRole(true)
 	fo.r.log.Follow(1 << 20)
 	fo.r.log.UpdateEngine()

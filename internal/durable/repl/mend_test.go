@@ -100,7 +100,7 @@ func TestWritableReplicaStopsAtUnreadablePayload(t *testing.T) {
 func TestFailuresPassedOver(t *testing.T) {
 	t.Parallel()
 	slots := &command.Spec{Name: "cluster", Group: command.Cluster}
-	write := &command.Spec{Name: "rpush", Group: command.List}
+	write := &command.Spec{Name: "rpush", Group: command.Generic}
 	skip, writable := func(s *Settings) { s.SkipModules = true }, func(s *Settings) { s.ReadOnly = false }
 	for _, tt := range []struct {
 		name   string

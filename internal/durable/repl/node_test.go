@@ -19,7 +19,6 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -28,6 +27,7 @@ import (
 	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // patience bounds every wait for something that must happen.
@@ -120,7 +120,7 @@ func newNode(t testing.TB, change func(*Settings)) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &node{t: t, st: store.New(heap, 16), logs: &logBook{}, links: &links{}, set: DefaultSettings()}
+	n := &node{t: t, st: store.New(heap, types.Table(), 16), logs: &logBook{}, links: &links{}, set: DefaultSettings()}
 	n.set.Timeout = 10 * time.Second
 	if change != nil {
 		change(&n.set)
@@ -138,7 +138,7 @@ func newNode(t testing.TB, change func(*Settings)) *node {
 		return n.set
 	}, NewSpool: func() (Spool, error) { return os.Create(filepath.Join(dir, "spool")) }})
 	n.repl.retry = 20 * time.Millisecond
-	n.e.SetTable(command.NewTable(engine.Specs(), datatypes.Specs(), n.repl.Specs()))
+	n.e.SetTable(command.NewTable(engine.Specs(), types.Specs(), n.repl.Specs()))
 	if _, err := n.net.ListenTCP([]string{"127.0.0.1"}, n.port, 128, nil); err != nil { // last: sessions need all of it
 		t.Fatal(err)
 	}

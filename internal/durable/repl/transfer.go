@@ -167,7 +167,7 @@ func (r *Repl) pause(d time.Duration) {
 func (r *Repl) dialect(imports []rdb.SlotImport) (valkey, all bool) {
 	all = len(imports) == 0
 	for i := range r.e.Store.DBs() {
-		all = all && r.e.Store.DB(i).Fielded() == 0
+		all = all && r.e.Store.DB(i).HashesWithTTL() == 0
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

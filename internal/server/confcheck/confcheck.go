@@ -12,8 +12,8 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
-	"github.com/skeindb/skein/internal/command/datatypes"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/types"
 )
 
 // Loader returns what reads the configuration of one node and checks what package config
@@ -58,7 +58,7 @@ func (l *userLines) add(line []string) error {
 	}
 	l.seen = append(l.seen, line[0])
 	if l.table == nil {
-		l.table = command.NewTable(engine.Specs(), datatypes.Specs())
+		l.table = command.NewTable(engine.Specs(), types.Specs())
 	}
 	return acl.CheckLine(l.table, line)
 }

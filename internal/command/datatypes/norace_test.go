@@ -1,5 +1,0 @@
-//go:build !race
-
-package datatypes
-
-const raceEnabled = false

@@ -1,0 +1,134 @@
+package command
+
+import (
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// ExpireMode says how a lookup treats an expired key.
+type ExpireMode uint8
+
+const (
+	ExpireDelete ExpireMode = iota // a primary: delete it and propagate the deletion
+	ExpireHide                     // a replica: treat it as absent, leave it
+	ExpireIgnore                   // commands from the primary, loading: treat it as present
+)
+
+// ExpireObj deletes an expired key, writes that to the log and records the event.
+func (c *Ctx) ExpireObj(o *store.Obj) {
+	key := append([]byte(nil), o.Key()...)
+	slot, db, lazy := o.Slot(), o.DB(), c.Env.Limits().LazyExpire
+	db.DeleteIn(o, lazy)
+	c.ExpiredKeys++
+	c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: slot, Key: key, Event: "expired"})
+	name := "DEL"
+	if lazy {
+		name = "UNLINK"
+	}
+	if c.LogOn {
+		// This comes before the command's own effect: the command still counts as not
+		// propagated, so it is appended after this.
+		c.Effects = resp.AppendCommand(c.Effects, []byte(name), key)
+		c.NEffects++
+	}
+}
+
+// reapBatch is the most expired fields that are deleted from one hash at a time.
+const reapBatch = 256
+
+// ReapFields deletes expired fields of a hash if this command may do so: all that are in
+// named, and some others unless DEBUG SET-ACTIVE-EXPIRE 0 has asked to leave them. It
+// writes that to the log and records the event. A hash that becomes empty is deleted, and o
+// is then on no key. It does nothing unless o is a hash with expiring fields.
+//
+// A command that writes must name its fields. Readers of the log keep a field until they
+// are told that it is gone, and would otherwise change one that no longer exists here.
+func (c *Ctx) ReapFields(o *store.Obj, named [][]byte) {
+	most := reapBatch
+	if !c.Env.Limits().ActiveExpire {
+		most = 0
+	}
+	c.reapFields(o, most, named)
+}
+
+// ReapAnyFields is ReapFields for a command that was asked for any field, and so for all.
+func (c *Ctx) ReapAnyFields(o *store.Obj) { c.reapFields(o, reapBatch, nil) }
+
+func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
+	if !o.Exists() || !o.FieldsExpire() || c.Expire != ExpireDelete || most+len(named) == 0 {
+		return
+	}
+	if c.Env.Valkey && c.Spec != nil && c.Spec.Flags&Write == 0 {
+		return // Valkey's reads only pass over them
+	}
+	if at := o.FieldTime(); at == 0 || at > c.Now {
+		return
+	}
+	key := append([]byte(nil), o.Key()...)
+	slot, db := o.Slot(), o.DB()
+	db.Write(o)
+	layout := o.Impl().(store.ExpiringLayout)
+	del, event := layout.ReapNames()
+	n, empty := layout.Reap(o, c.Now, most, named, func(field []byte) {
+		if c.LogOn {
+			c.Effects = resp.AppendCommand(c.Effects, []byte(del), key, field)
+			c.NEffects++
+		}
+	})
+	if n == 0 {
+		return
+	}
+	c.ExpiredFields += int64(n)
+	c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: slot, Key: key, Event: event})
+	if empty {
+		db.Delete(o)
+		c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: slot, Key: key, Event: "del"})
+	}
+}
+
+// ExpireDue deletes the key that o is on if it has expired, or else its expired fields.
+func (c *Ctx) ExpireDue(o *store.Obj) {
+	if o.Expired(c.Now) {
+		c.ExpireObj(o)
+	} else {
+		c.ReapFields(o, nil)
+	}
+}
+
+// AlreadyExpired reports whether a key that gets the expiry at should be deleted at once.
+// Replicas, and commands from a primary, keep it, because the primary also sends the
+// deletion. So does the source of an import.
+func (c *Ctx) AlreadyExpired(at int64) bool {
+	return at <= c.Now && c.Expire == ExpireDelete && !c.Env.Limits().Importing
+}
+
+// DeleteExpired deletes the key in argument i, which o is on, instead of giving it an
+// expiry in the past.
+func (c *Ctx) DeleteExpired(i int, o *store.Obj) {
+	lazy := c.Env.Limits().LazyExpire
+	o.DB().DeleteIn(o, lazy)
+	if c.Env.Valkey {
+		c.ExpiredKeys++
+	}
+	c.Changed(i, c.Env.Say("del", "expired"))
+	if lazy {
+		c.Propagate([]byte("UNLINK"), c.Argv[i])
+	} else {
+		c.Propagate([]byte("DEL"), c.Argv[i])
+	}
+}
+
+// Errors of the commands that set an expiry.
+const (
+	ErrExpireNX   = "ERR NX and XX, GT or LT options at the same time are not compatible"
+	ErrExpireGTLT = "ERR GT and LT options at the same time are not compatible"
+)
+
+// DelName returns the command that propagates a deletion which is a side effect of another
+// command.
+func (c *Ctx) DelName() []byte {
+	if c.Env.Limits().LazyServerDel {
+		return []byte("UNLINK")
+	}
+	return []byte("DEL")
+}

@@ -1,0 +1,53 @@
+package types
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/internal/command"
+)
+
+// A slot on the move is a RESTORE for each key, so one of a small value allocates nothing.
+// The buffers that it keeps leave nothing of one value in the next.
+func TestRestoreAllocatesNothing(t *testing.T) {
+	w := newWorld(t)
+	w.do("SET", "text", strings.Repeat("s", 400))
+	w.do("HSET", "hash", "f", "1", "g", "x")
+	w.do("RPUSH", "list", "a", "b", strings.Repeat("l", 300))
+	w.do("SET", "number", "12345")
+	for _, key := range []string{"text", "hash", "list", "number", "text"} {
+		argv := [][]byte{[]byte("RESTORE"), []byte("copy"), []byte("0"), []byte(w.ask("DUMP", key).Text()), []byte("REPLACE")}
+		w.run(argv...)
+		if n := testing.AllocsPerRun(100, func() { w.run(argv...) }); n != 0 && !raceEnabled {
+			t.Errorf("RESTORE of a %s allocates %v times", key, n)
+		}
+		if got, want := w.ask("DUMP", "copy").Text(), w.ask("DUMP", key).Text(); got != want {
+			t.Errorf("RESTORE of a %s made %q, want %q", key, got, want)
+		}
+	}
+}
+
+// Copies that come with an older ticket than one that was seen are refused. The ticket goes no further.
+func TestTicketsOfCopies(t *testing.T) {
+	w := newWorld(t)
+	w.do("SET", "k", "v")
+	payload := w.ask("DUMP", "k").Text()
+	send := func(ticket string) string {
+		return w.ask("RESTORE-ASKING", "copy", "0", payload, "REPLACE", "TICKET", ticket).Text()
+	}
+	if got := send("5"); got != "OK" {
+		t.Error(got)
+	}
+	if log := w.propagated(); len(log) != 1 || len(log[0]) != 6 || string(log[0][4]) != "REPLACE" {
+		t.Errorf("effects: %q", log)
+	}
+	w.c.Env.Copies.Admit(command.MakeKey(1, []byte("copy")).Slot, 7)
+	for ticket, want := range map[string]string{"6": "ERR These copies were given up", "8": "OK"} {
+		if got := send(ticket); got != want {
+			t.Errorf("ticket %s: %s", ticket, got)
+		}
+	}
+	if got := w.ask("RESTORE", "copy", "0", payload, "TICKET", "9").Text(); got != command.ErrSyntax {
+		t.Errorf("RESTORE with a ticket: %s", got)
+	}
+}

@@ -1,0 +1,240 @@
+package keyspace
+
+import (
+	"errors"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/hash"
+)
+
+// DUMP and RESTORE carry one value, without its key and expiry, from server to server. The
+// payload's format is rdb's (rdb/dump.go). It is written so that every server since Redis
+// 7.0 can read it, and read in all versions that rdb knows.
+
+func dumpSpecs() []*command.Spec {
+	const syntax = "key ttl:integer serialized-value [REPLACE@3.0.0] [ABSTTL@5.0.0] [IDLETIME seconds@5.0.0] [FREQ frequency@5.0.0]"
+	const cost = "O(1) to make the key and O(N) with the size of the value."
+	return []*command.Spec{
+		{Name: "dump", Group: command.Generic, Since: "2.6.0", Arity: 2, Complexity: "O(1) to find the key and O(N) with the size of its value.",
+			Summary: "Returns a key's value as RESTORE takes it.", Syntax: "key",
+			Flags: command.ReadOnly, Keys: command.OneKey(command.RO | command.Access), Tips: []string{"nondeterministic_output"}, Run: dump},
+		{Name: "restore", Group: command.Generic, Since: "2.6.0", Arity: -4, Complexity: cost,
+			Summary: "Makes a key from a value that DUMP returned.", Syntax: syntax, Flags: command.Write | command.DenyOOM,
+			Categories: []string{"dangerous"}, Keys: command.OneKey(command.OW | command.Update), Run: restore},
+		{Name: "restore-asking", Group: command.Server, Since: "3.0.0", Arity: -4, Complexity: cost,
+			Summary: "RESTORE into a slot that is being imported; MIGRATE sends it.", Syntax: syntax,
+			Flags: command.Write | command.DenyOOM | command.Asking | command.Internal, Categories: []string{"keyspace", "dangerous"},
+			Keys: command.OneKey(command.OW | command.Update), Run: restore},
+	}
+}
+
+func dump(c *command.Ctx) {
+	o := c.Obj(0)
+	if !c.Find(1, o) {
+		c.Null()
+		return
+	}
+	c.Bulk(rdb.AppendDumpFor(nil, o, store.EncodeOptions{Compress: true, Valkey: c.Env.Valkey, RDB11: c.Env.Valkey}))
+}
+
+// Errors of RESTORE.
+const (
+	errOldTicket   = "ERR These copies were given up"
+	errBusyKey     = "BUSYKEY Target key name already exists."
+	errInvalidTTL  = "ERR Invalid TTL value, must be >= 0"
+	errInvalidIdle = "ERR Invalid IDLETIME value, must be >= 0"
+	errInvalidFreq = "ERR Invalid FREQ value, must be >= 0 and <= 255"
+	errDumpFooter  = "ERR DUMP payload version or checksum are wrong"
+	errDumpFormat  = "ERR Bad data format"
+)
+
+// restoreOptions are what follows the payload.
+type restoreOptions struct {
+	replace, absolute bool
+	idleSec, freq     int64 // -1: not given
+	ticket            int64 // 0: none (command.Copies)
+}
+
+func readRestoreOptions(a *command.Args, asking bool) (opt restoreOptions) {
+	idle, freq := false, false
+	opt.idleSec, opt.freq = -1, -1
+	for a.More() {
+		switch {
+		case a.Is("replace"):
+			opt.replace = true
+		case a.Is("absttl"):
+			opt.absolute = true
+		case a.Left() > 1 && !freq && a.Is("idletime"):
+			if opt.idleSec = a.Int(); opt.idleSec < 0 {
+				a.Fail(errInvalidIdle)
+			}
+			idle = true
+		case a.Left() > 1 && !idle && a.Is("freq"):
+			if opt.freq = a.Int(); opt.freq < 0 || opt.freq > 255 {
+				a.Fail(errInvalidFreq)
+			}
+			freq = true
+		case asking && a.Left() == 2 && a.Is("ticket"):
+			opt.ticket = a.Int()
+		default:
+			a.Syntax()
+		}
+	}
+	return opt
+}
+
+// restore runs RESTORE and RESTORE-ASKING. It first builds the value outside of the
+// keyspace, so a damaged payload leaves the old key alone.
+func restore(c *command.Ctx) {
+	a := c.ArgsFrom(4)
+	opt := readRestoreOptions(a, c.Spec.Name == "restore-asking")
+	if !a.Done() {
+		return
+	}
+	argv := c.Argv
+	if opt.ticket != 0 {
+		if !c.Env.Copies.Admit(command.MakeKey(1, c.Arg(1)).Slot, uint64(opt.ticket)) {
+			c.Error(errOldTicket)
+			return
+		}
+		argv = argv[:len(argv)-2]
+	}
+	o := c.Obj(0)
+	if c.Peek(1, o) && !opt.replace {
+		c.Error(errBusyKey)
+		return
+	}
+	ttl, ok := command.ParseInt(c.Arg(2))
+	switch {
+	case !ok:
+		c.Error(command.ErrNotInteger)
+		return
+	case ttl < 0:
+		c.Error(errInvalidTTL)
+		return
+	}
+	if c.Env.AnyChecksum.Load() {
+		c.Argv[3] = rdb.FixChecksum(c.Argv[3])
+	}
+	if c.Env.Limits().AnyDumpVersion {
+		c.Argv[3] = rdb.WithKnownVersion(c.Argv[3])
+	}
+	build := c.Payloads()
+	defer build.Close()
+	value, err := build.Open(c.Arg(3), c.DB.Store().Types)
+	switch {
+	case errors.Is(err, rdb.ErrDumpFooter):
+		c.Error(errDumpFooter)
+		return
+	case err != nil:
+		badPayload(c, err)
+		return
+	}
+	if c.Expire != command.ExpireIgnore && c.Spec.Name == "restore" { // what a primary has, or a slot brings, is corrected instead
+		value.RefuseWrongLength()
+	}
+	key := command.MakeKey(1, c.Arg(1))
+	build.Limits = c.Env.Limits().Limits
+	build.Priority = c.Priority()
+	if err := build.Build(value, c.DB.Store(), store.StripeOf(key.Slot)); errors.Is(err, store.ErrFull) {
+		c.Error(command.ErrNoRoom)
+		return
+	} else if err != nil {
+		badPayload(c, err)
+		return
+	}
+
+	at := ttl
+	if ttl != 0 && !opt.absolute {
+		start := c.TTLStart(ttl)
+		at = start + min(ttl, math.MaxInt64-start)
+	}
+	// The lookup above removed the key if it had expired, so if o is on one now, that is
+	// really replaced.
+	replaced := o.Exists()
+	if replaced {
+		c.Delete(o)
+	}
+	if at != 0 && c.AlreadyExpired(at) {
+		build.Drop()
+		if replaced {
+			c.Changed(1, "del")
+			c.Propagate(c.DelName(), c.Arg(1))
+		}
+		c.OK()
+		return
+	}
+	c.Appeared(c.DB, key.Slot, c.Arg(1))
+	build.Create(c.DB, key.Slot, key.Hash, c.Arg(1), at, c.Second(), o)
+	o.SetAccessFacts(c.Second(), opt.idleSec, int(opt.freq))
+	c.Changed(1, "restore")
+	switch payload, same := commonPayload(c, o); {
+	case payload == nil:
+		propagateTimedHash(c, at)
+	case at != ttl || !same || opt.ticket != 0:
+		argv := append(make([][]byte, 0, len(argv)+1), argv...)
+		argv[2], argv[3] = strconv.AppendInt(nil, at, 10), payload
+		if !opt.absolute {
+			argv = append(argv, []byte("ABSTTL"))
+		}
+		c.Propagate(argv...)
+	}
+	c.OK()
+}
+
+// badPayload refuses a payload whose value is damaged. The client does not hear more than
+// that, the log does.
+func badPayload(c *command.Ctx, why error) {
+	c.Error(errDumpFormat)
+	if c.Env.BadPayload != nil {
+		c.Env.BadPayload(payloadName(rdb.Type(c.Arg(3)[0])), why)
+	}
+}
+
+// payloadName names what is in a payload as Redis does, whose log lines are searched for.
+func payloadName(t rdb.Type) string {
+	switch {
+	case t == rdb.TypeHashZipmap:
+		return "Zipmap"
+	case t.Kind() == rdb.KindStream:
+		return "Stream listpack"
+	}
+	name := strings.ReplaceAll(t.String(), "-", " ")
+	return strings.ToUpper(name[:1]) + name[1:]
+}
+
+// commonPayload returns the payload with which a RESTORE that has made the value of o is
+// propagated, and whether that is the one it came with. Redis 8 and Valkey 9 give every
+// payload a version that the other one and older servers refuse, whatever its content. It
+// returns nil for a hash whose fields expire, since each of the two has a format of its own
+// for that.
+func commonPayload(c *command.Ctx, o *store.Obj) (payload []byte, same bool) {
+	payload = c.Arg(3)
+	switch {
+	case !c.LogOn || rdb.DumpVersion(payload) <= rdb.CommonVersion:
+		return payload, true
+	case o.FieldsExpire():
+		return nil, false
+	}
+	return rdb.AppendDump(nil, o, true), false
+}
+
+// propagateTimedHash writes to the log a hash that RESTORE has made, as commands on its
+// fields and its expiry.
+func propagateTimedHash(c *command.Ctx, at int64) {
+	value, err := rdb.OpenDump(new(rdb.Reader), c.Arg(3))
+	if err != nil {
+		return // impossible after the value was built
+	}
+	key := c.Arg(1)
+	c.Propagate(c.DelName(), key)
+	hash.PropagateFields(c, key, value)
+	if at != 0 {
+		c.Propagate([]byte("PEXPIREAT"), key, strconv.AppendInt(nil, at, 10))
+	}
+}

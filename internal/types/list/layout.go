@@ -1,0 +1,124 @@
+package list
+
+import (
+	"fmt"
+
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/collection"
+)
+
+const (
+	listpack = store.LayoutID(TypeID*store.LayoutsPerType) + iota
+	quicklist
+)
+
+// listpackLayout is a short list: its elements in one listpack.
+type listpackLayout struct{ collection.Listpack }
+
+func (listpackLayout) Info() store.LayoutInfo {
+	return store.LayoutInfo{ID: listpack, Encoding: "listpack"}
+}
+
+func (listpackLayout) Len(_ ds.Arena, v []byte) int { return ds.LP(v).Count() }
+
+func (listpackLayout) Digest(d *store.Digest, _ ds.Arena, v []byte) {
+	var text [20]byte
+	for it := ds.LP(v).Iter(); it.Next(); {
+		d.Mix(it.Elem().Text(text[:]))
+	}
+}
+
+func (listpackLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeListQuicklist2) }
+
+func (listpackLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeOptions) []byte {
+	return appendNode(rdb.AppendLen(dst, 1), v, false, opt)
+}
+
+// bigNodes is the number of nodes above which a list is read in pieces.
+const bigNodes = 4
+
+// quicklistLayout is a long list: a ds.Quicklist.
+type quicklistLayout struct{}
+
+func (quicklistLayout) Info() store.LayoutInfo {
+	return store.LayoutInfo{ID: quicklist, Encoding: "quicklist", OwnsMemory: true}
+}
+
+func (quicklistLayout) Len(a ds.Arena, v []byte) int { return ds.OpenQuicklist(a, v).Len() }
+
+func (quicklistLayout) MemUsage(a ds.Arena, v []byte, samples int) int {
+	return ds.OpenQuicklist(a, v).MemSampled(samples)
+}
+
+func (quicklistLayout) Free(a ds.Arena, v []byte) { ds.OpenQuicklist(a, v).Free() }
+
+func (quicklistLayout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, lim *store.Limits) {
+	q := ds.InitQuicklist(to, dst)
+	for data, plain := range ds.OpenQuicklist(a, v).Nodes {
+		if plain {
+			q.AppendPlain(data, lim.ListSize)
+		} else {
+			q.AppendPacked(data, lim.ListSize)
+		}
+		q.Compress(lim.ListCompress)
+	}
+}
+
+func (l quicklistLayout) Relocate(a ds.Arena, v []byte, lim *store.Limits) {
+	store.RelocateByCopy(l, a, v, lim)
+}
+
+func (quicklistLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
+	var text [20]byte
+	for it := ds.OpenQuicklist(a, v).Iter(0, false); it.Valid(); it.Next() {
+		d.Mix(it.Elem().Text(text[:]))
+	}
+}
+
+func (quicklistLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeListQuicklist2) }
+
+func (quicklistLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
+	q := ds.OpenQuicklist(a, v)
+	dst = rdb.AppendLen(dst, uint64(q.NodeCount()))
+	for data, plain := range q.Nodes {
+		dst = appendNode(dst, data, plain, opt)
+	}
+	return dst
+}
+
+func (quicklistLayout) Big(a ds.Arena, v []byte) bool {
+	return ds.OpenQuicklist(a, v).NodeCount() > bigNodes
+}
+
+func (quicklistLayout) BeginRead(a ds.Arena, v []byte, opt store.EncodeOptions, out store.PieceWriter) store.Reader {
+	q := ds.OpenQuicklist(a, v)
+	collection.BeginCount(out, q.NodeCount())
+	return q.Read(func(data []byte, plain bool) { out.Extend(appendNode(out.Buffer(), data, plain, opt), len(data)) })
+}
+
+func (quicklistLayout) Debug(subcommand string, o *store.Obj, lim *store.Limits) string {
+	q := ds.OpenQuicklist(o.Arena(), o.Bytes())
+	switch subcommand {
+	case "quicklist":
+		return fmt.Sprintf("{count : %d} {nodes : %d} {bytes : %d}", q.Len(), q.NodeCount(), q.MemUsed())
+	case "object":
+		size := 0
+		for data := range q.Nodes {
+			size += len(data)
+		}
+		return fmt.Sprintf(" ql_nodes:%d ql_avg_node:%.2f ql_listpack_max:%d ql_compressed:%d ql_uncompressed_size:%d",
+			q.NodeCount(), float64(q.Len())/float64(q.NodeCount()), lim.ListSize, min(lim.ListCompress, 1), size)
+	}
+	return ""
+}
+
+// appendNode appends a node in the RDB format: a listpack, or one element if plain is set.
+func appendNode(dst, data []byte, plain bool, opt store.EncodeOptions) []byte {
+	container := byte(rdb.NodePacked)
+	if plain {
+		container = rdb.NodeSingle
+	}
+	return rdb.AppendString(append(dst, container), data, opt.Compress)
+}

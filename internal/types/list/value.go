@@ -1,0 +1,219 @@
+package list
+
+import (
+	"math"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// A list is stored as one listpack while that is within the limit of a list node
+// (list-max-listpack-size), otherwise as a quicklist. It becomes a quicklist when the bytes
+// or elements that a command is about to add pass the limit. It becomes a listpack again
+// only when the quicklist has shrunk to one node of half the limit, so that a list near the
+// limit does not change its form all the time. Source: persistence-replication.md 10.6,
+// Redis 7.2.
+//
+// The functions here take a cursor on a list. None of them deletes an empty list.
+
+func listLen(o *store.Obj) int {
+	if o.Layout() == listpack {
+		return ds.LP(o.Bytes()).Count()
+	}
+	return ds.OpenQuicklist(o.Arena(), o.Bytes()).Len()
+}
+
+// listCreate makes an empty list at the key in argument i.
+func listCreate(c *command.Ctx, i int, o *store.Obj) {
+	c.Create(i, o, listpack, ds.LPEmptySize)
+	ds.LPInit(o)
+}
+
+// listReserve turns a listpack into a quicklist if n more elements, with bytes of text in
+// total, would pass the limit.
+func listReserve(o *store.Obj, fill, bytes, n int) {
+	if o.Layout() != listpack {
+		return
+	}
+	p := ds.LP(o.Bytes())
+	if ds.ListNodeFits(fill, len(p)+bytes, p.Count()+n) {
+		return
+	}
+	var hdr [ds.QuicklistHeader]byte
+	q := ds.InitQuicklist(o.Arena(), hdr[:])
+	q.AppendPacked(p, fill)
+	copy(o.Recode(quicklist, len(hdr)), hdr[:])
+}
+
+// listShrink turns a quicklist that has become small into a listpack.
+func listShrink(o *store.Obj, fill int) {
+	if o.Layout() != quicklist {
+		return
+	}
+	lp, ok := ds.OpenQuicklist(o.Arena(), o.Bytes()).Single()
+	if !ok {
+		return // also if the only element is too large for a listpack
+	}
+	// A limit on elements does not limit bytes here, and the other way round.
+	maxBytes, maxCount := math.MaxInt, max(fill, 1)
+	if fill < 0 {
+		maxBytes, maxCount = ds.ListNodeLimits(fill)
+	}
+	if len(lp) > maxBytes/2 || ds.LP(lp).Count() > maxCount/2 {
+		return
+	}
+	var hdr [ds.QuicklistHeader]byte // lp is in a node of its own until that is freed
+	copy(hdr[:], o.Bytes())
+	copy(o.Recode(listpack, len(lp)), lp)
+	ds.OpenQuicklist(o.Arena(), hdr[:]).Free()
+}
+
+// listCompress follows list-compress-depth after a change.
+func listCompress(c *command.Ctx, o *store.Obj) {
+	if depth := c.Env.Limits().ListCompress; depth > 0 && o.Layout() == quicklist {
+		ds.OpenQuicklist(o.Arena(), o.Bytes()).Compress(depth)
+	}
+}
+
+// listPush adds an element at an end. listReserve must have made room.
+func listPush(o *store.Obj, head bool, elem []byte, fill int) {
+	switch {
+	case o.Layout() == quicklist && head:
+		ds.OpenQuicklist(o.Arena(), o.Bytes()).PushHead(elem, fill)
+	case o.Layout() == quicklist:
+		ds.OpenQuicklist(o.Arena(), o.Bytes()).PushTail(elem, fill)
+	case head:
+		ds.LPPrepend(o, elem)
+	default:
+		ds.LPAppend(o, elem)
+	}
+}
+
+// listDrop removes n elements from an end. There must be that many.
+func listDrop(o *store.Obj, head bool, n int) {
+	if o.Layout() == quicklist {
+		q := ds.OpenQuicklist(o.Arena(), o.Bytes())
+		switch {
+		case n == 1 && head:
+			q.DropFirst()
+		case n == 1:
+			q.DropLast()
+		case head:
+			q.DeleteRange(0, n)
+		default:
+			q.DeleteRange(q.Len()-n, n)
+		}
+		return
+	}
+	p := ds.LP(o.Bytes())
+	if head {
+		ds.LPDelete(o, p.First(), n)
+	} else {
+		ds.LPDelete(o, p.Seek(-n), n)
+	}
+}
+
+// listCursor is a position in a list of either form, which moves forward or backward. Its
+// methods are those of ds.ListIter.
+type listCursor struct {
+	o    *store.Obj // for a listpack; nil for a quicklist
+	off  int
+	back bool
+	it   ds.ListIter
+}
+
+// listAt returns a cursor at element i, counted from the end when negative. It is not valid
+// if there is no such element.
+func listAt(o *store.Obj, i int, back bool) listCursor {
+	if o.Layout() == quicklist {
+		return listCursor{it: ds.OpenQuicklist(o.Arena(), o.Bytes()).Iter(i, back)}
+	}
+	return listCursor{o: o, off: ds.LP(o.Bytes()).Seek(i), back: back}
+}
+
+func (l *listCursor) valid() bool {
+	if l.o != nil {
+		return l.off >= 0
+	}
+	return l.it.Valid()
+}
+
+func (l *listCursor) elem() ds.Elem {
+	if l.o != nil {
+		return ds.LP(l.o.Bytes()).Get(l.off)
+	}
+	return l.it.Elem()
+}
+
+func (l *listCursor) next() {
+	switch p := ds.LP(nil); {
+	case l.o == nil:
+		l.it.Next()
+	case l.back:
+		p = l.o.Bytes()
+		l.off = p.Prev(l.off)
+	default:
+		p = l.o.Bytes()
+		l.off = p.Next(l.off)
+	}
+}
+
+// remove deletes the element and moves to the next one.
+func (l *listCursor) remove() {
+	if l.o == nil {
+		l.it.Delete()
+		return
+	}
+	ds.LPDelete(l.o, l.off, 1)
+	p := ds.LP(l.o.Bytes())
+	switch {
+	case l.back:
+		l.off = p.Prev(l.off)
+	case l.off == p.End():
+		l.off = -1
+	}
+}
+
+// replace puts elem in the element's place. listReserve must have made room.
+func (l *listCursor) replace(elem []byte, fill int) {
+	if l.o != nil {
+		ds.LPReplace(l.o, l.off, elem)
+	} else {
+		l.it.Replace(elem, fill)
+	}
+}
+
+// insert adds elem beside the element. listReserve must have made room. The cursor is not
+// valid afterwards.
+func (l *listCursor) insert(after bool, elem []byte, fill int) {
+	switch {
+	case l.o != nil && after:
+		ds.LPInsertAfter(l.o, l.off, elem)
+	case l.o != nil:
+		ds.LPInsert(l.o, l.off, elem)
+	case after:
+		l.it.InsertAfter(elem, fill)
+	default:
+		l.it.InsertBefore(elem, fill)
+	}
+}
+
+// wanted is an element to search for, already parsed as an integer if it is one.
+type wanted struct {
+	text  []byte
+	num   int64
+	isNum bool
+}
+
+func want(text []byte) wanted {
+	n, ok := ds.ParseInt(text)
+	return wanted{text, n, ok}
+}
+
+func (w *wanted) is(e ds.Elem) bool {
+	if e.IsInt {
+		return w.isNum && e.Int == w.num
+	}
+	return string(e.Str) == string(w.text)
+}

@@ -1,0 +1,545 @@
+package set
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/collection"
+)
+
+// A set is an intset while all members are integers, up to set-max-intset-entries;
+// otherwise a listpack while it has few and short members (set-max-listpack-entries,
+// set-max-listpack-value), otherwise a table whose fields are the members. It never returns
+// to an earlier encoding, but a stored result gets the first of these that fits. Operations
+// on several sets are in setop.go.
+
+func setSpecs() []*command.Spec {
+	const (
+		members    = "O(N), N being the number of members."
+		memberArgs = "O(N), N being the number of members given."
+		readFast   = command.ReadOnly | command.Fast
+	)
+	anyOrder := []string{"nondeterministic_output_order"}
+	chance := []string{"nondeterministic_output"}
+	return slices.Concat([]*command.Spec{
+		{Name: "sadd", Group: setGroup, Since: "1.0.0", Arity: -3, Complexity: memberArgs,
+			Summary: "Adds members to a set; creates the set if there is none.", Syntax: "key member...",
+			Flags: command.Write | command.DenyOOM | command.Fast, Keys: command.OneKey(command.RW | command.Insert), Run: sadd},
+		{Name: "srem", Group: setGroup, Since: "1.0.0", Arity: -3, Complexity: memberArgs,
+			Summary: "Removes members from a set, and the set with its last member.", Syntax: "key member...",
+			Flags: command.Write | command.Fast, Keys: command.OneKey(command.RW | command.Delete), Run: srem},
+		{Name: "smove", Group: setGroup, Since: "1.0.0", Arity: 4, Complexity: "O(1)",
+			Summary: "Moves a member from one set to another.", Syntax: "source destination member",
+			Flags: command.Write | command.Fast,
+			Keys: []command.KeySpec{command.KeyAt(1, command.RW|command.Access|command.Delete),
+				command.KeyAt(2, command.RW|command.Insert)}, Run: smove},
+		{Name: "sismember", Group: setGroup, Since: "1.0.0", Arity: 3, Complexity: "O(1)",
+			Summary: "Tells whether something is a member of a set.", Syntax: "key member",
+			Flags: readFast, Keys: command.OneKey(command.RO), Run: sismember},
+		{Name: "smismember", Group: setGroup, Since: "6.2.0", Arity: -3, Complexity: memberArgs,
+			Summary: "Tells of several things whether they are members of a set.", Syntax: "key member...",
+			Flags: readFast, Keys: command.OneKey(command.RO | command.Access), Run: smismember},
+		{Name: "scard", Group: setGroup, Since: "1.0.0", Arity: 2, Complexity: "O(1)",
+			Summary: "Returns the number of members of a set.", Syntax: "key",
+			Flags: readFast, Keys: command.OneKey(command.RO), Run: scard},
+		{Name: "smembers", Group: setGroup, Since: "1.0.0", Arity: 2, Complexity: members,
+			Summary: "Returns all members of a set.", Syntax: "key",
+			Flags: command.ReadOnly, Keys: command.OneKey(command.RO | command.Access), Tips: anyOrder, Run: smembers},
+		{Name: "spop", Group: setGroup, Since: "1.0.0", Arity: -2, Complexity: "O(N), N being the number of members removed.",
+			Summary: "Removes random members from a set and returns them.", Syntax: "key [count@3.2.0]",
+			Flags: command.Write | command.Fast, Keys: command.OneKey(command.RW | command.Access | command.Delete),
+			Tips: chance, Run: spop},
+		{Name: "srandmember", Group: setGroup, Since: "1.0.0", Arity: -2, Complexity: "O(N), N being the number of members returned.",
+			Summary: "Returns random members of a set.", Syntax: "key [count@2.6.0]",
+			Flags: command.ReadOnly, Keys: command.OneKey(command.RO | command.Access), Tips: chance, Run: srandmember},
+		{Name: "sscan", Group: setGroup, Since: "2.8.0", Arity: -3,
+			Complexity: "O(1) for each call, O(N) for a whole iteration, N being the number of members.",
+			Summary:    "Iterates over the members of a set, some at each call.",
+			Syntax:     "key cursor [MATCH pattern] [COUNT count]",
+			Flags:      command.ReadOnly, Keys: command.OneKey(command.RO | command.Access), Tips: chance, Run: sscan},
+	}, setOpSpecs())
+}
+
+// findSet is Find for a set in argument i. It returns false, having replied, if the key
+// holds another type. If there is no key, o does not exist.
+func findSet(c *command.Ctx, i int, o *store.Obj) bool {
+	c.Find(i, o)
+	return c.Typed(o, TypeID)
+}
+
+// createSet makes the key in argument i an empty set, in the encoding that suits n members
+// like member, the first.
+func createSet(c *command.Ctx, i int, o *store.Obj, member []byte, n int) {
+	l := c.Env.Limits()
+	_, isInt := ds.ParseInt(member)
+	switch {
+	case isInt && n <= l.SetIntset:
+		c.Create(i, o, intset, ds.IntsetEmptySize)
+		ds.IntsetInit(o)
+	case n <= l.SetEntries:
+		c.Create(i, o, listpack, ds.LPEmptySize)
+		ds.LPInit(o)
+	default:
+		v := c.Create(i, o, hashtable, ds.TableHeader)
+		ds.InitTable(o.Arena(), v).Reserve(n)
+	}
+}
+
+func setTable(o *store.Obj) ds.Table { return ds.OpenTable(o.Arena(), o.Bytes()) }
+
+// setLen returns the number of members, 0 if there is no key.
+func setLen(o *store.Obj) int {
+	if !o.Exists() {
+		return 0
+	}
+	switch o.Layout() {
+	case intset:
+		return ds.Intset(o.Bytes()).Len()
+	case listpack:
+		return ds.LP(o.Bytes()).Count()
+	}
+	return setTable(o).Len()
+}
+
+// setHas reports whether m is a member. It is false if there is no key.
+func setHas(o *store.Obj, m []byte) bool {
+	if !o.Exists() {
+		return false
+	}
+	switch o.Layout() {
+	case intset:
+		n, ok := ds.ParseInt(m)
+		return ok && ds.Intset(o.Bytes()).Contains(n)
+	case listpack:
+		p := ds.LP(o.Bytes())
+		return p.Find(p.First(), m, 0) >= 0
+	}
+	return setTable(o).Has(m)
+}
+
+// setAdd adds m and reports whether it was missing. It converts the set if a limit requires
+// it. m must not be a view of the set.
+func setAdd(c *command.Ctx, o *store.Obj, m []byte) bool {
+	l := c.Env.Limits()
+	switch o.Layout() {
+	case intset:
+		if n, ok := ds.ParseInt(m); ok {
+			if !ds.IntsetAdd(o, n) {
+				return false
+			}
+			if n := setLen(o); n > l.SetIntset {
+				setToTable(o, n)
+			}
+			return true
+		}
+		s := ds.Intset(o.Bytes())
+		if s.Len() >= l.SetEntries || len(m) > l.SetValue || longestInt(s) > l.SetValue {
+			setToTable(o, s.Len()+1)
+			return setTable(o).Add(m)
+		}
+		intsetToListpack(o)
+		ds.LPAppend(o, m)
+		return true
+	case listpack:
+		p := ds.LP(o.Bytes())
+		if p.Find(p.First(), m, 0) >= 0 {
+			return false
+		}
+		if n := p.Count(); n >= l.SetEntries || len(m) > l.SetValue || !ds.LPSafeToAdd(p, ds.LPElemSize(m)) {
+			setToTable(o, n+1)
+			break
+		}
+		ds.LPAppend(o, m)
+		return true
+	}
+	return setTable(o).Add(m)
+}
+
+// longestInt returns the length of the longest member's text.
+func longestInt(s ds.Intset) int {
+	n := s.Len()
+	if n == 0 {
+		return 0
+	}
+	return max(ds.Elem{Int: s.At(0), IsInt: true}.Len(), ds.Elem{Int: s.At(n - 1), IsInt: true}.Len())
+}
+
+// setToTable turns an intset or listpack into a table with room for n members.
+func setToTable(o *store.Obj, n int) {
+	e := o.Layout()
+	old := bytes.Clone(o.Bytes()) // the record's bytes will be overwritten
+	t := ds.InitTable(o.Arena(), o.Recode(hashtable, ds.TableHeader))
+	t.Reserve(n)
+	var tmp [20]byte
+	eachSmall(e, old, func(e ds.Elem) bool {
+		t.Add(e.Text(tmp[:]))
+		return true
+	})
+}
+
+func intsetToListpack(o *store.Obj) {
+	s := ds.Intset(o.Bytes())
+	var b ds.SliceBuf
+	ds.LPInit(&b)
+	for i := range s.Len() {
+		ds.LPAppendInt(&b, s.At(i))
+	}
+	copy(o.Recode(listpack, len(b.B)), b.B)
+}
+
+// setRemove removes m and reports whether it was a member. m must not be a view of the set.
+func setRemove(o *store.Obj, m []byte) bool {
+	switch o.Layout() {
+	case intset:
+		n, ok := ds.ParseInt(m)
+		return ok && ds.IntsetRemove(o, n)
+	case listpack:
+		p := ds.LP(o.Bytes())
+		off := p.Find(p.First(), m, 0)
+		return off >= 0 && ds.LPDelete(o, off, 1) == 1
+	}
+	return setTable(o).Delete(m)
+}
+
+// Each visits every member until visit returns false.
+func Each(o *store.Obj, visit func(e ds.Elem) bool) {
+	if o.Layout() == hashtable {
+		setTable(o).Each(func(m, _ []byte) bool { return visit(ds.Elem{Str: m}) })
+		return
+	}
+	eachSmall(o.Layout(), o.Bytes(), visit)
+}
+
+// eachSmall is Each for an intset or listpack.
+func eachSmall(e store.LayoutID, v []byte, visit func(e ds.Elem) bool) {
+	if e == intset {
+		s := ds.Intset(v)
+		for i := range s.Len() {
+			if !visit(ds.Elem{Int: s.At(i), IsInt: true}) {
+				return
+			}
+		}
+		return
+	}
+	for it := ds.LP(v).Iter(); it.Next(); {
+		if !visit(it.Elem()) {
+			return
+		}
+	}
+}
+
+// setRandom returns a random member; each has the same chance.
+func setRandom(o *store.Obj) ds.Elem {
+	switch o.Layout() {
+	case intset:
+		return ds.Elem{Int: ds.Intset(o.Bytes()).Random(rand.Uint64()), IsInt: true}
+	case listpack:
+		p := ds.LP(o.Bytes())
+		return p.Get(p.Seek(rand.IntN(p.Count())))
+	}
+	m, _ := setTable(o).Random(rand.Uint64())
+	return ds.Elem{Str: m}
+}
+
+func sadd(c *command.Ctx) {
+	o := c.Obj(0)
+	exists := c.FindWrite(1, o)
+	if !c.Typed(o, TypeID) {
+		return
+	}
+	n := len(c.Argv) - 2
+	if !exists {
+		createSet(c, 1, o, c.Argv[2], n)
+	} else if l := c.Env.Limits(); o.Layout() == intset && n > l.SetIntset || o.Layout() == listpack && n > l.SetEntries {
+		setToTable(o, n)
+	}
+	added := int64(0)
+	for _, m := range c.Argv[2:] {
+		added += command.BoolInt(setAdd(c, o, m))
+	}
+	if added != 0 {
+		c.Changed(1, "sadd")
+		c.Dirty += added - 1
+	}
+	c.Int(added)
+}
+
+func srem(c *command.Ctx) {
+	o := c.Obj(0)
+	exists := c.FindWrite(1, o)
+	if !c.Typed(o, TypeID) {
+		return
+	}
+	removed := int64(0)
+	if exists {
+		left := setLen(o)
+		for _, m := range c.Argv[2:] {
+			if setRemove(o, m) {
+				removed++
+				if left--; left == 0 {
+					break
+				}
+			}
+		}
+		if removed != 0 {
+			c.Changed(1, "srem")
+			c.Dirty += removed - 1
+		}
+		if left == 0 {
+			c.Delete(o)
+			c.Notify(1, "del")
+		}
+	}
+	c.Int(removed)
+}
+
+func smove(c *command.Ctx) {
+	src, dst, m := c.Obj(0), c.Obj(1), c.Argv[3]
+	if !c.FindWrite(1, src) {
+		c.Int(0)
+		return
+	}
+	same := string(c.Argv[1]) == string(c.Argv[2])
+	exists := !same && c.FindWrite(2, dst)
+	if !c.Typed(src, TypeID) || exists && !c.Typed(dst, TypeID) {
+		return
+	}
+	if same {
+		c.Int(command.BoolInt(setHas(src, m)))
+		return
+	}
+	if !setRemove(src, m) {
+		c.Int(0)
+		return
+	}
+	c.Changed(1, "srem")
+	if setLen(src) == 0 {
+		c.Delete(src)
+		c.Notify(1, "del")
+	}
+	if !exists {
+		createSet(c, 2, dst, m, 1)
+	}
+	if setAdd(c, dst, m) {
+		c.Changed(2, "sadd")
+	}
+	c.Int(1)
+}
+
+func sismember(c *command.Ctx) {
+	if o := c.Obj(0); findSet(c, 1, o) {
+		c.Int(command.BoolInt(setHas(o, c.Argv[2])))
+	}
+}
+
+func smismember(c *command.Ctx) {
+	o := c.Obj(0)
+	if !findSet(c, 1, o) {
+		return
+	}
+	c.Array(len(c.Argv) - 2)
+	for _, m := range c.Argv[2:] {
+		c.Int(command.BoolInt(setHas(o, m)))
+	}
+}
+
+func scard(c *command.Ctx) {
+	if o := c.Obj(0); findSet(c, 1, o) {
+		c.Int(int64(setLen(o)))
+	}
+}
+
+func smembers(c *command.Ctx) {
+	o := c.Obj(0)
+	if !findSet(c, 1, o) {
+		return
+	}
+	c.Set(setLen(o))
+	if o.Exists() {
+		setReply(c, o)
+	}
+}
+
+// setReply replies with all members.
+func setReply(c *command.Ctx, o *store.Obj) {
+	if o.Layout() == listpack {
+		p := ds.LP(o.Bytes())
+		collection.ReplyRun(c, p, p.First(), p.Count())
+		return
+	}
+	Each(o, func(e ds.Elem) bool {
+		collection.ReplyElem(c, e)
+		return !c.TooLong
+	})
+}
+
+func spop(c *command.Ctx) {
+	switch {
+	case len(c.Argv) == 3:
+		spopCount(c)
+		return
+	case len(c.Argv) > 3:
+		c.Error(command.ErrSyntax)
+		return
+	}
+	o := c.Obj(0)
+	if !c.FindWrite(1, o) {
+		c.Null()
+		return
+	}
+	if !c.Typed(o, TypeID) {
+		return
+	}
+	m := setRandom(o).Append(nil)
+	setRemove(o, m)
+	c.Bulk(m)
+	c.Changed(1, "spop")
+	c.Propagate([]byte("SREM"), c.Argv[1], m)
+	if setLen(o) == 0 {
+		c.Delete(o)
+		c.Notify(1, "del")
+	}
+}
+
+// popBatch is the most members that one propagated SREM names, so that its size is limited
+// whatever the count.
+const popBatch = 1024 // as in Redis 7.2
+
+func spopCount(c *command.Ctx) {
+	count, ok := command.ParseInt(c.Argv[2])
+	if !ok || count < 0 {
+		c.Error(command.ErrMustPositive)
+		return
+	}
+	o := c.Obj(0)
+	exists := c.FindWrite(1, o)
+	if !c.Typed(o, TypeID) {
+		return
+	}
+	if !exists || count == 0 {
+		c.Set(0)
+		return
+	}
+	size := setLen(o)
+	if count >= int64(size) {
+		c.Set(size)
+		setReply(c, o)
+		c.Delete(o)
+		c.Changed(1, "spop")
+		c.Dirty += int64(size) - 1
+		c.Notify(1, "del")
+		name := "DEL"
+		if c.Env.Limits().LazyServerDel {
+			name = "UNLINK"
+		}
+		c.Propagate([]byte(name), c.Argv[1])
+		return
+	}
+	c.Set(int(count))
+	srem := [][]byte{[]byte("SREM"), c.Argv[1]}
+	batch := srem
+	for range count {
+		m := setRandom(o).Append(nil)
+		setRemove(o, m)
+		c.Bulk(m)
+		if batch = append(batch, m); len(batch) == len(srem)+popBatch {
+			c.Propagate(batch...)
+			batch = srem
+		}
+	}
+	if len(batch) > len(srem) {
+		c.Propagate(batch...)
+	}
+	c.Changed(1, "spop")
+	c.Dirty += count - 1
+}
+
+func srandmember(c *command.Ctx) {
+	o := c.Obj(0)
+	if len(c.Argv) == 2 {
+		if !findSet(c, 1, o) {
+			return
+		}
+		if !o.Exists() {
+			c.Null()
+			return
+		}
+		collection.ReplyElem(c, setRandom(o))
+		return
+	}
+	if len(c.Argv) > 3 {
+		c.Error(command.ErrSyntax)
+		return
+	}
+	count, ok := collection.RandomCount(c, c.Argv[2])
+	if !ok || !findSet(c, 1, o) {
+		return
+	}
+	if !o.Exists() || count == 0 {
+		c.Array(0)
+		return
+	}
+	if count < 0 { // with repetition
+		c.Array(int(-count))
+		for range -count {
+			if c.Overrun() {
+				return
+			}
+			collection.ReplyElem(c, setRandom(o))
+		}
+		return
+	}
+	n := setLen(o)
+	s := collection.Sampler{Want: int(min(count, int64(n))), N: n}
+	c.Array(s.Want)
+	if s.Want < n && o.Layout() == hashtable && s.Sparse() {
+		drawn := make(map[string]struct{}, s.Want)
+		for len(drawn) < s.Want {
+			m := setRandom(o).Str
+			if _, dup := drawn[string(m)]; !dup {
+				drawn[string(m)] = struct{}{}
+				c.Bulk(m)
+			}
+		}
+		return
+	}
+	Each(o, func(e ds.Elem) bool {
+		if s.Take() {
+			collection.ReplyElem(c, e)
+		}
+		return s.Want > 0
+	})
+}
+
+func sscan(c *command.Ctx) {
+	o := c.Obj(0)
+	s, ok := collection.ParseScan(c, TypeID, o)
+	if !ok {
+		return
+	}
+	start := c.Defer()
+	n, seen, next := 0, 0, uint64(0)
+	var tmp [20]byte
+	visit := func(e ds.Elem) bool {
+		seen++
+		if s.Matches(e.Text(tmp[:])) {
+			collection.ReplyElem(c, e)
+			n++
+		}
+		return true
+	}
+	if o.Layout() != hashtable { // small: choose all in one pass
+		Each(o, visit)
+	} else {
+		t := setTable(o)
+		next = s.Walk(func(cursor uint64) uint64 {
+			return t.Scan(cursor, func(m, _ []byte) { visit(ds.Elem{Str: m}) })
+		}, &seen)
+	}
+	c.EndArray(start, n)
+	collection.EndCursor(c, start, next)
+}
