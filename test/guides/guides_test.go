@@ -82,7 +82,7 @@ func runStep(t *testing.T, sh *shell, st step, edits *edits) {
 			return
 		}
 	}
-	for deadline := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
+	for began := time.Now(); ; time.Sleep(300 * time.Millisecond) {
 		got, err := sh.run(st.script)
 		switch {
 		case st.fails && err == nil:
@@ -90,7 +90,7 @@ func runStep(t *testing.T, sh *shell, st step, edits *edits) {
 		case st.fails:
 			err = nil
 		}
-		lastTry := !st.wait || time.Now().After(deadline)
+		lastTry := !st.wait || time.Since(began) > patience
 		if err == nil && st.output != nil {
 			if line := missingLine(sh.realPorts(st.output.text), got); line != "" && *update && lastTry {
 				edits.add(st, sh.shownPorts(got))
@@ -99,7 +99,7 @@ func runStep(t *testing.T, sh *shell, st step, edits *edits) {
 			}
 		}
 		if err == nil {
-			t.Logf("%s:%d:\n%s", filepath.Base(st.page), st.line, sh.shownPorts(got))
+			t.Logf("%s:%d took %.1f s:\n%s", filepath.Base(st.page), st.line, time.Since(began).Seconds(), sh.shownPorts(got))
 			return
 		}
 		if lastTry {

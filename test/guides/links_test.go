@@ -56,7 +56,7 @@ func checkTarget(path, fragment string) error {
 var (
 	codeSpan = regexp.MustCompile("`[^`]*`")
 	link     = regexp.MustCompile(`(?:\]\(|^\[[^\]]+\]: )([^)\s]+)`)
-	docsPath = regexp.MustCompile(`\b(docs/[\w/-]+\.(?:md|png|svg))(?:#([\w-]+))?`)
+	docsPath = regexp.MustCompile(`(docs/[\w/-]+\.(?:md|png|svg))(?:#([\w-]+))?`)
 )
 
 func TestLinks(t *testing.T) {

@@ -2,6 +2,7 @@ package guides
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,7 +23,7 @@ const patience = 3 * time.Minute
 
 // prologue starts every script. Each script has a process group of its own, which its background
 // servers share. The group kills itself when descriptor 3 ends, so nothing outlives the test,
-// however the test ends.
+// however the test ends. The nodes of "skein up" have groups of their own, and stop when it dies.
 const prologue = `(read -r _ <&3; kill -KILL 0) &
 exec 3<&-
 . "$STATE"
@@ -36,6 +37,7 @@ type shell struct {
 	dir      string // holds the binary's link, the output files, and the reader's directory
 	env      []string
 	lifeline *os.File // descriptor 3 of the scripts
+	alive    *os.File // descriptor 4, which every process holds until it exits
 	base     int      // the real port for 7000
 }
 
@@ -53,24 +55,31 @@ func newShell(t *testing.T) *shell {
 			t.Fatal(err)
 		}
 	}
-	// Not t.TempDir, whose cleanup fails the test if a dying server still writes a file.
+	// Not t.TempDir, whose path has the name of the test and can be very long.
 	dir, err := os.MkdirTemp("", "skein-guide-")
 	check(err)
 	repository, err := filepath.Abs(root)
 	check(err)
 	r, w, err := os.Pipe()
 	check(err)
+	exited, alive, err := os.Pipe()
+	check(err)
 	t.Cleanup(func() {
 		w.Close()
 		r.Close()
-		for deadline := time.Now().Add(patience); os.RemoveAll(dir) != nil && time.Now().Before(deadline); {
-			time.Sleep(50 * time.Millisecond)
+		alive.Close()
+		// A server that cannot save does not stop, so the directory must stay until all have exited.
+		exited.SetReadDeadline(time.Now().Add(patience))
+		if _, err := io.Copy(io.Discard, exited); err != nil {
+			t.Errorf("a process in %s is still running: %v", dir, err)
 		}
+		exited.Close()
+		os.RemoveAll(dir)
 	})
 	check(os.Mkdir(filepath.Join(dir, "work"), 0o755))
 	check(os.Symlink(proc.Binary(t), filepath.Join(dir, "skein")))
 	check(os.WriteFile(filepath.Join(dir, "state"), []byte("unset REDISCLI_AUTH\n"), 0o644))
-	return &shell{t: t, dir: dir, lifeline: r, base: testport.FreeRange(t, len(guidePorts)), env: append(os.Environ(),
+	return &shell{t: t, dir: dir, lifeline: r, alive: alive, base: testport.FreeRange(t, len(guidePorts)), env: append(os.Environ(),
 		"PATH="+dir+":"+os.Getenv("PATH"), "STATE="+filepath.Join(dir, "state"), "REPOSITORY="+repository, "no_proxy=127.0.0.1")}
 }
 
@@ -108,7 +117,7 @@ func (s *shell) run(script string) (string, error) {
 	defer out.Close()
 	cmd := exec.Command("bash", "-c", prologue+s.realPorts(script))
 	cmd.Dir, cmd.Env = filepath.Join(s.dir, "work"), s.env
-	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = out, out, []*os.File{s.lifeline}
+	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = out, out, []*os.File{s.lifeline, s.alive}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
