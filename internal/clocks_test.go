@@ -17,16 +17,16 @@ import (
 // clock: when the wall clock is set no link drops and no failover is late.
 const wallReadings = `
 	the clocks themselves: engine.New engine.Engine.nowAt engine.Engine.SyncClock bus.inMillis slotmove.Mover.now
-	shown as a time of day: acl.ACL.showLog admin.admin.debug admin.admin.time bus.ReplyEvents health.Picture.Text health.Watcher.keep engine.monitors.show logfmt.appendTime
+	shown as a time of day: acl.ACL.showLog admin.admin.debug admin.admin.time bus.ReplyEvents health.Picture.Text health.Watcher.keep engine.Session.showAny logfmt.appendTime
 	shown by INFO, LATENCY and the status page: observe.Observer.others observe.Observer.server observe.Observer.persistence observe.Recorder.Event
 	LASTSAVE: persist.New persist.Saver.end persist.Saver.Info
 	a forged message of the bus, in tests: forged.Peer.Entry
 	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase snapshot.Dataset.Write repl.transfer.write repl.peer.sendRest
 	when keys expire: engine.Engine.expireAll engine.Engine.expireLocalKey engine.Engine.expireMet engine.Engine.serveList observe.Observer.keyspace
 	when keys of a file expire: aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.Repl.loadOptions
-	when keys were used: engine.Evictor.take engine.Evictor.sample snapshot.Dataset.Begin slotmove.Mover.newExporter
+	when keys were used: evict.Evictor.take evict.Evictor.sample snapshot.Dataset.Begin slotmove.Mover.newExporter
 	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Replay engine.Session.pauseBatch
-	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.pauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
+	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
 	a deadline that is over: netio.longAgo slotmove.exporter.connect
 	when files changed: tlsconf.fileStates
 	which of two histories is later: changelog.generationTime
@@ -43,7 +43,7 @@ func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {
 // they wait for disks, peers and scripts.
 const systemReadings = `
 	sockets: netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Conn.handshake netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.Bus.converse
-	how long work takes, and how much it may: engine.Engine.ExpireCycle engine.Evictor.run engine.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron memlimit.Limiter.CollapsePages
+	how long work takes, and how much it may: engine.Engine.ExpireCycle evict.Evictor.run evict.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron memlimit.Limiter.CollapsePages
 	a moment's patience with running commands: engine.Engine.awaitUnlessBusy engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: server.Server.shutdown server.Server.flushBesideScript server.Server.restart server.Server.endsIn server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver

@@ -17,7 +17,7 @@ import (
 const wings = `
 	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib
 	data: mem ds store rdb
-	command: engine function acl admin observe
+	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof repl ack
 	cluster: wire nodesconf sim bus slotmove migrate shared durability
@@ -78,13 +78,23 @@ const layers = `
 	# The packages below internal/types share one rule, and may import each other.
 	types/*: bitvec command ds glob hashslot rdb resp store
 	types: types/* command store
-	engine: command glob hashslot moment resp store
+	# features that the engine has one value of
+	pubsub: command glob hashslot resp
+	tracking: command resp store
+	watch:
+	monitor: command
+	route: command moment store
+	hotkeys:
+	clientinfo:
+	engine: clientinfo command glob hashslot hotkeys moment monitor pubsub resp route store tracking watch
 
 	# what surrounds the engine: each of these knows it, and none knows another
+	evict: command engine resp store
+	clientcmd: clientinfo command engine tracking
 	netio: engine moment uring
 	acl: command config engine glob moment
 	admin: command config engine glob rdb store
-	observe: command config engine journal mem store
+	observe: command config engine hotkeys journal mem store
 	function: command engine glob lua lualib rdb resp
 
 	# files and replicas: the change log and snapshots lie below their three users
@@ -99,7 +109,7 @@ const layers = `
 	migrate: command engine rdb resp
 	slotmove: command config engine rdb resp store turns
 	shared: command config moment
-	bus: cluster command config disk engine hashslot insync journal moment nodesconf resp store wire
+	bus: cluster command config disk engine hashslot insync journal moment nodesconf resp route store wire
 	durability: ack aof bus changelog cluster config disk engine moment
 
 	# users of servers, from outside
@@ -118,17 +128,17 @@ const layers = `
 	network: cluster config netio tlsconf
 	web: acl config dashboard health network observe
 	process: config logfmt netio
-	memlimit: config engine mem moment netio store turns
-	confcheck: acl command config types engine
+	memlimit: config engine evict mem moment netio store turns
+	confcheck: acl clientcmd command config engine types
 
 	# the composition root
-	server: ack acl admin aof bus changelog cluster command confcheck config types disk durability engine function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot store tlsconf web
+	server: ack acl admin aof bus changelog clientcmd cluster command confcheck config disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot store tlsconf types web
 
 	# for tests: free ports; nodes without connections
 	testport:
 	testseed:
 	forged: cluster wire
-	labtest: changelog snapshot command config types disk disk/disktest engine mem persist repl resp store
+	labtest: changelog clientcmd command config disk disk/disktest engine mem persist repl resp snapshot store types
 
 	# a user of servers, from outside
 	devcluster: cluster config hashslot mem dashboard client cmdline health terminal

@@ -166,3 +166,15 @@ func ParseFloat(b []byte) (float64, bool) {
 	}
 	return f, true
 }
+
+// OnOff reads ON or OFF. If ok is false, it has replied with an error.
+func (c *Ctx) OnOff(arg []byte) (on, ok bool) {
+	switch {
+	case Word(arg, "on"):
+		return true, true
+	case Word(arg, "off"):
+		return false, true
+	}
+	c.Error(ErrSyntax)
+	return false, false
+}

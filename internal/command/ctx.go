@@ -106,7 +106,7 @@ type Ctx struct {
 	Env    *Env
 	Spec   *Spec
 	Argv   [][]byte
-	Client any // the engine's session
+	Client Client // nil if no client has sent the command
 
 	Now          int64 // Unix milliseconds, the same for a whole transaction
 	Waited       int64 // milliseconds that a script has fallen behind the clock by waiting for locks

@@ -1,5 +1,10 @@
 package command
 
+import (
+	"bytes"
+	"strings"
+)
+
 // Error replies that several commands share, without the leading dash. The
 // text is documented, and clients match on it.
 const (
@@ -46,4 +51,24 @@ func OwnErrorCode(word string) bool {
 		return true
 	}
 	return false
+}
+
+// Clean cuts an argument to n bytes and keeps it on one line.
+func Clean(b []byte, n int) string {
+	if len(b) > n {
+		b = b[:n]
+	}
+	b = bytes.Clone(b)
+	for i, x := range b {
+		if x == '\r' || x == '\n' {
+			b[i] = ' '
+		}
+	}
+	return string(b)
+}
+
+// BadSubcommand returns the reply to a subcommand with too many arguments.
+func (c *Ctx) BadSubcommand() string {
+	return "ERR unknown subcommand or wrong number of arguments for '" + Clean(c.Arg(1), 128) + "'. Try " +
+		strings.ToUpper(c.Spec.Parent.Name) + " HELP."
 }

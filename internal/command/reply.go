@@ -38,7 +38,7 @@ const bigValue = 64 << 10
 // and no mark (Writer.Defer) is open.
 func (c *Ctx) Value(b []byte) {
 	if len(b) >= bigValue && !c.Scripted && !c.TooLong {
-		if s, ok := c.Client.(interface{ SendValue([]byte) bool }); ok && s.SendValue(b) {
+		if c.Client != nil && c.Client.SendValue(b) {
 			return
 		}
 	}

@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
@@ -117,7 +119,7 @@ func (n *Node) NewSaver(fsys disk.FS, now func() time.Time) {
 
 // Serve lets the node run commands: those of the data types, of saving, and more.
 func (n *Node) Serve(more ...[]*command.Spec) {
-	n.E.SetTable(command.NewTable(append([][]*command.Spec{engine.Specs(), types.Specs(), n.Repl.Specs(), n.Saver.Specs()}, more...)...))
+	n.E.SetTable(command.NewTable(append([][]*command.Spec{engine.Specs(), clientcmd.Specs(), types.Specs(), n.Repl.Specs(), n.Saver.Specs()}, more...)...))
 }
 
 // Set gives a directive a value, as a configuration file does.

@@ -45,7 +45,7 @@ func (s *Server) newBus() error {
 	s.bus = b
 	s.data.SlotStates = slotStateSection{b}
 	s.durability.SetBus(b)
-	s.engine.Publish = b.Publish
+	s.engine.PubSub.Forward = b.Publish
 	return nil
 }
 

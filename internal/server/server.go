@@ -23,6 +23,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+	"github.com/skeindb/skein/internal/command/evict"
+
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
@@ -75,7 +78,7 @@ type Server struct {
 	store    *store.Store
 	cmdEnv   *command.Env
 	engine   *engine.Engine
-	evict    *engine.Evictor
+	evict    *evict.Evictor
 	net      *netio.Server
 	bus      *bus.Bus // nil in standalone mode
 	busPort  int64
@@ -256,7 +259,7 @@ func (s *Server) table() *command.Table {
 	if s.heap.Limit() > 0 {
 		command.ClaimArguments(onData)
 	}
-	return rename(command.NewTable(engine.Specs(), onData, s.clusterSpecs(), s.saver.Specs(), s.aof.Specs(), s.functions.Specs(),
+	return rename(command.NewTable(engine.Specs(), clientcmd.Specs(), onData, s.clusterSpecs(), s.saver.Specs(), s.aof.Specs(), s.functions.Specs(),
 		s.repl.Specs(), s.migrator.Specs(), s.operatorSpecs()), s.Config.Renames)
 }
 
@@ -451,7 +454,7 @@ func (s *Server) cron(ctx context.Context) {
 		tick := time.Now()
 		s.engine.SyncClock()
 		s.engine.PauseTick()
-		s.engine.TickTracking()
+		s.engine.Tracking.Tick()
 		s.saver.Tick()
 		s.switchAOFLater()
 		s.durability.Tick()
@@ -460,7 +463,7 @@ func (s *Server) cron(ctx context.Context) {
 		s.memory.Tick()
 		if n%int(time.Second/cronEvery) == 0 {
 			s.heap.Tick()
-			s.engine.TickHot()
+			s.engine.Hot.Tick()
 			s.noteDBs()
 			s.tls.Renew(time.Now())
 			s.observer.Note(s.events, s.env.Clock.Now())

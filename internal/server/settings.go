@@ -83,7 +83,7 @@ func (s *Server) enforceLimits() {
 	c := s.Config
 	c.Settled(func() {
 		s.memory.Refresh()
-		s.engine.SetTrackingMaxKeys(c.TrackingTableMaxKeys.Get())
+		s.engine.Tracking.SetMaxKeys(c.TrackingTableMaxKeys.Get())
 		var l netio.Limits
 		for class, of := range map[engine.Class]int{engine.ClassNormal: config.ClassNormal, engine.ClassReplica: config.ClassReplica, engine.ClassPubSub: config.ClassPubsub} {
 			from := c.ClientOutputBufferLimit.Get()[of]

@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/redis/go-redis/v9"
 
 	"github.com/skeindb/skein/internal/base/resp"
@@ -91,7 +94,7 @@ func newNode(t *testing.T, cluster bool, safe ...migrate.Safe) *node {
 		o.Safe = safe[0]
 	}
 	m := migrate.New(o)
-	n.e.SetTable(command.NewTable(engine.Specs(), types.Specs(), m.Specs(), command.IntrospectSpecs()))
+	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), m.Specs(), command.IntrospectSpecs()))
 	n.e.SetLog(n)
 	n.e.SetLogOn(true)
 	srv := netio.New(netio.Options{Open: func(nc *netio.Conn) netio.Handler { return n.e.Open(nc) }})
@@ -573,7 +576,7 @@ func TestRoleLost(t *testing.T) {
 		n.want(t, "MIGRATE 127.0.0.1 "+g.port+" k 0 20000", command.ErrUnblockedRole)
 	}()
 	<-arrived
-	n.e.SetView(&engine.View{Replica: true})
+	n.e.SetView(&route.View{Replica: true})
 	close(answer)
 	<-done
 	wantLines(t, "effects", n.effects(t))

@@ -4,8 +4,9 @@ import (
 	"math/bits"
 	"sync"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/insync"
 )
@@ -167,7 +168,7 @@ func (a *applier) wait(ok func() bool) bool {
 // show makes v the view that commands see.
 func (a *applier) show(v *cluster.View) {
 	b, eng := a.b, a.b.opt.Engine
-	ev := &engine.View{Cluster: true, Replica: v.Myself().Flags.Has(cluster.FlagReplica), Own: new([256]uint64),
+	ev := &route.View{Cluster: true, Replica: v.Myself().Flags.Has(cluster.FlagReplica), Own: new([256]uint64),
 		Router: &router{b: b, v: v}, NodeID: v.Myself().ID.String()}
 	if v.State == cluster.StateOK && !ev.Replica {
 		ev.Held = new([256]uint64)

@@ -204,7 +204,7 @@ func TestLeaseCountsFromTheTicksBegin(t *testing.T) {
 	ticked := func() {
 		switch calls++; calls {
 		case 1:
-			began <- n.e.Until(0)
+			began <- n.e.Lease.In(0)
 			time.Sleep(50 * time.Millisecond) // stopped
 		case 2:
 			close(second)

@@ -247,7 +247,7 @@ func (chance) Uint64() uint64 { return rand.Uint64() }
 // now reads both clocks.
 func (b *Bus) now() cluster.Times {
 	t := b.clock.Now()
-	return inMillis(t, t.Sub(b.start)+b.opt.Engine.Slept()) // the other nodes' clocks went on
+	return inMillis(t, t.Sub(b.start)+b.opt.Engine.Lease.Slept()) // the other nodes' clocks went on
 }
 
 // inMillis rounds both clocks down at the same instant. Else their difference would change from reading to

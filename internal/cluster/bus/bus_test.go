@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/cluster"
@@ -157,8 +159,8 @@ func (n *node) open() {
 	if n.Bus, err = New(n.options()); err != nil {
 		n.t.Fatal(err)
 	}
-	n.e.Publish = n.Bus.Publish
-	n.e.SetTable(command.NewTable(engine.Specs(), types.Specs(), Specs(n.Bus)))
+	n.e.PubSub.Forward = n.Bus.Publish
+	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), Specs(n.Bus)))
 	if err := n.Listen(); err != nil {
 		n.t.Fatal(err)
 	}

@@ -393,7 +393,7 @@ func setReadOnly(b *Bus, on bool) func(*command.Ctx) {
 			c.Error(command.ErrNoCluster)
 			return
 		}
-		s.SetReadOnly(on)
+		s.SetFlag(engine.FlagReadOnly, on)
 		c.OK()
 	}
 }

@@ -240,7 +240,7 @@ func (b *Bus) handle(ev event, waiting []event) []event {
 }
 
 func (b *Bus) deliver(msg *cluster.Message) {
-	b.opt.Engine.Deliver(msg.Type == cluster.TypePublishShard, msg.Pub.Channel, msg.Pub.Payload)
+	b.opt.Engine.PubSub.Deliver(msg.Type == cluster.TypePublishShard, msg.Pub.Channel, msg.Pub.Payload)
 }
 
 // local returns the facts about the node's own data.

@@ -7,10 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // A slot is divided between a, its owner, and b (100), and another is b's while a
@@ -28,7 +29,7 @@ func TestRouteOfDividedSlots(t *testing.T) {
 	if v.DividedWith(100) == nil || !v.Draining(6000) {
 		t.Fatalf("divided with %v, draining %v", v.DividedWith(100), v.Draining(6000))
 	}
-	type q = engine.Query
+	type q = route.Query
 	for _, tt := range []struct {
 		name              string
 		q                 q

@@ -27,12 +27,12 @@ func (b *Bus) leaseEnd() int64 {
 	if set.SafeWrites { // it may get its first slots before the next tick, and a lease that is no longer than this
 		gap = min(gap, set.NodeTimeout*7/8)
 	}
-	return b.opt.Engine.Until(int64(gap))
+	return b.opt.Engine.Lease.In(int64(gap))
 }
 
 // safeEnd returns the end of the lease that the voters have given, on the engine's clock.
 func (b *Bus) safeEnd() int64 {
-	from := b.opt.Engine.Until(0) // first: the process may be stopped between the two readings
+	from := b.opt.Engine.Lease.In(0) // first: the process may be stopped between the two readings
 	until, needed := b.m.SafeUntil()
 	if !needed {
 		return math.MaxInt64
@@ -49,7 +49,7 @@ func (b *Bus) renewLease() {
 	defer b.lease.mu.Unlock()
 	until := b.lastTick.Load()
 	if until != 0 && b.View() == b.view.Load() {
-		b.opt.Engine.RenewLease(until)
+		b.opt.Engine.Lease.Renew(until)
 	}
 }
 
@@ -63,20 +63,20 @@ func (b *Bus) limitLease() {
 	}
 	until := b.leaseEnd()
 	if set.SafeWrites {
-		until = min(until, b.opt.Engine.Until(int64(set.NodeTimeout*7/8)))
+		until = min(until, b.opt.Engine.Lease.In(int64(set.NodeTimeout*7/8)))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if b.lastTick.Load() > until {
 		b.lastTick.Store(until)
-		b.opt.Engine.LimitLease(until)
+		b.opt.Engine.Lease.Limit(until)
 	}
 }
 
 // whyLeaseOver returns why this primary refuses clients although its view does not say so, or "".
 // The driver publishes no view while it waits for the disk.
 func (b *Bus) whyLeaseOver(v *cluster.View) string {
-	if v.Mine.Empty() || !b.opt.Engine.LeaseOver() {
+	if v.Mine.Empty() || !b.opt.Engine.Lease.Over() {
 		return ""
 	}
 	if block := b.blocked.Load(); block.reply() != nil {

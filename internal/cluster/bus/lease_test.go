@@ -21,7 +21,7 @@ func TestLowerTimeoutShortensTheLease(t *testing.T) {
 	const hour = 3_600_000
 	setTimeout(10 * hour)
 	until(t, "a long lease", func() string {
-		if end := n.lastTick.Load(); end < n.e.Until(hour) || end > n.e.Until(100*hour) {
+		if end := n.lastTick.Load(); end < n.e.Lease.In(hour) || end > n.e.Lease.In(100*hour) {
 			return "not yet"
 		}
 		return ""
@@ -29,7 +29,7 @@ func TestLowerTimeoutShortensTheLease(t *testing.T) {
 	setTimeout(200)
 	defer n.Stall()()
 	until(t, "the lease runs out", func() string {
-		if !n.e.LeaseOver() {
+		if !n.e.Lease.Over() {
 			return "the node still serves"
 		}
 		return ""

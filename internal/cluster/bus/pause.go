@@ -59,7 +59,7 @@ func (b *Bus) resumeWrites(e cluster.ResumeWrites) {
 	b.pause.id = 0
 	if e.Lapsed {
 		b.lastTick.Store(0)
-		b.opt.Engine.DropLease()
+		b.opt.Engine.Lease.Drop()
 	}
 	b.opt.Engine.Unpause(failoverPause)
 	b.pause.mu.Unlock()

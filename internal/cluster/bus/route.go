@@ -4,9 +4,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // redirectSettings are the directives that redirects obey.
@@ -38,11 +39,11 @@ const (
 	errTryAgain = "TRYAGAIN Multiple keys request during rehashing of slot"
 )
 
-// Unserved implements engine.Router.
+// Unserved implements route.Router.
 func (r *router) Unserved(slot uint16) bool { return !r.v.NoRedirect && r.v.Owner(int(slot)) == nil }
 
-// Route implements engine.Router.
-func (r *router) Route(q *engine.Query) string {
+// Route implements route.Router.
+func (r *router) Route(q *route.Query) string {
 	v, slot := r.v, int(q.Slot)
 	if v.Safe.Stuck && !q.Shard && r.inShard(slot) {
 		return notLeading(v)
@@ -146,7 +147,7 @@ func (r *router) Route(q *engine.Query) string {
 	}
 	if owner == me && !q.Shard && v.Safe.Given(slot) {
 		if r.b.opt.Engine.SlotShut(q.Slot) {
-			return engine.RouteLater
+			return route.Later
 		}
 		return errGiven
 	}
@@ -176,7 +177,7 @@ func notLeading(v *cluster.View) string {
 	return errNoLead
 }
 
-func (r *router) redirect(kind string, slot int, to *cluster.NodeView, q *engine.Query, set redirectSettings) string {
+func (r *router) redirect(kind string, slot int, to *cluster.NodeView, q *route.Query, set redirectSettings) string {
 	var b strings.Builder
 	b.WriteString(kind)
 	b.WriteByte(' ')

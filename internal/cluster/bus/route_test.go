@@ -4,10 +4,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
-	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // fixed is chance without any.
@@ -59,7 +60,7 @@ func TestRoute(t *testing.T) {
 		unbound  = "CLUSTERDOWN Hash slot not served"
 		tryAgain = "TRYAGAIN Multiple keys request during rehashing of slot"
 	)
-	type q = engine.Query
+	type q = route.Query
 	tests := []struct {
 		name              string
 		replica, fail     bool // who decides, and whether the cluster is down

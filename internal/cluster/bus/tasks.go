@@ -116,6 +116,6 @@ func (a *applier) carryOut(e cluster.Task) {
 		}
 	case cluster.SlotsLost:
 		back := shardSlots(b.View()) // slots that are ours again by now
-		eng.DropShardSubscriptions(func(slot uint16) bool { return e.Slots.Has(int(slot)) && !back.Has(int(slot)) })
+		eng.PubSub.DropShardSubscriptions(func(slot uint16) bool { return e.Slots.Has(int(slot)) && !back.Has(int(slot)) })
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -17,7 +19,7 @@ func withMeanwhile(t *testing.T, f func(n *node, b *forged.Peer)) *node {
 	n, _, b := movingNode(t)
 	b.Set(func(h *cluster.Message) { h.ConfigEpoch, h.CurrentEpoch = 10, 10 })
 	b.Ping()
-	n.e.SetTable(command.NewTable(engine.Specs(), Specs(n.Bus), []*command.Spec{{Name: "meanwhile", Group: command.Cluster, Arity: 1,
+	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), Specs(n.Bus), []*command.Spec{{Name: "meanwhile", Group: command.Cluster, Arity: 1,
 		Flags: command.Session, Run: func(c *command.Ctx) { f(n, b); c.OK() }}}))
 	return n
 }

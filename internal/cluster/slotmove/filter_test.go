@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
@@ -15,7 +17,7 @@ import (
 // Of the log of effects go exactly the writes to the slots, whatever pieces the
 // log comes in.
 func TestFilter(t *testing.T) {
-	table := command.NewTable(engine.Specs(), types.Specs())
+	table := command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs())
 	slots := someSlots(int(hashslot.Slot([]byte("in"))))
 	var log []byte
 	for _, line := range []string{"SELECT 0", "SET {in}a 1", "SET out 1", "PING", "MULTI", "INCR {in}n", "INCR out", "EXEC", "DEL {in}a {in}b",

@@ -38,8 +38,7 @@ func (i *importer) ImportFailed(errText string) {
 	i.step(Event{Kind: EvFail, Text: "Failed to apply a command: " + errText})
 }
 
-// Closed is called by the engine, which finds it in Session.Ext, when the session has
-// ended.
+// Closed implements engine.Importer.
 func (i *importer) Closed() { i.step(Event{Kind: EvClosed}) }
 
 // step gives an event to the machine and does what follows. Any goroutine may call it,
@@ -240,8 +239,7 @@ func (m *Mover) establish(c *command.Ctx, msg *Msg) {
 	m.tell(i.hello())
 	m.tellValkey(i)
 	m.o.Log.Info("Slot import begins", "name", i.name, "slots", i.slots.String(), "node", i.source)
-	s.Ext = i
-	s.BecomeImport([]byte("+OK\r\n"))
+	s.BecomeImport(i, []byte("+OK\r\n"))
 }
 
 // cleaningPatience is how long a new import waits for the end of one that was given up.

@@ -188,7 +188,7 @@ func empty(st *store.Store, slot int) bool { return st.SlotKeys(uint16(slot)) ==
 func (m *Mover) syncSlots(c *command.Ctx) {
 	s := engine.SessionOf(c)
 	msg, errText := ParseMsg(c.Argv[2:])
-	i, importing := s.Ext.(*importer)
+	i, importing := s.Link.Import.(*importer)
 	switch {
 	case errText != "" && s.IsPrimary() && !importing: // it is between two other nodes, of a newer version
 	case errText != "":

@@ -9,9 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/labtest"
 )
 
@@ -223,13 +224,13 @@ func TestProbeOfReplica(t *testing.T) {
 	m := New(Options{Engine: n.E, Cluster: new(oneOwner)})
 	probe := &Msg{Kind: MsgProbe, Name: jobN, Slots: someSlots(7)}
 	for replica, want := range map[bool]string{true: probeWait, false: probeNever} {
-		n.E.SetView(&engine.View{Replica: replica})
+		n.E.SetView(&route.View{Replica: replica})
 		if got := m.answerProbe(probe); got != want {
 			t.Errorf("replica %v: %s, want %s", replica, got, want)
 		}
 	}
 	// Whoever has succeeded it says so while it has not settled that.
-	n.E.SetView(&engine.View{})
+	n.E.SetView(&route.View{})
 	m.fromPrimary(&Msg{Kind: MsgEstablish, Source: nodeA, Name: jobN, Slots: someSlots(7)})
 	for _, left := range []int64{0, 1000} {
 		m.fromPrimary(&Msg{Kind: MsgTaking, Name: jobN, Left: left})

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
@@ -53,7 +55,7 @@ func with(t *testing.T, name, value string) *ACL {
 
 // table has the commands that the rules in these tests name.
 func table(a *ACL) *command.Table {
-	return command.NewTable(a.Specs(), engine.Specs(), types.Specs())
+	return command.NewTable(a.Specs(), engine.Specs(), clientcmd.Specs(), types.Specs())
 }
 
 const (
@@ -305,9 +307,12 @@ func TestRewrittenLine(t *testing.T) {
 	}
 }
 
-type user string
+type user struct {
+	command.Client
+	name string
+}
 
-func (u user) User() string          { return string(u) }
+func (u user) User() string          { return u.name }
 func (u user) ReadUsers(read func()) { read() }
 
 // do runs an ACL command and returns the reply's bytes.
@@ -317,7 +322,7 @@ func do(a *ACL, line string) string {
 		argv = append(argv, []byte(w))
 	}
 	spec := a.table.Lookup(argv)
-	c := command.Ctx{Writer: new(resp.Writer), Env: &command.Env{Table: a.table}, Client: user("default")}
+	c := command.Ctx{Writer: new(resp.Writer), Env: &command.Env{Table: a.table}, Client: user{name: "default"}}
 	c.Reset(spec, argv)
 	spec.Run(&c)
 	return string(c.Buf)

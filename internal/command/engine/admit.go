@@ -3,6 +3,8 @@ package engine
 import (
 	"strings"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -21,7 +23,7 @@ import (
 // If ok is true, the command has its locks and goes by v and g. If not, it has its reply,
 // or the session is to end. A command that is only queued takes just the locks of its own
 // keys.
-func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok bool) {
+func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32, ok bool) {
 	c, e, l := &s.ctx, s.e, &s.held
 	patient := spec.Flags&command.AllowBusy != 0 || s.special&specialPrimary != 0
 	for evicted, again := false, false; ; again = true {
@@ -49,7 +51,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 			}
 			waited = waited || widened
 		}
-		if e.rules.Load() != s.rules {
+		if e.rules.Load() != s.login.rules {
 			l.unlock(e.Store)
 			if !s.checkRights(spec, s.sent(spec)) {
 				return nil, 0, false
@@ -61,7 +63,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 		}
 		if waited || again {
 			now := max(s.lap(), s.began)
-			c.Now, s.asleep = e.nowAt(now), e.lapsed(now)
+			c.Now, s.asleep = e.nowAt(now), e.Lease.Lapsed(now)
 		}
 		if queue {
 			c.DB = e.Store.DB(s.multi.db)
@@ -95,7 +97,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *View, g uint32, ok b
 				if strings.HasPrefix(text, "ASK ") || strings.HasPrefix(text, "TRYAGAIN ") {
 					s.touched |= command.ReadOnly // it tells that keys are gone, as a read would
 				}
-				if text == RouteLater {
+				if text == route.Later {
 					if !s.sitOutPause() {
 						return nil, 0, false
 					}

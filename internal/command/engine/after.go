@@ -16,6 +16,14 @@ const (
 	interestTracking
 )
 
+func (e *Engine) setInterest(bit uint32, on bool) {
+	if on {
+		e.interest.Or(bit)
+	} else {
+		e.interest.And(^bit)
+	}
+}
+
 // after passes what the command in s.ctx did to everyone concerned. It runs under the
 // command's slot locks.
 func (s *Session) after() {
@@ -121,7 +129,7 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 			continue
 		}
 		if in&interestWatch != 0 {
-			e.watches.touch(ch.DB, ch.Key, ch.Event)
+			e.Watches.Touch(ch.DB, ch.Key, ch.Event)
 		}
 		if in&interestBlock != 0 {
 			var l *held
@@ -131,8 +139,8 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 			e.waiters.signal(l, ch)
 		}
 		if in&interestTracking != 0 {
-			e.tellReaders(by, ch.Key)
-			if e.tracking.broadcasts() {
+			e.Tracking.TellReaders(by.Cache(), ch.Key)
+			if e.Tracking.Broadcasts() {
 				changed = append(changed, ch.Key)
 			}
 		}
@@ -147,7 +155,7 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 			by.multi.changed = append(by.multi.changed, bytes.Clone(key))
 		}
 	default:
-		e.broadcast(by, changed)
+		e.Tracking.Broadcast(by.Cache(), changed)
 	}
 }
 

@@ -55,7 +55,7 @@ func (e *Engine) exclude(slots *SlotSet, f func()) {
 
 // awaitRunning waits for Running. It gives up and returns false if a script has been
 // running for longer than busy-reply-threshold.
-func (e *Engine) awaitRunning() bool { return !e.scriptBusy() && e.awaitUnlessBusy(e.Running()) }
+func (e *Engine) awaitRunning() bool { return !e.ScriptBusy() && e.awaitUnlessBusy(e.Running()) }
 
 // awaitUnlessBusy waits until over is closed, and gives up as awaitRunning does.
 func (e *Engine) awaitUnlessBusy(over <-chan struct{}) bool {
@@ -66,7 +66,7 @@ func (e *Engine) awaitUnlessBusy(over <-chan struct{}) bool {
 		case <-over:
 			return true
 		case <-poll.C:
-			if e.scriptBusy() {
+			if e.ScriptBusy() {
 				return false
 			}
 		}
@@ -75,7 +75,7 @@ func (e *Engine) awaitUnlessBusy(over <-chan struct{}) bool {
 
 const busyPoll = 20 * time.Millisecond
 
-func (e *Engine) scriptBusy() bool { return e.SlowScript != nil && e.SlowScript(false) }
+func (e *Engine) ScriptBusy() bool { return e.SlowScript != nil && e.SlowScript(false) }
 
 // excludesScripts reports whether the planned command needs the lock for undeclared keys.
 // Scripts that use such keys do. So do commands that must not start while such a script is
@@ -88,9 +88,9 @@ func (s *Session) excludesScripts(spec *command.Spec) bool {
 	return spec.Flags&command.Freezes != 0 || spec == s.e.exec && s.multi.world
 }
 
-// mayDelete reports whether the gates let the node delete a key of its own accord, by expiry
+// MayDelete reports whether the gates let the node delete a key of its own accord, by expiry
 // or eviction. The caller holds the key's slot lock.
-func (e *Engine) mayDelete() bool {
+func (e *Engine) MayDelete() bool {
 	return !e.Gate(GateLoading | GatePauseWrite | GatePauseAll | GateImport)
 }
 

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -43,7 +45,7 @@ func benchEngine(b testing.TB, keys int) (*engine.Engine, *engine.Session) {
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())
 	e := engine.New(engine.Options{Store: st, Env: env})
-	e.SetTable(command.NewTable(engine.Specs(), types.Specs()))
+	e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs()))
 	s := e.Open(&nullConn{})
 	var buf []byte
 	val := make([]byte, 64)

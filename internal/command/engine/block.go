@@ -7,6 +7,8 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -86,13 +88,13 @@ func (s *Session) park(b *command.Block) bool {
 		p.locks.Add(k.Slot)
 	}
 	s.endAsking()
-	if s.e.monitors.n.Load() != 0 {
-		s.e.monitors.feed(s, c.Spec, c.Argv)
+	if s.e.monitors.Active() {
+		s.showCommand(c.Spec, c.Argv, false)
 	}
 	p.spent = time.Duration(s.e.nanos() - s.began)
 	s.foldTally()
-	s.lastCmd.Store(c.Spec)
-	s.active.Store(s.began)
+	s.shown.lastCmd.Store(c.Spec)
+	s.shown.active.Store(s.began)
 	s.releasePushes()
 	bs.left = true
 	s.e.waiters.add(p, b.Args)
@@ -108,7 +110,7 @@ func (s *Session) park(b *command.Block) bool {
 // countBlocked changes the memory that a parked session holds. No batch ends while it is parked, so
 // countHeld never sees this part.
 func (s *Session) countBlocked(n int64) {
-	s.subSize.Add(n)
+	s.shown.blockedSize.Add(n)
 	s.e.held.Add(n)
 }
 
@@ -319,8 +321,8 @@ func (s *Session) retry(p *parked, l *held) bool {
 		text = s.lacks(p.spec, p.argv)
 	}
 	if text == "" && v.Cluster {
-		s.asleep = e.lapsed(e.nanos())
-		if text = s.route(v, p.spec, c.Keys); text == RouteLater {
+		s.asleep = e.Lease.Lapsed(e.nanos())
+		if text = s.route(v, p.spec, c.Keys); text == route.Later {
 			text, wait = "", true
 			e.freezes.deferred.Store(true)
 		}
@@ -371,7 +373,7 @@ func (s *Session) recheck() {
 	if p == nil || p.custom != nil || !v.Cluster || len(p.places) == 0 {
 		return
 	}
-	asleep := e.lapsed(e.nanos())
+	asleep := e.Lease.Lapsed(e.nanos())
 	if !asleep && v.Owns(p.places[0].list.slot) {
 		return // do not wait for a command that may hold the slot for long
 	}
@@ -390,7 +392,7 @@ func (s *Session) recheck() {
 	s.flags |= flagAsking // commands that wait for an importing slot may stay
 	text := s.route(e.View(), p.spec, c.Keys[:1])
 	s.flags &^= flagAsking
-	if text != "" && text != RouteLater {
+	if text != "" && text != route.Later {
 		s.endLocked(ending{how: endError, text: text})
 	}
 }
@@ -403,7 +405,7 @@ func (e *Engine) RecheckBlocked(roleLost bool) {
 		if roleLost && s.outlastsRole() {
 			continue
 		}
-		if to := e.redirect.Load(); roleLost && to != nil && s.state.Load()&flagRedirect != 0 {
+		if to := e.redirect.Load(); roleLost && to != nil && s.shown.state.Load()&FlagRedirect != 0 {
 			s.Unblock(*to, false)
 		} else if roleLost {
 			s.Unblock(command.ErrUnblockedRole, true)

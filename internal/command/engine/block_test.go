@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/route"
 )
 
 // Clients of a key are served in the order in which they came, one element each.
@@ -185,7 +185,7 @@ func TestRoleLostEndsBlocks(t *testing.T) {
 	c := l.dial()
 	c.send("BLPOP q 0")
 	l.blocked(1)
-	l.SetView(&engine.View{Replica: true})
+	l.SetView(&route.View{Replica: true})
 	l.RecheckBlocked(true)
 	c.wantRaw("-UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)\r\n")
 	select {
@@ -198,11 +198,11 @@ func TestRoleLostEndsBlocks(t *testing.T) {
 // router refuses every slot that View.Own does not have.
 type router struct{ answer string }
 
-func (r router) Route(q *engine.Query) string { return r.answer }
-func (r router) Unserved(uint16) bool         { return false }
+func (r router) Route(q *route.Query) string { return r.answer }
+func (r router) Unserved(uint16) bool        { return false }
 
-func clusterView(answer string, own func(slot int) bool) *engine.View {
-	v := &engine.View{Cluster: true, Own: new([256]uint64), Router: router{answer}}
+func clusterView(answer string, own func(slot int) bool) *route.View {
+	v := &route.View{Cluster: true, Own: new([256]uint64), Router: router{answer}}
 	for i := range 16384 {
 		if own(i) {
 			v.Own[i>>6] |= 1 << (i & 63)

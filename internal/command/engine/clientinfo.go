@@ -1,19 +1,37 @@
 package engine
 
 import (
-	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
 	"unsafe"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientinfo"
 )
 
-// CLIENT LIST reads what it shows of other sessions from where they publish it: atomics,
-// fields under their mutex, the connection, and the subscriptions, which change only under
-// the lock of pubsub.
+// shown is the part of a session's state that other goroutines read, mostly for CLIENT LIST.
+type shown struct {
+	mu                    sync.Mutex // guards the texts, and writes of login.user and login.account
+	name, libName, libVer string
+
+	lastCmd     atomic.Pointer[command.Spec]
+	active      atomic.Int64  // nanos of the last command
+	ran         atomic.Int64  // commands
+	queuedSize  atomic.Int64  // bytes of the commands in the transaction
+	replyBuffer atomic.Int64  // capacity of the buffer for replies
+	blockedSize atomic.Int64  // bytes of a blocked command
+	header      atomic.Int64  // see showHeader
+	state       atomic.Uint32 // flags | special<<16
+	db          atomic.Int32
+	queued      atomic.Int32 // commands in the transaction, -1 outside of one
+	proto3      atomic.Bool
+}
 
 // typeName returns the client's type as CLIENT LIST TYPE and KILL TYPE name it. Any
 // goroutine.
 func (s *Session) typeName() string {
-	st := s.state.Load()
+	st := s.shown.state.Load()
 	switch {
 	case st>>16&specialPrimary != 0:
 		return "master"
@@ -27,25 +45,24 @@ func (s *Session) typeName() string {
 	return "normal"
 }
 
-// userName returns what User does, on any goroutine.
-func (s *Session) userName() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.user
-}
+// Subscribed reports whether the client has subscriptions. Any goroutine.
+func (s *Session) Subscribed() bool { return s.shown.state.Load()>>16&specialSub != 0 }
+
+// RESP3 reports whether the client uses that protocol. Any goroutine.
+func (s *Session) RESP3() bool { return s.shown.proto3.Load() }
 
 // Interests reports whether the client has subscriptions, and whether it watches keys. Any
 // goroutine.
 func (s *Session) Interests() (subscribed, watches bool) {
-	return s.state.Load()>>16&specialSub != 0, s.watching.Load() > 0
+	return s.Subscribed(), s.watcher.Len() > 0
 }
 
 // appendFlags appends the letters of the flags field.
 func (s *Session) appendFlags(dst []byte) []byte {
 	n := len(dst)
-	st := s.state.Load()
+	st := s.shown.state.Load()
 	special := st >> 16
-	track := s.track.options.Load()
+	track := s.cache.Status()
 	for _, f := range []struct {
 		on     bool
 		letter byte
@@ -55,18 +72,18 @@ func (s *Session) appendFlags(dst []byte) []byte {
 		{st&flagMonitor != 0, 'O'},
 		{special&specialPrimary != 0, 'M'},
 		{special&specialSub != 0, 'P'},
-		{s.queued.Load() >= 0, 'x'},
+		{s.shown.queued.Load() >= 0, 'x'},
 		{s.Parked(), 'b'},
-		{track != nil, 't'},
-		{track != nil && s.track.broken.Load(), 'R'},
-		{track != nil && track.bcast, 'B'},
-		{s.multi.casDirty.Load(), 'd'},
+		{track.On, 't'},
+		{track.Broken, 'R'},
+		{track.Broadcast, 'B'},
+		{s.watcher.Changed(), 'd'},
 		{s.kill.Load(), 'A'},
 		{s.conn.Unix(), 'U'},
-		{st&flagReadOnly != 0, 'r'},
-		{st&flagNoEvict != 0, 'e'},
-		{st&flagNoTouch != 0, 'T'},
-		{st&flagImportSource != 0, 'I'},
+		{st&FlagReadOnly != 0, 'r'},
+		{st&FlagNoEvict != 0, 'e'},
+		{st&FlagNoTouch != 0, 'T'},
+		{st&FlagImportSource != 0, 'I'},
 		{s.IsImport(), 'i'},
 		{s.isExport(), 'E'},
 	} {
@@ -81,130 +98,69 @@ func (s *Session) appendFlags(dst []byte) []byte {
 }
 
 // FollowsRedirects reports whether the client has sent CLIENT CAPA redirect.
-func (s *Session) FollowsRedirects() bool { return s.state.Load()&flagRedirect != 0 }
+func (s *Session) FollowsRedirects() bool { return s.shown.state.Load()&FlagRedirect != 0 }
 
-// appendCapabilities appends the letters of the capa field.
-func (s *Session) appendCapabilities(dst []byte) []byte {
+// Info describes the connection. me is the session that asks, on whose goroutine this runs, or nil.
+func (s *Session) Info(me *Session) clientinfo.Info {
+	e, track := s.e, s.cache.Status()
+	i := clientinfo.Info{
+		Valkey: e.Env.Valkey, ID: s.ID, Type: s.typeName(),
+		Addr: s.conn.RemoteAddr(), LocalAddr: s.conn.LocalAddr(), Unix: s.conn.Unix(), FD: s.conn.FD(),
+		Age: max(0, e.Clock.Since(s.conn.Created())), Idle: time.Duration(max(0, e.nanos()-s.shown.active.Load())),
+		Flags: string(s.appendFlags(nil)), DB: int(s.shown.db.Load()), Protocol: 2, Command: "NULL", Commands: s.shown.ran.Load(),
+		Queued: int(s.shown.queued.Load()), Watched: s.watcher.Len(), Redirect: track.Redirect,
+		QueuedBytes: s.shown.queuedSize.Load(), ReplyBuffer: s.shown.replyBuffer.Load(), Unsent: int64(s.conn.OutputPending()),
+	}
+	i.Channels, i.Patterns, i.ShardChannels = s.subscriber.Counts()
+	s.shown.mu.Lock()
+	i.Name, i.Library, i.LibraryVersion, i.User = s.shown.name, s.shown.libName, s.shown.libVer, s.login.user
+	s.shown.mu.Unlock()
+	if s.IsPrimary() {
+		i.User = "(superuser)"
+	}
+	if s.RESP3() {
+		i.Protocol = 3
+	}
 	if s.FollowsRedirects() {
-		dst = append(dst, 'r')
+		i.Capabilities = "r"
 	}
-	return dst
-}
-
-// appendInfo appends the line of CLIENT LIST about s, without the line end. me is the
-// session that asks; this runs on its goroutine.
-func (s *Session) appendInfo(dst []byte, me *Session) []byte {
-	num := func(name string, n int64) {
-		dst = append(dst, ' ')
-		dst = append(dst, name...)
-		dst = append(dst, '=')
-		dst = strconv.AppendInt(dst, n, 10)
+	if spec := s.shown.lastCmd.Load(); spec != nil {
+		i.Command = spec.Full
 	}
-	text := func(name, v string) {
-		dst = append(dst, ' ')
-		dst = append(dst, name...)
-		dst = append(dst, '=')
-		dst = append(dst, v...)
-	}
-	valkey := s.e.Env.Valkey // it has capa and watch amid the fields of Redis 7.2
 	used, capacity := s.conn.QueryBuffer()
-	used = max(used-int(s.header.Load()), 0)
-	out := int64(s.conn.OutputPending())
-	queuedSize := s.queuedSize.Load()
-	idle := max(0, s.e.nanos()-s.active.Load()) / 1e6
-	cmd, argv := "NULL", int64(0)
-	if spec := s.lastCmd.Load(); spec != nil {
-		cmd = spec.Full
-	}
+	used = max(used-int(s.shown.header.Load()), 0)
 	if s == me {
-		cmd, idle = s.ctx.Spec.Full, 0
+		i.Command, i.Idle = s.ctx.Spec.Full, 0
 		for _, a := range s.ctx.Argv {
-			argv += int64(len(a))
+			i.Arguments += int64(len(a))
 		}
-		if !valkey { // which counts only what has yet to run
+		if !i.Valkey { // which counts only what has yet to run
 			used += wireSize(s.ctx.Argv)
 		}
 	}
-	s.e.pubsub.mu.RLock()
-	sub, psub, ssub := len(s.sub.channels), len(s.sub.patterns), len(s.sub.shard)
-	s.e.pubsub.mu.RUnlock()
-	s.mu.Lock()
-	name, libName, libVer, user := s.name, s.libName, s.libVer, s.user
-	s.mu.Unlock()
-	if s.IsPrimary() {
-		user = "(superuser)"
-	}
-	redir := int64(-1)
-	if t := s.track.options.Load(); t != nil {
-		redir = t.redirect
-	}
-	resp := int64(2)
-	if s.proto3.Load() {
-		resp = 3
-	}
-	events := "r"
-	if out > 0 {
-		events = "rw"
-	}
-	chunks := int64(0)
-	if out > 0 {
-		chunks = 1
-	}
-
-	dst = append(dst, "id="...)
-	dst = strconv.AppendInt(dst, s.ID, 10)
-	text("addr", s.conn.RemoteAddr())
-	text("laddr", s.conn.LocalAddr())
-	num("fd", int64(s.conn.FD()))
-	text("name", name)
-	num("age", max(0, int64(s.e.Clock.Since(s.conn.Created())/time.Second)))
-	num("idle", idle/1000)
-	dst = append(dst, " flags="...)
-	dst = s.appendFlags(dst)
-	if valkey {
-		dst = s.appendCapabilities(append(dst, " capa="...))
-	}
-	num("db", int64(s.sdb.Load()))
-	num("sub", int64(sub))
-	num("psub", int64(psub))
-	num("ssub", int64(ssub))
-	num("multi", int64(s.queued.Load()))
-	if valkey {
-		num("watch", int64(s.watching.Load()))
-	}
-	num("qbuf", int64(used))
-	num("qbuf-free", max(0, int64(capacity-used)))
-	num("argv-mem", argv)
-	num("multi-mem", queuedSize)
-	num("rbs", s.replyBuffer.Load())
-	num("rbp", s.replyBuffer.Load())
-	num("obl", 0)
-	num("oll", chunks)
-	num("omem", out)
-	total := s.MemUsed() + argv
-	if t := s.track.options.Load(); t != nil && valkey {
-		// As in Valkey, the table of prefixes is the server's, though maxmemory-clients counts it.
-		for _, p := range t.prefixes {
-			total -= int64(len(p)+subCost) - int64(unsafe.Sizeof(p))
-		}
-	}
-	num("tot-mem", max(total, 0))
-	text("events", events)
-	text("cmd", cmd)
-	text("user", user)
-	num("redir", redir)
-	num("resp", resp)
-	text("lib-name", libName)
-	text("lib-ver", libVer)
-	if !valkey {
-		num("watch", int64(s.watching.Load()))
-		dst = s.appendCapabilities(append(dst, " capa="...))
+	i.Query, i.QueryFree = int64(used), int64(max(0, capacity-used))
+	i.Total = s.MemUsed() + i.Arguments
+	if i.Valkey { // there the table of prefixes is the server's, though maxmemory-clients counts it
+		i.Total = max(0, i.Total-track.Bytes+int64(track.Prefixes)*int64(unsafe.Sizeof("")))
 	}
 	if t, ok := s.conn.(interface{ Traffic() (in, out int64) }); ok {
-		in, out := t.Traffic()
-		num("tot-net-in", in)
-		num("tot-net-out", out)
+		i.HasTraffic = true
+		i.NetIn, i.NetOut = t.Traffic()
 	}
-	num("tot-cmds", s.ran.Load())
-	return dst
+	return i
+}
+
+// SetLibrary records the name of the client's library (CLIENT SETINFO).
+func (s *Session) SetLibrary(name string) { s.shown.setText(&s.shown.libName, name) }
+
+// SetLibraryVersion records the version of the client's library.
+func (s *Session) SetLibraryVersion(version string) { s.shown.setText(&s.shown.libVer, version) }
+
+// SetName names the connection. The name must pass ValidName.
+func (s *Session) SetName(name []byte) { s.shown.setText(&s.shown.name, string(name)) }
+
+func (v *shown) setText(field *string, text string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	*field = text
 }

@@ -21,7 +21,6 @@ func (c *clients) init() {
 }
 
 func (c *clients) add(s *Session) {
-	s.ID = s.e.lastID.Add(1)
 	c.mu.Lock()
 	c.byID[s.ID] = s
 	c.mu.Unlock()
@@ -61,14 +60,14 @@ func (e *Engine) ClientCount() int {
 
 // Name returns the name set with CLIENT SETNAME. Any goroutine.
 func (s *Session) Name() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.name
+	s.shown.mu.Lock()
+	defer s.shown.mu.Unlock()
+	return s.shown.name
 }
 
 // User returns the name under which the client has logged in. Only its own goroutine may
 // call it.
-func (s *Session) User() string { return s.user }
+func (s *Session) User() string { return s.login.user }
 
 // Local reports whether the client is on this machine: on a unix socket or on
 // the loopback interface.
@@ -149,14 +148,33 @@ func (s *Session) awaitStopped(by *Session) {
 // publishState copies the parts of the session's own state that CLIENT LIST shows to where
 // other goroutines may read them.
 func (s *Session) publishState() {
-	s.sdb.Store(int32(s.dbIndex))
-	s.proto3.Store(s.out.Proto == 3)
-	s.state.Store(s.flags | s.special<<16)
+	s.shown.db.Store(int32(s.dbIndex))
+	s.shown.proto3.Store(s.out.Proto == 3)
+	s.shown.state.Store(s.flags | s.special<<16)
 }
 
 // Library returns the client library's name as set with CLIENT SETINFO. Any goroutine.
 func (s *Session) Library() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.libName
+	s.shown.mu.Lock()
+	defer s.shown.mu.Unlock()
+	return s.shown.libName
+}
+
+// KillClients closes connections for a command of s. If s is among them, it closes after the reply.
+// When KillClients returns, the others run nothing any more. In a transaction it does not wait for
+// that: nothing else runs then, and a command that waits for its locks cannot stop.
+func (s *Session) KillClients(victims []*Session) {
+	for _, v := range victims {
+		if v == s {
+			s.closing = true
+		} else {
+			v.Kill()
+			v.leave()
+		}
+	}
+	for _, v := range victims {
+		if v != s && !s.ctx.World {
+			v.awaitStopped(s)
+		}
+	}
 }

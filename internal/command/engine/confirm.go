@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"sync"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -53,7 +55,7 @@ func dataFlags(spec *command.Spec, replica bool) command.Flags {
 
 // refuseKeyless returns the error for a command without keys that would use data which this
 // node cannot vouch for, or "". Commands with keys are refused by route.
-func (s *Session) refuseKeyless(v *View, spec *command.Spec) string {
+func (s *Session) refuseKeyless(v *route.View, spec *command.Spec) string {
 	flags, script := dataFlags(spec, v.Replica), spec.Strays != nil
 	if spec == s.e.exec && !s.multi.dirty {
 		for _, q := range s.multi.queue {
@@ -65,7 +67,7 @@ func (s *Session) refuseKeyless(v *View, spec *command.Spec) string {
 	case v.Replica && flags == command.ReadOnly && s.e.Gate(GateUnconfirmed):
 		return errUnconfirmed
 	case !v.Replica && (flags != 0 || script) && (s.asleep || v.Refusal != ""):
-		return cmp.Or(v.Refusal, errClusterDown)
+		return cmp.Or(v.Refusal, route.ErrClusterDown)
 	}
 	return ""
 }

@@ -3,6 +3,8 @@ package engine
 import (
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -16,8 +18,8 @@ func TestCommandsThatShowDataWait(t *testing.T) {
 		{Full: "cluster|getkeysinslot", Parent: parent},
 	} {
 		var direct, nested Session
-		direct.markTouched(&View{Safe: true}, spec)
-		nested.markFlags(&View{Safe: true}, spec)
+		direct.markTouched(&route.View{Safe: true}, spec)
+		nested.markFlags(&route.View{Safe: true}, spec)
 		if !direct.usedData() || !nested.usedData() {
 			t.Errorf("%s waits: without keys %v, with keys or in a script %v", spec.Full, direct.usedData(), nested.usedData())
 		}

@@ -5,6 +5,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/types"
@@ -23,7 +26,7 @@ func safeLab(t *testing.T) (*lab, *replicaSet) {
 	l, r := newLab(t), &replicaSet{}
 	r.changed.L = &r.mu
 	l.AwaitConfirmed = r.await
-	l.SetView(&engine.View{Safe: true})
+	l.SetView(&route.View{Safe: true})
 	return l, r
 }
 
@@ -125,7 +128,7 @@ func TestPlainMessageDoesNotWait(t *testing.T) {
 func TestKeylessCommandsNeedALeader(t *testing.T) {
 	l, _ := safeLab(t)
 	c := l.dial()
-	l.SetView(&engine.View{Safe: true, Refusal: "CLUSTERDOWN no"})
+	l.SetView(&route.View{Safe: true, Refusal: "CLUSTERDOWN no"})
 	for _, line := range []string{"keys *", "scan 0", "randomkey", "dbsize", "flushall"} {
 		if got := c.do(line); got != "-CLUSTERDOWN no\r\n" {
 			t.Errorf("%s = %q, want the refusal", line, got)
@@ -134,13 +137,13 @@ func TestKeylessCommandsNeedALeader(t *testing.T) {
 	c.send("multi", "dbsize", "exec", "ping")
 	c.want("+OK +QUEUED -CLUSTERDOWN^no +PONG")
 
-	l.SetView(&engine.View{Safe: true})
-	l.DropLease()
+	l.SetView(&route.View{Safe: true})
+	l.Lease.Drop()
 	if got := c.do("keys *"); !strings.HasPrefix(got, "-CLUSTERDOWN") {
 		t.Errorf("KEYS without a lease = %q", got)
 	}
 
-	l.SetView(&engine.View{Safe: true, Replica: true})
+	l.SetView(&route.View{Safe: true, Replica: true})
 	l.SetGate(engine.GateUnconfirmed, true)
 	if got := c.do("keys *"); !strings.HasPrefix(got, "-MASTERDOWN") {
 		t.Errorf("KEYS at a replica with unconfirmed writes = %q", got)
@@ -179,11 +182,11 @@ func TestBlockedCommandWithANotice(t *testing.T) {
 func TestHandOverWaitsForConfirmation(t *testing.T) {
 	for name, become := range map[string]func(*engine.Session){
 		"replica": (*engine.Session).BecomeReplica,
-		"import":  func(s *engine.Session) { s.BecomeImport([]byte("+OK\r\n")) },
+		"import":  func(s *engine.Session) { s.BecomeImport(silentImporter{}, []byte("+OK\r\n")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, replicas := safeLab(t)
-			l.SetTable(command.NewTable(engine.Specs(), types.Specs(), []*command.Spec{{Name: "become", Group: command.Generic,
+			l.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), []*command.Spec{{Name: "become", Group: command.Generic,
 				Since: "7.0.0", Arity: 1, Complexity: "O(1)", Summary: "Takes over the connection.", Flags: command.Session,
 				Run: func(c *command.Ctx) { become(engine.SessionOf(c)) }}}))
 			c := l.dial()
@@ -198,3 +201,8 @@ func TestHandOverWaitsForConfirmation(t *testing.T) {
 		})
 	}
 }
+
+type silentImporter struct{}
+
+func (silentImporter) ImportFailed(string) {}
+func (silentImporter) Closed()             {}

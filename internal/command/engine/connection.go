@@ -3,6 +3,8 @@ package engine
 import (
 	"slices"
 
+	"github.com/skeindb/skein/internal/command/pubsub"
+
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -32,46 +34,7 @@ func Specs() []*command.Spec {
 			Summary: "Forgets the watched keys.", Flags: conn | command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy, Run: unwatchRun},
 		{Name: "monitor", Group: command.Server, Since: "1.0.0", Arity: 1, Complexity: "O(1)",
 			Summary: "Shows every command as it arrives.", Flags: conn | command.Admin | command.NoScript | command.Loading | command.Stale, Run: monitorRun},
-	}, slices.Concat(helloSpecs(), clientSpecs(), keyspaceSpecs(), pubsubSpecs())...)
-}
-
-func pubsubSpecs() []*command.Spec {
-	const f = command.Session | command.PubSubFlag | command.NoScript | command.Loading | command.Stale
-	channel := command.OneKey(command.NotKey)
-	channels := command.KeyRange(1, -1, 1, command.NotKey)
-	sub := func(name, since, syntax, complexity, summary string, arity int, run func(*command.Ctx)) *command.Spec {
-		return &command.Spec{Name: name, Group: command.PubSub, Since: since, Arity: arity, Complexity: complexity,
-			Summary: summary, Syntax: syntax, Flags: command.Session | command.PubSubFlag | command.Loading | command.Stale, Run: run}
-	}
-	return []*command.Spec{
-		{Name: "subscribe", Group: command.PubSub, Since: "2.0.0", Arity: -2, Complexity: "O(N) with the channels", Syntax: "channel...",
-			Summary: "Listens to channels.", Flags: f, Run: subscribeRun},
-		{Name: "psubscribe", Group: command.PubSub, Since: "2.0.0", Arity: -2, Complexity: "O(N) with the patterns", Syntax: "pattern...",
-			Summary: "Listens to the channels that match patterns.", Flags: f, Run: subscribeRun},
-		{Name: "ssubscribe", Group: command.PubSub, Since: "7.0.0", Arity: -2, Complexity: "O(N) with the channels", Syntax: "shardchannel...",
-			Summary: "Listens to shard channels.", Flags: f, Keys: channels, Run: ssubscribeRun},
-		{Name: "unsubscribe", Group: command.PubSub, Since: "2.0.0", Arity: -1, Complexity: "O(N) with the channels", Syntax: "[channel...]",
-			Summary: "Stops listening to channels.", Flags: f, Run: unsubscribeRun},
-		{Name: "punsubscribe", Group: command.PubSub, Since: "2.0.0", Arity: -1, Complexity: "O(N) with the patterns", Syntax: "[pattern...]",
-			Summary: "Stops listening to patterns.", Flags: f, Run: unsubscribeRun},
-		{Name: "sunsubscribe", Group: command.PubSub, Since: "7.0.0", Arity: -1, Complexity: "O(N) with the channels", Syntax: "[shardchannel...]",
-			Summary: "Stops listening to shard channels.", Flags: f, Keys: channels, Run: sunsubscribeRun},
-		{Name: "publish", Group: command.PubSub, Since: "2.0.0", Arity: 3, Complexity: "O(N+M) with the subscribers and the patterns", Syntax: "channel message",
-			Summary: "Sends a message to a channel.", Flags: command.Session | command.PubSubFlag | command.Loading | command.Stale | command.Fast | command.MayReplicate, Run: publishRun},
-		{Name: "spublish", Group: command.PubSub, Since: "7.0.0", Arity: 3, Complexity: "O(N) with the subscribers", Syntax: "shardchannel message",
-			Summary: "Sends a message to a shard channel.", Flags: command.Session | command.PubSubFlag | command.Loading | command.Stale | command.Fast | command.MayReplicate,
-			Keys: channel, Run: publishRun},
-		{Name: "pubsub", Group: command.PubSub, Since: "2.8.0", Arity: -2, Complexity: "Depends on the subcommand", Summary: "Container of commands about subscriptions.", Categories: []string{"-pubsub"},
-			Subs: []*command.Spec{
-				sub("channels", "2.8.0", "[pattern]", "O(N) with the channels", "Lists channels with subscribers.", -2, pubsubChannels),
-				{Name: "help", Group: command.PubSub, Since: "6.2.0", Arity: 2, Complexity: "O(1)", Summary: "Explains the subcommands.",
-					Flags: command.Session | command.Loading | command.Stale, Categories: []string{"-pubsub"}, Run: pubsubHelp},
-				sub("numsub", "2.8.0", "[channel...]", "O(N) with the channels asked for", "Counts the subscribers of channels.", -2, pubsubNumSub),
-				sub("numpat", "2.8.0", "", "O(1)", "Counts the patterns listened to.", 2, pubsubNumPat),
-				sub("shardchannels", "7.0.0", "[pattern]", "O(N) with the channels", "Lists shard channels with subscribers.", -2, pubsubChannels),
-				sub("shardnumsub", "7.0.0", "[shardchannel...]", "O(N) with the channels asked for", "Counts the subscribers of shard channels.", -2, pubsubNumSub),
-			}},
-	}
+	}, slices.Concat(helloSpecs(), keyspaceSpecs(), pubsub.Specs(func(c *command.Ctx) *pubsub.Subscriber { return &SessionOf(c).subscriber }))...)
 }
 
 func pingRun(c *command.Ctx) {
@@ -80,7 +43,7 @@ func pingRun(c *command.Ctx) {
 		c.Error(command.WrongArity("ping"))
 		return
 	}
-	if s.subs() > 0 && s.out.Proto == 2 {
+	if s.subscriber.Any() && s.out.Proto == 2 {
 		c.Array(2)
 		c.BulkString("pong")
 		if len(c.Argv) == 2 {

@@ -1,15 +1,18 @@
-// Package engine runs commands. A Session takes what its connection has read, plans and
-// touches a batch of commands, and runs each under the locks of its slots, if the gates let
-// it. What a command did (its changes and effects) is passed to the log, to WATCH, blocked
-// clients, subscribers and client-side caches before the locks are released. MULTI,
-// blocking, pub/sub and the commands about connections live here too.
+// Package engine runs commands. A Session takes what its connection has read, plans a batch of
+// commands, prefetches their keys, and runs each under the locks of its slots, unless the state of the
+// server forbids it. Before the locks are released, the command's changes go to the change log, to
+// WATCH, blocked clients, subscribers and client-side caches. Transactions, blocking commands and the
+// calls of scripts are here too, because they decide which locks are held.
+//
+// Features with state of their own are packages below this one: pubsub, tracking, watch, monitor,
+// route and hotkeys. The engine has one value of each, and a session one handle. Packages above it
+// add commands: clientcmd, acl, function, admin, observe and the value types.
 //
 // engine opens no sockets (netio does, behind Conn), writes no files and knows nothing of
-// replication: it appends effects to a Log and asks a Router where slots are. Commands on
-// values are under internal/types.
+// replication: it appends effects to a Log and asks a route.Router where slots are.
 //
-// Read engine.go, view.go, session.go, run.go, gates.go, after.go, multi.go, barrier.go,
-// block.go, waiters.go, pubsub.go, kept.go, push.go, confirm.go, tracking.go, client.go, clients.go.
+// Read engine.go, session.go, run.go, admit.go, gates.go, after.go, multi.go, barrier.go, block.go,
+// waiters.go, messages.go, push.go, confirm.go.
 //
 // # Goroutines and locks
 //
@@ -18,8 +21,8 @@
 // of locks: slot locks (ascending), a blocked session, then at most one leaf lock (log,
 // waiters, watches, clients, tracking). While a leaf lock is held no other lock is taken,
 // with these exceptions: the locks of pub/sub and monitors are held while messages are pushed
-// to sessions, which takes a session's push lock, then its connection's; pubsub.publishing is
-// held while a message enters the log; and tracking.mu is held while a shard of its table is cleaned.
+// to sessions, which takes a session's push lock, then its connection's; PubSub.Publishing is
+// held while a message enters the log; and the tracking table's lock is held while a shard of it is cleaned.
 package engine
 
 import (
@@ -28,6 +31,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/hotkeys"
+	"github.com/skeindb/skein/internal/command/monitor"
+	"github.com/skeindb/skein/internal/command/pubsub"
+	"github.com/skeindb/skein/internal/command/route"
+	"github.com/skeindb/skein/internal/command/tracking"
+	"github.com/skeindb/skein/internal/command/watch"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
@@ -55,10 +66,17 @@ type Engine struct {
 	// elections. They are the same but in tests that skip the second.
 	Clock, Nodes *moment.Clock
 
+	// The shared state of features that have packages of their own.
+	Lease    route.Lease
+	PubSub   pubsub.Broker
+	Tracking tracking.Table
+	Watches  watch.Table
+	Hot      hotkeys.Sampler
+
 	plans      planPool
 	bigReplies replyPool
 	held       atomic.Int64 // bytes of sessions, see HeldBySessions
-	view       atomic.Pointer[View]
+	view       atomic.Pointer[route.View]
 	gates      atomic.Uint32
 	scripts    atomic.Int32 // scripts that run now, or are about to
 	// AnyInScripts lets scripts call commands that are forbidden there, for tests (DEBUG).
@@ -105,21 +123,13 @@ type Engine struct {
 	busy     func() bool   // whether commands give up waiting for a script
 	limited  atomic.Bool   // some user may do less than everything
 	waiters  waiters
-	watches  watches
-	pubsub   pubsub
-	tracking tracking
-	monitors monitors
+	monitors monitor.Feed
 	pause    pauseState
 	freezes  freezes
 	keyless  keylessWriters
 	plain    plainWaits
-	stall    sync.Mutex   // held while GateStall is closed
-	lease    atomic.Int64 // nanos until which slots may be served without checking until (lease.go)
-	until    atomic.Int64 // end of the whole lease, in nanos and slept
-	slept    atomic.Int64
-	asleep   func() time.Duration
-	wokeAt   atomic.Int64 // nanos when a lapsed lease was renewed last
-	lost     atomic.Pointer[lostSlots]
+	stall    sync.Mutex // held while GateStall is closed
+	lost     route.Lost
 	slowlog  SlowLog
 
 	volume   atomic.Pointer[volume]
@@ -127,7 +137,6 @@ type Engine struct {
 
 	localKeys localKeys
 	slotStats slotStats
-	hot       hot
 	// Replicas, when set, returns the number of replicas that are sent the log.
 	Replicas func() int
 
@@ -150,8 +159,6 @@ type Engine struct {
 	// Evict, when set, frees memory down to maxmemory and opens or closes GateOOM. It is
 	// called without locks.
 	Evict func()
-	// Publish, when set, carries a message to the other nodes.
-	Publish func(shard bool, channel, message []byte)
 }
 
 // nanos reads the monotonic clock, at half the cost of time.Now.
@@ -306,19 +313,23 @@ func New(o Options) *Engine {
 		e.Now = func() int64 { return e.nowAt(e.nanos()) }
 		e.SyncClock()
 	}
-	e.view.Store(&View{})
+	e.view.Store(&route.View{})
 	e.busy = func() bool { return e.Gate(GateBusy) && (e.SlowScript == nil || e.SlowScript(false)) }
 	e.Env.Busy = e.busy
 	e.era.Store(1)
-	if e.asleep = o.Asleep; e.asleep == nil {
-		e.asleep = moment.Asleep
+	if o.Asleep == nil {
+		o.Asleep = moment.Asleep
 	}
-	e.EndLease()
+	e.Lease.Init(e.Clock, e.Nodes, e.start, o.Asleep)
 	e.clients.init()
 	e.waiters.init(&e.interest)
-	e.watches.init(&e.interest)
-	e.pubsub.init()
-	e.tracking.init(&e.interest)
+	e.Watches.Init(func(on bool) { e.setInterest(interestWatch, on) })
+	e.Tracking.Init(trackingHost{e})
+	e.PubSub.Sent = func(channel []byte, bytes int) {
+		if st := e.slotStats.on.Load(); st != nil {
+			st[hashslot.Slot(channel)].Out.Add(int64(bytes))
+		}
+	}
 	e.pause.init()
 	e.plain.left.L = &e.plain.mu
 	return e

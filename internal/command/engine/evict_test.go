@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/evict"
+
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
@@ -19,20 +21,20 @@ func TestEvictionKeepsTheLimit(t *testing.T) {
 	const limit = 1 << 20
 	for _, tt := range []struct {
 		name string
-		set  engine.Eviction
+		set  evict.Settings
 		ttl  bool
 		oom  bool
 	}{
-		{"idle keys", engine.Eviction{Limit: limit, Order: engine.EvictIdle, Samples: 5}, false, false},
-		{"keys not used much", engine.Eviction{Limit: limit, Order: engine.EvictUnused, Samples: 5, Lazy: true}, false, false},
-		{"random keys", engine.Eviction{Limit: limit, Order: engine.EvictRandom, Samples: 5}, false, false},
-		{"soonest to expire", engine.Eviction{Limit: limit, Order: engine.EvictSoonest, Volatile: true, Samples: 5}, true, false},
-		{"volatile, none expires", engine.Eviction{Limit: limit, Order: engine.EvictIdle, Volatile: true, Samples: 5}, false, true},
-		{"nothing", engine.Eviction{Limit: limit, Samples: 5}, false, true},
+		{"idle keys", evict.Settings{Limit: limit, Order: evict.LRU, Samples: 5}, false, false},
+		{"keys not used much", evict.Settings{Limit: limit, Order: evict.LFU, Samples: 5, Lazy: true}, false, false},
+		{"random keys", evict.Settings{Limit: limit, Order: evict.Random, Samples: 5}, false, false},
+		{"soonest to expire", evict.Settings{Limit: limit, Order: evict.TTL, Volatile: true, Samples: 5}, true, false},
+		{"volatile, none expires", evict.Settings{Limit: limit, Order: evict.LRU, Volatile: true, Samples: 5}, false, true},
+		{"nothing", evict.Settings{Limit: limit, Samples: 5}, false, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			e, s := benchEngine(t, 0)
-			v := &engine.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() engine.Eviction { return tt.set }}
+			v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings { return tt.set }}
 			e.Evict = v.Run
 			e.SetGate(engine.GateCheckOOM, true)
 			val := make([]byte, 1000)
@@ -67,8 +69,8 @@ func TestEvictionBudget(t *testing.T) {
 		s.Feed(resp.AppendCommand(nil, []byte("SET"), fmt.Appendf(nil, "k%d", i), make([]byte, 1000)))
 	}
 	limit := e.Store.Heap.Used() / 4
-	v := &engine.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() engine.Eviction {
-		return engine.Eviction{Limit: limit, Order: engine.EvictRandom, Samples: 5, Budget: time.Nanosecond}
+	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings {
+		return evict.Settings{Limit: limit, Order: evict.Random, Samples: 5, Budget: time.Nanosecond}
 	}}
 	v.Run()
 	if n := e.Stats.Evicted.Load(); n < 1 || n > 16 {
@@ -112,7 +114,7 @@ func TestEvictionEndsSnapshot(t *testing.T) {
 		t.Fatalf("%d bytes are used: nothing is kept for the snapshot", used)
 	}
 	s.Feed(resp.AppendCommand(nil, []byte("SET"), []byte("k"), []byte("v")))
-	v := &engine.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() engine.Eviction { return engine.Eviction{Limit: limit} }}
+	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings { return evict.Settings{Limit: limit} }}
 	v.Run()
 	if used := e.Store.Heap.Used(); used > limit || e.Gate(engine.GateOOM) {
 		t.Errorf("%d bytes are used, the limit is %d; writes refused: %v", used, limit, e.Gate(engine.GateOOM))
@@ -143,8 +145,8 @@ func TestEvictionPool(t *testing.T) {
 		})
 	}
 	limit := e.Store.Heap.Used() * 3 / 4
-	v := &engine.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() engine.Eviction {
-		return engine.Eviction{Limit: limit, Order: engine.EvictIdle, Samples: 5}
+	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings {
+		return evict.Settings{Limit: limit, Order: evict.LRU, Samples: 5}
 	}}
 	v.Run()
 	old, left := 0, 0

@@ -10,17 +10,22 @@ import (
 // transaction, blocked command and subscriptions. Any goroutine.
 func (s *Session) MemUsed() int64 {
 	_, in := s.conn.QueryBuffer()
-	return int64(unsafe.Sizeof(*s)) + int64(in) + int64(s.conn.OutputPending()) + s.queuedSize.Load() + s.replyBuffer.Load() + s.subSize.Load()
+	return int64(unsafe.Sizeof(*s)) + int64(in) + int64(s.conn.OutputPending()) + s.shown.queuedSize.Load() + s.shown.replyBuffer.Load() + s.featureBytes()
+}
+
+// featureBytes returns the bytes of a blocked command, watched keys, subscriptions and prefixes.
+func (s *Session) featureBytes() int64 {
+	return s.shown.blockedSize.Load() + s.watcher.MemUsed() + s.subscriber.MemUsed() + s.cache.MemUsed()
 }
 
 // countHeld publishes the size of the reply buffer, and updates the total that all sessions
 // hold.
 func (s *Session) countHeld() {
 	n := int64(cap(s.out.Buf))
-	if n != s.replyBuffer.Load() {
-		s.replyBuffer.Store(n)
+	if n != s.shown.replyBuffer.Load() {
+		s.shown.replyBuffer.Store(n)
 	}
-	if n += s.queuedSize.Load() + s.subSize.Load() + s.keptEffects(); n != s.counted {
+	if n += s.shown.queuedSize.Load() + s.featureBytes() + s.keptEffects(); n != s.counted {
 		s.e.held.Add(n - s.counted)
 		s.counted = n
 	}
@@ -46,7 +51,7 @@ func (e *Engine) FixedMemory() int64 {
 
 // HeldBySessions returns the bytes that all sessions hold, without their connections'
 // buffers, and with the table of the keys that they cache. O(1).
-func (e *Engine) HeldBySessions() int64 { return e.held.Load() + e.tracking.bytes() }
+func (e *Engine) HeldBySessions() int64 { return e.held.Load() + e.Tracking.MemUsed() }
 
 // LimitClients sets how many bytes all clients together may take (0: no limit), and closes
 // some if they take more now. From then on that is checked after every batch. The caller
@@ -88,7 +93,7 @@ func (e *Engine) EvictClients(limit int64) int {
 		}
 		n := s.MemUsed()
 		sum += n
-		if s.state.Load()&flagNoEvict == 0 {
+		if s.shown.state.Load()&FlagNoEvict == 0 {
 			all = append(all, client{s, n})
 		}
 	}

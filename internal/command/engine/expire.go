@@ -114,12 +114,12 @@ func (e *Engine) dueSlots(due []dueSlot, db *store.DB, from, end int, now int64)
 func (e *Engine) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64, stop func() bool) bool {
 	at := &e.expireAt
 	for done := false; !done; {
-		if !e.lockOrSkip(slot) {
+		if !e.LockOrSkip(slot) {
 			at.within = store.ExpireCursor{}
 			return !stop()
 		}
 		at.of, at.flushes = db, e.flushes.Load()
-		if !db.DueSlot(slot, now) || e.Store.SlotHidden(slot) || e.View().Replica || !e.mayDelete() {
+		if !db.DueSlot(slot, now) || e.Store.SlotHidden(slot) || e.View().Replica || !e.MayDelete() {
 			e.Store.Unlock(slot)
 			at.within = store.ExpireCursor{}
 			return true
@@ -157,10 +157,10 @@ func (e *Engine) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64
 func (e *Engine) expireMet() {
 	for _, list := range e.waiters.takeExpired(e.nanos()) {
 		c := command.Ctx{Env: e.Env}
-		if !e.lockOrSkip(list.slot) {
+		if !e.LockOrSkip(list.slot) {
 			continue // left to the expiry cycle
 		}
-		if !e.Store.SlotHidden(list.slot) && !e.View().Replica && e.mayDelete() { // else they are deleted later, or by the primary
+		if !e.Store.SlotHidden(list.slot) && !e.View().Replica && e.MayDelete() { // else they are deleted later, or by the primary
 			e.expireStep(&c, e.Store.DB(list.id.db), list.slot, e.Now(), new(store.ExpireCursor))
 		}
 		e.Store.Unlock(list.slot)

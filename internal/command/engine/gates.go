@@ -142,9 +142,9 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 	if s.special&specialPrimary != 0 {
 		return "", false
 	}
-	if g&GateReplica != 0 && s.flags&flagRedirect != 0 {
+	if g&GateReplica != 0 && s.flags&FlagRedirect != 0 {
 		read := f&command.ReadOnly != 0 || spec == s.e.exec && s.multi.flags&command.ReadOnly != 0
-		if write || read && s.flags&flagReadOnly == 0 {
+		if write || read && s.flags&FlagReadOnly == 0 {
 			if to := s.e.redirect.Load(); to != nil {
 				return *to, false
 			}
@@ -177,7 +177,7 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 			return errReadOnly, false
 		}
 	}
-	if s.subs() > 0 && s.out.Proto == 2 && !allowedSubscribed(spec) {
+	if s.subscriber.Any() && s.out.Proto == 2 && !allowedSubscribed(spec) {
 		return errSubContext1 + spec.Full + errSubContext2, false
 	}
 	if g&GateStale != 0 && f&command.Stale == 0 {

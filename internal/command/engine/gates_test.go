@@ -3,6 +3,8 @@ package engine_test
 import (
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -14,7 +16,7 @@ func TestGates(t *testing.T) {
 	c.is("SET k v", "+OK")
 	set := func(gate uint32, closed bool) { // that of the role follows the view
 		if gate&engine.GateReplica != 0 {
-			l.SetView(&engine.View{Replica: closed})
+			l.SetView(&route.View{Replica: closed})
 		}
 		l.SetGate(gate&^engine.GateReplica, closed)
 	}

@@ -10,7 +10,9 @@ const (
 	errNoProto     = "NOPROTO unsupported protocol version"
 	errProtoNumber = "ERR Protocol version is not an integer or out of range"
 	errHelloAuth   = "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
-	errClientName  = "ERR Client names cannot contain spaces, newlines or special characters."
+
+	// ErrClientName is the reply to a name that ValidName refuses.
+	ErrClientName = "ERR Client names cannot contain spaces, newlines or special characters."
 )
 
 // Version is the Redis version whose behaviour Skein reports.
@@ -32,15 +34,15 @@ func helloSpecs() []*command.Spec {
 	}
 }
 
-// login checks a name and password and, if they are right, logs the session in.
-func (s *Session) login(user string, pass []byte) bool {
+// authenticate checks a name and password and, if they are right, logs the session in.
+func (s *Session) authenticate(user string, pass []byte) bool {
 	var acc Account
 	if s.e.Auth != nil {
 		s.ReadUsers(func() { acc = s.e.Auth.Authenticate(user, pass) })
 	}
 	if acc == nil {
 		s.e.Stats.DeniedAuth.Add(1)
-		s.denied("auth", clean(s.ctx.Argv[0], 128), user)
+		s.denied("auth", command.Clean(s.ctx.Argv[0], 128), user)
 		return false
 	}
 	s.LogIn(acc)
@@ -49,9 +51,9 @@ func (s *Session) login(user string, pass []byte) bool {
 
 // LogIn logs the session in as a user who needs no password or has given it.
 func (s *Session) LogIn(acc Account) {
-	s.mu.Lock()
-	s.user, s.account = acc.Name(), acc
-	s.mu.Unlock()
+	s.shown.mu.Lock()
+	s.login.user, s.login.account = acc.Name(), acc
+	s.shown.mu.Unlock()
 	s.fixRights()
 	s.special &^= specialAuth
 	s.parser.Unauthenticated = false
@@ -78,7 +80,8 @@ func (s *Session) denied(reason, object, user string) {
 		me = nil
 	}
 	if s.e.Auth != nil {
-		s.e.Auth.Denied(Denial{reason, object, clean([]byte(user), 128), s.special&specialMulti != 0 || s.multi.running, string(s.appendInfo(nil, me)), s.ctx.Scripted})
+		info := s.Info(me)
+		s.e.Auth.Denied(Denial{reason, object, command.Clean([]byte(user), 128), s.special&specialMulti != 0 || s.multi.running, string(info.Append(nil)), s.ctx.Scripted})
 	}
 }
 
@@ -95,7 +98,7 @@ func authRun(c *command.Ctx) {
 		c.Error(errNoPassword)
 		return
 	}
-	if s.login(user, pass) {
+	if s.authenticate(user, pass) {
 		c.OK()
 	} else {
 		c.Error(errWrongPass)
@@ -125,16 +128,16 @@ func helloRun(c *command.Ctx) {
 			user, pass = a.Next(), a.Next()
 		case a.Left() >= 2 && a.Is("setname"):
 			name = a.Next()
-			if !validName(name) {
-				c.Error(errClientName)
+			if !ValidName(name) {
+				c.Error(ErrClientName)
 				return
 			}
 		default:
-			c.Error("ERR Syntax error in HELLO option '" + clean(a.Next(), 128) + "'")
+			c.Error("ERR Syntax error in HELLO option '" + command.Clean(a.Next(), 128) + "'")
 			return
 		}
 	}
-	if pass != nil && !s.login(string(user), pass) {
+	if pass != nil && !s.authenticate(string(user), pass) {
 		c.Error(errWrongPass)
 		return
 	}
@@ -143,7 +146,7 @@ func helloRun(c *command.Ctx) {
 		return
 	}
 	if name != nil {
-		s.setName(name)
+		s.SetName(name)
 	}
 	s.out.Proto = proto
 	s.publishState()
@@ -185,21 +188,19 @@ func resetRun(c *command.Ctx) {
 	s := SessionOf(c)
 	s.discardMulti()
 	s.SetDebugger(nil)
-	s.e.dropSubscriptions(s)
-	s.e.dropTracking(s)
-	s.e.monitors.remove(s)
+	s.stopListening()
 	s.pushesFirst()
 	s.flags = 0
 	s.special &= specialWatched
 	s.ctx.NoTouch = false
 	s.dbIndex = 0
 	s.out.Proto = 2
-	s.mu.Lock()
-	s.user, s.name = "default", ""
+	s.shown.mu.Lock()
+	s.login.user, s.shown.name = "default", ""
 	if s.e.Auth != nil {
-		s.account = s.e.Auth.First()
+		s.login.account = s.e.Auth.First()
 	}
-	s.mu.Unlock()
+	s.shown.mu.Unlock()
 	s.conn.SetClass(ClassNormal)
 	s.ctx.Subscriber = false
 	s.fixRights()
@@ -211,19 +212,13 @@ func resetRun(c *command.Ctx) {
 	c.Simple("RESET")
 }
 
-// validName reports whether a client name has only printable characters other
+// ValidName reports whether a client name has only printable characters other
 // than the space.
-func validName(name []byte) bool {
+func ValidName(name []byte) bool {
 	for _, b := range name {
 		if b < '!' || b > '~' {
 			return false
 		}
 	}
 	return true
-}
-
-func (s *Session) setName(name []byte) {
-	s.mu.Lock()
-	s.name = string(name)
-	s.mu.Unlock()
 }

@@ -31,9 +31,9 @@ func TestHottest(t *testing.T) {
 	}
 	for range 3 {
 		send(10_000, "hot")
-		l.TickHot()
+		l.Hot.Tick()
 	}
-	keys, slots := l.Hottest(3)
+	keys, slots := l.Hot.Hottest(3)
 	for i, want := range []struct {
 		key   string
 		share float64
@@ -47,9 +47,9 @@ func TestHottest(t *testing.T) {
 	}
 	for range 100 { // the cron goes on for a while, with little to do
 		send(50, "new")
-		l.TickHot()
+		l.Hot.Tick()
 	}
-	if keys, _ := l.Hottest(1); keys[0].Key != "new" {
+	if keys, _ := l.Hot.Hottest(1); keys[0].Key != "new" {
 		t.Errorf("the hottest key is %+v, want the new one", keys[0])
 	}
 }

@@ -85,7 +85,7 @@ const idleAfter = 500 * time.Millisecond
 
 // letGo releases what only a running command needs, if none has run for a while.
 func (s *Session) letGo() {
-	if s.argv == nil && s.out.Buf == nil || len(s.out.Buf) > 0 || s.e.nanos()-s.active.Load() < int64(idleAfter) {
+	if s.argv == nil && s.out.Buf == nil || len(s.out.Buf) > 0 || s.e.nanos()-s.shown.active.Load() < int64(idleAfter) {
 		return
 	}
 	s.parser.Trim()

@@ -15,11 +15,13 @@ import (
 // memory has its limit. The slots are hidden, so nobody else can write to them. A command
 // on any other slot, or an error reply, means that source and target have diverged.
 
-// Importer is the type that the Ext of an import session must have.
+// Importer is told how an import session ends.
 type Importer interface {
 	// ImportFailed is told of the first error. It is called without locks, and the session
 	// closes.
 	ImportFailed(errText string)
+	// Closed is called when the session has ended.
+	Closed()
 }
 
 const (
@@ -28,9 +30,10 @@ const (
 )
 
 // BecomeImport makes the session that runs the present command an import session. Replies
-// made so far are sent, then reply, and nothing after it. Ext must be an Importer. Only a
+// made so far are sent, then reply, and nothing after it. Only a
 // command of this session may call it, without locks.
-func (s *Session) BecomeImport(reply []byte) {
+func (s *Session) BecomeImport(i Importer, reply []byte) {
+	s.Link.Import = i
 	if s.sendReplies(); !s.closing { // or reply would be taken for a dropped one
 		s.conn.Write(reply)
 	}
@@ -73,10 +76,10 @@ const importLinger = time.Second
 
 // RanAt returns the engine's clock as it was when the session last ran commands. It is for
 // comparing two readings. Any goroutine.
-func (s *Session) RanAt() int64 { return s.active.Load() }
+func (s *Session) RanAt() int64 { return s.shown.active.Load() }
 
 // IsImport reports whether this is an import session. Any goroutine.
-func (s *Session) IsImport() bool { return s.state.Load()>>16&specialImport != 0 }
+func (s *Session) IsImport() bool { return s.shown.state.Load()>>16&specialImport != 0 }
 
 // gateImport does the work of gate for an import session.
 func (s *Session) gateImport(g uint32, spec *command.Spec) (refuse string, wait bool) {
@@ -114,9 +117,7 @@ func (s *Session) afterImport() {
 	if s.ctx.Failed && !s.closing {
 		s.closing = true
 		text, _, _ := bytes.Cut(bytes.TrimPrefix(reply, []byte("-")), []byte("\r\n"))
-		if i, ok := s.Ext.(Importer); ok {
-			i.ImportFailed(string(text))
-		}
+		s.Link.Import.ImportFailed(string(text))
 	}
 }
 

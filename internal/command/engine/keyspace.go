@@ -82,11 +82,11 @@ func (e *Engine) FlushLocked(db int, async bool) int { return e.flush(nil, db, a
 
 // flush is FlushLocked for a command of by, which may be nil.
 func (e *Engine) flush(by *Session, db int, async bool) int {
-	e.watches.touchDB(db, func(db int, key string) (was, alive, expired bool) {
+	e.Watches.TouchDB(db, func(db int, key string) (was, alive, expired bool) {
 		was, _ = e.present(db, key, 0)
 		return was, false, false
 	})
-	e.trackingFlush(by)
+	e.flushCaches(by)
 	n := 0
 	e.flushes.Add(1)
 	if db < 0 {
@@ -138,13 +138,13 @@ func swapdbRun(c *command.Ctx) {
 			is, expired := e.present(int(i+j)-db, key, c.Now)
 			return was, is && !expired, expired
 		}
-		e.watches.touchDB(int(i), swapped)
-		e.watches.touchDB(int(j), swapped)
+		e.Watches.TouchDB(int(i), swapped)
+		e.Watches.TouchDB(int(j), swapped)
 		e.Store.SwapDB(int(i), int(j))
 		c.DB = e.Store.DB(s.dbIndex)
 		e.waiters.signalDB(&s.held, int(i), false)
 		e.waiters.signalDB(&s.held, int(j), false)
-		e.trackingFlush(s)
+		e.flushCaches(s)
 	}
 	c.Dirty++
 	c.OK()
@@ -178,8 +178,12 @@ func (e *Engine) dropLocked(slot uint16) (n int) {
 		n += e.Store.DB(i).ClearSlot(slot, func(o *store.Obj) {
 			key := append([]byte(nil), o.Key()...)
 			c.Propagate([]byte("DEL"), key)
-			e.watches.touch(i, key, "del")
-			e.invalidate(nil, key)
+			e.Watches.Touch(i, key, "del")
+			if e.interest.Load()&interestTracking != 0 {
+				if e.Tracking.TellReaders(nil, key); e.Tracking.Broadcasts() {
+					e.Tracking.Broadcast(nil, [][]byte{key})
+				}
+			}
 		})
 		if len(c.Effects) > 0 {
 			e.log.Append(i, i, c.Effects)

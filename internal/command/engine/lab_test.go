@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -39,7 +41,7 @@ func newLab(t testing.TB, change ...func(*engine.Options)) *lab {
 		f(&o)
 	}
 	l := &lab{engine.New(o), t}
-	l.SetTable(command.NewTable(engine.Specs(), types.Specs()))
+	l.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs()))
 	t.Cleanup(func() {
 		if err := h.Check(); err != nil {
 			t.Error(err)
@@ -47,9 +49,9 @@ func newLab(t testing.TB, change ...func(*engine.Options)) *lab {
 		// In every test, what was counted for clients must return to zero when they have gone.
 		if l.ClientCount() == 0 {
 			for range 1000 {
-				l.TickTracking()
+				l.Tracking.Tick()
 			}
-			if bytes, keys := l.HeldBySessions(), l.WatchedKeys(); bytes != 0 || keys != 0 {
+			if bytes, keys := l.HeldBySessions(), l.Watches.Len(); bytes != 0 || keys != 0 {
 				t.Errorf("without clients, %d bytes and %d watched keys are counted", bytes, keys)
 			}
 		}

@@ -6,18 +6,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/types"
 )
 
 // ownAll is the view of a primary that serves every slot.
-func ownAll() *engine.View {
+func ownAll() *route.View {
 	own := new([256]uint64)
 	for i := range own {
 		own[i] = ^uint64(0)
 	}
-	return &engine.View{Cluster: true, Own: own}
+	return &route.View{Cluster: true, Own: own}
 }
 
 // A primary whose lease has run out serves no slot, whether a command comes
@@ -39,12 +42,12 @@ func TestLapsedLeaseServesNoSlot(t *testing.T) {
 	const down = "-CLUSTERDOWN The cluster is down\r\n"
 	do("SET k 1\r\n", "+OK\r\n")
 	do("MULTI\r\nGET k\r\n", "+OK\r\n+QUEUED\r\n")
-	l.RenewLease(l.Until(-1)) // over at once
+	l.Lease.Renew(l.Lease.In(-1)) // over at once
 	do("EXEC\r\n", down)
 	do("SET k 2\r\nGET k\r\nPING\r\n", down+down+"+PONG\r\n")
 	do("MULTI\r\nSET k 3\r\nEXEC\r\n", "+OK\r\n"+down+"-EXECABORT Transaction discarded because of previous errors.\r\n")
-	l.RenewLease(l.Until(60_000))
-	l.RenewLease(l.Until(-1)) // an older tick changes nothing
+	l.Lease.Renew(l.Lease.In(60_000))
+	l.Lease.Renew(l.Lease.In(-1)) // an older tick changes nothing
 	do("GET k\r\n", "$1\r\n1\r\n")
 }
 
@@ -56,17 +59,17 @@ func TestLapsedLeaseDoesNotConcernReplicas(t *testing.T) {
 	l.SetView(v)
 	conn := &takingConn{}
 	s := l.Open(conn)
-	l.RenewLease(l.Until(-1))
+	l.Lease.Renew(l.Lease.In(-1))
 	if s.Feed([]byte("GET k\r\n")); conn.out != "$-1\r\n" {
 		t.Errorf("got %q", conn.out)
 	}
 }
 
 // longLab is a primary with a log and the command LONG, during which f runs.
-func longLab(t *testing.T, v *engine.View, f func(l *lab)) *lab {
+func longLab(t *testing.T, v *route.View, f func(l *lab)) *lab {
 	l := newLab(t)
 	l.SetLog(nullLog{})
-	l.SetTable(command.NewTable(engine.Specs(), types.Specs(), []*command.Spec{{Name: "long", Group: command.Generic, Since: "7.0.0", Arity: 1,
+	l.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), []*command.Spec{{Name: "long", Group: command.Generic, Since: "7.0.0", Arity: 1,
 		Complexity: "O(1)", Summary: "Takes long.", Run: func(c *command.Ctx) {
 			f(l)
 			c.OK()
@@ -78,7 +81,7 @@ func longLab(t *testing.T, v *engine.View, f func(l *lab)) *lab {
 
 // pass returns when a lease of so many milliseconds from now is over.
 func (l *lab) pass(millis int64) {
-	for end := l.Until(millis); l.Until(0) <= end; time.Sleep(time.Millisecond) {
+	for end := l.Lease.In(millis); l.Lease.In(0) <= end; time.Sleep(time.Millisecond) {
 	}
 }
 
@@ -91,13 +94,13 @@ func TestBatchAcrossNapIsNotAcknowledged(t *testing.T) {
 		l := longLab(t, ownAll(), func(l *lab) {
 			l.pass(lease + 2)
 			if renewed {
-				l.RenewLease(l.Until(60_000))
+				l.Lease.Renew(l.Lease.In(60_000))
 			}
 		})
 		for ; ; lease *= 2 {
 			conn := &takingConn{}
 			s := l.Open(conn)
-			l.RenewLease(l.Until(lease))
+			l.Lease.Renew(l.Lease.In(lease))
 			s.Feed([]byte("SET k 1\r\nLONG\r\nSET k 2\r\n"))
 			if strings.HasPrefix(conn.out, "-CLUSTERDOWN") && lease < 10_000 {
 				continue // this process had to wait for so long that nothing was written
@@ -129,10 +132,10 @@ func (c *takingConn) Reply(b []byte) (bool, error) { return false, c.Write(b) }
 func TestSuspensionEndsLease(t *testing.T) {
 	var slept atomic.Int64
 	l := newLab(t, func(o *engine.Options) { o.Asleep = func() time.Duration { return time.Duration(slept.Load()) } })
-	l.SetTable(command.NewTable(engine.Specs(), types.Specs(), []*command.Spec{{Name: "suspend", Group: command.Generic, Since: "7.0.0", Arity: 1,
+	l.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), []*command.Spec{{Name: "suspend", Group: command.Generic, Since: "7.0.0", Arity: 1,
 		Complexity: "O(1)", Summary: "Suspends the machine.", Run: func(c *command.Ctx) {
 			slept.Add(int64(time.Hour))
-			for end := l.Until(2); l.Until(0) <= end; time.Sleep(time.Millisecond) {
+			for end := l.Lease.In(2); l.Lease.In(0) <= end; time.Sleep(time.Millisecond) {
 			}
 			c.OK()
 		}}}))
@@ -141,8 +144,8 @@ func TestSuspensionEndsLease(t *testing.T) {
 	l.SetLogOn(true)
 	conn := &takingConn{}
 	s := l.Open(conn)
-	l.RenewLease(l.Until(60_000))
-	meant := l.Until(60_000)
+	l.Lease.Renew(l.Lease.In(60_000))
+	meant := l.Lease.In(60_000)
 	if s.Feed([]byte("SET k 1\r\n")); conn.out != "+OK\r\n" {
 		t.Fatalf("before: %q", conn.out)
 	}
@@ -150,13 +153,13 @@ func TestSuspensionEndsLease(t *testing.T) {
 	if !s.Closing() || conn.out != "+OK\r\n" {
 		t.Errorf("across the suspension: closing %v, %q", s.Closing(), conn.out)
 	}
-	l.RenewLease(meant)
+	l.Lease.Renew(meant)
 	conn.out = ""
 	s = l.Open(conn)
 	if s.Feed([]byte("SET k 3\r\n")); conn.out != "-CLUSTERDOWN The cluster is down\r\n" {
 		t.Errorf("afterwards: %q", conn.out)
 	}
-	l.RenewLease(l.Until(60_000))
+	l.Lease.Renew(l.Lease.In(60_000))
 	conn.out = ""
 	if s.Feed([]byte("GET k\r\n")); conn.out != "$1\r\n2\r\n" {
 		t.Errorf("with a new lease: %q", conn.out)

@@ -80,7 +80,7 @@ func (e *Engine) expireLocalKey(c *command.Ctx, k localKey) (later bool) {
 	if !e.View().Replica { // promoted: the expiry cycle covers every key
 		return false
 	}
-	if !e.mayDelete() {
+	if !e.MayDelete() {
 		return true
 	}
 	c.Reset(nil, nil)

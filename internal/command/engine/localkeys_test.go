@@ -3,6 +3,8 @@ package engine_test
 import (
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -11,7 +13,7 @@ import (
 func TestLocalKeysExpireOnReplica(t *testing.T) {
 	now := int64(1_700_000_000_000)
 	l := newLab(t, func(o *engine.Options) { o.Now = func() int64 { return now } })
-	l.SetView(&engine.View{Replica: true})
+	l.SetView(&route.View{Replica: true})
 	p := l.OpenPrimary("test", func() {})
 	defer p.Close()
 	if _, err := p.Replay([]byte("*5\r\n$3\r\nSET\r\n$6\r\ntheirs\r\n$1\r\n1\r\n$2\r\nPX\r\n$3\r\n100\r\n"), func([][]byte, int) {}); err != nil {

@@ -2,32 +2,28 @@ package engine
 
 import (
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 	"unsafe"
+
+	"github.com/skeindb/skein/internal/command/watch"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// multiState is a session's transaction: the queue between MULTI and EXEC, and
-// the keys it watches.
+// multiState is a session's transaction: the queue between MULTI and EXEC.
 type multiState struct {
-	queue    []queued      // complete once EXEC is planned; until then only the last commands
-	earlier  *[][]queued   // the commands before these, queuePart each; mostly nil
-	flags    command.Flags // of all queued commands
-	lacking  command.Flags // flags that at least one of them lacks
-	writes   bool
-	dirty    bool        // a command was refused while queueing
-	running  bool        // EXEC is running the queue
-	casDirty atomic.Bool // a watched key was changed; set by any goroutine
-	later    []func()
+	queue   []queued      // complete once EXEC is planned; until then only the last commands
+	earlier *[][]queued   // the commands before these, queuePart each; mostly nil
+	flags   command.Flags // of all queued commands
+	lacking command.Flags // flags that at least one of them lacks
+	writes  bool
+	dirty   bool // a command was refused while queueing
+	running bool // EXEC is running the queue
+	later   []func()
 
-	watched []watchedKey
-
-	kept    *keptMessages // nil unless the commands that ran have published some (kept.go)
+	kept    *keptMessages // nil unless the commands that ran have published some (messages.go)
 	replyAt int           // where the reply to EXEC begins in the buffer
 
 	changed [][]byte // changed by the commands that ran, for broadcasting clients
@@ -62,11 +58,6 @@ const queuedCost = 48
 // queuePart is the size of the parts of a long queue. One slice that grows by copying would leave
 // more garbage than the commands themselves take.
 const queuePart = 1024
-
-// watchCost is about what a watched key takes besides its name.
-const watchCost = 300
-
-type watchedKey struct{ id dbKey }
 
 // dbKey names a key of a database.
 type dbKey struct {
@@ -141,8 +132,8 @@ func (s *Session) queueCommand(p *planned) {
 		m.flags |= command.World
 	}
 	s.tally.idle = true
-	s.queued.Add(1)
-	s.queuedSize.Add(int64(size))
+	s.shown.queued.Add(1)
+	s.shown.queuedSize.Add(int64(size))
 	s.countQueued(argv, c.Keys)
 	s.out.Simple("QUEUED")
 }
@@ -183,20 +174,9 @@ func (s *Session) discardMulti() {
 	s.special &^= specialMulti
 	m := &s.multi
 	m.queue, m.earlier, m.flags, m.lacking, m.writes, m.dirty = nil, nil, 0, 0, false, false
-	s.queued.Store(-1)
-	s.queuedSize.Store(0)
-	s.unwatch()
-}
-
-func (s *Session) unwatch() {
-	if len(s.multi.watched) > 0 {
-		s.e.watches.remove(s)
-		for _, w := range s.multi.watched {
-			s.subSize.Add(-int64(len(w.id.key) + watchCost))
-		}
-		s.multi.watched = nil
-	}
-	s.multi.casDirty.Store(false)
+	s.shown.queued.Store(-1)
+	s.shown.queuedSize.Store(0)
+	s.e.Watches.Remove(&s.watcher)
 }
 
 func multiCommandRun(c *command.Ctx) {
@@ -207,7 +187,7 @@ func multiCommandRun(c *command.Ctx) {
 	}
 	s.special |= specialMulti
 	s.multi.slot, s.multi.neffects, s.multi.db = -1, 0, s.dbIndex
-	s.queued.Store(0)
+	s.shown.queued.Store(0)
 	c.OK()
 }
 
@@ -228,23 +208,20 @@ func watchRun(c *command.Ctx) {
 		return
 	}
 	c.OK()
-	if s.multi.casDirty.Load() {
+	if s.watcher.Changed() {
 		return // EXEC will fail anyway
 	}
 	// The slots of the keys are locked, so no change can be missed.
 	for _, k := range c.Keys {
-		id := dbKey{s.dbIndex, string(c.Argv[k.Arg])}
 		o := c.Obj(0)
 		expired := c.DB.Find(k.Slot, k.Hash, c.Argv[k.Arg], o) && o.Expired(c.Now)
-		if s.e.watches.add(id, expired, s) {
-			s.multi.watched = append(s.multi.watched, watchedKey{id})
-			s.subSize.Add(int64(len(id.key) + watchCost))
-		}
+		s.e.Watches.Add(&s.watcher, watch.Key{DB: s.dbIndex, Name: string(c.Argv[k.Arg])}, expired)
 	}
 }
 
 func unwatchRun(c *command.Ctx) {
-	SessionOf(c).unwatch()
+	s := SessionOf(c)
+	s.e.Watches.Remove(&s.watcher)
 	c.OK()
 }
 
@@ -280,8 +257,8 @@ func (s *Session) planExec() {
 		}
 		argv = append(argv, q.argv...)
 	}
-	for _, w := range m.watched {
-		m.locks.Add(command.MakeKey(0, []byte(w.id.key)).Slot)
+	for _, w := range s.watcher.Keys() {
+		m.locks.Add(command.MakeKey(0, []byte(w.Name)).Slot)
 	}
 	c.Spec, c.Argv, c.Keys = exec, argv, all
 }
@@ -322,7 +299,7 @@ func execRun(c *command.Ctx) {
 		s.discardMulti()
 		c.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
-	case m.casDirty.Load() || s.watchedExpired():
+	case s.watcher.Changed() || s.watchedExpired():
 		s.touched |= command.ReadOnly // the reply says that a key was changed
 		s.discardMulti()
 		c.NullArray()
@@ -330,7 +307,7 @@ func execRun(c *command.Ctx) {
 	}
 	v := e.view.Load()
 	queue := m.queue
-	s.unwatch()
+	s.e.Watches.Remove(&s.watcher)
 	if m.users {
 		e.rules.Add(rulesChanging)
 		defer e.rules.Add(rulesChanging)
@@ -366,10 +343,10 @@ func execRun(c *command.Ctx) {
 			s.out.Buf, m.replyAt = s.out.Buf[:0], 0
 		}
 		if s.special&specialTracking != 0 {
-			s.rememberKeys()
+			s.cache.Remember(&s.ctx)
 		}
-		if e.monitors.n.Load() != 0 {
-			e.monitors.feed(s, q.spec, q.argv)
+		if e.monitors.Active() {
+			s.showCommand(q.spec, q.argv, false)
 		}
 		now := time.Now()
 		s.measureCall(q.spec, q.argv, now.Sub(began))
@@ -387,7 +364,7 @@ func (s *Session) endTransaction() {
 	m.running, s.ctx.Waited = false, 0
 	publishes := m.kept != nil
 	if publishes {
-		s.e.pubsub.publishing.Lock()
+		s.e.PubSub.Publishing.Lock()
 	}
 	if m.neffects > 0 || m.file != nil {
 		s.logTransaction()
@@ -395,11 +372,13 @@ func (s *Session) endTransaction() {
 	if publishes {
 		s.held.publish(s.e.Store)
 		s.sendMessages()
-		s.e.pubsub.publishing.Unlock()
+		s.e.PubSub.Publishing.Unlock()
 	}
 	if len(m.changed) > 0 {
 		s.held.publish(s.e.Store)
-		s.broadcastChanged()
+		changed := m.changed
+		m.changed = nil
+		s.e.Tracking.Broadcast(&s.cache, changed)
 	}
 }
 
@@ -430,10 +409,10 @@ func (s *Session) InTransaction() bool { return s.multi.running }
 // watchedExpired reports whether a watched key has expired since WATCH.
 func (s *Session) watchedExpired() bool {
 	o := s.ctx.Obj(0)
-	for _, w := range s.multi.watched {
-		key := []byte(w.id.key)
+	for _, w := range s.watcher.Keys() {
+		key := []byte(w.Name)
 		k := command.MakeKey(0, key)
-		if s.e.Store.DB(w.id.db).Find(k.Slot, k.Hash, key, o) && o.Expired(s.ctx.Now) && !s.e.watches.stale(w.id, s) {
+		if s.e.Store.DB(w.DB).Find(k.Slot, k.Hash, key, o) && o.Expired(s.ctx.Now) && !s.e.Watches.WasExpired(&s.watcher, w) {
 			return true
 		}
 	}
@@ -469,97 +448,4 @@ func (s *Session) wrapped(g *gathered) []byte {
 	s.scratch = append(s.scratch, g.effects...)
 	s.scratch = append(s.scratch, execCommand...)
 	return s.scratch
-}
-
-// watches records which sessions watch which keys. Its lock is a leaf.
-type watches struct {
-	mu       sync.Mutex
-	keys     map[dbKey]map[*Session]bool // whether the key had expired when it was watched
-	interest *atomic.Uint32
-}
-
-func (w *watches) init(interest *atomic.Uint32) {
-	w.keys = map[dbKey]map[*Session]bool{}
-	w.interest = interest
-}
-
-// add reports whether s did not watch the key yet.
-func (w *watches) add(id dbKey, expired bool, s *Session) (added bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.keys[id] == nil {
-		w.keys[id] = map[*Session]bool{}
-	}
-	_, again := w.keys[id][s]
-	if !again {
-		s.watching.Add(1)
-	}
-	w.keys[id][s] = expired
-	w.interest.Or(interestWatch)
-	return !again
-}
-
-func (w *watches) remove(s *Session) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	s.watching.Store(0)
-	for _, k := range s.multi.watched {
-		delete(w.keys[k.id], s)
-		if len(w.keys[k.id]) == 0 {
-			delete(w.keys, k.id)
-		}
-	}
-	if len(w.keys) == 0 {
-		w.interest.And(^uint32(interestWatch))
-	}
-}
-
-// WatchedKeys returns the number of watched keys.
-func (e *Engine) WatchedKeys() int {
-	e.watches.mu.Lock()
-	defer e.watches.mu.Unlock()
-	return len(e.watches.keys)
-}
-
-// touch marks all sessions that watch a changed key. It does not count as a change when a
-// key is deleted that had expired before it was watched.
-func (w *watches) touch(db int, key []byte, event string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	watching := w.keys[dbKey{db, string(key)}]
-	for s, expired := range watching {
-		if expired && event == "expired" {
-			watching[s] = false
-			continue
-		}
-		s.multi.casDirty.Store(true)
-	}
-}
-
-// stale reports whether the key had already expired when s began to watch it, and is still
-// there.
-func (w *watches) stale(id dbKey, s *Session) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.keys[id][s]
-}
-
-// touchDB is touch for the keys of a database whose content changes, or of all if db is
-// negative. look reports whether a key was there, and whether it will be there afterwards,
-// alive or expired.
-func (w *watches) touchDB(db int, look func(db int, key string) (was, alive, expired bool)) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for id, ss := range w.keys {
-		if db >= 0 && id.db != db {
-			continue
-		}
-		was, alive, expired := look(id.db, id.key)
-		for s, stale := range ss {
-			if was && !stale || alive {
-				s.multi.casDirty.Store(true)
-			}
-			ss[s] = expired
-		}
-	}
 }

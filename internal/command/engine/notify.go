@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/command/pubsub"
+
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -59,11 +61,7 @@ func (e *Engine) SetNotify(f uint32) {
 		hear |= command.HearMiss
 	}
 	e.Env.SetEvents(hear)
-	if f&(NotifyKeyspace|NotifyKeyevent) != 0 {
-		e.interest.Or(interestNotify)
-	} else {
-		e.interest.And(^uint32(interestNotify))
-	}
+	e.setInterest(interestNotify, f&(NotifyKeyspace|NotifyKeyevent) != 0)
 }
 
 // genericEvents have a class of their own, whatever the command's family.
@@ -103,11 +101,11 @@ func (e *Engine) notifyEvent(by *Session, ch *command.Change) {
 func (e *Engine) announce(by *Session, channel, text []byte) {
 	switch {
 	case !e.View().Safe && by != nil && by.multi.running:
-		by.keepMessage(message{channel: channel, text: text})
+		by.keepMessage(pubsub.Message{Channel: channel, Text: text})
 	case !e.View().Safe:
-		e.Deliver(false, channel, text)
-	case e.pubsub.listeners(false, channel) > 0:
+		e.PubSub.Deliver(false, channel, text)
+	case e.PubSub.Listeners(false, channel) > 0:
 		text := bytes.Clone(text)
-		e.hold(by, notice{send: func() { e.Deliver(false, channel, text) }})
+		e.hold(by, notice{send: func() { e.PubSub.Deliver(false, channel, text) }})
 	}
 }

@@ -48,7 +48,7 @@ func TestNoMessageAfterUnsubscribe(t *testing.T) {
 	l.Store.Lock(slot)
 	c.send("SUNSUBSCRIBE c")
 	l.awaitLockWait()
-	l.Deliver(true, []byte("c"), []byte("m"))
+	l.PubSub.Deliver(true, []byte("c"), []byte("m"))
 	l.Store.Unlock(slot)
 	c.wantRaw(message + "*3\r\n$12\r\nsunsubscribe\r\n$1\r\nc\r\n:0\r\n")
 }
@@ -112,8 +112,8 @@ func TestTrackingForgetsGoneClients(t *testing.T) {
 		}
 	}
 	l.until("only one client is in the table", func() bool {
-		l.TickTracking()
-		clients, keys, items, _ := l.TrackingCounts()
+		l.Tracking.Tick()
+		clients, keys, items, _ := l.Tracking.Counts()
 		return clients == 1 && keys == 2 && items == 2
 	})
 }

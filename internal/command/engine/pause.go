@@ -6,8 +6,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/skeindb/skein/internal/command"
 )
 
 // pauseState holds the pauses of CLIENT PAUSE and of failovers.
@@ -200,47 +198,16 @@ func (e *Engine) waitPause(s *Session, hangup <-chan struct{}) {
 	e.PauseTick()
 }
 
-func clientPause(c *command.Ctx) {
-	s := SessionOf(c)
-	all := true
-	if len(c.Argv) > 4 {
-		c.Error(badSubcommand(c))
-		return
-	}
-	if len(c.Argv) == 4 {
-		switch {
-		case command.Word(c.Arg(3), "write"):
-			all = false
-		case !command.Word(c.Arg(3), "all"):
-			c.Error("ERR CLIENT PAUSE mode must be WRITE or ALL")
-			return
-		}
-	}
-	ms, ok := command.ParseInt(c.Arg(2))
-	switch {
-	case !ok:
-		c.Error("ERR timeout is not an integer or out of range")
-	case ms < 0:
-		c.Error(command.ErrTimeoutNeg)
-	case ms > (1<<63-1)-c.Now:
-		c.Error("ERR timeout is out of range")
-	case s.multi.running:
-		// The transaction has every lock, so only commands without keys can be running.
-		s.e.BeginPause("client", c.Now+ms, all)
-		s.Later(func() { s.e.awaitRunning() })
-		c.OK()
-	case s.pauseClients(ms, all):
-		c.OK()
-	default:
-		c.Error(errBusy)
-	}
-}
-
-// pauseClients starts a pause of ms milliseconds once the running writes have ended. New
+// PauseClients starts a pause of ms milliseconds once the running writes have ended. New
 // writes wait from the moment of the call. If a script takes too long, it pauses nothing and
 // returns false.
-func (s *Session) pauseClients(ms int64, all bool) bool {
+func (s *Session) PauseClients(ms int64, all bool) bool {
 	e := s.e
+	if s.multi.running { // the transaction has every lock, so only commands without keys can be running
+		e.BeginPause("client", s.ctx.Now+ms, all)
+		s.Later(func() { e.awaitRunning() })
+		return true
+	}
 	pending := "client " + strconv.FormatInt(s.ID, 10)
 	e.BeginPause(pending, math.MaxInt64, false)
 	defer e.Unpause(pending)
@@ -250,9 +217,4 @@ func (s *Session) pauseClients(ms int64, all bool) bool {
 	now := e.Now()
 	e.BeginPause("client", now+min(ms, math.MaxInt64-now), all)
 	return true
-}
-
-func clientUnpause(c *command.Ctx) {
-	SessionOf(c).e.Unpause("client")
-	c.OK()
 }

@@ -6,8 +6,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/command/engine"
 )
 
 func TestPubSub(t *testing.T) {
@@ -58,7 +59,7 @@ func TestShardPubSub(t *testing.T) {
 	// The slot goes to another node.
 	lost := hashslot.Slot([]byte("foo"))
 	l.SetView(clusterView("MOVED 12182 1.2.3.4:5", func(slot int) bool { return slot != int(lost) }))
-	l.DropShardSubscriptions(func(slot uint16) bool { return slot == lost })
+	l.PubSub.DropShardSubscriptions(func(slot uint16) bool { return slot == lost })
 	s.want("*3 $12 sunsubscribe $3 foo :1")
 	p.is("SPUBLISH foo hi", "-MOVED^12182^1.2.3.4:5")
 	s.is("SUNSUBSCRIBE", "*3 $12 sunsubscribe $3 bar :0")
@@ -102,7 +103,7 @@ func TestMessagesComeInOrder(t *testing.T) {
 // channelRouter serves shard channels only, as a replica does.
 type channelRouter struct{ router }
 
-func (r channelRouter) Route(q *engine.Query) string {
+func (r channelRouter) Route(q *route.Query) string {
 	if q.Shard {
 		return ""
 	}

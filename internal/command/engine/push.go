@@ -133,8 +133,8 @@ func (s *Session) afterSpecial(p *planned, quiet bool) {
 			s.special &^= specialReply
 		}
 	}
-	if s.track.caching && s.special&specialMulti == 0 && !isClientCommand(p) {
-		s.track.caching = false
+	if s.special&specialMulti == 0 && !isClientCommand(p) {
+		s.cache.EndCaching()
 	}
 }
 
@@ -153,4 +153,29 @@ func confirmsByPush(p *planned) bool {
 
 func isClientCommand(p *planned) bool {
 	return p.spec != nil && p.spec.Parent != nil && p.spec.Parent.Name == "client"
+}
+
+// ReplyMode is an argument of CLIENT REPLY.
+type ReplyMode uint8
+
+// The reply modes.
+const (
+	ReplyOn ReplyMode = iota
+	ReplyOff
+	ReplySkip // no reply to the next command
+)
+
+// SetReplyMode sets whether the client gets replies.
+func (s *Session) SetReplyMode(mode ReplyMode) {
+	switch {
+	case mode == ReplyOn:
+		s.flags &^= flagReplyOff | flagReplySkip | flagReplySkipNext
+		s.special &^= specialReply
+	case mode == ReplyOff:
+		s.flags |= flagReplyOff
+		s.special |= specialReply
+	case s.flags&flagReplyOff == 0:
+		s.flags |= flagReplySkipNext
+		s.special |= specialReply
+	}
 }

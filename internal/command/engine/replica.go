@@ -16,6 +16,41 @@ import (
 // session may write to: the follower cuts the stream into pieces and hands them to Replay,
 // which runs them without gates, redirects, ACL and propagation.
 
+// Link holds what a session needs if another node is at the other end. A client's is empty.
+type Link struct {
+	// Replica is set once the peer has sent REPLCONF or PSYNC. It does not change after
+	// BecomeReplica.
+	Replica ReplicaPeer
+	// Import is set by BecomeImport.
+	Import Importer
+
+	// The next fields are for the link from the primary; set them after OpenPrimary.
+
+	// OnFailure is called by Replay for a command that could not be carried out, and
+	// returns whether to run the next one; nil: always.
+	OnFailure func(*Failure) bool
+	// OnGetAck is for REPLCONF GETACK to call.
+	OnGetAck func()
+	failure  *Failure
+}
+
+// ReplicaPeer is the replication layer's record of a replica.
+type ReplicaPeer interface {
+	// Heard is called when the replica has sent anything.
+	Heard()
+	// Closed is called, perhaps more than once, when the connection is gone.
+	Closed()
+}
+
+func (l *Link) closed() {
+	if l.Replica != nil {
+		l.Replica.Closed()
+	}
+	if l.Import != nil {
+		l.Import.Closed()
+	}
+}
+
 // BecomeReplica hands the connection's output to the caller. Replies made so far are sent,
 // later ones dropped. Only commands of this session may call it, without locks.
 func (s *Session) BecomeReplica() {
@@ -32,7 +67,7 @@ func (s *Session) MarkSnapshotOnly() { s.flags |= flagSnapshotOnly }
 // dropReply ends the link of a replica that has asked for an answer. It cannot have one: the
 // feed writes to the connection, and a reply would be read as part of the stream.
 func (s *Session) dropReply() {
-	if spec := s.lastCmd.Load(); spec != nil && spec.Name != "replconf" {
+	if spec := s.shown.lastCmd.Load(); spec != nil && spec.Name != "replconf" {
 		s.e.Log.Warn("Replica generated a reply to command '" + spec.Full + "', disconnecting it: " + s.conn.RemoteAddr())
 		s.closing = true
 	}
@@ -42,23 +77,20 @@ func (s *Session) dropReply() {
 func (s *Session) refuseReplica(spec *command.Spec) string {
 	const text = "Replica can't interact with the keyspace"
 	s.e.Log.Warn("== CRITICAL == This " + s.e.Env.Say("master", "primary") + " is sending an error to its replica: '" + text + "' after processing the command '" + spec.Full + "'")
-	s.lastCmd.Store(spec)
+	s.shown.lastCmd.Store(spec)
 	return "ERR " + text
 }
 
 // IsReplica reports whether the peer is a replica. Any goroutine.
-func (s *Session) IsReplica() bool { return s.state.Load()>>16&specialReplica != 0 }
+func (s *Session) IsReplica() bool { return s.shown.state.Load()>>16&specialReplica != 0 }
 
 // leave ends a replica's feed and a client's subscriptions at once when another client's
 // command closes the connection, instead of when its own goroutine notices. So whoever
-// reads the reply to that command finds the session gone. Any goroutine may call it. Ext
-// does not change after BecomeReplica.
+// reads the reply to that command finds the session gone. Any goroutine may call it.
 func (s *Session) leave() {
-	s.e.unlist(s)
-	if s.IsReplica() {
-		if c, ok := s.Ext.(interface{ Closed() }); ok {
-			c.Closed()
-		}
+	s.subscriber.Mute()
+	if s.IsReplica() && s.Link.Replica != nil {
+		s.Link.Replica.Closed()
 	}
 }
 
@@ -80,18 +112,18 @@ func (s *Session) outlastsRole() bool {
 	undecided := s.e.redirect.Load() == nil && s.e.PausedFor("failover") // the target of FAILOVER may refuse
 	s.blocked.own.Lock()
 	defer s.blocked.own.Unlock()
-	p, st := s.blocked.cmd, s.state.Load()
+	p, st := s.blocked.cmd, s.shown.state.Load()
 	switch {
 	case p == nil || p.custom != nil:
 		return false
 	case s.e.View().Cluster:
 		return s.e.Env.Valkey // recheck says MOVED
 	}
-	return undecided || st&flagRedirect != 0 && st&flagReadOnly != 0 && p.spec.Flags&command.Write == 0
+	return undecided || st&FlagRedirect != 0 && st&FlagReadOnly != 0 && p.spec.Flags&command.Write == 0
 }
 
 // IsPrimary reports whether this is the link from the primary. Any goroutine.
-func (s *Session) IsPrimary() bool { return s.state.Load()>>16&specialPrimary != 0 }
+func (s *Session) IsPrimary() bool { return s.shown.state.Load()>>16&specialPrimary != 0 }
 
 // OpenPrimary makes the session for a link from the primary at addr. It is listed among the
 // clients, and closing it there calls hangUp. The caller ends it with Close. All other
@@ -144,22 +176,22 @@ func (s *Session) failed(spec *command.Spec, text string, refused bool) {
 	}
 	s.e.Stats.Unexpected.Add(1)
 	unclear := refused || !command.DataMismatch(spec, text)
-	if s.failure == nil || unclear && !s.failure.Unclear {
-		s.failure = &Failure{Spec: spec, Text: text, Unclear: unclear}
+	if s.Link.failure == nil || unclear && !s.Link.failure.Unclear {
+		s.Link.failure = &Failure{Spec: spec, Text: text, Unclear: unclear}
 	}
 }
 
-// goesOn asks OnFailure whether to go on after a failure.
-func (s *Session) goesOn(argv [][]byte) bool {
-	f := s.failure
-	s.failure = nil
+// continueAfterFailure asks OnFailure whether to go on after a failure.
+func (s *Session) continueAfterFailure(argv [][]byte) bool {
+	f := s.Link.failure
+	s.Link.failure = nil
 	if f.Spec != nil {
 		f.Name = f.Spec.Full
 	} else {
-		f.Name = strings.ToLower(clean(argv[0], 128))
+		f.Name = strings.ToLower(command.Clean(argv[0], 128))
 		f.Text, _, _ = strings.Cut(f.Text, ", with args")
 	}
-	return s.OnFailure == nil || s.OnFailure(f)
+	return s.Link.OnFailure == nil || s.Link.OnFailure(f)
 }
 
 // ErrStream says that a replication stream contains something that is not a command.
@@ -226,7 +258,7 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 		s.measure(p, time.Duration(end-t))
 		t = end
 		s.out.Buf = s.out.Buf[:0]
-		if s.failure != nil && !s.goesOn(p.argv) {
+		if s.Link.failure != nil && !s.continueAfterFailure(p.argv) {
 			for _, n := range sizes[i:cmds] {
 				used -= n
 			}
@@ -236,7 +268,7 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 		done(p.argv, sizes[i])
 	}
 	s.foldTally()
-	s.active.Store(s.e.nanos())
+	s.shown.active.Store(s.e.nanos())
 	if cap(s.out.Buf) > 4*flushAt {
 		s.out.Buf = nil
 	}

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/pubsub"
 )
 
 // A client's rights are checked before its command waits for locks, and only while some user
@@ -9,6 +10,15 @@ import (
 // changed by the time the command has its locks, admit checks and plans the command again.
 // From then on it keeps these rights, so that no change of its user stops a transaction or a script
 // halfway.
+
+// login is who a session's client is, and what it may do.
+type login struct {
+	user     string
+	account  Account // nil: no rights are checked
+	rights   Rights  // of account, if rightsAt equals rules
+	rules    uint32  // Engine.rules when the command's rights were checked
+	rightsAt uint32  // rules when rights was set
+}
 
 // rulesChanging is set in Engine.rules while a transaction changes users or settings. That
 // transaction holds the global lock, and nobody sees what it has done halfway.
@@ -25,16 +35,16 @@ func (e *Engine) SetLimited(on bool) {
 
 // fixRights makes the user's present rights those of the command that runs or is being admitted.
 func (s *Session) fixRights() {
-	s.rights, s.rightsAt = nil, s.rules
-	if s.account != nil {
-		s.rights = s.account.Rights()
+	s.login.rights, s.login.rightsAt = nil, s.login.rules
+	if s.login.account != nil {
+		s.login.rights = s.login.account.Rights()
 	}
 }
 
-// limited reports whether s.rights restrict the command. While no user is restricted, commands do not
+// limited reports whether s.login.rights restrict the command. While no user is restricted, commands do not
 // call fixRights, and what an earlier one left there has an older version.
 func (s *Session) limited() bool {
-	return s.rights != nil && s.rightsAt == s.rules && s.special&specialPrimary == 0
+	return s.login.rights != nil && s.login.rightsAt == s.login.rules && s.special&specialPrimary == 0
 }
 
 // changesRules reports whether a command may change users or settings.
@@ -71,8 +81,8 @@ func (s *Session) loginRequired() (required bool) {
 func (s *Session) checkRights(spec *command.Spec, argv [][]byte) bool {
 	e := s.e
 	for {
-		s.rules = e.rules.Load()
-		if s.rules&rulesChanging != 0 && spec.Flags&command.AllowBusy == 0 && e.Store.LockUnless(0, e.busy) {
+		s.login.rules = e.rules.Load()
+		if s.login.rules&rulesChanging != 0 && spec.Flags&command.AllowBusy == 0 && e.Store.LockUnless(0, e.busy) {
 			e.Store.Unlock(0)
 			continue
 		}
@@ -83,7 +93,7 @@ func (s *Session) checkRights(spec *command.Spec, argv [][]byte) bool {
 		if lack == LackNothing {
 			return true
 		}
-		if e.rules.Load() == s.rules {
+		if e.rules.Load() == s.login.rules {
 			s.refuse(spec, s.deny(spec, argv, lack, object))
 			return false
 		}
@@ -104,7 +114,7 @@ func (s *Session) missing(spec *command.Spec, argv [][]byte) (lack Lack, object 
 	if !s.limited() {
 		return LackNothing, ""
 	}
-	return s.rights.Check(s.Call(spec, argv))
+	return s.login.rights.Check(s.Call(spec, argv))
 }
 
 // deny counts and logs a refusal, and returns its error.
@@ -128,7 +138,7 @@ func (s *Session) deny(spec *command.Spec, argv [][]byte, lack Lack, object stri
 	case s.multi.running:
 		c.Spec, c.Argv = s.e.exec, nil
 	}
-	s.denied(lack.String(), clean([]byte(object), 128), s.user)
+	s.denied(lack.String(), command.Clean([]byte(object), 128), s.login.user)
 	c.Spec, c.Argv = was, args
 	switch lack {
 	case LackKey:
@@ -138,7 +148,7 @@ func (s *Session) deny(spec *command.Spec, argv [][]byte, lack Lack, object stri
 	case LackDatabase:
 		return errLackDatabase
 	}
-	return "NOPERM User " + s.user + " has no permissions to run the '" + object + "' command"
+	return "NOPERM User " + s.login.user + " has no permissions to run the '" + object + "' command"
 }
 
 const (
@@ -160,7 +170,7 @@ func (s *Session) Call(spec *command.Spec, argv [][]byte) Call {
 // ReadsAll reports whether the client may read any key with the running command, as SORT
 // does, where elements name keys.
 func (s *Session) ReadsAll() bool {
-	return !s.limited() || s.rights.ReadsAll(s.Call(s.ctx.Spec, s.ctx.Argv))
+	return !s.limited() || s.login.rights.ReadsAll(s.Call(s.ctx.Spec, s.ctx.Argv))
 }
 
 // lost returns EXEC's error for a command that was allowed when it was queued.
@@ -182,9 +192,9 @@ func lost(text string) string {
 // command of by, who is disconnected only after the reply.
 func (e *Engine) KillAccounts(by *Session, which func(Account) bool) {
 	for _, s := range e.Clients() {
-		s.mu.Lock()
-		acc := s.account
-		s.mu.Unlock()
+		s.shown.mu.Lock()
+		acc := s.login.account
+		s.shown.mu.Unlock()
 		switch {
 		case acc == nil || !which(acc):
 		case s == by:
@@ -200,21 +210,15 @@ func (e *Engine) KillAccounts(by *Session, which func(Account) bool) {
 // returns true.
 func (e *Engine) KillListeners(by *Session, lost func(acc Account, name string, pattern bool) bool) {
 	hit := map[*Session]bool{}
-	p := &e.pubsub
-	p.mu.RLock()
-	for i, m := range []map[string]map[*Session]struct{}{p.channels, p.shard, p.patterns} {
-		for name, listeners := range m {
-			for s := range listeners {
-				s.mu.Lock()
-				acc := s.account
-				s.mu.Unlock()
-				if acc != nil && !hit[s] && acc.Rights() != nil && lost(acc, name, i == 2) {
-					hit[s] = true
-				}
-			}
+	e.PubSub.Each(func(c pubsub.Conn, kind pubsub.Kind, name string) {
+		s := c.(subscriberConn).Session
+		s.shown.mu.Lock()
+		acc := s.login.account
+		s.shown.mu.Unlock()
+		if acc != nil && !hit[s] && acc.Rights() != nil && lost(acc, name, kind == pubsub.Pattern) {
+			hit[s] = true
 		}
-	}
-	p.mu.RUnlock()
+	})
 	for s := range hit {
 		if s == by {
 			s.closing = true
@@ -223,4 +227,13 @@ func (e *Engine) KillListeners(by *Session, lost func(acc Account, name string, 
 			s.leave()
 		}
 	}
+}
+
+// HasUser reports whether a user exists. An Authenticator may know more than the default
+// user.
+func (e *Engine) HasUser(name string) bool {
+	if a, ok := e.Auth.(interface{ HasUser(name string) bool }); ok {
+		return a.HasUser(name)
+	}
+	return name == "default"
 }

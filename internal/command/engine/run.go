@@ -1,9 +1,10 @@
 package engine
 
 import (
-	"bytes"
 	"strings"
 	"time"
+
+	"github.com/skeindb/skein/internal/command/route"
 
 	"github.com/skeindb/skein/internal/command"
 )
@@ -21,12 +22,12 @@ func (s *Session) runBatch(cmds int) int {
 	if s.unsampled -= cmds; s.unsampled < 0 {
 		s.sampleHot(cmds)
 	}
-	t, lease := s.nanos(), s.e.lease.Load()
+	t, lease := s.nanos(), s.e.Lease.Short()
 	if t > lease {
-		lease = s.e.look(t)
+		lease = s.e.Lease.Look(t)
 	}
 	began := t
-	s.asleep, s.until = t > lease, s.e.until.Load()
+	s.asleep, s.until = t > lease, s.e.Lease.Whole()
 	s.ctx.Now = s.e.nowAt(t)
 	s.holdPushes()
 	slots := s.e.slotStats.on.Load()
@@ -112,7 +113,7 @@ func (s *Session) runOne(p *planned) {
 		s.refuse(spec, s.badCall(spec, p.argv))
 		return
 	}
-	if s.rules = s.e.rules.Load(); (s.e.limited.Load() || s.rules&rulesChanging != 0) && !s.checkRights(spec, p.argv) {
+	if s.login.rules = s.e.rules.Load(); (s.e.limited.Load() || s.login.rules&rulesChanging != 0) && !s.checkRights(spec, p.argv) {
 		return
 	}
 	if s.special != 0 {
@@ -157,8 +158,8 @@ func (s *Session) execute(spec *command.Spec) {
 			e.serveWaiting(l)
 		}
 		if c.Blocked == nil {
-			if e.monitors.n.Load() != 0 && !s.tally.idle {
-				e.monitors.feed(s, spec, c.Argv) // in the order of execution
+			if e.monitors.Active() && !s.tally.idle {
+				s.showCommand(spec, c.Argv, false) // in the order of execution
 			}
 			l.unlock(e.Store)
 			s.endAsking()
@@ -184,7 +185,7 @@ func (s *Session) execute(spec *command.Spec) {
 }
 
 // carryOut runs the planned command, which has its locks and has passed all checks.
-func (s *Session) carryOut(v *View, gates uint32) {
+func (s *Session) carryOut(v *route.View, gates uint32) {
 	c := &s.ctx
 	s.gates = gates
 	c.Expire = s.expireMode(v)
@@ -201,12 +202,12 @@ func (s *Session) carryOut(v *View, gates uint32) {
 		s.postNotices()
 	}
 	if s.special&specialTracking != 0 {
-		s.rememberKeys()
+		s.cache.Remember(&s.ctx)
 	}
 }
 
 // markTouched notes a command of the batch, for endBatch.
-func (s *Session) markTouched(v *View, spec *command.Spec) {
+func (s *Session) markTouched(v *route.View, spec *command.Spec) {
 	if v.Safe && len(s.ctx.Keys) == 0 {
 		s.touched |= spec.Flags&(command.MayReplicate|command.World) | dataFlags(spec, v.Replica)
 	} else {
@@ -215,7 +216,7 @@ func (s *Session) markTouched(v *View, spec *command.Spec) {
 }
 
 // markFlags is markTouched for a command that has keys or is called by a script.
-func (s *Session) markFlags(v *View, spec *command.Spec) {
+func (s *Session) markFlags(v *route.View, spec *command.Spec) {
 	s.touched |= spec.Flags
 	if v.Safe && inspectsData(spec) {
 		s.touched |= command.ReadOnly
@@ -231,7 +232,7 @@ func (s *Session) pauseBatch(wait func()) bool {
 	if !s.begin() || s.closing {
 		return false
 	}
-	s.asleep = s.e.lapsed(s.e.nanos())
+	s.asleep = s.e.Lease.Lapsed(s.e.nanos())
 	s.holdPushes()
 	s.ctx.Now = s.e.Now()
 	return true
@@ -240,14 +241,14 @@ func (s *Session) pauseBatch(wait func()) bool {
 // expireMode returns what happens to expired keys. While writes are paused nothing may
 // enter the log, not even because of a read. A write never just hides an expired key, even
 // if the node's role has changed since it was admitted: it would create the key a second time.
-func (s *Session) expireMode(v *View) command.ExpireMode {
+func (s *Session) expireMode(v *route.View) command.ExpireMode {
 	gates := s.gates
 	switch {
 	case s.special&specialPrimary != 0:
 		return command.ExpireIgnore
 	case (v.Replica || s.asleep || gates&(GatePauseAll|GatePauseWrite) != 0) && s.ctx.Spec.Flags&command.Write == 0:
 		return command.ExpireHide
-	case gates&GateImport != 0 && s.flags&flagImportSource != 0:
+	case gates&GateImport != 0 && s.flags&FlagImportSource != 0:
 		return command.ExpireIgnore
 	case gates&GateImport != 0 && s.ctx.Spec.Flags&command.Write == 0:
 		return command.ExpireHide
@@ -273,9 +274,9 @@ func unknownCommand(argv [][]byte) string {
 		if args.Len() >= 128 {
 			break
 		}
-		args.WriteString("'" + clean(a, 128-args.Len()) + "' ")
+		args.WriteString("'" + command.Clean(a, 128-args.Len()) + "' ")
 	}
-	return "ERR unknown command '" + clean(argv[0], 128) + "', with args beginning with: " + args.String()
+	return "ERR unknown command '" + command.Clean(argv[0], 128) + "', with args beginning with: " + args.String()
 }
 
 // badCall returns the error for a container called without a known subcommand, or for a
@@ -283,21 +284,7 @@ func unknownCommand(argv [][]byte) string {
 func (s *Session) badCall(spec *command.Spec, argv [][]byte) string {
 	if len(spec.Subs) > 0 && len(argv) > 1 {
 		name, _ := s.e.Table.NameFor(spec.Name)
-		return "ERR unknown subcommand '" + clean(argv[1], 128) + "'. Try " + strings.ToUpper(name) + " HELP."
+		return "ERR unknown subcommand '" + command.Clean(argv[1], 128) + "'. Try " + strings.ToUpper(name) + " HELP."
 	}
 	return command.WrongArity(spec.Full)
-}
-
-// clean cuts an argument to n bytes and keeps it on one line.
-func clean(b []byte, n int) string {
-	if len(b) > n {
-		b = b[:n]
-	}
-	b = bytes.Clone(b)
-	for i, x := range b {
-		if x == '\r' || x == '\n' {
-			b[i] = ' '
-		}
-	}
-	return string(b)
 }

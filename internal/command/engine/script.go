@@ -5,6 +5,8 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
@@ -217,7 +219,7 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 		s.after()
 	}
 	if s.special&specialTracking != 0 {
-		s.rememberKeys()
+		s.cache.Remember(&s.ctx)
 	}
 	return ""
 }
@@ -339,9 +341,9 @@ func (r *Script) reach(spec *command.Spec) string {
 	if routed {
 		switch refusal := s.route(e.view.Load(), spec, c.Keys); refusal {
 		case "":
-		case errClusterDown:
+		case route.ErrClusterDown:
 			return errScriptDown
-		case errClusterDown + " and only accepts read commands":
+		case route.ErrClusterDown + " and only accepts read commands":
 			return errScriptReads
 		default:
 			return errScriptRemote
@@ -429,7 +431,7 @@ func (r *Script) lock(spec *command.Spec) string {
 func (r *Script) catchUp(firstLock bool) {
 	s, c := r.s, &r.s.ctx
 	at := s.nanos()
-	s.asleep = s.e.lapsed(at)
+	s.asleep = s.e.Lease.Lapsed(at)
 	if now := s.e.nowAt(at); firstLock && !r.nested && r.told.IsZero() {
 		c.Now = now
 	} else {
@@ -476,9 +478,9 @@ func cannotGiveUp(spec *command.Spec, argv [][]byte) bool {
 	return false
 }
 
-// lockOrSkip locks a slot for work in the background, such as expiry. It returns false instead
+// LockOrSkip locks a slot for work in the background, such as expiry. It returns false instead
 // of waiting for more than some milliseconds while scripts run, since a script may never end.
-func (e *Engine) lockOrSkip(slot uint16) bool {
+func (e *Engine) LockOrSkip(slot uint16) bool {
 	return e.Store.TryLock(slot) || e.Store.LockUnless(slot, func() bool { return e.scripts.Load() != 0 })
 }
 

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -40,7 +42,7 @@ func newScriptLab(t *testing.T, change ...func(*engine.Options)) *scriptLab {
 		<-l.resume
 		c.OK()
 	}
-	l.SetTable(command.NewTable(engine.Specs(), types.Specs(), []*command.Spec{
+	l.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), []*command.Spec{
 		{Name: "scripted", Group: command.Scripting, Since: "1.0.0", Arity: -2, Summary: "Runs calls.", Complexity: "O(N)",
 			Strays: func([][]byte) bool { return true }, Run: scripted},
 		{Name: "hold", Group: command.Server, Since: "1.0.0", Arity: 1, Summary: "Waits.", Complexity: "O(1)", Run: hold},

@@ -3,10 +3,13 @@ package engine
 import (
 	"bytes"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 	"unsafe"
+
+	"github.com/skeindb/skein/internal/command/pubsub"
+	"github.com/skeindb/skein/internal/command/tracking"
+	"github.com/skeindb/skein/internal/command/watch"
 
 	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/base/resp"
@@ -24,18 +27,18 @@ const flushAt = 64 << 10
 // client that has not authenticated.
 const guestPending = 64 << 10
 
-// Connection flags that commands set.
+// Flags of a connection. Commands set the exported ones with SetFlag.
 const (
-	flagReadOnly = 1 << iota // READONLY
-	flagAsking               // ASKING: for the next command
-	flagNoEvict
-	flagNoTouch
+	FlagReadOnly     = 1 << iota // READONLY
+	FlagNoEvict                  // CLIENT NO-EVICT
+	FlagNoTouch                  // CLIENT NO-TOUCH
+	FlagRedirect                 // CLIENT CAPA redirect
+	FlagImportSource             // CLIENT IMPORT-SOURCE
+	flagAsking                   // ASKING: for the next command
 	flagReplyOff
 	flagReplySkip
 	flagReplySkipNext
 	flagMonitor
-	flagRedirect     // CLIENT CAPA redirect
-	flagImportSource // CLIENT IMPORT-SOURCE
 	flagSnapshotOnly // the second connection of a replica
 )
 
@@ -75,8 +78,6 @@ type Session struct {
 	special    uint32
 	touched    command.Flags // of the commands since the last endBatch
 	era        uint32        // in which these ran, if writes are safe; else 0 (confirm.go)
-	rules      uint32        // Engine.rules when the command's rights were checked
-	rightsAt   uint32        // rules when rights was set
 	gates      uint32        // under which the running command, transaction or script was admitted
 	closing    bool          // close after the replies are out
 	wrote      bool          // the batch appended to the log
@@ -84,59 +85,34 @@ type Session struct {
 	askingNext bool          // ASKING was the last command
 	bigReply   bool          // the last batch's replies outgrew keepReplies
 	longReply  bool          // ... ownReplies
-	leaving    bool          // it waits for kept messages of a subscription that has ended; under pubsub.mu
-	user       string
-	account    Account  // nil: no rights are checked
-	rights     Rights   // of account, if rightsAt equals rules (rights.go)
-	posting    *posting // nil unless the batch has caused messages that wait
-	input      int64    // bytes of the batch
-	began      int64    // nanos when the command that runs began
-	until      int64    // the whole lease when the batch began
-	LogOffset  int64    // log position after this session's last write
-	flushed    int64    // bytes of replies that are no longer in out
-	counted    int64    // the session's part of Engine.held
+	posting    *posting      // nil unless the batch has caused messages that wait
+	input      int64         // bytes of the batch
+	began      int64         // nanos when the command that runs began
+	until      int64         // the whole lease when the batch began
+	LogOffset  int64         // log position after this session's last write
+	flushed    int64         // bytes of replies that are no longer in out
+	counted    int64         // the session's part of Engine.held
 	stopwatch  moment.Stopwatch
 	tally      tally
 	unsampled  int // commands until the next sample for hot
 
-	multi   multiState
-	blocked blockState
-	sub     subState
-	track   trackState
-	pushes  pushState
+	// One handle for each feature.
+	login      login
+	multi      multiState
+	watcher    watch.Watcher
+	blocked    blockState
+	subscriber pubsub.Subscriber
+	cache      tracking.Client
+	pushes     pushState
+	debugger   Debugger
+	Link       Link
 
-	debugger Debugger
 	answered chan struct{} // see Answered; mostly nil
 
 	// Shared with other goroutines.
-	mu      sync.Mutex // guards name, libName, libVer and writes of user and account
-	name    string
-	libName string
-	libVer  string
-	lastCmd atomic.Pointer[command.Spec]
-	active  atomic.Int64  // nanos of the last command
-	state   atomic.Uint32 // bits for CLIENT LIST: stateXxx
-	sdb     atomic.Int32
-	kill    atomic.Bool
-	busy    atomic.Bool // a batch runs; see begin
-	proto3  atomic.Bool
-	queued  atomic.Int32 // commands in the transaction, -1 outside of one
-	queuedSize,
-	replyBuffer, // bytes of their arguments; of out's buffer
-	subSize, // of names subscribed to, of watched keys and of a blocked command
-	header atomic.Int64 // see showHeader
-	watching atomic.Int32 // keys
-	ran      atomic.Int64 // commands
-
-	// OnFailure is called by Replay for a command that could not be carried out, and
-	// returns whether to run the next one; nil: always. Set it after OpenPrimary.
-	OnFailure func(*Failure) bool
-	failure   *Failure
-
-	// Ext belongs to the replication layer. It is non-nil once the peer has sent REPLCONF
-	// or PSYNC, and on the link from the primary. If it has the methods Closed and Heard,
-	// they are called at the end, and when a replica has sent anything.
-	Ext any
+	shown shown
+	kill  atomic.Bool
+	busy  atomic.Bool // a batch runs; see begin
 }
 
 // planned is one command of a batch.
@@ -166,9 +142,9 @@ func (e *Engine) Open(conn Conn) *Session {
 	s.ctx.Writer = &s.out
 	s.ctx.Env = e.Env
 	s.ctx.Client = s
-	s.user = "default"
+	s.login.user = "default"
 	if e.Auth != nil {
-		s.account = e.Auth.First()
+		s.login.account = e.Auth.First()
 	}
 	s.parser.MaxBulk = e.Env.Limits().MaxBulk
 	if s.loginRequired() {
@@ -176,8 +152,11 @@ func (e *Engine) Open(conn Conn) *Session {
 		s.parser.Unauthenticated = true
 	}
 	s.began = e.nanos()
-	s.active.Store(s.began)
-	s.queued.Store(-1)
+	s.shown.active.Store(s.began)
+	s.shown.queued.Store(-1)
+	s.ID = e.lastID.Add(1)
+	s.subscriber.Init(&e.PubSub, subscriberConn{s})
+	s.cache.Init(&e.Tracking, trackingConn{s}, s.ID)
 	e.clients.add(s)
 	e.held.Add(int64(unsafe.Sizeof(*s)))
 	return s
@@ -203,15 +182,19 @@ func (s *Session) Close() {
 	s.end(ending{how: endGone})
 	s.discardMulti()
 	s.SetDebugger(nil)
-	s.e.dropSubscriptions(s)
-	s.e.dropTracking(s)
-	s.e.monitors.remove(s)
+	s.stopListening()
 	s.foldTally()
 	s.e.clients.remove(s)
 	s.e.held.Add(-s.counted - int64(unsafe.Sizeof(*s)))
-	if c, ok := s.Ext.(interface{ Closed() }); ok {
-		c.Closed()
-	}
+	s.Link.closed()
+}
+
+// stopListening ends subscriptions, tracking and MONITOR.
+func (s *Session) stopListening() {
+	s.subscriber.Reset()
+	s.special &^= specialSub
+	s.cache.Stop()
+	s.e.monitors.Remove(subscriberConn{s})
 }
 
 // Parked reports whether the session waits in a blocking command.
@@ -232,10 +215,8 @@ func (s *Session) Feed(in []byte) (used int) {
 	if s.Parked() {
 		return 0
 	}
-	if s.special&specialReplica != 0 {
-		if x, ok := s.Ext.(interface{ Heard() }); ok {
-			x.Heard()
-		}
+	if s.special&specialReplica != 0 && s.Link.Replica != nil {
+		s.Link.Replica.Heard()
 	}
 	if len(s.out.Buf) > 0 || s.wrote || s.blocked.thenClose || s.pushes.holding {
 		// The blocked command has been served by another goroutine.
@@ -266,8 +247,8 @@ const bigArgument = 32 << 10
 
 // showHeader publishes how much of the query buffer is before an unfinished big argument.
 func (s *Session) showHeader() {
-	if n := int64(s.parser.Before(bigArgument)); n != s.header.Load() {
-		s.header.Store(n)
+	if n := int64(s.parser.Before(bigArgument)); n != s.shown.header.Load() {
+		s.shown.header.Store(n)
 	}
 }
 
@@ -451,7 +432,7 @@ func (s *Session) sendReplies() {
 func (s *Session) endBatch() {
 	changed := s.tally.dirty != 0
 	s.foldTally()
-	s.active.Store(s.began)
+	s.shown.active.Store(s.began)
 	s.sendReplies()
 	if s.answered != nil {
 		s.conn.Write(nil) // waits for what is queued
@@ -468,12 +449,12 @@ func (s *Session) endBatch() {
 	}
 }
 
-// SetReadOnly runs READONLY and READWRITE: whether a replica may serve this client's reads.
-func (s *Session) SetReadOnly(on bool) {
+// SetFlag sets or clears one of the exported flags. Only a command of this session may call it.
+func (s *Session) SetFlag(flag uint32, on bool) {
 	if on {
-		s.flags |= flagReadOnly
+		s.flags |= flag
 	} else {
-		s.flags &^= flagReadOnly
+		s.flags &^= flag
 	}
 	s.publishState()
 }

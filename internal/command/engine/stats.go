@@ -3,11 +3,15 @@ package engine
 import (
 	"math"
 	"math/bits"
+	"math/rand/v2"
 	"sort"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/skeindb/skein/internal/command/hotkeys"
+	"github.com/skeindb/skein/internal/command/monitor"
 
 	"github.com/skeindb/skein/internal/command"
 )
@@ -41,14 +45,17 @@ type Stats struct {
 	errors map[string]int64 // by the first word of the reply
 }
 
-// overLimit records whether memory is over its limit.
-func (st *Stats) overLimit(now time.Time, over bool) {
+// NoteOverLimit records whether memory is over its limit.
+func (st *Stats) NoteOverLimit(now time.Time, over bool) {
 	if over {
 		st.overSince.CompareAndSwap(nil, &now)
 	} else if since := st.overSince.Swap(nil); since != nil {
 		st.overNanos.Add(int64(now.Sub(*since)))
 	}
 }
+
+// IsOverLimit returns what NoteOverLimit has recorded.
+func (st *Stats) IsOverLimit() bool { return st.overSince.Load() != nil }
 
 // OverLimit returns for how long memory has been over its limit in total, and for how long
 // without a break until now.
@@ -238,13 +245,13 @@ func (s *Session) countParked(p *parked) {
 	c.Nanos.Add(int64(p.spent))
 	c.Hist[min(bits.Len64(uint64(p.spent)/1000), len(c.Hist)-1)].Add(1)
 	s.e.Stats.Commands.Add(1)
-	s.ran.Add(1)
+	s.shown.ran.Add(1)
 }
 
 // noteSlow reports a finished command to the slow log if it took long.
 func (s *Session) noteSlow(spec *command.Spec, argv [][]byte, d time.Duration) {
 	if thr := s.e.slowMicros(); thr >= 0 && int64(d) >= thr*1000 && spec.Flags&command.SkipSlowlog == 0 {
-		s.e.slowlog.Add(s.ctx.Now, int64(d)/1000, redact(spec, argv), s.conn.RemoteAddr(), s.Name())
+		s.e.slowlog.Add(s.ctx.Now, int64(d)/1000, monitor.Redact(spec, argv), s.conn.RemoteAddr(), s.Name())
 	}
 }
 
@@ -277,7 +284,7 @@ func (t *callTally) fold(st *Stats) {
 // foldTally adds the session's counts to the server's.
 func (s *Session) foldTally() {
 	if spec := s.tally.spec; spec != nil {
-		s.lastCmd.Store(spec)
+		s.shown.lastCmd.Store(spec)
 	}
 	t, st, c := &s.tally, s.e.Stats, &s.ctx
 	t.fold(st)
@@ -287,7 +294,7 @@ func (s *Session) foldTally() {
 	if t.commands != 0 {
 		st.Commands.Add(t.commands)
 		raise(&st.LargestBatch, t.commands)
-		s.ran.Store(s.ran.Load() + t.commands) // no other goroutine writes it
+		s.shown.ran.Store(s.shown.ran.Load() + t.commands) // no other goroutine writes it
 	}
 	if t.dirty != 0 {
 		s.e.dirty.Add(t.dirty)
@@ -308,5 +315,20 @@ func (s *Session) foldTally() {
 func raise(most *atomic.Int64, n int64) {
 	for was := most.Load(); n > was && !most.CompareAndSwap(was, n); {
 		was = most.Load()
+	}
+}
+
+// sampleHot takes samples of the planned commands. s.unsampled is negative: that many of
+// them, counted from the end, are due. If samples are rarer than hotkeys.MaxStep, chance decides, so
+// that a session that has counted far does not miss it when there is little to do again.
+func (s *Session) sampleHot(cmds int) {
+	h := &s.e.Hot
+	every := h.Every()
+	step := min(every, hotkeys.MaxStep)
+	for s.unsampled < 0 {
+		if p := &s.batch[cmds+s.unsampled]; p.has && p.key.Arg < len(p.argv) && (every == step || rand.IntN(every) < step) {
+			h.Add(p.key.Hash, p.key.Slot, p.argv[p.key.Arg], uint64(every))
+		}
+		s.unsampled += step
 	}
 }

@@ -30,7 +30,7 @@ func TestTrackingDefault(t *testing.T) {
 	c.want(">2 $10 invalidate *1 $1 x")
 	o.is("FLUSHALL", "+OK")
 	c.want(">2 $10 invalidate _")
-	if clients, keys, items, _ := l.TrackingCounts(); clients != 1 || keys != 0 || items != 0 {
+	if clients, keys, items, _ := l.Tracking.Counts(); clients != 1 || keys != 0 || items != 0 {
 		t.Errorf("counts %d %d %d", clients, keys, items)
 	}
 	c.is("CLIENT GETREDIR", ":0")
@@ -93,7 +93,7 @@ func TestTrackingBroadcast(t *testing.T) {
 	o.is("SET any 1", "+OK")
 	c.want(">2 $10 invalidate *1 $3 any")
 	c.hangUp()
-	if clients, _, _, prefixes := l.TrackingCounts(); clients != 0 || prefixes != 0 {
+	if clients, _, _, prefixes := l.Tracking.Counts(); clients != 0 || prefixes != 0 {
 		t.Errorf("%d clients, %d prefixes left", clients, prefixes)
 	}
 }
@@ -129,7 +129,7 @@ func TestTrackingRedirect(t *testing.T) {
 // are told.
 func TestTrackingTableIsBounded(t *testing.T) {
 	l := newLab(t)
-	l.SetTrackingMaxKeys(10)
+	l.Tracking.SetMaxKeys(10)
 	c := l.dial()
 	c.do(hello3)
 	c.is("CLIENT TRACKING ON", "+OK")
@@ -139,16 +139,16 @@ func TestTrackingTableIsBounded(t *testing.T) {
 	if got := c.reply(); !strings.HasPrefix(got, ">2\r\n$10\r\ninvalidate\r\n*1\r\n") || strings.HasSuffix(got, "\r\nk10\r\n") {
 		t.Errorf("got %q", got)
 	}
-	if _, keys, items, _ := l.TrackingCounts(); keys != 10 || items != 10 {
+	if _, keys, items, _ := l.Tracking.Counts(); keys != 10 || items != 10 {
 		t.Errorf("%d keys, %d items", keys, items)
 	}
-	l.SetTrackingMaxKeys(4)
+	l.Tracking.SetMaxKeys(4)
 	for range 6 { // at once, without another read
 		if got := c.reply(); !strings.HasPrefix(got, ">2\r\n$10\r\ninvalidate\r\n") {
 			t.Errorf("got %q", got)
 		}
 	}
-	if _, keys, items, _ := l.TrackingCounts(); keys != 4 || items != 4 {
+	if _, keys, items, _ := l.Tracking.Counts(); keys != 4 || items != 4 {
 		t.Errorf("with a smaller bound %d keys, %d items", keys, items)
 	}
 }

@@ -31,11 +31,11 @@ func TestManyTrackingPrefixes(t *testing.T) {
 			t.Errorf("%s: %s", tt[0], got)
 		}
 	}
-	if _, _, _, n := l.TrackingCounts(); n != 3008 {
+	if _, _, _, n := l.Tracking.Counts(); n != 3008 {
 		t.Errorf("%d prefixes, want 3008", n)
 	}
 	c.is("CLIENT TRACKING OFF", "+OK")
-	if _, _, _, n := l.TrackingCounts(); n != 0 {
+	if _, _, _, n := l.Tracking.Counts(); n != 0 {
 		t.Errorf("%d prefixes are left", n)
 	}
 }

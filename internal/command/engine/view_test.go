@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/route"
+
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
@@ -16,7 +18,7 @@ import (
 func slotOf(key string) uint16 { return command.MakeKey(0, []byte(key)).Slot }
 
 // without is the view of a primary that serves every slot but those of the keys.
-func without(keys ...string) *engine.View {
+func without(keys ...string) *route.View {
 	v := ownAll()
 	for _, k := range keys {
 		slot := slotOf(k)
@@ -30,8 +32,8 @@ func without(keys ...string) *engine.View {
 // elsewhere routes all that is asked of it to another node.
 type elsewhere struct{}
 
-func (elsewhere) Route(*engine.Query) string { return "MOVED 1 127.0.0.1:1" }
-func (elsewhere) Unserved(uint16) bool       { return false }
+func (elsewhere) Route(*route.Query) string { return "MOVED 1 127.0.0.1:1" }
+func (elsewhere) Unserved(uint16) bool      { return false }
 
 // A view counts for the next command on every slot while one is held.
 func TestViewWaitsForNoCommand(t *testing.T) {
@@ -63,7 +65,7 @@ func TestViewWaitsForNoCommand(t *testing.T) {
 // roles as well.
 func TestNobodyGoesByAnOlderView(t *testing.T) {
 	l := newLab(t)
-	replica := &engine.View{Cluster: true, Own: new([256]uint64), Replica: true, Router: elsewhere{}}
+	replica := &route.View{Cluster: true, Own: new([256]uint64), Replica: true, Router: elsewhere{}}
 	l.SetGate(engine.GateReadOnly, true)
 	l.SetView(without())
 	var stop atomic.Bool
@@ -146,20 +148,20 @@ func TestLongWriteToLostSlotIsNotAcknowledged(t *testing.T) {
 	for _, lost := range []string{"k", "other"} {
 		for _, multi := range []bool{false, true} {
 			l := longLab(t, without(), func(l *lab) {
-				l.RenewLease(l.Until(60_000)) // the node did not sleep
+				l.Lease.Renew(l.Lease.In(60_000)) // the node did not sleep
 				l.pass(lease)
 				l.SetView(without(lost))
 			})
 			conn := &takingConn{}
 			s := l.Open(conn)
-			l.RenewLease(l.Until(60_000))
+			l.Lease.Renew(l.Lease.In(60_000))
 			in := "SET k 1\r\nLONG\r\n"
 			if multi {
 				s.Feed([]byte("MULTI\r\nSET k 1\r\nLONG\r\n"))
 				conn.out, in = "", "EXEC\r\n"
 			}
-			l.EndLease()
-			l.RenewLease(l.Until(lease))
+			l.Lease.Lift()
+			l.Lease.Renew(l.Lease.In(lease))
 			s.Feed([]byte(in))
 			if gone := lost == "k"; s.Closing() != gone || strings.Contains(conn.out, "OK") == gone {
 				t.Errorf("slot of %s lost, multi %v: closing %v, got %q", lost, multi, s.Closing(), conn.out)
@@ -171,7 +173,7 @@ func TestLongWriteToLostSlotIsNotAcknowledged(t *testing.T) {
 // A command on keys of two slots is told so, unless nobody serves the first.
 func TestCrossingSlots(t *testing.T) {
 	for _, tt := range []struct {
-		router engine.Router
+		router route.Router
 		want   string
 	}{
 		{elsewhere{}, "-CROSSSLOT^Keys^in^request^don't^hash^to^the^same^slot"},

@@ -3,6 +3,8 @@ package engine
 import (
 	"math"
 
+	"github.com/skeindb/skein/internal/command/monitor"
+
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -28,10 +30,10 @@ func (s *Session) noteVolume(v *volume, spec *command.Spec, argv [][]byte, out i
 		return
 	}
 	if in := int64(wireSize(argv)); in >= v.request {
-		s.e.slowlog.AddLarge(false, s.ctx.Now, in, redact(spec, argv), s.conn.RemoteAddr(), s.Name())
+		s.e.slowlog.AddLarge(false, s.ctx.Now, in, monitor.Redact(spec, argv), s.conn.RemoteAddr(), s.Name())
 	}
 	if out >= v.reply {
-		s.e.slowlog.AddLarge(true, s.ctx.Now, out, redact(spec, argv), s.conn.RemoteAddr(), s.Name())
+		s.e.slowlog.AddLarge(true, s.ctx.Now, out, monitor.Redact(spec, argv), s.conn.RemoteAddr(), s.Name())
 	}
 }
 

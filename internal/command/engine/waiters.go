@@ -420,7 +420,7 @@ func (e *Engine) serveReady() {
 		}
 	}()
 	for list := e.waiters.next(); list != nil; list = e.waiters.next() {
-		if !e.lockOrSkip(list.slot) {
+		if !e.LockOrSkip(list.slot) {
 			skipped = append(skipped, list)
 			continue
 		}

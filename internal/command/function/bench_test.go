@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -41,7 +43,7 @@ func open(tb testing.TB) (*engine.Session, *nullConn, *function.Libraries) {
 	env.SetLimits(command.DefaultLimits())
 	e := engine.New(engine.Options{Store: st, Env: env})
 	l := &function.Libraries{Table: func() *command.Table { return e.Table }}
-	e.SetTable(command.NewTable(engine.Specs(), types.Specs(), l.Specs()))
+	e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), l.Specs()))
 	conn := &nullConn{}
 	return e.Open(conn), conn, l
 }

@@ -7,8 +7,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/skeindb/skein/internal/command/hotkeys"
+
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // How many samples of an event are kept, as in redis-server.
@@ -279,8 +280,8 @@ func (ob *Observer) latencyHotkeys(c *command.Ctx) {
 	if !a.Done() {
 		return
 	}
-	keys, slots := ob.o.Engine.Hottest(int(min(count, math.MaxInt32)))
-	percent := func(h engine.Hot) { c.Double(math.Round(h.Share*1000) / 10) }
+	keys, slots := ob.o.Engine.Hot.Hottest(int(min(count, math.MaxInt32)))
+	percent := func(h hotkeys.Hot) { c.Double(math.Round(h.Share*1000) / 10) }
 	c.Map(2)
 	c.BulkString("keys")
 	c.Array(len(keys))

@@ -392,7 +392,7 @@ func (c *commands) run() error {
 	a := c.l.a
 	c.s = a.e.OpenPrimary("append-only file", func() {})
 	defer c.s.Close()
-	c.s.OnFailure = func(f *engine.Failure) bool {
+	c.s.Link.OnFailure = func(f *engine.Failure) bool {
 		c.failure = f
 		return true // replay reports it
 	}

@@ -292,7 +292,7 @@ func (l *link) stream() error {
 	_, _, db, _ := r.log.State()
 	s := r.e.OpenPrimary(l.f.host+":"+strconv.Itoa(l.f.port), l.hangUp)
 	defer s.Close()
-	s.Ext, s.OnFailure = l, l.failed
+	s.Link.OnFailure, s.Link.OnGetAck = l.failed, func() { l.ackWanted = true }
 	s.SelectDB(max(db, 0))
 	l.session = s
 	a := applier{l: l, base: r.log.Offset()}

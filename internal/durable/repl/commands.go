@@ -171,10 +171,10 @@ func (r *Repl) replconf(c *command.Ctx) {
 		c.Error(command.ErrSyntax)
 		return
 	}
-	if f, ok := s.Ext.(*link); ok {
+	if s.Link.OnGetAck != nil {
 		for i := 1; i+1 < len(c.Argv); i += 2 {
 			if command.Word(c.Arg(i), "getack") {
-				f.ackWanted = true
+				s.Link.OnGetAck()
 			}
 		}
 		return

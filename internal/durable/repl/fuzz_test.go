@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -75,7 +77,7 @@ func newLonely(f *testing.F) *lonely {
 		Settings: func() Settings { s := DefaultSettings(); s.LoadFromSocket = !fo.toDisk; return s },
 		Dial:     func(context.Context, string, int) (io.ReadWriteCloser, error) { return fo.conn, nil },
 		NewSpool: func() (Spool, error) { return &bytesSpool{}, nil }})
-	fo.e.SetTable(command.NewTable(engine.Specs(), types.Specs(), fo.r.Specs()))
+	fo.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), fo.r.Specs()))
 	fo.r.publishRole(true)
 	fo.r.log.Follow(1 << 20)
 	fo.r.log.UpdateEngine()

@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -138,7 +140,7 @@ func newNode(t testing.TB, change func(*Settings)) *node {
 		return n.set
 	}, NewSpool: func() (Spool, error) { return os.Create(filepath.Join(dir, "spool")) }})
 	n.repl.retry = 20 * time.Millisecond
-	n.e.SetTable(command.NewTable(engine.Specs(), types.Specs(), n.repl.Specs()))
+	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), n.repl.Specs()))
 	if _, err := n.net.ListenTCP([]string{"127.0.0.1"}, n.port, 128, nil); err != nil { // last: sessions need all of it
 		t.Fatal(err)
 	}

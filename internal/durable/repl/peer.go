@@ -79,22 +79,22 @@ type peer struct {
 	bulkSent atomic.Int64
 }
 
-// Heard implements the interface of Session.Ext: the replica has sent something. While it
+// Heard implements engine.ReplicaPeer: the replica has sent something. While it
 // loads, an empty line is its sign of life.
 func (p *peer) Heard() { p.ackAt.Set(p.r.clock.Now()) }
 
 // peerOf returns the peer of a session. It makes one if there is none.
 func (r *Repl) peerOf(s *engine.Session) *peer {
-	if p, ok := s.Ext.(*peer); ok {
+	if p, ok := s.Link.Replica.(*peer); ok {
 		return p
 	}
 	p := &peer{r: r, s: s, conn: s.Conn(), gone: make(chan struct{}), acked: make(chan struct{}, 1)}
 	p.fackOff.Store(-1)
-	s.Ext = p
+	s.Link.Replica = p
 	return p
 }
 
-// Closed implements the interface of Session.Ext: the connection is gone.
+// Closed implements engine.ReplicaPeer: the connection is gone.
 func (p *peer) Closed() { p.close() }
 
 // close ends the link. Any goroutine may call it.

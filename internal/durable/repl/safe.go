@@ -144,7 +144,7 @@ func (r *Repl) loggedChange() int64 {
 // barred reports whether a replica has to tell the cluster how new its data is before it may
 // replace it.
 func (r *Repl) barred(c *command.Ctx) bool {
-	p, _ := engine.SessionOf(c).Ext.(*peer)
+	p, _ := engine.SessionOf(c).Link.Replica.(*peer)
 	if p == nil {
 		return false
 	}

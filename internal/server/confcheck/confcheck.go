@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/skeindb/skein/internal/command/clientcmd"
+
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
@@ -58,7 +60,7 @@ func (l *userLines) add(line []string) error {
 	}
 	l.seen = append(l.seen, line[0])
 	if l.table == nil {
-		l.table = command.NewTable(engine.Specs(), types.Specs())
+		l.table = command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs())
 	}
 	return acl.CheckLine(l.table, line)
 }

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/command/evict"
+
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/base/turns"
@@ -83,7 +85,7 @@ func (l *Limiter) bufferMemory() int64 {
 }
 
 // NewEvictor returns the evictor that keeps memory under maxmemory.
-func (l *Limiter) NewEvictor() *engine.Evictor {
+func (l *Limiter) NewEvictor() *evict.Evictor {
 	c := l.cfg
 	used := func() int64 {
 		if l.heap.Crowded() { // by holes: more than any limit, until there is room again
@@ -91,10 +93,10 @@ func (l *Limiter) NewEvictor() *engine.Evictor {
 		}
 		return l.Used() + l.container.wasted(l.heap)
 	}
-	return &engine.Evictor{Engine: l.engine, Used: used, Settings: func() engine.Eviction {
+	return &evict.Evictor{Engine: l.engine, Used: used, Settings: func() evict.Settings {
 		limits := l.limits.Load()
 		p := limits.policy
-		set := engine.Eviction{Limit: limits.max, Volatile: p.Volatile(), Samples: int(c.MaxMemorySamples.Get()),
+		set := evict.Settings{Limit: limits.max, Volatile: p.Volatile(), Samples: int(c.MaxMemorySamples.Get()),
 			Lazy: c.LazyfreeLazyEviction.Get(), Budget: evictionBudget(c.MaxMemoryEvictionTenacity.Get())}
 		// With safe writes a replica that evicted would be elected without acknowledged keys.
 		v := l.engine.View()
@@ -123,15 +125,15 @@ func (l *Limiter) NewEvictor() *engine.Evictor {
 		}
 		switch p {
 		case config.NoEviction:
-			set.Order, set.Volatile = engine.EvictNothing, false
+			set.Order, set.Volatile = evict.Nothing, false
 		case config.VolatileRandom, config.AllKeysRandom:
-			set.Order = engine.EvictRandom
+			set.Order = evict.Random
 		case config.VolatileTTL:
-			set.Order = engine.EvictSoonest
+			set.Order = evict.TTL
 		case config.VolatileLFU, config.AllKeysLFU:
-			set.Order = engine.EvictUnused
+			set.Order = evict.LFU
 		default:
-			set.Order = engine.EvictIdle
+			set.Order = evict.LRU
 		}
 		return set
 	}}

@@ -34,18 +34,9 @@ func clusterScanSpec() *command.Spec {
 		Tips: []string{"nondeterministic_output", "request_policy:special", "response_policy:special"}, Run: clusterScan}
 }
 
-// member is the session's interface that knows the node's slots.
-type member interface {
-	// LastServed returns the end of the run of slots, starting behind slot, that this node
-	// serves; -1 if it is in no cluster.
-	LastServed(slot uint16) int
-	// Owns reports whether the slot, which the caller has locked, may be read.
-	Owns(slot uint16) bool
-}
-
 func clusterScan(c *command.Ctx) {
-	node, ok := c.Client.(member)
-	if !ok || node.LastServed(0) < 0 {
+	node := c.Client
+	if node == nil || node.LastServed(0) < 0 {
 		c.Error(command.ErrNoCluster)
 		return
 	}
@@ -128,7 +119,7 @@ func clusterScan(c *command.Ctx) {
 
 // lockAlso locks another slot of this node for a command that holds that of its key, and
 // must not wait while it does. It returns false if the slot is not free or not to be read.
-func lockAlso(c *command.Ctx, node member, held, slot int) bool {
+func lockAlso(c *command.Ctx, node command.Client, held, slot int) bool {
 	st := c.DB.Store()
 	if !c.World && store.StripeOf(uint16(slot)) != store.StripeOf(uint16(held)) && !st.TryLock(uint16(slot)) {
 		return false

@@ -46,13 +46,6 @@ func visible(c *command.Ctx, o *store.Obj) bool {
 	return c.Expire == command.ExpireIgnore || !o.Expired(c.Now)
 }
 
-// expirer is the session's interface for commands that take slot locks themselves.
-type expirer interface {
-	// ExpireMet deletes the expired key that o is on, if it is still this node's to delete,
-	// and writes that to the log before the caller releases the key's slot.
-	ExpireMet(o *store.Obj)
-}
-
 // living is visible for SCAN and RANDOMKEY, which delete the expired keys that they meet.
 // own says that this command has locked the slot itself.
 func living(c *command.Ctx, o *store.Obj, own bool) bool {
@@ -60,8 +53,8 @@ func living(c *command.Ctx, o *store.Obj, own bool) bool {
 		return true
 	}
 	if c.Expire == command.ExpireDelete {
-		if s, ok := c.Client.(expirer); ok && own {
-			s.ExpireMet(o)
+		if c.Client != nil && own {
+			c.Client.ExpireMet(o)
 		} else {
 			c.ExpireObj(o)
 		}
@@ -312,8 +305,8 @@ func dbsize(c *command.Ctx) {
 // selectedDB returns the number of the command's database. SWAPDB may change that of c.DB
 // while a command without locks runs.
 func selectedDB(c *command.Ctx) int {
-	if s, ok := c.Client.(interface{ DBIndex() int }); ok {
-		return s.DBIndex()
+	if c.Client != nil {
+		return c.Client.DBIndex()
 	}
 	return c.DB.Index()
 }

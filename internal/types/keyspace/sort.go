@@ -116,10 +116,7 @@ func sort(c *command.Ctx) {
 	fault := ""
 	// mayReadAll reports whether the client may read the keys whose names come from
 	// elements.
-	mayReadAll := func() bool {
-		s, ok := c.Client.(interface{ ReadsAll() bool })
-		return !ok || s.ReadsAll()
-	}
+	mayReadAll := func() bool { return c.Client == nil || c.Client.ReadsAll() }
 	fail := func(text string) {
 		if fault == "" {
 			fault = text

@@ -1,4 +1,5 @@
-package engine
+// Package evict keeps memory under maxmemory by deleting keys.
+package evict
 
 import (
 	"math/rand/v2"
@@ -8,55 +9,57 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// Eviction chooses the keys that make room when memory is over its limit.
-type Eviction struct {
+// Settings choose the keys that make room when memory is over its limit.
+type Settings struct {
 	Limit    int64 // bytes, 0: none
 	Volatile bool  // only keys that have an expiry
-	Order    EvictionOrder
+	Order    Order
 	Samples  int
 	Lazy     bool          // freed in the background, and reported as UNLINK instead of DEL
 	Budget   time.Duration // time for one Run; Tick frees what is then still over the limit. 0: no limit
 }
 
-// EvictionOrder says which of the sampled keys to evict first.
-type EvictionOrder uint8
+// Order says which of the sampled keys to evict first.
+type Order uint8
 
+// The orders.
 const (
-	EvictNothing EvictionOrder = iota
-	EvictIdle                  // unused for the longest time
-	EvictUnused                // least often used
-	EvictRandom
-	EvictSoonest // the first to expire
+	Nothing Order = iota
+	LRU           // unused for the longest time
+	LFU           // least often used
+	Random
+	TTL // the first to expire
 )
 
 // Evictor keeps memory under a limit by deleting sampled keys. It reads the settings at
 // each run. The best candidates that were not deleted are kept for the next run, so that a
 // few samples for each key come close to the true order.
 type Evictor struct {
-	Engine   *Engine
+	Engine   *engine.Engine
 	Used     func() int64
-	Settings func() Eviction
+	Settings func() Settings
 
 	mu    sync.Mutex // one run at a time; the others then find the work done
-	pool  [evictPool]victim
-	n     int           // entries of pool in use, the best at the end
-	by    EvictionOrder // the order that their scores belong to
-	spare victim        // its buffer is reused
+	pool  [poolSize]victim
+	n     int    // entries of pool in use, the best at the end
+	by    Order  // the order that their scores belong to
+	spare victim // its buffer is reused
 	obj   store.Obj
 	buf   []byte
 }
 
-// evictPool is how many candidates are kept (16 in Redis).
-const evictPool = 16
+// poolSize is how many candidates are kept (16 in Redis).
+const poolSize = 16
 
 // tickBudget is the most time that eviction may take of a tick.
 const tickBudget = 25 * time.Millisecond
 
 // Run deletes keys until memory is under the limit or the budget is spent, and
-// closes GateOOM if there is nothing to delete. It deletes nothing while data is being
+// closes engine.GateOOM if there is nothing to delete. It deletes nothing while data is being
 // loaded. No locks are held.
 func (v *Evictor) Run() {
 	set := v.Settings()
@@ -71,7 +74,7 @@ func (v *Evictor) Tick() {
 	v.run(&set)
 }
 
-func (v *Evictor) run(set *Eviction) {
+func (v *Evictor) run(set *Settings) {
 	e := v.Engine
 	if set.Limit == 0 || v.Used() <= set.Limit {
 		v.done()
@@ -92,21 +95,21 @@ func (v *Evictor) run(set *Eviction) {
 		if !over() {
 			break
 		}
-		if e.Gate(GateLoading) { // later commands of an append-only file would rebuild only a part of an evicted key
+		if e.Gate(engine.GateLoading) { // later commands of an append-only file would rebuild only a part of an evicted key
 			return
 		}
 		if e.Store.ReclaimKept() {
 			continue
 		}
-		if set.Order == EvictNothing || e.Gate(GatePauseWrite|GatePauseAll|GateImport) || !v.evictOne(set) {
-			e.Stats.overLimit(began, true)
-			e.SetGate(GateOOM, true)
+		if set.Order == Nothing || e.Gate(engine.GatePauseWrite|engine.GatePauseAll|engine.GateImport) || !v.evictOne(set) {
+			e.Stats.NoteOverLimit(began, true)
+			e.SetGate(engine.GateOOM, true)
 			return
 		}
 		if n%16 == 0 && late() {
 			// Memory will fall, so nobody is refused.
-			e.Stats.overLimit(began, true)
-			e.SetGate(GateOOM, false)
+			e.Stats.NoteOverLimit(began, true)
+			e.SetGate(engine.GateOOM, false)
 			return
 		}
 	}
@@ -115,11 +118,11 @@ func (v *Evictor) run(set *Eviction) {
 
 // done opens the gate: memory is under the limit.
 func (v *Evictor) done() {
-	if v.Engine.Gate(GateOOM) {
-		v.Engine.SetGate(GateOOM, false)
+	if v.Engine.Gate(engine.GateOOM) {
+		v.Engine.SetGate(engine.GateOOM, false)
 	}
-	if v.Engine.Stats.overSince.Load() != nil {
-		v.Engine.Stats.overLimit(time.Now(), false)
+	if v.Engine.Stats.IsOverLimit() {
+		v.Engine.Stats.NoteOverLimit(time.Now(), false)
 	}
 }
 
@@ -132,9 +135,9 @@ type victim struct {
 }
 
 // evictOne deletes the best of some sampled keys, and returns false when there is none.
-func (v *Evictor) evictOne(set *Eviction) bool {
+func (v *Evictor) evictOne(set *Settings) bool {
 	samples := max(set.Samples, 1)
-	if set.Order == EvictRandom {
+	if set.Order == Random {
 		samples, v.n = 1, 0
 	}
 	found := false
@@ -155,15 +158,15 @@ func (v *Evictor) evictOne(set *Eviction) bool {
 
 // take deletes a candidate if it still is the best one. If it was used meanwhile and
 // another now scores higher, it goes back into the pool.
-func (v *Evictor) take(c *victim, set *Eviction) bool {
+func (v *Evictor) take(c *victim, set *Settings) bool {
 	e := v.Engine
 	k := command.MakeKey(0, c.key)
-	if !e.lockOrSkip(k.Slot) {
+	if !e.LockOrSkip(k.Slot) {
 		return false
 	}
 	defer e.Store.Unlock(k.Slot)
 	db := e.Store.DB(c.db)
-	if !e.mayDelete() {
+	if !e.MayDelete() {
 		return false
 	}
 	var o store.Obj
@@ -188,13 +191,13 @@ func (v *Evictor) take(c *victim, set *Eviction) bool {
 	e.Store.Publish(k.Slot)
 	e.Carry(command.Change{DB: db.Index(), Slot: k.Slot, Key: c.key, Event: "evicted"})
 	e.Stats.Evicted.Add(1)
-	e.dirty.Add(1)
+	e.AddDirty(1)
 	return true
 }
 
 // sample draws one of all keys that the settings allow, each with the same chance, and puts it
 // into the pool. It reports whether there was one.
-func (v *Evictor) sample(set *Eviction) bool {
+func (v *Evictor) sample(set *Settings) bool {
 	e, st := v.Engine, v.Engine.Store
 	second := uint32(e.Now() / 1000)
 	for skipped := 0; ; {
@@ -202,11 +205,11 @@ func (v *Evictor) sample(set *Eviction) bool {
 		if !ok {
 			return false
 		}
-		if !e.lockOrSkip(slot) {
+		if !e.LockOrSkip(slot) {
 			if skipped++; skipped < maxSkipped {
 				continue
 			}
-			if !st.LockUnless(slot, e.scriptBusy) { // the script holds nearly all keys
+			if !st.LockUnless(slot, e.ScriptBusy) { // the script holds nearly all keys
 				return false
 			}
 		}
@@ -228,7 +231,7 @@ func (v *Evictor) sample(set *Eviction) bool {
 const maxSkipped = 100
 
 // draw points v.obj at a key of the slot, whose lock is held.
-func (v *Evictor) draw(db *store.DB, slot uint16, set *Eviction) (ok bool) {
+func (v *Evictor) draw(db *store.DB, slot uint16, set *Settings) (ok bool) {
 	if set.Volatile {
 		return db.RandomVolatile(slot, rand.Uint64(), &v.obj)
 	}
@@ -236,13 +239,13 @@ func (v *Evictor) draw(db *store.DB, slot uint16, set *Eviction) (ok bool) {
 }
 
 // score returns how well a key can be spared. The caller holds its slot's lock.
-func score(o *store.Obj, by EvictionOrder, second uint32) int64 {
+func score(o *store.Obj, by Order, second uint32) int64 {
 	switch by {
-	case EvictIdle:
+	case LRU:
 		return int64(o.IdleSeconds(second))
-	case EvictUnused:
+	case LFU:
 		return 255 - int64(o.Uses(second))
-	case EvictSoonest:
+	case TTL:
 		return 1<<62 - o.ExpireAt()
 	}
 	return 0
@@ -261,7 +264,7 @@ func (v *Evictor) put(c *victim) {
 		i--
 	}
 	var hole victim // the entry that drops out, whose buffer is reused
-	if v.n < evictPool {
+	if v.n < poolSize {
 		hole = v.pool[v.n]
 		copy(v.pool[i+1:v.n+1], v.pool[i:v.n])
 		v.n++

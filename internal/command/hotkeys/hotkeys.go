@@ -1,17 +1,16 @@
-package engine
+// Package hotkeys finds out from a sample of commands which keys and slots most of them are for.
+package hotkeys
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 )
 
-// hot knows from a sample which keys and slots most commands are for. Each of the most
-// frequent ones has a weight: the number of commands that its samples stand for. The
+// Sampler keeps the most frequent keys and slots. Each of them has a weight: the number of commands that its samples stand for. The
 // weights are halved every few seconds, so they tell of the last half minute.
-type hot struct {
+type Sampler struct {
 	every atomic.Int32 // one command in so many is taken as a sample
 
 	mu    sync.Mutex
@@ -23,22 +22,22 @@ type hot struct {
 }
 
 const (
-	hotEntries   = 128      // a key that gets more than one command in so many is always known
-	hotStep      = maxBatch // a session draws whether to take a sample once in so many commands, or more often
-	hotPerSecond = 500      // samples that are aimed at
-	hotRarest    = 1 << 24  // commands for a sample, at most
-	hotHalfLife  = 10       // ticks
-	hotNameMax   = 1024     // bytes kept of a key's name
-	hotUnit      = 16       // a command's weight, so that halving keeps small counts for a while
+	entries   = 128     // a key that gets more than one command in so many is always known
+	MaxStep   = 128     // a session draws whether to take a sample once in so many commands, or more often
+	perSecond = 500     // samples that are aimed at
+	rarest    = 1 << 24 // commands for a sample, at most
+	halfLife  = 10      // ticks
+	nameMax   = 1024    // bytes kept of a key's name
+	unit      = 16      // a command's weight, so that halving keeps small counts for a while
 )
 
 // ranking counts what is most frequent in a bounded number of entries: something new takes
 // the place and the weight of what has the least (the Space-Saving algorithm).
 type ranking struct {
 	n       int
-	hashes  [hotEntries]uint64
-	weights [hotEntries]uint64
-	names   [hotEntries][]byte
+	hashes  [entries]uint64
+	weights [entries]uint64
+	names   [entries][]byte
 }
 
 func (r *ranking) add(hash uint64, name []byte, weight uint64) {
@@ -47,7 +46,7 @@ func (r *ranking) add(hash uint64, name []byte, weight uint64) {
 	case i >= 0:
 		r.weights[i] += weight
 		return
-	case r.n < hotEntries:
+	case r.n < entries:
 		i = r.n
 		r.n++
 	default:
@@ -94,43 +93,31 @@ func (r *ranking) first(n int, total uint64) []Hot {
 	return list[:min(n, len(list))]
 }
 
-// sampleHot takes samples of the planned commands. s.unsampled is negative: that many of
-// them, counted from the end, are due. If samples are rarer than hotStep, chance decides, so
-// that a session that has counted far does not miss it when there is little to do again.
-func (s *Session) sampleHot(cmds int) {
-	h := &s.e.hot
-	every := max(int(h.every.Load()), 1)
-	step := min(every, hotStep)
-	for s.unsampled < 0 {
-		if p := &s.batch[cmds+s.unsampled]; p.has && p.key.Arg < len(p.argv) && (every == step || rand.IntN(every) < step) {
-			h.add(p.key.Hash, p.key.Slot, p.argv[p.key.Arg], uint64(every))
-		}
-		s.unsampled += step
-	}
-}
+// Every returns for how many commands one sample stands now.
+func (h *Sampler) Every() int { return max(int(h.every.Load()), 1) }
 
-func (h *hot) add(hash uint64, slot uint16, name []byte, weight uint64) {
+// Add takes a sample of a key, which stands for weight commands.
+func (h *Sampler) Add(hash uint64, slot uint16, name []byte, weight uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.taken++; h.taken > 4*hotPerSecond { // suddenly there is much more to do
-		h.every.Store(min(8*max(h.every.Load(), 1), hotRarest))
+	if h.taken++; h.taken > 4*perSecond { // suddenly there is much more to do
+		h.every.Store(min(8*max(h.every.Load(), 1), rarest))
 		h.taken /= 8 // as many as there would be if it had been so all the time
 	}
-	weight *= hotUnit
+	weight *= unit
 	h.total += weight
-	h.keys.add(hash, name[:min(len(name), hotNameMax)], weight)
+	h.keys.add(hash, name[:min(len(name), nameMax)], weight)
 	h.slots.add(uint64(slot), nil, weight)
 }
 
-// TickHot adapts the sampling to what there is to do. The cron calls it once a second.
-func (e *Engine) TickHot() {
-	h := &e.hot
+// Tick adapts the sampling rate to the load. The server calls it once a second.
+func (h *Sampler) Tick() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	every := max(int(h.every.Load()), 1)
-	h.every.Store(int32(min(max(every*h.taken/hotPerSecond, 1), hotRarest)))
+	h.every.Store(int32(min(max(every*h.taken/perSecond, 1), rarest)))
 	h.taken = 0
-	if h.ticks++; h.ticks%hotHalfLife == 0 {
+	if h.ticks++; h.ticks%halfLife == 0 {
 		h.total /= 2
 		h.keys.halve()
 		h.slots.halve()
@@ -139,8 +126,7 @@ func (e *Engine) TickHot() {
 
 // Hottest returns the n keys and the n slots that most commands were for lately, the most
 // frequent first.
-func (e *Engine) Hottest(n int) (keys, slots []Hot) {
-	h := &e.hot
+func (h *Sampler) Hottest(n int) (keys, slots []Hot) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.keys.first(n, h.total), h.slots.first(n, h.total)

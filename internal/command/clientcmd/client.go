@@ -1,12 +1,18 @@
-package engine
+// Package clientcmd has the CLIENT command, with which clients set options of their connection, and
+// operators list, pause and close connections.
+package clientcmd
 
 import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/clientinfo"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/tracking"
 )
 
-func clientSpecs() []*command.Spec {
+// Specs returns the declaration of CLIENT.
+func Specs() []*command.Spec {
 	const f = command.Session | command.NoScript | command.Loading | command.Stale
 	sub := func(name, since string, arity int, syntax, complexity, summary string, flags command.Flags, run func(*command.Ctx), tips ...string) *command.Spec {
 		return &command.Spec{Name: name, Group: command.Connection, Since: since, Arity: arity, Syntax: syntax, Complexity: complexity,
@@ -31,12 +37,12 @@ func clientSpecs() []*command.Spec {
 	return []*command.Spec{{Name: "client", Group: command.Connection, Since: "2.4.0", Arity: -2, Complexity: "Depends on the subcommand",
 		Summary: "Container of commands about client connections.", Flags: command.Session, Categories: []string{"-connection"},
 		Subs: []*command.Spec{
-			sub("caching", "6.0.0", 3, "<mode: YES | NO>", "O(1)", "Says whether the next command's keys are tracked.", 0, clientCaching),
+			sub("caching", "6.0.0", 3, "<mode: YES | NO>", "O(1)", "Says whether the next command's keys are tracked.", 0, withCache(tracking.Caching)),
 			sub("capa", "8.0.0", -3, "capability...", "O(1)", "Says what the client can do: redirect, follow the replica's answer to its primary.", 0, clientCapa),
 			sub("getname", "2.6.9", 2, "", "O(1)", "Returns the connection's name.", 0, clientGetName),
-			sub("getredir", "6.0.0", 2, "", "O(1)", "Returns the client that gets this connection's invalidations.", 0, clientGetRedir),
+			sub("getredir", "6.0.0", 2, "", "O(1)", "Returns the client that gets this connection's invalidations.", 0, withCache(tracking.GetRedir)),
 			help,
-			sub("id", "5.0.0", 2, "", "O(1)", "Returns the connection's id.", 0, func(c *command.Ctx) { c.Int(SessionOf(c).ID) }),
+			sub("id", "5.0.0", 2, "", "O(1)", "Returns the connection's id.", 0, func(c *command.Ctx) { c.Int(engine.SessionOf(c).ID) }),
 			sub("import-source", "8.1.0", 3, "<enabled: ON | OFF>", "O(1)", "Says whether the connection brings another server's data (import-mode).", 0, clientImportSource),
 			sub("info", "6.2.0", 2, "", "O(1)", "Describes this connection.", 0, clientInfo, "nondeterministic_output"),
 			sub("kill", "2.4.0", -3, "<filter: old-format/ip:port | <new-format: "+strings.NewReplacer("] [", "] | [", "TYPES", "NORMAL | MASTER | PRIMARY | SLAVE | REPLICA | PUBSUB").Replace(killed+filters)+">...>",
@@ -52,17 +58,11 @@ func clientSpecs() []*command.Spec {
 			sub("setname", "2.6.9", 3, "connection-name", "O(1)", "Names the connection.", 0, clientSetName,
 				"request_policy:all_nodes", "response_policy:all_succeeded"),
 			sub("tracking", "6.0.0", -3, "<status: ON | OFF> [REDIRECT client-id] [PREFIX prefix+...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
-				"O(1). Some options may introduce additional complexity.", "Controls invalidation messages for client-side caching.", 0, clientTracking),
-			sub("trackinginfo", "6.2.0", 2, "", "O(1)", "Describes the connection's client-side caching.", 0, clientTrackingInfo),
+				"O(1). Some options may introduce additional complexity.", "Controls invalidation messages for client-side caching.", 0, withCache(tracking.Tracking)),
+			sub("trackinginfo", "6.2.0", 2, "", "O(1)", "Describes the connection's client-side caching.", 0, withCache(tracking.Info)),
 			sub("unblock", "5.0.0", -3, "client-id [unblock-type: TIMEOUT | ERROR]", "O(1)", "Ends another client's blocking command.", admin, clientUnblock),
 			sub("unpause", "6.2.0", 2, "", "O(N) with the commands held back", "Ends CLIENT PAUSE.", admin, clientUnpause),
 		}}}
-}
-
-// badSubcommand is the reply to a subcommand with too many arguments.
-func badSubcommand(c *command.Ctx) string {
-	return "ERR unknown subcommand or wrong number of arguments for '" + clean(c.Arg(1), 128) + "'. Try " +
-		strings.ToUpper(c.Spec.Parent.Name) + " HELP."
 }
 
 func clientHelp(c *command.Ctx) {
@@ -101,7 +101,7 @@ func clientHelp(c *command.Ctx) {
 }
 
 func clientGetName(c *command.Ctx) {
-	if n := SessionOf(c).Name(); n != "" {
+	if n := engine.SessionOf(c).Name(); n != "" {
 		c.BulkString(n)
 	} else {
 		c.Null()
@@ -109,172 +109,46 @@ func clientGetName(c *command.Ctx) {
 }
 
 func clientSetName(c *command.Ctx) {
-	if !validName(c.Arg(2)) {
-		c.Error(errClientName)
+	if !engine.ValidName(c.Arg(2)) {
+		c.Error(engine.ErrClientName)
 		return
 	}
-	SessionOf(c).setName(c.Arg(2))
+	engine.SessionOf(c).SetName(c.Arg(2))
 	c.OK()
-}
-
-func clientSetInfo(c *command.Ctx) {
-	s := SessionOf(c)
-	dst, word := &s.libName, "lib-name"
-	switch {
-	case command.Word(c.Arg(2), "lib-name"):
-	case command.Word(c.Arg(2), "lib-ver"):
-		dst, word = &s.libVer, "lib-ver"
-	default:
-		c.Error("ERR Unrecognized option '" + clean(c.Arg(2), 128) + "'")
-		return
-	}
-	if !validName(c.Arg(3)) {
-		c.Error("ERR " + word + " cannot contain spaces, newlines or special characters.")
-		return
-	}
-	s.mu.Lock()
-	*dst = string(c.Arg(3))
-	s.mu.Unlock()
-	c.OK()
-}
-
-func clientInfo(c *command.Ctx) {
-	s := SessionOf(c)
-	c.VerbatimBytes("txt", append(s.appendInfo(nil, s), '\n'))
-}
-
-func clientList(c *command.Ctx) {
-	me := SessionOf(c)
-	var f clientFilter
-	if !f.parse(c, me.e) {
-		return
-	}
-	var text []byte
-	for _, s := range f.candidates(me) {
-		text = append(s.appendInfo(text, me), '\n')
-	}
-	c.VerbatimBytes("txt", text)
-}
-
-func clientKill(c *command.Ctx) {
-	me := SessionOf(c)
-	f := clientFilter{skipMe: true}
-	old := len(c.Argv) == 3
-	if old {
-		addr := string(c.Arg(2))
-		f = clientFilter{tests: map[string]func(*Session) bool{"addr": func(s *Session) bool { return s.conn.RemoteAddr() == addr }}}
-	} else if !f.parse(c, me.e) {
-		return
-	}
-	killed := 0
-	var others []*Session
-	for _, s := range f.candidates(me) {
-		killed++
-		if s == me {
-			me.closing = true // after the reply
-		} else {
-			s.Kill()
-			s.leave()
-			others = append(others, s)
-		}
-	}
-	for _, s := range others {
-		if !c.World { // in a transaction nothing else runs, and a command that waits for its locks cannot stop
-			s.awaitStopped(me)
-		}
-	}
-	switch {
-	case !old:
-		c.Int(int64(killed))
-	case killed == 0:
-		c.Error("ERR No such client")
-	default:
-		c.OK()
-	}
-}
-
-// hasUser reports whether a user exists. An Authenticator may know more than the default
-// user.
-func (e *Engine) hasUser(name string) bool {
-	if a, ok := e.Auth.(interface{ HasUser(name string) bool }); ok {
-		return a.HasUser(name)
-	}
-	return name == "default"
-}
-
-func clientReply(c *command.Ctx) {
-	s := SessionOf(c)
-	switch {
-	case command.Word(c.Arg(2), "on"):
-		s.flags &^= flagReplyOff | flagReplySkip | flagReplySkipNext
-		s.special &^= specialReply
-		c.OK()
-	case command.Word(c.Arg(2), "off"):
-		s.flags |= flagReplyOff
-		s.special |= specialReply
-	case command.Word(c.Arg(2), "skip"):
-		if s.flags&flagReplyOff == 0 {
-			s.flags |= flagReplySkipNext
-			s.special |= specialReply
-		}
-	default:
-		c.Error(command.ErrSyntax)
-	}
-}
-
-// onOff reads ON or OFF. If ok is false, it has replied with an error.
-func onOff(c *command.Ctx, arg []byte) (on, ok bool) {
-	switch {
-	case command.Word(arg, "on"):
-		return true, true
-	case command.Word(arg, "off"):
-		return false, true
-	}
-	c.Error(command.ErrSyntax)
-	return false, false
-}
-
-func (s *Session) setFlag(flag uint32, on bool) {
-	if on {
-		s.flags |= flag
-	} else {
-		s.flags &^= flag
-	}
-	s.publishState()
 }
 
 // clientCapa runs CLIENT CAPA. It knows one capability and ignores the rest.
 func clientCapa(c *command.Ctx) {
 	for _, a := range c.Argv[2:] {
 		if command.Word(a, "redirect") {
-			SessionOf(c).setFlag(flagRedirect, true)
+			engine.SessionOf(c).SetFlag(engine.FlagRedirect, true)
 		}
 	}
 	c.OK()
 }
 
 func clientImportSource(c *command.Ctx) {
-	s := SessionOf(c)
-	if !s.e.Gate(GateImport) && !command.Word(c.Arg(2), "off") {
+	s := engine.SessionOf(c)
+	if !s.Engine().Gate(engine.GateImport) && !command.Word(c.Arg(2), "off") {
 		c.Error("ERR Server is not in import mode")
 		return
 	}
-	if on, ok := onOff(c, c.Arg(2)); ok {
-		s.setFlag(flagImportSource, on)
+	if on, ok := c.OnOff(c.Arg(2)); ok {
+		s.SetFlag(engine.FlagImportSource, on)
 		c.OK()
 	}
 }
 
 func clientNoEvict(c *command.Ctx) {
-	if on, ok := onOff(c, c.Arg(2)); ok {
-		SessionOf(c).setFlag(flagNoEvict, on)
+	if on, ok := c.OnOff(c.Arg(2)); ok {
+		engine.SessionOf(c).SetFlag(engine.FlagNoEvict, on)
 		c.OK()
 	}
 }
 
 func clientNoTouch(c *command.Ctx) {
-	if on, ok := onOff(c, c.Arg(2)); ok {
-		SessionOf(c).setFlag(flagNoTouch, on)
+	if on, ok := c.OnOff(c.Arg(2)); ok {
+		engine.SessionOf(c).SetFlag(engine.FlagNoTouch, on)
 		c.NoTouch = on
 		c.OK()
 	}
@@ -284,7 +158,7 @@ func clientUnblock(c *command.Ctx) {
 	text := ""
 	switch {
 	case len(c.Argv) > 4:
-		c.Error(badSubcommand(c))
+		c.Error(c.BadSubcommand())
 		return
 	case len(c.Argv) == 4 && command.Word(c.Arg(3), "error"):
 		text = command.ErrUnblocked
@@ -297,9 +171,128 @@ func clientUnblock(c *command.Ctx) {
 		c.Error(command.ErrNotInteger)
 		return
 	}
-	if s := SessionOf(c).e.Client(id); s != nil && s.Unblock(text, false) {
+	if s := engine.SessionOf(c).Engine().Client(id); s != nil && s.Unblock(text, false) {
 		c.Int(1)
 	} else {
 		c.Int(0)
 	}
+}
+
+func clientPause(c *command.Ctx) {
+	s := engine.SessionOf(c)
+	all := true
+	if len(c.Argv) > 4 {
+		c.Error(c.BadSubcommand())
+		return
+	}
+	if len(c.Argv) == 4 {
+		switch {
+		case command.Word(c.Arg(3), "write"):
+			all = false
+		case !command.Word(c.Arg(3), "all"):
+			c.Error("ERR CLIENT PAUSE mode must be WRITE or ALL")
+			return
+		}
+	}
+	ms, ok := command.ParseInt(c.Arg(2))
+	switch {
+	case !ok:
+		c.Error("ERR timeout is not an integer or out of range")
+	case ms < 0:
+		c.Error(command.ErrTimeoutNeg)
+	case ms > (1<<63-1)-c.Now:
+		c.Error("ERR timeout is out of range")
+	case s.PauseClients(ms, all):
+		c.OK()
+	default:
+		c.Error(command.ErrBusy)
+	}
+}
+
+func clientUnpause(c *command.Ctx) {
+	engine.SessionOf(c).Engine().Unpause("client")
+	c.OK()
+}
+
+func clientSetInfo(c *command.Ctx) {
+	s := engine.SessionOf(c)
+	set, word := s.SetLibrary, "lib-name"
+	switch {
+	case command.Word(c.Arg(2), "lib-name"):
+	case command.Word(c.Arg(2), "lib-ver"):
+		set, word = s.SetLibraryVersion, "lib-ver"
+	default:
+		c.Error("ERR Unrecognized option '" + command.Clean(c.Arg(2), 128) + "'")
+		return
+	}
+	if !engine.ValidName(c.Arg(3)) {
+		c.Error("ERR " + word + " cannot contain spaces, newlines or special characters.")
+		return
+	}
+	set(string(c.Arg(3)))
+	c.OK()
+}
+
+func clientInfo(c *command.Ctx) {
+	s := engine.SessionOf(c)
+	info := s.Info(s)
+	c.VerbatimBytes("txt", append(info.Append(nil), '\n'))
+}
+
+func clientList(c *command.Ctx) {
+	me := engine.SessionOf(c)
+	var f filter
+	if !f.parse(c, me.Engine()) {
+		return
+	}
+	var text []byte
+	for _, info := range f.matching(me) {
+		text = append(info.Append(text), '\n')
+	}
+	c.VerbatimBytes("txt", text)
+}
+
+func clientKill(c *command.Ctx) {
+	me := engine.SessionOf(c)
+	f := filter{skipMe: true}
+	old := len(c.Argv) == 3
+	if old {
+		addr := string(c.Arg(2))
+		f = filter{tests: map[string]test{"addr": func(i *clientinfo.Info) bool { return i.Addr == addr }}}
+	} else if !f.parse(c, me.Engine()) {
+		return
+	}
+	var victims []*engine.Session
+	for s := range f.matching(me) {
+		victims = append(victims, s)
+	}
+	me.KillClients(victims)
+	switch {
+	case !old:
+		c.Int(int64(len(victims)))
+	case len(victims) == 0:
+		c.Error("ERR No such client")
+	default:
+		c.OK()
+	}
+}
+
+func clientReply(c *command.Ctx) {
+	s := engine.SessionOf(c)
+	switch {
+	case command.Word(c.Arg(2), "on"):
+		s.SetReplyMode(engine.ReplyOn)
+		c.OK()
+	case command.Word(c.Arg(2), "off"):
+		s.SetReplyMode(engine.ReplyOff)
+	case command.Word(c.Arg(2), "skip"):
+		s.SetReplyMode(engine.ReplySkip)
+	default:
+		c.Error(command.ErrSyntax)
+	}
+}
+
+// withCache adapts a command of package tracking.
+func withCache(run func(*command.Ctx, *tracking.Client)) func(*command.Ctx) {
+	return func(c *command.Ctx) { run(c, engine.SessionOf(c).Cache()) }
 }

@@ -1,0 +1,23 @@
+package command
+
+import "github.com/skeindb/skein/internal/data/store"
+
+// Client is what a handler can ask about the connection that sent its command. The engine's
+// Session implements it; handlers that need more of it use engine.SessionOf.
+type Client interface {
+	// DBIndex returns the number of the selected database.
+	DBIndex() int
+	// ReadsAll reports whether the client may read every key with the running command.
+	ReadsAll() bool
+	// Owns reports whether this node serves a slot, which the caller has locked.
+	Owns(slot uint16) bool
+	// LastServed returns the end of the run of slots, starting after slot, that this node
+	// serves to the client. It returns -1 if the node is not in a cluster.
+	LastServed(slot uint16) int
+	// ExpireMet deletes the expired key that o is on, if this node may, and writes that to the
+	// log. It is for commands that take slot locks themselves.
+	ExpireMet(o *store.Obj)
+	// SendValue tries to reply with a big string straight from the keyspace, and reports whether
+	// it has.
+	SendValue(v []byte) bool
+}

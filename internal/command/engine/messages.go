@@ -1,0 +1,219 @@
+package engine
+
+import (
+	"slices"
+	"unsafe"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/pubsub"
+	"github.com/skeindb/skein/internal/command/tracking"
+)
+
+// This file decides when published messages, keyspace events and invalidations are sent. A
+// transaction or a script holds them back until it has ended, so that whoever hears one finds all of
+// its writes. With safe writes they wait until the writes are confirmed (confirm.go).
+
+// subscriberConn is a session as package pubsub sees it.
+type subscriberConn struct{ *Session }
+
+func (s subscriberConn) Push(b []byte)  { s.push(b) }
+func (s subscriberConn) MessagesFirst() { s.pushesFirst() }
+
+func (s subscriberConn) BeforeChange(joining bool) {
+	s.sendMessages()
+	if joining {
+		s.holdPushesNow()
+	}
+}
+
+func (s subscriberConn) Await(due []<-chan struct{}) {
+	for _, sent := range due {
+		if s.e.ScriptBusy() || !s.e.awaitUnlessBusy(sent) {
+			return
+		}
+	}
+}
+
+func (s subscriberConn) AfterChange() {
+	if s.ctx.Subscriber = s.subscriber.Any(); s.ctx.Subscriber {
+		s.special |= specialSub
+		s.conn.SetClass(ClassPubSub)
+	} else {
+		s.special &^= specialSub
+		s.conn.SetClass(ClassNormal)
+	}
+	s.publishState()
+}
+
+func (s subscriberConn) Publish(shard bool, channel, text []byte) int {
+	e, c, b := s.e, &s.ctx, &s.e.PubSub
+	e.Stats.PubSubMessages.Add(1)
+	m := pubsub.Message{Shard: shard, Channel: channel, Text: text, Forward: b.Forward != nil}
+	if s.era != 0 && (s.usedData() || s.multi.running) { // the message may tell of an unconfirmed write
+		m.Channel, m.Text = slices.Clone(channel), slices.Clone(text)
+		s.sendConfirmed(m)
+		return b.Listeners(shard, channel)
+	}
+	m.Forward = m.Forward && s.special&specialPrimary == 0
+	if c.LogOn && b.Forward == nil {
+		c.Propagate(c.Argv...)
+	}
+	switch {
+	case s.multi.running:
+		return s.keepMessage(m)
+	case c.NEffects > 0 || m.Forward:
+		b.Publishing.Lock()
+		defer b.Publishing.Unlock()
+		n := b.Send(m)
+		s.Commit()
+		return n
+	}
+	return b.Send(m)
+}
+
+// sendConfirmed sends a message once the writes of the batch are confirmed.
+func (s *Session) sendConfirmed(m pubsub.Message) {
+	s.touched |= command.ReadOnly
+	s.e.hold(s, notice{send: func() { s.e.PubSub.Send(m) }})
+}
+
+// trackingConn is a session as package tracking sees it.
+type trackingConn struct{ *Session }
+
+func (s trackingConn) Push(b []byte) { s.push(b) }
+
+func (s trackingConn) SetTracking(on bool) {
+	if on {
+		s.holdPushesNow()
+		s.special |= specialTracking
+	} else {
+		s.special &^= specialTracking
+	}
+	s.publishState()
+}
+
+// trackingHost is the engine as package tracking sees it.
+type trackingHost struct{ *Engine }
+
+func (e trackingHost) Find(id int64) *tracking.Client {
+	if s := e.Client(id); s != nil {
+		return &s.cache
+	}
+	return nil
+}
+
+func (e trackingHost) SetActive(on bool) { e.setInterest(interestTracking, on) }
+
+func (e trackingHost) Tell(writer, to *tracking.Client, keys ...[]byte) {
+	var by *Session
+	if writer != nil {
+		by = writer.Conn().(trackingConn).Session
+	}
+	switch {
+	case e.View().Safe && len(keys) == 0: // a flush, which enters the log later
+		e.post(true, e.invalidation(to, nil))
+	case e.View().Safe:
+		e.hold(by, e.invalidation(to, copyArgs(keys)))
+	case by != nil && by.multi.running:
+		by.keepInvalidation(to, keys)
+	default:
+		to.Invalidate(keys...)
+	}
+}
+
+// invalidation returns the notice for a client. If nobody knows whether the keys have changed, the
+// connection that would have been told is closed, which makes a client drop its cache.
+func (e *Engine) invalidation(to *tracking.Client, keys [][]byte) notice {
+	return notice{era: e.era.Load(), send: func() { to.Invalidate(keys...) }, drop: to.Disconnect}
+}
+
+// Cache returns the session's state of client-side caching, or nil if s is nil.
+func (s *Session) Cache() *tracking.Client {
+	if s == nil {
+		return nil
+	}
+	return &s.cache
+}
+
+// flushCaches tells every client that uses tracking to drop its whole cache. The caller holds the
+// global lock. by is the session whose command this is, or nil.
+func (e *Engine) flushCaches(by *Session) {
+	if e.interest.Load()&interestTracking != 0 {
+		e.Tracking.Flush(by.Cache())
+	}
+}
+
+// maxKeptMessages is how many bytes a transaction or a script holds back. Beyond that they are
+// sent at once, and the subscribers' output limits apply.
+const maxKeptMessages = 16 << 20
+
+// keptMessages is what a transaction or a script holds back.
+type keptMessages struct {
+	batch pubsub.Batch
+	list  []keptMessage
+	bytes int
+}
+
+// keptMessage is a message with its receivers, or an invalidation.
+type keptMessage struct {
+	pubsub.Held
+
+	cache *tracking.Client // if not nil, the client whose keys have changed
+	keys  [][]byte
+}
+
+// keepMessage holds a copy of a message back, and returns the number of its receivers.
+func (s *Session) keepMessage(m pubsub.Message) int {
+	var batch pubsub.Batch
+	if k := s.multi.kept; k != nil {
+		batch = k.batch
+	}
+	held, n := s.e.PubSub.Hold(&batch, m)
+	if n > 0 || m.Forward {
+		s.kept().batch = batch
+		s.keep(keptMessage{Held: held}, held.Size())
+	}
+	return n
+}
+
+// keepInvalidation holds back the news for a client that keys have changed; no keys mean all.
+func (s *Session) keepInvalidation(cache *tracking.Client, keys [][]byte) {
+	size := 0
+	for _, key := range keys {
+		size += len(key) + int(unsafe.Sizeof(key))
+	}
+	s.keep(keptMessage{cache: cache, keys: copyArgs(keys)}, size)
+}
+
+func (s *Session) keep(m keptMessage, size int) {
+	k := s.kept()
+	k.list = append(k.list, m)
+	if k.bytes += size + int(unsafe.Sizeof(m)); k.bytes > maxKeptMessages {
+		s.sendMessages()
+	}
+}
+
+func (s *Session) kept() *keptMessages {
+	if s.multi.kept == nil {
+		s.multi.kept = new(keptMessages)
+	}
+	return s.multi.kept
+}
+
+// sendMessages sends what was held back. A transaction also does so before it changes its own
+// subscriptions.
+func (s *Session) sendMessages() {
+	k := s.multi.kept
+	if k == nil {
+		return
+	}
+	s.multi.kept = nil
+	for i := range k.list {
+		if m := &k.list[i]; m.cache != nil {
+			m.cache.Invalidate(m.keys...)
+		} else {
+			s.e.PubSub.SendHeld(&m.Held)
+		}
+	}
+	s.e.PubSub.EndBatch(&k.batch)
+}

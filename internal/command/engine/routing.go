@@ -1,0 +1,173 @@
+package engine
+
+import (
+	"github.com/skeindb/skein/internal/command/route"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/command"
+)
+
+// LastServed implements command.Client. No reply may depend on it: the node may lose slots.
+func (s *Session) LastServed(slot uint16) int {
+	return s.e.View().LastServed(slot, s.flags&FlagReadOnly != 0)
+}
+
+// Owns reports whether this node serves slot unconditionally. While the caller holds the
+// slot's lock, and was itself let in, it may read what is there.
+func (s *Session) Owns(slot uint16) bool { return s.e.View().Owns(slot) }
+
+// View returns the present view.
+func (e *Engine) View() *route.View { return e.view.Load() }
+
+// SetView replaces the view for commands that have not loaded it yet, and sets the gates
+// that depend on the role. The caller must then have blocked clients checked with
+// RecheckBlocked. Only one goroutine may call it at a time; it may hold locks.
+func (e *Engine) SetView(v *route.View) {
+	old := e.view.Load()
+	if v.Replica {
+		e.gates.Or(GateReplica) // before the view: see gatesFor
+	}
+	e.view.Store(v)
+	if !v.Replica {
+		e.gates.And(^uint32(GateReplica))
+	}
+	e.lost.Note(old, v, e.nanos())
+}
+
+// gatesFor returns the gates for a command that has loaded v and then the gates g, so that
+// it keeps to one role until its end. If v is a replica's view but the gate is already
+// open, the node has become a primary since.
+func gatesFor(v *route.View, g uint32) uint32 {
+	if !v.Replica {
+		g &^= GateReplica
+	}
+	return g
+}
+
+// lostSince reports whether one of the commands may have written to a slot that this node
+// has lost since the time began.
+func (s *Session) lostSince(began int64, ran []planned) bool {
+	lost := &s.e.lost
+	if !lost.Any() {
+		return false
+	}
+	for i := range ran {
+		switch p := &ran[i]; {
+		case p.spec == nil:
+		case p.spec == s.e.exec:
+			if m := &s.multi; m.slot >= 0 && lost.Since(uint16(m.slot), began) {
+				return true
+			}
+		case p.spec.Flags&command.Write != 0:
+			hit := false
+			p.spec.EachKey(p.argv, func(arg int, _ command.KeyFlags) {
+				hit = hit || lost.Since(hashslot.Slot(p.argv[arg]), began)
+			})
+			if hit {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// route returns the error reply for a command whose keys are planned, or "" to serve it.
+func (s *Session) route(v *route.View, spec *command.Spec, keys []command.Key) string {
+	if len(keys) == 0 {
+		return ""
+	}
+	if reply, ask := v.Check(keys, s.asleep); !ask {
+		return reply
+	}
+	slot, leaseOver := keys[0].Slot, s.asleep && !v.Replica
+	q := route.Query{
+		Slot: slot, Write: spec.CallFlags(s.ctx.Argv)&command.Write != 0 || spec == s.e.exec && s.multi.flags&command.Write != 0,
+		Shard: spec.Flags&command.PubSubFlag != 0 || spec == s.e.exec && s.multi.onlyChannels(), Migrate: spec.Full == "migrate",
+		ReadOnly: s.flags&FlagReadOnly != 0, Asking: s.flags&flagAsking != 0 || spec.Flags&command.Asking != 0,
+		TLS: s.conn.TLS(), LocalIP: s.conn.LocalIP(), Hidden: s.e.Store.SlotHidden(slot), LeaseOver: leaseOver,
+	}
+	first := s.ctx.Argv[keys[0].Arg]
+	for _, k := range keys[1:] {
+		if string(s.ctx.Argv[k.Arg]) != string(first) {
+			q.Multi = true
+			break
+		}
+	}
+	several := s.e.Store.DBs() > 1
+	q.CrossDB = several && s.crossesDBs(spec)
+	q.Present = func() (existing, missing int) {
+		switch {
+		case spec == s.e.exec && several:
+			return s.queuedPresent()
+		case spec != s.e.exec && s.e.Env.Valkey && s.InMulti() && !s.multi.running:
+			return len(keys), 0 // EXEC looks
+		}
+		o := s.ctx.Obj(0)
+		for _, k := range keys {
+			if s.ctx.DB.Find(k.Slot, k.Hash, s.ctx.Argv[k.Arg], o) && !o.Expired(s.ctx.Now) {
+				existing++
+			} else {
+				missing++
+			}
+		}
+		return existing, missing
+	}
+	return v.Router.Route(&q)
+}
+
+// A slot that moves key by key does so one database after the other. So it matters in which
+// database a command looks for its keys.
+
+// eachQueued visits the commands of the transaction with the database that each will run in.
+func (s *Session) eachQueued(visit func(q queued, db int)) {
+	db := s.dbIndex
+	for _, q := range s.multi.queue {
+		if q.spec.Full != "select" {
+			visit(q, db)
+		} else if n, ok := command.ParseInt(q.argv[1]); ok && n >= 0 && n < int64(s.e.Store.DBs()) {
+			db = int(n)
+		}
+	}
+}
+
+// queuedPresent is Query.Present for EXEC.
+func (s *Session) queuedPresent() (existing, missing int) {
+	o := s.ctx.Obj(0)
+	s.eachQueued(func(q queued, db int) {
+		if q.spec.Flags&command.PubSubFlag != 0 {
+			return
+		}
+		q.spec.EachKey(q.argv, func(arg int, _ command.KeyFlags) {
+			if k := command.MakeKey(arg, q.argv[arg]); s.e.Store.DB(db).Find(k.Slot, k.Hash, q.argv[arg], o) && !o.Expired(s.ctx.Now) {
+				existing++
+			} else {
+				missing++
+			}
+		})
+	})
+	return existing, missing
+}
+
+// crossesDBs reports whether the planned command carries a key into another database.
+func (s *Session) crossesDBs(spec *command.Spec) (crosses bool) {
+	switch {
+	case spec == s.e.exec:
+		s.eachQueued(func(q queued, db int) { crosses = crosses || route.LeavesDB(q.spec, q.argv, db) })
+		return crosses
+	case s.InMulti() && !s.multi.running:
+		return false // EXEC is asked
+	}
+	return route.LeavesDB(spec, s.ctx.Argv, s.dbIndex)
+}
+
+// slept is called when the part of the lease that the batch began with is over, and stores
+// the present one in lease. It reports whether the node slept since the batch began:
+// whether the lease has run out, or had run out and was renewed. It also returns true if
+// the whole lease that the batch began with is over and a slot that one of its commands
+// writes to was lost meanwhile: such a command has run for longer than others take to take
+// over.
+func (s *Session) slept(began, now int64, lease *int64, ran []planned) bool {
+	*lease = s.e.Lease.Look(now)
+	s.asleep = now > *lease
+	return s.asleep || s.e.Lease.WokeAfter(began) || s.e.Lease.Past(s.until, now) && s.wrote && s.lostSince(began, ran)
+}

@@ -1,0 +1,208 @@
+// Package pubsub keeps subscriptions and delivers messages to them. A server has one Broker, and
+// each connection has one Subscriber. The engine decides when a message may be sent: at once, at the
+// end of a transaction (Batch), or when a write is confirmed.
+//
+// Read broker.go, subscriber.go, batch.go, commands.go.
+package pubsub
+
+import (
+	"sync"
+
+	"github.com/skeindb/skein/internal/base/glob"
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// Broker records who listens to what, and delivers messages. Its lock is a leaf, except that
+// messages are pushed to connections under it.
+type Broker struct {
+	// Forward, when set, carries a message to the other nodes of a cluster. Set it before the
+	// first client connects.
+	Forward func(shard bool, channel, text []byte)
+	// Sent, when set, is told how many bytes a message on a shard channel has taken.
+	Sent func(channel []byte, bytes int)
+	// Publishing is held while a client's message is delivered and passed to replicas and other
+	// nodes, so that their subscribers see the same order. It is taken before mu.
+	Publishing sync.Mutex
+
+	mu        sync.RWMutex
+	listeners [kinds]map[string]map[*Subscriber]struct{}
+
+	// order is held while a message is delivered, so that all subscribers see all messages in
+	// the same order. It is taken under mu.
+	order turn
+
+	openMu sync.Mutex                 // taken under mu
+	open   map[chan struct{}]struct{} // Batch.sent of the batches that have receivers
+}
+
+// Kind is a kind of subscription.
+type Kind uint8
+
+// The kinds of subscription.
+const (
+	Channel Kind = iota
+	Pattern
+	Shard
+	kinds
+)
+
+// Message is a published message or a keyspace event.
+type Message struct {
+	Channel, Text []byte
+	Shard         bool
+	Forward       bool // it goes to the other nodes too
+}
+
+// Send delivers a message, forwards it if it says so, and returns how many local subscribers
+// got it.
+func (b *Broker) Send(m Message) int {
+	n := b.Deliver(m.Shard, m.Channel, m.Text)
+	if m.Forward {
+		b.Forward(m.Shard, m.Channel, m.Text)
+	}
+	return n
+}
+
+// Deliver sends a message to this node's subscribers and returns how many got it. Any
+// goroutine may call it, holding any locks but leaf ones.
+func (b *Broker) Deliver(shard bool, channel, text []byte) int {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	word, direct := "message", b.listeners[Channel][string(channel)]
+	if shard {
+		word, direct = "smessage", b.listeners[Shard][string(channel)]
+	}
+	if len(direct) == 0 && (shard || len(b.listeners[Pattern]) == 0) {
+		return 0
+	}
+	turn := &b.order
+	turn.Lock()
+	defer turn.end()
+	turn.next()
+	n, bytes := len(direct), 0
+	for s := range direct {
+		bytes += turn.push(s, word, nil, channel, text)
+	}
+	if shard {
+		if b.Sent != nil {
+			b.Sent(channel, bytes)
+		}
+		return n
+	}
+	for pattern, subs := range b.listeners[Pattern] {
+		if glob.Match([]byte(pattern), channel, false) {
+			turn.next()
+			for s := range subs {
+				turn.push(s, "pmessage", []byte(pattern), channel, text)
+			}
+			n += len(subs)
+		}
+	}
+	return n
+}
+
+// Listeners returns how many subscribers Deliver would reach.
+func (b *Broker) Listeners(shard bool, channel []byte) int {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	if shard {
+		return len(b.listeners[Shard][string(channel)])
+	}
+	n := len(b.listeners[Channel][string(channel)])
+	for pattern, subs := range b.listeners[Pattern] {
+		if glob.Match([]byte(pattern), channel, false) {
+			n += len(subs)
+		}
+	}
+	return n
+}
+
+// Counts returns the numbers of channels, patterns and shard channels with subscribers.
+func (b *Broker) Counts() (channels, patterns, shard int) {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	return len(b.listeners[Channel]), len(b.listeners[Pattern]), len(b.listeners[Shard])
+}
+
+// Each calls visit for every subscription, under the broker's lock.
+func (b *Broker) Each(visit func(c Conn, kind Kind, name string)) {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	for kind, byName := range b.listeners {
+		for name, subs := range byName {
+			for s := range subs {
+				visit(s.conn, Kind(kind), name)
+			}
+		}
+	}
+}
+
+// DropShardSubscriptions ends the shard subscriptions of slots for which lost returns true,
+// and tells the subscribers.
+func (b *Broker) DropShardSubscriptions(lost func(slot uint16) bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for name, subs := range b.listeners[Shard] {
+		if !lost(hashslot.Slot([]byte(name))) {
+			continue
+		}
+		for s := range subs {
+			delete(s.names[Shard], name)
+			s.unlist(Shard, name)
+			w := resp.Writer{Proto: protocol(s.conn)}
+			confirm(&w, "sunsubscribe", []byte(name), len(s.names[Shard]))
+			s.conn.Push(w.Buf)
+		}
+	}
+}
+
+// turn is the right to deliver messages. It keeps the present message in both protocols, so that
+// each is built once.
+type turn struct {
+	sync.Mutex
+	two, three []byte
+}
+
+// next begins another message.
+func (t *turn) next() { t.two, t.three = t.two[:0], t.three[:0] }
+
+// push sends the present message to a subscriber and returns its size.
+func (t *turn) push(s *Subscriber, word string, pattern, channel, text []byte) int {
+	buf, proto := &t.two, protocol(s.conn)
+	if proto == 3 {
+		buf = &t.three
+	}
+	if len(*buf) == 0 {
+		w := resp.Writer{Buf: *buf, Proto: proto}
+		if pattern != nil {
+			w.Push(4)
+			w.BulkString(word)
+			w.Bulk(pattern)
+		} else {
+			w.Push(3)
+			w.BulkString(word)
+		}
+		w.Bulk(channel)
+		w.Bulk(text)
+		*buf = w.Buf
+	}
+	s.conn.Push(*buf)
+	return len(*buf)
+}
+
+// end gives the turn to the next message.
+func (t *turn) end() {
+	const keep = 16 << 10
+	if cap(t.two)+cap(t.three) > keep {
+		t.two, t.three = nil, nil
+	}
+	t.Unlock()
+}
+
+func protocol(c Conn) int {
+	if c.RESP3() {
+		return 3
+	}
+	return 2
+}

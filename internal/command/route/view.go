@@ -1,0 +1,107 @@
+// Package route decides whether this node may serve a command's slot: by the View that the cluster
+// has published, by its Router for slots that are elsewhere or on the move, and by the Lease that
+// keeps a primary from serving after others may have replaced it. The engine asks for each command,
+// under the slot's lock.
+//
+// Read view.go, route.go, lease.go.
+package route
+
+import (
+	"math/bits"
+	"sync/atomic"
+
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// View is this node's place in the cluster as commands see it: its role and, in cluster
+// mode, which slots it serves. It is immutable, and the engine replaces it without locks, so
+// that no command delays what the cluster has decided. A command loads it once, after it
+// has taken its slot locks, and uses it to its end. To be sure that no command still uses
+// an older view, pass over all locks afterwards (store.Pass).
+type View struct {
+	Replica bool // writes are refused, and keys do not expire by themselves
+	Cluster bool
+
+	// Own has a bit for each slot that this node serves unconditionally: it owns the slot,
+	// no migration is under way, and the cluster state is ok. Router decides about the
+	// others.
+	Own *[256]uint64
+	// Held has a bit for each slot that it serves at all, even while it moves; nil: none.
+	Held   *[256]uint64
+	Router Router
+	NodeID string
+	// NoLease is the error reply while the lease is over, if the cause is known.
+	NoLease string
+	// Safe says that nothing may reveal a write before it is confirmed (cluster-safe-writes). Refusal is
+	// then the error reply of a primary that may not use its data at all.
+	Safe    bool
+	Refusal string
+}
+
+// Owns reports whether this node serves slot unconditionally.
+func (v *View) Owns(slot uint16) bool { return v.Own[slot>>6]&(1<<(slot&63)) != 0 }
+
+// Query is what a Router must know about a command.
+type Query struct {
+	Slot     uint16
+	Multi    bool // more than one different key
+	Write    bool
+	Shard    bool // SSUBSCRIBE, SUNSUBSCRIBE, SPUBLISH
+	Migrate  bool // MIGRATE
+	Hidden   bool // the slot is coming here whole, so its keys are copies
+	CrossDB  bool // MOVE, or COPY to another database
+	ReadOnly bool // the client sent READONLY
+	Asking   bool // the client sent ASKING, or the command carries it
+	// LeaseOver: this primary was paused and may have been replaced (lease.go), so it serves
+	// only what it would while the cluster is down.
+	LeaseOver bool
+	TLS       bool
+	LocalIP   string // address that the client connected to
+	// Present counts existing and missing keys; only asked while a slot moves.
+	Present func() (existing, missing int)
+}
+
+// Router decides about slots that View.Own does not settle. It returns the error reply
+// (MOVED, ASK, TRYAGAIN, CLUSTERDOWN), or "" to serve the command. It runs under the slot's
+// lock and must not block.
+type Router interface {
+	Route(q *Query) string
+	// Unserved reports whether no node has the slot.
+	Unserved(slot uint16) bool
+}
+
+// Later is what a Router replies for a slot that is shut (engine.Engine.ShutSlots): the command waits for
+// the thaw and is then routed again.
+const Later = "later"
+
+// Lost records when this node stopped serving each slot.
+type Lost struct {
+	at atomic.Pointer[[store.Slots]atomic.Int64] // nil until the first slot is lost; 0 means never
+}
+
+// Note records the slots that are lost when v replaces old. Only one goroutine may call it at a time.
+func (l *Lost) Note(old, v *View, now int64) {
+	if old.Held == nil {
+		return
+	}
+	for i, word := range old.Held {
+		if v.Held != nil {
+			word &^= v.Held[i]
+		}
+		if word != 0 && !l.Any() {
+			l.at.Store(new([store.Slots]atomic.Int64))
+		}
+		for ; word != 0; word &= word - 1 {
+			l.at.Load()[i<<6+bits.TrailingZeros64(word)].Store(now)
+		}
+	}
+}
+
+// Any reports whether a slot was ever lost.
+func (l *Lost) Any() bool { return l.at.Load() != nil }
+
+// Since reports whether a slot was lost after the given time.
+func (l *Lost) Since(slot uint16, time int64) bool {
+	at := l.at.Load()
+	return at != nil && at[slot].Load() > time
+}

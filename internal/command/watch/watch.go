@@ -1,0 +1,137 @@
+// Package watch implements WATCH: it tells a transaction whether a key has changed.
+package watch
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// Key names a key of a database.
+type Key struct {
+	DB   int
+	Name string
+}
+
+// Table records which connections watch which keys. Its lock is a leaf.
+type Table struct {
+	setActive func(on bool)
+
+	mu   sync.Mutex
+	keys map[Key]map[*Watcher]bool // whether the key had expired when it was watched
+}
+
+// Watcher holds the keys that one connection watches. It belongs to the connection's goroutine;
+// any goroutine may call Changed, Len and MemUsed.
+type Watcher struct {
+	keys    []Key
+	bytes   atomic.Int64
+	n       atomic.Int32
+	changed atomic.Bool
+}
+
+// keyBytes is about what a watched key takes besides its name.
+const keyBytes = 300
+
+// Keys returns the watched keys.
+func (w *Watcher) Keys() []Key { return w.keys }
+
+// Changed reports whether a watched key has changed.
+func (w *Watcher) Changed() bool { return w.changed.Load() }
+
+// Len returns the number of watched keys.
+func (w *Watcher) Len() int { return int(w.n.Load()) }
+
+// MemUsed returns about how many bytes the watched keys take.
+func (w *Watcher) MemUsed() int64 { return w.bytes.Load() }
+
+// Init prepares an empty table. setActive is told whether any key is watched.
+func (t *Table) Init(setActive func(on bool)) {
+	t.keys, t.setActive = map[Key]map[*Watcher]bool{}, setActive
+}
+
+// Len returns the number of watched keys.
+func (t *Table) Len() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.keys)
+}
+
+// Add makes w watch a key. The caller holds the key's slot lock, so that no change is missed.
+func (t *Table) Add(w *Watcher, key Key, expired bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.keys[key] == nil {
+		t.keys[key] = map[*Watcher]bool{}
+	}
+	if _, again := t.keys[key][w]; !again {
+		w.keys = append(w.keys, key)
+		w.n.Add(1)
+		w.bytes.Add(int64(len(key.Name) + keyBytes))
+	}
+	t.keys[key][w] = expired
+	t.setActive(true)
+}
+
+// Remove ends all watches of w.
+func (t *Table) Remove(w *Watcher) {
+	if len(w.keys) == 0 {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, key := range w.keys {
+		if delete(t.keys[key], w); len(t.keys[key]) == 0 {
+			delete(t.keys, key)
+		}
+	}
+	if len(t.keys) == 0 {
+		t.setActive(false)
+	}
+	w.keys = nil
+	w.n.Store(0)
+	w.bytes.Store(0)
+	w.changed.Store(false)
+}
+
+// Touch marks all watchers of a changed key. It does not count as a change when a
+// key is deleted that had expired before it was watched.
+func (t *Table) Touch(db int, name []byte, event string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	watchers := t.keys[Key{db, string(name)}]
+	for w, expired := range watchers {
+		if expired && event == "expired" {
+			watchers[w] = false
+		} else {
+			w.changed.Store(true)
+		}
+	}
+}
+
+// WasExpired reports whether the key had already expired when w began to watch it, and is still
+// there.
+func (t *Table) WasExpired(w *Watcher, key Key) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.keys[key][w]
+}
+
+// TouchDB is Touch for the keys of a database whose content is replaced, or of all if db is
+// negative. look reports whether a key was there, and whether it will be there afterwards,
+// alive or expired.
+func (t *Table) TouchDB(db int, look func(db int, name string) (was, alive, expired bool)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for key, watchers := range t.keys {
+		if db >= 0 && key.DB != db {
+			continue
+		}
+		was, alive, expired := look(key.DB, key.Name)
+		for w, wasExpired := range watchers {
+			if was && !wasExpired || alive {
+				w.changed.Store(true)
+			}
+			watchers[w] = expired
+		}
+	}
+}
