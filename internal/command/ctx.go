@@ -29,8 +29,8 @@ type Env struct {
 	BadPayload func(kind string, why error)
 	// AnyChecksum makes RESTORE take payloads with a wrong checksum, for tests (DEBUG).
 	AnyChecksum atomic.Bool
-	// Alone is what NeedsAlone has counted.
-	Alone atomic.Int64
+	// CrossSlot is what CountCrossSlot has counted.
+	CrossSlot atomic.Int64
 	// Copies is for RESTORE-ASKING.
 	Copies Copies
 }
@@ -63,7 +63,7 @@ type Limits struct {
 	AnyDumpVersion           bool   // rdb-version-check relaxed
 	Zone                     string // availability-zone
 	ClusterMode              bool
-	CountAlone               int // percent of the commands that NeedsAlone counts
+	CrossSlotPercent         int // percent of the commands that CountCrossSlot counts
 }
 
 // DefaultLimits returns the documented defaults.
@@ -112,7 +112,7 @@ type Ctx struct {
 	Waited       int64 // milliseconds that a script has fallen behind the clock by waiting for locks
 	DB           *store.DB
 	Expire       ExpireMode
-	World        bool // every slot lock is held, not just those of the keys
+	Global       bool // every slot lock is held, not just those of the keys
 	MayBlock     bool // not in a transaction, a script, or from the primary
 	Retry        bool // a blocked command is run again
 	LogOn        bool // someone reads the log of effects: propagate

@@ -55,7 +55,7 @@ func (s *Spec) ACLCategories() []string {
 	f := s.Flags
 	add(f&Write != 0, "write")
 	add(f&ReadOnly != 0 && s.Group != Scripting, "read")
-	add(s.Group == Generic && (len(s.Keys) > 0 || f&(World|OwnLocks) != 0), "keyspace")
+	add(s.Group == Generic && (len(s.Keys) > 0 || f&(Global|OwnLocks) != 0), "keyspace")
 	add(s.Group.Category != "", s.Group.Category)
 	add(f&Admin != 0, "admin")
 	add(f&Admin != 0, "dangerous")

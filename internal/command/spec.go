@@ -36,10 +36,10 @@ const (
 	AllowBusy                         // allowed while a script runs for too long
 	NoMandatoryKeys                   // may be called with no key at all
 
-	// World: runs with every slot lock held, for example FLUSHALL.
-	World
+	// Global: runs with every slot lock held, for example FLUSHALL.
+	Global
 	// OwnLocks: takes slot locks itself while it runs (SCAN, DBSIZE, KEYS);
-	// inside MULTI the transaction then holds the world lock (Ctx.World).
+	// inside MULTI the transaction then holds the global lock (Ctx.Global).
 	OwnLocks
 	// Session: about the connection or the server, not about keys; runs without
 	// any slot lock.
@@ -99,12 +99,12 @@ type Spec struct {
 	// is not a key (MIGRATE with an empty key). It reports whether the keys could be found.
 	// COMMAND INFO shows Keys all the same.
 	FindKeys func(argv [][]byte, visit func(arg int, f KeyFlags)) bool
-	// WorldIf reports whether these arguments need every slot lock, as if the
-	// World flag were set (SORT ... BY reads keys that no argument names).
-	WorldIf func(argv [][]byte) bool
-	// Strays reports whether the call may touch keys that its arguments do not name, as a
+	// GlobalIf reports whether these arguments need every slot lock, as if the
+	// Global flag were set (SORT ... BY reads keys that no argument names).
+	GlobalIf func(argv [][]byte) bool
+	// UndeclaredKeys reports whether the call may touch keys that its arguments do not name, as a
 	// script does that builds key names itself.
-	Strays func(argv [][]byte) bool
+	UndeclaredKeys func(argv [][]byte) bool
 	// Says returns the flags that hold for a call, if its arguments say more than Flags: a
 	// script may declare that it writes nothing.
 	Says func(argv [][]byte) Flags
@@ -127,10 +127,10 @@ func (s *Spec) CallFlags(argv [][]byte) Flags {
 	return s.Flags
 }
 
-// NeedsWorld reports whether the command, with these arguments, runs under the
-// world lock.
-func (s *Spec) NeedsWorld(argv [][]byte) bool {
-	return s.Flags&World != 0 || s.WorldIf != nil && s.WorldIf(argv) || s.Strays != nil && s.Strays(argv)
+// NeedsGlobal reports whether the command, with these arguments, runs under the
+// global lock.
+func (s *Spec) NeedsGlobal(argv [][]byte) bool {
+	return s.Flags&Global != 0 || s.GlobalIf != nil && s.GlobalIf(argv) || s.UndeclaredKeys != nil && s.UndeclaredKeys(argv)
 }
 
 // ArityOK reports whether n arguments, the name included, are acceptable.

@@ -184,13 +184,13 @@ func (n *Node) Reset() {
 	if n.Repl.IsReplica() {
 		n.Repl.Promote()
 	}
-	n.E.Store.LockWorld()
+	n.E.Store.LockGlobal()
 	for i := range n.E.Store.DBs() {
 		if n.E.Store.DB(i).Keys() > 0 {
 			n.E.FlushLocked(i, false)
 		}
 	}
-	n.E.Store.UnlockWorld()
+	n.E.Store.UnlockGlobal()
 	for n.E.Store.LazyfreePending() > 0 {
 		runtime.Gosched()
 	}

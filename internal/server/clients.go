@@ -25,7 +25,7 @@ func (s *Server) netOptions() netio.Options {
 		QueryLimit: func() int64 { return s.memory.BufferLimit(c.ClientQueryBufferLimit.Get()) },
 		NoPoller:   s.env.simulated(),
 		Ring:       c.IOUring.Get(),
-		Received:   s.engine.TouchLonely,
+		Received:   s.engine.PrefetchSingle,
 	}
 }
 

@@ -113,7 +113,7 @@ func limits(c *config.Config) *command.Limits {
 	l.LazyServerDel, l.LazyFlush = c.LazyfreeLazyServerDel.Get(), c.LazyfreeLazyUserFlush.Get()
 	l.Importing, l.AnyDumpVersion, l.Zone = c.ImportMode.Get(), c.AnyRDBVersion(), c.AvailabilityZone.Get()
 	if l.ClusterMode = c.ClusterEnabled.Get(); !l.ClusterMode {
-		l.CountAlone = int(c.ClusterCompatibilitySampleRatio.Get())
+		l.CrossSlotPercent = int(c.ClusterCompatibilitySampleRatio.Get())
 	}
 	return l
 }

@@ -11,7 +11,7 @@ import (
 // elements (listpacks) and of 100 000 (quicklist, tree), as handlers see them:
 // without parsing and locks.
 func BenchmarkCollections(b *testing.B) {
-	w := newWorld(b)
+	w := newHarness(b)
 	for name, n := range map[string]int{"small": 100, "large": 100_000} {
 		for i := range n {
 			w.do("RPUSH", "l"+name, fmt.Sprintf("element:%d", i))

@@ -107,7 +107,7 @@ func TestRandomCollectionsAgainstRedis(t *testing.T) {
 		{"hashes", hashGrammar, 2}, {"hashes in RESP3", hashGrammar, 3}, {"sets", setGrammar, 2}, {"sets in RESP3", setGrammar, 3},
 		{"HyperLogLogs", hllGrammar, 2}} {
 		t.Run(tt.name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newHarness(t)
 			for _, cmd := range []string{"FLUSHALL", "HELLO " + strconv.Itoa(tt.proto)} {
 				r, err := ask.Do(conn, strings.Fields(cmd)...)
 				if err != nil || r.Err() != nil {
@@ -171,7 +171,7 @@ func TestRandomCollectionsAgainstRedis(t *testing.T) {
 }
 
 // check verifies the values of all keys.
-func (w *world) check() {
+func (w *harness) check() {
 	w.t.Helper()
 	w.st.DB(0).EachKey(func(o *store.Obj) bool {
 		var err error
@@ -222,7 +222,7 @@ func TestNoAllocationsInListsAndSortedSets(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector allocates")
 	}
-	w := newWorld(t)
+	w := newHarness(t)
 	w.do("RPUSH", "ll", "a", "b", "5")
 	w.do("ZADD", "zl", "1", "a", "2.5", "b", "3", "c")
 	big := []string{"RPUSH", "lq"}
@@ -270,7 +270,7 @@ func TestNoAllocationsInListsAndSortedSets(t *testing.T) {
 // ZRANDMEMBER gives what it promises: different members for a positive count,
 // each of them with about the same chance.
 func TestLargeSortedSet(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	add := []string{"ZADD", "z"}
 	for i := range 2000 {
 		add = append(add, strconv.Itoa(i%100), fmt.Sprintf("stay%d", i))

@@ -50,8 +50,8 @@ import (
 // to be read.
 var update = flag.Bool("update", false, "rewrite the dialogues from the replies of this code")
 
-// world is a keyspace with a context to run commands in.
-type world struct {
+// harness is a keyspace with a context to run commands in.
+type harness struct {
 	t      testing.TB
 	heap   *mem.Heap
 	st     *store.Store
@@ -61,9 +61,9 @@ type world struct {
 	parked [][]byte // the command that blocked
 }
 
-func newWorld(t testing.TB) *world {
+func newHarness(t testing.TB) *harness {
 	_, isBench := t.(*testing.B)
-	reserve := int64(64 << 20) // small: the race detector has half as much of its own for each world
+	reserve := int64(64 << 20) // small: the race detector has half as much of its own for each harness
 	if isBench {
 		reserve = 0
 	}
@@ -71,7 +71,7 @@ func newWorld(t testing.TB) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{t: t, heap: heap, st: store.New(heap, Table(), 16), table: command.NewTable(Specs())}
+	w := &harness{t: t, heap: heap, st: store.New(heap, Table(), 16), table: command.NewTable(Specs())}
 	w.limits = *command.DefaultLimits()
 	w.c = command.Ctx{Writer: &resp.Writer{}, Env: &command.Env{Table: w.table}, LogOn: true, Now: 1_700_000_000_000}
 	w.c.Env.SetLimits(&w.limits)
@@ -88,7 +88,7 @@ func newWorld(t testing.TB) *world {
 
 // run runs one command and returns its reply in protocol bytes, valid until the
 // next.
-func (w *world) run(args ...[]byte) []byte {
+func (w *harness) run(args ...[]byte) []byte {
 	c := &w.c
 	c.Buf = c.Buf[:0]
 	spec := w.table.Lookup(args)
@@ -102,10 +102,10 @@ func (w *world) run(args ...[]byte) []byte {
 	default:
 		c.Reset(spec, args)
 		c.PlanKeys()
-		c.World = spec.NeedsWorld(args)
+		c.Global = spec.NeedsGlobal(args)
 		if spec.Name == "dbsize" { // commands take no locks here, and it is their release that publishes the counts
-			w.st.LockWorld()
-			w.st.UnlockWorld()
+			w.st.LockGlobal()
+			w.st.UnlockGlobal()
 		}
 		spec.Run(c)
 	}
@@ -113,7 +113,7 @@ func (w *world) run(args ...[]byte) []byte {
 }
 
 // do runs a command given as strings.
-func (w *world) do(args ...string) string {
+func (w *harness) do(args ...string) string {
 	argv := make([][]byte, len(args))
 	for i, a := range args {
 		argv[i] = []byte(a)
@@ -172,7 +172,7 @@ func show(r resp.Reply, sorted bool) string {
 
 // directive applies a line "! name args" and reports whether a reference server
 // cannot follow it.
-func (w *world) directive(line string) (err error) {
+func (w *harness) directive(line string) (err error) {
 	f := strings.Fields(line)
 	arg := strings.Join(f[1:], " ")
 	switch f[0] {
@@ -290,7 +290,7 @@ func parse(t *testing.T, path string) (steps []step, text []string) {
 }
 
 // answer runs a step and returns the lines of its reply.
-func (w *world) answer(s *step) []string {
+func (w *harness) answer(s *step) []string {
 	if s.direct != "" {
 		if s.direct == "retry" {
 			w.c.Buf = w.c.Buf[:0]
@@ -314,7 +314,7 @@ func (w *world) answer(s *step) []string {
 	return lines
 }
 
-func (w *world) outcome(sorted bool) string {
+func (w *harness) outcome(sorted bool) string {
 	if w.c.Blocked != nil {
 		w.parked = w.c.Argv
 		return "(blocks)"
@@ -323,7 +323,7 @@ func (w *world) outcome(sorted bool) string {
 }
 
 // propagated returns the commands that the engine would propagate.
-func (w *world) propagated() (cmds [][][]byte) {
+func (w *harness) propagated() (cmds [][][]byte) {
 	c := &w.c
 	log := bytes.Clone(c.Effects)
 	if !c.NoVerbatim && c.Dirty != 0 {
@@ -343,7 +343,7 @@ func (w *world) propagated() (cmds [][][]byte) {
 }
 
 // effects tells what the engine would propagate and notify.
-func (w *world) effects() (lines []string) {
+func (w *harness) effects() (lines []string) {
 	for _, argv := range w.propagated() {
 		var words []string
 		for _, a := range argv {
@@ -373,7 +373,7 @@ func TestDialogues(t *testing.T) {
 	for _, path := range paths {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
 			steps, text := parse(t, path)
-			w := newWorld(t)
+			w := newHarness(t)
 			var out strings.Builder
 			for i := range steps {
 				s := &steps[i]
@@ -436,7 +436,7 @@ func isNewer(path string) bool {
 func compareDialogues(t *testing.T, conn net.Conn, paths []string) {
 	for _, path := range paths {
 		steps, _ := parse(t, path)
-		if slices.ContainsFunc(steps, func(s step) bool { return ownWorld(s.direct) }) {
+		if slices.ContainsFunc(steps, func(s step) bool { return ownHarness(s.direct) }) {
 			continue
 		}
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
@@ -520,8 +520,8 @@ func startReference(t *testing.T, server string, args ...string) net.Conn {
 	return conn
 }
 
-// ownWorld reports whether a directive is one that only this code can follow.
-func ownWorld(direct string) bool {
+// ownHarness reports whether a directive is one that only this code can follow.
+func ownHarness(direct string) bool {
 	f := strings.Fields(direct)
 	return len(f) > 0 && f[0] != "proto" && f[0] != "db" && f[0] != "valkey"
 }

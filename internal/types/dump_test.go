@@ -10,7 +10,7 @@ import (
 // A slot on the move is a RESTORE for each key, so one of a small value allocates nothing.
 // The buffers that it keeps leave nothing of one value in the next.
 func TestRestoreAllocatesNothing(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	w.do("SET", "text", strings.Repeat("s", 400))
 	w.do("HSET", "hash", "f", "1", "g", "x")
 	w.do("RPUSH", "list", "a", "b", strings.Repeat("l", 300))
@@ -29,7 +29,7 @@ func TestRestoreAllocatesNothing(t *testing.T) {
 
 // Copies that come with an older ticket than one that was seen are refused. The ticket goes no further.
 func TestTicketsOfCopies(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	w.do("SET", "k", "v")
 	payload := w.ask("DUMP", "k").Text()
 	send := func(ticket string) string {

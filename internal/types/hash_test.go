@@ -11,7 +11,7 @@ import (
 )
 
 // ask runs a command given as values of any kind and returns its reply.
-func (w *world) ask(args ...any) resp.Reply {
+func (w *harness) ask(args ...any) resp.Reply {
 	var argv [][]byte
 	for _, a := range args {
 		if many, ok := a.([]string); ok {
@@ -37,7 +37,7 @@ func texts(r resp.Reply) []string {
 // Random commands on hashes of any size do what they do to a Go map, and the
 // encoding changes exactly at the limits.
 func TestHashModel(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	w.limits.HashEntries, w.limits.HashValue = 20, 30
 	w.c.Env.SetLimits(&w.limits)
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -121,7 +121,7 @@ func TestHashModel(t *testing.T) {
 // An iteration meets every element that stays, in each encoding, while others
 // come and go between its calls; HSCAN and SSCAN alike.
 func TestScanElementsMeetsAll(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	for _, n := range []int{10, 100, 3000} {
 		for i := range n {
 			w.ask("HSET", "h", "stay"+strconv.Itoa(i), i)
@@ -168,7 +168,7 @@ func TestScanElementsMeetsAll(t *testing.T) {
 // wanted, and every member has its chance; in each encoding, for small and for
 // large samples.
 func TestRandomSamples(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	for _, enc := range []string{"intset", "listpack", "hashtable"} {
 		const n = 60
 		w.do("DEL", "s", "h")

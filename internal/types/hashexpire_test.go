@@ -36,9 +36,9 @@ func TestFieldsDueManyAtOnce(t *testing.T) {
 			{"HDEL", "h", "stays"},
 			{"HDEL", "h", "stays", fields},
 		} {
-			w, replica := newWorld(t), newWorld(t)
+			w, replica := newHarness(t), newHarness(t)
 			replica.c.Expire = command.ExpireIgnore
-			for _, x := range []*world{w, replica} {
+			for _, x := range []*harness{w, replica} {
 				x.limits.HashEntries = limit
 				x.c.Env.SetLimits(&x.limits)
 			}

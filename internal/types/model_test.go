@@ -18,7 +18,7 @@ import (
 
 // Random BITFIELD operations give what arithmetic on numbers of any size gives.
 func TestBitfieldModel(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	const size = 256 // bits
 	model := new(big.Int)
@@ -90,7 +90,7 @@ func TestBitfieldModel(t *testing.T) {
 // BITCOUNT and BITPOS agree with looking at one bit after the other, for any
 // range in bits and bytes.
 func TestBitRangesModel(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	rnd := rand.New(rand.NewPCG(3, 4))
 	for range 2000 {
 		b := make([]byte, rnd.IntN(80))
@@ -146,7 +146,7 @@ func TestBitRangesModel(t *testing.T) {
 // SCAN meets every key that is there all along, each pass, while others come and
 // go; KEYS, DBSIZE and RANDOMKEY agree on what there is.
 func TestScanModel(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	rnd := rand.New(rand.NewPCG(5, 6))
 	const stay = 1500
 	for i := range stay {
@@ -195,7 +195,7 @@ func TestScanModel(t *testing.T) {
 
 // RANDOMKEY gives every key a similar chance, be its slot full or not.
 func TestRandomkeySpread(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	const keys, draws = 40, 4000
 	for i := range keys {
 		if i < keys/2 {
@@ -220,7 +220,7 @@ func TestRandomkeySpread(t *testing.T) {
 
 // RANDOMKEY finds the one key that has not expired among many that have.
 func TestRandomkeyExpired(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	for i := range 500 {
 		w.do("SET", fmt.Sprint("k", i), "v", "PX", "10")
 	}
@@ -287,7 +287,7 @@ func hashOf(key string, n int) []string {
 }
 
 // content describes a value: its elements with scores or fields, in order.
-func (w *world) content(key string) string {
+func (w *harness) content(key string) string {
 	var o store.Obj
 	if !w.c.FindKey([]byte(key), &o) {
 		return "none"
@@ -332,7 +332,7 @@ func (w *world) content(key string) string {
 func TestMoveAndCopyKeepTheValue(t *testing.T) {
 	for _, tt := range collections {
 		t.Run(tt.name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newHarness(t)
 			used := w.heap.Used()
 			n := 100
 			if tt.big {
@@ -384,7 +384,7 @@ func TestMoveAndCopyKeepTheValue(t *testing.T) {
 // SORT orders big collections as sorting their elements does, and STORE keeps
 // all of them.
 func TestSortBig(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	rnd := rand.New(rand.NewPCG(7, 8))
 	args := []string{"RPUSH", "l"}
 	var nums []int
@@ -434,7 +434,7 @@ func TestSortBig(t *testing.T) {
 // LCS returns a common subsequence of the greatest length, and its matches are
 // equal stretches of both strings that add up to it.
 func TestLCSModel(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	rnd := rand.New(rand.NewPCG(9, 10))
 	random := func() []byte {
 		b := make([]byte, rnd.IntN(12))
@@ -488,7 +488,7 @@ func TestLCSModel(t *testing.T) {
 
 // The everyday commands allocate nothing on a key that exists.
 func TestNoAllocations(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	for _, cmd := range []string{"GET k", "SET k value2", "SET k 1234567890", "SET n 5 EX 100", "SET n 5 XX", "INCR n", "DECRBY n 3",
 		"STRLEN k", "GETRANGE k 0 2", "EXISTS k", "TTL n", "EXPIRE n 100", "PERSIST n", "TYPE k", "MGET k n k", "MSET k v n 5",
 		"SETBIT b 7 1", "GETBIT b 7", "BITCOUNT b", "SETRANGE r 0 abc", "GETSET k v", "SETEX n 100 5", "DEL nokey"} {
@@ -510,7 +510,7 @@ func TestNoAllocations(t *testing.T) {
 func TestStreamBytesAgainstRedis(t *testing.T) {
 	conn := referenceServer(t, "--rdbcompression", "no", "--stream-node-max-bytes", "300", "--stream-node-max-entries", "9")
 	replies := resp.NewReader(conn)
-	w := newWorld(t)
+	w := newHarness(t)
 	w.limits.StreamBytes, w.limits.StreamEntries = 300, 9
 	w.c.Env.SetLimits(&w.limits)
 	rnd := rand.New(rand.NewPCG(21, 22))

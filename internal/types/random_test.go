@@ -69,7 +69,7 @@ func randomCommand(rnd *rand.Rand, specs []*command.Spec) [][]byte {
 }
 
 // dump describes the whole data set except for the encodings.
-func (w *world) dump(now int64) string {
+func (w *harness) dump(now int64) string {
 	var all []string
 	for i := range w.st.DBs() {
 		db := w.st.DB(i)
@@ -131,7 +131,7 @@ func (w *world) dump(now int64) string {
 // makes the same data of another keyspace.
 func TestEffectsRebuildTheData(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(11, 12))
-	w, replica := newWorld(t), newWorld(t)
+	w, replica := newHarness(t), newHarness(t)
 	replica.c.Expire = command.ExpireIgnore
 	const skew = 3_600_000 // the replica's clock is not the primary's
 	replica.c.Now += skew
@@ -193,7 +193,7 @@ func TestEffectsRebuildTheData(t *testing.T) {
 			before = now
 		}
 	}
-	for _, h := range []*world{w, replica} {
+	for _, h := range []*harness{w, replica} {
 		if err := h.heap.Check(); err != nil {
 			t.Error(err)
 		}

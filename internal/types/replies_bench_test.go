@@ -10,7 +10,7 @@ import (
 // BenchmarkReplies runs commands that reply with about ten elements or more, of
 // collections of the usual sizes, without parsing and locks.
 func BenchmarkReplies(b *testing.B) {
-	w := newWorld(b)
+	w := newHarness(b)
 	value := strings.Repeat("x", 64)
 	for i := range 100 {
 		w.do("GEOADD", "geo", fmt.Sprint(float64(i%10)+5.5), fmt.Sprint(float64(i/10)+45.5), fmt.Sprint("place", i))

@@ -38,7 +38,7 @@ func allocated() uint64 {
 // proportion, that the commands of its type use and change in any state, whose
 // DUMP is a value again, and whose memory is all given back.
 func FuzzRestore(f *testing.F) {
-	w := newWorld(f)
+	w := newHarness(f)
 	for _, line := range []string{"SET k hello", "SET k 12345", "SET k " + strings.Repeat("ab", 40), "RPUSH k a 1 b 70000", "SADD k 1 2 300", "SADD k a b 1", "ZADD k 1 a 2.5 b inf c",
 		"HSET k f v n 4", "XADD k 1000-0 f v"} {
 		f.Add([]byte(bodyOf(w, line)))
@@ -115,7 +115,7 @@ func FuzzRestore(f *testing.F) {
 }
 
 // bodyOf runs a command that makes k, and returns its DUMP without footer.
-func bodyOf(w *world, line string) string {
+func bodyOf(w *harness, line string) string {
 	if r := string(w.run(words(line)...)); strings.HasPrefix(r, "-") {
 		panic(fmt.Sprintf("%s: %s", line, r))
 	}
@@ -125,7 +125,7 @@ func bodyOf(w *world, line string) string {
 }
 
 // dumpOf is the payload of a key, "" if there is none.
-func dumpOf(w *world, key string) string {
+func dumpOf(w *harness, key string) string {
 	return string(decode(w.t, w.run(words("DUMP "+key)...)).Str)
 }
 

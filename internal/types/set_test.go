@@ -78,7 +78,7 @@ func (s *modelSet) best() string {
 // Random commands on sets, alone and together, do what they do to Go maps, and
 // the encodings are those of the limits.
 func TestSetModel(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	w.limits.SetIntset, w.limits.SetEntries, w.limits.SetValue = modelIntset, modelListpack, modelValue
 	w.c.Env.SetLimits(&w.limits)
 	rnd := rand.New(rand.NewPCG(3, 4))
@@ -187,9 +187,9 @@ func sameMembers(got []string, want map[string]bool) bool {
 }
 
 // Large operands and results, which leave Go memory, are right as well, whether
-// they are stored or not; nothing leaks (newWorld's check).
+// they are stored or not; nothing leaks (newHarness's check).
 func TestLargeSetOperations(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	var twos, threes []string
 	for i := range 3000 {
 		if i%2 == 0 {
@@ -233,7 +233,7 @@ func TestLargeSetOperations(t *testing.T) {
 // The everyday commands of hashes and sets allocate nothing on a key that
 // exists, in any encoding.
 func TestNoAllocationsInHashesAndSets(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	long := strings.Repeat("l", 70)
 	w.do("HSET", "hl", "f", "value1", "n", "5", "g", "x")
 	w.do("HSET", "hh", "f", "value1", "n", "5", "g", long)

@@ -10,7 +10,7 @@ func BenchmarkString(b *testing.B) {
 	value := fmt.Sprintf("%064d", 7)
 	for _, bb := range []struct{ name, cmd, arg string }{{"get", "GET", ""}, {"set", "SET", value}, {"incr", "INCR", ""}} {
 		b.Run(bb.name, func(b *testing.B) {
-			w := newWorld(b)
+			w := newHarness(b)
 			w.c.LogOn = false
 			const keys = 100_000
 			var cmds [keys][][]byte

@@ -5,7 +5,7 @@
 // A handler reads arguments, works on records through command.Ctx, replies, and records
 // what it changed. It knows nothing about connections, replication or disk. It runs in the
 // goroutine of the session that sent the command, holding the slot locks of the command's
-// keys (all of them with the flag command.World, none with command.OwnLocks), and keeps nothing
+// keys (all of them with the flag command.Global, none with command.OwnLocks), and keeps nothing
 // beyond the call.
 package types
 

@@ -500,8 +500,8 @@ func TestKeysUnderWay(t *testing.T) {
 	n.want(t, "GET {k}1", "old")
 	n.want(t, "SET else new", "OK")
 	n.want(t, "DBSIZE", "3")
-	n.e.Store.LockWorld()
-	n.e.Store.UnlockWorld()
+	n.e.Store.LockGlobal()
+	n.e.Store.UnlockGlobal()
 
 	wrote := make(chan string, 3)
 	spawn(func() { n.want(t, "SETNX {k}1 new", "1"); wrote <- "set" })

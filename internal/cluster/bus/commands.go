@@ -351,7 +351,7 @@ func getKeysInSlot(b *Bus, c *command.Ctx) {
 	st := b.opt.Engine.Store
 	slot := uint16(n)
 	mark, got := c.Defer(), 0
-	if !c.World {
+	if !c.Global {
 		st.Lock(slot)
 		defer st.Unlock(slot)
 	}

@@ -24,7 +24,7 @@ func Specs(m *Mover) []*command.Spec {
 				run(m, c)
 			}}
 	}
-	flush := sub("flushslot", -3, f&^(command.Session|command.OwnLocks)|command.Write|command.World, "slot [flush-type: ASYNC | SYNC]", "Deletes the keys of a slot.", (*Mover).flushSlot)
+	flush := sub("flushslot", -3, f&^(command.Session|command.OwnLocks)|command.Write|command.Global, "slot [flush-type: ASYNC | SYNC]", "Deletes the keys of a slot.", (*Mover).flushSlot)
 	flush.Categories = []string{"keyspace"}
 	return []*command.Spec{
 		sub("migrateslots", -4, f|command.Stale, "{migration-group: slotsrange-token=SLOTSRANGE {range: start-slot end-slot}... node-token=NODE node-id}...",

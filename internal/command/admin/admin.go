@@ -37,11 +37,11 @@ type Options struct {
 	Abort    func() bool
 
 	// Freeze and Thaw stop and restart what runs beside the commands: the bus, replication.
-	// They are called under the world lock.
+	// They are called under the global lock.
 	Freeze, Thaw func()
 
 	// Reload saves the data set to disk and loads it again (DEBUG RELOAD). It takes the
-	// world lock itself. The text of its error is the reply.
+	// global lock itself. The text of its error is the reply.
 	Reload func(o Reload) error
 	// LoadAOF flushes the append-only file and loads it again (DEBUG LOADAOF).
 	LoadAOF func() error

@@ -251,8 +251,8 @@ func TestSleepFreezesTheNode(t *testing.T) {
 	if n.e.Gate(engine.GateStall) {
 		t.Error("the stall never ended")
 	}
-	n.e.Store.LockWorld() // hangs if a lock was kept
-	n.e.Store.UnlockWorld()
+	n.e.Store.LockGlobal() // hangs if a lock was kept
+	n.e.Store.UnlockGlobal()
 }
 
 func TestProtocolTypes(t *testing.T) {

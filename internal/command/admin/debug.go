@@ -47,7 +47,7 @@ func (a *admin) debug(c *command.Ctx) {
 	case is("sleep", 3, 3):
 		// As with strtod, text that is not a number counts as 0.
 		seconds, _ := command.ParseFloat(c.Arg(2))
-		a.Engine.Stall(func() { time.Sleep(time.Duration(max(seconds, 0) * float64(time.Second))) }, c.World, a.Freeze, a.Thaw)
+		a.Engine.Stall(func() { time.Sleep(time.Duration(max(seconds, 0) * float64(time.Second))) }, c.Global, a.Freeze, a.Thaw)
 		c.OK()
 	case is("digest", 2, 2):
 		a.digest(c)
@@ -82,7 +82,7 @@ func (a *admin) debug(c *command.Ctx) {
 	case is("reload", 2, many):
 		a.reload(c)
 	case is("loadaof", 2, 2):
-		if c.World {
+		if c.Global {
 			c.Error("ERR DEBUG LOADAOF is not allowed in a transaction")
 			return
 		}
@@ -216,7 +216,7 @@ func (a *admin) crash(why string) {
 // until it is deleted.
 func (a *admin) withKey(c *command.Ctx, i int, f func(o *store.Obj)) {
 	k := command.MakeKey(i, c.Arg(i))
-	if !c.World {
+	if !c.Global {
 		c.DB.Store().Lock(k.Slot)
 		defer c.DB.Store().Unlock(k.Slot)
 	}
@@ -288,7 +288,7 @@ func (a *admin) htstats(c *command.Ctx) {
 		c.Error("ERR Out of range database")
 		return
 	}
-	keys, volatile := a.Engine.Store.DB(int(i)).Len(c.World)
+	keys, volatile := a.Engine.Store.DB(int(i)).Len(c.Global)
 	c.Verbatim("txt", fmt.Sprintf("[Dictionary HT]\nHash table 0 stats (main hash table):\n number of elements: %d\n[Expires HT]\n number of elements: %d\n", keys, volatile))
 }
 
@@ -311,7 +311,7 @@ func (a *admin) reload(c *command.Ctx) {
 		c.Error("ERR this node has no persistence")
 		return
 	}
-	if c.World {
+	if c.Global {
 		c.Error("ERR DEBUG RELOAD is not allowed in a transaction")
 		return
 	}

@@ -10,9 +10,9 @@ import (
 // digest replies with the digest of the whole data set.
 func (a *admin) digest(c *command.Ctx) {
 	st := a.Engine.Store
-	if !c.World {
-		st.LockWorld()
-		defer st.UnlockWorld()
+	if !c.Global {
+		st.LockGlobal()
+		defer st.UnlockGlobal()
 	}
 	var all store.Digest
 	for i := range st.DBs() {
@@ -41,13 +41,13 @@ func (a *admin) digestValue(c *command.Ctx) {
 	for i := 2; i < len(c.Argv); i++ {
 		var d store.Digest
 		k := command.MakeKey(i, c.Arg(i))
-		if !c.World {
+		if !c.Global {
 			st.Lock(k.Slot)
 		}
 		if c.DB.Find(k.Slot, k.Hash, c.Arg(i), o) && !o.Expired(c.Now) {
 			d.Value(o)
 		}
-		if !c.World {
+		if !c.Global {
 			st.Unlock(k.Slot)
 		}
 		c.Simple(hex.EncodeToString(d[:]))

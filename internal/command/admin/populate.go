@@ -55,14 +55,14 @@ func (a *admin) populate(c *command.Ctx) {
 			return
 		}
 		k := command.MakeKey(0, key)
-		if !c.World {
+		if !c.Global {
 			st.Lock(k.Slot)
 		}
 		if !db.Find(k.Slot, k.Hash, key, o) {
 			v := db.Create(k.Slot, k.Hash, key, store.TextLayout(n), n, 0, c.Second(), o)
 			clear(v[copy(v, value):])
 		}
-		if !c.World {
+		if !c.Global {
 			st.Unlock(k.Slot)
 		}
 		st.Heap.Unclaim(need)

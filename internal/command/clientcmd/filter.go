@@ -70,7 +70,7 @@ var clientTests = map[string]func(e *engine.Engine, option, v string) (fits test
 	"ip": func(_ *engine.Engine, _, v string) (test, string) {
 		return func(s *clientinfo.Info) bool {
 			host, _, err := net.SplitHostPort(s.Addr)
-			return err == nil && host == v && !s.Unix
+			return err == nil && host == v && !s.UnixSocket
 		}, ""
 	},
 	"user": func(e *engine.Engine, _, v string) (test, string) {

@@ -13,7 +13,7 @@ type Info struct {
 	ID              int64
 	Type            string // normal, master, replica, pubsub or export
 	Addr, LocalAddr string
-	Unix            bool
+	UnixSocket      bool
 	FD              int
 	Age, Idle       time.Duration
 

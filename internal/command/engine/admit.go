@@ -33,7 +33,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 		}
 		waited := false
 		if len(c.Keys) == 1 && locksOnlyKeys(spec) && spec != e.exec && e.Store.TryLock(c.Keys[0].Slot) { // the usual case of lockFor
-			l.kind, l.slot, l.world = heldSlot, c.Keys[0].Slot, false
+			l.kind, l.slot, l.global = heldSlot, c.Keys[0].Slot, false
 		} else if waited, ok = s.lockFor(spec, queue, patient); !ok {
 			s.refuse(spec, errBusy)
 			return nil, 0, false
@@ -72,7 +72,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 		}
 		era := e.era.Load()
 		v = e.view.Load()
-		c.World = l.world
+		c.Global = l.global
 		if s.kill.Load() && s.special&(specialPrimary|specialImport) != specialPrimary { // commands that the primary sent count as done
 			l.unlock(e.Store)
 			s.tally.idle = true
@@ -158,7 +158,7 @@ func (s *Session) sent(spec *command.Spec) [][]byte {
 
 // mayGrow reports whether the planned command may use more memory.
 func (s *Session) mayGrow(spec *command.Spec) bool {
-	return spec.Flags&command.DenyOOM != 0 || spec.Strays != nil || spec == s.e.exec && s.multi.flags&command.DenyOOM != 0
+	return spec.Flags&command.DenyOOM != 0 || spec.UndeclaredKeys != nil || spec == s.e.exec && s.multi.flags&command.DenyOOM != 0
 }
 
 // refuse replies with an error instead of running the command. If it is EXEC, its

@@ -15,7 +15,7 @@ import (
 //
 //   - the locks of the slots that it names. Expiry and eviction check the gates under the
 //     slot's lock too;
-//   - the store's lock for undeclared keys (store.BeginStray), if it is a script that may
+//   - the store's lock for undeclared keys (store.LockUndeclared), if it is a script that may
 //     take further slot locks later, and may hold none yet;
 //   - a place in keylessWriters, if it has no keys at all, like PUBLISH.
 //
@@ -31,8 +31,8 @@ func (e *Engine) Running() <-chan struct{} {
 		for _, done := range keyless {
 			<-done
 		}
-		e.Store.BeginStray()
-		e.Store.EndStray()
+		e.Store.LockUndeclared()
+		e.Store.UnlockUndeclared()
 		var every store.StripeSet
 		every.AddAll()
 		e.Store.Pass(&every)
@@ -46,8 +46,8 @@ func (e *Engine) Running() <-chan struct{} {
 func (e *Engine) exclude(slots *SlotSet, f func()) {
 	var set store.StripeSet
 	eachSlot(slots, set.Add)
-	e.Store.BeginStray()
-	defer e.Store.EndStray()
+	e.Store.LockUndeclared()
+	defer e.Store.UnlockUndeclared()
 	e.Store.LockSet(&set)
 	defer e.Store.UnlockSet(&set)
 	f()
@@ -82,10 +82,10 @@ func (e *Engine) ScriptBusy() bool { return e.SlowScript != nil && e.SlowScript(
 // halfway: one that freezes its slots, and a transaction that takes the global lock, since it
 // may contain CLIENT PAUSE.
 func (s *Session) excludesScripts(spec *command.Spec) bool {
-	if spec.Strays != nil {
-		return spec.Strays(s.ctx.Argv)
+	if spec.UndeclaredKeys != nil {
+		return spec.UndeclaredKeys(s.ctx.Argv)
 	}
-	return spec.Flags&command.Freezes != 0 || spec == s.e.exec && s.multi.world
+	return spec.Flags&command.Freezes != 0 || spec == s.e.exec && s.multi.global
 }
 
 // MayDelete reports whether the gates let the node delete a key of its own accord, by expiry

@@ -303,7 +303,7 @@ func (s *Session) retry(p *parked, l *held) bool {
 	c.Now = e.Now()
 	c.DB = e.Store.DB(p.db)
 	c.MayBlock = true
-	c.World = l.world
+	c.Global = l.global
 	c.PlanKeys()
 	if p.asking {
 		s.flags |= flagAsking

@@ -105,7 +105,7 @@ func (s *Session) Info(me *Session) clientinfo.Info {
 	e, track := s.e, s.cache.Status()
 	i := clientinfo.Info{
 		Valkey: e.Env.Valkey, ID: s.ID, Type: s.typeName(),
-		Addr: s.conn.RemoteAddr(), LocalAddr: s.conn.LocalAddr(), Unix: s.conn.Unix(), FD: s.conn.FD(),
+		Addr: s.conn.RemoteAddr(), LocalAddr: s.conn.LocalAddr(), UnixSocket: s.conn.Unix(), FD: s.conn.FD(),
 		Age: max(0, e.Clock.Since(s.conn.Created())), Idle: time.Duration(max(0, e.nanos()-s.shown.active.Load())),
 		Flags: string(s.appendFlags(nil)), DB: int(s.shown.db.Load()), Protocol: 2, Command: "NULL", Commands: s.shown.ran.Load(),
 		Queued: int(s.shown.queued.Load()), Watched: s.watcher.Len(), Redirect: track.Redirect,

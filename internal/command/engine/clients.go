@@ -173,7 +173,7 @@ func (s *Session) KillClients(victims []*Session) {
 		}
 	}
 	for _, v := range victims {
-		if v != s && !s.ctx.World {
+		if v != s && !s.ctx.Global {
 			v.awaitStopped(s)
 		}
 	}

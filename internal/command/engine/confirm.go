@@ -31,7 +31,7 @@ func (e *Engine) EndEra() { e.era.Add(1) }
 // Libraries are such data, so FCALL does even if the function uses no key.
 func inspectsData(spec *command.Spec) bool {
 	if spec.Parent == nil {
-		return spec.Strays != nil && spec.Full == "fcall"
+		return spec.UndeclaredKeys != nil && spec.Full == "fcall"
 	}
 	switch spec.Full {
 	case "cluster|getkeysinslot", "cluster|countkeysinslot", "cluster|slot-stats", "function|list", "function|dump", "function|stats":
@@ -56,7 +56,7 @@ func dataFlags(spec *command.Spec, replica bool) command.Flags {
 // refuseKeyless returns the error for a command without keys that would use data which this
 // node cannot vouch for, or "". Commands with keys are refused by route.
 func (s *Session) refuseKeyless(v *route.View, spec *command.Spec) string {
-	flags, script := dataFlags(spec, v.Replica), spec.Strays != nil
+	flags, script := dataFlags(spec, v.Replica), spec.UndeclaredKeys != nil
 	if spec == s.e.exec && !s.multi.dirty {
 		for _, q := range s.multi.queue {
 			flags |= dataFlags(q.spec, v.Replica)
@@ -95,7 +95,7 @@ func (s *Session) awaitConfirmed(wrote bool) bool {
 	if !s.e.AwaitConfirmed(wrote && s.touched&command.Write != 0) {
 		return false
 	}
-	if s.touched&(command.World|command.Write) == command.World|command.Write {
+	if s.touched&(command.Global|command.Write) == command.Global|command.Write {
 		<-s.e.post(false).sent // a flush posts its invalidations without a session
 	} else if posting != nil && posting.last != nil {
 		<-posting.last.sent

@@ -12,7 +12,7 @@ import (
 func TestCommandsThatShowDataWait(t *testing.T) {
 	parent := &command.Spec{}
 	for _, spec := range []*command.Spec{
-		{Full: "fcall", Strays: func(argv [][]byte) bool { panic("not called") }},
+		{Full: "fcall", UndeclaredKeys: func(argv [][]byte) bool { panic("not called") }},
 		{Full: "function|stats", Parent: parent},
 		{Full: "cluster|slot-stats", Parent: parent},
 		{Full: "cluster|getkeysinslot", Parent: parent},

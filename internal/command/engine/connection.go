@@ -75,7 +75,7 @@ func selectRun(c *command.Ctx) {
 		c.Error(command.ErrDBIndex)
 	default:
 		if n != 0 {
-			c.NeedsAlone()
+			c.CountCrossSlot()
 		}
 		s.dbIndex = int(n)
 		s.publishState()

@@ -346,7 +346,7 @@ func (e *Engine) SetTable(t *command.Table) {
 // SetLog installs the log of effects. Call it once, before the first session.
 func (e *Engine) SetLog(l Log) { e.log = l }
 
-// SetLogOn says whether anyone reads the log. The caller holds the world lock, so that no
+// SetLogOn says whether anyone reads the log. The caller holds the global lock, so that no
 // command with effects is halfway through. Only one goroutine may call it at a time.
 func (e *Engine) SetLogOn(on bool) { e.logOn.Store(on) }
 

@@ -103,13 +103,13 @@ func TestEvictionEndsSnapshot(t *testing.T) {
 		s.Feed(resp.AppendCommand(nil, []byte("SET"), fmt.Appendf(nil, "k%d", i), make([]byte, 1000)))
 	}
 	limit := e.Store.Heap.Used() / 4
-	e.Store.LockWorld()
+	e.Store.LockGlobal()
 	snap, err := e.Store.BeginSnapshot(sink{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	e.FlushLocked(0, false)
-	e.Store.UnlockWorld()
+	e.Store.UnlockGlobal()
 	if used := e.Store.Heap.Used(); used <= limit {
 		t.Fatalf("%d bytes are used: nothing is kept for the snapshot", used)
 	}

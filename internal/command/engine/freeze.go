@@ -101,11 +101,11 @@ func (f *freezes) wakeAll() {
 func (s *Session) frozen(spec *command.Spec) bool {
 	flags := spec.CallFlags(s.ctx.Argv)
 	writes := flags&(command.Write|command.MayReplicate) != 0 && flags&command.PubSubFlag == 0
-	anyKey := spec.Strays != nil && s.held.stray || writes && flags&command.World != 0
+	anyKey := spec.UndeclaredKeys != nil && s.held.undeclared || writes && flags&command.Global != 0
 	if m := &s.multi; spec == s.e.exec {
 		writes = m.writes
-		anyKey = m.scripts && m.world || slices.ContainsFunc(m.queue, func(q queued) bool {
-			return q.spec.Flags&(command.Write|command.World) == command.Write|command.World
+		anyKey = m.scripts && m.global || slices.ContainsFunc(m.queue, func(q queued) bool {
+			return q.spec.Flags&(command.Write|command.Global) == command.Write|command.Global
 		})
 	}
 	f := &s.e.freezes

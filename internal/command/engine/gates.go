@@ -41,7 +41,7 @@ const (
 )
 
 // SetGate opens or closes a gate. If running commands must not miss the change, the caller
-// holds the world lock.
+// holds the global lock.
 func (e *Engine) SetGate(gate uint32, closed bool) {
 	if closed {
 		e.gates.Or(gate)

@@ -10,12 +10,12 @@ import (
 // held is what a command has locked, and the keys that it has made ready for waiting
 // clients, which it serves before it releases the locks.
 type held struct {
-	kind  uint8
-	stray bool // it may take more locks: store.Stray
-	world bool
-	slot  uint16
-	set   store.StripeSet
-	ready []*waitList
+	kind       uint8
+	undeclared bool // it may take more locks: store.LockMore
+	global     bool
+	slot       uint16
+	set        store.StripeSet
+	ready      []*waitList
 	// scripts is the count of running scripts that this command is part of; nil if it runs
 	// none.
 	scripts *atomic.Int32
@@ -33,7 +33,7 @@ func (l *held) makeReady(list *waitList) {
 // covers reports whether l holds all locks of set.
 func (l *held) covers(set *store.StripeSet) bool {
 	switch l.kind {
-	case heldWorld:
+	case heldGlobal:
 		return true
 	case heldSet:
 		return l.set.Covers(set)
@@ -47,7 +47,7 @@ const (
 	heldNone = iota
 	heldSlot
 	heldSet
-	heldWorld
+	heldGlobal
 )
 
 // lockFor takes the locks that the planned command needs and notes them in held; with queue,
@@ -57,14 +57,14 @@ const (
 func (s *Session) lockFor(spec *command.Spec, queue, patient bool) (waited, ok bool) {
 	e, l := s.e, &s.held
 	st := e.Store
-	l.kind, l.world = heldNone, false
+	l.kind, l.global = heldNone, false
 	switch {
 	case queue:
 		l.name(s.ctx.Keys)
 	case spec == e.exec:
 		s.multi.needs(l)
-	case spec.Flags&command.World != 0 || spec.WorldIf != nil && spec.WorldIf(s.ctx.Argv):
-		l.kind, l.world = heldWorld, true
+	case spec.Flags&command.Global != 0 || spec.GlobalIf != nil && spec.GlobalIf(s.ctx.Argv):
+		l.kind, l.global = heldGlobal, true
 	default:
 		l.name(s.ctx.Keys)
 	}
@@ -74,23 +74,23 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient bool) (waited, ok b
 	}
 	own := int32(0)
 	if !queue {
-		stray := s.excludesScripts(spec)
-		if spec.Strays != nil || spec == e.exec && s.multi.scripts {
+		undeclared := s.excludesScripts(spec)
+		if spec.UndeclaredKeys != nil || spec == e.exec && s.multi.scripts {
 			l.scripts, own = &e.scripts, 1
 			e.scripts.Add(1)
 			if waited = e.plain.all.Load() != 0; waited {
-				e.awaitPlainWaits(l, stray)
+				e.awaitPlainWaits(l, undeclared)
 			}
 		}
-		if stray && !st.TryBeginStray() {
-			if waited = true; !st.BeginStrayUnless(giveUp) {
+		if undeclared && !st.TryLockUndeclared() {
+			if waited = true; !st.LockUndeclaredUnless(giveUp) {
 				l.kind = heldNone
 				l.unlock(st)
 				return true, false
 			}
 		}
-		l.stray = stray
-		if l.kind == heldNone && !stray && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec && s.multi.writes) {
+		l.undeclared = undeclared
+		if l.kind == heldNone && !undeclared && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec && s.multi.writes) {
 			l.keyless = e.keyless.enter()
 		}
 	}
@@ -110,7 +110,7 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient bool) (waited, ok b
 
 // locksOnlyKeys reports whether a command needs nothing of lockFor but the locks of its keys.
 func locksOnlyKeys(spec *command.Spec) bool {
-	return spec.Flags&(command.World|command.Freezes) == 0 && spec.WorldIf == nil && spec.Strays == nil
+	return spec.Flags&(command.Global|command.Freezes) == 0 && spec.GlobalIf == nil && spec.UndeclaredKeys == nil
 }
 
 // name notes in l which locks the keys need.
@@ -134,9 +134,9 @@ func (l *held) unlock(st *store.Store) {
 	} else {
 		l.release(st)
 	}
-	if l.stray {
-		l.stray = false
-		st.EndStray()
+	if l.undeclared {
+		l.undeclared = false
+		st.UnlockUndeclared()
 	}
 	if l.scripts != nil {
 		l.scripts.Add(-1)
@@ -155,8 +155,8 @@ func (l *held) release(st *store.Store) {
 		st.Unlock(l.slot)
 	case heldSet:
 		st.UnlockSet(&l.set)
-	case heldWorld:
-		st.UnlockWorld()
+	case heldGlobal:
+		st.UnlockGlobal()
 	}
 }
 
@@ -170,8 +170,8 @@ func (l *held) lockUnless(st *store.Store, giveUp func() bool) bool {
 		return st.LockUnless(l.slot, giveUp)
 	case heldSet:
 		return st.LockSetUnless(&l.set, giveUp)
-	case heldWorld:
-		return st.LockWorldUnless(giveUp)
+	case heldGlobal:
+		return st.LockGlobalUnless(giveUp)
 	}
 	return true
 }
@@ -184,7 +184,7 @@ func (l *held) publish(st *store.Store) {
 		st.Publish(l.slot)
 	case heldSet:
 		st.PublishSet(&l.set)
-	case heldWorld:
+	case heldGlobal:
 		var all store.StripeSet
 		all.AddAll()
 		st.PublishSet(&all)
@@ -198,7 +198,7 @@ func (l *held) try(st *store.Store) bool {
 		return st.TryLock(l.slot)
 	case heldSet:
 		return st.TryLockSet(&l.set)
-	case heldWorld:
+	case heldGlobal:
 		var all store.StripeSet
 		all.AddAll()
 		return st.TryLockSet(&all)

@@ -122,7 +122,7 @@ func (s *Session) afterImport() {
 }
 
 // Flushes returns how often a database was emptied. If two readings are equal, no key was
-// deleted that way between them. It changes under the world lock.
+// deleted that way between them. It changes under the global lock.
 func (e *Engine) Flushes() int64 { return e.flushes.Load() }
 
 // SlotSet is a bit for each slot.

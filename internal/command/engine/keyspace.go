@@ -8,7 +8,7 @@ import (
 
 // keyspaceSpecs returns the commands on whole databases.
 func keyspaceSpecs() []*command.Spec {
-	const flush = command.Write | command.World
+	const flush = command.Write | command.Global
 	return []*command.Spec{
 		{Name: "flushall", Group: command.Server, Since: "1.0.0", Arity: -1, Complexity: "O(N) with the keys",
 			Summary: "Deletes every key of every database.", Syntax: "[flush-type: ASYNC@4.0.0 | SYNC@6.2.0]", Flags: flush, Categories: []string{"keyspace", "dangerous"},
@@ -17,7 +17,7 @@ func keyspaceSpecs() []*command.Spec {
 			Summary: "Deletes every key of the database.", Syntax: "[flush-type: ASYNC@4.0.0 | SYNC@6.2.0]", Flags: flush, Categories: []string{"keyspace", "dangerous"},
 			Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"}, Run: flushRun},
 		{Name: "swapdb", Group: command.Server, Since: "4.0.0", Arity: 3, Complexity: "O(N) with the clients that watch or wait for keys",
-			Summary: "Exchanges two databases.", Syntax: "index1 index2", Flags: command.Write | command.World | command.Fast,
+			Summary: "Exchanges two databases.", Syntax: "index1 index2", Flags: command.Write | command.Global | command.Fast,
 			Categories: []string{"keyspace", "dangerous"}, Run: swapdbRun},
 	}
 }
@@ -62,20 +62,20 @@ func flushRun(c *command.Ctx) {
 // FlushAll does what a client's FLUSHALL does, including what the AOF, the snapshot and the
 // replicas need. The caller holds no locks.
 func (e *Engine) FlushAll() {
-	e.Store.LockWorld()
+	e.Store.LockGlobal()
 	e.flushAlls.Add(1)
 	e.dirty.Add(int64(max(e.FlushLocked(-1, true), 1)))
 	if e.logOn.Load() {
 		e.log.Append(0, 0, []byte("*1\r\n$8\r\nFLUSHALL\r\n"))
 	}
-	e.Store.UnlockWorld()
+	e.Store.UnlockGlobal()
 	if e.Flushed != nil {
 		e.Flushed()
 	}
 }
 
 // FlushLocked deletes every key of a database, or of all if db is negative, and returns
-// their number. The caller holds the world lock. A running snapshot survives the flush of
+// their number. The caller holds the global lock. A running snapshot survives the flush of
 // one database, and still contains it. It is aborted when all are flushed: nobody wants it
 // any more, and its file must not appear after the empty one.
 func (e *Engine) FlushLocked(db int, async bool) int { return e.flush(nil, db, async) }
@@ -101,7 +101,7 @@ func (e *Engine) flush(by *Session, db int, async bool) int {
 }
 
 // present reports whether a key is in memory, and whether it has expired at now. The caller
-// holds the world lock.
+// holds the global lock.
 func (e *Engine) present(db int, key string, now int64) (is, expired bool) {
 	var o store.Obj
 	k := command.MakeKey(0, []byte(key))
@@ -130,7 +130,7 @@ func swapdbRun(c *command.Ctx) {
 		c.Error(command.ErrDBIndex)
 		return
 	}
-	c.NeedsAlone()
+	c.CountCrossSlot()
 	if i != j {
 		e := s.e
 		swapped := func(db int, key string) (was, alive, expired bool) {

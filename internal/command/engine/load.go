@@ -11,8 +11,8 @@ const errMisconfLoad = "MISCONF The data set is only partly loaded because DEBUG
 // BeginLoad is called before the data set is replaced. Until EndLoad, clients get -LOADING and
 // no snapshot can begin. Not under slot locks.
 func (e *Engine) BeginLoad() {
-	e.Store.LockWorld()
-	defer e.Store.UnlockWorld()
+	e.Store.LockGlobal()
+	defer e.Store.UnlockGlobal()
 	e.SetGate(GateLoading, true)
 	e.Store.SetIncomplete(true)
 }
@@ -20,8 +20,8 @@ func (e *Engine) BeginLoad() {
 // EndLoad lets clients in again. If the data set is not complete, snapshots stay impossible
 // until a later EndLoad says that it is. Not under slot locks.
 func (e *Engine) EndLoad(complete bool) {
-	e.Store.LockWorld()
-	defer e.Store.UnlockWorld()
+	e.Store.LockGlobal()
+	defer e.Store.UnlockGlobal()
 	e.Store.SetIncomplete(!complete)
 	if complete {
 		e.SetMisconf(MisconfLoad, "")
@@ -34,10 +34,10 @@ func (e *Engine) EndLoad(complete bool) {
 // emptied, if flush is set, and load runs. If load then fails, the file is the only complete
 // copy: writes are refused and nothing is saved until another load succeeds.
 func (e *Engine) Reload(prepare func() error, flush bool, load func() error) error {
-	e.Store.LockWorld()
+	e.Store.LockGlobal()
 	running := e.Gate(GateLoading)
 	e.SetGate(GateLoading, true)
-	e.Store.UnlockWorld()
+	e.Store.UnlockGlobal()
 	if running {
 		return ErrLoadRunning
 	}
@@ -48,9 +48,9 @@ func (e *Engine) Reload(prepare func() error, flush bool, load func() error) err
 	}
 	e.BeginLoad()
 	if flush {
-		e.Store.LockWorld()
+		e.Store.LockGlobal()
 		e.FlushLocked(-1, false)
-		e.Store.UnlockWorld()
+		e.Store.UnlockGlobal()
 	}
 	err := load()
 	if complete = err == nil || complete && !flush; !complete {

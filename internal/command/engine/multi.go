@@ -33,8 +33,8 @@ type multiState struct {
 	slot    int       // of the queued commands' keys, -1 if none has one
 	db      int       // where the next command to be queued will run
 
-	locks   store.StripeSet // the locks that EXEC needs, unless it needs all
-	world   bool
+	locks   *store.StripeSet // the locks that EXEC needs, unless it needs all; nil until the first EXEC
+	global  bool
 	scripts bool // one of the commands is a script
 	users   bool // one of them changes users or settings
 }
@@ -128,8 +128,8 @@ func (s *Session) queueCommand(p *planned) {
 		}
 	}
 	m.noteFlags(spec.CallFlags(argv))
-	if spec.NeedsWorld(argv) {
-		m.flags |= command.World
+	if spec.NeedsGlobal(argv) {
+		m.flags |= command.Global
 	}
 	s.tally.idle = true
 	s.shown.queued.Add(1)
@@ -230,7 +230,10 @@ func unwatchRun(c *command.Ctx) {
 func (s *Session) planExec() {
 	c, m := &s.ctx, &s.multi
 	c.Keys = c.Keys[:0]
-	m.locks, m.world, m.scripts, m.users = store.StripeSet{}, false, false, false
+	if m.locks == nil {
+		m.locks = new(store.StripeSet)
+	}
+	*m.locks, m.global, m.scripts, m.users = store.StripeSet{}, false, false, false
 	if s.special&specialMulti == 0 || m.dirty {
 		return
 	}
@@ -238,17 +241,17 @@ func (s *Session) planExec() {
 		m.queue, m.earlier = slices.Concat(append(*m.earlier, m.queue)...), nil
 	}
 	exec, all, argv := c.Spec, []command.Key(nil), c.Argv[:1:1]
-	m.world = m.flags&(command.World|command.OwnLocks) != 0
+	m.global = m.flags&(command.Global|command.OwnLocks) != 0
 	for _, q := range m.queue {
 		c.Spec, c.Argv = q.spec, q.argv
 		c.PlanKeys()
-		if q.spec.Strays != nil {
+		if q.spec.UndeclaredKeys != nil {
 			m.scripts = true
-			m.world = m.world || q.spec.Strays(q.argv)
+			m.global = m.global || q.spec.UndeclaredKeys(q.argv)
 			m.noteFlags(q.spec.CallFlags(q.argv)) // a function may have been replaced since it was queued
 		}
 		if changesRules(q.spec) {
-			m.users, m.world = true, true
+			m.users, m.global = true, true
 		}
 		for _, k := range c.Keys {
 			k.Arg += len(argv)
@@ -277,10 +280,10 @@ func (m *multiState) onlyChannels() bool {
 // needs notes in l the locks that EXEC needs.
 func (m *multiState) needs(l *held) {
 	switch {
-	case m.world:
-		l.kind, l.world = heldWorld, true
-	case m.locks != store.StripeSet{}:
-		l.kind, l.set = heldSet, m.locks
+	case m.global:
+		l.kind, l.global = heldGlobal, true
+	case *m.locks != store.StripeSet{}:
+		l.kind, l.set = heldSet, *m.locks
 	}
 }
 
@@ -289,7 +292,7 @@ func (m *multiState) needs(l *held) {
 func execRun(c *command.Ctx) {
 	s := SessionOf(c)
 	e, m := s.e, &s.multi
-	exec, execArgv, world := c.Spec, c.Argv[:1], c.World
+	exec, execArgv, global := c.Spec, c.Argv[:1], c.Global
 	c.Argv, c.Keys = execArgv, c.Keys[:0]
 	switch {
 	case s.special&specialMulti == 0:
@@ -321,7 +324,7 @@ func execRun(c *command.Ctx) {
 		c.Reset(q.spec, q.argv)
 		c.DB = s.db()
 		c.PlanKeys()
-		c.MayBlock, c.World = false, world
+		c.MayBlock, c.Global = false, global
 		c.Expire, c.LogOn = s.expireMode(v), e.logOn.Load() && s.special&specialPrimary == 0
 		if m.users {
 			s.fixRights() // the transaction's own changes count at once

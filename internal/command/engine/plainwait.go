@@ -46,13 +46,13 @@ func (e *Engine) lockPlainly(l *held, own int32) (locked bool) {
 
 // awaitPlainWaits returns when no plain wait is left for a lock that a script may take. The script
 // is counted in e.scripts, so no new ones begin, and it holds no locks yet.
-func (e *Engine) awaitPlainWaits(l *held, stray bool) {
+func (e *Engine) awaitPlainWaits(l *held, undeclared bool) {
 	w := &e.plain
 	inTheWay := func() bool {
 		switch {
-		case !stray && l.kind == heldNone:
+		case !undeclared && l.kind == heldNone:
 			return false
-		case !stray && l.kind == heldSlot && e.interest.Load()&interestBlock == 0: // blocked clients would add locks
+		case !undeclared && l.kind == heldSlot && e.interest.Load()&interestBlock == 0: // blocked clients would add locks
 			return w.several.Load() != 0 || w.single[store.StripeOf(l.slot)].Load() != 0
 		}
 		return w.all.Load() != 0

@@ -191,8 +191,8 @@ func (s *Session) carryOut(v *route.View, gates uint32) {
 	c.Expire = s.expireMode(v)
 	s.markTouched(v, c.Spec)
 	c.LogOn = s.e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
-	if len(c.Keys) > 1 && c.Env.Limits().CountAlone > 0 && command.Apart(c.Keys) {
-		c.NeedsAlone()
+	if len(c.Keys) > 1 && c.Env.Limits().CrossSlotPercent > 0 && command.InSeveralSlots(c.Keys) {
+		c.CountCrossSlot()
 	}
 	c.Spec.Run(c)
 	if c.Dirty != 0 || len(c.Changes) != 0 || len(c.Effects) != 0 {
@@ -209,7 +209,7 @@ func (s *Session) carryOut(v *route.View, gates uint32) {
 // markTouched notes a command of the batch, for endBatch.
 func (s *Session) markTouched(v *route.View, spec *command.Spec) {
 	if v.Safe && len(s.ctx.Keys) == 0 {
-		s.touched |= spec.Flags&(command.MayReplicate|command.World) | dataFlags(spec, v.Replica)
+		s.touched |= spec.Flags&(command.MayReplicate|command.Global) | dataFlags(spec, v.Replica)
 	} else {
 		s.markFlags(v, spec)
 	}

@@ -15,7 +15,7 @@ import (
 // A Script is a command that runs others: EVAL, FCALL. It holds the locks of the keys that
 // its call names from beginning to end, so nobody sees it half done, and its effects enter
 // the log as one transaction. If it needs the locks of other keys it takes them as it goes
-// (command.Spec.Strays, store.Stray), and keeps them too.
+// (command.Spec.UndeclaredKeys, store.LockMore), and keeps them too.
 type Script struct {
 	s    *Session
 	spec *command.Spec
@@ -44,16 +44,16 @@ type Script struct {
 
 // Error replies to refused calls.
 const (
-	errScriptUnknown = "ERR Unknown Redis command called from script"
-	errScriptArity   = "ERR Wrong number of args calling Redis command from script"
-	errScriptNo      = "ERR This Redis command is not allowed from script"
-	errScriptWrite   = "ERR Write commands are not allowed from read-only scripts."
-	errScriptStale   = "ERR Can not execute the command on a stale replica"
-	errScriptRemote  = "ERR Script attempted to access a non local key in a cluster node"
-	errScriptDown    = "ERR Script attempted to execute a command while the cluster is down"
-	errScriptReads   = "ERR Script attempted to execute a write command while the cluster is down and readonly"
-	errScriptCross   = "ERR Script attempted to access keys that do not hash to the same slot"
-	errScriptStray   = "ERR Script attempted to access a key that cannot be locked now"
+	errScriptUnknown    = "ERR Unknown Redis command called from script"
+	errScriptArity      = "ERR Wrong number of args calling Redis command from script"
+	errScriptNo         = "ERR This Redis command is not allowed from script"
+	errScriptWrite      = "ERR Write commands are not allowed from read-only scripts."
+	errScriptStale      = "ERR Can not execute the command on a stale replica"
+	errScriptRemote     = "ERR Script attempted to access a non local key in a cluster node"
+	errScriptDown       = "ERR Script attempted to execute a command while the cluster is down"
+	errScriptReads      = "ERR Script attempted to execute a write command while the cluster is down and readonly"
+	errScriptCross      = "ERR Script attempted to access keys that do not hash to the same slot"
+	errScriptUndeclared = "ERR Script attempted to access a key that cannot be locked now"
 )
 
 // BeginScript begins a script for the command that c runs. End ends it.
@@ -200,12 +200,12 @@ func (r *Script) run(spec *command.Spec, argv [][]byte) (refused string) {
 	switch {
 	case r.holdsOnlyKey(spec) && !e.view.Load().Cluster && s.gates&GateFrozen == 0 && len(r.keys) == 1 && c.Keys[0].Slot == r.keys[0].Slot:
 		// The usual case, in which reach has nothing to do.
-	case len(c.Keys) > 0 || spec.Flags&(command.World|command.OwnLocks) != 0 || spec.WorldIf != nil:
+	case len(c.Keys) > 0 || spec.Flags&(command.Global|command.OwnLocks) != 0 || spec.GlobalIf != nil:
 		if text := r.reach(spec); text != "" {
 			return text
 		}
 	}
-	c.MayBlock, c.World = false, s.held.kind == heldWorld
+	c.MayBlock, c.Global = false, s.held.kind == heldGlobal
 	v := e.view.Load()
 	c.Expire = s.expireMode(v)
 	c.LogOn = e.logOn.Load() && s.special&(specialPrimary|specialImport) != specialPrimary
@@ -307,7 +307,7 @@ func (r *Script) effectsFull() bool {
 // not if the script itself would have been refused, which is counted where that begins.
 func (r *Script) goesApart() bool {
 	keys := r.s.ctx.Keys
-	if len(keys) == 0 || command.Apart(r.keys) {
+	if len(keys) == 0 || command.InSeveralSlots(r.keys) {
 		return false
 	}
 	if len(r.keys) > 0 {
@@ -315,7 +315,7 @@ func (r *Script) goesApart() bool {
 	} else if r.home < 0 {
 		r.home = int(keys[0].Slot)
 	}
-	return command.Apart(keys) || !r.AllowCross && int(keys[0].Slot) != r.home
+	return command.InSeveralSlots(keys) || !r.AllowCross && int(keys[0].Slot) != r.home
 }
 
 // reach makes sure that the script has the locks of a call's keys, and that this node serves
@@ -350,11 +350,11 @@ func (r *Script) reach(spec *command.Spec) string {
 		}
 	}
 	if s.gates&GateFrozen != 0 && spec.Flags&command.Write != 0 && s.special&specialPrimary == 0 && r.undeclaredFrozen() {
-		return errScriptStray
+		return errScriptUndeclared
 	}
-	if !r.apart && c.Env.Limits().CountAlone > 0 && r.goesApart() {
+	if !r.apart && c.Env.Limits().CrossSlotPercent > 0 && r.goesApart() {
 		r.apart = true
-		c.NeedsAlone()
+		c.CountCrossSlot()
 	}
 	return ""
 }
@@ -375,18 +375,18 @@ func (r *Script) undeclaredFrozen() bool {
 func (r *Script) holdsOnlyKey(spec *command.Spec) bool {
 	l, keys := &r.s.held, r.s.ctx.Keys
 	return l.kind == heldSlot && len(keys) == 1 && store.StripeOf(l.slot) == store.StripeOf(keys[0].Slot) &&
-		spec.Flags&(command.World|command.OwnLocks) == 0 && spec.WorldIf == nil
+		spec.Flags&(command.Global|command.OwnLocks) == 0 && spec.GlobalIf == nil
 }
 
 // lock takes the locks that a call needs and the script does not hold yet.
 func (r *Script) lock(spec *command.Spec) string {
 	s, e, c := r.s, r.s.e, &r.s.ctx
 	l := &s.held
-	if l.kind == heldWorld {
+	if l.kind == heldGlobal {
 		return ""
 	}
 	var set store.StripeSet
-	if spec.Flags&(command.World|command.OwnLocks) != 0 || spec.WorldIf != nil && spec.WorldIf(c.Argv) {
+	if spec.Flags&(command.Global|command.OwnLocks) != 0 || spec.GlobalIf != nil && spec.GlobalIf(c.Argv) {
 		set.AddAll()
 	} else {
 		for _, k := range c.Keys {
@@ -407,17 +407,17 @@ func (r *Script) lock(spec *command.Spec) string {
 	if e.interest.Load()&interestBlock != 0 {
 		e.waiters.extend(&set)
 	}
-	if l.stray {
-		waited = e.Store.Stray(&l.set, &set)
+	if l.undeclared {
+		waited = e.Store.LockMore(&l.set, &set)
 	} else { // a safety net: inspection has promised that the script uses only declared keys
 		var ok bool
-		if l.stray, ok = e.Store.StrayLate(&l.set, &set); !ok {
-			return errScriptStray
+		if l.undeclared, ok = e.Store.LockMoreLate(&l.set, &set); !ok {
+			return errScriptUndeclared
 		}
 		s.gates |= e.gates.Load() & GateFrozen // a freeze did not wait for this script
 	}
 	if l.set.Len() == store.Stripes {
-		l.kind, l.world = heldWorld, true
+		l.kind, l.global = heldGlobal, true
 	}
 	c.DB = s.db() // SWAPDB may have run until the script had its first lock
 	if waited {
@@ -450,7 +450,7 @@ func (s *Session) toldBusy(spec *command.Spec) bool {
 		return !e.Gate(GateLoading) && e.SlowScript(false)
 	case s.locksAllLater(spec):
 		return !e.awaitRunning()
-	case len(s.ctx.Keys) == 0 && spec.Flags&command.World == 0 && spec.Strays == nil && spec != e.exec:
+	case len(s.ctx.Keys) == 0 && spec.Flags&command.Global == 0 && spec.UndeclaredKeys == nil && spec != e.exec:
 		return false
 	}
 	return e.Gate(GateBusy) && e.SlowScript(true) // a script that names no keys may be about any

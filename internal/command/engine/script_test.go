@@ -44,7 +44,7 @@ func newScriptLab(t *testing.T, change ...func(*engine.Options)) *scriptLab {
 	}
 	l.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), []*command.Spec{
 		{Name: "scripted", Group: command.Scripting, Since: "1.0.0", Arity: -2, Summary: "Runs calls.", Complexity: "O(N)",
-			Strays: func([][]byte) bool { return true }, Run: scripted},
+			UndeclaredKeys: func([][]byte) bool { return true }, Run: scripted},
 		{Name: "hold", Group: command.Server, Since: "1.0.0", Arity: 1, Summary: "Waits.", Complexity: "O(1)", Run: hold},
 	}))
 	return l
@@ -72,9 +72,9 @@ func (l *lab) awaitCall(function string) {
 	l.until(function+" is called", func() bool { return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte(function)) })
 }
 
-// awaitStray returns once a script waits for the lock of an undeclared key.
-func (l *lab) awaitStray() {
-	l.awaitCall("(*Store).Stray(")
+// awaitUndeclared returns once a script waits for the lock of an undeclared key.
+func (l *lab) awaitUndeclared() {
+	l.awaitCall("(*Store).LockMore(")
 	l.awaitCall("(*Mutex).lockSlow")
 }
 
@@ -86,12 +86,12 @@ func TestScriptWaitsForFirstKey(t *testing.T) {
 	c := l.dial()
 	c.send("SELECT 1", "SET lock old PX 1000", "SELECT 0")
 	c.want("+OK +OK +OK")
-	l.Store.LockWorld()
+	l.Store.LockGlobal()
 	c.send("SCRIPTED SET,lock,new,NX,PX,500 GET,lock")
-	l.awaitStray()
+	l.awaitUndeclared()
 	now.Add(2000)
 	l.Store.SwapDB(0, 1)
-	l.Store.UnlockWorld()
+	l.Store.UnlockGlobal()
 	c.want("*2 +OK $3 new")
 	c.is("PTTL lock", ":500")
 }
@@ -105,7 +105,7 @@ func TestScriptWaitsForLaterKey(t *testing.T) {
 	c.is("SET seen v PX 1000", "+OK")
 	l.Store.Lock(slot)
 	c.send("SCRIPTED EXISTS,seen SET,lock,v,PX,500 PTTL,lock EXISTS,seen SET,k,v PEXPIRE,k,300 SET,gone,v PEXPIRE,gone,0 EXISTS,gone")
-	l.awaitStray()
+	l.awaitUndeclared()
 	now.Add(2000)
 	l.Store.Unlock(slot)
 	c.want("*9 :1 +OK :500 :1 +OK :1 +OK :1 :0")
@@ -200,7 +200,7 @@ func TestScriptPublishesToThoseCounted(t *testing.T) {
 	l.holding(script, "SCRIPTED PUBLISH,c,m HOLD")
 	joins.do("SUBSCRIBE c")
 	leaves.send("UNSUBSCRIBE")
-	l.awaitCall("awaitKept")
+	l.awaitCall("subscriberConn.Await")
 	l.goOn()
 	script.want("*2 :2 +OK")
 	leaves.want("*3 $7 message $1 c $1 m *3 $11 unsubscribe $1 c :0")

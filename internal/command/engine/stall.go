@@ -2,12 +2,12 @@ package engine
 
 // Stall keeps all commands, even those without keys, from running until wait returns, as if
 // the process got no CPU time. freeze and thaw, if not nil, are called at its start and end, for what
-// runs beside the commands (the bus, replication). The caller holds no locks or, with world
-// set, the world lock.
-func (e *Engine) Stall(wait func(), world bool, freeze, thaw func()) {
-	if !world {
-		e.Store.LockWorld() // first, as for a caller that has it already
-		defer e.Store.UnlockWorld()
+// runs beside the commands (the bus, replication). The caller holds no locks or, with global
+// set, the global lock.
+func (e *Engine) Stall(wait func(), global bool, freeze, thaw func()) {
+	if !global {
+		e.Store.LockGlobal() // first, as for a caller that has it already
+		defer e.Store.UnlockGlobal()
 	}
 	e.stall.Lock()
 	defer e.stall.Unlock()

@@ -94,7 +94,7 @@ func (st *Stats) Command(s *command.Spec) *CommandStats { return &st.perCmd[s.ID
 // CommandNanos returns the time of all commands. EXEC and scripts count by those that they run.
 func (st *Stats) CommandNanos() (sum int64) {
 	for _, spec := range st.specs {
-		if n := st.Command(spec).Nanos.Load(); n != 0 && spec.Strays == nil && spec.Name != "exec" {
+		if n := st.Command(spec).Nanos.Load(); n != 0 && spec.UndeclaredKeys == nil && spec.Name != "exec" {
 			sum += n
 		}
 	}

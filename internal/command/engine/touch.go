@@ -59,19 +59,19 @@ func (p *planned) member() []byte {
 	}
 }
 
-// maxLonely is the longest request that TouchLonely looks at.
-const maxLonely = 2 << 10
+// maxSingle is the longest request that PrefetchSingle looks at.
+const maxSingle = 2 << 10
 
-// TouchLonely does for clients without a pipeline what touch does for one that has. It takes what several
+// PrefetchSingle does for clients without a pipeline what touch does for one that has. It takes what several
 // connections have just received, and prefetches the keys of those that have a single command, on the guess
 // that they use database 0. Any bytes will do; nothing is kept or changed. Any goroutine may call it.
-func (e *Engine) TouchLonely(received [][]byte) {
+func (e *Engine) PrefetchSingle(received [][]byte) {
 	var touches [32]store.Touch
 	var room [8][]byte
 	n := 0
 	for _, in := range received {
 		// Only an array whose arguments have room.
-		if len(in) < 4 || len(in) > maxLonely || in[0] != '*' || in[1] < '2' || in[1] > '0'+byte(len(room)) || in[2] != '\r' {
+		if len(in) < 4 || len(in) > maxSingle || in[0] != '*' || in[1] < '2' || in[1] > '0'+byte(len(room)) || in[2] != '\r' {
 			continue
 		}
 		var parser resp.Parser

@@ -176,7 +176,7 @@ func (w *waiters) addCustom(p *parked) {
 // When it returns, l holds them all, but it may have released l in between (again). If the
 // caller gives up (store.Store.LockUnless), ok is false and l holds no slot lock.
 func (w *waiters) widen(st *store.Store, l *held, giveUp func() bool) (again, ok bool) {
-	if l.kind == heldNone || l.kind == heldWorld || l.kind == heldSlot && w.stripes[store.StripeOf(l.slot)].n.Load() == 0 {
+	if l.kind == heldNone || l.kind == heldGlobal || l.kind == heldSlot && w.stripes[store.StripeOf(l.slot)].n.Load() == 0 {
 		return false, true
 	}
 	for ; ; again = true {

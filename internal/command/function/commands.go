@@ -17,15 +17,15 @@ const errNotFound = "ERR Function not found"
 // Specs returns the package's commands.
 func (l *Libraries) Specs() []*command.Spec {
 	const (
-		change = command.Write | command.NoScript | command.World
+		change = command.Write | command.NoScript | command.Global
 		look   = command.NoScript | command.Session
 	)
 	all := []string{"request_policy:all_shards", "response_policy:all_succeeded"}
 	scripting := []string{"scripting"}
-	strays := func(argv [][]byte) bool {
+	undeclared := func(argv [][]byte) bool {
 		_, k := l.find(argv[1])
 		// A call without keys holds no slot lock, so FUNCTION LOAD may still replace its function.
-		return k != nil && k.strays || string(argv[2]) == "0"
+		return k != nil && k.undeclared || string(argv[2]) == "0"
 	}
 	says := func(f command.Flags) func([][]byte) command.Flags {
 		return func(argv [][]byte) command.Flags {
@@ -63,10 +63,10 @@ func (l *Libraries) Specs() []*command.Spec {
 		l.scriptSpec(),
 		{Name: "fcall", Group: command.Scripting, Since: "7.0.0", Arity: -3, Complexity: "Depends on the function.",
 			Summary: "Runs a function.", Syntax: "function numkeys [key...] [arg...]",
-			Flags: scriptFlags | command.MayReplicate, Categories: scripting, Keys: scriptKeys(command.RW | command.Access | command.Update), Strays: strays, Says: says(scriptFlags | command.MayReplicate), Run: l.fcall},
+			Flags: scriptFlags | command.MayReplicate, Categories: scripting, Keys: scriptKeys(command.RW | command.Access | command.Update), UndeclaredKeys: undeclared, Says: says(scriptFlags | command.MayReplicate), Run: l.fcall},
 		{Name: "fcall_ro", Group: command.Scripting, Since: "7.0.0", Arity: -3, Complexity: "Depends on the function.",
 			Summary: "Runs a function that changes nothing.", Syntax: "function numkeys [key...] [arg...]",
-			Flags: scriptFlags | command.ReadOnly, Categories: scripting, Keys: scriptKeys(command.RO | command.Access), Strays: strays, Says: says(scriptFlags | command.ReadOnly), Run: l.fcall},
+			Flags: scriptFlags | command.ReadOnly, Categories: scripting, Keys: scriptKeys(command.RO | command.Access), UndeclaredKeys: undeclared, Says: says(scriptFlags | command.ReadOnly), Run: l.fcall},
 	}...)
 }
 

@@ -16,7 +16,7 @@ import (
 // and then the connection is closed.
 //
 // The script is a coroutine of its session. It goes on only while an order runs, which is a
-// command with the world lock. In between it holds nothing: the server goes on while somebody
+// command with the global lock. In between it holds nothing: the server goes on while somebody
 // thinks, and others see what the script has written so far.
 type debugger struct {
 	l      *Libraries
@@ -95,7 +95,7 @@ func (d *debugger) start(c *command.Ctx, k *code, n int) {
 	d.code = code{name: k.name, declared: k.declared, allowOOM: k.allowOOM, allowStale: k.allowStale, allowCross: k.allowCross,
 		readOnly: k.readOnly || !d.writes}
 	// Orders count as calls of EVAL, and need the right to it.
-	d.listener = &command.Spec{Name: c.Spec.Name, Full: c.Spec.Full, ID: c.Spec.ID, Arity: -1, Flags: c.Spec.Flags | command.World, Run: d.turn}
+	d.listener = &command.Spec{Name: c.Spec.Name, Full: c.Spec.Full, ID: c.Spec.ID, Arity: -1, Flags: c.Spec.Flags | command.Global, Run: d.turn}
 	var args [][]byte
 	for _, a := range c.Argv[3:] {
 		args = append(args, bytes.Clone(a))

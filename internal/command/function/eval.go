@@ -17,12 +17,12 @@ import (
 
 // code is a compiled script, or what is known of a function before it runs.
 type code struct {
-	name     string // its digest
-	proto    *lua.Proto
-	err      string // why it cannot run
-	function bool
-	strays   bool // it may use keys that its call does not name
-	eval     bool // it came by EVAL, and may be dropped to make room
+	name       string // its digest
+	proto      *lua.Proto
+	err        string // why it cannot run
+	function   bool
+	undeclared bool // it may use keys that its call does not name
+	eval       bool // it came by EVAL, and may be dropped to make room
 
 	called atomic.Int64 // value of Libraries.made at the last call
 
@@ -118,10 +118,10 @@ func (l *Libraries) compile(body []byte, name string) *code {
 	return k
 }
 
-// straying reports whether a script may use keys that its call does not name. It does not
+// usesUndeclaredKeys reports whether a script may use keys that its call does not name. It does not
 // if all it does with commands is to call them by a constant name, with keys taken from
 // KEYS. When in doubt it must return true: only then the script can always get further locks.
-func (l *Libraries) straying(body []byte) bool {
+func (l *Libraries) usesUndeclaredKeys(body []byte) bool {
 	src := bodyText(body)
 	if strings.HasPrefix(src, "#!") {
 		_, src, _ = strings.Cut(src, "\n")
@@ -153,7 +153,7 @@ func (l *Libraries) straying(body []byte) bool {
 		if spec == nil {
 			return false // such a call fails
 		}
-		if spec.Flags&(command.World|command.OwnLocks) != 0 || spec.WorldIf != nil {
+		if spec.Flags&(command.Global|command.OwnLocks) != 0 || spec.GlobalIf != nil {
 			return true
 		}
 		if !spec.HasKeys() {
@@ -197,7 +197,7 @@ func (l *Libraries) scriptOf(body []byte, eval bool) *code {
 	if k.err != "" {
 		return k
 	}
-	k.strays, k.eval = l.straying(body), eval
+	k.undeclared, k.eval = l.usesUndeclaredKeys(body), eval
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if old := l.bodies[string(body)]; old != nil {
@@ -313,7 +313,7 @@ func (l *Libraries) findDigest(sha []byte) *code {
 	}
 	k := l.compile(s.body, string(low[:]))
 	if k.err == "" {
-		k.strays = l.straying(s.body)
+		k.undeclared = l.usesUndeclaredKeys(s.body)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -327,9 +327,9 @@ func (l *Libraries) evalSpecs() []*command.Spec {
 		return &command.Spec{Name: name, Group: command.Scripting, Since: since, Arity: -3, Complexity: "Depends on the script.", Summary: what,
 			Syntax: map[bool]string{true: "sha1", false: "script"}[strings.HasPrefix(name, "evalsha")] + " numkeys [key...] [arg...]",
 			Flags:  scriptFlags | f, Categories: []string{"scripting"}, Keys: scriptKeys(keys), Run: run,
-			Strays: func(argv [][]byte) bool {
+			UndeclaredKeys: func(argv [][]byte) bool {
 				k := find(argv)
-				return k == nil || k.strays // an unknown script may be loaded before the call runs
+				return k == nil || k.undeclared // an unknown script may be loaded before the call runs
 			},
 			Says: func(argv [][]byte) command.Flags { return find(argv).says(scriptFlags | f) }}
 	}
@@ -422,7 +422,7 @@ func (l *Libraries) may(c *command.Ctx, k *code) bool {
 		c.Error("ERR Can not execute a script with write flag using *_ro command.")
 	default:
 		if k.declared && k.noCluster {
-			c.NeedsAlone()
+			c.CountCrossSlot()
 		}
 		return true
 	}

@@ -5,8 +5,8 @@
 // Each running script has a runner, a Lua state with everything that scripts can use
 // (runner.go). Its calls to the server go through an engine.Script, which handles locks and
 // the log. If a script's text shows that it uses only keys that its call names, it runs at
-// the same time as others. A script that may build key names itself is a stray, and only
-// one of these runs at a time (Libraries.straying).
+// the same time as others. A script that may build key names itself needs the lock for undeclared keys, so only
+// one of these runs at a time (Libraries.usesUndeclaredKeys).
 //
 // Read function.go, eval.go, runner.go, reply.go, library.go, source.go, script.go,
 // commands.go, shared.go, debugger.go.
@@ -35,8 +35,8 @@ type Library struct {
 	Source    []byte
 	Functions []Function
 
-	proto  *lua.Proto
-	strays bool
+	proto      *lua.Proto
+	undeclared bool
 }
 
 func (lib *Library) bytes() int64 {
@@ -51,7 +51,7 @@ type Function struct {
 	code        *code
 }
 
-// Libraries holds all libraries of a node. They are changed only under the world lock, or
+// Libraries holds all libraries of a node. They are changed only under the global lock, or
 // while data is loaded, so that snapshots are consistent. The lock in here is a leaf.
 // Methods that only read may be called from anywhere.
 type Libraries struct {
@@ -90,7 +90,7 @@ type Libraries struct {
 	Added func()
 	// Sharing is set in a cluster.
 	Sharing *Sharing
-	taken   map[string]*Library // last changed by Take, nil if deleted; under the world lock
+	taken   map[string]*Library // last changed by Take, nil if deleted; under the global lock
 }
 
 func (l *Libraries) memoryLimit() int {

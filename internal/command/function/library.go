@@ -29,7 +29,7 @@ func (l *Libraries) prepare(lib *Library) error {
 		return errors.New("Error compiling function: " + oneLine(err.Error()))
 	}
 	lib.proto = p
-	lib.strays = l.straying(lib.Source)
+	lib.undeclared = l.usesUndeclaredKeys(lib.Source)
 	r := l.takeRunner(forFunctions)
 	defer l.putRunner(r)
 	lib.Functions = nil
@@ -151,7 +151,7 @@ func (r *runner) register(t *lua.Thread, args []lua.Value) []lua.Value {
 	if !validName(f.Name) {
 		r.fail("ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long")
 	}
-	f.code = &code{name: f.Name, function: true, declared: true, strays: r.loading.strays}
+	f.code = &code{name: f.Name, function: true, declared: true, undeclared: r.loading.undeclared}
 	if _, ok := f.code.flags(f.Flags); !ok {
 		r.fail("ERR unknown flag given")
 	}

@@ -44,8 +44,8 @@ func (l *Libraries) Take(e *engine.Engine, name string, source []byte) error {
 			return err
 		}
 	}
-	e.Store.LockWorld()
-	defer e.Store.UnlockWorld()
+	e.Store.LockGlobal()
+	defer e.Store.UnlockGlobal()
 	if paused, _ := e.Paused(); paused || e.View().Replica || l.Sharing.Pending() {
 		return ErrLater
 	}

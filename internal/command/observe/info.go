@@ -34,7 +34,7 @@ func (t *text) size(name string, n int64) {
 type section struct {
 	name, title string
 	part        part
-	write       func(ob *Observer, t *text, world bool)
+	write       func(ob *Observer, t *text, global bool)
 }
 
 // part says when a section is shown that is not named.
@@ -67,9 +67,9 @@ var sections = []section{
 	{"keysizes", "Keysizes", never, (*Observer).keySizes}, // as it takes long
 }
 
-// Info returns the text of INFO with the given arguments. world says that the caller holds
-// the world lock.
-func (ob *Observer) Info(args []string, world bool) string {
+// Info returns the text of INFO with the given arguments. global says that the caller holds
+// the global lock.
+func (ob *Observer) Info(args []string, global bool) string {
 	wanted := map[string]bool{}
 	if len(args) == 0 {
 		args = []string{"default"}
@@ -91,7 +91,7 @@ func (ob *Observer) Info(args []string, world bool) string {
 			t.b = append(t.b, '\r', '\n')
 		}
 		t.b = fmt.Appendf(t.b, "# %s\r\n", s.title)
-		s.write(ob, &t, world)
+		s.write(ob, &t, global)
 	}
 	return string(t.b)
 }
@@ -101,5 +101,5 @@ func (ob *Observer) info(c *command.Ctx) {
 	for i := range args {
 		args[i] = string(c.Arg(i + 1))
 	}
-	c.Verbatim("txt", ob.Info(args, c.World))
+	c.Verbatim("txt", ob.Info(args, c.Global))
 }

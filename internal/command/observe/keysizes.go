@@ -11,9 +11,9 @@ import (
 // keySizes returns the lines of INFO keysizes: for each database and type how many values
 // have 0, 1, 2 to 3, 4 to 7 and so on bytes or elements, as "db0_distrib_sets_items:1=5,4=2".
 // Nothing is counted beforehand, so it looks at every key. It locks one slot at a time,
-// unless the caller holds the world lock (world). If it gives up waiting for a slot
+// unless the caller holds the global lock (global). If it gives up waiting for a slot
 // (store.Store.LockUnless), it returns no lines rather than wrong counts.
-func keySizes(st *store.Store, world bool, giveUp func() bool) string {
+func keySizes(st *store.Store, global bool, giveUp func() bool) string {
 	var out []byte
 	for i := range st.DBs() {
 		if st.DB(i).Empty() {
@@ -21,7 +21,7 @@ func keySizes(st *store.Store, world bool, giveUp func() bool) string {
 		}
 		var counts [store.MaxTypes][65]int
 		for cursor, ok := uint64(0), true; ; {
-			cursor, ok = st.DB(i).ScanUnless(cursor, 1000, world, giveUp, func(o *store.Obj) {
+			cursor, ok = st.DB(i).ScanUnless(cursor, 1000, global, giveUp, func(o *store.Obj) {
 				counts[o.Type()][bits.Len(uint(o.Len()))]++
 			})
 			if !ok {

@@ -51,7 +51,7 @@ func (ob *Observer) memoryStats(c *command.Ctx) {
 	type dbSize struct{ i, keys, volatile int }
 	var dbs []dbSize
 	counts := make([]store.Count, st.DBs())
-	st.Counts(counts, 0, c.World)
+	st.Counts(counts, 0, c.Global)
 	for i, n := range counts {
 		if n.Keys > 0 {
 			keys += n.Keys

@@ -143,7 +143,7 @@ func (ob *Observer) ResetStat() {
 	ob.netBase.Store(&n)
 	ob.peak.Store(ob.used(ob.buffers()))
 	ob.sample.reset()
-	ob.o.Engine.Env.Alone.Store(0)
+	ob.o.Engine.Env.CrossSlot.Store(0)
 }
 
 func (ob *Observer) rawNet() Net {

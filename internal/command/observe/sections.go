@@ -365,8 +365,8 @@ func (ob *Observer) stats(t *text, _ bool) {
 	t.line("reply_buffer_shrinks", 0)
 	t.line("reply_buffer_expands", 0)
 	ob.cycleLines(t, n.Reads)
-	if env := ob.o.Engine.Env; env.Limits().CountAlone > 0 {
-		t.line("cluster_incompatible_ops", env.Alone.Load())
+	if env := ob.o.Engine.Env; env.Limits().CrossSlotPercent > 0 {
+		t.line("cluster_incompatible_ops", env.CrossSlot.Load())
 	}
 	t.line("acl_access_denied_auth", st.DeniedAuth.Load())
 	t.line("acl_access_denied_cmd", st.DeniedCommand.Load())
@@ -438,10 +438,10 @@ func (ob *Observer) cluster(t *text, _ bool) {
 	}
 }
 
-func (ob *Observer) keyspace(t *text, world bool) {
+func (ob *Observer) keyspace(t *text, global bool) {
 	st := ob.o.Engine.Store
 	counts := make([]store.Count, st.DBs())
-	st.Counts(counts, 0, world)
+	st.Counts(counts, 0, global)
 	for i, count := range counts {
 		if db := st.DB(i); count.Keys > 0 {
 			fielded := "" // many programs read three or four values only, and others not this one
@@ -450,12 +450,12 @@ func (ob *Observer) keyspace(t *text, world bool) {
 			} else if n > 0 {
 				fielded = ",subexpiry=" + strconv.Itoa(n) + ",keys_with_volatile_items=" + strconv.Itoa(n) // Redis 8 and Valkey 9
 			}
-			t.format("db"+strconv.Itoa(i), "keys=%d,expires=%d,avg_ttl=%d%s", count.Keys, count.Volatile, db.AverageTTL(ob.o.Engine.Now(), rand.Uint64(), world), fielded)
+			t.format("db"+strconv.Itoa(i), "keys=%d,expires=%d,avg_ttl=%d%s", count.Keys, count.Volatile, db.AverageTTL(ob.o.Engine.Now(), rand.Uint64(), global), fielded)
 		}
 	}
 }
 
-func (ob *Observer) keySizes(t *text, world bool) {
+func (ob *Observer) keySizes(t *text, global bool) {
 	e := ob.o.Engine
-	t.b = append(t.b, keySizes(e.Store, world, e.Env.Busy)...)
+	t.b = append(t.b, keySizes(e.Store, global, e.Env.Busy)...)
 }

@@ -306,9 +306,9 @@ func TestBuildRefuses(t *testing.T) {
 func TestSaveLoad(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 8))
 	st := newStore(t)
-	st.LockWorld()
+	st.LockGlobal()
 	empty := st.Heap.Used()
-	st.UnlockWorld()
+	st.UnlockGlobal()
 	fillRandom(t, st, rnd, 400)
 	want := contents(t, st)
 
@@ -364,11 +364,11 @@ func TestSaveLoad(t *testing.T) {
 		t.Errorf("flipped checksum: %v, want %v", err, ErrChecksum)
 	}
 
-	st2.LockWorld()
+	st2.LockGlobal()
 	for i := range st2.DBs() {
 		st2.DB(i).Clear(false)
 	}
-	st2.UnlockWorld()
+	st2.UnlockGlobal()
 	if used := st2.Heap.Used(); used > empty {
 		t.Errorf("%d bytes in use after deleting everything, %d in an empty store", used, empty)
 	}

@@ -306,8 +306,8 @@ func FuzzLoad(f *testing.F) {
 }
 
 func clearAll(st *store.Store) {
-	st.LockWorld()
-	defer st.UnlockWorld()
+	st.LockGlobal()
+	defer st.UnlockGlobal()
 	for i := range st.DBs() {
 		st.DB(i).Clear(false)
 	}

@@ -66,9 +66,9 @@ func benchmarkLoad(b *testing.B, file []byte) {
 			b.Fatal(err)
 		}
 		b.StopTimer()
-		st.LockWorld()
+		st.LockGlobal()
 		st.DB(0).Clear(false)
-		st.UnlockWorld()
+		st.UnlockGlobal()
 		b.StartTimer()
 	}
 }

@@ -186,10 +186,10 @@ func TestRealServerThereAndBack(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			st.LockWorld()
+			st.LockGlobal()
 			col := NewCollector(st, RecordOptions{Compress: compress == "yes"})
 			snap, err := st.BeginSnapshot(col)
-			st.UnlockWorld()
+			st.UnlockGlobal()
 			if err != nil {
 				t.Fatal(err)
 			}

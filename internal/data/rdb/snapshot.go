@@ -13,7 +13,7 @@ import (
 // each at once, under the lock of its slot, and holds the bytes for a Writer. A keyspace
 // is written to a file like this:
 //
-//	lock the world;  c := NewCollector(st, opts);  snap := st.BeginSnapshot(c);  unlock
+//	take the global lock;  c := NewCollector(st, opts);  snap := st.BeginSnapshot(c);  unlock
 //	c.Write(snap, w, &info)  // long, in a goroutine of its own
 //	w.Close()
 //
@@ -47,7 +47,7 @@ type Collector struct {
 type dbSize struct{ keys, expiring int }
 
 // NewCollector returns a Collector that knows the present sizes of st's databases. The
-// caller holds the world lock.
+// caller holds the global lock.
 func NewCollector(st *store.Store, opts RecordOptions) *Collector {
 	c := &Collector{opts: opts, db: -1, announced: make([]bool, st.MaxDBs()), sizes: make([]dbSize, st.MaxDBs()), version: DefaultVersion}
 	for i := range c.sizes {

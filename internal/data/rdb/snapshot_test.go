@@ -54,7 +54,7 @@ func TestSnapshotUnderWriters(t *testing.T) {
 		})
 	}
 	for range 3 {
-		st.LockWorld()
+		st.LockGlobal()
 		want := map[string]string{}
 		st.DB(0).EachKey(func(o *store.Obj) bool {
 			want[string(o.Key())] = string(o.Bytes())
@@ -62,7 +62,7 @@ func TestSnapshotUnderWriters(t *testing.T) {
 		})
 		c := NewCollector(st, RecordOptions{Compress: true})
 		snap, err := st.BeginSnapshot(c)
-		st.UnlockWorld()
+		st.UnlockGlobal()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,8 +143,8 @@ func (l *limited) Write(p []byte) (int, error) {
 // cut begins a snapshot of all that st holds.
 func cut(t testing.TB, st *store.Store, o RecordOptions) (*Collector, *store.Snapshot) {
 	t.Helper()
-	st.LockWorld()
-	defer st.UnlockWorld()
+	st.LockGlobal()
+	defer st.UnlockGlobal()
 	c := NewCollector(st, o)
 	snap, err := st.BeginSnapshot(c)
 	if err != nil {

@@ -96,8 +96,8 @@ func TestLongStringStaysWhereItIs(t *testing.T) {
 	if moves > 20 {
 		t.Errorf("a string that grew from 1 to 16 MB in small steps was moved %d times", moves)
 	}
-	st.LockWorld()
-	defer st.UnlockWorld()
+	st.LockGlobal()
+	defer st.UnlockGlobal()
 	if db.Clear(false); st.Heap.Used() != 0 {
 		t.Errorf("%d bytes are left after Clear", st.Heap.Used())
 	}

@@ -175,9 +175,9 @@ func (st *Store) publish(s *stripe, list []delta) {
 
 // Counts fills dst with the counts of the databases from number first on, as they were after
 // the last completed command. It waits for no command. A caller that holds the global lock
-// (world) also sees its own changes.
-func (st *Store) Counts(dst []Count, first int, world bool) {
-	if world {
+// (global) also sees its own changes.
+func (st *Store) Counts(dst []Count, first int, global bool) {
+	if global {
 		for i := range dst {
 			dst[i] = st.DB(first + i).visible()
 		}

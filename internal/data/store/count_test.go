@@ -18,9 +18,9 @@ func counts(t *testing.T, st *Store) []Count {
 	t.Helper()
 	got, want := make([]Count, st.DBs()), make([]Count, st.DBs())
 	st.Counts(got, 0, false)
-	st.LockWorld()
+	st.LockGlobal()
 	st.Counts(want, 0, true)
-	st.UnlockWorld()
+	st.UnlockGlobal()
 	if !slices.Equal(got, want) {
 		t.Errorf("published counts are %v, the slots hold %v", got, want)
 	}
@@ -41,11 +41,11 @@ func TestCountsShowWholeCommands(t *testing.T) {
 	}
 	put(st.DB(0), "one more", "v", 0)
 	before, during := counts(t, st), make([]Count, 3)
-	st.LockWorld()
+	st.LockGlobal()
 	st.SwapDB(0, 2)
 	st.DB(1).Clear(false)
 	st.Counts(during, 0, false)
-	st.UnlockWorld()
+	st.UnlockGlobal()
 	if !slices.Equal(during, before) {
 		t.Errorf("counts during the command: %v, want %v", during, before)
 	}
@@ -147,12 +147,12 @@ func setOf(slots ...uint16) *StripeSet {
 	return set
 }
 
-// A waiter that holds locks makes way for the stray at once, however patient it is.
-func TestWaiterMakesWayForStray(t *testing.T) {
+// A waiter that holds locks makes way for a script on undeclared keys at once, however patient it is.
+func TestWaiterMakesWayForUndeclaredKeys(t *testing.T) {
 	st := newTest(t, 1)
 	var held StripeSet
-	st.BeginStray()
-	st.Stray(&held, setOf(9))
+	st.LockUndeclared()
+	st.LockMore(&held, setOf(9))
 	var waiter sync.WaitGroup
 	waiter.Go(func() {
 		st.lockInOrder(setOf(1, 9), time.Hour, nil)
@@ -161,9 +161,9 @@ func TestWaiterMakesWayForStray(t *testing.T) {
 	for ; st.TryLock(1); time.Sleep(time.Millisecond) {
 		st.Unlock(1)
 	}
-	within(t, "the stray", func() { st.Stray(&held, setOf(1)) })
+	within(t, "the script", func() { st.LockMore(&held, setOf(1)) })
 	st.UnlockSet(&held)
-	st.EndStray()
+	st.UnlockUndeclared()
 	within(t, "the waiter", waiter.Wait)
 }
 
@@ -196,25 +196,25 @@ func TestGivingUp(t *testing.T) {
 	st := newTest(t, 1)
 	always := func() bool { return true }
 	st.Lock(5)
-	if st.LockUnless(5, always) || st.LockSetUnless(setOf(1, 5), always) || st.LockWorldUnless(always) {
+	if st.LockUnless(5, always) || st.LockSetUnless(setOf(1, 5), always) || st.LockGlobalUnless(always) {
 		t.Fatal("got a lock that is held")
 	}
 	st.Unlock(5)
-	within(t, "LockWorld", st.LockWorld)
-	st.UnlockWorld()
+	within(t, "LockGlobal", st.LockGlobal)
+	st.UnlockGlobal()
 }
 
-// A caller that did not begin as the stray gets further locks, beside a stray or as one.
-func TestStrayLate(t *testing.T) {
+// A caller that did not call LockUndeclared gets further locks, whether that lock is free or not.
+func TestLockMoreLate(t *testing.T) {
 	st := newTest(t, 1)
 	held := setOf(1)
 	st.LockSet(held)
-	st.BeginStray()
-	if began, ok := st.StrayLate(held, setOf(2)); began || !ok {
-		t.Errorf("beside a stray: began %v, ok %v", began, ok)
+	st.LockUndeclared()
+	if began, ok := st.LockMoreLate(held, setOf(2)); began || !ok {
+		t.Errorf("while the lock is taken: began %v, ok %v", began, ok)
 	}
-	st.EndStray()
-	if began, ok := st.StrayLate(held, setOf(3)); !began || !ok || *held != *setOf(1, 2, 3) {
+	st.UnlockUndeclared()
+	if began, ok := st.LockMoreLate(held, setOf(3)); !began || !ok || *held != *setOf(1, 2, 3) {
 		t.Errorf("alone: began %v, ok %v", began, ok)
 	}
 }

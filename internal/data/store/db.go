@@ -12,7 +12,7 @@ import (
 // keys in standalone mode as they do in a cluster.
 type DB struct {
 	st           *Store
-	index        int // number that SELECT uses; changed under the world lock
+	index        int // number that SELECT uses; changed under the global lock
 	table        *[Slots]slot
 	sizes        *dbSizes
 	expiring     atomic.Int64              // keys with an expiry
@@ -175,11 +175,11 @@ func (db *DB) Keys() (n int) {
 }
 
 // Len returns the number of keys and of keys with an expiry, at one instant. It takes the
-// world lock unless the caller holds it already (world).
-func (db *DB) Len(world bool) (keys, volatile int) {
-	if !world { // slot by slot, a key that is being renamed could count twice or not at all
-		db.st.LockWorld()
-		defer db.st.UnlockWorld()
+// global lock unless the caller holds it already (global).
+func (db *DB) Len(global bool) (keys, volatile int) {
+	if !global { // slot by slot, a key that is being renamed could count twice or not at all
+		db.st.LockGlobal()
+		defer db.st.UnlockGlobal()
 	}
 	return db.Keys(), db.Expiring()
 }
@@ -213,7 +213,7 @@ func (db *DB) Empty() bool { return db.inUse.Load() == 0 }
 // Clear removes every key and returns how many there were. With async the memory is freed
 // in the background, or when a snapshot that needs it ends. A snapshot of some slots is
 // aborted, since their keys and later changes to them travel together. The caller holds
-// the world lock.
+// the global lock.
 func (db *DB) Clear(async bool) int {
 	if db.Empty() {
 		return 0

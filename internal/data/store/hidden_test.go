@@ -87,13 +87,13 @@ func TestSlotSnapshot(t *testing.T) {
 		r := &recorder{keys: map[string]string{}}
 		var s *Snapshot
 		var err error
-		st.LockWorld()
+		st.LockGlobal()
 		if part {
 			s, err = st.BeginSlotSnapshot(r, &in)
 		} else {
 			s, err = st.BeginSnapshot(r)
 		}
-		st.UnlockWorld()
+		st.UnlockGlobal()
 		if err != nil {
 			t.Fatal(err)
 		}

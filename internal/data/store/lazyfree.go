@@ -64,7 +64,7 @@ func (st *Store) LazyfreePending() int64 { return st.lazy.pending.Load() }
 func (st *Store) Lazyfreed() int64       { return st.lazy.freed.Load() }
 
 // FreeAside calls drop, which leaves memory to the background, and returns what waits until that is free.
-// As somebody waits, it does not count as Lazyfreed. The caller holds the world lock.
+// As somebody waits, it does not count as Lazyfreed. The caller holds the global lock.
 func (st *Store) FreeAside(drop func()) (wait func()) {
 	l, done := &st.lazy, make(chan struct{})
 	l.jobs <- lazyJob{do: func() { l.aside = true }}

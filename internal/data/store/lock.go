@@ -20,7 +20,7 @@ const (
 	gotLock outcome = iota
 	gaveUp
 	timedOut
-	strayWaits
+	undeclaredWaits
 )
 
 // giveUpEvery is how often a waiter is asked whether it gives up.

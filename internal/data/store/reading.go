@@ -100,7 +100,7 @@ func (ss *snapshotState) moved(old mem.Ref, o *Obj) {
 }
 
 // any reports whether values are being read that are in db, or were in it when it was
-// cleared. The caller holds the world lock.
+// cleared. The caller holds the global lock.
 func (r *readings) any(db *DB) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

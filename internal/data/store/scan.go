@@ -24,14 +24,14 @@ func SplitCursor(cursor uint64) (slot uint16, pos uint64) {
 // Scan visits keys that are not hidden, starting at cursor, until it has visited at least
 // count, has looked at a bounded number of slots, or has reached the end. It returns the
 // cursor to continue from, 0 at the end. It locks one slot at a time, unless the caller
-// holds the world lock (world). visit runs under that lock and may delete its key.
-func (db *DB) Scan(cursor uint64, count int, world bool, visit func(o *Obj)) uint64 {
-	next, _ := db.ScanUnless(cursor, count, world, nil, visit)
+// holds the global lock (global). visit runs under that lock and may delete its key.
+func (db *DB) Scan(cursor uint64, count int, global bool, visit func(o *Obj)) uint64 {
+	next, _ := db.ScanUnless(cursor, count, global, nil, visit)
 	return next
 }
 
 // ScanUnless is Scan for a caller that may give up, as LockUnless describes. It then returns false.
-func (db *DB) ScanUnless(cursor uint64, count int, world bool, giveUp func() bool, visit func(o *Obj)) (next uint64, ok bool) {
+func (db *DB) ScanUnless(cursor uint64, count int, global bool, giveUp func() bool, visit func(o *Obj)) (next uint64, ok bool) {
 	slot := int(cursor & (Slots - 1))
 	pos := cursor >> slotBits
 	if pos >= ds.CursorEnd {
@@ -48,11 +48,11 @@ func (db *DB) ScanUnless(cursor uint64, count int, world bool, giveUp func() boo
 			slot, pos = slot+1, 0
 			continue
 		}
-		if !world && !db.st.LockUnless(uint16(slot), giveUp) {
+		if !global && !db.st.LockUnless(uint16(slot), giveUp) {
 			return 0, false
 		}
 		pos = db.scanStep(uint16(slot), pos, sc, visit)
-		if !world {
+		if !global {
 			db.st.Unlock(uint16(slot))
 		}
 		if pos == 0 {
@@ -111,7 +111,7 @@ func (db *DB) refs(slot uint16, pos uint64, buf []mem.Ref) (refs []mem.Ref, next
 	return buf, next
 }
 
-// EachKey visits every key of the database; the caller holds the world lock.
+// EachKey visits every key of the database; the caller holds the global lock.
 // visit must not change the data.
 func (db *DB) EachKey(visit func(o *Obj) bool) {
 	sc := new(scanner)

@@ -10,7 +10,7 @@ import (
 )
 
 // A snapshot is the content of all databases at one instant, the cut, taken while writers
-// go on. The cut raises the epoch under the world lock. Then a walk visits slot after
+// go on. The cut raises the epoch under the global lock. Then a walk visits slot after
 // slot, writes out each record that has an older epoch, and gives it the new one. A
 // writer about to change or delete such a record writes it out first (DB.Write,
 // DB.Delete). Records made after the cut have the new epoch from the start. So each
@@ -52,7 +52,7 @@ type Snapshot struct {
 	st      *Store
 	sink    Sink
 	parts   PartSink             // sink, if it is one
-	dbs     []atomic.Pointer[DB] // by number at the cut; changed under the world lock
+	dbs     []atomic.Pointer[DB] // by number at the cut; changed under the global lock
 	slots   *[Slots / 64]uint64  // only these; nil: all
 	aborted atomic.Pointer[string]
 	done    atomic.Int64
@@ -120,7 +120,7 @@ func (st *Store) BeginSlotSnapshot(sink Sink, slots *[Slots / 64]uint64) (*Snaps
 }
 
 // take records the databases, including those that clients cannot see yet. The caller
-// holds the world lock.
+// holds the global lock.
 func (s *Snapshot) take() {
 	s.dbs = make([]atomic.Pointer[DB], len(s.st.dbs))
 	for i := range s.dbs {
@@ -137,10 +137,10 @@ const maxLag = (epochMask + 1) / 2
 // not advance the epoch, so it can be repeated if a flush aborts it.
 func (st *Store) restamp() {
 	s := &Snapshot{st: st, sink: discard{}}
-	st.LockWorld()
+	st.LockGlobal()
 	s.take()
 	st.snap.cur.Store(s)
-	st.UnlockWorld()
+	st.UnlockGlobal()
 	defer s.end()
 	s.walk(func() error { // resets lag unless it is aborted
 		runtime.Gosched()
@@ -283,7 +283,7 @@ func (s *Snapshot) freeKept() {
 
 // keep takes over slots, the content of a database that is about to be cleared, until the
 // snapshot ends. It returns false if the snapshot does not need it. The caller holds the
-// world lock.
+// global lock.
 func (s *Snapshot) keep(db *DB, slots []slotIndex) bool {
 	i := s.number(db)
 	if i < 0 && !s.st.snap.reads.any(db) {
@@ -371,7 +371,7 @@ func (db *DB) beforeWrite(o *Obj) {
 	}
 }
 
-// AbortSnapshot ends the running snapshot, if any. The caller holds the world lock.
+// AbortSnapshot ends the running snapshot, if any. The caller holds the global lock.
 func (st *Store) AbortSnapshot(why string) {
 	if s := st.snap.cur.Load(); s != nil {
 		s.aborted.Store(&why)
@@ -397,8 +397,8 @@ func (st *Store) ReclaimKept() bool {
 	if !keeps() {
 		return false
 	}
-	st.LockWorld()
-	defer st.UnlockWorld()
+	st.LockGlobal()
+	defer st.UnlockGlobal()
 	if !keeps() {
 		return false
 	}

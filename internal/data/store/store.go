@@ -16,8 +16,8 @@
 //
 // Slots share striped locks. Everything that takes a slot number needs that
 // slot's stripe locked, unless its comment says otherwise. A caller that needs
-// several stripes takes them with LockSet, or all of them with LockWorld, and holds no
-// other stripe when it does. Only a stray (BeginStray) adds locks to those it has.
+// several stripes takes them with LockSet, or all of them with LockGlobal, and holds no
+// other stripe when it does. Only the holder of LockUndeclared adds locks to those it has.
 package store
 
 import (
@@ -33,7 +33,7 @@ import (
 const Slots = hashslot.Count
 
 // Stripes is the number of slot locks: enough that two of a few hundred busy
-// connections rarely meet, few enough that LockWorld takes microseconds.
+// connections rarely meet, few enough that LockGlobal takes microseconds.
 const Stripes = 1024
 
 // stripe is a slot lock with what it guards besides the slots. It fills one cache line.
@@ -60,14 +60,14 @@ type Store struct {
 	Heap  *mem.Heap
 	Types *Types
 
-	dbs    []atomic.Pointer[DB] // replaced only under the world lock
-	seen   atomic.Int32         // how many of them clients can use
-	stray  lock                 // held by a Stray
-	wanted wantedLock
-	snap   snapshotState
-	hidden hiddenSlots
-	lazy   lazyFreer
-	access accessSettings
+	dbs        []atomic.Pointer[DB] // replaced only under the global lock
+	seen       atomic.Int32         // how many of them clients can use
+	undeclared lock                 // see LockUndeclared
+	wanted     wantedLock
+	snap       snapshotState
+	hidden     hiddenSlots
+	lazy       lazyFreer
+	access     accessSettings
 
 	published  published
 	lazyDelete atomic.Bool
@@ -134,7 +134,7 @@ func (st *Store) SlotKeys(slot uint16) (n int) {
 // DB returns database i. SwapDB changes the pointer, so do not keep it across commands.
 func (st *Store) DB(i int) *DB { return st.dbs[i].Load() }
 
-// SwapDB exchanges two databases. The caller holds the world lock.
+// SwapDB exchanges two databases. The caller holds the global lock.
 func (st *Store) SwapDB(i, j int) {
 	a, b := st.dbs[i].Load(), st.dbs[j].Load()
 	a.noteAll(-1)
@@ -171,25 +171,25 @@ func (st *Store) Unlock(slot uint16) {
 	s.mu.Unlock()
 }
 
-// PassWorld waits while somebody has the world lock. The caller holds no locks.
-func (st *Store) PassWorld() {
+// PassGlobal waits while somebody has the global lock. The caller holds no locks.
+func (st *Store) PassGlobal() {
 	st.Lock(0)
 	st.Unlock(0)
 }
 
-// LockWorld takes every slot lock, so that nothing else reads or changes data. If a slow
-// command holds one for long, LockWorld releases the others while it waits.
-func (st *Store) LockWorld() { st.LockWorldUnless(nil) }
+// LockGlobal takes every slot lock, so that nothing else reads or changes data. If a slow
+// command holds one for long, LockGlobal releases the others while it waits.
+func (st *Store) LockGlobal() { st.LockGlobalUnless(nil) }
 
-// LockWorldUnless is LockWorld for a caller that may give up, as LockUnless describes.
-func (st *Store) LockWorldUnless(giveUp func() bool) bool {
+// LockGlobalUnless is LockGlobal for a caller that may give up, as LockUnless describes.
+func (st *Store) LockGlobalUnless(giveUp func() bool) bool {
 	var all StripeSet
 	all.AddAll()
-	return st.lockInOrder(&all, worldPatience, giveUp)
+	return st.lockInOrder(&all, globalPatience, giveUp)
 }
 
-// UnlockWorld releases every slot lock.
-func (st *Store) UnlockWorld() {
+// UnlockGlobal releases every slot lock.
+func (st *Store) UnlockGlobal() {
 	var all StripeSet
 	all.AddAll()
 	st.UnlockSet(&all)

@@ -155,11 +155,11 @@ func TestModel(t *testing.T) {
 	if len(seen) != len(model) {
 		t.Fatalf("scan met %d keys of %d", len(seen), len(model))
 	}
-	st.LockWorld()
+	st.LockGlobal()
 	if n := db.Clear(false); n != len(model) {
 		t.Fatalf("Clear = %d, want %d", n, len(model))
 	}
-	st.UnlockWorld()
+	st.UnlockGlobal()
 	if used := st.Heap.Used(); used != 0 {
 		t.Fatalf("%d bytes are still in use after Clear", used)
 	}
@@ -350,8 +350,8 @@ func (r *recorder) Record(db int, o *Obj) {
 // cut begins a snapshot.
 func cut(t *testing.T, st *Store, sink Sink) *Snapshot {
 	t.Helper()
-	st.LockWorld()
-	defer st.UnlockWorld()
+	st.LockGlobal()
+	defer st.UnlockGlobal()
 	s, err := st.BeginSnapshot(sink)
 	if err != nil {
 		t.Fatal(err)
@@ -448,8 +448,8 @@ func TestSnapshotOfClearedDatabase(t *testing.T) {
 		}
 	}
 	clear := func(db int, async bool) {
-		st.LockWorld()
-		defer st.UnlockWorld()
+		st.LockGlobal()
+		defer st.UnlockGlobal()
 		if got := st.DB(db).Clear(async); got != keys {
 			t.Errorf("%d keys cleared, want %d", got, keys)
 		}
@@ -504,10 +504,10 @@ func TestAbortSnapshot(t *testing.T) {
 	n := 0
 	err := s.Walk(func() error {
 		if n++; n == 3 {
-			st.LockWorld()
+			st.LockGlobal()
 			st.AbortSnapshot("test")
 			st.DB(0).Clear(false)
-			st.UnlockWorld()
+			st.UnlockGlobal()
 		}
 		return nil
 	})
@@ -519,19 +519,19 @@ func TestAbortSnapshot(t *testing.T) {
 
 // While one lock is held for long, who wants all of them leaves the others free, and
 // gets all in the end.
-func TestLockWorldLeavesOthersFree(t *testing.T) {
+func TestLockGlobalLeavesOthersFree(t *testing.T) {
 	st := newTest(t, 1)
 	const slow, other = Stripes / 2, Stripes / 4
 	st.Lock(uint16(slow))
 	have := make(chan struct{})
 	go func() {
-		st.LockWorld()
+		st.LockGlobal()
 		close(have)
 	}()
 	free := make(chan struct{})
 	go func() {
 		defer close(free)
-		for start := time.Now(); time.Since(start) < 50*worldPatience; time.Sleep(worldPatience / 4) {
+		for start := time.Now(); time.Since(start) < 50*globalPatience; time.Sleep(globalPatience / 4) {
 			st.Lock(uint16(other))
 			st.Unlock(uint16(other))
 		}
@@ -552,7 +552,7 @@ func TestLockWorldLeavesOthersFree(t *testing.T) {
 	if st.stripes[other].mu.TryLock() || st.stripes[slow].mu.TryLock() {
 		t.Error("not all locks are held")
 	}
-	st.UnlockWorld()
+	st.UnlockGlobal()
 }
 
 // Pass waits for each holder of a lock of its set, for no one else, and holds up nobody.
@@ -594,7 +594,7 @@ func TestPass(t *testing.T) {
 }
 
 // Locks that are taken again and again by others do not keep it from an end.
-func TestLockWorldUnderContention(t *testing.T) {
+func TestLockGlobalUnderContention(t *testing.T) {
 	st := newTest(t, 1)
 	var stop atomic.Bool
 	var wg sync.WaitGroup
@@ -602,7 +602,7 @@ func TestLockWorldUnderContention(t *testing.T) {
 		wg.Go(func() {
 			for !stop.Load() {
 				st.Lock(uint16(i % 4))
-				for start := time.Now(); time.Since(start) < 3*worldPatience/2; {
+				for start := time.Now(); time.Since(start) < 3*globalPatience/2; {
 				}
 				st.Unlock(uint16(i % 4))
 			}
@@ -610,8 +610,8 @@ func TestLockWorldUnderContention(t *testing.T) {
 	}
 	began := time.Now()
 	for range 3 {
-		st.LockWorld()
-		st.UnlockWorld()
+		st.LockGlobal()
+		st.UnlockGlobal()
 	}
 	if took := time.Since(began); took > 30*time.Second {
 		t.Errorf("three times took %v", took)

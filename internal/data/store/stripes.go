@@ -133,8 +133,8 @@ const politeRounds = 2
 // How long lockInOrder at first waits for a lock while it holds others. With the global lock
 // that stops nearly every client.
 const (
-	setPatience   = 20 * time.Millisecond
-	worldPatience = 2 * time.Millisecond
+	setPatience    = 20 * time.Millisecond
+	globalPatience = 2 * time.Millisecond
 )
 
 // lockInOrder takes the locks of a set in ascending order, and keeps them while it waits for
@@ -146,19 +146,19 @@ const (
 //     then keeps further such scripts from starting until it has its locks.
 func (st *Store) lockInOrder(s *StripeSet, patience time.Duration, giveUp func() bool) bool {
 	for exclusive := false; ; {
-		if exclusive && !st.stray.lockUnless(giveUp) {
+		if exclusive && !st.undeclared.lockUnless(giveUp) {
 			return false
 		}
 		busy, why := st.tryInOrder(s, patience, giveUp)
 		if exclusive {
-			st.stray.Unlock()
+			st.undeclared.Unlock()
 		}
 		switch why {
 		case gotLock:
 			return true
 		case gaveUp:
 			return false
-		case strayWaits:
+		case undeclaredWaits:
 			exclusive = true
 		case timedOut:
 			patience = min(2*patience, time.Minute)
@@ -198,7 +198,7 @@ func (st *Store) awaitNext(s *StripeSet, i int, patience time.Duration, giveUp f
 	for {
 		wanted, changed := st.wanted.watch()
 		if wanted >= 0 && wanted < i && s.has(wanted) {
-			return t.cancel(strayWaits)
+			return t.cancel(undeclaredWaits)
 		}
 		select {
 		case <-t.got:
@@ -214,25 +214,26 @@ func (st *Store) awaitNext(s *StripeSet, i int, patience time.Duration, giveUp f
 	}
 }
 
-// BeginStray begins a stray: a command, such as a script on undeclared keys, that may need
-// more locks, in any order, while it holds some. There is one at a time, and everybody else who
-// waits while holding locks makes way for it (lockInOrder), so there is no deadlock.
-// BeginStray comes before the stray's first lock.
-func (st *Store) BeginStray() { st.stray.Lock() }
+// LockUndeclared takes the lock for undeclared keys. A command needs it if it may take more slot locks,
+// in any order, while it holds some, as a script does that builds key names. Only one such command runs
+// at a time, and other commands release a lock that it waits for, so there is no deadlock.
+// LockUndeclared comes before the command's first slot lock.
+func (st *Store) LockUndeclared() { st.undeclared.Lock() }
 
-// BeginStrayUnless is BeginStray for a caller that may give up, as LockUnless describes.
-func (st *Store) BeginStrayUnless(giveUp func() bool) bool { return st.stray.lockUnless(giveUp) }
+// LockUndeclaredUnless is LockUndeclared for a caller that may give up, as LockUnless describes.
+func (st *Store) LockUndeclaredUnless(giveUp func() bool) bool {
+	return st.undeclared.lockUnless(giveUp)
+}
 
-// TryBeginStray is BeginStray if there is no other stray now; it reports whether it began
-// one.
-func (st *Store) TryBeginStray() bool { return st.stray.TryLock() }
+// TryLockUndeclared is LockUndeclared if that lock is free, and reports whether it was.
+func (st *Store) TryLockUndeclared() bool { return st.undeclared.TryLock() }
 
-// EndStray ends the stray.
-func (st *Store) EndStray() { st.stray.Unlock() }
+// UnlockUndeclared releases the lock for undeclared keys.
+func (st *Store) UnlockUndeclared() { st.undeclared.Unlock() }
 
-// Stray takes the locks of s that are not in held, and adds them to held. It reports whether it
+// LockMore takes the locks of s that are not in held, and adds them to held. It reports whether it
 // had to wait.
-func (st *Store) Stray(held, s *StripeSet) (waited bool) {
+func (st *Store) LockMore(held, s *StripeSet) (waited bool) {
 	for w, word := range s {
 		for word &^= held[w]; word != 0; word &= word - 1 {
 			i := w<<6 + trailingZeros(word)
@@ -248,21 +249,21 @@ func (st *Store) Stray(held, s *StripeSet) (waited bool) {
 	return waited
 }
 
-// deadlockAfter is how often in a row StrayLate finds the running stray waiting for one of the
+// deadlockAfter is how often in a row LockMoreLate finds the holder of that lock waiting for one of the
 // caller's locks before it fails. That takes at least a second.
 const deadlockAfter = 5000
 
-// StrayLate is Stray for a caller that took its first locks without BeginStray. It becomes
-// the stray (began) as soon as there is no other, and until then takes only locks that are free.
+// LockMoreLate is LockMore for a caller that took its first locks without LockUndeclared. It takes that lock
+// (began) as soon as it is free, and until then takes only locks that are free.
 // If each of the two needs a lock of the other, it fails and leaves held as it was.
-func (st *Store) StrayLate(held, s *StripeSet) (began, ok bool) {
+func (st *Store) LockMoreLate(held, s *StripeSet) (began, ok bool) {
 	var missing StripeSet
 	for w := range s {
 		missing[w] = s[w] &^ held[w]
 	}
 	for stuck := 0; ; time.Sleep(200 * time.Microsecond) {
-		if st.stray.TryLock() {
-			st.Stray(held, s)
+		if st.undeclared.TryLock() {
+			st.LockMore(held, s)
 			return true, true
 		}
 		if st.TryLockSet(&missing) {
@@ -277,7 +278,7 @@ func (st *Store) StrayLate(held, s *StripeSet) (began, ok bool) {
 	}
 }
 
-// wantedLock tells which lock the stray waits for.
+// wantedLock tells which lock the holder of the lock for undeclared keys waits for.
 type wantedLock struct {
 	mu      sync.Mutex // a leaf
 	plusOne int        // the number of the lock plus one; 0: none
@@ -293,7 +294,7 @@ func (w *wantedLock) set(stripe int) {
 	}
 }
 
-// watch returns the lock's number, or -1, and a channel that is closed when the stray begins
+// watch returns the lock's number, or -1, and a channel that is closed when that command begins
 // to wait for another.
 func (w *wantedLock) watch() (stripe int, changed <-chan struct{}) {
 	w.mu.Lock()

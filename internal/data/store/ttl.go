@@ -11,8 +11,8 @@ const (
 // AverageTTL estimates how many milliseconds are left for keys with an expiry, from a
 // sample that begins at a random slot, given by rnd. It returns 0 if it finds none. It
 // locks one slot at a time and skips those that are busy, unless the caller holds the global
-// lock (world).
-func (db *DB) AverageTTL(nowMs int64, rnd uint64, world bool) int64 {
+// lock (global).
+func (db *DB) AverageTTL(nowMs int64, rnd uint64, global bool) int64 {
 	if db.Expiring() == 0 {
 		return 0
 	}
@@ -23,7 +23,7 @@ func (db *DB) AverageTTL(nowMs int64, rnd uint64, world bool) int64 {
 		if db.slot(slot).nextExpire.Load() == 0 || db.st.SlotHidden(slot) {
 			continue
 		}
-		if !world && !db.st.TryLock(slot) {
+		if !global && !db.st.TryLock(slot) {
 			continue
 		}
 		found := 0
@@ -44,7 +44,7 @@ func (db *DB) AverageTTL(nowMs int64, rnd uint64, world bool) int64 {
 			}
 		}
 		n += found
-		if !world {
+		if !global {
 			db.st.Unlock(slot)
 		}
 	}

@@ -7,8 +7,8 @@ import "github.com/skeindb/skein/internal/data/rdb"
 func (l *Log) Cut(fn func()) {
 	l.apply.Lock()
 	defer l.apply.Unlock()
-	l.e.Store.LockWorld()
-	defer l.e.Store.UnlockWorld()
+	l.e.Store.LockGlobal()
+	defer l.e.Store.UnlockGlobal()
 	fn()
 }
 

@@ -55,8 +55,8 @@ func (l *Log) Synced() {
 // SetTap makes t receive every change from now on; nil removes the tap. The caller holds no
 // slot locks.
 func (l *Log) SetTap(t Tap) {
-	l.e.Store.LockWorld()
-	defer l.e.Store.UnlockWorld()
+	l.e.Store.LockGlobal()
+	defer l.e.Store.UnlockGlobal()
 	l.mu.Lock()
 	switch {
 	case l.back.Active() || (l.tap == nil) == (t == nil):

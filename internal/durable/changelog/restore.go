@@ -11,8 +11,8 @@ import (
 // its primary, and the replicas of a primary may continue with it. gone are the keys of the
 // file that were left out; those replicas are told to delete them.
 func (l *Log) Restore(at Position, gone *Deletions, backlogSize int64) {
-	l.e.Store.LockWorld()
-	defer l.e.Store.UnlockWorld()
+	l.e.Store.LockGlobal()
+	defer l.e.Store.UnlockGlobal()
 	l.mu.Lock()
 	l.restore(at, backlogSize)
 	l.mu.Unlock()

@@ -174,8 +174,8 @@ func (l *link) survey(snapshot io.Reader) error {
 
 // empty reports whether there is no key at all.
 func (r *Repl) empty() bool {
-	r.e.Store.LockWorld()
-	defer r.e.Store.UnlockWorld()
+	r.e.Store.LockGlobal()
+	defer r.e.Store.UnlockGlobal()
 	for i := range r.e.Store.DBs() {
 		if n, _ := r.e.Store.DB(i).Len(true); n > 0 {
 			return false
@@ -224,7 +224,7 @@ func receive(spool Spool, src io.Reader, mark string) (size int64, err error) {
 
 // dropData empties the data set and forgets the history it belonged to.
 func (r *Repl) dropData(s *Settings) {
-	r.e.Store.LockWorld()
+	r.e.Store.LockGlobal()
 	r.log.Clear()
 	flush, await := func() { r.e.FlushLocked(-1, true) }, func() {}
 	if s.LazyFlush {
@@ -232,7 +232,7 @@ func (r *Repl) dropData(s *Settings) {
 	} else {
 		await = r.e.Store.FreeAside(flush)
 	}
-	r.e.Store.UnlockWorld()
+	r.e.Store.UnlockGlobal()
 	await() // clients hear LOADING meanwhile
 	r.data.Functions.Clear()
 	r.dropPeers()

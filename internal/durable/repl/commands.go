@@ -71,7 +71,7 @@ func (r *Repl) psync(c *command.Ctx) {
 	}
 	p := r.peerOf(s)
 	id := string(c.Arg(1))
-	r.e.Store.PassWorld() // a transaction that has cut this replica off ends first
+	r.e.Store.PassGlobal() // a transaction that has cut this replica off ends first
 	d, rd, h := r.log.TryContinue(id, off)
 	r.slog.Info("Replica " + p.name() + " asks for synchronization")
 	switch d {

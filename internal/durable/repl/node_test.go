@@ -218,8 +218,8 @@ func infoField(text, field string) string {
 // content is every key of a node with its value as DUMP would show it.
 func (n *node) content() map[string]string {
 	m := map[string]string{}
-	n.st.LockWorld()
-	defer n.st.UnlockWorld()
+	n.st.LockGlobal()
+	defer n.st.UnlockGlobal()
 	for i := range n.st.DBs() {
 		db := n.st.DB(i)
 		for slot := db.NextOccupied(0); slot < store.Slots; slot = db.NextOccupied(slot + 1) {

@@ -366,10 +366,10 @@ func (r *Repl) followLocked(host string, port int, o FollowOptions) {
 		r.publishRole(true)
 		// After this no client's write can start; those that were running are in the old
 		// log.
-		r.e.Store.LockWorld()
+		r.e.Store.LockGlobal()
 		r.log.Follow(r.o.Settings().BacklogSize)
 		r.log.UpdateEngine()
-		r.e.Store.UnlockWorld()
+		r.e.Store.UnlockGlobal()
 		r.e.RecheckBlocked(true)
 	}
 	r.Refresh()
@@ -402,13 +402,13 @@ func (r *Repl) promoteLocked() {
 	// and a slow read does not hold up the promotion.
 	still := r.o.Cluster == nil || !s.ReadOnly
 	if still {
-		r.e.Store.LockWorld()
+		r.e.Store.LockGlobal()
 	}
 	r.log.SetKeepAliveBytes(0)
 	r.log.Fork(s.BacklogSize)
 	r.log.UpdateEngine()
 	if still {
-		r.e.Store.UnlockWorld()
+		r.e.Store.UnlockGlobal()
 	}
 	r.mu.Lock()
 	r.noPeers = r.clock.Now()
@@ -623,8 +623,8 @@ func (r *Repl) tickBacklog(s *Settings, now time.Time) {
 	if r.IsReplica() {
 		return
 	}
-	r.e.Store.LockWorld()
-	defer r.e.Store.UnlockWorld()
+	r.e.Store.LockGlobal()
+	defer r.e.Store.UnlockGlobal()
 	if !idle() {
 		return
 	}

@@ -220,10 +220,10 @@ func TestWritesDuringSnapshot(t *testing.T) {
 				k.fill(all)
 				want := k.digests()
 
-				k.LockWorld()
+				k.LockGlobal()
 				c := rdb.NewCollector(k.Store, rdb.RecordOptions{Valkey: valkey})
 				snap, err := k.BeginSnapshot(c)
-				k.UnlockWorld()
+				k.UnlockGlobal()
 				if err != nil {
 					t.Fatal(err)
 				}

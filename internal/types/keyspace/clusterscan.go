@@ -121,7 +121,7 @@ func clusterScan(c *command.Ctx) {
 // must not wait while it does. It returns false if the slot is not free or not to be read.
 func lockAlso(c *command.Ctx, node command.Client, held, slot int) bool {
 	st := c.DB.Store()
-	if !c.World && store.StripeOf(uint16(slot)) != store.StripeOf(uint16(held)) && !st.TryLock(uint16(slot)) {
+	if !c.Global && store.StripeOf(uint16(slot)) != store.StripeOf(uint16(held)) && !st.TryLock(uint16(slot)) {
 		return false
 	}
 	if !node.Owns(uint16(slot)) {
@@ -132,7 +132,7 @@ func lockAlso(c *command.Ctx, node command.Client, held, slot int) bool {
 }
 
 func unlockAlso(c *command.Ctx, held, slot int) {
-	if !c.World && store.StripeOf(uint16(slot)) != store.StripeOf(uint16(held)) {
+	if !c.Global && store.StripeOf(uint16(slot)) != store.StripeOf(uint16(held)) {
 		c.DB.Store().Unlock(uint16(slot))
 	}
 }

@@ -211,7 +211,7 @@ func copyKey(c *command.Ctx) {
 		return
 	}
 	if db != c.DB {
-		c.NeedsAlone()
+		c.CountCrossSlot()
 	}
 	src, dst := c.Obj(0), c.Obj(1)
 	if !c.Find(1, src) {
@@ -253,7 +253,7 @@ func move(c *command.Ctx) {
 		c.Error(command.ErrSameObject)
 		return
 	}
-	c.NeedsAlone()
+	c.CountCrossSlot()
 	src, dst := c.Obj(0), c.Obj(1)
 	if !c.FindWrite(1, src) {
 		c.Int(0)

@@ -15,7 +15,7 @@ import (
 
 // These commands look at the whole keyspace. SCAN takes one slot lock after the other
 // (command.OwnLocks). The others reply with the state at one instant, as every command
-// does: a key that is being renamed appears once. They need the world lock for that, unless
+// does: a key that is being renamed appears once. They need the global lock for that, unless
 // a pattern leaves only one slot.
 
 func scanSpecs() []*command.Spec {
@@ -23,7 +23,7 @@ func scanSpecs() []*command.Spec {
 		{Name: "keys", Group: command.Generic, Since: "1.0.0", Arity: 2, Complexity: "O(N), N being the number of keys.",
 			Summary: "Returns all keys that match a pattern.", Syntax: "pattern",
 			Flags: command.ReadOnly | command.OwnLocks, Categories: []string{"dangerous"},
-			Tips: []string{"request_policy:all_shards", "nondeterministic_output_order"}, WorldIf: keysNeedsWorld, Run: keys},
+			Tips: []string{"request_policy:all_shards", "nondeterministic_output_order"}, GlobalIf: keysNeedsGlobal, Run: keys},
 		{Name: "scan", Group: command.Generic, Since: "2.8.0", Arity: -2,
 			Complexity: "O(1) for each call, O(N) for a whole iteration, N being the number of keys.",
 			Summary:    "Iterates over the keys, some at each call.",
@@ -88,7 +88,7 @@ func (f *filter) types(o *store.Obj) bool { return f.typ == "" || f.typ == o.Typ
 // can match, it walks only that one. It returns false if a slow script keeps a slot.
 func (f *filter) walk(c *command.Ctx, cursor uint64, count int, visit func(o *store.Obj)) (next uint64, ok bool) {
 	if f.slot == hashslot.AnySlot {
-		return c.DB.ScanUnless(cursor, count, c.World, c.Env.Busy, visit)
+		return c.DB.ScanUnless(cursor, count, c.Global, c.Env.Busy, visit)
 	}
 	slot, pos := store.SplitCursor(cursor)
 	switch {
@@ -116,7 +116,7 @@ func replyBusy(c *command.Ctx, m resp.Mark) {
 	c.Error(command.ErrBusy)
 }
 
-func keysNeedsWorld(argv [][]byte) bool {
+func keysNeedsGlobal(argv [][]byte) bool {
 	return len(argv) > 1 && hashslot.PatternSlot(argv[1]) == hashslot.AnySlot
 }
 
@@ -192,7 +192,7 @@ func scan(c *command.Ctx) {
 		if c.Env.Valkey && !f.types(o) {
 			return // it stays even if it has expired
 		}
-		if f.names(o) && living(c, o, !c.World) && f.types(o) {
+		if f.names(o) && living(c, o, !c.Global) && f.types(o) {
 			c.Bulk(o.Key())
 			n++
 		}
@@ -221,19 +221,19 @@ func lowerString(b []byte) string {
 const randomTries = 100
 
 func randomkey(c *command.Ctx) {
-	own := !c.World
+	own := !c.Global
 	if drawKey(c, own) {
 		return
 	}
 	if own { // the only key may have been moving from slot to slot
 		st := c.DB.Store()
-		if !st.LockWorldUnless(c.Env.Busy) {
+		if !st.LockGlobalUnless(c.Env.Busy) {
 			c.Error(command.ErrBusy)
 			return
 		}
-		defer st.UnlockWorld()
-		c.DB, c.World = st.DB(selectedDB(c)), true
-		defer func() { c.World = false }()
+		defer st.UnlockGlobal()
+		c.DB, c.Global = st.DB(selectedDB(c)), true
+		defer func() { c.Global = false }()
 		if drawKey(c, own) {
 			return
 		}
@@ -269,7 +269,7 @@ func drawKey(c *command.Ctx, own bool) bool {
 	found := false
 	var expired []byte
 	for cursor, ok := uint64(0), true; ; {
-		cursor, ok = c.DB.ScanUnless(cursor, 1000, c.World, c.Env.Busy, func(o *store.Obj) {
+		cursor, ok = c.DB.ScanUnless(cursor, 1000, c.Global, c.Env.Busy, func(o *store.Obj) {
 			switch {
 			case found:
 			case visible(c, o):
@@ -298,7 +298,7 @@ func drawKey(c *command.Ctx, own bool) bool {
 
 func dbsize(c *command.Ctx) {
 	var n [1]store.Count
-	c.DB.Store().Counts(n[:], selectedDB(c), c.World)
+	c.DB.Store().Counts(n[:], selectedDB(c), c.Global)
 	c.Int(int64(n[0].Keys))
 }
 

@@ -26,14 +26,14 @@ func sortSpecs() []*command.Spec {
 			Flags:   command.Write | command.DenyOOM, Categories: cats,
 			Keys: []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1},
 				{Flags: command.RO | command.Access, Unknown: true}, {Flags: command.OW | command.Update, Unknown: true}},
-			ExtraKeys: sortStoreKey, WorldIf: sortNeedsWorld, Run: sort},
+			ExtraKeys: sortStoreKey, GlobalIf: sortNeedsGlobal, Run: sort},
 		{Name: "sort_ro", Group: command.Generic, Since: "7.0.0", Arity: -2, Complexity: complexity,
 			Summary: "Sorts the elements of a list, set or sorted set.",
 			Syntax:  "key [BY by-pattern/pattern#1] [LIMIT {limit: offset count}] [GET get-pattern/pattern#1+...] [order: ASC | DESC] [sorting=ALPHA]",
 			Flags:   command.ReadOnly, Categories: cats,
 			Keys: []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1},
 				{Flags: command.RO | command.Access, Unknown: true}},
-			WorldIf: sortNeedsWorld, Run: sort},
+			GlobalIf: sortNeedsGlobal, Run: sort},
 	}
 }
 
@@ -93,9 +93,9 @@ func sortStoreKey(argv [][]byte, visit func(arg int, f command.KeyFlags)) {
 	}
 }
 
-// sortNeedsWorld reports whether the arguments make SORT read keys whose names come from
+// sortNeedsGlobal reports whether the arguments make SORT read keys whose names come from
 // the elements and may be in another slot than its key.
-func sortNeedsWorld(argv [][]byte) bool {
+func sortNeedsGlobal(argv [][]byte) bool {
 	needs := false
 	sortArgs(argv, func(word string, i int) {
 		if word == "by" || word == "get" {
@@ -168,10 +168,10 @@ func sort(c *command.Ctx) {
 		c.Error(fault)
 		return
 	}
-	if c.Env.Limits().CountAlone > 0 {
+	if c.Env.Limits().CrossSlotPercent > 0 {
 		elsewhere := func(pattern []byte) bool { return sortLeaves(c.Argv[1], pattern) }
 		if opt.by != nil && !opt.noSort && elsewhere(opt.by) || slices.ContainsFunc(opt.gets, elsewhere) {
-			c.NeedsAlone()
+			c.CountCrossSlot()
 		}
 	}
 

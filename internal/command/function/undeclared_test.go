@@ -8,7 +8,7 @@ import (
 )
 
 // Only scripts whose every call can be followed count as keeping to their declared keys.
-func TestStraying(t *testing.T) {
+func TestUndeclaredKeys(t *testing.T) {
 	table := command.NewTable(types.Specs())
 	l := &Libraries{Table: func() *command.Table { return table }}
 	const read = "local function read(keys) return redis.call('get', keys[1]) end "
@@ -46,8 +46,8 @@ func TestStraying(t *testing.T) {
 		read + "redis.register_function('f', read) redis.register_function('g', function(k) return read({'k'}) end)":            true,
 		"local a, b = redis.call, 1 return (function() local x, c = b, a return (function() return c('get', 'k') end)() end)()": true,
 	} {
-		if got := l.straying([]byte(script)); got != want {
-			t.Errorf("straying(%s) = %v, want %v", script, got, want)
+		if got := l.usesUndeclaredKeys([]byte(script)); got != want {
+			t.Errorf("usesUndeclaredKeys(%s) = %v, want %v", script, got, want)
 		}
 	}
 }
