@@ -21,7 +21,7 @@ import (
 // 127.0.0.1 that keeps its data in memory.
 type Options struct {
 	// Settings are the directives of redis.conf by name, such as "maxmemory": "100mb".
-	// docs/directives.md lists them. A directive that may stand in a file several times, such
+	// docs/reference/directives.md lists them. A directive that may stand in a file several times, such
 	// as user, has a line for each.
 	//
 	// Some differ from a server's that is a process of its own:

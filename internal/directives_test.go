@@ -12,7 +12,7 @@ import (
 )
 
 // Every directive that claims an effect has its setting read by some package; one
-// that has none says so in the table (NoEffect), and so in docs/directives.md.
+// that has none says so in the table (NoEffect), and so in docs/reference/directives.md.
 func TestDirectivesHaveTheEffectTheyClaim(t *testing.T) {
 	fset := token.NewFileSet()
 	table, err := parser.ParseFile(fset, "base/config/table.go", nil, 0)

@@ -547,21 +547,11 @@ func TestRewriteOutdoesIncludes(t *testing.T) {
 	}
 }
 
-// A directive that changes nothing says why, and only such a one.
-func TestIdleDirectivesSayWhy(t *testing.T) {
-	known := make(map[string]bool)
+// The manual is generated from the table, so every directive needs a sentence and its values there.
+func TestEveryDirectiveIsDescribed(t *testing.T) {
 	for _, d := range New().Directives() {
-		known[d.Name] = true
-		if why := d.Why(); (why != "") != d.Has(NoEffect) {
-			t.Errorf("%s: no effect %v, reason %q", d.Name, d.Has(NoEffect), why)
-		}
-	}
-	for line := range strings.Lines(idleReasons) {
-		names, _, _ := strings.Cut(line, ": ")
-		for name := range strings.FieldsSeq(names) {
-			if !known[name] {
-				t.Errorf("%s has a reason and does not exist", name)
-			}
+		if !strings.HasSuffix(d.Description, ".") || strings.Contains(d.Description, ". ") || d.Values() == "" {
+			t.Errorf("%s: description %q, values %q: want one sentence, and values", d.Name, d.Description, d.Values())
 		}
 	}
 }

@@ -25,8 +25,14 @@ type Directive struct {
 	Name    string
 	Aliases []string // older spellings, accepted everywhere
 	Flags   Flag
-	kind    kind
+	Section string // the heading under which the manual lists it
+	// Description is one sentence for the manual. With NoEffect it says why the directive changes nothing.
+	Description string
+	kind        kind
 }
+
+// Values describes the values that the directive accepts, for the manual.
+func (d *Directive) Values() string { return *d.kind.values() }
 
 // Has reports whether the directive has all of flags.
 func (d *Directive) Has(flags Flag) bool { return d.Flags&flags == flags }
@@ -41,7 +47,8 @@ type kind interface {
 	setDefault(any)
 	format(any) string // as CONFIG GET prints it
 	initial() string
-	words() bool // whether it takes several words
+	values() *string // what Directive.Values returns
+	words() bool     // whether it takes several words
 	lines(name string, v any) []line
 }
 
@@ -59,6 +66,7 @@ type setting[T any] struct {
 		set(T)
 	}
 	def     T
+	accepts string // for the manual
 	read    func(args []string) (T, error)
 	show    func(T) string
 	many    bool                          // takes several words
@@ -72,6 +80,7 @@ func (s *setting[T]) store(v any)         { s.cell.set(v.(T)) }
 func (s *setting[T]) setDefault(v any)    { s.def = v.(T) }
 func (s *setting[T]) format(v any) string { return s.show(v.(T)) }
 func (s *setting[T]) initial() string     { return s.show(s.def) }
+func (s *setting[T]) values() *string     { return &s.accepts }
 func (s *setting[T]) words() bool         { return s.many }
 func (s *setting[T]) parse(args []string) (any, error) {
 	return s.read(args)
@@ -89,13 +98,30 @@ func (s *setting[T]) lines(name string, v any) []line {
 	return []line{{name + " " + out, shown != s.show(s.def)}}
 }
 
+// accepting sets the description of the values that k accepts.
+func accepting(values string, k kind) kind {
+	*k.values() = values
+	return k
+}
+
+// between describes a range. Upper limits that only come from a number type are left out.
+func between(lo, hi int64, format func(int64) string) string {
+	switch {
+	case lo < -maxInt:
+		return "any integer"
+	case hi >= maxInt:
+		return format(lo) + " or more"
+	}
+	return format(lo) + " to " + format(hi)
+}
+
 // one adapts the grammar of a single word to a list of words.
 func one[T any](f func(string) (T, error)) func([]string) (T, error) {
 	return func(args []string) (T, error) { return f(args[0]) }
 }
 
 func boolean(b *Bool, def bool) kind {
-	return &setting[bool]{cell: b, def: def, read: one(parseBool), show: func(v bool) string {
+	return &setting[bool]{cell: b, def: def, accepts: "yes, no", read: one(parseBool), show: func(v bool) string {
 		if v {
 			return "yes"
 		}
@@ -106,6 +132,7 @@ func boolean(b *Bool, def bool) kind {
 // constBool is a boolean that can only have its default value.
 func constBool(b *Bool, def bool, why string) kind {
 	k := boolean(b, def).(*setting[bool])
+	k.accepts = k.initial()
 	k.read = one(func(s string) (bool, error) {
 		v, err := parseBool(s)
 		if err == nil && v != def {
@@ -119,12 +146,12 @@ func constBool(b *Bool, def bool, why string) kind {
 // only is a word that can only have one value: the others would need what Skein does not
 // have.
 func only(t *Text, value, why string) kind {
-	return text(t, value, func(s string) error {
+	return accepting(value, text(t, value, func(s string) error {
 		if !strings.EqualFold(s, value) {
 			return errors.New(why)
 		}
 		return nil
-	})
+	}))
 }
 
 func parseBool(s string) (bool, error) {
@@ -145,7 +172,7 @@ const (
 )
 
 func integer(i *Int, def, lo, hi int64) kind {
-	return &setting[int64]{cell: i, def: def, show: formatInt, read: one(func(s string) (int64, error) {
+	return &setting[int64]{cell: i, def: def, accepts: between(lo, hi, formatInt), show: formatInt, read: one(func(s string) (int64, error) {
 		n, ok := parseInt(s)
 		if !ok {
 			return 0, errors.New("argument couldn't be parsed into an integer")
@@ -158,6 +185,9 @@ func integer(i *Int, def, lo, hi int64) kind {
 func clamped(of kind, min, max int64) kind {
 	k := of.(*setting[int64])
 	read := k.read
+	if k.accepts = between(min, max, formatInt); k.write != nil {
+		k.accepts = "size, " + between(min, max, k.write)
+	}
 	k.read = func(args []string) (int64, error) {
 		n, err := read(args)
 		return clamp(n, min, max), err
@@ -169,6 +199,7 @@ func clamped(of kind, min, max int64) kind {
 func orElse(of kind, value int64) kind {
 	k := of.(*setting[int64])
 	read := k.read
+	k.accepts += ", or " + formatInt(value)
 	k.read = func(args []string) (int64, error) {
 		if len(args) == 1 && args[0] == formatInt(value) {
 			return value, nil
@@ -182,7 +213,7 @@ func clamp(n, lo, hi int64) int64 { return max(lo, min(n, hi)) }
 
 func octal(i *Int, def, hi int64) kind {
 	show := func(v int64) string { return strconv.FormatInt(v, 8) }
-	return &setting[int64]{cell: i, def: def, show: show, read: one(func(s string) (int64, error) {
+	return &setting[int64]{cell: i, def: def, accepts: "octal, " + between(0, hi, show), show: show, read: one(func(s string) (int64, error) {
 		n, err := strconv.ParseInt(s, 8, 64)
 		if err != nil {
 			return 0, errors.New("argument couldn't be parsed as an octal number")
@@ -196,7 +227,7 @@ func octal(i *Int, def, hi int64) kind {
 
 // memory is a size in bytes; units are allowed.
 func memory(i *Int, def, lo, hi int64) kind {
-	return &setting[int64]{cell: i, def: def, show: formatInt, write: FormatMemory, read: one(func(s string) (int64, error) {
+	return &setting[int64]{cell: i, def: def, accepts: "size, " + between(lo, hi, FormatMemory), show: formatInt, write: FormatMemory, read: one(func(s string) (int64, error) {
 		if n, ok := parseInt(s); ok && n < 0 && lo < 0 {
 			return n, inRange(n, lo, hi)
 		}
@@ -221,7 +252,7 @@ func memoryOrPercent(i *Int, def, hi int64) kind {
 			return unit(v)
 		}
 	}
-	return &setting[int64]{cell: i, def: def, show: format(formatInt), write: format(FormatMemory), read: one(func(s string) (int64, error) {
+	return &setting[int64]{cell: i, def: def, accepts: "size, or percentage of maxmemory", show: format(formatInt), write: format(FormatMemory), read: one(func(s string) (int64, error) {
 		if p, isPercent := strings.CutSuffix(s, "%"); isPercent {
 			n, ok := parseInt(p)
 			if !ok || n < 0 {
@@ -244,7 +275,7 @@ func memoryOrPercent(i *Int, def, hi int64) kind {
 }
 
 func choice[T ~int](e *Enum[T], def T, names ...string) kind {
-	return &setting[T]{cell: e, def: def, show: func(v T) string { return names[v] }, read: one(func(s string) (T, error) {
+	return &setting[T]{cell: e, def: def, accepts: strings.Join(names, ", "), show: func(v T) string { return names[v] }, read: one(func(s string) (T, error) {
 		for i, name := range names {
 			if strings.EqualFold(name, s) {
 				return T(i), nil
@@ -260,7 +291,7 @@ func wantOneOf(names []string) error {
 
 // text is one word, quoted in files. checks are called with the new value.
 func text(t *Text, def string, checks ...func(string) error) kind {
-	return &setting[string]{cell: t, def: def, show: func(v string) string { return v }, write: Quote, read: one(func(s string) (string, error) {
+	return &setting[string]{cell: t, def: def, accepts: "text", show: func(v string) string { return v }, write: Quote, read: one(func(s string) (string, error) {
 		for _, check := range checks {
 			if err := check(s); err != nil {
 				return "", err

@@ -153,7 +153,7 @@ func (p EvictionPolicy) LFU() bool { return p == VolatileLFU || p == AllKeysLFU 
 type SavePoint struct{ Seconds, Changes int64 }
 
 func savePoints(v *Value[[]SavePoint], def []SavePoint) kind {
-	return &setting[[]SavePoint]{cell: v, def: def, many: true,
+	return &setting[[]SavePoint]{cell: v, accepts: "pairs of seconds and changes", def: def, many: true,
 		read: func(args []string) ([]SavePoint, error) {
 			if len(args) == 1 && args[0] == "" {
 				args = nil
@@ -213,7 +213,7 @@ type OutputLimits [3]OutputLimit
 // mention keep their limits.
 func outputLimits(v *Value[OutputLimits], def OutputLimits) kind {
 	class := map[string]int{"normal": ClassNormal, "slave": ClassReplica, "replica": ClassReplica, "pubsub": ClassPubsub}
-	return &setting[OutputLimits]{cell: v, def: def, many: true,
+	return &setting[OutputLimits]{cell: v, accepts: "class (normal, replica or pubsub), hard size, soft size, seconds", def: def, many: true,
 		read: func(args []string) (OutputLimits, error) {
 			limits := v.Get()
 			if len(args) == 0 || len(args)%4 != 0 {
@@ -277,7 +277,7 @@ const (
 const notifyLetters = "g$lshzxetdKEmn"
 
 func notifyFlags(v *Value[NotifyFlags]) kind {
-	return &setting[NotifyFlags]{cell: v, show: NotifyFlags.String,
+	return &setting[NotifyFlags]{cell: v, accepts: "letters of AKEg$lshzxetmdn", show: NotifyFlags.String,
 		write: func(f NotifyFlags) string { return Quote(f.String()) },
 		read: one(func(s string) (NotifyFlags, error) {
 			f := NotifyFlags(0)
@@ -324,7 +324,7 @@ const (
 
 func shutdownFlags(v *Value[ShutdownFlags]) kind {
 	names := []string{"default", "save", "nosave", "now", "force", "safe", "failover"}
-	return &setting[ShutdownFlags]{cell: v, many: true,
+	return &setting[ShutdownFlags]{cell: v, accepts: "default, or any of save, nosave, now, force, safe, failover", many: true,
 		read: func(args []string) (f ShutdownFlags, err error) {
 			for _, arg := range args {
 				i := 0
@@ -367,7 +367,7 @@ func percentiles(v *Value[[]float64], def ...float64) kind {
 		}
 		return strings.Join(words, " ")
 	}
-	return &setting[[]float64]{cell: v, def: def, many: true, show: show,
+	return &setting[[]float64]{cell: v, accepts: "numbers from 0 to 100", def: def, many: true, show: show,
 		write: func(list []float64) string {
 			if len(list) == 0 {
 				return `""`
@@ -397,7 +397,7 @@ func percentiles(v *Value[[]float64], def ...float64) kind {
 const maxBind = 16
 
 func addresses(v *Value[[]string], def ...string) kind {
-	return &setting[[]string]{cell: v, def: def, many: true,
+	return &setting[[]string]{cell: v, accepts: "IP addresses", def: def, many: true,
 		show: func(list []string) string { return strings.Join(list, " ") },
 		write: func(list []string) string {
 			if len(list) == 0 {
@@ -417,7 +417,7 @@ func addresses(v *Value[[]string], def ...string) kind {
 }
 
 func oomValues(v *Value[[3]int]) kind {
-	return &setting[[3]int]{cell: v, def: [3]int{0, 200, 800}, many: true,
+	return &setting[[3]int]{cell: v, accepts: "three numbers from -2000 to 2000", def: [3]int{0, 200, 800}, many: true,
 		show: func(n [3]int) string { return fmt.Sprintf("%d %d %d", n[0], n[1], n[2]) },
 		read: func(args []string) (n [3]int, err error) {
 			if len(args) != 3 {
@@ -447,7 +447,7 @@ func replicaOf(primary func() string, v *Value[ReplicaOf]) kind {
 		}
 		return fmt.Sprintf("%s %d", r.Host, r.Port)
 	}
-	return &setting[ReplicaOf]{cell: v, many: true, show: show,
+	return &setting[ReplicaOf]{cell: v, accepts: "host and port", many: true, show: show,
 		read: func(args []string) (ReplicaOf, error) {
 			if len(args) != 2 {
 				return ReplicaOf{}, errArgCount
