@@ -49,7 +49,7 @@ func (c *Config) directives() []*Directive {
 			d("mptcp", boolean(&c.MPTCP, false), ro,
 				"Whether the listeners accept Multipath TCP."),
 			d("timeout", integer(&c.Timeout, 0, 0, maxInt), 0,
-				"Seconds after which an noEffect client is disconnected; 0 means never."),
+				"Seconds after which an idle client is disconnected; 0 means never."),
 			d("maxclients", integer(&c.MaxClients, 10000, 1, maxUint), 0,
 				"The most clients that may be connected at once."),
 			d("protected-mode", boolean(&c.ProtectedMode, true), 0,
