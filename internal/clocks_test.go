@@ -58,7 +58,7 @@ func TestNodesGoByTheirClock(t *testing.T) {
 		for _, name := range names {
 			own.WriteString(name + ":")
 			for _, f := range rules[name] {
-				if strings.HasPrefix(f, strings.ReplaceAll(room(dir), "/", ".")+".") {
+				if strings.HasPrefix(f, strings.ReplaceAll(shortName(dir), "/", ".")+".") {
 					own.WriteString(" " + f)
 				}
 			}
@@ -103,7 +103,7 @@ func check(t *testing.T, root, list string, does func(*ast.SelectorExpr) bool, a
 				if !ok || !does(s) {
 					return true
 				}
-				f := strings.ReplaceAll(room(filepath.ToSlash(filepath.Dir(path))), "/", ".") + "." + funcName(decl)
+				f := strings.ReplaceAll(shortName(filepath.ToSlash(filepath.Dir(path))), "/", ".") + "." + funcName(decl)
 				if _, ok := allowed[f]; !ok {
 					t.Errorf("%v: %s in %s: %s", set.Position(s.Pos()), s.Sel.Name, f, advice)
 					return true

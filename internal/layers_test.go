@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// wings are the folders of internal, lowest first, with what is in them: no arrow leads
-// from one to a later one. A wing may be a package itself.
-const wings = `
+// layerFolders are the folders of internal, lowest first, with what is in them. No import leads
+// from one to a later one. A folder may be a package itself.
+const layerFolders = `
 	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib
 	data: mem ds store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict clientcmd function acl admin observe
@@ -25,13 +25,13 @@ const wings = `
 	server: netio uring tlsconf network web process memlimit confcheck guest
 `
 
-// room is how layers calls a package: by its path without the wing.
-func room(path string) string {
-	wing, name, ok := strings.Cut(path, "/")
-	if ok && wing == "types" {
+// shortName is how layers calls a package: by its path without the layer.
+func shortName(path string) string {
+	layer, name, ok := strings.Cut(path, "/")
+	if ok && layer == "types" {
 		return "types/*"
 	}
-	if _, rules := parseRules(nil, wings); ok && rules[wing] != nil {
+	if _, rules := parseRules(nil, layerFolders); ok && rules[layer] != nil {
 		return name
 	}
 	return path
@@ -259,7 +259,7 @@ func TestLayers(t *testing.T) {
 				return nil
 			}
 			dir := filepath.ToSlash(filepath.Dir(path))
-			pkg := room(dir)
+			pkg := shortName(dir)
 			if seen[pkg] = true; rules[pkg] == nil {
 				t.Errorf("%s: package %s has no line in layers", path, pkg)
 				return nil
@@ -273,10 +273,10 @@ func TestLayers(t *testing.T) {
 				own, isOwn := strings.CutPrefix(imported, module+"internal/")
 				switch {
 				case isOwn:
-					if wing(own) > wing(dir) {
-						t.Errorf("%s imports %s, of a higher wing", path, own)
+					if layerOf(own) > layerOf(dir) {
+						t.Errorf("%s imports %s, of a higher layer", path, own)
 					}
-					own = room(own)
+					own = shortName(own)
 					used[pkg+" "+own] = true
 					if own != pkg && !slices.Contains(rules[pkg], own) {
 						t.Errorf("%s imports %s: layers lets %s import %v", path, own, pkg, rules[pkg])
@@ -315,10 +315,10 @@ func TestLayers(t *testing.T) {
 	}
 }
 
-// wing is the number of the wing that a package is in; what is in none stands above all.
-func wing(path string) int {
+// layerOf returns the number of the layer that a package is in; what is in none stands above all.
+func layerOf(path string) int {
 	first, _, _ := strings.Cut(path, "/")
-	names, _ := parseRules(nil, wings)
+	names, _ := parseRules(nil, layerFolders)
 	if i := slices.Index(names, first); i >= 0 {
 		return i
 	}

@@ -29,4 +29,27 @@
 //
 // One goroutine at a time may use a Machine. Views, Messages and NodesConfs
 // that left it are immutable and may be read by any goroutine.
+//
+// # Reasons for some rules
+//
+// A slot that was just moved is kept once against a newer claim of its source. An election at the
+// source can win the slot back before the source has heard of the move, and Redis then deletes the
+// only copy of the keys. Likewise a slot that was offered to a Valkey node in vain is kept once
+// against that node's late claim: a Valkey that was stopped during the handover takes the slots when
+// it wakes, and what the source has acknowledged since would be lost.
+//
+// Pong times in gossip do not count for a node that is FAIL here. It would never be pinged, and so
+// would stay FAIL.
+//
+// The cluster ID is in reserved bytes of the header and not in a ping extension, because extensions
+// are sent only after the handshake that the ID is meant to prevent.
+//
+// With safe writes, the source's shard alone decides that slots are handed over. It records that in
+// its in-sync set and cannot take it back. So only one majority is asked at a time, no clock is
+// needed, and any message may arrive late or twice. The target's shard records in its own set that
+// it awaits the slots, so that its next leader knows that it may have the only copy.
+//
+// A primary without a replica accepts safe writes only with cluster-safe-alone. min-replicas-to-
+// write 0 would not do, since 0 is that directive's default and stands in many files whose owners
+// have not decided anything.
 package cluster

@@ -6,6 +6,11 @@ import (
 	"time"
 )
 
+// A node has two clocks: one for keys and clients, and one for the time between nodes. A test can
+// skip an hour on the first without any node having missed an hour of pings. Timeouts compare
+// monotonic times, so that a step of the wall clock neither drops links nor keeps a dead primary in
+// place.
+
 // Clock is the time that a node lives by: the system's, plus what the clock was moved by.
 // Only tests of our users move one, so that an hour passes at once. The zero value is the
 // system's clock.

@@ -7,6 +7,9 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
+// SETSLOT in a transaction goes to the replicas but waits for none of them, because redis-cli's fix
+// uses transactions and Valkey 8.1.1 fails an assertion there.
+
 // No message and no tick comes between the administrative CLUSTER commands of a transaction.
 // redis-cli's fix gives a slot to a node by DELSLOTS, ADDSLOTS and BUMPEPOCH in one. Each waits
 // for the disk, and a ping of the old owner in between would take the slot back, while the tool

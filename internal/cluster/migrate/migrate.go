@@ -10,6 +10,12 @@
 // Read migrate.go (the command), transfer.go (the exchange with the target), conns.go (open
 // connections). The handler runs in its session's goroutine. All sessions share the
 // connections, under one lock.
+//
+// MIGRATE freezes slots because a lock held during a network call would stop the node. It waits for
+// the replicas of both sides because a primary that fails in the middle would take along keys that
+// its replica never had. With safe writes, a MIGRATE that gets no answer deletes the copies at the
+// target before the slot accepts writes again; otherwise a key that is deleted here would come back
+// from there.
 package migrate
 
 import (

@@ -11,6 +11,11 @@
 // Read table.go, keeper.go, record.go (changes made here), take.go (changes made elsewhere),
 // calls.go. The package opens no sockets and writes no files. It does not
 // know what users, functions and settings are; the parts that it is given do.
+//
+// Merging tables, instead of a log with a leader, lets any node accept a change, even in a minority.
+// Changes travel over client connections because the bus trusts whoever connects, while a client
+// must log in as a user who may change users anyway. A node that joins brings none of its own
+// changes along, so a password that was set on it for a test does not spread to the cluster.
 package shared
 
 import (

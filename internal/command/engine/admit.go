@@ -8,6 +8,11 @@ import (
 	"github.com/skeindb/skein/internal/command"
 )
 
+// A transaction or a script keeps the rights that it was admitted with until it ends; only its own
+// ACL commands change them. A script on undeclared keys may wait again, and then reads the database
+// and the clock again (Script.catchUp). If it has seen keys by then, expiry still goes by the old
+// time, and only new TTLs count from the new one (Ctx.TTLStart).
+
 // admit decides whether the planned command may run. It does so for every command that can
 // wait: one on its own, one that a transaction queues, and EXEC, which stands for its whole
 // queue. (Parked commands are checked by retry, under another command's locks, and a

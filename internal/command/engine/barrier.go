@@ -9,6 +9,9 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
+// Deleting the keys of a slot that the node does not own is exempt from a pause, because it runs in
+// the goroutine that also ends a failover's pause.
+
 // The write barrier tells a pause, a failover, a shutdown or a slot freeze when the writes
 // that began before it have ended. Every writer takes one of three things before it checks
 // the gates, and keeps it until its effects are in the log:

@@ -10,6 +10,16 @@
 //
 // Read function.go, eval.go, runner.go, reply.go, library.go, source.go, script.go,
 // commands.go, shared.go, debugger.go.
+//
+// Functions of one library run on several cores, each runner with its own copy of the library's
+// variables; with one copy they would have to wait for each other. A library that cannot run here is
+// still kept, so that a save or a full sync does not drop it.
+//
+// A script counts as using only its declared keys if its text proves that every key comes from KEYS
+// (lua/inspect.go). Anything that the inspection cannot follow needs the lock for undeclared keys,
+// and so does an FCALL without keys, whose function may be replaced after it was admitted. A script
+// that was misjudged still gets more locks (Store.LockMoreLate), and fails only if that would
+// deadlock.
 package function
 
 import (

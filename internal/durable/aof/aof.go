@@ -39,6 +39,9 @@
 // change log. The holder of the flusher's role may wait for slot locks, so nobody waits
 // for the role under them. The exception is a rewrite's cut, which reclaims a loan: clients
 // that have borrowed the role only write.
+//
+// A failed fsync is never repeated, because the kernel may have dropped the pages and would report
+// success the second time. The log is rewritten from memory instead.
 package aof
 
 import (

@@ -28,4 +28,17 @@
 //	slot locks                of package store
 //	Repl.mu                   replicas and what they wait for
 //	the change log's own lock
+//
+// # Differences from Redis
+//
+// A primary that restarts as a replica asks to continue under the old ID of its history, since it
+// has written nothing since. Redis asks with a new ID, which nobody knows, and needs a full sync.
+//
+// A replica keeps a received snapshot as its RDB file only if it has save points, so a replica
+// without persistence leaves no file. It then also saves, which covers the modes of repl-diskless-
+// load that receive no file.
+//
+// Writers are slowed for a replica in a full sync (pace.go). The alternatives do not solve the
+// problem: a second connection only adds the replica's buffer to the queue, and a queue on disk
+// would let the sync go on for ever.
 package repl

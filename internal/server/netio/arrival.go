@@ -10,8 +10,8 @@ import (
 )
 
 // A program that sends SUBSCRIBE on one connection and at once PUBLISH on another gets its message from
-// Redis, which serves sockets as they became readable. Here several workers serve them at once. So while a
-// server is calm, its connections ask the kernel who came before them and let those go first. That is no
+// Redis, which serves sockets as they became readable. Here several workers serve them at once. So under
+// low load, connections ask the kernel who came before them and let those go first. That is no
 // promise: nobody waits long, and a busy server gives the order up to work on all processors.
 const (
 	orderPatience = 2 * time.Millisecond // the longest wait for earlier connections

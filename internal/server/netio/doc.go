@@ -31,4 +31,22 @@
 // are queued up to the output limit of the connection's class; beyond that the connection
 // is closed. Only data that the peer must get in full, such as a snapshot, is written by a
 // goroutine that waits (Conn.Write).
+//
+// # Why it is built this way
+//
+// On Linux a plain socket has no goroutine, and the runtime's poller does not know it. Waking a
+// goroutine for each request cost an eighth of a GET, and more with 1000 connections, whose stacks
+// fall out of the cache. A TLS connection keeps its goroutine, because it waits inside a read.
+// Before a worker runs a command, it makes another worker runnable. So any command may block or take
+// long without announcing it, and an idle processor joins in.
+//
+// Reads and writes are raw system calls. They cannot block, and if the runtime knew of them it would
+// take the processor away from each one that runs for over 20 µs. After a short read the worker
+// waits for the poller's next edge, which saves a system call per request.
+//
+// io_uring carries only transfers that do not wait. So the kernel never owns a buffer, and
+// everything else works the same without io_uring. A round contains what is ready now, so a single
+// client is not delayed. A reply of up to 4 KB is copied into its round, which costs less than a
+// system call and lets the session reuse its buffer. Input buffers and long reply buffers pass from
+// session to session, because fifty of them do not fit into the processor's cache.
 package netio

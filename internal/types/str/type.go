@@ -1,5 +1,8 @@
 // Package str is the string type, with the commands that treat a string as a number, a bitmap or a
 // HyperLogLog.
+//
+// An integer is stored as text like any other string. GET then only copies it, and INCR parses up to
+// 20 bytes in a few nanoseconds.
 package str
 
 import (
