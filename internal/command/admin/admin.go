@@ -47,7 +47,7 @@ type Options struct {
 	LoadAOF func() error
 	// ChangeReplID gives the node a new replication id.
 	ChangeReplID func()
-	// PauseCron stops the expiry cycle, and makes a shutdown wait a second before it begins.
+	// PauseCron stops the expiry cycle.
 	PauseCron func(on bool)
 	// SyncStop turns a point on or off at which a full sync stops the process, and reports whether
 	// it knows the name. SyncGrace sets how long a replica may take to ask for the stream behind

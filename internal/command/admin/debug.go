@@ -378,7 +378,7 @@ func debugHelp(c *command.Ctx) {
 		"PANIC",
 		"    Crash.",
 		"PAUSE-CRON <0|1>",
-		"    With 1 the expiry cycle stops, and a shutdown can be aborted for a second.",
+		"    With 1 the expiry cycle stops.",
 		"POPULATE <count> [<prefix>] [<size>]",
 		"    Create <count> strings named <prefix>:<number> (prefix: key), of <size> bytes",
 		"    if given. They are not replicated, and may belong to slots of other nodes.",
