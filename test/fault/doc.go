@@ -1,7 +1,7 @@
 // Package fault tests whole Skein clusters under faults. Complete nodes run in one process, on
 // a virtual clock, an in-memory network and disks that lose unsynced data. A Schedule says what
 // happens to them and when; clients read and write all the while, and checks compare what they
-// see with what the documentation promises. docs/testing.md is the user's guide.
+// see with what the documentation promises. docs/dev/testing.md is the user's guide.
 //
 // Reading order:
 //

@@ -21,7 +21,7 @@ func (v verb) required() int {
 	return len(strings.Fields(required))
 }
 
-// verbs are the steps of a schedule. docs/testing.md describes each.
+// verbs are the steps of a schedule. docs/dev/testing.md describes each.
 var verbs = map[string]verb{
 	"crash":      {"NODES", each(func(r *run, n *node, _ []string) { r.kill(n) })},
 	"power-loss": {"NODES", each(func(r *run, n *node, _ []string) { r.powerOff(n) })},

@@ -2,7 +2,7 @@
 // prints the pass rate, and fails if a test fails that expected/SUITE.txt does not list.
 //
 // The suites are fetched when they are needed and never become part of this repository. Run the
-// program with "make upstream"; docs/testing.md has the requirements.
+// program with "make upstream"; docs/dev/testing.md has the requirements.
 package main
 
 import (
