@@ -18,11 +18,11 @@ import (
 const wallReadings = `
 	the clocks themselves: engine.New engine.Engine.nowAt engine.Engine.SyncClock bus.inMillis slotmove.Mover.now
 	shown as a time of day: acl.ACL.showLog admin.admin.debug admin.admin.time bus.ReplyEvents health.Picture.Text health.Watcher.keep engine.Session.showAny logfmt.appendTime
-	shown by INFO, LATENCY and the status page: observe.Observer.others observe.Observer.server observe.Observer.persistence observe.Recorder.Event
-	LASTSAVE: persist.New persist.Saver.end persist.Saver.Info
+	shown by INFO, LATENCY and the status page: observe.Observer.others observe.Observer.server observe.Recorder.Event
+	LASTSAVE: persist.New persist.Saver.end persist.Saver.Collect
 	a forged message of the bus, in tests: forged.Peer.Entry
 	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase snapshot.Dataset.Write repl.transfer.write repl.peer.sendRest
-	when keys expire: engine.Engine.expireAll engine.Engine.expireLocalKey engine.Engine.expireMet engine.Engine.serveList observe.Observer.keyspace
+	when keys expire: engine.Engine.expireAll engine.Engine.expireLocalKey engine.Engine.expireMet engine.Engine.serveList engine.Engine.collectKeyspace
 	when keys of a file expire: aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.Repl.loadOptions
 	when keys were used: evict.Evictor.take evict.Evictor.sample snapshot.Dataset.Begin slotmove.Mover.newExporter
 	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Replay engine.Session.pauseBatch
@@ -46,7 +46,7 @@ const systemReadings = `
 	how long work takes, and how much it may: engine.Engine.ExpireCycle evict.Evictor.run evict.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron memlimit.Limiter.CollapsePages
 	a moment's patience with running commands: engine.Engine.awaitUnlessBusy engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
-	the end of the process: server.Server.shutdown server.Server.flushBesideScript server.Server.restart server.Server.endsIn server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver
+	the end of the process: server.Server.shutdown server.Server.flushBesideScript server.Server.restart server.Server.collectShutdown server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver
 	the process's memory and log: memlimit.Limiter.ReleaseGarbage tlsconf.failureLog.add
 	a time that slotmove gives: bus.Bus.TakeSlots
 `

@@ -44,6 +44,9 @@ func TestDirectivesHaveAnEffect(t *testing.T) {
 			return true
 		}
 		name, _ := strconv.Unquote(entry.Args[0].(*ast.BasicLit).Value)
+		if name == "replica-announced" {
+			return true // Sentinel reads it in INFO, and acts on it
+		}
 		for n := range ast.Preorder(entry.Args[1]) {
 			if u, ok := n.(*ast.UnaryExpr); ok && u.Op == token.AND {
 				if checked++; !acts(u.X.(*ast.SelectorExpr).Sel.Name) {
@@ -191,7 +194,7 @@ func (p *program) reports(call *ast.CallExpr) bool {
 		return false
 	}
 	if fn := p.info.Uses[sel.Sel]; fn != nil {
-		return fn.Pkg() != nil && fn.Pkg().Path() == statsPackage || sel.Sel.Name == "line"
+		return fn.Pkg() != nil && fn.Pkg().Path() == statsPackage
 	}
 	return slices.Contains([]string{"Debug", "Info", "Warn", "Error"}, sel.Sel.Name) // of a slog.Logger
 }

@@ -15,7 +15,7 @@ import (
 // layerFolders are the folders of internal, lowest first, with what is in them. No import leads
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
-	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib
+	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib stats compat
 	data: mem ds store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict clientcmd function acl admin observe
 	types: types/*
@@ -58,6 +58,8 @@ const layers = `
 	mem:
 	disk:
 	disk/disktest: disk
+	stats:
+	compat: stats
 	config: disk glob
 
 	# the cluster protocol is a pure machine and stands alone; so does its counterpart on the
@@ -86,30 +88,30 @@ const layers = `
 	route: command moment store
 	hotkeys:
 	clientinfo:
-	engine: clientinfo command glob hashslot hotkeys moment monitor pubsub resp route store tracking watch
+	engine: clientinfo command glob hashslot hotkeys moment monitor pubsub resp route stats store tracking watch
 
 	# what surrounds the engine: each of these knows it, and none knows another
 	evict: command engine resp store
 	clientcmd: clientinfo command engine tracking
-	netio: engine moment uring
+	netio: engine moment stats uring
 	acl: command config engine glob moment
 	admin: command config engine glob rdb store
-	observe: command config engine hotkeys journal mem store
-	function: command engine glob lua lualib rdb resp
+	observe: command compat config engine hotkeys journal mem stats store
+	function: command engine glob lua lualib rdb resp stats
 
 	# files and replicas: the change log and snapshots lie below their three users
 	changelog: command engine rdb resp
 	snapshot: changelog engine rdb store
-	persist: command config disk engine rdb snapshot store
-	aof: changelog command config disk engine persist rdb resp snapshot store
-	repl: changelog command engine insync moment rdb resp snapshot store
+	persist: command config disk engine rdb snapshot stats store
+	aof: changelog command config disk engine persist rdb resp snapshot stats store
+	repl: changelog command engine insync moment rdb resp snapshot stats store
 	ack: aof engine repl
 
 	# the cluster around its state machine
-	migrate: command engine rdb resp
-	slotmove: command config engine rdb resp store turns
+	migrate: command engine rdb resp stats
+	slotmove: command config engine rdb resp stats store turns
 	shared: command config moment
-	bus: cluster command config disk engine hashslot insync journal moment nodesconf resp route store wire
+	bus: cluster command config disk engine hashslot insync journal moment nodesconf resp route stats store wire
 	durability: ack aof bus changelog cluster config disk engine moment
 
 	# users of servers, from outside
@@ -124,15 +126,15 @@ const layers = `
 	cli: config hashslot resp client clusteradmin cmdline terminal
 
 	# the parts of a server process
-	tlsconf: config observe
+	tlsconf: config stats
 	network: cluster config netio tlsconf
 	web: acl config dashboard health network observe
 	process: config logfmt netio
-	memlimit: config engine evict mem moment netio store turns
+	memlimit: config engine evict mem moment netio stats store turns
 	confcheck: acl clientcmd command config engine types
 
 	# the composition root
-	server: ack acl admin aof bus changelog clientcmd cluster command confcheck config disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot store tlsconf types web
+	server: ack acl admin aof bus changelog clientcmd cluster command confcheck config disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot stats store tlsconf types web
 
 	# for tests: free ports; nodes without connections
 	testport:

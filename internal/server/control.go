@@ -74,9 +74,7 @@ func (s *Server) InSync() bool {
 }
 
 // AOFFailing reports whether the append-only file cannot be written.
-func (s *Server) AOFFailing() bool {
-	return s.aof.Enabled() && strings.Contains(s.aof.Info(), "aof_last_write_status:err")
-}
+func (s *Server) AOFFailing() bool { return s.aof.Failing() }
 
 // BusSettled waits until the cluster bus has handled what is pending, and reports
 // whether it is running. On a standalone node it returns true.

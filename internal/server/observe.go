@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/admin"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -13,24 +14,14 @@ import (
 func (s *Server) newObserver() *observe.Observer {
 	o := observe.Options{
 		Config: s.Config, Heap: s.heap, RunID: s.RunID, Build: Release(), Commit: commit(),
-		Net: func() observe.Net {
-			n := s.net.Stats()
-			return observe.Net{Connections: n.Connections, Accepted: n.Accepted, Rejected: n.Rejected,
-				BytesIn: n.BytesIn, BytesOut: n.BytesOut, Reads: n.ReadCalls, Sends: n.SendCalls,
-				Rings: n.Rings, RingCalls: n.RingCalls, RingMoves: n.RingMoves, InputCuts: n.QueryLimitCloses, OutputCuts: n.OutputLimitCloses}
+		Simulated: s.env.simulated(), Events: s.events,
+		Traffic: func() observe.Traffic {
+			n, r := s.net.Totals(), &s.repl.Stats
+			return observe.Traffic{BytesIn: n.BytesIn, BytesOut: n.BytesOut, Reads: n.ReadCalls, ReplIn: r.BytesIn.Load(), ReplOut: r.BytesOut.Load()}
 		},
-		Certificates: s.tls.Certificates,
-		Persistence:  func() string { return s.saver.Info() + s.aof.Info() + s.repl.ChangeInfo() },
-		Replication:  func() string { return s.repl.Info() },
-		Functions:    s.functions.Totals,
-		Scripts:      s.functions.Scripts,
-		Compiled:     s.functions.Compiled,
-		Repl:         s.replCounters,
-		EndsIn:       s.endsIn,
-		Events:       s.events.Counts,
-		Moves:        func() (int, bool) { return s.migrator.Kept(), s.mover != nil && s.mover.Pauses() },
-		Counted:      s.memory.Used,
-		Container:    s.memory.Cgroup,
+		SlotsPaused: func() bool { return s.mover != nil && s.mover.Pauses() },
+		Container:   s.memory.Cgroup,
+		Counted:     s.memory.Used,
 		Buffers: func() observe.Buffers {
 			total, forReplicas, snapshot := s.repl.Buffered()
 			b := observe.Buffers{Backlog: total - forReplicas, Replicas: forReplicas + snapshot, Ahead: s.repl.Ahead(), AOF: s.aof.Buffered()}
@@ -43,13 +34,15 @@ func (s *Server) newObserver() *observe.Observer {
 			return b
 		},
 	}
-	if s.Config.ClusterEnabled.Get() {
-		o.Links = func() int { n, _ := s.bus.LinkMemory(); return n }
-		o.Slots = func() string { return s.mover.Info() }
-		o.ClusterInfo = func() string { return s.bus.InfoText() }
-	}
-	o.Simulated = s.env.simulated()
 	return observe.New(o)
+}
+
+// registerStats tells the observer which parts have statistics. All parts must exist by now.
+func (s *Server) registerStats() {
+	s.observer.Register(s.net, s.tls, s.memory, s.saver, s.aof, s.repl, &s.functions, s.migrator, s.bus, stats.SourceFunc(s.collectShutdown))
+	if s.mover != nil {
+		s.observer.Register(s.mover)
+	}
 }
 
 // operatorSpecs returns the commands about the node itself.
@@ -59,6 +52,7 @@ func (s *Server) operatorSpecs() []*command.Spec {
 		Config: s.Config, Engine: s.engine, Log: s.Log, Now: s.env.Clock.Now,
 		ResetStat: func() {
 			s.observer.ResetStat()
+			s.net.ResetStat()
 			s.repl.Stats.Reset()
 			s.aof.ResetStat()
 			if s.bus != nil && s.Config.Valkey() {

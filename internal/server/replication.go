@@ -11,7 +11,6 @@ import (
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/logfmt"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/command/observe"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -175,12 +174,6 @@ func (c clusterRepl) Link() (up bool, age time.Duration) {
 	default:
 		return false, st.DownFor
 	}
-}
-
-// replCounters returns the totals of replication for INFO.
-func (s *Server) replCounters() observe.Repl {
-	st := &s.repl.Stats
-	return observe.Repl{Full: st.Full.Load(), PartialOK: st.PartialOK.Load(), PartialErr: st.PartialErr.Load(), BytesIn: st.BytesIn.Load(), BytesOut: st.BytesOut.Load(), CutOff: st.CutOff.Load()}
 }
 
 // load loads the node's data from disk and sets its position in the replication stream. It

@@ -241,6 +241,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 		moves.Safe = s.bus
 	}
 	s.migrator = migrate.New(moves)
+	s.registerStats()
 	table := s.table()
 	s.engine.SetTable(table)
 	if err := s.acl.Load(table); err != nil {
@@ -428,7 +429,7 @@ func (s *Server) noteDBs() {
 	}
 }
 
-const cronEvery = 100 * time.Millisecond
+const cronEvery = observe.TickInterval
 
 // cron does the periodic work of a node.
 func (s *Server) cron(ctx context.Context) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command/admin"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
@@ -125,13 +126,17 @@ func (s *Server) restart(orderly bool, delay time.Duration, failed func()) {
 	})
 }
 
-// endsIn reports whether a shutdown is under way, and returns for how much longer it may
-// wait for replicas.
-func (s *Server) endsIn() (left time.Duration, under bool) {
+// collectShutdown reports how long a shutdown will still wait for replicas.
+func (s *Server) collectShutdown(set *stats.Set) {
+	if !set.Begin(stats.Server) {
+		return
+	}
 	e := &s.ending
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return max(time.Until(e.late), 0), e.under
+	if e.under {
+		set.Gauge("shutdown_in_milliseconds", stats.Millis(max(time.Until(e.late), 0).Milliseconds()), "Time until the shutdown stops waiting for replicas.")
+	}
 }
 
 // abortShutdown ends a shutdown that waits for replicas, and reports whether there was one.

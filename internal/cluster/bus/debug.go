@@ -10,17 +10,6 @@ import (
 // What DEBUG changes in the bus, and INFO shows of it. Any goroutine may call these
 // methods.
 
-// LinkMemory returns the number of links and the bytes that wait to be sent on them.
-func (b *Bus) LinkMemory() (n int, bytes int64) {
-	b.links.mu.Lock()
-	defer b.links.mu.Unlock()
-	for _, l := range b.links.m {
-		_, size := l.pending()
-		bytes += int64(size)
-	}
-	return len(b.links.m), bytes
-}
-
 // KillLinks closes the links to or from a node (DEBUG CLUSTERLINK KILL). The
 // error is the reply.
 func (b *Bus) KillLinks(to, from bool, node string) error {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
@@ -49,15 +50,15 @@ func TestTally(t *testing.T) {
 	b.sent.add(frame)
 	b.sent.add(frame[:len(frame)-1])
 	b.sent.add(frame[:4])
-	got := map[string]any{}
-	line := func(name string, value any) { got[name] = value }
-	b.sent.messageLines("sent", line)
-	b.sent.byteLines("sent", line)
-	if got["cluster_stats_messages_publish_sent"] != uint64(2) || got["cluster_stats_pubsub_bytes_sent"] != uint64(2*len(frame)-1) {
-		t.Errorf("counted %v", got)
+	var got stats.Set
+	b.sent.collectMessages(&got, "sent")
+	b.sent.collectBytes(&got, "sent")
+	if got.Value("cluster_stats_messages_publish_sent").Int() != 2 || got.Value("cluster_stats_pubsub_bytes_sent").Int() != int64(2*len(frame)-1) {
+		t.Errorf("counted %v", got.Fields)
 	}
 	b.ResetStat()
-	if b.sent.byteLines("sent", line); got["cluster_stats_bytes_sent"] != uint64(0) {
-		t.Errorf("after a reset: %v", got)
+	got = stats.Set{}
+	if b.sent.collectBytes(&got, "sent"); got.Value("cluster_stats_bytes_sent").String() != "0" {
+		t.Errorf("after a reset: %v", got.Fields)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/durable/insync"
 )
 
 // status returns the view that commands use, so that a client that reads of a promotion
@@ -114,80 +113,6 @@ func replicasCommand(b *Bus, c *command.Ctx) {
 		}
 	}
 	c.EndArray(mark, count)
-}
-
-// infoCommand runs CLUSTER INFO.
-func infoCommand(b *Bus, c *command.Ctx) { c.Verbatim("txt", b.InfoText()) }
-
-// InfoText returns what CLUSTER INFO prints.
-func (b *Bus) InfoText() string {
-	v := b.Current()
-	var assigned, ok, pfail, fail int
-	for _, o := range v.Owners {
-		if o == cluster.NoSlotOwner {
-			continue
-		}
-		assigned++
-		switch f := v.Nodes[o].Flags; {
-		case f.Has(cluster.FlagFail):
-			fail++
-		case f.Has(cluster.FlagPFail):
-			pfail++
-		default:
-			ok++
-		}
-	}
-	state, refusal := "ok", cmp.Or(v.SafeRefusal(), b.whyLeaseOver(v))
-	if v.State != cluster.StateOK || refusal != "" {
-		state = "fail"
-	}
-	var out strings.Builder
-	line := func(name string, value any) { fmt.Fprintf(&out, "%s:%v\r\n", name, value) }
-	line("cluster_state", state)
-	if reason := cmp.Or(refusal, v.Reason); reason != "" {
-		line("cluster_state_reason", reason)
-	}
-	line("cluster_slots_assigned", assigned)
-	line("cluster_slots_ok", ok)
-	line("cluster_slots_pfail", pfail)
-	line("cluster_slots_fail", fail)
-	line("cluster_known_nodes", len(v.Nodes))
-	line("cluster_size", v.Size)
-	line("cluster_current_epoch", v.CurrentEpoch)
-	if safe := v.Safe; safe.On || safe.Mixed {
-		state := "yes"
-		switch {
-		case safe.Mixed:
-			state = "mixed"
-		case !safe.Leads && v.Myself().Flags.Has(cluster.FlagPrimary) && !safe.Idle:
-			state = "waiting"
-		}
-		line("cluster_safe_writes", state)
-		if safe.Holds() && safe.Leads && b.opt.Engine.Gate(engine.GateMinReplicas) {
-			line("cluster_safe_reason", insync.ReadOnlyReason)
-		}
-		line("cluster_safe_members", len(safe.Must))
-		line("cluster_safe_gaps", safe.Gaps)
-	}
-	line("cluster_my_epoch", v.Myself().ConfigEpoch)
-	if v.ClusterID != 0 {
-		line("cluster_id", fmt.Sprintf("%016x", v.ClusterID))
-	}
-	b.sent.messageLines("sent", line)
-	b.received.messageLines("received", line)
-	line("total_cluster_links_buffer_limit_exceeded", b.limitHits.Load())
-	if !b.opt.Engine.Env.Valkey {
-		return out.String()
-	}
-	b.sent.byteLines("sent", line)
-	b.received.byteLines("received", line)
-	nodes, voters := failing(v, cluster.FlagPFail)
-	line("cluster_nodes_pfail", nodes)
-	line("cluster_voting_nodes_pfail", voters)
-	nodes, voters = failing(v, cluster.FlagFail)
-	line("cluster_nodes_fail", nodes)
-	line("cluster_voting_nodes_fail", voters)
-	return out.String()
 }
 
 // linksCommand runs CLUSTER LINKS.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"sync/atomic"
 
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/cluster"
 )
 
@@ -27,26 +28,26 @@ func (t *tally) add(frame []byte) {
 	}
 }
 
-func (t *tally) messageLines(dir string, line func(name string, value any)) {
+func (t *tally) collectMessages(s *stats.Set, dir string) {
 	total := uint64(0)
 	for i := range t {
 		n := t[i].messages.Load()
 		if n > 0 {
-			line("cluster_stats_messages_"+cluster.Type(i).String()+"_"+dir, n)
+			s.Counter("cluster_stats_messages_"+cluster.Type(i).String()+"_"+dir, stats.Uint(n), "Messages "+dir+" on the bus.")
 		}
 		total += n
 	}
-	line("cluster_stats_messages_"+dir, total)
+	s.Counter("cluster_stats_messages_"+dir, stats.Uint(total), "Messages "+dir+" on the bus.")
 }
 
-func (t *tally) byteLines(dir string, line func(name string, value any)) {
+func (t *tally) collectBytes(s *stats.Set, dir string) {
 	total := uint64(0)
 	for i := range t {
 		total += t[i].bytes.Load()
 	}
-	line("cluster_stats_bytes_"+dir, total)
-	line("cluster_stats_pubsub_bytes_"+dir, t[cluster.TypePublish].bytes.Load()+t[cluster.TypePublishShard].bytes.Load())
-	line("cluster_stats_module_bytes_"+dir, t[cluster.TypeModule].bytes.Load())
+	s.Counter("cluster_stats_bytes_"+dir, stats.Uint(total).In(stats.UnitBytes), "Bytes "+dir+" on the bus.")
+	s.Counter("cluster_stats_pubsub_bytes_"+dir, stats.Uint(t[cluster.TypePublish].bytes.Load()+t[cluster.TypePublishShard].bytes.Load()).In(stats.UnitBytes), "Bytes "+dir+" on the bus.")
+	s.Counter("cluster_stats_module_bytes_"+dir, stats.Uint(t[cluster.TypeModule].bytes.Load()).In(stats.UnitBytes), "Bytes "+dir+" on the bus.")
 }
 
 // ResetStat zeroes the counters of CLUSTER INFO.

@@ -1,9 +1,10 @@
 package slotmove
 
 import (
-	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/stats"
 )
 
 // Stats are totals since the start.
@@ -41,8 +42,11 @@ func (s *Stats) ended(state State) {
 	}
 }
 
-// Info returns the lines for INFO.
-func (m *Mover) Info() string {
+// Collect implements stats.Source.
+func (m *Mover) Collect(s *stats.Set) {
+	if !s.Begin(stats.Cluster) {
+		return
+	}
 	m.mu.Lock()
 	exports, imports := len(m.exports), len(m.imports)+len(m.tracked)
 	var lag int64
@@ -50,20 +54,17 @@ func (m *Mover) Info() string {
 		lag += x.lagging.Load()
 	}
 	m.mu.Unlock()
-	s := &m.stats
-	var b []byte
-	line := func(name string, n int64) { b = fmt.Appendf(b, "slot_migration_%s:%d\r\n", name, n) }
-	line("active_exports", int64(exports))
-	line("active_imports", int64(imports))
-	line("succeeded", s.Succeeded.Load())
-	line("failed", s.Failed.Load())
-	line("cancelled", s.Cancelled.Load())
-	line("keys_sent", s.KeysOut.Load())
-	line("bytes_sent", s.BytesOut.Load())
-	line("lag_bytes", lag)
-	line("throttle_pulses", s.Pulses.Load())
-	line("throttle_usec", s.ThrottleMicros.Load())
-	line("last_pause_usec", s.LastPauseMicros.Load())
-	line("max_pause_usec", s.MaxPause.Load())
-	return string(b)
+	st := &m.stats
+	s.Gauge("slot_migration_active_exports", stats.Int(exports), "Slot migrations that send.")
+	s.Gauge("slot_migration_active_imports", stats.Int(imports), "Slot migrations that receive.")
+	s.Counter("slot_migration_succeeded", stats.Int(st.Succeeded.Load()), "Slot migrations that succeeded.")
+	s.Counter("slot_migration_failed", stats.Int(st.Failed.Load()), "Slot migrations that failed.")
+	s.Counter("slot_migration_cancelled", stats.Int(st.Cancelled.Load()), "Slot migrations that were cancelled.")
+	s.Counter("slot_migration_keys_sent", stats.Int(st.KeysOut.Load()), "Keys sent by slot migrations.")
+	s.Counter("slot_migration_bytes_sent", stats.Bytes(st.BytesOut.Load()), "Bytes sent by slot migrations.")
+	s.Gauge("slot_migration_lag_bytes", stats.Bytes(lag), "Bytes that targets of slot migrations have not run yet.")
+	s.Counter("slot_migration_throttle_pulses", stats.Int(st.Pulses.Load()), "Times that writers of moving slots were slowed down.")
+	s.Counter("slot_migration_throttle_usec", stats.Micros(st.ThrottleMicros.Load()), "Time for which writers of moving slots were slowed down.")
+	s.Gauge("slot_migration_last_pause_usec", stats.Micros(st.LastPauseMicros.Load()), "Pause of writes at the last hand-over of slots.")
+	s.Gauge("slot_migration_max_pause_usec", stats.Micros(st.MaxPause.Load()), "Longest pause of writes at a hand-over of slots.")
 }

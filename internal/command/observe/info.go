@@ -2,98 +2,100 @@ package observe
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/compat"
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 )
 
-// text collects the lines of INFO.
-type text struct{ b []byte }
-
-func (t *text) line(name string, value any) { t.b = fmt.Appendf(t.b, "%s:%v\r\n", name, value) }
-func (t *text) format(name, format string, args ...any) {
-	t.b = append(append(t.b, name...), ':')
-	t.b = fmt.Appendf(t.b, format, args...)
-	t.b = append(t.b, '\r', '\n')
-}
-func (t *text) flag(name string, on bool) {
-	n := 0
-	if on {
-		n = 1
-	}
-	t.line(name, n)
-}
-
-// size writes a size in bytes and in readable form.
-func (t *text) size(name string, n int64) {
-	t.line(name, n)
-	t.line(name+"_human", human(n))
-}
-
-// A section of INFO.
-type section struct {
-	name, title string
-	part        part
-	write       func(ob *Observer, t *text, global bool)
-}
-
-// part says when a section is shown that is not named.
-type part int
+// visibility says which arguments of INFO, other than its name, select a section.
+type visibility int
 
 const (
-	never     part = iota
-	ofAll          // by INFO all
-	byDefault      // by INFO without arguments too
+	byNameOnly visibility = iota
+	inAll                 // INFO all and INFO everything
+	inDefault             // INFO without arguments too
 )
 
-// The sections in the order in which they are printed, whatever the order of
-// the arguments.
-var sections = []section{
-	{"server", "Server", byDefault, (*Observer).server},
-	{"tls", "TLS", never, (*Observer).tls}, // it is a part of server
-	{"clients", "Clients", byDefault, (*Observer).clients},
-	{"memory", "Memory", byDefault, (*Observer).memory},
-	{"persistence", "Persistence", byDefault, (*Observer).persistence},
-	{"stats", "Stats", byDefault, (*Observer).stats},
-	{"replication", "Replication", byDefault, (*Observer).replication},
-	{"cpu", "CPU", byDefault, (*Observer).cpu},
-	{"modules", "Modules", byDefault, func(*Observer, *text, bool) {}},
-	{"commandstats", "Commandstats", ofAll, (*Observer).commandStats},
-	{"errorstats", "Errorstats", byDefault, (*Observer).errorStats},
-	{"latencystats", "Latencystats", ofAll, (*Observer).latencyStats},
-	{"cluster", "Cluster", byDefault, (*Observer).cluster},
-	{"keyspace", "Keyspace", byDefault, (*Observer).keyspace},
-	{"debug", "Debug", never, (*Observer).cycleDetails},
-	{"keysizes", "Keysizes", never, (*Observer).keySizes}, // as it takes long
+// infoSections are the sections in the order in which INFO prints them, whatever the order of
+// its arguments.
+var infoSections = []struct {
+	id    stats.Section
+	title string
+	shown visibility
+}{
+	{stats.Server, "Server", inDefault},
+	{stats.TLS, "TLS", byNameOnly}, // section Server has the same fields
+	{stats.Clients, "Clients", inDefault},
+	{stats.Memory, "Memory", inDefault},
+	{stats.Persistence, "Persistence", inDefault},
+	{stats.Stats, "Stats", inDefault},
+	{stats.Replication, "Replication", inDefault},
+	{stats.CPU, "CPU", inDefault},
+	{stats.Modules, "Modules", inDefault},
+	{stats.CommandStats, "Commandstats", inAll},
+	{stats.ErrorStats, "Errorstats", inDefault},
+	{stats.LatencyStats, "Latencystats", inAll},
+	{stats.Cluster, "Cluster", inDefault},
+	{stats.Keyspace, "Keyspace", inDefault},
+	{stats.Debug, "Debug", byNameOnly},
+	{stats.KeySizes, "Keysizes", byNameOnly}, // it looks at every key
 }
 
-// Info returns the text of INFO with the given arguments. global says that the caller holds
-// the global lock.
-func (ob *Observer) Info(args []string, global bool) string {
-	wanted := map[string]bool{}
+// selectSections returns the sections that the arguments of INFO ask for.
+func selectSections(args []string) (selected []stats.Section) {
 	if len(args) == 0 {
 		args = []string{"default"}
 	}
-	for _, a := range args {
-		a = strings.ToLower(a)
-		for _, s := range sections {
-			if a == s.name || (a == "all" || a == "everything") && s.part >= ofAll || a == "default" && s.part == byDefault {
-				wanted[s.name] = true
-			}
+	for _, s := range infoSections {
+		if slices.ContainsFunc(args, func(a string) bool {
+			a = strings.ToLower(a)
+			return a == string(s.id) || (a == "all" || a == "everything") && s.shown >= inAll || a == "default" && s.shown == inDefault
+		}) {
+			selected = append(selected, s.id)
 		}
 	}
-	var t text
-	for _, s := range sections {
-		if !wanted[s.name] {
+	return selected
+}
+
+// collect returns all fields of some sections.
+func (ob *Observer) collect(sections []stats.Section, globalLock bool) *stats.Set {
+	s := ob.collectOthers(sections, globalLock)
+	ob.collectOwn(s)
+	return s
+}
+
+// collectOthers returns the fields that other packages have in some sections.
+func (ob *Observer) collectOthers(sections []stats.Section, globalLock bool) *stats.Set {
+	s := &stats.Set{Sections: sections, Now: ob.o.Engine.Clock.Now(), GlobalLock: globalLock}
+	ob.o.Engine.Collect(s)
+	for _, source := range ob.sources {
+		source.Collect(s)
+	}
+	compat.CollectConstants(s)
+	return s
+}
+
+// Info returns the text of INFO with the given arguments. globalLock says that the caller holds
+// the global lock.
+func (ob *Observer) Info(args []string, globalLock bool) string {
+	set := ob.collect(selectSections(args), globalLock)
+	var b []byte
+	for _, s := range infoSections {
+		if !slices.Contains(set.Sections, s.id) {
 			continue
 		}
-		if len(t.b) > 0 {
-			t.b = append(t.b, '\r', '\n')
+		if len(b) > 0 {
+			b = append(b, "\r\n"...)
 		}
-		t.b = fmt.Appendf(t.b, "# %s\r\n", s.title)
-		s.write(ob, &t, global)
+		b = fmt.Appendf(b, "# %s\r\n", s.title)
+		for _, f := range inInfoOrder(set, s.id) {
+			b = f.AppendLine(b)
+		}
 	}
-	return string(t.b)
+	return string(b)
 }
 
 func (ob *Observer) info(c *command.Ctx) {

@@ -5,27 +5,29 @@ import (
 	"math/bits"
 	"strconv"
 
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// keySizes returns the lines of INFO keysizes: for each database and type how many values
-// have 0, 1, 2 to 3, 4 to 7 and so on bytes or elements, as "db0_distrib_sets_items:1=5,4=2".
-// Nothing is counted beforehand, so it looks at every key. It locks one slot at a time,
-// unless the caller holds the global lock (global). If it gives up waiting for a slot
-// (store.Store.LockUnless), it returns no lines rather than wrong counts.
-func keySizes(st *store.Store, global bool, giveUp func() bool) string {
-	var out []byte
+// keySizes adds the rows of INFO keysizes: for each database and type, how many values have 0, 1,
+// 2 to 3, 4 to 7 and so on bytes or elements, as in "db0_distrib_sets_items:1=5,4=2".
+// Nothing is counted beforehand, so it looks at every key. It locks one slot at a time, unless
+// the caller holds the global lock. If it gives up waiting for a slot (store.Store.LockUnless),
+// it adds no rows rather than wrong counts.
+func keySizes(s *stats.Set, st *store.Store, giveUp func() bool) {
+	before := len(s.Fields)
 	for i := range st.DBs() {
 		if st.DB(i).Empty() {
 			continue
 		}
 		var counts [store.MaxTypes][65]int
 		for cursor, ok := uint64(0), true; ; {
-			cursor, ok = st.DB(i).ScanUnless(cursor, 1000, global, giveUp, func(o *store.Obj) {
+			cursor, ok = st.DB(i).ScanUnless(cursor, 1000, s.GlobalLock, giveUp, func(o *store.Obj) {
 				counts[o.Type()][bits.Len(uint(o.Len()))]++
 			})
 			if !ok {
-				return ""
+				s.Fields = s.Fields[:before]
+				return
 			}
 			if cursor == 0 {
 				break
@@ -35,19 +37,17 @@ func keySizes(st *store.Store, global bool, giveUp func() bool) string {
 			if t.SizeLabel == "" {
 				continue
 			}
-			before := fmt.Sprintf("db%d_distrib_%s:", i, t.SizeLabel)
+			var columns []stats.Column
 			for n, count := range counts[t.ID] {
 				if count > 0 {
-					out = fmt.Appendf(out, "%s%s=%d", before, sizeLabel(n), count)
-					before = ","
+					columns = append(columns, stats.Col(sizeLabel(n), stats.Int(count)))
 				}
 			}
-			if before == "," {
-				out = append(out, '\r', '\n')
+			if len(columns) > 0 {
+				s.Row(fmt.Sprintf("db%d_distrib_", i), t.SizeLabel, columns...)
 			}
 		}
 	}
-	return string(out)
 }
 
 // sizeLabel names the sizes of n bits by the smallest: 0, 1, 2, 4 ... 512, 1K, 2K ...

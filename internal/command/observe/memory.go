@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
@@ -45,7 +46,7 @@ func memoryUsage(c *command.Ctx) {
 }
 
 func (ob *Observer) memoryStats(c *command.Ctx) {
-	u, scripts := ob.usage(), ob.scriptMemory()
+	u, info := ob.usage(), ob.collectOthers([]stats.Section{stats.Memory}, c.Global)
 	keys := 0
 	st := ob.o.Engine.Store
 	type dbSize struct{ i, keys, volatile int }
@@ -77,8 +78,8 @@ func (ob *Observer) memoryStats(c *command.Ctx) {
 	num("clients.normal", u.clients.normalBytes)
 	num("cluster.links", u.buffers.Links)
 	num("aof.buffer", u.buffers.AOF)
-	num("lua.caches", scripts.scriptText)
-	num("functions.caches", scripts.functionText)
+	num("lua.caches", info.Value("used_memory_scripts_eval").Int())
+	num("functions.caches", info.Value("used_memory_functions").Int())
 	for _, d := range dbs {
 		n++
 		c.BulkString("db." + strconv.Itoa(d.i))
@@ -111,7 +112,7 @@ func (ob *Observer) memoryStats(c *command.Ctx) {
 	num("go.heap", u.goHeap)
 	num("go.total", u.goTotal)
 	num(c.Env.Say("replica.fullsync.buffer", "replicas.repl.buffer"), u.buffers.Ahead)
-	num("script.VMs", scripts.scriptCode+scripts.functionCode)
+	num("script.VMs", info.Value("used_memory_vm_total").Int())
 	num("overhead.db.hashtable.rehashing", ob.o.Heap.Resizing.Bytes.Load())
 	num("db.dict.rehashing.count", ob.o.Heap.Resizing.Tables.Load())
 	num("allocator.muzzy", 0) // what the system may take back counts as given back
@@ -137,22 +138,22 @@ const (
 func (ob *Observer) memoryDoctor(c *command.Ctx) {
 	u := ob.usage()
 	if u.used < doctorLeast {
-		c.Verbatim("txt", fmt.Sprintf("Only %s are in use: too little to say anything about.\n", human(u.used)))
+		c.Verbatim("txt", fmt.Sprintf("Only %s are in use: too little to say anything about.\n", stats.Human(u.used)))
 		return
 	}
 	var b strings.Builder
 	if r := ratio(u.peak, u.used); r > doctorPeak {
-		fmt.Fprintf(&b, " * Peak: at its peak the node used %s, %.1f times as much as now. Freed memory goes back to the system by itself.\n", human(u.peak), r)
+		fmt.Fprintf(&b, " * Peak: at its peak the node used %s, %.1f times as much as now. Freed memory goes back to the system by itself.\n", stats.Human(u.peak), r)
 	}
 	if r := ratio(u.held, u.data); r > doctorFree && u.held-u.data > 10<<20 {
-		fmt.Fprintf(&b, " * Fragmentation: %s of the pages taken hold no object (ratio %.2f). Values of other sizes than before may fill them.\n", human(u.held-u.data), r)
+		fmt.Fprintf(&b, " * Fragmentation: %s of the pages taken hold no object (ratio %.2f). Values of other sizes than before may fill them.\n", stats.Human(u.held-u.data), r)
 	}
 	if r := ratio(u.rss, u.held+u.retained); r > doctorResident && u.rss-u.held > 10<<20 {
-		fmt.Fprintf(&b, " * Resident memory: the process has %s, %.2f times what the data takes. Go's runtime holds %s of it.\n", human(u.rss), r, human(u.goTotal))
+		fmt.Fprintf(&b, " * Resident memory: the process has %s, %.2f times what the data takes. Go's runtime holds %s of it.\n", stats.Human(u.rss), r, stats.Human(u.goTotal))
 	}
 	if n := u.clients.normal; n > 0 && u.clients.normalBytes/int64(n) > doctorClients {
 		fmt.Fprintf(&b, " * Clients: their buffers take %s, %s each. Look at CLIENT LIST for large qbuf and omem.\n",
-			human(u.clients.normalBytes), human(u.clients.normalBytes/int64(n)))
+			stats.Human(u.clients.normalBytes), stats.Human(u.clients.normalBytes/int64(n)))
 	}
 	if b.Len() == 0 {
 		b.WriteString("Nothing unusual about this node's memory.\n")
@@ -167,16 +168,16 @@ func (ob *Observer) memoryMallocStats(c *command.Ctx) {
 	s := ob.o.Heap.Stats()
 	var b strings.Builder
 	fmt.Fprintf(&b, "allocator    skein-%s\n", ob.o.Build)
-	fmt.Fprintf(&b, "region       %s reserved, used up to %s\n", human(s.Reserved), human(s.Top))
-	fmt.Fprintf(&b, "used         %s (%d bytes)\n", human(s.Used), s.Used)
+	fmt.Fprintf(&b, "region       %s reserved, used up to %s\n", stats.Human(s.Reserved), stats.Human(s.Top))
+	fmt.Fprintf(&b, "used         %s (%d bytes)\n", stats.Human(s.Used), s.Used)
 	for p := range s.ByPurpose {
-		fmt.Fprintf(&b, "  %-10s %s (%d bytes)\n", mem.Purpose(p), human(s.ByPurpose[p]), s.ByPurpose[p])
+		fmt.Fprintf(&b, "  %-10s %s (%d bytes)\n", mem.Purpose(p), stats.Human(s.ByPurpose[p]), s.ByPurpose[p])
 	}
-	fmt.Fprintf(&b, "held         %s in pages\n", human(s.Held))
-	fmt.Fprintf(&b, "retained     %s to be given back\n", human(s.Retained))
+	fmt.Fprintf(&b, "held         %s in pages\n", stats.Human(s.Held))
+	fmt.Fprintf(&b, "retained     %s to be given back\n", stats.Human(s.Retained))
 	fmt.Fprintf(&b, "shards       %d\n", s.Shards)
 	heap, total := goMemory()
-	fmt.Fprintf(&b, "go heap      %s live, %s in all\n", human(heap), human(total))
+	fmt.Fprintf(&b, "go heap      %s live, %s in all\n", stats.Human(heap), stats.Human(total))
 	c.Verbatim("txt", b.String())
 }
 
@@ -190,7 +191,7 @@ func memoryHelp(c *command.Ctx) {
 	c.Help("DOCTOR",
 		"    What is unusual about the memory, in words.",
 		"MALLOC-STATS",
-		"    The books of the allocator.",
+		"    Statistics of the allocator.",
 		"PURGE",
 		"    Give free memory back to the system.",
 		"STATS",

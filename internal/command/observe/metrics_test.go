@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -13,16 +14,23 @@ import (
 // format, a name's samples come together behind one TYPE, no sample twice.
 func TestMetricsAreWellFormed(t *testing.T) {
 	ob, _ := newTest(t)
-	ob.o.ClusterInfo = func() string { return "cluster_state:ok\r\ncluster_slots_fail:3\r\n" }
-	ob.o.Replication = func() string {
-		return "role:master\r\nslave0:ip=10.0.0.1,port=7001,state=online,offset=14,lag=1\r\nmaster_link_status:down\r\n"
-	}
+	ob.Register(stats.SourceFunc(func(s *stats.Set) {
+		if s.Begin(stats.ClusterInfo) {
+			s.Gauge("cluster_state", stats.State(true, "ok", "fail"), "State.")
+			s.Gauge("cluster_slots_fail", stats.Int(3), "Slots.")
+		}
+		if s.Begin(stats.Replication) {
+			s.Row("slave", "0", stats.Col("ip", stats.String("10.0.0.1")), stats.Col("port", stats.Int(7001)),
+				stats.Col("state", stats.String("online")), stats.Col("offset", stats.Int(14)), stats.Col("lag", stats.Seconds(1)))
+			s.Gauge("master_link_status", stats.State(false, "up", "down"), "Link.")
+		}
+	}))
 	ob.o.Engine.Stats.CountError(`ODD"\thing x`)
-	stats := ob.o.Engine.Stats.Command(ob.o.Engine.Table.ByName("slowlog|get"))
-	stats.Calls.Add(2)
-	stats.Nanos.Add(3_000_000)
-	stats.Hist[0].Add(1)
-	stats.Hist[3].Add(1)
+	p := ob.o.Engine.Stats.Command(ob.o.Engine.Table.ByName("slowlog|get"))
+	p.Calls.Add(2)
+	p.Nanos.Add(3_000_000)
+	p.Hist[0].Add(1)
+	p.Hist[3].Add(1)
 	text := string(ob.Metrics())
 	form := regexp.MustCompile(`^(redis_[a-z_0-9]+)(\{([a-z_]+="([^"\\]|\\.)*",?)+\})? -?[0-9.e+-]+$`)
 	current, seen, samples := "", map[string]bool{}, map[string]bool{}

@@ -1,11 +1,12 @@
-// Package observe reports how a node is doing: INFO, SLOWLOG, LATENCY, MEMORY, and /metrics
-// for monitoring systems. It changes nothing but its own records. It asks other parts
-// (replication, persistence, the bus, connections) about themselves through the functions
-// in Options.
+// Package observe reports how a node is doing: INFO, /metrics, SLOWLOG, LATENCY and MEMORY.
 //
-// Read observe.go, info.go, sections.go, sampler.go, slowlog.go, latency.go,
-// memory.go, usage.go, metrics.go, noteworthy.go, system.go. Methods may be called
-// from any goroutine.
+// Other packages describe their own statistics (see package stats). This one collects them, and
+// prints the same values as INFO text or in the Prometheus format. It adds what no other package
+// knows: facts about the process, sampled rates, and where the memory goes. It changes nothing
+// but its own records.
+//
+// Read observe.go, info.go, order.go, metrics.go, sections.go, then the commands in slowlog.go,
+// latency.go and memory.go. Methods may be called from any goroutine.
 package observe
 
 import (
@@ -13,12 +14,13 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/journal"
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 )
 
-// Options are the parts to look at. A nil function means that the part does not exist; INFO
-// then shows what redis-server shows in that case.
+// Options are the parts of the node to report on. The functions may be nil.
 type Options struct {
 	Config *config.Config
 	Engine *engine.Engine
@@ -29,63 +31,21 @@ type Options struct {
 	// Simulated says that the node has no process of its own whose memory could be sampled.
 	Simulated bool
 
-	Net          func() Net // connections
-	Certificates func() Certificates
+	Events *journal.Journal // may be nil
 
-	// Sections written by the parts they are about, as lines "name:value\r\n".
-	Persistence func() string
-	Replication func() string
-	Slots       func() string // of section Cluster
-
-	// ClusterInfo is the text of CLUSTER INFO, for the metrics; nil in
-	// standalone mode.
-	ClusterInfo func() string
-
-	Repl    func() Repl    // counters of replication for section Stats
+	Traffic func() Traffic // sampled ten times a second
 	Buffers func() Buffers // memory other than data
 	Counted func() int64   // the memory that maxmemory limits; nil: only the data
-	Links   func() int     // bus connections
-	// Moves returns how many connections MIGRATE keeps, and whether writes wait for a
-	// hand-over of slots. It may be nil.
-	Moves func() (kept int, paused bool)
-	// Container returns how much memory the process's control group may use and how much of
-	// it data may take, 0 without a limit. It may be nil.
+	// Container returns the memory limit of the control group, and the part that data may take.
 	Container func() (limit, room int64)
-
-	Events func() map[string]int64 // number of the journal's events, by kind
-
-	EndsIn func() (left time.Duration, under bool) // for a shutdown that waits for replicas
-
-	Functions func() (libraries, functions int, bytes int64)
-	Scripts   func() (kept int, bytes, evicted int64)
-	// Compiled returns the bytes of the compiled code of scripts and of libraries.
-	Compiled func() (scripts, libraries int64)
+	// SlotsPaused reports whether writes wait for a hand-over of slots.
+	SlotsPaused func() bool
 }
 
-// Net are totals of client connections.
-type Net struct {
-	Connections                     int64 // open now
-	Accepted, Rejected              int64
-	BytesIn, BytesOut, Reads, Sends int64
-	Rings                           int   // io_uring instances in use
-	RingCalls, RingMoves            int64 // their system calls, and the reads and sends made by them
-	InputCuts, OutputCuts           int64 // connections closed because a buffer passed its limit
-}
-
-// Certificates are those that TLS uses. One without a serial number does not exist.
-type Certificates struct{ Server, Client, CA Certificate }
-
-// Certificate is what INFO shows of a certificate.
-type Certificate struct {
-	Serial string // hexadecimal
-	Ends   time.Time
-}
-
-// Repl are totals of replication.
-type Repl struct {
-	Full, PartialOK, PartialErr int64
-	CutOff                      int64 // replicas, at their output limit
-	BytesIn, BytesOut           int64
+// Traffic holds the totals from which the observer computes rates.
+type Traffic struct {
+	BytesIn, BytesOut, Reads int64 // of client connections
+	ReplIn, ReplOut          int64 // bytes of replication
 }
 
 // Buffers is memory that holds no data of the keyspace.
@@ -121,7 +81,7 @@ type Observer struct {
 	peak     atomic.Int64
 	sample   sampler
 	notes    noteworthy
-	netBase  atomic.Pointer[Net] // totals at the last CONFIG RESETSTAT
+	sources  []stats.Source
 }
 
 // New returns an observer. The engine can be set later, with Attach, because it needs
@@ -130,43 +90,21 @@ func New(o Options) *Observer {
 	ob := &Observer{o: o, Slow: NewSlowLog(), Requests: NewSlowLog(), Replies: NewSlowLog(), Latency: NewLatency()}
 	ob.baseline = o.Heap.Used()
 	ob.peak.Store(ob.baseline)
-	ob.netBase.Store(&Net{})
 	return ob
 }
 
 // Attach sets the engine. Call it before the first command.
 func (ob *Observer) Attach(e *engine.Engine) { ob.o.Engine, ob.start = e, e.Started() }
 
+// Register adds sources of statistics, which are asked in this order. The engine is one
+// already. Call it before the first command.
+func (ob *Observer) Register(sources ...stats.Source) { ob.sources = append(ob.sources, sources...) }
+
 // ResetStat zeroes what CONFIG RESETSTAT must zero besides the engine's counters.
 func (ob *Observer) ResetStat() {
-	n := ob.rawNet()
-	ob.netBase.Store(&n)
 	ob.peak.Store(ob.used(ob.buffers()))
 	ob.sample.reset()
 	ob.o.Engine.Env.CrossSlot.Store(0)
-}
-
-func (ob *Observer) rawNet() Net {
-	if ob.o.Net == nil {
-		return Net{}
-	}
-	return ob.o.Net()
-}
-
-// net returns the totals since the last CONFIG RESETSTAT.
-func (ob *Observer) net() Net {
-	n, base := ob.rawNet(), ob.netBase.Load()
-	n.Accepted -= base.Accepted
-	n.Rejected -= base.Rejected
-	n.BytesIn -= base.BytesIn
-	n.BytesOut -= base.BytesOut
-	n.Reads -= base.Reads
-	n.Sends -= base.Sends
-	n.RingCalls -= base.RingCalls
-	n.InputCuts -= base.InputCuts
-	n.OutputCuts -= base.OutputCuts
-	n.RingMoves -= base.RingMoves
-	return n
 }
 
 func (ob *Observer) buffers() Buffers {
@@ -176,9 +114,9 @@ func (ob *Observer) buffers() Buffers {
 	return ob.o.Buffers()
 }
 
-func (ob *Observer) repl() Repl {
-	if ob.o.Repl == nil {
-		return Repl{}
+func (ob *Observer) traffic() Traffic {
+	if ob.o.Traffic == nil {
+		return Traffic{}
 	}
-	return ob.o.Repl()
+	return ob.o.Traffic()
 }

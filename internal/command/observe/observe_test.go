@@ -2,12 +2,12 @@ package observe
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
@@ -42,32 +42,6 @@ func fields(info string) (names []string) {
 		names = append(names, name)
 	}
 	return names
-}
-
-// Goal: tools that read redis-server's INFO find every field, in the same
-// section and order. The file holds the names that 7.0.15 prints.
-func TestInfoHasTheFieldsOfRedis(t *testing.T) {
-	ob, _ := newTest(t)
-	golden, err := os.ReadFile("testdata/info-7.0.15.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := fields(ob.Info([]string{"everything"}, false))
-	i := 0
-	for _, want := range strings.Split(strings.TrimSpace(string(golden)), "\n") {
-		if want == "" {
-			continue
-		}
-		at := i
-		for at < len(got) && got[at] != want {
-			at++
-		}
-		if at == len(got) {
-			t.Errorf("INFO lacks %q behind %q", want, got[max(i-1, 0)])
-			continue
-		}
-		i = at + 1
-	}
 }
 
 func TestInfoSections(t *testing.T) {
@@ -239,7 +213,7 @@ func TestRates(t *testing.T) {
 
 func TestHuman(t *testing.T) {
 	for n, want := range map[int64]string{0: "0B", 1023: "1023B", 1024: "1.00K", 916288: "894.81K", 25276514304: "23.54G", 3 << 20: "3.00M", 1 << 40: "1.00T"} {
-		if got := human(n); got != want {
+		if got := stats.Human(n); got != want {
 			t.Errorf("human(%d) = %s, want %s", n, got, want)
 		}
 	}

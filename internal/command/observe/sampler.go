@@ -4,9 +4,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/stats"
 )
 
-// Rates are averages over the last samples, which are taken every 100 ms, as in Redis.
+// TickInterval is how often a node does its periodic work and calls Tick, whatever hz is set to.
+const TickInterval = 100 * time.Millisecond
+
+// Rates are averages over the last samples, one for each Tick, as in Redis.
 const samples = 16
 
 // series is a counter that is read at intervals.
@@ -51,7 +56,7 @@ func (ob *Observer) Tick() {
 			break
 		}
 	}
-	n, r := ob.rawNet(), ob.repl()
+	t := ob.traffic()
 	commands := ob.o.Engine.Stats.Commands.Load()
 	var rss int64
 	if !ob.o.Simulated {
@@ -59,7 +64,7 @@ func (ob *Observer) Tick() {
 	}
 	s := &ob.sample
 	s.ticks.Add(1)
-	cycles, nanos, _ := ob.cycles(n.Reads)
+	cycles, nanos, _ := ob.cycles(t.Reads)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rss = rss
@@ -72,7 +77,7 @@ func (ob *Observer) Tick() {
 	for _, x := range []struct {
 		s   *series
 		now int64
-	}{{&s.commands, commands}, {&s.netIn, n.BytesIn}, {&s.netOut, n.BytesOut}, {&s.replIn, r.BytesIn}, {&s.replOut, r.BytesOut},
+	}{{&s.commands, commands}, {&s.netIn, t.BytesIn}, {&s.netOut, t.BytesOut}, {&s.replIn, t.ReplIn}, {&s.replOut, t.ReplOut},
 		{&s.cycles, cycles}, {&s.cycleNanos, nanos}} {
 		if first {
 			x.s.last = x.now
@@ -92,11 +97,31 @@ func (s *sampler) reset() {
 	s.ticks.Store(0)
 }
 
-// rates holds a copy of the present rates, per second.
-type rates struct{ commands, netIn, netOut, replIn, replOut, cycles, cycleNanos float64 }
+// cycles returns the number of event loop cycles, their duration and the commands' part of it, in
+// nanoseconds. Dashboards show by these how busy a server is. Skein has no single event loop, so
+// each read from a client and each tick counts as a cycle, and their duration is the time of
+// commands and of expiry.
+func (ob *Observer) cycles(reads int64) (n, nanos, inCommands int64) {
+	st := ob.o.Engine.Stats
+	inCommands = st.CommandNanos()
+	return reads + ob.sample.ticks.Load(), inCommands + st.ExpireNanos.Load(), inCommands
+}
 
-func (s *sampler) rates() rates {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return rates{s.commands.rate(), s.netIn.rate(), s.netOut.rate(), s.replIn.rate(), s.replOut.rate(), s.cycles.rate(), s.cycleNanos.rate()}
+// rates adds the fields that come from sampling.
+func (ob *Observer) rates(s *stats.Set) {
+	n, nanos, inCommands := ob.cycles(s.Value("total_reads_processed").Int())
+	r := &ob.sample
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	kbps := func(bytes float64) stats.Value { return stats.Float(bytes/1024, 2) }
+	s.Gauge("instantaneous_ops_per_sec", stats.Int(int64(r.commands.rate()+0.5)), "Commands per second, averaged over the last 1.6 seconds.")
+	s.Gauge("instantaneous_input_kbps", kbps(r.netIn.rate()+r.replIn.rate()), "KB received per second.")
+	s.Gauge("instantaneous_output_kbps", kbps(r.netOut.rate()+r.replOut.rate()), "KB sent per second.")
+	s.Gauge("instantaneous_input_repl_kbps", kbps(r.replIn.rate()), "KB received from the primary per second.")
+	s.Gauge("instantaneous_output_repl_kbps", kbps(r.replOut.rate()), "KB sent to replicas per second.")
+	s.Counter("eventloop_cycles", stats.Int(n), "Reads from clients, and ticks.")
+	s.Counter("eventloop_duration_sum", stats.Micros(nanos/1000), "Time of commands and of expiry.")
+	s.Counter("eventloop_duration_cmd_sum", stats.Micros(inCommands/1000), "Time of commands.")
+	s.Gauge("instantaneous_eventloop_cycles_per_sec", stats.Int(int64(r.cycles.rate())), "Reads from clients and ticks in a second.")
+	s.Gauge("instantaneous_eventloop_duration_usec", stats.Micros(int64(r.cycleNanos.rate()/max(r.cycles.rate(), 1)+999)/1000), "Time of commands and of expiry for each read or tick.")
 }

@@ -2,7 +2,6 @@ package observe
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"runtime"
 	"runtime/metrics"
@@ -77,20 +76,4 @@ func goMemory() (heap, total int64) {
 		}
 	}
 	return int64(s[0].Value.Uint64()), int64(s[1].Value.Uint64() - s[2].Value.Uint64())
-}
-
-// human returns a size in the readable form of INFO.
-func human(n int64) string {
-	switch f := float64(n); {
-	case n < 1<<10:
-		return fmt.Sprintf("%dB", n)
-	case n < 1<<20:
-		return fmt.Sprintf("%.2fK", f/(1<<10))
-	case n < 1<<30:
-		return fmt.Sprintf("%.2fM", f/(1<<20))
-	case n < 1<<40:
-		return fmt.Sprintf("%.2fG", f/(1<<30))
-	default:
-		return fmt.Sprintf("%.2fT", f/(1<<40))
-	}
 }

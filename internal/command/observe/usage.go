@@ -32,24 +32,3 @@ func (ob *Observer) usage() (u usage) {
 	}
 	return u
 }
-
-// scriptMemory says how many scripts and functions there are, and the bytes of their texts and of
-// what these were compiled to.
-type scriptMemory struct {
-	scripts, libraries, functions int
-	scriptText, functionText      int64
-	scriptCode, functionCode      int64
-}
-
-func (ob *Observer) scriptMemory() (s scriptMemory) {
-	if ob.o.Compiled != nil {
-		s.scriptCode, s.functionCode = ob.o.Compiled()
-	}
-	if ob.o.Scripts != nil {
-		s.scripts, s.scriptText, _ = ob.o.Scripts()
-	}
-	if ob.o.Functions != nil {
-		s.libraries, s.functions, s.functionText = ob.o.Functions()
-	}
-	return s
-}

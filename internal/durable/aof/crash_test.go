@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/disk/disktest"
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/labtest"
@@ -96,13 +97,13 @@ var lives = []life{
 func waitRewrite(l *lab) bool {
 	for end := time.Now().Add(labtest.Patience); time.Now().Before(end); time.Sleep(200 * time.Microsecond) {
 		switch {
-		case resting(l.aof.Info()):
+		case resting(stats.Lines(l.aof, stats.Persistence)):
 			return true
 		case l.info("aof_rewrites_consecutive_failures") != "0":
 			return false
 		}
 	}
-	l.T.Fatalf("a rewrite does not end:\n%s", l.aof.Info())
+	l.T.Fatalf("a rewrite does not end:\n%s", stats.Lines(l.aof, stats.Persistence))
 	return false
 }
 
@@ -190,7 +191,7 @@ func TestFailAnywhere(t *testing.T) {
 						if g.push(l.Client(), 1) && l.info("aof_last_write_status") == "ok" {
 							return ""
 						}
-						return l.aof.Info()
+						return stats.Lines(l.aof, stats.Persistence)
 					})
 					f.StopAt(1)
 					l.stop()

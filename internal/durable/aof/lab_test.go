@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/labtest"
 )
@@ -84,7 +85,7 @@ func (l *lab) change(f func(*aof.Settings)) {
 
 // info is a field of the log's INFO.
 func (l *lab) info(field string) string {
-	for line := range strings.SplitSeq(l.aof.Info(), "\r\n") {
+	for line := range strings.SplitSeq(stats.Lines(l.aof, stats.Persistence), "\r\n") {
 		if v, ok := strings.CutPrefix(line, field+":"); ok {
 			return v
 		}
@@ -106,7 +107,7 @@ func (l *lab) rewrite() {
 func (l *lab) settled() {
 	l.T.Helper()
 	labtest.Eventually(l.T, func() string {
-		info := l.aof.Info()
+		info := stats.Lines(l.aof, stats.Persistence)
 		if resting(info) {
 			return ""
 		}

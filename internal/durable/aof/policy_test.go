@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/labtest"
@@ -79,7 +80,7 @@ func TestRewriteByGrowth(t *testing.T) {
 	rewrites := func(n string) {
 		t.Helper()
 		labtest.Eventually(t, func() string {
-			if info := l.aof.Info(); !resting(info) || !strings.Contains(info, "aof_rewrites:"+n+"\r\n") {
+			if info := stats.Lines(l.aof, stats.Persistence); !resting(info) || !strings.Contains(info, "aof_rewrites:"+n+"\r\n") {
 				return info
 			}
 			return ""
@@ -123,7 +124,7 @@ func TestNoSyncDuringRewrite(t *testing.T) {
 		resume := l.E.Store.Preempt(store.ForSave, "test") // the rewrite waits
 		c.Do("BGREWRITEAOF")
 		labtest.Eventually(t, func() string {
-			if info := l.aof.Info(); strings.Contains(info, "aof_current_rewrite_time_sec:-1\r\n") { // asked for, not begun
+			if info := stats.Lines(l.aof, stats.Persistence); strings.Contains(info, "aof_current_rewrite_time_sec:-1\r\n") { // asked for, not begun
 				return info
 			}
 			return ""

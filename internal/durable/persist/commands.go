@@ -2,12 +2,9 @@ package persist
 
 import (
 	"errors"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -92,58 +89,6 @@ func (s *Saver) bgsaveRun(c *command.Ctx) {
 	default:
 		c.Error("ERR " + err.Error())
 	}
-}
-
-// Info returns the RDB part of INFO's section Persistence.
-func (s *Saver) Info() string {
-	var b strings.Builder
-	line := func(name string, v any) { fmt.Fprintf(&b, "%s:%v\r\n", name, v) }
-	flag := func(on bool) int {
-		if on {
-			return 1
-		}
-		return 0
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l := s.opt.Data.Progress.Status()
-	line("loading", flag(l.Loading))
-	line("async_loading", flag(s.e.Gate(engine.GateAsyncLoading)))
-	line("current_cow_peak", 0)
-	line("current_cow_size", 0)
-	line("current_cow_size_age", 0)
-	done, total := s.e.Store.SnapshotProgress()
-	line("current_fork_perc", fmt.Sprintf("%.2f", 100*float64(done)/float64(max(total, 1))))
-	line("current_save_keys_processed", done)
-	line("current_save_keys_total", total)
-	line("rdb_changes_since_last_save", s.e.Dirty())
-	line("rdb_bgsave_in_progress", flag(s.running || s.opt.Data.Sending.Load()))
-	line("rdb_last_save_time", s.lastSave.Load())
-	status := "ok"
-	if s.failed {
-		status = "err"
-	}
-	line("rdb_last_bgsave_status", status)
-	took, current := int64(s.lastTook/time.Second), int64(-1)
-	if s.running {
-		current = int64(s.opt.Now().Sub(s.began) / time.Second)
-	}
-	line("rdb_last_bgsave_time_sec", took)
-	line("rdb_current_bgsave_time_sec", current)
-	line("rdb_saves", s.tries)
-	line("rdb_last_cow_size", 0)
-	line("rdb_last_load_keys_expired", l.Expired)
-	line("rdb_last_load_keys_loaded", l.Keys)
-	line("rdb_last_load_module_data_skipped", l.ModuleDataSkipped)
-	if l.Loading {
-		line("loading_start_time", l.Start.Unix())
-		line("loading_total_bytes", l.TotalBytes)
-		line("loading_rdb_used_mem", l.UsedMemory)
-		line("loading_loaded_bytes", l.LoadedBytes)
-		line("loading_loaded_perc", fmt.Sprintf("%.2f", l.Percent))
-		line("loading_eta_seconds", l.ETASeconds)
-	}
-	return b.String()
 }
 
 // awaitCut holds the reply to BGSAVE back, so that the file lacks what the client writes next. It gives

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
@@ -77,7 +78,7 @@ func background(n *labtest.Node) error {
 }
 
 func info(n *labtest.Node, field string) string {
-	for line := range strings.SplitSeq(n.Saver.Info(), "\r\n") {
+	for line := range strings.SplitSeq(stats.Lines(n.Saver, stats.Persistence), "\r\n") {
 		if v, ok := strings.CutPrefix(line, field+":"); ok {
 			return v
 		}

@@ -74,7 +74,7 @@ func TestFilteredReplicaGetsTheStream(t *testing.T) {
 	p := newNode(t, nil)
 	p.client().want("SET before 1", "+OK")
 	br := viewer(t, p)
-	eventually(t, "the replica online", func() bool { return strings.Contains(p.repl.Info(), "state=online") }, p.repl.Info)
+	eventually(t, "the replica online", func() bool { return strings.Contains(p.infoText(), "state=online") }, p.infoText)
 	p.client().want("SET after 2", "+OK")
 	expectCommands(t, br, "SELECT 0", "SET after 2")
 }
@@ -99,7 +99,7 @@ func TestPauseKeepsPings(t *testing.T) {
 	p.e.BeginPause("failover", p.e.Now()+60_000, false)
 	ticks := func() { // some of them: each asks for the settings
 		from := p.asked.Load()
-		eventually(t, "ticks", func() bool { return p.asked.Load() >= from+10 }, p.repl.Info)
+		eventually(t, "ticks", func() bool { return p.asked.Load() >= from+10 }, p.infoText)
 	}
 	ticks() // any PING that was under way is out
 	end := p.repl.Offset()

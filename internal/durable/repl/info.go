@@ -3,126 +3,146 @@ package repl
 import (
 	"fmt"
 	"slices"
-	"strings"
+	"strconv"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/stats"
 )
 
-// ChangeInfo returns what a replica adds to the section "persistence" of INFO: the place in the stream
-// at which its data last changed. PINGs may have come since.
-func (r *Repl) ChangeInfo() string {
-	f, st := r.shown()
-	if f == nil {
-		return ""
+// Collect implements stats.Source. It must run after the source of client connections, because
+// it adds to two of their totals.
+func (r *Repl) Collect(s *stats.Set) {
+	if s.Begin(stats.Persistence) {
+		if f, st := r.shown(); f != nil {
+			s.Gauge("skein_change_offset", stats.Int(st.Offset-r.log.KeepAliveBytes()), "Replication offset of the last change to the data.")
+		}
 	}
-	return fmt.Sprintf("skein_change_offset:%d\r\n", st.Offset-r.log.KeepAliveBytes())
+	if s.Begin(stats.Stats) {
+		st := &r.Stats
+		received := st.BytesIn.Load()
+		s.Counter("total_net_repl_input_bytes", stats.Bytes(received), "Bytes received from the primary.")
+		s.Counter("total_net_repl_output_bytes", stats.Bytes(st.BytesOut.Load()), "Bytes sent to replicas.")
+		s.Counter("sync_full", stats.Int(st.Full.Load()), "Full synchronisations given to replicas.")
+		s.Counter("sync_partial_ok", stats.Int(st.PartialOK.Load()), "Partial synchronisations given to replicas.")
+		s.Counter("sync_partial_err", stats.Int(st.PartialErr.Load()), "Partial synchronisations denied.")
+		s.Contribute("total_net_input_bytes", received)
+		s.Contribute("client_output_buffer_limit_disconnections", st.CutOff.Load())
+	}
+	if s.Begin(stats.Replication) {
+		now := r.clock.Now()
+		r.collectRole(s, now)
+		r.collectReplicas(s, now)
+		r.collectHistory(s)
+	}
 }
 
-// Info returns the section "replication" of INFO, without its heading.
-func (r *Repl) Info() string {
-	var b strings.Builder
-	s := r.o.Settings()
-	now := r.clock.Now()
-	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\r\n", args...) }
-	truth := func(v bool) int {
-		if v {
-			return 1
-		}
-		return 0
+// collectRole adds the node's role and, on a replica, the state of its link.
+func (r *Repl) collectRole(s *stats.Set, now time.Time) {
+	f, st := r.shown()
+	if f == nil {
+		s.Text("role", "master")
+		return
 	}
-	if f, st := r.shown(); f == nil {
-		line("role:master")
-	} else {
-		line("role:slave")
-		line("master_host:%s", f.host)
-		line("master_port:%d", f.port)
-		link := "down"
-		if st.LinkUp {
-			link = "up"
-		}
-		line("master_link_status:%s", link)
-		io := int64(-1)
-		if st.SinceIO >= 0 && st.LinkUp {
-			io = int64(st.SinceIO / time.Second)
-		}
-		line("master_last_io_seconds_ago:%d", io)
-		line("master_sync_in_progress:%d", truth(st.Sync))
-		line("slave_read_repl_offset:%d", max(st.Offset, f.readTo.Load()))
-		line("slave_repl_offset:%d", st.Offset)
-		if s.RDBChannel || s.DualChannel {
-			buffer := r.e.Env.Say("replica_full_sync_buffer", "replicas_repl_buffer")
-			line("%s_size:%d", buffer, r.ahead.now.Load())
-			line("%s_peak:%d", buffer, r.ahead.peak.Load())
-		}
-		if st.Sync {
-			left, perc := int64(0), 0.0
-			if st.SyncTotal > 0 {
-				left, perc = st.SyncTotal-st.SyncRead, float64(st.SyncRead)/float64(st.SyncTotal)*100
-			}
-			line("master_sync_total_bytes:%d", st.SyncTotal)
-			line("master_sync_read_bytes:%d", st.SyncRead)
-			line("master_sync_left_bytes:%d", left)
-			line("master_sync_perc:%.2f", perc)
-			line("master_sync_last_io_seconds_ago:%d", int64(now.Sub(f.syncIO.Time())/time.Second))
-		}
-		if !st.LinkUp {
-			down := int64(-1)
-			if !st.NeverUp {
-				down = int64(st.DownFor / time.Second)
-			}
-			line("master_link_down_since_seconds:%d", down)
-		}
-		priority := s.Priority
-		if !r.log.Complete() || r.log.MissedWrites() {
-			priority = 0 // so that Sentinel promotes others
-		}
-		line("slave_priority:%d", priority)
-		line("slave_read_only:%d", truth(s.ReadOnly))
-		line("replica_announced:%d", truth(s.Announced))
+	settings := r.o.Settings()
+	s.Text("role", "slave")
+	s.Text("master_host", f.host)
+	s.Text("master_port", strconv.Itoa(f.port))
+	s.Gauge("master_link_status", stats.State(st.LinkUp, "up", "down"), "1 if the link to the primary is up.")
+	io := int64(-1)
+	if st.SinceIO >= 0 && st.LinkUp {
+		io = int64(st.SinceIO / time.Second)
 	}
+	s.Gauge("master_last_io_seconds_ago", stats.Seconds(io), "Seconds since the primary was heard.")
+	s.Gauge("master_sync_in_progress", stats.Flag(st.Sync), "1 during a full synchronisation with the primary.")
+	s.Gauge("slave_read_repl_offset", stats.Int(max(st.Offset, f.readTo.Load())), "Offset that this replica has received.")
+	s.Gauge("slave_repl_offset", stats.Int(st.Offset), "Offset that this replica has applied.")
+	if settings.RDBChannel || settings.DualChannel {
+		buffer := r.e.Env.Say("replica_full_sync_buffer", "replicas_repl_buffer")
+		s.Gauge(buffer+"_size", stats.Bytes(r.ahead.now.Load()), "Part of the stream that waits for the snapshot to be loaded.")
+		s.Gauge(buffer+"_peak", stats.Bytes(r.ahead.peak.Load()), "Largest size of that buffer.")
+	}
+	if st.Sync {
+		left, perc := int64(0), 0.0
+		if st.SyncTotal > 0 {
+			left, perc = st.SyncTotal-st.SyncRead, float64(st.SyncRead)/float64(st.SyncTotal)*100
+		}
+		s.Gauge("master_sync_total_bytes", stats.Bytes(st.SyncTotal), "Size of the snapshot, if it is known.")
+		s.Gauge("master_sync_read_bytes", stats.Bytes(st.SyncRead), "Bytes of the snapshot received.")
+		s.Gauge("master_sync_left_bytes", stats.Bytes(left), "Bytes of the snapshot still to come.")
+		s.Gauge("master_sync_perc", stats.Float(perc, 2), "Progress of the transfer, in percent.")
+		s.Gauge("master_sync_last_io_seconds_ago", stats.Seconds(now.Sub(f.syncIO.Time())/time.Second), "Time since a part of the snapshot came.")
+	}
+	if !st.LinkUp {
+		down := int64(-1)
+		if !st.NeverUp {
+			down = int64(st.DownFor / time.Second)
+		}
+		s.Gauge("master_link_down_since_seconds", stats.Seconds(down), "Time since the link went down, -1: it was never up.")
+	}
+	priority := settings.Priority
+	if !r.log.Complete() || r.log.MissedWrites() {
+		priority = 0 // so that Sentinel promotes others
+	}
+	s.Gauge("slave_priority", stats.Int(priority), "Priority for promotion by Sentinel, 0: never.")
+	s.Gauge("slave_read_only", stats.Flag(settings.ReadOnly), "Setting replica-read-only.")
+	s.Gauge("replica_announced", stats.Flag(settings.Announced), "Setting replica-announced.")
+}
 
+// collectReplicas adds a row for each replica of this node.
+func (r *Repl) collectReplicas(s *stats.Set, now time.Time) {
+	settings := r.o.Settings()
 	r.mu.Lock()
-	// Redis leaves sides out, Valkey shows them.
+	defer r.mu.Unlock()
+	// Redis leaves out connections that carry only a snapshot. Valkey shows them.
 	peers := slices.DeleteFunc(slices.Clone(r.peers), func(p *peer) bool { return p.isSide && p.way == redisWay })
-	line("connected_slaves:%d", len(peers))
-	if s.MinReplicas > 0 && s.MinReplicasMaxLag > 0 {
-		line("min_slaves_good_slaves:%d", r.goodReplica)
+	s.Gauge("connected_slaves", stats.Int(len(peers)), "Replicas attached.")
+	if settings.MinReplicas > 0 && settings.MinReplicasMaxLag > 0 {
+		s.Gauge("min_slaves_good_slaves", stats.Int(r.goodReplica), "Replicas within min-replicas-max-lag.")
 	}
 	for i, p := range peers {
-		kind := ""
-		if r.e.Env.Valkey {
-			kind = ",type=" + p.kindLocked()
-		}
 		ip, port := p.addrLocked()
 		lag := int64(0)
 		if p.state == peerOnline {
 			lag = max(int64(now.Sub(p.ackAt.Time())/time.Second), 0)
 		}
-		line("slave%d:ip=%s,port=%d,state=%s,offset=%d,lag=%d%s", i, ip, port, p.stateLocked(), p.ackOff.Load(), lag, kind)
+		columns := []stats.Column{
+			stats.Col("ip", stats.String(ip)),
+			stats.Col("port", stats.Int(port)),
+			stats.Col("state", stats.String(p.stateLocked())),
+			stats.Col("offset", stats.Int(p.ackOff.Load())),
+			stats.Col("lag", stats.Seconds(lag)),
+		}
+		if r.e.Env.Valkey {
+			columns = append(columns, stats.Col("type", stats.String(p.kindLocked())))
+		}
+		s.Row("slave", strconv.Itoa(i), columns...)
 	}
 	if r.e.Env.Valkey {
-		line("replicas_waiting_psync:%d", len(r.places))
+		s.Gauge("replicas_waiting_psync", stats.Int(len(r.places)), "Replicas that get a snapshot and have not asked for the stream yet.")
 	}
-	line("master_failover_state:%s", r.failover.phase)
-	r.mu.Unlock()
-	line("repl_sync_buffer_bytes:%d", r.snapshotHeld())
-	line("repl_write_limit_bytes_per_sec:%d", r.pace.limit())
-	line("repl_write_limit_waits:%d", r.pace.waits.Load())
-	line("repl_write_limit_wait_msec:%d", r.pace.waited.Load()/1e6)
+	s.Text("master_failover_state", fmt.Sprint(r.failover.phase))
+}
+
+// collectHistory adds the throttling of writers, the replication IDs and the backlog.
+func (r *Repl) collectHistory(s *stats.Set) {
+	s.Gauge("repl_sync_buffer_bytes", stats.Bytes(r.snapshotHeld()), "Memory of snapshot data that waits for replicas.")
+	s.Gauge("repl_write_limit_bytes_per_sec", stats.Int(r.pace.limit()), "Rate to which writers are slowed during a full sync.")
+	s.Counter("repl_write_limit_waits", stats.Int(r.pace.waits.Load()), "Times that writers were slowed.")
+	s.Counter("repl_write_limit_wait_msec", stats.Millis(r.pace.waited.Load()/1e6), "Time for which writers were slowed.")
 
 	h := r.log.History()
-	line("master_replid:%s", h.ID)
-	line("master_replid2:%s", h.ID2)
-	line("master_repl_offset:%d", h.Next-1)
-	line("second_repl_offset:%d", h.Second)
-	active, first, length := h.Backlog, h.First, int64(0)
-	if active {
+	length := int64(0)
+	if h.Backlog {
 		length = h.Next - h.First
 	}
-	line("repl_backlog_active:%d", truth(active))
-	line("repl_backlog_size:%d", s.BacklogSize)
-	line("repl_backlog_first_byte_offset:%d", first)
-	line("repl_backlog_histlen:%d", length)
-	return b.String()
+	s.Text("master_replid", h.ID)
+	s.Text("master_replid2", h.ID2)
+	s.Gauge("master_repl_offset", stats.Int(h.Next-1), "Replication offset.")
+	s.Gauge("second_repl_offset", stats.Int(h.Second), "Offset up to which the second replication id holds, -1: none.")
+	s.Gauge("repl_backlog_active", stats.Flag(h.Backlog), "1 if there is a backlog.")
+	s.Gauge("repl_backlog_size", stats.Bytes(r.o.Settings().BacklogSize), "Size of the backlog.")
+	s.Gauge("repl_backlog_first_byte_offset", stats.Int(h.First), "Oldest offset in the backlog.")
+	s.Gauge("repl_backlog_histlen", stats.Bytes(length), "Bytes in the backlog.")
 }
 
 // stateLocked returns a replica's state as INFO shows it. The caller holds r.mu.

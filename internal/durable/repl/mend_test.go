@@ -45,8 +45,8 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 				w.send(before + string(stream) + set("behind", "1"))
 				want := fmt.Sprintf("is asked for again in %v", a.repl.retry<<i)
 				eventually(t, want, func() bool { return strings.Contains(a.logs.String(), want) }, a.logs.String)
-				if i == 0 && (!a.repl.log.MissedWrites() || !strings.Contains(a.repl.Info(), "slave_priority:0\r\n")) {
-					t.Errorf("the replica offers itself for promotion:\n%s", a.repl.Info())
+				if i == 0 && (!a.repl.log.MissedWrites() || !strings.Contains(a.infoText(), "slave_priority:0\r\n")) {
+					t.Errorf("the replica offers itself for promotion:\n%s", a.infoText())
 				}
 				got := a.content()
 				if got["0/before"] == "" || got["0/behind"] != "" {

@@ -20,6 +20,7 @@ import (
 	"github.com/skeindb/skein/internal/command/clientcmd"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
@@ -204,7 +205,9 @@ func (c *client) want(line, reply string) {
 }
 
 // info returns a field of INFO replication.
-func (n *node) info(field string) string { return infoField(n.repl.Info(), field) }
+func (n *node) infoText() string { return stats.Lines(n.repl, stats.Replication) }
+
+func (n *node) info(field string) string { return infoField(n.infoText(), field) }
 
 func infoField(text, field string) string {
 	for _, line := range strings.Split(text, "\r\n") {
@@ -244,7 +247,7 @@ func inStep(t testing.TB, primary *node, replicas ...*node) {
 			s := r.repl.Status()
 			return s.LinkUp && s.Offset == primary.repl.Offset()
 		}, func() string {
-			return fmt.Sprintf("primary offset %d\n%s\nreplica:\n%s\n%s\nprimary log:\n%s", primary.repl.Offset(), primary.repl.Info(), r.repl.Info(), r.logs, primary.logs)
+			return fmt.Sprintf("primary offset %d\n%s\nreplica:\n%s\n%s\nprimary log:\n%s", primary.repl.Offset(), primary.infoText(), r.infoText(), r.logs, primary.logs)
 		})
 		want, got := primary.content(), r.content()
 		if !maps.Equal(want, got) {

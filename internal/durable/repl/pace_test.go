@@ -131,11 +131,11 @@ func TestHangingReplicaDoesNotSlowWriters(t *testing.T) {
 	eventually(t, "the hanging replica is cut off at its limit by writers", func() bool {
 		c.want("SET other "+small, "+OK")
 		return strings.Contains(p.logs.String(), "output buffer limits")
-	}, func() string { return p.repl.Info() + p.logs.String() })
+	}, func() string { return p.infoText() + p.logs.String() })
 	if !strings.Contains(p.logs.String(), "Writers are slowed") {
 		t.Errorf("writers were not slowed while it seemed to move: the test shows nothing\n%s", p.logs)
 	}
-	eventually(t, "no limit any more", func() bool { return p.info("repl_write_limit_bytes_per_sec") == "0" }, p.repl.Info)
+	eventually(t, "no limit any more", func() bool { return p.info("repl_write_limit_bytes_per_sec") == "0" }, p.infoText)
 }
 
 // The first cut costs nothing, each further one a longer time.

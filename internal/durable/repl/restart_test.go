@@ -185,7 +185,7 @@ func TestBacklogTTL(t *testing.T) {
 	follow(t, p, a)
 	id := p.info("master_replid")
 	a.links.cut(true)
-	eventually(t, "backlog freed", func() bool { return p.info("repl_backlog_active") == "0" }, p.repl.Info)
+	eventually(t, "backlog freed", func() bool { return p.info("repl_backlog_active") == "0" }, p.infoText)
 	if got := p.info("master_replid"); got == id {
 		t.Errorf("the history without a backlog keeps its name: what comes now is in no stream")
 	}
@@ -205,7 +205,7 @@ func TestLinkDown(t *testing.T) {
 	p.client().want("SET k v", "+OK")
 	follow(t, p, a)
 	a.links.cut(true)
-	eventually(t, "link down", func() bool { return !a.repl.Status().LinkUp }, a.repl.Info)
+	eventually(t, "link down", func() bool { return !a.repl.Status().LinkUp }, a.infoText)
 	c := a.client()
 	c.want("PSYNC ? -1", "-NOMASTERLINK Can't SYNC while not connected with my master")
 	c.want("GET k", `"v"`)
@@ -218,7 +218,7 @@ func TestLinkDown(t *testing.T) {
 		t.Errorf("master_link_down_since_seconds:%s", got)
 	}
 	a.links.cut(false)
-	eventually(t, "serves again", func() bool { return c.do("GET k") == `"v"` }, a.repl.Info)
+	eventually(t, "serves again", func() bool { return c.do("GET k") == `"v"` }, a.infoText)
 }
 
 // A replica that does not acknowledge is dropped after repl-timeout.

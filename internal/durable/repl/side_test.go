@@ -29,7 +29,7 @@ func holdKeys(delay *func() time.Duration) (release func()) {
 
 func (n *node) awaitInfo(text string) {
 	n.t.Helper()
-	eventually(n.t, text, func() bool { return strings.Contains(n.repl.Info(), text) }, n.repl.Info)
+	eventually(n.t, text, func() bool { return strings.Contains(n.infoText(), text) }, n.infoText)
 }
 
 func (n *node) awaitLine(text string) {
@@ -53,7 +53,7 @@ func TestReplicaKeepsTheStream(t *testing.T) {
 		c.do("SELECT 3")
 		for i := range int64(30) {
 			c.do("APPEND long " + strings.Repeat("x", piece))
-			eventually(t, "the stream at the replica", func() bool { return r.repl.Ahead() > i*piece }, r.repl.Info)
+			eventually(t, "the stream at the replica", func() bool { return r.repl.Ahead() > i*piece }, r.infoText)
 		}
 		release()
 		inStep(t, p, r)

@@ -65,7 +65,7 @@ func TestFullSyncDuringWrites(t *testing.T) {
 	b.client().want("REPLICAOF 127.0.0.1 "+strconv.Itoa(p.port), "+OK")
 	eventually(t, "links up", func() bool { return a.repl.Status().LinkUp && b.repl.Status().LinkUp }, func() string { return a.logs.String() })
 	at := p.repl.Offset()
-	eventually(t, "more writes", func() bool { return p.repl.Offset() > at+20000 }, func() string { return p.repl.Info() })
+	eventually(t, "more writes", func() bool { return p.repl.Offset() > at+20000 }, func() string { return p.infoText() })
 	on.Store(false)
 	wait()
 	inStep(t, p, a, b)
@@ -118,7 +118,7 @@ func TestFullSyncForLackOfBacklog(t *testing.T) {
 	p, a := newNode(t, func(s *Settings) { s.BacklogSize = 16 << 10 }), newNode(t, nil)
 	follow(t, p, a)
 	a.links.cut(true)
-	eventually(t, "replica gone", func() bool { return p.info("connected_slaves") == "0" }, p.repl.Info)
+	eventually(t, "replica gone", func() bool { return p.info("connected_slaves") == "0" }, p.infoText)
 	fill(p.client(), 500)
 	a.links.cut(false)
 	inStep(t, p, a)
@@ -212,7 +212,7 @@ func TestChain(t *testing.T) {
 	on.Store(true)
 	wait := writeLoad(t, p.port, on.Load)
 	at := p.repl.Offset()
-	eventually(t, "writes", func() bool { return p.repl.Offset() > at+20000 }, p.repl.Info)
+	eventually(t, "writes", func() bool { return p.repl.Offset() > at+20000 }, p.infoText)
 	on.Store(false)
 	wait()
 	inStep(t, p, a, b)
@@ -292,9 +292,9 @@ func TestMinReplicas(t *testing.T) {
 	p.change(func(s *Settings) { s.MinReplicas = 1 })
 	c.want("SET k v", "-NOREPLICAS Not enough good replicas to write.")
 	a.repl.Follow("127.0.0.1", p.port, FollowOptions{})
-	eventually(t, "writes allowed", func() bool { return c.do("SET k v") == "+OK" }, p.repl.Info)
+	eventually(t, "writes allowed", func() bool { return c.do("SET k v") == "+OK" }, p.infoText)
 	a.repl.Promote()
-	eventually(t, "writes refused", func() bool { return strings.HasPrefix(c.do("SET k v"), "-NOREPLICAS") }, p.repl.Info)
+	eventually(t, "writes refused", func() bool { return strings.HasPrefix(c.do("SET k v"), "-NOREPLICAS") }, p.infoText)
 }
 
 // repl-disable-tcp-nodelay is an option of the sockets that replicas are fed by.
@@ -410,7 +410,7 @@ func TestFailoverCommand(t *testing.T) {
 	p, a := newNode(t, nil), newNode(t, nil)
 	follow(t, p, a)
 	fill(p.client(), 50)
-	eventually(t, "replica online", func() bool { return strings.Contains(p.repl.Info(), "state=online") }, p.repl.Info)
+	eventually(t, "replica online", func() bool { return strings.Contains(p.infoText(), "state=online") }, p.infoText)
 	p.client().want("FAILOVER TO 127.0.0.1 1", "-ERR FAILOVER target HOST and PORT is not a replica.")
 	p.client().want("FAILOVER TO 127.0.0.1 "+strconv.Itoa(a.port)+" TIMEOUT 5000", "+OK")
 	eventually(t, "roles swapped", func() bool {

@@ -423,7 +423,7 @@ func TestStalledPrimaryIsSilent(t *testing.T) {
 	t.Parallel()
 	p, a := newNode(t, func(s *Settings) { s.DisklessDelay = time.Hour }), newNode(t, nil)
 	a.repl.Follow("127.0.0.1", p.port, FollowOptions{})
-	eventually(t, "the replica waits", func() bool { return strings.Contains(p.repl.Info(), "state=wait_bgsave") }, p.repl.Info)
+	eventually(t, "the replica waits", func() bool { return strings.Contains(p.infoText(), "state=wait_bgsave") }, p.infoText)
 	p.e.SetGate(engine.GateStall, true)
 	defer p.e.SetGate(engine.GateStall, false)
 	a.change(func(s *Settings) { s.Timeout = 2 * time.Second })
@@ -661,13 +661,13 @@ func TestSlowReplicaIsCutOff(t *testing.T) {
 	a.repl.Promote()
 	w := asReplica(p, "REPLCONF listening-port 7777")
 	w.send(fmt.Sprintf("PSYNC %s %d\r\n", p.info("master_replid"), p.repl.Offset()+1))
-	eventually(t, "the slow replica online", func() bool { return strings.Contains(p.repl.Info(), "port=7777,state=online") }, p.repl.Info)
+	eventually(t, "the slow replica online", func() bool { return strings.Contains(p.infoText(), "port=7777,state=online") }, p.infoText)
 	c := p.client()
 	big := strings.Repeat("x", 1<<20)
 	for i := 0; i < 60 && !strings.Contains(p.logs.String(), "output buffer limits"); i++ { // sockets hold some
 		c.want("SET big "+big, "+OK")
 	}
-	eventually(t, "cut off", func() bool { return p.info("connected_slaves") == "0" }, p.repl.Info)
+	eventually(t, "cut off", func() bool { return p.info("connected_slaves") == "0" }, p.infoText)
 	if !strings.Contains(p.logs.String(), "127.0.0.1:7777 scheduled to be closed ASAP for overcoming of output buffer limits") {
 		t.Errorf("the log does not say why:\n%s", p.logs)
 	}

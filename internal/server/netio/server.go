@@ -133,6 +133,8 @@ type Server struct {
 	input  atomic.Int64 // see Input
 	queued atomic.Int64 // see Queued
 
+	atReset atomic.Pointer[Stats] // see ResetStat
+
 	swept []*Conn            // for the sweep; empty in between
 	asked chan chan struct{} // see Sweep
 

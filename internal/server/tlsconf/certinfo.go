@@ -1,27 +1,54 @@
 package tlsconf
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/command/observe"
+	"github.com/skeindb/skein/internal/base/stats"
 )
 
-// Certificates describes the certificates in use, for INFO.
-func (p *Provider) Certificates() observe.Certificates {
+// certSummaries describes the certificates in use.
+type certSummaries struct{ Server, Client, CA certSummary }
+
+// certSummary is what INFO shows of a certificate. The zero value means that there is none.
+type certSummary struct {
+	Serial string // hexadecimal
+	Ends   time.Time
+}
+
+// Collect implements stats.Source.
+func (p *Provider) Collect(s *stats.Set) {
+	var all certSummaries
 	if c := p.certs.Load(); c != nil && p.enabled() {
-		return *c
+		all = *c
 	}
-	return observe.Certificates{}
+	for _, section := range []stats.Section{stats.Server, stats.TLS} {
+		if s.Begin(section) {
+			all.Server.collect(s, "server")
+			all.Client.collect(s, "client")
+			all.CA.collect(s, "ca")
+		}
+	}
+}
+
+func (c certSummary) collect(s *stats.Set, role string) {
+	var left time.Duration
+	if c.Serial != "" {
+		left = c.Ends.Sub(s.Now)
+	}
+	s.Text("tls_"+role+"_cert_serial", cmp.Or(c.Serial, "none"))
+	s.Gauge("tls_"+role+"_cert_expires_in_seconds", stats.Seconds(left/time.Second), "Time until the "+role+" certificate expires.")
 }
 
 // certificates returns the certificates in use, for INFO: the server's, the one for its own
 // connections if that is a different one, and the authority's that expires first.
-func certificates(c *config.Config, t *tlsConfigs) (all observe.Certificates) {
+func certificates(c *config.Config, t *tlsConfigs) (all certSummaries) {
 	all.Server = certificate(t.clients.Certificates[0].Leaf)
 	if c.TLSClientCertFile.Get() != "" {
 		all.Client = certificate(t.dial.Certificates[0].Leaf)
@@ -48,6 +75,6 @@ func certificates(c *config.Config, t *tlsConfigs) (all observe.Certificates) {
 	return all
 }
 
-func certificate(c *x509.Certificate) observe.Certificate {
-	return observe.Certificate{Serial: fmt.Sprintf("%X", c.SerialNumber.Bytes()), Ends: c.NotAfter}
+func certificate(c *x509.Certificate) certSummary {
+	return certSummary{Serial: fmt.Sprintf("%X", c.SerialNumber.Bytes()), Ends: c.NotAfter}
 }

@@ -21,7 +21,6 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/command/observe"
 )
 
 // Provider holds a node's current TLS configuration. Any goroutine may call its methods, but
@@ -31,7 +30,7 @@ type Provider struct {
 	log *slog.Logger
 
 	current  atomic.Pointer[tlsConfigs] // nil until something uses TLS
-	certs    atomic.Pointer[observe.Certificates]
+	certs    atomic.Pointer[certSummaries]
 	renewal  renewal
 	failures failureLog
 }

@@ -1,0 +1,107 @@
+package bus
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/durable/insync"
+)
+
+// infoCommand runs CLUSTER INFO.
+func infoCommand(b *Bus, c *command.Ctx) { c.Verbatim("txt", b.InfoText()) }
+
+// InfoText returns what CLUSTER INFO prints.
+func (b *Bus) InfoText() string { return stats.Lines(b, stats.ClusterInfo) }
+
+// Collect implements stats.Source. b is nil in standalone mode.
+func (b *Bus) Collect(s *stats.Set) {
+	if s.Begin(stats.Clients) {
+		links := 0
+		if b != nil {
+			links, _ = b.LinkMemory()
+		}
+		s.Gauge("cluster_connections", stats.Int(links), "Connections of the cluster bus.")
+	}
+	if b != nil && s.Begin(stats.ClusterInfo) {
+		b.collectClusterInfo(s)
+	}
+}
+
+func (b *Bus) collectClusterInfo(s *stats.Set) {
+	v := b.Current()
+	var assigned, ok, pfail, fail int
+	for _, o := range v.Owners {
+		if o == cluster.NoSlotOwner {
+			continue
+		}
+		assigned++
+		switch f := v.Nodes[o].Flags; {
+		case f.Has(cluster.FlagFail):
+			fail++
+		case f.Has(cluster.FlagPFail):
+			pfail++
+		default:
+			ok++
+		}
+	}
+	refusal := cmp.Or(v.SafeRefusal(), b.whyLeaseOver(v))
+	s.Gauge("cluster_state", stats.State(v.State == cluster.StateOK && refusal == "", "ok", "fail"), "1 if the cluster is ok.")
+	if reason := cmp.Or(refusal, v.Reason); reason != "" {
+		s.Text("cluster_state_reason", reason)
+	}
+	s.Gauge("cluster_slots_assigned", stats.Int(assigned), "Slots with an owner.")
+	s.Gauge("cluster_slots_ok", stats.Int(ok), "Slots with a healthy owner.")
+	s.Gauge("cluster_slots_pfail", stats.Int(pfail), "Slots whose owner may have failed.")
+	s.Gauge("cluster_slots_fail", stats.Int(fail), "Slots whose owner has failed.")
+	s.Gauge("cluster_known_nodes", stats.Int(len(v.Nodes)), "Nodes known.")
+	s.Gauge("cluster_size", stats.Int(v.Size), "Primaries with slots.")
+	s.Gauge("cluster_current_epoch", stats.Uint(v.CurrentEpoch), "The cluster's epoch.")
+	if safe := v.Safe; safe.On || safe.Mixed {
+		state := "yes"
+		switch {
+		case safe.Mixed:
+			state = "mixed"
+		case !safe.Leads && v.Myself().Flags.Has(cluster.FlagPrimary) && !safe.Idle:
+			state = "waiting"
+		}
+		s.Text("cluster_safe_writes", state)
+		if safe.Holds() && safe.Leads && b.opt.Engine.Gate(engine.GateMinReplicas) {
+			s.Text("cluster_safe_reason", insync.ReadOnlyReason)
+		}
+		s.Gauge("cluster_safe_members", stats.Int(len(safe.Must)), "Size of the in-sync set.")
+		s.Counter("cluster_safe_gaps", stats.Uint(uint64(safe.Gaps)), "Times that the shard may have lost acknowledged writes.")
+	}
+	s.Gauge("cluster_my_epoch", stats.Uint(v.Myself().ConfigEpoch), "The epoch of this node's slots.")
+	if v.ClusterID != 0 {
+		s.Text("cluster_id", fmt.Sprintf("%016x", v.ClusterID))
+	}
+	b.sent.collectMessages(s, "sent")
+	b.received.collectMessages(s, "received")
+	s.Counter("total_cluster_links_buffer_limit_exceeded", stats.Int(b.limitHits.Load()), "Links closed because of cluster-link-sendbuf-limit.")
+	if !b.opt.Engine.Env.Valkey {
+		return
+	}
+	b.sent.collectBytes(s, "sent")
+	b.received.collectBytes(s, "received")
+	nodes, voters := failing(v, cluster.FlagPFail)
+	s.Gauge("cluster_nodes_pfail", stats.Int(nodes), "Nodes that may have failed.")
+	s.Gauge("cluster_voting_nodes_pfail", stats.Int(voters), "Primaries with slots that may have failed.")
+	nodes, voters = failing(v, cluster.FlagFail)
+	s.Gauge("cluster_nodes_fail", stats.Int(nodes), "Nodes that have failed.")
+	s.Gauge("cluster_voting_nodes_fail", stats.Int(voters), "Primaries with slots that have failed.")
+}
+
+// LinkMemory returns the number of links and the bytes that wait to be sent on them.
+func (b *Bus) LinkMemory() (n int, bytes int64) {
+	b.links.mu.Lock()
+	defer b.links.mu.Unlock()
+	for _, l := range b.links.m {
+		_, size := l.pending()
+		bytes += int64(size)
+	}
+	return len(b.links.m), bytes
+}

@@ -1,0 +1,46 @@
+package persist
+
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// Collect implements stats.Source.
+func (s *Saver) Collect(set *stats.Set) {
+	if !set.Begin(stats.Persistence) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := s.opt.Data.Progress.Status()
+	done, total := s.e.Store.SnapshotProgress()
+	current := int64(-1)
+	if s.running {
+		current = int64(s.opt.Now().Sub(s.began) / time.Second)
+	}
+	set.Gauge("loading", stats.Flag(l.Loading), "1 while a data set is loaded.")
+	set.Gauge("async_loading", stats.Flag(s.e.Gate(engine.GateAsyncLoading)), "1 while a full synchronisation is loaded beside the old data.")
+	set.Gauge("current_fork_perc", stats.Float(100*float64(done)/float64(max(total, 1)), 2), "Progress of the running snapshot, in percent.")
+	set.Gauge("current_save_keys_processed", stats.Int(done), "Keys that the running snapshot has written.")
+	set.Gauge("current_save_keys_total", stats.Int(total), "Keys in the running snapshot.")
+	set.Gauge("rdb_changes_since_last_save", stats.Int(s.e.Dirty()), "Changes since the last save.")
+	set.Gauge("rdb_bgsave_in_progress", stats.Flag(s.running || s.opt.Data.Sending.Load()), "1 during a background save.")
+	set.Gauge("rdb_last_save_time", stats.Seconds(s.lastSave.Load()), "When the data set was last saved.")
+	set.Gauge("rdb_last_bgsave_status", stats.State(!s.failed, "ok", "err"), "1 if the last background save succeeded.")
+	set.Gauge("rdb_last_bgsave_time_sec", stats.Seconds(s.lastTook/time.Second), "Duration of the last background save.")
+	set.Gauge("rdb_current_bgsave_time_sec", stats.Seconds(current), "Duration of the background save that runs, -1: none.")
+	set.Counter("rdb_saves", stats.Int(s.tries), "Saves of the data set.")
+	set.Gauge("rdb_last_load_keys_expired", stats.Int(l.Expired), "Expired keys in the last file loaded.")
+	set.Gauge("rdb_last_load_keys_loaded", stats.Int(l.Keys), "Keys of the last file loaded.")
+	set.Gauge("rdb_last_load_module_data_skipped", stats.Int(l.ModuleDataSkipped), "Items of module data left out of the last file loaded.")
+	if l.Loading {
+		set.Gauge("loading_start_time", stats.Seconds(l.Start.Unix()), "When the load began.")
+		set.Gauge("loading_total_bytes", stats.Bytes(l.TotalBytes), "Size of what is being loaded.")
+		set.Gauge("loading_rdb_used_mem", stats.Bytes(l.UsedMemory), "Memory use of the server that wrote the file.")
+		set.Gauge("loading_loaded_bytes", stats.Bytes(l.LoadedBytes), "Bytes loaded so far.")
+		set.Gauge("loading_loaded_perc", stats.Float(l.Percent, 2), "Progress of the load, in percent.")
+		set.Gauge("loading_eta_seconds", stats.Seconds(l.ETASeconds), "Estimated time until the load ends.")
+	}
+}
