@@ -24,7 +24,7 @@
 // state.go, admin.go, view.go, check.go. Packages wire and nodesconf turn messages and
 // state into bytes.
 //
-// docs/dev/protocol.md has the messages byte by byte and the rules by name. Where Redis 7,
+// docs/dev/protocol.md has the rules, and links to the formats of the messages. Where Redis 7,
 // Redis 8 and Valkey differ the machine follows Valkey unless a Setting says otherwise.
 //
 // One goroutine at a time may use a Machine. Views, Messages and NodesConfs

@@ -29,7 +29,7 @@ import (
 // the framing is broken; the state stays consistent, epochs never fall, and what
 // the node would save it can load (invariants 3, 8, 22, 23, 24, 30). Which
 // messages are well formed is judged by wellFormed below, which knows
-// docs/dev/protocol.md and nothing of the codec.
+// docs/dev/protocol-formats.md and nothing of the codec.
 //
 // An input is a program (see receiveStream) that makes the stream of templates
 // and edits, so that mutations fall on fields rather than on bitmaps.
@@ -196,7 +196,7 @@ func (e *receiveEnv) receiveStream(program []byte) []byte {
 	return out
 }
 
-// wellFormed judges one message by docs/dev/protocol.md.
+// wellFormed judges one message by docs/dev/protocol-formats.md.
 func wellFormed(b []byte) bool {
 	be := binary.BigEndian
 	if be.Uint16(b[8:]) != 1 {

@@ -11,7 +11,7 @@ import (
 // tally counts the messages of one direction by type, for CLUSTER INFO.
 type tally [cluster.TypeCount]struct{ messages, bytes atomic.Uint64 }
 
-// Where a frame has its type, and the bit in it that marks a light header (docs/dev/protocol.md).
+// Where a frame has its type, and the bit in it that marks a light header (docs/dev/protocol-formats.md).
 const (
 	typeAt   = 12
 	lightBit = 0x8000
