@@ -5,7 +5,7 @@ GO      ?= go
 BIN     := bin
 # How long `make fuzz` runs each fuzz target.
 FUZZTIME ?= 30s
-# make sim SEED=7 replays one world, SEEDS=1..50 a range.
+# make sim SEED=7 replays one simulation run, SEEDS=1..50 a range.
 NODES ?= 50
 SEEDS ?= $(if $(SEED),$(SEED),1..1000)
 # make e2e T=Failover runs the process tests whose names match.
@@ -155,7 +155,7 @@ race-smoke: race-bin tools
 	CGO_ENABLED=1 $(GO) test -vet=off -race -short $(RACE_PACKAGES)
 	SKEIN_BIN=$(RACE_BIN) $(GO) test -C test -vet=off -short -count=1 -parallel 4 -run '$(RACE_E2E)' ./e2e
 
-# What starts goroutines or locks. Worlds of the simulator share nothing, and scripts run by package function.
+# What starts goroutines or locks. Runs of the simulator share nothing, and scripts run by package function.
 SHARES = $$(grep -rlE --include=*.go --exclude=*_test.go '"sync(/atomic)?"|^\s*go ' internal | xargs -n1 dirname | sort -u | grep -vE 'base/lua$$|cluster/sim$$' | sed 's|^|./|')
 # Process tests of tools, files and times, which run nothing at once that others do not, and one of
 # a small container, for which the race detector needs too much memory.

@@ -266,7 +266,7 @@ func (m *Machine) forgetCommand(c Forget) error {
 		return errf("Can't forget my master!")
 	}
 	if m.needed(n) {
-		return errf("While writes are safe a node that has slots, or is the other side of an open slot, cannot be forgotten; fix the cluster first")
+		return errf("With cluster-safe-writes, a node that owns slots or takes part in a slot migration cannot be forgotten; fix the cluster first")
 	}
 	m.event(LevelInfo, "forgotten by command", n)
 	m.forget(n, m.cfg.BlacklistTTL)
@@ -481,7 +481,7 @@ func (m *Machine) reset(c Reset) error {
 		return errf("CLUSTER RESET can't be called with master nodes containing keys")
 	}
 	if s.isPrimary() && len(m.moves()) > 0 {
-		return errf("Slots change hands at this node at the moment")
+		return errf("This node is handing over or taking over slots; try again later")
 	}
 	if s.isReplica() {
 		m.emptyPrimary()
@@ -528,7 +528,7 @@ func (m *Machine) CheckSetSlot(c SetSlot) error {
 		return errf("Invalid or out of range slot")
 	}
 	if c.Action != SlotNode && !c.Propagated && changesHands(m.moves(), slot) && !inMove(m.moves(), slot, MoveTaken) {
-		return errf("Slot %d changes hands at the moment", slot)
+		return errf("Slot %d is being handed over to another node; try again later", slot)
 	}
 	mine := cur != nil && m.owner(slot) == cur
 	n := m.lookup(c.Node)

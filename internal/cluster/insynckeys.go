@@ -53,10 +53,10 @@ func (m *Machine) handSlot(c HandSlot) (pending string, err error) {
 	case o == nil || o == n:
 		return "", m.setSlot(set)
 	case n == m.self && c.Asked && cmp.Or(m.lead.next, m.lead.set).move(c.ID) == nil:
-		return "", errf("Node %v keeps slot %d: it has keys left, or does not migrate it to this node", o.id, c.Slot)
+		return "", errf("Node %v keeps slot %d: it still has keys in the slot, or is not migrating the slot to this node", o.id, c.Slot)
 	case n == m.self:
 		if pending, err = m.awaitSlots(AwaitSlots{ID: c.ID, Slots: one, From: o.id}, MoveAsked); pending == "" && err == nil {
-			pending = fmt.Sprintf("Node %v has not given slot %d away", o.id, c.Slot)
+			pending = fmt.Sprintf("Node %v has not handed over slot %d", o.id, c.Slot)
 		}
 		return pending, err
 	case o == m.self:

@@ -224,10 +224,10 @@ func (m *Machine) mayMove() string {
 	case !m.confirmed():
 		return "The other primaries have not confirmed this one (cluster-safe-writes)"
 	case len(appendInSync(nil, cmp.Or(l.next, l.set))) > maxMoveBytes:
-		return "Too many slots change hands at the moment"
+		return "Too many slot migrations are being completed; try again later"
 	}
 	if n := m.unable(l.set); n != nil {
-		return fmt.Sprintf("Node %v has not said that it can move slots while writes are safe; its version may be too old", n.id)
+		return fmt.Sprintf("Node %v has not confirmed that it supports slot migration with cluster-safe-writes; its version may be too old", n.id)
 	}
 	return ""
 }
@@ -251,20 +251,20 @@ func (m *Machine) awaitSlots(c AwaitSlots, stage MoveStage) (pending string, err
 	case known != nil && l.set.move(c.ID) != nil:
 		return "", nil
 	case known != nil:
-		return "The other primaries have not recorded that the slots are to come here", nil
+		return "The other primaries have not yet recorded the migration of the slots to this node", nil
 	}
 	if slot := c.Slots.firstOutside(from.slots); slot >= 0 {
 		return "", errf("Slot %d is no longer owned by the source node", slot)
 	}
 	for _, h := range m.moves() {
 		if slot := c.Slots.firstCommon(h.Slots); slot >= 0 {
-			return fmt.Sprintf("Slot %d still changes hands in an earlier move", slot), nil
+			return fmt.Sprintf("An earlier migration of slot %d has not finished", slot), nil
 		}
 	}
 	if pending = m.mayMove(); pending == "" {
 		m.addMove(SlotMove{c.ID, from.shard, stage, c.Slots})
 		if l.set.move(c.ID) == nil {
-			pending = "The other primaries have not recorded that the slots are to come here"
+			pending = "The other primaries have not yet recorded the migration of the slots to this node"
 		}
 	}
 	return pending, nil
@@ -302,7 +302,7 @@ func (m *Machine) giveSlots(c GiveSlots) (pending string, err error) {
 	}
 	for _, h := range m.moves() {
 		if slot := c.Slots.firstCommon(h.Slots); slot >= 0 && h.Stage == MoveTaken {
-			return fmt.Sprintf("Slot %d has only just come here", slot), nil
+			return fmt.Sprintf("Slot %d has only just been migrated to this node; try again later", slot), nil
 		}
 	}
 	if pending = m.mayMove(); pending == "" {

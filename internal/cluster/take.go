@@ -22,7 +22,7 @@ func (m *Machine) takeSlots(c TakeSlots) error {
 	from := m.byID.get(&c.From)
 	switch {
 	case m.cfg.SafeWrites:
-		return errf("While writes are safe slots are taken when their source has given them")
+		return errf("With cluster-safe-writes, slots can be taken over only after the source has handed them over")
 	case !m.self.isPrimary():
 		return errf("Slot migration can only be used on primary nodes.")
 	case from == nil || from == m.self:
@@ -30,9 +30,9 @@ func (m *Machine) takeSlots(c TakeSlots) error {
 	case c.Slots.Empty():
 		return errf("No slot ranges specified")
 	case c.Until != 0 && m.now.Mono > c.Until: // this process was paused meanwhile
-		return errf("The time to take the slots is over")
+		return errf("The deadline for taking over the slots has passed")
 	case !m.holdsLead():
-		return errf("This node does not lead its shard at the moment")
+		return errf("This node is not the confirmed primary of its shard at the moment")
 	case !m.reachesMajority(): // a replica may have won this node's own slots, with the very epoch that it would take
 		return errf("A majority of the primaries is not reachable")
 	}

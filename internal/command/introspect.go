@@ -25,12 +25,12 @@ func IntrospectSpecs() []*Spec {
 			sub("getkeys", "2.8.13", -3, "command [arg...]", "O(N), N being the number of arguments.",
 				"Finds the keys in a command with its arguments.", nil, commandGetKeys),
 			sub("getkeysandflags", "7.0.0", -3, "command [arg...]", "O(N), N being the number of arguments.",
-				"Finds the keys in a command with its arguments, and what would be done to them.", nil, commandGetKeys),
+				"Finds the keys in a command with its arguments, and how each is accessed.", nil, commandGetKeys),
 			sub("info", "2.8.13", -2, "[command-name...]", "O(N), N being the number of commands asked for.",
 				"Describes some commands.", anyOrder, commandInfo),
 			sub("list", "7.0.0", -2, "[FILTERBY <filterby: MODULE module-name | ACLCAT category | PATTERN pattern>]", "O(N), N being the number of commands.",
 				"Lists the names of the commands.", anyOrder, commandList),
-			sub("help", "5.0.0", 2, "", "O(1)", "Explains the subcommands.", nil, commandHelp),
+			sub("help", "5.0.0", 2, "", "O(1)", "Describes the subcommands.", nil, commandHelp),
 		}}}
 }
 
@@ -354,15 +354,15 @@ func commandHelp(c *Ctx) {
 	c.Help("(no subcommand)",
 		"    Describe every command.",
 		"COUNT",
-		"    The number of commands.",
+		"    Return the number of commands.",
 		"DOCS [<command-name> ...]",
-		"    The documentation of some commands, or of all.",
+		"    Return the documentation of some commands, or of all.",
 		"GETKEYS <full-command>",
-		"    The keys in a command.",
+		"    Return the keys in a command.",
 		"GETKEYSANDFLAGS <full-command>",
-		"    The keys in a command, and how each is used.",
+		"    Return the keys in a command, and how each is used.",
 		"INFO [<command-name> ...]",
 		"    Describe some commands, or all.",
 		"LIST [FILTERBY <MODULE <module>|ACLCAT <category>|PATTERN <pattern>>]",
-		"    The names of the commands.")
+		"    List the names of the commands.")
 }

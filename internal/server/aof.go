@@ -16,7 +16,7 @@ func (s *Server) files() disk.FS {
 	}
 	return disk.OS{Unsynced: func(dir string, err error) {
 		s.unsynced.Do(func() {
-			s.Log.Warn("The file system cannot sync directories: what is created or replaced there may be lost if the machine stops", "dir", dir, "err", err)
+			s.Log.Warn("The file system cannot sync directories: newly created or replaced files may be lost in a power failure", "dir", dir, "err", err)
 		})
 	}}
 }
@@ -47,7 +47,7 @@ func (s *Server) switchAOF() error {
 		return nil
 	}
 	if err := s.aof.SwitchOn(); err != nil {
-		s.Log.Warn("Can't begin an append-only file", "err", err)
+		s.Log.Warn("Can't create an append-only file", "err", err)
 		return errors.New("Unable to turn on AOF. Check server logs.")
 	}
 	return nil

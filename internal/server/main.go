@@ -172,7 +172,7 @@ const usage = `Usage: skein-server [/path/to/redis.conf] [options] [-]
        skein-server -                    read the configuration from standard input
        skein-server -v | --version
        skein-server -h | --help
-       skein-server --check-system       look for settings of the system that hurt
+       skein-server --check-system       look for harmful operating system settings
 
 Options are directives of the configuration file with two dashes:
        skein-server --port 7777 --replicaof 127.0.0.1 8888

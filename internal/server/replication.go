@@ -80,7 +80,7 @@ func (o roleObserver) RoleChanged(replica bool) {
 		sink.SetRole(role)
 	}
 	if err := s.oom.Apply(s.Config, replica); err != nil {
-		s.Log.Warn("The new role has no effect on the OOM score", "err", err)
+		s.Log.Warn("Cannot adjust the OOM score for the new role", "err", err)
 	}
 	if !replica {
 		s.resumeAOF() // a failed full sync has left it off

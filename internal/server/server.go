@@ -397,7 +397,7 @@ func (s *Server) abandon() {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if err := s.close(ctx); err != nil {
-		s.Log.Warn("Not everything is freed", "err", err)
+		s.Log.Warn("Some resources could not be released at shutdown", "err", err)
 	}
 }
 
@@ -422,7 +422,7 @@ const spareDBs = 16
 // slots key by key ask for it.
 func (s *Server) noteDBs() {
 	if n := s.store.DBs(); s.bus != nil && int64(n) > s.Config.ClusterDatabases.Get() {
-		s.Log.Info("The data of this node's shard is in several databases", "cluster-databases", n)
+		s.Log.Info("Raising cluster-databases, because this node's shard has data in more databases", "cluster-databases", n)
 		if err := s.Config.Assign("cluster-databases", strconv.Itoa(n)); err != nil {
 			panic(err)
 		}

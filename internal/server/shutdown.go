@@ -45,7 +45,7 @@ func (s *Server) shutdown(how admin.Shutdown, failed func()) (again bool) {
 	if how.NoSave && s.scriptBusy() && s.Exit != nil {
 		// Whatever waits for this script would wait for ever. Nobody sees its half-done
 		// work: its keys are locked, and its effects enter the log only when it ends.
-		s.Log.Warn("A script that has not ended is cut off, with all it has written")
+		s.Log.Warn("A script is still running at shutdown. It is aborted, and its writes are discarded")
 		s.flushBesideScript()
 		s.listeners.Close() // who sees the connection end must not get another
 		s.Exit()
@@ -99,7 +99,7 @@ func (s *Server) flushBesideScript() {
 		err = errors.New("server: timed out waiting for fsync")
 	}
 	if err != nil {
-		s.Log.Warn("The append-only file is not durable", "err", err)
+		s.Log.Warn("The append-only file could not be synced to disk", "err", err)
 	}
 }
 
@@ -108,11 +108,11 @@ func (s *Server) restart(orderly bool, delay time.Duration, failed func()) {
 	time.AfterFunc(delay, func() {
 		switch {
 		case s.exec == nil:
-			s.Log.Warn("A node inside another program cannot restart its process")
+			s.Log.Warn("An embedded node cannot restart its process")
 			failed()
 		case orderly:
 			if err := s.Config.Rewrite(); err != nil {
-				s.Log.Warn("Changed settings are lost with the restart", "err", err)
+				s.Log.Warn("Changed settings cannot be saved, and will be lost in the restart", "err", err)
 			}
 			s.again.Store(true)
 			s.shutdown(admin.Shutdown{}, func() {
@@ -222,7 +222,7 @@ func (s *Server) saveForExit(how admin.Shutdown) error {
 			if errors.Is(err, aof.ErrFirstBase) {
 				s.Log.Warn("Writing initial AOF, can't exit")
 			} else {
-				s.Log.Warn("The append-only file is not durable, can't exit.", "err", err)
+				s.Log.Warn("The append-only file could not be synced to disk, can't exit.", "err", err)
 			}
 			if !how.Force {
 				return errCantExit
@@ -264,7 +264,7 @@ func (s *Server) endScripts(over <-chan struct{}) {
 		}
 		if s.scriptBusy() && !s.functions.KillOldest() && !told {
 			told = true
-			s.Log.Warn("Waiting for a script that has written. SHUTDOWN NOSAVE ends it, and what it has written is lost.")
+			s.Log.Warn("Waiting for a script that has written. SHUTDOWN NOSAVE aborts the script and discards its writes.")
 		}
 	}
 }
@@ -289,7 +289,7 @@ func (s *Server) awaitCommands(over <-chan struct{}) {
 		case <-time.After(cronEvery):
 		}
 		if !s.functions.KillOldest() && time.Since(began) >= patience && s.functions.CutOldest() {
-			s.Log.Warn("A script that has written was cut off: what it has done until then stays")
+			s.Log.Warn("A running script was aborted. The writes that it had already made are kept")
 		}
 	}
 }
@@ -302,7 +302,7 @@ func (s *Server) leaveCluster(ctx context.Context, how admin.Shutdown) error {
 	if how.Failover {
 		id, offset := s.repl.Place()
 		if err := s.bus.HandOver(ctx, s.repl.Successor(), s.repl.Append, id, offset); err != nil {
-			s.Log.Warn("Nobody has taken over from this node before it stops", "err", err)
+			s.Log.Warn("No replica took over from this primary before the shutdown", "err", err)
 		}
 	}
 	if how.Safe && s.bus.Leads() {

@@ -26,7 +26,7 @@ func (s *Server) setStop(name string, on bool) bool {
 // stopProcess stops the process, and returns after SIGCONT.
 func (s *Server) stopProcess() {
 	if s.exec == nil {
-		s.Log.Warn("A node inside another program cannot stop its process")
+		s.Log.Warn("An embedded node cannot stop its process")
 		return
 	}
 	process.Pause(s.Log)

@@ -186,7 +186,7 @@ func TestTLSPort(t *testing.T) {
 		t.Errorf("after a damaged certificate the server shows %d, want 6", got)
 	}
 	ca.issue("renewed", 7) // for the next change
-	if got := p.raw(t, "CONFIG", "SET", "tls-ciphers", "DHE-RSA-AES256-SHA:nonsense"); !strings.Contains(got, "names no cipher") {
+	if got := p.raw(t, "CONFIG", "SET", "tls-ciphers", "DHE-RSA-AES256-SHA:nonsense"); !strings.Contains(got, "names no supported cipher") {
 		t.Errorf("CONFIG SET of a cipher that there is not: %q", got)
 	}
 	moved := freePort(t)

@@ -42,7 +42,7 @@ func TestTicketsOfCopies(t *testing.T) {
 		t.Errorf("effects: %q", log)
 	}
 	w.c.Env.Copies.Admit(command.MakeKey(1, []byte("copy")).Slot, 7)
-	for ticket, want := range map[string]string{"6": "ERR These copies were given up", "8": "OK"} {
+	for ticket, want := range map[string]string{"6": "ERR The MIGRATE that sent this key was abandoned", "8": "OK"} {
 		if got := send(ticket); got != want {
 			t.Errorf("ticket %s: %s", ticket, got)
 		}

@@ -56,7 +56,7 @@ func TestHeirOfTarget(t *testing.T) {
 			}
 			h.Relays.Release()
 			proc.Wait(t, proc.Patience, "a claim that "+to.String()+" cannot save", func() string {
-				return wantLog(to, "has a new claim of this node and cannot be saved")
+				return wantLog(to, "has new slots or a new epoch, but the cluster configuration cannot be saved")
 			})
 			to.Kill()
 			if late {

@@ -63,7 +63,7 @@ func TestModuleData(t *testing.T) {
 			if got := n.Info("persistence")["rdb_last_load_module_data_skipped"]; got != "2" {
 				t.Errorf("rdb_last_load_module_data_skipped:%s, want 2", got)
 			}
-			logged(t, n, "2 keys with values of modules (such as ReJSON-RL version 3)")
+			logged(t, n, "2 keys with module values (such as ReJSON-RL version 3)")
 		})
 	}
 	path := t.TempDir() + "/dump.rdb"

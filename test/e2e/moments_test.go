@@ -93,7 +93,7 @@ func TestSyncStopsWhereAsked(t *testing.T) {
 	if _, err := busy.Exec(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	logged(t, r, "The process stops")
+	logged(t, r, "The process is suspended")
 	if state := p.Info("replication")["slave0"]; !strings.Contains(state, "wait_bgsave") {
 		t.Errorf("slave0:%s", state)
 	}

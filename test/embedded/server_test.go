@@ -124,8 +124,8 @@ func TestBadSettings(t *testing.T) {
 	for _, tt := range []struct{ name, value, want string }{
 		{"maxmemory", "much", "skein: setting maxmemory: "},
 		{"maxmemry", "1", "skein: setting maxmemry: "},
-		{"daemonize", "yes", "skein: setting daemonize: it is about a process"},
-		{"logfile", "x.log", "skein: setting logfile: it is about a process"},
+		{"daemonize", "yes", "skein: setting daemonize: it affects the whole process"},
+		{"logfile", "x.log", "skein: setting logfile: it affects the whole process"},
 		{"user", "a on\na on", "skein: setting user: "},
 		{"dir", filepath.Join(t.TempDir(), "none"), "skein: setting dir: "},
 		{"port", taken.Addr()[len("127.0.0.1:"):], "skein: netio: listen on 127.0.0.1 port"},

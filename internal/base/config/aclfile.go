@@ -42,11 +42,11 @@ func (c *Config) mayShare(names string) error {
 		d := c.byName[name]
 		switch {
 		case d == nil:
-			return fmt.Errorf("'%s' is no directive", name)
+			return fmt.Errorf("'%s' is not a directive", name)
 		case d.Has(Immutable), slices.ContainsFunc(ofOneNode, func(own string) bool {
 			return name == own || strings.HasSuffix(own, "-") && strings.HasPrefix(name, own)
 		}):
-			return fmt.Errorf("'%s' is each node's own", name)
+			return fmt.Errorf("'%s' is specific to each node and cannot be shared", name)
 		}
 	}
 	return nil

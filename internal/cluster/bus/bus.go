@@ -352,7 +352,7 @@ func (b *Bus) judgeData() {
 		if b.opt.Engine.Store.SlotKeys(uint16(slot)) == 0 || p != nil && p.Slots != nil && p.Slots.Has(slot) {
 			continue
 		}
-		b.opt.Log.Warn("The loaded data is not of this replica's shard", "slot", slot)
+		b.opt.Log.Warn("The loaded data does not belong to this replica's shard", "slot", slot)
 		b.opt.Repl.Distrust()
 		return
 	}

@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -378,5 +379,5 @@ func (b *Bus) logEvent(e cluster.Event) {
 	if e.Info != "" {
 		attrs = append(attrs, "info", e.Info)
 	}
-	b.opt.Log.Log(context.Background(), levelOf(e), e.What, attrs...)
+	b.opt.Log.Log(context.Background(), levelOf(e), cmp.Or(logTexts[e.What], e.What), attrs...)
 }

@@ -53,7 +53,7 @@ func (b *Bus) watchDivided() {
 				continue
 			}
 			delete(idle, m)
-			b.opt.Log.Info("a slot is whole again", "slot", m.Slot, "node", m.Node)
+			b.opt.Log.Info(slotWhole, "slot", m.Slot, "node", m.Node)
 			b.call(untilSaved, func(mc *cluster.Machine, now cluster.Times) {
 				mc.Admin(now, cluster.Undivide{Slot: int(m.Slot), Node: m.Node})
 			})

@@ -34,7 +34,7 @@ const (
 	errDown     = "CLUSTERDOWN The cluster is down"
 	errDownRead = "CLUSTERDOWN The cluster is down and only accepts read commands"
 	errNoLead   = "CLUSTERDOWN The other primaries have not confirmed this one yet (cluster-safe-writes)"
-	errGiven    = "CLUSTERDOWN The slot is another node's, which has not answered yet"
+	errGiven    = "CLUSTERDOWN The slot belongs to another node, which has not answered yet"
 	errBehind   = "CLUSTERDOWN This primary has restarted with older data than its replica has. See cluster_state_reason in CLUSTER INFO"
 	errTryAgain = "TRYAGAIN Multiple keys request during rehashing of slot"
 )

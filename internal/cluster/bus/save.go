@@ -39,7 +39,7 @@ func (b *Bus) save(c *cluster.NodesConf, sync, claim bool) (saved bool, err erro
 	if !b.running.Load() {
 		return false, err // the node does not start
 	}
-	b.opt.Log.Warn("The cluster configuration has a new claim of this node and cannot be saved: the node is silent until it is", "err", err)
+	b.opt.Log.Warn("This node has new slots or a new epoch, but the cluster configuration cannot be saved. The node sends no cluster messages until the file is saved", "err", err)
 	block := b.blocked.Load()
 	block.cause, block.status = err, map[cluster.NodeID]cluster.NodeStatus{}
 	v := b.view.Load()
@@ -95,13 +95,13 @@ func (b *Bus) write(text []byte, sync bool) error {
 		b.onDisk = sum(text)
 		b.notes.clear()
 		if b.unsaved.Swap(nil) != nil {
-			b.opt.Log.Info("The cluster configuration is saved again")
+			b.opt.Log.Info("The cluster configuration can be saved again")
 		}
 		return nil
 	}
 	err = fmt.Errorf("bus: save %s: %w", b.opt.Path, err)
 	if b.unsaved.Swap(&err) == nil {
-		b.opt.Log.Warn("The cluster configuration cannot be saved: the node goes on but neither votes nor takes over until it can be", "err", err)
+		b.opt.Log.Warn("The cluster configuration cannot be saved. The node keeps running, but does not vote or take over from a primary until the file is saved", "err", err)
 	}
 	return err
 }

@@ -171,7 +171,7 @@ func (b *Bus) handSlot(c *command.Ctx, cmd cluster.SetSlot, limit time.Duration)
 			c.OK()
 			return
 		case !c.MayBlock || b.clock.Now().After(end):
-			c.Error("ERR Slot " + strconv.Itoa(cmd.Slot) + " has not changed hands yet: " + r.Pending)
+			c.Error("ERR Slot " + strconv.Itoa(cmd.Slot) + " has not been handed over yet: " + r.Pending)
 			return
 		}
 		select {
@@ -317,7 +317,7 @@ func appendSlotStates(migrating, importing []cluster.SlotMark) string {
 func (b *Bus) LoadSlotStates(text string) {
 	cmd, ok := parseSlotStates(text)
 	if !ok {
-		b.opt.Log.Warn("The slot states of the full sync cannot be read")
+		b.opt.Log.Warn("Cannot read the migrating and importing slots that came with the full sync")
 		return
 	}
 	b.call(untilSaved, func(m *cluster.Machine, now cluster.Times) {

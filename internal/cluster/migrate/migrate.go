@@ -120,7 +120,7 @@ const (
 	errWrite       = "IOERR error or timeout writing to target instance"
 	errRead        = "IOERR error or timeout reading to target instance"
 	errTarget      = "ERR Target instance replied with error: "
-	errCleared     = "TRYAGAIN The keys stay here, as this primary was confirmed anew meanwhile"
+	errCleared     = "TRYAGAIN The keys were not moved, because this primary was re-elected during MIGRATE"
 	defaultTimeout = time.Second
 )
 

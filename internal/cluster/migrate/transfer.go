@@ -282,7 +282,7 @@ func (t *transfer) ask(c *conn, args ...string) (resp.Reply, error) {
 	return c.rd.Do(c, args...)
 }
 
-var errLine = errors.New("migrate: the target's reply is no line of the protocol")
+var errLine = errors.New("migrate: the target's reply is not a valid RESP line")
 
 // readLine returns the next reply without its line end. It is valid until the next call.
 func (t *transfer) readLine(c *conn) ([]byte, error) {

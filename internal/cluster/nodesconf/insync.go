@@ -39,7 +39,7 @@ func appendShard(b []byte, c *cluster.ConfShard) []byte {
 }
 
 func parseShard(text string) (c cluster.ConfShard, err error) {
-	bad := fmt.Errorf("%q is no in-sync set", text)
+	bad := fmt.Errorf("%q is not a valid in-sync set", text)
 	f := strings.Split(text, ":")
 	if len(f) != 2 && len(f) < 7 {
 		return c, bad

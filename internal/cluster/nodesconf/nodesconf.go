@@ -297,7 +297,7 @@ func (p *confParser) vars(f []string) (err error) {
 			b, bad := hex.DecodeString(f[i+1])
 			list, ok := cluster.ParseUnchecked(b)
 			if bad != nil || !ok {
-				err = fmt.Errorf("%q is no node ID with a replication position", f[i+1])
+				err = fmt.Errorf("%q is not a node ID with a replication position", f[i+1])
 			}
 			p.conf.Unchecked = append(p.conf.Unchecked, list...)
 		case "inSync":

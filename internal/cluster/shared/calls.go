@@ -125,9 +125,9 @@ func (k *Keeper) agree(ctx context.Context, p Peer, news string) {
 		return
 	}
 	if k.fault[p.ID] = why; err != nil {
-		k.opt.Log.Warn("A node cannot be asked about the users of the cluster", "node", p.ID, "err", err)
+		k.opt.Log.Warn("Cannot synchronize shared users and functions with a node (cluster-acl-sync)", "node", p.ID, "err", err)
 		return
 	}
 	delete(k.fault, p.ID)
-	k.opt.Log.Info("A node can be asked about the users of the cluster again", "node", p.ID)
+	k.opt.Log.Info("Shared users and functions are synchronized with a node again", "node", p.ID)
 }

@@ -84,7 +84,7 @@ func New(o Options) *Keeper {
 		}
 	}
 	if err != nil {
-		o.Log.Warn("Users and functions of the cluster cannot be read: they come from the other nodes", "err", err)
+		o.Log.Warn("Cannot read the file of shared users and functions. They will be fetched from the other nodes", "err", err)
 	}
 	k.text = k.table.String()
 	k.sum = sum(k.text)
@@ -189,7 +189,7 @@ func (k *Keeper) keep() {
 	k.text, k.sum = text, sum(text)
 	err := k.opt.Save(text)
 	if err != nil && !k.unsaved {
-		k.opt.Log.Warn("Users and functions of the cluster cannot be saved", "err", err)
+		k.opt.Log.Warn("Cannot save the file of shared users and functions", "err", err)
 	}
 	k.unsaved = err != nil
 }
@@ -231,7 +231,7 @@ func sum(text string) string {
 // lacks something.
 func (k *Keeper) Spec() *command.Spec {
 	return &command.Spec{Name: "sync", Group: command.Server, Since: "7.2.4", Arity: -2, Complexity: "O(N), N being the number of users, functions and settings.",
-		Summary: "Gives the users, functions and chosen settings of this node to all nodes of the cluster.", Syntax: "[sum [table]]",
+		Summary: "Copies the users, functions and shared settings of this node to all nodes of the cluster.", Syntax: "[sum [table]]",
 		Flags: command.Session | command.Admin | command.NoScript | command.NoMulti | command.Stale | command.SkipMonitor | command.SkipSlowlog, Run: k.sync}
 }
 

@@ -136,7 +136,7 @@ func (t *Table) String() string {
 	return b.String()
 }
 
-var errTable = errors.New("shared: a line makes no sense")
+var errTable = errors.New("shared: malformed line")
 
 // Parse reads what String has written.
 func Parse(text string) (*Table, error) {

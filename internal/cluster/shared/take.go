@@ -89,7 +89,7 @@ func (k *Keeper) takeOne(p *Part, name string, things map[string]string) (again 
 	case err != nil:
 		if last.entry != e || !last.failed() {
 			last.pause = 0
-			k.opt.Log.Warn("What another node has changed cannot be taken over", "what", full, "node", e.Node, "err", err)
+			k.opt.Log.Warn("Cannot apply another node's change to a shared user, function library or setting", "what", full, "node", e.Node, "err", err)
 		}
 		pause := min(max(2*last.pause, askEvery), longestPause)
 		k.tried[full] = attempt{entry: e, pause: pause, next: k.opt.Clock.Now().Add(pause)}
@@ -135,6 +135,6 @@ func (k *Keeper) resolve(p *Part, name string, conflict *ConflictError, things m
 		winner, loser = loser, winner
 	}
 	k.put(p.full(loser), Entry{Version: k.table.Entries[p.full(loser)].Version, Gone: true})
-	k.opt.Log.Warn("Changes made at two nodes conflict: the older one is deleted at all nodes", "deleted", p.full(loser), "kept", p.full(winner), "err", conflict)
+	k.opt.Log.Warn("Changes made on two nodes conflict. The older change is deleted on all nodes", "deleted", p.full(loser), "kept", p.full(winner), "err", conflict)
 	return true, nil
 }

@@ -117,7 +117,7 @@ func runOther(story, traceName, dir, sizes string, stdout io.Writer) error {
 	for _, text := range strings.Split(sizes, ",") {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 6 {
-			return fmt.Errorf("sim: --sizes %q: want numbers from 6 on", sizes)
+			return fmt.Errorf("sim: --sizes %q: want numbers of at least 6", sizes)
 		}
 		list = append(list, n)
 	}
@@ -236,10 +236,10 @@ func (c *campaign) report(r Result) {
 
 func (c *campaign) summary(took time.Duration) {
 	n := len(c.heal) + c.failed
-	fmt.Fprintf(c.out, "%d worlds of %d nodes, %d failed; %d s of their time in %.1f s: %d steps, %d messages, %d elections won, %d crashes\n",
+	fmt.Fprintf(c.out, "%d runs of %d nodes, %d failed; %d s of virtual time in %.1f s: %d steps, %d messages, %d elections won, %d crashes\n",
 		n, c.opt.Nodes, c.failed, c.virtual/1000, took.Seconds(), c.steps, c.messages, c.elections, c.crashes)
 	if c.opt.Safe {
-		fmt.Fprintf(c.out, "%d moves of slots\n", c.moves)
+		fmt.Fprintf(c.out, "%d slot migrations\n", c.moves)
 	}
 	if len(c.heal) > 0 {
 		slices.SortFunc(c.heal, cmp.Compare)

@@ -222,7 +222,7 @@ func (n *node) adopt(set *cluster.SlotSet) {
 func (w *Simulation) agreedOrRepaired() error {
 	if w.faults.membership {
 		if n := w.faults.repair(); n > 0 {
-			return fmt.Errorf("the operator had %d things to mend", n)
+			return fmt.Errorf("the operator made %d repairs", n)
 		}
 	}
 	if f := &w.faults; f.seized && w.now-f.until > f.timeouts(15) {

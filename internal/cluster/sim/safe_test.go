@@ -13,8 +13,8 @@ func TestSafeWritesWithOperators(t *testing.T) {
 	seeds(t, Options{Nodes: 9, Safe: true, Faults: AllFaults(true)}, 1, few(200))
 }
 
-// Worlds that are rare, each with a rule of its own that it needs.
-func TestRareSafeWorlds(t *testing.T) {
+// Rare runs, each of which depends on one particular rule.
+func TestRareSafeRuns(t *testing.T) {
 	for name, seed := range map[string]uint64{
 		"two leaders of one term":                   1321,
 		"a member follows a primary without slots":  8694,
@@ -39,7 +39,7 @@ func TestFlawsAreNoticed(t *testing.T) {
 					return
 				}
 			}
-			t.Error("no client noticed anything in 100 worlds")
+			t.Error("no client noticed anything in 100 runs")
 		})
 	}
 }

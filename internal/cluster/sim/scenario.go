@@ -207,7 +207,7 @@ func (s *scenario) begin(trace *os.File) {
 	if err := s.holds("agree"); err != nil && w.err == nil {
 		w.fail(nil, "setup", "%v", err)
 	}
-	w.tracef(nil, "the story begins")
+	w.tracef(nil, "the scenario begins")
 }
 
 // set returns the nodes that a text names.

@@ -594,9 +594,9 @@ func TestCommand(t *testing.T) {
 		args, want string
 		code       int
 	}{
-		{"--nodes 3 --seeds 1..3", "3 worlds of 3 nodes, 0 failed", 0},
+		{"--nodes 3 --seeds 1..3", "3 runs of 3 nodes, 0 failed", 0},
 		{"--nodes 3 --seeds 2 -v", "seed 2: ok, hash ", 0},
-		{"--nodes 3 --seeds 2 --faults none", "1 worlds of 3 nodes, 0 failed", 0},
+		{"--nodes 3 --seeds 2 --faults none", "1 runs of 3 nodes, 0 failed", 0},
 		{"--seeds 5..4", `--seeds "5..4": want A or A..B`, 2},
 		{"--seeds x", "want A or A..B", 2},
 		{"--faults kill,frogs", `no fault "frogs"`, 2},
@@ -620,7 +620,7 @@ func TestCommand(t *testing.T) {
 	}
 }
 
-func BenchmarkWorld(b *testing.B) {
+func BenchmarkRun(b *testing.B) {
 	for b.Loop() {
 		if r := Run(3, Options{Nodes: 50}); r.Err != nil {
 			b.Fatal(r.Err)

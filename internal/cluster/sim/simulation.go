@@ -362,7 +362,7 @@ func (w *Simulation) tracef(n *node, format string, args ...any) {
 	if w.opt.Trace == nil {
 		return
 	}
-	who := "world"
+	who := "sim"
 	if n != nil {
 		who = fmt.Sprintf("n%d", n.i)
 	}

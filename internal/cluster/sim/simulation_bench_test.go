@@ -2,9 +2,9 @@ package sim
 
 import "testing"
 
-// BenchmarkWorld100 lives a simulation of 100 nodes with faults: what a campaign pays
+// BenchmarkRun100 runs a simulation of 100 nodes with faults: what a campaign pays
 // for a seed.
-func BenchmarkWorld100(b *testing.B) {
+func BenchmarkRun100(b *testing.B) {
 	b.ReportAllocs()
 	seed := uint64(0)
 	for b.Loop() {

@@ -18,7 +18,7 @@ func Specs() []*command.Spec {
 		return &command.Spec{Name: name, Group: command.Connection, Since: since, Arity: arity, Syntax: syntax, Complexity: complexity,
 			Summary: summary, Flags: f | flags, Tips: tips, Run: run}
 	}
-	help := sub("help", "5.0.0", 2, "", "O(1)", "Explains the subcommands.", 0, clientHelp)
+	help := sub("help", "5.0.0", 2, "", "O(1)", "Describes the subcommands.", 0, clientHelp)
 	help.Flags &^= command.NoScript
 	const admin = command.Admin
 	// The options by which CLIENT KILL and CLIENT LIST choose clients.
@@ -35,25 +35,25 @@ func Specs() []*command.Spec {
 			"[NOT-CAPA not-capa@9.0.0] [NOT-IP not-ip@9.0.0]"
 	)
 	return []*command.Spec{{Name: "client", Group: command.Connection, Since: "2.4.0", Arity: -2, Complexity: "Depends on the subcommand",
-		Summary: "Container of commands about client connections.", Flags: command.Session, Categories: []string{"-connection"},
+		Summary: "A container for client connection commands.", Flags: command.Session, Categories: []string{"-connection"},
 		Subs: []*command.Spec{
-			sub("caching", "6.0.0", 3, "<mode: YES | NO>", "O(1)", "Says whether the next command's keys are tracked.", 0, withCache(tracking.Caching)),
-			sub("capa", "8.0.0", -3, "capability...", "O(1)", "Says what the client can do: redirect, follow the replica's answer to its primary.", 0, clientCapa),
+			sub("caching", "6.0.0", 3, "<mode: YES | NO>", "O(1)", "Sets whether the next command's keys are tracked.", 0, withCache(tracking.Caching)),
+			sub("capa", "8.0.0", -3, "capability...", "O(1)", "Declares a client capability: REDIRECT, for following a replica's redirects to its primary.", 0, clientCapa),
 			sub("getname", "2.6.9", 2, "", "O(1)", "Returns the connection's name.", 0, clientGetName),
 			sub("getredir", "6.0.0", 2, "", "O(1)", "Returns the client that gets this connection's invalidations.", 0, withCache(tracking.GetRedir)),
 			help,
 			sub("id", "5.0.0", 2, "", "O(1)", "Returns the connection's id.", 0, func(c *command.Ctx) { c.Int(engine.SessionOf(c).ID) }),
-			sub("import-source", "8.1.0", 3, "<enabled: ON | OFF>", "O(1)", "Says whether the connection brings another server's data (import-mode).", 0, clientImportSource),
+			sub("import-source", "8.1.0", 3, "<enabled: ON | OFF>", "O(1)", "Marks the connection as the source of an import (import-mode).", 0, clientImportSource),
 			sub("info", "6.2.0", 2, "", "O(1)", "Describes this connection.", 0, clientInfo, "nondeterministic_output"),
 			sub("kill", "2.4.0", -3, "<filter: old-format/ip:port | <new-format: "+strings.NewReplacer("] [", "] | [", "TYPES", "NORMAL | MASTER | PRIMARY | SLAVE | REPLICA | PUBSUB").Replace(killed+filters)+">...>",
 				"O(N) with the connections", "Closes connections.", admin|command.OwnLocks, clientKill),
 			sub("list", "2.4.0", -2, listed+strings.Replace(filters, "TYPES", types, 1),
 				"O(N) with the connections", "Describes the connections.", admin, clientList, "nondeterministic_output"),
-			sub("no-evict", "7.0.0", 3, "<enabled: ON | OFF>", "O(1)", "Spares the connection when memory of clients is short.", admin, clientNoEvict),
+			sub("no-evict", "7.0.0", 3, "<enabled: ON | OFF>", "O(1)", "Exempts the connection from client eviction.", admin, clientNoEvict),
 			sub("no-touch", "7.2.0", 3, "<enabled: ON | OFF>", "O(1)", "Makes the connection's commands leave the access times of keys alone.", 0, clientNoTouch),
-			sub("pause", "3.0.0", -3, "timeout [mode@6.2.0: WRITE | ALL]", "O(1)", "Holds back commands for a while.", admin|command.OwnLocks, clientPause),
-			sub("reply", "3.2.0", 3, "<action: ON | OFF | SKIP>", "O(1)", "Says whether the server replies.", 0, clientReply),
-			sub("setinfo", "7.2.0", 4, "<attr: LIB-NAME libname | LIB-VER libver>", "O(1)", "Notes facts about the client's library.", 0, clientSetInfo,
+			sub("pause", "3.0.0", -3, "timeout [mode@6.2.0: WRITE | ALL]", "O(1)", "Pauses the commands of clients for a given time.", admin|command.OwnLocks, clientPause),
+			sub("reply", "3.2.0", 3, "<action: ON | OFF | SKIP>", "O(1)", "Turns replies to this connection on or off.", 0, clientReply),
+			sub("setinfo", "7.2.0", 4, "<attr: LIB-NAME libname | LIB-VER libver>", "O(1)", "Sets the name or version of the client's library.", 0, clientSetInfo,
 				"request_policy:all_nodes", "response_policy:all_succeeded"),
 			sub("setname", "2.6.9", 3, "connection-name", "O(1)", "Names the connection.", 0, clientSetName,
 				"request_policy:all_nodes", "response_policy:all_succeeded"),
@@ -68,14 +68,14 @@ func Specs() []*command.Spec {
 func clientHelp(c *command.Ctx) {
 	c.Help(
 		"CACHING (YES|NO)", "    Track the keys of the next command, or do not (OPTIN, OPTOUT).",
-		"CAPA <capability> [<capability> ...]", "    Say what the client can do: REDIRECT, follow an answer -REDIRECT <host>:<port>.",
-		"GETREDIR", "    Tell which client gets the invalidation messages of this one.",
-		"GETNAME", "    Tell the name of this connection.",
-		"ID", "    Tell the id of this connection.",
+		"CAPA <capability> [<capability> ...]", "    Declare a capability. REDIRECT: the client follows the reply -REDIRECT <host>:<port>.",
+		"GETREDIR", "    Return the ID of the client that gets this connection's invalidation messages.",
+		"GETNAME", "    Return the name of this connection.",
+		"ID", "    Return the ID of this connection.",
 		"IMPORT-SOURCE (ON|OFF)", "    Let this connection see expired keys, if the server is in import mode.",
 		"INFO", "    Describe this connection.",
 		"KILL <ip:port>", "    Close the connection from an address.",
-		"KILL <option> <value> [<option> <value> [...]]", "    Close the connections that all options fit:",
+		"KILL <option> <value> [<option> <value> [...]]", "    Close the connections that match all options:",
 		"    * ADDR (<ip:port>|<unixsocket>:0)", "      by the client's address",
 		"    * LADDR (<ip:port>|<unixsocket>:0)", "      by the server's address",
 		"    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)", "      by type",
@@ -84,19 +84,19 @@ func clientHelp(c *command.Ctx) {
 		"    * MAXAGE <seconds>, IDLE <seconds>", "      open, or without a command, for at least so long",
 		"    * NAME, LIB-NAME, LIB-VER, IP <text>, DB <index>", "      by what CLIENT LIST shows",
 		"    * FLAGS, CAPA <letters>", "      those that have all of them in CLIENT LIST",
-		"    * NOT-<option> <value>", "      those that an option does not fit; not for MAXAGE and IDLE",
-		"    * SKIPME (YES|NO)", "      whether this connection is spared (default: yes)",
-		"LIST [<option> <value> [<option> <value> [...]]]", "    Describe connections: all, or those that the options of KILL fit.",
+		"    * NOT-<option> <value>", "      those that do not match the option; not for MAXAGE and IDLE",
+		"    * SKIPME (YES|NO)", "      whether this connection is skipped (default: yes)",
+		"LIST [<option> <value> [<option> <value> [...]]]", "    Describe connections: all, or those that match the options of KILL.",
 		"UNPAUSE", "    End the pause.",
-		"PAUSE <timeout> [WRITE|ALL]", "    Hold back writes, or all commands, for so many milliseconds.",
-		"REPLY (ON|OFF|SKIP)", "    Reply to this connection or not.",
-		"SETINFO (LIB-NAME|LIB-VER) <value>", "    Note the client library's name or version.",
+		"PAUSE <timeout> [WRITE|ALL]", "    Pause writes, or all commands, for <timeout> milliseconds.",
+		"REPLY (ON|OFF|SKIP)", "    Turn replies to this connection on or off.",
+		"SETINFO (LIB-NAME|LIB-VER) <value>", "    Set the client library's name or version.",
 		"SETNAME <name>", "    Name this connection.",
 		"UNBLOCK <clientid> [TIMEOUT|ERROR]", "    End the blocking command of a client.",
 		"TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]", "         [OPTIN] [OPTOUT] [NOLOOP]", "    Send invalidation messages for client-side caching.",
 		"TRACKINGINFO", "    Describe the tracking of this connection.",
-		"NO-EVICT (ON|OFF)", "    Spare this connection when memory of clients is short.",
-		"NO-TOUCH (ON|OFF)", "    Let this connection's commands not count as accesses.",
+		"NO-EVICT (ON|OFF)", "    Exempt this connection from client eviction.",
+		"NO-TOUCH (ON|OFF)", "    Keep this connection's commands from changing the LRU and LFU data of keys.",
 	)
 }
 

@@ -98,7 +98,7 @@ const (
 	errNoAuth      = "NOAUTH Authentication required."
 	errBusy        = command.ErrBusy
 	ErrLoading     = "LOADING Redis is loading the dataset in memory"
-	errRecovery    = "LOADING This primary makes sure that no replica has newer data. See cluster_state_reason in its CLUSTER INFO"
+	errRecovery    = "LOADING This primary is checking whether a replica has newer data. See cluster_state_reason in its CLUSTER INFO"
 	errReadOnly    = "READONLY You can't write against a read only replica."
 	errMasterDown  = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
 	errOOM         = "OOM command not allowed when used memory > 'maxmemory'."

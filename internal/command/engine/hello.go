@@ -29,7 +29,7 @@ func helloSpecs() []*command.Spec {
 			Syntax: "[arguments: protover [AUTH {auth: username password}] [SETNAME clientname]]", Flags: f, Run: helloRun},
 		{Name: "auth", Group: command.Connection, Since: "1.0.0", Arity: -2, Complexity: "O(N) with the passwords of the user", Summary: "Logs in.",
 			Syntax: "[username@6.0.0] password", Flags: f, Run: authRun},
-		{Name: "reset", Group: command.Connection, Since: "6.2.0", Arity: 1, Complexity: "O(1)", Summary: "Brings the connection back to how it began.",
+		{Name: "reset", Group: command.Connection, Since: "6.2.0", Arity: 1, Complexity: "O(1)", Summary: "Resets the connection to its initial state.",
 			Flags: f, Run: resetRun},
 	}
 }

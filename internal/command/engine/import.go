@@ -26,7 +26,7 @@ type Importer interface {
 
 const (
 	errNotImporting = "ERR the slot is not being imported"
-	errImportWhat   = "ERR not a command that a slot import may bring"
+	errImportWhat   = "ERR this command is not allowed in a slot import"
 )
 
 // BecomeImport makes the session that runs the present command an import session. Replies

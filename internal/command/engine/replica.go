@@ -166,7 +166,7 @@ type Failure struct {
 }
 
 // ErrFailed says that Replay stopped before a command that could not be carried out.
-var ErrFailed = errors.New("engine: a command of the stream could not be carried out")
+var ErrFailed = errors.New("engine: a command from the primary failed")
 
 // failed records that the running command, or a command of its transaction, has failed.
 // The first failure counts, unless a later command was not understood.

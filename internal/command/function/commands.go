@@ -35,26 +35,26 @@ func (l *Libraries) Specs() []*command.Spec {
 	}
 	return append(l.evalSpecs(), []*command.Spec{
 		{Name: "function", Group: command.Scripting, Since: "7.0.0", Arity: -2, Complexity: "Depends on the subcommand.",
-			Summary: "A container for commands about libraries of functions.", Categories: []string{"-scripting"}, Subs: []*command.Spec{
+			Summary: "A container for function commands.", Categories: []string{"-scripting"}, Subs: []*command.Spec{
 				{Name: "load", Group: command.Scripting, Since: "7.0.0", Arity: -3, Complexity: "O(N) with the length of the code",
-					Summary: "Keeps a library.", Syntax: "[REPLACE] function-code", Flags: change | command.DenyOOM, Categories: scripting, Tips: all, Run: l.load},
+					Summary: "Loads a function library.", Syntax: "[REPLACE] function-code", Flags: change | command.DenyOOM, Categories: scripting, Tips: all, Run: l.load},
 				{Name: "delete", Group: command.Scripting, Since: "7.0.0", Arity: 3, Complexity: "O(1)",
 					Summary: "Deletes a library.", Syntax: "library-name", Flags: change, Categories: scripting, Tips: all, Run: l.delete},
 				{Name: "flush", Group: command.Scripting, Since: "7.0.0", Arity: -2, Complexity: "O(1)",
 					Summary: "Deletes all libraries.", Syntax: "[flush-type: ASYNC | SYNC]", Flags: change, Categories: scripting, Tips: all, Run: l.flush},
 				{Name: "restore", Group: command.Scripting, Since: "7.0.0", Arity: -3, Complexity: "O(N) with the length of the payload",
-					Summary: "Keeps the libraries of a payload of FUNCTION DUMP.", Syntax: "serialized-value [policy: FLUSH | APPEND | REPLACE]",
+					Summary: "Restores libraries from a FUNCTION DUMP payload.", Syntax: "serialized-value [policy: FLUSH | APPEND | REPLACE]",
 					Flags: change | command.DenyOOM, Categories: scripting, Tips: all, Run: l.restore},
 				{Name: "dump", Group: command.Scripting, Since: "7.0.0", Arity: 2, Complexity: "O(N) with the length of the code",
 					Summary: "Returns all libraries in one payload.", Flags: look, Categories: scripting, Run: l.dump},
 				{Name: "list", Group: command.Scripting, Since: "7.0.0", Arity: -2, Complexity: "O(N) with the libraries",
-					Summary: "Lists libraries with what is known of their functions.", Syntax: "[LIBRARYNAME library-name-pattern] [WITHCODE]",
+					Summary: "Lists the libraries and their functions.", Syntax: "[LIBRARYNAME library-name-pattern] [WITHCODE]",
 					Flags: look, Categories: scripting, Tips: []string{"nondeterministic_output_order"}, Run: l.list},
 				{Name: "stats", Group: command.Scripting, Since: "7.0.0", Arity: 2, Complexity: "O(1)",
 					Summary: "Returns how many libraries and functions there are.", Flags: look | command.AllowBusy, Categories: scripting,
 					Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"}, Run: l.stats},
 				{Name: "kill", Group: command.Scripting, Since: "7.0.0", Arity: 2, Complexity: "O(1)",
-					Summary: "Ends the function that runs.", Flags: look | command.AllowBusy, Categories: scripting,
+					Summary: "Stops a running function.", Flags: look | command.AllowBusy, Categories: scripting,
 					Tips: []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 					Run:  func(c *command.Ctx) { l.killed(c, true) }},
 				{Name: "help", Group: command.Scripting, Since: "7.0.0", Arity: 2, Complexity: "O(1)",
@@ -65,7 +65,7 @@ func (l *Libraries) Specs() []*command.Spec {
 			Summary: "Runs a function.", Syntax: "function numkeys [key...] [arg...]",
 			Flags: scriptFlags | command.MayReplicate, Categories: scripting, Keys: scriptKeys(command.RW | command.Access | command.Update), UndeclaredKeys: undeclared, Says: says(scriptFlags | command.MayReplicate), Run: l.fcall},
 		{Name: "fcall_ro", Group: command.Scripting, Since: "7.0.0", Arity: -3, Complexity: "Depends on the function.",
-			Summary: "Runs a function that changes nothing.", Syntax: "function numkeys [key...] [arg...]",
+			Summary: "Runs a read-only function.", Syntax: "function numkeys [key...] [arg...]",
 			Flags: scriptFlags | command.ReadOnly, Categories: scripting, Keys: scriptKeys(command.RO | command.Access), UndeclaredKeys: undeclared, Says: says(scriptFlags | command.ReadOnly), Run: l.fcall},
 	}...)
 }
@@ -303,19 +303,19 @@ func (l *Libraries) runningFunction(c *command.Ctx) {
 
 func help(c *command.Ctx) {
 	c.Help("LOAD [REPLACE] <code>",
-		"    Keep a library.",
+		"    Load a function library.",
 		"DELETE <library>",
 		"    Delete a library.",
 		"LIST [LIBRARYNAME <pattern>] [WITHCODE]",
-		"    The libraries with their functions.",
+		"    List the libraries and their functions.",
 		"STATS",
-		"    How many there are.",
+		"    Return the numbers of libraries and functions.",
 		"KILL",
 		"    End the function that has run longest, if it has written nothing.",
 		"FLUSH [ASYNC|SYNC]",
 		"    Delete all libraries.",
 		"DUMP",
-		"    All libraries in one payload.",
+		"    Return all libraries as one serialized payload.",
 		"RESTORE <payload> [FLUSH|APPEND|REPLACE]",
-		"    Keep the libraries of a payload: instead of those that are there, beside them (the default), or in place of those with the same names.")
+		"    Restore libraries from a payload. FLUSH deletes all libraries first, APPEND (default) fails if a name is taken, and REPLACE overwrites.")
 }

@@ -107,7 +107,7 @@ func (d *debugger) start(c *command.Ctx, k *code, n int) {
 		d.results, d.err = r.st.Main().Call(r.st.New(p))
 	})
 	if !d.writes {
-		d.say("<hint> The script cannot write. With --ldb-sync-mode it can, and what it writes stays.")
+		d.say("<hint> The script cannot write. With --ldb-sync-mode it can, and its changes are kept.")
 	}
 	if d.turn(c); d.pause == nil { // it was refused
 		engine.SessionOf(c).SetDebugger(nil)

@@ -139,7 +139,7 @@ func (l *Libraries) LoadFile(source []byte) error {
 		return fmt.Errorf("function: load a library: %w", err)
 	}
 	if err := l.prepare(lib); err != nil && l.Log != nil { // keep the library all the same
-		l.Log.Warn("A library of functions is kept but cannot run", "library", lib.Name, "err", err)
+		l.Log.Warn("A function library was loaded, but its functions cannot run", "library", lib.Name, "err", err)
 	}
 	if err := l.add([]*Library{lib}, false); err != nil {
 		return fmt.Errorf("function: load a library: %w", err)

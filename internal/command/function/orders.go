@@ -12,14 +12,14 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
-const ordersHelp = `Orders; the first letter is enough:
+const ordersHelp = `Debugger commands; the first letter is enough:
 step, next             run this line
 continue               run up to a breakpoint
 break [line ...]       show breakpoints, or set them; -line removes one, 0 all
 list [line [around]]   show a part of the script
-whole                  show all of it
+whole                  show the whole script
 print [name]           show local variables, KEYS or ARGV
-trace                  show the calls that lead here
+trace                  show the call stack
 eval code              run Lua, which does not see the local variables
 redis command ...      run a command
 maxlen [bytes]         how much of a value is shown; 0: all

@@ -55,17 +55,17 @@ func (l *Libraries) scriptSpec() *command.Spec {
 	scripting := []string{"scripting"}
 	every := []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
 	return &command.Spec{Name: "script", Group: command.Scripting, Since: "2.6.0", Arity: -2, Complexity: "Depends on the subcommand.",
-		Summary: "A container for commands about scripts.", Categories: []string{"-scripting"}, Subs: []*command.Spec{
+		Summary: "A container for script commands.", Categories: []string{"-scripting"}, Subs: []*command.Spec{
 			{Name: "load", Group: command.Scripting, Since: "2.6.0", Arity: 3, Complexity: "O(N) with the length of the script",
-				Summary: "Keeps a script.", Syntax: "script", Flags: command.NoScript | command.Stale, Categories: scripting, Tips: every,
+				Summary: "Loads a script into the script cache.", Syntax: "script", Flags: command.NoScript | command.Stale, Categories: scripting, Tips: every,
 				Run: l.scriptLoad},
 			{Name: "exists", Group: command.Scripting, Since: "2.6.0", Arity: -3, Complexity: "O(N) with the scripts asked for",
-				Summary: "Says which scripts are kept.", Syntax: "sha1...", Flags: command.NoScript, Categories: scripting,
+				Summary: "Tells which of the given scripts are in the script cache.", Syntax: "sha1...", Flags: command.NoScript, Categories: scripting,
 				Tips: []string{"request_policy:all_shards", "response_policy:agg_logical_and"}, Run: l.scriptExists},
 			{Name: "flush", Group: command.Scripting, Since: "2.6.0", Arity: -2, Complexity: "O(N) with the scripts",
 				Summary: "Deletes all scripts.", Syntax: "[flush-type@6.2.0: ASYNC | SYNC]", Flags: command.NoScript, Categories: scripting, Tips: every, Run: l.scriptFlush},
 			{Name: "kill", Group: command.Scripting, Since: "2.6.0", Arity: 2, Complexity: "O(1)",
-				Summary: "Ends the script that runs.", Flags: command.NoScript | command.AllowBusy, Categories: scripting,
+				Summary: "Stops a running script.", Flags: command.NoScript | command.AllowBusy, Categories: scripting,
 				Tips: []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 				Run:  func(c *command.Ctx) { l.killed(c, false) }},
 			{Name: "show", Group: command.Scripting, Since: "8.0.0", Arity: 3, Complexity: "O(1)", Summary: "Returns the text of a script.", Syntax: "sha1",
@@ -75,9 +75,9 @@ func (l *Libraries) scriptSpec() *command.Spec {
 			{Name: "help", Group: command.Scripting, Since: "5.0.0", Arity: 2, Complexity: "O(1)",
 				Summary: "Describes the subcommands.", Flags: command.Session | command.Loading | command.Stale, Categories: scripting, Run: func(c *command.Ctx) {
 					c.Help("LOAD <script>",
-						"    Keep a script for EVALSHA.",
+						"    Load a script into the cache, for EVALSHA.",
 						"EXISTS <sha1> [<sha1> ...]",
-						"    Say which scripts are kept.",
+						"    Tell which of the given scripts are in the cache.",
 						"FLUSH [ASYNC|SYNC]",
 						"    Delete all scripts.",
 						"DEBUG <YES|SYNC|NO>",
@@ -85,7 +85,7 @@ func (l *Libraries) scriptSpec() *command.Spec {
 						"KILL",
 						"    End the script that has run longest, if it has written nothing.",
 						"SHOW <sha1>",
-						"    The text of a script.")
+						"    Return the text of a script.")
 				}},
 		}}
 }

@@ -196,7 +196,7 @@ func (ob *Observer) latencyDoctor(c *command.Ctx) {
 	case limit == 0:
 		b.WriteString("Latency monitoring is off. Switch it on with CONFIG SET latency-monitor-threshold <milliseconds>.\n")
 	case len(names) == 0:
-		fmt.Fprintf(&b, "Nothing took %d ms or longer since the monitor was last reset.\n", limit)
+		fmt.Fprintf(&b, "No event took %d ms or longer since the monitor was last reset.\n", limit)
 	}
 	for i, name := range names {
 		samples, worst := l.history(name)
@@ -218,11 +218,11 @@ func (ob *Observer) latencyDoctor(c *command.Ctx) {
 	for _, name := range names {
 		switch name {
 		case "command", "fast-command":
-			b.WriteString("- Look for slow commands with SLOWLOG GET; slots are locked while a command runs, so others of the same slots wait.\n")
+			b.WriteString("- Look for slow commands with SLOWLOG GET; a command locks its slots while it runs, so other commands on those slots wait.\n")
 		case "aof-fsync-always", "aof-write", "aof-fstat", "rdb-write":
 			b.WriteString("- The disk is slow: look for other processes that write to it, or relax appendfsync.\n")
 		case "expire-cycle":
-			b.WriteString("- Many keys expire at the same moment: spread their times.\n")
+			b.WriteString("- Many keys expire at the same moment: add a random amount to their TTLs.\n")
 		}
 	}
 	c.Verbatim("txt", b.String())
@@ -301,18 +301,18 @@ func (ob *Observer) latencyHotkeys(c *command.Ctx) {
 
 func latencyHelp(c *command.Ctx) {
 	c.Help("DOCTOR",
-		"    What the samples say, in words.",
+		"    Return a readable analysis of the latency samples.",
 		"GRAPH <event>",
-		"    The samples of <event> as columns.",
+		"    Draw the samples of <event> as a text graph.",
 		"HISTOGRAM [<command> ...]",
-		"    How many calls of commands took at most so many microseconds.",
+		"    Return the cumulative distribution of command latencies, in microseconds.",
 		"HISTORY <event>",
-		"    The samples of <event>: time and milliseconds.",
+		"    Return the samples of <event>: Unix time and latency in milliseconds.",
 		"HOTKEYS [<count>]",
-		"    The keys and slots that most commands of the last half minute were for, each with",
-		"    its share of them in percent, from a sample.",
+		"    Return the keys and slots that got the most commands in the last 30 seconds, each with",
+		"    its share of the sampled commands in percent.",
 		"LATEST",
-		"    The last sample of each event: name, time, milliseconds, and the worst ever.",
+		"    Return the last sample of each event: name, Unix time, latency and highest latency.",
 		"RESET [<event> ...]",
-		"    Forget the samples of some events, or of all.")
+		"    Delete the samples of some events, or of all.")
 }

@@ -138,18 +138,18 @@ const (
 func (ob *Observer) memoryDoctor(c *command.Ctx) {
 	u := ob.usage()
 	if u.used < doctorLeast {
-		c.Verbatim("txt", fmt.Sprintf("Only %s are in use: too little to say anything about.\n", stats.Human(u.used)))
+		c.Verbatim("txt", fmt.Sprintf("Only %s are in use, which is too little to analyze.\n", stats.Human(u.used)))
 		return
 	}
 	var b strings.Builder
 	if r := ratio(u.peak, u.used); r > doctorPeak {
-		fmt.Fprintf(&b, " * Peak: at its peak the node used %s, %.1f times as much as now. Freed memory goes back to the system by itself.\n", stats.Human(u.peak), r)
+		fmt.Fprintf(&b, " * Peak: at its peak the node used %s, %.1f times as much as now. Freed memory is returned to the operating system automatically.\n", stats.Human(u.peak), r)
 	}
 	if r := ratio(u.held, u.data); r > doctorFree && u.held-u.data > 10<<20 {
-		fmt.Fprintf(&b, " * Fragmentation: %s of the pages taken hold no object (ratio %.2f). Values of other sizes than before may fill them.\n", stats.Human(u.held-u.data), r)
+		fmt.Fprintf(&b, " * Fragmentation: %s of the allocated pages hold no data (ratio %.2f). New values may reuse this space.\n", stats.Human(u.held-u.data), r)
 	}
 	if r := ratio(u.rss, u.held+u.retained); r > doctorResident && u.rss-u.held > 10<<20 {
-		fmt.Fprintf(&b, " * Resident memory: the process has %s, %.2f times what the data takes. Go's runtime holds %s of it.\n", stats.Human(u.rss), r, stats.Human(u.goTotal))
+		fmt.Fprintf(&b, " * Resident memory: the process uses %s, %.2f times the size of the data. Go's runtime holds %s of it.\n", stats.Human(u.rss), r, stats.Human(u.goTotal))
 	}
 	if n := u.clients.normal; n > 0 && u.clients.normalBytes/int64(n) > doctorClients {
 		fmt.Fprintf(&b, " * Clients: their buffers take %s, %s each. Look at CLIENT LIST for large qbuf and omem.\n",
@@ -158,7 +158,7 @@ func (ob *Observer) memoryDoctor(c *command.Ctx) {
 	if b.Len() == 0 {
 		b.WriteString("Nothing unusual about this node's memory.\n")
 	} else {
-		c.Verbatim("txt", "Found in this node's memory:\n\n"+b.String())
+		c.Verbatim("txt", "Possible memory problems on this node:\n\n"+b.String())
 		return
 	}
 	c.Verbatim("txt", b.String())
@@ -189,14 +189,14 @@ func (ob *Observer) memoryPurge(c *command.Ctx) {
 
 func memoryHelp(c *command.Ctx) {
 	c.Help("DOCTOR",
-		"    What is unusual about the memory, in words.",
+		"    Report possible memory problems.",
 		"MALLOC-STATS",
 		"    Statistics of the allocator.",
 		"PURGE",
-		"    Give free memory back to the system.",
+		"    Return free memory to the operating system.",
 		"STATS",
-		"    Where the memory is.",
+		"    Return a breakdown of the memory use.",
 		"USAGE <key> [SAMPLES <count>]",
-		"    The bytes that <key> and its value take. Of a list or stream <count> nodes are",
-		"    looked at (5), 0 for all; what others take is always exact.")
+		"    Return the bytes used by <key> and its value. For a list or stream, <count> nodes",
+		"    are sampled (default: 5, 0: all). For other types the result is exact.")
 }

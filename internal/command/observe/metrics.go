@@ -40,7 +40,7 @@ func (ob *Observer) Metrics() []byte {
 	for _, name := range instanceLabels {
 		labels = append(labels, name+"="+label(set.Value(name).String()))
 	}
-	b = metric{"instance_info", gauge, "What the node is."}.appendTo(b, "{"+strings.Join(labels, ",")+"} 1")
+	b = metric{"instance_info", gauge, "Version, role and other facts about the node, as labels."}.appendTo(b, "{"+strings.Join(labels, ",")+"} 1")
 	for _, m := range metricNames {
 		f := set.Find(m.field)
 		if f == nil {

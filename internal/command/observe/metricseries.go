@@ -31,21 +31,21 @@ func (ob *Observer) others() (all []sampled) {
 		id, took = last[0].id, (time.Duration(last[0].micros) * time.Microsecond).Seconds()
 	}
 	add("slowlog_length", "Entries of the slow log.", ob.Slow.Len())
-	add("slowlog_last_id", "Number of the last one.", id)
-	add("last_slow_execution_duration_seconds", "How long it took.", took)
+	add("slowlog_last_id", "ID of the last slow log entry.", id)
+	add("last_slow_execution_duration_seconds", "Duration of the last slow command.", took)
 	add("commandlog_slow_length", "Entries of the slow log.", ob.Slow.Len())
 	add("commandlog_execution_slower_than", "Setting, microseconds.", c.SlowlogLogSlowerThan.Get())
 	add("commandlog_slow_execution_max_len", "Setting.", c.SlowlogMaxLen.Get())
-	add("commandlog_large_request_length", "Large requests that are kept.", ob.Requests.Len())
+	add("commandlog_large_request_length", "Entries in the log of large requests.", ob.Requests.Len())
 	add("commandlog_large_request_max_len", "Setting.", c.CommandlogLargeRequestMaxLen.Get())
 	add("commandlog_request_larger_than", "Setting, bytes.", c.CommandlogRequestLargerThan.Get())
-	add("commandlog_large_reply_length", "Large replies that are kept.", ob.Replies.Len())
+	add("commandlog_large_reply_length", "Entries in the log of large replies.", ob.Replies.Len())
 	add("commandlog_large_reply_max_len", "Setting.", c.CommandlogLargeReplyMaxLen.Get())
 	add("commandlog_reply_larger_than", "Setting, bytes.", c.CommandlogReplyLargerThan.Get())
 	add("config_io_threads", "Setting io-threads, which has no effect.", c.IOThreads.Get())
 
 	limits := sampled{metric: metric{"config_client_output_buffer_limit_bytes", gauge, "Setting client-output-buffer-limit."}}
-	overcome := sampled{metric: metric{"config_client_output_buffer_limit_overcome_seconds", gauge, "For how long the soft limit may be passed."}}
+	overcome := sampled{metric: metric{"config_client_output_buffer_limit_overcome_seconds", gauge, "Seconds for which the soft output buffer limit may be exceeded."}}
 	for _, of := range []struct {
 		class int
 		name  string
@@ -54,7 +54,7 @@ func (ob *Observer) others() (all []sampled) {
 		limits.samples = append(limits.samples, fmt.Sprintf(`{class="%s",limit="hard"} %d`, name, l.Hard), fmt.Sprintf(`{class="%s",limit="soft"} %d`, name, l.Soft))
 		overcome.samples = append(overcome.samples, fmt.Sprintf(`{class="%s",limit="soft"} %d`, name, l.SoftSeconds))
 	}
-	events := sampled{metric: metric{"skein_events_total", counter, "Events of the journal, by kind."}}
+	events := sampled{metric: metric{"skein_events_total", counter, "Events that CLUSTER EVENTS has recorded, by kind."}}
 	if ob.o.Events != nil {
 		counts := ob.o.Events.Counts()
 		for _, kind := range slices.Sorted(maps.Keys(counts)) {
@@ -66,7 +66,7 @@ func (ob *Observer) others() (all []sampled) {
 
 // percentiles returns the metrics of section Latencystats.
 func (ob *Observer) percentiles() sampled {
-	m := sampled{metric: metric{"latency_percentiles_usec", "summary", "Times that so many percent of a command's calls did not exceed, in microseconds."}}
+	m := sampled{metric: metric{"latency_percentiles_usec", "summary", "Latency percentiles of a command, in microseconds."}}
 	of := ob.o.Config.LatencyTrackingInfoPercentiles.Get()
 	if !ob.o.Config.LatencyTracking.Get() {
 		return m

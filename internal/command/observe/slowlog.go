@@ -257,20 +257,20 @@ func commandlogGet(c *command.Ctx, log *SlowLog) {
 
 func commandlogHelp(c *command.Ctx) {
 	c.Help("GET <count> (SLOW|LARGE-REQUEST|LARGE-REPLY)",
-		"    The last commands that took long, or had many bytes, newest first (-1: all). Of each:",
+		"    Return the last <count> slow or large commands, newest first (-1: all). Each entry has:",
 		"    id, time, microseconds or bytes, arguments, address and name of the client.",
 		"LEN (SLOW|LARGE-REQUEST|LARGE-REPLY)",
-		"    The number of commands in a log.",
+		"    Return the number of commands in a log.",
 		"RESET (SLOW|LARGE-REQUEST|LARGE-REPLY)",
 		"    Empty a log.")
 }
 
 func slowlogHelp(c *command.Ctx) {
 	c.Help("GET [<count>]",
-		"    The last slow commands, newest first (default: 10, -1: all). Of each: id, time,",
+		"    Return the last slow commands, newest first (default: 10, -1: all). Each has: id, time,",
 		"    microseconds, arguments, address and name of the client.",
 		"LEN",
-		"    The number of commands in the slow log.",
+		"    Return the number of commands in the slow log.",
 		"RESET",
 		"    Empty the slow log.")
 }

@@ -18,11 +18,11 @@ func (ob *Observer) Specs() []*command.Spec {
 			Flags: operator | command.NoScript, Tips: tips, Run: run}
 	}
 	help := func(since string, run func(*command.Ctx)) *command.Spec {
-		return &command.Spec{Name: "help", Group: server, Since: since, Arity: 2, Complexity: "O(1)", Summary: "Explains the subcommands.",
+		return &command.Spec{Name: "help", Group: server, Since: since, Arity: 2, Complexity: "O(1)", Summary: "Describes the subcommands.",
 			Flags: anyone, Run: run}
 	}
 	return []*command.Spec{
-		{Name: "info", Group: server, Since: "1.0.0", Arity: -1, Complexity: "O(1)", Summary: "Tells how the node is doing.",
+		{Name: "info", Group: server, Since: "1.0.0", Arity: -1, Complexity: "O(1)", Summary: "Returns information and statistics about the server.",
 			Syntax: "[section...]", Flags: anyone&^command.Session | command.OwnLocks, Categories: []string{"dangerous"},
 			Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"}, Run: ob.info},
 		{Name: "slowlog", Group: server, Since: "2.2.12", Arity: -2, Complexity: "Depends on the subcommand.", Flags: command.Session,
@@ -52,14 +52,14 @@ func (ob *Observer) Specs() []*command.Spec {
 				help("8.1.0", commandlogHelp),
 			}},
 		{Name: "latency", Group: server, Since: "2.8.13", Arity: -2, Complexity: "Depends on the subcommand.", Flags: command.Session,
-			Summary: "Commands about what took long.",
+			Summary: "Commands about latency monitoring.",
 			Subs: []*command.Spec{
-				latency("doctor", "2.8.13", 2, "", "O(1)", "Says in words what the samples say.", allNodes, ob.latencyDoctor),
+				latency("doctor", "2.8.13", 2, "", "O(1)", "Returns a readable analysis of the latency samples.", allNodes, ob.latencyDoctor),
 				latency("graph", "2.8.13", 3, "event", "O(1)", "Draws the samples of an event.", allNodes, ob.latencyGraph),
 				latency("histogram", "7.0.0", -2, "[command...]", "O(N), N being the number of commands.",
 					"Returns how long the calls of commands took.", allNodes, ob.latencyHistogram),
 				latency("history", "2.8.13", 3, "event", "O(1)", "Returns the samples of an event.", allNodes, ob.latencyHistory),
-				latency("hotkeys", "7.2.4", -2, "[count]", "O(1)", "Returns the keys and slots that most commands are for, from a sample.", allNodes, ob.latencyHotkeys),
+				latency("hotkeys", "7.2.4", -2, "[count]", "O(1)", "Returns the keys and slots that get the most commands, from a sample.", allNodes, ob.latencyHotkeys),
 				latency("latest", "2.8.13", 2, "", "O(1)", "Returns the last sample of every event.", allNodes, ob.latencyLatest),
 				latency("reset", "2.8.13", -2, "[event...]", "O(1)", "Forgets samples.", []string{"request_policy:all_nodes", "response_policy:agg_sum"}, ob.latencyReset),
 				help("2.8.13", latencyHelp),
@@ -67,13 +67,13 @@ func (ob *Observer) Specs() []*command.Spec {
 		{Name: "memory", Group: server, Since: "4.0.0", Arity: -2, Complexity: "Depends on the subcommand.", Flags: command.Session,
 			Summary: "Commands about memory.",
 			Subs: []*command.Spec{
-				{Name: "doctor", Group: server, Since: "4.0.0", Arity: 2, Complexity: "O(1)", Summary: "Says in words what is unusual about the memory.",
+				{Name: "doctor", Group: server, Since: "4.0.0", Arity: 2, Complexity: "O(1)", Summary: "Reports possible memory problems.",
 					Flags: command.Session, Tips: allShards, Run: ob.memoryDoctor},
-				{Name: "malloc-stats", Group: server, Since: "4.0.0", Arity: 2, Complexity: "O(1)", Summary: "Returns the books of the allocator.",
+				{Name: "malloc-stats", Group: server, Since: "4.0.0", Arity: 2, Complexity: "O(1)", Summary: "Returns the allocator's statistics.",
 					Flags: command.Session | command.Loading, Tips: allShards, Run: ob.memoryMallocStats},
-				{Name: "purge", Group: server, Since: "4.0.0", Arity: 2, Complexity: "O(1)", Summary: "Gives free memory back to the system.",
+				{Name: "purge", Group: server, Since: "4.0.0", Arity: 2, Complexity: "O(1)", Summary: "Returns free memory to the operating system.",
 					Flags: command.Session | command.Loading, Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"}, Run: ob.memoryPurge},
-				{Name: "stats", Group: server, Since: "4.0.0", Arity: 2, Complexity: "O(1)", Summary: "Tells where the memory is.",
+				{Name: "stats", Group: server, Since: "4.0.0", Arity: 2, Complexity: "O(1)", Summary: "Returns a breakdown of the memory use.",
 					Flags: command.OwnLocks, Tips: allShards, Run: ob.memoryStats},
 				{Name: "usage", Group: server, Since: "4.0.0", Arity: -3, Complexity: "O(1); O(N) for collections of N elements in tables.",
 					Summary: "Returns the bytes that a key takes.", Syntax: "key [SAMPLES count]", Flags: command.ReadOnly,

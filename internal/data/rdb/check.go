@@ -121,14 +121,14 @@ func (rep *CheckReport) print(out io.Writer, types *store.Types) {
 		fmt.Fprintf(out, "[info] %d values of module type %s: %s\n", rep.Modules[name], name, withoutModule)
 	}
 	for _, name := range slices.Sorted(maps.Keys(rep.ModuleAux)) {
-		fmt.Fprintf(out, "[info] %d pieces of data beside the keys of module type %s: %s\n", rep.ModuleAux[name], name, withoutModule)
+		fmt.Fprintf(out, "[info] %d auxiliary records of module type %s: %s\n", rep.ModuleAux[name], name, withoutModule)
 	}
 	if rep.Functions > 0 {
 		fmt.Fprintf(out, "[info] %d function libraries\n", rep.Functions)
 	}
 }
 
-const withoutModule = "a server without the module refuses the file, this one unless rdb-module-data is skip"
+const withoutModule = "a server without the module refuses the file; Skein loads it only with rdb-module-data skip"
 
 // CheckMain implements the command "skein check-rdb <file>". It prints a report and
 // returns the exit code, 0 for a sound file. open opens the file.

@@ -65,10 +65,10 @@ type LoadStats struct {
 func (s *LoadStats) LeftOut() string {
 	var what []string
 	if s.Modules > 0 {
-		what = append(what, fmt.Sprintf("%d keys with values of modules (such as %s)", s.Modules, s.Module))
+		what = append(what, fmt.Sprintf("%d keys with module values (such as %s)", s.Modules, s.Module))
 	}
 	if s.ModuleAux > 0 {
-		what = append(what, fmt.Sprintf("%d pieces of data of modules beside the keys (such as of %s)", s.ModuleAux, s.Module))
+		what = append(what, fmt.Sprintf("%d auxiliary module records (such as %s)", s.ModuleAux, s.Module))
 	}
 	if s.Functions > 0 {
 		what = append(what, strconv.Itoa(s.Functions)+" function libraries")
@@ -87,20 +87,20 @@ func (s *LoadStats) Report(warn func(msg string, args ...any)) {
 		warn("skipping empty key: " + name)
 	}
 	if what := s.LeftOut(); what != "" {
-		warn("What was loaded held what this server cannot keep, it was left out", "what", what)
+		warn("The snapshot contains data that this server does not support. That data was skipped", "what", what)
 	}
 	if len(s.Imports) > 0 {
-		warn("What was loaded was written while slots were moving in: it has keys of theirs, which another primary may have as well", "moves", len(s.Imports))
+		warn("The snapshot was written during a slot import. It contains keys of those slots, which another primary may also have", "moves", len(s.Imports))
 	}
 	if s.Recounted > 0 {
-		warn("Streams that were loaded told a wrong number of entries, they were counted", "streams", s.Recounted)
+		warn("Some streams in the snapshot had a wrong length. Their entries were recounted", "streams", s.Recounted)
 	}
 }
 
 // ErrModuleData means that a file holds data that only a module can read. Dropping it
 // silently would be worse, and servers without the module refuse such files too.
 var ErrModuleData = errors.New("this server has no modules. Remove such keys on a server that has the module, " +
-	"or set rdb-module-data to skip: they are then left out, and lost with the next file that is written here")
+	"or set rdb-module-data to skip: the keys are then skipped, and lost for good at the next save")
 
 // moduleRefused returns ErrModuleData for the data at an offset.
 func moduleRefused(at int64, what string, id uint64) error {
@@ -186,7 +186,7 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 			s.Imports = append(s.Imports, r.Import())
 		case EventModuleAux:
 			if !o.SkipModules {
-				return s, moduleRefused(r.moduleAt, "data beside the keys", r.module)
+				return s, moduleRefused(r.moduleAt, "auxiliary data", r.module)
 			}
 			s.ModuleAux++
 			s.Module = r.Module()
@@ -270,7 +270,7 @@ func (l *recordLoader) load(s *source, v *Value, k *Key, slot uint16, hash uint6
 	if db.Find(slot, hash, k.Name, &obj) {
 		if !o.Replace {
 			l.b.Drop()
-			return &FormatError{Offset: s.offset(), What: "key", Err: fmt.Errorf("%w: %q is there twice", ErrCorrupt, clip(k.Name))}
+			return &FormatError{Offset: s.offset(), What: "key", Err: fmt.Errorf("%w: %q occurs twice", ErrCorrupt, clip(k.Name))}
 		}
 		db.Delete(&obj)
 	}

@@ -489,7 +489,7 @@ func TestLoadOptions(t *testing.T) {
 		if s.Keys != wantKeys || s.Expired != wantExpired || s.Empty != 1 || s.Modules != 1 || s.ModuleAux != 1 || s.Functions != 0 || s.Info.Repl != nil || s.Info.ServerVersion != "8.1.1" {
 			t.Errorf("drop %v: %+v", drop, s)
 		}
-		if got, want := s.LeftOut(), "1 keys with values of modules (such as ReJSON-RL version 3), 1 pieces of data of modules beside the keys (such as of ReJSON-RL version 3)"; got != want {
+		if got, want := s.LeftOut(), "1 keys with module values (such as ReJSON-RL version 3), 1 auxiliary module records (such as ReJSON-RL version 3)"; got != want {
 			t.Errorf("LeftOut = %q, want %q", got, want)
 		}
 		plain, err := Load(NewReader(bytes.NewReader(f)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), NowMs: 1000, DropExpired: drop, SkipModules: true})
@@ -546,9 +546,9 @@ func TestModuleDataRefused(t *testing.T) {
 		want string
 		left string
 	}{
-		"data beside the keys": {aux, fmt.Sprintf("offset %d: data beside the keys: of module type ReJSON-RL version 3: ", len(good)+1), "1 pieces of data"},
-		"value":                {value, fmt.Sprintf(`offset %d: key "doc:1" of database 3: value: of module type ReJSON-RL version 3: `, idAt), "1 keys"},
-		"big value":            {big, `key "big" of database 3: value: of module type ReJSON-RL version 3: `, "1 keys"},
+		"auxiliary data": {aux, fmt.Sprintf("offset %d: auxiliary data: of module type ReJSON-RL version 3: ", len(good)+1), "1 auxiliary module records"},
+		"value":          {value, fmt.Sprintf(`offset %d: key "doc:1" of database 3: value: of module type ReJSON-RL version 3: `, idAt), "1 keys"},
+		"big value":      {big, `key "big" of database 3: value: of module type ReJSON-RL version 3: `, "1 keys"},
 	} {
 		file := append(tt.file, end...)
 		_, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), held: testHeld})

@@ -280,7 +280,7 @@ func (s *source) textDouble() float64 {
 func (s *source) length() uint64 {
 	n, form := s.lengthOrForm()
 	if form != 0 {
-		s.corrupt("string form %#x where a length is due", form)
+		s.corrupt("string form %#x where a length was expected", form)
 		return 0
 	}
 	return n

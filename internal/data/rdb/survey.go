@@ -26,7 +26,7 @@ func Survey(r *Reader, st *store.Store, o *LoadOptions) error {
 			}
 		case EventModuleAux:
 			if !o.SkipModules {
-				return moduleRefused(r.moduleAt, "data beside the keys", r.module)
+				return moduleRefused(r.moduleAt, "auxiliary data", r.module)
 			}
 		case EventKey:
 			if v := r.Value(); v.Kind() == KindModule && !o.SkipModules {
@@ -45,5 +45,5 @@ func Survey(r *Reader, st *store.Store, o *LoadOptions) error {
 }
 
 func tooManyDBs(r *Reader, dbs int) error {
-	return fmt.Errorf("rdb: offset %d: database %d of a file, and only %d are configured", r.Offset(), r.DB(), dbs)
+	return fmt.Errorf("rdb: offset %d: the file uses database %d, but only %d are configured", r.Offset(), r.DB(), dbs)
 }

@@ -402,6 +402,6 @@ func (st *Store) ReclaimKept() bool {
 	if !keeps() {
 		return false
 	}
-	st.AbortSnapshot("memory is short, and it keeps what a database held that was flushed")
+	st.AbortSnapshot("memory is low, and the snapshot was holding the data of a flushed database")
 	return true
 }

@@ -167,7 +167,7 @@ func (c *checker) file(path, name string, last, asRDB bool) error {
 		return fmt.Errorf("AOF %s is not valid. Use the --fix option to try fixing it.", name)
 	}
 	if !last {
-		return fmt.Errorf("AOF %s is not valid, and not the last file: cutting it would lose what stands in the others' way", name)
+		return fmt.Errorf("AOF %s is not valid, and not the last file: truncating it would drop commands that the later files depend on", name)
 	}
 	c.say("This will shrink the AOF %s from %d bytes, with %d bytes, to %d bytes", name, size, size-s.valid, s.valid)
 	fmt.Fprint(c.out, "Continue? [y/N]: ")
@@ -200,7 +200,7 @@ func (c *checker) preamble(r *rdb.Reader, name string) error {
 // truncateTo cuts a file before the first record that is later than the time asked for.
 func (c *checker) truncateTo(f disk.File, name string, size, to int64, last bool) error {
 	if !last {
-		return fmt.Errorf("AOF %s is not the last file and has records younger than %d: later files must go first", name, c.until)
+		return fmt.Errorf("AOF %s is not the last file and has records newer than %d: remove the later files first", name, c.until)
 	}
 	if err := truncate(f, to); err != nil {
 		return fmt.Errorf("Failed to truncate AOF %s: %w", name, err)

@@ -118,7 +118,7 @@ func (a *AOF) rebaseOn(from string, spoiled int64) (done bool, err error) {
 	if err := a.writeManifestIn(dir, m); err != nil {
 		return false, err
 	}
-	a.o.Log.Info("The append-only file on disk begins with the data of " + from + " now, which are newer")
+	a.o.Log.Info("The append-only file on disk begins with the data of " + from + " now, because that is newer")
 	if a.o.Settings().KeepHistory {
 		return true, nil
 	}

@@ -129,9 +129,9 @@ func (a *AOF) adopt(old *Manifest) (m *Manifest, found bool, err error) {
 	seq, _ := old.nextSeq()
 	base := FileInfo{Name: baseName(a.o.Name, seq, true), Seq: seq, Type: Base}
 	if err := a.copyBase(from, a.at(base.Name)); err != nil {
-		return nil, false, fmt.Errorf("aof: begin a log with %s: %w", from, err)
+		return nil, false, fmt.Errorf("aof: create the append-only file with %s: %w", from, err)
 	}
-	a.o.Log.Info("There is no append-only file yet: beginning one with the data of " + from)
+	a.o.Log.Info("There is no append-only file yet: creating one from the data of " + from)
 	return old.rebased(base, 0), true, nil
 }
 
@@ -150,7 +150,7 @@ func (a *AOF) begin(old *Manifest) (*Manifest, error) {
 		return rw.Close()
 	}, true)
 	if err != nil {
-		return nil, fmt.Errorf("aof: begin a log: %w", err)
+		return nil, fmt.Errorf("aof: create the append-only file: %w", err)
 	}
 	a.o.Log.Info("Creating AOF base file " + base.Name + " on server start")
 	return old.rebased(base, 0), nil
@@ -521,7 +521,7 @@ func (c *commands) refused(e *engine.Engine, argv [][]byte) string {
 		return fmt.Sprintf("Unknown command '%s' reading the append only file", clip(argv[0]))
 	case spec.Name == "select" && len(argv) == 2 && !c.s.InMulti():
 		if n, ok := command.ParseInt(argv[1]); !ok || int(n) != c.s.DBIndex() {
-			return fmt.Sprintf("database %q, and only %d are configured", clip(argv[1]), e.Store.DBs())
+			return fmt.Sprintf("the file uses database %q, but only %d are configured", clip(argv[1]), e.Store.DBs())
 		}
 	}
 	if failure != nil && failure.Unclear {
@@ -532,7 +532,7 @@ func (c *commands) refused(e *engine.Engine, argv [][]byte) string {
 			c.l.told = make(map[string]bool)
 		}
 		c.l.told[failure.Name] = true
-		c.l.a.o.Log.Warn("A command of the append-only file failed; it and others like it are passed over (unexpected_error_replies of INFO counts them)",
+		c.l.a.o.Log.Warn("A command of the append-only file failed; it and any further failing commands are skipped (see unexpected_error_replies in INFO)",
 			"file", c.info.Name, "command", failure.Name, "err", failure.Text)
 	}
 	return ""

@@ -182,7 +182,7 @@ func TestRefused(t *testing.T) {
 		{"wrong length", oneIncr, []byte("*1\r\n$3\r\nPING\r\n"), nil, false, "offset 11: Bad file format reading the append only file: no line end after an argument"},
 		{"long annotation", oneIncr, []byte("#" + strings.Repeat("x", 2000) + "\r\n"), nil, false, "offset 0: Bad file format reading the append only file: an annotation without end"},
 		{"zeros inside", oneIncr, append(append(base("SET a 1"), 0, 0, 0), base("SET b 1")...), nil, false, `offset 27: Bad file format reading the append only file: '\x00' where a command should begin`},
-		{"no such database", oneIncr, base("SELECT 99"), nil, false, `database "99", and only 4 are configured`},
+		{"no such database", oneIncr, base("SELECT 99"), nil, false, `database "99", but only 4 are configured`},
 		{"cut, not the last", two, base("SET a 1")[:20], base("SET a 1"), false, "offset 0: Unexpected end of file reading the append only file: it ends in the middle of a command, and it is not the last file of the log"},
 		{"transaction open, not the last", two, base("SET a 1", "MULTI"), base("SET a 1"), false, "offset 27: Unexpected end of file reading the append only file: it ends inside a transaction, and it is not"},
 		{"cut, and it may not be", oneIncr, base("SET a 1")[:20], nil, true, "offset 0: Unexpected end of file reading the append only file: it ends in the middle of a command, and aof-load-truncated is off"},

@@ -393,7 +393,7 @@ func (a *AOF) beginAnew(err error) error {
 	}
 	a.kick(a.kickCtl)
 	a.mu.Unlock()
-	a.o.Log.Warn("The append-only file can't be trusted any more; beginning another one", "err", err)
+	a.o.Log.Warn("The append-only file may be missing writes after a disk error; rewriting it from memory", "err", err)
 	return err
 }
 

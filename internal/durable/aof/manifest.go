@@ -105,7 +105,7 @@ func parseFileInfo(line string) (f FileInfo, err error) {
 		switch v := words[1]; word {
 		case "file":
 			if v == "" || v == "." || v == ".." || strings.ContainsAny(v, "/\x00") {
-				return f, fmt.Errorf("%q is no file name", v)
+				return f, fmt.Errorf("%q is not a valid file name", v)
 			}
 			f.Name = v
 		case "seq":

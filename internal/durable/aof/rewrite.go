@@ -453,7 +453,7 @@ func (a *AOF) finishSwitch() error {
 	}
 	a.manifest = m
 	if err := a.f.Close(); err != nil {
-		a.o.Log.Warn("Closing an increment of the append-only file failed", "err", err) // harmless, since it is synced
+		a.o.Log.Warn("Cannot close an incremental append-only file", "err", err) // harmless, since it is synced
 	}
 	a.mu.Lock()
 	a.sizes.others += a.size
@@ -533,7 +533,7 @@ func (r *rewriting) finish(base FileInfo) error {
 		a.holdReplies()
 		a.e.SetMisconf(engine.MisconfAOF, "")
 		if back != nil {
-			a.o.Log.Warn("There is a whole append-only file again.")
+			a.o.Log.Warn("The append-only file is complete again.")
 		}
 	}
 	return nil
@@ -546,7 +546,7 @@ func (a *AOF) dropHistory() {
 	}
 	for _, f := range a.manifest.History {
 		if err := a.o.FS.Remove(a.at(f.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			a.o.Log.Warn("Can't delete a file of the append-only file's history", "err", err)
+			a.o.Log.Warn("Can't delete an obsolete append-only file", "err", err)
 			return
 		}
 	}

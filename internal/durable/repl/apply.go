@@ -60,7 +60,7 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 		r.slog.Info("MASTER <-> REPLICA sync: receiving " + kind + " to disk")
 		spool, err := r.o.NewSpool()
 		if err != nil {
-			return fmt.Errorf("repl: place for a snapshot: %w", err)
+			return fmt.Errorf("repl: create a file for the snapshot: %w", err)
 		}
 		defer spool.Close()
 		if s.Swap {
@@ -74,7 +74,7 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 		// From here on, proceed as if the primary had given the size.
 		isEOF = false
 		if err := l.survey(io.NewSectionReader(spool, 0, size)); err != nil {
-			return fmt.Errorf("repl: the primary's snapshot can't be read, the old data stays: %w", err)
+			return fmt.Errorf("repl: the primary's snapshot can't be read, so the old data is kept: %w", err)
 		}
 		limited = &io.LimitedReader{R: io.NewSectionReader(spool, 0, size), N: size}
 		body = limited
@@ -327,7 +327,7 @@ func (l *link) stream() error {
 				buf = buf[:copy(buf, buf[done:])]
 			}
 			if errors.Is(rerr, engine.ErrStream) {
-				r.slog.Warn("The stream from the primary is damaged; asking for everything again", "offset", r.log.Offset())
+				r.slog.Warn("The replication stream from the primary is damaged; requesting a full sync", "offset", r.log.Offset())
 				return rerr
 			}
 			if errors.Is(rerr, engine.ErrFailed) {
@@ -356,7 +356,7 @@ func (l *link) awaitRoom() bool {
 	if !l.r.e.Store.Full() {
 		return true
 	}
-	l.r.slog.Warn("No memory is left for what the primary sends: give this node a larger memory-reserve")
+	l.r.slog.Warn("No memory is left for the primary's data: give this node a larger memory-reserve")
 	t := l.r.clock.NewTicker(tickEvery)
 	defer t.Stop()
 	for l.r.e.Store.Full() {

@@ -14,9 +14,9 @@ import (
 const (
 	errNoPrimaryLink = "NOMASTERLINK Can't SYNC while not connected with my master"
 	errFailingOver   = "NOMASTERLINK Can't SYNC while failing over"
-	errRecovering    = "LOADING This primary makes sure that no replica has newer data. See cluster_state_reason in its CLUSTER INFO"
+	errRecovering    = "LOADING This primary is checking whether a replica has newer data. See cluster_state_reason in its CLUSTER INFO"
 	errOtherNode     = "WRONGNODE This is not the node that the replica follows. Its node ID is "
-	errOldReplica    = "ERR a full sync without the EOF capability needs a place for the snapshot, and there is none"
+	errOldReplica    = "ERR a full sync without the EOF capability needs a snapshot file, which this server cannot create"
 	errPort          = "ERR Invalid master port"
 )
 
@@ -26,17 +26,17 @@ func (r *Repl) Specs() []*command.Spec {
 	const admin = conn | command.Admin | command.NoScript
 	return []*command.Spec{
 		{Name: "psync", Group: command.Server, Since: "2.8.0", Arity: -3, Complexity: "O(N) with the bytes to send", Syntax: "replicationid offset",
-			Summary: "Makes the connection a replica's; used between servers.", Flags: admin | command.NoAsyncLoading | command.NoMulti, Run: r.psync},
+			Summary: "Starts or resumes replication on this connection; used between servers.", Flags: admin | command.NoAsyncLoading | command.NoMulti, Run: r.psync},
 		{Name: "sync", Group: command.Server, Since: "1.0.0", Arity: 1, Complexity: "O(N) with the keys",
-			Summary: "Makes the connection an old replica's; used between servers.", Flags: admin | command.NoAsyncLoading | command.NoMulti, Run: r.sync},
+			Summary: "Starts replication with a full sync, in the old protocol; used between servers.", Flags: admin | command.NoAsyncLoading | command.NoMulti, Run: r.sync},
 		{Name: "replconf", Group: command.Server, Since: "3.0.0", Arity: -1, Complexity: "O(1)",
-			Summary: "Tells the other side of replication a fact; used between servers.", Flags: admin | command.Loading | command.Stale | command.AllowBusy | command.Internal, Run: r.replconf},
+			Summary: "Configures or acknowledges the replication stream; used between servers.", Flags: admin | command.Loading | command.Stale | command.AllowBusy | command.Internal, Run: r.replconf},
 		{Name: "replicaof", Group: command.Server, Since: "5.0.0", Arity: 3, Complexity: "O(1)", Syntax: "<args: {host-port: host port} | {no-one: NO ONE}>",
 			Summary: "Makes the server a replica of another, or a primary.", Flags: admin | command.Stale | command.NoAsyncLoading, Run: r.replicaof},
 		{Name: "slaveof", Group: command.Server, Since: "1.0.0", Deprecated: "5.0.0 REPLICAOF", Arity: 3, Complexity: "O(1)", Syntax: "<args: {host-port: host port} | {no-one: NO ONE}>",
 			Summary: "Old name of REPLICAOF.", Flags: admin | command.Stale | command.NoAsyncLoading, Run: r.replicaof},
 		{Name: "role", Group: command.Server, Since: "2.8.12", Arity: 1, Complexity: "O(1)",
-			Summary: "Tells the role in replication.", Flags: conn | command.NoScript | command.Loading | command.Stale | command.Fast,
+			Summary: "Returns the server's replication role.", Flags: conn | command.NoScript | command.Loading | command.Stale | command.Fast,
 			Categories: []string{"admin", "dangerous"}, Run: r.roleCommand},
 		{Name: "wait", Group: command.Generic, Since: "3.0.0", Arity: 3, Complexity: "O(1)", Syntax: "numreplicas timeout",
 			Summary: "Waits until replicas have received the connection's writes.", Flags: conn | command.Blocking,

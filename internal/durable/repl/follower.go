@@ -146,11 +146,11 @@ func (f *follower) hold(d time.Duration) {
 func (f *follower) refused(err error) {
 	switch {
 	case errors.Is(err, rdb.ErrModuleData):
-		f.r.slog.Warn(fmt.Sprintf("The snapshot of the primary holds module data: the next is asked for in %d seconds, or when rdb-module-data is set to skip", int(f.wait.Seconds())))
+		f.r.slog.Warn(fmt.Sprintf("The primary's snapshot holds module data. The full sync is retried in %d seconds, or when rdb-module-data is set to skip", int(f.wait.Seconds())))
 	case errors.Is(err, store.ErrFull):
-		f.r.slog.Warn(fmt.Sprintf("The data of the primary does not fit into memory-reserve: it is asked for again in %d seconds", int(f.wait.Seconds())))
+		f.r.slog.Warn(fmt.Sprintf("The data of the primary does not fit into memory-reserve. The full sync is retried in %d seconds", int(f.wait.Seconds())))
 	case errors.Is(err, rdb.ErrType) || errors.Is(err, rdb.ErrVersion):
-		f.r.slog.Warn(fmt.Sprintf("The snapshot of the primary is of another kind of server or a newer one: the next is asked for in %d seconds", int(f.wait.Seconds())))
+		f.r.slog.Warn(fmt.Sprintf("The primary's snapshot has an unsupported RDB version or value type. The full sync is retried in %d seconds", int(f.wait.Seconds())))
 	default:
 		f.wait = refuseFirst
 		return

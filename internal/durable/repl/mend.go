@@ -35,7 +35,7 @@ func (l *link) failed(f *engine.Failure) (goOn bool) {
 			l.told = make(map[string]bool)
 		}
 		l.told[f.Name] = true
-		l.r.slog.Warn("== CRITICAL == A command of the primary could not be carried out; it and others like it are passed over", "command", f.Name, "err", f.Text)
+		l.r.slog.Warn("== CRITICAL == A command from the primary failed; it and any further failing commands are skipped", "command", f.Name, "err", f.Text)
 	}
 	return true
 }
@@ -57,7 +57,7 @@ func (f *follower) mend(fail *engine.Failure, up time.Time) {
 		f.mendWait = f.r.retry
 	}
 	f.hold(f.mendWait)
-	f.r.slog.Warn(fmt.Sprintf("== CRITICAL == A command of the primary could not be carried out, so this replica lacks a write: everything is asked for again in %v", f.mendWait),
+	f.r.slog.Warn(fmt.Sprintf("== CRITICAL == A command from the primary failed, so this replica lacks a write. A full sync will be requested in %v", f.mendWait),
 		"command", fail.Name, "err", fail.Text, "offset", f.r.log.Offset())
 	f.mendWait = min(2*f.mendWait, refuseMost)
 }

@@ -43,7 +43,7 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 				w.expect("REPLCONF ACK 100")
 				before := set("before", "1")
 				w.send(before + string(stream) + set("behind", "1"))
-				want := fmt.Sprintf("is asked for again in %v", a.repl.retry<<i)
+				want := fmt.Sprintf("will be requested in %v", a.repl.retry<<i)
 				eventually(t, want, func() bool { return strings.Contains(a.logs.String(), want) }, a.logs.String)
 				if i == 0 && (!a.repl.log.MissedWrites() || !strings.Contains(a.infoText(), "slave_priority:0\r\n")) {
 					t.Errorf("the replica offers itself for promotion:\n%s", a.infoText())
@@ -125,7 +125,7 @@ func TestFailuresPassedOver(t *testing.T) {
 				t.Errorf("%s: goes on: %v, want %v", tt.name, got, tt.goOn)
 			}
 		}
-		if said := strings.Count(n.logs.String(), "passed over"); tt.goOn != (said == 1) {
+		if said := strings.Count(n.logs.String(), "failing commands are skipped"); tt.goOn != (said == 1) {
 			t.Errorf("%s: logged %d times", tt.name, said)
 		}
 	}

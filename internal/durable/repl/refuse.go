@@ -70,7 +70,7 @@ func (r *Repl) cutOffLocked(p *peer, lag int64, now time.Time) {
 	r.Stats.CutOff.Add(1)
 	text := fmt.Sprintf("Client %s scheduled to be closed ASAP for overcoming of output buffer limits. It lags %d bytes behind the stream.", name, lag)
 	if refused := r.slow.cut(name, now); refused > 0 {
-		text += fmt.Sprintf(" It was cut off before without having been in step: its full syncs are refused for %d seconds.", int(refused.Seconds()))
+		text += fmt.Sprintf(" It was also disconnected earlier, before it was in sync: its full syncs are refused for %d seconds.", int(refused.Seconds()))
 	}
 	r.slog.Warn(text)
 }

@@ -272,7 +272,7 @@ func TestUnknownSnapshot(t *testing.T) {
 		c.shake(a.port)
 		c.command() // PSYNC
 		c.send("+FULLRESYNC " + idA + " 100\r\n$EOF:" + mark + "\r\nREDIS0011\x1f\x01k\x00\xff" + strings.Repeat("\x00", 8) + mark)
-		eventually(t, "the refusal is logged", func() bool { return strings.Contains(a.logs.String(), "the next is asked for in 60 seconds") }, a.logs.String)
+		eventually(t, "the refusal is logged", func() bool { return strings.Contains(a.logs.String(), "is retried in 60 seconds") }, a.logs.String)
 		keys, priority := 0, "0"
 		if disk {
 			keys, priority = 1, "100"
@@ -306,7 +306,7 @@ func TestModuleDataInSnapshot(t *testing.T) {
 	time.Sleep(2 * a.repl.retry)
 	c.send(snapshot[len(snapshot)-10:])
 	c.c.(*net.TCPConn).CloseWrite()
-	eventually(t, "the refusal is logged", func() bool { return strings.Contains(a.logs.String(), "the next is asked for in 60 seconds") }, a.logs.String)
+	eventually(t, "the refusal is logged", func() bool { return strings.Contains(a.logs.String(), "is retried in 60 seconds") }, a.logs.String)
 	if log := a.logs.String(); !strings.Contains(log, "ReJSON-RL") || !strings.Contains(log, "doc") {
 		t.Errorf("the log does not say what was refused:\n%s", log)
 	}
@@ -328,7 +328,7 @@ func TestModuleDataInSnapshot(t *testing.T) {
 	if n := len(a.content()); n != 1 {
 		t.Errorf("%d keys, want 1", n)
 	}
-	if !strings.Contains(a.logs.String(), "1 keys with values of modules") {
+	if !strings.Contains(a.logs.String(), "1 keys with module values") {
 		t.Errorf("the log does not say what was left out:\n%s", a.logs)
 	}
 }

@@ -97,7 +97,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	}
 }
 
-var errStopped = errors.New("the node was stopped before it served")
+var errStopped = errors.New("the node was stopped before it was ready")
 
 // configure reads the settings and opens the ports.
 func (n *Node) configure(o *Options, open *opened) (*config.Config, error) {
@@ -127,7 +127,7 @@ func (n *Node) configure(o *Options, open *opened) (*config.Config, error) {
 	}
 	for _, name := range ofProcess {
 		if d := cfg.Directive(name); cfg.Get(name)[0].Value != d.Default() {
-			return nil, fmt.Errorf("setting %s: it is about a process, which this node has not got for itself", name)
+			return nil, fmt.Errorf("setting %s: it affects the whole process, so an embedded node does not support it", name)
 		}
 	}
 	if !has["dir"] && !has["include"] {

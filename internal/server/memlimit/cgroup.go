@@ -73,7 +73,7 @@ func (l *Limiter) UseCgroupLimit() {
 	l.watchContainer()
 	l.log.Info(fmt.Sprintf("The control group of this process may use %d MB of memory: data and buffers may take %d MB of it, unless memory-reserve says otherwise", c.limit>>20, c.room()>>20))
 	if m := l.cfg.MaxMemory.Get(); m > c.room() {
-		l.log.Warn(fmt.Sprintf("maxmemory is %d MB, which is more than that", m>>20))
+		l.log.Warn(fmt.Sprintf("maxmemory is %d MB, which is more than the control group's memory limit allows", m>>20))
 	}
 }
 

@@ -235,7 +235,7 @@ func (s *Server) openRings() {
 			l.ring.open.Store(true)
 			continue
 		case i == 0:
-			s.opt.Log.Info("client connections do without io_uring", "err", err)
+			s.opt.Log.Info("io_uring is not used for client connections", "err", err)
 		default:
 			s.opt.Log.Info("client connections share fewer io_uring rings than there are processors", "rings", i, "processors", len(s.loops), "err", err)
 		}

@@ -71,7 +71,7 @@ func CheckSystem(out io.Writer) int {
 	report("overcommit", word("/proc/sys/vm/overcommit_memory") == "2",
 		"vm.overcommit_memory is 2 (strict): only a small address range can be reserved for data. Set it to 0 or 1, or set memory-reserve.")
 	report("THP", strings.Contains(word("/sys/kernel/mm/transparent_hugepage/enabled"), "[always]"),
-		"Transparent huge pages are always on: memory given back may stay resident. Use madvise: echo madvise > /sys/kernel/mm/transparent_hugepage/enabled")
+		"Transparent huge pages are always on: freed memory may stay resident. Use madvise: echo madvise > /sys/kernel/mm/transparent_hugepage/enabled")
 	somaxconn, err := strconv.Atoi(word("/proc/sys/net/core/somaxconn"))
 	report("somaxconn", err == nil && somaxconn < 511,
 		"net.core.somaxconn is below 511: bursts of new connections wait for a second or are refused.")

@@ -23,7 +23,7 @@ func CatchSignals(log *slog.Logger, stop func(os.Signal) (again bool), exit func
 		for sig := range in {
 			switch sig {
 			case syscall.SIGUSR1:
-				log.Info("Received SIGUSR1: the log file is opened anew for every line")
+				log.Info("Received SIGUSR1: nothing to do, because the log file is reopened for every line")
 				continue
 			case syscall.SIGALRM:
 				stacks := make([]byte, 1<<20) // enough for a few thousand goroutines
@@ -74,7 +74,7 @@ func Pause(log *slog.Logger) {
 	woken := make(chan os.Signal, 1)
 	signal.Notify(woken, syscall.SIGCONT)
 	defer signal.Stop(woken)
-	log.Warn("The process stops, as DEBUG has asked; SIGCONT lets it go on")
+	log.Warn("The process is suspended by a DEBUG command. Send SIGCONT to resume it")
 	syscall.Kill(os.Getpid(), syscall.SIGSTOP)
 	<-woken
 }

@@ -90,7 +90,7 @@ func cipherSuites(text string) (ids []uint16, err error) {
 		for i, c := range suites {
 			names[i] = c.name
 		}
-		return nil, fmt.Errorf("Failed to configure ciphers: tls-ciphers %q names no cipher that there is: want some of %s", text, strings.Join(names, ":"))
+		return nil, fmt.Errorf("Failed to configure ciphers: tls-ciphers %q names no supported cipher: choose from %s", text, strings.Join(names, ":"))
 	}
 	return ids, nil
 }
@@ -109,5 +109,5 @@ func checkSuites13(text string) error {
 	if text == "" {
 		return nil
 	}
-	return fmt.Errorf("Failed to configure ciphersuites: tls-ciphersuites %q names no suite that there is: want some of %s", text, strings.Join(known, ":"))
+	return fmt.Errorf("Failed to configure ciphersuites: tls-ciphersuites %q names no supported suite: choose from %s", text, strings.Join(known, ":"))
 }

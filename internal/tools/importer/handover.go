@@ -34,10 +34,10 @@ func (r *round) handOver() error {
 		// Scripts written for earlier releases wait for the first two words.
 		r.t.say("In step: the target is in sync. Changed keys are copied continuously. Functions, SWAPDB and the last state of consumer groups follow at the hand-over.")
 	} else {
-		r.t.say("Copied. %s does not tell of changes: what changes from now on follows at the hand-over, which takes as long as this copy did.", r.from.what)
+		r.t.say("Copied. %s does not report changes, so later changes are copied at the hand-over, which takes as long as this copy did.", r.from.what)
 	}
 	if !r.t.now {
-		r.t.say("Press Enter to hand over (or send SIGUSR1): writes at the origin stop then, and clients go to the target. Ctrl-C leaves everything as it is.")
+		r.t.say("Press Enter to hand over (or send SIGUSR1): writes at the origin are then paused, and you can switch your clients to the target. Ctrl-C stops without a hand-over.")
 		chosen := false
 		err := r.wait(func() bool {
 			select {
@@ -79,7 +79,7 @@ func (r *round) handOver() error {
 		if err := r.pause(r.ctx, pauseFor(r.t.hold)...); err != nil {
 			return err
 		}
-		r.t.say("Writes at the origin wait for %v more, then they succeed there and are missing here.", r.t.hold)
+		r.t.say("Writes at the origin stay paused for another %v. After that they succeed at the origin and are not copied to the target.", r.t.hold)
 	}
 	what := "everything"
 	if r.from.dbNamed {

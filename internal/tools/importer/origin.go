@@ -67,7 +67,7 @@ func find(ctx context.Context, p place, name string) (*origin, error) {
 		}
 		return o, o.readSlots(l)
 	}
-	return nil, errors.New(p.addr + " follows a server that is no primary")
+	return nil, errors.New(p.addr + " follows a server that is not a primary")
 }
 
 // knows reads from the version what the servers can do.

@@ -164,7 +164,7 @@ func (w *writer) run(ctx context.Context, db int, cmds [][]string, each func(i i
 			return nil
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("the target does not take what it is given: %w", why)
+			return fmt.Errorf("the target refuses the data: %w", why)
 		}
 		select {
 		case <-ctx.Done():

@@ -45,7 +45,7 @@ func hashExpireSpecs() []*command.Spec {
 		tells("hexpiretime", "when fields of a hash expire, as Unix time in seconds", nil, 1000, true),
 		tells("hpexpiretime", "when fields of a hash expire, as Unix time in milliseconds", nil, 1, true),
 		{Name: "hpersist", Group: hashGroup, Since: "7.4.0", Arity: -5, Complexity: fields,
-			Summary: "Lets fields of a hash expire no more.", Syntax: "key FIELDS {fields: numfields field...}",
+			Summary: "Removes the expiry of fields of a hash.", Syntax: "key FIELDS {fields: numfields field...}",
 			Flags: fast, Keys: update, Run: hpersist},
 		{Name: "hgetex", Group: hashGroup, Since: "8.0.0", Arity: -5, Complexity: fields,
 			Summary: "Returns the values of fields and sets when they expire.",

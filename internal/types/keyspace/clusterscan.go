@@ -28,7 +28,7 @@ const (
 func clusterScanSpec() *command.Spec {
 	return &command.Spec{Name: "clusterscan", Group: command.Cluster, Since: "9.1.0", Arity: -2,
 		Complexity: "O(1) for each call, O(N) for a whole iteration, N being the number of keys.",
-		Summary:    "Iterates over the keys of all nodes, some at each call.",
+		Summary:    "Iterates over the keys of all nodes with a cursor.",
 		Syntax:     "cursor:string [MATCH match-pattern:pattern] [COUNT count] [TYPE type] [SLOT slot]",
 		Flags:      command.ReadOnly, Categories: []string{"keyspace"}, Keys: command.OneKey(command.NotKey),
 		Tips: []string{"nondeterministic_output", "request_policy:special", "response_policy:special"}, Run: clusterScan}

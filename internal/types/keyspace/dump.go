@@ -21,10 +21,10 @@ func dumpSpecs() []*command.Spec {
 	const cost = "O(1) to make the key and O(N) with the size of the value."
 	return []*command.Spec{
 		{Name: "dump", Group: command.Generic, Since: "2.6.0", Arity: 2, Complexity: "O(1) to find the key and O(N) with the size of its value.",
-			Summary: "Returns a key's value as RESTORE takes it.", Syntax: "key",
+			Summary: "Returns a key's value in serialized form, for RESTORE.", Syntax: "key",
 			Flags: command.ReadOnly, Keys: command.OneKey(command.RO | command.Access), Tips: []string{"nondeterministic_output"}, Run: dump},
 		{Name: "restore", Group: command.Generic, Since: "2.6.0", Arity: -4, Complexity: cost,
-			Summary: "Makes a key from a value that DUMP returned.", Syntax: syntax, Flags: command.Write | command.DenyOOM,
+			Summary: "Creates a key from a value that DUMP returned.", Syntax: syntax, Flags: command.Write | command.DenyOOM,
 			Categories: []string{"dangerous"}, Keys: command.OneKey(command.OW | command.Update), Run: restore},
 		{Name: "restore-asking", Group: command.Server, Since: "3.0.0", Arity: -4, Complexity: cost,
 			Summary: "RESTORE into a slot that is being imported; MIGRATE sends it.", Syntax: syntax,
@@ -44,7 +44,7 @@ func dump(c *command.Ctx) {
 
 // Errors of RESTORE.
 const (
-	errOldTicket   = "ERR These copies were given up"
+	errOldTicket   = "ERR The MIGRATE that sent this key was abandoned"
 	errBusyKey     = "BUSYKEY Target key name already exists."
 	errInvalidTTL  = "ERR Invalid TTL value, must be >= 0"
 	errInvalidIdle = "ERR Invalid IDLETIME value, must be >= 0"

@@ -26,7 +26,7 @@ func scanSpecs() []*command.Spec {
 			Tips: []string{"request_policy:all_shards", "nondeterministic_output_order"}, GlobalIf: keysNeedsGlobal, Run: keys},
 		{Name: "scan", Group: command.Generic, Since: "2.8.0", Arity: -2,
 			Complexity: "O(1) for each call, O(N) for a whole iteration, N being the number of keys.",
-			Summary:    "Iterates over the keys, some at each call.",
+			Summary:    "Iterates over the keys with a cursor.",
 			Syntax:     "cursor [MATCH pattern] [COUNT count] [TYPE type@6.0.0]",
 			Flags:      command.ReadOnly | command.OwnLocks,
 			Tips:       []string{"nondeterministic_output", "request_policy:special", "response_policy:special"}, Run: scan},

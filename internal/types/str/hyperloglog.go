@@ -30,7 +30,7 @@ func hyperLogLogSpecs() []*command.Spec {
 			Keys: append([]command.KeySpec{command.KeyAt(1, command.RW|command.Access|command.Insert)},
 				command.KeyRange(2, -1, 1, command.RO|command.Access)...), Run: pfmerge},
 		{Name: "pfdebug", Group: hyperLogLogGroup, Since: "2.8.9", Arity: 3, Complexity: "O(1), with a large constant.",
-			Summary: "Shows the inside of a HyperLogLog.", Syntax: "subcommand key",
+			Summary: "Shows the internal state of a HyperLogLog.", Syntax: "subcommand key",
 			Flags: command.Write | command.DenyOOM | command.Admin | command.Internal,
 			Keys:  []command.KeySpec{command.KeyAt(2, command.RW|command.Access)}, Run: pfdebug},
 		{Name: "pfselftest", Group: hyperLogLogGroup, Since: "2.8.9", Arity: 1, Complexity: "O(1), with a large constant.",

@@ -104,7 +104,7 @@ func stringSpecs() []*command.Spec {
 			Flags: command.Write | command.DenyOOM | command.Fast,
 			Keys:  command.OneKey(command.RW | command.Access | command.Update), Run: decrby},
 		{Name: "incrbyfloat", Group: stringGroup, Since: "2.6.0", Arity: 3, Complexity: "O(1)",
-			Summary: "Adds a number with a fraction to the value of a key; a missing key counts as 0.", Syntax: "key increment:double",
+			Summary: "Adds a floating-point number to the value of a key; a missing key counts as 0.", Syntax: "key increment:double",
 			Flags: command.Write | command.DenyOOM | command.Fast,
 			Keys:  command.OneKey(command.RW | command.Access | command.Update), Run: incrbyfloat},
 		{Name: "lcs", Group: stringGroup, Since: "7.0.0", Arity: -3,

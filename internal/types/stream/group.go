@@ -15,7 +15,7 @@ func streamGroupSpecs() []*command.Spec {
 			Summary: "Manages the consumer groups of a stream.",
 			Subs: []*command.Spec{
 				{Name: "create", Group: streamGroup, Since: "5.0.0", Arity: -5, Complexity: "O(1)",
-					Summary: "Makes a consumer group.", Syntax: "key group <id-selector: id | new-id=$> [MKSTREAM] [ENTRIESREAD entriesread/entries-read]",
+					Summary: "Creates a consumer group.", Syntax: "key group <id-selector: id | new-id=$> [MKSTREAM] [ENTRIESREAD entriesread/entries-read]",
 					Flags: command.Write | command.DenyOOM, Keys: at(command.RW | command.Insert), Run: xgroupCreate},
 				{Name: "setid", Group: streamGroup, Since: "5.0.0", Arity: -5, Complexity: "O(1)",
 					Summary: "Sets the last delivered id of a group.", Syntax: "key group <id-selector: id | new-id=$> [ENTRIESREAD entriesread/entries-read]",
@@ -25,16 +25,16 @@ func streamGroupSpecs() []*command.Spec {
 					Summary:    "Removes a consumer group.", Syntax: "key group",
 					Flags: command.Write, Keys: at(command.RW | command.Delete), Run: xgroupDestroy},
 				{Name: "createconsumer", Group: streamGroup, Since: "6.2.0", Arity: 5, Complexity: "O(1)",
-					Summary: "Makes a consumer in a group.", Syntax: "key group consumer",
+					Summary: "Creates a consumer in a group.", Syntax: "key group consumer",
 					Flags: command.Write | command.DenyOOM, Keys: at(command.RW | command.Insert), Run: xgroupCreateConsumer},
 				{Name: "delconsumer", Group: streamGroup, Since: "5.0.0", Arity: 5, Complexity: "O(1)",
-					Summary: "Removes a consumer from a group, with what it has pending.", Syntax: "key group consumer",
+					Summary: "Removes a consumer from a group, with its pending entries.", Syntax: "key group consumer",
 					Flags: command.Write, Keys: at(command.RW | command.Delete), Run: xgroupDelConsumer},
 				{Name: "help", Group: streamGroup, Since: "5.0.0", Arity: 2, Complexity: "O(1)",
-					Summary: "Explains the subcommands.", Flags: command.Loading | command.Stale, Run: xgroupHelp},
+					Summary: "Describes the subcommands.", Flags: command.Loading | command.Stale, Run: xgroupHelp},
 			}},
 		{Name: "xack", Group: streamGroup, Since: "5.0.0", Arity: -4, Complexity: "O(1) for each id.",
-			Summary: "Removes entries from those a group has pending; returns how many were.", Syntax: "key group id...",
+			Summary: "Acknowledges pending entries of a consumer group, and returns their number.", Syntax: "key group id...",
 			Flags: command.Write | command.Fast, Keys: command.OneKey(command.RW | command.Update), Run: xack},
 	}
 }
@@ -199,19 +199,19 @@ func xgroupDelConsumer(c *command.Ctx) {
 func xgroupHelp(c *command.Ctx) {
 	c.Help(
 		"CREATE <key> <groupname> <id|$> [option]",
-		"    Make a group that starts after the given id. Options are:",
+		"    Create a group that starts after the given id. Options are:",
 		"    * MKSTREAM",
-		"      Make the stream if it does not exist.",
+		"      Create the stream if it does not exist.",
 		"    * ENTRIESREAD entries_read",
 		"      Say how many entries the group has read (internal use).",
 		"CREATECONSUMER <key> <groupname> <consumer>",
-		"    Make a consumer in the group.",
+		"    Create a consumer in the group.",
 		"DELCONSUMER <key> <groupname> <consumer>",
 		"    Remove a consumer from the group.",
 		"DESTROY <key> <groupname>",
 		"    Remove the group.",
 		"SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
-		"    Set the last id that the group was delivered.")
+		"    Set the last delivered ID of the group.")
 }
 
 func xack(c *command.Ctx) {

@@ -21,7 +21,7 @@ func streamReadSpecs() []*command.Spec {
 	return []*command.Spec{
 		{Name: "xread", Group: streamGroup, Since: "5.0.0", Arity: -4,
 			Complexity: "O(N) for each stream, N being the number of entries returned.",
-			Summary:    "Returns the entries of streams after given ids; waits for them if asked to.",
+			Summary:    "Returns the entries of streams after given ids; can block until there are any.",
 			Syntax:     "[COUNT count] [BLOCK milliseconds] STREAMS {streams: key... id...}",
 			Flags:      command.ReadOnly | command.Blocking, Keys: streams(1), Run: xread},
 		{Name: "xreadgroup", Group: streamGroup, Since: "5.0.0", Arity: -7,

@@ -55,7 +55,7 @@ func zsetSpecs() []*command.Spec {
 			Flags: command.ReadOnly, Keys: read(), Tips: []string{"nondeterministic_output"}, Run: zrandmember},
 		{Name: "zscan", Group: zsetGroup, Since: "2.8.0", Arity: -3,
 			Complexity: "O(1) for each call, O(N) for a whole iteration, N being the number of members.",
-			Summary:    "Iterates over the members of a sorted set with their scores, some at each call.",
+			Summary:    "Iterates over the members of a sorted set with their scores with a cursor.",
 			Syntax:     "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
 			Flags:      command.ReadOnly, Keys: read(), Tips: []string{"nondeterministic_output"}, Run: zscan},
 	}, zsetRangeSpecs(), zsetPopSpecs(), zsetOpSpecs())

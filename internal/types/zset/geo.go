@@ -72,11 +72,11 @@ func geoSpecs() []*command.Spec {
 			Summary: "Returns the members inside of a circle.", Syntax: byCoord,
 			Flags: command.ReadOnly, Keys: read(), Run: func(c *command.Ctx) { geoSearch(c, geoQuery{src: 1, opts: 6}) }},
 		{Name: "georadiusbymember", Group: geoGroup, Since: "3.2.0", Deprecated: "6.2.0 GEOSEARCH and GEOSEARCHSTORE", Arity: -5, Complexity: search,
-			Summary: "Returns or stores the members inside of a circle around one of them. Older form of GEOSEARCH.", Syntax: byMember + storing,
+			Summary: "Returns or stores the members inside of a circle around a given member. Older form of GEOSEARCH.", Syntax: byMember + storing,
 			Flags: command.Write | command.DenyOOM, Keys: stores(5), FindKeys: find(5),
 			Run: func(c *command.Ctx) { geoSearch(c, geoQuery{src: 1, opts: 5, mayStore: true}) }},
 		{Name: "georadiusbymember_ro", Group: geoGroup, Since: "3.2.10", Deprecated: "6.2.0 GEOSEARCH", Arity: -5, Complexity: search,
-			Summary: "Returns the members inside of a circle around one of them.", Syntax: byMember,
+			Summary: "Returns the members inside of a circle around a given member.", Syntax: byMember,
 			Flags: command.ReadOnly, Keys: read(), Run: func(c *command.Ctx) { geoSearch(c, geoQuery{src: 1, opts: 5}) }},
 	}
 }
