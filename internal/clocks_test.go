@@ -17,7 +17,7 @@ import (
 // clock: when the wall clock is set no link drops and no failover is late.
 const wallReadings = `
 	the clocks themselves: engine.New engine.Engine.nowAt engine.Engine.SyncClock bus.inMillis slotmove.Mover.now
-	shown as a time of day: acl.ACL.showLog admin.admin.debug admin.admin.time bus.ReplyEvents health.Picture.Text health.Watcher.keep engine.Session.showAny logfmt.appendTime
+	shown as a time of day: acl.ACL.showLog admin.admin.ownDebugSubcommands admin.admin.time bus.ReplyEvents health.Picture.Text health.Watcher.keep engine.Session.showAny logfmt.appendTime
 	shown by INFO, LATENCY and the status page: observe.Observer.others observe.Observer.server observe.Recorder.Event
 	LASTSAVE: persist.New persist.Saver.end persist.Saver.Collect
 	a forged message of the bus, in tests: forged.Peer.Entry
@@ -48,6 +48,7 @@ const systemReadings = `
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: server.Server.shutdown server.Server.flushBesideScript server.Server.restart server.Server.collectShutdown server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver
 	the process's memory and log: memlimit.Limiter.ReleaseGarbage tlsconf.failureLog.add
+	DEBUG SLEEP: engine.Engine.debugSleep
 	a time that slotmove gives: bus.Bus.TakeSlots
 `
 

@@ -60,7 +60,7 @@ const layers = `
 	disk/disktest: disk
 	stats:
 	compat: stats
-	config: disk glob
+	config: compat disk glob
 
 	# the cluster protocol is a pure machine and stands alone; so does its counterpart on the
 	# side of the data
@@ -76,7 +76,7 @@ const layers = `
 	rdb: ds hashslot lzf mem resp store turns
 
 	# commands
-	command: glob hashslot rdb resp store
+	command: compat glob hashslot rdb resp store
 	# The packages below internal/types share one rule, and may import each other.
 	types/*: bitvec command ds glob hashslot rdb resp store
 	types: types/* command store
@@ -88,14 +88,14 @@ const layers = `
 	route: command moment store
 	hotkeys:
 	clientinfo:
-	engine: clientinfo command glob hashslot hotkeys moment monitor pubsub resp route stats store tracking watch
+	engine: clientinfo command compat glob hashslot hotkeys moment monitor pubsub resp route stats store tracking watch
 
 	# what surrounds the engine: each of these knows it, and none knows another
 	evict: command engine resp store
 	clientcmd: clientinfo command engine tracking
 	netio: engine moment stats uring
 	acl: command config engine glob moment
-	admin: command config engine glob rdb store
+	admin: command compat config engine glob rdb store
 	observe: command compat config engine hotkeys journal mem stats store
 	function: command engine glob lua lualib rdb resp stats
 
@@ -134,7 +134,7 @@ const layers = `
 	confcheck: acl clientcmd command config engine types
 
 	# the composition root
-	server: ack acl admin aof bus changelog clientcmd cluster command confcheck config disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot stats store tlsconf types web
+	server: ack acl admin aof bus changelog clientcmd cluster command compat confcheck config disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot stats store tlsconf types web
 
 	# for tests: free ports; nodes without connections
 	testport:

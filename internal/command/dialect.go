@@ -1,6 +1,6 @@
 package command
 
-import "strings"
+import "github.com/skeindb/skein/internal/base/compat"
 
 // Say returns the first text, or the second in Valkey's dialect.
 func (e *Env) Say(redis, valkey string) string {
@@ -16,16 +16,5 @@ func (e *Env) ScriptText(text string) string {
 	if e == nil || !e.Valkey {
 		return text
 	}
-	return valkeyScriptWords.Replace(text)
+	return compat.ValkeyScriptError(text)
 }
-
-var valkeyScriptWords = strings.NewReplacer(
-	"This Redis command", "This Valkey command",
-	"Redis command", "command",
-	"Lua redis lib command", "Command",
-	"this redis lib call", "this call",
-	"Library names", "Function names",
-	"Invalid debug level", "Invalid log level",
-	"redis.set_repl() requires two arguments", "server.set_repl() requires one argument",
-	"redis.", "server.",
-)

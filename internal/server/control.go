@@ -24,16 +24,11 @@ func (s *Server) Freeze() (thaw func()) {
 	frozen, over, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		var resume func()
-		s.engine.Stall(func() { close(frozen); <-over }, false, func() {
-			if s.bus != nil {
-				resume = s.bus.Stall()
-			}
-		}, func() {
-			if resume != nil {
-				resume()
-			}
-		})
+		s.engine.Stall(func() {
+			defer s.freezeBus()()
+			close(frozen)
+			<-over
+		}, false)
 	}()
 	<-frozen
 	return func() {

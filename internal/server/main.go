@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/logfmt"
@@ -128,17 +129,8 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		return 1
 	}
 	process.NotifySystemd("STOPPING=1\n", supervised) // systemd sees the exit anyway
-	log.Warn(lastWords(cfg))
+	log.Warn(compat.ExitLogLine(cfg.Valkey()))
 	return 0
-}
-
-// lastWords returns the line by which tools that read the log tell an orderly end from a crash. They
-// look for the name of the server that Skein stands in for.
-func lastWords(cfg *config.Config) string {
-	if cfg.Valkey() {
-		return "Valkey is now ready to exit, bye bye..."
-	}
-	return "Redis is now ready to exit, bye bye..."
 }
 
 // information handles arguments that only print something and start no server.

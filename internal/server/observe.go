@@ -4,9 +4,7 @@ import (
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/admin"
-	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/observe"
-	"github.com/skeindb/skein/internal/server/process"
 )
 
 // newObserver makes the observer through which INFO and similar commands read the node's
@@ -47,7 +45,6 @@ func (s *Server) registerStats() {
 
 // operatorSpecs returns the commands about the node itself.
 func (s *Server) operatorSpecs() []*command.Spec {
-	var thaw func() // set and used under the global lock
 	o := admin.Options{
 		Config: s.Config, Engine: s.engine, Log: s.Log, Now: s.env.Clock.Now,
 		ResetStat: func() {
@@ -61,33 +58,9 @@ func (s *Server) operatorSpecs() []*command.Spec {
 			s.functions.ResetStat()
 		},
 		Shutdown:   func(how admin.Shutdown, failed func()) { s.shutdown(how, failed) },
-		Restart:    s.restart,
 		Configured: s.enforceLimits,
 		Abort:      s.abortShutdown,
-		Freeze: func() {
-			if s.bus != nil {
-				thaw = s.bus.Stall()
-			}
-		},
-		Thaw: func() {
-			if thaw != nil {
-				thaw()
-			}
-		},
-		Reload: func(o admin.Reload) error {
-			return s.loaded(func() error { return s.saver.Reload(!o.NoSave, !o.NoFlush, o.Merge) })
-		},
-		LoadAOF:      func() error { return s.loaded(s.aof.Reload) },
-		ChangeReplID: func() { s.changes.ChangeID() },
-		PauseCron:    s.cronPaused.Store,
-		SyncStop:     s.setStop,
-		SyncGrace:    s.repl.SetPlaceGrace,
-		Fault:        process.Crash,
-	}
-	if s.bus != nil {
-		o.KillLink, o.PacketFilter, o.CloseOnDrop, o.RandomPing = s.bus.KillLinks, s.bus.DropPackets, s.bus.CloseOnDrop, s.bus.SetRandomPing
-		o.Dialing = s.bus.SetDialing
-		o.NoPause, o.NoTake = s.mover.NoPause.Store, s.mover.NoTake.Store
+		Debug:      s.debugSubcommands(),
 	}
 	specs := admin.Specs(o)
 	specs = append(specs, s.observer.Specs()...)
@@ -95,13 +68,4 @@ func (s *Server) operatorSpecs() []*command.Spec {
 	users[0].Subs = append(users[0].Subs, s.keeper.Spec())
 	specs = append(specs, users...)
 	return append(specs, command.IntrospectSpecs()...)
-}
-
-// loaded runs fn, which reloads the data set, while a replica takes nothing from its primary.
-// It fails at once if data is being loaded already.
-func (s *Server) loaded(fn func() error) error {
-	if s.engine.Gate(engine.GateLoading) {
-		return engine.ErrLoadRunning
-	}
-	return s.repl.Suspend(fn)
 }

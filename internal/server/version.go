@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
+
+	"github.com/skeindb/skein/internal/base/compat"
 )
 
 // Version is the version of Skein that this source becomes, for builds that know no better:
@@ -13,7 +15,7 @@ const Version = "0.1.0"
 
 // RedisVersion is the version reported to clients and tools, so that they use the
 // features that Skein has.
-const RedisVersion = "7.2.4"
+const RedisVersion = compat.RedisVersion
 
 // release is what `make release` and `make deb` call the version. Only the linker sets it.
 var release string

@@ -1,6 +1,7 @@
 // Package compat lists what Skein does only to be compatible with Redis and Valkey: the versions
 // it reports, the INFO fields that are constant, the DEBUG subcommands that do nothing, and the
-// differences between the two dialects. docs/reference/compatibility.md tells users the same.
+// defaults and wording that differ between the two dialects.
+// docs/reference/compatibility.md tells users the same.
 //
 // The package holds data and no state. The code that acts on an entry is in the package whose
 // subject it is.

@@ -12,18 +12,12 @@ type NoOp struct {
 var DebugNoOps = []NoOp{
 	{"AOF-FLUSH-SLEEP", "<microseconds>"},
 	{"CLIENT-ENFORCE-REPLY-LIST", "<0|1>"},
-	{"CLOSE-CLUSTER-LINK-ON-PACKET-DROP", "<0|1>"},
-	{"DELAY-RDB-CLIENT-FREE-SECONDS", "<seconds>"},
 	{"DICT-RESIZING", "<0|1>"},
-	{"DISABLE-CLUSTER-RANDOM-PING", "<0|1>"},
-	{"DISABLE-CLUSTER-RECONNECTION", "<0|1>"},
 	{"HASHTABLE-CAN-ABORT-SHRINK", "<0|1>"},
 	{"HASHTABLE-RESIZING", "<0|1>"},
 	{"JMAP", "[<arg> ...]"},
 	{"LEAK", "<string>"},
-	{"PAUSE-AFTER-FORK", "<0|1>"},
 	{"QUICKLIST-PACKED-THRESHOLD", "<size>"},
-	{"REPL-PAUSE", "<point>"},
 	{"REPLYBUFFER PEAK-RESET-TIME", "<time>"},
 	{"REPLYBUFFER RESIZING", "<0|1>"},
 }

@@ -3,6 +3,8 @@ package config
 import (
 	"path/filepath"
 	"strings"
+
+	"github.com/skeindb/skein/internal/base/compat"
 )
 
 // Dialect says whom a node follows where Redis and Valkey differ: in defaults, texts of
@@ -18,12 +20,7 @@ const (
 func (c *Config) Valkey() bool { return c.Dialect.Get() == DialectValkey }
 
 // primaryWord is what the dialect calls a primary.
-func (c *Config) primaryWord() string {
-	if c.Valkey() {
-		return "primary"
-	}
-	return "master"
-}
+func (c *Config) primaryWord() string { return compat.PrimaryWord(c.Valkey()) }
 
 // CalledAs makes Valkey's dialect the default if the program stands in for valkey-server.
 // Call it before Load. As it is a default, CONFIG REWRITE leaves no line that Valkey would
@@ -34,18 +31,11 @@ func (c *Config) CalledAs(program string) {
 	}
 }
 
-// valkeyDefaults are those of Valkey 9.1 that are not the table's.
-var valkeyDefaults = [][2]string{
-	{"lazyfree-lazy-eviction", "yes"}, {"lazyfree-lazy-expire", "yes"}, {"lazyfree-lazy-server-del", "yes"},
-	{"lazyfree-lazy-user-del", "yes"}, {"lazyfree-lazy-user-flush", "yes"}, {"replica-lazy-flush", "yes"},
-	{"syslog-ident", "valkey"},
-}
-
 // followDialect gives the dialect's defaults to the directives that were not given.
 func (c *Config) followDialect(given map[*Directive]bool) {
 	if c.Valkey() {
-		for _, d := range valkeyDefaults {
-			c.setDefault(d[0], d[1], !given[c.byName[d[0]]])
+		for _, d := range compat.ValkeyDefaults {
+			c.setDefault(d.Directive, d.Value, !given[c.byName[d.Directive]])
 		}
 	}
 }

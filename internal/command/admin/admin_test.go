@@ -52,10 +52,8 @@ func newNode(t *testing.T, change func(*Options)) *node {
 	n.e = engine.New(engine.Options{Store: st, Env: env})
 	o := Options{
 		Config: n.cfg, Engine: n.e, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return time.UnixMicro(1_700_000_000_123_456) },
-		ResetStat: func() {}, Freeze: func() {}, Thaw: func() {}, PauseCron: func(bool) {},
-		ChangeReplID: func() {},
-		Shutdown:     func(Shutdown, func()) {}, Abort: func() bool { return false },
-		Reload: func(Reload) error { return nil }, LoadAOF: func() error { return nil },
+		ResetStat: func() {}, Shutdown: func(Shutdown, func()) {}, Abort: func() bool { return false },
+		Debug: n.e.DebugSubcommands(func() func() { return func() {} }),
 	}
 	if change != nil {
 		change(&o)
@@ -194,12 +192,10 @@ func TestReplies(t *testing.T) {
 		{"debug quicklist-packed-threshold x", "-ERR argument must be a memory value bigger than 1 and smaller than 4gb\r\n"},
 		{"debug replybuffer resizing 1", "+OK\r\n"},
 		{"debug replybuffer foo 1", fmt.Sprintf(unknown, "replybuffer")},
-		{"debug pause-cron 0", "+OK\r\n"},
 		{"debug protocol push", "-ERR RESP2 is not supported by this command\r\n"},
 		{"debug protocol foo", "-" + errProtocolType + "\r\n"},
 		{"debug stringmatch-len 5 a*", ":0\r\n"},
 		{"debug stringmatch-len 5 A*A", ":1\r\n"},
-		{"debug clusterlink kill to x", "-ERR Debug option only available for cluster mode enabled setup!\r\n"},
 		{"time", "*2\r\n$10\r\n1700000000\r\n$6\r\n123456\r\n"},
 		{"module list", "*0\r\n"},
 		{"config get nosuch", "*0\r\n"},
@@ -231,16 +227,15 @@ func TestReplies(t *testing.T) {
 // Goal: DEBUG SLEEP freezes what runs beside commands for its whole length, with
 // every slot locked. Method: the hooks look.
 func TestSleepFreezesTheNode(t *testing.T) {
-	var n *node
 	var frozen, thawed time.Time
-	n = newNode(t, func(o *Options) {
-		o.Freeze = func() {
+	n := newNode(t, func(o *Options) {
+		o.Debug = o.Engine.DebugSubcommands(func() func() {
 			frozen = time.Now()
-			if !n.e.Gate(engine.GateStall) {
+			if !o.Engine.Gate(engine.GateStall) {
 				t.Error("commands run while the node is frozen")
 			}
-		}
-		o.Thaw = func() { thawed = time.Now() }
+			return func() { thawed = time.Now() }
+		})
 	})
 	if got := n.do("debug", "sleep", "0.05"); got != "+OK\r\n" {
 		t.Fatalf("SLEEP: %q", got)

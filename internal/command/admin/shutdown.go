@@ -43,13 +43,11 @@ func (a *admin) shutdown(c *command.Ctx) {
 	case how.Failover && !a.Config.ClusterEnabled.Get():
 		c.Error("ERR SHUTDOWN FAILOVER is only supported in cluster mode.")
 	case abort:
-		if a.Abort == nil || !a.Abort() {
+		if !a.Abort() {
 			c.Error(errNoShutdown)
 			return
 		}
 		c.OK()
-	case a.Shutdown == nil:
-		c.Error(errShutdown)
 	default:
 		s := engine.SessionOf(c)
 		a.Log.Warn("User requested shutdown...")

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -16,11 +17,7 @@ const (
 )
 
 // Version is the Redis version whose behaviour Skein reports.
-const Version = "7.2.4"
-
-// ValkeyVersion is the version that INFO gives to clients that ask for Valkey's: Skein has
-// its commands.
-const ValkeyVersion = "9.1.0"
+const Version = compat.RedisVersion
 
 func helloSpecs() []*command.Spec {
 	const f = command.Session | command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy
