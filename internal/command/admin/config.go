@@ -69,11 +69,11 @@ func (a *admin) configResetStat(c *command.Ctx) {
 
 func configHelp(c *command.Ctx) {
 	c.Help("GET <pattern> [<pattern> ...]",
-		"    Names and values of the directives that match a glob-like <pattern>.",
+		"    Return the names and values of the directives that match a glob-like <pattern>.",
 		"SET <directive> <value> [<directive> <value> ...]",
-		"    Give directives new values, all of them or none.",
+		"    Set directives. If one value is refused, none is changed.",
 		"RESETSTAT",
 		"    Set the counters that INFO shows to zero.",
 		"REWRITE",
-		"    Write the present values into the configuration file.")
+		"    Write the current values into the configuration file.")
 }

@@ -128,7 +128,7 @@ func (a *admin) moduleUnload(c *command.Ctx) {
 
 func moduleHelp(c *command.Ctx) {
 	c.Help("LIST",
-		"    The modules loaded: always none.",
+		"    List the loaded modules. The list is always empty.",
 		"LOAD <path> [<arg> ...]",
 		"    Load a module. Not supported.",
 		"LOADEX <path> [[CONFIG NAME VALUE] ...] [ARGS ...]",
