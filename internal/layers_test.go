@@ -78,7 +78,7 @@ const layers = `
 	# commands
 	command: compat glob hashslot rdb resp store
 	# The packages below internal/types share one rule, and may import each other.
-	types/*: bitvec command ds glob hashslot rdb resp store
+	types/*: bitvec command ds glob hashslot mem rdb resp store
 	types: types/* command store
 	# features that the engine has one value of
 	pubsub: command glob hashslot resp
@@ -189,6 +189,8 @@ const outside = `
 const modules = `
 	bitvec: golang.org/x/sys/cpu
 	rdb: golang.org/x/sys/cpu
+	ds: github.com/zeebo/xxh3
+	types/*: github.com/zeebo/xxh3
 	mem: golang.org/x/sys/unix
 	disk: golang.org/x/sys/unix
 	moment: golang.org/x/sys/unix

@@ -54,6 +54,8 @@ type Limits struct {
 	HLLSparse                int // hll-sparse-max-bytes
 	StreamBytes              int // stream-node-max-bytes, 0: no limit
 	StreamEntries            int // stream-node-max-entries, 0: no limit
+	StreamIdmpDuration       int // stream-idmp-duration
+	StreamIdmpSize           int // stream-idmp-maxsize
 	MaxBulk                  int64
 	MaxString                int64 // how long a string may grow in a limited address space; 0: no limit
 	LazyUserDel, LazyExpire  bool  // DEL like UNLINK; expired keys propagate as UNLINK
@@ -69,7 +71,7 @@ type Limits struct {
 // DefaultLimits returns the documented defaults.
 func DefaultLimits() *Limits {
 	return &Limits{Limits: store.DefaultLimits(), HLLSparse: 3000, StreamBytes: 4096, StreamEntries: 100,
-		MaxBulk: 512 << 20, ActiveExpire: true}
+		StreamIdmpDuration: 100, StreamIdmpSize: 100, MaxBulk: 512 << 20, ActiveExpire: true}
 }
 
 // Limits returns the present settings, never nil.
@@ -173,6 +175,7 @@ func (c *Ctx) Objs() []store.Obj {
 // Block says what a blocked command waits for.
 type Block struct {
 	DeadlineMs int64 // Unix milliseconds, 0 for ever
+	RetryAtMs  int64 // when to run again even if no key has changed, 0 for never
 	NullArray  bool  // reply on timeout: null array rather than null
 	Gone       bool  // run again even when the key is gone
 	Args       []int // positions of the keys waited for
@@ -466,7 +469,7 @@ func (c *Ctx) Block(timeoutMs int64, nullArray bool, args ...int) bool {
 		c.Blocked = &c.block
 		return true
 	}
-	c.block.DeadlineMs, c.block.NullArray, c.block.Gone, c.block.Idle = 0, nullArray, false, nil
+	c.block.DeadlineMs, c.block.RetryAtMs, c.block.NullArray, c.block.Gone, c.block.Idle = 0, 0, nullArray, false, nil
 	if timeoutMs > 0 {
 		c.block.DeadlineMs = c.Now + timeoutMs
 	}

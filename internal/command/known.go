@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// knownCommands are the commands of Redis up to 8.0 and Valkey up to 9.1, including those
+// knownCommands are the commands of Redis up to 8.8 and Valkey up to 9.1, including those
 // of this server: a configuration may remove or rename any of them. A name that is not
 // listed here is a typing error, which would leave a command open that its owner believes
 // closed.
@@ -27,6 +27,8 @@ const knownCommands = `
 	xreadgroup xrevrange xsetid xtrim zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop zmscore
 	zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank
 	zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore
+	arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek
+	arset delex digest hotkeys increx trimslots vrange xackdel xcfgset xdelex xidmprecord xnack
 `
 
 // KnownNames returns those names.

@@ -109,6 +109,7 @@ func limits(c *config.Config) *command.Limits {
 	l.ListSize, l.ListCompress = int(c.ListMaxListpackSize.Get()), int(c.ListCompressDepth.Get())
 	l.HLLSparse, l.MaxBulk = int(c.HLLSparseMaxBytes.Get()), c.ProtoMaxBulkLen.Get()
 	l.StreamBytes, l.StreamEntries = int(c.StreamNodeMaxBytes.Get()), int(c.StreamNodeMaxEntries.Get())
+	l.StreamIdmpDuration, l.StreamIdmpSize = int(c.StreamIdmpDuration.Get()), int(c.StreamIdmpMaxsize.Get())
 	l.LazyUserDel, l.LazyExpire = c.LazyfreeLazyUserDel.Get(), c.LazyfreeLazyExpire.Get()
 	l.LazyServerDel, l.LazyFlush = c.LazyfreeLazyServerDel.Get(), c.LazyfreeLazyUserFlush.Get()
 	l.Importing, l.AnyDumpVersion, l.Zone = c.ImportMode.Get(), c.AnyRDBVersion(), c.AvailabilityZone.Get()

@@ -417,6 +417,15 @@ func TestDialoguesAgainstRedis8(t *testing.T) {
 	compareDialogues(t, startReference(t, filepath.Join(peers, "redis-server")), paths)
 }
 
+// TestDialoguesAgainstRedis88 does so with redis-server 8.8.
+func TestDialoguesAgainstRedis88(t *testing.T) {
+	server := filepath.Join(os.Getenv("PEERS"), "redis-server-8.8")
+	if _, err := os.Stat(server); err != nil {
+		t.Skip("PEERS names no directory with redis-server-8.8")
+	}
+	compareDialogues(t, startReference(t, server), dialogues("*.v88.txt"))
+}
+
 // TestDialoguesAgainstValkey9 does so with valkey-server 9, for those of what it
 // has beyond Redis.
 func TestDialoguesAgainstValkey9(t *testing.T) {
@@ -430,7 +439,7 @@ func TestDialoguesAgainstValkey9(t *testing.T) {
 
 // isNewer reports whether a dialogue is about what redis-server 7.0 does not have.
 func isNewer(path string) bool {
-	return strings.HasSuffix(path, ".v8.txt") || strings.HasSuffix(path, ".v9.txt")
+	return strings.HasSuffix(path, ".v8.txt") || strings.HasSuffix(path, ".v88.txt") || strings.HasSuffix(path, ".v9.txt")
 }
 
 func compareDialogues(t *testing.T, conn net.Conn, paths []string) {

@@ -12,6 +12,7 @@ package types
 import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/array"
 	"github.com/skeindb/skein/internal/types/hash"
 	"github.com/skeindb/skein/internal/types/keyspace"
 	"github.com/skeindb/skein/internal/types/list"
@@ -29,6 +30,7 @@ var all = []command.DataType{
 	zset.Type{},
 	hash.Type{},
 	stream.Type{},
+	array.Type{},
 }
 
 // Table returns the table of all types, for store.New.

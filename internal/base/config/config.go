@@ -163,6 +163,7 @@ type Config struct {
 	SetMaxListpackEntries, SetMaxListpackValue                  Int
 	ZsetMaxListpackEntries, ZsetMaxListpackValue                Int
 	HLLSparseMaxBytes, StreamNodeMaxBytes, StreamNodeMaxEntries Int
+	StreamIdmpDuration, StreamIdmpMaxsize                       Int
 
 	// Disk.
 	Save                                             Value[[]SavePoint]

@@ -266,18 +266,19 @@ const (
 	NotifyEvicted                          // e
 	NotifyStream                           // t
 	NotifyModule                           // d
+	NotifyArray                            // a
 	NotifyKeyspace                         // K, __keyspace@<db>__ channels
 	NotifyKeyevent                         // E, __keyevent@<db>__ channels
 	NotifyKeyMiss                          // m
 	NotifyNew                              // n
 
-	NotifyAll = NotifyModule<<1 - 1 // A, every class but m and n
+	NotifyAll = NotifyArray<<1 - 1 // A, every class but m and n
 )
 
-const notifyLetters = "g$lshzxetdKEmn"
+const notifyLetters = "g$lshzxetdaKEmn"
 
 func notifyFlags(v *Value[NotifyFlags]) kind {
-	return &setting[NotifyFlags]{cell: v, accepts: "letters of AKEg$lshzxetmdn", show: NotifyFlags.String,
+	return &setting[NotifyFlags]{cell: v, accepts: "letters of AKEg$lshzxetmdna", show: NotifyFlags.String,
 		write: func(f NotifyFlags) string { return Quote(f.String()) },
 		read: one(func(s string) (NotifyFlags, error) {
 			f := NotifyFlags(0)

@@ -46,6 +46,7 @@ type parked struct {
 	planned
 	db        int
 	deadline  int64 // nanos, 0: none
+	retryAt   int64 // nanos: when the command runs again although no key has changed; 0: never
 	nullArray bool
 	spent     time.Duration           // running time, without the waiting
 	asking    bool                    // the command came with ASKING
@@ -83,7 +84,7 @@ func (s *Session) park(b *command.Block) bool {
 	bs, c := &s.blocked, &s.ctx
 	argv := copyArgs(c.Argv)
 	p := &parked{s: s, planned: planned{spec: c.Spec, argv: argv}, db: s.dbIndex, deadline: s.e.deadline(b.DeadlineMs, c.Now),
-		nullArray: b.NullArray, gone: b.Gone, idle: b.Idle, asking: s.flags&flagAsking != 0}
+		retryAt: s.e.deadline(b.RetryAtMs, c.Now), nullArray: b.NullArray, gone: b.Gone, idle: b.Idle, asking: s.flags&flagAsking != 0}
 	for _, k := range c.Keys {
 		p.locks.Add(k.Slot)
 	}
@@ -271,15 +272,41 @@ func (s *Session) Unblock(errText string, closing bool) bool {
 	return s.end(ending{how: endError, text: errText, closing: closing})
 }
 
-// TimedOut ends a blocked command whose deadline has passed, with a null reply. Only the
-// session's goroutine calls it.
+// TimedOut ends a blocked command whose deadline has passed, with a null reply, or runs it again if it
+// has asked for that. Only the session's goroutine calls it.
 func (s *Session) TimedOut() {
-	if d := s.parkedUntil(); d != 0 && s.e.nanos() >= d {
+	now := s.e.nanos()
+	if d := s.parkedUntil(); d == 0 || now < d {
+		return
+	}
+	if s.queueRetry(now) {
+		s.e.serveReady()
+	} else {
 		s.end(ending{how: endTimeout})
 	}
 }
 
-// parkedUntil returns the deadline of the blocked command, 0 if there is none.
+// queueRetry marks the keys of the blocked command as ready. It returns false if the command's deadline
+// has passed.
+func (s *Session) queueRetry(now int64) bool {
+	const again = int64(100 * time.Millisecond) // in case the command cannot run now
+	bs := &s.blocked
+	bs.own.Lock()
+	defer bs.own.Unlock()
+	p := bs.cmd
+	if p == nil || p.retryAt == 0 || p.deadline != 0 && now >= p.deadline {
+		return false
+	}
+	p.retryAt = now + again
+	s.e.waiters.mu.Lock()
+	defer s.e.waiters.mu.Unlock()
+	for i := range p.places {
+		s.e.waiters.enqueue(p.places[i].list)
+	}
+	return true
+}
+
+// parkedUntil returns when the blocked command times out or wants to run again, 0 for never.
 func (s *Session) parkedUntil() int64 {
 	if !s.Parked() {
 		return 0
@@ -289,6 +316,9 @@ func (s *Session) parkedUntil() int64 {
 	defer bs.own.Unlock()
 	if bs.cmd == nil {
 		return 0
+	}
+	if p := bs.cmd; p.retryAt != 0 && (p.deadline == 0 || p.retryAt < p.deadline) {
+		return p.retryAt
 	}
 	return bs.cmd.deadline
 }
@@ -345,6 +375,9 @@ func (s *Session) retry(p *parked, l *held) bool {
 	}
 	s.flags &^= flagAsking
 	if c.Blocked != nil {
+		if at := c.Blocked.RetryAtMs; at != 0 {
+			p.retryAt = e.deadline(at, c.Now)
+		}
 		s.releasePushes()
 	} else {
 		if st != nil {

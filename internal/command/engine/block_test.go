@@ -306,6 +306,26 @@ func TestBlockedStreamReaders(t *testing.T) {
 	l.blocked(0)
 }
 
+// A blocked XREADGROUP with CLAIM gets an entry that is released, or that has become idle while no key
+// changed.
+func TestBlockedReaderClaims(t *testing.T) {
+	l := newLab(t)
+	p, m := l.dial(), l.dial()
+	p.is("XGROUP CREATE s g 0 MKSTREAM", "+OK")
+	p.is("XADD s 1-1 f v", "$3 1-1")
+	p.is("XCLAIM s g other 0 1-1 FORCE JUSTID LASTID 1-1", "*1 $3 1-1")
+	m.send("XREADGROUP GROUP g m CLAIM 9999999 BLOCK 0 STREAMS s >")
+	l.blocked(1)
+	p.is("XNACK s g FAIL IDS 1 1-1", ":1")
+	l.blocked(0)
+	p.is("XPENDING s g", "*4 :1 $3 1-1 $3 1-1 *1 *2 $1 m $1 1")
+	l.dial().send("XREADGROUP GROUP g n CLAIM 9999999 BLOCK 0 STREAMS s >")
+	l.blocked(1)
+	p.is("XCLAIM s g m 0 1-1 IDLE 9999999 JUSTID", "*1 $3 1-1") // wakes nobody
+	l.blocked(0)
+	p.is("XPENDING s g", "*4 :1 $3 1-1 $3 1-1 *1 *2 $1 n $1 1")
+}
+
 // An expired key that appears under a waiting client is not deleted by the command that
 // brought it, but by a later tick, and the client waits on.
 func TestExpiredKeyWakesNobody(t *testing.T) {

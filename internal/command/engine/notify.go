@@ -28,10 +28,11 @@ const (
 	NotifyMiss                 // m
 	NotifyModule               // d
 	NotifyNew                  // n
-	notifyAll      = NotifyGeneric | NotifyString | NotifyList | NotifySet | NotifyHash | NotifyZSet | NotifyExpired | NotifyEvicted | NotifyStream | NotifyModule
+	NotifyArray                // a
+	notifyAll      = NotifyGeneric | NotifyString | NotifyList | NotifySet | NotifyHash | NotifyZSet | NotifyExpired | NotifyEvicted | NotifyStream | NotifyModule | NotifyArray
 )
 
-const notifyLetters = "KEg$lshzxetmdn"
+const notifyLetters = "KEg$lshzxetmdna"
 
 // ParseNotify reads the value of notify-keyspace-events.
 func ParseNotify(s string) (uint32, error) {

@@ -146,6 +146,9 @@ func (l *Libraries) restore(c *command.Ctx) {
 		c.Error("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
 		return
 	}
+	if c.Env.Limits().AnyDumpVersion {
+		c.Argv[2] = rdb.WithKnownVersion(c.Argv[2])
+	}
 	var libs []*Library
 	err := rdb.EachFunction(c.Arg(2), func(source []byte) error {
 		lib, err := parse(source)
@@ -157,6 +160,8 @@ func (l *Libraries) restore(c *command.Ctx) {
 	})
 	var bad *rdb.FormatError
 	switch {
+	case errors.Is(err, rdb.ErrDumpVersion):
+		err = errors.New(rdb.UnknownDumpVersion)
 	case errors.Is(err, rdb.ErrDumpFooter):
 		err = rdb.ErrDumpFooter
 	case errors.As(err, &bad):
@@ -179,6 +184,7 @@ func (l *Libraries) restore(c *command.Ctx) {
 		c.Error("ERR " + err.Error())
 		return
 	}
+	c.Argv[2] = rdb.PortableFunctions(c.Arg(2)) // for the log
 	if early {
 		c.Propagate(c.Arg(0), c.Arg(1), c.Arg(2), []byte("REPLACE"))
 	}

@@ -26,10 +26,11 @@ func (q Quicklist) MemSampled(samples int) int {
 func (s Stream) MemSampled(samples int) int {
 	total := s.tree().memSampled(samples) + s.tree().valuesSampled(samples)
 	l := s.groups()
-	total += l.memUsed()
+	total += l.memUsed() + s.Idempotence().memSampled(samples)
 	for i := range l.len() {
 		g := s.GroupAt(i)
 		total += g.pending().memSampled(samples) + g.pending().valuesSampled(samples) + g.consumers().memUsed()
+		total += g.byTime().memSampled(samples) + g.byTime().valuesSampled(samples)
 		for k := range g.Consumers() {
 			total += g.ConsumerAt(k).pending().memSampled(samples)
 		}

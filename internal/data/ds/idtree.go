@@ -377,6 +377,23 @@ func (t idTree) free() {
 	clear(t.hdr[:])
 }
 
+// freeWithValues is free for a tree whose values are allocations that nothing else owns.
+func (t idTree) freeWithValues() {
+	for it := t.first(); it.valid(); it.next() {
+		t.a.Free(t.a.Shard, it.ref(), mem.Nodes)
+	}
+	t.free()
+}
+
+// memWithValues is memUsed for such a tree. O(entries).
+func (t idTree) memWithValues() int {
+	total := t.memUsed()
+	for it := t.first(); it.valid(); it.next() {
+		total += t.a.Size(it.ref())
+	}
+	return total
+}
+
 func (t idTree) freeNode(r mem.Ref) {
 	if t.node(r).level > 0 {
 		for _, e := range t.entries(r) {

@@ -3,6 +3,7 @@ package ds
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/skeindb/skein/internal/data/mem"
 )
@@ -11,19 +12,19 @@ import (
 // and the groups that read it (streamgroup.go). Its header lies in the key's
 // record, little endian:
 //
-//	| tree | length u64 | last id | first id | max deleted id | added u64 | groups u64 |
-//	0      16           24        40         56               72          80           88
+//	| tree | length u64 | last id | first id | max deleted id | added u64 | groups u64 | idmp u64 |
+//	0      16           24        40         56               72          80           88         96
 //
 // length is the number of live entries; last is the greatest id ever used; first is the
 // id of the first live entry, 0-0 if there is none; max deleted is the greatest id that
 // XDEL removed; added counts all entries ever added; groups is the ref of a nameList, 0
-// if there was never a group.
+// if there was never a group; idmp is the ref of its Idempotence, or 0.
 //
 // A node is one allocation with its listpack and slack after it. Only the last node
 // grows; it loses its slack when the next one is begun.
 
 // StreamHeader is the size of a stream's header.
-const StreamHeader = idTreeHeader + 72
+const StreamHeader = idTreeHeader + 80
 
 const (
 	strLength     = idTreeHeader
@@ -32,6 +33,7 @@ const (
 	strMaxDeleted = strFirst + 16
 	strAdded      = strMaxDeleted + 16
 	strGroups     = strAdded + 8
+	strIdmp       = strGroups + 8
 )
 
 // Stream is a handle on a stream. The handle and its views are valid until the record
@@ -565,6 +567,45 @@ func (s Stream) Trim(t StreamTrim) (removed int) {
 	return removed
 }
 
+// TrimWhere is Trim for the entries that remove accepts; it keeps the others. It ignores t.Approx.
+// remove may change the groups, but not the entries. O(entries looked at).
+func (s Stream) TrimWhere(t StreamTrim, remove func(StreamID) bool) (removed int) {
+	done := func(next StreamID) bool { return t.ByID && !next.Less(t.MinID) || !t.ByID && s.Len() <= t.MaxLen }
+	for at := s.tree().first(); at.valid() && !done(at.key()); {
+		base, p := at.key(), s.node(at.ref())
+		h, n := readStreamHead(p), 0
+		if t.Limit > 0 && removed+h.live > t.Limit {
+			break
+		}
+		for off := h.entries; off < p.End(); {
+			e := streamEntryAt(p, &h, base, off)
+			if done(e.id) {
+				break
+			}
+			if e.live() && remove(e.id) {
+				s.changing(at.ref())
+				s.mark(p, &e)
+				s.setU64(strLength, uint64(s.Len()-1))
+				n++
+			}
+			off = e.after(p)
+		}
+		if removed += n; n == h.live {
+			s.dropNode(at.entry())
+			at = s.tree().ceiling(base)
+			continue
+		}
+		if n > 0 {
+			s.setCounts(at.entry(), h.live-n, h.deleted+n)
+		}
+		at.next()
+	}
+	if removed > 0 {
+		s.setID(strFirst, s.edge(false))
+	}
+	return removed
+}
+
 // trimNode removes entries from the front of a node of which at least one entry stays.
 func (s Stream) trimNode(at *idEntry, h *streamHead, t *StreamTrim) (removed int) {
 	s.changing(at.ref)
@@ -592,6 +633,7 @@ func (s Stream) trimNode(at *idEntry, h *streamHead, t *StreamTrim) (removed int
 // Free frees all memory and leaves the header of an empty stream.
 func (s Stream) Free() {
 	s.freeGroups()
+	s.Idempotence().free()
 	for it := s.tree().first(); it.valid(); it.next() {
 		s.a.Free(s.a.Shard, it.ref(), mem.Nodes)
 	}
@@ -606,7 +648,7 @@ func (s Stream) MemUsed() int {
 	for it := s.tree().first(); it.valid(); it.next() {
 		total += s.a.Size(it.ref())
 	}
-	return total + s.groupMem()
+	return total + s.groupMem() + s.Idempotence().memSampled(math.MaxInt)
 }
 
 // Check verifies the tree, every node, the totals and the groups.
@@ -654,4 +696,5 @@ func (s Stream) CopyTo(dst Stream) {
 	})
 	dst.SetTotals(s.Totals())
 	s.copyGroups(dst)
+	s.Idempotence().copyTo(dst.Idempotence())
 }

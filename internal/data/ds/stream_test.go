@@ -231,7 +231,7 @@ func streamGroupStep(t *testing.T, r *rand.Rand, s Stream, m *streamModel, name 
 			t.Fatalf("FindPending(%v) = %v", id, ok)
 		}
 		if ok {
-			p.SetConsumer(c)
+			p.Deliver(c, p.Delivered())
 		} else {
 			p = g.AddPending(id, c, 11, 1)
 		}

@@ -1,7 +1,6 @@
 package ds
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -11,160 +10,34 @@ import (
 // Groups and consumers are records of their own, each found by name in a nameList
 // of its owner, little endian:
 //
-//	group     | name length u64 | last id | entries read i64 | pending tree | consumers u64 | name |
+//	group     | name length u64 | last id | entries read i64 | pending tree | consumers u64 |
 //	          0                 8         24                 32             48              56
+//	          | turn u64 | released u64 | indexed u64 | tree by time | name |
+//	          56         64             72            80             96
 //	consumer  | name length u64 | seen i64 | active i64 | pending tree | name |
 //	          0                 8          16           24             40
-//	pending   | delivered i64 | deliveries u64 | consumer u64 |
-//	          0               8                16             24
 //
-// A pending entry is in two trees under its id: the group's, and that of the
-// consumer it names. None of the records ever moves.
+// streampending.go explains the pending entries and the fields about them. None of the records
+// ever moves.
 const (
 	grpLast      = 8
 	grpRead      = 24
 	grpPending   = 32
 	grpConsumers = 48
-	grpName      = 56
+	grpTurn      = 56
+	grpReleased  = 64
+	grpIndexed   = 72
+	grpByTime    = 80
+	grpName      = 96
 
 	conSeen    = 8
 	conActive  = 16
 	conPending = 24
 	conName    = 40
-
-	pendDelivered  = 0
-	pendDeliveries = 8
-	pendConsumer   = 16
-	pendSize       = 24
 )
 
 // EntriesReadUnknown is StreamGroup.EntriesRead when the number is not known.
 const EntriesReadUnknown = -1
-
-// nameList is refs of records in the order of their names:
-//
-//	| count u32 | room u32 | ref u64 ... |
-//
-// hdr is the eight bytes of the owner that hold the list's ref, 0 for an empty list that
-// has no memory. A list is meant for some thousands of names: insertion moves all refs
-// after the new one.
-type nameList struct {
-	a       Arena
-	hdr     []byte
-	nameOff int
-}
-
-func (l nameList) ref() mem.Ref { return mem.Ref(binary.LittleEndian.Uint64(l.hdr)) }
-
-func (l nameList) len() int {
-	if l.ref() == 0 {
-		return 0
-	}
-	return int(binary.LittleEndian.Uint32(l.a.Region()[l.ref():]))
-}
-
-func (l nameList) slot(i int) []byte { return l.a.Region()[int(l.ref())+8+8*i:] }
-func (l nameList) at(i int) mem.Ref  { return mem.Ref(binary.LittleEndian.Uint64(l.slot(i))) }
-
-func (l nameList) name(r mem.Ref) []byte {
-	b := l.a.Region()[r:]
-	end := l.nameOff + int(binary.LittleEndian.Uint64(b))
-	return b[l.nameOff:end:end]
-}
-
-// find returns the place of name, or the place where it would be inserted.
-func (l nameList) find(name []byte) (i int, ok bool) {
-	lo, hi := 0, l.len()
-	for lo < hi {
-		mid := int(uint(lo+hi) / 2)
-		switch c := bytes.Compare(l.name(l.at(mid)), name); {
-		case c == 0:
-			return mid, true
-		case c < 0:
-			lo = mid + 1
-		default:
-			hi = mid
-		}
-	}
-	return lo, false
-}
-
-// get returns the record of name.
-func (l nameList) get(name []byte) (r mem.Ref, ok bool) {
-	i, ok := l.find(name)
-	if ok {
-		r = l.at(i)
-	}
-	return r, ok
-}
-
-// add makes a record for name, in which all that precedes the name is zero. It returns
-// false if there is one already.
-func (l nameList) add(name []byte) (rec mem.Ref, ok bool) {
-	i, exists := l.find(name)
-	if exists {
-		return 0, false
-	}
-	n := l.len()
-	old := l.ref()
-	if old == 0 || n == int(binary.LittleEndian.Uint32(l.a.Region()[old+4:])) {
-		room := max(2*n, 2)
-		r := l.a.Alloc(l.a.Shard, 8+8*room, mem.Nodes)
-		b := l.a.Region()[r:]
-		if old != 0 {
-			copy(b, l.a.Region()[old:int(old)+8+8*n])
-			l.a.Free(l.a.Shard, old, mem.Nodes)
-		}
-		binary.LittleEndian.PutUint32(b[4:], uint32(room))
-		binary.LittleEndian.PutUint64(l.hdr, uint64(r))
-	}
-	rec = l.a.AllocZero(l.a.Shard, l.nameOff+len(name), mem.Nodes)
-	b := l.a.Region()[rec:]
-	binary.LittleEndian.PutUint64(b, uint64(len(name)))
-	copy(b[l.nameOff:], name)
-	copy(l.slot(i + 1)[:8*(n-i)], l.slot(i)[:8*(n-i)])
-	binary.LittleEndian.PutUint64(l.slot(i), uint64(rec))
-	binary.LittleEndian.PutUint32(l.a.Region()[l.ref():], uint32(n+1))
-	return rec, true
-}
-
-// drop frees the record at place i.
-func (l nameList) drop(i int) {
-	n := l.len()
-	l.a.Free(l.a.Shard, l.at(i), mem.Nodes)
-	copy(l.slot(i)[:8*(n-1-i)], l.slot(i + 1)[:8*(n-1-i)])
-	binary.LittleEndian.PutUint32(l.a.Region()[l.ref():], uint32(n-1))
-	if n == 1 {
-		l.free()
-	}
-}
-
-func (l nameList) free() {
-	if l.ref() != 0 {
-		l.a.Free(l.a.Shard, l.ref(), mem.Nodes)
-		clear(l.hdr[:8])
-	}
-}
-
-func (l nameList) memUsed() int {
-	if l.ref() == 0 {
-		return 0
-	}
-	total := l.a.Size(l.ref())
-	for i := range l.len() {
-		total += l.a.Size(l.at(i))
-	}
-	return total
-}
-
-func (l nameList) check() error {
-	for i := 1; i < l.len(); i++ {
-		if bytes.Compare(l.name(l.at(i-1)), l.name(l.at(i))) >= 0 {
-			return fmt.Errorf("ds: stream: name %q is not before %q", l.name(l.at(i-1)), l.name(l.at(i)))
-		}
-	}
-	return nil
-}
 
 func (s Stream) groups() nameList { return nameList{s.a, s.hdr[strGroups:], grpName} }
 
@@ -272,6 +145,7 @@ func (g StreamGroup) DeleteConsumer(name []byte) (pending int, ok bool) {
 	mine, all := c.pending(), g.pending()
 	pending = mine.Len()
 	for it := mine.first(); it.valid(); it.next() {
+		StreamPending{g, it.ref(), it.key()}.leaveTimeIndex()
 		all.remove(it.key())
 		g.s.a.Free(g.s.a.Shard, it.ref(), mem.Nodes)
 	}
@@ -286,10 +160,8 @@ func (g StreamGroup) free() {
 		g.s.a.Free(g.s.a.Shard, g.consumers().at(i), mem.Nodes)
 	}
 	g.consumers().free()
-	for it := g.pending().first(); it.valid(); it.next() {
-		g.s.a.Free(g.s.a.Shard, it.ref(), mem.Nodes)
-	}
-	g.pending().free()
+	g.pending().freeWithValues()
+	g.byTime().freeWithValues()
 }
 
 func (s Stream) freeGroups() {
@@ -329,112 +201,12 @@ func (c StreamConsumer) SetActive(ms int64) {
 	binary.LittleEndian.PutUint64(c.bytes()[conActive:], uint64(ms))
 }
 
-// StreamPending is a handle on an entry that was delivered and not acknowledged.
-type StreamPending struct {
-	g   StreamGroup
-	ref mem.Ref
-	ID  StreamID
-}
-
-func (p StreamPending) bytes() []byte { return p.g.s.a.Region()[p.ref:] }
-
-// Delivered returns when the entry was last delivered, Unix milliseconds.
-func (p StreamPending) Delivered() int64 {
-	return int64(binary.LittleEndian.Uint64(p.bytes()[pendDelivered:]))
-}
-func (p StreamPending) SetDelivered(ms int64) {
-	binary.LittleEndian.PutUint64(p.bytes()[pendDelivered:], uint64(ms))
-}
-
-// Deliveries returns how often it was delivered.
-func (p StreamPending) Deliveries() uint64 {
-	return binary.LittleEndian.Uint64(p.bytes()[pendDeliveries:])
-}
-func (p StreamPending) SetDeliveries(n uint64) {
-	binary.LittleEndian.PutUint64(p.bytes()[pendDeliveries:], n)
-}
-
-// Consumer returns the consumer that has the entry.
-func (p StreamPending) Consumer() StreamConsumer {
-	return StreamConsumer{p.g, mem.Ref(binary.LittleEndian.Uint64(p.bytes()[pendConsumer:]))}
-}
-
-// SetConsumer gives the entry to c, a consumer of the same group.
-func (p StreamPending) SetConsumer(c StreamConsumer) {
-	old := p.Consumer()
-	if old.ref == c.ref {
-		return
-	}
-	old.pending().remove(p.ID)
-	c.pending().insert(p.ID, p.ref)
-	binary.LittleEndian.PutUint64(p.bytes()[pendConsumer:], uint64(c.ref))
-}
-
-// FindPending finds a pending entry.
-func (g StreamGroup) FindPending(id StreamID) (p StreamPending, ok bool) {
-	ref, ok := g.pending().get(id)
-	return StreamPending{g, ref, id}, ok
-}
-
-// AddPending adds a pending entry with all its facts. The entry must not be pending yet.
-func (g StreamGroup) AddPending(id StreamID, c StreamConsumer, deliveredMs int64, deliveries uint64) StreamPending {
-	p := StreamPending{g, g.s.a.Alloc(g.s.a.Shard, pendSize, mem.Nodes), id}
-	p.SetDelivered(deliveredMs)
-	p.SetDeliveries(deliveries)
-	binary.LittleEndian.PutUint64(p.bytes()[pendConsumer:], uint64(c.ref))
-	g.pending().insert(id, p.ref)
-	c.pending().insert(id, p.ref)
-	return p
-}
-
-// Ack removes a pending entry. It returns false if id is not pending.
-func (g StreamGroup) Ack(id StreamID) bool {
-	ref, ok := g.pending().remove(id)
-	if ok {
-		p := StreamPending{g, ref, id}
-		p.Consumer().pending().remove(id)
-		g.s.a.Free(g.s.a.Shard, ref, mem.Nodes)
-	}
-	return ok
-}
-
-// PendingIter walks pending entries in the order of their ids:
-//
-//	for it := g.PendingFrom(id); it.Valid(); it.Next() { use(it.Pending()) }
-//
-// Entries may be changed during the walk, but not acknowledged or added.
-type PendingIter struct {
-	g  StreamGroup
-	it idIter
-}
-
-func (it *PendingIter) Valid() bool { return it.it.valid() }
-func (it *PendingIter) Next()       { it.it.next() }
-func (it *PendingIter) Pending() StreamPending {
-	return StreamPending{it.g, it.it.ref(), it.it.key()}
-}
-
-// PendingFrom returns an iterator at the first pending entry of the group that is not
-// before id; LastPending returns one at the last pending entry.
-func (g StreamGroup) PendingFrom(id StreamID) PendingIter {
-	return PendingIter{g, g.pending().ceiling(id)}
-}
-func (g StreamGroup) LastPending() PendingIter { return PendingIter{g, g.pending().last()} }
-
-// PendingFrom is StreamGroup.PendingFrom for the consumer's own entries.
-func (c StreamConsumer) PendingFrom(id StreamID) PendingIter {
-	return PendingIter{c.g, c.pending().ceiling(id)}
-}
-
 func (s Stream) groupMem() int {
 	l := s.groups()
 	total := l.memUsed()
 	for i := range l.len() {
 		g := s.GroupAt(i)
-		total += g.pending().memUsed() + g.consumers().memUsed()
-		for it := g.pending().first(); it.valid(); it.next() {
-			total += s.a.Size(it.ref())
-		}
+		total += g.pending().memWithValues() + g.byTime().memWithValues() + g.consumers().memUsed()
 		for k := range g.Consumers() {
 			total += g.ConsumerAt(k).pending().memUsed()
 		}
@@ -455,6 +227,10 @@ func (s Stream) copyGroups(dst Stream) {
 				to.AddPending(p.ID, nc, p.Delivered(), p.Deliveries())
 			}
 		}
+		for id := range g.ReleasedIDs {
+			p, _ := g.FindPending(id)
+			to.AddReleased(id, p.Deliveries())
+		}
 	}
 }
 
@@ -470,7 +246,13 @@ func (s Stream) checkGroups() error {
 		if err := g.pending().check(); err != nil {
 			return err
 		}
-		owned := 0
+		if err := g.byTime().check(); err != nil {
+			return err
+		}
+		if g.indexed() && g.byTime().Len() != g.Pending() {
+			return fmt.Errorf("ds: stream group %q: %d pending entries, %d by time", g.Name(), g.Pending(), g.byTime().Len())
+		}
+		owned := g.Released()
 		for k := range g.Consumers() {
 			c := g.ConsumerAt(k)
 			if err := c.pending().check(); err != nil {

@@ -159,7 +159,7 @@ func (b *Builder) Distinct(lp ds.LP, n, step int) bool {
 			continue
 		}
 		e := it.Elem()
-		text := elemText(&e, b.text[:0])
+		text := e.Text(b.text[:0])
 		at := ds.Hash(text) & uint64(size-1)
 		for ; places[at] != 0; at = (at + 1) & uint64(size-1) {
 			if lp.Get(int(places[at])).Equal(text) {

@@ -73,8 +73,13 @@ type CommandWriter struct {
 	elements int
 }
 
-// Put writes one command.
+// Put writes one command, after the one that Add is building.
 func (w *CommandWriter) Put(args ...[]byte) {
+	w.endBatch()
+	w.put(args)
+}
+
+func (w *CommandWriter) put(args [][]byte) {
 	w.commands++
 	if w.buf = resp.AppendCommand(w.buf, args...); len(w.buf) >= commandBuffer {
 		w.flush()
@@ -106,7 +111,7 @@ func (w *CommandWriter) endBatch() {
 		w.args = append(w.args, w.items[from:to])
 		from = to
 	}
-	w.Put(w.args...)
+	w.put(w.args)
 	w.elements, w.items, w.ends = 0, w.items[:0], w.ends[:0]
 }
 

@@ -16,8 +16,14 @@ import (
 // A dump of functions has records | f5 | str(source) | instead of type and body.
 
 // ErrDumpFooter means that a payload was refused by its footer: too short, from a newer
-// version, or with a wrong checksum (zero is always wrong).
+// version, or with a wrong checksum. A checksum of zero means that none was computed.
 var ErrDumpFooter = errors.New("DUMP payload version or checksum are wrong")
+
+// ErrDumpVersion is the ErrDumpFooter of an undamaged payload from a newer version.
+var ErrDumpVersion = fmt.Errorf("%w: unknown version", ErrDumpFooter)
+
+// UnknownDumpVersion tells a client about ErrDumpVersion.
+const UnknownDumpVersion = "DUMP payload version or checksum are wrong: the version is newer than this server knows; " + relaxedHint
 
 // AppendDumpFooter completes the payload that starts at dst[start]. It writes the lowest
 // version that the type allows, but at least DefaultVersion.
@@ -44,8 +50,12 @@ func (t Type) MinVersion() int {
 		return DefaultVersion
 	case t <= TypeStream3:
 		return 11
+	case t <= TypeHashListpackEx:
+		return 12
+	case t == TypeStream4:
+		return 13
 	}
-	return 12
+	return 14
 }
 
 // CheckDump verifies a payload's footer and returns the bytes before it.
@@ -54,13 +64,26 @@ func CheckDump(payload []byte) (body []byte, err error) {
 	if n < 0 {
 		return nil, fmt.Errorf("%w: %d bytes", ErrDumpFooter, len(payload))
 	}
-	if v := binary.LittleEndian.Uint16(payload[n:]); v > MaxVersion && v != ValkeyVersion {
-		return nil, fmt.Errorf("%w: version %d", ErrDumpFooter, v)
-	}
-	if CRC64(0, payload[:n+2]) != binary.LittleEndian.Uint64(payload[n+2:]) {
+	if !checksumOK(payload) {
 		return nil, fmt.Errorf("%w: checksum", ErrDumpFooter)
 	}
+	if v := DumpVersion(payload); v > MaxVersion && v != ValkeyVersion {
+		return nil, fmt.Errorf("%w %d", ErrDumpVersion, v)
+	}
 	return payload[:n], nil
+}
+
+func dumpChecksum(payload []byte) uint64 { return binary.LittleEndian.Uint64(payload[len(payload)-8:]) }
+
+func checksumOK(payload []byte) bool {
+	sum := dumpChecksum(payload)
+	return sum == 0 || sum == CRC64(0, payload[:len(payload)-8])
+}
+
+// Portable reports whether Valkey and Redis 7.2 accept the footer of a payload that has passed
+// CheckDump.
+func Portable(payload []byte) bool {
+	return DumpVersion(payload) <= CommonVersion && dumpChecksum(payload) != 0
 }
 
 // FixChecksum returns a copy of a payload with the right checksum.
@@ -84,7 +107,7 @@ func WithKnownVersion(payload []byte) []byte {
 	if v >= valkeyFrom {
 		known = ValkeyVersion
 	}
-	if v <= known || CRC64(0, payload[:n+2]) != binary.LittleEndian.Uint64(payload[n+2:]) {
+	if v <= known || !checksumOK(payload) {
 		return payload
 	}
 	return appendDumpFooter(payload[:n:n], 0, uint16(known))
@@ -112,6 +135,10 @@ func OpenDump(r *Reader, payload []byte) (*Value, error) {
 	r.s.valkey = DumpVersion(payload) >= valkeyFrom
 	r.s.what, r.s.exact = "value type", false
 	b := r.s.u8()
+	if b == opKeyMeta && !r.s.valkey {
+		r.s.skipKeyMeta(false)
+		r.s.what, b = "value type", r.s.u8()
+	}
 	t := r.s.typeOf(b)
 	if r.s.err == nil && r.s.info(t).kind == KindNone {
 		r.s.corrupt("value type %d is not known", b)
@@ -146,6 +173,16 @@ func (p *Payloads) Close() {
 
 // keepPayload is how many bytes of buffers Payloads keeps.
 const keepPayload = 16 << 10
+
+// PortableFunctions returns a dump of functions that has passed CheckDump with a footer that every
+// server accepts.
+func PortableFunctions(payload []byte) []byte {
+	n := len(payload) - footerLen
+	if DumpVersion(payload) <= DefaultVersion && dumpChecksum(payload) != 0 {
+		return payload
+	}
+	return appendDumpFooter(payload[:n:n], 0, DefaultVersion)
+}
 
 // EachFunction calls fn for the library sources in a dump of functions.
 func EachFunction(payload []byte, fn func(source []byte) error) error {

@@ -191,7 +191,7 @@ func FuzzZiplist(f *testing.F) {
 			var e ds.Elem
 			if e, off, ok = z.next(off); ok {
 				n++
-				elemText(&e, nil)
+				e.Text(nil)
 			}
 		}
 		if n != want {
@@ -236,8 +236,8 @@ func TestZiplistEncodings(t *testing.T) {
 			t.Errorf("%s: validate = %d, %v", tt.entry, n, err)
 			continue
 		}
-		if e, _, ok := ziplist(z).next(zlHeader); !ok || string(elemText(&e, nil)) != tt.want {
-			t.Errorf("%s: %q, want %s", tt.entry, elemText(&e, nil), tt.want)
+		if e, _, ok := ziplist(z).next(zlHeader); !ok || string(e.Text(nil)) != tt.want {
+			t.Errorf("%s: %q, want %s", tt.entry, e.Text(nil), tt.want)
 		}
 		for i := range zlHeader {
 			bad := bytes.Clone(z)

@@ -225,14 +225,17 @@ func TestDumpFooter(t *testing.T) {
 		newer = append(newer, byte(crc>>(8*i)))
 	}
 	noCRC := append(bytes.Clone(good[:len(good)-8]), 0, 0, 0, 0, 0, 0, 0, 0)
+	if _, err := OpenDump(&Reader{}, noCRC); err != nil || Portable(noCRC) {
+		t.Errorf("no checksum: %v, portable: %v", err, Portable(noCRC))
+	}
 	flipped := bytes.Clone(good)
 	flipped[2] ^= 1
-	for name, p := range map[string][]byte{"short": good[:9], "newer": newer, "no checksum": noCRC, "flipped": flipped} {
+	for name, p := range map[string][]byte{"short": good[:9], "newer": newer, "flipped": flipped} {
 		if _, err := OpenDump(&Reader{}, p); !errors.Is(err, ErrDumpFooter) {
 			t.Errorf("%s: %v, want %v", name, err, ErrDumpFooter)
 		}
 	}
-	for _, typ := range []byte{6, 8, 26, 100, 246, 255} {
+	for _, typ := range []byte{6, 8, 29, 100, 246, 255} {
 		if _, err := OpenDump(&Reader{}, AppendDumpFooter([]byte{typ, 0}, 0)); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("type %d: %v, want %v", typ, err, ErrCorrupt)
 		}

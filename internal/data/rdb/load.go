@@ -133,7 +133,7 @@ const (
 // remain, even keys that come after the error; the caller deletes them.
 func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 	s.Info.Repl = &ReplInfo{DB: -1, Offset: -1}
-	r.AnyVersion, r.s.types = o.AnyVersion, st.Types
+	r.AnyVersion, r.DropKeyMeta, r.s.types = o.AnyVersion, o.SkipModules, st.Types
 	p := newPipeline(&r.s, st, o)
 	defer func() {
 		if werr := p.close(&s); werr != nil {

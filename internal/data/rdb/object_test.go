@@ -512,7 +512,7 @@ func TestLoadOptions(t *testing.T) {
 		"database":       AppendSelectDB(AppendHeader(nil, 10), 16),
 		"old function":   append(AppendHeader(nil, 10), 0xf6),
 		"unknown type":   append(AppendHeader(nil, 10), 26),
-		"newer version":  AppendHeader(nil, 13),
+		"newer version":  AppendHeader(nil, MaxVersion+1),
 		"version zero":   AppendHeader(nil, 0),
 		"signature":      []byte("VALKEY080"),
 		"nothing at all": nil,
@@ -574,21 +574,27 @@ func TestSurvey(t *testing.T) {
 	key := func(typ Type, value ...byte) []byte {
 		return append(AppendKey(AppendSelectDB(AppendHeader(nil, 10), 2), &Key{Name: []byte("k"), IdleSec: NoIdle, Freq: NoFreq}, typ, false), value...)
 	}
+	withMeta := func(flags byte) []byte {
+		return append(AppendHeader(nil, 13), opKeyMeta, 1, flags, 1, 2, 3, moduleUnsigned, 7, moduleEnd, byte(TypeString), 1, 'k', 1, 'v')
+	}
 	for name, tt := range map[string]struct {
 		file []byte
 		o    LoadOptions
 		dbs  int
 		ok   bool
 	}{
-		"sound":              {ended(key(TypeString, 1, 'v')), LoadOptions{}, 3, true},
-		"no such database":   {ended(key(TypeString, 1, 'v')), LoadOptions{}, 2, false},
-		"unknown type":       {ended(key(0x3c, 1, 'v')), LoadOptions{}, 3, false},
-		"module":             {ended(append(key(TypeModule, AppendLen(nil, 0x45e25238df912c03)...), 0)), LoadOptions{}, 3, false},
-		"module, skipped":    {ended(append(key(TypeModule, AppendLen(nil, 0x45e25238df912c03)...), 0)), LoadOptions{SkipModules: true}, 3, true},
-		"no end":             {key(TypeString, 1, 'v'), LoadOptions{}, 3, false},
-		"wrong checksum":     {append(key(TypeString, 1, 'v'), opEOF, 1, 2, 3, 4, 5, 6, 7, 8), LoadOptions{}, 3, false},
-		"newer":              {ended(AppendHeader(nil, 13)), LoadOptions{}, 3, false},
-		"newer, but relaxed": {ended(AppendHeader(nil, 13)), LoadOptions{AnyVersion: true}, 3, true},
+		"sound":                    {ended(key(TypeString, 1, 'v')), LoadOptions{}, 3, true},
+		"no such database":         {ended(key(TypeString, 1, 'v')), LoadOptions{}, 2, false},
+		"unknown type":             {ended(key(0x3c, 1, 'v')), LoadOptions{}, 3, false},
+		"module":                   {ended(append(key(TypeModule, AppendLen(nil, 0x45e25238df912c03)...), 0)), LoadOptions{}, 3, false},
+		"module, skipped":          {ended(append(key(TypeModule, AppendLen(nil, 0x45e25238df912c03)...), 0)), LoadOptions{SkipModules: true}, 3, true},
+		"dispensable metadata":     {ended(withMeta(metaDispensable)), LoadOptions{}, 3, true},
+		"needed metadata":          {ended(withMeta(0)), LoadOptions{}, 3, false},
+		"needed metadata, skipped": {ended(withMeta(0)), LoadOptions{SkipModules: true}, 3, true},
+		"no end":                   {key(TypeString, 1, 'v'), LoadOptions{}, 3, false},
+		"wrong checksum":           {append(key(TypeString, 1, 'v'), opEOF, 1, 2, 3, 4, 5, 6, 7, 8), LoadOptions{}, 3, false},
+		"newer":                    {ended(AppendHeader(nil, MaxVersion+1)), LoadOptions{}, 3, false},
+		"newer, but relaxed":       {ended(AppendHeader(nil, MaxVersion+1)), LoadOptions{AnyVersion: true}, 3, true},
 	} {
 		tt.o.Limits = store.DefaultLimits()
 		_, want := Load(NewReader(bytes.NewReader(tt.file)), store.New(newStore(t).Heap, AllTypes, tt.dbs), &tt.o)
@@ -601,12 +607,12 @@ func TestSurvey(t *testing.T) {
 
 // A file of a version to come is refused, or read as far as it is understood.
 func TestNewerVersion(t *testing.T) {
-	file := append(AppendKey(AppendHeader(nil, 13), &Key{Name: []byte("k"), IdleSec: NoIdle, Freq: NoFreq}, TypeString, false), 1, 'v')
+	file := append(AppendKey(AppendHeader(nil, MaxVersion+1), &Key{Name: []byte("k"), IdleSec: NoIdle, Freq: NoFreq}, TypeString, false), 1, 'v')
 	whole := append(bytes.Clone(file), opEOF, 0, 0, 0, 0, 0, 0, 0, 0)
 	if _, err := Load(NewReader(bytes.NewReader(whole)), newStore(t), &LoadOptions{Limits: store.DefaultLimits()}); !errors.Is(err, ErrVersion) {
 		t.Errorf("strict: %v, want %v", err, ErrVersion)
 	}
-	if s, err := Load(NewReader(bytes.NewReader(whole)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), AnyVersion: true}); err != nil || s.Keys != 1 || s.Version != 13 {
+	if s, err := Load(NewReader(bytes.NewReader(whole)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), AnyVersion: true}); err != nil || s.Keys != 1 || s.Version != MaxVersion+1 {
 		t.Errorf("relaxed: %+v, %v", s, err)
 	}
 	if _, err := Load(NewReader(bytes.NewReader(append(file, 60, 1, 'n', 0))), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), AnyVersion: true}); !errors.Is(err, ErrCorrupt) {

@@ -33,6 +33,8 @@ type Reader struct {
 	// AnyVersion allows files of unknown versions (rdb-version-check relaxed). The first
 	// unknown thing in such a file ends reading.
 	AnyVersion bool
+	// DropKeyMeta drops the metadata of keys even if its module has not marked it as dispensable.
+	DropKeyMeta bool
 
 	s       source
 	version int
@@ -60,6 +62,9 @@ var (
 	ErrType     = errors.New("type of value not known") // also ErrCorrupt, since damage can look like this
 	ErrChecksum = errors.New("RDB CRC error")
 )
+
+// relaxedHint is the advice for data of a version that is newer than those known here.
+const relaxedHint = "the setting rdb-version-check relaxed accepts newer versions as long as they hold only known types"
 
 // strangeType is the error for an unknown type of value.
 type strangeType byte
@@ -98,7 +103,7 @@ func (r *Reader) Next() (Event, error) {
 		if s.err != nil {
 			break
 		}
-		if op < firstOpcode && !(op == opSlotImport && s.valkey) {
+		if op < firstOpcode {
 			if s.pipe != nil && r.pass(s.typeOf(op)) {
 				return eventPassed, s.err
 			}
@@ -160,6 +165,10 @@ func (r *Reader) opcode(op byte) (Event, bool) {
 		s.length()
 		return EventSlot, true
 	case opSlotImport:
+		if !s.valkey { // opKeyMeta
+			s.skipKeyMeta(r.DropKeyMeta)
+			break
+		}
 		s.what = "slot import"
 		r.slotImport()
 		return EventImport, true
@@ -295,8 +304,12 @@ func (r *Reader) header() {
 	if s.valkey {
 		most = ValkeyVersion
 	}
-	if r.version < 1 || s.valkey != (r.version >= valkeyFrom) || r.version > most && !r.AnyVersion {
+	s.redisTypes = r.version == ValkeyVersion
+	switch {
+	case r.version < 1 || s.valkey != (r.version >= valkeyFrom):
 		s.fail(fmt.Errorf("%w: %s, want REDIS0001 to REDIS%04d or VALKEY%03d", ErrVersion, p, MaxVersion, ValkeyVersion))
+	case r.version > most && !r.AnyVersion:
+		s.fail(fmt.Errorf("%w: %s, want REDIS0001 to REDIS%04d or VALKEY%03d; %s", ErrVersion, p, MaxVersion, ValkeyVersion, relaxedHint))
 	}
 }
 

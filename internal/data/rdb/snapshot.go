@@ -52,10 +52,11 @@ func NewCollector(st *store.Store, opts RecordOptions) *Collector {
 	c := &Collector{opts: opts, db: -1, announced: make([]bool, st.MaxDBs()), sizes: make([]dbSize, st.MaxDBs()), version: DefaultVersion}
 	for i := range c.sizes {
 		if st.DB(i).HashesWithTTL() > 0 {
-			if c.version = TypeHashTTL.MinVersion(); opts.Valkey {
+			if c.version = max(c.version, TypeHashTTL.MinVersion()); opts.Valkey {
 				c.version = ValkeyVersion
 			}
 		}
+		c.version = max(c.version, st.DB(i).RDBVersion())
 		c.sizes[i].keys, c.sizes[i].expiring = st.DB(i).Len(true)
 	}
 	return c

@@ -50,23 +50,26 @@ const (
 // after several reads. Slices that reads return are views of the window or of a scratch
 // buffer, valid until the next read.
 type source struct {
-	src       io.Reader // nil: buf is the whole input and is never written to
-	buf       []byte
-	r, w      int
-	crcAt     int
-	base      int64
-	crc       uint64
-	checksum  bool         // keep crc
-	types     *store.Types // for formats that only a Codec knows; may be nil
-	pipe      *pipeline
-	held      int  // -1: nothing
-	valkey    bool // the input is in Valkey's dialect
-	exact     bool // a stream whose length is wrong is an error
-	recounted int  // streams whose length was wrong
-	what      string
-	err       error
-	text      [20]byte // integer strings
-	expanded  []byte   // LZF strings
+	src      io.Reader // nil: buf is the whole input and is never written to
+	buf      []byte
+	r, w     int
+	crcAt    int
+	base     int64
+	crc      uint64
+	checksum bool         // keep crc
+	types    *store.Types // for formats that only a Codec knows; may be nil
+	pipe     *pipeline
+	held     int  // -1: nothing
+	valkey   bool // the input is in Valkey's dialect
+	// redisTypes allows the types from TypeStream4 on in a file of Valkey's version 80, which does not
+	// use their numbers. Only Skein writes such a file, when its data needs both formats.
+	redisTypes bool
+	exact      bool // a stream whose length is wrong is an error
+	recounted  int  // streams whose length was wrong
+	what       string
+	err        error
+	text       [20]byte // integer strings
+	expanded   []byte   // LZF strings
 }
 
 // reset makes the source read from src.
@@ -86,6 +89,8 @@ func (s *source) resetBytes(p []byte) {
 // typeOf returns the type that b stands for in this input.
 func (s *source) typeOf(b byte) Type {
 	switch t := Type(b); {
+	case t >= TypeStream4 && s.redisTypes:
+		return t
 	case t == TypeHashValkey, t > TypeHashTTLAbs && s.valkey:
 		return unknownType
 	case t == TypeHashTTLAbs && s.valkey:

@@ -15,7 +15,15 @@ type StreamID = ds.StreamID
 type Stream struct {
 	Nodes []StreamNode // ascending, each with at least one live entry
 	ds.StreamTotals
-	Groups []StreamGroup
+	Groups   []StreamGroup
+	Idmp     ds.IdmpInfo
+	Requests []StreamRequest // by producer, oldest first
+}
+
+// StreamRequest is an idempotent ID with which a producer has added an entry.
+type StreamRequest struct {
+	Producer, IID []byte
+	Entry         StreamID
 }
 
 // StreamNode holds consecutive entries in one listpack (ds.ValidateStreamNode).
@@ -31,6 +39,7 @@ type StreamGroup struct {
 	EntriesRead int64
 	Pending     []StreamPending // ascending ids
 	Consumers   []StreamConsumer
+	Released    []int // indexes in Pending of the entries without a consumer, in the order of their release
 }
 
 // StreamPending is an entry delivered and not acknowledged.
@@ -38,8 +47,14 @@ type StreamPending struct {
 	ID          StreamID
 	DeliveredMs int64
 	Deliveries  uint64
-	Consumer    int // index in Consumers
+	Consumer    int // index in Consumers, or NoConsumer
 }
+
+// Values of StreamPending.Consumer.
+const (
+	NoConsumer = -1 // XNACK has released the entry
+	unassigned = -2 // only while the group is read
+)
 
 // StreamConsumer is a member of a group.
 type StreamConsumer struct {
@@ -124,6 +139,7 @@ func readStream(s *source, t Type, st *Stream, node func(key StreamID, lp []byte
 		}
 		readPending(s, &g, keep)
 		readConsumers(s, t, &g, keep)
+		readReleased(s, t, &g, keep)
 		if !keep || s.err != nil {
 			continue
 		}
@@ -133,6 +149,34 @@ func readStream(s *source, t Type, st *Stream, node func(key StreamID, lp []byte
 		seen[string(g.Name)] = true
 		st.Groups = append(st.Groups, g)
 	}
+	if st.Idmp = ds.DefaultIdmp; t >= TypeStream4 {
+		readIdempotence(s, st, keep)
+	}
+}
+
+// The greatest settings of a stream's idempotence.
+const (
+	MaxIdmpDuration = 86400
+	MaxIdmpSize     = 10000
+)
+
+func readIdempotence(s *source, st *Stream, keep bool) {
+	s.what = "stream idempotent IDs"
+	info := &st.Idmp
+	info.Duration, info.MaxSize = s.length(), s.length()
+	if info.Duration < 1 || info.Duration > MaxIdmpDuration || info.MaxSize < 1 || info.MaxSize > MaxIdmpSize {
+		s.corrupt("a duration of %d and a size of %d", info.Duration, info.MaxSize)
+	}
+	for n := s.length(); n > 0 && s.err == nil; n-- {
+		producer := bytes.Clone(s.str())
+		for m := s.length(); m > 0 && s.err == nil; m-- {
+			r := StreamRequest{producer, bytes.Clone(s.str()), s.id()}
+			if keep {
+				st.Requests = append(st.Requests, r)
+			}
+		}
+	}
+	info.Added, info.Duplicates = s.length(), s.length()
 }
 
 // nodeWalk is what the nodes read so far contained.
@@ -192,7 +236,7 @@ func readStreamNode(s *source, w *nodeWalk, node func(key StreamID, lp []byte)) 
 func readPending(s *source, g *StreamGroup, keep bool) {
 	s.what = "stream pending entry"
 	for n := s.length(); n > 0 && s.err == nil; n-- {
-		p := StreamPending{ID: s.rawID(), DeliveredMs: int64(s.u64()), Deliveries: s.length(), Consumer: -1}
+		p := StreamPending{ID: s.rawID(), DeliveredMs: int64(s.u64()), Deliveries: s.length(), Consumer: unassigned}
 		if !keep || s.err != nil {
 			continue
 		}
@@ -209,7 +253,7 @@ func readConsumers(s *source, t Type, g *StreamGroup, keep bool) {
 		s.what = "stream consumer"
 		c := StreamConsumer{Name: bytes.Clone(s.str()), SeenMs: int64(s.u64())}
 		c.ActiveMs = c.SeenMs
-		if t == TypeStream3 {
+		if t >= TypeStream3 {
 			c.ActiveMs = int64(s.u64())
 		}
 		if keep && seen[string(c.Name)] {
@@ -236,8 +280,27 @@ func readConsumers(s *source, t Type, g *StreamGroup, keep bool) {
 			g.Consumers = append(g.Consumers, c)
 		}
 	}
+}
+
+// readReleased reads the pending entries that have no consumer, and checks that all others have one.
+func readReleased(s *source, t Type, g *StreamGroup, keep bool) {
+	if t >= TypeStream5 {
+		s.what = "stream released entry"
+		for n := s.length(); n > 0 && s.err == nil; n-- {
+			id := s.rawID()
+			if !keep || s.err != nil {
+				continue
+			}
+			i := g.findPending(id)
+			if i < 0 || g.Pending[i].Consumer != unassigned {
+				s.corrupt("%d-%d is not pending, or has a consumer, or is released twice", id.Ms, id.Seq)
+				return
+			}
+			g.Pending[i].Consumer, g.Released = NoConsumer, append(g.Released, i)
+		}
+	}
 	for i := range g.Pending {
-		if g.Pending[i].Consumer < 0 {
+		if g.Pending[i].Consumer == unassigned {
 			s.corrupt("pending entry %d-%d without a consumer", g.Pending[i].ID.Ms, g.Pending[i].ID.Seq)
 			return
 		}
@@ -260,7 +323,7 @@ func (g *StreamGroup) findPending(id StreamID) int {
 	return -1
 }
 
-// AddGroups adds the groups to the stream to.
+// AddGroups adds the groups and the idempotent IDs to the stream to.
 func (st *Stream) AddGroups(to ds.Stream) {
 	for i := range st.Groups {
 		from := &st.Groups[i]
@@ -272,14 +335,22 @@ func (st *Stream) AddGroups(to ds.Stream) {
 			consumers[k].SetActive(c.ActiveMs)
 		}
 		for k := range from.Pending {
-			p := &from.Pending[k]
-			g.AddPending(p.ID, consumers[p.Consumer], p.DeliveredMs, p.Deliveries)
+			if p := &from.Pending[k]; p.Consumer != NoConsumer {
+				g.AddPending(p.ID, consumers[p.Consumer], p.DeliveredMs, p.Deliveries)
+			}
 		}
+		for _, k := range from.Released {
+			g.AddReleased(from.Pending[k].ID, from.Pending[k].Deliveries)
+		}
+	}
+	to.Idempotence().SetInfo(st.Idmp)
+	for _, r := range st.Requests {
+		to.Idempotence().Remember(r.Producer, r.IID, r.Entry)
 	}
 }
 
 // AppendStream appends the body of s in the layout of type t, which is
-// TypeStream2 or TypeStream3.
+// TypeStream2 or a later one that can hold all of s.
 func AppendStream(dst []byte, s ds.Stream, t Type, compress bool) []byte {
 	dst = AppendLen(dst, uint64(s.NodeCount()))
 	s.Nodes(func(base StreamID, node []byte) bool {
@@ -306,7 +377,21 @@ func AppendStreamRest(dst []byte, s ds.Stream, t Type, compress bool) []byte {
 	for i := range s.Groups() {
 		dst = appendGroup(dst, s.GroupAt(i), t, compress)
 	}
+	if t >= TypeStream4 {
+		dst = appendIdempotence(dst, s.Idempotence(), compress)
+	}
 	return dst
+}
+
+func appendIdempotence(dst []byte, m ds.Idempotence, compress bool) []byte {
+	info := m.Info()
+	dst = AppendLen(AppendLen(AppendLen(dst, info.Duration), info.MaxSize), uint64(m.Producers()))
+	for i := range m.Producers() {
+		name, n := m.Producer(i)
+		dst = AppendLen(AppendString(dst, name, compress), uint64(n))
+		m.Each(i, func(iid []byte, entry StreamID) { dst = appendID(AppendString(dst, iid, compress), entry) })
+	}
+	return AppendLen(AppendLen(dst, info.Added), info.Duplicates)
 }
 
 func appendGroup(dst []byte, g ds.StreamGroup, t Type, compress bool) []byte {
@@ -323,12 +408,18 @@ func appendGroup(dst []byte, g ds.StreamGroup, t Type, compress bool) []byte {
 	for i := range g.Consumers() {
 		c := g.ConsumerAt(i)
 		dst = AppendMs(AppendString(dst, c.Name(), compress), c.Seen())
-		if t == TypeStream3 {
+		if t >= TypeStream3 {
 			dst = AppendMs(dst, c.Active())
 		}
 		dst = AppendLen(dst, uint64(c.Pending()))
 		for it := c.PendingFrom(StreamID{}); it.Valid(); it.Next() {
 			dst = appendRawID(dst, it.Pending().ID)
+		}
+	}
+	if t >= TypeStream5 {
+		dst = AppendLen(dst, uint64(g.Released()))
+		for id := range g.ReleasedIDs {
+			dst = appendRawID(dst, id)
 		}
 	}
 	return dst

@@ -10,7 +10,7 @@ import (
 // for which Load would refuse to put it into st: an unknown version, type or database, module data, a
 // wrong checksum, or a missing end. Call it before giving up data for that of the file.
 func Survey(r *Reader, st *store.Store, o *LoadOptions) error {
-	r.AnyVersion, r.s.types = o.AnyVersion, st.Types
+	r.AnyVersion, r.DropKeyMeta, r.s.types = o.AnyVersion, o.SkipModules, st.Types
 	dbs := st.MaxDBs()
 	for n := 0; ; n++ {
 		event, err := r.Next()

@@ -1,6 +1,6 @@
 // Package rdb reads and writes the RDB format: snapshot files, the stream of a full
-// synchronisation, and DUMP payloads. It knows every value type from the first one to
-// those with hash field expiry, in the dialects of Redis and Valkey. It opens no files or
+// synchronisation, and DUMP payloads. It knows the value types of Redis up to 8.8
+// and of Valkey up to 9.1. It opens no files or
 // sockets: the caller passes an io.Reader or an io.Writer, usually of package disk or
 // netio.
 //
@@ -31,7 +31,7 @@ import "fmt"
 // types and opcodes from 22 on have other meanings. It does not read versions 12 to 79,
 // or types from 22 on in a file of Redis.
 const (
-	MaxVersion     = 12
+	MaxVersion     = 14
 	DefaultVersion = 10
 	CommonVersion  = 11 // up to here Redis and Valkey have the same format
 	ValkeyVersion  = 80 // Valkey 9; in a DUMP payload only the version tells the two formats apart
@@ -69,6 +69,9 @@ const (
 	TypeHashListpackTTL Type = 23 // only Redis 7.4 release candidates
 	TypeHashTTL         Type = 24 // needs version 12
 	TypeHashListpackEx  Type = 25 // needs version 12
+	TypeStream4         Type = 26 // needs version 13; adds the IDs of idempotent producers
+	TypeStream5         Type = 27 // needs version 14; adds pending entries that XNACK has released
+	TypeArray           Type = 28 // needs version 14; only its Codec knows the format
 
 	// TypeHashValkey is Valkey's hash with fields that expire. Its byte in files is 22,
 	// which elsewhere means TypeHashTTLAbs: see source.typeOf and Type.Byte. No file uses
@@ -160,6 +163,8 @@ var types = [...]typeInfo{
 	TypeHashListpackTTL: {"hash-listpack-ttl-pre-ga", KindHash, formBlob, packListpack},
 	TypeHashTTL:         {"hash-ttl", KindHash, formPlain, packNone},
 	TypeHashListpackEx:  {"hash-listpack-ttl", KindHash, formBlob, packListpack},
+	TypeStream4:         {"stream4", KindStream, formStream, packNone},
+	TypeStream5:         {"stream5", KindStream, formStream, packNone},
 	TypeHashValkey:      {"hash-ttl-valkey", KindHash, formPlain, packNone},
 }
 
@@ -204,6 +209,7 @@ func (k Kind) String() string {
 // Opcodes: bytes that may appear instead of a value type.
 const (
 	opSlotImport   = 0xf3 // 243 str(job) len(ranges) and for each len(first) len(last); only Valkey
+	opKeyMeta      = 0xf3 // 243 in Redis's format: see keymeta.go
 	opSlotInfo     = 0xf4 // 244 len(slot) len(keys) len(expiring keys)
 	opFunction2    = 0xf5 // 245 str(source)
 	opFunctionOld  = 0xf6 // 246 refused
@@ -216,7 +222,7 @@ const (
 	opExpireSec    = 0xfd // 253 i32 LE
 	opSelectDB     = 0xfe // 254 len(db)
 	opEOF          = 0xff // 255
-	firstOpcode    = opSlotInfo
+	firstOpcode    = opKeyMeta
 	maxFieldTTLMs  = 1<<48 - 1 // largest expiry of a hash field
 	footerLen      = 10        // of a DUMP payload: version u16, CRC u64
 	trailerVersion = 5         // first version whose file ends in a checksum

@@ -334,7 +334,7 @@ func (v *Value) unpack(e *Elem) bool {
 	if !ok {
 		return false
 	}
-	e.Str = elemText(&x, v.textA[:0])
+	e.Str = x.Text(v.textA[:0])
 	switch v.info.kind {
 	case KindZSet:
 		x, _ = v.packed()
@@ -343,7 +343,7 @@ func (v *Value) unpack(e *Elem) bool {
 		}
 	case KindHash:
 		x, _ = v.packed()
-		e.Value = elemText(&x, v.textB[:0])
+		e.Value = x.Text(v.textB[:0])
 		if v.group() == 3 {
 			x, _ = v.packed()
 			v.fieldTTL(&x, e)
@@ -357,7 +357,7 @@ func (v *Value) unpack(e *Elem) bool {
 func (v *Value) fieldTTL(x *ds.Elem, e *Elem) {
 	t, ok := x.AsInt()
 	if !ok || t < 0 || t > maxFieldTTLMs {
-		v.s.corrupt("field expiry %q", elemText(x, nil))
+		v.s.corrupt("field expiry %q", x.Text(nil))
 		return
 	}
 	e.ExpireAtMs = t
@@ -386,14 +386,6 @@ func (v *Value) packed() (x ds.Elem, ok bool) {
 		}
 	}
 	return x, ok
-}
-
-// elemText returns an element's text. It uses text as a buffer for an integer's.
-func elemText(x *ds.Elem, text []byte) []byte {
-	if x.IsInt {
-		return x.Append(text)
-	}
-	return x.Str
 }
 
 // skip skips what has not been read. If nothing has been read yet, the value is not
@@ -476,13 +468,15 @@ const (
 	moduleString   = 5
 )
 
+// moduleLetters are the characters of the names that modules choose, by their 6-bit code.
+const moduleLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+
 // moduleName returns the name of the module type with this id, and its version. An id is
 // | nine characters of 6 bits each | version 10 bits |.
 func moduleName(id uint64) string {
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	var name [9]byte
 	for i := range name {
-		name[i] = letters[id>>(58-6*i)&63]
+		name[i] = moduleLetters[id>>(58-6*i)&63]
 	}
 	return string(name[:]) + " version " + strconv.FormatUint(id&1023, 10)
 }

@@ -15,10 +15,11 @@ type DB struct {
 	index        int // number that SELECT uses; changed under the global lock
 	table        *[Slots]slot
 	sizes        *dbSizes
-	expiring     atomic.Int64              // keys with an expiry
-	withFieldTTL atomic.Int64              // hashes with fields that expire
-	inUse        atomic.Int32              // slots that hold keys
-	occupied     [Slots / 64]atomic.Uint64 // a bit for each slot that holds keys; read without locks
+	expiring     atomic.Int64                    // keys with an expiry
+	withFieldTTL atomic.Int64                    // hashes with fields that expire
+	byRDBVersion [maxRDBVersion + 1]atomic.Int64 // keys by LayoutInfo.RDBVersion, unless that is 0
+	inUse        atomic.Int32                    // slots that hold keys
+	occupied     [Slots / 64]atomic.Uint64       // a bit for each slot that holds keys; read without locks
 
 	groupExpire [Slots / groupSlots]atomic.Int64 // at most the least nextExpire of the group's slots; 0: none has one
 }
@@ -74,9 +75,7 @@ func (db *DB) create(slot uint16, hash uint64, key []byte, id LayoutID, n int, l
 		db.inUse.Add(1)
 	}
 	s.dict.Insert(db.st.arena(slot), hash, ref, o.sweepable(), keyHash)
-	if o.FieldsExpire() {
-		db.withFieldTTL.Add(1)
-	}
+	db.countLayout(o.Layout(), 1)
 	if expireAt == 0 {
 		db.addKey(slot)
 		return
@@ -131,9 +130,7 @@ func (db *DB) drop(o *Obj) {
 			s.nextExpire.Store(0)
 		}
 	}
-	if o.FieldsExpire() {
-		db.withFieldTTL.Add(-1)
-	}
+	db.countLayout(o.Layout(), -1)
 	a := db.st.arena(o.slot) // the index has no part in a reading of the value
 	s.dict.Remove(a, o.hash, o.ref, keyHash)
 	a.Free(a.Shard, o.ref, mem.Records)
@@ -206,6 +203,34 @@ func (db *DB) Expiring() int { return int(db.expiring.Load()) }
 // HashesWithTTL returns the number of hashes with fields that expire, without locks.
 func (db *DB) HashesWithTTL() int { return int(db.withFieldTTL.Load()) }
 
+// countLayout adds n to the counts that the database keeps of some layouts.
+func (db *DB) countLayout(id LayoutID, n int64) {
+	if db.st.traits[id]&(elementsExpire|needsRDBVersion) != 0 {
+		db.countSpecial(id, n)
+	}
+}
+
+func (db *DB) countSpecial(id LayoutID, n int64) {
+	if db.st.traits[id]&elementsExpire != 0 {
+		db.withFieldTTL.Add(n)
+	}
+	if db.st.traits[id]&needsRDBVersion != 0 {
+		db.byRDBVersion[db.st.Types.layouts[id].Info().RDBVersion].Add(n)
+	}
+}
+
+// maxRDBVersion bounds LayoutInfo.RDBVersion.
+const maxRDBVersion = 19
+
+// RDBVersion returns the highest LayoutInfo.RDBVersion of the database's keys.
+func (db *DB) RDBVersion() int {
+	v := maxRDBVersion
+	for v > 0 && db.byRDBVersion[v].Load() == 0 {
+		v--
+	}
+	return v
+}
+
 // Empty reports whether no slot holds a key. It needs no lock; its answer may
 // be stale.
 func (db *DB) Empty() bool { return db.inUse.Load() == 0 }
@@ -235,6 +260,9 @@ func (db *DB) Clear(async bool) int {
 		s.nextExpire.Store(0)
 	}
 	db.withFieldTTL.Store(0)
+	for i := range db.byRDBVersion {
+		db.byRDBVersion[i].Store(0)
+	}
 	for i := range db.occupied {
 		db.occupied[i].Store(0)
 	}
@@ -271,9 +299,7 @@ func (db *DB) ClearSlot(slot uint16, before func(o *Obj)) int {
 				before(&o)
 			}
 			db.beforeWrite(&o)
-			if o.FieldsExpire() {
-				db.withFieldTTL.Add(-1)
-			}
+			db.countLayout(o.Layout(), -1)
 			o.release(true)
 			o.freeApart()
 			h.Free(a.Shard, ref, mem.Records)

@@ -81,6 +81,9 @@ type LayoutInfo struct {
 	// StartsWithDict says that the inline value begins with a ds.Dict of its members, so that
 	// lookups of members can be prefetched.
 	StartsWithDict bool
+	// RDBVersion is the oldest version of Redis's format that can hold a value of this layout, if
+	// that is above 12; otherwise 0. A file gets the highest version that one of its values needs.
+	RDBVersion int
 }
 
 // EncodeOptions select the form in which a value is written.

@@ -87,14 +87,11 @@ func (o *Obj) SetLayout(id LayoutID) {
 	if o.Layout() == id {
 		return
 	}
-	was := o.FieldsExpire()
+	expired := o.FieldsExpire()
+	o.db.countLayout(id, 1) // first, so that a count that both layouts share never dips to zero
+	o.db.countLayout(o.Layout(), -1)
 	o.rec[0] = byte(id)
-	if is := o.FieldsExpire(); was != is {
-		if is {
-			o.db.withFieldTTL.Add(1)
-		} else {
-			o.db.withFieldTTL.Add(-1)
-		}
+	if o.FieldsExpire() != expired {
 		o.db.slot(o.slot).dict.SetFlag(o.db.st.arena(o.slot), o.hash, o.ref, o.sweepable())
 	}
 }

@@ -47,6 +47,7 @@ const (
 	ownsMemory traits = 1 << iota
 	startsWithDict
 	elementsExpire
+	needsRDBVersion
 )
 
 // NewTypes builds the table. It panics if two types claim the same number or name, which is a
@@ -80,6 +81,9 @@ func (ts *Types) addLayout(t *TypeInfo, l Layout) {
 	ts.layouts[info.ID] = l
 	if info.OwnsMemory {
 		ts.traits[info.ID] |= ownsMemory
+	}
+	if info.RDBVersion != 0 {
+		ts.traits[info.ID] |= needsRDBVersion
 	}
 	if info.StartsWithDict {
 		ts.traits[info.ID] |= startsWithDict

@@ -128,6 +128,9 @@ func restore(c *command.Ctx) {
 	defer build.Close()
 	value, err := build.Open(c.Arg(3), c.DB.Store().Types)
 	switch {
+	case errors.Is(err, rdb.ErrDumpVersion):
+		c.Error(c.Env.Say("ERR "+rdb.UnknownDumpVersion, errDumpFooter))
+		return
 	case errors.Is(err, rdb.ErrDumpFooter):
 		c.Error(errDumpFooter)
 		return
@@ -216,7 +219,7 @@ func payloadName(t rdb.Type) string {
 func commonPayload(c *command.Ctx, o *store.Obj) (payload []byte, same bool) {
 	payload = c.Arg(3)
 	switch {
-	case !c.LogOn || rdb.DumpVersion(payload) <= rdb.CommonVersion:
+	case !c.LogOn || rdb.Portable(payload):
 		return payload, true
 	case o.FieldsExpire():
 		return nil, false

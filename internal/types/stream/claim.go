@@ -131,18 +131,34 @@ func pendingRange(c *command.Ctx, g ds.StreamGroup, start, end ds.StreamID, coun
 		if end.Less(p.ID) {
 			break
 		}
-		idle := c.Now - p.Delivered()
-		if minIdle > 0 && idle < minIdle {
+		if !idleFor(c, p, minIdle) {
 			continue
 		}
 		c.Array(4)
 		replyStreamID(c, p.ID)
-		c.Bulk(p.Consumer().Name())
-		c.Int(max(idle, 0))
+		c.Bulk(ownerName(p))
+		if p.Released() {
+			c.Int(-1)
+		} else {
+			c.Int(max(c.Now-p.Delivered(), 0))
+		}
 		c.Int(int64(p.Deliveries()))
 		n++
 	}
 	c.EndArray(mark, int(n))
+}
+
+// ownerName returns the name of the entry's consumer, which is empty if it has none.
+func ownerName(p ds.StreamPending) []byte {
+	if p.Released() {
+		return []byte{}
+	}
+	return p.Consumer().Name()
+}
+
+// idleFor reports whether an entry has been idle for at least ms, or has been released.
+func idleFor(c *command.Ctx, p ds.StreamPending, ms int64) bool {
+	return ms <= 0 || p.Released() || c.Now-p.Delivered() >= ms
 }
 
 // claimArgs are the options of XCLAIM.
@@ -230,15 +246,14 @@ func xclaim(c *command.Ctx) {
 				continue
 			}
 			p = g.AddPending(id, user, c.Now, 1)
-		} else if x.minIdle > 0 && c.Now-p.Delivered() < x.minIdle {
+		} else if !idleFor(c, p, x.minIdle) {
 			continue
 		}
-		p.SetConsumer(user)
-		p.SetDelivered(x.deliveredMs)
+		p.Deliver(user, x.deliveredMs)
 		if x.retries >= 0 {
 			p.SetDeliveries(uint64(x.retries))
 		} else if !x.justID {
-			p.SetDeliveries(p.Deliveries() + 1)
+			p.Redelivered()
 		}
 		replyClaimed(c, &e, x.justID)
 		user.SetActive(c.Now)
@@ -248,6 +263,7 @@ func xclaim(c *command.Ctx) {
 		n++
 	}
 	c.EndArray(mark, n)
+	releasedMayBeGone(o)
 	if tellLast {
 		propagateGroupID(c, 1, c.Argv[2], g)
 		c.Dirty++
@@ -256,6 +272,10 @@ func xclaim(c *command.Ctx) {
 
 // dropPending removes a pending entry whose stream entry no longer exists.
 func dropPending(c *command.Ctx, g ds.StreamGroup, p ds.StreamPending) {
+	if p.Released() { // XCLAIM would need a consumer's name
+		ack(c, g, p.ID)
+		return
+	}
 	propagateClaim(c, 1, c.Argv[2], g, p)
 	g.Ack(p.ID)
 	c.Dirty++
@@ -325,13 +345,12 @@ func xautoclaim(c *command.Ctx) {
 			continue
 		}
 		it.Next()
-		if minIdle > 0 && c.Now-p.Delivered() < minIdle {
+		if !idleFor(c, p, minIdle) {
 			continue
 		}
-		p.SetConsumer(user)
-		p.SetDelivered(c.Now)
+		p.Deliver(user, c.Now)
 		if !justID {
-			p.SetDeliveries(p.Deliveries() + 1)
+			p.Redelivered()
 		}
 		replyClaimed(c, &e, justID)
 		user.SetActive(c.Now)
@@ -341,6 +360,7 @@ func xautoclaim(c *command.Ctx) {
 		n++
 	}
 	c.EndArray(mark, n)
+	releasedMayBeGone(o)
 	var next ds.StreamID
 	if it.Valid() {
 		next = it.Pending().ID

@@ -9,10 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/types/collection"
 )
 
-// A stream has one encoding (ds/stream.go). It may be empty and is then still a key. The
-// commands on its entries are here; streamread.go reads with and without groups,
-// streamgroup.go manages groups, streamclaim.go moves pending entries, and streaminfo.go
-// describes streams and groups.
+// The commands that add, read and trim entries. A stream without entries is still a key.
 
 func streamSpecs() []*command.Spec {
 	const (
@@ -24,10 +21,10 @@ func streamSpecs() []*command.Spec {
 	return []*command.Spec{
 		{Name: "xadd", Group: streamGroup, Since: "5.0.0", Arity: -5, Complexity: "O(1) to add an entry, O(N) to trim N of them.",
 			Summary: "Adds an entry to a stream; creates the stream if there is none.",
-			Syntax:  "key [NOMKSTREAM@6.2.0] [trim: <strategy: MAXLEN | MINID@6.2.0> [operator: equal== | approximately=~] threshold [LIMIT count@6.2.0]] <id-selector: auto-id=* | id> {data: field value}...",
+			Syntax:  "key [NOMKSTREAM@6.2.0] " + refModes + " [idmp@8.6.0: IDMPAUTO pid | IDMP {idmp: pid iid}] [trim: <strategy: MAXLEN | MINID@6.2.0> [operator: equal== | approximately=~] threshold [LIMIT count@6.2.0]] <id-selector: auto-id=* | id> {data: field value}...",
 			Flags:   adds, Keys: command.OneKey(command.RW | command.Update), Tips: clock, Run: xadd},
 		{Name: "xtrim", Group: streamGroup, Since: "5.0.0", Arity: -4, Complexity: "O(N), N being the number of entries removed.",
-			Summary: "Removes entries from the front of a stream.", Syntax: "key {trim: <strategy: MAXLEN | MINID@6.2.0> [operator: equal== | approximately=~] threshold [LIMIT count@6.2.0]}",
+			Summary: "Removes entries from the front of a stream.", Syntax: "key {trim: <strategy: MAXLEN | MINID@6.2.0> [operator: equal== | approximately=~] threshold [LIMIT count@6.2.0] " + refModes + "}",
 			Flags: command.Write, Keys: command.OneKey(command.RW | command.Delete), Tips: clock, Run: xtrim},
 		{Name: "xdel", Group: streamGroup, Since: "5.0.0", Arity: -3, Complexity: "O(1) for each entry.",
 			Summary: "Removes entries from a stream by their ids.", Syntax: "key id...",
@@ -67,12 +64,20 @@ func writeStream(c *command.Ctx, arg int, o *store.Obj) bool {
 // createStream makes the key at arg, which must not exist, an empty stream.
 func createStream(c *command.Ctx, arg int, o *store.Obj) {
 	hdr := c.Create(arg, o, tree, ds.StreamHeader)
-	ds.InitStream(o.Arena(), hdr)
+	m, l := ds.InitStream(o.Arena(), hdr).Idempotence(), c.Env.Limits()
+	m.SetInfo(ds.IdmpInfo{Duration: uint64(l.StreamIdmpDuration), MaxSize: uint64(l.StreamIdmpSize)})
+	if m.Used() {
+		usesIdempotence(o)
+	}
 }
 
 // replyEntry replies with an entry: its id and an array of fields and values.
 func replyEntry(c *command.Ctx, it *ds.StreamIter) {
 	c.Array(2)
+	replyIDAndPairs(c, it)
+}
+
+func replyIDAndPairs(c *command.Ctx, it *ds.StreamIter) {
 	replyStreamID(c, it.ID())
 	c.Array(2 * it.Len())
 	for pairs := it.Pairs(); ; {
@@ -116,9 +121,11 @@ type trimArgs struct {
 	on    bool
 	sign  int // position of "~" or "=", 0 for none
 	bound int // position of the threshold
+	mode  refMode
 
-	noMake bool // for XADD: do not make a stream
-	id     idSpec
+	noMake  bool // for XADD: do not make a stream
+	id      idSpec
+	request request
 }
 
 // parseTrim reads the options from argument 2 on; for XADD also the id that follows them.
@@ -146,10 +153,17 @@ func parseTrim(c *command.Ctx, a *command.Args, xadd bool) (t trimArgs) {
 				a.Fail(errLimit)
 			}
 			t.Limit, limited = int(n), true
+		case t.mode.parse(a):
+		case xadd && a.Left() > 1 && a.Is("idmpauto"):
+			t.request.parse(a, true)
+		case xadd && a.Left() > 2 && a.Is("idmp"):
+			t.request.parse(a, false)
 		case xadd && a.Is("nomkstream"):
 			t.noMake = true
 		case xadd:
-			t.id = addID(c, a)
+			if t.id = addID(c, a); t.request.producer != nil && c.Expire != command.ExpireIgnore {
+				a.Fail("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
+			}
 			done = true
 		default:
 			a.Syntax()
@@ -249,9 +263,24 @@ func xadd(c *command.Ctx) {
 		c.Null()
 		return
 	}
+	var auto [16]byte
+	producer, iid := t.request.producer, t.request.iid
+	if producer != nil && iid == nil {
+		auto = contentID(pairs)
+		iid = auto[:]
+	}
 	last := ds.StreamID{}
 	if o.Exists() {
 		last = streamAt(o).Last()
+		if producer != nil {
+			if first, is := duplicate(c, streamAt(o), producer, iid, t.id); is {
+				countDuplicate(o)
+				replyStreamID(c, first)
+				c.Dirty++
+				t.propagateAdd(c, first, pairs)
+				return
+			}
+		}
 	}
 	if last == ds.MaxStreamID {
 		c.Error(errXaddFull)
@@ -279,6 +308,16 @@ func xadd(c *command.Ctx) {
 	var text [41]byte
 	c.Writer.Bulk(id.Append(text[:0]))
 	c.Changed(1, "xadd")
+	if producer != nil {
+		remember(c, o, producer, iid, id)
+	}
+	if t.mode != refUnset {
+		t.propagateAdd(c, id, pairs)
+		if t.on && trimByMode(c, o, &t) > 0 {
+			c.Notify(1, "xtrim")
+		}
+		return
+	}
 	if t.id.kind != idExact { // the log gets the id from the reply, a bulk string
 		reply := c.Buf[mark : len(c.Buf)-2]
 		c.Argv[idArg] = reply[bytes.IndexByte(reply, '\n')+1:]
@@ -289,6 +328,22 @@ func xadd(c *command.Ctx) {
 		}
 		t.settle(c, s)
 	}
+}
+
+// propagateAdd writes XADD to the log without its trimming.
+func (t *trimArgs) propagateAdd(c *command.Ctx, id ds.StreamID, pairs [][]byte) {
+	if !c.LogOn {
+		return
+	}
+	var room [24][]byte
+	var text [41]byte
+	argv := append(room[:0], c.Argv[0], c.Argv[1])
+	if r := &t.request; r.iid != nil {
+		argv = append(argv, []byte("IDMP"), r.producer, r.iid)
+	} else if r.producer != nil {
+		argv = append(argv, []byte("IDMPAUTO"), r.producer)
+	}
+	c.Propagate(append(append(argv, id.Append(text[:0])), pairs...)...)
 }
 
 func xtrim(c *command.Ctx) {
@@ -303,11 +358,15 @@ func xtrim(c *command.Ctx) {
 		return
 	}
 	s := streamAt(o)
-	n := s.Trim(t.StreamTrim)
+	var n int
+	if t.mode != refUnset {
+		n = trimByMode(c, o, &t)
+	} else if n = s.Trim(t.StreamTrim); n > 0 {
+		t.settle(c, s)
+	}
 	if n > 0 {
 		c.Changed(1, "xtrim")
 		c.Dirty += int64(n - 1)
-		t.settle(c, s)
 	}
 	c.Int(int64(n))
 }
@@ -321,7 +380,7 @@ func xdel(c *command.Ctx) {
 		c.Int(0)
 		return
 	}
-	if !strictIDs(c, 2) {
+	if !strictIDs(c, c.Argv[2:]) {
 		return
 	}
 	s := streamAt(o)

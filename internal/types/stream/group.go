@@ -70,6 +70,23 @@ func groupOptions(c *command.Ctx, create bool) (mkstream bool, entriesRead int64
 	return mkstream, entriesRead, a.Done()
 }
 
+// boundRead returns the value of ENTRIESREAD that counts. Redis allows no more than were added.
+func boundRead(c *command.Ctx, o *store.Obj, read int64) int64 {
+	if added := streamAt(o).Added(); read > 0 && uint64(read) > added && !c.Env.Valkey {
+		c.Argv[len(c.Argv)-1-readFromEnd(c.Argv)] = appendUint(nil, added) // for the log
+		return int64(added)
+	}
+	return read
+}
+
+// readFromEnd returns how many arguments follow the last value of ENTRIESREAD.
+func readFromEnd(argv [][]byte) (n int) {
+	for command.Word(argv[len(argv)-1-n], "mkstream") {
+		n++
+	}
+	return n
+}
+
 // groupID reads the id in CREATE and SETID; o may be on no key.
 func groupID(c *command.Ctx, o *store.Obj, ends bool) (id ds.StreamID, ok bool) {
 	if string(c.Argv[4]) == "$" {
@@ -133,7 +150,7 @@ func xgroupCreate(c *command.Ctx) {
 	if made {
 		createStream(c, 2, o)
 	}
-	if _, ok := streamAt(o).CreateGroup(c.Argv[3], id, read); !ok {
+	if _, ok := streamAt(o).CreateGroup(c.Argv[3], id, boundRead(c, o, read)); !ok {
 		c.Error("BUSYGROUP Consumer Group name already exists")
 		return
 	}
@@ -156,7 +173,7 @@ func xgroupSetID(c *command.Ctx) {
 		return
 	}
 	g.SetLast(id)
-	g.SetEntriesRead(read)
+	g.SetEntriesRead(boundRead(c, o, read))
 	c.Changed(2, "xgroup-setid")
 	c.OK()
 }
@@ -169,6 +186,7 @@ func xgroupDestroy(c *command.Ctx) {
 	ok := streamAt(o).DestroyGroup(c.Argv[3])
 	if ok {
 		c.Changed(2, "xgroup-destroy")
+		releasedMayBeGone(o)
 	}
 	c.Int(command.BoolInt(ok))
 }
@@ -228,7 +246,7 @@ func xack(c *command.Ctx) {
 		c.Int(0)
 		return
 	}
-	if !strictIDs(c, 3) {
+	if !strictIDs(c, c.Argv[3:]) {
 		return
 	}
 	n := int64(0)
@@ -238,6 +256,7 @@ func xack(c *command.Ctx) {
 	}
 	if n > 0 {
 		c.Changed(1, "")
+		releasedMayBeGone(o)
 		c.Dirty += n - 1
 	}
 	c.Int(n)

@@ -58,10 +58,10 @@ func strictID(a *command.Args, seq uint64) ds.StreamID {
 	return id
 }
 
-// strictIDs reports whether the arguments from i on are ids. If not, it has replied with an
+// strictIDs reports whether the arguments are ids. If not, it has replied with an
 // error.
-func strictIDs(c *command.Ctx, i int) bool {
-	for _, arg := range c.Argv[i:] {
+func strictIDs(c *command.Ctx, args [][]byte) bool {
+	for _, arg := range args {
 		if _, ok := parseID(arg, 0); !ok {
 			c.Error(errStreamID)
 			return false

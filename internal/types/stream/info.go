@@ -6,7 +6,8 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// XINFO. The fields are those of 7.2, which added information about a consumer's activity.
+// XINFO. A stream has the fields that Redis 8.6 and 8.8 have added only while it uses their features,
+// because clients such as go-redis 9.7 fail on fields that they do not know.
 
 func streamInfoSpecs() []*command.Spec {
 	keys := []command.KeySpec{command.KeyAt(2, command.RO|command.Access)}
@@ -66,6 +67,10 @@ func xinfoStream(c *command.Ctx) {
 	if full {
 		fields = 9
 	}
+	extended := o.Layout() != tree
+	if extended {
+		fields += 6
+	}
 	c.Map(fields)
 	c.BulkString("length")
 	c.Int(int64(t.Length))
@@ -78,13 +83,16 @@ func xinfoStream(c *command.Ctx) {
 	c.BulkString("entries-added")
 	c.Int(int64(t.Added))
 	infoID(c, "recorded-first-entry-id", t.First)
+	if extended {
+		infoIdempotence(c, s.Idempotence())
+	}
 	if full {
 		c.BulkString("entries")
 		replyRange(c, s, ds.StreamID{}, ds.MaxStreamID, count, false)
 		c.BulkString("groups")
 		c.Array(s.Groups())
 		for i := range s.Groups() {
-			infoGroupFull(c, s, s.GroupAt(i), count)
+			infoGroupFull(c, s, s.GroupAt(i), count, extended)
 		}
 		return
 	}
@@ -138,14 +146,18 @@ func infoProgress(c *command.Ctx, s ds.Stream, g ds.StreamGroup) {
 	}
 }
 
-func infoGroupFull(c *command.Ctx, s ds.Stream, g ds.StreamGroup, count int64) {
-	c.Map(7)
+func infoGroupFull(c *command.Ctx, s ds.Stream, g ds.StreamGroup, count int64, extended bool) {
+	c.Map(7 + int(command.BoolInt(extended)))
 	c.BulkString("name")
 	c.Bulk(g.Name())
 	infoID(c, "last-delivered-id", g.Last())
 	infoProgress(c, s, g)
 	c.BulkString("pel-count")
 	c.Int(int64(g.Pending()))
+	if extended {
+		c.BulkString("nacked-count")
+		c.Int(int64(g.Released()))
+	}
 	c.BulkString("pending")
 	infoPending(c, g.PendingFrom(ds.StreamID{}), count, true)
 	c.BulkString("consumers")
@@ -174,7 +186,7 @@ func infoPending(c *command.Ctx, it ds.PendingIter, count int64, owner bool) {
 		c.Array(3 + int(command.BoolInt(owner)))
 		replyStreamID(c, p.ID)
 		if owner {
-			c.Bulk(p.Consumer().Name())
+			c.Bulk(ownerName(p))
 		}
 		c.Int(p.Delivered())
 		c.Int(int64(p.Deliveries()))

@@ -9,16 +9,43 @@ import (
 	"github.com/skeindb/skein/internal/types/collection"
 )
 
-const tree = store.LayoutID(TypeID * store.LayoutsPerType)
+// All layouts of streams are a ds.Stream. They differ in the RDB format that the stream needs, so that
+// a file gets a newer version only if it must.
+const (
+	tree           = store.LayoutID(TypeID*store.LayoutsPerType) + iota
+	treeIdempotent // it has used idempotent XADD
+	treeReleased   // it has pending entries that XNACK has released
+)
+
+// layoutFor returns the layout that fits the stream's content.
+func layoutFor(s ds.Stream) store.LayoutID {
+	switch {
+	case s.HasReleased():
+		return treeReleased
+	case s.Idempotence().Used():
+		return treeIdempotent
+	}
+	return tree
+}
+
+// releasedMayBeGone must be called after pending entries have been claimed or removed.
+func releasedMayBeGone(o *store.Obj) {
+	if o.Layout() == treeReleased {
+		o.SetLayout(layoutFor(streamAt(o)))
+	}
+}
 
 // bigNodes is the number of nodes above which a stream is read in pieces.
 const bigNodes = 16
 
-// treeLayout is the only layout of streams: a ds.Stream.
-type treeLayout struct{}
+type treeLayout struct{ id store.LayoutID }
 
-func (treeLayout) Info() store.LayoutInfo {
-	return store.LayoutInfo{ID: tree, Encoding: "stream", OwnsMemory: true}
+func (l treeLayout) Info() store.LayoutInfo {
+	info := store.LayoutInfo{ID: l.id, Encoding: "stream", OwnsMemory: true}
+	if l.id != tree {
+		info.RDBVersion = l.format(store.EncodeOptions{}).MinVersion()
+	}
+	return info
 }
 
 func (treeLayout) Len(a ds.Arena, v []byte) int { return ds.OpenStream(a, v).Len() }
@@ -53,27 +80,32 @@ func (treeLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
 	}
 }
 
-func (treeLayout) RDBType(opt store.EncodeOptions) uint8 { return uint8(format(opt)) }
+func (l treeLayout) RDBType(opt store.EncodeOptions) uint8 { return uint8(l.format(opt)) }
 
-func (treeLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
-	return rdb.AppendStream(dst, ds.OpenStream(a, v), format(opt), opt.Compress)
+func (l treeLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
+	return rdb.AppendStream(dst, ds.OpenStream(a, v), l.format(opt), opt.Compress)
 }
 
 func (treeLayout) Big(a ds.Arena, v []byte) bool { return ds.OpenStream(a, v).NodeCount() > bigNodes }
 
-func (treeLayout) BeginRead(a ds.Arena, v []byte, opt store.EncodeOptions, out store.PieceWriter) store.Reader {
+func (l treeLayout) BeginRead(a ds.Arena, v []byte, opt store.EncodeOptions, out store.PieceWriter) store.Reader {
 	s := ds.OpenStream(a, v)
 	collection.BeginCount(out, s.NodeCount())
-	out.Tail(rdb.AppendStreamRest(nil, s, format(opt), opt.Compress))
+	out.Tail(rdb.AppendStreamRest(nil, s, l.format(opt), opt.Compress))
 	return s.Read(func(base ds.StreamID, node []byte) {
 		out.Extend(rdb.AppendStreamNode(out.Buffer(), base, node, opt.Compress), len(node))
 	})
 }
 
-// format returns the newest format that the reader knows. Only that of version 11 keeps when
-// consumers were last active.
-func format(opt store.EncodeOptions) rdb.Type {
-	if opt.RDB11 {
+// format returns the oldest format that can hold the stream, or that of version 11 if the reader
+// knows it, because older ones lose when consumers were last active.
+func (l treeLayout) format(opt store.EncodeOptions) rdb.Type {
+	switch {
+	case l.id == treeReleased:
+		return rdb.TypeStream5
+	case l.id == treeIdempotent:
+		return rdb.TypeStream4
+	case opt.RDB11:
 		return rdb.TypeStream3
 	}
 	return rdb.TypeStream2

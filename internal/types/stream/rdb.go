@@ -41,10 +41,14 @@ func decode(b *rdb.Builder, v *rdb.Value) error {
 			need += len(c.Name)
 		}
 	}
+	for _, r := range st.Requests {
+		need += len(r.Producer) + len(r.IID) + 2*rdb.ElementBytes
+	}
 	if !b.Claim(v, need) {
 		return v.Err()
 	}
 	s.SetTotals(st.StreamTotals)
 	st.AddGroups(s)
+	b.Set(layoutFor(s), b.Inline())
 	return nil
 }

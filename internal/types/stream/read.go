@@ -27,7 +27,7 @@ func streamReadSpecs() []*command.Spec {
 		{Name: "xreadgroup", Group: streamGroup, Since: "5.0.0", Arity: -7,
 			Complexity: "O(M) for each stream, M being the number of entries returned; O(N) if N clients wait for the same stream.",
 			Summary:    "Returns entries for a consumer of a group, new ones or those it has pending.",
-			Syntax:     "GROUP {group-block: group consumer} [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS {streams: key... id...}",
+			Syntax:     "GROUP {group-block: group consumer} [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time:integer] [NOACK] STREAMS {streams: key... id...}",
 			Flags:      command.Write | command.Blocking, Keys: streams(4), Run: xread},
 	}
 }
@@ -40,13 +40,16 @@ type readArgs struct {
 	noAck   bool
 	count   int64
 	block   int64 // milliseconds, -1: do not wait
+	claim   int64 // first deliver entries that have been idle for so many milliseconds; -1: do not
 	keys    int   // position of the first key
 	streams int   // number of keys
+
+	claimableAt int64 // when the next pending entry will have been idle for long enough; 0: none is known
 }
 
 func parseRead(c *command.Ctx) (r readArgs, ok bool) {
 	r.group = c.Spec.Name == "xreadgroup"
-	r.block = -1
+	r.block, r.claim = -1, -1
 	a := c.ArgsFrom(1)
 	for a.More() && r.streams == 0 {
 		switch {
@@ -70,6 +73,13 @@ func parseRead(c *command.Ctx) (r readArgs, ok bool) {
 				a.Fail("ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
 			}
 			r.name, r.user = a.Next(), a.Next()
+		case a.Left() > 1 && a.Is("claim"):
+			if !r.group {
+				a.Fail("ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead.")
+			}
+			if r.claim = a.IntOr("ERR min-idle-time is not an integer or out of range"); r.claim < 0 {
+				a.Fail("ERR min-idle-time must be a positive integer")
+			}
 		case a.Is("noack"):
 			if !r.group {
 				a.Fail("ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
@@ -144,11 +154,23 @@ func xread(c *command.Ctx) {
 			c.NullArray()
 		} else if r.group {
 			c.Blocked.Gone = true
-			if r.streams == 1 && !c.Retry {
+			if r.claim >= 0 {
+				c.Blocked.RetryAtMs = r.retryAt(c.Now)
+			} else if r.streams == 1 && !c.Retry {
 				c.Blocked.Idle = nothingNew(r.name)
 			}
 		}
 	}
+}
+
+// retryAt returns when a blocked XREADGROUP with CLAIM looks for idle entries again. Other consumers
+// create pending entries without waking it, so it also looks at least once a second.
+func (r *readArgs) retryAt(now int64) int64 {
+	at := now + min(max(r.claim, 100), 1000)
+	if r.claimableAt != 0 {
+		at = min(at, r.claimableAt)
+	}
+	return at
 }
 
 // nothingNew returns the function that reports whether a group has been given everything in
@@ -233,7 +255,9 @@ func (r *readArgs) start(c *command.Ctx, src *streamSource, o *store.Obj) (ok bo
 func (r *readArgs) serve(c *command.Ctx, src *streamSource, o *store.Obj) bool {
 	s := streamAt(o)
 	if r.group {
-		return r.serveGroup(c, src, s, src.group)
+		served := r.serveGroup(c, src, s, src.group)
+		releasedMayBeGone(o)
+		return served
 	}
 	start, ok := src.from.Next()
 	if !ok || s.Len() == 0 || s.LastLive().Less(start) {
@@ -266,13 +290,62 @@ func (r *readArgs) serveGroup(c *command.Ctx, src *streamSource, s ds.Stream, g 
 		r.history(c, src, s, user)
 		return true
 	}
-	if !more {
+	if !more && r.claim < 0 {
 		return false
 	}
+	before := c.Defer()
 	r.header(c, src)
-	r.deliver(c, src, s, g, user, start)
+	mark, n := c.Defer(), int64(0)
+	if r.claim >= 0 {
+		n = r.claimIdle(c, src, s, user)
+	}
+	if more && (r.count == 0 || n < r.count) {
+		n = r.deliver(c, src, s, user, start, n)
+	}
+	if n == 0 {
+		c.Rewind(before)
+		return false
+	}
+	c.EndArray(mark, int(n))
 	user.SetActive(c.Now)
 	return true
+}
+
+// claimIdle gives the consumer the entries that have been idle for long enough, longest first, and
+// replies with them. It returns their number.
+func (r *readArgs) claimIdle(c *command.Ctx, src *streamSource, s ds.Stream, user ds.StreamConsumer) (n int64) {
+	g := src.group
+	for at := (ds.IdleCursor{}); r.count == 0 || n < r.count; {
+		p, ok := g.NextIdle(&at)
+		if !ok {
+			break
+		}
+		if !idleFor(c, p, r.claim) {
+			if due := p.Delivered() + r.claim; due > c.Now && (r.claimableAt == 0 || due < r.claimableAt) {
+				r.claimableAt = due
+			}
+			break
+		}
+		e := s.Range(p.ID, p.ID, false)
+		if !e.Next() {
+			continue
+		}
+		replyClaimable(c, &e, max(c.Now-p.Delivered(), 0), p.Deliveries())
+		p.Deliver(user, c.Now)
+		p.Redelivered()
+		propagateClaim(c, src.key, r.name, g, p)
+		c.Dirty++
+		n++
+	}
+	return n
+}
+
+// replyClaimable replies with an entry as XREADGROUP with CLAIM does.
+func replyClaimable(c *command.Ctx, it *ds.StreamIter, idleMs int64, deliveries uint64) {
+	c.Array(4)
+	replyIDAndPairs(c, it)
+	c.Int(idleMs)
+	c.Int(int64(deliveries))
 }
 
 // history replies with the consumer's pending entries after src.from. A deleted entry has
@@ -290,8 +363,8 @@ func (r *readArgs) history(c *command.Ctx, src *streamSource, s ds.Stream, user 
 				replyStreamID(c, p.ID)
 				c.NullArray()
 			} else {
-				p.SetDelivered(c.Now)
-				p.SetDeliveries(p.Deliveries() + 1)
+				p.Deliver(user, c.Now)
+				p.Redelivered()
 				replyEntry(c, &e)
 			}
 			n++
@@ -301,11 +374,9 @@ func (r *readArgs) history(c *command.Ctx, src *streamSource, s ds.Stream, user 
 }
 
 // deliver replies with entries from start on that the group has not delivered yet, and
-// makes them pending.
-func (r *readArgs) deliver(c *command.Ctx, src *streamSource, s ds.Stream, g ds.StreamGroup, user ds.StreamConsumer, start ds.StreamID) {
-	mark := c.Defer()
-	n := int64(0)
-	totals := s.Totals()
+// makes them pending. The reply has n entries already; deliver returns how many it has then.
+func (r *readArgs) deliver(c *command.Ctx, src *streamSource, s ds.Stream, user ds.StreamConsumer, start ds.StreamID, n int64) int64 {
+	g, totals := src.group, s.Totals()
 	for it := s.Range(start, ds.MaxStreamID, false); (r.count == 0 || n < r.count) && it.Next(); n++ {
 		id := it.ID()
 		// The count goes on from the last entry unless others have gone in between.
@@ -315,14 +386,17 @@ func (r *readArgs) deliver(c *command.Ctx, src *streamSource, s ds.Stream, g ds.
 			g.SetEntriesRead(totals.EntriesReadAt(id))
 		}
 		g.SetLast(id)
-		replyEntry(c, &it)
+		if r.claim >= 0 {
+			replyClaimable(c, &it, 0, 0)
+		} else {
+			replyEntry(c, &it)
+		}
 		if r.noAck {
 			continue
 		}
 		p, ok := g.FindPending(id)
 		if ok { // the group's last id was set back
-			p.SetConsumer(user)
-			p.SetDelivered(c.Now)
+			p.Deliver(user, c.Now)
 			p.SetDeliveries(1)
 		} else {
 			p = g.AddPending(id, user, c.Now, 1)
@@ -333,9 +407,9 @@ func (r *readArgs) deliver(c *command.Ctx, src *streamSource, s ds.Stream, g ds.
 			break
 		}
 	}
-	c.EndArray(mark, int(n))
 	propagateGroupID(c, src.key, r.name, g)
 	c.Dirty++
+	return n
 }
 
 // propagateClaim writes the state of a pending entry to the log. If the stream entry no

@@ -14,7 +14,8 @@ func rewriteID(id rdb.StreamID) []byte { return fmt.Appendf(nil, "%d-%d", id.Ms,
 // rewrite writes a stream that has been checked while it was read.
 //
 // A pending entry outlives the stream entry that it refers to, but XCLAIM can only recreate it
-// for an entry that exists. So each of these gets a placeholder, which is removed at the end.
+// for an entry that exists. The same holds for idempotent IDs. So each of these gets a placeholder,
+// which is removed at the end.
 func rewrite(w *rdb.CommandWriter, key []byte, st *rdb.Stream) {
 	var waiting, gone []rdb.StreamID // pending IDs that are yet to come; those that got a placeholder
 	for i := range st.Groups {
@@ -22,6 +23,11 @@ func rewrite(w *rdb.CommandWriter, key []byte, st *rdb.Stream) {
 			if !st.Last.Less(p.ID) && p.ID != (rdb.StreamID{}) {
 				waiting = append(waiting, p.ID)
 			}
+		}
+	}
+	for _, r := range st.Requests {
+		if !st.Last.Less(r.Entry) && r.Entry != (rdb.StreamID{}) {
+			waiting = append(waiting, r.Entry)
 		}
 	}
 	slices.SortFunc(waiting, rdb.StreamID.Compare)
@@ -52,7 +58,9 @@ func rewrite(w *rdb.CommandWriter, key []byte, st *rdb.Stream) {
 		w.Put([]byte("XSETID"), key, rewriteID(st.Last), []byte("ENTRIESADDED"), strconv.AppendUint(nil, added, 10), []byte("MAXDELETEDID"), rewriteID(st.MaxDeleted))
 	}
 	setID(max(st.Added, uint64(st.Length)+uint64(len(gone))))
-	if rewriteGroups(w, key, st); len(gone) == 0 {
+	rewriteGroups(w, key, st)
+	rewriteIdempotence(w, key, st)
+	if len(gone) == 0 {
 		return
 	}
 	// Placeholders at the head are trimmed: XDEL would set the greatest deleted ID of a stream
@@ -77,15 +85,33 @@ func rewriteGroups(w *rdb.CommandWriter, key []byte, st *rdb.Stream) {
 		w.Put([]byte("XGROUP"), []byte("CREATE"), key, g.Name, rewriteID(g.Last), []byte("ENTRIESREAD"), strconv.AppendInt(nil, g.EntriesRead, 10))
 		owns := make([]bool, len(g.Consumers))
 		for _, p := range g.Pending {
+			if p.Consumer == rdb.NoConsumer {
+				continue
+			}
 			owns[p.Consumer] = true
 			w.Put([]byte("XCLAIM"), key, g.Name, g.Consumers[p.Consumer].Name, []byte("0"), rewriteID(p.ID), []byte("TIME"), strconv.AppendInt(nil, p.DeliveredMs, 10),
 				[]byte("RETRYCOUNT"), strconv.AppendUint(nil, p.Deliveries, 10), []byte("JUSTID"), []byte("FORCE"))
+		}
+		for _, k := range g.Released {
+			p := &g.Pending[k]
+			w.Put([]byte("XNACK"), key, g.Name, []byte("FAIL"), []byte("IDS"), []byte("1"), rewriteID(p.ID),
+				[]byte("RETRYCOUNT"), appendUint(nil, p.Deliveries), []byte("FORCE"))
 		}
 		for j := range g.Consumers {
 			if !owns[j] {
 				w.Put([]byte("XGROUP"), []byte("CREATECONSUMER"), key, g.Name, g.Consumers[j].Name)
 			}
 		}
+	}
+}
+
+// rewriteIdempotence writes the idempotent IDs of a stream, and its settings for them.
+func rewriteIdempotence(w *rdb.CommandWriter, key []byte, st *rdb.Stream) {
+	if st.Idmp != ds.DefaultIdmp {
+		w.Put([]byte("XCFGSET"), key, []byte("IDMP-DURATION"), appendUint(nil, st.Idmp.Duration), []byte("IDMP-MAXSIZE"), appendUint(nil, st.Idmp.MaxSize))
+	}
+	for _, r := range st.Requests {
+		w.Put([]byte("XIDMPRECORD"), key, r.Producer, r.IID, rewriteID(r.Entry))
 	}
 }
 

@@ -20,10 +20,10 @@ type Type struct{}
 // Info implements store.Type.
 func (Type) Info() store.TypeInfo {
 	return store.TypeInfo{ID: TypeID, Name: "stream", DigestID: 6, RDBTypes: rdb.Formats(rdb.KindStream),
-		Layouts: []store.Layout{treeLayout{}}}
+		Layouts: []store.Layout{treeLayout{tree}, treeLayout{treeIdempotent}, treeLayout{treeReleased}}}
 }
 
 // Commands implements command.DataType.
 func (Type) Commands() []*command.Spec {
-	return slices.Concat(streamSpecs(), streamReadSpecs(), streamGroupSpecs(), streamClaimSpecs(), streamInfoSpecs())
+	return slices.Concat(streamSpecs(), streamReadSpecs(), streamGroupSpecs(), streamClaimSpecs(), deleteSpecs(), idempotenceSpecs(), streamInfoSpecs())
 }

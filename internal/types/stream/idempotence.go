@@ -1,0 +1,224 @@
+package stream
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/bits"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// Idempotent XADD: a producer names each request, and a repeated request adds no second entry.
+
+func idempotenceSpecs() []*command.Spec {
+	key := command.OneKey(command.RW | command.Update)
+	return []*command.Spec{
+		{Name: "xcfgset", Group: streamGroup, Since: "8.6.0", Arity: -2, Complexity: "O(N), N being the number of idempotent IDs that are forgotten.",
+			Summary: "Sets how long and how many idempotent IDs a stream remembers.",
+			Syntax:  "key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]",
+			Flags:   command.Write | command.Fast, Keys: key, Run: xcfgset},
+		{Name: "xidmprecord", Group: streamGroup, Since: "8.6.2", Arity: 5, Complexity: "O(log N), N being the number of entries.",
+			Summary: "Records the idempotent ID of an existing entry; append-only files use it.", Syntax: "key pid iid stream-id",
+			Flags: command.Write | command.DenyOOM | command.Fast, Keys: key, Run: xidmprecord},
+	}
+}
+
+// request is the IDMP or IDMPAUTO option of XADD.
+type request struct {
+	producer []byte // nil without the option
+	iid      []byte // nil with IDMPAUTO
+}
+
+// parse reads the arguments of the option.
+func (r *request) parse(a *command.Args, auto bool) {
+	if r.producer != nil {
+		a.Fail("ERR syntax error, IDMP/IDMPAUTO specified multiple times")
+	}
+	switch r.producer = a.Next(); {
+	case len(r.producer) == 0 && auto:
+		a.Fail("ERR syntax error, IDMPAUTO requires a non-empty producer ID")
+	case len(r.producer) == 0:
+		a.Fail("ERR syntax error, IDMP requires a non-empty producer ID")
+	case !auto:
+		if r.iid = a.Next(); len(r.iid) == 0 {
+			a.Fail("ERR syntax error, IDMP requires a non-empty idempotent ID")
+		}
+	}
+}
+
+// contentID returns the idempotent ID of IDMPAUTO. It does not depend on the order of the pairs. It
+// must equal that of Redis, so that a request is recognised after a failover between the two.
+func contentID(pairs [][]byte) (id [16]byte) {
+	var sum, xor xxh3.Uint128
+	var room [256]byte
+	for text := room[:0]; len(pairs) > 0; pairs = pairs[2:] {
+		text = binary.LittleEndian.AppendUint64(append(text[:0], pairs[0]...), uint64(len(pairs[0])))
+		text = append(text, pairs[1]...)
+		h := xxh3.Hash128(text)
+		sum = xxh3.Uint128{Hi: sum.Hi + h.Hi, Lo: sum.Lo + h.Lo}
+		xor = xxh3.Uint128{Hi: xor.Hi ^ h.Hi, Lo: xor.Lo ^ h.Lo}
+	}
+	binary.LittleEndian.PutUint64(id[:], sum.Lo^bits.RotateLeft64(xor.Hi, 1))
+	binary.LittleEndian.PutUint64(id[8:], sum.Hi^bits.RotateLeft64(xor.Lo, 1))
+	return id
+}
+
+// idmpGraceMs is how much longer than its duration an idempotent ID is remembered. Redis forgets them
+// once a second, and a Redis replica that still knew one would drop the entry that reuses it.
+const idmpGraceMs = 1000
+
+// forgetBefore returns the time before which entries no longer count as duplicates.
+func forgetBefore(c *command.Ctx, m ds.Idempotence) uint64 {
+	return uint64(max(c.Now-int64(m.Info().Duration)*1000-idmpGraceMs, 0))
+}
+
+// firstEntry returns the entry that an earlier request with this idempotent ID has added.
+func firstEntry(c *command.Ctx, m ds.Idempotence, producer, iid []byte) (id ds.StreamID, ok bool) {
+	id, ok = m.Find(producer, iid)
+	return id, ok && id.Ms >= forgetBefore(c, m)
+}
+
+// duplicate reports whether XADD repeats a request, and returns the entry of the first one. A replica
+// follows its primary's decision: Redis passes a duplicate on with "*", and Skein with the first ID.
+func duplicate(c *command.Ctx, s ds.Stream, producer, iid []byte, spec idSpec) (id ds.StreamID, is bool) {
+	m := s.Idempotence()
+	if c.Expire == command.ExpireIgnore {
+		return spec.id, spec.kind == idAuto || !s.Last().Less(spec.id)
+	}
+	return firstEntry(c, m, producer, iid)
+}
+
+// countDuplicate counts a repeated request in the stream that o is on.
+func countDuplicate(o *store.Obj) {
+	m := streamAt(o).Idempotence()
+	info := m.Info()
+	info.Duplicates++
+	m.SetInfo(info)
+	usesIdempotence(o)
+}
+
+// remember records the idempotent ID of an entry in the stream that o is on.
+func remember(c *command.Ctx, o *store.Obj, producer, iid []byte, entry ds.StreamID) {
+	m := streamAt(o).Idempotence()
+	m.Expire(forgetBefore(c, m))
+	info := m.Info()
+	info.Added++
+	m.SetInfo(info)
+	m.Remember(producer, iid, entry)
+	usesIdempotence(o)
+}
+
+func usesIdempotence(o *store.Obj) {
+	if o.Layout() == tree {
+		o.SetLayout(treeIdempotent)
+	}
+}
+
+func xcfgset(c *command.Ctx) {
+	o := c.Obj(0)
+	if !c.FindWrite(1, o) {
+		c.Error(command.ErrNoSuchKey)
+		return
+	}
+	if !c.Typed(o, TypeID) {
+		return
+	}
+	m := streamAt(o).Idempotence()
+	info, a := m.Info(), c.ArgsFrom(2)
+	if !a.More() {
+		a.Fail("ERR At least one parameter must be specified")
+	}
+	var haveDuration, haveSize bool
+	setting := func(name, unit string, have *bool, most int64) uint64 {
+		if *have {
+			a.Fail("ERR " + name + " specified multiple times")
+		}
+		*have = true
+		n := a.Int()
+		if n < 1 || n > most {
+			a.Fail(fmt.Sprintf("ERR %s must be between 1 and %d %s", name, most, unit))
+		}
+		return uint64(n)
+	}
+	for a.More() {
+		switch {
+		case a.Left() > 1 && a.Is("idmp-duration"):
+			info.Duration = setting("IDMP-DURATION", "seconds", &haveDuration, rdb.MaxIdmpDuration)
+		case a.Left() > 1 && a.Is("idmp-maxsize"):
+			info.MaxSize = setting("IDMP-MAXSIZE", "entries", &haveSize, rdb.MaxIdmpSize)
+		default:
+			a.Syntax()
+		}
+	}
+	if !a.Done() {
+		return
+	}
+	if info != m.Info() {
+		m.Clear()
+		m.SetInfo(info)
+		o.SetLayout(layoutFor(streamAt(o)))
+		c.Changed(1, "")
+	}
+	c.OK()
+}
+
+func xidmprecord(c *command.Ctx) {
+	producer, iid := c.Argv[2], c.Argv[3]
+	a := c.ArgsFrom(4)
+	id := strictID(a, 0)
+	if len(producer) == 0 {
+		a.Fail("ERR producer ID must be non-empty")
+	}
+	if len(iid) == 0 {
+		a.Fail("ERR idempotent ID must be non-empty")
+	}
+	o := c.Obj(0)
+	if !a.Done() || !writeStream(c, 1, o) {
+		return
+	}
+	if !o.Exists() {
+		c.Error(command.ErrNoSuchKey)
+		return
+	}
+	s := streamAt(o)
+	switch first, known := firstEntry(c, s.Idempotence(), producer, iid); {
+	case !hasEntry(s, id):
+		c.Error("ERR No such message in stream")
+		return
+	case !known || first != id && c.Expire == command.ExpireIgnore:
+		remember(c, o, producer, iid, id)
+		c.Changed(1, "")
+	case first != id:
+		c.Error("ERR IID already exists for this producer with a different stream ID")
+		return
+	}
+	c.OK()
+}
+
+// infoIdempotence replies with the six fields of XINFO STREAM about idempotence.
+func infoIdempotence(c *command.Ctx, m ds.Idempotence) {
+	info := m.Info()
+	producers, ids, before := uint64(0), uint64(0), forgetBefore(c, m)
+	for i := range m.Producers() {
+		had := ids
+		m.Each(i, func(_ []byte, entry ds.StreamID) {
+			if entry.Ms >= before {
+				ids++
+			}
+		})
+		producers += min(ids-had, 1)
+	}
+	for _, f := range [...]struct {
+		name string
+		n    uint64
+	}{{"idmp-duration", info.Duration}, {"idmp-maxsize", info.MaxSize}, {"pids-tracked", producers}, {"iids-tracked", ids},
+		{"iids-added", info.Added}, {"iids-duplicates", info.Duplicates}} {
+		c.BulkString(f.name)
+		c.Int(int64(f.n))
+	}
+}
