@@ -77,6 +77,7 @@ func (c *Nodes) Keys() []string {
 //	hash                     map[string]string
 //	sorted set               []string, by rank: member, score, member, score ...
 //	stream                   []map[string]string, each entry's fields, and its id as ""
+//	array                    map[string]string, from decimal index to element
 func (n *Node) Value(key string) any {
 	n.w.t.Helper()
 	switch kind := n.must("TYPE", key).Text(); kind {
@@ -102,6 +103,12 @@ func (n *Node) Value(key string) any {
 			entries = append(entries, fields)
 		}
 		return entries
+	case "array":
+		elements := map[string]string{}
+		for _, e := range n.must("ARSCAN", key, "0", "18446744073709551614").Elems {
+			elements[e.Elems[0].Text()] = e.Elems[1].Text()
+		}
+		return elements
 	default:
 		n.w.t.Fatalf("skeintest: Value(%q): a value of type %s", key, kind)
 		return nil

@@ -25,9 +25,10 @@ type Real struct {
 // The kinds. A cluster never holds both of the newer ones: they give extension
 // 4 of pings two meanings.
 var (
-	Redis7 = Real{"redis7", "redis-server", false, 7}
-	Valkey = Real{"valkey", "valkey-server", true, 8}
-	Redis8 = Real{"redis8", "redis-server", true, 8}
+	Redis7  = Real{"redis7", "redis-server", false, 7}
+	Valkey  = Real{"valkey", "valkey-server", true, 8}
+	Redis8  = Real{"redis8", "redis-server", true, 8}
+	Redis88 = Real{"redis88", "redis-server-8.8", true, 8}
 )
 
 // Reals are all of them.

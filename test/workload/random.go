@@ -22,6 +22,7 @@ type Random struct {
 	client  int
 	writes  []string // templates
 	reads   []readCommand
+	arrays  bool // all servers have the type
 	payload string
 	nextID  int
 	tag     string // of the request that is being made
@@ -43,7 +44,7 @@ type readCommand struct {
 const (
 	RandomTags  = 24
 	keysPerKind = 3
-	keyKinds    = "schlSzgpx"
+	keyKinds    = "schlSzgpxa"
 )
 
 // runCommands is a script that runs the commands in ARGV, each preceded by its length.
@@ -87,6 +88,7 @@ func NewRandom(t testing.TB, n *proc.Node, seed uint64, client int, others ...*p
 			t.Fatalf("the write command %s has no template in package workload", name)
 		}
 	}
+	r.arrays = writes["arset"]
 	r.addReads(n.Must("COMMAND").([]any))
 	n.Must("SET", "payload", "restored")
 	r.payload = n.Text("DUMP", "payload")
@@ -121,6 +123,9 @@ func (r *Random) Fill() (all []Request) {
 				key := r.keyName(kind, k)
 				fill.Commands = append(fill.Commands, []any{"DEL", key})
 				for _, template := range seedTemplates[kind] {
+					if kind == 'a' && !r.arrays {
+						break
+					}
 					fill.Commands = append(fill.Commands, r.expand(strings.Replace(template, "$K", key, 1)))
 				}
 			}

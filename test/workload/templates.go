@@ -5,6 +5,7 @@ package workload
 //
 //	$s $c $h $l $S $z $g $p $x  a key for strings, counters, hashes, lists, sets, sorted sets,
 //	                            places, HyperLogLogs or streams; now and then of another type
+//	$a                          a key for arrays
 //	$k                          a key of any type
 //	$v $m                       a value; a member or field
 //	$n $i $f                    a number from 1 to 5; an index from -5 to 5; a fraction
@@ -18,6 +19,13 @@ package workload
 // Relative times are far below absolute ones, so that GT and LT decide the same on every server.
 var templates = map[string][]string{
 	"append":      {"APPEND $s $v"},
+	"ardel":       {"ARDEL $a $m $m"},
+	"ardelrange":  {"ARDELRANGE $a $m $m"},
+	"arinsert":    {"ARINSERT $a $v"},
+	"armset":      {"ARMSET $a $m $v 900 $f"},
+	"arring":      {"ARRING $a $n $v $v"},
+	"arseek":      {"ARSEEK $a $m"},
+	"arset":       {"ARSET $a $m $v $i"},
 	"bitfield":    {"BITFIELD $s SET u8 $n $n INCRBY i5 100 $i"},
 	"bitop":       {"BITOP AND|OR|XOR $s $s $s", "BITOP NOT $s $s"},
 	"decr":        {"DECR $c"},
@@ -123,6 +131,11 @@ var templates = map[string][]string{
 	"pfmerge": {"PFMERGE $p $p $p"},
 
 	"xack":                  {"XACK $x g $id $id"},
+	"xackdel":               {"XACKDEL $x g KEEPREF|DELREF|ACKED IDS 2 $id $id"},
+	"xcfgset":               {"XCFGSET $x IDMP-MAXSIZE $n"},
+	"xdelex":                {"XDELEX $x KEEPREF|DELREF|ACKED IDS 1 $id"},
+	"xidmprecord":           {"XIDMPRECORD $x p $m $id"},
+	"xnack":                 {"XNACK $x g SILENT|FAIL|FATAL IDS 2 $id $id FORCE|"},
 	"xadd":                  {"XADD $x $next $m $v", "XADD $x MAXLEN 5 $next $m $v"},
 	"xautoclaim":            {"XAUTOCLAIM $x g c|d 0 0 COUNT $n"},
 	"xclaim":                {"XCLAIM $x g c|d 0 $id $id FORCE| JUSTID|"},
@@ -166,5 +179,6 @@ var seedTemplates = map[byte][]string{
 	'z': {"ZADD $K $f $m $f $m $f $m $f $m"},
 	'g': {"GEOADD $K $f $f $m $f $f $m"},
 	'p': {"PFADD $K $m $m"},
+	'a': {"ARSET $K $m $v $v $v"},
 	'x': {"XADD $K 1-1 $m $v", "XADD $K 2-1 $m $v", "XADD $K 3-1 $m $v", "XGROUP CREATE $K g 0"},
 }

@@ -78,7 +78,7 @@ type state struct {
 }
 
 // sizeOf are the commands that return the number of elements, or the length of a string.
-var sizeOf = map[string]string{"string": "STRLEN", "list": "LLEN", "set": "SCARD", "zset": "ZCARD", "hash": "HLEN", "stream": "XLEN"}
+var sizeOf = map[string]string{"string": "STRLEN", "list": "LLEN", "set": "SCARD", "zset": "ZCARD", "hash": "HLEN", "stream": "XLEN", "array": "ARCOUNT"}
 
 func (r *round) states(ask asker, keys []key) ([]state, error) {
 	expiry := r.from.expiryCommand()
@@ -124,7 +124,7 @@ func (s state) parts() int {
 		return int((s.size + partBytes - 1) / partBytes)
 	case "list", "zset":
 		return int((s.size + partSize - 1) / partSize)
-	case "set", "hash", "stream": // a stream without entries may still have groups
+	case "set", "hash", "array", "stream": // a stream without entries may still have groups
 		return 1
 	}
 	return 0
@@ -165,6 +165,8 @@ func digests(ask asker, parts []part) ([]sum, error) {
 			cmds = append(cmds, []string{"HGETALL", p.name})
 		case "stream":
 			cmds = append(cmds, []string{"XINFO", "GROUPS", p.name})
+		case "array":
+			cmds = append(cmds, []string{"ARNEXT", p.name})
 		}
 	}
 	sums := make([]sum, len(parts))
@@ -194,8 +196,8 @@ func digests(ask asker, parts []part) ([]sum, error) {
 		return nil, err
 	}
 	for i, p := range parts {
-		if p.kind == "stream" { // entries are found by the id of the last one, not by number
-			all, err := entries(ask, p.name)
+		if p.kind == "stream" || p.kind == "array" { // each page starts after the last ID or index of the one before
+			all, err := entries(ask, p.kind, p.name)
 			if err != nil {
 				return nil, err
 			}
@@ -218,21 +220,39 @@ func unordered(elems []resp.Reply, together int) (all sum) {
 	return all
 }
 
-// entries returns the hash of a stream's entries.
-func entries(ask asker, name string) (all sum, err error) {
+// entries returns the hash of a stream's entries or an array's elements.
+func entries(ask asker, kind, name string) (all sum, err error) {
+	const lastIndex = math.MaxUint64 - 1
+	page := []string{"XRANGE", name, "-", "+", "COUNT", strconv.Itoa(partSize)}
+	if kind == "array" {
+		page = []string{"ARSCAN", name, "0", strconv.FormatUint(lastIndex, 10), "LIMIT", strconv.Itoa(partSize)}
+	}
 	h := sha256.New()
-	for from := "-"; ; {
+	for {
 		var v resp.Reply
-		if err := ask([][]string{{"XRANGE", name, from, "+", "COUNT", strconv.Itoa(partSize)}}, func(_ int, reply resp.Reply) { v = reply }); err != nil {
+		if err := ask([][]string{page}, func(_ int, reply resp.Reply) { v = reply }); err != nil {
 			return all, err
 		}
 		h.Write(flat(nil, v.Elems...))
 		if len(v.Elems) < partSize {
-			h.Sum(all[:0])
-			return all, nil
+			break
 		}
-		from = "(" + v.Elems[len(v.Elems)-1].Elems[0].Text()
+		last := v.Elems[len(v.Elems)-1].Elems[0].Text()
+		if kind != "array" {
+			page[2] = "(" + last
+			continue
+		}
+		index, err := strconv.ParseUint(last, 10, 64)
+		if err != nil {
+			return all, fmt.Errorf("ARSCAN: index %q", last)
+		}
+		if index == lastIndex {
+			break
+		}
+		page[2] = strconv.FormatUint(index+1, 10)
 	}
+	h.Sum(all[:0])
+	return all, nil
 }
 
 // groups returns the hash of what a stream's groups are: their names, how far they have
