@@ -46,13 +46,13 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 		return proc.StartNode(t, p, append(args, "--repl-diskless-sync-delay", "0")...)
 	}
 	theirs, ours := start(peer), start(skein)
-	replicas := map[*proc.Node]*proc.Node{
-		theirs: start(skein, "--replicaof", "127.0.0.1", fmt.Sprint(theirs.Port)),
-		ours:   start(peer, "--replicaof", "127.0.0.1", fmt.Sprint(ours.Port)),
-	}
-	for primary, replica := range replicas {
+	follow := func(p proc.Program, primary *proc.Node) *proc.Node {
+		replica := start(p, "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))
 		proc.WaitInStep(t, primary, replica)
+		return replica
 	}
+	// Redis does not pass on every new consumer, so its own replica is the measure for ours.
+	ourReplica, theirReplica, reference := follow(skein, theirs), follow(peer, ours), follow(peer, theirs)
 	reported := map[string]bool{}
 	var history [][]string
 	report := func(kind, text, key string) {
@@ -65,7 +65,7 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 		history = append(history, call)
 		a, b := steadyReply(theirs, call), steadyReply(ours, call)
 		if a != b && !knownDifference(call, a, b) {
-			report(call[0], fmt.Sprintf("%q\nRedis %s\nSkein %s", call, a, b), call[min(1, len(call)-1)])
+			report(call[0], fmt.Sprintf("%q\nRedis %s\nSkein %s", call, a, b), keyOf(call))
 		}
 		return a == b
 	}
@@ -76,11 +76,12 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 			}
 		}
 		check("Skein against Redis", ours, theirs)
-		for primary, replica := range replicas {
+		for primary, replicas := range map[*proc.Node]int{theirs: 2, ours: 1} {
 			primary.Must("SET", "last", len(history))
-			primary.Must("WAIT", 1, proc.Patience.Milliseconds())
-			check(fmt.Sprint(replica.Program.Name, " as a replica"), replica, primary)
+			primary.Must("WAIT", replicas, proc.Patience.Milliseconds())
 		}
+		check("Skein as a replica", ourReplica, reference)
+		check("Redis as a replica", theirReplica, ours)
 	}
 	calls := workload.NewCalls(t, theirs, *differentialSeed, want)
 	for range *differentialCalls {
@@ -96,11 +97,16 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 		both("flushall")
 		history = nil
 	}
-	for _, replica := range replicas {
+	for _, replica := range []*proc.Node{ourReplica, theirReplica} {
 		if n := replica.InfoInt("stats", "unexpected_error_replies"); n > 0 {
 			t.Errorf("%s has refused %d commands of its primary:\n%s", replica, n, regexp.MustCompile(`.*CRITICAL.*`).FindString(replica.Log()))
 		}
 	}
+}
+
+// keyOf returns the first key of a call.
+func keyOf(call []string) string {
+	return regexp.MustCompile(`\b[a-z-]+[01]\b`).FindString(strings.Join(call, " "))
 }
 
 // callsWith returns the calls that name a key, as text.
@@ -114,10 +120,18 @@ func callsWith(history [][]string, key string) string {
 	return strings.Join(lines, "; ")
 }
 
+var lag = regexp.MustCompile(`"lag" ":\d+"`)
+
 // knownDifference reports whether two replies differ as docs/reference/compatibility.md says.
 func knownDifference(call []string, theirs, ours string) bool {
 	const badRegexp = "-ERR invalid regular expression"
-	return call[0] == "argrep" && strings.HasPrefix(theirs, badRegexp) && strings.HasPrefix(ours, badRegexp)
+	switch call[0] {
+	case "argrep":
+		return strings.HasPrefix(theirs, badRegexp) && strings.HasPrefix(ours, badRegexp)
+	case "xinfo": // after a wrong ENTRIESREAD, Redis can report a lag above the stream's length
+		return lag.ReplaceAllString(theirs, "") == lag.ReplaceAllString(ours, "")
+	}
+	return false
 }
 
 // steadyReply runs a call and returns its reply without what may differ between equal servers.

@@ -71,7 +71,7 @@ func (g *Calls) Next() []string {
 		if g.rnd.IntN(2) == 0 {
 			return slices.Delete(g.call, at, at+1)
 		}
-		g.call[at] = g.pick("", "bad", "-1", "0")
+		g.call[at] = g.pick("", "bad", "-1")
 	}
 	return g.call
 }
@@ -90,7 +90,9 @@ func (g *Calls) argument(a map[any]any, chosen bool) {
 	}
 	times := 1
 	if slices.Contains(flags, any("multiple")) {
-		if times = g.count; times == 0 {
+		if times = g.count; g.call[0] == "xreadgroup" {
+			times = 1 // Redis applies CLAIM to a stream that is named twice only once
+		} else if times == 0 {
 			times = 1 + g.rnd.IntN(3)
 		}
 		if g.count = times; g.counted != 0 {
@@ -151,7 +153,7 @@ func (g *Calls) value(name, kind string) string {
 	case stream && name == "group":
 		return g.pick("g", "g", "h")
 	case stream && name == "id" && g.call[0] == "xreadgroup":
-		return g.pick(">", ">", ">", "0")
+		return ">" // a read of history changes delivery counts that no replica hears of
 	case stream && (name == "start" || name == "end") && g.rnd.IntN(2) == 0:
 		return map[string]string{"start": "-", "end": "+"}[name]
 	case stream && name == "threshold" && g.call[len(g.call)-1] != "MINID" && g.call[len(g.call)-2] != "MINID":

@@ -133,7 +133,7 @@ func infoProgress(c *command.Ctx, s ds.Stream, g ds.StreamGroup) {
 	}
 	c.BulkString("lag")
 	switch {
-	case t.Added == 0:
+	case t.Added == 0, t.Length == 0 && !c.Env.Valkey:
 		c.Int(0)
 	case !c.Env.Valkey && g.Last().Less(t.First) && t.MaxDeleted.Less(t.First): // all entries are unread
 		c.Int(int64(t.Length))

@@ -61,11 +61,11 @@ func parseRead(c *command.Ctx) (r readArgs, ok bool) {
 			r.count = max(a.Int(), 0)
 		case a.Left() > 1 && a.Is("streams"):
 			if a.Left()%2 != 0 {
-				newest := "$"
+				choices := c.Env.Say("an ID, '+', or '$'", "an ID or '$'")
 				if r.group {
-					newest = ">"
+					choices = "an ID or '>'"
 				}
-				a.Fail("ERR Unbalanced '" + c.Spec.Name + "' list of streams: for each stream key an ID or '" + newest + "' must be specified.")
+				a.Fail("ERR Unbalanced '" + c.Spec.Name + "' list of streams: for each stream key " + choices + " must be specified.")
 			}
 			r.keys, r.streams = a.Pos(), a.Left()/2
 		case a.Left() > 2 && a.Is("group"):
