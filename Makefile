@@ -224,57 +224,44 @@ bench: ## Go benchmarks of all packages, briefly
 	$(GO) test -run '^$$' -bench . -benchtime 200ms -timeout 30m ./...
 	$(GO) test -C test -run '^$$' -bench . -benchtime 200ms -timeout 30m $(LIBRARY_TESTS)
 
-.PHONY: bench-peer
-bench-peer: build tools ## CPU per operation beside redis-server and the servers in PEERS; scripts/bench-peer.sh --help tells the options
-	scripts/bench-peer.sh $(ARGS)
+# Comparisons with redis-server and the servers in PEERS. ARGS=--help lists the flags of each.
+COMPARISONS := peer tenfold cores memory tails growth save load safe rebalance
+
+$(BIN)/bench: FORCE
+	CGO_ENABLED=0 $(GO) build -C test -trimpath -o $(CURDIR)/$@ ./bench
+
+.PHONY: FORCE $(COMPARISONS:%=bench-%)
+$(COMPARISONS:%=bench-%): build tools $(BIN)/bench
+	$(BIN)/bench $(@:bench-%=%) $(ARGS)
+
+bench-peer: ## CPU per operation beside redis-server and the servers in PEERS; ARGS=--help lists the flags
+bench-tenfold: ## the rows of bench-peer with ten times the keys, value size and members
+bench-cores: ## requests a second with all cores
+bench-memory: ## bytes that a key or an element takes
+bench-tails: ## the slowest GETs while the server has other work
+bench-growth: ## how CPU time grows with the size of the job
+bench-save: ## memory and latency of writes during BGSAVE of 2 GB
+bench-load: ## time to load 5 million keys at the start
+bench-safe: ## what cluster-safe-writes costs
+bench-rebalance: ## time to give a fourth primary its share of 2 GB
+
+.PHONY: bench-sync
+bench-sync: build ## a full sync of MB=2048 under full write load with default settings, LINK=20 for a link of 20 MB/s
+	SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -run 'TestFullSyncUnderLoad$$' -v -timeout 40m ./e2e \
+		-sync-mb $(or $(MB),2048) -sync-link $(or $(LINK),0) $(if $(SYNC_PRIMARY),-sync-primary $(SYNC_PRIMARY))
+
+.PHONY: bench-failover
+bench-failover: build tools ## time from kill -9 of a primary to the next write, beside redis-server and valkey-server in PEERS; ROUNDS=20
+	SKEIN_BIN=$(CURDIR)/$(BIN)/skein PEERS=$(abspath $(PEERS)) $(GO) test -C test -count=1 -run 'TestFailoverTime$$' -v -timeout 2h ./e2e \
+		-failover-rounds $(or $(ROUNDS),20)
 
 # Go's compiler reads cmd/skein/default.pgo. An old one does no harm; it only helps less. A profile names the
 # binary's path, so that runs as a copy.
 .PHONY: pgo
-pgo: build tools ## make the profile that guides the compiler anew, from the rows of bench-peer
+pgo: build tools $(BIN)/bench ## renew the profile that guides the compiler, from the rows of bench-peer
 	d=$$(mktemp -d) && trap 'rm -r "$$d"' EXIT && cp $(BIN)/skein $$d && \
-		SKEIN_CPU_PROFILE=$$d/cpu.prof PEERS= scripts/bench-peer.sh --skein $$d/skein --rounds 1 --keys 1000000 --requests 1000000 && \
+		SKEIN_CPU_PROFILE=$$d/cpu.prof $(BIN)/bench peer --alone --skein $$d/skein --rounds 1 --keys 1000000 --requests 1000000 && \
 		cp $$d/cpu.prof cmd/skein/default.pgo
-
-.PHONY: bench-cores
-bench-cores: build tools ## requests a second with all cores, beside the same; scripts/bench-cores.sh --help tells the options
-	scripts/bench-cores.sh $(ARGS)
-
-.PHONY: bench-memory
-bench-memory: build tools ## bytes that a key or an element takes, beside the same; scripts/bench-memory.sh --help tells the options
-	scripts/bench-memory.sh $(ARGS)
-
-.PHONY: bench-tails
-bench-tails: build tools ## the slowest GETs beside big work, beside the same; scripts/bench-tails.sh --help tells the options
-	scripts/bench-tails.sh $(ARGS)
-
-.PHONY: bench-growth
-bench-growth: build tools ## how CPU time grows with the job, beside valkey-server; scripts/bench-growth.sh --help tells the options
-	scripts/bench-growth.sh $(ARGS)
-
-.PHONY: bench-tenfold
-bench-tenfold: build tools ## the rows of bench-peer with ten times the keys, value size and members
-	scripts/bench-tenfold.sh $(ARGS)
-
-.PHONY: bench-save
-bench-save: build tools ## memory and latency of writes during BGSAVE of 2 GB beside redis-server; scripts/bench-save.sh --help tells the options
-	scripts/bench-save.sh $(ARGS)
-
-.PHONY: bench-load
-bench-load: build tools ## time to load 5 million keys at start beside redis-server; scripts/bench-load.sh --help tells the options
-	scripts/bench-load.sh $(ARGS)
-
-.PHONY: bench-sync
-bench-sync: build ## a full sync of MB=2048 under full write load with default settings, LINK=20 for a link of 20 MB/s
-	SKEIN_BIN=$(CURDIR)/$(BIN)/skein scripts/bench-sync.sh $(or $(MB),2048) $(or $(LINK),0)
-
-.PHONY: bench-safe
-bench-safe: build tools ## what cluster-safe-writes costs; scripts/bench-safe.sh --help tells the options
-	scripts/bench-safe.sh $(ARGS)
-
-.PHONY: bench-rebalance
-bench-rebalance: build tools ## time to give a fourth primary its share of 2 GB beside redis-cli on redis-server; scripts/bench-rebalance.sh --help tells the options
-	scripts/bench-rebalance.sh $(ARGS)
 
 .PHONY: release
 release: ## dist/: binaries for Linux and macOS, and their checksums; VERSION=1.2.3 names them, else the tag does

@@ -1,18 +1,15 @@
-// Command tailbench measures how long plain GETs take in the worst cases while a server has
-// something big to do, on several servers by turns, and prints a table. scripts/bench-tails.sh
-// starts the servers.
-package main
+// Package tails measures how long plain GETs take in the worst cases while a server has something big
+// to do.
+package tails
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
-	"os"
+	"os/exec"
 	"runtime"
 	"slices"
 	"strconv"
@@ -20,17 +17,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/test/bench/rig"
+
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
+// The flags. A process runs one benchmark.
 var (
-	keys   = flag.Int("keys", 1_000_000, "number of keys")
-	conns  = flag.Int("conns", 10, "connections that send GET")
-	rounds = flag.Int("rounds", 5, "rounds, of which the median is taken")
-	only   = flag.String("only", "", "the works whose names contain this")
-	core   = flag.Int("core", -1, "the core of the servers, to leave out the times when it stands still; needs root")
-	slow   = flag.String("slow", "", "a file for when the slowest GETs of each measurement began and ended, as perf -k monotonic counts")
-	length = flag.Duration("time", 2*time.Second, "length of one measurement")
+	keys, conns, core = new(int), new(int), new(int) // core: that of the servers, or -1 if its stalls cannot be measured
+	length            = new(time.Duration)
 )
 
 // work is something big that a server is given.
@@ -55,58 +50,88 @@ var million = strings.Repeat("x", 1_000_000)
 
 const litter = "local t = {} for i = 1, 500 do t[i] = {'item' .. i} end return #t"
 
-func main() {
-	runtime.GOMAXPROCS(4 * *conns) // probes go on while the big work is prepared
-	flag.Parse()
-	if err := run(flag.Args()); err != nil {
-		fmt.Fprintln(os.Stderr, "tailbench:", err)
-		os.Exit(1)
-	}
-}
+// Run runs the benchmark on all servers by turns.
+func Run(r *rig.Rig) {
+	r.Flags.IntVar(keys, "keys", 1_000_000, "keys")
+	r.Flags.IntVar(conns, "conns", 10, "connections that send GET")
+	r.Flags.DurationVar(length, "time", 2*time.Second, "length of one measurement")
+	rounds := r.Flags.Int("rounds", 5, "rounds, of which the median is taken")
+	only := r.Flags.String("only", "", "the rows that contain this text")
+	r.TableFlags("also show what the core does during Skein's slowest GETs, which slows all servers a little")
+	r.Parse("--keys=100000", "--rounds=3", "--time=1s")
 
-// run measures servers, each NAME=ADDR, the first beside the others.
-func run(servers []string) error {
-	names, addrs := make([]string, len(servers)), make([]string, len(servers))
-	for i, s := range servers {
-		names[i], addrs[i], _ = strings.Cut(s, "=")
-		if err := cmp.Or(fill(addrs[i]), settle(addrs[i])); err != nil {
-			return fmt.Errorf("%s: %w", names[i], err)
-		}
+	var err error
+	if *core, err = strconv.Atoi(r.ServerCores); err != nil || exec.Command("chrt", "--fifo", "1", "true").Run() != nil {
+		fmt.Println("Without real-time priority and a single server core, the times include those in which the machine stood still.")
+		*core = -1
 	}
-	fmt.Printf("| GET beside | %s | ratio to the best |\n|---%s|---|\n", strings.Join(names, " | "), strings.Repeat("|---", len(names)))
-	var slowest bytes.Buffer
+	var servers []*rig.Server
+	for _, p := range r.Programs() {
+		if *core >= 0 {
+			p = p.Under("nice", "-n", "-20") // other programs of the machine go last
+		}
+		s := r.Start(p, "--repl-diskless-sync-delay", "0")
+		s.Do("CONFIG", "SET", "appendonly", "yes")
+		servers = append(servers, s)
+	}
+	r.PinSelf()
+	runtime.GOMAXPROCS(4 * *conns) // probes go on while the big work is prepared
+	for _, s := range servers {
+		rig.Check(cmp.Or(fill(s.Addr()), settle(s.Addr())))
+	}
+
+	var t rig.Table
+	var profiles [][]string
+	t.Header(slices.Concat([]string{"GET beside"}, r.Names(), []string{"ratio to the best"})...)
 	for _, w := range works {
 		if !strings.Contains(w.name, *only) {
 			continue
 		}
-		results := make([][]time.Duration, len(addrs))
-		for range *rounds {
-			for i, addr := range addrs {
-				gets, err := measure(addr, w)
-				if err = cmp.Or(err, settle(addr)); err != nil {
-					return fmt.Errorf("%s, %s: %w", names[i], w.name, err)
-				}
-				results[i] = append(results[i], gets[len(gets)*999/1000].took())
-				for _, g := range gets[len(gets)*997/1000:] {
-					fmt.Fprintf(&slowest, "%.6f\t%.6f\t%s\t%s\n", uptime(g.from), uptime(g.to), w.name, names[i])
+		var slowest [][2]float64
+		row := func() { slowest = compare(&t, servers, w, *rounds) }
+		if !r.Profile {
+			row()
+			continue
+		}
+		samples := slices.DeleteFunc(r.Record(row, "-C", r.ServerCores), func(s rig.Sample) bool {
+			return !slices.ContainsFunc(slowest, func(get [2]float64) bool { return get[0] <= s.Time && s.Time <= get[1] })
+		})
+		profiles = append(profiles, rig.Shares(w.name, servers[0].PID, samples))
+	}
+	if r.Profile {
+		t.Header(rig.SharesHeader...)
+		for _, row := range profiles {
+			t.Row(row...)
+		}
+	}
+	r.Save("bench-tails", &t)
+}
+
+// compare adds the row for one kind of work. It returns when the slowest GETs of the first server began
+// and ended, by perf's clock.
+func compare(t *rig.Table, servers []*rig.Server, w work, rounds int) (slowest [][2]float64) {
+	results := make([][]float64, len(servers))
+	for range rounds {
+		for i, s := range servers {
+			gets, err := measure(s.Addr(), w)
+			if err = cmp.Or(err, settle(s.Addr())); err != nil {
+				rig.Check(fmt.Errorf("%s, %s: %w", s.Addr(), w.name, err))
+			}
+			results[i] = append(results[i], gets[len(gets)*999/1000].took().Seconds()*1000)
+			for _, g := range gets[len(gets)*997/1000:] {
+				if i == 0 {
+					slowest = append(slowest, [2]float64{uptime(g.from), uptime(g.to)})
 				}
 			}
 		}
-		fmt.Printf("| %s", w.name)
-		var medians []time.Duration
-		for _, r := range results {
-			slices.Sort(r)
-			medians = append(medians, r[len(r)/2])
-			fmt.Printf(" | %.2f", medians[len(medians)-1].Seconds()*1000)
-		}
-		if best := slices.Min(medians[1:]); best > 0 {
-			fmt.Printf(" | %.2f |\n", float64(medians[0])/float64(best))
-		}
 	}
-	if *slow == "" {
-		return nil
+	cells, medians := []string{w.name}, []float64{}
+	for _, ms := range results {
+		medians = append(medians, rig.Median(ms))
+		cells = append(cells, fmt.Sprintf("%.2f", rig.Median(ms)))
 	}
-	return os.WriteFile(*slow, slowest.Bytes(), 0o644)
+	t.Row(append(cells, fmt.Sprintf("%.2f", rig.ToLeast(medians)))...)
+	return slowest
 }
 
 // measure returns the GETs that were sent while the server did w, the quickest first.

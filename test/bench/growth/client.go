@@ -1,4 +1,4 @@
-package main
+package growth
 
 import (
 	"bufio"
@@ -56,7 +56,7 @@ func (c *client) send(args ...any) {
 		case int:
 			line = append(line, strconv.Itoa(a))
 		default:
-			panic(fmt.Sprintf("growthbench: argument %T", a))
+			panic(fmt.Sprintf("growth: argument %T", a))
 		}
 	}
 	if _, err := c.w.Write(resp.AppendCommandStrings(nil, line...)); err != nil {

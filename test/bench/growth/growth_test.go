@@ -1,4 +1,4 @@
-package main
+package growth
 
 import (
 	"testing"
@@ -23,7 +23,7 @@ func TestBeyond(t *testing.T) {
 		{"too quick to tell", ms(0.1, 0.4, 3), ms(0.1, 0.1, 0.5), false},
 		{"neither grows", ms(30, 31, 30), ms(1, 1, 1), false},
 	} {
-		if got := tt.skein.beyond(tt.peer); got > *allowed != tt.mark {
+		if got := tt.skein.beyond(tt.peer); got > 1.5 != tt.mark {
 			t.Errorf("%s: %.2f times the peer's growth, want a mark: %v", tt.name, got, tt.mark)
 		}
 	}

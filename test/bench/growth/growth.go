@@ -1,39 +1,44 @@
-// Command growthbench shows how the time that commands take grows with the job: for
+// Package growth shows how the time that commands take grows with the job: for
 // each family of commands the CPU seconds of a server at N, 10 N and 100 N, beside
 // those of a peer that was started alike. Where the growth is more than 1.5 times the
-// peer's, there is a mark. scripts/bench-growth.sh starts the servers.
-package main
+// peer's, there is a mark.
+package growth
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"regexp"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/skeindb/skein/test/bench/rig"
 
 	"golang.org/x/sys/unix"
 )
 
-var (
-	skein   = flag.String("skein", "", "the server: ADDRESS,PID, and those of one in cluster mode behind a second comma")
-	peer    = flag.String("peer", "", "the peer, alike")
-	only    = flag.String("only", "", "families whose names this regular expression finds")
-	rounds  = flag.Int("rounds", 3, "rounds, of which the least time counts")
-	allowed = flag.Float64("allowed", 1.5, "growth by the peer's from which on there is a mark")
-)
-
-func main() {
-	flag.Parse()
-	marks, err := run()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "growthbench:", err)
-		os.Exit(2)
+// Run runs the benchmark, beside Valkey or else the last peer. It fails if there are marks.
+func Run(r *rig.Rig) {
+	only := r.Flags.String("only", "", "a regular expression for the families")
+	rounds := r.Flags.Int("rounds", 3, "rounds, of which the least time counts")
+	allowed := r.Flags.Float64("allowed", 1.5, "growth, relative to the peer's, above which there is a mark")
+	r.Parse()
+	r.NeedPeer()
+	var at [2][2]server // Skein and the peer; standalone and in cluster mode
+	peer := r.Peers[len(r.Peers)-1]
+	if i := slices.IndexFunc(r.Peers, func(p rig.Program) bool { return strings.HasPrefix(p.Name, "Valkey") }); i >= 0 {
+		peer = r.Peers[i]
 	}
-	if marks > 0 {
-		fmt.Printf("%d marks\n", marks)
-		os.Exit(1)
+	fmt.Println("The peer is", peer.Name)
+	for i, p := range []rig.Program{r.Skein, peer} {
+		args := []string{"--enable-debug-command", "yes", "--maxclients", "12000"}
+		alone, node := r.Start(p, append(args, "--databases", "1100")...), r.StartNode(p, args...)
+		node.Do("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+		node.AwaitText("cluster_state:ok", "CLUSTER", "INFO")
+		at[i] = [2]server{{alone.Addr(), alone.PID}, {node.Addr(), node.PID}}
+	}
+	r.PinSelf()
+	if marks := rig.Must(compare(at, rig.Must(regexp.Compile(*only)), *rounds, *allowed)); marks > 0 {
+		rig.Check(fmt.Errorf("%d families grow faster than allowed", marks))
 	}
 }
 
@@ -43,25 +48,11 @@ type server struct {
 	pid  int
 }
 
-// servers reads "address,pid[,address,pid]"; the second one is in cluster mode.
-func servers(text string) (alone, cluster server, err error) {
-	f := strings.Split(text, ",")
-	if len(f) != 4 {
-		return alone, cluster, fmt.Errorf("%q: want ADDRESS,PID,ADDRESS,PID", text)
-	}
-	a, err := strconv.Atoi(f[1])
-	if err != nil {
-		return alone, cluster, err
-	}
-	c, err := strconv.Atoi(f[3])
-	return server{f[0], a}, server{f[2], c}, err
-}
-
 // cpu returns what the process has used. Source: clock_getcpuclockid(3).
 func (s server) cpu() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(int32(^s.pid<<3|2), &t); err != nil {
-		panic(fmt.Sprintf("growthbench: process %d: %v", s.pid, err))
+		panic(fmt.Sprintf("growth: process %d: %v", s.pid, err))
 	}
 	return time.Duration(t.Nano())
 }
@@ -71,11 +62,11 @@ func (s server) cpu() time.Duration {
 func (s server) settled() time.Duration {
 	const step, idle = 5 * time.Millisecond, 300 * time.Microsecond
 	before := s.cpu()
-	for calm, n := 0, 0; calm < 3 && n < 600; n++ {
+	for quiet, n := 0, 0; quiet < 3 && n < 600; n++ {
 		time.Sleep(step)
 		now := s.cpu()
-		if calm++; now-before > idle {
-			calm = 0
+		if quiet++; now-before > idle {
+			quiet = 0
 		}
 		before = now
 	}
@@ -98,17 +89,7 @@ func (t times) beyond(peer times) (worst float64) {
 	return worst
 }
 
-func run() (marks int, err error) {
-	pick, err := regexp.Compile(*only)
-	if err != nil {
-		return 0, err
-	}
-	var at [2][2]server
-	for i, text := range []string{*skein, *peer} {
-		if at[i][0], at[i][1], err = servers(text); err != nil {
-			return 0, err
-		}
-	}
+func compare(at [2][2]server, pick *regexp.Regexp, rounds int, allowed float64) (marks int, err error) {
 	fmt.Printf("%-46s %8s  %27s  %27s  %6s\n", "ms of CPU at N, 10 N, 100 N", "N", "skein", "peer", "growth")
 	for _, f := range families {
 		if !pick.MatchString(f.name) {
@@ -116,7 +97,7 @@ func run() (marks int, err error) {
 		}
 		var t [2]times
 		lacks := ""
-		for r := 0; r < *rounds && lacks == ""; r++ {
+		for r := 0; r < rounds && lacks == ""; r++ {
 			for step, n := 0, f.n; step < 3 && lacks == ""; step, n = step+1, n*10 {
 				for i := range at {
 					s := at[i][0]
@@ -139,7 +120,7 @@ func run() (marks int, err error) {
 			continue
 		}
 		worst, mark := t[0].beyond(t[1]), ""
-		if worst > *allowed {
+		if worst > allowed {
 			mark = " <--"
 			marks++
 		}

@@ -1,0 +1,44 @@
+// Command bench measures Skein beside Redis and Valkey, in the same run and by turns, so that a busy
+// moment of the machine hits all servers alike. It needs Linux, and runs in the repository's root:
+// "make bench-NAME ARGS=..." builds and starts it. docs/dev/benchmarks.md describes the methods.
+package main
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/skeindb/skein/test/bench/growth"
+	"github.com/skeindb/skein/test/bench/rig"
+	"github.com/skeindb/skein/test/bench/save"
+	"github.com/skeindb/skein/test/bench/tails"
+)
+
+// benchmarks are the subcommands. Each adds its own flags to the rig's, and then calls Rig.Parse.
+var benchmarks = []struct {
+	name, summary string
+	run           func(*rig.Rig)
+}{
+	{"peer", "CPU time per operation", peer},
+	{"tenfold", "what ten times the keys, value size and members add to that", tenfold},
+	{"cores", "requests a second with all cores", cores},
+	{"memory", "bytes per key or element", memory},
+	{"tails", "the slowest GETs while the server has other work", tails.Run},
+	{"growth", "how CPU time grows with the size of the job", growth.Run},
+	{"save", "memory and write latency during BGSAVE", save.Run},
+	{"load", "time to load a data set at the start", load},
+	{"safe", "what cluster-safe-writes costs", safe},
+	{"rebalance", "time to give a new primary its share of the keys", rebalance},
+}
+
+func main() {
+	for _, b := range benchmarks {
+		if len(os.Args) > 1 && os.Args[1] == b.name {
+			os.Exit(rig.Main(b.name, os.Args[2:], b.run))
+		}
+	}
+	fmt.Fprintln(os.Stderr, "usage: bench NAME [flags]; bench NAME --help lists the flags. The names:")
+	for _, b := range benchmarks {
+		fmt.Fprintf(os.Stderr, "  %-10s %s\n", b.name, b.summary)
+	}
+	os.Exit(2)
+}

@@ -1,0 +1,160 @@
+package rig
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// Server is a running server.
+type Server struct {
+	*Process
+	Port string
+	rig  *Rig
+	conn net.Conn
+	in   *resp.Reader
+}
+
+// Start starts a server without persistence in a new folder, and waits until it serves. args are
+// more directives, which may override those defaults.
+func (r *Rig) Start(p Program, args ...string) *Server {
+	dir := Must(os.MkdirTemp(r.Dir, "server-"))
+	s := &Server{Port: FreePort(), rig: r}
+	log := filepath.Join(dir, "log")
+	s.Process = r.Spawn(log, pinned(r.ServerCores, slices.Concat(p.argv,
+		[]string{"--port", s.Port, "--bind", "127.0.0.1", "--dir", dir, "--save", "", "--appendonly", "no"}, args))...)
+	Await(p.Name+" serves", func() bool {
+		select {
+		case <-s.done:
+			Check(fmt.Errorf("%s does not start:\n%s", p.Name, readFile(log)))
+		default:
+		}
+		if s.conn == nil {
+			conn, err := net.Dial("tcp", s.Addr())
+			if err != nil {
+				return false
+			}
+			s.conn, s.in = conn, resp.NewReader(conn)
+		}
+		reply, err := s.Try("PING")
+		return err == nil && reply.Text() == "PONG"
+	})
+	return s
+}
+
+// StartNode is Start for a node of a cluster.
+func (r *Rig) StartNode(p Program, args ...string) *Server {
+	return r.Start(p, append([]string{"--cluster-enabled", "yes", "--cluster-port", FreePort()}, args...)...)
+}
+
+// FreePort returns a port on which nobody listens. It is below the range that the kernel gives to
+// clients, of which a benchmark opens thousands.
+func FreePort() string {
+	for {
+		port := strconv.Itoa(11000 + rand.IntN(10000))
+		if l, err := net.Listen("tcp", "127.0.0.1:"+port); err == nil {
+			l.Close()
+			return port
+		}
+	}
+}
+
+// Addr returns the server's address.
+func (s *Server) Addr() string { return "127.0.0.1:" + s.Port }
+
+// Try runs a command, and returns an error reply as an error.
+func (s *Server) Try(args ...string) (resp.Reply, error) {
+	if _, err := s.conn.Write(resp.AppendCommandStrings(nil, args...)); err != nil {
+		return resp.Reply{}, err
+	}
+	return s.next()
+}
+
+func (s *Server) next() (resp.Reply, error) {
+	r, err := s.in.Next()
+	if err == nil && r.Kind == resp.Error {
+		err = fmt.Errorf("%s replies %s", s.Addr(), r.Text())
+	}
+	return r, err
+}
+
+// Do runs a command that must succeed.
+func (s *Server) Do(args ...string) resp.Reply { return Must(s.Try(args...)) }
+
+// AwaitText waits until the reply to a command contains a text.
+func (s *Server) AwaitText(text string, args ...string) {
+	Await(fmt.Sprintf("%s has %q in %v", s.Addr(), text, args), func() bool {
+		r, err := s.Try(args...)
+		return err == nil && strings.Contains(r.Text(), text)
+	})
+}
+
+// Fill runs the commands that generate sends, in pipelines.
+func (s *Server) Fill(generate func(send func(args ...string))) {
+	var out []byte
+	n := 0
+	flush := func() {
+		Must(s.conn.Write(out))
+		for out = out[:0]; n > 0; n-- {
+			Must(s.next())
+		}
+	}
+	generate(func(args ...string) {
+		out = resp.AppendCommandStrings(out, args...)
+		if n++; n == 1000 {
+			flush()
+		}
+	})
+	flush()
+}
+
+// Info returns a number from INFO.
+func (s *Server) Info(field string) float64 { return numberAfter(s.Do("INFO").Text(), "\n"+field+":") }
+
+// Resident returns the bytes of the process that are in RAM.
+func (s *Server) Resident() float64 {
+	return 1024 * numberAfter(readFile(fmt.Sprintf("/proc/%d/status", s.PID)), "VmRSS:")
+}
+
+func numberAfter(text, label string) float64 {
+	_, rest, ok := strings.Cut(text, label)
+	if !ok {
+		Check(fmt.Errorf("no field %q", label))
+	}
+	return Must(strconv.ParseFloat(strings.Fields(rest)[0], 64))
+}
+
+// CPU is the time that a process has run: in all, and split by the kernel's coarser ticks.
+type CPU struct{ Nanos, UserTicks, KernelTicks float64 }
+
+// CPU returns the time that the server has run so far.
+func (s *Server) CPU() (c CPU) {
+	for _, path := range Must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", s.PID))) {
+		if text, err := os.ReadFile(path); err == nil { // or the thread has just ended
+			c.Nanos += numberAfter(string(text), "")
+		}
+	}
+	stat := readFile(fmt.Sprintf("/proc/%d/stat", s.PID))
+	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:]) // from field 3 of proc_pid_stat(5)
+	c.UserTicks, c.KernelTicks = numberAfter(fields[14-3], ""), numberAfter(fields[15-3], "")
+	return c
+}
+
+// Benchmark runs redis-benchmark against the server and returns its output.
+func (s *Server) Benchmark(args ...string) string {
+	return s.rig.Client(append([]string{"redis-benchmark", "-p", s.Port}, args...)...)
+}
+
+// Shutdown stops the server without saving, and waits for its end.
+func (s *Server) Shutdown() {
+	s.Try("SHUTDOWN", "NOSAVE") // there is no reply
+	<-s.done
+	s.conn.Close()
+}
