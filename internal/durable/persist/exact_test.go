@@ -211,7 +211,7 @@ type slowly struct {
 
 func (w *slowly) Write(p []byte) (int, error) {
 	time.Sleep(w.pause)
-	if w.fail > 0 && w.Len() > w.fail {
+	if w.fail > 0 && w.Len()+len(p) > w.fail {
 		return 0, errors.New("full")
 	}
 	return w.Buffer.Write(p)
@@ -265,7 +265,11 @@ func TestExactAtCut(t *testing.T) {
 		wg.Wait()
 	})
 	pieces, failed := 0, 0
-	for round := range rounds {
+	// How much data a cut finds depends on the writers, so go on until both cases have been seen.
+	for round := 0; round < rounds || pieces < 3*rounds || failed == 0; round++ {
+		if round == 100*rounds {
+			t.Fatalf("%d big values were written in %d rounds, %d outputs failed", pieces, round, failed)
+		}
 		out := &slowly{pause: time.Duration(round%4) * 100 * time.Microsecond}
 		if round%5 == 4 {
 			out.fail = 50_000
@@ -318,10 +322,6 @@ func TestExactAtCut(t *testing.T) {
 	}
 	stop.Store(true)
 	wg.Wait()
-	if pieces < 3*rounds || failed == 0 {
-		t.Errorf("%d big values were written in %d rounds, %d outputs failed", pieces, rounds, failed)
-	}
-	t.Logf("%d big values in %d rounds", pieces, rounds)
 	for db := range 2 {
 		n.E.Store.DB(db).EachKey(func(o *store.Obj) bool {
 			if err := check(o); err != nil {
