@@ -19,6 +19,7 @@ var benchmarks = []struct {
 	run           func(*rig.Rig)
 }{
 	{"peer", "CPU time per operation", peer},
+	{"redis88", "that of the commands which Redis 8.2 to 8.8 have added; needs --peer with Redis 8.8", redis88},
 	{"tenfold", "what ten times the keys, value size and members add to that", tenfold},
 	{"cores", "requests a second with all cores", cores},
 	{"memory", "bytes per key or element", memory},

@@ -136,6 +136,8 @@ func (s filled) run(op operation, n int) rig.CPU {
 		span = s.keys
 	case strings.HasPrefix(command, "DEL"):
 		setKeys(s.Server, "gone", s.members, text(s.size))
+	case strings.Contains(command, " pending "):
+		s.fillPending()
 	case isScript:
 		command, span = fmt.Sprintf("EVALSHA %s 1 %s:R 60000 100", s.Do("SCRIPT", "LOAD", scripts[name]).Text(), name), 10000
 	}
@@ -163,8 +165,9 @@ type costs struct {
 // comparison describes a table of CPU times.
 type comparison struct {
 	mark          string
-	scales        []int // by which the data is multiplied
-	keys, members int   // defaults of the flags
+	operations    []operation // nil: those of the peer benchmark
+	scales        []int       // by which the data is multiplied
+	keys, members int         // defaults of the flags
 	rows          string
 	header        func(names []string) []string
 	row           func(op operation, c costs) []string
@@ -181,7 +184,10 @@ func compare(r *rig.Rig, c comparison) {
 	r.TableFlags("also show where Skein's time goes in the rows that are marked")
 	r.Parse("--keys=200000", "--rounds=3", "--requests=100000")
 	wanted := rig.Must(regexp.Compile(*rows))
-	ops := slices.DeleteFunc(slices.Clone(operations), func(op operation) bool { return !wanted.MatchString(op.name + " " + itoa(op.pipeline)) })
+	if c.operations == nil {
+		c.operations = operations
+	}
+	ops := slices.DeleteFunc(slices.Clone(c.operations), func(op operation) bool { return !wanted.MatchString(op.name + " " + itoa(op.pipeline)) })
 	if len(ops) == 0 {
 		rig.Check(fmt.Errorf("no row matches %s", *rows))
 	}
@@ -238,8 +244,10 @@ func compare(r *rig.Rig, c comparison) {
 	servers[0].Shutdown() // so that it writes its profile, if SKEIN_CPU_PROFILE asks for one
 }
 
-func peer(r *rig.Rig) {
-	compare(r, comparison{mark: "bench-peer", scales: []int{1}, keys: 5_000_000, members: 100_000, rows: ".",
+func peer(r *rig.Rig) { compareCosts(r, "bench-peer", operations, 5_000_000) }
+
+func compareCosts(r *rig.Rig, mark string, ops []operation, keys int) {
+	compare(r, comparison{mark: mark, operations: ops, scales: []int{1}, keys: keys, members: 100_000, rows: ".",
 		header: func(names []string) []string { return append(names, "ratio to the best", "of it in the kernel", "aim") },
 		row: func(op operation, c costs) (cells []string) {
 			for _, us := range c.micros {
