@@ -101,7 +101,7 @@ func check(ctx context.Context, name string) error {
 	case len(unexpected) == 0:
 		return nil
 	case *update:
-		return os.WriteFile(listPath, list, 0o644)
+		return errors.Join(os.MkdirAll(filepath.Dir(listPath), 0o755), os.WriteFile(listPath, list, 0o644))
 	}
 	return fmt.Errorf("%s: failures that %s does not list: %d; the logs are in %s", name, listPath, len(unexpected), s.logDir(*skein))
 }

@@ -299,6 +299,7 @@ func (r *readArgs) serveGroup(c *command.Ctx, src *streamSource, s ds.Stream, g 
 	if r.claim >= 0 {
 		n = r.claimIdle(c, src, s, user)
 	}
+	claimed := n
 	if more && (r.count == 0 || n < r.count) {
 		n = r.deliver(c, src, s, user, start, n)
 	}
@@ -307,7 +308,9 @@ func (r *readArgs) serveGroup(c *command.Ctx, src *streamSource, s ds.Stream, g 
 		return false
 	}
 	c.EndArray(mark, int(n))
-	user.SetActive(c.Now)
+	if claimed > 0 || !r.noAck {
+		user.SetActive(c.Now)
+	}
 	return true
 }
 
