@@ -54,70 +54,34 @@ func arop(c *command.Ctx) {
 	}
 }
 
-// precision is the mantissa of Redis's long double on x86, in bits.
-const precision = 64
-
-// number is an integer, or else a long double.
-type number struct {
-	n int64
-	f *big.Float // nil for an integer
-}
-
-func (a *array) number(e cell) (x number, ok bool) {
-	if e.kind() == cellInt {
-		return number{n: e.int()}, true
-	}
-	var s scratch
-	x.f, ok = command.ParseLongDouble(a.text(e, &s))
-	return x, ok
-}
-
-func (x number) float() *big.Float {
-	if x.f == nil {
-		return new(big.Float).SetPrec(precision).SetInt64(x.n)
-	}
-	return x.f
-}
-
-func (x number) less(y number) bool {
-	if x.f == nil && y.f == nil {
-		return x.n < y.n
-	}
-	return x.float().Cmp(y.float()) < 0
-}
-
-// reply writes the number as printf's "%.17Lg" does.
-func (x number) reply(c *command.Ctx) {
-	switch {
-	case x.f == nil && -1e17 < x.n && x.n < 1e17:
-		c.BulkInt(x.n)
-	case x.f != nil && x.f.IsInf() && x.f.Signbit():
-		c.BulkString("-inf")
-	case x.f != nil && x.f.IsInf():
-		c.BulkString("inf")
-	default:
-		c.Bulk(x.float().Append(nil, 'g', 17))
-	}
-}
-
 func (a *array) replySum(c *command.Ctx, lo, hi uint64) {
 	var sum number
-	found, undefined := false, false
+	var rooms *[3]big.Float // for an element, and by turns for the sum
+	found, undefined, turn := false, false, 0
 	a.each(lo, hi, func(_ uint64, e cell) bool {
-		x, ok := a.number(e)
-		switch {
-		case !ok:
-		case !found:
-			sum, found = x, true
-		case sum.f == nil && x.f == nil && (sum.n+x.n > sum.n) == (x.n > 0): // no overflow
-			sum.n += x.n
-		default:
-			f, g := sum.float(), x.float()
-			if undefined = f.IsInf() && g.IsInf() && f.Signbit() != g.Signbit(); !undefined {
-				sum.f = f.SetPrec(precision).Add(f, g)
-			}
+		if n := e.int(); e.kind() == cellInt && sum.f == nil && (sum.n+n > sum.n) == (n > 0) { // no overflow
+			sum.n, found = sum.n+n, true
+			return true
 		}
-		return !undefined
+		if rooms == nil {
+			rooms = new([3]big.Float)
+		}
+		x, ok := a.number(e, &rooms[2])
+		if !ok {
+			return true
+		}
+		f, g := sum.float(), x.float()
+		if undefined = f.IsInf() && g.IsInf() && f.Signbit() != g.Signbit(); undefined {
+			return false
+		}
+		turn = 1 - turn
+		if sum.f = rooms[turn].SetPrec(precision); found {
+			sum.f.Add(f, g)
+		} else {
+			sum.f.Set(g) // which keeps the sign of -0
+		}
+		found = true
+		return true
 	})
 	switch {
 	case undefined:
@@ -131,10 +95,11 @@ func (a *array) replySum(c *command.Ctx, lo, hi uint64) {
 
 func (a *array) replyExtreme(c *command.Ctx, lo, hi uint64, greatest bool) {
 	var best number
-	found := false
+	var rooms [2]big.Float // by turns for the best and for an element
+	found, turn := false, 0
 	a.each(lo, hi, func(_ uint64, e cell) bool {
-		if x, ok := a.number(e); ok && (!found || greatest && best.less(x) || !greatest && x.less(best)) {
-			best, found = x, true
+		if x, ok := a.number(e, &rooms[turn]); ok && (!found || greatest && best.less(x) || !greatest && x.less(best)) {
+			best, found, turn = x, true, 1-turn
 		}
 		return true
 	})
@@ -146,8 +111,8 @@ func (a *array) replyExtreme(c *command.Ctx, lo, hi uint64, greatest bool) {
 }
 
 // integer returns an element as a 64-bit integer, without its fraction.
-func (a *array) integer(e cell) (int64, bool) {
-	x, ok := a.number(e)
+func (a *array) integer(e cell, room *big.Float) (int64, bool) {
+	x, ok := a.number(e, room)
 	if !ok || x.f == nil {
 		return x.n, ok
 	}
@@ -157,9 +122,10 @@ func (a *array) integer(e cell) (int64, bool) {
 
 // replyBitwise combines the elements with AND, OR or XOR; op is the first letter of that.
 func (a *array) replyBitwise(c *command.Ctx, lo, hi uint64, op byte) {
+	var room big.Float
 	result, found := int64(0), false
 	a.each(lo, hi, func(_ uint64, e cell) bool {
-		switch n, ok := a.integer(e); {
+		switch n, ok := a.integer(e, &room); {
 		case !ok:
 		case !found:
 			result, found = n, true

@@ -261,13 +261,19 @@ func (a *array) each(start, end uint64, fn func(index uint64, c cell) bool) {
 	}
 	for ; it.Valid() && it.Key() >= lo>>sliceBits && it.Key() <= hi>>sliceBits; it.Step(back) {
 		s, base := a.slice(it.Ref()), it.Key()<<sliceBits
-		for left := s.present() & within(it.Key(), lo, hi); left != 0; {
-			at := uint64(bits.TrailingZeros64(left))
-			if back {
-				at = uint64(bits.Len64(left) - 1)
+		left := s.present() & within(it.Key(), lo, hi)
+		n, _ := s.rank(uint64(bits.TrailingZeros64(left)))
+		if back {
+			for n += bits.OnesCount64(left) - 1; left != 0; n-- {
+				at := bits.Len64(left) - 1
+				if left &^= 1 << at; !fn(base+uint64(at), s.cell(n)) {
+					return
+				}
 			}
-			left &^= 1 << at
-			if n, _ := s.rank(at); !fn(base+at, s.cell(n)) {
+			continue
+		}
+		for ; left != 0; n, left = n+1, left&(left-1) {
+			if !fn(base+uint64(bits.TrailingZeros64(left)), s.cell(n)) {
 				return
 			}
 		}
