@@ -86,7 +86,7 @@ const layers = `
 	watch:
 	monitor: command
 	route: command moment store
-	hotkeys:
+	hotkeys: command
 	clientinfo:
 	engine: clientinfo command compat glob hashslot hotkeys moment monitor pubsub resp route stats store tracking watch
 

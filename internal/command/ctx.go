@@ -455,6 +455,22 @@ func (c *Ctx) Propagate(args ...[]byte) {
 	}
 }
 
+// PropagateWith is Propagate for a command that consists of head and then tail.
+func (c *Ctx) PropagateWith(tail [][]byte, head ...[]byte) {
+	c.NoVerbatim = true
+	if !c.LogOn {
+		return
+	}
+	c.Effects = resp.AppendHeader(c.Effects, resp.Array, int64(len(head)+len(tail)))
+	for _, arg := range head {
+		c.Effects = resp.AppendBulk(c.Effects, arg)
+	}
+	for _, arg := range tail {
+		c.Effects = resp.AppendBulk(c.Effects, arg)
+	}
+	c.NEffects++
+}
+
 // NoPropagate keeps the command out of the log of effects.
 func (c *Ctx) NoPropagate() { c.NoVerbatim = true }
 

@@ -342,8 +342,12 @@ func PreciseFlags(s *Spec, argv [][]byte, f KeyFlags) KeyFlags {
 		return false
 	}
 	switch {
+	case s.Name == "set" && !has(3, "get") && has(3, "ifeq", "ifne", "ifdeq", "ifdne"):
+		return RW | Update
 	case s.Name == "set" && !has(3, "get"):
 		return OW | Update
+	case s.Name == "delex" && len(argv) == 2:
+		return RM | Delete
 	case s.Name == "bitfield" && !has(2, "set", "incrby"):
 		return RO | Access
 	}

@@ -1,6 +1,10 @@
 package command
 
-import "math/big"
+import (
+	"bytes"
+	"math"
+	"math/big"
+)
 
 // The binary exponents of the largest and the smallest x87 extended double.
 const (
@@ -24,20 +28,29 @@ func AddFloat(cur, incr []byte, badCur string) (sum []byte, fault string) {
 		return nil, ErrNaN
 	}
 	a.Add(a, b)
-	if a.MantExp(nil) > maxLongDouble {
+	if BeyondLongDouble(a) {
 		return nil, ErrNaN
 	}
-	sum = a.Append(nil, 'f', 17)
-	for sum[len(sum)-1] == '0' { // there is always a decimal point
-		sum = sum[:len(sum)-1]
+	return FormatLongDouble(a), ""
+}
+
+// BeyondLongDouble reports whether f is too large for an x87 extended double.
+func BeyondLongDouble(f *big.Float) bool { return f.IsInf() || f.MantExp(nil) > maxLongDouble }
+
+// MaxLongDouble returns the largest x87 extended double.
+func MaxLongDouble() *big.Float {
+	f := new(big.Float).SetUint64(math.MaxUint64)
+	return f.SetMantExp(f, maxLongDouble-64)
+}
+
+// FormatLongDouble returns a finite number as text with up to 17 decimals.
+func FormatLongDouble(f *big.Float) []byte {
+	text := bytes.TrimRight(f.Append(nil, 'f', 17), "0") // there is always a decimal point
+	text = bytes.TrimSuffix(text, []byte("."))
+	if string(text) == "-0" {
+		return text[1:]
 	}
-	if sum[len(sum)-1] == '.' {
-		sum = sum[:len(sum)-1]
-	}
-	if string(sum) == "-0" {
-		sum = sum[1:]
-	}
-	return sum, ""
+	return text
 }
 
 // ParseLongDouble reads all of b as a number, as strtold does.

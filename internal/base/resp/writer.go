@@ -102,6 +102,15 @@ func (w *Writer) Double(f float64) {
 	w.Bulk(AppendDouble(tmp[:0], f))
 }
 
+// DoubleText is Double for a number that is already formatted.
+func (w *Writer) DoubleText(text []byte) {
+	if !w.RESP3() {
+		w.Bulk(text)
+		return
+	}
+	w.Buf = append(append(append(w.Buf, ','), text...), "\r\n"...)
+}
+
 // Bool appends a truth value.
 func (w *Writer) Bool(v bool) {
 	s := ":0\r\n"

@@ -40,6 +40,7 @@ const (
 	Stats        Section = "stats"
 	Replication  Section = "replication"
 	CPU          Section = "cpu"
+	HotKeys      Section = "hotkeys"
 	Modules      Section = "modules"
 	CommandStats Section = "commandstats"
 	ErrorStats   Section = "errorstats"

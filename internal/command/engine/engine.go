@@ -72,6 +72,7 @@ type Engine struct {
 	Tracking tracking.Table
 	Watches  watch.Table
 	Hot      hotkeys.Sampler
+	Costs    atomic.Pointer[hotkeys.Costs] // nil unless HOTKEYS START is in effect
 
 	plans      planPool
 	bigReplies replyPool

@@ -352,6 +352,9 @@ func execRun(c *command.Ctx) {
 			s.showCommand(q.spec, q.argv, false)
 		}
 		now := time.Now()
+		if costs := e.Costs.Load(); costs != nil {
+			s.countCost(costs, q.argv, mark, int64(now.Sub(began)))
+		}
 		s.measureCall(q.spec, q.argv, now.Sub(began))
 		began = now
 	}

@@ -30,7 +30,7 @@ func (s *Session) runBatch(cmds int) int {
 	s.asleep, s.until = t > lease, s.e.Lease.Whole()
 	s.ctx.Now = s.e.nowAt(t)
 	s.holdPushes()
-	slots := s.e.slotStats.on.Load()
+	slots, costs := s.e.slotStats.on.Load(), s.e.Costs.Load()
 	for i := range s.batch[:cmds] {
 		p := &s.batch[i]
 		quiet := s.special&specialReply != 0
@@ -57,6 +57,9 @@ func (s *Session) runBatch(cmds int) int {
 		end := max(s.lap(), t)
 		if slots != nil && p.spec != nil && !s.blocked.arming {
 			s.countSlot(slots, p.spec, p.argv, mark, end-t)
+		}
+		if costs != nil && !s.tally.idle && p.spec != s.e.exec { // EXEC counts its commands one by one
+			s.countCost(costs, p.argv, mark, end-t)
 		}
 		if big := s.e.volume.Load(); big != nil && (s.replied()-mark >= big.reply || s.input >= big.request) && !s.tally.idle {
 			s.noteVolume(big, p.spec, p.argv, s.replied()-mark)

@@ -332,3 +332,8 @@ func (s *Session) sampleHot(cmds int) {
 		s.unsampled += step
 	}
 }
+
+// countCost counts the command that has run for HOTKEYS. mark is what replied returned before it ran.
+func (s *Session) countCost(costs *hotkeys.Costs, argv [][]byte, mark, nanos int64) {
+	costs.Add(s.ctx.Keys, argv, nanos, int64(commandSize(argv))+max(s.replied()-mark, 0))
+}

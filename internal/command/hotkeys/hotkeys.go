@@ -1,4 +1,6 @@
-// Package hotkeys finds out from a sample of commands which keys and slots most of them are for.
+// Package hotkeys finds the busiest keys. A Sampler always runs, and tells from a sample of commands
+// which keys and slots most of them are for (LATENCY HOTKEYS). Costs measures time and traffic by
+// key while an operator asks for it (HOTKEYS).
 package hotkeys
 
 import (
@@ -38,6 +40,7 @@ type ranking struct {
 	hashes  [entries]uint64
 	weights [entries]uint64
 	names   [entries][]byte
+	before  [entries]uint64 // the part of each weight that was taken over from other keys
 }
 
 func (r *ranking) add(hash uint64, name []byte, weight uint64) {
@@ -57,7 +60,7 @@ func (r *ranking) add(hash uint64, name []byte, weight uint64) {
 			}
 		}
 	}
-	r.hashes[i], r.weights[i] = hash, r.weights[i]+weight
+	r.hashes[i], r.before[i], r.weights[i] = hash, r.weights[i], r.weights[i]+weight
 	r.names[i] = append(r.names[i][:0], name...)
 }
 
@@ -66,7 +69,7 @@ func (r *ranking) halve() {
 	kept := 0
 	for i := range r.n {
 		if w := r.weights[i] / 2; w > 0 {
-			r.hashes[kept], r.weights[kept] = r.hashes[i], w
+			r.hashes[kept], r.weights[kept], r.before[kept] = r.hashes[i], w, r.before[i]/2
 			r.names[kept], r.names[i] = r.names[i], r.names[kept]
 			kept++
 		}

@@ -34,6 +34,7 @@ var infoSections = []struct {
 	{stats.Stats, "Stats", inDefault},
 	{stats.Replication, "Replication", inDefault},
 	{stats.CPU, "CPU", inDefault},
+	{stats.HotKeys, "Hotkeys", inDefault},
 	{stats.Modules, "Modules", inDefault},
 	{stats.CommandStats, "Commandstats", inAll},
 	{stats.ErrorStats, "Errorstats", inDefault},

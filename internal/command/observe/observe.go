@@ -6,7 +6,7 @@
 // but its own records.
 //
 // Read observe.go, info.go, order.go, metrics.go, sections.go, then the commands in slowlog.go,
-// latency.go and memory.go. Methods may be called from any goroutine.
+// latency.go, hotkeys.go and memory.go. Methods may be called from any goroutine.
 package observe
 
 import (
@@ -81,6 +81,7 @@ type Observer struct {
 	peak     atomic.Int64
 	sample   sampler
 	notes    noteworthy
+	hot      hotKeys
 	sources  []stats.Source
 }
 
@@ -94,7 +95,9 @@ func New(o Options) *Observer {
 }
 
 // Attach sets the engine. Call it before the first command.
-func (ob *Observer) Attach(e *engine.Engine) { ob.o.Engine, ob.start = e, e.Started() }
+func (ob *Observer) Attach(e *engine.Engine) {
+	ob.o.Engine, ob.hot.engine, ob.start = e, e, e.Started()
+}
 
 // Register adds sources of statistics, which are asked in this order. The engine is one
 // already. Call it before the first command.

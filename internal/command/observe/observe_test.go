@@ -47,10 +47,10 @@ func fields(info string) (names []string) {
 func TestInfoSections(t *testing.T) {
 	ob, _ := newTest(t)
 	for _, tt := range []struct{ args, want string }{
-		{"", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Modules # Errorstats # Cluster # Keyspace"},
-		{"default", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Modules # Errorstats # Cluster # Keyspace"},
-		{"all", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Modules # Commandstats # Errorstats # Latencystats # Cluster # Keyspace"},
-		{"EVERYTHING", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Modules # Commandstats # Errorstats # Latencystats # Cluster # Keyspace"},
+		{"", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Hotkeys # Modules # Errorstats # Cluster # Keyspace"},
+		{"default", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Hotkeys # Modules # Errorstats # Cluster # Keyspace"},
+		{"all", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Hotkeys # Modules # Commandstats # Errorstats # Latencystats # Cluster # Keyspace"},
+		{"EVERYTHING", "# Server # Clients # Memory # Persistence # Stats # Replication # CPU # Hotkeys # Modules # Commandstats # Errorstats # Latencystats # Cluster # Keyspace"},
 		{"keyspace CPU cpu", "# CPU # Keyspace"},
 		{"nosuch", ""},
 	} {

@@ -49,6 +49,7 @@ type sampler struct {
 // Tick takes a sample; the server's cron calls it ten times a second.
 func (ob *Observer) Tick() {
 	now := ob.o.Engine.Clock.Now()
+	ob.hot.tick()
 	used := ob.used(ob.buffers())
 	for {
 		peak := ob.peak.Load()

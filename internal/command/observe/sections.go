@@ -32,6 +32,9 @@ func (ob *Observer) collectOwn(s *stats.Set) {
 		s.Counter("used_cpu_sys", stats.Float(system.Seconds(), 6).In(stats.UnitSeconds), "Processor time in the kernel.")
 		s.Counter("used_cpu_user", stats.Float(user.Seconds(), 6).In(stats.UnitSeconds), "Processor time of the process itself.")
 	}
+	if s.Begin(stats.HotKeys) {
+		ob.hot.collect(s)
+	}
 	if s.Begin(stats.LatencyStats) {
 		ob.latencyStats(s)
 	}

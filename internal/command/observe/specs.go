@@ -17,6 +17,11 @@ func (ob *Observer) Specs() []*command.Spec {
 		return &command.Spec{Name: name, Group: server, Since: since, Arity: arity, Syntax: syntax, Complexity: complexity, Summary: summary,
 			Flags: operator | command.NoScript, Tips: tips, Run: run}
 	}
+	oneNode := []string{"request_policy:special"}
+	hotkeys := func(name string, arity int, syntax, summary string, tips []string, run func(*command.Ctx)) *command.Spec {
+		return &command.Spec{Name: name, Group: server, Since: "8.6.0", Arity: arity, Syntax: syntax, Complexity: "O(1)", Summary: summary,
+			Flags: command.Session | command.Admin | command.NoScript, Tips: tips, Run: run}
+	}
 	help := func(since string, run func(*command.Ctx)) *command.Spec {
 		return &command.Spec{Name: "help", Group: server, Since: since, Arity: 2, Complexity: "O(1)", Summary: "Describes the subcommands.",
 			Flags: anyone, Run: run}
@@ -63,6 +68,17 @@ func (ob *Observer) Specs() []*command.Spec {
 				latency("latest", "2.8.13", 2, "", "O(1)", "Returns the last sample of every event.", allNodes, ob.latencyLatest),
 				latency("reset", "2.8.13", -2, "[event...]", "O(1)", "Forgets samples.", []string{"request_policy:all_nodes", "response_policy:agg_sum"}, ob.latencyReset),
 				help("2.8.13", latencyHelp),
+			}},
+		{Name: "hotkeys", Group: server, Since: "8.6.0", Arity: -2, Complexity: "Depends on the subcommand.", Flags: command.Session,
+			Summary: "Commands that find the keys with the most CPU time or network traffic.",
+			Subs: []*command.Spec{
+				hotkeys("start", -2, "METRICS {metrics: count [CPU] [NET]} [COUNT k:integer] [DURATION seconds] [SAMPLE ratio:integer] [SLOTS {slots: count slot...}]",
+					"Starts to measure the cost of each key.", oneNode, ob.hot.start),
+				hotkeys("stop", 2, "", "Stops measuring, and keeps the results.", oneNode, ob.hot.stop),
+				hotkeys("get", 2, "", "Returns the keys with the highest cost.",
+					[]string{"nondeterministic_output", "request_policy:special", "response_policy:special"}, ob.hot.get),
+				hotkeys("reset", 2, "", "Discards the results.", oneNode, ob.hot.reset),
+				help("8.6.1", hotkeysHelp),
 			}},
 		{Name: "memory", Group: server, Since: "4.0.0", Arity: -2, Complexity: "Depends on the subcommand.", Flags: command.Session,
 			Summary: "Commands about memory.",

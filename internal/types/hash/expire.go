@@ -11,7 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/types/collection"
 )
 
-// Hash fields that expire, as in Redis 7.4 and 8.0, with the options of Valkey 9. Where the
+// Hash fields that expire, as in Redis 8, with the options of Valkey 9. Where the
 // two disagree, as about error texts, the dialect decides. Propagated commands have
 // absolute times and name only the fields that were changed. A time in the past deletes the
 // field.
@@ -73,7 +73,6 @@ const (
 	errFieldsZero    = "ERR Parameter `numFields` should be greater than 0"
 	errFieldsValkey  = "ERR numfields should be greater than 0 and match the provided number of fields"
 	errFieldTimeNeg  = "ERR invalid expire time, must be >= 0"
-	errFieldTimeTwo  = "ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified"
 	errFieldCondsTwo = "ERR Only one of FXX or FNX arguments can be specified"
 )
 
@@ -228,24 +227,12 @@ func hexpire(c *command.Ctx, unit int64, absolute bool) {
 	if lacksFields(c) || !writeHash(c, o) {
 		return
 	}
-	nx, xx, gt, lt := false, false, false, false
-	from := 3
-conditions:
-	for ; from < len(c.Argv) && (from == 3 || c.Env.Valkey || c.Expire == command.ExpireIgnore); from++ { // Redis takes one
-		switch w := c.Argv[from]; {
-		case command.Word(w, "nx"):
-			nx = true
-		case command.Word(w, "xx"):
-			xx = true
-		case command.Word(w, "gt"):
-			gt = true
-		case command.Word(w, "lt"):
-			lt = true
-		default:
-			break conditions
-		}
-	}
+	var opt expireOptions
+	a := c.ArgsFrom(3)
+	opt.read(c, a)
+	nx, xx, gt, lt, fields := opt.nx, opt.xx, opt.gt, opt.lt, opt.fields
 	switch {
+	case !combinesConditions(c):
 	case nx && (xx || gt || lt):
 		c.Error(command.ErrExpireNX)
 		return
@@ -254,11 +241,7 @@ conditions:
 		return
 	}
 	at, ok := fieldTime(c, 2, unit, absolute)
-	if !ok {
-		return
-	}
-	fields, ok := fieldList(c, from, errFieldsZero)
-	if !ok {
+	if !ok || !a.Done() {
 		return
 	}
 	if !o.Exists() {
@@ -287,8 +270,8 @@ conditions:
 	if len(changed) > 0 {
 		c.Changed(1, "hexpire")
 		head := [][]byte{[]byte("HPEXPIREAT"), c.Argv[1], strconv.AppendInt(nil, max(at, 1), 10)}
-		if from == 4 {
-			head = append(head, c.Argv[3])
+		if opt.conditions == 1 {
+			head = append(head, opt.condition)
 		}
 		propagateFields(c, head, changed)
 	}
@@ -362,45 +345,6 @@ func hpersist(c *command.Ctx) {
 	}
 }
 
-// fieldExpiry is the option of HGETEX and HSETEX that says when fields expire.
-type fieldExpiry struct {
-	set  bool
-	at   int64
-	arg  int  // position of the option's name
-	keep bool // KEEPTTL, or PERSIST
-}
-
-// parse reads the option at argument i and returns the position after it. It returns i if
-// there is no option, and 0 if it has replied with an error. last is the one option that
-// has no time.
-func (e *fieldExpiry) parse(c *command.Ctx, i int, last string) int {
-	unit, absolute := int64(1), false
-	switch w := c.Argv[i]; {
-	case command.Word(w, "ex"):
-		unit = 1000
-	case command.Word(w, "px"):
-	case command.Word(w, "exat"):
-		unit, absolute = 1000, true
-	case command.Word(w, "pxat"):
-		absolute = true
-	case command.Word(w, last):
-		e.keep, e.arg = true, i
-		return i + 1
-	default:
-		return i
-	}
-	ok := false
-	if i+1 >= len(c.Argv) {
-		c.Error(command.WrongArity(c.Spec.Full))
-		return 0
-	}
-	if e.at, ok = fieldTime(c, i+1, unit, absolute); !ok {
-		return 0
-	}
-	e.set, e.arg = true, i
-	return i + 2
-}
-
 // lacksFields reports whether Valkey refuses the command, before it looks at any option, for
 // having no FIELDS with a number behind it. Then it has replied.
 func lacksFields(c *command.Ctx) bool {
@@ -416,19 +360,11 @@ func hgetex(c *command.Ctx) {
 	if lacksFields(c) || !writeHash(c, o) {
 		return
 	}
-	var e fieldExpiry
-	i := e.parse(c, 2, "persist")
-	switch {
-	case i == 0:
-		return
-	case i+1 >= len(c.Argv):
-		c.Error(command.WrongArity(c.Spec.Full))
+	var e valueOptions
+	if !e.read(c, false) {
 		return
 	}
-	fields, ok := fieldList(c, i, errFieldsInt)
-	if !ok {
-		return
-	}
+	fields := e.fields
 	c.NoPropagate()
 	c.Array(len(fields))
 	if !o.Exists() {
@@ -477,65 +413,13 @@ func hgetex(c *command.Ctx) {
 
 func hsetex(c *command.Ctx) {
 	o := c.Obj(0)
-	if lacksFields(c) || !writeHash(c, o) {
+	var e valueOptions
+	// Valkey checks the type first, and Redis the options.
+	if lacksFields(c) || c.Env.Valkey && !writeHash(c, o) || !e.read(c, true) || !c.Env.Valkey && !writeHash(c, o) {
 		return
 	}
-	var e fieldExpiry
-	fnx, fxx := false, false
-	nx, xx := 0, 0 // positions
-	i := 2
-	for i < len(c.Argv) && !command.Word(c.Argv[i], "fields") {
-		switch w := c.Argv[i]; {
-		case command.Word(w, "fnx"), command.Word(w, "fxx"):
-			if fnx || fxx {
-				c.Error(c.Env.Say(errFieldCondsTwo, command.ErrSyntax))
-				return
-			}
-			fnx = command.Word(w, "fnx")
-			fxx = !fnx
-			i++
-		case command.Word(w, "nx"):
-			nx, i = i, i+1
-		case command.Word(w, "xx"):
-			xx, i = i, i+1
-		default:
-			had := e.set || e.keep
-			next := e.parse(c, i, "keepttl")
-			switch {
-			case next == 0:
-				return
-			case next == i:
-				c.Error(c.Env.Say("ERR unknown argument: "+string(w), command.ErrSyntax))
-				return
-			case had && c.Expire != command.ExpireIgnore: // where a client gave two, Valkey's stream has EX and PXAT
-				c.Error(c.Env.Say(errFieldTimeTwo, command.ErrSyntax))
-				return
-			}
-			i = next
-		}
-	}
-	if i+2 > len(c.Argv) {
-		c.Error(errFieldsWord)
-		return
-	}
-	n, ok := command.ParseInt(c.Argv[i+1])
-	pairs := c.Argv[i+2:]
-	switch {
-	case !ok && c.Env.Valkey:
-		c.Error(command.ErrNotInteger)
-		return
-	case !ok || n < 1 || n > math.MaxInt32:
-		c.Error(c.Env.Say("ERR invalid number of fields", errFieldsValkey))
-		return
-	case int(n)*2 != len(pairs):
-		c.Error(c.Env.Say(command.WrongArity(c.Spec.Full), errFieldsValkey))
-		return
-	}
-	if nx != 0 && xx != 0 {
-		c.Error(command.ErrSyntax)
-		return
-	}
-	if nx != 0 && o.Exists() || xx != 0 && !o.Exists() {
+	pairs, fnx, fxx := e.fields, e.fnx, e.fxx
+	if e.nx && o.Exists() || e.xx && !o.Exists() {
 		c.NoPropagate()
 		c.Int(0)
 		return
@@ -573,20 +457,18 @@ func hsetex(c *command.Ctx) {
 	}
 	settleFields(o)
 	c.Changed(1, "hset")
-	c.Dirty += n - 1
-	if e.set {
+	c.Dirty += int64(len(pairs)/2 - 1)
+	// The conditions have held, so they are left out. Redis 8.0 and Valkey need the fields last.
+	var at, count [20]byte
+	name, key, n := []byte("HSETEX"), c.Argv[1], strconv.AppendInt(count[:0], int64(len(pairs)/2), 10)
+	switch {
+	case e.set:
 		c.Notify(1, "hexpire")
-		c.Argv[e.arg] = []byte("PXAT") // the log has the absolute time
-		c.Argv[e.arg+1] = strconv.AppendInt(nil, max(e.at, 1), 10)
-	}
-	if nx != 0 || xx != 0 || c.Env.Valkey && (fnx || fxx) { // the conditions have held, and Redis does not know all
-		var expiry [][]byte
-		if e.set {
-			expiry = c.Argv[e.arg : e.arg+2]
-		} else if e.keep {
-			expiry = c.Argv[e.arg : e.arg+1]
-		}
-		c.Propagate(slices.Concat(c.Argv[:2], expiry, c.Argv[i:])...)
+		c.PropagateWith(pairs, name, key, []byte("PXAT"), strconv.AppendInt(at[:0], max(e.at, 1), 10), []byte("FIELDS"), n)
+	case e.keep:
+		c.PropagateWith(pairs, name, key, []byte("KEEPTTL"), []byte("FIELDS"), n)
+	default:
+		c.PropagateWith(pairs, name, key, []byte("FIELDS"), n)
 	}
 	c.Int(1)
 }

@@ -1,10 +1,8 @@
 package str
 
 import (
-	"bytes"
 	"math"
 	"math/bits"
-	"slices"
 
 	"github.com/skeindb/skein/internal/base/bitvec"
 	"github.com/skeindb/skein/internal/command"
@@ -29,7 +27,7 @@ func bitmapSpecs() []*command.Spec {
 			Summary: "Finds the first bit that is set, or clear, in a string value.", Syntax: "key bit [range: start [end-unit-block: end [unit@7.0.0: BYTE | BIT]]]",
 			Flags: command.ReadOnly, Keys: command.OneKey(command.RO | command.Access), Run: bitpos},
 		{Name: "bitop", Group: bitmapGroup, Since: "2.6.0", Arity: -4, Complexity: "O(N), N being the length of all sources.",
-			Summary: "Combines string values bit by bit and stores the result.", Syntax: "<operation: AND | OR | XOR | NOT> destkey key...",
+			Summary: "Combines string values bit by bit and stores the result.", Syntax: "<operation: AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key...",
 			Flags: command.Write | command.DenyOOM,
 			Keys: []command.KeySpec{{Flags: command.OW | command.Update, Index: 2, Step: 1},
 				{Flags: command.RO | command.Access, Index: 3, Last: -1, Step: 1}}, Run: bitop},
@@ -265,80 +263,6 @@ func findBit(b []byte, set bool, first, last int64) int64 {
 		}
 	}
 	return -1
-}
-
-func bitop(c *command.Ctx) {
-	op := c.Argv[1]
-	var combine func(dst, src []byte)
-	not := false
-	switch {
-	case command.Word(op, "and"):
-		combine = bitvec.And
-	case command.Word(op, "or"):
-		combine = bitvec.Or
-	case command.Word(op, "xor"):
-		combine = bitvec.Xor
-	case command.Word(op, "not"):
-		not = true
-	default:
-		c.Error(command.ErrSyntax)
-		return
-	}
-	if not && len(c.Argv) != 4 {
-		c.Error("ERR BITOP NOT must be called with a single source key.")
-		return
-	}
-	o := c.Obj(0)
-	n := 0
-	for i := 3; i < len(c.Argv); i++ {
-		if !findString(c, i, o) {
-			return
-		}
-		if o.Exists() {
-			n = max(n, len(o.Bytes()))
-		}
-	}
-	dst := c.Obj(1)
-	exists := c.FindWrite(2, dst)
-	if n == 0 {
-		if exists {
-			c.Delete(dst)
-			c.Changed(2, "del")
-		}
-		c.Int(0)
-		return
-	}
-	need := int64(n)
-	if !c.Claim(need) {
-		return
-	}
-	defer c.Unclaim(need)
-	var res []byte
-	aside := slices.ContainsFunc(c.Argv[3:], func(key []byte) bool { return bytes.Equal(key, c.Argv[2]) })
-	if aside { // the destination is one of the sources
-		res = make([]byte, n)
-	} else {
-		res = newString(c, 2, dst, n, store.Raw, 0)
-	}
-	for i := 3; i < len(c.Argv); i++ {
-		var src []byte
-		if c.Peek(i, o) {
-			src = o.Bytes()
-		}
-		if i == 3 {
-			clear(res[copy(res, src):])
-		} else {
-			combine(res, src)
-		}
-	}
-	if not {
-		bitvec.Not(res)
-	}
-	if aside {
-		putString(c, 2, dst, res, store.Raw, 0)
-	}
-	c.Changed(2, "set")
-	c.Int(int64(n))
 }
 
 // bitType is the type of an integer in BITFIELD: i1..i64, u1..u63.

@@ -1,7 +1,6 @@
 package str
 
 import (
-	"bytes"
 	"math"
 	"strconv"
 
@@ -16,7 +15,7 @@ func stringSpecs() []*command.Spec {
 			Flags: command.ReadOnly | command.Fast, Keys: command.OneKey(command.RO | command.Access), Run: get},
 		{Name: "set", Group: stringGroup, Since: "1.0.0", Arity: -3, Complexity: "O(1)",
 			Summary: "Sets the string value of a key, whatever it held before, and optionally its expiry.",
-			Syntax:  "key value [condition: NX@2.6.12 | XX@2.6.12 | IFEQ comparison-value@8.1.0] [GET@6.2.0] [expiration: EX seconds@2.6.12 | PX milliseconds@2.6.12 | EXAT unix-time-seconds@6.2.0 | PXAT unix-time-milliseconds@6.2.0 | KEEPTTL@6.0.0]",
+			Syntax:  "key value [condition: NX@2.6.12 | XX@2.6.12 | IFEQ ifeq-value@8.4.0 | IFNE ifne-value@8.4.0 | IFDEQ ifdeq-digest:integer@8.4.0 | IFDNE ifdne-digest:integer@8.4.0] [GET@6.2.0] [expiration: EX seconds@2.6.12 | PX milliseconds@2.6.12 | EXAT unix-time-seconds@6.2.0 | PXAT unix-time-milliseconds@6.2.0 | KEEPTTL@6.0.0]",
 			Flags:   command.Write | command.DenyOOM,
 			Keys:    command.OneKey(command.RW | command.Access | command.Update | command.VariableFlags), Run: set},
 		{Name: "getset", Group: stringGroup, Since: "1.0.0", Deprecated: "6.2.0 SET with GET", Arity: 3, Complexity: "O(1)",
@@ -64,6 +63,13 @@ func stringSpecs() []*command.Spec {
 		{Name: "delifeq", Group: stringGroup, Since: "9.0.0", Arity: 3, Complexity: "O(1)",
 			Summary: "Deletes a key if its string value is the one given.", Syntax: "key value",
 			Flags: command.Write | command.Fast, Keys: command.OneKey(command.RM | command.Delete), Run: delifeq},
+		{Name: "delex", Group: stringGroup, Since: "8.4.0", Arity: -2, Complexity: "O(N), N being the length of the value.",
+			Summary: "Deletes a key, optionally only if its string value or the digest of that value meets a condition.",
+			Syntax:  "key [condition: IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest:integer | IFDNE ifdne-digest:integer]",
+			Flags:   command.Write | command.Fast, Keys: command.OneKey(command.RW | command.Delete | command.VariableFlags), Run: delex},
+		{Name: "digest", Group: stringGroup, Since: "8.4.0", Arity: 2, Complexity: "O(N), N being the length of the value.",
+			Summary: "Returns the XXH3 hash of a string value.", Syntax: "key",
+			Flags: command.ReadOnly | command.Fast, Keys: command.OneKey(command.RO | command.Access), Run: digest},
 		{Name: "append", Group: stringGroup, Since: "2.0.0", Arity: 3,
 			Complexity: "O(M), M being the length of what is appended: growing strings are given spare room.",
 			Summary:    "Appends to the string value of a key; creates the key if there is none.", Syntax: "key value",
@@ -107,6 +113,11 @@ func stringSpecs() []*command.Spec {
 			Summary: "Adds a floating-point number to the value of a key; a missing key counts as 0.", Syntax: "key increment:double",
 			Flags: command.Write | command.DenyOOM | command.Fast,
 			Keys:  command.OneKey(command.RW | command.Access | command.Update), Run: incrbyfloat},
+		{Name: "increx", Group: stringGroup, Since: "8.8.0", Arity: -2, Complexity: "O(1)",
+			Summary: "Adds a number to the value of a key within bounds, and sets or removes its expiry.",
+			Syntax:  "key [increment: BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound] [expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX]",
+			Flags:   command.Write | command.DenyOOM | command.Fast,
+			Keys:    command.OneKey(command.RW | command.Access | command.Update), Run: increx},
 		{Name: "lcs", Group: stringGroup, Since: "7.0.0", Arity: -3,
 			Complexity: "O(N*M), N and M being the lengths of the strings.",
 			Summary:    "Finds the longest common subsequence of two string values.",
@@ -225,8 +236,10 @@ func set(c *command.Ctx) {
 		return
 	}
 	var x expiry
-	var nx, xx, ifeq, wantOld, keepTTL bool
-	var want []byte // with ifeq
+	var cond condition
+	var nx, xx, wantOld, keepTTL bool
+	// Redis lets NX or XX follow a condition, and lets a condition be repeated.
+	strict := c.Env.Valkey && c.Expire != command.ExpireIgnore
 	a := c.ArgsFrom(3)
 	for a.More() {
 		switch {
@@ -234,17 +247,16 @@ func set(c *command.Ctx) {
 			nx = true
 		case a.Is("xx"):
 			xx = true
-		case !ifeq && a.Left() > 1 && a.Is("ifeq"):
-			ifeq, want = true, a.Next()
 		case a.Is("get"):
 			wantOld = true
 		case a.Is("keepttl"):
 			keepTTL = true
 		case x.read(a):
+		case !nx && !xx && !(strict && cond.given()) && cond.read(a):
 		default:
 			a.Syntax()
 		}
-		if nx && xx || ifeq && (nx || xx) || keepTTL && x.given {
+		if nx && xx || strict && cond.given() && (nx || xx) || keepTTL && x.given {
 			a.Syntax()
 		}
 	}
@@ -260,20 +272,25 @@ func set(c *command.Ctx) {
 	}
 
 	o := c.Obj(0)
-	equal := true
-	if wantOld || ifeq {
+	holds := true
+	if wantOld || cond.given() {
 		if !findString(c, 1, o) {
 			return
 		}
-		equal = !ifeq || o.Exists() && bytes.Equal(o.Bytes(), want)
+		if cond.given() {
+			if o.Exists() && !cond.valid(c) {
+				return
+			}
+			holds = cond.holds(o)
+		}
 		if wantOld && o.Exists() {
 			c.Bulk(o.Bytes())
 		} else if wantOld {
 			c.Null()
 		}
 	}
-	exists := equal && c.FindWrite(1, o)
-	if nx && exists || xx && !exists || !equal {
+	exists := holds && c.FindWrite(1, o)
+	if nx && exists || xx && !exists || !holds {
 		if !wantOld {
 			c.Null()
 		}
@@ -298,7 +315,7 @@ func set(c *command.Ctx) {
 		if len(c.Argv) > 5 || !x.absolute || x.unit != 1 { // SET k v PXAT n is what is sent anyway
 			propagateSetAt(c, v, expireAt)
 		}
-	} else if ifeq { // most servers do not know this option
+	} else if cond.given() { // older servers do not know the conditions
 		propagateSet(c, c.Argv[1], v, keepTTL)
 	} else if wantOld {
 		propagateWithoutGet(c)
@@ -500,15 +517,15 @@ func msetex(c *command.Ctx) {
 	n, ok := command.ParseInt(c.Argv[1])
 	switch {
 	case !ok || n < 1 || n > math.MaxInt32:
-		c.Error("ERR invalid numkeys value or out of range")
+		c.Error(c.Env.Say("ERR invalid numkeys value", "ERR invalid numkeys value or out of range"))
 		return
 	case 2+2*n > int64(len(c.Argv)):
-		c.Error(command.ErrSyntax)
+		c.Error(c.Env.Say("ERR wrong number of key-value pairs", command.ErrSyntax))
 		return
 	}
 	end := 2 + 2*int(n)
 	nx, xx, keep := false, false, false
-	x := expiry{last: c.Expire == command.ExpireIgnore} // where a client gave two, Valkey's stream has EX and PXAT
+	x := expiry{last: c.Expire == command.ExpireIgnore} // where a client gave two, a primary's stream has EX and PXAT
 	a := c.ArgsFrom(end)
 	for a.More() {
 		switch {
@@ -549,9 +566,14 @@ func msetex(c *command.Ctx) {
 			until = o.ExpireAt()
 		}
 		putString(c, i, o, v, stringLayout(v), until)
+		if x.given && !c.Env.Valkey {
+			c.Notify(i, "expire")
+		}
 		c.Changed(i, "set")
 		if x.given {
-			c.Notify(i, "expire")
+			if c.Env.Valkey {
+				c.Notify(i, "expire")
+			}
 			var tmp [20]byte
 			c.Propagate([]byte("SET"), k, v, []byte("PXAT"), strconv.AppendInt(tmp[:0], at, 10))
 		} else if keep {
@@ -559,23 +581,8 @@ func msetex(c *command.Ctx) {
 		}
 	}
 	if !x.given && !keep {
-		c.Propagate(append([][]byte{[]byte("MSET")}, c.Argv[2:end]...)...)
+		c.PropagateWith(c.Argv[2:end], []byte("MSET"))
 	}
-	c.Int(1)
-}
-
-func delifeq(c *command.Ctx) {
-	o := c.Obj(0)
-	if !findString(c, 1, o) {
-		return
-	}
-	if !o.Exists() || !bytes.Equal(o.Bytes(), c.Argv[2]) {
-		c.Int(0)
-		return
-	}
-	c.Delete(o)
-	c.Changed(1, "del")
-	c.Propagate([]byte("DEL"), c.Argv[1])
 	c.Int(1)
 }
 

@@ -19,7 +19,7 @@ func zsetOpSpecs() []*command.Spec {
 		inter = "O(N*K+M*log(M)), N being the number of members of the smallest set, K the number of sets, M that of members of the result."
 		diff  = "O(N*K+M*log(M)), N being the number of members of the first set, K the number of sets, M that of members of the result."
 
-		weights = " [WEIGHTS weight:integer...] [AGGREGATE <aggregate: SUM | MIN | MAX>]"
+		weights = " [WEIGHTS weight:integer...] [AGGREGATE <aggregate: SUM | MIN | MAX | COUNT@8.8.0>]"
 		keys    = "numkeys key..."
 		stored  = command.Write | command.DenyOOM
 	)
@@ -71,6 +71,7 @@ const (
 type zsource struct {
 	o      store.Obj
 	weight float64
+	counts bool // AGGREGATE COUNT: every score is taken as 1
 }
 
 func (s *zsource) len() int {
@@ -92,7 +93,12 @@ func (s *zsource) each(visit func(member ds.Elem, score float64) bool) {
 }
 
 // weighted returns the score multiplied by the weight; infinity times 0 is 0.
-func (s *zsource) weighted(score float64) float64 { return notNaN(s.weight * score) }
+func (s *zsource) weighted(score float64) float64 {
+	if s.counts {
+		return s.weight
+	}
+	return notNaN(s.weight * score)
+}
 
 func notNaN(f float64) float64 {
 	if math.IsNaN(f) {
@@ -136,6 +142,7 @@ func zsetOp(c *command.Ctx, op zop, stored bool) {
 	}
 
 	aggregate, scores, limit := zaggregate(zsum), false, int64(0)
+	counts := false
 	combines := op == zunion || op == zinter
 	a := c.ArgsFrom(at + 1 + int(n))
 	for a.More() {
@@ -149,8 +156,9 @@ func zsetOp(c *command.Ctx, op zop, stored bool) {
 				sources[i].weight = w
 			}
 		case combines && a.Left() > 1 && a.Is("aggregate"):
+			counts = a.Is("count")
 			switch {
-			case a.Is("sum"):
+			case counts, a.Is("sum"):
 				aggregate = zsum
 			case a.Is("min"):
 				aggregate = zmin
@@ -171,6 +179,10 @@ func zsetOp(c *command.Ctx, op zop, stored bool) {
 	}
 	if !a.Done() {
 		return
+	}
+
+	for i := range sources {
+		sources[i].counts = counts
 	}
 
 	var r zsetResult
@@ -199,6 +211,10 @@ func zsetOp(c *command.Ctx, op zop, stored bool) {
 		}
 		return bytes.Compare(a.member, b.member)
 	})
+	if stored && namesCount(c.Argv[at+1+int(n):]) { // older servers do not know the option
+		r.storeAsZadds(c, 1, c.Spec.Name)
+		return
+	}
 	if stored {
 		r.store(c, 1, c.Spec.Name)
 		return
@@ -207,6 +223,11 @@ func zsetOp(c *command.Ctx, op zop, stored bool) {
 	for _, e := range r.entries {
 		zsetReplyMember(c, ds.Elem{Str: e.member}, e.score, scores, c.RESP3())
 	}
+}
+
+// namesCount reports whether options have AGGREGATE COUNT, even if a later AGGREGATE replaces it.
+func namesCount(options [][]byte) bool {
+	return slices.ContainsFunc(options, func(arg []byte) bool { return command.Word(arg, "count") })
 }
 
 // bySize sorts sources by their number of members. The order matters, because sums of

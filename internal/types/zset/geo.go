@@ -630,12 +630,5 @@ func (q *geoQuery) store(c *command.Ctx, o *store.Obj) {
 	if !q.mayStore {
 		event = "geosearchstore"
 	}
-	effects := r.zadds(c, q.storeArg)
-	r.store(c, q.storeArg, event)
-	if c.Dirty != 0 {
-		c.Propagate(c.DelName(), c.Argv[q.storeArg])
-		for _, zadd := range effects {
-			c.Propagate(zadd...)
-		}
-	}
+	r.storeAsZadds(c, q.storeArg, event)
 }

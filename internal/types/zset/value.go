@@ -292,6 +292,18 @@ func (r *zsetResult) store(c *command.Ctx, i int, event string) {
 	c.Int(int64(len(r.entries)))
 }
 
+// storeAsZadds is store, propagated as a deletion and ZADD instead of the command itself.
+func (r *zsetResult) storeAsZadds(c *command.Ctx, i int, event string) {
+	effects := r.zadds(c, i)
+	if r.store(c, i, event); c.Dirty == 0 {
+		return
+	}
+	c.Propagate(c.DelName(), c.Argv[i])
+	for _, zadd := range effects {
+		c.Propagate(zadd...)
+	}
+}
+
 // zaddBatch is how many members are propagated with one ZADD.
 const zaddBatch = 1000
 
