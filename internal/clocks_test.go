@@ -18,7 +18,7 @@ import (
 const wallReadings = `
 	the clocks themselves: engine.New engine.Engine.nowAt engine.Engine.SyncClock bus.inMillis slotmove.Mover.now
 	shown as a time of day: acl.ACL.showLog admin.admin.ownDebugSubcommands admin.admin.time bus.ReplyEvents health.Picture.Text health.Watcher.keep engine.Session.showAny logfmt.appendTime
-	shown by INFO, LATENCY and the status page: observe.Observer.others observe.hotKeys.get observe.Observer.server observe.Recorder.Event
+	shown by INFO, LATENCY and the status page: observe.Observer.Attach observe.Observer.ResetStat observe.Observer.notePeak observe.Observer.others observe.hotKeys.get observe.Observer.server observe.Recorder.Event
 	LASTSAVE: persist.New persist.Saver.end persist.Saver.Collect
 	a forged message of the bus, in tests: forged.Peer.Entry
 	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase snapshot.Dataset.Write repl.transfer.write repl.peer.sendRest

@@ -14,7 +14,7 @@ import (
 type Env struct {
 	Table  *Table
 	limits atomic.Pointer[Limits]
-	events atomic.Uint32 // HearNew, HearMiss
+	events atomic.Uint32 // see SetEvents
 
 	// Valkey makes commands follow Valkey where it differs from Redis (the directive
 	// dialect). It does not change while the server runs.
@@ -35,19 +35,6 @@ type Env struct {
 	Copies Copies
 }
 
-// Events that are recorded only if somebody wants them: a new key, and a read of a missing
-// key.
-const (
-	HearNew = 1 << iota
-	HearMiss
-)
-
-// SetEvents sets which of those are recorded.
-func (e *Env) SetEvents(hear uint32) { e.events.Store(hear) }
-
-// EventMiss is the event of reading a missing key, which is not a change.
-const EventMiss = "keymiss"
-
 // Limits are the settings that handlers of data types obey.
 type Limits struct {
 	store.Limits                 // when a collection is packed
@@ -65,7 +52,8 @@ type Limits struct {
 	AnyDumpVersion           bool   // rdb-version-check relaxed
 	Zone                     string // availability-zone
 	ClusterMode              bool
-	CrossSlotPercent         int // percent of the commands that CountCrossSlot counts
+	SlotCPU, SlotNet         bool // what cluster-slot-stats-enabled selects
+	CrossSlotPercent         int  // percent of the commands that CountCrossSlot counts
 }
 
 // DefaultLimits returns the documented defaults.
@@ -98,6 +86,8 @@ type Change struct {
 	Slot  uint16
 	Key   []byte // a slice of an argument
 	Event string // name of the keyspace event
+	// Fields are the hash fields that the event is about, if somebody wants them (NameFields).
+	Fields *[][]byte
 }
 
 // Ctx is what one run of a command works with: arguments, keyspace, reply, and the record
@@ -314,7 +304,7 @@ func (c *Ctx) Find(i int, o *store.Obj) bool {
 	}
 	c.Hits++
 	if !c.NoTouch {
-		o.Touch(c.Second())
+		o.TouchRead(c.Second())
 	}
 	return true
 }
@@ -378,6 +368,14 @@ func (c *Ctx) FindWrite(i int, o *store.Obj) bool {
 	return true
 }
 
+// Write prepares a key that was looked up with Find to be changed.
+func (c *Ctx) Write(o *store.Obj) {
+	o.DB().Write(o)
+	if !c.NoTouch && o.DB().Store().AccessKind() == store.AccessWrite {
+		o.Touch(c.Second())
+	}
+}
+
 // Typed reports whether o is on no key or on one of type t. If not, it has replied
 // WRONGTYPE.
 func (c *Ctx) Typed(o *store.Obj, t store.TypeID) bool {
@@ -430,19 +428,19 @@ func (c *Ctx) Changed(i int, event string) {
 	}
 	c.Changes = c.Changes[:n+1]
 	ch := &c.Changes[n] // filled in place: a literal would be built on the stack and copied
-	ch.DB, ch.Slot, ch.Key, ch.Event = c.DB.Index(), c.key(i).Slot, c.Argv[i], event
+	ch.DB, ch.Slot, ch.Key, ch.Event, ch.Fields = c.DB.Index(), c.key(i).Slot, c.Argv[i], event, nil
 }
 
 // ChangedKey is Changed for a key that is not an argument itself. key must stay valid until
 // the run ends.
 func (c *Ctx) ChangedKey(db *store.DB, key []byte, event string) {
 	c.Dirty++
-	c.Changes = append(c.Changes, Change{db.Index(), hashslot.Slot(key), key, event})
+	c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: hashslot.Slot(key), Key: key, Event: event})
 }
 
 // Notify records a keyspace event without another change.
 func (c *Ctx) Notify(i int, event string) {
-	c.Changes = append(c.Changes, Change{c.DB.Index(), c.key(i).Slot, c.Argv[i], event})
+	c.Changes = append(c.Changes, Change{DB: c.DB.Index(), Slot: c.key(i).Slot, Key: c.Argv[i], Event: event})
 }
 
 // Propagate replaces the command in the log of effects with the given one. If it is called

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"bytes"
+
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -69,7 +71,11 @@ func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
 	db.Write(o)
 	layout := o.Impl().(store.ExpiringLayout)
 	del, event := layout.ReapNames()
+	var reaped [][]byte
 	n, empty := layout.Reap(o, c.Now, most, named, func(field []byte) {
+		if c.HearsFields() {
+			reaped = append(reaped, bytes.Clone(field))
+		}
 		if c.LogOn {
 			c.Effects = resp.AppendCommand(c.Effects, []byte(del), key, field)
 			c.NEffects++
@@ -80,6 +86,7 @@ func (c *Ctx) reapFields(o *store.Obj, most int, named [][]byte) {
 	}
 	c.ExpiredFields += int64(n)
 	c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: slot, Key: key, Event: event})
+	c.NameFields(reaped, 1)
 	if empty {
 		db.Delete(o)
 		c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: slot, Key: key, Event: "del"})

@@ -135,7 +135,7 @@ func (s *Server) replSettings() repl.Settings {
 		SkipModules: c.SkipModules(), AnyVersion: c.AnyRDBVersion(),
 		Swap:            c.ReplDisklessLoad.Get() == config.DisklessSwapDB,
 		SocketWhenEmpty: c.ReplDisklessLoad.Get() == config.DisklessOnEmptyDB,
-		LoadFromSocket:  c.ReplDisklessLoad.Get() == config.DisklessFlushFirst,
+		LoadFromSocket:  c.ReplDisklessLoad.Get() == config.DisklessFlushFirst || c.ReplDisklessLoad.Get() == config.DisklessFlushDB,
 		Announced:       c.ReplicaAnnounced.Get(), Priority: int(c.ReplicaPriority.Get()),
 		Compress: c.RDBCompression.Get(), Checksum: c.RDBChecksum.Get(),
 	}

@@ -53,7 +53,7 @@ func (s *Server) followConfig() {
 			return nil
 		}, clusterDirectives(c)...)
 		follow(func() error {
-			s.engine.CountSlots(c.ClusterSlotStatsEnabled.Get())
+			s.engine.CountSlots(c.ClusterSlotStatsEnabled.Get()&(config.SlotStatsCPU|config.SlotStatsNet) != 0)
 			return nil
 		}, "cluster-slot-stats-enabled")
 	}
@@ -113,6 +113,8 @@ func limits(c *config.Config) *command.Limits {
 	l.LazyUserDel, l.LazyExpire = c.LazyfreeLazyUserDel.Get(), c.LazyfreeLazyExpire.Get()
 	l.LazyServerDel, l.LazyFlush = c.LazyfreeLazyServerDel.Get(), c.LazyfreeLazyUserFlush.Get()
 	l.Importing, l.AnyDumpVersion, l.Zone = c.ImportMode.Get(), c.AnyRDBVersion(), c.AvailabilityZone.Get()
+	slotStats := c.ClusterSlotStatsEnabled.Get()
+	l.SlotCPU, l.SlotNet = slotStats&config.SlotStatsCPU != 0, slotStats&config.SlotStatsNet != 0
 	if l.ClusterMode = c.ClusterEnabled.Get(); !l.ClusterMode {
 		l.CrossSlotPercent = int(c.ClusterCompatibilitySampleRatio.Get())
 	}

@@ -491,7 +491,9 @@ func TestNoAllocations(t *testing.T) {
 	w := newHarness(t)
 	for _, cmd := range []string{"GET k", "SET k value2", "SET k 1234567890", "SET n 5 EX 100", "SET n 5 XX", "INCR n", "DECRBY n 3",
 		"STRLEN k", "GETRANGE k 0 2", "EXISTS k", "TTL n", "EXPIRE n 100", "PERSIST n", "TYPE k", "MGET k n k", "MSET k v n 5",
-		"SETBIT b 7 1", "GETBIT b 7", "BITCOUNT b", "SETRANGE r 0 abc", "GETSET k v", "SETEX n 100 5", "DEL nokey"} {
+		"SETBIT b 7 1", "GETBIT b 7", "BITCOUNT b", "SETRANGE r 0 abc", "GETSET k v", "SETEX n 100 5", "DEL nokey",
+		"DIGEST k", "SET k v IFNE x", "SET k v IFDNE 0123456789abcdef", "DELEX k IFDEQ 0123456789abcdef", "INCREX n BYINT 2 UBOUND 99 SATURATE EX 100",
+		"MSETEX 2 k v n 5", "BITOP DIFF d k r", "BITOP ONE d k r b", "HSETEX h FIELDS 1 f v EX 100"} {
 		var argv [][]byte
 		for _, f := range strings.Fields(cmd) {
 			argv = append(argv, []byte(f))

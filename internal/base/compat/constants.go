@@ -35,6 +35,7 @@ var Constants = []Constant{
 	{stats.Server, "io_threads_active", stats.Gauge, zero, noIOThreads},
 
 	{stats.Memory, "allocator_muzzy", stats.Gauge, zeroBytes, "Pages that the kernel may reclaim count as released."},
+	{stats.Memory, "mem_clients_normal_shared", stats.Gauge, zeroBytes, "Replies share no memory with values."},
 	{stats.Memory, "active_defrag_running", stats.Gauge, zero, noDefrag},
 
 	{stats.Persistence, "current_cow_peak", stats.Gauge, zeroBytes, noFork},
@@ -55,6 +56,8 @@ var Constants = []Constant{
 	{stats.Stats, "dump_payload_sanitizations", stats.Counter, zero, "Skein checks every payload, and does not count the checks."},
 	{stats.Stats, "io_threaded_reads_processed", stats.Counter, zero, noIOThreads},
 	{stats.Stats, "io_threaded_writes_processed", stats.Counter, zero, noIOThreads},
+	{stats.Stats, "io_threaded_total_prefetch_batches", stats.Counter, zero, noIOThreads},
+	{stats.Stats, "io_threaded_total_prefetch_entries", stats.Counter, zero, noIOThreads},
 	{stats.Stats, "reply_buffer_shrinks", stats.Counter, zero, noResizing},
 	{stats.Stats, "reply_buffer_expands", stats.Counter, zero, noResizing},
 

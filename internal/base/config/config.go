@@ -114,7 +114,8 @@ type Config struct {
 	Databases, Hz                                                    Int
 	DynamicHz                                                        Bool
 	Dir                                                              Text // absolute; see Path
-	IOThreads, PrefetchBatchMaxSize                                  Int
+	VsetForceSingleThreaded, LazyExpireNestedArbitraryKeys           Bool
+	IOThreads, PrefetchBatchMaxSize, Lookahead                       Int
 	IOThreadsDoReads, IOThreadsAlwaysActive, JemallocBgThread        Bool
 	CopyReplyThreads, CopyReplySize, CopyReplySizeThreaded           Int
 	ClusterGossipPercent                                             Int
@@ -142,6 +143,8 @@ type Config struct {
 	LatencyTrackingInfoPercentiles                           Value[[]float64]
 	LatencyMonitorThreshold                                  Int // milliseconds; 0 = off
 	SlowlogLogSlowerThan                                     Int // microseconds; -1 = off
+	KeyMemoryHistograms                                      Bool
+	SlowlogEntryMaxArgc, SlowlogEntryMaxStringLen            Int
 	SlowlogMaxLen                                            Int
 	CommandlogRequestLargerThan, CommandlogReplyLargerThan   Int // bytes; -1 = off
 	CommandlogLargeRequestMaxLen, CommandlogLargeReplyMaxLen Int
@@ -179,6 +182,7 @@ type Config struct {
 	AppendOnly, NoAppendfsyncOnRewrite               Bool
 	AppendFilename, AppendDirname                    Text
 	AppendFsync                                      Enum[FsyncPolicy]
+	AOFLoadCorruptTailMaxSize                        Int
 	AOFLoadTruncated, AOFUseRDBPreamble              Bool
 	AOFTimestampEnabled, AOFRewriteIncrementalFsync  Bool
 	AOFDisableAutoGC                                 Bool
@@ -202,44 +206,45 @@ type Config struct {
 	PropagationErrorBehavior                                 Enum[int]
 
 	// Cluster.
-	ClusterEnabled                                                                                                  Bool
-	ClusterAnnounceClientPort, ClusterAnnounceClientTLSPort                                                         Int
-	ClusterDatabases                                                                                                Int
-	ClusterConfigSaveBehavior                                                                                       Enum[int]
-	SlotMigrationMaxFailoverReplBytes                                                                               Int
-	ClusterConfigFile                                                                                               Text
-	ClusterNodeTimeout                                                                                              Int // milliseconds
-	ClusterPort                                                                                                     Int // 0 = Port + 10000
-	ClusterAnnounceIP, ClusterAnnounceHostname                                                                      Text
-	ClusterAnnounceHumanNodename                                                                                    Text
-	ClusterAnnounceClientIPv4, ClusterAnnounceClientIPv6                                                            Text
-	ClusterAnnouncePort, ClusterAnnounceTLSPort                                                                     Int
-	ClusterAnnounceBusPort                                                                                          Int
-	ClusterPreferredEndpointType                                                                                    Enum[EndpointType]
-	ClusterReplicaValidityFactor, ClusterMigrationBarrier                                                           Int
-	ClusterReplicaNoFailover, ClusterAllowReplicaMigration                                                          Bool
-	ClusterRequireFullCoverage, ClusterAllowReadsWhenDown                                                           Bool
-	ClusterAllowPubsubshardWhenDown, ClusterSlotStatsEnabled, ClusterSafeWrites, ClusterSafeMixed, ClusterSafeAlone Bool
-	ClusterVoteSpacing, ClusterSlotlessFailover                                                                     Bool
-	ClusterModuleNoFailover, ClusterMigrateWaitsReplicas                                                            Bool
-	ClusterMoveGuard, ClusterACLSync                                                                                Bool
-	ClusterSyncSettings                                                                                             Text // names of directives
-	ClusterSafeReplicaTimeout                                                                                       Int  // milliseconds
-	ClusterSlotMigrationLogMaxLen                                                                                   Int
-	ClusterLinkSendbufLimit                                                                                         Int // bytes; 0 = none
-	ClusterPingInterval                                                                                             Int // milliseconds; 0 = derived
-	ClusterBlacklistTTL                                                                                             Int // seconds
-	ClusterManualFailoverTimeout                                                                                    Int // milliseconds
-	ClusterCompatibilitySampleRatio                                                                                 Int // percent
-	ClusterCrashDetection                                                                                           Enum[CrashEvidence]
-	ClusterRefusedPeriod                                                                                            Int  // milliseconds
-	ClusterElectionDelay                                                                                            Text // milliseconds, ElectionScaled or ElectionAuto
-	ClusterConnectByHostname                                                                                        Bool
-	ClusterWakeGuard, ClusterSyncGuard                                                                              Bool
-	ClusterStalePrimaryGuard, ClusterVoteOnceGuard                                                                  Bool
-	ClusterIDGuard                                                                                                  Bool
-	ClusterFreshElection, ClusterElectionFastRetry                                                                  Bool
-	ClusterLostDataGuard                                                                                            Bool
+	ClusterEnabled                                                                         Bool
+	ClusterAnnounceClientPort, ClusterAnnounceClientTLSPort                                Int
+	ClusterDatabases                                                                       Int
+	ClusterConfigSaveBehavior                                                              Enum[int]
+	SlotMigrationMaxFailoverReplBytes                                                      Int
+	ClusterConfigFile                                                                      Text
+	ClusterNodeTimeout                                                                     Int // milliseconds
+	ClusterPort                                                                            Int // 0 = Port + 10000
+	ClusterAnnounceIP, ClusterAnnounceHostname                                             Text
+	ClusterAnnounceHumanNodename                                                           Text
+	ClusterAnnounceClientIPv4, ClusterAnnounceClientIPv6                                   Text
+	ClusterAnnouncePort, ClusterAnnounceTLSPort                                            Int
+	ClusterAnnounceBusPort                                                                 Int
+	ClusterPreferredEndpointType                                                           Enum[EndpointType]
+	ClusterReplicaValidityFactor, ClusterMigrationBarrier                                  Int
+	ClusterReplicaNoFailover, ClusterAllowReplicaMigration                                 Bool
+	ClusterRequireFullCoverage, ClusterAllowReadsWhenDown                                  Bool
+	ClusterSlotStatsEnabled                                                                Value[SlotStats]
+	ClusterAllowPubsubshardWhenDown, ClusterSafeWrites, ClusterSafeMixed, ClusterSafeAlone Bool
+	ClusterVoteSpacing, ClusterSlotlessFailover                                            Bool
+	ClusterModuleNoFailover, ClusterMigrateWaitsReplicas                                   Bool
+	ClusterMoveGuard, ClusterACLSync                                                       Bool
+	ClusterSyncSettings                                                                    Text // names of directives
+	ClusterSafeReplicaTimeout                                                              Int  // milliseconds
+	ClusterSlotMigrationLogMaxLen                                                          Int
+	ClusterLinkSendbufLimit                                                                Int // bytes; 0 = none
+	ClusterPingInterval                                                                    Int // milliseconds; 0 = derived
+	ClusterBlacklistTTL                                                                    Int // seconds
+	ClusterManualFailoverTimeout                                                           Int // milliseconds
+	ClusterCompatibilitySampleRatio                                                        Int // percent
+	ClusterCrashDetection                                                                  Enum[CrashEvidence]
+	ClusterRefusedPeriod                                                                   Int  // milliseconds
+	ClusterElectionDelay                                                                   Text // milliseconds, ElectionScaled or ElectionAuto
+	ClusterConnectByHostname                                                               Bool
+	ClusterWakeGuard, ClusterSyncGuard                                                     Bool
+	ClusterStalePrimaryGuard, ClusterVoteOnceGuard                                         Bool
+	ClusterIDGuard                                                                         Bool
+	ClusterFreshElection, ClusterElectionFastRetry                                         Bool
+	ClusterLostDataGuard                                                                   Bool
 
 	// These fields are set by Loader, and constant once the server runs.
 	File    string     // absolute path of the file given at start; "" = none, so no REWRITE

@@ -79,6 +79,8 @@ func TestLinesAsRedis(t *testing.T) {
 	skip := map[string]string{
 		"loglevel foo":                     "7.2 knows one level more",
 		"repl-diskless-load x":             "Valkey knows one way more",
+		"maxmemory-policy lru":             "8.6 knows two policies more",
+		"notify-keyspace-events Q":         "8.8 knows more classes",
 		"shutdown-on-sigterm foo":          "Valkey knows two ways more",
 		"shutdown-on-sigterm force safe x": "Valkey knows two ways more",
 		"shutdown-on-sigint":               "Valkey knows two ways more",
@@ -266,7 +268,7 @@ func TestGet(t *testing.T) {
 		{"*time-limit busy-reply-threshold", "busy-reply-threshold lua-time-limit"},
 		{"maxmemory* MaxMemory", "MaxMemory maxmemory-clients maxmemory-eviction-tenacity maxmemory-policy maxmemory-samples"},
 		{"key-load-delay", "key-load-delay"},
-		{"key-*", ""},
+		{"key-load-*", ""},
 		{"nothing", ""},
 		{"sla[v]e-priority", "slave-priority"},
 	}

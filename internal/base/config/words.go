@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -91,9 +92,11 @@ const (
 	VolatileLFU
 	VolatileRandom
 	VolatileTTL
+	VolatileLRM
 	AllKeysLRU
 	AllKeysLFU
 	AllKeysRandom
+	AllKeysLRM
 	NoEviction
 )
 
@@ -123,6 +126,7 @@ const (
 	DisklessDisabled DisklessLoad = iota
 	DisklessOnEmptyDB
 	DisklessSwapDB
+	DisklessFlushDB // Redis's name for DisklessFlushFirst
 	DisklessFlushFirst
 )
 
@@ -138,13 +142,13 @@ const (
 )
 
 // evictionPolicies are the names of the EvictionPolicy values. INFO shows them too.
-var evictionPolicies = []string{"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
-	"allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction"}
+var evictionPolicies = []string{"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "volatile-lrm",
+	"allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-lrm", "noeviction"}
 
 func (p EvictionPolicy) String() string { return evictionPolicies[p] }
 
 // Volatile reports whether the policy evicts only keys that expire.
-func (p EvictionPolicy) Volatile() bool { return p <= VolatileTTL }
+func (p EvictionPolicy) Volatile() bool { return p <= VolatileLRM }
 
 // LFU reports whether the access field of a key counts uses rather than age.
 func (p EvictionPolicy) LFU() bool { return p == VolatileLFU || p == AllKeysLFU }
@@ -252,33 +256,82 @@ func outputLimits(v *Value[OutputLimits], def OutputLimits) kind {
 	}
 }
 
-// NotifyFlags selects the keyspace events that are published.
-type NotifyFlags uint16
+// SlotStats selects what CLUSTER SLOT-STATS counts besides keys.
+type SlotStats uint8
 
 const (
-	NotifyGeneric  NotifyFlags = 1 << iota // g
-	NotifyString                           // $
-	NotifyList                             // l
-	NotifySet                              // s
-	NotifyHash                             // h
-	NotifyZset                             // z
-	NotifyExpired                          // x
-	NotifyEvicted                          // e
-	NotifyStream                           // t
-	NotifyModule                           // d
-	NotifyArray                            // a
-	NotifyKeyspace                         // K, __keyspace@<db>__ channels
-	NotifyKeyevent                         // E, __keyevent@<db>__ channels
-	NotifyKeyMiss                          // m
-	NotifyNew                              // n
+	SlotStatsCPU SlotStats = 1 << iota
+	SlotStatsNet
+	SlotStatsMem // accepted, but memory is not counted by slot
 
-	NotifyAll = NotifyArray<<1 - 1 // A, every class but m and n
+	slotStatsAll = SlotStatsMem<<1 - 1
 )
 
-const notifyLetters = "g$lshzxetdaKEmn"
+func slotStats(v *Value[SlotStats]) kind {
+	names := []string{"no", "yes", "cpu", "net", "mem"}
+	values := []SlotStats{0, slotStatsAll, SlotStatsCPU, SlotStatsNet, SlotStatsMem}
+	return &setting[SlotStats]{cell: v, many: true, accepts: "yes, no, or any of cpu, net, mem",
+		read: func(args []string) (all SlotStats, err error) {
+			words := strings.Fields(strings.ToLower(strings.Join(args, " ")))
+			if len(words) == 0 {
+				return 0, wantOneOf(names)
+			}
+			for _, word := range words {
+				i := slices.Index(names, word)
+				if i < 0 {
+					return 0, wantOneOf(names)
+				}
+				all |= values[i]
+			}
+			return all, nil
+		},
+		show: func(all SlotStats) string {
+			if i := slices.Index(values, all); i >= 0 {
+				return names[i]
+			}
+			var words []string
+			for i, value := range values {
+				if value != 0 && all&value == value {
+					words = append(words, names[i])
+				}
+			}
+			return strings.Join(words, " ")
+		}}
+}
+
+// NotifyFlags selects the keyspace events that are published.
+type NotifyFlags uint32
+
+const (
+	NotifyGeneric          NotifyFlags = 1 << iota // g
+	NotifyString                                   // $
+	NotifyList                                     // l
+	NotifySet                                      // s
+	NotifyHash                                     // h
+	NotifyZset                                     // z
+	NotifyExpired                                  // x
+	NotifyEvicted                                  // e
+	NotifyStream                                   // t
+	NotifyModule                                   // d
+	NotifyArray                                    // a
+	NotifyOverwritten                              // o
+	NotifyTypeChanged                              // c
+	NotifyKeyspace                                 // K, __keyspace@<db>__ channels
+	NotifyKeyevent                                 // E, __keyevent@<db>__ channels
+	NotifyKeyMiss                                  // m
+	NotifyNew                                      // n
+	NotifySubkeyspace                              // S, __subkeyspace@<db>__ channels
+	NotifySubkeyevent                              // T, __subkeyevent@<db>__ channels
+	NotifySubkeyspaceItem                          // I, __subkeyspaceitem@<db>__ channels
+	NotifySubkeyspaceEvent                         // V, __subkeyspaceevent@<db>__ channels
+
+	NotifyAll = NotifyArray<<1 - 1 // A, every class but o, c, m and n
+)
+
+const notifyLetters = "g$lshzxetdaocKEmnSTIV"
 
 func notifyFlags(v *Value[NotifyFlags]) kind {
-	return &setting[NotifyFlags]{cell: v, accepts: "letters of AKEg$lshzxetmdna", show: NotifyFlags.String,
+	return &setting[NotifyFlags]{cell: v, accepts: "letters of AKEg$lshzxetmdnaocSTIV", show: NotifyFlags.String,
 		write: func(f NotifyFlags) string { return Quote(f.String()) },
 		read: one(func(s string) (NotifyFlags, error) {
 			f := NotifyFlags(0)
@@ -289,7 +342,7 @@ func notifyFlags(v *Value[NotifyFlags]) kind {
 				case j >= 0:
 					f |= 1 << j
 				default:
-					return 0, errors.New("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
+					return 0, errors.New("Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.")
 				}
 			}
 			return f, nil

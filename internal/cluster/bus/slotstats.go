@@ -14,6 +14,18 @@ import (
 // first need cluster-slot-stats-enabled.
 var slotMetrics = [...]string{"key-count", "cpu-usec", "network-bytes-in", "network-bytes-out"}
 
+// enabledMetrics returns the indexes in slotMetrics that cluster-slot-stats-enabled selects.
+func enabledMetrics(c *command.Ctx) []int {
+	metrics, l := []int{0}, c.Env.Limits()
+	if l.SlotCPU {
+		metrics = append(metrics, 1)
+	}
+	if l.SlotNet {
+		metrics = append(metrics, 2, 3)
+	}
+	return metrics
+}
+
 // slotStat is one slot of the reply, with its values in the order of slotMetrics.
 type slotStat struct {
 	slot   int
@@ -53,7 +65,7 @@ func (b *Bus) slotStatsRange(c *command.Ctx) {
 // slotStatsOrder handles ORDERBY: slots sorted by a metric, and by number if equal.
 func (b *Bus) slotStatsOrder(c *command.Ctx) {
 	metric := slices.IndexFunc(slotMetrics[:], func(name string) bool { return command.Word(c.Arg(3), name) })
-	if metric < 0 || metric > 0 && b.opt.Engine.SlotUsage(0) == nil {
+	if metric < 0 || !slices.Contains(enabledMetrics(c), metric) {
 		c.Error("ERR Unrecognized sort metric for ORDERBY.")
 		return
 	}
@@ -118,17 +130,14 @@ func (b *Bus) statsOf(first, last int) (stats []slotStat) {
 }
 
 func (b *Bus) replySlotStats(c *command.Ctx, stats []slotStat) {
-	n := len(slotMetrics)
-	if b.opt.Engine.SlotUsage(0) == nil {
-		n = 1
-	}
+	metrics := enabledMetrics(c)
 	c.Array(len(stats))
 	for _, s := range stats {
 		c.Array(2)
 		c.Int(int64(s.slot))
-		c.Map(n)
-		for i, name := range slotMetrics[:n] {
-			c.BulkString(name)
+		c.Map(len(metrics))
+		for _, i := range metrics {
+			c.BulkString(slotMetrics[i])
 			c.Int(s.values[i])
 		}
 	}

@@ -122,7 +122,7 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 	var changed [][]byte // for broadcasting clients
 	for i := range changes {
 		ch := &changes[i]
-		if ch.Event == command.EventMiss {
+		if ch.OnlyEvent() {
 			if in&interestNotify != 0 {
 				e.notifyEvent(by, ch)
 			}

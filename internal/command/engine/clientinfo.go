@@ -97,6 +97,11 @@ func (s *Session) appendFlags(dst []byte) []byte {
 	return dst
 }
 
+// Idle returns the time since the client's last command. Any goroutine.
+func (s *Session) Idle() time.Duration {
+	return time.Duration(max(0, s.e.nanos()-s.shown.active.Load()))
+}
+
 // FollowsRedirects reports whether the client has sent CLIENT CAPA redirect.
 func (s *Session) FollowsRedirects() bool { return s.shown.state.Load()&FlagRedirect != 0 }
 
@@ -106,7 +111,7 @@ func (s *Session) Info(me *Session) clientinfo.Info {
 	i := clientinfo.Info{
 		Valkey: e.Env.Valkey, ID: s.ID, Type: s.typeName(),
 		Addr: s.conn.RemoteAddr(), LocalAddr: s.conn.LocalAddr(), UnixSocket: s.conn.Unix(), FD: s.conn.FD(),
-		Age: max(0, e.Clock.Since(s.conn.Created())), Idle: time.Duration(max(0, e.nanos()-s.shown.active.Load())),
+		Age: max(0, e.Clock.Since(s.conn.Created())), Idle: s.Idle(),
 		Flags: string(s.appendFlags(nil)), DB: int(s.shown.db.Load()), Protocol: 2, Command: "NULL", Commands: s.shown.ran.Load(),
 		Queued: int(s.shown.queued.Load()), Watched: s.watcher.Len(), Redirect: track.Redirect,
 		QueuedBytes: s.shown.queuedSize.Load(), ReplyBuffer: s.shown.replyBuffer.Load(), Unsent: int64(s.conn.OutputPending()),

@@ -149,6 +149,8 @@ func (e *Engine) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64
 	e.dirty.Add(c.ExpiredFields + c.ExpiredKeys)
 	e.Stats.ExpiredFields.Add(c.ExpiredFields)
 	e.Stats.Expired.Add(c.ExpiredKeys)
+	e.Stats.ActiveExpiredFields.Add(c.ExpiredFields)
+	e.Stats.ActiveExpired.Add(c.ExpiredKeys)
 	c.ExpiredFields, c.ExpiredKeys = 0, 0
 	return done
 }

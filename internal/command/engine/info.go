@@ -48,9 +48,11 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	st := e.Stats
 	s.Counter("total_commands_processed", stats.Int(st.Commands.Load()), "Commands run.")
 	s.Counter("expired_keys", stats.Int(st.Expired.Load()), "Keys that have expired.")
+	s.Counter("expired_keys_active", stats.Int(st.ActiveExpired.Load()), "Expired keys that the periodic search has deleted.")
 	fields := stats.Int(st.ExpiredFields.Load())
 	s.Counter("expired_subkeys", fields, "Hash fields that have expired.") // the name in Redis
 	s.Counter("expired_fields", fields, "Hash fields that have expired.")  // the name in Valkey
+	s.Counter("expired_subkeys_active", stats.Int(st.ActiveExpiredFields.Load()), "Expired hash fields that the periodic search has deleted.")
 	s.Gauge("expired_stale_perc", stats.Float(st.StalePercent(), 2), "Share of keys that may have expired and are still there.")
 	s.Counter("expired_time_cap_reached_count", stats.Int(st.ExpireCapped.Load()), "Searches for expired keys that ran out of time.")
 	s.Counter("expire_cycle_cpu_milliseconds", stats.Millis(st.ExpireNanos.Load()/1e6), "Time spent on finding expired keys.")

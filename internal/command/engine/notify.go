@@ -14,25 +14,32 @@ import (
 // Classes of keyspace events, as the letters of notify-keyspace-events name
 // them.
 const (
-	NotifyKeyspace = 1 << iota // K
-	NotifyKeyevent             // E
-	NotifyGeneric              // g
-	NotifyString               // $
-	NotifyList                 // l
-	NotifySet                  // s
-	NotifyHash                 // h
-	NotifyZSet                 // z
-	NotifyExpired              // x
-	NotifyEvicted              // e
-	NotifyStream               // t
-	NotifyMiss                 // m
-	NotifyModule               // d
-	NotifyNew                  // n
-	NotifyArray                // a
-	notifyAll      = NotifyGeneric | NotifyString | NotifyList | NotifySet | NotifyHash | NotifyZSet | NotifyExpired | NotifyEvicted | NotifyStream | NotifyModule | NotifyArray
+	NotifyKeyspace         = 1 << iota // K
+	NotifyKeyevent                     // E
+	NotifyGeneric                      // g
+	NotifyString                       // $
+	NotifyList                         // l
+	NotifySet                          // s
+	NotifyHash                         // h
+	NotifyZSet                         // z
+	NotifyExpired                      // x
+	NotifyEvicted                      // e
+	NotifyStream                       // t
+	NotifyMiss                         // m
+	NotifyModule                       // d
+	NotifyNew                          // n
+	NotifyArray                        // a
+	NotifyOverwritten                  // o
+	NotifyTypeChanged                  // c
+	NotifySubkeyspace                  // S
+	NotifySubkeyevent                  // T
+	NotifySubkeyspaceItem              // I
+	NotifySubkeyspaceEvent             // V
+	notifyFields           = NotifySubkeyspace | NotifySubkeyevent | NotifySubkeyspaceItem | NotifySubkeyspaceEvent
+	notifyAll              = NotifyGeneric | NotifyString | NotifyList | NotifySet | NotifyHash | NotifyZSet | NotifyExpired | NotifyEvicted | NotifyStream | NotifyModule | NotifyArray
 )
 
-const notifyLetters = "KEg$lshzxetmdna"
+const notifyLetters = "KEg$lshzxetmdnaocSTIV"
 
 // ParseNotify reads the value of notify-keyspace-events.
 func ParseNotify(s string) (uint32, error) {
@@ -61,14 +68,21 @@ func (e *Engine) SetNotify(f uint32) {
 	if f&NotifyMiss != 0 {
 		hear |= command.HearMiss
 	}
+	if f&(NotifyOverwritten|NotifyTypeChanged) != 0 {
+		hear |= command.HearOverwrite
+	}
+	if f&notifyFields != 0 && f&NotifyHash != 0 {
+		hear |= command.HearFields
+	}
 	e.Env.SetEvents(hear)
-	e.setInterest(interestNotify, f&(NotifyKeyspace|NotifyKeyevent) != 0)
+	e.setInterest(interestNotify, f&(NotifyKeyspace|NotifyKeyevent|notifyFields) != 0)
 }
 
 // genericEvents have a class of their own, whatever the command's family.
 var genericEvents = map[string]uint32{"del": NotifyGeneric, "expire": NotifyGeneric, "persist": NotifyGeneric, "rename_from": NotifyGeneric,
 	"rename_to": NotifyGeneric, "move_from": NotifyGeneric, "move_to": NotifyGeneric, "copy_to": NotifyGeneric, "restore": NotifyGeneric,
-	"expired": NotifyExpired, "hexpired": NotifyHash, "evicted": NotifyEvicted, "sortstore": NotifyList, "new": NotifyNew, "keymiss": NotifyMiss}
+	"expired": NotifyExpired, "hexpired": NotifyHash, "evicted": NotifyEvicted, "sortstore": NotifyList, "new": NotifyNew,
+	command.EventMiss: NotifyMiss, command.EventOverwritten: NotifyOverwritten, command.EventTypeChanged: NotifyTypeChanged}
 
 // eventClass returns the class of an event: that in genericEvents or else that of the
 // command's family.
@@ -95,6 +109,34 @@ func (e *Engine) notifyEvent(by *Session, ch *command.Change) {
 	}
 	if f&NotifyKeyevent != 0 {
 		e.announce(by, []byte("__keyevent@"+db+"__:"+ch.Event), ch.Key)
+	}
+	if f&notifyFields != 0 && ch.Fields != nil && len(*ch.Fields) > 0 {
+		e.notifyFields(by, f, ch)
+	}
+}
+
+// notifyFields publishes the events that name the fields of a hash.
+func (e *Engine) notifyFields(by *Session, f uint32, ch *command.Change) {
+	var list []byte // 2:f1,3:f22
+	for i, field := range *ch.Fields {
+		if i > 0 {
+			list = append(list, ',')
+		}
+		list = fmt.Appendf(list, "%d:%s", len(field), field)
+	}
+	if f&NotifySubkeyspace != 0 {
+		e.announce(by, fmt.Appendf(nil, "__subkeyspace@%d__:%s", ch.DB, ch.Key), fmt.Appendf(nil, "%s|%s", ch.Event, list))
+	}
+	if f&NotifySubkeyevent != 0 {
+		e.announce(by, fmt.Appendf(nil, "__subkeyevent@%d__:%s", ch.DB, ch.Event), fmt.Appendf(nil, "%d:%s|%s", len(ch.Key), ch.Key, list))
+	}
+	if f&NotifySubkeyspaceItem != 0 && bytes.IndexByte(ch.Key, '\n') < 0 { // a line feed would make the channel ambiguous
+		for _, field := range *ch.Fields {
+			e.announce(by, fmt.Appendf(nil, "__subkeyspaceitem@%d__:%s\n%s", ch.DB, ch.Key, field), []byte(ch.Event))
+		}
+	}
+	if f&NotifySubkeyspaceEvent != 0 {
+		e.announce(by, fmt.Appendf(nil, "__subkeyspaceevent@%d__:%s|%s", ch.DB, ch.Event, ch.Key), list)
 	}
 }
 

@@ -24,6 +24,7 @@ type Stats struct {
 	Unexpected                               atomic.Int64 // errors of commands from a primary or a log
 	Connections, Rejected                    atomic.Int64
 	ExpiredFields, ExpireCapped              atomic.Int64 // fields of hashes; cycles that ran out of time
+	ActiveExpired, ActiveExpiredFields       atomic.Int64 // the part of Expired and ExpiredFields that the expiry cycle found
 	ExpireNanos                              atomic.Int64 // in the expiry cycle
 	CronNanos                                atomic.Int64 // in all periodic work
 	LongestBatch, LargestBatch               atomic.Int64 // nanoseconds; commands
@@ -164,7 +165,7 @@ func (e *Engine) ResetStats() {
 func (st *Stats) Reset() {
 	for _, c := range []*atomic.Int64{&st.Commands, &st.Hits, &st.Misses, &st.Expired, &st.Evicted, &st.ErrorReplies, &st.Unexpected,
 		&st.Connections, &st.Rejected, &st.PubSubMessages, &st.ExpiredFields, &st.ExpireCapped, &st.ExpireNanos, &st.EvictedClients,
-		&st.overNanos, &st.Snapshots, &st.CronNanos, &st.LongestBatch, &st.LargestBatch} {
+		&st.ActiveExpired, &st.ActiveExpiredFields, &st.overNanos, &st.Snapshots, &st.CronNanos, &st.LongestBatch, &st.LargestBatch} {
 		c.Store(0)
 	}
 	for i := range st.perCmd {

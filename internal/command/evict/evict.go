@@ -29,7 +29,7 @@ type Order uint8
 // The orders.
 const (
 	Nothing Order = iota
-	LRU           // unused for the longest time
+	LRU           // unused for the longest time, or unmodified (store.AccessWrite)
 	LFU           // least often used
 	Random
 	TTL // the first to expire

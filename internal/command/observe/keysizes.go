@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 	"strconv"
+	"strings"
 
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/data/store"
@@ -11,19 +12,23 @@ import (
 
 // keySizes adds the rows of INFO keysizes: for each database and type, how many values have 0, 1,
 // 2 to 3, 4 to 7 and so on bytes or elements, as in "db0_distrib_sets_items:1=5,4=2".
+// With memory set, it also counts collections by their bytes of memory ("db0_distrib_sets_sizes").
 // Nothing is counted beforehand, so it looks at every key. It locks one slot at a time, unless
 // the caller holds the global lock. If it gives up waiting for a slot (store.Store.LockUnless),
 // it adds no rows rather than wrong counts.
-func keySizes(s *stats.Set, st *store.Store, giveUp func() bool) {
+func keySizes(s *stats.Set, st *store.Store, memory bool, giveUp func() bool) {
 	before := len(s.Fields)
 	for i := range st.DBs() {
 		if st.DB(i).Empty() {
 			continue
 		}
-		var counts [store.MaxTypes][65]int
+		var counts, sizes [store.MaxTypes][65]int
 		for cursor, ok := uint64(0), true; ; {
 			cursor, ok = st.DB(i).ScanUnless(cursor, 1000, s.GlobalLock, giveUp, func(o *store.Obj) {
 				counts[o.Type()][bits.Len(uint(o.Len()))]++
+				if memory {
+					sizes[o.Type()][bits.Len(uint(o.MemSampled(usageSamples)))]++
+				}
 			})
 			if !ok {
 				s.Fields = s.Fields[:before]
@@ -34,19 +39,28 @@ func keySizes(s *stats.Set, st *store.Store, giveUp func() bool) {
 			}
 		}
 		for t := range st.Types.All {
-			if t.SizeLabel == "" {
-				continue
-			}
-			var columns []stats.Column
-			for n, count := range counts[t.ID] {
-				if count > 0 {
-					columns = append(columns, stats.Col(sizeLabel(n), stats.Int(count)))
-				}
-			}
-			if len(columns) > 0 {
-				s.Row(fmt.Sprintf("db%d_distrib_", i), t.SizeLabel, columns...)
+			if t.SizeLabel != "" {
+				histogramRow(s, i, t.SizeLabel, counts[t.ID][:])
 			}
 		}
+		for t := range st.Types.All {
+			if name, ok := strings.CutSuffix(t.SizeLabel, "_items"); ok {
+				histogramRow(s, i, name+"_sizes", sizes[t.ID][:])
+			}
+		}
+	}
+}
+
+// histogramRow adds one row, unless all counts are 0.
+func histogramRow(s *stats.Set, db int, label string, counts []int) {
+	var columns []stats.Column
+	for n, count := range counts {
+		if count > 0 {
+			columns = append(columns, stats.Col(sizeLabel(n), stats.Int(count)))
+		}
+	}
+	if len(columns) > 0 {
+		s.Row(fmt.Sprintf("db%d_distrib_", db), label, columns...)
 	}
 }
 

@@ -44,8 +44,8 @@ func (ob *Observer) Note(j *journal.Journal, now time.Time) {
 	for i := range entries[:min(len(entries), slowEvents)] {
 		e := &entries[i]
 		args := strings.Join(e.args, " ")
-		if len(args) > slowBytes {
-			args = args[:slowBytes] + "..."
+		if len(args) > eventBytes {
+			args = args[:eventBytes] + "..."
 		}
 		text := fmt.Sprintf("%s took %.1f ms", args, float64(e.micros)/1000)
 		if more := len(entries) - slowEvents; i == slowEvents-1 && more == 1 {
@@ -99,3 +99,6 @@ func (l *SlowLog) since(id int64) []slowEntry {
 	i, _ := slices.BinarySearchFunc(l.entries, id, func(e slowEntry, id int64) int { return cmp.Compare(e.id, id) })
 	return slices.Clone(l.entries[i:])
 }
+
+// eventBytes is how much of a slow command an event shows.
+const eventBytes = 128

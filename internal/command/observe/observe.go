@@ -79,6 +79,7 @@ type Observer struct {
 	start    time.Time
 	baseline int64 // used memory at the start
 	peak     atomic.Int64
+	peakAt   atomic.Int64 // Unix milliseconds
 	sample   sampler
 	notes    noteworthy
 	hot      hotKeys
@@ -97,6 +98,7 @@ func New(o Options) *Observer {
 // Attach sets the engine. Call it before the first command.
 func (ob *Observer) Attach(e *engine.Engine) {
 	ob.o.Engine, ob.hot.engine, ob.start = e, e, e.Started()
+	ob.peakAt.Store(e.Now())
 }
 
 // Register adds sources of statistics, which are asked in this order. The engine is one
@@ -106,7 +108,9 @@ func (ob *Observer) Register(sources ...stats.Source) { ob.sources = append(ob.s
 // ResetStat zeroes what CONFIG RESETSTAT must zero besides the engine's counters.
 func (ob *Observer) ResetStat() {
 	ob.peak.Store(ob.used(ob.buffers()))
+	ob.peakAt.Store(ob.o.Engine.Now())
 	ob.sample.reset()
+	ob.Slow.resetTotals()
 	ob.o.Engine.Env.CrossSlot.Store(0)
 }
 

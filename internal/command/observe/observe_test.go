@@ -109,7 +109,7 @@ func TestSlowLogShortensAndHidesSecrets(t *testing.T) {
 		for _, a := range strings.Fields(tt.argv) {
 			argv = append(argv, []byte(a))
 		}
-		if got := strings.Join(shorten(argv), " "); got != tt.want {
+		if got := strings.Join(shorten(argv, 32, 128), " "); got != tt.want {
 			t.Errorf("%s: kept %q, want %q", tt.name, got, tt.want)
 		}
 	}
@@ -118,14 +118,14 @@ func TestSlowLogShortensAndHidesSecrets(t *testing.T) {
 func TestSlowLogKeepsTheNewest(t *testing.T) {
 	l := NewSlowLog()
 	for i := range 10 {
-		l.Add(int64(i)*1000, 5, [][]byte{[]byte("x")}, "addr", "name", 3)
+		l.Add(int64(i)*1000, 5, []string{"x"}, "addr", "name", 3)
 	}
 	got := l.last(100)
 	if len(got) != 3 || got[0].id != 9 || got[2].id != 7 || got[0].at != 9 {
 		t.Errorf("last entries %+v, want ids 9, 8, 7", got)
 	}
 	l.Reset()
-	l.Add(0, 5, [][]byte{[]byte("x")}, "", "", 3)
+	l.Add(0, 5, []string{"x"}, "", "", 3)
 	if got := l.last(1); l.Len() != 1 || got[0].id != 10 {
 		t.Errorf("after a reset %+v, want one entry with id 10", got)
 	}

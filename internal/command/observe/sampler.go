@@ -50,13 +50,7 @@ type sampler struct {
 func (ob *Observer) Tick() {
 	now := ob.o.Engine.Clock.Now()
 	ob.hot.tick()
-	used := ob.used(ob.buffers())
-	for {
-		peak := ob.peak.Load()
-		if used <= peak || ob.peak.CompareAndSwap(peak, used) {
-			break
-		}
-	}
+	ob.notePeak(ob.used(ob.buffers()))
 	t := ob.traffic()
 	commands := ob.o.Engine.Stats.Commands.Load()
 	var rss int64
@@ -88,6 +82,20 @@ func (ob *Observer) Tick() {
 	}
 }
 
+// notePeak raises the peak of used memory to used, and returns the peak.
+func (ob *Observer) notePeak(used int64) int64 {
+	for {
+		peak := ob.peak.Load()
+		if used <= peak {
+			return peak
+		}
+		if ob.peak.CompareAndSwap(peak, used) {
+			ob.peakAt.Store(ob.o.Engine.Now())
+			return used
+		}
+	}
+}
+
 func (s *sampler) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,7 +118,8 @@ func (ob *Observer) cycles(reads int64) (n, nanos, inCommands int64) {
 
 // rates adds the fields that come from sampling.
 func (ob *Observer) rates(s *stats.Set) {
-	n, nanos, inCommands := ob.cycles(s.Value("total_reads_processed").Int())
+	reads, commands := s.Value("total_reads_processed").Int(), ob.o.Engine.Stats.Commands.Load()
+	n, nanos, inCommands := ob.cycles(reads)
 	r := &ob.sample
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,4 +134,9 @@ func (ob *Observer) rates(s *stats.Set) {
 	s.Counter("eventloop_duration_cmd_sum", stats.Micros(inCommands/1000), "Time spent on commands.")
 	s.Gauge("instantaneous_eventloop_cycles_per_sec", stats.Int(int64(r.cycles.rate())), "Event loop cycles per second.")
 	s.Gauge("instantaneous_eventloop_duration_usec", stats.Micros(int64(r.cycleNanos.rate()/max(r.cycles.rate(), 1)+999)/1000), "Average time spent on commands and expiry in one event loop cycle.")
+	s.Counter("eventloop_cycles_with_clients_processing", stats.Int(reads), "Event loop cycles that were reads from clients.")
+	s.Counter("total_client_processing_events", stats.Int(reads), "Reads from clients.")
+	s.Counter("avg_pipeline_length_sum", stats.Int(commands), "Commands run.")
+	s.Counter("avg_pipeline_length_cnt", stats.Int(reads), "Reads from clients.")
+	s.Gauge("avg_pipeline_length", stats.Float(ratio(commands, reads), 2), "Commands run for each read from a client.")
 }

@@ -26,6 +26,7 @@ func (ob *Observer) collectOwn(s *stats.Set) {
 	}
 	if s.Begin(stats.Stats) {
 		ob.rates(s)
+		ob.Slow.collect(s)
 	}
 	if s.Begin(stats.CPU) {
 		system, user := cpuTimes()
@@ -42,7 +43,7 @@ func (ob *Observer) collectOwn(s *stats.Set) {
 		s.Gauge("cluster_enabled", stats.Flag(ob.o.Config.ClusterEnabled.Get()), "1 in cluster mode.")
 	}
 	if s.Begin(stats.KeySizes) {
-		keySizes(s, ob.o.Engine.Store, ob.o.Engine.Env.Busy)
+		keySizes(s, ob.o.Engine.Store, ob.o.Config.KeyMemoryHistograms.Get(), ob.o.Engine.Env.Busy)
 	}
 }
 
@@ -119,13 +120,18 @@ func (ob *Observer) listeners(s *stats.Set) {
 
 // clientMemory sums up the connections and their buffers.
 type clientMemory struct {
-	normal, replicas int // connections
-	pubsub, watching int // connections with subscriptions, and with watched keys
-	timed            int // blocked with a timeout
-	in, out          int // the largest buffers
+	normal, replicas int   // connections
+	pubsub, watching int   // connections with subscriptions, and with watched keys
+	timed            int   // blocked with a timeout
+	in, out          int   // the largest buffers
+	active           int   // sent a command within activeWindow
+	unsent           int64 // replies, without those for replicas
 	normalBytes      int64
 	replicaBytes     int64
 }
+
+// activeWindow is for how long after a command a client counts in active_clients. Source: Redis 8.8.
+const activeWindow = 512 * time.Millisecond
 
 func (ob *Observer) clientMemory() (m clientMemory) {
 	for _, s := range ob.o.Engine.Clients() {
@@ -136,6 +142,9 @@ func (ob *Observer) clientMemory() (m clientMemory) {
 		m.in, m.out = max(m.in, in), max(m.out, s.Conn().OutputPending())
 		if !s.Deadline().IsZero() {
 			m.timed++
+		}
+		if s.Idle() < activeWindow {
+			m.active++
 		}
 		subscribed, watches := s.Interests()
 		if subscribed {
@@ -149,6 +158,7 @@ func (ob *Observer) clientMemory() (m clientMemory) {
 			m.replicaBytes += s.MemUsed()
 		} else {
 			m.normal++
+			m.unsent += int64(s.Conn().OutputPending())
 			m.normalBytes += s.MemUsed()
 		}
 	}
@@ -164,6 +174,7 @@ func (ob *Observer) clients(s *stats.Set) {
 	s.Gauge("pubsub_clients", stats.Int(m.pubsub), "Clients that subscribe.")
 	s.Gauge("watching_clients", stats.Int(m.watching), "Clients that watch keys.")
 	s.Gauge("clients_in_timeout_table", stats.Int(m.timed), "Blocked clients with a time limit.")
+	s.Gauge("active_clients", stats.Int(m.active), "Clients that have sent a command in the last half second.")
 	reason, what, left := ob.o.Engine.WhyPaused()
 	if reason == "none" && ob.o.SlotsPaused != nil && ob.o.SlotsPaused() {
 		reason, what = "slot_migration_in_progress", "write"
@@ -178,6 +189,7 @@ func (ob *Observer) memory(s *stats.Set) {
 	s.Size("used_memory", u.used, "Memory of the data with its index, and of buffers.")
 	s.Size("used_memory_rss", u.rss, "Resident memory of the process.")
 	s.Size("used_memory_peak", u.peak, "Peak of memory_used_bytes.")
+	s.Gauge("used_memory_peak_time", stats.Seconds(ob.peakAt.Load()/1000), "When the peak was reached.")
 	s.Gauge("used_memory_peak_perc", stats.Float(percent(u.used, u.peak), 2).In(stats.UnitPercent), "Memory used, as a share of the peak.")
 	s.Gauge("used_memory_overhead", stats.Bytes(u.overhead), "Part of the memory used that holds no data.")
 	s.Gauge("used_memory_startup", stats.Bytes(u.startup), "Memory used right after the start.")
@@ -205,6 +217,7 @@ func (ob *Observer) memory(s *stats.Set) {
 	s.Gauge("mem_overhead_db_hashtable_rehashing", stats.Bytes(ob.o.Heap.Resizing.Bytes.Load()), "Memory of key indexes that are being resized.")
 	s.Gauge("mem_clients_slaves", stats.Bytes(u.clients.replicaBytes), "Memory of replica buffers.")
 	s.Gauge("mem_clients_normal", stats.Bytes(u.clients.normalBytes), "Memory of client buffers.")
+	s.Gauge("mem_clients_normal_unshared", stats.Bytes(u.clients.unsent), "Replies that clients have yet to receive.")
 	s.Gauge("mem_cluster_links", stats.Bytes(u.buffers.Links), "Memory of the links of the bus.")
 	s.Gauge("mem_aof_buffer", stats.Bytes(u.buffers.AOF), "Memory of the append-only file's write buffer.")
 	s.Text("mem_allocator", "skein-"+ob.o.Build)

@@ -8,14 +8,8 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
-)
-
-// Limits for what is kept of a slow command: the number of arguments, and the bytes of
-// each.
-const (
-	slowArgs  = 32
-	slowBytes = 128
 )
 
 // slowEntry is one command in the slow log, or in a log of large requests or replies.
@@ -25,23 +19,28 @@ type slowEntry struct {
 	addr, name     string
 }
 
+// slowTotals sums up all entries since the start or CONFIG RESETSTAT, including those that were dropped.
+type slowTotals struct{ count, sumMicros, maxMicros int64 }
+
 // SlowLog keeps the last commands that took long, or were large.
 type SlowLog struct {
 	mu      sync.Mutex
 	nextID  int64
 	entries []slowEntry // oldest first
+	totals  slowTotals
 }
 
 // NewSlowLog returns an empty log.
 func NewSlowLog() *SlowLog { return &SlowLog{} }
 
-// Add records a command, without keeping argv. The log holds at most keep entries.
-func (l *SlowLog) Add(nowMs, micros int64, argv [][]byte, addr, name string, keep int) {
-	e := slowEntry{at: nowMs / 1000, micros: micros, args: shorten(argv), addr: addr, name: name}
+// Add records a command. The log holds at most keep entries.
+func (l *SlowLog) Add(nowMs, micros int64, args []string, addr, name string, keep int) {
+	e := slowEntry{at: nowMs / 1000, micros: micros, args: args, addr: addr, name: name}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.id = l.nextID
 	l.nextID++
+	l.totals = slowTotals{l.totals.count + 1, l.totals.sumMicros + micros, max(l.totals.maxMicros, micros)}
 	l.entries = append(l.entries, e)
 	l.trim(keep)
 }
@@ -67,6 +66,22 @@ func (l *SlowLog) Reset() {
 	l.entries = nil
 }
 
+// resetTotals zeroes what collect reports.
+func (l *SlowLog) resetTotals() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.totals = slowTotals{}
+}
+
+// collect adds the slow log's fields of INFO stats.
+func (l *SlowLog) collect(s *stats.Set) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s.Counter("slowlog_commands_count", stats.Int(l.totals.count), "Commands that have entered the slow log.")
+	s.Gauge("slowlog_commands_time_ms_max", stats.Float(float64(l.totals.maxMicros)/1000, 2), "Milliseconds that the slowest of them took.")
+	s.Counter("slowlog_commands_time_ms_sum", stats.Float(float64(l.totals.sumMicros)/1000, 2), "Milliseconds that they took together.")
+}
+
 // Len returns the number of entries.
 func (l *SlowLog) Len() int {
 	l.mu.Lock()
@@ -86,18 +101,18 @@ func (l *SlowLog) last(n int) []slowEntry {
 	return out
 }
 
-// shorten copies the arguments that are worth keeping, without secrets.
-func shorten(argv [][]byte) []string {
-	n := min(len(argv), slowArgs)
+// shorten copies at most maxArgs arguments and maxBytes of each, without secrets.
+func shorten(argv [][]byte, maxArgs, maxBytes int) []string {
+	n := min(len(argv), maxArgs)
 	out := make([]string, n)
 	for i := range out {
 		switch a := argv[i]; {
-		case i == slowArgs-1 && len(argv) > slowArgs:
-			out[i] = fmt.Sprintf("... (%d more arguments)", len(argv)-slowArgs+1)
+		case i == maxArgs-1 && len(argv) > maxArgs:
+			out[i] = fmt.Sprintf("... (%d more arguments)", len(argv)-maxArgs+1)
 		case secret(argv, i):
 			out[i] = "(redacted)"
-		case len(a) > slowBytes:
-			out[i] = fmt.Sprintf("%s... (%d more bytes)", a[:slowBytes], len(a)-slowBytes)
+		case len(a) > maxBytes:
+			out[i] = fmt.Sprintf("%s... (%d more bytes)", a[:maxBytes], len(a)-maxBytes)
 		default:
 			out[i] = string(a)
 		}
@@ -156,7 +171,7 @@ func (r *Recorder) ThresholdMicros() int64 {
 func (r *Recorder) Add(nowMs, micros int64, argv [][]byte, addr, name string) {
 	if limit := r.Config.SlowlogLogSlowerThan.Get(); limit >= 0 && micros >= limit {
 		if keep := int(r.Config.SlowlogMaxLen.Get()); keep > 0 {
-			r.Slow.Add(nowMs, micros, r.hideSecrets(argv), addr, name, keep)
+			r.Slow.Add(nowMs, micros, r.entry(argv), addr, name, keep)
 		}
 	}
 	event := "command"
@@ -166,6 +181,11 @@ func (r *Recorder) Add(nowMs, micros int64, argv [][]byte, addr, name string) {
 	r.Event(event, time.Duration(micros)*time.Microsecond)
 }
 
+// entry returns what a log keeps of a command.
+func (r *Recorder) entry(argv [][]byte) []string {
+	return shorten(r.hideSecrets(argv), int(r.Config.SlowlogEntryMaxArgc.Get()), int(min(r.Config.SlowlogEntryMaxStringLen.Get(), math.MaxInt32)))
+}
+
 // AddLarge records a command whose request or reply has many bytes, without keeping argv.
 func (r *Recorder) AddLarge(reply bool, nowMs, bytes int64, argv [][]byte, addr, name string) {
 	log, keep := r.Requests, r.Config.CommandlogLargeRequestMaxLen.Get()
@@ -173,7 +193,7 @@ func (r *Recorder) AddLarge(reply bool, nowMs, bytes int64, argv [][]byte, addr,
 		log, keep = r.Replies, r.Config.CommandlogLargeReplyMaxLen.Get()
 	}
 	if keep > 0 {
-		log.Add(nowMs, bytes, r.hideSecrets(argv), addr, name, int(min(keep, math.MaxInt32)))
+		log.Add(nowMs, bytes, r.entry(argv), addr, name, int(min(keep, math.MaxInt32)))
 	}
 }
 

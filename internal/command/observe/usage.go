@@ -20,7 +20,7 @@ func (ob *Observer) usage() (u usage) {
 	s := ob.o.Heap.Stats()
 	u.buffers = ob.buffers()
 	u.used, u.data, u.held, u.retained = ob.used(u.buffers), s.Used, s.Held, s.Retained
-	u.peak = max(ob.peak.Load(), u.used)
+	u.peak = ob.notePeak(u.used)
 	u.startup = min(ob.baseline, u.used)
 	u.rss = residentBytes()
 	u.index = s.ByPurpose[mem.Index]

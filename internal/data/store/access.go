@@ -8,7 +8,7 @@ import (
 // The access field of a record has 24 bits and one of two meanings, which all records of
 // a store share:
 //
-//	| second of the last access, modulo 2^24 |       AccessClock, AccessIdle
+//	| second of the last access, modulo 2^24 |       AccessClock, AccessIdle, AccessWrite
 //	| minute u16 (high) | uses u8 (low)      |       AccessUses
 //
 // uses grows with the logarithm of the number of accesses. It falls by one for every
@@ -24,6 +24,7 @@ const (
 	AccessClock AccessKind = iota
 	AccessIdle             // the clock, and eviction uses it: files keep it
 	AccessUses             // the counter; files keep it
+	AccessWrite            // like AccessIdle, but only writes count as accesses
 )
 
 // firstUses is the counter of a new key. It is above 0 so that new keys are not evicted
@@ -77,6 +78,16 @@ func (o *Obj) Touch(second uint32) {
 	o.setAccess(second)
 }
 
+// TouchRead is Touch for an access that changes nothing.
+func (o *Obj) TouchRead(second uint32) {
+	switch kind := o.db.st.AccessKind(); {
+	case kind < AccessUses:
+		o.setAccess(second)
+	case kind == AccessUses:
+		o.use(second)
+	}
+}
+
 func (o *Obj) use(second uint32) {
 	n := o.Uses(second)
 	above := float64(n) - firstUses
@@ -105,7 +116,7 @@ func (o *Obj) Uses(second uint32) uint8 {
 // access, or the counter, or neither. -1 stands for a value that is not stored.
 func (o *Obj) AccessFacts(second uint32) (idle int64, freq int) {
 	switch o.db.st.AccessKind() {
-	case AccessIdle:
+	case AccessIdle, AccessWrite:
 		return int64(o.IdleSeconds(second)), -1
 	case AccessUses:
 		return -1, int(o.Uses(second))

@@ -77,8 +77,9 @@ type Settings struct {
 	Fsync            Fsync
 	NoFsyncOnRewrite bool
 	LoadTruncated    bool
-	SkipModules      bool // rdb-module-data skip
-	AnyVersion       bool // rdb-version-check relaxed
+	CorruptTailBytes int64 // how much may be cut off a last file that is damaged
+	SkipModules      bool  // rdb-module-data skip
+	AnyVersion       bool  // rdb-version-check relaxed
 	Timestamps       bool
 	RDBPreamble      bool // aof-use-rdb-preamble
 	IncrementalFsync bool // aof-rewrite-incremental-fsync

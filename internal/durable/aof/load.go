@@ -541,9 +541,20 @@ func (c *commands) refused(e *engine.Engine, argv [][]byte) string {
 func clip(b []byte) []byte { return b[:min(len(b), 128)] }
 
 // malformed is called when there is no record at offset at. Zeros up to the end of the
-// last file are blocks that a crash left unwritten.
+// last file are blocks that a crash left unwritten. Other damage is cut off only if it is within
+// aof-load-corrupt-tail-max-size of the end.
 func (c *commands) malformed(bad *badRecord, at int64) error {
 	fault := c.l.a.damaged(&FormatError{c.info.Name, c.off + int64(bad.at), "Bad file format reading the append only file: " + bad.reason}, c.l.last)
+	if limit := c.l.settings.CorruptTailBytes; limit > 0 && c.l.last {
+		size, err := c.l.a.o.FS.Stat(c.l.a.at(c.info.Name))
+		if err != nil {
+			return fmt.Errorf("aof: %w", err)
+		}
+		if size-c.valid <= limit {
+			c.l.a.o.Log.Warn("The end of the append-only file is damaged and is cut off", "file", c.info.Name, "bytes", size-c.valid, "err", bad.reason)
+			return c.cut("aof-load-corrupt-tail-max-size")
+		}
+	}
 	if bad.at >= len(c.buf) || c.buf[bad.at] != 0 {
 		return fault
 	}
@@ -578,6 +589,11 @@ func (c *commands) truncated(where string) error {
 		return a.damaged(&FormatError{c.info.Name, c.valid, "Unexpected end of file reading the append only file: it ends " + where + ", and " + hint}, c.l.last)
 	}
 	a.o.Log.Warn("!!! Warning: short read while loading the AOF file "+c.info.Name+"!!!", "ends", where)
+	return c.cut("aof-load-truncated")
+}
+
+// cut shortens the file to its complete part, as the directive allows.
+func (c *commands) cut(directive string) error {
 	err := c.f.Truncate(c.valid)
 	if err == nil {
 		err = c.f.Sync()
@@ -585,7 +601,7 @@ func (c *commands) truncated(where string) error {
 	if err != nil {
 		return fmt.Errorf("aof: truncate %s to %d: %w", c.info.Name, c.valid, err)
 	}
-	a.o.Log.Warn(fmt.Sprintf("AOF %s loaded anyway because aof-load-truncated is enabled; cut at offset %d", c.info.Name, c.valid))
+	c.l.a.o.Log.Warn(fmt.Sprintf("AOF %s loaded anyway because %s is enabled; cut at offset %d", c.info.Name, directive, c.valid))
 	return nil
 }
 

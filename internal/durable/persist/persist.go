@@ -50,7 +50,7 @@ type Saver struct {
 	began     time.Time     // of the running one
 	lastTook  time.Duration // of the last one in the background, negative if there was none
 	lastTry   time.Time
-	failed    bool  // the last background save failed, and none has succeeded since
+	failures  int   // background saves that have failed since the last successful save
 	tries     int64 // saves that were begun
 	wg        sync.WaitGroup
 
@@ -104,7 +104,7 @@ func (s *Saver) Tick() {
 	}
 	since := int64(s.opt.Now().Sub(s.savedAt) / time.Second)
 	changes := s.e.Dirty()
-	if !s.failed || s.opt.Now().Sub(s.lastTry) > retryAfter {
+	if s.failures == 0 || s.opt.Now().Sub(s.lastTry) > retryAfter {
 		due = s.scheduled || replaced > s.savedReplacements // or the next start would bring the old data set back
 		for _, p := range points {
 			if !due && changes >= p.Changes && since > p.Seconds {

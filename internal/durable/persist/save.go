@@ -69,13 +69,13 @@ func (s *Saver) end(err error, background bool) {
 	}
 	switch {
 	case err == nil:
-		s.failed = false
+		s.failures = 0
 		s.savedAt = s.opt.Now()
 		s.lastSave.Store(s.savedAt.Unix())
 	case errors.Is(err, store.ErrIncomplete):
 		s.scheduled = s.scheduled || background // the disk is fine: save when the load is complete
 	case background && !errors.Is(err, context.Canceled):
-		s.failed = true
+		s.failures++
 	}
 	s.mu.Unlock()
 	s.Guard()
@@ -104,7 +104,7 @@ func (s *Saver) end(err error, background bool) {
 func (s *Saver) Guard() {
 	c := s.opt.Config
 	s.mu.Lock()
-	bad := s.failed && c.StopWritesOnBgsaveError.Get() && len(c.Save.Get()) > 0
+	bad := s.failures > 0 && c.StopWritesOnBgsaveError.Get() && len(c.Save.Get()) > 0
 	s.mu.Unlock()
 	if bad {
 		s.e.SetMisconf(engine.MisconfRDB, engine.ErrMisconfBGSave)

@@ -248,6 +248,14 @@ func (r *Repl) replconf(c *command.Ctx) {
 				c.Error(text)
 				return
 			}
+		case "rdb-no-compress", "rdb-no-checksum": // only hints: the replica reads any snapshot, and several replicas may share one
+			if n, ok := command.ParseInt(value); !ok {
+				c.Error(command.ErrNotInteger)
+				return
+			} else if n != 0 && n != 1 {
+				c.Error("ERR value is out of range, value must between 0 and 1")
+				return
+			}
 		case "rdb-filter-only":
 			if text := r.filter(p, string(value)); text != "" {
 				c.Error(text)

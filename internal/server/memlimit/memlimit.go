@@ -173,6 +173,8 @@ func (l *Limiter) ApplyPolicy() error {
 		kind = store.AccessUses
 	case p == config.VolatileLRU || p == config.AllKeysLRU:
 		kind = store.AccessIdle
+	case p == config.VolatileLRM || p == config.AllKeysLRM:
+		kind = store.AccessWrite
 	}
 	l.engine.Store.SetAccess(kind, c.LFULogFactor.Get(), c.LFUDecayTime.Get())
 	return nil

@@ -263,6 +263,7 @@ func hashSetTimed(c *command.Ctx, o *store.Obj, field, value []byte, at int64) (
 		if c.ExpiredFields++; !overwrote(c) {
 			c.Notify(1, "hexpired")
 		}
+		c.NameFields([][]byte{field}, 1)
 		settleFields(o)
 		return true
 	}
@@ -412,6 +413,7 @@ func hset(c *command.Ctx) {
 		added += command.BoolInt(hashSet(c, o, c.Argv[i], c.Argv[i+1]))
 	}
 	c.Changed(1, "hset")
+	c.NameFields(c.Argv[2:], 2)
 	c.Dirty += int64(pairs - 1)
 	if c.Spec.Name == "hmset" {
 		c.OK()
@@ -445,6 +447,7 @@ func hsetnx(c *command.Ctx) {
 	hashSet(c, o, c.Argv[2], c.Argv[3])
 	propagateOverwrite(c, c.Argv[3])
 	c.Changed(1, "hset")
+	c.NameFields(c.Argv[2:3], 1)
 	c.Int(1)
 }
 
@@ -510,6 +513,14 @@ func hgetall(c *command.Ctx, fields, values bool) {
 	})
 }
 
+// forEvent appends a field to those that an event will name, if anybody wants to know them.
+func forEvent(c *command.Ctx, fields [][]byte, field []byte) [][]byte {
+	if c.HearsFields() {
+		return append(fields, field)
+	}
+	return nil
+}
+
 // hdel counts a field that has expired but is still there, as Redis 8 does.
 func hdel(c *command.Ctx) {
 	o := c.Obj(0)
@@ -520,8 +531,10 @@ func hdel(c *command.Ctx) {
 	deleted := int64(0)
 	if exists {
 		left := hashLen(o)
+		var gone [][]byte
 		for _, field := range c.Argv[2:] {
 			if hashDelete(o, field) {
+				gone = forEvent(c, gone, field)
 				deleted++
 				if left--; left == 0 {
 					break
@@ -530,6 +543,7 @@ func hdel(c *command.Ctx) {
 		}
 		if deleted != 0 {
 			c.Changed(1, "hdel")
+			c.NameFields(gone, 1)
 			c.Dirty += deleted - 1
 		}
 		if left == 0 {
@@ -614,6 +628,7 @@ func hincrby(c *command.Ctx) {
 	hashSetTimed(c, o, c.Argv[2], sum, at)
 	propagateOverwrite(c, sum)
 	c.Changed(1, "hincrby")
+	c.NameFields(c.Argv[2:3], 1)
 	c.Int(n)
 }
 
@@ -647,6 +662,7 @@ func hincrbyfloat(c *command.Ctx) {
 	}
 	hashSetTimed(c, o, c.Argv[2], sum, at)
 	c.Changed(1, "hincrbyfloat")
+	c.NameFields(c.Argv[2:3], 1)
 	if at == 0 {
 		c.Propagate([]byte("HSET"), c.Argv[1], c.Argv[2], sum)
 	} else { // HSET would remove the expiry

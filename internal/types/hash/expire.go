@@ -170,13 +170,14 @@ func fieldTime(c *command.Ctx, i int, unit int64, absolute bool) (at int64, ok b
 // pastField reports whether a field that gets the expiry at is deleted at once.
 func pastField(c *command.Ctx, at int64) bool { return c.AlreadyExpired(at) }
 
-// fieldsPast records that n fields were deleted for a time in the past. For Valkey they have
-// expired.
-func fieldsPast(c *command.Ctx, n int) {
+// fieldsPast records that the fields args[0], args[step] and so on were deleted for a time in the
+// past. For Valkey they have expired.
+func fieldsPast(c *command.Ctx, args [][]byte, step int) {
 	if c.Env.Valkey {
-		c.ExpiredFields += int64(n)
+		c.ExpiredFields += int64(len(args) / step)
 	}
 	c.Changed(1, c.Env.Say("hdel", "hexpired"))
+	c.NameFields(args, step)
 }
 
 // settleHash must be called after fields may have been removed from the hash that o is on.
@@ -269,6 +270,7 @@ func hexpire(c *command.Ctx, unit int64, absolute bool) {
 	}
 	if len(changed) > 0 {
 		c.Changed(1, "hexpire")
+		c.NameFields(changed, 1)
 		head := [][]byte{[]byte("HPEXPIREAT"), c.Argv[1], strconv.AppendInt(nil, max(at, 1), 10)}
 		if opt.conditions == 1 {
 			head = append(head, opt.condition)
@@ -276,7 +278,7 @@ func hexpire(c *command.Ctx, unit int64, absolute bool) {
 		propagateFields(c, head, changed)
 	}
 	if len(deleted) > 0 {
-		fieldsPast(c, len(deleted))
+		fieldsPast(c, deleted, 1)
 		propagateHdel(c, deleted)
 	}
 	settleHash(c, o)
@@ -327,6 +329,7 @@ func hpersist(c *command.Ctx) {
 	}
 	c.Array(len(fields))
 	changed := false
+	var persisted [][]byte
 	for _, f := range fields {
 		switch _, at, ok := hashGetTimed(c, o, f); {
 		case !ok:
@@ -336,12 +339,13 @@ func hpersist(c *command.Ctx) {
 		default:
 			setFieldTime(c, o, f, 0)
 			c.Int(fieldSet)
-			changed = true
+			changed, persisted = true, forEvent(c, persisted, f)
 		}
 	}
 	if changed {
 		settleFields(o)
 		c.Changed(1, "hpersist")
+		c.NameFields(persisted, 1)
 	}
 }
 
@@ -399,13 +403,15 @@ func hgetex(c *command.Ctx) {
 	}
 	switch {
 	case past:
-		fieldsPast(c, len(changed))
+		fieldsPast(c, changed, 1)
 		propagateHdel(c, changed)
 	case e.set:
 		c.Changed(1, "hexpire")
+		c.NameFields(changed, 1)
 		propagateFields(c, [][]byte{[]byte("HPEXPIREAT"), c.Argv[1], strconv.AppendInt(nil, max(e.at, 1), 10)}, changed)
 	default:
 		c.Changed(1, "hpersist")
+		c.NameFields(changed, 1)
 		propagateFields(c, [][]byte{[]byte("HPERSIST"), c.Argv[1]}, changed)
 	}
 	settleHash(c, o)
@@ -457,6 +463,7 @@ func hsetex(c *command.Ctx) {
 	}
 	settleFields(o)
 	c.Changed(1, "hset")
+	c.NameFields(pairs, 2)
 	c.Dirty += int64(len(pairs)/2 - 1)
 	// The conditions have held, so they are left out. Redis 8.0 and Valkey need the fields last.
 	var at, count [20]byte
@@ -464,6 +471,7 @@ func hsetex(c *command.Ctx) {
 	switch {
 	case e.set:
 		c.Notify(1, "hexpire")
+		c.NameFields(pairs, 2)
 		c.PropagateWith(pairs, name, key, []byte("PXAT"), strconv.AppendInt(at[:0], max(e.at, 1), 10), []byte("FIELDS"), n)
 	case e.keep:
 		c.PropagateWith(pairs, name, key, []byte("KEEPTTL"), []byte("FIELDS"), n)
@@ -478,10 +486,12 @@ func hsetex(c *command.Ctx) {
 // there was an old one or not.
 func hsetPast(c *command.Ctx, o *store.Obj, pairs [][]byte) {
 	c.Notify(1, "hset")
+	c.NameFields(pairs, 2)
 	if c.Env.Valkey {
 		c.Notify(1, "hexpire")
+		c.NameFields(pairs, 2)
 	}
-	fieldsPast(c, len(pairs)/2)
+	fieldsPast(c, pairs, 2)
 	c.Dirty += int64(len(pairs)/2 - 1)
 	for k := 0; k < len(pairs); k += 2 {
 		if o.Exists() && hashLen(o) > 0 {
@@ -509,6 +519,7 @@ func hgetdel(c *command.Ctx) {
 	c.NoPropagate()
 	c.Array(len(fields))
 	deleted := int64(0)
+	var gone [][]byte
 	for _, f := range fields {
 		var v ds.Elem
 		ok := false
@@ -522,9 +533,11 @@ func hgetdel(c *command.Ctx) {
 		collection.ReplyElem(c, v)
 		hashDelete(o, f)
 		deleted++
+		gone = forEvent(c, gone, f)
 	}
 	if deleted > 0 {
 		c.Changed(1, "hdel")
+		c.NameFields(gone, 1)
 		c.Dirty += deleted - 1
 		c.Propagate(append([][]byte{[]byte("HDEL"), c.Argv[1]}, fields...)...)
 		settleHash(c, o)

@@ -159,8 +159,9 @@ func restore(c *command.Ctx) {
 	}
 	// The lookup above removed the key if it had expired, so if o is on one now, that is
 	// really replaced.
-	replaced := o.Exists()
+	replaced, old := o.Exists(), command.NoType
 	if replaced {
+		old = o.Type()
 		c.Delete(o)
 	}
 	if at != 0 && c.AlreadyExpired(at) {
@@ -176,6 +177,7 @@ func restore(c *command.Ctx) {
 	build.Create(c.DB, key.Slot, key.Hash, c.Arg(1), at, c.Second(), o)
 	o.SetAccessFacts(c.Second(), opt.idleSec, int(opt.freq))
 	c.Changed(1, "restore")
+	c.Overwrote(c.DB, c.Arg(1), old, o.Type())
 	switch payload, same := commonPayload(c, o); {
 	case payload == nil:
 		propagateTimedHash(c, at)

@@ -97,7 +97,7 @@ func touch(c *command.Ctx) {
 	for i := 1; i < len(c.Argv); i++ {
 		if o := c.Obj(0); c.Find(i, o) {
 			if c.NoTouch { // TOUCH counts as an access all the same
-				o.Touch(c.Second())
+				o.TouchRead(c.Second())
 			}
 			n++
 		}
@@ -121,11 +121,13 @@ func rename(c *command.Ctx, nx bool) {
 		return
 	}
 	if string(c.Argv[1]) != string(c.Argv[2]) {
+		old := command.NoType
 		if c.Peek(2, dst) {
 			if nx {
 				c.Int(0)
 				return
 			}
+			old = dst.Type()
 			c.Delete(dst)
 		}
 		k := command.MakeKey(2, c.Argv[2])
@@ -133,6 +135,7 @@ func rename(c *command.Ctx, nx bool) {
 		c.DB.MoveTo(src, c.DB, k.Slot, k.Hash, c.Argv[2], dst)
 		c.Changed(1, "rename_from")
 		c.Notify(2, "rename_to")
+		c.Overwrote(c.DB, c.Argv[2], old, dst.Type())
 	} else if nx {
 		c.Int(0)
 		return
@@ -228,11 +231,14 @@ func copyKey(c *command.Ctx) {
 		return
 	}
 	defer c.Unclaim(need)
+	old := command.NoType
 	if exists {
+		old = dst.Type()
 		db.Delete(dst)
 	}
 	copyValue(c, src, db, c.Argv[2], dst)
 	c.ChangedKey(db, c.Argv[2], "copy_to")
+	c.Overwrote(db, c.Argv[2], old, dst.Type())
 	if gone && !replace {
 		// A replica still has the expired key: REPLACE makes it delete that.
 		c.Propagate(append(append([][]byte(nil), c.Argv...), []byte("REPLACE"))...)

@@ -81,6 +81,7 @@ func Store(c *command.Ctx, i int, event string, elements iter.Seq[[]byte]) {
 		v = hdr[:]
 	}
 	if exists {
+		c.Overwriting(i, o, TypeID)
 		copy(o.ResetExpire(layout, len(v), 0), v)
 	} else {
 		copy(c.Create(i, o, layout, len(v)), v)

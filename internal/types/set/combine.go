@@ -396,6 +396,7 @@ func (r *setResult) store(c *command.Ctx, i int) {
 	}
 	put := func(e store.LayoutID, v []byte) {
 		if exists {
+			c.Overwriting(i, o, TypeID)
 			copy(o.ResetExpire(e, len(v), 0), v)
 		} else {
 			copy(c.Create(i, o, e, len(v)), v)

@@ -153,6 +153,7 @@ func putString(c *command.Ctx, i int, o *store.Obj, v []byte, e store.LayoutID, 
 // newString is putString for n bytes that the caller fills in.
 func newString(c *command.Ctx, i int, o *store.Obj, n int, e store.LayoutID, expireAt int64) []byte {
 	if o.Exists() {
+		c.Overwriting(i, o, store.String)
 		return o.ResetExpire(e, n, expireAt)
 	}
 	return c.CreateExpiring(i, o, e, n, expireAt)
@@ -385,7 +386,7 @@ func getset(c *command.Ctx) {
 	}
 	if o.Exists() {
 		c.Bulk(o.Bytes())
-		c.DB.Write(o)
+		c.Write(o)
 	} else {
 		c.Null()
 	}
@@ -453,13 +454,13 @@ func getex(c *command.Ctx) {
 	case x.given && x.absolute && c.AlreadyExpired(at):
 		c.DeleteExpired(1, o)
 	case x.given:
-		c.DB.Write(o)
+		c.Write(o)
 		o.SetExpire(at)
 		c.Changed(1, "expire")
 		var tmp [20]byte
 		c.Propagate([]byte("PEXPIREAT"), c.Argv[1], strconv.AppendInt(tmp[:0], at, 10))
 	case persist && o.ExpireAt() != 0:
-		c.DB.Write(o)
+		c.Write(o)
 		o.SetExpire(0)
 		c.Changed(1, "persist")
 		c.Propagate([]byte("PERSIST"), c.Argv[1])

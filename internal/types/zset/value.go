@@ -284,6 +284,7 @@ func (r *zsetResult) store(c *command.Ctx, i int, event string) {
 		enc, v = skiplist, hdr[:]
 	}
 	if c.FindWrite(i, o) {
+		c.Overwriting(i, o, TypeID)
 		copy(o.ResetExpire(enc, len(v), 0), v)
 	} else {
 		copy(c.Create(i, o, enc, len(v)), v)
