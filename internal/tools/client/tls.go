@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 )
 
 // DialFunc connects to host:port.
@@ -23,7 +24,9 @@ type TLS struct {
 	Insecure          bool
 }
 
-// Dialer returns a function that connects as the flags say.
+// Dialer returns a function that connects as the flags say. It reads the certificate files for each
+// connection, so that a long-running tool follows their renewal. While they cannot be read, it
+// uses the last good ones.
 func (t TLS) Dialer() (DialFunc, error) {
 	if !t.Enabled {
 		if t != (TLS{}) {
@@ -31,6 +34,24 @@ func (t TLS) Dialer() (DialFunc, error) {
 		}
 		return Dial, nil
 	}
+	first, err := t.config()
+	if err != nil {
+		return nil, err
+	}
+	var last atomic.Pointer[tls.Config]
+	last.Store(first)
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		if conf, err := t.config(); err == nil {
+			last.Store(conf)
+		}
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout) // the handshake too
+		defer cancel()
+		return (&tls.Dialer{Config: last.Load()}).DialContext(ctx, "tcp", addr)
+	}, nil
+}
+
+// config reads the certificate files.
+func (t TLS) config() (*tls.Config, error) {
 	conf := &tls.Config{ServerName: t.ServerName, MinVersion: tls.VersionTLS12}
 	roots, err := t.roots()
 	if err != nil {
@@ -59,12 +80,7 @@ func (t TLS) Dialer() (DialFunc, error) {
 			return err
 		}
 	}
-	d := &tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: conf}
-	return func(ctx context.Context, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout) // the handshake too
-		defer cancel()
-		return d.DialContext(ctx, "tcp", addr)
-	}, nil
+	return conf, nil
 }
 
 // roots returns the CA certificates to trust, or nil for those of the system.
