@@ -6,11 +6,21 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/skeindb/skein/internal/tools/health"
 )
+
+// The empty slot bar is red, which means that no node owns the slots. It must not show before the
+// first state has arrived.
+func TestSlotBarStartsHidden(t *testing.T) {
+	page, err := os.ReadFile("static/index.html")
+	if err != nil || !strings.Contains(string(page), `id="band" hidden`) {
+		t.Errorf("the slot bar is not hidden (error: %v)", err)
+	}
+}
 
 // Who may read, from where and by which name, and who may press a button.
 func TestWhoIsLetIn(t *testing.T) {
