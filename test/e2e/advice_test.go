@@ -227,6 +227,37 @@ func TestAdviceForCluster(t *testing.T) {
 			n.Kill()
 			resolve(t, member, "It owns no slots", placeholder, empty(t).Addr())
 		},
+		"an empty node at a member's address": func(t *testing.T) {
+			c := proc.FormShards(t, []int{1})
+			primary, replica := c.Nodes[0], c.Nodes[1]
+			replica.Kill()
+			restartEmpty(t, replica)
+			report := awaitFinding(t, primary, "Restart it with its own data directory")
+			followAdvice(t, report, "is down (", placeholder, replica.Addr())
+			awaitNoFinding(t, primary, "is down")
+		},
+		"a voter cannot save nodes.conf": func(t *testing.T) {
+			const finding = "cannot save nodes.conf"
+			c := proc.FormShards(t, []int{1, 0, 0})
+			primary, voter := c.Nodes[0], c.Nodes[1]
+			spare := voter.Path("nodes.conf.spare")
+			proc.Wait(t, proc.Patience, "a directory blocks the spare file", func() string {
+				os.Remove(spare)
+				os.Mkdir(spare, 0o755) // has no effect if the node is saving just now
+				if reply, _ := proc.Run(t, proc.Patience, "", proc.Binary(t), "cli", "-p", fmt.Sprint(voter.Port), "CLUSTER", "SAVECONFIG"); !strings.Contains(reply, "cannot be saved") {
+					return "CLUSTER SAVECONFIG: " + reply
+				}
+				return ""
+			})
+			report := awaitFinding(t, primary, finding)
+			skeinCluster(t, true, finding, "check", primary.Addr())
+			primary.Kill()
+			awaitFinding(t, voter, "only 1 of 3 primaries can vote")
+			os.Remove(spare)
+			awaitNoFinding(t, voter, finding)
+			followAdvice(t, report, finding)
+			c.Nodes[3].WaitSet(key, 1)
+		},
 		"no replica in sync": func(t *testing.T) {
 			c := proc.FormShards(t, []int{1})
 			c.Nodes[1].Kill()

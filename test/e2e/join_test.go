@@ -106,6 +106,28 @@ func TestAddPassword(t *testing.T) {
 	skeinCluster(t, false, "skipped 1 node: "+replica.Addr(), "add-password", "-a", "third", "--old-pass", "second", primary.Addr(), replica.Addr())
 }
 
+// A password that differs between the tool and a node is named as the cause.
+func TestClusterToolExplainsPasswords(t *testing.T) {
+	t.Parallel()
+	open := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs()...)
+	skeinCluster(t, true, "because it has no password", "fit", "-a", "secret", open.Addr())
+	skeinCluster(t, false, "Remove requirepass", "add-password", "--none", open.Addr())
+	open.Must("CONFIG", "SET", "requirepass", "secret")
+	skeinCluster(t, true, "which nodes to remove: "+open.Addr()+" requires a password", "fit", "--shrink", open.Addr())
+}
+
+// The report at the end of a command shows the cluster after the last change.
+func TestCreateReportsItsReplicas(t *testing.T) {
+	t.Parallel()
+	args := []string{"create", "--replicas", "1"}
+	for range 6 {
+		args = append(args, proc.StartNode(t, proc.Skein(t), proc.ClusterArgs()...).Addr())
+	}
+	if out := skeinCluster(t, false, "", args...); strings.Contains(out, "has no replica,") {
+		t.Error(out)
+	}
+}
+
 // Goal: when no election is possible, fit gives the advice of status, and that advice works.
 func TestFitAdvisesTakeover(t *testing.T) {
 	t.Parallel()

@@ -47,6 +47,9 @@ func (t *tool) close() {
 // silentTime is how long the tool waits for a reply without saying so.
 const silentTime = 2 * time.Second
 
+// noPassword is part of the reply to AUTH from a server that has no password.
+const noPassword = "without any password configured"
+
 // connect returns the connection to a node, and opens it if necessary.
 func (t *tool) connect(addr string) (*client.Conn, error) {
 	if c := t.conns[addr]; c != nil {
@@ -57,7 +60,9 @@ func (t *tool) connect(addr string) (*client.Conn, error) {
 		return nil, fmt.Errorf("cannot connect to %s: %w", addr, err)
 	}
 	c, err := client.On(conn, t.user, t.password, replyTime)
-	if err != nil {
+	if err != nil && strings.Contains(err.Error(), noPassword) {
+		return nil, fmt.Errorf("cannot log in to %s, because it has no password. If the other nodes have one, set requirepass and masterauth on this node too; otherwise leave out -a and REDISCLI_AUTH: %w", addr, err)
+	} else if err != nil {
 		return nil, fmt.Errorf("cannot log in to %s: %w", addr, err)
 	}
 	t.conns[addr] = c

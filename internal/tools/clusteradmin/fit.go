@@ -111,13 +111,15 @@ const patience = 5 * time.Minute
 // unless some need not exist.
 func (t *tool) findMember(shards [][]string, some bool) (seed string, formed bool, err error) {
 	most, followed, answered := 0, false, false
+	var refusal error // of the last node that was skipped for a mistake
 	for _, addr := range slices.Concat(shards...) {
 		var info string
 		var mistake error // that waiting does not cure
 		ask := func() string {
 			v, err := t.do(addr, "CLUSTER", "INFO")
 			if info = v.Text(); err != nil {
-				if text := err.Error(); strings.Contains(text, "NOAUTH") || strings.Contains(text, "WRONGPASS") || strings.Contains(text, "cluster support disabled") {
+				if text := err.Error(); strings.Contains(text, "NOAUTH") || strings.Contains(text, "WRONGPASS") ||
+					strings.Contains(text, noPassword) || strings.Contains(text, "cluster support disabled") {
 					mistake = err
 					return ""
 				}
@@ -135,6 +137,7 @@ func (t *tool) findMember(shards [][]string, some bool) (seed string, formed boo
 		}
 		if mistake != nil && some {
 			fmt.Fprintf(t.out, "Skipping %s: %s\n", addr, mistake)
+			refusal = mistake
 			continue
 		} else if mistake != nil {
 			return "", false, mistake
@@ -151,7 +154,9 @@ func (t *tool) findMember(shards [][]string, some bool) (seed string, formed boo
 			seed, most = addr, n
 		}
 	}
-	if !answered {
+	if !answered && refusal != nil {
+		return "", false, fmt.Errorf("no listed node can be asked which nodes to remove: %w", refusal)
+	} else if !answered {
 		return "", false, errors.New("none of the listed nodes answers, so the nodes to remove cannot be determined")
 	}
 	return seed, most == health.SlotCount || followed, nil

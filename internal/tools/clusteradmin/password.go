@@ -67,7 +67,11 @@ func (t *tool) addPassword(seeds []string, old string) error {
 			return err
 		}
 	}
-	fmt.Fprintf(t.out, "Updated %s. The old password stays valid at a node until it restarts with the new configuration.\n", health.Plural(len(nodes), "node"))
+	next := "Until you set requirepass to the new password, each node also accepts the clients that it accepted before."
+	if t.password == "" {
+		next = "Remove requirepass from their configuration, or they require it again after a restart."
+	}
+	fmt.Fprintf(t.out, "Updated %s. %s\n", health.Plural(len(nodes), "node"), next)
 	if len(skipped) > 0 {
 		fmt.Fprintf(t.out, "WARNING: skipped %s: %s. Start a skipped node only with the new configuration. If it is running, make it reachable and run this command again.\n",
 			health.Plural(len(skipped), "node"), strings.Join(skipped, ", "))

@@ -57,7 +57,7 @@ func (t *tool) converge(seed string) (*health.Picture, error) {
 	var p *health.Picture
 	for {
 		copying, stuck := false, false
-		err := t.await("the cluster", func() string {
+		check := func() string {
 			var err error
 			if p, err = t.look(seed); err != nil {
 				return err.Error()
@@ -77,6 +77,12 @@ func (t *tool) converge(seed string) (*health.Picture, error) {
 				}
 			}
 			return t.disagreement(p)
+		}
+		err := t.await("the cluster", func() string {
+			if missing := check(); missing != "" {
+				return missing
+			}
+			return check() // the first picture was taken before the nodes agreed, and may lack the last change
 		})
 		if err != nil && copying && t.ctx.Err() == nil {
 			continue // a full sync takes as long as the data requires

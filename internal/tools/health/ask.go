@@ -39,6 +39,7 @@ type source struct {
 	events       []Event
 	after        int64 // id of the last event that it reported
 	stall        stall
+	unsaved      bool // its last event about nodes.conf says that the file cannot be saved
 	noEvents     bool // it does not know CLUSTER EVENTS
 	noMigrations bool // it does not know CLUSTER GETSLOTMIGRATIONS
 }
@@ -86,7 +87,7 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 	}
 	s.info = client.Fields(info.Text())
 	if id := s.info["run_id"]; id != s.runID { // a new process counts from the start again
-		s.runID, s.after, s.noEvents, s.noMigrations, s.stall = id, 0, false, false, stall{}
+		s.runID, s.after, s.noEvents, s.noMigrations, s.stall, s.unsaved = id, 0, false, false, stall{}, false
 	}
 	if err := s.askCluster(); err != nil {
 		return err
@@ -169,6 +170,10 @@ func (s *source) askEvents() error {
 			s.stall = stall{e.At, m[1], m[2]}
 		} else if strings.HasPrefix(e.Text, "failover not possible yet: not in the in-sync set") {
 			s.stall = stall{e.At, "it is not in the in-sync set", "TAKEOVER"}
+		} else if strings.HasPrefix(e.Text, "The cluster configuration cannot be saved") {
+			s.unsaved = true
+		} else if strings.HasPrefix(e.Text, "The cluster configuration can be saved again") {
+			s.unsaved = false
 		}
 	}
 	if number(s.info["server_time_usec"])/1000-s.stall.at > stallMillis || s.info["master_link_status"] != "down" {

@@ -14,14 +14,14 @@ type examination struct {
 	found []Finding
 
 	seed            string // a node that answers
-	voters, running int    // primaries that own slots, and those of them that run
+	voters, running int    // primaries that own slots, and those of them that can vote
 }
 
 func (e *examination) run() []Finding {
 	p := e.p
 	if len(p.Nodes) > 0 && !slices.ContainsFunc(p.Nodes, (*Node).Running) {
 		n := p.Nodes[0]
-		e.add(noCopyLeft, n, "No node answers: "+n.Error, "Check that a server runs at "+n.Addr+", and whether it requires --tls.", "")
+		e.add(noCopyLeft, n, "No node answers: "+n.Error, ConnectionAdvice(n.Addr, n.Error), "")
 		return e.found
 	}
 	if i := slices.IndexFunc(p.Nodes, func(n *Node) bool { return n.Up }); i >= 0 {
@@ -33,8 +33,7 @@ func (e *examination) run() []Finding {
 		if n := p.Nodes[s.Primary]; e.serves(s) && !n.Running() {
 			e.primaryDown(s, n)
 		} else if !n.Running() {
-			e.add(nodeDown, n, n.title()+" "+n.absence()+". It owns no slots",
-				"Start it again, or take it out with skein cluster remove. To replace it, start an empty node, then", e.replace(n))
+			e.spareDown(n, n.title()+" "+n.absence()+". It owns no slots")
 		}
 	}
 	outage := slices.ContainsFunc(e.found, func(f Finding) bool { return f.severity >= notServed })
@@ -268,7 +267,7 @@ func (e *examination) replica(n *Node, outage bool) {
 		e.add(nodeDown, n, n.title()+" "+n.absence(), "Start it again.", "")
 		return
 	case !n.Running():
-		e.add(nodeDown, n, n.title()+" "+n.absence(), "Start it again with its data directory. If that is lost, start an empty node, then", e.replace(n))
+		e.spareDown(n, n.title()+" "+n.absence())
 		return
 	}
 	e.refusals(n, degraded, degraded)
@@ -289,12 +288,26 @@ func (e *examination) replica(n *Node, outage bool) {
 	}
 }
 
-// replace returns the command that replaces a node.
-func (e *examination) replace(n *Node) string {
+// spareDown reports a member that is down and owns no slots, and how to replace it.
+func (e *examination) spareDown(n *Node, text string) {
+	advice, successor := "Start it again with its data directory. If that is lost, start an empty node, then", newNode
 	if n.Replaced && n.HasAddr() {
-		return e.cluster("replace", e.seed, n.ID, n.Addr)
+		advice, successor = "Restart it with its own data directory. Or, if the node at its address is empty and should replace it", n.Addr
+	} else if n.Replaced {
+		advice = "Restart it with its own data directory. To replace it with an empty node, such as the one at its old address"
 	}
-	return e.cluster("replace", e.seed, n.ID, newNode)
+	e.add(nodeDown, n, text, advice, e.cluster("replace", e.seed, n.ID, successor))
+}
+
+// ConnectionAdvice says what to check after a connection to addr has failed with the given error.
+func ConnectionAdvice(addr, failure string) string {
+	switch {
+	case strings.Contains(failure, "x509:"):
+		return "Check --cacert, --sni and the expiry date of the server's certificate."
+	case strings.Contains(failure, "remote error: tls:"):
+		return "Give a client certificate that the server trusts, with --cert and --key."
+	}
+	return "Check that a server runs at " + addr + ", and whether it requires --tls."
 }
 
 // resources reports trouble with memory, connections and the disk that does not make the node
@@ -308,6 +321,9 @@ func (e *examination) resources(n *Node) {
 	}
 	if limit := number(n.info["maxclients"]); limit > 0 && n.Clients*10 > limit*9 && !refused("maxclients") {
 		e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limit), "To raise the limit", e.cli(n, full(limit).command))
+	}
+	if n.unsaved {
+		e.add(degraded, n, n.title()+" cannot save nodes.conf, so it takes no part in elections and failovers can fail", snapshotAdvice, e.cli(n, "CLUSTER SAVECONFIG"))
 	}
 	switch {
 	case refused("MISCONF"):

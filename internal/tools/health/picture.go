@@ -77,6 +77,7 @@ type Node struct {
 	linked       bool   // another node has a bus link to it and does not suspect it
 	roleKnown    bool
 	noFailover   bool // cluster-replica-no-failover
+	unsaved      bool // it cannot save nodes.conf, so it neither votes nor takes over
 	noMasterAuth bool
 	password     bool // it requires one
 }
@@ -238,7 +239,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 		if n.Up {
 			n.fill(s.info)
 			n.Refuses, n.stall, n.Latency, n.HitRate = s.refuses, s.stall, s.latency.value, s.hitRate.value
-			n.downCode = s.downCode()
+			n.downCode, n.unsaved = s.downCode(), s.unsaved
 			n.Safe, n.safeMembers = s.safe(), number(s.cluster["cluster_safe_members"])
 			n.password, n.noMasterAuth, n.roleKnown = s.password, s.noMasterAuth, true
 		}
@@ -402,12 +403,12 @@ func (p *Picture) fromInfo(at map[string]*source, asked map[string]bool) {
 	slices.SortFunc(p.Nodes, func(a, b *Node) int { return compareAddr(a.Addr, b.Addr) })
 }
 
-// voters counts the primaries that own slots, and those of them that run.
+// voters counts the primaries that own slots, and those of them that run and can vote.
 func (p *Picture) voters() (all, running int) {
 	for _, s := range p.Shards {
 		if s.Count > 0 {
 			all++
-			if p.Nodes[s.Primary].Running() {
+			if n := p.Nodes[s.Primary]; n.Running() && !n.unsaved {
 				running++
 			}
 		}
@@ -415,7 +416,7 @@ func (p *Picture) voters() (all, running int) {
 	return all, running
 }
 
-// HasMajority reports whether enough primaries run to elect a replica.
+// HasMajority reports whether enough primaries can vote to elect a replica.
 func (p *Picture) HasMajority() bool {
 	all, running := p.voters()
 	return running > all/2

@@ -2,8 +2,11 @@ package status
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,7 +57,9 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 			} else {
 				answer, err = ping(cmd.Context(), dial, addr)
 			}
-			if err != nil {
+			if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+				return fmt.Errorf("%s closed the connection: %w. Check whether it requires --tls", addr, err)
+			} else if err != nil {
 				return fmt.Errorf("%s: %w", addr, err)
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), terminal.Escape(answer))
