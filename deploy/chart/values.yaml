@@ -1,16 +1,15 @@
-# The image that deploy/Dockerfile makes, where your nodes can pull it: REGISTRY/NAME:TAG. It
-# has to be set.
+# Required: the image built from deploy/Dockerfile, as REGISTRY/NAME:TAG.
 image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# How many primaries share the keys, three at least, and how many replicas each has. Change
-# them with helm upgrade: keys move first, then pods go.
+# The number of primaries (at least three), and of replicas for each. Change them with
+# helm upgrade, which moves the keys away before it deletes pods.
 shards: 3
 replicas: 1
 
-# What each node gets. Its data stops short of the memory limit: from some seven eighths of
-# it on, writes are refused, or keys evicted if config.maxmemory-policy says so.
+# The resources of each pod. At about seven eighths of the memory limit, the server refuses
+# writes, or evicts keys if config.maxmemory-policy allows that.
 resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi}
@@ -20,13 +19,13 @@ storage:
   size: 4Gi
   class: ""
 
-# The nodes of a shard are kept in different zones and on different hosts as far as
-# possible. DoNotSchedule makes that a condition for zones.
+# The pods of a shard are spread over zones and hosts where possible. With DoNotSchedule,
+# spreading over zones is required.
 spread:
   zone: topology.kubernetes.io/zone
   whenUnsatisfiable: ScheduleAnyway
 
-# A Secret with the password that clients and nodes log in with. "": none.
+# A Secret with the password that clients and nodes log in with; "" means no password.
 # To change or remove the password, keep the old one in its Secret and name that as previous.
 password:
   secret: ""
@@ -35,9 +34,10 @@ password:
     secret: ""
     key: password
 
-# A Secret with tls.crt, tls.key and ca.crt, as cert-manager makes them. With it there is no
-# port without TLS. clients says whether clients must show a certificate, too: "yes", "no" or
-# "optional". The certificate has to be good for servers and for clients.
+# A Secret with tls.crt, tls.key and ca.crt, as cert-manager creates it. If it is set, the
+# client port and the cluster bus accept only TLS. The certificate must be valid for both server
+# and client authentication. clients sets whether clients must present a certificate: "yes",
+# "no" or "optional".
 tls:
   secret: ""
   clients: "optional"
@@ -48,13 +48,14 @@ config:
   appendonly: "yes"
   cluster-node-timeout: 5000
 
-# Which pods may reach the port on which the nodes talk to each other: only those of this
-# release, for the nodes believe whoever connects. It needs a network that knows policies.
+# Whether a NetworkPolicy restricts the cluster bus, which has no password, to the nodes of
+# this release. The network plugin must support network policies.
 networkPolicy: true
 
-# Figures for Prometheus, and a page that shows the cluster, on port 9121. secret names a
-# Secret with username and password that both then ask for; the page is only shown with one.
-# monitor, rules and dashboard are for the Prometheus operator and for Grafana's sidecar.
+# Prometheus metrics and Skein's dashboard, on port 9121. secret names a Secret with the keys
+# username and password, which then protect both. Without it, other pods can read only the
+# metrics. monitor and rules create a ServiceMonitor and a PrometheusRule for the Prometheus
+# operator, and dashboard creates a ConfigMap for Grafana's sidecar.
 metrics:
   enabled: true
   secret: ""
@@ -62,7 +63,7 @@ metrics:
   rules: false
   dashboard: false
 
-# How long a node may take to save and to hand over before it is killed.
+# How long a stopping pod may take to hand over to a replica and save its data.
 terminationGracePeriodSeconds: 300
 
 nodeSelector: {}

@@ -17,7 +17,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 
 {{- define "skein.image" -}}
-{{- required "image: want the image that deploy/Dockerfile makes, as REGISTRY/NAME:TAG" .Values.image -}}
+{{- required "image: want the image built from deploy/Dockerfile, as --set image=REGISTRY/NAME:TAG" .Values.image -}}
 {{- end }}
 
 {{/* The domain in which every pod has its name. */}}
@@ -25,7 +25,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{ include "skein.name" . }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
 
-{{/* What all tools have to be told to reach a node. */}}
+{{/* The TLS flags with which tools connect to a node. */}}
 {{- define "skein.reach" -}}
 {{- if .Values.tls.secret }}
 - --tls

@@ -1,4 +1,4 @@
-# Where clients begin: any ready pod, which is a member of the cluster.
+# The address for clients. It selects only ready pods, which are members of the cluster.
 apiVersion: v1
 kind: Service
 metadata:
@@ -11,8 +11,8 @@ spec:
   ports:
     - {name: redis, port: 6379, targetPort: redis}
 ---
-# Gives each pod its name, from its first moment on: the others have to find it while it
-# loads.
+# Gives each pod a DNS name even before it is ready, because the other nodes must find it while
+# it loads its data.
 apiVersion: v1
 kind: Service
 metadata:
