@@ -29,8 +29,8 @@ func Specs(m *Mover) []*command.Spec {
 	return []*command.Spec{
 		sub("migrateslots", -4, f|command.Stale, "{migration-group: slotsrange-token=SLOTSRANGE {range: start-slot end-slot}... node-token=NODE node-id}...",
 			"Moves slots with their data to another primary.", (*Mover).migrateSlots),
-		sub("getslotmigrations", 2, command.Session|command.Admin|command.Stale|command.NoAsyncLoading, "", "Migrations of slots that go on, and the last ones that are over.", (*Mover).getSlotMigrations),
-		sub("cancelslotmigrations", 2, f|command.Stale, "", "Gives up all migrations of slots that go on.", (*Mover).cancelSlotMigrations),
+		sub("getslotmigrations", 2, command.Session|command.Admin|command.Stale|command.NoAsyncLoading, "", "Lists running and recent slot migrations.", (*Mover).getSlotMigrations),
+		sub("cancelslotmigrations", 2, f|command.Stale, "", "Cancels all running slot migrations.", (*Mover).cancelSlotMigrations),
 		sub("syncslots", -3, f|command.Stale|command.Peers|command.Internal, "", "Used between nodes that move slots.", (*Mover).syncSlots),
 		flush,
 	}

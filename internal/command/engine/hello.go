@@ -22,7 +22,7 @@ const Version = compat.RedisVersion
 func helloSpecs() []*command.Spec {
 	const f = command.Session | command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy
 	return []*command.Spec{
-		{Name: "hello", Group: command.Connection, Since: "6.0.0", Arity: -1, Complexity: "O(1)", Summary: "Greets the server and chooses the protocol.",
+		{Name: "hello", Group: command.Connection, Since: "6.0.0", Arity: -1, Complexity: "O(1)", Summary: "Selects the protocol version, optionally logs in, and describes the server.",
 			Syntax: "[arguments: protover [AUTH {auth: username password}] [SETNAME clientname]]", Flags: f, Run: helloRun},
 		{Name: "auth", Group: command.Connection, Since: "1.0.0", Arity: -2, Complexity: "O(N) with the passwords of the user", Summary: "Logs in.",
 			Syntax: "[username@6.0.0] password", Flags: f, Run: authRun},

@@ -66,7 +66,7 @@ func (ob *Observer) Specs() []*command.Spec {
 				latency("history", "2.8.13", 3, "event", "O(1)", "Returns the samples of an event.", allNodes, ob.latencyHistory),
 				latency("hotkeys", "7.2.4", -2, "[count]", "O(1)", "Returns the keys and slots that get the most commands, from a sample.", allNodes, ob.latencyHotkeys),
 				latency("latest", "2.8.13", 2, "", "O(1)", "Returns the last sample of every event.", allNodes, ob.latencyLatest),
-				latency("reset", "2.8.13", -2, "[event...]", "O(1)", "Forgets samples.", []string{"request_policy:all_nodes", "response_policy:agg_sum"}, ob.latencyReset),
+				latency("reset", "2.8.13", -2, "[event...]", "O(1)", "Deletes the latency samples of some or all events.", []string{"request_policy:all_nodes", "response_policy:agg_sum"}, ob.latencyReset),
 				help("2.8.13", latencyHelp),
 			}},
 		{Name: "hotkeys", Group: server, Since: "8.6.0", Arity: -2, Complexity: "Depends on the subcommand.", Flags: command.Session,
