@@ -127,9 +127,9 @@ clients: ## clusters of package skeintest with the client libraries that its use
 page: test-bin tools ## the dashboard of a running cluster in headless Chromium
 	$(call PROCESS_TEST,test/page) .
 
-# make mixed PEERS=dir takes valkey-server, 8 or 9, and redis-server 8 from there, and runs what fits the versions.
+# make mixed PEERS=dir takes valkey-server, 8 or 9, redis-server 8.0 and redis-server-8.8 from there, and runs what fits the versions.
 .PHONY: mixed
-mixed: test-bin tools ## Skein beside redis-server 7 and, from PEERS=dir, Valkey and Redis 8, in every way; T=name selects
+mixed: test-bin tools ## Skein beside redis-server 7 and, from PEERS=dir, Valkey and Redis 8.0 and 8.8, in every way; T=name selects
 	SKEIN_TIMED=$(LONG) PEERS=$(if $(PEERS),$(abspath $(PEERS))) $(call PROCESS_TEST,test) -v -timeout 60m ./mixed -long
 
 SUITES ?= $(basename $(notdir $(wildcard test/upstream/expected/*.txt)))

@@ -31,6 +31,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2 # scripts/peers.sh installs Redis 8.8 with it
       - name: Install the peers and the tests' programs
         run: |
           apt-get update -q

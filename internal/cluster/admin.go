@@ -491,6 +491,7 @@ func (m *Machine) reset(c Reset) error {
 	clear(m.migrating)
 	clear(m.importing)
 	m.loseClusterID()
+	m.drawSecret() // the next cluster must not learn the secret of this one
 	m.forgetMoves(nil)
 	m.resetManualFailover()
 	m.authTime, m.authSent = 0, false

@@ -20,7 +20,7 @@ func (m *Machine) sendGossip(l *link, t Type) {
 		return
 	}
 	msg := m.header(t)
-	msg.MFlags |= MFlagExtData
+	msg.MFlags |= m.pingFlags()
 	msg.Gossip = m.gossipFor(l.node, msg.Gossip)
 	if n := l.node; n != nil && n.is(FlagExtensions) {
 		m.extend(&msg.Ext, n)
@@ -89,6 +89,14 @@ func (m *Machine) gossipEntry(n *node) GossipEntry {
 	}
 }
 
+// pingFlags returns the message flags that say which ping extensions this node accepts.
+func (m *Machine) pingFlags() uint8 {
+	if m.hasSecret() {
+		return MFlagExtData | MFlagSecret
+	}
+	return MFlagExtData
+}
+
 // extend adds this node's ping extensions for node to.
 func (m *Machine) extend(e *Extensions, to *node) {
 	s := m.self
@@ -96,6 +104,7 @@ func (m *Machine) extend(e *Extensions, to *node) {
 	if !to.is(FlagLightPubSub) { // it would take type 4 for a secret, and does not know later types
 		e.Names = Names{Hostname: s.Hostname, Nodename: s.Nodename}
 	}
+	m.addSecret(e, to)
 	m.expireBlacklist()
 	for _, b := range m.blacklist {
 		if !b.quiet {

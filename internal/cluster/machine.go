@@ -32,6 +32,8 @@ type Machine struct {
 	circle         // of two nodes that follow each other (circle.go)
 	safety         // of acknowledged writes (insync.go)
 
+	secret Secret // secret.go
+
 	recovery *recovery // nil unless self is a restarted primary that does not serve yet
 
 	links    table[link] // by id
@@ -106,6 +108,7 @@ func New(cfg Settings, rnd Rand, boot *NodesConf, now Times) *Machine {
 	m.local.PrimaryLinkAge = -1
 	m.localAt = now.Mono
 	m.bornSafe(boot)
+	m.drawSecret()
 	if boot == nil {
 		m.self = m.addNode(m.randomID(), FlagMyself|FlagPrimary)
 		m.event(LevelInfo, "no cluster configuration found, created a new node", m.self)

@@ -38,6 +38,8 @@ const (
 	MFlagPaused   uint8 = 1 << iota // sender is a primary in a manual failover
 	MFlagForceAck                   // vote even though the primary is up
 	MFlagExtData                    // sender supports ping extensions
+
+	MFlagSecret uint8 = 1 << 7 // only Skein: sender accepts the internal secret (secret.go)
 )
 
 // Message is a bus message as a Go struct; package wire converts it to bytes and back. It is
@@ -99,6 +101,8 @@ type Extensions struct {
 	Forgotten []Forgotten // 2
 	ShardID   NodeID      // 3
 	Secret    []byte      // 4, Redis 8: 40 bytes
+	// SecretForSkein says that Secret has Skein's extension type instead of 4.
+	SecretForSkein bool
 }
 
 // Forgotten says that Node was forgotten and stays out for TTLSec more seconds.

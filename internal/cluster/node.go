@@ -37,12 +37,13 @@ type nodeRest struct {
 	slots        *SlotSet  // nil = none; may be shared with messages, see ownSlots
 	view         *NodeView // cached, nil after a change: see Machine.outdate
 
-	gone        bool   // deleted from the table
-	hearsay     bool   // known from gossip only (clusterid.go)
-	introduced  bool   // added since the start, and has never connected to self
-	byHandshake bool   // added by a handshake
-	shared      bool   // slots came from outside or were given out: copy before a change
-	told        bool   // it has itself said what it owns with its configEpoch
+	gone        bool // deleted from the table
+	hearsay     bool // known from gossip only (clusterid.go)
+	introduced  bool // added since the start, and has never connected to self
+	byHandshake bool // added by a handshake
+	shared      bool // slots came from outside or were given out: copy before a change
+	told        bool // it has itself said what it owns with its configEpoch
+	secretKind  SecretKind
 	idx         uint16 // identifies the node in Machine.owners; reused after deletion
 	reportAt    uint16 // where its last report was found, which is usually where the next one is
 	configEpoch uint64 // own, also for a replica: see Machine.epochOf

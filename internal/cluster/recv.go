@@ -367,6 +367,7 @@ func (m *Machine) takeExtensions(sender *node, msg *Message) {
 		m.changed(sender)
 		m.save(false)
 	}
+	m.takeSecret(sender, msg)
 	for _, f := range e.Forgotten {
 		n := m.byID.get(&f.Node)
 		if n == nil || n == m.self || n == m.self.primary || n.inHandshake() || m.needed(n) {

@@ -132,6 +132,9 @@ type Settings struct {
 	// nil, but Machine.View still builds one on demand.
 	NoViews bool
 
+	// NewSecret returns a random internal secret (secret.go); nil: the node has none.
+	NewSecret func() Secret
+
 	// Keys answers questions about the node's keys; nil means that there are none.
 	Keys Keyspace
 }

@@ -96,7 +96,7 @@ func (m *Machine) tellSuspects() {
 	}
 	for _, n := range to {
 		msg := m.header(TypePong)
-		msg.MFlags |= MFlagExtData
+		msg.MFlags |= m.pingFlags()
 		msg.Gossip = append(msg.Gossip, gossip...) // copied, as the message's memory is reused
 		if n.is(FlagExtensions) {
 			m.extend(&msg.Ext, n)

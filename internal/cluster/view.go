@@ -27,9 +27,10 @@ type View struct {
 	CurrentEpoch   uint64
 	LastVoteEpoch  uint64
 	ClusterID      uint64 // 0: none
-	ManualFailover bool   // this node takes part in one, on either side
-	Paused         bool   // headers carry PAUSED
-	NoRedirect     bool   // a module disabled redirection
+	Secret         Secret
+	ManualFailover bool // this node takes part in one, on either side
+	Paused         bool // headers carry PAUSED
+	NoRedirect     bool // a module disabled redirection
 	Safe           SafeLead
 	Recovery       Recovery
 	// Reason says why State is StateFail, as a phrase without colons; "" if it is StateOK.
@@ -53,6 +54,7 @@ type NodeView struct {
 	Light       bool   // light PUBLISH may be sent on Link
 	HasOffset   bool   // a replication offset above 0 is known
 	Skein       bool   // another node that has sent a cluster id, as only Skein nodes do
+	SecretKind  SecretKind
 }
 
 // Myself returns the local node.
@@ -146,7 +148,7 @@ func (m *Machine) View() *View {
 		Nodes: m.nodeViews(v.Nodes[:0]),
 		Mine:  m.self.shareSlots(),
 		State: m.state, Size: m.size,
-		CurrentEpoch: m.currentEpoch, LastVoteEpoch: m.lastVoteEpoch, ClusterID: m.clusterID,
+		CurrentEpoch: m.currentEpoch, LastVoteEpoch: m.lastVoteEpoch, ClusterID: m.clusterID, Secret: m.secret,
 		ManualFailover: m.mfEnd != 0, Paused: m.mfPaused, NoRedirect: m.cfg.ModuleNoRedirect, Safe: m.safeLead(),
 	}
 	if m.state != StateOK {
@@ -249,6 +251,7 @@ func (m *Machine) nodeView(n *node) *NodeView {
 	*v = NodeView{
 		ID: n.id, Addr: n.addr, Names: n.Names, ShardID: n.shard,
 		Flags: n.flags, ConfigEpoch: m.epochOf(n), Slots: n.shareSlots(), HasOffset: n.offset > 0, Skein: n != m.self && n.clusterID != 0,
+		SecretKind: n.secretKind,
 	}
 	if n == m.self {
 		v.HasOffset = m.local.ReplOffset > 0

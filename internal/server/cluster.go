@@ -28,6 +28,7 @@ func (s *Server) newBus() error {
 		Log:       s.Log.With(journal.Kind("cluster")),
 		Known:     s.plainLog,
 		Moving:    func() string { return s.mover.Busy() },
+		Tasks:     moverTasks{s},
 		Events:    s.events,
 		FS:        s.files(),
 		Path:      c.Path(c.ClusterConfigFile.Get()),

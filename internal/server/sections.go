@@ -52,3 +52,13 @@ func (s slotImportSection) Load(imports []rdb.SlotImport) error {
 	s.mover.Synced(imports)
 	return nil
 }
+
+// slotTaskSection is the snapshot.Section of the import by CLUSTER MIGRATION into this shard.
+type slotTaskSection struct{ mover *slotmove.Mover }
+
+func (s slotTaskSection) Save() string { return s.mover.ImportNote() }
+
+func (s slotTaskSection) Load(note string) error {
+	s.mover.SyncedNote(note)
+	return nil
+}

@@ -1,12 +1,14 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
@@ -27,13 +29,37 @@ func (s *Server) newMover() {
 				NodeTimeout: c.NodeTimeout(),
 				Patience:    2 * time.Duration(c.ClusterManualFailoverTimeout.Get()) * time.Millisecond,
 				PauseLag:    c.SlotMigrationMaxFailoverReplBytes.Get(),
-				LogLen:      int(c.ClusterSlotMigrationLogMaxLen.Get()), Safe: c.ClusterSafeWrites.Get()}
+				LogLen:      int(c.ClusterSlotMigrationLogMaxLen.Get()), Safe: c.ClusterSafeWrites.Get(),
+				ArchivedTasks: int(c.ClusterSlotMigrationMaxArchivedTasks.Get()),
+				HandOverLag:   c.ClusterSlotMigrationHandoffMaxLagBytes.Get(),
+				WritePause:    millis(c.ClusterSlotMigrationWritePauseTimeout.Get()),
+				DrainTimeout:  millis(c.ClusterSlotMigrationSyncBufferDrainTimeout.Get()),
+				InboxLimit:    s.inboxLimit(), WaitsReplicas: c.ClusterMigrateWaitsReplicas.Get()}
 		},
 		Dial: s.dialer.MigrationTarget,
-		Repl: moverRepl{s.repl, s}, SyncFile: s.syncAOF, KeyDelay: c.SaveDelay,
+		Repl: moverRepl{s.repl, s}, SyncFile: s.syncAOF, KeyDelay: c.SaveDelay, Functions: s.functions.Sources,
 	})
 	s.data.SlotImports = slotImportSection{s.mover}
+	s.data.SlotTask = slotTaskSection{s.mover}
+	s.engine.IsInternalSecret = s.bus.IsSecret
 }
+
+// millis converts a directive that may be as large as an int64 allows.
+func millis(ms int64) time.Duration { return time.Duration(min(ms, 1<<40)) * time.Millisecond }
+
+// inboxLimit returns how much the target of a slot migration buffers during the snapshot: as much as
+// a replica does during a full sync.
+func (s *Server) inboxLimit() int64 {
+	out := s.Config.ClientOutputBufferLimit.Get()[config.ClassReplica]
+	return cmp.Or(s.Config.ReplicaFullSyncBufferLimit.Get(), s.memory.OutputLimit(out.Hard))
+}
+
+// moverTasks implements bus.Tasks. The bus is made before the mover.
+type moverTasks struct{ s *Server }
+
+func (t moverTasks) ActiveTasks() int       { return t.s.mover.ActiveTasks() }
+func (t moverTasks) InTask(slot int) string { return t.s.mover.InTask(slot) }
+func (t moverTasks) Imports(slot int) bool  { return t.s.mover.Imports(slot) }
 
 // moverRepl implements slotmove.Replication.
 type moverRepl struct {
@@ -53,9 +79,10 @@ func (r moverRepl) AwaitReplicas(ctx context.Context, limit time.Duration) bool 
 	return moveReplicas{r.s}.await(ctx, r.Offset(), limit)
 }
 
-func (r moverRepl) UnawareReplica() bool {
+func (r moverRepl) UnawareReplica(besides []string) bool {
 	aware, unaware := r.ImportReplicas()
-	return unaware > 0 && aware < r.s.bus.OwnLiveReplicas() // one outside the cluster cannot take over
+	others := slices.DeleteFunc(r.s.bus.OwnLiveReplicaIDs(), func(id string) bool { return slices.Contains(besides, id) })
+	return unaware > 0 && aware < len(others) // one outside the cluster cannot take over
 }
 
 // syncAOF is slotmove.Options.SyncFile.
@@ -84,7 +111,7 @@ func (s *Server) clusterSpecs() []*command.Spec {
 		}
 	}
 	specs[i].Subs = append(specs[i].Subs, slotmove.Specs(s.mover)...)
-	return specs
+	return append(specs, slotmove.TrimSpec(s.mover))
 }
 
 // slotCluster is the cluster as slot migrations need it.
@@ -108,9 +135,12 @@ func (c slotCluster) Node(id string) (n slotmove.Node, ok bool) {
 	if c.tls() {
 		port = v.Addr.TLSPort
 	}
-	return slotmove.Node{Host: v.Addr.IP, Port: strconv.Itoa(int(port)), Shard: v.ShardID.String(),
+	return slotmove.Node{Host: v.Addr.IP, Port: strconv.Itoa(int(port)), Shard: v.ShardID.String(), Redis: v.SecretKind == cluster.SecretRedis,
 		Primary: v.Flags.Has(cluster.FlagPrimary) && !v.Flags.Has(cluster.FlagFail)}, true
 }
+
+func (c slotCluster) Replicas() []string { return c.b.OwnLiveReplicaIDs() }
+func (c slotCluster) Secret() string     { return string(c.b.View().Secret[:]) }
 
 func (c slotCluster) Owner(slot int) string {
 	if n := c.b.View().Owner(slot); n != nil {

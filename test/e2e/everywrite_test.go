@@ -14,6 +14,7 @@ var noExample = map[string]string{
 	"function|restore": "TestFunctionsAreKept",
 	"flushall":         "TakeAll", "flushdb": "TakeAll",
 	"cluster|flushslot": "in cluster mode only: the slot migration tests",
+	"trimslots":         "in cluster mode only: the slot migration tests",
 	"migrate":           "needs a second server: package workload.Migrate, and the resharding tests",
 }
 

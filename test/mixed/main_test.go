@@ -1,7 +1,8 @@
 // Package mixed tries Skein beside real servers, as processes: the replies of
 // CLUSTER compared with theirs, and clusters of both in which nodes of each kind
 // vote for, follow, and succeed the other. redis-server 7 is the installed one;
-// $PEERS names a directory with a valkey-server, 8 or 9, and redis-server 8. Tests
+// $PEERS names a directory with a valkey-server, 8 or 9, redis-server 8.0, and
+// redis-server-8.8 (scripts/peers.sh installs them). Tests
 // look at the version of what is there: those of what only Valkey 9 has, such as moves of
 // whole slots, are skipped beside version 8, and where there is none.
 //
@@ -49,7 +50,7 @@ func forEach(t *testing.T, run func(t *testing.T, r proc.Real)) {
 
 // forNewer runs a test with each of the newer kinds, with -long alone.
 func forNewer(t *testing.T, run func(t *testing.T, r proc.Real)) {
-	for _, r := range []proc.Real{proc.Valkey, proc.Redis8} {
+	for _, r := range []proc.Real{proc.Valkey, proc.Redis8, proc.Redis88} {
 		t.Run(r.Name, func(t *testing.T) {
 			if !*long {
 				t.Skipf("%s is tried with -long (make mixed)", r.Name)

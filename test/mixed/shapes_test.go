@@ -108,6 +108,8 @@ func infoShape(n *proc.Node) string {
 		switch {
 		case strings.HasPrefix(name, "cluster_stats_messages_") && name != "cluster_stats_messages_sent" && name != "cluster_stats_messages_received":
 			continue // only kinds that occurred are listed
+		case strings.HasPrefix(name, "cluster_slot_migration_"):
+			continue // came with Redis 8.4
 		case name == "cluster_id", name == "cluster_state_reason":
 			continue // no other server has one
 		case name == "cluster_my_epoch" || strings.HasPrefix(name, "cluster_stats"):

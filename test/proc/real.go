@@ -11,7 +11,7 @@ import (
 )
 
 // peersVar names a directory with more servers to compare with: valkey-server
-// and redis-server of a generation after the installed one.
+// and redis-server of a generation after the installed one, and redis-server-8.8.
 const peersVar = "PEERS"
 
 // Real is a kind of server that Skein lives beside.
@@ -22,7 +22,7 @@ type Real struct {
 	oldest int  // major version
 }
 
-// The kinds. A cluster never holds both of the newer ones: they give extension
+// The kinds. A cluster never holds both a Valkey and a Redis 8: they give extension
 // 4 of pings two meanings.
 var (
 	Redis7  = Real{"redis7", "redis-server", false, 7}

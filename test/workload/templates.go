@@ -163,6 +163,7 @@ var standaloneTemplates = map[string][]string{
 var notRandom = map[string]string{
 	"flushall":          "changes the keys of other clients, so the result depends on their order",
 	"cluster|flushslot": "is not redirected, so its result depends on who owns the slot at that moment",
+	"trimslots":         "is refused for slots that the node serves",
 	"function|flush":    "changes the libraries of other clients",
 	"function|restore":  "changes the libraries of other clients",
 	"migrate":           "needs a server outside the comparison",

@@ -231,6 +231,8 @@ type Config struct {
 	ClusterSyncSettings                                                                    Text // names of directives
 	ClusterSafeReplicaTimeout                                                              Int  // milliseconds
 	ClusterSlotMigrationLogMaxLen                                                          Int
+	ClusterSlotMigrationMaxArchivedTasks, ClusterSlotMigrationHandoffMaxLagBytes           Int
+	ClusterSlotMigrationWritePauseTimeout, ClusterSlotMigrationSyncBufferDrainTimeout      Int
 	ClusterLinkSendbufLimit                                                                Int // bytes; 0 = none
 	ClusterPingInterval                                                                    Int // milliseconds; 0 = derived
 	ClusterBlacklistTTL                                                                    Int // seconds

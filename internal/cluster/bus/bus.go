@@ -112,6 +112,16 @@ type Options struct {
 
 	// Moving returns an error reply while whole slots move from or to this node. May be nil.
 	Moving func() (errText string)
+	Tasks  Tasks // may be nil
+}
+
+// Tasks tells of the node's part in CLUSTER MIGRATION.
+type Tasks interface {
+	ActiveTasks() int
+	// InTask returns an error reply if a slot belongs to the active task, else "".
+	InTask(slot int) (errText string)
+	// Imports reports whether a task is bringing a slot into this node's shard.
+	Imports(slot int) bool
 }
 
 // Bus is one node's part in the cluster.
@@ -258,7 +268,7 @@ func inMillis(wall time.Time, mono time.Duration) cluster.Times {
 
 func (b *Bus) settings() cluster.Settings {
 	s := b.opt.Settings()
-	s.Keys = keyspace{b.opt.Engine}
+	s.Keys, s.NewSecret = keyspace{b.opt.Engine}, newSecret
 	s.DisableRandomPing = b.noRandomPing.Load()
 	if b.fresh {
 		s.StartDelay = 0 // there is no old state that could mislead it

@@ -334,7 +334,17 @@ func countKeysInSlot(b *Bus, c *command.Ctx) {
 		c.Error("ERR Invalid slot")
 		return
 	}
+	if b.conceals(int(n)) {
+		c.Int(0)
+		return
+	}
 	c.Int(int64(c.DB.SlotLen(uint16(n))))
+}
+
+// conceals reports whether the keys of a slot are neither counted nor listed. Valkey shows those
+// that its atomic migration has brought so far, and Redis does not.
+func (b *Bus) conceals(slot int) bool {
+	return b.opt.Engine.Store.SlotHidden(uint16(slot)) && b.opt.Tasks != nil && b.opt.Tasks.Imports(slot)
 }
 
 func getKeysInSlot(b *Bus, c *command.Ctx) {
@@ -347,6 +357,9 @@ func getKeysInSlot(b *Bus, c *command.Ctx) {
 	if n < 0 || n >= store.Slots || count < 0 {
 		c.Error("ERR Invalid slot or number of keys")
 		return
+	}
+	if b.conceals(int(n)) {
+		count = 0
 	}
 	st := b.opt.Engine.Store
 	slot := uint16(n)

@@ -83,6 +83,7 @@ func (b *Bus) collectClusterInfo(s *stats.Set) {
 	b.received.collectMessages(s, "received")
 	s.Counter("total_cluster_links_buffer_limit_exceeded", stats.Int(b.limitHits.Load()), "Links closed because of cluster-link-sendbuf-limit.")
 	if !b.opt.Engine.Env.Valkey {
+		b.collectMigration(s)
 		return
 	}
 	b.sent.collectBytes(s, "sent")
@@ -93,6 +94,23 @@ func (b *Bus) collectClusterInfo(s *stats.Set) {
 	nodes, voters = failing(v, cluster.FlagFail)
 	s.Gauge("cluster_nodes_fail", stats.Int(nodes), "Nodes that have failed.")
 	s.Gauge("cluster_voting_nodes_fail", stats.Int(voters), "Primaries with slots that have failed.")
+}
+
+// collectMigration adds the fields of CLUSTER INFO that Redis has for atomic slot migration.
+func (b *Bus) collectMigration(s *stats.Set) {
+	tasks, trims := 0, &b.opt.Engine.Trims
+	if b.opt.Tasks != nil {
+		tasks = b.opt.Tasks.ActiveTasks()
+	}
+	completed := trims.Completed.Load() // first, so that it is never ahead of started
+	started := trims.Started.Load()
+	s.Gauge("cluster_slot_migration_active_tasks", stats.Int(tasks), "Active tasks of CLUSTER MIGRATION.")
+	s.Gauge("cluster_slot_migration_active_trim_running", stats.Int(started-completed), "Running trims, which delete the keys of slots that the node does not own.")
+	s.Gauge("cluster_slot_migration_active_trim_current_job_keys", stats.Int(trims.Keys.Load()), "Keys at the start of the latest trim.")
+	s.Gauge("cluster_slot_migration_active_trim_current_job_trimmed", stats.Int(trims.Trimmed.Load()), "Keys that the latest trim has deleted.")
+	s.Counter("cluster_slot_migration_stats_active_trim_started", stats.Int(started), "Trims started.")
+	s.Counter("cluster_slot_migration_stats_active_trim_completed", stats.Int(completed), "Trims completed.")
+	s.Counter("cluster_slot_migration_stats_active_trim_cancelled", stats.Int(0), "Always 0, because a trim runs to its end.")
 }
 
 // LinkMemory returns the number of links and the bytes that wait to be sent on them.

@@ -52,6 +52,12 @@ func setSlot(b *Bus, c *command.Ctx) {
 		c.Error(errText)
 		return
 	}
+	if b.opt.Tasks != nil {
+		if errText := b.opt.Tasks.InTask(cmd.Slot); errText != "" {
+			c.Error(errText)
+			return
+		}
+	}
 	opens := cmd.Action == cluster.SlotMigrating || cmd.Action == cluster.SlotImporting
 	if opens && c.Env.Valkey && b.opt.Moving != nil {
 		if errText := b.opt.Moving(); errText != "" {
@@ -378,11 +384,26 @@ func (b *Bus) OwnLiveReplicas() int {
 	return liveReplicas(v, v.Myself().ID)
 }
 
+// OwnLiveReplicaIDs returns the replicas that OwnLiveReplicas counts.
+func (b *Bus) OwnLiveReplicaIDs() (ids []string) {
+	v := b.view.Load()
+	for _, n := range v.Nodes {
+		if isLiveReplica(n, v.Myself().ID) {
+			ids = append(ids, n.ID.String())
+		}
+	}
+	return ids
+}
+
 func liveReplicas(v *cluster.View, id cluster.NodeID) (count int) {
 	for _, n := range v.Nodes {
-		if n.Primary == id && n.Flags&(cluster.FlagFail|cluster.FlagPFail) == 0 {
+		if isLiveReplica(n, id) {
 			count++
 		}
 	}
 	return count
+}
+
+func isLiveReplica(n *cluster.NodeView, of cluster.NodeID) bool {
+	return n.Primary == of && n.Flags&(cluster.FlagFail|cluster.FlagPFail) == 0
 }

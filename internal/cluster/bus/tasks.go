@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -102,10 +103,14 @@ func (a *applier) carryOut(e cluster.Task) {
 	case cluster.ResumeWrites:
 		b.resumeWrites(e)
 	case cluster.DropSlotKeys:
-		for slot := range e.Slots.All() {
-			b.known.say(verbose, "Deleting keys in dirty slot %d", slot)
-			eng.DropShown(uint16(slot))
+		var slots engine.SlotSet
+		for i := range slots {
+			slots[i] = e.Slots.Word(i)
 		}
+		eng.Trim(&slots, func(slot uint16) {
+			b.known.say(verbose, "Deleting keys in dirty slot %d", slot)
+			eng.DropShown(slot)
+		})
 	case cluster.FlushAll:
 		eng.FlushAll()
 		if b.opt.SyncAOF == nil {

@@ -36,6 +36,9 @@ func (m *Mover) auth() []byte {
 // answer is not an expected one, ask again. A Valkey does not know these questions; its
 // lists of migrations and slots then give the answer.
 func (m *Mover) ask(ctx context.Context, node string, question *Msg) string {
+	if question.Task != "" {
+		return m.askInternally(ctx, node, question)
+	}
 	nc, err := m.dial(ctx, node, askTime)
 	if err != nil {
 		return ""
@@ -71,24 +74,42 @@ func (m *Mover) ask(ctx context.Context, node string, question *Msg) string {
 	return valkeyAnswer(question, &jobs, nodes.Text())
 }
 
+// askInternally is ask for an attempt of a task, which needs no user's password.
+func (m *Mover) askInternally(ctx context.Context, node string, question *Msg) string {
+	p, err := m.logIn(ctx, node, askTime)
+	if err != nil {
+		return ""
+	}
+	defer p.Close()
+	if n, _ := m.o.Cluster.Node(node); n.Redis {
+		return p.askRedis(question)
+	}
+	if _, err := p.Write(question.Append(nil)); err != nil {
+		return ""
+	}
+	answer, _ := p.rd.Next() // without one, the caller asks again
+	return answer.Text()
+}
+
 // valkeyAnswer returns what a Valkey would answer to a question, given its migrations and
-// its view of the cluster. A migration that it no longer knows ended with an earlier
-// process; then the owner of the slots decides. A replica may be succeeding its primary, so
-// it must be asked again.
+// its view of the cluster.
 func valkeyAnswer(question *Msg, jobs *resp.Reply, nodes string) string {
+	state := ""
+	for i := range jobs.Elems {
+		if job := &jobs.Elems[i]; field(job, "name") == question.Name {
+			state = field(job, "state")
+		}
+	}
+	return answerByLists(question, state, nodes)
+}
+
+// answerByLists answers a question from the state that a node reports for the migration, and its
+// CLUSTER NODES. A migration that it no longer knows ("") ended with an earlier process; then the
+// owner of the slots decides. A replica may be succeeding its primary, so it must be asked again.
+func answerByLists(question *Msg, state, nodes string) string {
 	taken, never := probeTaken, probeNever
 	if question.Kind == MsgInherit {
 		taken, never = inheritTaken, inheritNever
-	}
-	state := ""
-	for _, job := range jobs.Elems {
-		facts := map[string]string{}
-		for i := 0; i+1 < len(job.Elems); i += 2 {
-			facts[job.Elems[i].Text()] = job.Elems[i+1].Text()
-		}
-		if facts["name"] == question.Name {
-			state = facts["state"]
-		}
 	}
 	primary, has := ownSlots(nodes)
 	owns := question.Slots.All(has.Has)

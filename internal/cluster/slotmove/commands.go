@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 const errOnlyPrimary = "ERR Slot migration can only be used on primary nodes."
@@ -17,16 +18,21 @@ func Specs(m *Mover) []*command.Spec {
 	sub := func(name string, arity int, flags command.Flags, syntax, summary string, run func(*Mover, *command.Ctx)) *command.Spec {
 		return &command.Spec{Name: name, Group: command.Cluster, Since: "9.0.0", Arity: arity, Flags: flags, Syntax: syntax, Summary: summary,
 			Complexity: "O(N) with what it names", Run: func(c *command.Ctx) {
-				if m == nil {
+				switch {
+				case m != nil:
+					run(m, c)
+				case name != "syncslots" || !engine.SessionOf(c).IsPrimary(): // a standalone replica of a cluster node ignores it
 					c.Error(command.ErrNoCluster)
-					return
 				}
-				run(m, c)
 			}}
 	}
 	flush := sub("flushslot", -3, f&^(command.Session|command.OwnLocks)|command.Write|command.Global, "slot [flush-type: ASYNC | SYNC]", "Deletes the keys of a slot.", (*Mover).flushSlot)
 	flush.Categories = []string{"keyspace"}
+	migration := sub("migration", -4, f|command.Stale, "<subcommand: IMPORT {import: start-slot end-slot}... | CANCEL <cancel: ID task-id | ALL> | STATUS <status: [ID task-id] | [ALL]>>",
+		"Imports slots with their data from another primary, or shows or cancels such tasks.", (*Mover).migration)
+	migration.Since = "8.4.0"
 	return []*command.Spec{
+		migration,
 		sub("migrateslots", -4, f|command.Stale, "{migration-group: slotsrange-token=SLOTSRANGE {range: start-slot end-slot}... node-token=NODE node-id}...",
 			"Moves slots with their data to another primary.", (*Mover).migrateSlots),
 		sub("getslotmigrations", 2, command.Session|command.Admin|command.Stale|command.NoAsyncLoading, "", "Lists running and recent slot migrations.", (*Mover).getSlotMigrations),
@@ -88,12 +94,10 @@ func (m *Mover) migrateSlots(c *command.Ctx) {
 	if m.closed {
 		jobs = nil
 	}
-	for _, x := range m.exports {
-		if slot := all.Common(x.slots); slot >= 0 {
-			m.mu.Unlock()
-			c.Error("ERR I am already migrating slot " + strconv.Itoa(slot) + ".")
-			return
-		}
+	if slot := m.exportingLocked(&all); slot >= 0 {
+		m.mu.Unlock()
+		c.Error("ERR I am already migrating slot " + strconv.Itoa(slot) + ".")
+		return
 	}
 	for _, j := range jobs {
 		j.Name, j.Safe = newName(), m.o.Settings().Safe
@@ -106,6 +110,17 @@ func (m *Mover) migrateSlots(c *command.Ctx) {
 		m.o.Log.Info("Slot migration was asked for", "slots", j.Slots.String(), "node", j.Target)
 	}
 	c.OK()
+}
+
+// exportingLocked returns a slot of the set that is being exported, -1 if there is none. The caller
+// holds m.mu.
+func (m *Mover) exportingLocked(slots *Slots) int {
+	for _, x := range m.exports {
+		if slot := slots.Common(x.slots); slot >= 0 {
+			return slot
+		}
+	}
+	return -1
 }
 
 // target sets the node that a job goes to.

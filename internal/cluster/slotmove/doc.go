@@ -49,14 +49,18 @@
 //
 // While writes are safe the slots change hands in another way (safe.go).
 //
+// Redis 8.4 has an atomic slot migration of its own (CLUSTER MIGRATION), in which the target
+// connects to the source. It runs on the same state machines; task.go has its dialogue.
+//
 // Read state.go, export.go and import.go (the two state machines, which touch nothing),
 // message.go (their messages), then the drivers: mover.go, exporter.go with records.go,
 // filter.go and throttle.go, importer.go, replicas.go and track.go (replicas of both sides
-// and all kinds), heir.go, ask.go; commands.go, info.go.
+// and all kinds), heir.go, ask.go; commands.go, info.go. For Redis's migration: task.go,
+// pull.go with inbox.go (target), serve.go (source), redis.go, notes.go (replicas), taskcommands.go.
 //
 // # Goroutines and locks
 //
 // Each export has two goroutines, of which one only reads. An import runs in its session's
-// goroutine. One more goroutine is the ticker. Mover.mu guards all jobs and is a leaf: what
+// goroutine, which for a task is the task's own, with another that only reads. One more goroutine is the ticker. Mover.mu guards all jobs and is a leaf: what
 // the machines want done is done after it is released.
 package slotmove

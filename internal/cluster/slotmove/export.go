@@ -49,7 +49,7 @@ func (x *Export) become(t Times, s State) {
 func (x *Export) finish(t Times, s State, why string) (acts []Action) {
 	x.become(t, s)
 	x.Message = why
-	if !x.lost && s != Success && !x.Valkey { // a Valkey takes the end of the connection as FINISH
+	if !x.lost && s != Success && !x.foreign() { // the others take the end of the connection as FINISH
 		acts = append(acts, Action{ActSend, &Msg{Kind: MsgFinish, Name: x.Name, State: s, Text: why}})
 	}
 	if x.frozen {
@@ -113,6 +113,12 @@ func (x *Export) Step(t Times, ev Event) []Action {
 			x.heard, x.AckAt = t.Mono, t.Wall
 			return []Action{{ActSend, &Msg{Kind: MsgAck, Mark: x.mark(0)}}}
 		}
+	case EvAccepted:
+		if x.State == Connecting {
+			x.become(t, WaitingToSnapshot)
+			x.heard, x.AckAt = t.Mono, t.Wall
+			return []Action{{ActSend, &Msg{Kind: MsgAck, Mark: x.mark(0)}}}
+		}
 	case EvBegun:
 		if x.State == WaitingToSnapshot {
 			x.become(t, Snapshotting)
@@ -158,7 +164,7 @@ func (x *Export) mark(n int64) int64 {
 }
 
 func (x *Export) pause() int64 {
-	if x.Valkey {
+	if x.foreign() {
 		return x.lim.ValkeyPause
 	}
 	return x.lim.Pause
@@ -209,6 +215,7 @@ func (x *Export) Inherit(t Times, heir string) bool {
 	}
 	x.Target, x.heir, x.lost = heir, true, true
 	x.grantedAt = t.Mono
+	x.lim.Hold = max(x.lim.Hold, x.lim.HoldAll/2) // the heir counts on this, whatever a task's write pause timeout is
 	return true
 }
 
@@ -232,14 +239,14 @@ func (x *Export) granted(t Times, ev Event) []Action {
 		}
 	case EvLost:
 		x.lost = true
-		if x.Valkey && !x.probing {
-			// The Valkey has ended the job, and announces its claim at the next turn of its
+		if x.foreign() && !x.probing {
+			// A Valkey has ended the job, and announces its claim at the next turn of its
 			// event loop: at once if a question arrives, otherwise after 100 ms.
 			x.probing = true
 			return []Action{{Kind: ActProbe}}
 		}
 	case EvCancel:
-		if !x.Valkey { // a probe ends the job at a target that has not begun its claim
+		if !x.foreign() { // a probe ends the job at a target that has not begun its claim
 			x.cancelled, x.lost = true, true
 		}
 	case EvProbed:
@@ -251,7 +258,7 @@ func (x *Export) granted(t Times, ev Event) []Action {
 		switch {
 		case t.Mono-x.grantedAt > x.lim.Hold:
 			acts := x.finish(t, Failed, "Target node did not take the slots in time")
-			if x.Valkey { // a Valkey takes them whenever it reads the grant
+			if x.foreign() { // Valkey and Redis take them whenever they read the grant
 				acts = append([]Action{{Kind: ActRevoke}}, acts...)
 			}
 			return acts
@@ -268,7 +275,7 @@ func (x *Export) granted(t Times, ev Event) []Action {
 
 // patience returns how long after the grant the target is asked what has become of it.
 func (x *Export) patience() int64 {
-	if x.Valkey || x.lim.Patience == 0 {
+	if x.foreign() || x.lim.Patience == 0 {
 		return x.lim.GrantTTL
 	}
 	return min(x.lim.Patience, x.lim.GrantTTL)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"sync/atomic"
@@ -33,13 +34,19 @@ type exporter struct {
 	filter  *filter
 	flushes int64
 
+	// For an attempt of a task.
+	task            *task
+	channels        *channels // nil while writes are safe
+	hasRedisReplica atomic.Bool
+
 	// Guarded by m.mu.
 	x         *Export
 	todo      []Action
-	conn      net.Conn
+	conn      exportConn
 	announced int64 // Mono of the last message to replicas; for the ticker only
 
 	// For the exporter's goroutine only.
+	dialed   net.Conn // conn, unless the target has connected
 	rd       *bufio.Reader
 	tail     Tail
 	drainTo  int64 // send everything before this offset, then report that; -1: no such task
@@ -51,12 +58,19 @@ type exporter struct {
 	broken   bool          // a write was cut off: nothing more can be sent
 	valkey   bool          // what the machine has found out about the target
 	safe     bool          // writes are safe
+	pausedAt int64         // Mono of the last stop of writes
 	left     bool          // the replicas were told that the slots may leave
 	deaf     chan struct{} // closed when read has ended; nil before it begins
 
 	shared  atomic.Pointer[Tail] // tail for other goroutines, until the grant; flushes is set before
 	acked   atomic.Int64         // the last mark that the target has answered
 	lagging atomic.Int64         // for INFO
+}
+
+// exportConn is the sending side of the connection to the target.
+type exportConn interface {
+	io.WriteCloser
+	SetWriteDeadline(time.Time) error
 }
 
 // The most that is sent between two marks, and that is taken from the log at once.
@@ -69,7 +83,7 @@ const (
 func (m *Mover) newExporter(j Job) *exporter {
 	e := m.o.Engine
 	x := &exporter{m: m, name: j.Name, kick: make(chan struct{}, 1), ended: make(chan struct{}), drainTo: -1, safe: j.Safe}
-	x.x = NewExport(j, m.limits(), m.now())
+	x.x = NewExport(j, m.limitsOf(&j), m.now())
 	x.slots = &x.x.Slots
 	x.brake = brake{e: e, slots: x.slots.set(), stats: &m.stats}
 	x.recs.many = e.Store.DBs() > 1
@@ -167,8 +181,12 @@ func (x *exporter) run() {
 		x.m.o.Cluster.Offer(x.name, false)
 		defer x.m.o.Cluster.Offer(x.name, true)
 	}
-	if x.connect() {
-		listed := x.m.o.Engine.OpenExport(x.conn.RemoteAddr().String(), func() { x.conn.Close() })
+	if x.task != nil {
+		if x.accept() {
+			x.stream()
+		}
+	} else if x.connect() {
+		listed := x.m.o.Engine.OpenExport(x.dialed.RemoteAddr().String(), func() { x.conn.Close() })
 		defer listed.Close()
 		x.deaf = make(chan struct{})
 		x.m.spawn(func() {
@@ -201,7 +219,14 @@ func (x *exporter) end() {
 	}
 	j := x.x.Job
 	m.keepLocked(&j, limit)
+	if t := x.task; t != nil {
+		if j.State == Success {
+			t.pauseMs = m.now().Mono - x.pausedAt
+		}
+		m.endAttemptLocked(t, j.State, j.Message)
+	}
 	m.mu.Unlock()
+	x.tellNote()
 	if x.left {
 		m.tell(&Msg{Kind: MsgFinish, Name: j.Name, State: j.State})
 	}
@@ -217,7 +242,7 @@ func (x *exporter) connect() bool {
 		x.fail("Unable to connect to target node: %s", config.Strerror(err))
 		return false
 	}
-	x.rd = bufio.NewReaderSize(nc, 16<<10)
+	x.dialed, x.rd = nc, bufio.NewReaderSize(nc, 16<<10)
 	x.m.mu.Lock()
 	x.conn = nc
 	x.m.mu.Unlock()
@@ -282,7 +307,9 @@ func (x *exporter) write(b []byte) bool {
 		}
 	}
 	n, err := x.conn.Write(b)
-	x.sent += int64(n)
+	if x.sent += int64(n); x.channels != nil {
+		x.channels.streamed.Store(x.sent)
+	}
 	x.m.stats.BytesOut.Add(int64(n))
 	if err != nil {
 		x.broken = true
@@ -299,7 +326,7 @@ func (x *exporter) lastWord() {
 	if x.deaf == nil {
 		return
 	}
-	x.conn.SetReadDeadline(time.Now().Add(lastWords))
+	x.dialed.SetReadDeadline(time.Now().Add(lastWords))
 	select {
 	case <-x.deaf:
 	case <-time.After(2 * lastWords): // the node is stopping, and read did not begin
@@ -340,10 +367,7 @@ func (x *exporter) read() {
 				x.step(Event{Kind: EvLost, Text: "Target node sent a bad message: " + errText})
 				return
 			}
-			if m.Kind == MsgAck {
-				x.acked.Store(max(x.acked.Load(), m.Mark))
-			}
-			x.step(Event{Kind: EvMsg, Msg: &m})
+			x.receive(&m)
 		}
 		buf = buf[:copy(buf[:cap(buf)], rest)]
 		p.Reset()
@@ -352,6 +376,14 @@ func (x *exporter) read() {
 			return
 		}
 	}
+}
+
+// receive handles a message from the target.
+func (x *exporter) receive(m *Msg) {
+	if m.Kind == MsgAck {
+		raise(&x.acked, m.Mark)
+	}
+	x.step(Event{Kind: EvMsg, Msg: m})
 }
 
 // lookAtOwner tells the machine who owns the slots.
@@ -382,10 +414,14 @@ func (x *exporter) unsent() int64 {
 }
 
 // lag returns the number of bytes that the target has not run yet. A Valkey does not report
-// that, so for one it is what has not been sent.
+// that, so for one it is what has not been sent. The same holds with Redis's messages until the
+// target has applied what it kept during the snapshot.
 func (x *exporter) lag() int64 {
 	n := x.recs.size()
-	if !x.valkey {
+	switch ch := x.channels; {
+	case ch != nil && ch.caughtUpAt.Load() != 0:
+		n += ch.streamed.Load() - x.acked.Load()
+	case ch == nil && !x.valkey:
 		n += x.sent - x.acked.Load()
 	}
 	if x.tail != nil {
@@ -397,7 +433,12 @@ func (x *exporter) lag() int64 {
 
 // stream sends the slots and does what the machine wants until the job is over.
 func (x *exporter) stream() {
-	if !x.snapshot() {
+	ok := x.snapshot()
+	if ch := x.channels; ch != nil && ch.endAside != nil {
+		ok = ok && x.obey() // SNAPSHOT-EOF first: a write of effects may be waiting for it
+		ch.endAside()
+	}
+	if !ok {
 		return
 	}
 	wait := time.NewTimer(time.Hour)
@@ -483,19 +524,25 @@ func (x *exporter) obey() bool {
 			if a.Msg.Kind == MsgGranted {
 				x.m.o.Cluster.Leave(x.slots)
 			}
-			if x.conn != nil {
+			if x.channels != nil {
+				x.sendTranslated(a.Msg)
+			} else if x.conn != nil {
 				x.write(a.Msg.Append(nil))
 			}
 		case ActFreeze:
 			x.m.o.Log.Info(fmt.Sprintf("Pausing writes (remaining_repl_size is %d) to allow slot migration", x.unsent()), "name", x.name)
-			x.left = true
+			x.left, x.pausedAt = true, x.m.now().Mono
 			x.m.tell(x.leave())
+			x.tellNote()
 			x.freeze()
 		case ActGive:
 			x.give()
 		case ActProbe:
-			n := x.target()
-			x.step(Event{Kind: EvProbed, Node: n, Text: x.m.ask(x.ctx, n, &Msg{Kind: MsgProbe, Name: x.name, Slots: *x.slots})})
+			n, question := x.target(), &Msg{Kind: MsgProbe, Name: x.name, Slots: *x.slots}
+			if x.task != nil {
+				question.Task = x.task.id
+			}
+			x.step(Event{Kind: EvProbed, Node: n, Text: x.m.ask(x.ctx, n, question)})
 		case ActHangUp:
 			return false
 		}
@@ -541,8 +588,11 @@ func (x *exporter) snapshot() bool {
 	}
 	defer release()
 	var snap *store.Snapshot
+	var functions [][]byte
 	tail, err := x.m.o.Repl.OpenTail(func() (err error) {
-		x.flushes = e.Flushes()
+		if x.flushes = e.Flushes(); x.task != nil {
+			functions = x.m.o.Functions()
+		}
 		snap, err = e.Store.BeginSlotSnapshot(&x.recs, x.slots.set())
 		return err
 	})
@@ -565,8 +615,15 @@ func (x *exporter) snapshot() bool {
 	t := turns.New()
 	defer t.End()
 	delay, delayed := rdb.Delay{PerKey: x.m.o.KeyDelay}, int64(0)
+	send, begun := func() bool { return x.pump(x.tail.End()) }, true
+	switch {
+	case x.channels != nil:
+		send, begun = x.sendRecords, x.beginSnapshot(functions)
+	case x.task != nil:
+		begun = x.obey() && x.write(resp.AppendCommandStrings(nil, restoreFunctions(functions)...))
+	}
 	alive := func() error {
-		if !x.obey() || !x.pump(x.tail.End()) {
+		if !begun || !x.obey() || !send() {
 			return errOver
 		}
 		return nil
@@ -597,7 +654,7 @@ func (x *exporter) snapshot() bool {
 		return false
 	}
 	x.m.stats.KeysOut.Add(x.recs.count())
-	if !x.pump(x.tail.End()) {
+	if !begun || !send() {
 		return false
 	}
 	x.step(Event{Kind: EvWalked})
@@ -616,6 +673,9 @@ func (x *exporter) takeTurn(abort context.CancelCauseFunc) (release func()) {
 		if x.ctx.Err() != nil || !x.obey() {
 			return nil
 		}
+		if x.channels != nil {
+			x.keepAlive()
+		}
 		x.mark() // shows the target that the source is alive
 	}
 }
@@ -624,15 +684,16 @@ var errOver = errors.New("slotmove: the job is over")
 
 // pump sends the accumulated records and then the log up to end, which must have been read
 // before the call (the package's doc explains this order). If end is negative, it sends
-// what there is of the log; that is allowed only when no more records can come.
+// what there is of the log; that is allowed only when no more records can come, or when they
+// have a channel of their own.
 func (x *exporter) pump(end int64) bool {
-	if recs := x.recs.take(x.spare); len(recs) > 0 {
-		if !x.writeRecords(recs) {
-			return false
+	if x.channels == nil {
+		if x.spare = x.recs.take(x.spare); len(x.spare) > 0 {
+			if !x.writeRecords(x.spare) {
+				return false
+			}
+			x.filter.sent = -1
 		}
-		x.spare, x.filter.sent = recs, -1
-	} else {
-		x.spare = recs
 	}
 	for range 16 {
 		most := int64(pieceMax)
@@ -702,6 +763,10 @@ func (x *exporter) slow() {
 // mark asks the target to report when it has run everything sent so far. It does so once a
 // second even if nothing was sent.
 func (x *exporter) mark() {
+	if x.channels != nil { // the target reports without being asked
+		x.marked = x.sent
+		return
+	}
 	if x.sent == x.marked && time.Since(x.markedAt) < time.Second {
 		return
 	}

@@ -30,6 +30,11 @@ func (m *Mover) succeed(t *tracked) {
 	e := m.o.Engine
 	whole := t.whole && t.links == e.PrimaryLinks() && t.flushes == e.Flushes()
 	switch from, certain := m.holder(t); {
+	case t.Task != "" && certain && from != "" && from != t.source && !m.owns(&t.Slots):
+		// The former primary has claimed the slots, so the source has deleted its keys. A Redis
+		// primary does that without a TAKING.
+		t.flushes = e.Flushes()
+		m.inherit(*t, from)
 	case m.owns(&t.Slots), !whole, certain && from == "":
 		m.settle(t.Name, &t.Slots, errFailedOver)
 	case certain:
@@ -83,7 +88,7 @@ func (m *Mover) inherit(t tracked, from string) {
 		defer taking(false)
 		asked := m.now().Mono
 		if from == t.source {
-			switch m.ask(m.ctx, from, &Msg{Kind: MsgInherit, Source: m.o.Cluster.MyID(), Name: t.Name, Slots: t.Slots}) {
+			switch m.ask(m.ctx, from, &Msg{Kind: MsgInherit, Source: m.o.Cluster.MyID(), Name: t.Name, Task: t.Task, Slots: t.Slots}) {
 			case inheritGranted, inheritTaken:
 			case inheritNever:
 				if !m.o.Engine.View().Replica {

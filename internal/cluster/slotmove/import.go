@@ -22,6 +22,7 @@ type Import struct {
 	waited  int64 // how long the last one was, 0 if it timed out
 	begunAt int64 // Mono: when the first one began
 	askedAt int64 // Mono of REQUEST-FAILOVER
+	until   int64 // Mono: with Redis's messages, the end of the time in which the slots may be taken
 	heard   int64 // Mono of the last message
 	ackedAt int64 // Mono of the last ACK to a Valkey
 	outcome State // state after cleaning up
@@ -42,7 +43,10 @@ func (i *Import) Taking() bool { return i.taking }
 // TakeUntil returns the time (Mono) after which the slots may no longer be taken. The
 // source may serve writes again much later, but this node may have been paused meanwhile.
 func (i *Import) TakeUntil() int64 {
-	if i.Valkey {
+	switch {
+	case i.Redis:
+		return i.until
+	case i.Valkey:
 		return i.askedAt + i.lim.ValkeyGrantTTL
 	}
 	return i.askedAt + i.lim.GrantTTL
@@ -59,6 +63,9 @@ func (i *Import) await(t Times, next Kind) []Action {
 	case MsgPause:
 		i.wait = i.begunAt + i.lim.Replicas - t.Mono
 	case MsgFailover:
+		if i.wait = i.lim.Pause; i.Redis {
+			break
+		}
 		if i.wait = i.lim.ValkeyReplicas; i.Valkey {
 			break
 		}
@@ -80,6 +87,11 @@ func (i *Import) replicated(t Times, inTime bool) []Action {
 	switch next {
 	case MsgNone:
 		return nil
+	case MsgPause:
+		// A pause cannot be taken back in Redis's protocol, so the replicas must follow closely.
+		if i.Redis && i.waited > 2*i.lim.PausedReplicasMax && t.Mono-i.begunAt < i.lim.Replicas {
+			return i.await(t, MsgPause)
+		}
 	case MsgTaking:
 		if i.late(t) {
 			return i.giveUp(t, Failed, errLateGrant)
@@ -87,10 +99,10 @@ func (i *Import) replicated(t Times, inTime bool) []Action {
 		i.taking = true
 		return []Action{{Kind: ActTake}}
 	case MsgFailover:
-		if !inTime && !i.Valkey && t.Mono-i.begunAt < i.lim.Replicas {
+		if !inTime && !i.foreign() && t.Mono-i.begunAt < i.lim.Replicas {
 			return append([]Action{{ActSend, &Msg{Kind: MsgResume}}}, i.await(t, MsgPause)...)
 		}
-		if !inTime && i.Safe {
+		if !inTime && (i.Safe || i.Redis) { // a task is tried again
 			return i.giveUp(t, Failed, "Replicas of the target do not have everything in time")
 		}
 		i.become(t, FailoverRequested)
@@ -103,7 +115,10 @@ func (i *Import) replicated(t Times, inTime bool) []Action {
 	return []Action{{ActSend, &Msg{Kind: next}}}
 }
 
-const errLateGrant = "Source node did not grant the failover in time"
+const (
+	errLateGrant = "Source node did not grant the failover in time"
+	errOutOfTurn = "Source node sent a message out of turn"
+)
 
 // late reports whether it is too late to use a grant.
 func (i *Import) late(t Times) bool { return t.Mono > i.TakeUntil() }
@@ -118,7 +133,7 @@ func (i *Import) giveUp(t Times, s State, why string) (acts []Action) {
 	if i.closed {
 		return append(acts, Action{Kind: ActClean})
 	}
-	if !i.Valkey { // a Valkey takes the end of the connection as FINISH
+	if !i.foreign() { // the others take the end of the connection as FINISH
 		acts = append(acts, Action{ActSend, &Msg{Kind: MsgFinish, Name: i.Name, State: s, Text: why}})
 	}
 	return append(acts, Action{Kind: ActHangUp})
@@ -151,7 +166,7 @@ func (i *Import) Step(t Times, ev Event) []Action {
 			i.taking = false
 			i.become(t, Success)
 			done := &Msg{Kind: MsgFinish, Name: i.Name, State: Success}
-			if i.Valkey { // a Valkey would take FINISH as a sign that its writers may go on
+			if i.foreign() { // a Valkey would take FINISH as a sign that its writers may go on
 				return []Action{{Kind: ActShow}, {ActAnnounce, done}}
 			}
 			return []Action{{Kind: ActShow}, {ActAnnounce, done}, {ActSend, done}}
@@ -178,7 +193,7 @@ func (i *Import) Step(t Times, ev Event) []Action {
 			return i.giveUp(t, Failed, errSilent)
 		case i.State == FailoverRequested && i.late(t):
 			return i.giveUp(t, Failed, errLateGrant)
-		case i.Valkey && i.State != WaitingForAck && t.Mono-i.ackedAt >= i.lim.AckEach:
+		case i.foreign() && i.State != WaitingForAck && t.Mono-i.ackedAt >= i.lim.AckEach:
 			return i.ack(t, noMark)
 		}
 	case EvReplicated:
@@ -203,7 +218,6 @@ func (i *Import) ack(t Times, mark int64) []Action {
 }
 
 func (i *Import) message(t Times, m *Msg) []Action {
-	out := "Source node sent a message out of turn"
 	switch m.Kind {
 	case MsgCapa:
 		return nil
@@ -223,6 +237,7 @@ func (i *Import) message(t Times, m *Msg) []Action {
 		}
 	case MsgPaused:
 		if i.State == WaitingForPaused && i.next == MsgNone {
+			i.until = t.Mono + m.Left
 			return i.await(t, MsgFailover)
 		}
 	case MsgGranted:
@@ -239,5 +254,5 @@ func (i *Import) message(t Times, m *Msg) []Action {
 			return i.giveUp(t, Failed, ended("Source node", m))
 		}
 	}
-	return i.giveUp(t, Failed, out)
+	return i.giveUp(t, Failed, errOutOfTurn)
 }

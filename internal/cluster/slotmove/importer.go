@@ -17,13 +17,16 @@ import (
 type importer struct {
 	m       *Mover
 	s       *engine.Session
-	conn    engine.Conn
-	name    string // of the job; can be read without m.mu
+	conn    engine.Conn // nil for a task
+	pull    *puller     // nil unless the job is an attempt of a task
+	name    string      // of the job; can be read without m.mu
 	source  string
 	slots   Slots
 	valkey  bool // the source is a Valkey
 	safe    bool // writes are safe
 	flushes int64
+
+	redisReplicas []string // replicas that follow the job by Redis's notes
 
 	// Guarded by m.mu.
 	i         *Import
@@ -65,9 +68,11 @@ func (i *importer) step(ev Event) {
 	for _, a := range acts {
 		switch a.Kind {
 		case ActSend:
-			i.conn.Push(a.Msg.Append(nil))
+			i.send(a.Msg)
 		case ActHangUp:
-			i.s.EndImport()
+			if i.s.EndImport(); i.pull != nil {
+				i.pull.hangUp()
+			}
 		case ActReplicas:
 			m.spawn(func() {
 				await := m.o.Repl.AwaitReplicas
@@ -102,6 +107,7 @@ func (i *importer) step(ev Event) {
 		case ActAnnounce:
 			if a.Msg.Kind == MsgFinish {
 				m.over(a.Msg)
+				i.tellNote()
 			} else {
 				m.tell(a.Msg)
 			}
@@ -111,6 +117,27 @@ func (i *importer) step(ev Event) {
 	}
 	if over != nil {
 		m.told(over)
+		if i.pull != nil {
+			close(i.pull.over)
+		}
+	}
+}
+
+func (i *importer) send(msg *Msg) {
+	if i.pull != nil {
+		i.pull.send(msg)
+	} else {
+		i.conn.Push(msg.Append(nil))
+	}
+}
+
+// tellNote tells the replicas how far an attempt of a task is.
+func (i *importer) tellNote() {
+	if i.pull != nil {
+		i.m.mu.Lock()
+		text := i.i.note()
+		i.m.mu.Unlock()
+		i.m.tellNote(text, len(i.redisReplicas) > 0)
 	}
 }
 
@@ -181,9 +208,15 @@ func (i *importer) clean() {
 // drop deletes the keys in those slots that this node does not own.
 func (m *Mover) drop(slots *Slots) {
 	me := m.o.Cluster.MyID()
+	var others Slots
 	slots.Each(func(slot int) {
 		if m.o.Cluster.Owner(slot) != me {
-			m.o.Engine.DropSlot(uint16(slot))
+			others.Add(slot)
+		}
+	})
+	m.o.Engine.Trim(others.set(), func(slot uint16) {
+		if m.o.Cluster.Owner(int(slot)) != me { // deleting the earlier slots takes time
+			m.o.Engine.DropSlot(slot)
 		}
 	})
 }
@@ -196,6 +229,7 @@ func (i *importer) announce() {
 	i.m.mu.Unlock()
 	if going && i.m.announceDue(&i.announced) {
 		i.m.tell(i.hello())
+		i.tellNote()
 	}
 }
 
@@ -218,28 +252,38 @@ func (m *Mover) establish(c *command.Ctx, msg *Msg) {
 	s := engine.SessionOf(c)
 	e, cl := m.o.Engine, m.o.Cluster
 	m.awaitCleaning(&msg.Slots)
-	if errText := m.mayImport(msg); errText != "" {
+	if errText := m.mayImport(msg, nil); errText != "" {
 		c.Error(errText)
 		return
 	}
 	i := &importer{m: m, s: s, conn: s.Conn(), name: msg.Name, source: msg.Source, slots: msg.Slots, valkey: msg.Valkey, safe: msg.Safe, flushes: e.Flushes()}
 	j := Job{Name: msg.Name, Slots: msg.Slots, Source: msg.Source, Target: cl.MyID(), Valkey: msg.Valkey, Safe: msg.Safe}
-	m.mu.Lock()
-	if slot := m.importingLocked(&msg.Slots); slot >= 0 {
-		m.mu.Unlock()
-		c.Error("ERR Slot is already being imported on the target by a different migration: " + strconv.Itoa(slot))
+	if errText := m.beginImport(i, j); errText != "" {
+		c.Error(errText)
 		return
 	}
-	i.i = NewImport(j, m.limits(), m.now())
+	s.BecomeImport(i, []byte("+OK\r\n"))
+}
+
+// beginImport makes a job active, hides its slots, and tells the replicas. It returns an error reply
+// if that is not possible.
+func (m *Mover) beginImport(i *importer, j Job) (errText string) {
+	m.mu.Lock()
+	if slot := m.importingLocked(&j.Slots); slot >= 0 {
+		m.mu.Unlock()
+		return "ERR Slot is already being imported on the target by a different migration: " + strconv.Itoa(slot)
+	}
+	i.i = NewImport(j, m.limitsOf(&j), m.now())
 	m.imports = append(m.imports, i)
 	m.mu.Unlock()
 
-	e.HideSlots(i.slots.set(), true)
+	m.o.Engine.HideSlots(i.slots.set(), true)
 	m.drop(&i.slots) // keys that an earlier migration may have left
 	m.tell(i.hello())
 	m.tellValkey(i)
+	i.tellNote()
 	m.o.Log.Info("Slot import begins", "name", i.name, "slots", i.slots.String(), "node", i.source)
-	s.BecomeImport(i, []byte("+OK\r\n"))
+	return ""
 }
 
 // cleaningPatience is how long a new import waits for the end of one that was given up.
@@ -258,20 +302,22 @@ func (m *Mover) awaitCleaning(slots *Slots) {
 	}
 }
 
-// mayImport returns why slots cannot be imported, or "".
-func (m *Mover) mayImport(msg *Msg) string {
+const errSafeDiffers = "ERR cluster-safe-writes is not the same at both nodes"
+
+// mayImport returns why slots cannot be imported, or "". redisReplicas can be told of the import.
+func (m *Mover) mayImport(msg *Msg, redisReplicas []string) string {
 	cl := m.o.Cluster
 	src, ok := cl.Node(msg.Source)
 	switch {
 	case m.o.Engine.View().Replica:
 		return errOnlyPrimary
 	case msg.Safe != m.o.Settings().Safe:
-		return "ERR cluster-safe-writes is not the same at both nodes"
+		return errSafeDiffers
 	case !ok:
 		return "ERR Target node does not know the source node"
 	case !src.Primary || !m.ownedBy(&msg.Slots, msg.Source):
 		return "ERR Target node does not agree about current slot ownership"
-	case m.o.Repl.UnawareReplica():
+	case m.o.Repl.UnawareReplica(redisReplicas):
 		return errUnawareReplica
 	}
 	return m.openError(&msg.Slots)
@@ -327,6 +373,14 @@ func (m *Mover) owns(slots *Slots) bool {
 
 // receive handles a message from the source in an import session, whose goroutine calls it.
 func (i *importer) receive(m *Msg) {
+	if i.pull != nil && !i.safe {
+		if m.Kind == MsgEOF && i.pull.reached == noEnd {
+			i.pull.reached = endOfSnapshot
+		} else {
+			i.step(Event{Kind: EvFail, Text: errOutOfTurn})
+		}
+		return
+	}
 	if m.Kind == MsgEOF && i.valkey {
 		// A Valkey makes its snapshot in a child process. The process that then sends the
 		// effects does not know which databases the child has selected, and begins with the
@@ -335,7 +389,7 @@ func (i *importer) receive(m *Msg) {
 	}
 	switch m.Kind {
 	case MsgEstablish, MsgProbe, MsgInherit:
-		i.step(Event{Kind: EvFail, Text: "Source node sent a message out of turn"})
+		i.step(Event{Kind: EvFail, Text: errOutOfTurn})
 	default:
 		i.step(Event{Kind: EvMsg, Msg: m})
 	}

@@ -13,6 +13,7 @@ type Stats struct {
 	KeysOut, BytesOut            atomic.Int64 // of the snapshot; of everything sent
 	Pulses, ThrottleMicros       atomic.Int64 // how often and how long writers were slowed down
 	LastPauseMicros, MaxPause    atomic.Int64 // of hand-overs, as measured by the source
+	Inbox, InboxPeak             atomic.Int64 // bytes of effects that the target of a task has not applied yet
 }
 
 func (s *Stats) throttle(d time.Duration) {
@@ -23,9 +24,14 @@ func (s *Stats) throttle(d time.Duration) {
 func (s *Stats) paused(d time.Duration) {
 	n := d.Microseconds()
 	s.LastPauseMicros.Store(n)
+	raise(&s.MaxPause, n)
+}
+
+// raise makes v at least n.
+func raise(v *atomic.Int64, n int64) {
 	for {
-		old := s.MaxPause.Load()
-		if n <= old || s.MaxPause.CompareAndSwap(old, n) {
+		old := v.Load()
+		if n <= old || v.CompareAndSwap(old, n) {
 			return
 		}
 	}
@@ -44,6 +50,15 @@ func (s *Stats) ended(state State) {
 
 // Collect implements stats.Source.
 func (m *Mover) Collect(s *stats.Set) {
+	if !m.o.Engine.Env.Valkey && s.Begin(stats.Memory) {
+		var unsent int64
+		for _, x := range m.allExports() {
+			unsent += x.unsent()
+		}
+		s.Gauge("mem_cluster_slot_migration_output_buffer", stats.Bytes(unsent), "Bytes that slot migrations have yet to send.")
+		s.Gauge("mem_cluster_slot_migration_input_buffer", stats.Bytes(m.stats.Inbox.Load()), "Bytes that a slot import has received and not yet applied.")
+		s.Gauge("mem_cluster_slot_migration_input_buffer_peak", stats.Bytes(m.stats.InboxPeak.Load()), "The most bytes that a slot import had received and not yet applied.")
+	}
 	if !s.Begin(stats.Cluster) {
 		return
 	}

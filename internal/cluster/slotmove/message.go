@@ -46,7 +46,8 @@ type Msg struct {
 	Mark   int64  // for MsgAck; noMark: there is none, as in Valkey
 	State  State  // for MsgFinish, a final state
 	Text   string // for MsgFinish
-	Left   int64  // for MsgTaking, ms
+	Left   int64  // ms; for MsgTaking, and for the MsgPaused that stands for Redis's STREAM-EOF
+	Task   string // for MsgProbe and MsgInherit, and not sent: the job's task, by which a Redis knows it
 }
 
 // capability stands for the messages that Skein nodes use in addition to Valkey's. A Valkey

@@ -20,6 +20,7 @@ type Node struct {
 	Host, Port string // for clients of the kind (TCP or TLS) that nodes are
 	Primary    bool
 	Shard      string
+	Redis      bool // it is a Redis 8.0 or later
 }
 
 // Cluster is what a Mover needs from the cluster. All answers but that of Owners are by the
@@ -27,6 +28,10 @@ type Node struct {
 type Cluster interface {
 	MyID() string
 	Node(id string) (n Node, ok bool)
+	// Replicas returns the replicas of this node that are not suspected to have failed.
+	Replicas() []string
+	// Secret returns the cluster's internal secret. It is a password: never log or show it.
+	Secret() string
 	// Owner returns the id of the owner of a slot, "" for none.
 	Owner(slot int) string
 	// Owners returns the different owners of slots, with "" among them if a slot has none.
@@ -94,8 +99,9 @@ type Replication interface {
 	AwaitMembers(ctx context.Context, limit time.Duration) bool
 	// KnowImports reports whether every replica is a Skein or a Valkey 9.
 	KnowImports() bool
-	// UnawareReplica reports whether a node that could succeed this one is neither.
-	UnawareReplica() bool
+	// UnawareReplica reports whether a node that could succeed this one is neither, and is not
+	// among the given ones.
+	UnawareReplica(besides []string) bool
 }
 
 // Settings are read whenever they are needed.
@@ -107,6 +113,14 @@ type Settings struct {
 	LogLen         int           // cluster-slot-migration-log-max-len
 	PauseLag       int64         // slot-migration-max-failover-repl-bytes; negative: any
 	Safe           bool          // cluster-safe-writes
+
+	// For tasks.
+	ArchivedTasks int           // cluster-slot-migration-max-archived-tasks
+	HandOverLag   int64         // cluster-slot-migration-handoff-max-lag-bytes
+	WritePause    time.Duration // cluster-slot-migration-write-pause-timeout
+	DrainTimeout  time.Duration // cluster-slot-migration-sync-buffer-drain-timeout
+	InboxLimit    int64         // how many bytes of effects a target keeps during the snapshot; 0: any number
+	WaitsReplicas bool          // cluster-migrate-waits-replicas
 }
 
 // Options are what New needs.
@@ -119,6 +133,8 @@ type Options struct {
 
 	// KeyDelay slows the snapshot down (rdb.Delay.PerKey). May be nil.
 	KeyDelay func() time.Duration
+	// Functions returns the sources of the function libraries. It is called under the global lock.
+	Functions func() [][]byte
 	// Dial connects to the client port of another node.
 	Dial func(ctx context.Context, host, port string) (net.Conn, error)
 	// SyncFile makes everything in the append-only file durable, if there is one. If the
@@ -149,6 +165,8 @@ type Mover struct {
 	leaving map[string]leaving
 	known   map[string]Slots // imports that Valkey replicas know of (replicas.go)
 	past    []Job            // finished jobs, the latest first
+	task    *task            // the active one, nil if there is none
+	archive []*task          // finished tasks, the latest first
 }
 
 // tickEvery is the precision of time limits.
@@ -207,8 +225,10 @@ func (m *Mover) now() Times {
 	return Times{Mono: int64(t.Sub(m.start) / time.Millisecond), Wall: t.UnixMilli()}
 }
 
+// anyLag stands for no limit, and can still be doubled.
+const anyLag = 1 << 60
+
 func (m *Mover) limits() Limits {
-	const anyLag = 1 << 60
 	s := m.o.Settings()
 	l := limits(s.Silence.Milliseconds(), s.NodeTimeout.Milliseconds())
 	l.Patience = max(s.Patience.Milliseconds(), l.Pause) // the target needs some time for its replicas
@@ -216,6 +236,19 @@ func (m *Mover) limits() Limits {
 		s.PauseLag = anyLag
 	}
 	l.PauseLag = max(l.PauseLag, s.PauseLag)
+	return l
+}
+
+// limitsOf returns the limits for a job. With Redis's messages, Redis's directives apply.
+func (m *Mover) limitsOf(j *Job) Limits {
+	l := m.limits()
+	if j.Redis {
+		s := m.o.Settings()
+		l.PauseLag, l.Replicas = min(s.HandOverLag, anyLag), l.Silence/2
+		if !j.Import {
+			l.ValkeyPause, l.Hold = s.WritePause.Milliseconds(), s.WritePause.Milliseconds()
+		}
+	}
 	return l
 }
 
@@ -274,6 +307,7 @@ func (m *Mover) tick() {
 			x.step(Event{Kind: EvFail, Text: "Connection lost to target node: it is no longer a primary"})
 		}
 		x.lookAtStream()
+		x.lookAtDrain()
 		x.lookAtOwner()
 		x.step(Event{Kind: EvTick})
 		x.announce()
@@ -285,7 +319,7 @@ func (m *Mover) tick() {
 		if i.flushes != m.o.Engine.Flushes() {
 			i.step(Event{Kind: EvFail, Text: errFlushed})
 		}
-		if m.o.Repl.UnawareReplica() {
+		if m.o.Repl.UnawareReplica(i.redisReplicas) {
 			i.step(Event{Kind: EvFail, Text: errUnawareJoined})
 		}
 		i.lookAtSession()
@@ -295,6 +329,7 @@ func (m *Mover) tick() {
 	}
 	m.tickTracked(replica)
 	m.tickLeaving(replica)
+	m.tickTask(replica)
 }
 
 // How often replicas are reminded of what is still true; the second value applies while

@@ -22,7 +22,9 @@ import (
 // not over. That list changes only under the lock of a slot, and so never while a cut is
 // made.
 //
-// Redis and Valkey 8 cannot be told. If such a replica took over during an import, it would
+// Redis 8.4 is told of the attempts of a task (notes.go), and of no other import.
+//
+// Older servers cannot be told. If such a replica took over during an import, it would
 // keep the keys that had arrived, and serve them if it got the slots later: deleted keys would
 // come back. So a primary with such a replica imports nothing.
 
@@ -44,7 +46,9 @@ func (m *Mover) Ping(word []byte) {
 	if err != nil || len(argv) < 3 || !command.Word(argv[0], "cluster") || !command.Word(argv[1], "syncslots") {
 		return
 	}
-	if msg, errText := ParseMsg(argv[2:]); errText == "" {
+	if len(argv) == 5 && command.Word(argv[2], "conf") && command.Word(argv[3], "asm-task") {
+		m.hearNote(string(argv[4]))
+	} else if msg, errText := ParseMsg(argv[2:]); errText == "" {
 		m.fromPrimary(&msg)
 	}
 }

@@ -129,9 +129,9 @@ type fakeRepl struct {
 	knowImports bool
 }
 
-func (f fakeRepl) Append(cmd []byte)    { f.appended(cmd) }
-func (f fakeRepl) KnowImports() bool    { return f.knowImports }
-func (f fakeRepl) UnawareReplica() bool { return false }
+func (f fakeRepl) Append(cmd []byte)            { f.appended(cmd) }
+func (f fakeRepl) KnowImports() bool            { return f.knowImports }
+func (f fakeRepl) UnawareReplica([]string) bool { return false }
 
 func (f fakeRepl) AwaitReplicas(ctx context.Context, limit time.Duration) bool {
 	return f.await(ctx, limit)

@@ -62,7 +62,7 @@ func (i *importer) takeGiven() {
 		i.step(Event{Kind: EvRefused, Text: err.Error()})
 		return
 	}
-	i.conn.Push((&Msg{Kind: MsgFailover}).Append(nil))
+	i.send(&Msg{Kind: MsgFailover})
 	for {
 		coming := m.o.Cluster.Coming() // first: a slot is owned before it is no longer coming
 		switch _, waits := coming[i.name]; {

@@ -16,6 +16,13 @@ type Slots engine.SlotSet
 func (s *Slots) Add(slot int)      { s[slot>>6] |= 1 << (slot & 63) }
 func (s *Slots) Has(slot int) bool { return s[slot>>6]&(1<<(slot&63)) != 0 }
 
+// remove takes the slots of o out of the set.
+func (s *Slots) remove(o *Slots) {
+	for i := range s {
+		s[i] &^= o[i]
+	}
+}
+
 // Len returns the number of slots.
 func (s *Slots) Len() (n int) {
 	for _, w := range s {

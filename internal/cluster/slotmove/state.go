@@ -72,8 +72,13 @@ type Job struct {
 	Message  string // why it failed
 	OnlySeen bool   // this node is only a replica of the target
 	Valkey   bool   // the other side knows only Valkey's messages
+	Redis    bool   // the two sides use Redis's messages (task.go)
 	Safe     bool   // cluster-safe-writes is on, at both sides
+	Task     string // id of the task of which the job is an attempt; "" for CLUSTER MIGRATESLOTS
 }
+
+// foreign reports whether the job does without the messages that only Skein has.
+func (j *Job) foreign() bool { return j.Valkey || j.Redis }
 
 // Limits are the times in milliseconds and the sizes in bytes that the machines obey.
 type Limits struct {
@@ -128,6 +133,7 @@ const (
 	EvConnected  EventKind = iota // Flag: there is a password to send
 	EvSent                        // the command of a sending state is written
 	EvReply                       // Text: one line of the target's reply
+	EvAccepted                    // source: the target has connected, instead of the three above
 	EvBegun                       // the cut is made
 	EvWalked                      // every record is sent
 	EvLag                         // Lag: number of bytes that the target has not run yet

@@ -17,6 +17,9 @@ type tracked struct {
 	source string
 	taking bool // inherit is running
 
+	note      string // the latest one, if the job belongs to a task
+	abandoned bool   // a Redis primary has given the job up, and is about to delete the keys
+
 	// whole: all data has arrived and the primary may take the slots (TAKING). That stays
 	// true until the time until (Mono), and only while flushes and links do not change.
 	whole   bool
@@ -46,7 +49,7 @@ func (m *Mover) fromPrimary(msg *Msg) {
 		}
 	case MsgLeave:
 		m.mu.Lock()
-		m.leaving[msg.Name] = leaving{msg.Slots, m.now().Mono}
+		m.leaving[msg.Name] = leaving{slots: msg.Slots, heard: m.now().Mono}
 		m.mu.Unlock()
 	}
 }
@@ -83,8 +86,12 @@ func (m *Mover) untrack(name string, s State, why string) {
 	}
 	j.State, j.Message, j.Updated = s, why, m.now().Wall
 	m.keepLocked(&j, limit)
+	shown := j.Slots
+	for _, other := range m.tracked { // a later attempt may have begun before the end of this one was noticed
+		shown.remove(&other.Slots)
+	}
 	m.mu.Unlock()
-	m.o.Engine.HideSlots(j.Slots.set(), false)
+	m.o.Engine.HideSlots(shown.set(), false)
 	m.told(&j)
 }
 
@@ -113,11 +120,29 @@ func (m *Mover) tickTracked(replica bool) {
 		case !replica:
 			m.succeed(&t)
 		case t.whole && now < t.until: // the primary may be dead, and the election may take longer than the other limits here
+		case t.Redis:
+			m.tickRedis(&t, now)
 		case t.Valkey: // a Valkey announces it only once, and so its end
 		case now-t.heard > forgetAfter:
 			m.untrack(t.Name, Failed, "Nothing was heard of it from the primary")
 		case now-t.heard > 2*announceEvery && t.Slots.All(func(slot int) bool { return empty(e.Store, slot) }):
 			m.untrack(t.Name, Failed, "Nothing was heard of it from the primary")
+		}
+	}
+}
+
+// tickRedis ends the tracking of a Redis primary's import, which it announces only once, if no note
+// will do so.
+func (m *Mover) tickRedis(t *tracked, now int64) {
+	switch {
+	case now-t.heard > 2*announceEvery && m.keptByPrimary(&t.Slots): // not at once: they may have left the shard just before
+		m.untrack(t.Name, Success, "")
+	case t.abandoned && t.Slots.All(func(slot int) bool { return empty(m.o.Engine.Store, slot) }):
+		m.mu.Lock()
+		again := m.tracked[t.Name] == nil || !m.tracked[t.Name].abandoned
+		m.mu.Unlock()
+		if !again {
+			m.untrack(t.Name, Failed, "The primary has given it up")
 		}
 	}
 }
@@ -128,6 +153,7 @@ func (m *Mover) tickTracked(replica bool) {
 type leaving struct {
 	slots Slots
 	heard int64 // Mono
+	once  bool  // the primary is a Redis, which does not repeat it
 }
 
 func (m *Mover) tickLeaving(replica bool) {
@@ -142,6 +168,7 @@ func (m *Mover) tickLeaving(replica bool) {
 			over = true
 		case replica && !m.keptByPrimary(&l.slots): // their owner, or a node that lost them and died, may have left keys
 			over = l.slots.All(func(slot int) bool { return empty(m.o.Engine.Store, slot) })
+		case replica && l.once:
 		default: // it was given up, and nobody was left to say so
 			over = now-l.heard > forgetAfter+m.limits().Hold
 		}
@@ -186,6 +213,9 @@ func empty(st *store.Store, slot int) bool { return st.SlotKeys(uint16(slot)) ==
 
 // syncSlots runs CLUSTER SYNCSLOTS, which nodes send to each other.
 func (m *Mover) syncSlots(c *command.Ctx) {
+	if m.syncTask(c) {
+		return
+	}
 	s := engine.SessionOf(c)
 	msg, errText := ParseMsg(c.Argv[2:])
 	i, importing := s.Link.Import.(*importer)
@@ -197,7 +227,11 @@ func (m *Mover) syncSlots(c *command.Ctx) {
 		i.receive(&msg)
 	case s.IsPrimary():
 		m.fromStream(&msg)
-	case msg.Kind == MsgEstablish:
+	case s.IsInternal() && visitorOf(s).x != nil:
+		if x := visitorOf(s).x; x.safe {
+			x.receive(&msg)
+		}
+	case msg.Kind == MsgEstablish && !s.IsInternal():
 		m.establish(c, &msg)
 	case msg.Kind == MsgProbe:
 		c.Simple(m.answerProbe(&msg))

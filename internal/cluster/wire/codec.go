@@ -99,6 +99,8 @@ const (
 	extClientPort
 	extClientTLSPort
 	extZone
+
+	extSkeinSecret uint16 = 'S'<<8 | 'K' // the internal secret between two Skein nodes
 )
 
 // ErrCloseLink marks bytes that are not a bus stream: the link must be closed.
@@ -258,7 +260,11 @@ func encodeExtensions(dst []byte, e *cluster.Extensions) ([]byte, int) {
 	port(extClientTLSPort, e.ClientTLSPort)
 	text(extZone, e.Zone)
 	if len(e.Secret) == cluster.IDLen {
-		dst = append(extHeader(dst, extIPv4OrSecret, extHeaderLen+cluster.IDLen), e.Secret...)
+		kind := extIPv4OrSecret
+		if e.SecretForSkein {
+			kind = extSkeinSecret
+		}
+		dst = append(extHeader(dst, kind, extHeaderLen+cluster.IDLen), e.Secret...)
 		n++
 	}
 	return dst, n
@@ -485,7 +491,7 @@ func decodeExtension(e *cluster.Extensions, kind uint16, data []byte, sender clu
 	case extIPv4OrSecret:
 		if !sender.Has(cluster.FlagLightPubSub) {
 			if len(data) == cluster.IDLen {
-				e.Secret = bytes.Clone(data)
+				e.Secret, e.SecretForSkein = bytes.Clone(data), false
 			}
 			return nil
 		}
@@ -495,6 +501,10 @@ func decodeExtension(e *cluster.Extensions, kind uint16, data []byte, sender clu
 		}
 		if a, err := netip.ParseAddr(ip); err == nil && a.Is4() {
 			e.ClientIPv4 = ip
+		}
+	case extSkeinSecret:
+		if len(data) == cluster.IDLen {
+			e.Secret, e.SecretForSkein = bytes.Clone(data), true
 		}
 	case extIPv6:
 		return extText(&e.ClientIPv6, kind, data)

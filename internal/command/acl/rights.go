@@ -405,7 +405,7 @@ func (r *Rights) mayEnter(c *engine.Call) (arg int, ok bool) {
 				names = append(names, i)
 			}
 		}
-	case "flushall", "cluster|flushslot", "cluster|migrateslots", "cluster|cancelslotmigrations":
+	case "flushall", "cluster|flushslot", "cluster|migrateslots", "cluster|cancelslotmigrations", "cluster|migration", "trimslots":
 		for db := range c.DBs {
 			if !may(db) {
 				return 0, false

@@ -140,6 +140,9 @@ type Engine struct {
 	slotStats slotStats
 	// Replicas, when set, returns the number of replicas that are sent the log.
 	Replicas func() int
+	// IsInternalSecret checks the password of an internal connection; nil outside a cluster.
+	IsInternalSecret func(password []byte) bool
+	Trims            TrimStats
 
 	exec      *command.Spec // EXEC
 	start     time.Time

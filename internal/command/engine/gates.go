@@ -118,6 +118,9 @@ func (s *Session) gateSession(spec *command.Spec) string {
 	if s.special&specialAuth != 0 && spec.Flags&command.NoAuth == 0 {
 		return errNoAuth
 	}
+	if s.special&specialInternal != 0 {
+		return gateInternal(spec)
+	}
 	if s.special&specialReplica != 0 && spec.Flags&(command.ReadOnly|command.Write|command.MayReplicate) != 0 {
 		return s.refuseReplica(spec)
 	}

@@ -47,12 +47,15 @@ func (s *Session) authenticate(user string, pass []byte) bool {
 }
 
 // LogIn logs the session in as a user who needs no password or has given it.
-func (s *Session) LogIn(acc Account) {
+func (s *Session) LogIn(acc Account) { s.setLogin(acc.Name(), acc, 0) }
+
+// setLogin replaces the session's login. internal is specialInternal or 0.
+func (s *Session) setLogin(user string, acc Account, internal uint32) {
 	s.shown.mu.Lock()
-	s.login.user, s.login.account = acc.Name(), acc
+	s.login.user, s.login.account = user, acc
 	s.shown.mu.Unlock()
 	s.fixRights()
-	s.special &^= specialAuth
+	s.special = s.special&^(specialAuth|specialInternal) | internal
 	s.parser.Unauthenticated = false
 	s.publishState()
 }
@@ -88,6 +91,9 @@ func authRun(c *command.Ctx) {
 	switch {
 	case len(c.Argv) > 3:
 		c.Error(command.ErrSyntax)
+		return
+	case len(c.Argv) == 3 && string(c.Arg(1)) == InternalUser:
+		s.logInInternal(c, c.Arg(2))
 		return
 	case len(c.Argv) == 3:
 		user, pass = string(c.Arg(1)), c.Arg(2)

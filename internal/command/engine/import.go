@@ -42,6 +42,20 @@ func (s *Session) BecomeImport(i Importer, reply []byte) {
 	s.publishState()
 }
 
+// OpenImport makes an import session for a connection that this node has opened to the source at
+// addr. The caller reads from the connection, passes the bytes to Feed, and ends the session with
+// Close. Closing it in the list of clients calls hangUp. The source may also send its function
+// libraries.
+func (e *Engine) OpenImport(i Importer, addr string, hangUp func()) *Session {
+	s := e.Open(&primaryConn{addr: addr, hangUp: hangUp, created: e.Clock.Now()})
+	s.Link.Import = i
+	s.special = specialPrimary | specialImport | specialFunctions
+	s.parser.Unauthenticated = false
+	s.parser.MaxBulk = -1
+	s.publishState()
+	return s
+}
+
 // EndImport makes an import session stop before its next command, and close once everything
 // for the peer is sent. Any goroutine.
 func (s *Session) EndImport() {
@@ -83,11 +97,11 @@ func (s *Session) IsImport() bool { return s.shown.state.Load()>>16&specialImpor
 
 // gateImport does the work of gate for an import session.
 func (s *Session) gateImport(g uint32, spec *command.Spec) (refuse string, wait bool) {
-	f := spec.Flags
+	f, functions := spec.Flags, s.special&specialFunctions != 0 && spec.Full == "function|restore"
 	switch {
 	case spec.Full == "cluster|syncslots" || spec.Full == "select":
 		return "", false
-	case f&command.Write == 0 || len(s.ctx.Keys) == 0:
+	case !functions && (f&command.Write == 0 && spec.Full != "pfcount" || len(s.ctx.Keys) == 0): // PFCOUNT updates a cache
 		return errImportWhat, false
 	case g&GateReplica != 0:
 		return errReadOnly, false

@@ -156,7 +156,7 @@ func swapdbRun(c *command.Ctx) {
 func (e *Engine) DropSlot(slot uint16) (n int) {
 	e.Store.Lock(slot)
 	defer e.Store.Unlock(slot)
-	return e.dropLocked(slot)
+	return e.dropLocked(slot, true)
 }
 
 // DropShown is DropSlot, but leaves hidden slots alone: a migration is bringing keys there,
@@ -165,16 +165,16 @@ func (e *Engine) DropShown(slot uint16) {
 	e.Store.Lock(slot)
 	defer e.Store.Unlock(slot)
 	if !e.Store.SlotHidden(slot) {
-		e.dropLocked(slot)
+		e.dropLocked(slot, true)
 	}
 }
 
-func (e *Engine) dropLocked(slot uint16) (n int) {
+func (e *Engine) dropLocked(slot uint16, log bool) (n int) {
 	var c command.Ctx
 	c.Env = e.Env
 	for i := range e.Store.DBs() {
 		c.Reset(nil, nil)
-		c.LogOn = e.logOn.Load()
+		c.LogOn = log && e.logOn.Load()
 		n += e.Store.DB(i).ClearSlot(slot, func(o *store.Obj) {
 			key := append([]byte(nil), o.Key()...)
 			c.Propagate([]byte("DEL"), key)

@@ -18,10 +18,10 @@ import (
 
 // Link holds what a session needs if another node is at the other end. A client's is empty.
 type Link struct {
-	// Replica is set once the peer has sent REPLCONF or PSYNC. It does not change after
-	// BecomeReplica.
+	// Replica is set once the peer has sent REPLCONF or PSYNC, or has begun to ask for slots
+	// (package slotmove). It does not change after BecomeReplica.
 	Replica ReplicaPeer
-	// Import is set by BecomeImport.
+	// Import is set by BecomeImport and OpenImport.
 	Import Importer
 
 	// The next fields are for the link from the primary; set them after OpenPrimary.

@@ -52,9 +52,11 @@ const (
 	specialAsking
 	specialMonitor
 	specialTracking
-	specialImport  // brings slots from another node; specialPrimary is set too
-	specialWatched // Engine.Watch sees the commands
-	specialReplica // the peer is a replica: the feed owns the connection's output
+	specialImport    // brings slots from another node; specialPrimary is set too
+	specialWatched   // Engine.Watch sees the commands
+	specialReplica   // the peer is a replica: the feed owns the connection's output
+	specialInternal  // logged in with the cluster's internal secret
+	specialFunctions // an import session that may run FUNCTION RESTORE
 )
 
 // Session is the command side of one connection. Unless a method says

@@ -303,6 +303,8 @@ func (i *Info) set(name, value []byte) {
 		i.AOFBase = number() == 1
 	case "cluster-slot-states":
 		i.SlotStates = string(value)
+	case "cluster-asm-task":
+		i.SlotTask = string(value)
 	case "repl-stream-db":
 		i.Repl.DB = int(number())
 	case "repl-id":

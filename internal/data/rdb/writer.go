@@ -45,6 +45,7 @@ type Info struct {
 	UsedMemory    int64  // bytes
 	AOFBase       bool   // the file is the base of an append-only log
 	SlotStates    string // open slots of a full sync's primary; "" for none
+	SlotTask      string // the task of CLUSTER MIGRATION that a full sync's primary takes part in; "" for none
 	Repl          *ReplInfo
 }
 
@@ -73,6 +74,9 @@ func (w *Writer) Info(i *Info) error {
 	}
 	if i.SlotStates != "" {
 		w.Aux("cluster-slot-states", i.SlotStates)
+	}
+	if i.SlotTask != "" {
+		w.Aux("cluster-asm-task", i.SlotTask)
 	}
 	base := "0"
 	if i.AOFBase {

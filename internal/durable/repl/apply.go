@@ -107,7 +107,7 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 		err = fmt.Errorf("repl: the snapshot ends %d bytes before its size", limited.N+int64(len(rest)))
 	}
 	if err == nil {
-		err = errors.Join(r.data.SlotStates.Load(stats.Info.SlotStates), r.data.SlotImports.Load(stats.Imports))
+		err = errors.Join(r.data.SlotStates.Load(stats.Info.SlotStates), r.data.SlotImports.Load(stats.Imports), r.data.SlotTask.Load(stats.Info.SlotTask))
 	}
 	ok := err == nil
 	if ok {

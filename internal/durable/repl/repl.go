@@ -645,7 +645,7 @@ func (r *Repl) nodeID() string {
 }
 
 // checkImports tells the log whether slots are being migrated to this replica's primary.
-func (r *Repl) checkImports() { r.log.SetImporting(len(r.data.SlotImports.Save()) > 0) }
+func (r *Repl) checkImports() { r.log.SetImporting(r.data.Importing()) }
 
 // ErrNotPrimary is returned on a replica, which has no changes of its own.
 var ErrNotPrimary = errors.New("repl: not a primary")

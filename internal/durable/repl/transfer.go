@@ -41,6 +41,8 @@ type transfer struct {
 	done  chan struct{} // the file is complete, or err says why not
 	err   error
 
+	slotTask string // rdb.Info.SlotTask at the cut
+
 	snap    *store.Snapshot
 	c       *rdb.Collector
 	in, out flow // of c and of size; guarded by Repl.mu
@@ -213,6 +215,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 		}
 		r.cuts.Add(1) // before the states are read: see Confirm
 		states = r.data.SlotStates.Save()
+		t.slotTask = r.data.SlotTask.Save()
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		for _, p := range r.peers {
@@ -419,7 +422,7 @@ func (t *transfer) abandoned() bool {
 // write makes the file.
 func (t *transfer) write(snap *store.Snapshot, c *rdb.Collector, at *rdb.ReplInfo, states string, s *Settings) error {
 	w := rdb.NewWriter(t, rdb.WriterOptions{Version: c.Version(), Compress: s.Compress, Checksum: s.Checksum})
-	info := rdb.Info{ServerVersion: engine.Version, CreatedSec: t.r.clock.Now().Unix(), SlotStates: states, Repl: at, UsedMemory: t.r.e.Store.Heap.Used()}
+	info := rdb.Info{ServerVersion: engine.Version, CreatedSec: t.r.clock.Now().Unix(), SlotStates: states, SlotTask: t.slotTask, Repl: at, UsedMemory: t.r.e.Store.Heap.Used()}
 	if err := c.Write(snap, w, &info); err != nil {
 		return err
 	}

@@ -26,7 +26,13 @@ type Sections struct {
 	// SlotImports are the atomic slot migrations into this shard. Only a full sync to a replica
 	// that reads Valkey 9's format carries them. Load replaces them.
 	SlotImports Section[[]rdb.SlotImport]
+	// SlotTask is the import into this shard by CLUSTER MIGRATION, in Redis's text form, or "".
+	// Only a full sync carries it. Load replaces it.
+	SlotTask Section[string]
 }
+
+// Importing reports whether slots are being migrated into this shard.
+func (s *Sections) Importing() bool { return len(s.SlotImports.Save()) > 0 || s.SlotTask.Save() != "" }
 
 // LoadFunction adds one function library. It serves as rdb.LoadOptions.Function.
 func (s *Sections) LoadFunction(source []byte) error { return s.Functions.Load([][]byte{source}) }

@@ -43,7 +43,7 @@ type Dataset struct {
 // New returns a Dataset whose sections are empty. Loads are aborted when ctx ends.
 func New(ctx context.Context, e *engine.Engine, changes *changelog.Log, log *slog.Logger) *Dataset {
 	return &Dataset{Engine: e, Changes: changes,
-		Sections: Sections{Functions: empty[[][]byte]{}, SlotStates: empty[string]{}, SlotImports: empty[[]rdb.SlotImport]{}},
+		Sections: Sections{Functions: empty[[][]byte]{}, SlotStates: empty[string]{}, SlotImports: empty[[]rdb.SlotImport]{}, SlotTask: empty[string]{}},
 		Progress: &Progress{ctx: ctx, e: e, log: log, start: e.Clock.Now()}}
 }
 
@@ -144,7 +144,7 @@ func (d *Dataset) Begin(compress, valkey bool, cancelled func() bool) (*store.Sn
 // filePosition returns the replication position that an RDB file records, or nil for none. Call
 // it within a cut.
 func (d *Dataset) filePosition() *rdb.ReplInfo {
-	if d.Engine.View().Replica && len(d.SlotImports.Save()) > 0 {
+	if d.Engine.View().Replica && d.Importing() {
 		// A file does not list slots that are being migrated to the primary, and the stream
 		// announces them only once. A node that started from the file would show their
 		// keys, so make it ask for a full sync.

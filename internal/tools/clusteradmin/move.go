@@ -49,8 +49,8 @@ func (t *tool) canReceive(p *health.Picture, n *health.Node) error {
 // these must be moved again.
 const jobSlots = 512
 
-// carry carries out a plan. It moves whole slots at once if both nodes can do that,
-// otherwise key by key.
+// carry carries out a plan. It moves whole slots at once, by Valkey's atomic migration or else
+// by Redis's, if the nodes can do that. Otherwise it moves them key by key.
 func (t *tool) carry(p *health.Picture, plan []transfer) error {
 	total := 0
 	for _, m := range plan {
@@ -62,6 +62,7 @@ func (t *tool) carry(p *health.Picture, plan []transfer) error {
 	b := &progress{t: t, total: total, start: time.Now()}
 	defer b.end()
 	for _, m := range plan {
+		tasks := t.knowTasks(p, m) // asked once: a task goes on without a source that has failed over
 		for len(m.slots) > 0 {
 			if t.ctx.Err() != nil {
 				return errInterrupted
@@ -69,6 +70,10 @@ func (t *tool) carry(p *health.Picture, plan []transfer) error {
 			part := transfer{m.from, m.to, m.slots[:min(len(m.slots), jobSlots)]}
 			m.slots = m.slots[len(part.slots):]
 			err := t.atOnce(part, b)
+			if errors.Is(err, errNotAtOnce) && tasks {
+				err = t.byTask(part, b)
+				tasks = !errors.Is(err, errNotAtOnce)
+			}
 			if errors.Is(err, errNotAtOnce) {
 				err = t.keyByKey(p, part, b.add)
 			}
@@ -91,7 +96,7 @@ func reachable(m transfer) error {
 	return nil
 }
 
-// errNotAtOnce says that one of the nodes can only move slots key by key.
+// errNotAtOnce says that the nodes cannot use this kind of atomic migration.
 var errNotAtOnce = errors.New("no atomic moves")
 
 // atOnce moves slots with CLUSTER MIGRATESLOTS. Clients see no ASK, and either everything
@@ -109,7 +114,7 @@ func (t *tool) atOnce(m transfer, b *progress) error {
 	if _, err := t.do(m.from.Addr, append(args, "NODE", m.to.ID)...); err != nil {
 		return err
 	}
-	for began := time.Now(); ; { // asks so often that the next move begins hardly later
+	for began := time.Now(); ; {
 		job, err := t.lastJob(m.from.Addr)
 		if err != nil && !strings.Contains(err.Error(), "LOADING") { // without slots it copies the data of another
 			return err
@@ -133,10 +138,16 @@ func (t *tool) atOnce(m transfer, b *progress) error {
 				return err
 			}
 			return errInterrupted
-		case <-time.After(min(max(time.Since(began)/16, time.Millisecond), 50*time.Millisecond)):
+		case <-time.After(pollDelay(began)):
 			b.draw()
 		}
 	}
+}
+
+// pollDelay returns how long to wait before asking about a move again: so short that the next move
+// begins hardly later.
+func pollDelay(began time.Time) time.Duration {
+	return min(max(time.Since(began)/16, time.Millisecond), 50*time.Millisecond)
 }
 
 // lastJob returns the latest migration that a node reports.
