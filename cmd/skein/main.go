@@ -35,7 +35,7 @@ func run(args []string) int {
 	case strings.Contains(name, "-server"):
 		return server.Main(args[1:], os.Stdin, os.Stdout, os.Stderr)
 	case strings.HasPrefix(name, "redis-cli"), strings.HasPrefix(name, "valkey-cli"):
-		return cmdline.Run(cli.Compatible(name, server.RedisVersion+" (Skein "+server.Release()+")"), args[1:])
+		return cmdline.Run(cli.Compatible(name, server.RedisVersion(name)+" (Skein "+server.Release()+")"), args[1:])
 	case name == "skein-entrypoint":
 		return entrypoint(args[1:])
 	case name == "skein-cli":

@@ -19,6 +19,8 @@ type Env struct {
 	// Valkey makes commands follow Valkey where it differs from Redis (the directive
 	// dialect). It does not change while the server runs.
 	Valkey bool
+	// Version is the directive redis-version; read it with RedisVersion.
+	Version string
 	// ReplyLimit is the most bytes that a client may have waiting, 0: no limit.
 	// SubscriberReplyLimit replaces it for a client with subscriptions.
 	ReplyLimit, SubscriberReplyLimit atomic.Int64

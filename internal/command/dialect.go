@@ -1,6 +1,18 @@
 package command
 
-import "github.com/skeindb/skein/internal/base/compat"
+import (
+	"cmp"
+
+	"github.com/skeindb/skein/internal/base/compat"
+)
+
+// RedisVersion returns the version that the server reports to clients and writes into files.
+func (e *Env) RedisVersion() string {
+	if e == nil {
+		return compat.RedisVersion
+	}
+	return cmp.Or(e.Version, compat.RedisVersion)
+}
 
 // Say returns the first text, or the second in Valkey's dialect.
 func (e *Env) Say(redis, valkey string) string {

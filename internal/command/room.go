@@ -97,4 +97,4 @@ func ClaimArguments(specs []*Spec) {
 	}
 }
 
-var onlyDeletes = map[string]bool{"del": true, "unlink": true, "getdel": true, "delifeq": true}
+var onlyDeletes = map[string]bool{"del": true, "unlink": true, "getdel": true, "delifeq": true, "delex": true}

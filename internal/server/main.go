@@ -47,7 +47,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if err := confcheck.Loader().Load(cfg, cl, bytes.NewReader(input)); err != nil {
 		var le *config.LoadError
 		if errors.As(err, &le) {
-			io.WriteString(stderr, le.Block(RedisVersion))
+			io.WriteString(stderr, le.Block(RedisVersion(os.Args[0])))
 		} else {
 			log.Warn(err.Error())
 		}
@@ -55,7 +55,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 	if err := process.StartLog(cfg, sink); err != nil {
 		le := config.LoadError{Reason: errors.New("Can't open the log file: " + config.Strerror(err))}
-		io.WriteString(stderr, le.Block(RedisVersion))
+		io.WriteString(stderr, le.Block(cfg.RedisVersion.Get()))
 		return 1
 	}
 
@@ -74,7 +74,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	sink.ReportCrashes()
 	defer process.CatchCrashes(log, Version)()
 	log.Warn("oO0OoO0OoO0Oo Skein is starting oO0OoO0OoO0Oo")
-	log.Warn(fmt.Sprintf("Skein version=%s, redis_version=%s, bits=64, commit=%s, pid=%d, just started", Release(), RedisVersion, commit(), os.Getpid()))
+	log.Warn(fmt.Sprintf("Skein version=%s, redis_version=%s, bits=64, commit=%s, pid=%d, just started", Release(), cfg.RedisVersion.Get(), commit(), os.Getpid()))
 	if len(args) == 0 {
 		log.Warn("Warning: no config file specified, using the default config. In order to specify a config file use skein-server /path/to/redis.conf")
 	} else {
@@ -194,7 +194,7 @@ func showLogo(cfg *config.Config, log *slog.Logger, stdout io.Writer) {
  \__ \   <  __/ | | | |    Running in %s mode
  |___/_|\_\___|_|_| |_|    Port: %d
                            PID: %d
-`, Release(), RedisVersion, commit(), mode, port, os.Getpid())
+`, Release(), cfg.RedisVersion.Get(), commit(), mode, port, os.Getpid())
 	log.Info("Welcome" + strings.TrimRight(art, "\n"))
 }
 

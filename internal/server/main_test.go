@@ -74,13 +74,13 @@ func TestExits(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer lock.Unlock()
-	const fatal = "\n*** FATAL CONFIG FILE ERROR (Redis 7.2.4) ***\n"
+	const fatal = "\n*** FATAL CONFIG FILE ERROR (Redis 8.8.0) ***\n"
 	tests := []struct {
 		name, args, stdin string
 		code              int
 		out, err          string // regular expressions
 	}{
-		{"version", "--version", "", 0, `^Redis server v=7\.2\.4 sha=[0-9a-f]{8}:0 malloc=\S+ bits=64 build=\S+\n$`, `^$`},
+		{"version", "--version", "", 0, `^Redis server v=8\.8\.0 sha=[0-9a-f]{8}:0 malloc=\S+ bits=64 build=\S+\n$`, `^$`},
 		{"short version", "-v", "", 0, `^Redis server v=`, `^$`},
 		{"help", "--help", "", 0, `^Usage: `, `^$`},
 		{"bad file", conf, "", 1, `^$`, "^" + regexp.QuoteMeta(fatal+"Reading the configuration file, at line 2\n>>> 'bogus 1'\nBad directive or wrong number of arguments\n") + "$"},

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/skeindb/skein/internal/base/config"
 )
 
 // Goal: the classes o, c and T publish what Redis 8.8 does, in its order. Method: each line is a
@@ -122,4 +124,33 @@ func TestCorruptTail(t *testing.T) {
 		SET after v => OK
 		CONFIG SET aof-load-corrupt-tail-max-size 0 => OK
 		DBSIZE => :2`)
+}
+
+// Goal: INFO, HELLO, scripts and files all report the same version, which the dialect or
+// redis-version chooses.
+func TestReportedVersion(t *testing.T) {
+	for _, tt := range []struct{ args, version, number, subscribe string }{
+		{"", "8.8.0", "526336", "^-OOM"},
+		{"--dialect valkey", "7.2.4", "459268", "subscribe"},
+		{"--redis-version 7.4.1", "7.4.1", "459777", "subscribe"},
+		{"--redis-version 8.0.0 --dialect valkey", "8.0.0", "524288", "subscribe"},
+	} {
+		dir := t.TempDir()
+		start(t, serverCommand, append(strings.Fields(tt.args), "--dir", dir)...).expect(t, `
+			SAVE ~> OK
+			INFO server => redis_version:`+tt.version+`
+			HELLO 2 => version \$5 `+tt.version+`
+			EVAL 'return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}' 0 => `+tt.version+` :`+tt.number+`
+			CONFIG SET maxmemory 1 => OK
+			SET k v => ^-OOM
+			SUBSCRIBE news => `+tt.subscribe)
+		if file, err := os.ReadFile(filepath.Join(dir, "dump.rdb")); !strings.Contains(string(file), "redis-ver\x05"+tt.version) {
+			t.Errorf("%q: dump.rdb is %q, %v", tt.args, file, err)
+		}
+	}
+	for _, bad := range []string{"7.2", "9.0.0", "x.y.z"} {
+		if err := config.New().Assign("redis-version", bad); err == nil {
+			t.Errorf("redis-version %s is accepted", bad)
+		}
+	}
 }

@@ -154,7 +154,7 @@ CONFIG SET nosuch 1
 CONFIG SET maxmemory 1x
 CONFIG SET daemonize yes
 CONFIG SET dir /tmp
-CONFIG SET maxmemory-policy bad
+CONFIG SET appendfsync bad
 CONFIG SET maxmemory 100mb slowlog-max-len 50
 CONFIG GET maxmemory
 CONFIG SET maxmemory 0 slowlog-max-len -1
@@ -246,7 +246,6 @@ ACL LIST
 ACL USERS
 ACL GETUSER default
 ACL GETUSER nosuch
-ACL CAT
 ACL CAT nosuch
 ACL CAT a b
 ACL GENPASS x

@@ -26,6 +26,7 @@ import (
 	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/evict"
 
+	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
@@ -196,7 +197,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	}
 	s.store = store.New(heap, types.Table(), most)
 	s.store.Reserve(dbs)
-	s.cmdEnv = &command.Env{Valkey: cfg.Valkey(), BadPayload: func(kind string, why error) {
+	s.cmdEnv = &command.Env{Valkey: cfg.Valkey(), Version: cfg.RedisVersion.Get(), BadPayload: func(kind string, why error) {
 		log.Warn(kind+" integrity check failed", "command", "restore", "err", why)
 	}}
 	s.cmdEnv.SetLimits(limits(cfg))
@@ -260,7 +261,15 @@ func (s *Server) table() *command.Table {
 	if s.heap.Limit() > 0 {
 		command.ClaimArguments(onData)
 	}
-	return rename(command.NewTable(engine.Specs(), clientcmd.Specs(), onData, s.clusterSpecs(), s.saver.Specs(), s.aof.Specs(), s.functions.Specs(),
+	core := engine.Specs()
+	if compat.SubscribeDeniesOOM(s.Config.RedisVersion.Get()) {
+		for _, spec := range core {
+			if spec.Name == "subscribe" || spec.Name == "psubscribe" || spec.Name == "ssubscribe" {
+				spec.Flags |= command.DenyOOM
+			}
+		}
+	}
+	return rename(command.NewTable(core, clientcmd.Specs(), onData, s.clusterSpecs(), s.saver.Specs(), s.aof.Specs(), s.functions.Specs(),
 		s.repl.Specs(), s.migrator.Specs(), s.operatorSpecs()), s.Config.Renames)
 }
 

@@ -2,6 +2,8 @@ package server
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -13,9 +15,14 @@ import (
 // see Release.
 const Version = "0.1.0"
 
-// RedisVersion is the version reported to clients and tools, so that they use the
-// features that Skein has.
-const RedisVersion = compat.RedisVersion
+// RedisVersion returns the version that a program of this name reports without a configuration:
+// valkey-server and valkey-cli report the one that Valkey does.
+func RedisVersion(program string) string {
+	if strings.HasPrefix(filepath.Base(program), "valkey-") {
+		return compat.ValkeyRedisVersion
+	}
+	return compat.RedisVersion
+}
 
 // release is what `make release` and `make deb` call the version. Only the linker sets it.
 var release string
@@ -74,5 +81,5 @@ func cutLast(s, sep string) (before, after string, ok bool) {
 
 // VersionLine returns the line that --version prints, in the form that tools parse.
 func VersionLine() string {
-	return fmt.Sprintf("Redis server v=%s sha=%.8s:0 malloc=skein-%s bits=64 build=%s", RedisVersion, commit(), Release(), runtime.Version())
+	return fmt.Sprintf("Redis server v=%s sha=%.8s:0 malloc=skein-%s bits=64 build=%s", RedisVersion(os.Args[0]), commit(), Release(), runtime.Version())
 }

@@ -42,9 +42,9 @@ func TestNamesAndExitCodes(t *testing.T) {
 	}{
 		{"skein alone explains itself", proc.Binary(t), nil, 1, `skein up`},
 		{"skein with a wrong word", proc.Binary(t), []string{"nope"}, 1, `no command "nope"`},
-		{"skein version", proc.Binary(t), []string{"version"}, 0, `^Redis server v=7\.2\.4 `},
-		{"skein server", proc.Binary(t), []string{"server", "-v"}, 0, `^Redis server v=7\.2\.4 `},
-		{"version by the name of redis-server", redis, []string{"--version"}, 0, `^Redis server v=7\.2\.4 sha=[0-9a-f]{8}:\d malloc=\S+ bits=64 build=\S+\n$`},
+		{"skein version", proc.Binary(t), []string{"version"}, 0, `^Redis server v=8\.8\.0 `},
+		{"skein server", proc.Binary(t), []string{"server", "-v"}, 0, `^Redis server v=8\.8\.0 `},
+		{"version by the name of redis-server", redis, []string{"--version"}, 0, `^Redis server v=8\.8\.0 sha=[0-9a-f]{8}:\d malloc=\S+ bits=64 build=\S+\n$`},
 		{"help", server, []string{"--help"}, 0, `Usage: `},
 		{"a bad directive in the file", server, []string{conf}, 1, `FATAL CONFIG FILE ERROR[^\n]*\nReading the configuration file, at line 2\n>>> 'bogus "1"'\nBad directive or wrong number of arguments\n$`},
 		{"a file that is not there", server, []string{dir + "/none.conf"}, 1, `can't open config file`},

@@ -110,6 +110,7 @@ var accepted = []acceptance{
 		reason: "Valkey 8 takes anything behind STABLE, as no Redis does"},
 	{kinds: bothRedis, command: "COMMAND INFO CLUSTER|INFO", mask: `\+loading, `, reason: "what is allowed while loading, as Valkey 8.1"},
 	{kinds: bothRedis, command: "COMMAND INFO cluster|", mask: `\+loading, `, reason: "what is allowed while loading, as Valkey 8.1"},
+	{kinds: onlyValkey, command: "COMMAND INFO cluster|", mask: `\+loading, `, reason: "Redis 8.8 allows more while loading"},
 	{kinds: proc.Reals, command: "CLUSTER INFO", mask: `cluster_size:[01]|cluster_(id|state_reason|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
 	{kinds: proc.Reals, command: "EXEC", mask: `cluster_size:[01]|cluster_(id|state_reason|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
 	{kinds: proc.Reals, command: "INFO cluster", mask: `slot_migration_\w+:\d+\\r\\n`, reason: "atomic slot migration, which none of them has"},

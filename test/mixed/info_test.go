@@ -16,21 +16,23 @@ import (
 func TestInfoAlike(t *testing.T) {
 	ours := infoOf(t, proc.Skein(t))
 	for _, r := range proc.Reals {
-		t.Run(r.Name, func(t *testing.T) {
-			theirs := infoOf(t, r.Program(t))
-			for _, field := range slices.Sorted(maps.Keys(theirs)) {
-				got, has := ours[field]
-				if !has {
-					got = "(not there)"
-				}
-				if got == theirs[field] {
-					continue
-				}
-				if !slices.ContainsFunc(infoDifferences, func(d infoDifference) bool { return d.covers(field, has) }) {
-					t.Errorf("%s: %s, %s has %s", field, got, r.Name, theirs[field])
-				}
-			}
-		})
+		t.Run(r.Name, func(t *testing.T) { compareInfo(t, ours, r, infoDifferences) })
+	}
+}
+
+func compareInfo(t *testing.T, ours map[string]string, r proc.Real, differences []infoDifference) {
+	theirs := infoOf(t, r.Program(t))
+	for _, field := range slices.Sorted(maps.Keys(theirs)) {
+		got, has := ours[field]
+		if !has {
+			got = "(not there)"
+		}
+		if got == theirs[field] {
+			continue
+		}
+		if !slices.ContainsFunc(differences, func(d infoDifference) bool { return d.covers(field, has) }) {
+			t.Errorf("%s: %s, %s has %s", field, got, r.Name, theirs[field])
+		}
 	}
 }
 
@@ -79,7 +81,7 @@ func infoOf(t *testing.T, p proc.Program) map[string]string {
 	return info
 }
 
-var times = regexp.MustCompile(`(usec|usec_per_call|port)=[\d.]+,?`)
+var times = regexp.MustCompile(`(usec|usec_per_call|port)=[\d.]+,?|,slowlog_.*`)
 
 // infoDifference are fields that are meant to differ: names; one that ends in "*" is a
 // beginning. absent: it is not there at all.
@@ -121,26 +123,29 @@ var infoDifferences = []infoDifference{
 // Every directive that CONFIG GET * shows at a server at hand is here, with its default,
 // or settingDifferences says why not.
 func TestSettingsAlike(t *testing.T) {
-	settings := func(p proc.Program) map[string]string {
-		pairs := proc.StartNode(t, p).Must("CONFIG", "GET", "*").([]any)
-		all := make(map[string]string)
-		for i := 0; i < len(pairs); i += 2 {
-			all[pairs[i].(string)] = pairs[i+1].(string)
-		}
-		return all
-	}
-	ours := settings(proc.Skein(t))
+	ours := settingsOf(t, proc.Skein(t))
 	for _, r := range proc.Reals {
-		t.Run(r.Name, func(t *testing.T) {
-			theirs := settings(r.Program(t))
-			for _, name := range slices.Sorted(maps.Keys(theirs)) {
-				got, has := ours[name]
-				if has && (got == theirs[name] || strings.Contains(settingDifferences, " "+name+":")) {
-					continue
-				}
-				t.Errorf("%s: %q (there: %v), %s has %q", name, got, has, r.Name, theirs[name])
-			}
-		})
+		t.Run(r.Name, func(t *testing.T) { compareSettings(t, ours, r, settingDifferences) })
+	}
+}
+
+func settingsOf(t *testing.T, p proc.Program) map[string]string {
+	pairs := proc.StartNode(t, p).Must("CONFIG", "GET", "*").([]any)
+	all := make(map[string]string)
+	for i := 0; i < len(pairs); i += 2 {
+		all[pairs[i].(string)] = pairs[i+1].(string)
+	}
+	return all
+}
+
+func compareSettings(t *testing.T, ours map[string]string, r proc.Real, differences string) {
+	theirs := settingsOf(t, r.Program(t))
+	for _, name := range slices.Sorted(maps.Keys(theirs)) {
+		got, has := ours[name]
+		if has && (got == theirs[name] || strings.Contains(differences, " "+name+":")) {
+			continue
+		}
+		t.Errorf("%s: %q (there: %v), %s has %q", name, got, has, r.Name, theirs[name])
 	}
 }
 

@@ -20,45 +20,47 @@ import (
 func TestCommandTableAlike(t *testing.T) {
 	skein := proc.StartNode(t, proc.Skein(t))
 	for _, r := range proc.Reals {
-		t.Run(r.Name, func(t *testing.T) {
-			real := proc.StartNode(t, r.Program(t))
-			ours, theirs := factsOf(t, skein, r != proc.Redis7), factsOf(t, real, r != proc.Redis7)
-			used := make(map[int]bool)
-			check := func(name, field, got, want string) {
-				if got == want {
-					return
-				}
-				i := slices.IndexFunc(specDifferences, func(d specDifference) bool { return d.covers(r, name, field) })
-				if i < 0 {
-					t.Errorf("%s: %s\n  Skein %s\n  %s %s", name, field, got, r.Name, want)
-				}
-				used[i] = true
+		t.Run(r.Name, func(t *testing.T) { compareCommandTables(t, skein, r, specDifferences) })
+	}
+}
+
+func compareCommandTables(t *testing.T, skein *proc.Node, r proc.Real, differences []specDifference) {
+	real := proc.StartNode(t, r.Program(t))
+	ours, theirs := factsOf(t, skein, r != proc.Redis7), factsOf(t, real, r != proc.Redis7)
+	used := make(map[int]bool)
+	check := func(name, field, got, want string) {
+		if got == want {
+			return
+		}
+		i := slices.IndexFunc(differences, func(d specDifference) bool { return d.covers(r, name, field) })
+		if i < 0 {
+			t.Errorf("%s: %s\n  Skein %s\n  %s %s", name, field, got, r.Name, want)
+		}
+		used[i] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(theirs)) {
+		our, their := ours[name], theirs[name]
+		if our == nil {
+			check(name, "there", "no", "yes")
+			continue
+		}
+		for _, field := range slices.Sorted(maps.Keys(their.facts)) {
+			check(name, field, our.facts[field], their.facts[field])
+		}
+		for _, call := range calls(name, our.args) {
+			if len(call) == 1 {
+				continue // nothing that could be a key
 			}
-			for _, name := range slices.Sorted(maps.Keys(theirs)) {
-				our, their := ours[name], theirs[name]
-				if our == nil {
-					check(name, "there", "no", "yes")
-					continue
-				}
-				for _, field := range slices.Sorted(maps.Keys(their.facts)) {
-					check(name, field, our.facts[field], their.facts[field])
-				}
-				for _, call := range calls(name, our.args) {
-					if len(call) == 1 {
-						continue // nothing that could be a key
-					}
-					for _, how := range []string{"GETKEYS", "GETKEYSANDFLAGS"} {
-						ask := append([]any{"COMMAND", how}, call...)
-						check(name, "keys of a call", fmt.Sprint(call, answer(skein, ask)), fmt.Sprint(call, answer(real, ask)))
-					}
-				}
+			for _, how := range []string{"GETKEYS", "GETKEYSANDFLAGS"} {
+				ask := append([]any{"COMMAND", how}, call...)
+				check(name, "keys of a call", fmt.Sprint(call, answer(skein, ask)), fmt.Sprint(call, answer(real, ask)))
 			}
-			for i, d := range specDifferences {
-				if slices.Contains(d.kinds, r) && !used[i] {
-					t.Errorf("%s, %s: does not differ any more (%s)", d.commands, d.field, d.reason)
-				}
-			}
-		})
+		}
+	}
+	for i, d := range differences {
+		if slices.Contains(d.kinds, r) && !used[i] {
+			t.Errorf("%s, %s: does not differ any more (%s)", d.commands, d.field, d.reason)
+		}
 	}
 }
 
@@ -93,6 +95,11 @@ var specDifferences = []specDifference{
 	{bothRedis, "arity", "cluster|replicate", "NO ONE came with Valkey 9"},
 	{onlyValkey, "arity", "script|debug", "there is one engine, and no debugger"},
 	{only7, "keys of a call", "zrank zrevrank", "7.2 takes more"},
+
+	// What came with Redis 8.2 to 8.8. TestSurfaceOfRedis88 compares these.
+	{proc.Reals, "arguments", "bitop set xadd xreadgroup xtrim zinter zinterstore zunion zunionstore", "Redis 8.8 has more options"},
+	{proc.Reals, "flags", "subscribe psubscribe ssubscribe", "Redis 8.8 refuses them when it is out of memory"},
+	{proc.Reals, "flags", "cluster|count-failure-reports cluster|keyslot cluster|links cluster|replicas cluster|slaves", "Redis 8.8 runs them while it loads data"},
 
 	// What follows 7.2 beside 7.0, and Redis beside Valkey.
 	{only7, "flags", "wait blmove blpop brpop brpoplpush bzpopmax bzpopmin", "scripts may call them since 7.2"},

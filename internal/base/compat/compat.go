@@ -7,9 +7,38 @@
 // subject it is.
 package compat
 
-// RedisVersion is the version that Skein reports to clients and writes into files. Clients
-// choose features by it.
-const RedisVersion = "7.2.4"
+import (
+	"strconv"
+	"strings"
+)
+
+// RedisVersion is the newest Redis release whose core commands Skein has. Skein reports it unless
+// the directive redis-version names an older one. Clients choose features by it.
+const RedisVersion = "8.8.0"
+
+// ValkeyRedisVersion is the Redis version that Valkey reports, and so does its dialect.
+const ValkeyRedisVersion = "7.2.4"
 
 // ValkeyVersion is the Valkey release whose commands Skein has.
 const ValkeyVersion = "9.1.0"
+
+// VersionNumber returns a version "major.minor.patch" as 0x00MMmmpp, the form of Lua's
+// REDIS_VERSION_NUM. It returns 0 for any other text.
+func VersionNumber(version string) (n int) {
+	parts := strings.Split(version, ".")
+	if len(parts) != 3 {
+		return 0
+	}
+	for _, part := range parts {
+		i, err := strconv.ParseUint(part, 10, 8)
+		if err != nil {
+			return 0
+		}
+		n = n<<8 | int(i)
+	}
+	return n
+}
+
+// SubscribeDeniesOOM reports whether a Redis version refuses new subscriptions while it is out of
+// memory. Redis 8.8 does; Redis 8.0 and Valkey do not.
+func SubscribeDeniesOOM(version string) bool { return VersionNumber(version) >= VersionNumber("8.8.0") }

@@ -12,6 +12,7 @@ var ValkeyDefaults = []struct{ Directive, Value string }{
 	{"lazyfree-lazy-server-del", "yes"},
 	{"lazyfree-lazy-user-del", "yes"},
 	{"lazyfree-lazy-user-flush", "yes"},
+	{"redis-version", ValkeyRedisVersion},
 	{"replica-lazy-flush", "yes"},
 	{"syslog-ident", "valkey"},
 }

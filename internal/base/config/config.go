@@ -92,6 +92,7 @@ type Config struct {
 	TLSAuthClientsUser                                        Enum[ClientUser]
 
 	// Process.
+	RedisVersion                                                     Text
 	Dialect                                                          Enum[Dialect]
 	Daemonize, AlwaysShowLogo, CrashLogEnabled, CrashMemcheckEnabled Bool
 	UseExitOnPanic, DisableTHP, SetProcTitle                         Bool

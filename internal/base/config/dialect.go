@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"path/filepath"
 	"strings"
 
@@ -18,6 +19,13 @@ const (
 
 // Valkey reports whether the dialect is Valkey's.
 func (c *Config) Valkey() bool { return c.Dialect.Get() == DialectValkey }
+
+func validVersion(s string) error {
+	if n := compat.VersionNumber(s); n == 0 || n > compat.VersionNumber(compat.RedisVersion) {
+		return errors.New("argument must be a version such as 7.2.4, and not later than " + compat.RedisVersion)
+	}
+	return nil
+}
 
 // primaryWord is what the dialect calls a primary.
 func (c *Config) primaryWord() string { return compat.PrimaryWord(c.Valkey()) }

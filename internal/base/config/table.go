@@ -1,6 +1,10 @@
 package config
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/skeindb/skein/internal/base/compat"
+)
 
 // directives returns the table, which has an entry for each directive with its storage,
 // default, limits and description. Names, defaults and limits are those of Redis or Valkey, where these
@@ -135,6 +139,8 @@ func (c *Config) directives() []*Directive {
 		section("Process",
 			d("dialect", choice(&c.Dialect, DialectRedis, "redis", "valkey"), ro,
 				"Whose defaults, error texts and events apply where Redis and Valkey differ; started as valkey-server, the default is valkey."),
+			d("redis-version", accepting("a version up to "+compat.RedisVersion, text(&c.RedisVersion, compat.RedisVersion, validVersion)), ro,
+				"The Redis version that INFO, HELLO and scripts report, by which clients choose features; in the dialect valkey, the default is "+compat.ValkeyRedisVersion+"."),
 			d("dir", c.dirKind(), Protected|NotLoading,
 				"The folder for data files and nodes.conf."),
 			d("databases", integer(&c.Databases, 16, 1, maxInt), ro,

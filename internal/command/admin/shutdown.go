@@ -105,7 +105,7 @@ func (a *admin) lolwut(c *command.Ctx) {
 		text = append(append(text, page[y][:]...), '\n')
 	}
 	text = append(text, "\nA skein of threads. Redis ver. "...)
-	text = append(text, engine.Version...)
+	text = append(text, c.Env.RedisVersion()...)
 	c.VerbatimBytes("txt", append(text, '\n'))
 }
 

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -15,9 +14,6 @@ const (
 	// ErrClientName is the reply to a name that ValidName refuses.
 	ErrClientName = "ERR Client names cannot contain spaces, newlines or special characters."
 )
-
-// Version is the Redis version whose behaviour Skein reports.
-const Version = compat.RedisVersion
 
 func helloSpecs() []*command.Spec {
 	const f = command.Session | command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy
@@ -162,7 +158,7 @@ func helloRun(c *command.Ctx) {
 	c.BulkString("server")
 	c.BulkString("redis")
 	c.BulkString("version")
-	c.BulkString(Version)
+	c.BulkString(c.Env.RedisVersion())
 	c.BulkString("proto")
 	c.Int(int64(proto))
 	c.BulkString("id")

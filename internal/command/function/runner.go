@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/lua"
 	"github.com/skeindb/skein/internal/base/lualib"
 	"github.com/skeindb/skein/internal/command"
@@ -189,7 +190,7 @@ func (l *Libraries) newRunner(place int) *runner {
 // loadAPI returns the table redis as a library sees it while it registers its functions.
 func (r *runner) loadAPI() *lua.Table {
 	t := r.st.Library(map[string]lua.GoFunc{"log": r.log, "register_function": r.register}).Table()
-	constants(t, "LOG_", "REDIS_")
+	r.constants(t, "LOG_", "REDIS_")
 	return t
 }
 
@@ -291,27 +292,20 @@ func (r *runner) api() lua.Value {
 			return t.Return(lua.Bool(allowed))
 		},
 	})
-	constants(v.Table(), "REPL_", "LOG_", "REDIS_")
+	r.constants(v.Table(), "REPL_", "LOG_", "REDIS_")
 	return v
 }
 
 // constants sets the constants whose names begin with one of the words.
-func constants(t *lua.Table, words ...string) {
+func (r *runner) constants(t *lua.Table, words ...string) {
+	version := r.l.Env.RedisVersion()
 	for name, v := range map[string]lua.Value{"REPL_NONE": lua.Int(0), "REPL_AOF": lua.Int(1), "REPL_SLAVE": lua.Int(2), "REPL_REPLICA": lua.Int(2),
 		"REPL_ALL": lua.Int(3), "LOG_DEBUG": lua.Int(0), "LOG_VERBOSE": lua.Int(1), "LOG_NOTICE": lua.Int(2), "LOG_WARNING": lua.Int(3),
-		"REDIS_VERSION": lua.String(engine.Version), "REDIS_VERSION_NUM": lua.Int(versionNumber(engine.Version))} {
+		"REDIS_VERSION": lua.String(version), "REDIS_VERSION_NUM": lua.Int(compat.VersionNumber(version))} {
 		if slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(name, w) }) {
 			t.SetString(name, v)
 		}
 	}
-}
-
-func versionNumber(v string) (n int) {
-	for _, part := range strings.Split(v, ".") {
-		i, _ := strconv.Atoi(part)
-		n = n<<8 | i
-	}
-	return n
 }
 
 // fail raises an error that a script catches as a table, and that is shown without the

@@ -66,7 +66,7 @@ func (ob *Observer) server(s *stats.Set) {
 	if port == 0 {
 		port = c.TLSPort.Get()
 	}
-	s.Text("redis_version", compat.RedisVersion)
+	s.Text("redis_version", c.RedisVersion.Get())
 	s.Text("server_name", "skein")
 	s.Text("valkey_version", compat.ValkeyVersion)
 	s.Text("redis_git_sha1", ob.o.Commit)

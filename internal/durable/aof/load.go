@@ -145,7 +145,7 @@ func (a *AOF) begin(old *Manifest) (*Manifest, error) {
 			return nil
 		}
 		rw := rdb.NewWriter(w, rdb.WriterOptions{Checksum: true})
-		rw.Info(&rdb.Info{ServerVersion: engine.Version, CreatedSec: time.Now().Unix(), AOFBase: true})
+		rw.Info(&rdb.Info{ServerVersion: a.e.Env.RedisVersion(), CreatedSec: time.Now().Unix(), AOFBase: true})
 		rw.Aux(baseAux, new(point).baseText())
 		return rw.Close()
 	}, true)

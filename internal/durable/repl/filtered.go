@@ -3,7 +3,6 @@ package repl
 import (
 	"bytes"
 
-	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/changelog"
@@ -76,7 +75,7 @@ func (p *peer) sendRest(functions [][]byte, at *rdb.ReplInfo) bool {
 	}
 	b.WriteString("$EOF:" + mark + "\r\n")
 	w := rdb.NewWriter(&b, rdb.WriterOptions{Checksum: true})
-	w.Info(&rdb.Info{ServerVersion: engine.Version, CreatedSec: p.r.clock.Now().Unix()})
+	w.Info(&rdb.Info{ServerVersion: p.r.e.Env.RedisVersion(), CreatedSec: p.r.clock.Now().Unix()})
 	for _, f := range functions {
 		w.Function(f)
 	}

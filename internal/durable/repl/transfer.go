@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/changelog"
@@ -422,7 +421,7 @@ func (t *transfer) abandoned() bool {
 // write makes the file.
 func (t *transfer) write(snap *store.Snapshot, c *rdb.Collector, at *rdb.ReplInfo, states string, s *Settings) error {
 	w := rdb.NewWriter(t, rdb.WriterOptions{Version: c.Version(), Compress: s.Compress, Checksum: s.Checksum})
-	info := rdb.Info{ServerVersion: engine.Version, CreatedSec: t.r.clock.Now().Unix(), SlotStates: states, SlotTask: t.slotTask, Repl: at, UsedMemory: t.r.e.Store.Heap.Used()}
+	info := rdb.Info{ServerVersion: t.r.e.Env.RedisVersion(), CreatedSec: t.r.clock.Now().Unix(), SlotStates: states, SlotTask: t.slotTask, Repl: at, UsedMemory: t.r.e.Store.Heap.Used()}
 	if err := c.Write(snap, w, &info); err != nil {
 		return err
 	}

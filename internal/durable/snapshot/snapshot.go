@@ -77,7 +77,7 @@ func (d *Dataset) Write(ctx context.Context, w io.Writer, o Options) error {
 		return err
 	}
 	defer release()
-	info := &rdb.Info{ServerVersion: engine.Version, CreatedSec: time.Now().Unix(), UsedMemory: e.Store.Heap.Used(), AOFBase: o.AOFBase}
+	info := &rdb.Info{ServerVersion: e.Env.RedisVersion(), CreatedSec: time.Now().Unix(), UsedMemory: e.Store.Heap.Used(), AOFBase: o.AOFBase}
 	var col *rdb.Collector
 	var snap *store.Snapshot
 	if o.BeforeCut != nil {

@@ -15,7 +15,7 @@ func stringSpecs() []*command.Spec {
 			Flags: command.ReadOnly | command.Fast, Keys: command.OneKey(command.RO | command.Access), Run: get},
 		{Name: "set", Group: stringGroup, Since: "1.0.0", Arity: -3, Complexity: "O(1)",
 			Summary: "Sets the string value of a key, whatever it held before, and optionally its expiry.",
-			Syntax:  "key value [condition: NX@2.6.12 | XX@2.6.12 | IFEQ ifeq-value@8.4.0 | IFNE ifne-value@8.4.0 | IFDEQ ifdeq-digest:integer@8.4.0 | IFDNE ifdne-digest:integer@8.4.0] [GET@6.2.0] [expiration: EX seconds@2.6.12 | PX milliseconds@2.6.12 | EXAT unix-time-seconds@6.2.0 | PXAT unix-time-milliseconds@6.2.0 | KEEPTTL@6.0.0]",
+			Syntax:  "key value [condition@2.6.12: NX | XX | IFEQ ifeq-value@8.4.0 | IFNE ifne-value@8.4.0 | IFDEQ ifdeq-digest:integer@8.4.0 | IFDNE ifdne-digest:integer@8.4.0] [GET@6.2.0] [expiration: EX seconds@2.6.12 | PX milliseconds@2.6.12 | EXAT unix-time-seconds@6.2.0 | PXAT unix-time-milliseconds@6.2.0 | KEEPTTL@6.0.0]",
 			Flags:   command.Write | command.DenyOOM,
 			Keys:    command.OneKey(command.RW | command.Access | command.Update | command.VariableFlags), Run: set},
 		{Name: "getset", Group: stringGroup, Since: "1.0.0", Deprecated: "6.2.0 SET with GET", Arity: 3, Complexity: "O(1)",
