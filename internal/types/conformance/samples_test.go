@@ -8,6 +8,8 @@
 //	9000 RPUSH $key element-$i    a leading number repeats the command, with $i from 1
 //	change                        the next lines are one round of changes, with $i its number
 //	LPOP $key
+//	inspect                       optional: the next lines show state that the digest leaves out
+//	XINFO GROUPS $key
 //
 // The samples must cover every layout of the type, and one must be big enough for a snapshot to read
 // it in pieces if a layout owns memory.
@@ -25,8 +27,8 @@ import (
 
 // sample is the recipe for one value.
 type sample struct {
-	key            string // "folder:name"
-	create, change []string
+	key                     string // "folder:name"
+	create, change, inspect []string
 }
 
 // samples reads the samples of all types.
@@ -42,7 +44,7 @@ func samples(t *testing.T) (all []*sample) {
 			t.Fatal(err)
 		}
 		var ofType []*sample
-		var change []string
+		var change, inspect []string
 		var lines *[]string
 		for line := range strings.Lines(string(text)) {
 			line = strings.TrimSpace(line)
@@ -53,6 +55,8 @@ func samples(t *testing.T) (all []*sample) {
 				ofType, lines = append(ofType, s), &s.create
 			case line == "change":
 				lines = &change
+			case line == "inspect":
+				lines = &inspect
 			case lines == nil:
 				t.Fatalf("%s: %q comes before the first sample", path, line)
 			default:
@@ -63,7 +67,7 @@ func samples(t *testing.T) (all []*sample) {
 			t.Fatalf("%s has no commands that change a value", path)
 		}
 		for _, s := range ofType {
-			s.change = change
+			s.change, s.inspect = change, inspect
 		}
 		all = append(all, ofType...)
 	}
@@ -94,12 +98,27 @@ type server func(commands ...[]string) resp.Reply
 
 func (run server) do(args ...string) resp.Reply { return run(args) }
 
-// fill creates all samples, and returns their digests.
+// fill creates all samples, and returns their states.
 func (run server) fill(all []*sample) map[string]string {
 	for _, s := range all {
 		run(expand(s.create, s.key, 1)...)
 	}
-	return run.digests(all)
+	return run.states(all)
+}
+
+// states returns each sample's digest, followed by the replies to its inspect commands.
+func (run server) states(all []*sample) map[string]string {
+	return run.inspect(all, run.digests(all))
+}
+
+// inspect appends the replies to each sample's inspect commands to its entry in states.
+func (run server) inspect(all []*sample, states map[string]string) map[string]string {
+	for _, s := range all {
+		for _, command := range expand(s.inspect, s.key, 1) {
+			states[s.key] += " " + run(command).String()
+		}
+	}
+	return states
 }
 
 // digests returns the digest of each sample's key.
@@ -115,11 +134,11 @@ func (run server) digest(key string) string {
 	return run.do("DEBUG", "DIGEST-VALUE", key).Elems[0].Text()
 }
 
-func sameDigests(t *testing.T, got, want map[string]string) {
+func sameStates(t *testing.T, got, want map[string]string) {
 	t.Helper()
 	for key := range want {
 		if got[key] != want[key] {
-			t.Errorf("%s has the digest %s, want %s", key, got[key], want[key])
+			t.Errorf("%s has the state %s, want %s", key, got[key], want[key])
 		}
 	}
 }

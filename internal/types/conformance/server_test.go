@@ -69,7 +69,8 @@ func (run server) await(t *testing.T, section, line string) {
 func TestDigestsDifferAndFollowChanges(t *testing.T) {
 	_, run := start(t, nil)
 	all := samples(t)
-	before := run.fill(all)
+	run.fill(all)
+	before := run.digests(all)
 	seen := map[string]string{run.digest("no such key"): "a missing key"}
 	for _, s := range all {
 		if other, ok := seen[before[s.key]]; ok {
@@ -100,7 +101,7 @@ func TestCopies(t *testing.T) {
 					run.do("DEL", s.key)
 					run.do("RENAME", "copy", s.key)
 				}
-				sameDigests(t, run.digests(all), want)
+				sameStates(t, run.states(all), want)
 			})
 		}
 	}
@@ -111,7 +112,7 @@ func TestReload(t *testing.T) {
 	all := samples(t)
 	want := run.fill(all)
 	run.do("DEBUG", "RELOAD")
-	sameDigests(t, run.digests(all), want)
+	sameStates(t, run.states(all), want)
 }
 
 // Values come back from both forms of a rewritten append-only file, and from the commands after it.
@@ -122,15 +123,16 @@ func TestAppendOnlyFile(t *testing.T) {
 			all := samples(t)
 			run.fill(all)
 			run.do("BGREWRITEAOF")
+			run.await(t, "persistence", "aof_rewrite_scheduled:0")
 			run.await(t, "persistence", "aof_rewrite_in_progress:0")
 			run.await(t, "persistence", "aof_last_bgrewrite_status:ok")
 			for _, s := range all {
 				run(expand(s.change, s.key, 1)...)
 			}
-			want := run.digests(all)
+			want := run.states(all)
 			n.Kill()
 			n.Restart()
-			sameDigests(t, connect(t, n).digests(all), want)
+			sameStates(t, connect(t, n).states(all), want)
 		})
 	}
 }
@@ -150,7 +152,8 @@ func TestSlotMigration(t *testing.T) {
 	if other == source {
 		t.Fatal("both keys are on one node")
 	}
-	want := connect(t, source).fill(all)
+	first := connect(t, source)
+	states, want := first.fill(all), first.digests(all)
 	onShard := func(n *skeintest.Node) {
 		t.Helper()
 		for _, n := range append(n.Replicas(), n) {
@@ -168,6 +171,7 @@ func TestSlotMigration(t *testing.T) {
 	onShard(other)
 
 	from, to := connect(t, other), connect(t, source)
+	sameStates(t, from.states(all), states)
 	to.do("CLUSTER", "SETSLOT", strconv.Itoa(slot), "IMPORTING", from.do("CLUSTER", "MYID").Text())
 	from.do("CLUSTER", "SETSLOT", strconv.Itoa(slot), "MIGRATING", to.do("CLUSTER", "MYID").Text())
 	host, port, _ := net.SplitHostPort(source.Addr())
@@ -183,7 +187,7 @@ func TestExpiry(t *testing.T) {
 		run.do("EXPIRE", s.key, "100")
 		run.do("PERSIST", s.key)
 	}
-	sameDigests(t, run.digests(all), want)
+	sameStates(t, run.states(all), want)
 	for _, s := range all {
 		run.do("EXPIRE", s.key, "100")
 	}

@@ -55,7 +55,11 @@ func newKeyspace(t *testing.T) *keyspace {
 				t.Fatalf("%q: %s", words, c.ErrorText)
 			}
 		}
-		return resp.Reply{} // no test here reads one
+		last, err := resp.NewReader(bytes.NewReader(c.Buf)).Next()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return last
 	}}
 }
 
@@ -78,14 +82,14 @@ func (k *keyspace) each(visit func(o *store.Obj)) {
 	})
 }
 
-func (k *keyspace) digests() map[string]string {
+func (k *keyspace) states(all []*sample) map[string]string {
 	sums := map[string]string{}
 	k.each(func(o *store.Obj) {
 		var d store.Digest
 		d.Value(o)
 		sums[string(o.Key())] = fmt.Sprintf("%x, length %d", d, o.Len())
 	})
-	return sums
+	return k.run.inspect(all, sums)
 }
 
 func (k *keyspace) relocate(all []*sample) {
@@ -158,7 +162,7 @@ func TestMemoryReturnsToZero(t *testing.T) {
 func TestRelocate(t *testing.T) {
 	k, all := newKeyspace(t), samples(t)
 	k.fill(all)
-	want := k.digests()
+	want := k.states(all)
 	type place struct {
 		address *byte
 		header  string // of a value that owns memory: it refers to that memory
@@ -176,7 +180,7 @@ func TestRelocate(t *testing.T) {
 	}
 	before := places()
 	k.relocate(all)
-	sameDigests(t, k.digests(), want)
+	sameStates(t, k.states(all), want)
 	for key, p := range places() {
 		if was := before[key]; p.address == was.address || p.header != "" && p.header == was.header {
 			t.Errorf("%s has not moved", key)
@@ -218,7 +222,7 @@ func TestWritesDuringSnapshot(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, valkey %v", name, valkey), func(t *testing.T) {
 				k := newKeyspace(t)
 				k.fill(all)
-				want := k.digests()
+				want := k.states(all)
 
 				k.LockGlobal()
 				c := rdb.NewCollector(k.Store, rdb.RecordOptions{Valkey: valkey})
@@ -245,7 +249,7 @@ func TestWritesDuringSnapshot(t *testing.T) {
 				if _, err := rdb.Load(rdb.NewReader(bytes.NewReader(file)), loaded.Store, &rdb.LoadOptions{Limits: store.DefaultLimits()}); err != nil {
 					t.Fatal(err)
 				}
-				sameDigests(t, loaded.digests(), want)
+				sameStates(t, loaded.states(all), want)
 				if _, err := rdb.Check(bytes.NewReader(file), k.Types, "snapshot", 0, io.Discard); err != nil {
 					t.Errorf("check-rdb: %v", err)
 				}
