@@ -54,7 +54,7 @@ type follower struct {
 	until  time.Time     // no new link before this time; the follower's goroutine
 	skips  bool          // Settings.SkipModules when until was set; if it has changed, until no longer counts
 
-	mendWait time.Duration // see mend; the follower's goroutine
+	resyncWait time.Duration // see scheduleFullSync; the follower's goroutine
 
 	state     atomic.Int32
 	lastIO    moment.Stamp // of the last byte from the primary
@@ -234,7 +234,7 @@ func (f *follower) once() (wasUp bool) {
 		l.ack(r.log.Offset())
 		up := f.r.clock.Now()
 		if err = l.stream(); errors.Is(err, engine.ErrFailed) {
-			f.mend(l.failure, up)
+			f.scheduleFullSync(l.failure, up)
 			return wasUp
 		}
 	}

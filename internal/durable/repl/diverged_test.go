@@ -63,7 +63,7 @@ func TestCommandThatCannotBeCarriedOut(t *testing.T) {
 			if !strings.Contains(log, "command="+tt.command+" ") || strings.Contains(log, "secret") {
 				t.Errorf("the log does not name the command %s, or shows its arguments:\n%s", tt.command, log)
 			}
-			w := f.accept() // mended: the stream goes on
+			w := f.accept() // after the full sync, the stream continues
 			w.shake(a.port)
 			w.expect("PSYNC ? -1")
 			w.send("+FULLRESYNC " + idA + " 100\r\n$EOF:" + mark + "\r\n" + string(snapshotOf(t, keys)) + mark)
@@ -96,17 +96,17 @@ func TestWritableReplicaStopsAtUnreadablePayload(t *testing.T) {
 	}
 }
 
-// What is passed over: nothing that a snapshot would mend.
+// A failure is skipped only if a full sync would not fix it.
 func TestFailuresPassedOver(t *testing.T) {
 	t.Parallel()
 	slots := &command.Spec{Name: "cluster", Group: command.Cluster}
 	write := &command.Spec{Name: "rpush", Group: command.Generic}
 	skip, writable := func(s *Settings) { s.SkipModules = true }, func(s *Settings) { s.ReadOnly = false }
 	for _, tt := range []struct {
-		name   string
-		f      engine.Failure
-		change func(*Settings)
-		goOn   bool
+		name    string
+		f       engine.Failure
+		change  func(*Settings)
+		skipped bool
 	}{
 		{"slots", engine.Failure{Name: "cluster|setslot", Spec: slots, Unclear: true}, nil, true},
 		{"a module's, whose data are refused", engine.Failure{Name: "json.set", Unclear: true}, nil, false},
@@ -121,18 +121,18 @@ func TestFailuresPassedOver(t *testing.T) {
 		n := newNode(t, tt.change)
 		l := &link{r: n.repl}
 		for range 2 {
-			if got := l.failed(&tt.f); got != tt.goOn {
-				t.Errorf("%s: goes on: %v, want %v", tt.name, got, tt.goOn)
+			if got := l.failed(&tt.f); got != tt.skipped {
+				t.Errorf("%s: goes on: %v, want %v", tt.name, got, tt.skipped)
 			}
 		}
-		if said := strings.Count(n.logs.String(), "failing commands are skipped"); tt.goOn != (said == 1) {
+		if said := strings.Count(n.logs.String(), "failing commands are skipped"); tt.skipped != (said == 1) {
 			t.Errorf("%s: logged %d times", tt.name, said)
 		}
 	}
 }
 
 // A link that held for long is followed by a short pause again.
-func TestMendPause(t *testing.T) {
+func TestFullSyncBackoff(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, func(s *Settings) { s.SkipModules = true })
 	f := newFollower(n.repl, "127.0.0.1", 1, FollowOptions{})
@@ -141,12 +141,12 @@ func TestMendPause(t *testing.T) {
 		{0, step}, {0, 2 * step}, {0, 4 * step}, {time.Hour, step}, {step, 2 * step},
 	} {
 		now := time.Now()
-		f.mend(&engine.Failure{Name: "x"}, now.Add(-tt.up))
+		f.scheduleFullSync(&engine.Failure{Name: "x"}, now.Add(-tt.up))
 		if got := f.until.Sub(now); got < tt.want {
 			t.Errorf("pause %d: %v, want %v", i, got, tt.want)
 		}
-		if f.mendWait != 2*tt.want {
-			t.Errorf("pause %d: the next would be %v, want %v", i, f.mendWait, 2*tt.want)
+		if f.resyncWait != 2*tt.want {
+			t.Errorf("pause %d: the next would be %v, want %v", i, f.resyncWait, 2*tt.want)
 		}
 	}
 }

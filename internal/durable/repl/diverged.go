@@ -12,15 +12,15 @@ import (
 // If a command of the primary's stream cannot be executed here, for example one that only
 // the primary's version has, the data sets differ. Redis counts such commands and goes
 // on, and may one day promote a replica that lacks writes. Here the link ends, and the
-// next one asks for everything, after a pause of a second, which doubles each time that
+// next one requests a full sync, after a pause of a second, which doubles each time that
 // the next link soon ends in the same way.
 //
 // These commands are only counted and logged, and then skipped:
 //
-//   - commands about slots: the bus reports these too, and no snapshot would mend them
+//   - commands about slots: the bus reports these too, and no snapshot would fix them
 //   - commands of modules where rdb-module-data is skip: their data are left out anyway
 //   - writes that failed because the data differs, on a replica that clients may write to
-func (l *link) failed(f *engine.Failure) (goOn bool) {
+func (l *link) failed(f *engine.Failure) (skipped bool) {
 	s := l.r.o.Settings()
 	switch {
 	case f.Spec != nil && f.Spec.Group == command.Cluster:
@@ -50,14 +50,14 @@ func ofModule(name string) bool {
 	return strings.Contains(name, ".") || name[0] == 'v' && command.KnownNames()[name]
 }
 
-// mend is called after a link, up since the given time, has ended because a command could
-// not be executed. It makes the next link wait and ask for everything.
-func (f *follower) mend(fail *engine.Failure, up time.Time) {
-	if f.mendWait == 0 || f.r.clock.Since(up) > 10*f.mendWait {
-		f.mendWait = f.r.retry
+// scheduleFullSync is called after a link, up since the given time, has ended because a command
+// could not be executed. It delays the next connection, which then requests a full sync.
+func (f *follower) scheduleFullSync(fail *engine.Failure, up time.Time) {
+	if f.resyncWait == 0 || f.r.clock.Since(up) > 10*f.resyncWait {
+		f.resyncWait = f.r.retry
 	}
-	f.hold(f.mendWait)
-	f.r.slog.Warn(fmt.Sprintf("== CRITICAL == A command from the primary failed, so this replica lacks a write. A full sync will be requested in %v", f.mendWait),
+	f.hold(f.resyncWait)
+	f.r.slog.Warn(fmt.Sprintf("== CRITICAL == A command from the primary failed, so this replica lacks a write. A full sync will be requested in %v", f.resyncWait),
 		"command", fail.Name, "err", fail.Text, "offset", f.r.log.Offset())
-	f.mendWait = min(2*f.mendWait, refuseMost)
+	f.resyncWait = min(2*f.resyncWait, refuseMost)
 }
