@@ -52,14 +52,14 @@ func (n *Node) Failover() {
 		}
 		r = all[0]
 	}
-	n.w.calmDown()
+	n.w.converge()
 	if _, err := r.do("CLUSTER", "FAILOVER"); err != nil {
 		n.w.t.Fatalf("skeintest: Failover: %v: %v", r, err)
 	}
 	n.w.await(fmt.Sprintf("%v takes over", r), func() bool {
 		return !r.up().Bus().InForce().Myself().Flags.Has(cluster.FlagReplica)
 	})
-	n.w.calmDown()
+	n.w.converge()
 }
 
 // Partition cuts nodes off from all others: they reach each other and their clients, and
@@ -70,7 +70,7 @@ func (c *Nodes) Partition(nodes ...*Node) { c.w.partition(nodes) }
 // Heal ends a partition, and returns when the cluster is one again.
 func (c *Nodes) Heal() {
 	c.w.partition(nil)
-	c.w.calmDown()
+	c.w.converge()
 }
 
 // MoveSlots moves the slots from first to last, with their keys, to a primary, and returns
@@ -97,7 +97,7 @@ func (c *Nodes) MoveSlots(first, last int, to *Node) {
 		}
 		slot = end + 1
 	}
-	c.w.calmDown()
+	c.w.converge()
 }
 
 // agree reports whether all nodes that run say that the slots are n's.

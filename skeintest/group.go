@@ -261,20 +261,20 @@ func (w *group) settle() {
 				s.Bus().Settle()
 			}
 		}
-		sent, calm := w.traffic()
-		if calm && sent == before {
+		sent, delivered := w.traffic()
+		if delivered && sent == before {
 			return
 		}
-		if before = sent; !calm {
+		if before = sent; !delivered {
 			before = -1
 			time.Sleep(10 * time.Microsecond) // not Gosched: then the runtime would rarely look at the network
 		}
 	}
 }
 
-// traffic returns how many bytes the nodes have sent each other, and whether all have been
-// taken.
-func (w *group) traffic() (sent int64, calm bool) {
+// traffic returns how many bytes the nodes have sent each other, and whether all of them
+// have been received.
+func (w *group) traffic() (sent int64, delivered bool) {
 	type ends struct{ dialled, accepted *bus.Traffic }
 	links := map[[2]int]ends{}
 	for _, n := range w.nodes {
@@ -322,9 +322,9 @@ func (w *group) at(addr string) *Node {
 	return nil
 }
 
-// calmDown moves the clock until the nodes have dealt with what has happened, at most by what
-// they live through.
-func (w *group) calmDown() {
+// converge advances the clock in steps until the nodes have reacted to the last change, but
+// by one minute at most.
+func (w *group) converge() {
 	if w.clustered() {
 		w.settle()
 		for gone := time.Duration(0); gone < lived && !w.dealt(); gone += step {

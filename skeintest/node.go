@@ -155,7 +155,7 @@ func (n *Node) Pause() {
 // Resume ends Pause, and returns when the cluster has dealt with what the node missed.
 func (n *Node) Resume() {
 	if n.resume() {
-		n.w.calmDown()
+		n.w.converge()
 	}
 }
 
@@ -188,7 +188,7 @@ func (n *Node) Kill() {
 	if err := n.end(); err != nil {
 		n.w.t.Fatalf("skeintest: %v: %v", n, err)
 	}
-	n.w.calmDown()
+	n.w.converge()
 }
 
 // end ends the node, if it runs, and keeps what it told.
@@ -222,5 +222,5 @@ func (n *Node) Restart() {
 	if err := n.w.start(n); err != nil {
 		n.w.t.Fatalf("skeintest: %v", err)
 	}
-	n.w.calmDown()
+	n.w.converge()
 }

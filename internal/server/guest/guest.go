@@ -1,6 +1,6 @@
-// Package guest runs nodes inside other programs. It does what main.go does for a process of
-// its own, as far as a guest may: it reads the settings, opens ports that nobody else can
-// take, gives a node a folder if it has none, and waits for its end.
+// Package guest runs a node embedded in another program, for the packages skein and skeintest.
+// It reads the settings, reserves the node's ports, creates a data directory if none is
+// configured, and waits for the node to stop.
 package guest
 
 import (
