@@ -61,14 +61,14 @@ func (a *admin) sdslen(c *command.Ctx) {
 func (a *admin) listpack(c *command.Ctx) {
 	a.askLayout(c, "listpack", "ERR Not a listpack encoded object.", func(text string) {
 		a.Log.Info(text)
-		c.Simple("Listpack structure printed on stdout")
+		c.Simple("Listpack size written to the log")
 	})
 }
 
 func (a *admin) quicklist(c *command.Ctx) {
 	a.askLayout(c, "quicklist", "ERR Not a quicklist encoded object.", func(text string) {
 		a.Log.Info(text)
-		c.Simple("Quicklist structure printed on stdout")
+		c.Simple("Quicklist size written to the log")
 	})
 }
 
