@@ -536,7 +536,7 @@ func (c *Config) directives() []*Directive {
 			d("cluster-message-gossip-perc", integer(&c.ClusterGossipPercent, 10, 1, 100), Hidden,
 				"The percentage of all nodes that each heartbeat tells about."),
 			d("cluster-config-save-behavior", choice(&c.ClusterConfigSaveBehavior, 0, "sync", "best-effort"), noEffect,
-				"A node that cannot save nodes.conf keeps running, but makes no promise that a restart would forget."),
+				"A node that cannot save nodes.conf keeps running, but does not vote or announce new slots or epochs until the file is saved."),
 		),
 		section("Cluster addresses",
 			d("cluster-announce-ip", text(&c.ClusterAnnounceIP, "", validAnnounceIP), 0,

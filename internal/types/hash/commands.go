@@ -15,7 +15,7 @@ import (
 // A hash is a listpack of field, value, field, value ... while it has few and short ones
 // (hash-max-listpack-entries, hash-max-listpack-value), otherwise a table. A table never
 // becomes a listpack again. While some of its fields expire, a hash uses the variant of
-// either encoding that stores times (hashexpire.go has the commands).
+// either encoding that stores times (expire.go has the commands).
 //
 // Reads treat an expired field as missing. A primary deletes it at the next command on the
 // hash, or in the expiry cycle; a replica leaves it.

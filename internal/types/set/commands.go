@@ -15,7 +15,7 @@ import (
 // otherwise a listpack while it has few and short members (set-max-listpack-entries,
 // set-max-listpack-value), otherwise a table whose fields are the members. It never returns
 // to an earlier encoding, but a stored result gets the first of these that fits. Operations
-// on several sets are in setop.go.
+// on several sets are in combine.go.
 
 func setSpecs() []*command.Spec {
 	const (

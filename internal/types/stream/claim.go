@@ -17,14 +17,14 @@ func streamClaimSpecs() []*command.Spec {
 	return []*command.Spec{
 		{Name: "xpending", Group: streamGroup, Since: "5.0.0", Arity: -3,
 			Complexity: "O(N), N being the number of entries returned, or of consumers in the short form.",
-			Summary:    "Describes the pending entries of a consumer group.", Syntax: "key group [filters: [IDLE min-idle-time:integer@6.2.0] start:string end:string count [consumer]]",
+			Summary:    "Returns the entries that were delivered to a consumer group but not yet acknowledged, as a summary or a list.", Syntax: "key group [filters: [IDLE min-idle-time:integer@6.2.0] start:string end:string count [consumer]]",
 			Flags: command.ReadOnly, Keys: command.OneKey(command.RO | command.Access), Tips: clock, Run: xpending},
 		{Name: "xclaim", Group: streamGroup, Since: "5.0.0", Arity: -6, Complexity: "O(log N) for each id, N being the entries pending.",
-			Summary: "Transfers pending entries to a consumer, as if they had been delivered to it.",
+			Summary: "Transfers ownership of the given pending entries to a consumer.",
 			Syntax:  "key group consumer min-idle-time id... [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
 			Flags:   command.Write | command.Fast, Keys: command.OneKey(command.RW | command.Update), Tips: clock, Run: xclaim},
 		{Name: "xautoclaim", Group: streamGroup, Since: "6.2.0", Arity: -6, Complexity: "O(1) if COUNT is small.",
-			Summary: "Transfers entries that have been pending for a given time to a consumer.", Syntax: "key group consumer min-idle-time start:string [COUNT count] [JUSTID]",
+			Summary: "Finds pending entries that have been idle for a minimum time, and transfers their ownership to a consumer.", Syntax: "key group consumer min-idle-time start:string [COUNT count] [JUSTID]",
 			Flags: command.Write | command.Fast, Keys: command.OneKey(command.RW | command.Delete), Tips: clock, Run: xautoclaim},
 	}
 }

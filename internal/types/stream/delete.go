@@ -21,10 +21,10 @@ func deleteSpecs() []*command.Spec {
 	)
 	return []*command.Spec{
 		{Name: "xdelex", Group: streamGroup, Since: "8.2.0", Arity: -5, Complexity: perGroup,
-			Summary: "Removes entries from a stream, with a choice of what happens to their pending entries.", Syntax: "key " + refModes + " " + ids,
+			Summary: "Removes entries from a stream, and optionally from the pending lists of its consumer groups.", Syntax: "key " + refModes + " " + ids,
 			Flags: flags, Keys: command.OneKey(command.RW | command.Delete), Run: xdelex},
 		{Name: "xackdel", Group: streamGroup, Since: "8.2.0", Arity: -6, Complexity: perGroup,
-			Summary: "Acknowledges entries for a group and removes them from the stream.", Syntax: "key group " + refModes + " " + ids,
+			Summary: "Acknowledges entries for a consumer group and removes them from the stream.", Syntax: "key group " + refModes + " " + ids,
 			Flags: flags, Keys: command.OneKey(command.RW | command.Update | command.Delete), Run: xackdel},
 		{Name: "xnack", Group: streamGroup, Since: "8.8.0", Arity: -7, Complexity: "O(log N) for each ID, N being the entries pending.",
 			Summary: "Releases pending entries, so that any consumer can claim them at once.",

@@ -19,11 +19,11 @@ func idempotenceSpecs() []*command.Spec {
 	key := command.OneKey(command.RW | command.Update)
 	return []*command.Spec{
 		{Name: "xcfgset", Group: streamGroup, Since: "8.6.0", Arity: -2, Complexity: "O(N), N being the number of idempotent IDs that are forgotten.",
-			Summary: "Sets how long and how many idempotent IDs a stream remembers.",
+			Summary: "Sets how many idempotent IDs a stream keeps to detect duplicate XADDs, and for how long.",
 			Syntax:  "key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]",
 			Flags:   command.Write | command.Fast, Keys: key, Run: xcfgset},
 		{Name: "xidmprecord", Group: streamGroup, Since: "8.6.2", Arity: 5, Complexity: "O(log N), N being the number of entries.",
-			Summary: "Records the idempotent ID of an existing entry; append-only files use it.", Syntax: "key pid iid stream-id",
+			Summary: "Records the idempotent ID of an existing entry. Used internally by the append-only file.", Syntax: "key pid iid stream-id",
 			Flags: command.Write | command.DenyOOM | command.Fast, Keys: key, Run: xidmprecord},
 	}
 }

@@ -14,18 +14,18 @@ func streamInfoSpecs() []*command.Spec {
 	clock := []string{"nondeterministic_output"}
 	return []*command.Spec{
 		{Name: "xinfo", Group: streamGroup, Since: "5.0.0", Arity: -2, Categories: []string{"-stream"}, Complexity: "Depends on the subcommand.",
-			Summary: "Tells about a stream.",
+			Summary: "Returns information about a stream, its consumer groups or their consumers.",
 			Subs: []*command.Spec{
 				{Name: "stream", Group: streamGroup, Since: "5.0.0", Arity: -3, Complexity: "O(1), or O(N) for N entries and groups with FULL.",
-					Summary: "Tells about a stream, with FULL also about its entries, groups and consumers.", Syntax: "key [full-block: FULL [COUNT count]]",
+					Summary: "Returns a stream's length, IDs, and first and last entry. FULL lists its entries, consumer groups and consumers.", Syntax: "key [full-block: FULL [COUNT count]]",
 					Flags: command.ReadOnly, Keys: keys, Run: xinfoStream},
 				{Name: "groups", Group: streamGroup, Since: "5.0.0", Arity: 3, Complexity: "O(1)",
-					Summary: "Lists the groups of a stream.", Syntax: "key", Flags: command.ReadOnly, Keys: keys, Run: xinfoGroups},
+					Summary: "Lists the consumer groups of a stream, with their pending counts and lag.", Syntax: "key", Flags: command.ReadOnly, Keys: keys, Run: xinfoGroups},
 				{Name: "consumers", Group: streamGroup, Since: "5.0.0", Arity: 4, Complexity: "O(1)",
-					Summary: "Lists the consumers of a group.", Syntax: "key group",
+					Summary: "Lists the consumers in a consumer group, with their pending counts and idle times.", Syntax: "key group",
 					Flags: command.ReadOnly, Keys: keys, Tips: clock, Run: xinfoConsumers},
 				{Name: "help", Group: streamGroup, Since: "5.0.0", Arity: 2, Complexity: "O(1)",
-					Summary: "Explains the subcommands.", Flags: command.Loading | command.Stale, Run: xinfoHelp},
+					Summary: "Returns help text for the XINFO subcommands.", Flags: command.Loading | command.Stale, Run: xinfoHelp},
 			}},
 	}
 }
@@ -251,6 +251,6 @@ func xinfoHelp(c *command.Ctx) {
 		"    List the consumers of a group.",
 		"GROUPS <key>",
 		"    List the groups of a stream.",
-		"STREAM <key> [FULL [COUNT <count>]",
-		"    Tell about a stream.")
+		"STREAM <key> [FULL [COUNT <count>]]",
+		"    Show information about a stream.")
 }

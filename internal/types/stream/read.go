@@ -21,12 +21,12 @@ func streamReadSpecs() []*command.Spec {
 	return []*command.Spec{
 		{Name: "xread", Group: streamGroup, Since: "5.0.0", Arity: -4,
 			Complexity: "O(N) for each stream, N being the number of entries returned.",
-			Summary:    "Returns the entries of streams after given ids; can block until there are any.",
+			Summary:    "Returns the entries after the given IDs from one or more streams. Can block until an entry arrives.",
 			Syntax:     "[COUNT count] [BLOCK milliseconds] STREAMS {streams: key... id...}",
 			Flags:      command.ReadOnly | command.Blocking, Keys: streams(1), Run: xread},
 		{Name: "xreadgroup", Group: streamGroup, Since: "5.0.0", Arity: -7,
 			Complexity: "O(M) for each stream, M being the number of entries returned; O(N) if N clients wait for the same stream.",
-			Summary:    "Returns entries for a consumer of a group, new ones or those it has pending.",
+			Summary:    "Returns new or pending entries for a consumer in a consumer group. Can block until an entry arrives.",
 			Syntax:     "GROUP {group-block: group consumer} [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time:integer] [NOACK] STREAMS {streams: key... id...}",
 			Flags:      command.Write | command.Blocking, Keys: streams(4), Run: xread},
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // zsetSpecs returns the commands on sorted sets. Those on single members are in this file,
-// ranges in zsetrange.go, pops in zsetpop.go, and operations on several sets in zsetop.go.
+// ranges in range.go, pops in pop.go, and operations on several sets in combine.go.
 func zsetSpecs() []*command.Spec {
 	const (
 		logN   = "O(log(N)), N being the number of members."
