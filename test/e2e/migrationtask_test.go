@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/test/proc"
 	"github.com/skeindb/skein/test/workload"
 )
@@ -171,4 +173,52 @@ func TestMigrationTaskLosesItsTargetAtTheEnd(t *testing.T) {
 	})
 	workload.WantText(t, owner, "v", "GET", key)
 	workload.WantText(t, other, "0", "CLUSTER", "COUNTKEYSINSLOT", slot)
+}
+
+// Goal: a replica of the target hides the keys also after a restart in the middle, and deletes them
+// when it takes over. Method: the source never pauses writes.
+func TestMigrationTaskAtARestartedReplica(t *testing.T) {
+	t.Parallel()
+	c, from, to, key, slot := taskPair(t, []int{0, 1, 0}, "--appendonly", "yes")
+	replica := c.Nodes[3]
+	from.Must("DEBUG", "SLOTMIGRATION", "prevent-pause", 1)
+	workload.WaitTask(t, to, workload.Import(to, slot, slot), "wait-stream-eof")
+	replica.Stop()
+	replica.Start()
+	c.WaitHealthy(proc.Patience)
+	proc.Wait(t, proc.Patience, "the replica to know of the import", func() string {
+		if replica.InfoInt("cluster", "slot_migration_active_imports") != 1 {
+			return "not yet"
+		}
+		return ""
+	})
+	workload.WantText(t, replica, "0", "DBSIZE")
+	replica.Must("CLUSTER", "FAILOVER")
+	for _, n := range []*proc.Node{replica, to} {
+		proc.Wait(t, 2*proc.Patience, "the import to end at "+n.String(), func() string {
+			if n.InfoInt("cluster", "slot_migration_active_imports") != 0 {
+				return "not yet"
+			}
+			return ""
+		})
+		workload.WantText(t, n, "0", "CLUSTER", "COUNTKEYSINSLOT", slot)
+	}
+	workload.WantText(t, from, "v", "GET", key)
+}
+
+// Goal: TRIMSLOTS in an append-only file that a Redis wrote deletes the keys of its slots, also in
+// standalone mode.
+func TestTrimSlotsInAppendOnlyFile(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, proc.Skein(t), "--appendonly", "yes")
+	slot := fmt.Sprint(hashslot.Slot([]byte("gone")))
+	var file []byte
+	for _, command := range [][]string{{"SET", "gone", "1"}, {"SET", "kept", "1"}, {"CLUSTER", "SYNCSLOTS", "CONF", "SLOT-INFO", "1:1:0"}, {"TRIMSLOTS", "RANGES", "1", slot, slot}} {
+		file = resp.AppendCommandStrings(file, command...)
+	}
+	if err := os.WriteFile(n.Path("appendonly.aof"), file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n.Start()
+	workload.WantText(t, n, "[kept]", "KEYS", "*")
 }

@@ -19,7 +19,7 @@ func TestExtensionFour(t *testing.T) {
 		c := proc.FormShardsOf(t, shards)
 		secrets := func() (s [2]string) {
 			for i, n := range c.Nodes[:2] {
-				if r == proc.Redis8 {
+				if r != proc.Valkey {
 					s[i] = n.Text("DEBUG", "INTERNAL_SECRET")
 				}
 			}

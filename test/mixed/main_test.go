@@ -22,11 +22,14 @@ import (
 
 var long = flag.Bool("long", false, "run every scenario with every kind of server at hand")
 
+// kinds are the servers that take part in clusters and in replication with Skein.
+var kinds = []proc.Real{proc.Redis7, proc.Valkey, proc.Redis8, proc.Redis88}
+
 func TestMain(m *testing.M) {
 	proc.QuietClients()
 	flag.Parse()
 	if *long {
-		for _, r := range proc.Reals {
+		for _, r := range kinds {
 			fmt.Println(r.Found())
 		}
 	}
@@ -38,7 +41,7 @@ func TestMain(m *testing.M) {
 // forEach runs a test with every kind of real server; only with the first
 // without -long.
 func forEach(t *testing.T, run func(t *testing.T, r proc.Real)) {
-	for _, r := range proc.Reals {
+	for _, r := range kinds {
 		t.Run(r.Name, func(t *testing.T) {
 			if r != proc.Redis7 && !*long {
 				t.Skipf("%s is tried with -long (make mixed)", r.Name)
@@ -50,7 +53,7 @@ func forEach(t *testing.T, run func(t *testing.T, r proc.Real)) {
 
 // forNewer runs a test with each of the newer kinds, with -long alone.
 func forNewer(t *testing.T, run func(t *testing.T, r proc.Real)) {
-	for _, r := range []proc.Real{proc.Valkey, proc.Redis8, proc.Redis88} {
+	for _, r := range kinds[1:] {
 		t.Run(r.Name, func(t *testing.T) {
 			if !*long {
 				t.Skipf("%s is tried with -long (make mixed)", r.Name)

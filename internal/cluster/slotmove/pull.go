@@ -159,7 +159,11 @@ func (p *puller) connect() (err error) {
 	return p.main.SetDeadline(time.Time{}) // from now on the machine notices silence
 }
 
-const errSafeWithRedis = "Slots do not move atomically between a node with cluster-safe-writes and a Redis node"
+// "skein cluster" moves the slots key by key after an error that contains errNotAtomic.
+const (
+	errNotAtomic     = "Slots do not move atomically"
+	errSafeWithRedis = errNotAtomic + " between a node with cluster-safe-writes and a Redis node"
+)
 
 func (p *puller) requestSlots() (err error) {
 	i := p.i

@@ -109,8 +109,11 @@ func (p *peer) askRedis(question *Msg) string {
 func (p *peer) handOverLimits() (pauseMs, lagBytes int64, err error) {
 	const pause, lag = "cluster-slot-migration-write-pause-timeout", "cluster-slot-migration-handoff-max-lag-bytes"
 	reply, err := p.do("CONFIG", "GET", pause, lag)
+	if reply.Err() != nil { // CONFIG is renamed
+		return 0, 0, fmt.Errorf("%s from a node whose %s cannot be read: %w", errNotAtomic, pause, err)
+	}
 	if err != nil {
-		return 0, 0, fmt.Errorf("cannot read its %s: %w", pause, err)
+		return 0, 0, err
 	}
 	pauseMs, err1 := strconv.ParseInt(field(&reply, pause), 10, 64)
 	lagBytes, err2 := strconv.ParseInt(field(&reply, lag), 10, 64)

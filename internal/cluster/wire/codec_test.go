@@ -261,6 +261,7 @@ func TestDecodeExtensionFour(t *testing.T) {
 		{"address from Valkey", cluster.FlagLightPubSub, cluster.Extensions{Names: cluster.Names{ClientIPv4: "10.0.0.1"}}, cluster.Extensions{Names: cluster.Names{ClientIPv4: "10.0.0.1"}}},
 		{"no address from Valkey", cluster.FlagLightPubSub, cluster.Extensions{Names: cluster.Names{ClientIPv4: "ten"}}, cluster.Extensions{}},
 		{"secret from Redis", 0, cluster.Extensions{Secret: secret}, cluster.Extensions{Secret: secret}},
+		{"secret from Skein", cluster.FlagLightPubSub, cluster.Extensions{Secret: secret, SecretForSkein: true}, cluster.Extensions{Secret: secret, SecretForSkein: true}},
 		{"another length from Redis", 0, cluster.Extensions{Names: cluster.Names{ClientIPv4: "10.0.0.1"}}, cluster.Extensions{}},
 	} {
 		m, err := Decode(Encode(nil, &cluster.Message{Type: cluster.TypePing, Flags: tt.flags, MFlags: cluster.MFlagExtData, Ext: tt.ext}))

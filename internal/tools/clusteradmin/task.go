@@ -66,6 +66,9 @@ func (t *tool) byTask(m transfer, b *progress) error {
 		case state == "failed" && strings.Contains(why, "Slots do not move atomically"):
 			return t.cancelTask(m.to.Addr, id, errNotAtOnce)
 		case state == "failed" && time.Since(failingSince) > settleTime:
+			if atSource, _ := t.task(m.from.Addr, id); field(atSource, "last_error").Text() != "" {
+				why += "; the source says: " + field(atSource, "last_error").Text()
+			}
 			return t.cancelTask(m.to.Addr, id, fmt.Errorf("the migration from %s to %s keeps failing: %s", m.from.Addr, m.to.Addr, why))
 		}
 		select {

@@ -1,0 +1,38 @@
+package engine_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// The internal secret replaces a password, but gives no access to keys, and ends with the next login.
+func TestInternalConnection(t *testing.T) {
+	l := newLab(t, func(o *engine.Options) { o.Auth = password("secret") })
+	c := l.dial()
+	logIn := func(secret, want string) {
+		t.Helper()
+		c.conn.wake(func() {
+			c.conn.in, c.conn.fresh = resp.AppendCommandStrings(c.conn.in, "AUTH", engine.InternalUser, secret), true
+		})
+		if got := strings.TrimSpace(c.reply()); got != strings.ReplaceAll(want, "^", " ") {
+			t.Fatalf("AUTH with %s: got %q, want %q", secret, got, want)
+		}
+	}
+	logIn("right", "-ERR^Cannot^authenticate^as^an^internal^connection^on^non-cluster^instances")
+	l.IsInternalSecret = func(p []byte) bool { return string(p) == "right" }
+	logIn("secret", "-WRONGPASS^invalid^internal^password")
+	c.is("PING", "-NOAUTH^Authentication^required.")
+	logIn("right", "+OK")
+	c.is("PING", "+PONG")
+	for _, command := range []string{"GET k", "MULTI", "FLUSHALL", "MONITOR"} {
+		c.is(command, "-NOPERM^An^internal^connection^has^no^permissions^to^run^the^'"+strings.ToLower(strings.Fields(command)[0])+"'^command")
+	}
+	c.is("RESET", "+RESET")
+	c.is("PING", "-NOAUTH^Authentication^required.")
+	logIn("right", "+OK")
+	c.is("AUTH secret", "+OK")
+	c.is("GET k", "$-1")
+}
