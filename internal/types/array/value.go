@@ -110,7 +110,7 @@ func (a *array) newCell(value []byte) cell {
 	b := a.At(r, 4+len(value))
 	binary.LittleEndian.PutUint32(b, uint32(len(value)))
 	copy(b[4:], value)
-	return cell(r)<<2 | cellText
+	return cell(r) << 2 // the tag cellText is 0
 }
 
 func (a *array) freeCell(c cell) {
