@@ -17,7 +17,7 @@ import (
 const layerFolders = `
 	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib stats compat
 	data: mem ds store rdb
-	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict clientcmd function acl admin observe
+	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof repl ack
 	cluster: wire nodesconf sim bus slotmove migrate shared durability
@@ -91,6 +91,7 @@ const layers = `
 	engine: clientinfo command compat glob hashslot hotkeys moment monitor pubsub resp route stats store tracking watch
 
 	# what surrounds the engine: each of these knows it, and none knows another
+	defrag: config engine stats store turns
 	evict: command engine resp store
 	clientcmd: clientinfo command engine tracking
 	netio: engine moment stats uring
@@ -134,7 +135,7 @@ const layers = `
 	confcheck: acl clientcmd command config engine types
 
 	# the composition root
-	server: ack acl admin aof bus changelog clientcmd cluster command compat confcheck config disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot stats store tlsconf types web
+	server: ack acl admin aof bus changelog clientcmd cluster command compat confcheck config defrag disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot stats store tlsconf types web
 
 	# for tests: free ports; nodes without connections
 	testport:

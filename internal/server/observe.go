@@ -37,7 +37,7 @@ func (s *Server) newObserver() *observe.Observer {
 
 // registerStats tells the observer which parts have statistics. All parts must exist by now.
 func (s *Server) registerStats() {
-	s.observer.Register(s.net, s.tls, s.memory, s.saver, s.aof, s.repl, &s.functions, s.migrator, s.bus, stats.SourceFunc(s.collectShutdown))
+	s.observer.Register(s.net, s.tls, s.memory, s.defrag, s.saver, s.aof, s.repl, &s.functions, s.migrator, s.bus, stats.SourceFunc(s.collectShutdown))
 	if s.mover != nil {
 		s.observer.Register(s.mover)
 	}
@@ -50,6 +50,7 @@ func (s *Server) operatorSpecs() []*command.Spec {
 		ResetStat: func() {
 			s.observer.ResetStat()
 			s.net.ResetStat()
+			s.defrag.ResetStat()
 			s.repl.Stats.Reset()
 			s.aof.ResetStat()
 			if s.bus != nil && s.Config.Valkey() {

@@ -38,6 +38,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/slotmove"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
+	"github.com/skeindb/skein/internal/command/defrag"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
 	"github.com/skeindb/skein/internal/command/observe"
@@ -80,6 +81,7 @@ type Server struct {
 	cmdEnv   *command.Env
 	engine   *engine.Engine
 	evict    *evict.Evictor
+	defrag   *defrag.Defragmenter
 	net      *netio.Server
 	bus      *bus.Bus // nil in standalone mode
 	busPort  int64
@@ -242,6 +244,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 		moves.Safe = s.bus
 	}
 	s.migrator = migrate.New(moves)
+	s.defrag = defrag.New(s.engine, cfg)
 	s.registerStats()
 	table := s.table()
 	s.engine.SetTable(table)
@@ -344,6 +347,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	s.wg.Add(2)
 	go s.cron(ctx)
 	go s.watchScripts(ctx)
+	s.wg.Go(func() { s.defrag.Run(ctx) })
 	if !s.env.Guest {
 		s.wg.Go(func() { s.memory.ReleaseGarbage(ctx) })
 	}
@@ -471,6 +475,7 @@ func (s *Server) cron(ctx context.Context) {
 		s.observer.Tick()
 		s.evict.Tick()
 		s.memory.Tick()
+		s.defrag.Tick()
 		if n%int(time.Second/cronEvery) == 0 {
 			s.heap.Tick()
 			s.engine.Hot.Tick()

@@ -14,7 +14,6 @@ type Constant struct {
 
 const (
 	noFork       = "Skein does not fork."
-	noDefrag     = "Skein does not defragment memory."
 	noIOThreads  = "Skein has no separate I/O threads."
 	noMainThread = "Skein has no main thread."
 	noModules    = "Skein has no modules."
@@ -36,7 +35,6 @@ var Constants = []Constant{
 
 	{stats.Memory, "allocator_muzzy", stats.Gauge, zeroBytes, "Pages that the kernel may reclaim count as released."},
 	{stats.Memory, "mem_clients_normal_shared", stats.Gauge, zeroBytes, "Replies share no memory with values."},
-	{stats.Memory, "active_defrag_running", stats.Gauge, zero, noDefrag},
 
 	{stats.Persistence, "current_cow_peak", stats.Gauge, zeroBytes, noFork},
 	{stats.Persistence, "current_cow_size", stats.Gauge, zeroBytes, noFork},
@@ -47,12 +45,6 @@ var Constants = []Constant{
 	{stats.Persistence, "module_fork_last_cow_size", stats.Gauge, zeroBytes, noModules},
 
 	{stats.Stats, "latest_fork_usec", stats.Gauge, stats.Micros(0), noFork},
-	{stats.Stats, "active_defrag_hits", stats.Gauge, zero, noDefrag},
-	{stats.Stats, "active_defrag_misses", stats.Gauge, zero, noDefrag},
-	{stats.Stats, "active_defrag_key_hits", stats.Gauge, zero, noDefrag},
-	{stats.Stats, "active_defrag_key_misses", stats.Gauge, zero, noDefrag},
-	{stats.Stats, "total_active_defrag_time", stats.Counter, stats.Millis(0), noDefrag},
-	{stats.Stats, "current_active_defrag_time", stats.Gauge, stats.Millis(0), noDefrag},
 	{stats.Stats, "dump_payload_sanitizations", stats.Counter, zero, "Skein checks every payload, and does not count the checks."},
 	{stats.Stats, "io_threaded_reads_processed", stats.Counter, zero, noIOThreads},
 	{stats.Stats, "io_threaded_writes_processed", stats.Counter, zero, noIOThreads},

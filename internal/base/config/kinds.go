@@ -129,20 +129,6 @@ func boolean(b *Bool, def bool) kind {
 	}}
 }
 
-// constBool is a boolean that can only have its default value.
-func constBool(b *Bool, def bool, why string) kind {
-	k := boolean(b, def).(*setting[bool])
-	k.accepts = k.initial()
-	k.read = one(func(s string) (bool, error) {
-		v, err := parseBool(s)
-		if err == nil && v != def {
-			err = errors.New(why)
-		}
-		return v, err
-	})
-	return k
-}
-
 // only is a word that can only have one value: the others would need what Skein does not
 // have.
 func only(t *Text, value, why string) kind {

@@ -76,7 +76,7 @@ func (t idTree) addLen(d int) {
 	binary.LittleEndian.PutUint64(t.hdr[8:], uint64(t.Len()+d))
 }
 
-// The memory is aligned to 8 bytes and never moves; the slices check bounds.
+// The memory is aligned to 8 bytes; the slices check bounds.
 func (t idTree) node(r mem.Ref) *idNode {
 	b := t.a.Region()[r:]
 	return (*idNode)(unsafe.Pointer(&b[:idNodeHeader][0]))

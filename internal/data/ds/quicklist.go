@@ -11,11 +11,12 @@ import (
 // of neighbouring elements ("packed") or one oversized element ("plain"). Its
 // header lies in the key's record, little endian:
 //
-//	| head u64 | tail u64 | count u64 | nodes u32 | fill i32 | resting u32 |
-//	0          8          16          24          28         32            36
+//	| head u64 | tail u64 | count u64 | nodes u32 | fill i32 | resting u32 | bookmark u64 |
+//	0          8          16          24          28         32            36             44
 //
 // head and tail are refs of nodes, count is the number of elements, fill the node limit
-// of the last insertion; for resting see quicklist_lzf.go. A node is one allocation:
+// of the last insertion; for resting see quicklist_lzf.go. bookmark is the node at which Relocate goes
+// on, or 0. A node is one allocation:
 //
 //	| prev u48 | lead u16 | next u64 | used u32 | count u32 | lead bytes | data, used bytes | slack |
 //	0          6          8          16         20          24
@@ -33,7 +34,7 @@ import (
 // deletions do not copy each time.
 const (
 	// QuicklistHeader is the size of a quicklist's header.
-	QuicklistHeader = 36
+	QuicklistHeader = 44
 
 	qlNodeHeader = 24
 	qlMaxLead    = 1<<16 - 1
@@ -92,6 +93,17 @@ func (q Quicklist) setLen(n int)       { binary.LittleEndian.PutUint64(q.hdr[16:
 func (q Quicklist) setNodeCount(n int) { binary.LittleEndian.PutUint32(q.hdr[24:], uint32(n)) }
 func (q Quicklist) fill() int          { return int(int32(binary.LittleEndian.Uint32(q.hdr[28:]))) }
 func (q Quicklist) setFill(fill int)   { binary.LittleEndian.PutUint32(q.hdr[28:], uint32(int32(fill))) }
+
+func (q Quicklist) bookmark() mem.Ref     { return mem.Ref(binary.LittleEndian.Uint64(q.hdr[36:])) }
+func (q Quicklist) setBookmark(r mem.Ref) { binary.LittleEndian.PutUint64(q.hdr[36:], uint64(r)) }
+
+// freeNode frees a node that has just been unlinked or replaced.
+func (q Quicklist) freeNode(r mem.Ref) {
+	if q.bookmark() == r {
+		q.setBookmark(q.node(r).next())
+	}
+	q.a.Free(q.a.Shard, r, mem.Nodes)
+}
 
 // Len returns the number of elements.
 func (q Quicklist) Len() int { return int(binary.LittleEndian.Uint64(q.hdr[16:])) }
@@ -336,7 +348,7 @@ func (q Quicklist) unlink(r mem.Ref) {
 		q.setTail(prev)
 	}
 	q.setNodeCount(q.NodeCount() - 1)
-	q.a.Free(q.a.Shard, r, mem.Nodes)
+	q.freeNode(r)
 }
 
 // splice cuts del bytes of a node's data at off and opens a gap of ins bytes.
@@ -403,7 +415,7 @@ func (q Quicklist) move(r mem.Ref, size, off, del, ins int) (mem.Ref, qlNode) {
 	copy(nn.data(), old[:off])
 	copy(nn.data()[off+ins:], old[off+del:])
 	q.relink(nr, nn)
-	q.a.Free(q.a.Shard, r, mem.Nodes)
+	q.freeNode(r)
 	return nr, nn
 }
 

@@ -113,6 +113,6 @@ func (q Quicklist) compress(r mem.Ref) mem.Ref {
 	binary.LittleEndian.PutUint32(c[qlNodeHeader:], uint32(len(*buf)))
 	copy(c[qlNodeHeader+qlSizeBytes:], *buf)
 	q.relink(to, c)
-	q.a.Free(q.a.Shard, r, mem.Nodes)
+	q.freeNode(r)
 	return to
 }

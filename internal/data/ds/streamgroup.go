@@ -17,8 +17,8 @@ import (
 //	consumer  | name length u64 | seen i64 | active i64 | pending tree | name |
 //	          0                 8          16           24             40
 //
-// streampending.go explains the pending entries and the fields about them. None of the records
-// ever moves.
+// streampending.go explains the pending entries and the fields about them. Only Relocate moves
+// the records.
 const (
 	grpLast      = 8
 	grpRead      = 24

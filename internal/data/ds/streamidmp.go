@@ -55,69 +55,69 @@ var DefaultIdmp = IdmpInfo{Duration: 100, MaxSize: 100}
 func (s Stream) Idempotence() Idempotence { return Idempotence{s} }
 
 // Used reports whether the stream has settings, counters or IDs other than DefaultIdmp.
-func (m Idempotence) Used() bool { return m.s.u64(strIdmp) != 0 }
+func (x Idempotence) Used() bool { return x.s.u64(strIdmp) != 0 }
 
-func (m Idempotence) bytes() []byte         { return m.s.a.Region()[m.s.u64(strIdmp):] }
-func (m Idempotence) u64(off int) uint64    { return binary.LittleEndian.Uint64(m.bytes()[off:]) }
-func (m Idempotence) set(off int, v uint64) { binary.LittleEndian.PutUint64(m.bytes()[off:], v) }
-func (m Idempotence) producers() nameList {
-	return nameList{m.s.a, m.bytes()[idmpProducers:], prodName}
+func (x Idempotence) bytes() []byte         { return x.s.a.Region()[x.s.u64(strIdmp):] }
+func (x Idempotence) u64(off int) uint64    { return binary.LittleEndian.Uint64(x.bytes()[off:]) }
+func (x Idempotence) set(off int, v uint64) { binary.LittleEndian.PutUint64(x.bytes()[off:], v) }
+func (x Idempotence) producers() nameList {
+	return nameList{x.s.a, x.bytes()[idmpProducers:], prodName}
 }
 
-func (m Idempotence) tree(producer mem.Ref, off int) idTree {
-	return openIDTree(m.s.a, m.s.a.Region()[int(producer)+off:])
+func (x Idempotence) tree(producer mem.Ref, off int) idTree {
+	return openIDTree(x.s.a, x.s.a.Region()[int(producer)+off:])
 }
 
 // Info returns the settings and counters.
-func (m Idempotence) Info() IdmpInfo {
-	if !m.Used() {
+func (x Idempotence) Info() IdmpInfo {
+	if !x.Used() {
 		return DefaultIdmp
 	}
-	return IdmpInfo{m.u64(idmpDuration), m.u64(idmpMaxSize), m.u64(idmpAdded), m.u64(idmpDuplicates)}
+	return IdmpInfo{x.u64(idmpDuration), x.u64(idmpMaxSize), x.u64(idmpAdded), x.u64(idmpDuplicates)}
 }
 
 // SetInfo sets the settings and counters.
-func (m Idempotence) SetInfo(info IdmpInfo) {
-	if info == DefaultIdmp && m.Producers() == 0 {
-		m.free()
+func (x Idempotence) SetInfo(info IdmpInfo) {
+	if info == DefaultIdmp && x.Producers() == 0 {
+		x.free()
 	} else {
-		m.setInfo(info)
+		x.setInfo(info)
 	}
 }
 
-func (m Idempotence) setInfo(info IdmpInfo) {
-	if a := m.s.a; !m.Used() {
-		m.s.setU64(strIdmp, uint64(a.AllocZero(a.Shard, idmpSize, mem.Nodes)))
+func (x Idempotence) setInfo(info IdmpInfo) {
+	if a := x.s.a; !x.Used() {
+		x.s.setU64(strIdmp, uint64(a.AllocZero(a.Shard, idmpSize, mem.Nodes)))
 	}
-	m.set(idmpDuration, info.Duration)
-	m.set(idmpMaxSize, info.MaxSize)
-	m.set(idmpAdded, info.Added)
-	m.set(idmpDuplicates, info.Duplicates)
+	x.set(idmpDuration, info.Duration)
+	x.set(idmpMaxSize, info.MaxSize)
+	x.set(idmpAdded, info.Added)
+	x.set(idmpDuplicates, info.Duplicates)
 }
 
 // Producers returns the number of producers, each of which has at least one idempotent ID.
-func (m Idempotence) Producers() int {
-	if !m.Used() {
+func (x Idempotence) Producers() int {
+	if !x.Used() {
 		return 0
 	}
-	return m.producers().len()
+	return x.producers().len()
 }
 
 // Producer returns the name of producer i, and how many idempotent IDs it has.
-func (m Idempotence) Producer(i int) (name []byte, ids int) {
-	l := m.producers()
-	return l.name(l.at(i)), m.tree(l.at(i), prodByTurn).Len()
+func (x Idempotence) Producer(i int) (name []byte, ids int) {
+	l := x.producers()
+	return l.name(l.at(i)), x.tree(l.at(i), prodByTurn).Len()
 }
 
 // Each calls fn with the idempotent IDs of producer i and their entries, oldest first.
-func (m Idempotence) Each(i int, fn func(iid []byte, entry StreamID)) {
-	for it := m.tree(m.producers().at(i), prodByTurn).first(); it.valid(); it.next() {
-		fn(m.request(it.ref()))
+func (x Idempotence) Each(i int, fn func(iid []byte, entry StreamID)) {
+	for it := x.tree(x.producers().at(i), prodByTurn).first(); it.valid(); it.next() {
+		fn(x.request(it.ref()))
 	}
 }
 
-func (m Idempotence) request(r mem.Ref) (iid []byte, entry StreamID) {
-	b := m.s.a.Region()[r:]
+func (x Idempotence) request(r mem.Ref) (iid []byte, entry StreamID) {
+	b := x.s.a.Region()[r:]
 	return b[reqIID : reqIID+binary.LittleEndian.Uint64(b[reqLength:])], getID(b)
 }
 
@@ -127,39 +127,39 @@ func iidKey(iid []byte) StreamID {
 }
 
 // Find returns the entry that a producer has added with an idempotent ID.
-func (m Idempotence) Find(producer, iid []byte) (entry StreamID, ok bool) {
-	if !m.Used() {
+func (x Idempotence) Find(producer, iid []byte) (entry StreamID, ok bool) {
+	if !x.Used() {
 		return entry, false
 	}
-	p, ok := m.producers().get(producer)
+	p, ok := x.producers().get(producer)
 	if !ok {
 		return entry, false
 	}
-	r, ok := m.tree(p, prodByHash).get(iidKey(iid))
+	r, ok := x.tree(p, prodByHash).get(iidKey(iid))
 	if !ok {
 		return entry, false
 	}
-	have, entry := m.request(r)
+	have, entry := x.request(r)
 	return entry, bytes.Equal(have, iid)
 }
 
 // Remember records an idempotent ID as the producer's newest, in the place of an equal one. If the
 // producer then has too many, its oldest is forgotten. Remember does not change IdmpInfo.Added.
-func (m Idempotence) Remember(producer, iid []byte, entry StreamID) {
-	if !m.Used() {
-		m.setInfo(DefaultIdmp)
+func (x Idempotence) Remember(producer, iid []byte, entry StreamID) {
+	if !x.Used() {
+		x.setInfo(DefaultIdmp)
 	}
-	a, key := m.s.a, iidKey(iid)
-	p, ok := m.producers().get(producer)
+	a, key := x.s.a, iidKey(iid)
+	p, ok := x.producers().get(producer)
 	if !ok {
-		p, _ = m.producers().add(producer)
+		p, _ = x.producers().add(producer)
 	}
-	byTurn, byHash := m.tree(p, prodByTurn), m.tree(p, prodByHash)
+	byTurn, byHash := x.tree(p, prodByTurn), x.tree(p, prodByHash)
 	if r, ok := byHash.get(key); ok {
-		m.forget(p, r)
+		x.forget(p, r)
 	}
-	if oldest := byTurn.first(); oldest.valid() && uint64(byTurn.Len()) >= m.u64(idmpMaxSize) {
-		m.forget(p, oldest.ref())
+	if oldest := byTurn.first(); oldest.valid() && uint64(byTurn.Len()) >= x.u64(idmpMaxSize) {
+		x.forget(p, oldest.ref())
 	}
 	turn := binary.LittleEndian.Uint64(a.Region()[p+prodTurn:])
 	binary.LittleEndian.PutUint64(a.Region()[p+prodTurn:], turn+1)
@@ -173,70 +173,70 @@ func (m Idempotence) Remember(producer, iid []byte, entry StreamID) {
 	byHash.insert(key, r)
 }
 
-func (m Idempotence) forget(producer, request mem.Ref) {
-	a := m.s.a
-	iid, _ := m.request(request)
-	m.tree(producer, prodByHash).remove(iidKey(iid))
-	m.tree(producer, prodByTurn).remove(StreamID{Ms: binary.LittleEndian.Uint64(a.Region()[request+reqTurn:])})
+func (x Idempotence) forget(producer, request mem.Ref) {
+	a := x.s.a
+	iid, _ := x.request(request)
+	x.tree(producer, prodByHash).remove(iidKey(iid))
+	x.tree(producer, prodByTurn).remove(StreamID{Ms: binary.LittleEndian.Uint64(a.Region()[request+reqTurn:])})
 	a.Free(a.Shard, request, mem.Nodes)
 }
 
 // Expire forgets the idempotent IDs of entries from before the given time, in Unix milliseconds. It
 // looks at the next two producers only, so a call with every new ID keeps up with producers that
 // never return.
-func (m Idempotence) Expire(before uint64) {
-	for n := min(m.Producers(), 2); n > 0; n-- {
-		l := m.producers()
-		i := int(m.u64(idmpSweep)) % l.len()
+func (x Idempotence) Expire(before uint64) {
+	for n := min(x.Producers(), 2); n > 0; n-- {
+		l := x.producers()
+		i := int(x.u64(idmpSweep)) % l.len()
 		p := l.at(i)
-		byTurn := m.tree(p, prodByTurn)
-		for it := byTurn.first(); it.valid() && getID(m.s.a.Region()[it.ref():]).Ms < before; it = byTurn.first() {
-			m.forget(p, it.ref())
+		byTurn := x.tree(p, prodByTurn)
+		for it := byTurn.first(); it.valid() && getID(x.s.a.Region()[it.ref():]).Ms < before; it = byTurn.first() {
+			x.forget(p, it.ref())
 		}
 		if byTurn.Len() == 0 {
 			l.drop(i)
 		} else {
 			i++
 		}
-		m.set(idmpSweep, uint64(i))
+		x.set(idmpSweep, uint64(i))
 	}
 }
 
 // Clear forgets all producers.
-func (m Idempotence) Clear() {
-	for i := m.Producers() - 1; i >= 0; i-- {
-		p := m.producers().at(i)
-		m.tree(p, prodByHash).free()
-		m.tree(p, prodByTurn).freeWithValues()
-		m.producers().drop(i)
+func (x Idempotence) Clear() {
+	for i := x.Producers() - 1; i >= 0; i-- {
+		p := x.producers().at(i)
+		x.tree(p, prodByHash).free()
+		x.tree(p, prodByTurn).freeWithValues()
+		x.producers().drop(i)
 	}
 }
 
-func (m Idempotence) free() {
-	if a := m.s.a; m.Used() {
-		m.Clear()
-		a.Free(a.Shard, mem.Ref(m.s.u64(strIdmp)), mem.Nodes)
-		m.s.setU64(strIdmp, 0)
+func (x Idempotence) free() {
+	if a := x.s.a; x.Used() {
+		x.Clear()
+		a.Free(a.Shard, mem.Ref(x.s.u64(strIdmp)), mem.Nodes)
+		x.s.setU64(strIdmp, 0)
 	}
 }
 
-func (m Idempotence) memSampled(samples int) int {
-	if !m.Used() {
+func (x Idempotence) memSampled(samples int) int {
+	if !x.Used() {
 		return 0
 	}
-	l := m.producers()
-	total := m.s.a.Size(mem.Ref(m.s.u64(strIdmp))) + l.memUsed()
+	l := x.producers()
+	total := x.s.a.Size(mem.Ref(x.s.u64(strIdmp))) + l.memUsed()
 	for i := range l.len() {
-		byHash, byTurn := m.tree(l.at(i), prodByHash), m.tree(l.at(i), prodByTurn)
+		byHash, byTurn := x.tree(l.at(i), prodByHash), x.tree(l.at(i), prodByTurn)
 		total += byHash.memSampled(samples) + byTurn.memSampled(samples) + byTurn.valuesSampled(samples)
 	}
 	return total
 }
 
-func (m Idempotence) copyTo(dst Idempotence) {
-	dst.SetInfo(m.Info())
-	for i := range m.Producers() {
-		name, _ := m.Producer(i)
-		m.Each(i, func(iid []byte, entry StreamID) { dst.Remember(name, iid, entry) })
+func (x Idempotence) copyTo(dst Idempotence) {
+	dst.SetInfo(x.Info())
+	for i := range x.Producers() {
+		name, _ := x.Producer(i)
+		x.Each(i, func(iid []byte, entry StreamID) { dst.Remember(name, iid, entry) })
 	}
 }

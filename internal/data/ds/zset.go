@@ -17,7 +17,7 @@ import (
 //	| Dict | root u64 | bytes of members and nodes u64 |
 //	0      16         24                               32
 //
-// A member record is one allocation that never moves:
+// A member record is one allocation, which only Relocate moves:
 //
 //	| score f64 | length uvarint | member ... |
 //	0           8

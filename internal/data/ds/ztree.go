@@ -66,7 +66,7 @@ func (p *zpath) push(node mem.Ref, idx int) {
 	p.n++
 }
 
-// The memory is aligned to 8 bytes and never moves; the slices check bounds.
+// The memory is aligned to 8 bytes; the slices check bounds.
 func (z ZSet) leaf(r mem.Ref) *zleaf {
 	b := z.a.Region()[r:]
 	return (*zleaf)(unsafe.Pointer(&b[:zleafSize][0]))

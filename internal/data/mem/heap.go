@@ -8,7 +8,7 @@
 // Read class.go (sizes), heap.go (the contract), span.go (small allocations), spread.go
 // (which shards serve a size), pages.go (runs of pages), system.go (the kernel's pages),
 // huge.go (huge pages), reserve.go (the size of the region), room.go (when it runs out),
-// check.go.
+// compact.go (defragmentation), check.go.
 //
 // # Design
 //

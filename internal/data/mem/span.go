@@ -110,15 +110,7 @@ func (h *Heap) freeSmall(t uint32, r Ref, p Purpose) {
 	if i*size != off || r&1 != 0 {
 		panic(fmt.Sprintf("mem: free %#x: inside an object of %d bytes", uint64(r), size))
 	}
-	var s *shard
-	for {
-		owner := atomic.LoadUint32(&sp.owner)
-		s = &h.shards[owner]
-		if s.mu.Lock(); atomic.LoadUint32(&sp.owner) == owner {
-			break
-		}
-		s.mu.Unlock() // another shard has adopted the span meanwhile
-	}
+	s, _ := h.lockOwner(sp)
 	if sp.live == 0 || i >= uint32(sp.bump) || uint32(sp.free) == i+1 || h.poison && !h.isLive(r) {
 		s.mu.Unlock()
 		panic(fmt.Sprintf("mem: free %#x of %d bytes: already free", uint64(r), size))
@@ -148,6 +140,21 @@ func (h *Heap) freeSmall(t uint32, r Ref, p Purpose) {
 	h.unlink(s, si, sp)
 	s.mu.Unlock()
 	h.dropSpan(sp)
+}
+
+// spanOf returns the index of the span of a small allocation whose page has the tag t.
+func spanOf(t uint32, r Ref) uint32 { return (uint32(r>>pageShift) - t>>8&0x3f) / minSpanPages }
+
+// lockOwner locks the shard that owns a span with live objects.
+func (h *Heap) lockOwner(sp *span) (s *shard, id uint32) {
+	for {
+		id = atomic.LoadUint32(&sp.owner)
+		s = &h.shards[id]
+		if s.mu.Lock(); atomic.LoadUint32(&sp.owner) == id {
+			return s, id
+		}
+		s.mu.Unlock() // another shard has adopted the span meanwhile
+	}
 }
 
 // retain reports whether a span that has just become empty stays with its shard.

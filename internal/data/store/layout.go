@@ -52,8 +52,9 @@ type Layout interface {
 	Free(a ds.Arena, v []byte)
 	// Copy fills dst, which is as long as v, with a copy of the value that owns its memory in to.
 	Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, lim *Limits)
-	// Relocate moves the memory that the value owns to new allocations, and updates v.
-	Relocate(a ds.Arena, v []byte, lim *Limits)
+	// Relocate offers the allocations that the value owns to m, and updates the references to those
+	// that move. It returns false if m's budget ran out first, and is then called again later.
+	Relocate(a ds.Arena, v []byte, m *ds.Mover) (done bool)
 	// Digest adds the value's content to d. All layouts of a type give the same result for
 	// the same content.
 	Digest(d *Digest, a ds.Arena, v []byte)
@@ -144,16 +145,8 @@ type Inline struct{}
 func (Inline) MemUsage(ds.Arena, []byte, int) int                           { return 0 }
 func (Inline) Free(ds.Arena, []byte)                                        {}
 func (Inline) Copy(_ ds.Arena, dst []byte, _ ds.Arena, v []byte, _ *Limits) { copy(dst, v) }
-func (Inline) Relocate(ds.Arena, []byte, *Limits)                           {}
+func (Inline) Relocate(ds.Arena, []byte, *ds.Mover) bool                    { return true }
 func (Inline) Big(ds.Arena, []byte) bool                                    { return false }
 func (Inline) BeginRead(ds.Arena, []byte, EncodeOptions, PieceWriter) Reader {
 	panic("store: an inline value is never read in pieces")
-}
-
-// RelocateByCopy implements Layout.Relocate with l's Copy and Free. Its time and extra memory are
-// in proportion to the value's size.
-func RelocateByCopy(l Layout, a ds.Arena, v []byte, lim *Limits) {
-	old := append([]byte(nil), v...)
-	l.Copy(a, v, a, old, lim)
-	l.Free(a, old)
 }

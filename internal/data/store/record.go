@@ -404,22 +404,6 @@ func (o *Obj) moveRecord() {
 	o.db.st.Heap.Free(StripeOf(o.slot), old, mem.Records)
 }
 
-// Relocate moves the record, and the memory that its value owns, to new allocations, so that the
-// old ones can be given back. The value does not change, so no snapshot needs to know; but memory
-// that a snapshot is reading stays where it is.
-func (o *Obj) Relocate(lim *Limits) {
-	if was := o.apart(); was != 0 {
-		h, text := o.db.st.Heap, o.Bytes()
-		ref := h.Alloc(StripeOf(o.slot), len(text), mem.Records)
-		copy(h.At(ref, len(text)), text)
-		o.setApart(ref, len(text))
-		h.Free(StripeOf(o.slot), was, mem.Records)
-	} else if o.has(ownsMemory) && o.Reader() == nil {
-		o.Impl().Relocate(o.Arena(), o.Bytes(), lim)
-	}
-	o.moveRecord()
-}
-
 // Grow is Resize with spare room after the value, so that a value that is appended to
 // again and again is copied O(log n) times. The room is as big as the value; from 1 MiB
 // on its share falls, down to a quarter.

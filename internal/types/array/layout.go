@@ -56,8 +56,18 @@ func (slicedLayout) Copy(to ds.Arena, dst []byte, arena ds.Arena, v []byte, _ *s
 	}
 }
 
-func (l slicedLayout) Relocate(a ds.Arena, v []byte, lim *store.Limits) {
-	store.RelocateByCopy(l, a, v, lim)
+func (slicedLayout) Relocate(arena ds.Arena, v []byte, m *ds.Mover) bool {
+	a := open(arena, v)
+	return a.tree().Relocate(m, func(r mem.Ref) mem.Ref {
+		r = m.Node(arena, r)
+		s := a.slice(r)
+		for n := range s.len() {
+			if c := s.cell(n); c.kind() == cellText {
+				s.setCell(n, cell(m.Node(arena, c.ref()))<<2|cellText)
+			}
+		}
+		return r
+	})
 }
 
 // Digest equals that of Redis, which mixes in every empty index, unless there is a longer gap than

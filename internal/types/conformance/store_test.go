@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
@@ -92,14 +93,18 @@ func (k *keyspace) states(all []*sample) map[string]string {
 	return k.run.inspect(all, sums)
 }
 
-func (k *keyspace) relocate(all []*sample) {
-	lim := store.DefaultLimits()
-	for _, s := range all {
-		var o store.Obj
-		if key := []byte(s.key); k.DB(0).Find(hashslot.Slot(key), store.Hash(key), key, &o) {
-			o.Relocate(&lim)
+// relocate moves every allocation, in small steps. between, unless it is nil, runs after each step.
+func (k *keyspace) relocate(between func()) (moved int64) {
+	d, db := store.Defrag{Mover: ds.Mover{Always: true}}, k.DB(0)
+	for slot := db.NextOccupied(0); slot < store.Slots; {
+		if d.Budget = 100; db.DefragStep(uint16(slot), &d) {
+			slot = db.NextOccupied(slot + 1)
+		}
+		if between != nil {
+			between()
 		}
 	}
+	return d.Bytes
 }
 
 // awaitEmpty waits until all memory is free again.
@@ -159,34 +164,24 @@ func TestMemoryReturnsToZero(t *testing.T) {
 	}
 }
 
+// The defragmenter reaches all memory of every layout, and may be interrupted by changes.
 func TestRelocate(t *testing.T) {
-	k, all := newKeyspace(t), samples(t)
+	k, undisturbed, all := newKeyspace(t), newKeyspace(t), samples(t)
 	k.fill(all)
-	want := k.states(all)
-	type place struct {
-		address *byte
-		header  string // of a value that owns memory: it refers to that memory
+	undisturbed.fill(all)
+	if moved, used := k.relocate(nil), k.Heap.Used(); moved < used*99/100 {
+		t.Errorf("%d of %d bytes have moved", moved, used)
 	}
-	places := func() map[string]place {
-		m := map[string]place{}
-		k.each(func(o *store.Obj) {
-			p := place{address: &o.Bytes()[0]}
-			if o.Impl().Info().OwnsMemory && o.Len() > 0 {
-				p.header = string(o.Bytes())
-			}
-			m[string(o.Key())] = p
-		})
-		return m
-	}
-	before := places()
-	k.relocate(all)
-	sameStates(t, k.states(all), want)
-	for key, p := range places() {
-		if was := before[key]; p.address == was.address || p.header != "" && p.header == was.header {
-			t.Errorf("%s has not moved", key)
+	sameStates(t, k.states(all), undisturbed.states(all))
+	steps, round := 0, 0
+	k.relocate(func() {
+		if steps++; steps%40 == 0 && round < 60 {
+			round++
+			k.change(all, round)
+			undisturbed.change(all, round)
 		}
-	}
-	k.change(all, 1)
+	})
+	sameStates(t, k.states(all), undisturbed.states(all))
 	k.DB(0).Clear(false)
 	k.awaitEmpty(t)
 }
@@ -205,7 +200,7 @@ func TestWritesDuringSnapshot(t *testing.T) {
 	for name, disturb := range map[string]func(k *keyspace, round int){
 		"changes": func(k *keyspace, round int) { k.change(all, round) },
 		"relocation": func(k *keyspace, round int) {
-			k.relocate(all)
+			k.relocate(nil)
 			k.change(all, round)
 		},
 		"deletion": func(k *keyspace, round int) {

@@ -44,8 +44,8 @@ func (tableLayout) Info() store.LayoutInfo {
 	return store.LayoutInfo{ID: hashtable, Encoding: "hashtable", OwnsMemory: true, StartsWithDict: true}
 }
 
-func (l tableLayout) Relocate(a ds.Arena, v []byte, lim *store.Limits) {
-	store.RelocateByCopy(l, a, v, lim)
+func (tableLayout) Relocate(a ds.Arena, v []byte, m *ds.Mover) bool {
+	return ds.OpenTable(a, v).Relocate(m)
 }
 
 func (tableLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {

@@ -82,8 +82,8 @@ func (tableTTLLayout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, _ *sto
 	})
 }
 
-func (l tableTTLLayout) Relocate(a ds.Arena, v []byte, lim *store.Limits) {
-	store.RelocateByCopy(l, a, v, lim)
+func (tableTTLLayout) Relocate(a ds.Arena, v []byte, m *ds.Mover) bool {
+	return ds.OpenTTLTable(a, v).Relocate(m)
 }
 
 func (tableTTLLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {

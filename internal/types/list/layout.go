@@ -66,8 +66,8 @@ func (quicklistLayout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, lim *
 	}
 }
 
-func (l quicklistLayout) Relocate(a ds.Arena, v []byte, lim *store.Limits) {
-	store.RelocateByCopy(l, a, v, lim)
+func (quicklistLayout) Relocate(a ds.Arena, v []byte, m *ds.Mover) bool {
+	return ds.OpenQuicklist(a, v).Relocate(m)
 }
 
 func (quicklistLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {

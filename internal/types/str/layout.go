@@ -25,7 +25,7 @@ func (textLayout) Len(_ ds.Arena, v []byte) int                                 
 func (textLayout) MemUsage(ds.Arena, []byte, int) int                                 { return 0 }
 func (textLayout) Free(ds.Arena, []byte)                                              {}
 func (textLayout) Copy(_ ds.Arena, dst []byte, _ ds.Arena, v []byte, _ *store.Limits) { copy(dst, v) }
-func (textLayout) Relocate(ds.Arena, []byte, *store.Limits)                           {}
+func (textLayout) Relocate(ds.Arena, []byte, *ds.Mover) bool                          { return true }
 func (textLayout) Digest(d *store.Digest, _ ds.Arena, v []byte)                       { d.Mix(v) }
 func (textLayout) RDBType(store.EncodeOptions) uint8                                  { return uint8(rdb.TypeString) }
 func (textLayout) Big(_ ds.Arena, v []byte) bool                                      { return len(v) > bigString }

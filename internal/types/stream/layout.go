@@ -60,8 +60,8 @@ func (treeLayout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, _ *store.L
 	ds.OpenStream(a, v).CopyTo(ds.InitStream(to, dst))
 }
 
-func (l treeLayout) Relocate(a ds.Arena, v []byte, lim *store.Limits) {
-	store.RelocateByCopy(l, a, v, lim)
+func (treeLayout) Relocate(a ds.Arena, v []byte, m *ds.Mover) bool {
+	return ds.OpenStream(a, v).Relocate(m)
 }
 
 func (treeLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {

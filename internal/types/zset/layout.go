@@ -59,8 +59,8 @@ func (skiplistLayout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, _ *sto
 	}
 }
 
-func (l skiplistLayout) Relocate(a ds.Arena, v []byte, lim *store.Limits) {
-	store.RelocateByCopy(l, a, v, lim)
+func (skiplistLayout) Relocate(a ds.Arena, v []byte, m *ds.Mover) bool {
+	return ds.OpenZSet(a, v).Relocate(m)
 }
 
 func (skiplistLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
