@@ -24,7 +24,7 @@ const wallReadings = `
 	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase snapshot.Dataset.Write repl.transfer.write repl.peer.sendRest
 	when keys expire: engine.Engine.expireAll engine.Engine.expireLocalKey engine.Engine.expireMet engine.Engine.serveList engine.Engine.collectKeyspace
 	when keys of a file expire: aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.Repl.loadOptions
-	when keys were used: evict.Evictor.take evict.Evictor.sample snapshot.Dataset.Begin slotmove.Mover.newExporter
+	when keys were used: evict.pool.evictOne snapshot.Dataset.Begin slotmove.Mover.newExporter
 	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Replay engine.Session.pauseBatch
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
 	a deadline that is over: netio.longAgo slotmove.exporter.connect
@@ -43,7 +43,7 @@ func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {
 // they wait for disks, peers and scripts.
 const systemReadings = `
 	sockets: netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Conn.handshake netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.Bus.converse
-	how long work takes, and how much it may: engine.Engine.ExpireCycle defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.run evict.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron memlimit.Limiter.CollapsePages
+	how long work takes, and how much it may: engine.Engine.ExpireCycle defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron memlimit.Limiter.CollapsePages
 	a moment's patience with running commands: engine.Engine.awaitUnlessBusy engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: server.Server.shutdown server.Server.flushBesideScript server.Server.restart server.Server.collectShutdown server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver

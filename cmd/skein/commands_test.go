@@ -172,7 +172,8 @@ func TestLibrariesDoNotImportCobra(t *testing.T) {
 		t.Fatal(err)
 	}
 	for pkg := range strings.FieldsSeq(string(out)) {
-		if strings.HasPrefix(pkg, "github.com/") && !strings.HasPrefix(pkg, "github.com/skeindb/") {
+		serverNeeds := pkg == "github.com/zeebo/xxh3" || pkg == "github.com/klauspost/cpuid/v2"
+		if strings.HasPrefix(pkg, "github.com/") && !strings.HasPrefix(pkg, "github.com/skeindb/") && !serverNeeds {
 			t.Errorf("package skein or skeintest imports %s", pkg)
 		}
 	}

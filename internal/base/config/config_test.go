@@ -43,8 +43,10 @@ func load(text string) (*Config, error) {
 // there, except for the differences that are meant.
 func TestDefaultsAsRedis(t *testing.T) {
 	meant := map[string]string{
-		"repl-backlog-size":        "10485760", // as Valkey 8
-		"repl-diskless-sync-delay": "0",        // a snapshot costs no fork; latecomers get the next
+		"repl-backlog-size":          "10485760", // as Valkey 8
+		"repl-diskless-sync-delay":   "0",        // a snapshot costs no fork; latecomers get the next
+		"activedefrag":               "yes",
+		"active-defrag-ignore-bytes": "8388608", // 100 MB of holes would double a small cache
 	}
 	c := New()
 	golden := pairs(t, "testdata/defaults-7.0.15.txt")
@@ -77,6 +79,7 @@ func TestDefaultsAsRedis(t *testing.T) {
 // the same reason.
 func TestLinesAsRedis(t *testing.T) {
 	skip := map[string]string{
+		"activedefrag yes":                 "Debian's build has no defragmenter",
 		"loglevel foo":                     "7.2 knows one level more",
 		"repl-diskless-load x":             "Valkey knows one way more",
 		"maxmemory-policy lru":             "8.6 knows two policies more",

@@ -22,7 +22,8 @@ type Defragmenter struct {
 
 	percent                          atomic.Int64 // of one processor that the walk may use; 0 between walks
 	hits, misses, keyHits, keyMisses atomic.Int64
-	total, since                     atomic.Int64 // nanoseconds of finished walks; Unix nanoseconds of this one's start
+	total                            atomic.Int64              // nanoseconds of finished walks
+	since                            atomic.Pointer[time.Time] // when the present walk began, or nil
 }
 
 // New returns a Defragmenter. Its owner calls Run once and Tick regularly.
@@ -102,11 +103,11 @@ func sleep(ctx context.Context, d time.Duration) {
 func (d *Defragmenter) walk(ctx context.Context, percent int64) (moved int64) {
 	e, began := d.engine, time.Now()
 	d.percent.Store(percent)
-	d.since.Store(began.UnixNano())
+	d.since.Store(&began)
 	p := pacer{d: d, turns: turns.New(), cycle: began}
 	defer func() {
 		p.turns.End()
-		d.since.Store(0)
+		d.since.Store(nil)
 		d.total.Add(int64(time.Since(began)))
 		d.percent.Store(0)
 	}()
@@ -179,8 +180,8 @@ func (d *Defragmenter) Collect(s *stats.Set) {
 	}
 	if s.Begin(stats.Stats) {
 		var current time.Duration
-		if since := d.since.Load(); since != 0 {
-			current = time.Since(time.Unix(0, since))
+		if since := d.since.Load(); since != nil {
+			current = time.Since(*since)
 		}
 		s.Gauge("active_defrag_hits", stats.Int(d.hits.Load()), "Allocations that the defragmenter has moved.")
 		s.Gauge("active_defrag_misses", stats.Int(d.misses.Load()), "Allocations that the defragmenter has left in place.")

@@ -128,10 +128,10 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 			evicted = false
 			continue
 		}
-		if g&GateCheckOOM != 0 && g&GateReplica == 0 && !evicted && s.mayGrow(spec) {
+		if g&GateCheckOOM != 0 && g&GateReplica == 0 && !evicted && s.mayGrow(spec) && !s.hasRoom(g) {
 			// The check may evict, which takes other slots' locks.
 			l.unlock(e.Store)
-			e.evict()
+			s.evict()
 			evicted = true
 			continue // the slot may be another's by now
 		}

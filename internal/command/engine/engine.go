@@ -161,8 +161,8 @@ type Engine struct {
 	SlowScript func(keyless bool) bool
 
 	// Evict, when set, frees memory down to maxmemory and opens or closes GateOOM. It is
-	// called without locks.
-	Evict func()
+	// called without locks. It returns how many more bytes the data may take.
+	Evict func() (room int64)
 }
 
 // nanos reads the monotonic clock, at half the cost of time.Now.
@@ -204,17 +204,28 @@ func (e *Engine) SyncClock() {
 }
 
 // evict makes room, except while writes are paused. The caller holds no locks.
-func (e *Engine) evict() {
+func (s *Session) evict() {
+	e := s.e
+	s.ceiling = 0
 	if e.Evict != nil && e.gates.Load()&(GatePauseAll|GatePauseWrite) == 0 {
-		e.Evict()
+		// Only a part of the room counts, because buffers and holes grow too.
+		before, room := e.Store.Heap.Booked(), e.Evict()
+		if room > 0 {
+			s.ceiling = min(before, e.Store.Heap.Booked()) + min(room, max(room/64, 64<<10))
+		}
 	}
+}
+
+// hasRoom reports whether an earlier check in this batch still shows that memory is under its limit.
+func (s *Session) hasRoom(gates uint32) bool {
+	return gates&GateOOM == 0 && s.e.Store.Heap.Booked() < s.ceiling
 }
 
 // EvictLater makes room before the present command's reply leaves, for one that may have
 // changed the limit or the policy.
 func (s *Session) EvictLater() {
 	if !s.e.Gate(GateLoading | GateReplica) {
-		s.multi.later = append(s.multi.later, s.e.evict)
+		s.multi.later = append(s.multi.later, s.evict)
 	}
 }
 

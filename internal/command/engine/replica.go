@@ -242,7 +242,7 @@ func (s *Session) Replay(in []byte, done func(argv [][]byte, size int)) (used in
 		s.touch(cmds)
 	}
 	if s.e.gates.Load()&GateCheckOOM != 0 { // replica-ignore-maxmemory may be off
-		s.e.evict()
+		s.evict()
 	}
 	err = nil // the next call finds the error again
 	t := s.nanos()

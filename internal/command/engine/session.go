@@ -89,6 +89,7 @@ type Session struct {
 	longReply  bool          // ... ownReplies
 	posting    *posting      // nil unless the batch has caused messages that wait
 	input      int64         // bytes of the batch
+	ceiling    int64         // see hasRoom
 	began      int64         // nanos when the command that runs began
 	until      int64         // the whole lease when the batch began
 	LogOffset  int64         // log position after this session's last write
@@ -442,8 +443,9 @@ func (s *Session) endBatch() {
 		s.answered = nil
 	}
 	if changed && s.e.Gate(GateCheckOOM) && !s.e.view.Load().Replica {
-		s.e.evict() // as much as the batch has used too much
+		s.evict() // as much as the batch has used too much
 	}
+	s.ceiling = 0
 	s.countHeld()
 	s.releasePushes()
 	if s.e.clientLimit.Load() != 0 {

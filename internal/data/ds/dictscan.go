@@ -160,6 +160,27 @@ func (d *Dict) Sample(h *mem.Heap, rnd uint64, fn func(ref mem.Ref, flag bool) b
 	}
 }
 
+// SamplePlaces returns the offsets in region of the first two entries that Sample would look at, for
+// prefetching. Like Bucket it may be called without the slot's lock, and the offsets are then nonsense,
+// but within the region. They are 0 if it cannot tell.
+func (d *Dict) SamplePlaces(region []byte, rnd uint64) (places [2]uint64) {
+	t, n := d.table, uint64(d.n)
+	if t&dictMoving != 0 || t&baseMask+(n+1)*bucketSize > uint64(len(region)) {
+		return places
+	}
+	for try := range places {
+		rnd = mix(rnd)
+		i, k := bits.Mul64(rnd, n)
+		places[try] = t&baseMask + i*bucketSize + k>>61*8
+	}
+	return places
+}
+
+// PeekPlace returns what the entry at one of those offsets points to, which may be nonsense, or 0.
+func PeekPlace(region []byte, off uint64) uint64 {
+	return uint64(refOf(*(*uint64)(unsafe.Pointer(&region[off : off+8][0]))))
+}
+
 // Random returns a random entry, each with the same probability if rnd is uniform. It
 // returns false if there is none.
 func (d *Dict) Random(h *mem.Heap, rnd uint64) (found mem.Ref, ok bool) {

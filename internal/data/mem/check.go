@@ -143,6 +143,9 @@ func (h *Heap) Check() error {
 	if got := h.Used(); got != used {
 		return fmt.Errorf("mem: used %d, walk found %d", got, used)
 	}
+	if over := h.Booked() - used; over < 0 || over > h.Slack() {
+		return fmt.Errorf("mem: booked %d bytes, used %d, slack %d", h.Booked(), used, h.Slack())
+	}
 	if h.Taken() != int64(h.pages.held)<<pageShift {
 		return fmt.Errorf("mem: taken %d bytes, held %d pages", h.Taken(), h.pages.held)
 	}

@@ -8,7 +8,7 @@
 // Read class.go (sizes), heap.go (the contract), span.go (small allocations), spread.go
 // (which shards serve a size), pages.go (runs of pages), system.go (the kernel's pages),
 // huge.go (huge pages), reserve.go (the size of the region), room.go (when it runs out),
-// compact.go (defragmentation), check.go.
+// compact.go (defragmentation), booked.go (a cheap bound on Used), check.go.
 //
 // # Design
 //
@@ -92,30 +92,31 @@ const (
 
 // Heap is one region and its books. New makes one.
 type Heap struct {
+	// Every command reads these, and nothing writes them after New.
 	region []byte
 	tags   []uint32 // by page; see span.go
 	spans  []span   // by (first page)/minSpanPages
 	shards []shard
 	mask   int
+	limit  int64 // see Limit
+	poison bool
+	live   []uint64 // Poison: a bit per 8 bytes, set where a live allocation starts
+
+	booked booking
+	spread spread
 	pages  pageHeap
 	taken  atomic.Int64 // see Taken
 	empty  atomic.Int64 // spans without live objects that shards retain
+	room   room
 
-	bytes func(n int64) (b []byte, free func() error, err error) // reserveBytes or mapBytes
-	limit int64                                                  // see Limit
-	room  room
-
-	sys    *system
-	small  bool // huge pages are forbidden
-	huge   collapser
-	spread spread
+	bytes   func(n int64) (b []byte, free func() error, err error) // reserveBytes or mapBytes
+	sys     *system
+	small   bool // huge pages are forbidden
+	huge    collapser
+	release []func() error
 
 	// Resizing is kept by those who resize tables of the index.
 	Resizing Resizing
-
-	poison  bool
-	live    []uint64 // Poison: a bit per 8 bytes, set where a live allocation starts
-	release []func() error
 }
 
 // Resizing counts the old tables that entries are being moved out of, and their bytes.
@@ -149,6 +150,7 @@ func New(o Options) (*Heap, error) {
 		if err == nil {
 			h.limit = limitOf(size, o.Reserve)
 			h.pages.publishRoom()
+			h.booked.chunk.Store(maxChunk)
 			if small {
 				h.sys.apply(h.sys.adviseSmall, h.region)
 			} else if o.HugePages {

@@ -356,6 +356,7 @@ func (h *Heap) allocLarge(hint, n int, p Purpose) (r Ref, zero bool) {
 	h.setTag(start, kindLarge|uint32(np))
 	h.pages.countNode(uint32(np), p, 1)
 	h.shards[hint&h.mask].used[p].Add(int64(np) << pageShift)
+	h.booked.total.Add(int64(np) << pageShift)
 	r = Ref(start) << pageShift
 	if h.poison {
 		h.setLive(r, true)
@@ -378,6 +379,7 @@ func (h *Heap) freeLarge(hint int, t uint32, r Ref, p Purpose) {
 	}
 	h.setTag(start, 0)
 	h.shards[hint&h.mask].used[p].Add(-int64(np) << pageShift)
+	h.booked.total.Add(-int64(np) << pageShift)
 	h.pages.countNode(uint32(np), p, -1)
 	h.pages.give(start, np)
 }

@@ -48,10 +48,11 @@ const maxEmptySpans = 16
 // shard holds the spans of one shard. Its lock covers room and the spans in it. used is
 // also written under the lock, but atomically, since Used reads it without.
 type shard struct {
-	mu   sync.Mutex
-	used [NumPurposes]atomic.Int64
-	room [numClasses]uint32 // spans with a free object; the first serves the next call
-	_    [64]byte
+	mu     sync.Mutex
+	used   [NumPurposes]atomic.Int64
+	credit int64              // see booking
+	room   [numClasses]uint32 // spans with a free object; the first serves the next call
+	_      [64]byte
 }
 
 func (h *Heap) allocSmall(hint, n int, p Purpose) Ref {
@@ -90,6 +91,9 @@ func (h *Heap) allocSmall(hint, n int, p Purpose) Ref {
 		h.unlink(s, si, sp)
 	}
 	s.used[p].Add(int64(size))
+	if s.credit -= int64(size); s.credit < 0 {
+		h.setCredit(s, h.booked.chunk.Load())
+	}
 	if h.poison {
 		h.setLive(r, true)
 		fill(h.At(r, int(size)), fresh)
@@ -122,6 +126,10 @@ func (h *Heap) freeSmall(t uint32, r Ref, p Purpose) {
 	*h.linkAt(r) = sp.free
 	sp.free = uint16(i + 1)
 	s.used[p].Add(-int64(size))
+	s.credit += int64(size)
+	if chunk := h.booked.chunk.Load(); s.credit > 2*chunk {
+		h.setCredit(s, chunk)
+	}
 	if sp.live == sp.cap {
 		// Link it in front, so that nearly full spans fill up first while the others
 		// drain.

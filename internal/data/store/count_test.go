@@ -88,12 +88,13 @@ func TestRandomSlotIsUniformOverKeys(t *testing.T) {
 		const draws = 20000
 		var tagged, other float64
 		for range draws {
-			switch db, slot, ok := st.RandomSlot(volatile); {
-			case !ok:
+			var d [1]Draw
+			switch {
+			case !st.Draw(d[:], volatile):
 				t.Fatal("no key was found")
-			case db == 2:
+			case d[0].DB == 2:
 				other++
-			case slot == hashslot.Slot([]byte("tag")):
+			case d[0].Slot == hashslot.Slot([]byte("tag")):
 				tagged++
 			}
 		}

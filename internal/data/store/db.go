@@ -21,6 +21,7 @@ type DB struct {
 	inUse        atomic.Int32                    // slots that hold keys
 	occupied     [Slots / 64]atomic.Uint64       // a bit for each slot that holds keys; read without locks
 
+	upcoming    atomic.Pointer[upcoming]         // nil until a big slot is swept
 	groupExpire [Slots / groupSlots]atomic.Int64 // at most the least nextExpire of the group's slots; 0: none has one
 }
 
@@ -127,7 +128,7 @@ func (db *DB) drop(o *Obj) {
 	} else {
 		db.addKeys(o.slot, -1, -1)
 		if s.volatile.Load() == 0 && db.withFieldTTL.Load() == 0 {
-			s.nextExpire.Store(0)
+			db.setUpcoming(o.slot, nil, 0)
 		}
 	}
 	db.countLayout(o.Layout(), -1)
@@ -260,6 +261,7 @@ func (db *DB) Clear(async bool) int {
 		s.nextExpire.Store(0)
 	}
 	db.withFieldTTL.Store(0)
+	db.upcoming.Store(nil)
 	for i := range db.byRDBVersion {
 		db.byRDBVersion[i].Store(0)
 	}
@@ -310,7 +312,7 @@ func (db *DB) ClearSlot(slot uint16, before func(o *Obj)) int {
 	}
 	s.dict.Free(a)
 	db.addKeys(slot, -s.n.Load(), -s.volatile.Load())
-	s.nextExpire.Store(0)
+	db.setUpcoming(slot, nil, 0)
 	db.occupied[slot>>6].And(^uint64(1 << (slot & 63)))
 	db.inUse.Add(-1)
 	return n

@@ -13,6 +13,9 @@ func (db *DB) noteExpire(slot uint16, at int64) {
 	if s := &db.st.stripes[StripeOf(slot)]; s.noted == 0 || at < s.noted {
 		s.noted = at
 	}
+	if all := db.upcoming.Load(); all != nil && at < all.horizon[slot] {
+		all.horizon[slot] = at
+	}
 	if next := db.slot(slot).nextExpire.Load(); next == 0 || at < next {
 		db.setNextExpiry(slot, at)
 	}
@@ -72,9 +75,10 @@ func (db *DB) NextExpiry(slot uint16) int64 { return db.slot(slot).nextExpire.Lo
 // ExpireCursor is a position within a slot's sweep for expired keys.
 type ExpireCursor struct {
 	pos    uint64
-	next   int64  // earliest expiry seen in this sweep of the slot, 0: none
-	looked int64  // records looked at
-	sweep  uint32 // the stripe's number for this sweep; 0: it has not begun
+	next   int64    // earliest expiry seen in this sweep of the slot that is not in soon, 0: none
+	looked int64    // records looked at
+	soon   *soonest // nil in a small slot
+	sweep  uint32   // the stripe's number for this sweep; 0: it has not begun
 }
 
 // looksPerMilli spaces sweeps out. A sweep looks at each key of the slot that has an
@@ -92,6 +96,10 @@ func (db *DB) ExpireStep(slot uint16, now int64, c *ExpireCursor, max int, expir
 	h := db.st.Heap
 	stripe := &db.st.stripes[StripeOf(slot)]
 	if c.sweep == 0 {
+		if done, ok := db.expireUpcoming(slot, now, max, expire); ok {
+			return done
+		}
+		c.soon = newSoonest(int(s.n.Load()))
 		stripe.sweep = stripe.sweep%math.MaxUint32 + 1
 		c.sweep, stripe.noted = stripe.sweep, 0
 	}
@@ -114,7 +122,7 @@ func (db *DB) ExpireStep(slot uint16, now int64, c *ExpireCursor, max int, expir
 				}
 				return
 			}
-			c.saw(at)
+			c.saw(c.soon.offer(at, &o))
 		})
 		for i := range due[:k] {
 			// A deletion before this one may have moved table memory, but never records.
@@ -133,10 +141,12 @@ func (db *DB) ExpireStep(slot uint16, now int64, c *ExpireCursor, max int, expir
 			if stripe.sweep != c.sweep { // another sweep has reset that note
 				c.saw(now + 1)
 			}
+			keys, rest := c.soon.finish()
+			c.saw(rest)
 			if wait := now + c.looked/looksPerMilli; c.next != 0 && c.next < wait {
 				c.next = wait
 			}
-			db.setNextExpiry(slot, c.next)
+			db.setUpcoming(slot, keys, c.next)
 			*c = ExpireCursor{}
 			return true
 		}

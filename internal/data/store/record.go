@@ -114,6 +114,9 @@ func (o *Obj) NoteFieldTime() { o.db.noteExpire(o.slot, o.FieldTime()) }
 // Key returns a view of the key.
 func (o *Obj) Key() []byte { return o.rec[o.keyOff:o.valOff:o.valOff] }
 
+// Hash returns the hash of the key.
+func (o *Obj) Hash() uint64 { return o.hash }
+
 // Slot returns the key's slot.
 func (o *Obj) Slot() uint16 { return o.slot }
 

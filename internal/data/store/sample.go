@@ -58,25 +58,68 @@ func (z *slotSizes) room() (sum uint64) {
 	return sum
 }
 
-// slotAt returns the slot of a position below room, and whether the position holds a key.
-func (db *DB) slotAt(pos uint64, volatile bool) (slot uint16, ok bool) {
+// place is a position in a slot, which holds a key if the slot has more than index keys.
+type place struct {
+	keys  *atomic.Int32
+	index uint32
+	slot  uint16
+}
+
+func (p place) holdsKey() bool { return p.keys != nil && int64(p.index) < int64(p.keys.Load()) }
+
+// placeAt returns the place of a position below room. It does not read the slot.
+func (db *DB) placeAt(pos uint64, volatile bool, rnd *quickRand) (p place) {
 	z := db.sizes.of(volatile)
 	for i := range z.n {
-		each := classRoom(i + 1)
-		if all := uint64(z.n[i].Load()) * each; pos >= all {
+		each, slots := classRoom(i+1), z.n[i].Load()
+		if all := uint64(slots) * each; pos >= all {
 			pos -= all
 			continue
 		}
-		if slot, ok = nthSlot(&z.slots[i], int(pos/each)); !ok {
+		var ok bool
+		if slots >= manySlots {
+			p.slot, ok = guessSlot(&z.slots[i], rnd)
+		} else {
+			p.slot, ok = nthSlot(&z.slots[i], int(pos/each))
+		}
+		if !ok {
 			break
 		}
-		n := &db.slot(slot).n
-		if volatile {
-			n = &db.slot(slot).volatile
+		if p.keys, p.index = &db.slot(p.slot).n, uint32(rnd.below(each)); volatile {
+			p.keys = &db.slot(p.slot).volatile
 		}
-		return slot, pos%each < uint64(n.Load())
+		return p
 	}
-	return 0, false // slots have changed their class meanwhile
+	return place{} // slots have changed their class meanwhile
+}
+
+// quickRand is the generator wyrand, for the many random numbers of a draw.
+type quickRand uint64
+
+func (r *quickRand) next() uint64 {
+	*r += 0xa0761d6478bd642f
+	hi, lo := bits.Mul64(uint64(*r), uint64(*r)^0xe7037ed1a0b428db)
+	return hi ^ lo
+}
+
+func (r *quickRand) below(n uint64) uint64 {
+	hi, _ := bits.Mul64(r.next(), n)
+	return hi
+}
+
+// manySlots is the size of a class from which guessing one of its slots is quicker than counting.
+const manySlots = Slots / 16
+
+// guessSlot returns a random slot of a set that has many.
+func guessSlot(set *[Slots / 64]atomic.Uint64, rnd *quickRand) (slot uint16, ok bool) {
+	for range 64 {
+		for r, left := rnd.next(), 64/slotBits; left > 0; r, left = r>>slotBits, left-1 {
+			if slot = uint16(r & (Slots - 1)); set[slot>>6].Load()>>(slot&63)&1 != 0 {
+				return slot, true
+			}
+		}
+	}
+	return 0, false
 }
 
 // nthSlot returns the slot of a set that has n others before it.
@@ -98,40 +141,77 @@ func nthSlot(set *[Slots / 64]atomic.Uint64, n int) (slot uint16, ok bool) {
 // RandomSlot returns the slot of a random key that is not hidden, or false if there is no
 // such key. It needs no lock, so the slot may be empty by the time the caller has locked it.
 func (db *DB) RandomSlot() (slot uint16, ok bool) {
-	for !ok {
+	for rnd := quickRand(rand.Uint64()); !ok; {
 		room := db.sizes.all.room()
 		if room == 0 {
 			return 0, false
 		}
-		slot, ok = db.slotAt(rand.Uint64N(room), false)
+		p := db.placeAt(rnd.below(room), false, &rnd)
+		slot, ok = p.slot, p.holdsKey()
 	}
 	return slot, true
 }
 
-// RandomSlot is DB.RandomSlot over the keys of all databases or, with volatile, over those
-// that have an expiry. It also returns the number of the database.
-func (st *Store) RandomSlot(volatile bool) (index int, slot uint16, ok bool) {
-	for !ok {
-		var chosen *DB
-		var total, pos uint64
-		for i := range st.DBs() {
-			db := st.DB(i)
-			if db.Empty() {
-				continue
-			}
-			if room := db.sizes.of(volatile).room(); room > 0 {
-				total += room
-				if r := rand.Uint64N(total); r < room {
-					chosen, index, pos = db, i, r
-				}
-			}
-		}
-		if chosen == nil {
-			return 0, 0, false
-		}
-		slot, ok = chosen.slotAt(pos, volatile)
+// Draw names a random key: DB.Random or DB.RandomVolatile finds it.
+type Draw struct {
+	DB   int // its number
+	Slot uint16
+	Rnd  uint64
+}
+
+// MaxDraws is how many keys Draw takes at once.
+const MaxDraws = 32
+
+// Draw fills draws with random keys of all databases or, with volatile, with keys that have an expiry,
+// and prefetches them. It returns false if there is no such key. It needs no lock, so a slot may be empty
+// by the time the caller has locked it.
+func (st *Store) Draw(draws []Draw, volatile bool) bool {
+	type share struct {
+		db    *DB
+		index int
+		end   uint64 // the positions of this database and those before it
 	}
-	return index, slot, true
+	var few [16]share
+	var dbs [MaxDraws]*DB
+	rnd := quickRand(rand.Uint64())
+	for n := 0; n < len(draws); {
+		shares, total := few[:0], uint64(0)
+		for i := range st.DBs() {
+			if db := st.DB(i); !db.Empty() {
+				total += db.sizes.of(volatile).room()
+				shares = append(shares, share{db, i, total})
+			}
+		}
+		if total == 0 {
+			return false
+		}
+		// The places are found first and their slots read afterwards, so that the cache misses overlap.
+		var places [2 * MaxDraws]place
+		var of [2 * MaxDraws]int
+		var holds [2 * MaxDraws]bool
+		tries := 2 * (len(draws) - n)
+		for k := range tries {
+			pos, i := rnd.below(total), 0
+			for pos >= shares[i].end {
+				i++
+			}
+			if i > 0 {
+				pos -= shares[i-1].end
+			}
+			places[k], of[k] = shares[i].db.placeAt(pos, volatile, &rnd), i
+		}
+		for k := range tries {
+			holds[k] = places[k].holdsKey()
+		}
+		for k := 0; k < tries && n < len(draws); k++ {
+			if s := shares[of[k]]; holds[k] {
+				draws[n], dbs[n] = Draw{s.index, places[k].slot, rnd.next()}, s.db
+				n++
+			}
+		}
+	}
+	st.touchDraws(draws, dbs[:])
+	return true
 }
 
 // Random points o at a random key of a slot.

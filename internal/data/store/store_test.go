@@ -230,6 +230,46 @@ func TestNextDue(t *testing.T) {
 	}
 }
 
+// Goal: the list of upcoming keys loses no expiry, and saves most sweeps.
+// Method: keys of one slot expire one by one while others get earlier or later times, or lose them.
+func TestUpcomingKeys(t *testing.T) {
+	db, rnd := newTest(t, 1).DB(0), rand.New(rand.NewSource(4))
+	slot, times := hashslot.Slot([]byte("x")), map[string]int64{}
+	set := func(i int, at int64) {
+		key := fmt.Sprint("{x}", i)
+		put(db, key, "v", at)
+		times[key] = at
+	}
+	const keys, step = 1000, 100
+	for i := range keys {
+		set(i, int64(1+i)*step)
+	}
+	stripe, deleted := &db.st.stripes[StripeOf(slot)], 0
+	for now := int64(step); now <= 2*keys*step; now += step {
+		if rnd.Intn(10) == 0 {
+			set(rnd.Intn(keys), (now+step*(1+rnd.Int63n(keys/2)))*min(rnd.Int63n(5), 1))
+		}
+		for c := new(ExpireCursor); db.DueSlot(slot, now); {
+			db.ExpireStep(slot, now, c, 10, func(o *Obj) {
+				if at := times[string(o.Key())]; at != now {
+					t.Fatalf("%s expires at %d, and is deleted at %d", o.Key(), at, now)
+				}
+				delete(times, string(o.Key()))
+				db.Delete(o)
+				deleted++
+			})
+		}
+		for key, at := range times {
+			if at != 0 && at <= now {
+				t.Fatalf("%s expires at %d, and is still there at %d", key, at, now)
+			}
+		}
+	}
+	if int(stripe.sweep) > deleted/4 {
+		t.Errorf("%d sweeps for %d keys", stripe.sweep, deleted)
+	}
+}
+
 // counter is a Sink that counts the bytes of values.
 type counter int
 

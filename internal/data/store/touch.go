@@ -1,6 +1,7 @@
 package store
 
 import (
+	"runtime"
 	"unsafe"
 
 	"github.com/skeindb/skein/internal/data/ds"
@@ -147,4 +148,31 @@ func (k *Touch) peek(region []byte, end uint64) (done bool) {
 		k.line = 0
 	}
 	return !more
+}
+
+// touchDraws is TouchAhead for random keys.
+func (st *Store) touchDraws(draws []Draw, dbs []*DB) {
+	if raceEnabled {
+		return
+	}
+	var places [MaxDraws][2]uint64
+	var refs [MaxDraws]uint64
+	var locks [MaxDraws]uintptr
+	region, sum := st.Heap.Region(), byte(0)
+	for i, d := range draws {
+		places[i] = dbs[i].slot(d.Slot).dict.SamplePlaces(region, d.Rnd)
+		locks[i] = uintptr(unsafe.Pointer(&st.stripes[StripeOf(d.Slot)]))
+	}
+	mem.Prefetch(locks[:len(draws)])
+	for i := range draws {
+		first, second := ds.PeekPlace(region, places[i][0]), ds.PeekPlace(region, places[i][1])
+		if refs[i] = first; first == 0 {
+			refs[i] = second
+		}
+	}
+	for i := range draws {
+		ref := min(refs[i], uint64(len(region))-128)
+		sum += region[ref] + region[ref+32]
+	}
+	runtime.KeepAlive(sum) // otherwise the compiler leaves the loads out
 }

@@ -54,7 +54,7 @@ func (c *container) wasted(h *mem.Heap) int64 {
 	if c.limit == 0 {
 		return 0
 	}
-	return max(h.Taken()-h.Used()-c.limit/32, 0) + c.over.Load()
+	return max(h.Taken()-h.Booked()-c.limit/32, 0) + c.over.Load()
 }
 
 func (c *container) hard() int64 { return c.limit - c.limit/16 }

@@ -91,7 +91,7 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 		if l.heap.Crowded() { // by holes: more than any limit, until there is room again
 			return math.MaxInt64 / 2
 		}
-		return l.Used() + l.container.wasted(l.heap)
+		return l.heap.Booked() + l.bufferMemory() + l.container.wasted(l.heap)
 	}
 	return &evict.Evictor{Engine: l.engine, Used: used, Settings: func() evict.Settings {
 		limits := l.limits.Load()
@@ -156,11 +156,23 @@ func evictionBudget(tenacity int64) time.Duration {
 // ApplyMaxMemory applies maxmemory.
 func (l *Limiter) ApplyMaxMemory() error {
 	on := l.cfg.MaxMemory.Get() > 0 || l.heap.Limit() > 0 || l.container.near.Load()
+	l.heap.SetSlack(slack(lowerLimit(lowerLimit(l.cfg.MaxMemory.Get(), l.heap.Limit()), l.container.room())))
 	l.engine.SetGate(engine.GateCheckOOM, on)
 	if !on {
 		l.engine.SetGate(engine.GateOOM, false)
 	}
 	return nil
+}
+
+// slack returns how far below a limit eviction may begin, which saves shared writes (mem.Heap.Booked).
+func slack(limit int64) int64 {
+	switch {
+	case limit == 0:
+		return math.MaxInt64
+	case limit <= 16<<20:
+		return 0
+	}
+	return limit / 256
 }
 
 // ApplyPolicy makes records keep what the eviction policy needs: access times or

@@ -1,0 +1,144 @@
+package store
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/skeindb/skein/internal/data/ds"
+)
+
+// A sweep for expired keys looks at every key of a slot that has an expiry. If keys expire one by one, a
+// sweep for each would cost far more than the deletions. So a sweep of a big slot also lists the keys
+// that will expire next, and the slot is swept again only at its horizon: the earliest time at which a
+// key that is not in the list may expire. The slot's lock guards its entries.
+type upcoming struct {
+	keys    [Slots][]upcomingKey // the earliest last
+	horizon [Slots]int64         // 0 without a list
+}
+
+// upcomingKey names a key by its hash. The key may have gone or changed since.
+type upcomingKey struct {
+	at   int64
+	hash uint64
+}
+
+const (
+	listedFrom = 32   // keys in a slot
+	listShare  = 16   // a list has one of so many keys
+	mostListed = 1024 // so that sorting does not hold the lock for long
+)
+
+// soonest collects the keys of a sweep that expire first. A nil one collects none.
+type soonest struct {
+	keys  []upcomingKey
+	want  int
+	limit int64 // keys from this time on are not among the first
+}
+
+func newSoonest(keysInSlot int) *soonest {
+	if keysInSlot < listedFrom {
+		return nil
+	}
+	want := min(max(keysInSlot/listShare, 4), mostListed)
+	return &soonest{keys: make([]upcomingKey, 0, 2*want), want: want, limit: math.MaxInt64}
+}
+
+// offer considers a key that expires at the given time. It returns the earliest time of the keys that it
+// has turned down or dropped, or 0.
+func (s *soonest) offer(at int64, o *Obj) (unlisted int64) {
+	if s == nil || at == 0 || at >= s.limit {
+		return at
+	}
+	if s.keys = append(s.keys, upcomingKey{at, Hash(o.Key())}); len(s.keys) < cap(s.keys) {
+		return 0
+	}
+	return s.trim()
+}
+
+// trim sorts the keys and keeps the first. It returns the earliest time of the others, or 0.
+func (s *soonest) trim() (unlisted int64) {
+	slices.SortFunc(s.keys, func(a, b upcomingKey) int { return cmp.Compare(a.at, b.at) })
+	if len(s.keys) <= s.want {
+		return 0
+	}
+	s.keys, s.limit = s.keys[:s.want], s.keys[s.want].at
+	return s.limit
+}
+
+// finish returns the list, the earliest key last, and what trim returns.
+func (s *soonest) finish() (keys []upcomingKey, unlisted int64) {
+	if s == nil {
+		return nil, 0
+	}
+	unlisted = s.trim()
+	keys = slices.Clone(s.keys)
+	slices.Reverse(keys)
+	return keys, unlisted
+}
+
+// setUpcoming gives a slot its list and its horizon, 0 for never, and sets when it is due.
+func (db *DB) setUpcoming(slot uint16, keys []upcomingKey, horizon int64) {
+	all := db.upcoming.Load()
+	if len(keys) == 0 {
+		if all != nil {
+			all.keys[slot], all.horizon[slot] = nil, 0
+		}
+		db.setNextExpiry(slot, horizon)
+		return
+	}
+	if all == nil {
+		db.upcoming.CompareAndSwap(nil, new(upcoming))
+		all = db.upcoming.Load()
+	}
+	if horizon == 0 {
+		horizon = math.MaxInt64
+	}
+	all.keys[slot], all.horizon[slot] = keys, horizon
+	db.setNextExpiry(slot, min(keys[len(keys)-1].at, horizon))
+}
+
+// expireUpcoming is ExpireStep from the slot's list. If ok is false, the slot needs a sweep.
+func (db *DB) expireUpcoming(slot uint16, now int64, max int, expire func(o *Obj)) (done, ok bool) {
+	all := db.upcoming.Load()
+	if all == nil || all.keys[slot] == nil {
+		return false, false
+	}
+	if all.horizon[slot] <= now {
+		all.keys[slot], all.horizon[slot] = nil, 0
+		return false, false
+	}
+	keys := all.keys[slot]
+	for ; max > 0 && len(keys) > 0 && keys[len(keys)-1].at <= now; max-- {
+		db.expireHash(slot, keys[len(keys)-1].hash, now, expire)
+		keys = keys[:len(keys)-1]
+	}
+	horizon := all.horizon[slot]
+	if horizon == math.MaxInt64 {
+		horizon = 0
+	}
+	db.setUpcoming(slot, keys, horizon)
+	return !db.DueSlot(slot, now), true
+}
+
+// expireHash calls expire for the keys with that hash whose time has come.
+func (db *DB) expireHash(slot uint16, hash uint64, now int64, expire func(o *Obj)) {
+	var room [2]Obj
+	found := room[:0]
+	var p ds.Probe
+	for db.slot(slot).dict.Probe(db.st.Heap, hash, &p); p.Next(); {
+		var o Obj
+		if db.openRef(slot, p.Ref(), &o); o.hash == hash {
+			found = append(found, o)
+		}
+	}
+	for i := range found {
+		o := &found[i]
+		if at := o.nextTime(); at != 0 && at <= now {
+			expire(o)
+		}
+		if o.Exists() {
+			db.noteExpire(slot, o.nextTime()) // it leaves the list
+		}
+	}
+}
