@@ -241,3 +241,24 @@ func TestMemoryOfScriptsAndOfAnIndexThatGrows(t *testing.T) {
 	stat("db.dict.rehashing.count", "0")
 	k.is("INFO memory", "mem_overhead_db_hashtable_rehashing:0\r\n")
 }
+
+// A replica that is loading a full sync has the offset 0, so that clients are not sent to it. It switches
+// its append-only file off for the load, which must not count as a change.
+func TestLoadingReplicaLeavesClusterSlots(t *testing.T) {
+	node := func() talker {
+		return talkTo(t, "--cluster-enabled", "yes", "--cluster-port", freePort(t), "--appendonly", "yes", "--enable-debug-command", "yes",
+			"--cluster-node-timeout", "4000")
+	}
+	primary, replica := node(), node()
+	primary.becomes("CLUSTER ADDSLOTSRANGE 0 16383", "OK")
+	primary.ok("DEBUG POPULATE 1000")
+	replica.ok("CONFIG SET key-load-delay 1000000")
+	bus := strings.Fields(replica.raw(t, "CONFIG", "GET", "cluster-port"))[4]
+	primary.ok("CLUSTER MEET 127.0.0.1 " + replica.port + " " + bus)
+	replica.becomes("CLUSTER REPLICATE "+primary.id(), "OK")
+	replica.becomes("INFO persistence", "\nloading:1")
+	primary.becomes("CLUSTER NODES", "slave")
+	replica.becomes("INFO replication", `slave_repl_offset:0\s`)
+	replica.ok("CONFIG SET key-load-delay 0")
+	primary.becomes("CLUSTER SLOTS", replica.id())
+}

@@ -61,7 +61,8 @@ func (l *Log) SetTap(t Tap) {
 	switch {
 	case l.back.Active() || (l.tap == nil) == (t == nil):
 	case t == nil:
-		if l.inherited = (Position{}); l.cluster {
+		withoutData := l.following && l.off == 0 // other nodes know such a replica by that offset
+		if l.inherited = (Position{}); l.cluster && !withoutData {
 			l.off++ // writes are no longer counted, and no offset may stand for two states
 		}
 	case !l.e.Gate(engine.GateLoading): // the data may have writes that were not counted
