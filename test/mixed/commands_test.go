@@ -84,6 +84,7 @@ func (a acceptance) covers(r proc.Real, line, skein, real string) bool {
 var (
 	only7      = []proc.Real{proc.Redis7}
 	bothRedis  = []proc.Real{proc.Redis7, proc.Redis8}
+	everyRedis = []proc.Real{proc.Redis7, proc.Redis8, proc.Redis88}
 	onlyValkey = []proc.Real{proc.Valkey}
 )
 
@@ -97,24 +98,24 @@ var accepted = []acceptance{
 	{kinds: bothRedis, command: "COMMAND INFO cluster|slot-stats", skein: anything, real: `\*\[(\$-1|_)\]`, reason: "came with Valkey 8.0"},
 	{kinds: only7, command: "CLUSTER MEET", skein: "-ERR Invalid (base|bus) port specified: .*", real: "-ERR Invalid TCP (base|bus) port specified: .*",
 		reason: "the words of 7.2"},
-	{kinds: bothRedis, command: "CLUSTER MEET", skein: "-ERR .* number is out of range", real: "-ERR Invalid node address specified: .*",
+	{kinds: everyRedis, command: "CLUSTER MEET", skein: "-ERR .* number is out of range", real: "-ERR Invalid node address specified: .*",
 		reason: "the words of Valkey 8.1, which name the fault"},
-	{kinds: bothRedis, command: "CLUSTER REPLICATE", skein: "-ERR unknown subcommand or wrong number of arguments for 'REPLICATE'.*|-ERR This instance has cluster support disabled",
+	{kinds: everyRedis, command: "CLUSTER REPLICATE", skein: "-ERR unknown subcommand or wrong number of arguments for 'REPLICATE'.*|-ERR This instance has cluster support disabled",
 		real: "-ERR wrong number of arguments for 'cluster\\|replicate' command", reason: "NO ONE came with Valkey 9"},
-	{kinds: bothRedis, command: "COMMAND INFO cluster|replicate", mask: ":-?3,", reason: "NO ONE came with Valkey 9"},
-	{kinds: bothRedis, command: "CLUSTER SETSLOT 1 NODE <me> TIMEOUT", skein: "-ERR .*timeout.*", real: "-ERR Invalid CLUSTER SETSLOT action or number of arguments.*",
+	{kinds: everyRedis, command: "COMMAND INFO cluster|replicate", mask: ":-?3,", reason: "NO ONE came with Valkey 9"},
+	{kinds: everyRedis, command: "CLUSTER SETSLOT 1 NODE <me> TIMEOUT", skein: "-ERR .*timeout.*", real: "-ERR Invalid CLUSTER SETSLOT action or number of arguments.*",
 		reason: "TIMEOUT came with Valkey 8.0"},
-	{kinds: bothRedis, command: "CLUSTER SETSLOT 1 STABLE TIMEOUT", skein: "-ERR .*timeout.*", real: "-ERR Invalid CLUSTER SETSLOT action or number of arguments.*",
+	{kinds: everyRedis, command: "CLUSTER SETSLOT 1 STABLE TIMEOUT", skein: "-ERR .*timeout.*", real: "-ERR Invalid CLUSTER SETSLOT action or number of arguments.*",
 		reason: "TIMEOUT came with Valkey 8.0"},
 	{kinds: onlyValkey, command: "CLUSTER SETSLOT 1 STABLE x", skein: "-ERR Invalid CLUSTER SETSLOT action or number of arguments.*", real: `\+OK`,
 		reason: "Valkey 8 takes anything behind STABLE, as no Redis does"},
 	{kinds: bothRedis, command: "COMMAND INFO CLUSTER|INFO", mask: `\+loading, `, reason: "what is allowed while loading, as Valkey 8.1"},
-	{kinds: bothRedis, command: "COMMAND INFO cluster|", mask: `\+loading, `, reason: "what is allowed while loading, as Valkey 8.1"},
+	{kinds: everyRedis, command: "COMMAND INFO cluster|", mask: `\+loading, `, reason: "what is allowed while loading, as Valkey 8.1"},
 	{kinds: onlyValkey, command: "COMMAND INFO cluster|", mask: `\+loading, `, reason: "Redis 8.8 allows more while loading"},
-	{kinds: proc.Reals, command: "CLUSTER INFO", mask: `cluster_size:[01]|cluster_(id|state_reason|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
-	{kinds: proc.Reals, command: "EXEC", mask: `cluster_size:[01]|cluster_(id|state_reason|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
-	{kinds: proc.Reals, command: "INFO cluster", mask: `slot_migration_\w+:\d+\\r\\n`, reason: "atomic slot migration, which none of them has"},
-	{kinds: onlyValkey, command: "cluster slot-stats", mask: `"network-bytes-out"[,=] ?:\d+`, reason: "Valkey counts replies within EXEC more than once"},
+	{kinds: kinds, command: "CLUSTER INFO", mask: `cluster_size:[01]|cluster_(id|state_reason|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
+	{kinds: kinds, command: "EXEC", mask: `cluster_size:[01]|cluster_(id|state_reason|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
+	{kinds: kinds, command: "INFO cluster", mask: `slot_migration_\w+:\d+\\r\\n`, reason: "atomic slot migration, which none of them has"},
+	{kinds: []proc.Real{proc.Valkey, proc.Redis88}, command: "cluster slot-stats", mask: `"network-bytes-out"[,=] ?:\d+`, reason: "both count replies within EXEC more than once"},
 }
 
 // subject is a node in a state, with what is to be replaced in its replies.
@@ -208,6 +209,9 @@ func standalone(t *testing.T, p proc.Program, proto int) *subject {
 }
 
 func startMember(t *testing.T, p proc.Program) *proc.Node {
+	if p.Name == proc.Redis88.Name { // it refuses "yes" at run time
+		return proc.StartNode(t, p, proc.ClusterArgs("--cluster-slot-stats-enabled", "cpu net")...)
+	}
 	n := proc.StartNode(t, p, proc.ClusterArgs()...)
 	if p.Name != proc.Redis7.Name && p.Name != proc.Redis8.Name {
 		n.Must("CONFIG", "SET", "cluster-slot-stats-enabled", "yes")

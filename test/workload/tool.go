@@ -19,7 +19,8 @@ import (
 // primary joins, gets a replica of the other program, slots, and leaves again;
 // keys are imported from servers of both. The cluster has no replicas at first.
 func ClusterTool(t *testing.T, c *proc.Cluster, primary, replica proc.Program) {
-	Work(t, c, TagsIn(60, 0, 16384), func(progress func(string)) {
+	tags := TagsIn(60, 0, 16384)
+	Work(t, c, tags, func(progress func(string)) {
 		n := c.Nodes[0]
 		conf := filepath.Join(t.TempDir(), "node.conf")
 		if err := os.WriteFile(conf, []byte("appendonly no\n"), 0o644); err != nil {
@@ -87,7 +88,7 @@ func ClusterTool(t *testing.T, c *proc.Cluster, primary, replica proc.Program) {
 		for _, p := range []proc.Program{primary, replica} {
 			importFrom(t, c, proc.StartNode(t, p))
 		}
-		coverAgain(t, c)
+		coverAgain(t, c, tags)
 		progress("after fix")
 	})
 }
@@ -161,10 +162,15 @@ func importFrom(t *testing.T, c *proc.Cluster, source *proc.Node) {
 }
 
 // coverAgain takes a slot from everybody, though a node has its key, and lets
-// redis-cli give it to one. The slot is of no keeper.
-func coverAgain(t *testing.T, c *proc.Cluster) {
+// redis-cli give it to one. The slot is that of none of the keepers' tags. It is one of the first
+// node, because Redis 8.8 would hide the key of a slot without owner from redis-cli.
+func coverAgain(t *testing.T, c *proc.Cluster, tags []string) {
 	t.Helper()
 	n, client, key := c.Nodes[0], c.Client(), "uncovered"
+	slotOf := func(key string) int { return int(hashslot.Slot([]byte(key))) }
+	for me := n.Myself(); !me.Serves(slotOf(key)) || slices.ContainsFunc(tags, func(tag string) bool { return slotOf(tag) == slotOf(key) }); {
+		key += "+"
+	}
 	for _, n := range c.Nodes {
 		n.Must("CONFIG", "SET", "cluster-require-full-coverage", "no") // the keepers go on
 	}
@@ -172,7 +178,7 @@ func coverAgain(t *testing.T, c *proc.Cluster) {
 		t.Fatal(err)
 	}
 	for _, n := range c.Nodes {
-		n.Must("CLUSTER", "DELSLOTS", int(hashslot.Slot([]byte(key))))
+		n.Must("CLUSTER", "DELSLOTS", slotOf(key))
 	}
 	n.CLIInput("yes\n", "--cluster", "fix", n.Addr())
 	WantInOrder(t, n)
