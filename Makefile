@@ -185,6 +185,10 @@ fuzz: ## search for new failing inputs: every fuzz target for FUZZTIME (30s)
 aof-kill: build ## kill -9 under load with an append-only file, ROUNDS (200) times with each policy
 	ROUNDS=$(or $(ROUNDS),200) SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 60m -run 'AOFKill' -v ./e2e
 
+.PHONY: soak
+soak: build ## a cluster under mixed load, failovers and slot migrations for TIME (1h); fails if memory, goroutines, descriptors or latency drift
+	SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 0 -run 'TestSoak$$' -v ./e2e -soak $(or $(TIME),1h)
+
 .PHONY: handover
 handover: build tools ## a node killed, stopped or cut off at each point of a slot's move, key by key and atomic, in every combination
 	SLOTMOVE=all HANDOVER=all SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 60m -run 'SlotMoveInterrupted|HandoverFaults' -v ./e2e
@@ -225,7 +229,7 @@ bench: ## Go benchmarks of all packages, briefly
 	$(GO) test -C test -run '^$$' -bench . -benchtime 200ms -timeout 30m $(LIBRARY_TESTS)
 
 # Comparisons with redis-server and the servers in PEERS. ARGS=--help lists the flags of each.
-COMPARISONS := peer redis88 tenfold cores memory running tails growth save load safe rebalance
+COMPARISONS := peer redis88 tenfold cores scaling memory running tails growth save load safe rebalance
 
 $(BIN)/bench: FORCE
 	CGO_ENABLED=0 $(GO) build -C test -trimpath -o $(CURDIR)/$@ ./bench
@@ -238,6 +242,7 @@ bench-peer: ## CPU per operation beside redis-server and the servers in PEERS; A
 bench-redis88: ## the same for the commands of Redis 8.2 to 8.8; needs ARGS="--peer FILE" with that server
 bench-tenfold: ## the rows of bench-peer with ten times the keys, value size and members
 bench-cores: ## requests a second with all cores
+bench-scaling: ## requests a second by the number of cores; for machines with four or more
 bench-memory: ## bytes that a key or an element takes
 bench-running: ## memory and CPU time of full caches and of servers that have run for long
 bench-tails: ## the slowest GETs while the server has other work

@@ -98,7 +98,7 @@ const layers = `
 	acl: command config engine glob moment
 	admin: command compat config engine glob rdb store
 	observe: command compat config engine hotkeys journal mem stats store
-	function: command compat engine glob lua lualib rdb resp stats
+	function: command compat engine glob lua lualib rdb resp stats store
 
 	# files and replicas: the change log and snapshots lie below their three users
 	changelog: command engine rdb resp

@@ -23,19 +23,9 @@ func cores(r *rig.Rig) {
 	r.Parse("--keys=100000", "--rounds=3", "--requests=500000")
 	r.NeedPeer()
 
-	// There are 50 connections with pipelines of 16, and one redis-benchmark for each core: with its
-	// own --threads it would end only at a quarter of a second.
 	n := runtime.NumCPU()
 	rate := func(s *rig.Server, command string) float64 {
-		args := append([]string{"-p", s.Port, "-c", itoa((49 + n) / n), "-P", "16", "-n", itoa(*requests / n), "-r", itoa(*keys), "-q"}, strings.Fields(command)...)
-		errs, began := make([]error, n), time.Now()
-		var wg sync.WaitGroup
-		for i := range n {
-			wg.Go(func() { errs[i] = exec.Command("redis-benchmark", args...).Run() })
-		}
-		wg.Wait()
-		rig.Check(errors.Join(errs...))
-		return float64(*requests) / time.Since(began).Seconds()
+		return requestRate(s, fmt.Sprintf("0-%d", n-1), n, 50, *requests, *keys, strings.Fields(command))
 	}
 	set := "SET key:__rand_int__ " + text(64)
 	var servers []*rig.Server
@@ -81,6 +71,21 @@ func cores(r *rig.Rig) {
 		}
 	}
 	r.Save("bench-cores", &t)
+}
+
+// requestRate returns the requests a second that some connections achieve with pipelines of 16. It runs
+// several redis-benchmark on the given cores, because one with --threads ends only at a quarter of a second.
+func requestRate(s *rig.Server, cores string, programs, conns, requests, keys int, command []string) float64 {
+	args := append([]string{"-c", cores, "redis-benchmark", "-p", s.Port, "-c", itoa((conns + programs - 1) / programs), "-P", "16",
+		"-n", itoa(requests / programs), "-r", itoa(keys), "-q"}, command...)
+	errs, began := make([]error, programs), time.Now()
+	var wg sync.WaitGroup
+	for i := range programs {
+		wg.Go(func() { errs[i] = exec.Command("taskset", args...).Run() })
+	}
+	wg.Wait()
+	rig.Check(errors.Join(errs...))
+	return float64(requests) / time.Since(began).Seconds()
 }
 
 // thousands formats a number with commas.

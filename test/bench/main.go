@@ -22,6 +22,7 @@ var benchmarks = []struct {
 	{"redis88", "that of the commands which Redis 8.2 to 8.8 have added; needs --peer with Redis 8.8", redis88},
 	{"tenfold", "what ten times the keys, value size and members add to that", tenfold},
 	{"cores", "requests a second with all cores", cores},
+	{"scaling", "requests a second by the number of cores that the server has", scaling},
 	{"memory", "bytes per key or element", memory},
 	{"running", "memory and CPU time of full caches and of servers that have run for long", running},
 	{"tails", "the slowest GETs while the server has other work", tails.Run},

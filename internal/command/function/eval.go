@@ -13,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/base/lua"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // code is a compiled script, or what is known of a function before it runs.
@@ -184,8 +185,15 @@ func (l *Libraries) script(body []byte) *code { return l.scriptOf(body, true) }
 
 // scriptOf is script for EVAL, or else for SCRIPT LOAD, whose scripts take no room from those.
 func (l *Libraries) scriptOf(body []byte, eval bool) *code {
+	place := l.textPlace(body)
+	if r := place.Load(); r != nil && r.text == string(body) {
+		return r.code
+	}
 	l.mu.Lock()
 	k := l.bodies[string(body)]
+	if k != nil && place.Load() == nil { // scripts that share a place do not take turns in it
+		place.Store(&recentText{string(body), k})
+	}
 	l.mu.Unlock()
 	if k != nil {
 		return k
@@ -235,6 +243,7 @@ func (l *Libraries) keep(digest string, body []byte, k *code) {
 	}
 	s.code = k
 	l.forget(digest)
+	l.textPlace(s.body).Store(nil)
 	l.bodies[bodyText(s.body)] = k
 }
 
@@ -262,6 +271,7 @@ func (l *Libraries) makeRoom() {
 			delete(l.bodies, string(s.body))
 			delete(l.scripts, old.digest)
 			l.forget(old.digest)
+			l.textPlace(s.body).Store(nil)
 			l.scripted -= int64(len(s.body))
 			l.compiled -= int64(s.code.proto.Bytes())
 			l.evicted++
@@ -274,6 +284,16 @@ func (l *Libraries) makeRoom() {
 type recent struct {
 	digest string
 	code   *code
+}
+
+// recentText is recent for a script that was called by its text.
+type recentText struct {
+	text string
+	code *code
+}
+
+func (l *Libraries) textPlace(body []byte) *atomic.Pointer[recentText] {
+	return &l.recentText[store.Hash(body)%uint64(len(l.recentText))]
 }
 
 func recentPlace(sha []byte) int { return int(sha[0]&15)<<4 | int(sha[1]&15) }

@@ -65,18 +65,19 @@ type Function struct {
 // while data is loaded, so that snapshots are consistent. The lock in here is a leaf.
 // Methods that only read may be called from anywhere.
 type Libraries struct {
-	mu        sync.Mutex
-	named     map[string]*Library
-	functions map[string]place   // by name in lower case
-	scripts   map[string]*script // by digest (script.go)
-	bodies    map[string]*code   // by text
-	evals     []evaled           // scripts of EVAL, the oldest first
-	made      atomic.Int64       // number of scripts made so far
-	scripted  int64              // bytes of the texts of all scripts
-	compiled  int64              // and of their code
-	libBytes  int64              // of the sources and the code of all libraries
-	evicted   int64              // number of scripts from EVAL that were dropped
-	recent    [256]atomic.Pointer[recent]
+	mu         sync.Mutex
+	named      map[string]*Library
+	functions  map[string]place   // by name in lower case
+	scripts    map[string]*script // by digest (script.go)
+	bodies     map[string]*code   // by text
+	evals      []evaled           // scripts of EVAL, the oldest first
+	made       atomic.Int64       // number of scripts made so far
+	scripted   int64              // bytes of the texts of all scripts
+	compiled   int64              // and of their code
+	libBytes   int64              // of the sources and the code of all libraries
+	evicted    int64              // number of scripts from EVAL that were dropped
+	recent     [256]atomic.Pointer[recent]
+	recentText [256]atomic.Pointer[recentText]
 
 	hot    [2]atomic.Pointer[runner] // the runner that became free last, for scripts and for functions
 	idle   sync.Mutex

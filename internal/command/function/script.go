@@ -112,6 +112,7 @@ func (l *Libraries) scriptFlush(c *command.Ctx) {
 	l.scripts, l.bodies, l.evals, l.scripted, l.compiled = nil, nil, nil, 0, 0
 	for i := range l.recent {
 		l.recent[i].Store(nil)
+		l.recentText[i].Store(nil)
 	}
 	l.mu.Unlock()
 	l.settings[forScripts].Reset()

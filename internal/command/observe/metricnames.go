@@ -30,6 +30,7 @@ var metricNames = []struct{ field, name string }{
 	{"mem_clients_normal", "mem_clients_normal"},
 	{"mem_clients_slaves", "mem_clients_slaves"},
 	{"mem_go_heap", "skein_go_heap_bytes"},
+	{"mem_go_goroutines", "skein_go_goroutines"},
 	{"mem_go_total", "skein_go_total_bytes"},
 	{"lazyfree_pending_objects", "lazyfree_pending_objects"},
 	{"loading", "loading_dump_file"},

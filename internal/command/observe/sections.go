@@ -222,6 +222,7 @@ func (ob *Observer) memory(s *stats.Set) {
 	s.Gauge("mem_aof_buffer", stats.Bytes(u.buffers.AOF), "Memory of the append-only file's write buffer.")
 	s.Text("mem_allocator", "skein-"+ob.o.Build)
 	s.Gauge("mem_go_heap", stats.Bytes(u.goHeap), "Live memory of Go's heap.")
+	s.Gauge("mem_go_goroutines", stats.Int(runtime.NumGoroutine()), "Goroutines of the process.")
 	s.Gauge("mem_go_total", stats.Bytes(u.goTotal), "Memory that Go's runtime has from the system.")
 }
 

@@ -160,6 +160,7 @@ func (c *Client) start(o *options) {
 			if t.ofLength[len(p)]++; t.ofLength[len(p)] == 1 {
 				i, _ := slices.BinarySearch(t.lengths, len(p))
 				t.lengths = slices.Insert(t.lengths, i, len(p))
+				t.broadcasts.Store(true)
 			}
 		}
 		t.prefixes[p][c] = struct{}{}
@@ -190,6 +191,7 @@ func (c *Client) Stop() {
 			delete(t.ofLength, len(p))
 			i, _ := slices.BinarySearch(t.lengths, len(p))
 			t.lengths = slices.Delete(t.lengths, i, i+1)
+			t.broadcasts.Store(len(t.lengths) > 0)
 		}
 	}
 	c.options.Store(nil)

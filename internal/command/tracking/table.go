@@ -36,12 +36,13 @@ type Host interface {
 // clients that have gone or have stopped tracking are skipped, and Tick removes them once they are
 // many. Its locks are leaves, except that a shard may be locked under mu.
 type Table struct {
-	host    Host
-	maxKeys atomic.Int64 // 0: no limit
-	keys    atomic.Int64 // in the table
-	items   atomic.Int64 // pairs of a key and a client
-	names   atomic.Int64 // bytes of the keys
-	shards  [shards]shard
+	host       Host
+	broadcasts atomic.Bool  // prefixes is not empty
+	maxKeys    atomic.Int64 // 0: no limit
+	keys       atomic.Int64 // in the table
+	items      atomic.Int64 // pairs of a key and a client
+	names      atomic.Int64 // bytes of the keys
+	shards     [shards]shard
 
 	mu       sync.RWMutex
 	clients  map[int64]*Client               // those that use tracking, by id
@@ -156,11 +157,7 @@ func (t *Table) tell(writer *Client, ids []int64, key []byte) {
 }
 
 // Broadcasts reports whether some client hears of every change under a prefix.
-func (t *Table) Broadcasts() bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return len(t.lengths) > 0
-}
+func (t *Table) Broadcasts() bool { return t.broadcasts.Load() }
 
 // Broadcast is TellReaders for the clients that hear of every change under a prefix. They
 // get one message for each prefix, with all keys that a command or a transaction has

@@ -2,6 +2,7 @@
 package watch
 
 import (
+	"hash/maphash"
 	"sync"
 	"sync/atomic"
 )
@@ -15,6 +16,11 @@ type Key struct {
 // Table records which connections watch which keys. Its lock is a leaf.
 type Table struct {
 	setActive func(on bool)
+
+	// filter counts the watched keys by the hash of their names, so that a write to another key seldom
+	// takes the lock. A key is counted under its slot's lock.
+	filter [4096]atomic.Int32
+	seed   maphash.Seed
 
 	mu   sync.Mutex
 	keys map[Key]map[*Watcher]bool // whether the key had expired when it was watched
@@ -46,8 +52,10 @@ func (w *Watcher) MemUsed() int64 { return w.bytes.Load() }
 
 // Init prepares an empty table. setActive is told whether any key is watched.
 func (t *Table) Init(setActive func(on bool)) {
-	t.keys, t.setActive = map[Key]map[*Watcher]bool{}, setActive
+	t.keys, t.setActive, t.seed = map[Key]map[*Watcher]bool{}, setActive, maphash.MakeSeed()
 }
+
+func (t *Table) count(hash uint64) *atomic.Int32 { return &t.filter[hash%uint64(len(t.filter))] }
 
 // Len returns the number of watched keys.
 func (t *Table) Len() int {
@@ -62,6 +70,7 @@ func (t *Table) Add(w *Watcher, key Key, expired bool) {
 	defer t.mu.Unlock()
 	if t.keys[key] == nil {
 		t.keys[key] = map[*Watcher]bool{}
+		t.count(maphash.String(t.seed, key.Name)).Add(1)
 	}
 	if _, again := t.keys[key][w]; !again {
 		w.keys = append(w.keys, key)
@@ -82,6 +91,7 @@ func (t *Table) Remove(w *Watcher) {
 	for _, key := range w.keys {
 		if delete(t.keys[key], w); len(t.keys[key]) == 0 {
 			delete(t.keys, key)
+			t.count(maphash.String(t.seed, key.Name)).Add(-1)
 		}
 	}
 	if len(t.keys) == 0 {
@@ -96,6 +106,9 @@ func (t *Table) Remove(w *Watcher) {
 // Touch marks all watchers of a changed key. It does not count as a change when a
 // key is deleted that had expired before it was watched.
 func (t *Table) Touch(db int, name []byte, event string) {
+	if t.count(maphash.Bytes(t.seed, name)).Load() == 0 {
+		return
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	watchers := t.keys[Key{db, string(name)}]
