@@ -23,10 +23,16 @@ const (
 	EventTypeChanged = "type_changed"
 )
 
+// EventReleased is the change that XNACK makes. It wakes blocked clients, and is not published.
+const EventReleased = "xnack"
+
 // OnlyEvent reports whether ch is one of those.
 func (ch *Change) OnlyEvent() bool {
 	return ch.Event == EventMiss || ch.Event == EventOverwritten || ch.Event == EventTypeChanged
 }
+
+// Published reports whether subscribers get an event for ch.
+func (ch *Change) Published() bool { return ch.Event != "" && ch.Event != EventReleased }
 
 // NoType is the type of a key that did not exist, for Overwrote.
 const NoType = store.TypeID(store.MaxTypes)

@@ -45,3 +45,20 @@ func TestRewriteAsCommandsKeepsPendingEntries(t *testing.T) {
 		}
 	}
 }
+
+// XSETID can leave an idempotent ID beyond the last ID, and in Redis 7.0 also the greatest deleted ID.
+func TestRewriteAsCommandsAfterLoweringTheLastID(t *testing.T) {
+	k := talkTo(t, "--appendonly", "yes", "--aof-use-rdb-preamble", "no")
+	k.is("XADD s IDMP p i * f v", "-0")
+	k.is("XTRIM s MAXLEN 0", ":1")
+	k.ok("XSETID s 1-1")
+	const lowered = "\x13\x00\x00\x01\x01\x00\x00\x05\x01\x01\x00\n\x00 Y\xb4\xb7\x00ole" // XADD 5-1, XDEL 5-1, XSETID 1-1
+	if got := k.raw(t, "RESTORE", "old", "0", lowered); !strings.Contains(got, "OK") {
+		t.Fatalf("RESTORE: %s", got)
+	}
+	k.becomes("INFO persistence", "aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0")
+	k.is("BGREWRITEAOF", `^\+`)
+	k.becomes("INFO persistence", "aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0")
+	k.ok("DEBUG LOADAOF")
+	k.is("XADD s 1-* f v", "1-2")
+}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/rdb"
 )
 
 // A slot on the move is a RESTORE for each key, so one of a small value allocates nothing.
@@ -49,5 +50,17 @@ func TestTicketsOfCopies(t *testing.T) {
 	}
 	if got := w.ask("RESTORE", "copy", "0", payload, "TICKET", "9").Text(); got != command.ErrSyntax {
 		t.Errorf("RESTORE with a ticket: %s", got)
+	}
+}
+
+// No command can record an empty producer or idempotent ID, so a rewritten append-only file could not.
+func TestRestoreRefusesEmptyIdempotentIDs(t *testing.T) {
+	w := newHarness(t)
+	body := bodyOf(w, "XADD k IDMP producer request * f v")
+	for _, name := range []string{"\x08producer", "\x07request"} {
+		payload := rdb.AppendDumpFooter([]byte(strings.Replace(body, name, "\x00", 1)), 0)
+		if got := w.do("RESTORE", "k2", "0", string(payload)); got != "-ERR Bad data format" {
+			t.Errorf("RESTORE without %q: %s", name, got)
+		}
 	}
 }

@@ -144,7 +144,7 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 				changed = append(changed, ch.Key)
 			}
 		}
-		if in&interestNotify != 0 && ch.Event != "" {
+		if in&interestNotify != 0 && ch.Published() {
 			e.notifyEvent(by, ch)
 		}
 	}

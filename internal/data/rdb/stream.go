@@ -171,6 +171,9 @@ func readIdempotence(s *source, st *Stream, keep bool) {
 		producer := bytes.Clone(s.str())
 		for m := s.length(); m > 0 && s.err == nil; m-- {
 			r := StreamRequest{producer, bytes.Clone(s.str()), s.id()}
+			if s.err == nil && (len(r.Producer) == 0 || len(r.IID) == 0) {
+				s.corrupt("an empty producer or idempotent ID")
+			}
 			if keep {
 				st.Requests = append(st.Requests, r)
 			}

@@ -274,10 +274,8 @@ func xadd(c *command.Ctx) {
 		last = streamAt(o).Last()
 		if producer != nil {
 			if first, is := duplicate(c, streamAt(o), producer, iid, t.id); is {
-				countDuplicate(o)
 				replyStreamID(c, first)
-				c.Dirty++
-				t.propagateAdd(c, first, pairs)
+				recordDuplicate(c, o, &t, first, pairs)
 				return
 			}
 		}
@@ -330,7 +328,7 @@ func xadd(c *command.Ctx) {
 	}
 }
 
-// propagateAdd writes XADD to the log without its trimming.
+// propagateAdd writes XADD to the log without its trimming. The zero ID stands for "*".
 func (t *trimArgs) propagateAdd(c *command.Ctx, id ds.StreamID, pairs [][]byte) {
 	if !c.LogOn {
 		return
@@ -343,7 +341,11 @@ func (t *trimArgs) propagateAdd(c *command.Ctx, id ds.StreamID, pairs [][]byte) 
 	} else if r.producer != nil {
 		argv = append(argv, []byte("IDMPAUTO"), r.producer)
 	}
-	c.Propagate(append(append(argv, id.Append(text[:0])), pairs...)...)
+	idArg := append(text[:0], '*')
+	if id != (ds.StreamID{}) {
+		idArg = id.Append(text[:0])
+	}
+	c.Propagate(append(append(argv, idArg), pairs...)...)
 }
 
 func xtrim(c *command.Ctx) {

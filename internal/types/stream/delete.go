@@ -333,7 +333,7 @@ func xnack(c *command.Ctx) {
 	}
 	if n > 0 {
 		o.SetLayout(treeReleased)
-		c.Changed(1, "")
+		c.Changed(1, command.EventReleased)
 	}
 	c.Int(n)
 }

@@ -85,21 +85,36 @@ func firstEntry(c *command.Ctx, m ds.Idempotence, producer, iid []byte) (id ds.S
 
 // duplicate reports whether XADD repeats a request, and returns the entry of the first one. A replica
 // follows its primary's decision: Redis passes a duplicate on with "*", and Skein with the first ID.
+// The ID is zero if only the primary knows it.
 func duplicate(c *command.Ctx, s ds.Stream, producer, iid []byte, spec idSpec) (id ds.StreamID, is bool) {
 	m := s.Idempotence()
-	if c.Expire == command.ExpireIgnore {
-		return spec.id, spec.kind == idAuto || !s.Last().Less(spec.id)
+	switch {
+	case c.Expire != command.ExpireIgnore:
+		return firstEntry(c, m, producer, iid)
+	case spec.kind == idAuto:
+		id, _ = m.Find(producer, iid)
+		return id, true
 	}
-	return firstEntry(c, m, producer, iid)
+	return spec.id, !s.Last().Less(spec.id)
 }
 
-// countDuplicate counts a repeated request in the stream that o is on.
-func countDuplicate(o *store.Obj) {
-	m := streamAt(o).Idempotence()
+// recordDuplicate counts a repeated request in the stream that o is on, and passes it on in a form
+// that adds no entry.
+func recordDuplicate(c *command.Ctx, o *store.Obj, t *trimArgs, first ds.StreamID, pairs [][]byte) {
+	s := streamAt(o)
+	m := s.Idempotence()
 	info := m.Info()
+	if c.Expire != command.ExpireIgnore && first.Ms < forgetBefore(c, m)+idmpGraceMs {
+		return // a Redis replica may have forgotten the first request, and would report an error
+	}
 	info.Duplicates++
 	m.SetInfo(info)
 	usesIdempotence(o)
+	c.Dirty++
+	if s.Last().Less(first) { // XSETID has gone back, so a replica would take the ID for a new one
+		first = ds.StreamID{}
+	}
+	t.propagateAdd(c, first, pairs)
 }
 
 // remember records the idempotent ID of an entry in the stream that o is on.

@@ -2,6 +2,7 @@ package stream
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -17,16 +18,17 @@ func rewriteID(id rdb.StreamID) []byte { return fmt.Appendf(nil, "%d-%d", id.Ms,
 // for an entry that exists. The same holds for idempotent IDs. So each of these gets a placeholder,
 // which is removed at the end.
 func rewrite(w *rdb.CommandWriter, key []byte, st *rdb.Stream) {
+	st = withinLimits(st)
 	var waiting, gone []rdb.StreamID // pending IDs that are yet to come; those that got a placeholder
 	for i := range st.Groups {
 		for _, p := range st.Groups[i].Pending {
-			if !st.Last.Less(p.ID) && p.ID != (rdb.StreamID{}) {
+			if canExist(st, p.ID) {
 				waiting = append(waiting, p.ID)
 			}
 		}
 	}
 	for _, r := range st.Requests {
-		if !st.Last.Less(r.Entry) && r.Entry != (rdb.StreamID{}) {
+		if canExist(st, r.Entry) {
 			waiting = append(waiting, r.Entry)
 		}
 	}
@@ -78,6 +80,23 @@ func rewrite(w *rdb.CommandWriter, key []byte, st *rdb.Stream) {
 	setID(st.Added)
 }
 
+// withinLimits returns st with totals that XSETID accepts. Redis 7.0 lets the last ID go below the
+// greatest deleted one, and a payload may hold any number of added entries.
+func withinLimits(st *rdb.Stream) *rdb.Stream {
+	within := *st
+	if st.Last.Less(st.MaxDeleted) {
+		within.MaxDeleted = st.Last
+	}
+	within.Added = min(max(st.Added, st.Length), math.MaxInt64)
+	return &within
+}
+
+// canExist reports whether the stream can have an entry with this ID. After XSETID has lowered the last
+// ID, pending entries and idempotent IDs may lie beyond it; no commands can recreate those.
+func canExist(st *rdb.Stream, id rdb.StreamID) bool {
+	return !st.Last.Less(id) && id != (rdb.StreamID{})
+}
+
 // rewriteGroups writes the consumer groups of a stream.
 func rewriteGroups(w *rdb.CommandWriter, key []byte, st *rdb.Stream) {
 	for i := range st.Groups {
@@ -90,12 +109,12 @@ func rewriteGroups(w *rdb.CommandWriter, key []byte, st *rdb.Stream) {
 			}
 			owns[p.Consumer] = true
 			w.Put([]byte("XCLAIM"), key, g.Name, g.Consumers[p.Consumer].Name, []byte("0"), rewriteID(p.ID), []byte("TIME"), strconv.AppendInt(nil, p.DeliveredMs, 10),
-				[]byte("RETRYCOUNT"), strconv.AppendUint(nil, p.Deliveries, 10), []byte("JUSTID"), []byte("FORCE"))
+				[]byte("RETRYCOUNT"), appendUint(nil, min(p.Deliveries, math.MaxInt64)), []byte("JUSTID"), []byte("FORCE"))
 		}
 		for _, k := range g.Released {
 			p := &g.Pending[k]
 			w.Put([]byte("XNACK"), key, g.Name, []byte("FAIL"), []byte("IDS"), []byte("1"), rewriteID(p.ID),
-				[]byte("RETRYCOUNT"), appendUint(nil, p.Deliveries), []byte("FORCE"))
+				[]byte("RETRYCOUNT"), appendUint(nil, min(p.Deliveries, math.MaxInt64)), []byte("FORCE"))
 		}
 		for j := range g.Consumers {
 			if !owns[j] {
@@ -111,7 +130,9 @@ func rewriteIdempotence(w *rdb.CommandWriter, key []byte, st *rdb.Stream) {
 		w.Put([]byte("XCFGSET"), key, []byte("IDMP-DURATION"), appendUint(nil, st.Idmp.Duration), []byte("IDMP-MAXSIZE"), appendUint(nil, st.Idmp.MaxSize))
 	}
 	for _, r := range st.Requests {
-		w.Put([]byte("XIDMPRECORD"), key, r.Producer, r.IID, rewriteID(r.Entry))
+		if canExist(st, r.Entry) {
+			w.Put([]byte("XIDMPRECORD"), key, r.Producer, r.IID, rewriteID(r.Entry))
+		}
 	}
 }
 
