@@ -54,7 +54,7 @@ func (s *Server) open(nc *netio.Conn) netio.Handler {
 		s.logInByCertificate(session, nc.TLSState())
 	}
 	if s.env.Watch != nil {
-		session.Watched()
+		session.Intercept()
 	}
 	return session
 }

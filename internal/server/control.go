@@ -122,13 +122,15 @@ func (s *Server) simulatedSpool() (repl.Spool, error) {
 // that Env.Watch does not see.
 func (s *Server) DialUnrestricted() (net.Conn, error) { return s.net.Dial(true) }
 
-// watch passes a command on to Env.Watch.
-func (s *Server) watch(spec *command.Spec, argv [][]byte) string {
+// interceptor makes an engine.Interceptor of Env.Watch.
+type interceptor func(name string, args []string) (refuse string)
+
+func (watch interceptor) Intercept(spec *command.Spec, argv [][]byte) string {
 	words := make([]string, len(argv))
 	for i, a := range argv {
 		words[i] = string(a)
 	}
-	return s.env.Watch(strings.Split(spec.Full, "|")[0], words)
+	return watch(strings.Split(spec.Full, "|")[0], words)
 }
 
 // insider is the account of the program that the node is in.

@@ -25,7 +25,6 @@ func (s *Server) newRepl() {
 		o.Cluster = replCluster{s}
 	}
 	s.repl = repl.New(o)
-	s.engine.Replicas = s.repl.Replicas
 	c.OnChanges(func([]config.Change) error { s.repl.ForgetSlow(); return nil }, "client-output-buffer-limit", "repl-write-floor")
 	c.OnChanges(func([]config.Change) error { s.repl.Refresh(); return nil },
 		"min-replicas-to-write", "min-replicas-max-lag", "replica-read-only", "replica-serve-stale-data", "repl-backlog-size", "client-output-buffer-limit")

@@ -213,21 +213,15 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.engine = engine.New(engine.Options{Asleep: asleep, Store: s.store, Env: s.cmdEnv, Log: log, Auth: s.acl, Slow: s.observer.Recorder(), Clock: env.Clock, Nodes: env.Nodes})
 	s.engine.BeginLoad() // until Run has looked for data on disk
 	s.observer.Attach(s.engine)
-	if env.Watch != nil {
-		s.engine.Watch = s.watch
-	}
 	s.net = netio.New(s.netOptions())
 	s.listeners = network.NewListeners(cfg, log, s.tls, s.net)
 	s.memory.Attach(s.engine, s.net)
 	s.newDataset()
 	s.newRepl()
 	s.saver = persist.New(persist.Options{Data: s.data, Config: cfg, Log: log, FS: s.files(), Now: env.Clock.Now})
-	s.engine.Flushed, s.engine.Buffers = s.saver.Flushed, s.net.Held
-	s.engine.SlowScript = s.slowScript
 	s.durability = durability.New(durability.Options{Config: cfg, Log: log, FS: s.files(), Clock: env.Clock, Engine: s.engine, Changes: s.changes, Ack: &s.ack})
 	s.newAOF()
 	s.ack.Engine, s.ack.AOF, s.ack.Repl = s.engine, s.aof, s.repl
-	s.ack.Install()
 	if cfg.ClusterEnabled.Get() {
 		if err := s.newBus(); err != nil {
 			return nil, err
@@ -253,7 +247,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	}
 	s.acl.OnLimited(s.engine.SetLimited)
 	s.evict = s.memory.NewEvictor()
-	s.engine.Evict = s.evict.Run
+	s.engine.Hooks = s.hooks()
 	s.followConfig()
 	return s, nil
 }
@@ -507,7 +501,7 @@ func (s *Server) watchScripts(ctx context.Context) {
 			return
 		case <-t.C:
 		}
-		busy := s.scriptBusy()
+		busy := s.engine.ScriptBusy()
 		if busy && !s.engine.Gate(engine.GateBusy) {
 			s.Log.Warn(fmt.Sprintf("Slow script detected: still in execution after %d milliseconds. SCRIPT KILL or FUNCTION KILL ends it, unless it has written.", s.Config.BusyReplyThreshold.Get()))
 		}

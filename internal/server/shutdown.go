@@ -42,7 +42,7 @@ const ackPoll = 10 * time.Millisecond
 // called if the shutdown fails and the node goes on. Only one runs at a time: if one is
 // already under way, shutdown returns true, and failed waits for the outcome of that one.
 func (s *Server) shutdown(how admin.Shutdown, failed func()) (again bool) {
-	if how.NoSave && s.scriptBusy() && s.Exit != nil {
+	if how.NoSave && s.engine.ScriptBusy() && s.Exit != nil {
 		// Whatever waits for this script would wait for ever. Nobody sees its half-done
 		// work: its keys are locked, and its effects enter the log only when it ends.
 		s.Log.Warn("A script is still running at shutdown. It is aborted, and its writes are discarded")
@@ -244,15 +244,6 @@ func (s *Server) saveForExit(how admin.Shutdown) error {
 	return nil
 }
 
-// scriptBusy reports whether a script has run for longer than busy-reply-threshold.
-func (s *Server) scriptBusy() bool { return s.slowScript(false) }
-
-// slowScript is the engine's SlowScript.
-func (s *Server) slowScript(keyless bool) bool {
-	threshold := s.Config.BusyReplyThreshold.Get()
-	return threshold > 0 && s.functions.Slow(s.engine.Elapsed(), threshold, keyless)
-}
-
 // endScripts waits until all running commands have ended, which closes over. It ends
 // scripts that take too long, except for those that have written something.
 func (s *Server) endScripts(over <-chan struct{}) {
@@ -262,7 +253,7 @@ func (s *Server) endScripts(over <-chan struct{}) {
 			return
 		case <-time.After(cronEvery):
 		}
-		if s.scriptBusy() && !s.functions.KillOldest() && !told {
+		if s.engine.ScriptBusy() && !s.functions.KillOldest() && !told {
 			told = true
 			s.Log.Warn("Waiting for a script that has written. SHUTDOWN NOSAVE aborts the script and discards its writes.")
 		}

@@ -41,7 +41,6 @@ func (s *Server) newMover() {
 	})
 	s.data.SlotImports = slotImportSection{s.mover}
 	s.data.SlotTask = slotTaskSection{s.mover}
-	s.engine.IsInternalSecret = s.bus.IsSecret
 }
 
 // millis converts a directive that may be as large as an int64 allows.

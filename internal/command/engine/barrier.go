@@ -78,7 +78,7 @@ func (e *Engine) awaitUnlessBusy(over <-chan struct{}) bool {
 
 const busyPoll = 20 * time.Millisecond
 
-func (e *Engine) ScriptBusy() bool { return e.SlowScript != nil && e.SlowScript(false) }
+func (e *Engine) ScriptBusy() bool { return e.Watchdog != nil && e.Watchdog.SlowScript(false) }
 
 // excludesScripts reports whether the planned command needs the lock for undeclared keys.
 // Scripts that use such keys do. So do commands that must not start while such a script is

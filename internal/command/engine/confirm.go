@@ -92,7 +92,7 @@ func (s *Session) awaitConfirmed(wrote bool) bool {
 		return true
 	}
 	// The deletion of an expired key needs no minimum of replicas: any successor would repeat it.
-	if !s.e.AwaitConfirmed(wrote && s.touched&command.Write != 0) {
+	if !s.e.Ack.AwaitReplicas(wrote && s.touched&command.Write != 0) {
 		return false
 	}
 	if s.touched&(command.Global|command.Write) == command.Global|command.Write {
@@ -173,14 +173,14 @@ func (e *Engine) post(flush bool, notices ...notice) *mail {
 	return o.next
 }
 
-// sendMail empties the outbox. When the server stops, AwaitConfirmed fails, which ends it.
+// sendMail empties the outbox. When the server stops, AwaitReplicas fails, which ends it.
 func (e *Engine) sendMail() {
 	for m := e.outbox.take(); m != nil; m = e.outbox.take() {
 		if m.flush {
 			e.Store.Lock(0)
 			e.Store.Unlock(0)
 		}
-		ok := (e.EndTurn == nil || e.EndTurn(nil, false)) && e.AwaitConfirmed(false)
+		ok := e.Ack.AwaitLocal(nil, false) && e.Ack.AwaitReplicas(false)
 		era := e.era.Load()
 		for _, n := range m.notices {
 			if ok && n.era == era {

@@ -25,12 +25,14 @@ type replicaSet struct {
 func safeLab(t *testing.T) (*lab, *replicaSet) {
 	l, r := newLab(t), &replicaSet{}
 	r.changed.L = &r.mu
-	l.AwaitConfirmed = r.await
+	l.Ack = r
 	l.SetView(&route.View{Safe: true})
 	return l, r
 }
 
-func (r *replicaSet) await(write bool) bool {
+func (r *replicaSet) AwaitLocal(*engine.Session, bool) bool { return true }
+
+func (r *replicaSet) AwaitReplicas(write bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.waiting++

@@ -9,7 +9,8 @@
 // add commands: clientcmd, acl, function, admin, observe and the value types.
 //
 // engine opens no sockets (netio does, behind Conn), writes no files and knows nothing of
-// replication: it appends effects to a Log and asks a route.Router where slots are.
+// replication: it appends effects to a Log and asks a route.Router where slots are. Its other calls
+// to the packages above it go through the interfaces in hooks.go.
 //
 // Read engine.go, session.go, run.go, admit.go, gates.go, after.go, multi.go, barrier.go, block.go,
 // waiters.go, messages.go, push.go, confirm.go.
@@ -53,7 +54,7 @@ type Log interface {
 	Append(db, last int, cmds []byte) (end int64)
 }
 
-// Engine is what the sessions of one server share.
+// Engine is the state that the sessions of one server share.
 type Engine struct {
 	Store *store.Store
 	Table *command.Table
@@ -62,8 +63,8 @@ type Engine struct {
 	Stats *Stats
 	Now   func() int64 // Unix milliseconds; durations are measured with Clock
 
-	// Clock is the time of keys and clients, Nodes the time between nodes: links, time-outs,
-	// elections. They are the same but in tests that skip the second.
+	// Clock times keys and clients. Nodes times what happens between nodes: links, timeouts and
+	// elections. They differ only in tests that move Clock alone.
 	Clock, Nodes *moment.Clock
 
 	// The shared state of features that have packages of their own.
@@ -74,95 +75,63 @@ type Engine struct {
 	Hot      hotkeys.Sampler
 	Costs    atomic.Pointer[hotkeys.Costs] // nil unless HOTKEYS START is in effect
 
-	plans      planPool
-	bigReplies replyPool
-	held       atomic.Int64 // bytes of sessions, see HeldBySessions
-	view       atomic.Pointer[route.View]
-	gates      atomic.Uint32
-	scripts    atomic.Int32 // scripts that run now, or are about to
-	// AnyInScripts lets scripts call commands that are forbidden there, for tests (DEBUG).
+	plans      planPool                   // buffers for planning a batch, shared by the sessions
+	bigReplies replyPool                  // reply buffers that are too big for a session to keep
+	held       atomic.Int64               // memory of all sessions in bytes; see HeldBySessions
+	view       atomic.Pointer[route.View] // the node's role and the owners of the slots
+	gates      atomic.Uint32              // states in which commands are refused (gates.go)
+	scripts    atomic.Int32               // number of scripts that are running or about to start
+	// AnyInScripts lets scripts call commands that are forbidden there. DEBUG sets it, for tests.
 	AnyInScripts atomic.Bool
-	interest     atomic.Uint32 // who wants to hear of changed keys (after.go)
-	notify       atomic.Uint32 // which keyspace events are published (notify.go)
+	interest     atomic.Uint32 // the features that must be told about changed keys (after.go)
+	notify       atomic.Uint32 // the keyspace events that are published (notify.go)
 
-	log       Log
-	logOn     atomic.Bool
-	dirty     atomic.Int64 // changes since the last save
-	misconf   [MisconfSources]atomic.Pointer[string]
-	flushes   atomic.Int64 // calls of FlushLocked
-	flushAlls atomic.Int64 // calls of FLUSHALL
+	log       Log                                    // the change log
+	logOn     atomic.Bool                            // something reads the change log, so changes are appended
+	dirty     atomic.Int64                           // changes since the last save
+	misconf   [MisconfSources]atomic.Pointer[string] // the MISCONF error of each source, nil if it has none
+	flushes   atomic.Int64                           // calls of FlushLocked
+	flushAlls atomic.Int64                           // calls of FLUSHALL
 
-	primaryLinks atomic.Int64
+	primaryLinks atomic.Int64 // sessions that apply a primary's stream
+	expireAt     expirePlace  // where the next cycle of active expiry continues
 
-	expireAt expirePlace
+	Hooks
+	holdAll atomic.Uint32 // the reasons for which replies to reads wait too; see HoldReplies
+	era     atomic.Uint32 // starts at 1; see confirm.go
+	outbox  outbox        // messages that wait until safe writes are confirmed
 
-	// EndTurn, when set, runs after each batch that wrote (after every batch with
-	// HoldReplies), before the replies leave, and waits for what must be durable
-	// first. If it returns false, nobody knows what will become of what the
-	// batch did, so the replies are dropped and the connection is closed. s is nil if messages
-	// wait, and not a batch. Set it before the first session.
-	EndTurn func(s *Session, wrote bool) bool
-	// AwaitConfirmed waits until no failover can lose what is in the data now, and returns false
-	// if that cannot be found out. After a client's write it also returns false if too few
-	// replicas have it. Set it before the first View with Safe.
-	AwaitConfirmed func(write bool) bool
-	era            atomic.Uint32 // from 1 (confirm.go)
-	outbox         outbox
-	// Buffers returns the bytes of all connections' buffers. Set it before LimitClients.
-	Buffers     func() int64
-	clientLimit atomic.Int64 // see LimitClients
-	uncrowd     atomic.Int64 // nanos before which crowded does not look again
-
-	// Flushed, when set, runs after a client's FLUSHALL, without locks, before the reply
-	// leaves. Set it before the first session.
-	Flushed func()
-	holdAll atomic.Uint32 // HoldReplies
+	clientLimit atomic.Int64 // maxmemory-clients in bytes, 0 for none; see LimitClients
+	uncrowd     atomic.Int64 // time in nanos before which clientLimit is not checked again
 
 	Auth     Authenticator
-	clients  clients
-	rules    atomic.Uint32 // version of users and functions (rights.go)
-	busy     func() bool   // whether commands give up waiting for a script
-	limited  atomic.Bool   // some user may do less than everything
-	waiters  waiters
-	monitors monitor.Feed
-	pause    pauseState
-	freezes  freezes
-	keyless  keylessWriters
-	plain    plainWaits
-	stall    sync.Mutex // held while GateStall is closed
-	lost     route.Lost
+	clients  clients        // all sessions
+	rules    atomic.Uint32  // raised when users or functions change (rights.go)
+	busy     func() bool    // reports whether a command must stop waiting for a script and reply BUSY
+	limited  atomic.Bool    // at least one user has restricted rights
+	waiters  waiters        // blocked sessions, by key
+	monitors monitor.Feed   // sessions that have sent MONITOR
+	pause    pauseState     // CLIENT PAUSE, and the pauses of failovers and shutdowns
+	freezes  freezes        // slots whose writes are paused for a migration
+	keyless  keylessWriters // running writes that hold no slot lock (barrier.go)
+	plain    plainWaits     // see plainwait.go
+	stall    sync.Mutex     // held while GateStall is set
+	lost     route.Lost     // when this node lost each slot
 	slowlog  SlowLog
 
-	volume   atomic.Pointer[volume]
-	redirect atomic.Pointer[string] // reply that sends clients to the primary, nil: none
+	volume   atomic.Pointer[volume] // the size thresholds of COMMANDLOG
+	redirect atomic.Pointer[string] // the reply that sends clients to the primary, nil if there is none
 
-	localKeys localKeys
-	slotStats slotStats
-	// Replicas, when set, returns the number of replicas that are sent the log.
-	Replicas func() int
-	// IsInternalSecret checks the password of an internal connection; nil outside a cluster.
-	IsInternalSecret func(password []byte) bool
-	Trims            TrimStats
+	localKeys localKeys // keys that clients have given an expiry on a writable replica
+	slotStats slotStats // counters of CLUSTER SLOT-STATS
+	Trims     TrimStats
 
 	exec      *command.Spec // EXEC
-	start     time.Time
-	fastClock bool         // Now reads the system's clock
-	wallBase  atomic.Int64 // Unix nanoseconds at start, as the clock is set now
-	gauge     moment.Gauge // for the stopwatches of sessions
-	lastID    atomic.Int64
-
-	// Watch is told of the commands of watched sessions before they run, without locks. If it
-	// returns a text, that is the command's error reply. Set it before the first session.
-	Watch func(spec *command.Spec, argv [][]byte) (refuse string)
-
-	// SlowScript, when set, reports whether a script has been running for longer than
-	// busy-reply-threshold. GateBusy says the same, up to a tick of the cron later. With
-	// keyless only those count whose call names no keys.
-	SlowScript func(keyless bool) bool
-
-	// Evict, when set, frees memory down to maxmemory and opens or closes GateOOM. It is
-	// called without locks. It returns how many more bytes the data may take.
-	Evict func() (room int64)
+	start     time.Time     // when the engine was made; nanos counts from here
+	fastClock bool          // Now is computed from nanos and wallBase
+	wallBase  atomic.Int64  // Unix nanoseconds of start, by the present setting of the wall clock
+	gauge     moment.Gauge  // calibrates the stopwatches of sessions
+	lastID    atomic.Int64  // the newest client ID
 }
 
 // nanos reads the monotonic clock, at half the cost of time.Now.
@@ -207,9 +176,9 @@ func (e *Engine) SyncClock() {
 func (s *Session) evict() {
 	e := s.e
 	s.ceiling = 0
-	if e.Evict != nil && e.gates.Load()&(GatePauseAll|GatePauseWrite) == 0 {
+	if e.Evictor != nil && e.gates.Load()&(GatePauseAll|GatePauseWrite) == 0 {
 		// Only a part of the room counts, because buffers and holes grow too.
-		before, room := e.Store.Heap.Booked(), e.Evict()
+		before, room := e.Store.Heap.Booked(), e.Evictor.Run()
 		if room > 0 {
 			s.ceiling = min(before, e.Store.Heap.Booked()) + min(room, max(room/64, 64<<10))
 		}
@@ -329,7 +298,7 @@ func New(o Options) *Engine {
 		e.SyncClock()
 	}
 	e.view.Store(&route.View{})
-	e.busy = func() bool { return e.Gate(GateBusy) && (e.SlowScript == nil || e.SlowScript(false)) }
+	e.busy = func() bool { return e.Gate(GateBusy) && (e.Watchdog == nil || e.Watchdog.SlowScript(false)) }
 	e.Env.Busy = e.busy
 	e.era.Store(1)
 	if o.Asleep == nil {
@@ -376,7 +345,7 @@ func (e *Engine) Propagate(db int, cmds []byte) {
 // HoldForDisk is a reason for HoldReplies: what a batch has read may not be on the disk yet.
 const HoldForDisk uint32 = 1
 
-// HoldReplies makes EndTurn run even after batches that wrote nothing, for one of the reasons.
+// HoldReplies makes batches that only read wait for Acknowledger.AwaitLocal too, for the given reason.
 func (e *Engine) HoldReplies(why uint32, on bool) {
 	if on {
 		e.holdAll.Or(why)

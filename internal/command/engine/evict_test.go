@@ -35,7 +35,7 @@ func TestEvictionKeepsTheLimit(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			e, s := benchEngine(t, 0)
 			v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings { return tt.set }}
-			e.Evict = v.Run
+			e.Evictor = v
 			e.SetGate(engine.GateCheckOOM, true)
 			val := make([]byte, 1000)
 			for i := range 5000 {
@@ -172,7 +172,7 @@ func TestEvictionPool(t *testing.T) {
 func TestCrowdedClientIsClosedAtOnce(t *testing.T) {
 	l := newLab(t)
 	l.Log = slog.New(slog.DiscardHandler)
-	l.Buffers = func() int64 { return 0 }
+	l.Node = fakeNode{}
 	l.LimitClients(100_000)
 	small, big := l.dial(), l.dial()
 	big.do("MULTI")

@@ -67,7 +67,7 @@ func (e *Engine) LimitClients(limit int64) {
 // hand, but they count replicas too; so if it finds nobody to close, it rests for a moment.
 func (e *Engine) crowded() {
 	limit := e.clientLimit.Load()
-	if limit == 0 || e.held.Load()+e.Buffers() <= limit || e.nanos() < e.uncrowd.Load() {
+	if limit == 0 || e.held.Load()+e.Node.ConnectionBytes() <= limit || e.nanos() < e.uncrowd.Load() {
 		return
 	}
 	if e.EvictClients(limit) == 0 {

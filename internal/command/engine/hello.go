@@ -56,8 +56,8 @@ func (s *Session) setLogin(user string, acc Account, internal uint32) {
 	s.publishState()
 }
 
-// Watched makes Engine.Watch see the session's commands. Call it before the first.
-func (s *Session) Watched() {
+// Intercept makes Hooks.Interceptor see the session's commands. Call it before the first.
+func (s *Session) Intercept() {
 	s.special |= specialWatched
 	s.publishState()
 }

@@ -17,10 +17,14 @@ const (
 
 // logInInternal runs AUTH for InternalUser.
 func (s *Session) logInInternal(c *command.Ctx, secret []byte) {
+	var inCluster, ok bool
+	if s.e.Node != nil {
+		inCluster, ok = s.e.Node.CheckInternalSecret(secret)
+	}
 	switch {
-	case s.e.IsInternalSecret == nil:
+	case !inCluster:
 		c.Error(errInternalStandalone)
-	case !s.e.IsInternalSecret(secret):
+	case !ok:
 		s.e.Stats.DeniedAuth.Add(1)
 		c.Error(errInternalPassword)
 	case s.multi.running: // the rest of the transaction was admitted with a user's rights

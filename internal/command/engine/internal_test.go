@@ -22,7 +22,7 @@ func TestInternalConnection(t *testing.T) {
 		}
 	}
 	logIn("right", "-ERR^Cannot^authenticate^as^an^internal^connection^on^non-cluster^instances")
-	l.IsInternalSecret = func(p []byte) bool { return string(p) == "right" }
+	l.Node = fakeNode{secret: "right"}
 	logIn("secret", "-WRONGPASS^invalid^internal^password")
 	c.is("PING", "-NOAUTH^Authentication^required.")
 	logIn("right", "+OK")

@@ -41,8 +41,8 @@ func flushRun(c *command.Ctx) {
 	if c.Spec.Name == "flushall" {
 		db = -1
 		s.e.flushAlls.Add(1)
-		if s.e.Flushed != nil && !s.IsPrimary() {
-			s.multi.later = append(s.multi.later, s.e.Flushed)
+		if s.e.Node != nil && !s.IsPrimary() {
+			s.multi.later = append(s.multi.later, s.e.Node.Flushed)
 		}
 	}
 	var n int
@@ -69,8 +69,8 @@ func (e *Engine) FlushAll() {
 		e.log.Append(0, 0, []byte("*1\r\n$8\r\nFLUSHALL\r\n"))
 	}
 	e.Store.UnlockGlobal()
-	if e.Flushed != nil {
-		e.Flushed()
+	if e.Node != nil {
+		e.Node.Flushed()
 	}
 }
 

@@ -73,7 +73,7 @@ func (s *Session) runSpecial(p *planned) (done bool) {
 		return true
 	}
 	if s.special&specialWatched != 0 {
-		if text := s.e.Watch(p.spec, p.argv); text != "" {
+		if text := s.e.Interceptor.Intercept(p.spec, p.argv); text != "" {
 			s.refuse(p.spec, text)
 			return true
 		}

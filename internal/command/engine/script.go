@@ -444,16 +444,16 @@ func (r *Script) catchUp(firstLock bool) {
 func (s *Session) toldBusy(spec *command.Spec) bool {
 	e := s.e
 	switch {
-	case e.SlowScript == nil:
+	case e.Watchdog == nil:
 		return false
 	case spec.Full == "ping": // while data is loaded it hears LOADING instead
-		return !e.Gate(GateLoading) && e.SlowScript(false)
+		return !e.Gate(GateLoading) && e.Watchdog.SlowScript(false)
 	case s.locksAllLater(spec):
 		return !e.awaitRunning()
 	case len(s.ctx.Keys) == 0 && spec.Flags&command.Global == 0 && spec.UndeclaredKeys == nil && spec != e.exec:
 		return false
 	}
-	return e.Gate(GateBusy) && e.SlowScript(true) // a script that names no keys may be about any
+	return e.Gate(GateBusy) && e.Watchdog.SlowScript(true) // a script that names no keys may be about any
 }
 
 // locksAllLater reports whether the planned command may take any slot lock while it runs, at a

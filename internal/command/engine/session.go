@@ -53,7 +53,7 @@ const (
 	specialMonitor
 	specialTracking
 	specialImport    // brings slots from another node; specialPrimary is set too
-	specialWatched   // Engine.Watch sees the commands
+	specialWatched   // Hooks.Interceptor sees the commands
 	specialReplica   // the peer is a replica: the feed owns the connection's output
 	specialInternal  // logged in with the cluster's internal secret
 	specialFunctions // an import session that may run FUNCTION RESTORE
@@ -67,39 +67,39 @@ type Session struct {
 	ID   int64
 
 	parser  resp.Parser
-	out     resp.Writer
+	out     resp.Writer // replies that have not been sent yet
 	ctx     command.Ctx
-	*plans  // nil except while the session is fed: idle.go
-	argv    [][]byte
+	*plans           // nil except during Feed (idle.go)
+	argv    [][]byte // the arguments of all commands of the batch
 	scratch []byte
-	script  *Script // that of the last script, kept for reuse
-	held    held    // locks of the command that runs
+	script  *Script // the state of the last script, kept for reuse
+	held    held    // the slot locks that the running command holds
 
 	dbIndex    int
-	flags      uint32
-	special    uint32
-	touched    command.Flags // of the commands since the last endBatch
-	era        uint32        // in which these ran, if writes are safe; else 0 (confirm.go)
-	gates      uint32        // under which the running command, transaction or script was admitted
-	closing    bool          // close after the replies are out
-	wrote      bool          // the batch appended to the log
-	asleep     bool          // the engine's lease has lapsed: no slot is served
+	flags      uint32        // the Flag constants
+	special    uint32        // the special constants; 0 on the fast path
+	touched    command.Flags // union of the flags of the commands whose replies are in out
+	era        uint32        // with safe writes, the engine's era when those commands ran; else 0 (confirm.go)
+	gates      uint32        // the engine's gates when the running command, transaction or script was admitted
+	closing    bool          // close the connection after sending the replies
+	wrote      bool          // the batch has appended to the change log
+	asleep     bool          // the node's lease has run out, so no slot is served
 	askingNext bool          // ASKING was the last command
-	bigReply   bool          // the last batch's replies outgrew keepReplies
-	longReply  bool          // ... ownReplies
-	posting    *posting      // nil unless the batch has caused messages that wait
-	input      int64         // bytes of the batch
-	ceiling    int64         // see hasRoom
-	began      int64         // nanos when the command that runs began
-	until      int64         // the whole lease when the batch began
-	LogOffset  int64         // log position after this session's last write
-	flushed    int64         // bytes of replies that are no longer in out
-	counted    int64         // the session's part of Engine.held
+	bigReply   bool          // the last batch's replies were longer than keepReplies
+	longReply  bool          // the last batch's replies were longer than ownReplies
+	posting    *posting      // messages of the batch that wait for confirmation; usually nil
+	input      int64         // size of the batch's requests in bytes
+	ceiling    int64         // heap use below which the batch need not check maxmemory again
+	began      int64         // when the running command began, in nanos
+	until      int64         // the end of the lease, as read when the batch began
+	LogOffset  int64         // offset in the change log after this session's last write
+	flushed    int64         // total bytes of replies that have left out
+	counted    int64         // the bytes that this session has added to Engine.held
 	stopwatch  moment.Stopwatch
-	tally      tally
-	unsampled  int // commands until the next sample for hot
+	tally      tally // statistics that are added to the engine's at the end of the batch
+	unsampled  int   // commands to go until the next sample for Engine.Hot
 
-	// One handle for each feature.
+	// Each feature keeps its state in a type of its own.
 	login      login
 	multi      multiState
 	watcher    watch.Watcher
@@ -110,12 +110,12 @@ type Session struct {
 	debugger   Debugger
 	Link       Link
 
-	answered chan struct{} // see Answered; mostly nil
+	answered chan struct{} // see Answered; usually nil
 
-	// Shared with other goroutines.
-	shown shown
-	kill  atomic.Bool
-	busy  atomic.Bool // a batch runs; see begin
+	// Other goroutines use these too.
+	shown shown       // what CLIENT LIST reports
+	kill  atomic.Bool // the connection has been killed
+	busy  atomic.Bool // a batch is running; see begin
 }
 
 // planned is one command of a batch.
@@ -420,8 +420,8 @@ func (s *Session) Answered() <-chan struct{} {
 // settings demand. If they never will be, it drops them and closes the session. The caller holds no locks.
 func (s *Session) sendReplies() {
 	wrote, ok := s.wrote, true
-	if s.e.EndTurn != nil && (wrote || s.e.holdAll.Load() != 0 && s.touched&(command.ReadOnly|command.Write|command.MayReplicate) != 0) {
-		ok = s.e.EndTurn(s, wrote)
+	if s.e.Ack != nil && (wrote || s.e.holdAll.Load() != 0 && s.touched&(command.ReadOnly|command.Write|command.MayReplicate) != 0) {
+		ok = s.e.Ack.AwaitLocal(s, wrote)
 	}
 	if !ok || s.era != 0 && !s.awaitConfirmed(wrote) {
 		s.out.Buf = s.out.Buf[:0]

@@ -94,8 +94,8 @@ func (s *Session) countSlot(st *[store.Slots]SlotUsage, spec *command.Spec, argv
 	if s.special&(specialReply|specialPrimary) == 0 { // otherwise nobody gets the reply
 		out = s.replied() - mark
 	}
-	if effects > 0 && s.e.Replicas != nil {
-		out += int64(effects) * int64(s.e.Replicas())
+	if effects > 0 && s.e.Node != nil {
+		out += int64(effects) * int64(s.e.Node.Replicas())
 	}
 	u.Out.Add(out)
 }

@@ -13,7 +13,7 @@ import (
 // dialogue gives the same figures on Valkey 8.1 (test/e2e compares).
 func TestSlotUsageCountsBytes(t *testing.T) {
 	l := newLab(t)
-	l.Replicas = func() int { return 2 }
+	l.Node = fakeNode{replicas: 2}
 	l.CountSlots(true)
 	slot := int(hashslot.Slot([]byte("foo")))
 	c, blocked, sub := l.dial(), l.dial(), l.dial()

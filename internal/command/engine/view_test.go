@@ -136,10 +136,7 @@ func TestSlotLostWhileEvicting(t *testing.T) {
 	l := newLab(t)
 	l.SetView(without())
 	l.SetGate(engine.GateCheckOOM, true)
-	l.Evict = func() int64 {
-		l.SetView(without("k"))
-		return 0
-	}
+	l.Evictor = onEvict(func() { l.SetView(without("k")) })
 	l.dial().is("SET k v", "-MOVED^1^127.0.0.1:1")
 }
 

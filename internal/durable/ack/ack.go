@@ -23,8 +23,8 @@ import (
 // still be lost. If a wait fails, the outcome of the write is unknown, and the client gets no
 // success reply.
 //
-// Set the fields and call Install before the node starts. The methods run on the goroutines of
-// sessions, without slot locks.
+// Policy implements engine.Acknowledger. Set the fields before the node starts. The methods run on
+// the goroutines of sessions, without slot locks.
 type Policy struct {
 	Engine *engine.Engine
 	AOF    *aof.AOF
@@ -37,11 +37,6 @@ type Policy struct {
 	// RequireDisk is set while the node promises, for safe writes, that everything it confirms is
 	// on its own disk. It may change at any time.
 	RequireDisk atomic.Bool
-}
-
-// Install makes the engine follow the policy.
-func (p *Policy) Install() {
-	p.Engine.EndTurn, p.Engine.AwaitConfirmed = p.AwaitLocal, p.AwaitReplicas
 }
 
 // AwaitLocal waits for the append-only file, and then slows the writer down if replicas lag. wrote

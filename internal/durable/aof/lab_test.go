@@ -7,6 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/labtest"
 )
@@ -50,7 +51,7 @@ func onNode(n *labtest.Node, fsys disk.FS, dir string, change func(*aof.Settings
 		Pending:  1 << 20,
 	})
 	l.Serve(l.aof.Specs())
-	l.E.EndTurn = l.aof.EndTurn
+	l.E.Ack = localAck(l.aof.EndTurn)
 	return l
 }
 
@@ -119,3 +120,9 @@ func (l *lab) settled() {
 func resting(info string) bool {
 	return strings.Contains(info, "aof_rewrite_in_progress:0\r\n") && strings.Contains(info, "aof_rewrite_scheduled:0\r\n")
 }
+
+// localAck is the engine.Acknowledger of a node without replicas.
+type localAck func(s *engine.Session, wrote bool) bool
+
+func (f localAck) AwaitLocal(s *engine.Session, wrote bool) bool { return f(s, wrote) }
+func (localAck) AwaitReplicas(bool) bool                         { return true }

@@ -111,7 +111,7 @@ func (a *AOF) reached(target int64, strict bool) bool {
 	return a.written.Load() >= target
 }
 
-// EndTurn waits before a client's replies are sent (engine.Engine.EndTurn) until
+// EndTurn waits before a client's replies are sent (see ack.Policy) until
 // everything logged so far is written and, with appendfsync always, synced. With other
 // settings it waits for a running fsync only once that has taken slowSync.
 func (a *AOF) EndTurn(_ *engine.Session, wrote bool) (ok bool) {

@@ -93,7 +93,7 @@ func TestPositionOfALogCutAnywhere(t *testing.T) {
 			had[key{at.ID, at.Offset}] = l.Data()
 		}
 		note()
-		l.E.EndTurn = func(*engine.Session, bool) bool { return true } // so that entries share a #SUM
+		l.E.Ack = nil // so that entries share a #SUM
 		rnd := rand.New(rand.NewPCG(1, 2))
 		for i := range 18 {
 			switch i % 6 {

@@ -467,7 +467,7 @@ func TestFlushIsSavedBeforeItsReply(t *testing.T) {
 		f := labtest.NewDisk()
 		n := start(t, f)
 		n.Set("save", "3600 1")
-		n.E.Flushed = n.Saver.Flushed
+		n.E.Node = savingNode{saver: n.Saver}
 		write(n, 0)
 		if err := background(n); err != nil {
 			t.Fatal(err)
@@ -639,3 +639,11 @@ type fakeAOF struct{ rewriting *bool }
 
 func (a fakeAOF) Rewriting() bool { return *a.rewriting }
 func (fakeAOF) SaveCut() func()   { return nil }
+
+// savingNode passes FLUSHALL on to a Saver. The tests use no other method of engine.Node.
+type savingNode struct {
+	engine.Node
+	saver interface{ Flushed() }
+}
+
+func (n savingNode) Flushed() { n.saver.Flushed() }

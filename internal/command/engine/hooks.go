@@ -1,0 +1,63 @@
+package engine
+
+import "github.com/skeindb/skein/internal/command"
+
+// Hooks are the packages above the engine that it calls while it serves. Set them before the first
+// session. Tests may leave out those that they do not need. Their methods may be called from any
+// goroutine.
+type Hooks struct {
+	Ack         Acknowledger // required for a View with Safe
+	Evictor     Evictor
+	Watchdog    Watchdog
+	Node        Node        // required for LimitClients
+	Interceptor Interceptor // required for Session.Intercept
+}
+
+// Acknowledger decides when replies may be sent; ack.Policy implements it. Its methods are called
+// without locks. If one returns false, the outcome of the batch is unknown, so the engine drops
+// the replies and closes the connection.
+type Acknowledger interface {
+	// AwaitLocal waits until the changes so far are as durable on this node as the settings demand.
+	// It is called after each batch that wrote and, with HoldReplies, after those that read too.
+	// s is nil if pub/sub messages are waiting instead of replies.
+	AwaitLocal(s *Session, wrote bool) bool
+	// AwaitReplicas waits until no failover can lose what is in the data now, and returns false
+	// if that cannot be found out. After a client's write it also returns false if too few
+	// replicas have the write.
+	AwaitReplicas(write bool) bool
+}
+
+// Evictor enforces maxmemory; evict.Evictor implements it.
+type Evictor interface {
+	// Run evicts keys until memory is under the limit, and sets or clears GateOOM. It returns how
+	// many more bytes the data may take. It is called without locks.
+	Run() (room int64)
+}
+
+// Watchdog knows how long scripts have been running; function.Watchdog implements it.
+type Watchdog interface {
+	// SlowScript reports whether a script has run for longer than busy-reply-threshold. GateBusy
+	// says the same, up to one tick of the cron later. With keyless, only scripts that declare no
+	// keys count.
+	SlowScript(keyless bool) bool
+}
+
+// Node is what the engine needs from the server's files, connections, replication and cluster.
+type Node interface {
+	// Flushed is called after FLUSHALL, without locks, before the reply is sent.
+	Flushed()
+	// ConnectionBytes returns the size of the input and output buffers of all connections.
+	ConnectionBytes() int64
+	// Replicas returns the number of replicas that receive the change log.
+	Replicas() int
+	// CheckInternalSecret reports whether the node is in a cluster, and whether password is that
+	// cluster's secret for connections between nodes.
+	CheckInternalSecret(password []byte) (inCluster, ok bool)
+}
+
+// Interceptor lets package skeintest see and refuse commands.
+type Interceptor interface {
+	// Intercept is called without locks before a command runs. If it returns a text, that is the
+	// command's error reply.
+	Intercept(spec *command.Spec, argv [][]byte) (refuse string)
+}

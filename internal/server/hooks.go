@@ -1,0 +1,23 @@
+package server
+
+import (
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/function"
+)
+
+// hooks returns the parts that the engine calls.
+func (s *Server) hooks() engine.Hooks {
+	return engine.Hooks{Ack: &s.ack, Evictor: s.evict, Node: engineNode{s}, Interceptor: interceptor(s.env.Watch),
+		Watchdog: &function.Watchdog{Libraries: &s.functions, Engine: s.engine, ThresholdMillis: s.Config.BusyReplyThreshold.Get}}
+}
+
+// engineNode implements engine.Node.
+type engineNode struct{ s *Server }
+
+func (n engineNode) Flushed()               { n.s.saver.Flushed() }
+func (n engineNode) ConnectionBytes() int64 { return n.s.net.Held() }
+func (n engineNode) Replicas() int          { return n.s.repl.Replicas() }
+
+func (n engineNode) CheckInternalSecret(password []byte) (inCluster, ok bool) {
+	return n.s.bus != nil, n.s.bus != nil && n.s.bus.IsSecret(password)
+}
