@@ -46,14 +46,14 @@ const systemReadings = `
 	how long work takes, and how much it may: engine.Engine.ExpireCycle defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron memlimit.Limiter.CollapsePages
 	a moment's patience with running commands: engine.Engine.awaitUnlessBusy engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
-	the end of the process: server.Server.shutdown server.Server.flushBesideScript server.Server.restart server.Server.collectShutdown server.Server.endScripts server.Server.awaitCommands server.Server.awaitReplicas bus.Bus.HandOver
+	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas bus.Bus.HandOver
 	the process's memory and log: memlimit.Limiter.ReleaseGarbage tlsconf.failureLog.add
 	DEBUG SLEEP: engine.Engine.debugSleep
 	a time that slotmove gives: bus.Bus.TakeSlots
 `
 
 func TestNodesGoByTheirClock(t *testing.T) {
-	for _, dir := range []string{"command/engine", "command/acl", "command/observe", "durable/changelog", "durable/repl", "cluster/durability", "cluster/bus", "cluster/shared", "server/netio", "server/memlimit", "server/network", "server/tlsconf", "server/web", "server"} {
+	for _, dir := range []string{"command/engine", "command/acl", "command/observe", "durable/changelog", "durable/repl", "cluster/durability", "cluster/bus", "cluster/shared", "cluster/configsync", "server/restore", "server/shutdown", "server/netio", "server/memlimit", "server/network", "server/tlsconf", "server/web", "server"} {
 		var own strings.Builder
 		names, rules := parseRules(t, systemReadings)
 		for _, name := range names {

@@ -20,9 +20,9 @@ const layerFolders = `
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof repl ack
-	cluster: wire nodesconf sim bus slotmove migrate shared durability
+	cluster: wire nodesconf sim bus slotmove migrate shared configsync durability
 	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster
-	server: netio uring tlsconf network web process memlimit confcheck guest
+	server: netio uring tlsconf network web process memlimit confcheck restore shutdown guest
 `
 
 // shortName is how layers calls a package: by its path without the layer.
@@ -113,6 +113,7 @@ const layers = `
 	slotmove: command config engine rdb resp stats store turns
 	shared: command config moment
 	bus: cluster command config disk engine hashslot insync journal moment nodesconf resp route stats store wire
+	configsync: ack acl bus cluster config disk engine function moment shared
 	durability: ack aof bus changelog cluster config disk engine moment
 
 	# users of servers, from outside
@@ -133,9 +134,11 @@ const layers = `
 	process: config logfmt netio
 	memlimit: config engine evict mem moment netio stats store turns
 	confcheck: acl clientcmd command config engine types
+	restore: aof changelog cluster config durability engine persist rdb repl
+	shutdown: admin aof bus config durability engine function persist repl stats store
 
 	# the composition root
-	server: ack acl admin aof bus changelog clientcmd cluster command compat confcheck config defrag disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl shared slotmove snapshot stats store tlsconf types web
+	server: ack acl admin aof bus changelog clientcmd cluster command compat confcheck config configsync defrag disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl restore shared shutdown slotmove snapshot stats store tlsconf types web
 
 	# for tests: free ports; nodes without connections
 	testport:

@@ -11,12 +11,13 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/server/shutdown"
 )
 
 // This file has what package skeintest and the fault tests need to control and inspect a node.
 
 // Kill ends the node at once: its data is not saved.
-func (s *Server) Kill() { s.stop(exitOrder{}) }
+func (s *Server) Kill() { s.stop(shutdown.ErrOrdered) }
 
 // Freeze stops the node as if its process were stopped, until the returned function is
 // called: connections stay, and nothing answers.

@@ -47,7 +47,7 @@ func (s *Server) debugRestart(c *command.Ctx, orderly bool) {
 		c.Error("ERR a restart is not allowed in a transaction")
 	default:
 		session.ParkUntil(0, func(bool) { c.Error("ERR failed to restart the server. Check server logs.") })
-		s.restart(orderly, time.Duration(max(ms, 0))*time.Millisecond, session.Wake)
+		s.shutdown.Restart(orderly, time.Duration(max(ms, 0))*time.Millisecond, session.Wake)
 	}
 }
 

@@ -106,14 +106,17 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 			showLogo(cfg, log, stdout)
 			log.Warn("Server initialized")
 		}
-		node.exec = process.Restart
+		node.shutdown.Exec = process.Restart
 		exit := func(code int) {
 			node.saver.RemoveUnfinished()
 			pid.Remove()
 			os.Exit(code)
 		}
-		node.Exit = func() { exit(0) }
-		defer process.CatchSignals(log, node.Signal, exit)()
+		node.shutdown.Exit = func() {
+			node.listeners.Close() // a client that sees its connection end must not get another
+			exit(0)
+		}
+		defer process.CatchSignals(log, node.shutdown.Signal, exit)()
 		err = node.Run(context.Background(), func() {
 			log.Info("Ready to accept connections")
 			if err := process.NotifySystemd("STATUS=Ready to accept connections\nREADY=1\n", supervised); err != nil {
@@ -121,7 +124,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 			}
 		})
 	}
-	if err == nil && node.again.Load() {
+	if err == nil && node.shutdown.Restarting() {
 		err = process.Restart()
 	}
 	if err != nil {

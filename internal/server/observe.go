@@ -1,7 +1,6 @@
 package server
 
 import (
-	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/admin"
 	"github.com/skeindb/skein/internal/command/observe"
@@ -37,7 +36,7 @@ func (s *Server) newObserver() *observe.Observer {
 
 // registerStats tells the observer which parts have statistics. All parts must exist by now.
 func (s *Server) registerStats() {
-	s.observer.Register(s.net, s.tls, s.memory, s.defrag, s.saver, s.aof, s.repl, &s.functions, s.migrator, s.bus, stats.SourceFunc(s.collectShutdown))
+	s.observer.Register(s.net, s.tls, s.memory, s.defrag, s.saver, s.aof, s.repl, &s.functions, s.migrator, s.bus, s.shutdown)
 	if s.mover != nil {
 		s.observer.Register(s.mover)
 	}
@@ -58,9 +57,9 @@ func (s *Server) operatorSpecs() []*command.Spec {
 			}
 			s.functions.ResetStat()
 		},
-		Shutdown:   func(how admin.Shutdown, failed func()) { s.shutdown(how, failed) },
+		Shutdown:   func(how admin.Shutdown, failed func()) { s.shutdown.Begin(how, failed) },
 		Configured: s.enforceLimits,
-		Abort:      s.abortShutdown,
+		Abort:      s.shutdown.Abort,
 		Debug:      s.debugSubcommands(),
 	}
 	specs := admin.Specs(o)

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/logfmt"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/repl"
 )
@@ -173,74 +171,4 @@ func (c clusterRepl) Link() (up bool, age time.Duration) {
 	default:
 		return false, st.DownFor
 	}
-}
-
-// load loads the node's data from disk and sets its position in the replication stream. It
-// returns that position, without HasKeys.
-func (s *Server) load() (cluster.Position, error) {
-	primary := s.Config.ReplicaOf.Get()
-	replica := s.engine.View().Replica || primary.Host != ""
-	var at changelog.Position
-	var quiet int64
-	var gone changelog.Deletions
-	var err error
-	s.aof.SeparateFromDump()
-	if s.Config.AppendOnly.Get() {
-		s.durability.CheckSyncMark()
-		err = s.aof.Open()
-		at, quiet = s.aof.LoadedPosition(), s.aof.LoadedQuiet()
-	} else {
-		gone.Most = s.Config.ReplBacklogSize.Get()
-		err = s.saver.Load(replica, gone.Add, func(info *rdb.ReplInfo) {
-			if at = changelog.PositionOf(info); info != nil {
-				quiet = info.Quiet
-			}
-		})
-	}
-	if errors.Is(err, rdb.ErrCorrupt) { // in the words of Redis, for which logs are searched
-		s.Log.Warn("Internal error in RDB reading: integrity check failed", "err", err)
-		s.Log.Warn("Terminating server after rdb file reading failure. A file whose integrity check failed stays as it is.")
-	}
-	if err != nil {
-		return cluster.Position{}, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
-	}
-	keys := 0
-	for i := range s.store.DBs() {
-		keys += s.store.DB(i).Keys()
-	}
-	found := cluster.Position{ID: at.ID, Offset: uint64(at.Offset), Changed: uint64(at.Offset), Generation: changelog.Generation(at.ID),
-		PrevID: at.PrevID, Fork: uint64(at.ForkOffset)}
-	switch {
-	case replica:
-		if at.State == changelog.Unknown {
-			at.State = s.replicaWithoutPosition(keys)
-		}
-		s.changes.RestoreReplica(at, s.replSettings().BacklogSize)
-		s.changes.SetKeepAliveBytes(quiet)
-	case at.State == changelog.Known:
-		s.changes.Restore(at, &gone, s.replSettings().BacklogSize)
-	case s.bus == nil: // a cluster would take it for a place in the history of its shard
-		s.changes.RestoreOffset(s.aof.LoadedOffset())
-	case !s.saver.LoadedFileTime().IsZero():
-		s.changes.SetDataTime(s.saver.LoadedFileTime())
-		found.Generation = clusterRepl{s.repl, s.changes}.Position().Generation
-	}
-	s.engine.EndLoad(true)
-	if primary.Host != "" {
-		s.repl.Follow(primary.Host, primary.Port, repl.FollowOptions{})
-	}
-	return found, nil
-}
-
-// replicaWithoutPosition judges the data of a replica whose files record no position.
-func (s *Server) replicaWithoutPosition(keys int) changelog.PositionState {
-	switch {
-	case s.bus == nil || keys == 0:
-		return changelog.Unsynced // it may never have been synchronized
-	case s.Config.AppendOnly.Get():
-		// An older release or Redis wrote the files. They hold a complete state, since a full sync
-		// replaces them only when all data has arrived.
-		return changelog.Unknown
-	}
-	return changelog.MissedWrites // the only reason why a replica's snapshot has no position
 }

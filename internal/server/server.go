@@ -2,8 +2,8 @@
 // persistence, replication and the cluster bus. It translates the configuration into their
 // settings, connects them with small adapters, and starts and stops them in order.
 //
-// Read server.go (construction, start and the cron), shutdown.go, and main.go (the program
-// skein-server). Each other file connects one part.
+// Read server.go (construction, start and the cron) and main.go (the program skein-server).
+// Each other file connects one part.
 package server
 
 import (
@@ -14,7 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"runtime/debug"
 	"strconv"
@@ -32,6 +31,7 @@ import (
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/configsync"
 	"github.com/skeindb/skein/internal/cluster/durability"
 	"github.com/skeindb/skein/internal/cluster/migrate"
 	"github.com/skeindb/skein/internal/cluster/shared"
@@ -54,6 +54,8 @@ import (
 	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/server/network"
 	"github.com/skeindb/skein/internal/server/process"
+	"github.com/skeindb/skein/internal/server/restore"
+	"github.com/skeindb/skein/internal/server/shutdown"
 	"github.com/skeindb/skein/internal/server/tlsconf"
 	"github.com/skeindb/skein/internal/server/web"
 	"github.com/skeindb/skein/internal/types"
@@ -68,11 +70,7 @@ type Server struct {
 	// Listening, if set, is called when the node has opened all its ports and begins to
 	// load.
 	Listening func()
-	// Exit ends the process at once.
-	Exit func()
 
-	exec     func() error // replaces the process by a new one of the same program; nil in a guest
-	again    atomic.Bool  // ... which is due when the node has stopped
 	env      Env
 	events   *journal.Journal
 	plainLog *slog.Logger // Log without the journal
@@ -110,7 +108,7 @@ type Server struct {
 	timers   chan chan struct{} // see RunTimers
 	ctx      context.Context    // ends when the node is to stop
 	stop     context.CancelCauseFunc
-	ending   ending
+	shutdown *shutdown.Coordinator
 	unsynced sync.Once // logs only once that a directory cannot be synced
 	wg       sync.WaitGroup
 }
@@ -148,6 +146,14 @@ type Env struct {
 }
 
 func (e *Env) simulated() bool { return e.BootID != "" }
+
+// simulatedFS returns the files of a simulated machine, and nil on a real one.
+func (e *Env) simulatedFS() disk.FS {
+	if !e.simulated() {
+		return nil
+	}
+	return e.FS
+}
 
 // New builds a node from its configuration. It allocates memory, but opens no files or
 // ports yet.
@@ -227,7 +233,8 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 			return nil, err
 		}
 		s.newMover()
-		s.newKeeper()
+		s.keeper = configsync.New(s.ctx, configsync.Options{Config: cfg, Log: log, Clock: env.Clock, Engine: s.engine, Bus: s.bus, ACL: s.acl,
+			Functions: &s.functions, Ack: &s.ack, SimulatedFS: env.simulatedFS(), Configured: s.enforceLimits})
 	}
 	s.functions.Table, s.functions.Log, s.functions.Memory = func() *command.Table { return s.engine.Table }, log, s.memory.ScriptLimit
 	s.functions.Added = s.engine.RulesChanged
@@ -239,6 +246,8 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	}
 	s.migrator = migrate.New(moves)
 	s.defrag = defrag.New(s.engine, cfg)
+	s.shutdown = shutdown.New(shutdown.Options{Config: cfg, Log: log, Engine: s.engine, Scripts: &s.functions, Saver: s.saver, AOF: s.aof,
+		Repl: s.repl, Durability: s.durability, Bus: s.bus, Context: s.ctx, Stop: s.stop, Embedded: env.Guest})
 	s.registerStats()
 	table := s.table()
 	s.engine.SetTable(table)
@@ -307,7 +316,8 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	if s.Listening != nil {
 		s.Listening()
 	}
-	loaded, err := s.load()
+	loaded, err := restore.Load(restore.Options{Config: s.Config, Log: s.Log, Engine: s.engine, Changes: s.changes, Saver: s.saver, AOF: s.aof,
+		Repl: s.repl, Durability: s.durability, BacklogSize: func() int64 { return s.replSettings().BacklogSize }})
 	if err != nil && ctx.Err() != nil {
 		// The data on disk is complete, the data in memory is not, so nothing is saved.
 		s.Log.Warn("Received shutdown signal during loading, exiting now.")
@@ -352,22 +362,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	s.wg.Wait()
 	stopCtx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	s.saver.Stop()
-	s.engine.BeginPause("shutdown", math.MaxInt64, false) // writes acknowledged from here on would not be saved
-	s.awaitCommands(s.engine.Running())
-	s.repl.Silence(true) // of what a primary still sends, too
-	var unsaved error
-	saves := s.saveAtExit(context.Cause(ctx))
-	if saves {
-		if unsaved = s.saver.SaveNow(shuttingDown); errors.Is(unsaved, store.ErrIncomplete) {
-			saves, unsaved = false, nil // a full sync has just begun to load
-		} else if unsaved != nil {
-			s.Log.Warn("Error trying to save the DB at exit", "err", unsaved)
-		}
-	}
-	if s.aof.Enabled() && s.aof.Flush() == nil || !s.aof.Enabled() && s.engine.Dirty() == 0 && !s.store.Incomplete() {
-		s.durability.RecordCleanShutdown()
-	}
+	unsaved := s.shutdown.Finish()
 	return errors.Join(unsaved, s.close(stopCtx))
 }
 

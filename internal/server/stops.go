@@ -4,7 +4,7 @@ import "github.com/skeindb/skein/internal/server/process"
 
 // stopProcess stops the process, and returns after SIGCONT.
 func (s *Server) stopProcess() {
-	if s.exec == nil {
+	if s.shutdown.Exec == nil {
 		s.Log.Warn("An embedded node cannot stop its process")
 		return
 	}

@@ -98,7 +98,7 @@ type Engine struct {
 
 	Hooks
 	holdAll atomic.Uint32 // the reasons for which replies to reads wait too; see HoldReplies
-	era     atomic.Uint32 // starts at 1; see confirm.go
+	era     atomic.Uint32 // raised when unconfirmed writes can no longer be confirmed (confirm.go)
 	outbox  outbox        // messages that wait until safe writes are confirmed
 
 	clientLimit atomic.Int64 // maxmemory-clients in bytes, 0 for none; see LimitClients
@@ -112,9 +112,9 @@ type Engine struct {
 	waiters  waiters        // blocked sessions, by key
 	monitors monitor.Feed   // sessions that have sent MONITOR
 	pause    pauseState     // CLIENT PAUSE, and the pauses of failovers and shutdowns
-	freezes  freezes        // slots whose writes are paused for a migration
+	freezes  freezes        // slots whose writes are held back, as during a migration
 	keyless  keylessWriters // running writes that hold no slot lock (barrier.go)
-	plain    plainWaits     // see plainwait.go
+	plain    plainWaits     // commands that wait for a lock and cannot give up
 	stall    sync.Mutex     // held while GateStall is set
 	lost     route.Lost     // when this node lost each slot
 	slowlog  SlowLog
@@ -122,7 +122,7 @@ type Engine struct {
 	volume   atomic.Pointer[volume] // the size thresholds of COMMANDLOG
 	redirect atomic.Pointer[string] // the reply that sends clients to the primary, nil if there is none
 
-	localKeys localKeys // keys that clients have given an expiry on a writable replica
+	localKeys localKeys // keys that clients have written on a writable replica
 	slotStats slotStats // counters of CLUSTER SLOT-STATS
 	Trims     TrimStats
 

@@ -1,0 +1,148 @@
+package shutdown
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/skeindb/skein/internal/command/admin"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/durable/aof"
+)
+
+var (
+	errAborted  = errors.New("Shutdown manually aborted.")
+	errCantExit = errors.New("Errors trying to shut down the server. Check the logs for more information.")
+)
+
+// prepare does what must be done before the node may stop. An error says that it must not
+// stop. If ctx ends, it stops waiting for replicas.
+func (c *Coordinator) prepare(ctx context.Context, how admin.Shutdown) error {
+	if c.o.Engine.Store.Incomplete() {
+		c.o.Log.Warn(notSaved)
+		return nil
+	}
+	if c.o.Engine.Gate(engine.GateRecovery) {
+		return nil // the data is as it was loaded, and a new file would hide its age
+	}
+	c.o.Engine.BeginPause("shutdown", 1<<62, false)
+	c.endScripts(c.o.Engine.Running())
+	c.o.Repl.HoldStream(true) // pauses what a primary writes here too
+	if timeout := time.Duration(c.o.Config.ShutdownTimeout.Get()) * time.Second; !how.Now && timeout > 0 {
+		if err := c.awaitReplicas(ctx, timeout); err != nil {
+			return err
+		}
+	}
+	c.mu.Lock()
+	aborted := c.abort == nil
+	c.abort = nil // from here on the shutdown cannot be aborted
+	c.mu.Unlock()
+	if aborted {
+		return errAborted
+	}
+	in, of, lagging := c.o.Repl.InSync()
+	for _, l := range lagging {
+		c.o.Log.Warn(fmt.Sprintf("Lagging replica %s reported offset %d behind master, lag=%d, state=online.", l.Name, l.Bytes, int(l.ACK.Seconds())))
+	}
+	if of > 0 {
+		c.o.Log.Info(fmt.Sprintf("%d of %d replicas are in sync when shutting down.", in, of))
+	}
+	if err := c.leaveCluster(ctx, how); err != nil {
+		return err
+	}
+	return c.saveForExit(how)
+}
+
+// ackPoll is how often a node that is shutting down checks replicas that lag behind.
+const ackPoll = 10 * time.Millisecond
+
+// awaitReplicas waits until the replicas have received everything.
+func (c *Coordinator) awaitReplicas(ctx context.Context, timeout time.Duration) error {
+	late := time.After(timeout)
+	for told := false; ; told = true {
+		if in, of, _ := c.o.Repl.InSync(); in == of {
+			return nil
+		}
+		if !told {
+			c.o.Log.Info("Waiting for replicas before shutting down.")
+			c.o.Repl.AskAcks()
+		}
+		select {
+		case <-ctx.Done():
+			return errAborted
+		case <-late:
+			return nil
+		case <-time.After(ackPoll):
+		}
+	}
+}
+
+// leaveCluster carries out the FAILOVER and SAFE options of SHUTDOWN.
+func (c *Coordinator) leaveCluster(ctx context.Context, how admin.Shutdown) error {
+	if c.o.Bus == nil {
+		return nil
+	}
+	if how.Failover {
+		id, offset := c.o.Repl.Place()
+		if err := c.o.Bus.HandOver(ctx, c.o.Repl.Successor(), c.o.Repl.Append, id, offset); err != nil {
+			c.o.Log.Warn("No replica took over from this primary before the shutdown", "err", err)
+		}
+	}
+	if how.Safe && c.o.Bus.Leads() {
+		c.o.Log.Warn("This is a voting primary. Shutting down may cause the cluster to go down.")
+		if !how.Force {
+			return errCantExit
+		}
+	}
+	return nil
+}
+
+const (
+	shuttingDown = "the server is shutting down"
+	notSaved     = "The data set is not completely loaded, so it is not saved. The files on disk stay as they are."
+)
+
+// firstBasePatience is how long a shutdown waits for the first rewrite of the append-only file.
+const firstBasePatience = 3 * time.Second
+
+// saveForExit makes the append-only file durable and writes the final RDB file. A full sync or
+// a slot migration that is in the way is aborted. An error says that the node must not stop.
+func (c *Coordinator) saveForExit(how admin.Shutdown) error {
+	blocked := c.o.Engine.Store.Transferring()
+	defer c.o.Engine.Store.Preempt(store.ForRewrite, shuttingDown)()
+	if blocked { // a first base may have been waiting for that transfer, for any time
+		c.o.AOF.AwaitFirstBase(context.Background())
+	} else if !how.Force {
+		ctx, cancel := context.WithTimeout(context.Background(), firstBasePatience)
+		defer cancel()
+		c.o.AOF.AwaitFirstBase(ctx)
+	}
+	if c.o.AOF.Enabled() { // first: a refusal need not wait for the snapshot
+		c.o.Log.Info("Calling fsync() on the AOF file.")
+		if err := c.o.AOF.Flush(); err != nil {
+			if errors.Is(err, aof.ErrFirstBase) {
+				c.o.Log.Warn("Writing initial AOF, can't exit")
+			} else {
+				c.o.Log.Warn("The append-only file could not be synced to disk, can't exit.", "err", err)
+			}
+			if !how.Force {
+				return errCantExit
+			}
+		}
+	}
+	if how.Save || !how.NoSave && len(c.o.Config.Save.Get()) > 0 {
+		c.o.Saver.Stop() // a background save would be in the way
+		c.o.Log.Info("Saving the final RDB snapshot before exiting.")
+		if err := c.o.Saver.SaveNow(shuttingDown); errors.Is(err, store.ErrIncomplete) {
+			c.o.Log.Warn(notSaved) // a full sync has begun to load meanwhile
+		} else if err != nil {
+			c.o.Log.Warn("Error trying to save the DB, can't exit.", "err", err)
+			if !how.Force {
+				return errCantExit
+			}
+		}
+	}
+	return nil
+}
