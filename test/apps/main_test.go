@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +17,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/skeindb/skein/internal/testport"
 )
 
 // A target is a server, or a cluster, that a program is run against.
@@ -82,43 +83,33 @@ func skein(t *testing.T) []string {
 // start runs a server until the test ends and returns its port.
 func start(t *testing.T, command []string, more ...string) int {
 	t.Helper()
-	for try := 0; ; try++ {
-		port, err := freePort()
-		if err != nil {
-			t.Fatal(err)
-		}
-		args := append(command[1:len(command):len(command)], "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())
-		cmd := exec.Command(command[0], append(args, more...)...)
-		var log bytes.Buffer
-		cmd.Stdout, cmd.Stderr = &log, &log
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		ended := make(chan struct{})
-		go func() { cmd.Wait(); close(ended) }()
-		if !answers(port, ended) {
+	port := testport.Free(t)
+	args := append(command[1:len(command):len(command)], "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())
+	cmd := exec.Command(command[0], append(args, more...)...)
+	var log bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &log, &log
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan struct{})
+	go func() { cmd.Wait(); close(ended) }()
+	t.Cleanup(func() {
+		cmd.Process.Signal(syscall.SIGTERM)
+		select {
+		case <-ended:
+		case <-time.After(10 * time.Second):
 			cmd.Process.Kill()
 			<-ended
-			if try == 3 {
-				t.Fatalf("%s does not answer:\n%s", command[0], log.Bytes())
-			}
-			continue // another process took the port
+			t.Errorf("%s did not end when told to", command[0])
 		}
-		t.Cleanup(func() {
-			cmd.Process.Signal(syscall.SIGTERM)
-			select {
-			case <-ended:
-			case <-time.After(10 * time.Second):
-				cmd.Process.Kill()
-				<-ended
-				t.Errorf("%s did not end when told to", command[0])
-			}
-			if t.Failed() {
-				t.Logf("log of %s:\n%s", command[0], log.Bytes())
-			}
-		})
-		return port
+		if t.Failed() {
+			t.Logf("log of %s:\n%s", command[0], log.Bytes())
+		}
+	})
+	if !answers(port, ended) {
+		t.Fatalf("%s does not answer", command[0])
 	}
+	return port
 }
 
 // answers waits until a server does.
@@ -136,33 +127,6 @@ func answers(port int, ended chan struct{}) bool {
 		}
 	}
 	return false
-}
-
-// freePort finds a port whose cluster port, 10000 above, is free too.
-func freePort() (int, error) {
-	for range 100 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return 0, err
-		}
-		port := l.Addr().(*net.TCPAddr).Port
-		l.Close()
-		if port > 65535-10000 {
-			port -= 20000
-		}
-		if free(port) && free(port+10000) {
-			return port, nil
-		}
-	}
-	return 0, fmt.Errorf("no free port")
-}
-
-func free(port int) bool {
-	l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
-	if err == nil {
-		l.Close()
-	}
-	return err == nil
 }
 
 // startCluster runs three primaries and returns the port of one.

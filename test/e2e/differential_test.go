@@ -183,30 +183,28 @@ func (d *differential) fullSync() {
 	}
 }
 
-// migrate moves nearly all slots of one primary to the other, and back.
+// migrate moves nearly all slots of one half of the keyspace to the other primary, and back.
 func (d *differential) migrate() {
-	i := d.rnd.IntN(2)
-	first, last := i*hashslot.Count/2+1, (i+1)*hashslot.Count/2-1
+	half := d.rnd.IntN(2)
+	first, last := half*hashslot.Count/2+1, (half+1)*hashslot.Count/2-1
 	for range 2 {
-		from, to := d.shards[i].primary, d.shards[1-i].primary
-		d.move(from, to, first, last)
-		i = 1 - i
-	}
-}
-
-// move repeats a migration that was given up because this machine was too slow for it: its data
-// must be right then too.
-func (d *differential) move(from, to *proc.Node, first, last int) {
-	for try := 0; ; try++ {
+		from, to := d.shards[0].primary, d.shards[1].primary
+		if !from.Myself().Serves(first) {
+			from, to = to, from
+		}
 		workload.Migrate(d.t, from, to, first, last)
 		job := workload.EndOfJob(d.t, from)
 		workload.EndOfJob(d.t, to)
 		if job["state"] == "success" {
-			return
+			continue
 		}
-		if late := strings.Contains(job["message"], "Timed out") || strings.Contains(job["message"], "in time"); !late || try == 5 {
+		// The source limits how long it pauses writes, and keeps its slots if the hand-over takes
+		// longer. That is a correct outcome, after which the data is compared as after a success.
+		if m := job["message"]; !strings.Contains(m, "Timed out while writes were paused") && !strings.Contains(m, "in time") {
 			d.t.Fatalf("the migration ended with %v", job)
 		}
+		d.t.Logf("the hand-over was abandoned: %v", job)
+		return
 	}
 }
 

@@ -76,10 +76,7 @@ func TestImportWaitsForReplicas(t *testing.T) {
 			t.Errorf("%s: short %v", tt.name, short)
 		}
 		if tt.close {
-			began := time.Now()
-			if m.Close(); time.Since(began) > 2*time.Second {
-				t.Errorf("%s: only after %v", tt.name, time.Since(began))
-			}
+			m.Close() // hangs unless it cancels the wait
 		} else {
 			m.wg.Wait()
 		}

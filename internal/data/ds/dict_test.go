@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/skeindb/skein/internal/data/mem"
 )
@@ -496,13 +495,16 @@ func TestDeletingInScanOrderStaysCheap(t *testing.T) {
 	for i := range n {
 		tab.Add(fmt.Appendf(nil, "member:%d", i))
 	}
-	start := time.Now()
+	most := 0
 	for cur := uint64(0); ; {
 		var met [][]byte
 		cur = tab.Scan(cur, func(f, _ []byte) { met = append(met, append([]byte(nil), f...)) })
 		for _, f := range met {
 			if !tab.Delete(f) {
 				t.Fatalf("%q was met but is not there", f)
+			}
+			if d := tab.dict(); d.Len()%1000 == 0 {
+				most = max(most, d.longestWay(a.Heap))
 			}
 		}
 		if cur == 0 {
@@ -512,7 +514,7 @@ func TestDeletingInScanOrderStaysCheap(t *testing.T) {
 	if tab.Len() != 0 {
 		t.Errorf("%d of %d are left after deleting all that a scan met", tab.Len(), n)
 	}
-	if d := time.Since(start); d > 3*time.Second { // 0.05 s; the quadratic way took 2 s alone on an idle machine
-		t.Errorf("deleting %d in scan order took %v", n, d)
+	if most > 1000 { // chance gives some 200, a pile-up thousands
+		t.Errorf("up to %d full buckets in a row", most)
 	}
 }

@@ -254,16 +254,13 @@ func TestWait(t *testing.T) {
 	c.want("WAIT 0 1000", ":0")
 	c.want("WAIT 1 20", ":0")
 	follow(t, p, a)
-	began := time.Now()
+	// With its timers stopped, the replica acknowledges only when GETACK asks it to.
+	release := a.e.Nodes.Hold()
 	for i := range 20 {
 		c.want(fmt.Sprintf("SET k%d v", i), "+OK")
 		c.want("WAIT 1 0", ":1")
 	}
-	// Unasked a replica acknowledges once a second, which would make it 20 s. A busy
-	// machine may hold up some of them.
-	if d := time.Since(began); d > 10*time.Second {
-		t.Errorf("20 times WAIT took %v: GETACK was not answered at once", d)
-	}
+	release()
 	c.want("SET k v", "+OK")
 	c.want("WAIT 2 100", ":1")
 	c.want("WAIT x 0", "-ERR value is not an integer or out of range")
