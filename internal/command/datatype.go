@@ -13,3 +13,10 @@ type DataType interface {
 	// Commands returns the declarations of the type's commands. Each call returns new ones.
 	Commands() []*Spec
 }
+
+// RestorePropagator is a DataType whose values with expiring elements have no DUMP payload that both
+// Redis and Valkey accept. The RESTORE of such a value is propagated as commands.
+type RestorePropagator interface {
+	// PropagateRestore appends the commands that create v under key to the change log.
+	PropagateRestore(c *Ctx, key []byte, v *rdb.Value)
+}

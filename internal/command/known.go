@@ -5,10 +5,9 @@ import (
 	"sync"
 )
 
-// knownCommands are the commands of Redis up to 8.8 and Valkey up to 9.1, including those
-// of this server: a configuration may remove or rename any of them. A name that is not
-// listed here is a typing error, which would leave a command open that its owner believes
-// closed.
+// knownCommands are the commands of Redis up to 8.8 and Valkey up to 9.1, and this server's
+// own that belong to no value type. A configuration may remove or rename any of them. Any
+// other name is a typing error, which would leave a command open that its owner believes closed.
 const knownCommands = `
 	acl append asking auth bgrewriteaof bgsave bitcount bitfield bitfield_ro bitop bitpos blmove blmpop blpop brpop brpoplpush bzmpop
 	bzpopmax bzpopmin client cluster clusterscan command commandlog config copy dbsize debug decr decrby del delifeq discard dump echo
@@ -31,17 +30,20 @@ const knownCommands = `
 	arset delex digest hotkeys increx trimslots vrange xackdel xcfgset xdelex xidmprecord xnack
 `
 
-// KnownNames returns those names.
-func KnownNames() map[string]bool {
+// KnownNames returns those names, and those of the given commands.
+func KnownNames(more ...*Spec) map[string]bool {
 	names := make(map[string]bool)
 	for name := range strings.FieldsSeq(knownCommands) {
 		names[name] = true
 	}
+	for _, spec := range more {
+		names[spec.Name] = true
+	}
 	return names
 }
 
-var known = sync.OnceValue(KnownNames)
+var known = sync.OnceValue(func() map[string]bool { return KnownNames() })
 
-// Known reports whether any such server has a command with that name, which must be in
-// lower case.
+// Known reports whether a name, in lower case, is in that list. Callers look in their command
+// table first.
 func Known(name string) bool { return known()[name] }

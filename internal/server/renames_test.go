@@ -10,11 +10,11 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/logfmt"
-	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/server/confcheck"
 )
 
 // Whatever this server can do may be renamed: the loader, which has no table, goes
-// by a list of names that has them all.
+// by the commands of the types and a list of the others.
 func TestKnownCommandsAreComplete(t *testing.T) {
 	for _, clustered := range []string{"no", "yes"} {
 		cfg := config.New()
@@ -28,8 +28,8 @@ func TestKnownCommandsAreComplete(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, spec := range s.engine.Table.Commands() {
-			if !command.Known(spec.Name) {
-				t.Errorf("%s is missing", spec.Name)
+			if err := confcheck.Loader().Rename(spec.Name, ""); err != nil {
+				t.Errorf("%s: %v", spec.Name, err)
 			}
 		}
 		s.heap.Close()

@@ -29,7 +29,7 @@ type renames struct{ names map[string]bool }
 
 func (r *renames) add(from, to string) error {
 	if r.names == nil { // most files rename nothing
-		r.names = command.KnownNames()
+		r.names = command.KnownNames(types.Specs()...)
 	}
 	from, to = strings.ToLower(from), strings.ToLower(to)
 	if !r.names[from] {

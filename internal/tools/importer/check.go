@@ -36,6 +36,9 @@ func (r *round) compare(ctx context.Context, from *link, to *writer, keys []key)
 	for i, k := range keys {
 		a, b := got[0][i], got[1][i]
 		differs[i] = a.kind != b.kind || a.size != b.size || !near(a.expires, b.expires, r.from.expires)
+		if a.unknown() {
+			r.noteUnknownType(a.kind)
+		}
 		for n := 0; !differs[i] && n < a.parts(); n++ {
 			parts = append(parts, part{i, n, k.name, a})
 		}
@@ -64,6 +67,16 @@ func (r *round) compare(ctx context.Context, from *link, to *writer, keys []key)
 	return differ, nil
 }
 
+// noteUnknownType tells the user, once for each type, that its values are compared as payloads.
+func (r *round) noteUnknownType(kind string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Contains(r.unknownTypes, kind) {
+		r.unknownTypes = append(r.unknownTypes, kind)
+		r.t.say("Values of type %s are compared by their DUMP payloads. Equal values are reported as different if the two servers encode them differently.", kind)
+	}
+}
+
 // near compares two expiries: Unix times, or the time left, which passes between two looks.
 func near(a, b int64, exact bool) bool {
 	const slack = 3000 // ms
@@ -76,6 +89,9 @@ type state struct {
 	expires int64
 	size    int64
 }
+
+// unknown reports whether the key has a type whose commands this package does not know.
+func (s state) unknown() bool { return s.kind != "none" && sizeOf[s.kind] == "" }
 
 // sizeOf are the commands that return the number of elements, or the length of a string.
 var sizeOf = map[string]string{"string": "STRLEN", "list": "LLEN", "set": "SCARD", "zset": "ZCARD", "hash": "HLEN", "stream": "XLEN", "array": "ARCOUNT"}
@@ -124,10 +140,10 @@ func (s state) parts() int {
 		return int((s.size + partBytes - 1) / partBytes)
 	case "list", "zset":
 		return int((s.size + partSize - 1) / partSize)
-	case "set", "hash", "array", "stream": // a stream without entries may still have groups
-		return 1
+	case "none":
+		return 0
 	}
-	return 0
+	return 1 // also for size 0: a stream without entries may still have groups
 }
 
 // part is a part of a value.
@@ -141,6 +157,9 @@ type part struct {
 func (p part) cost() int64 {
 	if p.kind == "string" {
 		return min(p.size, partBytes)
+	}
+	if p.unknown() {
+		return partBytes // it may have any size
 	}
 	return min(p.size, partSize) * itemBytes
 }
@@ -167,11 +186,20 @@ func digests(ask asker, parts []part) ([]sum, error) {
 			cmds = append(cmds, []string{"XINFO", "GROUPS", p.name})
 		case "array":
 			cmds = append(cmds, []string{"ARNEXT", p.name})
+		default:
+			cmds = append(cmds, []string{"DUMP", p.name})
 		}
 	}
 	sums := make([]sum, len(parts))
 	var bad error
 	err := ask(cmds, func(i int, v resp.Reply) {
+		if parts[i].unknown() {
+			if v.Err() != nil {
+				bad = fmt.Errorf("cannot compare %q, of type %s: DUMP: %w", parts[i].name, parts[i].kind, v.Err())
+			}
+			sums[i] = payloadSum(v.Text())
+			return
+		}
 		switch parts[i].kind {
 		case "set":
 			sums[i] = unordered(v.Elems, 1)
@@ -207,6 +235,12 @@ func digests(ask asker, parts []part) ([]sum, error) {
 		}
 	}
 	return sums, nil
+}
+
+// payloadSum returns the hash of a DUMP payload without its footer, which depends on the server's version.
+func payloadSum(payload string) sum {
+	const footer = 2 + 8 // RDB version, checksum
+	return sha256.Sum256([]byte(payload[:max(len(payload)-footer, 0)]))
 }
 
 // unordered returns the hash of elements, so many of which belong together, in any order.

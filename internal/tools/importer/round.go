@@ -33,6 +33,8 @@ type round struct {
 	mu      sync.Mutex
 	refused map[key]string // by the target
 	suspect []key          // that differed when they were compared
+
+	unknownTypes []string // that noteUnknownType has reported; guarded by mu
 }
 
 const (

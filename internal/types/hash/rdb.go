@@ -31,9 +31,10 @@ func (Type) Rewrite(w *rdb.CommandWriter, key []byte, v *rdb.Value) {
 	}
 }
 
-// PropagateFields writes the commands that create the hash v to the log of changes. Redis and Valkey
-// have different payloads for a hash whose fields expire, so RESTORE cannot be propagated for it.
-func PropagateFields(c *command.Ctx, key []byte, v *rdb.Value) {
+var _ command.RestorePropagator = Type{}
+
+// PropagateRestore implements command.RestorePropagator.
+func (Type) PropagateRestore(c *command.Ctx, key []byte, v *rdb.Value) {
 	for e := (rdb.Elem{}); v.Next(&e); {
 		c.Propagate([]byte("HSET"), key, e.Str, e.Value)
 		if e.ExpireAtMs != 0 {

@@ -9,7 +9,6 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/types/hash"
 )
 
 // DUMP and RESTORE carry one value, without its key and expiry, from server to server. The
@@ -178,10 +177,9 @@ func restore(c *command.Ctx) {
 	o.SetAccessFacts(c.Second(), opt.idleSec, int(opt.freq))
 	c.Changed(1, "restore")
 	c.Overwrote(c.DB, c.Arg(1), old, o.Type())
-	switch payload, same := commonPayload(c, o); {
-	case payload == nil:
-		propagateTimedHash(c, at)
-	case at != ttl || !same || opt.ticket != 0:
+	if p := propagatorOf(c, o); p != nil {
+		propagateAsCommands(c, p, at)
+	} else if payload, same := commonPayload(c, o); at != ttl || !same || opt.ticket != 0 {
 		argv := append(make([][]byte, 0, len(argv)+1), argv...)
 		argv[2], argv[3] = strconv.AppendInt(nil, at, 10), payload
 		if !opt.absolute {
@@ -215,30 +213,36 @@ func payloadName(t rdb.Type) string {
 
 // commonPayload returns the payload with which a RESTORE that has made the value of o is
 // propagated, and whether that is the one it came with. Redis 8 and Valkey 9 give every
-// payload a version that the other one and older servers refuse, whatever its content. It
-// returns nil for a hash whose fields expire, since each of the two has a format of its own
-// for that.
+// payload a version that the other one and older servers refuse, whatever its content.
 func commonPayload(c *command.Ctx, o *store.Obj) (payload []byte, same bool) {
 	payload = c.Arg(3)
-	switch {
-	case !c.LogOn || rdb.Portable(payload):
+	if !c.LogOn || rdb.Portable(payload) {
 		return payload, true
-	case o.FieldsExpire():
-		return nil, false
 	}
 	return rdb.AppendDump(nil, o, true), false
 }
 
-// propagateTimedHash writes to the log a hash that RESTORE has made, as commands on its
-// fields and its expiry.
-func propagateTimedHash(c *command.Ctx, at int64) {
+// propagatorOf returns the type of the restored value o if the RESTORE must be propagated as
+// commands, and nil if a payload will do.
+func propagatorOf(c *command.Ctx, o *store.Obj) command.RestorePropagator {
+	payload := c.Arg(3)
+	if !c.LogOn || rdb.Portable(payload) || !o.FieldsExpire() {
+		return nil
+	}
+	p, _ := c.DB.Store().Types.Decoding(payload[0]).(command.RestorePropagator)
+	return p
+}
+
+// propagateAsCommands appends the commands that create the restored value and its expiry to the
+// change log.
+func propagateAsCommands(c *command.Ctx, p command.RestorePropagator, at int64) {
 	value, err := rdb.OpenDump(new(rdb.Reader), c.Arg(3))
 	if err != nil {
 		return // impossible after the value was built
 	}
 	key := c.Arg(1)
 	c.Propagate(c.DelName(), key)
-	hash.PropagateFields(c, key, value)
+	p.PropagateRestore(c, key, value)
 	if at != 0 {
 		c.Propagate([]byte("PEXPIREAT"), key, strconv.AppendInt(nil, at, 10))
 	}

@@ -1,0 +1,46 @@
+package importer
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// A value of an unknown type is compared by its DUMP payload, without the footer.
+func TestUnknownTypeIsComparedByPayload(t *testing.T) {
+	value := state{kind: "ReJSON-RL"}
+	if n := value.parts(); n != 1 {
+		t.Fatalf("the value has %d parts, want 1", n)
+	}
+	digest := func(wire string) (sum, error) {
+		reply, err := resp.NewReader(strings.NewReader(wire + "\r\n")).Next()
+		if err != nil {
+			t.Fatal(err)
+		}
+		sums, err := digests(func(cmds [][]string, each func(int, resp.Reply)) error {
+			if len(cmds) != 1 || strings.Join(cmds[0], " ") != "DUMP k" {
+				t.Fatalf("sent %q, want DUMP k", cmds)
+			}
+			each(0, reply)
+			return nil
+		}, []part{{name: "k", state: value}})
+		if err != nil {
+			return sum{}, err
+		}
+		return sums[0], nil
+	}
+	origin, err := digest("$13\r\nabc11checksum")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := digest("$13\r\nabc12CHECKSUM"); err != nil || got != origin {
+		t.Errorf("the same value with another footer differs: %v", err)
+	}
+	if got, err := digest("$13\r\nabd11checksum"); err != nil || got == origin {
+		t.Errorf("another value does not differ: %v", err)
+	}
+	if _, err := digest("-NOPERM no DUMP"); err == nil {
+		t.Error("a refused DUMP counts as a comparison")
+	}
+}
