@@ -1,10 +1,9 @@
-// Package forged plays nodes of the cluster bus for tests: a Peer speaks the real
-// codec on real sockets and says exactly what the test wants it to say, so that
-// one node under test stands among peers whose views, claims, votes and silence
-// are known to the message. A Peer holds no data and decides nothing: it answers
-// PING and MEET with PONG and remembers what it was sent.
+// Package forged provides fake cluster nodes for tests of the cluster bus. A Peer uses the real message
+// format on real sockets, but sends only what the test tells it to. The test thus controls all gossip,
+// slot claims and votes that the node under test receives. A Peer has no data and no protocol logic:
+// it answers PING and MEET with PONG, and records the messages that it receives.
 //
-// A Peer belongs to the goroutine of its test; its sockets have their own.
+// Call a Peer's methods only from the test's goroutine. Its sockets are served by other goroutines.
 package forged
 
 import (

@@ -1,7 +1,7 @@
-// Package labtest makes nodes without connections for tests of what must survive:
-// engine, data types, change log and RDB files on any file system, with
-// clients that run commands by calls. What else a test needs, such as an
-// append-only file, it adds before Serve.
+// Package labtest builds minimal nodes for tests of persistence and replication. A node has an engine,
+// the value types, a change log and RDB files on a file system of the test's choice. It opens no
+// sockets: its clients run commands through function calls. A test adds other parts, such as an
+// append-only file, before it calls Serve.
 //
 // Read node.go, client.go.
 package labtest

@@ -1,6 +1,7 @@
-// Package moment has the clock that a node lives by (clock.go), a cheaper one for short whiles
-// (stopwatch.go), and stores times that several goroutines read and write. They follow the monotonic clock, so that a step of the wall
-// clock does not change the durations between them.
+// Package moment provides a node's sources of time. Clock is the system's time, which tests can move
+// forward (clock.go). Stopwatch times short intervals with the CPU's timestamp counter (stopwatch.go).
+// Stamp is a point in time that several goroutines may read and write. All measure durations with
+// a monotonic clock, so setting the wall clock does not affect them.
 package moment
 
 import (

@@ -7,7 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 )
 
-// leaseState is what the bus remembers about the engine's lease (engine/lease.go).
+// leaseState is what the bus remembers about the engine's lease (route/lease.go).
 type leaseState struct {
 	mu sync.Mutex // orders changes of the lease; a leaf
 

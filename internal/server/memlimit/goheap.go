@@ -14,10 +14,10 @@ import (
 const tidyEvery = 3 * time.Second
 
 // worthTidying reports whether a garbage collection is worthwhile: clients have released
-// freed bytes, and the collection has to read the live bytes of the heap. calm says that
+// freed bytes, and the collection has to read the live bytes of the heap. settled says that
 // freed will not grow soon.
-func worthTidying(freed, live int64, calm bool) bool {
-	if calm {
+func worthTidying(freed, live int64, settled bool) bool {
+	if settled {
 		return freed >= max(1<<20, live/64)
 	}
 	return freed >= max(8<<20, live/8)

@@ -16,12 +16,12 @@ import (
 const (
 	orderPatience = 2 * time.Millisecond // the longest wait for earlier connections
 	orderWaits    = 200                  // if so many turns between two sweeps have others waiting, that makes a server busy
-	calmReads     = 2000                 // it is calm again with fewer reads between two sweeps
+	lowLoadReads  = 2000                 // with fewer reads between two sweeps, the load counts as low again
 )
 
 // arrivals is the line of connections that have input, oldest first.
 type arrivals struct {
-	calm     atomic.Bool
+	lowLoad  atomic.Bool // connections are served in the order of arrival
 	patience time.Duration
 
 	mu    sync.Mutex    // guards what follows
@@ -40,12 +40,12 @@ type arrival struct {
 func (a *arrivals) init() {
 	a.patience, a.conns, a.moved.L = orderPatience, map[int]*Conn{}, &a.mu
 	a.ready, _ = newPoller(false)
-	a.calm.Store(a.ready != nil)
+	a.lowLoad.Store(a.ready != nil)
 }
 
 // await returns when it is c's turn to read, which lasts until leave.
 func (a *arrivals) await(c *Conn) {
-	if !a.calm.Load() || c.s.live.Load() < 2 || !queues(c) {
+	if !a.lowLoad.Load() || c.s.live.Load() < 2 || !queues(c) {
 		return
 	}
 	a.mu.Lock()
@@ -57,7 +57,7 @@ func (a *arrivals) await(c *Conn) {
 		}
 	}
 	if a.waits > orderWaits || len(a.line) > orderWaits {
-		a.calm.Store(false)
+		a.lowLoad.Store(false)
 		a.drop(len(a.line))
 	}
 	if a.place(c) > 0 {
@@ -128,8 +128,8 @@ func (a *arrivals) forget(c *Conn) {
 func (a *arrivals) swept(reads int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.waits = 0; reads < calmReads && a.ready != nil {
-		a.calm.Store(true)
+	if a.waits = 0; reads < lowLoadReads && a.ready != nil {
+		a.lowLoad.Store(true)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A calm server runs what several connections send in the order in which it came. A connection that
+// Under low load a server runs what several connections send in the order in which it came. A connection that
 // is about to read anyway may slip past; without the line nearly every round is out of order.
 func TestOrderOfArrival(t *testing.T) {
 	w := start(t, Options{manualSweep: true})
@@ -41,19 +41,19 @@ func TestOrderOfArrival(t *testing.T) {
 	}
 }
 
-// Slow commands hold others up for a moment only, and many of them end the order until it is calm again.
+// Slow commands hold others up for a moment only, and many of them end the order until the load is low again.
 func TestOrderIsGivenUp(t *testing.T) {
 	w := start(t, Options{manualSweep: true})
 	defer close(w.stall)
 	quick := w.dial()
-	for i := 0; w.s.arrivals.calm.Load(); i++ {
+	for i := 0; w.s.arrivals.lowLoad.Load(); i++ {
 		if i == orderWaits {
-			t.Fatal("still calm")
+			t.Fatal("the load still counts as low")
 		}
 		w.dial().send("STALL")
 		quick.want("+PONG", "PING")
 	}
-	if w.s.sweep(time.Now()); !w.s.arrivals.calm.Load() {
-		t.Error("not calm after a few reads")
+	if w.s.sweep(time.Now()); !w.s.arrivals.lowLoad.Load() {
+		t.Error("the load does not count as low after a few reads")
 	}
 }

@@ -211,7 +211,7 @@ func (l *loop) step() bool {
 		l.send()
 	case l.read.n > 0:
 		l.attend(l.read.pop(), true)
-	case l.waiting.n > 1 && !l.reading && !l.s.arrivals.calm.Load():
+	case l.waiting.n > 1 && !l.reading && !l.s.arrivals.lowLoad.Load():
 		l.readRound()
 	case l.waiting.n > 0:
 		l.attend(l.waiting.pop(), false)

@@ -186,10 +186,10 @@ func (w *world) last() *echo {
 	return w.hs[len(w.hs)-1]
 }
 
-// busy ends the server's calm, so that it works in rounds.
+// busy makes the server behave as under high load, so that it works in rounds.
 func (w *world) busy() {
 	w.s.arrivals.close()
-	w.s.arrivals.calm.Store(false)
+	w.s.arrivals.lowLoad.Store(false)
 }
 
 // looped reports whether the connections are served by loops.
