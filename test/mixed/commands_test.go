@@ -112,8 +112,8 @@ var accepted = []acceptance{
 	{kinds: bothRedis, command: "COMMAND INFO CLUSTER|INFO", mask: `\+loading, `, reason: "what is allowed while loading, as Valkey 8.1"},
 	{kinds: everyRedis, command: "COMMAND INFO cluster|", mask: `\+loading, `, reason: "what is allowed while loading, as Valkey 8.1"},
 	{kinds: onlyValkey, command: "COMMAND INFO cluster|", mask: `\+loading, `, reason: "Redis 8.8 allows more while loading"},
-	{kinds: kinds, command: "CLUSTER INFO", mask: `cluster_size:[01]|cluster_(id|state_reason|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
-	{kinds: kinds, command: "EXEC", mask: `cluster_size:[01]|cluster_(id|state_reason|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
+	{kinds: kinds, command: "CLUSTER INFO", mask: `cluster_size:[01]|cluster_(id|state_reason|config_save_status|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
+	{kinds: kinds, command: "EXEC", mask: `cluster_size:[01]|cluster_(id|state_reason|config_save_status|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
 	{kinds: kinds, command: "INFO cluster", mask: `slot_migration_\w+:\d+\\r\\n`, reason: "atomic slot migration, which none of them has"},
 	{kinds: []proc.Real{proc.Valkey, proc.Redis88}, command: "cluster slot-stats", mask: `"network-bytes-out"[,=] ?:\d+`, reason: "both count replies within EXEC more than once"},
 }

@@ -79,6 +79,7 @@ func (b *Bus) collectClusterInfo(s *stats.Set) {
 	if v.ClusterID != 0 {
 		s.Text("cluster_id", fmt.Sprintf("%016x", v.ClusterID))
 	}
+	s.Gauge("cluster_config_save_status", stats.State(b.unsaved.Load() == nil, "ok", "err"), "1 if the last attempt to save nodes.conf succeeded.")
 	b.sent.collectMessages(s, "sent")
 	b.received.collectMessages(s, "received")
 	s.Counter("total_cluster_links_buffer_limit_exceeded", stats.Int(b.limitHits.Load()), "Links closed because of cluster-link-sendbuf-limit.")

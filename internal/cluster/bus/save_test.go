@@ -46,6 +46,13 @@ func TestFullDiskWithholdsVotes(t *testing.T) {
 	mark := r.Mark()
 	ask(11)
 	until(t, "the failure to save", func() string { return unsaved(n, syscall.ENOSPC) })
+	wantStatus := func(status string) {
+		t.Helper()
+		if info := n.InfoText(); !strings.Contains(info, "cluster_config_save_status:"+status+"\r\n") {
+			t.Errorf("CLUSTER INFO lacks the save status %s:\n%s", status, info)
+		}
+	}
+	wantStatus("err")
 	r.Ping()
 	if got := r.Count(mark, cluster.TypeAuthAck); got != 0 {
 		t.Errorf("%d votes from a full disk", got)
@@ -60,6 +67,7 @@ func TestFullDiskWithholdsVotes(t *testing.T) {
 		}
 		return ""
 	})
+	wantStatus("ok")
 	ask(12)
 	r.AwaitType(mark, cluster.TypeAuthAck)
 }

@@ -39,7 +39,7 @@ type source struct {
 	events       []Event
 	after        int64 // id of the last event that it reported
 	stall        stall
-	unsaved      bool // its last event about nodes.conf says that the file cannot be saved
+	unsaved      bool // it cannot save nodes.conf
 	noEvents     bool // it does not know CLUSTER EVENTS
 	noMigrations bool // it does not know CLUSTER GETSLOTMIGRATIONS
 }
@@ -102,6 +102,9 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 		if err := ask(); err != nil {
 			return err
 		}
+	}
+	if status, ok := s.cluster["cluster_config_save_status"]; ok { // older nodes report it only in their events
+		s.unsaved = status != "ok"
 	}
 	return nil
 }
