@@ -63,7 +63,7 @@ func check(ctx context.Context, name string) error {
 	if err != nil && !*update {
 		return err
 	}
-	files, err := s.files(ctx)
+	files, err := s.files(ctx, *skein)
 	if err != nil {
 		return err
 	}

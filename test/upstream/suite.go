@@ -78,9 +78,17 @@ func (s *suite) tool(name string) (string, error) {
 const clusterTests = "cluster/tests/"
 
 // files returns the names of the test files, such as unit/type/string.
-func (s *suite) files(ctx context.Context) ([]string, error) {
+func (s *suite) files(ctx context.Context, server string) ([]string, error) {
+	tree, err := os.MkdirTemp("", "tcl")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(tree)
+	if err := s.prepare(tree, server); err != nil { // Valkey's runner lists nothing without a server
+		return nil, err
+	}
 	list := exec.CommandContext(ctx, "tclsh", "tests/test_helper.tcl", "--list-tests")
-	list.Dir = s.dir()
+	list.Dir = tree
 	out, err := list.Output()
 	if err != nil {
 		return nil, fmt.Errorf("list the tests of %s: %w", s.name(), err)

@@ -37,13 +37,9 @@ func setSlot(b *Bus, c *command.Ctx) {
 	v := b.View()
 	me := v.Myself()
 	cmd, rest, errText := parseSetSlot(c.Argv)
-	given := func() bool {
-		o := v.Owner(cmd.Slot)
-		return cmd.Action == cluster.SlotNode && o != nil && o.ID.String() == cmd.Node
-	}
 	switch replica := me.Flags.Has(cluster.FlagReplica); {
-	case replica && errText == "" && given():
-		c.OK() // the slot was this node's last one, and its new owner's claim came first
+	case replica && errText == "" && lastSlotGiven(v, cmd):
+		c.OK()
 		return
 	case replica:
 		c.Error(errSetSlotRole)
@@ -75,7 +71,7 @@ func setSlot(b *Bus, c *command.Ctx) {
 		err = refusal
 	}
 	if err != nil {
-		c.Error(err.Error())
+		b.refuseSetSlot(c, cmd, err)
 		return
 	}
 	if opens && c.Env.Valkey && cmd.Node == me.ID.String() {
@@ -101,7 +97,7 @@ func setSlot(b *Bus, c *command.Ctx) {
 	// claim.
 	last := cmd.Action == cluster.SlotNode && cmd.Node != me.ID.String() && me.Slots != nil && me.Slots.Len() == 1 && me.Slots.Has(cmd.Slot)
 	if n == 0 || last {
-		b.admin(c, cmd)
+		b.applySetSlot(c, cmd)
 		return
 	}
 	if b.opt.Engine.Gate(engine.GatePauseWrite | engine.GatePauseAll) {
@@ -111,7 +107,7 @@ func setSlot(b *Bus, c *command.Ctx) {
 	stream := resp.AppendCommand(nil, c.Argv...)
 	if !c.MayBlock { // a transaction goes on without waiting for the replicas
 		r.Append(stream)
-		b.admin(c, cmd)
+		b.applySetSlot(c, cmd)
 		return
 	}
 	r.Confirm(s, stream, n, timeout, func(ok bool, late func() bool) {
@@ -119,11 +115,39 @@ func setSlot(b *Bus, c *command.Ctx) {
 			c.Error(errNoReplicas)
 			return
 		}
-		b.admin(c, cmd)
+		b.applySetSlot(c, cmd)
 		if late() {
 			r.Append(stream)
 		}
 	})
+}
+
+// lastSlotGiven reports whether cmd gives away what was this node's last slot, and the new owner's
+// claim came first and has made this node a replica.
+func lastSlotGiven(v *cluster.View, cmd cluster.SetSlot) bool {
+	owner := v.Owner(cmd.Slot)
+	return cmd.Action == cluster.SlotNode && v.Myself().Flags.Has(cluster.FlagReplica) && owner != nil && owner.ID.String() == cmd.Node
+}
+
+// applySetSlot carries out cmd and replies.
+func (b *Bus) applySetSlot(c *command.Ctx, cmd cluster.SetSlot) {
+	if _, err := b.adminFor(c, cmd); err != nil {
+		b.refuseSetSlot(c, cmd, err)
+		return
+	}
+	c.OK()
+}
+
+// refuseSetSlot replies to a SETSLOT that the state machine has refused. The machine may know of a
+// claim that the view does not show yet, so the view must catch up first: redis-cli takes "only
+// with masters" to mean that the slot has moved.
+func (b *Bus) refuseSetSlot(c *command.Ctx, cmd cluster.SetSlot, refusal error) {
+	if cmd.Action == cluster.SlotNode && c.MayBlock &&
+		b.callForClient(untilShown, func(*cluster.Machine, cluster.Times) {}) == nil && lastSlotGiven(b.View(), cmd) {
+		c.OK()
+		return
+	}
+	c.Error(refusal.Error())
 }
 
 // prepareImport waits a moment until a primary without slots has been confirmed by the others and
