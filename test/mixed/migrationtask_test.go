@@ -104,6 +104,23 @@ func TestMigrationTaskRefusesATargetThatFails(t *testing.T) {
 	workload.WaitTask(t, to, id, "completed")
 }
 
+// Goal: an MSETEX that a Redis source accepts during a migration, and does not send, is not lost.
+// Method: the write comes during a slow snapshot.
+func TestMigrationTaskKeepsMSETEXOfRedis88(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShardsOf(t, []proc.Shard{{Primary: proc.Redis88.Program(t)}, {Primary: proc.Skein(t)}})
+	from, to := c.Nodes[0], c.Nodes[1]
+	tag := "{" + workload.TagsIn(1, 0, 100)[0] + "}"
+	from.Must("SET", tag+"old", 1)
+	from.Must("CONFIG", "SET", "rdb-key-save-delay", 2_000_000)
+	id := workload.Import(to, 0, 99)
+	workload.WaitTask(t, from, id, "send-bulk-and-stream")
+	from.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
+	from.Must("MSETEX", 1, tag+"new", 2)
+	workload.WaitTask(t, to, id, "completed")
+	workload.WantText(t, to, "2", "GET", tag+"new")
+}
+
 // Goal: a node with safe writes neither takes slots from a Redis this way nor gives it any.
 func TestMigrationTaskRefusesRedisWithSafeWrites(t *testing.T) {
 	t.Parallel()

@@ -110,6 +110,8 @@ type puller struct {
 	pauseMs  int64 // how long the source pauses writes at most
 	lagBytes int64 // it pauses them when an ACK is no further behind than this
 
+	msetexCalls string // at a Redis source, before it began to send
+
 	// For the task's goroutine, which is also the session's.
 	rest    []byte // the beginning of a command
 	reached streamEnd
@@ -169,6 +171,9 @@ func (p *puller) requestSlots() (err error) {
 	i := p.i
 	if p.redis {
 		if p.pauseMs, p.lagBytes, err = p.main.handOverLimits(); err != nil {
+			return err
+		}
+		if p.msetexCalls, err = p.main.msetexCalls(); err != nil {
 			return err
 		}
 	}
@@ -323,11 +328,37 @@ func (p *puller) applyStream(data []byte) {
 		p.i.step(Event{Kind: EvFail, Text: errOutOfTurn})
 		return
 	}
+	if err := p.checkAllWritesSent(); err != nil {
+		p.i.step(Event{Kind: EvFail, Text: err.Error()})
+		return
+	}
 	// The source serves writes again pauseMs after the ACK that made it pause them. Half of that
 	// time is left for the claim to reach it.
 	m := p.i.m
 	until := acks[0].at + min(p.pauseMs/2, m.limits().GrantTTL)
 	p.i.step(Event{Kind: EvMsg, Msg: &Msg{Kind: MsgPaused, Left: until - m.now().Mono}})
+}
+
+// checkAllWritesSent returns an error if a Redis source, whose writes are paused now, may have kept
+// some to itself.
+func (p *puller) checkAllWritesSent() error {
+	if !p.redis {
+		return nil
+	}
+	m := p.i.m
+	source, err := m.logIn(m.ctx, p.i.source, connectTime)
+	if err != nil {
+		return fmt.Errorf("Failed to verify the source node: %w", err)
+	}
+	defer source.Close()
+	calls, err := source.msetexCalls()
+	if err != nil {
+		return fmt.Errorf("Failed to verify the source node: %w", err)
+	}
+	if calls != p.msetexCalls {
+		return errors.New(errNotAtomic + " from a Redis node that runs MSETEX meanwhile, because it does not send those writes")
+	}
+	return nil
 }
 
 // pruneAcks drops the ACKs that are too far behind to have caused a pause, except the last of them.

@@ -123,6 +123,18 @@ func (p *peer) handOverLimits() (pauseMs, lagBytes int64, err error) {
 	return pauseMs, min(lagBytes, anyLag), nil
 }
 
+// msetexCalls returns how often a Redis has run MSETEX, "" for never. Redis 8.8 leaves that command out
+// of the writes that it sends during a migration.
+func (p *peer) msetexCalls() (string, error) {
+	info, err := p.do("INFO", "commandstats")
+	if info.Err() != nil { // INFO is renamed
+		return "", fmt.Errorf("%s from a node whose INFO cannot be read: %w", errNotAtomic, err)
+	}
+	_, stats, _ := strings.Cut(info.Text(), "cmdstat_msetex:calls=")
+	calls, _, _ := strings.Cut(stats, ",")
+	return calls, err
+}
+
 // redisTarget is what a source can see of the health of a Redis target.
 type redisTarget struct {
 	failedCommands string // unexpected_error_replies, which counts those of an import

@@ -93,6 +93,26 @@ func (m *Mover) untrack(name string, s State, why string) {
 	m.mu.Unlock()
 	m.o.Engine.HideSlots(shown.set(), false)
 	m.told(&j)
+	if s == Success {
+		m.untrackOwn(&j.Slots)
+	}
+}
+
+// untrackOwn ends the tracking of imports of some of these slots that this node gave up when it became
+// a replica. The new primary may have announced their end before the tracking began, and they would
+// hide the keys of its own import.
+func (m *Mover) untrackOwn(slots *Slots) {
+	var over []string
+	m.mu.Lock()
+	for name, t := range m.tracked {
+		if t.Message != "" && slots.Common(&t.Slots) >= 0 {
+			over = append(over, name)
+		}
+	}
+	m.mu.Unlock()
+	for _, name := range over {
+		m.untrack(name, Failed, errFailedOver)
+	}
 }
 
 // forgetAfter is how long, in ms, a migration keeps slots hidden when nothing is heard of

@@ -331,3 +331,17 @@ func TestAnnounceDue(t *testing.T) {
 		}
 	}
 }
+
+// A former target shows the keys that its successor has imported, although it has missed the end of
+// its own import.
+func TestFormerTargetShowsALaterImport(t *testing.T) {
+	n := labtest.New(t, labtest.NewDisk(), 64<<20)
+	defer n.Close()
+	m := New(Options{Engine: n.E, Log: n.Log, Cluster: new(oneOwner), Settings: func() Settings { return Settings{} }})
+	m.track(Job{Name: nodeB, Import: true, Slots: someSlots(7), Message: errFailedOver}, nodeA)
+	m.fromPrimary(&Msg{Kind: MsgEstablish, Source: nodeA, Name: jobN, Slots: someSlots(7)})
+	m.fromPrimary(&Msg{Kind: MsgFinish, Name: jobN, State: Success})
+	if n.E.Store.SlotHidden(7) {
+		t.Error("the slot stays hidden")
+	}
+}
