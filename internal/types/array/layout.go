@@ -63,7 +63,7 @@ func (slicedLayout) Relocate(arena ds.Arena, v []byte, m *ds.Mover) bool {
 		s := a.slice(r)
 		for n := range s.len() {
 			if c := s.cell(n); c.kind() == cellText {
-				s.setCell(n, cell(m.Node(arena, c.ref()))<<2|cellText)
+				s.setCell(n, cell(m.Node(arena, c.ref()))<<2) // the tag cellText is 0
 			}
 		}
 		return r
