@@ -30,6 +30,7 @@ func TestClusterDirectives(t *testing.T) {
 		{"cluster-config-save-behavior", "best-effort", "maybe"}, {"cluster-databases", "4", "0"},
 		{"cluster-blacklist-ttl", "7", "-1"}, {"cluster-manual-failover-timeout", "900", "0"}, {"cluster-slot-stats-enabled", "yes", "maybe"},
 		{"cluster-slot-migration-log-max-len", "9", "-1"}, {"cluster-compatibility-sample-ratio", "50", "101"},
+		{"cluster-slot-migration-handoff-max-lag-bytes", "4096", "x"}, {"cluster-slot-migration-write-pause-timeout", "900", "-1"},
 		{"cluster-acl-sync", "yes", "maybe"}, {"cluster-sync-settings", "maxmemory-policy", "port"},
 		{"cluster-move-guard", "no", "maybe"}, {"cluster-migrate-waits-replicas", "no", "maybe"},
 		{"cluster-vote-spacing", "yes", "maybe"}, {"cluster-slotless-failover", "no", "maybe"}, {"cluster-module-no-failover", "yes", "maybe"},

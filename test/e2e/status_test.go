@@ -39,9 +39,18 @@ func followAdvice(t *testing.T, report, text string, placeholders ...string) {
 		t.Fatalf("no command for %q in\n%s", text, report)
 	}
 	command = strings.NewReplacer(placeholders...).Replace(command)
-	if out, err := proc.Run(t, proc.ToolPatience, "yes\n", proc.Binary(t), strings.Fields(command)...); err != nil {
-		t.Fatalf("skein %s: %v\n%s", command, err, out)
-	}
+	proc.Wait(t, proc.Patience, "skein "+command, func() string {
+		out, err := proc.Run(t, proc.ToolPatience, "yes\n", proc.Binary(t), strings.Fields(command)...)
+		if err == nil {
+			return ""
+		}
+		// With safe writes, a node compares its data with its shard's before it accepts a
+		// takeover, and tells the operator how long that takes.
+		if !strings.Contains(out, "Try again in") {
+			t.Fatalf("skein %s: %v\n%s", command, err, out)
+		}
+		return out
+	})
 }
 
 // rawCommand sends an inline command on a connection of its own, and does not wait for the reply.
