@@ -154,6 +154,7 @@ const settingDifferences = `
  repl-backlog-size: as in Valkey: a node that was away for a second resumes
  repl-diskless-sync-delay: a snapshot costs no fork, and replicas that come meanwhile get the next
  hide-user-data-from-log: nothing logs keys and values
+ activedefrag: active-defrag-ignore-bytes: the defragmenter is on by default, and starts earlier
  commandlog-reply-larger-than: commandlog-request-larger-than: as in Valkey's configuration file
  lazyfree-lazy-eviction: lazyfree-lazy-expire: lazyfree-lazy-server-del: lazyfree-lazy-user-del: lazyfree-lazy-user-flush: as in Redis
  replica-lazy-flush: slave-lazy-flush: syslog-ident: as in Redis
