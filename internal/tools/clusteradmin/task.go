@@ -63,7 +63,7 @@ func (t *tool) byTask(m transfer, b *progress) error {
 			return fmt.Errorf("%s has restarted during the migration from %s. Run the command again", m.to.Addr, m.from.Addr)
 		case state == "canceled":
 			return fmt.Errorf("the migration from %s to %s was cancelled: %s", m.from.Addr, m.to.Addr, why)
-		case state == "failed" && strings.Contains(why, "Slots do not move atomically"):
+		case state == "failed" && (strings.Contains(why, "Slots do not move atomically") || strings.Contains(why, unawareReplica)):
 			return t.cancelTask(m.to.Addr, id, errNotAtOnce)
 		case state == "failed" && time.Since(failingSince) > settleTime:
 			if atSource, _ := t.task(m.from.Addr, id); field(atSource, "last_error").Text() != "" {
