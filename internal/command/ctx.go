@@ -39,12 +39,14 @@ type Env struct {
 
 // Limits are the settings that handlers of data types obey.
 type Limits struct {
-	store.Limits                 // when a collection is packed
-	HLLSparse                int // hll-sparse-max-bytes
-	StreamBytes              int // stream-node-max-bytes, 0: no limit
-	StreamEntries            int // stream-node-max-entries, 0: no limit
-	StreamIdmpDuration       int // stream-idmp-duration
-	StreamIdmpSize           int // stream-idmp-maxsize
+	store.Limits                   // when a collection is packed
+	HLLSparse                int   // hll-sparse-max-bytes
+	StreamBytes              int   // stream-node-max-bytes, 0: no limit
+	StreamEntries            int   // stream-node-max-entries, 0: no limit
+	StreamIdmpDuration       int   // stream-idmp-duration
+	StreamIdmpSize           int   // stream-idmp-maxsize
+	MaxMemory                int64 // maxmemory, 0: no limit
+	EvictsAllKeys            bool  // maxmemory-policy may evict any key
 	MaxBulk                  int64
 	MaxString                int64 // how long a string may grow in a limited address space; 0: no limit
 	LazyUserDel, LazyExpire  bool  // DEL like UNLINK; expired keys propagate as UNLINK

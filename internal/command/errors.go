@@ -72,3 +72,15 @@ func (c *Ctx) BadSubcommand() string {
 	return "ERR unknown subcommand or wrong number of arguments for '" + Clean(c.Arg(1), 128) + "'. Try " +
 		strings.ToUpper(c.Spec.Parent.Name) + " HELP."
 }
+
+// UnknownCommand is the reply to a command that does not exist.
+func UnknownCommand(argv [][]byte) string {
+	var args strings.Builder
+	for _, a := range argv[1:] {
+		if args.Len() >= 128 {
+			break
+		}
+		args.WriteString("'" + Clean(a, 128-args.Len()) + "' ")
+	}
+	return "ERR unknown command '" + Clean(argv[0], 128) + "', with args beginning with: " + args.String()
+}

@@ -14,6 +14,8 @@ type Group struct {
 	// Member says which argument of a fast command probably names a member of the command's
 	// key, so that the engine can prefetch it: its position, -1 for the last, 0 for none.
 	Member int
+	// Module is the module of Redis that has these commands, or nil.
+	Module *Module
 }
 
 // The groups that belong to no value type.

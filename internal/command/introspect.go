@@ -257,7 +257,13 @@ func commandList(c *Ctx) {
 		arg := c.Arg(4)
 		switch {
 		case Word(c.Arg(3), "module"):
-			match = func(*Spec) bool { return false }
+			match = func(s *Spec) bool {
+				if s.Group.Module == nil {
+					return false
+				}
+				name, _ := s.Group.Module.In(c.Env)
+				return name == string(arg)
+			}
 		case Word(c.Arg(3), "aclcat"):
 			match = func(s *Spec) bool {
 				return slices.ContainsFunc(s.ACLCategories(), func(cat string) bool { return Word(arg, cat) })

@@ -98,3 +98,34 @@ func ClaimArguments(specs []*Spec) {
 }
 
 var onlyDeletes = map[string]bool{"del": true, "unlink": true, "getdel": true, "delifeq": true, "delex": true}
+
+// ErrOverMaxMemory is the reply to a command that asks for a value that maxmemory has no room for.
+const ErrOverMaxMemory = "OOM command not allowed when the requested size would exceed 'maxmemory'."
+
+// ClaimSized is Claim for a size that a client has chosen, such as the capacity of a filter. The check
+// of maxmemory before a command assumes that the command stores little more than its arguments, so
+// ClaimSized also refuses what would not fit under maxmemory even after eviction.
+func (c *Ctx) ClaimSized(n int64) bool {
+	const small = 64 << 10
+	if n <= small {
+		return c.Claim(n)
+	}
+	// Zeroed memory costs nothing until it is used, so a few commands could exhaust even a region
+	// that is far larger than the machine's memory.
+	heap := c.DB.Store().Heap
+	if heap.Limit() == 0 && n > heap.Stats().Reserved/2-heap.Used() {
+		c.Error(ErrNoRoom)
+		return false
+	}
+	if l := c.Env.Limits(); l.MaxMemory > 0 && c.Priority() != store.Replaying {
+		room := l.MaxMemory
+		if !l.EvictsAllKeys {
+			room -= heap.Used()
+		}
+		if n > room {
+			c.Error(ErrOverMaxMemory)
+			return false
+		}
+	}
+	return c.Claim(n)
+}

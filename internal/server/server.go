@@ -264,6 +264,11 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 // table returns the commands of this node.
 func (s *Server) table() *command.Table {
 	onData := types.Specs()
+	for _, line := range s.Config.Modules {
+		if m := command.ModuleInFile(onData, line[0]); m != nil {
+			s.Log.Info("This module is built in, so its file is not loaded and its arguments are ignored", "module", m.Name, "path", line[0])
+		}
+	}
 	if s.heap.Limit() > 0 {
 		command.ClaimArguments(onData)
 	}

@@ -107,6 +107,8 @@ func limits(c *config.Config) *command.Limits {
 	l.SetEntries, l.SetValue = int(c.SetMaxListpackEntries.Get()), int(c.SetMaxListpackValue.Get())
 	l.ZSetEntries, l.ZSetValue = int(c.ZsetMaxListpackEntries.Get()), int(c.ZsetMaxListpackValue.Get())
 	l.ListSize, l.ListCompress = int(c.ListMaxListpackSize.Get()), int(c.ListCompressDepth.Get())
+	policy := c.MaxMemoryPolicy.Get()
+	l.MaxMemory, l.EvictsAllKeys, l.Valkey = c.MaxMemory.Get(), policy != config.NoEviction && !policy.Volatile(), c.Valkey()
 	l.HLLSparse, l.MaxBulk = int(c.HLLSparseMaxBytes.Get()), c.ProtoMaxBulkLen.Get()
 	l.StreamBytes, l.StreamEntries = int(c.StreamNodeMaxBytes.Get()), int(c.StreamNodeMaxEntries.Get())
 	l.StreamIdmpDuration, l.StreamIdmpSize = int(c.StreamIdmpDuration.Get()), int(c.StreamIdmpMaxsize.Get())

@@ -439,7 +439,7 @@ func TestDialoguesAgainstValkey9(t *testing.T) {
 
 // isNewer reports whether a dialogue is about what redis-server 7.0 does not have.
 func isNewer(path string) bool {
-	return strings.HasSuffix(path, ".v8.txt") || strings.HasSuffix(path, ".v88.txt") || strings.HasSuffix(path, ".v9.txt")
+	return strings.HasSuffix(path, ".module.txt") || strings.HasSuffix(path, ".v8.txt") || strings.HasSuffix(path, ".v88.txt") || strings.HasSuffix(path, ".v9.txt")
 }
 
 func compareDialogues(t *testing.T, conn net.Conn, paths []string) {

@@ -79,6 +79,10 @@ func (w *harness) dump(now int64) string {
 			}
 			var lines []string
 			switch {
+			case o.TypeInfo().ModuleEncodings != nil:
+				var d store.Digest
+				d.Value(o)
+				lines = append(lines, fmt.Sprintf("%x", d))
 			case o.TypeInfo().Name == "string":
 				lines = append(lines, string(o.Bytes()))
 			case o.TypeInfo().Name == "hash" && encoding(o) == "hashtable":

@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/array"
 	"github.com/skeindb/skein/internal/types/hash"
+	"github.com/skeindb/skein/internal/types/json"
 	"github.com/skeindb/skein/internal/types/keyspace"
 	"github.com/skeindb/skein/internal/types/list"
 	"github.com/skeindb/skein/internal/types/set"
@@ -31,6 +32,7 @@ var all = []command.DataType{
 	hash.Type{},
 	stream.Type{},
 	array.Type{},
+	json.Type{},
 }
 
 // Table returns the table of all types, for store.New.

@@ -16,7 +16,7 @@ func TestModuleData(t *testing.T) {
 	file := rdb.AppendSelectDB(rdb.AppendHeader(nil, 10), 0)
 	for _, k := range []string{"doc:1", "doc:2"} {
 		file = rdb.AppendKey(file, &rdb.Key{Name: []byte(k), IdleSec: rdb.NoIdle, Freq: rdb.NoFreq}, rdb.TypeModule, false)
-		file = append(rdb.AppendLen(file, 0x45e25238df912c03), 5, 2, '{', '}', 0)
+		file = append(rdb.AppendLen(file, 0x82b6a985d6ad6803), 5, 2, '{', '}', 0)
 	}
 	file = rdb.AppendKey(file, &rdb.Key{Name: []byte("k"), IdleSec: rdb.NoIdle, Freq: rdb.NoFreq}, rdb.TypeString, false)
 	file = append(file, 1, 'v', 0xff, 0, 0, 0, 0, 0, 0, 0, 0)
@@ -49,7 +49,7 @@ func TestModuleData(t *testing.T) {
 			if code := n.Exit(); code != 1 {
 				t.Errorf("exit code %d, want 1", code)
 			}
-			if log := n.Log(); !strings.Contains(log, `doc:1`) || !strings.Contains(log, "ReJSON-RL version 3") || !strings.Contains(log, "rdb-module-data") {
+			if log := n.Log(); !strings.Contains(log, `doc:1`) || !strings.Contains(log, "graphdata version 3") || !strings.Contains(log, "rdb-module-data") {
 				t.Errorf("the log does not say what is wrong:\n%s", log)
 			}
 			if left, err := os.ReadFile(at); err != nil || string(left) != string(file) {
@@ -63,14 +63,14 @@ func TestModuleData(t *testing.T) {
 			if got := n.Info("persistence")["rdb_last_load_module_data_skipped"]; got != "2" {
 				t.Errorf("rdb_last_load_module_data_skipped:%s, want 2", got)
 			}
-			logged(t, n, "2 keys with module values (such as ReJSON-RL version 3)")
+			logged(t, n, "2 keys with module values (such as graphdata version 3)")
 		})
 	}
 	path := t.TempDir() + "/dump.rdb"
 	if err := os.WriteFile(path, file, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if code, out := checkRDB(t, path); code != 0 || !strings.Contains(out, "2 values of module type ReJSON-RL version 3") {
+	if code, out := checkRDB(t, path); code != 0 || !strings.Contains(out, "2 values of module type graphdata version 3") {
 		t.Errorf("check-rdb: %d\n%s", code, out)
 	}
 }

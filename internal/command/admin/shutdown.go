@@ -128,7 +128,7 @@ func (a *admin) moduleUnload(c *command.Ctx) {
 
 func moduleHelp(c *command.Ctx) {
 	c.Help("LIST",
-		"    List the loaded modules. The list is always empty.",
+		"    List the modules of Redis whose commands are built in.",
 		"LOAD <path> [<arg> ...]",
 		"    Load a module. Not supported.",
 		"LOADEX <path> [[CONFIG NAME VALUE] ...] [ARGS ...]",

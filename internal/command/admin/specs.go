@@ -41,8 +41,8 @@ func (a *admin) specs() []*command.Spec {
 			Summary: "Commands about modules.",
 			Subs: []*command.Spec{
 				{Name: "list", Group: server, Since: "4.0.0", Arity: 2, Complexity: "O(N), N being the number of modules.",
-					Summary: "Lists the loaded modules. The list is always empty.", Flags: command.Session | command.Admin | command.NoScript,
-					Tips: []string{"nondeterministic_output_order"}, Run: func(c *command.Ctx) { c.Array(0) }},
+					Summary: "Lists the modules of Redis whose commands are built in.", Flags: command.Session | command.Admin | command.NoScript,
+					Tips: []string{"nondeterministic_output_order"}, Run: command.ListModules},
 				{Name: "load", Group: server, Since: "4.0.0", Arity: -3, Complexity: "O(1)", Summary: "Loads a module. Not supported.", Syntax: "path [arg...]",
 					Flags: command.Session | command.Admin | command.NoScript | command.NoAsyncLoading, Run: a.moduleLoad},
 				{Name: "loadex", Group: server, Since: "7.0.0", Arity: -3, Complexity: "O(1)", Summary: "Loads a module with settings. Not supported.",

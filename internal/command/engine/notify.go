@@ -92,6 +92,9 @@ func eventClass(by *Session, event string) uint32 {
 	}
 	if by != nil && by.ctx.Spec != nil {
 		if i := strings.IndexByte(notifyLetters, by.ctx.Spec.Group.Events); i >= 0 {
+			if 1<<i == NotifyModule && by.ctx.Env.Valkey {
+				return NotifyGeneric // Valkey's JSON module publishes in that class
+			}
 			return 1 << i
 		}
 	}

@@ -109,7 +109,7 @@ func (s *Session) dropTooLong() {
 func (s *Session) runOne(p *planned) {
 	spec, c := p.spec, &s.ctx
 	if spec == nil {
-		s.refuse(nil, unknownCommand(p.argv))
+		s.refuse(nil, command.UnknownCommand(p.argv))
 		return
 	}
 	if spec.Run == nil || !spec.ArityOK(len(p.argv)) || len(spec.Subs) > 0 && len(p.argv) > 1 {
@@ -269,17 +269,6 @@ func (s *Session) endAsking() {
 	case s.flags&flagAsking != 0 && s.special&specialMulti == 0:
 		s.flags &^= flagAsking
 	}
-}
-
-func unknownCommand(argv [][]byte) string {
-	var args strings.Builder
-	for _, a := range argv[1:] {
-		if args.Len() >= 128 {
-			break
-		}
-		args.WriteString("'" + command.Clean(a, 128-args.Len()) + "' ")
-	}
-	return "ERR unknown command '" + command.Clean(argv[0], 128) + "', with args beginning with: " + args.String()
 }
 
 // badCall returns the error for a container called without a known subcommand, or for a

@@ -43,10 +43,10 @@ type Builder struct {
 // store.ErrFull.
 func (b *Builder) Build(v *Value, st *store.Store, shard int) (err error) {
 	b.arena, b.types, b.owns, b.inline = ds.Arena{Heap: st.Heap, Shard: shard}, st.Types, false, nil
-	switch codec := codecOf(st.Types, v.typ); {
+	switch codec := v.codec(st.Types); {
 	case codec != nil:
 		err = codec.Decode(b, v)
-		v.done = true
+		v.finish()
 	case v.Kind() == KindModule:
 		v.skip()
 		err = ErrModule

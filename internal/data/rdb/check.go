@@ -48,10 +48,10 @@ func CheckReader(r *Reader, types *store.Types, name string, nowMs int64, out io
 				}
 			}
 			v := r.Value()
-			if codec := codecOf(types, v.typ); codec != nil {
+			if codec := v.codec(types); codec != nil {
 				count(&rep.ByType, codec.Info().Name)
 				codec.Check(v)
-				v.done = true
+				v.finish()
 			} else {
 				count(&rep.ByType, "module")
 				if v.skip(); v.Err() == nil {

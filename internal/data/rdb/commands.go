@@ -31,7 +31,7 @@ func AsCommands(out io.Writer, r *Reader, types *store.Types) error {
 			w.Put([]byte("FUNCTION"), []byte("LOAD"), r.Function())
 		case EventKey:
 			k, v := r.Key(), r.Value()
-			codec := codecOf(types, v.typ)
+			codec := v.codec(types)
 			if codec == nil {
 				return fmt.Errorf("rdb: key %q holds a value of a module, which no command can create", clip(k.Name))
 			}
@@ -40,7 +40,7 @@ func AsCommands(out io.Writer, r *Reader, types *store.Types) error {
 			}
 			before := w.commands
 			codec.Rewrite(w, k.Name, v)
-			v.done = true
+			v.finish()
 			w.endBatch()
 			if k.ExpireAtMs != 0 && w.commands > before {
 				w.Put([]byte("PEXPIREAT"), k.Name, strconv.AppendInt(nil, k.ExpireAtMs, 10))

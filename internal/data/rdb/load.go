@@ -99,7 +99,7 @@ func (s *LoadStats) Report(warn func(msg string, args ...any)) {
 
 // ErrModuleData means that a file holds data that only a module can read. Dropping it
 // silently would be worse, and servers without the module refuse such files too.
-var ErrModuleData = errors.New("this server has no modules. Remove such keys on a server that has the module, " +
+var ErrModuleData = errors.New("this server cannot load modules, and this one is not built in. Remove such keys on a server that has the module, " +
 	"or set rdb-module-data to skip: the keys are then skipped, and lost for good at the next save")
 
 // moduleRefused returns ErrModuleData for the data at an offset.

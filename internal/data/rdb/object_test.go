@@ -454,7 +454,7 @@ func TestLoadOptions(t *testing.T) {
 	f = AppendAux(f, "repl-id", "too short")
 	f = AppendAux(f, "repl-offset", "5")
 	f = append(f, opModuleAux)
-	f = AppendLen(f, 0x45e25238df912c03)
+	f = AppendLen(f, 0x82b6a985d6ad6803)
 	f = append(f, 2, 1, 2, 7, 5, 2, 'h', 'i', 0)
 	f = AppendFunction(f, []byte("#!lua name=lib\n"), true)
 	f = AppendSizes(AppendSelectDB(f, 2), 1<<40, 7)
@@ -466,7 +466,7 @@ func TestLoadOptions(t *testing.T) {
 	key("past", 999, 0, 1, 'v')
 	key("future", 1001, 0, 1, 'v')
 	key("empty", 0, 2, 0)
-	key("module", 0, append(append([]byte{7}, AppendLen(nil, 0x45e25238df912c03)...), 0)...)
+	key("module", 0, append(append([]byte{7}, AppendLen(nil, 0x82b6a985d6ad6803)...), 0)...)
 	f = append(f, opExpireSec, 0xff, 0xff, 0xff, 0xff) // one second before the epoch
 	key("long past", 0, 0, 1, 'v')
 	f = append(f, opEOF, 0, 0, 0, 0, 0, 0, 0, 0)
@@ -489,7 +489,7 @@ func TestLoadOptions(t *testing.T) {
 		if s.Keys != wantKeys || s.Expired != wantExpired || s.Empty != 1 || s.Modules != 1 || s.ModuleAux != 1 || s.Functions != 0 || s.Info.Repl != nil || s.Info.ServerVersion != "8.1.1" {
 			t.Errorf("drop %v: %+v", drop, s)
 		}
-		if got, want := s.LeftOut(), "1 keys with module values (such as ReJSON-RL version 3), 1 auxiliary module records (such as ReJSON-RL version 3)"; got != want {
+		if got, want := s.LeftOut(), "1 keys with module values (such as graphdata version 3), 1 auxiliary module records (such as graphdata version 3)"; got != want {
 			t.Errorf("LeftOut = %q, want %q", got, want)
 		}
 		plain, err := Load(NewReader(bytes.NewReader(f)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), NowMs: 1000, DropExpired: drop, SkipModules: true})
@@ -531,7 +531,7 @@ func TestLoadOptions(t *testing.T) {
 // What only a module can read ends a load, and the error says what and where, unless
 // it is to be left out.
 func TestModuleDataRefused(t *testing.T) {
-	id := AppendLen(nil, 0x45e25238df912c03)
+	id := AppendLen(nil, 0x82b6a985d6ad6803)
 	good := AppendKey(AppendSelectDB(AppendHeader(nil, 10), 3), &Key{Name: []byte("good"), IdleSec: NoIdle, Freq: NoFreq}, TypeString, false)
 	good = append(good, 1, 'v')
 	aux := append(append(append(bytes.Clone(good), opModuleAux), id...), 2, 2, 2, 7, 0)
@@ -546,9 +546,9 @@ func TestModuleDataRefused(t *testing.T) {
 		want string
 		left string
 	}{
-		"auxiliary data": {aux, fmt.Sprintf("offset %d: auxiliary data: of module type ReJSON-RL version 3: ", len(good)+1), "1 auxiliary module records"},
-		"value":          {value, fmt.Sprintf(`offset %d: key "doc:1" of database 3: value: of module type ReJSON-RL version 3: `, idAt), "1 keys"},
-		"big value":      {big, `key "big" of database 3: value: of module type ReJSON-RL version 3: `, "1 keys"},
+		"auxiliary data": {aux, fmt.Sprintf("offset %d: auxiliary data: of module type graphdata version 3: ", len(good)+1), "1 auxiliary module records"},
+		"value":          {value, fmt.Sprintf(`offset %d: key "doc:1" of database 3: value: of module type graphdata version 3: `, idAt), "1 keys"},
+		"big value":      {big, `key "big" of database 3: value: of module type graphdata version 3: `, "1 keys"},
 	} {
 		file := append(tt.file, end...)
 		_, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &LoadOptions{Limits: store.DefaultLimits(), held: testHeld})
@@ -586,8 +586,8 @@ func TestSurvey(t *testing.T) {
 		"sound":                    {ended(key(TypeString, 1, 'v')), LoadOptions{}, 3, true},
 		"no such database":         {ended(key(TypeString, 1, 'v')), LoadOptions{}, 2, false},
 		"unknown type":             {ended(key(0x3c, 1, 'v')), LoadOptions{}, 3, false},
-		"module":                   {ended(append(key(TypeModule, AppendLen(nil, 0x45e25238df912c03)...), 0)), LoadOptions{}, 3, false},
-		"module, skipped":          {ended(append(key(TypeModule, AppendLen(nil, 0x45e25238df912c03)...), 0)), LoadOptions{SkipModules: true}, 3, true},
+		"module":                   {ended(append(key(TypeModule, AppendLen(nil, 0x82b6a985d6ad6803)...), 0)), LoadOptions{}, 3, false},
+		"module, skipped":          {ended(append(key(TypeModule, AppendLen(nil, 0x82b6a985d6ad6803)...), 0)), LoadOptions{SkipModules: true}, 3, true},
 		"dispensable metadata":     {ended(withMeta(metaDispensable)), LoadOptions{}, 3, true},
 		"needed metadata":          {ended(withMeta(0)), LoadOptions{}, 3, false},
 		"needed metadata, skipped": {ended(withMeta(0)), LoadOptions{SkipModules: true}, 3, true},

@@ -238,6 +238,9 @@ func (s *source) u8() byte {
 	return 0
 }
 
+// anyDouble is double for a number that may be NaN.
+func (s *source) anyDouble() float64 { return math.Float64frombits(s.u64()) }
+
 // u64 reads eight bytes, little endian.
 func (s *source) u64() uint64 {
 	if p := s.take(8); p != nil {

@@ -29,7 +29,7 @@ func Survey(r *Reader, st *store.Store, o *LoadOptions) error {
 				return moduleRefused(r.moduleAt, "auxiliary data", r.module)
 			}
 		case EventKey:
-			if v := r.Value(); v.Kind() == KindModule && !o.SkipModules {
+			if v := r.Value(); v.Kind() == KindModule && !o.SkipModules && v.codec(st.Types) == nil {
 				if v.skip(); v.Err() != nil { // the data begins with the module's id
 					return v.Err()
 				}

@@ -2,7 +2,6 @@ package rdb
 
 import (
 	"math"
-	"strconv"
 
 	"github.com/skeindb/skein/internal/data/ds"
 )
@@ -13,7 +12,7 @@ import (
 //	list set zset hash     Next until it says false, then Err; the elements come
 //	                       one after another however they are packed
 //	stream                 Stream, once
-//	module                 nothing: the Reader passes over it
+//	module                 ItemUint, ItemDouble and ItemString, if a type knows its id
 //	other                  ReadLen, ReadString, ReadDouble and ReadMs, as its format says
 //
 // A caller that can use the packed forms unchanged tries Listpack, Intset or Node first.
@@ -35,7 +34,7 @@ type Value struct {
 
 	blob   []byte // the packed elements being read: a view of the source's window
 	inBlob bool
-	module uint64 // id of a module's type, once its data has been skipped
+	module uint64 // id of a module's type, once the value is begun
 	idAt   int64  // where that id is in the input
 	single bool   // blob is one element of a list, not a packed node
 	at     int    // position in blob, except for a listpack
@@ -409,9 +408,7 @@ func (v *Value) skip() {
 	case formCodec:
 		codecOf(s.types, v.typ).Check(v)
 	case formModule:
-		s.what = "module value"
-		v.idAt = s.offset()
-		v.module = s.length()
+		v.beginModule()
 		s.skipModule()
 	case formNodes:
 		v.begin()
@@ -455,48 +452,5 @@ func (v *Value) skipPlain() {
 		s.skipString()
 		s.skipString()
 		s.take(8)
-	}
-}
-
-// Items of a module's data; each starts with one of these as a length.
-const (
-	moduleEnd      = 0
-	moduleSigned   = 1
-	moduleUnsigned = 2
-	moduleFloat    = 3
-	moduleDouble   = 4
-	moduleString   = 5
-)
-
-// moduleLetters are the characters of the names that modules choose, by their 6-bit code.
-const moduleLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-
-// moduleName returns the name of the module type with this id, and its version. An id is
-// | nine characters of 6 bits each | version 10 bits |.
-func moduleName(id uint64) string {
-	var name [9]byte
-	for i := range name {
-		name[i] = moduleLetters[id>>(58-6*i)&63]
-	}
-	return string(name[:]) + " version " + strconv.FormatUint(id&1023, 10)
-}
-
-// skipModule skips a module's items up to the end mark.
-func (s *source) skipModule() {
-	for s.err == nil {
-		switch c := s.length(); c {
-		case moduleEnd:
-			return
-		case moduleSigned, moduleUnsigned:
-			s.length()
-		case moduleFloat:
-			s.take(4)
-		case moduleDouble:
-			s.take(8)
-		case moduleString:
-			s.skipString()
-		default:
-			s.corrupt("module item %d", c)
-		}
 	}
 }

@@ -1,6 +1,9 @@
 package store
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // TypeID is the number of a value type, from 1 to 31. Each type chooses its own; it is used only
 // in memory.
@@ -26,6 +29,11 @@ type TypeInfo struct {
 	Layouts []Layout
 	// RDBTypes are the values of rdb.Type that the type decodes.
 	RDBTypes []uint8
+	// ModuleEncodings is for a type that Redis has as a module, under the same Name: the versions of its
+	// encoding that the type decodes.
+	ModuleEncodings []int
+	// NoCopy says that COPY refuses the type in the Redis dialect, as Redis does.
+	NoCopy bool
 	// DigestID stands for the type in DEBUG DIGEST. It is Redis's number for the type.
 	DigestID uint32
 	// SizeLabel names the type's line in INFO keysizes, such as "lists_items". "" means no line.
@@ -38,6 +46,7 @@ type Types struct {
 	layouts [256]Layout
 	infos   [MaxTypes]TypeInfo
 	byRDB   [256]Type
+	byID    [MaxTypes]Type
 }
 
 // traits are the facts about a layout that the hot path needs, without a call.
@@ -59,7 +68,7 @@ func NewTypes[T Type](all ...T) *Types {
 		if info.ID == 0 || info.ID >= MaxTypes || ts.infos[info.ID].ID != 0 || ts.Has(info.Name) {
 			panic(fmt.Sprintf("store: type %q: its name is taken, or its ID %d is taken or not within 1 to %d", info.Name, info.ID, MaxTypes-1))
 		}
-		ts.infos[info.ID] = info
+		ts.infos[info.ID], ts.byID[info.ID] = info, t
 		for _, b := range info.RDBTypes {
 			if other := ts.byRDB[b]; other != nil {
 				panic(fmt.Sprintf("store: types %q and %q both decode RDB type %d", other.Info().Name, info.Name, b))
@@ -99,6 +108,9 @@ func (ts *Types) Layout(id LayoutID) Layout { return ts.layouts[id] }
 // Info returns the facts about a type. The caller must not change them.
 func (ts *Types) Info(id TypeID) *TypeInfo { return &ts.infos[id] }
 
+// Type returns the type with an ID.
+func (ts *Types) Type(id TypeID) Type { return ts.byID[id] }
+
 // All yields the facts about each type, in the order of their IDs.
 func (ts *Types) All(yield func(*TypeInfo) bool) {
 	for i := range ts.infos {
@@ -108,10 +120,10 @@ func (ts *Types) All(yield func(*TypeInfo) bool) {
 	}
 }
 
-// Has reports whether there is a type with this name.
+// Has reports whether there is a type with this name, in any case.
 func (ts *Types) Has(name string) bool {
 	for t := range ts.All {
-		if t.Name == name {
+		if strings.EqualFold(t.Name, name) {
 			return true
 		}
 	}

@@ -109,8 +109,8 @@ func TestFailuresPassedOver(t *testing.T) {
 		skipped bool
 	}{
 		{"slots", engine.Failure{Name: "cluster|setslot", Spec: slots, Unclear: true}, nil, true},
-		{"a module's, whose data are refused", engine.Failure{Name: "json.set", Unclear: true}, nil, false},
-		{"a module's, whose data are left out", engine.Failure{Name: "json.set", Unclear: true}, skip, true},
+		{"a module's, whose data are refused", engine.Failure{Name: "graph.query", Unclear: true}, nil, false},
+		{"a module's, whose data are left out", engine.Failure{Name: "graph.query", Unclear: true}, skip, true},
 		{"a vector set", engine.Failure{Name: "vadd", Unclear: true}, nil, false},
 		{"a vector set, left out", engine.Failure{Name: "vadd", Unclear: true}, skip, true},
 		{"another unknown one", engine.Failure{Name: "valuenew", Unclear: true}, skip, false},

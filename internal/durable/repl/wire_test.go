@@ -292,7 +292,7 @@ func TestModuleDataInSnapshot(t *testing.T) {
 	f := newFakePrimary(t)
 	var b bytes.Buffer
 	w := rdb.NewWriter(&b, rdb.WriterOptions{})
-	w.Key(&rdb.Key{Name: []byte("doc"), IdleSec: rdb.NoIdle, Freq: rdb.NoFreq}, rdb.TypeModule, append(rdb.AppendLen(nil, 0x45e25238df912c03), 0))
+	w.Key(&rdb.Key{Name: []byte("doc"), IdleSec: rdb.NoIdle, Freq: rdb.NoFreq}, rdb.TypeModule, append(rdb.AppendLen(nil, 0x82b6a985d6ad6803), 0))
 	w.Key(&rdb.Key{Name: []byte("k"), IdleSec: rdb.NoIdle, Freq: rdb.NoFreq}, rdb.TypeString, []byte("\x01v"))
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
@@ -307,7 +307,7 @@ func TestModuleDataInSnapshot(t *testing.T) {
 	c.send(snapshot[len(snapshot)-10:])
 	c.c.(*net.TCPConn).CloseWrite()
 	eventually(t, "the refusal is logged", func() bool { return strings.Contains(a.logs.String(), "is retried in 60 seconds") }, a.logs.String)
-	if log := a.logs.String(); !strings.Contains(log, "ReJSON-RL") || !strings.Contains(log, "doc") {
+	if log := a.logs.String(); !strings.Contains(log, "graphdata") || !strings.Contains(log, "doc") {
 		t.Errorf("the log does not say what was refused:\n%s", log)
 	}
 	asked := a.asked.Load()

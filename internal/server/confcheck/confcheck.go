@@ -65,9 +65,12 @@ func (l *userLines) add(line []string) error {
 	return acl.CheckLine(l.table, line)
 }
 
-// refuseModule returns the error for a loadmodule line. Its owner needs what the module
-// provides, and would otherwise notice that it is missing only when clients fail.
+// refuseModule returns the error for a loadmodule line, unless the module is built in. Its owner needs
+// what the module provides, and would otherwise notice that it is missing only when clients fail.
 func refuseModule(line []string) error {
+	if command.ModuleInFile(types.Specs(), line[0]) != nil {
+		return nil
+	}
 	if _, err := os.Stat(line[0]); err != nil {
 		return errors.New("Can't load module from " + line[0] + ": " + config.Strerror(err))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/types"
 	"github.com/skeindb/skein/skeintest"
 )
 
@@ -96,6 +97,9 @@ func TestCopies(t *testing.T) {
 				all := samples(t)
 				want := run.fill(all)
 				for _, s := range all {
+					if name == "COPY" && dialect == "redis" && refusesCopy(run.do("TYPE", s.key).Text()) {
+						continue
+					}
 					copyKey(run, s.key, "copy")
 					run(expand(s.change, s.key, 1)...)
 					run.do("DEL", s.key)
@@ -105,6 +109,15 @@ func TestCopies(t *testing.T) {
 			})
 		}
 	}
+}
+
+func refusesCopy(name string) bool {
+	for t := range types.Table().All {
+		if t.Name == name {
+			return t.NoCopy
+		}
+	}
+	return false
 }
 
 func TestReload(t *testing.T) {

@@ -226,6 +226,10 @@ func copyKey(c *command.Ctx) {
 		c.Int(0)
 		return
 	}
+	if src.TypeInfo().NoCopy && !c.Env.Valkey && c.Priority() != store.Replaying {
+		c.Error("ERR not supported for this module key")
+		return
+	}
 	need := copyBytes(src)
 	if !c.Claim(need) {
 		return

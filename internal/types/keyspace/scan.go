@@ -3,6 +3,7 @@ package keyspace
 import (
 	"math"
 	"math/rand/v2"
+	"strings"
 
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/base/hashslot"
@@ -82,7 +83,9 @@ func (f *filter) match(pattern []byte) {
 func (f *filter) names(o *store.Obj) bool {
 	return f.pattern == nil || glob.Match(f.pattern, o.Key(), false)
 }
-func (f *filter) types(o *store.Obj) bool { return f.typ == "" || f.typ == o.TypeInfo().Name }
+func (f *filter) types(o *store.Obj) bool {
+	return f.typ == "" || strings.EqualFold(f.typ, o.TypeInfo().Name)
+}
 
 // walk visits about count keys from cursor on and returns the next cursor. If only one slot
 // can match, it walks only that one. It returns false if a slow script keeps a slot.

@@ -1,0 +1,218 @@
+package json
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+)
+
+// evaluator finds the values that a path selects in a document.
+type evaluator struct {
+	d      *doc
+	valkey bool
+	// nodes is a stack of lists of values. Each step reads the list on top and replaces it.
+	nodes []node
+	// work is how many more values the path may visit. Without it, a short path such as $..*..*..*
+	// could hold a slot's lock for hours.
+	work int
+	// miss is why a step has selected nothing, in Valkey's words, if there is a special reason.
+	miss string
+}
+
+const (
+	minWork  = 4 << 20
+	maxNodes = 32 << 20
+)
+
+// find returns the values that steps select, in a list that is valid until the next call. It returns false
+// if the path takes too much work.
+func (e *evaluator) find(d *doc, steps []step) (_ []node, ok bool) {
+	e.d, e.nodes, e.work, e.miss = d, e.nodes[:0], minWork+16*d.size, ""
+	e.walk(node{}, steps)
+	return e.nodes, e.work >= 0
+}
+
+// walk pushes the values that steps select from n.
+func (e *evaluator) walk(n node, steps []step) {
+	first := len(e.nodes)
+	e.nodes = append(e.nodes, n)
+	for i := range steps {
+		end := len(e.nodes)
+		for j := first; j < end && e.work >= 0; j++ {
+			e.step(e.nodes[j], &steps[i])
+		}
+		e.nodes = slices.Delete(e.nodes, first, end)
+	}
+}
+
+func (e *evaluator) push(n node) {
+	if e.work--; len(e.nodes) >= maxNodes {
+		e.work = -1
+	}
+	e.nodes = append(e.nodes, n)
+}
+
+// scanned charges for a search in a container, which takes about as long as visiting some values.
+func (e *evaluator) scanned(container, found node, ok bool) {
+	if e.work--; ok {
+		e.work -= min(found.start-container.start, maxFlat) / 64
+		e.push(found)
+	}
+}
+
+func (e *evaluator) step(n node, s *step) {
+	d := e.d
+	k := d.kind(n)
+	switch e.work--; {
+	case s.kind == stepDescend:
+		e.descend(n)
+	case s.kind == stepNames && k == kindObject:
+		for i := 0; i < len(s.names) && e.work >= 0; i++ {
+			member, ok := d.member(n, s.names[i])
+			e.scanned(n, member, ok)
+		}
+	case s.kind == stepNames:
+		if !s.single() {
+			e.miss = errNotKind[kindObject]
+		}
+	case s.kind == stepFilter && e.valkey && k != kindArray:
+		if e.test(s.filter, n) {
+			e.push(n)
+		}
+	case s.kind == stepAll || s.kind == stepFilter:
+		if k < kindArray {
+			e.miss = "ERR Invalid use of wildcard"
+		}
+		for child := range d.children(n) {
+			if e.work--; e.work < 0 {
+				break
+			} else if s.kind == stepAll || e.test(s.filter, child) {
+				e.push(child)
+			}
+		}
+	case k != kindArray:
+		e.miss = errNotKind[kindArray]
+	case s.kind == stepIndexes:
+		for _, i := range s.indexes {
+			if i < 0 {
+				count, _ := d.count(n)
+				i += count
+			}
+			element, ok := d.element(n, max(i, 0))
+			if ok = ok && i >= 0; !ok && s.single() {
+				e.miss = errBounds.valkey
+			}
+			if e.scanned(n, element, ok); e.work < 0 {
+				break
+			}
+		}
+	default:
+		e.slice(n, s.indexes[0], s.indexes[1], s.indexes[2])
+	}
+}
+
+func (e *evaluator) descend(n node) {
+	e.push(n)
+	for child := range e.d.children(n) {
+		if e.work--; e.work < 0 {
+			return
+		}
+		if e.d.kind(child) >= kindArray { // the next step selects nothing from a scalar
+			e.descend(child)
+		}
+	}
+}
+
+func (e *evaluator) slice(array node, start, end, stride int) {
+	count, _ := e.d.count(array)
+	bound := func(i, otherwise int) int {
+		if i == omitted {
+			return otherwise
+		} else if i < 0 {
+			i += count
+		}
+		return min(max(i, 0), count)
+	}
+	start, end = bound(start, 0), bound(end, count)
+	first, low, high := len(e.nodes), start, end
+	if stride < 0 {
+		start = min(start, count-1)
+		low, high = end+1, start+1
+	}
+	n, ok := e.d.element(array, low)
+	for i := low; ok && i < high && e.work >= 0; i++ {
+		if e.work--; (i-start)%stride == 0 {
+			e.push(n)
+		}
+		n, ok = e.d.next(n)
+	}
+	if stride < 0 {
+		slices.Reverse(e.nodes[first:])
+	}
+}
+
+// test reports whether the value n passes a filter.
+func (e *evaluator) test(x *expr, n node) bool {
+	if e.work--; e.work < 0 {
+		return false
+	}
+	switch x.op {
+	case "||":
+		return slices.ContainsFunc(x.list, func(x *expr) bool { return e.test(x, n) })
+	case "&&":
+		return !slices.ContainsFunc(x.list, func(x *expr) bool { return !e.test(x, n) })
+	case "":
+		_, count := e.operand(&x.left, n, false)
+		return count == 1 || count > 1 && e.valkey
+	}
+	a, _ := e.operand(&x.left, n, true)
+	b, _ := e.operand(&x.right, n, true)
+	e.work -= (len(a) + len(b)) / 16
+	if a == nil || b == nil || kindOf(a[0]) != kindOf(b[0]) {
+		return x.op == "!=" && !e.valkey
+	}
+	var order int
+	switch k := kindOf(a[0]); {
+	case x.op == "=~":
+		return k == kindString && x.matches(unquote(a), unquote(b))
+	case k == kindNumber:
+		order = parseNumber(a).compare(parseNumber(b))
+	case k == kindString:
+		order = bytes.Compare(unquote(a), unquote(b))
+	case k < kindArray:
+		order = bytes.Compare(a, b) // false is less than true
+	default:
+		return (x.op == "==" || x.op == "!=") && equal(a, b, false) == (x.op == "==")
+	}
+	if x.op == "!=" {
+		return order != 0
+	}
+	return order < 0 && x.op[0] == '<' || order > 0 && x.op[0] == '>' || order == 0 && len(x.op) == 2
+}
+
+// operand returns how many values a term has, and if asked the text of the only one.
+func (e *evaluator) operand(t *term, n node, wantText bool) (text []byte, count int) {
+	if t.literal != nil {
+		return t.literal, 1
+	}
+	if t.root {
+		n = node{}
+	}
+	first, miss := len(e.nodes), e.miss
+	e.walk(n, t.steps)
+	if count = len(e.nodes) - first; count == 1 && wantText {
+		text = e.d.value(e.nodes[first])
+	}
+	e.nodes, e.miss = e.nodes[:first], miss
+	return text, count
+}
+
+// matches reports whether a regular expression occurs in s. An invalid one matches nothing.
+func (x *expr) matches(s, source []byte) bool {
+	if x.source == nil || !bytes.Equal(source, x.source) {
+		if x.source, x.pattern = source, nil; len(source) <= maxPathBytes {
+			x.pattern, _ = regexp.Compile(string(source))
+		}
+	}
+	return x.pattern != nil && x.pattern.Match(s)
+}
