@@ -13,6 +13,9 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/array"
+	"github.com/skeindb/skein/internal/types/bloom"
+	"github.com/skeindb/skein/internal/types/countmin"
+	"github.com/skeindb/skein/internal/types/cuckoo"
 	"github.com/skeindb/skein/internal/types/hash"
 	"github.com/skeindb/skein/internal/types/json"
 	"github.com/skeindb/skein/internal/types/keyspace"
@@ -20,6 +23,8 @@ import (
 	"github.com/skeindb/skein/internal/types/set"
 	"github.com/skeindb/skein/internal/types/str"
 	"github.com/skeindb/skein/internal/types/stream"
+	"github.com/skeindb/skein/internal/types/tdigest"
+	"github.com/skeindb/skein/internal/types/topk"
 	"github.com/skeindb/skein/internal/types/zset"
 )
 
@@ -33,6 +38,11 @@ var all = []command.DataType{
 	stream.Type{},
 	array.Type{},
 	json.Type{},
+	bloom.Type{},
+	cuckoo.Type{},
+	countmin.Type{},
+	topk.Type{},
+	tdigest.Type{},
 }
 
 // Table returns the table of all types, for store.New.

@@ -113,7 +113,7 @@ var dumps = []struct{ name, hex, want string }{
 	{"ziplist hash", "0d 12 12 00 00 00 0d 00 00 00 02 00 00 01 66 03 fe fb 00 ff", ""}, // odd: made right below
 	{"plain and packed nodes", "12 02 01 03 61 62 63 02 0a 0a 00 00 00 01 00 81 7a 02 ff", `list "abc" "z"`},
 	{"no elements", "12 00", `list`},
-	{"module", "07 81 45 e2 52 38 df 91 2c 03 05 02 7b 7d 02 07 03 00 00 80 3f 04 00 00 00 00 00 00 f0 3f 00", "module"},
+	{"module", "07 81 82 b6 a9 85 d6 ad 68 03 05 02 7b 7d 02 07 03 00 00 80 3f 04 00 00 00 00 00 00 f0 3f 00", "module"},
 	{"absolute field times", "16 01 05 01 66 01 76", `hash "f"="v"@5`},
 }
 

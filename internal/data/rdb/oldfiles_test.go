@@ -24,13 +24,13 @@ var oldFiles = []struct {
 	module, sum string
 	files, keys int            // of which are compared
 	versions    map[string]int // files by the version of their format
-	refused     map[string]int // files with data of modules, with the keys that are left without those
+	refused     map[string]int // files with data of modules, with the keys that load
 }{
 	{"github.com/cupcake/rdb@v0.0.0-20161107195141-43ba34106c76", "h1:Lgdd/Qp96Qj8jqLpq2cI1I1X7BJnu06efS+XkhRoLUQ=",
 		24, 39, map[string]int{"0003": 17, "0004": 2, "0005": 1, "0006": 3, "0007": 1}, nil},
 	{"github.com/tommy351/rdb-go@v0.6.1", "h1:LES5VZk6XEHosJllwnPTkCWuyMKpAq2Aj8nV9R7s5xw=",
 		34, 107, map[string]int{"0002": 1, "0003": 17, "0004": 2, "0005": 1, "0006": 2, "0007": 1, "0008": 1, "0009": 4},
-		map[string]int{"bloom_filter.rdb": 0, "bloom_parser_filters.rdb": 0, "cuckoo_filter.rdb": 0, "redis_40_with_module.rdb": 1, "redis_60_with_module_aux.rdb": 0}},
+		map[string]int{"bloom_filter.rdb": 1, "bloom_parser_filters.rdb": 4, "cuckoo_filter.rdb": 1, "redis_40_with_module.rdb": 2, "redis_60_with_module_aux.rdb": 0}},
 }
 
 // fetchModule returns the directory of a module, at a version whose sum is known.
@@ -57,7 +57,7 @@ func fetchModule(t *testing.T, module, sum string) string {
 }
 
 // Every file of an old server is to us what it is to redis-server 7.0. Those with
-// data of modules are refused, and hold the rest if those are left out.
+// data of modules load if those are built in, and are refused if not.
 func TestFilesOfOldServers(t *testing.T) {
 	o := newOracle(t, "redis-server")
 	for _, tt := range oldFiles {
@@ -81,7 +81,7 @@ func TestFilesOfOldServers(t *testing.T) {
 						t.Skip("not a file of a server")
 					}
 					if _, has := tt.refused[filepath.Base(path)]; has {
-						refused[filepath.Base(path)] = withoutModules(t, file)
+						refused[filepath.Base(path)] = withModules(t, file, strings.HasSuffix(path, "_aux.rdb"))
 						return
 					}
 					versions[string(file[5:9])]++
@@ -96,13 +96,13 @@ func TestFilesOfOldServers(t *testing.T) {
 	}
 }
 
-// withoutModules loads a file that must be refused for what only a module can read,
-// and returns how many keys it has beside that.
-func withoutModules(t *testing.T, file []byte) int {
+// withModules loads a file with data of modules, which must be refused if one is foreign, and
+// returns how many of its keys can be loaded.
+func withModules(t *testing.T, file []byte, foreign bool) int {
 	t.Helper()
 	options := LoadOptions{Limits: store.DefaultLimits()}
-	if _, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &options); !errors.Is(err, ErrModuleData) {
-		t.Errorf("loading it: %v, want %v", err, ErrModuleData)
+	if _, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &options); errors.Is(err, ErrModuleData) != foreign {
+		t.Errorf("loading it: %v; it has a foreign module: %v", err, foreign)
 	}
 	options.SkipModules = true
 	s, err := Load(NewReader(bytes.NewReader(file)), newStore(t), &options)

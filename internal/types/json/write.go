@@ -1,6 +1,7 @@
 package json
 
 import (
+	"math"
 	"slices"
 
 	"github.com/skeindb/skein/internal/command"
@@ -213,13 +214,11 @@ func merge(c *call) {
 		}
 		return
 	}
-	patch, end := flatDoc(value), 0
+	patch := flatDoc(value)
 	slices.SortFunc(c.found, func(a, b node) int { return a.start - b.start })
+	c.dropNested()
 	for _, n := range c.found {
-		if n.start < end { // inside a value that is merged already
-			continue
-		}
-		if end = c.d.end(n); !c.fitsDepth(n.depth, depth) {
+		if !c.fitsDepth(n.depth, depth) {
 			return
 		}
 		c.mergeInto(n, &patch, node{})
@@ -297,20 +296,53 @@ func del(c *call) {
 		c.Int(1)
 		return
 	}
-	for _, n := range c.found {
-		c.remove(n)
+	slices.SortFunc(c.found, func(a, b node) int { return a.start - b.start })
+	count := len(slices.Compact(slices.Clone(c.found))) // Valkey also counts values inside deleted ones
+	if c.dropNested(); !c.valkey {
+		count = len(c.found)
 	}
-	count, ok := c.commit(1, "json.del")
-	if !ok {
+	for i, n := range c.found {
+		if c.valkey || !c.fillWithLast(n, c.found[i+1:]) {
+			c.remove(n)
+		}
+	}
+	if _, ok := c.commit(1, "json.del"); !ok {
 		return
 	}
-	if c.valkey { // which also counts values inside deleted ones
-		slices.SortFunc(c.found, func(a, b node) int { return a.start - b.start })
-		count = len(slices.Compact(c.found))
-	} else if count > 0 && openDoc(c.o).size == len("{}") {
+	if !c.valkey && count > 0 && openDoc(c.o).size == len("{}") {
 		c.Delete(c.o)
 	}
 	c.Int(int64(count))
+}
+
+// dropNested drops the values from the sorted c.found that lie inside others.
+func (c *call) dropNested() {
+	end, kept := 0, c.found[:0]
+	for _, n := range c.found {
+		if n.start >= end {
+			end, kept = c.d.end(n), append(kept, n)
+		}
+	}
+	c.found = kept
+}
+
+// fillWithLast deletes a member as Redis does, by moving the last member of its object into its place. It
+// declines if that is large, or if one of the later deletions is in the same object.
+func (c *call) fillWithLast(n node, later []node) bool {
+	d := &c.d
+	if n.member == n.start || len(later) > 0 && later[0].member == d.end(n)+1 {
+		return false
+	}
+	closer, commas := d.seek(n.start, n.depth, n.depth, math.MaxInt)
+	if commas == 0 || len(later) > 0 && later[0].start < closer {
+		return false
+	}
+	comma, _ := d.seek(n.start, n.depth, n.depth, commas)
+	if closer-comma > maxFlat {
+		return false
+	}
+	c.edits = append(c.edits, edit{start: n.member, end: d.end(n), text: d.appendRange(nil, comma+1, closer)}, edit{start: comma, end: closer})
+	return true
 }
 
 var emptied = [...][]byte{kindBool: []byte("false"), kindNumber: []byte("0"), kindString: []byte(`""`), kindArray: []byte("[]"), kindObject: []byte("{}")}

@@ -228,3 +228,18 @@ func (Layout[E, F]) BeginRead(a ds.Arena, v []byte, _ store.EncodeOptions, out s
 
 // FirstLayout returns the ID of a type's first layout.
 func FirstLayout(t store.TypeID) store.LayoutID { return store.LayoutID(t * store.LayoutsPerType) }
+
+// Begin starts to decode a value of type t, whose inline value is an H. It returns that, zeroed.
+func Begin[H any](b *rdb.Builder, t store.TypeID) *H {
+	v := b.Header(FirstLayout(t), SizeOf[H]())
+	clear(v)
+	return As[H](v)
+}
+
+// Load is Store while v is decoded. It also claims room for one more entry, and returns 0 after an error.
+func (b *Blocks[E]) Load(builder *rdb.Builder, v *rdb.Value, p []byte) mem.Ref {
+	if !builder.Claim(v, len(p)+2*(b.Len()+1)*SizeOf[E]()) {
+		return 0
+	}
+	return b.Store(builder.Arena(), p)
+}
