@@ -21,7 +21,7 @@ const layerFolders = `
 	types: types/*
 	durable: insync changelog snapshot persist aof repl ack
 	cluster: wire nodesconf sim bus slotmove migrate shared configsync durability
-	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster
+	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster archive backup dataset restorer
 	server: netio uring tlsconf network web process memlimit confcheck restore shutdown guest
 `
 
@@ -118,13 +118,17 @@ const layers = `
 
 	# users of servers, from outside
 	terminal:
-	client: resp
+	client: hashslot resp
 	cmdline: client terminal
 	health: config resp client terminal
 	status: client cmdline health terminal
 	dashboard: health
 	clusteradmin: resp client cmdline health terminal
 	importer: hashslot resp client cmdline terminal
+	archive: hashslot resp
+	backup: hashslot resp rdb types archive client cmdline terminal
+	dataset: glob hashslot resp mem store rdb command engine clientcmd types aof archive
+	restorer: hashslot resp rdb types archive dataset client cmdline terminal
 	cli: config hashslot resp client clusteradmin cmdline terminal
 
 	# the parts of a server process
@@ -154,7 +158,7 @@ const layers = `
 	..: guest
 	../skeintest: bus cluster disk guest hashslot journal moment nodesconf resp server client
 
-	../cmd/skein: types aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
+	../cmd/skein: backup restorer types aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
 `
 
 // outside says what else packages may not have of the standard library. A name
@@ -204,6 +208,9 @@ const modules = `
 	status: github.com/spf13/cobra
 	clusteradmin: github.com/spf13/cobra
 	importer: github.com/spf13/cobra
+	archive: filippo.io/age github.com/klauspost/compress/zstd github.com/rhnvrm/simples3 github.com/spf13/pflag
+	backup: github.com/spf13/cobra
+	restorer: github.com/spf13/cobra
 	devcluster: github.com/spf13/cobra
 	cli: github.com/spf13/cobra github.com/spf13/pflag github.com/reeflective/readline golang.org/x/term
 	../cmd/skein: github.com/spf13/cobra

@@ -9,11 +9,13 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster/sim"
 	"github.com/skeindb/skein/internal/server"
+	"github.com/skeindb/skein/internal/tools/backup"
 	"github.com/skeindb/skein/internal/tools/cli"
 	"github.com/skeindb/skein/internal/tools/clusteradmin"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/devcluster"
 	"github.com/skeindb/skein/internal/tools/importer"
+	"github.com/skeindb/skein/internal/tools/restorer"
 	"github.com/skeindb/skein/internal/tools/status"
 )
 
@@ -43,7 +45,7 @@ it acts as that program. The prefixes valkey- and skein- work too.`,
 		return noCommand(cmd, args)
 	}
 	root.AddCommand(serverCommand(), devcluster.Command(), cli.Command(), status.Command(), status.PingCommand(),
-		clusteradmin.Command(), importer.Command(), checkRDBCommand(), checkAOFCommand(), simCommand(), version, manCommand())
+		clusteradmin.Command(), importer.Command(), backup.Command(), restorer.Command(), checkRDBCommand(), checkAOFCommand(), simCommand(), version, manCommand())
 	completeNoFiles(root)
 	return root
 }

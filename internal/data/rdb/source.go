@@ -140,7 +140,7 @@ func (s *source) fill(n int) bool {
 	}
 	for empty := 0; s.w-s.r < n; {
 		if s.w == len(s.buf) {
-			if s.held >= 0 && len(s.buf) >= s.pipe.maxHeld {
+			if s.held >= 0 && s.pipe != nil && len(s.buf) >= s.pipe.maxHeld {
 				s.fail(errHeld)
 				return false
 			}
@@ -195,7 +195,7 @@ func (s *source) slide(n int) {
 		if from == 0 {
 			return
 		}
-		if len(old) > keepWindow && s.w-s.r <= minWindow && n <= minWindow {
+		if len(old) > keepWindow && s.w-from <= minWindow && n <= minWindow {
 			s.buf = make([]byte, minWindow)
 		}
 	}
@@ -206,6 +206,9 @@ func (s *source) slide(n int) {
 		s.held = 0
 	}
 	s.crcAt = 0
+	if s.pipe == nil {
+		s.crcAt = s.r // sum has counted what is held
+	}
 }
 
 // total returns the checksum of all consumed bytes.

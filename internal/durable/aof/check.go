@@ -91,7 +91,7 @@ func (c *checker) check(path string) error {
 		return err
 	}
 	dir := filepath.Dir(path)
-	files := m.live()
+	files := m.Live()
 	for i, info := range files {
 		kind := "INCR"
 		asRDB := false

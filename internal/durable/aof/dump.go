@@ -102,7 +102,7 @@ func (a *AOF) beginWithDump() {
 func (a *AOF) rebaseOn(from string, spoiled int64) (done bool, err error) {
 	dir := a.path("")
 	old, err := a.manifestIn(dir)
-	if err != nil || old == nil || len(old.live()) == 0 {
+	if err != nil || old == nil || len(old.Live()) == 0 {
 		return false, nil // a start loads the file anyway
 	}
 	if _, err := a.o.FS.Stat(from); errors.Is(err, fs.ErrNotExist) {

@@ -47,7 +47,7 @@ func (a *AOF) Open() error {
 	if err != nil {
 		return err
 	}
-	loaded := m != nil && len(m.live()) > 0
+	loaded := m != nil && len(m.Live()) > 0
 	if !loaded {
 		if m, loaded, err = a.adopt(m); err != nil {
 			return err
@@ -174,7 +174,7 @@ func (a *AOF) upgrade() error {
 	}
 	_, err = a.o.FS.Stat(a.at(a.o.Name))
 	switch there := err == nil; {
-	case len(m.live()) == 0: // the old log is the only one
+	case len(m.Live()) == 0: // the old log is the only one
 		if there { // a file that belongs to no log, or no longer does
 			if err := a.o.FS.Rename(a.at(a.o.Name), a.at(a.o.Name+".unused")); err != nil {
 				return fmt.Errorf("aof: upgrade: %w", err)
@@ -203,7 +203,7 @@ func (a *AOF) upgrade() error {
 
 // liveSize returns the total size of the files of the log. A missing file is an error.
 func (a *AOF) liveSize(m *Manifest) (total int64, err error) {
-	for _, f := range m.live() {
+	for _, f := range m.Live() {
 		n, err := a.o.FS.Stat(a.at(f.Name))
 		if err != nil {
 			return 0, &lostFile{a.at(f.Name), err}
@@ -227,7 +227,7 @@ func (e *lostFile) Unwrap() error { return e.err }
 // load loads all files of m into the data set, and sets end to the point at which they end.
 // Clients get an error until done is called.
 func (a *AOF) load(m *Manifest, end *point) (done func(), err error) {
-	files := m.live()
+	files := m.Live()
 	total, err := a.liveSize(m)
 	if err != nil {
 		return func() {}, err

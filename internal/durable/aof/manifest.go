@@ -195,8 +195,8 @@ func (m *Manifest) withoutHistory() *Manifest {
 	return &n
 }
 
-// live returns the files of the log in the order in which they are read.
-func (m *Manifest) live() []FileInfo {
+// Live returns the files of the log in the order in which they are read.
+func (m *Manifest) Live() []FileInfo {
 	var list []FileInfo
 	if m.Base != nil {
 		list = append(list, *m.Base)

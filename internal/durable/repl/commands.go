@@ -211,6 +211,8 @@ func (r *Repl) replconf(c *command.Ctx) {
 				p.eof = true
 			case "psync2":
 				p.psync2 = true
+			case "skein-observer":
+				p.observer = true
 			case redisCapa:
 				p.offers |= redisWay
 			case valkeyCapa:

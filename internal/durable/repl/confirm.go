@@ -56,7 +56,7 @@ func (r *Repl) SlotReplicas() (n int) {
 func (r *Repl) KnowImports() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !slices.ContainsFunc(r.peers, func(p *peer) bool { return p.version < knowsImports })
+	return !slices.ContainsFunc(r.peers, func(p *peer) bool { return p.version < knowsImports && !p.observer })
 }
 
 // ImportReplicas returns how many replicas know CLUSTER SYNCSLOTS, and how many do not. Tools
@@ -145,7 +145,7 @@ func (r *Repl) Online() (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, p := range r.peers {
-		if p.state == peerOnline && p.psync {
+		if p.countsLocked() && p.psync {
 			n++
 		}
 	}

@@ -50,6 +50,7 @@ type peer struct {
 	eof           bool   // accepts a snapshot of unknown length
 	psync2        bool
 	rdbOnly       bool
+	observer      bool // a tool that reads the data and can never serve it, such as skein backup
 	filter        bool // wants only parts of the data set
 	wantFunctions bool // ... the function libraries
 	psync         bool // it sent PSYNC, not SYNC
@@ -78,6 +79,9 @@ type peer struct {
 
 	bulkSent atomic.Int64
 }
+
+// countsLocked reports whether p is an online copy of the data. The caller holds r.mu.
+func (p *peer) countsLocked() bool { return p.state == peerOnline && !p.observer }
 
 // Heard implements engine.ReplicaPeer: the replica has sent something. While it
 // loads, an empty line is its sign of life.
@@ -408,7 +412,7 @@ func (r *Repl) countGood(s *Settings, now time.Time) {
 	defer r.mu.Unlock()
 	r.goodReplica = 0
 	for _, p := range r.peers {
-		if p.state == peerOnline && now.Sub(p.ackAt.Time()).Truncate(time.Second) <= s.MinReplicasMaxLag {
+		if p.countsLocked() && now.Sub(p.ackAt.Time()).Truncate(time.Second) <= s.MinReplicasMaxLag {
 			r.goodReplica++
 		}
 	}

@@ -533,7 +533,7 @@ func (r *Repl) InSync() (n, of int, lagging []Lag) {
 	defer r.mu.Unlock()
 	end := r.neededLocked()
 	for _, p := range r.peers {
-		if p.state != peerOnline {
+		if !p.countsLocked() {
 			continue
 		}
 		of++
@@ -560,7 +560,7 @@ func (r *Repl) Successor() (node string) {
 	defer r.mu.Unlock()
 	end := r.neededLocked()
 	for _, p := range r.peers {
-		if p.state != peerOnline {
+		if !p.countsLocked() {
 			continue
 		}
 		if p.version < takesOrders {

@@ -125,8 +125,12 @@ func (r *Repl) makeSnapshots() {
 		waiting := 0
 		for _, p := range r.peers {
 			if p.state == peerWaitStart {
-				if waiting++; waiting == 1 || p.asked.Before(first) {
-					first = p.asked
+				asked := p.asked
+				if p.observer { // no other replica is about to ask with it
+					asked = asked.Add(-s.DisklessDelay)
+				}
+				if waiting++; waiting == 1 || asked.Before(first) {
+					first = asked
 				}
 			}
 		}

@@ -156,7 +156,7 @@ func (r *Repl) count(w *wait) (n int) {
 
 func (r *Repl) countLocked(w *wait) (n int) {
 	for _, p := range r.peers {
-		if p.state != peerOnline {
+		if !p.countsLocked() {
 			continue
 		}
 		at := p.ackOff.Load()

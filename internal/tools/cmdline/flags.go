@@ -1,7 +1,10 @@
 package cmdline
 
 import (
+	"context"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/spf13/pflag"
 
@@ -24,4 +27,26 @@ func TLSFlags(fs *pflag.FlagSet, t *client.TLS) {
 	fs.StringVar(&t.Key, "key", "", "`file` with the private key of the client certificate")
 	fs.StringVar(&t.ServerName, "sni", "", "`name` to send to the server and to require in its certificate")
 	fs.BoolVar(&t.Insecure, "insecure", false, "skip TLS certificate verification")
+}
+
+// LoginFlags adds AuthFlags and TLSFlags. Call the result after the flags are parsed, with the
+// address from the command line.
+func LoginFlags(fs *pflag.FlagSet) func(addr string) (client.Login, error) {
+	var login client.Login
+	var tls client.TLS
+	AuthFlags(fs, &login.User, &login.Password)
+	TLSFlags(fs, &tls)
+	return func(addr string) (_ client.Login, err error) {
+		if err = CheckAddrs(addr); err == nil {
+			login.Dial, err = tls.Dialer()
+		}
+		return login, err
+	}
+}
+
+// Interruptible returns a context that SIGINT and SIGTERM end. A second signal ends the process.
+func Interruptible(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, stop := signal.NotifyContext(parent, syscall.SIGINT, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop)
+	return ctx, stop
 }

@@ -1,0 +1,65 @@
+package rdb
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// NewTypedReader is NewReader for a caller that reads a file without loading it. It needs the
+// types to find the end of values whose format only their Codec knows.
+func NewTypedReader(src io.Reader, types *store.Types) *Reader {
+	r := NewReader(src)
+	r.s.types = types
+	return r
+}
+
+// Body reads the value of EventKey, of which nothing may have been read, and returns its bytes as
+// they are in the file.
+func (r *Reader) Body() ([]byte, error) {
+	s := &r.s
+	s.held = s.r
+	r.value.skip()
+	at := s.held
+	s.held = -1
+	if s.err != nil {
+		return nil, s.err
+	}
+	return s.buf[at:s.r], nil
+}
+
+// PayloadLen returns the length of the DUMP payload for a value's body.
+func PayloadLen(body []byte) int { return 1 + len(body) + footerLen }
+
+// AppendPayload appends the DUMP payload for a value's type and body.
+func AppendPayload(dst []byte, t Type, body []byte) []byte {
+	start := len(dst)
+	return appendDumpFooter(append(append(dst, t.Byte()), body...), start, uint16(t.MinVersion()))
+}
+
+// Rewrite writes the commands that create the value with this type and body under a key that does
+// not exist.
+func Rewrite(out io.Writer, types *store.Types, key []byte, t Type, body []byte) error {
+	codec := codecOf(types, t)
+	if codec == nil {
+		return fmt.Errorf("rdb: key %q holds a value of a module, which no command can create", clip(key))
+	}
+	r := &Reader{}
+	r.s.types = types
+	r.s.resetBytes(body)
+	r.value.open(&r.s, t)
+	w := &CommandWriter{out: out}
+	codec.Rewrite(w, key, &r.value)
+	w.endBatch()
+	w.flush()
+	if err := r.value.Err(); err != nil {
+		return err
+	}
+	return w.err
+}
+
+// HasFieldTTLs reports whether values of this type are hashes with fields that expire.
+func (t Type) HasFieldTTLs() bool {
+	return t == TypeHashValkey || t >= TypeHashTTLAbs && t <= TypeHashListpackEx
+}

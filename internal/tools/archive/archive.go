@@ -1,0 +1,123 @@
+// Package archive reads and writes the files of backups, in a folder or in an S3 bucket.
+// docs/reference/backup-format.md describes the format.
+//
+// An archive holds any number of backups. A backup has a snapshot of each shard, a log of the
+// changes since, and a manifest that lists these files and says which times can be restored. The
+// package knows nothing of servers: package backup writes archives and package dataset reads the
+// keys in them.
+//
+// Read manifest.go, views.go (what a point in time consists of), log.go, file.go, prune.go, then
+// the two kinds of storage, folder.go and s3.go. Any goroutine may use an Archive. A Backup belongs
+// to one goroutine while it is changed.
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"filippo.io/age"
+	"github.com/spf13/pflag"
+)
+
+// storage keeps files under names of the form "backup/file".
+type storage interface {
+	// create begins a file, which appears or replaces an older one when it is committed.
+	create(ctx context.Context, name string) (upload, error)
+	// open returns an error that wraps fs.ErrNotExist if there is no such file.
+	open(ctx context.Context, name string) (io.ReadCloser, error)
+	// list returns the names of the files and folders in dir, which is "" or a backup's ID.
+	list(ctx context.Context, dir string) ([]string, error)
+	// remove succeeds if there is no such file.
+	remove(ctx context.Context, name string) error
+}
+
+type upload interface {
+	io.Writer
+	Commit() error
+	Abort()
+}
+
+// Options say how to reach an archive, and how to encrypt or decrypt its files.
+type Options struct {
+	Endpoint   string   // of an S3-compatible server
+	Identity   string   // file with age private keys
+	Recipients []string // age public keys, or files with such keys
+}
+
+// EndpointFlag adds --s3-endpoint.
+func (o *Options) EndpointFlag(fs *pflag.FlagSet) {
+	fs.StringVar(&o.Endpoint, "s3-endpoint", "", "`URL` of an S3-compatible server (default $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL, or Amazon S3)")
+}
+
+// ReadFlags adds the flags of commands that read the data of a backup.
+func (o *Options) ReadFlags(fs *pflag.FlagSet) {
+	o.EndpointFlag(fs)
+	fs.StringVar(&o.Identity, "identity", "", "`file` with the age private key of an encrypted backup")
+}
+
+// Archive is a folder or an S3 prefix with backups.
+type Archive struct {
+	where      string
+	storage    storage
+	recipients []age.Recipient
+	publicKeys []string
+	identities []age.Identity
+}
+
+// IsURL reports whether where is not a path.
+func IsURL(where string) bool { return strings.Contains(where, "://") }
+
+// Open returns the archive in a folder or at s3://bucket/prefix. It need not exist yet.
+func Open(where string, o Options) (a *Archive, err error) {
+	a = &Archive{where: strings.TrimRight(where, "/"), storage: folder(where)}
+	if path, ok := strings.CutPrefix(where, "s3://"); ok {
+		if a.storage, err = openBucket(path, o.Endpoint); err != nil {
+			return nil, err
+		}
+	} else if IsURL(where) || where == "" {
+		return nil, fmt.Errorf("%q is neither a folder nor s3://bucket/prefix", where)
+	}
+	for _, text := range o.Recipients {
+		if err := a.addRecipients(text); err != nil {
+			return nil, fmt.Errorf("--encrypt-to: %w", err)
+		}
+	}
+	if o.Identity != "" {
+		f, err := os.Open(o.Identity)
+		if err != nil {
+			return nil, fmt.Errorf("--identity: %w", err)
+		}
+		defer f.Close()
+		if a.identities, err = age.ParseIdentities(f); err != nil {
+			return nil, fmt.Errorf("--identity %s: %w", o.Identity, err)
+		}
+	}
+	return a, nil
+}
+
+func (a *Archive) addRecipients(text string) error {
+	if !strings.HasPrefix(text, "age1") && !strings.HasPrefix(text, "AGE-SECRET") {
+		content, err := os.ReadFile(text)
+		if err != nil {
+			return err
+		}
+		text = string(content)
+	}
+	if strings.Contains(text, "AGE-SECRET") {
+		return errors.New("this is a private key; give the public key, which begins with age1")
+	}
+	list, err := age.ParseRecipients(strings.NewReader(text))
+	for _, r := range list {
+		a.recipients, a.publicKeys = append(a.recipients, r), append(a.publicKeys, fmt.Sprint(r))
+	}
+	return err
+}
+
+func (a *Archive) String() string { return a.where }
+
+// HasIdentity reports whether a private key was given.
+func (a *Archive) HasIdentity() bool { return len(a.identities) > 0 }

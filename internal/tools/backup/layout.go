@@ -1,0 +1,198 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/tools/archive"
+)
+
+// sources returns the answers of the nodes to be followed, and the owner of each slot among them.
+// The owner is nil for an unassigned slot, and inTransit if its last owner has let it go and the
+// next has not claimed it yet. The caller holds mu.
+func (r *recorder) sources(answers []*answer) (sources, owners []*answer, err error) {
+	owners = make([]*answer, hashslot.Count)
+	if !r.cluster {
+		a := r.standalone(answers)
+		if a == nil {
+			return nil, nil, errors.New("the server does not answer, and no replica has taken over")
+		}
+		for slot := range owners {
+			owners[slot] = a
+		}
+		return []*answer{a}, owners, nil
+	}
+	answered := map[string]bool{}
+	slices.SortFunc(answers, func(a, b *answer) int { // of two claims, that with the higher epoch counts
+		return cmp.Or(cmp.Compare(b.self.Epoch, a.self.Epoch), cmp.Compare(a.addr, b.addr))
+	})
+	for _, a := range answers {
+		if answered[a.self.ID] || !a.self.Primary || a.info["role"] != "master" {
+			continue
+		}
+		answered[a.self.ID] = true
+		won := len(a.self.Slots) == 0
+		for _, span := range a.self.Slots {
+			for slot := span[0]; slot <= span[1]; slot++ {
+				if owners[slot] == nil {
+					owners[slot], won = a, true
+				}
+			}
+		}
+		if won && !slices.ContainsFunc(sources, func(s *answer) bool { return s.info["master_replid2"] == a.info["master_replid"] }) {
+			sources = append(sources, a)
+		}
+	}
+	if len(sources) == 0 {
+		return nil, nil, errors.New("no primary answers")
+	}
+	for _, a := range answers {
+		for _, n := range a.nodes {
+			for _, span := range n.Slots {
+				for slot := span[0]; slot <= span[1]; slot++ {
+					if owners[slot] == nil && !answered[n.ID] {
+						return sources, nil, fmt.Errorf("%s does not answer as the primary of slot %d", n.Addr, slot)
+					} else if owners[slot] == nil {
+						owners[slot] = inTransit
+					}
+				}
+			}
+		}
+	}
+	return sources, owners, nil
+}
+
+var inTransit = &answer{}
+
+// standalone returns the server that is being followed or, if that is gone, a replica that has
+// taken over from it.
+func (r *recorder) standalone(answers []*answer) (chosen *answer) {
+	addr, id := r.seed, ""
+	if len(r.streams) > 0 {
+		addr, id = r.streams[0].addr, r.streams[0].id
+	}
+	for _, a := range answers {
+		switch serving := a.info["role"] == "master" || a.info["master_link_status"] == "up"; {
+		case !serving:
+		case a.addr == addr:
+			return a
+		case id != "" && a.info["role"] == "master" && a.info["master_replid2"] == id, a.addr == r.seed && chosen == nil:
+			chosen = a
+		}
+	}
+	return chosen
+}
+
+// state is where the keys of a slot are in one poll.
+type state struct {
+	owner, other *stream // other has keys too, because the slot is open
+	restores     int64   // changes while keys are being moved
+	moving       bool
+}
+
+// span is the period between two complete polls.
+type span struct {
+	from, to archive.Time
+	parts    []archive.Part
+	marks    []*mark // the streams must reach these
+	gap      string  // why the span cannot be restored, or ""
+}
+
+// layouter turns polls into spans. A slot is at rest in a span if its state is the same in the
+// polls at both ends and in the next one: a shard that is cut anywhere in the span then has all of
+// the slot's keys. Any other slot is restored as it was at the end of the last span in which it was
+// at rest. This needs no knowledge of how slots are moved.
+type layouter struct {
+	polls [3]struct { // oldest first
+		time   archive.Time
+		states []state
+		marks  map[*stream]*mark
+	}
+	rests [hashslot.Count]struct {
+		state
+		until archive.Time
+	}
+}
+
+// add takes a complete poll, and returns the span that ended with the poll before, if any.
+func (l *layouter) add(now archive.Time, sources, owners []*answer) *span {
+	p := l.polls[0]
+	p.time, p.states, p.marks = now, p.states[:0], map[*stream]*mark{}
+	for _, a := range owners {
+		if a == nil {
+			p.states = append(p.states, state{})
+		} else {
+			p.states = append(p.states, state{owner: a.stream, moving: a.stream == nil})
+		}
+	}
+	open := func(slot int, a *answer) {
+		st := &p.states[slot]
+		if st.restores += a.restores; a.stream != st.owner && st.owner != nil {
+			st.moving = st.moving || st.other != nil && st.other != a.stream
+			st.other = a.stream
+		}
+	}
+	for _, a := range sources {
+		p.marks[a.stream] = a.stream.lastMark
+		for slot := range a.self.Importing {
+			open(slot, a)
+		}
+		for slot, id := range a.self.Migrating {
+			open(slot, a)
+			if i := slices.IndexFunc(sources, func(t *answer) bool { return t.self.ID == id }); i >= 0 {
+				open(slot, sources[i])
+			}
+		}
+	}
+	l.polls[0], l.polls[1], l.polls[2] = l.polls[1], l.polls[2], p
+	if l.polls[0].time == 0 {
+		return nil
+	}
+	return l.span()
+}
+
+func (l *layouter) span() *span {
+	first, last, next := &l.polls[0], &l.polls[1], &l.polls[2]
+	s := &span{from: first.time, to: last.time}
+	ready := func(st *stream) bool { return st == nil || st.ready(s.from) && last.marks[st] != nil }
+	parts := map[archive.Part]*archive.Slots{}
+	add := func(slot int, st *stream, at archive.Time, overrides bool) {
+		if st == nil {
+			return
+		}
+		key := archive.Part{Shard: st.shard, At: at, Overrides: overrides}
+		if parts[key] == nil {
+			parts[key] = new(archive.Slots)
+			if m := last.marks[st]; m != nil {
+				s.marks = append(s.marks, m)
+			}
+		}
+		parts[key].Add(slot)
+	}
+	for slot, st := range last.states {
+		rest, at := &l.rests[slot], archive.Time(0)
+		switch same := !st.moving && st == first.states[slot] && st == next.states[slot]; {
+		case same && ready(st.owner) && ready(st.other):
+			rest.state, rest.until = st, s.to
+		case rest.until == 0:
+			s.gap = "a shard had no snapshot yet, or a slot was being moved"
+		case rest.owner != nil && (rest.owner.lost || rest.owner.retired && same || !rest.owner.ready(rest.until)), same && st == rest.state:
+			s.gap = "a shard needed a new snapshot, because its replication stream could not be continued"
+		default:
+			at = rest.until
+		}
+		add(slot, rest.owner, at, rest.other != nil)
+		add(slot, rest.other, at, false)
+	}
+	for p, slots := range parts {
+		p.Slots = slots.String()
+		s.parts = append(s.parts, p)
+	}
+	slices.SortFunc(s.parts, func(a, b archive.Part) int {
+		return cmp.Or(cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.At, b.At), cmp.Compare(a.Slots, b.Slots))
+	})
+	return s
+}

@@ -1,0 +1,247 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/client"
+)
+
+type replyError = resp.ReplyError
+
+const (
+	pollEvery = 100 * time.Millisecond
+	pollWait  = time.Second     // for the answers of one poll
+	askTime   = 5 * time.Second // until a connection is given up
+	maxSpans  = 10000           // polls that wait for a commit
+)
+
+// answer is what one node says in a poll.
+type answer struct {
+	addr     string
+	err      error
+	info     map[string]string // INFO replication
+	nodes    []client.Node
+	self     client.Node
+	restores int64 // calls of RESTORE so far; only asked while the node imports a slot
+	stream   *stream
+}
+
+func (a *answer) number(field string) int64 {
+	n, _ := strconv.ParseInt(a.info[field], 10, 64)
+	return n
+}
+
+// contact is a node that may be asked. Its connection belongs to the goroutine that asks while busy.
+type contact struct {
+	conn    *client.Conn
+	busy    chan *answer
+	primary bool
+}
+
+type poller struct {
+	r        *recorder
+	contacts map[string]*contact
+	askAll   bool // replicas too, because one may have taken over
+}
+
+func newPoller(r *recorder, nodes []client.Node) *poller {
+	p := &poller{r: r, contacts: map[string]*contact{r.seed: {primary: true}}}
+	p.learn([]*answer{{addr: r.seed, nodes: nodes}}, false)
+	return p
+}
+
+func (p *poller) run(ctx context.Context) {
+	r := p.r
+	for good := time.Now(); ctx.Err() == nil; sleep(ctx, max(pollEvery, time.Duration(len(p.contacts))*time.Millisecond)) {
+		began := time.Now()
+		answers, silence := p.ask(ctx)
+		r.mu.Lock()
+		err := r.observe(ctx, answers, began)
+		if err != nil && silence != nil {
+			err = fmt.Errorf("%w (%v)", err, silence)
+		}
+		r.problem = err
+		r.mu.Unlock()
+		p.askAll = err != nil
+		p.learn(answers, err == nil)
+		switch {
+		case err == nil:
+			good = time.Now()
+		case !r.follow && time.Since(good) > patience:
+			r.fail(err)
+		case time.Since(good) > 2*pollWait && ctx.Err() == nil:
+			r.warn(err)
+		}
+	}
+}
+
+// ask returns the answers that arrive in time, and why one is missing.
+func (p *poller) ask(ctx context.Context) (answers []*answer, silence error) {
+	asked := map[string]*contact{}
+	for addr, c := range p.contacts {
+		if len(c.busy) > 0 { // too late for its own poll
+			c.busy = nil
+		}
+		if c.busy == nil && (c.primary || p.askAll) {
+			done := make(chan *answer, 1)
+			c.busy, asked[addr] = done, c
+			p.r.workers.Go(func() { done <- p.query(ctx, addr, c) })
+		}
+	}
+	wait, cancel := context.WithTimeout(ctx, pollWait)
+	defer cancel()
+	for _, c := range asked {
+		var a *answer
+		select {
+		case a = <-c.busy:
+		case <-wait.Done():
+			if len(c.busy) == 0 {
+				continue
+			}
+			a = <-c.busy
+		}
+		if c.busy = nil; a.err == nil {
+			answers = append(answers, a)
+		} else if c.primary {
+			silence = a.err
+		}
+	}
+	return answers, silence
+}
+
+// query asks for the slots before the offset. A node that claims a slot then has all of the slot's
+// keys in its stream up to that offset.
+func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
+	a := &answer{addr: addr}
+	if c.conn == nil {
+		if c.conn, a.err = p.r.login.Open(ctx, addr); a.err != nil {
+			return a
+		}
+	}
+	ask := func(args ...string) string {
+		if a.err != nil {
+			return ""
+		}
+		v, err := c.conn.Ask(askTime, args...)
+		if err != nil {
+			a.err = fmt.Errorf("%s: %s: %w", addr, args[0], err)
+		}
+		return v.Text()
+	}
+	if p.r.cluster {
+		if text := ask("CLUSTER", "NODES"); a.err == nil {
+			a.nodes, a.err = client.ParseNodes(text, addr)
+		}
+	}
+	for _, n := range a.nodes {
+		if n.Myself {
+			a.self = n
+		}
+	}
+	if len(a.self.Importing)+len(a.self.Migrating) > 0 {
+		for name, value := range client.Fields(ask("INFO", "commandstats")) {
+			if strings.HasPrefix(name, "cmdstat_restore") {
+				calls, _ := strconv.ParseInt(fields(value)["calls"], 10, 64)
+				a.restores += calls
+			}
+		}
+	}
+	if a.info = client.Fields(ask("INFO", "replication")); a.err != nil {
+		c.conn.Close()
+		c.conn = nil
+	}
+	return a
+}
+
+// fields splits "a=1,b=2".
+func fields(text string) map[string]string {
+	m := map[string]string{}
+	for pair := range strings.SplitSeq(text, ",") {
+		name, value, _ := strings.Cut(pair, "=")
+		m[name] = value
+	}
+	return m
+}
+
+// replicas returns the addresses of the node's replicas.
+func (a *answer) replicas() (addrs []string) {
+	for _, n := range a.nodes {
+		if !n.Primary && n.PrimaryID == a.self.ID && !n.Failed && n.Addr != "" {
+			addrs = append(addrs, n.Addr)
+		}
+	}
+	for i := 0; a.nodes == nil && a.info["slave"+strconv.Itoa(i)] != ""; i++ {
+		if f := fields(a.info["slave"+strconv.Itoa(i)]); f["port"] != "0" && f["state"] == "online" {
+			addrs = append(addrs, net.JoinHostPort(f["ip"], f["port"]))
+		}
+	}
+	return addrs
+}
+
+// learn notes the nodes that the answers name. After a complete poll it forgets the others.
+func (p *poller) learn(answers []*answer, complete bool) {
+	named := map[string]bool{p.r.seed: !p.r.cluster} // the value says whether it is a primary
+	for _, a := range answers {
+		for _, addr := range a.replicas() {
+			if !named[addr] {
+				named[addr] = false
+			}
+		}
+		for _, n := range a.nodes {
+			if n.Addr != "" {
+				named[n.Addr] = named[n.Addr] || n.Primary && !n.Failed
+			}
+		}
+		named[a.addr] = named[a.addr] || a.stream != nil
+	}
+	for addr, primary := range named {
+		if p.contacts[addr] == nil {
+			p.contacts[addr] = &contact{}
+		}
+		c := p.contacts[addr]
+		c.primary = primary || c.primary && !complete
+	}
+	for addr, c := range p.contacts {
+		if _, ok := named[addr]; !ok && complete && c.busy == nil {
+			if delete(p.contacts, addr); c.conn != nil {
+				c.conn.Close()
+			}
+		}
+	}
+}
+
+// observe takes the answers of a poll. It returns an error unless they account for all slots. The
+// caller holds mu.
+func (r *recorder) observe(ctx context.Context, answers []*answer, began time.Time) error {
+	if len(r.spans) >= maxSpans {
+		return errors.New("the backup cannot keep up with the changes")
+	}
+	sources, owners, err := r.sources(answers)
+	now := r.now()
+	for _, a := range sources {
+		if a.stream = r.match(a, began); a.stream == nil && err == nil {
+			r.shards++
+			a.stream = r.startStream(ctx, &stream{shard: r.shards, addr: a.addr, seen: now})
+		}
+		if a.stream != nil {
+			a.stream.replicas = a.replicas()
+			a.stream.note(a, now, began)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	r.retainStreams(sources)
+	// The margin keeps the times of all units up to the polled offsets before the end of the span.
+	if s := r.layouter.add(now.Add(time.Millisecond), sources, owners); s != nil {
+		r.spans = append(r.spans, s)
+	}
+	return nil
+}

@@ -1,0 +1,200 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/types"
+)
+
+// keepSnapshots fetches a snapshot whenever a shard has none, or an old one.
+func (r *recorder) keepSnapshots(ctx context.Context, s *stream) {
+	for failures := 0; ctx.Err() == nil; sleep(ctx, pollEvery/4) {
+		r.mu.Lock()
+		n := len(s.snapshots)
+		due := s.id != "" && !s.resumed && (n == 0 || r.follow && r.now().Sub(s.snapshots[n-1].Time) >= r.every)
+		r.mu.Unlock()
+		if !due {
+			continue
+		}
+		if err := r.snapshot(ctx, s, failures == 0); err != nil {
+			failures++
+			r.retry(ctx, err, failures)
+		} else {
+			failures = 0
+		}
+	}
+}
+
+func (r *recorder) snapshot(ctx context.Context, s *stream, mayUseReplica bool) error {
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	r.mu.Lock()
+	snap := archive.Snapshot{Shard: s.shard, Node: s.addr, LogStart: r.logEnd, Keys: map[int]int64{}}
+	id, least, replicas := s.id, s.offset, s.replicas
+	s.fetching, s.received = snap.LogStart, 0
+	r.mu.Unlock()
+	defer func() {
+		r.mu.Lock()
+		s.fetching = -1
+		r.mu.Unlock()
+	}()
+	if i := slices.IndexFunc(replicas, func(addr string) bool { return mayUseReplica && r.inSync(ctx, addr, id, least) }); i >= 0 {
+		snap.Node = replicas[i]
+	}
+	body, err := r.requestSnapshot(ctx, s, &snap, id, least)
+	if err == nil {
+		snap.File, err = r.archive.Write(ctx, r.id, "shard-"+strconv.Itoa(s.shard), ".rdb", func(w io.Writer) error {
+			return survey(io.TeeReader(body, w), &snap)
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("snapshot of %s: %w", snap.Node, err)
+	}
+	r.mu.Lock()
+	valid := s.id == id && !s.retired
+	if valid {
+		s.snapshots = append(s.snapshots[max(len(s.snapshots)-1, 0):], snap)
+		r.edits = append(r.edits, func(b *archive.Backup) { b.Snapshots = append(b.Snapshots, snap) })
+	}
+	r.mu.Unlock()
+	if !valid {
+		return errors.Join(fmt.Errorf("the shard of %s failed over during its snapshot", snap.Node), r.archive.Remove(ctx, r.id, snap.Name))
+	}
+	return nil
+}
+
+// inSync reports whether a replica reaches an offset of a history within a second.
+func (r *recorder) inSync(ctx context.Context, addr, id string, offset int64) bool {
+	ctx, hangUp := context.WithTimeout(ctx, time.Second)
+	defer hangUp()
+	c, err := r.login.Open(ctx, addr)
+	for a := (&answer{}); err == nil; sleep(ctx, 10*time.Millisecond) {
+		if a.info, err = c.Info("replication"); a.info["master_link_status"] != "up" || a.info["master_replid"] != id {
+			break
+		}
+		if a.number("master_repl_offset") >= offset {
+			return true
+		}
+	}
+	return false
+}
+
+// requestSnapshot returns the bytes of a new snapshot, and fills in its time and offset.
+func (r *recorder) requestSnapshot(ctx context.Context, s *stream, snap *archive.Snapshot, id string, least int64) (io.Reader, error) {
+	c, err := r.handshake(ctx, snap.Node)
+	if err != nil {
+		return nil, err
+	}
+	// Older servers refuse these. Valkey needs the version to send hashes with fields that expire.
+	c.Ask(askTime, "REPLCONF", "rdb-only", "1")
+	if info, _ := c.Info("server"); info["valkey_version"] != "" && info["skein_version"] == "" {
+		c.Ask(askTime, "REPLCONF", "version", "9.1.0")
+	}
+	if _, err := io.WriteString(c, "*3\r\n$5\r\nPSYNC\r\n$1\r\n?\r\n$2\r\n-1\r\n"); err != nil {
+		return nil, err
+	}
+	line, err := nextLine(c)
+	if err != nil {
+		return nil, err
+	}
+	var got string
+	if _, err := fmt.Sscanf(line, "+FULLRESYNC %s %d", &got, &snap.Offset); err != nil || got != id || snap.Offset < least {
+		return nil, fmt.Errorf("the reply to PSYNC does not fit the replication stream: %.100q", line)
+	}
+	r.mu.Lock()
+	snap.Time = r.now()
+	r.mu.Unlock()
+	if line, err = nextLine(c); err != nil {
+		return nil, err
+	}
+	src := readerFunc(func(p []byte) (int, error) {
+		c.SetDeadline(time.Now().Add(client.ReplyTime))
+		n, err := c.Read(p)
+		r.mu.Lock()
+		s.received += int64(n)
+		r.mu.Unlock()
+		return n, err
+	})
+	if mark, ok := strings.CutPrefix(line, "$EOF:"); ok && len(mark) == markLen {
+		return &markedReader{src: src, mark: []byte(mark), buf: make([]byte, 2*readSize)}, nil
+	}
+	size, err := strconv.ParseInt(line[1:], 10, 64)
+	return io.LimitReader(src, size), err
+}
+
+// nextLine skips the empty lines that a server sends while it prepares a snapshot.
+func nextLine(c *client.Conn) (string, error) {
+	for {
+		c.SetDeadline(time.Now().Add(client.ReplyTime))
+		line, err := c.Line()
+		if text := strings.TrimSpace(string(line)); strings.HasPrefix(text, "-") {
+			return "", replyError(text[1:])
+		} else if err != nil || text != "" {
+			return text, err
+		}
+	}
+}
+
+// survey reads a snapshot to its end, which verifies its checksum, and counts its keys.
+func survey(src io.Reader, snap *archive.Snapshot) error {
+	rd := rdb.NewTypedReader(src, types.Table())
+	for {
+		switch event, err := rd.Next(); {
+		case err != nil:
+			return err
+		case event == rdb.EventKey:
+			snap.Keys[rd.DB()]++
+		case event == rdb.EventAux:
+			if name, value := rd.Aux(); string(name) == "repl-stream-db" {
+				db, _ := strconv.Atoi(string(value))
+				snap.DB = max(db, 0)
+			}
+		case event == rdb.EventEnd:
+			_, err := io.Copy(io.Discard, src)
+			return err
+		}
+	}
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+const markLen = 40
+
+// markedReader reads up to a mark, after which the server sends nothing.
+type markedReader struct {
+	src      io.Reader
+	mark     []byte
+	buf      []byte
+	from, to int
+}
+
+func (m *markedReader) Read(p []byte) (int, error) {
+	for m.to-m.from <= markLen {
+		if bytes.Equal(m.buf[m.from:m.to], m.mark) {
+			return 0, io.EOF
+		}
+		m.to, m.from = copy(m.buf, m.buf[m.from:m.to]), 0
+		n, err := m.src.Read(m.buf[m.to:])
+		if m.to += n; n == 0 && err == io.EOF {
+			return 0, io.ErrUnexpectedEOF
+		} else if n == 0 && err != nil {
+			return 0, err
+		}
+	}
+	n := copy(p, m.buf[m.from:m.to-markLen])
+	m.from += n
+	return n, nil
+}

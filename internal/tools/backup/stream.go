@@ -1,0 +1,339 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/client"
+)
+
+// stream is the replication stream of one shard. recorder.mu guards its fields.
+type stream struct {
+	shard    int
+	addr     string
+	replicas []string
+	id       string // the replication ID; "" until the stream is open
+	opened   time.Time
+	offset   int64 // the log has everything up to here
+	version  int   // rises with each failover
+	hangUp   func()
+	stop     context.CancelFunc
+	retired  bool
+	lost     bool // retired because it cannot be continued
+
+	time     archive.Time // of the last unit
+	marks    []*mark      // not reached yet
+	lastMark *mark
+	seen     archive.Time // all later units were written after this time
+	resumed  bool         // no mark has been reached since the start of the process
+
+	snapshots []archive.Snapshot // the last two, unless a failover has invalidated them
+	fetching  int64              // position in the log that a snapshot being fetched needs; -1: none
+	received  int64              // bytes of that snapshot
+}
+
+// mark is an offset that a stream had reached at some time.
+type mark struct {
+	s       *stream
+	offset  int64
+	time    archive.Time
+	reached bool
+}
+
+const (
+	commitBytes = 4 << 20  // of records that cause an early commit
+	maxBuffer   = 16 << 20 // of records at which streams wait
+	// A change whose time is more uncertain than this makes a gap.
+	maxUncertainty = 5 * time.Second
+)
+
+func (s *stream) ready(at archive.Time) bool {
+	return len(s.snapshots) > 0 && s.snapshots[0].Time <= at
+}
+
+func (r *recorder) resumeStream(ctx context.Context, b *archive.Backup, at archive.Stream) {
+	s := &stream{shard: at.Shard, addr: at.Node, id: at.ReplID, offset: at.Offset, seen: b.To, time: b.Saved, resumed: true}
+	if snap := b.SnapshotAt(at.Shard, b.Saved); snap != nil && snap.Until == 0 {
+		s.snapshots = append(s.snapshots, *snap)
+	}
+	r.startStream(ctx, s)
+}
+
+func (r *recorder) startStream(ctx context.Context, s *stream) *stream {
+	ctx, s.stop = context.WithCancel(ctx)
+	s.hangUp, s.fetching = func() {}, -1
+	r.streams = append(r.streams, s)
+	r.workers.Go(func() {
+		for failures := 1; ctx.Err() == nil; failures++ {
+			began := time.Now()
+			err := r.receive(ctx, s)
+			if time.Since(began) > 2*askTime {
+				failures = 1
+			}
+			r.retry(ctx, err, failures)
+		}
+	})
+	r.workers.Go(func() { r.keepSnapshots(ctx, s) })
+	return s
+}
+
+// match returns the stream that a node has, or nil. It notices failovers.
+func (r *recorder) match(a *answer, pollBegan time.Time) *stream {
+	for _, s := range r.streams {
+		// Opening a stream can change the node's replication ID.
+		if s.id == a.info["master_replid"] || s.addr == a.addr && (s.id == "" || s.opened.After(pollBegan)) {
+			s.addr = a.addr
+			return s
+		}
+	}
+	for _, s := range r.streams {
+		if s.id != "" && s.id == a.info["master_replid2"] {
+			r.failOver(s, a)
+			return s
+		}
+	}
+	return nil
+}
+
+// failOver continues a stream at a promoted replica. If that has less than the log, the log says so.
+func (r *recorder) failOver(s *stream, a *answer) {
+	now, fork := r.now(), a.number("second_repl_offset")-1
+	s.hangUp()
+	s.addr, s.id, s.version = a.addr, a.info["master_replid"], s.version+1
+	if !s.resumed && r.problem != nil { // the polls went on, so the promotion was recent
+		s.seen = now
+	}
+	for _, m := range s.marks {
+		m.offset = min(m.offset, fork)
+	}
+	if s.offset > fork {
+		s.offset, s.time = fork, max(s.time+1, now)
+		r.buffer = archive.Record{Shard: s.shard, Offset: fork, Time: s.time}.Append(r.buffer)
+	}
+	s.snapshots = slices.DeleteFunc(s.snapshots, func(snap archive.Snapshot) bool { return snap.Offset > fork })
+	r.edits = append(r.edits, func(b *archive.Backup) {
+		for i, snap := range b.Snapshots {
+			if snap.Shard == s.shard && snap.Offset > fork && snap.Until == 0 {
+				b.Snapshots[i].Until = now
+			}
+		}
+	})
+}
+
+// note records the offset that a poll has found.
+func (s *stream) note(a *answer, now archive.Time, pollBegan time.Time) {
+	if s.lastMark = nil; s.id == "" || s.opened.After(pollBegan) {
+		return
+	}
+	s.lastMark = &mark{s: s, offset: a.number("master_repl_offset"), time: now}
+	if len(s.marks) < maxSpans {
+		s.marks = append(s.marks, s.lastMark)
+	} else {
+		s.lastMark = nil
+	}
+	s.passMarks()
+}
+
+func (s *stream) passMarks() {
+	for ; len(s.marks) > 0 && s.marks[0].offset <= s.offset; s.marks = s.marks[1:] {
+		s.marks[0].reached, s.seen, s.resumed = true, s.marks[0].time, false
+	}
+}
+
+// retainStreams ends the streams of nodes that are no longer primaries.
+func (r *recorder) retainStreams(sources []*answer) {
+	r.streams = slices.DeleteFunc(r.streams, func(s *stream) bool {
+		if s.retired = !slices.ContainsFunc(sources, func(a *answer) bool { return a.stream == s }); s.retired {
+			s.stop()
+		}
+		return s.retired
+	})
+}
+
+// receive reads a stream until its connection fails.
+func (r *recorder) receive(ctx context.Context, s *stream) error {
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	r.mu.Lock()
+	s.hangUp = hangUp
+	addr, id, offset, version := s.addr, s.id, s.offset, s.version
+	r.mu.Unlock()
+	c, id, offset, err := r.connect(ctx, addr, id, offset)
+	r.mu.Lock()
+	if errors.Is(err, errNoBacklog) && s.id != "" && s.version == version {
+		s.lost, s.retired = true, true
+		s.stop()
+		r.streams = slices.DeleteFunc(r.streams, func(other *stream) bool { return other == s })
+	} else if err == nil && s.id == "" {
+		s.id, s.offset, s.opened, s.seen = id, offset, time.Now(), r.now()
+	}
+	r.mu.Unlock()
+	if err != nil {
+		return fmt.Errorf("%s: cannot follow the replication stream: %w", addr, err)
+	}
+	r.workers.Go(func() {
+		// Offset 0 keeps WAIT from counting this process as a copy of the data.
+		for ack := resp.AppendCommandStrings(nil, "REPLCONF", "ACK", "0"); ctx.Err() == nil; sleep(ctx, time.Second) {
+			c.Write(ack) // a broken connection fails the reads too
+			r.mu.Lock()
+			if len(s.marks) > 0 && len(r.buffer) < maxBuffer && r.now().Sub(max(s.marks[0].time, s.time)) > patience {
+				c.SetReadDeadline(time.Now().Add(time.Second / 2)) // the node has sent nothing that it should have
+			}
+			r.mu.Unlock()
+		}
+	})
+	var splitter archive.Splitter
+	var units []unit
+	for buf := make([]byte, 0, readSize); ; {
+		if len(buf) == cap(buf) {
+			buf = slices.Grow(buf, len(buf))
+		}
+		c.SetReadDeadline(time.Time{})
+		n, err := c.Read(buf[len(buf):cap(buf)])
+		if err != nil {
+			return fmt.Errorf("%s: the replication link is lost: %w", addr, err)
+		}
+		buf, units = buf[:len(buf)+n], units[:0]
+		used := 0
+		for {
+			size, quiet, err := splitter.Next(buf[used:])
+			if err != nil {
+				return fmt.Errorf("%s: the replication stream cannot be read: %w", addr, err)
+			} else if size == 0 {
+				break
+			}
+			used, units = used+size, append(units, unit{size, quiet})
+		}
+		if used == 0 {
+			continue
+		}
+		r.log(ctx, s, buf, units)
+		if rest := buf[used:]; cap(buf) > 16*readSize && len(rest) < readSize {
+			buf = append(make([]byte, 0, readSize), rest...)
+		} else {
+			buf = buf[:copy(buf, rest)]
+		}
+	}
+}
+
+const readSize = 128 << 10
+
+type unit struct {
+	size  int
+	quiet bool
+}
+
+// log appends units to the buffer. Their time is when they arrived or, if that is earlier, when a
+// poll first showed that the primary had them.
+func (r *recorder) log(ctx context.Context, s *stream, p []byte, units []unit) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for len(r.buffer) >= maxBuffer && ctx.Err() == nil {
+		r.drained.Wait()
+	}
+	for len(units) > 0 && ctx.Err() == nil { // a failover ends ctx while it holds mu
+		t, limit := r.now(), int64(len(p))
+		if s.passMarks(); len(s.marks) > 0 {
+			t, limit = s.marks[0].time, s.marks[0].offset-s.offset
+		}
+		size, n, quiet := 0, 0, true
+		for ; n < len(units) && int64(size) < limit; n++ {
+			size, quiet = size+units[n].size, quiet && units[n].quiet
+		}
+		t = max(t, s.time+1)
+		if !quiet && (s.resumed || t.Sub(s.seen) > maxUncertainty) {
+			if last := len(r.blind) - 1; last >= 0 && r.blind[last].From == s.seen {
+				r.blind = r.blind[:last]
+			}
+			r.blind = append(r.blind, archive.Gap{From: s.seen, To: t.Add(time.Millisecond), Reason: "the changes of " + s.addr + " arrived late"})
+		}
+		r.buffer = archive.Record{Shard: s.shard, Offset: s.offset, Time: t, Commands: p[:size]}.Append(r.buffer)
+		s.offset, s.time, p, units = s.offset+int64(size), t+archive.Time(n-1), p[size:], units[n:]
+	}
+	s.passMarks()
+	if len(r.buffer) >= commitBytes {
+		r.commitSoon()
+	}
+}
+
+func (r *recorder) commitSoon() {
+	select {
+	case r.full <- struct{}{}:
+	default:
+	}
+}
+
+var errNoBacklog = errors.New("the replication backlog no longer has the changes; raise repl-backlog-size")
+
+// connect asks for a stream from an offset on, or from the present if id is "".
+func (r *recorder) connect(ctx context.Context, addr, id string, offset int64) (*client.Conn, string, int64, error) {
+	c, err := r.handshake(ctx, addr)
+	if err != nil {
+		return nil, "", 0, err
+	}
+	a := &answer{}
+	if a.info, err = c.Info("replication"); err == nil && id == "" && a.info["repl_backlog_active"] != "1" {
+		a.info, err = r.createBacklog(ctx, addr, c)
+	}
+	if id == "" {
+		id, offset = a.info["master_replid"], a.number("master_repl_offset")
+	}
+	switch {
+	case err != nil:
+		return nil, "", 0, err
+	case a.info["master_replid"] != id: // the next poll decides what that means
+		return nil, "", 0, errors.New("the node has another replication ID now")
+	case a.info["repl_backlog_active"] != "1" || a.number("repl_backlog_first_byte_offset") > offset+1 || a.number("master_repl_offset") < offset:
+		return nil, "", 0, errNoBacklog
+	}
+	v, err := c.Ask(askTime, "PSYNC", id, strconv.FormatInt(offset+1, 10))
+	if err == nil && !strings.HasPrefix(v.Text(), "CONTINUE") {
+		err = errNoBacklog
+	} else if now, ok := strings.CutPrefix(v.Text(), "CONTINUE "); ok && now != id {
+		err = errors.New("the node has another replication ID now")
+	}
+	return c, id, offset, errors.Join(err, c.SetDeadline(time.Time{}))
+}
+
+// handshake opens a connection that is ready for PSYNC. It is closed when ctx ends.
+func (r *recorder) handshake(ctx context.Context, addr string) (*client.Conn, error) {
+	c, err := r.login.Open(ctx, addr)
+	if err == nil {
+		_, err = c.Ask(askTime, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", "skein-observer")
+	}
+	return c, err
+}
+
+// createBacklog makes a server that has had no replica keep its stream. Only a request for a full
+// sync does that. The request asks for an empty snapshot, and is withdrawn at once.
+func (r *recorder) createBacklog(ctx context.Context, addr string, side *client.Conn) (map[string]string, error) {
+	ctx, hangUp := context.WithTimeout(ctx, askTime)
+	defer hangUp()
+	c, err := r.handshake(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	c.Ask(askTime, "REPLCONF", "rdb-filter-only", "") // servers before Redis 7 refuse it
+	refused := make(chan error, 1)
+	r.workers.Go(func() {
+		if _, err := c.Ask(askTime, "PSYNC", "?", "-1"); client.Refused(err) {
+			refused <- err
+		}
+	})
+	for ; ctx.Err() == nil && len(refused) == 0; sleep(ctx, 5*time.Millisecond) {
+		if info, err := side.Info("replication"); err != nil || info["repl_backlog_active"] == "1" {
+			return info, err
+		}
+	}
+	if len(refused) > 0 {
+		return nil, <-refused
+	}
+	return nil, errors.New("the node has not created a replication backlog")
+}

@@ -1,0 +1,71 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+)
+
+// ReplyTime is how long a tool that works on a whole data set waits for one reply.
+const ReplyTime = time.Minute
+
+// Login says how to connect to any node of a cluster.
+type Login struct {
+	User, Password string
+	Dial           DialFunc
+}
+
+// Open connects to addr and logs in. The connection is closed when ctx ends.
+func (l Login) Open(ctx context.Context, addr string) (*Conn, error) {
+	conn, err := l.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	c, err := On(&boundConn{conn, context.AfterFunc(ctx, func() { conn.Close() })}, l.User, l.Password, dialTimeout)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", addr, err)
+	}
+	return c, nil
+}
+
+// Info returns the fields of INFO.
+func (c *Conn) Info(sections ...string) (map[string]string, error) {
+	v, err := c.Ask(ReplyTime, append([]string{"INFO"}, sections...)...)
+	return Fields(v.Text()), err
+}
+
+// Nodes returns what the node at addr knows of its cluster, or nil if it is a standalone server.
+func (l Login) Nodes(ctx context.Context, addr string) ([]Node, error) {
+	c, err := l.Open(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	info, err := c.Info()
+	if err != nil {
+		return nil, fmt.Errorf("%s: INFO: %w", addr, err)
+	}
+	if info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel" {
+		return nil, fmt.Errorf("%s is a sentinel; name a server instead", addr)
+	}
+	if info["cluster_enabled"] != "1" {
+		return nil, nil
+	}
+	v, err := c.Ask(ReplyTime, "CLUSTER", "NODES")
+	if err != nil {
+		return nil, fmt.Errorf("%s: CLUSTER NODES: %w", addr, err)
+	}
+	return ParseNodes(v.Text(), addr)
+}
+
+// boundConn is a connection that a context closes.
+type boundConn struct {
+	net.Conn
+	unbind func() bool
+}
+
+func (c *boundConn) Close() error {
+	c.unbind()
+	return c.Conn.Close()
+}

@@ -1,0 +1,146 @@
+// Package dataset reads the keys that a backup, an RDB file or an append-only folder holds at some
+// time, without loading all of them into memory.
+//
+// Each part of a source is a snapshot and the commands that followed it. Keys that no command names
+// come straight from the snapshot. The others are replayed in an engine of our own, a group at a
+// time (replay.go). So a target receives only final values, whatever its shape, and expiry cannot
+// interfere with the replay.
+//
+// Read dataset.go, sources.go, replay.go, spool.go. Different parts may be used by different goroutines.
+package dataset
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/skeindb/skein/internal/base/glob"
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/types"
+)
+
+// Key is a key with its value in RDB form. Its bytes are borrowed.
+type Key struct {
+	Name       []byte
+	Slot       uint16
+	DB         int
+	ExpireAtMs int64
+	Type       rdb.Type
+	Body       []byte
+}
+
+// Part is a set of keys that can be read independently of others.
+type Part struct {
+	Name  string
+	Slots archive.Slots
+	// Time is the time of the data, or zero if that is unknown.
+	Time archive.Time
+	// Overrides says that the keys count before those of other parts, and are to be written last.
+	Overrides bool
+
+	// Prepare sets these.
+	Keys      map[int]int64     // by database, including those that have expired
+	Functions map[string][]byte // sources of libraries, by name; complete after Each
+	Warnings  []string
+
+	match        []byte
+	snapshot     func(ctx context.Context, use func(io.Reader) error) error // nil: none
+	check        func(ctx context.Context) error                            // verifies the snapshot faster than parsing it; may be nil
+	changes      func(ctx context.Context, each func(units []byte) error) error
+	db           int // selected at the start of the changes
+	snapshotSize int64
+	replay       *replay
+}
+
+// Prepare reads everything that the part needs, so that damage is found before any key is used.
+// Only keys that match the pattern count, unless it is "".
+func (p *Part) Prepare(ctx context.Context, pattern string) (err error) {
+	p.match, p.Functions = []byte(pattern), map[string][]byte{}
+	if p.replay, err = newReplay(ctx, p); err != nil {
+		return fmt.Errorf("%s: %w", p.Name, err)
+	}
+	if p.replay == nil && p.check != nil && pattern == "" && p.Keys != nil {
+		return p.check(ctx)
+	}
+	p.Keys = map[int]int64{}
+	count := func(k *Key) error {
+		if p.wants(k) {
+			p.Keys[k.DB]++
+		}
+		return nil
+	}
+	if p.replay == nil {
+		err = p.readSnapshot(ctx, true, count)
+	} else {
+		err = p.replay.run(ctx, count)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.Name, err)
+	}
+	return nil
+}
+
+// Each calls use for every key of a prepared part.
+func (p *Part) Each(ctx context.Context, use func(*Key) error) error {
+	filtered := func(k *Key) error {
+		if !p.wants(k) {
+			return nil
+		}
+		if err := use(k); err != nil {
+			return archive.Abort{Err: err}
+		}
+		return nil
+	}
+	if p.replay == nil {
+		return p.readSnapshot(ctx, true, filtered)
+	}
+	return p.replay.each(ctx, filtered)
+}
+
+// Close frees the part's temporary file.
+func (p *Part) Close() {
+	if p.replay != nil {
+		p.replay.spool.close()
+	}
+}
+
+func (p *Part) wants(k *Key) bool {
+	return p.Slots.Has(int(k.Slot)) && (len(p.match) == 0 || string(p.match) == "*" || glob.Match(p.match, k.Name, false))
+}
+
+// readSnapshot passes on all keys of the snapshot.
+func (p *Part) readSnapshot(ctx context.Context, functions bool, use func(*Key) error) error {
+	if p.snapshot == nil {
+		return nil
+	}
+	return p.snapshot(ctx, func(src io.Reader) error {
+		r := rdb.NewTypedReader(src, types.Table())
+		var k Key
+		for {
+			event, err := r.Next()
+			switch {
+			case err != nil || event == rdb.EventEnd:
+				return err
+			case event == rdb.EventFunction && functions:
+				p.addFunction(r.Function())
+			case event == rdb.EventModuleAux:
+				p.warn("data of the module " + r.Module() + " outside of keys is not restored")
+			case event == rdb.EventImport && p.check == nil: // a backup knows who owned the slots
+				for _, span := range r.Import().Slots {
+					p.Slots.Remove(int(span[0]), int(span[1]))
+				}
+			case event == rdb.EventKey:
+				in := r.Key()
+				k = Key{Name: in.Name, Slot: hashslot.Slot(in.Name), DB: in.DB, ExpireAtMs: in.ExpireAtMs, Type: r.Value().Type()}
+				if k.Body, err = r.Body(); err == nil {
+					err = use(&k)
+				}
+				if err != nil {
+					return err
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,267 @@
+// Package restorer implements "skein restore": it writes the keys of a backup, or of plain files,
+// into a server or a cluster of any shape.
+//
+// It first reads and checks the whole source (package dataset), then shows its plan, and only then
+// changes the target. Every key is sent with its final value, so a restore can be repeated.
+//
+// Read cmd.go, target.go, writer.go. A few parts of the source are written at the same time, each
+// over connections of its own.
+package restorer
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/cmdline"
+	"github.com/skeindb/skein/internal/tools/dataset"
+	"github.com/skeindb/skein/internal/tools/terminal"
+)
+
+type restore struct {
+	to, match                         string
+	yes, merge, replace, shift, users bool
+	archive                           archive.Options
+
+	out              *terminal.Progress
+	target           *target
+	written, expired atomic.Int64
+}
+
+// Command returns "skein restore".
+func Command() *cobra.Command {
+	r := &restore{}
+	cmd := &cobra.Command{
+		Use:   "restore [flags] SOURCE... NODE",
+		Short: "Restore a backup into a server or a cluster",
+		Long: `Write the keys and functions of SOURCE into a server, or into the cluster that NODE
+belongs to. The cluster may have any number of shards.
+
+SOURCE is the DEST of "skein backup", or RDB files, or an append-only folder. It is
+checked completely before the target is changed. The target must be empty, unless
+--merge or --replace is given. After an interruption, run the same command again.`,
+		Example: `  skein restore /var/backups/skein :7000
+  skein restore --to 2026-03-01T12:30:00Z --match 'user:*' --merge s3://backups/sessions :7000
+  skein restore shard1.rdb shard2.rdb :7000`,
+		Args:              cmdline.Args(2, -1),
+		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
+	}
+	fs := cmd.Flags()
+	login := cmdline.LoginFlags(fs)
+	r.archive.ReadFlags(fs)
+	fs.StringVar(&r.to, "to", "", "restore the data as it was just before this `time` (default: the last restorable time)")
+	fs.StringVar(&r.match, "match", "", "restore only keys that match this glob `pattern`, and no functions")
+	fs.BoolVar(&r.yes, "yes", false, "do not ask")
+	fs.BoolVar(&r.merge, "merge", false, "overwrite the target's keys of the same names, and keep its other keys")
+	fs.BoolVar(&r.replace, "replace", false, "first delete the target's keys and functions; with --match, only the matching keys")
+	fs.BoolVar(&r.shift, "shift-ttl", false, "give keys the TTL that they had at the time of the data")
+	fs.BoolVar(&r.users, "users", false, "also restore the ACL users")
+	cmd.MarkFlagsMutuallyExclusive("merge", "replace")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		node := args[len(args)-1]
+		l, err := login(node)
+		if err != nil {
+			return err
+		}
+		for _, name := range []string{"to", "match"} { // an unset shell variable must not widen the restore
+			if f := fs.Lookup(name); f.Changed && f.Value.String() == "" {
+				return fmt.Errorf("--%s is empty", name)
+			}
+		}
+		r.out = terminal.NewProgress(cmd.OutOrStdout())
+		defer r.out.Done()
+		ctx, stop := cmdline.Interruptible(cmd.Context())
+		defer stop()
+		if r.target, err = openTarget(ctx, l, client.Addr(node)); err == nil {
+			err = r.run(ctx, args[:len(args)-1], cmd.InOrStdin())
+		}
+		if err != nil && ctx.Err() != nil {
+			return errors.New("interrupted; run the same command again to complete the restore")
+		}
+		return err
+	}
+	return cmd
+}
+
+func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err error) {
+	t, request := r.target, fmt.Sprintf("%q %q %q %t ", paths, r.to, r.match, r.shift)
+	to, resumed := t.unfinished(request)
+	if r.to != "" && to == 0 {
+		if to, err = archive.ParseTime(r.to, time.Now()); err != nil {
+			return err
+		}
+	}
+	if t.keys > 0 && !resumed && !r.merge && !r.replace {
+		return fmt.Errorf("the target has %s; add --merge to write over them, or --replace to delete them first", terminal.Plural(t.keys, "key"))
+	}
+	src, err := dataset.Open(ctx, paths, to, r.archive)
+	if err != nil {
+		return err
+	}
+	for _, p := range src.Parts {
+		defer p.Close()
+	}
+	r.out.Linef("Checking %s.", src.Name)
+	if err := parallel(ctx, src.Parts, func(ctx context.Context, p *dataset.Part) error { return p.Prepare(ctx, r.match) }); err != nil {
+		return fmt.Errorf("%w\nThe target was not changed", err)
+	}
+	var users []byte
+	if r.users && src.Users == nil {
+		return errors.New("the source has no users; save them with skein backup --users")
+	} else if r.users {
+		if users, err = src.Users(ctx); err != nil {
+			return err
+		}
+	}
+	total, err := r.plan(src, resumed)
+	if err != nil {
+		return err
+	}
+	if !r.yes && !r.confirm(ctx, in) {
+		return errors.New("nothing was changed; add --yes to restore without being asked")
+	}
+	if r.replace {
+		err = t.clear(r.match)
+	} else if !r.merge {
+		err = t.mark(ctx, request, src.Time)
+	}
+	if err == nil {
+		err = r.write(ctx, src, total)
+	}
+	if err == nil {
+		err = t.finish(ctx, users)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nThe restore is incomplete. Run the same command again to complete it", err)
+	}
+	r.out.Done()
+	r.out.Linef("Restored %s. %d more had expired.", terminal.Plural(r.written.Load(), "key"), r.expired.Load())
+	return nil
+}
+
+// plan checks that the target can take the source, and prints what will happen.
+func (r *restore) plan(src *dataset.Source, resumed bool) (total int64, err error) {
+	lastDB, warnings := 0, src.Warnings
+	for _, p := range src.Parts {
+		for db, n := range p.Keys {
+			total, lastDB = total+n, max(lastDB, db)
+		}
+		if warnings = append(warnings, p.Warnings...); r.shift && p.Time == 0 {
+			return 0, fmt.Errorf("--shift-ttl: %s does not say when it was written", p.Name)
+		}
+	}
+	if err := r.target.onPrimaries("SELECT", fmt.Sprint(lastDB)); lastDB > 0 && err != nil {
+		return 0, fmt.Errorf("the source has keys in database %d, which the target lacks: %w", lastDB, err)
+	}
+	r.out.Linef("Plan: restore up to %s into %s (%s).", terminal.Plural(total, "key"), r.target.seed, terminal.Plural(len(r.target.primaries), "shard"))
+	switch keys := terminal.Plural(r.target.keys, "key"); {
+	case r.replace && r.match != "":
+		r.out.Linef("Of the target's %s, those that match %q are DELETED first.", keys, r.match)
+	case r.replace:
+		r.out.Linef("The target's %s and its functions are DELETED first.", keys)
+	case r.merge:
+		r.out.Linef("Of the target's %s, those with the same names are overwritten.", keys)
+	case resumed:
+		r.out.Linef("This completes an interrupted restore.")
+	}
+	if r.users {
+		r.out.Linef("Users with the same names are overwritten, including their passwords.")
+	}
+	for _, w := range warnings {
+		r.out.Linef("Warning: %s.", w)
+	}
+	return total, nil
+}
+
+func (r *restore) confirm(ctx context.Context, in io.Reader) bool {
+	io.WriteString(r.out, "Continue? [y/N] ")
+	answer := make(chan string, 1)
+	go func() { // after an interruption it ends with the process
+		line, _ := bufio.NewReader(in).ReadString('\n')
+		answer <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case text := <-answer:
+		return text == "y" || text == "yes"
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (r *restore) write(ctx context.Context, src *dataset.Source, total int64) error {
+	began := time.Now()
+	for _, overrides := range []bool{false, true} {
+		parts := slices.DeleteFunc(slices.Clone(src.Parts), func(p *dataset.Part) bool { return p.Overrides != overrides })
+		err := parallel(ctx, parts, func(ctx context.Context, p *dataset.Part) error {
+			w := r.target.writer(ctx)
+			if r.shift {
+				w.shiftMs = archive.TimeOf(began).Sub(p.Time).Milliseconds()
+			}
+			err := p.Each(ctx, func(k *dataset.Key) error {
+				if k.ExpireAtMs != 0 && k.ExpireAtMs <= began.UnixMilli()-w.shiftMs {
+					r.expired.Add(1)
+					return nil
+				} else if string(k.Name) == markerKey {
+					return nil
+				}
+				if n := r.written.Add(1); n%1024 == 0 {
+					r.out.Count(int(n+r.expired.Load()), int(total), "keys", began)
+				}
+				return w.put(k)
+			})
+			return cmp.Or(err, w.finish())
+		})
+		if err != nil {
+			return err
+		}
+	}
+	functions := map[string][]byte{}
+	for _, p := range src.Parts {
+		if r.match == "" && (src.Time == 0 || p.Time == src.Time) {
+			maps.Copy(functions, p.Functions)
+		}
+	}
+	for name, source := range functions {
+		if err := r.target.onPrimaries("FUNCTION", "LOAD", "REPLACE", string(source)); err != nil {
+			return fmt.Errorf("function library %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// maxParallel bounds the memory of a restore, whatever the number of shards.
+const maxParallel = 4
+
+// parallel calls do for all parts, and returns the first error.
+func parallel(ctx context.Context, parts []*dataset.Part, do func(context.Context, *dataset.Part) error) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var wg sync.WaitGroup
+	turns := make(chan struct{}, maxParallel)
+	for _, p := range parts {
+		turns <- struct{}{}
+		wg.Go(func() {
+			ctx, hangUp := context.WithCancel(ctx)
+			defer hangUp()
+			if err := do(ctx, p); err != nil {
+				fail(err)
+			}
+			<-turns
+		})
+	}
+	wg.Wait()
+	return context.Cause(ctx)
+}

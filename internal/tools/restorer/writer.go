@@ -1,0 +1,205 @@
+package restorer
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/dataset"
+	"github.com/skeindb/skein/internal/types"
+)
+
+// writer sends commands to the owners of their keys, in batches. A node works on one batch while the
+// next is filled. One goroutine uses it. Its connections are closed when its context ends.
+type writer struct {
+	ctx     context.Context
+	t       *target
+	shiftMs int64
+	pipes   []pipe // by primary
+	conns   map[string]*client.Conn
+	payload []byte
+}
+
+type pipe struct {
+	conn          *client.Conn
+	db            int
+	filling, sent batch
+}
+
+type batch struct {
+	bytes []byte
+	ends  []int // of the commands
+	db    int   // of all of them
+}
+
+const (
+	batchBytes = 128 << 10
+	// A larger value is sent as commands, because it may exceed proto-max-bulk-len.
+	maxPayload = 256 << 20
+	// How long a cluster may refuse a key because it is changing.
+	steadyTime = 30 * time.Second
+)
+
+func (t *target) writer(ctx context.Context) *writer {
+	return &writer{ctx: ctx, t: t, pipes: make([]pipe, len(t.primaries)), conns: map[string]*client.Conn{}}
+}
+
+var restoreWord, replaceWord, absoluteWord = []byte("RESTORE"), []byte("REPLACE"), []byte("ABSTTL")
+
+func (w *writer) shifted(ms int64) int64 { return ms + min(w.shiftMs, math.MaxInt64-ms) }
+
+func (w *writer) put(k *dataset.Key) error {
+	var digits [20]byte
+	expiry := append(digits[:0], '0')
+	if k.ExpireAtMs != 0 {
+		expiry = strconv.AppendInt(digits[:0], w.shifted(k.ExpireAtMs), 10)
+	}
+	if k.Type != rdb.TypeString && len(k.Body) > maxPayload || w.shiftMs != 0 && k.Type.HasFieldTTLs() {
+		return w.rebuild(k, bytes.Clone(expiry))
+	}
+	w.payload = rdb.AppendPayload(w.payload[:0], k.Type, k.Body)
+	return w.send(k.Slot, k.DB, restoreWord, k.Name, expiry, w.payload, replaceWord, absoluteWord)
+}
+
+// rebuild creates a value with the commands of its type, one after the other.
+func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
+	commands := bytes.NewBuffer(resp.AppendCommand(nil, []byte("DEL"), k.Name))
+	if err := rdb.Rewrite(commands, types.Table(), k.Name, k.Type, k.Body); err != nil {
+		return err
+	}
+	if k.ExpireAtMs != 0 {
+		commands.Write(resp.AppendCommand(nil, []byte("PEXPIREAT"), k.Name, expiry))
+	}
+	return new(archive.Splitter).Commands(commands.Bytes(), func(argv [][]byte, _ []byte) error {
+		if archive.Is(argv[0], "hpexpireat") {
+			ms, _ := strconv.ParseInt(string(argv[2]), 10, 64)
+			argv[2] = strconv.AppendInt(nil, w.shifted(ms), 10)
+		}
+		return w.slowly(w.t.primaries[w.t.owners[k.Slot]].addr, k.DB, resp.AppendCommand(nil, argv...))
+	})
+}
+
+func (w *writer) send(slot uint16, db int, args ...[]byte) error {
+	i := w.t.owners[slot]
+	b := &w.pipes[i].filling
+	if len(b.bytes) >= batchBytes || b.db != db {
+		if err := w.flush(i); err != nil {
+			return err
+		}
+	}
+	b.bytes = resp.AppendCommand(b.bytes, args...)
+	b.ends, b.db = append(b.ends, len(b.bytes)), db
+	return nil
+}
+
+// flush reads the replies to a primary's last batch, and sends the next.
+func (w *writer) flush(i int) (err error) {
+	p, addr := &w.pipes[i], w.t.primaries[i].addr
+	start := 0
+	if len(p.sent.ends) > 0 {
+		p.conn.SetDeadline(time.Now().Add(10 * client.ReplyTime))
+	}
+	for _, end := range p.sent.ends {
+		line, err := p.conn.Line() // all replies are one line
+		if err != nil {
+			return fmt.Errorf("%s: %w", addr, err)
+		}
+		if bytes.HasPrefix(line, []byte("-")) {
+			if err := w.slowly(addr, p.sent.db, p.sent.bytes[start:end]); err != nil {
+				return err
+			}
+		}
+		start = end
+	}
+	if cap(p.sent.bytes) > 8*batchBytes {
+		p.sent.bytes = nil
+	}
+	p.sent, p.filling = p.filling, batch{bytes: p.sent.bytes[:0], ends: p.sent.ends[:0]}
+	if len(p.sent.ends) == 0 {
+		return nil
+	}
+	if p.conn == nil {
+		if p.conn, err = w.t.login.Open(w.ctx, addr); err != nil {
+			return err
+		}
+	}
+	if p.db != p.sent.db {
+		p.db = p.sent.db
+		_, err = p.conn.Ask(client.ReplyTime, "SELECT", strconv.Itoa(p.db))
+	}
+	if p.conn.SetDeadline(time.Now().Add(10 * client.ReplyTime)); err == nil {
+		_, err = p.conn.Write(p.sent.bytes)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", addr, err)
+	}
+	return nil
+}
+
+// finish waits until all commands have been carried out.
+func (w *writer) finish() error {
+	for n := range 2 * len(w.pipes) {
+		if err := w.flush(n % len(w.pipes)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// slowly runs one command. It follows redirections, and waits while the cluster changes.
+func (w *writer) slowly(addr string, db int, cmd []byte) error {
+	asking := false
+	for end := time.Now().Add(steadyTime); ; {
+		v, err := w.once(addr, db, asking, cmd)
+		if err != nil {
+			return fmt.Errorf("%s: %w", addr, err)
+		} else if v.Err() == nil {
+			return nil
+		}
+		words := append(strings.Fields(v.Text()), "")
+		redirected := len(words) == 4 && (words[0] == "MOVED" || words[0] == "ASK")
+		if time.Now().After(end) || !redirected && !slices.Contains([]string{"TRYAGAIN", "CLUSTERDOWN", "BUSY"}, words[0]) {
+			argv, _, _ := (&resp.Parser{MaxBulk: -1}).Next(cmd, nil)
+			return fmt.Errorf("%s refuses the key %.100q: %w", addr, argv[1], v.Err())
+		}
+		if asking = words[0] == "ASK"; !redirected {
+			time.Sleep(100 * time.Millisecond)
+		} else if host, _, _ := net.SplitHostPort(addr); words[2][0] == ':' && strings.Count(words[2], ":") == 1 {
+			addr = net.JoinHostPort(host, words[2][1:])
+		} else {
+			addr = client.Bracket(words[2])
+		}
+	}
+}
+
+func (w *writer) once(addr string, db int, asking bool, cmd []byte) (v resp.Reply, err error) {
+	name := addr + "/" + strconv.Itoa(db)
+	c := w.conns[name]
+	if c == nil {
+		if c, err = w.t.login.Open(w.ctx, addr); err == nil && db != 0 {
+			_, err = c.Ask(client.ReplyTime, "SELECT", strconv.Itoa(db))
+		}
+		w.conns[name] = c
+	}
+	if err == nil && asking {
+		_, err = c.Ask(client.ReplyTime, "ASKING")
+	}
+	if err != nil {
+		return v, err
+	}
+	c.SetDeadline(time.Now().Add(10 * client.ReplyTime))
+	if _, err := c.Write(cmd); err != nil {
+		return v, err
+	}
+	return c.Next()
+}
