@@ -198,7 +198,7 @@ const modules = `
 	bitvec: golang.org/x/sys/cpu
 	rdb: golang.org/x/sys/cpu
 	ds: github.com/zeebo/xxh3
-	types/*: github.com/zeebo/xxh3
+	types/*: github.com/zeebo/xxh3 golang.org/x/sys/cpu
 	mem: golang.org/x/sys/unix
 	disk: golang.org/x/sys/unix
 	moment: golang.org/x/sys/unix

@@ -25,6 +25,7 @@ import (
 	"github.com/skeindb/skein/internal/types/stream"
 	"github.com/skeindb/skein/internal/types/tdigest"
 	"github.com/skeindb/skein/internal/types/topk"
+	"github.com/skeindb/skein/internal/types/vectorset"
 	"github.com/skeindb/skein/internal/types/zset"
 )
 
@@ -43,6 +44,7 @@ var all = []command.DataType{
 	countmin.Type{},
 	topk.Type{},
 	tdigest.Type{},
+	vectorset.Type{},
 }
 
 // Table returns the table of all types, for store.New.

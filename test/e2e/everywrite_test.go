@@ -12,7 +12,8 @@ import (
 var noExample = map[string]string{
 	"function|load": "TestFunctionsAreKept", "function|delete": "TestFunctionsAreKept", "function|flush": "TestFunctionsAreKept",
 	"function|restore": "TestFunctionsAreKept",
-	"flushall":         "TakeAll", "flushdb": "TakeAll",
+	"vadd":             "TestVectorSetsWithRedis", "vrem": "TestVectorSetsWithRedis", "vsetattr": "TestVectorSetsWithRedis",
+	"flushall": "TakeAll", "flushdb": "TakeAll",
 	"cluster|flushslot": "in cluster mode only: the slot migration tests",
 	"trimslots":         "in cluster mode only: the slot migration tests",
 	"migrate":           "needs a second server: package workload.Migrate, and the resharding tests",

@@ -31,7 +31,7 @@ var only88 = []proc.Real{proc.Redis88}
 const syncslotsOfBoth = "Redis and Valkey use this name for different commands between servers"
 
 var specDifferences88 = []specDifference{
-	{only88, "there", "V*", "Skein has no vector sets"},
+	{only88, "there", "V*", "Redis lists the commands of vector sets in upper case"},
 	{only88, "arguments", "bgsave bitcount client|kill client|list cluster|replicate cluster|setslot geosearch geosearchstore hsetex script|debug " +
 		"shutdown zscan", "Skein has Valkey's options too"},
 	{only88, "arity", "cluster|replicate", "NO ONE comes from Valkey"},

@@ -208,6 +208,9 @@ var notRandom = map[string]string{
 	"function|restore":  "changes the libraries of other clients",
 	"migrate":           "needs a server outside the comparison",
 	"tdigest.add":       "its result depends on when snapshots were taken, since those merge the buffer",
+	"vadd":              "Redis has another digest for vector sets",
+	"vrem":              "Redis has another digest for vector sets",
+	"vsetattr":          "Redis has another digest for vector sets",
 	"pfcount":           "caches its estimate in the value, which a slot migration need not carry over",
 }
 

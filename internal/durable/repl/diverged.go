@@ -44,11 +44,8 @@ func (l *link) failed(f *engine.Failure) (skipped bool) {
 const maxTold = 100
 
 // ofModule reports whether an unknown command belongs to a module: by custom their names
-// have a dot. It also reports the commands of Redis 8's vector sets, whose names begin
-// with v, since vector sets are module data in files.
-func ofModule(name string) bool {
-	return strings.Contains(name, ".") || name[0] == 'v' && command.KnownNames()[name]
-}
+// have a dot.
+func ofModule(name string) bool { return strings.Contains(name, ".") }
 
 // scheduleFullSync is called after a link, up since the given time, has ended because a command
 // could not be executed. It delays the next connection, which then requests a full sync.

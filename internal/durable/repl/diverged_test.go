@@ -111,8 +111,6 @@ func TestFailuresPassedOver(t *testing.T) {
 		{"slots", engine.Failure{Name: "cluster|setslot", Spec: slots, Unclear: true}, nil, true},
 		{"a module's, whose data are refused", engine.Failure{Name: "graph.query", Unclear: true}, nil, false},
 		{"a module's, whose data are left out", engine.Failure{Name: "graph.query", Unclear: true}, skip, true},
-		{"a vector set", engine.Failure{Name: "vadd", Unclear: true}, nil, false},
-		{"a vector set, left out", engine.Failure{Name: "vadd", Unclear: true}, skip, true},
 		{"another unknown one", engine.Failure{Name: "valuenew", Unclear: true}, skip, false},
 		{"other data", engine.Failure{Name: "rpush", Spec: write}, nil, false},
 		{"other data, which clients may have written", engine.Failure{Name: "rpush", Spec: write}, writable, true},

@@ -246,7 +246,10 @@ func (d *doc) member(object node, name []byte) (_ node, ok bool) {
 	for pos, level := object.start+1, object.depth+1; ; {
 		depth := level
 		if i := d.chunkWithout(pos, level, hash); i >= 0 {
-			if pos, depth = d.chunks[i].end(), int(d.chunks[i+1].depth); depth == level {
+			for i++; int(d.chunks[i].low) > level || int(d.chunks[i].low) == level && !d.chunks[i].names.mayHave(hash); {
+				i++
+			}
+			if pos, depth, d.found = int(d.chunks[i].start), int(d.chunks[i].depth), i; depth == level {
 				continue
 			}
 		} else if bytes.HasPrefix(d.from(pos), name) {

@@ -123,6 +123,14 @@ func (b *Blocks[E]) Splice(a ds.Arena, rd *Reader, at, del int, with ...E) {
 	}
 }
 
+// AppendBytes bounds what the next Append allocates.
+func (b *Blocks[E]) AppendBytes(a ds.Arena) int {
+	if need := (b.Len() + 1) * SizeOf[E](); b.table == 0 || need > a.Size(b.table) {
+		return 2 * need
+	}
+	return 0
+}
+
 // Append adds an entry at the end.
 func (b *Blocks[E]) Append(a ds.Arena, e E) { b.Splice(a, nil, b.Len(), 0, e) }
 
@@ -238,7 +246,7 @@ func Begin[H any](b *rdb.Builder, t store.TypeID) *H {
 
 // Load is Store while v is decoded. It also claims room for one more entry, and returns 0 after an error.
 func (b *Blocks[E]) Load(builder *rdb.Builder, v *rdb.Value, p []byte) mem.Ref {
-	if !builder.Claim(v, len(p)+2*(b.Len()+1)*SizeOf[E]()) {
+	if !builder.Claim(v, len(p)+b.AppendBytes(builder.Arena())) {
 		return 0
 	}
 	return b.Store(builder.Arena(), p)

@@ -76,7 +76,7 @@ func put(c *command.Ctx, d digest) {
 	if !o.Exists() {
 		prob.Create[header](c, o, TypeID)
 	}
-	module.As[header](o.Bytes()).set(o.Arena(), d)
+	module.As[header](o.Bytes()).set(o.Arena(), d, d.size())
 	prob.Done(c)
 }
 
@@ -119,7 +119,16 @@ func add(c *command.Ctx) {
 	if !check(c, prefix+"error parsing val parameter", -math.MaxFloat64, math.MaxFloat64, prefix+"val parameter needs to be a finite number") {
 		return
 	}
-	d := digestOf(c.Obj(0))
+	o := c.Obj(0)
+	d := digestOf(o)
+	if int64(cap(d.nodes)) < d.capacity() { // it comes from a file
+		if !c.ClaimSized(d.size()) {
+			return
+		}
+		module.As[header](o.Bytes()).set(o.Arena(), d.clone(), d.size())
+		c.Unclaim(d.size())
+		d = digestOf(o)
+	}
 	if d.saved && c.Expire != command.ExpireIgnore {
 		d.merge()
 		propagateMerge(c)

@@ -65,7 +65,7 @@ type digest struct {
 }
 
 func (h *header) open(a ds.Arena) digest {
-	return digest{&h.state, module.AsSlice[centroid](a.At(h.All(a)[0], int(h.size())))[:h.merged+h.unmerged]}
+	return digest{&h.state, module.AsSlice[centroid](a.Bytes(h.All(a)[0]))[:h.merged+h.unmerged]}
 }
 
 // clone returns a copy on the Go heap.
@@ -244,17 +244,19 @@ func read(v *rdb.Value) digest {
 	return d
 }
 
-// set makes h a copy of d.
-func (h *header) set(a ds.Arena, d digest) {
+// set makes h a copy of d, with size bytes for centroids.
+func (h *header) set(a ds.Arena, d digest, size int64) {
 	h.state = *d.state
-	h.Splice(a, nil, 0, h.Len(), h.AllocZero(a, int(h.size())))
+	h.Splice(a, nil, 0, h.Len(), h.AllocZero(a, int(size)))
 	copy(h.open(a).nodes, d.nodes)
 }
 
-// Decode implements rdb.Codec.
+// Decode implements rdb.Codec. It leaves the buffer to the first TDIGEST.ADD, so that a short payload cannot
+// take much memory.
 func (Type) Decode(b *rdb.Builder, v *rdb.Value) error {
-	if d := read(v); b.Claim(v, int(d.size())) {
-		module.Begin[header](b, TypeID).set(b.Arena(), d)
+	d := read(v)
+	if size := 16 * (len(d.nodes) + 1); b.Claim(v, size) {
+		module.Begin[header](b, TypeID).set(b.Arena(), d, int64(size))
 	}
 	return nil
 }

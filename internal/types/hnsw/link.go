@@ -1,0 +1,139 @@
+package hnsw
+
+import (
+	"math/bits"
+	"slices"
+)
+
+// Add inserts a node. random, a uniformly distributed number, decides its level; effort is as in Query.
+func (g *Graph) Add(v Vector, payload []byte, random uint64, effort int) ID {
+	// Each level has a quarter of the nodes of the one below, as in Redis.
+	level, id, from := min(bits.TrailingZeros64(random)/2, MaxLevel), g.NewID(), g.entry
+	g.Put(id, v, payload, make([][]ID, level+1))
+	if g.Count == 1 {
+		return id
+	}
+	top := min(level, g.Level(from))
+	from = g.descend(v, from, top)
+	for l := top; l >= 0; l-- {
+		near := g.searchLevel(&Query{Vector: v, Effort: max(effort, int(g.M))}, from, l)
+		from = near[0].ID
+		g.connect(id, l, near)
+	}
+	return id
+}
+
+// connect links a node to some of the nodes near it, which are in order. It prefers those that lie in
+// different directions, and takes others too until the node has half of M links.
+func (g *Graph) connect(id ID, level int, near []Match) {
+	const diverse, nearest, forced = 0, 1, 2
+	for pass, want := range [...]int{diverse: int(g.M), nearest: int(g.M) / 2, forced: 1} {
+		for _, m := range near {
+			links := g.Links(id, level)
+			if len(links) >= want {
+				break
+			}
+			v := g.Vector(m.ID)
+			covered := func(other ID) bool { return g.Distance(v, g.Vector(other)) < m.Distance }
+			if m.ID != id && !slices.Contains(links, m.ID) && (pass != diverse || !slices.ContainsFunc(links, covered)) &&
+				g.makeRoom(m.ID, level, m.Distance, pass == forced) {
+				g.link(id, m.ID, level)
+			}
+		}
+	}
+}
+
+// makeRoom reports whether a node can take another link of some distance. If it is full it drops its longest
+// link to a node that has enough others, provided that this link is longer or force is set.
+func (g *Graph) makeRoom(id ID, level int, distance float32, force bool) bool {
+	links := g.Links(id, level)
+	if len(links) < len(g.list(id, level))-1 {
+		return true
+	}
+	v, worst, enough := g.Vector(id), Match{id, distance}, int(g.M)/2
+	if force {
+		worst.Distance, enough = -1, 1
+	}
+	for _, other := range links {
+		if m := g.match(v, other); m.Distance > worst.Distance && len(g.Links(other, level)) > enough {
+			worst = m
+		}
+	}
+	if worst.ID != id {
+		g.unlink(id, worst.ID, level)
+	}
+	return worst.ID != id
+}
+
+func (g *Graph) link(a, b ID, level int) {
+	for range 2 {
+		g.changing(a)
+		list := g.list(a, level)
+		list[0]++
+		list[list[0]], a, b = b, b, a
+	}
+}
+
+func (g *Graph) unlink(a, b ID, level int) {
+	for range 2 {
+		g.changing(a)
+		links := g.Links(a, level)
+		links[slices.Index(links, b)] = links[len(links)-1]
+		g.list(a, level)[0]--
+		a, b = b, a
+	}
+}
+
+// Delete removes a node. Its neighbours are linked to each other instead.
+func (g *Graph) Delete(id ID) {
+	g.changing(id)
+	heir := id
+	for level := g.Level(id); level >= 0; level-- {
+		orphans := slices.Clone(g.Links(id, level))
+		for _, other := range orphans {
+			if g.unlink(id, other, level); level == g.Level(id) {
+				heir = other
+			}
+		}
+		for _, other := range orphans {
+			g.adopt(other, level, orphans)
+		}
+	}
+	g.Release(g.Arena, nil, g.ref(id))
+	g.All(g.Arena)[id], g.free, g.Count = slot{next: g.free}, id+1, g.Count-1
+	if g.entry != id {
+		return
+	}
+	if g.entry = heir; heir == id { // it was alone on its level
+		for other := range ID(g.Len()) {
+			if g.Has(other) && (g.entry == id || g.Level(other) > g.TopLevel()) {
+				g.entry = other
+			}
+		}
+	}
+}
+
+// adopt gives a node that has lost a link one to the nearest of the others that have, and more if it has few.
+func (g *Graph) adopt(id ID, level int, others []ID) {
+	const considered = 64 // bounds the work where M is large
+	v, links := g.Vector(id), g.Links(id, level)
+	var near []Match
+	for _, other := range others {
+		if len(near) < considered && other != id && !slices.Contains(links, other) {
+			near = append(near, g.match(v, other))
+		}
+	}
+	slices.SortStableFunc(near, byDistance)
+	for _, m := range near {
+		if len(links) >= g.Room(level) {
+			return
+		}
+		if g.makeRoom(m.ID, level, m.Distance, false) {
+			g.link(id, m.ID, level)
+			break
+		}
+	}
+	if len(g.Links(id, level)) < int(g.M)/2 {
+		g.connect(id, level, near)
+	}
+}

@@ -1,0 +1,166 @@
+package hnsw
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"unsafe"
+
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
+// Match is a node and its distance from a query.
+type Match struct {
+	ID       ID
+	Distance float32
+}
+
+func byDistance(a, b Match) int { return cmp.Compare(a.Distance, b.Distance) }
+
+// queue is a binary heap with the least distance on top.
+type queue []Match
+
+func (q *queue) push(m Match) {
+	h := append(*q, m)
+	i := len(h) - 1
+	for ; i > 0 && h[(i-1)/2].Distance > m.Distance; i = (i - 1) / 2 {
+		h[i] = h[(i-1)/2]
+	}
+	h[i], *q = m, h
+}
+
+func (q *queue) pop() Match {
+	h := *q
+	top, last, i := h[0], h[len(h)-1], 0
+	for child := 1; child < len(h)-1; child = 2*i + 1 {
+		if h[child+1].Distance < h[child].Distance {
+			child++
+		}
+		if h[child].Distance >= last.Distance {
+			break
+		}
+		h[i], i = h[child], child
+	}
+	h[i], *q = last, h[:len(h)-1]
+	return top
+}
+
+// Query says what to search for.
+type Query struct {
+	Vector Vector
+	// Effort is how many matches are collected. More take longer, and are more likely the nearest.
+	Effort int
+	// Accept, unless it is nil, says which nodes may match. The search then expands at most Limit nodes.
+	Accept func(ID) bool
+	Limit  int
+}
+
+// walk is the memory of a search.
+type walk struct {
+	seen       []uint64 // a bit for each ID
+	visited    []ID
+	lines      []uintptr
+	candidates queue
+	best       queue // with negated distances, so that the worst is on top
+}
+
+var walks = sync.Pool{New: func() any { return new(walk) }}
+
+func (w *walk) offer(q *Query, m Match) (near bool) {
+	if len(w.best) == q.Effort && m.Distance >= -w.best[0].Distance {
+		return false
+	}
+	if q.Accept == nil || q.Accept(m.ID) {
+		if w.best.push(Match{m.ID, -m.Distance}); len(w.best) > q.Effort {
+			w.best.pop()
+		}
+	}
+	return true
+}
+
+// matches empties best, and returns it in order.
+func (w *walk) matches() []Match {
+	out := make([]Match, len(w.best))
+	for i := range slices.Backward(out) {
+		out[i] = w.best.pop()
+		out[i].Distance = -out[i].Distance
+	}
+	return out
+}
+
+// Search returns the nodes that are probably the nearest, in order. The graph must not be empty.
+func (g *Graph) Search(q Query) []Match { return g.searchLevel(&q, g.descend(q.Vector, g.entry, 0), 0) }
+
+// Scan is Search by looking at every node, which is exact.
+func (g *Graph) Scan(q Query) []Match {
+	var w walk
+	for id := range ID(g.Len()) {
+		if g.Has(id) {
+			w.offer(&q, g.match(q.Vector, id))
+		}
+	}
+	return w.matches()
+}
+
+func (g *Graph) match(v Vector, id ID) Match { return Match{id, g.Distance(v, g.Vector(id))} }
+
+// descend goes greedily from a node through its levels above the given one.
+func (g *Graph) descend(v Vector, from ID, level int) ID {
+	at := g.match(v, from)
+	for l := g.Level(from); l > level; {
+		before := at.ID
+		for _, id := range g.Links(before, l) {
+			if m := g.match(v, id); m.Distance < at.Distance {
+				at = m
+			}
+		}
+		if at.ID == before {
+			l--
+		}
+	}
+	return at.ID
+}
+
+func (g *Graph) searchLevel(q *Query, from ID, level int) []Match {
+	w := walks.Get().(*walk)
+	defer walks.Put(w)
+	if words := g.Len()/64 + 1; len(w.seen) < words {
+		w.seen = make([]uint64, words+words/4)
+	}
+	g.visit(w, q, []ID{from})
+	for expanded := 0; len(w.candidates) > 0 && (q.Accept == nil || expanded < q.Limit); expanded++ {
+		next := w.candidates.pop()
+		if len(w.best) == q.Effort && next.Distance > -w.best[0].Distance {
+			break
+		}
+		g.visit(w, q, g.Links(next.ID, level))
+	}
+	for _, id := range w.visited {
+		w.seen[id/64] = 0
+	}
+	w.visited, w.candidates = w.visited[:0], w.candidates[:0]
+	return w.matches()
+}
+
+// visit offers those of the nodes that are new to the search. Most of the time goes to waiting for their
+// vectors, so it first asks the processor for the start of each.
+func (g *Graph) visit(w *walk, q *Query, ids []ID) {
+	const line, ahead = 64, 4
+	first, slots, region := len(w.visited), g.All(g.Arena), uintptr(unsafe.Pointer(unsafe.SliceData(g.Arena.Region())))
+	w.lines = w.lines[:0]
+	for _, id := range ids {
+		if w.seen[id/64]&(1<<(id%64)) == 0 {
+			w.seen[id/64] |= 1 << (id % 64)
+			w.visited = append(w.visited, id)
+			for i := range uintptr(ahead) {
+				w.lines = append(w.lines, region+uintptr(slots[id].ref)+i*line)
+			}
+		}
+	}
+	mem.Prefetch(w.lines)
+	for _, id := range w.visited[first:] {
+		if m := g.match(q.Vector, id); w.offer(q, m) {
+			w.candidates.push(m)
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package e2e
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/test/proc"
+	"github.com/skeindb/skein/test/workload"
+)
+
+func TestLoadModuleLineOfABuiltInModule(t *testing.T) {
+	n := proc.StartNode(t, proc.Skein(t), "--loadmodule", "/nonexistent/rejson.so", "--loadmodule", "/nonexistent/redisbloom.so", "ERROR_RATE", "0.1")
+	logged(t, n, "This module is built in")
+	list := fmt.Sprint(n.Must("MODULE", "LIST"))
+	for _, name := range []string{"ReJSON", "bf", "vectorset"} {
+		if !strings.Contains(list, name) {
+			t.Errorf("MODULE LIST lacks %s: %s", name, list)
+		}
+	}
+}
+
+// A size that a client chooses is checked against maxmemory before anything is allocated.
+func TestChosenSizesRespectMaxMemory(t *testing.T) {
+	n := proc.StartNode(t, proc.Skein(t), "--maxmemory", "50mb")
+	values := []any{"VADD", "k", "REDUCE", 4000, "FP32", strings.Repeat("\x00", 4*4000), "element"}
+	for _, call := range [][]any{{"BF.RESERVE", "k", 0.001, 1 << 30}, {"CF.RESERVE", "k", 1 << 30}, {"CMS.INITBYDIM", "k", 1 << 24, 8},
+		{"TOPK.RESERVE", "k", 1, 1 << 24, 8, 0.9}, {"TDIGEST.CREATE", "k", "COMPRESSION", 1 << 22}, values} {
+		if _, err := n.Do(call...); err == nil || !strings.HasPrefix(err.Error(), "OOM ") {
+			t.Errorf("%s: %v, want an OOM error", call[0], err)
+		}
+	}
+	if keys := n.Must("DBSIZE"); keys != int64(0) {
+		t.Errorf("%v keys were created", keys)
+	}
+}
+
+// Top-k draws random numbers, and a t-digest changes when it is queried or saved. Replicas equal their
+// primary all the same, whenever they have joined and whatever they are asked.
+func TestSketchesAreEqualOnReplicas(t *testing.T) {
+	primary := proc.StartNode(t, proc.Skein(t), "--repl-diskless-sync-delay", "0")
+	primary.Must("TOPK.RESERVE", "top", 3, 2, 2, 0.9)
+	primary.Must("TDIGEST.CREATE", "digest", "COMPRESSION", 10)
+	rnd := rand.New(rand.NewPCG(1, 2))
+	var replicas []*proc.Node
+	for round := range 3 {
+		for range 50 {
+			primary.Must("TOPK.INCRBY", "top", rnd.IntN(20), 5)
+			primary.Must("TDIGEST.ADD", "digest", rnd.Float64())
+		}
+		if round == 2 {
+			primary.Must("TDIGEST.QUANTILE", "digest", 0.5)
+			primary.Must("TDIGEST.ADD", "digest", 0.5)
+			break
+		}
+		replica := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))
+		proc.WaitInStep(t, primary, replica)
+		replicas = append(replicas, replica)
+		replicas[0].Must("TDIGEST.QUANTILE", "digest", 0.5)
+	}
+	for _, replica := range replicas {
+		proc.WaitInStep(t, primary, replica)
+		if diff := workload.ReadContents(t, replica, 1).Diff(workload.ReadContents(t, primary, 1)); diff != "" {
+			t.Error(diff)
+		}
+	}
+}
+
+// Redis and Skein load each other's vector sets, search them, and follow each other's changes.
+func TestVectorSetsWithRedis(t *testing.T) {
+	for name, programs := range map[string][2]proc.Program{
+		"to Redis":   {proc.Skein(t), proc.Redis88.Program(t)},
+		"from Redis": {proc.Redis88.Program(t), proc.Skein(t)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			primary, rnd := proc.StartNode(t, programs[0], "--repl-diskless-sync-delay", "0"), rand.New(rand.NewPCG(3, 4))
+			keys := []string{"Q8", "NOQUANT", "BIN"}
+			change := func(from, to int) {
+				for _, key := range keys {
+					for i := from; i < to; i++ {
+						call := []any{"VADD", key, "REDUCE", 40, "VALUES", 48}
+						for range 48 {
+							call = append(call, rnd.NormFloat64())
+						}
+						if primary.Must(append(call, i, key, "M", 6)...); i%5 == 4 {
+							primary.Must("VREM", key, i-3)
+							primary.Must("VSETATTR", key, i, `{"n":1}`)
+						}
+					}
+				}
+			}
+			change(0, 150)
+			replica := proc.StartNode(t, programs[1], "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))
+			inSync := func() { // the two have different digests for vector sets
+				proc.Wait(t, proc.Patience, "the replica", func() string {
+					info := replica.Info("replication")
+					return want(info["master_link_status"]+info["slave_repl_offset"], "up"+primary.Info("replication")["master_repl_offset"])
+				})
+			}
+			inSync()
+			change(150, 200)
+			inSync()
+			for _, key := range keys {
+				for _, call := range [][]any{{"VRANGE", key, "-", "+"}, {"VGETATTR", key, 4}, {"VGETATTR", key, 199}, {"VEMB", key, 0, "RAW"}} {
+					if got, want := fmt.Sprint(replica.Must(call...)), fmt.Sprint(primary.Must(call...)); got != want {
+						t.Errorf("%v = %s, want %s", call, got, want)
+					}
+				}
+				for i := 0; i < 200; i += 5 {
+					if got := fmt.Sprint(replica.Must("VSIM", key, "ELE", i, "COUNT", 1, "EF", 200)); got != fmt.Sprint([]int{i}) {
+						t.Errorf("in %s the element nearest to %d is %s", key, i, got)
+					}
+				}
+			}
+		})
+	}
+}
