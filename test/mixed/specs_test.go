@@ -82,7 +82,7 @@ func (d specDifference) covers(r proc.Real, name, field string) bool {
 const newerHash = "hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl"
 
 var specDifferences = []specDifference{
-	{proc.Reals[2:], "there", "V*", "vector sets"},
+	{proc.Reals[2:], "there", "V*", "Redis lists the commands of vector sets in upper case"},
 
 	// Options that one of the newer servers has.
 	{bothRedis, "arguments", "bgsave bitcount client|kill client|list cluster|replicate cluster|setslot geosearch geosearchstore hsetex script|debug set " +

@@ -3,6 +3,7 @@ package hnsw
 import (
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/skeindb/skein/internal/types/module"
 )
@@ -44,8 +45,12 @@ func (s Space) Bytes() int {
 func (s Space) Encode(x []float32) Vector {
 	// Single precision, as in Redis, so that components near a tie are rounded the same way.
 	var sum, largest float32
-	for _, c := range x {
-		sum, largest = sum+float32(c*c), max(largest, c, -c)
+	for four := range slices.Chunk(x, 4) {
+		var part float32
+		for _, c := range four {
+			part, largest = part+float32(c*c), max(largest, c, -c)
+		}
+		sum += part
 	}
 	squares := float64(sum)
 	if sum < 0x1p-100 || sum > math.MaxFloat32 { // beyond its range

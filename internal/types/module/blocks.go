@@ -1,5 +1,5 @@
 // Package module has what the types share that Redis provides as modules: JSON, the probabilistic
-// types, time series and vector sets. blocks.go is a structure for their memory, and writer.go writes it
+// types and vector sets. blocks.go is a structure for their memory, and writer.go writes it
 // in the RDB format, at once or in pieces.
 package module
 
