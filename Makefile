@@ -229,7 +229,7 @@ bench: ## Go benchmarks of all packages, briefly
 	$(GO) test -C test -run '^$$' -bench . -benchtime 200ms -timeout 30m $(LIBRARY_TESTS)
 
 # Comparisons with redis-server and the servers in PEERS. ARGS=--help lists the flags of each.
-COMPARISONS := peer redis88 tenfold cores scaling memory running tails growth save load safe rebalance
+COMPARISONS := peer redis88 tenfold cores scaling locks memory running tails growth save load safe rebalance
 
 $(BIN)/bench: FORCE
 	CGO_ENABLED=0 $(GO) build -C test -trimpath -o $(CURDIR)/$@ ./bench
@@ -243,6 +243,7 @@ bench-redis88: ## the same for the commands of Redis 8.2 to 8.8; needs ARGS="--p
 bench-tenfold: ## the rows of bench-peer with ten times the keys, value size and members
 bench-cores: ## requests a second with all cores
 bench-scaling: ## requests a second by the number of cores; for machines with four or more
+bench-locks: ## for how long GET and SET hold locks that all cores share
 bench-memory: ## bytes that a key or an element takes
 bench-running: ## memory and CPU time of full caches and of servers that have run for long
 bench-tails: ## the slowest GETs while the server has other work

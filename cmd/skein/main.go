@@ -20,7 +20,9 @@ import (
 )
 
 func main() {
-	os.Exit(profiled(os.Getenv("SKEIN_CPU_PROFILE"), func() int { return run(os.Args) }))
+	os.Exit(profiled(os.Getenv("SKEIN_CPU_PROFILE"), func() int {
+		return withMutexProfile(os.Getenv("SKEIN_MUTEX_PROFILE"), func() int { return run(os.Args) })
+	}))
 }
 
 func run(args []string) int {

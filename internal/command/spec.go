@@ -105,6 +105,9 @@ type Spec struct {
 	// UndeclaredKeys reports whether the call may touch keys that its arguments do not name, as a
 	// script does that builds key names itself.
 	UndeclaredKeys func(argv [][]byte) bool
+	// StaysInSlot reports whether such a call is expected to stay in the slot of its declared keys, if the
+	// node is part of a cluster. It may be nil.
+	StaysInSlot func(argv [][]byte) bool
 	// Says returns the flags that hold for a call, if its arguments say more than Flags: a
 	// script may declare that it writes nothing.
 	Says func(argv [][]byte) Flags

@@ -23,6 +23,7 @@ var benchmarks = []struct {
 	{"tenfold", "what ten times the keys, value size and members add to that", tenfold},
 	{"cores", "requests a second with all cores", cores},
 	{"scaling", "requests a second by the number of cores that the server has", scaling},
+	{"locks", "for how long commands hold locks that all cores share", locks},
 	{"memory", "bytes per key or element", memory},
 	{"running", "memory and CPU time of full caches and of servers that have run for long", running},
 	{"tails", "the slowest GETs while the server has other work", tails.Run},

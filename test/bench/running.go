@@ -34,6 +34,7 @@ var situations = []situation{
 
 func running(r *rig.Rig) {
 	rows := r.Flags.String("rows", ".", "a regular expression for the rows")
+	nodes := r.Flags.Int("nodes", 100, "the size of the idle cluster")
 	r.TableFlags("")
 	r.Parse()
 	r.PinSelf()
@@ -55,6 +56,9 @@ func running(r *rig.Rig) {
 			cells, results = append(cells, fmt.Sprintf(row.format, result)), append(results, result)
 		}
 		t.Row(append(cells, rig.Ratio(rig.ToLeast(results), 1))...)
+	}
+	if wanted.MatchString("idle node in a cluster") {
+		idleClusterRows(r, &t, *nodes)
 	}
 	r.Save("bench-running", &t)
 }
@@ -95,7 +99,7 @@ func afterShift(s *rig.Server) float64 {
 func cacheAfterShift(s *rig.Server) float64 {
 	for _, size := range shiftingSizes {
 		value := text(size)
-		s.Fill(func(send func(...string)) {
+		s.FillRefusable("OOM", func(send func(...string)) {
 			for i := range 100_000_000 / (size + 30) {
 				key := fmt.Sprintf("%d:%012d", size, i)
 				if send("SET", key, value); i%20 == 0 {

@@ -31,17 +31,22 @@ import (
 func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32, ok bool) {
 	c, e, l := &s.ctx, s.e, &s.held
 	patient := spec.Flags&command.AllowBusy != 0 || s.special&specialPrimary != 0
+	plain := len(c.Keys) == 1 && locksOnlyKeys(spec) && plainCommand(spec)
+	s.deferral.allowed = plain && !queue
 	for evicted, again := false, false; ; again = true {
 		if e.scripts.Load() != 0 && !patient && s.toldBusy(spec) {
 			s.refuse(spec, errBusy)
 			return nil, 0, false
 		}
 		waited := false
-		if len(c.Keys) == 1 && locksOnlyKeys(spec) && spec != e.exec && e.Store.TryLock(c.Keys[0].Slot) { // the usual case of lockFor
+		if plain && e.Store.TryLockFor(s.ownDeferred(), c.Keys[0].Slot) { // the usual case of lockFor
 			l.kind, l.slot, l.global = heldSlot, c.Keys[0].Slot, false
-		} else if waited, ok = s.lockFor(spec, queue, patient); !ok {
-			s.refuse(spec, errBusy)
-			return nil, 0, false
+		} else {
+			s.flushDeferred()
+			if waited, ok = s.lockFor(spec, queue, patient); !ok {
+				s.refuse(spec, errBusy)
+				return nil, 0, false
+			}
 		}
 		if !queue && e.interest.Load()&interestBlock != 0 && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec) {
 			giveUp := e.busy
@@ -187,7 +192,7 @@ func (s *Session) reject(spec *command.Spec, text string) {
 	s.tally.idle = true
 	s.ctx.Failed = true
 	s.out.Error(text)
-	s.e.Stats.reject(spec, text)
+	s.lane().reject(spec, text)
 	s.failed(spec, text, true)
 	if s.special&specialMulti != 0 {
 		s.multi.dirty = true

@@ -35,8 +35,8 @@ func (s *Session) after() {
 		e.Stats.ExpiredFields.Add(c.ExpiredFields)
 		c.ExpiredKeys, c.ExpiredFields = 0, 0
 	}
-	if c.LogOn {
-		s.logEffects()
+	if c.LogOn && s.logEffects() {
+		s.deferral.marked = true
 	}
 	if len(c.Changes) != 0 && c.Expire == command.ExpireDelete && e.gates.Load()&GateReplica != 0 {
 		e.localKeys.add(c.Changes)
@@ -56,6 +56,7 @@ func (s *Session) after() {
 // and is not in a transaction.
 func (s *Session) Commit() (end int64) {
 	s.after()
+	s.flushDeferred()
 	if s.posting != nil {
 		s.postNotices()
 	}
@@ -78,14 +79,14 @@ func (s *Session) ExpireMet(o *store.Obj) {
 
 // logEffects appends the command's effects to the log or, inside EXEC, to those of the
 // transaction.
-func (s *Session) logEffects() {
+func (s *Session) logEffects() (deferred bool) {
 	c := &s.ctx
 	if !c.NoVerbatim && c.Dirty != 0 && (c.Spec.Flags&command.Write != 0 || c.Spec.Flags&command.MayReplicate != 0) {
 		c.Effects = resp.AppendCommand(c.Effects, c.Argv...)
 		c.NEffects++
 	}
 	if c.NEffects == 0 {
-		return
+		return false
 	}
 	if s.multi.running {
 		if s.multi.file != nil {
@@ -93,20 +94,24 @@ func (s *Session) logEffects() {
 		} else {
 			s.multi.addEffects(c.DB.Index(), c.Effects, c.NEffects)
 		}
-		return
+		return false
 	}
-	cmds := c.Effects
+	db, cmds := c.DB.Index(), c.Effects
+	if c.NEffects == 1 && s.deferEntry(db, cmds) {
+		return true
+	}
 	if c.NEffects > 1 {
 		s.scratch = append(s.scratch[:0], multiCommand...)
 		s.scratch = append(s.scratch, cmds...)
 		s.scratch = append(s.scratch, execCommand...)
 		cmds = s.scratch
 	}
-	db := c.DB.Index()
 	s.appendLog(db, db, cmds)
+	return false
 }
 
 func (s *Session) appendLog(db, last int, cmds []byte) {
+	s.flushDeferred()
 	s.LogOffset = s.e.log.Append(db, last, cmds)
 	s.wrote = true
 }
@@ -122,6 +127,9 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 	var changed [][]byte // for broadcasting clients
 	for i := range changes {
 		ch := &changes[i]
+		if in&interestNotify != 0 {
+			e.Store.FlushDeferred(ch.Slot)
+		}
 		if ch.OnlyEvent() {
 			if in&interestNotify != 0 {
 				e.notifyEvent(by, ch)

@@ -86,9 +86,18 @@ func (e *Engine) ScriptBusy() bool { return e.Watchdog != nil && e.Watchdog.Slow
 // may contain CLIENT PAUSE.
 func (s *Session) excludesScripts(spec *command.Spec) bool {
 	if spec.UndeclaredKeys != nil {
-		return spec.UndeclaredKeys(s.ctx.Argv)
+		return spec.UndeclaredKeys(s.ctx.Argv) && !s.staysInSlot(spec)
 	}
 	return spec.Flags&command.Freezes != 0 || spec == s.e.exec && s.multi.global
+}
+
+// staysInSlot reports whether the planned script can begin with only the lock of its declared keys' slot.
+// A node that has all slots never assumes so, because nothing keeps its scripts from using any key.
+func (s *Session) staysInSlot(spec *command.Spec) bool {
+	v := s.e.view.Load()
+	return v.Cluster && v.Held != nil && s.held.kind == heldSlot && s.special&specialPrimary == 0 &&
+		spec.StaysInSlot != nil && spec.StaysInSlot(s.ctx.Argv) &&
+		slices.ContainsFunc(v.Held[:], func(word uint64) bool { return word != ^uint64(0) })
 }
 
 // MayDelete reports whether the gates let the node delete a key of its own accord, by expiry

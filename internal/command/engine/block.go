@@ -219,11 +219,11 @@ func (s *Session) endLocked(why ending) {
 		}
 		s.out.Error(why.text)
 		s.era = 0 // the reply shows no data
-		s.e.Stats.CountError(why.text)
-		if st := s.e.Stats.Command(p.spec); s.e.Env.Valkey {
-			st.Rejected.Add(1)
+		s.lane().countError(why.text)
+		if st := s.lane().command(p.spec); s.e.Env.Valkey {
+			st.rejected.Add(1)
 		} else {
-			st.Failed.Add(1)
+			st.failed.Add(1)
 		}
 	case p.custom != nil:
 		p.custom(why.how != endCustom)
@@ -390,8 +390,8 @@ func (s *Session) retry(p *parked, l *held) bool {
 	s.foldTally()
 	p.spent += time.Duration(e.nanos() - began)
 	if c.Blocked == nil && c.Failed && text == "" { // refuse has counted its own errors
-		e.Stats.CountError(c.ErrorText)
-		e.Stats.perCmd[p.spec.ID].Failed.Add(1)
+		s.lane().countError(c.ErrorText)
+		s.lane().command(p.spec).failed.Add(1)
 	}
 	return c.Blocked == nil
 }

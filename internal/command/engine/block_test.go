@@ -363,15 +363,15 @@ func TestExpiredKeyWakesNobody(t *testing.T) {
 func TestBlockedCallsCount(t *testing.T) {
 	l := newLab(t)
 	b := l.dial()
-	stats := l.Stats.Command(l.Table.ByName("blpop"))
+	blpop := l.Table.ByName("blpop")
 	b.send("BLPOP q 0")
 	l.blocked(1)
-	if n := stats.Calls.Load(); n != 0 {
+	if n := l.Stats.Command(blpop).Calls; n != 0 {
 		t.Errorf("%d calls while it waits", n)
 	}
 	l.dial().is("RPUSH q x", ":1")
 	b.want("*2 $1 q $1 x")
-	if n := stats.Calls.Load(); n != 1 {
+	if n := l.Stats.Command(blpop).Calls; n != 1 {
 		t.Errorf("%d calls once it has its element, want 1", n)
 	}
 }

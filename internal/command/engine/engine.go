@@ -12,7 +12,7 @@
 // replication: it appends effects to a Log and asks a route.Router where slots are. Its other calls
 // to the packages above it go through the interfaces in hooks.go.
 //
-// Read engine.go, session.go, run.go, admit.go, gates.go, after.go, multi.go, barrier.go, block.go,
+// Read engine.go, session.go, run.go, admit.go, gates.go, after.go, deferred.go, multi.go, barrier.go, block.go,
 // waiters.go, messages.go, push.go, confirm.go.
 //
 // # Goroutines and locks
@@ -55,7 +55,12 @@ type Log interface {
 }
 
 // Engine is the state that the sessions of one server share.
+//
+// The fields are grouped by how often they change, and the groups are a cache line apart. Otherwise a write
+// to one field would take its neighbours out of the caches of all other processors.
 type Engine struct {
+	// Every command reads these, and they seldom change.
+
 	Store *store.Store
 	Table *command.Table
 	Env   *command.Env
@@ -67,72 +72,83 @@ type Engine struct {
 	// elections. They differ only in tests that move Clock alone.
 	Clock, Nodes *moment.Clock
 
-	// The shared state of features that have packages of their own.
-	Lease    route.Lease
-	PubSub   pubsub.Broker
-	Tracking tracking.Table
-	Watches  watch.Table
-	Hot      hotkeys.Sampler
-	Costs    atomic.Pointer[hotkeys.Costs] // nil unless HOTKEYS START is in effect
+	Hooks
+	Auth    Authenticator
+	log     Log // the change log
+	slowlog SlowLog
+	busy    func() bool   // reports whether a command must stop waiting for a script and reply BUSY
+	exec    *command.Spec // EXEC
 
-	plans      planPool                   // buffers for planning a batch, shared by the sessions
-	bigReplies replyPool                  // reply buffers that are too big for a session to keep
-	held       atomic.Int64               // memory of all sessions in bytes; see HeldBySessions
-	view       atomic.Pointer[route.View] // the node's role and the owners of the slots
-	gates      atomic.Uint32              // states in which commands are refused (gates.go)
-	scripts    atomic.Int32               // number of scripts that are running or about to start
+	plans      planPool  // buffers for planning a batch, shared by the sessions
+	bigReplies replyPool // reply buffers that are too big for a session to keep
+
+	view     atomic.Pointer[route.View] // the node's role and the owners of the slots
+	gates    atomic.Uint32              // states in which commands are refused (gates.go)
+	interest atomic.Uint32              // the features that must be told about changed keys (after.go)
+	notify   atomic.Uint32              // the keyspace events that are published (notify.go)
+	logOn    atomic.Bool                // something reads the change log, so changes are appended
+	holdAll  atomic.Uint32              // the reasons for which replies to reads wait too; see HoldReplies
+	era      atomic.Uint32              // raised when unconfirmed writes can no longer be confirmed (confirm.go)
+	rules    atomic.Uint32              // raised when users or functions change (rights.go)
+	limited  atomic.Bool                // at least one user has restricted rights
 	// AnyInScripts lets scripts call commands that are forbidden there. DEBUG sets it, for tests.
 	AnyInScripts atomic.Bool
-	interest     atomic.Uint32 // the features that must be told about changed keys (after.go)
-	notify       atomic.Uint32 // the keyspace events that are published (notify.go)
 
-	log       Log                                    // the change log
-	logOn     atomic.Bool                            // something reads the change log, so changes are appended
-	dirty     atomic.Int64                           // changes since the last save
-	misconf   [MisconfSources]atomic.Pointer[string] // the MISCONF error of each source, nil if it has none
-	flushes   atomic.Int64                           // calls of FlushLocked
-	flushAlls atomic.Int64                           // calls of FLUSHALL
+	Costs       atomic.Pointer[hotkeys.Costs]          // nil unless HOTKEYS START is in effect
+	volume      atomic.Pointer[volume]                 // the size thresholds of COMMANDLOG
+	redirect    atomic.Pointer[string]                 // the reply that sends clients to the primary, nil if there is none
+	misconf     [MisconfSources]atomic.Pointer[string] // the MISCONF error of each source, nil if it has none
+	clientLimit atomic.Int64                           // maxmemory-clients in bytes, 0 for none; see LimitClients
+	slotStats   slotStats                              // counters of CLUSTER SLOT-STATS
+	monitors    monitor.Feed                           // sessions that have sent MONITOR
 
+	Lease     route.Lease
+	start     time.Time    // when the engine was made; nanos counts from here
+	fastClock bool         // Now is computed from nanos and wallBase
+	wallBase  atomic.Int64 // Unix nanoseconds of start, by the present setting of the wall clock
+	gauge     moment.Gauge // calibrates the stopwatches of sessions
+
+	// Every command reads these, and some commands write them.
+
+	_       cacheLine
+	scripts atomic.Int32 // number of scripts that are running or about to start
+	_       cacheLine
+	held    atomic.Int64 // memory of all sessions in bytes; see HeldBySessions
+	_       cacheLine
+	Hot     hotkeys.Sampler
+	_       cacheLine
+	waiters waiters // blocked sessions, by key
+	_       cacheLine
+
+	// Only the commands that use a feature touch these.
+
+	PubSub   pubsub.Broker
+	_        cacheLine
+	Tracking tracking.Table
+	_        cacheLine
+	Watches  watch.Table
+
+	flushes      atomic.Int64 // calls of FlushLocked
+	flushAlls    atomic.Int64 // calls of FLUSHALL
 	primaryLinks atomic.Int64 // sessions that apply a primary's stream
 	expireAt     expirePlace  // where the next cycle of active expiry continues
+	outbox       outbox       // messages that wait until safe writes are confirmed
+	uncrowd      atomic.Int64 // time in nanos before which clientLimit is not checked again
 
-	Hooks
-	holdAll atomic.Uint32 // the reasons for which replies to reads wait too; see HoldReplies
-	era     atomic.Uint32 // raised when unconfirmed writes can no longer be confirmed (confirm.go)
-	outbox  outbox        // messages that wait until safe writes are confirmed
-
-	clientLimit atomic.Int64 // maxmemory-clients in bytes, 0 for none; see LimitClients
-	uncrowd     atomic.Int64 // time in nanos before which clientLimit is not checked again
-
-	Auth     Authenticator
-	clients  clients        // all sessions
-	rules    atomic.Uint32  // raised when users or functions change (rights.go)
-	busy     func() bool    // reports whether a command must stop waiting for a script and reply BUSY
-	limited  atomic.Bool    // at least one user has restricted rights
-	waiters  waiters        // blocked sessions, by key
-	monitors monitor.Feed   // sessions that have sent MONITOR
-	pause    pauseState     // CLIENT PAUSE, and the pauses of failovers and shutdowns
-	freezes  freezes        // slots whose writes are held back, as during a migration
-	keyless  keylessWriters // running writes that hold no slot lock (barrier.go)
-	plain    plainWaits     // commands that wait for a lock and cannot give up
-	stall    sync.Mutex     // held while GateStall is set
-	lost     route.Lost     // when this node lost each slot
-	slowlog  SlowLog
-
-	volume   atomic.Pointer[volume] // the size thresholds of COMMANDLOG
-	redirect atomic.Pointer[string] // the reply that sends clients to the primary, nil if there is none
-
-	localKeys localKeys // keys that clients have written on a writable replica
-	slotStats slotStats // counters of CLUSTER SLOT-STATS
+	clients   clients        // all sessions
+	lastID    atomic.Int64   // the newest client ID
+	pause     pauseState     // CLIENT PAUSE, and the pauses of failovers and shutdowns
+	freezes   freezes        // slots whose writes are held back, as during a migration
+	keyless   keylessWriters // running writes that hold no slot lock (barrier.go)
+	plain     plainWaits     // commands that wait for a lock and cannot give up
+	stall     sync.Mutex     // held while GateStall is set
+	lost      route.Lost     // when this node lost each slot
+	localKeys localKeys      // keys that clients have written on a writable replica
 	Trims     TrimStats
-
-	exec      *command.Spec // EXEC
-	start     time.Time     // when the engine was made; nanos counts from here
-	fastClock bool          // Now is computed from nanos and wallBase
-	wallBase  atomic.Int64  // Unix nanoseconds of start, by the present setting of the wall clock
-	gauge     moment.Gauge  // calibrates the stopwatches of sessions
-	lastID    atomic.Int64  // the newest client ID
 }
+
+// cacheLine is padding between fields.
+type cacheLine [64]byte
 
 // nanos reads the monotonic clock, at half the cost of time.Now.
 func (e *Engine) nanos() int64 { return int64(e.Clock.Since(e.start)) }
@@ -355,10 +371,10 @@ func (e *Engine) HoldReplies(why uint32, on bool) {
 }
 
 // Dirty returns the number of changes since the last save; AddDirty adjusts it.
-func (e *Engine) Dirty() int64 { return e.dirty.Load() }
+func (e *Engine) Dirty() int64 { return e.Stats.sum(func(l *lane) *atomic.Int64 { return &l.dirty }) }
 
 // FlushAlls returns the number of calls of FLUSHALL.
 func (e *Engine) FlushAlls() int64 { return e.flushAlls.Load() }
 
-func (e *Engine) AddDirty(n int64)   { e.dirty.Add(n) }
+func (e *Engine) AddDirty(n int64)   { e.Stats.lanes[0].dirty.Add(n) }
 func (e *Engine) Started() time.Time { return e.start }

@@ -46,7 +46,7 @@ func (s *Session) keptEffects() int64 {
 
 // FixedMemory returns the bytes of locks and counters, which an empty server has too.
 func (e *Engine) FixedMemory() int64 {
-	return int64(unsafe.Sizeof(*e.Store)) + int64(len(e.Stats.perCmd))*int64(unsafe.Sizeof(CommandStats{}))
+	return int64(unsafe.Sizeof(*e.Store)) + int64(len(e.Stats.lanes)*len(e.Stats.specs))*int64(unsafe.Sizeof(uintptr(0)))
 }
 
 // HeldBySessions returns the bytes that all sessions hold, without their connections'

@@ -146,7 +146,7 @@ func (e *Engine) expireStep(c *command.Ctx, db *store.DB, slot uint16, now int64
 	done = done && !db.DueSlot(slot, now)
 	e.Store.Publish(slot)
 	e.Carry(c.Changes...)
-	e.dirty.Add(c.ExpiredFields + c.ExpiredKeys)
+	e.AddDirty(c.ExpiredFields + c.ExpiredKeys)
 	e.Stats.ExpiredFields.Add(c.ExpiredFields)
 	e.Stats.Expired.Add(c.ExpiredKeys)
 	e.Stats.ActiveExpiredFields.Add(c.ExpiredFields)

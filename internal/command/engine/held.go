@@ -115,9 +115,9 @@ func locksOnlyKeys(spec *command.Spec) bool {
 
 // name notes in l which locks the keys need.
 func (l *held) name(keys []command.Key) {
-	switch len(keys) {
-	case 0:
-	case 1:
+	switch {
+	case len(keys) == 0:
+	case len(keys) == 1 || !command.InSeveralSlots(keys):
 		l.kind, l.slot = heldSlot, keys[0].Slot
 	default:
 		l.kind, l.set = heldSet, store.StripeSet{}

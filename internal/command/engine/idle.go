@@ -17,13 +17,18 @@ type plans struct {
 	further [2 * maxBatch]command.Key // keys behind the first of their commands, as far as there is room
 	replies []byte                    // for sessions with long replies: see borrowReplies
 	used    int                       // entries of batch in use
+
+	deferred store.Deferred // the batch's entries for the change log
+	lane     uint8          // where its users count
 }
 
 // takePlans makes the session ready to plan commands.
 func (s *Session) takePlans() {
 	if s.plans, _ = s.e.plans.Get().(*plans); s.plans == nil {
-		s.plans = new(plans)
+		s.plans = &plans{lane: s.e.Stats.nextLane()}
+		s.e.InitDeferred(&s.plans.deferred)
 	}
+	s.laneIndex = s.plans.lane()
 }
 
 // givePlans returns the buffers once the planned commands have run, or were parked with a

@@ -3,6 +3,7 @@ package engine
 import (
 	"math/rand/v2"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/data/store"
@@ -46,7 +47,7 @@ func (e *Engine) Collect(s *stats.Set) {
 
 func (e *Engine) collectCounters(s *stats.Set) {
 	st := e.Stats
-	s.Counter("total_commands_processed", stats.Int(st.Commands.Load()), "Commands run.")
+	s.Counter("total_commands_processed", stats.Int(st.Commands()), "Commands run.")
 	s.Counter("expired_keys", stats.Int(st.Expired.Load()), "Keys that have expired.")
 	s.Counter("expired_keys_active", stats.Int(st.ActiveExpired.Load()), "Expired keys that the periodic search has deleted.")
 	fields := stats.Int(st.ExpiredFields.Load())
@@ -61,8 +62,8 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	total, current := st.OverLimit()
 	s.Counter("total_eviction_exceeded_time", stats.Millis(total.Milliseconds()), "Total time for which memory has been over its limit.")
 	s.Gauge("current_eviction_exceeded_time", stats.Millis(current.Milliseconds()), "For how long memory has been over its limit.")
-	s.Counter("keyspace_hits", stats.Int(st.Hits.Load()), "Keys looked up and found.")
-	s.Counter("keyspace_misses", stats.Int(st.Misses.Load()), "Keys looked up and not found.")
+	s.Counter("keyspace_hits", stats.Int(st.sum(func(l *lane) *atomic.Int64 { return &l.hits })), "Keys looked up and found.")
+	s.Counter("keyspace_misses", stats.Int(st.sum(func(l *lane) *atomic.Int64 { return &l.misses })), "Keys looked up and not found.")
 	channels, patterns, shard := e.PubSub.Counts()
 	s.Gauge("pubsub_channels", stats.Int(channels), "Channels with subscribers.")
 	s.Gauge("pubsub_patterns", stats.Int(patterns), "Patterns with subscribers.")
@@ -74,7 +75,7 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	s.Gauge("tracking_total_items", stats.Int(items), "Pairs of a client and a key that it caches.")
 	s.Gauge("tracking_total_prefixes", stats.Int(prefixes), "Prefixes that clients cache.")
 	s.Counter("unexpected_error_replies", stats.Int(st.Unexpected.Load()), "Errors of commands from a primary or a file.")
-	s.Counter("total_error_replies", stats.Int(st.ErrorReplies.Load()), "Error replies.")
+	s.Counter("total_error_replies", stats.Int(st.sum(func(l *lane) *atomic.Int64 { return &l.errorReplies })), "Error replies.")
 	if e.Env.Limits().CrossSlotPercent > 0 {
 		s.Counter("cluster_incompatible_ops", stats.Int(e.Env.CrossSlot.Load()), "Commands that a cluster would refuse, if cluster-compatibility-sample-ratio is set.")
 	}
@@ -89,11 +90,11 @@ func (e *Engine) collectCounters(s *stats.Set) {
 func (e *Engine) collectCommands(s *stats.Set) {
 	for _, spec := range e.Table.All() {
 		p := e.Stats.Command(spec)
-		calls, rejected, failed := p.Calls.Load(), p.Rejected.Load(), p.Failed.Load()
+		calls, rejected, failed := p.Calls, p.Rejected, p.Failed
 		if calls == 0 && rejected == 0 && failed == 0 {
 			continue
 		}
-		micros, perCall := p.Nanos.Load()/1000, 0.0
+		micros, perCall := p.Nanos/1000, 0.0
 		if calls > 0 {
 			perCall = float64(micros) / float64(calls)
 		}

@@ -64,7 +64,7 @@ func flushRun(c *command.Ctx) {
 func (e *Engine) FlushAll() {
 	e.Store.LockGlobal()
 	e.flushAlls.Add(1)
-	e.dirty.Add(int64(max(e.FlushLocked(-1, true), 1)))
+	e.AddDirty(int64(max(e.FlushLocked(-1, true), 1)))
 	if e.logOn.Load() {
 		e.log.Append(0, 0, []byte("*1\r\n$8\r\nFLUSHALL\r\n"))
 	}
@@ -189,6 +189,6 @@ func (e *Engine) dropLocked(slot uint16, log bool) (n int) {
 			e.log.Append(i, i, c.Effects)
 		}
 	}
-	e.dirty.Add(int64(n))
+	e.AddDirty(int64(n))
 	return n
 }

@@ -94,7 +94,7 @@ func (e *Engine) expireLocalKey(c *command.Ctx, k localKey) (later bool) {
 		e.log.Append(k.db, k.db, c.Effects)
 	}
 	e.Carry(c.Changes...)
-	e.dirty.Add(c.ExpiredFields + c.ExpiredKeys)
+	e.AddDirty(c.ExpiredFields + c.ExpiredKeys)
 	e.Stats.ExpiredFields.Add(c.ExpiredFields)
 	e.Stats.Expired.Add(c.ExpiredKeys)
 	c.ExpiredFields, c.ExpiredKeys = 0, 0

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/skeindb/skein/internal/base/hashslot"
+
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/pubsub"
 	"github.com/skeindb/skein/internal/command/tracking"
@@ -117,6 +119,9 @@ func (e trackingHost) Tell(writer, to *tracking.Client, keys ...[]byte) {
 	case by != nil && by.multi.running:
 		by.keepInvalidation(to, keys)
 	default:
+		for _, key := range keys {
+			e.Store.FlushDeferred(hashslot.Slot(key))
+		}
 		to.Invalidate(keys...)
 	}
 }

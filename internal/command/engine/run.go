@@ -19,7 +19,7 @@ func (s *Session) runBatch(cmds int) int {
 		return 0
 	}
 	defer s.rest()
-	if s.unsampled -= cmds; s.unsampled < 0 {
+	if s.unsampled -= int32(cmds); s.unsampled < 0 {
 		s.sampleHot(cmds)
 	}
 	t, lease := s.nanos(), s.e.Lease.Short()
@@ -44,7 +44,7 @@ func (s *Session) runBatch(cmds int) int {
 			s.ctx.Now = s.e.nowAt(t)
 		}
 		mark := s.replied()
-		s.began = t
+		s.began, s.deferral.more = t, i+1 < cmds
 		s.runOne(p)
 		if s.blocked.left {
 			return i + 1 // the session is no longer ours
@@ -154,9 +154,11 @@ func (s *Session) execute(spec *command.Spec) {
 	for {
 		v, g, ok := s.admit(spec, false)
 		if !ok {
+			s.deferral.allowed = false
 			return
 		}
 		s.carryOut(v, g)
+		s.endDeferring()
 		if len(l.ready) != 0 {
 			e.serveWaiting(l)
 		}

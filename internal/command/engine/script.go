@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -40,6 +41,8 @@ type Script struct {
 	ReadOnly, AllowOOM, AllowStale, AllowCross bool
 	// Wrote is set once a call may have changed something.
 	Wrote bool
+	// LeftSlot, if not nil, is set before a call in a cluster takes the lock of another slot than the script's.
+	LeftSlot *atomic.Bool
 }
 
 // Error replies to refused calls.
@@ -68,7 +71,7 @@ func (s *Session) BeginScript(c *command.Ctx) *Script {
 	r.db, r.nested, r.last = s.dbIndex, s.multi.running, s.lap()
 	r.told, r.apart, r.home = time.Time{}, false, -1
 	r.ReadOnly, r.AllowOOM, r.AllowStale, r.AllowCross, r.Wrote = false, false, false, false, false
-	r.out.Proto = 2
+	r.out.Proto, r.LeftSlot = 2, nil
 	c.Writer = &r.out
 	if !r.nested {
 		m := &s.multi
@@ -142,7 +145,7 @@ func (r *Script) Call(argv [][]byte) []byte {
 	if text := r.run(spec, argv); text != "" {
 		text = s.e.Env.ScriptText(text)
 		r.out.Error(text)
-		s.e.Stats.reject(spec, text)
+		s.lane().reject(spec, text)
 		return r.out.Buf
 	}
 	now := max(s.lap(), r.last)
@@ -165,7 +168,7 @@ func (r *Script) tally(spec *command.Spec) *callTally {
 // foldCalls adds the counts of calls to the server's.
 func (r *Script) foldCalls() {
 	for i := range r.calls {
-		r.calls[i].fold(r.s.e.Stats)
+		r.calls[i].fold(r.s.lane())
 	}
 }
 
@@ -333,6 +336,9 @@ func (r *Script) reach(spec *command.Spec) string {
 			}
 		}
 	}
+	if r.LeftSlot != nil && e.view.Load().Cluster && r.leavesSlot(spec) && !r.LeftSlot.Load() {
+		r.LeftSlot.Store(true)
+	}
 	if !r.holdsOnlyKey(spec) {
 		if text := r.lock(spec); text != "" {
 			return text
@@ -357,6 +363,13 @@ func (r *Script) reach(spec *command.Spec) string {
 		c.CountCrossSlot()
 	}
 	return ""
+}
+
+// leavesSlot reports whether a call needs another slot than that of the script's first key.
+func (r *Script) leavesSlot(spec *command.Spec) bool {
+	c := &r.s.ctx
+	return spec.Flags&(command.Global|command.OwnLocks) != 0 || spec.GlobalIf != nil && spec.GlobalIf(c.Argv) ||
+		len(r.keys) > 0 && slices.ContainsFunc(c.Keys, func(k command.Key) bool { return k.Slot != r.keys[0].Slot })
 }
 
 // undeclaredFrozen reports whether a call names a frozen slot that the script did not declare.
@@ -409,7 +422,7 @@ func (r *Script) lock(spec *command.Spec) string {
 	}
 	if l.undeclared {
 		waited = e.Store.LockMore(&l.set, &set)
-	} else { // a safety net: inspection has promised that the script uses only declared keys
+	} else { // the script was expected to use only declared keys, or to stay in their slot
 		var ok bool
 		if l.undeclared, ok = e.Store.LockMoreLate(&l.set, &set); !ok {
 			return errScriptUndeclared

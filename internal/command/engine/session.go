@@ -87,6 +87,9 @@ type Session struct {
 	askingNext bool          // ASKING was the last command
 	bigReply   bool          // the last batch's replies were longer than keepReplies
 	longReply  bool          // the last batch's replies were longer than ownReplies
+	deferral   deferral      // log entries that wait for the end of the batch
+	laneIndex  uint8         // where tally is added
+	unsampled  int32         // commands to go until the next sample for Engine.Hot
 	posting    *posting      // messages of the batch that wait for confirmation; usually nil
 	input      int64         // size of the batch's requests in bytes
 	ceiling    int64         // heap use below which the batch need not check maxmemory again
@@ -97,7 +100,6 @@ type Session struct {
 	counted    int64         // the bytes that this session has added to Engine.held
 	stopwatch  moment.Stopwatch
 	tally      tally // statistics that are added to the engine's at the end of the batch
-	unsampled  int   // commands to go until the next sample for Engine.Hot
 
 	// Each feature keeps its state in a type of its own.
 	login      login
@@ -419,6 +421,7 @@ func (s *Session) Answered() <-chan struct{} {
 // sendReplies sends the replies so far, once their writes are as durable and as confirmed as the
 // settings demand. If they never will be, it drops them and closes the session. The caller holds no locks.
 func (s *Session) sendReplies() {
+	s.flushDeferred()
 	wrote, ok := s.wrote, true
 	if s.e.Ack != nil && (wrote || s.e.holdAll.Load() != 0 && s.touched&(command.ReadOnly|command.Write|command.MayReplicate) != 0) {
 		ok = s.e.Ack.AwaitLocal(s, wrote)

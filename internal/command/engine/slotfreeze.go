@@ -97,6 +97,6 @@ func (e *Engine) FlushSlot(slot uint16) (n int) {
 		}
 	}
 	e.Carry(changes...)
-	e.dirty.Add(int64(n))
+	e.AddDirty(int64(n))
 	return n
 }

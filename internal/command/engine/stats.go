@@ -4,8 +4,6 @@ import (
 	"math"
 	"math/bits"
 	"math/rand/v2"
-	"sort"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,31 +17,33 @@ import (
 // Stats are the counters of one server. Sessions count for themselves (tally) and add their
 // counts once for each batch.
 type Stats struct {
-	Commands, Hits, Misses, Expired, Evicted atomic.Int64
-	ErrorReplies                             atomic.Int64
-	Unexpected                               atomic.Int64 // errors of commands from a primary or a log
-	Connections, Rejected                    atomic.Int64
-	ExpiredFields, ExpireCapped              atomic.Int64 // fields of hashes; cycles that ran out of time
-	ActiveExpired, ActiveExpiredFields       atomic.Int64 // the part of Expired and ExpiredFields that the expiry cycle found
-	ExpireNanos                              atomic.Int64 // in the expiry cycle
-	CronNanos                                atomic.Int64 // in all periodic work
-	LongestBatch, LargestBatch               atomic.Int64 // nanoseconds; commands
-	EvictedClients                           atomic.Int64
-	Snapshots                                atomic.Int64              // begun in the background, for which Redis forks
-	stale                                    atomic.Uint64             // float64 bits: percent of keys with an expiry that a cycle finds expired
-	overSince                                atomic.Pointer[time.Time] // since when memory is over its limit; nil: it is not
-	overNanos                                atomic.Int64              // total time over the limit before that
-	blocked                                  atomic.Int64
-	PubSubMessages                           atomic.Int64
-	DeniedAuth                               atomic.Int64 // failed logins
-	DeniedCommand, DeniedKey, DeniedChannel  atomic.Int64 // refused because a right was missing
-	DeniedCertificate, DeniedDatabase        atomic.Int64
+	specs []*command.Spec
+	lanes []lane // the counters that every batch writes
 
-	specs  []*command.Spec
-	perCmd []CommandStats
+	LongestBatch, LargestBatch atomic.Int64 // nanoseconds; commands. Every batch reads them.
+	_                          [64]byte
 
-	mu     sync.Mutex
-	errors map[string]int64 // by the first word of the reply
+	Expired, Evicted                        atomic.Int64
+	Unexpected                              atomic.Int64 // errors of commands from a primary or a log
+	Connections, Rejected                   atomic.Int64
+	ExpiredFields, ExpireCapped             atomic.Int64 // fields of hashes; cycles that ran out of time
+	ActiveExpired, ActiveExpiredFields      atomic.Int64 // the part of Expired and ExpiredFields that the expiry cycle found
+	ExpireNanos                             atomic.Int64 // in the expiry cycle
+	CronNanos                               atomic.Int64 // in all periodic work
+	EvictedClients                          atomic.Int64
+	Snapshots                               atomic.Int64              // begun in the background, for which Redis forks
+	stale                                   atomic.Uint64             // float64 bits: percent of keys with an expiry that a cycle finds expired
+	overSince                               atomic.Pointer[time.Time] // since when memory is over its limit; nil: it is not
+	overNanos                               atomic.Int64              // total time over the limit before that
+	blocked                                 atomic.Int64
+	PubSubMessages                          atomic.Int64
+	DeniedAuth                              atomic.Int64 // failed logins
+	DeniedCommand, DeniedKey, DeniedChannel atomic.Int64 // refused because a right was missing
+	DeniedCertificate, DeniedDatabase       atomic.Int64
+
+	lastLane   atomic.Uint32
+	mu         sync.Mutex
+	errorKinds map[string]bool // all that a lane counts
 }
 
 // NoteOverLimit records whether memory is over its limit.
@@ -77,82 +77,8 @@ func (st *Stats) noteStale(percent float64) {
 // are still in memory, in percent.
 func (st *Stats) StalePercent() float64 { return math.Float64frombits(st.stale.Load()) }
 
-// CommandStats are the counters of one command.
-type CommandStats struct {
-	Calls, Micros, Nanos, Rejected, Failed atomic.Int64
-	// Hist counts calls by duration: bucket i holds those under 2^i
-	// microseconds (LATENCY HISTOGRAM, INFO latencystats).
-	Hist [32]atomic.Int64
-}
-
-func newStats(t *command.Table) *Stats {
-	return &Stats{specs: t.All(), perCmd: make([]CommandStats, len(t.All())), errors: map[string]int64{}}
-}
-
-// Command returns the counters of a command.
-func (st *Stats) Command(s *command.Spec) *CommandStats { return &st.perCmd[s.ID] }
-
-// CommandNanos returns the time of all commands. EXEC and scripts count by those that they run.
-func (st *Stats) CommandNanos() (sum int64) {
-	for _, spec := range st.specs {
-		if n := st.Command(spec).Nanos.Load(); n != 0 && spec.UndeclaredKeys == nil && spec.Name != "exec" {
-			sum += n
-		}
-	}
-	return sum
-}
-
 // Blocked returns the number of clients in blocking commands.
 func (st *Stats) Blocked() int64 { return st.blocked.Load() }
-
-// maxErrorKinds limits the table of error counters, which clients can fill with scripts
-// that raise errors of their own (Redis has such a limit too).
-const maxErrorKinds = 128
-
-func (st *Stats) reject(spec *command.Spec, text string) {
-	if spec != nil {
-		st.perCmd[spec.ID].Rejected.Add(1)
-	}
-	st.CountError(text)
-}
-
-// infoName replaces the characters that have a meaning in the lines of INFO, as Redis does.
-var infoName = strings.NewReplacer(":", "_", "#", "_", "\r", "_", "\n", "_")
-
-// CountError counts an error reply by its first word. An error of a single word has no code
-// and counts as ERR.
-func (st *Stats) CountError(text string) {
-	st.ErrorReplies.Add(1)
-	kind, _, code := strings.Cut(text, " ")
-	if !code {
-		kind = "ERR"
-	}
-	kind = infoName.Replace(kind)
-	st.mu.Lock()
-	if _, ok := st.errors[kind]; !ok && len(st.errors) >= maxErrorKinds && !command.OwnErrorCode(kind) {
-		kind = "ERRORSTATS_OVERFLOW"
-	}
-	st.errors[kind]++
-	st.mu.Unlock()
-}
-
-// Errors calls visit for each kind of error reply, in alphabetical order.
-func (st *Stats) Errors(visit func(kind string, n int64)) {
-	st.mu.Lock()
-	kinds := make([]string, 0, len(st.errors))
-	for k := range st.errors {
-		kinds = append(kinds, k)
-	}
-	sort.Strings(kinds)
-	counts := make([]int64, len(kinds))
-	for i, k := range kinds {
-		counts[i] = st.errors[k]
-	}
-	st.mu.Unlock()
-	for i, k := range kinds {
-		visit(k, counts[i])
-	}
-}
 
 // ResetStats zeroes the counters (CONFIG RESETSTAT).
 func (e *Engine) ResetStats() {
@@ -163,24 +89,18 @@ func (e *Engine) ResetStats() {
 
 // Reset zeroes the counters of the server.
 func (st *Stats) Reset() {
-	for _, c := range []*atomic.Int64{&st.Commands, &st.Hits, &st.Misses, &st.Expired, &st.Evicted, &st.ErrorReplies, &st.Unexpected,
+	for _, c := range []*atomic.Int64{&st.Expired, &st.Evicted, &st.Unexpected,
 		&st.Connections, &st.Rejected, &st.PubSubMessages, &st.ExpiredFields, &st.ExpireCapped, &st.ExpireNanos, &st.EvictedClients,
 		&st.ActiveExpired, &st.ActiveExpiredFields, &st.overNanos, &st.Snapshots, &st.CronNanos, &st.LongestBatch, &st.LargestBatch} {
 		c.Store(0)
 	}
-	for i := range st.perCmd {
-		p := &st.perCmd[i]
-		for _, c := range []*atomic.Int64{&p.Calls, &p.Micros, &p.Nanos, &p.Rejected, &p.Failed} {
-			c.Store(0)
-		}
-		for j := range p.Hist {
-			p.Hist[j].Store(0)
-		}
+	for i := range st.lanes {
+		st.lanes[i].reset()
 	}
 	st.stale.Store(0)
 	st.overSince.Store(nil)
 	st.mu.Lock()
-	clear(st.errors)
+	clear(st.errorKinds)
 	st.mu.Unlock()
 }
 
@@ -220,19 +140,19 @@ func (s *Session) measureCall(spec *command.Spec, argv [][]byte, d time.Duration
 func (s *Session) countCall(t *callTally, spec *command.Spec, argv [][]byte, d time.Duration) {
 	s.tally.commands++
 	if t.spec != spec || t.calls == math.MaxUint16 { // the most that hist can count
-		t.fold(s.e.Stats)
+		t.fold(s.lane())
 		t.spec = spec
 	}
 	t.calls++
 	if s.ctx.Failed {
 		t.failed++
 		if !s.ctx.ErrorCounted {
-			s.e.Stats.CountError(s.ctx.ErrorText)
+			s.lane().countError(s.ctx.ErrorText)
 		}
 		s.failed(spec, s.ctx.ErrorText, false)
 	}
 	t.nanos += int64(d)
-	b := min(bits.Len64(uint64(d)/1000), len(t.hist)-1)
+	b := histBucket(int64(d))
 	t.hist[b]++
 	t.used |= 1 << b
 	s.noteSlow(spec, argv, d)
@@ -241,13 +161,12 @@ func (s *Session) countCall(t *callTally, spec *command.Spec, argv [][]byte, d t
 // countParked counts a call that was blocked and has now ended. Its error, if there was one,
 // is counted already.
 func (s *Session) countParked(p *parked) {
-	c := &s.e.Stats.perCmd[p.spec.ID]
-	c.Calls.Add(1)
-	c.Nanos.Add(int64(p.spent))
-	c.Hist[min(bits.Len64(uint64(p.spent)/1000), len(c.Hist)-1)].Add(1)
-	s.e.Stats.Commands.Add(1)
+	s.lane().countCall(p.spec, int64(p.spent))
 	s.shown.ran.Add(1)
 }
+
+// histBucket returns the index of a duration in CommandStats.Hist.
+func histBucket(nanos int64) int { return min(bits.Len64(uint64(nanos)/1000), 31) }
 
 // noteSlow reports a finished command to the slow log if it took long.
 func (s *Session) noteSlow(spec *command.Spec, argv [][]byte, d time.Duration) {
@@ -264,19 +183,19 @@ func (e *Engine) slowMicros() int64 {
 }
 
 // fold adds the counts to the server's.
-func (t *callTally) fold(st *Stats) {
+func (t *callTally) fold(l *lane) {
 	if t.spec == nil {
 		return
 	}
-	c := &st.perCmd[t.spec.ID]
-	c.Calls.Add(t.calls)
-	c.Nanos.Add(t.nanos)
+	c := l.command(t.spec)
+	c.calls.Add(t.calls)
+	c.nanos.Add(t.nanos)
 	if t.failed != 0 {
-		c.Failed.Add(t.failed)
+		c.failed.Add(t.failed)
 	}
 	for ; t.used != 0; t.used &= t.used - 1 {
 		i := bits.TrailingZeros32(t.used)
-		c.Hist[i].Add(int64(t.hist[i]))
+		c.hist[i].Add(int64(t.hist[i]))
 		t.hist[i] = 0
 	}
 	t.spec, t.calls, t.failed, t.nanos = nil, 0, 0, 0
@@ -288,26 +207,26 @@ func (s *Session) foldTally() {
 		s.shown.lastCmd.Store(spec)
 	}
 	t, st, c := &s.tally, s.e.Stats, &s.ctx
-	t.fold(st)
+	t.fold(s.lane())
 	if s.script != nil {
 		s.script.foldCalls()
 	}
 	if t.commands != 0 {
-		st.Commands.Add(t.commands)
+		s.lane().commands.Add(t.commands)
 		raise(&st.LargestBatch, t.commands)
 		s.shown.ran.Store(s.shown.ran.Load() + t.commands) // no other goroutine writes it
 	}
 	if t.dirty != 0 {
-		s.e.dirty.Add(t.dirty)
+		s.lane().dirty.Add(t.dirty)
 	}
 	if t.expired != 0 {
 		st.Expired.Add(t.expired)
 	}
 	if c.Hits != 0 {
-		st.Hits.Add(c.Hits)
+		s.lane().hits.Add(c.Hits)
 	}
 	if c.Misses != 0 {
-		st.Misses.Add(c.Misses)
+		s.lane().misses.Add(c.Misses)
 	}
 	t.commands, t.dirty, t.expired, c.Hits, c.Misses = 0, 0, 0, 0, 0
 }
@@ -327,10 +246,10 @@ func (s *Session) sampleHot(cmds int) {
 	every := h.Every()
 	step := min(every, hotkeys.MaxStep)
 	for s.unsampled < 0 {
-		if p := &s.batch[cmds+s.unsampled]; p.has && p.key.Arg < len(p.argv) && (every == step || rand.IntN(every) < step) {
+		if p := &s.batch[cmds+int(s.unsampled)]; p.has && p.key.Arg < len(p.argv) && (every == step || rand.IntN(every) < step) {
 			h.Add(p.key.Hash, p.key.Slot, p.argv[p.key.Arg], uint64(every))
 		}
-		s.unsampled += step
+		s.unsampled += int32(step)
 	}
 }
 

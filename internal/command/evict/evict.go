@@ -74,8 +74,10 @@ func (v *Evictor) run(set *Settings) (room int64) {
 	p, _ := v.pools.Get().(*pool)
 	if p == nil {
 		p = &pool{e: v.Engine}
+		v.Engine.InitDeferred(&p.log)
 	}
 	defer v.pools.Put(p)
+	defer p.report()
 	return v.makeRoom(p, set)
 }
 
@@ -125,6 +127,9 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 		}
 		if n == 2 {
 			elapsed()
+		}
+		if n%1024 == 0 {
+			p.report()
 		}
 		if n%16 == 0 && late() {
 			giveUp(false) // memory will fall, so nobody is refused

@@ -21,8 +21,11 @@ type pool struct {
 	by       Order
 	volatile bool
 
+	log store.Deferred // the deletions of a run
 	obj store.Obj
 	buf []byte
+
+	evicted int64 // keys that report has not counted yet
 }
 
 const (
@@ -74,7 +77,7 @@ func (p *pool) refill(set *Settings) (found bool) {
 		}
 		want -= len(draws)
 		for _, d := range draws {
-			if !e.LockOrSkip(d.Slot) {
+			if !e.Store.TryLockFor(&p.log, d.Slot) && !e.LockOrSkip(d.Slot) {
 				if skipped++; found || skipped < maxSkipped {
 					continue
 				}
@@ -150,7 +153,7 @@ func (p *pool) offer(d store.Draw) {
 // take deletes a candidate, unless it has gone or has been used since it was sampled.
 func (p *pool) take(c *victim, set *Settings) bool {
 	e, o := p.e, &p.obj
-	if !e.LockOrSkip(c.slot) {
+	if !e.Store.TryLockFor(&p.log, c.slot) && !e.LockOrSkip(c.slot) {
 		return false
 	}
 	defer e.Store.Unlock(c.slot)
@@ -167,10 +170,19 @@ func (p *pool) take(c *victim, set *Settings) bool {
 		name = "UNLINK"
 	}
 	p.buf = resp.AppendCommand(p.buf[:0], []byte(name), c.key)
-	e.Propagate(db.Index(), p.buf)
+	e.PropagateLater(&p.log, c.slot, db.Index(), p.buf)
 	e.Store.Publish(c.slot)
 	e.Carry(command.Change{DB: db.Index(), Slot: c.slot, Key: c.key, Event: "evicted"})
-	e.Stats.Evicted.Add(1)
-	e.AddDirty(1)
+	p.evicted++
 	return true
+}
+
+// report passes the deletions so far to the change log and the statistics.
+func (p *pool) report() {
+	p.log.Flush()
+	if p.evicted != 0 {
+		p.e.Stats.Evicted.Add(p.evicted)
+		p.e.AddDirty(p.evicted)
+		p.evicted = 0
+	}
 }

@@ -27,6 +27,10 @@ func (l *Libraries) Specs() []*command.Spec {
 		// A call without keys holds no slot lock, so FUNCTION LOAD may still replace its function.
 		return k != nil && k.undeclared || string(argv[2]) == "0"
 	}
+	stays := func(argv [][]byte) bool {
+		_, k := l.find(argv[1])
+		return k.staysInSlot()
+	}
 	says := func(f command.Flags) func([][]byte) command.Flags {
 		return func(argv [][]byte) command.Flags {
 			_, k := l.find(argv[1])
@@ -63,10 +67,10 @@ func (l *Libraries) Specs() []*command.Spec {
 		l.scriptSpec(),
 		{Name: "fcall", Group: command.Scripting, Since: "7.0.0", Arity: -3, Complexity: "Depends on the function.",
 			Summary: "Runs a function.", Syntax: "function numkeys [key...] [arg...]",
-			Flags: scriptFlags | command.MayReplicate, Categories: scripting, Keys: scriptKeys(command.RW | command.Access | command.Update), UndeclaredKeys: undeclared, Says: says(scriptFlags | command.MayReplicate), Run: l.fcall},
+			Flags: scriptFlags | command.MayReplicate, Categories: scripting, Keys: scriptKeys(command.RW | command.Access | command.Update), UndeclaredKeys: undeclared, StaysInSlot: stays, Says: says(scriptFlags | command.MayReplicate), Run: l.fcall},
 		{Name: "fcall_ro", Group: command.Scripting, Since: "7.0.0", Arity: -3, Complexity: "Depends on the function.",
 			Summary: "Runs a read-only function.", Syntax: "function numkeys [key...] [arg...]",
-			Flags: scriptFlags | command.ReadOnly, Categories: scripting, Keys: scriptKeys(command.RO | command.Access), UndeclaredKeys: undeclared, Says: says(scriptFlags | command.ReadOnly), Run: l.fcall},
+			Flags: scriptFlags | command.ReadOnly, Categories: scripting, Keys: scriptKeys(command.RO | command.Access), UndeclaredKeys: undeclared, StaysInSlot: stays, Says: says(scriptFlags | command.ReadOnly), Run: l.fcall},
 	}...)
 }
 

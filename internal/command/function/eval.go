@@ -25,7 +25,8 @@ type code struct {
 	undeclared bool // it may use keys that its call does not name
 	eval       bool // it came by EVAL, and may be dropped to make room
 
-	called atomic.Int64 // value of Libraries.made at the last call
+	confined confinement
+	called   atomic.Int64 // value of Libraries.made at the last call
 
 	// What the script's first line declares, if there is such a line (declared).
 	declared, readOnly, allowOOM, allowStale, allowCross, noCluster bool
@@ -205,7 +206,8 @@ func (l *Libraries) scriptOf(body []byte, eval bool) *code {
 	if k.err != "" {
 		return k
 	}
-	k.undeclared, k.eval = l.usesUndeclaredKeys(body), eval
+	k.eval = eval
+	l.inspect(k, body)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if old := l.bodies[string(body)]; old != nil {
@@ -333,7 +335,7 @@ func (l *Libraries) findDigest(sha []byte) *code {
 	}
 	k := l.compile(s.body, string(low[:]))
 	if k.err == "" {
-		k.undeclared = l.usesUndeclaredKeys(s.body)
+		l.inspect(k, s.body)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -351,7 +353,8 @@ func (l *Libraries) evalSpecs() []*command.Spec {
 				k := find(argv)
 				return k == nil || k.undeclared // an unknown script may be loaded before the call runs
 			},
-			Says: func(argv [][]byte) command.Flags { return find(argv).says(scriptFlags | f) }}
+			StaysInSlot: func(argv [][]byte) bool { return find(argv).staysInSlot() },
+			Says:        func(argv [][]byte) command.Flags { return find(argv).says(scriptFlags | f) }}
 	}
 	byText := func(argv [][]byte) *code { return l.script(argv[1]) }
 	bySHA := func(argv [][]byte) *code { return l.digest(argv[1]) }
@@ -416,7 +419,7 @@ func (l *Libraries) eval(c *command.Ctx, k *code) {
 	if made := l.made.Load(); k.called.Load() != made {
 		k.called.Store(made)
 	}
-	r := l.takeRunner(forScripts)
+	r := l.takeRunnerIn(forScripts, engine.SessionOf(c).Lane())
 	defer l.putRunner(r)
 	fill(r.keys, c.Argv[3:3+n])
 	fill(r.argv, c.Argv[3+n:])

@@ -6,7 +6,7 @@
 // (runner.go). Its calls to the server go through an engine.Script, which handles locks and
 // the log. If a script's text shows that it uses only keys that its call names, it runs at
 // the same time as others. A script that may build key names itself needs the lock for undeclared keys, so only
-// one of these runs at a time (Libraries.usesUndeclaredKeys).
+// one of these runs at a time (Libraries.usesUndeclaredKeys), unless it stays in one slot of a cluster (confined.go).
 //
 // Read function.go, eval.go, runner.go, reply.go, library.go, source.go, script.go,
 // commands.go, shared.go, debugger.go.
@@ -46,7 +46,8 @@ type Library struct {
 	Functions []Function
 
 	proto      *lua.Proto
-	undeclared bool
+	undeclared bool // see usesUndeclaredKeys
+	global     bool // see namesGlobalCommand
 }
 
 func (lib *Library) bytes() int64 {
@@ -79,7 +80,7 @@ type Libraries struct {
 	recent     [256]atomic.Pointer[recent]
 	recentText [256]atomic.Pointer[recentText]
 
-	hot    [2]atomic.Pointer[runner] // the runner that became free last, for scripts and for functions
+	hot    [hotPlaces]hotRunner
 	idle   sync.Mutex
 	free   [2][]*runner // the other free runners
 	all    []*runner

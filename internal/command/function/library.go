@@ -30,6 +30,7 @@ func (l *Libraries) prepare(lib *Library) error {
 	}
 	lib.proto = p
 	lib.undeclared = l.usesUndeclaredKeys(lib.Source)
+	lib.global = lib.undeclared && l.namesGlobalCommand(lib.Source)
 	r := l.takeRunner(forFunctions)
 	defer l.putRunner(r)
 	lib.Functions = nil
@@ -152,6 +153,7 @@ func (r *runner) register(t *lua.Thread, args []lua.Value) []lua.Value {
 		r.fail("ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long")
 	}
 	f.code = &code{name: f.Name, function: true, declared: true, undeclared: r.loading.undeclared}
+	f.code.confined.left.Store(r.loading.global)
 	if _, ok := f.code.flags(f.Flags); !ok {
 		r.fail("ERR unknown flag given")
 	}

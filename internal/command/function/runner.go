@@ -40,6 +40,8 @@ type runner struct {
 	function atomic.Bool   // it is running a function, not a script
 	keyless  atomic.Bool   // its call names no keys
 
+	hot    *hotRunner     // where it goes when it is free
+	code   *code          // the script that runs
 	script *engine.Script // set while a script runs
 	name   string
 	argv0  [][]byte // of the command that runs it
@@ -63,8 +65,28 @@ const keptRunners = 64
 const forScripts, forFunctions = 0, 1
 
 // takeRunner returns an unused runner, and putRunner gives it back.
-func (l *Libraries) takeRunner(place int) *runner {
-	if r := l.hot[place].Load(); r != nil && l.hot[place].CompareAndSwap(r, nil) {
+func (l *Libraries) takeRunner(place int) *runner { return l.takeRunnerIn(place, 0) }
+
+// takeRunnerIn is takeRunner for a session in a lane (engine.Session.Lane).
+func (l *Libraries) takeRunnerIn(place, lane int) *runner {
+	hot := &l.hot[place*engine.MaxLanes+lane]
+	r := l.findRunner(place, hot)
+	r.hot = hot
+	return r
+}
+
+// hotRunner holds the runner that became free last in a lane, if nobody has taken it since.
+type hotRunner struct {
+	atomic.Pointer[runner]
+	_ [56]byte // to a cache line
+}
+
+// hotPlaces has room for the lanes of scripts and one for functions. A single client thus sees one
+// copy of a library's variables.
+const hotPlaces = engine.MaxLanes + 1
+
+func (l *Libraries) findRunner(place int, hot *hotRunner) *runner {
+	if r := hot.Swap(nil); r != nil {
 		if r.deprecated == l.deprecated() {
 			return r
 		}
@@ -90,7 +112,7 @@ func (l *Libraries) takeRunner(place int) *runner {
 }
 
 func (l *Libraries) putRunner(r *runner) {
-	if l.hot[r.place].CompareAndSwap(nil, r) {
+	if r.hot.CompareAndSwap(nil, r) {
 		return
 	}
 	l.idle.Lock()
@@ -463,7 +485,8 @@ func (r *runner) begin(c *command.Ctx, code *code, name string) *engine.Script {
 		c.Error(text)
 		return nil
 	}
-	r.script, r.name, r.argv0 = e, name, c.Argv
+	e.LeftSlot = &code.confined.left
+	r.script, r.code, r.name, r.argv0 = e, code, name, c.Argv
 	r.st.Limit(l.memoryLimit())
 	r.settings.Begin(&l.settings[r.place])
 	r.turns = r.st.Turns()
@@ -483,7 +506,10 @@ func (r *runner) end() {
 	r.st.Ended()
 	r.settings.End(&r.l.settings[r.place])
 	r.script.End()
-	r.script = nil
+	if !r.keyless.Load() {
+		r.code.confined.ended()
+	}
+	r.script, r.code = nil, nil
 }
 
 // answer replies with the outcome of a script whose calls had replies in the protocol proto.

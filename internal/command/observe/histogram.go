@@ -8,9 +8,9 @@ type histogram struct {
 	counts [32]int64
 }
 
-func histogramOf(p *engine.CommandStats) (h histogram) {
+func histogramOf(p engine.CommandStats) (h histogram) {
 	for i := range p.Hist {
-		h.counts[i] = p.Hist[i].Load()
+		h.counts[i] = p.Hist[i]
 		h.calls += h.counts[i]
 	}
 	return h

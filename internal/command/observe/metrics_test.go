@@ -26,11 +26,9 @@ func TestMetricsAreWellFormed(t *testing.T) {
 		}
 	}))
 	ob.o.Engine.Stats.CountError(`ODD"\thing x`)
-	p := ob.o.Engine.Stats.Command(ob.o.Engine.Table.ByName("slowlog|get"))
-	p.Calls.Add(2)
-	p.Nanos.Add(3_000_000)
-	p.Hist[0].Add(1)
-	p.Hist[3].Add(1)
+	for _, nanos := range []int64{500, 7500} {
+		ob.o.Engine.Stats.CountCall(ob.o.Engine.Table.ByName("slowlog|get"), nanos)
+	}
 	text := string(ob.Metrics())
 	form := regexp.MustCompile(`^(redis_[a-z_0-9]+)(\{([a-z_]+="([^"\\]|\\.)*",?)+\})? -?[0-9.e+-]+$`)
 	current, seen, samples := "", map[string]bool{}, map[string]bool{}
@@ -62,10 +60,10 @@ func TestMetricsAreWellFormed(t *testing.T) {
 	}
 	for _, want := range []string{"redis_up 1\n", "redis_cluster_state 1\n", "redis_cluster_slots_fail 3\n", "redis_master_link_up 0\n",
 		`redis_connected_slave_offset_bytes{slave_ip="10.0.0.1",slave_port="7001",slave_state="online"} 14` + "\n",
-		`redis_commands_total{cmd="slowlog|get"} 2` + "\n", `redis_commands_duration_seconds_total{cmd="slowlog|get"} 0.003` + "\n",
+		`redis_commands_total{cmd="slowlog|get"} 2` + "\n", `redis_commands_duration_seconds_total{cmd="slowlog|get"} 0.000008` + "\n",
 		`redis_errors_total{err="ODD\"\\thing"} 1` + "\n", "# TYPE redis_commands_processed_total counter\n",
 		`redis_commands_latencies_usec_bucket{cmd="slowlog|get",le="8"} 2` + "\n", `redis_commands_latencies_usec_bucket{cmd="slowlog|get",le="+Inf"} 2` + "\n",
-		`redis_commands_latencies_usec_sum{cmd="slowlog|get"} 3000` + "\n"} {
+		`redis_commands_latencies_usec_sum{cmd="slowlog|get"} 8` + "\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
 		}

@@ -81,7 +81,7 @@ func (ob *Observer) percentiles() sampled {
 		for _, p := range of {
 			m.samples = append(m.samples, fmt.Sprintf("{%s,quantile=%q} %.3f", cmd, strconv.FormatFloat(p, 'f', -1, 64), float64(h.percentile(p))/1000))
 		}
-		m.samples = append(m.samples, fmt.Sprintf("_sum{%s} %d", cmd, times.Nanos.Load()/1000), fmt.Sprintf("_count{%s} %d", cmd, h.calls))
+		m.samples = append(m.samples, fmt.Sprintf("_sum{%s} %d", cmd, times.Nanos/1000), fmt.Sprintf("_count{%s} %d", cmd, h.calls))
 	}
 	return m
 }
@@ -103,7 +103,7 @@ func (ob *Observer) latencies() sampled {
 				m.samples = append(m.samples, fmt.Sprintf("_bucket{%s,le=%q} %d", cmd, strconv.FormatInt(bucketMicros(i), 10), sum))
 			}
 		}
-		m.samples = append(m.samples, fmt.Sprintf("_bucket{%s,le=\"+Inf\"} %d", cmd, sum), fmt.Sprintf("_sum{%s} %d", cmd, times.Nanos.Load()/1000), fmt.Sprintf("_count{%s} %d", cmd, sum))
+		m.samples = append(m.samples, fmt.Sprintf("_bucket{%s,le=\"+Inf\"} %d", cmd, sum), fmt.Sprintf("_sum{%s} %d", cmd, times.Nanos/1000), fmt.Sprintf("_count{%s} %d", cmd, sum))
 	}
 	return m
 }

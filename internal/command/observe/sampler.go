@@ -52,7 +52,7 @@ func (ob *Observer) Tick() {
 	ob.hot.tick()
 	ob.notePeak(ob.used(ob.buffers()))
 	t := ob.traffic()
-	commands := ob.o.Engine.Stats.Commands.Load()
+	commands := ob.o.Engine.Stats.Commands()
 	var rss int64
 	if !ob.o.Simulated {
 		rss = residentBytes()
@@ -118,7 +118,7 @@ func (ob *Observer) cycles(reads int64) (n, nanos, inCommands int64) {
 
 // rates adds the fields that come from sampling.
 func (ob *Observer) rates(s *stats.Set) {
-	reads, commands := s.Value("total_reads_processed").Int(), ob.o.Engine.Stats.Commands.Load()
+	reads, commands := s.Value("total_reads_processed").Int(), ob.o.Engine.Stats.Commands()
 	n, nanos, inCommands := ob.cycles(reads)
 	r := &ob.sample
 	r.mu.Lock()

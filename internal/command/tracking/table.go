@@ -39,6 +39,7 @@ type Table struct {
 	host       Host
 	broadcasts atomic.Bool  // prefixes is not empty
 	maxKeys    atomic.Int64 // 0: no limit
+	_          [64]byte     // every write reads the fields above
 	keys       atomic.Int64 // in the table
 	items      atomic.Int64 // pairs of a key and a client
 	names      atomic.Int64 // bytes of the keys
@@ -54,7 +55,7 @@ type Table struct {
 }
 
 // shards is the number of parts of the table, since many cores read keys at once.
-const shards = 64
+const shards = 256
 
 // defaultMaxKeys is the default of tracking-table-max-keys.
 const defaultMaxKeys = 1_000_000
@@ -215,7 +216,7 @@ func (t *Table) Flush(writer *Client) {
 // Tick removes some of the clients that have left from the table, if they may be a
 // quarter of it. The server calls it periodically.
 func (t *Table) Tick() {
-	const shardsPerTick = 4
+	const shardsPerTick = shards / 16
 	for range shardsPerTick {
 		t.cleanShard()
 	}
@@ -224,6 +225,7 @@ func (t *Table) Tick() {
 type shard struct {
 	mu   sync.Mutex
 	keys map[string][]int64 // ids of clients, ascending
+	_    [48]byte           // to a cache line
 }
 
 func (t *Table) shardOf(key []byte) *shard {

@@ -61,7 +61,7 @@ func (db *DB) addKey(slot uint16) {
 		return
 	}
 	s.n.Store(n + 1)
-	db.st.stripes[StripeOf(slot)].note(delta{db: int32(db.index), keys: 1})
+	db.st.note(slot, delta{db: int32(db.index), keys: 1})
 }
 
 // addVisible records that clients, who saw n keys in a slot and v of them with an expiry, will
@@ -75,22 +75,22 @@ func (db *DB) addVisible(slot uint16, n, v, keys, volatile int32) {
 			db.sizes.volatile.move(slot, from, to)
 		}
 	}
-	db.st.stripes[StripeOf(slot)].note(delta{int32(db.index), keys, volatile})
+	db.st.note(slot, delta{int32(db.index), keys, volatile})
 }
 
-// note keeps a change until the lock is released.
-func (s *stripe) note(d delta) {
-	switch {
-	case !s.changed:
-		s.changed, s.first = true, d
+// note keeps a change until the slot's lock is released.
+func (st *Store) note(slot uint16, d delta) {
+	switch i, s := StripeOf(slot), &st.stripes[StripeOf(slot)]; {
+	case !s.mu.changed:
+		s.mu.changed, s.first = true, d
 	case s.first.db == d.db:
 		s.first.keys += d.keys
 		s.first.volatile += d.volatile
 	default:
-		if s.more == nil {
-			s.more = new([]delta)
+		if st.more[i] == nil {
+			st.more[i] = new([]delta)
 		}
-		*s.more = merge(*s.more, d)
+		s.mu.more, *st.more[i] = true, merge(*st.more[i], d)
 	}
 }
 
@@ -106,35 +106,37 @@ func merge(list []delta, d delta) []delta {
 	return append(list, d)
 }
 
-// takeChanges moves what was noted in s to list.
-func (s *stripe) takeChanges(list []delta) []delta {
-	s.changed = false
+// takeChanges moves what was noted in stripe i to list.
+func (st *Store) takeChanges(i int, list []delta) []delta {
+	s := &st.stripes[i]
 	list = merge(list, s.first)
-	if s.more != nil {
-		for _, d := range *s.more {
+	if s.mu.more {
+		for _, d := range *st.more[i] {
 			list = merge(list, d)
 		}
-		*s.more = (*s.more)[:0]
+		*st.more[i] = (*st.more[i])[:0]
 	}
+	s.mu.changed, s.mu.more = false, false
 	return list
 }
 
 // Publish makes Counts show what was changed under the lock of a slot, which the caller
 // holds. Unlock does that too; Publish is for telling others of a change before then.
 func (st *Store) Publish(slot uint16) {
-	if s := &st.stripes[StripeOf(slot)]; s.changed {
-		st.publishStripe(s)
+	if i := StripeOf(slot); st.stripes[i].mu.changed {
+		st.publishStripe(i)
 	}
 }
 
-func (st *Store) publishStripe(s *stripe) {
-	if d := s.first; d.db == 0 && (s.more == nil || len(*s.more) == 0) && !st.published.reading.Load() { // the usual case of publish
-		s.changed = false
+func (st *Store) publishStripe(i int) {
+	s := &st.stripes[i]
+	if d := s.first; d.db == 0 && !s.mu.more && !st.published.reading.Load() { // the usual case of publish
+		s.mu.changed = false
 		s.count.add(d)
 		return
 	}
 	var room [2]delta
-	st.publish(s, s.takeChanges(room[:0]))
+	st.publish(s, st.takeChanges(i, room[:0]))
 }
 
 // PublishSet is Publish for several locks.
@@ -144,8 +146,8 @@ func (st *Store) PublishSet(set *StripeSet) {
 	list := room[:0]
 	for w, word := range set {
 		for ; word != 0; word &= word - 1 {
-			if s := &st.stripes[w<<6+trailingZeros(word)]; s.changed {
-				last, list = s, s.takeChanges(list)
+			if i := w<<6 + trailingZeros(word); st.stripes[i].mu.changed {
+				last, list = &st.stripes[i], st.takeChanges(i, list)
 			}
 		}
 	}
@@ -183,6 +185,13 @@ func (st *Store) Counts(dst []Count, first int, global bool) {
 		}
 		return
 	}
+	st.readPublished(dst, first)
+	for i := range st.stripes {
+		st.stripes[i].mu.flushDeferred() // what the counts reveal must be in the log
+	}
+}
+
+func (st *Store) readPublished(dst []Count, first int) {
 	p := &st.published
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -218,7 +227,7 @@ func (db *DB) visible() (c Count) {
 func (db *DB) noteAll(sign int32) {
 	for slot := db.NextOccupied(0); slot < Slots; slot = db.NextOccupied(slot + 1) {
 		if s := db.slot(uint16(slot)); !db.st.SlotHidden(uint16(slot)) {
-			db.st.stripes[StripeOf(uint16(slot))].note(delta{int32(db.index), sign * s.n.Load(), sign * s.volatile.Load()})
+			db.st.note(uint16(slot), delta{int32(db.index), sign * s.n.Load(), sign * s.volatile.Load()})
 		}
 	}
 }

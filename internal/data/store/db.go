@@ -15,6 +15,7 @@ type DB struct {
 	index        int // number that SELECT uses; changed under the global lock
 	table        *[Slots]slot
 	sizes        *dbSizes
+	_            [64]byte                        // every command reads the fields above, and many write those below
 	expiring     atomic.Int64                    // keys with an expiry
 	withFieldTTL atomic.Int64                    // hashes with fields that expire
 	byRDBVersion [maxRDBVersion + 1]atomic.Int64 // keys by LayoutInfo.RDBVersion, unless that is 0

@@ -9,9 +9,29 @@ import (
 
 // lock is a mutex for which a wait can be given up.
 type lock struct {
-	sync.Mutex
-	abandoned atomic.Int32 // tickets that are still in the queue although nobody waits for them
+	mu        sync.Mutex
+	deferred  atomic.Pointer[Deferred] // what the next holder must pass to the log first, or nil
+	abandoned atomic.Int32             // tickets that are still in the queue although nobody waits for them
+
+	// The flags of a stripe are here, where they take no room (count.go).
+	changed bool // stripe.first is not published yet
+	more    bool // and neither is the stripe's entry in Store.more
 }
+
+func (l *lock) Lock() {
+	l.mu.Lock()
+	l.flushDeferred()
+}
+
+func (l *lock) TryLock() bool {
+	if !l.mu.TryLock() {
+		return false
+	}
+	l.flushDeferred()
+	return true
+}
+
+func (l *lock) Unlock() { l.mu.Unlock() }
 
 // outcome is how a wait for a lock ended.
 type outcome uint8

@@ -7,7 +7,7 @@
 // store reads no clock: times are arguments, in Unix milliseconds. Only waits for locks use
 // timers.
 //
-// Read store.go, stripes.go and lock.go (locks), record.go and apart.go (one key), layout.go and
+// Read store.go, stripes.go, lock.go and deferred.go (locks), record.go and apart.go (one key), layout.go and
 // types.go (what a value type supplies), db.go
 // (slots), count.go, sample.go, expire.go, scan.go, ttl.go, hidden.go, snapshot.go, turn.go,
 // reading.go, lazyfree.go, touch.go.
@@ -42,10 +42,8 @@ type stripe struct {
 
 	// Changes in the number of keys that are not published yet, and the published ones of
 	// database 0 (count.go).
-	first   delta
-	more    *[]delta // of other databases than first's
-	count   keyCounter
-	changed bool
+	count keyCounter
+	first delta
 
 	sweep uint32 // number of the last sweep for expired keys that began here (expire.go)
 	noted int64  // the earliest expiry that was set since then, 0: none
@@ -54,6 +52,8 @@ type stripe struct {
 // Store is a set of databases that share memory and slot locks.
 type Store struct {
 	stripes [Stripes]stripe // first, so that each begins at a cache line
+
+	more [Stripes]*[]delta // by stripe: the changes of other databases than its first
 
 	traits [256]traits // of Types, one load nearer
 
@@ -165,8 +165,8 @@ func (st *Store) LockUnless(slot uint16, giveUp func() bool) bool {
 // Unlock releases the lock of one slot.
 func (st *Store) Unlock(slot uint16) {
 	s := &st.stripes[StripeOf(slot)]
-	if s.changed {
-		st.publishStripe(s)
+	if s.mu.changed {
+		st.publishStripe(StripeOf(slot))
 	}
 	s.mu.Unlock()
 }

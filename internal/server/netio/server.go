@@ -129,9 +129,11 @@ type Server struct {
 	limits atomic.Pointer[Limits]
 	chunks chunkPools
 	inputs inputPools
+	_      [64]byte     // every request reads the fields above
 	freed  atomic.Int64 // see Freed
 	input  atomic.Int64 // see Input
 	queued atomic.Int64 // see Queued
+	_      [64]byte
 
 	atReset atomic.Pointer[Stats] // see ResetStat
 

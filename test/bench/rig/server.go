@@ -97,13 +97,18 @@ func (s *Server) AwaitText(text string, args ...string) {
 }
 
 // Fill runs the commands that generate sends, in pipelines.
-func (s *Server) Fill(generate func(send func(args ...string))) {
+func (s *Server) Fill(generate func(send func(args ...string))) { s.FillRefusable("", generate) }
+
+// FillRefusable is Fill for commands that the server may refuse with an error code, unless that is empty.
+func (s *Server) FillRefusable(code string, generate func(send func(args ...string))) {
 	var out []byte
 	n := 0
 	flush := func() {
 		Must(s.conn.Write(out))
 		for out = out[:0]; n > 0; n-- {
-			Must(s.next())
+			if r, err := s.next(); code == "" || r.Kind != resp.Error || !strings.HasPrefix(r.Text(), code+" ") {
+				Check(err)
+			}
 		}
 	}
 	generate(func(args ...string) {

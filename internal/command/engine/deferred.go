@@ -1,0 +1,78 @@
+package engine
+
+import (
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// The change log has one lock. Pipelined commands on single keys take it once for all of them, by
+// deferring their entries (store.Deferred). The entries are flushed before any other kind of command
+// runs, and before replies are sent.
+
+// deferral is a session's use of a store.Deferred.
+type deferral struct {
+	more    bool // the batch has commands after the running one
+	allowed bool // the running command may defer its entry
+	marked  bool // it has done so, which has marked its lock
+	open    bool // something was deferred in plans.deferred since the last flush
+}
+
+// plainCommand reports whether a command reads or writes its keys, and does nothing else that others notice.
+func plainCommand(spec *command.Spec) bool {
+	const special = command.PubSubFlag | command.Blocking | command.OwnLocks | command.Admin
+	return spec.Flags&(command.Write|command.ReadOnly) != 0 && spec.Flags&special == 0
+}
+
+// deferEntry defers the log entry of the running command, and reports whether it has.
+func (s *Session) deferEntry(db int, cmd []byte) bool {
+	d, e := &s.deferral, s.e
+	if !d.allowed || !d.more && !d.open || len(cmd) > store.MaxDeferred || s.held.kind != heldSlot ||
+		s.era != 0 || e.holdAll.Load() != 0 { // then readers wait for the end of the log without a slot lock
+		return false
+	}
+	d.open, s.wrote = true, true
+	e.Store.Defer(&s.plans.deferred, s.held.slot, db, cmd)
+	return true
+}
+
+// endDeferring is called before a command releases its locks.
+func (s *Session) endDeferring() {
+	d := &s.deferral
+	switch {
+	case !d.open:
+	case s.held.kind != heldSlot || len(s.held.ready) != 0: // blocked clients are served under this lock
+		s.flushDeferred()
+	case !d.marked:
+		s.e.Store.Defer(&s.plans.deferred, s.held.slot, 0, nil)
+	}
+	d.allowed, d.marked = false, false
+}
+
+// ownDeferred returns the session's deferred entries, or nil.
+func (s *Session) ownDeferred() *store.Deferred {
+	if !s.deferral.open {
+		return nil
+	}
+	return &s.plans.deferred
+}
+
+// flushDeferred passes the deferred entries to the log.
+func (s *Session) flushDeferred() {
+	if s.deferral.open {
+		s.LogOffset, s.deferral.open = s.plans.deferred.Flush(), false
+	}
+}
+
+// InitDeferred connects d with the change log.
+func (e *Engine) InitDeferred(d *store.Deferred) {
+	d.Log = func(db int, cmds []byte) int64 { return e.log.Append(db, db, cmds) }
+}
+
+// PropagateLater is Propagate for one of many changes. The caller flushes d after the last one.
+func (e *Engine) PropagateLater(d *store.Deferred, slot uint16, db int, cmd []byte) {
+	if e.logOn.Load() {
+		if e.Store.Defer(d, slot, db, cmd); e.holdAll.Load() != 0 || e.view.Load().Safe {
+			d.Flush()
+		}
+	}
+}

@@ -1,0 +1,198 @@
+package engine
+
+import (
+	"maps"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/skeindb/skein/internal/command"
+)
+
+// lane is one copy of the counters that every batch writes. A lane goes with the buffers of a batch, which
+// stay with one processor, so processors seldom write to the same cache line. Readers add the lanes up.
+type lane struct {
+	commands, hits, misses, dirty atomic.Int64
+	errorReplies                  atomic.Int64
+
+	stats  *Stats
+	perCmd []atomic.Pointer[commandCounters] // by Spec.ID; nil until the command is used
+
+	mu     sync.Mutex       // taken before Stats.mu
+	errors map[string]int64 // by the first word of the reply
+
+	_ [104]byte // to three cache lines
+}
+
+// MaxLanes bounds Session.Lane.
+const MaxLanes = 128
+
+type commandCounters struct {
+	calls, nanos, rejected, failed atomic.Int64
+	hist                           [32]atomic.Int64
+	_                              [32]byte // to five cache lines
+}
+
+// CommandStats are the counters of one command.
+type CommandStats struct {
+	Calls, Nanos, Rejected, Failed int64
+	// Hist counts calls by duration: bucket i holds those under 2^i microseconds.
+	Hist [32]int64
+}
+
+func newStats(t *command.Table) *Stats {
+	st := &Stats{specs: t.All(), lanes: make([]lane, min(2*runtime.GOMAXPROCS(0), MaxLanes)), errorKinds: map[string]bool{}}
+	for i := range st.lanes {
+		l := &st.lanes[i]
+		l.stats, l.perCmd, l.errors = st, make([]atomic.Pointer[commandCounters], len(st.specs)), map[string]int64{}
+	}
+	return st
+}
+
+// nextLane returns the numbers of the lanes in turn.
+func (st *Stats) nextLane() uint8 { return uint8(st.lastLane.Add(1) % uint32(len(st.lanes))) }
+
+func (s *Session) lane() *lane { return &s.e.Stats.lanes[s.laneIndex] }
+
+// Lane returns a number below MaxLanes that sessions on other processors probably do not have at the moment.
+func (s *Session) Lane() int { return int(s.laneIndex) }
+
+// command returns the lane's counters of a command.
+func (l *lane) command(spec *command.Spec) *commandCounters {
+	p := &l.perCmd[spec.ID]
+	if c := p.Load(); c != nil {
+		return c
+	}
+	p.CompareAndSwap(nil, new(commandCounters))
+	return p.Load()
+}
+
+func (st *Stats) sum(counter func(*lane) *atomic.Int64) (n int64) {
+	for i := range st.lanes {
+		n += counter(&st.lanes[i]).Load()
+	}
+	return n
+}
+
+// Commands returns how many commands have run.
+func (st *Stats) Commands() int64 { return st.sum(func(l *lane) *atomic.Int64 { return &l.commands }) }
+
+// Command returns the counters of a command.
+func (st *Stats) Command(spec *command.Spec) (sum CommandStats) {
+	for i := range st.lanes {
+		if c := st.lanes[i].perCmd[spec.ID].Load(); c != nil {
+			sum.Calls += c.calls.Load()
+			sum.Nanos += c.nanos.Load()
+			sum.Rejected += c.rejected.Load()
+			sum.Failed += c.failed.Load()
+			for k := range c.hist {
+				sum.Hist[k] += c.hist[k].Load()
+			}
+		}
+	}
+	return sum
+}
+
+// CountCall counts a call of a command that took so many nanoseconds.
+func (st *Stats) CountCall(spec *command.Spec, nanos int64) { st.lanes[0].countCall(spec, nanos) }
+
+func (l *lane) countCall(spec *command.Spec, nanos int64) {
+	c := l.command(spec)
+	c.calls.Add(1)
+	c.nanos.Add(nanos)
+	c.hist[histBucket(nanos)].Add(1)
+	l.commands.Add(1)
+}
+
+// CommandNanos returns the time of all commands. EXEC and scripts count by those that they run.
+func (st *Stats) CommandNanos() (sum int64) {
+	for _, spec := range st.specs {
+		if spec.UndeclaredKeys == nil && spec.Name != "exec" {
+			sum += st.Command(spec).Nanos
+		}
+	}
+	return sum
+}
+
+// reject counts a command that was refused. spec is nil for an unknown one.
+func (l *lane) reject(spec *command.Spec, text string) {
+	if spec != nil {
+		l.command(spec).rejected.Add(1)
+	}
+	l.countError(text)
+}
+
+// maxErrorKinds limits the table of error counters, which clients can fill with scripts
+// that raise errors of their own (Redis has such a limit too).
+const maxErrorKinds = 128
+
+// infoName replaces the characters that have a meaning in the lines of INFO, as Redis does.
+var infoName = strings.NewReplacer(":", "_", "#", "_", "\r", "_", "\n", "_")
+
+// CountError counts an error reply by its first word. An error of a single word has no code
+// and counts as ERR.
+func (st *Stats) CountError(text string) { st.lanes[0].countError(text) }
+
+func (l *lane) countError(text string) {
+	l.errorReplies.Add(1)
+	kind, _, code := strings.Cut(text, " ")
+	if !code {
+		kind = "ERR"
+	}
+	kind = infoName.Replace(kind)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.errors[kind] == 0 {
+		kind = l.stats.admitErrorKind(kind)
+	}
+	l.errors[kind]++
+}
+
+// admitErrorKind returns the name under which errors of a kind are counted.
+func (st *Stats) admitErrorKind(kind string) string {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if !st.errorKinds[kind] && len(st.errorKinds) >= maxErrorKinds && !command.OwnErrorCode(kind) {
+		kind = "ERRORSTATS_OVERFLOW"
+	}
+	st.errorKinds[kind] = true
+	return kind
+}
+
+// Errors calls visit for each kind of error reply, in alphabetical order.
+func (st *Stats) Errors(visit func(kind string, n int64)) {
+	counts := map[string]int64{}
+	for i := range st.lanes {
+		l := &st.lanes[i]
+		l.mu.Lock()
+		for kind, n := range l.errors {
+			counts[kind] += n
+		}
+		l.mu.Unlock()
+	}
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		visit(kind, counts[kind])
+	}
+}
+
+// reset zeroes the statistics. The changes since the last save are none.
+func (l *lane) reset() {
+	for _, c := range []*atomic.Int64{&l.commands, &l.hits, &l.misses, &l.errorReplies} {
+		c.Store(0)
+	}
+	for i := range l.perCmd {
+		if c := l.perCmd[i].Load(); c != nil {
+			for _, n := range []*atomic.Int64{&c.calls, &c.nanos, &c.rejected, &c.failed} {
+				n.Store(0)
+			}
+			for k := range c.hist {
+				c.hist[k].Store(0)
+			}
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.errors)
+}

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/test/bench/rig"
+)
+
+// locks shows what limits Skein on a machine with many cores, and needs only two. A server with GOMAXPROCS=32
+// has a full cache, an append-only file, a replica, a watcher and a tracking client. Its CPU profile tells for
+// how long the lock of the change log is held, and its mutex profile which locks are waited for.
+func locks(r *rig.Rig) {
+	requests := r.Flags.Int("requests", 10_000_000, "requests of a pipelined row; the others have a tenth")
+	r.TableFlags("")
+	r.Parse("--requests=1000000")
+	r.ServerCores = "0-1"
+	var t rig.Table
+	t.Header("", "pipeline", "CPU time under the change log's lock", "the locks that were waited for longest")
+	for _, command := range []string{"GET key:__rand_int__", "SET key:__rand_int__ " + text(64)} {
+		for _, row := range []struct{ pipeline, requests int }{{1, *requests / 10}, {16, *requests}} {
+			cpu, waits := filepath.Join(r.Dir, "cpu.prof"), filepath.Join(r.Dir, "mutex.prof")
+			s := r.Start(r.Skein.Under("env", "GOMAXPROCS=32", "SKEIN_CPU_PROFILE="+cpu, "SKEIN_MUTEX_PROFILE="+waits),
+				"--maxmemory", "32mb", "--maxmemory-policy", "allkeys-lru", "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
+			replica := r.Start(r.Skein, "--replicaof", "127.0.0.1", s.Port)
+			replica.AwaitText("master_link_status:up", "INFO", "replication")
+			setKeys(s, "key", 200_000, text(64))
+			watcher, tracker := listen(s, "WATCH watched\r\n"), listen(s, "HELLO 3\r\nCLIENT TRACKING ON\r\nGET tracked\r\n")
+			s.Benchmark(append([]string{"-n", itoa(row.requests), "-r", "300000", "-c", "50", "-P", itoa(row.pipeline), "-q"}, strings.Fields(command)...)...)
+			watcher.Close()
+			tracker.Close()
+			replica.Kill()
+			s.Shutdown()
+			held := 0.0
+			for _, f := range topFunctions(cpu, `-show=changelog\.\(\*Log\)`, `-ignore=Mutex\)\.(lockSlow|unlockSlow)`) {
+				held += f.percent
+			}
+			var longest []string
+			for _, f := range topFunctions(waits, `-hide=^(internal/)?(sync|runtime)\.|\(\*lock\)`, "-nodecount=3") {
+				longest = append(longest, fmt.Sprintf("`%s` %.0f %%", f.name, f.percent))
+			}
+			t.Row(command[:3], itoa(row.pipeline), fmt.Sprintf("%.1f %%", held), strings.Join(longest, ", "))
+		}
+	}
+	r.Save("bench-locks", &t)
+}
+
+// listen opens a connection, sends commands, and discards what comes back.
+func listen(s *rig.Server, commands string) net.Conn {
+	conn := rig.Must(net.Dial("tcp", s.Addr()))
+	rig.Must(io.WriteString(conn, commands))
+	go io.Copy(io.Discard, conn)
+	return conn
+}
+
+type profiled struct {
+	name    string
+	percent float64 // of the whole profile
+}
+
+// topFunctions returns the lines of go tool pprof -top.
+func topFunctions(profile string, options ...string) (top []profiled) {
+	args := append(append([]string{"tool", "pprof", "-top", "-nodefraction=0"}, options...), profile)
+	for line := range strings.Lines(string(rig.Must(exec.Command("go", args...).Output()))) {
+		if f := strings.Fields(line); len(f) >= 6 && strings.HasSuffix(f[1], "%") {
+			if percent, err := strconv.ParseFloat(strings.TrimSuffix(f[1], "%"), 64); err == nil {
+				top = append(top, profiled{strings.NewReplacer("(*", "", ")", "").Replace(f[5][strings.LastIndex(f[5], "/")+1:]), percent})
+			}
+		}
+	}
+	return top
+}
