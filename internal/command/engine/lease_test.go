@@ -90,14 +90,13 @@ func (l *lab) pass(millis int64) {
 // renewed, while the last command of the batch runs.
 func TestBatchAcrossNapIsNotAcknowledged(t *testing.T) {
 	for _, renewed := range []bool{false, true} {
-		lease := int64(3)
-		l := longLab(t, ownAll(), func(l *lab) {
-			l.pass(lease + 2)
-			if renewed {
-				l.Lease.Renew(l.Lease.In(60_000))
-			}
-		})
-		for ; ; lease *= 2 {
+		for lease := int64(3); ; lease *= 2 {
+			l := longLab(t, ownAll(), func(l *lab) { // a new one, because a renewed lease cannot be shortened
+				l.pass(lease + 2)
+				if renewed {
+					l.Lease.Renew(l.Lease.In(60_000))
+				}
+			})
 			conn := &takingConn{}
 			s := l.Open(conn)
 			l.Lease.Renew(l.Lease.In(lease))
