@@ -22,7 +22,7 @@ func TestScriptsThatStayInTheirSlotRunTogether(t *testing.T) {
 		n := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs("--cluster-require-full-coverage", "no")...)
 		n.Must("CLUSTER", "ADDSLOTSRANGE", 0, lastSlot)
 		proc.Wait(t, time.Minute, "the node serves", func() string {
-			if _, err := n.Do("GET", "{a}"); err != nil {
+			if _, err := n.Do("STRLEN", "{a}"); err != nil {
 				return err.Error()
 			}
 			return ""

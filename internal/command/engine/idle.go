@@ -28,7 +28,7 @@ func (s *Session) takePlans() {
 		s.plans = &plans{lane: s.e.Stats.nextLane()}
 		s.e.InitDeferred(&s.plans.deferred)
 	}
-	s.laneIndex = s.plans.lane()
+	s.laneIndex = s.plans.lane
 }
 
 // givePlans returns the buffers once the planned commands have run, or were parked with a

@@ -15,7 +15,7 @@ import (
 // stay with one processor, so processors seldom write to the same cache line. Readers add the lanes up.
 type lane struct {
 	commands, hits, misses, dirty atomic.Int64
-	errorReplies                  atomic.Int64
+	errorReplies, nanos           atomic.Int64
 
 	stats  *Stats
 	perCmd []atomic.Pointer[commandCounters] // by Spec.ID; nil until the command is used
@@ -23,7 +23,7 @@ type lane struct {
 	mu     sync.Mutex       // taken before Stats.mu
 	errors map[string]int64 // by the first word of the reply
 
-	_ [104]byte // to three cache lines
+	_ [96]byte // to three cache lines
 }
 
 // MaxLanes bounds Session.Lane.
@@ -101,19 +101,19 @@ func (st *Stats) CountCall(spec *command.Spec, nanos int64) { st.lanes[0].countC
 func (l *lane) countCall(spec *command.Spec, nanos int64) {
 	c := l.command(spec)
 	c.calls.Add(1)
-	c.nanos.Add(nanos)
+	l.addTime(spec, c, nanos)
 	c.hist[histBucket(nanos)].Add(1)
 	l.commands.Add(1)
 }
 
 // CommandNanos returns the time of all commands. EXEC and scripts count by those that they run.
-func (st *Stats) CommandNanos() (sum int64) {
-	for _, spec := range st.specs {
-		if spec.UndeclaredKeys == nil && spec.Name != "exec" {
-			sum += st.Command(spec).Nanos
-		}
+func (st *Stats) CommandNanos() int64 { return st.sum(func(l *lane) *atomic.Int64 { return &l.nanos }) }
+
+// addTime adds to the time of a command, whose counters are c.
+func (l *lane) addTime(spec *command.Spec, c *commandCounters, nanos int64) {
+	if c.nanos.Add(nanos); spec.UndeclaredKeys == nil && spec.Name != "exec" {
+		l.nanos.Add(nanos)
 	}
-	return sum
 }
 
 // reject counts a command that was refused. spec is nil for an unknown one.
@@ -179,7 +179,7 @@ func (st *Stats) Errors(visit func(kind string, n int64)) {
 
 // reset zeroes the statistics. The changes since the last save are none.
 func (l *lane) reset() {
-	for _, c := range []*atomic.Int64{&l.commands, &l.hits, &l.misses, &l.errorReplies} {
+	for _, c := range []*atomic.Int64{&l.commands, &l.hits, &l.misses, &l.errorReplies, &l.nanos} {
 		c.Store(0)
 	}
 	for i := range l.perCmd {

@@ -189,7 +189,7 @@ func (t *callTally) fold(l *lane) {
 	}
 	c := l.command(t.spec)
 	c.calls.Add(t.calls)
-	c.nanos.Add(t.nanos)
+	l.addTime(t.spec, c, t.nanos)
 	if t.failed != 0 {
 		c.failed.Add(t.failed)
 	}

@@ -63,48 +63,55 @@ func (p *pool) evictOne(set *Settings) bool {
 	return true // if all were deleted or used meanwhile, the next call samples again
 }
 
-// refill samples keys, each with the same chance. It reports whether it has found any.
+// refill samples keys, and reports whether it has found any. To find a key costs more than to judge it, so
+// each draw gives a group of neighbours. Random eviction has nothing to judge, and gives each key the same chance.
 func (p *pool) refill(set *Settings) (found bool) {
-	e, want := p.e, batch*max(set.Samples, 1)
+	e, want, perDraw := p.e, batch*max(set.Samples, 1), store.GroupSize
 	if set.Order == Random {
-		want = batch
+		want, perDraw = batch, 1
 	}
 	var room [store.MaxDraws]store.Draw
 	for skipped := 0; want > 0 || !found; {
-		draws := room[:min(max(want, 1), len(room))]
+		draws := room[:min(max(want/perDraw, min(want, minDraws), 1), len(room))]
 		if !e.Store.Draw(draws, set.Volatile) {
 			return found
 		}
-		want -= len(draws)
 		for _, d := range draws {
 			if !e.Store.TryLockFor(&p.log, d.Slot) && !e.LockOrSkip(d.Slot) {
 				if skipped++; found || skipped < maxSkipped {
+					want--
 					continue
 				}
 				if !e.Store.LockUnless(d.Slot, e.ScriptBusy) { // the script holds nearly all keys
 					return false
 				}
 			}
-			if !e.Store.SlotHidden(d.Slot) && p.find(d) {
-				found = true
-				p.offer(d)
-			}
+			n := p.sample(d)
+			want, found = want-max(n, 1), found || n > 0
 			e.Store.Unlock(d.Slot)
 		}
 	}
 	return true
 }
 
+// minDraws is the fewest draws whose cache misses overlap well.
+const minDraws = 4
+
 // maxSkipped is how many slots refill skips, because a script holds them, before it waits.
 const maxSkipped = 100
 
-// find points p.obj at the key of a draw. The caller holds its slot's lock.
-func (p *pool) find(d store.Draw) bool {
+// sample offers the keys of a draw, and returns their number. The caller holds the slot's lock.
+func (p *pool) sample(d store.Draw) int {
 	db := p.e.Store.DB(d.DB)
-	if p.volatile {
-		return db.RandomVolatile(d.Slot, d.Rnd, &p.obj)
+	switch {
+	case p.e.Store.SlotHidden(d.Slot):
+	case p.by != Random:
+		return db.RandomGroup(d.Slot, d.Rnd, p.volatile, &p.obj, func() { p.offer(d) })
+	case p.volatile && db.RandomVolatile(d.Slot, d.Rnd, &p.obj), !p.volatile && db.Random(d.Slot, d.Rnd, &p.obj):
+		p.offer(d)
+		return 1
 	}
-	return db.Random(d.Slot, d.Rnd, &p.obj)
+	return 0
 }
 
 // score returns how well the key at p.obj can be spared. It does not rise as time passes, except when
@@ -125,10 +132,11 @@ func (p *pool) score() int64 {
 
 // offer puts the key at p.obj into the pool, unless it is there already or all others are as good.
 func (p *pool) offer(d store.Draw) {
-	c := victim{score: p.score(), hash: p.obj.Hash(), db: int32(d.DB), slot: d.Slot}
+	c := victim{score: p.score(), db: int32(d.DB), slot: d.Slot}
 	if p.n == poolSize && c.score <= p.victims[0].score {
 		return
 	}
+	c.hash = p.obj.Hash()
 	i := p.n
 	for ; i > 0 && p.victims[i-1].score > c.score; i-- {
 	}

@@ -176,9 +176,48 @@ func (d *Dict) SamplePlaces(region []byte, rnd uint64) (places [2]uint64) {
 	return places
 }
 
-// PeekPlace returns what the entry at one of those offsets points to, which may be nonsense, or 0.
-func PeekPlace(region []byte, off uint64) uint64 {
-	return uint64(refOf(*(*uint64)(unsafe.Pointer(&region[off : off+8][0]))))
+// GroupSize is the most entries that SampleGroup visits.
+const GroupSize = 4
+
+// SampleGroup calls fn for a random entry and for some that follow it in its bucket, which cost no further
+// cache miss in the table. It visits none if the first two places that Sample would look at are empty.
+func (d *Dict) SampleGroup(h *mem.Heap, rnd uint64, fn func(ref mem.Ref, flag bool)) {
+	if d.used == 0 {
+		return
+	}
+	var group [GroupSize]uint64
+	for _, e := range group[:groupAt(h.Region(), d.SamplePlaces(h.Region(), rnd), &group)] {
+		fn(refOf(e), e&flagBit != 0)
+	}
+}
+
+// groupAt copies the entry at the first place that has one, and those that follow it round its bucket.
+func groupAt(region []byte, places [2]uint64, group *[GroupSize]uint64) (n int) {
+	for _, off := range places {
+		if off == 0 {
+			break
+		}
+		b, first := (*bucket)(unsafe.Pointer(&region[off&^(bucketSize-1):][:bucketSize][0])), off/8
+		if b[first%perBucket] == 0 {
+			continue
+		}
+		for i := first; i < first+perBucket && n < GroupSize; i++ {
+			if group[n] = b[i%perBucket]; group[n] != 0 {
+				n++
+			}
+		}
+		break
+	}
+	return n
+}
+
+// PeekGroup returns what the entries that SampleGroup would visit point to, for prefetching. places are from
+// SamplePlaces. Without the slot's lock the result may be nonsense.
+func PeekGroup(region []byte, places [2]uint64) (refs [GroupSize]uint64) {
+	for i := range groupAt(region, places, &refs) {
+		refs[i] = uint64(refOf(refs[i]))
+	}
+	return refs
 }
 
 // Random returns a random entry, each with the same probability if rnd is uniform. It

@@ -4,6 +4,8 @@ import (
 	"math/bits"
 	"math/rand/v2"
 	"sync/atomic"
+
+	"github.com/skeindb/skein/internal/data/ds"
 )
 
 // Eviction and RANDOMKEY need every key to have the same chance, but keys lie in slots and
@@ -243,4 +245,26 @@ func (db *DB) RandomVolatile(slot uint16, rnd uint64, o *Obj) (found bool) {
 		s.dict.WalkFrom(db.st.Heap, rnd, take) // they are rare here, so take the next one
 	}
 	return found
+}
+
+// GroupSize is the most keys that RandomGroup visits.
+const GroupSize = ds.GroupSize
+
+// RandomGroup points o at a random key of a slot and at a few of its neighbours in the index, and calls visit
+// for each. With volatile, it visits only keys that have an expiry. It returns the number of calls.
+func (db *DB) RandomGroup(slot uint16, rnd uint64, volatile bool, o *Obj, visit func()) (n int) {
+	db.slot(slot).dict.SampleGroup(db.st.Heap, rnd, func(ref memRef, flag bool) {
+		if volatile && !flag {
+			return
+		}
+		if db.openRef(slot, ref, o); !volatile || o.ExpireAt() != 0 {
+			n++
+			visit()
+		}
+	})
+	if n == 0 && (volatile && db.RandomVolatile(slot, rnd, o) || !volatile && db.Random(slot, rnd, o)) {
+		n++
+		visit()
+	}
+	return n
 }

@@ -156,7 +156,7 @@ func (st *Store) touchDraws(draws []Draw, dbs []*DB) {
 		return
 	}
 	var places [MaxDraws][2]uint64
-	var refs [MaxDraws]uint64
+	var refs [MaxDraws][ds.GroupSize]uint64
 	var locks [MaxDraws]uintptr
 	region, sum := st.Heap.Region(), byte(0)
 	for i, d := range draws {
@@ -165,14 +165,16 @@ func (st *Store) touchDraws(draws []Draw, dbs []*DB) {
 	}
 	mem.Prefetch(locks[:len(draws)])
 	for i := range draws {
-		first, second := ds.PeekPlace(region, places[i][0]), ds.PeekPlace(region, places[i][1])
-		if refs[i] = first; first == 0 {
-			refs[i] = second
-		}
+		sum += region[places[i][0]] + region[places[i][1]]
 	}
 	for i := range draws {
-		ref := min(refs[i], uint64(len(region))-128)
-		sum += region[ref] + region[ref+32]
+		refs[i] = ds.PeekGroup(region, places[i])
+	}
+	for i := range draws {
+		for _, ref := range refs[i] {
+			ref = min(ref, uint64(len(region))-128)
+			sum += region[ref] + region[ref+32]
+		}
 	}
 	runtime.KeepAlive(sum) // otherwise the compiler leaves the loads out
 }
