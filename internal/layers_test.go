@@ -20,7 +20,7 @@ const layerFolders = `
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof repl ack
-	cluster: wire nodesconf sim bus slotmove migrate shared configsync durability
+	cluster: wire nodesconf sim bus slotmove migrate shared configsync durability linkauth sentinel
 	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster archive backup dataset restorer
 	server: netio uring tlsconf network web process memlimit confcheck restore shutdown guest
 `
@@ -67,6 +67,7 @@ const layers = `
 	insync:
 	cluster: hashslot
 	wire: cluster
+	linkauth:
 	nodesconf: cluster
 	sim: cluster insync nodesconf wire
 
@@ -112,7 +113,8 @@ const layers = `
 	migrate: command engine rdb resp stats
 	slotmove: command config engine rdb resp stats store turns
 	shared: command config moment
-	bus: cluster command config disk engine hashslot insync journal moment nodesconf resp route stats store wire
+	bus: cluster command config disk engine hashslot insync journal linkauth moment nodesconf resp route stats store wire
+	sentinel: bus cluster command config
 	configsync: ack acl bus cluster config disk engine function moment shared
 	durability: ack aof bus changelog cluster config disk engine moment
 
@@ -142,7 +144,7 @@ const layers = `
 	shutdown: admin aof bus config durability engine function persist repl stats store
 
 	# the composition root
-	server: ack acl admin aof bus changelog clientcmd cluster command compat confcheck config configsync defrag disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl restore shared shutdown slotmove snapshot stats store tlsconf types web
+	server: ack acl admin aof bus changelog clientcmd cluster command compat confcheck config configsync defrag disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl restore shared sentinel shutdown slotmove snapshot stats store tlsconf types web
 
 	# for tests: free ports; nodes without connections
 	testport:

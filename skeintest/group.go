@@ -386,7 +386,7 @@ func (w *group) majority(n *Node) bool {
 	v := n.server().Bus().InForce()
 	voters, reached := 0, 0
 	for _, o := range w.nodes {
-		if s := v.Node(o.id); s == nil || s.Slots.Empty() {
+		if s := v.Node(o.id); s == nil || !v.IsVoter(s) {
 			continue
 		}
 		voters++

@@ -75,6 +75,9 @@ func Cluster(t testing.TB, primaries, replicas int, settings ...Settings) *Nodes
 	w := newGroup(t)
 	set := merge(settings)
 	set["cluster-enabled"] = "yes"
+	if !has(set, "cluster-standalone") {
+		set["cluster-standalone"] = "no" // a test on a cluster should notice CROSSSLOT
+	}
 	if password := set["requirepass"]; password != "" && !has(set, "masterauth", "primaryauth") {
 		set["masterauth"] = password
 	}
@@ -103,10 +106,30 @@ func merge(all []Settings) Settings {
 	return set
 }
 
+// firstVoters returns the voters that skein cluster create would set up for one or two shards.
+func (w *group) firstVoters() cluster.VoterState {
+	v := cluster.VoterState{Mode: cluster.VotersAuto}
+	count := 3
+	if len(w.nodes) >= cluster.MaxVoters {
+		count = cluster.MaxVoters
+	}
+	if len(w.nodes) >= count {
+		v.Set.Version = 1
+		for _, n := range w.nodes[:count] {
+			v.Set.List = append(v.Set.List, n.id)
+		}
+		slices.SortFunc(v.Set.List, func(a, b cluster.NodeID) int { return slices.Compare(a[:], b[:]) })
+	}
+	return v
+}
+
 // form gives every node the same configuration, as they had it before a restart, and starts
 // them. The first ones are the primaries.
 func (w *group) form(primaries int) error {
 	conf := cluster.NodesConf{CurrentEpoch: uint64(primaries), ClusterID: newClusterID()}
+	if primaries < 3 {
+		conf.Voters = w.firstVoters()
+	}
 	for i, n := range w.nodes {
 		c := cluster.ConfNode{ID: n.id, Addr: cluster.Addr{IP: "127.0.0.1", Port: uint16(n.clients.number), BusPort: uint16(n.bus.number)}}
 		shard := i % primaries

@@ -34,6 +34,11 @@ password:
     secret: ""
     key: password
 
+# A Secret whose key "secret" is the cluster-secret, which authenticates the cluster bus. Set it
+# when you install. A running cluster needs the steps in docs/guides/security.md first.
+bus:
+  secret: ""
+
 # A Secret with tls.crt, tls.key and ca.crt, as cert-manager creates it. If it is set, the
 # client port and the cluster bus accept only TLS. The certificate must be valid for both server
 # and client authentication. clients sets whether clients must present a certificate: "yes",
@@ -48,7 +53,7 @@ config:
   appendonly: "yes"
   cluster-node-timeout: 5000
 
-# Whether a NetworkPolicy restricts the cluster bus, which has no password, to the nodes of
+# Whether a NetworkPolicy restricts the cluster bus to the nodes of
 # this release. The network plugin must support network policies.
 networkPolicy: true
 

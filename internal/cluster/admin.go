@@ -130,7 +130,17 @@ func errf(format string, args ...any) error {
 func (m *Machine) Admin(now Times, cmd Command) (AdminReply, error) {
 	m.begin(now)
 	defer m.endStep()
+	if err := m.refuseAsWitness(cmd); err != nil {
+		return AdminReply{}, err
+	}
 	switch c := cmd.(type) {
+	case SwitchOver:
+		return AdminReply{}, m.switchOver(c)
+	case SetVoters:
+		m.setVoters(c)
+		return AdminReply{}, nil
+	case ResetVoters:
+		return AdminReply{}, m.resetVoters()
 	case Meet:
 		return AdminReply{}, m.meet(c)
 	case Forget:
@@ -268,6 +278,9 @@ func (m *Machine) forgetCommand(c Forget) error {
 	if m.needed(n) {
 		return errf("With cluster-safe-writes, a node that owns slots or takes part in a slot migration cannot be forgotten; fix the cluster first")
 	}
+	if m.lastOfMajority(n) {
+		return errf("The voters would lose their majority without this node. Try again when the voters have changed. If most of them are gone for good, run CLUSTER VOTERS RESET first")
+	}
 	m.event(LevelInfo, "forgotten by command", n)
 	m.forget(n, m.cfg.BlacklistTTL)
 	return nil
@@ -282,6 +295,8 @@ func (m *Machine) replicate(c Replicate) error {
 		return errf("Can't replicate myself")
 	case n.isReplica():
 		return errf("I can only replicate a master, not a replica.")
+	case n.features&FeatureWitness != 0:
+		return errf("Node %s is a witness and holds no data", c.Node)
 	case s.isPrimary() && (s.slotCount > 0 || m.cfg.keys() > 0):
 		return errf("To set a master the node must be empty and without assigned slots.")
 	case s.primary == n:
@@ -341,6 +356,9 @@ func (m *Machine) promoteSelf(c Failover) error {
 		return errf("Master is down or failed, please use CLUSTER FAILOVER FORCE")
 	case c.Mode == FailoverForce && m.cfg.SafeWrites && m.ownSet() != nil:
 		return m.forceSafely()
+	}
+	if c.Mode == FailoverTakeover {
+		m.forceVotersIfLost()
 	}
 	m.startManual(c.Mode)
 	return nil
@@ -496,6 +514,7 @@ func (m *Machine) reset(c Reset) error {
 	m.resetManualFailover()
 	m.authTime, m.authSent = 0, false
 	m.safety = safety{life: m.life, gaps: m.gaps}
+	m.retireVoter(c.Hard)
 	m.unbindAll(s)
 	for _, n := range slices.Clone(m.nodes) {
 		if n != s {

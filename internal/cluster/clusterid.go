@@ -42,7 +42,7 @@ func (m *Machine) tickClusterID() {
 			m.setClusterID(id, nil)
 		}
 	}
-	if m.clusterID != 0 || !m.cfg.ClusterIDGuard || m.state != StateOK || m.assigned < SlotCount || !m.self.votingPrimary() {
+	if m.clusterID != 0 || !m.cfg.ClusterIDGuard || m.state != StateOK || m.assigned < SlotCount || !m.self.servesSlots() {
 		return
 	}
 	wait := Millis(lateNameTimeouts)
@@ -63,7 +63,7 @@ func (m *Machine) commonID() uint64 {
 	for _, n := range m.nodes {
 		switch {
 		case n.isFail() || n.clusterID == 0:
-		case n.votingPrimary():
+		case n.servesSlots():
 			voters[n.clusterID]++
 		case n != m.self:
 			others[n.clusterID]++

@@ -17,6 +17,8 @@ func (m *Machine) tick() {
 		m.pingVoters()
 	}
 	m.tickClusterID()
+	m.tickWatch()
+	m.tickVoters()
 	m.tickRecovery()
 	m.tickSafe()
 	m.flatten()

@@ -20,7 +20,8 @@ type election struct {
 	authFirst  uint64 // epoch of the first election about this failure; 0 = there was none
 	authLost   int    // elections about this failure that expired
 	slowVotes  bool   // a vote for one of them arrived too late
-	voters     map[*node]struct{}
+	votedBy    map[*node]struct{}
+	ownVote    bool // self is a listed voter, and has kept its vote in authEpoch for itself
 	votes      int
 	stalled    string // why no failover happens, for the log
 	stalledLog Millis
@@ -101,6 +102,10 @@ func (m *Machine) failoverStep() {
 			return
 		}
 	}
+	if !manual && !m.authSent && m.listed() && m.since(p.voted) < timeout {
+		m.stall("this node has voted for another replica")
+		return
+	}
 	if age > retry {
 		if m.authSent && m.authTime != 0 {
 			m.stall("election expired")
@@ -127,7 +132,12 @@ func (m *Machine) failoverStep() {
 		m.askForVotes(manual)
 		return
 	}
-	if m.votes < max(m.quorum(), m.authQuorum) {
+	needed := max(m.quorum(), m.authQuorum)
+	if m.votes == needed-1 && m.ownVoteCounts() {
+		m.votes++
+		m.noteVoteIn(p, m.authEpoch)
+	}
+	if m.votes < needed {
 		m.askAgain()
 		m.stall("waiting for votes")
 		return
@@ -138,7 +148,9 @@ func (m *Machine) failoverStep() {
 	}
 	term := m.authEpoch
 	m.promote()
-	m.holdVotes()
+	if !m.listed() {
+		m.holdVotes()
+	}
 	m.former = p
 	m.beginTerm(term)
 }
@@ -146,7 +158,7 @@ func (m *Machine) failoverStep() {
 // whyElected returns, for the log, why self is about to succeed its primary.
 func (m *Machine) whyElected() string {
 	p := m.self.primary
-	why := fmt.Sprintf("%d of %d votes", m.votes, m.size)
+	why := fmt.Sprintf("%d of %d votes", m.votes, m.voterCount())
 	if m.mfEnd != 0 {
 		why = "on request, " + why
 	} else if p.pongRecv != 0 {
@@ -167,7 +179,7 @@ func (m *Machine) whyElected() string {
 // schedule sets the time of a new election.
 func (m *Machine) schedule(manual bool) {
 	now := m.now.Mono
-	clear(m.voters)
+	clear(m.votedBy)
 	m.votes = 0
 	m.authSent, m.authQuorum = false, 0
 	m.authFrom, m.authWait = now, m.cfg.ElectionDelay
@@ -197,7 +209,7 @@ func (m *Machine) followRanks() {
 	if slow {
 		wait = max(wait, m.cfg.ElectionDelay+Millis(rank)*slowRankDelay)
 	}
-	if m.local.ReplOffset == 0 {
+	if m.newcomer() {
 		wait += newcomerDelay
 	}
 	if m.foremost() {
@@ -210,7 +222,7 @@ func (m *Machine) followRanks() {
 // for: all siblings know that the primary has failed, and have sent their last offset along
 // with that.
 func (m *Machine) foremost() bool {
-	if !m.cfg.EarlyElection || m.mfEnd != 0 || m.authRank != 0 || m.authPRank != 0 || m.local.ReplOffset == 0 {
+	if !m.cfg.EarlyElection || m.mfEnd != 0 || m.authRank != 0 || m.authPRank != 0 || m.newcomer() {
 		return false
 	}
 	for _, r := range m.self.primary.replicas {
@@ -220,7 +232,7 @@ func (m *Machine) foremost() bool {
 	}
 	// Voters have one vote for each epoch, so shards that fail together take turns.
 	return !slices.ContainsFunc(m.nodes, func(n *node) bool {
-		return n.isPFail() && n.votingPrimary() && len(n.replicas) > 0 && n.shard.Less(m.self.shard)
+		return n.isPFail() && n.servesSlots() && len(n.replicas) > 0 && n.shard.Less(m.self.shard)
 	})
 }
 
@@ -248,7 +260,7 @@ func (m *Machine) failedPrimaryRank() int {
 	limit := m.cfg.NodeTimeout * Millis(m.cfg.ReplicaValidityFactor)
 	rank := 0
 	for _, n := range m.nodes {
-		if n.isFail() && n.votingPrimary() && len(n.replicas) > 0 && n.shard.Less(m.self.shard) &&
+		if n.isFail() && n.servesSlots() && len(n.replicas) > 0 && n.shard.Less(m.self.shard) &&
 			(limit == 0 || m.since(n.failTime) <= limit) {
 			rank++
 		}
@@ -264,6 +276,7 @@ func (m *Machine) askForVotes(manual bool) {
 	m.currentEpoch++
 	m.authEpoch, m.authAgain = m.currentEpoch, 0
 	m.authFirst = cmp.Or(m.authFirst, m.authEpoch)
+	m.reserveOwnVote()
 	m.viewChanged = true
 	msg := m.header(TypeAuthRequest)
 	started := Event{Level: LevelInfo, What: "election started", Epoch: m.authEpoch, Slot: -1}
@@ -297,7 +310,7 @@ func (m *Machine) askAgain() {
 	m.authAgain = 0
 	msg := m.header(TypeAuthRequest)
 	for _, n := range m.nodes {
-		if _, voted := m.voters[n]; !voted && n.votingPrimary() && n != m.self.primary {
+		if _, voted := m.votedBy[n]; !voted && m.isVoter(n) && n != m.self.primary {
 			m.send(n.out, msg)
 		}
 	}
@@ -331,7 +344,7 @@ func (m *Machine) vote(r *node, msg *Message) {
 		}
 		m.eventX(e, r)
 	}
-	if !m.self.votingPrimary() || m.seatLeaves(r.shard) || m.seatDoubted() && r.primary != m.self {
+	if !m.mayVote() || !m.sameVoters(msg) || m.seatLeaves(r.shard) || m.seatDoubted() && r.primary != m.self {
 		return
 	}
 	if !msg.ReplicaOf.IsZero() && (r.primary == nil || r.primary.id != msg.ReplicaOf) && m.takeRole(r, msg) {
@@ -396,13 +409,13 @@ func (m *Machine) countVote(sender *node, msg *Message) {
 	if m.authFirst != 0 && msg.CurrentEpoch >= m.authFirst && (msg.CurrentEpoch < m.authEpoch || !m.authSent) && m.authLost > 0 {
 		m.slowVotes = true
 	}
-	if !m.authSent || m.authTime == 0 || !sender.votingPrimary() || msg.CurrentEpoch < m.authEpoch {
+	if !m.authSent || m.authTime == 0 || !m.isVoter(sender) || !m.sameVoters(msg) || msg.CurrentEpoch < m.authEpoch {
 		return
 	}
-	if _, counted := m.voters[sender]; counted && m.cfg.VoteOnceGuard {
+	if _, counted := m.votedBy[sender]; counted && m.cfg.VoteOnceGuard {
 		return
 	}
-	m.voters[sender] = struct{}{}
+	m.votedBy[sender] = struct{}{}
 	m.votes++
 	m.todo |= todoFailover
 }

@@ -54,7 +54,7 @@ func (m *Machine) expireReports(n *node) {
 	}
 	n.votesLost, n.oldestReport = m.votesLost, m.now.Mono
 	n.reports = slices.DeleteFunc(n.reports, func(r report) bool {
-		if m.since(r.at) > limit || !r.from.votingPrimary() {
+		if m.since(r.at) > limit || !m.isVoter(r.from) {
 			return true
 		}
 		n.oldestReport = min(n.oldestReport, r.at)
@@ -76,9 +76,6 @@ func (m *Machine) countVoters() {
 	}
 }
 
-// quorum returns the number of voting primaries that make a majority.
-func (m *Machine) quorum() int { return m.size/2 + 1 }
-
 // markFailIfAgreed turns suspicion into FAIL when a majority shares it.
 func (m *Machine) markFailIfAgreed(n *node) {
 	if !n.isPFail() || n.isFail() {
@@ -86,13 +83,13 @@ func (m *Machine) markFailIfAgreed(n *node) {
 	}
 	// A node that has just joined has no vote and does not know the owners of all slots. It
 	// would take a few nodes for the majority, and its FAIL would bind everyone.
-	if !m.self.votingPrimary() && m.assigned < SlotCount {
+	if !m.isVoter(m.self) && m.assigned < SlotCount {
 		return
 	}
 	m.countVoters() // this step may have brought some
 	m.expireReports(n)
 	votes := len(n.reports)
-	if m.self.votingPrimary() {
+	if m.isVoter(m.self) {
 		votes++
 	}
 	if votes < m.quorum() {
@@ -140,7 +137,7 @@ func (m *Machine) recvFail(sender *node, msg *Message) {
 // clearFail clears FAIL on a node that answered, unless one of its replicas may still take
 // its slots.
 func (m *Machine) clearFail(n *node) {
-	if n.votingPrimary() && m.since(n.failTime) <= failUndoTimeouts*m.cfg.NodeTimeout {
+	if n.servesSlots() && m.since(n.failTime) <= failUndoTimeouts*m.cfg.NodeTimeout {
 		return
 	}
 	n.flags &^= FlagFail

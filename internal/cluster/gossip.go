@@ -148,7 +148,7 @@ func (m *Machine) takeGossip(sender *node, msg *Message) {
 func (m *Machine) heardOf(n, sender *node, g *GossipEntry) {
 	failing := g.Flags.Any(FlagFail | FlagPFail)
 	switch {
-	case failing && sender.votingPrimary() && !sender.inHandshake():
+	case failing && m.isVoter(sender) && !sender.inHandshake():
 		if n.addReport(sender, m.now.Mono) {
 			m.eventX(Event{Level: LevelDebug, What: "failure reported", Other: sender.id, Slot: -1}, n)
 		}

@@ -109,12 +109,12 @@ func (t records) of(shard *NodeID) record {
 	return record{}
 }
 
-func (m *Machine) setRecord(shard NodeID, r record) {
-	i, found := m.records.find(&shard)
+func (t *records) set(shard NodeID, r record) {
+	i, found := t.find(&shard)
 	if !found {
-		m.records = slices.Insert(m.records, i, ConfShard{})
+		*t = slices.Insert(*t, i, ConfShard{})
 	}
-	m.records[i] = ConfShard{shard, r.vote, r.set}
+	(*t)[i] = ConfShard{shard, r.vote, r.set}
 }
 
 // ownSet returns the newest set of self's shard that is known here, nil if there is none.
@@ -305,7 +305,7 @@ func (m *Machine) findStrangers() {
 	var who *node
 	unknown := false
 	for _, n := range m.nodes {
-		if n == m.self || !n.votingPrimary() || n.isFail() {
+		if n == m.self || !m.isVoter(n) || n.isFail() {
 			continue
 		}
 		unknown = unknown || n.safeHeard == 0
@@ -335,7 +335,7 @@ const strangerTime Millis = 2000
 func (m *Machine) keep(set *InSync) {
 	r := m.records.of(&set.Shard)
 	r.set = set
-	m.setRecord(set.Shard, r)
+	m.records.set(set.Shard, r)
 	m.save(true)
 	m.claimNow = m.claimNow || set.Leader == m.self.id
 }
@@ -344,7 +344,7 @@ func (m *Machine) keep(set *InSync) {
 func (m *Machine) bornSafe(boot *NodesConf) {
 	if boot != nil {
 		for _, c := range boot.Shards {
-			m.setRecord(c.Shard, record{c.Set, c.Vote})
+			m.records.set(c.Shard, record{c.Set, c.Vote})
 		}
 		m.life, m.lifeOffset = boot.Life, boot.LifeOffset // there only if the data is complete
 		m.seated = boot.Seated != 0

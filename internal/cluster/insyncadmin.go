@@ -41,6 +41,7 @@ func (m *Machine) takeOverBest() (reply AdminReply, done bool, err error) {
 	if p != nil {
 		return reply, false, nil
 	}
+	m.forceVotersIfLost()
 	m.setOwnEpoch(m.topEpoch() + 1)
 	m.todo |= todoPong
 	m.seize()
@@ -142,7 +143,7 @@ func (m *Machine) needed(n *node) bool {
 // successorOf returns the node that has taken n's place in its shard, nil if there is none.
 func (m *Machine) successorOf(n *node) *node {
 	for _, o := range m.nodes {
-		if o.shard == n.shard && o.votingPrimary() && o.configEpoch > n.configEpoch {
+		if o.shard == n.shard && o.servesSlots() && o.configEpoch > n.configEpoch {
 			return o
 		}
 	}

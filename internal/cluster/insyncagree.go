@@ -75,7 +75,7 @@ func (m *Machine) rumour(s *node, slot int) bool {
 // one, and its own shard.
 func (m *Machine) seatLeaves(asks NodeID) bool {
 	moves := m.moves()
-	if len(moves) == 0 || asks == m.self.shard || !m.self.votingPrimary() || !m.notGiven(m.self.slots).Empty() {
+	if len(moves) == 0 || m.listed() || asks == m.self.shard || !m.self.servesSlots() || !m.notGiven(m.self.slots).Empty() {
 		return false
 	}
 	return !slices.ContainsFunc(moves, func(h SlotMove) bool { return h.Stage == MoveGiven && h.Other == asks })
@@ -85,7 +85,7 @@ func (m *Machine) seatLeaves(asks NodeID) bool {
 // must not have both their votes in it.
 func (m *Machine) seatDoubted() bool {
 	l := &m.lead
-	return m.cfg.SafeWrites && m.self.votingPrimary() && (l.released || l.doubted != 0 && l.until < l.doubted+m.leaseTime())
+	return m.cfg.SafeWrites && !m.listed() && m.self.servesSlots() && (l.released || l.doubted != 0 && l.until < l.doubted+m.leaseTime())
 }
 
 // abstain answers a leader without a word for or against it, so that it does not take self for a node

@@ -46,9 +46,9 @@ const manyVoters = 16
 // tellPeriod returns after how long a set is told again.
 func (m *Machine) tellPeriod() Millis {
 	switch {
-	case m.size > manyVoters && m.lead.next == nil:
+	case m.voterCount() > manyVoters && m.lead.next == nil:
 		return max(m.cfg.NodeTimeout/4, TickPeriod)
-	case m.size <= manyVoters && m.lead.next != nil:
+	case m.voterCount() <= manyVoters && m.lead.next != nil:
 		return 0
 	}
 	return max(m.cfg.NodeTimeout/8, TickPeriod)
@@ -59,11 +59,11 @@ func (m *Machine) tellPeriod() Millis {
 func (m *Machine) ruledOut(id NodeID) bool {
 	without := 0
 	for v, set := range m.word {
-		if n := m.byID.get(&v); n != nil && n.votingPrimary() && !set.has(id) {
+		if n := m.byID.get(&v); n != nil && m.isVoter(n) && !set.has(id) {
 			without++
 		}
 	}
-	return m.size-without < m.quorum()
+	return m.voterCount()-without < m.quorum()
 }
 
 // tickSafe keeps a primary's term, set and lease.
@@ -94,6 +94,10 @@ func (m *Machine) tickSafe() {
 		}
 	case (m.now.Mono > l.until || l.set == nil) && m.since(l.since) > m.cfg.NodeTimeout/2 && m.reachesMajority():
 		m.event(LevelInfo, "the voters do not confirm this primary's term, asking for another", nil)
+		m.resign()
+		m.askToLead()
+	case m.listed() && l.rival > l.term && m.since(l.doubted) > m.cfg.NodeTimeout && m.reachesMajority():
+		// A voter that took part in a lost election confirms this term no more, and few can be spared.
 		m.resign()
 		m.askToLead()
 	default:
@@ -145,7 +149,7 @@ func (m *Machine) beginTerm(term uint64) {
 // leadWith proposes the first set of a term. seized says that nobody has voted.
 func (m *Machine) leadWith(term uint64, members []Member, seized bool) {
 	old := m.ownSet()
-	voter := seized || old == nil || (old.Settled || m.seated) && old.Leader == m.self.id
+	voter := seized || old == nil || (old.Settled || m.seated) && old.Leader == m.self.id || m.voters.Set.Version != 0 && m.shardFollows()
 	m.seated = voter
 	m.lead = lead{term: term, voter: voter, since: m.now.Mono, recorded: map[*node]struct{}{}, taken: map[MoveID]struct{}{}}
 	for _, n := range m.nodes {
@@ -158,6 +162,14 @@ func (m *Machine) leadWith(term uint64, members []Member, seized bool) {
 	m.offer(first.with(members, seized))
 	m.eventX(Event{Level: LevelInfo, What: "leads its shard", Epoch: term, Slot: -1}, nil)
 	m.tellSet()
+}
+
+// shardFollows reports whether all other nodes of self's shard have said that they follow self. No
+// former primary can then hold self's seat, which matters when a voter list has ended in mid-election.
+func (m *Machine) shardFollows() bool {
+	return !slices.ContainsFunc(m.nodes, func(n *node) bool {
+		return n != m.self && n.shard == m.self.shard && (n.primary != m.self || !n.spoke)
+	})
 }
 
 // offer makes a set the proposed one. Self is the first to record it, but with those who are to leave
@@ -247,7 +259,7 @@ func (m *Machine) setMessage(set *InSync) *Message {
 func (m *Machine) sendSet(set *InSync) {
 	msg := m.setMessage(set)
 	for _, n := range m.nodes {
-		if n != m.self && !n.inHandshake() && (n.votingPrimary() || n.primary == m.self || n == m.former || n.isPrimary() && n.shard == m.self.shard) {
+		if n != m.self && !n.inHandshake() && (m.isVoter(n) || n.primary == m.self || n == m.former || n.isPrimary() && n.shard == m.self.shard) {
 			m.askSafe(n, msg)
 		}
 	}
@@ -263,11 +275,11 @@ func (m *Machine) countRecorded() {
 	l := &m.lead
 	if l.next != nil {
 		n := 0
-		if (l.voter || l.set != nil) && m.self.votingPrimary() {
+		if (l.voter || l.set != nil || m.listed()) && m.confirmsSelf() {
 			n = 1 // self
 		}
 		for v := range l.recorded {
-			if !v.gone && v.votingPrimary() || v == m.former {
+			if !v.gone && m.isVoter(v) || v == m.former && !m.listed() {
 				n++
 			}
 		}
@@ -293,15 +305,20 @@ func (m *Machine) countRecorded() {
 	}
 }
 
+// confirmsSelf reports whether the leader counts as one of the voters that confirm its sets.
+func (m *Machine) confirmsSelf() bool {
+	return m.mayVote() && (m.voters.Set.Version == 0 || m.records.of(&m.self.shard).vote <= m.lead.term || m.voterCount() < minVoters)
+}
+
 // renewLease lets the lease begin when the last set that a majority has answered was sent.
 func (m *Machine) renewLease() {
 	l := &m.lead
 	at, began := make([]Millis, 0, 64), max(l.until-m.leaseTime(), 0)
-	if m.self.votingPrimary() {
+	if m.confirmsSelf() {
 		at = append(at, m.now.Mono) // self does not vote about its own shard
 	}
 	for _, v := range m.nodes {
-		if v.echo > began && v.votingPrimary() {
+		if v.echo > began && m.isVoter(v) {
 			at = append(at, v.echo)
 		}
 	}
@@ -336,6 +353,9 @@ func (m *Machine) askToLead() {
 	if m.since(l.askedAt) < timeout+Millis(m.intn(int(timeout)/2+1)) || !m.reachesMajority() {
 		return
 	}
+	if set := m.ownSet(); m.listed() && set != nil && set.Leader != m.self.id && m.leases[set.Shard] > m.now.Mono {
+		return // as a voter, self has promised that lease to another leader
+	}
 	m.currentEpoch++
 	l.askedAt, l.asked = m.now.Mono, m.currentEpoch
 	l.asks++
@@ -346,7 +366,7 @@ func (m *Machine) askToLead() {
 	m.save(true)
 	msg := m.safeMessage(safeAsk, binary.BigEndian.AppendUint64(nil, l.asked))
 	for _, n := range m.nodes {
-		if n != m.self && n.votingPrimary() {
+		if n != m.self && m.isVoter(n) {
 			m.askSafe(n, msg)
 		}
 	}
@@ -355,7 +375,7 @@ func (m *Machine) askToLead() {
 
 // askSafe sends a message that a voter answers if it takes part in safe writes.
 func (m *Machine) askSafe(n *node, msg *Message) {
-	if n.out == nil || !n.out.ponged || !n.votingPrimary() {
+	if n.out == nil || !n.out.ponged || !m.isVoter(n) {
 		n.safeAsked = 0
 	} else if n.safeAsked <= n.safeHeard {
 		n.safeAsked = m.now.Mono
@@ -366,11 +386,11 @@ func (m *Machine) askSafe(n *node, msg *Message) {
 func (m *Machine) countGrants() {
 	l := &m.lead
 	n := 0
-	if m.self.votingPrimary() {
+	if m.mayVote() {
 		n = 1
 	}
 	for v := range l.grants {
-		if !v.gone && v.votingPrimary() {
+		if !v.gone && m.isVoter(v) {
 			n++
 		}
 	}
@@ -438,7 +458,7 @@ func (m *Machine) takeLeadBack() bool {
 // it does not know better, and says yes.
 func (m *Machine) holdsLead() bool {
 	l := &m.lead
-	return !m.cfg.SafeWrites || !m.self.votingPrimary() || m.leads() && !l.released && (m.now.Mono < l.until || m.mixed)
+	return !m.cfg.SafeWrites || !m.self.servesSlots() || m.leads() && !l.released && (m.now.Mono < l.until || m.mixed)
 }
 
 // leadsOver reports whether a claim by s, a node of self's own shard, cannot have been won.
@@ -465,7 +485,7 @@ func (m *Machine) hearRecorded(sender *node, term, number, request uint64) {
 // hearRefused takes a voter's word that it knows better.
 func (m *Machine) hearRefused(sender *node, vote uint64, known *InSync) {
 	l := &m.lead
-	if !sender.votingPrimary() {
+	if !m.isVoter(sender) {
 		return
 	}
 	if known != nil && known.Shard == m.self.shard && !m.complete() && !m.willRecord(record{known, vote}) {
@@ -526,7 +546,7 @@ func (m *Machine) hearDenied(sender *node, known *InSync) {
 		return
 	}
 	l.denied[sender] = struct{}{}
-	if m.size-len(l.denied) < m.quorum() {
+	if m.voterCount()-len(l.denied) < m.quorum() {
 		m.event(LevelInfo, "the voters know a later in-sync set of this shard", sender)
 		m.keep(known)
 		m.viewChanged = true

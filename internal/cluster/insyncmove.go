@@ -177,7 +177,7 @@ func (m *Machine) givenTo(slot int, s *node) bool {
 // leadsShard reports whether self has a shard to lead: it has slots, or is about to get some.
 func (m *Machine) leadsShard() bool {
 	s := m.self
-	return s.votingPrimary() || s.isPrimary() && (m.wanted != 0 && m.since(m.wanted) < wantTime || m.cfg.SafeWrites && !m.idle())
+	return s.servesSlots() || s.isPrimary() && (m.wanted != 0 && m.since(m.wanted) < wantTime || m.cfg.SafeWrites && !m.idle())
 }
 
 const wantTime Millis = 10000
@@ -199,7 +199,7 @@ func (m *Machine) confirmed() bool {
 // is, nil if there is none. Those that have not are asked.
 func (m *Machine) unable(set *InSync) (who *node) {
 	for _, n := range m.nodes {
-		if n == m.self || n.inHandshake() || n.is(FlagFail|FlagPFail) || n.knowsMoves || !n.votingPrimary() && !set.has(n.id) {
+		if n == m.self || n.inHandshake() || n.is(FlagFail|FlagPFail) || n.knowsMoves || !m.isVoter(n) && !set.has(n.id) {
 			continue
 		}
 		who = n

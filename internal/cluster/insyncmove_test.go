@@ -149,7 +149,7 @@ func TestStrayKeysGo(t *testing.T) {
 func TestMemberAfterAVainVote(t *testing.T) {
 	w := safeCluster(t)
 	r := w.peers[3].m
-	r.setRecord(r.self.shard, record{set: r.ownSet().with([]Member{{w.id(0), w.peers[0].m.life}}, true), vote: r.currentEpoch + 1})
+	r.records.set(r.self.shard, record{set: r.ownSet().with([]Member{{w.id(0), w.peers[0].m.life}}, true), vote: r.currentEpoch + 1})
 	r.ownSet().Number = 1
 	w.until(5000, "the replica knows that it is a member", r.complete)
 	w.crash(0)

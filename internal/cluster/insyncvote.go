@@ -31,7 +31,7 @@ func (m *Machine) refuseVote(r, p *node) string {
 		return "its shard's in-sync set is not known yet"
 	case set != nil && !set.has(r.id):
 		return "it is not in its shard's in-sync set"
-	case p == m.self && r != p && m.holdsLead():
+	case p == m.self && r != p && m.holdsLead(), m.leadsInPlaceOf(p) && m.holdsLead():
 		return "this node leads that shard"
 	case set == nil && m.leases[p.shard] > m.now.Mono && r != p,
 		set != nil && m.leases[p.shard] > m.now.Mono && m.freed[p.shard] != set.Term && set.Leader != r.id:
@@ -40,16 +40,23 @@ func (m *Machine) refuseVote(r, p *node) string {
 	return ""
 }
 
-// noteVote notes a vote about p's shard.
-func (m *Machine) noteVote(p *node) {
+// leadsInPlaceOf reports whether self is a listed voter that has succeeded p.
+func (m *Machine) leadsInPlaceOf(p *node) bool {
+	return m.listed() && p != m.self && p.shard == m.self.shard && m.lead.term != 0
+}
+
+// noteVote notes a vote about p's shard in the current epoch.
+func (m *Machine) noteVote(p *node) { m.noteVoteIn(p, m.currentEpoch) }
+
+func (m *Machine) noteVoteIn(p *node, epoch uint64) {
 	if !m.cfg.SafeWrites {
 		return
 	}
 	r := m.records.of(&p.shard)
-	r.vote = m.currentEpoch
-	m.setRecord(p.shard, r)
+	r.vote = max(r.vote, epoch)
+	m.records.set(p.shard, r)
 	delete(m.leases, p.shard)
-	if p == m.self && m.lead.asked != m.currentEpoch {
+	if p == m.self && m.lead.asked != epoch || m.leadsInPlaceOf(p) {
 		m.resign() // also from what it asked for earlier
 	}
 }
@@ -80,10 +87,21 @@ func (m *Machine) tellRelease() {
 	}
 	msg := m.safeMessage(safeRelease, binary.BigEndian.AppendUint64(bytes.Clone(set.Shard[:]), set.Term))
 	for _, n := range m.nodes {
-		if n.votingPrimary() {
+		if m.isVoter(n) {
 			m.send(n.out, msg)
 		}
 	}
+	if m.listed() {
+		m.release(set.Shard, set.Term)
+	}
+}
+
+// release notes that the leader of a term has given up its lease.
+func (m *Machine) release(shard NodeID, term uint64) {
+	if m.freed == nil {
+		m.freed = map[NodeID]uint64{}
+	}
+	m.freed[shard] = term
 }
 
 // speak gives up an election that was not won, so that self may confirm to its primary again.
@@ -93,12 +111,12 @@ func (m *Machine) speak() {
 	}
 	m.silent, m.out.Silence = false, -1
 	m.authTime, m.authSent = 0, false // votes that are still on their way do not count
-	clear(m.voters)
+	clear(m.votedBy)
 	m.votes = 0
 }
 
 // hearSet records a set that a leader tells, if it may follow what is known, and answers.
-func (m *Machine) hearSet(sender *node, set *InSync, request []byte) {
+func (m *Machine) hearSet(sender *node, set *InSync, request []byte, sameVoters bool) {
 	length := Millis(binary.BigEndian.Uint64(request) >> leaseShift)
 	if sender == m.self.primary && m.oldPrimary != (length == 0) {
 		m.oldPrimary, m.viewChanged = length == 0, true
@@ -106,7 +124,7 @@ func (m *Machine) hearSet(sender *node, set *InSync, request []byte) {
 	if sender.isPrimary() {
 		m.takeShard(sender, set.Shard) // it may not have told yet
 	}
-	if m.seatLeaves(set.Shard) || m.seatDoubted() && set.Shard != m.self.shard {
+	if !sameVoters || m.abstaining() || m.seatLeaves(set.Shard) || m.seatDoubted() && set.Shard != m.self.shard {
 		m.abstain(sender)
 		return
 	}
@@ -114,7 +132,7 @@ func (m *Machine) hearSet(sender *node, set *InSync, request []byte) {
 	known := r.set
 	same := set.is(known)
 	if !same && !r.follows(set) || r.vote > set.Term {
-		if m.self.votingPrimary() {
+		if m.isVoter(m.self) {
 			if set.widens(known) {
 				// It does not count, but its members may be elected: they have all of its term. The vote
 				// may have gone to a process of the leader that was dead by then.
@@ -133,7 +151,7 @@ func (m *Machine) hearSet(sender *node, set *InSync, request []byte) {
 			m.resign() // or it would outbid its successor's claim until the lease is over
 		}
 	}
-	if !m.self.votingPrimary() && (set.Settled || m.self.shard != set.Shard) {
+	if !m.isVoter(m.self) && (set.Settled || m.listed() || m.self.shard != set.Shard) {
 		return // only a former primary has to answer, to its successor's first set
 	}
 	if m.local.Unsaved {
@@ -184,7 +202,7 @@ func (r *record) follows(set *InSync) bool {
 // led the shard since, or has found that none of the members has the data any more.
 func (m *Machine) hearOutdated(p *node, set *InSync) {
 	known := m.records.of(&p.shard).set
-	if set.is(known) && !known.has(p.id) && p.votingPrimary() && m.leases[p.shard] <= m.now.Mono {
+	if set.is(known) && !known.has(p.id) && p.servesSlots() && m.leases[p.shard] <= m.now.Mono {
 		wider := *known
 		wider.Members = append(slices.Clone(known.Members), Member{ID: p.id})
 		m.keep(&wider)
@@ -196,34 +214,31 @@ func (m *Machine) tellRecords(to *node) {
 	if !m.cfg.SafeWrites {
 		return
 	}
-	var b []byte
-	for _, c := range m.savedRecords(nil) {
-		rest := c.Shard[:]
-		if c.Set != nil {
-			rest = appendInSync(nil, c.Set)
-		}
-		b = binary.BigEndian.AppendUint64(b, c.Vote)
-		b = append(binary.BigEndian.AppendUint16(b, uint16(len(rest))), rest...)
-	}
+	b := appendRecords(nil, m.savedRecords(nil))
 	m.send(to.out, m.safeMessage(safeKnown, binary.BigEndian.AppendUint64(b, uint64(m.longestLease))))
+}
+
+// learnOwnRecord takes a listed voter's record of self's shard, which comes with its vote. The first
+// set of self's term must have no member that the voters have seen leave.
+func (m *Machine) learnOwnRecord(b []byte) {
+	list, _ := parseRecords(b)
+	for _, c := range list {
+		if c.Shard == m.self.shard && m.self.isReplica() && c.Set != nil && c.Set.after(m.ownSet()) {
+			m.keep(newerSet(m.ownSet(), c.Set))
+		}
+	}
 }
 
 // learnRecords takes what a voter has recorded, where it is newer.
 func (m *Machine) learnRecords(b []byte) {
-	for len(b) >= 10 {
-		vote, n := binary.BigEndian.Uint64(b), int(binary.BigEndian.Uint16(b[8:]))
-		if b = b[10:]; len(b) < n || n < IDLen {
-			return
+	list, b := parseRecords(b)
+	for _, c := range list {
+		r := m.records.of(&c.Shard)
+		if c.Set != nil && c.Set.after(r.set) {
+			r.set = c.Set
 		}
-		shard := NodeID(b)
-		set, _ := parseInSync(b[:n])
-		b = b[n:]
-		r := m.records.of(&shard)
-		if set != nil && set.after(r.set) {
-			r.set = set
-		}
-		r.vote = max(r.vote, vote)
-		m.setRecord(shard, r)
+		r.vote = max(r.vote, c.Vote)
+		m.records.set(c.Shard, r)
 	}
 	if len(b) == 8 { // older releases send no lease
 		m.longestLease, m.longestLeaseAt = max(m.longestLease, Millis(min(binary.BigEndian.Uint64(b), MaxLease))), m.now.Mono
@@ -251,11 +266,11 @@ func (m *Machine) tellLater(p *node) {
 
 // grantLead votes for a primary that asks to lead its own shard.
 func (m *Machine) grantLead(p *node, msg *Message, epoch uint64) {
-	if m.seatLeaves(p.shard) || m.local.Unsaved {
+	if !m.sameVoters(msg) || m.abstaining() || m.seatLeaves(p.shard) || m.local.Unsaved {
 		m.abstain(p)
 		return
 	}
-	if !m.self.votingPrimary() || !p.isPrimary() || epoch != msg.CurrentEpoch || epoch < m.currentEpoch || m.lastVoteEpoch >= epoch {
+	if !m.isVoter(m.self) || !p.isPrimary() || epoch != msg.CurrentEpoch || epoch < m.currentEpoch || m.lastVoteEpoch >= epoch {
 		return
 	}
 	if why := m.refuseVote(p, p); why != "" {
@@ -268,7 +283,7 @@ func (m *Machine) grantLead(p *node, msg *Message, epoch uint64) {
 	m.noteVote(p)
 	m.viewChanged = true
 	m.save(true)
-	if !p.votingPrimary() { // it is about to become one
+	if !p.servesSlots() && !m.listed() { // it is about to become one
 		m.tellRecords(p)
 	}
 	m.send(p.out, m.safeMessage(safeGrant, binary.BigEndian.AppendUint64(nil, epoch)))

@@ -57,7 +57,7 @@ func TestLastWordsOfADeadPrimary(t *testing.T) {
 	w.crash(0)
 	for _, voter := range w.peers[1:3] {
 		voter.m.currentEpoch++
-		voter.m.setRecord(alone.Shard, record{alone, voter.m.currentEpoch})
+		voter.m.records.set(alone.Shard, record{alone, voter.m.currentEpoch})
 	}
 	w.restart(0)
 	w.until(20000, "the replica leads", func() bool { return w.peers[3].m.self.isPrimary() && w.peers[3].m.confirmed() })

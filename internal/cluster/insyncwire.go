@@ -49,11 +49,11 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 	case safePropose:
 		if len(b) >= 8 {
 			if set, ok := parseInSync(b[8:]); ok && set.Leader == sender.id {
-				m.hearSet(sender, set, b[:8])
+				m.hearSet(sender, set, b[:8], m.sameVoters(msg))
 			}
 		}
 	case safeRecorded:
-		if len(b) == 64 {
+		if len(b) == 64 && m.sameVoters(msg) {
 			m.hearRecorded(sender, binary.BigEndian.Uint64(b[40:]), binary.BigEndian.Uint64(b[48:]), binary.BigEndian.Uint64(b[56:]))
 		}
 	case safeRefused:
@@ -70,7 +70,7 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 			m.grantLead(sender, msg, binary.BigEndian.Uint64(b))
 		}
 	case safeGrant:
-		if l := &m.lead; len(b) == 8 && l.asked == binary.BigEndian.Uint64(b) && l.term == 0 && sender.votingPrimary() {
+		if l := &m.lead; len(b) == 8 && l.asked == binary.BigEndian.Uint64(b) && l.term == 0 && m.isVoter(sender) && m.sameVoters(msg) {
 			l.grants[sender] = struct{}{}
 			m.countGrants()
 		}
@@ -94,13 +94,12 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 		}
 	case safeRelease:
 		if len(b) == IDLen+8 && sender.isReplica() {
-			if m.freed == nil {
-				m.freed = map[NodeID]uint64{}
-			}
-			m.freed[NodeID(b)] = binary.BigEndian.Uint64(b[IDLen:])
+			m.release(NodeID(b), binary.BigEndian.Uint64(b[IDLen:]))
 		}
 	case safeKnown:
-		if !m.self.votingPrimary() || m.former != nil { // a voter knows what it has recorded itself
+		if m.listed() {
+			m.learnOwnRecord(b)
+		} else if !m.self.servesSlots() || m.former != nil { // a voter knows what it has recorded itself
 			m.learnRecords(b)
 		}
 	case safeAble:
@@ -150,6 +149,7 @@ func (m *Machine) recvSafe(sender *node, msg *Message) {
 		m.hearMixed(sender)
 	case safeSeize:
 		if len(b) >= timeLen && m.self.primary != nil && sender.sharesShard(m.self) && m.since(parseTime(b)) <= handOverTime {
+			m.forceVotersIfLost()
 			m.startManual(FailoverTakeover)
 		}
 	case safeLost:
@@ -165,6 +165,34 @@ func (m *Machine) safeMessage(kind uint8, payload []byte) *Message {
 	msg := m.header(TypeModule)
 	msg.Module = &Module{ID: safeModule, Kind: kind, Payload: payload}
 	return msg
+}
+
+// The records of a voter in a message, for each shard:
+//
+//	epoch of the last vote u64 | length u16 | the set, or only the shard's ID
+func appendRecords(b []byte, list []ConfShard) []byte {
+	for _, c := range list {
+		rest := c.Shard[:]
+		if c.Set != nil {
+			rest = appendInSync(nil, c.Set)
+		}
+		b = binary.BigEndian.AppendUint64(b, c.Vote)
+		b = append(binary.BigEndian.AppendUint16(b, uint16(len(rest))), rest...)
+	}
+	return b
+}
+
+// parseRecords reads records for as long as there are any.
+func parseRecords(b []byte) (list []ConfShard, rest []byte) {
+	for len(b) >= 10 {
+		vote, n := binary.BigEndian.Uint64(b), int(binary.BigEndian.Uint16(b[8:]))
+		if len(b) < 10+n || n < IDLen || !NodeID(b[10:]).Valid() {
+			break
+		}
+		set, _ := parseInSync(b[10 : 10+n])
+		list, b = append(list, ConfShard{NodeID(b[10:]), vote, set}), b[10+n:]
+	}
+	return list, b
 }
 
 // An in-sync set in a message:

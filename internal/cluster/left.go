@@ -60,7 +60,7 @@ func (m *Machine) freeLeftSlots(s *node) {
 func (m *Machine) countLeftSeats() {
 	m.leftSeats = 0
 	for _, n := range m.nodes {
-		if m.cfg.SafeWrites && n.slotCount > 0 && n.isReplica() && n.primary != nil && n.primary.votingPrimary() && m.leftSlots(n, n.primary) {
+		if m.cfg.SafeWrites && n.slotCount > 0 && n.isReplica() && n.primary != nil && n.primary.servesSlots() && m.leftSlots(n, n.primary) {
 			m.leftSeats++
 		}
 	}

@@ -30,6 +30,8 @@ type Machine struct {
 	manualFailover // that self takes part in, on either side (manual.go)
 	proof          // that self may serve after a start or a pause (stale.go)
 	circle         // of two nodes that follow each other (circle.go)
+	voting         // who votes (voters.go)
+	watch          // over self's primary (watch.go)
 	safety         // of acknowledged writes (insync.go)
 
 	secret Secret // secret.go
@@ -101,7 +103,7 @@ func New(cfg Settings, rnd Rand, boot *NodesConf, now Times) *Machine {
 			deleted: map[uint16]*node{}, movedIn: map[uint16]*node{}, revoked: map[uint16]*node{},
 		},
 		clusterState: clusterState{state: StateFail, reason: "this node has just started"},
-		election:     election{voters: map[*node]struct{}{}},
+		election:     election{votedBy: map[*node]struct{}{}},
 		proof:        proof{outvoted: map[*node]NodeID{}},
 	}
 	fill(m.owners[:], NoSlotOwner)
@@ -119,10 +121,10 @@ func New(cfg Settings, rnd Rand, boot *NodesConf, now Times) *Machine {
 		if cfg.ByHostname {
 			m.self.addr.IP = "" // the first PING tells it
 		}
-		if cfg.WakeGuard && m.self.votingPrimary() {
+		if cfg.WakeGuard && m.self.servesSlots() {
 			m.wokeAt = m.now.Mono // the others in the file may be unreachable
 		}
-		m.unproven = cfg.StalePrimaryGuard && m.self.votingPrimary()
+		m.unproven = cfg.StalePrimaryGuard && m.self.servesSlots()
 	}
 	m.countVoters() // messages may come before the first tick
 	m.applySettings()
@@ -137,6 +139,7 @@ func (m *Machine) load(c *NodesConf) {
 	m.currentEpoch = c.CurrentEpoch
 	m.lastVoteEpoch = c.LastVoteEpoch
 	m.clusterID = c.ClusterID
+	m.voters = c.Voters
 	get := func(id NodeID) *node {
 		if n := m.byID.get(&id); n != nil {
 			return n
@@ -308,6 +311,7 @@ func (m *Machine) takeLocal(in Local) {
 		m.local.ReplOffset, m.local.Position, m.local.Loading = in.ReplOffset, in.Position, in.Loading
 		m.local.Unsynced = m.local.Unsynced || in.Unsynced
 		m.local.MissedWrites = m.local.MissedWrites || in.MissedWrites
+		m.local.Unsaved = in.Unsaved
 		return
 	}
 	m.local, m.localAt = in, m.now.Mono
@@ -378,6 +382,7 @@ func (m *Machine) Conf() *NodesConf {
 		c.Nodes = make([]ConfNode, 0, len(m.nodes)+len(m.nodes)/8)
 	}
 	c.CurrentEpoch, c.LastVoteEpoch, c.ClusterID, c.Nodes = m.currentEpoch, m.lastVoteEpoch, m.clusterID, c.Nodes[:0]
+	c.Voters = m.voters
 	m.saveSafe(c)
 	for _, n := range m.nodes {
 		if n.inHandshake() {
@@ -480,6 +485,7 @@ func (m *Machine) fillHeader(msg *Message, t Type) {
 		msg.ConfigEpoch = 0
 	}
 	msg.ClusterID = m.clusterID
+	msg.Features, msg.VoterMode, msg.VoterVersion = m.features(), m.voters.Mode, m.voters.Set.Version
 	msg.Offset, msg.Sender, msg.Slots = m.local.ReplOffset, s.id, m.claims(owner)
 	msg.IP, msg.Flags, msg.State = m.cfg.AnnounceIP, s.flags, m.state
 	if s.primary != nil {

@@ -63,6 +63,9 @@ type Message struct {
 	ReplicaOf    NodeID   // zero when the sender has no primary
 	IP           string   // announced address, usually empty
 	ClusterID    uint64   // 0: none (clusterid.go)
+	VoterVersion uint64   // of the sender's voter set (voters.go)
+	VoterMode    VoterMode
+	Features     Features
 	Flags        Flags
 	State        uint8 // the sender's cluster state: StateOK or StateFail
 	MFlags       uint8

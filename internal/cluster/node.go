@@ -65,6 +65,7 @@ type nodeRest struct {
 	ableAsked   Millis // when it was last asked whether it knows moves of slots (insyncmove.go)
 	knowsMoves  bool   // it does
 	agreed      uint64 // a replica of self: the slotsGen whose slots it has named as self's
+	peerVoting
 	Names
 }
 
@@ -87,13 +88,13 @@ type link struct {
 	pongAt     Millis // of the last PONG
 }
 
-func (n *node) is(f Flags) bool     { return n.flags&f != 0 }
-func (n *node) isPrimary() bool     { return n.flags&FlagPrimary != 0 }
-func (n *node) isReplica() bool     { return n.flags&FlagReplica != 0 }
-func (n *node) isFail() bool        { return n.flags&FlagFail != 0 }
-func (n *node) isPFail() bool       { return n.flags&FlagPFail != 0 }
-func (n *node) inHandshake() bool   { return n.flags&FlagHandshake != 0 }
-func (n *node) votingPrimary() bool { return n.isPrimary() && n.slotCount > 0 }
+func (n *node) is(f Flags) bool   { return n.flags&f != 0 }
+func (n *node) isPrimary() bool   { return n.flags&FlagPrimary != 0 }
+func (n *node) isReplica() bool   { return n.flags&FlagReplica != 0 }
+func (n *node) isFail() bool      { return n.flags&FlagFail != 0 }
+func (n *node) isPFail() bool     { return n.flags&FlagPFail != 0 }
+func (n *node) inHandshake() bool { return n.flags&FlagHandshake != 0 }
+func (n *node) servesSlots() bool { return n.isPrimary() && n.slotCount > 0 }
 
 // top returns the primary at the head of n's chain of primaries, or n itself if its primary
 // is unknown. Chains are short; the limit stops at cycles that contradictory headers could
@@ -239,8 +240,8 @@ func (m *Machine) deleteNode(n *node) {
 	if m.mfReplica == n && !m.mfPromised {
 		m.resetManualFailover()
 	}
-	if _, counted := m.voters[n]; counted {
-		delete(m.voters, n)
+	if _, counted := m.votedBy[n]; counted {
+		delete(m.votedBy, n)
 		m.votes--
 	}
 	delete(m.outvoted, n)

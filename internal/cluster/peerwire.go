@@ -20,6 +20,10 @@ const (
 	peerTakeOver                   // the primary to its replica: the time from a peerStatus
 	peerAskSlots                   // the owner of divided slots to the other node: time, slots (2 bytes each)
 	peerSlots                      // the answer: that time, and those of the slots that have no keys
+	peerProbe                      // a replica to its primary; empty
+	peerAlive                      // the answer; empty
+	peerAlert                      // a replica to the voters: ping my primary now; empty
+	peerSwitch                     // any node to a replica: fail over. The ID of its primary
 )
 
 // NeedsLocal reports whether the driver must step a fresh Local before this message.
@@ -49,6 +53,14 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *Message) {
 		if len(b) >= timeLen && m.self.primary == sender {
 			m.takeOver(parseTime(b))
 		}
+	case peerSwitch:
+		if len(b) >= IDLen {
+			m.hearSwitch(NodeID(b))
+		}
+	case peerProbe:
+		m.send(l, m.peerMessage(peerAlive, nil))
+	case peerAlert:
+		m.pingNow(m.byID.get(&msg.ReplicaOf))
 	case peerAskSlots:
 		if len(b) >= timeLen {
 			m.send(l, m.peerMessage(peerSlots, m.appendEmptySlots(appendTime(nil, parseTime(b)), b[timeLen:])))

@@ -52,9 +52,9 @@ type Envelope struct {
 
 // Promises reports whether msg may be sent only after the Save of the same Ready has been
 // saved. It is so for a vote, which must not be given twice, for a request for votes, and for
-// what voters say about in-sync sets.
+// what voters say about in-sync sets and about the voter set.
 func (msg *Message) Promises() bool {
-	return msg.Type == TypeAuthAck || msg.Type == TypeAuthRequest || msg.Module != nil && msg.Module.ID == safeModule
+	return msg.Type == TypeAuthAck || msg.Type == TypeAuthRequest || msg.Module != nil && (msg.Module.ID == safeModule || msg.Module.ID == votersModule)
 }
 
 // Confirms reports whether msg confirms an in-sync set. It may be sent only while everything that

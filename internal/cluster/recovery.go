@@ -115,7 +115,7 @@ func (PromoteDenied) input() {}
 func (m *Machine) Recover(now Times, own Position) {
 	m.begin(now)
 	own.HasKeys = m.cfg.keys() > 0
-	if !m.recoverSafe(own) && m.cfg.LostDataGuard && m.self.votingPrimary() && !m.Alone() {
+	if !m.recoverSafe(own) && m.cfg.LostDataGuard && m.self.servesSlots() && !m.Alone() {
 		m.beginRecovery(own)
 	}
 	m.endStep()
@@ -144,7 +144,7 @@ func (m *Machine) tickRecovery() {
 		m.tickSafeRecovery()
 		return
 	}
-	if m.restart = nil; !m.self.votingPrimary() || !m.cfg.LostDataGuard {
+	if m.restart = nil; !m.self.servesSlots() || !m.cfg.LostDataGuard {
 		m.endRecovery()
 		return
 	}

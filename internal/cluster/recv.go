@@ -71,6 +71,8 @@ func (m *Machine) recv(in Recv) {
 			m.recvSafe(sender, msg)
 		} else if msg.Module != nil && msg.Module.ID == peerModule && sender != nil {
 			m.recvPeer(l, sender, msg)
+		} else if msg.Module != nil && msg.Module.ID == votersModule && sender != nil {
+			m.recvVoters(sender, msg)
 		}
 	}
 }
@@ -132,6 +134,7 @@ func (m *Machine) takeHeader(sender *node, msg *Message) {
 	sender.dataRecv = m.now.Mono
 	m.takeClusterID(sender, msg.ClusterID)
 	m.raiseEpoch(msg.CurrentEpoch)
+	m.takeVoterHeader(sender, msg)
 	if msg.ReplicaOf.IsZero() && msg.ConfigEpoch > sender.configEpoch {
 		m.learnEpoch(sender, msg.ConfigEpoch)
 		if m.authSent && m.authTime != 0 && sender.configEpoch >= m.authEpoch {
@@ -370,7 +373,7 @@ func (m *Machine) takeExtensions(sender *node, msg *Message) {
 	m.takeSecret(sender, msg)
 	for _, f := range e.Forgotten {
 		n := m.byID.get(&f.Node)
-		if n == nil || n == m.self || n == m.self.primary || n.inHandshake() || m.needed(n) {
+		if n == nil || n == m.self || n == m.self.primary || n.inHandshake() || m.needed(n) || m.lastOfMajority(n) {
 			continue
 		}
 		ttl := Millis(min(f.TTLSec, 1<<40)) * 1000

@@ -77,7 +77,7 @@ func (m *Machine) follow(fullResync bool) {
 		m.follows = NodeID{}
 		return
 	}
-	m.follows = p.id
+	m.follows, m.followedAt = p.id, m.now.Mono
 	m.lastTask++
 	m.followID = m.lastTask
 	m.local.PrimaryLinkUp = false

@@ -111,6 +111,13 @@ type Settings struct {
 	// SafeMixed lets primaries serve without that while voters do not take part in it.
 	SafeMixed bool
 
+	// WatchPrimary makes a replica probe its primary, and alert the voters when that is silent
+	// (watch.go). Servers set it.
+	WatchPrimary bool
+
+	// Witness makes the node refuse slots and replication. It only votes (voters.go).
+	Witness bool
+
 	// ByHostname is for nodes whose addresses change, perhaps all at once. Members are
 	// connected to by the names that they announce, and what they announced last time about
 	// addresses is only the second choice.

@@ -32,7 +32,7 @@ const (
 // true if self has yielded.
 func (m *Machine) overruled(sender, n *node, u *Update) bool {
 	if !m.unproven || !n.sharesShard(m.self) || !m.self.slots.Overlaps(u.Slots) ||
-		sender == n || !sender.votingPrimary() {
+		sender == n && !m.listed() || !m.isVoter(sender) {
 		return false
 	}
 	if n.primary == m.self && n.dataRecv != 0 || n.is(FlagNoAddr) {
@@ -41,7 +41,7 @@ func (m *Machine) overruled(sender, n *node, u *Update) bool {
 	m.outvoted[sender] = n.id
 	votes := 0
 	for v, id := range m.outvoted {
-		if id == n.id && v.votingPrimary() {
+		if id == n.id && m.isVoter(v) {
 			votes++
 		}
 	}
@@ -83,7 +83,7 @@ func (n *node) sharesShard(o *node) bool { return n.shard == o.shard || n.primar
 func (m *Machine) prove(heard int) {
 	switch {
 	case !m.unproven:
-	case m.size <= 1: // nobody could know better
+	case m.voterCount() <= 1: // nobody could know better
 		m.proven()
 	case heard < m.quorum():
 		m.quorumAt = 0
@@ -107,7 +107,7 @@ func (m *Machine) proven() {
 // pingVoters pings every voter, to hear what it knows.
 func (m *Machine) pingVoters() {
 	for _, n := range m.nodes {
-		if n != m.self && n.votingPrimary() && n.out != nil && n.out.up && n.pingSent == 0 {
+		if n != m.self && m.isVoter(n) && n.out != nil && n.out.up && n.pingSent == 0 {
 			m.sendPing(n)
 		}
 	}

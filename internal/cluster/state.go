@@ -18,7 +18,7 @@ type clusterState struct {
 func (m *Machine) woke() {
 	gap := m.now.Mono - m.lastTick
 	m.lastTick = m.now.Mono
-	if !m.self.votingPrimary() || m.Alone() {
+	if !m.self.servesSlots() || m.Alone() {
 		return
 	}
 	m.onlyPaused = m.state == StateOK || m.onlyPaused
@@ -55,7 +55,7 @@ func (m *Machine) reachesMajority() bool {
 	m.countVoters()
 	n := 0
 	for _, o := range m.nodes {
-		if o.votingPrimary() && (o == m.self || o.flags&(FlagFail|FlagPFail) == 0 && m.heardSinceWake(o)) {
+		if m.backsSelf(o) && (o == m.self || o.flags&(FlagFail|FlagPFail) == 0 && m.heardSinceWake(o)) {
 			n++
 		}
 	}
@@ -101,7 +101,7 @@ func (m *Machine) evaluate() {
 		if n.isFail() && n.slotCount > 0 && m.cfg.RequireFullCoverage {
 			state, reason = StateFail, "an owner of slots failed"
 		}
-		if n.votingPrimary() {
+		if m.backsSelf(n) {
 			if !n.is(FlagFail|FlagPFail) && (n == m.self || m.heardSinceWake(n)) {
 				reachable++
 			}
@@ -122,7 +122,9 @@ func (m *Machine) evaluate() {
 	if reachable < m.quorum() {
 		state, reason = StateFail, "slots without owner"
 		if m.size > 0 { // otherwise there is no majority that could have gone on without us
-			reason = "majority of primaries unreachable"
+			if reason = "majority of primaries unreachable"; m.listed() {
+				reason = reasonNoVoters
+			}
 			m.minorityTime = now
 			m.onlyPaused = m.onlyPaused && m.wokeAt != 0 && m.since(m.wokeAt) < maxWakeAnswer
 		}

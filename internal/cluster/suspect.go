@@ -16,7 +16,7 @@ func (m *Machine) suspect(n *node) {
 	m.event(LevelDebug, "node suspected", n)
 	m.changed(n)
 	m.todo |= todoState
-	if m.self.votingPrimary() {
+	if m.isVoter(m.self) {
 		m.suspects = append(m.suspects, n)
 		m.markFailIfAgreed(n)
 	}
@@ -70,7 +70,7 @@ func (m *Machine) tellSuspects() {
 	list := m.suspects
 	m.suspects = nil
 	list = slices.DeleteFunc(list, func(n *node) bool { return !n.isPFail() })
-	if len(list) == 0 || !m.self.votingPrimary() {
+	if len(list) == 0 || !m.isVoter(m.self) {
 		return
 	}
 	limit := maxCollectors
@@ -109,7 +109,7 @@ func (m *Machine) tellSuspects() {
 func (m *Machine) collectors(id NodeID, limit int, usable func(*node) bool) []*node {
 	var list []*node
 	for _, n := range m.nodes {
-		if n.votingPrimary() && usable(n) {
+		if m.isVoter(n) && usable(n) {
 			list = append(list, n)
 		}
 	}

@@ -157,6 +157,7 @@ type NodesConf struct {
 	Gaps          uint64 // see SafeLead
 	Unchecked     []Unchecked
 	Shards        []ConfShard
+	Voters        VoterState
 	Nodes         []ConfNode // exactly one has FlagMyself
 }
 

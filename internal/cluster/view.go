@@ -23,14 +23,16 @@ type View struct {
 	draining  *SlotSet // nil: none
 
 	State          uint8 // StateOK or StateFail
-	Size           int   // nodes with slots at the last evaluation, of which the quorum is a majority
+	Size           int   // nodes with slots at the last evaluation
 	CurrentEpoch   uint64
 	LastVoteEpoch  uint64
 	ClusterID      uint64 // 0: none
 	Secret         Secret
-	ManualFailover bool // this node takes part in one, on either side
-	Paused         bool // headers carry PAUSED
-	NoRedirect     bool // a module disabled redirection
+	ManualFailover bool      // this node takes part in one, on either side
+	Paused         bool      // headers carry PAUSED
+	NoRedirect     bool      // a module disabled redirection
+	sole           *NodeView // see SoleOwner
+	Voters         Voters
 	Safe           SafeLead
 	Recovery       Recovery
 	// Reason says why State is StateFail, as a phrase without colons; "" if it is StateOK.
@@ -54,6 +56,7 @@ type NodeView struct {
 	Light       bool   // light PUBLISH may be sent on Link
 	HasOffset   bool   // a replication offset above 0 is known
 	Skein       bool   // another node that has sent a cluster id, as only Skein nodes do
+	Witness     bool
 	SecretKind  SecretKind
 }
 
@@ -77,6 +80,9 @@ func (v *View) Owner(slot int) *NodeView {
 	}
 	return nil
 }
+
+// SoleOwner returns the node that owns all slots, or nil.
+func (v *View) SoleOwner() *NodeView { return v.sole }
 
 // MigratingTo returns the node a slot migrates to, or nil.
 func (v *View) MigratingTo(slot int) *NodeView { return v.marker(v.migrating, slot) }
@@ -150,6 +156,7 @@ func (m *Machine) View() *View {
 		State: m.state, Size: m.size,
 		CurrentEpoch: m.currentEpoch, LastVoteEpoch: m.lastVoteEpoch, ClusterID: m.clusterID, Secret: m.secret,
 		ManualFailover: m.mfEnd != 0, Paused: m.mfPaused, NoRedirect: m.cfg.ModuleNoRedirect, Safe: m.safeLead(),
+		Voters: m.votersView(),
 	}
 	if m.state != StateOK {
 		v.Reason = m.reason
@@ -195,6 +202,9 @@ func (m *Machine) View() *View {
 		for slot := range fresh.All() {
 			v.Open.Add(slot)
 		}
+	}
+	if o := m.owner(0); o != nil && o.slotCount == SlotCount {
+		v.sole = v.Nodes[pos[o.idx]]
 	}
 	m.viewMoves(v, pos)
 	m.dirtyOwners, m.tableChanged = false, false
@@ -251,10 +261,10 @@ func (m *Machine) nodeView(n *node) *NodeView {
 	*v = NodeView{
 		ID: n.id, Addr: n.addr, Names: n.Names, ShardID: n.shard,
 		Flags: n.flags, ConfigEpoch: m.epochOf(n), Slots: n.shareSlots(), HasOffset: n.offset > 0, Skein: n != m.self && n.clusterID != 0,
-		SecretKind: n.secretKind,
+		SecretKind: n.secretKind, Witness: n.features&FeatureWitness != 0,
 	}
 	if n == m.self {
-		v.HasOffset = m.local.ReplOffset > 0
+		v.HasOffset, v.Witness = m.local.ReplOffset > 0, m.cfg.Witness
 	}
 	if n.primary != nil {
 		v.Primary = n.primary.id

@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/sentinel"
 	"github.com/skeindb/skein/internal/cluster/slotmove"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/durable/aof"
@@ -110,6 +111,9 @@ func (s *Server) clusterSpecs() []*command.Spec {
 		}
 	}
 	specs[i].Subs = append(specs[i].Subs, slotmove.Specs(s.mover)...)
+	if s.bus != nil {
+		specs = append(specs, sentinel.Spec(s.bus, s.Config))
+	}
 	return append(specs, slotmove.TrimSpec(s.mover))
 }
 

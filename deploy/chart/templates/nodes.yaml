@@ -81,6 +81,10 @@ spec:
             - $(POD_IP)
             - --cluster-announce-hostname
             - $(POD_NAME).{{ include "skein.domain" . }}
+            {{- if (.Values.bus).secret }}
+            - --cluster-secret
+            - $(CLUSTER_SECRET)
+            {{- end }}
             {{- if .Values.password.secret }}
             - --requirepass
             - $(REDISCLI_AUTH)
@@ -99,6 +103,10 @@ spec:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             {{- include "skein.passwordEnv" . | nindent 12 }}
+            {{- with (.Values.bus).secret }}
+            - name: CLUSTER_SECRET
+              valueFrom: {secretKeyRef: {name: {{ . }}, key: secret}}
+            {{- end }}
             {{- if and .Values.metrics.enabled .Values.metrics.secret }}
             - name: METRICS_USER
               valueFrom: {secretKeyRef: {name: {{ .Values.metrics.secret }}, key: username}}

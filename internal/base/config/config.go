@@ -209,6 +209,8 @@ type Config struct {
 	// Cluster.
 	ClusterEnabled                                                                         Bool
 	ClusterAnnounceClientPort, ClusterAnnounceClientTLSPort                                Int
+	ClusterWitness, ClusterStandalone                                                      Bool
+	ClusterSentinelName, ClusterSecret, ClusterSecretAlso                                  Text
 	ClusterDatabases                                                                       Int
 	ClusterConfigSaveBehavior                                                              Enum[int]
 	SlotMigrationMaxFailoverReplBytes                                                      Int

@@ -23,6 +23,8 @@ import (
 // with a promotion until the Follow before it is carried out, and with a view that brings
 // slots, or lets their keys in one by one, until the old keys in them are deleted.
 type applier struct {
+	soleOwner *cluster.NodeView // the last node that owned all slots; for show
+
 	b       *Bus
 	mu      sync.Mutex
 	closed  bool
@@ -227,6 +229,7 @@ func (a *applier) show(v *cluster.View) {
 	eng.SetView(ev)
 	b.openData(v)
 	b.renewLease()
+	a.announceSwitch(v, became)
 	a.mu.Lock()
 	if a.newest != nil {
 		addStale(&a.stale, a.newest, v)

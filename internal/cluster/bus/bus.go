@@ -156,23 +156,25 @@ type Bus struct {
 	apply    applier
 	lns      []net.Listener
 
-	inbound      atomic.Uint64
-	followed     atomic.Uint64                // ID of the last cluster.Follow carried out
-	inForce      atomic.Pointer[cluster.View] // the view that every running command uses
-	lease        leaseState
-	lastTick     atomic.Int64              // lease of the last tick, in the engine's time
-	blocked      atomic.Pointer[saveBlock] // the present or next wait for a claim to be saved
-	running      atomic.Bool               // the driver takes events
-	limitHits    atomic.Int64              // links closed because of the send limit
-	sent         tally
-	received     tally
-	dropFilter   atomic.Int32 // DEBUG DROP-CLUSTER-PACKET-FILTER
-	dropClose    atomic.Bool
-	noRandomPing atomic.Bool  // DEBUG DISABLE-CLUSTER-RANDOM-PING
-	noDial       atomic.Bool  // DEBUG DISABLE-CLUSTER-RECONNECTION
-	known        known        // for the driver
-	transactions transactions // for the driver
-	stalled      sync.RWMutex // held for writing while DEBUG SLEEP stalls the node
+	inbound       atomic.Uint64
+	followed      atomic.Uint64                // ID of the last cluster.Follow carried out
+	inForce       atomic.Pointer[cluster.View] // the view that every running command uses
+	lease         leaseState
+	lastTick      atomic.Int64              // lease of the last tick, in the engine's time
+	blocked       atomic.Pointer[saveBlock] // the present or next wait for a claim to be saved
+	running       atomic.Bool               // the driver takes events
+	limitHits     atomic.Int64              // links closed because of the send limit
+	crossSlot     atomic.Int64              // commands served that span slots (standalone.go)
+	refusalLogged atomic.Int64              // when a wrong cluster-secret was last logged
+	sent          tally
+	received      tally
+	dropFilter    atomic.Int32 // DEBUG DROP-CLUSTER-PACKET-FILTER
+	dropClose     atomic.Bool
+	noRandomPing  atomic.Bool  // DEBUG DISABLE-CLUSTER-RANDOM-PING
+	noDial        atomic.Bool  // DEBUG DISABLE-CLUSTER-RECONNECTION
+	known         known        // for the driver
+	transactions  transactions // for the driver
+	stalled       sync.RWMutex // held for writing while DEBUG SLEEP stalls the node
 }
 
 // ErrInUse says that another process uses the same nodes.conf.

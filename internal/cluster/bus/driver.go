@@ -262,8 +262,9 @@ func (b *Bus) local() cluster.Local {
 		for _, id := range failing {
 			l.Failing = append(l.Failing, id)
 		}
-		l.Report, l.Unsaved = number, b.owed.Load()
+		l.Report = number
 	}
+	l.Unsaved = b.owed.Load()
 	return l
 }
 
@@ -331,8 +332,13 @@ func (b *Bus) obey() error {
 	}
 }
 
-// checkLinks closes links whose peers do not read what is sent to them.
+// checkLinks closes links whose peers do not read what is sent to them, or whose secret is no longer
+// valid.
 func (b *Bus) checkLinks() {
+	for _, l := range b.links.withOtherSecret(b.secrets()) {
+		b.links.close(l)
+		b.m.Step(b.now(), cluster.LinkDown{Link: l})
+	}
 	for _, l := range b.links.over(b.opt.Config.ClusterLinkSendbufLimit.Get()) {
 		b.limitHits.Add(1)
 		b.opt.Log.Warn("Freeing outbound cluster link due to exceeding send buffer memory limit", "link", uint64(l))

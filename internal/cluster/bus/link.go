@@ -33,6 +33,9 @@ type link struct {
 	born   cluster.Millis     // Unix time
 	sent   int64              // bytes of all messages that were queued
 	taken  atomic.Int64       // bytes of all messages that the driver was given, or that were dropped
+
+	admitted bool   // it has passed authenticate
+	secret   string // with this cluster-secret
 }
 
 // linkTable holds the links by id.
@@ -188,6 +191,10 @@ func (b *Bus) dial(d cluster.Dial) {
 			conn.Close()
 			return
 		}
+		if !l.authenticate() {
+			l.down(false)
+			return
+		}
 		b.post(cluster.LinkUp{Link: l.id})
 		l.serve()
 	}()
@@ -297,6 +304,7 @@ func (l *link) readLoop() {
 			closed := l.closed
 			l.mu.Unlock()
 			if !closed {
+				l.bus.logRefusal(l.conn, err)
 				l.down(false)
 			}
 			return
@@ -388,6 +396,10 @@ func (b *Bus) accept(ln net.Listener) {
 				l.mu.Lock()
 				l.conn = t
 				l.mu.Unlock()
+			}
+			if !l.authenticate() {
+				b.links.close(l.id)
+				return
 			}
 			b.post(cluster.Accepted{Link: l.id})
 			l.serve()

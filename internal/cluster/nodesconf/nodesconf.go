@@ -22,6 +22,7 @@ import (
 //	<id> <addr> <flags> <primary id or -> <ping-sent> <pong-received> <configEpoch> <link-state> [<slots> ...]
 //	vars currentEpoch <n> lastVoteEpoch <n> [clusterId <n> [hearsay <id>[,<id> ...]]] [life <n>]
 //	     [lifeOffset <n>] [lease <n>] [seated 1] [gaps <n>] [unchecked <hex> ...] [inSync <shard> ...]
+//	     [voterMode <n>] [voters <set>] [votersPromised <n>] [votersAccepted <n> nextVoters <set>] [votersRetired <n>]
 //
 //	addr   ip:port@cport[,hostname[,name=value ...]]   ip and hostname may be empty
 //	slots  n, a-b, [n->-id] migrating to, [n-<-id] importing from
@@ -109,6 +110,12 @@ func Encode(c *cluster.NodesConf) []byte {
 	for i := range c.Shards {
 		dst = appendShard(append(dst, " inSync "...), &c.Shards[i])
 	}
+	optional(" voterMode ", uint64(c.Voters.Mode))
+	dst = appendVoterSet(dst, " voters ", c.Voters.Set)
+	optional(" votersPromised ", c.Voters.Promised)
+	optional(" votersAccepted ", c.Voters.Accepted)
+	dst = appendVoterSet(dst, " nextVoters ", c.Voters.Next)
+	optional(" votersRetired ", c.Voters.Retired)
 	return append(dst, '\n')
 }
 
@@ -305,6 +312,20 @@ func (p *confParser) vars(f []string) (err error) {
 			if s, err = parseShard(f[i+1]); err == nil {
 				p.conf.Shards = append(p.conf.Shards, s)
 			}
+		case "voterMode":
+			var mode uint64
+			mode, err = confUint(f[i+1], math.MaxUint32)
+			p.conf.Voters.Mode = cluster.VoterMode(mode)
+		case "voters":
+			p.conf.Voters.Set, err = parseVoterSet(f[i+1])
+		case "votersPromised":
+			p.conf.Voters.Promised, err = confUint(f[i+1], math.MaxUint64)
+		case "votersAccepted":
+			p.conf.Voters.Accepted, err = confUint(f[i+1], math.MaxUint64)
+		case "nextVoters":
+			p.conf.Voters.Next, err = parseVoterSet(f[i+1])
+		case "votersRetired":
+			p.conf.Voters.Retired, err = confUint(f[i+1], math.MaxUint64)
 		case "hearsay":
 			p.hearsay, err = parseIDs(f[i+1])
 		default:

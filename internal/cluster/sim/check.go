@@ -11,13 +11,15 @@ import (
 // checker checks the simulation against the invariants of docs/dev/protocol.md, and reports their
 // numbers. It sees only what leaves the machines: messages, saves and views.
 type checker struct {
-	w       *Simulation
-	votes   map[vote]cluster.NodeID   // the candidate that got it
-	tally   map[vote]int              // votes sent to a candidate, by candidate and epoch
-	sound   map[vote]int              // ... counting only voters whose seat is not held twice
-	shards  int                       // shards with slots; nothing in a simulation changes it
-	winners map[uint64]cluster.NodeID // by election epoch
-	byID    map[cluster.NodeID]*node  // the host that runs under an id
+	w          *Simulation
+	votes      map[vote]cluster.NodeID   // the candidate that got it
+	tally      map[vote]int              // votes sent to a candidate, by candidate and epoch
+	sound      map[vote]int              // ... counting only voters whose seat is not held twice
+	shards     int                       // shards with slots; nothing in a simulation changes it
+	winners    map[uint64]cluster.NodeID // by election epoch
+	voterSets  map[uint64]bool           // the versions that some node has had
+	successors map[uint64]uint64         // of versions
+	byID       map[cluster.NodeID]*node  // the host that runs under an id
 }
 
 type vote struct {
@@ -48,6 +50,7 @@ func (c *checker) init(w *Simulation) {
 	c.tally = map[vote]int{}
 	c.sound = map[vote]int{}
 	c.winners = map[uint64]cluster.NodeID{}
+	c.voterSets, c.successors = map[uint64]bool{}, map[uint64]uint64{}
 	c.byID = map[cluster.NodeID]*node{}
 }
 
@@ -167,6 +170,7 @@ func (c *checker) viewChanged(n *node, old *cluster.View) {
 		return
 	}
 	c.members(n, old, v)
+	c.votersChanged(n, old, v)
 	if v.CurrentEpoch < old.CurrentEpoch {
 		w.fail(n, "3", "currentEpoch fell from %d to %d", old.CurrentEpoch, v.CurrentEpoch)
 	}
@@ -193,7 +197,9 @@ func (c *checker) viewChanged(n *node, old *cluster.View) {
 	}
 	if took && !n.adminThisStep {
 		w.res.Elections++
-		if id, taken := c.winners[me.ConfigEpoch]; taken && id != me.ID && !c.bothElected(id, me.ID, me.ConfigEpoch) {
+		if old.Voters.List != nil && old.Voters.Version == v.Voters.Version && me.ConfigEpoch <= old.CurrentEpoch {
+			c.elected(n, old)
+		} else if id, taken := c.winners[me.ConfigEpoch]; taken && id != me.ID && !c.bothElected(id, me.ID, me.ConfigEpoch) {
 			w.fail(n, "4", "won the election of epoch %d, which %v had won", me.ConfigEpoch, id)
 		}
 		c.winners[me.ConfigEpoch] = me.ID
@@ -292,15 +298,15 @@ func (c *checker) serving(n *node) {
 		return
 	}
 	if s.fresh != nil && v.State == cluster.StateOK && !v.Mine.Empty() {
-		votes := 1
+		votes := 0
 		for _, nv := range v.Nodes {
-			if nv.Flags.Has(cluster.FlagPrimary) && !nv.Slots.Empty() && s.fresh.has(c.w.ids.of(&nv.ID)) {
+			if v.IsVoter(nv) && (nv == v.Myself() || s.fresh.has(c.w.ids.of(&nv.ID))) {
 				votes++
 			}
 		}
-		if votes < v.Size/2+1 {
+		if votes < v.Voters.Count/2+1 {
 			c.w.fail(n, "14", "serves %d ms after its start or pause, having heard from %d of %d primaries",
-				(c.w.now-s.running)/ms, votes, v.Size)
+				(c.w.now-s.running)/ms, votes, v.Voters.Count)
 		}
 		s.fresh = nil
 	}
@@ -314,7 +320,7 @@ func (c *checker) serving(n *node) {
 		return
 	}
 	acrossCut := func(o *node) bool { return o.seatHeldTwice() && c.w.net.blocked(o.state.seizedFrom, n) }
-	if (s.divided || slices.ContainsFunc(c.w.nodes, acrossCut)) && !c.hearsOfSuccessor(n) {
+	if (s.divided || c.unlisted() || slices.ContainsFunc(c.w.nodes, acrossCut)) && !c.hearsOfSuccessor(n) {
 		s.untold = c.w.now
 	}
 	since := max(s.superseded, s.running, s.okSince, s.untold)
@@ -499,6 +505,9 @@ func (c *checker) agreed() error {
 				return fmt.Errorf("node %d thinks %v is of shard %v, it is of %v", i, nv.ID, nv.ShardID, own.ShardID)
 			}
 		}
+	}
+	if c.w.opt.Voters && !c.votersAgree() {
+		return fmt.Errorf("the nodes differ about the voters")
 	}
 	if c.w.cfg.SafeWrites {
 		return c.leading()

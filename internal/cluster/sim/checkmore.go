@@ -127,10 +127,7 @@ func (c *checker) mayFail(n *node, old, v *cluster.View, nv *cluster.NodeView, n
 		}
 	}
 	for i, o := range both {
-		if was := counterpart(old, i, &o.ID); was != nil && was.Flags.Has(cluster.FlagPrimary) && !was.Slots.Empty() {
-			o = was
-		}
-		if !o.Flags.Has(cluster.FlagPrimary) || o.Slots.Empty() {
+		if was := counterpart(old, i, &o.ID); !v.IsVoter(o) && (was == nil || !old.IsVoter(was)) {
 			continue
 		}
 		if o.Flags.Has(cluster.FlagMyself) {
@@ -139,7 +136,7 @@ func (c *checker) mayFail(n *node, old, v *cluster.View, nv *cluster.NodeView, n
 			votes++
 		}
 	}
-	return votes >= min(v.Size, old.Size)/2+1
+	return votes >= min(v.Voters.Count, old.Voters.Count)/2+1
 }
 
 // entered checks a new member. A node that was forgotten may come back by a handshake, but

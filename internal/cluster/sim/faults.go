@@ -53,6 +53,7 @@ var kinds = []faultKind{
 	{"nodereset", "CLUSTER RESET of a replica, soft or hard", (*faults).reset},
 	{"takeover", "CLUSTER FAILOVER TAKEOVER on a replica", (*faults).takeover},
 	{"takeslots", "a primary takes slots of another one, as at the end of their migration", (*faults).takeSlots},
+	{"voters", "with --voters: CLUSTER VOTERS switches the voter lists off or on", (*faults).switchVoters},
 	{"moveslots", "with --safe: slots move to another primary with their data", (*faults).moveSlots},
 	{"movekeys", "with --safe: a slot moves key by key, as redis-cli does it", (*faults).moveKeys},
 }
@@ -71,7 +72,7 @@ func AllFaults(safe bool) []string {
 	moves := []string{"moveslots", "movekeys"}
 	var names []string
 	for _, k := range kinds {
-		if !slices.Contains(moves, k.name) {
+		if !slices.Contains(moves, k.name) && k.name != "voters" {
 			names = append(names, k.name)
 		}
 	}
@@ -99,6 +100,9 @@ func (f *faults) begin(w *Simulation, until int64) {
 		for range 30 * strings.Count(w.opt.Flaw, "move") { // else it would rarely show
 			f.names = append(f.names, "moveslots")
 		}
+	}
+	if w.opt.Voters && len(f.names) > 0 && w.seed%2 == 0 {
+		f.names = append(slices.Clip(f.names), "voters", "voters", "voters")
 	}
 	if len(f.names) > 0 {
 		w.after(w.between(0, second), f.strike)

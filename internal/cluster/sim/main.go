@@ -23,7 +23,7 @@ type Flags struct {
 	seeds, faults, flaw               string
 	trace, scenario, reportDir, sizes string
 	faultTime                         time.Duration
-	refused, safe, verbose            bool
+	refused, safe, voters, verbose    bool
 }
 
 // Define adds the flags to fs.
@@ -34,6 +34,7 @@ func (f *Flags) Define(fs *flag.FlagSet) {
 	fs.DurationVar(&f.faultTime, "fault-time", 0, "how long to inject faults (default: 10 node timeouts)")
 	fs.BoolVar(&f.refused, "refused", false, "set cluster-crash-detection refused in every run, not in a third of them")
 	fs.BoolVar(&f.safe, "safe", false, "set cluster-safe-writes yes, and run clients that write and read")
+	fs.BoolVar(&f.voters, "voters", false, "run clusters of one to three shards in which replicas vote")
 	fs.StringVar(&f.flaw, "flaw", "", "break a `rule` of safe writes, to see that the checks notice: vote, record, move or answer")
 	fs.StringVar(&f.trace, "trace", "", "write the events of a single seed to this `file`")
 	fs.IntVar(&f.jobs, "jobs", 0, "`number` of runs at the same time (default: one for each CPU)")
@@ -62,7 +63,7 @@ func (f *Flags) Run(stdout io.Writer) int {
 		}
 		return 0
 	}
-	opt := Options{Nodes: f.nodes, FaultTime: cluster.Millis(f.faultTime.Milliseconds()), Messages: f.verbose, Refused: f.refused, Safe: f.safe || f.flaw != "", Flaw: f.flaw}
+	opt := Options{Nodes: f.nodes, FaultTime: cluster.Millis(f.faultTime.Milliseconds()), Messages: f.verbose, Refused: f.refused, Safe: f.safe || f.flaw != "", Flaw: f.flaw, Voters: f.voters}
 	first, last, err := parseSeeds(f.seeds)
 	switch {
 	case f.faults == "all":
@@ -97,6 +98,9 @@ func (f *Flags) Run(stdout io.Writer) int {
 		return 2
 	}
 	c := campaign{opt: opt, out: stdout, verbose: f.verbose, replay: replay(f.nodes, f.faults, f.faultTime, f.refused, f.safe, f.flaw)}
+	if f.voters {
+		c.replay = strings.Replace(c.replay, " --trace", " --voters --trace", 1)
+	}
 	return c.run(first, last, cmp.Or(f.jobs, runtime.GOMAXPROCS(0)))
 }
 
@@ -166,10 +170,10 @@ type campaign struct {
 	verbose bool
 	replay  string
 
-	failed                                     int
-	heal                                       []cluster.Millis
-	virtual                                    cluster.Millis
-	steps, messages, elections, crashes, moves int
+	failed                                                   int
+	heal                                                     []cluster.Millis
+	virtual                                                  cluster.Millis
+	steps, messages, elections, crashes, moves, voterChanges int
 }
 
 func (c *campaign) run(first, last uint64, jobs int) int {
@@ -222,6 +226,7 @@ func (c *campaign) report(r Result) {
 	c.elections += r.Elections
 	c.crashes += r.Crashes
 	c.moves += r.Moves
+	c.voterChanges += r.VoterChanges
 	if r.Err != nil {
 		c.failed++
 		fmt.Fprintf(c.out, "seed %d: %v\n  replay: %s%d\n", r.Seed, r.Err, c.replay, r.Seed)
@@ -240,6 +245,9 @@ func (c *campaign) summary(took time.Duration) {
 		n, c.opt.Nodes, c.failed, c.virtual/1000, took.Seconds(), c.steps, c.messages, c.elections, c.crashes)
 	if c.opt.Safe {
 		fmt.Fprintf(c.out, "%d slot migrations\n", c.moves)
+	}
+	if c.opt.Voters {
+		fmt.Fprintf(c.out, "%d changes of the voters\n", c.voterChanges)
 	}
 	if len(c.heal) > 0 {
 		slices.SortFunc(c.heal, cmp.Compare)

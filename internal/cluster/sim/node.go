@@ -15,6 +15,7 @@ type node struct {
 	i  int
 	ip string
 
+	witness    bool
 	hostUp     bool
 	up         bool // the process is running
 	paused     bool // the process is stopped; events for it wait in inbox
@@ -197,6 +198,7 @@ func (n *node) start() {
 	n.state.restart(n.w.now)
 	seed := n.w.rnd.Uint64()
 	cfg := n.w.cfg
+	cfg.Witness = n.witness
 	if cfg.SafeWrites {
 		cfg.Keys = n
 	}

@@ -221,6 +221,7 @@ func (n *node) adopt(set *cluster.SlotSet) {
 // agreedOrRepaired checks for agreement, and repairs the cluster if there is none.
 func (w *Simulation) agreedOrRepaired() error {
 	if w.faults.membership {
+		w.faults.restoreVoters()
 		if n := w.faults.repair(); n > 0 {
 			return fmt.Errorf("the operator made %d repairs", n)
 		}

@@ -10,6 +10,10 @@ import (
 // two for each primary. It returns that number, which is at least three if there are that
 // many nodes.
 func (w *Simulation) shape() int {
+	if w.opt.Voters {
+		w.checker.shards = w.voterShape()
+		return w.checker.shards
+	}
 	perShard := []int{2, 2, 2, 3, 3, 3, 5, 1}[w.rnd.IntN(8)]
 	w.checker.shards = min(max(len(w.nodes)/perShard, 3), len(w.nodes))
 	return w.checker.shards
@@ -38,6 +42,8 @@ func (w *Simulation) createShards(primaries int) {
 			for slot := first; slot <= last; slot++ {
 				n.Slots.Add(slot)
 			}
+		} else if !w.follows(i, primaries) {
+			n.Flags, n.ShardID = cluster.FlagPrimary, w.randomID()
 		} else {
 			p := &all[i%primaries]
 			n.Flags, n.Primary, n.ShardID, n.ConfigEpoch = cluster.FlagReplica, p.ID, p.ShardID, p.ConfigEpoch
@@ -84,7 +90,7 @@ func (w *Simulation) createByCommands() {
 		w.fail(nil, "setup", "the nodes did not meet: %v", err)
 		return
 	}
-	for i := primaries; i < len(w.nodes); i++ {
+	for i := primaries; i < len(w.nodes) && w.follows(i, primaries); i++ {
 		must(w.nodes[i], cluster.Replicate{Node: w.nodes[i%primaries].id.String()})
 	}
 	w.runUntil(w.now+second, nil) // the news must have left before agreement counts

@@ -147,7 +147,7 @@ func TestEachFault(t *testing.T) {
 		t.Run(k.name, func(t *testing.T) {
 			t.Parallel()
 			var trace bytes.Buffer
-			r := Run(6, Options{Nodes: 7, Faults: []string{k.name}, Trace: &trace, Safe: strings.HasPrefix(k.name, "move")})
+			r := Run(6, Options{Nodes: 7, Faults: []string{k.name}, Trace: &trace, Voters: k.name == "voters", Safe: strings.HasPrefix(k.name, "move")})
 			if r.Err != nil {
 				t.Error(r.Err)
 			}

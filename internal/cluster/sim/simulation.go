@@ -35,6 +35,8 @@ type Options struct {
 	Refused bool
 	// Safe lets clients write and read, and checks that they are never told less than before.
 	Safe bool
+	// Voters makes clusters of one to three shards with automatic voter lists (voters.go).
+	Voters bool
 	// Flaw breaks a rule of safe writes, which clients then notice: vote, record, move or answer.
 	Flaw     string
 	Trace    io.Writer // gets one line for each event; nil = none
@@ -46,16 +48,17 @@ type Options struct {
 
 // Result is the outcome of one simulation.
 type Result struct {
-	Seed      uint64
-	Err       error          // nil: no invariant violated, the cluster healed
-	Hash      uint64         // of the whole history
-	Virtual   cluster.Millis // time passed in the simulation
-	HealTime  cluster.Millis // from the end of the faults to agreement
-	Steps     int
-	Messages  int
-	Elections int // number of elections won
-	Crashes   int
-	Moves     int // of slots, with Options.Safe, that their source has agreed to
+	Seed         uint64
+	Err          error          // nil: no invariant violated, the cluster healed
+	Hash         uint64         // of the whole history
+	Virtual      cluster.Millis // time passed in the simulation
+	HealTime     cluster.Millis // from the end of the faults to agreement
+	Steps        int
+	Messages     int
+	Elections    int // number of elections won
+	Crashes      int
+	VoterChanges int
+	Moves        int // of slots, with Options.Safe, that their source has agreed to
 }
 
 // Virtual times are microseconds since the simulation began.
@@ -75,6 +78,7 @@ type Simulation struct {
 	seq   uint64
 	queue []event // a heap, see push
 	nodes []*node
+	spare bool // the last node begins as a primary without slots
 	byIP  map[string]*node
 	ids   ids
 	sets  claims // what was last read from a nodes.conf
@@ -187,6 +191,7 @@ func newSimulation(seed uint64, opt Options) *Simulation {
 	case 1:
 		w.cfg.SetElectionDelay(100)
 	}
+	w.cfg.WatchPrimary = seed%3 == 0 || opt.Voters && seed%3 == 1
 	w.cfg.EarlyElection = w.seed%4 != 3
 	w.cfg.Flaw = map[string]cluster.Flaw{"vote": cluster.FlawVote, "record": cluster.FlawRecord, "move": cluster.FlawMove}[opt.Flaw]
 	if opt.Safe {
@@ -213,6 +218,9 @@ func (w *Simulation) live() {
 		w.createByCommands()
 	} else {
 		w.createFromFiles()
+	}
+	if w.opt.Voters && w.err == nil {
+		w.nodes[0].admin(cluster.SetVoters{Auto: true})
 	}
 	w.runUntil(w.now+30*second+20*T, w.checker.agreed)
 	if w.err == nil && w.checker.agreed() != nil {

@@ -23,8 +23,10 @@ import (
 //	0      4            8         10         12         14          16
 //	| currentEpoch u64 | configEpoch u64 | offset u64 | sender 40 |
 //	16                 24                32           40          80
-//	| slots 2048 | replicaof 40 | ip 46 | extensions u16 | zero 22 | clusterid u64 |
-//	80           2128           2168    2214             2216      2238            2246
+//	| slots 2048 | replicaof 40 | ip 46 | extensions u16 | zero 9 |
+//	80           2128           2168    2214             2216     2225
+//	| features u8 | voter mode u32 | voter version u64 | clusterid u64 |
+//	2225          2226             2230                2238            2246
 //	| pport u16 | cport u16 | flags u16 | state u8 | mflags 3 | data ...
 //	2246        2248        2250        2252       2253       2256
 //
@@ -68,7 +70,10 @@ const (
 	offReplicaOf    = 2128
 	offIP           = 2168
 	offExtensions   = 2214
-	offClusterID    = 2238 // zero, and ignored, in other implementations
+	offFeatures     = 2225 // this and the next three are zero, and ignored, in other implementations
+	offVoterMode    = 2226
+	offVoterVersion = 2230
+	offClusterID    = 2238
 	offPPort        = 2246
 	offCPort        = 2248
 	offFlags        = 2250
@@ -194,6 +199,9 @@ func encodeHeader(b *[headerLen]byte, m *cluster.Message) {
 	*(*cluster.NodeID)(b[offReplicaOf:]) = m.ReplicaOf
 	clear(b[offIP:offClusterID])
 	copy(b[offIP:offIP+ipLen-1], m.IP)
+	b[offFeatures] = byte(m.Features)
+	binary.BigEndian.PutUint32(b[offVoterMode:], uint32(m.VoterMode))
+	binary.BigEndian.PutUint64(b[offVoterVersion:], m.VoterVersion)
 	binary.BigEndian.PutUint64(b[offClusterID:], m.ClusterID)
 	binary.BigEndian.PutUint16(b[offPPort:], m.PPort)
 	binary.BigEndian.PutUint16(b[offCPort:], m.BusPort)
@@ -362,6 +370,9 @@ func (d *Decoder) DecodeInto(m *cluster.Message, frame []byte) error {
 		}
 	}
 	m.Port = binary.BigEndian.Uint16(frame[offPort:])
+	m.Features = cluster.Features(frame[offFeatures])
+	m.VoterMode = cluster.VoterMode(binary.BigEndian.Uint32(frame[offVoterMode:]))
+	m.VoterVersion = binary.BigEndian.Uint64(frame[offVoterVersion:])
 	m.ClusterID = binary.BigEndian.Uint64(frame[offClusterID:])
 	m.PPort = binary.BigEndian.Uint16(frame[offPPort:])
 	m.BusPort = binary.BigEndian.Uint16(frame[offCPort:])

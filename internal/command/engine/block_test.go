@@ -200,6 +200,8 @@ type router struct{ answer string }
 
 func (r router) Route(q *route.Query) string { return r.answer }
 func (r router) Unserved(uint16) bool        { return false }
+func (router) Standalone() bool              { return false }
+func (router) SpansSlots() bool              { return false }
 
 func clusterView(answer string, own func(slot int) bool) *route.View {
 	v := &route.View{Cluster: true, Own: new([256]uint64), Router: router{answer}}

@@ -63,7 +63,7 @@ func pingRun(c *command.Ctx) {
 func selectRun(c *command.Ctx) {
 	s := SessionOf(c)
 	n, ok := command.ParseInt(c.Arg(1))
-	if ok && s.special&specialPrimary != 0 {
+	if ok && (s.special&specialPrimary != 0 || n > 0 && s.e.View().Standalone()) {
 		s.e.Store.Reach(int(n)) // the primary may have more databases
 	}
 	switch {

@@ -331,7 +331,7 @@ func (r *Script) reach(spec *command.Spec) string {
 			r.keys = append(r.keys, command.Key{Arg: -1, Slot: c.Keys[0].Slot})
 		}
 		for _, k := range c.Keys {
-			if k.Slot != r.keys[0].Slot && !r.AllowCross {
+			if k.Slot != r.keys[0].Slot && !r.AllowCross && !e.view.Load().Standalone() {
 				return errScriptCross
 			}
 		}

@@ -34,6 +34,8 @@ type elsewhere struct{}
 
 func (elsewhere) Route(*route.Query) string { return "MOVED 1 127.0.0.1:1" }
 func (elsewhere) Unserved(uint16) bool      { return false }
+func (elsewhere) Standalone() bool          { return false }
+func (elsewhere) SpansSlots() bool          { return false }
 
 // A view counts for the next command on every slot while one is held.
 func TestViewWaitsForNoCommand(t *testing.T) {
@@ -191,3 +193,5 @@ func TestCrossingSlots(t *testing.T) {
 type nowhere struct{ elsewhere }
 
 func (nowhere) Unserved(uint16) bool { return true }
+func (nowhere) Standalone() bool     { return false }
+func (nowhere) SpansSlots() bool     { return false }

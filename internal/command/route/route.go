@@ -20,6 +20,9 @@ func (v *View) Check(keys []command.Key, leaseOver bool) (reply string, ask bool
 	slot := keys[0].Slot
 	for i := 1; i < len(keys); i++ {
 		if keys[i].Slot != slot {
+			if v.Router != nil && v.Router.SpansSlots() {
+				break
+			}
 			// If nobody serves the first slot, that error comes first.
 			if !v.Owns(slot) && v.Router != nil && v.Router.Unserved(slot) {
 				return errUnserved, false

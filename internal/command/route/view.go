@@ -41,6 +41,9 @@ type View struct {
 // Owns reports whether this node serves slot unconditionally.
 func (v *View) Owns(slot uint16) bool { return v.Own[slot>>6]&(1<<(slot&63)) != 0 }
 
+// Standalone reports whether this cluster node behaves like a standalone server.
+func (v *View) Standalone() bool { return v.Router != nil && v.Router.Standalone() }
+
 // Query is what a Router must know about a command.
 type Query struct {
 	Slot     uint16
@@ -68,6 +71,11 @@ type Router interface {
 	Route(q *Query) string
 	// Unserved reports whether no node has the slot.
 	Unserved(slot uint16) bool
+	// Standalone reports whether one shard owns all slots and behaves like a standalone server.
+	Standalone() bool
+	// SpansSlots reports whether a command with keys in several slots may run, and counts it if so.
+	// All slots then have the same route.
+	SpansSlots() bool
 }
 
 // Later is what a Router replies for a slot that is shut (engine.Engine.ShutSlots): the command waits for

@@ -15,9 +15,13 @@ func (t *tool) create(addrs []string, replicas int) error {
 	if err := normalize(addrs); err != nil {
 		return err
 	}
+	addrs, witnesses := t.splitWitnesses(addrs)
 	all, err := seats(addrs, replicas)
 	if err != nil {
 		return err
+	}
+	for _, addr := range witnesses {
+		all = append(all, seat{addr: addr, primary: len(all), witness: true})
 	}
 	return t.form(all)
 }
@@ -65,7 +69,9 @@ func (t *tool) form(all []seat) error {
 		}
 	}
 	for i, s := range all {
-		if s.primary == i {
+		if s.witness {
+			fmt.Fprintf(t.out, "%s  witness\n", s.addr)
+		} else if s.primary == i {
 			fmt.Fprintf(t.out, "%s  primary of slots %d-%d\n", s.addr, s.slots[0], s.slots[1])
 		} else {
 			fmt.Fprintf(t.out, "%s  replica of %s\n", s.addr, all[s.primary].addr)
@@ -74,10 +80,12 @@ func (t *tool) form(all []seat) error {
 	if err := t.confirm(); err != nil {
 		return err
 	}
+	shards := 0
 	for i, s := range all {
-		if s.primary != i {
+		if s.primary != i || s.witness {
 			continue
 		}
+		shards++
 		if !members[i].hasSlots() {
 			if _, err := t.do(s.addr, slotRanges("ADDSLOTSRANGE", []health.Range{s.slots})...); err != nil {
 				return err
@@ -99,6 +107,9 @@ func (t *tool) form(all []seat) error {
 				return err
 			}
 		}
+	}
+	if err := t.letReplicasVote(addrs, shards); err != nil {
+		return err
 	}
 	return t.finish(all[0].addr)
 }
@@ -122,6 +133,9 @@ func (t *tool) add(seed, addr, of string) error {
 	p, err := t.look(seed)
 	if err != nil {
 		return err
+	}
+	if of == "" && !t.isWitness(addr) {
+		t.warnOfSecondShard(p)
 	}
 	var primary *health.Node
 	if of == "auto" {

@@ -62,6 +62,9 @@ func (t *tool) fit(shards [][]string, shrink bool) error {
 	if err := t.awaitFailovers(seed, shards); err != nil {
 		return err
 	}
+	if err := t.prepareVoters(seed, len(shards)); err != nil {
+		return err
+	}
 	if !shrink {
 		if err := t.join(seed, shards); err != nil {
 			return err

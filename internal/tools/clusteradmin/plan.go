@@ -15,6 +15,7 @@ import (
 
 // seat is a node's part in a new cluster.
 type seat struct {
+	witness bool // a primary that gets no slots
 	addr    string
 	primary int // index of the node that it follows; its own index for a primary
 	slots   health.Range
@@ -73,7 +74,7 @@ func seats(addrs []string, replicas int) ([]seat, error) {
 	}
 	all := make([]seat, 0, len(addrs))
 	for i, a := range order[:n] {
-		all = append(all, seat{a, i, health.Range{i * health.SlotCount / n, (i+1)*health.SlotCount/n - 1}})
+		all = append(all, seat{addr: a, primary: i, slots: health.Range{i * health.SlotCount / n, (i+1)*health.SlotCount/n - 1}})
 	}
 	left := order[n:]
 	for range replicas {

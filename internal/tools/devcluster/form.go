@@ -141,7 +141,35 @@ func (c *Cluster) form(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return c.letReplicasVote(ctx)
+}
+
+// letReplicasVote gives a cluster of one or two shards the voters that it needs to fail over.
+func (c *Cluster) letReplicasVote(ctx context.Context) error {
+	const minVoters = 3
+	shards := 0
+	for i, n := range c.nodes {
+		if i == n.primary {
+			shards++
+		}
+	}
+	if shards >= minVoters {
+		return nil
+	}
+	if _, err := c.do(c.nodes[0], "CLUSTER", "VOTERS", "AUTO"); err != nil {
+		if strings.Contains(strings.ToLower(err.Error()), "unknown subcommand") {
+			return nil // the nodes run another server
+		}
+		return fmt.Errorf("up: node %d: CLUSTER VOTERS: %w", c.nodes[0].port, err)
+	}
+	return c.await(ctx, "the voters", func() string {
+		for _, n := range c.nodes {
+			if info, _ := c.do(n, "CLUSTER", "INFO"); len(c.nodes) >= minVoters && fields(info)["cluster_voters"] == "" {
+				return fmt.Sprintf("node %d has no voter list yet", n.port)
+			}
+		}
+		return ""
+	})
 }
 
 // settle waits until every node agrees that the cluster is fine and every replica follows

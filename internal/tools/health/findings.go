@@ -239,21 +239,27 @@ func (e *examination) failover(s Shard, n *Node) {
 	}
 }
 
-// minVoters is the smallest number of primaries of which a majority is left when one fails.
-const minVoters = 3
+// MinVoters is the smallest number of primaries of which a majority is left when one fails.
+const MinVoters = 3
 
 // majority reports a cluster that has replicas, but is too small to elect one.
 func (e *examination) majority() {
-	if e.voters == 0 || e.voters >= minVoters || e.running < e.voters {
+	if e.voters == 0 || e.voters >= MinVoters || e.running < e.voters {
 		return
 	}
 	for _, s := range e.p.Shards {
 		if n := e.p.Nodes[s.Primary]; s.Count > 0 && len(s.Replicas) > 0 {
 			advice, command := "To give slots to all primaries", e.cluster("rebalance", e.seed)
-			if len(e.p.Shards) < minVoters {
+			if len(e.p.Shards) < MinVoters {
 				advice, command = "Add primaries until there are 3. For each, start an empty node, then", e.cluster("add", e.seed, newNode)
 			}
-			e.add(atRisk, n, fmt.Sprintf("%s cannot fail over automatically: an election needs at least %d primaries with slots, and the cluster has %d", n.title(), minVoters, e.voters), advice, command)
+			text := fmt.Sprintf("%s cannot fail over automatically: an election needs at least %d primaries with slots, and the cluster has %d", n.title(), MinVoters, e.voters)
+			if n.noVoters != "" {
+				text += ". Replicas do not vote, because " + n.noVoters
+			} else if len(e.p.Nodes) >= MinVoters && len(e.p.Shards) < MinVoters {
+				advice, command = "If all nodes run Skein, let replicas vote", e.cli(n, "CLUSTER VOTERS AUTO")
+			}
+			e.add(atRisk, n, text, advice, command)
 			return
 		}
 	}

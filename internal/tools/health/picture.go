@@ -76,8 +76,12 @@ type Node struct {
 	rejected     bool   // it runs, but refuses to report its state
 	linked       bool   // another node has a bus link to it and does not suspect it
 	roleKnown    bool
-	noFailover   bool // cluster-replica-no-failover
-	unsaved      bool // it cannot save nodes.conf, so it neither votes nor takes over
+	noFailover   bool     // cluster-replica-no-failover
+	unsaved      bool     // it cannot save nodes.conf, so it neither votes nor takes over
+	voterIDs     []string // its voter list, if the cluster has one
+	noVoters     string   // why the cluster has none
+	Witness      bool     `json:"witness,omitempty"`
+	CrossSlot    int64    `json:"-"` // commands on several slots that it has served as the only shard
 	noMasterAuth bool
 	password     bool // it requires one
 }
@@ -239,6 +243,8 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 		if n.Up {
 			n.fill(s.info)
 			n.Refuses, n.stall, n.Latency, n.HitRate = s.refuses, s.stall, s.latency.value, s.hitRate.value
+			n.voterIDs, n.noVoters = strings.Fields(s.cluster["cluster_voters"]), s.cluster["cluster_voters_reason"]
+			n.Witness, n.CrossSlot = s.cluster["cluster_witness"] == "yes", number(s.cluster["cluster_cross_slot_commands"])
 			n.downCode, n.unsaved = s.downCode(), s.unsaved
 			n.Safe, n.safeMembers = s.safe(), number(s.cluster["cluster_safe_members"])
 			n.password, n.noMasterAuth, n.roleKnown = s.password, s.noMasterAuth, true
@@ -405,6 +411,14 @@ func (p *Picture) fromInfo(at map[string]*source, asked map[string]bool) {
 
 // voters counts the primaries that own slots, and those of them that run and can vote.
 func (p *Picture) voters() (all, running int) {
+	if i := slices.IndexFunc(p.Nodes, func(n *Node) bool { return len(n.voterIDs) > 0 }); i >= 0 {
+		for _, id := range p.Nodes[i].voterIDs {
+			if n := p.ByID(id); n != nil && n.Running() && !n.unsaved {
+				running++
+			}
+		}
+		return len(p.Nodes[i].voterIDs), running
+	}
 	for _, s := range p.Shards {
 		if s.Count > 0 {
 			all++
@@ -482,7 +496,7 @@ func (p *Picture) group() {
 	shard := map[int]int{}
 	owned := make([]bool, SlotCount)
 	for i, n := range p.Nodes {
-		if n.Replica {
+		if n.Replica || n.Witness {
 			continue
 		}
 		s := Shard{Primary: i, Slots: n.slots, Replicas: []int{}}

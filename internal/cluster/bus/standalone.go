@@ -1,0 +1,73 @@
+package bus
+
+import (
+	"strconv"
+
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// A cluster of one shard with CLUSTER VOTERS AUTO can stand in for a standalone server with Sentinels.
+
+// standalone reports whether the cluster of a view behaves like a standalone server.
+func (b *Bus) standalone(v *cluster.View) bool {
+	return v.Voters.Mode.Auto() && b.opt.Config.ClusterStandalone.Get() && v.SoleOwner() != nil
+}
+
+// SpansSlots implements route.Router. A migration copies the writes of some slots only, so none may
+// span slots meanwhile.
+func (r *router) SpansSlots() bool {
+	v, b := r.v, r.b
+	if !b.standalone(v) || !v.Open.Empty() || len(v.Safe.Moves) > 0 || b.opt.Moving != nil && b.opt.Moving() != "" {
+		return false
+	}
+	b.crossSlot.Add(1)
+	return true
+}
+
+// Standalone implements route.Router.
+func (r *router) Standalone() bool { return r.b.standalone(r.v) }
+
+// ClientAddr returns the address of a node as the client of a command should use it.
+func (b *Bus) ClientAddr(c *command.Ctx, n *cluster.NodeView) (host, port string) {
+	conn := engine.SessionOf(c).Conn()
+	if host, port = b.addrFor(n, conn.LocalIP(), conn.TLS()); host == "" {
+		host = conn.LocalIP() // a node without peers has not learned its address
+	}
+	return host, port
+}
+
+func (b *Bus) addrFor(n *cluster.NodeView, localIP string, tls bool) (host, port string) {
+	if host = endpoint(n, localIP, b.redirects().Endpoint); host == "" || host == "?" {
+		host = clientIP(n, localIP)
+	}
+	return host, strconv.Itoa(int(clientPort(n, tls)))
+}
+
+// announceSwitch does what Sentinel does when the primary of the only shard changes: it publishes
+// +switch-master, and closes the client connections of a primary that has been demoted. Subscribers
+// stay, because messages reach them on any node.
+func (a *applier) announceSwitch(v *cluster.View, demoted bool) {
+	b, old, now := a.b, a.soleOwner, v.SoleOwner()
+	if demoted && old != nil && v.Voters.Mode.Auto() && b.opt.Config.ClusterStandalone.Get() {
+		b.opt.Engine.KillNormalClients()
+	}
+	if now == nil {
+		if v.Size > 1 && v.State == cluster.StateOK {
+			a.soleOwner = nil
+		}
+		return
+	}
+	if a.soleOwner = now; old == nil || old.ID == now.ID || !v.Voters.Mode.Auto() {
+		return
+	}
+	tls := now.Addr.Port == 0 || b.opt.Config.TLSReplication.Get()
+	oldHost, oldPort := b.addrFor(old, "", tls)
+	host, port := b.addrFor(now, "", tls)
+	text := b.opt.Config.ClusterSentinelName.Get() + " " + oldHost + " " + oldPort + " " + host + " " + port
+	b.opt.Engine.PubSub.Deliver(false, []byte("+switch-master"), []byte(text))
+}
+
+// AdminFor carries out a command of the machine for a client.
+func (b *Bus) AdminFor(c *command.Ctx, cmd cluster.Command) { b.admin(c, cmd) }

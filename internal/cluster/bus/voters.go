@@ -1,0 +1,65 @@
+package bus
+
+import (
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command"
+)
+
+// votersCommand runs CLUSTER VOTERS.
+func votersCommand(b *Bus, c *command.Ctx) {
+	switch {
+	case len(c.Argv) == 2:
+		ids := voterIDs(b.Current())
+		c.Array(len(ids))
+		for _, id := range ids {
+			c.BulkString(id)
+		}
+	case len(c.Argv) > 3:
+		c.SubSyntax()
+	case command.Word(c.Arg(2), "auto"):
+		b.admin(c, cluster.SetVoters{Auto: true})
+	case command.Word(c.Arg(2), "primaries"):
+		b.admin(c, cluster.SetVoters{})
+	case command.Word(c.Arg(2), "reset"):
+		b.admin(c, cluster.ResetVoters{})
+	default:
+		c.SubSyntax()
+	}
+}
+
+func voterIDs(v *cluster.View) (ids []string) {
+	for _, id := range v.Voters.List {
+		ids = append(ids, id.String())
+	}
+	for _, n := range v.Nodes {
+		if v.Voters.List == nil && v.IsVoter(n) {
+			ids = append(ids, n.ID.String())
+		}
+	}
+	return ids
+}
+
+// collectVoters adds to CLUSTER INFO what concerns voter lists, if the operator has ever chosen a mode.
+func (b *Bus) collectVoters(s *stats.Set, v *cluster.View) {
+	if v.Myself().Witness {
+		s.Text("cluster_witness", "yes")
+	}
+	if v.Voters.Mode == 0 {
+		return
+	}
+	mode := "primaries"
+	if v.Voters.Mode.Auto() {
+		mode = "auto"
+	}
+	s.Text("cluster_voters_mode", mode)
+	if v.Voters.List != nil {
+		s.Text("cluster_voters", strings.Join(voterIDs(v), " "))
+	}
+	if v.Voters.NoList != "" {
+		s.Text("cluster_voters_reason", v.Voters.NoList)
+	}
+	s.Counter("cluster_cross_slot_commands", stats.Int(b.crossSlot.Load()), "Commands on several slots that this node has served as the only shard.")
+}

@@ -1,0 +1,93 @@
+package clusteradmin
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// clusterInfo returns the fields of a node's CLUSTER INFO.
+func (t *tool) clusterInfo(addr string) (map[string]string, error) {
+	r, err := t.do(addr, "CLUSTER", "INFO")
+	return client.Fields(r.Text()), err
+}
+
+// splitWitnesses separates the nodes with cluster-witness from those that may hold data. A node that
+// does not answer is reported by the checks that follow.
+func (t *tool) splitWitnesses(addrs []string) (data, witnesses []string) {
+	for _, addr := range addrs {
+		if t.isWitness(addr) {
+			witnesses = append(witnesses, addr)
+		} else {
+			data = append(data, addr)
+		}
+	}
+	return data, witnesses
+}
+
+func (t *tool) isWitness(addr string) bool {
+	info, _ := t.clusterInfo(addr)
+	return info["cluster_witness"] == "yes"
+}
+
+// letReplicasVote switches automatic voters on in a new cluster with too few shards to fail over
+// without them, and waits until all nodes have the voters.
+func (t *tool) letReplicasVote(addrs []string, shards int) error {
+	if shards >= health.MinVoters {
+		return nil
+	}
+	for _, addr := range addrs {
+		_, err := t.do(addr, "CLUSTER", "VOTERS")
+		if err != nil && strings.Contains(strings.ToLower(err.Error()), "unknown subcommand") {
+			fmt.Fprintf(t.out, "%s does not support CLUSTER VOTERS, so this cluster needs three shards to fail over automatically.\n", addr)
+			return nil
+		}
+	}
+	if _, err := t.do(addrs[0], "CLUSTER", "VOTERS", "AUTO"); err != nil {
+		return err
+	}
+	return t.await("the nodes to agree on the voters", func() string {
+		i := slices.IndexFunc(addrs, func(addr string) bool {
+			info, _ := t.clusterInfo(addr)
+			return info["cluster_voters_mode"] != "auto" || len(addrs) >= health.MinVoters && info["cluster_voters"] == ""
+		})
+		if i < 0 {
+			return ""
+		}
+		return addrs[i] + " has no voter list yet"
+	})
+}
+
+// warnOfSecondShard says how many commands the only shard has served that two shards would refuse.
+func (t *tool) warnOfSecondShard(p *health.Picture) {
+	for _, n := range p.Nodes {
+		if n.CrossSlot > 0 && len(p.Shards) == 1 {
+			fmt.Fprintf(t.out, "Warning: %s has served %s with keys in several slots since it started. Once a second shard has slots, such commands get CROSSSLOT, and clients must support clusters.\n",
+				n.Addr, health.Plural(int(n.CrossSlot), "command"))
+		}
+	}
+}
+
+// prepareVoters comes before fit changes the number of shards. A cluster that shrinks below three
+// shards keeps its automatic failover, unless the operator has chosen a mode.
+func (t *tool) prepareVoters(seed string, shards int) error {
+	p, err := t.look(seed)
+	if err != nil {
+		return err
+	}
+	if shards > 1 {
+		t.warnOfSecondShard(p)
+	}
+	info, err := t.clusterInfo(seed)
+	if size, _ := strconv.Atoi(info["cluster_size"]); err != nil || size < health.MinVoters || shards >= health.MinVoters || info["cluster_voters_mode"] != "" {
+		return err
+	}
+	if _, err := t.do(seed, "CLUSTER", "VOTERS", "AUTO"); err != nil {
+		fmt.Fprintf(t.out, "Warning: the smaller cluster will not fail over automatically: %v\n", err)
+	}
+	return nil
+}
