@@ -157,7 +157,8 @@ func TestEachFault(t *testing.T) {
 				"clock": "clock off", "failover": "command cluster.Failover", "bump": "command cluster.BumpEpoch",
 				"takeover": "command cluster.Failover", "disk": "disk refuses", "meet": "command cluster.Meet",
 				"setslot": "command cluster.SetSlot", "replicate": "command cluster.Replicate", "forget": "command cluster.Forget",
-				"nodereset": "command cluster.Reset", "takeslots": "command cluster.TakeSlots", "moveslots": "begins to move", "movekeys": "command cluster.SetSlot"}
+				"nodereset": "command cluster.Reset", "takeslots": "command cluster.TakeSlots", "moveslots": "begins to move", "movekeys": "command cluster.SetSlot",
+				"voters": "command cluster.SetVoters"}
 			if signs[k.name] == "" || !strings.Contains(after, signs[k.name]) {
 				t.Errorf("no %q in the trace", signs[k.name])
 			}
