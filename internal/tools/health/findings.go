@@ -257,7 +257,7 @@ func (e *examination) majority() {
 			if n.noVoters != "" {
 				text += ". Replicas do not vote, because " + n.noVoters
 			} else if len(e.p.Nodes) >= MinVoters && len(e.p.Shards) < MinVoters {
-				advice, command = "If all nodes run Skein, let replicas vote", e.cli(n, "CLUSTER VOTERS AUTO")
+				text += ". If all nodes run Skein, CLUSTER VOTERS AUTO lets replicas vote instead"
 			}
 			e.add(atRisk, n, text, advice, command)
 			return
