@@ -91,10 +91,19 @@ type state struct {
 }
 
 // unknown reports whether the key has a type whose commands this package does not know.
-func (s state) unknown() bool { return s.kind != "none" && sizeOf[s.kind] == "" }
+func (s state) unknown() bool {
+	return s.kind != "none" && sizeOf[s.kind] == "" && summaryOf[s.kind] == nil
+}
 
 // sizeOf are the commands that return the number of elements, or the length of a string.
-var sizeOf = map[string]string{"string": "STRLEN", "list": "LLEN", "set": "SCARD", "zset": "ZCARD", "hash": "HLEN", "stream": "XLEN", "array": "ARCOUNT"}
+var sizeOf = map[string]string{"string": "STRLEN", "list": "LLEN", "set": "SCARD", "zset": "ZCARD", "hash": "HLEN", "stream": "XLEN", "array": "ARCOUNT",
+	"vectorset": "VCARD"}
+
+// summaryOf are the commands, with their arguments after the key, by which the types of Redis's modules
+// are compared. Equal values of these types have different payloads. The filters and the count-min sketch
+// are compared by their parameters and counts, and a vector set by the names of its elements.
+var summaryOf = map[string][]string{"ReJSON-RL": {"JSON.GET"}, "MBbloom--": {"BF.DEBUG"}, "MBbloomCF": {"CF.DEBUG"}, "CMSk-TYPE": {"CMS.INFO"},
+	"TopK-TYPE": {"TOPK.LIST", "WITHCOUNT"}, "vectorset": {"VRANDMEMBER", "4294967295"}}
 
 func (r *round) states(ask asker, keys []key) ([]state, error) {
 	expiry := r.from.expiryCommand()
@@ -158,7 +167,7 @@ func (p part) cost() int64 {
 	if p.kind == "string" {
 		return min(p.size, partBytes)
 	}
-	if p.unknown() {
+	if p.unknown() || summaryOf[p.kind] != nil {
 		return partBytes // it may have any size
 	}
 	return min(p.size, partSize) * itemBytes
@@ -187,7 +196,11 @@ func digests(ask asker, parts []part) ([]sum, error) {
 		case "array":
 			cmds = append(cmds, []string{"ARNEXT", p.name})
 		default:
-			cmds = append(cmds, []string{"DUMP", p.name})
+			if summary := summaryOf[p.kind]; summary != nil {
+				cmds = append(cmds, slices.Concat(summary[:1], []string{p.name}, summary[1:]))
+			} else {
+				cmds = append(cmds, []string{"DUMP", p.name})
+			}
 		}
 	}
 	sums := make([]sum, len(parts))
@@ -200,8 +213,11 @@ func digests(ask asker, parts []part) ([]sum, error) {
 			sums[i] = payloadSum(v.Text())
 			return
 		}
+		if summary := summaryOf[parts[i].kind]; summary != nil && v.Err() != nil {
+			bad = fmt.Errorf("cannot compare %q: %s: %w", parts[i].name, summary[0], v.Err())
+		}
 		switch parts[i].kind {
-		case "set":
+		case "set", "vectorset":
 			sums[i] = unordered(v.Elems, 1)
 		case "hash":
 			sums[i] = unordered(v.Elems, 2)

@@ -9,7 +9,7 @@ import (
 
 // A value of an unknown type is compared by its DUMP payload, without the footer.
 func TestUnknownTypeIsComparedByPayload(t *testing.T) {
-	value := state{kind: "ReJSON-RL"}
+	value := state{kind: "graphdata"}
 	if n := value.parts(); n != 1 {
 		t.Fatalf("the value has %d parts, want 1", n)
 	}
