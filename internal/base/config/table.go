@@ -186,7 +186,7 @@ func (c *Config) directives() []*Directive {
 			d("lookahead", integer(&c.Lookahead, 16, 1, maxInt), noEffect,
 				"Skein parses up to 128 pipelined commands ahead."),
 			d("vset-force-single-threaded-execution", boolean(&c.VsetForceSingleThreaded, false), noEffect,
-				"Skein has no vector sets."),
+				"A vector search always runs on its client's thread."),
 			d("lazyexpire-nested-arbitrary-keys", boolean(&c.LazyExpireNestedArbitraryKeys, true), Hidden|noEffect,
 				"SCAN and RANDOMKEY treat expired keys the same inside and outside of transactions and scripts."),
 			d("bio_cpulist", text(&c.BioCPUList, ""), ro|noEffect,
