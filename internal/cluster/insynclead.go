@@ -493,7 +493,10 @@ func (m *Machine) hearRefused(sender *node, vote uint64, known *InSync) {
 			m.word = map[NodeID]*InSync{}
 		}
 		m.word[sender.id] = known
-		if known.after(m.later) {
+		// A listed voter may have missed whole terms. The members of its set then lack later writes.
+		own := m.ownSet()
+		outdated := m.voters.Set.Version != 0 && own.Settled && own.Term > known.Term
+		if known.after(m.later) && !outdated {
 			m.later = known
 		}
 	}

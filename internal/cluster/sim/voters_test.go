@@ -18,6 +18,14 @@ func TestVoterLists(t *testing.T) {
 	}
 }
 
+// A primary without its data does not wait for ever for a node that only an outdated voter knows as
+// a member.
+func TestOutdatedVoterNamesNoSuccessor(t *testing.T) {
+	for _, seed := range []uint64{4306, 6994, 9428} {
+		seeds(t, Options{Nodes: 3, Voters: true, Safe: true}, seed, seed)
+	}
+}
+
 // One shard on three nodes, and two on four, serve all slots after the loss of any node.
 func TestAnyNodeMayFail(t *testing.T) {
 	for shards := 1; shards <= 2; shards++ {
