@@ -133,7 +133,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 			evicted = false
 			continue
 		}
-		if g&GateCheckOOM != 0 && g&GateReplica == 0 && !evicted && s.mayGrow(spec) && !s.hasRoom(g) {
+		if g&GateCheckOOM != 0 && g&GateReplica == 0 && !evicted && (s.mayGrow(spec) || g&GateOOM != 0 && (queue || spec == e.exec)) && !s.hasRoom(g) {
 			// The check may evict, which takes other slots' locks.
 			l.unlock(e.Store)
 			s.evict()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -206,5 +207,50 @@ func TestReplyBeyondTheLimitEnds(t *testing.T) {
 		case <-time.After(patience):
 			t.Errorf("%s: the client is still there", command)
 		}
+	}
+}
+
+// A run that must not delete keys at the moment deletes none, and leaves no refusal behind.
+func TestEvictionStopsWithoutRefusing(t *testing.T) {
+	for name, interrupt := range map[string]func(*engine.Engine){
+		"a pause":    func(e *engine.Engine) { e.SetGate(engine.GatePauseWrite, true) },
+		"a demotion": func(e *engine.Engine) { e.SetView(&route.View{Replica: true}) },
+	} {
+		e, s := benchEngine(t, 0)
+		s.Feed([]byte("SET a 1\r\nSET b 1\r\n"))
+		v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings {
+			interrupt(e)
+			return evict.Settings{Limit: 1, Order: evict.LRU, Samples: 5}
+		}}
+		if v.Tick(); e.Stats.Evicted.Load() != 0 || e.Gate(engine.GateOOM) {
+			t.Errorf("%s: %d keys were evicted, writes are refused: %v", name, e.Stats.Evicted.Load(), e.Gate(engine.GateOOM))
+		}
+	}
+}
+
+// Memory that a pipeline frees counts for the transaction that follows in it.
+func TestTransactionSeesFreedMemory(t *testing.T) {
+	l := newLab(t)
+	c := l.dial()
+	c.is("SETRANGE big 100000 x", ":100001")
+	v := &evict.Evictor{Engine: l.Engine, Used: l.Store.Heap.Used, Settings: func() evict.Settings { return evict.Settings{Limit: 50_000} }}
+	c.hangUp()
+	l.Evictor = v
+	l.SetGate(engine.GateCheckOOM, true)
+	v.Tick()
+	c = l.dial()
+	c.send("DEL big", "MULTI", "GET big", "EXEC")
+	c.want(":1 +OK +QUEUED *1 $-1")
+}
+
+// An absurd number of samples does not stall writes.
+func TestSamplesAreBounded(t *testing.T) {
+	e, s := benchEngine(t, 0)
+	s.Feed([]byte("SET a 1\r\n"))
+	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings {
+		return evict.Settings{Limit: 1, Order: evict.LRU, Samples: 2_000_000_000}
+	}}
+	if v.Run(); e.Stats.Evicted.Load() != 1 {
+		t.Errorf("%d keys were evicted", e.Stats.Evicted.Load())
 	}
 }

@@ -18,6 +18,8 @@ type Settings struct {
 	Samples  int
 	Lazy     bool          // freed in the background, and reported as UNLINK instead of DEL
 	Budget   time.Duration // time for one Run; Tick frees what is then still over the limit. 0: no limit
+
+	replica bool // the node was one; a run ends when that changes
 }
 
 // Order says which of the sampled keys to evict first.
@@ -50,16 +52,24 @@ const tickBudget = 25 * time.Millisecond
 // if there is nothing to delete. It deletes nothing while data is being loaded. No locks are held. It
 // returns how many bytes are left below the limit.
 func (v *Evictor) Run() (room int64) {
-	set := v.Settings()
+	set := v.settings()
 	return v.run(&set)
 }
 
 // Tick continues where the budget of Run was too small, and makes room after the limit was
 // lowered. It is called several times a second.
 func (v *Evictor) Tick() {
-	set := v.Settings()
+	set := v.settings()
 	set.Budget = max(set.Budget, tickBudget)
 	v.run(&set)
+}
+
+// settings returns the settings with the role that they were made for.
+func (v *Evictor) settings() Settings {
+	replica := v.Engine.View().Replica
+	set := v.Settings()
+	set.replica = replica
+	return set
 }
 
 func (v *Evictor) run(set *Settings) (room int64) {
@@ -112,10 +122,17 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 		if e.Gate(engine.GateLoading) { // later commands of an append-only file would rebuild only a part of an evicted key
 			return 0
 		}
+		if e.View().Replica != set.replica {
+			return 0
+		}
 		if e.Store.ReclaimKept() {
 			continue
 		}
-		if set.Order == Nothing || e.Gate(engine.GatePauseWrite|engine.GatePauseAll|engine.GateImport) || !p.evictOne(set) {
+		if set.Order != Nothing && e.Gate(engine.GatePauseWrite|engine.GatePauseAll) {
+			giveUp(false) // writes wait for the end of the pause, and make room then
+			return 0
+		}
+		if set.Order == Nothing || e.Gate(engine.GateImport) || !p.evictOne(set) {
 			if heap := e.Store.Heap; over() && -room <= heap.Slack() {
 				heap.Settle() // refuse only by the exact figure
 			}

@@ -66,7 +66,7 @@ func (p *pool) evictOne(set *Settings) bool {
 // refill samples keys, and reports whether it has found any. To find a key costs more than to judge it, so
 // each draw gives a group of neighbours. Random eviction has nothing to judge, and gives each key the same chance.
 func (p *pool) refill(set *Settings) (found bool) {
-	e, want, perDraw := p.e, batch*max(set.Samples, 1), store.GroupSize
+	e, want, perDraw := p.e, batch*min(max(set.Samples, 1), maxSamples), store.GroupSize
 	if set.Order == Random {
 		want, perDraw = batch, 1
 	}
@@ -93,6 +93,9 @@ func (p *pool) refill(set *Settings) (found bool) {
 	}
 	return true
 }
+
+// maxSamples bounds the time of a refill. More samples would hardly improve the choice.
+const maxSamples = 64
 
 // minDraws is the fewest draws whose cache misses overlap well.
 const minDraws = 4
@@ -166,7 +169,7 @@ func (p *pool) take(c *victim, set *Settings) bool {
 	}
 	defer e.Store.Unlock(c.slot)
 	db := e.Store.DB(int(c.db))
-	if !e.MayDelete() || e.Store.SlotHidden(c.slot) || !db.Find(c.slot, c.hash, c.key, o) {
+	if !e.MayDelete() || e.View().Replica != set.replica || e.Store.SlotHidden(c.slot) || !db.Find(c.slot, c.hash, c.key, o) {
 		return false
 	}
 	if set.Volatile && o.ExpireAt() == 0 || p.score() < c.score {

@@ -106,8 +106,10 @@ func (o *Obj) IdleSeconds(second uint32) uint32 { return (second - o.Access()) &
 func (o *Obj) Uses(second uint32) uint8 {
 	v := o.Access()
 	n := uint32(v & 255)
-	if decay := o.db.st.access.decay.Load(); decay != 0 {
-		n -= min(n, (second/60-v>>8)&0xffff/decay)
+	// A command that began earlier, such as a long script, may find a stamp that is ahead of its clock.
+	const ahead = 60
+	if decay, minutes := o.db.st.access.decay.Load(), (second/60-v>>8)&0xffff; decay != 0 && minutes <= 0xffff-ahead {
+		n -= min(n, minutes/decay)
 	}
 	return uint8(n)
 }

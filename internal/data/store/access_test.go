@@ -45,6 +45,7 @@ func TestUses(t *testing.T) {
 	touched(t, st, 300, now)
 	want("full", now, 255)
 	want("a minute later", now+60, 254)
+	want("by a clock that is a second behind", now-1, 255)
 	want("59 seconds later", now+59, 255)
 	want("100 minutes later", now+6000, 155)
 	want("a day later", now+86400, 0)
