@@ -58,6 +58,7 @@ type Limits struct {
 	ClusterMode              bool
 	SlotCPU, SlotNet         bool // what cluster-slot-stats-enabled selects
 	CrossSlotPercent         int  // percent of the commands that CountCrossSlot counts
+	ScriptsOneSlot           bool // cluster-scripts-one-slot
 }
 
 // DefaultLimits returns the documented defaults.

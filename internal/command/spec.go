@@ -105,8 +105,8 @@ type Spec struct {
 	// UndeclaredKeys reports whether the call may touch keys that its arguments do not name, as a
 	// script does that builds key names itself.
 	UndeclaredKeys func(argv [][]byte) bool
-	// StaysInSlot reports whether such a call is expected to stay in the slot of its declared keys, if the
-	// node is part of a cluster. It may be nil.
+	// StaysInSlot reports whether such a call is refused all other slots than that of its declared keys, in a
+	// cluster of several shards. It may be nil.
 	StaysInSlot func(argv [][]byte) bool
 	// Says returns the flags that hold for a call, if its arguments say more than Flags: a
 	// script may declare that it writes nothing.

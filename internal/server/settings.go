@@ -120,5 +120,6 @@ func limits(c *config.Config) *command.Limits {
 	if l.ClusterMode = c.ClusterEnabled.Get(); !l.ClusterMode {
 		l.CrossSlotPercent = int(c.ClusterCompatibilitySampleRatio.Get())
 	}
+	l.ScriptsOneSlot = c.ClusterScriptsOneSlot.Get()
 	return l
 }

@@ -209,7 +209,7 @@ type Config struct {
 	// Cluster.
 	ClusterEnabled                                                                         Bool
 	ClusterAnnounceClientPort, ClusterAnnounceClientTLSPort                                Int
-	ClusterWitness, ClusterStandalone                                                      Bool
+	ClusterWitness, ClusterStandalone, ClusterScriptsOneSlot                               Bool
 	ClusterSentinelName, ClusterSecret, ClusterSecretAlso                                  Text
 	ClusterDatabases                                                                       Int
 	ClusterConfigSaveBehavior                                                              Enum[int]

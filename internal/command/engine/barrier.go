@@ -86,13 +86,13 @@ func (e *Engine) ScriptBusy() bool { return e.Watchdog != nil && e.Watchdog.Slow
 // may contain CLIENT PAUSE.
 func (s *Session) excludesScripts(spec *command.Spec) bool {
 	if spec.UndeclaredKeys != nil {
-		return spec.UndeclaredKeys(s.ctx.Argv) && !s.staysInSlot(spec)
+		return spec.UndeclaredKeys(s.ctx.Argv)
 	}
 	return spec.Flags&command.Freezes != 0 || spec == s.e.exec && s.multi.global
 }
 
-// staysInSlot reports whether the planned script can begin with only the lock of its declared keys' slot.
-// A node that has all slots never assumes so, because nothing keeps its scripts from using any key.
+// staysInSlot reports whether the planned script needs only the lock of its declared keys' slot.
+// On a node that has all slots, scripts may use any key.
 func (s *Session) staysInSlot(spec *command.Spec) bool {
 	v := s.e.view.Load()
 	return v.Cluster && v.Held != nil && s.held.kind == heldSlot && s.special&specialPrimary == 0 &&

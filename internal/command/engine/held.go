@@ -12,6 +12,7 @@ import (
 type held struct {
 	kind       uint8
 	undeclared bool // it may take more locks: store.LockMore
+	confined   bool // a script that builds key names, but may not leave its slot
 	global     bool
 	slot       uint16
 	set        store.StripeSet
@@ -75,6 +76,9 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient bool) (waited, ok b
 	own := int32(0)
 	if !queue {
 		undeclared := s.excludesScripts(spec)
+		if undeclared && s.staysInSlot(spec) {
+			undeclared, l.confined = false, true
+		}
 		if spec.UndeclaredKeys != nil || spec == e.exec && s.multi.scripts {
 			l.scripts, own = &e.scripts, 1
 			e.scripts.Add(1)
@@ -140,7 +144,7 @@ func (l *held) unlock(st *store.Store) {
 	}
 	if l.scripts != nil {
 		l.scripts.Add(-1)
-		l.scripts = nil
+		l.scripts, l.confined = nil, false
 	}
 	if l.keyless != nil {
 		l.keyless.leave()

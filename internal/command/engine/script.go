@@ -2,7 +2,6 @@ package engine
 
 import (
 	"slices"
-	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -41,8 +40,6 @@ type Script struct {
 	ReadOnly, AllowOOM, AllowStale, AllowCross bool
 	// Wrote is set once a call may have changed something.
 	Wrote bool
-	// LeftSlot, if not nil, is set before a call in a cluster takes the lock of another slot than the script's.
-	LeftSlot *atomic.Bool
 }
 
 // Error replies to refused calls.
@@ -71,7 +68,7 @@ func (s *Session) BeginScript(c *command.Ctx) *Script {
 	r.db, r.nested, r.last = s.dbIndex, s.multi.running, s.lap()
 	r.told, r.apart, r.home = time.Time{}, false, -1
 	r.ReadOnly, r.AllowOOM, r.AllowStale, r.AllowCross, r.Wrote = false, false, false, false, false
-	r.out.Proto, r.LeftSlot = 2, nil
+	r.out.Proto = 2
 	c.Writer = &r.out
 	if !r.nested {
 		m := &s.multi
@@ -336,8 +333,8 @@ func (r *Script) reach(spec *command.Spec) string {
 			}
 		}
 	}
-	if r.LeftSlot != nil && e.view.Load().Cluster && r.leavesSlot(spec) && !r.LeftSlot.Load() {
-		r.LeftSlot.Store(true)
+	if s.held.confined && r.leavesSlot(spec) {
+		return errScriptCross
 	}
 	if !r.holdsOnlyKey(spec) {
 		if text := r.lock(spec); text != "" {
@@ -422,7 +419,7 @@ func (r *Script) lock(spec *command.Spec) string {
 	}
 	if l.undeclared {
 		waited = e.Store.LockMore(&l.set, &set)
-	} else { // the script was expected to use only declared keys, or to stay in their slot
+	} else { // a safety net: inspection has promised that the script uses only declared keys
 		var ok bool
 		if l.undeclared, ok = e.Store.LockMoreLate(&l.set, &set); !ok {
 			return errScriptUndeclared

@@ -25,11 +25,11 @@ func (l *Libraries) Specs() []*command.Spec {
 	undeclared := func(argv [][]byte) bool {
 		_, k := l.find(argv[1])
 		// A call without keys holds no slot lock, so FUNCTION LOAD may still replace its function.
-		return k != nil && k.undeclared || string(argv[2]) == "0"
+		return k != nil && k.uses != declaredKeys || string(argv[2]) == "0"
 	}
 	stays := func(argv [][]byte) bool {
 		_, k := l.find(argv[1])
-		return k.staysInSlot()
+		return l.staysInSlot(k)
 	}
 	says := func(f command.Flags) func([][]byte) command.Flags {
 		return func(argv [][]byte) command.Flags {

@@ -1,62 +1,93 @@
 package function
 
 import (
-	"regexp"
-	"slices"
-	"sync/atomic"
+	"math"
+	"strings"
 
+	"github.com/skeindb/skein/internal/base/lua"
 	"github.com/skeindb/skein/internal/command"
 )
 
-// confinement says whether a script that builds key names can be trusted to stay in the slot of its declared
-// keys. In a cluster of several shards it must, to work wherever the slots are. It then needs only that
-// slot's lock, and runs at the same time as others (command.Spec.StaysInSlot).
-//
-// A script or function with flags is refused keys of other slots, unless it has allow-cross-slot-keys. Any
-// other script may use them if they happen to be on this node, so it has to earn the trust.
-type confinement struct {
-	stayed atomic.Int32 // calls that stayed in their slot, up to trialRuns
-	left   atomic.Bool  // a call has left its slot, or the script's text suggests that one may
-}
+// A script that builds key names can run at the same time as others if it is confined to the slot of its
+// declared keys (command.Spec.StaysInSlot). Whether it is must be known before it starts. A script that was only
+// expected to stay in its slot could deadlock with another after both have written, and nothing can undo writes.
 
-// trialRuns is how often a script must have stayed in its slot.
-const trialRuns = 16
+// keyUse is what the text of a script proves about the keys that it uses.
+type keyUse uint8
 
-// staysInSlot reports whether k is trusted. k may be nil.
-func (k *code) staysInSlot() bool {
-	if k == nil || k.allowCross || k.confined.left.Load() {
+const (
+	declaredKeys keyUse = iota // only those of its call
+	builtKeys                  // any that it names in a command
+	allKeys                    // it may call a command on all keys, such as SCAN
+)
+
+// staysInSlot reports whether k is confined to its slot in a cluster. Scripts with flags are anyway, unless
+// they call a command on all keys. cluster-scripts-one-slot confines the others. k may be nil.
+func (l *Libraries) staysInSlot(k *code) bool {
+	if k == nil || k.allowCross {
 		return false
 	}
-	return k.declared || k.confined.stayed.Load() >= trialRuns
+	return k.declared && k.uses != allKeys || l.Env != nil && l.Env.Limits().ScriptsOneSlot
 }
 
-// ended records the end of a call with keys.
-func (c *confinement) ended() {
-	if c.stayed.Load() < trialRuns {
-		c.stayed.Add(1)
+// keyUseOf inspects a script. When in doubt it must return allKeys: only such a script can always get
+// further locks.
+func (l *Libraries) keyUseOf(body []byte) (use keyUse) {
+	src := bodyText(body)
+	if strings.HasPrefix(src, "#!") {
+		_, src, _ = strings.Cut(src, "\n")
 	}
+	sites, plain := lua.Inspect(src, []string{"redis", "server"}, []string{"KEYS"})
+	if !plain || l.Table == nil {
+		return allKeys
+	}
+	for _, s := range sites {
+		use = max(use, keyUseAt(l.Table(), s))
+	}
+	return use
 }
 
-// inspect notes what the text of a script says about the keys that it uses.
-func (l *Libraries) inspect(k *code, body []byte) {
-	if k.undeclared = l.usesUndeclaredKeys(body); k.undeclared {
-		k.confined.left.Store(l.namesGlobalCommand(body))
+// keyUseAt returns declaredKeys for a call of a command by a constant name, with keys taken from KEYS.
+func keyUseAt(table *command.Table, s lua.Site) keyUse {
+	switch {
+	case s.Function == "":
+		return allKeys
+	case s.Function != "call" && s.Function != "pcall", len(s.Args) == 0 && !s.Open:
+		return declaredKeys
+	case len(s.Args) == 0 || !s.Args[0].IsConst:
+		return allKeys
 	}
-}
-
-var quotedWord = regexp.MustCompile(`['"\[]([A-Za-z][\w.]*)['"\]]`)
-
-// namesGlobalCommand reports whether a string in a script is the name of a command that may need the locks of
-// all slots, such as KEYS.
-func (l *Libraries) namesGlobalCommand(body []byte) bool {
-	if l.Table == nil {
-		return true
+	argv := [][]byte{[]byte(s.Args[0].Const)}
+	if len(s.Args) > 1 {
+		argv = append(argv, []byte(s.Args[1].Const))
 	}
-	global := func(spec *command.Spec) bool {
-		return spec.Flags&command.NoScript == 0 && (spec.Flags&(command.Global|command.OwnLocks) != 0 || spec.GlobalIf != nil)
+	if first := table.Lookup(argv[:1]); first != nil && len(first.Subs) > 0 && len(s.Args) > 1 && !s.Args[1].IsConst {
+		return allKeys // any subcommand
 	}
-	return slices.ContainsFunc(quotedWord.FindAllSubmatch(body, -1), func(m [][]byte) bool {
-		spec := l.Table().Lookup(m[1:])
-		return spec != nil && (global(spec) || slices.ContainsFunc(spec.Subs, global))
-	})
+	spec := table.Lookup(argv)
+	switch {
+	case spec == nil:
+		return declaredKeys // such a call fails
+	case spec.Flags&(command.Global|command.OwnLocks) != 0 || spec.GlobalIf != nil:
+		return allKeys
+	case !spec.HasKeys():
+		return declaredKeys
+	}
+	argc := len(s.Args)
+	if s.Open { // the last argument stands for any number of values, which may be keys too
+		argc = math.MaxInt32
+	}
+	first, last, step, simple := spec.KeyRange(argc)
+	if !simple || step != 1 {
+		return builtKeys
+	}
+	for i := first; i <= last && i < len(s.Args); i++ {
+		if s.Args[i].Of != "KEYS" {
+			return builtKeys
+		}
+	}
+	if s.Open && last >= len(s.Args)-1 && s.Args[len(s.Args)-1].Of != "KEYS" {
+		return builtKeys
+	}
+	return declaredKeys
 }

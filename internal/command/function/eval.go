@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"crypto/sha1"
 	"encoding/hex"
-	"math"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"unsafe"
@@ -18,15 +16,14 @@ import (
 
 // code is a compiled script, or what is known of a function before it runs.
 type code struct {
-	name       string // its digest
-	proto      *lua.Proto
-	err        string // why it cannot run
-	function   bool
-	undeclared bool // it may use keys that its call does not name
-	eval       bool // it came by EVAL, and may be dropped to make room
+	name     string // its digest
+	proto    *lua.Proto
+	err      string // why it cannot run
+	function bool
+	uses     keyUse
+	eval     bool // it came by EVAL, and may be dropped to make room
 
-	confined confinement
-	called   atomic.Int64 // value of Libraries.made at the last call
+	called atomic.Int64 // value of Libraries.made at the last call
 
 	// What the script's first line declares, if there is such a line (declared).
 	declared, readOnly, allowOOM, allowStale, allowCross, noCluster bool
@@ -120,64 +117,6 @@ func (l *Libraries) compile(body []byte, name string) *code {
 	return k
 }
 
-// usesUndeclaredKeys reports whether a script may use keys that its call does not name. It does not
-// if all it does with commands is to call them by a constant name, with keys taken from
-// KEYS. When in doubt it must return true: only then the script can always get further locks.
-func (l *Libraries) usesUndeclaredKeys(body []byte) bool {
-	src := bodyText(body)
-	if strings.HasPrefix(src, "#!") {
-		_, src, _ = strings.Cut(src, "\n")
-	}
-	sites, plain := lua.Inspect(src, []string{"redis", "server"}, []string{"KEYS"})
-	if !plain || l.Table == nil {
-		return true
-	}
-	return slices.ContainsFunc(sites, func(s lua.Site) bool {
-		switch s.Function {
-		case "call", "pcall":
-		default:
-			return s.Function == ""
-		}
-		if len(s.Args) == 0 {
-			return s.Open
-		}
-		if !s.Args[0].IsConst {
-			return true
-		}
-		argv := [][]byte{[]byte(s.Args[0].Const)}
-		if len(s.Args) > 1 {
-			argv = append(argv, []byte(s.Args[1].Const))
-		}
-		if first := l.Table().Lookup(argv[:1]); first != nil && len(first.Subs) > 0 && len(s.Args) > 1 && !s.Args[1].IsConst {
-			return true // any subcommand
-		}
-		spec := l.Table().Lookup(argv)
-		if spec == nil {
-			return false // such a call fails
-		}
-		if spec.Flags&(command.Global|command.OwnLocks) != 0 || spec.GlobalIf != nil {
-			return true
-		}
-		if !spec.HasKeys() {
-			return false
-		}
-		argc := len(s.Args)
-		if s.Open { // the last argument stands for any number of values, which may be keys too
-			argc = math.MaxInt32
-		}
-		first, last, step, simple := spec.KeyRange(argc)
-		if !simple || step != 1 {
-			return true
-		}
-		for i := first; i <= last && i < len(s.Args); i++ {
-			if s.Args[i].Of != "KEYS" {
-				return true
-			}
-		}
-		return s.Open && last >= len(s.Args)-1 && s.Args[len(s.Args)-1].Of != "KEYS"
-	})
-}
-
 // maxEval is how many scripts from EVAL are kept. Those from SCRIPT LOAD always stay.
 const maxEval = 500
 
@@ -206,8 +145,7 @@ func (l *Libraries) scriptOf(body []byte, eval bool) *code {
 	if k.err != "" {
 		return k
 	}
-	k.eval = eval
-	l.inspect(k, body)
+	k.uses, k.eval = l.keyUseOf(body), eval
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if old := l.bodies[string(body)]; old != nil {
@@ -335,7 +273,7 @@ func (l *Libraries) findDigest(sha []byte) *code {
 	}
 	k := l.compile(s.body, string(low[:]))
 	if k.err == "" {
-		l.inspect(k, s.body)
+		k.uses = l.keyUseOf(s.body)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -351,9 +289,9 @@ func (l *Libraries) evalSpecs() []*command.Spec {
 			Flags:  scriptFlags | f, Categories: []string{"scripting"}, Keys: scriptKeys(keys), Run: run,
 			UndeclaredKeys: func(argv [][]byte) bool {
 				k := find(argv)
-				return k == nil || k.undeclared // an unknown script may be loaded before the call runs
+				return k == nil || k.uses != declaredKeys // an unknown script may be loaded before the call runs
 			},
-			StaysInSlot: func(argv [][]byte) bool { return find(argv).staysInSlot() },
+			StaysInSlot: func(argv [][]byte) bool { return l.staysInSlot(find(argv)) },
 			Says:        func(argv [][]byte) command.Flags { return find(argv).says(scriptFlags | f) }}
 	}
 	byText := func(argv [][]byte) *code { return l.script(argv[1]) }

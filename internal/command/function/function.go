@@ -6,7 +6,7 @@
 // (runner.go). Its calls to the server go through an engine.Script, which handles locks and
 // the log. If a script's text shows that it uses only keys that its call names, it runs at
 // the same time as others. A script that may build key names itself needs the lock for undeclared keys, so only
-// one of these runs at a time (Libraries.usesUndeclaredKeys), unless it stays in one slot of a cluster (confined.go).
+// one of these runs at a time (Libraries.keyUseOf), unless it is confined to one slot of a cluster (confined.go).
 //
 // Read function.go, eval.go, runner.go, reply.go, library.go, source.go, script.go,
 // commands.go, shared.go, debugger.go.
@@ -45,9 +45,8 @@ type Library struct {
 	Source    []byte
 	Functions []Function
 
-	proto      *lua.Proto
-	undeclared bool // see usesUndeclaredKeys
-	global     bool // see namesGlobalCommand
+	proto *lua.Proto
+	uses  keyUse
 }
 
 func (lib *Library) bytes() int64 {

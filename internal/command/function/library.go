@@ -29,8 +29,7 @@ func (l *Libraries) prepare(lib *Library) error {
 		return errors.New("Error compiling function: " + oneLine(err.Error()))
 	}
 	lib.proto = p
-	lib.undeclared = l.usesUndeclaredKeys(lib.Source)
-	lib.global = lib.undeclared && l.namesGlobalCommand(lib.Source)
+	lib.uses = l.keyUseOf(lib.Source)
 	r := l.takeRunner(forFunctions)
 	defer l.putRunner(r)
 	lib.Functions = nil
@@ -152,8 +151,7 @@ func (r *runner) register(t *lua.Thread, args []lua.Value) []lua.Value {
 	if !validName(f.Name) {
 		r.fail("ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long")
 	}
-	f.code = &code{name: f.Name, function: true, declared: true, undeclared: r.loading.undeclared}
-	f.code.confined.left.Store(r.loading.global)
+	f.code = &code{name: f.Name, function: true, declared: true, uses: r.loading.uses}
 	if _, ok := f.code.flags(f.Flags); !ok {
 		r.fail("ERR unknown flag given")
 	}

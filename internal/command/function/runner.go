@@ -41,7 +41,6 @@ type runner struct {
 	keyless  atomic.Bool   // its call names no keys
 
 	hot    *hotRunner     // where it goes when it is free
-	code   *code          // the script that runs
 	script *engine.Script // set while a script runs
 	name   string
 	argv0  [][]byte // of the command that runs it
@@ -485,8 +484,7 @@ func (r *runner) begin(c *command.Ctx, code *code, name string) *engine.Script {
 		c.Error(text)
 		return nil
 	}
-	e.LeftSlot = &code.confined.left
-	r.script, r.code, r.name, r.argv0 = e, code, name, c.Argv
+	r.script, r.name, r.argv0 = e, name, c.Argv
 	r.st.Limit(l.memoryLimit())
 	r.settings.Begin(&l.settings[r.place])
 	r.turns = r.st.Turns()
@@ -506,10 +504,7 @@ func (r *runner) end() {
 	r.st.Ended()
 	r.settings.End(&r.l.settings[r.place])
 	r.script.End()
-	if !r.keyless.Load() {
-		r.code.confined.ended()
-	}
-	r.script, r.code = nil, nil
+	r.script = nil
 }
 
 // answer replies with the outcome of a script whose calls had replies in the protocol proto.

@@ -46,8 +46,8 @@ func TestUndeclaredKeys(t *testing.T) {
 		read + "redis.register_function('f', read) redis.register_function('g', function(k) return read({'k'}) end)":            true,
 		"local a, b = redis.call, 1 return (function() local x, c = b, a return (function() return c('get', 'k') end)() end)()": true,
 	} {
-		if got := l.usesUndeclaredKeys([]byte(script)); got != want {
-			t.Errorf("usesUndeclaredKeys(%s) = %v, want %v", script, got, want)
+		if got := l.keyUseOf([]byte(script)) != declaredKeys; got != want {
+			t.Errorf("%s uses undeclared keys: %v, want %v", script, got, want)
 		}
 	}
 }
