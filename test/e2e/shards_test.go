@@ -40,6 +40,9 @@ func TestClusterDirectives(t *testing.T) {
 		{"cluster-lost-data-guard", "no", "maybe"}, {"cluster-connect-by-hostname", "yes", "maybe"},
 		{"cluster-safe-writes", "yes", "maybe"}, {"cluster-safe-mixed", "yes", "maybe"}, {"cluster-safe-alone", "yes", "maybe"},
 		{"cluster-safe-replica-timeout", "5000", "10"},
+		{"cluster-secret", "a-secret-of-enough-length", ""}, {"cluster-secret-also", "another-secret-of-enough-length", ""},
+		{"cluster-sentinel-name", "orders", ""}, {"cluster-standalone", "no", "maybe"}, {"cluster-witness", "yes", "maybe"},
+		{"cluster-scripts-one-slot", "yes", "maybe"},
 		{"cluster-port", strconv.Itoa(testport.Free(t)), "70000"},
 	}
 	get := func(n *proc.Node, name string) string { return fmt.Sprint(n.Must("CONFIG", "GET", name).([]any)[1]) }
@@ -70,7 +73,7 @@ func TestClusterDirectives(t *testing.T) {
 			t.Errorf("%s is not tried", name)
 		}
 	}
-	immutable := []string{"cluster-config-file", "cluster-port", "cluster-databases"}
+	immutable := []string{"cluster-config-file", "cluster-port", "cluster-databases", "cluster-witness"}
 	for _, v := range values {
 		if f, l := fromFile[v[0]], get(byLine, v[0]); f != v[1] || l != v[1] {
 			t.Errorf("%s: %q by file, %q by command line, want %q", v[0], f, l, v[1])
