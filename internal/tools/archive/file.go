@@ -161,9 +161,36 @@ func (a *Archive) Check(ctx context.Context, id string, f File) error {
 	return a.readStored(ctx, id, f, func(io.Reader) error { return nil })
 }
 
-// Readable is Check for a file that is about to be read. It also verifies that the key fits.
-func (a *Archive) Readable(ctx context.Context, id string, f File) error {
-	return a.Read(ctx, id, f, func(io.Reader) error { return nil })
+// Exists returns an error unless a file can be opened.
+func (a *Archive) Exists(ctx context.Context, id string, f File) error {
+	body, err := a.open(ctx, id, f)
+	if err == nil {
+		body.Close()
+	}
+	return err
+}
+
+func (a *Archive) open(ctx context.Context, id string, f File) (io.ReadCloser, error) {
+	body, err := a.storage.open(ctx, id+"/"+f.Name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s is missing: %w", a.Path(id, f.Name), fs.ErrNotExist)
+	}
+	return body, err
+}
+
+// Hold returns the archive with one file kept open until release is called, so that the file can be
+// read even after it has been pruned. A bucket cannot do that, and is returned as it is.
+func (a *Archive) Hold(ctx context.Context, id string, f File) (held *Archive, release func(), err error) {
+	if _, isFolder := a.storage.(folder); !isFolder {
+		return a, func() {}, nil
+	}
+	body, err := a.open(ctx, id, f)
+	if err != nil {
+		return nil, nil, err
+	}
+	clone := *a
+	clone.storage = heldFile{a.storage, id + "/" + f.Name, body.(io.ReaderAt)}
+	return &clone, func() { body.Close() }, nil
 }
 
 func (a *Archive) decrypt(f File, src io.Reader) (io.Reader, error) {
@@ -185,10 +212,8 @@ func (e Abort) Unwrap() error { return e.Err }
 
 func (a *Archive) readStored(ctx context.Context, id string, f File, use func(io.Reader) error) error {
 	path := a.Path(id, f.Name)
-	body, err := a.storage.open(ctx, id+"/"+f.Name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s is missing: %w", path, fs.ErrNotExist)
-	} else if err != nil {
+	body, err := a.open(ctx, id, f)
+	if err != nil {
 		return err
 	}
 	defer body.Close()

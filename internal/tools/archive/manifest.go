@@ -78,6 +78,22 @@ type Snapshot struct {
 	DB       int           `json:"db"`        // selected in the stream at Offset
 	LogStart int64         `json:"log_start"` // the changes after Offset are in the log from here on
 	Keys     map[int]int64 `json:"keys"`      // by database
+	Dialect  string        `json:"dialect,omitempty"`
+}
+
+// The dialects. The same command can have different effects in them.
+const (
+	Redis  = "redis"
+	Valkey = "valkey"
+)
+
+// DialectOf returns the dialect of a server from its INFO. Skein has valkey_version in both
+// dialects, and replicas_waiting_psync only in Valkey's.
+func DialectOf(info map[string]string) string {
+	if info["valkey_version"] != "" && (info["skein_version"] == "" || info["replicas_waiting_psync"] != "") {
+		return Valkey
+	}
+	return Redis
 }
 
 // Note is a small text file about the source at some time.

@@ -57,12 +57,12 @@ func do(t *testing.T, n *skeintest.Node, commands ...string) (reply string) {
 }
 
 // follow starts a continuous backup. await returns a time after its call that can be restored.
-func follow(t *testing.T, addr, dir string) (await func() string, stop func()) {
+func follow(t *testing.T, addr, dir string, flags ...string) (await func() string, stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		out, err := run(ctx, Command(), "--follow", addr, dir)
+		out, err := run(ctx, Command(), append(flags, "--follow", addr, dir)...)
 		t.Log(out, err)
 	}()
 	stop = func() { cancel(); <-done }

@@ -17,6 +17,7 @@ const (
 	commitEvery = 500 * time.Millisecond
 	notesEvery  = time.Minute
 	pruneEvery  = 10 * time.Minute
+	warnAfter   = 2 * time.Second // of a gap that has not ended
 	// Small log files are merged when there are so many of them, or they hold so many bytes.
 	mergeFiles = 120
 	mergeBytes = 8 << 20
@@ -26,9 +27,10 @@ const (
 type committer struct {
 	r                *recorder
 	b                *archive.Backup
-	writer, previous string // Backup.Writer: ours, and the one that we have taken over from
-	visible          bool   // the manifest has been saved
-	broken           string // why the next span does not continue the last; "": it does
+	writer, previous string      // Backup.Writer: ours, and the one that we have taken over from
+	visible          bool        // the manifest has been saved
+	broken           string      // why the next span does not continue the last; "": it does
+	stalled          archive.Gap // the last spans that cannot be restored for one reason
 
 	unwritten []byte // records taken from the buffer
 	small     []byte // the content of the last log files, which will be merged
@@ -157,6 +159,9 @@ func (c *committer) take() {
 	for _, g := range gaps {
 		r.out.Linef("Gap: the times from %s to %s cannot be restored: %s.", g.From, g.To, g.Reason)
 	}
+	if g := c.stalled; g.To.Sub(g.From) >= warnAfter && (c.visible || g.Reason != noSnapshotYet) {
+		r.warn(errors.New("the present time cannot be restored: " + g.Reason))
+	}
 	if !c.visible {
 		r.out.Status("Saving snapshots: " + terminal.Size(received))
 	}
@@ -166,7 +171,10 @@ func (c *committer) take() {
 func (c *committer) extend(s *span) (g archive.Gap, ends bool) {
 	b := c.b
 	if s.gap != "" {
-		c.broken = cmp.Or(c.broken, s.gap)
+		if c.stalled.Reason != s.gap {
+			c.stalled = archive.Gap{From: s.from, Reason: s.gap}
+		}
+		c.broken, c.stalled.To = cmp.Or(c.broken, s.gap), s.to
 		return g, false
 	}
 	if b.To == 0 {
@@ -178,7 +186,7 @@ func (c *committer) extend(s *span) (g archive.Gap, ends bool) {
 	if n := len(b.Layouts); n == 0 || !slices.Equal(b.Layouts[n-1].Parts, s.parts) {
 		b.Layouts = append(b.Layouts, archive.Layout{From: s.from, Parts: s.parts})
 	}
-	b.To, c.broken = s.to, ""
+	b.To, c.broken, c.stalled = s.to, "", archive.Gap{}
 	return g, ends
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
@@ -117,6 +118,19 @@ type layouter struct {
 	}
 }
 
+// earliest returns the first time to which a later span may restore slots of a stream.
+func (l *layouter) earliest(s *stream) archive.Time {
+	first := archive.Time(math.MaxInt64)
+	for i := range l.rests {
+		if rest := &l.rests[i]; rest.owner == s || rest.other == s {
+			first = min(first, rest.until)
+		}
+	}
+	return first
+}
+
+const noSnapshotYet = "a shard had no snapshot yet"
+
 // add takes a complete poll, and returns the span that ended with the poll before, if any.
 func (l *layouter) add(now archive.Time, sources, owners []*answer) *span {
 	p := l.polls[0]
@@ -177,8 +191,10 @@ func (l *layouter) span() *span {
 		switch same := !st.moving && st == first.states[slot] && st == next.states[slot]; {
 		case same && ready(st.owner) && ready(st.other):
 			rest.state, rest.until = st, s.to
+		case rest.until == 0 && same:
+			s.gap = cmp.Or(s.gap, noSnapshotYet)
 		case rest.until == 0:
-			s.gap = "a shard had no snapshot yet, or a slot was being moved"
+			s.gap = "a slot was being moved when the backup began, and the move has to end or pause first"
 		case rest.owner != nil && (rest.owner.lost || rest.owner.retired && same || !rest.owner.ready(rest.until)), same && st == rest.state:
 			s.gap = "a shard needed a new snapshot, because its replication stream could not be continued"
 		default:

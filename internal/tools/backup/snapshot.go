@@ -62,9 +62,19 @@ func (r *recorder) snapshot(ctx context.Context, s *stream, mayUseReplica bool) 
 		return fmt.Errorf("snapshot of %s: %w", snap.Node, err)
 	}
 	r.mu.Lock()
-	valid := s.id == id && !s.retired
+	for s.id == id && s.offset < snap.Offset && ctx.Err() == nil {
+		r.mu.Unlock()
+		sleep(ctx, pollEvery/10)
+		r.mu.Lock()
+	}
+	valid := s.id == id && !s.retired && s.offset >= snap.Offset
 	if valid {
-		s.snapshots = append(s.snapshots[max(len(s.snapshots)-1, 0):], snap)
+		// A restore to just before a command must not use a snapshot that has the command.
+		snap.Time = max(snap.Time, s.time+1)
+		s.snapshots = append(s.snapshots, snap)
+		for needed := r.layouter.earliest(s); len(s.snapshots) > 2 && s.snapshots[1].Time <= needed; {
+			s.snapshots = s.snapshots[1:]
+		}
 		r.edits = append(r.edits, func(b *archive.Backup) { b.Snapshots = append(b.Snapshots, snap) })
 	}
 	r.mu.Unlock()
@@ -90,7 +100,7 @@ func (r *recorder) inSync(ctx context.Context, addr, id string, offset int64) bo
 	return false
 }
 
-// requestSnapshot returns the bytes of a new snapshot, and fills in its time and offset.
+// requestSnapshot returns the bytes of a new snapshot, and fills in its time, offset and dialect.
 func (r *recorder) requestSnapshot(ctx context.Context, s *stream, snap *archive.Snapshot, id string, least int64) (io.Reader, error) {
 	c, err := r.handshake(ctx, snap.Node)
 	if err != nil {
@@ -98,7 +108,11 @@ func (r *recorder) requestSnapshot(ctx context.Context, s *stream, snap *archive
 	}
 	// Older servers refuse these. Valkey needs the version to send hashes with fields that expire.
 	c.Ask(askTime, "REPLCONF", "rdb-only", "1")
-	if info, _ := c.Info("server"); info["valkey_version"] != "" && info["skein_version"] == "" {
+	info, err := c.Info()
+	if err != nil {
+		return nil, err
+	}
+	if snap.Dialect = archive.DialectOf(info); info["valkey_version"] != "" && info["skein_version"] == "" {
 		c.Ask(askTime, "REPLCONF", "version", "9.1.0")
 	}
 	if _, err := io.WriteString(c, "*3\r\n$5\r\nPSYNC\r\n$1\r\n?\r\n$2\r\n-1\r\n"); err != nil {

@@ -34,7 +34,7 @@ type stream struct {
 	seen     archive.Time // all later units were written after this time
 	resumed  bool         // no mark has been reached since the start of the process
 
-	snapshots []archive.Snapshot // the last two, unless a failover has invalidated them
+	snapshots []archive.Snapshot // the last two and those that moving slots need, unless a failover has invalidated them
 	fetching  int64              // position in the log that a snapshot being fetched needs; -1: none
 	received  int64              // bytes of that snapshot
 }

@@ -39,15 +39,18 @@ type Part struct {
 	Time archive.Time
 	// Overrides says that the keys count before those of other parts, and are to be written last.
 	Overrides bool
+	// Dialect is that of the server which wrote the data. Plain files do not record it; the caller
+	// may set it before Prepare.
+	Dialect string
 
 	// Prepare sets these.
-	Keys      map[int]int64     // by database, including those that have expired
-	Functions map[string][]byte // sources of libraries, by name; complete after Each
+	Functions map[string][]byte // sources of libraries, by name
 	Warnings  []string
 
 	match        []byte
 	snapshot     func(ctx context.Context, use func(io.Reader) error) error // nil: none
-	check        func(ctx context.Context) error                            // verifies the snapshot faster than parsing it; may be nil
+	exists       func(ctx context.Context) error                            // looks for the snapshot of a backup; nil for plain files
+	release      []func()                                                   // close the files
 	changes      func(ctx context.Context, each func(units []byte) error) error
 	db           int // selected at the start of the changes
 	snapshotSize int64
@@ -55,19 +58,15 @@ type Part struct {
 }
 
 // Prepare reads everything that the part needs, so that damage is found before any key is used.
-// Only keys that match the pattern count, unless it is "".
-func (p *Part) Prepare(ctx context.Context, pattern string) (err error) {
+// Only keys that match the pattern count, unless it is "". They are shown to inspect.
+func (p *Part) Prepare(ctx context.Context, pattern string, inspect func(*Key)) (err error) {
 	p.match, p.Functions = []byte(pattern), map[string][]byte{}
 	if p.replay, err = newReplay(ctx, p); err != nil {
 		return fmt.Errorf("%s: %w", p.Name, err)
 	}
-	if p.replay == nil && p.check != nil && pattern == "" && p.Keys != nil {
-		return p.check(ctx)
-	}
-	p.Keys = map[int]int64{}
 	count := func(k *Key) error {
 		if p.wants(k) {
-			p.Keys[k.DB]++
+			inspect(k)
 		}
 		return nil
 	}
@@ -82,6 +81,14 @@ func (p *Part) Prepare(ctx context.Context, pattern string) (err error) {
 	return nil
 }
 
+// Available returns an error if the snapshot has been deleted, and Each would fail for that reason.
+func (p *Part) Available(ctx context.Context) error {
+	if p.exists == nil {
+		return nil
+	}
+	return p.exists(ctx)
+}
+
 // Each calls use for every key of a prepared part.
 func (p *Part) Each(ctx context.Context, use func(*Key) error) error {
 	filtered := func(k *Key) error {
@@ -94,13 +101,15 @@ func (p *Part) Each(ctx context.Context, use func(*Key) error) error {
 		return nil
 	}
 	if p.replay == nil {
-		return p.readSnapshot(ctx, true, filtered)
+		return p.readSnapshot(ctx, false, filtered)
 	}
 	return p.replay.each(ctx, filtered)
 }
 
-// Close frees the part's temporary file.
-func (p *Part) Close() {
+func (p *Part) close() {
+	for _, release := range p.release {
+		release()
+	}
 	if p.replay != nil {
 		p.replay.spool.close()
 	}
@@ -127,7 +136,7 @@ func (p *Part) readSnapshot(ctx context.Context, functions bool, use func(*Key) 
 				p.addFunction(r.Function())
 			case event == rdb.EventModuleAux:
 				p.warn("data of the module " + r.Module() + " outside of keys is not restored")
-			case event == rdb.EventImport && p.check == nil: // a backup knows who owned the slots
+			case event == rdb.EventImport && p.exists == nil: // a backup knows who owned the slots
 				for _, span := range r.Import().Slots {
 					p.Slots.Remove(int(span[0]), int(span[1]))
 				}

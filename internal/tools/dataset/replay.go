@@ -253,8 +253,9 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 	st := store.New(heap, types.Table(), r.maxDB+1)
 	defer st.Close()
 	st.Reserve(r.maxDB + 1)
-	env := &command.Env{}
-	env.SetLimits(command.DefaultLimits())
+	env, limits := &command.Env{Valkey: r.p.Dialect == archive.Valkey}, command.DefaultLimits()
+	limits.Valkey = env.Valkey
+	env.SetLimits(limits)
 	e := engine.New(engine.Options{Store: st, Env: env, Log: slog.New(slog.DiscardHandler)})
 	e.SetTable(newTable())
 	e.SetGate(engine.GateLoading, true)

@@ -3,11 +3,11 @@ package dataset
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,40 +32,61 @@ type Source struct {
 }
 
 // Open finds the data at the time to, or the latest if to is zero. The paths name one archive, or
-// any number of RDB files, append-only files, and folders with such files.
+// any number of RDB files, append-only files, and folders with such files. Local snapshots stay
+// open until Close, because a running backup or server may delete or replace them.
 func Open(ctx context.Context, paths []string, to archive.Time, o archive.Options) (*Source, error) {
 	s := &Source{Name: strings.Join(paths, ", ")}
-	for _, path := range paths {
-		files, err := plainFiles(path)
-		if err != nil {
-			return nil, err
-		} else if len(files) == 0 && len(paths) == 1 {
-			return openBackup(ctx, path, to, o)
-		} else if len(files) == 0 {
-			return nil, fmt.Errorf("%s has no RDB or append-only files; a backup must be the only source", path)
-		}
-		for _, file := range files {
-			p, err := openFile(file, to)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", file, err)
-			}
-			s.Parts = append(s.Parts, p)
-		}
+	if err := s.open(ctx, paths, to, o); err != nil {
+		s.Close()
+		return nil, err
 	}
 	return s, nil
 }
 
-func openBackup(ctx context.Context, where string, to archive.Time, o archive.Options) (*Source, error) {
+// Close closes the source's files, and frees its temporary ones.
+func (s *Source) Close() {
+	for _, p := range s.Parts {
+		p.close()
+	}
+}
+
+func (s *Source) open(ctx context.Context, paths []string, to archive.Time, o archive.Options) error {
+	for _, path := range paths {
+		files, err := plainFiles(path)
+		if err != nil {
+			return err
+		} else if len(files) == 0 && len(paths) == 1 {
+			return s.openBackup(ctx, path, to, o)
+		} else if len(files) == 0 {
+			return fmt.Errorf("%s has no RDB or append-only files; a backup must be the only source", path)
+		} else if to > archive.TimeOf(time.Now()) {
+			return fmt.Errorf("%s cannot be restored: it is in the future", to)
+		}
+		for _, file := range files {
+			p := &Part{Name: file, Slots: archive.AllSlots()}
+			s.Parts = append(s.Parts, p)
+			if err := openFile(p, to); err != nil {
+				return fmt.Errorf("%s: %w", file, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Source) openBackup(ctx context.Context, where string, to archive.Time, o archive.Options) error {
 	a, contents, err := archive.Existing(ctx, where, o)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	b, to, err := contents.Choose(to)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	views, err := b.Views(to)
-	s := &Source{Name: fmt.Sprintf("backup %s of %s, as of %s", b.ID, b.Source, to), Time: to}
+	if err != nil {
+		return err
+	}
+	s.Name, s.Time = fmt.Sprintf("backup %s of %s, as of %s", b.ID, b.Source, to), to
 	for _, id := range contents.Incomplete {
 		if id > b.ID {
 			s.Warnings = append(s.Warnings, "the newer backup "+id+" has no manifest, and is not used")
@@ -75,20 +96,23 @@ func openBackup(ctx context.Context, where string, to archive.Time, o archive.Op
 		s.Users = func(ctx context.Context) ([]byte, error) { return a.ReadBytes(ctx, b.ID, note.File) }
 	}
 	for _, v := range views {
-		p := &Part{Name: "shard " + strconv.Itoa(v.Snapshot.Shard), Slots: v.Slots, Time: v.Time, Overrides: v.Overrides, db: v.Snapshot.DB, snapshotSize: v.Snapshot.RawSize}
+		held, release, err := a.Hold(ctx, b.ID, v.Snapshot.File)
+		if err != nil {
+			return err
+		}
+		p := &Part{Name: "shard " + strconv.Itoa(v.Snapshot.Shard), Slots: v.Slots, Time: v.Time, Overrides: v.Overrides,
+			Dialect: v.Snapshot.Dialect, db: v.Snapshot.DB, snapshotSize: v.Snapshot.RawSize, release: []func(){release}}
 		if v.Time != to {
-			s.Warnings = append(s.Warnings, fmt.Sprintf("slots %s were being moved, and are restored as of %s", &v.Slots, v.Time))
-		} else if !v.Overrides {
-			p.Keys = v.Snapshot.Keys
+			p.warn(fmt.Sprintf("slots %s were being moved, and are restored as of %s", &v.Slots, v.Time))
 		}
 		p.snapshot = func(ctx context.Context, use func(io.Reader) error) error {
-			return a.Read(ctx, b.ID, v.Snapshot.File, use)
+			return held.Read(ctx, b.ID, v.Snapshot.File, use)
 		}
-		p.check = func(ctx context.Context) error { return a.Readable(ctx, b.ID, v.Snapshot.File) }
+		p.exists = func(ctx context.Context) error { return held.Exists(ctx, b.ID, v.Snapshot.File) }
 		p.changes = func(ctx context.Context, each func([]byte) error) error { return viewChanges(ctx, a, b, v, each) }
 		s.Parts = append(s.Parts, p)
 	}
-	return s, err
+	return nil
 }
 
 // viewChanges passes on the units of a view's shard after its snapshot and before its time, except
@@ -141,103 +165,122 @@ func plainFiles(path string) ([]string, error) {
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
 		return []string{path}, err
 	}
-	for _, pattern := range []string{"*/manifest.json", "*.manifest", "appendonlydir/*.manifest", "*.rdb"} {
-		dir, name := filepath.Split(pattern)
-		if dir == "*/" {
-			if found, _ := filepath.Glob(filepath.Join(path, pattern)); len(found) > 0 {
-				return nil, nil
-			}
-			continue
-		}
-		entries, _ := os.ReadDir(filepath.Join(path, dir)) // it need not exist
-		var files []string
-		for _, e := range entries {
-			if ok, _ := filepath.Match(name, e.Name()); ok && !strings.HasPrefix(e.Name(), "temp-") {
-				files = append(files, filepath.Join(path, dir, e.Name()))
+	find := func(pattern string) (files []string) {
+		names, _ := fs.Glob(os.DirFS(path), pattern) // the patterns are valid
+		for _, name := range names {
+			if !strings.HasPrefix(filepath.Base(name), "temp-") {
+				files = append(files, filepath.Join(path, name))
 			}
 		}
-		if len(files) > 0 {
-			return files, nil
-		}
+		return files
 	}
-	return nil, nil
+	if len(find("*/manifest.json")) > 0 {
+		return nil, nil
+	} else if files := find("*.manifest"); len(files) > 0 {
+		return files, nil
+	} else if files = find("*/*.manifest"); len(files) == 1 {
+		return files, nil
+	} else if len(files) > 1 {
+		return nil, fmt.Errorf("%s has several append-only folders; name the ones to restore: %s", path, strings.Join(files, ", "))
+	} else if files = find("*.aof"); len(files) > 0 {
+		return nil, fmt.Errorf("%s has no manifest for %s; name the file to restore", path, filepath.Base(files[0]))
+	}
+	return find("*.rdb"), nil
 }
 
-// openFile returns the part for an RDB file, an append-only file or the manifest of such files.
-func openFile(path string, to archive.Time) (*Part, error) {
-	files := []string{path}
-	if strings.HasSuffix(path, ".manifest") {
-		text, err := os.ReadFile(path)
+// openFile completes the part that is named after an RDB file, an append-only file or the manifest
+// of such files. Their times are whole seconds, and stand for any moment of that second. So only the
+// seconds that end no later than to are used.
+func openFile(p *Part, to archive.Time) error {
+	paths, isManifest := []string{p.Name}, strings.HasSuffix(p.Name, ".manifest")
+	if isManifest {
+		text, err := os.ReadFile(p.Name)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		m, err := aof.ParseManifest(text)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		files = nil
+		paths = nil
 		for _, f := range m.Live() {
-			files = append(files, filepath.Join(filepath.Dir(path), f.Name))
+			paths = append(paths, filepath.Join(filepath.Dir(p.Name), f.Name))
 		}
 	}
-	p := &Part{Name: path, Slots: archive.AllSlots()}
+	var files []*os.File
+	for _, path := range paths {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		files, p.release = append(files, f), append(p.release, func() { f.Close() })
+	}
+	cut := to - to%archive.Time(time.Second)
 	p.changes = func(ctx context.Context, each func([]byte) error) error {
-		stamped := false
+		var stamp archive.Time // the last that was read
 		for i, file := range files {
 			err := readFile(ctx, file, func(src *bufio.Reader) error {
 				rest, err := p.skipRDB(src, file, i == 0)
 				if err != nil {
 					return err
+				} else if to != 0 && p.Time >= cut {
+					return tooEarly(p.Time)
 				}
-				return readUnits(rest, func(unit []byte) error {
+				return readUnits(rest, func(unit []byte, quiet bool) error {
 					if text, ok := bytes.CutPrefix(unit, []byte("#TS:")); ok {
 						seconds, _ := strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64)
-						t := archive.TimeOf(time.Unix(seconds, 0))
-						if stamped = true; to != 0 && t > to {
+						if stamp = archive.TimeOf(time.Unix(seconds, 0)); to != 0 && stamp >= cut {
 							return archive.ErrStop
 						}
-						p.Time = max(p.Time, t)
+						p.Time = max(p.Time, stamp)
+					} else if !quiet && stamp == 0 {
+						p.Time = 0 // the command may be of any time after the base
 					}
 					return each(unit)
 				})
 			})
 			if errors.Is(err, archive.ErrStop) {
-				break
+				if p.Time == 0 {
+					return tooEarly(stamp)
+				}
+				p.Time = cut
+				return nil
 			} else if errors.Is(err, errTail) && i == len(files)-1 {
-				p.warn("the incomplete command or transaction at the end of " + file + " is left out")
+				p.warn("the incomplete command or transaction at the end of " + file.Name() + " is left out")
 			} else if err != nil {
-				return fmt.Errorf("%s: %w", filepath.Base(file), err)
+				return fmt.Errorf("%s: %w", filepath.Base(file.Name()), err)
 			}
 		}
-		if to != 0 && !stamped {
+		if to != 0 && (p.Time == 0 || stamp == 0 && !isManifest) {
 			return errors.New("--to needs a backup, or append-only files written with aof-timestamp-enabled yes")
-		} else if to != 0 && p.Time > to {
-			return fmt.Errorf("the files begin at %s, after the time to restore", p.Time)
 		}
-		p.Time = cmp.Or(to, p.Time)
 		return nil
 	}
-	return p, nil
+	return nil
 }
 
-func readFile(ctx context.Context, path string, use func(*bufio.Reader) error) error {
-	f, err := os.Open(path)
+func tooEarly(first archive.Time) error {
+	return fmt.Errorf("the first restorable time is %s, after the time to restore", first.Add(time.Second))
+}
+
+// readFile passes on what a file holds now, from its start.
+func readFile(ctx context.Context, f *os.File, use func(*bufio.Reader) error) error {
+	info, err := f.Stat()
 	if err != nil {
 		return err
-	}
-	defer f.Close()
-	if info, err := f.Stat(); err == nil && info.Size() == 0 && !strings.HasSuffix(path, ".aof") {
+	} else if info.Size() == 0 && !strings.HasSuffix(f.Name(), ".aof") {
 		return errors.New("the file is empty")
 	}
-	if strings.HasSuffix(path, ".zst") {
-		return archive.Decompress(archive.Cancelable(ctx, f), func(r io.Reader) error { return use(bufio.NewReader(r)) })
+	src := archive.Cancelable(ctx, io.NewSectionReader(f, 0, info.Size()))
+	if strings.HasSuffix(f.Name(), ".zst") {
+		return archive.Decompress(src, func(r io.Reader) error { return use(bufio.NewReader(r)) })
 	}
-	return use(bufio.NewReader(archive.Cancelable(ctx, f)))
+	return use(bufio.NewReader(src))
 }
 
 // skipRDB returns the commands of a file. If the first file begins with an RDB, that becomes the
 // part's snapshot.
-func (p *Part) skipRDB(src *bufio.Reader, file string, first bool) (io.Reader, error) {
+func (p *Part) skipRDB(src *bufio.Reader, file *os.File, first bool) (io.Reader, error) {
 	if head, _ := src.Peek(rdb.HeaderLen); !first || !rdb.IsFile(head) {
 		return src, nil
 	}
@@ -259,7 +302,7 @@ func (p *Part) skipRDB(src *bufio.Reader, file string, first bool) (io.Reader, e
 
 var errTail = errors.New("the file ends inside a command or a transaction")
 
-func readUnits(src io.Reader, each func(unit []byte) error) error {
+func readUnits(src io.Reader, each func(unit []byte, quiet bool) error) error {
 	var s archive.Splitter
 	for buf := make([]byte, 0, 64<<10); ; {
 		if len(buf) == cap(buf) {
@@ -268,9 +311,9 @@ func readUnits(src io.Reader, each func(unit []byte) error) error {
 		n, readErr := src.Read(buf[len(buf):cap(buf)])
 		rest := buf[:len(buf)+n]
 		for {
-			size, _, err := s.Next(rest)
+			size, quiet, err := s.Next(rest)
 			if err == nil && size > 0 {
-				err = each(rest[:size])
+				err = each(rest[:size], quiet)
 			}
 			if rest = rest[size:]; err != nil {
 				return err

@@ -4,7 +4,7 @@
 // It first reads and checks the whole source (package dataset), then shows its plan, and only then
 // changes the target. Every key is sent with its final value, so a restore can be repeated.
 //
-// Read cmd.go, target.go, writer.go. A few parts of the source are written at the same time, each
+// Read cmd.go, check.go, target.go, writer.go. A few parts of the source are written at the same time, each
 // over connections of its own.
 package restorer
 
@@ -38,6 +38,8 @@ type restore struct {
 
 	out              *terminal.Progress
 	target           *target
+	needs            needs
+	warnings         []string
 	written, expired atomic.Int64
 }
 
@@ -52,7 +54,7 @@ belongs to. The cluster may have any number of shards.
 
 SOURCE is the DEST of "skein backup", or RDB files, or an append-only folder. It is
 checked completely before the target is changed. The target must be empty, unless
---merge or --replace is given. After an interruption, run the same command again.`,
+--merge or --replace is given. A restore that fails says how to complete it.`,
 		Example: `  skein restore /var/backups/skein :7000
   skein restore --to 2026-03-01T12:30:00Z --match 'user:*' --merge s3://backups/sessions :7000
   skein restore shard1.rdb shard2.rdb :7000`,
@@ -65,7 +67,7 @@ checked completely before the target is changed. The target must be empty, unles
 	fs.StringVar(&r.to, "to", "", "restore the data as it was just before this `time` (default: the last restorable time)")
 	fs.StringVar(&r.match, "match", "", "restore only keys that match this glob `pattern`, and no functions")
 	fs.BoolVar(&r.yes, "yes", false, "do not ask")
-	fs.BoolVar(&r.merge, "merge", false, "overwrite the target's keys of the same names, and keep its other keys")
+	fs.BoolVar(&r.merge, "merge", false, "overwrite the target's keys and function libraries of the same names, and keep the others")
 	fs.BoolVar(&r.replace, "replace", false, "first delete the target's keys and functions; with --match, only the matching keys")
 	fs.BoolVar(&r.shift, "shift-ttl", false, "give keys the TTL that they had at the time of the data")
 	fs.BoolVar(&r.users, "users", false, "also restore the ACL users")
@@ -85,88 +87,133 @@ checked completely before the target is changed. The target must be empty, unles
 		defer r.out.Done()
 		ctx, stop := cmdline.Interruptible(cmd.Context())
 		defer stop()
-		if r.target, err = openTarget(ctx, l, client.Addr(node)); err == nil {
-			err = r.run(ctx, args[:len(args)-1], cmd.InOrStdin())
+		if r.target, err = openTarget(ctx, l, client.Addr(node)); err != nil {
+			return err
 		}
-		if err != nil && ctx.Err() != nil {
-			return errors.New("interrupted; run the same command again to complete the restore")
-		}
-		return err
+		return r.run(ctx, args[:len(args)-1], cmd.InOrStdin())
 	}
 	return cmd
 }
 
 func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err error) {
-	t, request := r.target, fmt.Sprintf("%q %q %q %t ", paths, r.to, r.match, r.shift)
-	to, resumed := t.unfinished(request)
-	if r.to != "" && to == 0 {
-		if to, err = archive.ParseTime(r.to, time.Now()); err != nil {
+	t := r.target
+	m := marker{request: fmt.Sprintf("%q %q %t %t %t", paths, r.match, r.shift, r.merge, r.replace), to: r.to}
+	if r.to != "" {
+		if m.time, err = archive.ParseTime(r.to, time.Now()); err != nil {
 			return err
 		}
 	}
-	if t.keys > 0 && !resumed && !r.merge && !r.replace {
+	needsEmpty := !r.merge && !r.replace
+	old := t.unfinished()
+	resumed := old.request == m.request && (old.to == m.to || m.time != 0 && old.time == m.time)
+	if resumed && (r.to != "" || needsEmpty) {
+		m = old
+	}
+	if t.keys > 0 && !resumed && needsEmpty {
 		return fmt.Errorf("the target has %s; add --merge to write over them, or --replace to delete them first", terminal.Plural(t.keys, "key"))
 	}
-	src, err := dataset.Open(ctx, paths, to, r.archive)
-	if err != nil {
-		return err
-	}
-	for _, p := range src.Parts {
-		defer p.Close()
-	}
-	r.out.Linef("Checking %s.", src.Name)
-	if err := parallel(ctx, src.Parts, func(ctx context.Context, p *dataset.Part) error { return p.Prepare(ctx, r.match) }); err != nil {
-		return fmt.Errorf("%w\nThe target was not changed", err)
-	}
-	var users []byte
-	if r.users && src.Users == nil {
-		return errors.New("the source has no users; save them with skein backup --users")
-	} else if r.users {
-		if users, err = src.Users(ctx); err != nil {
-			return err
+	stopped := func(err error, advice string) error {
+		if ctx.Err() != nil {
+			err = errors.New("interrupted")
 		}
+		return fmt.Errorf("%w\n%s", err, advice)
 	}
-	total, err := r.plan(src, resumed)
+	const unchanged = "The target was not changed"
+	src, err := dataset.Open(ctx, paths, m.time, r.archive)
 	if err != nil {
-		return err
+		return stopped(err, unchanged)
 	}
+	defer src.Close()
+	m.time = cmp.Or(src.Time, m.time)
+	functions, users, err := r.prepare(ctx, src)
+	if err != nil {
+		return stopped(err, unchanged)
+	}
+	r.plan(src, len(functions), resumed)
 	if !r.yes && !r.confirm(ctx, in) {
 		return errors.New("nothing was changed; add --yes to restore without being asked")
 	}
+	for _, p := range src.Parts {
+		if err := p.Available(ctx); err != nil {
+			return stopped(err, unchanged)
+		}
+	}
 	if r.replace {
 		err = t.clear(r.match)
-	} else if !r.merge {
-		err = t.mark(ctx, request, src.Time)
 	}
 	if err == nil {
-		err = r.write(ctx, src, total)
+		err = t.mark(ctx, m)
+	}
+	if err == nil {
+		err = r.write(ctx, src, functions)
 	}
 	if err == nil {
 		err = t.finish(ctx, users)
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nThe restore is incomplete. Run the same command again to complete it", err)
+		var flags []string
+		if needsEmpty && ctx.Err() == nil && t.unfinished() != m { // the target may have evicted or lost it
+			flags = append(flags, "--merge")
+		}
+		if m.time != 0 {
+			flags = append(flags, "--to", m.time.String())
+		}
+		advice := "The restore is incomplete. To complete it, run the command again"
+		if len(flags) > 0 {
+			advice += " with " + strings.Join(flags, " ")
+		}
+		return stopped(err, advice)
 	}
 	r.out.Done()
 	r.out.Linef("Restored %s. %d more had expired.", terminal.Plural(r.written.Load(), "key"), r.expired.Load())
 	return nil
 }
 
-// plan checks that the target can take the source, and prints what will happen.
-func (r *restore) plan(src *dataset.Source, resumed bool) (total int64, err error) {
-	lastDB, warnings := 0, src.Warnings
+// prepare reads the whole source, and checks that the target can take it.
+func (r *restore) prepare(ctx context.Context, src *dataset.Source) (functions map[string][]byte, users []byte, err error) {
+	if r.users && src.Users == nil {
+		return nil, nil, errors.New("the source has no users; save them with skein backup --users")
+	} else if r.users {
+		if users, err = src.Users(ctx); err != nil {
+			return nil, nil, err
+		}
+	}
+	r.out.Linef("Checking %s.", src.Name)
+	r.needs.bytes, r.needs.samples = make([]int64, len(r.target.primaries)), map[format]sample{}
+	now, dialect := archive.TimeOf(time.Now()), archive.DialectOf(r.target.primaries[0].info)
+	err = parallel(ctx, src.Parts, func(ctx context.Context, p *dataset.Part) error {
+		p.Dialect = cmp.Or(p.Dialect, dialect)
+		return p.Prepare(ctx, r.match, func(k *dataset.Key) { r.inspect(p, k, now) })
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	functions = map[string][]byte{}
+	r.warn(src.Warnings...)
 	for _, p := range src.Parts {
-		for db, n := range p.Keys {
-			total, lastDB = total+n, max(lastDB, db)
+		if r.warn(p.Warnings...); r.shift && p.Time == 0 {
+			return nil, nil, fmt.Errorf("--shift-ttl: %s does not say when it was last written", p.Name)
 		}
-		if warnings = append(warnings, p.Warnings...); r.shift && p.Time == 0 {
-			return 0, fmt.Errorf("--shift-ttl: %s does not say when it was written", p.Name)
+		if p.Dialect == archive.Valkey && dialect != archive.Valkey {
+			r.warn("the source has the dialect valkey and the target does not, so numbers in JSON documents may be rounded")
+		}
+		if r.match == "" && (src.Time == 0 || p.Time == src.Time) {
+			maps.Copy(functions, p.Functions)
 		}
 	}
-	if err := r.target.onPrimaries("SELECT", fmt.Sprint(lastDB)); lastDB > 0 && err != nil {
-		return 0, fmt.Errorf("the source has keys in database %d, which the target lacks: %w", lastDB, err)
+	return functions, users, r.check(len(functions) > 0)
+}
+
+// plan prints what will happen.
+func (r *restore) plan(src *dataset.Source, libraries int, resumed bool) {
+	r.out.Linef("Plan: restore up to %s into %s (%s).", terminal.Plural(r.needs.keys, "key"), r.target.seed, terminal.Plural(len(r.target.primaries), "shard"))
+	for _, p := range src.Parts {
+		if src.Time == 0 && p.Time != 0 {
+			r.out.Linef("From %s, as of %s.", p.Name, p.Time)
+		} else if src.Time == 0 {
+			r.out.Linef("From %s, which does not say when it was last written.", p.Name)
+		}
 	}
-	r.out.Linef("Plan: restore up to %s into %s (%s).", terminal.Plural(total, "key"), r.target.seed, terminal.Plural(len(r.target.primaries), "shard"))
 	switch keys := terminal.Plural(r.target.keys, "key"); {
 	case r.replace && r.match != "":
 		r.out.Linef("Of the target's %s, those that match %q are DELETED first.", keys, r.match)
@@ -174,16 +221,20 @@ func (r *restore) plan(src *dataset.Source, resumed bool) (total int64, err erro
 		r.out.Linef("The target's %s and its functions are DELETED first.", keys)
 	case r.merge:
 		r.out.Linef("Of the target's %s, those with the same names are overwritten.", keys)
-	case resumed:
+	}
+	if libraries > 0 && !r.replace {
+		r.out.Linef("Function libraries with the same names are overwritten; the source has %d.", libraries)
+	}
+	if resumed {
 		r.out.Linef("This completes an interrupted restore.")
 	}
 	if r.users {
 		r.out.Linef("Users with the same names are overwritten, including their passwords.")
+		r.out.Linef("To keep them after a restart, run ACL SAVE or CONFIG REWRITE on each node afterwards.")
 	}
-	for _, w := range warnings {
+	for _, w := range r.warnings {
 		r.out.Linef("Warning: %s.", w)
 	}
-	return total, nil
 }
 
 func (r *restore) confirm(ctx context.Context, in io.Reader) bool {
@@ -201,7 +252,13 @@ func (r *restore) confirm(ctx context.Context, in io.Reader) bool {
 	}
 }
 
-func (r *restore) write(ctx context.Context, src *dataset.Source, total int64) error {
+func (r *restore) write(ctx context.Context, src *dataset.Source, functions map[string][]byte) error {
+	// Functions come first, because only loading them shows whether the target accepts them.
+	for _, name := range slices.Sorted(maps.Keys(functions)) {
+		if err := r.target.onPrimaries("FUNCTION", "LOAD", "REPLACE", string(functions[name])); err != nil {
+			return fmt.Errorf("function library %s: %w", name, err)
+		}
+	}
 	began := time.Now()
 	for _, overrides := range []bool{false, true} {
 		parts := slices.DeleteFunc(slices.Clone(src.Parts), func(p *dataset.Part) bool { return p.Overrides != overrides })
@@ -218,7 +275,7 @@ func (r *restore) write(ctx context.Context, src *dataset.Source, total int64) e
 					return nil
 				}
 				if n := r.written.Add(1); n%1024 == 0 {
-					r.out.Count(int(n+r.expired.Load()), int(total), "keys", began)
+					r.out.Count(int(n+r.expired.Load()), int(r.needs.keys), "keys", began)
 				}
 				return w.put(k)
 			})
@@ -226,17 +283,6 @@ func (r *restore) write(ctx context.Context, src *dataset.Source, total int64) e
 		})
 		if err != nil {
 			return err
-		}
-	}
-	functions := map[string][]byte{}
-	for _, p := range src.Parts {
-		if r.match == "" && (src.Time == 0 || p.Time == src.Time) {
-			maps.Copy(functions, p.Functions)
-		}
-	}
-	for name, source := range functions {
-		if err := r.target.onPrimaries("FUNCTION", "LOAD", "REPLACE", string(source)); err != nil {
-			return fmt.Errorf("function library %s: %w", name, err)
 		}
 	}
 	return nil

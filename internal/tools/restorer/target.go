@@ -1,6 +1,7 @@
 package restorer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,8 +14,8 @@ import (
 	"github.com/skeindb/skein/internal/tools/client"
 )
 
-// markerKey exists while a restore into an empty target is unfinished. It lets the same command
-// continue although the target is no longer empty.
+// markerKey exists while a restore is unfinished. It lets the same command continue with the same
+// time, and although the target is no longer empty.
 const markerKey = "skein:restore-in-progress"
 
 // target is one server, or a cluster as it was when the restore began.
@@ -93,23 +94,32 @@ func (t *target) onPrimaries(args ...string) error {
 	return nil
 }
 
-// unfinished reports whether the same request was interrupted, and the time that it restored.
-func (t *target) unfinished(request string) (archive.Time, bool) {
-	v, _ := t.ask(t.primaries[t.owners[hashslot.Slot([]byte(markerKey))]].addr, "GET", markerKey) // without it, a target with keys is refused
-	text, ok := strings.CutPrefix(v.Text(), request)
-	n, err := strconv.ParseInt(text, 10, 64)
-	if !ok || err != nil {
-		return 0, false
-	}
-	return archive.Time(n), true
+func (t *target) markerNode() string {
+	return t.primaries[t.owners[hashslot.Slot([]byte(markerKey))]].addr
 }
 
-func (t *target) mark(ctx context.Context, request string, at archive.Time) error {
-	return t.onMarker(ctx, "SET", markerKey, request+strconv.FormatInt(int64(at), 10))
+// marker is the value of markerKey.
+type marker struct {
+	request string // the sources and the flags other than --to
+	to      string // --to as it was typed
+	time    archive.Time
+}
+
+// unfinished returns the marker of an interrupted restore, or the zero value.
+func (t *target) unfinished() (m marker) {
+	v, _ := t.ask(t.markerNode(), "GET", markerKey) // without it, a target with keys is refused
+	if _, err := fmt.Sscanf(v.Text(), "%q %q %d", &m.request, &m.to, (*int64)(&m.time)); err != nil {
+		return marker{}
+	}
+	return m
+}
+
+func (t *target) mark(ctx context.Context, m marker) error {
+	return t.onMarker(ctx, "SET", markerKey, fmt.Sprintf("%q %q %d", m.request, m.to, int64(m.time)))
 }
 
 func (t *target) onMarker(ctx context.Context, args ...string) error {
-	return t.writer(ctx).slowly(t.primaries[t.owners[hashslot.Slot([]byte(markerKey))]].addr, 0, resp.AppendCommandStrings(nil, args...))
+	return t.writer(ctx).slowly(t.markerNode(), 0, resp.AppendCommandStrings(nil, args...))
 }
 
 // clear deletes the keys that match a pattern, or all keys and functions if it is "".
@@ -150,7 +160,7 @@ func (t *target) clear(pattern string) error {
 	return w.finish()
 }
 
-// finish makes sure that the target has kept what it was given, removes the marker, and sets the users.
+// finish makes sure that the target has kept what it was given, sets the users, and removes the marker.
 func (t *target) finish(ctx context.Context, users []byte) error {
 	for _, p := range t.primaries {
 		v, err := t.ask(p.addr, "INFO")
@@ -163,25 +173,34 @@ func (t *target) finish(ctx context.Context, users []byte) error {
 			return fmt.Errorf("%s has evicted keys; raise its maxmemory", p.addr)
 		}
 	}
-	if err := t.onMarker(ctx, "DEL", markerKey); err != nil || len(users) == 0 {
-		return err
-	}
 	var conns []*client.Conn // all are opened first, because our own password may change
-	for _, addr := range t.nodes {
-		c, err := t.login.Open(ctx, addr)
+	for i := 0; i < len(t.nodes) && len(users) > 0; i++ {
+		c, err := t.login.Open(ctx, t.nodes[i])
 		if err != nil {
 			return err
 		}
 		defer c.Close()
 		conns = append(conns, c)
 	}
-	for line := range strings.Lines(string(users)) {
-		words := strings.Fields(line) // user NAME RULE...
-		for i := 0; i < len(conns) && len(words) > 2; i++ {
-			if _, err := conns[i].Ask(client.ReplyTime, slices.Concat([]string{"ACL", "SETUSER", words[1], "reset"}, words[2:])...); err != nil {
-				return fmt.Errorf("%s: user %s: %w", t.nodes[i], words[1], err)
+	setUsers := func(own bool) error {
+		for line := range strings.Lines(string(users)) {
+			words := strings.Fields(line) // user NAME RULE...
+			if len(words) < 3 || own != (words[1] == cmp.Or(t.login.User, "default")) {
+				continue
+			}
+			for i, c := range conns {
+				if _, err := c.Ask(client.ReplyTime, slices.Concat([]string{"ACL", "SETUSER", words[1], "reset"}, words[2:])...); err != nil {
+					return fmt.Errorf("%s: user %s: %w", t.nodes[i], words[1], err)
+				}
 			}
 		}
+		return nil
 	}
-	return nil
+	if err := setUsers(false); err != nil {
+		return err
+	}
+	if err := t.onMarker(ctx, "DEL", markerKey); err != nil {
+		return err
+	}
+	return setUsers(true) // last, because our own user may lose the rights for the other steps
 }

@@ -64,11 +64,15 @@ func (w *writer) put(k *dataset.Key) error {
 	if k.ExpireAtMs != 0 {
 		expiry = strconv.AppendInt(digits[:0], w.shifted(k.ExpireAtMs), 10)
 	}
-	if k.Type != rdb.TypeString && len(k.Body) > maxPayload || w.shiftMs != 0 && k.Type.HasFieldTTLs() {
+	if needsRebuild(k, w.shiftMs != 0) {
 		return w.rebuild(k, bytes.Clone(expiry))
 	}
 	w.payload = rdb.AppendPayload(w.payload[:0], k.Type, k.Body)
 	return w.send(k.Slot, k.DB, restoreWord, k.Name, expiry, w.payload, replaceWord, absoluteWord)
+}
+
+func needsRebuild(k *dataset.Key, shift bool) bool {
+	return k.Type != rdb.TypeString && len(k.Body) > maxPayload || shift && k.Type.HasFieldTTLs()
 }
 
 // rebuild creates a value with the commands of its type, one after the other.
