@@ -229,7 +229,7 @@ bench: ## Go benchmarks of all packages, briefly
 	$(GO) test -C test -run '^$$' -bench . -benchtime 200ms -timeout 30m $(LIBRARY_TESTS)
 
 # Comparisons with redis-server and the servers in PEERS. ARGS=--help lists the flags of each.
-COMPARISONS := peer redis88 tenfold cores scaling locks memory running tails growth save load safe rebalance
+COMPARISONS := peer redis88 tenfold cores scaling locks memory running defrag tails growth save load safe rebalance
 
 $(BIN)/bench: FORCE
 	CGO_ENABLED=0 $(GO) build -C test -trimpath -o $(CURDIR)/$@ ./bench
@@ -246,6 +246,7 @@ bench-scaling: ## requests a second by the number of cores; for machines with fo
 bench-locks: ## for how long GET and SET hold locks that all cores share
 bench-memory: ## bytes that a key or an element takes
 bench-running: ## memory and CPU time of full caches and of servers that have run for long
+bench-defrag: ## what the defragmenter adds to the slowest GETs
 bench-tails: ## the slowest GETs while the server has other work
 bench-growth: ## how CPU time grows with the size of the job
 bench-save: ## memory and latency of writes during BGSAVE of 2 GB

@@ -26,6 +26,7 @@ var benchmarks = []struct {
 	{"locks", "for how long commands hold locks that all cores share", locks},
 	{"memory", "bytes per key or element", memory},
 	{"running", "memory and CPU time of full caches and of servers that have run for long", running},
+	{"defrag", "what the defragmenter adds to the slowest GETs", defrag},
 	{"tails", "the slowest GETs while the server has other work", tails.Run},
 	{"growth", "how CPU time grows with the size of the job", growth.Run},
 	{"save", "memory and write latency during BGSAVE", save.Run},

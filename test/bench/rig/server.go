@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/skeindb/skein/internal/base/resp"
 )
@@ -59,12 +60,18 @@ func (r *Rig) StartNode(p Program, args ...string) *Server {
 func FreePort() string {
 	for {
 		port := strconv.Itoa(11000 + rand.IntN(10000))
+		if _, again := givenPorts.LoadOrStore(port, true); again {
+			continue
+		}
 		if l, err := net.Listen("tcp", "127.0.0.1:"+port); err == nil {
 			l.Close()
 			return port
 		}
 	}
 }
+
+// givenPorts holds what FreePort has returned, because a server may not listen there yet.
+var givenPorts sync.Map
 
 // Addr returns the server's address.
 func (s *Server) Addr() string { return "127.0.0.1:" + s.Port }
