@@ -54,13 +54,17 @@ func TestSentinelClientSurvivesFailovers(t *testing.T) {
 	}); err != nil {
 		t.Errorf("a transaction across slots: %v", err)
 	}
-	primary := func() *proc.Node {
-		for _, n := range nodes {
-			if n.Running() && n.IsPrimary() {
-				return n
+	primary := func() (found *proc.Node) { // a node that is demoted closes the test's connections too
+		proc.Wait(t, proc.Patience, "a primary", func() string {
+			for _, n := range nodes {
+				if role, err := n.Do("ROLE"); err == nil && fmt.Sprint(role.([]any)[0]) == "master" {
+					found = n
+					return ""
+				}
 			}
-		}
-		return nil
+			return "none answers"
+		})
+		return found
 	}
 	first := primary()
 	proc.Wait(t, proc.Patience, "another primary", func() string {
