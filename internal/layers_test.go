@@ -20,7 +20,7 @@ const layerFolders = `
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof repl ack
-	cluster: wire nodesconf sim bus slotmove migrate shared configsync durability linkauth sentinel
+	cluster: wire nodesconf sim bus slotmove migrate shared configsync durability linkauth sentinel fanout
 	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster archive backup dataset restorer
 	server: netio uring tlsconf network web process memlimit confcheck restore shutdown guest
 `
@@ -114,6 +114,7 @@ const layers = `
 	slotmove: command config engine rdb resp stats store turns
 	shared: command config moment
 	bus: cluster command config disk engine hashslot insync journal linkauth moment nodesconf resp route stats store wire
+	fanout: bus cluster command config engine hashslot resp route
 	sentinel: bus cluster command config
 	configsync: ack acl bus cluster config disk engine function moment shared
 	durability: ack aof bus changelog cluster config disk engine moment
@@ -144,7 +145,7 @@ const layers = `
 	shutdown: admin aof bus config durability engine function persist repl stats store
 
 	# the composition root
-	server: ack acl admin aof bus changelog clientcmd cluster command compat confcheck config configsync defrag disk durability engine evict function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl restore shared sentinel shutdown slotmove snapshot stats store tlsconf types web
+	server: ack acl admin aof bus changelog clientcmd cluster command compat confcheck config configsync defrag disk durability engine evict fanout function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl restore shared sentinel shutdown slotmove snapshot stats store tlsconf types web
 
 	# for tests: free ports; nodes without connections
 	testport:

@@ -20,4 +20,10 @@ type Client interface {
 	// SendValue tries to reply with a big string straight from the keyspace, and reports whether
 	// it has.
 	SendValue(v []byte) bool
+	// MayRead reports whether the client may read a key with the running command.
+	MayRead(key []byte) bool
+	// LockMore adds slot locks to those of the running command. It fails rather than deadlock.
+	LockMore(set store.StripeSet) bool
+	// UnlockEarly releases the lock of a read command's key, if nothing needs it any longer.
+	UnlockEarly()
 }

@@ -35,6 +35,8 @@ type Env struct {
 	CrossSlot atomic.Int64
 	// Copies is for RESTORE-ASKING.
 	Copies Copies
+	// Shards is for commands that ask all shards. It is nil outside a cluster.
+	Shards Shards
 }
 
 // Limits are the settings that handlers of data types obey.
@@ -59,12 +61,13 @@ type Limits struct {
 	SlotCPU, SlotNet         bool // what cluster-slot-stats-enabled selects
 	CrossSlotPercent         int  // percent of the commands that CountCrossSlot counts
 	ScriptsOneSlot           bool // cluster-scripts-one-slot
+	Modules                  ModuleSettings
 }
 
 // DefaultLimits returns the documented defaults.
 func DefaultLimits() *Limits {
 	return &Limits{Limits: store.DefaultLimits(), HLLSparse: 3000, StreamBytes: 4096, StreamEntries: 100,
-		StreamIdmpDuration: 100, StreamIdmpSize: 100, MaxBulk: 512 << 20, ActiveExpire: true}
+		StreamIdmpDuration: 100, StreamIdmpSize: 100, MaxBulk: 512 << 20, ActiveExpire: true, Modules: defaultModuleSettings}
 }
 
 // Limits returns the present settings, never nil.

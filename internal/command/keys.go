@@ -181,6 +181,14 @@ func (k *KeySpec) findKeyword(argv [][]byte) int {
 	return -1
 }
 
+// Reading returns a copy of s whose only key is argument i, which it reads. It is for checking a user's rights.
+func (s *Spec) Reading(i int) *Spec {
+	reading := *s
+	reading.Keys = []KeySpec{KeyAt(i, RO|Access)}
+	reading.derive()
+	return &reading
+}
+
 // derive finds the simple form of the key specifications, if there is one.
 func (s *Spec) derive() {
 	if len(s.Keys) == 1 && s.FindKeys == nil && s.Keys[0].Keyword == "" && !s.Keys[0].KeyNum && s.Keys[0].Limit <= 1 {

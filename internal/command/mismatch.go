@@ -22,6 +22,9 @@ var mismatches = []string{
 	"ERR The stream has exhausted the last possible ID",
 	"ERR The XGROUP subcommand requires the key to exist",
 	"ERR Library not found",
+	"ERR WRONGTYPE ", "ERR TSDB: the key ", "ERR TSDB: key already exists", "ERR TSDB: Error at upsert", "ERR TSDB: Timestamp is older",
+	"TSDB: timestamp must be equal", "ERR TSDB: cannot increment", "ERR TSDB: the source key already", "ERR TSDB: the destination key already",
+	"ERR TSDB: compaction rule does not exist", "ERR TSDB: When a series has compactions",
 }
 
 // DataMismatch reports whether the error text shows that a command was understood, and failed

@@ -47,9 +47,12 @@ func ModuleInFile(specs []*Spec, file string) *Module {
 	return nil
 }
 
-// ListModules is the handler of MODULE LIST.
+// Modules returns the modules of the table's commands.
+func (t *Table) Modules() []*Module { return Modules(t.all) }
+
+// ListModules replies with the modules, for MODULE LIST and HELLO.
 func ListModules(c *Ctx) {
-	all := Modules(c.Env.Table.all)
+	all := c.Env.Table.Modules()
 	c.Array(len(all))
 	for _, m := range all {
 		name, version := m.In(c.Env)
@@ -64,3 +67,29 @@ func ListModules(c *Ctx) {
 		c.Array(0)
 	}
 }
+
+// ModuleSettings are the directives of the modules.
+type ModuleSettings struct {
+	BloomErrorRate                                                      float64
+	BloomCapacity, BloomExpansion                                       int64
+	CuckooCapacity, CuckooBucketSize, CuckooIterations, CuckooExpansion int64
+	CuckooMaxLayers                                                     int64
+	JSONMaxBytes, JSONMaxDepth                                          int64 // JSONMaxBytes is 0 for no limit
+
+	// What a new time series gets unless its command says otherwise.
+	SeriesChunkBytes, SeriesRetention, SeriesIgnoreTime int64
+	SeriesIgnoreValue                                   float64
+	SeriesDuplicates                                    string // a policy's name
+	SeriesUncompressed                                  bool
+	SeriesCompactions                                   []Compaction
+}
+
+// Compaction is a rule of ts-compaction-policy. Its target is the source's key followed by Suffix.
+type Compaction struct {
+	Aggregator, Suffix       string
+	Bucket, Retention, Align int64
+}
+
+var defaultModuleSettings = ModuleSettings{BloomErrorRate: 0.01, BloomCapacity: 100, BloomExpansion: 2,
+	CuckooCapacity: 1024, CuckooBucketSize: 2, CuckooIterations: 20, CuckooExpansion: 1, CuckooMaxLayers: 32,
+	JSONMaxDepth: 128, SeriesChunkBytes: 4096, SeriesDuplicates: "block"}

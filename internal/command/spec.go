@@ -53,6 +53,8 @@ const (
 	// Freezes: the handler releases its locks while it waits for the network, and keeps
 	// its slots frozen instead (MIGRATE).
 	Freezes
+	// Linked: may also use the keys that the values of its keys name (links.go).
+	Linked
 )
 
 var flagNames = []struct {
@@ -108,6 +110,8 @@ type Spec struct {
 	// StaysInSlot reports whether such a call is refused all other slots than that of its declared keys, in a
 	// cluster of several shards. It may be nil.
 	StaysInSlot func(argv [][]byte) bool
+	// Search, if set, finds this node's part of the answer to a command that asks all shards (search.go).
+	Search func(*Search) (errText string)
 	// Says returns the flags that hold for a call, if its arguments say more than Flags: a
 	// script may declare that it writes nothing.
 	Says func(argv [][]byte) Flags

@@ -33,6 +33,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/configsync"
 	"github.com/skeindb/skein/internal/cluster/durability"
+	"github.com/skeindb/skein/internal/cluster/fanout"
 	"github.com/skeindb/skein/internal/cluster/migrate"
 	"github.com/skeindb/skein/internal/cluster/shared"
 	"github.com/skeindb/skein/internal/cluster/slotmove"
@@ -94,6 +95,7 @@ type Server struct {
 	functions  function.Libraries
 	migrator   *migrate.Migrator
 	mover      *slotmove.Mover // nil in standalone mode
+	shards     *fanout.Shards  // nil outside a cluster
 	keeper     *shared.Keeper  // likewise
 	observer   *observe.Observer
 	tls        *tlsconf.Provider
@@ -233,6 +235,8 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 			return nil, err
 		}
 		s.newMover()
+		s.shards = fanout.New(fanout.Options{Config: cfg, Engine: s.engine, Bus: s.bus, Dial: s.dialer.MigrationTarget, Context: s.ctx})
+		s.cmdEnv.Shards = s.shards
 		s.keeper = configsync.New(s.ctx, configsync.Options{Config: cfg, Log: log, Clock: env.Clock, Engine: s.engine, Bus: s.bus, ACL: s.acl,
 			Functions: &s.functions, Ack: &s.ack, SimulatedFS: env.simulatedFS(), Configured: s.enforceLimits})
 	}
@@ -266,7 +270,10 @@ func (s *Server) table() *command.Table {
 	onData := types.Specs()
 	for _, line := range s.Config.Modules {
 		if m := command.ModuleInFile(onData, line[0]); m != nil {
-			s.Log.Info("This module is built in, so its file is not loaded and its arguments are ignored", "module", m.Name, "path", line[0])
+			s.Log.Info("This module is built in, so its file is not loaded", "module", m.Name, "path", line[0])
+			if names := s.Config.IgnoredModuleArguments(line[1:]); len(names) > 0 {
+				s.Log.Warn("These arguments of loadmodule have no effect", "module", m.Name, "arguments", names)
+			}
 		}
 	}
 	if s.heap.Limit() > 0 {
@@ -375,6 +382,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 func (s *Server) close(ctx context.Context) error {
 	if s.mover != nil {
 		s.mover.Close()
+		s.shards.Close()
 	}
 	if s.bus != nil {
 		s.bus.Close()

@@ -121,5 +121,22 @@ func limits(c *config.Config) *command.Limits {
 		l.CrossSlotPercent = int(c.ClusterCompatibilitySampleRatio.Get())
 	}
 	l.ScriptsOneSlot = c.ClusterScriptsOneSlot.Get()
+	l.Modules = moduleSettings(c)
 	return l
+}
+
+func moduleSettings(c *config.Config) command.ModuleSettings {
+	m := command.ModuleSettings{
+		BloomErrorRate: c.BFErrorRate.Get(), BloomCapacity: c.BFInitialSize.Get(), BloomExpansion: c.BFExpansionFactor.Get(),
+		CuckooCapacity: c.CFInitialSize.Get(), CuckooBucketSize: c.CFBucketSize.Get(), CuckooIterations: c.CFMaxIterations.Get(),
+		CuckooExpansion: c.CFExpansionFactor.Get(), CuckooMaxLayers: c.CFMaxExpansions.Get(),
+		JSONMaxBytes: c.JSONMaxDocumentSize.Get(), JSONMaxDepth: c.JSONMaxPathLimit.Get(),
+		SeriesChunkBytes: c.TSChunkSizeBytes.Get(), SeriesRetention: c.TSRetentionPolicy.Get(),
+		SeriesIgnoreTime: c.TSIgnoreMaxTimeDiff.Get(), SeriesIgnoreValue: c.TSIgnoreMaxValDiff.Get(),
+		SeriesDuplicates: c.TSDuplicatePolicy.Get(), SeriesUncompressed: c.TSEncoding.Get() == "uncompressed",
+	}
+	for _, rule := range c.TSCompactionPolicy.Get() {
+		m.SeriesCompactions = append(m.SeriesCompactions, command.Compaction(rule))
+	}
+	return m
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/fanout"
 	"github.com/skeindb/skein/internal/cluster/sentinel"
 	"github.com/skeindb/skein/internal/cluster/slotmove"
 	"github.com/skeindb/skein/internal/command"
@@ -111,6 +112,7 @@ func (s *Server) clusterSpecs() []*command.Spec {
 		}
 	}
 	specs[i].Subs = append(specs[i].Subs, slotmove.Specs(s.mover)...)
+	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards))
 	if s.bus != nil {
 		specs = append(specs, sentinel.Spec(s.bus, s.Config))
 	}

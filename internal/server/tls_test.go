@@ -263,6 +263,11 @@ func TestTLSCluster(t *testing.T) {
 	until(b, "$1\r\nv\r\n", "GET", "k")
 	tlsPortA := strings.Fields(ports[0])[0]
 	is(b, "-MOVED 7629 127.0.0.1:"+tlsPortA+"\r\n", "SET", "k", "w")
+
+	// The replica asks its primary for time series, over TLS and without knowing its password.
+	is(a, "+OK\r\n", "TS.CREATE", "series", "LABELS", "a", "b")
+	is(a, "+OK\r\n", "CONFIG", "SET", "requirepass", "secret")
+	until(b, "*1\r\n$6\r\nseries\r\n", "TS.QUERYINDEX", "a=b")
 }
 
 // Refused certificates are in the log with their reason, a few lines a second.

@@ -24,6 +24,7 @@ import (
 	"github.com/skeindb/skein/internal/types/str"
 	"github.com/skeindb/skein/internal/types/stream"
 	"github.com/skeindb/skein/internal/types/tdigest"
+	"github.com/skeindb/skein/internal/types/timeseries"
 	"github.com/skeindb/skein/internal/types/topk"
 	"github.com/skeindb/skein/internal/types/vectorset"
 	"github.com/skeindb/skein/internal/types/zset"
@@ -45,6 +46,7 @@ var all = []command.DataType{
 	topk.Type{},
 	tdigest.Type{},
 	vectorset.Type{},
+	timeseries.Type{},
 }
 
 // Table returns the table of all types, for store.New.

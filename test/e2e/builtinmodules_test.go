@@ -11,12 +11,21 @@ import (
 )
 
 func TestLoadModuleLineOfABuiltInModule(t *testing.T) {
-	n := proc.StartNode(t, proc.Skein(t), "--loadmodule", "/nonexistent/rejson.so", "--loadmodule", "/nonexistent/redisbloom.so", "ERROR_RATE", "0.1")
+	n := proc.StartNode(t, proc.Skein(t), "--loadmodule", "/nonexistent/rejson.so", "--loadmodule", "/nonexistent/redisbloom.so", "ERROR_RATE", "0.1",
+		"--loadmodule", "/nonexistent/redistimeseries.so", "COMPACTION_POLICY", "max:60s:1h;avg:1M:0m:5s", "OTHER", "1", "--ts-num-threads", "4")
+	logged(t, n, "These arguments of loadmodule have no effect")
+	for name, want := range map[string]string{"bf-error-rate": "0.1", "ts-compaction-policy": "max:1M:1h;avg:1M:0m:5s"} {
+		if got := fmt.Sprint(n.Must("CONFIG", "GET", name)); !strings.Contains(got, want) {
+			t.Errorf("CONFIG GET = %s, want %s", got, want)
+		}
+	}
 	logged(t, n, "This module is built in")
-	list := fmt.Sprint(n.Must("MODULE", "LIST"))
-	for _, name := range []string{"ReJSON", "bf", "vectorset"} {
-		if !strings.Contains(list, name) {
-			t.Errorf("MODULE LIST lacks %s: %s", name, list)
+	for _, call := range [][]any{{"MODULE", "LIST"}, {"HELLO"}, {"INFO", "modules"}} {
+		list := fmt.Sprint(n.Must(call...))
+		for _, name := range []string{"ReJSON", "bf", "vectorset", "timeseries"} {
+			if !strings.Contains(list, name) {
+				t.Errorf("%v lacks %s: %s", call, name, list)
+			}
 		}
 	}
 }

@@ -98,6 +98,24 @@ func TestMoveIn(t *testing.T) {
 	})
 }
 
+// Goal: a compaction rule moves in with its open bucket, and so does what it writes during the import.
+func TestCompactionRulesMoveIn(t *testing.T) {
+	from, to := proc.StartNode(t, proc.Skein(t), "--repl-diskless-sync-delay", "0"), proc.StartNode(t, proc.Skein(t))
+	from.Must("TS.CREATE", "raw")
+	from.Must("TS.CREATE", "sums")
+	from.Must("TS.CREATERULE", "raw", "sums", "AGGREGATION", "sum", 10, 5)
+	from.Must("TS.MADD", "raw", 5, 1, "raw", 15, 2)
+	m := startMoveIn(t, from.Addr(), to.Addr())
+	m.says("Press Enter")
+	from.Must("TS.MADD", "raw", 25, 3, "raw", 26, 4)
+	io.WriteString(m.stdin, "\n")
+	m.end()
+	to.Must("TS.MADD", "raw", 27, 5, "raw", 35, 6)
+	if got, want := fmt.Sprint(to.Must("TS.RANGE", "sums", "-", "+")), "[[5 1] [15 2] [25 12]]"; got != want {
+		t.Errorf("the target has %s, want %s", got, want)
+	}
+}
+
 // Goal: no write that a cluster has acknowledged is missing after the hand-over to a
 // cluster of another shape, though its clients never stop.
 func TestClusterMovesIn(t *testing.T) {

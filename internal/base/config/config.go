@@ -169,6 +169,16 @@ type Config struct {
 	HLLSparseMaxBytes, StreamNodeMaxBytes, StreamNodeMaxEntries Int
 	StreamIdmpDuration, StreamIdmpMaxsize                       Int
 
+	// The built-in modules.
+	BFErrorRate, TSIgnoreMaxValDiff                          Value[float64]
+	BFInitialSize, BFExpansionFactor                         Int
+	CFInitialSize, CFBucketSize, CFMaxIterations             Int
+	CFExpansionFactor, CFMaxExpansions                       Int
+	JSONMaxDocumentSize, JSONMaxPathLimit                    Int
+	TSChunkSizeBytes, TSRetentionPolicy, TSIgnoreMaxTimeDiff Int
+	TSDuplicatePolicy, TSEncoding                            Text
+	TSCompactionPolicy                                       Value[[]Compaction]
+
 	// Disk.
 	Save                                             Value[[]SavePoint]
 	DBFilename                                       Text

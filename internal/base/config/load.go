@@ -236,7 +236,10 @@ func (r *reader) directive(args []string, depth int) error {
 		return accept(r.User)
 	case name == "loadmodule" && n >= 1:
 		r.c.Modules = append(r.c.Modules, values)
-		return accept(r.Module)
+		if err := accept(r.Module); err != nil {
+			return err
+		}
+		return r.moduleArguments(values[1:])
 	case name == "sentinel":
 		return errors.New("sentinel directive while not in sentinel mode")
 	case (name == "list-max-ziplist-entries" || name == "list-max-ziplist-value" || name == "lua-replicate-commands") && n == 1:

@@ -48,6 +48,15 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 				return nil, 0, false
 			}
 		}
+		if !queue && (spec.Flags&command.Linked != 0 || l.scripts != nil || spec == e.exec) && e.Env.MayLink(e.Store) {
+			widened, ok := s.lockLinks(spec, patient)
+			if !ok {
+				l.unlock(e.Store)
+				s.refuse(spec, errBusy)
+				return nil, 0, false
+			}
+			waited = waited || widened
+		}
 		if !queue && e.interest.Load()&interestBlock != 0 && (spec.Flags&(command.Write|command.MayReplicate) != 0 || spec == e.exec) {
 			giveUp := e.busy
 			if patient {

@@ -176,7 +176,7 @@ func helloRun(c *command.Ctx) {
 		c.BulkString("master")
 	}
 	c.BulkString("modules")
-	c.Array(0)
+	command.ListModules(c)
 	if zone != "" {
 		c.BulkString("availability_zone")
 		c.BulkString(zone)

@@ -4,7 +4,7 @@ import "github.com/skeindb/skein/internal/command"
 
 // An internal connection belongs to another node of the cluster, which has logged in with the
 // cluster's internal secret instead of a user's password. It has no ACL user. Redis lets it run
-// every command; here it may run only those that a slot migration needs.
+// every command; here it may run only those that slot migrations and searches of all shards need.
 
 // InternalUser is the name that AUTH takes together with the internal secret. No ACL user can have
 // it, because it contains a space.
@@ -41,7 +41,7 @@ func (s *Session) IsInternal() bool { return s.special&specialInternal != 0 }
 
 // gateInternal returns the error for a command that an internal connection may not run, or "".
 func gateInternal(spec *command.Spec) string {
-	if spec.Flags&command.NoAuth != 0 || spec.Full == "ping" || spec.Full == "cluster|syncslots" {
+	if spec.Flags&command.NoAuth != 0 || spec.Full == "ping" || spec.Full == "cluster|syncslots" || spec.Full == "cluster|searchshard" {
 		return ""
 	}
 	return "NOPERM An internal connection has no permissions to run the '" + spec.Full + "' command"

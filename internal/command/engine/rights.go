@@ -173,6 +173,16 @@ func (s *Session) ReadsAll() bool {
 	return !s.limited() || s.login.rights.ReadsAll(s.Call(s.ctx.Spec, s.ctx.Argv))
 }
 
+// MayRead implements command.Client.
+func (s *Session) MayRead(key []byte) bool {
+	if !s.limited() {
+		return true
+	}
+	argv := s.ctx.Argv
+	lack, _ := s.missing(s.ctx.Spec.Reading(len(argv)), append(argv[:len(argv):len(argv)], key))
+	return lack == LackNothing
+}
+
 // lost returns EXEC's error for a command that was allowed when it was queued.
 func lost(text string) string {
 	why := "no permission to execute the command or subcommand"

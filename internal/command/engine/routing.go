@@ -171,3 +171,7 @@ func (s *Session) slept(began, now int64, lease *int64, ran []planned) bool {
 	s.asleep = now > *lease
 	return s.asleep || s.e.Lease.WokeAfter(began) || s.e.Lease.Past(s.until, now) && s.wrote && s.lostSince(began, ran)
 }
+
+// LeaseOver reports whether this node was paused for so long before the running command that it may have
+// been replaced (route.Lease).
+func (s *Session) LeaseOver() bool { return s.e.Lease.Lapsed(s.e.nanos()) }

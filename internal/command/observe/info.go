@@ -75,8 +75,19 @@ func (ob *Observer) collectOthers(sections []stats.Section, globalLock bool) *st
 	for _, source := range ob.sources {
 		source.Collect(s)
 	}
+	ob.collectModules(s)
 	compat.CollectConstants(s)
 	return s
+}
+
+// collectModules adds a line for each built-in module, with the columns that Redis has.
+func (ob *Observer) collectModules(s *stats.Set) {
+	if e := ob.o.Engine; s.Begin(stats.Modules) {
+		for _, m := range e.Table.Modules() {
+			name, version := m.In(e.Env)
+			s.Text("module", fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]", name, version))
+		}
+	}
 }
 
 // Info returns the text of INFO with the given arguments. globalLock says that the caller holds

@@ -71,6 +71,7 @@ func (b *Builder) Build(v *Value, st *store.Store, shard int) (err error) {
 func (b *Builder) Create(db *store.DB, slot uint16, hash uint64, key []byte, expireAtMs int64, second uint32, o *store.Obj) {
 	copy(db.Create(slot, hash, key, b.layout, len(b.inline), expireAtMs, second, o), b.inline)
 	o.NoteFieldTime()
+	o.Index()
 	b.owns = false
 	b.unclaim()
 }

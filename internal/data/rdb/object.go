@@ -11,6 +11,7 @@ func TypeOf(o *store.Obj, opt store.EncodeOptions) Type { return Type(o.Impl().R
 // AppendBody appends the body that goes with TypeOf. It allocates only to grow dst. The caller
 // holds the lock of o's slot, as for all functions in this file.
 func AppendBody(dst []byte, o *store.Obj, opt store.EncodeOptions) []byte {
+	opt.Key = o.Key()
 	return o.Impl().Encode(dst, o.Arena(), o.Bytes(), opt)
 }
 

@@ -31,7 +31,9 @@ var _ store.PartSink = (*Collector)(nil)
 func (c *Collector) Begin(db int, o *store.Obj) (store.Part, store.Reader) {
 	p := &part{c: c, db: db, head: appendKeyOf(nil, o, &c.opts)}
 	c.inParts.Add(int64(len(p.head)))
-	return p, o.Impl().BeginRead(o.Arena(), o.Bytes(), c.opts.encode(), p)
+	opt := c.opts.encode()
+	opt.Key = o.Key()
+	return p, o.Impl().BeginRead(o.Arena(), o.Bytes(), opt, p)
 }
 
 // Buffer implements store.PieceWriter, as do the next methods.

@@ -24,6 +24,8 @@ type DB struct {
 
 	upcoming    atomic.Pointer[upcoming]         // nil until a big slot is swept
 	groupExpire [Slots / groupSlots]atomic.Int64 // at most the least nextExpire of the group's slots; 0: none has one
+
+	tags tagIndex
 }
 
 type slot struct {
@@ -113,6 +115,8 @@ func (db *DB) MoveTo(o *Obj, dst *DB, slot uint16, hash uint64, key []byte, to *
 	}
 	to.setAccess(o.Access())
 	to.NoteFieldTime()
+	o.Unindex()
+	to.Index()
 	if o.rec[offFlags]&flagReading != 0 {
 		to.rec[offFlags] |= flagReading
 		db.st.snap.moved(o.ref, to)
@@ -263,6 +267,7 @@ func (db *DB) Clear(async bool) int {
 	}
 	db.withFieldTTL.Store(0)
 	db.upcoming.Store(nil)
+	db.tags.clear()
 	for i := range db.byRDBVersion {
 		db.byRDBVersion[i].Store(0)
 	}

@@ -92,6 +92,9 @@ type EncodeOptions struct {
 	Compress bool // use LZF where it pays
 	Valkey   bool // the reader is Valkey 9
 	RDB11    bool // the reader understands version 11 of the format
+	// Unlinked leaves out the names of other keys (IndexedLayout), as DUMP does.
+	Unlinked bool
+	Key      []byte // some formats repeat the key in the value
 }
 
 // PieceWriter takes the encoded body of a big value. Its methods are called under the lock of the

@@ -514,6 +514,7 @@ func (o *Obj) expireChanged(was, at int64) {
 // release frees what the value's encoding owns. With background, big ones are freed in
 // the background.
 func (o *Obj) release(background bool) {
+	o.Unindex()
 	if o.rec[offFlags]&flagReading != 0 && o.detach() {
 		return
 	}

@@ -57,6 +57,7 @@ const (
 	startsWithDict
 	elementsExpire
 	needsRDBVersion
+	indexed
 )
 
 // NewTypes builds the table. It panics if two types claim the same number or name, which is a
@@ -99,6 +100,9 @@ func (ts *Types) addLayout(t *TypeInfo, l Layout) {
 	}
 	if _, ok := l.(ExpiringLayout); ok {
 		ts.traits[info.ID] |= elementsExpire
+	}
+	if _, ok := l.(IndexedLayout); ok {
+		ts.traits[info.ID] |= indexed
 	}
 }
 

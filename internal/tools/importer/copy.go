@@ -83,7 +83,16 @@ func (r *round) copy(ctx context.Context, s *shard, from *link, to *writer, batc
 		}
 		first = last
 	}
-	return nil
+	var series []key
+	for i, k := range batch {
+		if kinds[i] == seriesType {
+			series = append(series, k)
+		}
+	}
+	if len(series) == 0 {
+		return nil
+	}
+	return r.copyRules(ctx, s, from, to, series)
 }
 
 // errTopology says that slots of the origin have moved.

@@ -1,6 +1,7 @@
 package bloom
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -17,8 +18,8 @@ func (Type) Commands() []*command.Spec {
 	spec := family.Spec
 	return []*command.Spec{
 		spec("bf.reserve", -4, prob.Grow|prob.Fast, reserve, "key error-rate:double capacity:integer [EXPANSION expansion:integer] [NONSCALING]", "Creates a Bloom filter."),
-		spec("bf.add", 3, prob.Grow, func(c *command.Ctx) { add(c, &defaults, c.Argv[2:], false) }, "key item", "Adds an item to a Bloom filter."),
-		spec("bf.madd", -3, prob.Grow, func(c *command.Ctx) { add(c, &defaults, c.Argv[2:], true) }, "key item...", "Adds items to a Bloom filter."),
+		spec("bf.add", 3, prob.Grow, func(c *command.Ctx) { add(c, nil, c.Argv[2:], false) }, "key item", "Adds an item to a Bloom filter."),
+		spec("bf.madd", -3, prob.Grow, func(c *command.Ctx) { add(c, nil, c.Argv[2:], true) }, "key item...", "Adds items to a Bloom filter."),
 		spec("bf.insert", -4, prob.Grow, insert, "key [CAPACITY capacity:integer] [ERROR error:double] [EXPANSION expansion:integer] [NOCREATE] [NONSCALING] ITEMS item...",
 			"Adds items to a Bloom filter, and creates it with the given options."),
 		spec("bf.exists", 3, prob.Read, exists, "key item", "Returns whether an item may have been added to a Bloom filter."),
@@ -38,6 +39,8 @@ const (
 	maxCapacity  = 1 << 30
 	maxExpansion = 32768
 	maxRate      = 0.25
+
+	unusedExpansion = 2 // stored in a NONSCALING filter, whatever the settings are
 )
 
 // options say how a filter is created.
@@ -47,7 +50,19 @@ type options struct {
 	nonScaling, noCreate bool
 }
 
-var defaults = options{rate: 0.01, capacity: 100, expansion: 2}
+func defaults(c *command.Ctx) options {
+	m := &c.Env.Limits().Modules
+	return options{rate: m.BloomErrorRate, capacity: m.BloomCapacity, expansion: m.BloomExpansion}
+}
+
+// propagate passes on the creation of a filter with all options, because a replica may have other defaults.
+func (opt *options) propagate(c *command.Ctx) {
+	words := fmt.Appendf(nil, "%v %d EXPANSION %d", opt.rate, opt.capacity, opt.expansion)
+	if opt.nonScaling {
+		words = fmt.Appendf(nil, "%v %d NONSCALING", opt.rate, opt.capacity)
+	}
+	c.PropagateWith(bytes.Fields(words), []byte("BF.RESERVE"), c.Arg(1))
+}
 
 func create(c *command.Ctx, o *store.Obj, opt *options) bool {
 	rate, flags := min(opt.rate, maxRate), uint32(notRounded|hash64)
@@ -61,14 +76,17 @@ func create(c *command.Ctx, o *store.Obj, opt *options) bool {
 		return false
 	}
 	f := prob.Create[filter](c, o, TypeID)
-	f.options, f.expansion = flags, uint32(opt.expansion)
+	if f.options, f.expansion = flags, uint32(opt.expansion); opt.nonScaling {
+		f.expansion = unusedExpansion
+	}
+	opt.propagate(c)
 	f.addLayer(o.Arena(), l)
 	c.Unclaim(int64(l.Bytes))
 	return true
 }
 
 func reserve(c *command.Ctx) {
-	opt, o := defaults, c.Obj(0)
+	opt, o := defaults(c), c.Obj(0)
 	if !prob.Arity(c, len(c.Argv) <= 7) || !prob.Float(c, 2, &opt.rate, "ERR bad error rate") ||
 		!prob.Check(c, opt.rate > 0 && opt.rate < 1, "ERR error rate must be in the range (0.000000, 1.000000)") ||
 		!prob.Int(c, 3, &opt.capacity, "ERR bad capacity") ||
@@ -88,7 +106,7 @@ func reserve(c *command.Ctx) {
 }
 
 func insert(c *command.Ctx) {
-	opt := defaults
+	opt := defaults(c)
 	for i, ok := 2, true; ok && prob.Arity(c, i+1 < len(c.Argv)); i++ {
 		switch arg := c.Arg(i); {
 		case command.Word(arg, "items"):
@@ -113,11 +131,16 @@ func insert(c *command.Ctx) {
 	}
 }
 
-// add adds the last arguments. In a list of replies, an error is the last element.
+// add adds the last arguments. opt is nil for the defaults. In a list of replies, an error is the last element.
 func add(c *command.Ctx, opt *options, items [][]byte, list bool) {
 	o := c.Obj(0)
 	changed := !c.FindWrite(1, o)
-	if !c.Typed(o, TypeID) || changed && (!prob.Check(c, !opt.noCreate, errNotFound) || !create(c, o, opt)) {
+	created := changed
+	if created && opt == nil {
+		standard := defaults(c)
+		opt = &standard
+	}
+	if !c.Typed(o, TypeID) || created && (!prob.Check(c, !opt.noCreate, errNotFound) || !create(c, o, opt)) {
 		return
 	}
 	f, a, rd, start, done := module.As[filter](o.Bytes()), o.Arena(), module.ReaderOf(o), c.Defer(), 0
@@ -137,7 +160,7 @@ func add(c *command.Ctx, opt *options, items [][]byte, list bool) {
 	if changed {
 		c.Changed(1, "")
 	}
-	if changed && done < len(items) { // a replica may have room for the layer that was refused here
+	if changed && done > 0 && (created || done < len(items)) { // a replica may have room for the layer that was refused here
 		c.Propagate(c.Argv[:len(c.Argv)-len(items)+done]...)
 	}
 	if list {

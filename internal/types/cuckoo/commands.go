@@ -1,11 +1,13 @@
 package cuckoo
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math/bits"
 
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/module"
 	"github.com/skeindb/skein/internal/types/prob"
 )
@@ -19,8 +21,8 @@ func (Type) Commands() []*command.Spec {
 	return []*command.Spec{
 		spec("cf.reserve", -3, prob.Grow|prob.Fast, reserve, "key capacity:integer [BUCKETSIZE bucketsize:integer] [MAXITERATIONS maxiterations:integer] [EXPANSION expansion:integer]",
 			"Creates a cuckoo filter."),
-		spec("cf.add", 3, prob.Grow, func(c *command.Ctx) { add(c, defaults, 2) }, "key item", "Adds an item to a cuckoo filter."),
-		spec("cf.addnx", 3, prob.Grow, func(c *command.Ctx) { add(c, defaults, 2) }, "key item", "Adds an item to a cuckoo filter unless it seems to be there."),
+		spec("cf.add", 3, prob.Grow, func(c *command.Ctx) { add(c, defaults(c), 2) }, "key item", "Adds an item to a cuckoo filter."),
+		spec("cf.addnx", 3, prob.Grow, func(c *command.Ctx) { add(c, defaults(c), 2) }, "key item", "Adds an item to a cuckoo filter unless it seems to be there."),
 		spec("cf.insert", -4, prob.Grow, insert, insertSyntax, "Adds items to a cuckoo filter."),
 		spec("cf.insertnx", -4, prob.Grow, insert, insertSyntax, "Adds the items to a cuckoo filter that do not seem to be there."),
 		spec("cf.exists", 3, prob.Read, exists, "key item", "Returns whether an item may be in a cuckoo filter."),
@@ -41,7 +43,6 @@ const (
 	errPosition = "Invalid position"
 
 	maxCapacity = 1 << 30
-	maxLayers   = 32 // from which on a filter takes no more items; Redis's cf-max-expansions
 )
 
 // options say how a filter is created.
@@ -50,7 +51,20 @@ type options struct {
 	noCreate                                    bool
 }
 
-var defaults = options{capacity: 1024, bucketSize: 2, iterations: 20, expansion: 1}
+func defaults(c *command.Ctx) options {
+	m := &c.Env.Limits().Modules
+	return options{capacity: max(m.CuckooCapacity, 2*m.CuckooBucketSize), bucketSize: m.CuckooBucketSize, iterations: m.CuckooIterations, expansion: m.CuckooExpansion}
+}
+
+// create makes the first key, and passes that on with all options, because a replica may have other defaults.
+func (opt *options) create(c *command.Ctx) bool {
+	if !create(c, opt.params()) {
+		return false
+	}
+	words := fmt.Appendf(nil, "%d BUCKETSIZE %d MAXITERATIONS %d EXPANSION %d", opt.capacity, opt.bucketSize, opt.iterations, opt.expansion)
+	c.PropagateWith(bytes.Fields(words), []byte("CF.RESERVE"), c.Arg(1))
+	return true
+}
 
 // powerOfTwo rounds n up. 0 stays 0.
 func powerOfTwo(n int64) uint64 { return 1 << bits.Len64(uint64(n-1)) }
@@ -85,7 +99,7 @@ func handleOf(c *command.Ctx) handle {
 }
 
 func reserve(c *command.Ctx) {
-	opt, o := defaults, c.Obj(0)
+	opt, o := defaults(c), c.Obj(0)
 	option := func(word, name string, n *int64, least, most int64) bool {
 		i := prob.Option(c, 3, word)
 		return i == 0 || prob.Check(c, i+1 < len(c.Argv), "Couldn't parse "+name) && prob.Int(c, i+1, n, "Couldn't parse "+name) &&
@@ -97,13 +111,13 @@ func reserve(c *command.Ctx) {
 		!prob.Check(c, opt.capacity >= 2*opt.bucketSize && opt.capacity <= maxCapacity, "Capacity must be in the range [2 * BUCKETSIZE, 1073741824]") {
 		return
 	}
-	if found := c.Peek(1, o); c.Typed(o, TypeID) && prob.Check(c, !found, errExists) && create(c, opt.params()) {
+	if found := c.Peek(1, o); c.Typed(o, TypeID) && prob.Check(c, !found, errExists) && opt.create(c) {
 		prob.Done(c)
 	}
 }
 
 func insert(c *command.Ctx) {
-	opt := defaults
+	opt := defaults(c)
 	for i, ok := 2, true; ok && prob.Arity(c, i+1 < len(c.Argv)); i++ {
 		switch arg := c.Arg(i); {
 		case command.Word(arg, "items"):
@@ -125,11 +139,12 @@ func insert(c *command.Ctx) {
 func add(c *command.Ctx, opt options, first int) {
 	o, list, nx := c.Obj(0), first > 2, c.Spec.Name == "cf.addnx" || c.Spec.Name == "cf.insertnx"
 	changed := !c.FindWrite(1, o)
-	if !c.Typed(o, TypeID) || changed && (!prob.Check(c, !opt.noCreate, errNotFound) || !create(c, opt.params())) {
+	created := changed
+	if !c.Typed(o, TypeID) || created && (!prob.Check(c, !opt.noCreate, errNotFound) || !opt.create(c)) {
 		return
 	}
 	f, start, i := handleOf(c), c.Defer(), first
-	if !prob.Check(c, f.Len() < maxLayers, "Maximum expansions reached") {
+	if !created && c.Priority() != store.Replaying && !prob.Check(c, int64(f.Len()) < c.Env.Limits().Modules.CuckooMaxLayers, "Maximum expansions reached") {
 		return
 	}
 	for ; i < len(c.Argv); i++ {
@@ -164,7 +179,7 @@ func add(c *command.Ctx, opt options, first int) {
 	if changed {
 		c.Changed(1, "")
 	}
-	if changed && i < len(c.Argv) { // a replica may have room for the layer that was refused here
+	if changed && i > first && (created || i < len(c.Argv)) { // a replica may have room for the layer that was refused here
 		c.Propagate(c.Argv[:i]...)
 	}
 	if list {

@@ -30,6 +30,7 @@ var (
 	errNumber    = fault{"ERR bad input number", "WRONGTYPE Value is not a number"}
 	errDepth     = fault{"ERR recursion limit exceeded", "LIMIT Document path nesting limit is exceeded"}
 	errSize      = fault{"ERR the JSON text would be longer than 2 GB", "LIMIT Document size limit is exceeded"}
+	errMaxSize   = fault{"ERR the JSON text would be longer than json.max-document-size", errSize.valkey}
 	errPathSize  = fault{"ERR the JSONPath is longer than 128 kB", "LIMIT Query string size limit is exceeded"}
 	errWork      = fault{"ERR the JSONPath visits too many values", "LIMIT The JSON path visits too many values"}
 
@@ -68,9 +69,7 @@ func handler(run func(*call)) func(*command.Ctx) {
 		valkey := ctx.Env.Valkey
 		c.Ctx, c.o, c.valkey, c.json.valkey, c.paths.valkey, c.eval.valkey = ctx, ctx.Obj(0), valkey, valkey, valkey, valkey
 		c.edits, c.results, c.out = c.edits[:0], c.results[:0], c.out[:0]
-		if c.json.floats, c.json.limit, c.json.anyBytes = nil, maxDepth, c.replaying(); c.replaying() {
-			c.json.limit = maxStoredDepth
-		}
+		c.json.floats, c.json.limit, c.json.anyBytes = nil, c.depthLimit(), c.replaying()
 		run(c)
 		const keptBytes = 256 << 10
 		if cap(c.out)+cap(c.json.out)+cap(c.editor.text)+cap(c.editor.packed)+32*cap(c.eval.nodes)+8*cap(c.json.names) < keptBytes {
@@ -79,6 +78,13 @@ func handler(run func(*call)) func(*command.Ctx) {
 			calls.Put(c)
 		}
 	}
+}
+
+func (c *call) depthLimit() int {
+	if c.replaying() {
+		return maxStoredDepth
+	}
+	return int(c.Env.Limits().Modules.JSONMaxDepth)
 }
 
 // replaying reports whether the command comes from a primary or a log.
@@ -257,6 +263,14 @@ func (c *call) replyEach(last bool, reply func(result int64)) {
 	}
 }
 
+// fitsSize checks the size of a document's text.
+func (c *call) fitsSize(n int) bool {
+	if most := c.Env.Limits().Modules.JSONMaxBytes; most > 0 && int64(n) > most && !c.replaying() {
+		return c.fail(errMaxSize)
+	}
+	return n <= maxDocument || c.fail(errSize)
+}
+
 // fitsDepth checks that a value of some depth may stand at the depth of a position.
 func (c *call) fitsDepth(at, depth int) bool { return at+depth <= c.json.limit || c.fail(errDepth) }
 
@@ -274,8 +288,8 @@ func (c *call) commit(i int, event string) (count int, ok bool) {
 		return 0, true
 	}
 	edits, count, growth := c.d.arrange(c.edits)
-	if c.d.size+growth > maxDocument {
-		return 0, c.fail(errSize)
+	if growth > 0 && !c.fitsSize(c.d.size+growth) {
+		return 0, false
 	}
 	// Packed numbers may become text when a neighbour changes.
 	need := room(max(growth, 0) + min(c.d.size, len(edits)*2*chunkBytes))

@@ -185,7 +185,7 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		for _, valkey := range []bool{false, true} {
-			p := parser{valkey: valkey, limit: maxDepth}
+			p := parser{valkey: valkey, limit: 128}
 			got, depth := p.parse(text)
 			var want, have any
 			err := stdjson.Unmarshal(text, &want)
@@ -227,7 +227,7 @@ func FuzzCommands(f *testing.F) {
 				}
 				if k.Do(args...); k.Find("k").Exists() {
 					text := withoutMarks(openDoc(k.Find("k")).appendAll())
-					if again, _ := (&parser{valkey: k.Env.Valkey, limit: maxDepth}).parse(text); !bytes.Equal(again, text) {
+					if again, _ := (&parser{valkey: k.Env.Valkey, limit: 128}).parse(text); !bytes.Equal(again, text) {
 						t.Fatalf("%q leaves %s", args, text)
 					}
 				}

@@ -135,8 +135,8 @@ func (c *call) store(i int, value []byte, event string) bool {
 		_, ok := c.commit(i, event)
 		return ok
 	}
-	if len(value) > maxDocument {
-		return c.fail(errSize)
+	if !c.fitsSize(len(value)) {
+		return false
 	}
 	need := room(len(value))
 	if !c.Claim(need) {

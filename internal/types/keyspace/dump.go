@@ -38,7 +38,7 @@ func dump(c *command.Ctx) {
 		c.Null()
 		return
 	}
-	c.Bulk(rdb.AppendDumpFor(nil, o, store.EncodeOptions{Compress: true, Valkey: c.Env.Valkey, RDB11: c.Env.Valkey}))
+	c.Bulk(rdb.AppendDumpFor(nil, o, store.EncodeOptions{Compress: true, Valkey: c.Env.Valkey, RDB11: c.Env.Valkey, Unlinked: true}))
 }
 
 // Errors of RESTORE.

@@ -30,12 +30,12 @@ func genericSpecs() []*command.Spec {
 			Summary: "Returns the type of a key's value.", Syntax: "key",
 			Flags: command.ReadOnly | command.Fast, Keys: command.OneKey(command.RO), Run: typeOf},
 		{Name: "rename", Group: command.Generic, Since: "1.0.0", Arity: 3, Complexity: "O(1)",
-			Summary: "Renames a key, overwriting any key with the new name.", Syntax: "key newkey", Flags: command.Write,
+			Summary: "Renames a key, overwriting any key with the new name.", Syntax: "key newkey", Flags: command.Write | command.Linked,
 			Keys: []command.KeySpec{{Flags: command.RW | command.Access | command.Delete, Index: 1, Step: 1},
 				{Flags: command.OW | command.Update, Index: 2, Step: 1}},
 			Run: func(c *command.Ctx) { rename(c, false) }},
 		{Name: "renamenx", Group: command.Generic, Since: "1.0.0", Arity: 3, Complexity: "O(1)",
-			Summary: "Renames a key if no key has the new name.", Syntax: "key newkey", Flags: command.Write | command.Fast,
+			Summary: "Renames a key if no key has the new name.", Syntax: "key newkey", Flags: command.Write | command.Fast | command.Linked,
 			Keys: []command.KeySpec{{Flags: command.RW | command.Access | command.Delete, Index: 1, Step: 1},
 				{Flags: command.OW | command.Insert, Index: 2, Step: 1}},
 			Run: func(c *command.Ctx) { rename(c, true) }},
@@ -121,12 +121,16 @@ func rename(c *command.Ctx, nx bool) {
 		return
 	}
 	if string(c.Argv[1]) != string(c.Argv[2]) {
-		old := command.NoType
-		if c.Peek(2, dst) {
-			if nx {
-				c.Int(0)
-				return
-			}
+		old, exists := command.NoType, c.Peek(2, dst)
+		if exists && nx {
+			c.Int(0)
+			return
+		}
+		linker, _ := c.DB.Store().Types.Type(src.Type()).(command.Linker)
+		if linker != nil && !c.ReachLinks(src) {
+			return
+		}
+		if exists {
 			old = dst.Type()
 			c.Delete(dst)
 		}
@@ -136,6 +140,9 @@ func rename(c *command.Ctx, nx bool) {
 		c.Changed(1, "rename_from")
 		c.Notify(2, "rename_to")
 		c.Overwrote(c.DB, c.Argv[2], old, dst.Type())
+		if linker != nil {
+			linker.Renamed(c, dst, c.Argv[1])
+		}
 	} else if nx {
 		c.Int(0)
 		return
@@ -382,4 +389,5 @@ func copyValue(c *command.Ctx, src *store.Obj, db *store.DB, key []byte, dst *st
 	to := c.CreateIn(db, key, dst, src.Layout(), len(v), src.ExpireAt())
 	src.Impl().Copy(dst.Arena(), to, src.Arena(), v, &c.Env.Limits().Limits)
 	dst.NoteFieldTime()
+	dst.Index()
 }

@@ -1,5 +1,5 @@
 // Package module has what the types share that Redis provides as modules: JSON, the probabilistic
-// types and vector sets. blocks.go is a structure for their memory, and writer.go writes it
+// types, time series and vector sets. blocks.go is a structure for their memory, and writer.go writes it
 // in the RDB format, at once or in pieces.
 package module
 
@@ -221,14 +221,14 @@ func (l Layout[E, F]) Digest(d *store.Digest, a ds.Arena, v []byte) {
 
 func (Layout[E, F]) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	var f F
-	w := Writer{Arena: a, buf: dst, compress: opt.Compress}
+	w := Writer{Arena: a, buf: dst, Options: opt}
 	f.Write(&w, v)
 	return rdb.AppendModuleEnd(w.buf)
 }
 
-func (Layout[E, F]) BeginRead(a ds.Arena, v []byte, _ store.EncodeOptions, out store.PieceWriter) store.Reader {
+func (Layout[E, F]) BeginRead(a ds.Arena, v []byte, opt store.EncodeOptions, out store.PieceWriter) store.Reader {
 	var f F
-	w := Writer{Arena: a, later: &Reader{out: out, pending: map[mem.Ref]*part{}}}
+	w := Writer{Arena: a, Options: store.EncodeOptions{Key: opt.Key}, later: &Reader{out: out, pending: map[mem.Ref]*part{}}}
 	f.Write(&w, v)
 	out.Tail(rdb.AppendModuleEnd(w.buf))
 	return w.later

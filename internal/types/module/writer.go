@@ -16,10 +16,10 @@ type Writer struct {
 	// ForDigest says that the output is only hashed. It should then leave out what may differ between
 	// equal values.
 	ForDigest bool
+	Options   store.EncodeOptions
 
-	buf      []byte
-	compress bool
-	later    *Reader
+	buf   []byte
+	later *Reader
 }
 
 // ID writes the name of the value's type and the version of its encoding.
@@ -40,7 +40,7 @@ func (w *Writer) Double(all ...float64) {
 }
 
 // String writes a string item.
-func (w *Writer) String(s []byte) { w.buf = rdb.AppendItemString(w.buf, s, w.compress) }
+func (w *Writer) String(s []byte) { w.buf = rdb.AppendItemString(w.buf, s, w.Options.Compress) }
 
 // Block writes the first n bytes of a block as a string item.
 func (w *Writer) Block(r mem.Ref, n int) {

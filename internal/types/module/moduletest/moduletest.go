@@ -70,6 +70,28 @@ func (k *Keyspace) Reply(args ...string) resp.Reply {
 	return r
 }
 
+// ReplayOn runs on another keyspace what the last command has propagated.
+func (k *Keyspace) ReplayOn(t testing.TB, replica *Keyspace) {
+	t.Helper()
+	effects := k.Effects
+	if !k.NoVerbatim && k.Dirty > 0 {
+		effects = resp.AppendCommand(effects, k.Argv...)
+	}
+	for rd := resp.NewReader(bytes.NewReader(effects)); ; {
+		call, err := rd.Next()
+		if err != nil {
+			return
+		}
+		var argv [][]byte
+		for _, arg := range call.Elems {
+			argv = append(argv, arg.Str)
+		}
+		if replica.Run(argv...); replica.Failed {
+			t.Errorf("%q on the replica: %s", argv, replica.ErrorText)
+		}
+	}
+}
+
 // Do is Reply for a reply as text: an error with its dash, and an array in brackets.
 func (k *Keyspace) Do(args ...string) string { return show(k.Reply(args...)) }
 

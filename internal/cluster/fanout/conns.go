@@ -1,0 +1,147 @@
+package fanout
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net"
+	"strconv"
+	"sync"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// conn is an internal connection to another node.
+type conn struct {
+	net.Conn
+	replies *resp.Reader
+	address string
+}
+
+// conns keeps connections between searches.
+type conns struct {
+	mu     sync.Mutex
+	idle   map[cluster.NodeID][]*conn
+	closed bool
+}
+
+const maxIdle = 8 // for each node
+
+// address returns the client port of a node, as for migrations.
+func (s *Shards) address(n *cluster.NodeView) string {
+	port := n.Addr.Port
+	if s.o.Config.TLSCluster.Get() {
+		port = n.Addr.TLSPort
+	}
+	return net.JoinHostPort(n.Addr.IP, strconv.Itoa(int(port)))
+}
+
+// exchange sends a request to a node and returns the reply. If an idle connection fails, which the other
+// node may have closed long ago, it tries the next one, and then a new one.
+func (s *Shards) exchange(ctx context.Context, v *cluster.View, n *cluster.NodeView, request []byte) (resp.Reply, error) {
+	for address := s.address(n); ; {
+		c := s.conns.take(n.ID, address)
+		reused := c != nil
+		if !reused {
+			var err error
+			if c, err = s.connect(ctx, address, v.Secret[:]); err != nil {
+				return resp.Reply{}, err
+			}
+		}
+		reply, err := c.do(ctx, request)
+		if err == nil {
+			s.conns.put(n.ID, c)
+		}
+		if err == nil || !reused || ctx.Err() != nil {
+			return reply, err
+		}
+	}
+}
+
+func (s *Shards) connect(ctx context.Context, address string, secret []byte) (*conn, error) {
+	host, port, _ := net.SplitHostPort(address)
+	nc, err := s.o.Dial(ctx, host, port)
+	if err != nil {
+		return nil, err
+	}
+	c := &conn{nc, resp.NewReader(nc), address}
+	c.replies.MaxBytes = math.MaxInt64 // an answer is as large as the client's reply
+	reply, err := c.do(ctx, resp.AppendCommand(nil, []byte("AUTH"), []byte(engine.InternalUser), secret))
+	if err == nil && reply.Err() != nil {
+		c.Close()
+		// Only the error's code, because a server that does not know AUTH repeats its arguments.
+		err = fmt.Errorf("it does not accept the cluster's internal secret (%s)", resp.ReplyError(reply.Str).Code())
+	}
+	return c, err
+}
+
+// do sends a request and reads the reply. After an error, the connection is closed.
+func (c *conn) do(ctx context.Context, request []byte) (reply resp.Reply, err error) {
+	stop := context.AfterFunc(ctx, func() { c.Close() })
+	if _, err = c.Write(request); err == nil {
+		reply, err = c.replies.Next()
+	}
+	if !stop() {
+		return reply, ctx.Err()
+	}
+	if err != nil {
+		c.Close()
+	}
+	return reply, err
+}
+
+// take returns an idle connection to a node at an address, or nil.
+func (p *conns) take(id cluster.NodeID, address string) *conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for n := len(p.idle[id]); n > 0; n-- {
+		c := p.idle[id][n-1]
+		if p.idle[id] = p.idle[id][:n-1]; c.address == address {
+			return c
+		}
+		go c.Close() // with TLS, that may wait
+	}
+	return nil
+}
+
+func (p *conns) put(id cluster.NodeID, c *conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed || len(p.idle[id]) == maxIdle {
+		go c.Close()
+		return
+	}
+	if p.idle == nil {
+		p.idle = map[cluster.NodeID][]*conn{}
+	}
+	p.idle[id] = append(p.idle[id], c)
+}
+
+// forget closes the connections to nodes that have left the cluster, once there are more entries than nodes.
+func (p *conns) forget(v *cluster.View) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.idle) >= len(v.Nodes) {
+		p.drop(func(id cluster.NodeID) bool { return v.Node(id) == nil })
+	}
+}
+
+func (p *conns) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
+	p.drop(func(cluster.NodeID) bool { return true })
+}
+
+func (p *conns) drop(which func(cluster.NodeID) bool) {
+	for id, all := range p.idle {
+		if which(id) {
+			for _, c := range all {
+				go c.Close()
+			}
+			delete(p.idle, id)
+		}
+	}
+}

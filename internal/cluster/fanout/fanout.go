@@ -1,0 +1,207 @@
+// Package fanout runs a command that finds keys by their content, such as TS.MGET, on all shards of a cluster
+// (command.Shards). The answer covers every slot exactly once, or the command fails.
+//
+// The node with the client asks each primary for the slots that it owns in that node's view, over internal
+// connections. A primary answers only for the slots that it serves at that moment, and the others are asked
+// for again once the view has changed. While a slot moves key by key, its owner also names the other node that
+// may have keys of it. That node is asked next, and then the owner again. Whichever way a key moves, it reaches
+// its new node before it leaves the old one, so one of the three answers has it.
+//
+// Read fanout.go (the asking node), serve.go (the asked node and the message), conns.go.
+package fanout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// Options are what Shards needs.
+type Options struct {
+	Config  *config.Config
+	Engine  *engine.Engine
+	Bus     *bus.Bus
+	Dial    func(ctx context.Context, host, port string) (net.Conn, error) // with TLS if tls-cluster is set
+	Context context.Context                                                // ends when the server stops
+}
+
+// Shards implements command.Shards. It is safe for concurrent use.
+type Shards struct {
+	o     Options
+	conns conns
+}
+
+// New returns the Shards of a node.
+func New(o Options) *Shards { return &Shards{o: o} }
+
+// Close closes the idle connections.
+func (s *Shards) Close() { s.conns.close() }
+
+const (
+	// settleTime is how long a search waits for the nodes to agree on who serves a slot.
+	settleTime = 2 * time.Second
+	retryAfter = 10 * time.Millisecond
+
+	// The text is that of Redis.
+	errNested = "ERR Can not run multi sharded command inside a multi exec, lua, or when blocking is not allowed"
+)
+
+// Search implements command.Shards.
+func (s *Shards) Search(c *command.Ctx) ([]command.Found, string) {
+	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: c.Argv}
+	left := new(cluster.SlotSet)
+	for i := range left {
+		left[i] = 0xff
+	}
+	if c.Global { // a transaction or a script, which cannot wait for other nodes
+		q.slots, q.readOnly = left, true
+		a, errText := s.answer(c, &q)
+		if errText == "" && (*a.served != *left || len(a.shared) > 0) {
+			errText = errNested
+		}
+		return a.found, errText
+	}
+	var all []command.Found
+	for end := time.Now().Add(settleTime); ; time.Sleep(retryAfter) {
+		found, errText := s.round(c, q, left)
+		if all = append(all, found...); errText != "" || left.Empty() {
+			return all, errText
+		}
+		if time.Now().After(end) || s.o.Context.Err() != nil {
+			return nil, fmt.Sprintf("CLUSTERDOWN The command needs all shards, but the owner of slot %d does not serve it", left.Next(0))
+		}
+	}
+}
+
+// round asks for the slots in left, and removes those from it that it has a whole answer for.
+func (s *Shards) round(c *command.Ctx, q question, left *cluster.SlotSet) ([]command.Found, string) {
+	v := s.o.Bus.View()
+	s.conns.forget(v)
+	owners, assigned := plan{}, 0
+	for _, n := range v.Nodes {
+		if n.Slots.Overlaps(left) {
+			owners[n] = left.Without(left.Without(n.Slots))
+			assigned += owners[n].Len()
+		}
+	}
+	if assigned < left.Len() {
+		return nil, "CLUSTERDOWN The command needs all shards, but a hash slot is not served"
+	}
+	first, errText := s.askAll(c, v, q, owners)
+	done, found := first.served, first.found
+	if errText == "" && len(first.shared) > 0 {
+		found, errText = s.followMoves(c, v, q, &first)
+	}
+	*left = *left.Without(done)
+	return found, errText
+}
+
+// followMoves completes the first answer with the keys of its shared slots that are on other nodes. It removes the
+// slots from first.served whose state has changed meanwhile, and returns the keys of the others.
+func (s *Shards) followMoves(c *command.Ctx, v *cluster.View, q question, first *answer) ([]command.Found, string) {
+	others, owners := plan{}, plan{}
+	for slot, id := range first.shared {
+		if other := v.Node(id); other != nil {
+			others.add(other, slot)
+			owners.add(v.Owner(slot), slot)
+		}
+	}
+	q.asking = true
+	second, errText := s.askAll(c, v, q, others)
+	if errText != "" {
+		return nil, errText
+	}
+	q.asking = false
+	third, errText := s.askAll(c, v, q, owners)
+	for slot, id := range first.shared {
+		onward, passedOn := second.shared[slot]
+		if !second.served.Has(slot) || passedOn && onward != v.Owner(slot).ID || third.shared[slot] != id {
+			first.served.Remove(slot)
+		}
+	}
+	var found []command.Found
+	seen := map[string]bool{}
+	for _, a := range []*answer{&third, &second, first} { // the latest copy of each key
+		for _, f := range a.found {
+			slot := int(hashslot.Slot(f.Key))
+			if _, shared := first.shared[slot]; shared {
+				if seen[string(f.Key)] || !first.served.Has(slot) {
+					continue
+				}
+				seen[string(f.Key)] = true
+			}
+			found = append(found, f)
+		}
+	}
+	return found, errText
+}
+
+// plan says which slots each node is asked for.
+type plan map[*cluster.NodeView]*cluster.SlotSet
+
+func (p plan) add(n *cluster.NodeView, slot int) {
+	if p[n] == nil {
+		p[n] = new(cluster.SlotSet)
+	}
+	p[n].Add(slot)
+}
+
+// askAll asks the nodes at the same time, and returns the union of their answers.
+func (s *Shards) askAll(c *command.Ctx, v *cluster.View, q question, p plan) (all answer, errText string) {
+	ctx, cancel := context.WithTimeout(s.o.Context, s.o.Config.NodeTimeout())
+	defer cancel()
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	all = answer{served: new(cluster.SlotSet), shared: map[int]cluster.NodeID{}}
+	merge := func(a answer, failure string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if failure == "" {
+			all.add(&a)
+		} else if errText == "" {
+			errText = failure
+			cancel()
+		}
+	}
+	for n, slots := range p {
+		if q := q; n != v.Myself() {
+			q.slots = slots
+			wg.Go(func() { merge(s.ask(ctx, v, n, &q)) })
+		}
+	}
+	if q.slots = p[v.Myself()]; q.slots != nil {
+		merge(s.answer(c, &q))
+	}
+	wg.Wait()
+	return all, errText
+}
+
+// ask asks another node.
+func (s *Shards) ask(ctx context.Context, v *cluster.View, n *cluster.NodeView, q *question) (a answer, errText string) {
+	err := errors.New("it has failed")
+	if !n.Flags.Has(cluster.FlagFail) {
+		var reply resp.Reply
+		if reply, err = s.exchange(ctx, v, n, q.append(nil)); err == nil {
+			a, err = parseAnswer(&reply, q.slots)
+		}
+	}
+	var refusal resp.ReplyError
+	switch {
+	case err == nil:
+		return a, ""
+	case errors.As(err, &refusal) && refusal.Code() == "ERR":
+		return a, fmt.Sprintf("ERR The command needs all shards, but node %s (%s) has refused it: %v", n.ID, s.address(n), err)
+	}
+	return a, fmt.Sprintf("CLUSTERDOWN The command needs all shards, but node %s (%s) has not answered: %v", n.ID, s.address(n), err)
+}

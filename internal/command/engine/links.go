@@ -1,0 +1,107 @@
+package engine
+
+import (
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// lockLinks adds the locks of the keys that the planned command's keys are linked to (command.Linked).
+// It may release all locks for a moment, and reports whether it did. If it gives up, it holds none.
+func (s *Session) lockLinks(spec *command.Spec, patient bool) (again, ok bool) {
+	c, e, l := &s.ctx, s.e, &s.held
+	giveUp := e.busy
+	if patient {
+		giveUp = nil
+	}
+	for l.kind == heldSlot || l.kind == heldSet {
+		have := l.stripes()
+		want := have
+		if spec == e.exec {
+			s.addQueuedLinks(&want)
+		} else {
+			for _, k := range c.Keys {
+				c.AddLinks(s.db(), k, c.Argv[k.Arg], &want)
+			}
+		}
+		if want == have || s.tryMore(&want) {
+			break
+		}
+		l.release(e.Store)
+		if l.kind, l.set, again = heldSet, want, true; !e.Store.LockSetUnless(&l.set, giveUp) {
+			l.kind = heldNone
+			return true, false
+		}
+	}
+	return again, true
+}
+
+func (s *Session) addQueuedLinks(set *store.StripeSet) {
+	if s.special&specialMulti == 0 || s.multi.dirty {
+		return
+	}
+	s.eachQueued(func(q queued, db int) {
+		if q.spec.Flags&command.Linked != 0 || q.spec.UndeclaredKeys != nil {
+			q.spec.EachKey(q.argv, func(arg int, _ command.KeyFlags) {
+				s.ctx.AddLinks(s.e.Store.DB(db), command.MakeKey(arg, q.argv[arg]), q.argv[arg], set)
+			})
+		}
+	})
+}
+
+// stripes returns the locks that l holds, unless that is the global lock.
+func (l *held) stripes() (set store.StripeSet) {
+	switch l.kind {
+	case heldSlot:
+		set.Add(l.slot)
+	case heldSet:
+		set = l.set
+	}
+	return set
+}
+
+// tryMore takes the locks of set that the command lacks, if all of them are free.
+func (s *Session) tryMore(set *store.StripeSet) bool {
+	s.flushDeferred() // only a command under one lock may defer its entry
+	l := &s.held
+	have, missing := l.stripes(), *set
+	for w := range missing {
+		missing[w] &^= have[w]
+	}
+	if !s.e.Store.TryLockSet(&missing) {
+		return false
+	}
+	have.Union(&missing)
+	l.kind, l.set = heldSet, have
+	return true
+}
+
+// LockMore implements command.Client.
+func (s *Session) LockMore(set store.StripeSet) (ok bool) {
+	e, l := s.e, &s.held
+	have := l.stripes()
+	if l.kind == heldGlobal || have.Covers(&set) {
+		return true
+	}
+	if e.interest.Load()&interestBlock != 0 {
+		e.waiters.extend(&set)
+	}
+	if s.tryMore(&set) {
+		return true
+	}
+	if l.kind, l.set = heldSet, have; l.undeclared {
+		e.Store.LockMore(&l.set, &set)
+		return true
+	}
+	l.undeclared, ok = e.Store.LockMoreLate(&l.set, &set)
+	return ok
+}
+
+// UnlockEarly implements command.Client. A transaction and a script keep their locks, and so does a client
+// with a cache, whose keys are noted after the command.
+func (s *Session) UnlockEarly() {
+	if l := &s.held; l.kind == heldSlot && s.special == 0 && !s.multi.running && s.ctx.MayBlock && len(s.ctx.Changes) == 0 {
+		s.flushDeferred()
+		l.release(s.e.Store)
+		l.kind = heldNone
+	}
+}

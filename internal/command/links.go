@@ -1,0 +1,83 @@
+package command
+
+import (
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// A value may name other keys that commands on it also use, as a time series names the targets of its
+// compaction rules (store.IndexedLayout). Outside a cluster these are often under other slot locks.
+// Before a command with the flag Linked runs, or a transaction or a script, the engine adds the locks
+// that AddLinks reports for its keys. The handler still calls ReachLinks, because a transaction or a script
+// can come to keys whose links were not known when it began.
+
+// Linker is a DataType whose values name other keys.
+type Linker interface {
+	// Renamed updates the keys that named the value of o by its old key. Their locks are held.
+	Renamed(c *Ctx, o *store.Obj, old []byte)
+}
+
+const (
+	errLinksBusy   = "TRYAGAIN A key that this key is linked to cannot be locked now"
+	errLinksMoving = "TRYAGAIN A key that this key is linked to is on another node during rehashing of slot"
+)
+
+// MayLink reports whether AddLinks can find a lock other than a key's own.
+func (e *Env) MayLink(st *store.Store) bool {
+	return st.FarLinks() || len(e.Limits().Modules.SeriesCompactions) > 0
+}
+
+// AddLinks adds to set the locks of the keys that a key's value names, or will name if a command creates
+// it. The caller holds the key's lock.
+func (c *Ctx) AddLinks(db *store.DB, k Key, name []byte, set *store.StripeSet) {
+	o := c.Obj(0)
+	found := db.Find(k.Slot, k.Hash, name, o)
+	if found {
+		o.AddLinks(set)
+	}
+	if !found || o.Expired(c.Now) {
+		c.addCompactions(name, set)
+	}
+}
+
+func (c *Ctx) addCompactions(name []byte, set *store.StripeSet) {
+	var room [128]byte
+	for _, rule := range c.Env.Limits().Modules.SeriesCompactions {
+		set.Add(hashslot.Slot(append(append(room[:0], name...), rule.Suffix...)))
+	}
+}
+
+// ReachLinks makes sure that the command can use the keys that o's value names. If not, it has replied
+// with an error.
+func (c *Ctx) ReachLinks(o *store.Obj) bool {
+	if c.DB.Store().FarLinks() {
+		var set store.StripeSet
+		if o.AddLinks(&set); !c.Reach(set) {
+			return false
+		}
+	}
+	if c.Client == nil || c.Spec.Flags&Write == 0 || c.Expire == ExpireIgnore || !c.Env.Limits().ClusterMode || c.Client.Owns(o.Slot()) {
+		return true
+	}
+	// The slot may be moving key by key. Like a command with several keys, a write waits until all are on one node.
+	layout, other := o.Impl().(store.IndexedLayout), c.Obj(3)
+	for i := 0; ; i++ {
+		name, ok := layout.Link(o.Bytes(), i)
+		if !ok {
+			return true
+		}
+		if k := MakeKey(0, name); k.Slot == o.Slot() && !c.DB.Find(k.Slot, k.Hash, name, other) {
+			c.Error(errLinksMoving)
+			return false
+		}
+	}
+}
+
+// Reach makes sure that the command holds some slot locks. If not, it has replied with an error.
+func (c *Ctx) Reach(set store.StripeSet) bool {
+	if c.Client == nil || c.Client.LockMore(set) {
+		return true
+	}
+	c.Error(errLinksBusy)
+	return false
+}
