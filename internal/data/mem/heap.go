@@ -38,6 +38,7 @@ import (
 	"fmt"
 	"math/bits"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"unsafe"
 )
@@ -114,6 +115,10 @@ type Heap struct {
 	small   bool // huge pages are forbidden
 	huge    collapser
 	release []func() error
+
+	// Unlocked lets commands read a value after they have released its slot's lock. Each takes the value's
+	// entry for reading while it still has that lock. Whoever changes or frees such a value first waits for them.
+	Unlocked [256]sync.RWMutex
 
 	// Resizing is kept by those who resize tables of the index.
 	Resizing Resizing

@@ -40,11 +40,17 @@ type slot struct {
 type nodeHeader struct {
 	length, scale float32 // Vector.Length and Vector.Range
 	payload       uint32  // bytes
-	level         uint16
+	level         uint8
+	missing       uint8  // steps of room for links on level 0 that the node has not needed yet
 	extra         uint16 // room for links beyond the usual, which nodes from Redis may need
 }
 
 const nodeHeaderBytes = 16
+
+// Most nodes need about half of their room for links on level 0, so they begin with a quarter and get the
+// rest in steps.
+func (g *Graph) step() int       { return max(int(g.M)/8, 1) }
+func (g *Graph) maxMissing() int { return 3 * int(g.M) / 2 / g.step() }
 
 // Graph is a handle on a graph.
 type Graph struct {
@@ -93,7 +99,7 @@ func (g *Graph) Room(level int) int {
 func (g *Graph) offset(h *nodeHeader, level int) int {
 	words := level * (1 + int(g.M) + int(h.extra))
 	if level > 0 {
-		words += int(g.M)
+		words += int(g.M) - int(h.missing)*g.step()
 	}
 	return nodeHeaderBytes + (g.Space.Bytes()+3)&^3 + 4*words
 }
@@ -102,6 +108,26 @@ func (g *Graph) offset(h *nodeHeader, level int) int {
 func (g *Graph) list(id ID, level int) []ID {
 	h := g.header(id)
 	return module.AsSlice[ID](g.Arena.At(g.ref(id), g.offset(h, level+1))[g.offset(h, level):])
+}
+
+// capacity returns how many links a node may have on a level.
+func (g *Graph) capacity(id ID, level int) int { return g.Room(level) + int(g.header(id).extra) }
+
+// grow gives a node another step of room on level 0. Views of the node become invalid.
+func (g *Graph) grow(id ID) {
+	old, h := g.ref(id), *g.header(id)
+	end, size := g.offset(&h, 1), g.offset(&h, int(h.level)+1)+int(h.payload)
+	r := old
+	if size+4*g.step() > g.Arena.Size(old) {
+		r = g.Alloc(g.Arena, size+4*g.step())
+	}
+	from, to := g.Arena.At(old, size), g.Arena.At(r, size+4*g.step())
+	copy(to, from[:end])
+	copy(to[end+4*g.step():], from[end:])
+	module.As[nodeHeader](to).missing--
+	if g.All(g.Arena)[id].ref = r; r != old {
+		g.Release(g.Arena, nil, old)
+	}
 }
 
 // Links returns a view of a node's links on a level.
@@ -149,10 +175,11 @@ func (g *Graph) NewID() ID {
 // Put creates a node with the given links on each of its levels, and changes no other node. It is for
 // loading, which ends with Valid.
 func (g *Graph) Put(id ID, v Vector, payload []byte, links [][]ID) {
-	h := nodeHeader{length: v.Length, scale: v.Range, payload: uint32(len(payload)), level: uint16(len(links) - 1)}
+	h := nodeHeader{length: v.Length, scale: v.Range, payload: uint32(len(payload)), level: uint8(len(links) - 1)}
 	for level, ids := range links {
 		h.extra = max(h.extra, uint16(max(len(ids)-g.Room(level), 0)))
 	}
+	h.missing = uint8(min((g.Room(0)+int(h.extra)-len(links[0]))/g.step(), g.maxMissing()))
 	g.changing(id)
 	g.All(g.Arena)[id].ref = g.AllocZero(g.Arena, g.offset(&h, len(links))+len(payload))
 	*g.header(id) = h

@@ -47,7 +47,7 @@ func (g *Graph) connect(id ID, level int, near []Match) {
 // link to a node that has enough others, provided that this link is longer or force is set.
 func (g *Graph) makeRoom(id ID, level int, distance float32, force bool) bool {
 	links := g.Links(id, level)
-	if len(links) < len(g.list(id, level))-1 {
+	if len(links) < g.capacity(id, level) {
 		return true
 	}
 	v, worst, enough := g.Vector(id), Match{id, distance}, int(g.M)/2
@@ -69,6 +69,10 @@ func (g *Graph) link(a, b ID, level int) {
 	for range 2 {
 		g.changing(a)
 		list := g.list(a, level)
+		if int(list[0]) == len(list)-1 {
+			g.grow(a)
+			list = g.list(a, level)
+		}
 		list[0]++
 		list[list[0]], a, b = b, b, a
 	}

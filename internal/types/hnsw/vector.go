@@ -117,9 +117,15 @@ func (s Space) Distance(a, b Vector) float32 {
 	return 2
 }
 
+// wideBlock is the size of a register of AVX-512.
+const wideBlock = 64
+
 func dotInt8(a, b []byte) (sum int32) {
+	if n := len(a) &^ (wideBlock - 1); wide && n > 0 {
+		sum, a, b = dotInt8Wide(&a[0], &b[:n][0], n), a[n:], b[n:]
+	}
 	if n := len(a) &^ (int8Block - 1); accelerated && n > 0 {
-		sum, a, b = dotInt8Blocks(&a[0], &b[:n][0], n), a[n:], b[n:]
+		sum, a, b = sum+dotInt8Blocks(&a[0], &b[:n][0], n), a[n:], b[n:]
 	}
 	b = b[:len(a)]
 	for i, x := range a {
@@ -129,8 +135,11 @@ func dotInt8(a, b []byte) (sum int32) {
 }
 
 func dotFloat(a, b []byte) (sum float32) {
+	if n := len(a) &^ (2*wideBlock - 1); wide && n > 0 {
+		sum, a, b = dotFloatWide(&a[0], &b[:n][0], n), a[n:], b[n:]
+	}
 	if n := len(a) &^ 31; accelerated && n > 0 {
-		sum, a, b = dotFloatBlocks(&a[0], &b[:n][0], n), a[n:], b[n:]
+		sum, a, b = sum+dotFloatBlocks(&a[0], &b[:n][0], n), a[n:], b[n:]
 	}
 	y := module.AsSlice[float32](b)
 	for i, x := range module.AsSlice[float32](a) {

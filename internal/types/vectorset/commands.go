@@ -63,7 +63,9 @@ func lookUp(c *command.Ctx) (s *set, ok bool) {
 	} else if !c.Typed(o, TypeID) {
 		return nil, false
 	}
-	s = open(o.Arena(), o.Bytes())
+	if s = open(o.Arena(), o.Bytes()); write {
+		s.awaitSearches()
+	}
 	if r, ok := o.Reader().(*reader); ok {
 		s.Changing = func(id hnsw.ID) { r.write(s, id) }
 	}
@@ -269,7 +271,7 @@ func vsim(c *command.Ctx) {
 	} else if q.Vector, ok = s.encode(c, x, s.h.inputDim > 0 && len(x) != int(s.Dim)); !ok {
 		return
 	}
-	count, epsilon, search := 10, 1.0, s.Search
+	count, epsilon, search := 10, 1.0, (*hnsw.Graph).Search
 	var withScores, withAttributes bool
 	for a.More() {
 		switch {
@@ -278,7 +280,7 @@ func vsim(c *command.Ctx) {
 		case a.Is("withattribs"):
 			withAttributes = true
 		case a.Is("truth"):
-			search = s.Scan
+			search = (*hnsw.Graph).Scan
 		case a.Is("nothread"):
 		case a.Left() > 1 && a.Is("count"):
 			count = min(within(a, 1, math.MaxInt64, "ERR invalid COUNT"), math.MaxInt32)
@@ -308,7 +310,14 @@ func vsim(c *command.Ctx) {
 		return
 	}
 	q.Effort, q.Limit = max(q.Effort, count), cmp.Or(q.Limit, 100*count)
-	matches := search(q)
+	// The search needs no slot lock, so that others can run beside it. The set's record may move meanwhile.
+	guard, h := &s.Arena.Unlocked[s.h.guard], *s.h
+	guard.RLock()
+	defer guard.RUnlock()
+	if s.h, s.Header = &h, &h.graph; c.Client != nil {
+		c.Client.UnlockEarly()
+	}
+	matches := search(&s.Graph, q)
 	matches = slices.DeleteFunc(matches[:min(count, len(matches))], func(m hnsw.Match) bool { return float64(m.Distance)/2 > epsilon })
 	s.replyMatches(c, matches, withScores, withAttributes)
 }

@@ -44,6 +44,7 @@ type header struct {
 	inputDim   uint32                 // 0 without a matrix
 	attributes uint32                 // how many elements have some
 	added      uint64
+	guard      uint8                // its entry in mem.Heap.Unlocked
 	ids        [ds.TableHeader]byte // from name to node
 	names      [ds.ZSetHeader]byte  // in order, for VRANGE
 }
@@ -65,9 +66,18 @@ func open(a ds.Arena, v []byte) *set {
 func initSet(a ds.Arena, v []byte) *set {
 	clear(v)
 	s := open(a, v)
+	s.h.guard = uint8(a.Shard)
 	ds.InitTable(a, s.h.ids[:])
 	ds.InitZSet(a, s.h.names[:])
 	return s
+}
+
+// awaitSearches waits for the searches that run without the slot's lock. The caller holds that lock, or has taken
+// the set out of the keyspace, so no others can begin.
+func (s *set) awaitSearches() {
+	guard := &s.Arena.Unlocked[s.h.guard]
+	guard.Lock()
+	defer guard.Unlock()
 }
 
 func payload(name, attributes []byte) []byte {
@@ -167,6 +177,7 @@ func (layout) MemUsage(a ds.Arena, v []byte, _ int) int {
 
 func (layout) Free(a ds.Arena, v []byte) {
 	s := open(a, slices.Clone(v))
+	s.awaitSearches()
 	s.Free(a)
 	s.h.matrix.Free(a)
 	s.ids.Free()
@@ -186,6 +197,7 @@ func (layout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, _ *store.Limit
 
 func (layout) Relocate(a ds.Arena, v []byte, m *ds.Mover) bool {
 	s := open(a, v)
+	s.awaitSearches()
 	return s.Relocate(a, m) && s.h.matrix.Relocate(a, m) && s.ids.Relocate(m) && s.names.Relocate(m)
 }
 
