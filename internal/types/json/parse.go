@@ -13,12 +13,9 @@ import (
 	"unicode/utf8"
 )
 
-// How deeply arrays and objects may be nested.
-const (
-	maxDepth = 128 // in what clients send, as in Redis and Valkey
-	// maxStoredDepth holds for files and primaries, because other servers do not always keep their limit.
-	maxStoredDepth = 1024
-)
+// maxStoredDepth is how deeply arrays and objects may be nested in files and from primaries, which do not always
+// keep their limit. For clients, json.max-path-limit applies.
+const maxStoredDepth = 1024
 
 // parser checks JSON text and makes it canonical. Most input is canonical already, so it copies
 // nothing until it finds something to change.
@@ -189,31 +186,49 @@ func (p *parser) object(i, depth int) int {
 	if i = p.space(i + 1); p.at(i) == '}' {
 		return i + 1
 	}
-	for {
-		if p.at(i) != '"' {
-			return p.fail(i, "key must be a string")
+	// Most of the time goes here, so short names and strings, small numbers and missing spaces need no calls.
+	var seen, twice uint64 // a bit for each name's hash
+	for in := p.in; ; {
+		hash := uint64(0)
+		if w := window(in, i); w != nil && w[0] == '"' {
+			x := binary.LittleEndian.Uint64(w[1:])
+			if n := plainBytes(x); n < 8 && w[n+1] == '"' && w[n+2] == ':' {
+				hash, i = hashShort(x&(1<<(8*n)-1)), i+n+3
+			}
 		}
-		name, nameOut := i, p.outPos(i)
-		if i = p.string(i); i < 0 {
+		if hash == 0 {
+			if i, hash = p.name(i); i < 0 {
+				return i
+			}
+		}
+		p.names, seen, twice = append(p.names, hash), seen|1<<(hash>>58), twice|seen&(1<<(hash>>58))
+		switch w := window(in, i); {
+		case w != nil && w[0] == '"':
+			if n := plainBytes(binary.LittleEndian.Uint64(w[1:])); w[n+1] == '"' {
+				i += n + 2
+			} else {
+				i = p.stringFrom(i + 1 + n)
+			}
+		case w != nil && w[0]-'0' <= 9:
+			if n := shortNumber(w); n > 0 {
+				i += n
+			} else {
+				i = p.number(i)
+			}
+		default:
+			i = p.value(p.space(i), depth)
+		}
+		if i < 0 {
 			return i
-		}
-		if p.from <= name {
-			p.names = append(p.names, hashName(p.in[name:i]))
-		} else {
-			p.flush(i)
-			p.names = append(p.names, hashName(p.out[nameOut:]))
-		}
-		if i = p.space(i); p.at(i) != ':' {
-			return p.fail(i, "expected `:`")
-		}
-		if i = p.value(p.space(i+1), depth); i < 0 {
-			return i
+		} else if i+1 < len(in) && in[i] == ',' && in[i+1] == '"' {
+			i++
+			continue
 		}
 		switch i = p.space(i); p.at(i) {
 		case ',':
 			i = p.space(i + 1)
 		case '}':
-			if hasDuplicate(p.names[first:]) {
+			if twice != 0 && hasDuplicate(p.names[first:]) {
 				p.flush(i + 1)
 				p.out = append(p.out[:start], withoutDuplicates(p.out[start:])...)
 			}
@@ -225,20 +240,81 @@ func (p *parser) object(i, depth int) int {
 	}
 }
 
+// name reads the name of a member and the colon. It also returns the name's hash.
+func (p *parser) name(i int) (end int, hash uint64) {
+	if p.at(i) != '"' {
+		return p.fail(i, "key must be a string"), 0
+	}
+	start, startOut := i, p.outPos(i)
+	if i = p.string(i); i < 0 {
+		return i, 0
+	}
+	if p.from <= start {
+		hash = hashName(p.in[start:i])
+	} else {
+		p.flush(i)
+		hash = hashName(p.out[startOut:])
+	}
+	if i = p.space(i); p.at(i) != ':' {
+		return p.fail(i, "expected `:`"), 0
+	}
+	return i + 1, hash
+}
+
+// window returns the 16 bytes from position i, or nil near the end.
+func window(in []byte, i int) *[16]byte {
+	if i+16 > len(in) {
+		return nil
+	}
+	return (*[16]byte)(in[i:])
+}
+
+// plainBytes returns how many of the eight bytes of x come before the first that needs attention in a string:
+// a quote, a backslash, a control character, or one that is not ASCII.
+func plainBytes(x uint64) int {
+	// Flipping bit 1 makes the quote a space and keeps the control characters below it.
+	return bits.TrailingZeros64((((x^2*ones)-'!'*ones)|((x^'\\'*ones)-ones)|x)&highs) >> 3
+}
+
+// shortNumber returns the length of the number that w begins with, if that is unsigned, short and canonical. Otherwise it returns 0.
+func shortNumber(w *[16]byte) int {
+	n := 1
+	for n < 7 && w[n]-'0' <= 9 && w[0] != '0' {
+		n++
+	}
+	if point := n; w[n] == '.' && w[0] != '0' {
+		for n++; n < 15 && w[n]-'0' <= 9; {
+			n++
+		}
+		if n == point+1 || w[n-1] == '0' {
+			return 0
+		}
+	}
+	if w[n] != ',' && w[n] != '}' {
+		return 0
+	}
+	return n
+}
+
+const hashPrime = 0x9e3779b97f4a7c15
+
+// hashShort is hashName for the bytes of a name that has fewer than eight. It is never 0.
+func hashShort(x uint64) uint64 { return (x + 1) * hashPrime }
+
 // hashName is a quick hash of a quoted name. A collision only costs time in proportion to the text.
 func hashName(b []byte) uint64 {
-	const prime = 0x9e3779b97f4a7c15
-	h := uint64(len(b))
-	if len(b) < 8 {
-		for _, c := range b[1 : len(b)-1] {
-			h = h<<8 | uint64(c)
+	if len(b) < 10 {
+		var x uint64
+		for _, c := range slices.Backward(b[1 : len(b)-1]) {
+			x = x<<8 | uint64(c)
 		}
-		return h * prime
+		return hashShort(x)
 	}
+	h := uint64(len(b))
 	for i := 0; i+8 < len(b); i += 8 {
-		h = bits.RotateLeft64((h^binary.LittleEndian.Uint64(b[i:]))*prime, 29)
+		h = bits.RotateLeft64((h^binary.LittleEndian.Uint64(b[i:]))*hashPrime, 29)
 	}
-	return (h ^ binary.LittleEndian.Uint64(b[len(b)-8:])) * prime
+	return (h ^ binary.LittleEndian.Uint64(b[len(b)-8:])) * hashPrime
 }
 
 // hasDuplicate may reorder hashes.
@@ -273,13 +349,14 @@ func withoutDuplicates(object []byte) []byte {
 	return slices.Concat([]byte{'{'}, bytes.Join(members, []byte{','}), []byte{'}'})
 }
 
-func (p *parser) string(i int) int {
-	in := p.in
-	for i++; ; {
+func (p *parser) string(i int) int { return p.stringFrom(i + 1) }
+
+// stringFrom reads the rest of a string.
+func (p *parser) stringFrom(i int) int {
+	for in := p.in; ; {
 		for ; i+8 <= len(in); i += 8 {
-			x := binary.LittleEndian.Uint64(in[i:])
-			if m := zeroBytes(x^'"'*ones) | zeroBytes(x^'\\'*ones) | (x-' '*ones|x)&highs; m != 0 {
-				i += bits.TrailingZeros64(m) / 8
+			if n := plainBytes(binary.LittleEndian.Uint64(in[i:])); n < 8 {
+				i += n
 				break
 			}
 		}
