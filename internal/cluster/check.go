@@ -18,6 +18,9 @@ func (m *Machine) CheckInvariants() error {
 	if m.lastVoteEpoch > m.currentEpoch {
 		return fmt.Errorf("cluster: lastVoteEpoch %d above currentEpoch %d", m.lastVoteEpoch, m.currentEpoch)
 	}
+	if d := m.members.digest; d != 0 && d != digestOf(m.nodes) {
+		return fmt.Errorf("cluster: the digest of the members is out of date")
+	}
 	if !m.slotsChecked {
 		if err := m.checkSlotTable(); err != nil {
 			return err

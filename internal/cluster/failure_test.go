@@ -396,8 +396,8 @@ func TestPongToStranger(t *testing.T) {
 	if l.node("x") != nil || l.node("n") != nil {
 		t.Errorf("a stranger's PING added nodes")
 	}
-	if !p[0].Msg.Ext.ShardID.IsZero() || p[0].Msg.MFlags&MFlagExtData == 0 {
-		t.Errorf("extensions sent to a node not known to take them, or EXT_DATA missing")
+	if p[0].Msg.MFlags&MFlagExtData == 0 {
+		t.Errorf("EXT_DATA is missing")
 	}
 }
 

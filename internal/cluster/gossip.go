@@ -21,9 +21,15 @@ func (m *Machine) sendGossip(l *link, t Type) {
 	}
 	msg := m.header(t)
 	msg.MFlags |= m.pingFlags()
-	msg.Gossip = m.gossipFor(l.node, msg.Gossip)
-	if n := l.node; n != nil && n.is(FlagExtensions) {
+	if l.compact && l.node != nil {
+		msg.Digest = m.memberDigest()
+	}
+	m.addGossip(msg, l.node)
+	switch n := l.node; {
+	case n != nil && n.is(FlagExtensions):
 		m.extend(&msg.Ext, n)
+	case n == nil && l.extensions: // after CLUSTER RESET, former peers learn the new shard ID this way
+		msg.Ext.ShardID, msg.Ext.Names = m.self.shard, Names{Hostname: m.self.Hostname, Nodename: m.self.Nodename}
 	}
 	if t != TypePong {
 		l.unanswered++
@@ -40,18 +46,25 @@ func (m *Machine) broadcastPong() {
 	}
 }
 
-// gossipFor fills a gossip section for node to, using the memory of list. to is nil for a
-// node that is not a member.
-func (m *Machine) gossipFor(to *node, list []GossipEntry) []GossipEntry {
+// addGossip fills the gossip section of a message for node to, which is nil for a node that is not
+// a member.
+func (m *Machine) addGossip(msg *Message, to *node) {
 	n := len(m.nodes)
 	fresh := n - 2
 	wanted := min(max(3, n*m.cfg.GossipPercent/100), fresh)
 	if wanted <= 0 && m.pfails == 0 {
-		return list
+		return
 	}
 	m.gossipGen++
 	gen := m.gossipGen
-	list = slices.Grow(list, max(wanted, 0)+m.pfails)
+	list := msg.Gossip
+	short := msg.Digest != 0 && msg.Digest == to.digest && wanted <= maxPongTimes
+	if short {
+		m.sortedMembers()
+		msg.PongTimes = slices.Grow(msg.PongTimes, max(wanted, 0))
+	} else {
+		list = slices.Grow(list, max(wanted, 0)+m.pfails)
+	}
 	for draws := 3 * wanted; draws > 0 && fresh > 0 && wanted > 0; draws-- {
 		c := m.nodes[m.intn(n)]
 		if c == m.self || c == to || c.isPFail() || c.mark == gen {
@@ -61,7 +74,11 @@ func (m *Machine) gossipFor(to *node, list []GossipEntry) []GossipEntry {
 			fresh--
 			continue
 		}
-		list = append(list, m.gossipEntry(c))
+		if short && !c.isFail() {
+			msg.PongTimes = append(msg.PongTimes, PongTime{Rank: c.rank, Sec: uint32(m.wall(c.pongRecv) / 1000)})
+		} else {
+			list = append(list, m.gossipEntry(c))
+		}
 		c.mark = gen
 		fresh--
 		wanted--
@@ -78,7 +95,7 @@ func (m *Machine) gossipFor(to *node, list []GossipEntry) []GossipEntry {
 			}
 		}
 	}
-	return list
+	msg.Gossip = list
 }
 
 func (m *Machine) gossipEntry(n *node) GossipEntry {

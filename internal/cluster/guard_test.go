@@ -364,7 +364,9 @@ func TestShareOfGossip(t *testing.T) {
 	for percent, want := range map[int]int{10: 3, 60: 6} {
 		l, most := newLab(t, nodes, func(s *Settings) { s.GossipPercent = percent }), 0
 		for range 20 { // entries are drawn, and some draws miss
-			most = max(most, len(l.m.gossipFor(l.node("b"), nil)))
+			var msg Message
+			l.m.addGossip(&msg, l.node("b"))
+			most = max(most, len(msg.Gossip))
 		}
 		if most != want {
 			t.Errorf("%d %% of 10 nodes: %d entries, want %d", percent, most, want)

@@ -20,7 +20,8 @@ type Machine struct {
 	self      *node
 	nodes     []*node // the table, in order of arrival, which everything sent or saved keeps
 	byID      nodesByID
-	deletions uint // counts nodes deleted
+	deletions uint    // counts nodes deleted
+	members   members // members.go
 
 	slotTable      // who owns which slot (slottable.go)
 	slotMoves      // open and interrupted moves of slots (interrupted.go)
@@ -226,6 +227,7 @@ func (m *Machine) Configure(now Times, cfg Settings) {
 	m.begin(now)
 	if m.cfg.AnnounceIP != "" && cfg.AnnounceIP == "" {
 		m.self.addr.IP = "" // until the next PING or MEET tells it
+		m.membersChanged()
 	}
 	m.configureSafe(&cfg)
 	m.viewChanged = m.viewChanged || m.cfg.SafeWrites != cfg.SafeWrites || m.cfg.SafeMixed != cfg.SafeMixed
@@ -261,6 +263,7 @@ func (m *Machine) applySettings() {
 		return
 	}
 	s.addr, s.flags, s.Names = a, f, c.Names
+	m.membersChanged()
 	m.changed(s)
 	m.save(false)
 }
@@ -461,7 +464,7 @@ func (m *Machine) send(l *link, msg *Message) {
 	if msg.Type < TypeCount {
 		m.sent[msg.Type]++
 	}
-	m.out.Send = append(m.out.Send, Envelope{Link: l.id, Msg: msg})
+	m.out.Send = append(m.out.Send, Envelope{Link: l.id, Msg: msg, Compact: l.compact})
 }
 
 // header starts a message of type t.

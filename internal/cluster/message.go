@@ -70,12 +70,14 @@ type Message struct {
 	State        uint8 // the sender's cluster state: StateOK or StateFail
 	MFlags       uint8
 
-	Gossip []GossipEntry // PING, PONG, MEET
-	Ext    Extensions    // PING, PONG, MEET
-	Fail   NodeID        // FAIL: the failed node
-	Pub    *Publish      // PUBLISH, PUBLISHSHARD
-	Update *Update       // UPDATE
-	Module *Module       // MODULE
+	Gossip    []GossipEntry // PING, PONG, MEET
+	Digest    uint64        // PING, PONG, MEET between Skein nodes: of the sender's members (members.go); 0 = none
+	PongTimes []PongTime    // only with Digest
+	Ext       Extensions    // PING, PONG, MEET
+	Fail      NodeID        // FAIL: the failed node
+	Pub       *Publish      // PUBLISH, PUBLISHSHARD
+	Update    *Update       // UPDATE
+	Module    *Module       // MODULE
 }
 
 // Values of Message.State and View.State.
@@ -94,6 +96,12 @@ type GossipEntry struct {
 	PPort       uint16
 	BusPort     uint16
 	Flags       Flags
+}
+
+// PongTime is a short gossip entry: the sender thinks that a member is healthy.
+type PongTime struct {
+	Rank uint16 // the member's place among the members, in the order of their IDs
+	Sec  uint32 // its last PONG, in Unix seconds
 }
 
 // Extensions are the ping extensions. Empty or zero fields are absent. The codec uses bit

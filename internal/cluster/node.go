@@ -12,13 +12,14 @@ type node struct {
 	id       NodeID
 	flags    Flags
 	accusers uint16 // len(reports)
-	mark     uint32 // scratch of gossipFor
+	mark     uint32 // scratch of addGossip
 	pingSent Millis
 	pongRecv Millis
 
 	out       *link
 	in        *link
 	addr      Addr
+	rank      uint16 // valid after Machine.sortedMembers
 	slotCount int
 	dataRecv  Millis
 	echo      Millis // when the last set of self's term that it has answered was sent (insynclead.go)
@@ -48,6 +49,7 @@ type nodeRest struct {
 	reportAt    uint16 // where its last report was found, which is usually where the next one is
 	configEpoch uint64 // own, also for a replica: see Machine.epochOf
 	clusterID   uint64 // the last one it sent
+	digest      uint64 // of its members, as it last sent it
 	offset      uint64
 	replicas    []*node // by id
 	failTime    Millis
@@ -83,6 +85,10 @@ type link struct {
 	up      bool
 	ponged  bool // a PONG came since it was created
 	closed  bool
+
+	// What the process at the other end has announced on this link. The next one may be another version.
+	extensions bool
+	compact    bool
 
 	unanswered int    // PINGs and MEETs sent on it, less the PONGs that came back
 	pongAt     Millis // of the last PONG
@@ -200,6 +206,7 @@ func (m *Machine) addNode(id NodeID, flags Flags) *node {
 	}
 	m.nodes = append(m.nodes, n)
 	m.byID.put(n)
+	m.membersChanged()
 	m.tableChanged, m.viewChanged = true, true
 	return n
 }
@@ -209,6 +216,7 @@ func (m *Machine) renameNode(n *node, id NodeID) {
 	m.byID.remove(n)
 	n.id = id
 	m.byID.put(n)
+	m.membersChanged()
 	m.changed(n)
 }
 
@@ -253,6 +261,7 @@ func (m *Machine) deleteNode(n *node) {
 	m.freeIdx = append(m.freeIdx, n.idx)
 	n.gone = true
 	m.deletions++
+	m.membersChanged()
 	m.tableChanged, m.viewChanged = true, true
 }
 

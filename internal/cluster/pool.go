@@ -58,7 +58,7 @@ func (p *Pool) message() *Message {
 	}
 	msg := p.messages[p.used]
 	p.used++
-	*msg = Message{Gossip: msg.Gossip[:0]}
+	*msg = Message{Gossip: msg.Gossip[:0], PongTimes: msg.PongTimes[:0]}
 	return msg
 }
 

@@ -46,8 +46,9 @@ type Dial struct {
 // waits, and then goes out in order; it is lost with the link. Several envelopes may share
 // one Msg.
 type Envelope struct {
-	Link LinkID
-	Msg  *Message
+	Link    LinkID
+	Msg     *Message
+	Compact bool // the process at the other end reads the compact header
 }
 
 // Promises reports whether msg may be sent only after the Save of the same Ready has been

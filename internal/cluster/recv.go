@@ -13,6 +13,8 @@ func (m *Machine) recv(in Recv) {
 		m.heard(in.Link)
 		return
 	}
+	l.extensions = l.extensions || msg.MFlags&MFlagExtData != 0
+	l.compact = m.cfg.CompactBus && msg.Features&FeatureCompact != 0
 	ping := msg.Type == TypePing || msg.Type == TypeMeet
 	if msg.Sender == m.self.id {
 		m.recvFromSelf(l, msg, ping)
@@ -132,6 +134,9 @@ func (m *Machine) takeHeader(sender *node, msg *Message) {
 		m.changed(sender)
 	}
 	sender.dataRecv = m.now.Mono
+	if msg.Digest != 0 {
+		sender.digest = msg.Digest
+	}
 	m.takeClusterID(sender, msg.ClusterID)
 	m.raiseEpoch(msg.CurrentEpoch)
 	m.takeVoterHeader(sender, msg)
@@ -165,6 +170,7 @@ func (m *Machine) learnOwnIP(msg *Message, local string) {
 	}
 	if msg.Type == TypeMeet || s.addr.IP == "" {
 		s.addr.IP = local
+		m.membersChanged()
 		m.changed(s)
 		m.save(false)
 	}
@@ -269,6 +275,7 @@ func (m *Machine) recvGossiping(l *link, sender *node, msg *Message, peerIP stri
 		sender.configEpoch == msg.ConfigEpoch {
 		m.resolveCollision(sender)
 	}
+	m.takePongTimes(sender, msg)
 	m.takeGossip(sender, msg)
 	m.takeExtensions(sender, msg)
 }
@@ -298,6 +305,7 @@ func (m *Machine) wrongNode(l *link) {
 	m.event(LevelInfo, "another node answers at this address", n)
 	n.flags |= FlagNoAddr
 	n.addr = Addr{}
+	m.membersChanged()
 	m.closeLink(l)
 	m.changed(n)
 	m.save(false)
@@ -350,6 +358,7 @@ func (m *Machine) setAddr(n *node, a Addr) {
 		return
 	}
 	n.addr = a
+	m.membersChanged()
 	n.flags &^= FlagNoAddr
 	n.refusedSince = 0
 	m.closeLink(n.out)

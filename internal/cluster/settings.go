@@ -115,6 +115,9 @@ type Settings struct {
 	// (watch.go). Servers set it.
 	WatchPrimary bool
 
+	// CompactBus sends shorter messages to nodes that have it too (members.go). Servers set it.
+	CompactBus bool
+
 	// Witness makes the node refuse slots and replication. It only votes (voters.go).
 	Witness bool
 

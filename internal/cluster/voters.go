@@ -59,6 +59,7 @@ const (
 	FeatureWitness                       // holds no data (Settings.Witness)
 	FeatureWatch                         // answers probes and alerts (watch.go)
 	FeatureAbstains                      // does not vote in the set whose version it sends
+	FeatureCompact                       // reads the compact header and short gossip (members.go)
 )
 
 // voting is the machine's part in the voter set.
@@ -136,6 +137,9 @@ func (m *Machine) backsSelf(n *node) bool {
 // features returns what self's headers say about it.
 func (m *Machine) features() Features {
 	f := FeatureVoters | FeatureWatch
+	if m.cfg.CompactBus {
+		f |= FeatureCompact
+	}
 	if m.cfg.Witness {
 		f |= FeatureWitness
 	}

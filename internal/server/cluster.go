@@ -148,7 +148,7 @@ func (s *Server) clusterSettings() cluster.Settings {
 	set.SetElectionDelay(delay)
 	set.EarlyElection = !fixed
 	set.WakeGuard, set.SyncGuard = c.ClusterWakeGuard.Get(), c.ClusterSyncGuard.Get()
-	set.WatchPrimary, set.Witness = true, c.ClusterWitness.Get()
+	set.WatchPrimary, set.CompactBus, set.Witness = true, true, c.ClusterWitness.Get()
 	set.ByHostname = c.ClusterConnectByHostname.Get()
 	set.ClusterIDGuard = c.ClusterIDGuard.Get()
 	set.StalePrimaryGuard, set.VoteOnceGuard = c.ClusterStalePrimaryGuard.Get(), c.ClusterVoteOnceGuard.Get()

@@ -322,7 +322,7 @@ func (b *Bus) obey() error {
 		}
 		for _, e := range rd.Send {
 			if (saved || !e.Msg.Promises()) && !(b.owed.Load() && e.Msg.Confirms()) {
-				b.links.send(e.Link, e.Msg)
+				b.links.send(e)
 				b.known.sent(b.m, e)
 			}
 		}

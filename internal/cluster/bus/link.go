@@ -103,9 +103,13 @@ func (t *linkTable) over(limit int64) (ids []cluster.LinkID) {
 const inboundSendLimit = 256 << 20
 
 // send queues a message. Without a link it is lost, as it is when a link breaks.
-func (t *linkTable) send(id cluster.LinkID, msg *cluster.Message) {
-	if l := t.get(id); l != nil {
-		l.write(wire.Encode(nil, msg))
+func (t *linkTable) send(e cluster.Envelope) {
+	switch l := t.get(e.Link); {
+	case l == nil:
+	case e.Compact:
+		l.write(wire.EncodeCompact(make([]byte, 0, 512), e.Msg))
+	default:
+		l.write(wire.Encode(nil, e.Msg))
 	}
 }
 

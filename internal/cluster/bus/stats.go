@@ -1,28 +1,22 @@
 package bus
 
 import (
-	"encoding/binary"
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
 // tally counts the messages of one direction by type, for CLUSTER INFO.
 type tally [cluster.TypeCount]struct{ messages, bytes atomic.Uint64 }
 
-// Where a frame has its type, and the bit in it that marks a light header (docs/dev/protocol-formats.md).
-const (
-	typeAt   = 12
-	lightBit = 0x8000
-)
-
 // add counts a frame, also one that cannot be decoded.
 func (t *tally) add(frame []byte) {
-	if len(frame) < typeAt+2 {
+	if len(frame) < wire.FrameHead {
 		return
 	}
-	if i := int(binary.BigEndian.Uint16(frame[typeAt:]) &^ lightBit); i < len(t) {
+	if i := int(wire.TypeOf(frame)); i < len(t) {
 		t[i].messages.Add(1)
 		t[i].bytes.Add(uint64(len(frame)))
 	}

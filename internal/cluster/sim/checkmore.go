@@ -189,7 +189,7 @@ func (c *checker) ticked(n *node) {
 // gossiping checks the gossip section of a message that is about to be sent. It must not
 // contain self or a handshake (21), nor more than N-2 nodes besides suspects (30).
 func (c *checker) gossiping(n *node, m *cluster.Message) {
-	healthy := 0
+	healthy := len(m.PongTimes)
 	for i := range m.Gossip {
 		g := &m.Gossip[i]
 		if g.Flags.Any(cluster.FlagMyself) {

@@ -26,7 +26,9 @@ type network struct {
 	conns []*conn // every connection with an open end; sometimes compacted
 	gone  int
 
-	frames, bytes int64 // sent
+	frames   int64 // sent
+	bytes    int64 // sent while counting
+	counting bool  // every message is encoded, to count its bytes
 }
 
 // conn is a connection. Side 0 dialled, side 1 accepted.
@@ -63,7 +65,6 @@ type frame struct {
 	buf    []byte // empty unless the message is sent as bytes
 	msg    cluster.Message
 	briefs []brief // replaces msg.Gossip while the message is held back
-	size   int     // in bytes
 	refs   int
 }
 
@@ -220,7 +221,6 @@ func (nw *network) transmit(c *conn, side uint8, f *frame) {
 		kind = evFin
 	} else {
 		nw.frames++
-		nw.bytes += int64(f.size)
 	}
 	p.sent++
 	nw.w.push(event{at: at, kind: kind, conn: c, side: side, number: p.sent, sent: nw.w.now, frame: f})
@@ -315,7 +315,7 @@ func (nw *network) track(c *conn) {
 // codec would take more time than the machines themselves, and does not change the
 // messages. So only one message in bytesShare is converted to bytes, and compared with the
 // original. TestBytesOfEveryMessage shows that simulations are the same if all messages are.
-func (w *Simulation) encode(m *cluster.Message) *frame {
+func (w *Simulation) encode(m *cluster.Message, compact bool) *frame {
 	var f *frame
 	if n := len(w.frames); n > 0 {
 		f, w.frames = w.frames[n-1], w.frames[:n-1]
@@ -325,20 +325,23 @@ func (w *Simulation) encode(m *cluster.Message) *frame {
 	if m.Type == taken {
 		panic("sim: a message is sent again after another")
 	}
-	f.refs, f.size = 1, wire.EncodedLen(m)
+	f.refs = 1
 	if w.opt.Bytes || w.net.frames%bytesShare == 0 {
 		if n := len(w.bufs); n > 0 {
 			f.buf, w.bufs = w.bufs[n-1], w.bufs[:n-1]
 		}
-		f.buf = wire.Encode(f.buf, m)
-		if len(f.buf) != f.size {
-			panic(fmt.Sprintf("sim: %v has %d bytes, not %d", m.Type, len(f.buf), f.size))
-		}
+		f.buf = encodeFor(f.buf, m, compact)
 	}
-	spare := f.msg.Gossip[:0]
-	f.msg = *m
-	*m = cluster.Message{Type: taken, Gossip: spare}
+	spare := cluster.Message{Type: taken, Gossip: f.msg.Gossip[:0], PongTimes: f.msg.PongTimes[:0]}
+	f.msg, *m = *m, spare
 	return f
+}
+
+func encodeFor(dst []byte, m *cluster.Message, compact bool) []byte {
+	if compact {
+		return wire.EncodeCompact(dst, m)
+	}
+	return wire.Encode(dst, m)
 }
 
 // taken is the type of a message whose content has moved into a frame.
@@ -370,7 +373,7 @@ func (w *Simulation) decode(n *node, f *frame) *cluster.Message {
 		w.fail(n, "23", "received %v", err)
 		return nil
 	}
-	if w.res.Messages%64 == 0 && (!bytes.Equal(wire.Encode(nil, m), f.buf) || !bytes.Equal(wire.Encode(nil, &f.msg), f.buf)) {
+	if w.res.Messages%64 == 0 && !bytes.Equal(wire.Encode(nil, m), wire.Encode(nil, &f.msg)) {
 		w.fail(n, "23", "%v of %d bytes is encoded differently again", m.Type, len(f.buf))
 	}
 	return m

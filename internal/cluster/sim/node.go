@@ -6,6 +6,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
+	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
 // node is a host with one server process. It drives a Machine, and has a clock, a disk, and
@@ -306,9 +307,9 @@ func (n *node) recv(e event) {
 		return
 	}
 	w.res.Messages++
-	w.mix(uint64(w.now), uint64(n.i)<<32|uint64(from.i)<<8|uint64(m.Type), m.CurrentEpoch, m.ConfigEpoch, uint64(e.frame.size))
+	w.mix(uint64(w.now), uint64(n.i)<<32|uint64(from.i)<<8|uint64(m.Type), m.CurrentEpoch, m.ConfigEpoch, uint64(wire.EncodedLen(m)))
 	if w.opt.Messages {
-		w.tracef(n, "<- n%d %v epoch %d/%d gossip %d", from.i, m.Type, m.CurrentEpoch, m.ConfigEpoch, len(m.Gossip))
+		w.tracef(n, "<- n%d %v epoch %d/%d gossip %d", from.i, m.Type, m.CurrentEpoch, m.ConfigEpoch, len(m.Gossip)+len(m.PongTimes))
 	}
 	n.state.heard(&w.ids, m)
 	n.state.known.told(&w.ids, n.view, m, n.times().Mono)
@@ -413,9 +414,12 @@ func (n *node) obey() {
 			continue
 		}
 		if s.Msg != last {
-			last, f = s.Msg, w.encode(s.Msg)
+			last, f = s.Msg, w.encode(s.Msg, s.Compact)
 		} else {
 			f.refs++
+		}
+		if w.net.counting {
+			w.net.bytes += int64(len(encodeFor(nil, &f.msg, s.Compact)))
 		}
 		if s.Link == n.pings && f.msg.Type == cluster.TypePong {
 			n.pongs++

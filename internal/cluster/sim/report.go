@@ -36,7 +36,9 @@ func measure(seed uint64, nodes int, T cluster.Millis) (s sample, err error) {
 	}
 	w.runUntil(w.now+int64(T)*ms/2, nil) // replication is up, and the first pings are answered
 	sent, bytes, from := w.net.frames, w.net.bytes, w.now
+	w.net.counting = true
 	w.runUntil(w.now+int64(T)*ms, nil)
+	w.net.counting = false
 	seconds := float64(w.now-from) / float64(second) * float64(nodes)
 	s.messages, s.bytes = float64(w.net.frames-sent)/seconds, float64(w.net.bytes-bytes)/seconds
 

@@ -56,7 +56,7 @@ func TestReport(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.detect < 4000 || s.detect > 12000 || s.failover < s.detect || s.failover > s.detect+3000 || s.messages < 5 || s.bytes < 5*2256 {
+	if s.detect < 4000 || s.detect > 12000 || s.failover < s.detect || s.failover > s.detect+3000 || s.messages < 5 || s.bytes < 100*s.messages || s.bytes > 300*s.messages {
 		t.Errorf("measured %+v", s)
 	}
 	if err := Report(dir, []int{10}, io.Discard); err != nil {

@@ -161,7 +161,7 @@ func (w *Simulation) defaultSettings(timeout cluster.Millis) {
 		w.cfg.Pool = &w.pool
 	}
 	w.cfg.NoEvents = w.opt.Trace == nil
-	w.cfg.NodeTimeout = timeout
+	w.cfg.NodeTimeout, w.cfg.CompactBus = timeout, true
 	w.cfg.Ports = cluster.Addr{Port: clientPort, BusPort: busPort}
 }
 
@@ -192,6 +192,7 @@ func newSimulation(seed uint64, opt Options) *Simulation {
 		w.cfg.SetElectionDelay(100)
 	}
 	w.cfg.WatchPrimary = seed%3 == 0 || opt.Voters && seed%3 == 1
+	w.cfg.CompactBus = seed%5 != 4
 	w.cfg.EarlyElection = w.seed%4 != 3
 	w.cfg.Flaw = map[string]cluster.Flaw{"vote": cluster.FlawVote, "record": cluster.FlawRecord, "move": cluster.FlawMove}[opt.Flaw]
 	if opt.Safe {

@@ -1,7 +1,8 @@
 // Package wire is the codec of the cluster bus: it converts between cluster.Message and the bytes
 // that Redis, Valkey and Skein nodes exchange. It does no I/O.
 //
-// Read codec.go (the layout, Encode and Decoder), then frame.go (splitting a stream into messages).
+// Read codec.go (the layout, Encode and Decoder), then frame.go (splitting a stream into messages)
+// and compact.go (the shorter form between Skein nodes).
 package wire
 
 import (
@@ -106,6 +107,7 @@ const (
 	extZone
 
 	extSkeinSecret uint16 = 'S'<<8 | 'K' // the internal secret between two Skein nodes
+	extPongTimes   uint16 = 'S'<<8 | 'G' // compact.go
 )
 
 // ErrCloseLink marks bytes that are not a bus stream: the link must be closed.
@@ -137,21 +139,26 @@ func Encode(dst []byte, m *cluster.Message) []byte {
 		dst = slices.Grow(dst, EncodedLen(m))[:start+headerLen]
 		encodeHeader((*[headerLen]byte)(dst[start:]), m)
 	}
+	return encodeData(dst, start, m)
+}
+
+// encodeData appends what follows the header, and completes the message that begins at start.
+func encodeData(dst []byte, start int, m *cluster.Message) []byte {
 	switch m.Type {
 	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
 		if len(m.Gossip) > 1<<16-1 {
 			panic(fmt.Sprintf("cluster: encode: %d gossip entries", len(m.Gossip)))
 		}
-		binary.BigEndian.PutUint16(dst[start+offCount:], uint16(len(m.Gossip)))
 		n := len(dst)
-		dst = dst[:n+len(m.Gossip)*gossipLen]
+		dst = slices.Grow(dst, len(m.Gossip)*gossipLen)[:n+len(m.Gossip)*gossipLen]
 		for i := range m.Gossip {
 			encodeGossip((*[gossipLen]byte)(dst[n+i*gossipLen:]), &m.Gossip[i])
 		}
 		if m.MFlags&cluster.MFlagExtData != 0 {
-			var n int
-			dst, n = encodeExtensions(dst, &m.Ext)
-			binary.BigEndian.PutUint16(dst[start+offExtensions:], uint16(n))
+			dst = encodeExtensions(dst, &m.Ext)
+			if m.Digest != 0 {
+				dst = appendPongTimes(dst, m)
+			}
 		}
 	case cluster.TypeFail:
 		dst = append(dst, m.Fail[:]...)
@@ -178,8 +185,7 @@ func Encode(dst []byte, m *cluster.Message) []byte {
 	return dst
 }
 
-// encodeHeader writes the full header except for totlen, count and the number of
-// extensions, which stay zero.
+// encodeHeader writes the full header except for totlen, which stays zero.
 func encodeHeader(b *[headerLen]byte, m *cluster.Message) {
 	copy(b[:], signature)
 	binary.BigEndian.PutUint32(b[offTotlen:], 0)
@@ -199,6 +205,11 @@ func encodeHeader(b *[headerLen]byte, m *cluster.Message) {
 	*(*cluster.NodeID)(b[offReplicaOf:]) = m.ReplicaOf
 	clear(b[offIP:offClusterID])
 	copy(b[offIP:offIP+ipLen-1], m.IP)
+	if m.Type <= cluster.TypeMeet {
+		binary.BigEndian.PutUint16(b[offCount:], uint16(len(m.Gossip)))
+		count, _ := measureExtensions(m)
+		binary.BigEndian.PutUint16(b[offExtensions:], uint16(count))
+	}
 	b[offFeatures] = byte(m.Features)
 	binary.BigEndian.PutUint32(b[offVoterMode:], uint32(m.VoterMode))
 	binary.BigEndian.PutUint64(b[offVoterVersion:], m.VoterVersion)
@@ -223,10 +234,8 @@ func encodeGossip(b *[gossipLen]byte, g *cluster.GossipEntry) {
 }
 
 // encodeExtensions appends the extensions present in e in the order in which Valkey sends
-// them, then those of later versions, and finally Redis 8's secret. It returns their
-// number.
-func encodeExtensions(dst []byte, e *cluster.Extensions) ([]byte, int) {
-	n := 0
+// them, then those of later versions, and finally Redis 8's secret.
+func encodeExtensions(dst []byte, e *cluster.Extensions) []byte {
 	text := func(kind uint16, s string) {
 		if s == "" {
 			return
@@ -238,13 +247,11 @@ func encodeExtensions(dst []byte, e *cluster.Extensions) ([]byte, int) {
 		dst = extHeader(dst, kind, size)
 		dst = append(dst, s...)
 		dst = append(dst, zeros[:size-extHeaderLen-len(s)]...)
-		n++
 	}
 	port := func(kind, p uint16) {
 		if p != 0 {
 			dst = be16(extHeader(dst, kind, 16), p)
 			dst = append(dst, zeros[:6]...)
-			n++
 		}
 	}
 	text(extHostname, e.Hostname)
@@ -258,11 +265,9 @@ func encodeExtensions(dst []byte, e *cluster.Extensions) ([]byte, int) {
 		dst = extHeader(dst, extForgotten, extHeaderLen+cluster.IDLen+8)
 		dst = append(dst, e.Forgotten[i].Node[:]...)
 		dst = binary.BigEndian.AppendUint64(dst, e.Forgotten[i].TTLSec)
-		n++
 	}
 	if !e.ShardID.IsZero() {
 		dst = append(extHeader(dst, extShardID, extHeaderLen+cluster.IDLen), e.ShardID[:]...)
-		n++
 	}
 	port(extClientPort, e.ClientPort)
 	port(extClientTLSPort, e.ClientTLSPort)
@@ -273,9 +278,8 @@ func encodeExtensions(dst []byte, e *cluster.Extensions) ([]byte, int) {
 			kind = extSkeinSecret
 		}
 		dst = append(extHeader(dst, kind, extHeaderLen+cluster.IDLen), e.Secret...)
-		n++
 	}
-	return dst, n
+	return dst
 }
 
 func extHeader(dst []byte, kind uint16, size int) []byte {
@@ -324,7 +328,15 @@ func (d *Decoder) DecodeInto(m *cluster.Message, frame []byte) error {
 		return discard("message version %d", v)
 	}
 	kind := binary.BigEndian.Uint16(frame[offType:])
-	*m = cluster.Message{Type: cluster.Type(kind &^ lightBit), Gossip: m.Gossip[:0]}
+	*m = cluster.Message{Type: TypeOf(frame), Gossip: m.Gossip[:0], PongTimes: m.PongTimes[:0]}
+	if kind&(lightBit|compactBit) == lightBit|compactBit {
+		var header [headerLen]byte
+		data, err := expandHeader(&header, frame)
+		if err != nil {
+			return err
+		}
+		return d.decodeFull(m, header[:], data)
+	}
 	if kind&lightBit != 0 {
 		m.Light = true
 		switch m.Type {
@@ -337,14 +349,18 @@ func (d *Decoder) DecodeInto(m *cluster.Message, frame []byte) error {
 		}
 		return err
 	}
-	data := frame[headerLen:]
-	m.MFlags = frame[offMFlags]
+	return d.decodeFull(m, frame[:headerLen], frame[headerLen:])
+}
+
+// decodeFull reads a message with a full header. m.Type is set already.
+func (d *Decoder) decodeFull(m *cluster.Message, header, data []byte) error {
+	m.MFlags = header[offMFlags]
 	switch m.Type {
 	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
 		// Validated and read below, once the sender's flags are known.
 	case cluster.TypeFail:
 		if len(data) != cluster.IDLen {
-			return badLength(m.Type, frame)
+			return badLength(m.Type, data)
 		}
 		m.Fail = cluster.NodeID(data)
 	case cluster.TypePublish, cluster.TypePublishShard:
@@ -353,11 +369,11 @@ func (d *Decoder) DecodeInto(m *cluster.Message, frame []byte) error {
 		}
 	case cluster.TypeAuthRequest, cluster.TypeAuthAck, cluster.TypeMFStart:
 		if len(data) != 0 {
-			return badLength(m.Type, frame)
+			return badLength(m.Type, data)
 		}
 	case cluster.TypeUpdate:
 		if len(data) != updateLen {
-			return badLength(m.Type, frame)
+			return badLength(m.Type, data)
 		}
 		m.Update = &cluster.Update{
 			ConfigEpoch: binary.BigEndian.Uint64(data),
@@ -369,23 +385,23 @@ func (d *Decoder) DecodeInto(m *cluster.Message, frame []byte) error {
 			return err
 		}
 	}
-	m.Port = binary.BigEndian.Uint16(frame[offPort:])
-	m.Features = cluster.Features(frame[offFeatures])
-	m.VoterMode = cluster.VoterMode(binary.BigEndian.Uint32(frame[offVoterMode:]))
-	m.VoterVersion = binary.BigEndian.Uint64(frame[offVoterVersion:])
-	m.ClusterID = binary.BigEndian.Uint64(frame[offClusterID:])
-	m.PPort = binary.BigEndian.Uint16(frame[offPPort:])
-	m.BusPort = binary.BigEndian.Uint16(frame[offCPort:])
-	m.CurrentEpoch = binary.BigEndian.Uint64(frame[offCurrentEpoch:])
-	m.ConfigEpoch = binary.BigEndian.Uint64(frame[offConfigEpoch:])
-	m.Offset = binary.BigEndian.Uint64(frame[offOffset:])
-	m.Sender = cluster.NodeID(frame[offSender:])
-	m.ReplicaOf = cluster.NodeID(frame[offReplicaOf:])
-	m.Flags = cluster.Flags(binary.BigEndian.Uint16(frame[offFlags:]))
-	m.State = frame[offState]
+	m.Port = binary.BigEndian.Uint16(header[offPort:])
+	m.Features = cluster.Features(header[offFeatures])
+	m.VoterMode = cluster.VoterMode(binary.BigEndian.Uint32(header[offVoterMode:]))
+	m.VoterVersion = binary.BigEndian.Uint64(header[offVoterVersion:])
+	m.ClusterID = binary.BigEndian.Uint64(header[offClusterID:])
+	m.PPort = binary.BigEndian.Uint16(header[offPPort:])
+	m.BusPort = binary.BigEndian.Uint16(header[offCPort:])
+	m.CurrentEpoch = binary.BigEndian.Uint64(header[offCurrentEpoch:])
+	m.ConfigEpoch = binary.BigEndian.Uint64(header[offConfigEpoch:])
+	m.Offset = binary.BigEndian.Uint64(header[offOffset:])
+	m.Sender = cluster.NodeID(header[offSender:])
+	m.ReplicaOf = cluster.NodeID(header[offReplicaOf:])
+	m.Flags = cluster.Flags(binary.BigEndian.Uint16(header[offFlags:]))
+	m.State = header[offState]
 	if m.Type <= cluster.TypeMeet {
-		count := int(binary.BigEndian.Uint16(frame[offCount:]))
-		exts := int(binary.BigEndian.Uint16(frame[offExtensions:]))
+		count := int(binary.BigEndian.Uint16(header[offCount:]))
+		exts := int(binary.BigEndian.Uint16(header[offExtensions:]))
 		if m.MFlags&cluster.MFlagExtData == 0 {
 			exts = 0
 		}
@@ -393,13 +409,13 @@ func (d *Decoder) DecodeInto(m *cluster.Message, frame []byte) error {
 			return err
 		}
 	}
-	m.IP = d.ip(frame[offIP:])
-	m.Slots = d.slots(m.Sender, frame[offSlots:])
+	m.IP = d.ip(header[offIP:])
+	m.Slots = d.slots(m.Sender, header[offSlots:])
 	return nil
 }
 
-func badLength(t cluster.Type, frame []byte) error {
-	return discard("%v of %d bytes", t, len(frame))
+func badLength(t cluster.Type, data []byte) error {
+	return discard("%v of %d bytes", t, headerLen+len(data))
 }
 
 func decodePublish(m *cluster.Message, data []byte) error {
@@ -447,7 +463,13 @@ func (d *Decoder) decodePing(m *cluster.Message, data []byte, count, exts int) e
 			return discard("%v: extension of length %d in %d bytes", m.Type, n, len(rest))
 		}
 		kind := binary.BigEndian.Uint16(rest[4:])
-		if err := decodeExtension(&m.Ext, kind, rest[extHeaderLen:n], m.Flags); err != nil {
+		var err error
+		if kind == extPongTimes {
+			err = decodePongTimes(m, rest[extHeaderLen:n])
+		} else {
+			err = decodeExtension(&m.Ext, kind, rest[extHeaderLen:n], m.Flags)
+		}
+		if err != nil {
 			return err
 		}
 		rest = rest[n:]

@@ -324,6 +324,12 @@ func randomMessage(r *rand.Rand) *cluster.Message {
 		for range r.IntN(3) {
 			m.Ext.Forgotten = append(m.Ext.Forgotten, cluster.Forgotten{Node: id(), TTLSec: r.Uint64()})
 		}
+		if r.IntN(2) == 0 {
+			m.Digest = r.Uint64() | 1
+			for range r.IntN(6) {
+				m.PongTimes = append(m.PongTimes, cluster.PongTime{Rank: uint16(r.Uint32()), Sec: r.Uint32() >> r.IntN(32)})
+			}
+		}
 		if m.Flags.Has(cluster.FlagLightPubSub) {
 			m.Ext.ClientIPv4 = []string{"", "1.2.3.4"}[r.IntN(2)]
 		} else if r.IntN(2) == 0 {
@@ -493,6 +499,7 @@ func FuzzDecode(f *testing.F) {
 	r := rand.New(rand.NewPCG(7, 8))
 	for range 40 {
 		f.Add(Encode(nil, randomMessage(r)))
+		f.Add(EncodeCompact(nil, randomMessage(r)))
 	}
 	files, _ := filepath.Glob("testdata/bus/*.bin")
 	for _, name := range files {

@@ -32,6 +32,15 @@ func FrameLen(b []byte) (int, error) {
 	return int(total), nil
 }
 
+// TypeOf returns the type of the message in a frame that a Framer has cut off.
+func TypeOf(frame []byte) cluster.Type {
+	kind := binary.BigEndian.Uint16(frame[offType:])
+	if kind&lightBit != 0 {
+		kind &^= lightBit | compactBit
+	}
+	return cluster.Type(kind)
+}
+
 // EncodedLen returns the number of bytes that Encode makes of m.
 func EncodedLen(m *cluster.Message) int {
 	n := headerLen
@@ -40,10 +49,8 @@ func EncodedLen(m *cluster.Message) int {
 	}
 	switch m.Type {
 	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
-		n += len(m.Gossip) * gossipLen
-		if m.MFlags&cluster.MFlagExtData != 0 {
-			n += extensionsLen(&m.Ext)
-		}
+		_, size := measureExtensions(m)
+		n += len(m.Gossip)*gossipLen + size
 	case cluster.TypeFail:
 		n += cluster.IDLen
 	case cluster.TypePublish, cluster.TypePublishShard:
@@ -56,25 +63,27 @@ func EncodedLen(m *cluster.Message) int {
 	return n
 }
 
-func extensionsLen(e *cluster.Extensions) int {
-	n := len(e.Forgotten) * (extHeaderLen + cluster.IDLen + 8)
+// measureExtensions returns the number of extensions of a PING, PONG or MEET, and their bytes.
+func measureExtensions(m *cluster.Message) (count, size int) {
+	if m.MFlags&cluster.MFlagExtData == 0 {
+		return 0, 0
+	}
+	e := &m.Ext
+	count, size = len(e.Forgotten), len(e.Forgotten)*(extHeaderLen+cluster.IDLen+8)
+	add := func(present bool, data int) {
+		if present {
+			count, size = count+1, size+extHeaderLen+data
+		}
+	}
 	for _, s := range [...]string{e.Hostname, e.Nodename, e.ClientIPv4, e.ClientIPv6, e.Zone} {
-		if s != "" {
-			n += extHeaderLen + (len(s)+1+7)&^7
-		}
+		add(s != "", (len(s)+1+7)&^7)
 	}
-	for _, p := range [...]uint16{e.ClientPort, e.ClientTLSPort} {
-		if p != 0 {
-			n += extHeaderLen + 8
-		}
-	}
-	if !e.ShardID.IsZero() {
-		n += extHeaderLen + cluster.IDLen
-	}
-	if len(e.Secret) == cluster.IDLen {
-		n += extHeaderLen + cluster.IDLen
-	}
-	return n
+	add(e.ClientPort != 0, 8)
+	add(e.ClientTLSPort != 0, 8)
+	add(!e.ShardID.IsZero(), cluster.IDLen)
+	add(len(e.Secret) == cluster.IDLen, cluster.IDLen)
+	add(m.Digest != 0, pongTimesLen(m.PongTimes)-extHeaderLen)
+	return count, size
 }
 
 // A Framer cuts the byte stream of one link into messages. Its buffer grows
