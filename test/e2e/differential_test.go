@@ -187,7 +187,7 @@ func (d *differential) fullSync() {
 func (d *differential) migrate() {
 	half := d.rnd.IntN(2)
 	first, last := half*hashslot.Count/2+1, (half+1)*hashslot.Count/2-1
-	for range 2 {
+	for moved, abandoned := 0, 0; moved < 2; {
 		from, to := d.shards[0].primary, d.shards[1].primary
 		if !from.Myself().Serves(first) {
 			from, to = to, from
@@ -196,15 +196,18 @@ func (d *differential) migrate() {
 		job := workload.EndOfJob(d.t, from)
 		workload.EndOfJob(d.t, to)
 		if job["state"] == "success" {
+			moved++
 			continue
 		}
 		// The source limits how long it pauses writes, and keeps its slots if the hand-over takes
-		// longer. That is a correct outcome, after which the data is compared as after a success.
+		// longer. That is a correct outcome, but it does not count: the data must be compared after real moves.
 		if m := job["message"]; !strings.Contains(m, "Timed out while writes were paused") && !strings.Contains(m, "in time") {
 			d.t.Fatalf("the migration ended with %v", job)
 		}
 		d.t.Logf("the hand-over was abandoned: %v", job)
-		return
+		if abandoned++; abandoned == 20 {
+			d.t.Fatal("the slots never moved")
+		}
 	}
 }
 

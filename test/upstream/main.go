@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -25,7 +26,7 @@ var (
 	peers     = flag.String("peers", "", "`directory` with the programs of Redis 8 and Valkey 9")
 	cache     = flag.String("cache", "", "`directory` for the suites' sources and the logs (default skein-upstream in the user's cache directory)")
 	pattern   = flag.String("run", ".", "run only the files whose names match this `regexp`")
-	jobs      = flag.Int("jobs", 2, "how many files run at once")
+	jobs      = flag.Int("jobs", 2, "how many files run at once; those of cluster/tests always run alone")
 	limit     = flag.Duration("timeout", 15*time.Minute, "time limit for each file")
 	reference = flag.Bool("reference", false, "also run the suite's own server, and count only the tests that it passes")
 	update    = flag.Bool("update", false, "add the unexpected failures to the list")
@@ -112,6 +113,9 @@ func runAll(ctx context.Context, s *suite, server string, files []string) ([]res
 	slots := make(chan struct{}, max(*jobs, 1))
 	var wg sync.WaitGroup
 	for i, file := range files {
+		if strings.HasPrefix(file, clusterTests) { // each starts 20 servers, and several at once time out
+			wg.Wait()
+		}
 		if slots <- struct{}{}; ctx.Err() != nil {
 			break
 		}
