@@ -105,7 +105,7 @@ const layers = `
 	changelog: command engine rdb resp
 	snapshot: changelog engine rdb store
 	persist: command config disk engine rdb snapshot stats store
-	aof: changelog command config disk engine persist rdb resp snapshot stats store
+	aof: changelog command config disk engine moment persist rdb resp snapshot stats store
 	repl: changelog command engine insync moment rdb resp snapshot stats store
 	ack: aof engine repl
 

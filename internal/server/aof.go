@@ -25,7 +25,7 @@ func (s *Server) files() disk.FS {
 func (s *Server) newAOF() {
 	c := s.Config
 	s.aof = aof.New(aof.Options{
-		Data: s.data, Saver: s.saver, Log: s.Log, FS: s.files(), Settings: s.aofSettings,
+		Data: s.data, Saver: s.saver, Log: s.Log, FS: s.files(), Settings: s.aofSettings, Clock: s.env.Clock,
 		Dir: func() string { return c.Path(".") }, Name: c.AppendFilename.Get(), DirName: c.AppendDirname.Get(),
 		OnFsync: s.durability.WriteSyncMark,
 	})

@@ -449,7 +449,7 @@ const cronEvery = observe.TickInterval
 // cron does the periodic work of a node.
 func (s *Server) cron(ctx context.Context) {
 	defer s.wg.Done()
-	t := s.env.Clock.NewTicker(cronEvery)
+	t := s.env.Clock.NewAlignedTicker(cronEvery)
 	defer t.Stop()
 	events := s.observer.Recorder()
 	for n := 1; ; n++ {
@@ -501,7 +501,7 @@ func (s *Server) cron(ctx context.Context) {
 // cron, which may itself be waiting for a key of that script.
 func (s *Server) watchScripts(ctx context.Context) {
 	defer s.wg.Done()
-	t := s.env.Clock.NewTicker(cronEvery)
+	t := s.env.Clock.NewAlignedTicker(cronEvery)
 	defer t.Stop()
 	for {
 		select {

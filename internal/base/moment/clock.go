@@ -24,7 +24,8 @@ type Clock struct {
 	ahead atomic.Int64 // nanoseconds
 
 	mu      sync.Mutex
-	held    bool // see Hold
+	held    bool      // see Hold
+	origin  time.Time // of aligned tickers
 	running map[*Timer]struct{}
 	moved   map[*func()]struct{}
 }
@@ -114,10 +115,11 @@ func (c *Clock) OnMove(f func()) (forget func()) {
 type Timer struct {
 	C <-chan time.Time // nil: the timer calls a function
 
-	c     *Clock
-	ch    chan time.Time // C
-	f     func()
-	every time.Duration // 0: fires once
+	c       *Clock
+	ch      chan time.Time // C
+	f       func()
+	every   time.Duration // 0: fires once
+	aligned bool          // see NewAlignedTicker
 
 	due  time.Time   // of c; guarded by c.mu, as is what follows
 	wake *time.Timer // calls check
@@ -133,6 +135,14 @@ func (c *Clock) NewTimer(d time.Duration) *Timer {
 func (c *Clock) NewTicker(d time.Duration) *Timer {
 	ch := make(chan time.Time, 1)
 	return c.start(&Timer{c: c, C: ch, ch: ch, every: d}, d)
+}
+
+// NewAlignedTicker is NewTicker for work that goes on all the time. All these tickers of a clock count
+// from the same instant, so an idle process wakes up once for all of them. The first tick may come
+// sooner than after d.
+func (c *Clock) NewAlignedTicker(d time.Duration) *Timer {
+	ch := make(chan time.Time, 1)
+	return c.start(&Timer{c: c, C: ch, ch: ch, every: d, aligned: true}, d)
 }
 
 // AfterFunc calls f on a goroutine of its own after d.
@@ -152,8 +162,9 @@ func (c *Clock) start(t *Timer, d time.Duration) *Timer {
 
 // arm makes t fire after d. The caller holds c.mu, and t is not running.
 func (t *Timer) arm(d time.Duration) {
-	d = max(d, 0)
-	t.due = t.c.Now().Add(d)
+	now := t.c.Now()
+	d = t.delay(now, d)
+	t.due = now.Add(d)
 	if t.c.running == nil {
 		t.c.running = map[*Timer]struct{}{}
 	}
@@ -163,6 +174,17 @@ func (t *Timer) arm(d time.Duration) {
 	} else {
 		t.wake.Reset(d)
 	}
+}
+
+// delay returns how long t waits from now if it is set to d. The caller holds c.mu.
+func (t *Timer) delay(now time.Time, d time.Duration) time.Duration {
+	if !t.aligned || d <= 0 {
+		return max(d, 0)
+	}
+	if t.c.origin.IsZero() {
+		t.c.origin = now
+	}
+	return d - now.Sub(t.c.origin)%d
 }
 
 // check fires t if it is due. It runs when the system's timer says so, which may have been
@@ -197,7 +219,7 @@ func (t *Timer) fire(now time.Time) {
 		return
 	}
 	if t.due = t.due.Add(t.every); !t.due.After(now) {
-		t.due = now.Add(t.every)
+		t.due = now.Add(t.delay(now, t.every))
 	}
 	t.wake.Reset(t.due.Sub(now))
 }

@@ -133,3 +133,25 @@ func TestHoldDelaysTimersUntilRelease(t *testing.T) {
 		}
 	})
 }
+
+func TestAlignedTickersFireTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Clock
+		began := c.Now()
+		first := c.NewAlignedTicker(100 * time.Millisecond)
+		defer first.Stop()
+		time.Sleep(30 * time.Millisecond)
+		second := c.NewAlignedTicker(100 * time.Millisecond)
+		defer second.Stop()
+		for _, want := range []time.Duration{100 * time.Millisecond, 200 * time.Millisecond} {
+			if a, b := (<-first.C).Sub(began), (<-second.C).Sub(began); a != want || b != want {
+				t.Errorf("ticks after %v and %v, want %v", a, b, want)
+			}
+		}
+		c.Move(1050 * time.Millisecond) // they fire at once, and then at the old instants
+		<-first.C
+		if at := (<-first.C).Sub(began); at != 1300*time.Millisecond {
+			t.Errorf("after missed ticks, the next one came after %v", at)
+		}
+	})
+}

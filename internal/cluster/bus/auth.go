@@ -48,6 +48,7 @@ func (l *link) authenticate() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.conn, l.secret, l.admitted = secured, secret, true
+	l.bus.links.admitted.Store(true)
 	return true
 }
 
@@ -66,8 +67,12 @@ func (b *Bus) logRefusal(conn net.Conn, err error) {
 	}
 }
 
-// withOtherSecret returns the links whose secret is none of these.
+// withOtherSecret returns the links whose secret is none of these. Only the driver calls it.
 func (t *linkTable) withOtherSecret(secrets []string) (ids []cluster.LinkID) {
+	if !t.admitted.Swap(false) && slices.Equal(secrets, t.secrets) {
+		return nil
+	}
+	t.secrets = secrets
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, l := range t.m {

@@ -139,6 +139,7 @@ type Bus struct {
 	closing  chan struct{} // closed first
 	quit     chan struct{}
 	dead     chan struct{}         // closed when the driver has ended
+	divided  chan struct{}         // tells watchDivided that a view has divided slots
 	unsaved  atomic.Pointer[error] // why nodes.conf could not be saved; nil: it was (save.go)
 	owed     atomic.Bool           // what had to be durable is not
 	later    atomic.Bool           // the file lacks the newest state of open slots
@@ -190,7 +191,7 @@ var ErrPort = errors.New("Redis port number too high. Cluster communication port
 // Nothing is listening yet.
 func New(o Options) (*Bus, error) {
 	b := &Bus{opt: o, events: make(chan event, eventQueue), closing: make(chan struct{}), quit: make(chan struct{}), dead: make(chan struct{})}
-	b.transactions = transactions{}
+	b.transactions, b.divided = transactions{}, make(chan struct{}, 1)
 	b.blocked.Store(newSaveBlock())
 	b.links.init()
 	b.recovery.usable, b.recovery.busy = make(chan struct{}), map[cluster.Task]bool{}

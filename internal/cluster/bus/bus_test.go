@@ -493,7 +493,7 @@ func TestLinkAfterTheEndIsClosed(t *testing.T) {
 	var links linkTable
 	links.init()
 	links.closeAll()
-	l := &link{id: 1, wake: make(chan struct{}, 1)}
+	l := &link{id: 1}
 	if links.add(l); !l.closed {
 		t.Error("the link is open")
 	}

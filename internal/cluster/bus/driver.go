@@ -101,7 +101,7 @@ func (b *Bus) callUnless(giveUp <-chan struct{}, until stage, f func(m *cluster.
 func (b *Bus) drive() {
 	defer b.wg.Done()
 	defer close(b.dead)
-	tick := b.clock.NewTicker(time.Duration(cluster.TickPeriod) * time.Millisecond)
+	tick := b.clock.NewAlignedTicker(time.Duration(cluster.TickPeriod) * time.Millisecond)
 	defer tick.Stop()
 	catchUp := b.clock.NewTimer(0) // runs during a manual failover of this replica
 	defer catchUp.Stop()
@@ -298,6 +298,9 @@ func (b *Bus) obey() error {
 		}
 		if rd.View != nil {
 			b.view.Store(rd.View)
+			if len(rd.View.Divided()) > 0 {
+				poke(b.divided)
+			}
 			b.known.show(rd.View, b.m.Settings().RequireFullCoverage)
 			b.apply.put(applyItem{view: rd.View})
 		}

@@ -119,9 +119,5 @@ func (b *Bus) collectMigration(s *stats.Set) {
 func (b *Bus) LinkMemory() (n int, bytes int64) {
 	b.links.mu.Lock()
 	defer b.links.mu.Unlock()
-	for _, l := range b.links.m {
-		_, size := l.pending()
-		bytes += int64(size)
-	}
-	return len(b.links.m), bytes
+	return len(b.links.m), b.links.queued.Load()
 }

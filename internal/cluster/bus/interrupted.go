@@ -40,6 +40,12 @@ func (b *Bus) watchDivided() {
 		marks := v.Divided()
 		if len(marks) == 0 {
 			clear(idle)
+			t.Stop()
+			select {
+			case <-b.quit:
+			case <-b.divided:
+			}
+			t.Reset(dividedEvery)
 			continue
 		}
 		for _, m := range marks {

@@ -26,13 +26,15 @@ type link struct {
 	conn   net.Conn // nil while connecting
 	queue  [][]byte
 	size   int // bytes in the queue
-	wake   chan struct{}
 	closed bool
 	cancel context.CancelFunc // cancels the dial
 	to     string             // the address that is dialled
 	born   cluster.Millis     // Unix time
 	sent   int64              // bytes of all messages that were queued
 	taken  atomic.Int64       // bytes of all messages that the driver was given, or that were dropped
+
+	serving bool // the connection is ready for messages
+	writing bool // writeQueue runs
 
 	admitted bool   // it has passed authenticate
 	secret   string // with this cluster-secret
@@ -43,6 +45,11 @@ type linkTable struct {
 	mu    sync.Mutex
 	m     map[cluster.LinkID]*link
 	ended bool // closeAll was called
+
+	// These spare each tick a look at all links.
+	queued   atomic.Int64 // the sum of their sizes
+	admitted atomic.Bool  // a link has been admitted since withOtherSecret last ran
+	secrets  []string     // of that call
 }
 
 func (t *linkTable) init() { t.m = map[cluster.LinkID]*link{} }
@@ -88,6 +95,9 @@ func (t *linkTable) closeAll() {
 
 // over returns the links with more than limit bytes waiting. A limit of 0 is none.
 func (t *linkTable) over(limit int64) (ids []cluster.LinkID) {
+	if t.queued.Load() == 0 {
+		return nil
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, l := range t.m {
@@ -116,16 +126,30 @@ func (t *linkTable) send(e cluster.Envelope) {
 func (l *link) write(b []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed { // and so is the channel wake
+	if l.closed {
 		return
 	}
 	l.queue = append(l.queue, b)
-	l.size += len(b)
+	l.resize(len(b))
 	l.bus.sent.add(b)
 	l.sent += int64(len(b))
-	select {
-	case l.wake <- struct{}{}:
-	default:
+	l.startWriter()
+}
+
+// resize changes the count of bytes in the queue. The caller holds mu.
+func (l *link) resize(by int) {
+	if by != 0 {
+		l.size += by
+		l.bus.links.queued.Add(int64(by))
+	}
+}
+
+// startWriter starts a goroutine that sends the queue, unless one runs. An idle link has none. The
+// caller holds mu.
+func (l *link) startWriter() {
+	if l.serving && !l.writing && !l.closed && len(l.queue) > 0 {
+		l.writing = true
+		l.bus.wg.Go(l.writeQueue)
 	}
 }
 
@@ -143,13 +167,13 @@ func (l *link) close() {
 		return
 	}
 	l.closed = true
+	l.resize(-l.size)
 	if l.cancel != nil {
 		l.cancel()
 	}
 	if l.conn != nil {
 		l.conn.Close()
 	}
-	close(l.wake)
 }
 
 // down closes the link after an error and tells the driver.
@@ -161,7 +185,7 @@ func (l *link) down(refused bool) {
 // dial connects a link in the background.
 func (b *Bus) dial(d cluster.Dial) {
 	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
-	l := &link{id: d.Link, bus: b, born: b.now().Wall, wake: make(chan struct{}, 1), cancel: cancel, to: net.JoinHostPort(d.IP, strconv.Itoa(int(d.Port)))}
+	l := &link{id: d.Link, bus: b, born: b.now().Wall, cancel: cancel, to: net.JoinHostPort(d.IP, strconv.Itoa(int(d.Port)))}
 	b.links.add(l)
 	b.wg.Add(1)
 	go func() {
@@ -241,41 +265,31 @@ func keepAlive(nodeTimeout time.Duration) net.KeepAliveConfig {
 // longer than half the node timeout.
 const dialTimeout = 15 * time.Second
 
-// serve runs the reader and the writer until the link is closed.
+// serve reads messages until the link is closed.
 func (l *link) serve() {
-	l.bus.wg.Add(1)
-	go l.writeLoop()
+	l.mu.Lock()
+	l.serving = true
+	l.startWriter()
+	l.mu.Unlock()
 	l.readLoop()
 }
 
-func (l *link) writeLoop() {
-	defer l.bus.wg.Done()
-	for range l.wake {
-		for {
-			l.mu.Lock()
-			batch := l.queue
-			l.queue = nil
-			conn, closed := l.conn, l.closed
-			l.mu.Unlock()
-			if closed {
-				return
-			}
-			if len(batch) == 0 {
-				break
-			}
-			n := 0
-			for _, b := range batch {
-				n += len(b)
-			}
-			bufs := net.Buffers(batch)
-			_, err := bufs.WriteTo(conn)
-			l.mu.Lock()
-			l.size -= n
-			l.mu.Unlock()
-			if err != nil {
-				l.down(false)
-				return
-			}
+// writeQueue sends messages until the queue is empty.
+func (l *link) writeQueue() {
+	for sent := 0; ; {
+		l.mu.Lock()
+		l.resize(-min(sent, l.size)) // which is 0 after close
+		batch, conn := net.Buffers(l.queue), l.conn
+		l.queue, l.writing = nil, len(batch) > 0 && !l.closed
+		more := l.writing
+		l.mu.Unlock()
+		if !more {
+			return
+		}
+		n, err := batch.WriteTo(conn)
+		if sent = int(n); err != nil {
+			l.down(false)
+			return
 		}
 	}
 }
@@ -379,7 +393,7 @@ func (b *Bus) accept(ln net.Listener) {
 		b.wg.Add(1)
 		go func() {
 			defer b.wg.Done()
-			l := &link{id: cluster.InboundLink(b.inbound.Add(1)), bus: b, born: b.now().Wall, conn: conn, wake: make(chan struct{}, 1)}
+			l := &link{id: cluster.InboundLink(b.inbound.Add(1)), bus: b, born: b.now().Wall, conn: conn}
 			b.links.add(l) // before the handshake, so that Close ends it
 			select {
 			case <-b.quit:

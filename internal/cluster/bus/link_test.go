@@ -14,6 +14,7 @@ func TestSendLimitsOfLinks(t *testing.T) {
 	var links linkTable
 	links.init()
 	links.m[outbound], links.m[inbound] = &link{size: 1 << 30}, &link{size: 1 << 30}
+	links.queued.Store(2 << 30)
 	for limit, want := range map[int64][]cluster.LinkID{0: {inbound}, 1 << 20: {outbound, inbound}, 1 << 31: nil} {
 		if got := slices.Sorted(slices.Values(links.over(limit))); !slices.Equal(got, want) {
 			t.Errorf("limit %d: closes %v, want %v", limit, got, want)

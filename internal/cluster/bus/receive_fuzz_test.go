@@ -337,7 +337,7 @@ func (e *receiveEnv) run(t *testing.T, program []byte) {
 		}
 	}
 
-	l := &link{id: lid, bus: b, conn: &streamConn{bytes.NewReader(stream)}, wake: make(chan struct{}, 1)}
+	l := &link{id: lid, bus: b, conn: &streamConn{bytes.NewReader(stream)}}
 	b.links.add(l)
 	before := timeless(m.Conf())
 	counted := m.Counters()

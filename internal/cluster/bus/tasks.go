@@ -73,7 +73,7 @@ func (a *applier) enforce(became bool) {
 // waits for the locks of their slots.
 func (a *applier) runRecheck() {
 	defer a.b.wg.Done()
-	tick := a.b.clock.NewTicker(time.Second)
+	tick := a.b.clock.NewAlignedTicker(time.Second)
 	defer tick.Stop()
 	for {
 		select {

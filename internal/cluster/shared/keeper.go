@@ -113,7 +113,7 @@ func (k *Keeper) Start() {
 
 // Run spreads changes until ctx ends. It never waits for another node.
 func (k *Keeper) Run(ctx context.Context) {
-	look := k.opt.Clock.NewTicker(lookEvery)
+	look := k.opt.Clock.NewAlignedTicker(lookEvery)
 	defer look.Stop()
 	out := newCalls(k)
 	defer out.wg.Wait()

@@ -182,7 +182,7 @@ func New(o Options) *Mover {
 // Start watches over the jobs until Close.
 func (m *Mover) Start() {
 	m.wg.Go(func() {
-		t := time.NewTicker(tickEvery)
+		t := m.o.Engine.Nodes.NewAlignedTicker(tickEvery)
 		defer t.Stop()
 		for {
 			select {

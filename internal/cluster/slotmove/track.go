@@ -178,6 +178,10 @@ type leaving struct {
 
 func (m *Mover) tickLeaving(replica bool) {
 	m.mu.Lock()
+	if len(m.leaving) == 0 {
+		m.mu.Unlock()
+		return
+	}
 	all := maps.Clone(m.leaving)
 	now := m.now().Mono
 	m.mu.Unlock()

@@ -439,7 +439,7 @@ func TestFramer(t *testing.T) {
 		t.Errorf("%d frames missing", len(want))
 	}
 	f.Space()
-	if len(f.buf) > 16*framerSpace {
+	if len(f.buf) > keptBuffer {
 		t.Errorf("an idle framer keeps %d bytes", len(f.buf))
 	}
 }

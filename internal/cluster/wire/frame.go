@@ -102,27 +102,33 @@ type Framer struct {
 	head, tail int // the unread bytes are buf[head:tail]
 }
 
-// framerSpace is the least free space offered to a read: several pings.
-const framerSpace = 16 << 10
+// A node has two links to every other, and most carry one short message at a time. So a buffer begins
+// with minBuffer bytes, and doubles up to busyBuffer whenever a read fills it.
+const (
+	minBuffer  = 1 << 10
+	busyBuffer = 32 << 10
+	keptBuffer = 256 << 10 // a larger one is released when it is empty
+)
 
 // Space returns free room for the next read, never empty. It invalidates all frames
 // returned earlier.
 func (f *Framer) Space() []byte {
-	if f.head == f.tail {
-		f.head, f.tail = 0, 0
-		if len(f.buf) > 16*framerSpace {
-			f.buf = nil
-		}
+	size, unread := len(f.buf), f.tail-f.head
+	switch {
+	case size == 0:
+		size = minBuffer
+	case unread == 0 && size > keptBuffer:
+		size = busyBuffer
+	case f.tail == size && (size < busyBuffer || unread > size/2):
+		size *= 2
+	case f.tail < size && unread > 0:
+		return f.buf[f.tail:]
 	}
-	if len(f.buf)-f.tail < framerSpace {
-		unread := f.tail - f.head
-		to := f.buf
-		if len(f.buf)-unread < framerSpace {
-			to = make([]byte, max(2*len(f.buf), 2*framerSpace))
-		}
-		copy(to, f.buf[f.head:f.tail])
-		f.buf, f.head, f.tail = to, 0, unread
+	to := f.buf
+	if size != len(to) {
+		to = make([]byte, size)
 	}
+	f.buf, f.head, f.tail = to, 0, copy(to, f.buf[f.head:f.tail])
 	return f.buf[f.tail:]
 }
 

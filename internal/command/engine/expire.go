@@ -52,8 +52,7 @@ func (e *Engine) ExpireCycle(stop func() bool) {
 
 // expireAll makes one round through all databases from where the last one stopped.
 func (e *Engine) expireAll(stop func() bool) (through bool) {
-	var c command.Ctx
-	c.Env = e.Env
+	var c *command.Ctx // made when a slot is due
 	now := e.Now()
 	at := &e.expireAt
 	n := e.Store.DBs()
@@ -75,7 +74,10 @@ func (e *Engine) expireAll(stop func() bool) (through bool) {
 				if at.slot != int(d.slot) {
 					at.slot, at.within = int(d.slot), store.ExpireCursor{}
 				}
-				if !e.expireSlot(&c, db, d.slot, now, stop) {
+				if c == nil {
+					c = &command.Ctx{Env: e.Env}
+				}
+				if !e.expireSlot(c, db, d.slot, now, stop) {
 					return false
 				}
 			}

@@ -43,7 +43,6 @@ type sampler struct {
 	commands, netIn, netOut, replIn, replOut series
 	cycles, cycleNanos                       series
 	ticks                                    atomic.Int64
-	rss                                      int64
 }
 
 // Tick takes a sample; the server's cron calls it ten times a second.
@@ -53,16 +52,11 @@ func (ob *Observer) Tick() {
 	ob.notePeak(ob.used(ob.buffers()))
 	t := ob.traffic()
 	commands := ob.o.Engine.Stats.Commands()
-	var rss int64
-	if !ob.o.Simulated {
-		rss = residentBytes()
-	}
 	s := &ob.sample
 	s.ticks.Add(1)
 	cycles, nanos, _ := ob.cycles(t.Reads)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rss = rss
 	since := now.Sub(s.at)
 	first := s.at.IsZero()
 	s.at = now

@@ -188,13 +188,26 @@ func (p *pageHeap) unsettled(found []uint32, next int) (n, end int) {
 	return n, next
 }
 
+// anyUnsettled reports whether unsettled may find a block.
+func (p *pageHeap) anyUnsettled() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, used := p.blocksOf(run{firstPage, p.top - firstPage})
+	for i := range min(int(used), len(p.blocks)) {
+		if b := &p.blocks[i]; b.held >= mostPages && !b.settled {
+			return true
+		}
+	}
+	return false
+}
+
 // Collapse makes huge pages of blocks in small pages, until none is left or enough
 // returns true. It asks enough about every 2 ms: copying a block takes 0.2 to 0.5 ms,
 // seeing that one is huge already a microsecond. One goroutine calls it, about once a
 // second. between is called after each block, to let others run.
 func (h *Heap) Collapse(enough func() bool, between func()) {
 	c := &h.huge
-	if c.do == nil || !hugeAllowed() {
+	if c.do == nil || !h.pages.anyUnsettled() || !hugeAllowed() { // which reads a file
 		return
 	}
 	if c.pass > 0 {

@@ -56,6 +56,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/persist"
@@ -93,7 +94,8 @@ type Settings struct {
 
 // Options are what New needs. All must be set except where it says otherwise.
 type Options struct {
-	Data *snapshot.Dataset
+	Clock *moment.Clock // times the periodic checks; nil: the system's
+	Data  *snapshot.Dataset
 	// Saver writes the RDB file. Saves and rewrites take turns, and a first log begins with
 	// that file.
 	Saver *persist.Saver
@@ -196,6 +198,9 @@ type sizes struct {
 
 // New returns a log that is switched off. Start starts its goroutines.
 func New(o Options) *AOF {
+	if o.Clock == nil {
+		o.Clock = new(moment.Clock)
+	}
 	a := &AOF{o: o, e: o.Data.Engine, db: -1, age: age{dump: 1, now: 1}, manifest: &Manifest{}, kickFlush: make(chan struct{}, 1), kickCtl: make(chan struct{}, 1)}
 	a.free.L = &a.mu
 	if a.o.Pending == 0 {

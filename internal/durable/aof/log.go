@@ -444,7 +444,7 @@ const (
 // every calls do at each tick and each kick until Close.
 func (a *AOF) every(kick chan struct{}, do func()) {
 	defer a.wg.Done()
-	t := time.NewTicker(tickEvery)
+	t := a.o.Clock.NewAlignedTicker(tickEvery)
 	defer t.Stop()
 	for {
 		select {

@@ -229,7 +229,7 @@ func New(o Options) *Repl {
 // Start runs the periodic work until Close.
 func (r *Repl) Start() {
 	r.wg.Go(func() {
-		t := r.clock.NewTicker(tickEvery)
+		t := r.clock.NewAlignedTicker(tickEvery)
 		defer t.Stop()
 		fast := r.clock.NewTicker(paceEvery)
 		defer fast.Stop()

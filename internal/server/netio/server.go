@@ -422,7 +422,7 @@ func (c *Conn) tell(what string) {
 // sweepLoop checks every connection once a second for things that cause no event: soft
 // limits, idleness, and buffers too big for an idle connection.
 func (s *Server) sweepLoop() {
-	tick := s.opt.Clock.NewTicker(sweepEvery)
+	tick := s.opt.Clock.NewAlignedTicker(sweepEvery)
 	defer tick.Stop()
 	for {
 		select {
