@@ -150,7 +150,7 @@ func (c *checker) file(path, name string, last, asRDB bool) error {
 	s := &walk{src: src, off: from, valid: from, until: c.until}
 	fault := s.run()
 	if s.stamped {
-		return c.truncateTo(f, name, size, s.valid, last)
+		return c.truncateTo(f, path, name, size, s.valid, last)
 	}
 	if c.until != 0 && fault == nil {
 		c.say("Truncate nothing in AOF %s to timestamp %d", name, c.until)
@@ -174,18 +174,46 @@ func (c *checker) file(path, name string, last, asRDB bool) error {
 	if answer, _ := c.in.ReadString('\n'); !strings.HasPrefix(strings.ToLower(answer), "y") {
 		return errors.New("Aborting...")
 	}
-	if err := truncate(f, s.valid); err != nil {
+	kept, err := c.truncate(f, path, s.valid, size)
+	if err != nil {
 		return fmt.Errorf("Failed to truncate AOF %s: %w", name, err)
 	}
 	c.say("Successfully truncated AOF %s", name)
+	c.say(keptText, size-s.valid, kept)
 	return nil
 }
 
-func truncate(f disk.File, size int64) error {
-	if err := f.Truncate(size); err != nil {
-		return err
+const keptText = "The %d bytes that were cut off are in %s"
+
+// truncate cuts a file at an offset, once the rest is safe in a new file, whose path it returns.
+func (c *checker) truncate(f disk.File, path string, at, size int64) (kept string, err error) {
+	if kept, err = c.keep(io.NewSectionReader(f, at, size-at), fmt.Sprintf("%s.cut-%d", path, at)); err != nil {
+		return "", fmt.Errorf("cannot keep a copy of its end: %w. To cut it without a copy, run: truncate -s %d %s", err, at, path)
 	}
-	return f.Sync()
+	if err := f.Truncate(at); err != nil {
+		return "", err
+	}
+	return kept, f.Sync()
+}
+
+// keep writes a durable file. If the name is taken, it adds a number.
+func (c *checker) keep(content io.Reader, name string) (path string, err error) {
+	var f disk.File
+	for n := 1; ; n++ {
+		if path = name; n > 1 {
+			path += "." + strconv.Itoa(n)
+		}
+		if f, err = c.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
+			break
+		} else if !errors.Is(err, os.ErrExist) {
+			return "", err
+		}
+	}
+	_, err = io.Copy(f, content)
+	if err = errors.Join(err, f.Sync(), f.Close(), c.fs.SyncDir(filepath.Dir(path))); err != nil {
+		c.fs.Remove(path)
+	}
+	return path, err
 }
 
 // preamble checks the whole of an RDB.
@@ -198,14 +226,16 @@ func (c *checker) preamble(r *rdb.Reader, name string) error {
 }
 
 // truncateTo cuts a file before the first record that is later than the time asked for.
-func (c *checker) truncateTo(f disk.File, name string, size, to int64, last bool) error {
+func (c *checker) truncateTo(f disk.File, path, name string, size, to int64, last bool) error {
 	if !last {
 		return fmt.Errorf("AOF %s is not the last file and has records newer than %d: remove the later files first", name, c.until)
 	}
-	if err := truncate(f, to); err != nil {
+	kept, err := c.truncate(f, path, to, size)
+	if err != nil {
 		return fmt.Errorf("Failed to truncate AOF %s: %w", name, err)
 	}
 	c.say("Successfully truncated AOF %s to timestamp %d", name, c.until)
+	c.say(keptText, size-to, kept)
 	return nil
 }
 

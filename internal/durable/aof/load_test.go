@@ -554,3 +554,24 @@ func TestDamageComesWithAdvice(t *testing.T) {
 		}
 	}
 }
+
+// Each repair keeps what it cuts off in a file of its own.
+func TestCheckKeepsWhatItCutsOff(t *testing.T) {
+	path, good := filepath.Join(t.TempDir(), "log.aof"), cmds("SET a 1")
+	for i, tt := range []struct{ tail, suffix, flags string }{
+		{"garbage" + string(good), "", "--fix"},
+		{"*1\r\n", ".2", "--fix"},
+		{"#TS:9\r\n" + string(good), ".3", "--truncate-to-timestamp 8"},
+	} {
+		if err := os.WriteFile(path, slices.Concat(good, []byte(tt.tail)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var out bytes.Buffer
+		code := aof.CheckMain(append(strings.Fields(tt.flags), path), types.Table(), strings.NewReader("y\n"), &out, disk.OS{})
+		name := fmt.Sprintf("%s.cut-%d%s", path, len(good), tt.suffix)
+		left, _ := os.ReadFile(path)
+		if kept, err := os.ReadFile(name); code != 0 || !bytes.Equal(left, good) || string(kept) != tt.tail || !strings.Contains(out.String(), name) {
+			t.Errorf("repair %d: exit code %d, left %q, kept %q, %v\n%s", i, code, left, kept, err, &out)
+		}
+	}
+}
