@@ -251,6 +251,11 @@ func (r *Repl) replconf(c *command.Ctx) {
 				return
 			}
 		case "rdb-no-compress", "rdb-no-checksum": // only hints: the replica reads any snapshot, and several replicas may share one
+			if command.Word(c.Argv[i], "rdb-no-compress") {
+				r.mu.Lock()
+				p.noCompress = string(value) == "1"
+				r.mu.Unlock()
+			}
 			if n, ok := command.ParseInt(value); !ok {
 				c.Error(command.ErrNotInteger)
 				return

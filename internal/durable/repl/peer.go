@@ -50,6 +50,7 @@ type peer struct {
 	eof           bool   // accepts a snapshot of unknown length
 	psync2        bool
 	rdbOnly       bool
+	noCompress    bool // it prefers a snapshot without LZF
 	observer      bool // a tool that reads the data and can never serve it, such as skein backup
 	filter        bool // wants only parts of the data set
 	wantFunctions bool // ... the function libraries

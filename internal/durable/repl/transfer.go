@@ -185,6 +185,13 @@ func (r *Repl) dialect(imports []rdb.SlotImport) (valkey, all bool) {
 	return first != nil && first.version >= readsValkey9, all
 }
 
+// compressionWanted reports whether a replica waits that has not sent REPLCONF rdb-no-compress.
+func (r *Repl) compressionWanted() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(r.peers, func(p *peer) bool { return p.state == peerWaitStart && !p.noCompress })
+}
+
 // makeSnapshot makes a snapshot and sends it. It returns ErrSnapshotRunning if that is
 // not possible now.
 func (r *Repl) makeSnapshot(s *Settings) error {
@@ -210,6 +217,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 		}
 		imports := r.data.SlotImports.Save()
 		valkey, all := r.dialect(imports)
+		s.Compress = s.Compress && r.compressionWanted()
 		if snap, c, err = r.data.Begin(s.Compress, valkey, func() bool { return r.ctx.Err() != nil || t.abandoned() }); err != nil {
 			return
 		}
