@@ -21,7 +21,7 @@ const layerFolders = `
 	types: types/*
 	durable: insync changelog snapshot persist aof repl ack
 	cluster: wire nodesconf sim bus slotmove migrate shared configsync durability linkauth sentinel fanout
-	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster archive backup dataset restorer
+	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster archive backup dataset restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck restore shutdown guest
 `
 
@@ -132,6 +132,7 @@ const layers = `
 	backup: hashslot resp rdb types archive client cmdline terminal
 	dataset: glob hashslot resp mem store rdb command engine clientcmd types aof archive
 	restorer: hashslot resp rdb types archive dataset client cmdline terminal
+	inspect: hashslot resp mem store rdb types archive dataset client cmdline terminal
 	cli: config hashslot resp client clusteradmin cmdline terminal
 
 	# the parts of a server process
@@ -161,7 +162,7 @@ const layers = `
 	..: guest
 	../skeintest: bus cluster disk guest hashslot journal moment nodesconf resp server client
 
-	../cmd/skein: backup restorer types aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
+	../cmd/skein: backup restorer inspect types aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
 `
 
 // outside says what else packages may not have of the standard library. A name
@@ -213,7 +214,9 @@ const modules = `
 	importer: github.com/spf13/cobra
 	archive: filippo.io/age github.com/klauspost/compress/zstd github.com/rhnvrm/simples3 github.com/spf13/pflag
 	backup: github.com/spf13/cobra
+	dataset: golang.org/x/sys/unix
 	restorer: github.com/spf13/cobra
+	inspect: github.com/spf13/cobra
 	devcluster: github.com/spf13/cobra
 	cli: github.com/spf13/cobra github.com/spf13/pflag github.com/reeflective/readline golang.org/x/term
 	../cmd/skein: github.com/spf13/cobra

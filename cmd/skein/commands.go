@@ -15,6 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/devcluster"
 	"github.com/skeindb/skein/internal/tools/importer"
+	"github.com/skeindb/skein/internal/tools/inspect"
 	"github.com/skeindb/skein/internal/tools/restorer"
 	"github.com/skeindb/skein/internal/tools/status"
 )
@@ -45,7 +46,8 @@ it acts as that program. The prefixes valkey- and skein- work too.`,
 		return noCommand(cmd, args)
 	}
 	root.AddCommand(serverCommand(), devcluster.Command(), cli.Command(), status.Command(), status.PingCommand(),
-		clusteradmin.Command(), importer.Command(), backup.Command(), restorer.Command(), checkRDBCommand(), checkAOFCommand(), simCommand(), version, manCommand())
+		clusteradmin.Command(), importer.Command(), backup.Command(), restorer.Command(), inspect.Command(),
+		checkRDBCommand(), checkAOFCommand(), simCommand(), version, manCommand())
 	completeNoFiles(root)
 	return root
 }
@@ -122,16 +124,26 @@ standard input. --check-system looks for harmful settings of the operating syste
 }
 
 func checkRDBCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     "check-rdb FILE",
-		Short:   "Check an RDB file",
-		Long:    `Read an RDB file and report whether it is valid. The exit code is 1 if it is not.`,
-		Example: `  skein check-rdb /var/lib/skein/dump.rdb`,
-		Args:    cmdline.Args(1, 1),
-		RunE:    func(_ *cobra.Command, args []string) error { return cmdline.Exit(checkRDB(args)) },
+	cmd := &cobra.Command{
+		Use:   "check-rdb [flags] FILE",
+		Short: "Check an RDB file, or salvage its keys",
+		Long: `Read an RDB file and report whether it is valid. The exit code is 1 if it is not.
 
+--salvage writes the keys that can still be read into a new RDB file, and leaves FILE as
+it is. The exit code is then 0 if there were any.`,
+		Example: `  skein check-rdb /var/lib/skein/dump.rdb
+  skein check-rdb --salvage salvaged.rdb /var/lib/skein/dump.rdb`,
+		Args:              cmdline.Args(1, 1),
 		ValidArgsFunction: completeFiles,
 	}
+	target := cmd.Flags().String("salvage", "", "write the readable keys into this new `file`")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("salvage") {
+			return salvageRDB(args[0], *target)
+		}
+		return cmdline.Exit(checkRDB(args))
+	}
+	return cmd
 }
 
 func checkAOFCommand() *cobra.Command {
@@ -141,7 +153,8 @@ func checkAOFCommand() *cobra.Command {
 		Long: `Read an append-only file and report whether it is valid. FILE is a manifest or a
 single file. The exit code is 1 if it is not valid.
 
---fix and --truncate-to-timestamp discard data. Stop the server and copy the files first.`,
+--fix and --truncate-to-timestamp cut off the end of the file, and keep a copy of that
+part beside it. Stop the server first.`,
 		Example: `  skein check-aof appendonlydir/appendonly.aof.manifest
   skein check-aof --fix appendonlydir/appendonly.aof.manifest`,
 		Args:              cmdline.Args(1, 1),

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/disk"
@@ -30,6 +31,8 @@ func run(args []string) int {
 	switch {
 	case strings.Contains(name, "-sentinel"):
 		return server.Main([]string{"--sentinel"}, os.Stdin, os.Stdout, os.Stderr) // says that there is none
+	case strings.Contains(name, "-check-rdb") && slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--salvage") }):
+		return cmdline.Run(rootCommand(), append([]string{"check-rdb"}, args[1:]...))
 	case strings.Contains(name, "-check-rdb"):
 		return checkRDB(args[1:])
 	case strings.Contains(name, "-check-aof"):

@@ -81,6 +81,9 @@ type Options struct {
 	Unwatched bool
 	// SmallPages forbids huge pages, even where the system makes them unasked.
 	SmallPages bool
+	// Remap is called with the new region, and may map a file over parts of it. It needs Unwatched.
+	// Free pages are then cleared instead of given back.
+	Remap func(region []byte)
 
 	sys *system // nil: the host's
 }
@@ -153,6 +156,10 @@ func New(o Options) (*Heap, error) {
 		}
 		err := h.reserve(size)
 		if err == nil {
+			if o.Remap != nil {
+				h.sys.discard = func(b []byte) { clear(b) }
+				o.Remap(h.region)
+			}
 			h.limit = limitOf(size, o.Reserve)
 			h.pages.publishRoom()
 			h.booked.chunk.Store(maxChunk)

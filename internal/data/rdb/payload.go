@@ -63,3 +63,13 @@ func Rewrite(out io.Writer, types *store.Types, key []byte, t Type, body []byte)
 func (t Type) HasFieldTTLs() bool {
 	return t == TypeHashValkey || t >= TypeHashTTLAbs && t <= TypeHashListpackEx
 }
+
+// PlainString returns the value of a string's body, unless it is compressed or stored as an integer.
+func PlainString(body []byte) (value []byte, ok bool) {
+	if len(body) == 0 || body[0]&special == special {
+		return nil, false
+	}
+	s := source{buf: body, w: len(body), held: -1}
+	value = s.str()
+	return value, s.err == nil
+}

@@ -161,36 +161,12 @@ func (a *Archive) Check(ctx context.Context, id string, f File) error {
 	return a.readStored(ctx, id, f, func(io.Reader) error { return nil })
 }
 
-// Exists returns an error unless a file can be opened.
-func (a *Archive) Exists(ctx context.Context, id string, f File) error {
-	body, err := a.open(ctx, id, f)
-	if err == nil {
-		body.Close()
-	}
-	return err
-}
-
 func (a *Archive) open(ctx context.Context, id string, f File) (io.ReadCloser, error) {
 	body, err := a.storage.open(ctx, id+"/"+f.Name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s is missing: %w", a.Path(id, f.Name), fs.ErrNotExist)
 	}
 	return body, err
-}
-
-// Hold returns the archive with one file kept open until release is called, so that the file can be
-// read even after it has been pruned. A bucket cannot do that, and is returned as it is.
-func (a *Archive) Hold(ctx context.Context, id string, f File) (held *Archive, release func(), err error) {
-	if _, isFolder := a.storage.(folder); !isFolder {
-		return a, func() {}, nil
-	}
-	body, err := a.open(ctx, id, f)
-	if err != nil {
-		return nil, nil, err
-	}
-	clone := *a
-	clone.storage = heldFile{a.storage, id + "/" + f.Name, body.(io.ReaderAt)}
-	return &clone, func() { body.Close() }, nil
 }
 
 func (a *Archive) decrypt(f File, src io.Reader) (io.Reader, error) {
@@ -210,6 +186,8 @@ type Abort struct{ Err error }
 func (e Abort) Error() string { return e.Err.Error() }
 func (e Abort) Unwrap() error { return e.Err }
 
+const bufferBytes = 32 << 10 // less than a block of zstd, which is then read without a copy
+
 func (a *Archive) readStored(ctx context.Context, id string, f File, use func(io.Reader) error) error {
 	path := a.Path(id, f.Name)
 	body, err := a.open(ctx, id, f)
@@ -217,9 +195,16 @@ func (a *Archive) readStored(ctx context.Context, id string, f File, use func(io
 		return err
 	}
 	defer body.Close()
+	held, _ := a.storage.(*heldFile)
+	if held != nil && held.name != id+"/"+f.Name {
+		held = nil
+	}
+	if held != nil && held.verified { // the checksums of zstd and of the RDB still guard a second reading
+		return use(bufio.NewReaderSize(Cancelable(ctx, body), bufferBytes))
+	}
 	stored := &digest{Hash: sha256.New()}
 	src := io.TeeReader(Cancelable(ctx, body), stored)
-	useErr := use(bufio.NewReaderSize(src, int(min(f.Size, 128<<10))))
+	useErr := use(bufio.NewReaderSize(src, int(min(f.Size, bufferBytes))))
 	if errors.As(useErr, new(Abort)) {
 		return useErr
 	}
@@ -231,6 +216,9 @@ func (a *Archive) readStored(ctx context.Context, id string, f File, use func(io
 	}
 	if stored.hex() != f.SHA256 {
 		return fmt.Errorf("%s is %w: its checksum is wrong", path, ErrDamaged)
+	}
+	if held != nil {
+		held.verified = true
 	}
 	return useErr
 }

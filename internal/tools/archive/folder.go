@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -78,20 +77,6 @@ func (f *tempFile) Abort() {
 
 func (d folder) open(_ context.Context, name string) (io.ReadCloser, error) {
 	return os.Open(d.path(name))
-}
-
-// heldFile is storage in which one file is already open.
-type heldFile struct {
-	storage
-	name string
-	file io.ReaderAt
-}
-
-func (h heldFile) open(ctx context.Context, name string) (io.ReadCloser, error) {
-	if name != h.name {
-		return h.storage.open(ctx, name)
-	}
-	return io.NopCloser(io.NewSectionReader(h.file, 0, math.MaxInt64)), nil
 }
 
 func (d folder) list(_ context.Context, dir string) (names []string, err error) {

@@ -20,7 +20,7 @@ import (
 
 // Command returns "skein backup".
 func Command() *cobra.Command {
-	r := &recorder{}
+	r := &Options{}
 	var o archive.Options
 	cmd := &cobra.Command{
 		Use:   "backup [flags] NODE DEST",
@@ -38,35 +38,27 @@ With --follow the command keeps running and archives every change, so that
 	fs := cmd.Flags()
 	login := cmdline.LoginFlags(fs)
 	o.EndpointFlag(fs)
-	fs.BoolVar(&r.follow, "follow", false, "keep running and archive all changes")
-	fs.BoolVar(&r.users, "users", false, "also save the ACL users, with their password hashes")
+	fs.BoolVar(&r.Follow, "follow", false, "keep running and archive all changes")
+	fs.BoolVar(&r.Users, "users", false, "also save the ACL users, with their password hashes")
 	fs.StringArrayVar(&o.Recipients, "encrypt-to", nil, "encrypt for this age public `key`, or the keys in this file; may be repeated")
 	every := fs.String("snapshot-every", "6h", "with --follow, the `period` between two snapshots")
 	retain := fs.String("retain", "0", "delete what is not needed to restore this last `period`, such as 7d; 0 keeps everything")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var errs [4]error
-		r.every, errs[0] = archive.ParsePeriod(*every)
-		r.retention, errs[1] = archive.ParsePeriod(*retain)
-		r.login, errs[2] = login(args[0])
-		r.archive, errs[3] = archive.Open(args[1], o)
-		if err := cmp.Or(errs[:]...); err != nil {
+		var errs [2]error
+		r.SnapshotEvery, errs[0] = archive.ParsePeriod(*every)
+		r.Retain, errs[1] = archive.ParsePeriod(*retain)
+		l, loginErr := login(args[0])
+		a, openErr := archive.Open(args[1], o)
+		if err := cmp.Or(errs[0], errs[1], loginErr, openErr); err != nil {
 			return err
-		} else if r.every < time.Second {
+		} else if r.SnapshotEvery < time.Second {
 			return errors.New("--snapshot-every must be at least 1s")
 		}
 		ctx, stop := cmdline.Interruptible(cmd.Context())
 		defer stop()
-		r.seed, r.out = client.Addr(args[0]), terminal.NewProgress(cmd.OutOrStdout())
-		if r.follow && !r.out.Live() {
-			r.out.Interval = 10 * time.Minute
-		}
-		b, err := r.run(ctx)
-		if r.out.Done(); err == nil {
-			r.out.Linef("Saved backup %s in %s: %s, %s. Its last restorable time is %s.", b.ID, r.archive, terminal.Plural(len(b.Streams), "shard"), terminal.Size(size(b)), b.To)
-		}
-		return err
+		return Run(ctx, *r, l, client.Addr(args[0]), a, cmd.OutOrStdout())
 	}
-	cmd.AddCommand(listCommand(), verifyCommand(), logCommand())
+	cmd.AddCommand(listCommand(), verifyCommand(), logCommand(), metricsCommand())
 	return cmd
 }
 

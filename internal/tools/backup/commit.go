@@ -66,12 +66,12 @@ func (c *committer) run(stop, ctx context.Context) error {
 		err := c.commit(ctx)
 		switch late := stopAt != 0 && archive.TimeOf(time.Now()).Sub(stopAt) > farewell; {
 		case ctx.Err() != nil:
-		case errors.Is(err, errOtherWriter), err != nil && (!c.visible || !r.follow || late):
+		case errors.Is(err, errOtherWriter), err != nil && (!c.visible || !r.Follow || late):
 			return err
 		case err != nil:
 			failures++
 			r.retry(ctx, fmt.Errorf("write to %s: %w", r.archive, err), failures+1)
-		case c.visible && !r.follow, late, stopAt != 0 && c.b.To >= stopAt:
+		case c.visible && !r.Follow, late, stopAt != 0 && c.b.To >= stopAt:
 			return nil
 		default:
 			failures = 0
@@ -103,15 +103,15 @@ func (c *committer) commit(ctx context.Context) error {
 	for _, f := range b.Files() {
 		c.stored[f.Name] = true
 	}
-	cutoff := archive.TimeOf(time.Now().Add(-r.retention))
-	if r.retention > 0 && r.follow {
+	cutoff := archive.TimeOf(time.Now().Add(-r.Retain))
+	if r.Retain > 0 && r.Follow {
 		b.Trim(cutoff, c.neededLog())
 	}
 	b.Writer, b.Saved = c.writer, max(archive.TimeOf(time.Now()), b.Saved+1)
 	if err := r.archive.Save(ctx, b, c.nSmall); err != nil {
 		return err
 	}
-	if !c.visible && r.follow {
+	if !c.visible && r.Follow {
 		r.out.Linef("Backup %s can be restored from %s on. Archiving changes.", b.ID, b.From)
 	}
 	c.visible = true
@@ -273,7 +273,7 @@ func (c *committer) writeNotes(ctx context.Context) error {
 	if err == nil && r.cluster {
 		err = note(&b.Topology, "nodes", "CLUSTER", "NODES")
 	}
-	if err == nil && r.users {
+	if err == nil && r.Users {
 		err = note(&b.Users, "users", "ACL", "LIST")
 	}
 	return err
@@ -294,7 +294,7 @@ func (c *committer) clean(ctx context.Context, cutoff archive.Time) error {
 			}
 		}
 	})
-	if r.retention == 0 || time.Since(c.pruned) < pruneEvery {
+	if r.Retain == 0 || time.Since(c.pruned) < pruneEvery {
 		return nil
 	}
 	c.pruned = time.Now()

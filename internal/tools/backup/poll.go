@@ -74,7 +74,7 @@ func (p *poller) run(ctx context.Context) {
 		switch {
 		case err == nil:
 			good = time.Now()
-		case !r.follow && time.Since(good) > patience:
+		case !r.Follow && time.Since(good) > patience:
 			r.fail(err)
 		case time.Since(good) > 2*pollWait && ctx.Err() == nil:
 			r.warn(err)

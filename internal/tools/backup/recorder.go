@@ -19,6 +19,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"time"
 
@@ -27,15 +28,28 @@ import (
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
-// options are the flags of "skein backup".
-type options struct {
-	follow, users    bool
-	every, retention time.Duration
+// Options are the flags of "skein backup".
+type Options struct {
+	Follow, Users         bool
+	SnapshotEvery, Retain time.Duration
+}
+
+// Run backs up the server or the cluster at addr, until a single backup is complete or ctx ends.
+func Run(ctx context.Context, o Options, login client.Login, addr string, a *archive.Archive, out io.Writer) error {
+	r := &recorder{Options: o, login: login, seed: addr, archive: a, out: terminal.NewProgress(out)}
+	if r.Follow && !r.out.Live() {
+		r.out.Interval = 10 * time.Minute
+	}
+	b, err := r.run(ctx)
+	if r.out.Done(); err == nil {
+		r.out.Linef("Saved backup %s in %s: %s, %s. Its last restorable time is %s.", b.ID, a, terminal.Plural(len(b.Streams), "shard"), terminal.Size(size(b)), b.To)
+	}
+	return err
 }
 
 // recorder is one run of "skein backup".
 type recorder struct {
-	options
+	Options
 	login   client.Login
 	seed    string
 	cluster bool
@@ -112,13 +126,13 @@ func (r *recorder) begin(ctx context.Context) (*archive.Backup, error) {
 	}
 	var old *archive.Backup
 	for _, b := range contents.Backups {
-		if r.follow && b.Continuous && b.Cluster == r.cluster && r.archive.SameRecipients(b) {
+		if r.Follow && b.Continuous && b.Cluster == r.cluster && r.archive.SameRecipients(b) {
 			old = b
 		}
 	}
 	if old == nil {
 		b := r.archive.NewBackup(time.Now())
-		b.Source, b.Cluster, b.Continuous = r.seed, r.cluster, r.follow
+		b.Source, b.Cluster, b.Continuous = r.seed, r.cluster, r.Follow
 		return b, nil
 	}
 	sleep(ctx, min(old.Saved.Add(4*commitEvery).Sub(archive.TimeOf(time.Now())), 4*commitEvery))
@@ -160,7 +174,7 @@ func (r *recorder) retry(ctx context.Context, err error, n int) {
 	if ctx.Err() != nil {
 		return
 	}
-	if reply, ok := errors.AsType[replyError](err); ok && reply.Code() == "NOPERM" || !r.follow && n >= maxFailures {
+	if reply, ok := errors.AsType[replyError](err); ok && reply.Code() == "NOPERM" || !r.Follow && n >= maxFailures {
 		r.fail(err)
 	} else if n > 1 {
 		r.warn(err)

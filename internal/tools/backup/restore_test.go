@@ -117,7 +117,7 @@ func TestSnapshotDeletedDuringThePrompt(t *testing.T) {
 }
 
 func TestCompleteAFailedRestore(t *testing.T) {
-	target, dir := skeintest.Server(t), writeAOF(t, t.TempDir(), oldRDB, "#TS:1700000005;SET b 1")
+	target, dir := skeintest.Server(t), writeAOF(t, t.TempDir(), oldRDB, "#TS:1700000005;SADD b 1")
 	// fail lets a restore fail after its checks, and returns the flags that it advises.
 	fail := func(args ...string) []string {
 		cmd, end := restorer.Command(), func() {}

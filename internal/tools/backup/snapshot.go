@@ -22,7 +22,7 @@ func (r *recorder) keepSnapshots(ctx context.Context, s *stream) {
 	for failures := 0; ctx.Err() == nil; sleep(ctx, pollEvery/4) {
 		r.mu.Lock()
 		n := len(s.snapshots)
-		due := s.id != "" && !s.resumed && (n == 0 || r.follow && r.now().Sub(s.snapshots[n-1].Time) >= r.every)
+		due := s.id != "" && !s.resumed && (n == 0 || r.Follow && r.now().Sub(s.snapshots[n-1].Time) >= r.SnapshotEvery)
 		r.mu.Unlock()
 		if !due {
 			continue
@@ -108,6 +108,7 @@ func (r *recorder) requestSnapshot(ctx context.Context, s *stream, snap *archive
 	}
 	// Older servers refuse these. Valkey needs the version to send hashes with fields that expire.
 	c.Ask(askTime, "REPLCONF", "rdb-only", "1")
+	c.Ask(askTime, "REPLCONF", "rdb-no-compress", "1") // LZF is most of a server's work, and zstd follows anyway
 	info, err := c.Info()
 	if err != nil {
 		return nil, err

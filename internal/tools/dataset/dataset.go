@@ -6,7 +6,7 @@
 // time (replay.go). So a target receives only final values, whatever its shape, and expiry cannot
 // interfere with the replay.
 //
-// Read dataset.go, sources.go, replay.go, spool.go. Different parts may be used by different goroutines.
+// Read dataset.go, sources.go, replay.go, spool.go, overflow.go. Different parts may be used by different goroutines.
 package dataset
 
 import (
@@ -48,8 +48,8 @@ type Part struct {
 	Warnings  []string
 
 	match        []byte
+	plain, once  bool                                                       // the part is not of a backup; Scan reads it
 	snapshot     func(ctx context.Context, use func(io.Reader) error) error // nil: none
-	exists       func(ctx context.Context) error                            // looks for the snapshot of a backup; nil for plain files
 	release      []func()                                                   // close the files
 	changes      func(ctx context.Context, each func(units []byte) error) error
 	db           int // selected at the start of the changes
@@ -59,14 +59,27 @@ type Part struct {
 
 // Prepare reads everything that the part needs, so that damage is found before any key is used.
 // Only keys that match the pattern count, unless it is "". They are shown to inspect.
-func (p *Part) Prepare(ctx context.Context, pattern string, inspect func(*Key)) (err error) {
+func (p *Part) Prepare(ctx context.Context, pattern string, inspect func(*Key)) error {
+	return p.read(ctx, pattern, func(k *Key) error {
+		inspect(k)
+		return nil
+	})
+}
+
+// Scan is Prepare for a caller that does not need Each. It keeps no copies for a second reading.
+func (p *Part) Scan(ctx context.Context, pattern string, use func(*Key) error) error {
+	p.once = true
+	return p.read(ctx, pattern, use)
+}
+
+func (p *Part) read(ctx context.Context, pattern string, use func(*Key) error) (err error) {
 	p.match, p.Functions = []byte(pattern), map[string][]byte{}
 	if p.replay, err = newReplay(ctx, p); err != nil {
 		return fmt.Errorf("%s: %w", p.Name, err)
 	}
 	count := func(k *Key) error {
 		if p.wants(k) {
-			inspect(k)
+			return use(k)
 		}
 		return nil
 	}
@@ -79,14 +92,6 @@ func (p *Part) Prepare(ctx context.Context, pattern string, inspect func(*Key)) 
 		return fmt.Errorf("%s: %w", p.Name, err)
 	}
 	return nil
-}
-
-// Available returns an error if the snapshot has been deleted, and Each would fail for that reason.
-func (p *Part) Available(ctx context.Context) error {
-	if p.exists == nil {
-		return nil
-	}
-	return p.exists(ctx)
 }
 
 // Each calls use for every key of a prepared part.
@@ -136,7 +141,7 @@ func (p *Part) readSnapshot(ctx context.Context, functions bool, use func(*Key) 
 				p.addFunction(r.Function())
 			case event == rdb.EventModuleAux:
 				p.warn("data of the module " + r.Module() + " outside of keys is not restored")
-			case event == rdb.EventImport && p.exists == nil: // a backup knows who owned the slots
+			case event == rdb.EventImport && p.plain: // a backup knows who owned the slots
 				for _, span := range r.Import().Slots {
 					p.Slots.Remove(int(span[0]), int(span[1]))
 				}

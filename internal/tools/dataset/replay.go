@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +17,6 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/tools/archive"
@@ -25,7 +25,8 @@ import (
 
 // replay applies a part's changes. Key names are hashed into buckets. Buckets whose keys meet in a
 // command are joined, and each set of joined buckets belongs to one group. A group's keys and
-// commands are replayed together, so memory is that of the largest group.
+// commands are replayed together, so memory is that of the largest group. A group that is still
+// large overflows into a file.
 type replay struct {
 	p        *Part
 	table    *command.Table
@@ -34,6 +35,11 @@ type replay struct {
 	parents  []uint32 // a union-find forest; 0: no command names a key of the bucket
 	single   bool     // a command depends on keys that it does not name, so there is only one group
 	maxDB    int
+
+	// The buckets that are not 0 in parents, which is dropped after run. coarse has them folded into
+	// fewer bits, which stay in the processor's cache.
+	nTouched        int
+	touched, coarse bitset
 
 	// What commands on whole databases have done to the other keys.
 	flushed bool
@@ -81,8 +87,21 @@ func newReplay(ctx context.Context, p *Part) (*replay, error) {
 		r.spool.close()
 		return nil, err
 	}
+	r.touched, r.coarse = make(bitset, buckets/64), make(bitset, min(1<<bits.Len(uint(r.nTouched/4)), buckets/64))
+	for b, parent := range r.parents {
+		if parent != 0 {
+			r.touched.add(uint32(b))
+			r.coarse.add(uint32(b))
+		}
+	}
 	return r, nil
 }
+
+// bitset is a set of numbers modulo its size, which is a power of two.
+type bitset []uint64
+
+func (s bitset) add(n uint32)      { s[int(n/64)&(len(s)-1)] |= 1 << (n % 64) }
+func (s bitset) has(n uint32) bool { return s[int(n/64)&(len(s)-1)]&(1<<(n%64)) != 0 }
 
 func number(word []byte) int {
 	n, _ := strconv.Atoi(string(word))
@@ -105,6 +124,7 @@ func (r *replay) bucket(name []byte) uint32 {
 func (r *replay) root(b uint32) uint32 {
 	if r.parents[b] == 0 {
 		r.parents[b] = b
+		r.nTouched++
 	}
 	for r.parents[b] != b {
 		r.parents[b] = r.parents[r.parents[b]]
@@ -190,7 +210,10 @@ func (r *replay) unchanged(k *Key, use func(*Key) error) error {
 	return nil
 }
 
-func (r *replay) named(name []byte) bool { return r.single || r.parents[r.bucket(name)] != 0 }
+func (r *replay) named(name []byte) bool {
+	b := r.bucket(name)
+	return r.single || r.coarse.has(b) && r.touched.has(b)
+}
 
 // run replays the changes and keeps the results. It passes every resulting key to count.
 func (r *replay) run(ctx context.Context, count func(*Key) error) error {
@@ -240,17 +263,18 @@ func (r *replay) run(ctx context.Context, count func(*Key) error) error {
 	for i := 0; i < len(groups) && err == nil; i++ {
 		err = r.runGroup(ctx, &groups[i], count)
 	}
+	r.parents, r.changes, r.spool.buf = nil, list{}, nil
 	return err
 }
 
 // runGroup runs commands as a replica does, so that nothing expires.
 func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) error) (err error) {
-	heap, err := mem.New(mem.Options{Shards: 1, SmallPages: true, Unwatched: true})
+	heap, err := newOverflowHeap()
 	if err != nil {
 		return err
 	}
-	defer heap.Close()
-	st := store.New(heap, types.Table(), r.maxDB+1)
+	defer heap.close()
+	st := store.New(heap.Heap, types.Table(), r.maxDB+1)
 	defer st.Close()
 	st.Reserve(r.maxDB + 1)
 	env, limits := &command.Env{Valkey: r.p.Dialect == archive.Valkey}, command.DefaultLimits()
@@ -269,8 +293,13 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 		return failure == nil
 	}
 	err = r.spool.read(group, func(p []byte) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		return r.splitter.Commands(p, func(argv [][]byte, raw []byte) error {
-			if archive.Is(argv[0], "trimslots") {
+			if heap.diskFull.Load() {
+				return errDiskFull
+			} else if archive.Is(argv[0], "trimslots") {
 				for i := 3; i+1 < len(argv); i += 2 {
 					for slot := number(argv[i]); slot <= min(number(argv[i+1]), hashslot.Count-1); slot++ {
 						e.DropShown(uint16(slot))
@@ -285,6 +314,9 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 	if err != nil {
 		return err
 	}
+	if heap.unbounded != nil && heap.Taken() > residentBytes {
+		r.p.warn("the changes were replayed in memory: " + heap.unbounded.Error())
+	}
 	st.LockGlobal()
 	defer st.UnlockGlobal()
 	var k Key
@@ -292,7 +324,7 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 		st.DB(db).EachKey(func(o *store.Obj) bool {
 			k = Key{Name: o.Key(), Slot: o.Slot(), DB: db, ExpireAtMs: o.ExpireAt(), Type: rdb.TypeOf(o, store.EncodeOptions{}),
 				Body: rdb.AppendBody(k.Body[:0], o, store.EncodeOptions{})}
-			if err = count(&k); err == nil && r.p.wants(&k) {
+			if err = count(&k); err == nil && !r.p.once && r.p.wants(&k) {
 				r.results.tail = appendKey(r.results.tail, &k)
 				err = r.spool.spill(&r.results, chunk)
 			}

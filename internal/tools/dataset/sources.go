@@ -32,8 +32,8 @@ type Source struct {
 }
 
 // Open finds the data at the time to, or the latest if to is zero. The paths name one archive, or
-// any number of RDB files, append-only files, and folders with such files. Local snapshots stay
-// open until Close, because a running backup or server may delete or replace them.
+// any number of RDB files, append-only files, and folders with such files. Snapshots are
+// held until Close, because a running backup or server may delete or replace them.
 func Open(ctx context.Context, paths []string, to archive.Time, o archive.Options) (*Source, error) {
 	s := &Source{Name: strings.Join(paths, ", ")}
 	if err := s.open(ctx, paths, to, o); err != nil {
@@ -63,7 +63,7 @@ func (s *Source) open(ctx context.Context, paths []string, to archive.Time, o ar
 			return fmt.Errorf("%s cannot be restored: it is in the future", to)
 		}
 		for _, file := range files {
-			p := &Part{Name: file, Slots: archive.AllSlots()}
+			p := &Part{Name: file, Slots: archive.AllSlots(), plain: true}
 			s.Parts = append(s.Parts, p)
 			if err := openFile(p, to); err != nil {
 				return fmt.Errorf("%s: %w", file, err)
@@ -106,9 +106,11 @@ func (s *Source) openBackup(ctx context.Context, where string, to archive.Time, 
 			p.warn(fmt.Sprintf("slots %s were being moved, and are restored as of %s", &v.Slots, v.Time))
 		}
 		p.snapshot = func(ctx context.Context, use func(io.Reader) error) error {
+			if p.once {
+				return a.Read(ctx, b.ID, v.Snapshot.File, use)
+			}
 			return held.Read(ctx, b.ID, v.Snapshot.File, use)
 		}
-		p.exists = func(ctx context.Context) error { return held.Exists(ctx, b.ID, v.Snapshot.File) }
 		p.changes = func(ctx context.Context, each func([]byte) error) error { return viewChanges(ctx, a, b, v, each) }
 		s.Parts = append(s.Parts, p)
 	}

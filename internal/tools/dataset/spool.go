@@ -19,19 +19,30 @@ type list struct {
 	db     int        // the database that its commands have selected
 }
 
+const tempAdvice = "set TMPDIR to a folder with more room"
+
+// tempFile returns a file that has no name.
+func tempFile() (*os.File, error) {
+	f, err := os.CreateTemp("", "skein-restore-")
+	if err != nil {
+		return nil, fmt.Errorf("%w; set TMPDIR to a folder for temporary files", err)
+	}
+	os.Remove(f.Name())
+	return f, nil
+}
+
 // spill writes a list's tail once it has at least size bytes.
 func (s *spool) spill(l *list, size int) (err error) {
 	if len(l.tail) < size {
 		return nil
 	}
 	if s.file == nil {
-		if s.file, err = os.CreateTemp("", "skein-restore-"); err != nil {
-			return fmt.Errorf("%w; set TMPDIR to a folder with room for the changed keys", err)
+		if s.file, err = tempFile(); err != nil {
+			return err
 		}
-		os.Remove(s.file.Name())
 	}
 	if _, err := s.file.WriteAt(l.tail, s.size); err != nil {
-		return fmt.Errorf("%w; set TMPDIR to a folder with room for the changed keys", err)
+		return fmt.Errorf("%w; %s", err, tempAdvice)
 	}
 	l.chunks = append(l.chunks, [2]int64{s.size, int64(len(l.tail))})
 	s.size += int64(len(l.tail))

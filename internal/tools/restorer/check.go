@@ -47,7 +47,7 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 	n := &r.needs
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.keys++; r.shift {
+	if n.keys++; r.ShiftTTL {
 		now = p.Time
 	}
 	if k.ExpireAtMs != 0 && k.ExpireAtMs <= int64(now)/int64(time.Millisecond) {
@@ -55,7 +55,7 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 	}
 	n.lastDB = max(n.lastDB, k.DB)
 	n.bytes[r.target.owners[k.Slot]] += int64(len(k.Name) + len(k.Body))
-	if needsRebuild(k, r.shift) {
+	if needsRebuild(k, r.ShiftTTL) {
 		return
 	}
 	size, f := len(k.Body)+payloadOverhead, format{Type: k.Type}
@@ -76,9 +76,9 @@ func (r *restore) check(functions bool) error {
 		}
 	}
 	commands := [][]string{{"SET", markerKey, ""}, {"DEL", markerKey}, {"RESTORE", markerKey, "0", ""}}
-	if r.replace && r.match == "" {
+	if r.Replace && r.Match == "" {
 		commands = append(commands, []string{"FLUSHALL"}, []string{"FUNCTION", "FLUSH"})
-	} else if r.replace {
+	} else if r.Replace {
 		commands = append(commands, []string{"SELECT", "0"}, []string{"SCAN", "0"})
 	}
 	if functions {
@@ -95,7 +95,7 @@ func (r *restore) check(functions bool) error {
 			return err
 		}
 	}
-	for i := 0; i < len(t.nodes) && r.users; i++ {
+	for i := 0; i < len(t.nodes) && r.Users; i++ {
 		if err := r.checkCommands(t.nodes[i], []string{"ACL", "SETUSER", "default"}); err != nil {
 			return err
 		}
@@ -136,7 +136,7 @@ func (r *restore) checkCommands(addr string, commands ...[]string) error {
 // passing reports whether an error reply does not mean that the restore will fail.
 func (r *restore) passing(reply string) bool {
 	code, _, _ := strings.Cut(reply, " ")
-	return slices.Contains([]string{"MOVED", "ASK", "TRYAGAIN", "BUSY"}, code) || code == "OOM" && r.replace
+	return slices.Contains([]string{"MOVED", "ASK", "TRYAGAIN", "BUSY"}, code) || code == "OOM" && r.Replace
 }
 
 func (r *restore) checkBulkLimit(addr string) error {

@@ -31,11 +31,16 @@ import (
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
-type restore struct {
-	to, match                         string
-	yes, merge, replace, shift, users bool
-	archive                           archive.Options
+// Options are the flags of "skein restore".
+type Options struct {
+	To, Match                            string
+	Yes, Merge, Replace, ShiftTTL, Users bool
+	Archive                              archive.Options
+}
 
+// restore is one run of "skein restore".
+type restore struct {
+	Options
 	out              *terminal.Progress
 	target           *target
 	needs            needs
@@ -45,7 +50,7 @@ type restore struct {
 
 // Command returns "skein restore".
 func Command() *cobra.Command {
-	r := &restore{}
+	r := &Options{}
 	cmd := &cobra.Command{
 		Use:   "restore [flags] SOURCE... NODE",
 		Short: "Restore a backup into a server or a cluster",
@@ -63,14 +68,14 @@ checked completely before the target is changed. The target must be empty, unles
 	}
 	fs := cmd.Flags()
 	login := cmdline.LoginFlags(fs)
-	r.archive.ReadFlags(fs)
-	fs.StringVar(&r.to, "to", "", "restore the data as it was just before this `time` (default: the last restorable time)")
-	fs.StringVar(&r.match, "match", "", "restore only keys that match this glob `pattern`, and no functions")
-	fs.BoolVar(&r.yes, "yes", false, "do not ask")
-	fs.BoolVar(&r.merge, "merge", false, "overwrite the target's keys and function libraries of the same names, and keep the others")
-	fs.BoolVar(&r.replace, "replace", false, "first delete the target's keys and functions; with --match, only the matching keys")
-	fs.BoolVar(&r.shift, "shift-ttl", false, "give keys the TTL that they had at the time of the data")
-	fs.BoolVar(&r.users, "users", false, "also restore the ACL users")
+	r.Archive.ReadFlags(fs)
+	fs.StringVar(&r.To, "to", "", "restore the data as it was just before this `time` (default: the last restorable time)")
+	fs.StringVar(&r.Match, "match", "", "restore only keys that match this glob `pattern`, and no functions")
+	fs.BoolVar(&r.Yes, "yes", false, "do not ask")
+	fs.BoolVar(&r.Merge, "merge", false, "overwrite the target's keys and function libraries of the same names, and keep the others")
+	fs.BoolVar(&r.Replace, "replace", false, "first delete the target's keys and functions; with --match, only the matching keys")
+	fs.BoolVar(&r.ShiftTTL, "shift-ttl", false, "give keys the TTL that they had at the time of the data")
+	fs.BoolVar(&r.Users, "users", false, "also restore the ACL users")
 	cmd.MarkFlagsMutuallyExclusive("merge", "replace")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		node := args[len(args)-1]
@@ -83,30 +88,35 @@ checked completely before the target is changed. The target must be empty, unles
 				return fmt.Errorf("--%s is empty", name)
 			}
 		}
-		r.out = terminal.NewProgress(cmd.OutOrStdout())
-		defer r.out.Done()
 		ctx, stop := cmdline.Interruptible(cmd.Context())
 		defer stop()
-		if r.target, err = openTarget(ctx, l, client.Addr(node)); err != nil {
-			return err
-		}
-		return r.run(ctx, args[:len(args)-1], cmd.InOrStdin())
+		return Run(ctx, *r, args[:len(args)-1], l, client.Addr(node), cmd.InOrStdin(), cmd.OutOrStdout())
 	}
 	return cmd
 }
 
+// Run restores the sources into the server or the cluster at addr. It reads the confirmation from in.
+func Run(ctx context.Context, o Options, sources []string, login client.Login, addr string, in io.Reader, out io.Writer) (err error) {
+	r := &restore{Options: o, out: terminal.NewProgress(out)}
+	defer r.out.Done()
+	if r.target, err = openTarget(ctx, login, addr); err != nil {
+		return err
+	}
+	return r.run(ctx, sources, in)
+}
+
 func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err error) {
 	t := r.target
-	m := marker{request: fmt.Sprintf("%q %q %t %t %t", paths, r.match, r.shift, r.merge, r.replace), to: r.to}
-	if r.to != "" {
-		if m.time, err = archive.ParseTime(r.to, time.Now()); err != nil {
+	m := marker{request: fmt.Sprintf("%q %q %t %t %t", paths, r.Match, r.ShiftTTL, r.Merge, r.Replace), to: r.To}
+	if r.To != "" {
+		if m.time, err = archive.ParseTime(r.To, time.Now()); err != nil {
 			return err
 		}
 	}
-	needsEmpty := !r.merge && !r.replace
+	needsEmpty := !r.Merge && !r.Replace
 	old := t.unfinished()
 	resumed := old.request == m.request && (old.to == m.to || m.time != 0 && old.time == m.time)
-	if resumed && (r.to != "" || needsEmpty) {
+	if resumed && (r.To != "" || needsEmpty) {
 		m = old
 	}
 	if t.keys > 0 && !resumed && needsEmpty {
@@ -119,7 +129,7 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 		return fmt.Errorf("%w\n%s", err, advice)
 	}
 	const unchanged = "The target was not changed"
-	src, err := dataset.Open(ctx, paths, m.time, r.archive)
+	src, err := dataset.Open(ctx, paths, m.time, r.Archive)
 	if err != nil {
 		return stopped(err, unchanged)
 	}
@@ -130,16 +140,11 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 		return stopped(err, unchanged)
 	}
 	r.plan(src, len(functions), resumed)
-	if !r.yes && !r.confirm(ctx, in) {
+	if !r.Yes && !r.confirm(ctx, in) {
 		return errors.New("nothing was changed; add --yes to restore without being asked")
 	}
-	for _, p := range src.Parts {
-		if err := p.Available(ctx); err != nil {
-			return stopped(err, unchanged)
-		}
-	}
-	if r.replace {
-		err = t.clear(r.match)
+	if r.Replace {
+		err = t.clear(r.Match)
 	}
 	if err == nil {
 		err = t.mark(ctx, m)
@@ -171,9 +176,9 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 
 // prepare reads the whole source, and checks that the target can take it.
 func (r *restore) prepare(ctx context.Context, src *dataset.Source) (functions map[string][]byte, users []byte, err error) {
-	if r.users && src.Users == nil {
+	if r.Users && src.Users == nil {
 		return nil, nil, errors.New("the source has no users; save them with skein backup --users")
-	} else if r.users {
+	} else if r.Users {
 		if users, err = src.Users(ctx); err != nil {
 			return nil, nil, err
 		}
@@ -183,7 +188,7 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source) (functions m
 	now, dialect := archive.TimeOf(time.Now()), archive.DialectOf(r.target.primaries[0].info)
 	err = parallel(ctx, src.Parts, func(ctx context.Context, p *dataset.Part) error {
 		p.Dialect = cmp.Or(p.Dialect, dialect)
-		return p.Prepare(ctx, r.match, func(k *dataset.Key) { r.inspect(p, k, now) })
+		return p.Prepare(ctx, r.Match, func(k *dataset.Key) { r.inspect(p, k, now) })
 	})
 	if err != nil {
 		return nil, nil, err
@@ -191,13 +196,13 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source) (functions m
 	functions = map[string][]byte{}
 	r.warn(src.Warnings...)
 	for _, p := range src.Parts {
-		if r.warn(p.Warnings...); r.shift && p.Time == 0 {
+		if r.warn(p.Warnings...); r.ShiftTTL && p.Time == 0 {
 			return nil, nil, fmt.Errorf("--shift-ttl: %s does not say when it was last written", p.Name)
 		}
 		if p.Dialect == archive.Valkey && dialect != archive.Valkey {
 			r.warn("the source has the dialect valkey and the target does not, so numbers in JSON documents may be rounded")
 		}
-		if r.match == "" && (src.Time == 0 || p.Time == src.Time) {
+		if r.Match == "" && (src.Time == 0 || p.Time == src.Time) {
 			maps.Copy(functions, p.Functions)
 		}
 	}
@@ -215,20 +220,20 @@ func (r *restore) plan(src *dataset.Source, libraries int, resumed bool) {
 		}
 	}
 	switch keys := terminal.Plural(r.target.keys, "key"); {
-	case r.replace && r.match != "":
-		r.out.Linef("Of the target's %s, those that match %q are DELETED first.", keys, r.match)
-	case r.replace:
+	case r.Replace && r.Match != "":
+		r.out.Linef("Of the target's %s, those that match %q are DELETED first.", keys, r.Match)
+	case r.Replace:
 		r.out.Linef("The target's %s and its functions are DELETED first.", keys)
-	case r.merge:
+	case r.Merge:
 		r.out.Linef("Of the target's %s, those with the same names are overwritten.", keys)
 	}
-	if libraries > 0 && !r.replace {
+	if libraries > 0 && !r.Replace {
 		r.out.Linef("Function libraries with the same names are overwritten; the source has %d.", libraries)
 	}
 	if resumed {
 		r.out.Linef("This completes an interrupted restore.")
 	}
-	if r.users {
+	if r.Users {
 		r.out.Linef("Users with the same names are overwritten, including their passwords.")
 		r.out.Linef("To keep them after a restart, run ACL SAVE or CONFIG REWRITE on each node afterwards.")
 	}
@@ -264,7 +269,7 @@ func (r *restore) write(ctx context.Context, src *dataset.Source, functions map[
 		parts := slices.DeleteFunc(slices.Clone(src.Parts), func(p *dataset.Part) bool { return p.Overrides != overrides })
 		err := parallel(ctx, parts, func(ctx context.Context, p *dataset.Part) error {
 			w := r.target.writer(ctx)
-			if r.shift {
+			if r.ShiftTTL {
 				w.shiftMs = archive.TimeOf(began).Sub(p.Time).Milliseconds()
 			}
 			err := p.Each(ctx, func(k *dataset.Key) error {

@@ -27,6 +27,7 @@ type target struct {
 	primaries []primary
 	owners    [hashslot.Count]int // indexes of primaries
 	keys      int64
+	hasPXAT   bool // all primaries know SET with PXAT
 }
 
 type primary struct {
@@ -35,7 +36,7 @@ type primary struct {
 }
 
 func openTarget(ctx context.Context, login client.Login, addr string) (*target, error) {
-	t := &target{ctx: ctx, login: login, seed: addr}
+	t := &target{ctx: ctx, login: login, seed: addr, hasPXAT: true}
 	nodes, err := login.Nodes(ctx, addr)
 	if err != nil {
 		return nil, err
@@ -64,6 +65,9 @@ func openTarget(ctx context.Context, login client.Login, addr string) (*target, 
 		} else if info["loading"] == "1" {
 			return nil, fmt.Errorf("%s is loading its data; try again later", n.Addr)
 		}
+		var major int
+		fmt.Sscanf(info["redis_version"], "%d", &major) // an unknown version counts as an old one
+		t.hasPXAT = t.hasPXAT && major >= 7
 		t.primaries, t.keys = append(t.primaries, primary{n.Addr, info}), t.keys+client.KeyspaceTotal(info, "keys")
 	}
 	if assigned < hashslot.Count {

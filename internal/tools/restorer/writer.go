@@ -54,7 +54,10 @@ func (t *target) writer(ctx context.Context) *writer {
 	return &writer{ctx: ctx, t: t, pipes: make([]pipe, len(t.primaries)), conns: map[string]*client.Conn{}}
 }
 
-var restoreWord, replaceWord, absoluteWord = []byte("RESTORE"), []byte("REPLACE"), []byte("ABSTTL")
+var (
+	restoreWord, replaceWord, absoluteWord = []byte("RESTORE"), []byte("REPLACE"), []byte("ABSTTL")
+	setWord, expireAtWord                  = []byte("SET"), []byte("PXAT")
+)
 
 func (w *writer) shifted(ms int64) int64 { return ms + min(w.shiftMs, math.MaxInt64-ms) }
 
@@ -66,6 +69,13 @@ func (w *writer) put(k *dataset.Key) error {
 	}
 	if needsRebuild(k, w.shiftMs != 0) {
 		return w.rebuild(k, bytes.Clone(expiry))
+	}
+	if k.Type == rdb.TypeString { // SET spares both sides a checksum and a copy
+		if value, ok := rdb.PlainString(k.Body); ok && k.ExpireAtMs == 0 {
+			return w.send(k.Slot, k.DB, setWord, k.Name, value)
+		} else if ok && w.t.hasPXAT {
+			return w.send(k.Slot, k.DB, setWord, k.Name, value, expireAtWord, expiry)
+		}
 	}
 	w.payload = rdb.AppendPayload(w.payload[:0], k.Type, k.Body)
 	return w.send(k.Slot, k.DB, restoreWord, k.Name, expiry, w.payload, replaceWord, absoluteWord)
