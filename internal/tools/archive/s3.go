@@ -29,6 +29,9 @@ func openBucket(location, endpoint string) (*bucket, error) {
 	if name == "" || strings.ContainsAny(name, ":@") {
 		return nil, errors.New("write an S3 location as s3://bucket/prefix, and give its server with --s3-endpoint")
 	}
+	if strings.Contains(prefix, " ") { // the library signs it wrongly in a query
+		return nil, errors.New("the S3 prefix must not contain a space")
+	}
 	b := &bucket{name: name, prefix: strings.Trim(path.Clean("/"+prefix), "/"), transport: newTransport(),
 		endpoint: cmp.Or(endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")),
 		region:   cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile("config")["region"], "us-east-1")}
