@@ -64,12 +64,16 @@ func (t Type) HasFieldTTLs() bool {
 	return t == TypeHashValkey || t >= TypeHashTTLAbs && t <= TypeHashListpackEx
 }
 
-// PlainString returns the value of a string's body, unless it is compressed or stored as an integer.
+// PlainString returns the value of a string's body, as Reader.Body has returned it, unless the
+// string is compressed or stored as an integer.
 func PlainString(body []byte) (value []byte, ok bool) {
-	if len(body) == 0 || body[0]&special == special {
-		return nil, false
+	switch b := body[0]; {
+	case b&special == 0:
+		return body[1:], true
+	case b&special == len14:
+		return body[2:], true
+	case b == len32:
+		return body[1+4:], true
 	}
-	s := source{buf: body, w: len(body), held: -1}
-	value = s.str()
-	return value, s.err == nil
+	return nil, false
 }
