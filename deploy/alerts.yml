@@ -64,3 +64,11 @@ groups:
           summary: "The certificate of {{ $labels.instance }} expires in less than a week"
           description: Write the new certificate to tls-cert-file, and reload it with CONFIG SET tls-cert-file.
           runbook: docs/guides/alerts.md#certificateexpires
+      - alert: BackupTooOld
+        expr: skein_backup_last_restorable_age_seconds > skein_backup_max_age_seconds or up{job="skein-backup"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup that {{ $labels.instance }} watches is too old, or cannot be checked"
+          description: Recent writes cannot be restored. Read the log of `skein backup`.
+          runbook: docs/guides/alerts.md#backuptooold

@@ -19,6 +19,8 @@ scripts/manuals.sh "$work/skein"
 cd "$work/skein"
 # Where debhelper looks for them.
 mv skein.service skein.logrotate debian
+for unit in skein-backup*.service skein-backup.timer; do mv "$unit" "debian/skein.$unit"; done
+mv skein-backup.default skein-backup
 sed -i "s/@MAINTAINER@/$maintainer/" debian/control
 cat >debian/changelog <<EOT
 skein ($version) unstable; urgency=medium

@@ -68,6 +68,24 @@ metrics:
   rules: false
   dashboard: false
 
+# Backups; see docs/guides/backup.md. Set continuous, or a schedule such as "0 3 * * *". The
+# destination is s3, as s3://bucket/prefix, or claim, which names an existing PersistentVolumeClaim.
+# secret names a Secret with environment variables such as AWS_ACCESS_KEY_ID. flags are passed to
+# "skein backup". The alert fires when the last restorable time is older than maxAge; "" means 1m
+# for a continuous backup, and otherwise 26h.
+backup:
+  continuous: false
+  schedule: ""
+  s3: ""
+  claim: ""
+  secret: ""
+  serviceAccount: ""
+  retain: 7d
+  flags: []
+  maxAge: ""
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+
 # How long a stopping pod may take to hand over to a replica and save its data.
 terminationGracePeriodSeconds: 300
 

@@ -26,6 +26,7 @@ type rendered struct {
 	config   string                  // skein.conf
 	kinds    map[string]int
 	services []*corev1.Service
+	pods     []corev1.PodSpec // of Deployments and CronJobs
 }
 
 // render is helm template, with values as YAML. Every field has to be one that Kubernetes
@@ -71,7 +72,13 @@ func render(t *testing.T, values string) (*rendered, error) {
 			strict(doc, s)
 			r.sets = append(r.sets, s)
 		case "Deployment":
-			strict(doc, new(appsv1.Deployment))
+			d := new(appsv1.Deployment)
+			strict(doc, d)
+			r.pods = append(r.pods, d.Spec.Template.Spec)
+		case "CronJob":
+			j := new(batchv1.CronJob)
+			strict(doc, j)
+			r.pods = append(r.pods, j.Spec.JobTemplate.Spec.Template.Spec)
 		case "Job":
 			j := new(batchv1.Job)
 			strict(doc, j)

@@ -193,6 +193,10 @@ func TestDebianPackage(t *testing.T) {
 		m.says("man -w skein skein-server skein-cluster-create", "skein-cluster-create.1")
 		m.says("zsh -fc 'autoload -Uz compinit; compinit -u; echo $_comps[skein]'", "_skein")
 	})
+	t.Run("backups", func(t *testing.T) {
+		m.t = t
+		backupUnits(m)
+	})
 	t.Run("upgrade", func(t *testing.T) {
 		m.t = t
 		m.says("skein cli SET kept yes && skein cli CONFIG SET maxmemory 123mb && skein cli CONFIG REWRITE", "OK")

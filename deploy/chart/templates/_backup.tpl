@@ -1,0 +1,65 @@
+{{- define "skein.backupSelector" -}}
+app.kubernetes.io/name: {{ .Chart.Name }}
+app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/component: backup
+{{- end }}
+
+{{/* What the pods that use the destination have in common. */}}
+{{- define "skein.backupPod" -}}
+{{- $pod := include "skein.toolPod" . | fromYaml }}
+{{- with .Values.backup.claim }}
+{{- $_ := set $pod "volumes" (append ($pod.volumes | default list) (dict "name" "backup" "persistentVolumeClaim" (dict "claimName" .))) }}
+{{- end }}
+{{- with .Values.backup.serviceAccount }}
+{{- $_ := set $pod "serviceAccountName" . }}
+{{- end }}
+{{- toYaml $pod }}
+{{- end }}
+
+{{- define "skein.backupDestination" -}}
+{{ .Values.backup.s3 | default (printf "/backup/%s" (include "skein.name" .)) | quote }}
+{{- end }}
+
+{{/* What the containers of those pods have in common. */}}
+{{- define "skein.backupContainer" -}}
+image: {{ include "skein.image" . }}
+imagePullPolicy: {{ .Values.imagePullPolicy }}
+securityContext:
+  {{- include "skein.security" . | nindent 2 }}
+{{- with .Values.backup.secret }}
+envFrom:
+  - secretRef: {name: {{ . }}}
+{{- end }}
+volumeMounts:
+  {{- if .Values.tls.secret }}
+  - {name: tls, mountPath: /tls, readOnly: true}
+  {{- end }}
+  {{- if .Values.backup.claim }}
+  - {name: backup, mountPath: /backup}
+  {{- end }}
+{{- end }}
+
+{{/* The container that runs "skein backup". It names one pod, because the Service would lead each connection to another node. */}}
+{{- define "skein.backup" -}}
+- name: backup
+  {{- include "skein.backupContainer" . | nindent 2 }}
+  command:
+    - /usr/bin/skein
+    - backup
+    {{- if .Values.backup.continuous }}
+    - --follow
+    {{- end }}
+    - --retain={{ .Values.backup.retain | default "7d" }}
+    {{- range .Values.backup.flags }}
+    - {{ quote . }}
+    {{- end }}
+    {{- include "skein.login" . | nindent 4 }}
+    - {{ printf "%s-0-0.%s:6379" (include "skein.name" .) (include "skein.domain" .) }}
+    - {{ include "skein.backupDestination" . }}
+  env:
+    {{- include "skein.passwordEnv" . | nindent 4 }}
+  {{- with .Values.backup.resources }}
+  resources:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+{{- end }}
