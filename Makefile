@@ -229,7 +229,7 @@ bench: ## Go benchmarks of all packages, briefly
 	$(GO) test -C test -run '^$$' -bench . -benchtime 200ms -timeout 30m $(LIBRARY_TESTS)
 
 # Comparisons with redis-server and the servers in PEERS. ARGS=--help lists the flags of each.
-COMPARISONS := peer redis88 modules tenfold cores scaling locks memory running defrag tails growth save load safe rebalance
+COMPARISONS := peer redis88 modules tenfold cores scaling locks memory running defrag tails growth save load safe rebalance backup
 
 $(BIN)/bench: FORCE
 	CGO_ENABLED=0 $(GO) build -C test -trimpath -o $(CURDIR)/$@ ./bench
@@ -254,6 +254,7 @@ bench-save: ## memory and latency of writes during BGSAVE of 2 GB
 bench-load: ## time to load 5 million keys at the start
 bench-safe: ## what cluster-safe-writes costs
 bench-rebalance: ## time to give a fourth primary its share of 2 GB
+bench-backup: ## time and memory of a backup and a restore of 2 GB
 
 .PHONY: bench-sync
 bench-sync: build ## a full sync of MB=2048 under full write load with default settings, LINK=20 for a link of 20 MB/s

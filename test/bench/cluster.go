@@ -81,6 +81,7 @@ func rebalance(r *rig.Rig) {
 	r.Parse("--keys=430000")
 	var t rig.Table
 	t.Header("", "MB", "keys moved", "seconds", "times Skein's")
+	value := text(*size)
 	var ours time.Duration
 	for i, p := range r.Programs() {
 		var nodes []*rig.Server
@@ -96,7 +97,7 @@ func rebalance(r *rig.Rig) {
 		first := nodes[0].Addr()
 		r.Client("redis-cli", "--cluster", "create", first, nodes[1].Addr(), nodes[2].Addr(), "--cluster-yes")
 		settle(nodes[:3])
-		rig.Check(fillCluster(first, *keys, text(*size)))
+		rig.Check(fillCluster(first, *keys, func() string { return value }))
 		r.Client("redis-cli", "--cluster", "add-node", nodes[3].Addr(), first)
 		settle(nodes)
 		used := 0.0
@@ -119,7 +120,7 @@ func rebalance(r *rig.Rig) {
 }
 
 // fillCluster writes keys to all slots; redis-benchmark --cluster would use only a few.
-func fillCluster(addr string, keys int, value string) error {
+func fillCluster(addr string, keys int, value func() string) error {
 	const writers, batch = 4, 3000
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{addr}})
 	defer client.Close()
@@ -130,7 +131,7 @@ func fillCluster(addr string, keys int, value string) error {
 			for i := w * batch; i < keys && errs[w] == nil; i += writers * batch {
 				pipe := client.Pipeline()
 				for k := i; k < min(i+batch, keys); k++ {
-					pipe.Set(context.Background(), fmt.Sprint("key:", k), value, 0)
+					pipe.Set(context.Background(), fmt.Sprint("key:", k), value(), 0)
 				}
 				_, errs[w] = pipe.Exec(context.Background())
 			}

@@ -34,6 +34,7 @@ var benchmarks = []struct {
 	{"load", "time to load a data set at the start", load},
 	{"safe", "what cluster-safe-writes costs", safe},
 	{"rebalance", "time to give a new primary its share of the keys", rebalance},
+	{"backup", "time and memory of a backup and of a restore, and latency during the backup", backup},
 }
 
 func main() {

@@ -17,24 +17,36 @@ import (
 // Server is a running server.
 type Server struct {
 	*Process
-	Port string
-	rig  *Rig
-	conn net.Conn
-	in   *resp.Reader
+	Port      string
+	rig       *Rig
+	name, log string
+	conn      net.Conn
+	in        *resp.Reader
 }
 
 // Start starts a server without persistence in a new folder, and waits until it serves. args are
 // more directives, which may override those defaults.
 func (r *Rig) Start(p Program, args ...string) *Server {
+	s := r.Launch(p, args...)
+	s.AwaitStart()
+	return s
+}
+
+// Launch is Start without the wait.
+func (r *Rig) Launch(p Program, args ...string) *Server {
 	dir := Must(os.MkdirTemp(r.Dir, "server-"))
-	s := &Server{Port: FreePort(), rig: r}
-	log := filepath.Join(dir, "log")
-	s.Process = r.Spawn(log, pinned(r.ServerCores, slices.Concat(p.argv,
+	s := &Server{Port: FreePort(), rig: r, name: p.Name, log: filepath.Join(dir, "log")}
+	s.Process = r.Spawn(s.log, pinned(r.ServerCores, slices.Concat(p.argv,
 		[]string{"--port", s.Port, "--bind", "127.0.0.1", "--dir", dir, "--save", "", "--appendonly", "no"}, args))...)
-	Await(p.Name+" serves", func() bool {
+	return s
+}
+
+// AwaitStart waits until a server that has been launched serves.
+func (s *Server) AwaitStart() {
+	Await(s.name+" serves", func() bool {
 		select {
 		case <-s.done:
-			Check(fmt.Errorf("%s does not start:\n%s", p.Name, readFile(log)))
+			Check(fmt.Errorf("%s does not start:\n%s", s.name, readFile(s.log)))
 		default:
 		}
 		if s.conn == nil {
@@ -47,7 +59,6 @@ func (r *Rig) Start(p Program, args ...string) *Server {
 		reply, err := s.Try("PING")
 		return err == nil && reply.Text() == "PONG"
 	})
-	return s
 }
 
 // StartNode is Start for a node of a cluster.
