@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"encoding/binary"
 	"fmt"
 	"io"
 
@@ -76,4 +77,13 @@ func PlainString(body []byte) (value []byte, ok bool) {
 		return body[1+4:], true
 	}
 	return nil, false
+}
+
+// ModuleType returns the name of the module type that a body has, or "" if it is not a module's.
+func ModuleType(t Type, body []byte) string {
+	if t != TypeModule || len(body) < 1+8 || body[0] != len64 {
+		return ""
+	}
+	name := moduleType(binary.BigEndian.Uint64(body[1:]))
+	return string(name[:])
 }

@@ -1,8 +1,10 @@
 package backup
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -10,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/inspect"
 	"github.com/skeindb/skein/internal/tools/restorer"
 	"github.com/skeindb/skein/skeintest"
@@ -85,6 +88,27 @@ func TestAllTypesAreRestoredAndInspected(t *testing.T) {
 	for _, k := range inspected(t, dir).Largest {
 		if usage := do(t, target.Owner(k.Name), "MEMORY USAGE "+k.Name+" SAMPLES 0"); usage != strconv.FormatInt(k.Bytes, 10) {
 			t.Errorf("%s has %d bytes in the backup, and %s after its restore", k.Name, k.Bytes, usage)
+		}
+	}
+}
+
+// A compaction rule changes a key that no command names.
+func TestRulesOfTimeSeries(t *testing.T) {
+	source, target := skeintest.Server(t), skeintest.Server(t)
+	do(t, source, "TS.CREATE raw", "TS.CREATE sums", "TS.CREATERULE raw sums AGGREGATION sum 10", "TS.ADD raw 1 5")
+	snapshot := t.TempDir()
+	must(t, Command(), source.Addr(), snapshot)
+	files, _ := filepath.Glob(snapshot + "/*/shard-*")
+	compressed, _ := os.ReadFile(files[0])
+	var base []byte
+	archive.Decompress(bytes.NewReader(compressed), func(r io.Reader) (err error) {
+		base, err = io.ReadAll(r)
+		return err
+	})
+	for log, next := range map[string]string{"TS.ADD raw 11 7": "PING", "RENAME raw renamed": "TS.ADD renamed 11 7"} {
+		must(t, restorer.Command(), "--yes", "--replace", writeAOF(t, t.TempDir(), string(base), log), target.Addr())
+		if got := do(t, target, next, "EVAL return(#redis.call('TS.RANGE',KEYS[1],'-','+')..'') 1 sums"); got != "1" {
+			t.Errorf("after %s, the rule has written %s samples, want 1", log, got)
 		}
 	}
 }

@@ -35,6 +35,8 @@ type replay struct {
 	parents  []uint32 // a union-find forest; 0: no command names a key of the bucket
 	single   bool     // a command depends on keys that it does not name, so there is only one group
 	maxDB    int
+	// A rename also changes the time series that the key has rules with.
+	renames, hasSeries bool
 
 	// The buckets that are not 0 in parents, which is dropped after run. coarse has them folded into
 	// fewer bits, which stay in the processor's cache.
@@ -175,6 +177,14 @@ func (r *replay) study(db int, argv [][]byte) error {
 	if spec == nil {
 		return fmt.Errorf("the command %.40q cannot be replayed; load the files into a server that knows it, and back that up", argv[0])
 	}
+	switch {
+	case is("rename"), is("renamenx"):
+		r.renames = true
+	case spec.Flags&command.Linked != 0: // the rules of a time series write to other keys
+		r.single = true
+	case (is("restore") || is("restore-asking")) && len(argv) > 3 && len(argv[3]) > 0:
+		r.hasSeries = r.hasSeries || isSeries(rdb.Type(argv[3][0]), argv[3][1:])
+	}
 	var first uint32
 	spec.EachKey(argv, func(arg int, _ command.KeyFlags) {
 		if b := r.root(r.bucket(argv[arg])); first == 0 {
@@ -185,6 +195,8 @@ func (r *replay) study(db int, argv [][]byte) error {
 	})
 	return nil
 }
+
+func isSeries(t rdb.Type, body []byte) bool { return rdb.ModuleType(t, body) == "TSDB-TYPE" }
 
 func (r *replay) originOf(db int) int {
 	if from, ok := r.origin[db]; ok {
@@ -217,6 +229,15 @@ func (r *replay) named(name []byte) bool {
 
 // run replays the changes and keeps the results. It passes every resulting key to count.
 func (r *replay) run(ctx context.Context, count func(*Key) error) error {
+	if r.renames && !r.single {
+		err := r.p.readSnapshot(ctx, false, func(k *Key) error {
+			r.hasSeries = r.hasSeries || isSeries(k.Type, k.Body)
+			return nil
+		})
+		if r.single = r.hasSeries; err != nil {
+			return err
+		}
+	}
 	groups := make([]list, min(1+(r.p.snapshotSize+r.spool.size)/groupBytes, maxGroups))
 	if r.single {
 		groups = groups[:1]
