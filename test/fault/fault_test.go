@@ -101,6 +101,13 @@ func TestFaultSeeds(t *testing.T) {
 	if *seedsFlag != "" {
 		seeds, faults = *seedsFlag, *faultsFlag
 	}
+	runSeeds(t, seeds, faults)
+}
+
+// TestFaultSmallClusters runs generated schedules for clusters in which replicas vote.
+func TestFaultSmallClusters(t *testing.T) { runSeeds(t, "1..16", "all,"+Small) }
+
+func runSeeds(t *testing.T, seeds, faults string) {
 	first, last := parseSeeds(t, seeds)
 	names, runner := parseFaults(t, faults), newRunner(t)
 	results := make([]Result, last-first+1)
@@ -208,7 +215,7 @@ func parseFaults(t *testing.T, text string) (names []string) {
 		switch {
 		case word == "all":
 			names = Ingredients()
-		case word == AlwaysSafe:
+		case word == AlwaysSafe || word == Small:
 			names = append(names, word)
 		case !slices.Contains(Ingredients(), name):
 			t.Fatalf("-faults %q: want all or some of %s", word, strings.Join(Ingredients(), ","))

@@ -83,14 +83,19 @@ type generator struct {
 	at      time.Duration // of the last step
 	names   []string
 	safe    bool
+	small   bool
 }
 
 // Generate returns the schedule of a seed, made of the named ingredients.
 func Generate(seed uint64, names []string) Schedule {
 	g := &generator{Schedule: Schedule{Seed: seed}, rnd: rand.New(rand.NewPCG(seed, 0))}
 	g.safe = slices.Contains(names, AlwaysSafe) || slices.Contains(names, safeWrites) && seed%4 == 0
+	g.small = slices.Contains(names, Small)
 	g.layOut()
 	var episodes []func(*generator)
+	if g.small {
+		episodes = slices.Clone(smallEpisodes)
+	}
 	for _, in := range ingredients {
 		switch {
 		case !slices.Contains(names, in.name) || in.name == safeWrites:
@@ -120,6 +125,10 @@ func Generate(seed uint64, names []string) Schedule {
 // layOut chooses the nodes, their common settings and the workloads.
 func (g *generator) layOut() {
 	shards := []int{3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 2, 1}[g.rnd.IntN(12)]
+	if g.small {
+		shards = 0
+		g.layOutSmall()
+	}
 	for range shards {
 		var shard []string
 		sizes := []int{1, 2, 2, 2, 2, 3}
@@ -199,15 +208,19 @@ func (g *generator) oneWay() {
 }
 
 // lag slows links once in a schedule. A round trip stays below half the node timeout, after which
-// Redis too replaces a link.
+// Redis too replaces a link. A link with a cluster-secret takes twice as many round trips to open.
 func (g *generator) lag() {
 	if slices.ContainsFunc(g.Steps, func(s Step) bool { return s.Verb == "lag" }) {
 		return
 	}
+	most := g.timeout * 2 / 5
+	if g.small {
+		most /= 2
+	}
 	if nodes := g.nodes(); strings.Contains(nodes, ",") {
-		g.step(0, "lag", nodes, g.upTo(g.timeout/5))
+		g.step(0, "lag", nodes, g.upTo(most/2))
 	} else {
-		g.step(0, "lag", nodes, g.upTo(g.timeout*2/5))
+		g.step(0, "lag", nodes, g.upTo(most))
 	}
 }
 

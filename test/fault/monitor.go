@@ -46,10 +46,12 @@ type history struct {
 	cutAt, pauseAt, diskAt, downAt time.Duration
 	epochAt                        map[uint64]time.Duration // when each current epoch was first seen
 	epoch                          uint64
+	winners                        map[uint64]*node // of elections, by epoch
 }
 
 func newHistory() history {
-	return history{cutAt: longAgo, pauseAt: longAgo, diskAt: longAgo, downAt: longAgo, epochAt: map[uint64]time.Duration{}}
+	return history{cutAt: longAgo, pauseAt: longAgo, diskAt: longAgo, downAt: longAgo, epochAt: map[uint64]time.Duration{},
+		winners: map[uint64]*node{}}
 }
 
 // promptSince reports whether nothing has delayed messages between running nodes since t.
@@ -129,6 +131,7 @@ func (r *run) sample() {
 	}
 	for _, n := range promoted {
 		r.judgePromotion(n)
+		r.judgeEpoch(n)
 	}
 	for _, n := range restarted {
 		r.judgeRestart(n)
@@ -167,7 +170,7 @@ func (r *run) update(n *node, state server.State) {
 // trackSuspicion records when any voter has a primary as FAIL.
 func (r *run) trackSuspicion(n *node) {
 	for _, voter := range r.nodes {
-		if v := voter.state.View; v != nil && voter.up() && !voter.replica() {
+		if v := voter.state.View; v != nil && voter.up() && voter.mayVote() {
 			if seen := v.Node(n.id); seen != nil && seen.Flags.Has(cluster.FlagFail) {
 				n.suspectedAt = r.now()
 			}
@@ -177,7 +180,7 @@ func (r *run) trackSuspicion(n *node) {
 
 // noteSuspicion catches a FAIL in a node's log, since it may be cleared before the next sample.
 func (r *run) noteSuspicion(voter *node, record slog.Record) {
-	if voter.replica() || !strings.HasPrefix(record.Message, "node failed") {
+	if !voter.mayVote() || !strings.HasPrefix(record.Message, "node failed") {
 		return
 	}
 	record.Attrs(func(a slog.Attr) bool {

@@ -144,6 +144,9 @@ func (r *run) start(n *node) {
 	if len(r.Databases) > 0 {
 		text += fmt.Sprintln("cluster-databases", slices.Max(r.Databases)+1)
 	}
+	if r.isWitness(n) {
+		text += "cluster-witness yes\n"
+	}
 	for _, c := range n.config {
 		text += c.Name + " " + c.Value + "\n"
 	}

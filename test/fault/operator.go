@@ -193,6 +193,9 @@ func (r *run) join(n *node) error {
 func (r *run) replicate(n *node, args []string) error {
 	defer r.changingLayout()()
 	primary, old := r.primaryOf(r.node(args[0])), r.primaryOf(n)
+	if r.isWitness(n) || r.isWitness(primary) {
+		return errors.New("a witness holds no data")
+	}
 	if primary == nil || old == nil || !old.running() || !primary.running() || !n.running() {
 		return errors.New("a node of either shard is not running")
 	}
@@ -213,7 +216,7 @@ type move struct {
 func (r *run) moveGroup(n *node, args []string) error {
 	g, target := r.groups[number(args[0])], r.primaryOf(n)
 	source := g.owner
-	if target == nil || target == source || !source.running() || !target.running() || !target.member || g.move.open() {
+	if target == nil || target == source || r.isWitness(target) || !source.running() || !target.running() || !target.member || g.move.open() {
 		return errors.New("there is nothing to move, or a node is not ready")
 	}
 	if len(args) == 1 {
@@ -310,6 +313,9 @@ func (r *run) remove(n *node, _ []string) error {
 		return errors.New("the cluster has not settled")
 	}
 	defer r.changingLayout()()
+	if !r.awaitVoters() {
+		return errors.New("the voters have not settled")
+	}
 	if !n.replica() {
 		i := slices.IndexFunc(r.groups[:], func(g *group) bool { return g.owner != n })
 		if i < 0 {
@@ -327,7 +333,7 @@ func (r *run) remove(n *node, _ []string) error {
 			}
 		}
 	}
-	if !r.await(operatorPatience, r.settled) || !n.state.View.Mine.Empty() || len(r.replicasOf(n)) > 0 {
+	if !r.await(operatorPatience, r.settled) || !r.awaitVoters() || !n.state.View.Mine.Empty() || len(r.replicasOf(n)) > 0 {
 		return errors.New("the node is still in use")
 	}
 	r.note(n.name, "is removed")

@@ -181,18 +181,20 @@ func (r *run) mustBeElected(n, old *node, g *group) bool {
 	return factor == 0 || n.syncedAt > 0 && r.stepAt-n.syncedAt < (factor-4)*n.timeout()
 }
 
-// hasQuorum reports whether most primaries with slots are there to vote.
+// hasQuorum reports whether most voters are there.
 func (r *run) hasQuorum() bool {
 	voters := r.filter(func(n *node) bool {
-		return n.member && n.up() && n.state.View != nil && !n.replica() && !n.state.View.Mine.Empty()
+		return n.member && n.up() && n.state.View != nil && n.state.View.IsVoter(n.state.View.Myself())
 	})
-	return len(voters) > 0 && len(voters) > voters[0].state.View.Size/2
+	return len(voters) > 0 && len(voters) > voters[0].state.View.Voters.Count/2
 }
 
 // coverSlots assigns the slots that nobody claims, as redis-cli --cluster fix does. That is
 // needed only when a whole shard is gone, or after CLUSTER FAILOVER TAKEOVER.
 func (r *run) coverSlots() bool {
-	primaries := r.filter(func(n *node) bool { return n.member && n.up() && n.state.View != nil && !n.replica() })
+	primaries := r.filter(func(n *node) bool {
+		return n.member && n.up() && n.state.View != nil && !n.replica() && !r.isWitness(n)
+	})
 	shardGone := slices.ContainsFunc(r.groups[:], func(g *group) bool { return !g.owner.member && len(r.replicasOf(g.owner)) == 0 })
 	if len(primaries) == 0 || !shardGone && !r.tookOver {
 		return false
@@ -282,6 +284,9 @@ func (r *run) closeSlot(g *group) error {
 // diverged returns how the nodes still differ, or "".
 func (r *run) diverged() string {
 	if problem := r.unsettled(); problem != "" {
+		return problem
+	}
+	if problem := r.votersDiffer(); problem != "" {
 		return problem
 	}
 	for _, n := range r.members() {

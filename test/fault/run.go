@@ -80,6 +80,7 @@ type run struct {
 	helpedAt time.Duration // when the operator last helped the recovery
 	tookOver bool          // CLUSTER FAILOVER TAKEOVER was sent
 	cut      bool          // the network is partitioned
+	rotating bool          // a change of the cluster-secret has begun and not ended
 	lag      time.Duration
 	history
 	safety
@@ -166,7 +167,7 @@ func (r *run) form() {
 		}
 		r.groups[i] = g
 	}
-	for _, name := range slices.Concat(r.Shards...) {
+	for _, name := range append(slices.Concat(r.Shards...), r.Witnesses...) {
 		r.start(r.addNode(name))
 	}
 	must := func(n *node, args ...string) {
@@ -202,6 +203,7 @@ func (r *run) form() {
 		}
 	}
 	wait("the nodes did not agree on their roles", func() bool { r.sample(); return r.settled() })
+	r.beginVoters()
 	r.beginSafe()
 	r.origin = time.Now()
 	r.history = newHistory()

@@ -12,6 +12,8 @@ import (
 type Schedule struct {
 	Seed      uint64     // for latencies, clients' choices, node IDs and what a power loss keeps
 	Shards    [][]string // node names, the primary first
+	Witnesses []string   // names of nodes with cluster-witness
+	Voters    bool       // the cluster is formed with CLUSTER VOTERS AUTO
 	Config    []Setting  // lines of the nodes' configuration files
 	Clients   []string   // names of workloads
 	Databases []int      // that clients use; none means database 0
@@ -43,6 +45,12 @@ func (s Schedule) String() string {
 	fmt.Fprintln(&b, "seed", s.Seed)
 	for _, shard := range s.Shards {
 		fmt.Fprintln(&b, "shard", strings.Join(shard, " "))
+	}
+	if len(s.Witnesses) > 0 {
+		fmt.Fprintln(&b, "witness", strings.Join(s.Witnesses, " "))
+	}
+	if s.Voters {
+		fmt.Fprintln(&b, "voters auto")
 	}
 	for _, c := range s.Config {
 		fmt.Fprintln(&b, "config", c.Nodes, c.Name, c.Value)
@@ -86,6 +94,10 @@ func (s *Schedule) parseLine(keyword string, args []string) (err error) {
 		s.Seed, err = strconv.ParseUint(args[0], 10, 64)
 	case keyword == "shard" && len(args) > 0:
 		s.Shards = append(s.Shards, args)
+	case keyword == "witness":
+		s.Witnesses = args
+	case keyword == "voters" && slices.Equal(args, []string{"auto"}):
+		s.Voters = true
 	case keyword == "config" && len(args) > 2:
 		s.Config = append(s.Config, Setting{args[0], args[1], strings.Join(args[2:], " ")})
 	case keyword == "clients":
@@ -120,7 +132,7 @@ func (s *Schedule) parseLine(keyword string, args []string) (err error) {
 		}
 		s.Steps = append(s.Steps, step)
 	default:
-		return fmt.Errorf("want seed, shard, config, clients, databases, recover-within or at, with arguments")
+		return fmt.Errorf("want seed, shard, witness, voters, config, clients, databases, recover-within or at, with arguments")
 	}
 	return err
 }

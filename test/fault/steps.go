@@ -60,6 +60,7 @@ var verbs = map[string]verb{
 	"remove":          {"NODE", queued((*run).remove)},
 	"replace":         {"NODE NEW", queued((*run).replace)},
 	"share":           {"NODES user|library NAME [VALUE]", each((*run).share)},
+	"secret":          {"SECRET", func(r *run, args []string) { r.enqueue("", func() error { return r.changeSecret(args[0]) }) }},
 	"wait":            {"", func(*run, []string) {}},
 }
 
@@ -131,7 +132,7 @@ func (r *run) destroy(n *node, _ []string) {
 func (r *run) expendable(n *node) bool {
 	intact := !slices.ContainsFunc(r.nodes, func(o *node) bool { return o.lost })
 	meeting := r.now()-r.layoutAt < 2*r.longestTimeout() // a MEET of its address would pull in the next node there, as in Redis
-	if !intact || meeting || r.pending > 0 || len(r.shardOf(n)) < 2 {
+	if !intact || meeting || r.pending > 0 || len(r.shardOf(n)) < 2 && !r.isWitness(n) {
 		r.note(n.name, "is spared: the cluster needs it")
 		return false
 	}
