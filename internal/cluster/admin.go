@@ -278,6 +278,9 @@ func (m *Machine) forgetCommand(c Forget) error {
 	if m.needed(n) {
 		return errf("With cluster-safe-writes, a node that owns slots or takes part in a slot migration cannot be forgotten; fix the cluster first")
 	}
+	if m.stillServes(n) {
+		return errf("Node %s owns slots and has not failed. Move its slots or fail over to a replica first, or stop it and wait for the node timeout", c.Node)
+	}
 	if m.lastOfMajority(n) {
 		return errf("The voters would lose their majority without this node. Try again when the voters have changed. If most of them are gone for good, run CLUSTER VOTERS RESET first")
 	}

@@ -42,7 +42,7 @@ func (m *Machine) tickClusterID() {
 			m.setClusterID(id, nil)
 		}
 	}
-	if m.clusterID != 0 || !m.cfg.ClusterIDGuard || m.state != StateOK || m.assigned < SlotCount || !m.self.servesSlots() {
+	if !m.mayDrawClusterID() {
 		return
 	}
 	wait := Millis(lateNameTimeouts)
@@ -50,9 +50,15 @@ func (m *Machine) tickClusterID() {
 		wait = nameTimeouts
 	}
 	if m.since(m.okSince) >= wait*m.cfg.NodeTimeout {
-		m.setClusterID(max(m.rnd.Uint64(), 1), nil)
+		m.drawClusterID()
 	}
 }
+
+func (m *Machine) mayDrawClusterID() bool {
+	return m.clusterID == 0 && m.cfg.ClusterIDGuard && m.state == StateOK && m.assigned == SlotCount && m.self.servesSlots()
+}
+
+func (m *Machine) drawClusterID() { m.setClusterID(max(m.rnd.Uint64(), 1), nil) }
 
 // commonID returns the id that most of the voting primaries send, the smallest if there are
 // several. A node that has just joined may know no voting primary; then the other members

@@ -382,7 +382,7 @@ func (m *Machine) takeExtensions(sender *node, msg *Message) {
 	m.takeSecret(sender, msg)
 	for _, f := range e.Forgotten {
 		n := m.byID.get(&f.Node)
-		if n == nil || n == m.self || n == m.self.primary || n.inHandshake() || m.needed(n) || m.lastOfMajority(n) {
+		if n == nil || n == m.self || n == m.self.primary || n.inHandshake() || m.needed(n) || m.stillServes(n) || m.lastOfMajority(n) {
 			continue
 		}
 		ttl := Millis(min(f.TTLSec, 1<<40)) * 1000

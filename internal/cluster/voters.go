@@ -76,7 +76,7 @@ type peerVoting struct {
 	spoke        bool // it has sent a header to this process
 	features     Features
 	voterVersion uint64
-	abstainsAt   Millis // since when it abstains; 0: it does not
+	abstainsAt   Millis // since when it abstains in self's set; 0: it does not
 	leftAt       Millis // since when it has no voter set although self has one; 0: it has one
 	toldVotersAt Millis
 }
@@ -156,7 +156,8 @@ func (m *Machine) takeVoterHeader(n *node, msg *Message) {
 		m.changed(n)
 	}
 	n.spoke, n.features, n.voterVersion = true, msg.Features, msg.VoterVersion
-	m.noteSince(&n.abstainsAt, msg.Features&FeatureAbstains != 0)
+	// A node that has forgotten self still answers its pings, but never tells it the newer set.
+	m.noteSince(&n.abstainsAt, msg.Features&FeatureAbstains != 0 || msg.VoterVersion > m.voters.Set.Version)
 	m.noteSince(&n.leftAt, msg.VoterVersion == 0 && m.voters.Set.Version != 0)
 	if msg.Features&FeatureVoters == 0 || m.otherCluster(msg) {
 		return
@@ -239,20 +240,23 @@ func (m *Machine) retireVoter(hard bool) {
 	}
 }
 
-// lastOfMajority reports whether self would know too few listed voters without n to ever change
-// the list.
+// lastOfMajority reports whether self would know too few working voters without n to change the list.
 func (m *Machine) lastOfMajority(n *node) bool {
 	if !m.listed() || !m.isVoter(n) {
 		return false
 	}
 	known := 0
 	for _, o := range m.nodes {
-		if o != n && m.isVoter(o) {
+		if o != n && m.isVoter(o) && !o.isFail() {
 			known++
 		}
 	}
 	return known < m.quorum()
 }
+
+// stillServes reports whether n is a primary that the listed voters have not given up. They need
+// no vote of n's shard, so without n they would let an outdated primary serve its slots again.
+func (m *Machine) stillServes(n *node) bool { return m.listed() && n.servesSlots() && !n.isFail() }
 
 // reserveOwnVote keeps the vote of a candidate that is a listed voter for itself.
 func (m *Machine) reserveOwnVote() {

@@ -65,6 +65,9 @@ func (m *Machine) postponeChange() {
 // beginChange starts a round that proposes list, unless a voter has accepted another set.
 func (m *Machine) beginChange(list []NodeID) {
 	m.postponeChange()
+	if m.mayDrawClusterID() { // with a list, the two sides of a partition could each draw one
+		m.drawClusterID()
+	}
 	m.voters.Promised++ // saved before it is sent, so that self never uses a round twice
 	m.save(true)
 	c := &voterChange{round: m.voters.Promised, set: VoterSet{m.nextVoterVersion(1), list}}

@@ -187,6 +187,9 @@ func (c *checker) viewChanged(n *node, old *cluster.View) {
 		n.state.fresh = nil // the operator who commands a TAKEOVER takes the responsibility
 		n.state.seizedFrom = c.byID[was.Primary]
 	}
+	if n.adminThisStep && old.Mine.Empty() && !v.Mine.Empty() {
+		n.state.fresh = nil // nobody can have replaced it in slots that it has only just been given
+	}
 	if took && me.ConfigEpoch == n.state.ownEpoch && v.CurrentEpoch == old.CurrentEpoch {
 		took = false // it had yielded to a node that follows it, and is the primary again
 	}

@@ -213,12 +213,14 @@ func (w *Simulation) hasMember(v *cluster.View) bool {
 		names := func(c cluster.ConfShard) bool {
 			return c.Shard == me.ShardID && c.Set != nil && slices.Contains(c.Set.Members, cluster.Member{ID: o.id, Life: o.m.Life()})
 		}
-		other := func(o *node) bool { return o.id != me.ID && o.view != nil && o.view.IsVoter(o.view.Myself()) }
+		other := func(o *node) bool { // the records of replaced voters are outdated
+			return o.id != me.ID && o.view != nil && o.view.Voters.Version == v.Voters.Version && o.view.IsVoter(o.view.Myself())
+		}
 		if !slices.ContainsFunc(w.nodes, other) { // its own record decides
 			return slices.ContainsFunc(w.checker.byID[me.ID].disk.newest.Shards, names)
 		}
 		return !slices.ContainsFunc(w.nodes, func(voter *node) bool {
-			return voter.id != me.ID && voter.view != nil && voter.view.IsVoter(voter.view.Myself()) && !slices.ContainsFunc(voter.disk.newest.Shards, names)
+			return other(voter) && !slices.ContainsFunc(voter.disk.newest.Shards, names)
 		})
 	})
 }
