@@ -115,7 +115,7 @@ const layers = `
 	shared: command config moment
 	bus: cluster command config disk engine hashslot insync journal linkauth moment nodesconf resp route stats store wire
 	fanout: bus cluster command config engine hashslot resp route
-	sentinel: bus cluster command config
+	sentinel: bus cluster command config engine glob resp
 	configsync: ack acl bus cluster config disk engine function moment shared
 	durability: ack aof bus changelog cluster config disk engine moment
 

@@ -19,6 +19,7 @@ func (m *Machine) tick() {
 	m.tickClusterID()
 	m.tickWatch()
 	m.tickVoters()
+	m.tickSentinelPort()
 	m.tickRecovery()
 	m.tickSafe()
 	m.flatten()
@@ -127,7 +128,7 @@ func (m *Machine) tickPings() (orphans, maxReplicas, ownReplicas int) {
 				ownReplicas = ok
 			}
 		}
-		if n.out != nil && n.pingSent != 0 && now-n.pingSent > T/2 &&
+		if n.out != nil && n.pingSent != 0 && now-max(n.pingSent, n.pingDue) > T/2 &&
 			m.since(n.dataRecv) > T/2 && now-n.out.created > T {
 			m.closeLink(n.out)
 		}

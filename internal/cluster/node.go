@@ -67,7 +67,9 @@ type nodeRest struct {
 	ableAsked   Millis // when it was last asked whether it knows moves of slots (insyncmove.go)
 	knowsMoves  bool   // it does
 	agreed      uint64 // a replica of self: the slotsGen whose slots it has named as self's
+	pingDue     Millis // when the last ping of pingNow would have been sent otherwise
 	peerVoting
+	peerSentinel
 	Names
 }
 

@@ -15,15 +15,16 @@ const peerModule = uint64(0x726565706e6b73) // "sknpeer"
 // Kinds of these messages, and their payloads. Times are those of the named node's monotonic
 // clock, 8 bytes. Receivers ignore bytes after those that they know.
 const (
-	peerAskStatus uint8 = 1 + iota // a restarted primary to its replica; empty
-	peerStatus                     // the answer; see appendStatus
-	peerTakeOver                   // the primary to its replica: the time from a peerStatus
-	peerAskSlots                   // the owner of divided slots to the other node: time, slots (2 bytes each)
-	peerSlots                      // the answer: that time, and those of the slots that have no keys
-	peerProbe                      // a replica to its primary; empty
-	peerAlive                      // the answer; empty
-	peerAlert                      // a replica to the voters: ping my primary now; empty
-	peerSwitch                     // any node to a replica: fail over. The ID of its primary
+	peerAskStatus    uint8 = 1 + iota // a restarted primary to its replica; empty
+	peerStatus                        // the answer; see appendStatus
+	peerTakeOver                      // the primary to its replica: the time from a peerStatus
+	peerAskSlots                      // the owner of divided slots to the other node: time, slots (2 bytes each)
+	peerSlots                         // the answer: that time, and those of the slots that have no keys
+	peerProbe                         // a replica to its primary; empty
+	peerAlive                         // the answer; empty
+	peerAlert                         // a replica to the voters: ping my primary now; empty
+	peerSwitch                        // any node to a replica: fail over. The ID of its primary
+	peerSentinelPort                  // to all nodes: the sender's Sentinel port (2 bytes)
 )
 
 // NeedsLocal reports whether the driver must step a fresh Local before this message.
@@ -56,6 +57,10 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *Message) {
 	case peerSwitch:
 		if len(b) >= IDLen {
 			m.hearSwitch(NodeID(b))
+		}
+	case peerSentinelPort:
+		if len(b) >= 2 {
+			m.takeSentinelPort(sender, binary.BigEndian.Uint16(b))
 		}
 	case peerProbe:
 		m.send(l, m.peerMessage(peerAlive, nil))

@@ -120,6 +120,8 @@ type Settings struct {
 
 	// Witness makes the node refuse slots and replication. It only votes (voters.go).
 	Witness bool
+	// SentinelPort is told to the other nodes (sentinelport.go); 0: there is none.
+	SentinelPort uint16
 
 	// ByHostname is for nodes whose addresses change, perhaps all at once. Members are
 	// connected to by the names that they announce, and what they announced last time about

@@ -47,17 +47,18 @@ type NodeView struct {
 	ID   NodeID
 	Addr Addr
 	Names
-	ShardID     NodeID
-	Flags       Flags
-	Primary     NodeID // zero when none or unknown
-	ConfigEpoch uint64 // as CLUSTER NODES shows it: a replica's is its primary's
-	Slots       *SlotSet
-	Link        LinkID // outbound link, 0 if none
-	Light       bool   // light PUBLISH may be sent on Link
-	HasOffset   bool   // a replication offset above 0 is known
-	Skein       bool   // another node that has sent a cluster id, as only Skein nodes do
-	Witness     bool
-	SecretKind  SecretKind
+	ShardID      NodeID
+	Flags        Flags
+	Primary      NodeID // zero when none or unknown
+	ConfigEpoch  uint64 // as CLUSTER NODES shows it: a replica's is its primary's
+	Slots        *SlotSet
+	Link         LinkID // outbound link, 0 if none
+	Light        bool   // light PUBLISH may be sent on Link
+	HasOffset    bool   // a replication offset above 0 is known
+	Skein        bool   // another node that has sent a cluster id, as only Skein nodes do
+	Witness      bool
+	SecretKind   SecretKind
+	SentinelPort uint16 // of another node; 0: none is known
 }
 
 // Myself returns the local node.
@@ -261,7 +262,7 @@ func (m *Machine) nodeView(n *node) *NodeView {
 	*v = NodeView{
 		ID: n.id, Addr: n.addr, Names: n.Names, ShardID: n.shard,
 		Flags: n.flags, ConfigEpoch: m.epochOf(n), Slots: n.shareSlots(), HasOffset: n.offset > 0, Skein: n != m.self && n.clusterID != 0,
-		SecretKind: n.secretKind, Witness: n.features&FeatureWitness != 0,
+		SecretKind: n.secretKind, Witness: n.features&FeatureWitness != 0, SentinelPort: n.sentinelPort,
 	}
 	if n == m.self {
 		v.HasOffset, v.Witness = m.local.ReplOffset > 0, m.cfg.Witness

@@ -46,7 +46,7 @@ type VoterState struct {
 	Promised, Accepted uint64
 	Next               VoterSet
 	// Retired is the version in which this node was reset. It has forgotten its promises, so it
-	// abstains in that version and all earlier ones.
+	// abstains in a list of that version or an earlier one.
 	Retired uint64
 }
 
@@ -103,10 +103,11 @@ func (m *Machine) voterCount() int {
 // quorum returns the number of voters that make a majority.
 func (m *Machine) quorum() int { return m.voterCount()/2 + 1 }
 
-// retired reports whether self has forgotten what it promised in the present voter set.
+// retired reports whether self has forgotten what it promised in the present list. Where the primaries
+// vote, a reset node has lost its vote with its slots, and is a new voter when it gets others.
 func (m *Machine) retired() bool {
 	v := &m.voters
-	return v.Set.Version != 0 && v.Set.Version <= v.Retired && m.isVoter(m.self)
+	return m.listed() && v.Set.Version <= v.Retired && m.isVoter(m.self)
 }
 
 // abstaining reports whether self must give no vote, lease or confirmation in the present set.

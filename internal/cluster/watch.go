@@ -56,9 +56,11 @@ func (m *Machine) tickWatch() {
 	}
 }
 
-// pingNow pings n unless a ping is pending.
+// pingNow pings n unless a ping is pending. The link is replaced no sooner than after a regular ping:
+// a new connection backs off during a short outage, and would prolong the silence.
 func (m *Machine) pingNow(n *node) {
 	if n != nil && n != m.self && n.out != nil && n.pingSent == 0 && !n.inHandshake() {
+		n.pingDue = n.pongRecv + m.cfg.pingInterval()
 		m.sendPing(n)
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/sentinel"
+	"github.com/skeindb/skein/internal/server/network"
 )
 
 // newBus makes the node's part in the cluster.
@@ -29,6 +31,7 @@ func (s *Server) newBus() error {
 		Known:     s.plainLog,
 		Moving:    func() string { return s.mover.Busy() },
 		Tasks:     moverTasks{s},
+		Switched:  func(text string) { s.sentinel.Switched(text) },
 		Events:    s.events,
 		FS:        s.files(),
 		Path:      c.Path(c.ClusterConfigFile.Get()),
@@ -47,6 +50,17 @@ func (s *Server) newBus() error {
 	s.data.SlotStates = slotStateSection{b}
 	s.durability.SetBus(b)
 	s.engine.PubSub.Forward = b.Publish
+	s.sentinel = sentinel.NewPort(sentinel.Options{Bus: b, Config: c, Log: s.Log, TLS: s.tls.ForClients, Protected: s.protected, Private: s.acl.Required})
+	return nil
+}
+
+// serveSentinelPort opens cluster-sentinel-port, if it is set.
+func (s *Server) serveSentinelPort(ctx context.Context) error {
+	listeners, err := network.ListenAll(s.Config.Bind.Get(), s.Config.ClusterSentinelPort.Get())
+	if err != nil {
+		return fmt.Errorf("server: cluster-sentinel-port: %w", err)
+	}
+	s.sentinel.Serve(ctx, &s.wg, listeners)
 	return nil
 }
 
@@ -149,6 +163,7 @@ func (s *Server) clusterSettings() cluster.Settings {
 	set.EarlyElection = !fixed
 	set.WakeGuard, set.SyncGuard = c.ClusterWakeGuard.Get(), c.ClusterSyncGuard.Get()
 	set.WatchPrimary, set.CompactBus, set.Witness = true, true, c.ClusterWitness.Get()
+	set.SentinelPort = uint16(c.ClusterSentinelPort.Get())
 	set.ByHostname = c.ClusterConnectByHostname.Get()
 	set.ClusterIDGuard = c.ClusterIDGuard.Get()
 	set.StalePrimaryGuard, set.VoteOnceGuard = c.ClusterStalePrimaryGuard.Get(), c.ClusterVoteOnceGuard.Get()

@@ -35,6 +35,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/durability"
 	"github.com/skeindb/skein/internal/cluster/fanout"
 	"github.com/skeindb/skein/internal/cluster/migrate"
+	"github.com/skeindb/skein/internal/cluster/sentinel"
 	"github.com/skeindb/skein/internal/cluster/shared"
 	"github.com/skeindb/skein/internal/cluster/slotmove"
 	"github.com/skeindb/skein/internal/command"
@@ -99,6 +100,7 @@ type Server struct {
 	keeper     *shared.Keeper  // likewise
 	observer   *observe.Observer
 	tls        *tlsconf.Provider
+	sentinel   *sentinel.Port // nil without a cluster
 	listeners  *network.Listeners
 	dialer     *network.Dialer
 	durability *durability.Tracker
@@ -346,6 +348,9 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	s.repl.Start()
 	if s.bus != nil {
 		if err := s.bus.Start(loaded); err != nil {
+			return err
+		}
+		if err := s.serveSentinelPort(ctx); err != nil {
 			return err
 		}
 	}

@@ -42,6 +42,7 @@ func TestClusterDirectives(t *testing.T) {
 		{"cluster-safe-replica-timeout", "5000", "10"},
 		{"cluster-secret", "a-secret-of-enough-length", ""}, {"cluster-secret-also", "another-secret-of-enough-length", ""},
 		{"cluster-sentinel-name", "orders", ""}, {"cluster-standalone", "no", "maybe"}, {"cluster-witness", "yes", "maybe"},
+		{"cluster-sentinel-port", strconv.Itoa(testport.Free(t)), "70000"}, {"cluster-sentinel-password", "a-password", ""},
 		{"cluster-scripts-one-slot", "yes", "maybe"},
 		{"cluster-port", strconv.Itoa(testport.Free(t)), "70000"},
 	}

@@ -1,12 +1,20 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/skeindb/skein/internal/testport"
 	"github.com/skeindb/skein/test/proc"
 )
 
@@ -67,13 +75,7 @@ func TestSentinelClientSurvivesFailovers(t *testing.T) {
 		return found
 	}
 	first := primary()
-	proc.Wait(t, proc.Patience, "another primary", func() string {
-		if role, err := first.Do("ROLE"); err == nil && fmt.Sprint(role.([]any)[0]) == "slave" {
-			return ""
-		}
-		_, err := first.Do("SENTINEL", "FAILOVER", "mymaster")
-		return fmt.Sprint("the first primary still leads: ", err)
-	})
+	switchOver(t, first, first.Client())
 	write()
 	proc.Wait(t, proc.Patience, "two replicas in sync", func() string {
 		if info, _ := primary().ClusterInfo(); info["cluster_safe_members"] != "2" {
@@ -85,6 +87,117 @@ func TestSentinelClientSurvivesFailovers(t *testing.T) {
 	write()
 	if n, err := db.DBSize(t.Context()).Result(); n != int64(2*written) {
 		t.Errorf("%d keys, %v, want %d", n, err, 2*written)
+	}
+}
+
+// Goal: replicas serve reads without READONLY, and a demoted primary hangs up on a client that writes
+// to it, so that the client asks a Sentinel again.
+func TestReplicasServePlainClients(t *testing.T) {
+	t.Parallel()
+	nodes, addrs := oneShard(t)
+	settled(t, nodes[0].Client(), "MSET", "a", 1, "b", 2)
+	reader := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: addrs, ReplicaOnly: true})
+	defer reader.Close()
+	settled(t, reader, "GET", "a")
+	settled(t, reader, "MGET", "a", "b")
+	settled(t, reader, "EVAL_RO", "return redis.call('GET', KEYS[1])", 1, "a")
+	for _, write := range [][]any{{"SET", "a", 2}, {"EVAL", "return redis.call('SET', KEYS[1], 2)", 1, "a"}} {
+		if err := reader.Do(t.Context(), write...).Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED") {
+			t.Errorf("%v on a replica: %v", write, err)
+		}
+	}
+	switchOver(t, nodes[0], nodes[0].Client())
+	proc.Wait(t, proc.Patience, "MOVED and the end of the connection", func() string {
+		if got := converse(t, addrs[0], "SET a 3\r\n"); !strings.HasPrefix(got, "-MOVED") {
+			return got
+		}
+		return ""
+	})
+}
+
+// switchOver sends SENTINEL FAILOVER until a primary has become a replica.
+func switchOver(t *testing.T, primary *proc.Node, sentinel *redis.Client) {
+	t.Helper()
+	proc.Wait(t, proc.Patience, "another primary", func() string {
+		if role, err := primary.Do("ROLE"); err == nil && fmt.Sprint(role.([]any)[0]) == "slave" {
+			return ""
+		}
+		return fmt.Sprint("the first primary still leads: ", sentinel.Do(t.Context(), "SENTINEL", "FAILOVER", "mymaster").Err())
+	})
+}
+
+// converse sends a text and returns all replies. The server must close the connection.
+func converse(t *testing.T, addr, text string) string {
+	t.Helper()
+	conn, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(proc.Patience))
+	io.WriteString(conn, text)
+	replies, err := io.ReadAll(conn)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("%s keeps the connection open after %q", addr, replies)
+	}
+	return string(replies)
+}
+
+// Goal: the Sentinel port has its own password and role, serves no data, names the Sentinel ports of the
+// other nodes, and announces a failover.
+func TestSentinelPort(t *testing.T) {
+	t.Parallel()
+	var nodes []*proc.Node
+	var addrs, ports []string
+	for range 3 {
+		port := strconv.Itoa(testport.Free(t))
+		n := startNode(t, 2000, "--cluster-sentinel-port", port, "--cluster-sentinel-password", "lookout")
+		nodes, addrs, ports = append(nodes, n), append(addrs, n.Addr()), append(ports, "127.0.0.1:"+port)
+	}
+	skeinCluster(t, false, "", append([]string{"create", "--replicas", "2"}, addrs...)...)
+	for _, tt := range []struct{ send, want string }{
+		{"ROLE", "-NOAUTH"},
+		{"AUTH wrong\r\nSENTINEL MASTERS", "-WRONGPASS invalid username-password pair or user is disabled.\r\n-NOAUTH"},
+		{"AUTH lookout\r\nROLE", "+OK\r\n*2\r\n$8\r\nsentinel\r\n*1\r\n$8\r\nmymaster\r\n"},
+		{"AUTH lookout\r\nGET k", "+OK\r\n-ERR unknown command"},
+		{"AUTH lookout\r\nSENTINEL MASTER", "+OK\r\n-ERR unknown subcommand"},
+		{"HELLO 3 AUTH default lookout", "%6\r\n"},
+		{"*1\r\n$99999999", "-ERR Protocol error"},
+	} {
+		if got := converse(t, ports[0], tt.send+"\r\nQUIT\r\n"); !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%q: %q, want %q", tt.send, got, tt.want)
+		}
+	}
+	options := &redis.Options{Addr: ports[1], Password: "lookout"}
+	sentinel, plain := redis.NewSentinelClient(options), redis.NewClient(options)
+	defer sentinel.Close()
+	defer plain.Close()
+	proc.Wait(t, proc.Patience, "the other Sentinel ports", func() string {
+		others, err := sentinel.Sentinels(t.Context(), "mymaster").Result()
+		if len(others) != 2 || !slices.Contains(ports, others[0]["ip"]+":"+others[0]["port"]) {
+			return fmt.Sprint(others, err)
+		}
+		return ""
+	})
+	news := sentinel.PSubscribe(t.Context(), "+*")
+	defer news.Close()
+	if _, err := news.Receive(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	db := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: ports, SentinelPassword: "lookout"})
+	defer db.Close()
+	settled(t, db, "SET", "k", 1)
+	switchOver(t, nodes[0], plain)
+	got, err := news.ReceiveTimeout(t.Context(), proc.Patience)
+	if m, ok := got.(*redis.Message); !ok || !strings.HasPrefix(m.Payload, fmt.Sprint("mymaster 127.0.0.1 ", nodes[0].Port)) {
+		t.Errorf("the announcement: %v, %v", got, err)
+	}
+	settled(t, db, "SET", "k", 2)
+
+	// Without a password of its own, the port does not let strangers move the primary of a private node.
+	nodes[1].Must("CONFIG", "SET", "cluster-sentinel-password", "", "requirepass", "private")
+	if got := converse(t, ports[1], "SENTINEL FAILOVER mymaster\r\nQUIT\r\n"); !strings.HasPrefix(got, "-NOPERM") {
+		t.Errorf("SENTINEL FAILOVER without a password: %q", got)
 	}
 }
 
@@ -105,6 +218,9 @@ func TestWitnessVotes(t *testing.T) {
 		}
 		return ""
 	})
+	if addr, err := b.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"); addr != nil {
+		t.Errorf("a node in the minority names the primary %v, %v", addr, err)
+	}
 	b.Must("CLUSTER", "VOTERS", "RESET")
 	settled(t, b.Client(), "SET", "k", 2)
 }

@@ -221,6 +221,8 @@ type Config struct {
 	ClusterAnnounceClientPort, ClusterAnnounceClientTLSPort                                Int
 	ClusterWitness, ClusterStandalone, ClusterScriptsOneSlot                               Bool
 	ClusterSentinelName, ClusterSecret, ClusterSecretAlso                                  Text
+	ClusterSentinelPassword                                                                Text
+	ClusterSentinelPort                                                                    Int
 	ClusterDatabases                                                                       Int
 	ClusterConfigSaveBehavior                                                              Enum[int]
 	SlotMigrationMaxFailoverReplBytes                                                      Int

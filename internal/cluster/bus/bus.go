@@ -113,6 +113,8 @@ type Options struct {
 	// Moving returns an error reply while whole slots move from or to this node. May be nil.
 	Moving func() (errText string)
 	Tasks  Tasks // may be nil
+	// Switched gets each message of SwitchChannel, and must not block. May be nil.
+	Switched func(text string)
 }
 
 // Tasks tells of the node's part in CLUSTER MIGRATION.
@@ -166,6 +168,7 @@ type Bus struct {
 	running       atomic.Bool               // the driver takes events
 	limitHits     atomic.Int64              // links closed because of the send limit
 	crossSlot     atomic.Int64              // commands served that span slots (standalone.go)
+	demoted       atomic.Bool               // this process has been the primary of the only shard
 	refusalLogged atomic.Int64              // when a wrong cluster-secret was last logged
 	sent          tally
 	received      tally

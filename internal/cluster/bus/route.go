@@ -85,7 +85,9 @@ func (r *router) Route(q *route.Query) string {
 	}
 	var target *cluster.NodeView
 	importing := false
-	if isPrimary || q.ReadOnly {
+	plain := !isPrimary && !q.ReadOnly && r.Standalone() // clients of a standalone server send no READONLY
+	readOnly := q.ReadOnly || plain && !q.MayWrite
+	if isPrimary || readOnly {
 		if owner == top {
 			target = v.MigratingTo(slot)
 		}
@@ -142,7 +144,7 @@ func (r *router) Route(q *route.Query) string {
 		}
 		return ""
 	}
-	if !isPrimary && owner == top && (q.ReadOnly && !v.Safe.On || q.Shard) && !q.Write {
+	if !isPrimary && owner == top && (readOnly && !v.Safe.On || q.Shard) && !q.Write {
 		return ""
 	}
 	if owner == me && !q.Shard && v.Safe.Given(slot) {
@@ -160,6 +162,9 @@ func (r *router) Route(q *route.Query) string {
 		}
 		return ""
 	}
+	// A Sentinel client may have been sent here by a node that had not heard of the failover yet. It
+	// does not understand MOVED, and asks again only when it connects.
+	q.HangUp = plain && r.b.demoted.Load()
 	return r.redirect("MOVED", slot, owner, q, set)
 }
 

@@ -1,11 +1,11 @@
 package bus
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // A cluster of one shard with CLUSTER VOTERS AUTO can stand in for a standalone server with Sentinels.
@@ -29,20 +29,21 @@ func (r *router) SpansSlots() bool {
 // Standalone implements route.Router.
 func (r *router) Standalone() bool { return r.b.standalone(r.v) }
 
-// ClientAddr returns the address of a node as the client of a command should use it.
-func (b *Bus) ClientAddr(c *command.Ctx, n *cluster.NodeView) (host, port string) {
-	conn := engine.SessionOf(c).Conn()
-	if host, port = b.addrFor(n, conn.LocalIP(), conn.TLS()); host == "" {
-		host = conn.LocalIP() // a node without peers has not learned its address
-	}
-	return host, port
-}
-
-func (b *Bus) addrFor(n *cluster.NodeView, localIP string, tls bool) (host, port string) {
+// ClientAddr returns the address of a node for a client that has connected to localIP.
+func (b *Bus) ClientAddr(n *cluster.NodeView, localIP string, tls bool) (host, port string) {
 	if host = endpoint(n, localIP, b.redirects().Endpoint); host == "" || host == "?" {
 		host = clientIP(n, localIP)
 	}
-	return host, strconv.Itoa(int(clientPort(n, tls)))
+	// A node without peers has not learned its address.
+	return cmp.Or(host, localIP), strconv.Itoa(int(clientPort(n, tls)))
+}
+
+// SwitchChannel is where Sentinels announce a new primary.
+const SwitchChannel = "+switch-master"
+
+// SentinelsUseTLS reports whether the Sentinel port uses TLS, and SwitchChannel names the TLS ports.
+func (b *Bus) SentinelsUseTLS() bool {
+	return b.opt.Config.Port.Get() == 0 || b.opt.Config.TLSReplication.Get()
 }
 
 // announceSwitch does what Sentinel does when the primary of the only shard changes: it publishes
@@ -51,6 +52,7 @@ func (b *Bus) addrFor(n *cluster.NodeView, localIP string, tls bool) (host, port
 func (a *applier) announceSwitch(v *cluster.View, demoted bool) {
 	b, old, now := a.b, a.soleOwner, v.SoleOwner()
 	if demoted && old != nil && v.Voters.Mode.Auto() && b.opt.Config.ClusterStandalone.Get() {
+		b.demoted.Store(true)
 		b.opt.Engine.KillNormalClients()
 	}
 	if now == nil {
@@ -62,11 +64,14 @@ func (a *applier) announceSwitch(v *cluster.View, demoted bool) {
 	if a.soleOwner = now; old == nil || old.ID == now.ID || !v.Voters.Mode.Auto() {
 		return
 	}
-	tls := now.Addr.Port == 0 || b.opt.Config.TLSReplication.Get()
-	oldHost, oldPort := b.addrFor(old, "", tls)
-	host, port := b.addrFor(now, "", tls)
+	tls := now.Addr.Port == 0 || b.SentinelsUseTLS()
+	oldHost, oldPort := b.ClientAddr(old, "", tls)
+	host, port := b.ClientAddr(now, "", tls)
 	text := b.opt.Config.ClusterSentinelName.Get() + " " + oldHost + " " + oldPort + " " + host + " " + port
-	b.opt.Engine.PubSub.Deliver(false, []byte("+switch-master"), []byte(text))
+	b.opt.Engine.PubSub.Deliver(false, []byte(SwitchChannel), []byte(text))
+	if b.opt.Switched != nil {
+		b.opt.Switched(text)
+	}
 }
 
 // AdminFor carries out a command of the machine for a client.

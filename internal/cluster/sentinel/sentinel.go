@@ -1,6 +1,8 @@
 // Package sentinel answers the SENTINEL commands with which clients find a primary. Every node of a
 // cluster with one shard acts as a Sentinel that monitors that shard. The answers come from the
 // node's view of the cluster; package bus publishes +switch-master.
+//
+// sentinel.go has the SENTINEL command. port.go and client.go serve it on a port of its own too.
 package sentinel
 
 import (
@@ -11,6 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 const (
@@ -18,59 +21,129 @@ const (
 	down            = cluster.FlagPFail | cluster.FlagFail
 )
 
+// replier takes a reply, on the client port or on the Sentinel port.
+type replier interface {
+	Array(n int)
+	NullArray()
+	Map(n int)
+	BulkString(s string)
+	Simple(s string)
+	Error(text string)
+}
+
 // query is one SENTINEL command with the state that answers it.
 type query struct {
-	*command.Ctx
+	replier
 	bus     *bus.Bus
 	cfg     *config.Config
 	view    *cluster.View
 	primary *cluster.NodeView // nil: no single node owns all slots
+
+	localIP string // that the client has connected to
+	tls     bool
+	onPort  bool                  // the client uses the Sentinel port
+	admin   func(cluster.Command) // carries out a command, and replies
+}
+
+func newQuery(to replier, b *bus.Bus, cfg *config.Config, localIP string, tls bool) query {
+	view := b.Current()
+	return query{replier: to, bus: b, cfg: cfg, view: view, primary: view.SoleOwner(), localIP: localIP, tls: tls}
+}
+
+// A subcommand is one of SENTINEL.
+type subcommand struct {
+	name    string
+	syntax  string // "", or the name of its one argument
+	admin   bool
+	summary string
+	run     func(query)
+}
+
+func (s subcommand) arity() int { return 2 + min(len(s.syntax), 1) }
+
+var subcommands = []subcommand{
+	{"get-master-addr-by-name", "master-name", false, "Returns the address of the primary.", query.address},
+	{"master", "master-name", false, "Describes the primary.", query.master},
+	{"masters", "", false, "Lists the primary, if one node owns all slots.", query.masters},
+	{"replicas", "master-name", false, "Lists the replicas.", query.replicas},
+	{"slaves", "master-name", false, "Lists the replicas. Older name of SENTINEL REPLICAS.", query.replicas},
+	{"sentinels", "master-name", false, "Lists the other nodes, which also answer as Sentinels.", query.sentinels},
+	{"ckquorum", "master-name", false, "Checks that enough voters are reachable for a failover.", query.checkQuorum},
+	{"myid", "", false, "Returns this node's ID.", func(q query) { q.BulkString(q.view.Myself().ID.String()) }},
+	{"failover", "master-name", true, "Promotes the best replica without losing writes.", func(q query) {
+		q.admin(cluster.SwitchOver{Primary: q.primary.ID})
+	}},
 }
 
 // Spec returns the SENTINEL command of a cluster node.
 func Spec(b *bus.Bus, cfg *config.Config) *command.Spec {
-	const flags = command.Session | command.Stale | command.Loading | command.NoScript
-	sub := func(name string, arity int, more command.Flags, summary string, run func(query)) *command.Spec {
-		syntax := ""
-		if arity == 3 {
-			syntax = "master-name"
+	spec := &command.Spec{Name: "sentinel", Group: command.Cluster, Since: "2.8.4", Arity: -2, Complexity: "Depends on the subcommand",
+		Summary: "A container for the commands with which Sentinel clients find the primary."}
+	for _, sub := range subcommands {
+		flags := command.Session | command.Stale | command.Loading | command.NoScript
+		if sub.admin {
+			flags |= command.Admin
 		}
-		return &command.Spec{Name: name, Group: command.Cluster, Since: "2.8.4", Arity: arity, Flags: flags | more, Syntax: syntax,
-			Summary: summary, Complexity: "O(N) with the number of nodes", Run: func(c *command.Ctx) {
-				q := query{Ctx: c, bus: b, cfg: cfg, view: b.Current()}
-				q.primary = q.view.SoleOwner()
-				switch known := arity == 2 || q.primary != nil && string(c.Arg(2)) == cfg.ClusterSentinelName.Get(); {
-				case known:
-					run(q)
-				case name == "get-master-addr-by-name":
-					c.NullArray()
-				default:
-					c.Error(errNoSuchMaster)
-				}
-			}}
+		spec.Subs = append(spec.Subs, &command.Spec{Name: sub.name, Group: command.Cluster, Since: "2.8.4", Arity: sub.arity(), Flags: flags,
+			Syntax: sub.syntax, Summary: sub.summary, Complexity: "O(N) with the number of nodes", Run: func(c *command.Ctx) {
+				conn := engine.SessionOf(c).Conn()
+				q := newQuery(c, b, cfg, conn.LocalIP(), conn.TLS())
+				q.admin = func(cmd cluster.Command) { b.AdminFor(c, cmd) }
+				q.answer(sub, string(c.Arg(sub.arity()-1)))
+			}})
 	}
-	return &command.Spec{Name: "sentinel", Group: command.Cluster, Since: "2.8.4", Arity: -2, Complexity: "Depends on the subcommand",
-		Summary: "A container for the commands with which Sentinel clients find the primary.",
-		Subs: []*command.Spec{
-			sub("get-master-addr-by-name", 3, 0, "Returns the address of the primary.", query.address),
-			sub("master", 3, 0, "Describes the primary.", query.master),
-			sub("masters", 2, 0, "Lists the primary, if one node owns all slots.", query.masters),
-			sub("replicas", 3, 0, "Lists the replicas.", query.replicas),
-			sub("slaves", 3, 0, "Lists the replicas. Older name of SENTINEL REPLICAS.", query.replicas),
-			sub("sentinels", 3, 0, "Lists the other nodes, which also answer as Sentinels.", query.sentinels),
-			sub("ckquorum", 3, 0, "Checks that enough voters are reachable for a failover.", query.checkQuorum),
-			sub("myid", 2, 0, "Returns this node's ID.", func(q query) { q.BulkString(q.view.Myself().ID.String()) }),
-			sub("failover", 3, command.Admin, "Promotes the best replica without losing writes.", func(q query) {
-				b.AdminFor(q.Ctx, cluster.SwitchOver{Primary: q.primary.ID})
-			}),
-		}}
+	return spec
+}
+
+// answer runs a subcommand. name is its argument, if it has one.
+func (q query) answer(sub subcommand, name string) {
+	switch {
+	case sub.syntax == "" || q.primary != nil && name == q.cfg.ClusterSentinelName.Get():
+		sub.run(q)
+	case sub.name == "get-master-addr-by-name":
+		q.NullArray()
+	default:
+		q.Error(errNoSuchMaster)
+	}
+}
+
+// addr returns the address of a node as the client should use it.
+func (q query) addr(n *cluster.NodeView) (host, port string) {
+	return q.bus.ClientAddr(n, q.localIP, q.tls)
 }
 
 func (q query) address() {
-	host, port := q.bus.ClientAddr(q.Ctx, q.primary)
+	if q.outdated() {
+		q.NullArray()
+		return
+	}
+	host, port := q.addr(q.primary)
 	q.Array(2)
 	q.BulkString(host)
 	q.BulkString(port)
+}
+
+// outdated reports whether the voters may have elected a primary of which this node has not heard. The
+// node then names none, so that the client asks the next Sentinel.
+func (q query) outdated() bool {
+	return q.view.Voters.List != nil && (!q.hasQuorum() || q.primary == q.view.Myself() && q.view.State != cluster.StateOK)
+}
+
+func (q query) usableVoters() int {
+	return len(q.nodes(func(n *cluster.NodeView) bool { return q.view.IsVoter(n) && !n.Flags.Any(down) }))
+}
+
+func (q query) hasQuorum() bool { return q.usableVoters() > q.view.Voters.Count/2 }
+
+// status returns the state of the primary in the words of INFO.
+func (q query) status() string {
+	switch {
+	case q.primary.Flags.Has(cluster.FlagFail):
+		return "odown"
+	case q.primary.Flags.Any(down) || q.outdated():
+		return "sdown"
+	}
+	return "ok"
 }
 
 func (q query) masters() {
@@ -93,7 +166,7 @@ func (q query) master() {
 
 func (q query) replicas() {
 	list := q.nodes(q.isReplica)
-	host, port := q.bus.ClientAddr(q.Ctx, q.primary)
+	host, port := q.addr(q.primary)
 	q.Array(len(list))
 	for _, n := range list {
 		link, priority := "ok", "100"
@@ -103,7 +176,7 @@ func (q query) replicas() {
 		if n.Flags.Has(cluster.FlagNoFailover) {
 			priority = "0"
 		}
-		h, p := q.bus.ClientAddr(q.Ctx, n)
+		h, p := q.addr(n)
 		q.describe(n, h+":"+p, "slave", "role-reported", "slave", "master-link-status", link,
 			"master-host", host, "master-port", port, "slave-priority", priority)
 	}
@@ -118,20 +191,26 @@ func (q query) sentinels() {
 }
 
 func (q query) checkQuorum() {
-	usable := len(q.nodes(func(n *cluster.NodeView) bool { return q.view.IsVoter(n) && !n.Flags.Any(down) }))
-	switch {
+	switch usable := q.usableVoters(); {
 	case q.view.Voters.List == nil:
 		q.Error("NOQUORUM Only the primary votes, so there is no automatic failover. It needs three nodes and CLUSTER VOTERS AUTO")
-	case usable <= q.view.Voters.Count/2:
+	case !q.hasQuorum():
 		q.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. Not enough available Sentinels to reach the majority and authorize a failover", usable))
 	default:
 		q.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable))
 	}
 }
 
-func (q query) isReplica(n *cluster.NodeView) bool { return n.Primary == q.primary.ID }
+// isReplica selects the replicas from which clients may read. With safe writes there are none, and
+// client libraries then read from the primary.
+func (q query) isReplica(n *cluster.NodeView) bool {
+	return n.Primary == q.primary.ID && !q.view.Safe.On
+}
 
 func (q query) isOtherSentinel(n *cluster.NodeView) bool {
+	if q.onPort {
+		return n != q.view.Myself() && n.SentinelPort != 0
+	}
 	return n != q.view.Myself() && (n.Skein || q.view.IsVoter(n))
 }
 
@@ -151,10 +230,13 @@ func (q query) describe(n *cluster.NodeView, name, role string, more ...string) 
 	if role == "master" && n.Flags.Has(cluster.FlagFail) {
 		flags = "o_down," + flags
 	}
-	if n.Flags.Any(down) {
+	if n.Flags.Any(down) || role == "master" && q.outdated() {
 		flags = "s_down," + flags
 	}
-	host, port := q.bus.ClientAddr(q.Ctx, n)
+	host, port := q.addr(n)
+	if role == "sentinel" && q.onPort {
+		port = strconv.Itoa(int(n.SentinelPort))
+	}
 	fields := append([]string{"name", name, "ip", host, "port", port, "runid", n.ID.String(), "flags", flags,
 		"down-after-milliseconds", strconv.FormatInt(q.cfg.NodeTimeout().Milliseconds(), 10)}, more...)
 	q.Map(len(fields) / 2)

@@ -273,7 +273,7 @@ func (c *checker) promoted(n *node, old *cluster.View) {
 	}
 	// If the primary had failed, this was an automatic failover.
 	primary := old.Node(old.Myself().Primary)
-	if primary == nil || p == nil {
+	if primary == nil || p == nil || w.cfg.SafeWrites && w.faults.seized { // another node may have passed a TAKEOVER on to it
 		return
 	}
 	if n.failover == cluster.FailoverDefault && !primary.Flags.Has(cluster.FlagFail) && p.up && p.repl.offset-p.dropped > n.repl.offset && (!w.cfg.SafeWrites || p.view.Safe.Leads && !p.view.Safe.Behind) && p.view.Myself().Flags.Has(cluster.FlagPrimary) {

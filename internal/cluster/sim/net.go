@@ -26,6 +26,9 @@ type network struct {
 	conns []*conn // every connection with an open end; sometimes compacted
 	gone  int
 
+	lossy       *node // a host that loses packets in both directions; nil: none
+	lossPercent int
+
 	frames   int64 // sent
 	bytes    int64 // sent while counting
 	counting bool  // every message is encoded, to count its bytes
@@ -100,6 +103,11 @@ func (nw *network) delay(from, to *node) int64 {
 	d += int64(r>>16) % (d/2 + 20)
 	if r&0x3FF == 0 {
 		d += w.between(0, 120*ms)
+	}
+	if from == nw.lossy || to == nw.lossy { // TCP sends again after 200 ms, and doubles that each time
+		for wait := 200 * ms; w.rnd.IntN(100) < nw.lossPercent; wait = min(2*wait, 120*second) {
+			d += wait
+		}
 	}
 	return d + nw.slow[from.i] + nw.slow[to.i]
 }

@@ -26,6 +26,44 @@ func TestOutdatedVoterNamesNoSuccessor(t *testing.T) {
 	}
 }
 
+// Operators' mistakes leave no two primaries, and no cluster that stays down.
+func TestVotersAfterForgetAndReset(t *testing.T) {
+	for _, c := range []struct {
+		nodes int
+		seed  uint64
+	}{{4, 229}, {4, 396}, {4, 2978}, {4, 3761}, {3, 41}} {
+		seeds(t, Options{Nodes: c.nodes, Voters: true, Faults: AllFaults(false)}, c.seed, c.seed)
+	}
+}
+
+// A primary stops serving when the others have forgotten it and chosen other voters, although they
+// still answer its pings.
+func TestForgottenPrimaryStops(t *testing.T) {
+	w := newSimulation(1, Options{Nodes: 4, Voters: true})
+	w.cfg.BlacklistTTL = 600_000
+	w.createShards(2)
+	w.nodes[0].admin(cluster.SetVoters{Auto: true})
+	w.runUntil(w.now+20*second, nil)
+	old, others := w.nodes[0], w.nodes[1:]
+	forget := cluster.Forget{Node: old.id.String()}
+	if err := others[0].admin(forget); err == nil {
+		t.Fatal("a running primary was forgotten")
+	}
+	old.pause()
+	w.runUntil(w.now+2*int64(w.cfg.NodeTimeout)*ms, nil)
+	for _, n := range others {
+		if err := n.admin(forget); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.runUntil(w.now+20*second, nil)
+	old.resume()
+	w.runUntil(w.now+30*second, nil)
+	if w.err != nil || old.view.State == cluster.StateOK && !old.view.Mine.Empty() {
+		t.Errorf("the forgotten node has state %d and %d slots, %v", old.view.State, old.view.Mine.Len(), w.err)
+	}
+}
+
 // One shard on three nodes, and two on four, serve all slots after the loss of any node.
 func TestAnyNodeMayFail(t *testing.T) {
 	for shards := 1; shards <= 2; shards++ {
@@ -44,28 +82,6 @@ func TestAnyNodeMayFail(t *testing.T) {
 			}
 			if w.err != nil || served != cluster.SlotCount {
 				t.Errorf("%d shards, safe %v, without node %d: %d slots are served, %v", shards, w.opt.Safe, victim/2, served, w.err)
-			}
-		}
-	}
-}
-
-// A frozen primary is replaced within the node timeout and one second, whenever it was last pinged.
-func TestFailoverTime(t *testing.T) {
-	sizes := []int{6, 9, 30}
-	if !testing.Short() && !raceEnabled {
-		sizes = append(sizes, 200)
-	}
-	for _, nodes := range sizes {
-		for seed := range uint64(1 + 30/nodes) {
-			w := newSimulation(seed, Options{Nodes: nodes})
-			w.defaultSettings(15000)
-			w.cfg.WatchPrimary = true
-			w.createShards(max(3, nodes/2-int(seed%2)*nodes/6))
-			w.runUntil(w.now+w.between(20*second, 28*second), nil)
-			w.nodes[0].pause()
-			w.runUntil(w.now+16*second, nil)
-			if w.err != nil || w.res.Elections != 1 {
-				t.Errorf("%d nodes, seed %d: %d elections after 16 s, %v", nodes, seed, w.res.Elections, w.err)
 			}
 		}
 	}

@@ -80,9 +80,11 @@ func (s *Session) route(v *route.View, spec *command.Spec, keys []command.Key) s
 		return reply
 	}
 	slot, leaseOver := keys[0].Slot, s.asleep && !v.Replica
+	flags := spec.CallFlags(s.ctx.Argv)
 	q := route.Query{
-		Slot: slot, Write: spec.CallFlags(s.ctx.Argv)&command.Write != 0 || spec == s.e.exec && s.multi.flags&command.Write != 0,
-		Shard: spec.Flags&command.PubSubFlag != 0 || spec == s.e.exec && s.multi.onlyChannels(), Migrate: spec.Full == "migrate",
+		Slot: slot, Write: flags&command.Write != 0 || spec == s.e.exec && s.multi.flags&command.Write != 0,
+		MayWrite: flags&(command.MayReplicate|command.ReadOnly) == command.MayReplicate,
+		Shard:    spec.Flags&command.PubSubFlag != 0 || spec == s.e.exec && s.multi.onlyChannels(), Migrate: spec.Full == "migrate",
 		ReadOnly: s.flags&FlagReadOnly != 0, Asking: s.flags&flagAsking != 0 || spec.Flags&command.Asking != 0,
 		TLS: s.conn.TLS(), LocalIP: s.conn.LocalIP(), Hidden: s.e.Store.SlotHidden(slot), LeaseOver: leaseOver,
 	}
@@ -112,7 +114,11 @@ func (s *Session) route(v *route.View, spec *command.Spec, keys []command.Key) s
 		}
 		return existing, missing
 	}
-	return v.Router.Route(&q)
+	reply := v.Router.Route(&q)
+	if q.HangUp {
+		s.CloseAfterReply()
+	}
+	return reply
 }
 
 // A slot that moves key by key does so one database after the other. So it matters in which

@@ -49,6 +49,7 @@ type Query struct {
 	Slot     uint16
 	Multi    bool // more than one different key
 	Write    bool
+	MayWrite bool // a script that does not declare whether it writes
 	Shard    bool // SSUBSCRIBE, SUNSUBSCRIBE, SPUBLISH
 	Migrate  bool // MIGRATE
 	Hidden   bool // the slot is coming here whole, so its keys are copies
@@ -62,6 +63,8 @@ type Query struct {
 	LocalIP   string // address that the client connected to
 	// Present counts existing and missing keys; only asked while a slot moves.
 	Present func() (existing, missing int)
+
+	HangUp bool // set by the Router: close the connection after the error reply
 }
 
 // Router decides about slots that View.Own does not settle. It returns the error reply

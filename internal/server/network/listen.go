@@ -9,9 +9,11 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net"
 	"os"
 	"os/user"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/skeindb/skein/internal/base/config"
@@ -147,4 +149,34 @@ func (l *Listeners) closeTCP() {
 			g.Close()
 		}
 	}
+}
+
+// ListenAll listens on a port at all addresses of the directive bind. For port 0 it opens
+// none.
+func ListenAll(bind []string, port int64) (lns []net.Listener, err error) {
+	if port == 0 {
+		return nil, nil
+	}
+	for _, addr := range bind {
+		host, optional := strings.CutPrefix(addr, "-")
+		family := "tcp"
+		switch host {
+		case "*":
+			host, family = "", "tcp4"
+		case "::*":
+			host, family = "", "tcp6"
+		}
+		l, err := net.Listen(family, net.JoinHostPort(host, strconv.FormatInt(port, 10)))
+		if err != nil && optional {
+			continue
+		}
+		if err != nil {
+			for _, l := range lns {
+				l.Close()
+			}
+			return nil, err
+		}
+		lns = append(lns, l)
+	}
+	return lns, nil
 }

@@ -52,7 +52,7 @@ func Serve(ctx context.Context, wg *sync.WaitGroup, o Options) error {
 // the previous port.
 func (s *server) reopen(ctx context.Context) error {
 	port := s.Config.MetricsPort.Get()
-	lns, err := listenAll(s.Config.Bind.Get(), port)
+	lns, err := network.ListenAll(s.Config.Bind.Get(), port)
 	if err != nil {
 		return fmt.Errorf("server: metrics-port: %w", err)
 	}
@@ -114,36 +114,6 @@ func (s *server) reopen(ctx context.Context) error {
 	})
 	s.http, s.stop = srv, stop
 	return nil
-}
-
-// listenAll listens on a port at all addresses of the directive bind. For port 0 it opens
-// none.
-func listenAll(bind []string, port int64) (lns []net.Listener, err error) {
-	if port == 0 {
-		return nil, nil
-	}
-	for _, addr := range bind {
-		host, optional := strings.CutPrefix(addr, "-")
-		family := "tcp"
-		switch host {
-		case "*":
-			host, family = "", "tcp4"
-		case "::*":
-			host, family = "", "tcp6"
-		}
-		l, err := net.Listen(family, net.JoinHostPort(host, strconv.FormatInt(port, 10)))
-		if err != nil && optional {
-			continue
-		}
-		if err != nil {
-			for _, l := range lns {
-				l.Close()
-			}
-			return nil, err
-		}
-		lns = append(lns, l)
-	}
-	return lns, nil
 }
 
 // ownAddr returns the address where this node's clients connect.

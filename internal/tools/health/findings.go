@@ -250,7 +250,9 @@ func (e *examination) majority() {
 	for _, s := range e.p.Shards {
 		if n := e.p.Nodes[s.Primary]; s.Count > 0 && len(s.Replicas) > 0 {
 			advice, command := "To give slots to all primaries", e.cluster("rebalance", e.seed)
-			if len(e.p.Shards) < MinVoters {
+			if n.noVoters != "" && len(e.p.Nodes) < MinVoters {
+				advice, command = "Start an empty third node, then", e.cluster("add", "--replica-of", n.Addr, e.seed, newNode)
+			} else if len(e.p.Shards) < MinVoters {
 				advice, command = "Add primaries until there are 3. For each, start an empty node, then", e.cluster("add", e.seed, newNode)
 			}
 			text := fmt.Sprintf("%s cannot fail over automatically: an election needs at least %d primaries with slots, and the cluster has %d", n.title(), MinVoters, e.voters)

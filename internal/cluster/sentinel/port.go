@@ -1,0 +1,181 @@
+package sentinel
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/bus"
+)
+
+const (
+	maxCommandBytes = 64 << 10 // of one command; none of a Sentinel's comes near
+	maxEvents       = 16       // that wait for one subscriber; it is disconnected at the next
+	writeTimeout    = 10 * time.Second
+	acceptPause     = 100 * time.Millisecond // after an error, such as a lack of file descriptors
+)
+
+// Options are what a Port needs from its node.
+type Options struct {
+	Bus    *bus.Bus
+	Config *config.Config
+	Log    *slog.Logger
+	TLS    func() *tls.Config // for the node's clients
+	// Protected reports whether the node admits only clients on this machine, and Private whether
+	// its clients must log in.
+	Protected, Private func() bool
+}
+
+// Port serves cluster-sentinel-port. It has its own few commands and no access to the data, so its
+// password may be weaker than that of the client port. Each connection has two goroutines: one reads,
+// and one runs the commands and sends replies and events.
+type Port struct {
+	Options
+	mu      sync.Mutex
+	clients map[*client]struct{}
+	lastID  int64
+}
+
+// NewPort returns a port that does not listen yet.
+func NewPort(o Options) *Port { return &Port{Options: o, clients: map[*client]struct{}{}} }
+
+// Serve accepts clients until ctx ends, and then closes the listeners and the connections. wg counts
+// its goroutines.
+func (p *Port) Serve(ctx context.Context, wg *sync.WaitGroup, listeners []net.Listener) {
+	for _, l := range listeners {
+		context.AfterFunc(ctx, func() { l.Close() })
+		wg.Go(func() {
+			for {
+				conn, err := l.Accept()
+				switch {
+				case errors.Is(err, net.ErrClosed):
+					return
+				case err != nil:
+					p.Log.Warn("Cannot accept a connection on cluster-sentinel-port", "err", err)
+					time.Sleep(acceptPause)
+				default:
+					wg.Go(func() { p.converse(ctx, wg, conn) })
+				}
+			}
+		})
+	}
+}
+
+// Switched publishes +switch-master. It does not block.
+func (p *Port) Switched(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for c := range p.clients {
+		select {
+		case c.events <- text:
+		default:
+			c.raw.Close()
+		}
+	}
+}
+
+// converse serves one connection to its end.
+func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c := &client{Port: p, raw: conn, events: make(chan string, maxEvents), secure: p.Bus.SentinelsUseTLS()}
+	context.AfterFunc(ctx, func() { c.raw.Close() })
+	if c.secure {
+		conn = tls.Server(conn, p.TLS())
+	}
+	flush := func() bool {
+		conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+		_, err := conn.Write(c.Buf)
+		c.Buf = c.Buf[:0]
+		return err == nil
+	}
+	defer p.leave(c)
+	if refusal := p.admit(c); refusal != "" {
+		conn.SetReadDeadline(time.Now().Add(writeTimeout)) // of the TLS handshake
+		c.Error(refusal)
+		flush()
+		return
+	}
+	commands := make(chan []string)
+	var readErr error
+	wg.Go(func() {
+		defer close(commands)
+		readErr = readCommands(ctx, conn, commands)
+	})
+	for !c.closing {
+		select {
+		case text := <-c.events:
+			c.deliver(text)
+		case args, ok := <-commands:
+			if c.closing = !ok; ok {
+				c.run(args)
+			} else if errors.As(readErr, new(resp.ProtocolError)) {
+				c.Error("ERR " + readErr.Error())
+			}
+		}
+		if len(c.Buf) > 0 && !flush() {
+			return
+		}
+	}
+}
+
+// admit registers a client, or returns the error with which it is refused.
+func (p *Port) admit(c *client) string {
+	c.loggedIn = p.Config.ClusterSentinelPassword.Get() == ""
+	if peer, err := netip.ParseAddrPort(c.raw.RemoteAddr().String()); c.loggedIn && p.Protected() && (err != nil || !peer.Addr().IsLoopback()) {
+		return "DENIED This node is in protected mode and accepts only connections from its own machine. Set cluster-sentinel-password, or protected-mode no"
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if int64(len(p.clients)) >= p.Config.MaxClients.Get() {
+		return "ERR max number of clients reached"
+	}
+	p.lastID++
+	c.id, p.clients[c] = p.lastID, struct{}{}
+	return ""
+}
+
+func (p *Port) leave(c *client) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.clients, c)
+}
+
+// readCommands passes on the commands of a connection until it ends or breaks the protocol.
+func readCommands(ctx context.Context, conn net.Conn, commands chan<- []string) error {
+	parser := resp.Parser{MaxBulk: maxCommandBytes, MaxArgs: 1024}
+	var input []byte
+	for chunk := make([]byte, 1024); ; {
+		argv, n, err := parser.Next(input, nil)
+		input = input[n:]
+		switch {
+		case err == nil:
+			args := make([]string, len(argv))
+			for i, arg := range argv {
+				args[i] = string(arg)
+			}
+			select {
+			case commands <- args:
+			case <-ctx.Done():
+				return nil
+			}
+		case !errors.Is(err, resp.ErrMore):
+			return err
+		case len(input) > maxCommandBytes:
+			return resp.ProtocolError("Protocol error: the command is too long")
+		default:
+			n, err := conn.Read(chunk)
+			if n == 0 && err != nil {
+				return err
+			}
+			input = append(input, chunk[:n]...)
+		}
+	}
+}
