@@ -3,8 +3,8 @@ image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The number of primaries (at least three), and of replicas for each. Change them with
-# helm upgrade, which moves the keys away before it deletes pods.
+# The number of primaries, and of replicas for each. With one or two shards, use two replicas.
+# Change them with helm upgrade, which moves the keys away before it deletes pods.
 shards: 3
 replicas: 1
 
@@ -34,10 +34,15 @@ password:
     secret: ""
     key: password
 
-# A Secret whose key "secret" is the cluster-secret, which authenticates the cluster bus. Set it
-# when you install. A running cluster needs the steps in docs/guides/security.md first.
+# The cluster-secret, which authenticates the cluster bus. The chart generates one, unless secret
+# names a Secret with the key "secret". With helm template or Argo CD, you must name one.
+# If step is "", a new release requires the secret, and an existing one stays as it is. To switch
+# the secret on or replace it, upgrade with step set to accept, then prefer, then require.
+# previous names the Secret that is being replaced. Step none switches authentication off.
 bus:
   secret: ""
+  previous: ""
+  step: ""
 
 # A Secret with tls.crt, tls.key and ca.crt, as cert-manager creates it. If it is set, the
 # client port and the cluster bus accept only TLS. The certificate must be valid for both server

@@ -158,9 +158,17 @@ func TestChartTemplates(t *testing.T) {
 			t.Errorf("no job %s", hook)
 		}
 	}
+	for values, budgets := range map[string]int{"shards: 1, replicas: 2": 1, "shards: 2": 1, "shards: 2, replicas: 2": 2} {
+		if r, err := render(t, "{image: x, "+values+"}"); err != nil {
+			t.Errorf("%s: %v", values, err)
+		} else if n := r.kinds["PodDisruptionBudget"]; n != budgets {
+			t.Errorf("%s: %d disruption budgets, want %d", values, n, budgets)
+		}
+	}
 	for _, tt := range []struct{ name, values, want string }{
 		{"no image", "{}", "image: want the image"},
-		{"too few shards", "{image: x, shards: 2}", "shards"},
+		{"too few shards", "{image: x, shards: 0}", "shards"},
+		{"a secret that cannot be kept", "{image: x, bus: {step: require}}", "bus.secret"},
 		{"a value that is none", "{image: x, shard: 4}", "shard"},
 		{"two lines in a value", `{image: x, config: {save: "1 1\nport 1"}}`, "save"},
 		{"how clients show certificates", "{image: x, tls: {clients: maybe}}", "clients"},

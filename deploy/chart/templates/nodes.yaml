@@ -1,3 +1,4 @@
+{{- $bus := include "skein.bus" . | fromJson }}
 {{- range $i := until (int .Values.shards) }}
 {{- with $ }}
 ---
@@ -81,9 +82,13 @@ spec:
             - $(POD_IP)
             - --cluster-announce-hostname
             - $(POD_NAME).{{ include "skein.domain" . }}
-            {{- if (.Values.bus).secret }}
+            {{- if ne $bus.sends "none" }}
             - --cluster-secret
             - $(CLUSTER_SECRET)
+            {{- end }}
+            {{- with $bus.also }}
+            - --cluster-secret-also
+            - {{ ternary "none" "$(CLUSTER_SECRET_ALSO)" (eq . "none") }}
             {{- end }}
             {{- if .Values.password.secret }}
             - --requirepass
@@ -103,9 +108,11 @@ spec:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             {{- include "skein.passwordEnv" . | nindent 12 }}
-            {{- with (.Values.bus).secret }}
-            - name: CLUSTER_SECRET
-              valueFrom: {secretKeyRef: {name: {{ . }}, key: secret}}
+            {{- range $name, $secret := dict "CLUSTER_SECRET" $bus.sends "CLUSTER_SECRET_ALSO" $bus.also }}
+            {{- if not (has $secret (list "" "none")) }}
+            - name: {{ $name }}
+              valueFrom: {secretKeyRef: {name: {{ $secret }}, key: secret}}
+            {{- end }}
             {{- end }}
             {{- if and .Values.metrics.enabled .Values.metrics.secret }}
             - name: METRICS_USER
@@ -169,6 +176,9 @@ spec:
         storageClassName: {{ . }}
         {{- end }}
         resources: {requests: {storage: {{ .Values.storage.size }}}}
+{{- /* Two shards on four pods have three voters, so only one of all pods may be down. */}}
+{{- $shared := and (eq (int .Values.shards) 2) (eq (int .Values.replicas) 1) }}
+{{- if or (not $shared) (eq $i 0) }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -181,6 +191,9 @@ spec:
   selector:
     matchLabels:
       {{- include "skein.selector" . | nindent 6 }}
+      {{- if not $shared }}
       skein/shard: {{ $i | quote }}
+      {{- end }}
+{{- end }}
 {{- end }}
 {{- end }}
