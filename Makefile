@@ -52,7 +52,7 @@ test: tools unit e2e mixed-smoke guides fault-smoke apps-smoke clients page sim-
 	@echo "make test: ok"
 
 # Each step runs even if an earlier one has failed.
-NIGHTLY := lint-all cross-all unit bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault handover aof-kill package-test upstream
+NIGHTLY := lint-all cross-all unit bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small handover aof-kill package-test upstream
 
 .PHONY: nightly
 nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator, faults, packages, the upstream suites; needs PEERS=dir
@@ -200,6 +200,10 @@ FAULT_RUN = $(if $(SCHEDULE),-run FaultScenarios -schedule '$(if $(wildcard $(SC
 fault: ## whole servers under faults in virtual time: SEEDS=1..1000, SEED=7 or SCHEDULE=name; FAULTS=crash,pause selects, LOG=1 prints the logs
 	cd test/fault && $(GO) test -pgo=off -v -timeout 0 $(FAULT_RUN) $(if $(LOG),-log) $(if $(JOBS),-jobs $(JOBS)) $(if $(SHRINK),-shrink $(SHRINK))
 
+.PHONY: fault-small
+fault-small: ## the same for clusters of one or two shards, in which replicas vote
+	$(MAKE) fault FAULTS=all,small
+
 .PHONY: sim
 sim: build ## simulate clusters of NODES (50) with faults, SEEDS=1..1000 or SEED=7
 	$(BIN)/skein sim --nodes $(NODES) --seeds $(SEEDS)
@@ -222,6 +226,9 @@ sim-nightly: build
 	$(BIN)/skein sim --nodes 9 --seeds 1..10000 --faults all
 	$(BIN)/skein sim --nodes 9 --seeds 1..10000 --faults all --safe
 	$(BIN)/skein sim --nodes 50 --seeds 1..200
+	$(BIN)/skein sim --nodes 3 --seeds 1..10000 --faults all --voters --safe
+	$(BIN)/skein sim --nodes 4 --seeds 1..10000 --faults all --voters
+	$(BIN)/skein sim --nodes 6 --seeds 1..10000 --faults all --voters --safe
 
 .PHONY: bench
 bench: ## Go benchmarks of all packages, briefly

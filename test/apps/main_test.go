@@ -37,13 +37,19 @@ func (s target) client(t *testing.T) redis.UniversalClient {
 	return c
 }
 
-// each runs f against a Skein, a cluster of three, and a redis-server. The last, which shows
-// that the test is right, only in the long form.
+// each runs f against a Skein and a cluster of three shards. In the long form it also runs it against
+// the primary of a cluster of one shard, and against a redis-server, which shows that the test is right.
 func each(t *testing.T, cluster bool, f func(t *testing.T, s target)) {
 	t.Run("skein", func(t *testing.T) { f(t, target{"skein", start(t, skein(t)), false}) })
 	if cluster {
 		t.Run("cluster", func(t *testing.T) { f(t, target{"cluster", startCluster(t, skein(t)), true}) })
 	}
+	t.Run("one-shard", func(t *testing.T) {
+		if testing.Short() {
+			t.Skip("only in the long form")
+		}
+		f(t, target{"one-shard", startShard(t).ports[0], false})
+	})
 	t.Run("redis", func(t *testing.T) {
 		if testing.Short() {
 			t.Skip("only in the long form")

@@ -26,6 +26,16 @@ var npm = sync.OnceValue(func() string {
 	return ""
 })
 
+func needNode(t *testing.T) {
+	if why := npm(); why != "" {
+		t.Skip(why)
+	}
+}
+
+func needSidekiq(t *testing.T) { packaged(t, "ruby-sidekiq", "ruby", "-e", "require 'sidekiq'") }
+
+const python = "/usr/bin/python3"
+
 // program runs one with the port, and "cluster" where it is one.
 func program(t *testing.T, s target, dir string, command ...string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
@@ -55,9 +65,7 @@ func TestNode(t *testing.T) {
 			if testing.Short() && !p.short {
 				t.Skip("only in the long form")
 			}
-			if why := npm(); why != "" {
-				t.Skip(why)
-			}
+			needNode(t)
 			each(t, p.cluster, func(t *testing.T, s target) { program(t, s, "node", "node", p.name+".js") })
 		})
 	}
@@ -68,7 +76,6 @@ func TestPython(t *testing.T) {
 	if testing.Short() {
 		t.Skip("only in the long form")
 	}
-	const python = "/usr/bin/python3"
 	for _, p := range []struct {
 		name, module string
 	}{{"celery", "celery"}, {"rq", "rq"}, {"django-redis", "django_redis"}, {"limits", "limits"}, {"channels-redis", "channels_redis"}} {
@@ -83,7 +90,7 @@ func TestPython(t *testing.T) {
 
 // The same for Ruby and PHP, with the libraries of Debian's packages.
 func TestSidekiq(t *testing.T) {
-	packaged(t, "ruby-sidekiq", "ruby", "-e", "require 'sidekiq'")
+	needSidekiq(t)
 	each(t, false, func(t *testing.T, s target) { program(t, s, "ruby", "ruby", "sidekiq.rb") })
 }
 

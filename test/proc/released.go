@@ -7,11 +7,20 @@ import (
 	"testing"
 )
 
-// Released is a node of the first release, built from the history of the repository; the test is
-// skipped where that is not at hand.
-func Released(t testing.TB) Program {
+// The commits of the releases from which tests upgrade.
+const (
+	FirstRelease = "d82e29a"
+	LastRelease  = "59d6a08"
+)
+
+// Released is a node of a release: the binary that the variable SKEIN_BIN_<commit> names, or else one
+// built from the history of the repository. The test is skipped where that is not at hand.
+func Released(t testing.TB, commit string) Program {
 	t.Helper()
-	const commit = "d82e29a"
+	p := Program{Name: "released", Path: os.Getenv(binaryVar + "_" + commit), Args: []string{"server"}, Skein: true}
+	if p.Path != "" {
+		return p
+	}
 	git := Tool(t, "git")
 	if err := exec.Command(git, "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		t.Skipf("the repository's history does not reach back to %s", commit)
@@ -33,5 +42,6 @@ func Released(t testing.TB) Program {
 	if err := os.Remove(tar); err != nil {
 		t.Fatal(err)
 	}
-	return Program{Name: "released", Path: filepath.Join(dir, "skein"), Args: []string{"server"}, Skein: true}
+	p.Path = filepath.Join(dir, "skein")
+	return p
 }
