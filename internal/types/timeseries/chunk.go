@@ -99,7 +99,10 @@ func (k *code) write(stream []byte, at uint32) {
 	if used > 0 {
 		word = binary.LittleEndian.Uint64(stream[i:]) & (1<<used - 1)
 	}
-	for f, width := range k.widths {
+	for f, width := range &k.widths {
+		if width == 0 {
+			continue
+		}
 		field := k.fields[f] & (1<<width - 1)
 		word |= field << used
 		if used += uint(width); used >= 64 {

@@ -44,10 +44,36 @@ func parseTime(b []byte) (int64, bool) {
 	return n, ok && n >= 0
 }
 
+// parseShort reads a decimal number of up to 15 characters without an exponent. Its digits and its power of ten
+// are exact as floats, so their quotient is rounded correctly.
+func parseShort(b []byte) (float64, bool) {
+	if len(b) > 15 {
+		return 0, false
+	}
+	digits, scale := int64(0), 1.0
+	if len(b) > 0 && b[0] == '-' {
+		b, scale = b[1:], -1
+	}
+	fraction := false
+	for i, c := range b {
+		switch {
+		case c-'0' <= 9:
+			if digits = digits*10 + int64(c-'0'); fraction {
+				scale *= 10
+			}
+		case c == '.' && !fraction && i > 0 && i < len(b)-1:
+			fraction = true
+		default:
+			return 0, false
+		}
+	}
+	return float64(digits) / scale, len(b) > 0
+}
+
 // parseValue reads the value of a sample: a finite decimal number as in JSON, or NaN.
 func parseValue(b []byte) (float64, bool) {
-	if n, ok := command.ParseInt(b); ok {
-		return float64(n), true
+	if f, ok := parseShort(b); ok {
+		return f, true
 	}
 	digits := func(i int) int {
 		start := i

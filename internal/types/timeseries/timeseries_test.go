@@ -242,3 +242,17 @@ func FuzzCommands(f *testing.F) {
 		}
 	})
 }
+
+func TestShortNumbersAreReadAsStrconvReadsThem(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	for range 200_000 {
+		text := make([]byte, rnd.IntN(17))
+		for i := range text {
+			text[i] = "0001234567890123456789.-"[rnd.IntN(24)]
+		}
+		want, err := strconv.ParseFloat(string(text), 64)
+		if got, ok := parseShort(text); ok && (err != nil || math.Float64bits(got) != math.Float64bits(want)) {
+			t.Fatalf("%q is read as %v, want %v, %v", text, got, want, err)
+		}
+	}
+}
