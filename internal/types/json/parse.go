@@ -143,17 +143,32 @@ func (p *parser) word(i int, word string) int {
 
 func (p *parser) array(i, depth int) int {
 	start, numbers := p.outPos(i), p.floats != nil
-	if i = p.space(i + 1); p.at(i) == ']' {
+	if i++; p.at(i) <= ' ' { // space is not inlined
+		i = p.dropSpace(i)
+	}
+	if p.at(i) == ']' {
 		return i + 1
 	}
 	for {
 		numbers = numbers && kindOf(p.at(i)) == kindNumber
-		if i = p.value(i, depth); i < 0 {
+		if w := window(p.in, i); w == nil || w[0] != '"' {
+			i = p.value(i, depth)
+		} else if n := plainBytes(binary.LittleEndian.Uint64(w[1:])); w[n+1] == '"' {
+			i += n + 2
+		} else {
+			i = p.stringFrom(i + 1 + n)
+		}
+		if i < 0 {
 			return i
 		}
-		switch i = p.space(i); p.at(i) {
+		if p.at(i) <= ' ' {
+			i = p.dropSpace(i)
+		}
+		switch p.at(i) {
 		case ',':
-			i = p.space(i + 1)
+			if i++; p.at(i) <= ' ' {
+				i = p.dropSpace(i)
+			}
 		case ']':
 			if numbers {
 				return p.round(start, i+1)
@@ -183,7 +198,10 @@ func (p *parser) round(start, end int) int {
 
 func (p *parser) object(i, depth int) int {
 	start, first := p.outPos(i), len(p.names)
-	if i = p.space(i + 1); p.at(i) == '}' {
+	if i++; p.at(i) <= ' ' {
+		i = p.dropSpace(i)
+	}
+	if p.at(i) == '}' {
 		return i + 1
 	}
 	// Most of the time goes here, so short names and strings, small numbers and missing spaces need no calls.
@@ -215,6 +233,8 @@ func (p *parser) object(i, depth int) int {
 			} else {
 				i = p.number(i)
 			}
+		case w != nil && w[0] > ' ':
+			i = p.value(i, depth)
 		default:
 			i = p.value(p.space(i), depth)
 		}
@@ -224,7 +244,10 @@ func (p *parser) object(i, depth int) int {
 			i++
 			continue
 		}
-		switch i = p.space(i); p.at(i) {
+		if p.at(i) <= ' ' {
+			i = p.dropSpace(i)
+		}
+		switch p.at(i) {
 		case ',':
 			i = p.space(i + 1)
 		case '}':
