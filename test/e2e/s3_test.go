@@ -41,7 +41,9 @@ func startSeaweed(t *testing.T) *url.URL {
 	for _, flag := range []string{"master.port", "volume.port", "filer.port", "s3.port"} {
 		port = testport.Free(t)
 		grpcPort := testport.Free(t)
-		t.Cleanup(func() { os.Remove(fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", strings.TrimSuffix(flag, ".port"), grpcPort)) }) // no flag moves it
+		t.Cleanup(func() {
+			os.Remove(fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", strings.TrimSuffix(flag, ".port"), grpcPort))
+		}) // no flag moves it
 		cmd.Args = append(cmd.Args, fmt.Sprintf("-%s=%d", flag, port), fmt.Sprintf("-%s.grpc=%d", flag, grpcPort))
 	}
 	log, err := os.Create(filepath.Join(dir, "log"))

@@ -15,7 +15,7 @@
 //	recovery.go  the end of a run         timeline.go  the report
 //	sharing.go   shared users and functions
 //	safe.go      rules of safe writes     observers.go what clients see of them
-//	linear.go    linearizability
+//	linear.go    linearizability          backup.go    backups and restores
 //
 // A run's goroutines share its state without locks: package simgo builds the binary so that
 // one goroutine runs at a time, until it blocks.

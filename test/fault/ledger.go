@@ -54,6 +54,7 @@ type ledger struct {
 	items         []*item
 	overwrites    []*write // of the group's register, in order
 	blindPops     int      // pops without a reply, each of which may have taken any element
+	explainedPops int      // those of them that the audit has matched with an element, and no longer counts there
 	missed        []miss   // writes whose effect a later command did not find
 	gaps          []gap
 	divided       bool // a failover or restart has hit the slot while its keys were at two nodes
@@ -150,7 +151,7 @@ func (r *run) audit(g *group, data map[string][]string, register string, readAt 
 			g.missed = append(g.missed, miss{checkDeleted, it.remove})
 		case !present && it.add.is(acked) && (it.remove == nil || it.remove.is(refused)):
 			if allowed, _ := g.excuse(it.add); !allowed && it.set == listSet && g.blindPops > 0 {
-				g.blindPops--
+				g.blindPops, g.explainedPops = g.blindPops-1, g.explainedPops+1
 				continue
 			}
 			g.missed = append(g.missed, miss{checkLost, it.add})

@@ -49,6 +49,7 @@ func (r *run) recover() {
 		r.checkBroadcast()
 	}
 	r.checkSharing()
+	r.checkRestores()
 }
 
 // supervise starts the nodes that are down. If one refuses its damaged files, they are deleted.

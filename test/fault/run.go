@@ -92,6 +92,7 @@ type run struct {
 	published map[string]bool
 	writes    int
 	shared    []*sharedChange
+	archiver  *archiver
 }
 
 // Run runs a schedule and calls finish, which must end the process. It must be called in a

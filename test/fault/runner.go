@@ -37,9 +37,15 @@ func (r Runner) Run(s Schedule) Result {
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // prints the stacks
 	cmd.WaitDelay = 10 * time.Second
 	cmd.Env = append(simgo.Env(), childEnv+"="+map[bool]string{true: "verbose", false: "quiet"}[r.Verbose], profileEnv+"="+os.Getenv(profileEnv))
+	dir, err := os.MkdirTemp("", "skein-fault-run-")
+	if err != nil {
+		return Result{Check: checkProcess, Message: err.Error()}
+	}
+	defer os.RemoveAll(dir)
+	cmd.Env = append(cmd.Env, "TMPDIR="+dir)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(s.String()), &stdout, &stderr
-	err := cmd.Run()
+	err = cmd.Run()
 	var result Result
 	if err == nil {
 		err = json.Unmarshal(stdout.Bytes(), &result)

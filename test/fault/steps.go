@@ -61,6 +61,7 @@ var verbs = map[string]verb{
 	"replace":         {"NODE NEW", queued((*run).replace)},
 	"share":           {"NODES user|library NAME [VALUE]", each((*run).share)},
 	"secret":          {"SECRET", func(r *run, args []string) { r.enqueue("", func() error { return r.changeSecret(args[0]) }) }},
+	"archive":         {"", (*run).archive},
 	"wait":            {"", func(*run, []string) {}},
 }
 

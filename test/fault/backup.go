@@ -1,0 +1,221 @@
+package fault
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/disk/disktest"
+	"github.com/skeindb/skein/internal/base/moment"
+	"github.com/skeindb/skein/internal/server"
+	"github.com/skeindb/skein/internal/server/confcheck"
+	"github.com/skeindb/skein/internal/tools/archive"
+	backuptool "github.com/skeindb/skein/internal/tools/backup"
+	tool "github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/restorer"
+)
+
+const checkRestore = "restore" // a restore equals the history at its time
+
+const (
+	restoresPerRun = 4
+	// learnTime is how long after its reply a write may reach the backup.
+	learnTime = 100 * time.Millisecond
+)
+
+// archiver is "skein backup --follow", which runs beside the clients. It writes to a real folder.
+type archiver struct {
+	dir  string
+	stop func() // ends the present process of the backup
+	done bool
+}
+
+// WithBackup adds a continuous backup to a schedule. Every third seed restarts it once.
+func WithBackup(s Schedule) Schedule {
+	s.Steps = slices.Insert(slices.Clone(s.Steps), 0, Step{Verb: "archive"})
+	if i := len(s.Steps) / 2; s.Seed%3 == 0 {
+		s.Steps = slices.Insert(s.Steps, i+1, Step{At: s.Steps[i].At, Verb: "archive"})
+	}
+	return s
+}
+
+func (r *run) login() tool.Login { return tool.Login{Dial: r.office.Dial} }
+
+// noteWriter puts the messages of a tool into the timeline.
+type noteWriter struct {
+	r    *run
+	name string
+}
+
+func (w noteWriter) Write(p []byte) (int, error) {
+	w.r.note(w.name, "%s", strings.TrimSpace(string(p)))
+	return len(p), nil
+}
+
+// archive starts the backup, or restarts it. Like a service, it is started again whenever it ends.
+func (r *run) archive([]string) {
+	if r.archiver != nil {
+		r.archiver.stop()
+		return
+	}
+	a := &archiver{dir: os.Getenv("TMPDIR") + "/backup", stop: func() {}}
+	r.archiver = a
+	dest, err := archive.Open(a.dir, archive.Options{})
+	if err != nil {
+		r.fail(checkRestore, "%v", err)
+	}
+	go func() {
+		for i := 0; !a.done; i++ {
+			var ctx context.Context
+			ctx, a.stop = context.WithCancel(context.Background())
+			members := r.members()
+			options := backuptool.Options{Follow: true, SnapshotEvery: 5 * time.Second}
+			if r.Seed%2 == 0 {
+				options.Retain = 15 * time.Second
+			}
+			if err := backuptool.Run(ctx, options, r.login(), members[i%len(members)].ip+":"+clientPortText, dest, noteWriter{r, "backup"}); err != nil {
+				r.note("backup", "exits: %v", err)
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+		a.stop = nil
+	}()
+}
+
+// checkRestores checks that the backup catches up once the cluster has recovered. Then it restores
+// the last time and some random ones into a standalone server.
+func (r *run) checkRestores() {
+	a := r.archiver
+	if a == nil {
+		return
+	}
+	var contents archive.Contents
+	var err error
+	read := func() bool {
+		_, contents, err = archive.Existing(context.Background(), a.dir, archive.Options{})
+		return err == nil && len(contents.Backups) > 0
+	}
+	recovered := archive.TimeOf(time.Now())
+	if !r.await(2*time.Minute, func() bool { return read() && contents.Backups[len(contents.Backups)-1].To > recovered }) {
+		r.fail(checkRestore, "two minutes after the cluster has recovered, the backup cannot restore that time (%v)", err)
+	}
+	a.done = true
+	a.stop()
+	if !r.await(time.Minute, func() bool { return a.stop == nil }) || !read() {
+		r.fail(checkRestore, "the backup does not stop, or cannot be read (%v)", err)
+	}
+	var ranges []archive.Range
+	for _, b := range contents.Backups {
+		ranges = append(ranges, b.Ranges()...)
+	}
+	var final [groupCount]map[string][]string
+	for i, g := range r.groups {
+		final[i], _ = r.readGroup(g)
+	}
+	target := r.startStandalone()
+	for i := range restoresPerRun {
+		at := ranges[len(ranges)-1].To
+		if span := ranges[r.rnd.IntN(len(ranges))]; i > 0 {
+			at = span.From + archive.Time(r.rnd.Int64N(int64(span.To-span.From)+1))
+		}
+		options := restorer.Options{To: at.String(), Yes: true, Replace: true}
+		if err := restorer.Run(context.Background(), options, []string{a.dir}, r.login(), target.ip+":"+clientPortText, nil, noteWriter{r, "restore"}); err != nil {
+			r.fail(checkRestore, "the restore to %s fails: %v", seconds(r.since(at)), err)
+		}
+		b, _, _ := contents.Choose(at) // the restore has done the same
+		views, _ := b.Views(at)
+		for _, g := range r.groups {
+			// A slot that was being moved is restored to an earlier time, which the plan names.
+			t := at
+			if i := slices.IndexFunc(views, func(v archive.View) bool { return v.Slots.Has(g.slot) }); i >= 0 {
+				t = views[i].Time
+			}
+			copied := *g
+			copied.owner = target
+			data, register := r.readGroup(&copied)
+			r.auditRestore(g, data, register, final[g.index], r.since(t))
+		}
+	}
+}
+
+func (r *run) since(t archive.Time) time.Duration { return t.Sub(archive.TimeOf(r.origin)) }
+
+// startStandalone starts a server that is no part of the cluster, and that no fault touches.
+func (r *run) startStandalone() *node {
+	n := &node{name: "target", disk: &machineDisk{files: disktest.New()}}
+	n.host = r.net.AddHost(r.nextIP(n))
+	p := &process{cfg: config.New(), net: n.host.Start(), clock: new(moment.Clock)}
+	n.process = p
+	err := confcheck.Loader().Load(p.cfg, config.CommandLine{Options: baseConfig + "cluster-enabled no\nsave \"\"\n"}, nil)
+	if err == nil {
+		p.server, err = server.NewIn(server.Env{Clock: p.clock, FS: processFS{n.disk, p.net}, BootID: "boot-0", Guest: true,
+			Opened: func(addr string) net.Listener { return p.net.Listen(netip.MustParseAddrPort(addr).Port()) },
+			Dial:   func(ctx context.Context, _ *net.Dialer, addr string) (net.Conn, error) { return p.net.Dial(ctx, addr) },
+		}, p.cfg, slog.New(slog.DiscardHandler))
+	}
+	if err != nil {
+		r.fail(checkProcess, "the target of the restores does not start: %v", err)
+	}
+	go p.server.Run(context.Background(), func() {})
+	time.Sleep(100 * time.Millisecond)
+	return n
+}
+
+// auditRestore compares the restored data of a group with its history at time t. A write that was
+// sent after t must have no effect. One that was acknowledged before must have its effect, unless
+// the cluster itself was allowed to lose it, and did.
+func (r *run) auditRestore(g *group, data map[string][]string, register string, final map[string][]string, t time.Duration) {
+	fail := func(format string, args ...any) {
+		r.fail(checkRestore, "restored to %s, %s"+format, append([]any{seconds(t), g.tag}, args...)...)
+	}
+	possible := func(w *write) bool { return w != nil && !w.is(refused) && w.sent <= t }
+	due := func(w *write) bool { return w.is(acked) && w.answered+learnTime+r.lag < t }
+	losable := func(w *write) bool { allowed, _ := g.excuse(w); return allowed }
+
+	// The ledger has no item for a pop without a reply, or for one that was undone and repeated.
+	pops := g.blindPops + g.explainedPops
+	for _, m := range g.missed {
+		if strings.HasSuffix(m.write.command[0], "POP") {
+			pops++
+		}
+	}
+	for _, set := range collections {
+		for i, id := range data[set] {
+			if it := g.find(set, id); slices.Contains(data[set][:i], id) {
+				fail("%s has %s twice", set, id)
+			} else if set != pendingSet && (it == nil || !possible(it.add)) {
+				fail("%s has %s, which had not been written", set, id)
+			}
+		}
+	}
+	for _, it := range g.items {
+		present, survived := slices.Contains(data[it.set], it.id), slices.Contains(final[it.set], it.id)
+		switch {
+		case it.expires > 0 || it.set == pendingSet && it.add.sent > t:
+		case present && due(it.remove) && !(losable(it.remove) && (survived || it.set == listSet)):
+			fail("%s has %s, although %v was acknowledged at %s", it.set, it.id, it.remove.command, seconds(it.remove.answered))
+		case !present && due(it.add) && !possible(it.remove) && !(losable(it.add) && !survived):
+			if pops--; it.set != listSet || survived && len(g.gaps) == 0 || pops < 0 {
+				fail("%s lacks %s, although %v was acknowledged at %s", it.set, it.id, it.add.command, seconds(it.add.answered))
+			}
+		}
+	}
+	last := slices.IndexFunc(g.overwrites, func(w *write) bool { return w.command[2] == register })
+	if register != "" && (last < 0 || !possible(g.overwrites[last])) {
+		fail("%s is %s, which had not been written", registerKey, register)
+	}
+	for _, w := range g.overwrites[last+1:] {
+		if due(w) && !losable(w) && (last < 0 || g.overwrites[last].is(acked)) {
+			fail("%s is %q, although %v was acknowledged at %s", registerKey, register, w.command, seconds(w.answered))
+		}
+	}
+	if !g.divided && !slices.Equal(slices.Sorted(slices.Values(data[pairSet])), slices.Sorted(slices.Values(data[pairHash]))) {
+		fail("%s has %v and %s has %v: a transaction or script is restored in part", pairSet, data[pairSet], pairHash, data[pairHash])
+	}
+}
