@@ -37,7 +37,10 @@ func (r Runner) Run(s Schedule) Result {
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // prints the stacks
 	cmd.WaitDelay = 10 * time.Second
 	cmd.Env = append(simgo.Env(), childEnv+"="+map[bool]string{true: "verbose", false: "quiet"}[r.Verbose], profileEnv+"="+os.Getenv(profileEnv))
-	dir, err := os.MkdirTemp("", "skein-fault-run-")
+	dir, err := os.MkdirTemp("/dev/shm", "skein-fault-run-") // a backup syncs its files many times
+	if err != nil {
+		dir, err = os.MkdirTemp("", "skein-fault-run-")
+	}
 	if err != nil {
 		return Result{Check: checkProcess, Message: err.Error()}
 	}
