@@ -667,13 +667,15 @@ func (m *Machine) assignSlot(slot int, n *node, mine bool) {
 func (m *Machine) loadMarkers(c LoadMarkers) {
 	clear(m.migrating)
 	clear(m.importing)
+	// The other side of a move may since have become a replica in this shard. With a marker that names
+	// itself, it would delete its own keys as copies after a promotion.
 	for _, s := range c.Migrating {
-		if n := m.byID.get(&s.Node); n != nil && s.Slot < SlotCount {
+		if n := m.byID.get(&s.Node); n != nil && n != m.self && s.Slot < SlotCount {
 			m.migrating[s.Slot] = n
 		}
 	}
 	for _, s := range c.Importing {
-		if n := m.byID.get(&s.Node); n != nil && s.Slot < SlotCount {
+		if n := m.byID.get(&s.Node); n != nil && n != m.self && s.Slot < SlotCount {
 			m.importing[s.Slot] = n
 		}
 	}

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/skeindb/skein/internal/cluster"
 )
@@ -210,6 +211,16 @@ func (f *faults) cover() {
 	}
 }
 
+// promoteWaiting sends CLUSTER FAILOVER TAKEOVER to a primary that asks for it. An earlier TAKEOVER
+// may have taken away the member of its in-sync set for which it waits.
+func (f *faults) promoteWaiting() {
+	for _, n := range f.w.nodes {
+		if !n.view.Mine.Empty() && strings.Contains(n.view.Safe.Refusal, "CLUSTER FAILOVER TAKEOVER") {
+			n.admin(cluster.Failover{Mode: cluster.FailoverTakeover})
+		}
+	}
+}
+
 // adopt makes slots a node's own, as redis-cli's fix does.
 func (n *node) adopt(set *cluster.SlotSet) {
 	slots := slices.Collect(set.All())
@@ -228,6 +239,7 @@ func (w *Simulation) agreedOrRepaired() error {
 	}
 	if f := &w.faults; f.seized && w.now-f.until > f.timeouts(15) {
 		f.cover()
+		f.promoteWaiting()
 	}
 	return w.checker.agreed()
 }

@@ -216,8 +216,14 @@ func (w *Simulation) hasMember(v *cluster.View) bool {
 		other := func(o *node) bool { // the records of replaced voters are outdated
 			return o.id != me.ID && o.view != nil && o.view.Voters.Version == v.Voters.Version && o.view.IsVoter(o.view.Myself())
 		}
+		own := slices.ContainsFunc(w.checker.byID[me.ID].disk.newest.Shards, names)
+		gone := func(id cluster.NodeID) bool {
+			return !slices.ContainsFunc(w.nodes, func(o *node) bool { return o.id == id })
+		}
 		if !slices.ContainsFunc(w.nodes, other) { // its own record decides
-			return slices.ContainsFunc(w.checker.byID[me.ID].disk.newest.Shards, names)
+			return own
+		} else if !own && slices.ContainsFunc(v.Voters.List, gone) { // that voter may have recorded the removal
+			return false
 		}
 		return !slices.ContainsFunc(w.nodes, func(voter *node) bool {
 			return other(voter) && !slices.ContainsFunc(voter.disk.newest.Shards, names)

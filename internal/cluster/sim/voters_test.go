@@ -34,6 +34,20 @@ func TestVotersAfterForgetAndReset(t *testing.T) {
 	}{{4, 229}, {4, 396}, {4, 2978}, {4, 3761}, {3, 41}} {
 		seeds(t, Options{Nodes: c.nodes, Voters: true, Faults: AllFaults(false)}, c.seed, c.seed)
 	}
+	for _, seed := range []uint64{4286, 7065, 8122} {
+		seeds(t, Options{Nodes: 3, Voters: true, Safe: true, Faults: AllFaults(true)}, seed, seed)
+	}
+}
+
+// A replica that was the target of its primary's migration does not migrate the slot to itself.
+func TestNoMarkerNamesTheNodeItself(t *testing.T) {
+	w := newSimulation(1, Options{Nodes: 2})
+	w.createShards(1)
+	replica := w.nodes[1]
+	replica.admin(cluster.LoadMarkers{Migrating: []cluster.SlotMark{{Slot: 7, Node: replica.id}}})
+	if to := replica.view.MigratingTo(7); to != nil {
+		t.Errorf("slot 7 migrates to %v", to.ID)
+	}
 }
 
 // A primary stops serving when the others have forgotten it and chosen other voters, although they
