@@ -9,7 +9,11 @@ import (
 func TestFaultSchedulesParse(t *testing.T) {
 	used := map[string]bool{"restart": true} // only scenarios use it
 	for seed := range uint64(2000) {
-		s := WithSharing(Generate(seed, Ingredients()))
+		names := Ingredients()
+		if seed%4 == 1 {
+			names = append(names, Small)
+		}
+		s := WithSharing(Generate(seed, names))
 		if parsed, err := Parse(s.String()); err != nil || parsed.String() != s.String() {
 			t.Fatalf("Parse of\n%s= %v\n%s", s, err, parsed)
 		}
