@@ -236,7 +236,7 @@ bench: ## Go benchmarks of all packages, briefly
 	$(GO) test -C test -run '^$$' -bench . -benchtime 200ms -timeout 30m $(LIBRARY_TESTS)
 
 # Comparisons with redis-server and the servers in PEERS. ARGS=--help lists the flags of each.
-COMPARISONS := peer redis88 modules tenfold cores scaling locks memory running defrag tails growth save load safe rebalance backup
+COMPARISONS := peer redis88 tls modules tenfold cores scaling locks memory running defrag tails growth save load safe rebalance backup
 
 $(BIN)/bench: FORCE
 	CGO_ENABLED=0 $(GO) build -C test -trimpath -o $(CURDIR)/$@ ./bench
@@ -248,6 +248,7 @@ $(COMPARISONS:%=bench-%): build tools $(BIN)/bench
 bench-peer: ## CPU per operation beside redis-server and the servers in PEERS; ARGS=--help lists the flags
 bench-redis88: ## the same for the commands of Redis 8.2 to 8.8; needs ARGS="--peer FILE" with that server
 bench-modules: ## JSON, Bloom filters, time series and vector sets; needs ARGS="--peer FILE" with Redis 8.8
+bench-tls: ## the same for a GET over TLS and for a handshake
 bench-tenfold: ## the rows of bench-peer with ten times the keys, value size and members
 bench-cores: ## requests a second with all cores
 bench-scaling: ## requests a second by the number of cores; for machines with four or more

@@ -21,6 +21,7 @@ var benchmarks = []struct {
 	{"peer", "CPU time per operation", peer},
 	{"redis88", "that of the commands which Redis 8.2 to 8.8 have added; needs --peer with Redis 8.8", redis88},
 	{"modules", "CPU time and memory of JSON, Bloom filters, time series and vector sets; needs --peer with Redis 8.8", modules},
+	{"tls", "that of a GET over TLS, and of a handshake", overTLS},
 	{"tenfold", "what ten times the keys, value size and members add to that", tenfold},
 	{"cores", "requests a second with all cores", cores},
 	{"scaling", "requests a second by the number of cores that the server has", scaling},

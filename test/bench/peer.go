@@ -233,7 +233,6 @@ func compare(r *rig.Rig, c comparison) {
 	}
 	if r.Profile {
 		s := servers[len(servers)-len(r.Programs())] // the Skein with the most data
-		ownColumns := func(cells []string) []string { return slices.Concat(cells[:3], cells[5:]) }
 		t.Header(ownColumns(rig.SharesHeader)...)
 		for _, op := range marked {
 			samples := r.Record(func() { s.run(op, 2**requests*op.share/1000) }, "-p", itoa(s.PID))
@@ -243,6 +242,9 @@ func compare(r *rig.Rig, c comparison) {
 	r.Save(c.mark, &t)
 	servers[0].Shutdown() // so that it writes its profile, if SKEIN_CPU_PROFILE asks for one
 }
+
+// ownColumns leaves the shares of other programs and of idle time out of a row of rig.Shares.
+func ownColumns(cells []string) []string { return slices.Concat(cells[:3], cells[5:]) }
 
 func peer(r *rig.Rig) { compareCosts(r, "bench-peer", operations, 5_000_000) }
 

@@ -223,7 +223,7 @@ func (c *Conn) awake(err error) bool {
 
 func (c *Conn) handshake() bool {
 	c.raw.SetDeadline(time.Now().Add(handshakeTime))
-	t := tls.Server(c.raw, c.tlsConf)
+	t := tls.Server(underTLS(c.raw), c.tlsConf)
 	if err := t.HandshakeContext(c.s.ctx); err != nil {
 		c.s.tlsFails.Add(1)
 		if c.s.opt.Hooks != nil {

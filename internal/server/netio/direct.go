@@ -17,13 +17,21 @@ func Direct(c net.Conn) io.ReadWriteCloser {
 	return newDirect(c)
 }
 
+// underTLS returns c with the reads and writes of Direct.
+func underTLS(c net.Conn) net.Conn {
+	if d := newDirect(c); d != nil {
+		return d
+	}
+	return c
+}
+
 // newDirect returns nil if c is no plain socket.
 func newDirect(c net.Conn) *direct {
 	rc := rawConn(c)
 	if rc == nil {
 		return nil
 	}
-	d := &direct{c: c, rc: rc}
+	d := &direct{Conn: c, rc: rc}
 	d.read = func(fd uintptr) bool {
 		d.in.n, d.in.err = readFD(int(fd), d.in.buf)
 		return d.in.err != syscall.EAGAIN
@@ -36,7 +44,7 @@ func newDirect(c net.Conn) *direct {
 }
 
 type direct struct {
-	c           net.Conn
+	net.Conn
 	rc          syscall.RawConn
 	read, write func(fd uintptr) bool // of in and out; made once, as they would be allocated
 	in, out     struct {
@@ -49,7 +57,7 @@ type direct struct {
 
 func (d *direct) Read(b []byte) (n int, err error) {
 	if d.busy || len(b) == 0 {
-		n, err = d.c.Read(b)
+		n, err = d.Conn.Read(b)
 	} else {
 		n, err = d.readRaw(b)
 	}
@@ -63,9 +71,9 @@ func (d *direct) readRaw(b []byte) (int, error) {
 	case err != nil:
 		return 0, err
 	case d.in.err == syscall.EINTR:
-		return d.c.Read(b)
+		return d.Conn.Read(b)
 	case d.in.err != nil:
-		return 0, &net.OpError{Op: "read", Net: "tcp", Source: d.c.LocalAddr(), Addr: d.c.RemoteAddr(), Err: d.in.err}
+		return 0, &net.OpError{Op: "read", Net: "tcp", Source: d.LocalAddr(), Addr: d.RemoteAddr(), Err: d.in.err}
 	case d.in.n == 0:
 		return 0, io.EOF
 	}
@@ -87,8 +95,6 @@ func (d *direct) Write(b []byte) (int, error) {
 	if n == len(b) {
 		return n, nil
 	}
-	rest, err := d.c.Write(b[n:]) // waits, or fails and gives the reason
+	rest, err := d.Conn.Write(b[n:]) // waits, or fails and gives the reason
 	return n + rest, err
 }
-
-func (d *direct) Close() error { return d.c.Close() }
