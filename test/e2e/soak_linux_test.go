@@ -55,7 +55,11 @@ func TestSoak(t *testing.T) {
 	defer cancel()
 	client := c.Client()
 	for i := range 4 {
-		wg.Go(func() { soakLoad(ctx, client, uint64(i)) })
+		wg.Go(func() {
+			if sent, failed := soakLoad(ctx, client, uint64(i)); failed > sent/10 {
+				t.Errorf("%d of %d commands failed", failed, sent)
+			}
+		})
 	}
 	var whole, single int
 	wg.Go(func() { whole, single = workload.Moves(ctx, c, []string{"a", "b", "c", "d", "e", "f"}, 4*time.Second) })
@@ -103,8 +107,8 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-// soakLoad sends about 2,000 commands a second. It ignores errors, since failovers and migrations cause some.
-func soakLoad(ctx context.Context, client *redis.ClusterClient, seed uint64) {
+// soakLoad sends about 2,000 commands a second. Failovers and migrations make a few of them fail.
+func soakLoad(ctx context.Context, client *redis.ClusterClient, seed uint64) (sent, failed int) {
 	const script = "redis.call('HSET', KEYS[1], ARGV[1], ARGV[2]) return redis.call('HLEN', KEYS[1])"
 	rnd, began := rand.New(rand.NewPCG(seed, 9)), time.Now()
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
@@ -120,6 +124,12 @@ func soakLoad(ctx context.Context, client *redis.ClusterClient, seed uint64) {
 			pipe.XAdd(ctx, &redis.XAddArgs{Stream: fmt.Sprint("x", small%100), MaxLen: 100, Values: []string{"f", value[:100]}})
 			pipe.Publish(ctx, "news", key)
 		}
-		pipe.Exec(ctx)
+		cmds, _ := pipe.Exec(ctx)
+		for _, c := range cmds {
+			if sent++; c.Err() != nil && c.Err() != redis.Nil {
+				failed++
+			}
+		}
 	}
+	return sent, failed
 }

@@ -645,7 +645,7 @@ func (c *Config) directives() []*Directive {
 			d("cluster-standalone", boolean(&c.ClusterStandalone, true), 0,
 				"Whether the only shard of a cluster with `CLUSTER VOTERS AUTO` serves commands across slots, and SELECT."),
 			d("cluster-scripts-one-slot", boolean(&c.ClusterScriptsOneSlot, false), 0,
-				"Whether all scripts are confined to the slot of their keys, so that those that build key names run in parallel."),
+				"Whether scripts without allow-cross-slot-keys are confined to the slot of their keys in a cluster of several shards, so that those that build key names run in parallel."),
 			d("cluster-sentinel-name", text(&c.ClusterSentinelName, "mymaster"), 0,
 				"The name under which Sentinel clients find the primary of the only shard."),
 			d("cluster-sentinel-port", integer(&c.ClusterSentinelPort, 0, 0, port), ro,

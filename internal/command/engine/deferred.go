@@ -5,8 +5,8 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// The change log has one lock. Pipelined commands on single keys take it once for all of them, by
-// deferring their entries (store.Deferred). The entries are flushed before any other kind of command
+// The change log has one lock. Pipelined commands on single keys take it once for 8 kB of entries,
+// by deferring them (store.Deferred), unless each reply must wait for a disk or a replica. The entries are flushed before any other kind of command
 // runs, and before replies are sent.
 
 // deferral is a session's use of a store.Deferred.

@@ -52,7 +52,7 @@ func TestEvictionKeepsTheLimit(t *testing.T) {
 			if got := e.Gate(engine.GateOOM); got != tt.oom {
 				t.Errorf("writes are refused: %v, want %v", got, tt.oom)
 			}
-			if n := e.Stats.Evicted.Load(); (n == 0) != tt.oom {
+			if n := e.Stats.Evicted(); (n == 0) != tt.oom {
 				t.Errorf("%d keys were evicted", n)
 			}
 			if keys, _ := e.Store.DB(0).Len(false); keys < 500 {
@@ -74,7 +74,7 @@ func TestEvictionBudget(t *testing.T) {
 		return evict.Settings{Limit: limit, Order: evict.Random, Samples: 5, Budget: time.Nanosecond}
 	}}
 	v.Run()
-	if n := e.Stats.Evicted.Load(); n < 1 || n > 16 {
+	if n := e.Stats.Evicted(); n < 1 || n > 16 {
 		t.Errorf("%d keys were evicted", n)
 	}
 	if _, now := e.Stats.OverLimit(); now <= 0 || e.Gate(engine.GateOOM) {
@@ -222,8 +222,8 @@ func TestEvictionStopsWithoutRefusing(t *testing.T) {
 			interrupt(e)
 			return evict.Settings{Limit: 1, Order: evict.LRU, Samples: 5}
 		}}
-		if v.Tick(); e.Stats.Evicted.Load() != 0 || e.Gate(engine.GateOOM) {
-			t.Errorf("%s: %d keys were evicted, writes are refused: %v", name, e.Stats.Evicted.Load(), e.Gate(engine.GateOOM))
+		if v.Tick(); e.Stats.Evicted() != 0 || e.Gate(engine.GateOOM) {
+			t.Errorf("%s: %d keys were evicted, writes are refused: %v", name, e.Stats.Evicted(), e.Gate(engine.GateOOM))
 		}
 	}
 }
@@ -250,7 +250,7 @@ func TestSamplesAreBounded(t *testing.T) {
 	v := &evict.Evictor{Engine: e, Used: e.Store.Heap.Used, Settings: func() evict.Settings {
 		return evict.Settings{Limit: 1, Order: evict.LRU, Samples: 2_000_000_000}
 	}}
-	if v.Run(); e.Stats.Evicted.Load() != 1 {
-		t.Errorf("%d keys were evicted", e.Stats.Evicted.Load())
+	if v.Run(); e.Stats.Evicted() != 1 {
+		t.Errorf("%d keys were evicted", e.Stats.Evicted())
 	}
 }

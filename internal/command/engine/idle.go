@@ -25,7 +25,7 @@ type plans struct {
 // takePlans makes the session ready to plan commands.
 func (s *Session) takePlans() {
 	if s.plans, _ = s.e.plans.Get().(*plans); s.plans == nil {
-		s.plans = &plans{lane: s.e.Stats.nextLane()}
+		s.plans = &plans{lane: s.e.Stats.NextLane()}
 		s.e.InitDeferred(&s.plans.deferred)
 	}
 	s.laneIndex = s.plans.lane

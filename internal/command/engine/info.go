@@ -57,7 +57,7 @@ func (e *Engine) collectCounters(s *stats.Set) {
 	s.Gauge("expired_stale_perc", stats.Float(st.StalePercent(), 2), "Share of keys that may have expired and are still there.")
 	s.Counter("expired_time_cap_reached_count", stats.Int(st.ExpireCapped.Load()), "Searches for expired keys that ran out of time.")
 	s.Counter("expire_cycle_cpu_milliseconds", stats.Millis(st.ExpireNanos.Load()/1e6), "Time spent on finding expired keys.")
-	s.Counter("evicted_keys", stats.Int(st.Evicted.Load()), "Keys evicted because of maxmemory.")
+	s.Counter("evicted_keys", stats.Int(st.Evicted()), "Keys evicted because of maxmemory.")
 	s.Counter("evicted_clients", stats.Int(st.EvictedClients.Load()), "Clients disconnected because of maxmemory-clients.")
 	total, current := st.OverLimit()
 	s.Counter("total_eviction_exceeded_time", stats.Millis(total.Milliseconds()), "Total time for which memory has been over its limit.")

@@ -15,7 +15,7 @@ import (
 // stay with one processor, so processors seldom write to the same cache line. Readers add the lanes up.
 type lane struct {
 	commands, hits, misses, dirty atomic.Int64
-	errorReplies, nanos           atomic.Int64
+	errorReplies, nanos, evicted  atomic.Int64
 
 	stats  *Stats
 	perCmd []atomic.Pointer[commandCounters] // by Spec.ID; nil until the command is used
@@ -23,7 +23,7 @@ type lane struct {
 	mu     sync.Mutex       // taken before Stats.mu
 	errors map[string]int64 // by the first word of the reply
 
-	_ [96]byte // to three cache lines
+	_ [88]byte // to three cache lines
 }
 
 // MaxLanes bounds Session.Lane.
@@ -51,8 +51,17 @@ func newStats(t *command.Table) *Stats {
 	return st
 }
 
-// nextLane returns the numbers of the lanes in turn.
-func (st *Stats) nextLane() uint8 { return uint8(st.lastLane.Add(1) % uint32(len(st.lanes))) }
+// NextLane returns the numbers of the lanes in turn.
+func (st *Stats) NextLane() uint8 { return uint8(st.lastLane.Add(1) % uint32(len(st.lanes))) }
+
+// CountEvicted counts evicted keys, each of which is also a change, in a lane from NextLane.
+func (st *Stats) CountEvicted(lane uint8, n int64) {
+	st.lanes[lane].evicted.Add(n)
+	st.lanes[lane].dirty.Add(n)
+}
+
+// Evicted returns the number of evicted keys.
+func (st *Stats) Evicted() int64 { return st.sum(func(l *lane) *atomic.Int64 { return &l.evicted }) }
 
 func (s *Session) lane() *lane { return &s.e.Stats.lanes[s.laneIndex] }
 
@@ -179,7 +188,7 @@ func (st *Stats) Errors(visit func(kind string, n int64)) {
 
 // reset zeroes the statistics. The changes since the last save are none.
 func (l *lane) reset() {
-	for _, c := range []*atomic.Int64{&l.commands, &l.hits, &l.misses, &l.errorReplies, &l.nanos} {
+	for _, c := range []*atomic.Int64{&l.commands, &l.hits, &l.misses, &l.errorReplies, &l.nanos, &l.evicted} {
 		c.Store(0)
 	}
 	for i := range l.perCmd {

@@ -23,7 +23,7 @@ type Stats struct {
 	LongestBatch, LargestBatch atomic.Int64 // nanoseconds; commands. Every batch reads them.
 	_                          [64]byte
 
-	Expired, Evicted                        atomic.Int64
+	Expired                                 atomic.Int64
 	Unexpected                              atomic.Int64 // errors of commands from a primary or a log
 	Connections, Rejected                   atomic.Int64
 	ExpiredFields, ExpireCapped             atomic.Int64 // fields of hashes; cycles that ran out of time
@@ -89,7 +89,7 @@ func (e *Engine) ResetStats() {
 
 // Reset zeroes the counters of the server.
 func (st *Stats) Reset() {
-	for _, c := range []*atomic.Int64{&st.Expired, &st.Evicted, &st.Unexpected,
+	for _, c := range []*atomic.Int64{&st.Expired, &st.Unexpected,
 		&st.Connections, &st.Rejected, &st.PubSubMessages, &st.ExpiredFields, &st.ExpireCapped, &st.ExpireNanos, &st.EvictedClients,
 		&st.ActiveExpired, &st.ActiveExpiredFields, &st.overNanos, &st.Snapshots, &st.CronNanos, &st.LongestBatch, &st.LargestBatch} {
 		c.Store(0)

@@ -26,6 +26,7 @@ type pool struct {
 	buf []byte
 
 	evicted int64 // keys that report has not counted yet
+	lane    uint8 // where it counts them
 }
 
 const (
@@ -192,8 +193,7 @@ func (p *pool) take(c *victim, set *Settings) bool {
 func (p *pool) report() {
 	p.log.Flush()
 	if p.evicted != 0 {
-		p.e.Stats.Evicted.Add(p.evicted)
-		p.e.AddDirty(p.evicted)
+		p.e.Stats.CountEvicted(p.lane, p.evicted)
 		p.evicted = 0
 	}
 }
