@@ -28,6 +28,7 @@ type sample struct {
 func measure(seed uint64, nodes int, T cluster.Millis) (s sample, err error) {
 	w := newSimulation(seed, Options{Nodes: nodes, Faults: []string{}})
 	w.defaultSettings(T)
+	w.cfg.WatchPrimary = true // as in servers
 	primaries := max(nodes/2, 3)
 	w.createShards(primaries)
 	w.runUntil(w.now+60*second, w.checker.agreed)
@@ -161,11 +162,12 @@ Half of the nodes are primaries, each with one replica. The node timeout is %d m
 
 In each run one primary loses power, and times are measured from then on the virtual clock, in steps of 20 ms. The failure is
 *detected* when every other primary has marked the node as FAIL. It has *failed over* when, in addition, its replica serves its
-slots. Both take longer than the node timeout, because the timeout starts with the first unanswered ping, which may be sent up to
-half a node timeout after the failure. A primary's only replica asks for votes without delay, so the two times can be equal.
+slots. Both take a little longer than the node timeout, which starts when the replica has noticed the silence and
+alerted the voters. A primary's only replica asks for votes without delay, so the two times can be equal.
 
 Messages and bytes are those that one node of an idle cluster sends in a second. A node pings every node that it has not heard of
-for half a node timeout. Each message has gossip about a tenth of the nodes, so bytes grow faster than messages.
+for half a node timeout. Each ping has a short gossip entry about a tenth of the nodes, so bytes grow faster than messages. Five messages a
+second are probes between a replica and its primary. The bytes are those of the [compact form](protocol-formats.md#the-compact-form), without TCP's headers.
 
 | Nodes | Runs | Detected, median (max), ms | Failed over, median (max), ms | Messages per second | Bytes per second |
 |---|---|---|---|---|---|
