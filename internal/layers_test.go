@@ -131,7 +131,7 @@ const layers = `
 	archive: hashslot resp
 	backup: hashslot resp rdb types archive client cmdline terminal
 	dataset: glob hashslot resp mem store rdb command engine clientcmd types aof archive
-	restorer: hashslot resp rdb types archive dataset client cmdline terminal
+	restorer: hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp mem store rdb types archive dataset client cmdline terminal
 	cli: config hashslot resp client clusteradmin cmdline terminal
 

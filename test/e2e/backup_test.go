@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -54,5 +55,31 @@ func TestBackupOfOtherServers(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Redis and Valkey have different formats for hashes with field TTLs.
+func TestRestoreFieldTTLsIntoOtherServers(t *testing.T) {
+	proc.Long(t)
+	t.Parallel()
+	programs := []proc.Program{proc.Skein(t), proc.Valkey.Since(t, 9), proc.Redis8.Program(t)}
+	var targets []*proc.Node
+	for _, p := range programs {
+		targets = append(targets, proc.StartNode(t, p))
+	}
+	for _, p := range programs {
+		source := proc.StartNode(t, p, "--appendonly", "yes")
+		source.CLIInput("HSET h f v g w\nHPEXPIREAT h 4000000000000 FIELDS 1 f\n")
+		source.Must("SAVE")
+		for _, name := range []string{"dump.rdb", "appendonlydir"} {
+			for _, target := range targets {
+				if out, err := proc.Run(t, proc.Patience, "", proc.Binary(t), "restore", "--yes", "--replace", filepath.Join(source.Dir, name), target.Addr()); err != nil {
+					t.Fatalf("%s of %s into %s: %v\n%s", name, source, target, err, out)
+				}
+				if got := strings.Fields(target.CLIInput("HPEXPIRETIME h FIELDS 2 f g\n")); strings.Join(got, " ") != "4000000000000 -1" {
+					t.Errorf("%s of %s into %s: the fields expire at %q", name, source, target, got)
+				}
+			}
+		}
 	}
 }

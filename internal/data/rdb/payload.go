@@ -87,3 +87,12 @@ func ModuleType(t Type, body []byte) string {
 	name := moduleType(binary.BigEndian.Uint64(body[1:]))
 	return string(name[:])
 }
+
+// ModuleValue returns a reader of the items in the body of a module's value.
+func ModuleValue(body []byte) *Value {
+	r := &Reader{}
+	r.s.resetBytes(body)
+	r.value.open(&r.s, TypeModule)
+	r.value.beginModule()
+	return &r.value
+}

@@ -92,7 +92,7 @@ func FuzzLog(f *testing.F) {
 			err := s.Units(r, func(unit []byte, _ Time, _ int64) error {
 				units = append(units, unit...)
 				return s.Commands(unit, func(argv [][]byte, _ []byte) error {
-					IsQuiet(argv[0])
+					IsQuiet(argv)
 					return nil
 				})
 			})

@@ -38,7 +38,7 @@ func (s *Splitter) Next(p []byte) (n int, quiet bool, err error) {
 			} else if err != nil {
 				return 0, false, err
 			}
-			s.argv, quiet = argv, IsQuiet(argv[0])
+			s.argv, quiet = argv, IsQuiet(argv)
 			s.multi = (s.multi || Is(argv[0], "multi")) && !Is(argv[0], "exec")
 		}
 		if !s.multi {
@@ -90,12 +90,17 @@ func Is(word []byte, lower string) bool {
 	return len(word) == len(lower) && bytes.EqualFold(word, []byte(lower))
 }
 
-// IsQuiet reports whether a command of this name in a stream changes neither keys nor functions.
-func IsQuiet(name []byte) bool {
+// IsQuiet reports whether a command in a stream changes neither keys nor functions.
+func IsQuiet(argv [][]byte) bool {
 	for _, quiet := range [...]string{"ping", "select", "replconf", "publish", "spublish", "cluster", "script"} {
-		if Is(name, quiet) {
-			return true
+		if Is(argv[0], quiet) {
+			return !IsFlushSlot(argv)
 		}
 	}
 	return false
+}
+
+// IsFlushSlot reports whether a command is CLUSTER FLUSHSLOT, which Valkey replicates as it is.
+func IsFlushSlot(argv [][]byte) bool {
+	return len(argv) > 2 && Is(argv[0], "cluster") && Is(argv[1], "flushslot")
 }

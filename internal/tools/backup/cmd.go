@@ -223,7 +223,7 @@ const logTime = "2006-01-02T15:04:05.000000000Z"
 
 func matches(argv [][]byte, words []string) bool {
 	if len(words) == 0 {
-		return !archive.IsQuiet(argv[0])
+		return !archive.IsQuiet(argv)
 	}
 	return archive.Is(argv[0], words[0]) && !slices.ContainsFunc(words[1:], func(word string) bool {
 		return !slices.ContainsFunc(argv[1:], func(arg []byte) bool { return string(arg) == word })

@@ -200,3 +200,22 @@ func TestSlowMoveStaysRestorable(t *testing.T) {
 	}
 	must(t, Command(), "verify", dir)
 }
+
+// Valkey replicates CLUSTER FLUSHSLOT as it is. The key "a" is in slot 15495.
+func TestReplayFlushSlot(t *testing.T) {
+	target := skeintest.Server(t)
+	must(t, restorer.Command(), "--yes", writeAOF(t, t.TempDir(), oldRDB, "SET b 1;SET {a}old 1;CLUSTER FLUSHSLOT 15495 ASYNC;SET {a}new 1"), target.Addr())
+	if keys := target.Keys(); !slices.Equal(keys, []string{"b", "{a}new"}) {
+		t.Errorf("the target has %q", keys)
+	}
+}
+
+func TestWarningAboutRulesBetweenSlots(t *testing.T) {
+	dir := writeAOF(t, t.TempDir(), "", "TS.CREATE a;TS.CREATE b;TS.CREATE {a}c;TS.CREATERULE a b AGGREGATION sum 10;TS.CREATERULE a {a}c AGGREGATION sum 10")
+	const warning = `1 compaction rule will be lost, such as the one from "a" to "b"`
+	for addr, want := range map[string]bool{skeintest.Server(t).Addr(): false, skeintest.Cluster(t, 1, 0).Addrs()[0]: true} {
+		if out := must(t, restorer.Command(), "--yes", dir, addr); strings.Contains(out, warning) != want {
+			t.Errorf("want a warning: %t, got:\n%s", want, out)
+		}
+	}
+}

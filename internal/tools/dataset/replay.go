@@ -73,8 +73,12 @@ func newReplay(ctx context.Context, p *Part) (*replay, error) {
 				db = number(argv[1])
 			}
 			// Transactions arrive whole, and nobody watches the replay.
-			if archive.IsQuiet(argv[0]) || archive.Is(argv[0], "multi") || archive.Is(argv[0], "exec") {
+			if archive.IsQuiet(argv) || archive.Is(argv[0], "multi") || archive.Is(argv[0], "exec") {
 				return nil
+			}
+			if archive.IsFlushSlot(argv) {
+				argv = [][]byte{[]byte("TRIMSLOTS"), []byte("RANGES"), []byte("1"), argv[2], argv[2]}
+				raw = resp.AppendCommand(nil, argv...)
 			}
 			if r.parents == nil {
 				r.parents = make([]uint32, buckets)
@@ -341,10 +345,11 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 	st.LockGlobal()
 	defer st.UnlockGlobal()
 	var k Key
+	format := store.EncodeOptions{Valkey: env.Valkey}
 	for db := range st.DBs() {
 		st.DB(db).EachKey(func(o *store.Obj) bool {
-			k = Key{Name: o.Key(), Slot: o.Slot(), DB: db, ExpireAtMs: o.ExpireAt(), Type: rdb.TypeOf(o, store.EncodeOptions{}),
-				Body: rdb.AppendBody(k.Body[:0], o, store.EncodeOptions{})}
+			k = Key{Name: o.Key(), Slot: o.Slot(), DB: db, ExpireAtMs: o.ExpireAt(), Type: rdb.TypeOf(o, format),
+				Body: rdb.AppendBody(k.Body[:0], o, format)}
 			if err = count(&k); err == nil && !r.p.once && r.p.wants(&k) {
 				r.results.tail = appendKey(r.results.tail, &k)
 				err = r.spool.spill(&r.results, chunk)

@@ -8,11 +8,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/terminal"
+	"github.com/skeindb/skein/internal/types/timeseries"
 )
 
 // needs is what the keys of the source need from the target.
@@ -23,6 +25,10 @@ type needs struct {
 	bytes   []int64 // of names and RDB values, by primary
 	largest int     // RESTORE payload
 	samples map[format]sample
+
+	fieldTTLs bool   // are set with commands
+	lostRules int    // compaction rules between slots, which do not work in a cluster
+	lostRule  string // one of them
 }
 
 // format is an RDB type and, for the value of a module, the module's ID.
@@ -55,7 +61,15 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 	}
 	n.lastDB = max(n.lastDB, k.DB)
 	n.bytes[r.target.owners[k.Slot]] += int64(len(k.Name) + len(k.Body))
-	if needsRebuild(k, r.ShiftTTL) {
+	if r.target.cluster {
+		for _, name := range timeseries.RuleTargets(k.Type, k.Body) {
+			if hashslot.Slot(name) != k.Slot {
+				n.lostRules, n.lostRule = n.lostRules+1, fmt.Sprintf("from %.100q to %.100q", k.Name, name)
+			}
+		}
+	}
+	if r.target.needsRebuild(k, r.ShiftTTL) {
+		n.fieldTTLs = n.fieldTTLs || k.Type.HasFieldTTLs()
 		return
 	}
 	size, f := len(k.Body)+payloadOverhead, format{Type: k.Type}
@@ -80,6 +94,13 @@ func (r *restore) check(functions bool) error {
 		commands = append(commands, []string{"FLUSHALL"}, []string{"FUNCTION", "FLUSH"})
 	} else if r.Replace {
 		commands = append(commands, []string{"SELECT", "0"}, []string{"SCAN", "0"})
+	}
+	if n.fieldTTLs {
+		commands = append(commands, []string{"HSET", markerKey, "", ""}, []string{"HPEXPIREAT", markerKey, "0", "FIELDS", "1", ""})
+	}
+	if n.lostRules > 0 {
+		r.warn(fmt.Sprintf("%s will be lost, such as the one %s, because a cluster needs both time series in one slot",
+			terminal.Plural(n.lostRules, "compaction rule"), n.lostRule))
 	}
 	if functions {
 		commands = append(commands, []string{"FUNCTION", "LOAD", "REPLACE", ""})

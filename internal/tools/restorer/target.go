@@ -23,6 +23,7 @@ type target struct {
 	ctx       context.Context
 	login     client.Login
 	seed      string
+	cluster   bool
 	nodes     []string // primaries and replicas
 	primaries []primary
 	owners    [hashslot.Count]int // indexes of primaries
@@ -40,7 +41,7 @@ func openTarget(ctx context.Context, login client.Login, addr string) (*target, 
 	nodes, err := login.Nodes(ctx, addr)
 	if err != nil {
 		return nil, err
-	} else if nodes == nil {
+	} else if t.cluster = nodes != nil; !t.cluster {
 		nodes = []client.Node{{Addr: addr, Slots: [][2]int{{0, hashslot.Count - 1}}}}
 	}
 	assigned := 0

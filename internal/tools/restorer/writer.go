@@ -67,7 +67,7 @@ func (w *writer) put(k *dataset.Key) error {
 	if k.ExpireAtMs != 0 {
 		expiry = strconv.AppendInt(digits[:0], w.shifted(k.ExpireAtMs), 10)
 	}
-	if needsRebuild(k, w.shiftMs != 0) {
+	if w.t.needsRebuild(k, w.shiftMs != 0) {
 		return w.rebuild(k, bytes.Clone(expiry))
 	}
 	if k.Type == rdb.TypeString { // SET spares both sides a checksum and a copy
@@ -81,8 +81,16 @@ func (w *writer) put(k *dataset.Key) error {
 	return w.send(k.Slot, k.DB, restoreWord, k.Name, expiry, w.payload, replaceWord, absoluteWord)
 }
 
-func needsRebuild(k *dataset.Key, shift bool) bool {
-	return k.Type != rdb.TypeString && len(k.Body) > maxPayload || shift && k.Type.HasFieldTTLs()
+// needsRebuild reports whether a value must be sent as commands. Redis and Valkey cannot read each
+// other's format of a hash with field TTLs; Skein reads both.
+func (t *target) needsRebuild(k *dataset.Key, shift bool) bool {
+	if k.Type.HasFieldTTLs() {
+		info := t.primaries[t.owners[k.Slot]].info
+		if shift || info["skein_version"] == "" && (info["valkey_version"] != "") != (k.Type == rdb.TypeHashValkey) {
+			return true
+		}
+	}
+	return k.Type != rdb.TypeString && len(k.Body) > maxPayload
 }
 
 // rebuild creates a value with the commands of its type, one after the other.

@@ -222,6 +222,19 @@ func readHead(v *rdb.Value) (set settings, m metadata) {
 	return set, m
 }
 
+// RuleTargets returns the keys that the compaction rules of a value in RDB form write to. A value
+// that is not a time series has none.
+func RuleTargets(t rdb.Type, body []byte) (keys [][]byte) {
+	if rdb.ModuleType(t, body) != typeName {
+		return nil
+	}
+	_, m := readHead(rdb.ModuleValue(body))
+	for _, r := range m.rules {
+		keys = append(keys, r.target)
+	}
+	return keys
+}
+
 func readRule(v *rdb.Value) namedRule {
 	r := namedRule{target: bytes.Clone(v.ItemString())}
 	if r.length = readTime(v); v.ModuleEncoding() >= 6 {
