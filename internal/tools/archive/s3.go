@@ -32,7 +32,11 @@ func openBucket(location, endpoint string) (*bucket, error) {
 	if strings.Contains(prefix, " ") { // the library signs it wrongly in a query
 		return nil, errors.New("the S3 prefix must not contain a space")
 	}
-	b := &bucket{name: name, prefix: strings.Trim(path.Clean("/"+prefix), "/"), transport: newTransport(),
+	transport, err := newTransport()
+	if err != nil {
+		return nil, err
+	}
+	b := &bucket{name: name, prefix: strings.Trim(path.Clean("/"+prefix), "/"), transport: transport,
 		endpoint: cmp.Or(endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")),
 		region:   cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile("config")["region"], "us-east-1")}
 	if u, err := url.Parse(b.endpoint); b.endpoint != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil) {
@@ -66,7 +70,7 @@ type download struct {
 	key      string
 	body     io.ReadCloser
 	read     int64
-	failures int
+	failures int // since the last progress
 }
 
 func (d *download) connect() error {
@@ -85,7 +89,9 @@ func (d *download) connect() error {
 
 func (d *download) Read(p []byte) (int, error) {
 	n, err := d.body.Read(p)
-	d.read += int64(n)
+	if d.read += int64(n); n > 0 {
+		d.failures = 0
+	}
 	for err != nil && err != io.EOF && d.ctx.Err() == nil && d.failures < attempts {
 		d.failures++
 		d.body.Close()

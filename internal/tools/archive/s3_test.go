@@ -1,21 +1,24 @@
 package archive
 
 import (
+	"encoding/pem"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 )
 
-// The server refuses every request once, and breaks off the first download in its middle.
+// The server refuses every request once, and breaks off many downloads, each a byte later than the last.
 func TestS3Retries(t *testing.T) {
 	var mu sync.Mutex
 	var object []byte
 	requests := map[string]int{}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		body, _ := io.ReadAll(r.Body)
@@ -27,14 +30,19 @@ func TestS3Retries(t *testing.T) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		case r.Method == http.MethodPut:
 			object = body
-		case n == 2:
+		case n < 3*attempts:
 			w.Header().Set("Content-Length", strconv.Itoa(len(object)))
-			w.Write(object[:len(object)/2])
+			w.Write(object[:n])
 		default:
 			w.Write(object)
 		}
 	}))
 	defer server.Close()
+	bundle := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(bundle, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("AWS_CA_BUNDLE", bundle)
 	for name, value := range map[string]string{"ACCESS_KEY_ID": "id", "SECRET_ACCESS_KEY": "secret", "SESSION_TOKEN": "token", "REGION": "test", "CONFIG_FILE": t.TempDir()} {
 		t.Setenv("AWS_"+name, value)
 	}

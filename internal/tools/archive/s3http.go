@@ -2,12 +2,15 @@ package archive
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/xml"
 	"fmt"
 	"io"
 	"io/fs"
 	"net"
 	"net/http"
+	"os"
 	"time"
 )
 
@@ -18,8 +21,19 @@ const (
 	cleanupTime = 10 * time.Second
 )
 
-func newTransport() http.RoundTripper {
+func newTransport() (http.RoundTripper, error) {
+	var roots *x509.CertPool // nil: those of the system
+	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" {
+		pem, err := os.ReadFile(file)
+		if err != nil {
+			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
+		}
+		if roots = x509.NewCertPool(); !roots.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no certificate", file)
+		}
+	}
 	return &http.Transport{
+		TLSClientConfig:     &tls.Config{RootCAs: roots},
 		Proxy:               http.ProxyFromEnvironment,
 		DisableCompression:  true,
 		MaxIdleConnsPerHost: 8,
@@ -30,7 +44,7 @@ func newTransport() http.RoundTripper {
 			}
 			return stallConn{conn}, nil
 		},
-	}
+	}, nil
 }
 
 // stallConn fails when nothing is sent or received for stallTime. A limit on the whole request
