@@ -31,7 +31,7 @@ func (w *Watcher) Latest(ctx context.Context) (latest *Backup, err error) {
 			continue
 		}
 		b, err := w.Archive.Peek(ctx, id)
-		if errors.Is(err, errNoManifest) {
+		if errors.Is(err, ErrNoManifest) {
 			continue
 		} else if err != nil {
 			return nil, err

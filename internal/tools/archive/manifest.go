@@ -197,14 +197,14 @@ func (a *Archive) Save(ctx context.Context, b *Backup, unsettled int) error {
 	return up.Commit()
 }
 
-// errNoManifest says that a backup's folder has no manifest.
-var errNoManifest = errors.New("no manifest")
+// ErrNoManifest says that a backup's folder has no manifest.
+var ErrNoManifest = errors.New("no manifest")
 
 // Peek reads a manifest without the older part of its history.
 func (a *Archive) Peek(ctx context.Context, id string) (*Backup, error) {
 	body, err := a.storage.open(ctx, id+"/"+manifestName)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s/%s has %w", a, id, errNoManifest)
+		return nil, fmt.Errorf("%s/%s has %w", a, id, ErrNoManifest)
 	} else if err != nil {
 		return nil, err
 	}
@@ -301,7 +301,7 @@ func (a *Archive) List(ctx context.Context, only string) (c Contents, err error)
 		switch b, err := a.Load(ctx, id); {
 		case err == nil:
 			c.Backups = append(c.Backups, b)
-		case errors.Is(err, errNoManifest):
+		case errors.Is(err, ErrNoManifest):
 			if files, err := a.storage.list(ctx, id); err != nil || len(files) > 0 { // some S3 servers keep empty folders
 				c.Incomplete = append(c.Incomplete, id)
 			}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -148,5 +149,58 @@ func TestEncryptionAndDamage(t *testing.T) {
 	_, verifyErr := run(t.Context(), Command(), "verify", dir)
 	if keys := target.Keys(); restoreErr == nil || verifyErr == nil || !slices.Equal(keys, []string{"a"}) {
 		t.Errorf("with a damaged file: restore %v, verify %v, the target has %q", restoreErr, verifyErr, keys)
+	}
+}
+
+// The node that is named has left its cluster, and is then down.
+func TestBackupWithoutTheNamedNode(t *testing.T) {
+	c, dir := skeintest.Cluster(t, 1, 1, skeintest.Settings{"enable-debug-command": "yes"}), t.TempDir()
+	primary := c.Owner("a")
+	named := primary.Replicas()[0]
+	do(t, primary, "SET a 1")
+	must(t, Command(), named.Addr(), dir)
+	do(t, primary, "CLUSTER FORGET "+do(t, named, "CLUSTER MYID"))
+	do(t, named, "CLUSTER RESET HARD")
+	if _, err := run(t.Context(), Command(), named.Addr(), t.TempDir()); !strings.Contains(fmt.Sprint(err), "no assigned slots") {
+		t.Errorf("a backup of a node without a cluster: %v", err)
+	}
+	for i, change := range []func(){func() {}, named.Kill} {
+		change()
+		if out := must(t, Command(), named.Addr(), dir); !strings.Contains(out, "Using "+primary.Addr()) || inspected(t, dir).Keys != 1 {
+			t.Errorf("backup %d has %d keys:\n%s", i, inspected(t, dir).Keys, out)
+		}
+	}
+	do(t, primary, "DEBUG CHANGE-REPL-ID")
+	if _, err := run(t.Context(), Command(), named.Addr(), dir); err == nil {
+		t.Error("a node with another history was backed up")
+	}
+}
+
+func TestFollowSavesUsersWhenItStops(t *testing.T) {
+	source, target, dir := skeintest.Server(t), skeintest.Server(t), t.TempDir()
+	await, stop := follow(t, source.Addr(), dir, "--users")
+	await()
+	do(t, source, "ACL SETUSER late on >secret")
+	stop()
+	must(t, restorer.Command(), "--yes", "--users", dir, target.Addr())
+	do(t, target, "AUTH late secret")
+}
+
+func TestFollowEndsWhenItsBackupIsDeleted(t *testing.T) {
+	source, dir := skeintest.Server(t), t.TempDir()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	var deleter sync.WaitGroup
+	deleter.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			manifests, _ := filepath.Glob(dir + "/*/manifest.json")
+			for _, name := range manifests {
+				os.Remove(name)
+			}
+		}
+	})
+	_, err := run(ctx, Command(), "--follow", source.Addr(), dir)
+	cancel()
+	if deleter.Wait(); !strings.Contains(fmt.Sprint(err), "was deleted") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -47,7 +47,9 @@ func (c *committer) run(stop, ctx context.Context) error {
 	c.stored, c.notes = map[string]bool{}, map[string]string{}
 	var stopAt archive.Time
 	stopped := stop.Done()
-	defer context.AfterFunc(stop, func() { time.AfterFunc(2*farewell, func() { r.fail(errors.New("interrupted")) }) })()
+	defer context.AfterFunc(stop, func() {
+		time.AfterFunc(2*farewell, func() { r.fail(errors.New("interrupted before the last changes were saved")) })
+	})()
 	for failures, next := 0, time.Now(); ; {
 		if next = next.Add(commitEvery); !c.visible || stopAt != 0 {
 			next = time.Now().Add(pollEvery / 2)
@@ -59,6 +61,7 @@ func (c *committer) run(stop, ctx context.Context) error {
 			if stopped, stopAt = nil, archive.TimeOf(time.Now()); !c.visible {
 				return errors.New("interrupted; no backup was made")
 			}
+			c.noted = time.Time{} // the last commits save the users and the topology as they are now
 		case <-r.full:
 		case <-time.After(time.Until(next)):
 		}
@@ -66,6 +69,8 @@ func (c *committer) run(stop, ctx context.Context) error {
 		err := c.commit(ctx)
 		switch late := stopAt != 0 && archive.TimeOf(time.Now()).Sub(stopAt) > farewell; {
 		case ctx.Err() != nil:
+		case errors.Is(err, archive.ErrNoManifest):
+			return fmt.Errorf("the backup was deleted while it was running: %w; run the command again to begin a new one", err)
 		case errors.Is(err, errOtherWriter), err != nil && (!c.visible || !r.Follow || late):
 			return err
 		case err != nil:

@@ -63,6 +63,9 @@ func (r *recorder) sources(answers []*answer) (sources, owners []*answer, err er
 			}
 		}
 	}
+	if !slices.ContainsFunc(owners, func(a *answer) bool { return a != nil }) {
+		return nil, nil, noSlots(sources[0].addr)
+	}
 	return sources, owners, nil
 }
 

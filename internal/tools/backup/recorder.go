@@ -7,7 +7,7 @@
 // becomes restorable when every stream has reached its offset, and every shard has a snapshot. A
 // single backup ends at the first restorable time.
 //
-// Read recorder.go, poll.go, layout.go, stream.go, snapshot.go, commit.go, then the commands.
+// Read recorder.go, seed.go, poll.go, layout.go, stream.go, snapshot.go, commit.go, then the commands.
 //
 // One goroutine polls, one commits, and each shard has one for its stream and one for its
 // snapshots. They share recorder.mu, which is never held while a server or the archive is used.
@@ -36,7 +36,7 @@ type Options struct {
 
 // Run backs up the server or the cluster at addr, until a single backup is complete or ctx ends.
 func Run(ctx context.Context, o Options, login client.Login, addr string, a *archive.Archive, out io.Writer) error {
-	r := &recorder{Options: o, login: login, seed: addr, archive: a, out: terminal.NewProgress(out)}
+	r := &recorder{Options: o, login: login, source: addr, archive: a, out: terminal.NewProgress(out)}
 	if r.Follow && !r.out.Live() {
 		r.out.Interval = 10 * time.Minute
 	}
@@ -51,7 +51,8 @@ func Run(ctx context.Context, o Options, login client.Login, addr string, a *arc
 type recorder struct {
 	Options
 	login   client.Login
-	seed    string
+	source  string // the node that was named
+	seed    string // the node that is asked first
 	cluster bool
 	archive *archive.Archive
 	out     *terminal.Progress
@@ -86,7 +87,7 @@ const (
 
 // run records until a single backup is complete, or ctx ends. It returns the manifest.
 func (r *recorder) run(ctx context.Context) (*archive.Backup, error) {
-	nodes, err := r.login.Nodes(ctx, r.seed)
+	nodes, err := r.findSeed(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +133,7 @@ func (r *recorder) begin(ctx context.Context) (*archive.Backup, error) {
 	}
 	if old == nil {
 		b := r.archive.NewBackup(time.Now())
-		b.Source, b.Cluster, b.Continuous = r.seed, r.cluster, r.Follow
+		b.Source, b.Cluster, b.Continuous = r.source, r.cluster, r.Follow
 		return b, nil
 	}
 	sleep(ctx, min(old.Saved.Add(4*commitEvery).Sub(archive.TimeOf(time.Now())), 4*commitEvery))
@@ -142,6 +143,10 @@ func (r *recorder) begin(ctx context.Context) (*archive.Backup, error) {
 		return nil, fmt.Errorf("%w %s; stop it first", errOtherWriter, r.archive)
 	}
 	r.out.Linef("Continuing backup %s, which ends at %s.", old.ID, old.To)
+	if old.Source != r.source {
+		r.out.Linef("Warning: that backup was made of %s. If %s is not a node of the same cluster, use another destination.", old.Source, r.source)
+		old.Source = r.source
+	}
 	return old, r.archive.Sweep(ctx, old)
 }
 
