@@ -1,6 +1,8 @@
 package command
 
 import (
+	"math"
+
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -128,4 +130,17 @@ func (c *Ctx) ClaimSized(n int64) bool {
 		}
 	}
 	return c.Claim(n)
+}
+
+// MaxExpansion returns the most bytes that a command may build out of much less data, be that a reply or a
+// value. It is maxmemory, but at least 1 MB, or else half of the address space. What a primary or a log
+// has accepted is not limited.
+func (c *Ctx) MaxExpansion() int64 {
+	if c.Priority() == store.Replaying {
+		return math.MaxInt64
+	}
+	if most := c.Env.Limits().MaxMemory; most > 0 {
+		return max(most, 1<<20)
+	}
+	return int64(len(c.DB.Store().Heap.Region()) / 2)
 }

@@ -37,6 +37,9 @@ func (s *Search) Exists(o *store.Obj) bool { return !o.Expired(s.c.Now) }
 // Wants reports whether the key that o is on can be part of the answer. It is called before Keep.
 func (s *Search) Wants(o *store.Obj) bool { return s.Exists(o) && s.wanted(o.Slot()) }
 
+// MaxExpansion is Ctx.MaxExpansion.
+func (s *Search) MaxExpansion() int64 { return s.c.MaxExpansion() }
+
 // Keep releases all locks but some, so that other commands can run while the keys are read.
 func (s *Search) Keep(set *store.StripeSet) {
 	others := s.held

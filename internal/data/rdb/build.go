@@ -12,6 +12,7 @@ import (
 // Reasons why a value that was read is not built.
 var (
 	ErrEmpty  = errors.New("rdb: collection without elements") // a file's key is left out, a payload refused
+	ErrTooBig = errors.New("rdb: value too big")               // see Builder.MaxBytes
 	ErrModule = errors.New("rdb: value of a module")           // refused, or left out where that is allowed
 )
 
@@ -23,6 +24,8 @@ var (
 type Builder struct {
 	Limits   store.Limits
 	Priority mem.Priority // of its claims for room in the heap
+	// MaxBytes, unless it is 0, limits a value that can take far more memory than its payload (Grown).
+	MaxBytes int64
 	// Packed is a buffer in which Decode can build an inline value.
 	Packed ds.SliceBuf
 
@@ -39,7 +42,7 @@ type Builder struct {
 
 // Build builds the value, with memory of shard if it is big. On success the caller calls
 // Create, or Drop if it does not need the value, before it touches v or its Reader again.
-// After an error nothing is held. The errors are those of v, ErrEmpty, ErrModule and
+// After an error nothing is held. The errors are those of v, ErrEmpty, ErrModule, ErrTooBig and
 // store.ErrFull.
 func (b *Builder) Build(v *Value, st *store.Store, shard int) (err error) {
 	b.arena, b.types, b.owns, b.inline = ds.Arena{Heap: st.Heap, Shard: shard}, st.Types, false, nil
@@ -89,6 +92,13 @@ func (b *Builder) Claim(v *Value, n int) bool {
 	}
 	b.claimed = int64(n)
 	return true
+}
+
+// Grown ends the reading of v with ErrTooBig if its value, which now takes n bytes, exceeds MaxBytes.
+func (b *Builder) Grown(v *Value, n int) {
+	if b.MaxBytes > 0 && int64(n) > b.MaxBytes && v.s.err == nil {
+		v.s.err = ErrTooBig
+	}
 }
 
 func (b *Builder) unclaim() {

@@ -77,7 +77,9 @@ func CheckReader(r *Reader, types *store.Types, name string, nowMs int64, out io
 		case EventDB:
 			say("Selecting DB ID %d", r.DB())
 		case EventModuleAux:
-			count(&rep.ModuleAux, r.Module())
+			if !r.ModuleEmpty() {
+				count(&rep.ModuleAux, r.Module())
+			}
 		case EventFunction:
 			rep.Functions++
 		case EventEnd:

@@ -50,8 +50,9 @@ type LoadStats struct {
 	Empty     int          // left out because they had no elements
 	EmptyKeys []string     // the names of the first of them
 	Modules   int          // left out because only a module could read them
-	ModuleAux int          // pieces of data outside the keys, likewise
 	Module    string       // type of one of them
+	ModuleAux int          // pieces of data outside the keys, likewise
+	AuxNames  []string     // what the first of them are
 	Functions int          // libraries; without LoadOptions.Function they are left out
 	Imports   []SlotImport // of slots whose keys are in the file but belong to another primary
 	Recounted int          // streams with a wrong number of entries
@@ -68,7 +69,7 @@ func (s *LoadStats) LeftOut() string {
 		what = append(what, fmt.Sprintf("%d keys with module values (such as %s)", s.Modules, s.Module))
 	}
 	if s.ModuleAux > 0 {
-		what = append(what, fmt.Sprintf("%d auxiliary module records (such as %s)", s.ModuleAux, s.Module))
+		what = append(what, fmt.Sprintf("%d auxiliary module records (such as %s)", s.ModuleAux, strings.Join(s.AuxNames, ", ")))
 	}
 	if s.Functions > 0 {
 		what = append(what, strconv.Itoa(s.Functions)+" function libraries")
@@ -103,12 +104,12 @@ var ErrModuleData = errors.New("this server cannot load modules, and this one is
 	"or set rdb-module-data to skip: the keys are then skipped, and lost for good at the next save")
 
 // moduleRefused returns ErrModuleData for the data at an offset.
-func moduleRefused(at int64, what string, id uint64) error {
-	return &FormatError{Offset: at, What: what, Err: fmt.Errorf("of module type %s: %w", moduleName(id), ErrModuleData)}
+func moduleRefused(at int64, what, module string) error {
+	return &FormatError{Offset: at, What: what, Err: fmt.Errorf("of module type %s: %w", module, ErrModuleData)}
 }
 
 func valueRefused(v *Value, k *Key) error {
-	return moduleRefused(v.idAt, fmt.Sprintf("key %q of database %d: value", clip(k.Name), k.DB), v.module)
+	return moduleRefused(v.idAt, fmt.Sprintf("key %q of database %d: value", clip(k.Name), k.DB), moduleName(v.module))
 }
 
 // Progress receives the progress of loading one or more files.
@@ -185,11 +186,15 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 		case EventImport:
 			s.Imports = append(s.Imports, r.Import())
 		case EventModuleAux:
-			if !o.SkipModules {
-				return s, moduleRefused(r.moduleAt, "auxiliary data", r.module)
+			if r.ModuleEmpty() {
+				break
 			}
-			s.ModuleAux++
-			s.Module = r.Module()
+			if !o.SkipModules {
+				return s, r.auxRefused()
+			}
+			if s.ModuleAux++; len(s.AuxNames) < 10 {
+				s.AuxNames = append(s.AuxNames, r.Module())
+			}
 		case EventFunction:
 			if o.Function == nil {
 				s.Functions++

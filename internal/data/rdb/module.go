@@ -155,9 +155,12 @@ func (w *CommandWriter) Restore(key []byte, v *Value) {
 }
 
 // skipModule skips a module's items up to the end mark.
-func (s *source) skipModule() {
-	for s.err == nil {
-		switch c := s.length(); c {
+func (s *source) skipModule() { s.skipModuleFrom(s.length()) }
+
+// skipModuleFrom is skipModule after the opcode c has been read.
+func (s *source) skipModuleFrom(c uint64) {
+	for ; s.err == nil; c = s.length() {
+		switch c {
 		case moduleEnd:
 			return
 		case moduleSigned, moduleUnsigned:

@@ -276,7 +276,7 @@ func FuzzLoad(f *testing.F) {
 					return s.Keys, err
 				}
 				if e == EventModuleAux {
-					return s.Keys, moduleRefused(r.moduleAt, "", 0)
+					return s.Keys, moduleRefused(r.moduleAt, "", moduleName(0))
 				}
 				if e == EventDB && r.DB() >= 2 {
 					return s.Keys, ErrCorrupt

@@ -51,6 +51,7 @@ type Reader struct {
 	imported   SlotImport
 	module     uint64 // id
 	moduleAt   int64
+	moduleAux  moduleAux
 	keys       uint64
 	expiring   uint64
 	trailerCRC uint64 // as stored, 0 if it was not computed
@@ -184,7 +185,7 @@ func (r *Reader) opcode(op byte) (Event, bool) {
 			s.corrupt("opcode %d", c)
 		}
 		s.length() // before or after the keys
-		s.skipModule()
+		r.moduleAux = s.readModuleAux(r.module)
 		return EventModuleAux, true
 	case opFunctionOld:
 		s.corrupt("function library in the form of a 7.0 release candidate, which no release reads")
@@ -355,9 +356,6 @@ func (r *Reader) Import() SlotImport { return r.imported }
 
 // DB returns the database that keys belong to.
 func (r *Reader) DB() int { return r.key.DB }
-
-// Module returns the name of the module type whose data EventModuleAux skipped.
-func (r *Reader) Module() string { return moduleName(r.module) }
 
 // Function returns the source of EventFunction.
 func (r *Reader) Function() []byte { return r.function }

@@ -25,8 +25,8 @@ func Survey(r *Reader, st *store.Store, o *LoadOptions) error {
 				return tooManyDBs(r, dbs)
 			}
 		case EventModuleAux:
-			if !o.SkipModules {
-				return moduleRefused(r.moduleAt, "auxiliary data", r.module)
+			if !o.SkipModules && !r.ModuleEmpty() {
+				return r.auxRefused()
 			}
 		case EventKey:
 			if v := r.Value(); v.Kind() == KindModule && !o.SkipModules && v.codec(st.Types) == nil {

@@ -139,7 +139,7 @@ func (p *Part) readSnapshot(ctx context.Context, functions bool, use func(*Key) 
 				return err
 			case event == rdb.EventFunction && functions:
 				p.addFunction(r.Function())
-			case event == rdb.EventModuleAux:
+			case event == rdb.EventModuleAux && !r.ModuleEmpty():
 				p.warn("data of the module " + r.Module() + " outside of keys is not restored")
 			case event == rdb.EventImport && p.plain: // a backup knows who owned the slots
 				for _, span := range r.Import().Slots {

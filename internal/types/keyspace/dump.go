@@ -142,9 +142,12 @@ func restore(c *command.Ctx) {
 	}
 	key := command.MakeKey(1, c.Arg(1))
 	build.Limits = c.Env.Limits().Limits
-	build.Priority = c.Priority()
+	build.Priority, build.MaxBytes = c.Priority(), c.MaxExpansion()
 	if err := build.Build(value, c.DB.Store(), store.StripeOf(key.Slot)); errors.Is(err, store.ErrFull) {
 		c.Error(command.ErrNoRoom)
+		return
+	} else if errors.Is(err, rdb.ErrTooBig) {
+		c.Error(command.ErrOverMaxMemory)
 		return
 	} else if err != nil {
 		badPayload(c, err)
