@@ -214,9 +214,9 @@ func (s *set) takes(c *command.Ctx, want *hnsw.Header, inputDim int, reduce bool
 		c.Error("ERR asked quantization mismatch with existing vector set")
 	case s.M != want.M:
 		c.Error("ERR asked M value mismatch with existing vector set")
-	case reduce && s.h.inputDim == 0:
+	case reduce && s.h.inputDim == 0 && inputDim == int(s.Dim):
 		c.Error("ERR cannot add projection to existing set without projection")
-	case s.Dim != want.Dim || !reduce && s.h.inputDim > 0:
+	case s.Dim != want.Dim || reduce != (s.h.inputDim > 0):
 		c.Error(s.mismatch(inputDim))
 	default:
 		return true
@@ -382,8 +382,8 @@ func vcard(c *command.Ctx) {
 }
 
 func vemb(c *command.Ctx) {
-	raw := len(c.Argv) == 4
-	if !prob.Arity(c, len(c.Argv) <= 4) || !prob.Check(c, !raw || command.Word(c.Arg(3), "raw"), "ERR invalid option") {
+	raw := len(c.Argv) > 3
+	if !prob.Check(c, !raw || len(c.Argv) == 4 && command.Word(c.Arg(3), "raw"), "ERR invalid option") {
 		return
 	}
 	s, id := member(c, c.Null)
@@ -449,7 +449,7 @@ func vinfo(c *command.Ctx) {
 func vrandmember(c *command.Ctx) {
 	const maxRepeated = 1 << 24
 	var count int64
-	if !prob.Arity(c, len(c.Argv) <= 3) || len(c.Argv) == 3 && !(prob.Int(c, 2, &count, "ERR COUNT value is not an integer") &&
+	if !prob.Check(c, len(c.Argv) <= 3, command.WrongArity("VRANDMEMBER")) || len(c.Argv) == 3 && !(prob.Int(c, 2, &count, "ERR COUNT value is not an integer") &&
 		prob.Check(c, count >= -maxRepeated, command.ErrOutOfRange)) {
 		return
 	}

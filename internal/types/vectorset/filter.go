@@ -1,7 +1,6 @@
 package vectorset
 
 import (
-	"encoding/json"
 	"math"
 	"slices"
 	"strconv"
@@ -51,7 +50,7 @@ func isLetter(c byte) bool { return c|0x20-'a' < 26 }
 
 // take skips blanks, and then token if that is next.
 func (c *compiler) take(token string) bool {
-	c.rest = strings.TrimLeft(c.rest, " \t\r\n")
+	c.rest = strings.TrimLeft(c.rest, blanks)
 	rest, ok := strings.CutPrefix(c.rest, token)
 	if !ok || isLetter(token[0]) && rest != "" && isLetter(rest[0]) {
 		return false
@@ -107,10 +106,9 @@ func (c *compiler) operand(nest int) (ok bool) {
 	case c.take("["):
 		list := []any{}
 		for ok = true; ok && !c.take("]"); {
-			if ok = len(list) == 0 || c.take(","); ok {
-				in.value, ok = c.literal()
-				list = append(list, in.value)
-			}
+			in.value, ok = c.literal()
+			list = append(list, in.value)
+			ok = ok && (c.take(",") || strings.HasPrefix(c.rest, "]"))
 		}
 		in.value = list
 	default:
@@ -147,18 +145,14 @@ func (c *compiler) literal() (value any, ok bool) {
 	return f, err == nil
 }
 
-// accepts reports whether attributes pass. They do not if they are no JSON object, or lack a field that f names.
+// accepts reports whether attributes pass. They do not if they lack a field that f names.
 func (f filter) accepts(attributes []byte) bool {
-	var fields map[string]any
-	if json.Unmarshal(attributes, &fields) != nil {
-		return false
-	}
 	stack := make([]any, 0, 8)
 	for _, in := range f {
 		switch top := len(stack) - 1; {
 		case in.field != "":
-			value, ok := fields[in.field]
-			if _, nested := value.(map[string]any); !ok || nested {
+			value, ok := attribute(attributes, in.field)
+			if !ok {
 				return false
 			}
 			stack = append(stack, value)

@@ -192,6 +192,7 @@ func (Type) Decode(b *rdb.Builder, v *rdb.Value) error {
 			if s.Put(id, vector, payload, links); !s.index(id) {
 				v.Corrupt("vector set with a name twice")
 			}
+			b.Grown(v, s.Blocks.Bytes()) // with a large M, a node has room for many more links than it lists
 		}
 	})
 	if v.Err() == nil && !s.Valid() {

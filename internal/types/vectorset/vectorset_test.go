@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/types/module"
 	"github.com/skeindb/skein/internal/types/module/moduletest"
 )
@@ -61,6 +62,41 @@ func TestEqualVectorsStayReachable(t *testing.T) {
 	}
 	if got := len(k.Reply("VSIM", "k", "ELE", "0", "COUNT", "300").Elems); got != 300 {
 		t.Errorf("a search reaches %d of 300 elements", got)
+	}
+}
+
+// The answers are those of Redis 8.8.
+func TestFilterReadsOnlyTheNamedMembers(t *testing.T) {
+	for _, tt := range []struct {
+		filter, attributes string
+		want               bool
+	}{
+		{".a == 2", `{"a":2,"a":3}`, true},
+		{".a == 1 and .big > 1", `{"big":1e999, "a" : 1 }`, true},
+		{".a in [1,]", `{"a":1, broken`, true},
+		{".a == 1", `{"s":"\",}","o":{"a":2,"l":[{}]},"a":1}`, true},
+		{".a", `{"o":{"a":1}}`, false},
+		{".o", `{"o":{"a":1}}`, false},
+		{".a", `[1]`, false},
+		{"1", ``, true},
+	} {
+		if f := compile(tt.filter); f == nil || f.accepts([]byte(tt.attributes)) != tt.want {
+			t.Errorf("%s on %s: want %v", tt.filter, tt.attributes, tt.want)
+		}
+	}
+}
+
+func TestRestoreRespectsMaxMemory(t *testing.T) {
+	const elements = 500
+	items := []any{1, elements, maxM<<8 | 1, 0}
+	for i := range elements {
+		items = append(items, fmt.Sprint(i), "x", 5, i+1, 0, 0, 0, 0)
+	}
+	k, limits := moduletest.New(t, Type{}), command.DefaultLimits()
+	limits.MaxMemory = 2 << 20
+	k.Env.SetLimits(limits)
+	if got := k.Do("RESTORE", "k", "0", moduletest.Payload(typeName, 0, items...)); got != "-"+command.ErrOverMaxMemory {
+		t.Errorf("RESTORE = %s, want an OOM error", got)
 	}
 }
 
