@@ -217,7 +217,7 @@ func parseAggregation(w words) (all []aggregator, length int64, errText string) 
 
 // parse reads a range and its options.
 func (q *query) parse(w words, reverse bool) (errText string) {
-	*q = query{count: math.MaxInt64, reverse: reverse, latest: w.has("latest"), emptyLeft: maxEmptyBuckets}
+	*q = query{count: math.MaxInt64, reverse: reverse, latest: w.has("latest")}
 	if q.from, q.to, errText = parseSpan(w); errText != "" {
 		return errText
 	}

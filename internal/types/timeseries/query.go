@@ -22,10 +22,16 @@ type query struct {
 	emptyLeft int64 // how many more empty buckets the command may report, over all its series
 }
 
-// maxEmptyBuckets bounds the rows that a small series can cause.
-const maxEmptyBuckets = 10_000_000
+// maxEmptyValues bounds the values of empty buckets, of which a small series can cause any number.
+const maxEmptyValues = 10_000_000
 
-const errTooManyBuckets = "ERR TSDB: the range has more than 10000000 empty buckets; narrow it, or use longer buckets or COUNT"
+const errTooManyBuckets = "ERR TSDB: the range has too many empty buckets; narrow it, or use longer buckets or COUNT"
+
+// limitEmpty allows as many empty buckets as fit into a reply of some bytes.
+func (q *query) limitEmpty(bytes int64) {
+	const valueBytes = 52 // the longest row with one value
+	q.emptyLeft = min(bytes/valueBytes, maxEmptyValues) / int64(q.width())
+}
 
 // width returns the number of values in a row.
 func (q *query) width() int { return max(len(q.aggregators), 1) }
@@ -86,6 +92,9 @@ type reading struct {
 	weighted bool // one of them is a time-weighted average
 	begun    bool
 	bucket   int64 // the start of the bucket that sums are about
+
+	gap      [2]neighbours // the last result of around
+	gapKnown bool
 }
 
 // put emits r.row, and reports whether more rows are wanted.
@@ -139,6 +148,16 @@ func (r *reading) beyond(time int64, later bool) neighbours {
 		return r.s.after(time)
 	}
 	return r.s.before(time)
+}
+
+// around returns the neighbours before a time, and those from it on. They are the same throughout a run of
+// NaN samples, which is therefore not scanned again for each of its buckets.
+func (r *reading) around(time int64) (before, after neighbours) {
+	before, after = r.gap[0], r.gap[1]
+	if !r.gapKnown || before.n > 0 && time <= before.samples[0].time || after.n > 0 && time > after.samples[0].time {
+		r.gap, r.gapKnown = [2]neighbours{r.s.before(time), r.s.from(time)}, true
+	}
+	return r.gap[0], r.gap[1]
 }
 
 func (r *reading) add(x sample) bool {
@@ -199,7 +218,8 @@ func (r *reading) close() {
 			r.row[i] = a.result()
 		case a.kind == aggTWA:
 			lo, hi := r.bounds(r.bucket)
-			before, after := r.s.before(int64(lo)), r.s.from(int64(hi))
+			before, _ := r.around(int64(lo))
+			_, after := r.around(int64(hi))
 			r.row[i] = emptyTWA(lo, hi, &before, &after)
 		default:
 			r.row[i] = a.empty()
@@ -217,11 +237,11 @@ func (r *reading) fill(bucket int64, n uint64) {
 	var before, after neighbours
 	if r.weighted {
 		lo, _ := r.bounds(bucket)
-		if before, after = r.s.before(int64(lo)), r.s.from(int64(lo)); before.n == 0 || after.n == 0 {
+		if before, after = r.around(int64(lo)); before.n == 0 || after.n == 0 {
 			return
 		}
 	}
-	if r.emptyLeft -= int64(min(n, maxEmptyBuckets+1)); r.emptyLeft < 0 {
+	if r.emptyLeft -= int64(min(n, maxEmptyValues+1)); r.emptyLeft < 0 {
 		r.left = 0
 	}
 	for ; n > 0 && r.left > 0; n, bucket = n-1, r.next(bucket) {

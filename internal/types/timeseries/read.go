@@ -56,6 +56,7 @@ func readRange(c *command.Ctx) {
 			return
 		}
 	}
+	q.limitEmpty(c.MaxExpansion())
 	s, start, n := open(o), c.Defer(), 0
 	if q.run(&s, openBucket, func(time int64, values []float64) bool {
 		replyRow(c, time, values)

@@ -120,6 +120,7 @@ func (parse searchParser) search(here *command.Search) (errText string) {
 	if errText = parse(here.Argv[1:], &s); errText != "" {
 		return errText
 	}
+	s.limitEmpty(here.MaxExpansion())
 	var matches []store.Obj
 	var locks store.StripeSet
 	s.each(here.DB, func(o *store.Obj) {

@@ -168,7 +168,8 @@ func TestPropagationDependsOnNoSettings(t *testing.T) {
 	primary.Env.SetLimits(limits)
 	replica := moduletest.New(t, Type{})
 	replica.Now++
-	for _, line := range []string{"TS.ADD k 1 1 LABELS a b", "TS.ADD k 1 2", "TS.MADD k 2 1 none 1 1 k * 3", "TS.INCRBY k 2", "TS.DECRBY other 2", "TS.ADD other * 1"} {
+	for _, line := range []string{"TS.ADD k 1 1 LABELS a b", "TS.ADD k 1 2", "TS.MADD k 2 1 none 1 1 k * 3", "TS.INCRBY k 2", "TS.DECRBY other 2", "TS.ADD other * 1",
+		"TS.ADD new 1 1 ON_DUPLICATE unknown", "TS.ADD labelled 1 1 LABELS on_duplicate x"} {
 		primary.Line(line)
 		primary.ReplayOn(t, replica)
 	}
@@ -177,6 +178,32 @@ func TestPropagationDependsOnNoSettings(t *testing.T) {
 		if got, want := replica.Do("DUMP", key), primary.Do("DUMP", key); got != want {
 			t.Errorf("the replica has %s as %q, want %q", key, got, want)
 		}
+	}
+}
+
+func TestEmptyBucketsRespectMaxMemory(t *testing.T) {
+	k, limits := moduletest.New(t, Type{}), command.DefaultLimits()
+	limits.MaxMemory = 2 << 20
+	k.Env.SetLimits(limits)
+	play(t, k, `
+		TS.ADD k 0 1 LABELS a b
+		TS.ADD k 30000 1
+		TS.RANGE k - + AGGREGATION last 1 EMPTY
+		TS.RANGE k - + AGGREGATION last,last,last 1 EMPTY => -`+errTooManyBuckets+`
+		TS.MRANGE - + AGGREGATION last,last,last 1 EMPTY FILTER a=b => -`+errTooManyBuckets)
+}
+
+// A scan of the whole run for each bucket would take many minutes.
+func TestWeightedAverageOverALongRunOfNaN(t *testing.T) {
+	const n = 200_000
+	k, add := moduletest.New(t, Type{}), []string{"TS.MADD"}
+	for i := 1; i < n; i++ {
+		add = append(add, "k", fmt.Sprint(i), "nan")
+	}
+	k.Line("TS.ADD k 0 0")
+	k.Do(append(add, "k", fmt.Sprint(n), fmt.Sprint(n))...)
+	if rows := k.Reply("TS.RANGE", "k", "-", "+", "AGGREGATION", "twa", "2", "EMPTY").Elems; len(rows) != n/2+1 || rows[50].Elems[1].Text() != "101" {
+		t.Errorf("got %d rows, want %d on a straight line", len(rows), n/2+1)
 	}
 }
 

@@ -150,7 +150,11 @@ func add(c *command.Ctx) {
 		}
 	} else if c.LogOn && (created || isNow(c.Arg(2))) {
 		var digits [20]byte
-		c.PropagateWith(c.Argv[3:], c.Arg(0), c.Arg(1), strconv.AppendInt(digits[:0], x.time, 10))
+		rest := c.Argv[3:]
+		if created { // a replica has the key by then, and would check ON_DUPLICATE, which was ignored here
+			rest = rest[:1]
+		}
+		c.PropagateWith(rest, c.Arg(0), c.Arg(1), strconv.AppendInt(digits[:0], x.time, 10))
 	}
 }
 
