@@ -41,7 +41,8 @@ type state struct {
 	compression, merged, unmerged, merges int64
 	mergedWeight, unmergedWeight          float64
 	min, max                              float64
-	// saved says that the value was written with its buffer merged, so some replica may have it that way.
+	// saved says that the value was written or loaded with its buffer merged, so some nodes may have it that
+	// way and others not. The next TDIGEST.ADD makes all of them merge first.
 	saved bool
 }
 
@@ -227,7 +228,7 @@ func (Type) Write(w *module.Writer, v []byte) {
 
 func read(v *rdb.Value) digest {
 	compression := v.ItemDouble()
-	d := digest{state: &state{compression: int64(compression), min: v.ItemDouble(), max: v.ItemDouble()}}
+	d := digest{state: &state{compression: int64(compression), min: v.ItemDouble(), max: v.ItemDouble(), saved: true}}
 	capacity, merged, _ := v.ItemUint(), v.ItemUint(), v.ItemUint() // Redis saves no unmerged centroids
 	d.merged, d.merges, d.mergedWeight, _ = int64(merged), int64(v.ItemUint()), v.ItemDouble(), v.ItemDouble()
 	if !(compression >= 1 && compression <= maxCompression) || capacity != uint64(d.capacity()) || merged > capacity || !(d.mergedWeight >= 0) {

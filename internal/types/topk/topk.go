@@ -332,7 +332,7 @@ func (s *sketch) read(v *rdb.Value, add func(e entry, content []byte)) {
 		e, item := saved[i], v.ItemString()
 		if s.draws = saved[0].draws; len(item) == 0 || len(item) > math.MaxInt32 {
 			v.Corrupt("top-k item of %d bytes", len(item))
-		} else if len(item) == 1 && e.count == 0 {
+		} else if len(item) == 1 && e.count == 0 && e.fingerprint != fingerprint(nil) {
 			add(entry{}, nil)
 		} else {
 			add(entry{cell: cell{e.fingerprint, e.count}, length: uint32(len(item) - 1)}, item)
