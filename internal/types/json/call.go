@@ -69,7 +69,7 @@ func handler(run func(*call)) func(*command.Ctx) {
 		valkey := ctx.Env.Valkey
 		c.Ctx, c.o, c.valkey, c.json.valkey, c.paths.valkey, c.eval.valkey = ctx, ctx.Obj(0), valkey, valkey, valkey, valkey
 		c.edits, c.results, c.out = c.edits[:0], c.results[:0], c.out[:0]
-		c.json.floats, c.json.limit, c.json.anyBytes = nil, c.depthLimit(), c.replaying()
+		c.json.floats, c.json.limit, c.json.anyBytes, c.eval.replaying = nil, c.depthLimit(), c.replaying(), c.replaying()
 		run(c)
 		const keptBytes = 256 << 10
 		if cap(c.out)+cap(c.json.out)+cap(c.editor.text)+cap(c.editor.packed)+32*cap(c.eval.nodes)+8*cap(c.json.names) < keptBytes {
@@ -319,7 +319,19 @@ func (c *call) claim(need int64, growth int) bool {
 // fitsReply checks that n more bytes of text may be built for a reply.
 func (c *call) fitsReply(n int) bool {
 	n += len(c.out)
-	return (n <= maxDocument || c.fail(errSize)) && c.FitsScratch(int64(n)) && c.Fits(n)
+	return (n <= maxDocument || c.fail(errSize)) && c.fitsMemory(n) && c.FitsScratch(int64(n)) && c.Fits(n)
+}
+
+// maxText returns how much text a command may build. The document itself can always be read.
+func (c *call) maxText() int { return int(min(c.MaxExpansion(), maxDocument)) + c.d.size }
+
+// fitsMemory checks n bytes of text against maxText.
+func (c *call) fitsMemory(n int) bool {
+	if n > c.maxText() {
+		c.Error(command.ErrOverMaxMemory)
+		return false
+	}
+	return true
 }
 
 // text replies with JSON text.

@@ -54,6 +54,8 @@ type doc struct {
 	text   []byte // of the chunk that was read last
 	base   int    // its position
 	found  int    // the chunk that was looked up last
+	// effort counts the bytes that were scanned or unpacked, and the chunks that were skipped.
+	effort int
 }
 
 // node is a value in a document. The zero node is the root.
@@ -101,6 +103,7 @@ func (d *doc) load(pos int) {
 	c := &d.chunks[d.chunkAt(pos)]
 	if d.text, d.base = d.arena.At(c.ref, int(c.stored)), int(c.start); c.stored < c.length {
 		d.text = unpack(make([]byte, 0, c.length), d.text)
+		d.effort += 2 * len(d.text)
 	}
 }
 
@@ -161,6 +164,7 @@ func (d *doc) seek(pos, depth, level, n int) (at, commas int) {
 					commas += int(c.commas)
 				}
 				pos, depth, d.found = c.end(), int(d.chunks[i+1].depth), i+1
+				d.effort++
 			}
 		}
 		b := d.from(pos)
@@ -172,17 +176,19 @@ func (d *doc) seek(pos, depth, level, n int) (at, commas int) {
 				depth++
 			case ']', '}':
 				if depth--; depth < level {
+					d.effort += i
 					return pos + i, commas
 				}
 			case ',':
 				if depth == level {
 					if commas++; commas == n {
+						d.effort += i
 						return pos + i, n
 					}
 				}
 			}
 		}
-		pos += len(b)
+		pos, d.effort = pos+len(b), d.effort+len(b)
 	}
 }
 
@@ -247,7 +253,7 @@ func (d *doc) member(object node, name []byte) (_ node, ok bool) {
 		depth := level
 		if i := d.chunkWithout(pos, level, hash); i >= 0 {
 			for i++; int(d.chunks[i].low) > level || int(d.chunks[i].low) == level && !d.chunks[i].names.mayHave(hash); {
-				i++
+				i, d.effort = i+1, d.effort+1
 			}
 			if pos, depth, d.found = int(d.chunks[i].start), int(d.chunks[i].depth), i; depth == level {
 				continue

@@ -2,7 +2,9 @@ package json
 
 import (
 	"bytes"
+	"math"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 )
 
@@ -12,6 +14,9 @@ type evaluator struct {
 	valkey bool
 	// nodes is a stack of lists of values. Each step reads the list on top and replaces it.
 	nodes []node
+	run   int // counts the calls of find
+	// replaying lifts the limits of time: a primary has already run the command.
+	replaying bool
 	// work is how many more values the path may visit. Without it, a short path such as $..*..*..*
 	// could hold a slot's lock for hours.
 	work int
@@ -22,14 +27,51 @@ type evaluator struct {
 const (
 	minWork  = 4 << 20
 	maxNodes = 32 << 20
+	// visitBytes is how much text can be scanned in the time that a visit of a value takes.
+	visitBytes = 64
 )
 
 // find returns the values that steps select, in a list that is valid until the next call. It returns false
 // if the path takes too much work.
 func (e *evaluator) find(d *doc, steps []step) (_ []node, ok bool) {
 	e.d, e.nodes, e.work, e.miss = d, e.nodes[:0], minWork+16*d.size, ""
+	if d.effort, e.run = 0, e.run+1; e.replaying {
+		e.work = math.MaxInt
+	}
 	e.walk(node{}, steps)
-	return e.nodes, e.work >= 0
+	return e.nodes, e.work >= 0 && (e.replaying || !mayRepeat(steps) || e.fewRepeats())
+}
+
+// mayRepeat reports whether steps can select a value more than once.
+func mayRepeat(steps []step) bool {
+	descents := 0
+	for i := range steps {
+		if s := &steps[i]; s.kind == stepDescend {
+			descents++
+		} else if s.kind <= stepIndexes && !s.single() {
+			return true
+		}
+	}
+	return descents > 1
+}
+
+// fewRepeats reports whether the selected values are not much longer in all than distinct ones can be, which lie
+// inside each other. Commands read each of them, and many reply with each.
+func (e *evaluator) fewRepeats() bool {
+	const nested = 128
+	left := nested*e.d.size + 4*minWork
+	for i := 0; len(e.nodes) > nested && i < len(e.nodes) && left >= 0; i++ {
+		left -= e.d.end(e.nodes[i]) - e.nodes[i].start
+	}
+	return left >= 0
+}
+
+// visit charges for one value and for the text that has been scanned since the last. It reports whether
+// the path may go on.
+func (e *evaluator) visit() bool {
+	e.work -= 1 + e.d.effort/visitBytes
+	e.d.effort %= visitBytes
+	return e.work >= 0
 }
 
 // walk pushes the values that steps select from n.
@@ -46,16 +88,15 @@ func (e *evaluator) walk(n node, steps []step) {
 }
 
 func (e *evaluator) push(n node) {
-	if e.work--; len(e.nodes) >= maxNodes {
+	if e.visit(); len(e.nodes) >= maxNodes {
 		e.work = -1
 	}
 	e.nodes = append(e.nodes, n)
 }
 
-// scanned charges for a search in a container, which takes about as long as visiting some values.
-func (e *evaluator) scanned(container, found node, ok bool) {
-	if e.work--; ok {
-		e.work -= min(found.start-container.start, maxFlat) / 64
+// scanned charges for a search in a container, and pushes what it has found.
+func (e *evaluator) scanned(found node, ok bool) {
+	if e.visit(); ok {
 		e.push(found)
 	}
 }
@@ -63,13 +104,12 @@ func (e *evaluator) scanned(container, found node, ok bool) {
 func (e *evaluator) step(n node, s *step) {
 	d := e.d
 	k := d.kind(n)
-	switch e.work--; {
+	switch e.visit(); {
 	case s.kind == stepDescend:
 		e.descend(n)
 	case s.kind == stepNames && k == kindObject:
 		for i := 0; i < len(s.names) && e.work >= 0; i++ {
-			member, ok := d.member(n, s.names[i])
-			e.scanned(n, member, ok)
+			e.scanned(d.member(n, s.names[i]))
 		}
 	case s.kind == stepNames:
 		if !s.single() {
@@ -84,7 +124,7 @@ func (e *evaluator) step(n node, s *step) {
 			e.miss = "ERR Invalid use of wildcard"
 		}
 		for child := range d.children(n) {
-			if e.work--; e.work < 0 {
+			if !e.visit() {
 				break
 			} else if s.kind == stepAll || e.test(s.filter, child) {
 				e.push(child)
@@ -102,7 +142,7 @@ func (e *evaluator) step(n node, s *step) {
 			if ok = ok && i >= 0; !ok && s.single() {
 				e.miss = errBounds.valkey
 			}
-			if e.scanned(n, element, ok); e.work < 0 {
+			if e.scanned(element, ok); e.work < 0 {
 				break
 			}
 		}
@@ -114,7 +154,7 @@ func (e *evaluator) step(n node, s *step) {
 func (e *evaluator) descend(n node) {
 	e.push(n)
 	for child := range e.d.children(n) {
-		if e.work--; e.work < 0 {
+		if !e.visit() {
 			return
 		}
 		if e.d.kind(child) >= kindArray { // the next step selects nothing from a scalar
@@ -141,7 +181,7 @@ func (e *evaluator) slice(array node, start, end, stride int) {
 	}
 	n, ok := e.d.element(array, low)
 	for i := low; ok && i < high && e.work >= 0; i++ {
-		if e.work--; (i-start)%stride == 0 {
+		if e.visit(); (i-start)%stride == 0 {
 			e.push(n)
 		}
 		n, ok = e.d.next(n)
@@ -153,7 +193,7 @@ func (e *evaluator) slice(array node, start, end, stride int) {
 
 // test reports whether the value n passes a filter.
 func (e *evaluator) test(x *expr, n node) bool {
-	if e.work--; e.work < 0 {
+	if !e.visit() {
 		return false
 	}
 	switch x.op {
@@ -174,7 +214,7 @@ func (e *evaluator) test(x *expr, n node) bool {
 	var order int
 	switch k := kindOf(a[0]); {
 	case x.op == "=~":
-		return k == kindString && x.matches(unquote(a), unquote(b))
+		return k == kindString && e.matches(x, unquote(a), unquote(b))
 	case k == kindNumber:
 		order = parseNumber(a).compare(parseNumber(b))
 	case k == kindString:
@@ -195,7 +235,9 @@ func (e *evaluator) operand(t *term, n node, wantText bool) (text []byte, count 
 	if t.literal != nil {
 		return t.literal, 1
 	}
-	if t.root {
+	if t.root && t.run == e.run {
+		return t.text, t.count
+	} else if t.root {
 		n = node{}
 	}
 	first, miss := len(e.nodes), e.miss
@@ -204,15 +246,32 @@ func (e *evaluator) operand(t *term, n node, wantText bool) (text []byte, count 
 		text = e.d.value(e.nodes[first])
 	}
 	e.nodes, e.miss = e.nodes[:first], miss
+	t.run, t.text, t.count = e.run, text, count
 	return text, count
 }
 
 // matches reports whether a regular expression occurs in s. An invalid one matches nothing.
-func (x *expr) matches(s, source []byte) bool {
+func (e *evaluator) matches(x *expr, s, source []byte) bool {
 	if x.source == nil || !bytes.Equal(source, x.source) {
 		if x.source, x.pattern = source, nil; len(source) <= maxPathBytes {
-			x.pattern, _ = regexp.Compile(string(source))
+			x.pattern, x.states = compilePattern(string(source))
+			e.work -= len(source) + x.states
 		}
 	}
-	return x.pattern != nil && x.pattern.Match(s)
+	e.work -= len(s) * x.states / visitBytes // in the worst case, each byte is tried in each state
+	return x.pattern != nil && e.work >= 0 && x.pattern.Match(s)
+}
+
+// compilePattern also returns the size of the pattern's program. It returns nil for an invalid pattern.
+func compilePattern(source string) (_ *regexp.Regexp, states int) {
+	tree, err := syntax.Parse(source, syntax.Perl)
+	if err != nil {
+		return nil, 0
+	}
+	program, err := syntax.Compile(tree.Simplify())
+	if err != nil {
+		return nil, 0
+	}
+	pattern, _ := regexp.Compile(source)
+	return pattern, len(program.Inst)
 }

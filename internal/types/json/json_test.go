@@ -13,6 +13,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/types/module/moduletest"
 )
 
@@ -138,6 +139,53 @@ func TestPathWorkIsBounded(t *testing.T) {
 	k.Do("JSON.SET", "k", "$", `[[[[1]]]]`)
 	if got := k.Do("JSON.TYPE", "k", "$"+strings.Repeat("[0"+strings.Repeat(",0", 1000)+"]", 4)); got != "-"+errWork.redis {
 		t.Errorf("got %.80s", got)
+	}
+}
+
+// Short commands that would take minutes or gigabytes are refused.
+func TestExpansionIsBounded(t *testing.T) {
+	list := func(item string, n int) string { return "[" + item + strings.Repeat(","+item, n-1) + "]" }
+	long, work, memory := `"`+strings.Repeat("a", 3000)+`"`, errWork.redis, command.ErrOverMaxMemory
+	for _, tt := range []struct {
+		name, document string
+		call           []string
+		want           string
+	}{
+		{"one value many times", "[[" + long + "]]", []string{"JSON.STRLEN", "k", "$" + list("0", 100) + list("0", 100)}, work},
+		{"missing names", `[{"a":` + list("0", 1900) + "}]", []string{"JSON.GET", "k", "$" + list("0", 300) + list("'z'", 300)}, work},
+		{"long pattern", `["` + strings.Repeat("a", 100_000) + `"]`, []string{"JSON.GET", "k", `$[?(@=~"` + strings.Repeat("[ab]{1000}", 20) + `c")]`}, work},
+		{"long reply", "[" + long + "]", []string{"JSON.GET", "k", "$" + list("0", 1000)}, memory},
+		{"indentation", list("0", 1000), []string{"JSON.GET", "k", "INDENT", long}, memory},
+		{"patch for many values", list("{}", 1000), []string{"JSON.MERGE", "k", "$[*]", "{" + long + ":null}"}, memory},
+	} {
+		k, limits := moduletest.New(t, Type{}), command.DefaultLimits()
+		k.Do("JSON.SET", "k", "$", tt.document)
+		limits.MaxMemory = 1 << 20
+		k.Env.SetLimits(limits)
+		if got := k.Do(tt.call...); got != "-"+tt.want {
+			t.Errorf("%s: got %.80s, want %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestFilterComparesWithTheRootOfEachDocument(t *testing.T) {
+	k := moduletest.New(t, Type{})
+	k.Line(`JSON.MSET a $ {"list":[1,2,3],"least":2} b $ {"list":[1,2,3],"least":3}`)
+	if got, want := k.Line("JSON.MGET a b $.list[?(@>=$.least)]"), "[[2,3] [3]]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestReplicasSkipTheTripletsThatThePrimarySkips(t *testing.T) {
+	primary, replica := moduletest.New(t, Type{}), moduletest.New(t, Type{})
+	replica.Expire = command.ExpireIgnore
+	deep := strings.Repeat(`{"a":`, 100) + "1" + strings.Repeat("}", 100)
+	for _, call := range [][]string{{"JSON.SET", "k", "$", "{}"}, {"JSON.MSET", "k", "$", deep, "k", "$" + strings.Repeat(".a", 100), deep, "k", "$.b", "2"}} {
+		primary.Do(call...)
+		primary.ReplayOn(t, replica)
+	}
+	if got, want := replica.Line("JSON.GET k"), primary.Line("JSON.GET k"); got != want || !strings.HasSuffix(got, `"b":2}`) {
+		t.Errorf("the replica has %s, want %s", got, want)
 	}
 }
 

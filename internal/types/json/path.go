@@ -53,6 +53,7 @@ type expr struct {
 	left, right term
 	pattern     *regexp.Regexp // compiled from source
 	source      []byte
+	states      int // of pattern
 }
 
 // term is a literal, or a path from the root or from the value that is tested.
@@ -60,6 +61,10 @@ type term struct {
 	literal []byte
 	steps   []step
 	root    bool
+
+	// A path from the root is evaluated once in each run of the evaluator.
+	run, count int
+	text       []byte
 }
 
 // pathParser keeps the memory of the last path, so that a path without filters allocates nothing.

@@ -80,12 +80,12 @@ func get(c *call) {
 	case st.plain():
 		c.text(c.out)
 	default:
-		text, ok := st.apply(c.out, int(min(c.Env.Limits().MaxBulk, maxDocument)))
-		if !ok {
+		longest := int(min(c.Env.Limits().MaxBulk, maxDocument))
+		if text, ok := st.apply(c.out, min(longest, c.maxText())); ok {
+			c.text(text)
+		} else if c.fitsMemory(longest) {
 			c.Error(command.ErrTooLong)
-			return
 		}
-		c.text(text)
 	}
 }
 

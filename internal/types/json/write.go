@@ -175,20 +175,28 @@ func mset(c *call) {
 			return
 		}
 	}
-	start := c.Defer()
-	for i := 1; i < len(c.Argv); i += 3 {
+	// Replicas get only the triplets that were applied, because they do not enforce the limits that refuse one.
+	start, applied, full := c.Defer(), c.Argv[:1:1], false
+	for i := 1; i < len(c.Argv) && !full; i += 3 {
 		value, ok := prepare(i)
-		if !ok {
+		switch {
+		case !ok:
 			c.Rewind(start)
 			c.Failed = false
-		} else if !c.store(i, value, "json.mset") { // out of memory: replicas get what has been done
-			if c.NoPropagate(); c.Dirty > 0 {
-				c.Propagate(c.Argv[:i]...)
-			}
-			return
+		case !c.store(i, value, "json.mset"):
+			full = true
+		case len(applied) == i:
+			applied = c.Argv[: i+3 : i+3]
+		default:
+			applied = append(applied, c.Argv[i:i+3]...)
 		}
 	}
-	c.OK()
+	if len(applied) > 1 && len(applied) < len(c.Argv) {
+		c.Propagate(applied...)
+	}
+	if !full {
+		c.OK()
+	}
 }
 
 func merge(c *call) {
@@ -217,6 +225,10 @@ func merge(c *call) {
 	patch := flatDoc(value)
 	slices.SortFunc(c.found, func(a, b node) int { return a.start - b.start })
 	c.dropNested()
+	// Each value gets its own copy of what it takes from the patch.
+	if n := len(c.found) * len(value); len(c.found) > 1 && !c.replaying() && !((n <= maxDocument || c.fail(errSize)) && c.fitsMemory(n) && c.FitsScratch(int64(n))) {
+		return
+	}
 	for _, n := range c.found {
 		if !c.fitsDepth(n.depth, depth) {
 			return
