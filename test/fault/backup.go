@@ -18,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/tools/archive"
 	backuptool "github.com/skeindb/skein/internal/tools/backup"
 	tool "github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/restorer"
 )
 
@@ -128,13 +129,16 @@ func (r *run) checkRestores() {
 		if err := restorer.Run(context.Background(), options, []string{a.dir}, r.login(), target.ip+":"+clientPortText, nil, noteWriter{r, "restore"}); err != nil {
 			r.fail(checkRestore, "the restore to %s fails: %v", seconds(r.since(at)), err)
 		}
-		b, _, _ := contents.Choose(at) // the restore has done the same
-		views, _ := b.Views(at)
+		src, err := dataset.Open(context.Background(), []string{a.dir}, at, archive.Options{}) // as the restore has done
+		if err != nil {
+			r.fail(checkRestore, "%v", err)
+		}
+		src.Close()
 		for _, g := range r.groups {
 			// A slot that was being moved is restored to an earlier time, which the plan names.
 			t := at
-			if i := slices.IndexFunc(views, func(v archive.View) bool { return v.Slots.Has(g.slot) }); i >= 0 {
-				t = views[i].Time
+			if i := slices.IndexFunc(src.Parts, func(p *dataset.Part) bool { return p.Slots.Has(g.slot) }); i >= 0 {
+				t = src.Parts[i].Time
 			}
 			copied := *g
 			copied.owner = target

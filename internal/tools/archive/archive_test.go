@@ -132,3 +132,19 @@ type oneFile struct {
 func (o oneFile) open(context.Context, string) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(o.content)), nil
 }
+
+// Slot 0 is being moved from time 20 on. Shard 2 has a newer snapshot at 30, and the cutoff is 40.
+func TestTrimKeepsWhatHoldBackNeeds(t *testing.T) {
+	for _, gaps := range [][]Gap{nil, {{From: 22, To: 28}}} {
+		b := &Backup{From: 10, To: 50, Gaps: gaps, Snapshots: []Snapshot{{Shard: 1, Time: 1}, {Shard: 1, Time: 2}, {Shard: 2, Time: 2}, {Shard: 2, Time: 30}}}
+		b.Layouts = []Layout{{5, []Part{{Shard: 1, Slots: "0"}, {Shard: 2, Slots: "1"}}}, {20, []Part{{Shard: 1, Slots: "0", At: 20}, {Shard: 2, Slots: "1"}}}}
+		b.Trim(40, 0)
+		views, err := b.Views(45)
+		if err != nil || b.From != 40 {
+			t.Fatalf("from %d: %v", b.From, err)
+		}
+		if _, err := b.HoldBack(views, Slots{2}, 25); (err != nil) != (gaps != nil) {
+			t.Errorf("with the gaps %v: %v", gaps, err)
+		}
+	}
+}

@@ -117,7 +117,7 @@ type LogFile struct {
 }
 
 // Layout says which shards have which slots, at all times after From up to and including the From
-// of the next layout.
+// of the next layout. Layouts before the first restorable time lack the slots that had no snapshot yet.
 type Layout struct {
 	From  Time   `json:"from"`
 	Parts []Part `json:"parts"`

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -17,16 +18,32 @@ func (b *Backup) Trim(cutoff Time, keepLog int64) {
 			from = g.To
 		}
 	}
-	layouts := b.Layouts[max(b.layoutAt(from), 0):]
+	// HoldBack may need any slot as far back as the start of a move, but cannot go into a gap.
+	back, gapEnd := from, Time(0)
+	for _, l := range b.Layouts[max(b.layoutAt(from), 0):] {
+		for _, p := range l.Parts {
+			back = min(back, cmp.Or(p.At, back))
+		}
+	}
+	for _, g := range b.Gaps {
+		if g.To <= from {
+			gapEnd = g.To
+		}
+	}
+	back = max(back, gapEnd)
+	layouts := slices.Clone(b.Layouts[max(b.layoutAt(back), 0):])
+	if len(layouts) > 0 { // the gap itself is forgotten below
+		layouts[0].From = max(layouts[0].From, gapEnd-1)
+	}
 	earliest := map[int]Time{} // by shard, the first time to which it may have to be restored
 	for _, s := range b.Streams {
-		earliest[s.Shard] = from
+		earliest[s.Shard] = back
 	}
 	for _, l := range layouts {
 		for _, p := range l.Parts {
 			t, seen := earliest[p.Shard]
 			if !seen {
-				t = from
+				t = back
 			}
 			if p.At != 0 {
 				t = min(t, p.At)
@@ -50,7 +67,7 @@ func (b *Backup) Trim(cutoff Time, keepLog int64) {
 	if len(kept) == len(b.Snapshots) {
 		return
 	}
-	b.From, b.Snapshots, b.Layouts = from, kept, slices.Clone(layouts)
+	b.From, b.Snapshots, b.Layouts = from, kept, layouts
 	b.Gaps = slices.DeleteFunc(b.Gaps, func(g Gap) bool { return g.To <= from })
 	b.Logs = slices.DeleteFunc(b.Logs, func(l LogFile) bool { return l.Start+l.RawSize <= keepLog })
 	b.Topology, b.Users = notesFrom(b.Topology, from), notesFrom(b.Users, from)

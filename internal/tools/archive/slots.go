@@ -2,6 +2,7 @@ package archive
 
 import (
 	"fmt"
+	"iter"
 	"strconv"
 	"strings"
 
@@ -31,6 +32,36 @@ func (s *Slots) Remove(first, last int) {
 
 // Has reports whether a slot is in the set.
 func (s *Slots) Has(slot int) bool { return s[slot/64]&(1<<(slot%64)) != 0 }
+
+// All returns the slots in ascending order.
+func (s *Slots) All() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for slot := range hashslot.Count {
+			if s.Has(slot) && !yield(slot) {
+				return
+			}
+		}
+	}
+}
+
+// Union returns the slots that are in either set.
+func (s *Slots) Union(other Slots) Slots {
+	for i := range other {
+		other[i] |= s[i]
+	}
+	return other
+}
+
+// Intersect returns the slots that are in both sets.
+func (s *Slots) Intersect(other Slots) Slots { return s.Without(s.Without(other)) }
+
+// Without returns the slots that are not in other.
+func (s *Slots) Without(other Slots) Slots {
+	for i := range other {
+		other[i] = s[i] &^ other[i]
+	}
+	return other
+}
 
 func (s *Slots) String() string {
 	var ranges []string

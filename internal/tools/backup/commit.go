@@ -180,6 +180,12 @@ func (c *committer) extend(s *span) (g archive.Gap, ends bool) {
 			c.stalled = archive.Gap{From: s.from, Reason: s.gap}
 		}
 		c.broken, c.stalled.To = cmp.Or(c.broken, s.gap), s.to
+		// To keep a transaction whole, a restore may need slots as they were before the first restorable time.
+		if b.To == 0 && s.gap == noSnapshotYet {
+			c.addLayout(s)
+		} else if b.To == 0 {
+			b.Layouts = nil
+		}
 		return g, false
 	}
 	if b.To == 0 {
@@ -188,11 +194,16 @@ func (c *committer) extend(s *span) (g archive.Gap, ends bool) {
 		g = archive.Gap{From: b.To, To: s.to, Reason: c.broken}
 		b.AddGap(g)
 	}
+	c.addLayout(s)
+	b.To, c.broken, c.stalled = s.to, "", archive.Gap{}
+	return g, ends
+}
+
+func (c *committer) addLayout(s *span) {
+	b := c.b
 	if n := len(b.Layouts); n == 0 || !slices.Equal(b.Layouts[n-1].Parts, s.parts) {
 		b.Layouts = append(b.Layouts, archive.Layout{From: s.from, Parts: s.parts})
 	}
-	b.To, c.broken, c.stalled = s.to, "", archive.Gap{}
-	return g, ends
 }
 
 // writeLog writes the records that were taken. Now and then it merges them with the last small files.

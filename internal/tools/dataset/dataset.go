@@ -6,7 +6,7 @@
 // time (replay.go). So a target receives only final values, whatever its shape, and expiry cannot
 // interfere with the replay.
 //
-// Read dataset.go, sources.go, replay.go, spool.go, overflow.go. Different parts may be used by different goroutines.
+// Read dataset.go, sources.go, whole.go, replay.go, spool.go, overflow.go. Different parts may be used by different goroutines.
 package dataset
 
 import (
@@ -39,6 +39,8 @@ type Part struct {
 	Time archive.Time
 	// Overrides says that the keys count before those of other parts, and are to be written last.
 	Overrides bool
+	// StaleFunctions says that other parts have the functions of a later time, so Functions is to be ignored.
+	StaleFunctions bool
 	// Dialect is that of the server which wrote the data. Plain files do not record it; the caller
 	// may set it before Prepare.
 	Dialect string

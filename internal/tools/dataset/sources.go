@@ -27,6 +27,8 @@ type Source struct {
 	Parts    []*Part
 	Time     archive.Time // of a backup; zero for files
 	Warnings []string
+	// Partial is set if the parts hold only some of the writes of a transaction or script. It names other times.
+	Partial error
 	// Users returns the saved ACL users, one on each line. It is nil if none were saved.
 	Users func(context.Context) ([]byte, error)
 }
@@ -82,11 +84,29 @@ func (s *Source) openBackup(ctx context.Context, where string, to archive.Time, 
 	if err != nil {
 		return err
 	}
-	views, err := b.Views(to)
+	planned, err := b.Views(to)
+	if err != nil {
+		return err
+	}
+	views, partial, err := keepWhole(ctx, a, b, planned, to)
 	if err != nil {
 		return err
 	}
 	s.Name, s.Time = fmt.Sprintf("backup %s of %s, as of %s", b.ID, b.Source, to), to
+	s.Partial = partial
+	var moving archive.Slots
+	latest := map[int]archive.Time{} // of the views of each shard that has slots at rest
+	for _, v := range planned {
+		if v.Time != to {
+			moving = moving.Union(v.Slots)
+			continue
+		}
+		for _, kept := range views {
+			if shard := v.Snapshot.Shard; kept.Snapshot.Shard == shard {
+				latest[shard] = max(latest[shard], kept.Time)
+			}
+		}
+	}
 	for _, id := range contents.Incomplete {
 		if id > b.ID {
 			s.Warnings = append(s.Warnings, "the newer backup "+id+" has no manifest, and is not used")
@@ -102,8 +122,12 @@ func (s *Source) openBackup(ctx context.Context, where string, to archive.Time, 
 		}
 		p := &Part{Name: "shard " + strconv.Itoa(v.Snapshot.Shard), Slots: v.Slots, Time: v.Time, Overrides: v.Overrides,
 			Dialect: v.Snapshot.Dialect, db: v.Snapshot.DB, snapshotSize: v.Snapshot.RawSize, release: []func(){release}}
-		if v.Time != to {
-			p.warn(fmt.Sprintf("slots %s were being moved, and are restored as of %s", &v.Slots, v.Time))
+		p.StaleFunctions = v.Time != latest[v.Snapshot.Shard]
+		if moved := v.Slots.Intersect(moving); moved != (archive.Slots{}) {
+			p.warn(fmt.Sprintf("slots %s were being moved, and are restored as of %s", &moved, v.Time))
+		}
+		if linked := v.Slots.Without(moving); v.Time != to && linked != (archive.Slots{}) {
+			p.warn(fmt.Sprintf("slots %s are restored as of %s, to keep transactions and scripts whole that connect them with slots that were being moved", &linked, v.Time))
 		}
 		p.snapshot = func(ctx context.Context, use func(io.Reader) error) error {
 			if p.once {

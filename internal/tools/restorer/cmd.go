@@ -35,6 +35,7 @@ import (
 type Options struct {
 	To, Match                            string
 	Yes, Merge, Replace, ShiftTTL, Users bool
+	AllowPartial                         bool
 	Archive                              archive.Options
 }
 
@@ -76,6 +77,7 @@ checked completely before the target is changed. The target must be empty, unles
 	fs.BoolVar(&r.Replace, "replace", false, "first delete the target's keys and functions; with --match, only the matching keys")
 	fs.BoolVar(&r.ShiftTTL, "shift-ttl", false, "give keys the TTL that they had at the time of the data")
 	fs.BoolVar(&r.Users, "users", false, "also restore the ACL users")
+	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "restore a time even if a slot move leaves a transaction or script restored in part")
 	cmd.MarkFlagsMutuallyExclusive("merge", "replace")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		node := args[len(args)-1]
@@ -176,6 +178,11 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 
 // prepare reads the whole source, and checks that the target can take it.
 func (r *restore) prepare(ctx context.Context, src *dataset.Source) (functions map[string][]byte, users []byte, err error) {
+	if src.Partial != nil && !r.AllowPartial {
+		return nil, nil, fmt.Errorf("%w\nChoose another time with --to, or add --allow-partial", src.Partial)
+	} else if src.Partial != nil {
+		r.warn(src.Partial.Error())
+	}
 	if r.Users && src.Users == nil {
 		return nil, nil, errors.New("the source has no users; save them with skein backup --users")
 	} else if r.Users {
@@ -202,7 +209,7 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source) (functions m
 		if p.Dialect == archive.Valkey && dialect != archive.Valkey {
 			r.warn("the source has the dialect valkey and the target does not, so numbers in JSON documents may be rounded")
 		}
-		if r.Match == "" && (src.Time == 0 || p.Time == src.Time) {
+		if r.Match == "" && !p.StaleFunctions {
 			maps.Copy(functions, p.Functions)
 		}
 	}
