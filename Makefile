@@ -226,7 +226,7 @@ sim-nightly: build
 	$(BIN)/skein sim --nodes 9 --seeds 1..10000 --faults all
 	$(BIN)/skein sim --nodes 9 --seeds 1..10000 --faults all --safe
 	$(BIN)/skein sim --nodes 50 --seeds 1..200
-	$(BIN)/skein sim --nodes 3 --seeds 1..10000 --voters --safe
+	$(BIN)/skein sim --nodes 3 --seeds 1..10000 --faults all --voters --safe
 	$(BIN)/skein sim --nodes 4 --seeds 1..10000 --faults all --voters
 	$(BIN)/skein sim --nodes 6 --seeds 1..10000 --voters --safe
 

@@ -464,6 +464,7 @@ func (m *Machine) recvUpdate(sender *node, msg *Message) {
 	if sender == nil || u == nil {
 		return
 	}
+	m.noteOwner(sender, &u.Node, u.ConfigEpoch, u.Slots)
 	n := m.byID.get(&u.Node)
 	if n == nil || n.inHandshake() {
 		return

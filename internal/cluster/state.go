@@ -1,6 +1,9 @@
 package cluster
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // clusterState says whether the cluster serves, and since when.
 type clusterState struct {
@@ -124,6 +127,9 @@ func (m *Machine) evaluate() {
 		if m.size > 0 { // otherwise there is no majority that could have gone on without us
 			if reason = "majority of primaries unreachable"; m.listed() {
 				reason = reasonNoVoters
+			}
+			if slices.ContainsFunc(m.nodes, m.disowns) {
+				reason = reasonReplaced
 			}
 			m.minorityTime = now
 			m.onlyPaused = m.onlyPaused && m.wokeAt != 0 && m.since(m.wokeAt) < maxWakeAnswer

@@ -78,6 +78,7 @@ type peerVoting struct {
 	voterVersion uint64
 	abstainsAt   Millis // since when it abstains in self's set; 0: it does not
 	leftAt       Millis // since when it has no voter set although self has one; 0: it has one
+	disownedAt   Millis // when it last said that a node unknown to self has taken self's slots; 0: never
 	toldVotersAt Millis
 }
 
@@ -132,7 +133,22 @@ func (m *Machine) backsSelf(n *node) bool {
 	if n == m.self {
 		since = m.abstains
 	}
-	return m.isVoter(n) && (since == 0 || m.since(since) < m.cfg.NodeTimeout/2)
+	return m.isVoter(n) && (since == 0 || m.since(since) < m.cfg.NodeTimeout/2) && !m.disowns(n)
+}
+
+// noteOwner notes that n names an owner of slots. If self has forgotten its own successor, it cannot
+// follow that node, and must not take n's answers for support either.
+func (m *Machine) noteOwner(n *node, owner *NodeID, epoch uint64, slots *SlotSet) {
+	if m.voters.Set.Version != 0 && epoch > m.self.configEpoch && m.self.servesSlots() && !owner.IsZero() &&
+		m.byID.get(owner) == nil && m.self.slots.Overlaps(slots) {
+		n.disownedAt = m.now.Mono
+		m.todo |= todoState
+	}
+}
+
+// disowns reports whether n has recently named a successor of self that self does not know.
+func (m *Machine) disowns(n *node) bool {
+	return n.disownedAt != 0 && m.self.servesSlots() && m.since(n.disownedAt) <= m.cfg.NodeTimeout
 }
 
 // features returns what self's headers say about it.
@@ -158,7 +174,10 @@ func (m *Machine) takeVoterHeader(n *node, msg *Message) {
 	}
 	n.spoke, n.features, n.voterVersion = true, msg.Features, msg.VoterVersion
 	// A node that has forgotten self still answers its pings, but never tells it the newer set.
-	m.noteSince(&n.abstainsAt, msg.Features&FeatureAbstains != 0 || msg.VoterVersion > m.voters.Set.Version)
+	// One that was reset has no set at all.
+	reset := m.listed() && msg.VoterVersion == 0 && msg.Features&FeatureVoters != 0
+	m.noteSince(&n.abstainsAt, msg.Features&FeatureAbstains != 0 || msg.VoterVersion > m.voters.Set.Version || reset)
+	m.noteOwner(n, &msg.ReplicaOf, msg.ConfigEpoch, msg.Slots)
 	m.noteSince(&n.leftAt, msg.VoterVersion == 0 && m.voters.Set.Version != 0)
 	if msg.Features&FeatureVoters == 0 || m.otherCluster(msg) {
 		return
@@ -274,6 +293,9 @@ func (m *Machine) ownVoteCounts() bool {
 
 // reasonNoVoters is why the state is fail on the minority side of a voter list.
 const reasonNoVoters = "majority of voters unreachable. Start or reconnect them. If they are gone for good, run CLUSTER VOTERS RESET on a primary, or CLUSTER FAILOVER TAKEOVER on a replica"
+
+// reasonReplaced is why the state is fail on a primary that has forgotten its successor.
+const reasonReplaced = "a node that this primary does not know has taken its slots. Run CLUSTER MEET with that node, which CLUSTER NODES on the other nodes names"
 
 // Voters is what a View shows of the voters.
 type Voters struct {

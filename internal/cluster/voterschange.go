@@ -228,7 +228,7 @@ func (m *Machine) learnRecord(c ConfShard) {
 // recvVoters handles a message about the voter set.
 func (m *Machine) recvVoters(sender *node, msg *Message) {
 	b, v, c := msg.Module.Payload, &m.voters, m.change
-	if m.otherCluster(msg) {
+	if m.otherCluster(msg) || m.disowns(sender) { // without the list, self could be a majority by itself
 		return
 	}
 	if msg.Module.Kind == votersTell {

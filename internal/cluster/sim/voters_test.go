@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster"
@@ -34,7 +35,7 @@ func TestVotersAfterForgetAndReset(t *testing.T) {
 	}{{4, 229}, {4, 396}, {4, 2978}, {4, 3761}, {3, 41}} {
 		seeds(t, Options{Nodes: c.nodes, Voters: true, Faults: AllFaults(false)}, c.seed, c.seed)
 	}
-	for _, seed := range []uint64{4286, 7065, 8122} {
+	for _, seed := range []uint64{1355, 4286, 7065, 7762, 8122} {
 		seeds(t, Options{Nodes: 3, Voters: true, Safe: true, Faults: AllFaults(true)}, seed, seed)
 	}
 }
@@ -75,6 +76,37 @@ func TestForgottenPrimaryStops(t *testing.T) {
 	w.runUntil(w.now+30*second, nil)
 	if w.err != nil || old.view.State == cluster.StateOK && !old.view.Mine.Empty() {
 		t.Errorf("the forgotten node has state %d and %d slots, %v", old.view.State, old.view.Mine.Len(), w.err)
+	}
+}
+
+// A primary that has forgotten its successor does not serve again, although the other voters answer it.
+func TestPrimaryThatForgotItsSuccessorStops(t *testing.T) {
+	for shards := 1; shards <= 2; shards++ {
+		w := newSimulation(1, Options{Nodes: shards + 2, Voters: true})
+		w.cfg.BlacklistTTL = 600_000
+		w.createShards(shards)
+		w.nodes[0].admin(cluster.SetVoters{Auto: true})
+		w.runUntil(w.now+20*second, nil)
+		old := w.nodes[0]
+		slot := old.view.Mine.Next(0)
+		old.pause()
+		w.runUntil(w.now+3*int64(w.cfg.NodeTimeout)*ms, nil)
+		successor := w.nodes[slices.IndexFunc(w.nodes, func(n *node) bool { return n != old && n.view.Mine.Has(slot) })]
+		old.paused = false // the command comes before the messages that have waited
+		if err := old.admin(cluster.Forget{Node: successor.id.String()}); err != nil {
+			t.Fatal(err)
+		}
+		old.paused = true
+		old.resume()
+		for end := w.now + 30*second; w.now < end && w.err == nil; {
+			w.runUntil(w.now+50*ms, nil)
+			if old.view.State == cluster.StateOK && old.view.Mine.Has(slot) {
+				t.Fatalf("%d shards: the replaced primary serves", shards)
+			}
+		}
+		if w.err != nil {
+			t.Errorf("%d shards: %v", shards, w.err)
+		}
 	}
 }
 
