@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/sentinel"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/server/network"
 )
 
@@ -50,8 +51,23 @@ func (s *Server) newBus() error {
 	s.data.SlotStates = slotStateSection{b}
 	s.durability.SetBus(b)
 	s.engine.PubSub.Forward = b.Publish
-	s.sentinel = sentinel.NewPort(sentinel.Options{Bus: b, Config: c, Log: s.Log, TLS: s.tls.ForClients, Protected: s.protected, Private: s.acl.Required})
+	s.sentinel = sentinel.NewPort(sentinel.Options{Bus: b, Config: c, Log: s.Log, TLS: s.tls.ForClients, Protected: s.protected, AnyoneMayFailOver: s.anyoneMayFailOver})
 	return nil
+}
+
+// anyoneMayFailOver reports whether a client that has not logged in may send SENTINEL FAILOVER.
+func (s *Server) anyoneMayFailOver() bool {
+	spec := s.engine.Table.ByName("sentinel|failover")
+	if _, offered := s.engine.Table.NameFor("sentinel"); s.acl.Required() || spec == nil || !offered {
+		return false
+	}
+	rights := s.acl.First().Rights()
+	if rights == nil {
+		return true
+	}
+	argv := [][]byte{[]byte("sentinel"), []byte("failover"), []byte(s.Config.ClusterSentinelName.Get())}
+	lack, _ := rights.Check(engine.Call{Spec: spec, Argv: argv, DBs: s.store.DBs()})
+	return lack == engine.LackNothing
 }
 
 // serveSentinelPort opens cluster-sentinel-port, if it is set.

@@ -32,6 +32,7 @@ type client struct {
 	name               string
 	secure             bool
 	loggedIn, closing  bool
+	gavePassword       bool // loggedIn is also true for a client that came while the port had none
 	channels, patterns []string
 }
 
@@ -96,7 +97,7 @@ func (c *client) logIn(user, password string) bool {
 	right := c.Config.ClusterSentinelPassword.Get()
 	want, got := sha256.Sum256([]byte(right)), sha256.Sum256([]byte(password))
 	ok := user == "default" && (right == "" || subtle.ConstantTimeCompare(want[:], got[:]) == 1)
-	c.loggedIn = c.loggedIn || ok
+	c.loggedIn, c.gavePassword = c.loggedIn || ok, c.gavePassword || ok && right != ""
 	return ok
 }
 
@@ -216,8 +217,8 @@ func (c *client) sentinel(args []string) {
 	switch {
 	case i < 0:
 		c.unknownSubcommand(args[0])
-	case subcommands[i].admin && c.Private() && c.Config.ClusterSentinelPassword.Get() == "":
-		c.Error("NOPERM This node requires a password, and its Sentinel port has none. Set cluster-sentinel-password, or send the command to the client port")
+	case subcommands[i].admin && !c.gavePassword && !c.AnyoneMayFailOver():
+		c.Error("NOPERM This node does not let anonymous clients start a failover. Set cluster-sentinel-password and log in with it, or send the command to the client port")
 	default:
 		c.query().answer(subcommands[i], args[len(args)-1])
 	}

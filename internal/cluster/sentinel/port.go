@@ -28,9 +28,10 @@ type Options struct {
 	Config *config.Config
 	Log    *slog.Logger
 	TLS    func() *tls.Config // for the node's clients
-	// Protected reports whether the node admits only clients on this machine, and Private whether
-	// its clients must log in.
-	Protected, Private func() bool
+	// Protected reports whether the node admits only clients on this machine.
+	Protected func() bool
+	// AnyoneMayFailOver reports whether the client port allows SENTINEL FAILOVER without a login.
+	AnyoneMayFailOver func() bool
 }
 
 // Port serves cluster-sentinel-port. It has its own few commands and no access to the data, so its
