@@ -236,6 +236,11 @@ func New(o Options) (*Bus, error) {
 		o.Log.Warn("The cluster configuration cannot be read", "file", o.Path, "err", err)
 		return nil, ErrCorrupt
 	}
+	if set.Witness && holdsData(boot) {
+		lock.Unlock()
+		return nil, fmt.Errorf("cluster-witness is set, but %s says that this node is a replica or owns slots. "+
+			"Start it without cluster-witness and remove it from the cluster with skein cluster remove. Then add it again as a witness", o.Path)
+	}
 	for _, name := range skipped {
 		o.Log.Warn("Skipping unknown cluster config variable", "name", name)
 	}

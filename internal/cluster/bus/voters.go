@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/stats"
@@ -28,6 +29,13 @@ func votersCommand(b *Bus, c *command.Ctx) {
 	default:
 		c.SubSyntax()
 	}
+}
+
+// holdsData reports whether a nodes.conf, which may be nil, describes this node as a replica or an owner of slots.
+func holdsData(conf *cluster.NodesConf) bool {
+	return conf != nil && slices.ContainsFunc(conf.Nodes, func(n cluster.ConfNode) bool {
+		return n.Flags.Has(cluster.FlagMyself) && (n.Flags.Has(cluster.FlagReplica) || !n.Slots.Empty())
+	})
 }
 
 func voterIDs(v *cluster.View) (ids []string) {
