@@ -7,6 +7,8 @@ import "github.com/skeindb/skein/internal/data/store"
 type Client interface {
 	// DBIndex returns the number of the selected database.
 	DBIndex() int
+	// ReachDB makes database n exist if this is a cluster node that adds databases on demand for the client.
+	ReachDB(n int64)
 	// ReadsAll reports whether the client may read every key with the running command.
 	ReadsAll() bool
 	// Owns reports whether this node serves a slot, which the caller has locked.

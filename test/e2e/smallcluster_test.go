@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -198,6 +199,105 @@ func TestSentinelPort(t *testing.T) {
 	nodes[1].Must("CONFIG", "SET", "cluster-sentinel-password", "", "requirepass", "private")
 	if got := converse(t, ports[1], "SENTINEL FAILOVER mymaster\r\nQUIT\r\n"); !strings.HasPrefix(got, "-NOPERM") {
 		t.Errorf("SENTINEL FAILOVER without a password: %q", got)
+	}
+	// Nor does it if an ACL forbids the command, even to a client that came before the port got a password.
+	nodes[2].Must("CONFIG", "SET", "cluster-sentinel-password", "")
+	nodes[2].Must("ACL", "SETUSER", "default", "-sentinel|failover")
+	early := redis.NewClient(&redis.Options{Addr: ports[2], PoolSize: 1})
+	defer early.Close()
+	for _, password := range []string{"", "late"} {
+		nodes[2].Must("CONFIG", "SET", "cluster-sentinel-password", password)
+		if err := early.Do(t.Context(), "SENTINEL", "FAILOVER", "mymaster").Err(); !strings.HasPrefix(fmt.Sprint(err), "NOPERM") {
+			t.Errorf("an anonymous SENTINEL FAILOVER, with the password %q: %v", password, err)
+		}
+	}
+}
+
+// soleOwner starts a node that owns all slots and behaves like a standalone server.
+func soleOwner(t *testing.T, args ...string) *proc.Node {
+	t.Helper()
+	n := startNode(t, 60_000, args...)
+	n.Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+	n.Must("CLUSTER", "VOTERS", "AUTO")
+	settled(t, n.Client(), "SET", "k", "v")
+	return n
+}
+
+// Goal: MOVE and COPY reach a database that nobody has selected, also on a replica and from the
+// append-only file, and ACLs apply to it.
+func TestMoveToUnusedDatabase(t *testing.T) {
+	t.Parallel()
+	primary, replica := soleOwner(t, "--appendonly", "yes"), startNode(t, 60_000)
+	replica.Must("CLUSTER", "MEET", "127.0.0.1", primary.Port)
+	settled(t, replica.Client(), "CLUSTER", "REPLICATE", primary.Text("CLUSTER", "MYID"))
+	replicated := func() string {
+		if want, got := primary.Digest(), replica.Digest(); got != want {
+			return fmt.Sprint(replica.Info("keyspace"))
+		}
+		return ""
+	}
+	proc.Wait(t, proc.Patience, "the first sync", replicated)
+	primary.Must("ACL", "SETUSER", "narrow", "on", "nopass", "+@all", "~*", "db=0")
+	narrow := primary.Raw(2)
+	narrow.Do("AUTH", "narrow", "any")
+	if got := narrow.Do("MOVE", "k", "2"); !strings.HasPrefix(got, "-NOPERM") {
+		t.Errorf("MOVE to a forbidden database: %s", got)
+	}
+	primary.Must("COPY", "k", "copy", "DB", 3)
+	primary.Must("MOVE", "k", 5)
+	proc.Wait(t, proc.Patience, "the replica to follow", replicated)
+	want := primary.Digest()
+	replica.Kill()
+	primary.Stop()
+	primary.Start()
+	if primary.Digest() != want {
+		t.Errorf("after a restart: %v", primary.Info("keyspace"))
+	}
+
+	// Its data would make it more than a witness.
+	primary.Stop()
+	for _, n := range []*proc.Node{primary, replica} {
+		n.Args = append(n.Args, "--cluster-witness", "yes")
+		if n.Launch(); n.Exit() == 0 || !strings.Contains(n.Log(), "cluster-witness is set") {
+			t.Errorf("%s as a witness: %s", n, n.Log())
+		}
+	}
+}
+
+// Goal: when the only shard gives slots away, a write to a database that is first used meanwhile stays
+// in that database, and a client that waits for keys in several slots is told of any that has moved.
+func TestSecondShardTakesSlots(t *testing.T) {
+	t.Parallel()
+	source, target := soleOwner(t), startNode(t, 60_000)
+	source.Must("EVAL", "redis.call('GET', 'a') redis.call('GET', 'b') return redis.call('EXISTS', 'c')", 0)
+	if info, _ := source.ClusterInfo(); info["cluster_cross_slot_commands"] != "1" {
+		t.Errorf("%s commands across slots after one such script", info["cluster_cross_slot_commands"])
+	}
+	target.Must("CLUSTER", "MEET", "127.0.0.1", source.Port)
+	proc.WaitKnown(t, 2, source, target)
+	settled(t, target.Client(), "CLUSTER", "COUNT-FAILURE-REPORTS", source.Text("CLUSTER", "MYID"))
+	waiter, ended := redis.NewClient(&redis.Options{Addr: source.Addr(), ReadTimeout: proc.Patience, MaxRetries: -1}), make(chan error, 1)
+	defer waiter.Close()
+	go func() { ended <- waiter.Do(t.Context(), "BLPOP", "a", "{k}list", 0).Err() }()
+	proc.Wait(t, proc.Patience, "the blocked client and the cluster", func() string {
+		if info, _ := target.ClusterInfo(); source.InfoInt("clients", "blocked_clients") != 1 || info["cluster_state"] != "ok" {
+			return info["cluster_state"]
+		}
+		return ""
+	})
+	id, slot := target.Text("CLUSTER", "MYID"), source.Must("CLUSTER", "KEYSLOT", "k")
+	target.Freeze()
+	source.Must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", id)
+	settled(t, source.NewClient(5), "SET", "k", "five")
+	target.Signal(syscall.SIGCONT)
+	if err := <-ended; !strings.HasPrefix(fmt.Sprint(err), "MOVED") {
+		t.Errorf("BLPOP of a key that has moved: %v", err)
+	}
+	settled(t, target.Client(), "GET", "k")
+	for db, want := range map[int]string{0: "v", 5: "five"} {
+		if got, err := target.NewClient(db).Get(t.Context(), "k").Result(); got != want {
+			t.Errorf("database %d has %q, %v, want %q", db, got, err, want)
+		}
 	}
 }
 

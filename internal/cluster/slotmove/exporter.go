@@ -86,9 +86,9 @@ func (m *Mover) newExporter(j Job) *exporter {
 	x.x = NewExport(j, m.limitsOf(&j), m.now())
 	x.slots = &x.x.Slots
 	x.brake = brake{e: e, slots: x.slots.set(), stats: &m.stats}
-	x.recs.many = e.Store.DBs() > 1
+	x.recs.many = e.Store.MaxDBs() > 1 // SELECT may add a database during the migration
 	x.recs.second = func() uint32 { return uint32(e.Now() / 1000) }
-	x.filter = newFilter(e.Table, x.slots, e.Store.DBs())
+	x.filter = newFilter(e.Table, x.slots, e.Store.MaxDBs())
 	x.ctx, x.cancel = context.WithCancel(m.ctx)
 	return x
 }

@@ -407,7 +407,11 @@ func (s *Session) recheck() {
 		return
 	}
 	asleep := e.Lease.Lapsed(e.nanos())
-	if !asleep && v.Owns(p.places[0].list.slot) {
+	owned := !asleep
+	for i := range p.places {
+		owned = owned && v.Owns(p.places[i].list.slot)
+	}
+	if owned {
 		return // do not wait for a command that may hold the slot for long
 	}
 	e.Store.LockSet(&p.locks)
@@ -423,7 +427,12 @@ func (s *Session) recheck() {
 	c.PlanKeys()
 	s.asleep = asleep
 	s.flags |= flagAsking // commands that wait for an importing slot may stay
-	text := s.route(e.View(), p.spec, c.Keys[:1])
+	text := ""
+	for i, k := range c.Keys { // the only shard lets a command wait for keys in several slots
+		if (i == 0 || k.Slot != c.Keys[0].Slot) && (text == "" || text == route.Later) {
+			text = s.route(e.View(), p.spec, c.Keys[i:i+1])
+		}
+	}
 	s.flags &^= flagAsking
 	if text != "" && text != route.Later {
 		s.endLocked(ending{how: endError, text: text})

@@ -60,11 +60,28 @@ func pingRun(c *command.Ctx) {
 	}
 }
 
+// usableDBs returns how many databases the client may name. A cluster node adds them on demand for its
+// primary, which may have more, and for all clients while it behaves like a standalone server.
+func (s *Session) usableDBs() int {
+	st := s.e.Store
+	if st.DBs() < st.MaxDBs() && (s.special&specialPrimary != 0 || s.e.View().Standalone()) {
+		return st.MaxDBs()
+	}
+	return st.DBs()
+}
+
+// ReachDB implements command.Client.
+func (s *Session) ReachDB(n int64) {
+	if n > 0 && n < int64(s.usableDBs()) {
+		s.e.Store.Reach(int(n))
+	}
+}
+
 func selectRun(c *command.Ctx) {
 	s := SessionOf(c)
 	n, ok := command.ParseInt(c.Arg(1))
-	if ok && (s.special&specialPrimary != 0 || n > 0 && s.e.View().Standalone()) {
-		s.e.Store.Reach(int(n)) // the primary may have more databases
+	if ok {
+		s.ReachDB(n)
 	}
 	switch {
 	case !ok:

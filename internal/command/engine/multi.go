@@ -123,7 +123,7 @@ func (s *Session) queueCommand(p *planned) {
 		size += len(a) + int(unsafe.Sizeof(a))
 	}
 	if spec.Full == "select" {
-		if n, ok := command.ParseInt(argv[1]); ok && n >= 0 && n < int64(s.e.Store.DBs()) {
+		if n, ok := command.ParseInt(argv[1]); ok && n >= 0 && n < int64(s.usableDBs()) {
 			m.db = int(n)
 		}
 	}

@@ -164,7 +164,7 @@ func (s *Session) Call(spec *command.Spec, argv [][]byte) Call {
 	if s.special&specialMulti != 0 {
 		db = s.multi.db
 	}
-	return Call{spec, argv, db, s.e.Store.DBs()}
+	return Call{spec, argv, db, s.usableDBs()}
 }
 
 // ReadsAll reports whether the client may read any key with the running command, as SORT

@@ -28,6 +28,7 @@ type Script struct {
 	nested bool // within EXEC, which logs the effects of all its commands
 	last   int64
 	apart  bool         // counted as one that a cluster would refuse
+	spans  bool         // may use several slots, because this node behaves like a standalone server
 	home   int          // slot of its first key, -1: none yet; only kept while these are counted
 	told   time.Time    // what its first TIME replied
 	calls  [4]callTally // by command: most scripts call a few in turn
@@ -66,7 +67,7 @@ func (s *Session) BeginScript(c *command.Ctx) *Script {
 	r.spec, r.argv, r.to = c.Spec, c.Argv, c.Writer
 	r.keys = append(r.keys[:0], c.Keys...)
 	r.db, r.nested, r.last = s.dbIndex, s.multi.running, s.lap()
-	r.told, r.apart, r.home = time.Time{}, false, -1
+	r.told, r.apart, r.spans, r.home = time.Time{}, false, false, -1
 	r.ReadOnly, r.AllowOOM, r.AllowStale, r.AllowCross, r.Wrote = false, false, false, false, false
 	r.out.Proto = 2
 	c.Writer = &r.out
@@ -318,6 +319,15 @@ func (r *Script) goesApart() bool {
 	return command.InSeveralSlots(keys) || !r.AllowCross && int(keys[0].Slot) != r.home
 }
 
+// maySpan reports whether the script may use keys in several slots as on a standalone server. The
+// router counts each such script once.
+func (r *Script) maySpan() bool {
+	if router := r.s.e.view.Load().Router; !r.spans && router != nil {
+		r.spans = command.InSeveralSlots(r.keys) || router.SpansSlots()
+	}
+	return r.spans
+}
+
 // reach makes sure that the script has the locks of a call's keys, and that this node serves
 // them. The locks come first: the node's role and slots may change while the script waits.
 func (r *Script) reach(spec *command.Spec) string {
@@ -328,7 +338,7 @@ func (r *Script) reach(spec *command.Spec) string {
 			r.keys = append(r.keys, command.Key{Arg: -1, Slot: c.Keys[0].Slot})
 		}
 		for _, k := range c.Keys {
-			if k.Slot != r.keys[0].Slot && !r.AllowCross && !e.view.Load().Standalone() {
+			if k.Slot != r.keys[0].Slot && !r.maySpan() && !r.AllowCross {
 				return errScriptCross
 			}
 		}

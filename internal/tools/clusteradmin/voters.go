@@ -69,6 +69,10 @@ func (t *tool) warnOfSecondShard(p *health.Picture) {
 			fmt.Fprintf(t.out, "Warning: %s has served %s with keys in several slots since it started. Once a second shard has slots, such commands get CROSSSLOT, and clients must support clusters.\n",
 				n.Addr, health.Plural(int(n.CrossSlot), "command"))
 		}
+		if keys := n.KeysOutsideDB0(); keys > 0 && !n.Replica && len(p.Shards) == 1 {
+			fmt.Fprintf(t.out, "Warning: %s has %s outside database 0. They move with their slots, but clients must then support SELECT in a cluster. Set cluster-databases on all nodes, so that each has the databases that you use.\n",
+				n.Addr, health.Plural(int(keys), "key"))
+		}
 	}
 }
 

@@ -487,6 +487,9 @@ func (n *Node) fill(info map[string]string) {
 	n.Keys = client.KeyspaceTotal(info, "keys")
 }
 
+// KeysOutsideDB0 returns how many keys the node has in other databases than 0.
+func (n *Node) KeysOutsideDB0() int64 { return n.Keys - client.Keyspace(n.info, "keys")[0] }
+
 // group puts the nodes into shards and finds slots without an owner.
 func (p *Picture) group() {
 	place := map[string]int{}

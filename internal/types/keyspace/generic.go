@@ -190,6 +190,13 @@ func findIn(c *command.Ctx, db *store.DB, key []byte, o *store.Obj) (ok, gone bo
 	return false, gone
 }
 
+// reachDB adds the database that an argument names, where SELECT would.
+func reachDB(c *command.Ctx, arg []byte) {
+	if n, ok := command.ParseInt(arg); ok && c.Client != nil {
+		c.Client.ReachDB(n)
+	}
+}
+
 // oneDB reports whether this is a cluster node without numbered databases.
 func oneDB(c *command.Ctx) bool { return c.Env.Limits().ClusterMode && c.DB.Store().DBs() == 1 }
 
@@ -202,6 +209,7 @@ func copyKey(c *command.Ctx) {
 			replace = true
 		case a.Left() > 1 && a.Is("db"):
 			n := a.Next()
+			reachDB(c, n)
 			if v, ok := command.ParseInt(n); ok && v > 0 && v < 16 && oneDB(c) {
 				c.Error("ERR Copying to another database is not allowed in cluster mode")
 				return
@@ -258,6 +266,7 @@ func copyKey(c *command.Ctx) {
 }
 
 func move(c *command.Ctx) {
+	reachDB(c, c.Argv[2])
 	if oneDB(c) {
 		c.Error("ERR MOVE is not allowed in cluster mode")
 		return
