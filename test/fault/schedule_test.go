@@ -14,6 +14,9 @@ func TestFaultSchedulesParse(t *testing.T) {
 			names = append(names, Small)
 		}
 		s := WithSharing(Generate(seed, names))
+		if seed%4 == 2 {
+			s = WithBackup(s)
+		}
 		if parsed, err := Parse(s.String()); err != nil || parsed.String() != s.String() {
 			t.Fatalf("Parse of\n%s= %v\n%s", s, err, parsed)
 		}
