@@ -106,6 +106,7 @@ func (db *DB) ExpireStep(slot uint16, now int64, c *ExpireCursor, max int, expir
 	var due [64]Obj
 	for n := 0; n < max; {
 		k, more := 0, false
+		db.touchBucket(&s.dict, c.pos)
 		next := s.dict.Scan(h, c.pos, func(ref memRef, volatile bool) {
 			if !volatile {
 				return

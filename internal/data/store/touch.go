@@ -178,3 +178,19 @@ func (st *Store) touchDraws(draws []Draw, dbs []*DB) {
 	}
 	runtime.KeepAlive(sum) // otherwise the compiler leaves the loads out
 }
+
+// touchBucket prefetches the records with an expiry that Dict.Scan visits at pos, so that a sweep waits
+// for them all at once. The caller holds the slot's lock.
+func (db *DB) touchBucket(d *ds.Dict, pos uint64) {
+	var addrs [32]uintptr
+	region, n := db.st.Heap.Region(), 0
+	d.Scan(db.st.Heap, pos, func(ref memRef, volatile bool) {
+		if volatile && n < len(addrs) {
+			addrs[n] = uintptr(unsafe.Pointer(&region[ref]))
+			n++
+		}
+	})
+	if n > 1 {
+		mem.Prefetch(addrs[:n])
+	}
+}

@@ -25,7 +25,7 @@ type upcomingKey struct {
 
 const (
 	listedFrom = 32   // keys in a slot
-	listShare  = 16   // a list has one of so many keys
+	listShare  = 8    // a list has one of so many keys
 	mostListed = 1024 // so that sorting does not hold the lock for long
 )
 
