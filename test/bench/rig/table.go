@@ -63,8 +63,11 @@ func ToLeast(v []float64) float64 {
 	return v[0] / slices.Min(v[1:])
 }
 
-// Ratio formats a ratio, in bold if it is above its aim.
+// Ratio formats a ratio, in bold if it is above its aim. Without a peer there is none.
 func Ratio(ratio, aim float64) string {
+	if math.IsNaN(ratio) {
+		return ""
+	}
 	if math.Round(ratio*100) > math.Round(aim*100) {
 		return fmt.Sprintf("**%.2f**", ratio)
 	}
