@@ -125,7 +125,8 @@ func (r *run) checkRestores() {
 		if span := ranges[r.rnd.IntN(len(ranges))]; i > 0 {
 			at = span.From + archive.Time(r.rnd.Int64N(int64(span.To-span.From)+1))
 		}
-		options := restorer.Options{To: at.String(), Yes: true, Replace: true}
+		// The clients have no transactions across slots, so a gap during a move cannot split one.
+		options := restorer.Options{To: at.String(), Yes: true, Replace: true, AllowPartial: true}
 		if err := restorer.Run(context.Background(), options, []string{a.dir}, r.login(), target.ip+":"+clientPortText, nil, noteWriter{r, "restore"}); err != nil {
 			r.fail(checkRestore, "the restore to %s fails: %v", seconds(r.since(at)), err)
 		}

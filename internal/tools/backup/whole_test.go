@@ -46,6 +46,8 @@ func TestTransactionsStayWholeDuringAMove(t *testing.T) {
 		{name: "a failover loses a transaction", log: "1 9 SET b 1,SET c 1;1 12 LOSE", want: "b=1 c=1"},
 		{name: "a failover loses a single write", log: "1 9 SET c 1;1 12 LOSE;1 13 SET d 1", want: "d=1"},
 		{name: "in a gap", gaps: gap, log: "1 12 SET b 1,SET c 1", want: "kept=1", say: "no slot was being moved is " + second(10).String()},
+		{name: "a gap may hide a transaction", gaps: gap, log: "1 14 SET c 1", want: "kept=1", say: "might be restored in part"},
+		{name: "a gap before the move", gaps: []archive.Gap{{From: second(3), To: second(5)}}, log: "1 14 SET c 1", want: "c=1"},
 		{name: "in a gap, allowed", gaps: gap, log: "1 12 SET b 1,SET c 1", flag: "--allow-partial", want: "c=1", say: "Warning: at"},
 	} {
 		dir, ctx := t.TempDir(), t.Context()

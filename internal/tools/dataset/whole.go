@@ -63,13 +63,28 @@ func keepWhole(ctx context.Context, a *archive.Archive, b *archive.Backup, given
 			r.setTimes(views)
 		}
 		if whole {
-			return views, nil, nil
+			return views, uncheckedError(b, views, to), nil
 		}
 	}
 	return given, partialError(b, to, errors.New("too many moves are connected by such writes")), nil
 }
 
+// uncheckedError returns an error if the backup has a gap between the times of the views. A unit in
+// that gap is not in the log, so it may be split.
+func uncheckedError(b *archive.Backup, views []archive.View, to archive.Time) error {
+	for _, g := range b.Gaps {
+		if g.From < to && slices.ContainsFunc(views, func(v archive.View) bool { return v.Time < g.To }) {
+			return fmt.Errorf("at %s, a transaction or script might be restored in part: a slot was being moved during the gap from %s to %s; %s", to, g.From, g.To, nearestAtRest(b, to))
+		}
+	}
+	return nil
+}
+
 func partialError(b *archive.Backup, to archive.Time, cause error) error {
+	return fmt.Errorf("at %s, a transaction or script would be restored in part: it wrote to a slot that was being moved and to others, and %w; %s", to, cause, nearestAtRest(b, to))
+}
+
+func nearestAtRest(b *archive.Backup, to archive.Time) string {
 	nearest := "this backup has no time at which no slot was being moved"
 	switch before, after := b.NearestAtRest(to); {
 	case before != 0 && after != 0:
@@ -77,7 +92,7 @@ func partialError(b *archive.Backup, to archive.Time, cause error) error {
 	case before != 0 || after != 0:
 		nearest = fmt.Sprintf("the nearest time at which no slot was being moved is %s", max(before, after))
 	}
-	return fmt.Errorf("at %s, a transaction or script would be restored in part: it wrote to a slot that was being moved and to others, and %w; %s", to, cause, nearest)
+	return nearest
 }
 
 // round is one reading of the log.
