@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"strings"
 	"time"
 	"unsafe"
 
@@ -352,12 +353,12 @@ func (r *Script) reach(spec *command.Spec) string {
 		}
 	}
 	if routed {
-		switch refusal := s.route(e.view.Load(), spec, c.Keys); refusal {
-		case "":
-		case route.ErrClusterDown:
-			return errScriptDown
-		case route.ErrClusterDown + " and only accepts read commands":
+		switch refusal := s.route(e.view.Load(), spec, c.Keys); {
+		case refusal == "":
+		case refusal == route.ErrClusterDown+" and only accepts read commands":
 			return errScriptReads
+		case strings.HasPrefix(refusal, "CLUSTERDOWN ") && refusal != route.ErrUnserved:
+			return errScriptDown
 		default:
 			return errScriptRemote
 		}

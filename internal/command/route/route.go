@@ -10,8 +10,8 @@ import (
 // ErrClusterDown is the reply to commands on slots when the cluster is down for this node.
 const ErrClusterDown = "CLUSTERDOWN The cluster is down"
 
-// errUnserved is the reply to commands on a slot that no node has.
-const errUnserved = "CLUSTERDOWN Hash slot not served"
+// ErrUnserved is the reply to commands on a slot that no node has.
+const ErrUnserved = "CLUSTERDOWN Hash slot not served"
 
 // Check decides about a command with at least one key, as far as the view alone can. It returns an
 // error reply, or "" to serve the command, or ask if the Router must decide. leaseOver says that the
@@ -25,7 +25,7 @@ func (v *View) Check(keys []command.Key, leaseOver bool) (reply string, ask bool
 			}
 			// If nobody serves the first slot, that error comes first.
 			if !v.Owns(slot) && v.Router != nil && v.Router.Unserved(slot) {
-				return errUnserved, false
+				return ErrUnserved, false
 			}
 			return command.ErrCrossSlot, false
 		}
