@@ -282,6 +282,10 @@ func (h heard) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// probeAfter is how long a primary may be silent during a sync before it is sent empty lines. If its
+// host has restarted, that resets the connection, which would otherwise last until repl-timeout.
+const probeAfter = 2 * time.Second
+
 // pulse ends a silent link, and tells the primary every second how far we are, or that we
 // are still loading.
 func (l *link) pulse() {
@@ -323,6 +327,8 @@ func (l *link) pulse() {
 		case st == linkConnected:
 			l.ack(l.r.log.Offset())
 		case st == linkSync && l.r.e.Gate(engine.GateLoading):
+			l.write([]byte("\n"))
+		case now.Sub(f.lastIO.Time()) > probeAfter:
 			l.write([]byte("\n"))
 		}
 	}
