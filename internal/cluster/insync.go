@@ -152,6 +152,7 @@ type safety struct {
 	// After a restart (insyncrestart.go).
 	lifeOffset      uint64 // see NodesConf
 	restart         *restart
+	loaded          *loadedData
 	unchecked       []Unchecked       // ordered by ID; replaced, never changed
 	connectedAt     map[NodeID]Millis // since when an unchecked node is connected
 	stuckAt         Millis            // since when the shard seems to have no leader; 0: it has one

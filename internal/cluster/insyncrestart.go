@@ -29,6 +29,10 @@ type restart struct {
 	target uint64 // a replica is checked when it has reached this offset of its primary; 0: not known yet
 }
 
+// loadedData is the position of a restarted primary's files, and that of its stream after the load.
+// The two differ by the deletion of expired keys, which is no write that another node could lack.
+type loadedData struct{ own, after Position }
+
 // copyStatus is what another node of the shard has said about its data.
 type copyStatus struct {
 	ReplicaStatus
@@ -66,6 +70,9 @@ func (m *Machine) recoverSafe(own Position) bool {
 // tickSafeRecovery is tickRecovery with safe writes. An incomplete primary is left to tickSafe.
 func (m *Machine) tickSafeRecovery() {
 	rc := m.recovery
+	if m.loaded == nil {
+		m.loaded = &loadedData{rc.own, m.local.Position}
+	}
 	switch {
 	case !m.leadsShard():
 		m.restart = nil
@@ -237,6 +244,9 @@ func (m *Machine) ownPosition() Position {
 		return m.recovery.own
 	}
 	p := m.local.Position
+	if l := m.loaded; l != nil && m.self.isReplica() && p.ID == l.after.ID && p.Offset == l.after.Offset {
+		return l.own
+	}
 	p.HasKeys = m.cfg.keys() > 0
 	return p
 }
