@@ -271,9 +271,9 @@ func (r *run) judgeTakeover(g *group, n *node, promoted bool) {
 	case promoted && !r.ordered(n) && old.up() && (!old.opened || old.openedAt == r.now()) && old.suspectedAt < old.startedAt:
 		loaded := max(old.has[g.index], n.has[g.index])
 		g.addGap(n.has[g.index], loaded, false, "%s restarted with the write and handed over to %s, which lacks it", old, n)
-		g.addGap(loaded, r.now(), true, "")
+		g.allowLoss(loaded, r.now())
 	case promoted || n.shard == old.shard || r.tookOver:
-		g.addGap(n.has[g.index], r.now(), true, "")
+		g.allowLoss(n.has[g.index], r.now())
 	default:
 		g.addGap(0, r.now(), false, "%s took the slot from %s, of another shard, although nobody moved it", n, old)
 	}
@@ -294,8 +294,15 @@ func (r *run) judgeRestart(n *node) {
 				from = has
 			}
 		}
-		g.addGap(from, r.now(), true, "")
+		g.allowLoss(from, r.now())
 	}
+}
+
+// allowLoss allows for the loss of a group's writes between two times. If the slot was still arriving
+// key by key at the first of them, some of its keys may be lost and others not.
+func (g *group) allowLoss(from, to time.Duration) {
+	g.addGap(from, to, true, "")
+	g.divided = g.divided || g.move != nil && g.move.byKeys && from < g.move.ended
 }
 
 // interruptMoves allows for the loss of keys on their way from or to the shard of a node that

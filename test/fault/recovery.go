@@ -35,7 +35,11 @@ func (r *run) recover() {
 	r.await(time.Minute, func() bool { return r.clients == 0 })
 	r.tidyUp()
 	problem := ""
-	if !r.await(convergeWithin, func() bool { r.supervise(); problem = r.diverged(); return problem == "" }) {
+	converges := func() bool {
+		return r.await(convergeWithin, func() bool { r.supervise(); problem = r.diverged(); return problem == "" })
+	}
+	// A shard whose first import has failed has no clients, so nobody has seen it ask for an operator.
+	if !converges() && !(r.helpSafe() && converges()) {
 		r.fail(checkConverge, "%s after the clients stopped, %s", convergeWithin, problem)
 	}
 	r.note("", "the cluster has converged: %s", r.describe())

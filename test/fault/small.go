@@ -127,7 +127,7 @@ func (r *run) awaitVoters() bool {
 	for _, gone := range r.filter(func(n *node) bool { return n.retired }) {
 		r.forget(gone.id)
 	}
-	return r.await(operatorPatience, func() bool { return r.settled() && r.votersDiffer() == "" })
+	return r.await(operatorPatience, func() bool { r.sample(); return r.settled() && r.votersDiffer() == "" })
 }
 
 // votersDiffer returns why the voters are not yet as they should be, or "".
