@@ -55,6 +55,9 @@ const (
 	Freezes
 	// Linked: may also use the keys that the values of its keys name (links.go).
 	Linked
+	// ReplicatedRead: a read that the log uses to say that a value has changed. Whoever picks
+	// the writes from the log must take it too.
+	ReplicatedRead
 )
 
 var flagNames = []struct {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/skeindb/skein/test/proc"
 	"github.com/skeindb/skein/test/workload"
@@ -45,7 +46,7 @@ func TestChosenSizesRespectMaxMemory(t *testing.T) {
 	}
 }
 
-// Top-k draws random numbers, and a t-digest changes when it is queried or saved. Replicas equal their
+// Top-k draws random numbers, and a t-digest changes when it is queried. Replicas equal their
 // primary all the same, whenever they have joined and whatever they are asked.
 func TestSketchesAreEqualOnReplicas(t *testing.T) {
 	primary := proc.StartNode(t, proc.Skein(t), "--repl-diskless-sync-delay", "0")
@@ -74,6 +75,74 @@ func TestSketchesAreEqualOnReplicas(t *testing.T) {
 			t.Error(diff)
 		}
 	}
+}
+
+// feedDigest adds values to a t-digest, with a query in between, and leaves some in its buffer.
+func feedDigest(n *proc.Node, key string, rnd *rand.Rand) {
+	for i := range 30 {
+		if n.Must("TDIGEST.ADD", key, rnd.Float64()); i == 20 {
+			n.Must("TDIGEST.CDF", key, 0.5)
+		}
+	}
+}
+
+// A replica that restarts from its own files has the buffer of a t-digest as it was, and needs no full sync.
+func TestDigestIsEqualOnARestartedReplica(t *testing.T) {
+	for name, args := range map[string][]string{
+		"RDB":             {"--save", "3600 1"},
+		"AOF":             {"--appendonly", "yes"},
+		"AOF of commands": {"--appendonly", "yes", "--aof-use-rdb-preamble", "no"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			primary, rnd := proc.StartNode(t, proc.Skein(t), "--repl-diskless-sync-delay", "0"), rand.New(rand.NewPCG(5, 6))
+			primary.Must("TDIGEST.CREATE", "k", "COMPRESSION", 10)
+			feedDigest(primary, "k", rnd)
+			replica := proc.StartNode(t, proc.Skein(t), append(args, "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))...)
+			proc.WaitInStep(t, primary, replica)
+			proc.Wait(t, proc.Patience, "the rewrite after the sync", func() string {
+				info := replica.Info("persistence")
+				return want(info["aof_rewrite_scheduled"]+info["aof_rewrite_in_progress"], "00")
+			})
+			feedDigest(primary, "k", rnd)
+			proc.WaitInStep(t, primary, replica)
+			replica.Stop()
+			replica.Start()
+			primary.Must("TDIGEST.ADD", "k", 0.5)
+			proc.WaitInStep(t, primary, replica)
+			if got, want := replica.Text("TDIGEST.INFO", "k"), primary.Text("TDIGEST.INFO", "k"); got != want {
+				t.Errorf("the replica has %s, want %s", got, want)
+			}
+			if n := primary.InfoInt("stats", "sync_full"); n != 1 {
+				t.Errorf("%d full syncs, want 1", n)
+			}
+		})
+	}
+}
+
+// The merges that queries cause while a slot moves reach the target and its replica.
+func TestDigestIsQueriedWhileItsSlotMoves(t *testing.T) {
+	c, relays := proc.FormRelayed(t, []int{0, 1})
+	from, to, replica, rnd := c.Nodes[0], c.Nodes[1], c.Nodes[2], rand.New(rand.NewPCG(7, 8))
+	const slot = 100
+	key := workload.TagsIn(1, slot, 1)[0]
+	from.Must("TDIGEST.CREATE", key, "COMPRESSION", 10)
+	feedDigest(from, key, rnd)
+	reached := relays.HoldAt("SNAPSHOT-EOF")
+	defer relays.Release()
+	workload.Migrate(t, from, to, slot, slot)
+	select {
+	case <-reached:
+	case <-time.After(proc.Patience):
+		t.Fatalf("no SNAPSHOT-EOF: %v", workload.LastJob(t, from))
+	}
+	feedDigest(from, key, rnd)
+	want := from.Text("DUMP", key)
+	relays.Release()
+	workload.WaitJob(t, from, "success")
+	if got := to.Text("DUMP", key); got != want {
+		t.Errorf("the target has %q, want %q", got, want)
+	}
+	proc.WaitInStep(t, to, replica)
 }
 
 // Redis and Skein load each other's vector sets, search them, and follow each other's changes.

@@ -216,7 +216,7 @@ var notRandom = map[string]string{
 	"function|flush":    "changes the libraries of other clients",
 	"function|restore":  "changes the libraries of other clients",
 	"migrate":           "needs a server outside the comparison",
-	"tdigest.add":       "its result depends on when snapshots were taken, since those merge the buffer",
+	"tdigest.add":       "its result depends on earlier queries, and one in the last moment of a slot migration is not carried over",
 	"vadd":              "Redis has another digest for vector sets",
 	"vrem":              "Redis has another digest for vector sets",
 	"vsetattr":          "Redis has another digest for vector sets",

@@ -78,7 +78,7 @@ func (f *filter) feed(dst, p []byte) ([]byte, error) {
 // wants reports whether a command changes keys of the slots.
 func (f *filter) wants(argv [][]byte) bool {
 	spec := f.table.Written(argv)
-	if spec == nil || spec.Flags&command.Write == 0 {
+	if spec == nil || spec.Flags&(command.Write|command.ReplicatedRead) == 0 {
 		return false
 	}
 	slot := -1

@@ -101,7 +101,7 @@ func (s *Session) gateImport(g uint32, spec *command.Spec) (refuse string, wait 
 	switch {
 	case spec.Full == "cluster|syncslots" || spec.Full == "select":
 		return "", false
-	case !functions && (f&command.Write == 0 && spec.Full != "pfcount" || len(s.ctx.Keys) == 0): // PFCOUNT updates a cache
+	case !functions && (f&(command.Write|command.ReplicatedRead) == 0 && spec.Full != "pfcount" || len(s.ctx.Keys) == 0): // PFCOUNT updates a cache
 		return errImportWhat, false
 	case g&GateReplica != 0:
 		return errReadOnly, false

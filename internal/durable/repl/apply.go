@@ -479,7 +479,7 @@ func (a *applier) keep(argv [][]byte, raw []byte, db int) {
 	}
 	multi := spec.Name == "multi" || spec.Name == "exec" || spec.Name == "discard"
 	inside := spec.Name == "select" && len(a.tapped) > 0
-	if !multi && !inside && spec.Flags&(command.Write|command.MayReplicate) == 0 {
+	if !multi && !inside && spec.Flags&(command.Write|command.MayReplicate|command.ReplicatedRead) == 0 {
 		return
 	}
 	if len(a.tapped) == 0 {

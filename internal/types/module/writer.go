@@ -69,15 +69,38 @@ func (w *Writer) Part(r mem.Ref, n int, expand func(dst, block []byte) []byte) {
 	}
 }
 
+// A Stream writes items that are not the content of a block, a few at a time.
+type Stream interface {
+	// Next does about as much work as it takes to write a page. It may append nothing. v is the value's
+	// header as it is now.
+	Next(dst []byte, a ds.Arena, v []byte) (_ []byte, more bool)
+}
+
+// Rest writes the remaining items of the value with the header v. If the value is big, s runs later, and
+// commands must tell it before they change what it has not written (RestOf).
+func (w *Writer) Rest(s Stream, v []byte) {
+	if w.later != nil {
+		w.later.beforeRest, w.later.rest, w.buf = w.buf, s, nil
+		return
+	}
+	for more := true; more; {
+		w.buf, more = s.Next(w.buf, w.Arena, v)
+	}
+}
+
 // Reader writes the blocks of a big value as they were when the snapshot began. These formats have a
 // fixed order, so a page that changes before its turn is copied and kept until then.
 type Reader struct {
 	out     store.PieceWriter
 	parts   []*part // not written yet
 	pending map[mem.Ref]*part
+
+	beforeRest []byte // the items between the last block and rest
+	rest       Stream // nil if there is none, or it has ended
 }
 
-const pageBytes = 4 << 10
+// PageBytes is the unit in which big values are written.
+const PageBytes = 4 << 10
 
 type part struct {
 	before []byte // the items between the previous block and this one
@@ -93,7 +116,7 @@ func (p *part) pageSize() int {
 	if p.expand != nil {
 		return max(p.size, 1)
 	}
-	return pageBytes
+	return PageBytes
 }
 
 func (p *part) page(a ds.Arena, i int) []byte {
@@ -107,6 +130,15 @@ func (p *part) page(a ds.Arena, i int) []byte {
 func ReaderOf(o *store.Obj) *Reader {
 	rd, _ := o.Reader().(*Reader)
 	return rd
+}
+
+// RestOf returns the Stream that rd has not finished, or nil. rd may be nil.
+func RestOf[S any](rd *Reader) *S {
+	if rd == nil {
+		return nil
+	}
+	s, _ := any(rd.rest).(*S)
+	return s
 }
 
 // Changing must be called before n bytes of a block change, from offset off. rd may be nil.
@@ -140,7 +172,7 @@ func (rd *Reader) save(a ds.Arena, r mem.Ref, off, n int) {
 }
 
 // Step implements store.Reader.
-func (rd *Reader) Step(a ds.Arena, _ []byte, full func() bool) (more bool) {
+func (rd *Reader) Step(a ds.Arena, v []byte, full func() bool) (more bool) {
 	for len(rd.parts) > 0 && !full() {
 		p, buf := rd.parts[0], rd.out.Buffer()
 		start := len(buf)
@@ -157,5 +189,14 @@ func (rd *Reader) Step(a ds.Arena, _ []byte, full func() bool) (more bool) {
 			rd.parts[0], rd.parts = nil, rd.parts[1:]
 		}
 	}
-	return len(rd.parts) > 0
+	for len(rd.parts) == 0 && rd.rest != nil && !full() {
+		buf := rd.out.Buffer()
+		start := len(buf)
+		buf, rd.beforeRest = append(buf, rd.beforeRest...), nil
+		if buf, more = rd.rest.Next(buf, a, v); !more {
+			rd.rest = nil
+		}
+		rd.out.Extend(buf, max(len(buf)-start, PageBytes))
+	}
+	return len(rd.parts) > 0 || rd.rest != nil
 }

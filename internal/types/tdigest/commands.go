@@ -22,7 +22,7 @@ func (Type) Commands() []*command.Spec {
 		spec("tdigest.add", -3, prob.Grow, add, "key value:double...", "Adds values to a t-digest."),
 		spec("tdigest.min", 2, prob.Read|prob.Fast, extreme, "key", "Returns the least value of a t-digest."),
 		spec("tdigest.max", 2, prob.Read|prob.Fast, extreme, "key", "Returns the greatest value of a t-digest."),
-		spec("tdigest.quantile", -3, prob.Read, quantile, "key quantile:double...", "Estimates the values at quantiles."),
+		spec("tdigest.quantile", -3, prob.Read|command.ReplicatedRead, quantile, "key quantile:double...", "Estimates the values at quantiles."),
 		spec("tdigest.cdf", -3, prob.Read, cdf, "key value:double...", "Estimates the shares of values that are below the given ones."),
 		spec("tdigest.rank", -3, prob.Read, func(c *command.Ctx) { rank(c, false) }, "key value:double...", "Estimates the ranks of values, from the least."),
 		spec("tdigest.revrank", -3, prob.Read, func(c *command.Ctx) { rank(c, true) }, "key value:double...", "Estimates the ranks of values, from the greatest."),
@@ -40,14 +40,16 @@ const (
 	errKeyword = prefix + "wrong keyword"
 )
 
-func digestOf(o *store.Obj) digest { return module.As[header](o.Bytes()).open(o.Arena()) }
+func digestOf(o *store.Obj) digest {
+	d := module.As[header](o.Bytes()).open(o.Arena())
+	d.out = module.RestOf[centroidStream](module.ReaderOf(o))
+	return d
+}
 
 func find(c *command.Ctx) bool { return prob.Find(c, 1, c.Obj(0), TypeID, errMissing) }
 
-// propagateMerge makes replicas merge the buffer of the first key. Any query does that, also in Redis.
-func propagateMerge(c *command.Ctx) { c.Propagate([]byte("TDIGEST.QUANTILE"), c.Arg(1), []byte("0")) }
-
-// merged returns the digest of the first key for a query. A replica merges a copy.
+// merged returns the digest of the first key for a query. A replica merges a copy, and its own digest when
+// the primary tells it to. Any query does that, also in Redis.
 func merged(c *command.Ctx) digest {
 	o := c.Obj(0)
 	d := digestOf(o)
@@ -59,7 +61,7 @@ func merged(c *command.Ctx) digest {
 	} else {
 		c.DB.Write(o)
 		d = digestOf(o)
-		propagateMerge(c)
+		c.Propagate([]byte("TDIGEST.QUANTILE"), c.Arg(1), []byte("0"))
 	}
 	d.merge()
 	return d
@@ -75,6 +77,9 @@ func put(c *command.Ctx, d digest) {
 	o := c.Obj(0)
 	if !o.Exists() {
 		prob.Create[header](c, o, TypeID)
+	} else {
+		old := digestOf(o)
+		old.out.changing(old.nodes)
 	}
 	module.As[header](o.Bytes()).set(o.Arena(), d, d.size())
 	prob.Done(c)
@@ -95,6 +100,7 @@ func create(c *command.Ctx) {
 func reset(c *command.Ctx) {
 	if find(c) {
 		d := digestOf(c.Obj(0))
+		d.out.changing(d.nodes)
 		*d.state = newState(d.compression)
 		prob.Done(c)
 	}
@@ -129,14 +135,10 @@ func add(c *command.Ctx) {
 		c.Unclaim(d.size())
 		d = digestOf(o)
 	}
-	if d.saved && c.Expire != command.ExpireIgnore {
-		d.merge()
-		propagateMerge(c)
-		c.Propagate(c.Argv...)
-	}
 	for _, arg := range c.Argv[2:] {
 		d.add(centroid{number(arg), 1})
 	}
+	d.fitBuffer()
 	prob.Done(c)
 }
 
@@ -180,7 +182,7 @@ func rank(c *command.Ctx, reverse bool) {
 		return
 	}
 	each(c, func(d *digest, x float64) {
-		switch total := d.weight(); {
+		switch total := d.weight; {
 		case len(d.nodes) == 0:
 			c.Int(-2)
 		case x < d.min && !reverse || x > d.max && reverse:
@@ -205,7 +207,7 @@ func byRank(c *command.Ctx, reverse bool) {
 		return
 	}
 	each(c, func(d *digest, rank float64) {
-		total, first, beyond, from := d.weight(), d.min, math.Inf(1), rank
+		total, first, beyond, from := d.weight, d.min, math.Inf(1), rank
 		if reverse {
 			first, beyond, from = d.max, -beyond, total-rank-1
 		}
@@ -242,9 +244,9 @@ func info(c *command.Ctx) {
 	prob.Field(c, "Capacity", d.capacity())
 	prob.Field(c, "Merged nodes", d.merged)
 	prob.Field(c, "Unmerged nodes", d.unmerged)
-	prob.Field(c, "Merged weight", int64(d.mergedWeight))
+	prob.Field(c, "Merged weight", int64(d.weight-d.unmergedWeight))
 	prob.Field(c, "Unmerged weight", int64(d.unmergedWeight))
-	prob.Field(c, "Observations", int64(d.weight()))
+	prob.Field(c, "Observations", int64(d.weight))
 	prob.Field(c, "Total compressions", d.merges)
 	prob.Field(c, "Memory usage", 80+d.size()) // as Redis reports it
 }
@@ -270,11 +272,11 @@ func merge(c *command.Ctx) {
 			return
 		}
 		d := digestOf(from)
-		sources, largest, total = append(sources, i), max(largest, d.compression), total+d.weight()
+		sources, largest, total = append(sources, i), max(largest, d.compression), total+d.weight
 	}
 	if to.Exists() && !override {
 		d := digestOf(to)
-		sources, largest, total = append([]int{1}, sources...), d.compression, total+d.weight()
+		sources, largest, total = append([]int{1}, sources...), d.compression, total+d.weight
 	}
 	if compression == 0 {
 		compression = largest
@@ -293,6 +295,7 @@ func merge(c *command.Ctx) {
 			sum.add(node)
 		}
 	}
+	sum.fitBuffer()
 	put(c, sum)
 	c.Unclaim(s.size())
 }

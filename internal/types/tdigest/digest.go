@@ -1,8 +1,8 @@
 // Package tdigest is the t-digest of Redis 8, which estimates quantiles. digest.go has the structure and the
-// estimates, and commands.go the commands.
+// estimates, commands.go the commands, and rdb.go the file format.
 //
-// New values wait in a buffer, and queries and files need them merged. Estimates depend on when merges
-// happen, so a primary tells its replicas of every merge that the values alone do not cause.
+// New values wait in a buffer, and queries need them merged. Estimates depend on when merges happen, so a
+// primary tells its replicas of every merge that a query causes, and saving never merges.
 package tdigest
 
 import (
@@ -12,7 +12,6 @@ import (
 
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
-	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/module"
 	"github.com/skeindb/skein/internal/types/prob"
@@ -31,7 +30,8 @@ func (Type) Info() store.TypeInfo {
 	return prob.Info(TypeID, typeName, module.Layout[mem.Ref, Type]{}, 0)
 }
 
-// header is the inline value. Its only block has the centroids: the merged ones in order, then the others.
+// header is the inline value. Its only block has the centroids: the merged ones in order, then the buffer. After
+// a load the two are mixed, which makes no difference, because a merge begins with a stable sort of all.
 type header struct {
 	module.Blocks[mem.Ref]
 	state
@@ -39,14 +39,13 @@ type header struct {
 
 type state struct {
 	compression, merged, unmerged, merges int64
-	mergedWeight, unmergedWeight          float64
+	weight, unmergedWeight                float64 // weight includes unmergedWeight
 	min, max                              float64
-	// saved says that the value was written or loaded with its buffer merged, so some nodes may have it that
-	// way and others not. The next TDIGEST.ADD makes all of them merge first.
-	saved bool
 }
 
 type centroid struct{ mean, weight float64 }
+
+func byMean(a, b centroid) int { return cmp.Compare(a.mean, b.mean) }
 
 const maxCompression = 1 << 24
 
@@ -56,44 +55,45 @@ func newState(compression int64) state {
 
 func (s *state) capacity() int64 { return 6*s.compression + 10 }
 func (s *state) size() int64     { return 16 * s.capacity() }
-func (s *state) weight() float64 { return s.mergedWeight + s.unmergedWeight }
 
 // digest is a t-digest in use. The conversions to float64 in its methods prevent fused multiply-adds, so
 // that all processors get the same results.
 type digest struct {
 	*state
-	nodes []centroid // of length merged + unmerged
+	nodes []centroid      // of length merged + unmerged
+	out   *centroidStream // the snapshot that is writing the digest, or nil
 }
 
 func (h *header) open(a ds.Arena) digest {
-	return digest{&h.state, module.AsSlice[centroid](a.Bytes(h.All(a)[0]))[:h.merged+h.unmerged]}
+	return digest{state: &h.state, nodes: module.AsSlice[centroid](a.Bytes(h.All(a)[0]))[:h.merged+h.unmerged]}
 }
 
 // clone returns a copy on the Go heap.
 func (d *digest) clone() digest {
 	s := *d.state
-	return digest{&s, slices.Clone(d.nodes)}
+	return digest{state: &s, nodes: slices.Clone(d.nodes)}
 }
 
 func (d *digest) add(c centroid) {
 	if int64(len(d.nodes)) >= d.capacity()-1 {
+		d.out.changing(d.nodes)
 		d.merge()
 	}
-	d.min, d.max, d.unmergedWeight = min(d.min, c.mean), max(d.max, c.mean), d.unmergedWeight+c.weight
+	d.min, d.max, d.weight = min(d.min, c.mean), max(d.max, c.mean), d.weight+c.weight
 	if last := len(d.nodes) - 1; int64(len(d.nodes)) == d.capacity() { // only after a file with centroids that do not merge
 		d.nodes[last].weight += c.weight
-		d.mergedWeight, d.unmergedWeight = d.weight(), 0
 		return
 	}
-	d.nodes, d.unmerged = append(d.nodes, c), d.unmerged+1
+	d.nodes, d.unmerged, d.unmergedWeight = append(d.nodes, c), d.unmerged+1, d.unmergedWeight+c.weight
 }
 
 func (d *digest) merge() {
-	if d.saved = false; d.unmerged == 0 {
+	if d.unmerged == 0 {
 		return
 	}
-	slices.SortStableFunc(d.nodes, func(a, b centroid) int { return cmp.Compare(a.mean, b.mean) })
-	total, before, out := d.weight(), 0.0, d.nodes[:1]
+	d.out.changing(d.nodes)
+	slices.SortStableFunc(d.nodes, byMean)
+	total, before, out := d.weight, 0.0, d.nodes[:1]
 	scale := float64(d.compression) / (2 * math.Pi * total * math.Log(total))
 	for _, c := range d.nodes[1:] {
 		last := &out[len(out)-1]
@@ -107,7 +107,7 @@ func (d *digest) merge() {
 			*last = centroid{last.mean + shift, joint}
 		}
 	}
-	d.nodes, d.merged, d.unmerged, d.mergedWeight, d.unmergedWeight, d.merges = out, int64(len(out)), 0, total, 0, d.merges+1
+	d.nodes, d.merged, d.unmerged, d.unmergedWeight, d.merges = out, int64(len(out)), 0, 0, d.merges+1
 }
 
 // quantile needs a merged digest, as do the next methods. It interpolates between the centres of
@@ -116,7 +116,7 @@ func (d *digest) quantile(q float64) float64 {
 	if len(d.nodes) == 0 {
 		return math.NaN()
 	}
-	total, first, last := d.mergedWeight, d.nodes[0], d.nodes[len(d.nodes)-1]
+	total, first, last := d.weight, d.nodes[0], d.nodes[len(d.nodes)-1]
 	index := float64(q * total)
 	switch {
 	case len(d.nodes) == 1:
@@ -162,7 +162,7 @@ func (d *digest) cdf(x float64) float64 {
 	if len(d.nodes) == 0 {
 		return math.NaN()
 	}
-	total, first, last := d.mergedWeight, d.nodes[0], d.nodes[len(d.nodes)-1]
+	total, first, last := d.weight, d.nodes[0], d.nodes[len(d.nodes)-1]
 	switch {
 	case x < d.min:
 		return 0
@@ -197,7 +197,7 @@ func (d *digest) cdf(x float64) float64 {
 }
 
 func (d *digest) trimmedMean(low, high float64) float64 {
-	from, to := math.Floor(d.mergedWeight*low), math.Ceil(d.mergedWeight*high)
+	from, to := math.Floor(d.weight*low), math.Ceil(d.weight*high)
 	var before, sum, count float64
 	for _, c := range d.nodes {
 		part := min(max(0, to-before), c.weight-min(max(0, from-before), c.weight))
@@ -206,64 +206,9 @@ func (d *digest) trimmedMean(low, high float64) float64 {
 	return sum / count
 }
 
-// Write implements module.Format. The format has no place for the buffer.
-func (Type) Write(w *module.Writer, v []byte) {
-	h := module.As[header](v)
-	d := h.open(w.Arena)
-	if d.unmerged > 0 {
-		d, h.saved = d.clone(), h.saved || !w.ForDigest
-		d.merge()
-	}
-	w.ID(typeName, 0)
-	w.Double(float64(d.compression), d.min, d.max)
-	w.Uint(uint64(d.capacity()), uint64(d.merged), 0, uint64(d.merges))
-	w.Double(d.mergedWeight, 0)
-	for _, c := range d.nodes {
-		w.Double(c.mean)
-	}
-	for _, c := range d.nodes {
-		w.Double(c.weight)
-	}
-}
-
-func read(v *rdb.Value) digest {
-	compression := v.ItemDouble()
-	d := digest{state: &state{compression: int64(compression), min: v.ItemDouble(), max: v.ItemDouble(), saved: true}}
-	capacity, merged, _ := v.ItemUint(), v.ItemUint(), v.ItemUint() // Redis saves no unmerged centroids
-	d.merged, d.merges, d.mergedWeight, _ = int64(merged), int64(v.ItemUint()), v.ItemDouble(), v.ItemDouble()
-	if !(compression >= 1 && compression <= maxCompression) || capacity != uint64(d.capacity()) || merged > capacity || !(d.mergedWeight >= 0) {
-		v.Corrupt("t-digest of compression %g with %d of %d centroids", compression, merged, capacity)
-	}
-	for i := uint64(0); i < merged && v.Err() == nil; i++ {
-		d.nodes = append(d.nodes, centroid{mean: v.ItemDouble()})
-	}
-	for i := range d.nodes {
-		if d.nodes[i].weight = v.ItemDouble(); !(d.nodes[i].weight > 0) || math.IsNaN(d.nodes[i].mean) {
-			v.Corrupt("t-digest with the centroid %v", d.nodes[i])
-		}
-	}
-	return d
-}
-
 // set makes h a copy of d, with size bytes for centroids.
 func (h *header) set(a ds.Arena, d digest, size int64) {
 	h.state = *d.state
 	h.Splice(a, nil, 0, h.Len(), h.AllocZero(a, int(size)))
 	copy(h.open(a).nodes, d.nodes)
 }
-
-// Decode implements rdb.Codec. It leaves the buffer to the first TDIGEST.ADD, so that a short payload cannot
-// take much memory.
-func (Type) Decode(b *rdb.Builder, v *rdb.Value) error {
-	d := read(v)
-	if size := 16 * (len(d.nodes) + 1); b.Claim(v, size) {
-		module.Begin[header](b, TypeID).set(b.Arena(), d, int64(size))
-	}
-	return nil
-}
-
-// Check implements rdb.Codec.
-func (Type) Check(v *rdb.Value) { read(v) }
-
-// Rewrite implements rdb.Codec.
-func (Type) Rewrite(w *rdb.CommandWriter, key []byte, v *rdb.Value) { w.Restore(key, v) }

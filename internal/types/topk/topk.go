@@ -1,4 +1,5 @@
 // Package topk is the top-k list of Redis 8: a HeavyKeeper sketch, and a heap of the items that it counts most.
+// topk.go has the structure and the commands, and rdb.go the file format.
 package topk
 
 import (
@@ -10,7 +11,6 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
-	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/module"
 	"github.com/skeindb/skein/internal/types/prob"
@@ -62,14 +62,6 @@ type entry struct {
 	ref mem.Ref
 	cell
 	length uint32
-}
-
-// savedEntry is a place of the heap in the RDB format.
-type savedEntry struct {
-	fingerprint, length uint32
-	_                   uint64 // Redis writes an address
-	count               uint32
-	draws               uint32 // in the first place; padding for Redis
 }
 
 const (
@@ -145,8 +137,8 @@ func (s *sketch) count(a ds.Arena, rd *module.Reader, item []byte, fp, n uint32)
 }
 
 // sink moves an entry down the heap. Its first step also passes an equal count; that order decides which
-// of several equal items leaves next, and is the one of Redis.
-func sink(heap []entry, i int) {
+// of several equal items leaves next, and is the one of Redis. The caller has told out that place i changes.
+func sink(a ds.Arena, out *heapStream, heap []entry, i int) {
 	for first := true; 2*i+1 < len(heap); first = false {
 		child := 2*i + 1
 		if child+1 < len(heap) && heap[child].count > heap[child+1].count {
@@ -155,6 +147,7 @@ func sink(heap []entry, i int) {
 		if heap[child].count > heap[i].count || heap[child].count == heap[i].count && !first {
 			return
 		}
+		out.changing(a, heap, child)
 		heap[i], heap[child], i = heap[child], heap[i], child
 	}
 }
@@ -201,6 +194,7 @@ func add(c *command.Ctx, step int) {
 		return
 	}
 	heap, rd, start, replies := s.heap(a), module.ReaderOf(c.Obj(0)), c.Defer(), 0
+	out := module.RestOf[heapStream](rd)
 	for i := 2; i < len(c.Argv); i += step {
 		item, fp, n, ok := c.Arg(i), fingerprint(c.Arg(i)), int64(1), true
 		if replies++; step == 2 {
@@ -221,13 +215,14 @@ func add(c *command.Ctx, step int) {
 		} else {
 			c.Bulk(heap[0].item(a))
 		}
+		out.changing(a, heap, max(at, 0))
 		if at < 0 {
 			s.Release(a, nil, heap[0].ref)
 			at, heap[0] = 0, entry{s.AllocZero(a, len(item)+1), cell{fingerprint: fp}, uint32(len(item))}
 			copy(heap[0].item(a), item)
 		}
 		heap[at].count = most
-		sink(heap, at)
+		sink(a, out, heap, at)
 	}
 	c.EndArray(start, replies)
 	c.Changed(1, "")
@@ -291,67 +286,3 @@ func info(c *command.Ctx) {
 		c.Double(s.decay)
 	}
 }
-
-// Write implements module.Format.
-func (Type) Write(w *module.Writer, v []byte) {
-	s, a := module.As[sketch](v), w.Arena
-	heap := s.heap(a)
-	w.ID(typeName, 0)
-	w.Uint(uint64(len(heap)), s.width, s.depth)
-	w.Double(s.decay)
-	w.Block(s.All(a)[0].ref, s.size())
-	saved := make([]savedEntry, len(heap))
-	for i, e := range heap {
-		saved[i] = savedEntry{fingerprint: e.fingerprint, length: e.length, count: e.count}
-	}
-	saved[0].draws = s.draws
-	w.String(module.BytesOf(saved))
-	for _, e := range heap {
-		if e.ref == 0 {
-			w.String([]byte{0})
-		} else {
-			w.String(a.At(e.ref, int(e.length)+1))
-		}
-	}
-}
-
-// read passes each entry, beginning with that of the cells, to add with the content of its block.
-func (s *sketch) read(v *rdb.Value, add func(e entry, content []byte)) {
-	k := v.ItemUint()
-	s.width, s.depth, s.decay = v.ItemUint(), v.ItemUint(), v.ItemDouble()
-	cells := v.ItemString()
-	if !s.valid(k) || len(cells) != s.size() {
-		v.Corrupt("top-%d list with %d by %d cells in %d bytes", k, s.width, s.depth, len(cells))
-	}
-	add(entry{}, cells)
-	saved := module.AsSlice[savedEntry](bytes.Clone(v.ItemString()))
-	if uint64(len(saved)) != k {
-		v.Corrupt("top-%d list with %d places", k, len(saved))
-	}
-	for i := 0; i < len(saved) && v.Err() == nil; i++ {
-		e, item := saved[i], v.ItemString()
-		if s.draws = saved[0].draws; len(item) == 0 || len(item) > math.MaxInt32 {
-			v.Corrupt("top-k item of %d bytes", len(item))
-		} else if len(item) == 1 && e.count == 0 && e.fingerprint != fingerprint(nil) {
-			add(entry{}, nil)
-		} else {
-			add(entry{cell: cell{e.fingerprint, e.count}, length: uint32(len(item) - 1)}, item)
-		}
-	}
-}
-
-// Decode implements rdb.Codec.
-func (Type) Decode(b *rdb.Builder, v *rdb.Value) error {
-	s := module.Begin[sketch](b, TypeID)
-	s.read(v, func(e entry, content []byte) {
-		e.ref = s.Load(b, v, content)
-		s.Append(b.Arena(), e)
-	})
-	return nil
-}
-
-// Check implements rdb.Codec.
-func (Type) Check(v *rdb.Value) { new(sketch).read(v, func(entry, []byte) {}) }
-
-// Rewrite implements rdb.Codec.
-func (Type) Rewrite(w *rdb.CommandWriter, key []byte, v *rdb.Value) { w.Restore(key, v) }

@@ -1,6 +1,8 @@
 package topk
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/skeindb/skein/internal/types/module/moduletest"
@@ -19,4 +21,16 @@ func TestEmptyItemSurvivesRestore(t *testing.T) {
 	if got, want := k.Do("TOPK.QUERY", "copy", ""), k.Do("TOPK.QUERY", "k", ""); got != want {
 		t.Errorf("the copy answers %s, want %s", got, want)
 	}
+}
+
+func TestSnapshotInPieces(t *testing.T) {
+	k, rnd := moduletest.New(t, Type{}), rand.New(rand.NewPCG(1, 2))
+	count := func(items, most int) {
+		for range items {
+			k.Line(fmt.Sprintf("TOPK.INCRBY k the-item-with-the-number-%d %d", rnd.IntN(6000), 1+rnd.IntN(most)))
+		}
+	}
+	k.Line("TOPK.RESERVE k 2000 2000 2 0.9")
+	count(2000, 3)
+	k.CheckPieces(t, func(int) { count(200, 20) }) // items move, arrive and leave
 }
