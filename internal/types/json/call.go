@@ -135,6 +135,7 @@ func (c *call) intArg(i, otherwise int) (_ int, ok bool) {
 // parsePath sets c.path. Like the next methods it replies with an error if it returns false.
 func (c *call) parsePath(text []byte) bool {
 	var fault string
+	c.eval.held = 0 // by the previous path
 	if c.path, fault = c.paths.parse(text); fault != "" {
 		c.Error(fault)
 	}
@@ -168,8 +169,11 @@ func (c *call) lookUp(i int) bool {
 
 // find sets c.found to the values that steps select.
 func (c *call) find(steps []step) (ok bool) {
+	if c.eval.budget, c.eval.valueBytes = c.budget(), readValueBytes; c.Spec.Flags&command.Write != 0 {
+		c.eval.valueBytes = writeValueBytes
+	}
 	c.found, ok = c.eval.find(&c.d, steps)
-	return ok || c.fail(errWork)
+	return ok || c.fitsBudget(c.eval.refused) && c.fail(errWork)
 }
 
 // open finds the values at a path in the first key, which must exist.
@@ -231,6 +235,7 @@ func (c *call) each(k kind, fn func(n node) int) bool {
 	if !c.needs(k) {
 		return false
 	}
+	c.results = slices.Grow(c.results, len(c.found))
 	for _, n := range c.found {
 		result := int64(none)
 		if c.d.kind(n) == k {
@@ -274,12 +279,20 @@ func (c *call) fitsSize(n int) bool {
 // fitsDepth checks that a value of some depth may stand at the depth of a position.
 func (c *call) fitsDepth(at, depth int) bool { return at+depth <= c.json.limit || c.fail(errDepth) }
 
+// addEdit notes an edit. Most commands have one for each selected value.
+func (c *call) addEdit(e edit) {
+	if len(c.edits) == cap(c.edits) {
+		c.edits = slices.Grow(c.edits, max(len(c.edits), len(c.found)))
+	}
+	c.edits = append(c.edits, e)
+}
+
 func (c *call) replace(n node, text []byte) {
-	c.edits = append(c.edits, edit{start: n.start, end: c.d.end(n), text: text})
+	c.addEdit(edit{start: n.start, end: c.d.end(n), text: text})
 }
 
 func (c *call) remove(n node) {
-	c.edits = append(c.edits, edit{start: n.member, end: c.d.end(n), removes: true})
+	c.addEdit(edit{start: n.member, end: c.d.end(n), removes: true})
 }
 
 // commit applies c.edits to the key in argument i, and returns how many of them count.
@@ -314,24 +327,6 @@ func (c *call) claim(need int64, growth int) bool {
 		return c.ClaimSized(need)
 	}
 	return c.Claim(need)
-}
-
-// fitsReply checks that n more bytes of text may be built for a reply.
-func (c *call) fitsReply(n int) bool {
-	n += len(c.out)
-	return (n <= maxDocument || c.fail(errSize)) && c.fitsMemory(n) && c.FitsScratch(int64(n)) && c.Fits(n)
-}
-
-// maxText returns how much text a command may build. The document itself can always be read.
-func (c *call) maxText() int { return int(min(c.MaxExpansion(), maxDocument)) + c.d.size }
-
-// fitsMemory checks n bytes of text against maxText.
-func (c *call) fitsMemory(n int) bool {
-	if n > c.maxText() {
-		c.Error(command.ErrOverMaxMemory)
-		return false
-	}
-	return true
 }
 
 // text replies with JSON text.

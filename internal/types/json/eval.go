@@ -3,8 +3,6 @@ package json
 import (
 	"bytes"
 	"math"
-	"regexp"
-	"regexp/syntax"
 	"slices"
 )
 
@@ -22,6 +20,11 @@ type evaluator struct {
 	work int
 	// miss is why a step has selected nothing, in Valkey's words, if there is a special reason.
 	miss string
+
+	// budget is the most memory that a path may take: valueBytes for each of nodes, and held for the
+	// operands and patterns of its filters.
+	budget, valueBytes, held int
+	refused                  int // the bytes that did not fit into budget, or 0
 }
 
 const (
@@ -32,9 +35,9 @@ const (
 )
 
 // find returns the values that steps select, in a list that is valid until the next call. It returns false
-// if the path takes too much work.
+// if the path takes too much work or memory.
 func (e *evaluator) find(d *doc, steps []step) (_ []node, ok bool) {
-	e.d, e.nodes, e.work, e.miss = d, e.nodes[:0], minWork+16*d.size, ""
+	e.d, e.nodes, e.work, e.miss, e.refused = d, e.nodes[:0], minWork+16*d.size, "", 0
 	if d.effort, e.run = 0, e.run+1; e.replaying {
 		e.work = math.MaxInt
 	}
@@ -88,10 +91,28 @@ func (e *evaluator) walk(n node, steps []step) {
 }
 
 func (e *evaluator) push(n node) {
-	if e.visit(); len(e.nodes) >= maxNodes {
+	if e.visit(); len(e.nodes) >= maxNodes || !e.fits() {
 		e.work = -1
+		return
+	}
+	if len(e.nodes) == cap(e.nodes) { // append would grow a long list by a quarter, and leave more garbage
+		e.nodes = append(make([]node, 0, min(2*len(e.nodes), e.budget/e.valueBytes)+8), e.nodes...)
 	}
 	e.nodes = append(e.nodes, n)
+}
+
+// fits reports whether the path is within its budget, and ends it if not.
+func (e *evaluator) fits() bool {
+	if need := e.held + e.valueBytes*len(e.nodes); need > e.budget {
+		e.work, e.refused = -1, need
+	}
+	return e.refused == 0
+}
+
+// hold sets the memory that a part of a filter holds to n bytes, and reports whether that fits.
+func (e *evaluator) hold(held *int, n int) bool {
+	e.held, *held = e.held+n-*held, n
+	return e.fits()
 }
 
 // scanned charges for a search in a container, and pushes what it has found.
@@ -207,6 +228,8 @@ func (e *evaluator) test(x *expr, n node) bool {
 	}
 	a, _ := e.operand(&x.left, n, true)
 	b, _ := e.operand(&x.right, n, true)
+	e.release(&x.left)
+	e.release(&x.right)
 	e.work -= (len(a) + len(b)) / 16
 	if a == nil || b == nil || kindOf(a[0]) != kindOf(b[0]) {
 		return x.op == "!=" && !e.valkey
@@ -242,36 +265,23 @@ func (e *evaluator) operand(t *term, n node, wantText bool) (text []byte, count 
 	}
 	first, miss := len(e.nodes), e.miss
 	e.walk(n, t.steps)
-	if count = len(e.nodes) - first; count == 1 && wantText {
+	if count = len(e.nodes) - first; count == 1 && wantText && e.holdText(t, e.nodes[first]) {
 		text = e.d.value(e.nodes[first])
 	}
-	e.nodes, e.miss = e.nodes[:first], miss
-	t.run, t.text, t.count = e.run, text, count
+	if e.nodes, e.miss = e.nodes[:first], miss; t.root {
+		t.run, t.text, t.count = e.run, text, count
+	}
 	return text, count
 }
 
-// matches reports whether a regular expression occurs in s. An invalid one matches nothing.
-func (e *evaluator) matches(x *expr, s, source []byte) bool {
-	if x.source == nil || !bytes.Equal(source, x.source) {
-		if x.source, x.pattern = source, nil; len(source) <= maxPathBytes {
-			x.pattern, x.states = compilePattern(string(source))
-			e.work -= len(source) + x.states
-		}
-	}
-	e.work -= len(s) * x.states / visitBytes // in the worst case, each byte is tried in each state
-	return x.pattern != nil && e.work >= 0 && x.pattern.Match(s)
+// holdText charges for the text of an operand. In a big document that is a copy, or a view of an unpacked chunk.
+func (e *evaluator) holdText(t *term, n node) bool {
+	return e.d.chunks == nil || e.hold(&t.held, max(e.d.end(n)-n.start, 2*chunkBytes))
 }
 
-// compilePattern also returns the size of the pattern's program. It returns nil for an invalid pattern.
-func compilePattern(source string) (_ *regexp.Regexp, states int) {
-	tree, err := syntax.Parse(source, syntax.Perl)
-	if err != nil {
-		return nil, 0
+// release ends holdText, unless the term keeps its text.
+func (e *evaluator) release(t *term) {
+	if !t.root {
+		e.hold(&t.held, 0)
 	}
-	program, err := syntax.Compile(tree.Simplify())
-	if err != nil {
-		return nil, 0
-	}
-	pattern, _ := regexp.Compile(source)
-	return pattern, len(program.Inst)
 }

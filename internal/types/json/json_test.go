@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	stdjson "encoding/json"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -46,6 +47,8 @@ func randomValue(rnd *rand.Rand, size int) string {
 	return "[" + strings.Join(parts, ",") + "]"
 }
 
+func unlimited() *evaluator { return &evaluator{budget: math.MaxInt, valueBytes: 1} }
+
 // The summaries of chunks must lead to the values that a scan of the plain text finds, and edits of
 // chunks must give the text that they give there, in whatever state earlier edits have left the chunks.
 func TestChunksBehaveLikePlainText(t *testing.T) {
@@ -63,8 +66,8 @@ func TestChunksBehaveLikePlainText(t *testing.T) {
 			p, _ := paths.parse([]byte(pathText))
 			o, plain := k.Find("k"), flatDoc(text)
 			stored := openDoc(o)
-			want, _ := new(evaluator).find(&plain, p.steps)
-			if got, _ := new(evaluator).find(&stored, p.steps); !slices.Equal(got, want) {
+			want, _ := unlimited().find(&plain, p.steps)
+			if got, _ := unlimited().find(&stored, p.steps); !slices.Equal(got, want) {
 				t.Fatalf("%s selects %v, want %v", pathText, got, want)
 			}
 			c, action, value := call{d: plain}, rnd.IntN(3), []byte(randomValue(rnd, rnd.IntN(4000)/(1+len(want))))
@@ -135,36 +138,9 @@ func TestChangeOfOneFieldKeepsTheOtherChunks(t *testing.T) {
 }
 
 func TestPathWorkIsBounded(t *testing.T) {
-	k := moduletest.New(t, Type{})
-	k.Do("JSON.SET", "k", "$", `[[[[1]]]]`)
+	k := withMaxMemory(t, 1<<30, `[[[[1]]]]`)
 	if got := k.Do("JSON.TYPE", "k", "$"+strings.Repeat("[0"+strings.Repeat(",0", 1000)+"]", 4)); got != "-"+errWork.redis {
 		t.Errorf("got %.80s", got)
-	}
-}
-
-// Short commands that would take minutes or gigabytes are refused.
-func TestExpansionIsBounded(t *testing.T) {
-	list := func(item string, n int) string { return "[" + item + strings.Repeat(","+item, n-1) + "]" }
-	long, work, memory := `"`+strings.Repeat("a", 3000)+`"`, errWork.redis, command.ErrOverMaxMemory
-	for _, tt := range []struct {
-		name, document string
-		call           []string
-		want           string
-	}{
-		{"one value many times", "[[" + long + "]]", []string{"JSON.STRLEN", "k", "$" + list("0", 100) + list("0", 100)}, work},
-		{"missing names", `[{"a":` + list("0", 1900) + "}]", []string{"JSON.GET", "k", "$" + list("0", 300) + list("'z'", 300)}, work},
-		{"long pattern", `["` + strings.Repeat("a", 100_000) + `"]`, []string{"JSON.GET", "k", `$[?(@=~"` + strings.Repeat("[ab]{1000}", 20) + `c")]`}, work},
-		{"long reply", "[" + long + "]", []string{"JSON.GET", "k", "$" + list("0", 1000)}, memory},
-		{"indentation", list("0", 1000), []string{"JSON.GET", "k", "INDENT", long}, memory},
-		{"patch for many values", list("{}", 1000), []string{"JSON.MERGE", "k", "$[*]", "{" + long + ":null}"}, memory},
-	} {
-		k, limits := moduletest.New(t, Type{}), command.DefaultLimits()
-		k.Do("JSON.SET", "k", "$", tt.document)
-		limits.MaxMemory = 1 << 20
-		k.Env.SetLimits(limits)
-		if got := k.Do(tt.call...); got != "-"+tt.want {
-			t.Errorf("%s: got %.80s, want %s", tt.name, got, tt.want)
-		}
 	}
 }
 

@@ -54,6 +54,7 @@ type expr struct {
 	pattern     *regexp.Regexp // compiled from source
 	source      []byte
 	states      int // of pattern
+	held        int // bytes that pattern counts for in the evaluator's budget
 }
 
 // term is a literal, or a path from the root or from the value that is tested.
@@ -61,6 +62,7 @@ type term struct {
 	literal []byte
 	steps   []step
 	root    bool
+	held    int // bytes that its text counts for in the evaluator's budget
 
 	// A path from the root is evaluated once in each run of the evaluator.
 	run, count int

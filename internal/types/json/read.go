@@ -76,95 +76,96 @@ func get(c *call) {
 		c.Null()
 	case f != formatText:
 		c.getExpanded(paths, f)
-	case len(paths) == 1 && !c.appendPath(paths[0], false), len(paths) > 1 && !c.appendPaths(paths):
+	case !c.appendPaths(paths):
 	case st.plain():
 		c.text(c.out)
 	default:
-		longest := int(min(c.Env.Limits().MaxBulk, maxDocument))
-		if text, ok := st.apply(c.out, min(longest, c.maxText())); ok {
-			c.text(text)
-		} else if c.fitsMemory(longest) {
+		n := st.length(c.out)
+		if !c.fitsBudget(n - c.d.size) {
+			return
+		} else if int64(n) > min(c.Env.Limits().MaxBulk, maxDocument) {
 			c.Error(command.ErrTooLong)
+		} else if c.FitsScratch(int64(n)) && c.Fits(n) {
+			c.text(st.append(make([]byte, 0, n), c.out))
 		}
 	}
 }
 
-// appendPath appends the text for one path to c.out. asList makes a legacy path answer like the others.
-func (c *call) appendPath(text []byte, asList bool) bool {
-	if !c.parsePath(text) || !c.find(c.path.steps) {
-		return false
+// appendPaths appends the text for one path to c.out, or for several an object with a member for each. If one of
+// several is a JSONPath, the legacy paths answer with lists too.
+func (c *call) appendPaths(paths [][]byte) bool {
+	several, asList := len(paths) > 1, false
+	for i := 0; several && i < len(paths); i++ {
+		if !c.parsePath(paths[i]) {
+			return false
+		}
+		asList = asList || !c.path.legacy
 	}
-	asList = asList || !c.path.legacy
-	return (asList || len(c.found) > 0 || c.noPath()) && c.appendFound(asList)
+	if several && !c.valkey {
+		seen := map[string]bool{}
+		paths = slices.DeleteFunc(paths, func(text []byte) (repeated bool) {
+			repeated, seen[string(text)] = seen[string(text)], true
+			return repeated
+		})
+	}
+	find := func(i int) bool {
+		if !c.parsePath(paths[i]) || !c.find(c.path.steps) {
+			return false
+		}
+		if asList = asList || !c.path.legacy; !asList && len(c.found) > 0 {
+			c.found = c.found[:1]
+		}
+		return asList || len(c.found) > 0 || c.noPath()
+	}
+	ok := c.replySelections(c.Len(), len(paths), 1, find, func(i, size int) bool {
+		if several {
+			c.out = append(appendQuoted(append(c.out, "{,"[min(i, 1)]), paths[i], c.valkey), ':')
+		}
+		return c.appendFound(asList, size)
+	})
+	if several {
+		c.out = append(c.out, '}')
+	}
+	return ok
 }
 
-func (c *call) appendFound(asList bool) bool {
+// appendFound appends the values in c.found, whose textBytes add up to size.
+func (c *call) appendFound(asList bool, size int) bool {
 	if !asList {
-		return c.appendValue(c.found[0])
+		return c.appendRange(c.found[0].start, c.found[0].start+size-1)
+	} else if !c.growText(size + 1) {
+		return false
 	}
 	c.out = append(c.out, '[')
 	for i, n := range c.found {
 		if i > 0 {
 			c.out = append(c.out, ',')
 		}
-		if !c.appendValue(n) {
-			return false
-		}
+		c.out = c.d.appendRange(c.out, n.start, c.d.end(n))
 	}
 	c.out = append(c.out, ']')
 	return true
 }
 
-func (c *call) appendValue(n node) bool {
-	end := c.d.end(n)
-	if end-n.start+1 > cap(c.out)-len(c.out) {
-		if !c.fitsReply(end - n.start) {
-			return false
-		}
-		c.out = slices.Grow(c.out, end-n.start+1)
+func (c *call) appendRange(start, end int) bool {
+	if !c.growText(end - start) {
+		return false
 	}
-	c.out = c.d.appendRange(c.out, n.start, end)
-	return true
-}
-
-// appendPaths appends an object with a member for each path.
-func (c *call) appendPaths(paths [][]byte) bool {
-	asList := false
-	for _, text := range paths {
-		if !c.parsePath(text) {
-			return false
-		}
-		asList = asList || !c.path.legacy
-	}
-	seen, separator := map[string]bool{}, byte('{')
-	for _, text := range paths {
-		if seen[string(text)] && !c.valkey {
-			continue
-		}
-		seen[string(text)] = true
-		c.out = append(appendQuoted(append(c.out, separator), text, c.valkey), ':')
-		if separator = ','; !c.appendPath(text, asList) {
-			return false
-		}
-	}
-	c.out = append(c.out, '}')
+	c.out = c.d.appendRange(c.out, start, end)
 	return true
 }
 
 func (c *call) getExpanded(paths [][]byte, f format) {
-	start := c.Defer()
+	start := c.Len()
 	c.Array(len(paths))
-	for _, text := range paths {
-		before := c.Len()
-		if !c.parsePath(text) || !c.find(c.path.steps) {
-			c.Buf = slices.Delete(c.Buf, int(start), before) // only the error stays
-			return
-		}
+	find := func(i int) bool { return c.parsePath(paths[i]) && c.find(c.path.steps) }
+	c.replySelections(start, len(paths), respFactor, find, func(int, int) bool {
 		c.Array(len(c.found))
 		for _, n := range c.found {
 			c.expand(&c.d, n, f, true)
 		}
-	}
+		return true
+	})
 }
 
 // expand replies with a value in the types of RESP3.
@@ -209,28 +210,38 @@ func mget(c *call) {
 	if !c.parsePath(c.Arg(last)) {
 		return
 	}
-	start := c.Defer()
+	start, looked, null := c.Len(), 0, false
+	find := func(i int) bool {
+		if i == looked { // the first lookup of a key counts as an access
+			c.Find(1+i, c.o)
+			looked++
+		} else {
+			c.Peek(1+i, c.o)
+		}
+		if null = !c.o.Exists() || c.o.Type() != TypeID && !c.valkey; null {
+			c.d, c.found = doc{}, nil
+			return true
+		} else if c.o.Type() != TypeID {
+			return c.fail(errWrongType)
+		}
+		c.d = openDoc(c.o)
+		ok := c.find(c.path.steps)
+		if c.path.legacy {
+			c.found, null = c.found[:min(len(c.found), 1)], len(c.found) == 0
+		}
+		return ok
+	}
 	c.Array(last - 1)
-	for i := 1; i < last; i++ {
-		before, exists := c.Len(), c.Find(i, c.o)
-		if !exists || c.o.Type() != TypeID && !c.valkey {
+	c.replySelections(start, last-1, 1, find, func(_, size int) bool {
+		if c.out = c.out[:0]; null {
 			c.Null()
-			continue
-		}
-		ok := c.o.Type() == TypeID || c.fail(errWrongType)
-		if ok {
-			c.d, c.out = openDoc(c.o), c.out[:0]
-			ok = c.find(c.path.steps)
-		}
-		if ok && c.path.legacy && len(c.found) == 0 {
-			c.Null()
-		} else if ok && c.appendFound(!c.path.legacy) {
+		} else if c.appendFound(!c.path.legacy, size) {
 			c.text(c.out)
 		} else {
-			c.Buf = slices.Delete(c.Buf, int(start), before) // only the error stays
-			return
+			return false
 		}
-	}
+		return true
+	})
 }
 
 // replyFound calls reply for each selected value, or for a legacy path for the first.
@@ -315,6 +326,8 @@ func objkeys(c *call) {
 		if i := slices.IndexFunc(c.found, func(n node) bool { return !c.d.empty(n) }); i > 0 && c.valkey {
 			c.found = c.found[i:]
 		}
+	} else if !c.fitsFound((*call).nameBytes, 1) {
+		return
 	}
 	c.replyFound(func(n node) {
 		switch {
@@ -329,6 +342,16 @@ func objkeys(c *call) {
 			c.Null()
 		}
 	})
+}
+
+// nameBytes returns about how long the reply with the names of an object is.
+func (c *call) nameBytes(n node) (sum int) {
+	if c.d.kind(n) == kindObject {
+		for child := range c.d.children(n) {
+			sum += child.start - child.member + len("$99\r\n\r\n") - len(`"":`)
+		}
+	}
+	return sum
 }
 
 func arrindex(c *call) {
@@ -373,7 +396,7 @@ func arrindex(c *call) {
 }
 
 func asRESP(c *call) {
-	if c.openOrNull(true) {
+	if c.openOrNull(true) && (c.path.legacy || c.fitsFound((*call).textBytes, respFactor)) {
 		c.replyFound(c.resp)
 	}
 }

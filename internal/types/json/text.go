@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
+	"slices"
 	"strconv"
 )
 
@@ -155,27 +156,36 @@ func equal(a, b []byte, strict bool) bool {
 		return false
 	}
 	da, db := flatDoc(a), flatDoc(b)
-	others := map[string]node{}
-	var list []node
-	for n := range db.children(node{}) {
-		if list = append(list, n); k == kindObject {
-			others[string(db.name(n))] = n
-		}
+	count, _ := db.count(node{})
+	if n, _ := da.count(node{}); n != count {
+		return false
 	}
-	i := 0
+	var members []int32 // where those of b begin, in the order of their names
+	name := func(pos int32) []byte { return b[pos:stringEnd(b, int(pos))] }
+	if k == kindObject {
+		members = make([]int32, 0, count)
+		for n := range db.children(node{}) {
+			members = append(members, int32(n.member))
+		}
+		slices.SortFunc(members, func(x, y int32) int { return bytes.Compare(name(x), name(y)) })
+	}
+	other, _ := db.element(node{}, 0)
 	for n := range da.children(node{}) {
-		if i == len(list) {
+		if k == kindObject {
+			i, ok := slices.BinarySearchFunc(members, da.name(n), func(pos int32, want []byte) int { return bytes.Compare(name(pos), want) })
+			if !ok {
+				return false
+			}
+			other = db.child(int(members[i]), 1, true)
+		}
+		if !equal(da.value(n), db.value(other), strict) {
 			return false
 		}
-		other, ok := list[i], true
-		if i++; k == kindObject {
-			other, ok = others[string(da.name(n))]
-		}
-		if !ok || !equal(da.value(n), db.value(other), strict) {
-			return false
+		if k == kindArray {
+			other, _ = db.next(other)
 		}
 	}
-	return i == len(list)
+	return true
 }
 
 // style is the white space of JSON.GET.
@@ -183,16 +193,44 @@ type style struct{ indent, newline, space []byte }
 
 func (s *style) plain() bool { return len(s.indent)+len(s.newline)+len(s.space) == 0 }
 
-// apply returns text with white space, or false if that would be longer than limit.
-func (s *style) apply(text []byte, limit int) (out []byte, ok bool) {
+// length returns the length of text with white space. It stops counting beyond maxDocument.
+func (s *style) length(text []byte) int {
+	n, level := len(text), 0
+	for i := 0; i < len(text) && n <= maxDocument; i++ {
+		switch text[i] {
+		case '"':
+			i = stringEnd(text, i) - 1
+			continue
+		case '[', '{':
+			if isCloser(text[i+1]) {
+				i++
+				continue
+			}
+			level++
+		case ']', '}':
+			level--
+		case ',':
+		case ':':
+			n += len(s.space)
+			continue
+		default:
+			continue
+		}
+		n += len(s.newline) + level*len(s.indent)
+	}
+	return n
+}
+
+// append appends text with white space.
+func (s *style) append(out, text []byte) []byte {
 	level := 0
 	line := func() {
 		out = append(out, s.newline...)
-		for i := 0; i < level && len(out) <= limit; i++ {
+		for range level {
 			out = append(out, s.indent...)
 		}
 	}
-	for i := 0; i < len(text) && len(out) <= limit; i++ {
+	for i := 0; i < len(text); i++ {
 		switch c := text[i]; c {
 		case '"':
 			end := stringEnd(text, i)
@@ -218,5 +256,5 @@ func (s *style) apply(text []byte, limit int) (out []byte, ok bool) {
 			out = append(out, c)
 		}
 	}
-	return out, len(out) <= limit
+	return out
 }

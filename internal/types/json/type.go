@@ -4,7 +4,7 @@
 // scanning that text, and change it by replacing ranges of it. A big document is cut into chunks
 // with summaries, so that a scan skips most of them and a change rewrites only one or two.
 //
-// Read parse.go, doc.go, edit.go, path.go, eval.go, then call.go, read.go and write.go for the commands.
+// Read parse.go, doc.go, edit.go, path.go, eval.go, then call.go, budget.go, read.go and write.go for the commands.
 package json
 
 import (

@@ -125,7 +125,7 @@ func (c *call) planMembers(value []byte, depth int) bool {
 // appendTo adds text at the end of an array or object, and returns how many values that had.
 func (c *call) appendTo(n node, text []byte) int {
 	count, closer := c.d.count(n)
-	c.edits = append(c.edits, edit{start: closer, end: closer, comma: count > 0, text: text})
+	c.addEdit(edit{start: closer, end: closer, comma: count > 0, text: text})
 	return count
 }
 
@@ -225,9 +225,12 @@ func merge(c *call) {
 	patch := flatDoc(value)
 	slices.SortFunc(c.found, func(a, b node) int { return a.start - b.start })
 	c.dropNested()
-	// Each value gets its own copy of what it takes from the patch.
-	if n := len(c.found) * len(value); len(c.found) > 1 && !c.replaying() && !((n <= maxDocument || c.fail(errSize)) && c.fitsMemory(n) && c.FitsScratch(int64(n))) {
-		return
+	if len(c.found) > 1 && !c.replaying() {
+		// Each value gets its own copy of what it takes from the patch, and an edit for each member that it has.
+		_, members := measure(value)
+		if !c.fitsBudget(len(c.found)*(len(value)+2*editBytes*members)) || len(c.found)*len(value) > maxDocument && !c.fail(errSize) {
+			return
+		}
 	}
 	for _, n := range c.found {
 		if !c.fitsDepth(n.depth, depth) {
@@ -353,7 +356,8 @@ func (c *call) fillWithLast(n node, later []node) bool {
 	if closer-comma > maxFlat {
 		return false
 	}
-	c.edits = append(c.edits, edit{start: n.member, end: d.end(n), text: d.appendRange(nil, comma+1, closer)}, edit{start: comma, end: closer})
+	c.addEdit(edit{start: n.member, end: d.end(n), text: d.appendRange(nil, comma+1, closer)})
+	c.addEdit(edit{start: comma, end: closer})
 	return true
 }
 
@@ -481,7 +485,7 @@ func strappend(c *call) {
 	ok := c.update(kindString, func(n node) int {
 		old := c.d.value(n)
 		quote := n.start + len(old) - 1
-		c.edits = append(c.edits, edit{start: quote, end: quote, text: value[1 : len(value)-1]})
+		c.addEdit(edit{start: quote, end: quote, text: value[1 : len(value)-1]})
 		return len(unquote(old)) + added
 	})
 	if ok {
@@ -533,7 +537,7 @@ func arrinsert(c *call) {
 			c.appendTo(n, c.out[:len(c.out)-1])
 		default:
 			before, _ := c.d.element(n, i)
-			c.edits = append(c.edits, edit{start: before.start, end: before.start, text: c.out})
+			c.addEdit(edit{start: before.start, end: before.start, text: c.out})
 		}
 		return count + len(c.Argv) - 4
 	}) {
@@ -556,14 +560,33 @@ func arrpop(c *call) {
 	if !ok || !c.open(c.pathArg(at)) {
 		return
 	}
-	ends := []int{0} // a result is the number of the element in c.out that ends there; 0 for an empty array
-	ok = c.update(kindArray, func(n node) int {
+	popped := func(n node) (element node, ok bool) {
+		if c.d.kind(n) != kindArray {
+			return node{}, false
+		}
 		count, i := c.length(n), index
 		if i < 0 {
 			i += count
 		}
-		element, ok := c.d.element(n, max(min(i, count-1), 0))
-		if !ok || !c.appendValue(element) {
+		return c.d.element(n, max(min(i, count-1), 0))
+	}
+	factor := respFactor
+	if f == formatText {
+		factor = 1
+	}
+	poppedBytes := func(c *call, n node) int {
+		if element, ok := popped(n); ok {
+			return c.textBytes(element)
+		}
+		return 0
+	}
+	if !c.fitsFound(poppedBytes, factor) {
+		return
+	}
+	ends := []int{0} // a result is the number of the element in c.out that ends there; 0 for an empty array
+	ok = c.update(kindArray, func(n node) int {
+		element, ok := popped(n)
+		if !ok || !c.appendRange(element.start, c.d.end(element)) {
 			return 0
 		}
 		c.remove(element)
@@ -600,12 +623,13 @@ func arrtrim(c *call) {
 			stop = max(stop+count, 0)
 		}
 		if start = max(start, 0); start > stop {
-			c.edits = append(c.edits, edit{start: n.start + 1, end: closer})
+			c.addEdit(edit{start: n.start + 1, end: closer})
 			return 0
 		}
 		first, _ := c.d.element(n, start)
 		last, _ := c.d.element(n, stop)
-		c.edits = append(c.edits, edit{start: n.start + 1, end: first.start}, edit{start: c.d.end(last), end: closer})
+		c.addEdit(edit{start: n.start + 1, end: first.start})
+		c.addEdit(edit{start: c.d.end(last), end: closer})
 		return stop - start + 1
 	}) {
 		c.replyEach(!c.valkey, c.Int)
