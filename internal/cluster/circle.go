@@ -3,7 +3,8 @@ package cluster
 // Two nodes can come to follow each other: an elected primary restarts from a nodes.conf in which
 // it is still a replica, and its predecessor hears of the election. The shard then has no
 // primary, and no node has failed, so no election helps. When that has lasted too long to be
-// explained by late messages, the node with more data takes over.
+// explained by late messages, the node with more data takes over. If it must not, both wait for an
+// operator, because the other one would erase that data.
 
 // circle says since when self's primary has claimed, without a break, to follow self.
 type circle struct {
@@ -19,14 +20,15 @@ func (m *Machine) breakCircle(p *node) {
 	}
 	m.circleEnd = m.now.Mono
 	wait := 2 * T
-	if own := m.local.ReplOffset; m.local.Unsynced || own < p.offset || own == p.offset && p.id.Less(m.self.id) {
+	behind := m.local.Unsynced || m.local.ReplOffset < p.offset
+	if behind || m.local.ReplOffset == p.offset && p.id.Less(m.self.id) {
 		wait *= 2 // p goes first, unless it is of another implementation
 	}
 	if m.since(m.circleAt) < wait {
 		return
 	}
 	m.circleWith = nil
-	if m.cfg.ReplicaNoFailover || m.cfg.ModuleNoFailover || m.cfg.SafeWrites {
+	if m.cfg.ReplicaNoFailover || m.cfg.ModuleNoFailover || m.cfg.SafeWrites || behind && p.is(FlagNoFailover) {
 		m.event(LevelWarn, "This node and its primary follow each other. Run CLUSTER FAILOVER TAKEOVER on the one with the newer data", p)
 		return
 	}
