@@ -123,6 +123,8 @@ func (m *Machine) takeHeader(sender *node, msg *Message) {
 	f := sender.flags
 	if msg.MFlags&MFlagExtData != 0 {
 		f |= FlagExtensions
+	} else if msg.Type <= TypeMeet { // it may have come back as another server; other types need not tell
+		f &^= FlagExtensions
 	}
 	const told = FlagLightPubSub | FlagLightModule | FlagPrimaryFail
 	f = f&^told | msg.Flags&told

@@ -56,7 +56,8 @@ func (m *Machine) takeSecret(sender *node, msg *Message) {
 		kind = SecretSkein
 	case theirs != nil:
 		kind = SecretRedis
-	case msg.Ext.ShardID.IsZero(): // the message has no extensions, so it says nothing
+	case sender.secretKind == SecretRedis && msg.MFlags&MFlagExtData != 0 && msg.Ext.ShardID.IsZero():
+		// A Redis 8 sends no extensions until it has heard that self accepts them.
 		return
 	}
 	if sender.secretKind != kind {
