@@ -20,6 +20,7 @@ type lead struct {
 	recorded map[*node]struct{}
 	sentAt   Millis
 	until    Millis              // end of the lease
+	failedAt Millis              // since when a member is to be removed, and no majority has answered; 0: none is
 	released bool                // it serves nobody until a manual failover is over
 	taken    map[MoveID]struct{} // moves whose slots self has made its own in this term
 
@@ -201,6 +202,9 @@ func (m *Machine) propose() {
 		return // the first set of a term is recorded before it changes
 	}
 	now := cmp.Or(l.next, l.set)
+	if m.removalWaits(now) {
+		return
+	}
 	if m.heeded != m.local.Report {
 		m.heeded, m.viewChanged = m.local.Report, true
 	}
@@ -231,6 +235,24 @@ func (m *Machine) propose() {
 	m.offer(next)
 	m.eventX(Event{Level: LevelInfo, What: "in-sync set changes", Epoch: next.Number, Slot: -1, Info: memberNames(next.Members)}, nil)
 	m.tellSet()
+}
+
+// removalWaits reports whether a member of set is failing, and no majority has answered self since.
+// A leader that can send but not receive finds all its replicas failing. If it removed them, the
+// voters would record that, and no node could be elected in its place.
+func (m *Machine) removalWaits(set *InSync) bool {
+	l := &m.lead
+	if slices.ContainsFunc(m.local.Failing, set.has) && m.cfg.Flaw != FlawRecord {
+		if l.failedAt == 0 {
+			l.failedAt = m.now.Mono
+			m.tellSet()
+		}
+		if l.until-m.leaseTime() < l.failedAt {
+			return true
+		}
+	}
+	l.failedAt = 0
+	return false
 }
 
 func memberNames(members []Member) string {
@@ -479,6 +501,9 @@ func (m *Machine) hearRecorded(sender *node, term, number, request uint64) {
 	sender.echo = max(sender.echo, sent)
 	if l.next != nil || sent+m.leaseTime() > l.until {
 		m.countRecorded()
+	}
+	if l.failedAt != 0 && !l.released && m.leadsShard() && m.complete() {
+		m.propose() // clients are waiting, so this is not left to the next tick
 	}
 }
 

@@ -160,10 +160,13 @@ func TestMemberAfterAVainVote(t *testing.T) {
 // recorded that. The replica has everything, and takes over.
 func TestCrashBeforeASetIsRecorded(t *testing.T) {
 	w := safeCluster(t)
-	w.partition([]int{0}, []int{1, 2, 3, 4, 5})
 	p := w.peers[0]
-	p.step(Local{Failing: []NodeID{w.id(3)}, Report: 1 << 40})
-	if p.step(Tick{}); p.m.lead.next == nil || p.m.lead.next.has(w.id(3)) {
+	for end := w.now + TickPeriod; p.m.lead.next == nil && w.now < end; w.run(1) {
+		p.step(Local{Failing: []NodeID{w.id(3)}, Report: 1 << 40})
+		p.step(Tick{})
+	}
+	w.partition([]int{0}, []int{1, 2, 3, 4, 5})
+	if p.m.lead.next == nil || p.m.lead.next.has(w.id(3)) {
 		t.Fatal("no smaller set is proposed")
 	}
 	w.crash(0)
