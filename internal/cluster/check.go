@@ -54,7 +54,11 @@ func (m *Machine) CheckInvariants() error {
 		if l.closed || m.link(l.id) != l {
 			return fmt.Errorf("cluster: link %d is closed or misfiled", l.id)
 		}
-		if n := l.node; n != nil {
+		if l.side {
+			if l != m.side || l.node != m.alertAbout || l.node.gone {
+				return fmt.Errorf("cluster: side link %d has outlived its alert", l.id)
+			}
+		} else if n := l.node; n != nil {
 			if n.gone || n.out != l && n.in != l {
 				return fmt.Errorf("cluster: link %d points at a node that does not know it", l.id)
 			}

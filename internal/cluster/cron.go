@@ -151,7 +151,7 @@ func (m *Machine) judgeSilence(n *node) {
 	if n.pingSent == 0 || n.flags&(FlagPFail|FlagFail) != 0 {
 		return
 	}
-	due := max(n.pingSent, n.dataRecv) + m.cfg.NodeTimeout + 1
+	due := max(n.pingSent, n.dataRecv, n.excusedUntil) + m.cfg.NodeTimeout + 1
 	switch {
 	case m.now.Mono >= due:
 		m.suspect(n)

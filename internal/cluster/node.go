@@ -59,15 +59,16 @@ type nodeRest struct {
 	voted         Millis // last vote for a replica of this primary
 	refusedSince  Millis // connections are refused since then, 0 = they are not
 
-	refusedLast Millis // the last refusal of that run
-	primaryAt   Millis // when it was heard to have become a primary
-	misledAt    Millis // when another node last answered in its place
-	safeAsked   Millis // when it was sent what it has not answered yet (insync.go), 0 = nothing
-	safeHeard   Millis // when it last sent something about safe writes
-	ableAsked   Millis // when it was last asked whether it knows moves of slots (insyncmove.go)
-	knowsMoves  bool   // it does
-	agreed      uint64 // a replica of self: the slotsGen whose slots it has named as self's
-	pingDue     Millis // when the last ping of pingNow would have been sent otherwise
+	refusedLast  Millis // the last refusal of that run
+	primaryAt    Millis // when it was heard to have become a primary
+	misledAt     Millis // when another node last answered in its place
+	safeAsked    Millis // when it was sent what it has not answered yet (insync.go), 0 = nothing
+	safeHeard    Millis // when it last sent something about safe writes
+	ableAsked    Millis // when it was last asked whether it knows moves of slots (insyncmove.go)
+	knowsMoves   bool   // it does
+	agreed       uint64 // a replica of self: the slotsGen whose slots it has named as self's
+	pingDue      Millis // when the last ping of pingNow would have been sent otherwise
+	excusedUntil Millis // its pending ping counts as unanswered only from then on (watch.go)
 	peerVoting
 	peerSentinel
 	Names
@@ -87,6 +88,7 @@ type link struct {
 	up      bool
 	ponged  bool // a PONG came since it was created
 	closed  bool
+	side    bool // outbound, but not node.out: it carries one probe (watch.go)
 
 	// What the process at the other end has announced on this link. The next one may be another version.
 	extensions bool
@@ -247,6 +249,9 @@ func (m *Machine) deleteNode(n *node) {
 	}
 	m.closeLink(n.out)
 	m.closeLink(n.in)
+	if m.alertAbout == n {
+		m.endAlert()
+	}
 	if m.mfReplica == n && !m.mfPromised {
 		m.resetManualFailover()
 	}
@@ -358,16 +363,21 @@ func (m *Machine) dropLink(l *link) {
 
 // dial starts the outbound link of n.
 func (m *Machine) dial(n *node) {
+	n.out = m.openLink(n)
+	m.changed(n)
+}
+
+// openLink asks the driver for a connection to n.
+func (m *Machine) openLink(n *node) *link {
 	m.lastLink++
 	l := &link{id: m.lastLink, node: n, created: m.now.Mono}
 	m.links.put(uint64(l.id), l)
-	n.out = l
-	m.changed(n)
 	d := Dial{Link: l.id, Node: n.id, IP: n.addr.IP, Port: n.addr.BusPort}
 	if m.cfg.ByHostname {
 		d.Host = n.Hostname
 	}
 	m.out.Dial = append(m.out.Dial, d)
+	return l
 }
 
 // ids and chance

@@ -25,6 +25,8 @@ const (
 	peerAlert                         // a replica to the voters: ping my primary now; empty
 	peerSwitch                        // any node to a replica: fail over. The ID of its primary
 	peerSentinelPort                  // to all nodes: the sender's Sentinel port (2 bytes)
+	peerWithdraw                      // a replica to the voters, after a peerAlert: my primary answers again; empty
+	peerSideProbe                     // as peerProbe, on a side link
 )
 
 // NeedsLocal reports whether the driver must step a fresh Local before this message.
@@ -64,8 +66,12 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *Message) {
 		}
 	case peerProbe:
 		m.send(l, m.peerMessage(peerAlive, nil))
+	case peerAlive:
+		m.probeAnswered(sender)
 	case peerAlert:
-		m.pingNow(m.byID.get(&msg.ReplicaOf))
+		m.alerted(m.byID.get(&msg.ReplicaOf))
+	case peerWithdraw:
+		m.alertWithdrawn(m.byID.get(&msg.ReplicaOf))
 	case peerAskSlots:
 		if len(b) >= timeLen {
 			m.send(l, m.peerMessage(peerSlots, m.appendEmptySlots(appendTime(nil, parseTime(b)), b[timeLen:])))

@@ -13,6 +13,9 @@ func (m *Machine) recv(in Recv) {
 		m.heard(in.Link)
 		return
 	}
+	if m.recvSide(l, msg) {
+		return
+	}
 	l.extensions = l.extensions || msg.MFlags&MFlagExtData != 0
 	l.compact = m.cfg.CompactBus && msg.Features&FeatureCompact != 0
 	ping := msg.Type == TypePing || msg.Type == TypeMeet
@@ -326,7 +329,7 @@ func (m *Machine) ponged(l *link) {
 	}
 	l.unanswered, l.pongAt = max(l.unanswered-1, 0), m.now.Mono
 	n.pongRecv = m.now.Mono
-	n.pingSent = 0
+	n.pingSent, n.excusedUntil = 0, 0
 	switch {
 	case n.isPFail():
 		n.flags &^= FlagPFail
@@ -425,6 +428,10 @@ func (m *Machine) linkUp(id LinkID) {
 		return
 	}
 	l.up = true
+	if l.side {
+		m.send(l, m.peerMessage(peerSideProbe, nil))
+		return
+	}
 	n := l.node
 	n.refusedSince = 0
 	if n.is(FlagMeet) {
@@ -451,7 +458,7 @@ func (m *Machine) linkDown(in LinkDown) {
 	established := n != nil && n.out == l && l.ponged
 	m.dropLink(l)
 	switch {
-	case n == nil:
+	case n == nil || l.side:
 	case established:
 		// Connect again without waiting for the tick, so that an answer, or its absence,
 		// counts from now on. Do not if the link was short-lived: with a peer that accepts
