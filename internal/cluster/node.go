@@ -372,7 +372,7 @@ func (m *Machine) openLink(n *node) *link {
 	m.lastLink++
 	l := &link{id: m.lastLink, node: n, created: m.now.Mono}
 	m.links.put(uint64(l.id), l)
-	d := Dial{Link: l.id, Node: n.id, IP: n.addr.IP, Port: n.addr.BusPort}
+	d := Dial{Link: l.id, Node: n.id, IP: n.addr.IP, Port: n.addr.BusPort, Handshake: n.inHandshake()}
 	if m.cfg.ByHostname {
 		d.Host = n.Hostname
 	}

@@ -36,10 +36,12 @@ type Ready struct {
 // LinkUp or LinkDown.
 type Dial struct {
 	Link LinkID
-	Node NodeID // for the log: a handshake node has a made-up id
+	Node NodeID
 	Host string // the node's name, to be asked first (Settings.ByHostname); often ""
 	IP   string
 	Port uint16
+
+	Handshake bool // Node is a made-up ID
 }
 
 // Envelope is a message to queue on a link. While the link is still connecting the message

@@ -35,9 +35,9 @@ func (l *link) authenticate() bool {
 	if secret != "" || l.id.Inbound() && len(secrets) > 1 {
 		timeout := time.AfterFunc(dialTimeout, func() { conn.Close() })
 		if l.id.Inbound() {
-			secured, secret, err = linkauth.Accept(conn, secrets)
+			secured, secret, l.ends, err = linkauth.Accept(conn, secrets)
 		} else {
-			secured, err = linkauth.Dial(conn, secret)
+			secured, err = linkauth.Dial(conn, secret, l.ends)
 		}
 		timeout.Stop()
 	}
@@ -50,6 +50,30 @@ func (l *link) authenticate() bool {
 	l.conn, l.secret, l.admitted = secured, secret, true
 	l.bus.links.admitted.Store(true)
 	return true
+}
+
+// endsOf returns the nodes that a new outbound link is to connect.
+func (b *Bus) endsOf(d cluster.Dial) linkauth.Ends {
+	ends := linkauth.Ends{From: b.view.Load().Myself().ID}
+	if !d.Handshake {
+		ends.To = d.Node
+	}
+	return ends
+}
+
+// fitsEnds reports whether a message is from and for the nodes that an accepted link was
+// authenticated for. Messages do not name their receiver, so a link that is diverted to another member
+// could otherwise hand it a vote. A PING may reach any node: its answer tells the dialer that the
+// address has changed hands, and it tells the receiver where the dialer is.
+func (l *link) fitsEnds(msg *cluster.Message) bool {
+	switch {
+	case l.secret == "" || !l.id.Inbound():
+		return true
+	case !msg.Light && msg.Sender != l.ends.From:
+		return false
+	}
+	to := cluster.NodeID(l.ends.To)
+	return to.IsZero() || to == l.bus.view.Load().Myself().ID || msg.Type == cluster.TypePing
 }
 
 // refusalLogPeriod is the time between two log lines about secrets: a peer tries again at each tick.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/linkauth"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
@@ -36,8 +37,9 @@ type link struct {
 	serving bool // the connection is ready for messages
 	writing bool // writeQueue runs
 
-	admitted bool   // it has passed authenticate
-	secret   string // with this cluster-secret
+	admitted bool          // it has passed authenticate
+	secret   string        // with this cluster-secret
+	ends     linkauth.Ends // and between these nodes
 }
 
 // linkTable holds the links by id.
@@ -185,7 +187,7 @@ func (l *link) down(refused bool) {
 // dial connects a link in the background.
 func (b *Bus) dial(d cluster.Dial) {
 	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
-	l := &link{id: d.Link, bus: b, born: b.now().Wall, cancel: cancel, to: net.JoinHostPort(d.IP, strconv.Itoa(int(d.Port)))}
+	l := &link{id: d.Link, bus: b, born: b.now().Wall, cancel: cancel, ends: b.endsOf(d), to: net.JoinHostPort(d.IP, strconv.Itoa(int(d.Port)))}
 	b.links.add(l)
 	b.wg.Add(1)
 	go func() {
@@ -339,6 +341,10 @@ func (l *link) receive(dec *wire.Decoder, frame []byte, peer, local string) bool
 	if err != nil {
 		b.opt.Log.Debug("cluster message dropped", "peer", peer, "err", err)
 		return !errors.Is(err, wire.ErrCloseLink)
+	}
+	if !l.fitsEnds(msg) {
+		b.opt.Log.Debug("cluster message dropped: its link was authenticated for other nodes", "peer", peer, "type", msg.Type)
+		return true
 	}
 	if drop := b.dropFilter.Load(); drop == int32(msg.Type) || drop == -2 {
 		return !b.dropClose.Load()

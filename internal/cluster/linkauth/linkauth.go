@@ -4,14 +4,15 @@
 // The handshake has four messages. The accepting side proves nothing to a peer that has not proved
 // itself, so connecting to a node yields no material for guessing the secret.
 //
-//	dialer                            acceptor
-//	| "SKa1" | random 32 |  ------->
-//	                        <-------  | random 32 |
-//	| proof 32 |            ------->
-//	                        <-------  | proof 32 |
+//	dialer                                                acceptor
+//	| "SKa2" | From 40 | To 40 | random 32 |    ------->
+//	                                            <-------  | random 32 |
+//	| proof 32 |                                ------->
+//	                                            <-------  | proof 32 |
 //
-// Both proofs and a key for each direction come from HKDF-SHA256 of the secret, with both random
-// numbers as the salt. After that the stream consists of records:
+// From and To are node IDs (see Ends). A proof and a key for each direction come from HKDF-SHA256 of
+// the secret, with both IDs and both random numbers as the salt. After that the stream consists of
+// records:
 //
 //	| length of the rest u16 | AES-256-GCM of up to 16 KiB, with its tag |
 //
@@ -34,8 +35,10 @@ import (
 )
 
 const (
-	magic     = "SKa1"
-	size      = 32 // of a random number, a proof and a key
+	magic     = "SKa2"
+	idSize    = 40
+	helloSize = 2*idSize + size // what the dialer sends after the magic
+	size      = 32              // of a random number, a proof and a key
 	maxRecord = 16 << 10
 )
 
@@ -47,7 +50,14 @@ var (
 	ErrForged      = errors.New("a message on the cluster bus was changed, repeated or left out")
 )
 
-// session is what both sides derive from the secret and the random numbers.
+// Ends names the nodes between which the dialer wants a connection. Without the secret, nobody can
+// change them. The acceptor must compare To with its own ID: the connection may have been diverted.
+type Ends struct {
+	From [idSize]byte // the dialer
+	To   [idSize]byte // zero if the dialer does not know the node yet
+}
+
+// session is what both sides derive from the secret and the salt.
 type session struct{ dialProof, acceptProof, dialKey, acceptKey []byte }
 
 func derive(secret string, salt []byte) (session, error) {
@@ -60,13 +70,13 @@ func derive(secret string, salt []byte) (session, error) {
 
 // Dial runs the handshake on a connection that this node has opened. The caller sets a deadline, and
 // closes conn after an error.
-func Dial(conn net.Conn, secret string) (net.Conn, error) {
-	salt := make([]byte, 2*size)
-	rand.Read(salt[:size])
-	if _, err := conn.Write(append([]byte(magic), salt[:size]...)); err != nil {
+func Dial(conn net.Conn, secret string, ends Ends) (net.Conn, error) {
+	salt := slices.Concat(ends.From[:], ends.To[:], make([]byte, 2*size))
+	rand.Read(salt[2*idSize : helloSize])
+	if _, err := conn.Write(append([]byte(magic), salt[:helloSize]...)); err != nil {
 		return nil, err
 	}
-	if _, err := io.ReadFull(conn, salt[size:]); err != nil {
+	if _, err := io.ReadFull(conn, salt[helloSize:]); err != nil {
 		return nil, errors.Join(ErrRefused, err)
 	}
 	s, err := derive(secret, salt)
@@ -86,40 +96,40 @@ func Dial(conn net.Conn, secret string) (net.Conn, error) {
 	return seal(conn, s.dialKey, s.acceptKey)
 }
 
-// Accept runs the handshake on an accepted connection, and returns which of the secrets the peer has.
-// The secret "" admits peers that do not authenticate.
-func Accept(conn net.Conn, secrets []string) (c net.Conn, secret string, err error) {
+// Accept runs the handshake on an accepted connection, and returns which of the secrets the peer has,
+// and the ends that it has named. The secret "" admits peers that do not authenticate, and name none.
+func Accept(conn net.Conn, secrets []string) (c net.Conn, secret string, ends Ends, err error) {
 	head := make([]byte, len(magic))
 	if _, err := io.ReadFull(conn, head); err != nil {
-		return nil, "", err
+		return nil, "", ends, err
 	}
 	if string(head) != magic {
 		if !slices.Contains(secrets, "") {
-			return nil, "", ErrNoSecret
+			return nil, "", ends, ErrNoSecret
 		}
-		return &plain{conn, io.MultiReader(bytes.NewReader(head), conn)}, "", nil
+		return &plain{conn, io.MultiReader(bytes.NewReader(head), conn)}, "", ends, nil
 	}
-	salt, proof := make([]byte, 2*size), make([]byte, size)
-	rand.Read(salt[size:])
-	if _, err := io.ReadFull(conn, salt[:size]); err != nil {
-		return nil, "", err
+	salt, proof := make([]byte, helloSize+size), make([]byte, size)
+	rand.Read(salt[helloSize:])
+	if _, err := io.ReadFull(conn, salt[:helloSize]); err != nil {
+		return nil, "", ends, err
 	}
-	if _, err := conn.Write(salt[size:]); err != nil {
-		return nil, "", err
+	if _, err := conn.Write(salt[helloSize:]); err != nil {
+		return nil, "", ends, err
 	}
 	if _, err := io.ReadFull(conn, proof); err != nil {
-		return nil, "", err
+		return nil, "", ends, err
 	}
 	for _, secret := range secrets {
 		if s, err := derive(secret, salt); secret != "" && err == nil && hmac.Equal(proof, s.dialProof) {
 			if _, err := conn.Write(s.acceptProof); err != nil {
-				return nil, "", err
+				return nil, "", ends, err
 			}
 			c, err = seal(conn, s.acceptKey, s.dialKey)
-			return c, secret, err
+			return c, secret, Ends{[idSize]byte(salt), [idSize]byte(salt[idSize:])}, err
 		}
 	}
-	return nil, "", ErrWrongSecret
+	return nil, "", ends, ErrWrongSecret
 }
 
 // plain is a connection whose first bytes have been looked at.

@@ -1,0 +1,64 @@
+package bus
+
+import (
+	"net"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/linkauth"
+	"github.com/skeindb/skein/internal/cluster/wire"
+)
+
+// Each link sends a request for a vote and then a PING. The PING is always answered, and the request
+// reaches the machine only if it is from and for the nodes that the link was authenticated for.
+func TestLinksAreBoundToTheirNodes(t *testing.T) {
+	const secret = "secret"
+	n := newNodeWith(t, func(o *Options) {
+		if err := o.Config.Assign("cluster-secret", secret); err != nil {
+			t.Fatal(err)
+		}
+	})
+	id := func(c byte) (id cluster.NodeID) {
+		for i := range id {
+			id[i] = c
+		}
+		return id
+	}
+	self, dialer, other := n.View().Myself().ID, id('a'), id('b')
+	requests := func() (count uint64) {
+		n.call(untilRun, func(m *cluster.Machine, _ cluster.Times) { count = m.Counters().Received[cluster.TypeAuthRequest] })
+		return count
+	}
+	for _, tt := range []struct {
+		name       string
+		sender, to cluster.NodeID
+		want       uint64
+	}{
+		{"a link to this node", dialer, self, 1},
+		{"a link after CLUSTER MEET", dialer, cluster.NodeID{}, 1},
+		{"a link that was meant for another node", dialer, other, 0},
+		{"a message of another node", other, self, 0},
+	} {
+		before := requests()
+		conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(n.port)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		conn.SetDeadline(time.Now().Add(patience))
+		sealed, err := linkauth.Dial(conn, secret, linkauth.Ends{From: dialer, To: tt.to})
+		if err != nil {
+			t.Fatalf("%s: %v", tt.name, err)
+		}
+		sealed.Write(wire.Encode(nil, &cluster.Message{Type: cluster.TypeAuthRequest, Sender: tt.sender}))
+		sealed.Write(wire.Encode(nil, &cluster.Message{Type: cluster.TypePing, Sender: dialer}))
+		if _, err := sealed.Read(make([]byte, 1)); err != nil {
+			t.Fatalf("%s: no answer to the PING: %v", tt.name, err)
+		}
+		if got := requests() - before; got != tt.want {
+			t.Errorf("%s: %d requests arrived, want %d", tt.name, got, tt.want)
+		}
+	}
+}
