@@ -29,6 +29,9 @@ func (e *Engine) setInterest(bit uint32, on bool) {
 func (s *Session) after() {
 	c, e := &s.ctx, s.e
 	s.tally.dirty += c.Dirty
+	if s.multi.running && c.Spec.Flags&command.Write != 0 && s.plans != nil {
+		s.nested.note(c.Keys)
+	}
 	if c.ExpiredKeys|c.ExpiredFields != 0 {
 		s.tally.dirty += c.ExpiredFields
 		s.tally.expired += c.ExpiredKeys

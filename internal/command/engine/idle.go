@@ -19,7 +19,8 @@ type plans struct {
 	used    int                       // entries of batch in use
 
 	deferred store.Deferred // the batch's entries for the change log
-	lane     uint8          // where its users count
+	nested   nestedWrites
+	lane     uint8 // where its users count
 }
 
 // takePlans makes the session ready to plan commands.

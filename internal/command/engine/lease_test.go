@@ -65,7 +65,7 @@ func TestLapsedLeaseDoesNotConcernReplicas(t *testing.T) {
 	}
 }
 
-// longLab is a primary with a log and the command LONG, during which f runs.
+// longLab is a primary with a log, SCRIPTED, and the command LONG, during which f runs.
 func longLab(t *testing.T, v *route.View, f func(l *lab)) *lab {
 	l := newLab(t)
 	l.SetLog(nullLog{})
@@ -73,7 +73,7 @@ func longLab(t *testing.T, v *route.View, f func(l *lab)) *lab {
 		Complexity: "O(1)", Summary: "Takes long.", Run: func(c *command.Ctx) {
 			f(l)
 			c.OK()
-		}}}))
+		}}, scriptedSpec()}))
 	l.SetView(v)
 	l.SetLogOn(true)
 	return l

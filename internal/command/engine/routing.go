@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // LastServed implements command.Client. No reply may depend on it: the node may lose slots.
@@ -44,28 +45,52 @@ func gatesFor(v *route.View, g uint32) uint32 {
 	return g
 }
 
+// nestedWrites records where the commands within a batch's transactions and scripts have written.
+// The batch's own arguments do not tell: a queue is gone after EXEC, and a script may use any key.
+type nestedWrites struct {
+	any   bool
+	all   bool // a write without keys, such as FLUSHALL
+	slots [store.Slots / 64]uint64
+}
+
+func (w *nestedWrites) note(keys []command.Key) {
+	w.any, w.all = true, w.all || len(keys) == 0
+	for _, k := range keys {
+		w.slots[k.Slot>>6] |= 1 << (k.Slot & 63)
+	}
+}
+
+func (w *nestedWrites) has(slot uint16) bool { return w.all || w.slots[slot>>6]&(1<<(slot&63)) != 0 }
+
+func (w *nestedWrites) reset() {
+	if w.any {
+		*w = nestedWrites{}
+	}
+}
+
 // lostSince reports whether one of the commands may have written to a slot that this node
 // has lost since the time began.
 func (s *Session) lostSince(began int64, ran []planned) bool {
 	lost := &s.e.lost
-	if !lost.Any() {
+	if !lost.After(began) {
 		return false
 	}
 	for i := range ran {
-		switch p := &ran[i]; {
-		case p.spec == nil:
-		case p.spec == s.e.exec:
-			if m := &s.multi; m.slot >= 0 && lost.Since(uint16(m.slot), began) {
-				return true
-			}
-		case p.spec.Flags&command.Write != 0:
-			hit := false
-			p.spec.EachKey(p.argv, func(arg int, _ command.KeyFlags) {
-				hit = hit || lost.Since(hashslot.Slot(p.argv[arg]), began)
-			})
-			if hit {
-				return true
-			}
+		p := &ran[i]
+		if p.spec == nil || p.spec.Flags&command.Write == 0 {
+			continue
+		}
+		hit := !p.spec.HasKeys()
+		p.spec.EachKey(p.argv, func(arg int, _ command.KeyFlags) {
+			hit = hit || lost.Since(hashslot.Slot(p.argv[arg]), began)
+		})
+		if hit {
+			return true
+		}
+	}
+	for slot := uint16(0); s.nested.any && slot < store.Slots; slot++ {
+		if s.nested.has(slot) && lost.Since(slot, began) {
+			return true
 		}
 	}
 	return false

@@ -27,6 +27,7 @@ func (s *Session) runBatch(cmds int) int {
 		lease = s.e.Lease.Look(t)
 	}
 	began := t
+	s.nested.reset()
 	s.asleep, s.until = t > lease, s.e.Lease.Whole()
 	s.ctx.Now = s.e.nowAt(t)
 	s.holdPushes()

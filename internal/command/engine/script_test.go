@@ -26,6 +26,19 @@ type scriptLab struct {
 
 func newScriptLab(t *testing.T, change ...func(*engine.Options)) *scriptLab {
 	l := &scriptLab{newLab(t, change...), make(chan struct{}, 1), make(chan struct{}, 1)}
+	hold := func(c *command.Ctx) {
+		l.holds <- struct{}{}
+		<-l.resume
+		c.OK()
+	}
+	l.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), []*command.Spec{
+		scriptedSpec(),
+		{Name: "hold", Group: command.Server, Since: "1.0.0", Arity: 1, Summary: "Waits.", Complexity: "O(1)", Run: hold},
+	}))
+	return l
+}
+
+func scriptedSpec() *command.Spec {
 	scripted := func(c *command.Ctx) {
 		calls := c.Argv[1:]
 		r := engine.SessionOf(c).BeginScript(c)
@@ -37,17 +50,8 @@ func newScriptLab(t *testing.T, change ...func(*engine.Options)) *scriptLab {
 		c.Array(len(calls))
 		c.Buf = append(c.Buf, replies...)
 	}
-	hold := func(c *command.Ctx) {
-		l.holds <- struct{}{}
-		<-l.resume
-		c.OK()
-	}
-	l.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), []*command.Spec{
-		{Name: "scripted", Group: command.Scripting, Since: "1.0.0", Arity: -2, Summary: "Runs calls.", Complexity: "O(N)",
-			UndeclaredKeys: func([][]byte) bool { return true }, Run: scripted},
-		{Name: "hold", Group: command.Server, Since: "1.0.0", Arity: 1, Summary: "Waits.", Complexity: "O(1)", Run: hold},
-	}))
-	return l
+	return &command.Spec{Name: "scripted", Group: command.Scripting, Since: "1.0.0", Arity: -2, Summary: "Runs calls.", Complexity: "O(N)",
+		UndeclaredKeys: func([][]byte) bool { return true }, Run: scripted}
 }
 
 // holding starts a script or a transaction, and returns when that has reached HOLD.

@@ -147,30 +147,50 @@ func TestSlotLostWhileEvicting(t *testing.T) {
 // it is.
 func TestLongWriteToLostSlotIsNotAcknowledged(t *testing.T) {
 	const lease = 200 // milliseconds
-	for _, lost := range []string{"k", "other"} {
-		for _, multi := range []bool{false, true} {
-			l := longLab(t, without(), func(l *lab) {
+	for _, tt := range []struct {
+		name, before, batch string
+		acknowledged        bool
+	}{
+		{"a command", "", "SET k 1;LONG", false},
+		{"a later key of a command", "", "MSET a 1 k 1 b 1;LONG", false},
+		{"a command without keys", "SET k 1", "FLUSHALL;LONG", false},
+		{"a later key of a transaction", "MULTI;SET a 1;MSET a 1 k 1;SET b 1;LONG", "EXEC", false},
+		{"an earlier transaction", "MULTI;SET k 1", "EXEC;MULTI;SET a 1;LONG;EXEC", false},
+		{"a transaction without keys", "SET k 1;MULTI;FLUSHALL;LONG", "EXEC", false},
+		{"an undeclared key of a script", "", "SCRIPTED SET,a,1 SET,k,1 LONG", false},
+		{"a script in a transaction", "MULTI;SET a 1;SCRIPTED SET,k,1;LONG", "EXEC", false},
+		{"other slots", "SCRIPTED SET,k,1", "SET a 1;SCRIPTED SET,b,1 GET,k;MULTI;SET c 1;LONG;EXEC", true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			v := without()
+			v.Router = onlyShard{}
+			l := longLab(t, v, func(l *lab) {
 				l.Lease.Renew(l.Lease.In(60_000)) // the node did not sleep
 				l.pass(lease)
-				l.SetView(without(lost))
+				l.SetView(without("k"))
 			})
 			conn := &takingConn{}
 			s := l.Open(conn)
-			l.Lease.Renew(l.Lease.In(60_000))
-			in := "SET k 1\r\nLONG\r\n"
-			if multi {
-				s.Feed([]byte("MULTI\r\nSET k 1\r\nLONG\r\n"))
-				conn.out, in = "", "EXEC\r\n"
+			feed := func(commands string) {
+				conn.out = ""
+				s.Feed([]byte(strings.ReplaceAll(commands+";", ";", "\r\n")))
 			}
-			l.Lease.Lift()
+			feed(tt.before)
 			l.Lease.Renew(l.Lease.In(lease))
-			s.Feed([]byte(in))
-			if gone := lost == "k"; s.Closing() != gone || strings.Contains(conn.out, "OK") == gone {
-				t.Errorf("slot of %s lost, multi %v: closing %v, got %q", lost, multi, s.Closing(), conn.out)
+			feed(tt.batch)
+			if s.Closing() == tt.acknowledged || (conn.out != "") != tt.acknowledged || strings.Contains(conn.out, "-") {
+				t.Errorf("closing %v, got %q", s.Closing(), conn.out)
 			}
-		}
+		})
 	}
 }
+
+// onlyShard allows commands across slots.
+type onlyShard struct{ elsewhere }
+
+func (onlyShard) Standalone() bool { return true }
+func (onlyShard) SpansSlots() bool { return true }
 
 // A command on keys of two slots is told so, unless nobody serves the first.
 func TestCrossingSlots(t *testing.T) {

@@ -87,7 +87,8 @@ const Later = "later"
 
 // Lost records when this node stopped serving each slot.
 type Lost struct {
-	at atomic.Pointer[[store.Slots]atomic.Int64] // nil until the first slot is lost; 0 means never
+	at   atomic.Pointer[[store.Slots]atomic.Int64] // nil until the first slot is lost; 0 means never
+	last atomic.Int64                              // the latest of these times
 }
 
 // Note records the slots that are lost when v replaces old. Only one goroutine may call it at a time.
@@ -99,17 +100,21 @@ func (l *Lost) Note(old, v *View, now int64) {
 		if v.Held != nil {
 			word &^= v.Held[i]
 		}
-		if word != 0 && !l.Any() {
+		if word == 0 {
+			continue
+		}
+		if l.at.Load() == nil {
 			l.at.Store(new([store.Slots]atomic.Int64))
 		}
+		l.last.Store(now)
 		for ; word != 0; word &= word - 1 {
 			l.at.Load()[i<<6+bits.TrailingZeros64(word)].Store(now)
 		}
 	}
 }
 
-// Any reports whether a slot was ever lost.
-func (l *Lost) Any() bool { return l.at.Load() != nil }
+// After reports whether any slot was lost after the given time.
+func (l *Lost) After(time int64) bool { return l.last.Load() > time }
 
 // Since reports whether a slot was lost after the given time.
 func (l *Lost) Since(slot uint16, time int64) bool {
