@@ -113,6 +113,39 @@ func (a *authority) dial(port, name string) (*peer, *tls.Conn, error) {
 	return &peer{c, r}, c, nil
 }
 
+// The Sentinel port serves TLS, and closes a connection that never begins its handshake.
+func TestSentinelPortEndsHandshake(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for the handshake's time limit")
+	}
+	ca := newAuthority(t)
+	ca.issue("node", 2)
+	port := freePort(t)
+	start(t, serverCommand, append(ca.args("node"), "--tls-port", freePort(t), "--tls-replication", "yes",
+		"--cluster-enabled", "yes", "--cluster-port", freePort(t), "--cluster-sentinel-port", port)...)
+	var client *peer
+	var secured *tls.Conn
+	for end := time.Now().Add(time.Minute); client == nil; time.Sleep(10 * time.Millisecond) {
+		var err error
+		if client, secured, err = ca.dial(port, "node"); client == nil && time.Now().After(end) {
+			t.Fatal(err)
+		}
+	}
+	silent, err := net.Dial("tcp", "127.0.0.1:"+port)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	silent.SetDeadline(time.Now().Add(time.Minute))
+	if _, err := silent.Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("the silent client: %v, want the end of the connection", err)
+	}
+	secured.SetDeadline(time.Now().Add(time.Minute))
+	if got := client.raw(t, "PING"); got != "+PONG\r\n" {
+		t.Errorf("the client that has finished its handshake: %q", got)
+	}
+}
+
 // A TLS port beside the plain one: who gets in, with which certificate, and what
 // CONFIG SET changes for connections to come.
 func TestTLSPort(t *testing.T) {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -210,6 +211,43 @@ func TestSentinelPort(t *testing.T) {
 		if err := early.Do(t.Context(), "SENTINEL", "FAILOVER", "mymaster").Err(); !strings.HasPrefix(fmt.Sprint(err), "NOPERM") {
 			t.Errorf("an anonymous SENTINEL FAILOVER, with the password %q: %v", password, err)
 		}
+	}
+}
+
+// Goal: the Sentinel port closes idle clients, whether they have logged in or not, but no subscribers.
+func TestSentinelPortClosesIdleClients(t *testing.T) {
+	t.Parallel()
+	port := strconv.Itoa(testport.Free(t))
+	n := soleOwner(t, "--cluster-sentinel-port", port, "--cluster-sentinel-password", "lookout")
+	dial := func(text, until string) (net.Conn, *bufio.Reader) {
+		conn, err := net.Dial("tcp", "127.0.0.1:"+port)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		conn.SetDeadline(time.Now().Add(proc.Patience))
+		io.WriteString(conn, text)
+		r := bufio.NewReader(conn)
+		for line := ""; line != until; {
+			if line, err = r.ReadString('\n'); err != nil {
+				t.Fatalf("after %q: %v", text, err)
+			}
+		}
+		return conn, r
+	}
+	subscriber, news := dial("AUTH lookout\r\nSUBSCRIBE +switch-master\r\n", ":1\r\n")
+	_, silent := dial("", "")
+	_, halfway := dial("*2\r\n$4\r\nAUTH\r\n", "")
+	_, known := dial("AUTH lookout\r\n", "+OK\r\n")
+	n.Must("CONFIG", "SET", "timeout", 1)
+	for name, r := range map[string]*bufio.Reader{"is silent": silent, "stops within a command": halfway, "has logged in": known} {
+		if _, err := r.ReadByte(); err != io.EOF {
+			t.Errorf("a client that %s: %v, want the end of the connection", name, err)
+		}
+	}
+	io.WriteString(subscriber, "PING\r\n")
+	if _, err := news.ReadByte(); err != nil {
+		t.Errorf("the subscriber: %v", err)
 	}
 }
 

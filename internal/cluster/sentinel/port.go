@@ -19,6 +19,8 @@ const (
 	maxCommandBytes = 64 << 10 // of one command; none of a Sentinel's comes near
 	maxEvents       = 16       // that wait for one subscriber; it is disconnected at the next
 	writeTimeout    = 10 * time.Second
+	handshakeTime   = 10 * time.Second // for TLS, as on the client port
+	idleCheckPeriod = time.Second
 	acceptPause     = 100 * time.Millisecond // after an error, such as a lack of file descriptors
 )
 
@@ -88,8 +90,16 @@ func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn) 
 	defer cancel()
 	c := &client{Port: p, raw: conn, events: make(chan string, maxEvents), secure: p.Bus.SentinelsUseTLS()}
 	context.AfterFunc(ctx, func() { c.raw.Close() })
+	defer p.leave(c)
+	refusal := p.admit(c)
 	if c.secure {
-		conn = tls.Server(conn, p.TLS())
+		secured := tls.Server(conn, p.TLS())
+		conn.SetDeadline(time.Now().Add(handshakeTime))
+		if secured.Handshake() != nil {
+			return
+		}
+		conn.SetDeadline(time.Time{})
+		conn = secured
 	}
 	flush := func() bool {
 		conn.SetWriteDeadline(time.Now().Add(writeTimeout))
@@ -97,9 +107,7 @@ func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn) 
 		c.Buf = c.Buf[:0]
 		return err == nil
 	}
-	defer p.leave(c)
-	if refusal := p.admit(c); refusal != "" {
-		conn.SetReadDeadline(time.Now().Add(writeTimeout)) // of the TLS handshake
+	if refusal != "" {
 		c.Error(refusal)
 		flush()
 		return
@@ -110,13 +118,18 @@ func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn) 
 		defer close(commands)
 		readErr = readCommands(ctx, conn, commands)
 	})
-	for !c.closing {
+	idleCheck := time.NewTicker(idleCheckPeriod) // not a deadline, because timeout may be changed
+	defer idleCheck.Stop()
+	for lastCommand := time.Now(); !c.closing; {
 		select {
+		case now := <-idleCheck.C:
+			c.closing = c.timedOut(now.Sub(lastCommand))
 		case text := <-c.events:
 			c.deliver(text)
 		case args, ok := <-commands:
 			if c.closing = !ok; ok {
 				c.run(args)
+				lastCommand = time.Now()
 			} else if errors.As(readErr, new(resp.ProtocolError)) {
 				c.Error("ERR " + readErr.Error())
 			}
@@ -125,6 +138,12 @@ func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn) 
 			return
 		}
 	}
+}
+
+// timedOut reports whether the directive timeout ends a connection that has been idle for so long.
+func (c *client) timedOut(idle time.Duration) bool {
+	limit := time.Duration(c.Config.Timeout.Get()) * time.Second
+	return limit > 0 && idle > limit && c.subscriptions() == 0
 }
 
 // admit registers a client, or returns the error with which it is refused.
