@@ -552,6 +552,34 @@ func TestRewriteOutdoesIncludes(t *testing.T) {
 	}
 }
 
+// from-env takes a value as it is, refuses an empty one, and does not undo CONFIG REWRITE.
+func TestFromEnv(t *testing.T) {
+	const secret = "two \"words\"\nport 1"
+	t.Setenv("SKEIN_TEST_SECRET", secret)
+	t.Setenv("SKEIN_TEST_EMPTY", "")
+	for _, line := range []string{"from-env requirepass SKEIN_TEST_EMPTY", "from-env include SKEIN_TEST_SECRET", "from-env port SKEIN_TEST_SECRET", "from-env requirepass"} {
+		if _, err := load(line); err == nil || strings.Contains(err.Error(), "words") {
+			t.Errorf("%s: %v, want an error without the value", line, err)
+		}
+	}
+	path := filepath.Join(t.TempDir(), "redis.conf")
+	if err := os.WriteFile(path, []byte("requirepass old\nfrom-env requirepass SKEIN_TEST_SECRET\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{secret, "new"} {
+		c := New()
+		if err := (Loader{}).Load(c, ParseCommandLine([]string{path, "--from-env", "masterauth", "SKEIN_TEST_SECRET"}), nil); err != nil {
+			t.Fatal(err)
+		}
+		if c.RequirePass.Get() != want || c.MasterAuth.Get() != secret {
+			t.Errorf("requirepass %q, masterauth %q; want %q, %q", c.RequirePass.Get(), c.MasterAuth.Get(), want, secret)
+		}
+		if err := errors.Join(c.Set([]string{"requirepass", "new"}, true), c.Rewrite()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // The manual is generated from the table, so every directive needs a sentence and its values there.
 func TestEveryDirectiveIsDescribed(t *testing.T) {
 	for _, d := range New().Directives() {

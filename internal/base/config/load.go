@@ -223,6 +223,8 @@ func (r *reader) directive(args []string, depth int) error {
 	switch n := len(values); {
 	case name == "include" && n == 1:
 		return r.include(values[0], depth)
+	case name == "from-env" && n == 2:
+		return r.fromEnv(values[0], values[1], depth)
 	case name == "rename-command" && n == 2:
 		if r.Rename != nil {
 			if err := r.Rename(values[0], values[1]); err != nil {
@@ -246,6 +248,19 @@ func (r *reader) directive(args []string, depth int) error {
 		return nil // removed from Redis, but still in old files
 	}
 	return errBadDirective
+}
+
+// fromEnv sets a directive to the value of an environment variable, which keeps a secret out of
+// files and the command line. An empty variable is an error, because it would switch a password off.
+func (r *reader) fromEnv(name, variable string, depth int) error {
+	if r.c.byName[strings.ToLower(name)] == nil {
+		return errBadDirective
+	}
+	value := os.Getenv(variable)
+	if value == "" {
+		return fmt.Errorf("the environment variable %s is empty or not set", variable)
+	}
+	return r.directive([]string{name, value}, depth+1) // for CONFIG REWRITE it is like an included line
 }
 
 // include reads a file, or the files that match a pattern, which may be none.

@@ -94,7 +94,7 @@ func (c *Config) scan(p *page, s string) {
 				name = d.Name
 			}
 			p.places[name] = append(p.places[name], len(p.lines))
-			if name == "include" || name == "loadmodule" && len(args) > 2 { // both may set directives
+			if name == "include" || name == "from-env" || name == "loadmodule" && len(args) > 2 { // these may set directives
 				p.included = len(p.lines)
 			}
 		}
