@@ -363,6 +363,33 @@ func TestWitnessVotes(t *testing.T) {
 	settled(t, b.Client(), "SET", "k", 2)
 }
 
+// Goal: fit gives a small cluster its voters although its first run was interrupted, and adds and
+// removes a witness like any other node.
+func TestFitWithWitness(t *testing.T) {
+	t.Parallel()
+	a, b, witness := startNode(t, 2000), startNode(t, 2000), startNode(t, 2000, "--cluster-witness", "yes")
+	shard := a.Addr() + "," + b.Addr()
+	skeinCluster(t, true, "Name it with --witness", "fit", shard, witness.Addr())
+	skeinCluster(t, true, "is not a witness", "fit", "--witness", b.Addr(), a.Addr())
+	for _, n := range []*proc.Node{a, b, witness} {
+		n.Must("ACL", "SETUSER", "default", "-cluster|meet")
+	}
+	skeinCluster(t, true, "NOPERM", "fit", "--witness", witness.Addr(), shard)
+	for _, n := range []*proc.Node{a, b, witness} {
+		n.Must("ACL", "SETUSER", "default", "+@all")
+	}
+	skeinCluster(t, false, "", "fit", "--yes", "--witness", witness.Addr(), shard)
+	proc.Wait(t, proc.Patience, "the witness to vote", func() string {
+		if voters, err := b.Do("CLUSTER", "VOTERS"); !strings.Contains(fmt.Sprint(voters), witness.Text("CLUSTER", "MYID")) {
+			return fmt.Sprint(voters, err)
+		}
+		return ""
+	})
+	skeinCluster(t, false, "Remove", "fit", "--yes", "--shrink", shard)
+	proc.WaitKnown(t, 2, a, b)
+	settled(t, a.Client(), "SET", "k", 1)
+}
+
 // Goal: a running cluster gets a secret and then another, and admits only nodes that have it.
 func TestClusterSecretIsSwitchedOnAndRotated(t *testing.T) {
 	t.Parallel()

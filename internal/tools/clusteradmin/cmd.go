@@ -183,6 +183,7 @@ slots, or a range such as 0-99. NODE is an address, or the beginning of a node I
 
 func (t *tool) fitCommand() *cobra.Command {
 	var shrink, onlyJoin, noJoin bool
+	var witnesses []string
 	cmd := &cobra.Command{
 		Use:   "fit [flags] HOST:PORT[,HOST:PORT...] ...",
 		Short: "Apply a topology declaratively",
@@ -195,25 +196,32 @@ chart. The first runs until it is stopped. It forms the cluster, and adds listed
 nodes that are new or have lost their data. The second waits for that, and does
 the rest.`,
 		Example: `  # Three shards of two nodes each
-  skein cluster fit --yes a:6379,b:6379 c:6379,d:6379 e:6379,f:6379`,
+  skein cluster fit --yes a:6379,b:6379 c:6379,d:6379 e:6379,f:6379
+
+  # One shard of two nodes, and a witness
+  skein cluster fit --yes --witness c:6379 a:6379,b:6379`,
 		Args: cmdline.Args(1, -1),
 		RunE: t.action(func(args []string) error {
-			shards, err := parseShards(args)
+			if err := cmdline.CheckAddrs(witnesses...); err != nil {
+				return err
+			}
+			want, err := parseTopology(args, witnesses)
 			if err == nil && onlyJoin {
-				return t.keepJoined(shards)
+				return t.keepJoined(want)
 			}
 			if err == nil && noJoin {
-				err = t.awaitMembers(shards)
+				err = t.awaitMembers(want.groups())
 			}
 			if err != nil {
 				return err
 			}
-			return t.fit(shards, shrink)
+			return t.fit(want, shrink)
 		}),
 	}
 	cmd.Flags().BoolVar(&onlyJoin, "only-join", false, "keep running, and add listed nodes to the cluster; move no slots")
 	cmd.Flags().BoolVar(&noJoin, "no-join", false, "first wait until another process has added the listed nodes")
 	cmd.Flags().BoolVar(&shrink, "shrink", false, "only remove the nodes that are not listed")
+	cmd.Flags().StringSliceVar(&witnesses, "witness", nil, "the `HOST:PORT` of a node with cluster-witness yes; may be repeated")
 	cmd.MarkFlagsMutuallyExclusive("shrink", "only-join", "no-join")
 	return cmd
 }
@@ -372,11 +380,11 @@ Put the new password into their configuration before they start.`,
 			if none != (t.password == "") {
 				return errors.New("give either the new password, with --pass or REDISCLI_AUTH, or --none")
 			}
-			shards, err := parseShards(args)
+			listed, err := parseTopology(args, nil)
 			if err != nil {
 				return err
 			}
-			return t.addPassword(slices.Concat(shards...), old)
+			return t.addPassword(listed.addrs(), old)
 		}),
 	}
 	cmd.Flags().StringVar(&old, "old-pass", "", "the `password` that the nodes have now (default $SKEIN_OLD_AUTH)")

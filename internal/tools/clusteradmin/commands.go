@@ -80,12 +80,14 @@ func (t *tool) form(all []seat) error {
 	if err := t.confirm(); err != nil {
 		return err
 	}
-	shards := 0
+	voting, err := t.letReplicasVote(all)
+	if err != nil {
+		return err
+	}
 	for i, s := range all {
 		if s.primary != i || s.witness {
 			continue
 		}
-		shards++
 		if !members[i].hasSlots() {
 			if _, err := t.do(s.addr, slotRanges("ADDSLOTSRANGE", []health.Range{s.slots})...); err != nil {
 				return err
@@ -108,8 +110,10 @@ func (t *tool) form(all []seat) error {
 			}
 		}
 	}
-	if err := t.letReplicasVote(addrs, shards); err != nil {
-		return err
+	if voting {
+		if err := t.awaitVoters(addrs); err != nil {
+			return err
+		}
 	}
 	return t.finish(all[0].addr)
 }

@@ -12,26 +12,18 @@ import (
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
-// parseShards reads the arguments of fit: for each shard its addresses, separated by commas.
-func parseShards(args []string) ([][]string, error) {
-	shards := make([][]string, len(args))
-	for i, a := range args {
-		shards[i] = strings.Split(a, ",")
-		if err := normalize(shards[i]); err != nil {
-			return nil, err
-		}
-	}
-	return shards, normalize(slices.Concat(shards...))
-}
-
-// fit gives a cluster the listed shards, whatever its shape is now. It forms the cluster, adds
+// fit gives a cluster the listed shards and witnesses, whatever its shape is now. It forms the cluster, adds
 // nodes, moves slots, and removes the nodes that are not listed. It may be repeated at any time,
 // so it suits declarative systems such as Kubernetes.
 //
 // With shrink it does only what has to happen before nodes are taken away: they lose their
 // slots and leave. Nodes that do not exist yet may be listed.
-func (t *tool) fit(shards [][]string, shrink bool) error {
+func (t *tool) fit(want topology, shrink bool) error {
+	shards := want.groups()
 	seed, formed, err := t.findMember(shards, shrink)
+	if err == nil && !shrink {
+		err = t.checkWitnesses(want, want.addrs())
+	}
 	if err != nil {
 		return err
 	}
@@ -40,7 +32,7 @@ func (t *tool) fit(shards [][]string, shrink bool) error {
 			fmt.Fprintln(t.out, "There is no cluster yet.")
 			return nil
 		}
-		return t.form(seatsOf(shards))
+		return t.form(want.seats())
 	}
 	if shrink {
 		r, err := t.roster(seed, shards)
@@ -62,7 +54,7 @@ func (t *tool) fit(shards [][]string, shrink bool) error {
 	if err := t.awaitFailovers(seed, shards); err != nil {
 		return err
 	}
-	if err := t.prepareVoters(seed, len(shards)); err != nil {
+	if err := t.prepareVoters(seed, len(want.shards)); err != nil {
 		return err
 	}
 	if !shrink {
@@ -78,7 +70,7 @@ func (t *tool) fit(shards [][]string, shrink bool) error {
 			return err
 		}
 	}
-	if err := t.share(seed, shards, shrink); err != nil {
+	if err := t.share(seed, want.shards, shrink); err != nil {
 		return err
 	}
 	if !shrink {
@@ -90,20 +82,6 @@ func (t *tool) fit(shards [][]string, shrink bool) error {
 		return err
 	}
 	return t.finish(seed)
-}
-
-// seatsOf gives the first node of each shard its slots.
-func seatsOf(shards [][]string) (all []seat) {
-	for i, s := range shards {
-		primary := len(all)
-		for k, addr := range s {
-			all = append(all, seat{addr: addr, primary: primary})
-			if k == 0 {
-				all[primary].slots = health.Range{i * health.SlotCount / len(shards), (i+1)*health.SlotCount/len(shards) - 1}
-			}
-		}
-	}
-	return all
 }
 
 // patience is how long a node that was named may take to start.

@@ -59,7 +59,8 @@ func (t *tool) awaitMembers(shards [][]string) error {
 //
 // A process that was a member and no longer is one has been removed on purpose, by a fit with
 // another list. It is left alone.
-func (t *tool) keepJoined(shards [][]string) error {
+func (t *tool) keepJoined(want topology) error {
+	shards := want.groups()
 	wasMember := map[string]string{} // the run ID, by address
 	for pending, lastErr := true, ""; ; {
 		present := make([][]string, len(shards))
@@ -79,7 +80,7 @@ func (t *tool) keepJoined(shards [][]string) error {
 			}
 		}
 		if pending {
-			err := t.joinPresent(shards, present)
+			err := t.joinPresent(want, present)
 			if pending = err != nil; !pending {
 				t.out.Linef("All listed nodes are members of the cluster.")
 				lastErr = ""
@@ -100,7 +101,8 @@ func (t *tool) keepJoined(shards [][]string) error {
 
 // joinPresent adds those of the listed nodes that are present. It returns an error while any
 // listed node is not a member.
-func (t *tool) joinPresent(shards, present [][]string) error {
+func (t *tool) joinPresent(want topology, present [][]string) error {
+	shards := want.groups()
 	var absent error
 	for _, addr := range slices.Concat(shards...) {
 		if !slices.Contains(slices.Concat(present...), addr) {
@@ -114,6 +116,9 @@ func (t *tool) joinPresent(shards, present [][]string) error {
 	if len(slices.Concat(present...)) == 0 {
 		return absent
 	}
+	if err := t.checkWitnesses(want, slices.Concat(present...)); err != nil {
+		return err
+	}
 	seed, formed, err := t.findMember(present, true)
 	switch {
 	case err != nil:
@@ -124,7 +129,7 @@ func (t *tool) joinPresent(shards, present [][]string) error {
 		if _, formed, err = t.findMember(shards, false); err != nil || formed { // this time, all must answer
 			return errors.Join(err, errors.New("a node has stopped answering"))
 		}
-		return t.form(seatsOf(shards))
+		return t.form(want.seats())
 	}
 	if err := t.awaitFailovers(seed, shards); err != nil {
 		return err

@@ -81,5 +81,5 @@ func (r *roster) strangers(shards [][]string) []*health.Node {
 	for _, addr := range slices.Concat(shards...) {
 		named = append(named, r.of[addr])
 	}
-	return slices.DeleteFunc(slices.Clone(r.Nodes), func(n *health.Node) bool { return slices.Contains(named, n) || n.Witness })
+	return slices.DeleteFunc(slices.Clone(r.Nodes), func(n *health.Node) bool { return slices.Contains(named, n) })
 }

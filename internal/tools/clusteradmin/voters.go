@@ -35,21 +35,31 @@ func (t *tool) isWitness(addr string) bool {
 }
 
 // letReplicasVote switches automatic voters on in a new cluster with too few shards to fail over
-// without them, and waits until all nodes have the voters.
-func (t *tool) letReplicasVote(addrs []string, shards int) error {
-	if shards >= health.MinVoters {
-		return nil
-	}
-	for _, addr := range addrs {
-		_, err := t.do(addr, "CLUSTER", "VOTERS")
-		if err != nil && strings.Contains(strings.ToLower(err.Error()), "unknown subcommand") {
-			fmt.Fprintf(t.out, "%s does not support CLUSTER VOTERS, so this cluster needs three shards to fail over automatically.\n", addr)
-			return nil
+// without them, and reports whether it did. It comes before the slots are assigned: from then on fit
+// takes the cluster for an existing one, whose mode it leaves alone, even if forming it was interrupted.
+func (t *tool) letReplicasVote(all []seat) (bool, error) {
+	shards := 0
+	for i, s := range all {
+		if s.primary == i && !s.witness {
+			shards++
 		}
 	}
-	if _, err := t.do(addrs[0], "CLUSTER", "VOTERS", "AUTO"); err != nil {
-		return err
+	if shards >= health.MinVoters {
+		return false, nil
 	}
+	for _, s := range all {
+		_, err := t.do(s.addr, "CLUSTER", "VOTERS")
+		if err != nil && strings.Contains(strings.ToLower(err.Error()), "unknown subcommand") {
+			fmt.Fprintf(t.out, "%s does not support CLUSTER VOTERS, so this cluster needs three shards to fail over automatically.\n", s.addr)
+			return false, nil
+		}
+	}
+	_, err := t.do(all[0].addr, "CLUSTER", "VOTERS", "AUTO")
+	return err == nil, err
+}
+
+// awaitVoters waits until all nodes have the automatic voters.
+func (t *tool) awaitVoters(addrs []string) error {
 	return t.await("the nodes to agree on the voters", func() string {
 		i := slices.IndexFunc(addrs, func(addr string) bool {
 			info, _ := t.clusterInfo(addr)
