@@ -3,7 +3,8 @@ image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The number of primaries, and of replicas for each. With one or two shards, use two replicas.
+# The number of primaries, and of replicas for each. With one or two shards the replicas vote,
+# and only two replicas each keep a majority of the voters running during an upgrade.
 # Change them with helm upgrade, which moves the keys away before it deletes pods.
 shards: 3
 replicas: 1
@@ -18,6 +19,13 @@ resources:
 storage:
   size: 4Gi
   class: ""
+
+# A release with only two data nodes gets a witness: a third pod that votes and holds no data.
+witness:
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 128Mi}
+  storage: 1Gi
 
 # The pods of a shard are spread over zones and hosts where possible. With DoNotSchedule,
 # spreading over zones is required.
@@ -35,7 +43,7 @@ password:
     key: password
 
 # The cluster-secret, which authenticates the cluster bus. The chart generates one, unless secret
-# names a Secret with the key "secret". With helm template or Argo CD, you must name one.
+# names a Secret with the key "secret". With helm template or Argo CD, name one or set step to none.
 # If step is "", a new release requires the secret, and an existing one stays as it is. To switch
 # the secret on or replace it, upgrade with step set to accept, then prefer, then require.
 # previous names the Secret that is being replaced. Step none switches authentication off.

@@ -105,10 +105,10 @@ func secretFlags(t *testing.T, doc string) string {
 	_, flags, _ := strings.Cut(strings.Join(c.Command, " "), ".svc")
 	for _, v := range c.Env {
 		if ref := v.ValueFrom.SecretKeyRef; ref != nil {
-			flags = strings.ReplaceAll(flags, "$("+v.Name+")", ref.Name)
+			flags = strings.ReplaceAll(flags+" ", " "+v.Name+" ", " "+ref.Name+" ")
 		}
 	}
-	return strings.TrimSpace(flags)
+	return strings.TrimSpace(strings.ReplaceAll(flags, "from-env ", ""))
 }
 
 func (in *installed) generatedSecret() (secret string) {

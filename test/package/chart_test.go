@@ -2,6 +2,7 @@ package main
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -30,7 +31,7 @@ type rendered struct {
 }
 
 // render is helm template, with values as YAML. Every field has to be one that Kubernetes
-// knows.
+// knows. Unless the values have a bus, it has a Secret.
 func render(t *testing.T, values string) (*rendered, error) {
 	t.Helper()
 	ch, err := loader.Load(chartDir)
@@ -40,6 +41,9 @@ func render(t *testing.T, values string) (*rendered, error) {
 	vals, err := chartutil.ReadValues([]byte(values))
 	if err != nil {
 		t.Fatal(err)
+	}
+	if vals["bus"] == nil {
+		vals["bus"] = map[string]any{"secret": "bus"}
 	}
 	install := action.NewInstall(new(action.Configuration))
 	install.DryRun, install.ClientOnly, install.Replace = true, true, true
@@ -153,12 +157,22 @@ func TestChartTemplates(t *testing.T) {
 			t.Errorf("skein.conf lacks %q:\n%s", line, r.config)
 		}
 	}
+	for _, c := range r.sets[0].Spec.Template.Spec.Containers {
+		for _, v := range c.Env {
+			if v.ValueFrom.SecretKeyRef != nil && v.Name != "METRICS_USER" && strings.Contains(strings.Join(c.Command, " "), "$("+v.Name+")") {
+				t.Errorf("%s is on the command line", v.Name)
+			}
+		}
+	}
+	if again, err := render(t, allValues); err != nil || !reflect.DeepEqual(again, r) {
+		t.Errorf("a second rendering differs; %v", err)
+	}
 	for _, hook := range []string{"pre-upgrade", "post-install", "post-upgrade", "pre-rollback", "post-rollback"} {
 		if r.jobs[hook] == nil {
 			t.Errorf("no job %s", hook)
 		}
 	}
-	for values, budgets := range map[string]int{"shards: 1, replicas: 2": 1, "shards: 2": 1, "shards: 2, replicas: 2": 2} {
+	for values, budgets := range map[string]int{"shards: 1": 1, "shards: 1, replicas: 2": 1, "shards: 2": 1, "shards: 2, replicas: 2": 2} {
 		if r, err := render(t, "{image: x, "+values+"}"); err != nil {
 			t.Errorf("%s: %v", values, err)
 		} else if n := r.kinds["PodDisruptionBudget"]; n != budgets {
@@ -169,12 +183,35 @@ func TestChartTemplates(t *testing.T) {
 		{"no image", "{}", "image: want the image"},
 		{"too few shards", "{image: x, shards: 0}", "shards"},
 		{"a secret that cannot be kept", "{image: x, bus: {step: require}}", "bus.secret"},
+		{"no choice about the secret", "{image: x, bus: {}}", "bus.step=none"},
 		{"a value that is none", "{image: x, shard: 4}", "shard"},
 		{"two lines in a value", `{image: x, config: {save: "1 1\nport 1"}}`, "save"},
 		{"how clients show certificates", "{image: x, tls: {clients: maybe}}", "clients"},
 	} {
 		if _, err := render(t, tt.values); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want an error with %q", tt.name, err, tt.want)
+		}
+	}
+}
+
+// Exactly two data nodes get a witness, which the jobs know, also with the values of an older release.
+func TestChartWitness(t *testing.T) {
+	for values, want := range map[string]bool{
+		"shards: 1": true, "shards: 1, witness: null": true, "shards: 2, replicas: 0": true,
+		"shards: 1, replicas: 0": false, "shards: 1, replicas: 2": false, "shards: 2": false, "shards: 3": false,
+	} {
+		r, err := render(t, "{image: x, bus: {step: none}, "+values+"}")
+		if err != nil {
+			t.Fatalf("%s: %v", values, err)
+		}
+		runs := slices.ContainsFunc(r.sets, func(s *appsv1.StatefulSet) bool {
+			return slices.Contains(s.Spec.Template.Spec.Containers[0].Command, "--cluster-witness yes")
+		})
+		for _, pod := range []corev1.PodSpec{r.pods[0], r.jobs["pre-upgrade"].Spec.Template.Spec, r.jobs["post-upgrade"].Spec.Template.Spec} {
+			listed := slices.Contains(pod.Containers[0].Command, "--witness=shop-skein-witness-0.shop-skein-nodes.prod.svc:6379")
+			if runs != want || listed != want {
+				t.Errorf("%s: a witness runs: %v, is listed: %v; want %v", values, runs, listed, want)
+			}
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -50,6 +51,7 @@ type deployment struct {
 	k        *kubelet
 	helm     *action.Configuration
 	password string // that the nodes are to have
+	replicas int    // of each shard
 }
 
 func (d *deployment) load(values string) (*chart.Chart, map[string]any) {
@@ -92,22 +94,26 @@ func (d *deployment) each(format string) (string, error) {
 func (d *deployment) settles(when string, shards int) {
 	t, api := d.t, d.k.api
 	t.Helper()
+	nodes := shards * (1 + d.replicas)
+	if nodes == 2 {
+		nodes++ // the witness
+	}
 	eventually(t, when, func() error {
 		sets, err := api.AppsV1().StatefulSets(namespace).List(t.Context(), metav1.ListOptions{})
 		if err != nil {
 			return err
 		}
 		for _, s := range sets.Items {
-			if st := s.Status; st.ObservedGeneration != s.Generation || st.UpdatedReplicas != 2 || st.ReadyReplicas != 2 {
+			if st := s.Status; st.ObservedGeneration != s.Generation || st.UpdatedReplicas != *s.Spec.Replicas || st.ReadyReplicas != *s.Spec.Replicas {
 				return fmt.Errorf("%s has the status %+v", s.Name, st)
 			}
 		}
 		service, err := api.CoreV1().Endpoints(namespace).Get(t.Context(), "shop-skein", metav1.GetOptions{})
-		if err != nil || len(service.Subsets) != 1 || len(service.Subsets[0].Addresses) != 2*shards {
+		if err != nil || len(service.Subsets) != 1 || len(service.Subsets[0].Addresses) != nodes {
 			return fmt.Errorf("the Service has %v; %v", service.Subsets, err)
 		}
 		out, err := d.k.exec("shop-skein-0-0", d.password, "", "/usr/bin/skein", "status", "--tls", "--cacert", "/tls/ca.crt")
-		if err != nil || !strings.Contains(out, fmt.Sprintf("%d shards, %d nodes", shards, 2*shards)) {
+		if err != nil || !regexp.MustCompile(fmt.Sprintf(`\b%d shards?, %d nodes`, shards, nodes)).MatchString(out) {
 			return fmt.Errorf("%v: %s", err, out)
 		}
 		return nil
@@ -164,10 +170,16 @@ func (d *deployment) accepts(want ...string) {
 	}
 }
 
-// testChart takes a release through its life on a real API server, with TLS. No key is lost.
-func testChart(t *testing.T, e *engine) {
+// cli sends a command to a pod's node.
+func (d *deployment) cli(pod string, command ...string) string {
+	out, _ := d.k.exec(pod, d.password, "", append([]string{"/usr/bin/skein", "cli", "--tls", "--cacert", "/tls/ca.crt"}, command...)...)
+	return out
+}
+
+// install starts Kubernetes, and installs shards with one replica each.
+func install(t *testing.T, e *engine, shards int) *deployment {
 	api := startControlPlane(t)
-	d := &deployment{t: t, k: startKubelet(t, e, api), helm: new(action.Configuration)}
+	d := &deployment{t: t, k: startKubelet(t, e, api), helm: new(action.Configuration), replicas: 1}
 	if err := d.helm.Init(kube.GetConfig(api.kubeconfig, "", namespace), namespace, "secret", func(string, ...any) {}); err != nil {
 		t.Fatal(err)
 	}
@@ -181,10 +193,17 @@ func testChart(t *testing.T, e *engine) {
 	}
 	install := action.NewInstall(d.helm)
 	install.ReleaseName, install.Namespace, install.Wait, install.Timeout = "shop", namespace, true, patience
-	if _, err := install.Run(d.load("shards: 3")); err != nil {
+	if _, err := install.Run(d.load(fmt.Sprint("shards: ", shards))); err != nil {
 		t.Fatalf("helm install --wait: %v", err)
 	}
-	d.settles("installed", 3)
+	d.settles("installed", shards)
+	return d
+}
+
+// testChart takes a release through its life on a real API server, with TLS. No key is lost.
+func testChart(t *testing.T, e *engine) {
+	d := install(t, e, 3)
+	api := d.k.api
 	if out, err := d.k.exec("shop-skein-0-0", "", "", "/usr/bin/skein", "ping", "--tls", "--cacert", "/tls/ca.crt"); err != nil {
 		t.Errorf("the liveness probe fails: %s", out)
 	}
@@ -240,4 +259,55 @@ func testChart(t *testing.T, e *engine) {
 
 	d.deletePods(false, "shop-skein-0-0", "shop-skein-0-1", "shop-skein-1-0", "shop-skein-1-1", "shop-skein-2-0", "shop-skein-2-1")
 	d.settles("all pods have other addresses", 3)
+}
+
+// testSmallChart takes a release of one shard through failures, a new cluster-secret and other sizes.
+func testSmallChart(t *testing.T, e *engine) {
+	d := install(t, e, 1)
+	settles := func(when string, shards int) {
+		t.Helper()
+		d.settles(when, shards)
+		eventually(t, "the voters after: "+when, func() error {
+			if out := d.cli("shop-skein-0-0", "CLUSTER", "VOTERS"); len(strings.Fields(out)) != 3 {
+				return fmt.Errorf("they are %q, want three", out)
+			}
+			return nil
+		})
+	}
+	hasSecret := func(name string) {
+		t.Helper()
+		secret, err := d.k.api.CoreV1().Secrets(namespace).Get(t.Context(), name, metav1.GetOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, pod := range []string{"shop-skein-0-0", "shop-skein-0-1", "shop-skein-witness-0"} {
+			if got, want := d.cli(pod, "CONFIG", "GET", "cluster-secret"), "cluster-secret\n"+string(secret.Data["secret"]); got != want {
+				t.Errorf("%s: %q, want %q", pod, got, want)
+			}
+		}
+	}
+	settles("the witness votes", 1)
+	hasSecret("shop-skein-bus")
+	d.deletePods(true, "shop-skein-0-0")
+	settles("the primary has lost its volume", 1)
+	d.deletePods(true, "shop-skein-witness-0")
+	settles("the witness has lost its volume", 1)
+
+	next := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "next"}, StringData: map[string]string{"secret": "with \"quotes\" and spaces"}}
+	if _, err := d.k.api.CoreV1().Secrets(namespace).Create(t.Context(), next, metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []string{"accept", "prefer", "require"} {
+		d.upgrade("shards: 1, bus: {secret: next, previous: shop-skein-bus, step: " + step + "}")
+		settles("the secret is at step "+step, 1)
+	}
+	hasSecret("next")
+
+	d.password = "first"
+	for _, size := range []struct{ shards, replicas int }{{1, 1}, {1, 2}, {1, 1}, {2, 1}, {1, 1}} {
+		values := fmt.Sprintf("shards: %d, replicas: %d", size.shards, size.replicas)
+		d.replicas = size.replicas
+		d.upgrade(values + ", bus: {secret: next}, password: {secret: first}")
+		settles(values, size.shards)
+	}
 }

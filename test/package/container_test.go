@@ -26,7 +26,7 @@ const (
 // The tests of containers share one engine, since making the image takes longer than they do.
 func TestContainers(t *testing.T) {
 	e := newEngine(t)
-	for name, test := range map[string]func(*testing.T, *engine){"Image": testImage, "Compose": testComposeCommand, "Shell": testShellImage, "Chart": testChart} {
+	for name, test := range map[string]func(*testing.T, *engine){"Image": testImage, "Compose": testComposeCommand, "Shell": testShellImage, "Chart": testChart, "SmallChart": testSmallChart} {
 		t.Run(name, func(t *testing.T) { test(t, &engine{t, e.dir}) })
 	}
 }
@@ -58,6 +58,7 @@ func newEngine(t *testing.T) *engine {
 	e.must("import", "--quiet", "--change", "ENV PATH=/usr/local/go/bin:/usr/bin:/bin",
 		"--change", "ENV GOMODCACHE=/cache/mod", "--change", "ENV GOCACHE=/cache/build", base, "docker.io/library/golang:1.26")
 	os.Remove(base)
+	run(t, "go", "-C", repo, "mod", "download") // into the cache that the build mounts, so it needs no network
 	for tag, target := range map[string][]string{image: nil, shellImage: {"--target", "shell"}} {
 		e.must(append(append([]string{"build", "--isolation", "chroot", "--pull=never", "--network", "host", "--format", "docker", "--layers",
 			"--build-arg", "VERSION=0.0.1", "--build-arg", "SHELL_BASE=docker.io/library/golang:1.26", // which is Debian here

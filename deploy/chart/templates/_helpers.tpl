@@ -25,6 +25,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{ include "skein.name" . }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{/* Not empty if there are two data nodes, which need a third voter. */}}
+{{- define "skein.hasWitness" -}}
+{{- if eq (mul .Values.shards (add1 .Values.replicas)) 2 }}yes{{ end }}
+{{- end }}
+
 {{/* The TLS flags with which tools connect to a node. */}}
 {{- define "skein.reach" -}}
 {{- if .Values.tls.secret }}
@@ -91,6 +96,9 @@ seccompProfile: {type: RuntimeDefault}
     - {{ . }}
     {{- end }}
     - --yes
+    {{- if and (eq (first .args) "fit") (include "skein.hasWitness" $top) }}
+    - --witness={{ include "skein.name" $top }}-witness-0.{{ include "skein.domain" $top }}:6379
+    {{- end }}
     {{- include "skein.login" $top | nindent 4 }}
     {{- range $i := until (int $top.Values.shards) }}
     {{- $nodes := list }}

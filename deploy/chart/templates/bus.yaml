@@ -8,6 +8,9 @@ metadata:
   name: {{ include "skein.ownBusSecret" . }}
   labels:
     {{- include "skein.labels" . | nindent 4 }}
+  annotations:
+    # Pods still need it if bus.secret takes over its name.
+    helm.sh/resource-policy: keep
 data:
   secret: {{ ($old.data).secret | default (randAlphaNum 48 | b64enc) }}
 {{- end }}

@@ -21,9 +21,6 @@ metadata:
     {{- include "skein.labels" . | nindent 4 }}
     app.kubernetes.io/component: node
   annotations:
-    {{- if not (or (include "skein.connected" .) (.Values.bus).secret) }}
-    # The bus has no cluster-secret: helm template cannot keep a generated one. Name a Secret in bus.secret.
-    {{- end }}
     skein/bus: {{ include "skein.bus" . | quote }}
 spec:
   clusterIP: None

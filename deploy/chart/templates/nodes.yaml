@@ -1,28 +1,40 @@
 {{- $bus := include "skein.bus" . | fromJson }}
-{{- range $i := until (int .Values.shards) }}
+{{- $sets := until (int .Values.shards) | toStrings }}
+{{- if include "skein.hasWitness" . }}{{ $sets = append $sets "witness" }}{{ end }}
+{{- range $set := $sets }}
+{{- $witness := eq $set "witness" }}
+{{- /* The witness counts as a pod of the first shard, so it is spread and drained together with those. */}}
+{{- $i := ternary "0" $set $witness }}
+{{- $own := ternary ($.Values.witness | default dict) dict $witness }}
 {{- with $ }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "skein.name" . }}-{{ $i }}
+  name: {{ include "skein.name" . }}-{{ $set }}
   labels:
     {{- include "skein.labels" . | nindent 4 }}
     skein/shard: {{ $i | quote }}
 spec:
   serviceName: {{ include "skein.name" . }}-nodes
-  replicas: {{ add1 .Values.replicas }}
+  replicas: {{ ternary 1 (add1 .Values.replicas) $witness }}
   # All at once, since a node that comes back may need to hear from the others.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
       {{- include "skein.selector" . | nindent 6 }}
       skein/shard: {{ $i | quote }}
+      {{- if $witness }}
+      skein/role: witness
+      {{- end }}
   template:
     metadata:
       labels:
         {{- include "skein.selector" . | nindent 8 }}
         skein/shard: {{ $i | quote }}
+        {{- if $witness }}
+        skein/role: witness
+        {{- end }}
       annotations:
         checksum/config: {{ include (print $.Template.BasePath "/config.yaml") . | sha256sum }}
         {{- with .Values.podAnnotations }}
@@ -82,25 +94,25 @@ spec:
             - $(POD_IP)
             - --cluster-announce-hostname
             - $(POD_NAME).{{ include "skein.domain" . }}
-            {{- if ne $bus.sends "none" }}
-            - --cluster-secret
-            - $(CLUSTER_SECRET)
+            {{- if $witness }}
+            - --cluster-witness yes
             {{- end }}
-            {{- with $bus.also }}
-            - --cluster-secret-also
-            - {{ ternary "none" "$(CLUSTER_SECRET_ALSO)" (eq . "none") }}
+            {{- if ne $bus.sends "none" }}
+            - --from-env cluster-secret CLUSTER_SECRET
+            {{- end }}
+            {{- if eq $bus.also "none" }}
+            - --cluster-secret-also none
+            {{- else if $bus.also }}
+            - --from-env cluster-secret-also CLUSTER_SECRET_ALSO
             {{- end }}
             {{- if .Values.password.secret }}
-            - --requirepass
-            - $(REDISCLI_AUTH)
-            - --masterauth
-            - $(REDISCLI_AUTH)
+            - --from-env requirepass REDISCLI_AUTH
+            - --from-env masterauth REDISCLI_AUTH
             {{- end }}
             {{- if and .Values.metrics.enabled .Values.metrics.secret }}
             - --metrics-user
             - $(METRICS_USER)
-            - --metrics-password
-            - $(METRICS_PASSWORD)
+            - --from-env metrics-password METRICS_PASSWORD
             {{- end }}
           env:
             - name: POD_NAME
@@ -153,7 +165,7 @@ spec:
           securityContext:
             {{- include "skein.security" . | nindent 12 }}
           resources:
-            {{- toYaml .Values.resources | nindent 12 }}
+            {{- toYaml ($own.resources | default .Values.resources) | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: config, mountPath: /etc/skein, readOnly: true}
@@ -175,10 +187,10 @@ spec:
         {{- with .Values.storage.class }}
         storageClassName: {{ . }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        resources: {requests: {storage: {{ $own.storage | default .Values.storage.size }}}}
 {{- /* Two shards on four pods have three voters, so only one of all pods may be down. */}}
 {{- $shared := and (eq (int .Values.shards) 2) (eq (int .Values.replicas) 1) }}
-{{- if or (not $shared) (eq $i 0) }}
+{{- if and (not $witness) (or (not $shared) (eq $i "0")) }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
