@@ -27,9 +27,11 @@ type safeData struct {
 	pending []answer // that clients wait for, by place in the stream
 	silent  bool     // it confirms nothing
 	closed  [samples]closing
-	leads   bool // it led its shard at its last tick
-	cleared int  // counts calls of clearOpen
-	gaps    int  // as last seen in the view
+	leads   bool            // it led its shard at its last tick
+	cleared int             // counts calls of clearOpen
+	gaps    int             // as last seen in the view
+	moves   []*slotMove     // of which it is the source
+	known   *cluster.InSync // its record of its own shard before this step
 }
 
 // answer is what a client waits for: that of a write or a read, or with ask that the value is at
@@ -190,7 +192,7 @@ func (n *node) obeySafe(rd *cluster.Ready) {
 		for _, o := range rd.View.Safe.Must {
 			must = append(must, insync.Member{ID: o.ID, Life: o.Life})
 		}
-		if gaps := rd.View.Safe.Gaps; gaps > d.gaps && !n.w.hasMember(rd.View) { // beyond what is promised
+		if gaps := rd.View.Safe.Gaps; gaps > d.gaps && !n.w.hasMember(rd.View, d.known) { // beyond what is promised
 			for s := range samples {
 				if rd.View.Mine.Has(slotOf(s)) || rd.View.ImportingFrom(slotOf(s)) != nil || slices.ContainsFunc(rd.View.Safe.Moves, func(h cluster.SlotMove) bool { return h.Slots.Has(slotOf(s)) }) {
 					n.w.ledger.lose(s, d.v[s])
@@ -199,12 +201,26 @@ func (n *node) obeySafe(rd *cluster.Ready) {
 		}
 		d.gaps = rd.View.Safe.Gaps
 		d.tracker.Lead(rd.View.Safe.Leads, must, rd.View.Safe.Heeded)
+		d.known = n.recordOf(rd.View.Myself().ShardID)
 	}
 }
 
+// recordOf returns the in-sync set of a shard in the node's nodes.conf, nil if there is none.
+func (n *node) recordOf(shard cluster.NodeID) *cluster.InSync {
+	if conf := n.disk.newest; conf != nil {
+		for _, c := range conf.Shards {
+			if c.Shard == shard {
+				return c.Set
+			}
+		}
+	}
+	return nil
+}
+
 // hasMember reports whether a primary is wrong to say that no node has all data of its shard: it
-// knows one that all other voters have recorded as a member, with the data that it still has.
-func (w *Simulation) hasMember(v *cluster.View) bool {
+// knows one that all other voters have recorded as a member, with the data that it still has. known
+// is the primary's own record until now.
+func (w *Simulation) hasMember(v *cluster.View, known *cluster.InSync) bool {
 	me := v.Myself()
 	return slices.ContainsFunc(w.nodes, func(o *node) bool {
 		if nv := v.Node(o.id); nv == nil || nv == me || nv.ShardID != me.ShardID || o.repl.partial || !o.up && !w.cfg.DurableData {
@@ -213,8 +229,13 @@ func (w *Simulation) hasMember(v *cluster.View) bool {
 		names := func(c cluster.ConfShard) bool {
 			return c.Shard == me.ShardID && c.Set != nil && slices.Contains(c.Set.Members, cluster.Member{ID: o.id, Life: o.m.Life()})
 		}
+		removed := known != nil && known.Settled && !slices.ContainsFunc(known.Members, func(m cluster.Member) bool { return m.ID == o.id })
+		missedRemoval := func(voter *node) bool {
+			set := voter.recordOf(me.ShardID)
+			return removed && set != nil && cmp.Or(cmp.Compare(set.Term, known.Term), cmp.Compare(set.Number, known.Number)) < 0
+		}
 		other := func(o *node) bool { // the records of replaced voters are outdated
-			return o.id != me.ID && o.view != nil && o.view.Voters.Version == v.Voters.Version && o.view.IsVoter(o.view.Myself())
+			return o.id != me.ID && o.view != nil && o.view.Voters.Version == v.Voters.Version && o.view.IsVoter(o.view.Myself()) && !missedRemoval(o)
 		}
 		own := slices.ContainsFunc(w.checker.byID[me.ID].disk.newest.Shards, names)
 		gone := func(id cluster.NodeID) bool {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/skeindb/skein/internal/cluster"
 )
@@ -68,6 +69,10 @@ func (f *faults) moveSlots() {
 		m.slots.Add(slot)
 		slot = (slot + 1) % cluster.SlotCount
 	}
+	if slices.ContainsFunc(from.safe.moves, func(o *slotMove) bool { return o.fromBoot == from.boot && o.slots.Overlaps(m.slots) }) {
+		return // a server refuses to move a slot twice at once
+	}
+	from.safe.moves = append(from.safe.moves, m)
 	from.admin(cluster.OfferSlots{ID: m.id})
 	w.tracef(from, "begins to move %d slots to %v, %v", m.slots.Len(), to, m.id)
 	m.later(m.prepare)
@@ -104,6 +109,7 @@ func (m *slotMove) runs(n *node, boot uint32) bool { return n.up && n.boot == bo
 func (m *slotMove) end(why string) {
 	m.w.tracef(m.from, "move %v is over: %s", m.id, why)
 	m.close(open)
+	m.from.safe.moves = slices.DeleteFunc(m.from.safe.moves, func(o *slotMove) bool { return o == m })
 	m.from.admin(cluster.OfferSlots{ID: m.id, Over: true})
 }
 
