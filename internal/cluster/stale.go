@@ -94,6 +94,13 @@ func (m *Machine) prove(heard int) {
 	}
 }
 
+// successorAnswers reports whether n is a former voter whose successor has answered, but has not taken
+// n's slots. That successor may be unproven too, and the two would wait for each other for ever.
+func (m *Machine) successorAnswers(n *node) bool {
+	p := n.primary
+	return n.slotCount > 0 && !m.listed() && p != nil && p.isPrimary() && p.slotCount == 0 && p.out != nil && p.out.ponged
+}
+
 // proven lets self claim its slots with its epoch.
 func (m *Machine) proven() {
 	if m.unproven {

@@ -272,3 +272,16 @@ func TestYieldedWithTheSameEpoch(t *testing.T) {
 		}
 	}
 }
+
+// Two restarted primaries may each know only the other's predecessor as a voter. Neither takes the
+// other's claim while it is unproven, so the answer has to count without it.
+func TestUnprovenPrimariesDoNotWaitForEachOther(t *testing.T) {
+	l := newLab(t, []labNode{
+		{name: "a", flags: FlagPrimary, epoch: 3, slots: slotRange(0, 99)},
+		{name: "b", flags: FlagReplica, primary: "c", slots: slotRange(100, SlotCount-1)},
+		{name: "c", flags: FlagPrimary},
+	}, func(s *Settings) { s.StalePrimaryGuard = true })
+	if l.m.size != 2 || l.m.unproven {
+		t.Errorf("%d voters, unproven: %v", l.m.size, l.m.unproven)
+	}
+}

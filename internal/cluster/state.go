@@ -104,6 +104,9 @@ func (m *Machine) evaluate() {
 		if n.isFail() && n.slotCount > 0 && m.cfg.RequireFullCoverage {
 			state, reason = StateFail, "an owner of slots failed"
 		}
+		if m.unproven && m.successorAnswers(n) {
+			heard++
+		}
 		if m.backsSelf(n) {
 			if !n.is(FlagFail|FlagPFail) && (n == m.self || m.heardSinceWake(n)) {
 				reachable++
