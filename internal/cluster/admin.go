@@ -304,6 +304,9 @@ func (m *Machine) replicate(c Replicate) error {
 		return errf("To set a master the node must be empty and without assigned slots.")
 	case s.primary == n:
 		return nil
+	case m.cfg.SafeWrites && n.shard == s.shard && n.slotCount == 0 && m.successorOf(n) != nil:
+		// Self would take n's older data, and still count as a member of the in-sync set.
+		return errf("Node %s has been replaced as the primary of this shard by %s, and lacks acknowledged writes", n.id, m.successorOf(n).id)
 	}
 	m.becomeReplica(n, true, n.shard != s.shard)
 	m.save(true)

@@ -73,3 +73,31 @@ func TestVotersAreNotForgotten(t *testing.T) {
 		t.Error("the slot is not open towards the successor")
 	}
 }
+
+// A member of the in-sync set must not copy the data of a primary that has been replaced.
+func TestReplicateRefusesAReplacedPrimary(t *testing.T) {
+	for _, safe := range []bool{false, true} {
+		l := newLab(t, []labNode{
+			{name: "a", flags: FlagReplica, primary: "b"},
+			{name: "b", flags: FlagPrimary, epoch: 2, slots: slotRange(0, SlotCount-1)},
+			{name: "c", flags: FlagPrimary, epoch: 1, shard: "5b"},
+		}, func(s *Settings) { s.SafeWrites = safe })
+		why := l.admin(Replicate{Node: nid("c").String()})
+		if refused := strings.Contains(why, "has been replaced"); refused != safe {
+			t.Errorf("safe writes %v: %q", safe, why)
+		}
+	}
+}
+
+// A primary that has lost its slots to a node of its own shard follows that node, also if it still
+// has an open slot.
+func TestPrimaryWithoutSlotsFollowsTheOwner(t *testing.T) {
+	l := newLab(t, []labNode{
+		{name: "a", flags: FlagPrimary, epoch: 1, shard: "5b"},
+		{name: "b", flags: FlagPrimary, epoch: 2, slots: slotRange(0, SlotCount-1)},
+	}, func(s *Settings) { s.SafeWrites = true })
+	l.m.importing[7] = l.node("b")
+	if l.run(TickPeriod); l.m.self.primary != l.node("b") {
+		t.Error("the shard keeps two primaries")
+	}
+}

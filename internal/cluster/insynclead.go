@@ -86,6 +86,7 @@ func (m *Machine) tickSafe() {
 	m.findStrangers()
 	switch {
 	case l.released:
+	case m.self.slotCount == 0 && m.followOwner():
 	case !m.complete() && m.followSuccessor():
 	case !m.complete() && !m.leadIncomplete():
 		m.handOver()

@@ -30,6 +30,19 @@ func (m *Machine) followSuccessor() bool {
 	return true
 }
 
+// followOwner makes a primary without slots follow the node of its own shard that has taken them, and
+// reports whether there is one. A claim does that too, unless it arrives before the sender's shard ID.
+func (m *Machine) followOwner() bool {
+	s := m.successorOf(m.self)
+	if s == nil {
+		return false
+	}
+	m.becomeReplica(s, true, false)
+	m.todo |= todoState
+	m.save(true)
+	return true
+}
+
 // hasLeftSlots reports whether a replica of s owns slots, as far as known. They were its own as a
 // primary, and s, its successor, did not claim them with the rest: they are for any other node that
 // does.
