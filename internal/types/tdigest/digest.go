@@ -76,8 +76,7 @@ func (d *digest) clone() digest {
 
 func (d *digest) add(c centroid) {
 	if int64(len(d.nodes)) >= d.capacity()-1 {
-		d.out.changing(d.nodes)
-		d.merge()
+		d.compress() // also without a buffer: one that Redis has loaded and saved counts as merged centroids
 	}
 	d.min, d.max, d.weight = min(d.min, c.mean), max(d.max, c.mean), d.weight+c.weight
 	if last := len(d.nodes) - 1; int64(len(d.nodes)) == d.capacity() { // only after a file with centroids that do not merge
@@ -87,10 +86,15 @@ func (d *digest) add(c centroid) {
 	d.nodes, d.unmerged, d.unmergedWeight = append(d.nodes, c), d.unmerged+1, d.unmergedWeight+c.weight
 }
 
+// merge empties the buffer.
 func (d *digest) merge() {
-	if d.unmerged == 0 {
-		return
+	if d.unmerged > 0 {
+		d.compress()
 	}
+}
+
+// compress sorts all centroids and joins neighbours. There must be at least one.
+func (d *digest) compress() {
 	d.out.changing(d.nodes)
 	slices.SortStableFunc(d.nodes, byMean)
 	total, before, out := d.weight, 0.0, d.nodes[:1]

@@ -86,6 +86,29 @@ func TestBufferIsSavedAsMergedCentroids(t *testing.T) {
 	}
 }
 
+// Redis saves a digest of Skein again with the former buffer as merged centroids, so it can be full although its
+// buffer is empty. It must still take values, and be saved with a free place, without which Redis refuses to add.
+func TestFullDigestWithoutABuffer(t *testing.T) {
+	const compression, capacity = 10, 70
+	for _, count := range []int{capacity - 1, capacity} {
+		items := []any{float64(compression), 0.0, float64(count - 1), capacity, count, 0, 0, float64(count), 0.0}
+		for i := range count {
+			items = append(items, float64(i))
+		}
+		items = append(items, slices.Repeat([]any{1.0}, count)...)
+		k := moduletest.New(t, Type{})
+		k.Do("RESTORE", "k", "0", moduletest.Payload(typeName, 0, items...))
+		k.Line("TDIGEST.ADD k 1")
+		if n := len(digestOf(k.Find("k")).nodes); n >= capacity {
+			t.Errorf("%d centroids and one value leave %d of %d places taken", count, n, capacity)
+		}
+		k.Line("TDIGEST.ADD k" + strings.Repeat(" 1", 1000))
+		if median := number(k.Reply("TDIGEST.QUANTILE", "k", "0.5").Elems[0].Str); math.Abs(median-1) > 0.5 {
+			t.Errorf("after %d centroids and 1001 ones, the median is %g", count, median)
+		}
+	}
+}
+
 func TestSnapshotInPieces(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(5, 6))
 	for name, lines := range map[string][]string{
