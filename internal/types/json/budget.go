@@ -46,12 +46,13 @@ func (c *call) fitsBudget(n int) bool {
 	return false
 }
 
-// growText makes room for n more bytes in c.out.
+// growText makes room for n more bytes in c.out. It ignores the client's output buffer limit, which must not
+// change what a write does.
 func (c *call) growText(n int) bool {
 	if total := len(c.out) + n; total > cap(c.out) {
 		if total > maxDocument {
 			return c.fail(errSize)
-		} else if !c.FitsScratch(int64(total)) || !c.Fits(total) {
+		} else if !c.FitsScratch(int64(total)) {
 			return false
 		}
 		c.out = slices.Grow(c.out, n)

@@ -88,6 +88,21 @@ func TestLongRepliesWithinTheBudget(t *testing.T) {
 	}
 }
 
+// A client whose reply passes client-output-buffer-limit is disconnected, but its write takes full effect, as it
+// does on replicas.
+func TestPopBeyondTheOutputBufferLimit(t *testing.T) {
+	k := withMaxMemory(t, 0, `[[1],["`+strings.Repeat("a", 600_000)+`"],[2]]`)
+	k.Env.ReplyLimit.Store(100_000)
+	if k.Run([]byte("JSON.ARRPOP"), []byte("k"), []byte("$[*]")); !k.TooLong {
+		t.Error("the reply is within the limit")
+	}
+	k.Env.ReplyLimit.Store(0)
+	k.TooLong = false
+	if got := k.Line("JSON.GET k"); got != "[[],[],[]]" {
+		t.Errorf("the document is %.40s", got)
+	}
+}
+
 func TestStyleKnowsItsLength(t *testing.T) {
 	rnd, st := rand.New(rand.NewPCG(5, 6)), style{indent: []byte("123"), newline: []byte("\r\n"), space: []byte(" ")}
 	for size := range 200 {

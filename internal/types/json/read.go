@@ -131,7 +131,9 @@ func (c *call) appendPaths(paths [][]byte) bool {
 
 // appendFound appends the values in c.found, whose textBytes add up to size.
 func (c *call) appendFound(asList bool, size int) bool {
-	if !asList {
+	if !c.Fits(len(c.out) + size) {
+		return false
+	} else if !asList {
 		return c.appendRange(c.found[0].start, c.found[0].start+size-1)
 	} else if !c.growText(size + 1) {
 		return false
