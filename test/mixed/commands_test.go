@@ -19,6 +19,9 @@ import (
 func TestClusterCommandsReplyAlike(t *testing.T) {
 	forEach(t, func(t *testing.T, r proc.Real) {
 		skein, real := proc.Skein(t), r.Program(t)
+		if r == proc.Valkey && real.Major() >= 9 { // what Valkey 9 has changed, Skein does in that dialect
+			skein.Args, r = append(slices.Clip(skein.Args), "--dialect", "valkey"), valkeyNine
+		}
 		var mu sync.Mutex
 		used := map[int]bool{}
 		t.Run("in", func(t *testing.T) {
@@ -46,6 +49,9 @@ func TestClusterCommandsReplyAlike(t *testing.T) {
 // compare asks both nodes the commands of a state.
 func compare(t *testing.T, r proc.Real, st state, ours, theirs *subject, use func(accepted int)) {
 	for _, line := range st.commands {
+		if r == valkeyNine && line == "CLUSTER FAILOVER TAKEOVER FORCE" {
+			continue // only Valkey 9 takes both options, and its node would be in another state afterwards
+		}
 		skein, real := ours.do(line), theirs.do(line)
 		if skein == real {
 			continue
@@ -82,13 +88,18 @@ func (a acceptance) covers(r proc.Real, line, skein, real string) bool {
 }
 
 var (
-	only7      = []proc.Real{proc.Redis7}
-	bothRedis  = []proc.Real{proc.Redis7, proc.Redis8}
-	everyRedis = []proc.Real{proc.Redis7, proc.Redis8, proc.Redis88}
-	onlyValkey = []proc.Real{proc.Valkey}
+	only7       = []proc.Real{proc.Redis7}
+	bothRedis   = []proc.Real{proc.Redis7, proc.Redis8}
+	everyRedis  = []proc.Real{proc.Redis7, proc.Redis8, proc.Redis88}
+	onlyValkey  = []proc.Real{proc.Valkey}
+	valkeyNine  = proc.Real{Name: "valkey9"} // only for the list below, in which proc.Valkey is version 8
+	everyValkey = []proc.Real{proc.Valkey, valkeyNine}
+	onlyValkey9 = []proc.Real{valkeyNine}
 )
 
 const anything = `(?s).*`
+
+const ownInfoBesideValkey9 = `cluster_size:[01]|cluster_(id|state_reason|config_save_status|stats_\w*bytes_\w+|\w*nodes_p?fail):[^\\]+\\r\\n`
 
 var accepted = []acceptance{
 	{kinds: only7, command: "CLUSTER MYSHARDID", skein: anything, real: "-ERR unknown subcommand.*", reason: "came with 7.2"},
@@ -107,15 +118,19 @@ var accepted = []acceptance{
 		reason: "TIMEOUT came with Valkey 8.0"},
 	{kinds: everyRedis, command: "CLUSTER SETSLOT 1 STABLE TIMEOUT", skein: "-ERR .*timeout.*", real: "-ERR Invalid CLUSTER SETSLOT action or number of arguments.*",
 		reason: "TIMEOUT came with Valkey 8.0"},
-	{kinds: onlyValkey, command: "CLUSTER SETSLOT 1 STABLE x", skein: "-ERR Invalid CLUSTER SETSLOT action or number of arguments.*", real: `\+OK`,
-		reason: "Valkey 8 takes anything behind STABLE, as no Redis does"},
+	{kinds: everyValkey, command: "CLUSTER SETSLOT 1 STABLE x", skein: "-ERR Invalid CLUSTER SETSLOT action or number of arguments.*", real: `\+OK`,
+		reason: "Valkey takes anything behind STABLE, as no Redis does"},
 	{kinds: bothRedis, command: "COMMAND INFO CLUSTER|INFO", mask: `\+loading, `, reason: "what is allowed while loading, as Valkey 8.1"},
-	{kinds: everyRedis, command: "COMMAND INFO cluster|", mask: `\+loading, `, reason: "what is allowed while loading, as Valkey 8.1"},
-	{kinds: onlyValkey, command: "COMMAND INFO cluster|", mask: `\+loading, `, reason: "Redis 8.8 allows more while loading"},
+	{kinds: bothRedis, command: "COMMAND INFO cluster|", mask: `\+loading, `, reason: "what is allowed while loading, as Valkey 8.1"},
+	{kinds: everyValkey, command: "COMMAND INFO cluster|", mask: `\+loading, `, reason: "Redis 8.8 allows more while loading"},
 	{kinds: kinds, command: "CLUSTER INFO", mask: `cluster_size:[01]|cluster_(id|state_reason|config_save_status|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
 	{kinds: kinds, command: "EXEC", mask: `cluster_size:[01]|cluster_(id|state_reason|config_save_status|slot_migration_\w+):[^\\]+\\r\\n`, reason: "real servers count only two seconds after their start, have no cluster id and no reason, and before Redis 8.4 no migration tasks", rare: true},
-	{kinds: kinds, command: "INFO cluster", mask: `slot_migration_\w+:\d+\\r\\n`, reason: "atomic slot migration, which none of them has"},
-	{kinds: []proc.Real{proc.Valkey, proc.Redis88}, command: "cluster slot-stats", mask: `"network-bytes-out"[,=] ?:\d+`, reason: "both count replies within EXEC more than once"},
+	{kinds: append(slices.Clip(kinds), valkeyNine), command: "INFO cluster", mask: `slot_migration_\w+:\d+\\r\\n`, reason: "Skein's own fields about atomic slot migration"},
+	{kinds: []proc.Real{proc.Valkey, valkeyNine, proc.Redis88}, command: "cluster slot-stats", mask: `"network-bytes-out"[,=] ?:\d+`, reason: "both count replies within EXEC more than once"},
+	{kinds: onlyValkey9, command: "CLUSTER INFO", mask: ownInfoBesideValkey9, reason: "as above, and the fields that Valkey 9 has added come in another order"},
+	{kinds: onlyValkey9, command: "EXEC", mask: ownInfoBesideValkey9, reason: "as above, and the fields that Valkey 9 has added come in another order"},
+	{kinds: onlyValkey9, command: "CLUSTER FAILOVER", skein: "-ERR unknown subcommand or wrong number of arguments.*", real: "-ERR syntax error", reason: "Valkey 9 takes several options"},
+	{kinds: onlyValkey9, command: "CLUSTER KEYSLOT", skein: "-ERR This instance has cluster support disabled", real: `:\d+`, reason: "Valkey 9.1 answers it outside a cluster", rare: true},
 }
 
 // subject is a node in a state, with what is to be replaced in its replies.

@@ -57,6 +57,12 @@ func (r Real) Since(t testing.TB, major int) Program {
 	return Program{Name: r.Name, Path: path}
 }
 
+// Major returns the major version of a server that is not Skein.
+func (p Program) Major() int {
+	_, major := versionOf(p.Path)
+	return major
+}
+
 // Found says where a server of that kind is and which version it has, or why there is none.
 func (r Real) Found() string {
 	path, err := r.find()
