@@ -419,6 +419,22 @@ func TestReset(t *testing.T) {
 	}
 }
 
+// A replica serves before its first tick. If it is reset that early, it must stop serving.
+func TestResetBeforeTheFirstTick(t *testing.T) {
+	w := newCluster(t, []int{1, 0, 0})
+	w.crash(3)
+	w.restart(3)
+	p := w.peers[3]
+	if p.m.ticks != 0 || p.m.state != StateOK {
+		t.Fatalf("after the start: %d ticks, state %d", p.m.ticks, p.m.state)
+	}
+	p.must(Reset{Hard: true})
+	w.run(testTimeout)
+	if p.m.state != StateFail {
+		t.Error("the state is ok although no slot has an owner")
+	}
+}
+
 // Keys found at start.
 func TestAdoptKeys(t *testing.T) {
 	l := newLab(t, []labNode{

@@ -90,7 +90,7 @@ func (m *Machine) setReason(reason string) {
 // evaluate decides whether the cluster serves.
 func (m *Machine) evaluate() {
 	now := m.now.Mono
-	if m.ticks == 0 && !m.self.isReplica() {
+	if m.ticks == 0 && !m.self.isReplica() && m.state == StateFail {
 		return // not running yet: a primary's start delay begins with the first tick
 	}
 	if m.firstEval == 0 {
