@@ -580,6 +580,28 @@ func TestFromEnv(t *testing.T) {
 	}
 }
 
+// CONFIG REWRITE leaves a secret in the environment, also after it was changed and changed back.
+func TestRewriteKeepsFromEnv(t *testing.T) {
+	t.Setenv("SKEIN_TEST_SECRET", "hidden")
+	path := filepath.Join(t.TempDir(), "redis.conf")
+	if err := os.WriteFile(path, []byte("from-env requirepass SKEIN_TEST_SECRET\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := New()
+	if err := (Loader{}).Load(c, CommandLine{File: path}, nil); err != nil {
+		t.Fatal(err)
+	}
+	for _, value := range []string{"hidden", "other", "hidden"} {
+		if err := errors.Join(c.Set([]string{"requirepass", value}, true), c.Rewrite()); err != nil {
+			t.Fatal(err)
+		}
+		text, _ := os.ReadFile(path)
+		if s := string(text); strings.Contains(s, "hidden") || strings.Contains(s, "other") != (value == "other") {
+			t.Errorf("with requirepass %s, the file is:\n%s", value, s)
+		}
+	}
+}
+
 // The manual is generated from the table, so every directive needs a sentence and its values there.
 func TestEveryDirectiveIsDescribed(t *testing.T) {
 	for _, d := range New().Directives() {

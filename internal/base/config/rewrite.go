@@ -42,20 +42,25 @@ func (c *Config) Rewrite() error {
 // page is a file being rewritten.
 type page struct {
 	lines    []string
-	places   map[string][]int // directive, present spelling -> its lines that are not used yet
-	signed   bool             // the file has the signature
-	included int              // the last line that includes a file
+	places   map[string][]int  // directive, present spelling -> its lines that are not used yet
+	signed   bool              // the file has the signature
+	included int               // the last line that includes a file
+	fromEnv  map[string]string // directive -> the variable of its from-env line, if no include follows
 }
 
 // rewritten returns the new text of the file, given the old one.
 func (c *Config) rewritten(old []byte) []byte {
-	p := &page{places: make(map[string][]int)}
+	p := &page{places: make(map[string][]int), fromEnv: make(map[string]string)}
 	for raw := range bytes.Lines(cleanText(old)) {
 		c.scan(p, string(bytes.Trim(raw, " \t\r\n")))
 	}
 	for _, d := range c.table {
 		if d.Name == "replicaof" && c.ClusterEnabled.Get() {
 			continue // nodes.conf says which primary a node follows
+		}
+		if value := os.Getenv(p.fromEnv[d.Name]); value != "" && !d.kind.words() && value == d.kind.format(d.kind.load()) {
+			p.put(d.Name, nil) // the from-env line gives this value, which may be a secret
+			continue
 		}
 		lines := d.kind.lines(d.Name, d.kind.load())
 		if c.included[d] { // the value must override that of an included file, even if it is the default
@@ -94,8 +99,15 @@ func (c *Config) scan(p *page, s string) {
 				name = d.Name
 			}
 			p.places[name] = append(p.places[name], len(p.lines))
-			if name == "include" || name == "from-env" || name == "loadmodule" && len(args) > 2 { // these may set directives
+			switch {
+			case name == "include", name == "loadmodule" && len(args) > 2: // both may set directives
 				p.included = len(p.lines)
+				clear(p.fromEnv)
+			case name == "from-env" && len(args) == 3:
+				p.included = len(p.lines)
+				if d := c.byName[strings.ToLower(args[1])]; d != nil {
+					p.fromEnv[d.Name] = args[2]
+				}
 			}
 		}
 	}
