@@ -2,8 +2,10 @@ package bus
 
 import (
 	"errors"
+	"maps"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
@@ -79,9 +81,37 @@ func (l *link) fitsEnds(msg *cluster.Message) bool {
 // refusalLogPeriod is the time between two log lines about secrets: a peer tries again at each tick.
 const refusalLogPeriod cluster.Millis = 10_000
 
+// hangups tells a peer that refuses the secret from one whose process is ending. Both close the
+// connection during the handshake, but only the first keeps doing so.
+type hangups struct {
+	mu    sync.Mutex
+	since map[string]cluster.Millis // by address
+}
+
+// Hangups of one peer are a refusal if they are this far apart.
+const minHangupGap, maxHangupGap cluster.Millis = 500, 3000
+
+// repeated notes a hangup, and reports whether the peer has been hanging up for a while.
+func (h *hangups) repeated(addr string, now cluster.Millis) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	maps.DeleteFunc(h.since, func(_ string, at cluster.Millis) bool { return now-at > maxHangupGap })
+	if at, ok := h.since[addr]; ok {
+		return now-at >= minHangupGap
+	}
+	if h.since == nil {
+		h.since = map[string]cluster.Millis{}
+	}
+	h.since[addr] = now
+	return false
+}
+
 func (b *Bus) logRefusal(conn net.Conn, err error) {
 	for _, cause := range []error{linkauth.ErrNoSecret, linkauth.ErrWrongSecret, linkauth.ErrRefused, linkauth.ErrForged} {
 		if !errors.Is(err, cause) || errors.Is(err, net.ErrClosed) {
+			continue
+		}
+		if cause == linkauth.ErrRefused && !b.hangups.repeated(conn.RemoteAddr().String(), b.now().Mono) {
 			continue
 		}
 		now, last := int64(b.now().Mono), b.refusalLogged.Load()

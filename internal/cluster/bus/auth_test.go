@@ -62,3 +62,19 @@ func TestLinksAreBoundToTheirNodes(t *testing.T) {
 		}
 	}
 }
+
+// A peer that is killed hangs up once or twice at one moment. That is no reason to suspect its secret.
+func TestOnlyRepeatedHangupsAreRefusals(t *testing.T) {
+	var h hangups
+	for _, tt := range []struct {
+		addr string
+		at   cluster.Millis
+		want bool
+	}{
+		{"a", 1000, false}, {"a", 1001, false}, {"b", 1600, false}, {"a", 1600, true}, {"a", 60_000, false},
+	} {
+		if got := h.repeated(tt.addr, tt.at); got != tt.want {
+			t.Errorf("%s at %d: %v, want %v", tt.addr, tt.at, got, tt.want)
+		}
+	}
+}

@@ -169,7 +169,8 @@ type Bus struct {
 	limitHits     atomic.Int64              // links closed because of the send limit
 	crossSlot     atomic.Int64              // commands served that span slots (standalone.go)
 	demoted       atomic.Bool               // this process has been the primary of the only shard
-	refusalLogged atomic.Int64              // when a wrong cluster-secret was last logged
+	hangups       hangups
+	refusalLogged atomic.Int64 // when a wrong cluster-secret was last logged
 	sent          tally
 	received      tally
 	dropFilter    atomic.Int32 // DEBUG DROP-CLUSTER-PACKET-FILTER
