@@ -207,6 +207,11 @@ func TestChartWitness(t *testing.T) {
 		runs := slices.ContainsFunc(r.sets, func(s *appsv1.StatefulSet) bool {
 			return slices.Contains(s.Spec.Template.Spec.Containers[0].Command, "--cluster-witness yes")
 		})
+		for _, s := range r.sets { // Kubernetes would refuse an upgrade that changes this size
+			if size := s.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests.Storage(); s.Name == "shop-skein-witness" && size.String() != "1Gi" {
+				t.Errorf("%s: the witness has a volume of %v", values, size)
+			}
+		}
 		for _, pod := range []corev1.PodSpec{r.pods[0], r.jobs["pre-upgrade"].Spec.Template.Spec, r.jobs["post-upgrade"].Spec.Template.Spec} {
 			listed := slices.Contains(pod.Containers[0].Command, "--witness=shop-skein-witness-0.shop-skein-nodes.prod.svc:6379")
 			if runs != want || listed != want {

@@ -5,7 +5,8 @@
 {{- $witness := eq $set "witness" }}
 {{- /* The witness counts as a pod of the first shard, so it is spread and drained together with those. */}}
 {{- $i := ternary "0" $set $witness }}
-{{- $own := ternary ($.Values.witness | default dict) dict $witness }}
+{{- /* The reused values of an older release have no witness, and its volume size cannot be changed later. */}}
+{{- $own := ternary (merge (dict) ($.Values.witness | default dict) (dict "storage" "1Gi")) dict $witness }}
 {{- with $ }}
 ---
 apiVersion: apps/v1
