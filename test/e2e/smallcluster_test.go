@@ -390,6 +390,37 @@ func TestFitWithWitness(t *testing.T) {
 	settled(t, a.Client(), "SET", "k", 1)
 }
 
+// Goal: add, status and replace treat a witness as one, and report on the cluster once it has its voters.
+func TestWitnessIsAddedAndReplaced(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a failure to be detected")
+	}
+	t.Parallel()
+	a, b := startNode(t, 1000), startNode(t, 1000)
+	first, second := startNode(t, 1000, "--cluster-witness", "yes"), startNode(t, 1000, "--cluster-witness", "yes")
+	skeinCluster(t, false, "cannot fail over", "create", "--replicas", "1", a.Addr(), b.Addr())
+	skeinCluster(t, true, "without this flag", "add", "--replica-of", "auto", a.Addr(), first.Addr())
+	if out := skeinCluster(t, false, "as a witness", "add", a.Addr(), first.Addr()); strings.Contains(out, "cannot fail over") {
+		t.Errorf("add has not waited for the voters:\n%s", out)
+	}
+	if out, _ := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "status", a.Addr()); !strings.Contains(out, first.Addr()+"  witness") {
+		t.Errorf("status does not list the witness:\n%s", out)
+	}
+	id := first.Text("CLUSTER", "MYID")
+	first.Kill()
+	skeinCluster(t, false, "as a witness", "replace", a.Addr(), id, second.Addr())
+	if voters := fmt.Sprint(a.Do("CLUSTER", "VOTERS")); !strings.Contains(voters, second.Text("CLUSTER", "MYID")) {
+		t.Errorf("the new witness does not vote: %s", voters)
+	}
+	a.Must("CLUSTER", "VOTERS", "PRIMARIES")
+	proc.Wait(t, proc.Patience, "the advice to let the witness vote", func() string {
+		if out, _ := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "status", a.Addr()); !strings.Contains(out, "and the witness vote") {
+			return out
+		}
+		return ""
+	})
+}
+
 // Goal: a running cluster gets a secret and then another, and admits only nodes that have it.
 func TestClusterSecretIsSwitchedOnAndRotated(t *testing.T) {
 	t.Parallel()

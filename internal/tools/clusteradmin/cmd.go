@@ -264,6 +264,7 @@ func (t *tool) replaceCommand() *cobra.Command {
 		Long: `Replace a dead node with an empty one that is already running. The new node
 becomes a replica in the dead node's shard, and the cluster forgets the dead node.
 If the dead node still owns slots, one of its replicas is promoted first.
+To replace a witness, start the new node with cluster-witness yes.
 
 Leave out NEW-HOST:PORT if the new node has the address of the dead one.`,
 		Example: `  skein cluster replace 10.0.0.1:6379 10.0.0.4:6379 10.0.0.9:6379

@@ -138,7 +138,10 @@ func (t *tool) add(seed, addr, of string) error {
 	if err != nil {
 		return err
 	}
-	if of == "" && !t.isWitness(addr) {
+	witness := t.isWitness(addr)
+	if witness && of != "" {
+		return fmt.Errorf("--replica-of: %s has cluster-witness yes and holds no data. Add it without this flag", addr)
+	} else if !witness && of == "" {
 		t.warnOfSecondShard(p)
 	}
 	var primary *health.Node
@@ -160,6 +163,8 @@ func (t *tool) add(seed, addr, of string) error {
 	case known != nil && known.Replica && (of == "" || of == "auto"):
 		fmt.Fprintf(t.out, "%s is already a replica in this cluster.\n", addr)
 		return t.finish(seed)
+	case witness:
+		fmt.Fprintf(t.out, "Add %s as a witness\n", addr)
 	case primary == nil:
 		fmt.Fprintf(t.out, "Add %s as a primary without slots. Afterwards, skein cluster rebalance gives it its share\n", addr)
 	case primary == known:

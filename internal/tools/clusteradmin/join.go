@@ -174,7 +174,7 @@ func (t *tool) seatSpares(r *roster, shards [][]string) error {
 func (t *tool) forgetDead(r *roster, shards [][]string) error {
 	dead := slices.DeleteFunc(r.strangers(shards), func(n *health.Node) bool { return n.Running() || len(n.Slots()) > 0 })
 	for _, n := range dead {
-		fmt.Fprintf(t.out, "Remove the dead node %s from the cluster\n", label(n))
+		fmt.Fprintf(t.out, "Remove %s from the cluster, because it is dead\n", label(n))
 	}
 	return t.forget(r.Picture, dead...)
 }

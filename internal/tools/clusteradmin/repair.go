@@ -184,6 +184,10 @@ func (t *tool) replace(seed, name, addr string) error {
 		return fmt.Errorf("the new node: %w", err)
 	}
 	shard, known := shardOf(p, old)
+	witness := t.isWitness(addr)
+	if witness && (old.Replica || shard.Count > 0) {
+		return fmt.Errorf("%s has cluster-witness yes and holds no data, so it cannot replace %s", addr, label(old))
+	}
 	var primary *health.Node
 	option := ""
 	switch {
@@ -202,10 +206,13 @@ func (t *tool) replace(seed, name, addr string) error {
 		primary, option = p.Successor(shard), p.Promotion(shard)
 		fmt.Fprintf(t.out, "Promote replica %s with CLUSTER FAILOVER %s. Writes that it has not received are lost\n", primary.Addr, option)
 	}
-	if err := t.checkLogin(addr, primary.Addr); err != nil {
+	role, follows := "a replica of "+primary.Addr, primary
+	if witness {
+		role, follows = "a witness", nil
+	} else if err := t.checkLogin(addr, primary.Addr); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.out, "Add %s as a replica of %s\nRemove %s from the cluster\n", addr, primary.Addr, label(old))
+	fmt.Fprintf(t.out, "Add %s as %s\nRemove %s from the cluster\n", addr, role, label(old))
 	if err := t.confirm(); err != nil {
 		return err
 	}
@@ -214,7 +221,7 @@ func (t *tool) replace(seed, name, addr string) error {
 			return err
 		}
 	}
-	if err := t.admit(seed, addr, id, primary); err != nil {
+	if err := t.admit(seed, addr, id, follows); err != nil {
 		return err
 	}
 	for _, n := range p.Nodes {

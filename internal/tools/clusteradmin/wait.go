@@ -50,11 +50,16 @@ func (t *tool) retry(what, addr string, args ...string) error {
 	})
 }
 
+// votersTime is how long converge waits for the voters to follow a change. That takes a few ticks,
+// or else it needs an operator, whom the report then tells.
+const votersTime = 5 * time.Second
+
 // converge ends a change. It waits until the running nodes agree, all slots are served and the
 // running replicas are in sync, and prints the state of the cluster. It does not wait for what
 // only an operator can repair.
 func (t *tool) converge(seed string) (*health.Picture, error) {
 	var p *health.Picture
+	var votersDue time.Time
 	for {
 		copying, stuck := false, false
 		check := func() string {
@@ -76,7 +81,16 @@ func (t *tool) converge(seed string) (*health.Picture, error) {
 					return "replica " + n.Addr + " has not joined the in-sync set"
 				}
 			}
-			return t.disagreement(p)
+			if missing := t.disagreement(p); missing != "" || !p.VotersChanging() {
+				return missing
+			}
+			if votersDue.IsZero() {
+				votersDue = time.Now().Add(votersTime)
+			}
+			if time.Now().Before(votersDue) {
+				return "the voters are changing"
+			}
+			return ""
 		}
 		err := t.await("the cluster", func() string {
 			if missing := check(); missing != "" {

@@ -54,6 +54,8 @@ func (e *examination) run() []Finding {
 	for _, n := range p.Nodes {
 		if n.Replica {
 			e.replica(n, outage)
+		} else if n.Witness && n.Refuses != "" && !outage {
+			e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, busAdvice, e.cli(n, "CLUSTER NODES"))
 		}
 		if n.Up {
 			e.resources(n)
@@ -258,6 +260,8 @@ func (e *examination) majority() {
 			text := fmt.Sprintf("%s cannot fail over automatically: an election needs at least %d primaries with slots, and the cluster has %d", n.title(), MinVoters, e.voters)
 			if n.noVoters != "" {
 				text += ". Replicas do not vote, because " + n.noVoters
+			} else if !n.autoVoters && slices.ContainsFunc(e.p.Nodes, func(o *Node) bool { return o.Witness }) {
+				advice, command = "To let the replicas and the witness vote", e.cli(n, "CLUSTER VOTERS AUTO")
 			} else if len(e.p.Nodes) >= MinVoters && len(e.p.Shards) < MinVoters {
 				text += ". If all nodes run Skein, CLUSTER VOTERS AUTO lets replicas vote instead"
 			}
@@ -352,6 +356,8 @@ func (n *Node) title() string {
 	switch {
 	case n.Replica:
 		return "Replica " + n.Addr
+	case n.Witness:
+		return "Witness " + n.Addr
 	case n.roleKnown:
 		return "Primary " + n.Addr
 	}

@@ -78,6 +78,7 @@ type Node struct {
 	roleKnown    bool
 	noFailover   bool     // cluster-replica-no-failover
 	unsaved      bool     // it cannot save nodes.conf, so it neither votes nor takes over
+	autoVoters   bool     // CLUSTER VOTERS AUTO is in force
 	voterIDs     []string // its voter list, if the cluster has one
 	noVoters     string   // why the cluster has none
 	Witness      bool     `json:"witness,omitempty"`
@@ -244,6 +245,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 			n.fill(s.info)
 			n.Refuses, n.stall, n.Latency, n.HitRate = s.refuses, s.stall, s.latency.value, s.hitRate.value
 			n.voterIDs, n.noVoters = strings.Fields(s.cluster["cluster_voters"]), s.cluster["cluster_voters_reason"]
+			n.autoVoters = s.cluster["cluster_voters_mode"] == "auto"
 			n.Witness, n.CrossSlot = s.cluster["cluster_witness"] == "yes", number(s.cluster["cluster_cross_slot_commands"])
 			n.downCode, n.unsaved = s.downCode(), s.unsaved
 			n.Safe, n.safeMembers = s.safe(), number(s.cluster["cluster_safe_members"])
@@ -428,6 +430,21 @@ func (p *Picture) voters() (all, running int) {
 		}
 	}
 	return all, running
+}
+
+// VotersChanging reports whether a node's automatic voters do not yet reflect the members and shards
+// that the cluster has now.
+func (p *Picture) VotersChanging() bool {
+	enough := len(p.Nodes) >= MinVoters && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return !n.Up })
+	return slices.ContainsFunc(p.Nodes, func(n *Node) bool {
+		switch {
+		case !n.Up || !n.autoVoters:
+			return false
+		case len(n.voterIDs) > 0:
+			return n.noVoters != "" || slices.ContainsFunc(n.voterIDs, func(id string) bool { return p.ByID(id) == nil })
+		}
+		return n.noVoters == "" || enough && (strings.Contains(n.noVoters, "fewer than three nodes") || strings.Contains(n.noVoters, "has not answered"))
+	})
 }
 
 // HasMajority reports whether enough primaries can vote to elect a replica.

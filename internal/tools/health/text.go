@@ -68,6 +68,11 @@ func (p *Picture) Text(events []Event, last int, colour bool) string {
 			fmt.Fprintln(t, p.Nodes[i].row(""))
 		}
 	}
+	for _, n := range p.Nodes {
+		if n.Witness {
+			fmt.Fprintln(t, n.row(""))
+		}
+	}
 	t.Flush()
 
 	var slow, others []Event
@@ -101,6 +106,8 @@ func (n *Node) row(slots string) string {
 	role, state, latency, hits := "primary", n.State, "-", "-"
 	if n.Replica {
 		role = "  replica"
+	} else if n.Witness {
+		role = "witness"
 	} else if !n.roleKnown {
 		role = "unknown"
 	}
