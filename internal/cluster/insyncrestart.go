@@ -370,7 +370,7 @@ func (m *Machine) whyWaiting() string {
 // whyNoSuccessor returns why no replica replaces self's silent primary, or "" if one still may.
 func (m *Machine) whyNoSuccessor(p *node) string {
 	if m.since(m.stuckAt) > m.cfg.NodeTimeout+minReplicaWait && !m.reachesMajority() {
-		return fmt.Sprintf("primary %s is unreachable, and no replica can be elected without a majority of the primaries. Start or reconnect the missing nodes. If they are gone for good, %s", p.id, wayOut)
+		return fmt.Sprintf("primary %s is unreachable, and no replica can be elected without a majority of the %s. Start or reconnect the missing nodes. If they are gone for good, %s", p.id, m.votersNoun(), wayOut)
 	}
 	if !p.isFail() || m.since(p.failTime) <= minReplicaWait {
 		return ""
@@ -402,7 +402,7 @@ func (m *Machine) whyIncomplete() string {
 			return fmt.Sprintf("%s. Replica %s has them, but has cluster-replica-no-failover yes. Run CLUSTER FAILOVER FORCE on that replica", lacks, n.id)
 		}
 		if m.restart != nil && m.since(m.restart.began) > handOverPatience+m.cfg.NodeTimeout {
-			return fmt.Sprintf("%s. Replica %s has them, but has not been elected. Start the missing primaries. If they are gone for good, %s", lacks, n.id, wayOut)
+			return fmt.Sprintf("%s. Replica %s has them, but has not been elected. Start the missing %s. If they are gone for good, %s", lacks, n.id, m.votersNoun(), wayOut)
 		}
 		return fmt.Sprintf("%s. Replica %s has them and is taking over", lacks, n.id)
 	}

@@ -181,7 +181,7 @@ func (m *Machine) tickRecovery() {
 		if a := m.answerOf(awaited); a != nil {
 			reason = fmt.Sprintf("this primary has restarted and waits until replica %s has loaded its data, which may be newer. %s", m.nameOf(awaited), serveAnyway)
 		} else if !loading {
-			reason = fmt.Sprintf("this primary has restarted and can reach neither a majority of the primaries nor replica %s, whose data may be newer", m.nameOf(awaited))
+			reason = fmt.Sprintf("this primary has restarted and can reach neither a majority of the %s nor replica %s, whose data may be newer", m.votersNoun(), m.nameOf(awaited))
 		}
 		m.showRecovery(loading || rc.behind, reason, awaited)
 	case best != nil:
@@ -277,8 +277,8 @@ func (m *Machine) askToTakeOver(r *node) {
 	case m.since(rc.chosenAt) < handOverPatience:
 		r = nil // nothing more to log yet
 	case rc.majorityAt == 0:
-		reason = fmt.Sprintf("replica %s has newer data than this restarted primary, but needs the votes of a majority of the primaries. "+
-			"Start the missing primaries, or run CLUSTER FAILOVER TAKEOVER on the replica", m.nameOf(r))
+		reason = fmt.Sprintf("replica %s has newer data than this restarted primary, but needs the votes of a majority of the %s. "+
+			"Start the missing %[2]s, or run CLUSTER FAILOVER TAKEOVER on the replica", m.nameOf(r), m.votersNoun())
 	default:
 		reason = fmt.Sprintf("replica %s has newer data than this restarted primary, but has not taken over; its log says why. %s", m.nameOf(r), operatorChoice)
 	}

@@ -85,6 +85,14 @@ type peerVoting struct {
 // listed reports whether a voter list is in force.
 func (m *Machine) listed() bool { return m.voters.Set.List != nil }
 
+// votersNoun returns what a message calls the nodes that vote.
+func (m *Machine) votersNoun() string {
+	if m.listed() {
+		return "voters"
+	}
+	return "primaries"
+}
+
 // isVoter reports whether n belongs to the voter set.
 func (m *Machine) isVoter(n *node) bool {
 	if m.listed() {

@@ -50,10 +50,20 @@ func voterIDs(v *cluster.View) (ids []string) {
 	return ids
 }
 
-// collectVoters adds to CLUSTER INFO what concerns voter lists, if the operator has ever chosen a mode.
+// collectVoters adds the witnesses to CLUSTER INFO, and what concerns voter lists if the operator has
+// ever chosen a mode.
 func (b *Bus) collectVoters(s *stats.Set, v *cluster.View) {
 	if v.Myself().Witness {
 		s.Text("cluster_witness", "yes")
+	}
+	var witnesses []string
+	for _, n := range v.Nodes {
+		if n.Witness {
+			witnesses = append(witnesses, n.ID.String())
+		}
+	}
+	if witnesses != nil {
+		s.Text("cluster_witnesses", strings.Join(witnesses, " "))
 	}
 	if v.Voters.Mode == 0 {
 		return

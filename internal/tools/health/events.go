@@ -14,7 +14,7 @@ var sentences = [][2]string{
 	{"node suspected", "$node does not answer and is suspected of having failed"},
 	{"suspicion withdrawn", "$node answers again"},
 	{"node failed: told by a member", "$node has failed, according to $other"},
-	{"node failed: quorum reached", "$node has failed, according to a majority of the primaries"},
+	{"node failed: quorum reached", "$node has failed, according to a majority of the voters"},
 	{"connections refused, the process is gone", "$node refuses connections, so its process has ended"},
 	{"node is back", "$node is reachable again"},
 	{"node is a replica now", "$node is now a replica of $other"},

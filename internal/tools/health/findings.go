@@ -14,7 +14,7 @@ type examination struct {
 	found []Finding
 
 	seed            string // a node that answers
-	voters, running int    // primaries that own slots, and those of them that can vote
+	voters, running int    // all voters, and those of them that can vote
 }
 
 func (e *examination) run() []Finding {
@@ -44,9 +44,7 @@ func (e *examination) run() []Finding {
 			e.failover(s, n)
 		} else if n.Running() {
 			e.refusals(n, degraded, degraded)
-			if n.Refuses != "" && !outage {
-				e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, busAdvice, e.cli(n, "CLUSTER NODES"))
-			}
+			e.cutOff(n, outage)
 		}
 	}
 	e.majority()
@@ -54,8 +52,8 @@ func (e *examination) run() []Finding {
 	for _, n := range p.Nodes {
 		if n.Replica {
 			e.replica(n, outage)
-		} else if n.Witness && n.Refuses != "" && !outage {
-			e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, busAdvice, e.cli(n, "CLUSTER NODES"))
+		} else if n.Witness {
+			e.witness(n, outage)
 		}
 		if n.Up {
 			e.resources(n)
@@ -141,8 +139,12 @@ func (e *examination) primaryDown(s Shard, n *Node) {
 			e.add(noCopyLeft, n, down, "Start it again.", "")
 			return
 		}
+		advice, command := "accept the loss of the shard's data, then", e.cluster("abandon", e.seed, n.ID)
+		if !slices.ContainsFunc(e.p.Shards, func(o Shard) bool { return e.p.Nodes[o.Primary].Up }) { // no primary could take the slots
+			advice, command = "accept the loss of the shard's data, start an empty node, then", e.cluster("abandon", "--to", newNode, e.seed, n.ID)
+		}
 		e.add(noCopyLeft, n, down+" and has no running replica. No node serves "+SlotsText(s.Slots),
-			"Start a node of this shard with its data directory. If all are gone for good, accept the loss of the shard's data, then", e.cluster("abandon", e.seed, n.ID))
+			"Start a node of this shard with its data directory. If all are gone for good, "+advice, command)
 		return
 	}
 	const forGood = "Start the primary again. If it is gone for good, accept the loss of writes that the replica lacks, then"
@@ -150,7 +152,7 @@ func (e *examination) primaryDown(s Shard, n *Node) {
 	case !e.p.Cluster:
 		e.add(notServed, n, down, "Start it again, or wait for Sentinel. To promote replica "+best.Addr+" yourself", e.cli(best, "REPLICAOF NO ONE"))
 	case !e.p.HasMajority():
-		e.add(notServed, n, fmt.Sprintf("%s, and replica %s cannot be elected: only %d of %d primaries can vote", down, best.Addr, e.running, e.voters),
+		e.add(notServed, n, fmt.Sprintf("%s, and replica %s cannot be elected: only %d of %d %s can vote", down, best.Addr, e.running, e.voters, e.p.VotersNoun()),
 			forGood, e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
 	case stalled.option != "":
 		e.add(notServed, n, fmt.Sprintf("%s, and replica %s cannot be elected: %s", down, best.Addr, stalled.reason), forGood, e.cli(best, "CLUSTER FAILOVER "+stalled.option))
@@ -199,8 +201,14 @@ func (e *examination) clusterDown(s Shard, n *Node, outage bool) {
 	}
 	text, best := n.title()+" refuses clients with "+n.downCode+": "+n.Refuses, e.p.Successor(s)
 	switch {
+	case strings.Contains(n.Refuses, "VOTERS RESET"), strings.Contains(n.Refuses, "neither a majority of the voters"):
+		if e.p.HasMajority() { // the voters run, so a reset could split the cluster
+			e.add(notServed, n, text, busAdvice, e.cli(n, "CLUSTER NODES"))
+		} else if !outage {
+			e.add(notServed, n, text, "Start the missing voters. If they are gone for good", e.cli(n, "CLUSTER VOTERS RESET"))
+		}
 	case strings.Contains(n.Refuses, "FAILOVER TAKEOVER on the replica") && best != nil:
-		e.add(notServed, n, text, "Start the missing primaries. To promote the replica without their votes", e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
+		e.add(notServed, n, text, "Start the missing "+e.p.VotersNoun()+". To promote the replica without their votes", e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
 	case strings.Contains(n.Refuses, "FAILOVER TAKEOVER"):
 		e.add(notServed, n, text, "Start the missing nodes of its shard. If they are gone for good", e.cli(n, "CLUSTER FAILOVER TAKEOVER"))
 	case strings.Contains(n.Refuses, "FAILOVER FORCE") && best != nil:
@@ -260,7 +268,7 @@ func (e *examination) majority() {
 			text := fmt.Sprintf("%s cannot fail over automatically: an election needs at least %d primaries with slots, and the cluster has %d", n.title(), MinVoters, e.voters)
 			if n.noVoters != "" {
 				text += ". Replicas do not vote, because " + n.noVoters
-			} else if !n.autoVoters && slices.ContainsFunc(e.p.Nodes, func(o *Node) bool { return o.Witness }) {
+			} else if !n.autoVoters && slices.ContainsFunc(e.p.Nodes, func(o *Node) bool { return o.Witness && o.Up }) {
 				advice, command = "To let the replicas and the witness vote", e.cli(n, "CLUSTER VOTERS AUTO")
 			} else if len(e.p.Nodes) >= MinVoters && len(e.p.Shards) < MinVoters {
 				text += ". If all nodes run Skein, CLUSTER VOTERS AUTO lets replicas vote instead"
@@ -293,22 +301,53 @@ func (e *examination) replica(n *Node, outage bool) {
 	case !n.LinkUp && primary != nil && primary.withholdsData(): // reported already
 	case !n.LinkUp:
 		e.add(degraded, n, n.title()+" has no link to primary "+e.p.name(n.Primary), "Check masterauth and the network. To see why the link fails", e.cli(n, n.diagnosis()))
-	case n.Refuses != "" && !outage:
-		e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, busAdvice, e.cli(n, "CLUSTER NODES"))
-	case n.Failed && !outage:
-		e.add(degraded, n, n.title()+" is running, but the other nodes have marked it as failed", busAdvice, e.cli(n, "CLUSTER NODES"))
+	default:
+		e.cutOff(n, outage)
 	}
+}
+
+// witness reports a witness that is down, refuses clients or is cut off.
+func (e *examination) witness(n *Node, outage bool) {
+	if !n.Running() {
+		e.spareDown(n, n.title()+" "+n.absence())
+		return
+	}
+	e.refusals(n, degraded, degraded)
+	e.cutOff(n, outage)
+}
+
+// cutOff reports a running node without slots that has lost contact with the others, unless that
+// only follows from an outage that has been reported.
+func (e *examination) cutOff(n *Node, outage bool) {
+	switch {
+	case outage:
+	case n.Failed:
+		e.add(degraded, n, n.title()+" is running, but the other nodes have marked it as failed"+e.missingVote(n), busAdvice, e.cli(n, "CLUSTER NODES"))
+	case n.Refuses != "":
+		e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, busAdvice, e.cli(n, "CLUSTER NODES"))
+	}
+}
+
+// missingVote returns a sentence for the finding about a failed node, if the node is a listed voter
+// and no other can be spared.
+func (e *examination) missingVote(n *Node) string {
+	if slices.Contains(e.p.VoterList(), n.ID) && e.p.lastVotes() {
+		return ". It is a voter, and the cluster stops if another voter fails"
+	}
+	return ""
 }
 
 // spareDown reports a member that is down and owns no slots, and how to replace it.
 func (e *examination) spareDown(n *Node, text string) {
 	advice, successor := "Start it again with its data directory. If that is lost, start an empty node, then", newNode
-	if n.Replaced && n.HasAddr() {
+	if n.Witness && !n.Replaced {
+		advice = "Start it again with its data directory. If that is lost, start an empty node with cluster-witness yes, then"
+	} else if n.Replaced && n.HasAddr() {
 		advice, successor = "Restart it with its own data directory. Or, if the node at its address is empty and should replace it", n.Addr
 	} else if n.Replaced {
 		advice = "Restart it with its own data directory. To replace it with an empty node, such as the one at its old address"
 	}
-	e.add(nodeDown, n, text, advice, e.cluster("replace", e.seed, n.ID, successor))
+	e.add(nodeDown, n, text+e.missingVote(n), advice, e.cluster("replace", e.seed, n.ID, successor))
 }
 
 // ConnectionAdvice says what to check after a connection to addr has failed with the given error.

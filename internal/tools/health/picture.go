@@ -255,6 +255,13 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 			n.refusals = s.refusals
 		}
 	}
+	for _, n := range p.Nodes {
+		if n.Up {
+			p.addHearsay(at[n.Addr])
+		} else if p.Cluster && !n.Replica && len(n.slots) == 0 {
+			n.roleKnown = false // CLUSTER NODES also lists a witness and a replaced primary as primaries
+		}
+	}
 	p.group()
 	for _, n := range p.Nodes {
 		n.State = n.state()
@@ -409,48 +416,6 @@ func (p *Picture) fromInfo(at map[string]*source, asked map[string]bool) {
 		}
 	}
 	slices.SortFunc(p.Nodes, func(a, b *Node) int { return compareAddr(a.Addr, b.Addr) })
-}
-
-// voters counts the primaries that own slots, and those of them that run and can vote.
-func (p *Picture) voters() (all, running int) {
-	if i := slices.IndexFunc(p.Nodes, func(n *Node) bool { return len(n.voterIDs) > 0 }); i >= 0 {
-		for _, id := range p.Nodes[i].voterIDs {
-			if n := p.ByID(id); n != nil && n.Running() && !n.unsaved {
-				running++
-			}
-		}
-		return len(p.Nodes[i].voterIDs), running
-	}
-	for _, s := range p.Shards {
-		if s.Count > 0 {
-			all++
-			if n := p.Nodes[s.Primary]; n.Running() && !n.unsaved {
-				running++
-			}
-		}
-	}
-	return all, running
-}
-
-// VotersChanging reports whether a node's automatic voters do not yet reflect the members and shards
-// that the cluster has now.
-func (p *Picture) VotersChanging() bool {
-	enough := len(p.Nodes) >= MinVoters && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return !n.Up })
-	return slices.ContainsFunc(p.Nodes, func(n *Node) bool {
-		switch {
-		case !n.Up || !n.autoVoters:
-			return false
-		case len(n.voterIDs) > 0:
-			return n.noVoters != "" || slices.ContainsFunc(n.voterIDs, func(id string) bool { return p.ByID(id) == nil })
-		}
-		return n.noVoters == "" || enough && (strings.Contains(n.noVoters, "fewer than three nodes") || strings.Contains(n.noVoters, "has not answered"))
-	})
-}
-
-// HasMajority reports whether enough primaries can vote to elect a replica.
-func (p *Picture) HasMajority() bool {
-	all, running := p.voters()
-	return running > all/2
 }
 
 // Promotion returns the mildest option of CLUSTER FAILOVER that promotes the Successor of a shard

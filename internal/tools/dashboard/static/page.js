@@ -84,6 +84,10 @@ function draw() {
       metrics(primary), row(primary), ...s.replicas.map(i => row(p.nodes[i])));
     card.style.setProperty('--hue', hue(s));
     return card;
+  }), ...p.nodes.filter(n => n.witness).map(n => {
+    const card = make('div', { className: 'shard' }, make('h2', {}, make('span', { textContent: 'Witness' })), row(n));
+    card.style.setProperty('--hue', hue({ slots: [] }));
+    return card;
   }));
   if (focus) box.querySelector(`[data-addr="${CSS.escape(focus)}"]`)?.focus();
 }
@@ -107,16 +111,18 @@ function metrics(n) {
     item('Persistence', 'State of the append-only file, or of snapshots if there is none', n.persistence, /fail/.test(n.persistence) ? 'trouble' : ''));
 }
 
+const role = n => n.replica ? 'Replica' : n.witness ? 'Witness' : 'Primary';
+
 function row(n) {
   const state = n.state === 'down' ? 'down' : n.level === 'ok' && n.suspect ? 'warning' : n.level;
-  const what = n.state === 'ok' ? 'primary' : n.state === 'in sync' && n.lag ? `${bytes(n.lag)} behind` : n.state;
+  const what = n.state === 'ok' ? role(n).toLowerCase() : n.state === 'in sync' && n.lag ? `${bytes(n.lag)} behind` : n.state;
   const b = make('button', { className: `node ${n.replica ? 'replica' : ''} ${state}`, title: `${n.addr}: ${n.kind || n.error}` },
     make('span', { className: 'dot' }), make('b', { textContent: name(n.addr) }),
     make('small', { textContent: what }),
     make('small', { textContent: n.up ? bytes(n.memory) + (n.maxMemory ? ` of ${bytes(n.maxMemory)}` : '') : '' }),
     make('small', { textContent: n.up ? count(n.clients, 'client') : '' }));
   b.dataset.addr = n.addr;
-  b.setAttribute('aria-label', `${n.replica ? 'replica' : 'primary'} ${name(n.addr)}, ${what}`);
+  b.setAttribute('aria-label', `${role(n).toLowerCase()} ${name(n.addr)}, ${what}`);
   b.onclick = () => look(n.addr);
   return b;
 }
@@ -170,7 +176,7 @@ function drawEvents() {
 async function look(addr) {
   open = addr;
   const n = byId(addr), box = $('node');
-  $('node-name').textContent = `${n.replica ? 'Replica' : 'Primary'} ${addr}`;
+  $('node-name').textContent = `${role(n)} ${addr}`;
   $('node-body').replaceChildren(make('p', { textContent: 'Loading…' }));
   $('node-buttons').replaceChildren(...buttons(n));
   if (!box.open) box.showModal();
@@ -255,7 +261,7 @@ const labels = {
 
 function buttons(n) {
   if (!token) return [];
-  const fits = { failover: n.replica && n.up, move: !n.replica && n.up && picture.cluster };
+  const fits = { failover: n.replica && n.up, move: !n.replica && !n.witness && n.up && picture.cluster };
   return Object.keys(labels).filter(a => actions.includes(a) && fits[a] !== false && !['load', 'quiet'].includes(a)).map(a => {
     const b = make('button', { textContent: labels[a] });
     b.onclick = () => act({ action: a, node: n.addr });

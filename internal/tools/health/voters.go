@@ -1,0 +1,110 @@
+package health
+
+import (
+	"slices"
+	"strings"
+)
+
+// VoterList returns the IDs of the voters, or nil if the primaries with slots vote.
+func (p *Picture) VoterList() []string {
+	if i := slices.IndexFunc(p.Nodes, (*Node).HasVoterList); i >= 0 {
+		return p.Nodes[i].voterIDs
+	}
+	return nil
+}
+
+// HasVoterList reports whether the node answers and has a voter list.
+func (n *Node) HasVoterList() bool { return len(n.voterIDs) > 0 }
+
+// VotersNoun returns what a message calls the nodes that vote.
+func (p *Picture) VotersNoun() string {
+	if p.VoterList() != nil {
+		return "voters"
+	}
+	return "primaries"
+}
+
+// voters counts the voters, and those of them that run and can vote.
+func (p *Picture) voters() (all, running int) {
+	if list := p.VoterList(); list != nil {
+		for _, id := range list {
+			if n := p.ByID(id); n != nil && n.Running() && !n.unsaved {
+				running++
+			}
+		}
+		return len(list), running
+	}
+	for _, s := range p.Shards {
+		if s.Count > 0 {
+			all++
+			if n := p.Nodes[s.Primary]; n.Running() && !n.unsaved {
+				running++
+			}
+		}
+	}
+	return all, running
+}
+
+// VotersChanging reports whether a node's automatic voters do not yet reflect the members and shards
+// that the cluster has now.
+func (p *Picture) VotersChanging() bool {
+	enough := len(p.Nodes) >= MinVoters && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return !n.Up })
+	return slices.ContainsFunc(p.Nodes, func(n *Node) bool {
+		switch {
+		case !n.Up || !n.autoVoters:
+			return false
+		case len(n.voterIDs) > 0:
+			return n.noVoters != "" || slices.ContainsFunc(n.voterIDs, func(id string) bool { return p.ByID(id) == nil })
+		}
+		return n.noVoters == "" || enough && (strings.Contains(n.noVoters, "fewer than three nodes") || strings.Contains(n.noVoters, "has not answered"))
+	})
+}
+
+// HasMajority reports whether enough voters run to elect a replica.
+func (p *Picture) HasMajority() bool {
+	all, running := p.voters()
+	return running > all/2
+}
+
+// lastVotes reports whether the listed voters that work are a majority, and would be none without
+// any one of them.
+func (p *Picture) lastVotes() bool {
+	list, working := p.VoterList(), 0
+	for _, id := range list {
+		if n := p.ByID(id); n != nil && n.Running() && !n.unsaved && !n.Failed {
+			working++
+		}
+	}
+	return working == len(list)/2+1
+}
+
+// addHearsay adds what a member that answers knows of the nodes without slots. A witness that is
+// down cannot say that it is one. A voter that is cut off may not have noticed, and then its own
+// table, which lists no failure, is the one that the picture was made from.
+func (p *Picture) addHearsay(s *source) {
+	witnesses := strings.Fields(s.cluster["cluster_witnesses"])
+	for _, id := range witnesses {
+		if n := p.ByID(id); n != nil && !n.Up && !n.Replica && len(n.slots) == 0 {
+			n.Witness = true
+		}
+	}
+	if s.refuses != "" { // it may be cut off itself, and remember old failures
+		return
+	}
+	for _, id := range append(witnesses, strings.Fields(s.cluster["cluster_voters"])...) {
+		if n := p.ByID(id); n != nil && len(n.slots) == 0 && s.marksFailed(id) {
+			n.Failed = true
+		}
+	}
+}
+
+// marksFailed reports whether the node's table has the flag fail for the node with the given ID.
+func (s *source) marksFailed(id string) bool {
+	for line := range strings.Lines(s.table) {
+		if strings.HasPrefix(line, id) {
+			f := strings.Fields(line)
+			return len(f) >= 8 && slices.Contains(strings.Split(f[2], ","), "fail")
+		}
+	}
+	return false
+}
