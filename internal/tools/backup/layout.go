@@ -31,7 +31,7 @@ func (r *recorder) sources(answers []*answer) (sources, owners []*answer, err er
 		return cmp.Or(cmp.Compare(b.self.Epoch, a.self.Epoch), cmp.Compare(a.addr, b.addr))
 	})
 	for _, a := range answers {
-		if answered[a.self.ID] || !a.self.Primary || a.info["role"] != "master" {
+		if answered[a.self.ID] || !a.self.Primary || a.witness || a.info["role"] != "master" {
 			continue
 		}
 		answered[a.self.ID] = true

@@ -29,6 +29,7 @@ type answer struct {
 	info     map[string]string // INFO replication
 	nodes    []client.Node
 	self     client.Node
+	witness  bool
 	restores int64 // calls of RESTORE so far; only asked while the node imports a slot
 	stream   *stream
 }
@@ -43,6 +44,20 @@ type contact struct {
 	conn    *client.Conn
 	busy    chan *answer
 	primary bool
+	info    map[string]string // CLUSTER INFO, asked once per connection of a primary without slots
+}
+
+// isWitness reports whether the node is a witness, which only a restart can change. A node that refuses
+// to tell counts as none, so it is backed up like any primary that may get slots.
+func (c *contact) isWitness(addr string) (bool, error) {
+	if c.info == nil {
+		v, err := c.conn.Ask(askTime, "CLUSTER", "INFO")
+		if err != nil && !client.Refused(err) {
+			return false, fmt.Errorf("%s: CLUSTER INFO: %w", addr, err)
+		}
+		c.info = client.Fields(v.Text())
+	}
+	return c.info["cluster_witness"] == "yes", nil
 }
 
 type poller struct {
@@ -121,6 +136,7 @@ func (p *poller) ask(ctx context.Context) (answers []*answer, silence error) {
 func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 	a := &answer{addr: addr}
 	if c.conn == nil {
+		c.info = nil
 		if c.conn, a.err = p.r.login.Open(ctx, addr); a.err != nil {
 			return a
 		}
@@ -144,6 +160,9 @@ func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 		if n.Myself {
 			a.self = n
 		}
+	}
+	if a.self.Primary && len(a.self.Slots) == 0 {
+		a.witness, a.err = c.isWitness(addr)
 	}
 	if len(a.self.Importing)+len(a.self.Migrating) > 0 {
 		for name, value := range client.Fields(ask("INFO", "commandstats")) {
