@@ -129,7 +129,8 @@ func (t *tool) addCommand() *cobra.Command {
 		Use:   "add [flags] HOST:PORT NEW-HOST:PORT",
 		Short: "Add an empty node as a primary or a replica",
 		Long: `Add an empty node to the cluster. Without --replica-of it becomes a primary that
-has no slots; "skein cluster rebalance" then gives it its share.`,
+has no slots; "skein cluster rebalance" then gives it its share. A node with
+cluster-witness yes becomes a witness.`,
 		Example: `  skein cluster add 10.0.0.1:6379 10.0.0.7:6379
   skein cluster add --replica-of auto 10.0.0.1:6379 10.0.0.8:6379`,
 		Args: cmdline.Args(2, 2),
@@ -285,7 +286,10 @@ func (t *tool) abandonCommand() *cobra.Command {
 		Short: "Give up a shard whose nodes are all lost, and its data",
 		Long: `Give up the shard of NODE when all its nodes are gone for good. ALL KEYS OF THE
 SHARD ARE LOST. Its slots go, empty, to another primary, and the cluster forgets
-its nodes. The command refuses while any node of the shard is running.`,
+its nodes. The command refuses while any node of the shard is running.
+
+If the shard had most of the voters of a small cluster, the command also runs
+CLUSTER VOTERS RESET. It refuses to do so while any other voter is down.`,
 		Example: `  skein cluster abandon 10.0.0.1:6379 10.0.0.3:6379
 
   # Give the slots to a new, empty node
@@ -347,7 +351,13 @@ Flags must come before HOST:PORT.`,
 			if strings.HasPrefix(args[1], "-") {
 				return fmt.Errorf("put %s before %s", args[1], args[0])
 			}
-			return t.call(client.Addr(args[0]), func(n *health.Node) bool { return n.Replica && !onlyPrimaries || !n.Replica && !onlyReplicas }, args[1:])
+			selected := func(n *health.Node) bool {
+				if onlyPrimaries {
+					return !n.Replica && !n.Witness
+				}
+				return n.Replica || !onlyReplicas
+			}
+			return t.call(client.Addr(args[0]), selected, args[1:])
 		}),
 	}
 	cmdline.FlagsFirst(cmd)

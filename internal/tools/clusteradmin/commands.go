@@ -171,6 +171,8 @@ func (t *tool) add(seed, addr, of string) error {
 		return fmt.Errorf("%s cannot be a replica of itself", addr)
 	case primary.Replica:
 		return fmt.Errorf("--replica-of: %s is a replica; name a primary", primary.Addr)
+	case primary.Witness:
+		return fmt.Errorf("--replica-of: %w", errWitness(primary.Addr))
 	case !primary.Up:
 		return fmt.Errorf("--replica-of: %s does not answer: %s", primary.Addr, primary.Error)
 	default:

@@ -19,7 +19,9 @@ func (t *tool) failover(seed, name, option string) error {
 		return err
 	}
 	shard, ok := shardOf(p, n)
-	if !ok {
+	if n.Witness {
+		return errWitness(n.Addr)
+	} else if !ok {
 		return fmt.Errorf("the primary of %s is not a member of the cluster", n.Addr)
 	}
 	old, next := p.Nodes[shard.Primary], n
@@ -32,7 +34,7 @@ func (t *tool) failover(seed, name, option string) error {
 	case !next.Up:
 		return fmt.Errorf("replica %s does not answer: %s", next.Addr, next.Error)
 	case option != "TAKEOVER" && !p.HasMajority():
-		return fmt.Errorf("%s cannot be elected, because no majority of the primaries is running. If they are gone for good, use --takeover", next.Addr)
+		return fmt.Errorf("%s cannot be elected, because no majority of the %s is running. If they are gone for good, use --takeover", next.Addr, p.VotersNoun())
 	case option == "" && !old.Running():
 		return fmt.Errorf("primary %s is down and cannot hand over. To promote %s with the data that it has, use --force", old.Addr, next.Addr)
 	case option == "" && !next.InSync():

@@ -33,9 +33,12 @@ func (t *tool) propose(p *health.Picture, plan []transfer, steps ...string) erro
 	return t.confirm()
 }
 
-// canReceive returns an error if a primary would refuse slots, because safe writes require it to
-// have a replica.
+// canReceive returns an error if a node would refuse slots, because it is a witness or because safe
+// writes require it to have a replica.
 func (t *tool) canReceive(p *health.Picture, n *health.Node) error {
+	if n.Witness {
+		return errWitness(n.Addr)
+	}
 	if !n.Safe || slices.ContainsFunc(p.Nodes, func(r *health.Node) bool { return r.Primary == n.ID && r.InSync() }) {
 		return nil
 	}

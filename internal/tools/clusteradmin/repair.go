@@ -59,7 +59,11 @@ func (t *tool) fix(seed string) error {
 			fmt.Fprintf(t.out, "Finish moving slot %d from %s to %s\n", m.Slot, from.Addr, to.Addr)
 			finish = append(finish, move)
 		case t.untouched(p, move):
-			fmt.Fprintf(t.out, "Cancel moving slot %d from %s to %s, which has no replica in sync and none of the slot's keys\n", m.Slot, from.Addr, to.Addr)
+			why := "has no replica in sync and none of the slot's keys"
+			if to.Witness {
+				why = "is a witness"
+			}
+			fmt.Fprintf(t.out, "Cancel moving slot %d from %s to %s, which %s\n", m.Slot, from.Addr, to.Addr, why)
 			cancel = append(cancel, move)
 		default:
 			return fmt.Errorf("slot %d is partly moved: %w", m.Slot, err)
@@ -287,11 +291,21 @@ func (t *tool) abandon(seed, name, to string) error {
 	if err != nil {
 		return err
 	}
+	if t.isWitness(owner.Addr) {
+		return fmt.Errorf("--to: %w", errWitness(owner.Addr))
+	}
+	reset, err := votersLost(p, gone)
+	if err != nil {
+		return err
+	}
 	if shard.Count > 0 {
 		fmt.Fprintf(t.out, "WARNING: all keys in %s are lost for good. Assign these %d slots, empty, to %s\n", health.SlotsText(shard.Slots), shard.Count, owner.Addr)
 	}
 	for _, n := range gone {
 		fmt.Fprintf(t.out, "Remove %s from the cluster. Never start it again with its old data directory\n", label(n))
+	}
+	if reset {
+		fmt.Fprintln(t.out, "Drop the voter list with CLUSTER VOTERS RESET, because it has no majority without these nodes")
 	}
 	if err := t.confirm(); err != nil {
 		return err
@@ -306,6 +320,11 @@ func (t *tool) abandon(seed, name, to string) error {
 	}
 	if p, err = t.look(seed); err != nil {
 		return err
+	}
+	if reset {
+		if err := t.resetVoters(p, gone); err != nil {
+			return err
+		}
 	}
 	if err := t.forget(p, gone...); err != nil {
 		return err
@@ -344,7 +363,9 @@ func (t *tool) confirmDead(p *health.Picture, nodes ...*health.Node) error {
 // also returns its ID.
 func (t *tool) heir(p *health.Picture, name string) (owner *health.Node, newID string, err error) {
 	if name == "" {
-		owner, err = t.leastLoaded(p)
+		if owner, err = t.leastLoaded(p); err != nil {
+			err = errors.New("no running primary can take the slots. Start an empty node, and name it with --to")
+		}
 		return owner, "", err
 	}
 	owner, err = node(p, name)

@@ -34,6 +34,45 @@ func (t *tool) isWitness(addr string) bool {
 	return info["cluster_witness"] == "yes"
 }
 
+// errWitness is the refusal to treat a witness as a node of a shard.
+func errWitness(addr string) error {
+	return fmt.Errorf("%s is a witness and holds no data; name another node", addr)
+}
+
+// votersLost reports whether the listed voters have no majority without the nodes that are gone for
+// good. It returns an error if another voter is down too, because that one may come back.
+func votersLost(p *health.Picture, gone []*health.Node) (bool, error) {
+	list, running := p.VoterList(), 0
+	var down *health.Node
+	for _, id := range list {
+		switch n := p.ByID(id); {
+		case n == nil: // it has been removed from the cluster
+		case n.Running():
+			running++
+		case !slices.ContainsFunc(gone, func(g *health.Node) bool { return g.ID == id }):
+			down = n
+		}
+	}
+	if list == nil || running > len(list)/2 {
+		return false, nil
+	}
+	if down != nil {
+		return false, fmt.Errorf("the voters have no majority, and voter %s is down too. Start it or, if it is gone for good, run CLUSTER VOTERS RESET on a running node. Then run this command again", label(down))
+	}
+	return true, nil
+}
+
+// resetVoters drops a voter list that has lost its majority with the nodes that are gone. It checks
+// that again, because nodes may have started or stopped since the plan was shown.
+func (t *tool) resetVoters(p *health.Picture, gone []*health.Node) error {
+	if lost, err := votersLost(p, gone); !lost {
+		return err
+	}
+	n := p.Nodes[slices.IndexFunc(p.Nodes, (*health.Node).HasVoterList)] // a node that has just joined may have none yet
+	_, err := t.do(n.Addr, "CLUSTER", "VOTERS", "RESET")
+	return err
+}
+
 // letReplicasVote switches automatic voters on in a new cluster with too few shards to fail over
 // without them, and reports whether it did. It comes before the slots are assigned: from then on fit
 // takes the cluster for an existing one, whose mode it leaves alone, even if forming it was interrupted.
