@@ -41,6 +41,10 @@ func infoKey(c *command.Ctx, o *store.Obj) bool {
 }
 
 func xinfoStream(c *command.Ctx) {
+	o := c.Obj(0)
+	if !infoKey(c, o) {
+		return
+	}
 	full, count := false, int64(10)
 	a := c.ArgsFrom(3)
 	switch n := a.Left(); {
@@ -57,8 +61,7 @@ func xinfoStream(c *command.Ctx) {
 		c.SubSyntax()
 		return
 	}
-	o := c.Obj(0)
-	if !a.Done() || !infoKey(c, o) {
+	if !a.Done() {
 		return
 	}
 	s := streamAt(o)
