@@ -425,7 +425,7 @@ func (m *Machine) delSlots(c DelSlots) error {
 		if owner == m.self {
 			before = m.divided[uint16(slot)]
 		}
-		if m.self.isPrimary() && (owner == m.self || m.importing[uint16(slot)] != nil) {
+		if m.self.isPrimary() && (owner == m.self || m.importing[uint16(slot)] != nil || m.overtaken.Has(slot)) {
 			m.startDrain(slot, true)
 		}
 		m.unbind(slot)
@@ -597,6 +597,9 @@ func (m *Machine) setSlot(c SetSlot) error {
 	}
 	slot, cur := uint16(c.Slot), m.myPrimary()
 	claimed, had := m.claimNow, m.owner(c.Slot) == m.self
+	if m.overtaken != nil {
+		m.overtaken.Remove(c.Slot)
+	}
 	switch n := m.lookup(c.Node); c.Action {
 	case SlotMigrating:
 		m.migrating[slot] = n

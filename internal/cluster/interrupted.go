@@ -34,6 +34,7 @@ type slotMoves struct {
 	withheld  map[uint16]Millis   // divided slots -> not claimed before then (interrupted.go)
 	draining  map[uint16]drain    // others' slots of which self may have keys
 	blind     *SlotSet            // self's slots that may be moving without its knowledge; nil: none
+	overtaken *SlotSet            // slots that another shard claimed while they were migrating, until SETSLOT; nil: none
 	deleted   map[uint16]*node    // slot without owner after DELSLOTS -> its last owner
 	deletedAt Millis              // when DELSLOTS was used last
 	importing map[uint16]*node    // slot -> source
@@ -271,7 +272,7 @@ func (m *Machine) forgetMoves(n *node) {
 	if n == nil {
 		clear(m.draining)
 		clear(m.withheld)
-		m.blind = nil
+		m.blind, m.overtaken = nil, nil
 	}
 	for _, t := range []map[uint16]*node{m.divided, m.deleted, m.movedIn, m.revoked} {
 		for slot, o := range t {

@@ -89,6 +89,19 @@ func TestDividedByCommands(t *testing.T) {
 		{"DELSLOTS of one's own slot drains it", func(l *lab) {
 			l.admin(DelSlots{Slots: []int{own}})
 		}, own, moves{draining: true}},
+		{"the source drains also if it has no keys and the new owner's claim overtakes the commands", func(l *lab) {
+			l.setSlot(own, SlotMigrating, "b")
+			l.claim("b", own)
+			l.admin(DelSlots{Slots: []int{own}})
+			l.setSlot(own, SlotNode, "b")
+			l.setSlot(own, SlotImporting, "b")
+		}, own, moves{draining: true}},
+		{"a slot that has moved normally comes back by an ordinary import", func(l *lab) {
+			l.setSlot(own, SlotMigrating, "b")
+			l.claim("b", own)
+			l.setSlot(own, SlotNode, "b")
+			l.setSlot(own, SlotImporting, "b")
+		}, own, moves{}},
 		{"ADDSLOTS ends the drain", func(l *lab) {
 			l.admin(DelSlots{Slots: []int{own}})
 			l.admin(AddSlots{Slots: []int{own}})

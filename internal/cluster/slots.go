@@ -315,6 +315,7 @@ func (m *Machine) takeFor(c *claiming, slot, end int) {
 	}
 	if m.migrating[uint16(slot)] != nil && !c.sameShard {
 		delete(m.migrating, uint16(slot))
+		addTo(&m.overtaken, slot)
 	}
 	if p := m.importing[uint16(slot)]; p != nil && p != s {
 		if p.shard == s.shard {
