@@ -114,10 +114,12 @@ func (m *Machine) tickPings() (orphans, maxReplicas, ownReplicas int) {
 	T := m.cfg.NodeTimeout
 	now := m.now.Mono
 	interval := m.cfg.pingInterval()
+	overdue := false
 	for _, n := range m.nodes {
 		if n == m.self || n.flags&(FlagNoAddr|FlagHandshake) != 0 {
 			continue
 		}
+		overdue = overdue || m.overdue(n)
 		if m.self.isReplica() && n.isPrimary() && !n.isFail() {
 			ok := n.healthyReplicas()
 			if ok == 0 && n.slotCount > 0 && n.is(FlagMigrateTo) {
@@ -141,6 +143,9 @@ func (m *Machine) tickPings() (orphans, maxReplicas, ownReplicas int) {
 			continue
 		}
 		m.judgeSilence(n)
+	}
+	if overdue {
+		m.noteUnheard()
 	}
 	return orphans, maxReplicas, ownReplicas
 }

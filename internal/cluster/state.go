@@ -11,7 +11,8 @@ type clusterState struct {
 	reason       string // why the state is fail
 	size         int
 	minorityTime Millis
-	onlyPaused   bool // minorityTime stems from a pause, and nothing suggests that an election is under way
+	onlyPaused   bool   // minorityTime stems from a pause, and nothing suggests that an election is under way
+	unheardAt    Millis // when a majority had last not answered for a node timeout; 0: never
 	firstEval    Millis
 	okSince      Millis // when the state became ok
 }
@@ -63,6 +64,35 @@ func (m *Machine) reachesMajority() bool {
 		}
 	}
 	return n >= m.quorum()
+}
+
+// overdue reports whether n's last answer is so old that n may be about to suspect self.
+func (m *Machine) overdue(n *node) bool {
+	return n.pingSent != 0 && m.since(max(n.pongRecv, n.created)) >= m.cfg.NodeTimeout-TickPeriod
+}
+
+// noteUnheard records the time if self has a replica to replace it and most voters are overdue. Self
+// suspects them only a node timeout after its own ping, and by then the election may be over.
+func (m *Machine) noteUnheard() {
+	if !m.self.servesSlots() || len(m.self.replicas) == 0 {
+		return
+	}
+	m.countVoters()
+	n := 0
+	for _, o := range m.nodes {
+		if m.backsSelf(o) && (o == m.self || !m.overdue(o)) {
+			n++
+		}
+	}
+	if n < m.quorum() {
+		m.unheardAt = m.now.Mono
+	}
+}
+
+// mayBeReplaced reports whether an election for self's slots may be under way, or over without
+// self having heard of it.
+func (m *Machine) mayBeReplaced() bool {
+	return m.rejoining() || m.unheardAt != 0 && m.since(m.unheardAt) < m.cfg.rejoinDelay()
 }
 
 // rejoining reports whether self is a primary that was cut off or stood still so recently that

@@ -35,6 +35,8 @@ func (m *Machine) takeSlots(c TakeSlots) error {
 		return errf("This node is not the confirmed primary of its shard at the moment")
 	case !m.reachesMajority(): // a replica may have won this node's own slots, with the very epoch that it would take
 		return errf("A majority of the primaries is not reachable")
+	case m.mayBeReplaced():
+		return errf("This node was cut off a moment ago and may have been replaced. Try again")
 	}
 	for slot := range c.Slots.All() {
 		if m.owner(slot) != from {

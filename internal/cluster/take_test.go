@@ -78,3 +78,48 @@ func TestWokenNodeTakesNoSlots(t *testing.T) {
 		t.Error("taken")
 	}
 }
+
+// A primary that was cut off for a node timeout takes nothing, although it suspects nobody yet and
+// the voters answer again: its replica may be winning an election.
+func TestCutOffNodeTakesNoSlots(t *testing.T) {
+	for _, tt := range []struct {
+		name, replicaOf string
+		silence         Millis
+		refused         bool
+	}{
+		{"a node timeout", "a", testTimeout, true},
+		{"a short silence", "a", testTimeout / 4, false},
+		{"no replica", "c", testTimeout, false},
+	} {
+		l := newLab(t, []labNode{
+			{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
+			{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
+			{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
+			{name: "r", flags: FlagReplica, primary: tt.replicaOf},
+		})
+		answer := func(d Millis) {
+			for range d / TickPeriod {
+				l.pong("b")
+				l.pong("c")
+				l.run(TickPeriod)
+			}
+		}
+		var want SlotSet
+		want.Add(l.node("b").slots.Next(0))
+		l.run(tt.silence)
+		if l.node("b").isPFail() {
+			t.Fatalf("%s: a voter is suspected already", tt.name)
+		}
+		answer(TickPeriod)
+		if err := takeBy(l, &want, 0); (err != nil) != tt.refused {
+			t.Errorf("%s: %v, want refused %v", tt.name, err, tt.refused)
+		}
+		if !tt.refused {
+			continue
+		}
+		answer(l.cfg.rejoinDelay())
+		if err := takeBy(l, &want, 0); err != nil {
+			t.Errorf("%s: still refused when no successor has appeared: %v", tt.name, err)
+		}
+	}
+}
