@@ -265,6 +265,7 @@ func TestClusterMovesAndBack(t *testing.T) {
 	}
 	want := total(valkeys)
 	for _, way := range [][2][]*proc.Node{{valkeys, skeins}, {skeins, valkeys}} {
+		c.WaitHealthy(proc.Patience) // a Valkey does not answer pings while it computes a digest
 		began := time.Now()
 		workload.WorkBeside(t, c, len(bulk)*keys, clients, func(progress func(string)) {
 			moveAll(t, way[0], way[1])
