@@ -43,7 +43,7 @@ password:
     key: password
 
 # The cluster-secret, which authenticates the cluster bus. The chart generates one, unless secret
-# names a Secret with the key "secret". With helm template or Argo CD, name one or set step to none.
+# names a Secret with the key "secret". With helm template or Argo CD, there is none unless you name it.
 # If step is "", a new release requires the secret, and an existing one stays as it is. To switch
 # the secret on or replace it, upgrade with step set to accept, then prefer, then require.
 # previous names the Secret that is being replaced. Step none switches authentication off.

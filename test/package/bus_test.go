@@ -174,3 +174,22 @@ func TestChartChangesBusSecret(t *testing.T) {
 		}
 	}
 }
+
+// Without access to Kubernetes, values that say nothing about the bus give pods that can join a release
+// without a secret, and a warning.
+func TestChartTemplateWithoutBusSecret(t *testing.T) {
+	for bus, want := range map[string]struct{ secret, warning bool }{
+		"{}":            {false, true},
+		"{step: none}":  {false, false},
+		"{secret: bus}": {true, false},
+	} {
+		r, err := render(t, "{image: x, bus: "+bus+"}")
+		if err != nil {
+			t.Fatalf("bus %s: %v", bus, err)
+		}
+		flags := strings.Join(r.sets[0].Spec.Template.Spec.Containers[0].Command, " ")
+		if strings.Contains(flags, "cluster-secret") != want.secret || strings.Contains(r.manifest, "skein/warning") != want.warning {
+			t.Errorf("bus %s: want %+v in\n%s", bus, want, r.manifest)
+		}
+	}
+}

@@ -27,6 +27,7 @@ type rendered struct {
 	config   string                  // skein.conf
 	kinds    map[string]int
 	services []*corev1.Service
+	manifest string
 	pods     []corev1.PodSpec // of Deployments and CronJobs
 }
 
@@ -53,7 +54,7 @@ func render(t *testing.T, values string) (*rendered, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &rendered{jobs: map[string]*batchv1.Job{}, kinds: map[string]int{}}
+	r := &rendered{manifest: rel.Manifest, jobs: map[string]*batchv1.Job{}, kinds: map[string]int{}}
 	strict := func(text string, into any) {
 		t.Helper()
 		if err := yaml.UnmarshalStrict([]byte(text), into); err != nil {
@@ -183,7 +184,6 @@ func TestChartTemplates(t *testing.T) {
 		{"no image", "{}", "image: want the image"},
 		{"too few shards", "{image: x, shards: 0}", "shards"},
 		{"a secret that cannot be kept", "{image: x, bus: {step: require}}", "bus.secret"},
-		{"no choice about the secret", "{image: x, bus: {}}", "bus.step=none"},
 		{"a value that is none", "{image: x, shard: 4}", "shard"},
 		{"two lines in a value", `{image: x, config: {save: "1 1\nport 1"}}`, "save"},
 		{"how clients show certificates", "{image: x, tls: {clients: maybe}}", "clients"},

@@ -18,9 +18,9 @@ the nodes records this for the next upgrade, which fails if its pods could not t
 {{- $was := dig "metadata" "annotations" "skein/bus" `{"step": "none", "sends": "none", "also": ""}` $service | fromJson }}
 {{- $new := (.Values.bus).secret | default (ternary "" (include "skein.ownBusSecret" .) (empty $connected)) }}
 {{- $previous := (.Values.bus).previous | default "none" }}
-{{- $step := (.Values.bus).step | default (ternary "require" $was.step (empty $service)) }}
+{{- $step := (.Values.bus).step | default (ternary "require" $was.step (and (empty $service) (ne $new ""))) }}
 {{- if and (ne $step "none") (not $new) }}
-{{- fail "bus.secret: without access to Kubernetes, as in helm template, the chart cannot keep a generated cluster-secret. For a new release, create a Secret with the key \"secret\" and name it in bus.secret. For a release that runs without a secret, set bus.step=none" }}
+{{- fail "bus.secret: without access to Kubernetes, as in helm template, the chart cannot keep a generated cluster-secret. Create a Secret with the key \"secret\" and name it in bus.secret" }}
 {{- $step = "none" }}{{/* helm lint goes on after fail */}}
 {{- end }}
 {{- $pair := get (dict "none" (list "none" "") "accept" (list $previous $new) "prefer" (list $new $previous) "require" (list $new "")) $step }}

@@ -22,6 +22,9 @@ metadata:
     app.kubernetes.io/component: node
   annotations:
     skein/bus: {{ include "skein.bus" . | quote }}
+    {{- if not (or (include "skein.connected" .) (.Values.bus).secret (.Values.bus).step) }}
+    skein/warning: The cluster bus has no secret, because helm template cannot keep a generated one. See bus in values.yaml.
+    {{- end }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
