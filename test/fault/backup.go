@@ -28,6 +28,9 @@ const (
 	restoresPerRun = 4
 	// learnTime is how long after its reply a write may reach the backup.
 	learnTime = 100 * time.Millisecond
+	// findTime is how long the backup may need to find a promoted replica: two polls, of which each
+	// may wait a second for a silent node.
+	findTime = 2500 * time.Millisecond
 )
 
 // archiver is "skein backup --follow", which runs beside the clients. It writes to a real folder.
@@ -172,6 +175,17 @@ func (r *run) startStandalone() *node {
 	return n
 }
 
+// learnedBy returns the latest time that the backup may give to an acknowledged write.
+func (g *group) learnedBy(w *write) time.Duration {
+	latest := w.answered + learnTime
+	for _, at := range g.failovers {
+		if at <= w.answered+learnTime {
+			latest = max(latest, at+findTime)
+		}
+	}
+	return latest
+}
+
 // auditRestore compares the restored data of a group with its history at time t. A write that was
 // sent after t must have no effect. One that was acknowledged before must have its effect, unless
 // the cluster itself was allowed to lose it, and did.
@@ -180,7 +194,7 @@ func (r *run) auditRestore(g *group, data map[string][]string, register string, 
 		r.fail(checkRestore, "restored to %s, %s"+format, append([]any{seconds(t), g.tag}, args...)...)
 	}
 	possible := func(w *write) bool { return w != nil && !w.is(refused) && w.sent <= t }
-	due := func(w *write) bool { return w.is(acked) && w.answered+learnTime+r.lag < t }
+	due := func(w *write) bool { return w.is(acked) && g.learnedBy(w)+r.lag < t }
 	losable := func(w *write) bool { allowed, _ := g.excuse(w); return allowed }
 
 	// The ledger has no item for a pop without a reply, or for one that was undone and repeated.

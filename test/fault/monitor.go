@@ -206,6 +206,9 @@ func (r *run) trackOwner(g *group, promoted []*node) {
 			r.note(n.name, "takes over group %d from %s, in epoch %d", g.index, old, epoch)
 			r.judgeTakeover(g, n, slices.Contains(promoted, n))
 			g.owner, g.ownedAt, g.epoch = n, r.now(), epoch
+			if n.shard == old.shard {
+				g.failovers = append(g.failovers, g.ownedAt)
+			}
 		}
 		if n == g.owner {
 			g.epoch, n.has[g.index] = max(g.epoch, epoch), max(r.now(), 0)

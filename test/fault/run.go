@@ -51,11 +51,12 @@ type group struct {
 	tag         string // with braces
 	db          int
 
-	owner   *node // the primary with the best claim to the slot
-	epoch   uint64
-	ownedAt time.Duration // when owner took over
-	forced  bool          // it took over without the consent of its predecessor or the voters
-	move    *move         // the last attempt to move the slot; nil if there was none
+	owner     *node // the primary with the best claim to the slot
+	epoch     uint64
+	ownedAt   time.Duration   // when owner took over
+	failovers []time.Duration // when a promoted replica took over
+	forced    bool            // it took over without the consent of its predecessor or the voters
+	move      *move           // the last attempt to move the slot; nil if there was none
 	ledger
 }
 

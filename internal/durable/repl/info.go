@@ -38,9 +38,14 @@ func (r *Repl) Collect(s *stats.Set) {
 
 // collectRole adds the node's role and, on a replica, the state of its link.
 func (r *Repl) collectRole(s *stats.Set, now time.Time) {
+	safe := r.safe.state.Load()
+	recovering := r.log.InRecovery() || safe.On && safe.Behind // before the role, which changes when this ends
 	f, st := r.shown()
 	if f == nil {
 		s.Text("role", "master")
+		if recovering {
+			s.Text("master_recovering", "yes")
+		}
 		return
 	}
 	settings := r.o.Settings()

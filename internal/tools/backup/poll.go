@@ -175,6 +175,8 @@ func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 	if a.info = client.Fields(ask("INFO", "replication")); a.err != nil {
 		c.conn.Close()
 		c.conn = nil
+	} else if a.info["master_recovering"] == "yes" { // its offset would pass for a failover that has lost writes
+		a.err = fmt.Errorf("%s has restarted, and a replica may have newer data", addr)
 	}
 	return a
 }
