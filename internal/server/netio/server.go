@@ -468,7 +468,7 @@ func (s *Server) sweep(now time.Time) {
 		if c.active() {
 			c.activeAt = now
 		}
-		if idle > 0 && now.Sub(c.activeAt) > idle && c.timesOut() {
+		if idle > 0 && now.Sub(c.activeAt) > idle && c.timesOut() && !c.closed.Load() {
 			s.idleCuts.Add(1)
 			c.tell("Closing idle client")
 			c.Close()
