@@ -66,9 +66,10 @@ func (m *Machine) reachesMajority() bool {
 	return n >= m.quorum()
 }
 
-// overdue reports whether n's last answer is so old that n may be about to suspect self.
+// overdue reports whether n's last answer is so old that n may be about to suspect self. A ping
+// that was sent in this very step says nothing yet.
 func (m *Machine) overdue(n *node) bool {
-	return n.pingSent != 0 && m.since(max(n.pongRecv, n.created)) >= m.cfg.NodeTimeout-TickPeriod
+	return n.pingSent != 0 && n.pingSent < m.now.Mono && m.since(max(n.pongRecv, n.created)) >= m.cfg.NodeTimeout-TickPeriod
 }
 
 // noteUnheard records the time if self has a replica to replace it and most voters are overdue. Self

@@ -123,3 +123,28 @@ func TestCutOffNodeTakesNoSlots(t *testing.T) {
 		}
 	}
 }
+
+// With a short node timeout, a voter's last answer is almost that old when it is pinged again. That is
+// no sign of a partition, also while another node is silent.
+func TestNodeTakesSlotsBesideASilentNode(t *testing.T) {
+	l := newLab(t, []labNode{
+		{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
+		{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
+		{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
+		{name: "r", flags: FlagReplica, primary: "a"},
+	})
+	l.m.cfg.NodeTimeout = 3 * TickPeriod
+	for range 20 {
+		l.run(TickPeriod)
+		var want SlotSet
+		want.Add(l.node("b").slots.Next(0))
+		if err := takeBy(l, &want, 0); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range []string{"b", "c"} {
+			if l.node(name).pingSent != 0 {
+				l.pong(name)
+			}
+		}
+	}
+}
