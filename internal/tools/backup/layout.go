@@ -56,7 +56,7 @@ func (r *recorder) sources(answers []*answer) (sources, owners []*answer, err er
 				for slot := span[0]; slot <= span[1]; slot++ {
 					if owners[slot] == nil && !answered[n.ID] {
 						return sources, nil, fmt.Errorf("%s does not answer as the primary of slot %d", n.Addr, slot)
-					} else if owners[slot] == nil {
+					} else if owners[slot] == nil && a.self.Primary { // a replica may not know that a slot was deleted
 						owners[slot] = inTransit
 					}
 				}

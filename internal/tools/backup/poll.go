@@ -82,9 +82,8 @@ func (p *poller) run(ctx context.Context) {
 		if err != nil && silence != nil {
 			err = fmt.Errorf("%w (%v)", err, silence)
 		}
-		r.problem = err
 		r.mu.Unlock()
-		p.askAll = err != nil
+		p.askAll = err != nil || r.cluster && fewShards(answers)
 		p.learn(answers, err == nil)
 		switch {
 		case err == nil:
@@ -95,6 +94,18 @@ func (p *poller) run(ctx context.Context) {
 			r.warn(err)
 		}
 	}
+}
+
+// fewShards reports whether fewer than three primaries have slots. Replicas can then elect a new
+// primary while all the old ones answer and know nothing of it.
+func fewShards(answers []*answer) bool {
+	shards := 0
+	for _, a := range answers {
+		if a.stream != nil && len(a.self.Slots) > 0 {
+			shards++
+		}
+	}
+	return shards < 3
 }
 
 // ask returns the answers that arrive in time, and why one is missing.
@@ -246,6 +257,13 @@ func (r *recorder) observe(ctx context.Context, answers []*answer, began time.Ti
 	}
 	sources, owners, err := r.sources(answers)
 	now := r.now()
+	for _, a := range answers {
+		for _, s := range r.streams {
+			if a.info["role"] == "slave" && a.info["master_replid"] == s.id {
+				s.noteStandby(a, now)
+			}
+		}
+	}
 	for _, a := range sources {
 		if a.stream = r.match(a, began); a.stream == nil && err == nil {
 			r.shards++

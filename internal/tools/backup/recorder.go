@@ -71,7 +71,6 @@ type recorder struct {
 	spans    []*span
 	blind    []archive.Gap           // periods with changes whose times are unknown
 	edits    []func(*archive.Backup) // to be made to the manifest
-	problem  error                   // why the last poll was incomplete
 	said     map[string]time.Time
 	layouter layouter
 }

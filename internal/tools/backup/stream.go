@@ -34,6 +34,8 @@ type stream struct {
 	seen     archive.Time // all later units were written after this time
 	resumed  bool         // no mark has been reached since the start of the process
 
+	standby map[string]sighting // by address; the last answers of replicas
+
 	snapshots []archive.Snapshot // the last two and those that moving slots need, unless a failover has invalidated them
 	fetching  int64              // position in the log that a snapshot being fetched needs; -1: none
 	received  int64              // bytes of that snapshot
@@ -45,6 +47,12 @@ type mark struct {
 	offset  int64
 	time    archive.Time
 	reached bool
+}
+
+// sighting is a period in which a node answered as a replica with the same offset.
+type sighting struct {
+	offset      int64
+	first, last archive.Time
 }
 
 const (
@@ -107,9 +115,7 @@ func (r *recorder) failOver(s *stream, a *answer) {
 	now, fork := r.now(), a.number("second_repl_offset")-1
 	s.hangUp()
 	s.addr, s.id, s.version = a.addr, a.info["master_replid"], s.version+1
-	if !s.resumed && r.problem != nil { // the polls went on, so the promotion was recent
-		s.seen = now
-	}
+	s.markStandby(a.addr)
 	for _, m := range s.marks {
 		m.offset = min(m.offset, fork)
 	}
@@ -125,6 +131,34 @@ func (r *recorder) failOver(s *stream, a *answer) {
 			}
 		}
 	})
+}
+
+// noteStandby records the answer of a replica, which may take over later.
+func (s *stream) noteStandby(a *answer, now archive.Time) {
+	at, offset := s.standby[a.addr], a.number("master_repl_offset")
+	if at.first == 0 || at.offset != offset {
+		at = sighting{offset: offset, first: now}
+	}
+	if at.last = now; s.standby == nil {
+		s.standby = map[string]sighting{}
+	}
+	s.standby[a.addr] = at
+}
+
+// markStandby adds the marks that a promoted node's answers as a replica give. They date the last
+// writes of the old primary, and show that the promotion was recent. Without them, the period since
+// the old primary's last answer is a gap if it is long and has writes.
+func (s *stream) markStandby(addr string) {
+	at, known := s.standby[addr], s.seen
+	if len(s.marks) > 0 {
+		known = s.marks[len(s.marks)-1].time
+	}
+	for _, t := range []archive.Time{at.first, at.last} {
+		if t > known {
+			s.marks = append(s.marks, &mark{s: s, offset: at.offset, time: t})
+		}
+	}
+	s.standby = nil
 }
 
 // note records the offset that a poll has found.
