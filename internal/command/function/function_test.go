@@ -13,6 +13,7 @@ func TestParse(t *testing.T) {
 		{"#!lua", "Invalid library metadata"},
 		{"#!lua\nx", "Library name was not given"},
 		{"#!lua name=a-b\nx", "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"},
+		{"#!lua nAme=\xa3\xa3\xa3\nx", "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"},
 		{"#!lua name=\nx", "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"},
 		{"#!lua name=a foo=b\nx", "Invalid metadata value given: foo=b"},
 		{"#!lua name=a name=b\nx", "Invalid metadata value, name argument was given multiple times"},

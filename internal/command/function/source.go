@@ -26,14 +26,14 @@ func parse(source []byte) (*Library, error) {
 	}
 	named := false
 	for _, w := range words {
-		value, ok := strings.CutPrefix(strings.ToLower(w), "name=")
+		key, value, ok := strings.Cut(w, "=")
 		switch {
-		case !ok:
+		case !ok || !strings.EqualFold(key, "name"):
 			return nil, errors.New("Invalid metadata value given: " + w)
 		case named:
 			return nil, errors.New("Invalid metadata value, name argument was given multiple times")
 		}
-		named, value = true, w[len(w)-len(value):]
+		named = true
 		if n := len(value); n > 1 && (value[0] == '"' || value[0] == '\'') && value[n-1] == value[0] {
 			value = value[1 : n-1]
 		}
