@@ -99,6 +99,9 @@ func (r *run) checkRestores() {
 	if a == nil {
 		return
 	}
+	if !slices.ContainsFunc(r.members(), func(n *node) bool { return !n.moved }) {
+		a.stop() // it may know no address of the cluster, so the operator starts it with a new one
+	}
 	var contents archive.Contents
 	var err error
 	read := func() bool {
