@@ -255,22 +255,23 @@ func FuzzLoad(f *testing.F) {
 		p := payload(f, d.name, d.hex)
 		f.Add(append(append([]byte{p[0], 1, 'k'}, p[1:len(p)-footerLen]...), 0, 1, 'k', 1, 'v'))
 	}
+	f.Add([]byte{byte(TypeArray)})
 	limits := store.DefaultLimits()
 	h, err := mem.New(mem.Options{Reserve: 128 << 20, Poison: true})
 	if err != nil {
 		f.Fatal(err)
 	}
+	st := store.New(h, AllTypes, 2) // one for all inputs: its tables stay mapped as long as the heap
+	f.Cleanup(st.Close)
 	f.Fuzz(func(t *testing.T, records []byte) {
 		in := append(AppendHeader(nil, 12), records...)
-		st := store.New(h, AllTypes, 2)
-		defer st.Close()
 		one := func() (keys int, err error) {
-			st := store.New(h, AllTypes, 2)
-			defer st.Close()
 			var s LoadStats
 			l := recordLoader{st: st, o: &LoadOptions{Limits: limits}, b: Builder{Limits: limits}, stats: &s}
 			defer clearAll(st)
-			for r := NewReader(bytes.NewReader(in)); ; {
+			r := NewReader(bytes.NewReader(in))
+			r.s.types = st.Types
+			for {
 				e, err := r.Next()
 				if err != nil || e == EventEnd {
 					return s.Keys, err
