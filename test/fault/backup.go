@@ -99,7 +99,7 @@ func (r *run) checkRestores() {
 	if a == nil {
 		return
 	}
-	if !slices.ContainsFunc(r.members(), func(n *node) bool { return !n.moved }) {
+	if !slices.ContainsFunc(r.members(), func(n *node) bool { return !n.moved && slices.Contains(slices.Concat(r.Shards...), n.name) }) {
 		a.stop() // it may know no address of the cluster, so the operator starts it with a new one
 	}
 	var contents archive.Contents
