@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
@@ -134,6 +135,10 @@ func (c *call) intArg(i, otherwise int) (_ int, ok bool) {
 
 // parsePath sets c.path. Like the next methods it replies with an error if it returns false.
 func (c *call) parsePath(text []byte) bool {
+	if !c.valkey && !c.json.anyBytes && !utf8.Valid(text) { // a new member's name would make the document invalid
+		c.Error("ERR the JSONPath is not valid UTF-8")
+		return false
+	}
 	var fault string
 	c.eval.held = 0 // by the previous path
 	if c.path, fault = c.paths.parse(text); fault != "" {

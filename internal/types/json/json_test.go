@@ -235,7 +235,7 @@ func FuzzParse(f *testing.F) {
 
 // FuzzCommands tries any path and value with each command. The document must stay canonical.
 func FuzzCommands(f *testing.F) {
-	for _, path := range []string{"$..*", ".a[1:-1:2]", `$..[?(@.b>1 && (@.c=~"x" || $.a[0]==@))]`, `$['a',"o"][0,0,-1]`, "o.new"} {
+	for _, path := range []string{"$..*", ".a[1:-1:2]", `$..[?(@.b>1 && (@.c=~"x" || $.a[0]==@))]`, `$['a',"o"][0,0,-1]`, "o.new", "\xd0", "$['\xd0']"} {
 		f.Add(path, `{"b":null,"d":{"e":null}}`)
 	}
 	k := moduletest.New(f, Type{})
