@@ -33,6 +33,7 @@ type checkState struct {
 	superseded int64            // when another node was elected in its place, 0 = none was
 	lost       *cluster.SlotSet // those of its slots that the other node won
 	successor  uint64           // the epoch with which it won them
+	heir       cluster.NodeID   // the other node
 	divided    bool             // the other node won with votes of seats that are held twice
 	untold     int64            // when it last heard from no node that knew of this
 	seizedFrom *node            // the node whose seat it took without a majority's consent
@@ -256,6 +257,7 @@ func (c *checker) promoted(n *node, old *cluster.View) {
 	if p != nil && p.view != nil && p.state.superseded == 0 {
 		if lost := common(p.view.Mine, n.view.Mine); !lost.Empty() {
 			p.state.superseded, p.state.lost, p.state.successor, p.state.divided = w.now, lost, me.ConfigEpoch, divided
+			p.state.heir = me.ID
 		}
 	}
 	if n.repl.partial {
@@ -294,7 +296,7 @@ func common(a, b *cluster.SlotSet) *cluster.SlotSet { return a.Without(a.Without
 // that elected the successor have a node in common. After a TAKEOVER across a partition
 // that may not be so, because both nodes of that shard vote (13 nodes, all faults, seed
 // 798). So a primary that was replaced by such votes, or has one in its own majority, is not late
-// as long as it hears from nobody who knows.
+// as long as it hears from nobody who knows. Nor is one whose successor the operator has had forgotten.
 func (c *checker) serving(n *node) {
 	v, s := n.view, &n.state
 	if c.w.cfg.SafeWrites && !v.Mine.Empty() && !n.mayServe() {
@@ -322,8 +324,11 @@ func (c *checker) serving(n *node) {
 		s.superseded = 0
 		return
 	}
-	acrossCut := func(o *node) bool { return o.seatHeldTwice() && c.w.net.blocked(o.state.seizedFrom, n) }
-	if (s.divided || c.unlisted() || slices.ContainsFunc(c.w.nodes, acrossCut)) && !c.hearsOfSuccessor(n) {
+	acrossCut := func(o *node) bool {
+		return o.seatHeldTwice() && (c.w.net.blocked(o.state.seizedFrom, n) || c.w.net.blocked(n, o.state.seizedFrom))
+	}
+	forgotten := c.w.faults.membership && v.Node(s.heir) == nil
+	if (s.divided || forgotten || c.unlisted() || slices.ContainsFunc(c.w.nodes, acrossCut)) && !c.hearsOfSuccessor(n) {
 		s.untold = c.w.now
 	}
 	since := max(s.superseded, s.running, s.okSince, s.untold)

@@ -180,6 +180,24 @@ func (f *faults) repair() (todo int) {
 	return todo
 }
 
+// mergeIDs switches cluster-id-guard off on all nodes if their cluster IDs differ. Two IDs that were
+// drawn during a partition remain if FORGET then keeps their primaries from hearing each other.
+func (f *faults) mergeIDs() {
+	nodes := f.w.nodes
+	differs := func(n *node) bool { return n.view.ClusterID != nodes[0].view.ClusterID }
+	if slices.ContainsFunc(nodes, func(n *node) bool { return !n.up || n.paused }) || !slices.ContainsFunc(nodes, differs) {
+		return
+	}
+	for _, n := range nodes {
+		if cfg := n.m.Settings(); cfg.ClusterIDGuard {
+			cfg.ClusterIDGuard = false
+			f.w.tracef(n, "cluster-id-guard is switched off")
+			n.m.Configure(n.times(), cfg)
+			n.obey()
+		}
+	}
+}
+
 // closeSlots closes the slots that are open towards a node that is gone.
 func (n *node) closeSlots(gone cluster.NodeID) {
 	for _, k := range slices.Concat(n.view.Markers()) {
@@ -234,6 +252,9 @@ func (w *Simulation) agreedOrRepaired() error {
 	if w.faults.membership {
 		w.faults.restoreVoters()
 		if n := w.faults.repair(); n > 0 {
+			if w.now-w.faults.until > w.faults.timeouts(30) {
+				w.faults.mergeIDs()
+			}
 			return fmt.Errorf("the operator made %d repairs", n)
 		}
 	}
