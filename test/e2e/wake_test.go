@@ -64,7 +64,7 @@ func TestWokenPrimaryAcknowledgesNothing(t *testing.T) {
 			told[strings.Fields(line)[0]]++
 		}
 	}
-	if told["+OK"] > 0 || told["-CLUSTERDOWN"] == 0 {
+	if told["+OK"] > 0 || told["-CLUSTERDOWN"]+told["-MOVED"] == 0 {
 		t.Errorf("the woken primary said %v, want CLUSTERDOWN or MOVED and no OK", told)
 	}
 	t.Logf("the woken primary said %v", told)
