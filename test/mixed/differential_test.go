@@ -120,7 +120,7 @@ func callsWith(history [][]string, key string) string {
 	return strings.Join(lines, "; ")
 }
 
-var lag = regexp.MustCompile(`"lag" ":\d+"`)
+var lag = regexp.MustCompile(`"lag" ":-?\d+"`)
 
 // knownDifference reports whether two replies differ as docs/reference/compatibility.md says.
 func knownDifference(call []string, theirs, ours string) bool {
@@ -128,7 +128,7 @@ func knownDifference(call []string, theirs, ours string) bool {
 	switch call[0] {
 	case "argrep":
 		return strings.HasPrefix(theirs, badRegexp) && strings.HasPrefix(ours, badRegexp)
-	case "xinfo": // after a wrong ENTRIESREAD, Redis can report a lag above the stream's length
+	case "xinfo": // after a wrong ENTRIESREAD, Redis can report a lag below 0 or above the stream's length
 		return lag.ReplaceAllString(theirs, "") == lag.ReplaceAllString(ours, "")
 	}
 	return false
