@@ -12,7 +12,7 @@ type clusterState struct {
 	size         int
 	minorityTime Millis
 	onlyPaused   bool   // minorityTime stems from a pause, and nothing suggests that an election is under way
-	unheardAt    Millis // when a majority had last not answered for a node timeout; 0: never
+	unheardAt    Millis // the last time that most voters were overdue; 0: never
 	firstEval    Millis
 	okSince      Millis // when the state became ok
 }
@@ -56,10 +56,15 @@ func (m *Machine) heardSinceWake(n *node) bool {
 // reachesMajority reports whether a majority of the voters is up, as far as known, and has
 // answered since self last woke.
 func (m *Machine) reachesMajority() bool {
+	return m.majorityWith(func(o *node) bool { return o.flags&(FlagFail|FlagPFail) == 0 && m.heardSinceWake(o) })
+}
+
+// majorityWith reports whether self and the other voters for which counts is true are a majority.
+func (m *Machine) majorityWith(counts func(*node) bool) bool {
 	m.countVoters()
 	n := 0
 	for _, o := range m.nodes {
-		if m.backsSelf(o) && (o == m.self || o.flags&(FlagFail|FlagPFail) == 0 && m.heardSinceWake(o)) {
+		if m.backsSelf(o) && (o == m.self || counts(o)) {
 			n++
 		}
 	}
@@ -75,17 +80,7 @@ func (m *Machine) overdue(n *node) bool {
 // noteUnheard records the time if self has a replica to replace it and most voters are overdue. Self
 // suspects them only a node timeout after its own ping, and by then the election may be over.
 func (m *Machine) noteUnheard() {
-	if !m.self.servesSlots() || len(m.self.replicas) == 0 {
-		return
-	}
-	m.countVoters()
-	n := 0
-	for _, o := range m.nodes {
-		if m.backsSelf(o) && (o == m.self || !m.overdue(o)) {
-			n++
-		}
-	}
-	if n < m.quorum() {
+	if m.self.servesSlots() && len(m.self.replicas) > 0 && !m.majorityWith(func(o *node) bool { return !m.overdue(o) }) {
 		m.unheardAt = m.now.Mono
 	}
 }

@@ -79,6 +79,16 @@ func TestWokenNodeTakesNoSlots(t *testing.T) {
 	}
 }
 
+// takerLab has the primaries a, which is self, b and c, and a replica of one of them.
+func takerLab(t *testing.T, replicaOf string) *lab {
+	return newLab(t, []labNode{
+		{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
+		{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
+		{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
+		{name: "r", flags: FlagReplica, primary: replicaOf},
+	})
+}
+
 // A primary that was cut off for a node timeout takes nothing, although it suspects nobody yet and
 // the voters answer again: its replica may be winning an election.
 func TestCutOffNodeTakesNoSlots(t *testing.T) {
@@ -91,12 +101,7 @@ func TestCutOffNodeTakesNoSlots(t *testing.T) {
 		{"a short silence", "a", testTimeout / 4, false},
 		{"no replica", "c", testTimeout, false},
 	} {
-		l := newLab(t, []labNode{
-			{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
-			{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-			{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
-			{name: "r", flags: FlagReplica, primary: tt.replicaOf},
-		})
+		l := takerLab(t, tt.replicaOf)
 		answer := func(d Millis) {
 			for range d / TickPeriod {
 				l.pong("b")
@@ -127,12 +132,7 @@ func TestCutOffNodeTakesNoSlots(t *testing.T) {
 // With a short node timeout, a voter's last answer is almost that old when it is pinged again. That is
 // no sign of a partition, also while another node is silent.
 func TestNodeTakesSlotsBesideASilentNode(t *testing.T) {
-	l := newLab(t, []labNode{
-		{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
-		{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-		{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
-		{name: "r", flags: FlagReplica, primary: "a"},
-	})
+	l := takerLab(t, "a")
 	l.m.cfg.NodeTimeout = 3 * TickPeriod
 	for range 20 {
 		l.run(TickPeriod)

@@ -296,7 +296,7 @@ func common(a, b *cluster.SlotSet) *cluster.SlotSet { return a.Without(a.Without
 // that elected the successor have a node in common. After a TAKEOVER across a partition
 // that may not be so, because both nodes of that shard vote (13 nodes, all faults, seed
 // 798). So a primary that was replaced by such votes, or has one in its own majority, is not late
-// as long as it hears from nobody who knows. Nor is one whose successor the operator has had forgotten.
+// as long as it hears from nobody who knows. The same holds after CLUSTER FORGET of its successor.
 func (c *checker) serving(n *node) {
 	v, s := n.view, &n.state
 	if c.w.cfg.SafeWrites && !v.Mine.Empty() && !n.mayServe() {
