@@ -108,6 +108,12 @@ func (s *Server) State() State {
 		Unapplied: s.engine.Stats.Unexpected.Load(), AOFCurrent: logging && durable >= 0 && !s.engine.Gate(engine.GateMisconf)}
 }
 
+// SlotKeys returns how many keys of a slot the node stores, and whether it hides them from clients,
+// as it does during an import.
+func (s *Server) SlotKeys(slot int) (keys int, hidden bool) {
+	return s.store.SlotKeys(uint16(slot)), s.store.SlotHidden(uint16(slot))
+}
+
 // simulatedSpool returns a file of Env.FS that holds the snapshot of a full sync until it is closed.
 func (s *Server) simulatedSpool() (repl.Spool, error) {
 	path := s.Config.Path("temp-repl.rdb")
