@@ -35,6 +35,12 @@ func (t *Table) Fill(n int) []Value {
 	return t.arr
 }
 
+// Empty removes all items and pairs of a table, and releases their memory.
+func (t *Table) Empty() {
+	t.arr = nil
+	t.Fill(0)
+}
+
 // Pass must be called in long loops of a GoFunc, so that the script can be stopped there.
 func (t *Thread) Pass() { t.pass() }
 

@@ -23,8 +23,18 @@ func (st *State) Limit(bytes int) {
 	}
 }
 
-// Used returns approximately how much memory the state holds.
-func (st *State) Used() int { return st.measure() }
+// Used returns approximately how much memory the state holds, together with some values that only
+// the caller refers to.
+func (st *State) Used(more ...Value) int { return st.measure(more...) }
+
+// Release drops what finished scripts have left in registers and scratch space, so that the garbage
+// collector can free it. No script may be running.
+func (st *State) Release() {
+	t := st.main
+	*t = Thread{st: st, id: t.id, status: t.status}
+	t.cur = &t.base
+	st.matcher, st.held = matcher{}, nil
+}
 
 // grow must be called before memory is taken.
 func (st *State) grow(n int) {
@@ -68,7 +78,7 @@ func (st *State) look(n int) {
 }
 
 // measure returns the memory that can be reached from the globals and the stacks.
-func (st *State) measure() int {
+func (st *State) measure(more ...Value) int {
 	st.looks++
 	w := walker{look: st.looks, strings: map[unsafe.Pointer]struct{}{}}
 	if st.Globals != nil {
@@ -81,8 +91,11 @@ func (st *State) measure() int {
 	for _, tab := range st.held {
 		w.value(tableValue(tab))
 	}
-	for len(w.todo) > 0 {
-		if len(w.todo)&0xff == 0 {
+	for _, v := range more {
+		w.value(v)
+	}
+	for running := st.main.cur != &st.main.base; len(w.todo) > 0; {
+		if running && len(w.todo)&0xff == 0 {
 			st.check()
 		}
 		v := w.todo[len(w.todo)-1]

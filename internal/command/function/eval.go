@@ -3,7 +3,6 @@ package function
 import (
 	"bytes"
 	"crypto/sha1"
-	"encoding/hex"
 	"strings"
 	"sync/atomic"
 	"unsafe"
@@ -21,7 +20,6 @@ type code struct {
 	err      string // why it cannot run
 	function bool
 	uses     keyUse
-	eval     bool // it came by EVAL, and may be dropped to make room
 
 	called atomic.Int64 // value of Libraries.made at the last call
 
@@ -113,18 +111,15 @@ func (l *Libraries) compile(body []byte, name string) *code {
 		k.err = "ERR Error compiling script (new function): " + oneLine(err.Error())
 		return k
 	}
-	k.proto = p
+	k.proto, k.uses = p, l.keyUseOf(body)
 	return k
 }
 
 // maxEval is how many scripts from EVAL are kept. Those from SCRIPT LOAD always stay.
 const maxEval = 500
 
-// script returns the code of a script. It compiles each script only once.
-func (l *Libraries) script(body []byte) *code { return l.scriptOf(body, true) }
-
-// scriptOf is script for EVAL, or else for SCRIPT LOAD, whose scripts take no room from those.
-func (l *Libraries) scriptOf(body []byte, eval bool) *code {
+// script returns the code of a script for EVAL. It compiles each script only once.
+func (l *Libraries) script(body []byte) *code {
 	place := l.textPlace(body)
 	if r := place.Load(); r != nil && r.text == string(body) {
 		return r.code
@@ -138,25 +133,18 @@ func (l *Libraries) scriptOf(body []byte, eval bool) *code {
 	if k != nil {
 		return k
 	}
-	sum := sha1.Sum(body)
-	digest := hex.EncodeToString(sum[:])
 	body = bytes.Clone(body)
-	k = l.compile(body, digest)
-	if k.err != "" {
+	if k = l.compile(body, digestOf(body)); k.err != "" {
 		return k
 	}
-	k.uses, k.eval = l.keyUseOf(body), eval
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if old := l.bodies[string(body)]; old != nil {
-		return old
-	}
-	if eval {
+	if l.scripts[k.name] == nil {
 		l.makeRoom()
-		l.evals = append(l.evals, evaled{digest, l.made.Add(1)})
+		l.evals = append(l.evals, evaled{k.name, l.made.Add(1)})
+		l.entry(k.name, body).eval = true
 	}
-	l.keep(digest, body, k)
-	return k
+	return l.setCode(l.scripts[k.name], k)
 }
 
 // forget removes a script that is no longer kept from recent. The caller holds l.mu.
@@ -167,24 +155,17 @@ func (l *Libraries) forget(digest string) {
 	}
 }
 
-// keep stores a script by its text, which must not change, and its digest. The caller holds l.mu.
-func (l *Libraries) keep(digest string, body []byte, k *code) {
-	if l.scripts == nil {
-		l.scripts, l.bodies = make(map[string]*script), make(map[string]*code)
-	}
-	s := l.scripts[digest]
-	if s == nil {
-		s = &script{body: body}
-		l.scripts[digest] = s
-		l.scripted += int64(len(body))
-	}
+// setCode gives a stored script its code unless it has some, and returns the code that it then has.
+// The caller holds l.mu.
+func (l *Libraries) setCode(s *script, k *code) *code {
 	if s.code == nil {
+		if l.bodies == nil {
+			l.bodies = make(map[string]*code)
+		}
+		s.code, l.bodies[bodyText(s.body)] = k, k
 		l.compiled += int64(k.proto.Bytes())
 	}
-	s.code = k
-	l.forget(digest)
-	l.textPlace(s.body).Store(nil)
-	l.bodies[bodyText(s.body)] = k
+	return s.code
 }
 
 // evaled is a script from EVAL, in the queue of those that may be dropped. since is the
@@ -203,7 +184,7 @@ func (l *Libraries) makeRoom() {
 		l.evals = l.evals[1:]
 		s := l.scripts[old.digest]
 		switch {
-		case s == nil || s.code == nil || !s.code.eval: // it has since been loaded with SCRIPT LOAD
+		case s == nil || !s.eval: // it has since been loaded with SCRIPT LOAD
 		case s.code.called.Load() > old.since:
 			old.since = l.made.Load()
 			l.evals = append(l.evals, old)
@@ -272,13 +253,12 @@ func (l *Libraries) findDigest(sha []byte) *code {
 		return nil
 	}
 	k := l.compile(s.body, string(low[:]))
-	if k.err == "" {
-		k.uses = l.keyUseOf(s.body)
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.keep(string(low[:]), s.body, k)
-	return k
+	if l.scripts[k.name] != s { // SCRIPT FLUSH has come in between
+		return k
+	}
+	return l.setCode(s, k)
 }
 
 // evalSpecs returns EVAL and the related commands.

@@ -8,7 +8,7 @@
 // the same time as others. A script that may build key names itself needs the lock for undeclared keys, so only
 // one of these runs at a time (Libraries.keyUseOf), unless it is confined to one slot of a cluster (confined.go).
 //
-// Read function.go, eval.go, runner.go, reply.go, library.go, source.go, script.go,
+// Read function.go, eval.go, runner.go, idle.go, reply.go, library.go, source.go, script.go,
 // commands.go, shared.go, debugger.go.
 //
 // Functions of one library run on several cores, each runner with its own copy of the library's
@@ -79,11 +79,12 @@ type Libraries struct {
 	recent     [256]atomic.Pointer[recent]
 	recentText [256]atomic.Pointer[recentText]
 
-	hot    [hotPlaces]hotRunner
-	idle   sync.Mutex
-	free   [2][]*runner // the other free runners
-	all    []*runner
-	random *lua.Random
+	hot       [hotPlaces]hotRunner
+	idle      sync.Mutex
+	free      [2][]*runner // the other free runners
+	all       []*runner
+	random    *lua.Random
+	variables atomic.Int64 // sum of runner.variables
 
 	settings [2]lualib.Settings // for scripts and for functions
 
@@ -132,7 +133,7 @@ func (l *Libraries) Load(source []byte, replace bool) (*Library, error) {
 // LoadFile adds a library, or a script, from a file or a snapshot.
 func (l *Libraries) LoadFile(source []byte) error {
 	if !rdb.IsLibrary(source) {
-		l.addScript(source, true)
+		l.addSaved(source)
 		return nil
 	}
 	lib, err := parse(source)
@@ -261,17 +262,18 @@ const scriptOverhead = 1200
 func (l *Libraries) MemUsed() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.scripted + l.compiled + scriptOverhead*int64(len(l.scripts)) + l.libBytes
+	return l.scripted + l.compiled + scriptOverhead*int64(len(l.scripts)) + l.libBytes + l.variables.Load()
 }
 
-// Compiled returns about how many bytes the compiled code of scripts takes, and that of libraries.
+// Compiled returns about how many bytes the compiled code of scripts takes, and that of libraries
+// with their variables.
 func (l *Libraries) Compiled() (scripts, libraries int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, lib := range l.named {
 		libraries += int64(lib.proto.Bytes())
 	}
-	return l.compiled, libraries
+	return l.compiled, libraries + l.variables.Load()
 }
 
 // ResetStat forgets how many scripts were dropped.

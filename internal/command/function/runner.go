@@ -50,6 +50,11 @@ type runner struct {
 
 	debugger *debugger // if the runner is one's
 
+	// See idle.go.
+	used       bool  // it has run something since it was last tidied
+	unmeasured int   // ticks since it has run something that variables does not reflect; 0: nothing
+	variables  int64 // bytes that the variables of its libraries take
+
 	loading *Library // set while a library registers its functions
 	found   map[string]lua.Value
 	first   bool // the first run of this library, whose functions are not known yet
@@ -93,6 +98,9 @@ func (l *Libraries) findRunner(place int, hot *hotRunner) *runner {
 	}
 	l.idle.Lock()
 	free := &l.free[place]
+	if r := hot.Swap(nil); r != nil { // Tick had it
+		*free = append(*free, r)
+	}
 	for n := len(*free); n > 0; n = len(*free) {
 		r := (*free)[n-1]
 		*free = (*free)[:n-1]
@@ -111,6 +119,7 @@ func (l *Libraries) findRunner(place int, hot *hotRunner) *runner {
 }
 
 func (l *Libraries) putRunner(r *runner) {
+	r.used = true
 	if r.hot.CompareAndSwap(nil, r) {
 		return
 	}
@@ -134,6 +143,7 @@ func (l *Libraries) discard(r *runner) {
 }
 
 func (l *Libraries) discardLocked(r *runner) {
+	l.variables.Add(-r.variables)
 	l.all = slices.DeleteFunc(l.all, func(x *runner) bool { return x == r })
 }
 
@@ -590,7 +600,7 @@ func (r *runner) ask(serial uint64, f func()) bool {
 	again := time.NewTimer(askAgain)
 	defer again.Stop()
 	r.st.Interrupt(func() {
-		same := r.serial.Load() == serial
+		same := r.serial.Load() == serial && r.script != nil
 		defer func() { done <- same }() // f may end the script
 		if same {
 			f()

@@ -18,25 +18,37 @@ import (
 type script struct {
 	body  []byte
 	saved bool
+	eval  bool  // it came only by EVAL, and may be dropped to make room
 	code  *code // nil: not compiled yet
 }
 
-// addScript stores a copy of a script and returns its digest.
-func (l *Libraries) addScript(body []byte, saved bool) string {
+func digestOf(body []byte) string {
 	sum := sha1.Sum(body)
-	digest := hex.EncodeToString(sum[:])
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.scripts == nil {
-		l.scripts = make(map[string]*script)
-	}
-	if s := l.scripts[digest]; s != nil {
-		s.saved = s.saved || saved
-	} else {
-		l.scripts[digest] = &script{body: bytes.Clone(body), saved: saved}
+	return hex.EncodeToString(sum[:])
+}
+
+// entry returns the stored script with a digest, and adds it if there is none. It keeps body, which
+// must not change. The caller holds l.mu; SCRIPT FLUSH may drop the script as soon as that is released.
+func (l *Libraries) entry(digest string, body []byte) *script {
+	s := l.scripts[digest]
+	if s == nil {
+		if l.scripts == nil {
+			l.scripts = make(map[string]*script)
+		}
+		s = &script{body: body}
+		l.scripts[digest] = s
 		l.scripted += int64(len(body))
 	}
-	return digest
+	return s
+}
+
+// addSaved stores a copy of a script from a file. It is compiled when it is first called.
+func (l *Libraries) addSaved(body []byte) {
+	digest := digestOf(body)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.entry(digest, bytes.Clone(body))
+	s.saved, s.eval = true, false
 }
 
 func (l *Libraries) savedScripts() [][]byte {
@@ -120,18 +132,24 @@ func (l *Libraries) scriptFlush(c *command.Ctx) {
 }
 
 func (l *Libraries) scriptLoad(c *command.Ctx) {
-	body := c.Arg(2)
-	if k := l.scriptOf(body, false); k.err != "" {
+	body := bytes.Clone(c.Arg(2))
+	l.mu.Lock()
+	k := l.bodies[string(body)]
+	l.mu.Unlock()
+	if k == nil {
+		k = l.compile(body, digestOf(body))
+	}
+	if k.err != "" {
 		c.Error(k.err)
 		return
 	}
-	digest := l.addScript(body, c.Expire == command.ExpireIgnore) // it came from a log or the primary
 	l.mu.Lock()
-	if s := l.scripts[digest]; s.code != nil {
-		s.code.eval = false // it always stays
-	}
+	s := l.entry(k.name, body)
+	s.eval = false
+	s.saved = s.saved || c.Expire == command.ExpireIgnore // it came from a log or the primary
+	l.setCode(s, k)
 	l.mu.Unlock()
-	c.BulkString(digest)
+	c.BulkString(k.name)
 }
 
 func (l *Libraries) scriptShow(c *command.Ctx) {
