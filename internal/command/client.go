@@ -5,6 +5,7 @@ import "github.com/skeindb/skein/internal/data/store"
 // Client is what a handler can ask about the connection that sent its command. The engine's
 // Session implements it; handlers that need more of it use engine.SessionOf.
 type Client interface {
+	Locker
 	// DBIndex returns the number of the selected database.
 	DBIndex() int
 	// ReachDB makes database n exist if this is a cluster node that adds databases on demand for the client.

@@ -28,7 +28,6 @@ type Search struct {
 
 	c      *Ctx
 	wanted func(slot uint16) bool
-	held   store.StripeSet // empty if the locks are those of a transaction or a script
 }
 
 // Exists reports whether the key that o is on has not expired.
@@ -41,26 +40,16 @@ func (s *Search) Wants(o *store.Obj) bool { return s.Exists(o) && s.wanted(o.Slo
 func (s *Search) MaxExpansion() int64 { return s.c.MaxExpansion() }
 
 // Keep releases all locks but some, so that other commands can run while the keys are read.
-func (s *Search) Keep(set *store.StripeSet) {
-	others := s.held
-	for w := range others {
-		others[w] &^= set[w]
-		s.held[w] &= set[w]
-	}
-	s.DB.Store().UnlockSet(&others)
-}
+func (s *Search) Keep(set *store.StripeSet) { s.c.unlockExcept(set) }
 
 // SearchHere runs the search of a command on this node. choose is called under the global lock, and
 // returns which slots to search.
 func (c *Ctx) SearchHere(spec *Spec, argv [][]byte, db int, choose func() func(slot uint16) bool) (found []Found, errText string) {
 	st, s := c.DB.Store(), &Search{Argv: argv, c: c}
-	if !c.Global {
-		if !st.LockGlobalUnless(c.Env.Busy) {
-			return nil, ErrBusy
-		}
-		s.held.AddAll()
-		defer st.UnlockSet(&s.held)
+	if !c.LockAll() {
+		return nil, ErrBusy
 	}
+	defer c.Unlock()
 	if st.Incomplete() {
 		return nil, "LOADING Redis is loading the dataset in memory"
 	}

@@ -38,7 +38,7 @@ const (
 
 	// Global: runs with every slot lock held, for example FLUSHALL.
 	Global
-	// OwnLocks: takes slot locks itself while it runs (SCAN, DBSIZE, KEYS);
+	// OwnLocks: borrows slot locks while it runs (SCAN, DBSIZE, KEYS; see locks.go);
 	// inside MULTI the transaction then holds the global lock (Ctx.Global).
 	OwnLocks
 	// Session: about the connection or the server, not about keys; runs without
@@ -58,6 +58,9 @@ const (
 	// ReplicatedRead: a read that the log uses to say that a value has changed. Whoever picks
 	// the writes from the log must take it too.
 	ReplicatedRead
+	// Subscribes: adds subscriptions. It waits for a script that uses undeclared keys, so that the
+	// client either gets all messages of that script or finds all of its writes.
+	Subscribes
 )
 
 var flagNames = []struct {

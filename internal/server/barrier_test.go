@@ -12,10 +12,11 @@ import (
 // heldScript starts a script that declares no keys and holds no slot lock. It runs body once
 // the test calls release.
 func heldScript(k talker, body string) (script talker, release func()) {
-	script = k.another()
-	script.send(`EVAL "redis.pcall('ECHO') while redis.call('PUBSUB', 'NUMSUB', 'go')[2] == 0 do end ` + body + `" 0`)
+	script, listener := k.another(), k.another()
+	listener.is("SUBSCRIBE go", "subscribe")
+	script.send(`EVAL "redis.pcall('ECHO') while redis.call('PUBSUB', 'NUMSUB', 'go')[2] == 1 do end ` + body + `" 0`)
 	k.becomes("INFO commandstats", "cmdstat_echo:.*rejected_calls=1") // which is counted at once
-	return script, func() { k.another().is("SUBSCRIBE go", "subscribe") }
+	return script, func() { listener.is("UNSUBSCRIBE go", "unsubscribe") }
 }
 
 // waits checks that the last command gets no reply for a while.

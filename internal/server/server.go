@@ -369,6 +369,11 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	go s.cron(ctx)
 	go s.watchScripts(ctx)
 	s.wg.Go(func() { s.defrag.Run(ctx) })
+	if !s.env.simulated() {
+		s.wg.Go(func() {
+			s.engine.WatchLocks(ctx, func() time.Duration { return time.Duration(s.Config.StuckLockThreshold.Get()) * time.Millisecond })
+		})
+	}
 	if !s.env.Guest {
 		s.wg.Go(func() { s.memory.ReleaseGarbage(ctx) })
 	}
@@ -476,6 +481,7 @@ func (s *Server) cron(ctx context.Context) {
 		s.engine.SyncClock()
 		s.engine.PauseTick()
 		s.engine.Tracking.Tick()
+		s.functions.Tick()
 		s.saver.Tick()
 		s.switchAOFLater()
 		s.durability.Tick()

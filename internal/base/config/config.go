@@ -137,6 +137,7 @@ type Config struct {
 	EnableProtectedConfigs                                   Enum[Protection]
 	LuaEnableDeprecatedAPI                                   Bool
 	BusyReplyThreshold                                       Int // milliseconds
+	StuckLockThreshold                                       Int // milliseconds
 	ScriptMemory                                             Int // bytes
 	TrackingTableMaxKeys                                     Int
 	NotifyKeyspaceEvents                                     Value[NotifyFlags]

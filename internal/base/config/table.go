@@ -288,6 +288,8 @@ func (c *Config) directives() []*Directive {
 		section("Scripts and notifications",
 			d("busy-reply-threshold", integer(&c.BusyReplyThreshold, 5000, 0, maxLong), 0,
 				"Milliseconds after which commands that wait for a running script get a BUSY error.", "lua-time-limit"),
+			d("stuck-lock-threshold", integer(&c.StuckLockThreshold, 30000, 0, maxInt), 0,
+				"Milliseconds for which a lock may be held before the server logs it and PING gets a STUCK error; 0 means no limit."),
 			d("script-memory-limit", memory(&c.ScriptMemory, 512<<20, 0, maxLong), 0,
 				"The most memory that one script may use; 0 means no limit."),
 			d("lua-enable-deprecated-api", boolean(&c.LuaEnableDeprecatedAPI, false), Hidden,

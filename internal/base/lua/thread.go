@@ -218,11 +218,18 @@ func (st *State) check() {
 // Return returns a slice with the results of a GoFunc, which is reused.
 func (t *Thread) Return(v ...Value) []Value { return append(t.ret[:0], v...) }
 
-// Call calls a function from outside a script. The error is an *Error.
+// Fatal marks a panic of a GoFunc that must end the program. Call passes it on.
+type Fatal interface{ Fatal() }
+
+// Call calls a function from outside a script. The error is an *Error. Any other panic than a Fatal
+// one becomes such an error.
 func (t *Thread) Call(f Value, args ...Value) (results []Value, err error) {
 	cur, depth, nested := t.cur, t.depth, t.nested
 	defer func() {
 		if r := recover(); r != nil {
+			if _, fatal := r.(Fatal); fatal {
+				panic(r)
+			}
 			e, ok := r.(*Error)
 			if !ok {
 				e = &Error{Value: String(fmt.Sprint("internal error: ", r)), Internal: true}

@@ -65,7 +65,7 @@ func Specs(b *Bus) []*command.Spec {
 				sub("myshardid", 2, f|command.Loading, "7.2.0", "", "Returns the ID of this node's shard.", func(b *Bus, c *command.Ctx) { c.BulkString(b.View().Myself().ShardID.String()) }),
 				sub("keyslot", 3, f|command.Loading, "3.0.0", "key", "Returns the hash slot of a key.", func(_ *Bus, c *command.Ctx) { c.Int(int64(hashslot.Slot(c.Arg(2)))) }),
 				sub("countkeysinslot", 3, f, "3.0.0", "slot", "Counts the keys of a slot.", countKeysInSlot),
-				sub("getkeysinslot", 4, f, "3.0.0", "slot count", "Lists keys of a slot.", getKeysInSlot),
+				sub("getkeysinslot", 4, f&^command.Session|command.OwnLocks, "3.0.0", "slot count", "Lists keys of a slot.", getKeysInSlot),
 				sub("replicas", 3, f|command.Admin|command.Loading, "5.0.0", "node-id", "Lists the replicas of a primary.", replicasCommand),
 				old("5.0.0 CLUSTER REPLICAS", sub("slaves", 3, f|command.Admin|command.Loading, "3.0.0", "node-id", "Lists the replicas of a primary. Older name of CLUSTER REPLICAS.", replicasCommand)),
 				sub("slot-stats", -4, f|command.Loading, "8.0.0", "<filter: SLOTSRANGE {slotsrange: start-slot end-slot} | ORDERBY {orderby: metric [LIMIT limit] [order: ASC | DESC]}>", "Returns usage statistics of slots.", slotStats),
@@ -362,13 +362,13 @@ func getKeysInSlot(b *Bus, c *command.Ctx) {
 	if b.conceals(int(n)) {
 		count = 0
 	}
-	st := b.opt.Engine.Store
 	slot := uint16(n)
-	mark, got := c.Defer(), 0
-	if !c.Global {
-		st.Lock(slot)
-		defer st.Unlock(slot)
+	if !c.LockSlot(slot) {
+		c.Error(command.ErrBusy)
+		return
 	}
+	defer c.Unlock()
+	mark, got := c.Defer(), 0
 	for pos := uint64(0); got < int(count); {
 		pos = c.DB.ScanSlot(slot, pos, 1, func(o *store.Obj) {
 			if got < int(count) {

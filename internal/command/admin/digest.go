@@ -10,10 +10,11 @@ import (
 // digest replies with the digest of the whole data set.
 func (a *admin) digest(c *command.Ctx) {
 	st := a.Engine.Store
-	if !c.Global {
-		st.LockGlobal()
-		defer st.UnlockGlobal()
+	if !c.LockAll() {
+		c.Error(command.ErrBusy)
+		return
 	}
+	defer c.Unlock()
 	var all store.Digest
 	for i := range st.DBs() {
 		db := st.DB(i)
@@ -35,21 +36,20 @@ func (a *admin) digest(c *command.Ctx) {
 // digestValue replies with the digests of single values; they are zero for keys that do not
 // exist.
 func (a *admin) digestValue(c *command.Ctx) {
-	st := a.Engine.Store
-	o := c.Obj(0)
-	c.Array(len(c.Argv) - 2)
+	o, start := c.Obj(0), c.Defer()
 	for i := 2; i < len(c.Argv); i++ {
 		var d store.Digest
 		k := command.MakeKey(i, c.Arg(i))
-		if !c.Global {
-			st.Lock(k.Slot)
+		if !c.LockSlot(k.Slot) {
+			c.Rewind(start)
+			c.Error(command.ErrBusy)
+			return
 		}
 		if c.DB.Find(k.Slot, k.Hash, c.Arg(i), o) && !o.Expired(c.Now) {
 			d.Value(o)
 		}
-		if !c.Global {
-			st.Unlock(k.Slot)
-		}
+		c.Unlock()
 		c.Simple(hex.EncodeToString(d[:]))
 	}
+	c.EndArray(start, len(c.Argv)-2)
 }

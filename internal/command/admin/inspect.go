@@ -15,10 +15,11 @@ import (
 // until it is deleted.
 func (a *admin) withKey(c *command.Ctx, i int, f func(o *store.Obj)) {
 	k := command.MakeKey(i, c.Arg(i))
-	if !c.Global {
-		c.DB.Store().Lock(k.Slot)
-		defer c.DB.Store().Unlock(k.Slot)
+	if !c.LockSlot(k.Slot) {
+		c.Error(command.ErrBusy)
+		return
 	}
+	defer c.Unlock()
 	o := c.Obj(0)
 	if !c.DB.Find(k.Slot, k.Hash, c.Arg(i), o) {
 		c.Error(command.ErrNoSuchKey)
@@ -87,6 +88,11 @@ func (a *admin) htstats(c *command.Ctx) {
 		c.Error("ERR Out of range database")
 		return
 	}
-	keys, volatile := a.Engine.Store.DB(int(i)).Len(c.Global)
+	if !c.LockAll() {
+		c.Error(command.ErrBusy)
+		return
+	}
+	keys, volatile := a.Engine.Store.DB(int(i)).Len(true)
+	c.Unlock()
 	c.Verbatim("txt", fmt.Sprintf("[Dictionary HT]\nHash table 0 stats (main hash table):\n number of elements: %d\n[Expires HT]\n number of elements: %d\n", keys, volatile))
 }

@@ -55,16 +55,16 @@ func (a *admin) populate(c *command.Ctx) {
 			return
 		}
 		k := command.MakeKey(0, key)
-		if !c.Global {
-			st.Lock(k.Slot)
+		if !c.LockSlot(k.Slot) {
+			st.Heap.Unclaim(need)
+			c.Error(command.ErrBusy)
+			return
 		}
 		if !db.Find(k.Slot, k.Hash, key, o) {
 			v := db.Create(k.Slot, k.Hash, key, store.TextLayout(n), n, 0, c.Second(), o)
 			clear(v[copy(v, value):])
 		}
-		if !c.Global {
-			st.Unlock(k.Slot)
-		}
+		c.Unlock()
 		st.Heap.Unclaim(need)
 	}
 	c.OK()

@@ -33,6 +33,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 	patient := spec.Flags&command.AllowBusy != 0 || s.special&specialPrimary != 0
 	plain := len(c.Keys) == 1 && locksOnlyKeys(spec) && plainCommand(spec)
 	s.deferral.allowed = plain && !queue
+	alone := false // the command must not run beside a script on undeclared keys
 	for evicted, again := false, false; ; again = true {
 		if e.scripts.Load() != 0 && !patient && s.toldBusy(spec) {
 			s.refuse(spec, errBusy)
@@ -43,7 +44,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 			l.kind, l.slot, l.global = heldSlot, c.Keys[0].Slot, false
 		} else {
 			s.flushDeferred()
-			if waited, ok = s.lockFor(spec, queue, patient); !ok {
+			if waited, ok = s.lockFor(spec, queue, patient, alone); !ok {
 				s.refuse(spec, errBusy)
 				return nil, 0, false
 			}
@@ -83,6 +84,11 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 		if waited || again {
 			now := max(s.lap(), s.began)
 			c.Now, s.asleep = e.nowAt(now), e.Lease.Lapsed(now)
+		}
+		if at := e.scriptTime.Load(); at != 0 && at < c.Now && !queue && !patient && s.overtakesScript(spec, at) {
+			l.unlock(e.Store)
+			alone, plain, s.deferral.allowed = true, false, false
+			continue
 		}
 		if queue {
 			c.DB = e.Store.DB(s.multi.db)

@@ -82,13 +82,13 @@ func (e *Engine) ScriptBusy() bool { return e.Watchdog != nil && e.Watchdog.Slow
 
 // excludesScripts reports whether the planned command needs the lock for undeclared keys.
 // Scripts that use such keys do. So do commands that must not start while such a script is
-// halfway: one that freezes its slots, and a transaction that takes the global lock, since it
-// may contain CLIENT PAUSE.
+// halfway: one that freezes its slots, one that subscribes, and a transaction that takes the global
+// lock, since it may contain CLIENT PAUSE.
 func (s *Session) excludesScripts(spec *command.Spec) bool {
 	if spec.UndeclaredKeys != nil {
 		return spec.UndeclaredKeys(s.ctx.Argv)
 	}
-	return spec.Flags&command.Freezes != 0 || spec == s.e.exec && s.multi.global
+	return spec.Flags&(command.Freezes|command.Subscribes) != 0 || spec == s.e.exec && (s.multi.global || s.multi.flags&command.Subscribes != 0)
 }
 
 // staysInSlot reports whether the planned script needs only the lock of its declared keys' slot.

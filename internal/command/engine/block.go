@@ -327,6 +327,7 @@ func (s *Session) parkedUntil() int64 {
 // that the command needs, and the caller holds own.
 func (s *Session) retry(p *parked, l *held) bool {
 	c, e := &s.ctx, s.e
+	defer s.reportPanic()
 	s.holdPushes()
 	c.Reset(p.spec, p.argv)
 	c.Retry = true

@@ -110,15 +110,16 @@ type Engine struct {
 
 	// Every command reads these, and some commands write them.
 
-	_       cacheLine
-	scripts atomic.Int32 // number of scripts that are running or about to start
-	_       cacheLine
-	held    atomic.Int64 // memory of all sessions in bytes; see HeldBySessions
-	_       cacheLine
-	Hot     hotkeys.Sampler
-	_       cacheLine
-	waiters waiters // blocked sessions, by key
-	_       cacheLine
+	_          cacheLine
+	scripts    atomic.Int32 // number of scripts that are running or about to start
+	scriptTime atomic.Int64 // Unix milliseconds of the running script on undeclared keys, or 0 (scripttime.go)
+	_          cacheLine
+	held       atomic.Int64 // memory of all sessions in bytes; see HeldBySessions
+	_          cacheLine
+	Hot        hotkeys.Sampler
+	_          cacheLine
+	waiters    waiters // blocked sessions, by key
+	_          cacheLine
 
 	// Only the commands that use a feature touch these.
 

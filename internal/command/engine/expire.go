@@ -53,7 +53,7 @@ func (e *Engine) ExpireCycle(stop func() bool) {
 // expireAll makes one round through all databases from where the last one stopped.
 func (e *Engine) expireAll(stop func() bool) (through bool) {
 	var c *command.Ctx // made when a slot is due
-	now := e.Now()
+	now := e.expiryTime(e.Now())
 	at := &e.expireAt
 	n := e.Store.DBs()
 	at.db %= n
@@ -165,7 +165,7 @@ func (e *Engine) expireMet() {
 			continue // left to the expiry cycle
 		}
 		if !e.Store.SlotHidden(list.slot) && !e.View().Replica && e.MayDelete() { // else they are deleted later, or by the primary
-			e.expireStep(&c, e.Store.DB(list.id.db), list.slot, e.Now(), new(store.ExpireCursor))
+			e.expireStep(&c, e.Store.DB(list.id.db), list.slot, e.expiryTime(e.Now()), new(store.ExpireCursor))
 		}
 		e.Store.Unlock(list.slot)
 	}

@@ -38,6 +38,8 @@ const (
 	// GateUnconfirmed: with safe writes, this replica has writes that may still be lost, and no
 	// link on which its primary could confirm them. It refuses reads without keys.
 	GateUnconfirmed
+	// GateStuck: a lock has been held for far too long (stuck.go). It refuses only PING.
+	GateStuck
 )
 
 // SetGate opens or closes a gate. If running commands must not miss the change, the caller
@@ -138,6 +140,9 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 		write = s.multi.flags&command.Write != 0
 		f |= s.multi.flags & command.DenyOOM
 		f &^= s.multi.lacking & (command.Stale | command.Loading)
+	}
+	if s.tellsStuck(g, spec) {
+		return errStuck, false
 	}
 	if s.special&specialImport != 0 {
 		return s.gateImport(g, spec)

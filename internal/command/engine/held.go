@@ -15,6 +15,7 @@ type held struct {
 	confined   bool // a script that builds key names, but may not leave its slot
 	global     bool
 	slot       uint16
+	loan       loan // what the handler has borrowed besides (borrow.go)
 	set        store.StripeSet
 	ready      []*waitList
 	// scripts is the count of running scripts that this command is part of; nil if it runs
@@ -44,6 +45,11 @@ func (l *held) covers(set *store.StripeSet) bool {
 	return false
 }
 
+// has reports whether l holds the lock of a slot.
+func (l *held) has(slot uint16) bool {
+	return l.kind == heldGlobal || l.kind == heldSet && l.set.Has(slot) || l.kind == heldSlot && store.StripeOf(l.slot) == store.StripeOf(slot)
+}
+
 const (
 	heldNone = iota
 	heldSlot
@@ -52,10 +58,10 @@ const (
 )
 
 // lockFor takes the locks that the planned command needs and notes them in held; with queue,
-// only those of its keys. It reports whether it had to wait. Unless the command is patient, it
-// fails when a script that may hold one of the locks takes too long. Scripts are counted before
-// they take their first slot lock, so that none is missed.
-func (s *Session) lockFor(spec *command.Spec, queue, patient bool) (waited, ok bool) {
+// only those of its keys; with alone, also the lock for undeclared keys. It reports whether it had to
+// wait. Unless the command is patient, it fails when a script that may hold one of the locks takes too
+// long. Scripts are counted before they take their first slot lock, so that none is missed.
+func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waited, ok bool) {
 	e, l := s.e, &s.held
 	st := e.Store
 	l.kind, l.global = heldNone, false
@@ -79,6 +85,7 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient bool) (waited, ok b
 		if undeclared && s.staysInSlot(spec) {
 			undeclared, l.confined = false, true
 		}
+		undeclared = undeclared || alone
 		if spec.UndeclaredKeys != nil || spec == e.exec && s.multi.scripts {
 			l.scripts, own = &e.scripts, 1
 			e.scripts.Add(1)
@@ -114,7 +121,7 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient bool) (waited, ok b
 
 // locksOnlyKeys reports whether a command needs nothing of lockFor but the locks of its keys.
 func locksOnlyKeys(spec *command.Spec) bool {
-	return spec.Flags&(command.Global|command.Freezes) == 0 && spec.GlobalIf == nil && spec.UndeclaredKeys == nil
+	return spec.Flags&(command.Global|command.Freezes|command.Subscribes) == 0 && spec.GlobalIf == nil && spec.UndeclaredKeys == nil
 }
 
 // name notes in l which locks the keys need.

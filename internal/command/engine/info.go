@@ -20,6 +20,7 @@ func (e *Engine) Collect(s *stats.Set) {
 		s.Gauge("total_watched_keys", stats.Int(e.Watches.Len()), "Keys that clients watch.")
 		s.Gauge("total_blocking_keys", stats.Int(keys), "Keys that clients wait for.")
 		s.Gauge("total_blocking_keys_on_nokey", stats.Int(gone), "Keys whose deletion clients wait for, too.")
+		s.Gauge("stuck_lock", stats.Flag(e.Gate(GateStuck)), "1 while a lock has been held for longer than stuck-lock-threshold.")
 	}
 	if s.Begin(stats.Memory) {
 		s.Gauge("lazyfree_pending_objects", stats.Int(e.Store.LazyfreePending()), "Objects waiting to be freed in the background.")

@@ -84,7 +84,7 @@ func (e *Engine) expireLocalKey(c *command.Ctx, k localKey) (later bool) {
 		return true
 	}
 	c.Reset(nil, nil)
-	c.DB, c.Now, c.LogOn = e.Store.DB(k.db), e.Now(), e.logOn.Load()
+	c.DB, c.Now, c.LogOn = e.Store.DB(k.db), e.expiryTime(e.Now()), e.logOn.Load()
 	var o store.Obj
 	if !c.DB.Find(at.Slot, at.Hash, key, &o) {
 		return false

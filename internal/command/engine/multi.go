@@ -68,6 +68,10 @@ type dbKey struct {
 // runSpecial handles a command that cannot take the fast path, and reports whether it is
 // finished.
 func (s *Session) runSpecial(p *planned) (done bool) {
+	if s.special&specialAuth != 0 && s.tellsStuck(s.e.gates.Load(), p.spec) {
+		s.reject(p.spec, errStuck)
+		return true
+	}
 	if text := s.gateSession(p.spec); text != "" {
 		s.refuse(p.spec, text)
 		return true

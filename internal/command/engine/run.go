@@ -19,6 +19,7 @@ func (s *Session) runBatch(cmds int) int {
 		return 0
 	}
 	defer s.rest()
+	defer s.reportPanic()
 	if s.unsampled -= int32(cmds); s.unsampled < 0 {
 		s.sampleHot(cmds)
 	}

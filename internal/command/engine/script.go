@@ -30,7 +30,8 @@ type Script struct {
 	last   int64
 	apart  bool         // counted as one that a cluster would refuse
 	spans  bool         // may use several slots, because this node behaves like a standalone server
-	home   int          // slot of its first key, -1: none yet; only kept while these are counted
+	pinned bool         // it has set Engine.scriptTime
+	home   int          // slot of its first key, declared or not; -1: none yet. Outside a cluster only kept while cross-slot calls are counted
 	told   time.Time    // what its first TIME replied
 	calls  [4]callTally // by command: most scripts call a few in turn
 	next   int          // the entry of calls to be reused next
@@ -67,8 +68,12 @@ func (s *Session) BeginScript(c *command.Ctx) *Script {
 	}
 	r.spec, r.argv, r.to = c.Spec, c.Argv, c.Writer
 	r.keys = append(r.keys[:0], c.Keys...)
-	r.db, r.nested, r.last = s.dbIndex, s.multi.running, s.lap()
+	r.db, r.nested = s.dbIndex, s.multi.running
+	r.startClock()
 	r.told, r.apart, r.spans, r.home = time.Time{}, false, false, -1
+	if len(r.keys) > 0 {
+		r.home = int(r.keys[0].Slot)
+	}
 	r.ReadOnly, r.AllowOOM, r.AllowStale, r.AllowCross, r.Wrote = false, false, false, false, false
 	r.out.Proto = 2
 	c.Writer = &r.out
@@ -94,6 +99,7 @@ func (r *Script) End() {
 	if !r.nested {
 		s.endTransaction()
 	}
+	r.stopClock()
 	if cap(r.out.Buf) > keepReply {
 		r.out.Buf = nil
 	}
@@ -139,6 +145,7 @@ func (r *Script) Resume() { r.last = r.s.lap() }
 // must not change while the server may keep them in its log.
 func (r *Script) Call(argv [][]byte) []byte {
 	s, c := r.s, &r.s.ctx
+	defer s.reportPanic()
 	r.out.Buf = r.out.Buf[:0]
 	spec := s.e.Table.Lookup(argv)
 	if text := r.run(spec, argv); text != "" {
@@ -238,9 +245,6 @@ func (r *Script) plan(spec *command.Spec) {
 	if simple && first == last && first < len(c.Argv) {
 		key := c.Argv[first]
 		for _, k := range r.keys[:min(len(r.keys), 4)] {
-			if k.Arg < 0 {
-				break
-			}
 			if own := r.argv[k.Arg]; len(own) == len(key) && unsafe.SliceData(own) == unsafe.SliceData(key) {
 				k.Arg = first
 				c.Keys = append(c.Keys[:0], k)
@@ -312,9 +316,7 @@ func (r *Script) goesApart() bool {
 	if len(keys) == 0 || command.InSeveralSlots(r.keys) {
 		return false
 	}
-	if len(r.keys) > 0 {
-		r.home = int(r.keys[0].Slot)
-	} else if r.home < 0 {
+	if r.home < 0 {
 		r.home = int(keys[0].Slot)
 	}
 	return command.InSeveralSlots(keys) || !r.AllowCross && int(keys[0].Slot) != r.home
@@ -335,11 +337,11 @@ func (r *Script) reach(spec *command.Spec) string {
 	s, e, c := r.s, r.s.e, &r.s.ctx
 	routed := e.view.Load().Cluster && s.special&specialPrimary == 0 && len(c.Keys) > 0
 	if routed {
-		if len(r.keys) == 0 {
-			r.keys = append(r.keys, command.Key{Arg: -1, Slot: c.Keys[0].Slot})
+		if r.home < 0 {
+			r.home = int(c.Keys[0].Slot)
 		}
 		for _, k := range c.Keys {
-			if k.Slot != r.keys[0].Slot && !r.maySpan() && !r.AllowCross {
+			if int(k.Slot) != r.home && !r.maySpan() && !r.AllowCross {
 				return errScriptCross
 			}
 		}
@@ -388,7 +390,7 @@ func (r *Script) undeclaredFrozen() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.ContainsFunc(r.s.ctx.Keys, func(k command.Key) bool {
-		return f.has(k.Slot) && !slices.ContainsFunc(r.keys, func(own command.Key) bool { return own.Arg >= 0 && own.Slot == k.Slot })
+		return f.has(k.Slot) && !slices.ContainsFunc(r.keys, func(own command.Key) bool { return own.Slot == k.Slot })
 	})
 }
 
@@ -455,6 +457,9 @@ func (r *Script) catchUp(firstLock bool) {
 	s.asleep = s.e.Lease.Lapsed(at)
 	if now := s.e.nowAt(at); firstLock && !r.nested && r.told.IsZero() {
 		c.Now = now
+		if r.pinned {
+			s.e.scriptTime.Store(now)
+		}
 	} else {
 		c.Waited = max(now-c.Now, c.Waited)
 	}
@@ -488,13 +493,13 @@ func (s *Session) locksAllLater(spec *command.Spec) bool {
 
 func cannotGiveUp(spec *command.Spec, argv [][]byte) bool {
 	switch spec.Full {
-	case "save", "bgsave", "sync", "psync", "replicaof", "slaveof", "cluster|getkeysinslot",
+	case "save", "bgsave", "sync", "psync", "replicaof", "slaveof",
 		"cluster|addslots", "cluster|addslotsrange", "cluster|delslots", "cluster|delslotsrange", "cluster|flushslots",
 		"cluster|setslot", "cluster|reset", "cluster|replicate":
 		return true
 	case "debug":
-		return slices.ContainsFunc([]string{"sleep", "digest", "digest-value", "populate", "object", "sdslen", "listpack", "ziplist", "quicklist",
-			"htstats", "htstats-key", "reload", "loadaof", "change-repl-id"}, func(sub string) bool { return len(argv) > 1 && command.Word(argv[1], sub) })
+		return slices.ContainsFunc([]string{"sleep", "reload", "loadaof", "change-repl-id"},
+			func(sub string) bool { return len(argv) > 1 && command.Word(argv[1], sub) })
 	}
 	return false
 }

@@ -202,13 +202,14 @@ func TestScriptPublishesToThoseCounted(t *testing.T) {
 	leaves.do("SUBSCRIBE c")
 	stays.do("PSUBSCRIBE *")
 	l.holding(script, "SCRIPTED PUBLISH,c,m HOLD")
-	joins.do("SUBSCRIBE c")
+	joins.send("SUBSCRIBE c") // waits for the script
 	leaves.send("UNSUBSCRIBE")
 	l.awaitCall("subscriberConn.Await")
 	l.goOn()
 	script.want("*2 :2 +OK")
 	leaves.want("*3 $7 message $1 c $1 m *3 $11 unsubscribe $1 c :0")
 	stays.want("*4 $8 pmessage $1 * $1 c $1 m")
+	joins.want("*3 $9 subscribe $1 c :1")
 	joins.is("PING", "*2 $4 pong $0 ")
 }
 

@@ -83,6 +83,8 @@ func (s *Session) countSlot(st *[store.Slots]SlotUsage, spec *command.Spec, argv
 	} else if len(c.Keys) > 0 {
 		slot = int(c.Keys[0].Slot)
 		effects = effectsSize(c.NEffects, len(c.Effects))
+	} else if spec.UndeclaredKeys != nil && s.script != nil { // a script counts for the first key that it has used
+		slot, s.script.home = s.script.home, -1
 	}
 	if slot < 0 {
 		return

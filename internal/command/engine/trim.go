@@ -28,9 +28,10 @@ func (e *Engine) Trim(slots *SlotSet, drop func(slot uint16)) {
 
 // DropSlotIf is DropSlot for a command of s that takes slot locks itself. It deletes nothing unless
 // ok, which it calls under the slot's lock, returns true. A command from a primary or from the
-// append-only file logs no DEL, because the command itself is in the log.
+// append-only file logs no DEL, because the command itself is in the log. It cannot fail, so it
+// waits even for a slow script.
 func (s *Session) DropSlotIf(slot uint16, ok func() bool) {
-	if !s.ctx.Global {
+	if !s.held.has(slot) {
 		s.e.Store.Lock(slot)
 		defer s.e.Store.Unlock(slot)
 	}

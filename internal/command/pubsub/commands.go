@@ -24,9 +24,9 @@ func Specs(subscriber func(*command.Ctx) *Subscriber) []*command.Spec {
 	}
 	return []*command.Spec{
 		{Name: "subscribe", Group: command.PubSub, Since: "2.0.0", Arity: -2, Complexity: "O(N) with the channels", Syntax: "channel...",
-			Summary: "Subscribes to channels.", Flags: f, Run: on(Channel, subscribe)},
+			Summary: "Subscribes to channels.", Flags: f | command.Subscribes, Run: on(Channel, subscribe)},
 		{Name: "psubscribe", Group: command.PubSub, Since: "2.0.0", Arity: -2, Complexity: "O(N) with the patterns", Syntax: "pattern...",
-			Summary: "Subscribes to the channels that match patterns.", Flags: f, Run: on(Pattern, subscribe)},
+			Summary: "Subscribes to the channels that match patterns.", Flags: f | command.Subscribes, Run: on(Pattern, subscribe)},
 		{Name: "ssubscribe", Group: command.PubSub, Since: "7.0.0", Arity: -2, Complexity: "O(N) with the channels", Syntax: "shardchannel...",
 			Summary: "Subscribes to shard channels.", Flags: f, Keys: channels, Run: on(Shard, subscribe)},
 		{Name: "unsubscribe", Group: command.PubSub, Since: "2.0.0", Arity: -1, Complexity: "O(N) with the channels", Syntax: "[channel...]",

@@ -32,6 +32,15 @@ func (db *DB) Scan(cursor uint64, count int, global bool, visit func(o *Obj)) ui
 
 // ScanUnless is Scan for a caller that may give up, as LockUnless describes. It then returns false.
 func (db *DB) ScanUnless(cursor uint64, count int, global bool, giveUp func() bool, visit func(o *Obj)) (next uint64, ok bool) {
+	if global {
+		return db.ScanLocking(cursor, count, func(uint16) bool { return true }, func(uint16) {}, visit)
+	}
+	return db.ScanLocking(cursor, count, func(slot uint16) bool { return db.st.LockUnless(slot, giveUp) }, db.st.Unlock, visit)
+}
+
+// ScanLocking is Scan for a caller that takes the slot locks in its own way. It returns false if
+// lock does.
+func (db *DB) ScanLocking(cursor uint64, count int, lock func(slot uint16) bool, unlock func(slot uint16), visit func(o *Obj)) (next uint64, ok bool) {
 	slot := int(cursor & (Slots - 1))
 	pos := cursor >> slotBits
 	if pos >= ds.CursorEnd {
@@ -48,13 +57,11 @@ func (db *DB) ScanUnless(cursor uint64, count int, global bool, giveUp func() bo
 			slot, pos = slot+1, 0
 			continue
 		}
-		if !global && !db.st.LockUnless(uint16(slot), giveUp) {
+		if !lock(uint16(slot)) {
 			return 0, false
 		}
 		pos = db.scanStep(uint16(slot), pos, sc, visit)
-		if !global {
-			db.st.Unlock(uint16(slot))
-		}
+		unlock(uint16(slot))
 		if pos == 0 {
 			slot++
 		}

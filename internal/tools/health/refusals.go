@@ -30,6 +30,8 @@ func rejection(err error) *refusal {
 	switch code, _, _ := strings.Cut(text, " "); {
 	case code == "BUSY":
 		return busy(strings.Contains(text, "FUNCTION KILL"))
+	case code == "STUCK":
+		return stuck()
 	case strings.Contains(text, "max number of clients"):
 		return full(defaultMaxClients)
 	case code == "DENIED":
@@ -58,6 +60,11 @@ func busy(function bool) *refusal {
 	}
 	return &refusal{state: "busy", text: "refuses clients with BUSY: a script has exceeded busy-reply-threshold",
 		advice: "A script that has already written can only be stopped by SHUTDOWN NOSAVE. To stop any other", command: kill}
+}
+
+func stuck() *refusal {
+	return &refusal{state: "stuck", text: "leaves some commands without a reply: a lock has been held for longer than stuck-lock-threshold",
+		advice: "If no slow command explains that, send it SIGALRM, which logs what it is doing. Then fail over to a replica or restart it, and report the log."}
 }
 
 func full(limit int64) *refusal {
@@ -102,7 +109,7 @@ func (s *source) noteMemory() {
 	switch room := number(s.info["mem_container_room"]); {
 	case room > 0 && (limit == 0 || limit > room):
 		s.refuseWrites("OOM", "it has reached the memory limit of its container and cannot evict keys",
-			"Delete keys, add a shard, or restart the node with a higher container memory limit.", "")
+			"Delete keys, add a shard, or raise the container's memory limit.", "")
 	case limit > 0 && used > limit/10*9: // usage varies with the clients' buffers
 		s.refuseWrites("OOM", "it has reached maxmemory and cannot evict keys", moreMemoryAdvice, moreMemory(used))
 	default:
@@ -156,6 +163,8 @@ func (s *source) notePing(reply string) {
 	case code == "BUSY":
 		stats, _ := s.tell("FUNCTION", "STATS") // begins with running_script, which is null unless a function runs
 		s.refuse(*busy(len(stats.Elems) > 1 && !stats.Elems[1].Null))
+	case code == "STUCK":
+		s.refuse(*stuck())
 	case code == "MISCONF" && strings.Contains(text, "RDB snapshots"):
 		s.refuseWrites(code, "its last snapshot failed", snapshotAdvice, "BGSAVE")
 	case code == "MISCONF" && strings.Contains(text, "AOF file"):

@@ -31,7 +31,8 @@ func PingCommand() *cobra.Command {
 		Use:   "ping [flags] [HOST:PORT]",
 		Short: "Check that a node is alive, or ready",
 		Long: `Check that a node is alive, for init systems and container probes. A node that is
-loading its data or asks for a password counts as alive.
+loading its data or asks for a password counts as alive. A node that reports a
+stuck lock does not.
 
 With --ready the node must also serve clients. Its data must be loaded, a primary
 must accept reads and writes, and a replica must be in sync. In cluster mode the
@@ -73,7 +74,7 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 	return cmd
 }
 
-// ping returns what the node answers to PING. An error reply counts as an answer.
+// ping returns what the node answers to PING. An error reply counts as an answer, except STUCK.
 func ping(ctx context.Context, dial client.DialFunc, addr string) (answer string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, pingTime)
 	defer cancel()
@@ -87,7 +88,7 @@ func ping(ctx context.Context, dial client.DialFunc, addr string) (answer string
 	}
 	defer c.Close()
 	v, err := c.Ask(pingTime, "PING")
-	if client.Refused(err) {
+	if client.Refused(err) && !strings.HasPrefix(err.Error(), "STUCK ") {
 		return err.Error(), nil
 	}
 	return v.Text(), err

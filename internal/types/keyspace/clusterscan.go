@@ -93,7 +93,7 @@ func clusterScan(c *command.Ctx) {
 			pos = 0
 		}
 		if slot != first {
-			unlockAlso(c, first, slot)
+			c.Unlock()
 		}
 		if pos != 0 {
 			next = scanLayout + "-{" + hashslot.Tag(uint16(slot)) + "}-" + strconv.FormatUint(pos, 10)
@@ -109,7 +109,7 @@ func clusterScan(c *command.Ctx) {
 			}
 			break
 		}
-		if left <= 0 || !lockAlso(c, node, first, slot) {
+		if left <= 0 || !lockAlso(c, node, slot) {
 			next = slotStart(slot)
 		}
 	}
@@ -119,22 +119,15 @@ func clusterScan(c *command.Ctx) {
 
 // lockAlso locks another slot of this node for a command that holds that of its key, and
 // must not wait while it does. It returns false if the slot is not free or not to be read.
-func lockAlso(c *command.Ctx, node command.Client, held, slot int) bool {
-	st := c.DB.Store()
-	if !c.Global && store.StripeOf(uint16(slot)) != store.StripeOf(uint16(held)) && !st.TryLock(uint16(slot)) {
+func lockAlso(c *command.Ctx, node command.Client, slot int) bool {
+	if !c.TryLockSlot(uint16(slot)) {
 		return false
 	}
 	if !node.Owns(uint16(slot)) {
-		unlockAlso(c, held, slot)
+		c.Unlock()
 		return false
 	}
 	return true
-}
-
-func unlockAlso(c *command.Ctx, held, slot int) {
-	if !c.Global && store.StripeOf(uint16(slot)) != store.StripeOf(uint16(held)) {
-		c.DB.Store().Unlock(uint16(slot))
-	}
 }
 
 // slotStart returns the cursor for the beginning of a slot, which every node accepts.

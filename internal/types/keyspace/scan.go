@@ -91,7 +91,7 @@ func (f *filter) types(o *store.Obj) bool {
 // can match, it walks only that one. It returns false if a slow script keeps a slot.
 func (f *filter) walk(c *command.Ctx, cursor uint64, count int, visit func(o *store.Obj)) (next uint64, ok bool) {
 	if f.slot == hashslot.AnySlot {
-		return c.DB.ScanUnless(cursor, count, c.Global, c.Env.Busy, visit)
+		return c.Scan(cursor, count, visit)
 	}
 	slot, pos := store.SplitCursor(cursor)
 	switch {
@@ -106,7 +106,7 @@ func (f *filter) walk(c *command.Ctx, cursor uint64, count int, visit func(o *st
 	if !c.LockSlot(uint16(f.slot)) {
 		return 0, false
 	}
-	defer c.UnlockSlot(uint16(f.slot))
+	defer c.Unlock()
 	if pos = c.DB.ScanSlot(uint16(f.slot), pos, count, visit); pos == 0 {
 		return 0, true
 	}
@@ -229,14 +229,12 @@ func randomkey(c *command.Ctx) {
 		return
 	}
 	if own { // the only key may have been moving from slot to slot
-		st := c.DB.Store()
-		if !st.LockGlobalUnless(c.Env.Busy) {
+		if !c.LockAll() {
 			c.Error(command.ErrBusy)
 			return
 		}
-		defer st.UnlockGlobal()
-		c.DB, c.Global = st.DB(selectedDB(c)), true
-		defer func() { c.Global = false }()
+		defer c.Unlock()
+		c.DB = c.DB.Store().DB(selectedDB(c))
 		if drawKey(c, own) {
 			return
 		}
@@ -261,7 +259,7 @@ func drawKey(c *command.Ctx, own bool) bool {
 		if found {
 			c.Bulk(o.Key())
 		}
-		c.UnlockSlot(slot)
+		c.Unlock()
 		if found {
 			return true
 		}
@@ -272,7 +270,7 @@ func drawKey(c *command.Ctx, own bool) bool {
 	found := false
 	var expired []byte
 	for cursor, ok := uint64(0), true; ; {
-		cursor, ok = c.DB.ScanUnless(cursor, 1000, c.Global, c.Env.Busy, func(o *store.Obj) {
+		cursor, ok = c.Scan(cursor, 1000, func(o *store.Obj) {
 			switch {
 			case found:
 			case visible(c, o):

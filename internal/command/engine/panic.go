@@ -1,0 +1,38 @@
+package engine
+
+import "fmt"
+
+// A panic in a command ends the process. The command may have changed half of a value, and neither
+// replicas nor the append-only file have heard of that, so a restart from them is the safe way on. Its
+// slot locks are not released, so nobody reads the half-changed data meanwhile.
+
+// commandPanic is a panic that has been logged.
+type commandPanic struct {
+	command string
+	value   any
+}
+
+func (p *commandPanic) Error() string { return fmt.Sprintf("command %s: %v", p.command, p.value) }
+
+// Fatal keeps the Lua interpreter from turning the panic into an error of the script.
+func (*commandPanic) Fatal() {}
+
+// reportPanic is deferred wherever handlers are called. It logs which command has panicked, and
+// panics again. The arguments stay out of the log, because they are the user's data.
+func (s *Session) reportPanic() {
+	value := recover()
+	if value == nil {
+		return
+	}
+	p, logged := value.(*commandPanic)
+	if !logged {
+		p = &commandPanic{command: "unknown", value: value}
+		if s.ctx.Spec != nil {
+			p.command = s.ctx.Spec.String()
+		}
+		s.e.Log.Error("Skein crashed while it ran a command, and exits because the data in memory may be half changed. This is a bug. "+
+			"Please report it at https://github.com/skeindb/skein/issues, with this line and the stack trace that follows",
+			"command", p.command, "arguments", max(len(s.ctx.Argv)-1, 0), "in_script", s.ctx.Scripted, "client", s.conn.RemoteAddr(), "panic", fmt.Sprint(value))
+	}
+	panic(p)
+}

@@ -1,0 +1,71 @@
+package engine
+
+import "github.com/skeindb/skein/internal/command"
+
+// No key expires during a script. A script that declares its keys has locked them, so nobody else
+// can find them expired. One that uses undeclared keys may come to any key later, and must find it as
+// it was at the script's time. So while it runs, keys whose time has come since then are left to it:
+// active expiry stops at the script's time, and a command that needs such a key waits for the script.
+// Only one such script runs at a time, and Engine.scriptTime holds its time.
+
+// startClock sets the time at which the script begins.
+func (r *Script) startClock() {
+	s, c := r.s, &r.s.ctx
+	if r.pinned = s.held.undeclared && s.held.kind != heldGlobal && !r.nested; !r.pinned {
+		r.last = s.lap()
+		return
+	}
+	// The clock is read after the store. A command that has missed the store goes by an earlier time.
+	s.e.scriptTime.Store(c.Now)
+	r.last = s.lap()
+	if now := s.e.nowAt(r.last); now > c.Now {
+		c.Now = now
+		s.e.scriptTime.Store(now)
+	}
+}
+
+func (r *Script) stopClock() {
+	if r.pinned {
+		r.s.e.scriptTime.Store(0)
+	}
+}
+
+// expiryTime returns the time up to which keys may be deleted as expired. now is a reading of the
+// clock that was taken before the call.
+func (e *Engine) expiryTime(now int64) int64 {
+	if at := e.scriptTime.Load(); at != 0 {
+		return min(at, now)
+	}
+	return now
+}
+
+// overtakesScript reports whether the planned command, which has its locks, could find a key expired
+// that is still alive at the time of the running script.
+func (s *Session) overtakesScript(spec *command.Spec, scriptTime int64) bool {
+	c, st := &s.ctx, s.e.Store
+	if s.held.undeclared {
+		return false
+	}
+	if s.held.global && spec.GlobalIf != nil { // it reads keys that no argument names
+		return true
+	}
+	o := c.Obj(0)
+	for i := range st.DBs() { // a transaction, a script, MOVE and COPY can reach other databases
+		db := st.DB(i)
+		if db.Empty() {
+			continue
+		}
+		for _, k := range c.Keys {
+			if s.held.confined && db.DueSlot(k.Slot, c.Now) {
+				return true
+			}
+			if !db.Find(k.Slot, k.Hash, c.Argv[k.Arg], o) || o.Expired(scriptTime) {
+				continue
+			}
+			if at := o.FieldTime(); o.Expired(c.Now) || at != 0 && at <= c.Now {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,110 @@
+package server
+
+import (
+	"crypto/sha1"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// compute is Lua that takes some seconds without a call.
+func compute(seconds float64) string {
+	return fmt.Sprintf(" local t = os.clock() while os.clock() - t < %g do end ", seconds)
+}
+
+// beginScript sends a script without declared keys, and returns when it has reached the word BEGUN.
+// before are commands for the same pipeline.
+func (k talker) beginScript(before, script string) {
+	k.t.Helper()
+	mark := fmt.Sprint("begun-", time.Now().UnixNano())
+	k.send(before + `EVAL "` + strings.Replace(script, "BEGUN", "redis.log(redis.LOG_WARNING, '"+mark+"')", 1) + `" 0`)
+	waitFor(k.t, k.log, mark)
+}
+
+// A client that subscribes and then reads must not miss both a script's message and its write.
+func TestSubscriberMissesNothingOfAScript(t *testing.T) {
+	worker := talkTo(t)
+	reader := worker.another()
+	for i, subscribe := range []string{"SUBSCRIBE done", "PSUBSCRIBE d*", "MULTI\r\nSUBSCRIBE done\r\nEXEC"} {
+		listener := worker.another()
+		worker.beginScript("", fmt.Sprintf("redis.call('publish', 'done', 1) BEGUN %s return redis.call('set', 'job' .. 1, %d)", compute(0.3), i))
+		listener.send(subscribe)
+		for range strings.Count(subscribe, "\n") {
+			listener.hears("OK|QUEUED")
+		}
+		listener.hears("subscribe")
+		reader.is("GET job1", fmt.Sprint("\n", i, "\r"))
+		worker.hears("OK")
+	}
+}
+
+// No key expires during a script that builds key names, neither by the cron nor by another client's command.
+func TestNothingExpiresDuringAScript(t *testing.T) {
+	for _, meanwhile := range []string{"PING", "GET k1", "HGET h1 f", "SCAN 0", "RANDOMKEY", "SORT other BY k*", `EVAL "return redis.call('get', KEYS[1])" 1 k1`} {
+		t.Run(meanwhile, func(t *testing.T) {
+			t.Parallel()
+			k := talkTo(t)
+			other := k.another()
+			k.is("RPUSH other 1", ":1")
+			// The TTLs are set in the batch of the script, so that a slow machine cannot let them run out before it.
+			k.is("HSET h1 f v", ":1")
+			k.beginScript("SET k1 v PX 400\r\nHPEXPIRE h1 400 FIELDS 1 f\r\n",
+				"redis.call('time') BEGUN"+compute(1.2)+"return {redis.call('get', 'k' .. 1), redis.call('hget', 'h' .. 1, 'f')}")
+			time.Sleep(500 * time.Millisecond)
+			other.is(meanwhile, "")
+			k.hears("OK")
+			k.hears(":1")
+			k.hears(`^\*2\r\n\$1\r\nv\r\n\$1\r\nv`)
+			other.becomes("DBSIZE", ":1")
+		})
+	}
+}
+
+// A script in a snapshot of Redis 6 can be called by its digest, and other scripts still run.
+func TestScriptFromAFileOfRedis6(t *testing.T) {
+	const script = "return 6"
+	dir := t.TempDir()
+	file := fmt.Sprintf("REDIS0009\xfa\x03lua%c%s\xff%s", len(script), script, make([]byte, 8))
+	if err := os.WriteFile(filepath.Join(dir, "dump.rdb"), []byte(file), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	k := talkTo(t, "--dir", dir)
+	k.is(`EVAL "return 7" 0`, ":7")
+	k.is(`EVAL "`+script+`" 0`, ":6")
+	for i := range 600 { // more than are kept of EVAL
+		k.is(fmt.Sprintf(`EVAL "return %d.0" 0`, i), ":")
+	}
+	k.is(fmt.Sprintf("EVALSHA %x 0", sha1.Sum([]byte(script))), ":6")
+}
+
+// What a script has used is freed when it has ended, and what a library keeps is counted.
+func TestMemoryOfFinishedScripts(t *testing.T) {
+	k := talkTo(t)
+	megabytes := func(field string, low, high int) {
+		t.Helper()
+		for end := time.Now().Add(20 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+			k.ok("MEMORY PURGE")
+			n, _ := strconv.Atoi(regexp.MustCompile(field + `:(\d+)`).FindStringSubmatch(k.raw(t, "INFO", "memory"))[1])
+			if n>>20 >= low && n>>20 <= high {
+				return
+			} else if time.Now().After(end) {
+				t.Fatalf("%s is %d MB, want %d to %d", field, n>>20, low, high)
+			}
+		}
+	}
+	user := k.another()
+	user.raw(t, "EVAL", "local s = ARGV[1] .. '!' s:find('!$') return redis.call('echo', s):len()", "0", strings.Repeat("x", 30<<20))
+	user.c.Close()
+	megabytes("mem_go_heap", 0, 20)
+	k.raw(t, "FUNCTION", "LOAD", "#!lua name=l\nlocal kept redis.register_function('keep', function() kept = string.rep('x', 3e7) return 1 end)")
+	k.is("FCALL keep 0", ":1")
+	megabytes("used_memory", 28, 40)
+	k.ok("FUNCTION FLUSH")
+	megabytes("used_memory", 0, 10)
+	megabytes("mem_go_heap", 0, 20)
+}
