@@ -148,7 +148,7 @@ cross-all:
 
 # The gate's share of the race detector: the packages with the most locks, and servers under concurrent load.
 RACE_PACKAGES := ./internal/command/engine ./internal/durable/repl
-RACE_E2E := ^Test(Differential|FailoverUnderWriters|SlotMigration|SafeSlotTravels|ScriptsAreAtomic|SharedUsers|Standalone)$$
+RACE_E2E := ^Test(Differential|NoCommandCrashesOrHangs|FailoverUnderWriters|SlotMigration|SafeSlotTravels|ScriptsAreAtomic|SharedUsers|Standalone)$$
 
 .PHONY: race-smoke
 race-smoke: race-bin tools

@@ -18,8 +18,9 @@ type Calls struct {
 	commands []documented
 	call     []string
 	group    string
-	counted  int // position in call of a count such as numkeys that is not filled in yet, or 0
-	count    int // how many repetitions the last count has announced, or 0
+	counted  int                            // position in call of a count such as numkeys that is not filled in yet, or 0
+	values   func(name, kind string) string // if set, chooses the arguments for which it does not return ""
+	count    int                            // how many repetitions the last count has announced, or 0
 }
 
 type documented struct {
@@ -39,6 +40,19 @@ var dataGroups = []string{"string", "bitmap", "hash", "list", "set", "sorted-set
 func NewCalls(t testing.TB, n *proc.Node, seed uint64, want func(name string) bool) *Calls {
 	t.Helper()
 	g := &Calls{rnd: rand.New(rand.NewPCG(seed, 0))}
+	for _, c := range documentedBy(n) {
+		if slices.Contains(dataGroups, c.group) && len(c.args) > 0 && want(strings.Join(c.name, "|")) {
+			g.commands = append(g.commands, c)
+		}
+	}
+	if len(g.commands) == 0 {
+		t.Fatalf("%s documents none of the wanted commands", n)
+	}
+	return g
+}
+
+// documentedBy returns all commands and subcommands of a server, sorted by name.
+func documentedBy(n *proc.Node) (all []documented) {
 	var add func(table []any)
 	add = func(table []any) {
 		docs := map[string]map[any]any{}
@@ -50,23 +64,23 @@ func NewCalls(t testing.TB, n *proc.Node, seed uint64, want func(name string) bo
 			args, _ := d["arguments"].([]any)
 			if subs, ok := d["subcommands"].([]any); ok {
 				add(subs)
-			} else if group := d["group"].(string); slices.Contains(dataGroups, group) && len(args) > 0 && want(name) {
-				g.commands = append(g.commands, documented{strings.Split(name, "|"), group, args})
+			} else {
+				all = append(all, documented{strings.Split(name, "|"), d["group"].(string), args})
 			}
 		}
 	}
 	add(n.Must("COMMAND", "DOCS").([]any))
-	if len(g.commands) == 0 {
-		t.Fatalf("%s documents none of the wanted commands", n)
-	}
-	return g
+	return all
 }
 
 // Next returns a call. One in 25 has lost an argument or has a wrong one.
-func (g *Calls) Next() []string {
-	c := g.commands[g.rnd.IntN(len(g.commands))]
+func (g *Calls) Next() []string { return g.callOf(g.commands[g.rnd.IntN(len(g.commands))]) }
+
+func (g *Calls) callOf(c documented) []string {
 	g.call, g.group, g.counted, g.count = slices.Clone(c.name), c.group, 0, 0
-	g.sequence(c.args)
+	if g.sequence(c.args); len(g.call) == len(c.name) {
+		return g.call
+	}
 	if at := len(c.name) + g.rnd.IntN(len(g.call)-len(c.name)); g.rnd.IntN(25) == 0 {
 		if g.rnd.IntN(2) == 0 {
 			return slices.Delete(g.call, at, at+1)
@@ -127,6 +141,11 @@ func (g *Calls) number(lo, hi int) string      { return strconv.Itoa(lo + g.rnd.
 func (g *Calls) value(name, kind string) string {
 	has := func(parts ...string) bool {
 		return slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(name, p) })
+	}
+	if g.values != nil {
+		if v := g.values(name, kind); v != "" {
+			return v
+		}
 	}
 	stream := g.group == "stream"
 	switch {
