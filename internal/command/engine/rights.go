@@ -173,13 +173,16 @@ func (s *Session) ReadsAll() bool {
 	return !s.limited() || s.login.rights.ReadsAll(s.Call(s.ctx.Spec, s.ctx.Argv))
 }
 
-// MayRead implements command.Client.
+// MayRead implements command.Client. A refusal is counted, and recorded in ACL LOG.
 func (s *Session) MayRead(key []byte) bool {
 	if !s.limited() {
 		return true
 	}
 	argv := s.ctx.Argv
-	lack, _ := s.missing(s.ctx.Spec.Reading(len(argv)), append(argv[:len(argv):len(argv)], key))
+	lack, object := s.missing(s.ctx.Spec.Reading(len(argv)), append(argv[:len(argv):len(argv)], key))
+	if lack != LackNothing {
+		s.deny(s.ctx.Spec, argv, lack, object)
+	}
 	return lack == LackNothing
 }
 

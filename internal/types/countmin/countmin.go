@@ -37,7 +37,7 @@ func (Type) Commands() []*command.Spec {
 	return []*command.Spec{
 		spec("cms.initbydim", 4, prob.Grow|prob.Fast, initByDim, "key width:integer depth:integer", "Creates a count-min sketch of a given size."),
 		spec("cms.initbyprob", 4, prob.Grow|prob.Fast, initByProb, "key error:double probability:double", "Creates a count-min sketch of a given accuracy."),
-		spec("cms.incrby", -4, prob.Grow, incrby, "key {items: item increment}...", "Increases the counts of items in a count-min sketch."),
+		prob.Revealing(spec("cms.incrby", -4, prob.Grow, incrby, "key {items: item increment}...", "Increases the counts of items in a count-min sketch.")),
 		spec("cms.query", -3, prob.Read, query, "key item...", "Estimates the counts of items in a count-min sketch."),
 		spec("cms.info", 2, prob.Read|prob.Fast, info, "key", "Returns the size and the total count of a count-min sketch."),
 		merging,

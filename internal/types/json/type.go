@@ -38,6 +38,7 @@ func (Type) Commands() []*command.Spec {
 		grow  = command.Write | command.DenyOOM
 	)
 	reads, updates := command.OneKey(command.RO|command.Access), command.OneKey(command.RW|command.Update)
+	returns := command.OneKey(command.RW | command.Access | command.Update) // the reply has the new values
 	deletes, second := command.OneKey(command.RW|command.Delete), []command.KeySpec{command.KeyAt(2, command.RO|command.Access)}
 	spec := func(name string, arity int, flags command.Flags, keys []command.KeySpec, run func(*call), syntax, summary string) *command.Spec {
 		return &command.Spec{Name: name, Group: group, Since: "8.0.0", Arity: arity, Flags: flags, Keys: keys, Run: handler(run), Syntax: syntax,
@@ -54,10 +55,10 @@ func (Type) Commands() []*command.Spec {
 		spec("json.forget", -2, write, deletes, del, "key [path]", "Deletes the values at a path, as JSON.DEL does."),
 		spec("json.type", -2, read, reads, typeOf, "key [path]", "Returns the types of the values at a path."),
 		spec("json.clear", -2, write, updates, clearValues, "key [path]", "Empties the arrays and objects at a path, and sets numbers to 0."),
-		spec("json.toggle", -2, write, updates, toggle, "key [path]", "Negates the booleans at a path."),
-		spec("json.numincrby", 4, write, updates, numincrby, "key path value:double", "Adds to the numbers at a path."),
-		spec("json.nummultby", 4, write, updates, nummultby, "key path value:double", "Multiplies the numbers at a path."),
-		spec("json.numpowby", 4, write, updates, numpowby, "key path value:double", "Raises the numbers at a path to a power."),
+		spec("json.toggle", -2, write, returns, toggle, "key [path]", "Negates the booleans at a path."),
+		spec("json.numincrby", 4, write, returns, numincrby, "key path value:double", "Adds to the numbers at a path."),
+		spec("json.nummultby", 4, write, returns, nummultby, "key path value:double", "Multiplies the numbers at a path."),
+		spec("json.numpowby", 4, write, returns, numpowby, "key path value:double", "Raises the numbers at a path to a power."),
 		spec("json.strappend", -3, grow, updates, strappend, "key [path] value", "Appends to the strings at a path."),
 		spec("json.strlen", -2, read, reads, strlen, "key [path]", "Returns the lengths of the strings at a path, in bytes."),
 		spec("json.arrappend", -4, grow, updates, arrappend, "key path value...", "Appends values to the arrays at a path."),

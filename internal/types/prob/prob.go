@@ -42,6 +42,12 @@ func (f Family) Spec(name string, arity int, flags command.Flags, run func(*comm
 		Syntax: syntax, Summary: summary, Complexity: "Depends on the value's parameters and the number of arguments, not on how many items were added."}
 }
 
+// Revealing marks a write whose reply has stored items or counts, so that it needs the right to read too.
+func Revealing(s *command.Spec) *command.Spec {
+	s.Keys[0].Flags |= command.Access
+	return s
+}
+
 // Info returns the facts about a type with one layout.
 func Info(id store.TypeID, name string, layout store.Layout, encodings ...int) store.TypeInfo {
 	return store.TypeInfo{ID: id, Name: name, DigestID: module.DigestID, Layouts: []store.Layout{layout}, ModuleEncodings: encodings, NoCopy: true}

@@ -30,6 +30,8 @@ func (Type) Commands() []*command.Spec {
 	)
 	one := command.OneKey(command.RW | command.Update)
 	two := command.KeyRange(1, 2, 1, command.RW|command.Update)
+	// A rule copies aggregates of its source, so it needs the right to read that.
+	copying := []command.KeySpec{command.KeyAt(1, command.RW|command.Access|command.Update), command.KeyAt(2, command.RW|command.Update)}
 	spec := func(name string, arity int, flags command.Flags, keys []command.KeySpec, run func(*command.Ctx), syntax, complexity, summary string) *command.Spec {
 		return &command.Spec{Name: name, Group: group, Since: "8.0.0", Arity: arity, Flags: flags, Keys: keys, Run: run,
 			Syntax: syntax, Complexity: complexity, Summary: summary}
@@ -51,7 +53,7 @@ func (Type) Commands() []*command.Spec {
 		spec("ts.incrby", -3, grow, one, incrementBy, increment, perRule, "Adds a sample whose value is that of the newest one plus a number."),
 		spec("ts.decrby", -3, grow, one, incrementBy, increment, perRule, "Adds a sample whose value is that of the newest one minus a number."),
 		spec("ts.del", 4, write, command.OneKey(command.RW|command.Delete), del, "key "+span, perSample, "Deletes the samples in a range of time."),
-		spec("ts.createrule", -6, grow, two, createRule, "source:key destination:key AGGREGATION aggregator bucket-duration:integer [align-timestamp:integer]",
+		spec("ts.createrule", -6, grow, copying, createRule, "source:key destination:key AGGREGATION aggregator bucket-duration:integer [align-timestamp:integer]",
 			"O(M), M being the number of compaction rules.", "Creates a compaction rule, which writes aggregates of one time series to another."),
 		spec("ts.deleterule", 3, write, two, deleteRule, "source:key destination:key", "O(M), M being the number of compaction rules.", "Deletes a compaction rule."),
 		spec("ts.get", -2, read, reads, get, "key [LATEST]", "O(1)", "Returns the newest sample of a time series."),

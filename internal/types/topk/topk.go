@@ -36,8 +36,8 @@ func (Type) Commands() []*command.Spec {
 	spec := family.Spec
 	return []*command.Spec{
 		spec("topk.reserve", -3, prob.Grow|prob.Fast, reserve, "key topk:integer [params: width:integer depth:integer decay:double]", "Creates a top-k list."),
-		spec("topk.add", -3, prob.Grow, func(c *command.Ctx) { add(c, 1) }, "key item...", "Counts items, and returns those that leave a top-k list."),
-		spec("topk.incrby", -4, prob.Grow, func(c *command.Ctx) { add(c, 2) }, "key {items: item increment}...", "Increases the counts of items, and returns those that leave a top-k list."),
+		prob.Revealing(spec("topk.add", -3, prob.Grow, func(c *command.Ctx) { add(c, 1) }, "key item...", "Counts items, and returns those that leave a top-k list.")),
+		prob.Revealing(spec("topk.incrby", -4, prob.Grow, func(c *command.Ctx) { add(c, 2) }, "key {items: item increment}...", "Increases the counts of items, and returns those that leave a top-k list.")),
 		spec("topk.query", -3, prob.Read, query, "key item...", "Returns whether items are in a top-k list."),
 		spec("topk.count", -3, prob.Read, count, "key item...", "Estimates the counts of items in a top-k list."),
 		spec("topk.list", -2, prob.Read, list, "key [WITHCOUNT]", "Returns the items of a top-k list."),
