@@ -218,7 +218,7 @@ var rowMetrics = []struct {
 	{"cmdstat_", "usec", metric{"commands_duration_seconds_total", counter, "Time spent in a command."}},
 	{"cmdstat_", "rejected_calls", metric{"commands_rejected_calls_total", counter, "Calls of a command refused before it ran."}},
 	{"cmdstat_", "failed_calls", metric{"commands_failed_calls_total", counter, "Calls of a command that failed."}},
-	{"errorstat_", "count", metric{"errors_total", counter, "Error replies by their code."}},
+	{errorFamily, "count", metric{"errors_total", counter, "Error replies by their code; OTHER counts those of scripts and built-in modules."}},
 	{"slave", "offset", metric{"connected_slave_offset_bytes", gauge, "Offset that a replica has acknowledged."}},
 	{"slave", "lag", metric{"connected_slave_lag_seconds", gauge, "Seconds since a replica's last acknowledgement."}},
 }
@@ -230,7 +230,7 @@ func rowLabels(f *stats.Field) string {
 		return "db=" + label(f.Name)
 	case "cmdstat_":
 		return "cmd=" + label(f.Key)
-	case "errorstat_":
+	case errorFamily:
 		return "err=" + label(f.Key)
 	}
 	column := func(name string) string { return label(f.Column(name).String()) }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/command"
 )
 
 // metric is the name, without the prefix "redis_", the type and the help text of a metric.
@@ -63,24 +64,35 @@ func (ob *Observer) Metrics() []byte {
 
 // rowSamples returns one column of each row of a family.
 func rowSamples(set *stats.Set, family, column string) (samples []string) {
+	var otherErrors int64
 	for i := range set.Fields {
 		f := &set.Fields[i]
 		if f.Family != family {
 			continue
 		}
 		v := f.Column(column)
+		if family == errorFamily && !command.OwnErrorCode(f.Key) { // a script can begin its error with any data
+			n, _ := strconv.ParseInt(number(v), 10, 64)
+			otherErrors += n
+			continue
+		}
 		value := number(v)
 		if v.Unit == stats.UnitMillis || v.Unit == stats.UnitMicros {
 			value = strconv.FormatFloat(v.Seconds(), 'f', -1, 64)
 		}
 		samples = append(samples, "{"+rowLabels(f)+"} "+value)
 	}
+	if otherErrors > 0 {
+		samples = append(samples, fmt.Sprintf(`{err="OTHER"} %d`, otherErrors))
+	}
 	return samples
 }
 
+const errorFamily = "errorstat_"
+
 func number(v stats.Value) string { return string(v.AppendNumber(nil)) }
 
-// label quotes the value of a label.
+// label quotes the value of a label. Prometheus drops a whole scrape if one is not valid UTF-8.
 func label(s string) string {
-	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(s) + `"`
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(strings.ToValidUTF8(s, "\uFFFD")) + `"`
 }

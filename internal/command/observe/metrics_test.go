@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/base/stats"
@@ -61,7 +62,7 @@ func TestMetricsAreWellFormed(t *testing.T) {
 	for _, want := range []string{"redis_up 1\n", "redis_cluster_state 1\n", "redis_cluster_slots_fail 3\n", "redis_master_link_up 0\n",
 		`redis_connected_slave_offset_bytes{slave_ip="10.0.0.1",slave_port="7001",slave_state="online"} 14` + "\n",
 		`redis_commands_total{cmd="slowlog|get"} 2` + "\n", `redis_commands_duration_seconds_total{cmd="slowlog|get"} 0.000008` + "\n",
-		`redis_errors_total{err="ODD\"\\thing"} 1` + "\n", "# TYPE redis_commands_processed_total counter\n",
+		`redis_errors_total{err="OTHER"} 1` + "\n", "# TYPE redis_commands_processed_total counter\n",
 		`redis_commands_latencies_usec_bucket{cmd="slowlog|get",le="8"} 2` + "\n", `redis_commands_latencies_usec_bucket{cmd="slowlog|get",le="+Inf"} 2` + "\n",
 		`redis_commands_latencies_usec_sum{cmd="slowlog|get"} 8` + "\n"} {
 		if !strings.Contains(text, want) {
@@ -96,4 +97,24 @@ func run(ob *Observer, s *command.Spec) string {
 	c.Reset(s, [][]byte{[]byte(s.Parent.Name), []byte(s.Name)})
 	s.Run(&c)
 	return string(c.Writer.Buf)
+}
+
+// A script chooses the first word of its error, and a replica its address. Neither may break the page,
+// and the first may be user data.
+func TestMetricsHaveNoTextsOfScriptsAndAreUTF8(t *testing.T) {
+	ob, _ := newTest(t)
+	ob.Register(stats.SourceFunc(func(s *stats.Set) {
+		if s.Begin(stats.Replication) {
+			s.Row("slave", "0", stats.Col("ip", stats.String("\xfe\"\\")), stats.Col("port", stats.Int(7001)),
+				stats.Col("state", stats.String("online")), stats.Col("offset", stats.Int(14)), stats.Col("lag", stats.Seconds(1)))
+		}
+	}))
+	for _, text := range []string{"shop:\xfe\x81 is locked", "CARD4711 is locked", "WRONGTYPE Operation"} {
+		ob.o.Engine.Stats.CountError(text)
+	}
+	text := string(ob.Metrics())
+	if !utf8.ValidString(text) || !strings.Contains(text, `\"\\",slave_port`) || strings.Contains(text, "shop:") || strings.Contains(text, "CARD") ||
+		!strings.Contains(text, `redis_errors_total{err="OTHER"} 2`) || !strings.Contains(text, `redis_errors_total{err="WRONGTYPE"} 1`) {
+		t.Errorf("got:\n%s", text)
+	}
 }
