@@ -12,11 +12,14 @@
 package archive
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -87,27 +90,41 @@ func Open(where string, o Options) (a *Archive, err error) {
 		}
 	}
 	if o.Identity != "" {
-		f, err := os.Open(o.Identity)
-		if err != nil {
+		if a.identities, err = readIdentities(o.Identity); err != nil {
 			return nil, fmt.Errorf("--identity: %w", err)
-		}
-		defer f.Close()
-		if a.identities, err = age.ParseIdentities(f); err != nil {
-			return nil, fmt.Errorf("--identity %s: %w", o.Identity, err)
 		}
 	}
 	return a, nil
 }
 
+// privateKey matches what is, or looks like a part of, a private key of age or in PEM.
+var privateKey = regexp.MustCompile(`(?i:AGE-SECRET|AGE-PLUGIN|PRIVATE KEY)|[A-Z0-9]{50}`)
+
+// readIdentities reads a file with private keys. Its errors never quote a key.
+func readIdentities(path string) ([]age.Identity, error) {
+	content, err := os.ReadFile(path)
+	switch {
+	case err != nil && privateKey.MatchString(path):
+		return nil, errors.New("this looks like a private key; give the name of a file that holds the key")
+	case err != nil:
+		return nil, err
+	}
+	list, err := age.ParseIdentities(bytes.NewReader(content))
+	if err != nil { // which may quote a line
+		return nil, fmt.Errorf("%s is not a file of age private keys: each line must be a comment, or a key that begins with AGE-SECRET-KEY", path)
+	}
+	return list, nil
+}
+
 func (a *Archive) addRecipients(text string) error {
-	if !strings.HasPrefix(text, "age1") && !strings.HasPrefix(text, "AGE-SECRET") {
-		content, err := os.ReadFile(text)
-		if err != nil {
+	if !strings.HasPrefix(text, "age1") {
+		if content, err := os.ReadFile(text); err == nil {
+			text = string(content)
+		} else if !privateKey.MatchString(text) {
 			return err
 		}
-		text = string(content)
 	}
-	if strings.Contains(text, "AGE-SECRET") {
+	if privateKey.MatchString(text) {
 		return errors.New("this is a private key; give the public key, which begins with age1")
 	}
 	list, err := age.ParseRecipients(strings.NewReader(text))
@@ -121,3 +138,17 @@ func (a *Archive) String() string { return a.where }
 
 // HasIdentity reports whether a private key was given.
 func (a *Archive) HasIdentity() bool { return len(a.identities) > 0 }
+
+// RequireEncryption refuses a backup that is not encrypted if a private key was given. Whoever gives a
+// key expects an encrypted backup, so another one may have taken its place.
+func (a *Archive) RequireEncryption(b *Backup) error {
+	content := *b
+	content.Index = nil // a part of the manifest, and never encrypted
+	if a.HasIdentity() && slices.ContainsFunc(content.Files(), func(f File) bool { return !f.encrypted() }) {
+		return fmt.Errorf("backup %s %w", b.ID, ErrNotEncrypted)
+	}
+	return nil
+}
+
+// ErrNotEncrypted continues a sentence that begins with a backup or a file.
+var ErrNotEncrypted = errors.New("is not encrypted, but --identity was given. If you expected that, leave out --identity")

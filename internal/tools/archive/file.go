@@ -28,6 +28,8 @@ type File struct {
 	RawSize int64  `json:"raw_size"` // of the content
 }
 
+func (f File) encrypted() bool { return strings.HasSuffix(f.Name, ".age") }
+
 // ErrDamaged is wrapped by the error for a file that is not as it was written.
 var ErrDamaged = errors.New("damaged")
 
@@ -170,7 +172,7 @@ func (a *Archive) open(ctx context.Context, id string, f File) (io.ReadCloser, e
 }
 
 func (a *Archive) decrypt(f File, src io.Reader) (io.Reader, error) {
-	if !strings.HasSuffix(f.Name, ".age") {
+	if !f.encrypted() {
 		return src, nil
 	}
 	if !a.HasIdentity() {

@@ -126,6 +126,8 @@ if anything is damaged or missing.`,
 				all = errors.Join(all, err)
 			} else if sealed {
 				out.Linef("Backup %s has the right checksums. It is encrypted: give --identity to check its content too.", b.ID)
+			} else if a.HasIdentity() && len(b.Recipients) == 0 {
+				out.Linef("Backup %s is intact. It is not encrypted, so --identity was not used.", b.ID)
 			} else {
 				out.Linef("Backup %s is intact.", b.ID)
 			}

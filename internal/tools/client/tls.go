@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 )
 
@@ -33,6 +34,9 @@ func (t TLS) Dialer() (DialFunc, error) {
 			return nil, errors.New("--cacert, --cacertdir, --cert, --key, --sni and --insecure require --tls")
 		}
 		return Dial, nil
+	}
+	if strings.Contains(t.Key+t.Cert+t.CACert, "PRIVATE KEY-----") { // an error about the file would print it
+		return nil, errors.New("--key, --cert and --cacert take the name of a file, but one of them holds a private key")
 	}
 	first, err := t.config()
 	if err != nil {

@@ -61,6 +61,8 @@ func (s *Source) open(ctx context.Context, paths []string, to archive.Time, o ar
 			return s.openBackup(ctx, path, to, o)
 		} else if len(files) == 0 {
 			return fmt.Errorf("%s has no RDB or append-only files; a backup must be the only source", path)
+		} else if o.Identity != "" {
+			return fmt.Errorf("%s %w", path, archive.ErrNotEncrypted)
 		} else if to > archive.TimeOf(time.Now()) {
 			return fmt.Errorf("%s cannot be restored: it is in the future", to)
 		}
@@ -82,6 +84,9 @@ func (s *Source) openBackup(ctx context.Context, where string, to archive.Time, 
 	}
 	b, to, err := contents.Choose(to)
 	if err != nil {
+		return err
+	}
+	if err := a.RequireEncryption(b); err != nil {
 		return err
 	}
 	planned, err := b.Views(to)
