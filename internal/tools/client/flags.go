@@ -14,14 +14,16 @@ func Flags(user string, t TLS) string {
 	}
 	for _, f := range [][2]string{{"--cacert", t.CACert}, {"--cacertdir", t.CACertDir}, {"--cert", t.Cert}, {"--key", t.Key}, {"--sni", t.ServerName}, {"--user", user}} {
 		if f[1] != "" {
-			words = append(words, f[0], quote(f[1]))
+			words = append(words, f[0], Quote(f[1]))
 		}
 	}
 	return strings.Join(words, " ")
 }
 
-func quote(word string) string {
-	if !strings.ContainsAny(word, " \t\n\"'`$\\&|;<>()[]{}*?!#~") {
+// Quote returns a word as a shell needs it. Addresses need that too, because a node announces its own.
+func Quote(word string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/@%+"
+	if word != "" && strings.Trim(word, plain) == "" {
 		return word
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -45,7 +46,7 @@ func (t *tool) canReceive(p *health.Picture, n *health.Node) error {
 	if alone, err := t.do(n.Addr, "CONFIG", "GET", "cluster-safe-alone"); err == nil && field(alone, "cluster-safe-alone").Text() == "yes" {
 		return nil
 	}
-	return fmt.Errorf("%s has no replica in sync, which it needs to receive slots while cluster-safe-writes is on. Start its replica, or add one: skein cluster add --replica-of %[1]s %[1]s NEW-HOST:PORT", n.Addr)
+	return fmt.Errorf("%s has no replica in sync, which it needs to receive slots while cluster-safe-writes is on. Start its replica, or add one: skein cluster add --replica-of %[2]s %[2]s NEW-HOST:PORT", n.Addr, client.Quote(n.Addr))
 }
 
 // jobSlots is how many slots one atomic move takes. If it is interrupted, no more than

@@ -203,7 +203,7 @@ func (t *tool) replace(seed, name, addr string) error {
 		}
 	case p.Successor(shard) == nil:
 		return fmt.Errorf("no running node has the data of %s. Start a node of that shard with its data directory. To give the data up instead, run: skein cluster abandon --to %s %s %s",
-			health.SlotsText(shard.Slots), addr, seed, old.ID)
+			health.SlotsText(shard.Slots), client.Quote(addr), client.Quote(seed), client.Quote(old.ID))
 	case old.Replica:
 		return fmt.Errorf("the primary of %s is down too: replace %s first", label(old), label(p.Nodes[shard.Primary]))
 	default:

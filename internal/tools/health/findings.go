@@ -5,6 +5,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // examination collects the findings of a picture.
@@ -85,15 +87,13 @@ func (e *examination) add(s severity, n *Node, text, advice, command string) {
 // cli returns the command line that sends a command to a node.
 func (e *examination) cli(n *Node, command string) string {
 	host, port, _ := net.SplitHostPort(n.Addr)
-	return words("skein cli", e.flags, "-h", host, "-p", port, command)
+	return words("skein cli", e.flags, "-h", client.Quote(host), "-p", client.Quote(port), command)
 }
 
 // cluster returns the command line of a subcommand of "skein cluster".
 func (e *examination) cluster(name string, args ...string) string {
 	for i, a := range args {
-		if strings.HasPrefix(a, "[") { // an IPv6 address is a pattern to the shell
-			args[i] = "'" + a + "'"
-		}
+		args[i] = client.Quote(a)
 	}
 	return words("skein cluster", name, e.flags, words(args...))
 }
@@ -216,7 +216,7 @@ func (e *examination) clusterDown(s Shard, n *Node, outage bool) {
 	case strings.Contains(n.Refuses, "cluster-lost-data-guard"):
 		e.add(notServed, n, text, "Wait for the replica. To serve now and drop any newer data", e.cli(n, "CONFIG SET cluster-lost-data-guard no"))
 	case strings.Contains(n.Refuses, "cluster-safe-mixed"):
-		e.add(notServed, n, text, "To turn safe writes on at all nodes", e.cluster("call", e.seed, "CONFIG SET cluster-safe-writes yes"))
+		e.add(notServed, n, text, "To turn safe writes on at all nodes", e.cluster("call", e.seed, "CONFIG", "SET", "cluster-safe-writes", "yes"))
 	case outage:
 	case n.Refuses != "":
 		e.add(notServed, n, text, busAdvice, e.cli(n, "CLUSTER NODES"))

@@ -21,6 +21,7 @@ type Picture struct {
 	Verdict  string    `json:"verdict"` // one sentence
 	Advice   []string  `json:"advice,omitempty"`
 	Findings []Finding `json:"findings,omitempty"` // worst first; Advice has their remedies
+	Notes    []string  `json:"notes,omitempty"`    // warnings about the configuration, which do not change Level
 	Nodes    []*Node   `json:"nodes"`
 	Shards   []Shard   `json:"shards"`
 	Free     []Range   `json:"free,omitempty"`  // slots that no node serves
@@ -84,6 +85,7 @@ type Node struct {
 	Witness      bool     `json:"witness,omitempty"`
 	CrossSlot    int64    `json:"-"` // commands on several slots that it has served as the only shard
 	noMasterAuth bool
+	openBus      bool // clients need a password, but strangers can join the bus
 	password     bool // it requires one
 }
 
@@ -249,6 +251,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 			n.Witness, n.CrossSlot = s.cluster["cluster_witness"] == "yes", number(s.cluster["cluster_cross_slot_commands"])
 			n.downCode, n.unsaved = s.downCode(), s.unsaved
 			n.Safe, n.safeMembers = s.safe(), number(s.cluster["cluster_safe_members"])
+			n.openBus = s.cluster["cluster_bus_warning"] != ""
 			n.password, n.noMasterAuth, n.roleKnown = s.password, s.noMasterAuth, true
 		}
 		if n.rejected = s.rejected; n.Running() {

@@ -196,7 +196,7 @@ func (s *source) askMinReplicas() error {
 		}
 		if need := max(number(want), 1); number(good) < need { // INFO has the count only if the setting is at least 1
 			s.refuseWrites("NOREPLICAS", fmt.Sprintf("it needs %s in sync and has %s", Plural(int(need), "replica"), good),
-				"Start or add a replica. To accept writes with fewer copies", "CONFIG SET min-replicas-to-write "+good)
+				"Start or add a replica. To accept writes with fewer copies", fmt.Sprint("CONFIG SET min-replicas-to-write ", number(good)))
 		}
 	}
 	if !s.safe() || good != "0" {

@@ -36,13 +36,16 @@ func (on painter) paint(code, text string) string {
 // characters escaped.
 func (p *Picture) Report(colour bool) string {
 	paint := painter(colour).paint
-	if len(p.Findings) == 0 {
-		return paint("1;"+levelColour[p.Level], terminal.Escape(p.Verdict)) + "\n"
-	}
 	var b strings.Builder
+	if len(p.Findings) == 0 {
+		fmt.Fprintln(&b, paint("1;"+levelColour[p.Level], terminal.Escape(p.Verdict)))
+	}
 	for _, f := range p.Findings {
 		fmt.Fprintln(&b, paint("1;"+levelColour[f.Level], terminal.Escape(f.Text)))
 		fmt.Fprintln(&b, "  → "+terminal.Escape(f.Remedy()))
+	}
+	for _, note := range p.Notes {
+		fmt.Fprintln(&b, paint(levelColour[Warning], "Warning: "+terminal.Escape(note)))
 	}
 	return b.String()
 }

@@ -44,7 +44,7 @@ const (
 func (p *Picture) judge(flags string) {
 	found := (&examination{p: p, flags: flags}).run()
 	slices.SortStableFunc(found, func(a, b Finding) int { return int(b.severity - a.severity) })
-	p.Findings, p.Advice = found, nil
+	p.Findings, p.Advice, p.Notes = found, nil, p.notes()
 	for _, f := range found {
 		p.Advice = append(p.Advice, f.Remedy())
 	}
@@ -62,6 +62,20 @@ func (p *Picture) judge(flags string) {
 	if more := len(found) - 1; more > 0 {
 		p.Verdict += " " + Plural(more, "more problem") + " found."
 	}
+}
+
+// notes warns of nodes whose bus undoes their password.
+func (p *Picture) notes() []string {
+	open := slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Node) bool { return !n.openBus })
+	if len(open) == 0 {
+		return nil
+	}
+	where := open[0].Addr
+	if len(open) > 1 {
+		where += " and " + Plural(len(open)-1, "other node")
+	}
+	return []string{"Clients need a password, but the cluster bus is open at " + where + ". Anyone who reaches a bus port can join the cluster, " +
+		"take its data and obtain the password. Set cluster-secret on all nodes. If a firewall protects the bus ports instead, set cluster-bus-trusted yes."}
 }
 
 func (p *Picture) healthy() string {
