@@ -122,6 +122,9 @@ type AdminError string
 
 func (e AdminError) Error() string { return string(e) }
 
+// ErrMayBeReplaced refuses to take slots. Unless the node is still cut off, it lasts for at most 5 s.
+const ErrMayBeReplaced = AdminError("ERR This node was cut off a moment ago and may have been replaced. Try again")
+
 func errf(format string, args ...any) error {
 	return AdminError("ERR " + fmt.Sprintf(format, args...))
 }
@@ -141,6 +144,11 @@ func (m *Machine) Admin(now Times, cmd Command) (AdminReply, error) {
 		return AdminReply{}, nil
 	case ResetVoters:
 		return AdminReply{}, m.resetVoters()
+	case AcceptData:
+		return AdminReply{}, m.acceptData()
+	case AcceptClusterID:
+		m.acceptedID, m.acceptedAt = c.ID, m.now.Mono
+		return AdminReply{}, nil
 	case Meet:
 		return AdminReply{}, m.meet(c)
 	case Forget:
@@ -169,6 +177,7 @@ func (m *Machine) Admin(now Times, cmd Command) (AdminReply, error) {
 	case Whole:
 		for slot := range c.Slots.All() {
 			m.noted(slot)
+			m.handed.Add(slot)
 			delete(m.revoked, uint16(slot))
 			delete(m.movedIn, uint16(slot)) // it may go back to the node it came from
 		}
@@ -580,6 +589,8 @@ func (m *Machine) CheckSetSlot(c SetSlot) error {
 			return errf("Target node is not a master")
 		case m.owner(slot) == m.self && n != m.self && m.cfg.keysInSlot(slot) > 0:
 			return errf("Can't assign hashslot %d to a different node while I still hold keys for this hash slot.", slot)
+		case n == m.self && m.importing[uint16(slot)] != nil && !c.Propagated && m.mayOutbidSuccessor():
+			return ErrMayBeReplaced
 		}
 	default:
 		return errf("Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")

@@ -25,7 +25,17 @@ type identity struct {
 	clusterID  uint64 // 0: none yet (clusterid.go)
 	idsDiffer  bool   // a member sent another one
 	foreignLog Millis // when a foreign node was last logged
+	acceptedID uint64 // from the last AcceptClusterID, and when that was
+	acceptedAt Millis
 }
+
+// AcceptClusterID lets nodes with another ID meet this one for acceptIDTime. It repairs a cluster
+// whose parts have drawn different IDs. Once they are members, the usual rule picks one ID.
+type AcceptClusterID struct{ ID uint64 }
+
+func (AcceptClusterID) command() {}
+
+const acceptIDTime Millis = 10 * 60_000
 
 // How many node timeouts pass until a serving cluster without an id draws one.
 const (
@@ -104,6 +114,9 @@ func (m *Machine) takeClusterID(sender *node, id uint64) {
 }
 
 func (m *Machine) setClusterID(id uint64, from *node) {
+	if id == m.acceptedID { // other nodes may still have the former one
+		m.acceptedID = m.clusterID
+	}
 	m.clusterID = id
 	m.viewChanged = true
 	m.eventX(Event{Level: LevelInfo, What: "cluster id", Info: fmt.Sprintf("id=%016x", id), Slot: -1}, from)
@@ -112,7 +125,7 @@ func (m *Machine) setClusterID(id uint64, from *node) {
 
 // loseClusterID makes this node one without a cluster.
 func (m *Machine) loseClusterID() {
-	m.clusterID, m.idsDiffer, m.viewChanged = 0, false, true
+	m.clusterID, m.acceptedID, m.idsDiffer, m.viewChanged = 0, 0, false, true
 }
 
 // dropUnusedClusterID lets a node that has neither slots nor peers join any cluster.
@@ -127,6 +140,9 @@ func (m *Machine) dropUnusedClusterID() {
 // It is asked only about nodes that are not proven members.
 func (m *Machine) foreign(msg *Message) bool {
 	if !m.cfg.ClusterIDGuard || m.clusterID == 0 || msg.ClusterID == 0 || msg.ClusterID == m.clusterID {
+		return false
+	}
+	if msg.ClusterID == m.acceptedID && m.since(m.acceptedAt) < acceptIDTime {
 		return false
 	}
 	if m.foreignLog == 0 || m.since(m.foreignLog) >= foreignLogPeriod {

@@ -116,10 +116,14 @@ func (m *Machine) tickPings() (orphans, maxReplicas, ownReplicas int) {
 	interval := m.cfg.pingInterval()
 	overdue := false
 	for _, n := range m.nodes {
-		if n == m.self || n.flags&(FlagNoAddr|FlagHandshake) != 0 {
+		if n == m.self || n.inHandshake() {
 			continue
 		}
 		overdue = overdue || m.overdue(n)
+		if n.is(FlagNoAddr) {
+			m.failIfLost(n)
+			continue
+		}
 		if m.self.isReplica() && n.isPrimary() && !n.isFail() {
 			ok := n.healthyReplicas()
 			if ok == 0 && n.slotCount > 0 && n.is(FlagMigrateTo) {
@@ -148,6 +152,16 @@ func (m *Machine) tickPings() (orphans, maxReplicas, ownReplicas int) {
 		m.noteUnheard()
 	}
 	return orphans, maxReplicas, ownReplicas
+}
+
+// failIfLost marks a node as failed whose address has been unknown for the node timeout. Gossip
+// leaves such nodes out, so no majority could agree on that.
+func (m *Machine) failIfLost(n *node) {
+	if !n.isFail() && m.since(max(n.pingSent, n.dataRecv)) > m.cfg.NodeTimeout {
+		m.event(LevelInfo, "node failed: its address is unknown", n)
+		m.markFail(n)
+		m.broadcastFail(n)
+	}
 }
 
 // judgeSilence suspects n if it has been silent for longer than T. If that time ends before

@@ -69,7 +69,7 @@ func (m *Machine) failoverStep() {
 	s, now, manual := m.self, m.now.Mono, m.manualReady()
 	p := s.primary
 	if !s.isReplica() || p == nil || (!p.isFail() && !manual) ||
-		((m.cfg.ReplicaNoFailover || m.cfg.ModuleNoFailover) && !manual) || (!m.cfg.SlotlessFailover && p.slotCount == 0 && (!m.cfg.SafeWrites || m.idle())) {
+		((m.cfg.ReplicaNoFailover || m.cfg.ModuleNoFailover) && !manual) || (!m.cfg.SlotlessFailover && p.slotCount == 0 && (!m.cfg.SafeWrites || m.idle()) && !(manual && m.cfg.keys() > 0)) {
 		m.stalled = ""
 		m.resetBackoff()
 		m.speak()
@@ -80,7 +80,7 @@ func (m *Machine) failoverStep() {
 		timeout, retry = m.voteTimeout(maxBackoffs)
 	}
 	age := m.since(m.authTime)
-	if m.local.Unsynced && m.cfg.SyncGuard {
+	if (m.local.Unsynced || m.needsFullSync) && m.cfg.SyncGuard {
 		m.stallUntil("no complete data of this shard", "TAKEOVER")
 		return
 	}
@@ -408,6 +408,17 @@ func (m *Machine) vote(r *node, msg *Message) {
 func (m *Machine) countVote(sender *node, msg *Message) {
 	if m.authFirst != 0 && msg.CurrentEpoch >= m.authFirst && (msg.CurrentEpoch < m.authEpoch || !m.authSent) && m.authLost > 0 {
 		m.slowVotes = true
+	}
+	if m.authSent && !m.listed() && !m.isVoter(sender) && msg.ReplicaOf.IsZero() && !msg.Slots.Empty() {
+		// It has been promoted so recently that no PING has said so yet, but this header does. It
+		// votes only once, and Redis then refuses to vote again for two node timeouts.
+		m.takeRole(sender, msg)
+		m.claim(sender, msg.ConfigEpoch, msg.Slots)
+		for earlier := range m.votedBy {
+			if earlier.shard == sender.shard {
+				return // its predecessor has cast the shard's vote
+			}
+		}
 	}
 	if !m.authSent || m.authTime == 0 || !m.isVoter(sender) || !m.sameVoters(msg) || msg.CurrentEpoch < m.authEpoch {
 		return

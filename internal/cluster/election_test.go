@@ -130,3 +130,30 @@ func TestReplicaThatMissedWrites(t *testing.T) {
 		t.Error("no election on FORCE")
 	}
 }
+
+// A voter's vote may arrive before any other news of its own promotion.
+func TestVoteOfAJustPromotedVoterCounts(t *testing.T) {
+	for _, predecessorVoted := range []bool{false, true} {
+		l := newLab(t, []labNode{
+			{name: "a", flags: FlagMyself | FlagReplica, primary: "b"},
+			{name: "b", flags: FlagPrimary, epoch: 1, slots: third(0)},
+			{name: "c", flags: FlagPrimary, epoch: 2, slots: third(1)},
+			{name: "d", flags: FlagPrimary, epoch: 3, slots: third(2)},
+			{name: "e", flags: FlagReplica, primary: "d"},
+		})
+		l.m.currentEpoch = 4 // in which e has won
+		l.admin(Failover{Mode: FailoverForce})
+		l.elect()
+		first := "c"
+		if predecessorVoted {
+			first = "d"
+		}
+		l.recv(first, l.msg(first, TypeAuthAck))
+		vote := l.msg("e", TypeAuthAck)
+		vote.ReplicaOf, vote.ConfigEpoch, vote.Flags = NodeID{}, 4, FlagPrimary|FlagMyself
+		l.recv("e", vote)
+		if l.promoted == predecessorVoted {
+			t.Errorf("with the votes of %s and e: elected = %v", first, l.promoted)
+		}
+	}
+}

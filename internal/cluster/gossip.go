@@ -184,7 +184,7 @@ func (m *Machine) heardOf(n, sender *node, g *GossipEntry) {
 			n.pongRecv = p
 		}
 	}
-	if !failing && !g.Flags.Any(FlagNoAddr) && n.is(FlagFail|FlagPFail) && g.IP != "" && !n.inHandshake() {
+	if !failing && !g.Flags.Any(FlagNoAddr) && n.is(FlagFail|FlagPFail|FlagNoAddr) && g.IP != "" && !n.inHandshake() {
 		if a := m.cfg.addrFromWire(g.IP, g.Port, g.PPort, g.BusPort); a != n.addr {
 			m.setAddr(n, a)
 		}

@@ -4,14 +4,14 @@ import "slices"
 
 // What the commands of operators mean for safe writes (insync.go).
 
-// seize begins a term without votes, for CLUSTER FAILOVER TAKEOVER. Its first set says that it is
+// seize begins a term without votes, for the named command of an operator. Its first set says that it is
 // settled, so that voters record it whoever they know as members. Self is alone in it: the others
 // may have more or less.
-func (m *Machine) seize() {
+func (m *Machine) seize(command string) {
 	if !m.cfg.SafeWrites || !m.leadsShard() {
 		return
 	}
-	m.countGap("This node leads its shard by CLUSTER FAILOVER TAKEOVER. Acknowledged writes may be missing", nil)
+	m.countGap("This node leads its shard by "+command+". Acknowledged writes may be missing", nil)
 	m.restart = nil
 	m.endRecovery()
 	m.holdVotes()
@@ -44,7 +44,7 @@ func (m *Machine) takeOverBest() (reply AdminReply, done bool, err error) {
 	m.forceVotersIfLost()
 	m.setOwnEpoch(m.topEpoch() + 1)
 	m.todo |= todoPong
-	m.seize()
+	m.seize("CLUSTER FAILOVER TAKEOVER")
 	return AdminReply{Promoted: m.self.id}, true, nil
 }
 

@@ -88,6 +88,7 @@ func (m *Machine) tickSafe() {
 	case l.released:
 	case m.self.slotCount == 0 && m.followOwner():
 	case !m.complete() && m.followSuccessor():
+	case !m.complete() && m.holdsRestoredFiles():
 	case !m.complete() && !m.leadIncomplete():
 		m.handOver()
 	case l.term == 0:
@@ -319,7 +320,7 @@ func (m *Machine) countRecorded() {
 			m.todo |= todoState
 			m.settleMoves()
 			if first {
-				m.dropStrays()
+				m.dropStrays(false)
 			}
 		}
 	}

@@ -478,7 +478,7 @@ func (m *Machine) endAwaited(source *node, id MoveID, take bool) {
 		moves[i].Stage = MoveTaken
 	default:
 		if moves[i].Stage == MoveAwaited {
-			m.task(DropSlotKeys{moves[i].Slots})
+			m.task(DropSlotKeys{Slots: moves[i].Slots})
 		}
 		moves = slices.Delete(moves, i, i+1)
 	}

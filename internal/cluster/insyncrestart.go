@@ -396,6 +396,12 @@ func (m *Machine) whyNoSuccessor(p *node) string {
 
 func (m *Machine) whyIncomplete() string {
 	const lacks = "the primary may lack acknowledged writes after its restart"
+	if n := cmp.Or(m.completeCopy(), m.betterCopy()); n != nil && m.holdsRestoredFiles() {
+		if m.copyOf(n).complete {
+			return m.restoredReason(n, "FORCE")
+		}
+		return m.restoredReason(n, "TAKEOVER")
+	}
 	// A replica that was down may not know that it has left the set.
 	if n := m.completeCopy(); n != nil && m.holders()[n.id] != nil {
 		if m.copyOf(n).NoFailover {

@@ -40,6 +40,7 @@ type slotMoves struct {
 	importing map[uint16]*node    // slot -> source
 	movedIn   map[uint16]*node    // self's slot -> its last owner, which may not know yet
 	revoked   map[uint16]*node    // self's slot -> the node it was offered to in vain
+	handed    SlotSet             // self's slots that were offered together with their data (Whole)
 }
 
 // addOpen puts the slots into s that move key by key, or of which such a move has left keys at two
@@ -174,6 +175,7 @@ func (m *Machine) revoke(c Revoke) {
 	for slot := range c.Slots.All() {
 		if n != nil && m.owner(slot) == m.self {
 			m.revoked[uint16(slot)] = n
+			m.handed.Remove(slot)
 		}
 	}
 }

@@ -81,8 +81,8 @@ func (m *Machine) countLeftSeats() {
 
 // dropStrays deletes keys that a new leader has of slots that its shard has given away: its
 // predecessor may have come to its end before it had deleted them all. They would come to light when
-// the slot comes back key by key.
-func (m *Machine) dropStrays() {
+// the slot comes back key by key. unmoved is as in DropSlotKeys.
+func (m *Machine) dropStrays(unmoved bool) {
 	var strays *SlotSet
 	var open SlotSet
 	m.addOpen(&open)
@@ -92,6 +92,24 @@ func (m *Machine) dropStrays() {
 		}
 	}
 	if strays != nil {
-		m.task(DropSlotKeys{strays})
+		m.task(DropSlotKeys{Slots: strays, Unmoved: unmoved})
 	}
+}
+
+// inheritImport makes self the owner of a slot that it is importing, when s claims that slot. s is
+// the primary that self has replaced, and was given the slot while it was cut off. If s kept it,
+// the shard would have two primaries.
+func (m *Machine) inheritImport(slot int, s *node) bool {
+	source := m.importing[uint16(slot)]
+	if source == nil || source.shard == s.shard || !m.self.servesSlots() || m.cfg.SafeWrites || m.mayOutbidSuccessor() {
+		return false
+	}
+	m.eventX(Event{Level: LevelWarn, What: "the replaced primary was given a slot that this shard imports, taking it", Slot: slot}, s)
+	delete(m.importing, uint16(slot))
+	m.unbind(slot)
+	m.bindSlot(slot, m.self)
+	m.movedIn[uint16(slot)] = source
+	m.setOwnEpoch(m.topEpoch() + 1)
+	m.todo |= todoPong | todoState
+	return true
 }

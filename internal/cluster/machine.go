@@ -52,6 +52,9 @@ type Machine struct {
 	followID uint64 // of the last Follow
 	lastTask uint64
 
+	needsFullSync bool // the next Follow must not continue the stream; it waits for an address
+	loadedStrays  bool // this replica has loaded keys of other shards' slots, and has not synchronized since
+
 	ticks    uint64
 	lastTick Millis
 	silentAt Millis // when the next silent node is suspected, if before the next tick; 0 = none
@@ -165,14 +168,11 @@ func (m *Machine) load(c *NodesConf) {
 			}
 			m.self = n
 		}
-		if n.is(FlagNoAddr) {
-			n.flags |= FlagFail
-		}
 		if n.isFail() {
 			n.flags &^= FlagPFail
 			n.failTime = m.now.Mono
 		}
-		if cn.PingSent != 0 {
+		if cn.PingSent != 0 || n.is(FlagNoAddr) {
 			n.pingSent = m.now.Mono
 		}
 		if cn.PongReceived != 0 {
@@ -318,6 +318,7 @@ func (m *Machine) takeLocal(in Local) {
 		return
 	}
 	m.local, m.localAt = in, m.now.Mono
+	m.loadedStrays = m.loadedStrays && !in.PrimaryLinkUp
 }
 
 // begin starts a step at the given time. The monotonic clock must not go back.

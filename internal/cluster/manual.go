@@ -33,7 +33,7 @@ func (m *Machine) startManual(mode FailoverMode) {
 		}
 		m.bumpEpoch()
 		m.promote()
-		m.seize()
+		m.seize("CLUSTER FAILOVER TAKEOVER")
 		return
 	}
 	m.mfEnd = m.now.Mono + m.cfg.ManualFailoverTimeout
@@ -67,6 +67,10 @@ func (m *Machine) recvMFStart(l *link, sender *node, msg *Message) {
 		m.takeRole(sender, msg)
 	}
 	if !sender.isReplica() || sender.primary != m.self {
+		return
+	}
+	if m.cfg.SafeWrites && !m.complete() && m.holdsRestoredFiles() {
+		m.recovery.declined = true // self hands over as after any loss of data
 		return
 	}
 	if m.mfReplica == nil { // else writes stay paused: an earlier replica may still win

@@ -95,7 +95,7 @@ const (
 )
 
 // appendStatus encodes a replica's status. An unknown ID is all zero bytes. The flags are, from
-// bit 0: HasKeys, Loading, Unsynced, MissedWrites, NoFailover.
+// bit 0: HasKeys, Loading, Unsynced, MissedWrites, NoFailover, Restarted.
 //
 //	| time | Offset | Changed | Generation | Fork | flags | ID | PrevID |
 //	0      8        16        24           32     40      41   81       121
@@ -131,6 +131,6 @@ func parseStatus(b []byte) (at Millis, s ReplicaStatus, ok bool) {
 	return parseTime(b), s, parseTime(b) != 0
 }
 
-func (s *ReplicaStatus) flags() [5]*bool {
-	return [...]*bool{&s.HasKeys, &s.Loading, &s.Unsynced, &s.MissedWrites, &s.NoFailover}
+func (s *ReplicaStatus) flags() [6]*bool {
+	return [...]*bool{&s.HasKeys, &s.Loading, &s.Unsynced, &s.MissedWrites, &s.NoFailover, &s.Restarted}
 }

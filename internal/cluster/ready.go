@@ -77,6 +77,7 @@ type Task interface{ task() }
 type Follow struct {
 	ID         uint64 // for Local.FollowID
 	Primary    NodeID
+	Shard      NodeID // of the primary
 	IP         string
 	Port       uint16 // of the kind that tls-replication selects
 	FullResync bool
@@ -97,7 +98,10 @@ type ResumeWrites struct{ Lapsed bool }
 
 // DropSlotKeys deletes all keys of the slots, which this node lost to another
 // primary. The deletions are propagated.
-type DropSlotKeys struct{ Slots *SlotSet }
+type DropSlotKeys struct {
+	Slots   *SlotSet
+	Unmoved bool // nothing says that the new owner has the keys
+}
 
 // FlushAll deletes the whole data set (CLUSTER RESET of a replica).
 type FlushAll struct{}

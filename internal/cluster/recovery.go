@@ -17,6 +17,8 @@ import (
 //     which the voters do not need to see the primary as failed.
 //   - If the replica that is furthest ahead must not be promoted without an operator, the primary
 //     waits and says which command to send.
+//   - It also waits if its files were put in place by someone else, and the replicas that are ahead
+//     have restarted too. That is how a backup is restored, and a failover would undo it.
 //   - A replica that does not answer is given a few seconds, counted from when the primary can
 //     reach a majority. One that is ahead counts until the cluster agrees that it has failed.
 //
@@ -54,6 +56,8 @@ type recovery struct {
 	chosenAt   Millis // when it was chosen
 	promotedAt Millis // when it was last asked
 	resigned   bool   // self has announced its own failure
+	accepted   bool   // an operator has chosen self's data
+	declined   bool   // an operator has chosen a replica's
 
 	shown    Recovery
 	loggedAt Millis
@@ -78,6 +82,7 @@ type ReplicaStatus struct {
 	Unsynced     bool // as in Local
 	MissedWrites bool // as in Local
 	NoFailover   bool // only an operator may promote it
+	Restarted    bool // its data comes from its files: it has had no link to a primary since its start
 }
 
 type replicaAnswer struct {
@@ -111,14 +116,19 @@ func (Probed) input()        {}
 func (PromoteDenied) input() {}
 
 // Recover tells the machine the position of the data that the node has loaded at its start, without
-// HasKeys. Call it before the first Tick. It begins the recovery if the node is a primary with slots.
+// HasKeys. Call it before the first Tick. It begins the recovery if the node is a primary with slots
+// or with replicas. One without slots may be importing its first, and nodes.conf may not say so yet.
 func (m *Machine) Recover(now Times, own Position) {
 	m.begin(now)
 	own.HasKeys = m.cfg.keys() > 0
-	if !m.recoverSafe(own) && m.cfg.LostDataGuard && m.self.servesSlots() && !m.Alone() {
+	if !m.recoverSafe(own) && m.guardsData() && !m.Alone() {
 		m.beginRecovery(own)
 	}
 	m.endStep()
+}
+
+func (m *Machine) guardsData() bool {
+	return m.cfg.LostDataGuard && m.self.isPrimary() && (m.self.slotCount > 0 || len(m.self.replicas) > 0)
 }
 
 func (m *Machine) beginRecovery(own Position) {
@@ -144,8 +154,14 @@ func (m *Machine) tickRecovery() {
 		m.tickSafeRecovery()
 		return
 	}
-	if m.restart = nil; !m.self.servesSlots() || !m.cfg.LostDataGuard {
+	if m.restart = nil; !m.guardsData() {
 		m.endRecovery()
+		return
+	}
+	if rc.accepted {
+		if m.since(rc.promotedAt) > handOverTime { // else a replica that was asked may still win
+			m.endRecovery()
+		}
 		return
 	}
 	m.askReplicas()
@@ -162,8 +178,8 @@ func (m *Machine) tickRecovery() {
 			}
 		case a.Loading:
 			awaited, loading = r, true
-		case a.Unsynced || !a.ahead(&rc.own):
-		case a.NoFailover || r.is(FlagNoFailover) || a.MissedWrites && rc.own.HasKeys: // self may have those writes
+		case a.Unsynced || !a.ahead(&rc.own) || m.self.slotCount == 0 && !a.HasKeys:
+		case a.NoFailover || r.is(FlagNoFailover) || m.cfg.RestoredFiles && a.Restarted || a.MissedWrites && rc.own.HasKeys: // self may have those writes
 			if manual == nil || a.ahead(&rc.answers[manual].Position) {
 				manual = r
 			}
@@ -186,6 +202,8 @@ func (m *Machine) tickRecovery() {
 		m.showRecovery(loading || rc.behind, reason, awaited)
 	case best != nil:
 		m.askToTakeOver(best)
+	case manual != nil && m.cfg.RestoredFiles:
+		m.showRecovery(true, m.restoredReason(manual, "FORCE"), manual)
 	case manual != nil:
 		why := "has cluster-replica-no-failover yes"
 		if !rc.answers[manual].NoFailover && !manual.is(FlagNoFailover) {
@@ -213,8 +231,8 @@ func (m *Machine) tickRecovery() {
 
 // What an operator can do while the recovery waits.
 const (
-	serveAnyway    = "To serve now and drop any newer data, run CONFIG SET cluster-lost-data-guard no on this primary"
-	operatorChoice = "To keep that data, run CLUSTER FAILOVER FORCE on the replica. To drop it, run CONFIG SET cluster-lost-data-guard no on this primary"
+	serveAnyway    = "To serve now and drop any newer data, run CLUSTER ACCEPTDATA on this primary"
+	operatorChoice = "To keep that data, run CLUSTER FAILOVER FORCE on the replica. To drop it, run CLUSTER ACCEPTDATA on this primary"
 )
 
 // askReplicas asks all replicas for their status, again and again: one may still be applying
@@ -356,7 +374,7 @@ func (m *Machine) replicaStatus() ReplicaStatus {
 	l := &m.local
 	s := ReplicaStatus{Position: l.Position, Loading: l.Loading, Unsynced: l.Unsynced, MissedWrites: l.MissedWrites,
 		NoFailover: m.cfg.ReplicaNoFailover || m.cfg.ModuleNoFailover}
-	s.HasKeys = m.cfg.keys() > 0
+	s.HasKeys, s.Restarted = m.cfg.keys() > 0, l.PrimaryLinkAge < 0
 	return s
 }
 

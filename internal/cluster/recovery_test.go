@@ -74,9 +74,11 @@ func TestRecoveryChoosesTheLeader(t *testing.T) {
 			if !strings.Contains(p.view.Reason, tt.reason) || strings.Contains(p.view.Reason, ":") || !p.view.Recovery.Loading {
 				t.Errorf("the view has %+v, want a reason with %q and no colon", p.view.Recovery, tt.reason)
 			}
-			p.cfg.LostDataGuard = false
+			if p.cfg.LostDataGuard = len(tt.replicas) > 1; p.cfg.LostDataGuard {
+				p.must(AcceptData{})
+			}
 			p.m.Configure(w.times(), p.cfg)
-			w.until(testTimeout, "the primary serves with the guard off", p.serves)
+			w.until(testTimeout, "the primary serves after ACCEPTDATA, or with the guard off", p.serves)
 		})
 	}
 }
@@ -196,4 +198,25 @@ func FuzzReplicaStatus(f *testing.F) {
 			t.Errorf("%d, %+v comes back as %d, %+v", at, s, at2, s2)
 		}
 	})
+}
+
+// A primary that is importing its first slot has keys to lose, although it has no slots.
+func TestRecoveryOfAPrimaryWithoutSlots(t *testing.T) {
+	for _, keys := range []int{0, 150} {
+		w := newCluster(t, []int{1, 0, 0, 0})
+		p, r := w.peers[0], w.peers[4]
+		w.peers[1].must(TakeSlots{Slots: p.m.self.shareSlots(), From: w.id(0)})
+		for _, q := range []*peer{p, r} {
+			q.cfg.AllowReplicaMigration = false
+			q.m.Configure(w.times(), q.cfg)
+		}
+		w.until(testTimeout, "the slots have moved", func() bool { return w.settled() && p.m.self.slotCount == 0 })
+		r.status, r.keys = statusAt(20), map[int]int{0: keys}
+		p.must(SaveConfig{})
+		w.restartAt(10)
+		w.run(3 * testTimeout)
+		if replaced := p.m.self.isReplica() && r.m.self.isPrimary(); replaced != (keys > 0) || p.m.recovery != nil {
+			t.Errorf("with %d keys at the replica: replaced = %v\n%s", keys, replaced, w.dump())
+		}
+	}
 }

@@ -118,7 +118,7 @@ func (m *Machine) recvFromSelf(l *link, msg *Message, ping bool) {
 		m.deleteNode(l.node)
 		return
 	}
-	m.wrongNode(l)
+	m.wrongNode(l, true)
 }
 
 // takeHeader copies what the header of every message from a known sender says.
@@ -240,7 +240,7 @@ func (m *Machine) recvGossiping(l *link, sender *node, msg *Message, peerIP stri
 			m.completeHandshake(n, msg)
 			met = true
 		case n != sender:
-			m.wrongNode(l)
+			m.wrongNode(l, sender != nil)
 			return
 		}
 	}
@@ -296,8 +296,12 @@ func (m *Machine) completeHandshake(n *node, msg *Message) {
 }
 
 // wrongNode handles an outbound link that did not reach the node it was meant for: that
-// node's address is now unknown.
-func (m *Machine) wrongNode(l *link) {
+// node's address is now unknown. member says that a known node has answered.
+//
+// If a new server has taken the address and a replica can take over, the node fails at once.
+// Otherwise it has the node timeout to tell its new address (failIfLost), because FAIL would
+// keep its slots down for two node timeouts after it is back.
+func (m *Machine) wrongNode(l *link, member bool) {
 	n := l.node
 	if m.cfg.ByHostname && n.Hostname != "" { // the name will lead to it sooner or later
 		if m.since(n.misledAt) > m.cfg.NodeTimeout {
@@ -314,7 +318,10 @@ func (m *Machine) wrongNode(l *link) {
 	m.closeLink(l)
 	m.changed(n)
 	m.save(false)
-	if !n.isFail() {
+	if n.pingSent == 0 {
+		n.pingSent = m.now.Mono
+	}
+	if !n.isFail() && !member && (!n.servesSlots() || n.healthyReplicas() > 0) {
 		m.markFail(n)
 		m.broadcastFail(n)
 	}

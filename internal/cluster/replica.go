@@ -73,8 +73,9 @@ func (m *Machine) ensureFollowing() {
 // cron calls follow again later.
 func (m *Machine) follow(fullResync bool) {
 	p := m.self.primary
+	fullResync, m.needsFullSync = fullResync || m.needsFullSync, false
 	if p.addr.IP == "" || p.is(FlagNoAddr) {
-		m.follows = NodeID{}
+		m.follows, m.needsFullSync = NodeID{}, fullResync
 		return
 	}
 	m.follows, m.followedAt = p.id, m.now.Mono
@@ -83,7 +84,7 @@ func (m *Machine) follow(fullResync bool) {
 	m.local.PrimaryLinkUp = false
 	m.local.Unsynced = m.local.Unsynced || fullResync
 	m.silent = false // the data side speaks again on the new link
-	m.task(Follow{ID: m.followID, Primary: p.id, IP: p.addr.IP, Port: m.cfg.replPort(p.addr), FullResync: fullResync})
+	m.task(Follow{ID: m.followID, Primary: p.id, Shard: p.shard, IP: p.addr.IP, Port: m.cfg.replPort(p.addr), FullResync: fullResync})
 }
 
 // promote makes self the primary of its shard, with every slot of the old one. The caller
@@ -113,6 +114,10 @@ func (m *Machine) promote() {
 	m.changed(s)
 	m.follows = NodeID{}
 	m.endReplication()
+	if m.loadedStrays {
+		m.loadedStrays = false
+		m.dropStrays(true)
+	}
 	m.evaluate()
 	m.save(true)
 	m.todo |= todoPong
@@ -125,7 +130,7 @@ func (m *Machine) promote() {
 // endReplication makes the driver stop following. A Follow that it has not seen yet is
 // cancelled.
 func (m *Machine) endReplication() {
-	m.out.Promote = true
+	m.out.Promote, m.needsFullSync = true, false
 	m.out.Tasks = slices.DeleteFunc(m.out.Tasks, func(e Task) bool {
 		_, follow := e.(Follow)
 		return follow

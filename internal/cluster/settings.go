@@ -106,6 +106,8 @@ type Settings struct {
 	DataOffset uint64
 	// TruncatedLife is a life whose files are known to lack writes that were synced; 0: none.
 	TruncatedLife uint64
+	// RestoredFiles says that the node has loaded data files that it has not written itself.
+	RestoredFiles bool
 	// Flaw breaks a rule of safe writes, to show that the simulator notices it.
 	Flaw Flaw
 	// SafeMixed lets primaries serve without that while voters do not take part in it.

@@ -80,7 +80,7 @@ func (m *Machine) resolveCollision(sender *node) {
 	if m.cfg.SafeWrites && !m.mixed && sender.sharesShard(m.self) {
 		loses = false // only one of the two holds the lead
 	}
-	if m.unproven || loses || !m.holdsLead() || m.rejoining() && (!m.cfg.SafeWrites || m.mixed) {
+	if m.unproven || loses || !m.holdsLead() || m.rejoining() && (!m.cfg.SafeWrites || m.mixed) || m.mayOutbidSuccessor() {
 		return
 	}
 	m.currentEpoch++
@@ -220,6 +220,7 @@ type claiming struct {
 	shard       *node    // self's primary, self if it is one, before the claim
 	dirty, lost *SlotSet // taken from self while it had keys; taken from self's shard
 	held        bool     // some keys exist nowhere else
+	unmoved     bool     // keys of dirty were not sent to the claimant
 	outbid      bool     // it claims what has just been moved here
 }
 
@@ -296,6 +297,9 @@ func (m *Machine) takeFor(c *claiming, slot, end int) {
 	if owner == nil && m.justDeleted(slot, s) {
 		return
 	}
+	if c.sameShard && m.inheritImport(slot, s) {
+		return
+	}
 	for k := slot; k < end && (owner == m.self || !m.syncNow); k++ {
 		if m.cfg.keysInSlot(k) == 0 {
 			continue
@@ -307,6 +311,7 @@ func (m *Machine) takeFor(c *claiming, slot, end int) {
 			c.held = true
 		default:
 			addTo(&c.dirty, k)
+			c.unmoved = c.unmoved || !m.gives(k) && !m.handed.Has(k)
 		}
 	}
 	if owner != nil && owner == c.shard {
@@ -324,6 +329,7 @@ func (m *Machine) takeFor(c *claiming, slot, end int) {
 			delete(m.importing, uint16(slot))
 		}
 	}
+	m.handed.setRange(slot, end, false)
 	m.unbindRun(slot, end)
 	m.bindRun(slot, end, s)
 	m.save(m.cfg.SafeWrites && (owner != nil && owner == c.shard || s == c.shard)) // a new epoch has already been saved durably
@@ -354,7 +360,7 @@ func (m *Machine) yieldToClaim(c *claiming, e uint64, empty bool) {
 		m.todo |= todoState
 		m.save(true)
 	case c.dirty != nil:
-		m.task(DropSlotKeys{c.dirty})
+		m.task(DropSlotKeys{Slots: c.dirty, Unmoved: c.unmoved})
 	}
 }
 
@@ -388,7 +394,7 @@ func (m *Machine) closeMarkers(slot int, s *node, e uint64) {
 		m.save(true)
 		m.viewChanged = true
 	}
-	if m.importing[uint16(slot)] == s && m.self.isPrimary() && !m.cfg.SafeWrites {
+	if m.importing[uint16(slot)] == s && m.self.isPrimary() && !m.cfg.SafeWrites && !m.mayOutbidSuccessor() {
 		delete(m.importing, uint16(slot))
 		m.viewChanged = true
 		// Valkey takes it from any owner. But if that is a third node, the marker was

@@ -91,6 +91,12 @@ func (m *Machine) mayBeReplaced() bool {
 	return m.rejoining() || m.unheardAt != 0 && m.since(m.unheardAt) < m.cfg.rejoinDelay()
 }
 
+// mayOutbidSuccessor reports whether a new epoch, taken without agreement, could win self's slots
+// back from a replica that has been elected in its place.
+func (m *Machine) mayOutbidSuccessor() bool {
+	return m.self.servesSlots() && len(m.self.replicas) > 0 && (!m.cfg.SafeWrites || m.mixed) && m.mayBeReplaced()
+}
+
 // rejoining reports whether self is a primary that was cut off or stood still so recently that
 // it may not have heard of a successor yet.
 func (m *Machine) rejoining() bool {

@@ -36,7 +36,7 @@ func (m *Machine) takeSlots(c TakeSlots) error {
 	case !m.reachesMajority(): // a replica may have won this node's own slots, with the very epoch that it would take
 		return errf("A majority of the %s is not reachable", m.votersNoun())
 	case m.mayBeReplaced():
-		return errf("This node was cut off a moment ago and may have been replaced. Try again")
+		return ErrMayBeReplaced
 	}
 	for slot := range c.Slots.All() {
 		if m.owner(slot) != from {

@@ -180,7 +180,7 @@ func (f *faults) repair() (todo int) {
 	return todo
 }
 
-// mergeIDs switches cluster-id-guard off on all nodes if their cluster IDs differ. Two IDs that were
+// mergeIDs does what "skein cluster merge" does if the cluster IDs of the nodes differ. Two IDs that were
 // drawn during a partition remain if FORGET then keeps their primaries from hearing each other.
 func (f *faults) mergeIDs() {
 	nodes := f.w.nodes
@@ -189,11 +189,9 @@ func (f *faults) mergeIDs() {
 		return
 	}
 	for _, n := range nodes {
-		if cfg := n.m.Settings(); cfg.ClusterIDGuard {
-			cfg.ClusterIDGuard = false
-			f.w.tracef(n, "cluster-id-guard is switched off")
-			n.m.Configure(n.times(), cfg)
-			n.obey()
+		other := func(o *node) bool { return o.view.ClusterID != 0 && o.view.ClusterID != n.view.ClusterID }
+		if i := slices.IndexFunc(nodes, other); i >= 0 {
+			n.admin(cluster.AcceptClusterID{ID: nodes[i].view.ClusterID})
 		}
 	}
 }
