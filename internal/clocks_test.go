@@ -17,7 +17,7 @@ import (
 // clock: when the wall clock is set no link drops and no failover is late.
 const wallReadings = `
 	the clocks themselves: engine.New engine.Engine.nowAt engine.Engine.SyncClock bus.inMillis slotmove.Mover.now
-	shown as a time of day: acl.ACL.showLog admin.admin.ownDebugSubcommands admin.admin.time bus.ReplyEvents health.Picture.Text health.Watcher.keep engine.Session.showAny logfmt.appendTime
+	shown as a time of day: acl.ACL.showLog admin.admin.ownDebugSubcommands admin.admin.time bus.ReplyEvents health.Picture.Text health.Picture.setAside aside.shelf.collect health.Watcher.keep engine.Session.showAny logfmt.appendTime
 	shown by INFO, LATENCY and the status page: observe.Observer.Attach observe.Observer.ResetStat observe.Observer.notePeak observe.Observer.others observe.hotKeys.get observe.Observer.server observe.Recorder.Event
 	LASTSAVE: persist.New persist.Saver.end persist.Saver.Collect
 	a forged message of the bus, in tests: forged.Peer.Entry
@@ -29,7 +29,7 @@ const wallReadings = `
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
 	a deadline that is over: netio.longAgo slotmove.exporter.connect
 	the times of a backup: archive.TimeOf archive.Time.String archive.parseTime backup.describe dataset.openFile dataset.Part.skipRDB restorer.restore.write
-	when files changed: tlsconf.fileStates
+	when files changed: tlsconf.fileStates aside.Keeper.stampOf
 	which of two histories is later: changelog.generationTime
 	which of two nodes changed something later: shared.Table.next
 `

@@ -19,7 +19,7 @@ const layerFolders = `
 	data: mem ds store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag clientcmd function acl admin observe
 	types: types/*
-	durable: insync changelog snapshot persist aof repl ack
+	durable: insync changelog snapshot persist aof aside repl ack
 	cluster: wire nodesconf sim bus slotmove migrate shared configsync durability linkauth sentinel fanout
 	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster archive backup dataset restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck restore shutdown guest
@@ -107,6 +107,7 @@ const layers = `
 	persist: command config disk engine rdb snapshot stats store
 	aof: changelog command config disk engine moment persist rdb resp snapshot stats store
 	repl: changelog command engine insync moment rdb resp snapshot stats store
+	aside: aof config disk moment rdb snapshot stats store
 	ack: aof engine repl
 
 	# the cluster around its state machine
@@ -142,11 +143,11 @@ const layers = `
 	process: config logfmt netio
 	memlimit: config engine evict mem moment netio stats store turns
 	confcheck: acl clientcmd command config engine types
-	restore: aof changelog cluster config durability engine persist rdb repl
+	restore: aof aside changelog cluster config durability engine persist rdb repl
 	shutdown: admin aof bus config durability engine function persist repl stats store
 
 	# the composition root
-	server: ack acl admin aof bus changelog clientcmd cluster command compat confcheck config configsync defrag disk durability engine evict fanout function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl restore shared sentinel shutdown slotmove snapshot stats store tlsconf types web
+	server: ack acl admin aof aside bus changelog clientcmd cluster command compat confcheck config configsync defrag disk durability engine evict fanout function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl restore shared sentinel shutdown slotmove snapshot stats store tlsconf types web
 
 	# for tests: free ports; nodes without connections
 	testport:

@@ -27,7 +27,7 @@ func (s *Server) newAOF() {
 	s.aof = aof.New(aof.Options{
 		Data: s.data, Saver: s.saver, Log: s.Log, FS: s.files(), Settings: s.aofSettings, Clock: s.env.Clock,
 		Dir: func() string { return c.Path(".") }, Name: c.AppendFilename.Get(), DirName: c.AppendDirname.Get(),
-		OnFsync: s.durability.WriteSyncMark,
+		OnFsync: s.durability.WriteSyncMark, Guard: s.aside,
 	})
 	c.OnChanges(func([]config.Change) error { s.aof.Refresh(); return nil }, "appendfsync", "no-appendfsync-on-rewrite", "aof-timestamp-enabled")
 	c.OnChanges(func([]config.Change) error {

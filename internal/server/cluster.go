@@ -25,24 +25,25 @@ func (s *Server) newBus() error {
 	c := s.Config
 	s.busPort = s.findBusPort()
 	b, err := bus.New(bus.Options{
-		Engine:    s.engine,
-		Repl:      clusterRepl{s.repl, s.changes},
-		SyncAOF:   s.aof.Flush,
-		Log:       s.Log.With(journal.Kind("cluster")),
-		Known:     s.plainLog,
-		Moving:    func() string { return s.mover.Busy() },
-		Tasks:     moverTasks{s},
-		Switched:  func(text string) { s.sentinel.Switched(text) },
-		Events:    s.events,
-		FS:        s.files(),
-		Path:      c.Path(c.ClusterConfigFile.Get()),
-		BootID:    cmp.Or(s.env.BootID, disk.BootID()),
-		NoLock:    s.env.simulated(),
-		Settings:  s.clusterSettings,
-		Bind:      c.Bind.Get(),
-		Port:      int(s.busPort),
-		Config:    c,
-		Transport: busTransport{s},
+		Engine:       s.engine,
+		Repl:         clusterRepl{s.repl, s.changes},
+		SyncAOF:      s.aof.Flush,
+		BeforeDelete: func(keys int) { s.aside.BeforeDelete(s.ctx, keys) },
+		Log:          s.Log.With(journal.Kind("cluster")),
+		Known:        s.plainLog,
+		Moving:       func() string { return s.mover.Busy() },
+		Tasks:        moverTasks{s},
+		Switched:     func(text string) { s.sentinel.Switched(text) },
+		Events:       s.events,
+		FS:           s.files(),
+		Path:         c.Path(c.ClusterConfigFile.Get()),
+		BootID:       cmp.Or(s.env.BootID, disk.BootID()),
+		NoLock:       s.env.simulated(),
+		Settings:     s.clusterSettings,
+		Bind:         c.Bind.Get(),
+		Port:         int(s.busPort),
+		Config:       c,
+		Transport:    busTransport{s},
 	})
 	if err != nil {
 		return err
@@ -186,6 +187,7 @@ func (s *Server) clusterSettings() cluster.Settings {
 	set.MoveGuard, set.LostDataGuard = c.ClusterMoveGuard.Get(), c.ClusterLostDataGuard.Get()
 	set.SafeWrites, set.SafeMixed = c.ClusterSafeWrites.Get(), c.ClusterSafeMixed.Get()
 	s.durability.Describe(&set)
+	set.RestoredFiles = s.aside.Restored()
 	set.FreshElection, set.RetryWithinTimeout = c.ClusterFreshElection.Get(), c.ClusterElectionFastRetry.Get()
 	return set
 }

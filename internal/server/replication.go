@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/logfmt"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/durable/aside"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/repl"
 )
@@ -47,7 +49,19 @@ type replStorage struct{ s *Server }
 func (r replStorage) KeepSnapshot(received io.Reader) func(bool) {
 	return r.s.saver.KeepSnapshot(received)
 }
-func (r replStorage) BeforeLoad() { r.s.aof.SwitchOff() }
+
+func (r replStorage) describe(with repl.Replacement) aside.FullSync {
+	return aside.FullSync{SameHistory: with.SameHistory, Keys: with.Keys, Logged: r.s.aof.Current()}
+}
+
+func (r replStorage) Protect(ctx context.Context, with repl.Replacement) error {
+	return r.s.aside.BeforeFullSync(ctx, r.describe(with))
+}
+
+func (r replStorage) BeforeLoad(with repl.Replacement) {
+	r.s.aside.Dropping(r.describe(with))
+	r.s.aof.SwitchOff()
+}
 
 func (r replStorage) AfterLoad(ok bool) {
 	r.s.freeBuffers()
@@ -148,6 +162,9 @@ func (c clusterRepl) SetEpoch(epoch uint64) { c.changes.SetEpoch(epoch) }
 func (c clusterRepl) EndRecovery()          { c.changes.EndRecovery() }
 func (c clusterRepl) Complete() bool        { return c.changes.Complete() }
 func (c clusterRepl) Distrust()             { c.changes.SetComplete(false) }
+func (c clusterRepl) Doubt()                { c.changes.MarkMissedWrites() }
+func (c clusterRepl) Origin() string        { return c.changes.Origin() }
+func (c clusterRepl) SetOrigin(o string)    { c.changes.SetOrigin(o) }
 func (c clusterRepl) MissedWrites() bool    { return c.changes.MissedWrites() }
 
 func (c clusterRepl) Follow(host string, port int, full bool) {

@@ -48,6 +48,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/ack"
 	"github.com/skeindb/skein/internal/durable/aof"
+	"github.com/skeindb/skein/internal/durable/aside"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/persist"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -90,6 +91,7 @@ type Server struct {
 	ack      ack.Policy
 	saver    *persist.Saver
 	aof      *aof.AOF
+	aside    *aside.Keeper
 	repl     *repl.Repl
 
 	acl        *acl.ACL
@@ -228,7 +230,8 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.memory.Attach(s.engine, s.net)
 	s.newDataset()
 	s.newRepl()
-	s.saver = persist.New(persist.Options{Data: s.data, Config: cfg, Log: log, FS: s.files(), Now: env.Clock.Now})
+	s.aside = aside.New(aside.Options{Config: cfg, Log: log, FS: s.files(), Clock: env.Clock, Data: s.data})
+	s.saver = persist.New(persist.Options{Data: s.data, Config: cfg, Log: log, FS: s.files(), Now: env.Clock.Now, Guard: s.aside})
 	s.durability = durability.New(durability.Options{Config: cfg, Log: log, FS: s.files(), Clock: env.Clock, Engine: s.engine, Changes: s.changes, Ack: &s.ack})
 	s.newAOF()
 	s.ack.Engine, s.ack.AOF, s.ack.Repl = s.engine, s.aof, s.repl
@@ -331,7 +334,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		s.Listening()
 	}
 	loaded, err := restore.Load(restore.Options{Config: s.Config, Log: s.Log, Engine: s.engine, Changes: s.changes, Saver: s.saver, AOF: s.aof,
-		Repl: s.repl, Durability: s.durability, BacklogSize: func() int64 { return s.replSettings().BacklogSize }})
+		Repl: s.repl, Aside: s.aside, Durability: s.durability, BacklogSize: func() int64 { return s.replSettings().BacklogSize }})
 	if err != nil && ctx.Err() != nil {
 		// The data on disk is complete, the data in memory is not, so nothing is saved.
 		s.Log.Warn("Received shutdown signal during loading, exiting now.")
@@ -360,10 +363,13 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	if s.bus != nil {
 		select {
 		case <-s.bus.DataUsable():
+			s.aside.Settled()
 		case <-ctx.Done():
 		}
 		s.mover.Start()
 		s.wg.Go(func() { s.keeper.Run(ctx) })
+	} else {
+		s.aside.Settled()
 	}
 	s.wg.Add(2)
 	go s.cron(ctx)
@@ -385,7 +391,9 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	stopCtx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	unsaved := s.shutdown.Finish()
-	return errors.Join(unsaved, s.close(stopCtx))
+	err = errors.Join(unsaved, s.close(stopCtx))
+	s.aside.Stopped(s.aof.OnDisk())
+	return err
 }
 
 // close ends all parts in order. Those that New did not come to are nil.
@@ -405,6 +413,7 @@ func (s *Server) close(ctx context.Context) error {
 		s.Log.Warn("Error making the append-only file durable at exit", "err", err)
 	}
 	s.durability.Close()
+	s.aside.Close()
 	s.engine.KillAll() // also those that wait for the end of the pause
 	s.net.Shutdown(ctx)
 	s.store.Close()
@@ -493,6 +502,7 @@ func (s *Server) cron(ctx context.Context) {
 			s.heap.Tick()
 			s.engine.Hot.Tick()
 			s.noteDBs()
+			s.aside.Tick()
 			s.tls.Renew(time.Now())
 			s.observer.Note(s.events, s.env.Clock.Now())
 			s.memory.CollapsePages()

@@ -194,6 +194,7 @@ type Config struct {
 	AppendOnly, NoAppendfsyncOnRewrite               Bool
 	AppendFilename, AppendDirname                    Text
 	AppendFsync                                      Enum[FsyncPolicy]
+	SetAsideTTL                                      Int
 	AOFLoadCorruptTailMaxSize                        Int
 	AOFLoadTruncated, AOFUseRDBPreamble              Bool
 	AOFTimestampEnabled, AOFRewriteIncrementalFsync  Bool

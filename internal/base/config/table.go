@@ -456,6 +456,8 @@ func (c *Config) directives() []*Directive {
 				"Microseconds to wait after each key while saving, for tests."),
 			d("key-load-delay", integer(&c.KeyLoadDelay, 0, -maxInt-1, maxInt), Hidden,
 				"Microseconds to wait after each key while loading, for tests."),
+			d("set-aside-ttl", integer(&c.SetAsideTTL, 3*24*3600, 0, maxInt), 0,
+				"Seconds for which data files are kept that a full sync or a first save has replaced; 0 keeps none, and deletes existing copies."),
 			d("rdb-del-sync-files", boolean(&c.RDBDelSyncFiles, false), noEffect,
 				"A full sync leaves no file on a server without persistence."),
 			d("loading-process-events-interval-bytes", integer(&c.LoadingProcessEventsIntervalBytes, 2<<20, 1024, maxInt), Hidden|noEffect,

@@ -224,7 +224,9 @@ func (a *applier) show(v *cluster.View) {
 			b.clearOpen(v)
 		}
 	}
-	a.replica = ev.Replica
+	if a.replica = ev.Replica; !a.replica { // a replica's origin changes with its Follow
+		b.setOrigin(cluster.Origin{Shard: v.Myself().ShardID, Primary: v.Myself().ID})
+	}
 	b.endRecovery(v)
 	eng.SetView(ev)
 	b.openData(v)

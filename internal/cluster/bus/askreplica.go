@@ -42,6 +42,7 @@ func (b *Bus) statusOf(ctx context.Context, n *cluster.NodeView) (s cluster.Repl
 	if f["role"] != "slave" {
 		return s, errNotReplica
 	}
+	s.Restarted = f["master_link_down_since_seconds"] == "-1"
 	s.Loading = f["loading"] == "1" || f["async_loading"] == "1"
 	s.ID, s.Generation = f["master_replid"], b.opt.Repl.Generation(f["master_replid"])
 	if second, err := strconv.ParseUint(f["second_repl_offset"], 10, 63); err == nil && second > 0 {

@@ -69,6 +69,12 @@ type Replication interface {
 	// says that it is not, until the primary has been heard.
 	Complete() bool
 	Distrust()
+	// Doubt makes MissedWrites true.
+	Doubt()
+	// Origin returns the origin that the data has (recovery.go), and SetOrigin sets the one that it gets
+	// once it is complete.
+	Origin() string
+	SetOrigin(string)
 	// MissedWrites reports whether a write of the primary could not be applied, and no full
 	// sync has made up for it yet.
 	MissedWrites() bool
@@ -92,13 +98,15 @@ type Options struct {
 	Repl   Replication
 	// SyncAOF returns when all that was logged is on disk. May be nil.
 	SyncAOF func() error
-	Log     *slog.Logger
-	Events  *journal.Journal // for CLUSTER EVENTS; nil: a journal that stays empty
-	Known   *slog.Logger     // for the lines of known.go, which the journal has in other words; nil: none
-	FS      disk.FS
-	Path    string // of nodes.conf
-	BootID  string // of the machine (disk.BootID); "": what is newer than nodes.conf is never put off
-	NoLock  bool   // FS is private to this node, so nodes.conf is not locked
+	// BeforeDelete is called before so many keys are deleted that may exist nowhere else. May be nil.
+	BeforeDelete func(keys int)
+	Log          *slog.Logger
+	Events       *journal.Journal // for CLUSTER EVENTS; nil: a journal that stays empty
+	Known        *slog.Logger     // for the lines of known.go, which the journal has in other words; nil: none
+	FS           disk.FS
+	Path         string // of nodes.conf
+	BootID       string // of the machine (disk.BootID); "": what is newer than nodes.conf is never put off
+	NoLock       bool   // FS is private to this node, so nodes.conf is not locked
 
 	// Settings returns the machine's settings as configured now; the bus fills
 	// in Keys.
@@ -335,6 +343,7 @@ func (b *Bus) Start(loaded cluster.Position) error {
 		// Replication shows the role to clients, so it must begin before the node is ready.
 		b.m.ResumeReplication(b.now())
 	} else if drop := b.m.AdoptKeys(b.now()); !drop.Empty() {
+		b.beforeDelete(drop)
 		for slot := range drop.All() {
 			n := b.opt.Engine.DropSlot(uint16(slot))
 			b.opt.Log.Warn("Deleted keys of a slot that another node owns", "slot", slot, "keys", n)
@@ -361,23 +370,6 @@ func (b *Bus) Start(loaded cluster.Position) error {
 		go b.accept(l)
 	}
 	return nil
-}
-
-// judgeData decides whether the data that a replica loaded at start counts as its shard's.
-// The file may be old, but for that there is the rule about the data's age. However, if the
-// node was moved to another primary and stopped before it had that primary's data, the file is
-// the old shard's. It then holds keys outside the primary's slots.
-func (b *Bus) judgeData() {
-	v := b.view.Load()
-	p := v.Node(v.Myself().Primary)
-	for slot := range cluster.SlotCount {
-		if b.opt.Engine.Store.SlotKeys(uint16(slot)) == 0 || p != nil && p.Slots != nil && p.Slots.Has(slot) {
-			continue
-		}
-		b.opt.Log.Warn("The loaded data does not belong to this replica's shard", "slot", slot)
-		b.opt.Repl.Distrust()
-		return
-	}
 }
 
 // Close leaves the bus cleanly: when it returns, nodes.conf is saved and synced, the links

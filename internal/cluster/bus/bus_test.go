@@ -75,6 +75,9 @@ func (f *fakeRepl) Link() (bool, time.Duration) {
 	return true, time.Duration(f.age.Load())
 }
 func (f *fakeRepl) Complete() bool             { return !f.foreign.Load() }
+func (f *fakeRepl) Doubt()                     {}
+func (f *fakeRepl) Origin() string             { return "" }
+func (f *fakeRepl) SetOrigin(string)           {}
 func (f *fakeRepl) Distrust()                  { f.foreign.Store(true) }
 func (f *fakeRepl) MissedWrites() bool         { return false }
 func (f *fakeRepl) SlotReplicas() int          { return int(f.replicas.Load()) }

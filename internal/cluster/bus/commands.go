@@ -3,6 +3,7 @@ package bus
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
@@ -53,6 +54,8 @@ func Specs(b *Bus) []*command.Spec {
 				sub("forget", 3, admin, "3.0.0", "node-id", "Removes a node from this node's list of cluster nodes.", func(b *Bus, c *command.Ctx) { b.admin(c, cluster.Forget{Node: string(c.Arg(2))}) }),
 				sub("replicate", -3, admin, "3.0.0", "<args: node-id | {no-one@9.0.0: NO ONE}>", "Makes this node a replica of another, or an empty primary.", replicate),
 				sub("failover", -2, admin, "3.0.0", "[options: FORCE | TAKEOVER]", "Makes this replica the primary of its shard.", failover),
+				sub("acceptdata", 2, f|command.Admin|command.Loading, "7.2.4", "", "Makes a restarted primary serve the data that it has loaded, although a replica may have newer data.", acceptData),
+				sub("acceptid", 3, admin, "7.2.4", "cluster-id", "Lets nodes with another cluster ID meet this node for ten minutes.", acceptID),
 				sub("reset", -2, f|command.Admin|command.NoScript, "3.0.0", "[reset-type: HARD | SOFT]", "Takes this node out of the cluster.", reset),
 				sub("setslot", -4, admin, "3.0.0", "slot <subcommand: IMPORTING importing/node-id | MIGRATING migrating/node-id | NODE node/node-id | STABLE> [TIMEOUT timeout@8.0.0]", "Marks a slot as migrating, importing or stable, or assigns it to a node.", setSlot),
 				sub("count-failure-reports", 3, f|command.Admin|command.Loading, "3.0.0", "node-id", "Counts the nodes that report another as failing.", countFailureReports),
@@ -96,6 +99,23 @@ func replicate(b *Bus, c *command.Ctx) {
 	default:
 		c.SubSyntax()
 	}
+}
+
+func acceptData(b *Bus, c *command.Ctx) {
+	if !b.running.Load() {
+		c.Error(engine.ErrLoading)
+		return
+	}
+	b.admin(c, cluster.AcceptData{})
+}
+
+func acceptID(b *Bus, c *command.Ctx) {
+	id, err := strconv.ParseUint(string(c.Arg(2)), 16, 64)
+	if err != nil || id == 0 {
+		c.Error("ERR Invalid cluster ID: give the cluster_id from CLUSTER INFO of the other node")
+		return
+	}
+	b.admin(c, cluster.AcceptClusterID{ID: id})
 }
 
 // subTips returns the tips of a CLUSTER subcommand.

@@ -3,6 +3,7 @@ package bus
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 
 	"github.com/skeindb/skein/internal/cluster"
@@ -85,4 +86,40 @@ func (b *Bus) promote(n *cluster.NodeView) cluster.Input {
 		return cluster.PromoteDenied{Node: n.ID}
 	}
 	return nil
+}
+
+// setOrigin makes the data files record a shard and its primary, as two IDs with a space between.
+func (b *Bus) setOrigin(o cluster.Origin) {
+	b.opt.Repl.SetOrigin(o.Shard.String() + " " + o.Primary.String())
+}
+
+// judgeData decides whether the data that a replica has loaded counts as its shard's.
+func (b *Bus) judgeData() {
+	var from cluster.Origin
+	shard, primary, _ := strings.Cut(b.opt.Repl.Origin(), " ")
+	if id, ok := cluster.ParseID(shard); ok {
+		from.Shard = id
+		from.Primary, _ = cluster.ParseID(primary)
+	}
+	switch b.m.JudgeData(from) {
+	case cluster.DataForeign:
+		b.opt.Log.Warn("The loaded data does not belong to this replica's shard", "origin", shard)
+		b.opt.Repl.Distrust()
+	case cluster.DataDoubtful:
+		b.opt.Log.Warn("The data files do not name their shard, and most of their keys are in slots of other shards. " +
+			"Until it has synchronized, this replica counts as one that has missed writes")
+		b.opt.Repl.Doubt()
+	}
+}
+
+// beforeDelete announces that the keys of slots are deleted which have not been moved.
+func (b *Bus) beforeDelete(slots *cluster.SlotSet) {
+	if b.opt.BeforeDelete == nil {
+		return
+	}
+	keys := 0
+	for slot := range slots.All() {
+		keys += b.opt.Engine.Store.SlotKeys(uint16(slot))
+	}
+	b.opt.BeforeDelete(keys)
 }

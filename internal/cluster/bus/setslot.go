@@ -65,12 +65,7 @@ func setSlot(b *Bus, c *command.Ctx) {
 		c.Error("ERR Slot " + strconv.Itoa(cmd.Slot) + " is being imported.")
 		return
 	}
-	var refusal error
-	err := b.callForClient(untilRun, func(m *cluster.Machine, _ cluster.Times) { refusal = m.CheckSetSlot(cmd) })
-	if err == nil {
-		err = refusal
-	}
-	if err != nil {
+	if err := b.checkSetSlot(cmd, c.MayBlock); err != nil {
 		b.refuseSetSlot(c, cmd, err)
 		return
 	}
@@ -120,6 +115,29 @@ func setSlot(b *Bus, c *command.Ctx) {
 			r.Append(stream)
 		}
 	})
+}
+
+// rejoinPatience is how long SETSLOT waits for a primary that was cut off to hear that it has not
+// been replaced.
+const rejoinPatience = 6 * time.Second
+
+// checkSetSlot returns the error that cmd would have. Tools give up at the first error, so it
+// outwaits the one that passes by itself.
+func (b *Bus) checkSetSlot(cmd cluster.SetSlot, mayWait bool) error {
+	for end := b.clock.Now().Add(rejoinPatience); ; {
+		var refusal error
+		if err := b.callForClient(untilRun, func(m *cluster.Machine, _ cluster.Times) { refusal = m.CheckSetSlot(cmd) }); err != nil {
+			return err
+		}
+		if refusal != cluster.ErrMayBeReplaced || !mayWait || b.clock.Now().After(end) {
+			return refusal
+		}
+		select {
+		case <-b.clock.After(time.Duration(cluster.TickPeriod) * time.Millisecond):
+		case <-b.quit:
+			return ErrStopping
+		}
+	}
 }
 
 // lastSlotGiven reports whether cmd gives away what was this node's last slot, and the new owner's

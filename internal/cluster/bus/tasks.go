@@ -96,6 +96,7 @@ func (a *applier) carryOut(e cluster.Task) {
 	switch e := e.(type) {
 	case cluster.Follow:
 		b.opt.Repl.Follow(e.IP, int(e.Port), e.FullResync)
+		b.setOrigin(cluster.Origin{Shard: e.Shard, Primary: e.Primary})
 		b.opt.Repl.EndRecovery()
 		b.followed.Store(e.ID)
 	case cluster.PauseWrites:
@@ -103,6 +104,9 @@ func (a *applier) carryOut(e cluster.Task) {
 	case cluster.ResumeWrites:
 		b.resumeWrites(e)
 	case cluster.DropSlotKeys:
+		if e.Unmoved {
+			b.beforeDelete(e.Slots)
+		}
 		var slots engine.SlotSet
 		for i := range slots {
 			slots[i] = e.Slots.Word(i)

@@ -55,7 +55,7 @@ func TestFormatOfACodec(t *testing.T) {
 	st := store.New(newStore(t).Heap, store.NewTypes(reading{}), 1)
 	defer st.Close()
 
-	if err := Survey(open(), st, &LoadOptions{}); err != nil {
+	if _, err := Survey(open(), st, &LoadOptions{}); err != nil {
 		t.Errorf("Survey: %v", err)
 	}
 	if s, err := Load(open(), st, &LoadOptions{}); err != nil || s.Keys != 3 {

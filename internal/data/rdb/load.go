@@ -310,6 +310,13 @@ func (i *Info) set(name, value []byte) {
 		i.SlotStates = string(value)
 	case "cluster-asm-task":
 		i.SlotTask = string(value)
+	case "skein-origin":
+		i.Origin = string(value)
+	case "skein-import-position":
+		r := ReplInfo{Importing: true}
+		if _, err := fmt.Sscan(string(value), &r.ID, &r.Offset, &r.DB, &r.Quiet); err == nil && len(r.ID) == 40 && r.Quiet >= 0 {
+			*i.Repl = r
+		}
 	case "repl-stream-db":
 		i.Repl.DB = int(number())
 	case "repl-id":

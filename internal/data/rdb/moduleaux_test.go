@@ -22,11 +22,13 @@ func TestSearchIndexIsNamed(t *testing.T) {
 	refuse, skip := &LoadOptions{Limits: store.DefaultLimits()}, &LoadOptions{Limits: store.DefaultLimits(), SkipModules: true}
 	const want = `the RediSearch index "books" and 1 more`
 
-	if s, err := Load(file(none), newStore(t), refuse); err != nil || s.LeftOut() != "" || Survey(file(none), newStore(t), refuse) != nil {
+	_, surveyed := Survey(file(none), newStore(t), refuse)
+	if s, err := Load(file(none), newStore(t), refuse); err != nil || s.LeftOut() != "" || surveyed != nil {
 		t.Errorf("without indexes: left out %q, error %v", s.LeftOut(), err)
 	}
 	_, err := Load(file(two), newStore(t), refuse)
-	for _, err := range []error{err, Survey(file(two), newStore(t), refuse)} {
+	_, surveyed = Survey(file(two), newStore(t), refuse)
+	for _, err := range []error{err, surveyed} {
 		if !errors.Is(err, ErrModuleData) || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want one with %s", err, want)
 		}

@@ -598,7 +598,7 @@ func TestSurvey(t *testing.T) {
 	} {
 		tt.o.Limits = store.DefaultLimits()
 		_, want := Load(NewReader(bytes.NewReader(tt.file)), store.New(newStore(t).Heap, AllTypes, tt.dbs), &tt.o)
-		err := Survey(NewReader(bytes.NewReader(tt.file)), store.New(newStore(t).Heap, AllTypes, tt.dbs), &tt.o)
+		_, err := Survey(NewReader(bytes.NewReader(tt.file)), store.New(newStore(t).Heap, AllTypes, tt.dbs), &tt.o)
 		if (err == nil) != tt.ok || fmt.Sprint(err) != fmt.Sprint(want) {
 			t.Errorf("%s: %v, and Load says %v", name, err, want)
 		}

@@ -9,36 +9,38 @@ import (
 // Survey reads a whole RDB from r, skipping the contents of values, and returns the error
 // for which Load would refuse to put it into st: an unknown version, type or database, module data, a
 // wrong checksum, or a missing end. Call it before giving up data for that of the file.
-func Survey(r *Reader, st *store.Store, o *LoadOptions) error {
+// It returns the number of keys that it has seen.
+func Survey(r *Reader, st *store.Store, o *LoadOptions) (keys int, err error) {
 	r.AnyVersion, r.DropKeyMeta, r.s.types = o.AnyVersion, o.SkipModules, st.Types
 	dbs := st.MaxDBs()
 	for n := 0; ; n++ {
 		event, err := r.Next()
 		if err != nil {
-			return err
+			return keys, err
 		}
 		switch event {
 		case EventEnd:
-			return nil
+			return keys, nil
 		case EventDB:
 			if r.DB() >= dbs {
-				return tooManyDBs(r, dbs)
+				return keys, tooManyDBs(r, dbs)
 			}
 		case EventModuleAux:
 			if !o.SkipModules && !r.ModuleEmpty() {
-				return r.auxRefused()
+				return keys, r.auxRefused()
 			}
 		case EventKey:
+			keys++
 			if v := r.Value(); v.Kind() == KindModule && !o.SkipModules && v.codec(st.Types) == nil {
 				if v.skip(); v.Err() != nil { // the data begins with the module's id
-					return v.Err()
+					return keys, v.Err()
 				}
-				return valueRefused(v, r.Key())
+				return keys, valueRefused(v, r.Key())
 			}
 		}
 		if n%betweenKeys == 0 && o.Between != nil {
 			if err := o.Between(&LoadStats{Bytes: r.Offset()}); err != nil {
-				return err
+				return keys, err
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"encoding/binary"
+	"fmt"
 	"io"
 	"strconv"
 )
@@ -46,6 +47,7 @@ type Info struct {
 	AOFBase       bool   // the file is the base of an append-only log
 	SlotStates    string // open slots of a full sync's primary; "" for none
 	SlotTask      string // the task of CLUSTER MIGRATION that a full sync's primary takes part in; "" for none
+	Origin        string // the shard whose data this is, as package bus names it; "" for none
 	Repl          *ReplInfo
 }
 
@@ -56,6 +58,9 @@ type ReplInfo struct {
 	Offset int64
 	// Quiet is how many bytes before Offset have changed no data, such as PINGs. Only a replica counts them.
 	Quiet int64
+	// Importing says that the stream cannot be continued from here (changelog.Position). The file
+	// then has the place in a field that other servers and older releases ignore.
+	Importing bool
 }
 
 // Info writes the usual AUX fields.
@@ -64,7 +69,12 @@ func (w *Writer) Info(i *Info) error {
 	w.Aux("redis-bits", "64")
 	w.Aux("ctime", strconv.FormatInt(i.CreatedSec, 10))
 	w.Aux("used-mem", strconv.FormatInt(i.UsedMemory, 10))
-	if r := i.Repl; r != nil {
+	if i.Origin != "" {
+		w.Aux("skein-origin", i.Origin)
+	}
+	if r := i.Repl; r != nil && r.Importing {
+		w.Aux("skein-import-position", fmt.Sprint(r.ID, " ", r.Offset, " ", r.DB, " ", r.Quiet))
+	} else if r != nil {
 		w.Aux("repl-stream-db", strconv.Itoa(r.DB))
 		w.Aux("repl-id", r.ID)
 		w.Aux("repl-offset", strconv.FormatInt(r.Offset, 10))

@@ -107,6 +107,8 @@ type Options struct {
 	Name     string        // appendfilename
 	DirName  string        // appenddirname
 
+	// Guard may be nil.
+	Guard Guard
 	// OnFsync is called after each fsync, before the replies that waited for it are released.
 	// May be nil.
 	OnFsync func(End)
@@ -130,6 +132,7 @@ type AOF struct {
 	loadedOffset int64              // set by Open
 	loadedAt     changelog.Position // likewise
 	loadedQuiet  int64              // likewise
+	loadedOrigin string             // likewise
 
 	o   Options
 	e   *engine.Engine
@@ -146,6 +149,7 @@ type AOF struct {
 	written  atomic.Int64 // by the flusher
 	synced   atomic.Int64 // does not change in mode waiting
 	syncing  atomic.Bool  // an fsync of the increment is running
+	feeds    atomic.Int32 // how many replicas wait in Sendable
 
 	mu        sync.Mutex
 	free      sync.Cond // signals that the flusher's role is free
@@ -161,6 +165,8 @@ type AOF struct {
 	trimmedAt int64    // appended at the last call of trim
 	second    int64    // of the last annotation
 	err       error    // why the log cannot be written; nil: it can
+	origin    string   // that the increment has recorded last
+	fileOff   int64    // everything up to this replication offset is written
 	diskOff   int64    // everything up to this replication offset is on disk
 	sizes     sizes
 	ctl       control

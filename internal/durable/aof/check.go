@@ -187,33 +187,13 @@ const keptText = "The %d bytes that were cut off are in %s"
 
 // truncate cuts a file at an offset, once the rest is safe in a new file, whose path it returns.
 func (c *checker) truncate(f disk.File, path string, at, size int64) (kept string, err error) {
-	if kept, err = c.keep(io.NewSectionReader(f, at, size-at), fmt.Sprintf("%s.cut-%d", path, at)); err != nil {
+	if kept, err = keepTail(c.fs, f, path, at, size); err != nil {
 		return "", fmt.Errorf("cannot keep a copy of its end: %w. To cut it without a copy, run: truncate -s %d %s", err, at, path)
 	}
 	if err := f.Truncate(at); err != nil {
 		return "", err
 	}
 	return kept, f.Sync()
-}
-
-// keep writes a durable file. If the name is taken, it adds a number.
-func (c *checker) keep(content io.Reader, name string) (path string, err error) {
-	var f disk.File
-	for n := 1; ; n++ {
-		if path = name; n > 1 {
-			path += "." + strconv.Itoa(n)
-		}
-		if f, err = c.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
-			break
-		} else if !errors.Is(err, os.ErrExist) {
-			return "", err
-		}
-	}
-	_, err = io.Copy(f, content)
-	if err = errors.Join(err, f.Sync(), f.Close(), c.fs.SyncDir(filepath.Dir(path))); err != nil {
-		c.fs.Remove(path)
-	}
-	return path, err
 }
 
 // preamble checks the whole of an RDB.

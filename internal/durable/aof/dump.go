@@ -114,6 +114,9 @@ func (a *AOF) rebaseOn(from string, spoiled int64) (done bool, err error) {
 	if err := a.copyBase(from, filepath.Join(dir, base.Name)); err != nil {
 		return false, err
 	}
+	if err := a.beforeReplace(dir, old); err != nil {
+		return false, err
+	}
 	m := old.rebased(base, 0)
 	if err := a.writeManifestIn(dir, m); err != nil {
 		return false, err

@@ -1,6 +1,7 @@
 package aof
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -100,7 +101,8 @@ func (a *AOF) Open() error {
 	a.use(f, size)
 	a.mu.Lock()
 	a.sizes = sizes{others: total - size, incr: size, atBase: base}
-	a.collect, a.db = true, -1
+	a.collect, a.db, a.origin = true, -1, a.loadedOrigin
+	a.o.Data.Changes.RestoreOrigin(a.loadedOrigin)
 	a.loadedAt, a.rec = end.at, recorder{point: end, want: end.at, stale: true}
 	a.age.log, a.age.own = a.age.cut(), true
 	a.setMode(on)
@@ -252,7 +254,7 @@ func (a *AOF) load(m *Manifest, end *point) (done func(), err error) {
 	}
 	end.sum = l.check.sum
 	end.place(l.check.position())
-	a.loadedQuiet = max(end.at.Offset-l.check.changed, 0)
+	a.loadedQuiet, a.loadedOrigin = max(end.at.Offset-l.check.changed, 0), l.origin
 	if end.at.State != l.check.at.State {
 		a.o.Log.Info("The replication position in the append-only file does not match its commands and is ignored: another program has changed the file")
 	}
@@ -293,6 +295,7 @@ type loader struct {
 	last     bool            // nothing follows this file
 	told     map[string]bool // commands whose failure was logged
 	check    verifier
+	origin   string // the last one that the files record
 }
 
 const readSize = 1 << 20
@@ -356,7 +359,7 @@ func (l *loader) base(r *rdb.Reader, f io.ReaderAt, name string) error {
 		}
 		return err
 	}
-	l.rdb = &st
+	l.rdb, l.origin = &st, st.Info.Origin
 	st.Report(l.a.o.Log.Warn)
 	if l.check.base(cut) {
 		return nil
@@ -453,6 +456,9 @@ func (c *commands) consume() (bad *badRecord, err error) {
 			return bad, nil
 		}
 		c.l.check.annotation(c.buf[to : to+n])
+		if origin, is := bytes.CutPrefix(c.buf[to:to+n], []byte(originPrefix)); is {
+			c.l.origin = string(bytes.TrimSpace(origin))
+		}
 		to += n
 		if from = to; !c.s.InMulti() {
 			c.valid = c.off + int64(to)
@@ -592,9 +598,26 @@ func (c *commands) truncated(where string) error {
 	return c.cut("aof-load-truncated")
 }
 
-// cut shortens the file to its complete part, as the directive allows.
+// smallTail is how much may be cut off without a copy if the disk has no room for one.
+const smallTail = 64 << 10
+
+// cut shortens the file to its complete part, as the directive allows. It keeps a copy of the rest,
+// because a damaged length makes all later commands look like one that is incomplete.
 func (c *commands) cut(directive string) error {
-	err := c.f.Truncate(c.valid)
+	a, path := c.l.a, c.l.a.at(c.info.Name)
+	size, err := a.o.FS.Stat(path)
+	if err != nil {
+		return fmt.Errorf("aof: %w", err)
+	}
+	switch kept, err := keepTail(a.o.FS, c.f, path, c.valid, size); {
+	case err == nil:
+		a.o.Log.Warn(fmt.Sprintf(keptText, size-c.valid, kept))
+	case size-c.valid > smallTail:
+		return fmt.Errorf("aof: %s is incomplete from offset %d on, and that part cannot be kept: %w. Make room on the disk", c.info.Name, c.valid, err)
+	default:
+		a.o.Log.Warn("The end of the append-only file is cut off without a copy", "bytes", size-c.valid, "err", err)
+	}
+	err = c.f.Truncate(c.valid)
 	if err == nil {
 		err = c.f.Sync()
 	}

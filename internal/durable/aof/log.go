@@ -3,6 +3,7 @@ package aof
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"strconv"
 	"time"
@@ -64,7 +65,7 @@ func (a *AOF) Append(db, last int, cmds []byte, end int64) {
 func (a *AOF) Moved(at changelog.Position) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if at.State != a.rec.want.State || at.ID != a.rec.want.ID {
+	if at.State != a.rec.want.State || at.ID != a.rec.want.ID || at.Importing != a.rec.want.Importing {
 		a.kick(a.kickFlush)
 	}
 	a.rec.moved(at)
@@ -76,7 +77,14 @@ func (a *AOF) sealBuffer() {
 		a.buf = a.rec.catchUp(a.buf)
 	}
 	a.buf = a.rec.seal(a.buf)
+	if a.originChanged() {
+		a.origin = a.o.Data.Changes.Origin()
+		a.buf = append(append(append(a.buf, originPrefix...), a.origin...), "\r\n"...)
+	}
 }
+
+// originChanged reports whether the increment has to record the origin. The caller holds mu.
+func (a *AOF) originChanged() bool { return a.collect && a.origin != a.o.Data.Changes.Origin() }
 
 // dropBuffer throws away what is not taken yet, and stops collecting. The caller holds mu.
 func (a *AOF) dropBuffer() {
@@ -123,7 +131,7 @@ func (a *AOF) EndTurn(_ *engine.Session, wrote bool) (ok bool) {
 	if a.reached(target, strict) {
 		return true
 	}
-	return a.wait(target, strict, wrote)
+	return a.wait(target, math.MaxInt64, strict, wrote)
 }
 
 // Applied is EndTurn for the stream of a primary, which is acknowledged later. It limits
@@ -133,16 +141,48 @@ func (a *AOF) Applied() {
 	if a.is(off) || a.written.Load() >= target {
 		return
 	}
-	a.wait(target, false, false)
+	a.wait(target, math.MaxInt64, false, false)
 	if Fsync(a.fsync.Load()) == Always {
 		a.kick(a.kickFlush)
 	}
 }
 
-func (a *AOF) wait(target int64, strict, wrote bool) (ok bool) {
+// Sendable implements changelog.File. A log that is incomplete or cannot be written holds nothing back.
+func (a *AOF) Sendable(from int64, synced bool) (to int64) {
+	target := a.appended.Load()
+	if !a.is(on) {
+		return math.MaxInt64
+	}
+	strict := synced && a.strict()
+	if a.reached(target, strict) {
+		return math.MaxInt64
+	}
+	a.feeds.Add(1)
+	a.wait(target, from, strict, false)
+	a.feeds.Add(-1)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if to = a.fileOffset(strict); to <= from || a.reached(target, strict) {
+		return math.MaxInt64
+	}
+	return to
+}
+
+// fileOffset returns the replication offset of the last command that is written or, with strict,
+// synced. The caller holds mu.
+func (a *AOF) fileOffset(strict bool) int64 {
+	if strict {
+		return a.diskOff
+	}
+	return a.fileOff
+}
+
+// wait returns when the file has target bytes of commands, or a command beyond the replication
+// offset after.
+func (a *AOF) wait(target, after int64, strict, wrote bool) (ok bool) {
 	synced, delayed := false, false
 	a.mu.Lock()
-	for !a.is(off) && !a.reached(target, strict) {
+	for !a.is(off) && !a.reached(target, strict) && a.fileOffset(strict) <= after {
 		if a.err != nil {
 			ok := !strict || !wrote
 			a.mu.Unlock()
@@ -301,7 +341,10 @@ func (a *AOF) write() error {
 		a.out = nil
 	}
 	a.mu.Lock()
-	a.outLen, a.sizes.incr = 0, a.size
+	a.outLen, a.sizes.incr, a.fileOff = 0, a.size, a.writtenOff
+	if a.feeds.Load() > 0 && Fsync(a.fsync.Load()) == Always {
+		a.free.Broadcast() // they need not wait for the fsync that follows
+	}
 	a.mu.Unlock()
 	return nil
 }
@@ -489,7 +532,7 @@ func (a *AOF) tick() {
 	}
 	// A change of only the position is synced once a second, also with appendfsync always.
 	due := policy == Always && (unsynced || a.err != nil) || policy != Never && time.Since(a.lastSync) >= syncPeriod
-	if a.err == nil && !unwritten && !(a.collect && a.rec.behind()) && !(due && a.syncedSize < a.size) {
+	if a.err == nil && !unwritten && !(a.collect && a.rec.behind()) && !a.originChanged() && !(due && a.syncedSize < a.size) {
 		a.mu.Unlock()
 		return
 	}

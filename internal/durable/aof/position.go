@@ -14,9 +14,11 @@ import (
 // The log records the replication position of its data in annotations, which Redis skips:
 //
 //	#POS:<check> <offset> <db> [<id> [<previous id> <fork offset>]]   the position of the data so far
+//	#POS:<check> importing <offset> <db> <id> ...                     the same, with Position.Importing
 //	#POS:<check> none|missed|unsynced                                 the data has no position
 //	#SUM:<short check>...<check> [<skew>]                             announces the next entries
 //	#END:<check> <sum> <position as in #POS>                          ends a base of commands
+//	#ORIGIN:<text>                                                    changelog.Log.Origin from here on
 //
 // An entry is a command or a transaction, together with a SELECT before it. Each entry advances
 // the offset by its length. The first one after #SUM also adds skew, which stands for bytes
@@ -34,7 +36,11 @@ const (
 	posPrefix = "#POS:"
 	sumPrefix = "#SUM:"
 	endPrefix = "#END:"
-	baseAux   = "skein-aof-position" // <sum> <position as in #POS>
+
+	originPrefix  = "#ORIGIN:"
+	importingWord = "importing " // older releases cannot parse such a position, and so have none
+
+	baseAux = "skein-aof-position" // <sum> <position as in #POS>
 
 	checkLen    = 8
 	shortLen    = 3
@@ -65,12 +71,15 @@ func (p *point) place(at changelog.Position) {
 		if at.State != changelog.Unknown {
 			p.history = crc32.Checksum(fmt.Appendf(nil, "%d %s %s %d", at.State, at.ID, at.PrevID, at.ForkOffset), castagnoli)
 		}
+		if at.Importing {
+			p.history = ^p.history
+		}
 	}
 	p.at = at
 }
 
 func sameHistory(a, b changelog.Position) bool {
-	return a.State == b.State && a.ID == b.ID && a.PrevID == b.PrevID && a.ForkOffset == b.ForkOffset
+	return a.State == b.State && a.ID == b.ID && a.PrevID == b.PrevID && a.ForkOffset == b.ForkOffset && a.Importing == b.Importing
 }
 
 // check returns the check of #SUM. The constant is 2^64 divided by the golden ratio.
@@ -102,6 +111,9 @@ func appendPosition(dst []byte, at changelog.Position, withID bool) []byte {
 	if at.State != changelog.Known {
 		return append(dst, stateWords[at.State]...)
 	}
+	if withID && at.Importing {
+		dst = append(dst, importingWord...)
+	}
 	dst = strconv.AppendInt(dst, at.Offset, 10)
 	dst = strconv.AppendInt(append(dst, ' '), int64(at.DB), 10)
 	if withID {
@@ -118,6 +130,7 @@ func parsePosition(text string, last changelog.Position) (at changelog.Position,
 	if i := slices.Index(stateWords[:], text); i >= 0 && text != "" {
 		return changelog.Position{State: changelog.PositionState(i)}, true
 	}
+	text, importing := strings.CutPrefix(text, importingWord)
 	words := strings.Split(text, " ")
 	ok = true
 	number := func(word string, bits int) int64 {
@@ -136,6 +149,7 @@ func parsePosition(text string, last changelog.Position) (at changelog.Position,
 		return at, false
 	}
 	at.Offset, at.DB = number(words[0], 63), int(number(words[1], 31))
+	at.Importing = at.Importing || importing
 	return at, ok && at.State == changelog.Known
 }
 

@@ -396,11 +396,12 @@ func (r *rewriting) atCut() {
 	}
 	r.cut = true
 	a.db, a.second = -1, 0
+	defer func() { a.origin = "" }() // a base of commands does not record it
 	if r.mode == waiting {
 		a.dropBuffer()
 		a.collect, a.rec.sum = true, rand.Uint32()
 		r.from = a.rec.cut()
-		a.bufOff, a.writtenOff, a.diskOff = 0, 0, 0 // the history may be a different one
+		a.bufOff, a.writtenOff, a.fileOff, a.diskOff = 0, 0, 0, 0 // the history may be a different one
 		a.use(r.f, 0)
 		return
 	}
@@ -470,6 +471,11 @@ func (r *rewriting) finish(base FileInfo) error {
 	size, err := a.o.FS.Stat(a.at(base.Name))
 	if err != nil {
 		return fmt.Errorf("aof: %w", err)
+	}
+	if r.mode != on && !r.stale() {
+		if err := a.beforeReplace(a.dir, a.manifest); err != nil {
+			return err
+		}
 	}
 	a.acquire()
 	defer a.release()

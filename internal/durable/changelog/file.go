@@ -18,6 +18,9 @@ type File interface {
 	// Applied is called without locks after a replica has applied a part of its primary's
 	// stream. It may block, to limit how much remains unwritten.
 	Applied()
+	// Sendable waits until the file has some of the stream after offset from, and returns the offset
+	// up to which it has all of it. synced asks for the disk, if clients wait for that too.
+	Sendable(from int64, synced bool) (to int64)
 }
 
 // SetFile registers the append-only file. Call it before the node starts.
@@ -40,6 +43,19 @@ func (l *Log) Applied() {
 	if l.file != nil {
 		l.file.Applied()
 	}
+}
+
+// Sendable returns how many of the n bytes that Next has given to r may be sent to a replica, at
+// least one. It waits until the append-only file has them. A replica is then never ahead of a
+// primary that was killed, so that primary can tell that it has lost nothing.
+func (l *Log) Sendable(r *Reader, n int, synced bool) int {
+	l.mu.Lock()
+	from, logged := r.cur.pos, l.file != nil && l.tap != nil && !l.following
+	l.mu.Unlock()
+	if !logged {
+		return n
+	}
+	return int(min(l.file.Sendable(from, synced)-from, int64(n)))
 }
 
 // OnSynced registers the function that Synced calls. Call it before the node starts.

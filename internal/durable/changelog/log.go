@@ -55,6 +55,11 @@ type Log struct {
 	ownWrites bool     // a replica's data has changes that are not in the stream
 	importing bool     // see SetImporting
 	midBatch  bool     // the tap has commands of the primary that off does not count yet
+
+	needsFullSync bool // the data was loaded with Position.Importing
+
+	origin     atomic.Pointer[string] // see Origin
+	nextOrigin string
 }
 
 var _ engine.Log = (*Log)(nil)
@@ -270,6 +275,8 @@ func (l *Log) Fork(size int64) {
 		l.back.Start(l.off, size)
 	}
 	l.following, l.whole, l.synced, l.importing = false, true, true, false
+	l.inherited.Importing, l.needsFullSync = false, false
+	l.takeOrigin()
 	l.moved()
 }
 
@@ -347,7 +354,8 @@ func (l *Log) Adopt(id string, off int64, db int, size int64) {
 	l.id, l.id2, l.second, l.off, l.db, l.whole, l.synced = id, noID, -1, off, db, true, true
 	l.back.Start(off, size)
 	l.written = 0
-	l.used, l.ownWrites = true, false
+	l.used, l.ownWrites, l.needsFullSync = true, false, false
+	l.takeOrigin()
 	l.moved()
 }
 
@@ -357,6 +365,7 @@ func (l *Log) SetComplete(is bool) {
 	defer l.mu.Unlock()
 	l.synced = is
 	l.used = l.used || is // the primary continues this history
+	l.takeOrigin()
 	l.moved()
 }
 
@@ -370,11 +379,11 @@ func (l *Log) MarkMissedWrites() {
 }
 
 // State returns the ID and offset that PSYNC asks for, the selected database, and whether the
-// data set corresponds to them.
+// stream may be continued from there.
 func (l *Log) State() (id string, off int64, db int, whole bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.id, l.off, l.db, l.whole
+	return l.id, l.off, l.db, l.whole && !l.needsFullSync
 }
 
 // Reselect makes the next command start with a SELECT, and returns the database selected

@@ -19,6 +19,9 @@ type Position struct {
 	// and including the byte at ForkOffset.
 	PrevID     string
 	ForkOffset int64
+	// Importing says that slots were being moved to this replica's primary. The stream announces such
+	// a move only once, so the position says how recent the data is, but needs a full sync.
+	Importing bool
 }
 
 // PositionState says whether a data set has a position, or why not.
@@ -39,7 +42,7 @@ func PositionOf(at *rdb.ReplInfo) Position {
 	if at == nil {
 		return Position{}
 	}
-	return Position{State: Known, ID: at.ID, Offset: at.Offset, DB: max(at.DB, 0)}
+	return Position{State: Known, ID: at.ID, Offset: at.Offset, DB: max(at.DB, 0), Importing: at.Importing}
 }
 
 // Position returns the position of the data set. The caller holds the locks of Cut, or the
@@ -60,12 +63,12 @@ func (l *Log) position() Position {
 		return Position{State: Unsynced}
 	case !l.whole:
 		return Position{State: MissedWrites}
-	case l.ownWrites || l.importing || l.midBatch || !l.counting():
+	case l.ownWrites || l.midBatch || !l.counting():
 		return Position{}
 	case !l.used:
 		return l.inherited
 	}
-	p := Position{State: Known, ID: l.id, Offset: l.off, DB: max(l.db, 0)}
+	p := Position{State: Known, ID: l.id, Offset: l.off, DB: max(l.db, 0), Importing: l.importing}
 	if l.id2 != noID {
 		p.PrevID, p.ForkOffset = l.id2, l.second-1
 	}
@@ -97,8 +100,7 @@ func (l *Log) use() {
 	l.moved()
 }
 
-// SetImporting records whether slots are being moved to this replica's primary. The stream
-// announces such a move only once, so a replica that restarted meanwhile must not continue it.
+// SetImporting records whether slots are being moved to this replica's primary (Position.Importing).
 func (l *Log) SetImporting(is bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -35,7 +35,7 @@ func TestPosition(t *testing.T) {
 		"a full sync brings it back":                {[]func(*Log){own("SET k v"), fullSync}, start},
 		"a missed write is reported":                {[]func(*Log){(*Log).MarkMissedWrites}, Position{State: MissedWrites}},
 		"dropped data is reported":                  {[]func(*Log){(*Log).Clear}, Position{State: Unsynced}},
-		"an import hides it":                        {[]func(*Log){func(l *Log) { l.SetImporting(true) }}, Position{}},
+		"an import marks it":                        {[]func(*Log){func(l *Log) { l.SetImporting(true) }}, Position{State: Known, ID: start.ID, Offset: start.Offset, DB: start.DB, Importing: true}},
 		"an unused history keeps the old position":  {[]func(*Log){promote}, start},
 		"so does a dropped backlog":                 {[]func(*Log){promote, (*Log).DropBacklog}, start},
 		"unless later writes would not be detected": {[]func(*Log){promote, noTap, (*Log).DropBacklog, demote}, Position{}},

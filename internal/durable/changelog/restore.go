@@ -44,7 +44,7 @@ func (l *Log) RestoreReplica(at Position, backlogSize int64) {
 	switch at.State {
 	case Known:
 		l.restore(at, backlogSize)
-		l.following = true
+		l.following, l.importing, l.needsFullSync = true, at.Importing, at.Importing
 	case MissedWrites:
 		l.whole = false
 	case Unsynced:

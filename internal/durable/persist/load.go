@@ -13,14 +13,14 @@ import (
 // Load loads the file, if there is one, into the empty data set. While it runs clients
 // get -LOADING. A replica sets keepExpired. Otherwise expired, if not nil, is called for the
 // keys that are left out, as rdb.LoadOptions.Dropped. done, if not nil, is called with what
-// the file says about the replication stream, nil if nothing.
-func (s *Saver) Load(keepExpired bool, expired func(db int, name []byte), done func(at *rdb.ReplInfo)) error {
+// the file says about itself.
+func (s *Saver) Load(keepExpired bool, expired func(db int, name []byte), done func(*rdb.Info)) error {
 	return s.load(keepExpired, false, expired, done)
 }
 
 // load is Load, but the data set may have keys, which the file's replace if replace is
 // set.
-func (s *Saver) load(keepExpired, replace bool, expired func(db int, name []byte), done func(at *rdb.ReplInfo)) (err error) {
+func (s *Saver) load(keepExpired, replace bool, expired func(db int, name []byte), done func(*rdb.Info)) (err error) {
 	path := s.Path()
 	f, err := disk.Open(s.opt.FS, path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -68,7 +68,7 @@ func (s *Saver) load(keepExpired, replace bool, expired func(db int, name []byte
 		s.mu.Unlock()
 	}
 	if done != nil {
-		done(st.Info.Repl)
+		done(&st.Info)
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func (s *Saver) survey() error {
 	}
 	defer f.Close()
 	o := rdb.LoadOptions{SkipModules: c.SkipModules(), AnyVersion: c.AnyRDBVersion()}
-	if err := rdb.Survey(rdb.NewReader(f), s.e.Store, &o); err != nil {
+	if _, err := rdb.Survey(rdb.NewReader(f), s.e.Store, &o); err != nil {
 		return s.unreadable(path, err)
 	}
 	return nil

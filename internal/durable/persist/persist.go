@@ -24,6 +24,21 @@ type Options struct {
 	Log    *slog.Logger
 	FS     disk.FS
 	Now    func() time.Time // time.Now if nil
+	Guard  Guard            // may be nil
+}
+
+// Guard may keep the RDB file before it is replaced.
+type Guard interface {
+	// SaveCut is called at the instant that a new file shows, and must be quick. The function that
+	// it returns is called without slot locks, and puts the file in place by calling commit.
+	SaveCut() (replace func(commit func() error) error)
+}
+
+func (s *Saver) guardCut() (replace func(commit func() error) error) {
+	if s.opt.Guard == nil {
+		return func(commit func() error) error { return commit() }
+	}
+	return s.opt.Guard.SaveCut()
 }
 
 // AppendOnlyFile is what saves have to coordinate with.

@@ -212,13 +212,14 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 	}
 	var dirty, replaced, kept int64
 	var saved func()
+	var replace func(func() error) error
 	err = s.opt.Data.Write(ctx, out, snapshot.Options{
 		Compress: s.opt.Config.RDBCompression.Get(), Checksum: s.opt.Config.RDBChecksum.Get(),
 		Version: int(s.opt.Config.RDBVersion.Get()),
 		AtCut: func() {
 			atCut()
 			dirty, replaced, kept = s.e.Dirty(), s.replacements(), s.kept.Load()
-			if s.aof != nil {
+			if replace = s.guardCut(); s.aof != nil {
 				saved = s.aof.SaveCut()
 			}
 		},
@@ -228,7 +229,7 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 		file.Abort()
 		return err
 	}
-	if err := s.commit(file, kept); err != nil {
+	if err := s.commit(file, kept, replace); err != nil {
 		return err
 	}
 	s.e.AddDirty(-dirty)
@@ -243,14 +244,27 @@ func (s *Saver) writeOnce(ctx context.Context, atCut func()) error {
 
 // commit puts a saved file in place, unless a full sync has put a newer one there since the
 // save began. kept is the value of s.kept at that time.
-func (s *Saver) commit(file *disk.Replacement, kept int64) error {
+func (s *Saver) commit(file *disk.Replacement, kept int64, replace func(func() error) error) error {
 	s.commitMu.Lock()
 	defer s.commitMu.Unlock()
 	if s.kept.Load() != kept {
 		file.Abort()
 		return store.ErrSnapshotAborted
 	}
-	return file.Commit()
+	return commitGuarded(file, replace)
+}
+
+// commitGuarded commits a file if the Guard allows it, and otherwise discards it.
+func commitGuarded(file *disk.Replacement, replace func(func() error) error) error {
+	allowed := false
+	err := replace(func() error {
+		allowed = true
+		return file.Commit()
+	})
+	if !allowed {
+		file.Abort()
+	}
+	return err
 }
 
 // RemoveUnfinished removes what a running save has written so far. It is for a process that is

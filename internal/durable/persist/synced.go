@@ -41,7 +41,7 @@ func (s *Saver) KeepSnapshot(received io.Reader) (finish func(loaded bool)) {
 		if err == nil && loaded {
 			s.commitMu.Lock()
 			s.kept.Add(1)
-			err = file.Commit()
+			err = commitGuarded(file, s.guardCut())
 			s.commitMu.Unlock()
 		} else {
 			file.Abort()

@@ -54,8 +54,13 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 	}
 	body = counted{body, f}
 	endSwap, endKeep := func() {}, func(bool) {}
+	old := r.log.History()
+	with := Replacement{SameHistory: old.ID == next.id && old.Next-1 <= next.off, Keys: -1}
 	if s.LoadFromSocket || s.SocketWhenEmpty && r.empty() || s.Swap && r.newTo(next.id) || r.o.NewSpool == nil {
 		r.slog.Info("MASTER <-> REPLICA sync: receiving " + kind + " to parser")
+		if err := l.protect(with); err != nil {
+			return err
+		}
 	} else {
 		r.slog.Info("MASTER <-> REPLICA sync: receiving " + kind + " to disk")
 		spool, err := r.o.NewSpool()
@@ -73,8 +78,11 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 		}
 		// From here on, proceed as if the primary had given the size.
 		isEOF = false
-		if err := l.survey(io.NewSectionReader(spool, 0, size)); err != nil {
+		if with.Keys, err = l.survey(io.NewSectionReader(spool, 0, size)); err != nil {
 			return fmt.Errorf("repl: the primary's snapshot can't be read, so the old data is kept: %w", err)
+		}
+		if err := l.protect(with); err != nil {
+			return err
 		}
 		limited = &io.LimitedReader{R: io.NewSectionReader(spool, 0, size), N: size}
 		body = limited
@@ -89,7 +97,7 @@ func (l *link) fullSync(next *fullResyncReply, s *Settings) error {
 	r.e.BeginLoad() // first, so that no new append-only file can begin with the old data
 	r.dropUnconfirmed()
 	if r.o.Storage != nil {
-		r.o.Storage.BeforeLoad()
+		r.o.Storage.BeforeLoad(with)
 	}
 	r.dropData(s)
 	endSwap()
@@ -162,10 +170,24 @@ func (l *link) beginSwap(id string) (end func()) {
 	})
 }
 
-// survey checks whether a snapshot can be loaded, if there is data to lose.
-func (l *link) survey(snapshot io.Reader) error {
+// protectRetry is how many retry periods pass after the old data could not be protected.
+const protectRetry = 5
+
+// protect lets the storage keep the old data. It fails if the node has stopped following meanwhile.
+func (l *link) protect(with Replacement) error {
+	if l.r.o.Storage != nil {
+		if err := l.r.o.Storage.Protect(l.f.ctx, with); err != nil {
+			l.f.hold(protectRetry * l.r.retry)
+			return fmt.Errorf("repl: the full sync is put off: %w", err)
+		}
+	}
+	return l.f.ctx.Err()
+}
+
+// survey checks whether a snapshot can be loaded and counts its keys, if there is data to lose.
+func (l *link) survey(snapshot io.Reader) (keys int, err error) {
 	if l.r.empty() {
-		return nil
+		return -1, nil
 	}
 	o := l.r.loadOptions()
 	o.Between = func(*rdb.LoadStats) error { return l.f.ctx.Err() }

@@ -286,8 +286,13 @@ func (p *peer) feed(rd *changelog.Reader) {
 		}
 		if !round.mayBegin(p, rd, len(b)) {
 			sent = 0
-		} else if p.write(b) != nil {
-			return
+		} else {
+			// With safe writes, clients wait for the replica's fsync too, so the two run side by side.
+			sent = l.Sendable(rd, len(b), !p.r.safe.state.Load().On)
+			if p.write(b[:sent]) != nil {
+				return
+			}
+			round.shorten(len(b) - sent)
 		}
 		if p.ended() {
 			return

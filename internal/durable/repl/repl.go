@@ -125,10 +125,18 @@ type Storage interface {
 	// KeepSnapshot is given the snapshot of a full sync, if that was received to disk, as its
 	// load begins. finish is called when the load has ended, before clients are served.
 	KeepSnapshot(received io.Reader) (finish func(loaded bool))
+	// Protect is called while the old data is still served. After an error that data stays.
+	Protect(ctx context.Context, with Replacement) error
 	// BeforeLoad is called before the old data is dropped.
-	BeforeLoad()
+	BeforeLoad(with Replacement)
 	// AfterLoad is called when the load has ended. ok says that the data set is complete.
 	AfterLoad(ok bool)
+}
+
+// Replacement describes the snapshot of a full sync.
+type Replacement struct {
+	SameHistory bool // it has the replication ID of the old data, and no smaller offset
+	Keys        int  // -1 if they were not counted
 }
 
 // RoleObserver is told when the node's role or its primary changes.

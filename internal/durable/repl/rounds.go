@@ -65,3 +65,10 @@ func (o *rounds) await(p *peer, off int64) {
 	}
 	runtime.Gosched() // for the clients that came with the acknowledgement
 }
+
+// shorten takes back the round that mayBegin has opened, if n of its bytes were not sent.
+func (o *rounds) shorten(n int) {
+	if n > 0 {
+		o.open = 0
+	}
+}

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -29,9 +30,11 @@ func (r *recorder) String() string {
 	return strings.Join(r.calls, "; ")
 }
 
-func (r *recorder) Message(arg []byte) { r.note("message %s", arg) }
-func (r *recorder) BeforeLoad()        { r.note("before load") }
-func (r *recorder) AfterLoad(ok bool)  { r.note("after load %v", ok) }
+func (r *recorder) Message(arg []byte)                         { r.note("message %s", arg) }
+func (r *recorder) Protect(context.Context, Replacement) error { return nil }
+
+func (r *recorder) BeforeLoad(Replacement) { r.note("before load") }
+func (r *recorder) AfterLoad(ok bool)      { r.note("after load %v", ok) }
 
 func (r *recorder) KeepSnapshot(io.Reader) func(bool) {
 	r.note("keep")

@@ -51,6 +51,7 @@ func New(ctx context.Context, e *engine.Engine, changes *changelog.Log, log *slo
 type Options struct {
 	Compress, Checksum bool
 	Version            int  // the lowest version to use; 0: the one that the values need; rdb.ValkeyVersion: what Valkey 9 reads
+	Undelayed          bool // SaveDelay does not apply
 	AOFBase            bool // the file becomes the base of an append-only log, so it records no position in the stream
 	// AtCut runs at the instant that the snapshot shows, while no data changes; it must
 	// be quick. BeforeCut runs just before, once no other snapshot is in progress.
@@ -86,10 +87,10 @@ func (d *Dataset) Write(ctx context.Context, w io.Writer, o Options) error {
 		}
 	}
 	d.Changes.Cut(func() {
-		if snap, col, err = d.Begin(o.Compress, o.Version == rdb.ValkeyVersion, func() bool { return ctx.Err() != nil }); err != nil {
+		if snap, col, err = d.Begin(o.Compress, o.Version == rdb.ValkeyVersion, func() bool { return o.Undelayed || ctx.Err() != nil }); err != nil {
 			return
 		}
-		if !o.AOFBase {
+		if info.Origin = d.Changes.Origin(); !o.AOFBase {
 			info.Repl = d.filePosition()
 		}
 		if o.AtCut != nil {
@@ -144,13 +145,14 @@ func (d *Dataset) Begin(compress, valkey bool, cancelled func() bool) (*store.Sn
 // filePosition returns the replication position that an RDB file records, or nil for none. Call
 // it within a cut.
 func (d *Dataset) filePosition() *rdb.ReplInfo {
-	if d.Engine.View().Replica && d.Importing() {
+	at := d.Changes.ReplInfo()
+	if at != nil && d.Engine.View().Replica {
 		// A file does not list slots that are being migrated to the primary, and the stream
 		// announces them only once. A node that started from the file would show their
 		// keys, so make it ask for a full sync.
-		return nil
+		at.Importing = d.Importing() || d.Changes.Position().Importing
 	}
-	return d.Changes.ReplInfo()
+	return at
 }
 
 // CancellableWriter returns a writer to w that fails once ctx has ended.

@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/aof"
+	"github.com/skeindb/skein/internal/durable/aside"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/persist"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -30,6 +31,7 @@ type Options struct {
 	Saver      *persist.Saver
 	AOF        *aof.AOF
 	Repl       *repl.Repl
+	Aside      *aside.Keeper
 	Durability *durability.Tracker
 	// BacklogSize returns the size of the replication backlog, which clients may change during the load.
 	BacklogSize func() int64
@@ -44,16 +46,19 @@ func Load(o Options) (cluster.Position, error) {
 	var quiet int64
 	var gone changelog.Deletions
 	var err error
+	var log aof.Files // that the data comes from
+	o.Aside.Open(o.AOF.OnDisk())
 	o.AOF.SeparateFromDump()
 	if o.Config.AppendOnly.Get() {
 		o.Durability.CheckSyncMark()
 		err = o.AOF.Open()
-		at, quiet = o.AOF.LoadedPosition(), o.AOF.LoadedQuiet()
+		at, quiet, log = o.AOF.LoadedPosition(), o.AOF.LoadedQuiet(), o.AOF.OnDisk()
 	} else {
 		gone.Most = o.Config.ReplBacklogSize.Get()
-		err = o.Saver.Load(replica, gone.Add, func(info *rdb.ReplInfo) {
-			if at = changelog.PositionOf(info); info != nil {
-				quiet = info.Quiet
+		err = o.Saver.Load(replica, gone.Add, func(info *rdb.Info) {
+			o.Changes.RestoreOrigin(info.Origin)
+			if at = changelog.PositionOf(info.Repl); info.Repl != nil {
+				quiet = info.Repl.Quiet
 			}
 		})
 	}
@@ -64,6 +69,7 @@ func Load(o Options) (cluster.Position, error) {
 	if err != nil {
 		return cluster.Position{}, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
 	}
+	o.Aside.Loaded(log)
 	keys := 0
 	for i := range o.Engine.Store.DBs() {
 		keys += o.Engine.Store.DB(i).Keys()
@@ -103,5 +109,5 @@ func (o *Options) replicaWithoutPosition(keys int) changelog.PositionState {
 		// replaces them only when all data has arrived.
 		return changelog.Unknown
 	}
-	return changelog.MissedWrites // the only reason why a replica's snapshot has no position
+	return changelog.MissedWrites // the only reason why this release saves a replica without a position
 }

@@ -27,8 +27,9 @@ func nodeFiles(cfg *config.Config) *regexp.Regexp {
 	patterns := []string{`(node|output)\.log`, `nodes\.conf(\.shared|\.synced|\.newer)?` + temp, `temp-(repl|repl-\d+|\d+|\d+\.\d+)\.rdb`, rewrite}
 	for _, c := range []*config.Config{config.New(), cfg} {
 		dir, aof := regexp.QuoteMeta(c.AppendDirname.Get()), regexp.QuoteMeta(c.AppendFilename.Get())
-		patterns = append(patterns, regexp.QuoteMeta(c.DBFilename.Get())+temp, aof+`\.lock`, dir, dir+`/`+rewrite,
-			dir+`/`+aof+`(\.lock|\.manifest|\.unused|\.\d+\.(base\.rdb|base\.aof|incr\.aof)(\.tmp\d*)?)?`, dir+`/temp-`+aof+`\.(manifest\d*|incr)`)
+		patterns = append(patterns, regexp.QuoteMeta(c.DBFilename.Get())+`(\.stamp|\.aside(\.json|\.new)?)?`+temp, aof+`(\.lock|\.aside\.json)`+temp,
+			dir+`(\.aside)?`, dir+`/`+rewrite,
+			dir+`(\.aside)?/`+aof+`(\.lock|\.manifest|\.unused|\.\d+\.(base\.rdb|base\.aof|incr\.aof))?(\.tmp\d*|\.cut-[\d.]+)?`, dir+`/temp-`+aof+`\.(manifest\d*|incr)`)
 	}
 	return regexp.MustCompile(`^(` + strings.Join(patterns, "|") + `)$`)
 }

@@ -207,13 +207,17 @@ func (e *examination) clusterDown(s Shard, n *Node, outage bool) {
 		} else if !outage {
 			e.add(notServed, n, text, "Start the missing voters. If they are gone for good", e.cli(n, "CLUSTER VOTERS RESET"))
 		}
+	case strings.Contains(n.Refuses, "as by a restore"):
+		e.add(notServed, n, text, "To serve the restored data", e.cli(n, "CLUSTER ACCEPTDATA"))
 	case strings.Contains(n.Refuses, "FAILOVER TAKEOVER on the replica") && best != nil:
 		e.add(notServed, n, text, "Start the missing "+e.p.VotersNoun()+". To promote the replica without their votes", e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
 	case strings.Contains(n.Refuses, "FAILOVER TAKEOVER"):
 		e.add(notServed, n, text, "Start the missing nodes of its shard. If they are gone for good", e.cli(n, "CLUSTER FAILOVER TAKEOVER"))
 	case strings.Contains(n.Refuses, "FAILOVER FORCE") && best != nil:
 		e.add(notServed, n, text, "To keep the replica's data", e.cli(best, "CLUSTER FAILOVER FORCE"))
-	case strings.Contains(n.Refuses, "cluster-lost-data-guard"):
+	case strings.Contains(n.Refuses, "CLUSTER ACCEPTDATA"):
+		e.add(notServed, n, text, "Wait for the replica. To serve now and drop any newer data", e.cli(n, "CLUSTER ACCEPTDATA"))
+	case strings.Contains(n.Refuses, "cluster-lost-data-guard"): // older releases
 		e.add(notServed, n, text, "Wait for the replica. To serve now and drop any newer data", e.cli(n, "CONFIG SET cluster-lost-data-guard no"))
 	case strings.Contains(n.Refuses, "cluster-safe-mixed"):
 		e.add(notServed, n, text, "To turn safe writes on at all nodes", e.cluster("call", e.seed, "CONFIG", "SET", "cluster-safe-writes", "yes"))

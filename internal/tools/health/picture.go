@@ -21,7 +21,7 @@ type Picture struct {
 	Verdict  string    `json:"verdict"` // one sentence
 	Advice   []string  `json:"advice,omitempty"`
 	Findings []Finding `json:"findings,omitempty"` // worst first; Advice has their remedies
-	Notes    []string  `json:"notes,omitempty"`    // warnings about the configuration, which do not change Level
+	Notes    []string  `json:"notes,omitempty"`    // warnings that do not change Level
 	Nodes    []*Node   `json:"nodes"`
 	Shards   []Shard   `json:"shards"`
 	Free     []Range   `json:"free,omitempty"`  // slots that no node serves

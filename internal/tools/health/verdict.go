@@ -44,7 +44,7 @@ const (
 func (p *Picture) judge(flags string) {
 	found := (&examination{p: p, flags: flags}).run()
 	slices.SortStableFunc(found, func(a, b Finding) int { return int(b.severity - a.severity) })
-	p.Findings, p.Advice, p.Notes = found, nil, p.notes()
+	p.Findings, p.Advice, p.Notes = found, nil, append(p.notes(), p.setAside()...)
 	for _, f := range found {
 		p.Advice = append(p.Advice, f.Remedy())
 	}

@@ -1,0 +1,83 @@
+package aof
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/skeindb/skein/internal/base/disk"
+)
+
+// Files are the files of a log on disk.
+type Files struct {
+	Dir   string
+	Names []string // in the order in which they are read, and then the manifest; none if there is no log
+}
+
+// Guard may keep the files of a log before they are replaced.
+type Guard interface {
+	// BeforeReplace is called before a log that does not continue the one on disk takes its place.
+	// own says that the node has loaded or written the old one. After an error that log stays.
+	BeforeReplace(old Files, own bool) error
+}
+
+// OnDisk returns the files that the manifest on disk lists.
+func (a *AOF) OnDisk() Files {
+	m, _ := a.manifestIn(a.path("")) // Open reports a manifest that cannot be read
+	return a.filesOf(a.path(""), m)
+}
+
+// filesOf leaves out files that do not exist. m may be nil.
+func (a *AOF) filesOf(dir string, m *Manifest) Files {
+	files := Files{Dir: dir}
+	if m == nil {
+		return files
+	}
+	for _, f := range m.Live() {
+		if _, err := a.o.FS.Stat(filepath.Join(dir, f.Name)); !errors.Is(err, os.ErrNotExist) {
+			files.Names = append(files.Names, f.Name)
+		}
+	}
+	if len(files.Names) > 0 {
+		files.Names = append(files.Names, manifestName(a.o.Name))
+	}
+	return files
+}
+
+// beforeReplace asks the Guard. The caller owns the manifest, and does not hold mu.
+func (a *AOF) beforeReplace(dir string, old *Manifest) error {
+	if a.o.Guard == nil {
+		return nil
+	}
+	a.mu.Lock()
+	own := a.age.own
+	a.mu.Unlock()
+	return a.o.Guard.BeforeReplace(a.filesOf(dir, old), own)
+}
+
+// Current reports whether the log has the data set, and takes its changes.
+func (a *AOF) Current() bool { return a.is(on) && !a.Failing() }
+
+// keepTail durably copies the end of a file, from offset at on, to a new file beside it, whose path
+// it returns. If the name is taken, it adds a number.
+func keepTail(fsys disk.FS, from io.ReaderAt, path string, at, size int64) (kept string, err error) {
+	name := path + ".cut-" + strconv.FormatInt(at, 10)
+	var f disk.File
+	for n := 1; ; n++ {
+		if kept = name; n > 1 {
+			kept += "." + strconv.Itoa(n)
+		}
+		if f, err = fsys.OpenFile(kept, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
+			break
+		} else if !errors.Is(err, os.ErrExist) {
+			return "", err
+		}
+	}
+	_, err = io.Copy(f, io.NewSectionReader(from, at, size-at))
+	if err = errors.Join(err, f.Sync(), f.Close(), fsys.SyncDir(filepath.Dir(kept))); err != nil {
+		fsys.Remove(kept)
+	}
+	return kept, err
+}

@@ -1,0 +1,178 @@
+package aside
+
+import (
+	"encoding/json"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+
+	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/durable/aof"
+)
+
+// A node remembers which files it has written or loaded. It can then tell when someone else has put
+// a file in their place, as an operator does to restore a backup. In a cluster, and beside an
+// append-only file, that knowledge has to outlast a restart, and is kept in dump.rdb.stamp as JSON.
+//
+// The stamp file is removed before the RDB file is replaced, and written afterwards. A crash in
+// between leaves none, so a node never takes a file of its own for someone else's.
+
+// stamp identifies a file.
+type stamp struct {
+	Size     int64  `json:"size"`
+	Sum      uint32 `json:"sum"`   // CRC-32 of its first and last stampBytes
+	Modified int64  `json:"mtime"` // Unix nanoseconds; 0 if the file system does not say
+}
+
+// stampBytes covers an RDB file's time and replication position at one end, and its checksum at the other.
+const stampBytes = 512
+
+func (s *stamp) sameContent(o *stamp) bool {
+	return s != nil && o != nil && s.Size == o.Size && s.Sum == o.Sum
+}
+
+// replaces reports whether s is a file that has been put in the place of o, which may be nil.
+func (s *stamp) replaces(o *stamp) bool { return s != nil && (o == nil || *s != *o) }
+
+// ownFiles describes the files that the node has written or loaded.
+type ownFiles struct {
+	RDB      *stamp `json:"rdb,omitempty"`      // nil: there is none
+	Keys     int    `json:"keys"`               // in the RDB file
+	Manifest *stamp `json:"manifest,omitempty"` // of the append-only file; set only by a clean shutdown
+
+	unknown    bool // there was no stamp file at the start, and the RDB file was not loaded
+	superseded bool // a newer state of the RDB file's data has been set aside
+}
+
+func (o *ownFiles) rdbKeys() int {
+	if o.RDB == nil {
+		return 0
+	}
+	return o.Keys
+}
+
+// stampOf returns nil if there is no such file. One that cannot be read matches no other.
+func (k *Keeper) stampOf(path string) *stamp {
+	size, err := k.o.FS.Stat(path)
+	if err != nil {
+		return nil
+	}
+	s := &stamp{Size: size}
+	if _, real := k.o.FS.(disk.OS); real {
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			return nil
+		} else if err == nil {
+			s.Modified = info.ModTime().UnixNano()
+		}
+	}
+	if f, err := disk.Open(k.o.FS, path); err == nil {
+		defer f.Close()
+		buf := make([]byte, min(size, stampBytes))
+		for _, at := range []int64{0, size - int64(len(buf))} {
+			n, _ := f.ReadAt(buf, at)
+			s.Sum = crc32.Update(s.Sum, crc32.IEEETable, buf[:n])
+		}
+	}
+	return s
+}
+
+func (k *Keeper) stampPath() string { return k.rdbPath() + ".stamp" }
+
+func (k *Keeper) manifestStamp(log aof.Files) *stamp {
+	if len(log.Names) == 0 {
+		return nil
+	}
+	return k.stampOf(filepath.Join(log.Dir, log.Names[len(log.Names)-1]))
+}
+
+// Open finds the copies and the stamps of earlier processes. Call it before the data is loaded, with
+// the append-only file that is on disk.
+func (k *Keeper) Open(log aof.Files) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for s, at := range map[*shelf]place{&k.rdb: k.rdbPlace(k.rdbPath()), &k.aof: k.aofPlace(log)} {
+		s.find(at)
+		s.separate(at)
+	}
+	if text, err := disk.ReadFile(k.o.FS, k.stampPath()); err != nil || json.Unmarshal(text, &k.own) != nil {
+		k.own = ownFiles{unknown: true}
+	}
+	if k.own.Manifest == nil {
+		return
+	}
+	if k.o.Config.AppendOnly.Get() && k.manifestStamp(log).replaces(k.own.Manifest) {
+		k.restored.Store(true)
+		return
+	}
+	k.own.Manifest = nil // the node is about to change it
+	k.writeStamp(true)
+}
+
+// Loaded is called when the data is loaded. log is the append-only file that it came from, if any.
+func (k *Keeper) Loaded(log aof.Files) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := k.stampOf(k.rdbPath())
+	loaded := len(log.Names) == 0 || now.sameContent(k.stampOf(filepath.Join(log.Dir, log.Names[0])))
+	switch {
+	case now == nil:
+		k.own = ownFiles{}
+	case loaded:
+		if !k.own.unknown && now.replaces(k.own.RDB) {
+			k.restored.Store(true)
+		}
+		read := k.o.Data.Progress.Status()
+		k.own = ownFiles{RDB: now, Keys: int(read.Keys + read.Expired)}
+	case !k.own.unknown && !now.sameContent(k.own.RDB):
+		k.o.Log.Warn("Someone else has written the RDB file, and it was not loaded, because there is an append-only file. "+
+			"To restore from it, stop the server and move the directory of the append-only file away", "file", k.rdbPath(), "directory", log.Dir)
+	}
+	if !k.restored.Load() && !k.own.unknown {
+		k.writeStamp(false)
+	}
+}
+
+// Restored reports whether the node has loaded files that someone else has put in place. It is valid
+// after Loaded. A restart before Settled does not change the answer.
+func (k *Keeper) Restored() bool { return k.restored.Load() }
+
+// Settled is called when the node begins to use the loaded data, which is its own from then on.
+func (k *Keeper) Settled() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.restored.Swap(false) {
+		k.own.Manifest = nil
+		k.writeStamp(true)
+	}
+}
+
+// Stopped is called after a clean shutdown, with the append-only file that the node leaves.
+func (k *Keeper) Stopped(log aof.Files) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.o.Config.ClusterEnabled.Get() && k.o.Config.AppendOnly.Get() && !k.restored.Load() && !k.own.unknown {
+		k.own.Manifest = k.manifestStamp(log)
+		k.writeStamp(false)
+	}
+}
+
+// saved records that the node has replaced the RDB file. The caller holds mu.
+func (k *Keeper) saved(keys int) {
+	k.own = ownFiles{RDB: k.stampOf(k.rdbPath()), Keys: keys}
+	k.writeStamp(false)
+}
+
+// writeStamp writes the stamp file if the node needs one. No file is better than an outdated one.
+func (k *Keeper) writeStamp(sync bool) {
+	text, _ := json.Marshal(k.own)
+	needed := k.o.Config.ClusterEnabled.Get() || k.o.Config.AppendOnly.Get()
+	if !needed || disk.AtomicWrite(k.o.FS, k.stampPath(), append(text, '\n'), sync) != nil {
+		k.removeStamp()
+	}
+}
+
+func (k *Keeper) removeStamp() {
+	if _, err := k.o.FS.Stat(k.stampPath()); err == nil {
+		k.o.FS.Remove(k.stampPath())
+	}
+}

@@ -1,0 +1,293 @@
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+// Tests of the files that a node sets aside before it replaces them. Each proves what a copy holds
+// by starting another server from it.
+
+var (
+	withAOF   = []string{"--appendonly", "yes", "--save", ""}
+	withSaves = []string{"--appendonly", "no", "--save", "3600 1"}
+)
+
+func setKeys(n *proc.Node, prefix string, count int) {
+	args := []any{"MSET"}
+	for i := range count {
+		args = append(args, fmt.Sprint(prefix, i), i)
+	}
+	n.Must(args...)
+}
+
+func awaitFiles(t *testing.T, nodes ...*proc.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		proc.Wait(t, proc.Patience, "the files of "+n.String()+" are written", func() string {
+			info := n.Info("persistence")
+			return strings.Trim(info["aof_rewrite_in_progress"]+info["aof_rewrite_scheduled"]+info["rdb_bgsave_in_progress"], "0")
+		})
+	}
+}
+
+// keysSetAside returns how many keys a server has that starts from the named copy of n.
+func keysSetAside(t *testing.T, n *proc.Node, name string) string {
+	t.Helper()
+	proc.Wait(t, proc.Patience, n.String()+" shows "+name, func() string {
+		if info := n.Info("persistence"); info["set_aside_rdb_name"] != name && info["set_aside_aof_name"] != name {
+			return fmt.Sprint(info)
+		}
+		return ""
+	})
+	reader := proc.NewNode(t, proc.Skein(t), "--save", "")
+	var err error
+	if name == "appendonlydir.aside" {
+		reader.Args = append(reader.Args, "--appendonly", "yes")
+		err = os.CopyFS(reader.Path("appendonlydir"), os.DirFS(n.Path(name)))
+	} else {
+		err = os.WriteFile(reader.Path("dump.rdb"), readWhole(t, n.Path(name)), 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	reader.Start()
+	defer reader.Kill()
+	return reader.Text("DBSIZE")
+}
+
+func readWhole(t *testing.T, path string) []byte {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return content
+}
+
+func writeWhole(t *testing.T, path string, content []byte) {
+	t.Helper()
+	if err := os.WriteFile(path, content, 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantNothingSetAside(t *testing.T, n *proc.Node) {
+	t.Helper()
+	if found, _ := filepath.Glob(n.Path("*.aside*")); len(found) > 0 || n.InfoInt("persistence", "set_aside_bytes") != 0 {
+		t.Errorf("%s has set aside %v", n, found)
+	}
+}
+
+// A primary without persistence restarts empty, and its replica has the only copy.
+func TestFullSyncSetsTheOldDataAside(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, copy string
+		args       []string
+		save       bool
+	}{
+		{"AOF", "appendonlydir.aside", withAOF, false},
+		{"snapshot", "dump.rdb.aside", withSaves, true},
+		{"data that was never saved", "dump.rdb.aside", withSaves, false},
+		{"loaded from the socket", "dump.rdb.aside", append([]string{"--repl-diskless-load", "flush-before-load"}, withSaves...), false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			p := proc.StartNode(t, proc.Skein(t), "--save", "", "--repl-diskless-sync-delay", "0")
+			r := proc.StartNode(t, proc.Skein(t), append([]string{"--replicaof", fmt.Sprint("127.0.0.1 ", p.Port)}, tt.args...)...)
+			restartPrimary := func(keys int) {
+				t.Helper()
+				proc.WaitInStep(t, p, r)
+				awaitFiles(t, r)
+				r.Freeze()
+				p.Kill()
+				p.Start()
+				if keys > 0 {
+					setKeys(p, "new", keys)
+				}
+				r.Signal(syscall.SIGCONT)
+				proc.Wait(t, proc.Patience, "the full sync", func() string {
+					if size, err := r.Do("DBSIZE"); size != int64(keys) {
+						return fmt.Sprint(size, err)
+					}
+					return ""
+				})
+				proc.WaitInStep(t, p, r)
+				awaitFiles(t, r)
+			}
+			proc.WaitInStep(t, p, r)
+			awaitFiles(t, r)
+			wantNothingSetAside(t, r)
+			setKeys(p, "old", 1000)
+			if proc.WaitInStep(t, p, r); tt.save {
+				r.Must("SAVE")
+			}
+			restartPrimary(0)
+			if got := keysSetAside(t, r, tt.copy); got != "1000" {
+				t.Fatalf("the copy has %s keys, want 1000", got)
+			}
+			out, _ := proc.Run(t, proc.Patience, "", proc.Binary(t), "status", r.Addr())
+			if want := "set 1000 keys aside in " + tt.copy; !strings.Contains(out, want) {
+				t.Errorf("skein status lacks %q:\n%s", want, out)
+			}
+
+			// Neither a later sync that drops less, nor a restart, costs the copy.
+			setKeys(p, "later", 30)
+			restartPrimary(20)
+			r.Stop()
+			r.Start()
+			if got := keysSetAside(t, r, tt.copy); got != "1000" {
+				t.Fatalf("after another full sync the copy has %s keys, want 1000", got)
+			}
+			r.Must("CONFIG", "SET", "set-aside-ttl", 1)
+			proc.Wait(t, proc.Patience, "the copy expires", func() string {
+				found, _ := filepath.Glob(r.Path("*.aside*"))
+				return strings.Join(found, " ")
+			})
+		})
+	}
+}
+
+// If the old data cannot be kept, the replica does not give it up.
+func TestFullSyncWaitsForRoomToSetDataAside(t *testing.T) {
+	t.Parallel()
+	for name, args := range map[string][]string{"appendonlydir.aside": withAOF, "dump.rdb.aside": withSaves} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := proc.StartNode(t, proc.Skein(t), "--save", "", "--repl-diskless-sync-delay", "0")
+			r := proc.StartNode(t, proc.Skein(t), args...)
+			setKeys(r, "k", 100)
+			if name == "dump.rdb.aside" { // something that cannot be replaced is in the copy's place
+				r.Must("SAVE")
+				os.MkdirAll(r.Path(name+"/x"), 0o755)
+			} else {
+				writeWhole(t, r.Path(name), nil)
+			}
+			r.Must("REPLICAOF", "127.0.0.1", p.Port)
+			proc.Wait(t, proc.Patience, "the log names the way out", func() string {
+				if !strings.Contains(r.Log(), "set-aside-ttl 0") {
+					return "not yet"
+				}
+				return ""
+			})
+			r.Kill()
+			r.Start()
+			if got := r.Text("DBSIZE"); got != "100" {
+				t.Errorf("the files have %s keys, want 100", got)
+			}
+		})
+	}
+}
+
+func TestFilesThatWereNotLoadedAreSetAside(t *testing.T) {
+	t.Parallel()
+	source := proc.StartNode(t, proc.Skein(t))
+	setKeys(source, "backup", 50)
+	source.Must("SAVE")
+	backup := readWhole(t, source.Path("dump.rdb"))
+	both := []string{"--appendonly", "yes", "--save", "3600 1"}
+	start := func(t *testing.T, args []string) *proc.Node {
+		t.Parallel()
+		n := proc.StartNode(t, proc.Skein(t), args...)
+		setKeys(n, "live", 60)
+		return n
+	}
+	wantBackup := func(t *testing.T, n *proc.Node) {
+		if !bytes.Equal(readWhole(t, n.Path("dump.rdb.aside")), backup) {
+			t.Error("dump.rdb.aside is not the backup")
+		}
+	}
+	t.Run("a backup that is put in place before the shutdown", func(t *testing.T) {
+		n := start(t, withSaves)
+		writeWhole(t, n.Path("dump.rdb"), backup)
+		n.Stop()
+		wantBackup(t, n)
+	})
+	t.Run("a backup beside an append-only file", func(t *testing.T) {
+		n := start(t, both)
+		n.Stop()
+		writeWhole(t, n.Path("dump.rdb"), backup)
+		n.Start()
+		if !strings.Contains(n.Log(), "it was not loaded") {
+			t.Error("the log does not say that the backup was not loaded")
+		}
+		n.Must("SAVE")
+		wantBackup(t, n)
+	})
+	t.Run("an append-only file that was switched off by mistake", func(t *testing.T) {
+		n := start(t, withAOF)
+		n.Stop()
+		n.Args = append(slices.Clone(n.Args), "--appendonly", "no")
+		n.Start()
+		n.Must("CONFIG", "SET", "appendonly", "yes")
+		if got := keysSetAside(t, n, "appendonlydir.aside"); got != "60" {
+			t.Errorf("the copy has %s keys, want 60", got)
+		}
+	})
+	t.Run("the last snapshot beside an emptied append-only file", func(t *testing.T) {
+		n := start(t, both)
+		n.Stop()
+		writeWhole(t, n.Path("appendonlydir/appendonly.aof.1.incr.aof"), nil)
+		n.Start()
+		n.Must("SAVE")
+		if got := keysSetAside(t, n, "dump.rdb.aside"); got != "60" {
+			t.Errorf("the copy has %s keys, want 60", got)
+		}
+	})
+	t.Run("but not its own files, nor after FLUSHALL", func(t *testing.T) {
+		n := start(t, both)
+		for _, command := range []string{"SAVE", "FLUSHALL"} {
+			n.Stop()
+			n.Start()
+			n.Must(command)
+		}
+		n.Must("BGREWRITEAOF")
+		awaitFiles(t, n)
+		wantNothingSetAside(t, n)
+	})
+}
+
+// A primary deletes the keys of a slot that another node claims, whether it runs or starts.
+func TestKeysOfALostSlotAreSetAside(t *testing.T) {
+	t.Parallel()
+	for name, args := range map[string][]string{"AOF": withAOF, "snapshot": withSaves} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := proc.FormShards(t, []int{0, 0}, args...)
+			loser, taker := c.Nodes[0], c.Nodes[1]
+			loser.WaitSet("{bar}0", 0)
+			setKeys(loser, "{bar}", 10)
+			setKeys(loser, "{b}", 90)
+			taker.Must("CLUSTER", "SETSLOT", 5061, "IMPORTING", loser.Myself().ID)
+			taker.Must("CLUSTER", "SETSLOT", 5061, "NODE", taker.Myself().ID)
+			proc.Wait(t, proc.Patience, "the keys are deleted", func() string { return strings.TrimPrefix(loser.Text("DBSIZE"), "90") })
+			if got := keysSetAside(t, loser, "dump.rdb.aside"); got != "100" {
+				t.Errorf("the copy has %s keys, want 100", got)
+			}
+		})
+	}
+}
+
+// A damaged length makes the rest of the file look like one incomplete command.
+func TestTheCutEndOfAnAOFIsKept(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), withAOF...)
+	n.Must("SET", "first", strings.Repeat("x", 1000))
+	n.Must("SET", "second", "precious")
+	n.Stop()
+	incr := n.Path("appendonlydir/appendonly.aof.1.incr.aof")
+	writeWhole(t, incr, bytes.Replace(readWhole(t, incr), []byte("$1000"), []byte("$9000"), 1))
+	n.Start()
+	if cut, _ := filepath.Glob(incr + ".cut-*"); len(cut) != 1 || !bytes.Contains(readWhole(t, cut[0]), []byte("precious")) {
+		t.Errorf("the files %v lack the commands that were cut off", cut)
+	}
+}
