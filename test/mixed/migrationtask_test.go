@@ -1,10 +1,13 @@
 package mixed
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -57,10 +60,16 @@ func TestMigrationTaskRedis88(t *testing.T) {
 			t.Errorf("%s made %d full syncs, and answered %s errors to another node", n, syncs, stats["unexpected_error_replies"])
 		}
 	}
-	for _, n := range c.Nodes { // the append-only files have the imports, and Skein's replica has TRIMSLOTS
+	for _, n := range c.Nodes { // the append-only files have the imports, and the deletions after each move
 		digest := n.Digest()
 		n.Must("DEBUG", "LOADAOF")
 		workload.WantText(t, n, digest, "DEBUG", "DIGEST")
+		files, _ := filepath.Glob(n.Path("appendonlydir/*.incr.aof"))
+		for _, file := range files {
+			if text, _ := os.ReadFile(file); n.Program.Skein && bytes.Contains(bytes.ToUpper(text), []byte("TRIMSLOTS")) {
+				t.Errorf("%s has TRIMSLOTS, which older releases cannot load", file)
+			}
+		}
 	}
 }
 

@@ -31,6 +31,9 @@ type Link struct {
 	OnFailure func(*Failure) bool
 	// OnGetAck is for REPLCONF GETACK to call.
 	OnGetAck func()
+	// OnDropSlot is called under the lock of a slot, before a command deletes all of its keys without
+	// naming them. May be nil.
+	OnDropSlot func(slot uint16)
 	failure  *Failure
 }
 

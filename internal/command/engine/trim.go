@@ -35,7 +35,11 @@ func (s *Session) DropSlotIf(slot uint16, ok func() bool) {
 		s.e.Store.Lock(slot)
 		defer s.e.Store.Unlock(slot)
 	}
-	if ok() {
-		s.e.dropLocked(slot, s.special&specialPrimary == 0)
+	if !ok() {
+		return
 	}
+	if s.Link.OnDropSlot != nil {
+		s.Link.OnDropSlot(slot)
+	}
+	s.e.dropLocked(slot, s.special&specialPrimary == 0)
 }

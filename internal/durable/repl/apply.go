@@ -318,6 +318,7 @@ func (l *link) stream() error {
 	s.SelectDB(max(db, 0))
 	l.session = s
 	a := applier{l: l, base: r.log.Offset()}
+	s.Link.OnDropSlot = a.noteDrop
 	buf := make([]byte, 0, streamBuffer)
 	for {
 		if len(buf) == cap(buf) {
@@ -421,6 +422,9 @@ type applier struct {
 	queued int // bytes at the front of buf that were run but end inside MULTI
 	tapDB  int
 	tapped []byte // write commands for the tap, since the last command that ended outside MULTI
+
+	dropped   []byte // see noteDrop
+	droppedDB int    // selected at the end of dropped
 }
 
 // batch runs commands of buf and returns how many bytes at its front are finished.
@@ -451,8 +455,10 @@ func (a *applier) batch(buf []byte) (used int, err error) {
 			r.checkImports()
 		}
 		if tap != nil || s.InMulti() { // a tap that is set before EXEC needs the whole transaction
+			a.keepDropped(before)
 			a.keep(argv, buf[at:at+size], before)
 		}
+		a.dropped = nil
 		at += size
 		if keepsAlive(argv[0]) {
 			quiet += int64(size)
@@ -498,6 +504,9 @@ func (a *applier) keep(argv [][]byte, raw []byte, db int) {
 	spec := a.l.r.e.Table.Written(argv)
 	if spec == nil || spec.Group == command.Cluster {
 		return // slots are in nodes.conf, not in the data
+	}
+	if spec.Name == "trimslots" {
+		return // see keepDropped
 	}
 	multi := spec.Name == "multi" || spec.Name == "exec" || spec.Name == "discard"
 	inside := spec.Name == "select" && len(a.tapped) > 0
