@@ -25,8 +25,7 @@ type pool struct {
 	obj store.Obj
 	buf []byte
 
-	evicted int64 // keys that report has not counted yet
-	lane    uint8 // where it counts them
+	lane uint8 // where it counts them
 }
 
 const (
@@ -176,6 +175,7 @@ func (p *pool) take(c *victim, set *Settings) bool {
 	if set.Volatile && o.ExpireAt() == 0 || p.score() < c.score {
 		return false
 	}
+	e.Stats.CountEvicted(p.lane, 1) // first, so that INFO never shows freed memory without its evictions
 	db.DeleteIn(o, set.Lazy)
 	name := "DEL"
 	if set.Lazy {
@@ -185,15 +185,8 @@ func (p *pool) take(c *victim, set *Settings) bool {
 	e.PropagateLater(&p.log, c.slot, db.Index(), p.buf)
 	e.Store.Publish(c.slot)
 	e.Carry(command.Change{DB: db.Index(), Slot: c.slot, Key: c.key, Event: "evicted"})
-	p.evicted++
 	return true
 }
 
-// report passes the deletions so far to the change log and the statistics.
-func (p *pool) report() {
-	p.log.Flush()
-	if p.evicted != 0 {
-		p.e.Stats.CountEvicted(p.lane, p.evicted)
-		p.evicted = 0
-	}
-}
+// report passes the deletions so far to the change log.
+func (p *pool) report() { p.log.Flush() }
