@@ -157,8 +157,16 @@ func TestCommandsThatDoNotFit(t *testing.T) {
 func TestBuffersInALimitedAddressSpace(t *testing.T) {
 	t.Parallel()
 	n := proc.StartNode(t, smallRange(t))
-	if _, err := n.Do("SET", "a", make([]byte, 200<<20)); err == nil {
-		t.Error("a request of 200 MB is accepted")
+	many := []any{"RPUSH", "a"}
+	for value := strings.Repeat("x", 1000); len(many) < 60_000; {
+		many = append(many, value)
+	}
+	for _, request := range [][]any{{"SET", "a", make([]byte, 200<<20), "NX"}, many} {
+		pipe := n.Client().Pipeline()
+		big, next := pipe.Do(t.Context(), request...), pipe.Exists(t.Context(), "a")
+		if pipe.Exec(t.Context()); !refusedOOM(t, big.Err()) || next.Err() != nil || next.Val() != 0 {
+			t.Errorf("a big %s: %v, and then %v", request[0], big.Err(), next)
+		}
 	}
 	if _, err := n.Do("EVAL", "return #string.rep('x', 4e8)", 0); err == nil || !strings.Contains(err.Error(), "not enough memory") {
 		t.Errorf("a script that takes 400 MB: %v", err)

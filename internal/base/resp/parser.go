@@ -63,7 +63,8 @@ type Parser struct {
 	spans []span // the complete arguments
 	need  int    // see Need
 
-	inBulk bool
+	inBulk   bool
+	dropping bool // see Drop
 }
 
 type span struct{ start, end int }
@@ -160,12 +161,31 @@ func (p *Parser) Before(size int64) int {
 // argument count has been read.
 func (p *Parser) Pending() bool { return p.left != 0 }
 
+// Drop is Next for an unfinished command (Pending) that the caller does not want. It consumes what has
+// arrived of the command, so that need not be kept. After ErrMore, call it again instead of Next.
+func (p *Parser) Drop(buf []byte) (n int, err error) {
+	p.dropping = true
+	if _, n, err = p.careful(buf, nil); !errors.Is(err, ErrMore) {
+		return n, err
+	}
+	if n = p.pos; p.inBulk {
+		arrived := min(int64(len(buf)-n), p.bulk)
+		n, p.bulk = n+int(arrived), p.bulk-arrived
+	}
+	p.pos, p.spans, p.need = 0, p.spans[:0], 1
+	return n, ErrMore
+}
+
+// Dropping reports whether Drop has begun a command and not finished it.
+func (p *Parser) Dropping() bool { return p.dropping }
+
 // Args returns how many complete arguments the unfinished command has so far.
 func (p *Parser) Args() int { return len(p.spans) }
 
 // Reset forgets an unfinished command; the limits stay.
 func (p *Parser) Reset() {
 	p.left, p.bulk, p.pos, p.scan, p.need, p.inBulk = 0, 0, 0, 0, 0, false
+	p.dropping = false
 	if cap(p.spans) > 32<<10 {
 		p.spans = nil // a connection must not keep the memory of a rare huge command
 	}

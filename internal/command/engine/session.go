@@ -259,7 +259,13 @@ func (s *Session) showHeader() {
 
 func (s *Session) feed(in []byte) (used int) {
 	for !s.closing {
-		n, cmds, err := s.parse(in[used:])
+		var n, cmds int
+		var err error
+		if s.parser.Dropping() {
+			n, err = s.dropRequest(in[used:])
+		} else {
+			n, cmds, err = s.parse(in[used:])
+		}
 		used += n
 		if cmds > 0 {
 			s.input = int64(n)
@@ -279,6 +285,10 @@ func (s *Session) feed(in []byte) (used int) {
 				return used
 			}
 		}
+		if s.parser.Pending() && errors.Is(err, resp.ErrMore) && s.requestTooBig(len(in)-used) {
+			n, err = s.dropRequest(in[used:])
+			used += n
+		}
 		if err != nil {
 			if !errors.Is(err, resp.ErrMore) {
 				s.out.Error("ERR " + err.Error())
@@ -289,6 +299,24 @@ func (s *Session) feed(in []byte) (used int) {
 		}
 	}
 	return used
+}
+
+// requestTooBig reports whether the unfinished request, of which so many bytes have arrived, cannot be
+// held in a limited address space.
+func (s *Session) requestTooBig(arrived int) bool {
+	most := s.e.Env.Limits().MaxString
+	return most > 0 && int64(arrived+s.parser.Need()) > most && s.special&(specialPrimary|specialReplica) == 0
+}
+
+// dropRequest discards what has arrived of such a request, and refuses the request at its end.
+func (s *Session) dropRequest(in []byte) (used int, err error) {
+	if used, err = s.parser.Drop(in); err == nil {
+		if s.refuse(nil, command.ErrNoRoom); s.flags&flagReplyOff != 0 {
+			s.out.Buf = s.out.Buf[:0]
+		}
+		s.endBatch()
+	}
+	return used, err
 }
 
 // parse cuts up to maxBatch commands from in and plans them.

@@ -86,7 +86,8 @@ func (c *Conn) grow() {
 		c.resize(min(c.wanted(), 8*size)) // the length is only a claim
 	default:
 		// What is missing of a small argument says nothing about those that follow, and each growth copies.
-		c.resize(2 * size)
+		// The buffer stops at the query limit, where the handler can still refuse the request with an error.
+		c.resize(int(min(int64(2*size), max(c.queryLimit(), int64(size+readAhead)))))
 	}
 }
 
