@@ -126,35 +126,41 @@ func Expand(dst, src []byte, size uint64) ([]byte, error) {
 		dst = append(make([]byte, 0, end), dst...)
 	}
 	out := dst[:end]
-	o := start
-	for i := 0; i < len(src); {
-		c := int(src[i])
-		i++
+	if made, used, err := ExpandPart(out[start:], 0, src); err != nil || used < len(src) || made != int(size) {
+		return dst, errDamaged
+	}
+	return out, nil
+}
+
+// ExpandPart expands the whole items at the start of src into out, of which the first o bytes have been
+// expanded before. It returns how many bytes out has then, and how many of src it has used.
+func ExpandPart(out []byte, o int, src []byte) (made, used int, err error) {
+	for used < len(src) {
+		c, i := int(src[used]), used+1
 		if c < maxLiteral {
 			n := c + 1
-			if n > len(src)-i || n > end-o {
-				return dst, errDamaged
+			if n > len(src)-i {
+				break
+			}
+			if n > len(out)-o {
+				return o, used, errDamaged
 			}
 			copy(out[o:], src[i:i+n])
-			o, i = o+n, i+n
+			o, used = o+n, i+n
 			continue
 		}
 		n := c >> 5
-		if n == 7 {
-			if i == len(src) {
-				return dst, errDamaged
-			}
+		if n == 7 && i < len(src) {
 			n += int(src[i])
 			i++
 		}
 		if i == len(src) {
-			return dst, errDamaged
+			break
 		}
 		n += 2
 		from := o - (c&0x1f<<8 | int(src[i])) - 1
-		i++
-		if from < start || n > end-o {
-			return dst, errDamaged
+		if from < 0 || n > len(out)-o {
+			return o, used, errDamaged
 		}
 		if o-from >= n {
 			copy(out[o:o+n], out[from:])
@@ -163,10 +169,7 @@ func Expand(dst, src []byte, size uint64) ([]byte, error) {
 				out[o+k] = out[from+k]
 			}
 		}
-		o += n
+		o, used = o+n, i+1
 	}
-	if o != end {
-		return dst, errDamaged
-	}
-	return out, nil
+	return o, used, nil
 }

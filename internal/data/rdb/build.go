@@ -32,6 +32,7 @@ type Builder struct {
 	claimed int64 // for what is allocated next
 	arena   ds.Arena
 	types   *store.Types
+	src     *source // of the value
 	layout  store.LayoutID
 	inline  []byte // the inline value of the record: a view, or part of Packed or header
 	header  []byte
@@ -46,6 +47,7 @@ type Builder struct {
 // store.ErrFull.
 func (b *Builder) Build(v *Value, st *store.Store, shard int) (err error) {
 	b.arena, b.types, b.owns, b.inline = ds.Arena{Heap: st.Heap, Shard: shard}, st.Types, false, nil
+	b.src = v.s
 	switch codec := v.codec(st.Types); {
 	case codec != nil:
 		err = codec.Decode(b, v)
@@ -72,7 +74,7 @@ func (b *Builder) Build(v *Value, st *store.Store, shard int) (err error) {
 // at it. The caller holds the lock of the key's slot, which must belong to the shard
 // given to Build.
 func (b *Builder) Create(db *store.DB, slot uint16, hash uint64, key []byte, expireAtMs int64, second uint32, o *store.Obj) {
-	copy(db.Create(slot, hash, key, b.layout, len(b.inline), expireAtMs, second, o), b.inline)
+	b.src.move(db.Create(slot, hash, key, b.layout, len(b.inline), expireAtMs, second, o), b.inline)
 	o.NoteFieldTime()
 	o.Index()
 	b.owns = false

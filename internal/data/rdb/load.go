@@ -237,6 +237,9 @@ type recordLoader struct {
 // load stores one key, whose value comes next in s.
 func (l *recordLoader) load(s *source, v *Value, k *Key, slot uint16, hash uint64) error {
 	o := l.o
+	if s.scratch != nil {
+		defer s.scratch.Free()
+	}
 	if o.DropExpired && k.ExpireAtMs != 0 && k.ExpireAtMs <= o.NowMs {
 		l.stats.Expired++
 		if o.Dropped != nil {

@@ -1,12 +1,14 @@
 package rdb
 
 import (
+	"cmp"
 	"errors"
 	"runtime"
 	"sync"
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -32,8 +34,8 @@ import (
 // of a load, and a table for the mean would be too small for half of the slots.
 const (
 	blockSize  = 128 << 10 // of input; with its records it fits into a core's cache
-	maxHeld    = 32 << 20  // longest record for a worker: a collection of about a million
-	bigRoom    = 64 << 20  // of blocks longer than blockSize that wait or are worked on
+	leastHeld  = 4 << 20   // see maxHeld
+	mostHeld   = 32 << 20  // a collection of about a million elements
 	maxWorkers = 8         // about as many as one reader keeps busy
 	groupSize  = 64        // records touched ahead together, at most store.MaxTouch
 )
@@ -73,8 +75,6 @@ type pipeline struct {
 	st      *store.Store
 	o       *LoadOptions
 	src     *source
-	maxHeld int
-	bigRoom int64
 	records []extent // of the block being read
 
 	crc  uint64 // of the input before sums
@@ -97,18 +97,12 @@ type pipeline struct {
 
 // newPipeline starts the workers and makes s feed them. close stops them.
 func newPipeline(s *source, st *store.Store, o *LoadOptions) *pipeline {
-	p := &pipeline{st: st, o: o, src: s, maxHeld: maxHeld, bigRoom: bigRoom, work: make(chan *block, 1), room: make(chan struct{}, 1)}
-	if o.held > 0 {
-		p.maxHeld = o.held
-	}
-	if o.room > 0 {
-		p.bigRoom = o.room
-	}
+	p := &pipeline{st: st, o: o, src: s, work: make(chan *block, 1), room: make(chan struct{}, 1)}
 	n := min(runtime.GOMAXPROCS(0), maxWorkers)
 	p.free = make(chan *block, n+2)
 	for range n {
 		w := &worker{p: p}
-		w.src.types = st.Types
+		w.src.types, w.src.scratch = st.Types, new(mem.Scratch)
 		w.recordLoader = recordLoader{st: st, o: o, b: Builder{Limits: o.Limits}, stats: &w.mine}
 		p.loaders = append(p.loaders, w)
 		p.workers.Go(w.run)
@@ -117,8 +111,18 @@ func newPipeline(s *source, st *store.Store, o *LoadOptions) *pipeline {
 	s.w = copy(buf, s.buf[s.r:s.w])
 	s.base += int64(s.r)
 	s.buf, s.r, s.crcAt, s.pipe = buf, 0, 0, p
+	s.scratch = new(mem.Scratch)
 	return p
 }
+
+// maxHeld returns the length of the longest record for a worker. It grows with the data that is loaded, so
+// that buffers stay a small part of it.
+func (p *pipeline) maxHeld() int {
+	return cmp.Or(p.o.held, int(min(max(p.st.Heap.Booked()/64, leastHeld), mostHeld)))
+}
+
+// bigRoom returns how many bytes the blocks longer than blockSize may take that wait or are worked on.
+func (p *pipeline) bigRoom() int64 { return cmp.Or(p.o.room, 2*int64(p.maxHeld())) }
 
 // close waits for the workers, adds their counts to s, and returns their error.
 func (p *pipeline) close(s *LoadStats) error {
@@ -127,7 +131,8 @@ func (p *pipeline) close(s *LoadStats) error {
 	}
 	close(p.work)
 	p.workers.Wait()
-	p.src.pipe = nil
+	p.src.scratch.Free()
+	p.src.pipe, p.src.scratch = nil, nil
 	for _, w := range p.loaders {
 		s.Keys += w.mine.Keys
 		s.Expired += w.mine.Expired
@@ -172,7 +177,7 @@ func (p *pipeline) hand(from int, kept bool) (used *block) {
 	if !s.checksum {
 		sum = nil
 	}
-	if len(s.buf) > p.maxHeld { // part of a big value: do not hold another one as well
+	if len(s.buf) > p.maxHeld() { // part of a big value: do not hold another one as well
 		p.sums = append(p.sums, &blockSum{crc: CRC64(0, sum), n: int64(len(sum))})
 		p.sums[len(p.sums)-1].done.Store(true)
 		sum = nil
@@ -185,7 +190,7 @@ func (p *pipeline) hand(from int, kept bool) (used *block) {
 		p.sums = append(p.sums, b.crc)
 		p.pending.Add(1)
 		if n := b.bigBytes(); n > 0 {
-			for p.big.Load() > 0 && p.big.Load()+n > p.bigRoom {
+			for p.big.Load() > 0 && p.big.Load()+n > p.bigRoom() {
 				<-p.room
 			}
 			p.big.Add(n)
@@ -262,6 +267,7 @@ type worker struct {
 
 func (w *worker) run() {
 	p := w.p
+	defer w.src.scratch.Free()
 	for b := range p.work {
 		b.crc.crc = CRC64(0, b.sum)
 		b.crc.done.Store(true)

@@ -183,7 +183,7 @@ func TestLoadBigInTurn(t *testing.T) {
 		f = append(f, 1, 'v')
 	}
 	f = ended(f)
-	for _, room := range []int64{1, 600 << 10, bigRoom} {
+	for _, room := range []int64{1, 600 << 10, 2 * mostHeld} {
 		st := newStore(t)
 		s, err := Load(NewReader(trickle{bytes.NewReader(f), rand.New(rand.NewPCG(7, uint64(room)))}), st, &LoadOptions{Limits: store.DefaultLimits(), room: room})
 		if err != nil || s.Keys != 2*n {

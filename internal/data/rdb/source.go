@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/lzf"
+	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -68,8 +69,9 @@ type source struct {
 	recounted  int  // streams whose length was wrong
 	what       string
 	err        error
-	text       [20]byte // integer strings
-	expanded   []byte   // LZF strings
+	text       [20]byte     // integer strings
+	expanded   []byte       // LZF strings
+	scratch    *mem.Scratch // for long strings (long.go); nil except in Load
 }
 
 // reset makes the source read from src.
@@ -83,7 +85,7 @@ func (s *source) reset(src io.Reader) {
 
 // resetBytes makes the source read p, which it keeps and does not modify.
 func (s *source) resetBytes(p []byte) {
-	*s = source{buf: p, w: len(p), held: -1, expanded: s.expanded, types: s.types}
+	*s = source{buf: p, w: len(p), held: -1, expanded: s.expanded, types: s.types, scratch: s.scratch}
 }
 
 // typeOf returns the type that b stands for in this input.
@@ -140,7 +142,7 @@ func (s *source) fill(n int) bool {
 	}
 	for empty := 0; s.w-s.r < n; {
 		if s.w == len(s.buf) {
-			if s.held >= 0 && s.pipe != nil && len(s.buf) >= s.pipe.maxHeld {
+			if s.held >= 0 && s.pipe != nil && len(s.buf) >= s.pipe.maxHeld() {
 				s.fail(errHeld)
 				return false
 			}
@@ -333,6 +335,11 @@ func (s *source) str() []byte {
 			s.corrupt("string of %d bytes", n)
 			return nil
 		}
+		if n > uint64(s.w-s.r) && s.src != nil {
+			if out := s.scratchFor(n); out != nil {
+				return s.readLong(out)
+			}
+		}
 		return s.take(int(n))
 	case strInt8:
 		return strconv.AppendInt(s.text[:0], int64(int8(s.u8())), 10)
@@ -356,6 +363,11 @@ func (s *source) lzfString() []byte {
 	packed, size := s.length(), s.length()
 	if s.err == nil && packed > math.MaxInt32<<10 {
 		s.corrupt("compressed string of %d bytes", packed)
+	}
+	if size/lzf.MaxRatio <= packed {
+		if out := s.scratchFor(size); out != nil {
+			return s.expandLong(out, packed)
+		}
 	}
 	p := s.take(int(packed))
 	if s.err != nil {

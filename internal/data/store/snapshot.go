@@ -362,12 +362,13 @@ func (s *Snapshot) record(db int, o *Obj) {
 
 // beforeWrite writes o out if a snapshot still needs it.
 func (db *DB) beforeWrite(o *Obj) {
-	s := db.st.snap.cur.Load()
-	if s == nil || o.epoch() == db.st.snap.epoch {
-		return
+	if s := db.st.snap.cur.Load(); s != nil && o.epoch() != db.st.snap.epoch {
+		if i := s.number(db); i >= 0 {
+			s.record(i, o)
+		}
 	}
-	if i := s.number(db); i >= 0 {
-		s.record(i, o)
+	if o.rec[offFlags]&flagReading != 0 && o.Type() == String {
+		o.detach() // commands on strings tell no Reader what they change, so it gets a copy
 	}
 }
 

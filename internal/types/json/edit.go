@@ -70,6 +70,8 @@ func (d *doc) appendEdited(dst []byte, start, end int, edits []edit) []byte {
 
 // editor writes documents, and keeps its buffers from one to the next.
 type editor struct {
+	consumed func(rest []byte) // if set, cut calls it with the text that it still needs
+
 	text, packed []byte
 	chunks       []chunk
 }
@@ -150,6 +152,9 @@ func (ed *editor) cut(a ds.Arena, h *header, text []byte, depth int) []chunk {
 		ed.packed = pack(ed.packed[:0], text[:c.length])
 		c.ref, c.stored = h.Store(a, ed.packed), uint32(len(ed.packed))
 		ed.chunks, text = append(ed.chunks, c), text[c.length:]
+		if ed.consumed != nil {
+			ed.consumed(text)
+		}
 	}
 	return ed.chunks
 }

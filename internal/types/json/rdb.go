@@ -159,7 +159,7 @@ func (Type) Decode(b *rdb.Builder, v *rdb.Value) error {
 		b.Packed.B = append(b.Packed.B[:0], text...)
 		b.Set(flat, b.Packed.B)
 	default:
-		new(editor).build(b.Arena(), b.Header(chunked, module.SizeOf[header]()), text)
+		(&editor{consumed: v.Consumed}).build(b.Arena(), b.Header(chunked, module.SizeOf[header]()), text)
 	}
 	return nil
 }

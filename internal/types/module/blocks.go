@@ -244,10 +244,13 @@ func Begin[H any](b *rdb.Builder, t store.TypeID) *H {
 	return As[H](v)
 }
 
-// Load is Store while v is decoded. It also claims room for one more entry, and returns 0 after an error.
+// Load is Store for a string that v has just returned, which must not be used afterwards.
+// It also claims room for one more entry, and returns 0 after an error.
 func (b *Blocks[E]) Load(builder *rdb.Builder, v *rdb.Value, p []byte) mem.Ref {
-	if !builder.Claim(v, len(p)+b.AppendBytes(builder.Arena())) {
+	if !builder.Claim(v, len(p)+b.AppendBytes(builder.Arena())) || len(p) == 0 {
 		return 0
 	}
-	return b.Store(builder.Arena(), p)
+	r := b.Alloc(builder.Arena(), len(p))
+	v.Move(builder.Arena().At(r, len(p)), p)
+	return r
 }

@@ -34,7 +34,10 @@ func (textLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeOptio
 	return rdb.AppendString(dst, v, opt.Compress)
 }
 
-func (textLayout) BeginRead(_ ds.Arena, v []byte, _ store.EncodeOptions, out store.PieceWriter) store.Reader {
+func (textLayout) BeginRead(_ ds.Arena, v []byte, opt store.EncodeOptions, out store.PieceWriter) store.Reader {
+	if len(v) >= rdb.LongString { // the store makes a copy if a command is about to change it
+		return rdb.LongStringReader(out, opt.Compress)
+	}
 	out.TailString(bytes.Clone(v))
 	return nil
 }
