@@ -22,7 +22,7 @@ type DB struct {
 	inUse        atomic.Int32                    // slots that hold keys
 	occupied     [Slots / 64]atomic.Uint64       // a bit for each slot that holds keys; read without locks
 
-	upcoming    atomic.Pointer[upcoming]         // nil until a big slot is swept
+	upcoming    atomic.Pointer[upcoming]         // nil until a big slot has keys that expire
 	groupExpire [Slots / groupSlots]atomic.Int64 // at most the least nextExpire of the group's slots; 0: none has one
 
 	tags tagIndex
@@ -85,7 +85,7 @@ func (db *DB) create(slot uint16, hash uint64, key []byte, id LayoutID, n int, l
 		return
 	}
 	db.addKeys(slot, 1, 1)
-	db.noteExpire(slot, expireAt)
+	db.noteKeyExpire(slot, hash, expireAt)
 }
 
 // Delete removes the record that o is on. o is on no key afterwards. Memory of a
@@ -267,7 +267,7 @@ func (db *DB) Clear(async bool) int {
 	}
 	db.withFieldTTL.Store(0)
 	db.upcoming.Store(nil)
-	db.tags.clear()
+	db.tags.clear(db.st.arena(0))
 	for i := range db.byRDBVersion {
 		db.byRDBVersion[i].Store(0)
 	}

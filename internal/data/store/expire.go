@@ -10,11 +10,25 @@ func (db *DB) noteExpire(slot uint16, at int64) {
 	if at == 0 {
 		return
 	}
-	if s := &db.st.stripes[StripeOf(slot)]; s.noted == 0 || at < s.noted {
-		s.noted = at
-	}
 	if all := db.upcoming.Load(); all != nil && at < all.horizon[slot] {
 		all.horizon[slot] = at
+	}
+	db.noteDue(slot, at)
+}
+
+// noteKeyExpire is noteExpire for the expiry of the key with a hash. It lists the key if that saves a sweep.
+func (db *DB) noteKeyExpire(slot uint16, hash uint64, at int64) {
+	if at != 0 && db.listUpcoming(slot, upcomingKey{at, hash}) {
+		db.noteDue(slot, at)
+	} else {
+		db.noteExpire(slot, at)
+	}
+}
+
+// noteDue makes the slot due no later than at.
+func (db *DB) noteDue(slot uint16, at int64) {
+	if s := &db.st.stripes[StripeOf(slot)]; s.noted == 0 || at < s.noted {
+		s.noted = at
 	}
 	if next := db.slot(slot).nextExpire.Load(); next == 0 || at < next {
 		db.setNextExpiry(slot, at)

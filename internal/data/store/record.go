@@ -508,7 +508,7 @@ func (o *Obj) expireChanged(was, at int64) {
 			o.db.addKeys(o.slot, 0, -1)
 		}
 	}
-	o.db.noteExpire(o.slot, at)
+	o.db.noteKeyExpire(o.slot, o.hash, at)
 }
 
 // release frees what the value's encoding owns. With background, big ones are freed in

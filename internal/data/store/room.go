@@ -14,10 +14,10 @@ var ErrFull = errors.New("the data needs more memory than memory-reserve gives")
 func (st *Store) Full() bool { return st.Heap.Full() }
 
 // NodeBound returns the size of the largest allocation that a write to a key may have to copy,
-// for mem.Heap.ClaimWithin: the slot's index, or a part of a large collection. The caller holds
+// for mem.Heap.ClaimWithin: an index, or a part of a large collection. The caller holds
 // the slot's lock.
 func (db *DB) NodeBound(slot uint16, hash uint64, key []byte, scratch *Obj) int64 {
-	bound := int64(db.slot(slot).dict.MemUsed(db.st.Heap))
+	bound := max(int64(db.slot(slot).dict.MemUsed(db.st.Heap)), db.tags.largest(db.Keys))
 	if db.Find(slot, hash, key, scratch) && scratch.Type() != String {
 		bound = max(bound, int64(scratch.MemUsed()))
 	}

@@ -270,6 +270,32 @@ func TestUpcomingKeys(t *testing.T) {
 	}
 }
 
+// Short locks that are released in time cause no sweep of their slot, and one that is not released expires.
+func TestReleasedLocksCauseNoSweep(t *testing.T) {
+	db, slot := newTest(t, 1).DB(0), hashslot.Slot([]byte("x"))
+	for i := range 200 {
+		put(db, fmt.Sprint("{x}", i), "v", 1e9)
+	}
+	expired := 0
+	for now := int64(1); now <= 1000; now++ {
+		key := fmt.Appendf(nil, "{x}lock%d", now)
+		put(db, string(key), "v", now+10)
+		var o Obj
+		if db.Find(slot, Hash(key), key, &o); now != 500 {
+			db.Delete(&o)
+		}
+		for c := new(ExpireCursor); db.DueSlot(slot, now); {
+			db.ExpireStep(slot, now, c, 10, func(o *Obj) {
+				db.Delete(o)
+				expired += int(now)
+			})
+		}
+	}
+	if sweeps := db.st.stripes[StripeOf(slot)].sweep; sweeps != 0 || expired != 510 {
+		t.Errorf("%d sweeps, and the lock has expired at %d; want 0 and 510", sweeps, expired)
+	}
+}
+
 // counter is a Sink that counts the bytes of values.
 type counter int
 

@@ -1,8 +1,6 @@
 package store
 
 import (
-	"sync"
-
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/ds"
 )
@@ -16,53 +14,6 @@ type IndexedLayout interface {
 	// Link returns the i'th of the keys in the value's database that commands on the value also use.
 	// After the last one it returns false.
 	Link(v []byte, i int) (key []byte, ok bool)
-}
-
-// tagIndex maps tags to keys. It lies on the Go heap. Most tags have either one key or very many, so
-// the first key of a tag needs no map of its own.
-type tagIndex struct {
-	mu    sync.Mutex // a leaf
-	first map[uint64]keyID
-	more  map[uint64]map[keyID]int32 // with a count, since a value may have a tag twice
-}
-
-// keyID stands for a key. Different keys may have the same one.
-type keyID struct {
-	hash uint64
-	slot uint16
-}
-
-func (x *tagIndex) add(tag uint64, id keyID) {
-	if _, taken := x.first[tag]; !taken {
-		if x.first == nil {
-			x.first, x.more = map[uint64]keyID{}, map[uint64]map[keyID]int32{}
-		}
-		x.first[tag] = id
-		return
-	}
-	if x.more[tag] == nil {
-		x.more[tag] = map[keyID]int32{}
-	}
-	x.more[tag][id]++
-}
-
-func (x *tagIndex) remove(tag uint64, id keyID) {
-	switch more := x.more[tag]; {
-	case more[id] > 1:
-		more[id]--
-	case more[id] == 0:
-		delete(x.first, tag)
-	case len(more) == 1:
-		delete(x.more, tag)
-	default:
-		delete(more, id)
-	}
-}
-
-func (x *tagIndex) clear() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.first, x.more = nil, nil
 }
 
 // Index enters the tags of o's value into its database's index, and notes its links. It must be called
@@ -85,20 +36,16 @@ func (o *Obj) Unindex() {
 	}
 }
 
-func (o *Obj) eachTag(do func(*tagIndex, uint64, keyID)) {
-	x, id := &o.db.tags, keyID{Hash(o.Key()), o.slot}
+func (o *Obj) eachTag(do func(*tagIndex, ds.Arena, uint64, keyID)) {
+	x, a, id := &o.db.tags, o.db.st.arena(o.slot), keyID{Hash(o.Key()), o.slot}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	o.Impl().(IndexedLayout).Tags(o.Bytes(), func(tag uint64) { do(x, tag, id) })
+	o.Impl().(IndexedLayout).Tags(o.Bytes(), func(tag uint64) { do(x, a, tag, id) })
 }
 
 // Tagged returns about how many keys have a tag. The caller holds the global lock.
 func (db *DB) Tagged(tag uint64) int {
-	n := len(db.tags.more[tag])
-	if _, ok := db.tags.first[tag]; ok {
-		n++
-	}
-	return n
+	return db.tags.count(db.st.arena(0), tag)
 }
 
 // EachTagged visits the keys that have a tag, some perhaps twice. Tags are hashes, so it may visit other
@@ -113,12 +60,13 @@ func (db *DB) EachTagged(tag uint64, visit func(o *Obj)) {
 			}
 		}
 	}
-	if id, ok := db.tags.first[tag]; ok {
-		each(id)
-	}
-	for id := range db.tags.more[tag] {
-		each(id)
-	}
+	db.tags.each(db.st.arena(0), tag, each)
+}
+
+// DefragTags is DefragStep for the index of tags. It goes on at pos, and returns where the next step does.
+// The caller holds any slot's lock.
+func (db *DB) DefragTags(pos int, d *Defrag) (next int, done bool) {
+	return db.tags.relocate(db.st.arena(0), pos, &d.Mover)
 }
 
 // FarLinks reports whether a value has ever named a key that is under another slot lock. Only then do

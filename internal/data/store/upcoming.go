@@ -11,7 +11,8 @@ import (
 // A sweep for expired keys looks at every key of a slot that has an expiry. If keys expire one by one, a
 // sweep for each would cost far more than the deletions. So a sweep of a big slot also lists the keys
 // that will expire next, and the slot is swept again only at its horizon: the earliest time at which a
-// key that is not in the list may expire. The slot's lock guards its entries.
+// key that is not in the list may expire. A key that gets an earlier expiry than that joins the list, so
+// a short lock that is released in time costs one lookup instead of a sweep. The slot's lock guards its entries.
 type upcoming struct {
 	keys    [Slots][]upcomingKey // the earliest last
 	horizon [Slots]int64         // 0 without a list
@@ -40,7 +41,7 @@ func newSoonest(keysInSlot int) *soonest {
 	if keysInSlot < listedFrom {
 		return nil
 	}
-	want := min(max(keysInSlot/listShare, 4), mostListed)
+	want := listLength(keysInSlot)
 	return &soonest{keys: make([]upcomingKey, 0, 2*want), want: want, limit: math.MaxInt64}
 }
 
@@ -77,20 +78,57 @@ func (s *soonest) finish() (keys []upcomingKey, unlisted int64) {
 	return keys, unlisted
 }
 
+// lists returns the lists of the database, and makes them if there are none.
+func (db *DB) lists() *upcoming {
+	if db.upcoming.Load() == nil {
+		db.upcoming.CompareAndSwap(nil, new(upcoming))
+	}
+	return db.upcoming.Load()
+}
+
+// drop empties the list of a slot. It keeps the memory of a short one for the next key.
+func (u *upcoming) drop(slot uint16) {
+	if u.keys[slot], u.horizon[slot] = u.keys[slot][:0], 0; cap(u.keys[slot]) > 4 {
+		u.keys[slot] = nil
+	}
+}
+
+// listUpcoming adds a key to the list of a big slot if it expires before the horizon and the list has room.
+func (db *DB) listUpcoming(slot uint16, key upcomingKey) (listed bool) {
+	s := db.slot(slot)
+	keysInSlot, horizon := int(s.n.Load()), s.nextExpire.Load()
+	if keysInSlot < listedFrom {
+		return false
+	}
+	if all := db.upcoming.Load(); all != nil && all.horizon[slot] != 0 {
+		horizon = all.horizon[slot]
+	}
+	if key.at >= horizon { // also if nothing else in the slot expires, which makes a sweep cheap
+		return false
+	}
+	all := db.lists()
+	keys := all.keys[slot]
+	if len(keys) >= 2*listLength(keysInSlot) {
+		return false
+	}
+	i, _ := slices.BinarySearchFunc(keys, key, func(a, b upcomingKey) int { return cmp.Compare(b.at, a.at) })
+	all.keys[slot], all.horizon[slot] = slices.Insert(keys, i, key), horizon
+	return true
+}
+
+func listLength(keysInSlot int) int { return min(max(keysInSlot/listShare, 4), mostListed) }
+
 // setUpcoming gives a slot its list and its horizon, 0 for never, and sets when it is due.
 func (db *DB) setUpcoming(slot uint16, keys []upcomingKey, horizon int64) {
 	all := db.upcoming.Load()
 	if len(keys) == 0 {
 		if all != nil {
-			all.keys[slot], all.horizon[slot] = nil, 0
+			all.drop(slot)
 		}
 		db.setNextExpiry(slot, horizon)
 		return
 	}
-	if all == nil {
-		db.upcoming.CompareAndSwap(nil, new(upcoming))
-		all = db.upcoming.Load()
-	}
+	all = db.lists()
 	if horizon == 0 {
 		horizon = math.MaxInt64
 	}
@@ -101,11 +139,11 @@ func (db *DB) setUpcoming(slot uint16, keys []upcomingKey, horizon int64) {
 // expireUpcoming is ExpireStep from the slot's list. If ok is false, the slot needs a sweep.
 func (db *DB) expireUpcoming(slot uint16, now int64, max int, expire func(o *Obj)) (done, ok bool) {
 	all := db.upcoming.Load()
-	if all == nil || all.keys[slot] == nil {
+	if all == nil || all.horizon[slot] == 0 {
 		return false, false
 	}
 	if all.horizon[slot] <= now {
-		all.keys[slot], all.horizon[slot] = nil, 0
+		all.drop(slot)
 		return false, false
 	}
 	keys := all.keys[slot]

@@ -151,7 +151,7 @@ func TestMemoryReturnsToZero(t *testing.T) {
 			} {
 				k.fill([]*sample{s})
 				k.each(func(o *store.Obj) {
-					const index = 64 // the slot's smallest table
+					index := k.Heap.Stats().ByPurpose[mem.Index] // of the slot's keys, and of labels
 					if told, used := int64(o.MemUsed()), k.Heap.Used(); told > used || told < used-used/20-index {
 						t.Errorf("MemUsed is %d, and %d bytes are in use", told, used)
 					}

@@ -1,0 +1,255 @@
+package store
+
+import (
+	"math/bits"
+	"sync"
+	"unsafe"
+
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
+// tagIndex maps tags to keys. It lies in the heap, so it counts as used memory and shrinks with the data.
+// Most tags have either one key or very many, so a single key needs no table of its own.
+type tagIndex struct {
+	mu   sync.Mutex // a leaf; readers hold the global lock instead
+	tags flatTable[tagEntry]
+}
+
+// keyID stands for a key. Different keys may have the same one.
+type keyID struct {
+	hash uint64
+	slot uint16
+}
+
+// keyEntry is | hash of the key | count<<16 + slot |. It has a count because a value may have a tag twice.
+type keyEntry [2]uint64
+
+const oneKey = 1 << 16
+
+// tagEntry is the tag, followed by a keyEntry or by the table of its keys:
+//
+//	| tag | hash of the key | count<<16 + slot          |
+//	| tag | ref             | manyKeys + size<<32 + used |
+type tagEntry [3]uint64
+
+const manyKeys = 1 << 63
+
+// keys returns the table of a tag that has one.
+func (e *tagEntry) keys() (t flatTable[keyEntry], ok bool) {
+	return flatTable[keyEntry]{mem.Ref(e[1]), uint32(e[2] &^ manyKeys >> 32), uint32(e[2])}, e[2]&manyKeys != 0
+}
+
+func (e *tagEntry) setKeys(t flatTable[keyEntry]) {
+	e[1], e[2] = uint64(t.ref), manyKeys|uint64(t.size)<<32|uint64(t.used)
+}
+
+func (x *tagIndex) find(a ds.Arena, tag uint64) *tagEntry {
+	return x.tags.find(a, tag, func(*tagEntry) bool { return true })
+}
+
+func findKey(a ds.Arena, t *flatTable[keyEntry], id keyID) *keyEntry {
+	return t.find(a, id.hash, func(k *keyEntry) bool { return uint16(k[1]) == id.slot })
+}
+
+func (x *tagIndex) add(a ds.Arena, tag uint64, id keyID) {
+	e := x.find(a, tag)
+	if e == nil {
+		x.tags.insert(a, tagEntry{tag, id.hash, oneKey | uint64(id.slot)})
+		return
+	}
+	t, many := e.keys()
+	if !many {
+		t = flatTable[keyEntry]{}
+		t.insert(a, keyEntry{e[1], e[2]})
+	}
+	if k := findKey(a, &t, id); k != nil {
+		k[1] += oneKey
+	} else {
+		t.insert(a, keyEntry{id.hash, oneKey | uint64(id.slot)})
+	}
+	e.setKeys(t)
+}
+
+func (x *tagIndex) remove(a ds.Arena, tag uint64, id keyID) {
+	e := x.find(a, tag)
+	if e == nil {
+		return
+	}
+	t, many := e.keys()
+	if !many {
+		if e[1] == id.hash && uint16(e[2]) == id.slot {
+			x.tags.remove(a, e)
+		}
+		return
+	}
+	if k := findKey(a, &t, id); k != nil && k[1] >= 2*oneKey {
+		k[1] -= oneKey
+	} else if k != nil {
+		t.remove(a, k)
+	}
+	if e.setKeys(t); t.used == 0 {
+		x.tags.remove(a, e)
+	}
+}
+
+func (x *tagIndex) count(a ds.Arena, tag uint64) int {
+	e := x.find(a, tag)
+	if e == nil {
+		return 0
+	}
+	if t, many := e.keys(); many {
+		return int(t.used)
+	}
+	return 1
+}
+
+func (x *tagIndex) each(a ds.Arena, tag uint64, visit func(keyID)) {
+	e := x.find(a, tag)
+	if e == nil {
+		return
+	}
+	t, many := e.keys()
+	if !many {
+		visit(keyID{e[1], uint16(e[2])})
+		return
+	}
+	for _, k := range t.entries(a) {
+		if k[1] != 0 {
+			visit(keyID{k[0], uint16(k[1])})
+		}
+	}
+}
+
+func (x *tagIndex) clear(a ds.Arena) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, e := range x.tags.entries(a) {
+		if t, many := e.keys(); many {
+			t.free(a)
+		}
+	}
+	x.tags.free(a)
+}
+
+// relocate offers the tables to the defragmenter, from the tag at pos on, until m's budget is spent.
+func (x *tagIndex) relocate(a ds.Arena, pos int, m *ds.Mover) (next int, done bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if pos == 0 && x.tags.ref != 0 {
+		x.tags.ref = m.Move(a, x.tags.ref, mem.Index)
+	}
+	all := x.tags.entries(a)
+	for ; pos < len(all); pos++ {
+		if t, many := all[pos].keys(); many {
+			t.ref = m.Move(a, t.ref, mem.Index)
+			all[pos].setKeys(t)
+		}
+		if m.Budget--; m.Budget <= 0 {
+			return pos + 1, false
+		}
+	}
+	return 0, true
+}
+
+// flatTable is a hash table in the heap, with linear probing. The first word of an entry is a hash, and the
+// last is 0 only in a free place. The zero value is empty.
+type flatTable[E keyEntry | tagEntry] struct {
+	ref        mem.Ref
+	size, used uint32
+}
+
+func (t *flatTable[E]) entries(a ds.Arena) []E {
+	if t.ref == 0 {
+		return nil
+	}
+	return unsafe.Slice((*E)(unsafe.Pointer(&a.Region()[t.ref])), t.size)
+}
+
+func isFree[E keyEntry | tagEntry](e *E) bool { return (*e)[len(*e)-1] == 0 }
+
+func (t *flatTable[E]) home(hash uint64) uint32 {
+	i, _ := bits.Mul64(hash, uint64(t.size))
+	return uint32(i)
+}
+
+func (t *flatTable[E]) after(i uint32) uint32 {
+	if i++; i == t.size {
+		return 0
+	}
+	return i
+}
+
+// find returns the entry with a hash that match accepts, or nil. It is valid until the table changes.
+func (t *flatTable[E]) find(a ds.Arena, hash uint64, match func(*E) bool) *E {
+	all := t.entries(a)
+	for i := t.home(hash); len(all) > 0 && !isFree(&all[i]); i = t.after(i) {
+		if all[i][0] == hash && match(&all[i]) {
+			return &all[i]
+		}
+	}
+	return nil
+}
+
+func (t *flatTable[E]) insert(a ds.Arena, e E) {
+	if 5*uint64(t.used+1) > 4*uint64(t.size) {
+		t.resize(a, t.size+t.size/4+4) // in small steps, because several big tables may grow in one command
+	}
+	t.place(t.entries(a), e)
+}
+
+func (t *flatTable[E]) place(all []E, e E) {
+	i := t.home(e[0])
+	for !isFree(&all[i]) {
+		i = t.after(i)
+	}
+	all[i] = e
+	t.used++
+}
+
+// remove deletes an entry that find has returned, and moves later ones up, so that no search ends early.
+func (t *flatTable[E]) remove(a ds.Arena, e *E) {
+	all := t.entries(a)
+	gap := uint32((uintptr(unsafe.Pointer(e)) - uintptr(unsafe.Pointer(&all[0]))) / unsafe.Sizeof(*e))
+	for i := t.after(gap); !isFree(&all[i]); i = t.after(i) {
+		if (i+t.size-t.home(all[i][0]))%t.size >= (i+t.size-gap)%t.size {
+			all[gap], gap = all[i], i
+		}
+	}
+	clear(all[gap : gap+1])
+	if t.used--; t.used == 0 {
+		t.free(a)
+	} else if t.used < t.size/3 && t.size > 8 && !a.Exhausted() {
+		t.resize(a, t.used+t.used/2+2)
+	}
+}
+
+func (t *flatTable[E]) resize(a ds.Arena, size uint32) {
+	var e E
+	old := *t
+	*t = flatTable[E]{ref: a.AllocZero(a.Shard, int(size)*int(unsafe.Sizeof(e)), mem.Index), size: size}
+	all := t.entries(a)
+	for _, e := range old.entries(a) {
+		if !isFree(&e) {
+			t.place(all, e)
+		}
+	}
+	old.free(a)
+}
+
+func (t *flatTable[E]) free(a ds.Arena) {
+	if t.ref != 0 {
+		a.Free(a.Shard, t.ref, mem.Index)
+	}
+	*t = flatTable[E]{}
+}
+
+// largest bounds the size of one of the index's tables in a database of so many keys.
+func (x *tagIndex) largest(keys func() int) int64 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.tags.size == 0 {
+		return 0
+	}
+	return max(int64(x.tags.size)*int64(unsafe.Sizeof(tagEntry{})), 3*int64(keys())*int64(unsafe.Sizeof(keyEntry{})))
+}
