@@ -1,9 +1,9 @@
 #!/bin/sh
 # Usage: scripts/peers.sh DIR
 # Installs the servers that Skein is tested beside into DIR, unless they are there: Valkey 9 and
-# Redis 8.0 from Debian's testing release, and Redis 8.8 and the S3 server SeaweedFS from conda-forge.
-# DIR/host-bin, for PEERS, gets launchers that run the first two outside of DIR, redis-server-8.8
-# and weed. Needs root, debootstrap, micromamba and 600 MB.
+# Redis 8.0 from Debian's testing release, and Redis 6.2, Redis 8.8 and the S3 server SeaweedFS from conda-forge.
+# DIR/host-bin, for PEERS, gets launchers that run the first two outside of DIR, redis-server-6.2,
+# redis-server-8.8 and weed. Needs root, debootstrap, micromamba and 600 MB.
 set -eu
 mkdir -p "${1:?usage: scripts/peers.sh DIR}"
 dir=$(cd "$1" && pwd)
@@ -32,6 +32,11 @@ if [ ! -x "$dir/host-bin/redis-server-8.8" ]; then
 	fi
 	micromamba create -q -y -p "$dir/opt/redis-8.8" -c conda-forge redis-server=8.8.0 >/dev/null
 	ln -sf "$dir/opt/redis-8.8/bin/redis-server" "$dir/host-bin/redis-server-8.8"
+fi
+
+if [ ! -x "$dir/host-bin/redis-server-6.2" ]; then
+	micromamba create -q -y -p "$dir/opt/redis-6.2" -c conda-forge redis-server=6.2 >/dev/null
+	ln -sf "$dir/opt/redis-6.2/bin/redis-server" "$dir/host-bin/redis-server-6.2"
 fi
 
 if [ ! -x "$dir/host-bin/weed" ]; then

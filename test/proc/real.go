@@ -11,7 +11,7 @@ import (
 )
 
 // peersVar names a directory with more servers to compare with: valkey-server
-// and redis-server of a generation after the installed one, and redis-server-8.8.
+// and redis-server of a generation after the installed one, redis-server-8.8 and redis-server-6.2.
 const peersVar = "PEERS"
 
 // Real is a kind of server that Skein lives beside.
@@ -29,6 +29,8 @@ var (
 	Valkey  = Real{"valkey", "valkey-server", true, 8}
 	Redis8  = Real{"redis8", "redis-server", true, 8}
 	Redis88 = Real{"redis88", "redis-server-8.8", true, 8}
+	// Redis6 is only a server to move from: it cannot read the files of later ones.
+	Redis6 = Real{"redis6", "redis-server-6.2", true, 6}
 )
 
 // Reals are all of them.
