@@ -52,7 +52,7 @@ test: tools unit e2e mixed-smoke guides fault-smoke apps-smoke clients page sim-
 	@echo "make test: ok"
 
 # Each step runs even if an earlier one has failed.
-NIGHTLY := lint-all cross-all unit bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small handover aof-kill package-test upstream
+NIGHTLY := lint-all cross-all unit bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small handover aof-kill kernel package-test upstream
 
 .PHONY: nightly
 nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator, faults, packages, the upstream suites; needs PEERS=dir
@@ -184,6 +184,13 @@ fuzz: ## search for new failing inputs: every fuzz target for FUZZTIME (30s)
 .PHONY: aof-kill
 aof-kill: build ## kill -9 under load with an append-only file, ROUNDS (200) times with each policy
 	ROUNDS=$(or $(ROUNDS),200) SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -timeout 60m -run 'AOFKill' -v ./e2e
+
+KERNEL ?= $(HOME)/.cache/skein-kernel
+
+.PHONY: kernel
+kernel: build ## a node under a memory limit that a real kernel enforces, in a virtual machine; T=BigValue selects
+	scripts/kernel.sh $(KERNEL)
+	KERNEL=$(abspath $(KERNEL)) GUEST='$(T)' SKEIN_BIN=$(CURDIR)/$(BIN)/skein CGO_ENABLED=0 $(GO) test -C test -count=1 -timeout 60m -run UnderQEMU -v ./kernel
 
 .PHONY: soak
 soak: build ## a cluster under mixed load, failovers and slot migrations for TIME (1h); fails if memory, goroutines, descriptors or latency drift

@@ -34,6 +34,14 @@ groups:
           summary: "{{ $labels.instance }} has used more than 90% of maxmemory"
           description: Raise maxmemory, delete keys or add a shard.
           runbook: docs/guides/alerts.md#memorynearlyused
+      - alert: ContainerMemoryNearlyUsed
+        expr: redis_memory_used_bytes / (redis_skein_container_room_bytes > 0) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has used more than 90% of the memory that its container allows for data"
+          description: Raise the container's memory limit, delete keys or add a shard.
+          runbook: docs/guides/alerts.md#containermemorynearlyused
       - alert: ReplicaWithoutPrimary
         expr: redis_master_link_up == 0
         for: 2m

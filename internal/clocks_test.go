@@ -44,11 +44,11 @@ func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {
 // they wait for disks, peers and scripts.
 const systemReadings = `
 	sockets: netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Conn.handshake netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.link.authenticate bus.Bus.converse
-	how long work takes, and how much it may: engine.Engine.ExpireCycle defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron memlimit.Limiter.CollapsePages
+	how long work takes, and how much it may: engine.Engine.ExpireCycle defrag.Defragmenter.walk defrag.Defragmenter.Collect defrag.pacer.pause evict.Evictor.makeRoom evict.Evictor.done engine.Stats.OverLimit engine.execRun server.Server.cron memlimit.Limiter.CollapsePages memlimit.Holes.await defrag.Defragmenter.Run
 	a moment's patience with running commands: engine.Engine.awaitUnlessBusy engine.Engine.WatchLocks engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas bus.Bus.HandOver
-	the process's memory and log: memlimit.Limiter.ReleaseGarbage tlsconf.failureLog.add
+	the process's memory and log: memlimit.Limiter.ReleaseGarbage memlimit.Limiter.WatchContainer tlsconf.failureLog.add
 	DEBUG SLEEP: engine.Engine.debugSleep
 	a time that slotmove gives: bus.Bus.TakeSlots
 `

@@ -19,7 +19,7 @@ jobs:
           - lint-all cross-all unit bench-limits guides clients page apps mixed
           - race fuzz sim-nightly
           - fault-smoke fault handover aof-kill package-test
-          - fault-small
+          - fault-small kernel
           - upstream
     container:
       image: golang:1.26-bookworm
@@ -36,7 +36,7 @@ jobs:
       - name: Install the peers and the tests' programs
         run: |
           apt-get update -q
-          apt-get install -y -q debootstrap dpkg-dev iproute2 procps tcl
+          apt-get install -y -q debootstrap dpkg-dev e2fsprogs iproute2 procps tcl
           scripts/peers.sh /opt/peers
       - run: make nightly NIGHTLY="$STEPS"
         env:

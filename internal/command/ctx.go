@@ -24,6 +24,8 @@ type Env struct {
 	// ReplyLimit is the most bytes that a client may have waiting, 0: no limit.
 	// SubscriberReplyLimit replaces it for a client with subscriptions.
 	ReplyLimit, SubscriberReplyLimit atomic.Int64
+	// ContainerRoom is how many bytes the memory limit of the container leaves for data, 0: no limit.
+	ContainerRoom atomic.Int64
 	// Busy reports whether a script has run for longer than busy-reply-threshold. Commands then
 	// stop waiting for locks. May be nil.
 	Busy func() bool

@@ -106,7 +106,7 @@ const ErrOverMaxMemory = "OOM command not allowed when the requested size would 
 
 // ClaimSized is Claim for a size that a client has chosen, such as the capacity of a filter. The check
 // of maxmemory before a command assumes that the command stores little more than its arguments, so
-// ClaimSized also refuses what would not fit under maxmemory even after eviction.
+// ClaimSized also refuses what would not fit under the memory limit even after eviction.
 func (c *Ctx) ClaimSized(n int64) bool {
 	const small = 64 << 10
 	if n <= small {
@@ -119,9 +119,8 @@ func (c *Ctx) ClaimSized(n int64) bool {
 		c.Error(ErrNoRoom)
 		return false
 	}
-	if l := c.Env.Limits(); l.MaxMemory > 0 && c.Priority() != store.Replaying {
-		room := l.MaxMemory
-		if !l.EvictsAllKeys {
+	if room := c.Env.MemoryLimit(); room > 0 && c.Priority() != store.Replaying {
+		if !c.Env.Limits().EvictsAllKeys {
 			room -= heap.Used()
 		}
 		if n > room {
@@ -132,14 +131,23 @@ func (c *Ctx) ClaimSized(n int64) bool {
 	return c.Claim(n)
 }
 
+// MemoryLimit returns the lower of maxmemory and the room in the container, 0 if there is neither.
+func (e *Env) MemoryLimit() int64 {
+	most, room := e.Limits().MaxMemory, e.ContainerRoom.Load()
+	if most == 0 || room > 0 && room < most {
+		return room
+	}
+	return most
+}
+
 // MaxExpansion returns the most bytes that a command may build out of much less data, be that a reply or a
-// value. It is maxmemory, but at least 1 MB, or else half of the address space. What a primary or a log
+// value. It is the memory limit, but at least 1 MB, or else half of the address space. What a primary or a log
 // has accepted is not limited.
 func (c *Ctx) MaxExpansion() int64 {
 	if c.Priority() == store.Replaying {
 		return math.MaxInt64
 	}
-	if most := c.Env.Limits().MaxMemory; most > 0 {
+	if most := c.Env.MemoryLimit(); most > 0 {
 		return max(most, 1<<20)
 	}
 	return int64(len(c.DB.Store().Heap.Region()) / 2)

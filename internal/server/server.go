@@ -255,6 +255,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	}
 	s.migrator = migrate.New(moves)
 	s.defrag = defrag.New(s.engine, cfg)
+	s.defrag.Urgency = s.memory.Holes(s.defrag.Wake)
 	s.shutdown = shutdown.New(shutdown.Options{Config: cfg, Log: log, Engine: s.engine, Scripts: &s.functions, Saver: s.saver, AOF: s.aof,
 		Repl: s.repl, Durability: s.durability, Bus: s.bus, Context: s.ctx, Stop: s.stop, Embedded: env.Guest})
 	s.registerStats()
@@ -308,6 +309,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	defer context.AfterFunc(ctx, func() { s.stop(context.Cause(ctx)) })()
 	ctx = s.ctx
 	defer s.stop(nil)
+	s.wg.Go(func() { s.memory.WatchContainer(ctx) })
 	// Clients that connect early must not write before the data is loaded.
 	if s.bus != nil {
 		s.engine.SetGate(engine.GateRecovery, true)

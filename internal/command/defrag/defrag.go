@@ -20,10 +20,23 @@ type Defragmenter struct {
 	config *config.Config
 	wake   chan struct{}
 
+	// Urgency must be set before Run and Tick.
+	Urgency Urgency
+
 	percent                          atomic.Int64 // of one processor that the walk may use; 0 between walks
 	hits, misses, keyHits, keyMisses atomic.Int64
 	total                            atomic.Int64              // nanoseconds of finished walks
 	since                            atomic.Pointer[time.Time] // when the present walk began, or nil
+}
+
+// Urgency knows when holes endanger a memory limit. Such a walk runs at full speed, and whatever
+// activedefrag says.
+type Urgency interface {
+	Urgent() bool
+	// Progress is called during an urgent walk, with the share of its work that is done.
+	Progress(done float64)
+	// Ended is called after an urgent walk. whole says that it was urgent from its start.
+	Ended(whole bool)
 }
 
 // New returns a Defragmenter. Its owner calls Run once and Tick regularly.
@@ -33,13 +46,20 @@ func New(e *engine.Engine, c *config.Config) *Defragmenter {
 
 // Tick starts a walk if the holes exceed the thresholds.
 func (d *Defragmenter) Tick() {
-	if d.effort() > 0 {
-		select {
-		case d.wake <- struct{}{}:
-		default:
-		}
+	if d.effort() > 0 || d.urgent() {
+		d.Wake()
 	}
 }
+
+// Wake makes the defragmenter check whether it has work. It does not block.
+func (d *Defragmenter) Wake() {
+	select {
+	case d.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (d *Defragmenter) urgent() bool { return d.Urgency.Urgent() && !d.engine.Gate(engine.GateLoading) }
 
 func (d *Defragmenter) allowed() bool {
 	return d.config.ActiveDefrag.Get() && !d.engine.Gate(engine.GateLoading)
@@ -66,26 +86,28 @@ func (d *Defragmenter) effort() int64 {
 const (
 	firstRest   = time.Second
 	longestRest = 30 * time.Second
+	urgentRest  = 10 * time.Millisecond
 )
 
 // Run walks whenever Tick asks for it, until ctx ends.
 func (d *Defragmenter) Run(ctx context.Context) {
-	rest := firstRest
+	rest, restUntil := firstRest, time.Time{}
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-d.wake:
 		}
-		percent := d.effort()
-		if percent == 0 {
+		percent, urgent := d.effort(), d.urgent()
+		if !urgent && (percent == 0 || time.Now().Before(restUntil)) {
 			continue
 		}
-		if moved := d.walk(ctx, percent); moved > d.engine.Store.Heap.Used()/200 {
+		if moved := d.walk(ctx, percent, urgent); moved > d.engine.Store.Heap.Used()/200 {
 			rest = firstRest
+		} else if urgent {
+			sleep(ctx, urgentRest)
 		} else {
-			sleep(ctx, rest)
-			rest = min(2*rest, longestRest)
+			restUntil, rest = time.Now().Add(rest), min(2*rest, longestRest)
 		}
 	}
 }
@@ -100,27 +122,37 @@ func sleep(ctx context.Context, d time.Duration) {
 }
 
 // walk visits every slot of every database once, and returns how many bytes it has moved.
-func (d *Defragmenter) walk(ctx context.Context, percent int64) (moved int64) {
+func (d *Defragmenter) walk(ctx context.Context, percent int64, urgent bool) (moved int64) {
 	e, began := d.engine, time.Now()
 	d.percent.Store(percent)
 	d.since.Store(&began)
 	p := pacer{d: d, turns: turns.New(), cycle: began}
 	defer func() {
-		p.turns.End()
+		if p.turns.End(); p.keysLeft > 0 {
+			d.Urgency.Ended(urgent)
+		}
 		d.since.Store(nil)
 		d.total.Add(int64(time.Since(began)))
 		d.percent.Store(0)
 	}()
 	var at store.Defrag
+	if urgent {
+		p.hurry(&at)
+	}
 	for i := 0; i < e.Store.DBs(); i++ {
+		for pos, done := 0, e.Store.DB(i).Empty(); !done && e.LockOrSkip(0); p.pause(ctx, &at) {
+			at.Budget = maxStep
+			pos, done = e.Store.DB(i).DefragTags(pos, &at)
+			e.Store.Unlock(0)
+		}
 		for slot := e.Store.DB(i).NextOccupied(0); slot < store.Slots; {
-			if ctx.Err() != nil || !d.allowed() {
+			if ctx.Err() != nil || !d.allowed() && (p.keysLeft == 0 || e.Gate(engine.GateLoading)) {
 				return at.Bytes
 			}
 			if d.step(i, uint16(slot), &at) {
 				slot = e.Store.DB(i).NextOccupied(slot + 1)
 			}
-			p.pause(ctx)
+			p.pause(ctx, &at)
 		}
 	}
 	return at.Bytes
@@ -153,13 +185,36 @@ type pacer struct {
 	turns *turns.Turns
 	cycle time.Time     // when the present cycle of work began
 	early time.Duration // by how much the last sleep was longer than it had to be
+
+	// keysLeft is how many keys were still to be visited when the walk became urgent, 0 if it has not.
+	keysLeft, keysBefore int64
+}
+
+// hurry makes the rest of the walk urgent.
+func (p *pacer) hurry(at *store.Defrag) {
+	st, keys := p.d.engine.Store, 0
+	for i := range st.DBs() {
+		keys += st.DB(i).Keys()
+	}
+	p.keysBefore = at.KeysMoved + at.KeysKept
+	p.keysLeft = max(int64(keys)-p.keysBefore, 1)
+	p.d.percent.Store(100)
 }
 
 // pause lets clients go first, and sleeps at the end of a cycle. The share can only rise during a walk.
-func (p *pacer) pause(ctx context.Context) {
+func (p *pacer) pause(ctx context.Context, at *store.Defrag) {
+	if p.keysLeft > 0 {
+		p.d.Urgency.Progress(min(float64(at.KeysMoved+at.KeysKept-p.keysBefore)/float64(p.keysLeft), 1))
+		p.turns.Pass()
+		return
+	}
 	worked := time.Since(p.cycle)
 	if worked < time.Duration(p.d.config.ActiveDefragCycleUs.Get())*time.Microsecond {
 		p.turns.Pass()
+		return
+	}
+	if p.d.urgent() {
+		p.hurry(at)
 		return
 	}
 	percent := max(p.d.percent.Load(), p.d.effort())

@@ -41,6 +41,9 @@ type Evictor struct {
 	// Used may be too high by the slack of the heap (mem.Heap.Booked).
 	Used     func() int64
 	Settings func() Settings
+	// Await, if set, may hold a writer back although memory is under the limit. It returns how many bytes
+	// the writer may add, or false if the writer must be refused.
+	Await func() (room int64, ok bool)
 
 	pools sync.Pool
 }
@@ -53,7 +56,15 @@ const tickBudget = 25 * time.Millisecond
 // returns how many bytes are left below the limit.
 func (v *Evictor) Run() (room int64) {
 	set := v.settings()
-	return v.run(&set)
+	room = v.run(&set)
+	if v.Await == nil || set.replica || v.Engine.Gate(engine.GateOOM|engine.GateLoading) {
+		return room
+	}
+	more, ok := v.Await()
+	if !ok {
+		v.Engine.SetGate(engine.GateOOM, true)
+	}
+	return min(room, more)
 }
 
 // Tick continues where the budget of Run was too small, and makes room after the limit was

@@ -9,7 +9,7 @@ package mem
 // therefore full or gone. Large allocations are whole pages and never move.
 
 // A span with at most 1/denseHoles of its objects free is left alone.
-const denseHoles = 16
+const denseHoles = 32
 
 // Compact moves the allocation r, which was made for p, if that helps to empty its span. It returns
 // where the allocation is then. The caller must be the only user of r.

@@ -61,6 +61,9 @@ func (h *Heap) Crowded() bool {
 	return h.limit > 0 && !h.has(0, h.spare()*5/8, Growing, h.spare()/256)
 }
 
+// RoomForHoles returns how many bytes of holes beyond Limit leave the region well short of Crowded.
+func (h *Heap) RoomForHoles() int64 { return h.spare() / 4 }
+
 // Full reports whether so much of the spare is used that no more data may be loaded or
 // replicated.
 func (h *Heap) Full() bool {

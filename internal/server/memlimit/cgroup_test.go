@@ -22,6 +22,9 @@ func TestGroupLimit(t *testing.T) {
 		{"version 2, in a container", v2, "0::/\n", map[string]string{"memory.max": "268435456\n"}, 256 << 20},
 		{"version 2 without a limit", v2, "0::/a/b\n", map[string]string{"a/b/memory.max": "max\n", "a/memory.max": "max\n"}, 0},
 		{"version 2, the limit is that of a slice above", v2, "0::/a/b\n", map[string]string{"a/b/memory.max": "900\n", "a/memory.max": "800\n"}, 800},
+		{"version 2, memory.high is lower", v2, "0::/\n", map[string]string{"memory.max": "900\n", "memory.high": "700\n"}, 700},
+		{"version 2, only memory.high", v2, "0::/\n", map[string]string{"memory.max": "max\n", "memory.high": "700\n"}, 700},
+		{"a file that cannot be understood is an error", v2, "0::/\n", map[string]string{"memory.max": ""}, -1},
 		{"version 1", v1, "5:cpu,cpuacct:/x\n4:memory:/a\n0::/\n", map[string]string{"memory/a/memory.limit_in_bytes": "700\n", "memory/memory.limit_in_bytes": none}, 700},
 		{"version 1 without a limit", v1, "4:memory:/a\n", map[string]string{"memory/a/memory.limit_in_bytes": none, "memory/memory.limit_in_bytes": none}, 0},
 		{"version 1, the container shows its group as the top", inner, "4:memory:/docker/4f\n", map[string]string{"memory/memory.limit_in_bytes": "600\n"}, 600},
@@ -45,8 +48,8 @@ func TestGroupLimit(t *testing.T) {
 			for path, text := range tt.files {
 				put("sys/fs/cgroup/"+path, text)
 			}
-			if got := groupLimit(root); got != tt.want {
-				t.Errorf("limit %d, want %d", got, tt.want)
+			if got, err := (&cgroup{root: root}).limit(); (err != nil) != (tt.want < 0) || err == nil && got != tt.want {
+				t.Errorf("limit %d, %v; want %d", got, err, tt.want)
 			}
 		})
 	}

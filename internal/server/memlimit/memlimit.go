@@ -2,12 +2,13 @@
 // limit of its control group, and a limited address space. It decides what counts as used and when
 // the engine evicts, and it returns unused memory to the system.
 //
-// Read memlimit.go, cgroup.go, addressspace.go, goheap.go.
+// Read memlimit.go, container.go, cgroup.go, holes.go, addressspace.go, goheap.go.
 package memlimit
 
 import (
 	"log/slog"
 	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,14 +34,18 @@ type Limiter struct {
 	net    *netio.Server
 
 	limits    atomic.Pointer[memoryLimits]
+	applying  sync.Mutex   // held by ApplyMaxMemory
 	sampled   atomic.Int64 // see SetSampled
 	container container
+	holes     Holes
 	goSpace   int64 // bytes of address space for Go's heap; 0: not limited
 }
 
 // New returns the Limiter of a node whose data is in heap.
 func New(cfg *config.Config, log *slog.Logger, clock *moment.Clock, heap *mem.Heap) *Limiter {
-	return &Limiter{cfg: cfg, log: log, clock: clock, heap: heap}
+	l := &Limiter{cfg: cfg, log: log, clock: clock, heap: heap}
+	l.holes.l, l.holes.wake = l, func() {}
+	return l
 }
 
 // Attach gives the Limiter the other users of memory.
@@ -57,7 +62,7 @@ func (l *Limiter) Refresh() {
 // Tick does the periodic work. The cron calls it ten times a second.
 func (l *Limiter) Tick() {
 	l.LimitClients()
-	l.watchContainer()
+	l.holes.tick()
 }
 
 // SetSampled records the bytes of the backlog, the cluster bus and scripts that count as used.
@@ -88,12 +93,12 @@ func (l *Limiter) bufferMemory() int64 {
 func (l *Limiter) NewEvictor() *evict.Evictor {
 	c := l.cfg
 	used := func() int64 {
-		if l.heap.Crowded() { // by holes: more than any limit, until there is room again
+		if l.heap.Crowded() { // the last resort, when holes.go has failed: an allocation must never fail
 			return math.MaxInt64 / 2
 		}
-		return l.heap.Booked() + l.bufferMemory() + l.container.wasted(l.heap)
+		return l.heap.Booked() + l.bufferMemory()
 	}
-	return &evict.Evictor{Engine: l.engine, Used: used, Settings: func() evict.Settings {
+	return &evict.Evictor{Engine: l.engine, Used: used, Await: l.holes.await, Settings: func() evict.Settings {
 		limits := l.limits.Load()
 		p := limits.policy
 		set := evict.Settings{Limit: limits.max, Volatile: p.Volatile(), Samples: int(c.MaxMemorySamples.Get()),
@@ -104,15 +109,12 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 		if keepsKeys {
 			set.Limit = 0 // the primary deletes what must go
 		}
-		room := l.heap.Limit() // what is left for data
+		room, gap := l.bounds()
 		if room > 0 {
-			room += l.bufferMemory()
-		}
-		if r := l.container.room(); r > 0 && (room == 0 || r < room) {
-			room = max(r-l.net.Queued(), r/2) // the container counts unread replies too
-			if l.container.wasted(l.heap) > 0 {
+			if l.footprint() > room+gap/2 {
 				set.Budget = 0 // or writers are faster than the keys that go
 			}
+			room = max(room-l.holes.lasting.Load(), room/2)
 		}
 		if room > 0 && (set.Limit == 0 || set.Limit > room) {
 			set.Limit = room
@@ -155,8 +157,11 @@ func evictionBudget(tenacity int64) time.Duration {
 
 // ApplyMaxMemory applies maxmemory.
 func (l *Limiter) ApplyMaxMemory() error {
+	l.applying.Lock()
+	defer l.applying.Unlock()
+	_, room := l.Cgroup()
 	on := l.cfg.MaxMemory.Get() > 0 || l.heap.Limit() > 0 || l.container.near.Load()
-	l.heap.SetSlack(slack(lowerLimit(lowerLimit(l.cfg.MaxMemory.Get(), l.heap.Limit()), l.container.room())))
+	l.heap.SetSlack(slack(lowerLimit(lowerLimit(l.cfg.MaxMemory.Get(), l.heap.Limit()), room)))
 	l.engine.SetGate(engine.GateCheckOOM, on)
 	if !on {
 		l.engine.SetGate(engine.GateOOM, false)
@@ -218,8 +223,11 @@ func (l *Limiter) ScriptLimit() int64 { return l.BufferLimit(l.cfg.ScriptMemory.
 const collapseTime = 8 * time.Millisecond
 
 // CollapsePages turns small memory pages into huge ones for about collapseTime, taking turns with
-// the clients.
+// the clients. That makes free pages resident, so it leaves them alone near a container's limit.
 func (l *Limiter) CollapsePages() {
+	if limit := l.container.limit.Load(); limit > 0 && l.container.resident.Load() > hardOf(limit)-gapOf(limit) {
+		return
+	}
 	var t *turns.Turns // mostly there is nothing to do
 	until := time.Now().Add(collapseTime)
 	l.heap.Collapse(func() bool { return time.Now().After(until) }, func() {

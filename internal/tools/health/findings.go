@@ -371,7 +371,14 @@ func (e *examination) resources(n *Node) {
 	refused := func(code string) bool {
 		return slices.ContainsFunc(n.refusals, func(r refusal) bool { return strings.Contains(r.text, code) })
 	}
-	if !n.Replica && n.MaxMemory > 0 && n.Memory > n.MaxMemory/10*9 && nothingToEvict(n.info) && !refused("OOM") {
+	switch room := number(n.info["mem_container_room"]); {
+	case refused("OOM"):
+	case room > 0 && (n.MaxMemory == 0 || n.MaxMemory > room):
+		if n.Memory > room/10*9 && nothingToEvict(n.info) {
+			e.add(atRisk, n, fmt.Sprintf("%s has used %d%% of the memory that its container allows for data, and cannot evict keys", n.title(), 100*n.Memory/room),
+				"Delete keys, add a shard, or raise the container's memory limit.", "")
+		}
+	case !n.Replica && n.MaxMemory > 0 && n.Memory > n.MaxMemory/10*9 && nothingToEvict(n.info):
 		e.add(atRisk, n, fmt.Sprintf("%s has used %d%% of maxmemory and cannot evict keys", n.title(), 100*n.Memory/n.MaxMemory), moreMemoryAdvice, e.cli(n, moreMemory(n.Memory)))
 	}
 	if limit := number(n.info["maxclients"]); limit > 0 && n.Clients*10 > limit*9 && !refused("maxclients") {

@@ -38,7 +38,7 @@ func (c *call) fitsBudget(n int) bool {
 	switch {
 	case int64(n) <= c.MaxExpansion():
 		return c.FitsScratch(int64(n))
-	case c.Env.Limits().MaxMemory > 0:
+	case c.Env.MemoryLimit() > 0:
 		c.Error(command.ErrOverMaxMemory)
 	default:
 		c.Error(command.ErrNoRoom)

@@ -1,0 +1,172 @@
+package memlimit
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"runtime/debug"
+	"runtime/metrics"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// container is the memory limit of the control group.
+//
+// The kernel kills a process whose control group exceeds its limit. So the limit acts like
+// maxmemory, whose own value is not changed: above room, writes get the OOM error or keys are
+// evicted.
+//
+//	0 |-- room: data and buffers --|-- gap: holes --|-- the rest: runtime, garbage, other buffers --| hard |--| limit
+//
+// holes.go keeps the holes within their gap. If the rest outgrows its share and the process passes hard,
+// room shrinks by the excess. Deleting keys does not change that excess, so it evicts only once.
+type container struct {
+	limit    atomic.Int64 // bytes that the group may use; 0: any number
+	excess   atomic.Int64 // bytes by which room is lowered
+	resident atomic.Int64 // bytes, at the last look
+	near     atomic.Bool  // so little is left that each write has to look
+
+	// These belong to the goroutine of WatchContainer.
+	group  *cgroup   // nil if the limit does not apply
+	unread bool      // the last attempt to read the limit has failed
+	freed  time.Time // when garbage was last collected because of the limit
+	fixed  bool      // GOMEMLIMIT limits Go's heap
+}
+
+const (
+	// containerBase is what a node without any data needs, with its log and links.
+	containerBase = 32 << 20
+	// farFromFull is how much room cannot be used up between two looks.
+	farFromFull = 512 << 20
+
+	lookEvery = 100 * time.Millisecond // at resident memory
+	readEvery = time.Second            // the limit, which may be changed in place
+)
+
+// roomOf returns how much data and buffers may take under a limit.
+func roomOf(limit int64) int64 { return max(limit-limit/8-containerBase, limit/4) }
+
+func gapOf(limit int64) int64 { return limit/24 + min(containerBase/4, limit/8) }
+
+func hardOf(limit int64) int64 { return limit - limit/16 }
+
+// Cgroup returns the memory limit of the control group and how much of it data and buffers may
+// take. Both are 0 if there is no limit.
+func (l *Limiter) Cgroup() (limit, room int64) {
+	limit = l.container.limit.Load()
+	return limit, roomOf(limit)
+}
+
+// UseCgroupLimit looks for a limit, unless memory-reserve says how much data there may be.
+// It also limits Go's heap, so a node that is embedded in another program must not call it.
+func (l *Limiter) UseCgroupLimit() {
+	if l.cfg.MemoryReserve.Get() == 0 {
+		c := &l.container
+		c.group = &cgroup{root: "/"}
+		_, c.fixed = os.LookupEnv("GOMEMLIMIT")
+		l.readLimit()
+	}
+}
+
+// WatchContainer follows the limit and the resident memory until ctx ends. It is not part of the
+// cron, which does not run while data is loaded.
+func (l *Limiter) WatchContainer(ctx context.Context) {
+	c := &l.container
+	for waited := time.Duration(0); c.group != nil; {
+		pause := readEvery
+		if c.limit.Load() > 0 {
+			pause = lookEvery
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		if waited += pause; waited >= readEvery {
+			waited = 0
+			l.readLimit()
+		}
+		l.look()
+	}
+}
+
+// readLimit applies the present limit. If that cannot be read, the last one stays.
+func (l *Limiter) readLimit() {
+	c := &l.container
+	limit, err := c.group.limit()
+	if err != nil && !c.unread {
+		l.log.Warn("The memory limit of the control group cannot be read, so the last known one applies", "limit_mb", c.limit.Load()>>20, "err", err)
+	}
+	if c.unread = err != nil; c.unread || c.limit.Swap(limit) == limit {
+		return
+	}
+	c.excess.Store(0)
+	l.engine.Env.ContainerRoom.Store(roomOf(limit))
+	if limit == 0 {
+		l.log.Info("The control group of this process no longer has a memory limit")
+		if c.near.Store(false); !c.fixed {
+			debug.SetMemoryLimit(lowerLimit(math.MaxInt64, l.goMemoryLimit()))
+		}
+	} else {
+		l.log.Info(fmt.Sprintf("The control group of this process may use %d MB of memory: data and buffers may take %d MB of it, unless memory-reserve says otherwise", limit>>20, roomOf(limit)>>20))
+		if m := l.cfg.MaxMemory.Get(); m > roomOf(limit) {
+			l.log.Warn(fmt.Sprintf("maxmemory is %d MB, which is more than the control group's memory limit allows", m>>20))
+		}
+	}
+	l.look()
+	l.ApplyMaxMemory()
+}
+
+// look compares what is resident with the limit.
+func (l *Limiter) look() {
+	c := &l.container
+	limit := c.limit.Load()
+	if limit == 0 {
+		return
+	}
+	room, hard, resident := roomOf(limit), hardOf(limit), anonymousBytes()
+	if now := l.clock.Now(); resident > hard && now.Sub(c.freed) > time.Second {
+		c.freed = now
+		l.heap.Trim()
+		debug.FreeOSMemory()
+		resident = anonymousBytes()
+	}
+	counted := l.footprint() + l.net.Queued()
+	if resident > 0 {
+		c.resident.Store(resident)
+		excess := max(resident-counted-(hard-room-gapOf(limit)), 0)
+		if resident <= hard { // garbage may use what data does not need
+			excess = min(excess, c.excess.Load())
+		}
+		c.excess.Store(excess)
+		if !c.fixed { // the rest is Go's, which collects garbage sooner when that is little
+			debug.SetMemoryLimit(lowerLimit(max(hard-limit/32-(resident-goMemory()), containerBase*3/4), l.goMemoryLimit()))
+		}
+	}
+	if near := room-c.excess.Load()-counted < max(room/2, farFromFull); near != c.near.Swap(near) {
+		l.ApplyMaxMemory()
+	}
+}
+
+// anonymousBytes returns the resident memory of this process that the system cannot take
+// back, 0 if that is unknown.
+func anonymousBytes() int64 {
+	text, _ := os.ReadFile("/proc/self/statm")
+	f := strings.Fields(string(text))
+	if len(f) < 3 {
+		return 0
+	}
+	resident, _ := strconv.ParseInt(f[1], 10, 64)
+	shared, _ := strconv.ParseInt(f[2], 10, 64)
+	return (resident - shared) * int64(os.Getpagesize())
+}
+
+// goMemory returns what debug.SetMemoryLimit limits.
+func goMemory() int64 {
+	m := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(m)
+	return int64(m[0].Value.Uint64() - m[1].Value.Uint64())
+}

@@ -1,0 +1,116 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/test/proc"
+	"github.com/skeindb/skein/test/workload"
+)
+
+// inMockContainer returns a server that reads a memory limit, and a function that changes the limit. The files are
+// mounted over the real ones in a namespace of the server's own, so the kernel enforces nothing. Package
+// kernel has the tests in which it does.
+func inMockContainer(t *testing.T, limit int64) (p proc.Program, setLimit func(int64)) {
+	t.Helper()
+	if proc.Race {
+		t.Skip("the race detector needs too much memory")
+	}
+	if err := exec.Command("unshare", "-rm", "true").Run(); err != nil {
+		t.Skipf("needs a mount namespace: unshare: %v", err)
+	}
+	dir, script := t.TempDir(), ""
+	mounts, _ := os.ReadFile("/proc/self/mounts")
+	for line := range strings.Lines(string(mounts)) {
+		if f := strings.Fields(line); f[2] == "cgroup2" || f[2] == "cgroup" && strings.Contains(f[3], "memory") {
+			script += `mount --bind "$0" ` + f[1] + " && "
+		}
+	}
+	if script == "" {
+		t.Skip("needs a mounted cgroup file system")
+	}
+	setLimit = func(limit int64) {
+		for _, name := range []string{"memory.max", "memory.limit_in_bytes"} {
+			if err := os.WriteFile(filepath.Join(dir, name), fmt.Appendln(nil, limit), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	setLimit(limit)
+	return proc.Program{Name: "skein", Path: "unshare", Skein: true, Args: []string{"-rm", "sh", "-c", script + `exec "$@"`, dir, proc.Binary(t), "server"}}, setLimit
+}
+
+// Holes do not make a full cache lose its keys, and do not take the process over the container's limit.
+func TestCacheInAContainerStaysFull(t *testing.T) {
+	const limit = 128 << 20
+	for name, args := range map[string][]string{"only the container's limit": {"--activedefrag", "no"}, "a lower maxmemory": {"--maxmemory", "50mb"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p, _ := inMockContainer(t, limit)
+			n := proc.StartNode(t, p, append(args, "--maxmemory-policy", "allkeys-lru")...)
+			fill := workload.FillCache(t, n, 80<<20, workload.ShiftingSizes)
+			if fill.StayedFull(t); fill.Resident > limit {
+				t.Errorf("%d MB were resident", fill.Resident>>20)
+			}
+		})
+	}
+}
+
+// Without eviction, writes are refused only when the data itself has reached the limit. A limit that is
+// changed in place applies, and "skein status" warns before writes are refused.
+func TestContainerLimitWithoutEviction(t *testing.T) {
+	t.Parallel()
+	p, setLimit := inMockContainer(t, 96<<20)
+	n := proc.StartNode(t, p)
+	fill := func(size int) (keys int) {
+		for value := strings.Repeat("x", size); ; {
+			pipe := n.Client().Pipeline()
+			for range 100 {
+				pipe.Set(t.Context(), fmt.Sprint(size, ":", keys), value, 0)
+				keys++
+			}
+			if _, err := pipe.Exec(t.Context()); refusedOOM(t, err) {
+				if used, room := n.InfoInt("memory", "used_memory"), n.InfoInt("memory", "mem_container_room"); used < room/100*95 {
+					t.Fatalf("writes of %d bytes are refused at %d of %d MB", size, used>>20, room>>20)
+				}
+				return keys
+			}
+		}
+	}
+	remove := func(size, keys, every int) {
+		pipe := n.Client().Pipeline()
+		for i := 0; i < keys; i += every {
+			pipe.Del(t.Context(), fmt.Sprint(size, ":", i))
+		}
+		if _, err := pipe.Exec(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	remove(1000, fill(1000), 2)
+	remove(3000, fill(3000), 10)
+	n.WaitSet("one", 1)
+	proc.Wait(t, proc.Patience, "the warning", func() string {
+		if out, _ := exec.Command(proc.Binary(t), "status", n.Addr()).CombinedOutput(); !strings.Contains(string(out), "of the memory that its container allows") {
+			return string(out)
+		}
+		return ""
+	})
+	for _, limit := range []int64{128 << 20, 100 << 20} {
+		setLimit(limit)
+		proc.Wait(t, proc.Patience, "the new limit", func() string {
+			if got := n.Info("memory")["mem_container_limit"]; got != strconv.FormatInt(limit, 10) {
+				return got
+			}
+			return ""
+		})
+		if _, err := n.Do("SET", "two", 2); refusedOOM(t, err) != (limit < 128<<20) {
+			t.Fatalf("SET with a limit of %d MB: %v", limit>>20, err)
+		}
+		fill(5000)
+	}
+}
