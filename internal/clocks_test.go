@@ -25,7 +25,7 @@ const wallReadings = `
 	when keys expire: engine.Engine.expireAll engine.Engine.expireLocalKey engine.Engine.expireMet engine.Engine.serveList engine.Engine.collectKeyspace
 	when keys of a file expire: aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.Repl.loadOptions
 	when keys were used: evict.pool.evictOne snapshot.Dataset.Begin slotmove.Mover.newExporter
-	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Replay engine.Session.pauseBatch
+	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Yield engine.Session.Replay engine.Session.pauseBatch
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
 	a deadline that is over: netio.longAgo slotmove.exporter.connect
 	the times of a backup: archive.TimeOf archive.Time.String archive.parseTime backup.describe dataset.openFile dataset.Part.skipRDB restorer.restore.write

@@ -7,9 +7,9 @@
 // releases its own locks. MIGRATE's timeout limits each step of I/O, and so how long that
 // lasts. In a transaction the locks are held instead.
 //
-// Read migrate.go (the command), transfer.go (the exchange with the target), conns.go (open
-// connections). The handler runs in its session's goroutine. All sessions share the
-// connections, under one lock.
+// Read migrate.go (the command), transfer.go (the exchange with the target), replicas.go (the
+// waits for replicas), conns.go (open connections). The handler runs in its session's goroutine.
+// All sessions share the connections, under one lock.
 //
 // MIGRATE freezes slots because a lock held during a network call would stop the node. It waits for
 // the replicas of both sides because a primary that fails in the middle would take along keys that
@@ -19,8 +19,10 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
@@ -65,12 +67,17 @@ type Replicas interface {
 	// Await returns when this node's replicas have the stream up to off, or the time is
 	// over. It holds no locks.
 	Await(off int64, limit time.Duration)
+	// Migrating reports whether this node owns a slot and is moving it. Clients then reach the
+	// target only for keys that are not here.
+	Migrating(slot uint16) bool
 }
 
 // Migrator runs MIGRATE and owns the connections to targets. It is safe for concurrent use.
 type Migrator struct {
 	opt   Options
 	conns conns
+	// unconfirmed is the offset of a deletion that this node's replicas did not confirm in time, else 0.
+	unconfirmed atomic.Int64
 }
 
 // New returns a Migrator without connections.
@@ -189,13 +196,40 @@ func (m *Migrator) run(c *command.Ctx) {
 		c.Error(errText)
 		return
 	}
-	t := &transfer{m: m, r: &r, name: []byte("RESTORE")}
+	s := engine.SessionOf(c)
+	if errText := m.awaitOwnReplicas(c, &r); errText != "" {
+		c.Error(errText)
+		return
+	}
+	end := time.Now().Add(r.timeout)
+	for patience := stallPatience; ; patience *= 2 {
+		t := m.attempt(c, &r, patience)
+		if t == nil {
+			return
+		}
+		primary := s.Yield(func() { t.awaitStalled(end) })
+		if errText := cmp.Or(t.errText, m.mayGoOn(primary, t.slot)); errText != "" {
+			c.Error(errText)
+			return
+		}
+	}
+}
+
+// attempt moves the keys and replies. But if the target's replicas do not confirm them within
+// patience, it may take the keys back, and then returns the transfer without a reply.
+func (m *Migrator) attempt(c *command.Ctx, r *request, patience time.Duration) (stalled *transfer) {
+	t := &transfer{m: m, r: r, name: []byte("RESTORE")}
+	if r.first < r.last {
+		t.slot = command.MakeKey(0, c.Arg(r.first)).Slot
+	}
+	if c.MayBlock {
+		t.patience = patience
+	}
 	if m.opt.Cluster {
 		t.name = []byte("RESTORE-ASKING")
 	}
 	cleared := uint64(0)
 	if safe := m.opt.Safe; safe != nil && c.MayBlock {
-		t.slot = command.MakeKey(0, c.Arg(r.first)).Slot
 		if t.moves, cleared = safe.MovesTo(t.slot), safe.Cleared(); t.moves != "" && !r.copy {
 			t.ticket = safe.Ticket()
 		}
@@ -212,7 +246,7 @@ func (m *Migrator) run(c *command.Ctx) {
 		from := len(t.body)
 		t.scratch = rdb.AppendDump(t.scratch[:0], o, true)
 		t.body = t.restore(t.body, c.Arg(i), ttl, t.scratch)
-		t.args = append(t.args, i)
+		t.args, t.keys = append(t.args, i), append(t.keys, c.Arg(i))
 		if o.FieldsExpire() {
 			t.scratch = rdb.AppendValkeyDump(t.scratch[:0], o, true)
 			t.others = append(t.others, other{from, len(t.body), t.restore(nil, c.Arg(i), ttl, t.scratch)})
@@ -220,7 +254,7 @@ func (m *Migrator) run(c *command.Ctx) {
 	}
 	if len(t.args) == 0 {
 		c.Simple("NOKEY")
-		return
+		return nil
 	}
 	t.scratch = nil
 
@@ -233,6 +267,9 @@ func (m *Migrator) run(c *command.Ctx) {
 			m.opt.Safe.ClearCopies(t.slot)
 		}
 	})
+	if t.stalled != nil {
+		return t
+	}
 	if t.moves != "" && m.opt.Safe.Cleared() != cleared && len(t.accepted) > 0 {
 		t.accepted, t.errText = nil, errCleared
 	}
@@ -242,7 +279,7 @@ func (m *Migrator) run(c *command.Ctx) {
 			// After the thaw, clients are sent to the target. If a replica took over here
 			// and still had the keys, it would go on serving the old values.
 			off := s.Commit()
-			s.Detach(func() { m.opt.Replicas.Await(off, r.timeout) })
+			s.Detach(func() { m.confirmDeletion(off, r) })
 		}
 	}
 	switch {
@@ -253,6 +290,7 @@ func (m *Migrator) run(c *command.Ctx) {
 	default:
 		c.OK()
 	}
+	return nil
 }
 
 // deleteAccepted deletes the keys that the target has accepted. It skips those that have

@@ -23,20 +23,25 @@ import (
 //	<- a line for each
 //	-> WAIT n slice, ROLE             if the target has replicas, until they have
 //	                                  what was restored
+//	-> ASKING, DEL key ...            if they stall (replicas.go)
 //
 // The keys are sent at once, then the replies are read. It holds no locks.
 type transfer struct {
 	m       *Migrator
 	r       *request
-	name    []byte // the command: RESTORE or RESTORE-ASKING
-	args    []int  // positions of the keys in body, in order
-	body    []byte // the RESTORE commands
+	name    []byte   // the command: RESTORE or RESTORE-ASKING
+	args    []int    // positions of the keys in body, in order
+	keys    [][]byte // their names
+	body    []byte   // the RESTORE commands
 	others  []other
 	scratch []byte
 
 	slot   uint16
 	moves  string // while writes are safe: the node to which the slot migrates, else ""
 	ticket int64  // then, see Safe.Ticket
+
+	patience time.Duration // for the target's replicas while the slot is frozen; 0: the whole timeout
+	stalled  *conn         // set if the keys were taken back because that was not enough
 
 	accepted []int  // positions of the keys that were restored
 	errText  string // the first error
@@ -102,7 +107,9 @@ func (t *transfer) run() {
 		}
 		answered, errText, err := t.talk(c)
 		if err == nil {
-			t.m.conns.put(c)
+			if t.stalled == nil {
+				t.m.conns.put(c)
+			}
 			return
 		}
 		c.Close()
@@ -239,46 +246,9 @@ func (t *transfer) await(c *conn) (end func()) {
 
 const awaitEvery = 50 * time.Millisecond
 
-// confirmSlice is how long, in milliseconds, the target waits before its number of replicas
-// is checked again.
-const confirmSlice = 200
-
-// confirm waits until the target's replicas have the keys that it accepted. It counts the
-// replicas that this node believes to be alive and that the target reports as connected. If
-// they do not get the keys in time, the keys stay here.
-func (t *transfer) confirm(c *conn) error {
-	for end := time.Now().Add(t.r.timeout); ; {
-		need := t.m.opt.Replicas.Of(t.r.host, t.r.port)
-		if need == 0 {
-			return nil
-		}
-		have, err := t.ask(c, "WAIT", strconv.Itoa(need), strconv.Itoa(confirmSlice))
-		if err != nil {
-			return err
-		}
-		if have.Err() != nil || have.Int >= int64(need) {
-			return nil // on an error, the user may not run WAIT
-		}
-		role, err := t.ask(c, "ROLE")
-		if err != nil {
-			return err
-		}
-		if e := role.Elems; len(e) == 3 && e[2].Kind == resp.Array && have.Int >= int64(len(e[2].Elems)) {
-			return nil
-		}
-		if !time.Now().Before(end) {
-			t.accepted = nil
-			if t.errText == "" {
-				t.errText = errTarget + "NOREPLICAS Not enough good replicas to write."
-			}
-			return nil
-		}
-	}
-}
-
 // ask sends a command and returns the reply.
 func (t *transfer) ask(c *conn, args ...string) (resp.Reply, error) {
-	c.SetDeadline(time.Now().Add(t.r.timeout + confirmSlice*time.Millisecond))
+	c.SetDeadline(time.Now().Add(t.r.timeout + confirmSlice))
 	return c.rd.Do(c, args...)
 }
 

@@ -72,6 +72,31 @@ func (s *Session) Detach(fn func()) (primary bool) {
 	return !e.View().Replica && !over
 }
 
+// Yield runs fn, which may take long, without the locks of the command that s runs, and lets other
+// commands change its keys meanwhile. The caller must look up its keys again, and check that the
+// node still serves them. The result and the conditions are those of Detach, but Yield must not
+// be called inside a transaction or script.
+func (s *Session) Yield(fn func()) (primary bool) {
+	e, f := s.e, &s.e.freezes
+	s.held.unlock(e.Store)
+	fn()
+	for {
+		s.held.lock(e.Store)
+		s.ctx.Now = e.Now()
+		f.mu.Lock()
+		frozen := f.anyOf(s.ctx.Keys)
+		f.mu.Unlock()
+		if e.View().Replica || s.kill.Load() {
+			return false
+		}
+		if !frozen && e.gates.Load()&(GatePauseWrite|GatePauseAll) == 0 {
+			return true
+		}
+		s.held.unlock(e.Store)
+		e.waitPause(s, nil)
+	}
+}
+
 // endFreeze ends one freeze and wakes those who wait for that. The caller holds freezes.mu,
 // which it releases. Blocked clients that were postponed are served after the next command,
 // or by PauseTick.
