@@ -668,7 +668,7 @@ func (m *Machine) assignSlot(slot int, n *node, mine bool) {
 			m.task(SlotsLost{lost})
 		}
 	}
-	if mine && n != cur && cur.slotCount == 0 && m.cfg.AllowReplicaMigration && n != m.self {
+	if mine && n != cur && cur.slotCount == 0 && m.mayLeaveShard() && n != m.self {
 		m.becomeReplica(n, true, n.shard != m.self.shard)
 	}
 	if src := m.importing[uint16(slot)]; src != nil && (n == m.self || n == m.self.primary) {

@@ -41,6 +41,9 @@ type slotMoves struct {
 	movedIn   map[uint16]*node    // self's slot -> its last owner, which may not know yet
 	revoked   map[uint16]*node    // self's slot -> the node it was offered to in vain
 	handed    SlotSet             // self's slots that were offered together with their data (Whole)
+	resumed   bool                // self has served since it last revoked an offer
+	taken     *SlotSet            // the slots that self last took over with their data; nil: none
+	takenAt   Millis
 }
 
 // addOpen puts the slots into s that move key by key, or of which such a move has left keys at two
@@ -160,9 +163,10 @@ type Whole struct{ Slots *SlotSet }
 
 func (Whole) command() {}
 
-// Revoke ends an offer to hand over slots of self together with their data. A node of
-// another implementation may be paused and claim them later all the same. Self then keeps
-// them, with what has been written to them since.
+// Revoke ends an offer to hand over slots of self together with their data. The target's claim may
+// come later all the same, if it was paused, restarted or cut off. Self then keeps the slots, with
+// what has been written to them since. But if self has not served since, it may be the one that
+// was cut off, and the target may have served for long. The claim then stands.
 type Revoke struct {
 	Slots *SlotSet
 	From  NodeID
@@ -172,6 +176,7 @@ func (Revoke) command() {}
 
 func (m *Machine) revoke(c Revoke) {
 	n := m.byID.get(&c.From)
+	m.resumed = m.state == StateOK || m.resumed && len(m.revoked) > 0
 	for slot := range c.Slots.All() {
 		if n != nil && m.owner(slot) == m.self {
 			m.revoked[uint16(slot)] = n
@@ -204,9 +209,26 @@ func (m *Machine) drainTaken(slot int, s *node) bool {
 	if !moving || !m.cfg.MoveGuard || s.shard == m.self.shard {
 		return false
 	}
+	if m.successorOf(m.self) != nil { // self has been replaced, so its keys are outdated
+		return false
+	}
 	m.eventX(Event{Level: LevelWarn, What: "slot claimed in the middle of a move, keeping the keys that are left", Slot: slot}, s)
 	m.startDrain(slot, true)
 	return true
+}
+
+// mayLeaveShard reports whether self, whose shard has lost its last slot, may follow the new owner.
+// That replaces its data, so it stays while it may have the only copy of keys of an open slot.
+func (m *Machine) mayLeaveShard() bool {
+	if !m.cfg.MoveGuard || !m.cfg.AllowReplicaMigration {
+		return m.cfg.AllowReplicaMigration
+	}
+	for slot := range m.draining {
+		if m.cfg.keysInSlot(int(slot)) > 0 {
+			return false
+		}
+	}
+	return len(m.importing) == 0
 }
 
 // keepMovedIn reports whether self keeps a slot although s claims it with a newer epoch,
@@ -221,7 +243,7 @@ func (m *Machine) keepMovedIn(slot int, s *node) bool {
 	if s.shard == m.self.shard { // the other side has become a replica of self, and now succeeds it
 		return false
 	}
-	if m.revoked[uint16(slot)] == s {
+	if m.revoked[uint16(slot)] == s && (m.resumed || m.state == StateOK) {
 		delete(m.revoked, uint16(slot))
 		m.eventX(Event{Level: LevelWarn, What: "slot claimed too late by whom it was offered to, keeping it", Slot: slot}, s)
 		return true
@@ -231,6 +253,9 @@ func (m *Machine) keepMovedIn(slot int, s *node) bool {
 		return false
 	}
 	delete(m.movedIn, uint16(slot))
+	if s == from && m.taken != nil && m.taken.Has(slot) && m.minorityTime > m.takenAt {
+		return false // self was cut off, so the source has revoked its offer and served on
+	}
 	m.eventX(Event{Level: LevelInfo, What: "slot claimed by those whom it was just moved from, keeping it", Slot: slot}, s)
 	return true
 }
@@ -259,8 +284,9 @@ func (m *Machine) openImport(slot int) {
 	}
 }
 
-// tickDrains ends the drain of slots that have no keys left.
+// tickDrains ends the drain of slots that have no keys left, and notes that self serves.
 func (m *Machine) tickDrains() {
+	m.resumed = m.resumed || m.state == StateOK
 	for slot, d := range m.draining {
 		if m.now.Mono > d.until && m.importing[slot] == nil && m.cfg.keysInSlot(int(slot)) == 0 {
 			delete(m.draining, slot)

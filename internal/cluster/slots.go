@@ -354,7 +354,7 @@ func (m *Machine) yieldToClaim(c *claiming, e uint64, empty bool) {
 		}
 	}
 	switch {
-	case to != nil && !c.held && (c.shard == nil || c.shard.slotCount == 0) && (m.cfg.AllowReplicaMigration || sameShard):
+	case to != nil && !c.held && (c.shard == nil || c.shard.slotCount == 0) && (m.mayLeaveShard() || sameShard):
 		m.event(LevelInfo, "own slots were claimed, becoming a replica", to)
 		m.becomeReplica(to, !sameShard, !sameShard)
 		m.todo |= todoState

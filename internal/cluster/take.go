@@ -49,6 +49,7 @@ func (m *Machine) takeSlots(c TakeSlots) error {
 		m.bindSlot(slot, m.self)
 		m.movedIn[uint16(slot)] = from // whose shard may win it back by an election before it hears
 	}
+	m.taken, m.takenAt = c.Slots, m.now.Mono
 	m.setOwnEpoch(m.topEpoch() + 1) // saves and syncs
 	m.todo |= todoPong | todoState
 	m.eventX(Event{Level: LevelInfo, What: "slots taken over with their data", Slot: -1, Epoch: m.self.configEpoch}, from)

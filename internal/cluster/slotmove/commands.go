@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"strconv"
+	"time"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -90,6 +91,7 @@ func (m *Mover) migrateSlots(c *command.Ctx) {
 		j.Slots.Each(all.Add)
 		jobs = append(jobs, j)
 	}
+	m.awaitEnded(&all)
 	m.mu.Lock()
 	if m.closed {
 		jobs = nil
@@ -110,6 +112,19 @@ func (m *Mover) migrateSlots(c *command.Ctx) {
 		m.o.Log.Info("Slot migration was asked for", "slots", j.Slots.String(), "node", j.Target)
 	}
 	c.OK()
+}
+
+// awaitEnded waits for exports of some of the slots that are over, and listed as such, but still
+// send their last messages. A client that has seen the outcome may try again at once.
+func (m *Mover) awaitEnded(slots *Slots) {
+	for _, x := range m.allExports() {
+		if slots.Common(x.slots) >= 0 && x.state().Final() {
+			select {
+			case <-x.ended:
+			case <-time.After(cleaningPatience):
+			}
+		}
+	}
 }
 
 // exportingLocked returns a slot of the set that is being exported, -1 if there is none. The caller

@@ -257,11 +257,9 @@ func (x *Export) granted(t Times, ev Event) []Action {
 	case EvTick:
 		switch {
 		case t.Mono-x.grantedAt > x.lim.Hold:
-			acts := x.finish(t, Failed, "Target node did not take the slots in time")
-			if x.foreign() { // Valkey and Redis take them whenever they read the grant
-				acts = append([]Action{{Kind: ActRevoke}}, acts...)
-			}
-			return acts
+			// Valkey and Redis take them whenever they read the grant, and a Skein target may have
+			// saved a claim that nobody has heard yet.
+			return append([]Action{{Kind: ActRevoke}}, x.finish(t, Failed, "Target node did not take the slots in time")...)
 		case !x.lost && t.Mono-x.grantedAt > x.patience():
 			x.lost = true // the target is silent: ask over another connection
 			fallthrough

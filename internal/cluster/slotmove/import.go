@@ -7,25 +7,28 @@ package slotmove
 //   - The target first waits, within limits, until its replicas have the data and know that
 //     the slots are being taken. Otherwise, if the target died just then, the data would be
 //     lost with it, or its heir would delete them. The source's writers do not wait for a
-//     slow replica: they go on, and the hand-over begins again.
+//     slow replica: they go on, and the hand-over begins again. If replicas that have kept up
+//     so far do not confirm the last message, the job fails: the target may just have been cut
+//     off, and its claim would then compete with their election.
 //   - A job that ends in another way deletes what it received, once nothing from its
 //     connection is running any more. Only then is it over.
 type Import struct {
 	Job
 	lim Limits
 
-	closed  bool  // nothing from the connection is running any more
-	taking  bool  // the claim is being made
-	next    Kind  // what to send or do once the replicas have everything; MsgNone: nothing
-	waitAt  int64 // Mono: when that wait began
-	wait    int64 // ... and how long it may last
-	waited  int64 // how long the last one was, 0 if it timed out
-	begunAt int64 // Mono: when the first one began
-	askedAt int64 // Mono of REQUEST-FAILOVER
-	until   int64 // Mono: with Redis's messages, the end of the time in which the slots may be taken
-	heard   int64 // Mono of the last message
-	ackedAt int64 // Mono of the last ACK to a Valkey
-	outcome State // state after cleaning up
+	closed   bool  // nothing from the connection is running any more
+	taking   bool  // the claim is being made
+	followed bool  // the replicas had everything when the slots were asked for
+	next     Kind  // what to send or do once the replicas have everything; MsgNone: nothing
+	waitAt   int64 // Mono: when that wait began
+	wait     int64 // ... and how long it may last
+	waited   int64 // how long the last one was, 0 if it timed out
+	begunAt  int64 // Mono: when the first one began
+	askedAt  int64 // Mono of REQUEST-FAILOVER
+	until    int64 // Mono: with Redis's messages, the end of the time in which the slots may be taken
+	heard    int64 // Mono of the last message
+	ackedAt  int64 // Mono of the last ACK to a Valkey
+	outcome  State // state after cleaning up
 }
 
 // NewImport begins a job whose fields up to Created are set. The caller has
@@ -56,8 +59,7 @@ func (i *Import) TakeUntil() int64 {
 // writers wait at the same time; the replicas had their time before that.
 func (i *Import) ReplicaWait() (millis int64, short bool) { return i.wait, i.next != MsgPause }
 
-// await starts a wait for the replicas, after which next follows. The two waits during
-// which writers wait share one limit.
+// await starts a wait for the replicas, after which next follows.
 func (i *Import) await(t Times, next Kind) []Action {
 	switch i.next = next; next {
 	case MsgPause:
@@ -71,7 +73,9 @@ func (i *Import) await(t Times, next Kind) []Action {
 		}
 		i.wait = min(max(2*i.waited, i.lim.PausedReplicas), i.lim.PausedReplicasMax)
 	default:
-		i.wait = max(i.wait-i.waited, i.lim.PausedReplicas/4)
+		if i.wait = i.lim.PausedReplicas / 4; i.followed {
+			i.wait = (i.TakeUntil() - t.Mono) / 2 // the other half is for the claim
+		}
 	}
 	i.waitAt = t.Mono
 	return []Action{{Kind: ActReplicas}}
@@ -96,6 +100,9 @@ func (i *Import) replicated(t Times, inTime bool) []Action {
 		if i.late(t) {
 			return i.giveUp(t, Failed, errLateGrant)
 		}
+		if i.followed && !inTime {
+			return i.giveUp(t, Failed, errReplicasLate)
+		}
 		i.taking = true
 		return []Action{{Kind: ActTake}}
 	case MsgFailover:
@@ -103,10 +110,10 @@ func (i *Import) replicated(t Times, inTime bool) []Action {
 			return append([]Action{{ActSend, &Msg{Kind: MsgResume}}}, i.await(t, MsgPause)...)
 		}
 		if !inTime && (i.Safe || i.Redis) { // a task is tried again
-			return i.giveUp(t, Failed, "Replicas of the target do not have everything in time")
+			return i.giveUp(t, Failed, errReplicasLate)
 		}
 		i.become(t, FailoverRequested)
-		i.askedAt = t.Mono
+		i.askedAt, i.followed = t.Mono, inTime
 		if i.Safe { // from here on only the source's shard knows the outcome
 			i.taking = true
 			return []Action{{Kind: ActTake}}
@@ -116,8 +123,9 @@ func (i *Import) replicated(t Times, inTime bool) []Action {
 }
 
 const (
-	errLateGrant = "Source node did not grant the failover in time"
-	errOutOfTurn = "Source node sent a message out of turn"
+	errLateGrant    = "Source node did not grant the failover in time"
+	errReplicasLate = "Replicas of the target do not have everything in time"
+	errOutOfTurn    = "Source node sent a message out of turn"
 )
 
 // late reports whether it is too late to use a grant.

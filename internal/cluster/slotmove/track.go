@@ -2,6 +2,7 @@ package slotmove
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -143,10 +144,9 @@ func (m *Mover) tickTracked(replica bool) {
 		case t.Redis:
 			m.tickRedis(&t, now)
 		case t.Valkey: // a Valkey announces it only once, and so its end
-		case now-t.heard > forgetAfter:
+		case now-t.heard > forgetAfter, now-t.heard > 2*announceEvery && t.Slots.All(func(slot int) bool { return empty(e.Store, slot) }):
 			m.untrack(t.Name, Failed, "Nothing was heard of it from the primary")
-		case now-t.heard > 2*announceEvery && t.Slots.All(func(slot int) bool { return empty(e.Store, slot) }):
-			m.untrack(t.Name, Failed, "Nothing was heard of it from the primary")
+			m.noteTold(t.Name, nil, false) // or this node's snapshots would make replicas hide the slots for ever
 		}
 	}
 }
@@ -206,14 +206,13 @@ func (m *Mover) tickLeaving(replica bool) {
 
 // keptByPrimary reports whether a primary of this node's shard that is not known to have
 // failed owns one of the slots.
-func (m *Mover) keptByPrimary(slots *Slots) (any bool) {
+func (m *Mover) keptByPrimary(slots *Slots) bool {
 	cl := m.o.Cluster
 	shard := m.shard(cl.MyID())
-	slots.Each(func(slot int) {
-		n, ok := cl.Node(cl.Owner(slot))
-		any = any || ok && n.Primary && n.Shard == shard
+	return slices.ContainsFunc(cl.Owners(slots), func(id string) bool {
+		n, ok := cl.Node(id)
+		return ok && n.Primary && n.Shard == shard
 	})
-	return any
 }
 
 // dropTaken deletes the keys of slots that another node owns, except for slots that are

@@ -38,6 +38,11 @@ func (c *oneOwner) Owner(slot int) string {
 
 // Node gives each node a shard of its own, but one shard to all whose names begin as
 // this one's does.
+func (c *oneOwner) Owners(slots *Slots) (ids []string) {
+	slots.Each(func(slot int) { ids = append(ids, c.Owner(slot)) })
+	return ids
+}
+
 func (*oneOwner) Node(id string) (n Node, ok bool) {
 	if id == "" {
 		return n, false
