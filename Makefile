@@ -52,7 +52,7 @@ test: tools unit e2e mixed-smoke guides fault-smoke apps-smoke clients page sim-
 	@echo "make test: ok"
 
 # Each step runs even if an earlier one has failed.
-NIGHTLY := lint-all cross-all unit bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small handover aof-kill kernel package-test upstream
+NIGHTLY := lint-all cross-all unit bench-limits guides clients page apps mixed race fuzz sim-nightly fault-smoke fault fault-small mutants handover aof-kill kernel package-test upstream
 
 .PHONY: nightly
 nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator, faults, packages, the upstream suites; needs PEERS=dir
@@ -210,6 +210,10 @@ fault: ## whole servers under faults in virtual time: SEEDS=1..1000, SEED=7 or S
 .PHONY: fault-small
 fault-small: ## the same for clusters of one or two shards, in which replicas vote
 	$(MAKE) fault FAULTS=all,small
+
+.PHONY: mutants
+mutants: ## remove one safeguard at a time, and check that the fault test notices; T=name selects
+	cd test/fault && $(GO) test -pgo=off -v -timeout 0 -run FaultMutants -mutants '$(or $(T),.)' $(if $(LOG),-log)
 
 .PHONY: sim
 sim: build ## simulate clusters of NODES (50) with faults, SEEDS=1..1000 or SEED=7

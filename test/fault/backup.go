@@ -198,7 +198,7 @@ func (r *run) auditRestore(g *group, data map[string][]string, register string, 
 	}
 	possible := func(w *write) bool { return w != nil && !w.is(refused) && w.sent <= t }
 	due := func(w *write) bool { return w.is(acked) && g.learnedBy(w)+r.lag < t }
-	losable := func(w *write) bool { allowed, _ := g.excuse(w); return allowed }
+	losable := func(w *write, key string) bool { allowed, _ := g.excuse(w, key); return allowed }
 
 	// The ledger has no item for a pop without a reply, or for one that was undone and repeated.
 	pops := g.blindPops + g.explainedPops
@@ -220,9 +220,9 @@ func (r *run) auditRestore(g *group, data map[string][]string, register string, 
 		present, survived := slices.Contains(data[it.set], it.id), slices.Contains(final[it.set], it.id)
 		switch {
 		case it.expires > 0 || it.set == pendingSet && it.add.sent > t:
-		case present && due(it.remove) && !(losable(it.remove) && (survived || it.set == listSet)):
+		case present && due(it.remove) && !(losable(it.remove, it.key()) && (survived || it.set == listSet)):
 			fail("%s has %s, although %v was acknowledged at %s", it.set, it.id, it.remove.command, seconds(it.remove.answered))
-		case !present && due(it.add) && !possible(it.remove) && !(losable(it.add) && !survived):
+		case !present && due(it.add) && !possible(it.remove) && !(losable(it.add, it.key()) && !survived):
 			if pops--; it.set != listSet || survived && len(g.gaps) == 0 || pops < 0 {
 				fail("%s lacks %s, although %v was acknowledged at %s", it.set, it.id, it.add.command, seconds(it.add.answered))
 			}
@@ -233,11 +233,11 @@ func (r *run) auditRestore(g *group, data map[string][]string, register string, 
 		fail("%s is %s, which had not been written", registerKey, register)
 	}
 	for _, w := range g.overwrites[last+1:] {
-		if due(w) && !losable(w) && (last < 0 || g.overwrites[last].is(acked)) {
+		if due(w) && !losable(w, registerKey) && (last < 0 || g.overwrites[last].is(acked)) {
 			fail("%s is %q, although %v was acknowledged at %s", registerKey, register, w.command, seconds(w.answered))
 		}
 	}
-	if !g.divided && !slices.Equal(slices.Sorted(slices.Values(data[pairSet])), slices.Sorted(slices.Values(data[pairHash]))) {
-		fail("%s has %v and %s has %v: a transaction or script is restored in part", pairSet, data[pairSet], pairHash, data[pairHash])
+	if problem := g.torn(data); problem != "" {
+		fail("%s: a transaction or script is restored in part", problem)
 	}
 }

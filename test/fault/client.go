@@ -78,7 +78,7 @@ func (c *client) read(command ...string) (resp.Reply, bool) {
 // authoritative reports whether a reply comes from the node that has been the group's primary
 // since the command was sent.
 func (c *client) authoritative(w *write) bool {
-	return w.is(acked) && w.node == c.g.owner && c.g.ownedAt < w.sent
+	return w.is(acked) && w.node == c.g.owner && !w.node.replica() && c.g.ownedAt < w.sent
 }
 
 func (c *client) send(commands [][]string) (w *write, reply resp.Reply, p *process) {
@@ -92,7 +92,7 @@ func (c *client) send(commands [][]string) (w *write, reply resp.Reply, p *proce
 		if conn == nil {
 			break
 		}
-		w.node, w.sent = n, c.now()
+		w.node, w.shard, w.sent = n, n.shard, c.now()
 		replies, err := conn.exchange(clientTimeout, pipeline...)
 		w.answered = c.now()
 		c.mix(uint64(w.answered))

@@ -9,8 +9,11 @@
 //	run.go       one run, start to end    runner.go    a process for each run, and shrinking
 //	node.go      a node's life            disk.go      its disk and files
 //	steps.go     faults                   operator.go  operator actions
+//	move.go      slot migrations          trigger.go   faults at their points
+//	interrupt.go such faults for a seed   handover.go  what a migration promises
 //	client.go    a cluster client         workload.go  what clients send
 //	monitor.go   who leads, and why       holdings.go  which writes each node must have
+//	losses.go    which writes a new primary may lack
 //	ledger.go    which writes were lost   refusal.go   checks of error replies
 //	recovery.go  the end of a run         timeline.go  the report
 //	sharing.go   shared users and functions

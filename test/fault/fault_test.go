@@ -40,7 +40,7 @@ var binary = sync.OnceValues(func() (path string, err error) {
 	if binaryDir, err = os.MkdirTemp("", "skein-fault-"); err != nil {
 		return "", err
 	}
-	return simgo.Build(binaryDir)
+	return simgo.Build(binaryDir, nil)
 })
 
 func TestMain(m *testing.M) {
@@ -162,6 +162,8 @@ func TestFaultScenarios(t *testing.T) {
 			switch {
 			case result.Check != "":
 				t.Errorf("%s: %s\n%s", result.Check, result.Message, result.Timeline)
+			case result.Unfired > 0:
+				t.Errorf("%d steps wait for a point that no move has reached\n%s", result.Unfired, result.Timeline)
 			case *logFlag:
 				t.Log("\n" + result.Timeline)
 			}

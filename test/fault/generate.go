@@ -43,6 +43,10 @@ var ingredients = []ingredient{
 	{name: "add-shard", episode: (*generator).addShard},
 	{name: "reshard", episode: func(g *generator) { g.reshard("") }},
 	{name: "reshard-keys", episode: func(g *generator) { g.reshard("keys") }},
+	{name: "reshard-import", episode: func(g *generator) { g.reshard("import") }},
+	{name: "handover", episode: func(g *generator) { g.handOver(byMigrateSlots) }},
+	{name: "handover-keys", episode: func(g *generator) { g.handOver(byKeys) }},
+	{name: "handover-import", episode: func(g *generator) { g.handOver(byImport) }},
 	{name: "remove", episode: func(g *generator) { g.step(0, "remove", g.node()) }},
 	{name: "replace", episode: func(g *generator) { g.step(0, "replace", g.node(), g.newNode()) }},
 	{name: "replicate", episode: func(g *generator) { g.step(0, "replicate", g.node(), g.node()) }},
@@ -267,7 +271,7 @@ func (g *generator) addShard() {
 		g.step(0, "add", g.newNode(), primary)
 	}
 	if g.rnd.IntN(3) > 0 {
-		g.step(g.upTo(time.Second), "move", primary, g.rnd.IntN(groupCount), g.one("", "keys"))
+		g.step(g.upTo(time.Second), "move", primary, g.rnd.IntN(groupCount), g.one("", "keys", "import"))
 	}
 }
 

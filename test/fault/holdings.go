@@ -27,6 +27,8 @@ type holdings struct {
 	aofSynced  watermarks // in the AOF after a power loss
 	recent     []stamped  // has, at each sample since the AOF has been current and undisturbed
 	noSave     bool       // the last SHUTDOWN said NOSAVE
+	tampered   bool       // a step has truncated, deleted or replaced files
+	keptAll    bool       // with safe writes: it has all that it confirmed as a member of its shard's last in-sync set
 
 	mark     *mark         // the position in its primary's stream that a replica is to reach next
 	syncedAt time.Duration // of the last mark that it has reached
@@ -90,14 +92,16 @@ func (r *run) trackAOF(n *node) {
 
 // killed applies the promises about writes that a primary has answered to a process that dies now.
 func (r *run) killed(n *node) {
+	r.endImports(n)
+	n.keptAll = n.keptAll && n.syncsAlways() && len(n.recent) > 0 && r.now()-n.recent[0].at >= aofWriteTime+2*n.disk.slowest
 	if len(n.recent) > 0 && r.now()-n.recent[0].at >= aofWriteTime+2*n.disk.slowest {
 		for _, g := range r.groups {
 			// Writes that the node got by replication or migration were answered by another one.
-			if g.owner != n || r.now()-g.ownedAt < aofWriteTime+2*n.disk.slowest {
+			if since, leads := g.ledBy(n); !leads || r.now()-since < aofWriteTime+2*n.disk.slowest {
 				continue
 			}
 			n.aofWritten[g.index] = n.has[g.index]
-			if n.cfg.AppendFsync.Get() == config.FsyncAlways && !n.cfg.NoAppendfsyncOnRewrite.Get() {
+			if n.syncsAlways() {
 				n.aofSynced[g.index] = n.has[g.index]
 			}
 		}
@@ -105,8 +109,14 @@ func (r *run) killed(n *node) {
 	n.recent, n.mark = nil, nil
 }
 
+func (n *node) syncsAlways() bool {
+	return n.cfg.AppendFsync.Get() == config.FsyncAlways && !n.cfg.NoAppendfsyncOnRewrite.Get()
+}
+
 // shutDown applies the promises of SHUTDOWN: the files are complete.
 func (r *run) shutDown(n *node) {
+	r.endImports(n)
+	n.keptAll = n.keptAll && n.opened && !n.state.Loading && len(n.recent) > 0
 	if n.opened && !n.state.Loading {
 		if len(n.recent) > 0 {
 			n.aofWritten, n.aofSynced = n.has, n.has
@@ -125,10 +135,12 @@ func (n *node) load() {
 	}
 	n.rdb, n.aofWritten, n.aofSynced = n.rdb.lowest(n.has), n.aofWritten.lowest(n.has), n.aofSynced.lowest(n.has)
 	n.syncedAt = longAgo
+	n.keptAll = n.keptAll && n.cfg.AppendOnly.Get()
 }
 
 // setFiles records that a set of files was replaced.
 func (h *holdings) setFiles(set fileSet, rdb, aof watermarks) {
+	h.keptAll, h.tampered = false, true
 	if set.has("rdb") {
 		h.rdb = rdb
 	}
@@ -149,5 +161,20 @@ func (n *node) dropGroup(g *group) {
 	}
 	if b := n.disk.backup; b != nil {
 		b.rdb[i], b.aof[i] = 0, 0
+	}
+}
+
+// raise records that a move has brought the node a group's writes up to a time.
+func (n *node) raise(g *group, to time.Duration) {
+	if n.has[g.index] = to; n.mark != nil {
+		n.mark.has[g.index] = to
+	}
+}
+
+// raiseAOF records that those writes are synced.
+func (n *node) raiseAOF(g *group, to time.Duration) {
+	n.aofWritten[g.index], n.aofSynced[g.index] = to, to
+	for j := range n.recent {
+		n.recent[j].has[g.index] = to
 	}
 }

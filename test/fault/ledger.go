@@ -1,9 +1,12 @@
 package fault
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/skeindb/skein/internal/cluster"
 )
 
 // Clients never write the same element twice. Each item is added once and perhaps removed,
@@ -15,12 +18,14 @@ type write struct {
 	command  []string
 	outcome  outcome
 	node     *node
+	shard    cluster.NodeID // of node, at that time
+	removes  bool           // it deletes a key or an element
 	sent     time.Duration
 	answered time.Duration
 	// stale is set if a node answered that had been replaced already. The write is then lost,
 	// and excused says whether the node could not know yet.
 	stale, excused bool
-	judged         bool
+	counted        bool // among the allowed losses
 }
 
 type outcome int
@@ -42,9 +47,22 @@ type item struct {
 	expires time.Duration // its time to live; 0 if it has none that ends during a run
 }
 
-// A gap is a span of time whose writes the group's primary may lack from now on.
+// key returns the name of the key that holds the item, without the hash tag.
+func (it *item) key() string {
+	switch it.set {
+	case keySet:
+		return it.id
+	case pendingSet:
+		return streamSet
+	}
+	return it.set
+}
+
+// A gap is a span of time whose writes the primary of a shard may lack from now on.
 type gap struct {
 	from, to time.Duration
+	shard    cluster.NodeID // zero for any
+	survivor *process       // whose data the shard goes on with
 	allowed  bool
 	reason   string // why it is not allowed
 }
@@ -57,7 +75,7 @@ type ledger struct {
 	explainedPops int      // those of them that the audit has matched with an element, and no longer counts there
 	missed        []miss   // writes whose effect a later command did not find
 	gaps          []gap
-	divided       bool // a failover or restart has hit the slot while its keys were at two nodes
+	transfers     []*transfer
 	allowedLosses int
 	promise
 }
@@ -65,10 +83,17 @@ type ledger struct {
 type miss struct {
 	check string
 	write *write
+	key   string
 }
 
-func (l *ledger) addGap(from, to time.Duration, allowed bool, format string, args ...any) {
-	l.gaps = append(l.gaps, gap{from, to, allowed, fmt.Sprintf(format, args...)})
+// allowLoss allows for the loss of what the shard of n was told between two times.
+func (l *ledger) allowLoss(n *node, survivor *process, from, to time.Duration) {
+	l.gaps = append(l.gaps, gap{from: from, to: to, shard: n.shard, survivor: survivor, allowed: true})
+}
+
+// forbid records what to report if writes between two times are lost, and nothing allows that.
+func (l *ledger) forbid(from, to time.Duration, format string, args ...any) {
+	l.gaps = append(l.gaps, gap{from: from, to: to, reason: fmt.Sprintf(format, args...)})
 }
 
 func (l *ledger) find(set, id string) *item {
@@ -80,50 +105,74 @@ func (l *ledger) find(set, id string) *item {
 	return nil
 }
 
-// excuse reports whether the documentation allows the loss of a write, and if not, why not.
-func (l *ledger) excuse(w *write) (allowed bool, reason string) {
-	if l.strict {
-		return l.excuseSafe(w)
-	}
-	if w.excused {
-		return true, ""
-	}
-	reason = "no failover or restart explains the loss"
+// excuse reports whether the documentation allows that a key has lost a write, and if not, why not.
+func (l *ledger) excuse(w *write, key string) (allowed bool, reason string) {
+	allowed, reason = w.excused || l.lostInMove(w, key), "no failover or restart explains the loss"
 	if w.stale {
 		reason = w.node.name + " had been replaced and should have refused it"
 	}
 	for _, g := range l.gaps {
-		if w.answered >= g.from && w.sent <= g.to && !w.stale {
-			if g.allowed {
-				return true, ""
-			}
-			reason = g.reason
+		if w.answered >= g.from && w.sent <= g.to && !w.stale && (g.shard.IsZero() || g.shard == w.shard) {
+			allowed, reason = allowed || g.allowed, cmp.Or(g.reason, reason)
 		}
 	}
-	return false, reason
+	if allowed && l.strict && w.sent > l.reportedTo {
+		return false, "safe writes allow no loss here, and cluster_safe_gaps reports none"
+	}
+	return allowed, reason
+}
+
+// torn returns a transaction or script of which only one key has the effect, or "". That is allowed
+// only if the other key may have been lost, or exist twice, because of a move.
+func (l *ledger) torn(data map[string][]string) string {
+	for _, it := range l.items {
+		other, paired := map[string]string{pairSet: pairHash, pairHash: pairSet}[it.set]
+		if !paired || slices.Contains(data[it.set], it.id) || !slices.Contains(data[other], it.id) {
+			continue
+		}
+		w := *it.add
+		if w.is(unknown) {
+			w.answered = never
+		}
+		if !l.lostInMove(&w, it.set) && !l.lostInMove(&w, other) || l.strict && w.sent > l.reportedTo {
+			return fmt.Sprintf("%s has %s, and %s does not", other, it.id, it.set)
+		}
+	}
+	return ""
 }
 
 // markIfStale decides, when a write is acknowledged, whether its node had been replaced before
 // it could run the command. A primary that is cut off serves until its node timeout is over,
 // and one that is replaced by force serves until it hears of it. One that was only paused
-// must not serve at all (cluster-wake-guard).
+// must not serve at all (cluster-wake-guard), nor must the source of an atomic move.
 func (r *run) markIfStale(g *group, w *write, p *process) {
 	if w.node != g.owner {
 		r.sample()
 	}
-	if w.node == g.owner || g.move.open() || max(w.sent, p.resumedAt) <= g.ownedAt || p.pausedAt > w.sent && w.sent <= g.ownedAt {
+	replacedAt := g.ownedAt
+	switch {
+	case w.node == g.owner:
+		g.lastAcked = w.answered
+		return
+	case g.move.open() && w.node == g.other:
+		return
+	case g.move.open() && g.other != nil && w.shard == g.other.shard:
+		replacedAt = g.otherAt
+	}
+	if max(w.sent, p.resumedAt) <= replacedAt || p.pausedAt > w.sent && w.sent <= replacedAt {
 		return
 	}
 	timeout := time.Duration(p.cfg.ClusterNodeTimeout.Get()) * time.Millisecond
-	since := w.sent - max(g.ownedAt, p.openedAt, p.resumedAt)
+	since := w.sent - max(replacedAt, p.openedAt, p.resumedAt)
 	w.stale = true
 	switch {
+	case p == g.exporter:
 	case g.forced || !p.cfg.ClusterWakeGuard.Get():
 		w.excused = since < 2*sampleEvery+2*r.lag || !r.promptSince(w.sent-time.Second)
-	case r.cutAt > g.ownedAt-timeout-time.Second || r.lag > 0 || r.diskAt > g.ownedAt-time.Second:
+	case r.cutAt > replacedAt-timeout-time.Second || r.lag > 0 || r.diskAt > replacedAt-time.Second:
 		w.excused = since < 2*timeout+time.Second
 	default: // the voters had a shorter timeout, or had not yet cleared FAIL
-		w.excused = w.sent-g.ownedAt < 2*sampleEvery && p.resumedAt < g.ownedAt || p.resumedAt-p.pausedAt < timeout && since < 2*sampleEvery
+		w.excused = w.sent-replacedAt < 2*sampleEvery && p.resumedAt < replacedAt || p.resumedAt-p.pausedAt < timeout && since < 2*sampleEvery
 	}
 }
 
@@ -148,18 +197,18 @@ func (r *run) audit(g *group, data map[string][]string, register string, readAt 
 				r.fail(checkDeleted, "%s%s exists, although it has expired", g.tag, it.id)
 			}
 		case present && it.remove.is(acked):
-			g.missed = append(g.missed, miss{checkDeleted, it.remove})
+			g.missed = append(g.missed, miss{checkDeleted, it.remove, it.key()})
 		case !present && it.add.is(acked) && (it.remove == nil || it.remove.is(refused)):
-			if allowed, _ := g.excuse(it.add); !allowed && it.set == listSet && g.blindPops > 0 {
+			if allowed, _ := g.excuse(it.add, it.key()); !allowed && it.set == listSet && g.blindPops > 0 {
 				g.blindPops, g.explainedPops = g.blindPops-1, g.explainedPops+1
 				continue
 			}
-			g.missed = append(g.missed, miss{checkLost, it.add})
+			g.missed = append(g.missed, miss{checkLost, it.add, it.key()})
 		}
 	}
 	r.auditRegister(g, register)
-	if !g.divided && !slices.Equal(slices.Sorted(slices.Values(data[pairSet])), slices.Sorted(slices.Values(data[pairHash]))) {
-		r.fail(checkData, "a transaction or script was applied in part: %s%s has %v, %s%s has %v", g.tag, pairSet, data[pairSet], g.tag, pairHash, data[pairHash])
+	if problem := g.torn(data); problem != "" {
+		r.fail(checkData, "a transaction or script was applied in part: in group %d, %s", g.index, problem)
 	}
 	r.judgeMisses(g)
 }
@@ -175,7 +224,7 @@ func (r *run) auditRegister(g *group, value string) {
 	}
 	for _, w := range g.overwrites[last+1:] {
 		if w.is(acked) {
-			g.missed = append(g.missed, miss{checkLost, w})
+			g.missed = append(g.missed, miss{checkLost, w, registerKey})
 		}
 	}
 }
@@ -183,23 +232,36 @@ func (r *run) auditRegister(g *group, value string) {
 func (r *run) judgeMisses(g *group) {
 	var forbidden []miss
 	for _, m := range g.missed {
-		if m.write.judged {
-			continue
-		}
-		m.write.judged = true
-		if allowed, _ := g.excuse(m.write); allowed {
-			g.allowedLosses++
-		} else {
+		switch allowed, _ := g.excuse(m.write, m.key); {
+		case !allowed && !slices.Contains(forbidden, m):
 			forbidden = append(forbidden, m)
+		case allowed && !m.write.counted:
+			m.write.counted = true
+			g.allowedLosses++
 		}
 	}
 	if len(forbidden) == 0 {
 		return
 	}
+	r.noteExcuses(g)
 	first := slices.MinFunc(forbidden, func(a, b miss) int { return int(a.write.sent - b.write.sent) })
-	_, reason := g.excuse(first.write)
+	_, reason := g.excuse(first.write, first.key)
 	r.fail(first.check, "%d acknowledged writes to group %d are undone; the first is %v, which %s acknowledged at %s: %s",
 		len(forbidden), g.index, first.write.command, first.write.node, seconds(first.write.answered), reason)
+}
+
+// noteExcuses adds to the timeline what may have cost a group writes.
+func (r *run) noteExcuses(g *group) {
+	for _, gap := range g.gaps {
+		if gap.allowed && gap.to >= 0 {
+			r.note("", "group %d may lose what shard %.6s was told from %s to %s", g.index, gap.shard, seconds(gap.from), seconds(gap.to))
+		}
+	}
+	for _, t := range g.transfers {
+		if t.keys != nil {
+			r.note("", "group %d: %s sent %v to %s from %s to %s, failed: %t", g.index, t.move.source, t.keys, t.move.target, seconds(t.sent), seconds(t.done), t.failed)
+		}
+	}
 }
 
 // expired reports whether a key has expired by every node's clock at time t.

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/skeindb/skein/internal/cluster"
 )
 
 // An operation is what a client did with one register, or learned about it. A register is a key
@@ -16,15 +18,17 @@ import (
 type operation struct {
 	kind     string // as the report shows it
 	node     *node
-	from, to time.Duration // to is never if no reply came
-	writes   string        // the new value; "" for a read
-	found    string        // the value before
-	blind    bool          // found is not known
+	shard    cluster.NodeID // of node, for a write
+	from, to time.Duration  // to is never if no reply came
+	writes   string         // the new value; "" for a read
+	found    string         // the value before
+	blind    bool           // found is not known
 }
 
 const (
-	never   = time.Duration(math.MaxInt64)
-	written = "present"
+	never    = time.Duration(math.MaxInt64)
+	written  = "present"
+	anyValue = "any value" // written by a loss of data; the next read finds out which
 )
 
 func (o *operation) String() string {
@@ -52,10 +56,11 @@ var registerModel = porcupine.Model{
 	Init: func() any { return "" },
 	Step: func(state, input, _ any) (bool, any) {
 		o := input.(*operation)
+		fits := o.found == state || state == anyValue
 		if o.writes != "" {
-			return o.blind || o.found == state, o.writes
+			return o.blind || fits, o.writes
 		}
-		return o.found == state, state
+		return fits, o.found
 	},
 }
 

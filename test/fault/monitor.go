@@ -20,6 +20,7 @@ type observed struct {
 	seenUp      time.Duration
 	suspectedAt time.Duration // when a primary last had it as FAIL
 	linkedSince time.Duration // when its link to a primary last came up
+	promotedAt  time.Duration
 	shard       cluster.NodeID
 	follows     cluster.NodeID // its primary; zero if it is one
 	order       order
@@ -118,7 +119,7 @@ func (r *run) sample() {
 		switch {
 		case n.replica() || !n.member:
 		case wasReplica:
-			promoted = append(promoted, n)
+			promoted, n.promotedAt = append(promoted, n), r.now()
 		case !n.opened && !state.Loading:
 			restarted = append(restarted, n)
 		}
@@ -128,6 +129,9 @@ func (r *run) sample() {
 	}
 	for _, n := range r.nodes {
 		r.trackSuspicion(n)
+	}
+	for _, w := range r.watches {
+		w.update()
 	}
 	for _, n := range promoted {
 		r.judgePromotion(n)
@@ -150,6 +154,11 @@ func (r *run) sample() {
 
 func (r *run) update(n *node, state server.State) {
 	old, me, now := n.state, state.View.Myself(), r.now()
+	if n.shard != me.ShardID && me.Flags.Has(cluster.FlagReplica) {
+		for _, g := range r.groups {
+			n.dropGroup(g) // what it has is another shard's
+		}
+	}
 	n.state, n.seenUp, n.shard, n.follows = state, now, me.ShardID, me.Primary
 	if old.View == nil || old.View.Myself().Primary != me.Primary || old.View.State != state.View.State || old.Loading != state.Loading ||
 		old.Repl.LinkUp != state.Repl.LinkUp {
@@ -204,18 +213,21 @@ func (r *run) trackOwner(g *group, promoted []*node) {
 		givenUp := old.up() && old.opened && !old.claims(g) && old.state.View.Owner(g.slot) != nil && old.state.View.Owner(g.slot).ID == n.id
 		if n != old && (epoch > g.epoch || givenUp) {
 			r.note(n.name, "takes over group %d from %s, in epoch %d", g.index, old, epoch)
-			r.judgeTakeover(g, n, slices.Contains(promoted, n))
+			r.judgeTakeover(g, n)
 			g.owner, g.ownedAt, g.epoch = n, r.now(), epoch
-			if n.shard == old.shard {
+			if n.shard == g.shard {
 				g.failovers = append(g.failovers, g.ownedAt)
+			} else {
+				g.other, g.otherAt, g.claimKnown, g.shards = old, longAgo, false, append(g.shards, n.shard)
 			}
 		}
 		if n == g.owner {
-			g.epoch, n.has[g.index] = max(g.epoch, epoch), max(r.now(), 0)
+			g.shard, g.epoch, n.has[g.index] = n.shard, max(g.epoch, epoch), max(r.now(), 0)
 		}
 	}
+	r.trackOther(g, promoted)
 	for _, n := range r.nodes {
-		if n.replica() && n.shard != g.owner.shard {
+		if n.replica() && n.shard != g.shard && (g.other == nil || n.shard != g.other.shard) && g.moveTo(n.shard) == nil {
 			n.dropGroup(g)
 		}
 	}
@@ -229,7 +241,6 @@ func (r *run) ordered(n *node) bool {
 
 // judgePromotion checks that a replica which has become a primary was allowed to.
 func (r *run) judgePromotion(n *node) {
-	r.interruptMoves(n, true)
 	i := slices.IndexFunc(r.groups[:], func(g *group) bool { return n.state.View.Mine.Has(g.slot) && g.owner != n })
 	if i < 0 || r.ordered(n) || r.safe && n.state.View.Myself().ConfigEpoch < r.groups[i].epoch { // its votes came too late to count
 		return
@@ -241,6 +252,9 @@ func (r *run) judgePromotion(n *node) {
 		r.fail(checkElected, "%s was promoted, although it could not apply a command of its primary and has not synced since", n)
 	}
 	old := r.groups[i].owner
+	if r.groups[i].shard != n.shard {
+		return // its shard has got the slot by a move
+	}
 	began := r.epochAt[n.state.View.Myself().ConfigEpoch] - 2*sampleEvery
 	if !old.running() || !old.opened || old.openedAt >= began || !old.wasPrimary {
 		return // a primary that is starting may hand over, and one with an old nodes.conf may start as a replica
@@ -250,83 +264,6 @@ func (r *run) judgePromotion(n *node) {
 	}
 	if r.calmSince(began - 4*r.longestTimeout() - 2*time.Second) {
 		r.fail(checkDeposed, "%s replaced %s, although no fault had been in effect for four node timeouts", n, old)
-	}
-}
-
-// judgeTakeover decides which writes may be lost when a group passes to another node.
-func (r *run) judgeTakeover(g *group, n *node, promoted bool) {
-	old, m := g.owner, g.move
-	g.forced = r.ordered(n) && n.order.kind == orderForced || r.tookOver
-	switch {
-	case m != nil && n.shard == m.target.shard && old.shard != n.shard && (m.ended == 0 || m.ended > g.ownedAt):
-		for _, other := range r.nodes {
-			other.dropGroup(g)
-			if other != n && r.primaryOf(other) == n && other.syncedAt > r.now()-4*sampleEvery && r.calmSince(m.began-time.Second) &&
-				other.linkedSince < m.began {
-				other.has[g.index] = m.began // cluster-migrate-waits-replicas
-			}
-		}
-		if !r.promptSince(m.began) || !old.up() || old.startedAt > m.began {
-			g.forced = true // the source may not hear of the claim at once
-		}
-	case promoted && r.ordered(n) && !g.forced && r.promptSince(n.order.at-time.Second) && old.up() && old.opened && old.openedAt < n.order.at:
-		g.addGap(n.has[g.index], r.now(), false, "%s took over from %s in a graceful failover, which must lose nothing", n, old)
-	case promoted && !r.ordered(n) && old.up() && (!old.opened || old.openedAt == r.now()) && old.suspectedAt < old.startedAt:
-		loaded := max(old.has[g.index], n.has[g.index])
-		g.addGap(n.has[g.index], loaded, false, "%s restarted with the write and handed over to %s, which lacks it", old, n)
-		g.allowLoss(loaded, r.now())
-	case promoted || n.shard == old.shard || r.tookOver:
-		g.allowLoss(n.has[g.index], r.now())
-	default:
-		g.addGap(0, r.now(), false, "%s took the slot from %s, of another shard, although nobody moved it", n, old)
-	}
-}
-
-// judgeRestart decides which writes may be lost when a primary begins to serve what it has loaded.
-func (r *run) judgeRestart(n *node) {
-	r.interruptMoves(n, false)
-	for _, g := range r.groups {
-		if g.owner != n {
-			continue
-		}
-		from := n.has[g.index]
-		for _, replica := range r.replicasOf(n) {
-			reachable := replica.running() && replica.opened && replica.startedAt < n.startedAt && r.promptSince(n.startedAt) && !(replica.moved && n.moved)
-			if has := replica.has[g.index]; has > from && reachable && n.cfg.ClusterLostDataGuard.Get() {
-				g.addGap(from, has, false, "%s restarted without the write and served, while its replica %s had it and was reachable", n, replica)
-				from = has
-			}
-		}
-		g.allowLoss(from, r.now())
-	}
-}
-
-// allowLoss allows for the loss of a group's writes between two times. If the slot was still arriving
-// key by key at the first of them, some of its keys may be lost and others not.
-func (g *group) allowLoss(from, to time.Duration) {
-	g.addGap(from, to, true, "")
-	g.divided = g.divided || g.move != nil && g.move.byKeys && from < g.move.ended
-}
-
-// interruptMoves allows for the loss of keys on their way from or to the shard of a node that
-// has just been promoted or restarted. A replica that was in sync must have all but the last writes.
-func (r *run) interruptMoves(n *node, promoted bool) {
-	for _, g := range r.groups {
-		m := g.move
-		if m == nil || n.shard != m.source.shard && n.shard != m.target.shard || m.ended != 0 && r.now() > m.ended+time.Second {
-			continue
-		}
-		from := time.Duration(0)
-		if promoted && r.promptSince(m.began-time.Second) && n.linkedSince < m.began && n.syncedAt > 0 {
-			from = n.syncedAt
-			for _, old := range []*node{m.source, m.target} {
-				if old.shard == n.shard && n.syncedAt < old.seenUp-4*sampleEvery {
-					from = 0
-				}
-			}
-		}
-		g.addGap(from, r.now(), true, "")
-		g.divided = g.divided || m.byKeys
 	}
 }
 

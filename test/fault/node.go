@@ -128,7 +128,8 @@ func (r *run) nextIP(n *node) netip.Addr {
 
 // resetTimes makes what was observed of the node count as long ago.
 func (n *node) resetTimes() {
-	n.observed = observed{state: n.state, shard: n.shard, follows: n.follows, seenUp: longAgo, suspectedAt: longAgo, linkedSince: longAgo, order: order{at: longAgo}}
+	n.observed = observed{state: n.state, shard: n.shard, follows: n.follows, seenUp: longAgo, suspectedAt: longAgo, linkedSince: longAgo,
+		promotedAt: longAgo, order: order{at: longAgo}}
 	n.holdings = holdings{syncedAt: longAgo}
 	if n.process != nil {
 		n.startedAt, n.openedAt, n.pausedAt, n.resumedAt, n.changedAt = longAgo, longAgo, longAgo, longAgo, longAgo

@@ -52,7 +52,7 @@ func (c *client) record(name, alias, value string, command ...string) {
 	c.announced[alias] = announced{c.g, o}
 	c.g.registers.add(name, o)
 	w, reply := c.write(command)
-	switch {
+	switch o.shard = w.shard; {
 	case w.is(acked):
 		o.node, o.to = w.node, min(o.to, w.answered)
 		if name == swapKey {

@@ -2,7 +2,6 @@ package fault
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,13 +24,14 @@ func (r *run) enqueue(subject string, action func() error) {
 		r.pending--
 		r.stepAt = r.now()
 	}
-	r.actions = append(r.actions, do)
-	if r.pending == 1 {
+	if r.concurrent {
+		go do()
+		return
+	}
+	if r.actions = append(r.actions, do); len(r.actions) == 1 {
 		go func() {
-			for len(r.actions) > 0 {
-				next := r.actions[0]
-				r.actions = r.actions[1:]
-				next()
+			for ; len(r.actions) > 0; r.actions = r.actions[1:] {
+				r.actions[0]()
 			}
 		}()
 	}
@@ -122,7 +122,14 @@ func (r *run) failover(n *node, mode string) error {
 		kind = orderForced // the earlier order may still take effect
 	}
 	n.order = order{kind: kind, at: r.now()}
-	r.tookOver = r.tookOver || mode == "takeover"
+	if mode == "takeover" {
+		r.tookOver = true
+		for _, g := range r.groups {
+			if slices.Contains(g.shards, n.shard) {
+				g.contestedAt = min(g.contestedAt, r.now())
+			}
+		}
+	}
 	r.note(n.name, "gets %s", strings.ToUpper(strings.Join(command, " ")))
 	_, err := r.command(n, command...)
 	return err
@@ -203,109 +210,6 @@ func (r *run) replicate(n *node, args []string) error {
 	return err
 }
 
-// A move is an attempt to give a group's slot to another shard.
-type move struct {
-	source, target *node
-	byKeys         bool
-	began          time.Duration
-	ended          time.Duration // 0 until the move is known to be over
-}
-
-// moveGroup moves a group to the shard of n: its whole range with CLUSTER MIGRATESLOTS, or with
-// the argument "keys" its one used slot, key by key.
-func (r *run) moveGroup(n *node, args []string) error {
-	g, target := r.groups[number(args[0])], r.primaryOf(n)
-	source := g.owner
-	if target == nil || target == source || r.isWitness(target) || !source.running() || !target.running() || !target.member || g.move.open() {
-		return errors.New("there is nothing to move, or a node is not ready")
-	}
-	if len(args) == 1 {
-		return r.moveSlots(source, target, g.first, g.last)
-	}
-	defer r.changingLayout()()
-	m := &move{source: source, target: target, byKeys: true, began: r.now()}
-	g.move = m
-	if err := r.setSlot(target, g, "IMPORTING", source); err != nil {
-		return err
-	}
-	if err := r.setSlot(source, g, "MIGRATING", target); err != nil {
-		return err
-	}
-	if err := r.migrateKeys(g, source, target); err != nil {
-		return err
-	}
-	if err := r.setSlot(target, g, "NODE", target); err != nil {
-		return err
-	}
-	if err := r.setSlot(source, g, "NODE", target); err != nil && !source.replica() { // it follows the target after its last slot
-		return err
-	}
-	m.ended = r.now()
-	return nil
-}
-
-// open reports whether keys of the slot may be at two nodes.
-func (m *move) open() bool { return m != nil && m.byKeys && m.ended == 0 }
-
-func (r *run) setSlot(at *node, g *group, state string, other *node) error {
-	_, err := r.command(at, "CLUSTER", "SETSLOT", strconv.Itoa(g.slot), state, other.id.String())
-	return err
-}
-
-// migrateKeys moves a group's keys with MIGRATE, a few at a time so that faults can interrupt it.
-func (r *run) migrateKeys(g *group, from, to *node) error {
-	for range 200 {
-		keys, err := r.inDatabase(from, g, "CLUSTER", "GETKEYSINSLOT", strconv.Itoa(g.slot), "4")
-		if err != nil || len(keys.Elems) == 0 {
-			return err
-		}
-		migrate := []string{"MIGRATE", to.ip, clientPortText, "", strconv.Itoa(g.db), "2000", "REPLACE", "KEYS"}
-		if _, err := r.inDatabase(from, g, append(migrate, texts(keys)...)...); err != nil {
-			return err
-		}
-		time.Sleep(30 * time.Millisecond)
-	}
-	return errors.New("MIGRATE does not empty the slot")
-}
-
-// moveSlots moves the slots that source owns between first and last with CLUSTER MIGRATESLOTS.
-func (r *run) moveSlots(source, target *node, first, last int) error {
-	defer r.changingLayout()()
-	command := []string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"}
-	var moving cluster.SlotSet
-	for from, to := range source.state.View.Mine.Ranges() {
-		if from, to = max(from, first), min(to, last); from <= to {
-			command = append(command, strconv.Itoa(from), strconv.Itoa(to))
-			for slot := from; slot <= to; slot++ {
-				moving.Add(slot)
-			}
-		}
-	}
-	m := &move{source: source, target: target, began: r.now()}
-	for _, g := range r.groups {
-		if moving.Has(g.slot) {
-			if g.move.open() {
-				return fmt.Errorf("slot %d is still open", g.slot)
-			}
-			g.move = m
-		}
-	}
-	_, err := r.command(source, append(command, "NODE", target.id.String())...)
-	if errors.As(err, new(resp.ReplyError)) {
-		m.ended = r.now()
-	}
-	if err != nil {
-		return err
-	}
-	if !r.await(operatorPatience, func() bool {
-		return target.state.View != nil && target.state.View.Mine.Contains(&moving) && !source.owns(&moving)
-	}) {
-		return errors.New("the slots have not arrived")
-	}
-	m.ended = r.now()
-	return nil
-}
-
 // remove takes a node out of a settled cluster. If it is a primary, its slots and replicas go
 // to another shard first.
 func (r *run) remove(n *node, _ []string) error {
@@ -323,7 +227,7 @@ func (r *run) remove(n *node, _ []string) error {
 		}
 		heir, replicas := r.groups[i].owner, r.replicasOf(n)
 		if !n.state.View.Mine.Empty() {
-			if err := r.moveSlots(n, heir, 0, cluster.SlotCount-1); err != nil {
+			if err := r.moveSlots(byMigrateSlots, n, heir, 0, cluster.SlotCount-1); err != nil {
 				return err
 			}
 		}

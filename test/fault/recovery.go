@@ -2,7 +2,6 @@ package fault
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -29,6 +28,7 @@ func (r *run) recover() {
 	}
 	r.supervise()
 	r.await(10*time.Minute, func() bool { r.supervise(); return r.pending == 0 })
+	r.cancelImports(r.members()...)
 	r.introduce()
 	r.awaitService()
 	r.stopping = true
@@ -136,9 +136,13 @@ func (r *run) help() (helped bool) {
 		best := slices.MaxFunc(candidates, func(a, b *node) int { return cmp.Compare(a.has[g.index], b.has[g.index]) })
 		mode := "force"
 		switch {
-		case old.member: // it waits for a replica that must not take over by itself
-			if !slices.ContainsFunc(candidates, func(n *node) bool { return n.cfg.ClusterReplicaNoFailover.Get() }) {
+		case old.member: // its files were replaced, or it waits for a replica that must not take over by itself
+			replaced := old.tampered && r.logged(old, "data files of this primary were replaced")
+			if !replaced && !slices.ContainsFunc(candidates, func(n *node) bool { return n.cfg.ClusterReplicaNoFailover.Get() }) {
 				continue
+			}
+			if replaced && r.logged(old, "CLUSTER FAILOVER TAKEOVER") {
+				mode = "takeover"
 			}
 			if !r.logged(old, "CLUSTER FAILOVER") {
 				r.fail(checkRefusal, "%s waits for an operator, but its log does not name the command to send", old)
@@ -186,11 +190,16 @@ func (r *run) mustBeElected(n, old *node, g *group) bool {
 	return factor == 0 || n.syncedAt > 0 && r.stepAt-n.syncedAt < (factor-4)*n.timeout()
 }
 
-// hasQuorum reports whether most voters are there.
-func (r *run) hasQuorum() bool {
-	voters := r.filter(func(n *node) bool {
+// voters returns the running nodes that take themselves for voters.
+func (r *run) voters() []*node {
+	return r.filter(func(n *node) bool {
 		return n.member && n.up() && n.state.View != nil && n.state.View.IsVoter(n.state.View.Myself())
 	})
+}
+
+// hasQuorum reports whether most voters are there.
+func (r *run) hasQuorum() bool {
+	voters := r.voters()
 	return len(voters) > 0 && len(voters) > voters[0].state.View.Voters.Count/2
 }
 
@@ -220,6 +229,11 @@ func (r *run) coverSlots() bool {
 	}
 	r.note(heir.name, "gets the %d slots that nobody claims", len(add)-2)
 	r.tookOver = true
+	for _, g := range r.groups {
+		if slices.Contains(add, strconv.Itoa(g.slot)) {
+			g.contestedAt = min(g.contestedAt, r.now())
+		}
+	}
 	r.commands(heir, del, add, []string{"CLUSTER", "BUMPEPOCH"})
 	return true
 }
@@ -238,6 +252,7 @@ func (r *run) tidyUp() {
 		}
 	}
 	for _, g := range r.groups {
+		r.reopenSlot(g)
 		var err error
 		closes := func() bool {
 			return r.await(convergeWithin, func() bool { r.supervise(); err = r.closeSlot(g); return err == nil })
@@ -247,43 +262,6 @@ func (r *run) tidyUp() {
 			r.fail(checkConverge, "the operator cannot close slot %d after an interrupted move: %v", g.slot, err)
 		}
 	}
-}
-
-// closeSlot brings all keys of an open slot to its owner. Where two nodes have a key, the owner's stays.
-func (r *run) closeSlot(g *group) error {
-	if problem := r.unsettled(); problem != "" {
-		return errors.New(problem)
-	}
-	r.note(g.owner.name, "the operator closes slot %d", g.slot)
-	stable := []string{"CLUSTER", "SETSLOT", strconv.Itoa(g.slot), "STABLE"}
-	for _, n := range r.filter(func(n *node) bool { return n.member && !n.replica() && n != g.owner }) {
-		keys, err := r.inDatabase(n, g, "CLUSTER", "GETKEYSINSLOT", strconv.Itoa(g.slot), "100000")
-		if err == nil && len(keys.Elems) > 0 {
-			err = r.setSlot(n, g, "IMPORTING", g.owner)
-		}
-		if err == nil {
-			_, err = r.command(g.owner, stable...)
-		}
-		for _, key := range texts(keys) {
-			if err == nil {
-				_, err = r.inDatabase(n, g, "MIGRATE", g.owner.ip, clientPortText, key, strconv.Itoa(g.db), "2000")
-			}
-			if err != nil && strings.Contains(err.Error(), "BUSYKEY") {
-				_, err = r.inDatabase(n, g, "DEL", key)
-			}
-		}
-		if err == nil {
-			_, err = r.command(n, stable...)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", n, err)
-		}
-	}
-	_, err := r.command(g.owner, stable...)
-	if err == nil {
-		g.move.ended = r.now()
-	}
-	return err
 }
 
 // diverged returns how the nodes still differ, or "".
@@ -315,7 +293,7 @@ func (r *run) diverged() string {
 			return fmt.Sprintf("the data of %s differs from that of its primary %s", n, primary)
 		}
 	}
-	return ""
+	return r.leftovers()
 }
 
 // checkBroadcast checks that a published message reaches a subscriber at every node.

@@ -76,6 +76,9 @@ func (r *run) checkExplanation(g *group, n *node, p *process, code string) {
 		}
 		status := toolclient.Fields(replies[1].Text() + replies[2].Text())
 		shown := func(line string) bool { name, value, _ := strings.Cut(line, ":"); return status[name] == value }
+		if n.server.Bus().View().Safe.Given(g.slot) {
+			return // the node works, and the reply says that this slot has been given away
+		}
 		if problem = firstError(replies[3:]); !strings.HasPrefix(problem, code) || slices.ContainsFunc(explanations[code], shown) {
 			return
 		}

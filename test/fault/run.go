@@ -35,6 +35,8 @@ type Result struct {
 	Timeline string // if a check failed or the log was asked for
 	Writes   int    // acknowledged
 	Lost     int    // acknowledged writes that were lost where the documentation allows it
+	// Unfired counts the steps "on" whose point no move has reached.
+	Unfired int
 	// Trace is a hash of all events and their times. Equal traces mean equal runs.
 	Trace uint64
 	CPU   time.Duration
@@ -51,12 +53,27 @@ type group struct {
 	tag         string // with braces
 	db          int
 
-	owner     *node // the primary with the best claim to the slot
+	owner     *node          // the primary with the best claim to the slot
+	shard     cluster.NodeID // of owner, when it last claimed the slot
 	epoch     uint64
 	ownedAt   time.Duration   // when owner took over
 	failovers []time.Duration // when a promoted replica took over
 	forced    bool            // it took over without the consent of its predecessor or the voters
-	move      *move           // the last attempt to move the slot; nil if there was none
+	lastAcked time.Duration   // when the owner last acknowledged a write
+	// contestedAt is when a shard that has had the slot first got CLUSTER FAILOVER TAKEOVER, or the
+	// operator assigned the slot anew.
+	contestedAt time.Duration
+
+	move       *move            // the last attempt to move the slot; nil if there was none
+	moves      []*move          // all of them
+	shards     []cluster.NodeID // that have had the slot, or were to get it
+	other      *node            // see trackOther
+	otherAt    time.Duration    // when it was promoted
+	exporter   *process         // the source of the atomic move by which owner got the slot
+	claimKnown bool             // most voters have seen that the owner's shard has the slot
+
+	haste int           // how many commands the group's client is to send without a pause
+	alert chan struct{} // ends its pause
 	ledger
 }
 
@@ -80,12 +97,15 @@ type run struct {
 	layoutAt time.Duration
 	helpedAt time.Duration // when the operator last helped the recovery
 	tookOver bool          // CLUSTER FAILOVER TAKEOVER was sent
+	imported bool          // CLUSTER MIGRATION IMPORT was sent
 	cut      bool          // the network is partitioned
 	rotating bool          // a change of the cluster-secret has begun and not ended
 	lag      time.Duration
 	history
 	safety
-	wake wake
+	triggers
+	wake    wake
+	watches []*replicaWatch
 
 	clients   int // that are still running
 	stopping  bool
@@ -111,12 +131,14 @@ func Run(s Schedule, verbose bool, finish func(Result)) {
 	r.verbose = verbose
 	r.office = r.net.AddHost(netip.MustParseAddr("10.9.9.9")).Start()
 	r.form()
+	r.net.Tap = r.tap
 	go r.monitor()
 	r.startClients()
 	for _, step := range s.Steps {
 		time.Sleep(step.At - r.now())
 		r.take(step)
 	}
+	r.awaitTriggers()
 	time.Sleep(sampleEvery)
 	r.recover()
 	r.end("", "")
@@ -136,7 +158,7 @@ func (r *run) fail(check, format string, args ...any) {
 }
 
 func (r *run) end(check, message string) {
-	result := Result{Check: check, Message: message, Writes: r.writes, Trace: r.trace}
+	result := Result{Check: check, Message: message, Writes: r.writes, Unfired: r.unfired, Trace: r.trace}
 	for _, g := range r.groups {
 		result.Lost += g.allowedLosses
 	}
@@ -159,7 +181,8 @@ func (r *run) await(limit time.Duration, done func() bool) bool {
 // form starts the nodes and makes a cluster of them.
 func (r *run) form() {
 	for i := range r.groups {
-		g := &group{index: i, first: i * cluster.SlotCount / groupCount, last: (i+1)*cluster.SlotCount/groupCount - 1, ownedAt: longAgo}
+		g := &group{index: i, first: i * cluster.SlotCount / groupCount, last: (i+1)*cluster.SlotCount/groupCount - 1,
+			ownedAt: longAgo, contestedAt: never, alert: make(chan struct{}, 1)}
 		for n := 0; g.tag == "" || g.slot < g.first || g.slot > g.last; n++ {
 			g.tag = "{" + strconv.Itoa(n) + "}"
 			g.slot = int(hashslot.Slot([]byte(g.tag)))
@@ -205,6 +228,9 @@ func (r *run) form() {
 		}
 	}
 	wait("the nodes did not agree on their roles", func() bool { r.sample(); return r.settled() })
+	for _, g := range r.groups {
+		g.shards = []cluster.NodeID{g.owner.shard}
+	}
 	r.beginVoters()
 	r.beginSafe()
 	r.origin = time.Now()

@@ -10,49 +10,37 @@ import (
 	toolclient "github.com/skeindb/skein/internal/tools/client"
 )
 
-// With cluster-safe-writes the monitor's reasons for a loss do not count. A write may be lost only
-// as docs/reference/safe-writes.md says, and cluster_safe_gaps must then report it.
+// With cluster-safe-writes a write may be lost only if no member of the in-sync set has kept it
+// (judgeMembers), and cluster_safe_gaps must then report that (docs/reference/safe-writes.md).
 
 // safety is what a run with safe writes keeps track of.
 type safety struct {
 	safe      bool
 	announced map[string]announced
-	sets      map[cluster.NodeID][]*process // by shard: the members that its leader last waited for
 	gapsSeen  map[*node]int
 	unclean   bool // a step may have cost a node some of its data
 	outside   bool // a step has broken an assumption of safe writes
 	granted   bool // see grantCluster
 	markLost  bool // a step may have left a node with an old nodes.conf.synced, or none
 	damagedAt time.Duration
+	// helpingSince is when the operator first sent a CLUSTER FAILOVER TAKEOVER that a node asked for.
+	helpingSince time.Duration
 }
 
 // promise is what safe writes promise about one group.
 type promise struct {
 	strict    bool
 	registers registers
-	// Writes up to waivedTo may be lost, and from waivedFrom on clients may notice that.
-	waivedFrom, waivedTo time.Duration
-	witness              string // a member that kept its data when the last gap was reported
-}
-
-// excuseSafe is ledger.excuse with safe writes.
-func (p *promise) excuseSafe(w *write) (allowed bool, reason string) {
-	if p.witness != "" {
-		return w.sent <= p.waivedTo, "a gap was reported, although " + p.witness + " was in the in-sync set and kept its data"
-	}
-	return w.sent <= p.waivedTo, "safe writes allow no loss here, and cluster_safe_gaps reports none"
-}
-
-func (p *promise) waive(from, to time.Duration) {
-	p.waivedFrom, p.waivedTo = min(p.waivedFrom, from), max(p.waivedTo, to)
+	// reportedTo is the time up to which a loss of writes has been reported, or need not be.
+	reportedTo time.Duration
 }
 
 // beginSafe waits until all replicas of a cluster with safe writes are in sync.
 func (r *run) beginSafe() {
-	r.safety = safety{announced: map[string]announced{}, sets: map[cluster.NodeID][]*process{}, gapsSeen: map[*node]int{}, damagedAt: never,
+	r.safety = safety{announced: map[string]announced{}, gapsSeen: map[*node]int{}, damagedAt: never, helpingSince: never,
 		safe: !slices.ContainsFunc(r.nodes, func(n *node) bool { return !n.cfg.ClusterSafeWrites.Get() })}
 	for _, g := range r.groups {
-		g.promise = promise{strict: r.safe, registers: registers{}, waivedFrom: never, waivedTo: longAgo}
+		g.promise = promise{strict: r.safe, registers: registers{}, reportedTo: longAgo}
 	}
 	behind := func(g *group) bool {
 		v := g.owner.server.State().View
@@ -101,36 +89,30 @@ func (r *run) trackSafe() {
 			r.fail(checkReport, "cluster_safe_gaps of %s has fallen from %d to %d", n, seen, safe.Gaps)
 		}
 		r.gapsSeen[n] = safe.Gaps
-		if safe.Leads && !n.replica() && slices.ContainsFunc(r.groups[:], func(g *group) bool { return g.owner == n || g.move.open() && g.move.target == n }) {
-			members := []*process{n.process}
-			for _, o := range r.nodes {
-				if v := o.state.View; o.up() && v != nil && slices.Contains(safe.Must, cluster.Member{ID: o.id, Life: v.Safe.Life}) {
-					members = append(members, o.process)
-				}
+		if safe.Leads && !n.replica() && n.opened && slices.ContainsFunc(r.groups[:], func(g *group) bool { _, leads := g.ledBy(n); return leads }) {
+			for _, o := range r.shardOf(n) {
+				member := slices.ContainsFunc(safe.Must, func(m cluster.Member) bool { return m.ID == o.id })
+				synced := o.up() && o.state.View != nil && o.state.Repl.LinkUp && o.syncedAt >= o.linkedSince &&
+					slices.Contains(safe.Must, cluster.Member{ID: o.id, Life: o.state.View.Safe.Life})
+				o.keptAll = o == n || synced || member && o.keptAll
 			}
-			r.sets[n.shard] = members
 		}
 	}
 }
 
-// judgeGap decides which writes a node's report of a gap excuses.
+// judgeGap records that a node has reported a gap. That alone excuses no loss.
 func (r *run) judgeGap(n *node) {
 	r.note(n.name, "reports a gap")
 	if !r.unclean && !r.tookOver {
 		r.fail(checkReport, "%s reports a gap, although no node has lost data", n)
 	}
-	witnesses := r.filter(func(o *node) bool {
-		return o.member && o.process != nil && o.shard == n.shard && slices.Contains(r.sets[n.shard], o.process)
-	})
 	for _, g := range r.groups {
-		switch m := g.move; {
-		case r.tookOver: // the replaced primary may serve on, and slots that were on their way may go astray
-			g.waive(r.now()-2*sampleEvery, never)
-		case g.owner.shard != n.shard && (m == nil || m.source.shard != n.shard && m.target.shard != n.shard):
-		case len(witnesses) > 0 && r.damagedAt == never:
-			g.witness = witnesses[0].name
+		switch {
+		case !slices.Contains(g.shards, n.shard):
+		case g.contestedAt != never: // the replaced primary may serve on
+			g.reportedTo = never
 		default:
-			g.waive(min(r.damagedAt, r.now()-2*sampleEvery), r.now())
+			g.reportedTo = max(g.reportedTo, r.now())
 		}
 	}
 }
@@ -147,21 +129,62 @@ func (r *run) auditSafe() {
 	for _, e := range r.events {
 		if at := e.at.Sub(r.origin); r.markLost && at > r.damagedAt && e.log != nil && strings.Contains(e.log.record.Message, unverifiedStart) {
 			for _, g := range r.groups {
-				if n, m := r.node(e.node), g.move; n == nil || m != nil || g.owner.shard == n.shard {
-					g.waive(r.damagedAt, at)
+				if n := r.node(e.node); n == nil || slices.Contains(g.shards, n.shard) {
+					g.reportedTo = max(g.reportedTo, at)
 				}
 			}
 		}
 	}
 	for _, g := range r.groups {
 		if r.outside {
-			g.waive(r.damagedAt, never)
+			g.reportedTo = never
 		}
 		r.readRegisters(g)
-		if problem := g.registers.violation(g.waivedFrom - 1); problem != "" {
+		if problem := g.promised().violation(r.orderedUntil(g)); problem != "" {
 			r.fail(checkLinear, "in group %d, %s", g.index, problem)
 		}
 	}
+}
+
+// promised returns a group's history without what an allowed loss may have changed. A register that is
+// written once is left out if that write may be lost. Any other may take any value at a gap.
+func (g *group) promised() registers {
+	h := registers{}
+	for name, ops := range g.registers {
+		if name == swapKey {
+			h[name] = slices.Clone(ops)
+			continue
+		}
+		w, key := write{node: ops[0].node, shard: ops[0].shard, sent: ops[0].from, answered: ops[0].to}, feedKey
+		if strings.HasPrefix(name, tokenPrefix) {
+			key = name
+		}
+		if allowed, _ := g.excuse(&w, key); !allowed {
+			h[name] = ops
+		}
+	}
+	for _, gap := range g.gaps {
+		if gap.allowed && gap.from <= g.reportedTo {
+			h.add(swapKey, &operation{kind: "a reported gap", node: g.owner, from: gap.to - 2*sampleEvery, to: gap.to, writes: anyValue, blind: true})
+		}
+	}
+	return h
+}
+
+// orderedUntil returns the time from which two nodes may serve the same key of a group: after CLUSTER
+// FAILOVER TAKEOVER, with an old nodes.conf, or if a shard loses data while the slot is open.
+func (r *run) orderedUntil(g *group) time.Duration {
+	until := g.contestedAt
+	if r.outside {
+		until = min(until, r.damagedAt)
+	}
+	for _, gap := range g.gaps {
+		open := func(m *move) bool { return m.kind == byKeys && m.during(gap.to, gap.to) }
+		if gap.allowed && gap.from <= g.reportedTo && slices.ContainsFunc(g.moves, open) {
+			until = min(until, gap.to-2*sampleEvery)
+		}
+	}
+	return until - 1
 }
 
 // allowLonePrimaries lets primaries take writes that the schedule has left without a replica.
@@ -196,6 +219,7 @@ func (r *run) helpSafe() (helped bool) {
 		if !r.logged(n, "CLUSTER FAILOVER TAKEOVER") {
 			r.fail(checkRefusal, "%s waits for an operator, but its log does not name the command to send", n)
 		}
+		r.helpingSince = min(r.helpingSince, r.now())
 		for _, o := range r.shardOf(n) {
 			o.order = order{kind: orderForced, at: r.now()}
 		}

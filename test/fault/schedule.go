@@ -39,6 +39,26 @@ type Step struct {
 
 func (s Step) String() string { return strings.Join(append([]string{s.Verb}, s.Args...), " ") }
 
+// check returns an error if the step is unknown or lacks arguments.
+func (s Step) check() error {
+	switch v, ok := verbs[s.Verb]; {
+	case !ok:
+		return fmt.Errorf("unknown step %s", s.Verb)
+	case len(s.Args) < v.required():
+		return fmt.Errorf("want %s %s", s.Verb, v.usage)
+	case s.Verb == "move" && len(s.Args) > 2 && !slices.Contains([]moveKind{byKeys, byImport}, moveKind(s.Args[2])):
+		return fmt.Errorf("want %s %s", s.Verb, v.usage)
+	case s.Verb != "on":
+		return nil
+	case !slices.Contains(points, s.Args[0]):
+		return fmt.Errorf("unknown point %s, want one of %s", s.Args[0], strings.Join(points, ", "))
+	}
+	if _, err := time.ParseDuration(s.Args[1]); err != nil {
+		return err
+	}
+	return Step{Verb: s.Args[2], Args: s.Args[3:]}.check()
+}
+
 // String returns the text that Parse reads.
 func (s Schedule) String() string {
 	var b strings.Builder
@@ -122,10 +142,8 @@ func (s *Schedule) parseLine(keyword string, args []string) (err error) {
 		if step.At, err = time.ParseDuration(args[0]); err != nil {
 			return err
 		}
-		if v, ok := verbs[step.Verb]; !ok {
-			return fmt.Errorf("unknown step %s", step.Verb)
-		} else if len(step.Args) < v.required() {
-			return fmt.Errorf("want %s %s", step.Verb, v.usage)
+		if err := step.check(); err != nil {
+			return err
 		}
 		if len(s.Steps) > 0 && step.At < s.Steps[len(s.Steps)-1].At {
 			return fmt.Errorf("the step is earlier than the one before it")

@@ -157,7 +157,7 @@ func (r *run) judgeEpoch(n *node) {
 		return
 	}
 	epoch := v.Myself().ConfigEpoch
-	if rival := r.winners[epoch]; rival != nil && rival != n && r.damagedAt == never {
+	if rival := r.winners[epoch]; rival != nil && rival != n && !r.outside && !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.replaces != nil }) {
 		r.fail(checkElected, "%s was promoted in epoch %d, as %s was before", n, epoch, rival)
 	}
 	r.winners[epoch] = n

@@ -22,52 +22,62 @@ func (v verb) required() int {
 }
 
 // verbs are the steps of a schedule. docs/dev/testing.md describes each.
-var verbs = map[string]verb{
-	"crash":      {"NODES", each(func(r *run, n *node, _ []string) { r.kill(n) })},
-	"power-loss": {"NODES", each(func(r *run, n *node, _ []string) { r.powerOff(n) })},
-	"destroy":    {"NODES", each((*run).destroy)},
-	"start":      {"NODES", each(func(r *run, n *node, _ []string) { r.start(n) })},
-	"pause":      {"NODES", (*run).pauseNodes},
-	"resume":     {"NODES", (*run).resumeNodes},
+var verbs map[string]verb
 
-	"partition": {"NODES [NODES]", func(r *run, args []string) { r.partition(args, true) }},
-	"block":     {"NODES [NODES]", func(r *run, args []string) { r.partition(args, false) }},
-	"repair":    {"", func(r *run, _ []string) { r.repair() }},
-	"lag":       {"NODES DURATION", each((*run).delayInput)},
-	"readdress": {"NODES", whileDown(func(r *run, n *node, _ []string) { n.host.SetIP(r.nextIP(n)); n.moved = true })},
-	"drift":     {"NODES PERCENT", each(func(_ *run, n *node, args []string) { n.drift = float64(number(args[0])) / 100 })},
-	"skew":      {"NODES DURATION", whileDown(func(_ *run, n *node, args []string) { n.skew += duration(args[0]) })},
+// A move takes the steps that wait for it, so the table refers to itself.
+func init() {
+	verbs = map[string]verb{
+		"crash":      {"NODES", each(func(r *run, n *node, _ []string) { r.kill(n) })},
+		"power-loss": {"NODES", each(func(r *run, n *node, _ []string) { r.powerOff(n) })},
+		"destroy":    {"NODES", each((*run).destroy)},
+		"start":      {"NODES", each(func(r *run, n *node, _ []string) { r.start(n) })},
+		"pause":      {"NODES", (*run).pauseNodes},
+		"resume":     {"NODES", (*run).resumeNodes},
 
-	"slow-disk":    {"NODES DURATION", each((*run).slowDisk)},
-	"fail-disk":    {"NODES full|fsync|read-only", each(func(_ *run, n *node, args []string) { n.disk.setFailure(args[0]) })},
-	"repair-disk":  {"NODES", each(func(_ *run, n *node, _ []string) { n.disk.delay = 0; n.disk.setFailure("") })},
-	"truncate":     {"NODES aof|rdb PERCENT", whileDown((*run).truncateFile)},
-	"delete-files": {"NODES FILES", whileDown(func(r *run, n *node, args []string) { r.deleteFiles(n, fileSet(args[0])) })},
-	"backup":       {"NODES", each((*run).backUp)},
-	"restore":      {"NODES FILES", whileDown((*run).restore)},
+		"partition": {"NODES [NODES]", func(r *run, args []string) { r.partition(args, true) }},
+		"block":     {"NODES [NODES]", func(r *run, args []string) { r.partition(args, false) }},
+		"repair":    {"", func(r *run, _ []string) { r.repair() }},
+		"lag":       {"NODES DURATION", each((*run).delayInput)},
+		"readdress": {"NODES", whileDown(func(r *run, n *node, _ []string) { n.host.SetIP(r.nextIP(n)); n.moved = true })},
+		"drift":     {"NODES PERCENT", each(func(_ *run, n *node, args []string) { n.drift = float64(number(args[0])) / 100 })},
+		"skew":      {"NODES DURATION", whileDown(func(_ *run, n *node, args []string) { n.skew += duration(args[0]) })},
 
-	"shutdown":        {"NODES [failover|nosave]", each((*run).shutdown)},
-	"restart":         {"NODES [failover|nosave]", each(func(r *run, n *node, args []string) { r.shutdown(n, args); n.restart = n.up() })},
-	"rolling-restart": {"NODES [failover]", queued((*run).restartInTurn)},
-	"failover":        {"NODE [force|takeover]", queued((*run).failoverShard)},
-	"set":             {"NODES NAME VALUE", queued(func(r *run, n *node, args []string) error { return r.configure(n, args, true) })},
-	"set-unsaved":     {"NODES NAME VALUE", queued(func(r *run, n *node, args []string) error { return r.configure(n, args, false) })},
-	"save":            {"NODES", queued((*run).save)},
-	"send":            {"NODES COMMAND", queued(func(r *run, n *node, args []string) error { _, err := r.command(n, args...); return err })},
-	"add":             {"NEW [PRIMARY]", func(r *run, args []string) { r.enqueue(args[0], func() error { return r.add(args[0], args[1:]) }) }},
-	"replicate":       {"NODE PRIMARY", queued((*run).replicate)},
-	"move":            {"TARGET GROUP [keys]", queued((*run).moveGroup)},
-	"remove":          {"NODE", queued((*run).remove)},
-	"replace":         {"NODE NEW", queued((*run).replace)},
-	"share":           {"NODES user|library NAME [VALUE]", each((*run).share)},
-	"secret":          {"SECRET", func(r *run, args []string) { r.enqueue("", func() error { return r.changeSecret(args[0]) }) }},
-	"archive":         {"", (*run).archive},
-	"wait":            {"", func(*run, []string) {}},
+		"slow-disk":    {"NODES DURATION", each((*run).slowDisk)},
+		"fail-disk":    {"NODES full|fsync|read-only", each(func(_ *run, n *node, args []string) { n.disk.setFailure(args[0]) })},
+		"repair-disk":  {"NODES", each(func(_ *run, n *node, _ []string) { n.disk.delay = 0; n.disk.setFailure("") })},
+		"truncate":     {"NODES aof|rdb PERCENT", whileDown((*run).truncateFile)},
+		"delete-files": {"NODES FILES", whileDown(func(r *run, n *node, args []string) { r.deleteFiles(n, fileSet(args[0])) })},
+		"backup":       {"NODES", each((*run).backUp)},
+		"restore":      {"NODES FILES", whileDown((*run).restore)},
+
+		"shutdown":        {"NODES [failover|nosave]", each((*run).shutdown)},
+		"restart":         {"NODES [failover|nosave]", each(func(r *run, n *node, args []string) { r.shutdown(n, args); n.restart = n.up() })},
+		"rolling-restart": {"NODES [failover]", queued((*run).restartInTurn)},
+		"failover":        {"NODE [force|takeover]", queued((*run).failoverShard)},
+		"set":             {"NODES NAME VALUE", queued(func(r *run, n *node, args []string) error { return r.configure(n, args, true) })},
+		"set-unsaved":     {"NODES NAME VALUE", queued(func(r *run, n *node, args []string) error { return r.configure(n, args, false) })},
+		"save":            {"NODES", queued((*run).save)},
+		"send":            {"NODES COMMAND", queued(func(r *run, n *node, args []string) error { _, err := r.command(n, args...); return err })},
+		"add":             {"NEW [PRIMARY]", func(r *run, args []string) { r.enqueue(args[0], func() error { return r.add(args[0], args[1:]) }) }},
+		"replicate":       {"NODE PRIMARY", queued((*run).replicate)},
+		"move":            {"TARGET GROUP [keys|import]", queued((*run).moveGroup)},
+		"remove":          {"NODE", queued((*run).remove)},
+		"replace":         {"NODE NEW", queued((*run).replace)},
+		"share":           {"NODES user|library NAME [VALUE]", each((*run).share)},
+		"secret":          {"SECRET", func(r *run, args []string) { r.enqueue("", func() error { return r.changeSecret(args[0]) }) }},
+		"archive":         {"", (*run).archive},
+		"on":              {"POINT DELAY STEP", (*run).arm},
+		"wait":            {"", func(*run, []string) {}},
+	}
 }
 
-// take carries out a step.
+// take looks at the nodes, and carries out a step.
 func (r *run) take(step Step) {
 	r.sample()
+	r.carryOut(step)
+}
+
+func (r *run) carryOut(step Step) {
 	r.note("", "> %s", step)
 	r.noteStep(step)
 	verbs[step.Verb].do(r, step.Args)
@@ -178,9 +188,6 @@ func (r *run) slowDisk(n *node, args []string) {
 
 func (r *run) truncateFile(n *node, args []string) {
 	n.disk.truncate(fileSet(args[0]), number(args[1]))
-	for _, g := range r.groups {
-		g.divided = g.divided || g.move != nil // the AOF may now end among the keys of a slot that was imported
-	}
 	n.setFiles(fileSet(args[0]), watermarks{}, watermarks{})
 }
 

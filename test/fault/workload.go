@@ -42,7 +42,8 @@ func (r *run) startClients() {
 		return
 	}
 	for _, g := range r.groups {
-		r.loop(g, func(c *client) { workloads[r.Clients[r.rnd.IntN(len(r.Clients))]](c) })
+		r.clients++
+		go r.newClient(g).work()
 		if slices.Contains(r.Clients, "blocking") && g.index%2 == 0 {
 			r.loop(g, func(c *client) { c.pop("BLPOP", c.key(listSet), "1") })
 		}
@@ -55,11 +56,38 @@ func (r *run) startClients() {
 	}
 }
 
-// loop starts a client that acts again and again.
+// work runs the workloads, with pauses unless a move has just reached a point.
+func (c *client) work() {
+	for !c.stopping {
+		workloads[c.Clients[c.rnd.IntN(len(c.Clients))]](c)
+		if c.g.haste > 0 {
+			c.g.haste--
+			continue
+		}
+		select {
+		case <-time.After(c.thinkTime()):
+		case <-c.g.alert:
+		}
+	}
+	c.clients--
+}
+
+func (r *run) thinkTime() time.Duration { return time.Duration(r.rnd.IntN(250_000)) * time.Microsecond }
+
+// hurry makes the group's client send some commands at once.
+func (g *group) hurry() {
+	g.haste = 8
+	select {
+	case g.alert <- struct{}{}:
+	default:
+	}
+}
+
+// loop starts another client, which acts again and again.
 func (r *run) loop(g *group, act func(*client)) {
 	r.clients++
 	go func() {
-		for c := r.newClient(g); !r.stopping; time.Sleep(time.Duration(r.rnd.IntN(250_000)) * time.Microsecond) {
+		for c := r.newClient(g); !r.stopping; time.Sleep(r.thinkTime()) {
 			act(c)
 		}
 		r.clients--
@@ -100,8 +128,9 @@ func (c *client) pick(set string) *item {
 // removeItem sends a command that removes an item and replies with a count.
 func (c *client) removeItem(it *item, command ...string) {
 	w, reply := c.write(command)
+	w.removes = true
 	if it.remove = w; c.authoritative(w) && reply.Int == 0 {
-		c.g.missed = append(c.g.missed, miss{checkLost, it.add})
+		c.g.missed = append(c.g.missed, miss{checkLost, it.add, it.key()})
 	}
 }
 
@@ -135,9 +164,9 @@ func (c *client) readKey() {
 			c.fail(checkDeleted, "%s exists at %s, although it has expired", c.key(it.id), c.at)
 		}
 	case reply.Int == 1 && it.remove.is(acked):
-		c.g.missed = append(c.g.missed, miss{checkDeleted, it.remove})
+		c.g.missed = append(c.g.missed, miss{checkDeleted, it.remove, it.key()})
 	case reply.Int == 0 && it.add.is(acked) && it.remove == nil:
-		c.g.missed = append(c.g.missed, miss{checkLost, it.add})
+		c.g.missed = append(c.g.missed, miss{checkLost, it.add, it.key()})
 	}
 }
 
@@ -156,6 +185,7 @@ func (c *client) push() {
 
 func (c *client) pop(command ...string) {
 	w, reply := c.write(command)
+	w.removes = true
 	if w.is(unknown) {
 		c.g.blindPops++
 	}
@@ -171,10 +201,10 @@ func (c *client) pop(command ...string) {
 		c.fail(checkData, "%v returned %s, which was refused or never written", command, reply)
 	case it.remove.is(acked): // one of the two pops was undone
 		undone := it.remove
-		if allowed, _ := c.g.excuse(w); w.stale || allowed {
+		if allowed, _ := c.g.excuse(w, listSet); w.stale || allowed {
 			undone, w = w, undone
 		}
-		c.g.missed = append(c.g.missed, miss{checkDeleted, undone})
+		c.g.missed = append(c.g.missed, miss{checkDeleted, undone, listSet})
 	}
 	it.remove = w
 }
@@ -196,7 +226,7 @@ func (c *client) useStream() {
 		if it := c.g.find(pendingSet, id); it == nil {
 			c.g.items = append(c.g.items, &item{set: pendingSet, id: id, add: w})
 		} else if !w.stale { // the first delivery was undone
-			c.g.missed = append(c.g.missed, miss{checkLost, it.add})
+			c.g.missed = append(c.g.missed, miss{checkLost, it.add, it.key()})
 			it.add, it.remove = w, nil
 		}
 	default:

@@ -77,8 +77,7 @@ func (c *conn) take(p []byte) (n int, err error) {
 		copied := copy(p[n:], s.data)
 		n += copied
 		if s.data = s.data[copied:]; len(s.data) == 0 {
-			*s = segment{}
-			c.inbox = c.inbox[1:]
+			c.inbox = slices.Delete(c.inbox, 0, 1)
 		}
 	}
 	return n, nil
@@ -105,6 +104,10 @@ func (c *conn) arm() {
 }
 
 func (c *conn) Write(p []byte) (int, error) {
+	if tap := c.proc.host.net.Tap; tap != nil {
+		c.proc.Wait()
+		tap(c.proc, p)
+	}
 	c.proc.lock()
 	defer c.proc.host.net.mu.Unlock()
 	last := len(c.inbox) - 1

@@ -28,6 +28,9 @@ const (
 
 // Network connects hosts.
 type Network struct {
+	// Tap, if set, is called by a running process with what it is about to write. It may block.
+	Tap func(from *Process, data []byte)
+
 	mu    sync.Mutex // guards the network and all of its hosts, processes and connections
 	rnd   *rand.Rand
 	hosts []*Host

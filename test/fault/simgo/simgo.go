@@ -12,6 +12,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,13 +54,17 @@ var bubbleRandState uint64
 
 //go:nosplit
 func threadRand() uint64 {`},
+	// For speed alone: the heap is never collected, so it is filled with huge pages, and few stacks have to grow.
+	{"mem_linux.go", "	// Disable huge pages if the GODEBUG for it is set.", "sysHugePageOS(v, n)"},
+	{"stack.go", "var startingStackSize uint32 = fixedStack", "var startingStackSize uint32 = 16 << 10"},
 	{"select.go", "cheaprandn(uint32(norder + 1))", "randn(uint32(norder + 1))"},
 	{"time.go", "t.rand = cheaprand()", "t.rand = uint32(rand())"},
 }
 
 // Build compiles the tests of the package in the current directory and returns the path of
-// the binary, which is in dir. The first build recompiles the standard library.
-func Build(dir string) (string, error) {
+// the binary, which is in dir. The first build recompiles the standard library. others maps the
+// absolute paths of further source files to those that are compiled in their place.
+func Build(dir string, others map[string]string) (string, error) {
 	out, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
 		return "", fmt.Errorf("simgo: go env GOROOT: %w", err)
@@ -73,7 +78,7 @@ func Build(dir string) (string, error) {
 		}
 		root = link
 	}
-	overlay, err := writeOverlay(dir, filepath.Join(root, "src", "runtime"))
+	overlay, err := writeOverlay(dir, filepath.Join(root, "src", "runtime"), others)
 	if err != nil {
 		return "", fmt.Errorf("simgo: %w", err)
 	}
@@ -87,8 +92,9 @@ func Build(dir string) (string, error) {
 }
 
 // writeOverlay writes the edited files and the list of them to dir, and returns the list's path.
-func writeOverlay(dir, runtime string) (string, error) {
+func writeOverlay(dir, runtime string, others map[string]string) (string, error) {
 	replace := map[string]string{}
+	maps.Copy(replace, others)
 	for _, e := range edits {
 		original, edited := filepath.Join(runtime, e.file), filepath.Join(dir, e.file)
 		from := original

@@ -1,0 +1,110 @@
+package fault
+
+import (
+	"slices"
+	"time"
+)
+
+// Which writes a change of leadership may lose. Each function records gaps in a group's ledger.
+
+// ledBy reports whether n is the primary that serves a group or a part of it, and since when.
+func (g *group) ledBy(n *node) (since time.Duration, leads bool) {
+	if n == g.other {
+		return g.otherAt, true
+	}
+	return g.ownedAt, n == g.owner
+}
+
+func (r *run) forcedToLead(n *node) bool { return r.ordered(n) && n.order.kind == orderForced }
+
+// judgeTakeover is called when a group passes from its owner to n.
+func (r *run) judgeTakeover(g *group, n *node) {
+	old := g.owner
+	g.forced, g.exporter = r.forcedToLead(n) || g.contestedAt != never, nil
+	switch m := g.moveTo(n.shard); {
+	case n.shard == g.shard:
+		r.judgeFailover(g, old, n)
+	case m != nil:
+		r.judgeArrival(g, m, n)
+	case g.contestedAt != never: // n has what its shard had of the slot, if anything
+		g.gaps = append(g.gaps, gap{from: n.has[g.index], to: r.now(), allowed: true})
+		if g.move != nil {
+			g.gaps = append(g.gaps, gap{from: 0, to: r.now(), allowed: true, shard: g.move.to})
+		}
+	case g.other != nil && g.other.shard == n.shard && g.move != nil:
+		r.judgeReturn(g, n)
+	default:
+		g.forbid(0, r.now(), "%s took the slot from %s, of another shard, although nobody moved it", n, old)
+	}
+}
+
+// judgeFailover is called when n has replaced old, a primary of its own shard.
+func (r *run) judgeFailover(g *group, old, n *node) {
+	has, promoted := n.has[g.index], n.promotedAt == r.now()
+	switch {
+	case r.judgeMembers(g, n):
+	case promoted && r.ordered(n) && !r.forcedToLead(n) && g.contestedAt == never && r.promptSince(n.order.at-time.Second) &&
+		old.up() && old.opened && old.openedAt < n.order.at:
+		g.forbid(has, r.now(), "%s took over from %s in a graceful failover, which must lose nothing", n, old)
+	case promoted && !r.ordered(n) && old.up() && (!old.opened || old.openedAt == r.now()) && old.suspectedAt < old.startedAt:
+		loaded := max(old.has[g.index], has)
+		g.forbid(has, loaded, "%s restarted with the write and handed over to %s, which lacks it", old, n)
+		g.allowLoss(n, n.process, loaded, r.now())
+	default:
+		g.allowLoss(n, n.process, has, r.now())
+	}
+}
+
+// judgeRestart is called when a primary begins to serve what it has loaded.
+func (r *run) judgeRestart(n *node) {
+	for _, g := range r.groups {
+		if _, leads := g.ledBy(n); leads {
+			r.judgeLoaded(g, n)
+		}
+	}
+}
+
+// judgeLoaded allows for the loss of what neither a primary nor its reachable replicas must have.
+func (r *run) judgeLoaded(g *group, n *node) {
+	if r.judgeMembers(g, n) {
+		return
+	}
+	from, survivor := n.has[g.index], n.process
+	for _, replica := range r.replicasOf(n) {
+		if has := replica.has[g.index]; has >= from && r.reaches(n, replica) && n.promotedAt < n.startedAt && n.cfg.ClusterLostDataGuard.Get() {
+			g.forbid(from, has, "%s restarted without the write and served, while its replica %s had it and was reachable", n, replica)
+			from, survivor = has, replica.process
+		}
+	}
+	for _, heir := range r.shardOf(n) {
+		if has := heir.has[g.index]; heir != n && has > from && heir.up() && !heir.replica() && heir.startedAt < g.ownedAt && heir.promotedAt > g.ownedAt {
+			g.forbid(from, has, "%s had the write when it succeeded %s, but did not take the slot", heir, n)
+			from = has
+		}
+	}
+	g.allowLoss(n, survivor, from, r.now())
+}
+
+// reaches reports whether a node that has restarted must have heard from another node of its shard.
+// It waits 2 s at least.
+func (r *run) reaches(n, other *node) bool {
+	return other.running() && other.opened && other.startedAt < n.startedAt+time.Second && other.startedAt < r.now()-sampleEvery &&
+		r.promptSince(n.startedAt) && !(other.moved && n.moved)
+}
+
+// judgeMembers reports whether safe writes allow no loss when n begins to lead its shard, because
+// a member of the in-sync set has kept its data.
+func (r *run) judgeMembers(g *group, n *node) bool {
+	if !r.safe || r.outside || g.contestedAt < r.helpingSince {
+		return false
+	}
+	members := r.shardOf(n)
+	i := slices.IndexFunc(members, func(o *node) bool {
+		// Files can be damaged in ways that only the comparison with another member shows.
+		return o.keptAll && (!n.tampered || o == n || r.reaches(n, o))
+	})
+	if i >= 0 {
+		g.forbid(0, r.now(), "%s became the primary without the write, although %s was in the in-sync set and kept its data", n, members[i])
+	}
+	return i >= 0
+}

@@ -1,0 +1,98 @@
+package fault
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/skeindb/skein/test/fault/mutants"
+	"github.com/skeindb/skein/test/fault/simgo"
+)
+
+var mutantsFlag = flag.String("mutants", "", "compile and run the mutants whose names match this regular expression")
+
+// TestFaultMutantsApply checks what needs no compiler: each patch fits, and its scenario exists.
+func TestFaultMutantsApply(t *testing.T) {
+	for _, m := range allMutants(t) {
+		t.Run(m.Name, func(t *testing.T) {
+			mutate(t, m)
+			readSchedule(t, scenarioOf(m))
+		})
+	}
+}
+
+// TestFaultMutantsAreCaught builds the server with each patch. The patch's scenario must then fail the
+// check that the patch names, and it must pass without the patch.
+func TestFaultMutantsAreCaught(t *testing.T) {
+	if *mutantsFlag == "" {
+		t.Skip("each mutant is a compilation; run make mutants")
+	}
+	selects, err := regexp.Compile(*mutantsFlag)
+	if err != nil {
+		t.Fatal(err)
+	}
+	intact, selected := newRunner(t), 0
+	for _, m := range allMutants(t) {
+		if !selects.MatchString(m.Name) {
+			continue
+		}
+		selected++
+		t.Run(m.Name, func(t *testing.T) {
+			s := readSchedule(t, scenarioOf(m))
+			if result := intact.Run(s); result.Check != "" {
+				t.Fatalf("%s fails without the patch: %s: %s", m.Scenario, result.Check, result.Message)
+			}
+			binary, err := simgo.Build(t.TempDir(), mutate(t, m))
+			if err != nil {
+				t.Fatal(err)
+			}
+			result := Runner{Binary: binary, Verbose: *logFlag}.Run(s)
+			switch {
+			case result.Check == "":
+				t.Errorf("the mutant survives %s\n%s", m.Scenario, result.Timeline)
+			case result.Check != m.Check:
+				t.Errorf("%s fails the check %q, want %q: %s\n%s", m.Scenario, result.Check, m.Check, result.Message, result.Timeline)
+			case *logFlag:
+				t.Log("\n" + result.Timeline)
+			default:
+				t.Logf("caught by %s: %s: %s", m.Scenario, result.Check, result.Message)
+			}
+		})
+	}
+	if selected == 0 {
+		t.Errorf("no mutant matches %q", *mutantsFlag)
+	}
+}
+
+func allMutants(t *testing.T) []mutants.Mutant {
+	all, err := mutants.All()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+func scenarioOf(m mutants.Mutant) string { return "testdata/" + m.Scenario + ".txt" }
+
+// mutate writes a patched copy of the mutant's file, and returns the overlay for it.
+func mutate(t *testing.T, m mutants.Mutant) map[string]string {
+	original, err := filepath.Abs(filepath.Join("..", "..", m.File))
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, err := os.ReadFile(original)
+	if err != nil {
+		t.Fatal(err)
+	}
+	patched, err := m.Apply(string(source))
+	if err != nil {
+		t.Fatal(err)
+	}
+	copied := filepath.Join(t.TempDir(), filepath.Base(original))
+	if err := os.WriteFile(copied, []byte(patched), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return map[string]string{original: copied}
+}
