@@ -30,7 +30,7 @@ func (m *Machine) JudgeData(from Origin) DataVerdict {
 			other += m.cfg.keysInSlot(slot)
 		}
 	}
-	m.loadedStrays = other > 0
+	m.loadedStrays = own+other > 0 // the shard may have given slots away that nodes.conf still lists
 	switch {
 	case from.Shard == m.self.shard || p != nil && from.Primary == p.id:
 		return DataOwn

@@ -127,6 +127,7 @@ func (r *run) transfer(g *group, keys []string, send func() error) error {
 
 // A replicaWatch finds the replicas of a primary for which a node has to wait: those that are
 // connected, and that the node does not suspect, from the beginning of the watch to its end.
+// With safe writes the in-sync set decides instead (judgeMembers).
 type replicaWatch struct {
 	primary, waiter *node
 	processes       [2]*process // of those two
@@ -136,7 +137,7 @@ type replicaWatch struct {
 
 func (r *run) watchReplicas(primary, waiter *node) *replicaWatch {
 	w := &replicaWatch{primary: primary, waiter: waiter, processes: [2]*process{primary.process, waiter.process}, since: r.now()}
-	if waiter.up() && primary.up() && waiter.cfg.ClusterMigrateWaitsReplicas.Get() {
+	if !r.safe && waiter.up() && primary.up() && waiter.cfg.ClusterMigrateWaitsReplicas.Get() {
 		w.replicas = r.replicasOf(primary)
 	}
 	w.update()
