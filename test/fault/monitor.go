@@ -176,10 +176,10 @@ func (r *run) update(n *node, state server.State) {
 	}
 }
 
-// trackSuspicion records when any voter has a primary as FAIL.
+// trackSuspicion records when any voter has a primary as FAIL. Its successor was no voter yet.
 func (r *run) trackSuspicion(n *node) {
 	for _, voter := range r.nodes {
-		if v := voter.state.View; v != nil && voter.up() && voter.mayVote() {
+		if v := voter.state.View; v != nil && voter.up() && voter.mayVote() && (voter.shard != n.shard || voter.promotedAt < r.now()) {
 			if seen := v.Node(n.id); seen != nil && seen.Flags.Has(cluster.FlagFail) {
 				n.suspectedAt = r.now()
 			}
