@@ -98,6 +98,8 @@ type Change struct {
 	Event string // name of the keyspace event
 	// Fields are the hash fields that the event is about, if somebody wants them (NameFields).
 	Fields *[][]byte
+	// Unwatched says that the change fails no transaction that watches the key (ChangedUnwatched).
+	Unwatched bool
 }
 
 // Ctx is what one run of a command works with: arguments, keyspace, reply, and the record
@@ -378,6 +380,16 @@ func (c *Ctx) FindWrite(i int, o *store.Obj) bool {
 	return true
 }
 
+// FindReadWrite is FindWrite for a command that counts as a read of the key too: it counts the hit or miss.
+func (c *Ctx) FindReadWrite(i int, o *store.Obj) bool {
+	if !c.FindWrite(i, o) {
+		c.miss(i)
+		return false
+	}
+	c.Hits++
+	return true
+}
+
 // Write prepares a key that was looked up with Find to be changed.
 func (c *Ctx) Write(o *store.Obj) {
 	o.DB().Write(o)
@@ -438,7 +450,13 @@ func (c *Ctx) Changed(i int, event string) {
 	}
 	c.Changes = c.Changes[:n+1]
 	ch := &c.Changes[n] // filled in place: a literal would be built on the stack and copied
-	ch.DB, ch.Slot, ch.Key, ch.Event, ch.Fields = c.DB.Index(), c.key(i).Slot, c.Argv[i], event, nil
+	ch.DB, ch.Slot, ch.Key, ch.Event, ch.Fields, ch.Unwatched = c.DB.Index(), c.key(i).Slot, c.Argv[i], event, nil, false
+}
+
+// ChangedUnwatched is Changed for what WATCH ignores in Redis: the consumer groups and settings of a stream.
+func (c *Ctx) ChangedUnwatched(i int, event string) {
+	c.Changed(i, event)
+	c.Changes[len(c.Changes)-1].Unwatched = true
 }
 
 // ChangedKey is Changed for a key that is not an argument itself. key must stay valid until

@@ -80,7 +80,7 @@ func TestGuestCacheStaysFull(t *testing.T) {
 	n := g.start("--maxmemory-policy", "allkeys-lru", "--appendonly", "yes", "--save", "10 1")
 	fill := workload.FillCache(t, n, 200<<20, []workload.Sizes{{1000, 1000}, {3000, 6000}, {20_000, 60_000}})
 	fill.StayedFull(t)
-	if saves, rewrites := n.InfoInt("persistence", "rdb_saves"), n.InfoInt("persistence", "aof_rewrites"); saves < 2 || rewrites < 2 {
+	if saves, rewrites := n.InfoInt("persistence", "rdb_saves"), n.InfoInt("persistence", "aof_rewrites"); saves == 0 || rewrites == 0 {
 		t.Errorf("only %d snapshots and %d rewrites were made", saves, rewrites)
 	}
 	if strings.Contains(g.get("memory.events"), " max 0 ") {

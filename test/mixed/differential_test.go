@@ -1,8 +1,10 @@
 package mixed
 
 import (
+	"errors"
 	"flag"
 	"fmt"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,6 +19,7 @@ import (
 
 var (
 	differentialSeed  = flag.Uint64("seed", 1, "the seed of TestRandomCommandsAgainstRedis88")
+	differentialSeeds = flag.Uint64("seeds", 1, "how many seeds it tries, from that one on")
 	differentialCalls = flag.Int("calls", 30000, "how many calls each part of TestRandomCommandsAgainstRedis88 makes")
 )
 
@@ -31,14 +34,53 @@ func TestRandomCommandsAgainstRedis88(t *testing.T) {
 	if !*long {
 		t.Skip("Redis 8.8 is tried with -long (make mixed)")
 	}
+	forEachPart(t, compareRandomCalls)
+}
+
+// forEachPart runs a comparison for each selection of commands.
+func forEachPart(t *testing.T, compare func(t *testing.T, want func(name string) bool)) {
 	for name, only := range map[string]string{"all": "", "streams": "^x", "arrays": "^ar", "hashes": "^h", "sorted sets": "^z|^sadd",
 		"strings": "^(m?set|m?get|incr|decr|delex|digest|append|bit|lcs|pexpiretime)"} {
 		t.Run(name, func(t *testing.T) {
 			want := regexp.MustCompile(only)
-			compareRandomCalls(t, func(name string) bool { return want.MatchString(name) && !notCompared.MatchString(name) })
+			compare(t, func(name string) bool { return want.MatchString(name) && !notCompared.MatchString(name) })
 		})
 	}
 }
+
+// seededCalls returns the calls of a seed.
+func seededCalls(t *testing.T, n *proc.Node, seed uint64, count int, want func(name string) bool) (all [][]string) {
+	calls := workload.NewCalls(t, n, seed, want)
+	for range count {
+		call := calls.Next()
+		if repliesTwice(call) {
+			continue
+		}
+		if call[0] == "xadd" && len(call) > 1 {
+			all = append(all, []string{"xadd", call[1], workload.FutureMs + "-1", "first", "entry"})
+		}
+		all = append(all, call)
+	}
+	return all
+}
+
+// repliesTwice reports whether Redis 8.8 may answer a call with a value and then an error, after which no
+// reply belongs to its call: SET with GET and a digest of the wrong length.
+func repliesTwice(call []string) bool {
+	i := slices.IndexFunc(call, func(arg string) bool { return arg == "IFDEQ" || arg == "IFDNE" })
+	return call[0] == "set" && slices.Contains(call, "GET") && i >= 0 && i+1 < len(call) && len(call[i+1]) != 16
+}
+
+// firstRound returns the first n calls, or one more if that keeps an XADD together with the first entry of its stream.
+func firstRound(calls [][]string, n int) [][]string {
+	if n < len(calls) && slices.Contains(calls[n-1], "first") {
+		n++
+	}
+	return calls[:min(n, len(calls))]
+}
+
+// roundCalls is how many calls are made between two flushes, at most.
+const roundCalls = 500
 
 func compareRandomCalls(t *testing.T, want func(name string) bool) {
 	peer, skein := proc.Redis88.Program(t), proc.Skein(t)
@@ -55,19 +97,13 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 	ourReplica, theirReplica, reference := follow(skein, theirs), follow(peer, ours), follow(peer, theirs)
 	reported := map[string]bool{}
 	var history [][]string
+	var seed uint64
+	var refusedByRedis int64
 	report := func(kind, text, key string) {
 		if !reported[kind] {
 			reported[kind] = true
-			t.Errorf("%s\nafter %s", text, callsWith(history, key))
+			t.Errorf("seed %d: %s\nafter %s", seed, text, callsWith(history, key))
 		}
-	}
-	both := func(call ...string) (same bool) {
-		history = append(history, call)
-		a, b := steadyReply(theirs, call), steadyReply(ours, call)
-		if a != b && !knownDifference(call, a, b) {
-			report(call[0], fmt.Sprintf("%q\nRedis %s\nSkein %s", call, a, b), keyOf(call))
-		}
-		return a == b
 	}
 	compareData := func() {
 		check := func(what string, got, want *proc.Node) {
@@ -80,22 +116,29 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 			primary.Must("SET", "last", len(history))
 			primary.Must("WAIT", replicas, proc.Patience.Milliseconds())
 		}
+		// Redis sometimes sends commands that even its own replica refuses. Skein then asks for a full sync,
+		// so the test goes on with a new replica.
+		if refused := reference.InfoInt("stats", "unexpected_error_replies"); refused > refusedByRedis {
+			refusedByRedis = refused
+			ourReplica.Kill()
+			theirs.Must("FLUSHALL")
+			ourReplica = follow(skein, theirs)
+			return
+		}
 		check("Skein as a replica", ourReplica, reference)
 		check("Redis as a replica", theirReplica, ours)
 	}
-	calls := workload.NewCalls(t, theirs, *differentialSeed, want)
-	for range *differentialCalls {
-		call := calls.Next()
-		if call[0] == "xadd" && len(call) > 1 {
-			both("xadd", call[1], workload.FutureMs+"-1", "first", "entry")
+	for seed = *differentialSeed; seed < *differentialSeed+*differentialSeeds; seed++ {
+		for calls := seededCalls(t, theirs, seed, *differentialCalls, want); len(calls) > 0; calls = calls[len(history):] {
+			history = firstRound(calls, roundCalls)
+			if i, a, b := firstDifference(history, pipeline(t, theirs, history), pipeline(t, ours, history)); i < 0 {
+				compareData()
+			} else if history = history[:i+1]; !endsRound(history, b) { // the data may differ from here on
+				report(history[i][0], fmt.Sprintf("%q\nRedis %s\nSkein %s", history[i], a, b), keyOf(history[i]))
+			}
+			theirs.Must("FLUSHALL")
+			ours.Must("FLUSHALL")
 		}
-		if same := both(call...); same && len(history) < 500 {
-			continue
-		} else if same {
-			compareData()
-		}
-		both("flushall")
-		history = nil
 	}
 	for _, replica := range []*proc.Node{ourReplica, theirReplica} {
 		if n := replica.InfoInt("stats", "unexpected_error_replies"); n > 0 {
@@ -120,10 +163,29 @@ func callsWith(history [][]string, key string) string {
 	return strings.Join(lines, "; ")
 }
 
+// endsRound reports whether the replies to the last of some calls differ for a reason after which the
+// data may differ too.
+func endsRound(calls [][]string, ours string) bool {
+	last, earlier := calls[len(calls)-1], calls[:len(calls)-1]
+	switch {
+	case strings.HasPrefix(ours, "-INVALIDOBJ"): // Skein checks all of a HyperLogLog, and Redis only what it reads
+		return slices.ContainsFunc(earlier, func(call []string) bool {
+			return slices.Contains([]string{"append", "setrange", "setbit", "bitfield", "bitop"}, call[0]) && strings.Contains(strings.Join(call, " "), "hyperloglog")
+		})
+	case strings.HasSuffix(last[0], "expire") && (slices.Contains(last, "GT") || slices.Contains(last, "LT")):
+		// The same TTL as before is greater only if the clock has moved on.
+		seconds := strings.TrimSuffix(last[2], map[bool]string{true: "000"}[strings.Contains(last[0], "pexpire")])
+		return slices.ContainsFunc(earlier, func(call []string) bool {
+			return slices.Contains(call, seconds) || slices.Contains(call, seconds+"000")
+		})
+	}
+	return false
+}
+
 var lag = regexp.MustCompile(`"lag" ":-?\d+"`)
 
-// knownDifference reports whether two replies differ as docs/reference/compatibility.md says.
-func knownDifference(call []string, theirs, ours string) bool {
+// harmlessDifference reports whether two replies differ as docs/reference/compatibility.md says.
+func harmlessDifference(call []string, theirs, ours string) bool {
 	const badRegexp = "-ERR invalid regular expression"
 	switch call[0] {
 	case "argrep":
@@ -134,13 +196,39 @@ func knownDifference(call []string, theirs, ours string) bool {
 	return false
 }
 
-// steadyReply runs a call and returns its reply without what may differ between equal servers.
-func steadyReply(n *proc.Node, call []string) string {
-	args := make([]any, len(call))
-	for i, a := range call {
-		args[i] = a
+// pipeline runs calls, and returns them with their replies.
+func pipeline(t *testing.T, n *proc.Node, calls [][]string) []redis.Cmder {
+	pipe := n.Client().Pipeline()
+	for _, call := range calls {
+		args := make([]any, len(call))
+		for i, a := range call {
+			args[i] = a
+		}
+		pipe.Do(t.Context(), args...)
 	}
-	reply, err := n.Do(args...)
+	done, err := pipe.Exec(t.Context())
+	if _, isReply := errors.AsType[redis.Error](err); err != nil && !isReply {
+		t.Fatalf("%s: %v", n, err)
+	}
+	return done
+}
+
+// firstDifference returns the index of the first call whose replies differ, and those replies; or -1.
+func firstDifference(calls [][]string, theirs, ours []redis.Cmder) (i int, a, b string) {
+	for i, call := range calls {
+		if x, y := theirs[i].(*redis.Cmd), ours[i].(*redis.Cmd); reflect.DeepEqual(x.Val(), y.Val()) && reflect.DeepEqual(x.Err(), y.Err()) {
+			continue
+		}
+		if a, b = steadyReply(call, theirs[i]), steadyReply(call, ours[i]); a != b && !harmlessDifference(call, a, b) {
+			return i, a, b
+		}
+	}
+	return -1, "", ""
+}
+
+// steadyReply returns the reply to a call without what may differ between equal servers.
+func steadyReply(call []string, done redis.Cmder) string {
+	reply, err := done.(*redis.Cmd).Result()
 	if err == redis.Nil {
 		return "nil"
 	} else if err != nil {

@@ -18,6 +18,7 @@ type Calls struct {
 	commands []documented
 	call     []string
 	group    string
+	parsed   map[*any]map[any]any           // see fields
 	counted  int                            // position in call of a count such as numkeys that is not filled in yet, or 0
 	values   func(name, kind string) string // if set, chooses the arguments for which it does not return ""
 	count    int                            // how many repetitions the last count has announced, or 0
@@ -90,9 +91,21 @@ func (g *Calls) callOf(c documented) []string {
 	return g.call
 }
 
+// fields is fieldsOf for the description of an argument, which it parses only once.
+func (g *Calls) fields(argument any) map[any]any {
+	pairs := argument.([]any)
+	if g.parsed == nil {
+		g.parsed = map[*any]map[any]any{}
+	}
+	if g.parsed[&pairs[0]] == nil {
+		g.parsed[&pairs[0]] = fieldsOf(pairs)
+	}
+	return g.parsed[&pairs[0]]
+}
+
 func (g *Calls) sequence(args []any) {
 	for _, a := range args {
-		g.argument(fieldsOf(a.([]any)), false)
+		g.argument(g.fields(a), false)
 	}
 }
 
@@ -122,7 +135,7 @@ func (g *Calls) argument(a map[any]any, chosen bool) {
 		switch a["type"] {
 		case "pure-token":
 		case "oneof":
-			g.argument(fieldsOf(inner[g.rnd.IntN(len(inner))].([]any)), true)
+			g.argument(g.fields(inner[g.rnd.IntN(len(inner))]), true)
 		case "block":
 			g.sequence(inner)
 		default:

@@ -139,7 +139,7 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 			}
 			continue
 		}
-		if in&interestWatch != 0 {
+		if in&interestWatch != 0 && !ch.Unwatched {
 			e.Watches.Touch(ch.DB, ch.Key, ch.Event)
 		}
 		if in&interestBlock != 0 {

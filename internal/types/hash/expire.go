@@ -485,6 +485,9 @@ func hsetex(c *command.Ctx) {
 // so any old ones are removed. Watchers, events and the log hear of each field, whether
 // there was an old one or not.
 func hsetPast(c *command.Ctx, o *store.Obj, pairs [][]byte) {
+	if !o.Exists() && !c.Env.Valkey {
+		c.Appeared(c.DB, c.Keys[0].Slot, c.Argv[1])
+	}
 	c.Notify(1, "hset")
 	c.NameFields(pairs, 2)
 	if c.Env.Valkey {

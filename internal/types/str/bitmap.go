@@ -414,13 +414,15 @@ func bitfield(c *command.Ctx) {
 		if val != old {
 			putBits(b, op.off, op.t.width, val)
 		}
-		if val != old || grown || op.kind == bitIncr {
+		if val != old || grown {
 			changes++
 		}
 	}
 	if changes > 0 {
 		c.Changed(1, "setbit")
 		c.Dirty += changes - 1
+	} else if grown { // every operation has overflowed, but replicas must grow the string too
+		c.ChangedUnwatched(1, "")
 	}
 }
 

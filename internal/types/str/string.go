@@ -275,7 +275,12 @@ func set(c *command.Ctx) {
 	o := c.Obj(0)
 	holds := true
 	if wantOld || cond.given() {
-		if !findString(c, 1, o) {
+		if wantOld {
+			c.Find(1, o)
+		} else {
+			c.Peek(1, o) // a condition alone is no read, so it counts no miss
+		}
+		if !c.Typed(o, store.String) {
 			return
 		}
 		if cond.given() {

@@ -211,7 +211,7 @@ func parseClaim(c *command.Ctx) (x claimArgs, ok bool) {
 
 func xclaim(c *command.Ctx) {
 	o := c.Obj(0)
-	c.FindWrite(1, o)
+	c.FindReadWrite(1, o)
 	g, ok := groupToClaim(c, o)
 	if !ok {
 		return
@@ -321,7 +321,7 @@ func xautoclaim(c *command.Ctx) {
 		return
 	}
 	o := c.Obj(0)
-	c.FindWrite(1, o)
+	c.FindReadWrite(1, o)
 	g, ok := groupToClaim(c, o)
 	if !ok {
 		return

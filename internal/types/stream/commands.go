@@ -492,6 +492,6 @@ func xsetid(c *command.Ctx) {
 	if deleted != (ds.StreamID{}) {
 		s.SetMaxDeleted(deleted)
 	}
-	c.Changed(1, "xsetid")
+	c.ChangedUnwatched(1, "xsetid")
 	c.OK()
 }

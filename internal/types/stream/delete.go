@@ -159,7 +159,8 @@ func endDeletion(c *command.Ctx, o *store.Obj, length int) {
 	if streamAt(o).Len() < length {
 		c.Notify(1, "xdel")
 	} else if c.Dirty > 0 {
-		c.Notify(1, "")
+		c.ChangedUnwatched(1, "")
+		c.Dirty-- // each acknowledgement has been counted
 	}
 	releasedMayBeGone(o)
 }
@@ -189,7 +190,7 @@ func xdelex(c *command.Ctx) {
 
 func xackdel(c *command.Ctx) {
 	o := c.Obj(0)
-	if !writeStream(c, 1, o) {
+	if c.FindReadWrite(1, o); !c.Typed(o, TypeID) {
 		return
 	}
 	mode, ids, ok := parseDeletion(c, 3)
@@ -333,7 +334,7 @@ func xnack(c *command.Ctx) {
 	}
 	if n > 0 {
 		o.SetLayout(treeReleased)
-		c.Changed(1, command.EventReleased)
+		c.ChangedUnwatched(1, command.EventReleased)
 	}
 	c.Int(n)
 }

@@ -154,7 +154,11 @@ func xgroupCreate(c *command.Ctx) {
 		c.Error("BUSYGROUP Consumer Group name already exists")
 		return
 	}
-	c.Changed(2, "xgroup-create")
+	if made {
+		c.Changed(2, "xgroup-create")
+	} else {
+		c.ChangedUnwatched(2, "xgroup-create")
+	}
 	c.OK()
 }
 
@@ -174,7 +178,7 @@ func xgroupSetID(c *command.Ctx) {
 	}
 	g.SetLast(id)
 	g.SetEntriesRead(boundRead(c, o, read))
-	c.Changed(2, "xgroup-setid")
+	c.ChangedUnwatched(2, "xgroup-setid")
 	c.OK()
 }
 
@@ -185,7 +189,7 @@ func xgroupDestroy(c *command.Ctx) {
 	}
 	ok := streamAt(o).DestroyGroup(c.Argv[3])
 	if ok {
-		c.Changed(2, "xgroup-destroy")
+		c.ChangedUnwatched(2, "xgroup-destroy")
 		releasedMayBeGone(o)
 	}
 	c.Int(command.BoolInt(ok))
@@ -197,7 +201,7 @@ func xgroupCreateConsumer(c *command.Ctx) {
 		return
 	}
 	if _, ok = g.CreateConsumer(c.Argv[4], c.Now); ok {
-		c.Changed(2, "xgroup-createconsumer")
+		c.ChangedUnwatched(2, "xgroup-createconsumer")
 	}
 	c.Int(command.BoolInt(ok))
 }
@@ -209,7 +213,7 @@ func xgroupDelConsumer(c *command.Ctx) {
 	}
 	pending, ok := g.DeleteConsumer(c.Argv[4])
 	if ok {
-		c.Changed(2, "xgroup-delconsumer")
+		c.ChangedUnwatched(2, "xgroup-delconsumer")
 	}
 	c.Int(int64(pending))
 }
@@ -234,7 +238,7 @@ func xgroupHelp(c *command.Ctx) {
 
 func xack(c *command.Ctx) {
 	o := c.Obj(0)
-	if !writeStream(c, 1, o) {
+	if c.FindReadWrite(1, o); !c.Typed(o, TypeID) {
 		return
 	}
 	var g ds.StreamGroup
@@ -255,7 +259,7 @@ func xack(c *command.Ctx) {
 		n += command.BoolInt(g.Ack(id))
 	}
 	if n > 0 {
-		c.Changed(1, "")
+		c.ChangedUnwatched(1, "")
 		releasedMayBeGone(o)
 		c.Dirty += n - 1
 	}

@@ -177,7 +177,7 @@ func xcfgset(c *command.Ctx) {
 		m.Clear()
 		m.SetInfo(info)
 		o.SetLayout(layoutFor(streamAt(o)))
-		c.Changed(1, "")
+		c.ChangedUnwatched(1, "")
 	}
 	c.OK()
 }
@@ -207,7 +207,7 @@ func xidmprecord(c *command.Ctx) {
 		return
 	case !known || first != id && c.Expire == command.ExpireIgnore:
 		remember(c, o, producer, iid, id)
-		c.Changed(1, "")
+		c.ChangedUnwatched(1, "")
 	case first != id:
 		c.Error("ERR IID already exists for this producer with a different stream ID")
 		return

@@ -192,7 +192,9 @@ func nothingNew(group []byte) func(o *store.Obj) bool {
 // command.
 func (r *readArgs) lookup(c *command.Ctx, src *streamSource, o *store.Obj, find func(int, *store.Obj) bool) bool {
 	if r.group {
-		c.FindWrite(src.key, o)
+		if !c.FindWrite(src.key, o) && !c.Retry {
+			c.Find(src.key, o) // counts the miss
+		}
 	} else {
 		find(src.key, o)
 		if c.Retry && o.Exists() && o.Type() != TypeID {
@@ -454,6 +456,6 @@ func userOf(c *command.Ctx, key int, g ds.StreamGroup, name []byte) (user ds.Str
 		return user, false
 	}
 	user, _ = g.CreateConsumer(name, c.Now)
-	c.Changed(key, "xgroup-createconsumer")
+	c.ChangedUnwatched(key, "xgroup-createconsumer")
 	return user, true
 }

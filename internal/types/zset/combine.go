@@ -111,8 +111,21 @@ func notNaN(f float64) float64 {
 type zaggregate func(a, b float64) float64
 
 func zsum(a, b float64) float64 { return notNaN(a + b) }
-func zmin(a, b float64) float64 { return min(a, b) }
-func zmax(a, b float64) float64 { return max(a, b) }
+
+// zmin and zmax keep the earlier of 0 and -0, as Redis does.
+func zmin(a, b float64) float64 {
+	if b < a {
+		return b
+	}
+	return a
+}
+
+func zmax(a, b float64) float64 {
+	if b > a {
+		return b
+	}
+	return a
+}
 
 func zsetOp(c *command.Ctx, op zop, stored bool) {
 	at := 1
