@@ -56,15 +56,14 @@ type Parser struct {
 
 	// These fields describe the unfinished command at the start of the buffer. If there
 	// is none, left is 0 and only scan has a meaning.
-	left  int64  // arguments that are not complete yet
-	bulk  int64  // length of the first of these, if inBulk
-	pos   int    // offset of its header or, if inBulk, of its body
-	scan  int    // bytes after pos (or after the start) known to hold no line end
-	spans []span // the complete arguments
-	need  int    // see Need
-
 	inBulk   bool
-	dropping bool // see Drop
+	dropping bool   // see Drop
+	left     int64  // arguments that are not complete yet
+	bulk     int64  // length of the first of these, if inBulk
+	pos      int    // offset of its header or, if inBulk, of its body
+	scan     int    // bytes after pos (or after the start) known to hold no line end
+	spans    []span // the complete arguments
+	need     int    // see Need
 }
 
 type span struct{ start, end int }

@@ -34,7 +34,7 @@ type Link struct {
 	// OnDropSlot is called under the lock of a slot, before a command deletes all of its keys without
 	// naming them. May be nil.
 	OnDropSlot func(slot uint16)
-	failure  *Failure
+	failure    *Failure
 }
 
 // ReplicaPeer is the replication layer's record of a replica.
