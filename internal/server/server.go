@@ -310,6 +310,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	ctx = s.ctx
 	defer s.stop(nil)
 	s.wg.Go(func() { s.memory.WatchContainer(ctx) })
+	s.wg.Go(func() { s.defrag.Run(ctx) })
 	// Clients that connect early must not write before the data is loaded.
 	if s.bus != nil {
 		s.engine.SetGate(engine.GateRecovery, true)
@@ -376,7 +377,6 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	s.wg.Add(2)
 	go s.cron(ctx)
 	go s.watchScripts(ctx)
-	s.wg.Go(func() { s.defrag.Run(ctx) })
 	if !s.env.simulated() {
 		s.wg.Go(func() {
 			s.engine.WatchLocks(ctx, func() time.Duration { return time.Duration(s.Config.StuckLockThreshold.Get()) * time.Millisecond })

@@ -61,6 +61,20 @@ func TestCacheInAContainerStaysFull(t *testing.T) {
 	}
 }
 
+// The append-only file of a full cache makes the same holes again when it is loaded.
+func TestCacheInAContainerLoadsItsAppendOnlyFile(t *testing.T) {
+	t.Parallel()
+	const limit = 128 << 20
+	p, _ := inMockContainer(t, limit)
+	n := proc.StartNode(t, p, "--maxmemory-policy", "allkeys-lru", "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
+	workload.FillCache(t, n, 80<<20, []workload.Sizes{{1000, 1000}, {3000, 3000}, {8000, 8000}})
+	n.Stop()
+	n.Start()
+	if peak := peakResident(t, n); peak > limit {
+		t.Errorf("%d MB were resident during the load", peak>>20)
+	}
+}
+
 // Without eviction, writes are refused only when the data itself has reached the limit. A limit that is
 // changed in place applies, and "skein status" warns before writes are refused.
 func TestContainerLimitWithoutEviction(t *testing.T) {

@@ -29,8 +29,8 @@ type Defragmenter struct {
 	since                            atomic.Pointer[time.Time] // when the present walk began, or nil
 }
 
-// Urgency knows when holes endanger a memory limit. Such a walk runs at full speed, and whatever
-// activedefrag says.
+// Urgency knows when holes endanger a memory limit. Such a walk runs at full speed, whatever
+// activedefrag says, and also while data is loaded.
 type Urgency interface {
 	Urgent() bool
 	// Progress is called during an urgent walk, with the share of its work that is done.
@@ -46,7 +46,7 @@ func New(e *engine.Engine, c *config.Config) *Defragmenter {
 
 // Tick starts a walk if the holes exceed the thresholds.
 func (d *Defragmenter) Tick() {
-	if d.effort() > 0 || d.urgent() {
+	if d.effort() > 0 || d.Urgency.Urgent() {
 		d.Wake()
 	}
 }
@@ -58,8 +58,6 @@ func (d *Defragmenter) Wake() {
 	default:
 	}
 }
-
-func (d *Defragmenter) urgent() bool { return d.Urgency.Urgent() && !d.engine.Gate(engine.GateLoading) }
 
 func (d *Defragmenter) allowed() bool {
 	return d.config.ActiveDefrag.Get() && !d.engine.Gate(engine.GateLoading)
@@ -98,7 +96,7 @@ func (d *Defragmenter) Run(ctx context.Context) {
 			return
 		case <-d.wake:
 		}
-		percent, urgent := d.effort(), d.urgent()
+		percent, urgent := d.effort(), d.Urgency.Urgent()
 		if !urgent && (percent == 0 || time.Now().Before(restUntil)) {
 			continue
 		}
@@ -146,7 +144,7 @@ func (d *Defragmenter) walk(ctx context.Context, percent int64, urgent bool) (mo
 			e.Store.Unlock(0)
 		}
 		for slot := e.Store.DB(i).NextOccupied(0); slot < store.Slots; {
-			if ctx.Err() != nil || !d.allowed() && (p.keysLeft == 0 || e.Gate(engine.GateLoading)) {
+			if ctx.Err() != nil || !d.allowed() && p.keysLeft == 0 {
 				return at.Bytes
 			}
 			if d.step(i, uint16(slot), &at) {
@@ -213,7 +211,7 @@ func (p *pacer) pause(ctx context.Context, at *store.Defrag) {
 		p.turns.Pass()
 		return
 	}
-	if p.d.urgent() {
+	if p.d.Urgency.Urgent() {
 		p.hurry(at)
 		return
 	}

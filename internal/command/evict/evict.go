@@ -42,8 +42,9 @@ type Evictor struct {
 	Used     func() int64
 	Settings func() Settings
 	// Await, if set, may hold a writer back although memory is under the limit. It returns how many bytes
-	// the writer may add, or false if the writer must be refused.
-	Await func() (room int64, ok bool)
+	// the writer may add, or false if the writer must be refused. replaying says that the writer is a file or
+	// a primary, which cannot be refused.
+	Await func(replaying bool) (room int64, ok bool)
 
 	pools sync.Pool
 }
@@ -57,11 +58,12 @@ const tickBudget = 25 * time.Millisecond
 func (v *Evictor) Run() (room int64) {
 	set := v.settings()
 	room = v.run(&set)
-	if v.Await == nil || set.replica || v.Engine.Gate(engine.GateOOM|engine.GateLoading) {
+	replaying := set.replica || v.Engine.Gate(engine.GateLoading)
+	if v.Await == nil || !replaying && v.Engine.Gate(engine.GateOOM) {
 		return room
 	}
-	more, ok := v.Await()
-	if !ok {
+	more, ok := v.Await(replaying)
+	if !ok && !replaying {
 		v.Engine.SetGate(engine.GateOOM, true)
 	}
 	return min(room, more)

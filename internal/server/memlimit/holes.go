@@ -26,6 +26,7 @@ type Holes struct {
 	withheld atomic.Int64 // bytes below the ceiling that writers may not use yet
 	lasting  atomic.Int64 // bytes by which the room is lowered
 	delayed  atomic.Int64 // nanoseconds that writers have waited
+	inVain   atomic.Bool  // a wait at the ceiling has run out, and the footprint is still above it
 
 	walk *urgentWalk // nil between urgent walks; it belongs to the defragmenter's goroutine
 }
@@ -125,10 +126,15 @@ const (
 )
 
 // await holds a writer back while holes leave no room. It returns how many bytes the writer may add, or
-// false if it must be refused.
-func (h *Holes) await() (room int64, ok bool) {
-	if room, _ = h.writable(); room > 0 {
-		return room, true
+// false if it must be refused. The append-only file of a full cache and a primary's stream make the same
+// holes as the clients did, so they wait too, unless that has been in vain.
+func (h *Holes) await(replaying bool) (room int64, ok bool) {
+	room, ok = h.writable()
+	if ok && h.inVain.Load() {
+		h.inVain.Store(false)
+	}
+	if room > 0 || replaying && h.inVain.Load() {
+		return max(room, 0), ok
 	}
 	began := time.Now()
 	for {
@@ -136,6 +142,7 @@ func (h *Holes) await() (room int64, ok bool) {
 		room, ok = h.writable()
 		if waited := time.Since(began); room > 0 || waited > ceilingPatience || ok && waited > pacingPatience {
 			h.delayed.Add(int64(waited))
+			h.inVain.Store(!ok)
 			return max(room, 0), ok
 		}
 	}
