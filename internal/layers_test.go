@@ -59,6 +59,7 @@ const layers = `
 	disk:
 	disk/disktest: disk
 	stats:
+	connlimit:
 	compat: stats
 	config: compat disk glob
 
@@ -95,7 +96,7 @@ const layers = `
 	defrag: config engine stats store turns
 	evict: command engine resp store
 	clientcmd: clientinfo command engine tracking
-	netio: engine moment stats uring
+	netio: connlimit engine moment stats uring
 	acl: command config engine glob moment
 	admin: command compat config engine glob rdb store
 	observe: command compat config engine hotkeys journal mem stats store
@@ -114,9 +115,10 @@ const layers = `
 	migrate: command engine rdb resp stats
 	slotmove: command config engine rdb resp stats store turns
 	shared: command config moment
-	bus: cluster command config disk engine hashslot insync journal linkauth moment nodesconf resp route stats store wire
-	fanout: bus cluster command config engine hashslot resp route
-	sentinel: bus cluster command config engine glob resp
+	nodelogin: acl cluster command config engine resp
+	bus: cluster command config connlimit disk engine hashslot insync journal linkauth moment nodelogin nodesconf resp route stats store wire
+	fanout: bus cluster command config engine hashslot nodelogin resp route
+	sentinel: bus cluster command config connlimit engine glob resp
 	configsync: ack acl bus cluster config disk engine function moment shared
 	durability: ack aof bus changelog cluster config disk engine moment
 
@@ -139,15 +141,15 @@ const layers = `
 	# the parts of a server process
 	tlsconf: config stats
 	network: cluster config netio tlsconf
-	web: acl config dashboard health network observe
-	process: config logfmt netio
+	web: acl cluster config connlimit dashboard health network nodelogin observe
+	process: config connlimit logfmt netio
 	memlimit: config engine evict mem moment netio stats store turns
 	confcheck: acl clientcmd command config engine types
 	restore: aof aside changelog cluster config durability engine persist rdb repl
 	shutdown: admin aof bus config durability engine function persist repl stats store
 
 	# the composition root
-	server: ack acl admin aof aside bus changelog clientcmd cluster command compat confcheck config configsync defrag disk durability engine evict fanout function journal logfmt mem memlimit migrate moment netio network observe persist process rdb repl restore shared sentinel shutdown slotmove snapshot stats store tlsconf types web
+	server: ack acl admin aof aside bus changelog clientcmd cluster command compat confcheck config configsync connlimit defrag disk durability engine evict fanout function journal logfmt mem memlimit migrate moment netio network nodelogin observe persist process rdb repl restore shared sentinel shutdown slotmove snapshot stats store tlsconf types web
 
 	# for tests: free ports; nodes without connections
 	testport:

@@ -241,6 +241,7 @@ func (m *Machine) forget(n *node, ttl Millis) {
 	m.passMarkers(n)
 	m.deleteNode(n)
 	m.dropUnusedClusterID()
+	m.RenewSecret()
 	m.todo |= todoState
 	m.save(false)
 }

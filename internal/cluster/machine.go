@@ -35,7 +35,8 @@ type Machine struct {
 	watch          // over self's primary (watch.go)
 	safety         // of acknowledged writes (insync.go)
 
-	secret Secret // secret.go
+	secret         Secret // secret.go
+	secretRenewals uint64
 
 	recovery *recovery // nil unless self is a restarted primary that does not serve yet
 

@@ -60,3 +60,35 @@ func TestSecretOfRedis(t *testing.T) {
 		t.Errorf("the secret is printed: %s", text)
 	}
 }
+
+// Nodes with the login between nodes keep their secrets to themselves.
+func TestSecretIsNotSentToNodesWithLogin(t *testing.T) {
+	w := newCluster(t, []int{0, 0}, func(i int, s *Settings) {
+		s.NodeLogin, s.NewSecret = true, func() Secret { return Secret{'a' + byte(i)} }
+	})
+	if a, b := w.peers[0].m.View(), w.peers[1].m.View(); a.Secret == b.Secret || a.Node(b.Myself().ID).Login != LoginPresent {
+		t.Error("the nodes have exchanged a secret, or do not know of each other's login")
+	}
+}
+
+// After FORGET, the other members agree on a secret that the forgotten node does not have.
+func TestForgetRenewsTheSecret(t *testing.T) {
+	drawn := byte(0)
+	w := newCluster(t, []int{1, 0, 0}, func(_ int, s *Settings) {
+		s.NewSecret = func() Secret {
+			drawn++
+			return Secret{'z', '!', '!', '!', '!', '!', '!', '!', drawn}
+		}
+	})
+	gone := w.peers[3]
+	agree := func(but *peer) bool {
+		return w.all(func(p *peer) bool { return p == but || p.m.secret == w.peers[0].m.secret })
+	}
+	w.until(10*testTimeout, "one secret", func() bool { return agree(nil) })
+	old := gone.m.secret
+	w.peers[0].must(Forget{Node: gone.m.self.id.String()})
+	w.until(10*testTimeout, "a new secret", func() bool { return agree(gone) })
+	if now := w.peers[0].m.secret; now == old || gone.m.secret != old || now[counterLen] == old[counterLen] {
+		t.Error("the forgotten node knows the secret, or its random part")
+	}
+}

@@ -148,6 +148,8 @@ type Settings struct {
 
 	// NewSecret returns a random internal secret (secret.go); nil: the node has none.
 	NewSecret func() Secret
+	// NodeLogin says that the node has the login between nodes (FeatureLogin).
+	NodeLogin bool
 
 	// Keys answers questions about the node's keys; nil means that there are none.
 	Keys Keyspace

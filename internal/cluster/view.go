@@ -28,6 +28,7 @@ type View struct {
 	LastVoteEpoch  uint64
 	ClusterID      uint64 // 0: none
 	Secret         Secret
+	SecretRenewals uint64    // how often this node has replaced Secret to shut somebody out
 	ManualFailover bool      // this node takes part in one, on either side
 	Paused         bool      // headers carry PAUSED
 	NoRedirect     bool      // a module disabled redirection
@@ -53,11 +54,13 @@ type NodeView struct {
 	ConfigEpoch  uint64 // as CLUSTER NODES shows it: a replica's is its primary's
 	Slots        *SlotSet
 	Link         LinkID // outbound link, 0 if none
+	Answers      bool   // a PONG has arrived on Link
 	Light        bool   // light PUBLISH may be sent on Link
 	HasOffset    bool   // a replication offset above 0 is known
 	Skein        bool   // another node that has sent a cluster id, as only Skein nodes do
 	Witness      bool
 	SecretKind   SecretKind
+	Login        LoginSupport
 	SentinelPort uint16 // of another node; 0: none is known
 }
 
@@ -155,7 +158,7 @@ func (m *Machine) View() *View {
 		Nodes: m.nodeViews(v.Nodes[:0]),
 		Mine:  m.self.shareSlots(),
 		State: m.state, Size: m.size,
-		CurrentEpoch: m.currentEpoch, LastVoteEpoch: m.lastVoteEpoch, ClusterID: m.clusterID, Secret: m.secret,
+		CurrentEpoch: m.currentEpoch, LastVoteEpoch: m.lastVoteEpoch, ClusterID: m.clusterID, Secret: m.secret, SecretRenewals: m.secretRenewals,
 		ManualFailover: m.mfEnd != 0, Paused: m.mfPaused, NoRedirect: m.cfg.ModuleNoRedirect, Safe: m.safeLead(),
 		Voters: m.votersView(),
 	}
@@ -262,7 +265,7 @@ func (m *Machine) nodeView(n *node) *NodeView {
 	*v = NodeView{
 		ID: n.id, Addr: n.addr, Names: n.Names, ShardID: n.shard,
 		Flags: n.flags, ConfigEpoch: m.epochOf(n), Slots: n.shareSlots(), HasOffset: n.offset > 0, Skein: n != m.self && n.clusterID != 0,
-		SecretKind: n.secretKind, Witness: n.features&FeatureWitness != 0, SentinelPort: n.sentinelPort,
+		SecretKind: n.secretKind, Login: m.loginSupport(n), Witness: n.features&FeatureWitness != 0, SentinelPort: n.sentinelPort,
 	}
 	if n == m.self {
 		v.HasOffset, v.Witness = m.local.ReplOffset > 0, m.cfg.Witness
@@ -271,7 +274,7 @@ func (m *Machine) nodeView(n *node) *NodeView {
 		v.Primary = n.primary.id
 	}
 	if n.out != nil {
-		v.Link = n.out.id
+		v.Link, v.Answers = n.out.id, n.out.ponged
 		v.Light = n.out.ponged && n.is(FlagLightPubSub)
 	}
 	return v

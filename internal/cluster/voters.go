@@ -60,6 +60,7 @@ const (
 	FeatureWatch                         // answers probes and alerts (watch.go)
 	FeatureAbstains                      // does not vote in the set whose version it sends
 	FeatureCompact                       // reads the compact header and short gossip (members.go)
+	FeatureLogin                         // has the login between nodes, and needs no internal secret (secret.go)
 )
 
 // voting is the machine's part in the voter set.
@@ -165,6 +166,9 @@ func (m *Machine) features() Features {
 	if m.cfg.CompactBus {
 		f |= FeatureCompact
 	}
+	if m.cfg.NodeLogin {
+		f |= FeatureLogin
+	}
 	if m.cfg.Witness {
 		f |= FeatureWitness
 	}
@@ -177,7 +181,7 @@ func (m *Machine) features() Features {
 // takeVoterHeader notes what a member's header says about the voters. If the two nodes differ, self
 // sends its set, and the one with the older set adopts the other's.
 func (m *Machine) takeVoterHeader(n *node, msg *Message) {
-	if (n.features^msg.Features)&FeatureWitness != 0 {
+	if !n.spoke || (n.features^msg.Features)&(FeatureWitness|FeatureLogin) != 0 {
 		m.changed(n)
 	}
 	n.spoke, n.features, n.voterVersion = true, msg.Features, msg.VoterVersion

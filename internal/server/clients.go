@@ -12,12 +12,13 @@ import (
 func (s *Server) netOptions() netio.Options {
 	c := s.Config
 	return netio.Options{
-		Open:  s.open,
-		Log:   s.Log,
-		Clock: s.env.Clock,
-		Hooks: listenerHooks{s},
+		Open:   s.open,
+		Log:    s.Log,
+		Clock:  s.env.Clock,
+		Hooks:  listenerHooks{s},
+		Budget: s.budget,
 		Settings: func() netio.Settings {
-			return netio.Settings{MaxClients: int(c.MaxClients.Get()),
+			return netio.Settings{MaxClients: int(c.MaxClients.Get()), LoginTimeout: c.LoginTime(),
 				IdleTimeout: time.Duration(c.Timeout.Get()) * time.Second, KeepAlive: time.Duration(c.TCPKeepalive.Get()) * time.Second}
 		},
 		Multipath:  c.MPTCP.Get(),

@@ -24,6 +24,7 @@ import (
 func (s *Server) newBus() error {
 	c := s.Config
 	s.busPort = s.findBusPort()
+	s.logins = s.newLogins()
 	b, err := bus.New(bus.Options{
 		Engine:       s.engine,
 		Repl:         clusterRepl{s.repl, s.changes},
@@ -43,6 +44,8 @@ func (s *Server) newBus() error {
 		Bind:         c.Bind.Get(),
 		Port:         int(s.busPort),
 		Config:       c,
+		Logins:       s.logins,
+		Budget:       s.budget,
 		Transport:    busTransport{s},
 	})
 	if err != nil {
@@ -52,7 +55,7 @@ func (s *Server) newBus() error {
 	s.data.SlotStates = slotStateSection{b}
 	s.durability.SetBus(b)
 	s.engine.PubSub.Forward = b.Publish
-	s.sentinel = sentinel.NewPort(sentinel.Options{Bus: b, Config: c, Log: s.Log, TLS: s.tls.ForClients, Protected: s.protected, AnyoneMayFailOver: s.anyoneMayFailOver})
+	s.sentinel = sentinel.NewPort(sentinel.Options{Bus: b, Config: c, Log: s.Log, Budget: s.budget, TLS: s.tls.ForClients, Protected: s.protected, AnyoneMayFailOver: s.anyoneMayFailOver})
 	return nil
 }
 

@@ -7,8 +7,12 @@ import (
 
 // hooks returns the parts that the engine calls.
 func (s *Server) hooks() engine.Hooks {
-	return engine.Hooks{Ack: &s.ack, Evictor: s.evict, Node: engineNode{s}, Interceptor: interceptor(s.env.Watch),
+	h := engine.Hooks{Ack: &s.ack, Evictor: s.evict, Node: engineNode{s}, Interceptor: interceptor(s.env.Watch),
 		Watchdog: &function.Watchdog{Libraries: &s.functions, Engine: s.engine, ThresholdMillis: s.Config.BusyReplyThreshold.Get}}
+	if s.logins != nil {
+		h.Peers = s.logins
+	}
+	return h
 }
 
 // engineNode implements engine.Node.
@@ -17,7 +21,3 @@ type engineNode struct{ s *Server }
 func (n engineNode) Flushed()               { n.s.saver.Flushed() }
 func (n engineNode) ConnectionBytes() int64 { return n.s.net.Held() }
 func (n engineNode) Replicas() int          { return n.s.repl.Replicas() }
-
-func (n engineNode) CheckInternalSecret(password []byte) (inCluster, ok bool) {
-	return n.s.bus != nil, n.s.bus != nil && n.s.bus.IsSecret(password)
-}

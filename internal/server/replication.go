@@ -20,7 +20,7 @@ import (
 func (s *Server) newRepl() {
 	c := s.Config
 	o := repl.Options{Data: s.data, Log: s.Log.With(journal.Kind("replication")), Settings: s.replSettings,
-		Storage: replStorage{s}, Observer: roleObserver{s}, Dial: s.dialer.Primary, NewSpool: s.newSpool, Stop: s.stopProcess}
+		Storage: replStorage{s}, Observer: roleObserver{s}, Dial: s.dialPrimary, NewSpool: s.newSpool, Stop: s.stopProcess}
 	if c.ClusterEnabled.Get() {
 		o.Cluster = replCluster{s}
 	}

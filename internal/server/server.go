@@ -22,6 +22,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/connlimit"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/evict"
 
@@ -97,9 +99,11 @@ type Server struct {
 	acl        *acl.ACL
 	functions  function.Libraries
 	migrator   *migrate.Migrator
-	mover      *slotmove.Mover // nil in standalone mode
-	shards     *fanout.Shards  // nil outside a cluster
-	keeper     *shared.Keeper  // likewise
+	mover      *slotmove.Mover   // nil in standalone mode
+	shards     *fanout.Shards    // nil outside a cluster
+	keeper     *shared.Keeper    // likewise
+	logins     *nodelogin.Logins // likewise
+	budget     *connlimit.Budget
 	observer   *observe.Observer
 	tls        *tlsconf.Provider
 	sentinel   *sentinel.Port // nil without a cluster
@@ -225,6 +229,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.engine = engine.New(engine.Options{Asleep: asleep, Store: s.store, Env: s.cmdEnv, Log: log, Auth: s.acl, Slow: s.observer.Recorder(), Clock: env.Clock, Nodes: env.Nodes})
 	s.engine.BeginLoad() // until Run has looked for data on disk
 	s.observer.Attach(s.engine)
+	s.budget = s.newBudget()
 	s.net = netio.New(s.netOptions())
 	s.listeners = network.NewListeners(cfg, log, s.tls, s.net)
 	s.memory.Attach(s.engine, s.net)
@@ -240,7 +245,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 			return nil, err
 		}
 		s.newMover()
-		s.shards = fanout.New(fanout.Options{Config: cfg, Engine: s.engine, Bus: s.bus, Dial: s.dialer.MigrationTarget, Context: s.ctx})
+		s.shards = fanout.New(fanout.Options{Config: cfg, Engine: s.engine, Bus: s.bus, Logins: s.logins, Dial: s.dialer.MigrationTarget, Context: s.ctx})
 		s.cmdEnv.Shards = s.shards
 		s.keeper = configsync.New(s.ctx, configsync.Options{Config: cfg, Log: log, Clock: env.Clock, Engine: s.engine, Bus: s.bus, ACL: s.acl,
 			Functions: &s.functions, Ack: &s.ack, SimulatedFS: env.simulatedFS(), Configured: s.enforceLimits})
@@ -360,7 +365,8 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 			return err
 		}
 	}
-	if err := web.Serve(ctx, &s.wg, web.Options{Config: s.Config, Log: s.Log, ACL: s.acl, Observer: s.observer, Dialer: s.dialer, Protected: s.protected}); err != nil {
+	if err := web.Serve(ctx, &s.wg, web.Options{Config: s.Config, Log: s.Log, ACL: s.acl, Observer: s.observer, Dialer: s.dialer, Protected: s.protected,
+		Budget: s.budget, Logins: s.logins, View: s.newestView}); err != nil {
 		return err
 	}
 	if s.bus != nil {

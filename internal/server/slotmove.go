@@ -38,7 +38,7 @@ func (s *Server) newMover() {
 				DrainTimeout:  millis(c.ClusterSlotMigrationSyncBufferDrainTimeout.Get()),
 				InboxLimit:    s.inboxLimit(), WaitsReplicas: c.ClusterMigrateWaitsReplicas.Get()}
 		},
-		Dial: s.dialer.MigrationTarget,
+		Dial: s.dialer.MigrationTarget, LogIn: s.logInForMigration,
 		Repl: moverRepl{s.repl, s}, SyncFile: s.syncAOF, KeyDelay: c.SaveDelay, Functions: s.functions.Sources,
 	})
 	s.data.SlotImports = slotImportSection{s.mover}

@@ -29,13 +29,14 @@ import (
 // It never leaves a request behind that may still be carried out: it gives up
 // only when the connection ends.
 type SureWriter struct {
-	seeds []string // addresses
-	keys  []string
-	may   map[string]map[string]bool // key -> values it may hold; absent is ""
-	owner map[uint16]string          // slot -> address, as far as known
-	conns map[string]*sureConn
-	rnd   *rand.Rand
-	turn  sync.Mutex // held during a step
+	seeds    []string // addresses
+	password string   // "": none is needed
+	keys     []string
+	may      map[string]map[string]bool // key -> values it may hold; absent is ""
+	owner    map[uint16]string          // slot -> address, as far as known
+	conns    map[string]*sureConn
+	rnd      *rand.Rand
+	turn     sync.Mutex // held during a step
 
 	pausing atomic.Bool // somebody waits for turn
 
@@ -56,6 +57,7 @@ func NewSureWriter(c *proc.Cluster, id int, keys []string) *SureWriter {
 	for _, n := range c.Nodes {
 		w.seeds = append(w.seeds, n.Addr())
 	}
+	w.password = c.Nodes[0].Client().Options().Password
 	for _, k := range keys {
 		w.may[k] = map[string]bool{"": true}
 	}
@@ -235,6 +237,12 @@ func (w *SureWriter) connect(addr string) (*sureConn, error) {
 		return nil, err
 	}
 	c := &sureConn{nc, resp.NewReader(nc)}
+	if w.password != "" {
+		if _, err := c.do("AUTH", w.password); err != nil {
+			nc.Close()
+			return nil, err
+		}
+	}
 	w.conns[addr] = c
 	return c, nil
 }

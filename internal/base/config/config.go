@@ -64,6 +64,7 @@ func (e *Enum[T]) set(v T) { e.v.Store(int64(v)) }
 // named after its directive, in Redis's present spelling.
 type Config struct {
 	// Network.
+	LoginTimeout                                                 Int // seconds
 	Port, TLSPort, TCPBacklog, TCPKeepalive, Timeout, MaxClients Int
 	Bind                                                         Value[[]string] // "-" before an address: may be missing
 	BindSourceAddr, UnixSocket                                   Text
@@ -222,6 +223,7 @@ type Config struct {
 	ClusterEnabled                                                                         Bool
 	ClusterAnnounceClientPort, ClusterAnnounceClientTLSPort                                Int
 	ClusterWitness, ClusterStandalone, ClusterScriptsOneSlot                               Bool
+	ClusterBusTrusted                                                                      Bool
 	ClusterSentinelName, ClusterSecret, ClusterSecretAlso                                  Text
 	ClusterSentinelPassword                                                                Text
 	ClusterSentinelPort                                                                    Int

@@ -163,6 +163,9 @@ func (l Loader) Load(c *Config, cl CommandLine, stdin io.Reader) error {
 	if c.ClusterEnabled.Get() && c.ReplicaOf.Get().Host != "" {
 		return &LoadError{Reason: errors.New("replicaof directive not allowed in cluster mode")}
 	}
+	if _, err := c.checkGuards(nil); err != nil {
+		return &LoadError{Reason: err}
+	}
 	return nil
 }
 

@@ -172,6 +172,9 @@ func (c *Config) Set(args []string, local bool) error {
 			rest = append(rest, ch)
 		}
 	}
+	if name, err := c.checkGuards(slices.Concat(first, rest)); err != nil {
+		return &SetError{name, err}
+	}
 	// Other clients read values without the lock. So a value is stored only after everything that
 	// can fail has succeeded, unless it is needed to find that out.
 	a := attempt{hooks: c.hooks}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 )
 
 // Nodes ask each other as clients where the bus has no message for a question.
@@ -26,9 +28,13 @@ func (b *Bus) talk(ctx context.Context, n *cluster.NodeView, f func(do func(args
 	})
 }
 
-// converse connects to a node as a client with the rights of a replication link, and lets f
-// send commands.
+// converse connects to a node of this shard, or to the other end of a migration, as a client with the
+// rights of a replication link, and lets f send commands.
 func (b *Bus) converse(ctx context.Context, n *cluster.NodeView, f func(do func(args ...string) (resp.Reply, error)) error) error {
+	return b.converseWith(ctx, n, nodelogin.Needed, f)
+}
+
+func (b *Bus) converseWith(ctx context.Context, n *cluster.NodeView, trust nodelogin.Trust, f func(do func(args ...string) (resp.Reply, error)) error) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	conn, err := b.opt.Transport.DialClientPort(ctx, n.Addr)
@@ -38,6 +44,12 @@ func (b *Bus) converse(ctx context.Context, n *cluster.NodeView, f func(do func(
 	defer conn.Close()
 	if err := conn.SetDeadline(time.Now().Add(askTimeout)); err != nil {
 		return err
+	}
+	var loggedIn net.Conn
+	if b.opt.Logins != nil {
+		if loggedIn, err = b.opt.Logins.AsReplicationUser(ctx, conn, n.ID, trust); err != nil {
+			return err
+		}
 	}
 	r := resp.NewReader(conn)
 	do := func(args ...string) (resp.Reply, error) {
@@ -53,7 +65,7 @@ func (b *Bus) converse(ctx context.Context, n *cluster.NodeView, f func(do func(
 		}
 		return reply, err
 	}
-	if auth := resp.AuthArgs(b.opt.Config.MasterUser.Get(), b.opt.Config.MasterAuth.Get()); auth != nil {
+	if auth := resp.AuthArgs(b.opt.Config.MasterUser.Get(), b.opt.Config.MasterAuth.Get()); auth != nil && loggedIn == nil {
 		if _, err := do(auth...); err != nil {
 			return err
 		}
@@ -61,14 +73,16 @@ func (b *Bus) converse(ctx context.Context, n *cluster.NodeView, f func(do func(
 	return f(do)
 }
 
-// Ask runs a command on a member, as a client with the rights of a replication link.
+// Ask runs a command on any member that has proved that it belongs to the cluster,
+// as a client with the rights of a replication link.
 func (b *Bus) Ask(ctx context.Context, id cluster.NodeID, args ...string) (reply string, err error) {
 	n := b.View().Node(id)
 	if n == nil {
 		return "", fmt.Errorf("bus: ask %s: no such node", id)
 	}
-	err = b.talk(ctx, n, func(do func(args ...string) (string, error)) (err error) {
-		reply, err = do(args...)
+	err = b.converseWith(ctx, n, nodelogin.Optional, func(do func(args ...string) (resp.Reply, error)) error {
+		answer, err := do(args...)
+		reply = answer.Text()
 		return err
 	})
 	return reply, err

@@ -12,36 +12,19 @@ import (
 	"github.com/skeindb/skein/internal/cluster/linkauth"
 )
 
-// noSecret is the value of cluster-secret-also that admits links without authentication.
-const noSecret = "none"
-
-// secrets returns the secrets that links may have now; "" stands for none. The node dials with the
-// first.
-func (b *Bus) secrets() []string {
-	list := []string{b.opt.Config.ClusterSecret.Get()}
-	switch also := b.opt.Config.ClusterSecretAlso.Get(); also {
-	case "":
-	case noSecret:
-		list = append(list, "")
-	default:
-		list = append(list, also)
-	}
-	return list
-}
-
 // authenticate runs the handshake of cluster-secret on the link's connection, if one is needed. It
 // reports whether the link may be used.
 func (l *link) authenticate() bool {
-	secrets, conn := l.bus.secrets(), l.conn
+	secrets, conn := l.bus.opt.Config.ClusterSecrets(), l.conn
 	secured, secret, err := conn, secrets[0], error(nil)
 	if secret != "" || l.id.Inbound() && len(secrets) > 1 {
-		timeout := time.AfterFunc(dialTimeout, func() { conn.Close() })
-		if l.id.Inbound() {
+		if l.id.Inbound() { // its ticket has the deadline
 			secured, secret, l.ends, err = linkauth.Accept(conn, secrets)
 		} else {
+			timeout := time.AfterFunc(dialTimeout, func() { conn.Close() })
 			secured, err = linkauth.Dial(conn, secret, l.ends)
+			timeout.Stop()
 		}
-		timeout.Stop()
 	}
 	if err != nil {
 		l.bus.logRefusal(conn, err)
@@ -63,19 +46,83 @@ func (b *Bus) endsOf(d cluster.Dial) linkauth.Ends {
 	return ends
 }
 
-// fitsEnds reports whether a message is from and for the nodes that an accepted link was
-// authenticated for. Messages do not name their receiver, so a link that is diverted to another member
-// could otherwise hand it a vote. A PING may reach any node: its answer tells the dialer that the
-// address has changed hands, and it tells the receiver where the dialer is.
+// fitsEnds reports whether a message is from and for the nodes that a link was authenticated for.
+// Messages do not name their receiver, so a link that is diverted to another member could otherwise
+// hand it a vote. A PING may reach any node: its PONG tells the dialer that the address has changed
+// hands, and it tells the receiver where the dialer is. Only the link's reader calls it.
 func (l *link) fitsEnds(msg *cluster.Message) bool {
+	to := cluster.NodeID(l.ends.To)
 	switch {
-	case l.secret == "" || !l.id.Inbound():
+	case l.secret == "":
 		return true
-	case !msg.Light && msg.Sender != l.ends.From:
+	case l.id.Inbound():
+		fromDialer := msg.Light || msg.Sender == l.ends.From
+		return fromDialer && (to.IsZero() || to == l.bus.view.Load().Myself().ID || msg.Type == cluster.TypePing)
+	case msg.Light:
+		return true
+	case to.IsZero(): // after CLUSTER MEET, the first answer tells which node this is
+		l.ends.To = msg.Sender
+		return true
+	}
+	return msg.Sender == to || msg.Type == cluster.TypePong
+}
+
+// account tells the budget about a message on an accepted link. The link is a stranger's until a
+// member has sent one. Only the link's reader calls it.
+func (l *link) account(msg *cluster.Message) {
+	if l.known || !l.id.Inbound() {
+		return
+	}
+	n := l.bus.view.Load().Node(msg.Sender)
+	if l.known = n != nil && l.bus.links.reserve(l, msg.Sender); l.known {
+		l.ticket.Leave()
+	} else {
+		l.ticket.Served()
+	}
+}
+
+// linksPerNode is how many accepted links of one member are outside the budget: its link, its side link,
+// and one that is being replaced. On an open bus anyone can name a member as the sender.
+const linksPerNode = 3
+
+// reserve counts a link as one of a member's, and reports whether the member may have another.
+func (t *linkTable) reserve(l *link, id cluster.NodeID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.m[l.id] != l || t.reserved[id] == linksPerNode {
 		return false
 	}
-	to := cluster.NodeID(l.ends.To)
-	return to.IsZero() || to == l.bus.view.Load().Myself().ID || msg.Type == cluster.TypePing
+	t.reserved[id]++
+	l.reservedFor = id
+	return true
+}
+
+// release undoes reserve. The caller holds mu.
+func (t *linkTable) release(l *link) {
+	if id := l.reservedFor; !id.IsZero() {
+		if t.reserved[id]--; t.reserved[id] == 0 {
+			delete(t.reserved, id)
+		}
+	}
+}
+
+// checkSecrets closes the links and ends the logins whose secret is no longer valid. Only the driver calls it.
+func (b *Bus) checkSecrets() {
+	secrets := b.opt.Config.ClusterSecrets()
+	if slices.ContainsFunc(b.links.secrets, func(old string) bool { return !slices.Contains(secrets, old) }) {
+		b.m.RenewSecret() // whoever had the old cluster-secret may have learned the internal one
+	}
+	for _, l := range b.links.withOtherSecret(secrets) {
+		b.links.close(l)
+		b.m.Step(b.now(), cluster.LinkDown{Link: l})
+	}
+	b.recheckLogins()
+}
+
+func (b *Bus) recheckLogins() {
+	if b.opt.Logins != nil {
+		b.opt.Logins.Recheck()
+	}
 }
 
 // refusalLogPeriod is the time between two log lines about secrets: a peer tries again at each tick.

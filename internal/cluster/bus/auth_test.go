@@ -78,3 +78,15 @@ func TestOnlyRepeatedHangupsAreRefusals(t *testing.T) {
 		}
 	}
 }
+
+// On a link that this node has opened, only the expected node may send more than a PONG.
+func TestDialledLinksAreBoundToTheirNode(t *testing.T) {
+	expected, other := cluster.NodeID{'a'}, cluster.NodeID{'b'}
+	for _, to := range []cluster.NodeID{expected, {}} { // the second is a link after CLUSTER MEET
+		l := &link{id: 1, secret: "secret", ends: linkauth.Ends{To: to}}
+		if !l.fitsEnds(&cluster.Message{Type: cluster.TypePong, Sender: expected}) || !l.fitsEnds(&cluster.Message{Type: cluster.TypePong, Sender: other}) ||
+			!l.fitsEnds(&cluster.Message{Type: cluster.TypeAuthAck, Sender: expected}) || l.fitsEnds(&cluster.Message{Type: cluster.TypeAuthAck, Sender: other}) {
+			t.Errorf("a link that was opened to %q takes the wrong messages", to)
+		}
+	}
+}

@@ -33,10 +33,12 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/insync"
@@ -117,6 +119,8 @@ type Options struct {
 	// Config has the directives that the bus reads itself: those on redirects, bind-source-addr,
 	// cluster-link-sendbuf-limit, and the credentials for other nodes.
 	Config *config.Config
+	Logins *nodelogin.Logins // nil: the bus logs in to other nodes as Redis does
+	Budget *connlimit.Budget // counts accepted links; may be nil
 
 	// Moving returns an error reply while whole slots move from or to this node. May be nil.
 	Moving func() (errText string)
@@ -288,7 +292,7 @@ func inMillis(wall time.Time, mono time.Duration) cluster.Times {
 
 func (b *Bus) settings() cluster.Settings {
 	s := b.opt.Settings()
-	s.Keys, s.NewSecret = keyspace{b.opt.Engine}, newSecret
+	s.Keys, s.NewSecret, s.NodeLogin = keyspace{b.opt.Engine}, newSecret, b.opt.Logins != nil
 	s.DisableRandomPing = b.noRandomPing.Load()
 	if b.fresh {
 		s.StartDelay = 0 // there is no old state that could mislead it
@@ -405,7 +409,10 @@ func (b *Bus) Close() {
 // Reconfigure applies changed directives. The caller may hold locks. Before Start it
 // returns at once, and Start applies them.
 func (b *Bus) Reconfigure() {
-	configure := func(m *cluster.Machine, now cluster.Times) { m.Configure(now, b.settings()) }
+	configure := func(m *cluster.Machine, now cluster.Times) {
+		m.Configure(now, b.settings())
+		b.checkSecrets()
+	}
 	if b.running.Load() {
 		b.call(untilSaved, configure)
 	} else {
@@ -416,6 +423,9 @@ func (b *Bus) Reconfigure() {
 // View returns the cluster as the engine routes by it now. The engine uses the same
 // pointer, so the next command has the slots and the role that a reader sees here.
 func (b *Bus) View() *cluster.View { return b.opt.Engine.View().Router.(*router).v }
+
+// Newest returns the last view of the state machine, which View may not show yet. It never blocks.
+func (b *Bus) Newest() *cluster.View { return b.view.Load() }
 
 // showPatience is how long Current waits for a view that cannot be shown yet.
 const showPatience = 20 * time.Millisecond

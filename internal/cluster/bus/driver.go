@@ -297,7 +297,9 @@ func (b *Bus) obey() error {
 			b.apply.put(applyItem{promote: true})
 		}
 		if rd.View != nil {
-			b.view.Store(rd.View)
+			if old := b.view.Swap(rd.View); old != nil && old.SecretRenewals != rd.View.SecretRenewals {
+				b.recheckLogins() // a node was forgotten: its logins end before the command is answered
+			}
 			if len(rd.View.Divided()) > 0 {
 				poke(b.divided)
 			}
@@ -338,10 +340,7 @@ func (b *Bus) obey() error {
 // checkLinks closes links whose peers do not read what is sent to them, or whose secret is no longer
 // valid.
 func (b *Bus) checkLinks() {
-	for _, l := range b.links.withOtherSecret(b.secrets()) {
-		b.links.close(l)
-		b.m.Step(b.now(), cluster.LinkDown{Link: l})
-	}
+	b.checkSecrets()
 	for _, l := range b.links.over(b.opt.Config.ClusterLinkSendbufLimit.Get()) {
 		b.limitHits.Add(1)
 		b.opt.Log.Warn("Freeing outbound cluster link due to exceeding send buffer memory limit", "link", uint64(l))

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/linkauth"
 	"github.com/skeindb/skein/internal/cluster/wire"
@@ -40,6 +41,11 @@ type link struct {
 	admitted bool          // it has passed authenticate
 	secret   string        // with this cluster-secret
 	ends     linkauth.Ends // and between these nodes
+
+	// Of an accepted link.
+	ticket      *connlimit.Ticket
+	known       bool           // it is a member's, and has left the budget
+	reservedFor cluster.NodeID // that member; guarded by linkTable.mu
 }
 
 // linkTable holds the links by id.
@@ -48,13 +54,15 @@ type linkTable struct {
 	m     map[cluster.LinkID]*link
 	ended bool // closeAll was called
 
+	reserved map[cluster.NodeID]int // accepted links outside the budget, by member
+
 	// These spare each tick a look at all links.
 	queued   atomic.Int64 // the sum of their sizes
 	admitted atomic.Bool  // a link has been admitted since withOtherSecret last ran
 	secrets  []string     // of that call
 }
 
-func (t *linkTable) init() { t.m = map[cluster.LinkID]*link{} }
+func (t *linkTable) init() { t.m, t.reserved = map[cluster.LinkID]*link{}, map[cluster.NodeID]int{} }
 
 func (t *linkTable) get(id cluster.LinkID) *link {
 	t.mu.Lock()
@@ -78,6 +86,9 @@ func (t *linkTable) close(id cluster.LinkID) {
 	t.mu.Lock()
 	l := t.m[id]
 	delete(t.m, id)
+	if l != nil {
+		t.release(l)
+	}
 	t.mu.Unlock()
 	if l != nil {
 		l.close()
@@ -346,6 +357,7 @@ func (l *link) receive(dec *wire.Decoder, frame []byte, peer, local string) bool
 		b.opt.Log.Debug("cluster message dropped: its link was authenticated for other nodes", "peer", peer, "type", msg.Type)
 		return true
 	}
+	l.account(msg)
 	if drop := b.dropFilter.Load(); drop == int32(msg.Type) || drop == -2 {
 		return !b.dropClose.Load()
 	}
@@ -396,10 +408,12 @@ func (b *Bus) accept(ln net.Listener) {
 		if t, ok := conn.(*net.TCPConn); ok {
 			t.SetKeepAliveConfig(keepAlive(time.Duration(b.opt.Settings().NodeTimeout) * time.Millisecond))
 		}
+		ticket := b.opt.Budget.Enter(conn)
 		b.wg.Add(1)
 		go func() {
 			defer b.wg.Done()
-			l := &link{id: cluster.InboundLink(b.inbound.Add(1)), bus: b, born: b.now().Wall, conn: conn}
+			defer ticket.Leave()
+			l := &link{id: cluster.InboundLink(b.inbound.Add(1)), bus: b, born: b.now().Wall, conn: conn, ticket: ticket}
 			b.links.add(l) // before the handshake, so that Close ends it
 			select {
 			case <-b.quit:
@@ -409,10 +423,7 @@ func (b *Bus) accept(ln net.Listener) {
 			}
 			if conf, _ := b.opt.Transport.TLS(); conf != nil {
 				t := tls.Server(conn, conf)
-				ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
-				err := t.HandshakeContext(ctx)
-				cancel()
-				if err != nil {
+				if err := t.Handshake(); err != nil {
 					b.opt.Transport.HandshakeFailed(conn.RemoteAddr().String(), err)
 					b.links.close(l.id)
 					return

@@ -2,7 +2,6 @@ package bus
 
 import (
 	"crypto/rand"
-	"crypto/subtle"
 	"encoding/hex"
 
 	"github.com/skeindb/skein/internal/cluster"
@@ -17,9 +16,4 @@ func newSecret() (s cluster.Secret) {
 	hex.Encode(s[:], random[:])
 	s[0] = 'z'
 	return s
-}
-
-// IsSecret reports, in constant time, whether password is the cluster's internal secret.
-func (b *Bus) IsSecret(password []byte) bool {
-	return subtle.ConstantTimeCompare(password, b.View().Secret[:]) == 1
 }

@@ -2,6 +2,7 @@ package fanout
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"net"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -46,7 +48,7 @@ func (s *Shards) exchange(ctx context.Context, v *cluster.View, n *cluster.NodeV
 		reused := c != nil
 		if !reused {
 			var err error
-			if c, err = s.connect(ctx, address, v.Secret[:]); err != nil {
+			if c, err = s.connect(ctx, n.ID, address, v.Secret[:]); err != nil {
 				return resp.Reply{}, err
 			}
 		}
@@ -60,7 +62,8 @@ func (s *Shards) exchange(ctx context.Context, v *cluster.View, n *cluster.NodeV
 	}
 }
 
-func (s *Shards) connect(ctx context.Context, address string, secret []byte) (*conn, error) {
+// connect opens an internal connection. An older Skein node gets the internal secret.
+func (s *Shards) connect(ctx context.Context, id cluster.NodeID, address string, secret []byte) (*conn, error) {
 	host, port, _ := net.SplitHostPort(address)
 	nc, err := s.o.Dial(ctx, host, port)
 	if err != nil {
@@ -68,6 +71,14 @@ func (s *Shards) connect(ctx context.Context, address string, secret []byte) (*c
 	}
 	c := &conn{nc, resp.NewReader(nc), address}
 	c.replies.MaxBytes = math.MaxInt64 // an answer is as large as the client's reply
+	if c.Conn, err = s.o.Logins.LogIn(ctx, nc, id, nodelogin.Internal); err == nil {
+		return c, nil
+	}
+	if !errors.Is(err, nodelogin.ErrUnsupported) {
+		nc.Close()
+		return nil, err
+	}
+	c.Conn = nc
 	reply, err := c.do(ctx, resp.AppendCommand(nil, []byte("AUTH"), []byte(engine.InternalUser), secret))
 	if err == nil && reply.Err() != nil {
 		c.Close()

@@ -23,6 +23,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -32,6 +33,7 @@ type Options struct {
 	Config  *config.Config
 	Engine  *engine.Engine
 	Bus     *bus.Bus
+	Logins  *nodelogin.Logins
 	Dial    func(ctx context.Context, host, port string) (net.Conn, error) // with TLS if tls-cluster is set
 	Context context.Context                                                // ends when the server stops
 }

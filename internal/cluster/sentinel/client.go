@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/base/resp"
@@ -21,12 +22,13 @@ const (
 	maxNameBytes     = 1024
 )
 
-// client is a connection to the Sentinel port. Other goroutines use only raw and events.
+// client is a connection to the Sentinel port. Other goroutines use only raw, events, stranger and id.
 type client struct {
 	*Port
 	resp.Writer
-	raw    net.Conn // without TLS
-	events chan string
+	raw      net.Conn // without TLS
+	events   chan string
+	stranger atomic.Bool // it has yet to log in
 
 	id                 int64
 	name               string
@@ -98,6 +100,7 @@ func (c *client) logIn(user, password string) bool {
 	want, got := sha256.Sum256([]byte(right)), sha256.Sum256([]byte(password))
 	ok := user == "default" && (right == "" || subtle.ConstantTimeCompare(want[:], got[:]) == 1)
 	c.loggedIn, c.gavePassword = c.loggedIn || ok, c.gavePassword || ok && right != ""
+	c.stranger.Store(!c.loggedIn)
 	return ok
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/bus"
 )
@@ -19,7 +20,6 @@ const (
 	maxCommandBytes = 64 << 10 // of one command; none of a Sentinel's comes near
 	maxEvents       = 16       // that wait for one subscriber; it is disconnected at the next
 	writeTimeout    = 10 * time.Second
-	handshakeTime   = 10 * time.Second // for TLS, as on the client port
 	idleCheckPeriod = time.Second
 	acceptPause     = 100 * time.Millisecond // after an error, such as a lack of file descriptors
 )
@@ -29,6 +29,7 @@ type Options struct {
 	Bus    *bus.Bus
 	Config *config.Config
 	Log    *slog.Logger
+	Budget *connlimit.Budget  // may be nil
 	TLS    func() *tls.Config // for the node's clients
 	// Protected reports whether the node admits only clients on this machine.
 	Protected func() bool
@@ -64,7 +65,8 @@ func (p *Port) Serve(ctx context.Context, wg *sync.WaitGroup, listeners []net.Li
 					p.Log.Warn("Cannot accept a connection on cluster-sentinel-port", "err", err)
 					time.Sleep(acceptPause)
 				default:
-					wg.Go(func() { p.converse(ctx, wg, conn) })
+					ticket := p.Budget.Enter(conn)
+					wg.Go(func() { p.converse(ctx, wg, conn, ticket) })
 				}
 			}
 		})
@@ -85,20 +87,25 @@ func (p *Port) Switched(text string) {
 }
 
 // converse serves one connection to its end.
-func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn) {
+func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn, ticket *connlimit.Ticket) {
+	defer ticket.Leave()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c := &client{Port: p, raw: conn, events: make(chan string, maxEvents), secure: p.Bus.SentinelsUseTLS()}
 	context.AfterFunc(ctx, func() { c.raw.Close() })
 	defer p.leave(c)
 	refusal := p.admit(c)
+	if c.loggedIn && !c.secure { // without a password, a client may connect long before its first command
+		ticket.Served()
+	}
 	if c.secure {
 		secured := tls.Server(conn, p.TLS())
-		conn.SetDeadline(time.Now().Add(handshakeTime))
 		if secured.Handshake() != nil {
 			return
 		}
-		conn.SetDeadline(time.Time{})
+		if c.loggedIn {
+			ticket.Served()
+		}
 		conn = secured
 	}
 	flush := func() bool {
@@ -130,6 +137,11 @@ func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn) 
 			if c.closing = !ok; ok {
 				c.run(args)
 				lastCommand = time.Now()
+				if c.gavePassword {
+					ticket.Admit()
+				} else if c.loggedIn {
+					ticket.Served()
+				}
 			} else if errors.As(readErr, new(resp.ProtocolError)) {
 				c.Error("ERR " + readErr.Error())
 			}
@@ -154,12 +166,29 @@ func (p *Port) admit(c *client) string {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if int64(len(p.clients)) >= p.Config.MaxClients.Get() {
+	if int64(len(p.clients)) >= p.Config.MaxClients.Get() && !p.dropStranger() {
 		return "ERR max number of clients reached"
 	}
+	c.stranger.Store(!c.loggedIn)
 	p.lastID++
 	c.id, p.clients[c] = p.lastID, struct{}{}
 	return ""
+}
+
+// dropStranger closes the oldest connection that has not logged in, and reports whether there was one.
+// The caller holds mu.
+func (p *Port) dropStranger() bool {
+	var oldest *client
+	for c := range p.clients {
+		if c.stranger.Load() && (oldest == nil || c.id < oldest.id) {
+			oldest = c
+		}
+	}
+	if oldest != nil {
+		oldest.raw.Close()
+		delete(p.clients, oldest)
+	}
+	return oldest != nil
 }
 
 func (p *Port) leave(c *client) {

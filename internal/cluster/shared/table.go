@@ -5,8 +5,7 @@
 // any order and any number of times with the same result, so nodes need no leader and no
 // history. A node that changes something tells the others at once. Each node also asks
 // another one every second whether their tables agree, so that nodes that were away catch
-// up (Keeper). They talk to each other as clients with ACL SYNC, and log in with masteruser
-// and masterauth.
+// up (Keeper). They talk to each other as clients with ACL SYNC, with the rights of masteruser.
 //
 // Read table.go, keeper.go, record.go (changes made here), take.go (changes made elsewhere),
 // calls.go. The package opens no sockets and writes no files. It does not

@@ -22,14 +22,28 @@ func (m *Mover) dial(ctx context.Context, node string, limit time.Duration) (net
 	return m.o.Dial(ctx, n.Host, n.Port)
 }
 
-// auth returns the command with which nodes log in to each other, nil if none is needed.
-func (m *Mover) auth() []byte {
+// logInAsNode runs Options.LogIn, for at most limit.
+func (m *Mover) logInAsNode(ctx context.Context, nc net.Conn, node string, internal bool, limit time.Duration) (done bool, err error) {
+	if m.o.LogIn == nil {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return m.o.LogIn(ctx, nc, node, internal)
+}
+
+// auth logs in to a node with the rights of masteruser. If that takes Redis's AUTH, it returns that
+// command for the caller to send.
+func (m *Mover) auth(ctx context.Context, nc net.Conn, node string, limit time.Duration) ([]byte, error) {
+	if done, err := m.logInAsNode(ctx, nc, node, false, limit); done || err != nil {
+		return nil, err
+	}
 	s := m.o.Settings()
 	args := resp.AuthArgs(s.User, s.Password)
 	if args == nil {
-		return nil
+		return nil, nil
 	}
-	return resp.AppendCommandStrings(nil, args...)
+	return resp.AppendCommandStrings(nil, args...), nil
 }
 
 // ask asks a node a question over a new connection and returns its one-word answer. If the
@@ -45,7 +59,10 @@ func (m *Mover) ask(ctx context.Context, node string, question *Msg) string {
 	}
 	defer nc.Close()
 	nc.SetDeadline(time.Now().Add(askTime))
-	cmd := m.auth()
+	cmd, err := m.auth(ctx, nc, node, askTime)
+	if err != nil {
+		return ""
+	}
 	replies := 1
 	if cmd != nil {
 		replies = 2

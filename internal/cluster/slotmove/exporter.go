@@ -252,7 +252,11 @@ func (x *exporter) connect() bool {
 			nc.SetReadDeadline(time.Time{})
 		}
 	}()
-	auth := x.m.auth()
+	auth, err := x.m.auth(x.ctx, nc, x.target(), silence)
+	if err != nil {
+		x.fail("Failed to AUTH to target node: %s", printable([]byte(err.Error())))
+		return false
+	}
 	x.step(Event{Kind: EvConnected, Flag: auth != nil})
 	for {
 		switch s := x.state(); s {

@@ -137,6 +137,9 @@ type Options struct {
 	Functions func() [][]byte
 	// Dial connects to the client port of another node.
 	Dial func(ctx context.Context, host, port string) (net.Conn, error)
+	// LogIn logs in to a node over a new connection, as an internal connection or with the rights of
+	// Settings.User. If done is false and err is nil, the node needs Redis's AUTH instead. May be nil.
+	LogIn func(ctx context.Context, conn net.Conn, node string, internal bool) (done bool, err error)
 	// SyncFile makes everything in the append-only file durable, if there is one. If the
 	// file's first base is still being written, it waits for that until ctx ends.
 	SyncFile func(ctx context.Context) error

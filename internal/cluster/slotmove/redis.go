@@ -33,6 +33,13 @@ func (m *Mover) logIn(ctx context.Context, node string, limit time.Duration) (*p
 	p := &peer{nc, resp.NewReader(nc)}
 	nc.SetDeadline(time.Now().Add(limit))
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
+	switch done, err := m.logInAsNode(ctx, nc, node, true, limit); {
+	case err != nil:
+		nc.Close()
+		return nil, errors.New(printable([]byte(err.Error())))
+	case done:
+		return p, nil
+	}
 	reply, err := p.rd.Do(nc, "AUTH", engine.InternalUser, m.o.Cluster.Secret())
 	if err == nil && reply.Err() != nil {
 		// Only the error's code, because a server that does not know AUTH repeats its arguments.

@@ -8,6 +8,8 @@
 package acl
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -281,6 +283,25 @@ func (a *ACL) ByName(name string) engine.Account {
 		return acc
 	}
 	return nil
+}
+
+// PasswordHashes returns the SHA-256 of each password of a user who may log in, the newest last, and
+// whether the user is let in with any password.
+func (a *ACL) PasswordHashes(name string) (hashes [][sha256.Size]byte, anyPassword bool) {
+	acc := a.account(name)
+	if acc == nil {
+		return nil, false
+	}
+	u := acc.user.Load()
+	if !u.On {
+		return nil, false
+	}
+	for _, text := range u.passwords {
+		if hash, err := hex.DecodeString(text); err == nil && len(hash) == sha256.Size {
+			hashes = append(hashes, [sha256.Size]byte(hash))
+		}
+	}
+	return hashes, u.NoPass
 }
 
 // Denied records what was refused (ACL LOG).

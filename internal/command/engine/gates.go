@@ -121,7 +121,7 @@ func (s *Session) gateSession(spec *command.Spec) string {
 		return errNoAuth
 	}
 	if s.special&specialInternal != 0 {
-		return gateInternal(spec)
+		return s.gateInternal(spec)
 	}
 	if s.special&specialReplica != 0 && spec.Flags&(command.ReadOnly|command.Write|command.MayReplicate) != 0 {
 		return s.refuseReplica(spec)

@@ -47,6 +47,8 @@ func (s *Session) LogIn(acc Account) { s.setLogin(acc.Name(), acc, 0) }
 
 // setLogin replaces the session's login. internal is specialInternal or 0.
 func (s *Session) setLogin(user string, acc Account, internal uint32) {
+	s.logOutPeer()
+	s.login.awaited.Store(false)
 	s.shown.mu.Lock()
 	s.login.user, s.login.account = user, acc
 	s.shown.mu.Unlock()
@@ -88,8 +90,8 @@ func authRun(c *command.Ctx) {
 	case len(c.Argv) > 3:
 		c.Error(command.ErrSyntax)
 		return
-	case len(c.Argv) == 3 && string(c.Arg(1)) == InternalUser:
-		s.logInInternal(c, c.Arg(2))
+	case len(c.Argv) == 3 && (string(c.Arg(1)) == InternalUser || string(c.Arg(1)) == NodeUser):
+		s.logInPeer(c)
 		return
 	case len(c.Argv) == 3:
 		user, pass = string(c.Arg(1)), c.Arg(2)
@@ -185,6 +187,7 @@ func helloRun(c *command.Ctx) {
 
 func resetRun(c *command.Ctx) {
 	s := SessionOf(c)
+	s.logOutPeer()
 	s.discardMulti()
 	s.SetDebugger(nil)
 	s.stopListening()

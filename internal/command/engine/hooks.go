@@ -10,6 +10,7 @@ type Hooks struct {
 	Evictor     Evictor
 	Watchdog    Watchdog
 	Node        Node        // required for LimitClients
+	Peers       Peers       // nil in standalone mode
 	Interceptor Interceptor // required for Session.Intercept
 }
 
@@ -50,9 +51,16 @@ type Node interface {
 	ConnectionBytes() int64
 	// Replicas returns the number of replicas that receive the change log.
 	Replicas() int
-	// CheckInternalSecret reports whether the node is in a cluster, and whether password is that
-	// cluster's secret for connections between nodes.
-	CheckInternalSecret(password []byte) (inCluster, ok bool)
+}
+
+// Peers checks the logins of other nodes; nodelogin.Logins implements it. Its methods run on the
+// session's goroutine.
+type Peers interface {
+	// LogInNode and LogInInternal run AUTH for NodeUser and InternalUser, and reply.
+	LogInNode(c *command.Ctx, message []byte)
+	LogInInternal(c *command.Ctx, secret []byte)
+	// LoggedOut is called when a session that has tried one of them logs in anew, is reset or ends.
+	LoggedOut(s *Session)
 }
 
 // Interceptor lets package skeintest see and refuse commands.

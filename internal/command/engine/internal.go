@@ -2,47 +2,76 @@ package engine
 
 import "github.com/skeindb/skein/internal/command"
 
-// An internal connection belongs to another node of the cluster, which has logged in with the
-// cluster's internal secret instead of a user's password. It has no ACL user. Redis lets it run
-// every command; here it may run only those that slot migrations and searches of all shards need.
+// Other nodes of the cluster log in with AUTH and one of two reserved names, and Hooks.Peers checks the
+// login. It either gives the session a user, or makes it an internal connection. That has no ACL user.
+// Redis lets it run every command; here it may run only those that nodes need from each other.
 
-// InternalUser is the name that AUTH takes together with the internal secret. No ACL user can have
-// it, because it contains a space.
-const InternalUser = "internal connection"
-
+// The reserved names. No ACL user can have them, because they contain a space.
 const (
-	errInternalStandalone = "ERR Cannot authenticate as an internal connection on non-cluster instances"
-	errInternalPassword   = "WRONGPASS invalid internal password"
+	InternalUser = "internal connection" // with Redis's internal secret
+	NodeUser     = "node login"          // with the messages of Skein's own login
 )
 
-// logInInternal runs AUTH for InternalUser.
-func (s *Session) logInInternal(c *command.Ctx, secret []byte) {
-	var inCluster, ok bool
-	if s.e.Node != nil {
-		inCluster, ok = s.e.Node.CheckInternalSecret(secret)
-	}
+// How CLIENT LIST and ACL LOG show them: as one word. The first is Redis's name for a client without a user.
+const (
+	InternalUserShown = "(superuser)"
+	NodeUserShown     = "(node)"
+)
+
+const errInternalStandalone = "ERR Cannot authenticate as an internal connection on non-cluster instances"
+
+// logInPeer runs AUTH for a reserved name.
+func (s *Session) logInPeer(c *command.Ctx) {
 	switch {
-	case !inCluster:
+	case s.e.Peers == nil && string(c.Arg(1)) == NodeUser:
+		c.Error(errWrongPass)
+		return
+	case s.e.Peers == nil:
 		c.Error(errInternalStandalone)
-	case !ok:
-		s.e.Stats.DeniedAuth.Add(1)
-		c.Error(errInternalPassword)
+		return
 	case s.multi.running: // the rest of the transaction was admitted with a user's rights
 		c.Error(errNoMultiCmd)
+		return
+	case string(c.Arg(1)) == NodeUser:
+		s.e.Peers.LogInNode(c, c.Arg(2))
 	default:
-		s.setLogin(InternalUser, nil, specialInternal)
-		c.OK()
+		s.e.Peers.LogInInternal(c, c.Arg(2))
+	}
+	s.login.peer = true
+}
+
+// logOutPeer tells Hooks.Peers that what it knows about the session's login is over.
+func (s *Session) logOutPeer() {
+	if s.login.peer {
+		s.login.peer = false
+		s.e.Peers.LoggedOut(s)
 	}
 }
 
-// IsInternal reports whether the client has logged in with the internal secret. Only the session's
-// goroutine calls it.
+// LogInInternal makes the session an internal connection, which may run the commands that allows selects.
+func (s *Session) LogInInternal(allows func(*command.Spec) bool) {
+	s.setLogin(InternalUserShown, nil, specialInternal)
+	s.login.allows = allows
+}
+
+// RefuseLogin counts a failed login of another node, and records it in ACL LOG.
+func (s *Session) RefuseLogin(user string) {
+	s.e.Stats.DeniedAuth.Add(1)
+	s.denied("auth", "AUTH", user)
+}
+
+// IsInternal reports whether the session is an internal connection. Only the session's goroutine calls it.
 func (s *Session) IsInternal() bool { return s.special&specialInternal != 0 }
 
+// NeverLoggedIn reports whether the client must log in and has never done so. Any goroutine may call it.
+func (s *Session) NeverLoggedIn() bool { return s.login.awaited.Load() }
+
 // gateInternal returns the error for a command that an internal connection may not run, or "".
-func gateInternal(spec *command.Spec) string {
-	if spec.Flags&command.NoAuth != 0 || spec.Full == "ping" || spec.Full == "cluster|syncslots" || spec.Full == "cluster|searchshard" {
+func (s *Session) gateInternal(spec *command.Spec) string {
+	if spec.Flags&command.NoAuth != 0 || spec.Full == "ping" || s.login.allows(spec) {
 		return ""
 	}
+	s.e.Stats.DeniedCommand.Add(1)
+	s.denied(LackCommand.String(), spec.Full, InternalUserShown)
 	return "NOPERM An internal connection has no permissions to run the '" + spec.Full + "' command"
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -22,11 +23,14 @@ func TestInternalConnection(t *testing.T) {
 		}
 	}
 	logIn("right", "-ERR^Cannot^authenticate^as^an^internal^connection^on^non-cluster^instances")
-	l.Node = fakeNode{secret: "right"}
+	l.Peers = fakePeers("right")
 	logIn("secret", "-WRONGPASS^invalid^internal^password")
 	c.is("PING", "-NOAUTH^Authentication^required.")
 	logIn("right", "+OK")
 	c.is("PING", "+PONG")
+	if got := l.Clients()[0].Info(nil).User; got != "(superuser)" {
+		t.Errorf("CLIENT LIST shows the user %q", got)
+	}
 	for _, command := range []string{"GET k", "MULTI", "FLUSHALL", "MONITOR"} {
 		c.is(command, "-NOPERM^An^internal^connection^has^no^permissions^to^run^the^'"+strings.ToLower(strings.Fields(command)[0])+"'^command")
 	}
@@ -35,4 +39,19 @@ func TestInternalConnection(t *testing.T) {
 	logIn("right", "+OK")
 	c.is("AUTH secret", "+OK")
 	c.is("GET k", "$-1")
+}
+
+// fakePeers is an engine.Peers that accepts one internal secret.
+type fakePeers string
+
+func (fakePeers) LogInNode(c *command.Ctx, _ []byte) { c.Error("ERR not supported") }
+func (fakePeers) LoggedOut(*engine.Session)          {}
+
+func (p fakePeers) LogInInternal(c *command.Ctx, secret []byte) {
+	if string(secret) != string(p) {
+		c.Error("WRONGPASS invalid internal password")
+		return
+	}
+	engine.SessionOf(c).LogInInternal(func(spec *command.Spec) bool { return spec.Flags&command.Peers != 0 })
+	c.OK()
 }

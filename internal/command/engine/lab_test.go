@@ -307,19 +307,14 @@ func (l *lab) blocked(n int64) {
 	l.until(fmt.Sprintf("%d blocked clients", n), func() bool { return l.Stats.Blocked() == n })
 }
 
-// fakeNode is an engine.Node with fixed answers. It is in a cluster if it has a secret.
+// fakeNode is an engine.Node with fixed answers.
 type fakeNode struct {
 	replicas int
-	secret   string
 }
 
 func (fakeNode) Flushed()               {}
 func (fakeNode) ConnectionBytes() int64 { return 0 }
 func (n fakeNode) Replicas() int        { return n.replicas }
-
-func (n fakeNode) CheckInternalSecret(password []byte) (inCluster, ok bool) {
-	return n.secret != "", string(password) == n.secret
-}
 
 // onEvict is an engine.Evictor that calls a function and frees nothing.
 type onEvict func()

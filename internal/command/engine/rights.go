@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"sync/atomic"
+
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/pubsub"
 )
@@ -18,6 +20,10 @@ type login struct {
 	rights   Rights  // of account, if rightsAt equals rules
 	rules    uint32  // Engine.rules when the command's rights were checked
 	rightsAt uint32  // rules when rights was set
+
+	awaited atomic.Bool              // the client must log in, and has never done so
+	peer    bool                     // Hooks.Peers may have state for the session
+	allows  func(*command.Spec) bool // the commands of an internal connection
 }
 
 // rulesChanging is set in Engine.rules while a transaction changes users or settings. That

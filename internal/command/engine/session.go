@@ -55,7 +55,7 @@ const (
 	specialImport    // brings slots from another node; specialPrimary is set too
 	specialWatched   // Hooks.Interceptor sees the commands
 	specialReplica   // the peer is a replica: the feed owns the connection's output
-	specialInternal  // logged in with the cluster's internal secret
+	specialInternal  // an internal connection of another node (internal.go)
 	specialFunctions // an import session that may run FUNCTION RESTORE
 )
 
@@ -155,6 +155,7 @@ func (e *Engine) Open(conn Conn) *Session {
 	if s.loginRequired() {
 		s.special |= specialAuth
 		s.parser.Unauthenticated = true
+		s.login.awaited.Store(true)
 	}
 	s.began = e.nanos()
 	s.shown.active.Store(s.began)
@@ -186,6 +187,8 @@ func (s *Session) CloseAfterReply() { s.closing = true }
 func (s *Session) Close() {
 	s.end(ending{how: endGone})
 	s.discardMulti()
+	s.ctx.Spec = nil // no command runs
+	s.logOutPeer()
 	s.SetDebugger(nil)
 	s.stopListening()
 	s.foldTally()

@@ -167,6 +167,8 @@ type link struct {
 	conn io.ReadWriteCloser
 	br   *bufio.Reader
 
+	loggedIn bool // by Options.Dial
+
 	wmu  sync.Mutex // held while writing
 	word []byte     // memory for acknowledgements, under wmu
 	once sync.Once
@@ -182,6 +184,9 @@ type link struct {
 	life      atomic.Uint64   // of this node's data, as the primary was told
 }
 
+// LoggedIn is what Options.Dial returns if it has logged in to the primary, so that no password is sent.
+type LoggedIn struct{ io.ReadWriteCloser }
+
 // dial connects to the primary.
 func (f *follower) dial(s *Settings) (*link, error) {
 	ctx, cancel := context.WithTimeout(f.ctx, s.Timeout)
@@ -191,6 +196,9 @@ func (f *follower) dial(s *Settings) (*link, error) {
 		return nil, err
 	}
 	l := &link{f: f, r: f.r, conn: conn, down: make(chan struct{})}
+	if in, ok := conn.(LoggedIn); ok {
+		l.conn, l.loggedIn = in.ReadWriteCloser, true
+	}
 	l.br = bufio.NewReaderSize(heard{l}, streamBuffer)
 	return l, nil
 }

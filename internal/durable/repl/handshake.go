@@ -100,7 +100,7 @@ func optional(name, value string) step { return step{args: []string{"REPLCONF", 
 // introduce tells the primary who we are and what we can. All is sent before the first answer is read.
 func (l *link) introduce(s *Settings, capa step, more ...step) error {
 	var steps []step
-	if auth := resp.AuthArgs(s.User, s.Password); auth != nil {
+	if auth := resp.AuthArgs(s.User, s.Password); auth != nil && !l.loggedIn {
 		steps = append(steps, step{auth, true})
 	}
 	steps = append(steps, optional("listening-port", strconv.Itoa(s.AnnouncePort)))

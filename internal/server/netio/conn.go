@@ -29,6 +29,7 @@ type Conn struct {
 	path    string  // of a unix socket, else ""
 	plain   *direct // nc, if that is a plain socket that no loop serves
 	created time.Time
+	arrived time.Time // created, by the system's clock
 
 	// For the connection's goroutine only.
 	h Handler
@@ -70,7 +71,7 @@ type Conn struct {
 var _ engine.Conn = (*Conn)(nil)
 
 func newConn(s *Server, raw net.Conn, conf *tls.Config) *Conn {
-	c := &Conn{s: s, raw: raw, nc: raw, tlsConf: conf, created: s.opt.Clock.Now()}
+	c := &Conn{s: s, raw: raw, nc: raw, tlsConf: conf, created: s.opt.Clock.Now(), arrived: time.Now()}
 	c.idle.Store(true)
 	c.sweepKick = -1
 	if n := len(s.loops); n > 0 && conf == nil {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/server/uring"
@@ -51,11 +52,16 @@ type lingerer interface{ Linger() time.Duration }
 // only listens, as a monitor does, and so is never closed for being idle.
 type onlyListener interface{ Listens() bool }
 
+// A Handler may have this method, which any goroutine may call. It reports whether the client must log
+// in and has never done so.
+type stranger interface{ NeverLoggedIn() bool }
+
 // Settings are read for each new connection and for each sweep of idle ones.
 type Settings struct {
-	MaxClients  int           // connections at once; 0: no limit
-	IdleTimeout time.Duration // close idle normal clients; 0: never
-	KeepAlive   time.Duration // TCP keepalive of new connections; 0: off
+	MaxClients   int           // connections at once; 0: no limit
+	IdleTimeout  time.Duration // close idle normal clients; 0: never
+	LoginTimeout time.Duration // close clients that have not logged in by then; 0: never
+	KeepAlive    time.Duration // TCP keepalive of new connections; 0: off
 }
 
 // ListenerHooks lets the owner of a Server take part in opening ports and accepting clients.
@@ -78,6 +84,7 @@ type Options struct {
 
 	Hooks    ListenerHooks // may be nil
 	Settings func() Settings
+	Budget   *connlimit.Budget // may be nil
 
 	Protected  func() bool  // refuse peers from other machines
 	QueryLimit func() int64 // bytes that a client may have sent ahead of what has run; nil: 1 GiB
@@ -119,7 +126,7 @@ func DefaultLimits() Limits {
 
 const (
 	defaultQueryLimit = 1 << 30          // client-query-buffer-limit
-	handshakeTime     = 10 * time.Second // for TLS, before a Handler exists
+	handshakeTime     = 10 * time.Second // for TLS, also without a LoginTimeout
 	sweepEvery        = time.Second
 )
 
@@ -368,6 +375,10 @@ func (s *Server) admit(raw net.Conn, tlsConf *tls.Config) {
 			return
 		}
 	}
+	if !s.opt.Budget.AdmitClient() {
+		s.refuse(raw, refusedFull, tlsConf)
+		return
+	}
 	if s.opt.Protected != nil && !local(raw) && s.opt.Protected() {
 		s.refuse(raw, refusedProtected, tlsConf)
 		return
@@ -448,15 +459,21 @@ func (s *Server) Sweep() {
 }
 
 func (s *Server) sweep(now time.Time) {
-	var idle time.Duration
+	var set Settings
 	if s.opt.Settings != nil {
-		idle = s.opt.Settings().IdleTimeout
+		set = s.opt.Settings()
 	}
+	idle := set.IdleTimeout
 	s.swept = s.snapshot(s.swept)
 	defer clear(s.swept)
 	recent := int64(0)
 	for _, c := range s.swept {
 		c.checkLimit(now)
+		if c.lateForLogin(set.LoginTimeout) {
+			c.tell("Closing, for lack of a login, client")
+			c.Close()
+			continue
+		}
 		reads := c.reads.Load()
 		recent += reads - c.sweepReads
 		if reads != c.sweepReads || c.sweepAt.IsZero() {
@@ -494,6 +511,19 @@ func (c *Conn) active() bool {
 	was := c.sweepSends
 	c.sweepSends = c.sends.Load() + c.partSent.Load()
 	return busy || c.sweepSends != was
+}
+
+// lateForLogin reports whether the client has used up its time for logging in. That is real time: a test
+// that moves the clock must not close a client between its connect and its AUTH.
+func (c *Conn) lateForLogin(timeout time.Duration) bool {
+	if timeout == 0 || c.closed.Load() || time.Since(c.arrived) <= timeout {
+		return false
+	}
+	if !c.opened.Load() { // in the TLS handshake
+		return true
+	}
+	h, ok := c.h.(stranger)
+	return ok && h.NeverLoggedIn() && !c.feeding.Load()
 }
 
 // timesOut reports whether IdleTimeout applies to the connection.

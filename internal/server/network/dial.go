@@ -2,14 +2,12 @@ package network
 
 import (
 	"context"
-	"io"
 	"net"
 	"net/netip"
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/server/tlsconf"
 )
 
@@ -23,12 +21,8 @@ type Dialer struct {
 }
 
 // Primary connects to a primary.
-func (d *Dialer) Primary(ctx context.Context, host string, port int) (io.ReadWriteCloser, error) {
-	conn, err := d.Dial(ctx, host, strconv.Itoa(port), d.Config.TLSReplication.Get(), d.Config.ReplMPTCP.Get())
-	if err != nil {
-		return nil, err
-	}
-	return netio.Direct(conn), nil
+func (d *Dialer) Primary(ctx context.Context, host string, port int) (net.Conn, error) {
+	return d.Dial(ctx, host, strconv.Itoa(port), d.Config.TLSReplication.Get(), d.Config.ReplMPTCP.Get())
 }
 
 // MigrationTarget connects to the server to which keys or slots are migrated.

@@ -4,24 +4,35 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"os"
 	"strconv"
 	"strings"
 	"syscall"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/server/netio"
 )
 
-// reservedFiles returns the file descriptors for everything but clients: files, listeners, the
-// bus, and what serves the clients.
-func reservedFiles() int64 { return 32 + int64(netio.OwnFiles()) }
+// ReservedFiles returns the file descriptors for everything but clients and other nodes: files,
+// listeners, what serves the clients, and a few connections that have yet to log in.
+func ReservedFiles() int64 { return 48 + connlimit.MinStrangers + int64(netio.OwnFiles()) }
+
+// FileLimit returns the present limit on open files.
+func FileLimit() int {
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		return 1024 // as RaiseFileLimit assumes, and logs
+	}
+	return int(min(limit.Cur, math.MaxInt32))
+}
 
 // RaiseFileLimit raises the limit of file descriptors to what maxclients needs, or lowers
 // maxclients to what the system grants.
 func RaiseFileLimit(cfg *config.Config, log *slog.Logger) {
 	clients := cfg.MaxClients.Get()
-	want := uint64(clients + reservedFiles())
+	want := uint64(clients + ReservedFiles())
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		log.Warn("Unable to obtain the current NOFILE limit, assuming 1024 and setting the max clients configuration accordingly.", "err", err)
@@ -43,7 +54,7 @@ func RaiseFileLimit(cfg *config.Config, log *slog.Logger) {
 		log.Info(fmt.Sprintf("Increased maximum number of open files to %d (it was originally set to %d).", want, old))
 		return
 	}
-	fit := max(int64(limit.Cur)-reservedFiles(), 1)
+	fit := max(int64(limit.Cur)-ReservedFiles(), 1)
 	log.Warn(fmt.Sprintf("You requested maxclients of %d requiring at least %d max file descriptors.", clients, want))
 	log.Warn(fmt.Sprintf("Server can't set maximum open files to %d because of OS error: %s.", want, config.Strerror(err)))
 	log.Warn(fmt.Sprintf("Current maximum open files is %d. maxclients has been reduced to %d to compensate for low ulimit. If you need higher maxclients increase 'ulimit -n'.", limit.Cur, fit))

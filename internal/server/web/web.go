@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"strconv"
-	"strings"
 	"sync"
-	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/connlimit"
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/observe"
 	"github.com/skeindb/skein/internal/server/network"
@@ -28,6 +28,10 @@ type Options struct {
 	ACL      *acl.ACL
 	Observer *observe.Observer
 	Dialer   *network.Dialer
+	Budget   *connlimit.Budget
+	// Logins is nil in standalone mode, and View is then not called.
+	Logins *nodelogin.Logins
+	View   func() *cluster.View
 	// Protected reports whether only clients on this machine may connect.
 	Protected func() bool
 }
@@ -69,7 +73,7 @@ func (s *server) reopen(ctx context.Context) error {
 	if s.Config.Port.Get() == 0 {
 		flags = "--tls"
 	}
-	look := health.New(health.Options{Seeds: []string{s.ownAddr()}, Flags: flags, Auth: s.ownLogin, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+	look := health.New(health.Options{Seeds: []string{s.ownAddr()}, Flags: flags, Auth: s.ownLogin, LogIn: s.logIn, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		host, port, err := net.SplitHostPort(addr)
 		if err != nil {
 			return nil, err
@@ -98,7 +102,7 @@ func (s *server) reopen(ctx context.Context) error {
 		w.Write(s.Observer.Metrics())
 	})
 	mux.Handle("/", live)
-	srv := &http.Server{ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, Handler: mux}
+	srv := newHTTPServer(s.Config, s.Budget, mux, func(r *http.Request) bool { return login().Admits(r) })
 	for _, l := range lns {
 		s.wg.Go(func() {
 			s.Config.Settled(func() {}) // the CONFIG SET that opens the port may also set a password
@@ -114,31 +118,4 @@ func (s *server) reopen(ctx context.Context) error {
 	})
 	s.http, s.stop = srv, stop
 	return nil
-}
-
-// ownAddr returns the address where this node's clients connect.
-func (s *server) ownAddr() string {
-	port := s.Config.Port.Get()
-	if port == 0 {
-		port = s.Config.TLSPort.Get()
-	}
-	host := "127.0.0.1"
-	if bind := s.Config.Bind.Get(); len(bind) > 0 {
-		switch first := strings.TrimPrefix(bind[0], "-"); first {
-		case "*", "0.0.0.0":
-		case "::*", "::":
-			host = "::1"
-		default:
-			host = first
-		}
-	}
-	return net.JoinHostPort(host, strconv.FormatInt(port, 10))
-}
-
-// ownLogin returns the user and password that the nodes of a cluster use with each other.
-func (s *server) ownLogin() (user, password string) {
-	if password = s.Config.MasterAuth.Get(); password != "" {
-		return s.Config.MasterUser.Get(), password
-	}
-	return "", s.Config.RequirePass.Get()
 }

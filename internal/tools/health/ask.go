@@ -124,6 +124,16 @@ func (s *source) connect(ctx context.Context, o *Options) error {
 		user, password = o.Auth()
 	}
 	s.password = password != ""
+	if o.LogIn != nil {
+		ready, err := o.LogIn(ctx, conn, s.addr)
+		if err != nil {
+			conn.Close()
+			return err
+		}
+		if ready != nil {
+			conn, user, password = ready, "", ""
+		}
+	}
 	s.conn, err = client.On(conn, user, password, askTimeout)
 	return err
 }

@@ -51,7 +51,7 @@ func rejection(err error) *refusal {
 // noAccess is the state of a node that rejects our login. It may serve other clients well.
 const noAccess = "no access"
 
-const passwordAdvice = "Give the password with -a or REDISCLI_AUTH; the dashboard uses masterauth. All nodes need the same password."
+const passwordAdvice = "Give the password with -a or REDISCLI_AUTH; the dashboard uses masterauth, and for Redis, Valkey and older Skein nodes needs cluster-bus-trusted. All nodes need the same password."
 
 func busy(function bool) *refusal {
 	kill := "SCRIPT KILL"

@@ -20,7 +20,10 @@ type Options struct {
 	Seeds []string // host:port of the first nodes to ask; they name the others
 	Dial  func(ctx context.Context, addr string) (net.Conn, error)
 	Auth  func() (user, password string) // nil: no login is needed
-	Every time.Duration                  // time between two looks of Run; 0: a second
+	// LogIn, if set, is tried before Auth. It returns the connection to use without sending a password,
+	// or nil if the password of Auth may be sent.
+	LogIn func(ctx context.Context, conn net.Conn, addr string) (net.Conn, error)
+	Every time.Duration // time between two looks of Run; 0: a second
 	// Flags are added to the commands that findings recommend, such as "--tls".
 	Flags string
 	// Brief leaves out events, metrics and running migrations.

@@ -1,0 +1,201 @@
+// Package connlimit shares a process's file descriptors among the connections of all its ports, so
+// that no port can leave the node without files for snapshots or without links to other nodes.
+//
+// The limit on open files is divided like this:
+//
+//	| files | nodes | clients and logged-in connections ...      ... strangers |
+//
+// A stranger is a connection to a port other than the client port that has not shown a credential. Strangers
+// get at most half of what is free. The oldest one is closed when a new one or a client needs its place,
+// so a node or a scraper can still log in while others hold connections open.
+//
+// Any goroutine may call a Budget. A nil Budget has no limit, and so has its nil Ticket.
+package connlimit
+
+import (
+	"container/list"
+	"io"
+	"sync"
+	"time"
+)
+
+const (
+	// MinStrangers is how many strangers have room whatever else is open. They are part of Options.Files.
+	MinStrangers = 16
+	// maxStrangers bounds their memory where the limit on open files is very high.
+	maxStrangers = 10_000
+	// filesPerNode are kept for each other node: two links of the bus, and connections to its client port.
+	filesPerNode = 4
+)
+
+// Options say what there is to share. The functions are called for each new connection.
+type Options struct {
+	Limit   func() int           // the limit on open files
+	Files   int                  // how many of them are kept for files, listeners and MinStrangers
+	Nodes   func() int           // the other nodes of the cluster
+	Clients func() int           // connections to the client ports
+	Timeout func() time.Duration // for a login or a request; 0: none
+}
+
+// Budget counts the connections of one node.
+type Budget struct {
+	o Options
+
+	mu       sync.Mutex // a leaf
+	waiting  list.List  // of *Ticket: strangers without a complete request, the oldest first
+	served   list.List  // other strangers, by the time of their last request
+	admitted int
+	closed   int64
+}
+
+// New returns a budget without connections.
+func New(o Options) *Budget { return &Budget{o: o} }
+
+// Ticket is a connection's place in the budget.
+type Ticket struct {
+	b    *Budget
+	conn io.Closer
+
+	// Guarded by b.mu.
+	in       *list.List // nil unless it is a stranger
+	element  *list.Element
+	admitted bool
+	deadline *time.Timer
+}
+
+// room returns how many descriptors there are for all connections but those of known nodes.
+func (b *Budget) room() int { return b.o.Limit() - b.o.Files - filesPerNode*b.o.Nodes() }
+
+// AdmitClient reports whether there is room for a new client, which Options.Clients counts already.
+func (b *Budget) AdmitClient() bool {
+	if b == nil {
+		return true
+	}
+	return b.makeRoom(nil) >= 0
+}
+
+// Enter counts a new connection as a stranger. The budget closes conn if it needs the place, or if
+// the timeout passes before a call of Served, Admit or Leave.
+func (b *Budget) Enter(conn io.Closer) *Ticket {
+	if b == nil {
+		return nil
+	}
+	t := &Ticket{b: b, conn: conn}
+	b.makeRoom(t)
+	return t
+}
+
+// makeRoom closes the strangers that no longer fit, adds a new one unless that is nil, and returns
+// how many descriptors neither clients nor admitted connections use.
+func (b *Budget) makeRoom(newcomer *Ticket) (free int) {
+	free, timeout := b.room()-b.o.Clients(), b.o.Timeout()
+	var evicted []*Ticket
+	b.mu.Lock()
+	free -= b.admitted
+	most := min(MinStrangers+max(free, 0)/2, maxStrangers)
+	if newcomer != nil {
+		most--
+	}
+	for b.waiting.Len()+b.served.Len() > most {
+		// Each kind may have half, so neither can keep the other out.
+		from := &b.waiting
+		if b.served.Len() > b.waiting.Len() {
+			from = &b.served
+		}
+		t := from.Front().Value.(*Ticket)
+		t.remove()
+		evicted = append(evicted, t)
+		b.closed++
+	}
+	if newcomer != nil {
+		newcomer.put(&b.waiting)
+		if timeout > 0 {
+			newcomer.deadline = time.AfterFunc(timeout, newcomer.expire)
+		}
+	}
+	b.mu.Unlock()
+	for _, t := range evicted {
+		t.conn.Close()
+	}
+	return free
+}
+
+// Stats returns the number of strangers, and how many have been closed for lack of room or time.
+func (b *Budget) Stats() (strangers int, closed int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.waiting.Len() + b.served.Len(), b.closed
+}
+
+// Served notes a complete request without a credential. The connection has no deadline any more, but
+// remains a stranger.
+func (t *Ticket) Served() {
+	if t == nil {
+		return
+	}
+	t.b.mu.Lock()
+	defer t.b.mu.Unlock()
+	if t.in != nil {
+		t.remove()
+		t.put(&t.b.served)
+	}
+}
+
+// Admit notes that the connection has shown a credential. It then counts as a client does, and is never
+// closed by the budget. If there is no room for another client, Admit is the same as Served.
+func (t *Ticket) Admit() {
+	if t == nil {
+		return
+	}
+	free := t.b.room() - t.b.o.Clients()
+	t.b.mu.Lock()
+	defer t.b.mu.Unlock()
+	if t.in == nil {
+		return
+	}
+	t.remove()
+	if t.admitted = free > t.b.admitted; t.admitted {
+		t.b.admitted++
+	} else {
+		t.put(&t.b.served)
+	}
+}
+
+// Leave takes the connection out of the budget: it is closed, or has turned out to be the link of a
+// known node, for which descriptors are kept. Later calls on the ticket do nothing.
+func (t *Ticket) Leave() {
+	if t == nil {
+		return
+	}
+	t.b.mu.Lock()
+	defer t.b.mu.Unlock()
+	t.remove()
+}
+
+func (t *Ticket) expire() {
+	t.b.mu.Lock()
+	late := t.in == &t.b.waiting
+	if late {
+		t.remove()
+		t.b.closed++
+	}
+	t.b.mu.Unlock()
+	if late {
+		t.conn.Close()
+	}
+}
+
+func (t *Ticket) put(in *list.List) { t.in, t.element = in, in.PushBack(t) }
+
+func (t *Ticket) remove() {
+	if t.in != nil {
+		t.in.Remove(t.element)
+	}
+	if t.admitted {
+		t.b.admitted--
+	}
+	if t.deadline != nil {
+		t.deadline.Stop()
+	}
+	t.in, t.element, t.admitted, t.deadline = nil, nil, false, nil
+}

@@ -1,0 +1,257 @@
+package nodelogin
+
+import (
+	"crypto/rand"
+	"crypto/subtle"
+	"slices"
+
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// The refusals have a code of their own, by which a dialer tells them from the WRONGPASS of other servers.
+const (
+	errMalformed   = "NODELOGIN The message is malformed, or comes out of turn"
+	errOtherNode   = "NODELOGIN Another node answers at this address"
+	errNotMember   = "NODELOGIN The node that logs in is not a member of this cluster"
+	errNeedsSecret = "NODELOGIN This node accepts only nodes that have its cluster-secret"
+	errWrongProof  = "NODELOGIN The cluster-secret or password is wrong"
+	errNoRights    = "NODELOGIN The user is missing or disabled, or masteruser has too few rights for this login"
+
+	errInternalPassword = "WRONGPASS invalid internal password" // Redis's text
+)
+
+// attempt is a login between its challenge and its response.
+type attempt struct {
+	hello
+	keys   []key
+	agreed []agreement // for each key
+}
+
+// LogInNode implements engine.Peers.
+func (l *Logins) LogInNode(c *command.Ctx, message []byte) {
+	s := engine.SessionOf(c)
+	l.mu.Lock()
+	a := l.pending[s]
+	delete(l.pending, s)
+	l.mu.Unlock()
+	errText := errMalformed
+	if h, ok := parseHello(message); ok {
+		if a != nil { // the dialer has not accepted the last challenge
+			s.RefuseLogin(engine.NodeUserShown)
+		}
+		errText = l.challenge(c, h)
+	} else if a != nil {
+		errText = l.finish(c, a, message)
+	}
+	if errText != "" {
+		s.RefuseLogin(engine.NodeUserShown)
+		c.Error(errText)
+	}
+}
+
+// challenge answers a hello, or returns why it is refused.
+func (l *Logins) challenge(c *command.Ctx, h hello) (errText string) {
+	if errText := l.checkEnds(l.o.View(), &h); errText != "" {
+		return errText
+	}
+	a := &attempt{hello: h, keys: l.keysFor(&h)}
+	if len(a.keys) == 0 { // an unknown user looks like one with another password
+		a.keys = []key{passwordKey(rand.Text())}
+	}
+	message, agreed, err := challenge(&h, a.keys)
+	if err != nil {
+		return errMalformed
+	}
+	a.agreed = agreed
+	l.mu.Lock()
+	l.pending[engine.SessionOf(c)] = a
+	l.mu.Unlock()
+	c.Bulk(message)
+	return ""
+}
+
+// finish checks a response and logs the session in, or returns why it is refused.
+func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText string) {
+	for i, agreed := range a.agreed {
+		password, ok := agreed.open(response)
+		if !ok || a.method == byPassword && passwordKey(password) != a.keys[i] {
+			continue
+		}
+		h, proved := a.hello, a.keys[i]
+		check := func(v *cluster.View) string {
+			if errText := l.checkEnds(v, &h); errText != "" {
+				return errText
+			}
+			if !slices.Contains(l.keysFor(&h), proved) {
+				return errWrongProof
+			}
+			if !l.entitled(&h) {
+				return errNoRights
+			}
+			return ""
+		}
+		s, account := engine.SessionOf(c), l.o.ACL.ByName(h.user)
+		if errText := check(l.o.View()); errText != "" {
+			return errText
+		}
+		switch {
+		case h.user == "":
+			s.LogInInternal(func(spec *command.Spec) bool { return spec.Flags&command.Peers != 0 })
+		case account == nil:
+			return errNoRights
+		default:
+			s.LogIn(account)
+		}
+		l.grant(s, func(v *cluster.View) bool { return check(v) == "" })
+		c.OK()
+		return ""
+	}
+	return errWrongProof
+}
+
+// checkEnds returns why this node takes no login between these nodes by this method, or "".
+func (l *Logins) checkEnds(v *cluster.View, h *hello) (errText string) {
+	switch {
+	case h.to != v.Myself().ID:
+		return errOtherNode
+	case member(v, h.from) == nil:
+		return errNotMember
+	case h.method == byPassword && !slices.Contains(l.o.Config.ClusterSecrets(), ""):
+		return errNeedsSecret
+	}
+	return ""
+}
+
+// keysFor returns the keys that this node accepts now for a hello.
+func (l *Logins) keysFor(h *hello) (keys []key) {
+	if h.method == bySecret {
+		return l.secretKeys()
+	}
+	hashes, anyPassword := l.o.ACL.PasswordHashes(h.owner)
+	for _, hash := range hashes[max(0, len(hashes)-maxKeys):] {
+		keys = append(keys, hash)
+	}
+	if !anyPassword {
+		return keys
+	}
+	// While a password is being introduced, the dialer may need more proof than this node does.
+	keys = []key{passwordKey("")}
+	for _, c := range l.passwords() {
+		keys = append(keys, c.key)
+	}
+	return keys
+}
+
+func (l *Logins) secretKeys() (keys []key) {
+	for _, secret := range l.o.Config.ClusterSecrets() {
+		if secret != "" {
+			keys = append(keys, secretKey(secret))
+		}
+	}
+	return keys
+}
+
+// entitled reports whether what a hello proves is enough for the rights that it asks for.
+func (l *Logins) entitled(h *hello) bool {
+	if h.user != "" && l.o.ACL.ByName(h.user) == nil {
+		return false
+	}
+	if h.method == bySecret {
+		return true
+	}
+	owner := l.o.ACL.ByName(h.owner)
+	if owner == nil {
+		return false
+	}
+	rights := owner.Rights()
+	if rights == nil || h.user == h.owner {
+		return true
+	}
+	psync := l.o.Engine.Table.ByName("psync")
+	if h.user != "" || psync == nil {
+		return false
+	}
+	lack, _ := rights.Check(engine.Call{Spec: psync, Argv: [][]byte{[]byte("psync"), []byte("?"), []byte("-1")}, DBs: l.o.Engine.Store.DBs()})
+	return lack == engine.LackNothing
+}
+
+// LogInInternal implements engine.Peers.
+func (l *Logins) LogInInternal(c *command.Ctx, secret []byte) {
+	s, v := engine.SessionOf(c), l.o.View()
+	allows := internalRights(v, secret)
+	if allows == nil {
+		s.RefuseLogin(engine.InternalUserShown)
+		c.Error(errInternalPassword)
+		return
+	}
+	s.LogInInternal(allows)
+	renewals := v.SecretRenewals
+	_, searches := secretUsers(v)
+	l.grant(s, func(v *cluster.View) bool {
+		redis, oldSkein := secretUsers(v)
+		return v.SecretRenewals == renewals && (oldSkein || redis && !searches)
+	})
+	c.OK()
+}
+
+// internalRights returns the commands that Redis's internal secret allows, or nil if it is refused. It is
+// accepted only while some member needs it, and only for what such a member sends.
+func internalRights(v *cluster.View, secret []byte) func(*command.Spec) bool {
+	redis, oldSkein := secretUsers(v)
+	if !redis && !oldSkein || subtle.ConstantTimeCompare(secret, v.Secret[:]) != 1 {
+		return nil
+	}
+	return func(spec *command.Spec) bool {
+		return spec.Full == "cluster|syncslots" || oldSkein && spec.Full == "cluster|searchshard"
+	}
+}
+
+// secretUsers reports which kinds of members log in with the internal secret.
+func secretUsers(v *cluster.View) (redis, oldSkein bool) {
+	for _, n := range v.Nodes {
+		redis = redis || n.SecretKind == cluster.SecretRedis
+		oldSkein = oldSkein || n.SecretKind == cluster.SecretSkein && n.Login != cluster.LoginPresent
+	}
+	return redis, oldSkein
+}
+
+// grant notes the login of a session, which has just been logged in.
+func (l *Logins) grant(s *engine.Session, valid func(*cluster.View) bool) {
+	l.mu.Lock()
+	l.granted[s] = valid
+	l.mu.Unlock()
+	if !valid(l.o.View()) { // Recheck may have run since the last check
+		s.Kill()
+	}
+}
+
+// LoggedOut implements engine.Peers.
+func (l *Logins) LoggedOut(s *engine.Session) {
+	l.mu.Lock()
+	abandoned := l.pending[s] != nil
+	delete(l.pending, s)
+	delete(l.granted, s)
+	l.mu.Unlock()
+	if abandoned { // a challenge lets the dialer test a guess, so it counts as a failed login
+		s.RefuseLogin(engine.NodeUserShown)
+	}
+}
+
+// Recheck closes the connections whose login is no longer valid. It does not block.
+func (l *Logins) Recheck() {
+	var ended []*engine.Session
+	l.mu.Lock()
+	v := l.o.View()
+	for s, valid := range l.granted {
+		if !valid(v) {
+			ended = append(ended, s)
+			delete(l.granted, s)
+		}
+	}
+	l.mu.Unlock()
+	for _, s := range ended {
+		s.Kill()
+	}
+}

@@ -1,0 +1,208 @@
+package nodelogin
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// Errors of a login. A refusal by the other node is a resp.ReplyError.
+var (
+	ErrUnsupported = errors.New("the node is Redis, Valkey or an older Skein, and does not have the login between nodes")
+	ErrUnproved    = errors.New("the node has not proved that it knows this node's cluster-secret or, without one, its masterauth")
+	ErrOpenBus     = errors.New("the node is Redis, Valkey or an older Skein, and is trusted only while it answers on a protected cluster bus (see cluster-bus-trusted)")
+	ErrNoPassword  = errors.New("this node has neither cluster-secret nor masterauth, so it cannot log in to other nodes")
+	ErrNotMember   = errors.New("the node is not a member of the cluster")
+	ErrEnded       = errors.New("the login has ended, because the node was forgotten or a secret was changed")
+)
+
+// Unauthorized reports whether a login has failed for lack of a credential or of trust, on either side.
+// The connection is then still open, and not logged in.
+func Unauthorized(err error) bool {
+	return err == ErrUnproved || err == ErrOpenBus || err == ErrNoPassword || errors.As(err, new(resp.ReplyError))
+}
+
+// Rights say what a connection may do after the login.
+type Rights struct{ user string }
+
+// Internal are the rights of an internal connection: the commands with the flag command.Peers. A
+// password gives them if its user may run PSYNC, which reads all data too.
+var Internal = Rights{}
+
+// Of returns the rights that an ACL user has at the other node. A password gives the rights of its
+// own user, and those of any user if its own may do everything. cluster-secret gives any.
+func Of(user string) Rights { return Rights{user} }
+
+// LogIn logs in to a member over a new connection to its client port. If ctx ends first, it closes
+// conn. After ErrUnsupported the caller may use conn in Redis's way.
+//
+// The other node closes the connection when it no longer accepts the login. The returned connection is
+// conn with the same check on this side: once the member is forgotten or this node has given up the
+// secret or password, a Write closes it and returns ErrEnded.
+func (l *Logins) LogIn(ctx context.Context, conn net.Conn, id cluster.NodeID, rights Rights) (net.Conn, error) {
+	switch n := l.awaitHeader(ctx, id); {
+	case n == nil:
+		return nil, ErrNotMember
+	case n.Login == cluster.LoginAbsent:
+		return nil, ErrUnsupported
+	}
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	err := ErrNoPassword
+	for i, c := range l.credentials() {
+		failure := l.prove(conn, hello{from: l.o.View().Myself().ID, to: id, method: c.method, owner: c.owner, user: rights.user}, c)
+		switch {
+		case failure == nil:
+			return &guarded{Conn: conn, logins: l, id: id, credential: c}, nil
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case failure == ErrUnsupported:
+			if n := member(l.o.View(), id); n == nil || n.Login == cluster.LoginPresent {
+				return nil, ErrUnproved // it must not get a password by refusing
+			}
+			return nil, failure
+		case failure != ErrUnproved && !errors.As(failure, new(resp.ReplyError)):
+			return nil, failure
+		case i == 0:
+			err = failure
+		}
+	}
+	return nil, err
+}
+
+// Trust says which nodes without this login may be sent masterauth.
+type Trust uint8
+
+const (
+	// Needed is for what a cluster cannot do without: replication, and the migration of slots.
+	// The other node is one of this node's shard, or the other end of a migration.
+	Needed Trust = iota
+	// Optional is for questions to any member. A node without this login is trusted only if
+	// strangers cannot join the bus.
+	Optional
+)
+
+// AsReplicationUser logs in with the rights of masteruser. If it returns no connection and no error,
+// the caller goes on as Redis does, and sends AUTH if masterauth is set.
+func (l *Logins) AsReplicationUser(ctx context.Context, conn net.Conn, id cluster.NodeID, trust Trust) (net.Conn, error) {
+	user := defaultUser
+	if l.o.Config.MasterAuth.Get() != "" {
+		user = l.passwords()[0].owner
+	} else if trust == Needed || !l.o.ACL.Required() {
+		return nil, nil // there is no password to protect
+	}
+	in, err := l.LogIn(ctx, conn, id, Of(user))
+	switch {
+	case err != ErrUnsupported && err != ErrNoPassword:
+		return in, err
+	case trust == Needed || l.provedOnBus(id):
+		return nil, nil
+	case err == ErrUnsupported:
+		return nil, ErrOpenBus
+	}
+	return nil, err
+}
+
+// provedOnBus reports whether a member answers on a bus that strangers cannot join. Membership alone is
+// not enough, because it outlasts a rotation of cluster-secret.
+func (l *Logins) provedOnBus(id cluster.NodeID) bool {
+	n := member(l.o.View(), id)
+	return n != nil && n.Answers && !l.o.Config.BusIsOpen()
+}
+
+// credentials returns what this node tries, in this order.
+func (l *Logins) credentials() []credential {
+	if secret := l.o.Config.ClusterSecret.Get(); secret != "" {
+		return []credential{{method: bySecret, key: secretKey(secret)}}
+	}
+	list := l.passwords()
+	if !l.o.ACL.Required() || !l.o.Config.BusIsOpen() { // the other node then need not prove anything
+		list = append(list, passwordOf(defaultUser, ""))
+	}
+	return list
+}
+
+// headerWait is how long a node that has just started waits to hear from a member over the bus. It then
+// tries the login without knowing whether the member has it, which leaves an entry in a Redis's ACL LOG.
+const headerWait = 500 * time.Millisecond
+
+func (l *Logins) awaitHeader(ctx context.Context, id cluster.NodeID) *cluster.NodeView {
+	for end := time.Now().Add(headerWait); ; time.Sleep(headerWait / 50) {
+		if n := member(l.o.View(), id); n == nil || n.Login != cluster.LoginUnknown || ctx.Err() != nil || time.Now().After(end) {
+			return n
+		}
+	}
+}
+
+// maxReply limits what a node that has proved nothing can make this one read.
+const maxReply = 64 << 10
+
+// prove runs one exchange.
+func (l *Logins) prove(conn net.Conn, h hello, c credential) error {
+	mine := newHalf(c.key)
+	h.share = mine.share
+	replies := resp.NewReader(conn)
+	replies.MaxBytes = maxReply
+	reply, err := replies.Do(conn, "AUTH", engine.NodeUser, string(h.encode()))
+	if err != nil {
+		return err
+	}
+	if err := refusal(&reply); err != nil {
+		return err
+	}
+	response := mine.respond(h.encode(), reply.Str, c.password)
+	if response == nil {
+		return ErrUnproved
+	}
+	if reply, err = replies.Do(conn, "AUTH", engine.NodeUser, string(response)); err != nil {
+		return err
+	}
+	return refusal(&reply)
+}
+
+// refusal interprets an error reply. Other servers take the login for that of an unknown user.
+func refusal(reply *resp.Reply) error {
+	if reply.Err() == nil {
+		return nil
+	}
+	if refused := resp.ReplyError(reply.Str); refused.Code() != "WRONGPASS" {
+		return refused
+	}
+	return ErrUnsupported
+}
+
+// guarded is a connection on which this node has logged in.
+type guarded struct {
+	net.Conn
+	logins     *Logins
+	id         cluster.NodeID
+	credential credential
+	checked    *cluster.View // the last view in which id was a member
+}
+
+func (g *guarded) Write(b []byte) (int, error) {
+	if !g.valid() {
+		g.Close()
+		return 0, ErrEnded
+	}
+	return g.Conn.Write(b)
+}
+
+func (g *guarded) valid() bool {
+	l := g.logins
+	if v := l.o.View(); v != g.checked {
+		if member(v, g.id) == nil {
+			return false
+		}
+		g.checked = v
+	}
+	if g.credential.method == bySecret {
+		return slices.Contains(l.secretKeys(), g.credential.key)
+	}
+	return slices.Contains(l.credentials(), g.credential)
+}

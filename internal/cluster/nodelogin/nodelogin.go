@@ -1,0 +1,81 @@
+// Package nodelogin is how the Skein nodes of a cluster log in to each other's client port.
+//
+// A login is a challenge and a response, in two AUTH commands. Both nodes prove that they know the
+// cluster-secret or, in a cluster without one, the password of masteruser. The login names both node
+// IDs, and is accepted only from a current member. It gives the connection the rights of an ACL user,
+// or makes it an internal connection, which may run the commands with the flag command.Peers. The
+// connection is closed when the member is forgotten, or when the secret or password is no longer accepted.
+// Whoever has that secret or password can pose as any member. The login does not encrypt what follows it.
+//
+// Redis, Valkey and older Skein nodes do not have this login. Logins.AsReplicationUser decides which of
+// them may be sent a password instead. They log in with a password too, or with Redis's internal secret.
+//
+// Read dial.go (logging in to another node), accept.go (checking a login, and ending it), exchange.go
+// (the messages). The package opens no sockets. Any goroutine may call Logins.
+package nodelogin
+
+import (
+	"cmp"
+	"sync"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/command/acl"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// Options are what Logins needs from its node.
+type Options struct {
+	Config *config.Config
+	ACL    *acl.ACL
+	Engine *engine.Engine
+	View   func() *cluster.View // the newest view; it must not block
+}
+
+// Logins is a node's part in logins between nodes, in both directions. It implements engine.Peers.
+type Logins struct {
+	o Options
+
+	mu      sync.Mutex // a leaf
+	pending map[*engine.Session]*attempt
+	granted map[*engine.Session]func(*cluster.View) bool // whether the login is still valid
+}
+
+// New returns the Logins of a node.
+func New(o Options) *Logins {
+	return &Logins{o: o, pending: map[*engine.Session]*attempt{}, granted: map[*engine.Session]func(*cluster.View) bool{}}
+}
+
+const defaultUser = "default"
+
+// credential is something with which a node can prove that it belongs to the cluster.
+type credential struct {
+	method   method
+	key      key
+	owner    string // with byPassword: the user
+	password string
+}
+
+func passwordOf(user, password string) credential {
+	return credential{byPassword, passwordKey(password), user, password}
+}
+
+// passwords returns the passwords that this node knows in clear text, the best first.
+func (l *Logins) passwords() (list []credential) {
+	c := l.o.Config
+	if password := c.MasterAuth.Get(); password != "" {
+		list = append(list, passwordOf(cmp.Or(c.MasterUser.Get(), defaultUser), password))
+	}
+	if own := passwordOf(defaultUser, c.RequirePass.Get()); own.password != "" && (list == nil || list[0] != own) {
+		list = append(list, own)
+	}
+	return list
+}
+
+// member returns a node that has completed its handshake and has not been forgotten, or nil.
+func member(v *cluster.View, id cluster.NodeID) *cluster.NodeView {
+	if n := v.Node(id); n != nil && !n.Flags.Has(cluster.FlagHandshake) {
+		return n
+	}
+	return nil
+}

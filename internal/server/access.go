@@ -1,0 +1,67 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+
+	"github.com/skeindb/skein/internal/base/connlimit"
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/durable/repl"
+	"github.com/skeindb/skein/internal/server/netio"
+	"github.com/skeindb/skein/internal/server/process"
+)
+
+// newBudget returns the budget that the connections of all ports share.
+func (s *Server) newBudget() *connlimit.Budget {
+	return connlimit.New(connlimit.Options{Limit: process.FileLimit, Files: int(process.ReservedFiles()), Timeout: s.Config.LoginTime,
+		Clients: func() int { return s.net.Connections() },
+		Nodes: func() int {
+			if s.bus == nil {
+				return 0
+			}
+			return len(s.newestView().Nodes) - 1
+		}})
+}
+
+// newLogins returns the node's part in logins between nodes. It is made before the bus.
+func (s *Server) newLogins() *nodelogin.Logins {
+	return nodelogin.New(nodelogin.Options{Config: s.Config, ACL: s.acl, Engine: s.engine, View: s.newestView})
+}
+
+func (s *Server) newestView() *cluster.View { return s.bus.Newest() }
+
+// dialPrimary is repl.Options.Dial. A replica logs in as a node if its primary is a current Skein.
+func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.ReadWriteCloser, error) {
+	conn, err := s.dialer.Primary(ctx, host, port)
+	if err != nil {
+		return nil, err
+	}
+	if s.logins == nil {
+		return netio.Direct(conn), nil
+	}
+	switch loggedIn, err := s.logins.AsReplicationUser(ctx, conn, s.newestView().Myself().Primary, nodelogin.Needed); {
+	case err != nil:
+		conn.Close()
+		return nil, fmt.Errorf("cannot log in to the primary: %v", err)
+	case loggedIn != nil:
+		return repl.LoggedIn{ReadWriteCloser: netio.Direct(conn)}, nil
+	}
+	return netio.Direct(conn), nil
+}
+
+// logInForMigration is slotmove.Options.LogIn.
+func (s *Server) logInForMigration(ctx context.Context, conn net.Conn, node string, internal bool) (done bool, err error) {
+	id, _ := cluster.ParseID(node) // if it is none, no member has it
+	if !internal {
+		loggedIn, err := s.logins.AsReplicationUser(ctx, conn, id, nodelogin.Needed)
+		return loggedIn != nil, err
+	}
+	if _, err = s.logins.LogIn(ctx, conn, id, nodelogin.Internal); errors.Is(err, nodelogin.ErrUnsupported) {
+		return false, nil
+	}
+	return err == nil, err
+}
