@@ -522,6 +522,22 @@ func TestMeetAgain(t *testing.T) {
 	}
 }
 
+// A forgotten node that keeps running does not join again by itself, also after the blacklist has expired.
+func TestForgottenNodeStaysOut(t *testing.T) {
+	w := newCluster(t, []int{1, 0, 0}, func(_ int, s *Settings) { s.BlacklistTTL = 4 * testTimeout })
+	w.until(10*testTimeout, "an id", func() bool { return w.commonClusterID() != 0 })
+	for _, p := range w.peers[:3] {
+		p.must(Forget{text(w.id(3))})
+	}
+	for range 100 {
+		if w.run(testTimeout / 10); w.sees(0, 3) != nil || w.sees(1, 3) != nil || w.sees(2, 3) != nil {
+			t.Fatal("the node has joined again")
+		}
+	}
+	w.peers[3].must(Meet{IP: w.peers[0].ip, Port: 7000})
+	w.until(10*testTimeout, "met by an operator", func() bool { return w.sees(0, 3) != nil && w.sees(1, 3) != nil })
+}
+
 // A node that was reset stays alone, also when its former peers restart.
 func TestResetNodeStaysAlone(t *testing.T) {
 	for _, clusterID := range []bool{true, false} {

@@ -78,8 +78,12 @@ func (m *Machine) tickLinks() {
 
 // mayMeetAgain reports whether a member that does not connect back still wants to be one. It
 // does if it sends this cluster's id, or if it was just introduced and its own handshake may
-// have timed out. Any other has left by CLUSTER RESET, and a MEET would pull it back.
+// have timed out. Any other has left by CLUSTER RESET, and a MEET would pull it back. A member that has
+// forgotten self is not asked either: only an operator undoes CLUSTER FORGET.
 func (m *Machine) mayMeetAgain(n *node) bool {
+	if n.forgotSelf {
+		return false
+	}
 	if n.clusterID != 0 {
 		return n.clusterID == m.clusterID
 	}

@@ -30,6 +30,11 @@ func (m *Machine) sendGossip(l *link, t Type) {
 		m.extend(&msg.Ext, n)
 	case n == nil && l.extensions: // after CLUSTER RESET, former peers learn the new shard ID this way
 		msg.Ext.ShardID, msg.Ext.Names = m.self.shard, Names{Hostname: m.self.Hostname, Nodename: m.self.Nodename}
+		for _, b := range m.blacklist { // a forgotten node is told so, or it would send MEET by itself
+			if b.id == l.sender && !b.quiet && b.until > m.now.Mono {
+				msg.Ext.Forgotten = []Forgotten{{b.id, uint64((b.until - m.now.Mono) / 1000)}}
+			}
+		}
 	}
 	if t != TypePong {
 		l.unanswered++

@@ -40,6 +40,7 @@ type nodeRest struct {
 
 	gone        bool // deleted from the table
 	hearsay     bool // known from gossip only (clusterid.go)
+	forgotSelf  bool // it has said that it was told to forget self, and has not connected since
 	introduced  bool // added since the start, and has never connected to self
 	byHandshake bool // added by a handshake
 	shared      bool // slots came from outside or were given out: copy before a change
@@ -93,6 +94,7 @@ type link struct {
 	// What the process at the other end has announced on this link. The next one may be another version.
 	extensions bool
 	compact    bool
+	sender     NodeID // of the last message
 
 	unanswered int    // PINGs and MEETs sent on it, less the PONGs that came back
 	pongAt     Millis // of the last PONG
@@ -331,7 +333,7 @@ func (m *Machine) bind(l *link, n *node) {
 	}
 	m.closeLink(n.in)
 	l.node = n
-	n.in, n.introduced = l, false
+	n.in, n.introduced, n.forgotSelf = l, false, false
 }
 
 // closeLink asks the driver to close l and forgets it. l may be nil.

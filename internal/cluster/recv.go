@@ -16,6 +16,7 @@ func (m *Machine) recv(in Recv) {
 	if m.recvSide(l, msg) {
 		return
 	}
+	l.sender = msg.Sender
 	l.extensions = l.extensions || msg.MFlags&MFlagExtData != 0
 	l.compact = m.cfg.CompactBus && msg.Features&FeatureCompact != 0
 	ping := msg.Type == TypePing || msg.Type == TypeMeet
@@ -394,6 +395,9 @@ func (m *Machine) takeExtensions(sender *node, msg *Message) {
 	m.takeSecret(sender, msg)
 	for _, f := range e.Forgotten {
 		n := m.byID.get(&f.Node)
+		if n == m.self && sender.in == nil {
+			sender.forgotSelf = true
+		}
 		if n == nil || n == m.self || n == m.self.primary || n.inHandshake() || m.needed(n) || m.stillServes(n) || m.lastOfMajority(n) {
 			continue
 		}
