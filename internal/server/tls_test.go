@@ -297,9 +297,11 @@ func TestTLSCluster(t *testing.T) {
 	tlsPortA := strings.Fields(ports[0])[0]
 	is(b, "-MOVED 7629 127.0.0.1:"+tlsPortA+"\r\n", "SET", "k", "w")
 
-	// The replica asks its primary for time series, over TLS and without knowing its password.
+	// The replica asks its primary for time series, over TLS. A certificate does not replace the password.
 	is(a, "+OK\r\n", "TS.CREATE", "series", "LABELS", "a", "b")
 	is(a, "+OK\r\n", "CONFIG", "SET", "requirepass", "secret")
+	until(b, "has not proved", "TS.QUERYINDEX", "a=b")
+	is(b, "+OK\r\n", "CONFIG", "SET", "masterauth", "secret")
 	until(b, "*1\r\n$6\r\nseries\r\n", "TS.QUERYINDEX", "a=b")
 }
 

@@ -127,6 +127,7 @@ func (a *Archive) addRecipients(text string) error {
 	if privateKey.MatchString(text) {
 		return errors.New("this is a private key; give the public key, which begins with age1")
 	}
+	//lint:ignore SA1019 Existing X25519 keys must keep working, beside post-quantum ones.
 	list, err := age.ParseRecipients(strings.NewReader(text))
 	for _, r := range list {
 		a.recipients, a.publicKeys = append(a.recipients, r), append(a.publicKeys, fmt.Sprint(r))

@@ -19,6 +19,7 @@ func keyFile(t *testing.T, content string) string {
 }
 
 func TestErrorsNeverQuoteAPrivateKey(t *testing.T) {
+	//lint:ignore SA1019 Most existing keys are of this kind.
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
