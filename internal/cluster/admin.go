@@ -659,6 +659,7 @@ func (m *Machine) assignSlot(slot int, n *node, mine bool) {
 		delete(m.migrating, uint16(slot))
 	}
 	cur := m.myPrimary()
+	unclaimed := m.owner(slot) != n && n == m.self.primary // see closeImports
 	if m.owner(slot) != n {
 		m.unbind(slot)
 		m.bindSlot(slot, n)
@@ -671,7 +672,7 @@ func (m *Machine) assignSlot(slot int, n *node, mine bool) {
 	if mine && n != cur && cur.slotCount == 0 && m.mayLeaveShard() && n != m.self {
 		m.becomeReplica(n, true, n.shard != m.self.shard)
 	}
-	if src := m.importing[uint16(slot)]; src != nil && (n == m.self || n == m.self.primary) {
+	if src := m.importing[uint16(slot)]; src != nil && (n == m.self || n == m.self.primary) && !unclaimed {
 		delete(m.importing, uint16(slot))
 		if n == m.self {
 			m.movedIn[uint16(slot)] = src

@@ -318,8 +318,12 @@ func (m *Machine) awaitedMember() (first *node) {
 // yieldToBest reports whether a primary of a shard without a complete member must leave the lead
 // to a node with more data, or still has to find out. A member is asked to take over.
 func (m *Machine) yieldToBest() bool {
-	if rc := m.recovery; rc != nil && m.restart != nil && m.since(rc.began) < recoveryListen {
-		return true
+	if rc := m.recovery; rc != nil && m.restart != nil {
+		// A replica outside the set may have far more than self, so it gets time to say so.
+		silent := func(r *node) bool { return m.copyOf(r) == nil && m.since(rc.began) < m.replicaWait(r) }
+		if m.since(rc.began) < recoveryListen || slices.ContainsFunc(m.self.replicas, silent) {
+			return true
+		}
 	}
 	if slices.ContainsFunc(m.nodes, func(n *node) bool { c := m.copyOf(n); return c != nil && c.Loading }) {
 		return true

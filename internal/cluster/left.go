@@ -113,3 +113,22 @@ func (m *Machine) inheritImport(slot int, s *node) bool {
 	m.todo |= todoPong | todoState
 	return true
 }
+
+// closeImports ends the import of slots that self's shard owns and claims.
+//
+// A replica gets SETSLOT NODE before its primary runs it, and keeps its importing mark until then. If
+// the primary dies in between, the source may keep the slot. Only the mark then says that this shard
+// has the only copy of the keys.
+func (m *Machine) closeImports(claimed *SlotSet) {
+	for slot, source := range m.importing {
+		if !claimed.Has(int(slot)) || m.owner(int(slot)) != m.myPrimary() || m.cfg.SafeWrites {
+			continue
+		}
+		delete(m.importing, slot)
+		if m.self.isPrimary() {
+			m.movedIn[slot] = source
+		}
+		m.viewChanged = true
+		m.save(false)
+	}
+}

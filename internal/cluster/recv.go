@@ -277,6 +277,9 @@ func (m *Machine) recvGossiping(l *link, sender *node, msg *Message, peerIP stri
 		m.claim(sender, msg.ConfigEpoch, msg.Slots)
 		m.correctStale(sender, msg)
 	}
+	if sender == m.self.primary && msg.ReplicaOf.IsZero() {
+		m.closeImports(msg.Slots)
+	}
 	if m.self.isPrimary() && sender.isPrimary() && msg.ConfigEpoch == m.self.configEpoch &&
 		sender.configEpoch == msg.ConfigEpoch {
 		m.resolveCollision(sender)

@@ -110,6 +110,7 @@ func (m *Machine) promote() {
 		}
 		m.rebind(slots, s)
 	}
+	m.closeImports(s.slots)
 	m.succeedBlind(old)
 	m.changed(s)
 	m.follows = NodeID{}
