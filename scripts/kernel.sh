@@ -13,13 +13,13 @@ mkdir -p "$dir/debs"
 cd "$dir/debs"
 # shellcheck disable=SC2086
 apt-get download -qq "$kernel" qemu-system-x86 qemu-system-common qemu-system-data seabios $missing
-for deb in *.deb; do dpkg-deb -x "$deb" "$dir/root"; done
+for deb in *.deb; do dpkg-deb -x "$deb" "$dir/files"; done
 cd "$dir"
 rm -r debs
-ln -sf root/boot/vmlinuz-* vmlinuz
+ln -sf files/boot/vmlinuz-* vmlinuz
 cat >qemu <<END
 #!/bin/sh
-export LD_LIBRARY_PATH='$dir/root/usr/lib/x86_64-linux-gnu:$dir/root/lib/x86_64-linux-gnu' QEMU_MODULE_DIR='$dir/root/usr/lib/x86_64-linux-gnu/qemu'
-exec '$dir/root/usr/bin/qemu-system-x86_64' -L '$dir/root/usr/share/qemu' -L '$dir/root/usr/share/seabios' "\$@"
+export LD_LIBRARY_PATH='$dir/files/usr/lib/x86_64-linux-gnu:$dir/files/lib/x86_64-linux-gnu' QEMU_MODULE_DIR='$dir/files/usr/lib/x86_64-linux-gnu/qemu'
+exec '$dir/files/usr/bin/qemu-system-x86_64' -L '$dir/files/usr/share/qemu' -L '$dir/files/usr/share/seabios' "\$@"
 END
 chmod +x qemu

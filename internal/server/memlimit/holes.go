@@ -15,7 +15,7 @@ import (
 //	                                            ^ urgent  ^ ceiling
 //
 // When data and holes together (the footprint) pass the middle of the gap, the defragmenter walks at full
-// speed. A walk frees most pages near its end, so writers get the rest of the gap in step with its
+// speed. A walk frees most pages near its end, so writers get the rest of the gap in proportion to its
 // progress, and wait when they are ahead. Holes that walks cannot remove are taken off the room.
 
 // Holes tells the defragmenter when it is urgent, and hears of its progress. It implements defrag.Urgency.
