@@ -19,8 +19,12 @@ type multiState struct {
 	flags   command.Flags // of all queued commands
 	lacking command.Flags // flags that at least one of them lacks
 	writes  bool
-	dirty   bool // a command was refused while queueing
-	running bool // EXEC is running the queue
+	dirty   bool    // a command was refused while queueing
+	running bool    // EXEC is running the queue
+	global  bool    // EXEC needs all locks
+	scripts bool    // one of the commands is a script
+	users   bool    // one of them changes users or settings
+	unheard Readers // who gets nothing of the command that runs
 	later   []func()
 
 	kept    *keptMessages // nil unless the commands that ran have published some (messages.go)
@@ -28,15 +32,11 @@ type multiState struct {
 
 	changed [][]byte // changed by the commands that ran, for broadcasting clients
 	gathered
-	file    *gathered // if not nil, what the append-only file gets instead (readers.go)
-	unheard Readers   // who gets nothing of the command that runs
-	slot    int       // of the queued commands' keys, -1 if none has one
-	db      int       // where the next command to be queued will run
+	file *gathered // if not nil, what the append-only file gets instead (readers.go)
+	slot int       // of the queued commands' keys, -1 if none has one
+	db   int       // where the next command to be queued will run
 
-	locks   *store.StripeSet // the locks that EXEC needs, unless it needs all; nil until the first EXEC
-	global  bool
-	scripts bool // one of the commands is a script
-	users   bool // one of them changes users or settings
+	locks *store.StripeSet // the locks that EXEC needs, unless it needs all; nil until the first EXEC
 }
 
 // gathered holds the effects of a transaction until it ends.
