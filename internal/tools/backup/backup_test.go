@@ -132,7 +132,7 @@ func TestRestoreToJustBeforeACommand(t *testing.T) {
 
 func TestEncryptionAndDamage(t *testing.T) {
 	source, target, dir, keyFile := skeintest.Server(t), skeintest.Server(t), t.TempDir(), filepath.Join(t.TempDir(), "key")
-	key, _ := age.GenerateX25519Identity()
+	key, _ := age.GenerateHybridIdentity()
 	os.WriteFile(keyFile, []byte(key.String()), 0o600)
 	do(t, source, "SET a 1", "SET b 2", "ACL SETUSER app on >secret ~app:* +get")
 	must(t, Command(), "--users", "--encrypt-to", key.Recipient().String(), source.Addr(), dir)
