@@ -17,7 +17,7 @@ import (
 const layerFolders = `
 	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib stats compat
 	data: mem ds store rdb
-	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag clientcmd function acl admin observe
+	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof aside repl ack
 	cluster: wire nodesconf sim bus slotmove migrate shared configsync durability linkauth sentinel fanout
@@ -95,6 +95,7 @@ const layers = `
 	# what surrounds the engine: each of these knows it, and none knows another
 	defrag: config engine stats store turns
 	evict: command engine resp store
+	tunables: command config
 	clientcmd: clientinfo command engine tracking
 	netio: connlimit engine moment stats uring
 	acl: command config engine glob moment
@@ -149,7 +150,7 @@ const layers = `
 	shutdown: admin aof bus config durability engine function persist repl stats store
 
 	# the composition root
-	server: ack acl admin aof aside bus changelog clientcmd cluster command compat confcheck config configsync connlimit defrag disk durability engine evict fanout function journal logfmt mem memlimit migrate moment netio network nodelogin observe persist process rdb repl restore shared sentinel shutdown slotmove snapshot stats store tlsconf types web
+	server: ack acl admin aof aside bus changelog clientcmd cluster command compat confcheck config configsync connlimit defrag disk durability engine evict fanout function journal logfmt mem memlimit migrate moment netio network nodelogin observe persist process rdb repl restore shared sentinel shutdown slotmove snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testport:

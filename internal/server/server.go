@@ -22,13 +22,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/connlimit"
-	"github.com/skeindb/skein/internal/cluster/nodelogin"
-	"github.com/skeindb/skein/internal/command/clientcmd"
-	"github.com/skeindb/skein/internal/command/evict"
-
 	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/moment"
@@ -37,15 +33,19 @@ import (
 	"github.com/skeindb/skein/internal/cluster/durability"
 	"github.com/skeindb/skein/internal/cluster/fanout"
 	"github.com/skeindb/skein/internal/cluster/migrate"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/sentinel"
 	"github.com/skeindb/skein/internal/cluster/shared"
 	"github.com/skeindb/skein/internal/cluster/slotmove"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
+	"github.com/skeindb/skein/internal/command/clientcmd"
 	"github.com/skeindb/skein/internal/command/defrag"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/evict"
 	"github.com/skeindb/skein/internal/command/function"
 	"github.com/skeindb/skein/internal/command/observe"
+	"github.com/skeindb/skein/internal/command/tunables"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/ack"
@@ -218,7 +218,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.cmdEnv = &command.Env{Valkey: cfg.Valkey(), Version: cfg.RedisVersion.Get(), BadPayload: func(kind string, why error) {
 		log.Warn(kind+" integrity check failed", "command", "restore", "err", why)
 	}}
-	s.cmdEnv.SetLimits(limits(cfg))
+	s.cmdEnv.SetLimits(tunables.Limits(cfg))
 	s.observer = s.newObserver()
 	s.acl = acl.New(cfg)
 	s.acl.Clock = env.Clock

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/tunables"
 	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/server/process"
 	"github.com/skeindb/skein/internal/server/tlsconf"
@@ -24,7 +24,7 @@ func (s *Server) followConfig() {
 	// If no names are given, apply is called for every directive. It is so here, because
 	// there is no list of those that are read.
 	follow(func() error {
-		l := limits(c)
+		l := tunables.Limits(c)
 		l.MaxString = s.memory.BufferLimit(0)
 		l.ActiveExpire = s.cmdEnv.Limits().ActiveExpire // set by DEBUG SET-ACTIVE-EXPIRE
 		s.cmdEnv.SetLimits(l)
@@ -100,43 +100,3 @@ func (s *Server) enforceLimits() {
 }
 
 // limits returns the settings of the data types.
-func limits(c *config.Config) *command.Limits {
-	l := command.DefaultLimits()
-	l.HashEntries, l.HashValue = int(c.HashMaxListpackEntries.Get()), int(c.HashMaxListpackValue.Get())
-	l.SetIntset = int(c.SetMaxIntsetEntries.Get())
-	l.SetEntries, l.SetValue = int(c.SetMaxListpackEntries.Get()), int(c.SetMaxListpackValue.Get())
-	l.ZSetEntries, l.ZSetValue = int(c.ZsetMaxListpackEntries.Get()), int(c.ZsetMaxListpackValue.Get())
-	l.ListSize, l.ListCompress = int(c.ListMaxListpackSize.Get()), int(c.ListCompressDepth.Get())
-	policy := c.MaxMemoryPolicy.Get()
-	l.MaxMemory, l.EvictsAllKeys, l.Valkey = c.MaxMemory.Get(), policy != config.NoEviction && !policy.Volatile(), c.Valkey()
-	l.HLLSparse, l.MaxBulk = int(c.HLLSparseMaxBytes.Get()), c.ProtoMaxBulkLen.Get()
-	l.StreamBytes, l.StreamEntries = int(c.StreamNodeMaxBytes.Get()), int(c.StreamNodeMaxEntries.Get())
-	l.StreamIdmpDuration, l.StreamIdmpSize = int(c.StreamIdmpDuration.Get()), int(c.StreamIdmpMaxsize.Get())
-	l.LazyUserDel, l.LazyExpire = c.LazyfreeLazyUserDel.Get(), c.LazyfreeLazyExpire.Get()
-	l.LazyServerDel, l.LazyFlush = c.LazyfreeLazyServerDel.Get(), c.LazyfreeLazyUserFlush.Get()
-	l.Importing, l.AnyDumpVersion, l.Zone = c.ImportMode.Get(), c.AnyRDBVersion(), c.AvailabilityZone.Get()
-	slotStats := c.ClusterSlotStatsEnabled.Get()
-	l.SlotCPU, l.SlotNet = slotStats&config.SlotStatsCPU != 0, slotStats&config.SlotStatsNet != 0
-	if l.ClusterMode = c.ClusterEnabled.Get(); !l.ClusterMode {
-		l.CrossSlotPercent = int(c.ClusterCompatibilitySampleRatio.Get())
-	}
-	l.ScriptsOneSlot = c.ClusterScriptsOneSlot.Get()
-	l.Modules = moduleSettings(c)
-	return l
-}
-
-func moduleSettings(c *config.Config) command.ModuleSettings {
-	m := command.ModuleSettings{
-		BloomErrorRate: c.BFErrorRate.Get(), BloomCapacity: c.BFInitialSize.Get(), BloomExpansion: c.BFExpansionFactor.Get(),
-		CuckooCapacity: c.CFInitialSize.Get(), CuckooBucketSize: c.CFBucketSize.Get(), CuckooIterations: c.CFMaxIterations.Get(),
-		CuckooExpansion: c.CFExpansionFactor.Get(), CuckooMaxLayers: c.CFMaxExpansions.Get(),
-		JSONMaxBytes: c.JSONMaxDocumentSize.Get(), JSONMaxDepth: c.JSONMaxPathLimit.Get(),
-		SeriesChunkBytes: c.TSChunkSizeBytes.Get(), SeriesRetention: c.TSRetentionPolicy.Get(),
-		SeriesIgnoreTime: c.TSIgnoreMaxTimeDiff.Get(), SeriesIgnoreValue: c.TSIgnoreMaxValDiff.Get(),
-		SeriesDuplicates: c.TSDuplicatePolicy.Get(), SeriesUncompressed: c.TSEncoding.Get() == "uncompressed",
-	}
-	for _, rule := range c.TSCompactionPolicy.Get() {
-		m.SeriesCompactions = append(m.SeriesCompactions, command.Compaction(rule))
-	}
-	return m
-}
