@@ -238,14 +238,16 @@ func (m *Machine) mayLeaveShard() bool {
 // gives the slot back and deletes the keys, which exist nowhere else. And when the source
 // hears of the move, each node takes the other for the owner, for ever. Self keeps a slot
 // only once for each move: two nodes must not outbid each other without end. The same holds
-// for a slot that was offered to s in vain (Revoke).
-func (m *Machine) keepMovedIn(slot int, s *node) bool {
+// for a slot that was offered to s in vain (Revoke). Only the first slot of a claim is logged.
+func (m *Machine) keepMovedIn(slot int, s *node, first bool) bool {
 	if s.shard == m.self.shard { // the other side has become a replica of self, and now succeeds it
 		return false
 	}
 	if m.revoked[uint16(slot)] == s && (m.resumed || m.state == StateOK) {
 		delete(m.revoked, uint16(slot))
-		m.eventX(Event{Level: LevelWarn, What: "slot claimed too late by whom it was offered to, keeping it", Slot: slot}, s)
+		if first {
+			m.eventX(Event{Level: LevelWarn, What: "slot claimed too late by whom it was offered to, keeping it", Slot: slot}, s)
+		}
 		return true
 	}
 	from := m.movedIn[uint16(slot)]
@@ -256,7 +258,9 @@ func (m *Machine) keepMovedIn(slot int, s *node) bool {
 	if s == from && m.taken != nil && m.taken.Has(slot) && m.minorityTime > m.takenAt {
 		return false // self was cut off, so the source has revoked its offer and served on
 	}
-	m.eventX(Event{Level: LevelInfo, What: "slot claimed by those whom it was just moved from, keeping it", Slot: slot}, s)
+	if first {
+		m.eventX(Event{Level: LevelInfo, What: "slot claimed by those whom it was just moved from, keeping it", Slot: slot}, s)
+	}
 	return true
 }
 

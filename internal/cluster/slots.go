@@ -290,7 +290,7 @@ func (m *Machine) takeFor(c *claiming, slot, end int) {
 	if m.rumour(s, slot) {
 		return
 	}
-	if owner == m.self && (m.keepMovedIn(slot, s) || m.leadsOver(s)) {
+	if owner == m.self && (m.keepMovedIn(slot, s, !c.outbid) || m.leadsOver(s)) {
 		c.outbid = true
 		return
 	}

@@ -19,6 +19,7 @@ type connection struct {
 	server *process
 	reader *resp.Reader
 	buffer []byte
+	login  [][]string // commands to send ahead of the next pipeline
 }
 
 func (r *run) connect(n *node) (*connection, error) {
@@ -33,6 +34,8 @@ func (r *run) connect(n *node) (*connection, error) {
 
 // exchange sends a pipeline and reads its replies.
 func (c *connection) exchange(timeout time.Duration, pipeline ...[]string) ([]resp.Reply, error) {
+	ahead := len(c.login)
+	pipeline, c.login = append(c.login, pipeline...), nil
 	c.buffer = c.buffer[:0]
 	for _, command := range pipeline {
 		c.buffer = resp.AppendCommandStrings(c.buffer, command...)
@@ -43,7 +46,7 @@ func (c *connection) exchange(timeout time.Duration, pipeline ...[]string) ([]re
 	for i := 0; i < len(replies) && err == nil; i++ {
 		replies[i], err = c.reader.Next()
 	}
-	return replies, err
+	return replies[ahead:], err
 }
 
 // A client sends commands about one group. Like a cluster client it stays with a node until it is
@@ -139,13 +142,17 @@ func (c *client) connection(n *node) *connection {
 	if err != nil {
 		return nil
 	}
-	replies, err := conn.exchange(clientTimeout, []string{"AUTH", "app", "app"}, []string{"SELECT", strconv.Itoa(c.g.db)})
+	replies, err := conn.exchange(clientTimeout, c.login()...)
 	if err != nil || firstError(replies) != "" || conn.server == nil {
 		conn.Close()
 		return nil
 	}
 	c.conns[n] = conn
 	return conn
+}
+
+func (c *client) login() [][]string {
+	return [][]string{{"AUTH", "app", "app"}, {"SELECT", strconv.Itoa(c.g.db)}}
 }
 
 // firstError returns the text of the first error reply, also inside the reply to EXEC, or "".

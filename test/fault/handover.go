@@ -38,7 +38,7 @@ func (t *transfer) carries(key string) bool { return t.keys == nil || slices.Con
 // undoneBy reports whether a gap may have taken the transfer from a shard, whose replicas that
 // were waited for are given.
 func (t *transfer) undoneBy(g *gap, shard cluster.NodeID, waitedFor []*process) bool {
-	return g.allowed && g.shard == shard && g.from <= t.done && t.sent <= g.to && !slices.Contains(waitedFor, g.survivor)
+	return g.allowed && !g.returned && g.shard == shard && g.from <= t.done && t.sent <= g.to && !slices.Contains(waitedFor, g.survivor)
 }
 
 // lostInMove reports whether a key may have lost a write because of a fault during a move.
@@ -264,7 +264,9 @@ func (r *run) judgeReturn(g *group, n *node) {
 		return
 	}
 	g.forced = true
-	g.allowLoss(g.owner, nil, g.move.began, r.now())
+	if g.move.kind != byKeys { // after MIGRATE the target has the only copy, and must keep it
+		g.gaps = append(g.gaps, gap{from: g.move.began, to: r.now(), shard: g.owner.shard, allowed: true, returned: true})
+	}
 }
 
 // trackOther follows the primary of the second shard that may serve keys of a group: the other

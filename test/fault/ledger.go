@@ -64,6 +64,7 @@ type gap struct {
 	shard    cluster.NodeID // zero for any
 	survivor *process       // whose data the shard goes on with
 	allowed  bool
+	returned bool   // the source of a move has taken the slot back, with all that it had
 	reason   string // why it is not allowed
 }
 
@@ -166,13 +167,29 @@ func (r *run) markIfStale(g *group, w *write, p *process) {
 	since := w.sent - max(replacedAt, p.openedAt, p.resumedAt)
 	w.stale = true
 	switch {
-	case p == g.exporter:
+	case p == g.exporter, p.successors[g.index] == g.owner && replacedAt < p.resumedAt:
 	case g.forced || !p.cfg.ClusterWakeGuard.Get():
 		w.excused = since < 2*sampleEvery+2*r.lag || !r.promptSince(w.sent-time.Second)
 	case r.cutAt > replacedAt-timeout-time.Second || r.lag > 0 || r.diskAt > replacedAt-time.Second:
 		w.excused = since < 2*timeout+time.Second
 	default: // the voters had a shorter timeout, or had not yet cleared FAIL
 		w.excused = w.sent-replacedAt < 2*sampleEvery && p.resumedAt < replacedAt || p.resumedAt-p.pausedAt < timeout && since < 2*sampleEvery
+	}
+}
+
+// noteReplacedInPause is called when a node resumes. After a long pause it must hear from a majority
+// before it serves, so no partition excuses a write to a slot of which all others know the new owner.
+func (r *run) noteReplacedInPause(n *node) {
+	long := r.now()-n.pausedAt > max(n.timeout(), time.Second)+200*time.Millisecond
+	for _, g := range r.groups {
+		unaware := func(o *node) bool {
+			v := o.state.View
+			return o != n && (!o.up() || v == nil || v.Owner(g.slot) == nil || v.Owner(g.slot).ID != g.owner.id)
+		}
+		n.successors[g.index] = nil
+		if long && !g.forced && n.cfg.ClusterWakeGuard.Get() && !slices.ContainsFunc(r.members(), unaware) {
+			n.successors[g.index] = g.owner
+		}
 	}
 }
 

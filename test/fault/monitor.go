@@ -158,6 +158,9 @@ func (r *run) update(n *node, state server.State) {
 		for _, g := range r.groups {
 			n.dropGroup(g) // what it has is another shard's
 		}
+		if old.View != nil && n.follows != me.Primary && n.fullSyncAt < n.seenUp {
+			n.unsynced = true
+		}
 	}
 	n.state, n.seenUp, n.shard, n.follows = state, now, me.ShardID, me.Primary
 	if old.View == nil || old.View.Myself().Primary != me.Primary || old.View.State != state.View.State || old.Loading != state.Loading ||
@@ -165,7 +168,7 @@ func (r *run) update(n *node, state server.State) {
 		r.note(n.name, "is %s", r.role(n))
 	}
 	if state.Repl.LinkUp && !old.Repl.LinkUp {
-		n.linkedSince = now
+		n.linkedSince, n.unsynced = now, false
 	}
 	if state.Unapplied > n.unapplied && n.opened {
 		n.lacksWrite, n.mark = true, nil
@@ -200,6 +203,14 @@ func (r *run) noteSuspicion(voter *node, record slog.Record) {
 		}
 		return true
 	})
+}
+
+// noteFullSync catches the end of a full sync in a node's log, since the link may be down again at the
+// next sample.
+func (r *run) noteFullSync(p *process, record slog.Record) {
+	if strings.HasSuffix(record.Message, "sync: Finished with success") {
+		p.fullSyncAt, p.unsynced = r.now(), false
+	}
 }
 
 // trackOwner follows the claims to a group's slot.
@@ -254,6 +265,12 @@ func (r *run) judgePromotion(n *node) {
 	old := r.groups[i].owner
 	if r.groups[i].shard != n.shard {
 		return // its shard has got the slot by a move
+	}
+	if n.unsynced {
+		r.fail(checkElected, "%s was promoted, although it has not synced since it came from another shard", n)
+	}
+	if n.state.View.Myself().ConfigEpoch < r.groups[i].epoch {
+		return // another replica has won a later election, so n replaces nobody
 	}
 	began := r.epochAt[n.state.View.Myself().ConfigEpoch] - 2*sampleEvery
 	if !old.running() || !old.opened || old.openedAt >= began || !old.wasPrimary {

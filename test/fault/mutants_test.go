@@ -52,7 +52,7 @@ func TestFaultMutantsAreCaught(t *testing.T) {
 			switch {
 			case result.Check == "":
 				t.Errorf("the mutant survives %s\n%s", m.Scenario, result.Timeline)
-			case result.Check != m.Check:
+			case result.Check != m.Check && (result.Check != checkDeleted || m.Check != checkLost): // the first lost write may be a deletion
 				t.Errorf("%s fails the check %q, want %q: %s\n%s", m.Scenario, result.Check, m.Check, result.Message, result.Timeline)
 			case *logFlag:
 				t.Log("\n" + result.Timeline)

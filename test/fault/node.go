@@ -75,7 +75,11 @@ type process struct {
 	changedAt  time.Duration // last CONFIG SET
 	opened     bool          // it has been seen to serve the data that it loaded
 	openedAt   time.Duration
-	wasPrimary bool // it has been seen as a primary
+	wasPrimary bool          // it has been seen as a primary
+	fullSyncAt time.Duration // when its last full sync ended
+	unsynced   bool          // it has moved to another shard, and has none of its data yet
+	// successors has, for each group, the node that replaced it during a long pause, if all nodes knew that.
+	successors [groupCount]*node
 	refusals   map[string]*refusal
 }
 
@@ -132,7 +136,7 @@ func (n *node) resetTimes() {
 		promotedAt: longAgo, order: order{at: longAgo}}
 	n.holdings = holdings{syncedAt: longAgo}
 	if n.process != nil {
-		n.startedAt, n.openedAt, n.pausedAt, n.resumedAt, n.changedAt = longAgo, longAgo, longAgo, longAgo, longAgo
+		n.startedAt, n.openedAt, n.pausedAt, n.resumedAt, n.changedAt, n.fullSyncAt = longAgo, longAgo, longAgo, longAgo, longAgo, longAgo
 	}
 }
 
@@ -235,11 +239,13 @@ func (r *run) pause(n *node) {
 	if n.running() {
 		n.net.Pause()
 		n.release, n.pausedAt = n.clock.Hold(), r.now()
+		r.stayWith(n)
 	}
 }
 
 func (r *run) resume(n *node) {
 	if n.paused() {
+		r.noteReplacedInPause(n)
 		n.release()
 		n.net.Resume()
 		n.release, n.resumedAt = nil, r.now()

@@ -72,6 +72,31 @@ func (c *client) work() {
 	c.clients--
 }
 
+// stayWith starts a client that keeps writing to a primary while that is paused, and for a moment after.
+// Other clients give up on the node, so none of their commands may be waiting when it wakes.
+func (r *run) stayWith(n *node) {
+	i := slices.IndexFunc(r.groups[:], func(g *group) bool { return g.owner == n })
+	if i < 0 || len(r.Clients) == 0 {
+		return
+	}
+	r.clients++
+	go func(p *process) {
+		c := r.newClient(r.groups[i])
+		for ; !r.stopping && n.process == p && (n.paused() || r.now()-p.resumedAt < 300*time.Millisecond); time.Sleep(sampleEvery) {
+			if c.at = n; c.conns[n] == nil {
+				conn, err := r.connect(n)
+				if err != nil || conn.server == nil {
+					continue
+				}
+				conn.login, c.conns[n] = c.login(), conn
+			}
+			id := c.newID("key:")
+			c.add(id, []string{keySet}, []string{"SET", c.key(id), id})
+		}
+		r.clients--
+	}(n.process)
+}
+
 func (r *run) thinkTime() time.Duration { return time.Duration(r.rnd.IntN(250_000)) * time.Microsecond }
 
 // hurry makes the group's client send some commands at once.
