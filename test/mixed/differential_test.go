@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -106,14 +107,17 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 		}
 	}
 	compareData := func() {
-		check := func(what string, got, want *proc.Node) {
-			if diff := workload.ReadContents(t, got, 1).Diff(workload.ReadContents(t, want, 1)); diff != "" {
+		read := func(n *proc.Node) workload.Contents { return workload.ReadContents(t, n, 1) }
+		check := func(what string, got, want workload.Contents) {
+			if diff := got.Diff(want); diff != "" {
 				report(what, what+": "+diff, strings.Fields(diff)[6])
 			}
 		}
-		check("Skein against Redis", ours, theirs)
+		ourData := read(ours)
+		check("Skein against Redis", ourData, read(theirs))
 		for primary, replicas := range map[*proc.Node]int{theirs: 2, ours: 1} {
 			primary.Must("SET", "last", len(history))
+			primary.Must("DEL", "last")
 			primary.Must("WAIT", replicas, proc.Patience.Milliseconds())
 		}
 		// Redis sometimes sends commands that even its own replica refuses. Skein then asks for a full sync,
@@ -125,8 +129,8 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 			ourReplica = follow(skein, theirs)
 			return
 		}
-		check("Skein as a replica", ourReplica, reference)
-		check("Redis as a replica", theirReplica, ours)
+		check("Skein as a replica", read(ourReplica), read(reference))
+		check("Redis as a replica", capEntriesRead(read(theirReplica)), capEntriesRead(ourData))
 	}
 	for seed = *differentialSeed; seed < *differentialSeed+*differentialSeeds; seed++ {
 		for calls := seededCalls(t, theirs, seed, *differentialCalls, want); len(calls) > 0; calls = calls[len(history):] {
@@ -145,6 +149,23 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 			t.Errorf("%s has refused %d commands of its primary:\n%s", replica, n, regexp.MustCompile(`.*CRITICAL.*`).FindString(replica.Log()))
 		}
 	}
+}
+
+var entriesAdded, entriesRead = regexp.MustCompile(` added (\d+) `), regexp.MustCompile(` read \d+ `)
+
+// capEntriesRead lowers each group's entries-read to its stream's entries-added. It is higher only
+// after a wrong ENTRIESADDED or ENTRIESREAD, and Redis lowers it whenever a primary of any kind sends it.
+func capEntriesRead(data workload.Contents) workload.Contents {
+	for key, text := range data {
+		if m := entriesAdded.FindStringSubmatch(text); m != nil {
+			added, _ := strconv.Atoi(m[1])
+			data[key] = entriesRead.ReplaceAllStringFunc(text, func(field string) string {
+				read, _ := strconv.Atoi(strings.Fields(field)[1])
+				return fmt.Sprint(" read ", min(read, added), " ")
+			})
+		}
+	}
+	return data
 }
 
 // keyOf returns the first key of a call.
