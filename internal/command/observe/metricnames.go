@@ -25,6 +25,7 @@ var metricNames = []struct{ field, name string }{
 	{"mem_container_limit", "skein_container_limit_bytes"},
 	{"mem_container_room", "skein_container_room_bytes"},
 	{"mem_room_withheld", "skein_room_withheld_bytes"},
+	{"set_aside_bytes", "skein_set_aside_bytes"},
 	{"stuck_lock", "skein_stuck_lock"},
 	{"total_system_memory", "total_system_memory_bytes"},
 	{"allocator_active", "allocator_active_bytes"},

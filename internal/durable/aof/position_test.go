@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/durable/changelog"
@@ -286,9 +287,9 @@ func TestPositionAfterARestart(t *testing.T) {
 	}
 }
 
-// The files of release 59d6a08 load, have no position, and get one when they are continued.
-func TestLogOfAnOlderRelease(t *testing.T) {
-	const dir = "testdata/59d6a08/"
+// openRelease opens the files that a release has written.
+func openRelease(t *testing.T, release string) (*lab, *disktest.FS) {
+	dir := "testdata/" + release + "/"
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -301,7 +302,23 @@ func TestLogOfAnOlderRelease(t *testing.T) {
 		}
 		put(t, f, e.Name(), content)
 	}
-	l := newLab(t, f, "data", nil).open()
+	return newLab(t, f, "data", nil).open(), f
+}
+
+// The files of a cluster node of release 60f1f398 load with their position, and name no shard.
+func TestLogWithoutOrigin(t *testing.T) {
+	l, _ := openRelease(t, "60f1f398")
+	if got := l.Client().Do("EXISTS base list"); got != ":2" {
+		t.Errorf("the keys of the old files: %s", got)
+	}
+	if at := l.aof.LoadedPosition(); at.State != changelog.Known || at.Offset == 0 || l.Changes.Origin() != "" {
+		t.Errorf("position %+v and origin %q, want a position and no origin", at, l.Changes.Origin())
+	}
+}
+
+// The files of release 59d6a08 load, have no position, and get one when they are continued.
+func TestLogOfAnOlderRelease(t *testing.T) {
+	l, f := openRelease(t, "59d6a08")
 	c := l.Client()
 	if got := fmt.Sprint(c.Do("EXISTS base"), c.Do("LLEN list"), c.Do("SELECT 2"), c.Do("EXISTS other")); got != ":1:2+OK:1" {
 		t.Errorf("the keys of the old files: %s", got)
