@@ -28,6 +28,7 @@ func (s *Server) newObserver() *observe.Observer {
 			b.Spare = max(b.Backlog-s.memory.CountedBacklog(), 0)
 			b.Unread = s.net.Queued()
 			s.memory.SetSampled(b.Backlog - b.Spare + b.Links + s.functions.MemUsed())
+			s.memory.SetReplicaBuffers(forReplicas)
 			return b
 		},
 	}

@@ -131,13 +131,15 @@ func (s *Server) replSettings() repl.Settings {
 			port = p
 		}
 	}
+	backlog := s.memory.BufferLimit(c.ReplBacklogSize.Get())
+	hard, paced := s.memory.ReplicaLimits(out.Hard, backlog)
 	return repl.Settings{
-		BacklogSize: s.memory.BufferLimit(c.ReplBacklogSize.Get()), BacklogTTL: seconds(c.ReplBacklogTTL.Get()),
+		BacklogSize: backlog, BacklogTTL: seconds(c.ReplBacklogTTL.Get()),
 		PingPeriod: seconds(c.ReplPingReplicaPeriod.Get()), Timeout: seconds(c.ReplTimeout.Get()),
 		Diskless: c.ReplDisklessSync.Get(), TCPDelay: c.ReplDisableTCPNodelay.Get(),
 		DisklessDelay: seconds(c.ReplDisklessSyncDelay.Get()), DisklessMax: int(c.ReplDisklessSyncMaxReplicas.Get()),
-		RDBChannel: c.ReplRDBChannel.Get(), DualChannel: c.DualChannelReplicationEnabled.Get(), SyncBuffer: c.ReplicaFullSyncBufferLimit.Get(),
-		OutputHard: s.memory.OutputLimit(out.Hard), OutputSoft: out.Soft, OutputSoftTime: seconds(out.SoftSeconds), WriteFloor: c.ReplWriteFloor.Get(),
+		RDBChannel: c.ReplRDBChannel.Get(), DualChannel: c.DualChannelReplicationEnabled.Get(), SyncBuffer: s.memory.SyncBufferLimit(s.inboxLimit()),
+		OutputHard: hard, OutputPaced: paced, OutputSoft: out.Soft, OutputSoftTime: seconds(out.SoftSeconds), WriteFloor: c.ReplWriteFloor.Get(),
 		MinReplicas: int(c.MinReplicasToWrite.Get()), SafeReplicas: s.safeReplicas(), AwaitDisks: s.ack.RequireDisk.Load(),
 		SafeTimeout: time.Duration(c.ClusterSafeReplicaTimeout.Get()) * time.Millisecond, MinReplicasMaxLag: seconds(c.MinReplicasMaxLag.Get()),
 		User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bufio"
 	"fmt"
 	"os"
 	"os/exec"
@@ -8,7 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/skeindb/skein/internal/testport"
 	"github.com/skeindb/skein/test/proc"
 	"github.com/skeindb/skein/test/workload"
 )
@@ -61,6 +64,39 @@ func TestCacheInAContainerStaysFull(t *testing.T) {
 	}
 }
 
+// Evicted keys wait in the buffer of a snapshot. If its receiver is slow, writers must wait too, and if the
+// receiver is stalled, the snapshot must end.
+func TestCacheInAContainerBesideASlowSnapshot(t *testing.T) {
+	const limit = 128 << 20
+	for name, stalled := range map[string]bool{"slow": false, "stalled": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p, _ := inMockContainer(t, limit)
+			n := proc.StartNode(t, p, "--maxmemory-policy", "allkeys-lru", "--repl-diskless-sync-delay", "0")
+			sizes := []workload.Sizes{{8000, 8000}}
+			workload.FillCache(t, n, 90<<20, sizes)
+			receiver := connectAndSend(t, n.Port, "")
+			replies := bufio.NewReader(receiver)
+			for _, request := range []string{"REPLCONF capa eof rdb-only 1", "PSYNC ? -1"} {
+				fmt.Fprintf(receiver, "%s\r\n", request)
+				replies.ReadString('\r')
+			}
+			go func() {
+				for err := error(nil); !stalled && err == nil; time.Sleep(50 * time.Millisecond) {
+					_, err = replies.Discard(1 << 20)
+				}
+			}()
+			fill := workload.FillCache(t, n, 80<<20, sizes)
+			if fill.StayedFull(t); fill.Resident > limit {
+				t.Errorf("%d MB were resident", fill.Resident>>20)
+			}
+			if aborted := strings.Contains(n.Log(), "A snapshot is aborted"); aborted != stalled {
+				t.Errorf("the snapshot was aborted: %t", aborted)
+			}
+		})
+	}
+}
+
 // The append-only file of a full cache makes the same holes again when it is loaded.
 func TestCacheInAContainerLoadsItsAppendOnlyFile(t *testing.T) {
 	t.Parallel()
@@ -80,7 +116,8 @@ func TestCacheInAContainerLoadsItsAppendOnlyFile(t *testing.T) {
 func TestContainerLimitWithoutEviction(t *testing.T) {
 	t.Parallel()
 	p, setLimit := inMockContainer(t, 96<<20)
-	n := proc.StartNode(t, p)
+	metricsPort := testport.Free(t)
+	n := proc.StartNode(t, p, "--metrics-port", strconv.Itoa(metricsPort))
 	fill := func(size int) (keys int) {
 		for value := strings.Repeat("x", size); ; {
 			pipe := n.Client().Pipeline()
@@ -114,6 +151,16 @@ func TestContainerLimitWithoutEviction(t *testing.T) {
 		}
 		return ""
 	})
+	metric := func(name string) (value float64) {
+		_, rest, _ := strings.Cut(httpGet(metricsPort, "/metrics", ""), "\n"+name+" ")
+		fmt.Sscan(rest, &value)
+		return value
+	}
+	// The alert ContainerMemoryNearlyUsed divides the last two.
+	limit, used, room := metric("redis_skein_container_limit_bytes"), metric("redis_memory_used_bytes"), metric("redis_skein_container_room_bytes")
+	if limit != 96<<20 || room == 0 || used/room <= 0.9 {
+		t.Errorf("the metrics say that %.0f of %.0f bytes are used, under a limit of %.0f", used, room, limit)
+	}
 	for _, limit := range []int64{128 << 20, 100 << 20} {
 		setLimit(limit)
 		proc.Wait(t, proc.Patience, "the new limit", func() string {

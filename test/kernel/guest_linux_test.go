@@ -78,7 +78,7 @@ func awaitField(t *testing.T, n *proc.Node, field, want string) {
 func TestGuestCacheStaysFull(t *testing.T) {
 	g := newGroup(t, 256<<20)
 	n := g.start("--maxmemory-policy", "allkeys-lru", "--appendonly", "yes", "--save", "10 1")
-	fill := workload.FillCache(t, n, 200<<20, []workload.Sizes{{1000, 1000}, {3000, 6000}, {20_000, 60_000}})
+	fill := workload.FillCache(t, n, 200<<20, []workload.Sizes{{4000, 4000}, {10_000, 20_000}, {30_000, 60_000}})
 	fill.StayedFull(t)
 	if saves, rewrites := n.InfoInt("persistence", "rdb_saves"), n.InfoInt("persistence", "aof_rewrites"); saves == 0 || rewrites == 0 {
 		t.Errorf("only %d snapshots and %d rewrites were made", saves, rewrites)
@@ -104,6 +104,12 @@ func TestGuestCacheStaysFull(t *testing.T) {
 	workload.FillCache(t, n, 100<<20, []workload.Sizes{{8000, 9000}}).StayedFull(t)
 
 	n.Must("CONFIG", "SET", "save", "")
+	awaitField(t, n, "aof_rewrite_in_progress", "0")
+	n.Do("BGREWRITEAOF") // as the log advises after a lower limit; this fails if one has just begun by itself
+	awaitField(t, n, "aof_rewrite_scheduled", "0")
+	awaitField(t, n, "aof_rewrite_in_progress", "0")
+	n.Must("CONFIG", "SET", "auto-aof-rewrite-percentage", "0")
+	workload.FillCache(t, n, 100<<20, []workload.Sizes{{20_000, 20_000}}).StayedFull(t) // the load makes these holes again
 	keys := n.Must("DBSIZE").(int64)
 	n.Stop()
 	n.Launch()

@@ -323,14 +323,25 @@ func (n *Node) Digest() string {
 
 // Resident is the resident memory of the process in bytes. Linux only.
 func (n *Node) Resident() int64 {
+	resident, _ := n.memory()
+	return resident
+}
+
+// Anonymous returns the resident bytes that the kernel cannot reclaim, which leaves out the program's code.
+func (n *Node) Anonymous() int64 {
+	resident, mapped := n.memory()
+	return resident - mapped
+}
+
+func (n *Node) memory() (resident, mapped int64) {
 	n.t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.PID()))
 	if err != nil {
 		n.t.Skip(err)
 	}
-	var size, resident int64
-	if _, err := fmt.Sscan(string(text), &size, &resident); err != nil {
+	var size int64
+	if _, err := fmt.Sscan(string(text), &size, &resident, &mapped); err != nil {
 		n.t.Fatal(err)
 	}
-	return resident * int64(os.Getpagesize())
+	return resident * int64(os.Getpagesize()), mapped * int64(os.Getpagesize())
 }

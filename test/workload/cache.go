@@ -22,7 +22,7 @@ var ShiftingSizes = []Sizes{{100, 400}, {1000, 1000}, {3000, 6000}, {500, 700}, 
 type CacheFill struct {
 	Peak     int64
 	Lowest   int64 // since the first eviction; 0 if there was none
-	Resident int64 // the most that the process had
+	Resident int64 // the most anonymous memory that the process had
 }
 
 // FillCache writes new keys from several clients, as fast as n takes them: about bytesEach bytes with values
@@ -57,7 +57,7 @@ func FillCache(t testing.TB, n *proc.Node, bytesEach int64, sizes []Sizes) (fill
 				info := n.Info("memory", "stats")
 				number := func(field string) int64 { v, _ := strconv.ParseInt(info[field], 10, 64); return v }
 				data := number("allocator_allocated")
-				fill.Peak, fill.Resident = max(fill.Peak, data), max(fill.Resident, number("used_memory_rss"))
+				fill.Peak, fill.Resident = max(fill.Peak, data), max(fill.Resident, n.Anonymous())
 				if number("evicted_keys") > evictedBefore && (fill.Lowest == 0 || data < fill.Lowest) {
 					fill.Lowest = data
 				}

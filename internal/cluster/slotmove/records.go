@@ -21,7 +21,8 @@ type records struct {
 	buf     []byte
 	payload []byte
 	keys    int64
-	db      int // selected at the end of buf
+	taken   int64 // bytes that have left buf
+	db      int   // selected at the end of buf
 }
 
 var _ store.Sink = (*records)(nil)
@@ -76,6 +77,7 @@ func (r *records) take(empty []byte) []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	full := r.buf
+	r.taken += int64(len(full))
 	if cap(empty) > keepBuffer {
 		empty = nil
 	}
@@ -94,6 +96,13 @@ func (r *records) size() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return int64(len(r.buf))
+}
+
+// Buffered implements store.BufferedSink.
+func (r *records) Buffered() (bytes, progress int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return int64(len(r.buf)), r.taken
 }
 
 // keepBuffer is the largest buffer kept for reuse.

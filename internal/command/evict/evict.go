@@ -45,6 +45,8 @@ type Evictor struct {
 	// the writer may add, or false if the writer must be refused. replaying says that the writer is a file or
 	// a primary, which cannot be refused.
 	Await func(replaying bool) (room int64, ok bool)
+	// Futile, if set, reports that deleting a key would free no memory now. Await must then hold writers back.
+	Futile func() bool
 
 	pools sync.Pool
 }
@@ -141,8 +143,8 @@ func (v *Evictor) makeRoom(p *pool, set *Settings) (room int64) {
 		if e.Store.ReclaimKept() {
 			continue
 		}
-		if set.Order != Nothing && e.Gate(engine.GatePauseWrite|engine.GatePauseAll) {
-			giveUp(false) // writes wait for the end of the pause, and make room then
+		if set.Order != Nothing && (e.Gate(engine.GatePauseWrite|engine.GatePauseAll) || v.Futile != nil && v.Futile()) {
+			giveUp(false) // writes wait for the end of that, and make room then
 			return 0
 		}
 		if set.Order == Nothing || e.Gate(engine.GateImport) || !p.evictOne(set) {

@@ -37,7 +37,7 @@ var fieldOrder = map[stats.Section]string{
 		mem_cluster_slot_migration_input_buffer mem_cluster_slot_migration_input_buffer_peak
 		mem_cluster_links mem_aof_buffer mem_allocator active_defrag_running lazyfree_pending_objects
 		lazyfreed_objects mem_go_heap mem_go_total mem_go_goroutines mem_container_limit mem_container_room mem_room_withheld
-		mem_defrag_wait_time mem_oom`,
+		mem_defrag_wait_time mem_snapshot_wait_time mem_oom`,
 	stats.Persistence: `
 		loading async_loading current_cow_peak current_cow_size current_cow_size_age current_fork_perc rdb_last_cow_size
 		rdb_last_load_keys_expired aof_enabled aof_last_cow_size module_fork_in_progress module_fork_last_cow_size aof_current_size

@@ -76,15 +76,15 @@ func (p *part) Put(last bool) error {
 		before := c.exchange()
 		c.mu.Unlock()
 		c.put(before)
-		c.w.Write(p.head)
+		c.write(p.head)
 	}
-	c.w.Write(p.out)
+	c.write(p.out)
 	if last && p.restIsText {
 		p.out = AppendString(p.out[:0], p.rest, c.opts.Compress)
 		c.inParts.Add(int64(len(p.out) - len(p.rest)))
-		c.w.Write(p.out)
+		c.write(p.out)
 	} else if last {
-		c.w.Write(p.rest)
+		c.write(p.rest)
 	}
 	c.turns.Pass()
 	return c.w.err

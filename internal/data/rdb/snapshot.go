@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,6 +43,8 @@ type Collector struct {
 	keys      int
 	taken     int64        // bytes that have left buf
 	inParts   atomic.Int64 // bytes that came in parts
+	leaving   atomic.Int64 // size of the former buf that is being written
+	written   atomic.Int64 // bytes that the output has taken
 }
 
 type dbSize struct{ keys, expiring int }
@@ -102,16 +105,33 @@ func (c *Collector) Version() int { return c.version }
 func (c *Collector) exchange() []byte {
 	full := c.buf
 	c.taken += int64(len(full))
+	c.leaving.Store(int64(len(full)))
 	c.buf, c.spare = c.spare[:0], nil
 	return full
 }
 
 // put writes what exchange returned.
 func (c *Collector) put(full []byte) {
-	c.w.Write(full)
+	c.write(full)
+	c.leaving.Store(0)
 	if cap(full) <= keepWindow { // otherwise a big value has enlarged it
 		c.spare = full
 	}
+}
+
+// write writes in steps, so that Buffered can tell a slow output from a stalled one.
+func (c *Collector) write(p []byte) {
+	for step := range slices.Chunk(p, keepWindow) {
+		c.w.Write(step)
+		c.written.Add(int64(len(step)))
+	}
+}
+
+// Buffered implements store.BufferedSink.
+func (c *Collector) Buffered() (bytes, progress int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return int64(len(c.buf)) + c.leaving.Load(), c.written.Load()
 }
 
 // Keys returns how many keys have been collected so far.

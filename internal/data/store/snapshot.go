@@ -29,6 +29,22 @@ type Sink interface {
 	Record(db int, o *Obj)
 }
 
+// BufferedSink is a Sink that keeps records in memory until its output takes them.
+type BufferedSink interface {
+	// Buffered returns how many bytes it keeps, and a number that grows whenever the output takes some.
+	Buffered() (bytes, progress int64)
+}
+
+// SnapshotBuffer returns the values of BufferedSink.Buffered for the running snapshot, or zeros.
+func (st *Store) SnapshotBuffer() (bytes, progress int64) {
+	if s := st.snap.cur.Load(); s != nil {
+		if b, ok := s.sink.(BufferedSink); ok {
+			return b.Buffered()
+		}
+	}
+	return 0, 0
+}
+
 // ErrSnapshotRunning is returned for a second snapshot while one is being walked.
 var ErrSnapshotRunning = errors.New("store: a snapshot is already running")
 

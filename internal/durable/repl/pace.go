@@ -232,6 +232,9 @@ func (p *peer) rateFor(s *Settings, now time.Time) float64 {
 	}
 	pos, lag := p.r.log.ReaderLag(p.reader)
 	hard, soft := s.limits()
+	if s.OutputPaced > 0 && (hard <= 0 || s.OutputPaced < hard) {
+		hard = s.OutputPaced
+	}
 	if p.state == peerOnline && !p.loading {
 		p.drain.note(pos, now)
 		if now.Sub(p.drain.moved) > paceAlive {

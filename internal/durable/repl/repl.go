@@ -35,6 +35,7 @@ type Settings struct {
 
 	OutputHard, OutputSoft int64 // client-output-buffer-limit replica
 	OutputSoftTime         time.Duration
+	OutputPaced            int64 // if set and lower, writers are slowed as if this were OutputHard
 	WriteFloor             int64 // repl-write-floor: writers are never slowed below so many bytes a second; 0: never slowed
 
 	MinReplicas       int           // min-replicas-to-write

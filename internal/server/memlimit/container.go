@@ -100,8 +100,13 @@ func (l *Limiter) readLimit() {
 	if err != nil && !c.unread {
 		l.log.Warn("The memory limit of the control group cannot be read, so the last known one applies", "limit_mb", c.limit.Load()>>20, "err", err)
 	}
-	if c.unread = err != nil; c.unread || c.limit.Swap(limit) == limit {
+	before := c.limit.Load()
+	if c.unread = err != nil; c.unread || limit == before {
 		return
+	}
+	c.limit.Store(limit)
+	if limit > 0 && limit < before && l.cfg.AppendOnly.Get() {
+		l.log.Warn("The memory limit was lowered. Run BGREWRITEAOF once the data fits, because loading the present append-only file may need the old limit")
 	}
 	c.excess.Store(0)
 	l.engine.Env.ContainerRoom.Store(roomOf(limit))
@@ -134,7 +139,7 @@ func (l *Limiter) look() {
 		debug.FreeOSMemory()
 		resident = anonymousBytes()
 	}
-	counted := l.footprint() + l.net.Queued()
+	counted := l.footprint() + l.unsent()
 	if resident > 0 {
 		c.resident.Store(resident)
 		excess := max(resident-counted-(hard-room-gapOf(limit)), 0)
@@ -146,7 +151,8 @@ func (l *Limiter) look() {
 			debug.SetMemoryLimit(lowerLimit(max(hard-limit/32-(resident-goMemory()), containerBase*3/4), l.goMemoryLimit()))
 		}
 	}
-	if near := room-c.excess.Load()-counted < max(room/2, farFromFull); near != c.near.Swap(near) {
+	buffered, _ := l.engine.Store.SnapshotBuffer()
+	if near := room-c.excess.Load()-counted-bufferCost*buffered < max(room/2, farFromFull); near != c.near.Swap(near) {
 		l.ApplyMaxMemory()
 	}
 }

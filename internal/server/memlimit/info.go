@@ -10,5 +10,6 @@ func (l *Limiter) Collect(s *stats.Set) {
 		s.Gauge("mem_container_room", stats.Bytes(room), "The part of that limit that data may take.")
 		s.Gauge("mem_room_withheld", stats.Bytes(l.holes.lasting.Load()+l.container.excess.Load()), "Memory that data may not take at present, because holes or buffers need it.")
 		s.Counter("mem_defrag_wait_time", stats.Millis(l.holes.delayed.Load()/1e6), "Time for which writes have waited for the defragmenter.")
+		s.Counter("mem_snapshot_wait_time", stats.Millis(l.snapshotWait.Load()/1e6), "Time for which writes have waited for the output of a snapshot.")
 	}
 }

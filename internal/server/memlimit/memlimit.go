@@ -2,7 +2,7 @@
 // limit of its control group, and a limited address space. It decides what counts as used and when
 // the engine evicts, and it returns unused memory to the system.
 //
-// Read memlimit.go, container.go, cgroup.go, holes.go, addressspace.go, goheap.go.
+// Read memlimit.go, container.go, cgroup.go, holes.go, snapshot.go, replicas.go, addressspace.go, goheap.go.
 package memlimit
 
 import (
@@ -33,12 +33,14 @@ type Limiter struct {
 	engine *engine.Engine
 	net    *netio.Server
 
-	limits    atomic.Pointer[memoryLimits]
-	applying  sync.Mutex   // held by ApplyMaxMemory
-	sampled   atomic.Int64 // see SetSampled
-	container container
-	holes     Holes
-	goSpace   int64 // bytes of address space for Go's heap; 0: not limited
+	limits       atomic.Pointer[memoryLimits]
+	applying     sync.Mutex   // held by ApplyMaxMemory
+	sampled      atomic.Int64 // see SetSampled
+	forReplicas  atomic.Int64 // see SetReplicaBuffers
+	container    container
+	holes        Holes
+	snapshotWait atomic.Int64 // nanoseconds that writers have waited for a snapshot
+	goSpace      int64        // bytes of address space for Go's heap; 0: not limited
 }
 
 // New returns the Limiter of a node whose data is in heap.
@@ -98,7 +100,13 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 		}
 		return l.heap.Booked() + l.bufferMemory()
 	}
-	return &evict.Evictor{Engine: l.engine, Used: used, Await: l.holes.await, Settings: func() evict.Settings {
+	await := func(replaying bool) (room int64, ok bool) {
+		if !l.awaitSnapshot() {
+			return 0, false
+		}
+		return l.holes.await(replaying)
+	}
+	return &evict.Evictor{Engine: l.engine, Used: used, Await: await, Futile: l.snapshotBehind, Settings: func() evict.Settings {
 		limits := l.limits.Load()
 		p := limits.policy
 		set := evict.Settings{Limit: limits.max, Volatile: p.Volatile(), Samples: int(c.MaxMemorySamples.Get()),
