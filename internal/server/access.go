@@ -27,6 +27,15 @@ func (s *Server) newBudget() *connlimit.Budget {
 		}})
 }
 
+// warnOfUnusedPassword logs that requirepass protects nothing. The node starts all the same, because CONFIG
+// REWRITE writes such a file while a password is being removed.
+func (s *Server) warnOfUnusedPassword() {
+	if s.Config.RequirePass.Get() != "" && !s.acl.Required() {
+		s.Log.Warn("requirepass is set, but clients need no password, because the user default has the rule nopass. " +
+			"To require the password, delete the line 'user default' from the configuration or the aclfile")
+	}
+}
+
 // newLogins returns the node's part in logins between nodes. It is made before the bus.
 func (s *Server) newLogins() *nodelogin.Logins {
 	return nodelogin.New(nodelogin.Options{Config: s.Config, ACL: s.acl, Engine: s.engine, View: s.newestView})
@@ -43,12 +52,13 @@ func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.Rea
 	if s.logins == nil {
 		return netio.Direct(conn), nil
 	}
+	secret := s.Config.ClusterSecret.Get()
 	switch loggedIn, err := s.logins.AsReplicationUser(ctx, conn, s.newestView().Myself().Primary, nodelogin.Needed); {
 	case err != nil:
 		conn.Close()
 		return nil, fmt.Errorf("cannot log in to the primary: %v", err)
 	case loggedIn != nil:
-		return repl.LoggedIn{ReadWriteCloser: netio.Direct(conn)}, nil
+		return repl.LoggedIn{ReadWriteCloser: s.logins.UntilRotation(netio.Direct(conn), secret)}, nil
 	}
 	return netio.Direct(conn), nil
 }

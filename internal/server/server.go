@@ -269,6 +269,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	if err := s.acl.Load(table); err != nil {
 		return nil, fmt.Errorf("Aborting Redis startup because of ACL errors: %w", err)
 	}
+	s.warnOfUnusedPassword()
 	s.acl.OnLimited(s.engine.SetLimited)
 	s.evict = s.memory.NewEvictor()
 	s.engine.Hooks = s.hooks()

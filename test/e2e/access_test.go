@@ -41,12 +41,18 @@ type recorder struct {
 	got  strings.Builder
 }
 
-func newRecorder(t *testing.T) *recorder {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+func listenOnPort(t *testing.T, port int) net.Listener {
+	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
+	return l
+}
+
+// newRecorder listens on a port, or on any if that is 0.
+func newRecorder(t *testing.T, port int) *recorder {
+	l := listenOnPort(t, port)
 	r := &recorder{port: strconv.Itoa(l.Addr().(*net.TCPAddr).Port)}
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
@@ -102,7 +108,7 @@ func TestNewcomerGetsNoPassword(t *testing.T) {
 	member, metrics := c.Nodes[0], testport.Free(t)
 	member.Must("TS.ADD", "salary", 1, 4711, "LABELS", "kind", "pay")
 	spare := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs(withPassword...)...)
-	clientPort := newRecorder(t)
+	clientPort := newRecorder(t, 0)
 	newcomer := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs("--cluster-announce-port", clientPort.port)...)
 	for _, n := range []*proc.Node{spare, newcomer} {
 		n.Must("CLUSTER", "MEET", "127.0.0.1", member.Port)
@@ -118,6 +124,117 @@ func TestNewcomerGetsNoPassword(t *testing.T) {
 	}
 	awaitText(t, "has not proved", replyOf(newcomer, "TS.MRANGE", "-", "+", "FILTER", "kind=pay"))
 	awaitText(t, "200 OK", func() string { return httpGet(metrics, "/node?addr="+spare.Addr(), "") })
+}
+
+// The server that gets the address of a stopped primary is sent no password.
+func TestReusedAddressGetsNoPassword(t *testing.T) {
+	t.Parallel()
+	for name, program := range map[string]func(testing.TB) proc.Program{"Skein": proc.Skein, "Redis": proc.Redis} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := proc.FormShardsOf(t, []proc.Shard{{Primary: program(t), Replicas: []proc.Program{proc.Skein(t)}}}, withPassword...)
+			primary, replica := c.Nodes[0], c.Nodes[1]
+			primary.Kill()
+			awaitText(t, "disconnected", replyOf(replica, "CLUSTER", "NODES"))
+			other := newRecorder(t, primary.Port)
+			if primary.Program.Skein { // a restart makes the replica forget which login its primary has
+				replica.Kill()
+				replica.Start()
+			}
+			awaitText(t, "is sent no password", func() string {
+				if strings.Contains(other.text(), "the-password") {
+					t.Fatalf("the other server was sent %q", other.text())
+				}
+				return replica.Log()
+			})
+		})
+	}
+}
+
+// A replica that loads its files has both ports open, and is silent on the bus. A restarted primary waits for
+// it also if it cannot log in there.
+func TestPrimaryWaitsForALoadingReplicaWithoutALogin(t *testing.T) {
+	t.Parallel()
+	for name, args := range map[string][]string{"password": nil, "secret": {"--cluster-secret", "the-secret"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := proc.FormShards(t, []int{1}, append(append(args, "--cluster-node-timeout", "15000"), withPassword...)...)
+			primary, replica := c.Nodes[0], c.Nodes[1]
+			primary.Must("CLUSTER", "SAVECONFIG")
+			replica.Kill()
+			primary.Kill()
+			clientPort := newRecorder(t, replica.Port)
+			listenOnPort(t, replica.Port+10000)
+			primary.Launch()
+			awaitText(t, "waits until replica", primary.Log)
+			if got := clientPort.text(); strings.Contains(got, "the-password") {
+				t.Errorf("the silent replica was sent %q", got)
+			}
+		})
+	}
+}
+
+// A cluster is also locked down if the default user needs no password but may do little.
+func TestNewcomerCannotChangeUsersBesideARestrictedDefaultUser(t *testing.T) {
+	t.Parallel()
+	member := proc.FormShards(t, []int{0}, "--cluster-acl-sync", "yes").Nodes[0]
+	member.Must("ACL", "SETUSER", "admin", "on", ">the-password", "~*", "&*", "+@all")
+	member.Must("CONFIG", "SET", "masteruser", "admin", "masterauth", "the-password")
+	member.Must("ACL", "SETUSER", "default", "resetkeys", "-@dangerous", "+info", "+acl|users")
+	newcomer := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs("--cluster-acl-sync", "yes")...)
+	newcomer.Must("ACL", "SETUSER", "admin", "on", "nopass", "~*", "&*", "+@all")
+	newcomer.Must("CLUSTER", "MEET", "127.0.0.1", member.Port)
+	proc.WaitKnown(t, 2, member, newcomer)
+	newcomer.Do("ACL", "SETUSER", "unwanted", "on")
+	awaitText(t, "the node has not proved", func() string {
+		if strings.Contains(replyOf(member, "ACL", "USERS")(), "unwanted") || strings.Contains(replyOf(newcomer, "ACL", "LIST")(), "NOPERM") {
+			t.Fatal("the member shares its users with the newcomer")
+		}
+		return member.Log()
+	})
+	if info := member.Text("CLUSTER", "INFO"); !strings.Contains(info, "cluster_bus_warning") {
+		t.Errorf("no warning of the open bus:\n%s", info)
+	}
+}
+
+func TestOverriddenPasswordIsLogged(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--requirepass", "the-password", "--user", "default", "on", "nopass", "+@all")
+	if !strings.Contains(n.Log(), "clients need no password") {
+		t.Errorf("no warning:\n%s", n.Log())
+	}
+}
+
+// Idle connections without a login give way to clients, and clients that have logged in never do.
+func TestFullClientPortMakesRoom(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--requirepass", "the-password", "--maxclients", "20", "--login-timeout", "0")
+	for range 30 {
+		connectAndSend(t, n.Port, "")
+	}
+	var clients []net.Conn
+	logIn := func() string {
+		conn, reply := connectAndSend(t, n.Port, "AUTH the-password\r\n"), make([]byte, 5)
+		if io.ReadFull(conn, reply); string(reply) == "+OK\r\n" {
+			clients = append(clients, conn)
+		} else {
+			conn.Close()
+		}
+		return string(reply)
+	}
+	for range 15 {
+		awaitText(t, "+OK", logIn)
+	}
+	for range 15 {
+		logIn()
+	}
+	if len(clients) > 20 {
+		t.Errorf("%d clients with maxclients 20", len(clients))
+	}
+	for _, conn := range clients {
+		io.WriteString(conn, "PING\r\n")
+		wantReply(t, conn, "+PONG\r\n")
+	}
 }
 
 // A Redis cannot prove that it belongs, so the dashboard logs in to it only when the operator vouches for the bus.
@@ -160,6 +277,55 @@ func TestForgottenNodeIsShutOut(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWrongMasterauthStopsReplication(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1})
+	primary, replica := c.Nodes[0], c.Nodes[1]
+	replica.Must("CONFIG", "SET", "masterauth", "wrong")
+	primary.Must("CLIENT", "KILL", "TYPE", "replica")
+	awaitText(t, "cannot log in to the primary", replica.Log)
+	replica.Must("CONFIG", "SET", "masteruser", "default") // a user with nopass accepts any password
+	primary.Must("SET", "key", 1)
+	awaitText(t, "1 <nil>", replyOf(replica, "DBSIZE"))
+}
+
+func TestReplicaLeavesAPrimaryWithTheOldSecret(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1}, append([]string{"--cluster-secret", "old"}, withPassword...)...)
+	primary, replica := c.Nodes[0], c.Nodes[1]
+	primary.Must("SET", "first", 1)
+	awaitText(t, "1 <nil>", replyOf(replica, "DBSIZE"))
+	replica.Must("CONFIG", "SET", "cluster-secret", "new")
+	primary.Must("SET", "second", 1)
+	awaitText(t, "cannot log in to the primary", func() string {
+		if keys := replica.Text("DBSIZE"); keys != "1" {
+			t.Fatalf("the replica has %s keys", keys)
+		}
+		return replica.Log()
+	})
+}
+
+// While a password is being removed, requirepass still has it, and other nodes may still need it.
+func TestDashboardKeepsAnOverriddenPassword(t *testing.T) {
+	proc.Long(t)
+	t.Parallel()
+	member, clientPort := proc.FormShards(t, []int{0}, "--requirepass", "the-password").Nodes[0], newRecorder(t, 0)
+	metrics := testport.Free(t)
+	member.Must("CONFIG", "SET", "metrics-port", metrics)
+	awaitText(t, "200 OK", func() string { return httpGet(metrics, "/node?addr="+member.Addr(), "") })
+	member.Must("ACL", "SETUSER", "default", "nopass")
+	newcomer := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs("--cluster-announce-port", clientPort.port)...)
+	newcomer.Must("CLUSTER", "MEET", "127.0.0.1", member.Port)
+	proc.WaitKnown(t, 2, member, newcomer)
+	awaitText(t, "INFO", func() string {
+		got := clientPort.text()
+		if strings.Contains(got, "the-password") {
+			t.Fatalf("the newcomer was sent %q", got)
+		}
+		return got
+	})
 }
 
 func TestToolsWarnOfAnOpenBus(t *testing.T) {

@@ -37,6 +37,34 @@ func (l *link) authenticate() bool {
 	return true
 }
 
+// handshakeHangs reports whether a node's bus port is open but leaves the handshake of cluster-secret or TLS
+// unanswered, as a Skein node does while it loads its files. It looks several times, because such a link is
+// replaced now and then.
+func (b *Bus) handshakeHangs(id cluster.NodeID) bool {
+	const looks, period = 4, 100 * time.Millisecond
+	var last *link
+	for range looks {
+		n := b.view.Load().Node(id)
+		if n == nil {
+			return false
+		}
+		b.links.mu.Lock()
+		l := b.links.m[n.Link]
+		b.links.mu.Unlock()
+		if l != nil && l.connected.Load() {
+			l.mu.Lock()
+			admitted, closed := l.admitted, l.closed
+			l.mu.Unlock()
+			if admitted || l == last && !closed {
+				return !admitted
+			}
+			last = l
+		}
+		time.Sleep(period)
+	}
+	return false
+}
+
 // endsOf returns the nodes that a new outbound link is to connect.
 func (b *Bus) endsOf(d cluster.Dial) linkauth.Ends {
 	ends := linkauth.Ends{From: b.view.Load().Myself().ID}

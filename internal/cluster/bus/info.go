@@ -80,7 +80,7 @@ func (b *Bus) collectClusterInfo(s *stats.Set) {
 	if v.ClusterID != 0 {
 		s.Text("cluster_id", fmt.Sprintf("%016x", v.ClusterID))
 	}
-	if auth := b.opt.Engine.Auth; auth != nil && auth.Required() && b.opt.Config.BusIsOpen() {
+	if logins := b.opt.Logins; logins != nil && logins.UsesPasswords() && b.opt.Config.BusIsOpen() {
 		s.Text("cluster_bus_warning", "clients need a password, but anyone who reaches the bus port can join")
 	}
 	s.Gauge("cluster_config_save_status", stats.State(b.unsaved.Load() == nil, "ok", "err"), "1 if the last attempt to save nodes.conf succeeded.")

@@ -44,6 +44,7 @@ type link struct {
 
 	// Of an accepted link.
 	ticket      *connlimit.Ticket
+	connected   atomic.Bool    // of an outbound link: TCP has connected
 	known       bool           // it is a member's, and has left the budget
 	reservedFor cluster.NodeID // that member; guarded by linkTable.mu
 }
@@ -210,6 +211,7 @@ func (b *Bus) dial(d cluster.Dial) {
 			}
 		}
 		conn, err := b.connect(ctx, nd, d)
+		l.connected.Store(err == nil)
 		if _, conf := b.opt.Transport.TLS(); err == nil && conf != nil {
 			t := tls.Client(conn, conf)
 			if err = t.HandshakeContext(ctx); err != nil {

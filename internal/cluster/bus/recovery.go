@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -68,9 +69,9 @@ func (b *Bus) probe(n *cluster.NodeView) cluster.Input {
 	switch status, err := b.statusOf(context.Background(), n); {
 	case err == nil:
 		return cluster.Probed{Node: n.ID, Status: status}
-	case replyHas(err, "LOADING"):
+	case replyHas(err, "LOADING"), nodelogin.Unauthorized(err) && b.handshakeHangs(n.ID):
 		return cluster.Probed{Node: n.ID, Status: cluster.ReplicaStatus{Loading: true}}
-	case replyHas(err, ""):
+	case nodelogin.Unauthorized(err):
 		return cluster.Probed{Node: n.ID, Denied: true}
 	}
 	return nil
@@ -82,7 +83,7 @@ func (b *Bus) promote(n *cluster.NodeView) cluster.Input {
 	if err != nil && !errors.Is(err, errNotReplica) {
 		b.opt.Log.Warn("The replica with newer data could not be told to take over", "replica", n.ID, "err", err)
 	}
-	if replyHas(err, "") {
+	if nodelogin.Unauthorized(err) && err != nodelogin.ErrSilent {
 		return cluster.PromoteDenied{Node: n.ID}
 	}
 	return nil

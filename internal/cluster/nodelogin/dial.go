@@ -3,6 +3,7 @@ package nodelogin
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"time"
@@ -16,7 +17,8 @@ import (
 var (
 	ErrUnsupported = errors.New("the node is Redis, Valkey or an older Skein, and does not have the login between nodes")
 	ErrUnproved    = errors.New("the node has not proved that it knows this node's cluster-secret or, without one, its masterauth")
-	ErrOpenBus     = errors.New("the node is Redis, Valkey or an older Skein, and is trusted only while it answers on a protected cluster bus (see cluster-bus-trusted)")
+	ErrOpenBus     = errors.New("the node is Redis, Valkey or an older Skein, and is trusted only on a protected cluster bus (see cluster-bus-trusted)")
+	ErrSilent      = errors.New("the node does not answer on the cluster bus, so the server at its address may be another one, and is sent no password")
 	ErrNoPassword  = errors.New("this node has neither cluster-secret nor masterauth, so it cannot log in to other nodes")
 	ErrNotMember   = errors.New("the node is not a member of the cluster")
 	ErrEnded       = errors.New("the login has ended, because the node was forgotten or a secret was changed")
@@ -25,7 +27,7 @@ var (
 // Unauthorized reports whether a login has failed for lack of a credential or of trust, on either side.
 // The connection is then still open, and not logged in.
 func Unauthorized(err error) bool {
-	return err == ErrUnproved || err == ErrOpenBus || err == ErrNoPassword || errors.As(err, new(resp.ReplyError))
+	return err == ErrUnproved || err == ErrOpenBus || err == ErrSilent || err == ErrNoPassword || errors.As(err, new(resp.ReplyError))
 }
 
 // Rights say what a connection may do after the login.
@@ -46,15 +48,19 @@ func Of(user string) Rights { return Rights{user} }
 // conn with the same check on this side: once the member is forgotten or this node has given up the
 // secret or password, a Write closes it and returns ErrEnded.
 func (l *Logins) LogIn(ctx context.Context, conn net.Conn, id cluster.NodeID, rights Rights) (net.Conn, error) {
-	switch n := l.awaitHeader(ctx, id); {
+	return l.logInWith(ctx, conn, id, rights, l.credentials())
+}
+
+func (l *Logins) logInWith(ctx context.Context, conn net.Conn, id cluster.NodeID, rights Rights, credentials []credential) (net.Conn, error) {
+	switch n := l.awaitAnswer(ctx, id); {
 	case n == nil:
 		return nil, ErrNotMember
-	case n.Login == cluster.LoginAbsent:
+	case needsRedisLogin(n):
 		return nil, ErrUnsupported
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	err := ErrNoPassword
-	for i, c := range l.credentials() {
+	for i, c := range credentials {
 		failure := l.prove(conn, hello{from: l.o.View().Myself().ID, to: id, method: c.method, owner: c.owner, user: rights.user}, c)
 		switch {
 		case failure == nil:
@@ -62,8 +68,12 @@ func (l *Logins) LogIn(ctx context.Context, conn net.Conn, id cluster.NodeID, ri
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case failure == ErrUnsupported:
-			if n := member(l.o.View(), id); n == nil || n.Login == cluster.LoginPresent {
-				return nil, ErrUnproved // it must not get a password by refusing
+			// A server must not get a password by refusing.
+			switch n := member(l.o.View(), id); {
+			case n == nil || n.Login == cluster.LoginPresent:
+				return nil, ErrUnproved
+			case !needsRedisLogin(n):
+				return nil, ErrSilent
 			}
 			return nil, failure
 		case failure != ErrUnproved && !errors.As(failure, new(resp.ReplyError)):
@@ -74,6 +84,10 @@ func (l *Logins) LogIn(ctx context.Context, conn net.Conn, id cluster.NodeID, ri
 	}
 	return nil, err
 }
+
+// needsRedisLogin reports whether a member lacks this login, and answers on the bus. Membership alone is not
+// enough: it outlasts a rotation of cluster-secret, and the address of a stopped node may go to another server.
+func needsRedisLogin(n *cluster.NodeView) bool { return n.Login == cluster.LoginAbsent && n.Answers }
 
 // Trust says which nodes without this login may be sent masterauth.
 type Trust uint8
@@ -93,10 +107,15 @@ func (l *Logins) AsReplicationUser(ctx context.Context, conn net.Conn, id cluste
 	user := defaultUser
 	if l.o.Config.MasterAuth.Get() != "" {
 		user = l.passwords()[0].owner
-	} else if trust == Needed || !l.o.ACL.Required() {
+	} else if trust == Needed || !l.o.ACL.Required() && l.o.Config.RequirePass.Get() == "" {
 		return nil, nil // there is no password to protect
 	}
-	in, err := l.LogIn(ctx, conn, id, Of(user))
+	credentials := l.credentials()
+	if trust == Needed && l.o.Config.MasterUser.Get() == "" {
+		// As in Redis, a wrong masterauth fails, even at a node that needs no password.
+		credentials = credentials[:min(1, len(credentials))]
+	}
+	in, err := l.logInWith(ctx, conn, id, Of(user), credentials)
 	switch {
 	case err != ErrUnsupported && err != ErrNoPassword:
 		return in, err
@@ -121,19 +140,26 @@ func (l *Logins) credentials() []credential {
 		return []credential{{method: bySecret, key: secretKey(secret)}}
 	}
 	list := l.passwords()
-	if !l.o.ACL.Required() || !l.o.Config.BusIsOpen() { // the other node then need not prove anything
+	if !l.UsesPasswords() || !l.o.Config.BusIsOpen() { // the other node then need not prove anything
 		list = append(list, passwordOf(defaultUser, ""))
 	}
 	return list
 }
 
-// headerWait is how long a node that has just started waits to hear from a member over the bus. It then
-// tries the login without knowing whether the member has it, which leaves an entry in a Redis's ACL LOG.
-const headerWait = 500 * time.Millisecond
+// UsesPasswords reports whether a password gives rights at this node that a client without one lacks: the
+// default user needs one, or that user is restricted and nodes log in as another.
+func (l *Logins) UsesPasswords() bool {
+	return l.o.ACL.Required() || l.o.ACL.First().Rights() != nil &&
+		slices.ContainsFunc(l.passwords(), func(c credential) bool { return c.owner != defaultUser })
+}
 
-func (l *Logins) awaitHeader(ctx context.Context, id cluster.NodeID) *cluster.NodeView {
-	for end := time.Now().Add(headerWait); ; time.Sleep(headerWait / 50) {
-		if n := member(l.o.View(), id); n == nil || n.Login != cluster.LoginUnknown || ctx.Err() != nil || time.Now().After(end) {
+// answerWait is how long a node waits to hear from a member over the bus, after a start or a lost link. It then
+// tries the login without knowing whether the member has it, which leaves an entry in a Redis's ACL LOG.
+const answerWait = 500 * time.Millisecond
+
+func (l *Logins) awaitAnswer(ctx context.Context, id cluster.NodeID) *cluster.NodeView {
+	for end := time.Now().Add(answerWait); ; time.Sleep(answerWait / 50) {
+		if n := member(l.o.View(), id); n == nil || n.Login == cluster.LoginPresent || needsRedisLogin(n) || ctx.Err() != nil || time.Now().After(end) {
 			return n
 		}
 	}
@@ -174,6 +200,36 @@ func refusal(reply *resp.Reply) error {
 		return refused
 	}
 	return ErrUnsupported
+}
+
+// UntilRotation returns a stream that ends with ErrEnded once this node no longer accepts secret, the
+// cluster-secret with which it has logged in. It is for a connection on which this node mostly reads: the
+// other node may have kept the old secret, and then does not close the connection.
+func (l *Logins) UntilRotation(stream io.ReadWriteCloser, secret string) io.ReadWriteCloser {
+	if secret == "" {
+		return stream
+	}
+	return &guardedStream{stream, l, secret}
+}
+
+type guardedStream struct {
+	io.ReadWriteCloser
+	logins *Logins
+	secret string
+}
+
+func (g *guardedStream) Read(b []byte) (int, error) {
+	n, err := g.ReadWriteCloser.Read(b)
+	if !g.accepted() {
+		g.Close()
+		return 0, ErrEnded
+	}
+	return n, err
+}
+
+func (g *guardedStream) accepted() bool {
+	c := g.logins.o.Config
+	return g.secret == c.ClusterSecret.Get() || g.secret == c.ClusterSecretAlso.Get()
 }
 
 // guarded is a connection on which this node has logged in.

@@ -160,6 +160,9 @@ type Server struct {
 	mu    sync.Mutex // guards what follows; no other lock is taken under it
 	conns map[*Conn]struct{}
 	gone  Stats // sums of the counters of closed connections
+	// strangers are the clients that the last sweep found without a login after loginGrace, the oldest first.
+	strangers []*Conn
+	displaced map[*Conn]chan struct{} // each is closed when its connection has ended
 
 	accepted, rejected             atomic.Int64
 	queryLimitCuts, outputCuts     atomic.Int64
@@ -368,14 +371,7 @@ func (s *Server) admit(raw net.Conn, tlsConf *tls.Config) {
 		raw.Close()
 		return
 	}
-	n := s.live.Add(1)
-	if s.opt.Settings != nil {
-		if most := s.opt.Settings().MaxClients; most > 0 && n > int64(most) {
-			s.refuse(raw, refusedFull, tlsConf)
-			return
-		}
-	}
-	if !s.opt.Budget.AdmitClient() {
+	if !s.hasRoom(s.live.Add(1)) && !s.displaceStranger() {
 		s.refuse(raw, refusedFull, tlsConf)
 		return
 	}
@@ -415,8 +411,12 @@ func (s *Server) forget(c *Conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
 	s.gone.add(c)
-	s.mu.Unlock()
 	s.live.Add(-1)
+	if ended := s.displaced[c]; ended != nil {
+		close(ended)
+		delete(s.displaced, c)
+	}
+	s.mu.Unlock()
 	c.tell("Closed connection of")
 }
 
@@ -466,6 +466,7 @@ func (s *Server) sweep(now time.Time) {
 	idle := set.IdleTimeout
 	s.swept = s.snapshot(s.swept)
 	defer clear(s.swept)
+	s.listStrangers(s.swept)
 	recent := int64(0)
 	for _, c := range s.swept {
 		c.checkLimit(now)

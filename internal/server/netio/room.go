@@ -1,0 +1,76 @@
+package netio
+
+import (
+	"slices"
+	"time"
+)
+
+// When the client port is full, a new connection takes the place of one that has not logged in. Otherwise
+// idle connections without a password could keep out clients and replicas.
+
+const (
+	// loginGrace is how long a client keeps its place without a login, so that a burst of clients
+	// do not displace each other.
+	loginGrace = time.Second
+	// displaceWait limits the wait for the file descriptor of a displaced connection.
+	displaceWait = time.Second
+)
+
+// hasRoom reports whether the server may have n connections.
+func (s *Server) hasRoom(n int64) bool {
+	if s.opt.Settings != nil {
+		if most := s.opt.Settings().MaxClients; most > 0 && n > int64(most) {
+			return false
+		}
+	}
+	return s.opt.Budget.AdmitClient()
+}
+
+// listStrangers notes which of the connections may be displaced.
+func (s *Server) listStrangers(conns []*Conn) {
+	var list []*Conn
+	for _, c := range conns {
+		if c.lateForLogin(loginGrace) {
+			list = append(list, c)
+		}
+	}
+	slices.SortFunc(list, func(a, b *Conn) int { return a.arrived.Compare(b.arrived) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.strangers = list
+}
+
+// displaceStranger closes the oldest connection without a login, and reports whether a place is free now.
+func (s *Server) displaceStranger() bool {
+	c, ended := s.takeStranger()
+	if c == nil {
+		return false
+	}
+	c.tell("Closing, to make room and for lack of a login, client")
+	c.Close()
+	select {
+	case <-ended:
+		return true
+	case <-time.After(displaceWait):
+		return false
+	}
+}
+
+// takeStranger returns the oldest listed connection that still has no login, or nil, and a channel that
+// is closed when the connection has ended.
+func (s *Server) takeStranger() (*Conn, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.strangers) > 0 {
+		c := s.strangers[0]
+		s.strangers = s.strangers[1:]
+		if _, open := s.conns[c]; open && s.displaced[c] == nil && c.lateForLogin(loginGrace) {
+			if s.displaced == nil {
+				s.displaced = map[*Conn]chan struct{}{}
+			}
+			s.displaced[c] = make(chan struct{})
+			return c, s.displaced[c]
+		}
+	}
+	return nil, nil
+}
