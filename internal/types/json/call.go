@@ -50,13 +50,14 @@ type call struct {
 	path   path
 	found  []node
 
-	json    parser
-	paths   pathParser
-	eval    evaluator
-	editor  editor
-	edits   []edit
-	results []int64 // one for each of found, or none
-	out     []byte
+	json     parser
+	paths    pathParser
+	eval     evaluator
+	editor   editor
+	edits    []edit
+	results  []int64 // one for each of found, or none
+	out      []byte
+	triplets []int // of JSON.MSET, by the position of their keys
 }
 
 // none is the result for a value that is not of the kind that a command needs.
@@ -73,7 +74,8 @@ func handler(run func(*call)) func(*command.Ctx) {
 		c.json.floats, c.json.limit, c.json.anyBytes, c.eval.replaying = nil, c.depthLimit(), c.replaying(), c.replaying()
 		run(c)
 		const keptBytes = 256 << 10
-		if cap(c.out)+cap(c.json.out)+cap(c.editor.text)+cap(c.editor.packed)+32*cap(c.eval.nodes)+8*cap(c.json.names) < keptBytes {
+		if cap(c.out)+cap(c.json.out)+cap(c.editor.text)+cap(c.editor.packed)+32*cap(c.eval.nodes)+64*cap(c.eval.operands)+
+			8*(cap(c.json.names)+cap(c.editor.hashes)+cap(c.triplets)) < keptBytes {
 			clear(c.edits)
 			c.Ctx, c.o, c.json.in, c.paths.in = nil, nil, nil, nil
 			calls.Put(c)
@@ -134,14 +136,19 @@ func (c *call) intArg(i, otherwise int) (_ int, ok bool) {
 }
 
 // parsePath sets c.path. Like the next methods it replies with an error if it returns false.
-func (c *call) parsePath(text []byte) bool {
+func (c *call) parsePath(text []byte) bool { return c.parseWith((*pathParser).parse, text) }
+
+// parseQuery is parsePath for a path that may be a projection.
+func (c *call) parseQuery(text []byte) bool { return c.parseWith((*pathParser).parseQuery, text) }
+
+func (c *call) parseWith(parse func(*pathParser, []byte) (path, string), text []byte) bool {
 	if !c.valkey && !c.json.anyBytes && !utf8.Valid(text) { // a new member's name would make the document invalid
 		c.Error("ERR the JSONPath is not valid UTF-8")
 		return false
 	}
 	var fault string
 	c.eval.held = 0 // by the previous path
-	if c.path, fault = c.paths.parse(text); fault != "" {
+	if c.path, fault = parse(&c.paths, text); fault != "" {
 		c.Error(fault)
 	}
 	return fault == ""
@@ -181,18 +188,33 @@ func (c *call) find(steps []step) (ok bool) {
 	return ok || c.fitsBudget(c.eval.refused) && c.fail(errWork)
 }
 
+// query sets c.d and c.found to the values of c.path in the key that c.o is on. Those of a projection are in a
+// document of their own.
+func (c *call) query() bool {
+	if c.d = openDoc(c.o); c.path.projection == nil {
+		return c.find(c.path.steps)
+	}
+	c.eval.budget, c.eval.valueBytes = c.budget(), readValueBytes
+	text, ok := c.eval.project(&c.d, c.path.projection)
+	if !ok {
+		return c.fitsBudget(c.eval.refused) && c.fail(errWork)
+	}
+	c.d = flatDoc(text)
+	return c.find([]step{{kind: stepAll}})
+}
+
 // open finds the values at a path in the first key, which must exist.
 func (c *call) open(path []byte) bool {
 	return c.lookUp(1) && (c.o.Exists() || c.fail(errNoKey)) && c.parsePath(path) && c.find(c.path.steps)
 }
 
 // openOrNull is open for the commands that take a key and a path, and answer a missing key with null.
-// Most of those do so in Redis only for a legacy path.
-func (c *call) openOrNull(anyPath bool) bool {
+// In Redis they do so only for a legacy path.
+func (c *call) openOrNull() bool {
 	if !c.atMost(3) || !c.lookUp(1) {
 		return false
 	}
-	if !c.o.Exists() && (c.valkey || anyPath) {
+	if !c.o.Exists() && c.valkey {
 		c.Null()
 		return false
 	}
@@ -273,12 +295,29 @@ func (c *call) replyEach(last bool, reply func(result int64)) {
 	}
 }
 
+// sizeLimit returns the most text that a document may have.
+func (c *call) sizeLimit() int {
+	if most := c.Env.Limits().Modules.JSONMaxBytes; most > 0 && !c.replaying() {
+		return int(min(most, maxDocument))
+	}
+	return maxDocument
+}
+
 // fitsSize checks the size of a document's text.
 func (c *call) fitsSize(n int) bool {
-	if most := c.Env.Limits().Modules.JSONMaxBytes; most > 0 && int64(n) > most && !c.replaying() {
-		return c.fail(errMaxSize)
+	if most := c.sizeLimit(); most < maxDocument {
+		return n <= most || c.fail(errMaxSize)
 	}
 	return n <= maxDocument || c.fail(errSize)
+}
+
+// fitsGrowth checks what setting c.path adds to c.d. A document that is over the limit may shrink, but not be
+// replaced with another such document.
+func (c *call) fitsGrowth(n int) bool {
+	if len(c.path.steps) == 0 {
+		return c.fitsSize(c.d.size + n)
+	}
+	return n <= 0 || c.fitsSize(c.d.size+n) && c.FitsScratch(int64(n))
 }
 
 // fitsDepth checks that a value of some depth may stand at the depth of a position.
@@ -309,13 +348,12 @@ func (c *call) commit(i int, event string) (count int, ok bool) {
 	if growth > 0 && !c.fitsSize(c.d.size+growth) {
 		return 0, false
 	}
-	// Packed numbers may become text when a neighbour changes.
-	need := room(max(growth, 0) + min(c.d.size, len(edits)*2*chunkBytes))
+	need := c.d.editRoom(edits, growth)
 	if growth > 0 && !c.FitsScratch(int64(growth)) || !c.claim(need, growth) {
 		return 0, false
 	}
 	c.editor.apply(c.o, &c.d, edits, c.d.size+growth)
-	c.Unclaim(need)
+	c.unclaim(need)
 	c.Changed(i, event)
 	clear(c.edits)
 	c.edits = c.edits[:0]
@@ -324,15 +362,17 @@ func (c *call) commit(i int, event string) (count int, ok bool) {
 
 // claim claims room. Growth beyond the size of the arguments, which comes from a path that selects many
 // values, is also checked against maxmemory.
-func (c *call) claim(need int64, growth int) bool {
+func (c *call) claim(need, growth int) bool {
 	for _, arg := range c.Argv {
 		growth -= len(arg)
 	}
 	if growth > 0 {
-		return c.ClaimSized(need)
+		return c.ClaimSized(int64(need + spareBytes))
 	}
-	return c.Claim(need)
+	return c.Claim(int64(need + spareBytes))
 }
+
+func (c *call) unclaim(need int) { c.Unclaim(int64(need + spareBytes)) }
 
 // text replies with JSON text.
 func (c *call) text(b []byte) {

@@ -4,57 +4,21 @@ import (
 	"bytes"
 	"iter"
 	"math"
-	"sort"
 
 	"github.com/skeindb/skein/internal/data/ds"
-	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/types/module"
 )
-
-// header is the inline value of a document that is cut into chunks.
-type header = module.Blocks[chunk]
-
-// chunk is a part of a document's text. Each but the last ends with a comma between two values, so no
-// name or scalar is split, and a name is in the chunk in which its value begins.
-//
-// The depth of a position is the number of arrays and objects that are open there. A chunk whose least
-// depth is above that of a container's members has nothing of interest for a scan of the container. If
-// it is equal, commas and names say whether the scan must look inside.
-type chunk struct {
-	ref    mem.Ref
-	start  uint32 // position in the document
-	length uint32 // of its text
-	stored uint32 // bytes in ref; fewer than length if it has packed numbers (pack.go)
-	commas uint32 // at the depth low
-	depth  uint16 // at its start
-	low    uint16 // the least depth anywhere in it
-	names  nameFilter
-}
-
-// nameFilter is a Bloom filter of the member names at the depth low.
-type nameFilter [16]uint32
-
-func (f *nameFilter) add(hash uint64) {
-	f[hash&15] |= 1<<(hash>>4&31) | 1<<(hash>>9&31)
-}
-
-func (f *nameFilter) mayHave(hash uint64) bool {
-	bits := uint32(1)<<(hash>>4&31) | 1<<(hash>>9&31)
-	return f[hash&15]&bits == bits
-}
-
-func (c *chunk) end() int { return int(c.start + c.length) }
 
 // doc reads a document. It is valid until the document changes.
 type doc struct {
-	arena  ds.Arena
-	chunks []chunk // nil if text is the whole document
-	size   int
-	text   []byte // of the chunk that was read last
-	base   int    // its position
-	found  int    // the chunk that was looked up last
-	// effort counts the bytes that were scanned or unpacked, and the chunks that were skipped.
+	rope     // its chunks are nil if text is the whole document
+	size     int
+	text     []byte     // of the chunk that was read last
+	base     int        // its position
+	long     longString // in it
+	found    place      // the chunk that was looked up last
+	unpacked bool       // text is a copy
+	// effort counts the bytes that were scanned or unpacked.
 	effort int
 }
 
@@ -75,19 +39,15 @@ func openDoc(o *store.Obj) doc {
 }
 
 func chunkedDoc(a ds.Arena, v []byte) doc {
-	chunks := module.As[header](v).All(a)
-	return doc{arena: a, chunks: chunks, size: chunks[len(chunks)-1].end()}
+	r := openRope(a, v)
+	return doc{rope: r, size: r.subtreeBytes(r.root)}
 }
 
-// chunkAt returns the number of the chunk that has a position.
-func (d *doc) chunkAt(pos int) int {
-	for i := d.found; i < min(d.found+2, len(d.chunks)); i++ {
-		if c := &d.chunks[i]; int(c.start) <= pos && pos < c.end() {
-			d.found = i
-			return i
-		}
+// chunkAt returns the chunk that has a position.
+func (d *doc) chunkAt(pos int) place {
+	if pos < d.found.start || pos >= d.found.end {
+		d.found = d.placeAt(pos)
 	}
-	d.found = sort.Search(len(d.chunks), func(i int) bool { return d.chunks[i].end() > pos })
 	return d.found
 }
 
@@ -100,11 +60,30 @@ func (d *doc) from(pos int) []byte {
 }
 
 func (d *doc) load(pos int) {
-	c := &d.chunks[d.chunkAt(pos)]
-	if d.text, d.base = d.arena.At(c.ref, int(c.stored)), int(c.start); c.stored < c.length {
-		d.text = unpack(make([]byte, 0, c.length), d.text)
+	p := d.chunkAt(pos)
+	c := &d.chunks[p.id]
+	d.text, d.base, d.long = c.text(d.arena), p.start, c.long
+	if d.unpacked = c.stored < c.length; d.unpacked {
 		d.effort += 2 * len(d.text)
 	}
+}
+
+// longIn returns where the long string begins and ends in the text that from has just returned for pos. The start is
+// negative if there is none.
+func (d *doc) longIn(pos int) (start, end int) {
+	if d.long.end == 0 {
+		return -1, 0
+	}
+	return d.base + int(d.long.start) - pos, d.base + int(d.long.end) - pos
+}
+
+// stringBytes returns the length of a string's content.
+func (d *doc) stringBytes(n node) int {
+	b := d.from(n.start)
+	if start, _ := d.longIn(n.start); start == 0 {
+		return int(d.long.bytes)
+	}
+	return contentBytes(b[1 : stringEnd(b, 0)-1])
 }
 
 func (d *doc) at(pos int) byte  { return d.from(pos)[0] }
@@ -132,6 +111,14 @@ func (d *doc) value(n node) []byte {
 	return d.appendRange(make([]byte, 0, end-n.start), n.start, end)
 }
 
+// detach returns text that was just read in a form that does not keep a whole unpacked chunk in memory.
+func (d *doc) detach(text []byte) []byte {
+	if d.unpacked && len(text) < chunkBytes/2 {
+		return bytes.Clone(text)
+	}
+	return text
+}
+
 // name returns the name of a member, in quotes.
 func (d *doc) name(n node) []byte { return d.from(n.member)[:n.start-1-n.member] }
 
@@ -149,29 +136,16 @@ func (d *doc) end(n node) int {
 // first, and the number of its commas up to and including that position.
 func (d *doc) seek(pos, depth, level, n int) (at, commas int) {
 	for {
-		if d.chunks != nil {
-			for i := d.chunkAt(pos); pos == int(d.chunks[i].start); i++ {
-				c := &d.chunks[i]
-				if int(c.low) < level {
-					break
-				}
-				if int(c.low) == level {
-					if commas+int(c.commas) == n && int(d.chunks[i+1].depth) == level {
-						return c.end() - 1, n
-					} else if commas+int(c.commas) >= n {
-						break
-					}
-					commas += int(c.commas)
-				}
-				pos, depth, d.found = c.end(), int(d.chunks[i+1].depth), i+1
-				d.effort++
-			}
-		}
 		b := d.from(pos)
+		long, longEnd := d.longIn(pos)
 		for i := 0; i < len(b); i++ {
 			switch b[i] {
 			case '"':
-				i = stringEnd(b, i) - 1
+				if i == long {
+					i = longEnd - 1
+				} else {
+					i = stringEnd(b, i) - 1
+				}
 			case '[', '{':
 				depth++
 			case ']', '}':
@@ -188,7 +162,13 @@ func (d *doc) seek(pos, depth, level, n int) (at, commas int) {
 				}
 			}
 		}
-		pos, d.effort = pos+len(b), d.effort+len(b)
+		left := n - commas
+		d.found, d.effort = d.skip(d.root, 0, pos+len(b), level, &left), d.effort+len(b)
+		c := &d.chunks[d.found.id]
+		if int(c.low) == level && int(c.commas) == left && int(c.endDepth) == level { // no need to unpack it
+			return d.found.end - 1, n
+		}
+		pos, depth, commas = d.found.start, int(c.depth), n-left
 	}
 }
 
@@ -242,40 +222,49 @@ func (d *doc) children(parent node) iter.Seq[node] {
 
 // member returns the member of an object that has a name, which is given in quotes.
 func (d *doc) member(object node, name []byte) (_ node, ok bool) {
-	if d.empty(object) {
-		return node{}, false
+	level := object.depth + 1
+	found, ok, closed := d.memberInChunk(object.start+1, level, level, name)
+	if ok || closed {
+		return found, ok
 	}
-	var hash uint64
-	if d.chunks != nil {
-		hash = ds.Hash(name)
-	}
-	for pos, level := object.start+1, object.depth+1; ; {
-		depth := level
-		if i := d.chunkWithout(pos, level, hash); i >= 0 {
-			for i++; int(d.chunks[i].low) > level || int(d.chunks[i].low) == level && !d.chunks[i].names.mayHave(hash); {
-				i, d.effort = i+1, d.effort+1
+	p := d.firstDownTo(level, d.base+len(d.text))
+	if c := &d.chunks[p.id]; int(c.low) == level {
+		for id := range d.withName(c.container, name) {
+			d.found = d.placeOf(id)
+			if found, ok, _ = d.memberInChunk(d.found.start, int(d.chunks[id].depth), level, name); ok {
+				return found, true
 			}
-			if pos, depth, d.found = int(d.chunks[i].start), int(d.chunks[i].depth), i; depth == level {
-				continue
-			}
-		} else if bytes.HasPrefix(d.from(pos), name) {
-			return node{pos, pos + len(name) + 1, level}, true
 		}
-		end, commas := d.seek(pos, depth, level, 1)
-		if commas == 0 {
-			return node{}, false
-		}
-		pos = end + 1
+		p = d.firstDownTo(level-1, p.end)
 	}
+	d.found = p
+	found, ok, _ = d.memberInChunk(p.start, int(d.chunks[p.id].depth), level, name)
+	return found, ok
 }
 
-// chunkWithout returns the number of the chunk at pos if that neither ends the object whose members have
-// the depth level, nor has a member with the hash. Otherwise it returns -1.
-func (d *doc) chunkWithout(pos, level int, hash uint64) int {
-	if d.chunks != nil {
-		if i := d.chunkAt(pos); int(d.chunks[i].low) == level && !d.chunks[i].names.mayHave(hash) {
-			return i
+// memberInChunk looks for a member from pos to the end of its chunk. depth and level are as in seek. closed says that
+// the object has ended.
+func (d *doc) memberInChunk(pos, depth, level int, name []byte) (_ node, ok, closed bool) {
+	b, i := d.from(pos), 0
+	long, longEnd := d.longIn(pos)
+	for ; i < len(b) && depth >= level; i++ {
+		switch b[i] {
+		case '"':
+			end := longEnd
+			if i != long {
+				end = stringEnd(b, i)
+			}
+			if depth == level && b[end] == ':' && b[end-2] == name[len(name)-2] && bytes.Equal(b[i:end], name) {
+				d.effort += i
+				return node{pos + i, pos + end + 1, level}, true, false
+			}
+			i = end - 1
+		case '[', '{':
+			depth++
+		case ']', '}':
+			depth--
 		}
 	}
-	return -1
+	d.effort += i
+	return node{}, false, depth < level
 }

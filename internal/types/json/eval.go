@@ -1,7 +1,6 @@
 package json
 
 import (
-	"bytes"
 	"math"
 	"slices"
 )
@@ -12,7 +11,7 @@ type evaluator struct {
 	valkey bool
 	// nodes is a stack of lists of values. Each step reads the list on top and replaces it.
 	nodes []node
-	run   int // counts the calls of find
+	run   int // counts the calls of find and project
 	// replaying lifts the limits of time: a primary has already run the command.
 	replaying bool
 	// work is how many more values the path may visit. Without it, a short path such as $..*..*..*
@@ -21,10 +20,15 @@ type evaluator struct {
 	// miss is why a step has selected nothing, in Valkey's words, if there is a special reason.
 	miss string
 
-	// budget is the most memory that a path may take: valueBytes for each of nodes, and held for the
-	// operands and patterns of its filters.
-	budget, valueBytes, held int
-	refused                  int // the bytes that did not fit into budget, or 0
+	// operands is a stack of the results of expressions (filter.go).
+	operands []operand
+
+	// budget is the most memory that a path may take: valueBytes for each of nodes, and what its expressions need.
+	budget, valueBytes int
+	held               int // by patterns, until the next path
+	kept               int // by results that last until the next run
+	scratch            int // until the test of the present value ends
+	refused            int // the bytes that did not fit into budget, or 0
 }
 
 const (
@@ -37,12 +41,25 @@ const (
 // find returns the values that steps select, in a list that is valid until the next call. It returns false
 // if the path takes too much work or memory.
 func (e *evaluator) find(d *doc, steps []step) (_ []node, ok bool) {
+	e.begin(d)
+	e.walk(node{}, steps)
+	return e.nodes, e.work >= 0 && (e.replaying || !mayRepeat(steps) || e.fewRepeats())
+}
+
+// project is find for a projection. It returns the text of an array with its values.
+func (e *evaluator) project(d *doc, x *expr) (_ []byte, ok bool) {
+	e.begin(d)
+	text := e.arrayOf(e.evaluate(x, node{}))
+	clear(e.operands)
+	return text, e.work >= 0
+}
+
+func (e *evaluator) begin(d *doc) {
 	e.d, e.nodes, e.work, e.miss, e.refused = d, e.nodes[:0], minWork+16*d.size, "", 0
+	e.operands, e.kept, e.scratch = e.operands[:0], 0, 0
 	if d.effort, e.run = 0, e.run+1; e.replaying {
 		e.work = math.MaxInt
 	}
-	e.walk(node{}, steps)
-	return e.nodes, e.work >= 0 && (e.replaying || !mayRepeat(steps) || e.fewRepeats())
 }
 
 // mayRepeat reports whether steps can select a value more than once.
@@ -103,13 +120,13 @@ func (e *evaluator) push(n node) {
 
 // fits reports whether the path is within its budget, and ends it if not.
 func (e *evaluator) fits() bool {
-	if need := e.held + e.valueBytes*len(e.nodes); need > e.budget {
+	if need := e.held + e.kept + e.scratch + e.valueBytes*len(e.nodes); need > e.budget {
 		e.work, e.refused = -1, need
 	}
 	return e.refused == 0
 }
 
-// hold sets the memory that a part of a filter holds to n bytes, and reports whether that fits.
+// hold sets the memory that a pattern holds to n bytes, and reports whether that fits.
 func (e *evaluator) hold(held *int, n int) bool {
 	e.held, *held = e.held+n-*held, n
 	return e.fits()
@@ -209,79 +226,5 @@ func (e *evaluator) slice(array node, start, end, stride int) {
 	}
 	if stride < 0 {
 		slices.Reverse(e.nodes[first:])
-	}
-}
-
-// test reports whether the value n passes a filter.
-func (e *evaluator) test(x *expr, n node) bool {
-	if !e.visit() {
-		return false
-	}
-	switch x.op {
-	case "||":
-		return slices.ContainsFunc(x.list, func(x *expr) bool { return e.test(x, n) })
-	case "&&":
-		return !slices.ContainsFunc(x.list, func(x *expr) bool { return !e.test(x, n) })
-	case "":
-		_, count := e.operand(&x.left, n, false)
-		return count == 1 || count > 1 && e.valkey
-	}
-	a, _ := e.operand(&x.left, n, true)
-	b, _ := e.operand(&x.right, n, true)
-	e.release(&x.left)
-	e.release(&x.right)
-	e.work -= (len(a) + len(b)) / 16
-	if a == nil || b == nil || kindOf(a[0]) != kindOf(b[0]) {
-		return x.op == "!=" && !e.valkey
-	}
-	var order int
-	switch k := kindOf(a[0]); {
-	case x.op == "=~":
-		return k == kindString && e.matches(x, unquote(a), unquote(b))
-	case k == kindNumber:
-		order = parseNumber(a).compare(parseNumber(b))
-	case k == kindString:
-		order = bytes.Compare(unquote(a), unquote(b))
-	case k < kindArray:
-		order = bytes.Compare(a, b) // false is less than true
-	default:
-		return (x.op == "==" || x.op == "!=") && equal(a, b, false) == (x.op == "==")
-	}
-	if x.op == "!=" {
-		return order != 0
-	}
-	return order < 0 && x.op[0] == '<' || order > 0 && x.op[0] == '>' || order == 0 && len(x.op) == 2
-}
-
-// operand returns how many values a term has, and if asked the text of the only one.
-func (e *evaluator) operand(t *term, n node, wantText bool) (text []byte, count int) {
-	if t.literal != nil {
-		return t.literal, 1
-	}
-	if t.root && t.run == e.run {
-		return t.text, t.count
-	} else if t.root {
-		n = node{}
-	}
-	first, miss := len(e.nodes), e.miss
-	e.walk(n, t.steps)
-	if count = len(e.nodes) - first; count == 1 && wantText && e.holdText(t, e.nodes[first]) {
-		text = e.d.value(e.nodes[first])
-	}
-	if e.nodes, e.miss = e.nodes[:first], miss; t.root {
-		t.run, t.text, t.count = e.run, text, count
-	}
-	return text, count
-}
-
-// holdText charges for the text of an operand. In a big document that is a copy, or a view of an unpacked chunk.
-func (e *evaluator) holdText(t *term, n node) bool {
-	return e.d.chunks == nil || e.hold(&t.held, max(e.d.end(n)-n.start, 2*chunkBytes))
-}
-
-// release ends holdText, unless the term keeps its text.
-func (e *evaluator) release(t *term) {
-	if !t.root {
-		e.hold(&t.held, 0)
 	}
 }

@@ -93,6 +93,7 @@ func TestChunksBehaveLikePlainText(t *testing.T) {
 			if stored = openDoc(o); !bytes.Equal(stored.value(node{}), text) || !stdjson.Valid(text) {
 				t.Fatalf("after action %d on %s the document is\n%s\nwant\n%s", action, pathText, stored.value(node{}), text)
 			}
+			checkMembers(t, &stored, node{})
 		}
 	}
 }
@@ -235,7 +236,8 @@ func FuzzParse(f *testing.F) {
 
 // FuzzCommands tries any path and value with each command. The document must stay canonical.
 func FuzzCommands(f *testing.F) {
-	for _, path := range []string{"$..*", ".a[1:-1:2]", `$..[?(@.b>1 && (@.c=~"x" || $.a[0]==@))]`, `$['a',"o"][0,0,-1]`, "o.new", "\xd0", "$['\xd0']"} {
+	for _, path := range []string{"$..*", ".a[1:-1:2]", `$..[?(@.b>1 && (@.c=~"x" || $.a[0]==@))]`, `$['a',"o"][0,0,-1]`,
+		`$.a[?!(@ in [1,{'b':2}]) && -length(@) % 2 < $.a.index(1) || @~ anyof $.o~]`, `$..b.append(concat("a",$..c), $.a[:2].stddev())`, "o.new", "\xd0", "$['\xd0']"} {
 		f.Add(path, `{"b":null,"d":{"e":null}}`)
 	}
 	k := moduletest.New(f, Type{})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"math"
+	"math/big"
 	"strconv"
 )
 
@@ -22,8 +23,9 @@ func withoutMarks(text []byte) []byte {
 type number struct {
 	f       float64
 	i       int64
-	integer bool // it was written as an integer, and fits into an int64 or a uint64
-	exact   bool // i has its value
+	u       uint64 // the value of an integer that is too large for i
+	integer bool   // it was written as an integer, and fits into an int64 or a uint64
+	exact   bool   // i has its value
 }
 
 func parseNumber(text []byte) (n number) {
@@ -32,7 +34,7 @@ func parseNumber(text []byte) (n number) {
 		if err == nil {
 			return number{f: float64(i), i: i, integer: true, exact: true}
 		}
-		_, err = strconv.ParseUint(string(text), 10, 64)
+		n.u, err = strconv.ParseUint(string(text), 10, 64)
 		n.integer = err == nil
 	}
 	n.f, _ = strconv.ParseFloat(string(bytes.TrimSuffix(text, []byte{floatMark})), 64)
@@ -40,10 +42,24 @@ func parseNumber(text []byte) (n number) {
 }
 
 func (n number) compare(m number) int {
-	if n.exact && m.exact {
+	switch {
+	case !n.integer || !m.integer:
+		return cmp.Compare(n.f, m.f)
+	case n.exact && m.exact:
 		return cmp.Compare(n.i, m.i)
 	}
-	return cmp.Compare(n.f, m.f)
+	return cmp.Compare(n.u, m.u) // 0 for the smaller kind
+}
+
+// append appends the canonical text of n.
+func (n number) append(dst []byte) []byte {
+	switch {
+	case n.exact:
+		return strconv.AppendInt(dst, n.i, 10)
+	case n.integer:
+		return strconv.AppendUint(dst, n.u, 10)
+	}
+	return appendFloat(dst, n.f, 64)
 }
 
 // appendFloat appends the shortest text that reads back as f, a number of the given bits, as Redis
@@ -101,13 +117,12 @@ func calculate(dst []byte, a number, op byte, b number, valkey bool) (_ []byte, 
 		} else if !valkey {
 			return dst, "ERR numeric overflow"
 		}
+	} else if a.integer && b.integer && !valkey {
+		return calculateLarge(dst, a, op, b)
 	}
-	f, overflow := a.f+b.f, "OVERFLOW Addition would overflow"
-	switch op {
-	case '*':
-		f, overflow = a.f*b.f, "OVERFLOW Multiplication would overflow"
-	case '^':
-		f = math.Pow(a.f, b.f)
+	f, overflow := calculateFloats(a.f, op, b.f), "OVERFLOW Addition would overflow"
+	if op == '*' {
+		overflow = "OVERFLOW Multiplication would overflow"
 	}
 	switch finite := !math.IsInf(f, 0) && !math.IsNaN(f); {
 	case !finite && valkey:
@@ -133,6 +148,13 @@ func calculateInts(a int64, op byte, b int64) (n int64, ok bool) {
 	switch op {
 	case '+':
 		return a + b, (a+b > a) == (b > 0)
+	case '-':
+		return a - b, (a-b < a) == (b > 0)
+	case '%':
+		if b == 0 {
+			return 0, false
+		}
+		return a % b, true
 	case '*':
 		return a * b, a == 0 || a*b/a == b && (a != -1 || b != math.MinInt64)
 	}
@@ -143,4 +165,43 @@ func calculateInts(a int64, op byte, b int64) (n int64, ok bool) {
 		n, ok = calculateInts(n, '*', a)
 	}
 	return n, ok
+}
+
+// calculateLarge is calculate for two integers of which one is 2^63 or more. The result is exact if it fits into
+// 64 bits, and a floating-point number otherwise.
+func calculateLarge(dst []byte, a number, op byte, b number) (_ []byte, fault string) {
+	x, y := a.bigInt(), b.bigInt()
+	switch op {
+	case '+':
+		x.Add(x, y)
+	case '*':
+		x.Mul(x, y)
+	}
+	if (op != '^' || b.f == 1) && (x.IsInt64() || x.IsUint64()) {
+		return x.Append(dst, 10), ""
+	}
+	return calculate(dst, number{f: a.f}, op, number{f: b.f}, false)
+}
+
+func (n number) bigInt() *big.Int {
+	if n.exact {
+		return big.NewInt(n.i)
+	}
+	return new(big.Int).SetUint64(n.u)
+}
+
+func calculateFloats(a float64, op byte, b float64) float64 {
+	switch op {
+	case '+':
+		return a + b
+	case '-':
+		return a - b
+	case '*':
+		return a * b
+	case '/':
+		return a / b
+	case '%':
+		return math.Mod(a, b)
+	}
+	return math.Pow(a, b)
 }

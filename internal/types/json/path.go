@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math"
-	"regexp"
-	"strconv"
 	"strings"
 )
 
@@ -20,6 +18,8 @@ type path struct {
 	steps []step
 	// legacy says that the path does not begin with $. A command then answers with one value, not a list.
 	legacy bool
+	// projection, unless it is nil, computes the values instead of steps.
+	projection *expr
 }
 
 type stepKind uint8
@@ -45,29 +45,6 @@ const omitted = math.MinInt
 
 // single reports whether the step selects at most one value.
 func (s *step) single() bool { return s.kind <= stepIndexes && len(s.names)+len(s.indexes) == 1 }
-
-// expr is a filter: a comparison, a test for existence, or a list joined by && or ||.
-type expr struct {
-	op          string // "" for existence
-	list        []*expr
-	left, right term
-	pattern     *regexp.Regexp // compiled from source
-	source      []byte
-	states      int // of pattern
-	held        int // bytes that pattern counts for in the evaluator's budget
-}
-
-// term is a literal, or a path from the root or from the value that is tested.
-type term struct {
-	literal []byte
-	steps   []step
-	root    bool
-	held    int // bytes that its text counts for in the evaluator's budget
-
-	// A path from the root is evaluated once in each run of the evaluator.
-	run, count int
-	text       []byte
-}
 
 // pathParser keeps the memory of the last path, so that a path without filters allocates nothing.
 type pathParser struct {
@@ -106,7 +83,26 @@ func (p *pathParser) parse(text []byte) (_ path, fault string) {
 	if p.fault != "" && !p.valkey {
 		return path{}, fmt.Sprintf("ERR Error occurred on position %d of the JSONPath", min(p.pos, len(text))+1)
 	}
-	return path{p.steps, legacy}, p.fault
+	return path{steps: p.steps, legacy: legacy}, p.fault
+}
+
+// parseQuery is parse for the commands that also take a projection.
+func (p *pathParser) parseQuery(text []byte) (_ path, fault string) {
+	plain, fault := p.parse(text)
+	// -$.a and $.a~ are projections, although they are valid paths too.
+	ambiguous := len(text) > 1 && (text[1] == '$' && (text[0] == '-' || text[0] == '+') || text[0] == '$' && endsWithTilde(text))
+	if p.valkey || fault == "" && !ambiguous || len(text) > maxPathBytes || bytes.IndexByte(text, '$') < 0 {
+		return plain, fault
+	}
+	p.pos, p.fault = 0, ""
+	x := p.sum()
+	switch p.blanks(); {
+	case p.fault != "" || p.pos < len(text) || x.relative:
+		return plain, fault
+	case x.op == opPath:
+		return path{steps: x.steps}, ""
+	}
+	return path{projection: x}, ""
 }
 
 func (p *pathParser) fail(fault string) {
@@ -147,6 +143,8 @@ func (p *pathParser) expect(token string) {
 func (p *pathParser) readSteps(steps []step) []step {
 	for {
 		switch {
+		case p.atMethod():
+			return steps
 		case p.take(".."):
 			if p.peek() == '.' {
 				p.fail("SYNTAXERR Invalid dot sequence")
@@ -203,7 +201,7 @@ func (p *pathParser) bracket() (s step) {
 		if p.valkey && p.peek() != '(' {
 			p.fail(faultPath)
 		}
-		s = step{kind: stepFilter, filter: p.list("||")}
+		s = step{kind: stepFilter, filter: p.disjunction()}
 	case p.peek() == '"' || p.peek() == '\'':
 		first := len(p.names)
 		for more := true; more; more = p.take(",") {
@@ -291,64 +289,4 @@ func (p *pathParser) string() []byte {
 		}
 	}
 	return p.quote(s)
-}
-
-// list reads expressions that are joined by op, which is || or &&.
-func (p *pathParser) list(op string) *expr {
-	e := &expr{op: op}
-	for more := true; more; more = p.take(op) {
-		if op == "||" {
-			e.list = append(e.list, p.list("&&"))
-		} else {
-			e.list = append(e.list, p.comparison())
-		}
-	}
-	if len(e.list) == 1 {
-		return e.list[0]
-	}
-	return e
-}
-
-func (p *pathParser) comparison() *expr {
-	if p.nest++; p.nest > maxFilterNest {
-		p.fail("LIMIT Parser recursion depth is exceeded")
-	}
-	defer func() { p.nest-- }()
-	if p.take("(") {
-		e := p.list("||")
-		p.expect(")")
-		return e
-	}
-	e := &expr{left: p.term()}
-	for _, op := range [...]string{"==", "!=", "<=", ">=", "<", ">", "=~"} {
-		if (op != "=~" || !p.valkey) && p.take(op) {
-			e.op, e.right = op, p.term()
-			break
-		}
-	}
-	return e
-}
-
-func (p *pathParser) term() term {
-	switch p.blanks(); p.peek() {
-	case '@', '$':
-		root := p.peek() == '$'
-		p.pos++
-		return term{root: root, steps: p.readSteps(nil)}
-	case '"', '\'':
-		return term{literal: p.string()}
-	}
-	for _, word := range [...]string{"true", "false", "null"} {
-		if p.take(word) {
-			return term{literal: []byte(word)}
-		}
-	}
-	start := p.pos
-	for c := p.peek(); c != 0 && strings.IndexByte("0123456789+-.eE", c) >= 0; c = p.peek() {
-		p.pos++
-	}
-	if _, err := strconv.ParseFloat(string(p.in[start:p.pos]), 64); err != nil {
-		p.fail(faultPath)
-	}
-	return term{literal: p.in[start:p.pos]}
 }

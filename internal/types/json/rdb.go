@@ -62,13 +62,13 @@ func (Type) Write(w *module.Writer, v []byte) {
 	d := chunkedDoc(w.Arena, v)
 	w.ID(typeName, encodingText)
 	w.BeginString(d.size)
-	for i := range d.chunks {
-		if c := &d.chunks[i]; c.stored < c.length {
+	d.each(d.root, func(id chunkID) {
+		if c := &d.chunks[id]; c.stored < c.length {
 			w.Part(c.ref, int(c.stored), unpack)
 		} else {
 			w.Part(c.ref, int(c.stored), nil)
 		}
-	}
+	})
 }
 
 // read returns the canonical text of a document, which is valid until v is read again, or nil.
@@ -154,7 +154,7 @@ func appendAnyFloat(dst []byte, f float64, bits int) []byte {
 func (Type) Decode(b *rdb.Builder, v *rdb.Value) error {
 	text := read(v, b.Limits.Valkey)
 	switch {
-	case !b.Claim(v, int(room(len(text)))):
+	case !b.Claim(v, documentRoom(text)+spareBytes):
 	case len(text) <= maxFlat:
 		b.Packed.B = append(b.Packed.B[:0], text...)
 		b.Set(flat, b.Packed.B)

@@ -12,7 +12,7 @@ type format uint8
 
 const (
 	formatText    format = iota
-	formatExpand1        // arrays and objects inside are text
+	formatExpand1        // arrays and objects are text
 	formatExpand
 )
 
@@ -96,7 +96,7 @@ func get(c *call) {
 func (c *call) appendPaths(paths [][]byte) bool {
 	several, asList := len(paths) > 1, false
 	for i := 0; several && i < len(paths); i++ {
-		if !c.parsePath(paths[i]) {
+		if !c.parseQuery(paths[i]) {
 			return false
 		}
 		asList = asList || !c.path.legacy
@@ -109,7 +109,7 @@ func (c *call) appendPaths(paths [][]byte) bool {
 		})
 	}
 	find := func(i int) bool {
-		if !c.parsePath(paths[i]) || !c.find(c.path.steps) {
+		if !c.parseQuery(paths[i]) || !c.query() {
 			return false
 		}
 		if asList = asList || !c.path.legacy; !asList && len(c.found) > 0 {
@@ -160,18 +160,18 @@ func (c *call) appendRange(start, end int) bool {
 func (c *call) getExpanded(paths [][]byte, f format) {
 	start := c.Len()
 	c.Array(len(paths))
-	find := func(i int) bool { return c.parsePath(paths[i]) && c.find(c.path.steps) }
+	find := func(i int) bool { return c.parseQuery(paths[i]) && c.query() }
 	c.replySelections(start, len(paths), respFactor, find, func(int, int) bool {
 		c.Array(len(c.found))
 		for _, n := range c.found {
-			c.expand(&c.d, n, f, true)
+			c.expand(&c.d, n, f)
 		}
 		return true
 	})
 }
 
 // expand replies with a value in the types of RESP3.
-func (c *call) expand(d *doc, n node, f format, top bool) {
+func (c *call) expand(d *doc, n node, f format) {
 	switch k := d.kind(n); {
 	case c.Overrun():
 	case k == kindNull:
@@ -182,7 +182,7 @@ func (c *call) expand(d *doc, n node, f format, top bool) {
 		c.number(parseNumber(d.value(n)))
 	case k == kindString:
 		c.Bulk(unquote(d.value(n)))
-	case f == formatExpand1 && !top:
+	case f == formatExpand1:
 		c.text(d.value(n))
 	default:
 		if count, _ := d.count(n); k == kindArray {
@@ -194,7 +194,7 @@ func (c *call) expand(d *doc, n node, f format, top bool) {
 			if k == kindObject {
 				c.Bulk(unquote(d.name(child)))
 			}
-			c.expand(d, child, f, false)
+			c.expand(d, child, f)
 		}
 	}
 }
@@ -209,7 +209,7 @@ func (c *call) number(n number) {
 
 func mget(c *call) {
 	last := len(c.Argv) - 1
-	if !c.parsePath(c.Arg(last)) {
+	if !c.parseQuery(c.Arg(last)) {
 		return
 	}
 	start, looked, null := c.Len(), 0, false
@@ -226,8 +226,7 @@ func mget(c *call) {
 		} else if c.o.Type() != TypeID {
 			return c.fail(errWrongType)
 		}
-		c.d = openDoc(c.o)
-		ok := c.find(c.path.steps)
+		ok := c.query()
 		if c.path.legacy {
 			c.found, null = c.found[:min(len(c.found), 1)], len(c.found) == 0
 		}
@@ -284,7 +283,7 @@ func typeOf(c *call) {
 }
 
 func strlen(c *call) {
-	if c.openOrNull(false) && c.each(kindString, func(n node) int { return len(unquote(c.d.value(n))) }) {
+	if c.openOrNull() && c.each(kindString, c.d.stringBytes) {
 		c.replyEach(false, c.Int)
 	}
 }
@@ -295,7 +294,7 @@ func (c *call) length(n node) int {
 }
 
 func arrlen(c *call) {
-	if c.openOrNull(false) && c.each(kindArray, c.length) {
+	if c.openOrNull() && c.each(kindArray, c.length) {
 		c.replyEach(false, c.Int)
 	}
 }
@@ -303,7 +302,7 @@ func arrlen(c *call) {
 // openObjects is openOrNull for the commands on objects, which in Redis also answer null for a legacy path
 // that selects nothing.
 func (c *call) openObjects() bool {
-	if !c.openOrNull(false) {
+	if !c.openOrNull() {
 		return false
 	}
 	if c.path.legacy && len(c.found) == 0 && !c.valkey {
@@ -398,7 +397,11 @@ func arrindex(c *call) {
 }
 
 func asRESP(c *call) {
-	if c.openOrNull(true) && (c.path.legacy || c.fitsFound((*call).textBytes, respFactor)) {
+	switch {
+	case !c.atMost(3) || !c.lookUp(1):
+	case !c.o.Exists():
+		c.Null()
+	case c.parseQuery(c.pathArg(2)) && c.query() && (c.path.legacy || c.fitsFound((*call).textBytes, respFactor)):
 		c.replyFound(c.resp)
 	}
 }
@@ -420,7 +423,7 @@ func (c *call) resp(n node) {
 			c.Bulk(appendFloatWithin(c.out[:0], x.f, 64, 1e-6, 1e21))
 		}
 	case k < kindArray:
-		c.expand(d, n, formatExpand, true)
+		c.expand(d, n, formatExpand)
 	default:
 		count := c.length(n)
 		if k == kindObject && !c.valkey {

@@ -118,6 +118,20 @@ func unquote(text []byte) []byte {
 	return out
 }
 
+// contentBytes returns the length of a string's content, given the text between its quotes.
+func contentBytes(escaped []byte) (n int) {
+	for {
+		i := bytes.IndexByte(escaped, '\\')
+		if i < 0 {
+			return n + len(escaped)
+		}
+		if n += i + 1; escaped[i+1] == 'u' {
+			i += 4
+		}
+		escaped = escaped[i+2:]
+	}
+}
+
 // measure returns how deeply a value's arrays and objects are nested, and how many values they hold.
 func measure(text []byte) (depth, values int) {
 	for i, level := 0, 0; i < len(text); i++ {
@@ -152,7 +166,7 @@ func equal(a, b []byte, strict bool) bool {
 	case k == kindNumber:
 		x, y := parseNumber(a), parseNumber(b)
 		return x.compare(y) == 0 && (!strict || x.integer == y.integer)
-	case k < kindArray:
+	case k < kindArray, strict && len(b) > 2*len(a): // only -0.0 is longer than a value that it strictly equals
 		return false
 	}
 	da, db := flatDoc(a), flatDoc(b)

@@ -2,9 +2,10 @@
 //
 // A document is stored as its own compact text, so reading it is a copy. Commands find values by
 // scanning that text, and change it by replacing ranges of it. A big document is cut into chunks
-// with summaries, so that a scan skips most of them and a change rewrites only one or two.
+// with summaries and an index of names, so that a scan skips most of them and a change rewrites only one or two.
 //
-// Read parse.go, doc.go, edit.go, path.go, eval.go, then call.go, budget.go, read.go and write.go for the commands.
+// For documents, read parse.go, chunk.go, rope.go, names.go, doc.go and edit.go. For paths, read path.go, eval.go, expr.go,
+// filter.go and functions.go. For the commands, read call.go, budget.go, room.go, read.go, write.go and mset.go.
 package json
 
 import (

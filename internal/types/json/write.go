@@ -138,10 +138,18 @@ func (c *call) store(i int, value []byte, event string) bool {
 	if !c.fitsSize(len(value)) {
 		return false
 	}
-	need := room(len(value))
-	if !c.Claim(need) {
+	need := documentRoom(value)
+	if !c.Claim(int64(need + spareBytes)) {
 		return false
 	}
+	c.putDocument(i, value)
+	c.unclaim(need)
+	c.Changed(i, event)
+	return true
+}
+
+// putDocument creates or replaces the key in argument i, which c.o is on.
+func (c *call) putDocument(i int, value []byte) {
 	switch {
 	case c.o.Exists():
 		c.editor.store(c.o, value)
@@ -150,52 +158,6 @@ func (c *call) store(i int, value []byte, event string) bool {
 	default:
 		c.Create(i, c.o, flat, 0)
 		c.editor.store(c.o, value)
-	}
-	c.Unclaim(need)
-	c.Changed(i, event)
-	return true
-}
-
-// mset checks all triplets against the documents as they are, and then applies one after the other. One
-// that no longer fits its document, because an earlier one has changed that, is left out.
-func mset(c *call) {
-	if len(c.Argv)%3 != 1 {
-		c.Error(command.WrongArity(c.Spec.Full))
-		return
-	}
-	prepare := func(i int) (value []byte, ok bool) {
-		if c.edits = c.edits[:0]; !c.lookUp(i) || !c.parsePath(c.Arg(i+1)) {
-			return nil, false
-		}
-		value, depth := c.parseValue(c.Arg(i + 2))
-		return value, value != nil && c.plan(value, depth, always)
-	}
-	for i := 1; i < len(c.Argv); i += 3 {
-		if prepare(i); c.Failed {
-			return
-		}
-	}
-	// Replicas get only the triplets that were applied, because they do not enforce the limits that refuse one.
-	start, applied, full := c.Defer(), c.Argv[:1:1], false
-	for i := 1; i < len(c.Argv) && !full; i += 3 {
-		value, ok := prepare(i)
-		switch {
-		case !ok:
-			c.Rewind(start)
-			c.Failed = false
-		case !c.store(i, value, "json.mset"):
-			full = true
-		case len(applied) == i:
-			applied = c.Argv[: i+3 : i+3]
-		default:
-			applied = append(applied, c.Argv[i:i+3]...)
-		}
-	}
-	if len(applied) > 1 && len(applied) < len(c.Argv) {
-		c.Propagate(applied...)
-	}
-	if !full {
-		c.OK()
 	}
 }
 
@@ -243,31 +205,53 @@ func merge(c *call) {
 	}
 }
 
-// mergeInto collects the edits that apply the value p of a patch to n, by RFC 7396. It reports whether
-// they remove n.
-func (c *call) mergeInto(n node, patch *doc, p node) (removed bool) {
-	if patch.kind(p) == kindNull && n.depth > 0 {
-		c.remove(n)
-		return true
-	}
+// mergeInto collects the edits that apply the value p of a patch to n, by RFC 7396.
+func (c *call) mergeInto(n node, patch *doc, p node) {
 	if patch.kind(p) != kindObject || c.d.kind(n) != kindObject {
 		c.replace(n, appendWithoutNulls(nil, patch, p))
-		return false
+		return
 	}
 	var added []byte
-	gone := 0
+	gone, matches := 0, c.matchMembers(n, patch, p)
 	for member := range patch.children(p) {
-		if old, ok := c.d.member(n, patch.name(member)); ok {
-			gone += int(command.BoolInt(c.mergeInto(old, patch, member)))
-		} else {
+		old := matches[string(patch.name(member))]
+		if matches == nil {
+			old, _ = c.d.member(n, patch.name(member))
+		}
+		switch {
+		case old == node{}:
 			added = appendPatchMember(added, patch, member)
+		case patch.kind(member) == kindNull:
+			c.remove(old)
+			gone++
+		default:
+			c.mergeInto(old, patch, member)
 		}
 	}
 	if len(added) > 0 {
 		count := c.appendTo(n, added[:len(added)-1])
 		c.edits[len(c.edits)-1].comma = count > gone
 	}
-	return false
+}
+
+// matchMembers returns the members of the object n that the object p of a patch names, if one pass over n is
+// quicker than a search for each. Otherwise it returns nil.
+func (c *call) matchMembers(n node, patch *doc, p node) map[string]node {
+	const searchCost = 32 // in members that a pass reads in the same time
+	count, _ := patch.count(p)
+	if count < searchCost || count*searchCost < c.length(n) {
+		return nil
+	}
+	matches := make(map[string]node, count)
+	for member := range patch.children(p) {
+		matches[string(patch.name(member))] = node{}
+	}
+	for old := range c.d.children(n) {
+		if _, named := matches[string(c.d.name(old))]; named {
+			matches[string(c.d.name(old))] = old
+		}
+	}
+	return matches
 }
 
 // appendWithoutNulls appends what the value p of a patch makes of a value that is no object.
@@ -483,10 +467,9 @@ func strappend(c *call) {
 	}
 	added := len(unquote(value))
 	ok := c.update(kindString, func(n node) int {
-		old := c.d.value(n)
-		quote := n.start + len(old) - 1
+		quote := c.d.end(n) - 1
 		c.addEdit(edit{start: quote, end: quote, text: value[1 : len(value)-1]})
-		return len(unquote(old)) + added
+		return c.d.stringBytes(n) + added
 	})
 	if ok {
 		c.replyEach(true, c.Int)
@@ -602,7 +585,7 @@ func arrpop(c *call) {
 		} else if d := flatDoc(c.out[ends[i-1]:ends[i]]); f == formatText {
 			c.text(d.text)
 		} else {
-			c.expand(&d, node{}, f, true)
+			c.expand(&d, node{}, f)
 		}
 	})
 }

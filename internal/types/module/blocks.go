@@ -124,8 +124,11 @@ func (b *Blocks[E]) Splice(a ds.Arena, rd *Reader, at, del int, with ...E) {
 }
 
 // AppendBytes bounds what the next Append allocates.
-func (b *Blocks[E]) AppendBytes(a ds.Arena) int {
-	if need := (b.Len() + 1) * SizeOf[E](); b.table == 0 || need > a.Size(b.table) {
+func (b *Blocks[E]) AppendBytes(a ds.Arena) int { return b.GrowthBytes(a, 1) }
+
+// GrowthBytes bounds what the table allocates for some more entries.
+func (b *Blocks[E]) GrowthBytes(a ds.Arena, more int) int {
+	if need := (b.Len() + more) * SizeOf[E](); b.table == 0 || need > a.Size(b.table) {
 		return 2 * need
 	}
 	return 0
