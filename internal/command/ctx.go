@@ -136,6 +136,7 @@ type Ctx struct {
 	ErrorCounted  bool   // the error was counted where it arose, in a script
 	TooLong       bool   // see Overrun
 	ErrorText     string // the last error, when Failed
+	Mismatched    bool   // that error came from Mismatch
 	Dirty         int64
 	Changes       []Change
 	Effects       []byte // commands to propagate, as RESP arrays; see Propagate
@@ -207,8 +208,16 @@ func (c *Ctx) Arg(i int) []byte { return c.Argv[i] }
 
 // Error replies with an error, text without the leading dash.
 func (c *Ctx) Error(text string) {
-	c.Failed, c.ErrorText = true, text
+	c.Failed, c.Mismatched, c.ErrorText = true, false, text
 	c.Writer.Error(text)
+}
+
+// Mismatch is Error for a command that was understood, and failed only because of the data that it found. Loading an
+// append-only file skips such a command. Any other error stops the load: an option of a later version may be taken
+// for an ID or a number, and cause any error about arguments.
+func (c *Ctx) Mismatch(text string) {
+	c.Error(text)
+	c.Mismatched = true
 }
 
 // TTLStart returns the time from which a TTL counts. That is Now, unless a script has waited for a
@@ -402,7 +411,7 @@ func (c *Ctx) Write(o *store.Obj) {
 // WRONGTYPE.
 func (c *Ctx) Typed(o *store.Obj, t store.TypeID) bool {
 	if o.Exists() && o.Type() != t {
-		c.Error(ErrWrongType)
+		c.Mismatch(ErrWrongType)
 		return false
 	}
 	return true

@@ -173,12 +173,11 @@ var ErrFailed = errors.New("engine: a command from the primary failed")
 
 // failed records that the running command, or a command of its transaction, has failed.
 // The first failure counts, unless a later command was not understood.
-func (s *Session) failed(spec *command.Spec, text string, refused bool) {
+func (s *Session) failed(spec *command.Spec, text string, unclear bool) {
 	if s.special&(specialPrimary|specialImport) != specialPrimary {
 		return
 	}
 	s.e.Stats.Unexpected.Add(1)
-	unclear := refused || !command.DataMismatch(spec, text)
 	if s.Link.failure == nil || unclear && !s.Link.failure.Unclear {
 		s.Link.failure = &Failure{Spec: spec, Text: text, Unclear: unclear}
 	}

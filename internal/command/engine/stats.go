@@ -149,7 +149,7 @@ func (s *Session) countCall(t *callTally, spec *command.Spec, argv [][]byte, d t
 		if !s.ctx.ErrorCounted {
 			s.lane().countError(s.ctx.ErrorText)
 		}
-		s.failed(spec, s.ctx.ErrorText, false)
+		s.failed(spec, s.ctx.ErrorText, !s.ctx.Mismatched)
 	}
 	t.nanos += int64(d)
 	b := histBucket(int64(d))

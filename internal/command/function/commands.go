@@ -94,7 +94,7 @@ func (l *Libraries) load(c *command.Ctx) {
 		err = l.add([]*Library{lib}, replace || early)
 	}
 	if err != nil {
-		c.Error("ERR " + err.Error())
+		replyError(c, err)
 		return
 	}
 	if early {
@@ -112,7 +112,7 @@ func (l *Libraries) delete(c *command.Ctx) {
 	if err := l.remove(name); err == nil {
 		c.Dirty++
 	} else if !l.deletedEarly(name) {
-		c.Error("ERR " + err.Error())
+		replyError(c, err)
 		return
 	}
 	l.changed(c, name, nil)
@@ -181,11 +181,11 @@ func (l *Libraries) restore(c *command.Ctx) {
 	}
 	var exists existsError
 	if errors.As(err, &exists) {
-		c.Error("ERR Library " + string(exists) + " already exists")
+		c.Mismatch("ERR Library " + string(exists) + " already exists")
 		return
 	}
 	if err != nil {
-		c.Error("ERR " + err.Error())
+		replyError(c, err)
 		return
 	}
 	c.Argv[2] = rdb.PortableFunctions(c.Arg(2)) // for the log
@@ -328,4 +328,13 @@ func help(c *command.Ctx) {
 		"    Return all libraries as one serialized payload.",
 		"RESTORE <payload> [FLUSH|APPEND|REPLACE]",
 		"    Restore libraries from a payload. FLUSH deletes all libraries first, APPEND (default) fails if a name is taken, and REPLACE overwrites.")
+}
+
+// replyError replies with why the libraries could not be changed.
+func replyError(c *command.Ctx, err error) {
+	if errors.Is(err, errNone) || errors.As(err, new(existsError)) || errors.As(err, new(*ConflictError)) {
+		c.Mismatch("ERR " + err.Error())
+	} else {
+		c.Error("ERR " + err.Error())
+	}
 }

@@ -2,7 +2,6 @@ package function
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
@@ -213,7 +212,7 @@ func index(named map[string]*Library) (map[string]place, error) {
 		for _, f := range lib.Functions {
 			name := strings.ToLower(f.Name)
 			if old, twice := all[name]; twice && old.lib != lib {
-				return nil, fmt.Errorf("Function %s already exists", f.Name)
+				return nil, &ConflictError{f.Name, old.lib.Name}
 			}
 			all[name] = place{lib, f.code}
 		}

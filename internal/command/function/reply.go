@@ -168,7 +168,7 @@ func (w *replier) reply(v lua.Value, depth int) {
 		if w.cuts++; w.cuts > maxNesting {
 			w.failed = errTooDeep
 		}
-		c.Error(errTooDeep)
+		c.Mismatch(errTooDeep)
 		return
 	}
 	if w.tables++; w.tables == measureAfter && w.leastSize(w.root, 0, map[*lua.Table]int{}) > w.end {
@@ -176,7 +176,7 @@ func (w *replier) reply(v lua.Value, depth int) {
 		return
 	}
 	if s, ok := t.GetString("err").Str(); ok {
-		c.Error(oneLine(s))
+		c.Mismatch(oneLine(s))
 		c.ErrorCounted = !t.GetString("ignore_error_stats_update").IsNil()
 		return
 	}

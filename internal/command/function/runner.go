@@ -519,10 +519,13 @@ func (r *runner) end() {
 
 // answer replies with the outcome of a script whose calls had replies in the protocol proto.
 // The memory limit of scripts holds for the reply too.
+//
+// Its errors count as mismatches: before Redis 7 a script was logged as it was sent, even if it ended with an error.
+// The commands that it calls are judged one by one.
 func (l *Libraries) answer(c *command.Ctx, name string, results []lua.Value, err error, proto int) {
 	if err != nil {
 		text, counted := failure(err, name)
-		c.Error(text)
+		c.Mismatch(text)
 		c.ErrorCounted = counted
 		return
 	}
@@ -538,7 +541,7 @@ func (l *Libraries) answer(c *command.Ctx, name string, results []lua.Value, err
 	w := replier{c: c, root: results[0], three: proto == 3, end: c.Len() + cmp.Or(l.memoryLimit(), maxReply)}
 	if w.reply(results[0], 0); w.failed != "" {
 		c.Rewind(mark)
-		c.Error(w.failed)
+		c.Mismatch(w.failed)
 	}
 }
 

@@ -187,7 +187,7 @@ func arinfo(c *command.Ctx) {
 		return
 	}
 	if a.count() == 0 {
-		c.Error(command.ErrNoSuchKey)
+		c.Mismatch(command.ErrNoSuchKey)
 		return
 	}
 	field := func(name string, n uint64) {

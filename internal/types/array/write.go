@@ -57,7 +57,7 @@ func arinsert(c *command.Ctx) {
 	}
 	a, values := orCreate(c, o), c.Argv[2:]
 	if uint64(len(values)) > exhausted-a.next() {
-		c.Error("ERR insert index overflow")
+		c.Mismatch("ERR insert index overflow")
 		return
 	}
 	for _, value := range values {

@@ -100,7 +100,7 @@ func reserve(c *command.Ctx) {
 		!prob.Check(c, opt.expansion >= 0 && opt.expansion <= maxExpansion, "ERR expansion must be in the range [0, 32768]")) {
 		return
 	}
-	if found := c.Peek(1, o); c.Typed(o, TypeID) && prob.Check(c, !found, "ERR item exists") && create(c, o, &opt) {
+	if found := c.Peek(1, o); c.Typed(o, TypeID) && prob.CheckData(c, !found, "ERR item exists") && create(c, o, &opt) {
 		prob.Done(c)
 	}
 }
@@ -140,7 +140,7 @@ func add(c *command.Ctx, opt *options, items [][]byte, list bool) {
 		standard := defaults(c)
 		opt = &standard
 	}
-	if !c.Typed(o, TypeID) || created && (!prob.Check(c, !opt.noCreate, errNotFound) || !create(c, o, opt)) {
+	if !c.Typed(o, TypeID) || created && (!prob.CheckData(c, !opt.noCreate, errNotFound) || !create(c, o, opt)) {
 		return
 	}
 	f, a, rd, start, done := module.As[filter](o.Bytes()), o.Arena(), module.ReaderOf(o), c.Defer(), 0
@@ -170,11 +170,11 @@ func add(c *command.Ctx, opt *options, items [][]byte, list bool) {
 }
 
 func grow(c *command.Ctx, o *store.Obj, f *filter, last *layer) bool {
-	if !prob.Check(c, f.options&nonScaling == 0, "ERR non scaling filter is full") {
+	if !prob.CheckData(c, f.options&nonScaling == 0, "ERR non scaling filter is full") {
 		return false
 	}
 	l, ok := newLayer(last.Capacity*uint64(f.expansion), last.Rate/2, f.options)
-	if !prob.Check(c, ok && f.Len() < maxLayers, "ERR problem inserting into filter") || !c.ClaimSized(int64(l.Bytes)) {
+	if !prob.CheckData(c, ok && f.Len() < maxLayers, "ERR problem inserting into filter") || !c.ClaimSized(int64(l.Bytes)) {
 		return false
 	}
 	f.addLayer(o.Arena(), l)
@@ -326,7 +326,7 @@ func loadchunk(c *command.Ctx) {
 		return
 	}
 	l, at := locate(layers, cursor-1-int64(len(chunk)))
-	if prob.Check(c, l != nil, "ERR invalid offset - no link found") && prob.Check(c, at+len(chunk) <= int(l.Bytes), "ERR invalid chunk - Too big for current filter") {
+	if prob.CheckData(c, l != nil, "ERR invalid offset - no link found") && prob.CheckData(c, at+len(chunk) <= int(l.Bytes), "ERR invalid chunk - Too big for current filter") {
 		module.ReaderOf(o).Changing(o.Arena(), l.ref, at, len(chunk))
 		copy(o.Arena().At(l.ref, int(l.Bytes))[at:], chunk)
 		prob.Done(c)

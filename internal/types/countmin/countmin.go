@@ -80,7 +80,7 @@ func open(c *command.Ctx, i int, o *store.Obj) *sketch {
 func initByDim(c *command.Ctx) {
 	const badWidth, badDepth = "CMS: invalid width", "CMS: invalid depth"
 	var width, depth int64
-	if prob.Check(c, !c.Peek(1, c.Obj(0)), errExists) && prob.Int(c, 2, &width, badWidth) && prob.Check(c, width > 0, badWidth) &&
+	if prob.CheckData(c, !c.Peek(1, c.Obj(0)), errExists) && prob.Int(c, 2, &width, badWidth) && prob.Check(c, width > 0, badWidth) &&
 		prob.Int(c, 3, &depth, badDepth) && prob.Check(c, depth > 0, badDepth) {
 		create(c, uint64(width), uint64(depth))
 	}
@@ -89,7 +89,7 @@ func initByDim(c *command.Ctx) {
 func initByProb(c *command.Ctx) {
 	const badError, badProb = "CMS: invalid overestimation value", "CMS: invalid prob value"
 	var e, p float64
-	if prob.Check(c, !c.Peek(1, c.Obj(0)), errExists) && prob.Float(c, 2, &e, badError) && prob.Check(c, e > 0 && e < 1, badError) &&
+	if prob.CheckData(c, !c.Peek(1, c.Obj(0)), errExists) && prob.Float(c, 2, &e, badError) && prob.Check(c, e > 0 && e < 1, badError) &&
 		prob.Float(c, 3, &p, badProb) && prob.Check(c, p > 0 && p < 1, badProb) {
 		log := func(x float64) float32 { return float32(math.Log10(float64(float32(x)))) } // Redis uses single precision
 		create(c, uint64(min(math.Ceil(2/e), prob.MaxBytes)), uint64(min(math.Ceil(float64(log(p)/log(0.5))), prob.MaxBytes)))
@@ -192,7 +192,7 @@ func merge(c *command.Ctx) {
 			return
 		}
 		from := open(c, 3+i, c.Obj(1))
-		if from == nil || !prob.Check(c, from.width == s.width && from.depth == s.depth, "CMS: width/depth is not equal") {
+		if from == nil || !prob.CheckData(c, from.width == s.width && from.depth == s.depth, "CMS: width/depth is not equal") {
 			return
 		}
 		sources[i] = source{from.counters(c.Obj(1).Arena()), int64(from.total), weight}
@@ -214,7 +214,7 @@ func merge(c *command.Ctx) {
 	for at := range counters {
 		counter(at)
 	}
-	if !prob.Check(c, fits, "CMS: MERGE overflow") {
+	if !prob.CheckData(c, fits, "CMS: MERGE overflow") {
 		return
 	}
 	module.ReaderOf(o).Changing(a, s.All(a)[0], 0, s.size())

@@ -111,7 +111,7 @@ func reserve(c *command.Ctx) {
 		!prob.Check(c, opt.capacity >= 2*opt.bucketSize && opt.capacity <= maxCapacity, "Capacity must be in the range [2 * BUCKETSIZE, 1073741824]") {
 		return
 	}
-	if found := c.Peek(1, o); c.Typed(o, TypeID) && prob.Check(c, !found, errExists) && opt.create(c) {
+	if found := c.Peek(1, o); c.Typed(o, TypeID) && prob.CheckData(c, !found, errExists) && opt.create(c) {
 		prob.Done(c)
 	}
 }
@@ -140,11 +140,11 @@ func add(c *command.Ctx, opt options, first int) {
 	o, list, nx := c.Obj(0), first > 2, c.Spec.Name == "cf.addnx" || c.Spec.Name == "cf.insertnx"
 	changed := !c.FindWrite(1, o)
 	created := changed
-	if !c.Typed(o, TypeID) || created && (!prob.Check(c, !opt.noCreate, errNotFound) || !opt.create(c)) {
+	if !c.Typed(o, TypeID) || created && (!prob.CheckData(c, !opt.noCreate, errNotFound) || !opt.create(c)) {
 		return
 	}
 	f, start, i := handleOf(c), c.Defer(), first
-	if !created && c.Priority() != store.Replaying && !prob.Check(c, int64(f.Len()) < c.Env.Limits().Modules.CuckooMaxLayers, "Maximum expansions reached") {
+	if !created && c.Priority() != store.Replaying && !prob.CheckData(c, int64(f.Len()) < c.Env.Limits().Modules.CuckooMaxLayers, "Maximum expansions reached") {
 		return
 	}
 	for ; i < len(c.Argv); i++ {
@@ -169,7 +169,7 @@ func add(c *command.Ctx, opt options, first int) {
 		}
 		switch {
 		case result < 0 && !list:
-			c.Error("Filter is full")
+			c.Mismatch("Filter is full")
 		case list && (nx || !c.RESP3()):
 			c.Int(result)
 		default:
@@ -205,7 +205,7 @@ func exists(c *command.Ctx) {
 }
 
 func del(c *command.Ctx) {
-	if o := c.Obj(0); !prob.Check(c, c.FindWrite(1, o) && o.Type() == TypeID, "Not found") {
+	if o := c.Obj(0); !prob.CheckData(c, c.FindWrite(1, o) && o.Type() == TypeID, "Not found") {
 		return
 	}
 	f := handleOf(c)
@@ -222,7 +222,7 @@ func del(c *command.Ctx) {
 }
 
 func compact(c *command.Ctx) {
-	if o := c.Obj(0); prob.Check(c, c.FindWrite(1, o) && o.Type() == TypeID, "Cuckoo filter was not found") {
+	if o := c.Obj(0); prob.CheckData(c, c.FindWrite(1, o) && o.Type() == TypeID, "Cuckoo filter was not found") {
 		f := handleOf(c)
 		f.compact(true)
 		prob.Done(c)
@@ -302,7 +302,7 @@ func loadchunk(c *command.Ctx) {
 	if cursor == 1 {
 		var p params
 		n, err := binary.Decode(chunk, binary.LittleEndian, &p)
-		if found := c.Peek(1, o); c.Typed(o, TypeID) && prob.Check(c, !found, errExists) && prob.Check(c, err == nil && n == len(chunk), "Invalid header") && create(c, p) {
+		if found := c.Peek(1, o); c.Typed(o, TypeID) && prob.CheckData(c, !found, errExists) && prob.Check(c, err == nil && n == len(chunk), "Invalid header") && create(c, p) {
 			prob.Done(c)
 		}
 		return
@@ -311,7 +311,7 @@ func loadchunk(c *command.Ctx) {
 		return
 	}
 	f := handleOf(c)
-	if l, at, ok := f.locate(cursor - 1 - int64(len(chunk))); prob.Check(c, ok && len(chunk) > 0 && at+len(chunk) <= len(f.bytes(l)), "Couldn't load chunk!") {
+	if l, at, ok := f.locate(cursor - 1 - int64(len(chunk))); prob.CheckData(c, ok && len(chunk) > 0 && at+len(chunk) <= len(f.bytes(l)), "Couldn't load chunk!") {
 		f.rd.Changing(f.a, l.ref, at, len(chunk))
 		copy(f.bytes(l)[at:], chunk)
 		prob.Done(c)

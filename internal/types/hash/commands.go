@@ -610,13 +610,13 @@ func hincrby(c *command.Ctx) {
 		var v ds.Elem
 		if v, at, ok = hashGetTimed(c, o, c.Argv[2]); ok {
 			if n, ok = v.AsInt(); !ok {
-				c.Error("ERR hash value is not an integer")
+				c.Mismatch("ERR hash value is not an integer")
 				return
 			}
 		}
 	}
 	if incr < 0 && n < 0 && incr < math.MinInt64-n || incr > 0 && n > 0 && incr > math.MaxInt64-n {
-		c.Error(command.ErrOverflow)
+		c.Mismatch(command.ErrOverflow)
 		return
 	}
 	n += incr
@@ -638,7 +638,7 @@ func hincrbyfloat(c *command.Ctx) {
 		c.Error(command.ErrNotFloat)
 		return
 	case incr.IsInf():
-		c.Error("ERR value is NaN or Infinity")
+		c.Mismatch("ERR value is NaN or Infinity")
 		return
 	}
 	o := c.Obj(0)
@@ -654,7 +654,7 @@ func hincrbyfloat(c *command.Ctx) {
 	}
 	sum, fault := command.AddFloat(cur, c.Argv[3], "ERR hash value is not a float")
 	if fault != "" {
-		c.Error(fault)
+		c.Mismatch(fault)
 		return
 	}
 	if !exists {

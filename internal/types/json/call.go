@@ -99,6 +99,12 @@ func (c *call) fail(f fault) bool {
 	return false
 }
 
+// mismatch is fail for an error that the stored data causes; see command.Ctx.Mismatch.
+func (c *call) mismatch(f fault) bool {
+	c.Mismatch(f.in(c.valkey))
+	return false
+}
+
 // inDialect refuses a command that only Redis has as unknown in the Valkey dialect.
 func (c *call) inDialect() bool {
 	if c.valkey && !c.replaying() {
@@ -173,7 +179,7 @@ func (c *call) lookUp(i int) bool {
 		return true
 	}
 	if c.o.Type() != TypeID {
-		return c.fail(errWrongType)
+		return c.mismatch(errWrongType)
 	}
 	c.d = openDoc(c.o)
 	return true
@@ -205,7 +211,7 @@ func (c *call) query() bool {
 
 // open finds the values at a path in the first key, which must exist.
 func (c *call) open(path []byte) bool {
-	return c.lookUp(1) && (c.o.Exists() || c.fail(errNoKey)) && c.parsePath(path) && c.find(c.path.steps)
+	return c.lookUp(1) && (c.o.Exists() || c.mismatch(errNoKey)) && c.parsePath(path) && c.find(c.path.steps)
 }
 
 // openOrNull is open for the commands that take a key and a path, and answer a missing key with null.
@@ -225,16 +231,16 @@ func (c *call) openOrNull() bool {
 		c.Null()
 		return false
 	}
-	return (c.o.Exists() || c.fail(errNoKey)) && c.find(c.path.steps)
+	return (c.o.Exists() || c.mismatch(errNoKey)) && c.find(c.path.steps)
 }
 
 // noPath replies that the path has selected nothing.
 func (c *call) noPath() bool {
 	if c.valkey && c.eval.miss != "" {
-		c.Error(c.eval.miss)
+		c.Mismatch(c.eval.miss)
 		return false
 	}
-	return c.fail(errNoPath)
+	return c.mismatch(errNoPath)
 }
 
 // needs checks that a legacy path has selected a value of a kind.
@@ -245,7 +251,7 @@ func (c *call) needs(k kind) bool {
 	case len(c.found) == 0:
 		return c.noPath()
 	}
-	return c.fail(fault{"WRONGTYPE wrong type of path value - expected " + kindNames[k] + " but found " + c.typeName(c.found[0]), errNotKind[k]})
+	return c.mismatch(fault{"WRONGTYPE wrong type of path value - expected " + kindNames[k] + " but found " + c.typeName(c.found[0]), errNotKind[k]})
 }
 
 func (c *call) typeName(n node) string {

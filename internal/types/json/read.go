@@ -224,7 +224,7 @@ func mget(c *call) {
 			c.d, c.found = doc{}, nil
 			return true
 		} else if c.o.Type() != TypeID {
-			return c.fail(errWrongType)
+			return c.mismatch(errWrongType)
 		}
 		ok := c.query()
 		if c.path.legacy {

@@ -67,7 +67,7 @@ func (c *call) plan(value []byte, depth int, cond condition) bool {
 	case len(steps) == 0:
 		return !exists || cond != ifAbsent
 	case !exists:
-		return c.fail(errNotRoot)
+		return c.mismatch(errNotRoot)
 	case !c.find(steps):
 		return false
 	case len(c.found) > 0 && cond == ifAbsent, len(c.found) == 0 && cond == ifPresent:
@@ -97,10 +97,10 @@ func (c *call) planMembers(value []byte, depth int) bool {
 	last := &steps[len(steps)-1]
 	switch {
 	case !c.valkey && !c.static():
-		c.Error("ERR wrong static path")
+		c.Mismatch("ERR wrong static path")
 		return false
 	case !c.valkey && last.kind == stepIndexes:
-		c.Error("ERR array index out of range")
+		c.Mismatch("ERR array index out of range")
 		return false
 	case last.kind != stepNames || !last.single() || slices.ContainsFunc(steps, func(s step) bool { return s.kind == stepDescend }):
 		return len(c.edits) > 0 || c.noPath()
@@ -418,7 +418,7 @@ func (c *call) calculate(op byte) {
 	ok := c.open(c.Arg(2)) && c.update(kindNumber, func(n node) int {
 		start, fault := len(c.out), ""
 		if c.out, fault = calculate(c.out, parseNumber(c.d.value(n)), op, operand, c.valkey); fault != "" {
-			c.Error(fault)
+			c.Mismatch(fault)
 		}
 		c.replace(n, c.out[start:])
 		c.out = append(c.out, ',')
@@ -514,7 +514,7 @@ func arrinsert(c *call) {
 		}
 		switch {
 		case i < 0 || i > count:
-			c.fail(errBounds)
+			c.mismatch(errBounds)
 		case !c.fitsDepth(n.depth+1, depth):
 		case i == count:
 			c.appendTo(n, c.out[:len(c.out)-1])

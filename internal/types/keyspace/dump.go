@@ -105,7 +105,7 @@ func restore(c *command.Ctx) {
 	}
 	o := c.Obj(0)
 	if c.Peek(1, o) && !opt.replace {
-		c.Error(errBusyKey)
+		c.Mismatch(errBusyKey)
 		return
 	}
 	ttl, ok := command.ParseInt(c.Arg(2))

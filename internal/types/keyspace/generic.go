@@ -117,7 +117,7 @@ func typeOf(c *command.Ctx) {
 func rename(c *command.Ctx, nx bool) {
 	src, dst := c.Obj(0), c.Obj(1)
 	if !c.FindWrite(1, src) {
-		c.Error(command.ErrNoSuchKey)
+		c.Mismatch(command.ErrNoSuchKey)
 		return
 	}
 	if string(c.Argv[1]) != string(c.Argv[2]) {

@@ -177,7 +177,7 @@ func sort(c *command.Ctx) {
 
 	o := c.Obj(0)
 	if c.Find(1, o) && o.Type() != list.TypeID && o.Type() != set.TypeID && o.Type() != zset.TypeID {
-		c.Error(command.ErrWrongType)
+		c.Mismatch(command.ErrWrongType)
 		return
 	}
 	if o.Exists() && o.Type() == set.TypeID && opt.noSort && (opt.storeArg != 0 || c.Scripted) {
@@ -202,7 +202,7 @@ func sort(c *command.Ctx) {
 			slices.SortFunc(items, func(a, b sortItem) int { return bytes.Compare(a.elem, b.elem) })
 		}
 		if !weigh(c, items, &opt) {
-			c.Error("ERR One or more scores can't be converted into double")
+			c.Mismatch("ERR One or more scores can't be converted into double")
 			return
 		}
 		slices.SortStableFunc(items, func(a, b sortItem) int { return a.compare(&b, &opt) })

@@ -329,7 +329,7 @@ func lset(c *command.Ctx) {
 		return
 	}
 	if !o.Exists() {
-		c.Error(command.ErrNoSuchKey)
+		c.Mismatch(command.ErrNoSuchKey)
 		return
 	}
 	i, ok := listIndex(c)
@@ -337,7 +337,7 @@ func lset(c *command.Ctx) {
 		return
 	}
 	if l := listAt(o, i, false); !l.valid() {
-		c.Error(command.ErrIndexRange)
+		c.Mismatch(command.ErrIndexRange)
 		return
 	}
 	fill := c.Env.Limits().ListSize

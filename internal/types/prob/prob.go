@@ -61,7 +61,7 @@ func Find(c *command.Ctx, i int, o *store.Obj, t store.TypeID, missing string) b
 	} else {
 		c.Find(i, o)
 	}
-	return Check(c, o.Exists(), missing) && c.Typed(o, t)
+	return CheckData(c, o.Exists(), missing) && c.Typed(o, t)
 }
 
 // Create makes the first key, with a zero H as its header.
@@ -75,6 +75,14 @@ func Create[H any](c *command.Ctx, o *store.Obj, t store.TypeID) *H {
 func Check(c *command.Ctx, ok bool, text string) bool {
 	if !ok {
 		c.Error(text)
+	}
+	return ok
+}
+
+// CheckData is Check for a condition on the stored data; see command.Ctx.Mismatch.
+func CheckData(c *command.Ctx, ok bool, text string) bool {
+	if !ok {
+		c.Mismatch(text)
 	}
 	return ok
 }

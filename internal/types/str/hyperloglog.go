@@ -47,9 +47,9 @@ func checkHLL(c *command.Ctx, o *store.Obj) bool {
 	h := ds.HLL(o.Bytes())
 	switch {
 	case !h.Valid():
-		c.Error(errNotHLL)
+		c.Mismatch(errNotHLL)
 	case !h.Sound():
-		c.Error(errBrokenHLL)
+		c.Mismatch(errBrokenHLL)
 	default:
 		return true
 	}

@@ -112,7 +112,7 @@ func (x *increment) addInt(c *command.Ctx) {
 	var old int64
 	if o.Exists() {
 		if old, ok = command.ParseInt(o.Bytes()); !ok {
-			c.Error(command.ErrNotInteger)
+			c.Mismatch(command.ErrNotInteger)
 			return
 		}
 	}
@@ -128,7 +128,7 @@ func (x *increment) addInt(c *command.Ctx) {
 	case (wrapped || n != sum) && !x.saturate:
 		n = old
 	case n-old < 0 != (n < old):
-		c.Error(errAppliedOverflow)
+		c.Mismatch(errAppliedOverflow)
 		return
 	default:
 		var tmp [20]byte
@@ -165,11 +165,11 @@ func (x *increment) addFloat(c *command.Ctx) {
 	old := new(big.Float)
 	if o.Exists() {
 		if old, ok = command.ParseLongDouble(o.Bytes()); !ok {
-			c.Error(command.ErrNotFloat)
+			c.Mismatch(command.ErrNotFloat)
 			return
 		}
 		if old.IsInf() {
-			c.Error("ERR value cannot be Infinity")
+			c.Mismatch("ERR value cannot be Infinity")
 			return
 		}
 	}
@@ -186,7 +186,7 @@ func (x *increment) addFloat(c *command.Ctx) {
 	}
 	applied := new(big.Float).Sub(f, old)
 	if command.BeyondLongDouble(f) || command.BeyondLongDouble(applied) {
-		c.Error("ERR applied increment would be Infinity")
+		c.Mismatch("ERR applied increment would be Infinity")
 		return
 	}
 	text := command.FormatLongDouble(f)

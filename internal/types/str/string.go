@@ -764,12 +764,12 @@ func incrBy(c *command.Ctx, delta int64) {
 	if exists {
 		var ok bool
 		if n, ok = command.ParseInt(o.Bytes()); !ok {
-			c.Error(command.ErrNotInteger)
+			c.Mismatch(command.ErrNotInteger)
 			return
 		}
 	}
 	if delta > 0 && n > math.MaxInt64-delta || delta < 0 && n < math.MinInt64-delta {
-		c.Error(command.ErrOverflow)
+		c.Mismatch(command.ErrOverflow)
 		return
 	}
 	n += delta
@@ -796,7 +796,7 @@ func incrbyfloat(c *command.Ctx) {
 	}
 	sum, fault := command.AddFloat(cur, c.Argv[2], command.ErrNotFloat)
 	if fault != "" {
-		c.Error(fault)
+		c.Mismatch(fault)
 		return
 	}
 	if exists {

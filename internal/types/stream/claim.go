@@ -39,7 +39,7 @@ func groupToClaim(c *command.Ctx, o *store.Obj) (g ds.StreamGroup, ok bool) {
 			return g, true
 		}
 	}
-	c.Error(errNoKeyOrGroup(c.Argv[1], c.Argv[2]))
+	c.Mismatch(errNoKeyOrGroup(c.Argv[1], c.Argv[2]))
 	return g, false
 }
 

@@ -281,12 +281,12 @@ func xadd(c *command.Ctx) {
 		}
 	}
 	if last == ds.MaxStreamID {
-		c.Error(errXaddFull)
+		c.Mismatch(errXaddFull)
 		return
 	}
 	id, ok := t.id.choose(last, c.Now)
 	if !ok {
-		c.Error(errXaddSmaller)
+		c.Mismatch(errXaddSmaller)
 		return
 	}
 	size := 0
@@ -467,7 +467,7 @@ func xsetid(c *command.Ctx) {
 		return
 	}
 	if !c.FindWrite(1, o) {
-		c.Error(command.ErrNoSuchKey)
+		c.Mismatch(command.ErrNoSuchKey)
 		return
 	}
 	if !c.Typed(o, TypeID) {
@@ -476,13 +476,13 @@ func xsetid(c *command.Ctx) {
 	s := streamAt(o)
 	switch {
 	case id.Less(s.MaxDeleted()) && c.Expire != command.ExpireIgnore: // a primary of version 7.0 may have allowed it
-		c.Error("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
+		c.Mismatch("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
 		return
 	case s.Len() > 0 && id.Less(s.LastLive()):
-		c.Error("ERR The ID specified in XSETID is smaller than the target stream top item")
+		c.Mismatch("ERR The ID specified in XSETID is smaller than the target stream top item")
 		return
 	case s.Len() > 0 && added >= 0 && added < int64(s.Len()):
-		c.Error("ERR The entries_added specified in XSETID is smaller than the target stream length")
+		c.Mismatch("ERR The entries_added specified in XSETID is smaller than the target stream length")
 		return
 	}
 	s.SetLast(id)

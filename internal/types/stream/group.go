@@ -111,7 +111,7 @@ func groupID(c *command.Ctx, o *store.Obj, ends bool) (id ds.StreamID, ok bool) 
 // is none or the key holds another type.
 func groupKey(c *command.Ctx, o *store.Obj) bool {
 	if !c.FindWrite(2, o) {
-		c.Error(errXgroupKey)
+		c.Mismatch(errXgroupKey)
 		return false
 	}
 	return c.Typed(o, TypeID)
@@ -123,7 +123,7 @@ func groupNamed(c *command.Ctx, o *store.Obj) (g ds.StreamGroup, ok bool) {
 		return g, false
 	}
 	if g, ok = streamAt(o).Group(c.Argv[3]); !ok {
-		c.Error(errNoGroup(c.Argv[2], c.Argv[3]))
+		c.Mismatch(errNoGroup(c.Argv[2], c.Argv[3]))
 	}
 	return g, ok
 }
@@ -139,7 +139,7 @@ func xgroupCreate(c *command.Ctx) {
 		return
 	}
 	if !o.Exists() && !mkstream {
-		c.Error(errXgroupKey)
+		c.Mismatch(errXgroupKey)
 		return
 	}
 	id, ok := groupID(c, o, false)
@@ -151,7 +151,7 @@ func xgroupCreate(c *command.Ctx) {
 		createStream(c, 2, o)
 	}
 	if _, ok := streamAt(o).CreateGroup(c.Argv[3], id, boundRead(c, o, read)); !ok {
-		c.Error("BUSYGROUP Consumer Group name already exists")
+		c.Mismatch("BUSYGROUP Consumer Group name already exists")
 		return
 	}
 	if made {

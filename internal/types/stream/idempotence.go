@@ -137,7 +137,7 @@ func usesIdempotence(o *store.Obj) {
 func xcfgset(c *command.Ctx) {
 	o := c.Obj(0)
 	if !c.FindWrite(1, o) {
-		c.Error(command.ErrNoSuchKey)
+		c.Mismatch(command.ErrNoSuchKey)
 		return
 	}
 	if !c.Typed(o, TypeID) {
@@ -197,19 +197,19 @@ func xidmprecord(c *command.Ctx) {
 		return
 	}
 	if !o.Exists() {
-		c.Error(command.ErrNoSuchKey)
+		c.Mismatch(command.ErrNoSuchKey)
 		return
 	}
 	s := streamAt(o)
 	switch first, known := firstEntry(c, s.Idempotence(), producer, iid); {
 	case !hasEntry(s, id):
-		c.Error("ERR No such message in stream")
+		c.Mismatch("ERR No such message in stream")
 		return
 	case !known || first != id && c.Expire == command.ExpireIgnore:
 		remember(c, o, producer, iid, id)
 		c.ChangedUnwatched(1, "")
 	case first != id:
-		c.Error("ERR IID already exists for this producer with a different stream ID")
+		c.Mismatch("ERR IID already exists for this producer with a different stream ID")
 		return
 	}
 	c.OK()

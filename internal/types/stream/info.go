@@ -34,7 +34,7 @@ func streamInfoSpecs() []*command.Spec {
 // is none.
 func infoKey(c *command.Ctx, o *store.Obj) bool {
 	if !c.Find(2, o) {
-		c.Error(command.ErrNoSuchKey)
+		c.Mismatch(command.ErrNoSuchKey)
 		return false
 	}
 	return c.Typed(o, TypeID)
@@ -226,7 +226,7 @@ func xinfoConsumers(c *command.Ctx) {
 	}
 	g, ok := streamAt(o).Group(c.Argv[3])
 	if !ok {
-		c.Error(errNoGroup(c.Argv[2], c.Argv[3]))
+		c.Mismatch(errNoGroup(c.Argv[2], c.Argv[3]))
 		return
 	}
 	c.Array(g.Consumers())

@@ -211,7 +211,7 @@ func (r *readArgs) lookup(c *command.Ctx, src *streamSource, o *store.Obj, find 
 				return true
 			}
 		}
-		c.Error("NOGROUP No such key '" + string(c.Argv[src.key]) + "' or consumer group '" + string(r.name) +
+		c.Mismatch("NOGROUP No such key '" + string(c.Argv[src.key]) + "' or consumer group '" + string(r.name) +
 			"' in XREADGROUP with GROUP option")
 		return false
 	}

@@ -87,7 +87,7 @@ func put(c *command.Ctx, d digest) {
 
 func create(c *command.Ctx) {
 	o, compression := c.Obj(0), int64(100)
-	if found := c.Peek(1, o); !prob.Arity(c, len(c.Argv) == 2 || len(c.Argv) == 4) || !c.Typed(o, TypeID) || !prob.Check(c, !found, prefix+"key already exists") ||
+	if found := c.Peek(1, o); !prob.Arity(c, len(c.Argv) == 2 || len(c.Argv) == 4) || !c.Typed(o, TypeID) || !prob.CheckData(c, !found, prefix+"key already exists") ||
 		len(c.Argv) == 4 && !(prob.Check(c, command.Word(c.Arg(2), "compression"), errKeyword) && parseCompression(c, 3, &compression)) {
 		return
 	}
@@ -282,7 +282,7 @@ func merge(c *command.Ctx) {
 		compression = largest
 	}
 	s := newState(compression)
-	if !prob.Check(c, total < 1<<63, prefix+"overflow detected") || !c.ClaimSized(s.size()) {
+	if !prob.CheckData(c, total < 1<<63, prefix+"overflow detected") || !c.ClaimSized(s.size()) {
 		return
 	}
 	sum := digest{state: &s}

@@ -85,13 +85,19 @@ func refuse(c *command.Ctx, text string) bool {
 	return text != ""
 }
 
+// mismatch is refuse for an error that the stored data causes; see command.Ctx.Mismatch.
+func mismatch(c *command.Ctx, text string) bool {
+	c.Mismatch(text)
+	return true
+}
+
 // find points o at the series in argument i, for a change if the command is a write. If there is none, it
 // has replied with an error.
 func find(c *command.Ctx, i int, o *store.Obj) bool {
 	if write := c.Spec.Flags&command.Write != 0; write && !c.FindWrite(i, o) || !write && !c.Find(i, o) {
-		return !refuse(c, errMissing)
+		return !mismatch(c, errMissing)
 	}
-	return o.Type() == TypeID || !refuse(c, errWrongType)
+	return o.Type() == TypeID || !mismatch(c, errWrongType)
 }
 
 // reach is Ctx.ReachLinks for a series.

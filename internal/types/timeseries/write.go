@@ -18,7 +18,7 @@ import (
 func create(c *command.Ctx) {
 	set, o := defaults(c), c.Obj(0)
 	l, errText := parseOptions(c.Argv[2:], &set)
-	if refuse(c, errText) || c.Peek(1, o) && refuse(c, "ERR TSDB: key already exists") {
+	if refuse(c, errText) || c.Peek(1, o) && mismatch(c, "ERR TSDB: key already exists") {
 		return
 	}
 	newSeries(c, c.Arg(1), o, set, l)
@@ -139,7 +139,7 @@ func add(c *command.Ctx) {
 	case created && !createImplicitly(c, o, options):
 		return
 	case o.Type() != TypeID:
-		c.Error(errNotSeries)
+		c.Mismatch(errNotSeries)
 		return
 	case !created && len(options) > 0 && refuse(c, parsePolicy(options, "on_duplicate", &p)):
 		return
@@ -189,7 +189,7 @@ func madd(c *command.Ctx) {
 func incrementBy(c *command.Ctx) {
 	o, options := c.Obj(0), words(c.Argv[3:])
 	created := !c.FindWrite(1, o)
-	if !created && o.Type() != TypeID && refuse(c, errWrongType) {
+	if !created && o.Type() != TypeID && mismatch(c, errWrongType) {
 		return
 	}
 	by, ok := command.ParseFloat(c.Arg(2))
@@ -215,9 +215,9 @@ func incrementBy(c *command.Ctx) {
 	}
 	switch {
 	case x.time < last.time:
-		c.Error("TSDB: timestamp must be equal to or higher than the maximum existing timestamp")
+		c.Mismatch("TSDB: timestamp must be equal to or higher than the maximum existing timestamp")
 	case math.IsNaN(last.value):
-		c.Error("ERR TSDB: cannot increment/decrement NaN value")
+		c.Mismatch("ERR TSDB: cannot increment/decrement NaN value")
 	case insert(c, 1, o, x, keepLast, c.Spec.Name):
 		var digits [20]byte
 		c.Propagate(c.Arg(0), c.Arg(1), c.Arg(2), []byte("TIMESTAMP"), strconv.AppendInt(digits[:0], x.time, 10))
@@ -245,7 +245,7 @@ func insert(c *command.Ctx, i int, o *store.Obj, x sample, p policy, event strin
 	last, any := s.last()
 	newest := !any || x.time > last.time
 	if !newest && x.time < s.horizon() {
-		return !refuse(c, "ERR TSDB: Timestamp is older than retention")
+		return !mismatch(c, "ERR TSDB: Timestamp is older than retention")
 	}
 	if s.ignores(x, p) {
 		c.Int(last.time)
@@ -260,7 +260,7 @@ func insert(c *command.Ctx, i int, o *store.Obj, x sample, p policy, event strin
 		k.added(x, newest)
 	}
 	if c.Unclaim(claimed); !ok {
-		return !refuse(c, "ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode, "+
+		return !mismatch(c, "ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode, "+
 			"or either current or new value is NaN and DUPLICATE_POLICY is MAX/MIN/SUM")
 	}
 	c.Changed(i, event)
@@ -300,7 +300,7 @@ func del(c *command.Ctx) {
 	defer c.Unclaim(claimed)
 	for _, r := range s.allRules() {
 		if max(r.start(from), 0) < s.horizon() && findTarget(c.FindKey, o.Key(), s.target(&r), c.Obj(2)) {
-			c.Error("ERR TSDB: When a series has compactions, deleting samples or compaction buckets beyond the series retention period is not possible")
+			c.Mismatch("ERR TSDB: When a series has compactions, deleting samples or compaction buckets beyond the series retention period is not possible")
 			return
 		}
 	}
@@ -330,14 +330,14 @@ func createRule(c *command.Ctx) {
 		return
 	}
 	from := working(c, c.Arg(1), source, c.Obj(2))
-	if from.source != nil && refuse(c, "ERR TSDB: the source key already has a source rule") || !find(c, 2, target) || !reach(c, target) {
+	if from.source != nil && mismatch(c, "ERR TSDB: the source key already has a source rule") || !find(c, 2, target) || !reach(c, target) {
 		return
 	}
 	switch to := working(c, c.Arg(2), target, c.Obj(2)); {
 	case len(to.rules) > 0:
-		c.Error("ERR TSDB: the destination key already has a dst rule")
+		c.Mismatch("ERR TSDB: the destination key already has a dst rule")
 	case to.source != nil:
-		c.Error("ERR TSDB: the destination key already has a src rule")
+		c.Mismatch("ERR TSDB: the destination key already has a src rule")
 	case max(from.size()+len(c.Arg(2)), to.size()+len(c.Arg(1))) > maxMetadata:
 		c.Error("ERR TSDB: the labels and rules of a series would take more than 1 GB")
 	default:
@@ -362,7 +362,7 @@ func deleteRule(c *command.Ctx) {
 	}
 	from := working(c, c.Arg(1), source, c.Obj(2))
 	i := from.ruleFor(c.Arg(2))
-	if i < 0 && refuse(c, "ERR TSDB: compaction rule does not exist") || !find(c, 2, target) {
+	if i < 0 && mismatch(c, "ERR TSDB: compaction rule does not exist") || !find(c, 2, target) {
 		return
 	}
 	t := open(target)

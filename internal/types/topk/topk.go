@@ -166,7 +166,7 @@ func reserve(c *command.Ctx) {
 	positive := func(i int, n *int64, bad string) bool {
 		return prob.Int(c, i, n, bad) && prob.Check(c, *n > 0 && *n <= math.MaxUint32, bad)
 	}
-	if !prob.Arity(c, len(c.Argv) == 3 || len(c.Argv) == 6) || !prob.Check(c, !c.Peek(1, o), "TopK: key already exists") || !positive(2, &k, "TopK: invalid k") ||
+	if !prob.Arity(c, len(c.Argv) == 3 || len(c.Argv) == 6) || !prob.CheckData(c, !c.Peek(1, o), "TopK: key already exists") || !positive(2, &k, "TopK: invalid k") ||
 		len(c.Argv) == 6 && !(positive(3, &width, "TopK: invalid width") && positive(4, &depth, "TopK: invalid depth") &&
 			prob.Float(c, 5, &decay, badDecay) && prob.Check(c, decay > 0 && decay <= 1, badDecay)) {
 		return

@@ -122,11 +122,11 @@ func within(a *command.Args, least, most int64, bad string) int {
 func (s *set) encode(c *command.Ctx, x []float32, reduce bool) (v hnsw.Vector, ok bool) {
 	switch {
 	case reduce && len(x) != int(s.h.inputDim):
-		c.Error(fmt.Sprintf("ERR Input dimension mismatch for projection - got %d but projection expects %d", len(x), s.h.inputDim))
+		c.Mismatch(fmt.Sprintf("ERR Input dimension mismatch for projection - got %d but projection expects %d", len(x), s.h.inputDim))
 	case reduce:
 		return s.Encode(s.project(x)), true
 	case len(x) != int(s.Dim):
-		c.Error(s.mismatch(len(x)))
+		c.Mismatch(s.mismatch(len(x)))
 	default:
 		return s.Encode(x), true
 	}
@@ -211,13 +211,13 @@ func vadd(c *command.Ctx) {
 func (s *set) takes(c *command.Ctx, want *hnsw.Header, inputDim int, reduce bool) bool {
 	switch {
 	case s.Quantization != want.Quantization:
-		c.Error("ERR asked quantization mismatch with existing vector set")
+		c.Mismatch("ERR asked quantization mismatch with existing vector set")
 	case s.M != want.M:
-		c.Error("ERR asked M value mismatch with existing vector set")
+		c.Mismatch("ERR asked M value mismatch with existing vector set")
 	case reduce && s.h.inputDim == 0 && inputDim == int(s.Dim):
-		c.Error("ERR cannot add projection to existing set without projection")
+		c.Mismatch("ERR cannot add projection to existing set without projection")
 	case s.Dim != want.Dim || reduce != (s.h.inputDim > 0):
-		c.Error(s.mismatch(inputDim))
+		c.Mismatch(s.mismatch(inputDim))
 	default:
 		return true
 	}

@@ -149,7 +149,7 @@ func zsetOp(c *command.Ctx, op zop, stored bool) {
 		s := &sources[i]
 		s.weight = 1
 		if c.Find(at+1+i, &s.o) && s.o.Type() != TypeID && s.o.Type() != set.TypeID {
-			c.Error(command.ErrWrongType)
+			c.Mismatch(command.ErrWrongType)
 			return
 		}
 	}

@@ -163,7 +163,7 @@ func zaddFrom(c *command.Ctx, at, flags int) {
 			old, exists := zsetScore(o, member)
 			if exists && flags&zaddIncr != 0 {
 				if score += old; math.IsNaN(score) && flags&zaddNX == 0 {
-					c.Error("ERR resulting score is not a number (NaN)")
+					c.Mismatch("ERR resulting score is not a number (NaN)")
 					return
 				}
 			}

@@ -350,7 +350,7 @@ func (q *geoQuery) corners(c *command.Ctx, args [][]byte) int {
 // member makes a member's position the middle of the shape.
 func (q *geoQuery) member(c *command.Ctx, o *store.Obj, member []byte) (ok bool) {
 	if q.shape.middle, ok = geoMember(o, member); !ok {
-		c.Error(c.Env.Say(errGeoMember, "ERR member "+string(member)+" does not exist"))
+		c.Mismatch(c.Env.Say(errGeoMember, "ERR member "+string(member)+" does not exist"))
 	}
 	return ok
 }
