@@ -56,19 +56,29 @@ func (c *Ctx) ReachLinks(o *store.Obj) bool {
 			return false
 		}
 	}
-	if c.Client == nil || c.Spec.Flags&Write == 0 || c.Expire == ExpireIgnore || !c.Env.Limits().ClusterMode || c.Client.Owns(o.Slot()) {
+	if c.Client == nil || c.Expire == ExpireIgnore || !c.Env.Limits().ClusterMode || c.Client.Owns(o.Slot()) {
 		return true
 	}
-	// The slot may be moving key by key. Like a command with several keys, a write waits until all are on one node.
+	// Like a command with several keys, this one waits until all are on one node. A replica owns no slot, but serves reads.
+	if (c.Spec.Flags&Write != 0 || c.moving(o.Slot())) && c.lacksLink(c.DB, o) {
+		c.Error(errLinksMoving)
+		return false
+	}
+	return true
+}
+
+func (c *Ctx) moving(slot uint16) bool { return c.Env.Shards != nil && c.Env.Shards.Moving(slot) }
+
+// lacksLink reports whether o's value names a key of its own slot that is not on this node.
+func (c *Ctx) lacksLink(db *store.DB, o *store.Obj) bool {
 	layout, other := o.Impl().(store.IndexedLayout), c.Obj(3)
 	for i := 0; ; i++ {
 		name, ok := layout.Link(o.Bytes(), i)
 		if !ok {
-			return true
-		}
-		if k := MakeKey(0, name); k.Slot == o.Slot() && !c.DB.Find(k.Slot, k.Hash, name, other) {
-			c.Error(errLinksMoving)
 			return false
+		}
+		if k := MakeKey(0, name); k.Slot == o.Slot() && !db.Find(k.Slot, k.Hash, name, other) {
+			return true
 		}
 	}
 }

@@ -17,9 +17,11 @@ type Locker interface {
 	// script holds a lock, or if waiting for it could deadlock.
 	BorrowSlot(slot uint16) bool
 	BorrowAll() bool
+	// BorrowSet is BorrowAll for some of the locks.
+	BorrowSet(set store.StripeSet) bool
 	// TryBorrowSlot is BorrowSlot without waiting.
 	TryBorrowSlot(slot uint16) bool
-	// GiveBack releases the borrowed locks, except those of BorrowAll that are in keep, which may be nil.
+	// GiveBack releases the borrowed locks, except those of BorrowAll or BorrowSet that are in keep, which may be nil.
 	GiveBack(keep *store.StripeSet)
 }
 

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/skeindb/skein/internal/data/store"
@@ -18,42 +19,130 @@ type Found struct{ Key, Data []byte }
 type Shards interface {
 	// Search runs the search of c's command for every slot. It returns each key once, or an error.
 	Search(c *Ctx) (found []Found, errText string)
+	// Moving reports whether a slot moves key by key, so that some of its keys may be on another node.
+	Moving(slot uint16) bool
 }
 
-// Search is one run of a Spec.Search. It begins under the global lock, so that it sees one moment.
+// Scope is the slots that a node answers for.
+type Scope struct {
+	Has func(slot uint16) bool
+	// Current reports whether Has is still right, so that no keys of its slots can have left the node unnoticed.
+	Current func() bool
+}
+
+// Search is one run of a Spec.Search, which begins by calling Select.
 type Search struct {
 	Argv  [][]byte
-	DB    *store.DB
 	Found []Found // for the Spec.Search to fill
 
-	c      *Ctx
-	wanted func(slot uint16) bool
+	c       *Ctx
+	dbIndex int
+	db      *store.DB
+	scope   func() Scope
+	held    store.StripeSet
 }
 
-// Exists reports whether the key that o is on has not expired.
-func (s *Search) Exists(o *store.Obj) bool { return !o.Expired(s.c.Now) }
+// Selector says which keys a search is about.
+type Selector struct {
+	Tags    [][]uint64 // a key has a tag out of each group
+	Matches func(o *store.Obj) bool
+	Links   bool // the search also reads the keys that their values name
+}
 
-// Wants reports whether the key that o is on can be part of the answer. It is called before Keep.
-func (s *Search) Wants(o *store.Obj) bool { return s.Exists(o) && s.wanted(o.Slot()) }
+// Select returns the keys as they are at one moment, some perhaps twice, and keeps them locked.
+//
+// It cannot know the locks before it has read the index, so it reads the index again until it holds all that it needs.
+// Only if other commands keep changing that does it take the global lock.
+func (s *Search) Select(sel Selector) (keys []store.Obj, errText string) {
+	const attempts = 5
+	var locks store.StripeSet
+	for attempt, st := 1, s.c.DB.Store(); ; attempt++ {
+		global := attempt > attempts || s.c.Global
+		if !s.lock(locks, global) {
+			return nil, ErrBusy
+		}
+		idle := s.held
+		if s.c.Global { // a transaction or a script, which may go on to change keys
+			idle = store.StripeSet{}
+		}
+		s.db = st.DB(s.dbIndex)
+		loading, scope := st.Incomplete(), s.scope()
+		tagged := s.db.Tagged(sel.Tags, &idle)
+		if loading || st.Incomplete() {
+			return nil, "LOADING Redis is loading the dataset in memory"
+		}
+		if locks.Union(&tagged.Locks); !s.held.Covers(&locks) || !global && !scope.Current() {
+			continue
+		}
+		var used store.StripeSet
+		keys = keys[:0]
+		tagged.Each(func(o *store.Obj) {
+			if !o.Expired(s.c.Now) && scope.Has(o.Slot()) && sel.Matches(o) {
+				keys = append(keys, *o)
+				if used.Add(o.Slot()); sel.Links {
+					o.AddLinks(&used)
+				}
+			}
+		})
+		if locks.Union(&used); s.held.Covers(&used) {
+			s.c.unlockExcept(&used)
+			return keys, ""
+		}
+	}
+}
+
+// lock replaces the locks that s holds. For an empty set it takes any one lock, which keeps FLUSHDB and SWAPDB out.
+func (s *Search) lock(set store.StripeSet, global bool) (ok bool) {
+	s.unlock()
+	switch c := s.c; {
+	case global:
+		set.AddAll()
+		ok = c.LockAll()
+	case set.Len() > 0:
+		ok = c.Client == nil || c.Client.BorrowSet(set)
+	default:
+		var slot uint16
+		for try := 0; try < 8 && !ok; try++ {
+			slot = rand.N[uint16](store.Slots)
+			ok = c.TryLockSlot(slot)
+		}
+		set.Add(slot)
+		ok = ok || c.LockSlot(slot)
+	}
+	if ok {
+		s.held = set
+	}
+	return ok
+}
+
+func (s *Search) unlock() {
+	if s.held.Len() > 0 {
+		s.c.Unlock()
+		s.held = store.StripeSet{}
+	}
+}
+
+// FindLink points o at a key that a selected value names, and reports whether it exists.
+func (s *Search) FindLink(name []byte, o *store.Obj) bool {
+	k := MakeKey(0, name)
+	return s.db.Find(k.Slot, k.Hash, name, o) && !o.Expired(s.c.Now)
+}
+
+// CheckLinks returns an error if a key that the value of o names may be on another node.
+func (s *Search) CheckLinks(o *store.Obj) (errText string) {
+	if s.c.moving(o.Slot()) && s.c.lacksLink(s.db, o) {
+		return errLinksMoving
+	}
+	return ""
+}
 
 // MaxExpansion is Ctx.MaxExpansion.
 func (s *Search) MaxExpansion() int64 { return s.c.MaxExpansion() }
 
-// Keep releases all locks but some, so that other commands can run while the keys are read.
-func (s *Search) Keep(set *store.StripeSet) { s.c.unlockExcept(set) }
-
-// SearchHere runs the search of a command on this node. choose is called under the global lock, and
-// returns which slots to search.
-func (c *Ctx) SearchHere(spec *Spec, argv [][]byte, db int, choose func() func(slot uint16) bool) (found []Found, errText string) {
-	st, s := c.DB.Store(), &Search{Argv: argv, c: c}
-	if !c.LockAll() {
-		return nil, ErrBusy
-	}
-	defer c.Unlock()
-	if st.Incomplete() {
-		return nil, "LOADING Redis is loading the dataset in memory"
-	}
-	s.DB, s.wanted = st.DB(db), choose()
+// SearchHere runs the search of a command on this node. scope may be called several times, and the last call counts.
+func (c *Ctx) SearchHere(spec *Spec, argv [][]byte, db int, scope func() Scope) (found []Found, errText string) {
+	s := &Search{Argv: argv, c: c, dbIndex: db, scope: scope}
+	defer s.unlock()
 	errText = spec.Search(s)
 	return s.Found, errText
 }
@@ -69,8 +158,8 @@ func (c *Ctx) SearchAll() (found []Found, ok bool) {
 		if c.Client != nil {
 			db = c.Client.DBIndex()
 		}
-		found, errText = c.SearchHere(c.Spec, c.Argv, db, func() func(uint16) bool {
-			return func(slot uint16) bool { return !c.DB.Store().SlotHidden(slot) }
+		found, errText = c.SearchHere(c.Spec, c.Argv, db, func() Scope {
+			return Scope{Has: func(slot uint16) bool { return !c.DB.Store().SlotHidden(slot) }, Current: func() bool { return true }}
 		})
 	}
 	if errText != "" {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"net"
 	"strconv"
@@ -26,10 +27,12 @@ type conn struct {
 type conns struct {
 	mu     sync.Mutex
 	idle   map[cluster.NodeID][]*conn
+	turns  map[cluster.NodeID]chan struct{} // each has an element for every exchange under way
 	closed bool
 }
 
-const maxIdle = 8 // for each node
+// maxConns is how many connections there are to a node at most. Further searches wait for one of them.
+const maxConns = 16
 
 // address returns the client port of a node, as for migrations.
 func (s *Shards) address(n *cluster.NodeView) string {
@@ -43,6 +46,13 @@ func (s *Shards) address(n *cluster.NodeView) string {
 // exchange sends a request to a node and returns the reply. If an idle connection fails, which the other
 // node may have closed long ago, it tries the next one, and then a new one.
 func (s *Shards) exchange(ctx context.Context, v *cluster.View, n *cluster.NodeView, request []byte) (resp.Reply, error) {
+	turns := s.conns.turnsOf(n.ID)
+	select {
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
+	case <-ctx.Done():
+		return resp.Reply{}, fmt.Errorf("all %d connections to it are busy: %w", maxConns, ctx.Err())
+	}
 	for address := s.address(n); ; {
 		c := s.conns.take(n.ID, address)
 		reused := c != nil
@@ -103,6 +113,18 @@ func (c *conn) do(ctx context.Context, request []byte) (reply resp.Reply, err er
 	return reply, err
 }
 
+func (p *conns) turnsOf(id cluster.NodeID) chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.turns == nil {
+		p.turns = map[cluster.NodeID]chan struct{}{}
+	}
+	if p.turns[id] == nil {
+		p.turns[id] = make(chan struct{}, maxConns)
+	}
+	return p.turns[id]
+}
+
 // take returns an idle connection to a node at an address, or nil.
 func (p *conns) take(id cluster.NodeID, address string) *conn {
 	p.mu.Lock()
@@ -120,7 +142,7 @@ func (p *conns) take(id cluster.NodeID, address string) *conn {
 func (p *conns) put(id cluster.NodeID, c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed || len(p.idle[id]) == maxIdle {
+	if p.closed || len(p.idle[id]) == maxConns {
 		go c.Close()
 		return
 	}
@@ -134,7 +156,7 @@ func (p *conns) put(id cluster.NodeID, c *conn) {
 func (p *conns) forget(v *cluster.View) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.idle) >= len(v.Nodes) {
+	if max(len(p.idle), len(p.turns)) >= len(v.Nodes) {
 		p.drop(func(id cluster.NodeID) bool { return v.Node(id) == nil })
 	}
 }
@@ -147,6 +169,7 @@ func (p *conns) close() {
 }
 
 func (p *conns) drop(which func(cluster.NodeID) bool) {
+	maps.DeleteFunc(p.turns, func(id cluster.NodeID, _ chan struct{}) bool { return which(id) })
 	for id, all := range p.idle {
 		if which(id) {
 			for _, c := range all {

@@ -86,6 +86,12 @@ func (s *Shards) Search(c *command.Ctx) ([]command.Found, string) {
 	}
 }
 
+// Moving implements command.Shards.
+func (s *Shards) Moving(slot uint16) bool {
+	v := s.o.Bus.View()
+	return v.MigratingTo(int(slot)) != nil || v.ImportingFrom(int(slot)) != nil || v.DividedWith(int(slot)) != nil
+}
+
 // round asks for the slots in left, and removes those from it that it has a whole answer for.
 func (s *Shards) round(c *command.Ctx, q question, left *cluster.SlotSet) ([]command.Found, string) {
 	v := s.o.Bus.View()
@@ -172,8 +178,7 @@ func (s *Shards) askAll(c *command.Ctx, v *cluster.View, q question, p plan) (al
 		if failure == "" {
 			all.add(&a)
 		} else if errText == "" {
-			errText = failure
-			cancel()
+			errText = failure // the others may finish, because a cancelled question costs its connection
 		}
 	}
 	for n, slots := range p {
@@ -202,6 +207,8 @@ func (s *Shards) ask(ctx context.Context, v *cluster.View, n *cluster.NodeView, 
 	switch {
 	case err == nil:
 		return a, ""
+	case errors.As(err, &refusal) && refusal.Code() == "TRYAGAIN":
+		return a, string(refusal)
 	case errors.As(err, &refusal) && refusal.Code() == "ERR":
 		return a, fmt.Sprintf("ERR The command needs all shards, but node %s (%s) has refused it: %v", n.ID, s.address(n), err)
 	}

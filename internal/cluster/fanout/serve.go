@@ -102,11 +102,10 @@ func (s *Shards) serve(c *command.Ctx) {
 	}
 }
 
-// answer searches those of the slots for which this node would serve a read. It decides that under the global
-// lock, so no keys of these slots can be deleted or arrive in between.
+// answer searches those of the slots for which this node would serve a read.
 func (s *Shards) answer(c *command.Ctx, q *question) (a answer, errText string) {
-	a = answer{served: new(cluster.SlotSet), shared: map[int]cluster.NodeID{}}
-	a.found, errText = c.SearchHere(q.spec, q.argv, q.db, func() func(uint16) bool {
+	a.found, errText = c.SearchHere(q.spec, q.argv, q.db, func() command.Scope {
+		a.served, a.shared = new(cluster.SlotSet), map[int]cluster.NodeID{}
 		routes, v := s.o.Engine.View(), s.o.Bus.View()
 		query := route.Query{Asking: q.asking, ReadOnly: q.readOnly, LeaseOver: engine.SessionOf(c).LeaseOver() && !routes.Replica,
 			Present: func() (existing, missing int) { return 1, 0 }}
@@ -127,7 +126,9 @@ func (s *Shards) answer(c *command.Ctx, q *question) (a answer, errText string) 
 				a.shared[slot] = other.ID
 			}
 		}
-		return func(slot uint16) bool { return a.served.Has(int(slot)) }
+		// Keys leave only after the views have changed, and a slot is served only after its keys have arrived.
+		return command.Scope{Has: func(slot uint16) bool { return a.served.Has(int(slot)) },
+			Current: func() bool { return s.o.Engine.View() == routes && s.o.Bus.View() == v }}
 	})
 	return a, errText
 }

@@ -65,6 +65,20 @@ func (s *Session) BorrowAll() bool {
 	return true
 }
 
+// BorrowSet implements command.Locker.
+func (s *Session) BorrowSet(set store.StripeSet) bool {
+	switch {
+	case s.held.loan != loanNone:
+		panic(secondLoan)
+	case s.holdsLocks():
+		return s.LockMore(set)
+	case !s.e.Store.LockSetUnless(&set, s.e.busy):
+		return false
+	}
+	s.held.loan, s.held.set = loanSet, set
+	return true
+}
+
 // GiveBack implements command.Locker.
 func (s *Session) GiveBack(keep *store.StripeSet) {
 	switch l := &s.held; {

@@ -12,8 +12,11 @@ import (
 // tagIndex maps tags to keys. It lies in the heap, so it counts as used memory and shrinks with the data.
 // Most tags have either one key or very many, so a single key needs no table of its own.
 type tagIndex struct {
-	mu   sync.Mutex // a leaf; readers hold the global lock instead
+	mu   sync.Mutex // a leaf
 	tags flatTable[tagEntry]
+	// unsettled has the locks under which keys were taken out. The command that did so may still be running, and be about
+	// to enter them again, as RENAME does. A search therefore waits for these locks too.
+	unsettled StripeSet
 }
 
 // keyID stands for a key. Different keys may have the same one.
@@ -72,6 +75,7 @@ func (x *tagIndex) add(a ds.Arena, tag uint64, id keyID) {
 }
 
 func (x *tagIndex) remove(a ds.Arena, tag uint64, id keyID) {
+	x.unsettled.Add(id.slot)
 	e := x.find(a, tag)
 	if e == nil {
 		return

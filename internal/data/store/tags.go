@@ -9,7 +9,7 @@ import (
 // time series has labels and compaction rules. It must own memory.
 type IndexedLayout interface {
 	Layout
-	// Tags visits the hashes under which DB.EachTagged finds the value.
+	// Tags visits the hashes under which DB.Tagged finds the value.
 	Tags(v []byte, visit func(tag uint64))
 	// Link returns the i'th of the keys in the value's database that commands on the value also use.
 	// After the last one it returns false.
@@ -43,24 +43,56 @@ func (o *Obj) eachTag(do func(*tagIndex, ds.Arena, uint64, keyID)) {
 	o.Impl().(IndexedLayout).Tags(o.Bytes(), func(tag uint64) { do(x, a, tag, id) })
 }
 
-// Tagged returns about how many keys have a tag. The caller holds the global lock.
-func (db *DB) Tagged(tag uint64) int {
-	return db.tags.count(db.st.arena(0), tag)
+// TaggedKeys is the result of a lookup in the index of tags.
+type TaggedKeys struct {
+	// Locks must have been held since before the lookup. Otherwise the keys may be those of the middle of a command, and
+	// the caller takes these locks and looks again.
+	Locks StripeSet
+
+	db  *DB
+	ids []keyID
 }
 
-// EachTagged visits the keys that have a tag, some perhaps twice. Tags are hashes, so it may visit other
-// keys too. The caller holds the global lock, and changes nothing meanwhile.
-func (db *DB) EachTagged(tag uint64, visit func(o *Obj)) {
+// Tagged finds the keys that have a tag out of each of some groups, and perhaps others: it reads only the group with the
+// fewest keys. The caller holds at least one slot lock. idle has those of its locks under which it changes nothing.
+func (db *DB) Tagged(groups [][]uint64, idle *StripeSet) TaggedKeys {
+	x, a := &db.tags, db.st.arena(0)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	best, fewest := 0, 0
+	for i, tags := range groups {
+		n := 0
+		for _, tag := range tags {
+			n += x.count(a, tag)
+		}
+		if i == 0 || n < fewest {
+			best, fewest = i, n
+		}
+	}
+	for i := range idle {
+		x.unsettled[i] &^= idle[i]
+	}
+	keys := TaggedKeys{Locks: x.unsettled, db: db, ids: make([]keyID, 0, fewest)}
+	for _, tag := range groups[best] {
+		x.each(a, tag, func(id keyID) {
+			keys.Locks.Add(id.slot)
+			keys.ids = append(keys.ids, id)
+		})
+	}
+	return keys
+}
+
+// Each visits the keys, some perhaps twice. The caller holds k.Locks, and changes nothing meanwhile.
+func (k *TaggedKeys) Each(visit func(o *Obj)) {
 	var o Obj
-	each := func(id keyID) {
+	for _, id := range k.ids {
 		var p ds.Probe
-		for db.slot(id.slot).dict.Probe(db.st.Heap, id.hash, &p); p.Next(); {
-			if db.openRef(id.slot, p.Ref(), &o); o.hash == id.hash {
+		for k.db.slot(id.slot).dict.Probe(k.db.st.Heap, id.hash, &p); p.Next(); {
+			if k.db.openRef(id.slot, p.Ref(), &o); o.hash == id.hash {
 				visit(&o)
 			}
 		}
 	}
-	db.tags.each(db.st.arena(0), tag, each)
 }
 
 // DefragTags is DefragStep for the index of tags. It goes on at pos, and returns where the next step does.

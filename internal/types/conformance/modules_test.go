@@ -108,12 +108,38 @@ func TestLabelIndexFollowsTheKeyspace(t *testing.T) {
 	do.want(t, "[]", "TS.QUERYINDEX a=1")
 }
 
+// A search finds a series exactly once while other clients rename it and replace it, under other locks.
+func TestSearchSeesOneMoment(t *testing.T) {
+	n, _ := start(t, nil)
+	search, write := talk(t, n), talk(t, n)
+	write("TS.CREATE k0 LABELS a 1")
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for i := 0; i < 200; i += 2 {
+			write("RENAME k%d k%d", i, i+1)
+			write.want(t, "OK", "EVAL redis.call('DEL',KEYS[1]);string.rep('x',20000):gsub('.','y');return(redis.call('TS.CREATE',KEYS[2],'LABELS','a',1)) 2 k%d k%d", i+1, i+2)
+		}
+	}()
+	for !t.Failed() {
+		if got := search("TS.QUERYINDEX a=1"); strings.Count(got, "k") != 1 {
+			t.Errorf("the search finds %s", got)
+		}
+		select {
+		case <-done:
+			return
+		default:
+		}
+	}
+	<-done
+}
+
 func TestSearchOfAllShards(t *testing.T) {
 	t.Parallel()
 	c := skeintest.Cluster(t, 2, 1)
 	source, target := c.Owner("a"), c.Owner("b")
 	from, to := talk(t, source), talk(t, target)
-	from("TS.CREATE {a}sum")
+	from("TS.CREATE {a}sum LABELS kind sum")
 	from("TS.ADD {a}1 1 1 LABELS kind x")
 	from("TS.ADD {a}2 1 2 LABELS kind x")
 	from("TS.CREATERULE {a}1 {a}sum AGGREGATION sum 10")
@@ -134,6 +160,26 @@ func TestSearchOfAllShards(t *testing.T) {
 	from.want(t, "ERR Can not run multi sharded", "EVAL return(redis.call('TS.QUERYINDEX','kind=x')) 0")
 	from.want(t, "ERR CLUSTER SEARCHSHARD is only", "CLUSTER SEARCHSHARD 0 x OWNER TS.QUERYINDEX kind=x")
 
+	// Many clients share a few connections between the nodes.
+	received := func() (n int) {
+		_, rest, _ := strings.Cut(to("INFO stats"), "total_connections_received:")
+		fmt.Sscan(rest, &n)
+		return n
+	}
+	before := received()
+	var wg sync.WaitGroup
+	for range 60 {
+		do := talk(t, source)
+		wg.Go(func() {
+			for range 10 {
+				do.want(t, "[b {a}1 {a}2]", "TS.QUERYINDEX kind=x")
+			}
+		})
+	}
+	if wg.Wait(); received()-before > 16 {
+		t.Errorf("the searches opened %d connections", received()-before)
+	}
+
 	// The rights of the client's user count for the keys of all shards, and the nodes need no password.
 	from("ACL SETUSER reader on >secret ~{a}* +@timeseries")
 	reader := talk(t, source)
@@ -149,6 +195,10 @@ func TestSearchOfAllShards(t *testing.T) {
 	for _, step := range []string{"{a}2 0 60000 COPY", "{a}2 0 60000 REPLACE", "{a}sum 0 60000", "{a}1 0 60000"} {
 		if strings.HasPrefix(step, "{a}1") {
 			from.want(t, "TRYAGAIN", "TS.ADD {a}1 15 1")
+			from.want(t, "TRYAGAIN", "TS.MGET LATEST FILTER kind=sum")
+			from.want(t, "[2 0]", "TS.GET {a}1 LATEST")
+			to("ASKING")
+			to.want(t, "TRYAGAIN", "TS.GET {a}sum LATEST")
 		}
 		from.want(t, "OK", "MIGRATE %s %s %s", host, port, step)
 		everywhere()

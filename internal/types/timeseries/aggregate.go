@@ -45,6 +45,16 @@ func (g aggregator) takes(value float64) bool {
 
 func (g aggregator) counts() bool { return g == aggCount || g == aggCountNaN || g == aggCountAll }
 
+// resumable reports whether an aggregate is all that it takes to add more samples to its bucket.
+func (g aggregator) resumable() bool {
+	return g == aggMin || g == aggMax || g == aggSum || g == aggFirst || g == aggLast || g.counts()
+}
+
+// Resumable is aggregator.resumable for the aggregator with a name.
+func Resumable(name string) bool {
+	return named[aggregator](aggregatorNames[:], []byte(name)).resumable()
+}
+
 // accumulator is the state of an aggregator within one bucket.
 type accumulator struct {
 	// x is a sum, a count, an area, the maximum, or the first or last value. y is the minimum or a sum of squares.
@@ -79,6 +89,13 @@ func (a *accumulator) reset(lo, hi uint64, reverse bool) {
 		if a.line = (line{entry: lo, exit: hi}); reverse {
 			a.line = line{entry: hi, exit: lo, reverse: true}
 		}
+	}
+}
+
+// resume sets the state of a resumable aggregator from its result.
+func (a *accumulator) resume(result float64) {
+	if a.x, a.valid = result, true; a.kind == aggMin || a.kind == aggMax {
+		a.y = result
 	}
 }
 

@@ -60,6 +60,8 @@ func (Type) Commands() []*command.Spec {
 		spec("ts.range", -4, read, reads, readRange, "key "+filters+buckets, perSample, "Returns the samples or aggregates in a range of time."),
 		spec("ts.revrange", -4, read, reads, readRange, "key "+filters+buckets, perSample, "Returns the samples or aggregates in a range of time, the newest first."),
 		spec("ts.info", -2, read, reads, info, "key [DEBUG]", "O(N), N being the number of chunks and rules.", "Returns the options, the rules and the size of a time series."),
+		spec("timeseries.refreshcluster", -1, command.Fast, nil, func(c *command.Ctx) { c.OK() }, "", "O(1)",
+			"Has no effect, because queries by label always use the present shards. Set-up scripts for Redis send it."),
 		search("ts.queryindex", -2, parseQueryIndex, "expression...", "Returns the keys of the time series with certain labels."),
 		search("ts.mget", -3, parseMGet, "[LATEST] "+shown+"FILTER expression...", "Returns the newest sample of each time series with certain labels."),
 		search("ts.mrange", -4, parseMRange(false), ranges, "Returns a range of each time series with certain labels."),

@@ -57,7 +57,7 @@ func tagOf(name, value []byte) uint64 {
 //	name!=                     it has one
 type term struct {
 	name   []byte
-	values [][]byte // nil: any
+	values [][]byte // sorted; nil: any
 	has    bool
 }
 
@@ -66,7 +66,10 @@ func (t *term) selects() bool { return t.has && t.values != nil }
 
 func (t *term) holds(l labels) bool {
 	for name, value := range l.all {
-		if bytes.Equal(name, t.name) && (t.values == nil || slices.ContainsFunc(t.values, func(v []byte) bool { return bytes.Equal(v, value) })) {
+		if !bytes.Equal(name, t.name) {
+			continue
+		}
+		if _, listed := slices.BinarySearchFunc(t.values, value, bytes.Compare); listed || t.values == nil {
 			return t.has
 		}
 	}
@@ -111,36 +114,48 @@ func parseFilter(args [][]byte) (f filter, errText string) {
 	if !slices.ContainsFunc(f, func(t term) bool { return t.selects() }) {
 		return nil, "ERR TSDB: please provide at least one matcher"
 	}
-	return f, ""
+	return f.normalised(), ""
 }
 
-// each visits the series of db that match, some perhaps twice. It reads only those that the most selective term finds.
-func (f filter) each(db *store.DB, visit func(o *store.Obj)) {
-	var best *term
-	var fewest int
-	for i, t := range f {
-		n := 0
-		for _, value := range t.values {
-			n += db.Tagged(tagOf(t.name, value))
+// normalised sorts the values of each term, and joins the terms that exclude values of one label. So a long filter costs
+// little more for each series than a short one.
+func (f filter) normalised() (joined filter) {
+	excluding := map[string]int{}
+	for _, t := range f {
+		if !t.has && t.values != nil {
+			if i, ok := excluding[string(t.name)]; ok {
+				joined[i].values = append(joined[i].values, t.values...)
+				continue
+			}
+			excluding[string(t.name)] = len(joined)
 		}
-		if t.selects() && (best == nil || n < fewest) {
-			best, fewest = &f[i], n
+		joined = append(joined, t)
+	}
+	for i, t := range joined {
+		slices.SortFunc(t.values, bytes.Compare)
+		joined[i].values = slices.CompactFunc(t.values, bytes.Equal)
+	}
+	return joined
+}
+
+// tags returns the tags of each term that the index can find series by.
+func (f filter) tags() (groups [][]uint64) {
+	for _, t := range f {
+		if t.selects() {
+			tags := make([]uint64, len(t.values))
+			for i, value := range t.values {
+				tags[i] = tagOf(t.name, value)
+			}
+			groups = append(groups, tags)
 		}
 	}
-	seen := map[uint64]bool{}
-	for _, value := range best.values {
-		tag := tagOf(best.name, value)
-		if seen[tag] {
-			continue
-		}
-		seen[tag] = true
-		db.EachTagged(tag, func(o *store.Obj) {
-			if o.Type() != TypeID {
-				return
-			}
-			if s := open(o); !slices.ContainsFunc(f, func(t term) bool { return !t.holds(s.labels()) }) {
-				visit(o)
-			}
-		})
+	return groups
+}
+
+func (f filter) matches(o *store.Obj) bool {
+	if o.Type() != TypeID {
+		return false
 	}
+	s := open(o)
+	return !slices.ContainsFunc(f, func(t term) bool { return !t.holds(s.labels()) })
 }

@@ -13,10 +13,10 @@ import (
 // latest returns the open bucket of the rule that writes to the series that o is on, or nil.
 // If ok is false, it has replied with an error.
 func latest(c *command.Ctx, o *store.Obj) (x *sample, ok bool) {
-	if !reach(c, o) {
+	s := open(o)
+	if s.hasSource && !reach(c, o) {
 		return nil, false
 	}
-	s := open(o)
 	return pending(c.FindKey, o.Key(), &s, c.Obj(1)), true
 }
 

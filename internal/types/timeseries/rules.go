@@ -111,7 +111,7 @@ func (k *compactor) added(x sample, newest bool) {
 			r.sum.add(x)
 		case newest && start == r.open:
 			r.sum.add(x)
-		case start >= k.openBucket(r):
+		case newest || start >= k.openBucket(r): // the open bucket is ahead of a newest sample only after a deletion
 			k.reopen(r, bucket)
 		default:
 			if t, ok := k.target(r, ""); ok {
@@ -184,22 +184,52 @@ func (k *compactor) remove(from, to int64) int64 {
 	for i := 0; i < int(k.s.rules) && from <= to; i++ {
 		r := &k.s.allRules()[i]
 		open := max(r.open, r.start(last.time), 0)
-		if to >= open && any {
+		// Reading the bucket again would lose its samples beyond the retention period, so it needs a reason.
+		if to >= open && any && (n > 0 || r.open < 0 || open >= k.s.horizon()) {
 			k.reopen(r, r.start(open))
 		}
-		if from >= open {
+		newest, left := k.s.last()
+		emptied := n > 0 && (!left || newest.time < open)
+		if from >= open && !emptied {
 			continue
 		}
-		if t, ok := k.target(r, ""); ok {
+		t, ok := k.target(r, "")
+		if ok && from < open {
 			first, final := r.start(from), r.start(min(to, open-1))
 			t.remove(max(first, 0), max(final, 0))
 			if k.rewrite(&t, r, first); final != first {
 				k.rewrite(&t, r, final)
 			}
 		}
+		if ok && emptied {
+			k.rewind(&t, r)
+		}
 	}
 	k.end()
 	return n
+}
+
+// rewind is called when a deletion has emptied the open bucket. The last bucket that was written to the target t is taken
+// back, and is open again. If the source has lost samples of it that the rule needs, the aggregate stays in the target,
+// and the next sample opens a bucket.
+func (k *compactor) rewind(t *series, r *rule) {
+	emptied := r.open
+	r.open, r.sum = -1, newRule(r.sum.kind, r.grid).sum
+	written, ok := t.last()
+	bucket := r.start(written.time)
+	if last, any := k.s.last(); !ok || written.time != max(bucket, 0) || written.time >= emptied || any && r.start(last.time) != bucket {
+		return
+	}
+	sum := k.compute(r, bucket)
+	switch {
+	case sum.valid && written.time >= k.s.horizon() && (sum.kind == aggTWA || sum.result() == written.value):
+	case sum.kind.resumable():
+		sum.resume(written.value)
+	default:
+		return
+	}
+	r.open, r.sum = written.time, sum
+	t.remove(written.time, written.time)
 }
 
 // Renamed implements command.Linker.

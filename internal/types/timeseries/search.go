@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -121,22 +120,12 @@ func (parse searchParser) search(here *command.Search) (errText string) {
 		return errText
 	}
 	s.limitEmpty(here.MaxExpansion())
-	var matches []store.Obj
-	var locks store.StripeSet
-	s.each(here.DB, func(o *store.Obj) {
-		if here.Wants(o) {
-			matches = append(matches, *o)
-			if locks.Add(o.Slot()); s.latest {
-				o.AddLinks(&locks)
-			}
-		}
-	})
-	here.Keep(&locks)
+	matches, errText := here.Select(command.Selector{Tags: s.tags(), Matches: s.matches, Links: s.latest})
+	if errText != "" {
+		return errText
+	}
 	slices.SortFunc(matches, func(a, b store.Obj) int { return bytes.Compare(a.Key(), b.Key()) })
 	matches = slices.CompactFunc(matches, func(a, b store.Obj) bool { return bytes.Equal(a.Key(), b.Key()) })
-	find := func(key []byte, o *store.Obj) bool {
-		return here.DB.Find(hashslot.Slot(key), store.Hash(key), key, o) && here.Exists(o)
-	}
 	if s.groupBy != nil { // groups are reduced from whole ranges, oldest first
 		s.reverse, s.count = false, math.MaxInt64
 	}
@@ -146,8 +135,11 @@ func (parse searchParser) search(here *command.Search) (errText string) {
 		found := command.Found{Key: bytes.Clone(o.Key())}
 		if one := open(o); !s.keysOnly {
 			var openBucket *sample
-			if s.latest {
-				openBucket = pending(find, found.Key, &one, &source)
+			if s.latest && one.hasSource {
+				if errText = here.CheckLinks(o); errText != "" {
+					return errText
+				}
+				openBucket = pending(here.FindLink, found.Key, &one, &source)
 			}
 			if found.Data = s.encode(&one, openBucket); found.Data == nil {
 				return errTooManyBuckets

@@ -64,6 +64,30 @@ func TestCommands(t *testing.T) {
 			TS.RANGE sums - + LATEST => [[0 11] [10 2] [20 3] [30 24]]
 			TS.DEL k 3 30 => 4
 			TS.RANGE sums - + LATEST => [[0 1] [30 4]]`,
+		"deleting a future sample opens the bucket before it again": `
+			TS.CREATE k RETENTION 10
+			TS.CREATE sums
+			TS.CREATE means
+			TS.CREATERULE k sums AGGREGATION sum 100
+			TS.CREATERULE k means AGGREGATION avg 100
+			TS.MADD k 1 1 k 50 3 k 9000 7
+			TS.DEL k 9000 + => 1
+			TS.RANGE sums - + => []
+			TS.RANGE means - + => [[0 2]]
+			TS.DEL k 9000 + => 0
+			TS.MADD k 90 2 k 100 1 k 150 2 k 190 6 k 200 5 k 9000 7
+			TS.DEL k 9000 + => 1
+			TS.ADD k 201 7
+			TS.RANGE sums - + LATEST => [[0 6] [100 9] [200 12]]
+			TS.RANGE means 100 + LATEST => [[100 3] [200 6]]`,
+		"a rule starts again in an emptied series": `
+			TS.CREATE k
+			TS.CREATE sums
+			TS.CREATERULE k sums AGGREGATION sum 10
+			TS.MADD k 100 1 k 9000 1
+			TS.DEL k - +
+			TS.MADD k 1 1 k 2 2 k 11 4
+			TS.RANGE sums - + => [[0 3]]`,
 		"a rule follows RENAME of either key": `
 			TS.CREATE a
 			TS.CREATE b
@@ -104,6 +128,8 @@ func TestCommands(t *testing.T) {
 			TS.CREATE c LABELS kind heat
 			TS.QUERYINDEX kind=heat room!=1 => [b c]
 			TS.QUERYINDEX kind=(heat,heat) room= => [c]
+			TS.QUERYINDEX kind=(wind,heat,cold) room!=2 room!=(9,1) => [c]
+			timeseries.REFRESHCLUSTER => OK
 			RENAME a d
 			COPY b e
 			TS.ALTER c LABELS room 2
