@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -113,6 +114,24 @@ func TestCompactionRulesMoveIn(t *testing.T) {
 	to.Must("TS.MADD", "raw", 27, 5, "raw", 35, 6)
 	if got, want := fmt.Sprint(to.Must("TS.RANGE", "sums", "-", "+")), "[[5 1] [15 2] [25 12]]"; got != want {
 		t.Errorf("the target has %s, want %s", got, want)
+	}
+}
+
+// Goal: the import names the rules whose open bucket has samples that are past the retention period, unless they do not matter.
+func TestImportNamesIncompleteBuckets(t *testing.T) {
+	from, to := proc.StartNode(t, proc.Skein(t), "--repl-diskless-sync-delay", "0"), proc.StartNode(t, proc.Skein(t))
+	from.Must("TS.CREATE", "raw", "RETENTION", 10)
+	named := map[string]bool{"sum": true, "avg": true, "last": false}
+	for aggregator := range named {
+		from.Must("TS.CREATE", aggregator)
+		from.Must("TS.CREATERULE", "raw", aggregator, "AGGREGATION", aggregator, 100)
+	}
+	from.Must("TS.MADD", "raw", 1, 1, "raw", 50, 1)
+	out, err := proc.Run(t, proc.ToolPatience, "", proc.Binary(t), "import", "--now", "--hold", "1ms", from.Addr(), to.Addr())
+	for key, want := range named {
+		if err != nil || strings.Contains(out, strconv.Quote(key)) != want || strings.Contains(out, "has everything.") {
+			t.Errorf("want %q named: %v; the import ends with %v:\n%s", key, want, err, out)
+		}
 	}
 }
 

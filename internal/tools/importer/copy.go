@@ -36,6 +36,7 @@ func (r *round) worker(ctx context.Context, s *shard) error {
 
 // copy makes keys of one database at the target what they are at the origin.
 func (r *round) copy(ctx context.Context, s *shard, from *link, to *writer, batch []key) error {
+	r.forgetBuckets(batch)
 	db := batch[0].db
 	ask := make([][]string, 0, 3*len(batch))
 	expiry := r.from.expiryCommand()

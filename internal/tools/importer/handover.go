@@ -88,6 +88,9 @@ func (r *round) handOver() error {
 	if r.t.noFunctions {
 		what += ", without functions"
 	}
+	if n := r.reportBuckets(); n > 0 {
+		what += fmt.Sprintf(", except for the open buckets of the %s named above", keysText(n))
+	}
 	r.t.say("Handed over in %.1f s: %s has %s. Send your clients there.", time.Since(began).Seconds(), r.to.addr, what)
 	return nil
 }

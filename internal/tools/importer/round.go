@@ -32,6 +32,7 @@ type round struct {
 
 	mu      sync.Mutex
 	refused map[key]string // by the target
+	inexact map[key]string // destinations of compaction rules; see compareBuckets
 	suspect []key          // that differed when they were compared
 
 	unknownTypes []string // that noteUnknownType has reported; guarded by mu
@@ -61,7 +62,7 @@ func (r *round) refuse(k key, err error) {
 // run carries out the round. again says that the target may have keys that the origin lacks.
 func (r *round) run(ctx context.Context, again bool) error {
 	r.ctx, r.cancel = context.WithCancelCause(ctx)
-	r.refused = map[key]string{}
+	r.refused, r.inexact = map[key]string{}, map[key]string{}
 	defer r.wg.Wait()
 	defer r.cancel(nil)
 	var err error
