@@ -2,7 +2,7 @@
 // Navigable Small World graphs"), outside the Go heap. Every link goes both ways, which lets a node be
 // deleted without a scan, and which Redis demands of the graphs that it loads.
 //
-// Read vector.go, graph.go, search.go, link.go.
+// Read vector.go, graph.go, search.go, link.go, twins.go.
 package hnsw
 
 import (

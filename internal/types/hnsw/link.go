@@ -8,17 +8,21 @@ import (
 // Add inserts a node. random, a uniformly distributed number, decides its level; effort is as in Query.
 func (g *Graph) Add(v Vector, payload []byte, random uint64, effort int) ID {
 	// Each level has a quarter of the nodes of the one below, as in Redis.
-	level, id, from := min(bits.TrailingZeros64(random)/2, MaxLevel), g.NewID(), g.entry
-	g.Put(id, v, payload, make([][]ID, level+1))
-	if g.Count == 1 {
+	level, id := min(bits.TrailingZeros64(random)/2, MaxLevel), g.NewID()
+	var near [MaxLevel + 1][]Match
+	if g.Count > 0 {
+		top := min(level, g.TopLevel())
+		for l, from := top, g.descend(v, g.entry, top); l >= 0; l-- {
+			near[l] = g.searchLevel(&Query{Vector: v, Effort: max(effort, int(g.M)), distinct: true}, from, l)
+			from = near[l][0].ID
+		}
+	}
+	if g.addTwin(id, v, payload, near[0]) {
 		return id
 	}
-	top := min(level, g.Level(from))
-	from = g.descend(v, from, top)
-	for l := top; l >= 0; l-- {
-		near := g.searchLevel(&Query{Vector: v, Effort: max(effort, int(g.M))}, from, l)
-		from = near[0].ID
-		g.connect(id, l, near)
+	g.Put(id, v, payload, make([][]ID, level+1))
+	for l := level; l >= 0; l-- {
+		g.connect(id, l, near[l])
 	}
 	return id
 }
@@ -44,10 +48,14 @@ func (g *Graph) connect(id ID, level int, near []Match) {
 }
 
 // makeRoom reports whether a node can take another link of some distance. If it is full it drops its longest
-// link to a node that has enough others, provided that this link is longer or force is set.
+// link to a node that has enough others, provided that this link is longer or force is set. It keeps a much longer
+// link without a detour, which may be the only way out of a tight cluster.
 func (g *Graph) makeRoom(id ID, level int, distance float32, force bool) bool {
 	links := g.Links(id, level)
 	if len(links) < g.capacity(id, level) {
+		return true
+	}
+	if force && g.makeRoom(id, level, -1, false) { // any link with a detour
 		return true
 	}
 	v, worst, enough := g.Vector(id), Match{id, distance}, int(g.M)/2
@@ -55,7 +63,8 @@ func (g *Graph) makeRoom(id ID, level int, distance float32, force bool) bool {
 		worst.Distance, enough = -1, 1
 	}
 	for _, other := range links {
-		if m := g.match(v, other); m.Distance > worst.Distance && len(g.Links(other, level)) > enough {
+		if m := g.match(v, other); m.Distance > worst.Distance && len(g.Links(other, level)) > enough &&
+			(force || m.Distance < muchLonger*distance || g.hasDetour(id, other, level)) {
 			worst = m
 		}
 	}
@@ -63,6 +72,14 @@ func (g *Graph) makeRoom(id ID, level int, distance float32, force bool) bool {
 		g.unlink(id, worst.ID, level)
 	}
 	return worst.ID != id
+}
+
+const muchLonger = 8 // a factor
+
+// hasDetour reports whether two nodes have a neighbour in common.
+func (g *Graph) hasDetour(a, b ID, level int) bool {
+	links := g.Links(a, level)
+	return slices.ContainsFunc(g.Links(b, level), func(id ID) bool { return slices.Contains(links, id) })
 }
 
 func (g *Graph) link(a, b ID, level int) {
@@ -92,6 +109,7 @@ func (g *Graph) unlink(a, b ID, level int) {
 func (g *Graph) Delete(id ID) {
 	g.changing(id)
 	heir := id
+	twin, hasTwin := g.twinOf(id)
 	for level := g.Level(id); level >= 0; level-- {
 		orphans := slices.Clone(g.Links(id, level))
 		for _, other := range orphans {
@@ -99,7 +117,11 @@ func (g *Graph) Delete(id ID) {
 				heir = other
 			}
 		}
-		for _, other := range orphans {
+		left := orphans
+		if hasTwin && level == 0 {
+			left = g.inherit(twin, orphans)
+		}
+		for _, other := range left {
 			g.adopt(other, level, orphans)
 		}
 	}

@@ -50,9 +50,12 @@ type Query struct {
 	Vector Vector
 	// Effort is how many matches are collected. More take longer, and are more likely the nearest.
 	Effort int
-	// Accept, unless it is nil, says which nodes may match. The search then expands at most Limit nodes.
+	// Accept, unless it is nil, says which nodes may match. The search then expands at most Limit nodes,
+	// and a multiple of that for twins.
 	Accept func(ID) bool
 	Limit  int
+
+	distinct bool // links between twins are not followed
 }
 
 // walk is the memory of a search.
@@ -60,6 +63,7 @@ type walk struct {
 	seen       []uint64 // a bit for each ID
 	visited    []ID
 	lines      []uintptr
+	twins      []Match // that have been put off
 	candidates queue
 	best       queue // with negated distances, so that the worst is on top
 }
@@ -127,24 +131,45 @@ func (g *Graph) searchLevel(q *Query, from ID, level int) []Match {
 	if words := g.Len()/64 + 1; len(w.seen) < words {
 		w.seen = make([]uint64, words+words/4)
 	}
-	g.visit(w, q, []ID{from})
-	for expanded := 0; len(w.candidates) > 0 && (q.Accept == nil || expanded < q.Limit); expanded++ {
-		next := w.candidates.pop()
-		if len(w.best) == q.Effort && next.Distance > -w.best[0].Distance {
-			break
+	g.visit(w, q, []ID{from}, noNode)
+	g.expand(w, q, level, q.Limit, true)
+	if len(w.twins) > 0 && !q.distinct {
+		w.candidates = w.candidates[:0]
+		for _, m := range w.twins {
+			if w.offer(q, m) {
+				w.candidates.push(m)
+			}
 		}
-		g.visit(w, q, g.Links(next.ID, level))
+		g.expand(w, q, level, min(q.Limit, g.Len())*int(g.M), false) // a node in a chain leads to one more, not to M
 	}
 	for _, id := range w.visited {
 		w.seen[id/64] = 0
 	}
-	w.visited, w.candidates = w.visited[:0], w.candidates[:0]
+	w.visited, w.twins, w.candidates = w.visited[:0], w.twins[:0], w.candidates[:0]
 	return w.matches()
 }
 
+// expand visits the neighbours of the nearest candidate, for as long as that can improve the result.
+func (g *Graph) expand(w *walk, q *Query, level, limit int, putOffTwins bool) {
+	for expanded := 0; len(w.candidates) > 0 && (q.Accept == nil || expanded < limit); expanded++ {
+		next := w.candidates.pop()
+		if len(w.best) == q.Effort && next.Distance > -w.best[0].Distance {
+			break
+		}
+		if putOffTwins {
+			g.visit(w, q, g.Links(next.ID, level), next)
+		} else {
+			g.visit(w, q, g.Links(next.ID, level), noNode)
+		}
+	}
+}
+
+// noNode has no twins, because no distance is negative.
+var noNode = Match{Distance: -1}
+
 // visit offers those of the nodes that are new to the search. Most of the time goes to waiting for their
-// vectors, so it first asks the processor for the start of each.
-func (g *Graph) visit(w *walk, q *Query, ids []ID) {
+// vectors, so it first asks the processor for the start of each. Twins of the node from are put off.
+func (g *Graph) visit(w *walk, q *Query, ids []ID, from Match) {
 	const line, ahead = 64, 4
 	first, slots, region := len(w.visited), g.All(g.Arena), uintptr(unsafe.Pointer(unsafe.SliceData(g.Arena.Region())))
 	w.lines = w.lines[:0]
@@ -159,7 +184,9 @@ func (g *Graph) visit(w *walk, q *Query, ids []ID) {
 	}
 	mem.Prefetch(w.lines)
 	for _, id := range w.visited[first:] {
-		if m := g.match(q.Vector, id); w.offer(q, m) {
+		if m := g.match(q.Vector, id); m.Distance == from.Distance && sameVector(g.Vector(id), g.Vector(from.ID)) {
+			w.twins = append(w.twins, m)
+		} else if w.offer(q, m) {
 			w.candidates.push(m)
 		}
 	}

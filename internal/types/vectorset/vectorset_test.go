@@ -65,6 +65,47 @@ func TestEqualVectorsStayReachable(t *testing.T) {
 	}
 }
 
+// Each vector is stored many times, exactly or with a little noise. A search reaches all elements and finds each group,
+// also after the oldest of each group have been removed.
+func TestGroupsOfDuplicatesStayReachable(t *testing.T) {
+	const groups, copies = 30, 100
+	for _, tt := range []struct {
+		quantization string
+		noise        float64
+		interleaved  bool
+	}{{"Q8", 0, false}, {"NOQUANT", 0, true}, {"BIN", 0, true}, {"NOQUANT", 0.001, true}, {"Q8", 0.01, false}} {
+		k, noise := moduletest.New(t, Type{}), rand.New(rand.NewPCG(1, 2))
+		vector := func(group int) string {
+			x, rnd := make([]float32, 32), rand.New(rand.NewPCG(3, uint64(group)))
+			for i := range x {
+				x[i] = float32(rnd.NormFloat64() + tt.noise*noise.NormFloat64())
+			}
+			return string(module.BytesOf(x))
+		}
+		check := func(elements int) {
+			reached, found := len(k.Reply("VSIM", "k", "FP32", vector(0), "COUNT", fmt.Sprint(elements)).Elems), 0
+			for group := range groups {
+				found += strings.Count(k.Do("VSIM", "k", "FP32", vector(group)), fmt.Sprintf("g%d-", group))
+			}
+			if reached != elements || found != 10*groups || k.Do("RESTORE", "copy", "0", k.Do("DUMP", "k"), "REPLACE") != "OK" {
+				t.Errorf("%+v: searches reach %d of %d elements, and find %d of the %d nearest", tt, reached, elements, found, 10*groups)
+			}
+		}
+		for i := range groups * copies {
+			group, n := i/copies, i%copies
+			if tt.interleaved {
+				group, n = i%groups, i/groups
+			}
+			k.Do("VADD", "k", "FP32", vector(group), fmt.Sprintf("g%d-%d", group, n), tt.quantization)
+		}
+		check(groups * copies)
+		for i := range groups * copies / 2 {
+			k.Line(fmt.Sprintf("VREM k g%d-%d", i%groups, i/groups))
+		}
+		check(groups * copies / 2)
+	}
+}
+
 // The answers are those of Redis 8.8.
 func TestFilterReadsOnlyTheNamedMembers(t *testing.T) {
 	for _, tt := range []struct {
