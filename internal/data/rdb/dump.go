@@ -133,6 +133,7 @@ func OpenDump(r *Reader, payload []byte) (*Value, error) {
 	}
 	r.s.resetBytes(body)
 	r.s.valkey = DumpVersion(payload) >= valkeyFrom
+	r.s.allowTemplates(DumpVersion(payload))
 	r.s.what, r.s.exact = "value type", false
 	b := r.s.u8()
 	if b == opKeyMeta && !r.s.valkey {
@@ -165,6 +166,7 @@ func (p *Payloads) Open(payload []byte, types *store.Types) (*Value, error) {
 
 // Close lets go of the payload, and of buffers that a big one has left.
 func (p *Payloads) Close() {
+	p.r.value.names = fieldNames{}
 	p.r.s.buf, p.r.value.blob, p.r.value.lp, p.inline = nil, nil, ds.LPIter{}, nil
 	if cap(p.r.s.expanded)+cap(p.r.value.first)+cap(p.r.value.value)+cap(p.Packed.B)+8*cap(p.places) > keepPayload {
 		*p = Payloads{}

@@ -82,6 +82,7 @@ func FuzzReader(f *testing.F) {
 		f.Add(append(append(file, p[1:len(p)-footerLen]...), opEOF, 0, 0, 0, 0, 0, 0, 0, 0))
 	}
 	f.Add(ended(append(importOf(AppendHeader(nil, ValkeyVersion), [2]uint16{0, 99}, [2]uint16{16383, 16383}), opSelectDB, 0)))
+	f.Add(templatedFile(templatedHashes()...))
 	st := newStore(f)
 	h := st.Heap
 	f.Fuzz(func(t *testing.T, in []byte) {

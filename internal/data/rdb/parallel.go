@@ -357,6 +357,7 @@ func (w *worker) record(b *block, x *extent, i int) error {
 	}
 	g := &w.group[i]
 	s.r, s.w = g.value, int(x.end)
+	s.templates = w.p.src.templates
 	w.value.open(s, w.p.src.typeOf(b.buf[x.at]))
 	k := Key{Name: g.name, DB: int(x.db), ExpireAtMs: x.expireAtMs, IdleSec: x.idleSec, Freq: int(x.freq)}
 	if err := w.load(s, &w.value, &k, w.touch[i].Slot, w.touch[i].Hash); err != nil {

@@ -17,8 +17,11 @@ func NewTypedReader(src io.Reader, types *store.Types) *Reader {
 }
 
 // Body reads the value of EventKey, of which nothing may have been read, and returns its bytes as
-// they are in the file.
+// they are in the file. A hash with a template gets the body of a plain one.
 func (r *Reader) Body() ([]byte, error) {
+	if r.value.templated != 0 {
+		return r.value.plainBody()
+	}
 	s := &r.s
 	s.held = s.r
 	r.value.skip()

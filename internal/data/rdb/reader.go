@@ -104,7 +104,7 @@ func (r *Reader) Next() (Event, error) {
 		if s.err != nil {
 			break
 		}
-		if op < firstOpcode {
+		if !s.isOpcode(op) {
 			if s.pipe != nil && r.pass(s.typeOf(op)) {
 				return eventPassed, s.err
 			}
@@ -121,11 +121,17 @@ func (r *Reader) Next() (Event, error) {
 	return EventEnd, s.err
 }
 
-// opcode reads what follows the opcode op. It returns false if op belongs to the next
-// key.
+func (s *source) isOpcode(b byte) bool {
+	return b >= firstOpcode || b == opHashTemplate && s.templates != nil
+}
+
+// opcode reads what follows the opcode op. It returns false if op belongs to later
+// keys.
 func (r *Reader) opcode(op byte) (Event, bool) {
 	s := &r.s
 	switch op {
+	case opHashTemplate:
+		s.defineTemplate()
 	case opExpireMs:
 		s.what = "expiry"
 		r.key.ExpireAtMs = expiry(int64(s.u64()))
@@ -206,6 +212,7 @@ func (r *Reader) record(op byte) {
 	t := s.typeOf(op)
 	if info := s.info(t); info.name == "" || info.form == formRejected {
 		s.r--
+		r.nameRefusedKey()
 		if t == TypeModuleOld {
 			s.corrupt("value type %d, of a module in the form of a 4.0 release candidate, which no release reads", uint8(t))
 		} else {
@@ -218,6 +225,24 @@ func (r *Reader) record(op byte) {
 	r.key.Name = r.keyName
 	r.value.open(s, t)
 	r.open = true
+}
+
+// nameRefusedKey makes the next error name the key of the record at the present position. The record may be damage, so it
+// reads only a short name, and consumes nothing.
+func (r *Reader) nameRefusedKey() {
+	const most = 16 << 10
+	s := &r.s
+	var name source
+	for n := 2; n <= most && s.fill(n); n = s.w - s.r + 1 {
+		name.resetBytes(s.buf[s.r+1 : min(s.w, s.r+most)])
+		if key := name.str(); name.err == nil {
+			s.what = fmt.Sprintf("key %q of database %d", clip(key), r.key.DB)
+		}
+		if !errors.Is(name.err, io.ErrUnexpectedEOF) {
+			break
+		}
+	}
+	s.err = nil // the unknown type comes first
 }
 
 // pass skips a record and leaves it to the pipeline's workers. If the record is damaged
@@ -305,6 +330,7 @@ func (r *Reader) header() {
 	if s.valkey {
 		most = ValkeyVersion
 	}
+	s.allowTemplates(r.version)
 	s.redisTypes = r.version == ValkeyVersion
 	switch {
 	case r.version < 1 || s.valkey != (r.version >= valkeyFrom):

@@ -35,7 +35,11 @@ func Salvage(dst io.Writer, data []byte, types *store.Types, out io.Writer) (key
 	if err := s.header(); err != nil {
 		return 0, 0, err
 	}
-	s.w = NewWriter(dst, WriterOptions{Version: max(s.r.version, DefaultVersion), Checksum: true})
+	version := max(s.r.version, DefaultVersion)
+	if version == templateVersion { // no templates are written
+		version--
+	}
+	s.w = NewWriter(dst, WriterOptions{Version: version, Checksum: true})
 	if s.run(); errors.Is(damage, ErrChecksum) {
 		s.say(len(data), "The checksum is wrong: some of the names and values that were kept may be changed")
 	}
@@ -68,6 +72,7 @@ type salvager struct {
 
 // salvaged is a key or a library with the opcodes before it, or the end of the file.
 type salvaged struct {
+	bodyAt   int // the offset of the value
 	from, to int
 	event    Event
 	key      Key // with its own copy of the name
@@ -92,6 +97,7 @@ func (s *salvager) header() error {
 	} else if err != nil {
 		s.say(0, "The header is damaged; assuming the newest version of the format")
 		s.r.version, s.r.s.valkey = MaxVersion, false
+		s.r.s.allowTemplates(MaxVersion)
 	}
 	return nil
 }
@@ -179,7 +185,7 @@ func (s *salvager) read(at int) (rec salvaged, err error) {
 			}
 			return rec, src.err
 		case EventKey:
-			rec.key, rec.typ = r.key, r.value.typ
+			rec.key, rec.typ, rec.bodyAt = r.key, r.value.typ, src.r
 			rec.key.Name = bytes.Clone(r.key.Name)
 			if rec.body, err = r.Body(); err == nil && !s.sound && len(rec.key.Name) == 0 && len(rec.body) <= 1 {
 				src.corrupt("zeros in the place of a key")
@@ -200,7 +206,7 @@ func (rec salvaged) isOdd() bool {
 // damage. A run whose first record lies inside that one's counts instead, because a false record can span true ones.
 func (s *salvager) resume(from, damage int) (next int, found bool) {
 	for at, limit, end := from+1, len(s.data), len(s.data)+1; at < limit; at++ {
-		if b := s.data[at]; b < firstOpcode && s.r.s.info(s.r.s.typeOf(b)).name == "" || b == 0 && !s.sound && bytes.HasPrefix(s.data[at:], []byte{0, 0, 0}) {
+		if b := s.data[at]; !s.r.s.isOpcode(b) && s.r.s.info(s.r.s.typeOf(b)).name == "" || b == 0 && !s.sound && bytes.HasPrefix(s.data[at:], []byte{0, 0, 0}) {
 			continue
 		}
 		first, err := s.read(at)
@@ -260,7 +266,9 @@ func (s *salvager) keep(rec salvaged) {
 	if rec.event != EventKey {
 		return
 	}
-	src := s.seek(rec.to - len(rec.body))
+	src := &source{types: s.store.Types} // the body of a hash with a template is not that in the file
+	src.resetBytes(rec.body)
+	src.base, src.valkey = int64(rec.bodyAt), s.r.s.valkey
 	s.r.value.open(src, rec.typ)
 	err := s.builder.Build(&s.r.value, s.store, 0)
 	s.builder.Drop()

@@ -65,8 +65,9 @@ type source struct {
 	// redisTypes allows the types from TypeStream4 on in a file of Valkey's version 80, which does not
 	// use their numbers. Only Skein writes such a file, when its data needs both formats.
 	redisTypes bool
-	exact      bool // a stream whose length is wrong is an error
-	recounted  int  // streams whose length was wrong
+	templates  *templates // nil if the version has none
+	exact      bool       // a stream whose length is wrong is an error
+	recounted  int        // streams whose length was wrong
 	what       string
 	err        error
 	text       [20]byte     // integer strings
@@ -91,6 +92,8 @@ func (s *source) resetBytes(p []byte) {
 // typeOf returns the type that b stands for in this input.
 func (s *source) typeOf(b byte) Type {
 	switch t := Type(b); {
+	case t.templated() && s.templates == nil:
+		return unknownType
 	case t >= TypeStream4 && s.redisTypes:
 		return t
 	case t == TypeHashValkey, t > TypeHashTTLAbs && s.valkey:

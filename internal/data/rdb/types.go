@@ -1,5 +1,5 @@
 // Package rdb reads and writes the RDB format: snapshot files, the stream of a full
-// synchronisation, and DUMP payloads. It knows the value types of Redis up to 8.8
+// synchronisation, and DUMP payloads. It knows the value types of Redis up to 8.10
 // and of Valkey up to 9.1. It opens no files or
 // sockets: the caller passes an io.Reader or an io.Writer, usually of package disk or
 // netio.
@@ -31,7 +31,7 @@ import "fmt"
 // types and opcodes from 22 on have other meanings. It does not read versions 12 to 79,
 // or types from 22 on in a file of Redis.
 const (
-	MaxVersion     = 14
+	MaxVersion     = 15
 	DefaultVersion = 10
 	CommonVersion  = 11 // up to here Redis and Valkey have the same format
 	ValkeyVersion  = 80 // Valkey 9; in a DUMP payload only the version tells the two formats apart
@@ -72,6 +72,12 @@ const (
 	TypeStream4         Type = 26 // needs version 13; adds the IDs of idempotent producers
 	TypeStream5         Type = 27 // needs version 14; adds pending entries that XNACK has released
 	TypeArray           Type = 28 // needs version 14; only its Codec knows the format
+
+	// Hashes with a template need version 15 (template.go). A Value presents them as TypeHash.
+	typeTemplateListpack     Type = 29
+	typeTemplateListpackByID Type = 30
+	typeTemplateStrings      Type = 31
+	typeTemplateStringsByID  Type = 32
 
 	// TypeHashValkey is Valkey's hash with fields that expire. Its byte in files is 22,
 	// which elsewhere means TypeHashTTLAbs: see source.typeOf and Type.Byte. No file uses
@@ -115,6 +121,7 @@ const (
 	formStream               // body of section "streams"
 	formModule               // self-describing items
 	formCodec                // only the Codec knows it
+	formTemplate             // see template.go
 	formRejected             // known and refused
 )
 
@@ -172,9 +179,13 @@ var types = [...]typeInfo{
 func (t Type) info() typeInfo {
 	if int(t) < len(types) {
 		return types[t]
+	} else if t.templated() {
+		return typeInfo{"hash-template", KindHash, formTemplate, packNone}
 	}
 	return typeInfo{}
 }
+
+func (t Type) templated() bool { return t >= typeTemplateListpack && t <= typeTemplateStringsByID }
 
 // Kind returns what a value of this type is, or KindNone if it cannot be read.
 func (t Type) Kind() Kind { return t.info().kind }
@@ -208,21 +219,22 @@ func (k Kind) String() string {
 
 // Opcodes: bytes that may appear instead of a value type.
 const (
-	opSlotImport   = 0xf3 // 243 str(job) len(ranges) and for each len(first) len(last); only Valkey
-	opKeyMeta      = 0xf3 // 243 in Redis's format: see keymeta.go
-	opSlotInfo     = 0xf4 // 244 len(slot) len(keys) len(expiring keys)
-	opFunction2    = 0xf5 // 245 str(source)
-	opFunctionOld  = 0xf6 // 246 refused
-	opModuleAux    = 0xf7 // 247
-	opIdle         = 0xf8 // 248 len(seconds)
-	opFreq         = 0xf9 // 249 u8
-	opAux          = 0xfa // 250 str(name) str(value)
-	opResizeDB     = 0xfb // 251 len(keys) len(expiring keys)
-	opExpireMs     = 0xfc // 252 i64 LE
-	opExpireSec    = 0xfd // 253 i32 LE
-	opSelectDB     = 0xfe // 254 len(db)
-	opEOF          = 0xff // 255
-	firstOpcode    = opKeyMeta
+	opHashTemplate = 0xf2      // 242 only from version 15 of Redis on: see template.go
+	opSlotImport   = 0xf3      // 243 str(job) len(ranges) and for each len(first) len(last); only Valkey
+	opKeyMeta      = 0xf3      // 243 in Redis's format: see keymeta.go
+	opSlotInfo     = 0xf4      // 244 len(slot) len(keys) len(expiring keys)
+	opFunction2    = 0xf5      // 245 str(source)
+	opFunctionOld  = 0xf6      // 246 refused
+	opModuleAux    = 0xf7      // 247
+	opIdle         = 0xf8      // 248 len(seconds)
+	opFreq         = 0xf9      // 249 u8
+	opAux          = 0xfa      // 250 str(name) str(value)
+	opResizeDB     = 0xfb      // 251 len(keys) len(expiring keys)
+	opExpireMs     = 0xfc      // 252 i64 LE
+	opExpireSec    = 0xfd      // 253 i32 LE
+	opSelectDB     = 0xfe      // 254 len(db)
+	opEOF          = 0xff      // 255
+	firstOpcode    = opKeyMeta // of those that every version may have
 	maxFieldTTLMs  = 1<<48 - 1 // largest expiry of a hash field
 	footerLen      = 10        // of a DUMP payload: version u16, CRC u64
 	trailerVersion = 5         // first version whose file ends in a checksum

@@ -40,6 +40,9 @@ type Value struct {
 	at     int    // position in blob, except for a listpack
 	lp     ds.LPIter
 
+	templated Type       // the type in the input, for a hash with a template
+	names     fieldNames // that have not been read yet
+
 	first []byte   // copy of the first half of a pair
 	value []byte   // copy of the second, if reading on may overwrite it
 	textA [20]byte // integers as text
@@ -57,6 +60,9 @@ type Elem struct {
 
 func (v *Value) open(s *source, t Type) {
 	*v = Value{s: s, typ: t, info: s.info(t), first: v.first[:0], value: v.value[:0]}
+	if t.templated() {
+		v.typ, v.templated = TypeHash, t
+	}
 }
 
 // Type returns the type byte.
@@ -93,6 +99,8 @@ func (v *Value) begin() {
 	switch v.info.form {
 	case formPlain, formNodes:
 		v.left = s.length()
+	case formTemplate:
+		v.beginTemplated()
 	case formBlob:
 		v.enter(s.str())
 	}
@@ -242,6 +250,8 @@ func (v *Value) Next(e *Elem) bool {
 			continue
 		}
 		switch v.info.form {
+		case formTemplate:
+			return v.nextTemplated(e)
 		case formNodes:
 			v.nextNode()
 		case formPlain:
@@ -403,6 +413,10 @@ func (v *Value) skip() {
 		return
 	}
 	switch v.info.form {
+	case formTemplate:
+		v.begin()
+		for e := (Elem{}); v.nextTemplated(&e); {
+		}
 	case formStream:
 		readStream(s, v.typ, nil, nil)
 	case formCodec:
