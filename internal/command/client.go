@@ -25,6 +25,8 @@ type Client interface {
 	SendValue(v []byte) bool
 	// MayRead reports whether the client may read a key with the running command.
 	MayRead(key []byte) bool
+	// Sees is MayRead for a command that leaves such a key out, which is not recorded as a refusal.
+	Sees(key []byte) bool
 	// LockMore adds slot locks to those of the running command. It fails rather than deadlock.
 	LockMore(set store.StripeSet) bool
 	// UnlockEarly releases the lock of a read command's key, if nothing needs it any longer.

@@ -116,6 +116,7 @@ type Ctx struct {
 	Waited       int64 // milliseconds that a script has fallen behind the clock by waiting for locks
 	DB           *store.DB
 	Expire       ExpireMode
+	Fieldsets    any  // what the connection has prepared with HIMPORT, until RESET; package hash owns it
 	Global       bool // every slot lock is held, not just those of the keys
 	MayBlock     bool // not in a transaction, a script, or from the primary
 	Retry        bool // a blocked command is run again

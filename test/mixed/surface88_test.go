@@ -34,6 +34,7 @@ var specDifferences88 = []specDifference{
 	{only88, "there", "V*", "Redis lists the commands of vector sets in upper case"},
 	{only88, "arguments", "bgsave bitcount client|kill client|list cluster|replicate cluster|setslot geosearch geosearchstore hsetex script|debug " +
 		"shutdown zscan", "Skein has Valkey's options too"},
+	{only88, "arguments", "xread xreadgroup", "Redis 8.10 has more options"},
 	{only88, "arity", "cluster|replicate", "NO ONE comes from Valkey"},
 	{only88, "arguments", "georadiusbymember*", "ANY has the same version as in GEORADIUS"},
 	{only88, "flags", "memory|malloc-stats memory|purge", "they need no data, so they run while it is loaded"},

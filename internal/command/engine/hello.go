@@ -194,7 +194,7 @@ func resetRun(c *command.Ctx) {
 	s.pushesFirst()
 	s.flags = 0
 	s.special &= specialWatched
-	s.ctx.NoTouch = false
+	s.ctx.NoTouch, s.ctx.Fieldsets = false, nil
 	s.dbIndex = 0
 	s.out.Proto = 2
 	s.shown.mu.Lock()

@@ -180,13 +180,18 @@ func (s *Session) ReadsAll() bool {
 }
 
 // MayRead implements command.Client. A refusal is counted, and recorded in ACL LOG.
-func (s *Session) MayRead(key []byte) bool {
+func (s *Session) MayRead(key []byte) bool { return s.mayRead(key, true) }
+
+// Sees implements command.Client.
+func (s *Session) Sees(key []byte) bool { return s.mayRead(key, false) }
+
+func (s *Session) mayRead(key []byte, record bool) bool {
 	if !s.limited() {
 		return true
 	}
 	argv := s.ctx.Argv
 	lack, object := s.missing(s.ctx.Spec.Reading(len(argv)), append(argv[:len(argv):len(argv)], key))
-	if lack != LackNothing {
+	if lack != LackNothing && record {
 		s.deny(s.ctx.Spec, argv, lack, object)
 	}
 	return lack == LackNothing

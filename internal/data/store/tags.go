@@ -1,6 +1,9 @@
 package store
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/ds"
 )
@@ -49,12 +52,14 @@ type TaggedKeys struct {
 	// the caller takes these locks and looks again.
 	Locks StripeSet
 
-	db  *DB
-	ids []keyID
+	db       *DB
+	ids      []keyID
+	repeated bool // ids has a key once for each of its tags
 }
 
 // Tagged finds the keys that have a tag out of each of some groups, and perhaps others: it reads only the group with the
-// fewest keys. The caller holds at least one slot lock. idle has those of its locks under which it changes nothing.
+// fewest keys. Without groups, it finds all keys with a tag.
+// The caller holds at least one slot lock. idle has those of its locks under which it changes nothing.
 func (db *DB) Tagged(groups [][]uint64, idle *StripeSet) TaggedKeys {
 	x, a := &db.tags, db.st.arena(0)
 	x.mu.Lock()
@@ -73,17 +78,30 @@ func (db *DB) Tagged(groups [][]uint64, idle *StripeSet) TaggedKeys {
 		x.unsettled[i] &^= idle[i]
 	}
 	keys := TaggedKeys{Locks: x.unsettled, db: db, ids: make([]keyID, 0, fewest)}
+	add := func(id keyID) {
+		keys.Locks.Add(id.slot)
+		keys.ids = append(keys.ids, id)
+	}
+	if keys.repeated = len(groups) == 0; keys.repeated {
+		for _, e := range x.tags.entries(a) {
+			if e[2] != 0 {
+				x.each(a, e[0], add)
+			}
+		}
+		return keys
+	}
 	for _, tag := range groups[best] {
-		x.each(a, tag, func(id keyID) {
-			keys.Locks.Add(id.slot)
-			keys.ids = append(keys.ids, id)
-		})
+		x.each(a, tag, add)
 	}
 	return keys
 }
 
 // Each visits the keys, some perhaps twice. The caller holds k.Locks, and changes nothing meanwhile.
 func (k *TaggedKeys) Each(visit func(o *Obj)) {
+	if k.repeated {
+		slices.SortFunc(k.ids, func(a, b keyID) int { return cmp.Compare(a.hash, b.hash) })
+		k.ids = slices.Compact(k.ids)
+	}
 	var o Obj
 	for _, id := range k.ids {
 		var p ds.Probe

@@ -21,7 +21,7 @@ var secretValues = []string{
 	"CMS.INITBYDIM in:cms 100 5", "CMS.INCRBY in:cms x $n",
 	"TOPK.RESERVE in:topk 1 8 7 0.9", "TOPK.ADD in:topk item-$n",
 	"TDIGEST.CREATE in:tdigest", "TDIGEST.ADD in:tdigest $n",
-	"TS.CREATE in:ts DUPLICATE_POLICY SUM LABELS kind secret", "TS.ADD in:ts 1000 $n", "TS.ADD in:ts 2000 $n", "TS.CREATE in:sums",
+	"TS.CREATE in:ts DUPLICATE_POLICY SUM LABELS kind secret digit $n", "TS.ADD in:ts 1000 $n", "TS.ADD in:ts 2000 $n", "TS.CREATE in:sums",
 	"VADD in:v VALUES 2 1 $n item-$n", "ARSET in:ar 0 $n $n $n",
 }
 
@@ -42,6 +42,7 @@ var attempts = []string{
 	"TS.CREATE in:ts", "TS.ALTER in:ts LABELS kind mine; TS.MGET FILTER kind=mine", "TS.ADD in:ts 1000 0", "TS.MADD in:ts 1000 0",
 	"TS.INCRBY in:ts 0 TIMESTAMP 2000", "TS.DECRBY in:ts 0 TIMESTAMP 2000", "TS.DEL in:ts 0 1000", "TS.DELETERULE in:ts in:sums",
 	"TS.CREATE own:ts; TS.CREATERULE in:ts own:ts AGGREGATION sum 1000; TS.ADD in:ts 1001 0; TS.RANGE own:ts - +",
+	"timeseries.REFRESHCLUSTER", "TS.QUERYLABELS VALUES digit", "TS.NRANGE 1 in:ts - +", "TS.NREVRANGE 1 in:ts - +",
 	"TS.QUERYINDEX kind=secret", "TS.MGET FILTER kind=secret", "TS.MRANGE - + FILTER kind=secret", "TS.MREVRANGE - + FILTER kind=secret GROUPBY kind REDUCE sum",
 	"VADD in:v VALUES 2 1 1 x", "VREM in:v x", "VSETATTR in:v x {}",
 	"ARSET in:ar 0 x", "ARMSET in:ar 0 x", "ARINSERT in:ar x", "ARRING in:ar 2 x", "ARSEEK in:ar 1", "ARDEL in:ar 0", "ARDELRANGE in:ar 0 1",

@@ -25,5 +25,5 @@ func (Type) Info() store.TypeInfo {
 
 // Commands implements command.DataType.
 func (Type) Commands() []*command.Spec {
-	return slices.Concat(hashSpecs(), hashExpireSpecs())
+	return slices.Concat(hashSpecs(), hashExpireSpecs(), importSpecs())
 }

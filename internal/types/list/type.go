@@ -23,5 +23,5 @@ func (Type) Info() store.TypeInfo {
 
 // Commands implements command.DataType.
 func (Type) Commands() []*command.Spec {
-	return listSpecs()
+	return append(listSpecs(), moveManySpecs()...)
 }

@@ -27,7 +27,13 @@ func setOpSpecs() []*command.Spec {
 			Flags: command.ReadOnly, Keys: read(), Tips: anyOrder, Run: func(c *command.Ctx) { setOp(c, interOp, false) }},
 		{Name: "sintercard", Group: setGroup, Since: "7.0.0", Arity: -3, Complexity: inter,
 			Summary: "Returns the size of the intersection of sets.", Syntax: "numkeys key... [LIMIT limit]",
-			Flags: command.ReadOnly, Keys: []command.KeySpec{command.KeyCount(1, command.RO|command.Access)}, Run: sintercard},
+			Flags: command.ReadOnly, Keys: []command.KeySpec{command.KeyCount(1, command.RO|command.Access)}, Run: interOp.count},
+		{Name: "sunioncard", Group: setGroup, Since: "8.10.0", Arity: -3, Complexity: all,
+			Summary: "Returns the size of the union of sets.", Syntax: "numkeys key... [APPROX] [LIMIT limit]",
+			Flags: command.ReadOnly, Keys: []command.KeySpec{command.KeyCount(1, command.RO|command.Access)}, Run: unionOp.count},
+		{Name: "sdiffcard", Group: setGroup, Since: "8.10.0", Arity: -3, Complexity: diff,
+			Summary: "Returns how many members of the first set none of the others has.", Syntax: "numkeys key... [LIMIT limit]",
+			Flags: command.ReadOnly, Keys: []command.KeySpec{command.KeyCount(1, command.RO|command.Access)}, Run: diffOp.count},
 		{Name: "sinterstore", Group: setGroup, Since: "1.0.0", Arity: -3, Complexity: inter,
 			Summary: "Stores the intersection of sets.", Syntax: "destination key...",
 			Flags: command.Write | command.DenyOOM, Keys: stored(command.OW | command.Update),
@@ -197,7 +203,8 @@ func uniteSets(sets []store.Obj, visit func(e ds.Elem) bool) {
 		var header [ds.TableHeader]byte
 		seen := ds.InitTable(sets[0].Arena(), header[:])
 		defer seen.Free()
-		unite(sets, seen, func(e ds.Elem, _ []byte) { visit(e) })
+		more := true
+		unite(sets, seen, func(e ds.Elem, _ []byte) { more = more && visit(e) })
 		return
 	}
 	largestFirst(sets)
@@ -273,7 +280,8 @@ func sunionstore(c *command.Ctx) {
 	r.store(c, 1)
 }
 
-func sintercard(c *command.Ctx) {
+// count replies with the size of the result. It is exact even with APPROX.
+func (op setOperation) count(c *command.Ctx) {
 	keys, ok := command.ParseInt(c.Argv[1])
 	if !ok || keys < 1 {
 		c.Error("ERR numkeys should be greater than 0")
@@ -286,6 +294,9 @@ func sintercard(c *command.Ctx) {
 	limit := int64(0)
 	a := c.ArgsFrom(2 + int(keys))
 	for a.More() {
+		if op == unionOp && a.Is("approx") {
+			continue
+		}
 		if a.Left() < 2 || !a.Is("limit") {
 			a.Syntax()
 			break
@@ -301,8 +312,15 @@ func sintercard(c *command.Ctx) {
 	if !ok {
 		return
 	}
+	if op == unionOp && len(sets) > uniteFew {
+		need := op.resultBytes(sets)
+		if !c.Claim(need) {
+			return
+		}
+		defer c.Unclaim(need)
+	}
 	n := int64(0)
-	interSets(sets, func(ds.Elem) bool {
+	op.visit(sets, func(ds.Elem) bool {
 		n++
 		return n != limit
 	})

@@ -22,12 +22,12 @@ func streamReadSpecs() []*command.Spec {
 		{Name: "xread", Group: streamGroup, Since: "5.0.0", Arity: -4,
 			Complexity: "O(N) for each stream, N being the number of entries returned.",
 			Summary:    "Returns the entries after the given IDs from one or more streams. Can block until an entry arrives.",
-			Syntax:     "[COUNT count] [BLOCK milliseconds] STREAMS {streams: key... id...}",
+			Syntax:     "[COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] STREAMS {streams: key... id...}",
 			Flags:      command.ReadOnly | command.Blocking, Keys: streams(1), Run: xread},
 		{Name: "xreadgroup", Group: streamGroup, Since: "5.0.0", Arity: -7,
 			Complexity: "O(M) for each stream, M being the number of entries returned; O(N) if N clients wait for the same stream.",
 			Summary:    "Returns new or pending entries for a consumer in a consumer group. Can block until an entry arrives.",
-			Syntax:     "GROUP {group-block: group consumer} [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time:integer] [NOACK] STREAMS {streams: key... id...}",
+			Syntax:     "GROUP {group-block: group consumer} [COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] [CLAIM min-idle-time:integer] [NOACK] STREAMS {streams: key... id...}",
 			Flags:      command.Write | command.Blocking, Keys: streams(4), Run: xread},
 	}
 }
@@ -44,6 +44,11 @@ type readArgs struct {
 	keys    int   // position of the first key
 	streams int   // number of keys
 
+	// The limits of the whole reply, 0 for none. It has at least one entry, and its last one may pass maxBytes.
+	maxEntries, maxBytes int64
+	entries              int64 // of the streams that have been served
+	replyStart           int
+
 	claimableAt int64 // when the next pending entry will have been idle for long enough; 0: none is known
 }
 
@@ -59,6 +64,14 @@ func parseRead(c *command.Ctx) (r readArgs, ok bool) {
 			}
 		case a.Left() > 1 && a.Is("count"):
 			r.count = max(a.Int(), 0)
+		case a.Left() > 1 && a.Is("maxcount"):
+			if r.maxEntries = a.Int(); r.maxEntries < 1 {
+				a.Fail("ERR MAXCOUNT must be a positive integer")
+			}
+		case a.Left() > 1 && a.Is("maxsize"):
+			if r.maxBytes = a.Int(); r.maxBytes < 1 {
+				a.Fail("ERR MAXSIZE must be a positive integer")
+			}
 		case a.Left() > 1 && a.Is("streams"):
 			if a.Left()%2 != 0 {
 				choices := c.Env.Say("an ID, '+', or '$'", "an ID or '$'")
@@ -95,7 +108,20 @@ func parseRead(c *command.Ctx) (r readArgs, ok bool) {
 	if r.group && r.name == nil {
 		a.Fail("ERR Missing GROUP option for XREADGROUP")
 	}
+	if r.maxEntries > 0 && r.maxEntries < r.count {
+		a.Fail("ERR MAXCOUNT must be greater than or equal to COUNT")
+	}
+	r.replyStart = c.Len()
 	return r, a.Done()
+}
+
+// wants reports whether a stream that has n entries in the reply may add another.
+func (r *readArgs) wants(c *command.Ctx, n int64) bool {
+	return n == 0 || (r.count == 0 || n < r.count) && !r.full(c, r.entries+n)
+}
+
+func (r *readArgs) full(c *command.Ctx, entries int64) bool {
+	return r.maxEntries > 0 && entries >= r.maxEntries || r.maxBytes > 0 && entries > 0 && int64(c.Len()-r.replyStart) >= r.maxBytes
 }
 
 // source is one stream of a call.
@@ -133,7 +159,7 @@ func xread(c *command.Ctx) {
 			r.lookup(c, &src, o, c.Find)
 			r.start(c, &src, o)
 		}
-		if o.Exists() && o.Type() == TypeID && r.serve(c, &src, o) {
+		if o.Exists() && o.Type() == TypeID && !r.full(c, r.entries) && r.serve(c, &src, o) {
 			n++
 		}
 	}
@@ -266,7 +292,12 @@ func (r *readArgs) serve(c *command.Ctx, src *streamSource, o *store.Obj) bool {
 		return false
 	}
 	r.header(c, src)
-	replyRange(c, s, start, ds.MaxStreamID, r.count, false)
+	mark, n := c.Defer(), int64(0)
+	for it := s.Range(start, ds.MaxStreamID, false); r.wants(c, n) && it.Next(); n++ {
+		replyEntry(c, &it)
+	}
+	c.EndArray(mark, int(n))
+	r.entries += n
 	return true
 }
 
@@ -302,7 +333,7 @@ func (r *readArgs) serveGroup(c *command.Ctx, src *streamSource, s ds.Stream, g 
 		n = r.claimIdle(c, src, s, user)
 	}
 	claimed := n
-	if more && (r.count == 0 || n < r.count) {
+	if more && r.wants(c, n) {
 		n = r.deliver(c, src, s, user, start, n)
 	}
 	if n == 0 {
@@ -310,6 +341,7 @@ func (r *readArgs) serveGroup(c *command.Ctx, src *streamSource, s ds.Stream, g 
 		return false
 	}
 	c.EndArray(mark, int(n))
+	r.entries += n
 	if claimed > 0 || !r.noAck {
 		user.SetActive(c.Now)
 	}
@@ -320,7 +352,7 @@ func (r *readArgs) serveGroup(c *command.Ctx, src *streamSource, s ds.Stream, g 
 // replies with them. It returns their number.
 func (r *readArgs) claimIdle(c *command.Ctx, src *streamSource, s ds.Stream, user ds.StreamConsumer) (n int64) {
 	g := src.group
-	for at := (ds.IdleCursor{}); r.count == 0 || n < r.count; {
+	for at := (ds.IdleCursor{}); r.wants(c, n); {
 		p, ok := g.NextIdle(&at)
 		if !ok {
 			break
@@ -360,7 +392,7 @@ func (r *readArgs) history(c *command.Ctx, src *streamSource, s ds.Stream, user 
 	n := int64(0)
 	start, ok := src.from.Next()
 	if ok {
-		for it := user.PendingFrom(start); it.Valid() && (r.count == 0 || n < r.count); it.Next() {
+		for it := user.PendingFrom(start); it.Valid() && r.wants(c, n); it.Next() {
 			p := it.Pending()
 			e := s.Range(p.ID, p.ID, false)
 			if !e.Next() {
@@ -376,13 +408,14 @@ func (r *readArgs) history(c *command.Ctx, src *streamSource, s ds.Stream, user 
 		}
 	}
 	c.EndArray(mark, int(n))
+	r.entries += n
 }
 
 // deliver replies with entries from start on that the group has not delivered yet, and
 // makes them pending. The reply has n entries already; deliver returns how many it has then.
 func (r *readArgs) deliver(c *command.Ctx, src *streamSource, s ds.Stream, user ds.StreamConsumer, start ds.StreamID, n int64) int64 {
 	g, totals := src.group, s.Totals()
-	for it := s.Range(start, ds.MaxStreamID, false); (r.count == 0 || n < r.count) && it.Next(); n++ {
+	for it := s.Range(start, ds.MaxStreamID, false); r.wants(c, n) && it.Next(); n++ {
 		id := it.ID()
 		// The count goes on from the last entry unless others have gone in between.
 		if read := g.EntriesRead(); read != ds.EntriesReadUnknown && !totals.Tombstones(g.Last()) && !g.Last().Less(totals.First) {

@@ -1,6 +1,8 @@
 package timeseries
 
 import (
+	"strings"
+
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -23,7 +25,7 @@ func (Type) Commands() []*command.Spec {
 		filters   = span + "[LATEST] [FILTER_BY_TS timestamp:integer...] [FILTER_BY_VALUE {values: min:double max:double}] "
 		buckets   = "[COUNT count] [ALIGN align:string] [AGGREGATION {aggregation: aggregators:string bucket-duration:integer}] [BUCKETTIMESTAMP bucket-timestamp:string] [EMPTY]"
 		shown     = "[labels: WITHLABELS | SELECTED_LABELS label...] "
-		ranges    = filters + shown + buckets + " FILTER expression... [GROUPBY {group: label REDUCE reducer}]"
+		ranges    = filters + shown + buckets + " [EXCLUDEEMPTY] FILTER expression... [GROUPBY {group: label REDUCE reducer}]"
 
 		perRule   = "O(M), M being the number of compaction rules; O(N) with the size of a chunk for a sample that is not the newest."
 		perSample = "O(N), N being the number of samples in the chunks that the range touches."
@@ -43,7 +45,19 @@ func (Type) Commands() []*command.Spec {
 		s.Search = parse.search
 		return s
 	}
-	return []*command.Spec{
+	joined := "numkeys key... " + filters + strings.Replace(buckets, "aggregators:string", "aggregators:string...", 1)
+	counted := []command.KeySpec{command.KeyCount(1, command.RO|command.Access)}
+	newer := []*command.Spec{
+		spec("ts.nrange", -5, read, counted, joinRanges(false), joined, perSample, "Returns a range of several time series, joined by time."),
+		spec("ts.nrevrange", -5, read, counted, joinRanges(true), joined, perSample, "Returns a range of several time series, joined by time, the newest first."),
+		spec("ts.read", -3, command.ReadOnly|command.Blocking, reads, follow, "key timestamp:string [BLOCK {block: milliseconds min-count:integer}] [MAX_COUNT max-count:integer]",
+			perSample, "Returns the samples from a time on. Can block until there are enough."),
+		search("ts.querylabels", -2, parseQueryLabels, "<subtype: LABELS | VALUES label> [FILTER expression...]", "Returns the names of labels, or the values of one."),
+	}
+	for _, s := range newer {
+		s.Since = "8.10.0"
+	}
+	return append([]*command.Spec{
 		spec("ts.create", -2, command.Write|command.DenyOOM, command.OneKey(command.RW|command.Insert), create, "key "+retention+encoding+options+labels, "O(1)", "Creates a time series."),
 		spec("ts.alter", -2, command.Write|command.DenyOOM, one, alter, "key "+retention+options+labels, "O(1)", "Changes the options or the labels of a time series."),
 		spec("ts.add", -4, grow, one, add, "key timestamp:string value:double "+retention+encoding+options+"[ON_DUPLICATE <on-duplicate: "+policies+">] "+labels,
@@ -66,7 +80,7 @@ func (Type) Commands() []*command.Spec {
 		search("ts.mget", -3, parseMGet, "[LATEST] "+shown+"FILTER expression...", "Returns the newest sample of each time series with certain labels."),
 		search("ts.mrange", -4, parseMRange(false), ranges, "Returns a range of each time series with certain labels."),
 		search("ts.mrevrange", -4, parseMRange(true), ranges, "Returns a range of each time series with certain labels, the newest samples first."),
-	}
+	}, newer...)
 }
 
 const (

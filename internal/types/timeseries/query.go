@@ -71,13 +71,33 @@ func (q *query) samples(s *series, pending *sample, visit func(sample) bool) {
 	if pending != nil && q.reverse && !filter(*pending) {
 		return
 	}
-	from, to := q.from, q.to
-	if q.times != nil {
-		from, to = max(from, q.times[0]), min(to, q.times[len(q.times)-1])
+	if q.times == nil {
+		s.scan(q.from, q.to, q.reverse, filter)
 	}
-	if s.scan(from, to, q.reverse, filter); more && pending != nil && !q.reverse {
+	for _, span := range q.listedSpans(s) {
+		if more {
+			s.scan(max(span[0], q.from), min(span[1], q.to), q.reverse, filter)
+		}
+	}
+	if more && pending != nil && !q.reverse {
 		filter(*pending)
 	}
+}
+
+// listedSpans returns the first and the last time of FILTER_BY_TS for each chunk, in the order of reading.
+func (q *query) listedSpans(s *series) (spans [][2]int64) {
+	previous := -1
+	for _, time := range q.times {
+		if i, _ := s.span(time, time); i == previous {
+			spans[len(spans)-1][1] = time
+		} else {
+			spans, previous = append(spans, [2]int64{time, time}), i
+		}
+	}
+	if q.reverse {
+		slices.Reverse(spans)
+	}
+	return spans
 }
 
 // reading is the run of a query on one series.

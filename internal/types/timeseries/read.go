@@ -73,6 +73,10 @@ func readRange(c *command.Ctx) {
 func replyRow(c *command.Ctx, time int64, values []float64) {
 	c.Array(1 + len(values))
 	c.Int(time)
+	replyValues(c, values)
+}
+
+func replyValues(c *command.Ctx, values []float64) {
 	for _, v := range values {
 		if c.RESP3() {
 			c.Double(v)

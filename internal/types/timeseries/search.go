@@ -21,8 +21,12 @@ type search struct {
 	query
 	keysOnly, newestOnly bool // TS.QUERYINDEX and TS.MGET
 
-	withLabels bool
-	selected   words
+	labelsOnly bool  // TS.QUERYLABELS
+	valuesOf   words // the label whose values it asks for; none for the names
+
+	excludeEmpty bool
+	withLabels   bool
+	selected     words
 
 	groupBy []byte // nil: no groups
 	reducer aggregator
@@ -34,6 +38,25 @@ type searchParser func(w words, s *search) (errText string)
 func parseQueryIndex(w words, s *search) (errText string) {
 	s.keysOnly = true
 	s.filter, errText = parseFilter(w)
+	return errText
+}
+
+func parseQueryLabels(w words, s *search) (errText string) {
+	switch s.labelsOnly, s.withLabels = true, true; {
+	case command.Word(w[0], "labels"):
+		w = w[1:]
+	case !command.Word(w[0], "values"):
+		return "ERR TSDB: unknown subtype, must be one of LABELS|VALUES"
+	case len(w) < 2:
+		return errArity
+	default:
+		s.valuesOf, w = w[1:2], w[2:]
+	}
+	if len(w) > 0 && !command.Word(w[0], "filter") {
+		return "ERR TSDB: unknown argument, expected FILTER"
+	} else if len(w) > 0 {
+		s.filter, errText = parseFilter(w[1:])
+	}
 	return errText
 }
 
@@ -50,6 +73,9 @@ func parseMGet(w words, s *search) (errText string) {
 
 func parseMRange(reverse bool) searchParser {
 	return func(w words, s *search) (errText string) {
+		if i := w.index("excludeempty"); i >= 2 && !command.Word(w[i-1], "groupby") && !command.Word(w[i-1], "selected_labels") {
+			s.excludeEmpty, w = true, slices.Concat(w[:i], w[i+1:])
+		}
 		if errText = s.query.parse(w, reverse); errText != "" {
 			return errText
 		}
@@ -83,6 +109,9 @@ func (s *search) parseGroups(w words) (errText string) {
 	switch s.groupBy, s.reducer = w[0], named[aggregator](aggregatorNames[:], w[2]); s.reducer {
 	case 0, aggFirst, aggLast, aggTWA:
 		return "ERR TSDB: Invalid reducer type"
+	}
+	if s.excludeEmpty {
+		return "ERR TSDB: EXCLUDEEMPTY is not allowed with GROUPBY"
 	}
 	if s.width() > 1 {
 		return "ERR TSDB: GROUPBY is not allowed when multiple aggregators are specified"
@@ -162,6 +191,7 @@ func (s *search) encode(one *series, openBucket *sample) []byte {
 		return true
 	}
 	switch last, any := one.last(); {
+	case s.labelsOnly:
 	case !s.newestOnly:
 		if !s.query.run(one, openBucket, put) {
 			return nil
@@ -209,8 +239,32 @@ func (parse searchParser) run(c *command.Ctx) {
 		for _, f := range found {
 			c.Bulk(f.Key)
 		}
+	} else if ok && s.labelsOnly {
+		s.replyDistinct(c, found)
 	} else if ok {
 		s.reply(c, found)
+	}
+}
+
+// replyDistinct is the reply of TS.QUERYLABELS. It leaves out the series that the user may not read.
+func (s *search) replyDistinct(c *command.Ctx, found []command.Found) {
+	distinct := map[string]bool{}
+	for _, f := range found {
+		if c.Client != nil && !c.Client.Sees(f.Key) {
+			continue
+		}
+		l, _, _ := cutField(f.Data)
+		for name, value := range labels(l).all {
+			if s.valuesOf == nil {
+				distinct[string(name)] = true
+			} else if bytes.Equal(name, s.valuesOf[0]) {
+				distinct[string(value)] = true
+			}
+		}
+	}
+	c.Set(len(distinct))
+	for _, text := range slices.Sorted(maps.Keys(distinct)) {
+		c.BulkString(text)
 	}
 }
 
@@ -230,6 +284,9 @@ func (s *search) reply(c *command.Ctx, found []command.Found) {
 	if s.groupBy != nil {
 		s.replyGroups(c, all)
 		return
+	}
+	if s.excludeEmpty {
+		all = slices.DeleteFunc(all, func(r result) bool { return len(r.rows) == 0 })
 	}
 	replyPairs(c, len(all))
 	for _, r := range all {

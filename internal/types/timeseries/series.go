@@ -2,7 +2,7 @@
 // labels by which series are found, and compaction rules that write aggregates into other series.
 //
 // Read series.go (the value), chunk.go and samples.go (its samples), aggregate.go and query.go (reading
-// ranges), rules.go, labels.go, and rdb.go. The commands are in commands.go, write.go, read.go and search.go.
+// ranges), rules.go, labels.go, and rdb.go. The commands are in commands.go, write.go, read.go, join.go, follow.go and search.go.
 package timeseries
 
 import (

@@ -35,6 +35,11 @@ func TestCommands(t *testing.T) {
 			TS.ADD k 10 1 RETENTION 15
 			TS.MADD k 20 2 k 30 3 k 14 4 k 15 5 => [20 30 -ERR TSDB: Timestamp is older than retention 15]
 			TS.REVRANGE k - + => [[30 3] [20 2] [15 5]]`,
+		"FILTER_BY_TS reads several chunks": `
+			TS.CREATE k CHUNK_SIZE 48 ENCODING UNCOMPRESSED
+			TS.MADD k 1 1 k 2 2 k 3 3 k 5 5 k 6 6 k 7 7 k 8 8
+			TS.RANGE k 2 + FILTER_BY_TS 9 8 1 3 3 4 6 => [[3 3] [6 6] [8 8]]
+			TS.REVRANGE k - 7 FILTER_BY_TS 8 1 5 7 COUNT 2 => [[7 7] [5 5]]`,
 		"IGNORE drops close samples": `
 			TS.ADD k 10 1 DUPLICATE_POLICY LAST IGNORE 5 0.5
 			TS.MADD k 12 1.4 k 13 2 k 19 2 => [10 13 19]`,
@@ -274,6 +279,7 @@ func FuzzCommands(f *testing.F) {
 	for _, script := range []string{
 		"TS.RANGE a - 50 LATEST FILTER_BY_TS 1 12 FILTER_BY_VALUE 0 9 COUNT 5 ALIGN end AGGREGATION twa,min 7 BUCKETTIMESTAMP ~ EMPTY",
 		"TS.MREVRANGE 3 + SELECTED_LABELS x AGGREGATION std.s 9 FILTER x=(1,2) y!= z= GROUPBY x REDUCE avg",
+		"TS.NREVRANGE 2 a b - + LATEST AGGREGATION min,twa count 7 EMPTY;TS.READ a $ BLOCK 1 2 MAX_COUNT 3;TS.QUERYLABELS VALUES x FILTER y=2",
 		"TS.ADD c * 1e-3 RETENTION 9 IGNORE 1 2 LABELS x 1;TS.DECRBY a 2 TIMESTAMP 40;TS.DEL a 2 +;TS.ADD a 3 4;RENAME b a;TS.INFO a",
 	} {
 		f.Add(script)
