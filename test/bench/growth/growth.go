@@ -1,7 +1,7 @@
 // Package growth shows how the time that commands take grows with the job: for
 // each family of commands the CPU seconds of a server at N, 10 N and 100 N, beside
 // those of a peer that was started alike. Where the growth is more than 1.5 times the
-// peer's, there is a mark.
+// peer's, there is a mark. The newer types are measured without a peer (newer.go).
 package growth
 
 import (
@@ -37,7 +37,8 @@ func Run(r *rig.Rig) {
 		at[i] = [2]server{{alone.Addr(), alone.PID}, {node.Addr(), node.PID}}
 	}
 	r.PinSelf()
-	if marks := rig.Must(compare(at, rig.Must(regexp.Compile(*only)), *rounds, *allowed)); marks > 0 {
+	pick := rig.Must(regexp.Compile(*only))
+	if marks := rig.Must(compare(at, pick, *rounds, *allowed)) + rig.Must(compareNewer(at[0][0], pick, *rounds)); marks > 0 {
 		rig.Check(fmt.Errorf("%d families grow faster than allowed", marks))
 	}
 }

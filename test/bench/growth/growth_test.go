@@ -1,8 +1,11 @@
 package growth
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/skeindb/skein/internal/types"
 )
 
 // There is a mark where growth is worse than the peer's, and none where one of them is
@@ -25,6 +28,20 @@ func TestBeyond(t *testing.T) {
 	} {
 		if got := tt.skein.beyond(tt.peer); got > 1.5 != tt.mark {
 			t.Errorf("%s: %.2f times the peer's growth, want a mark: %v", tt.name, got, tt.mark)
+		}
+	}
+}
+
+func TestEveryCommandOfTheNewerTypesIsMeasured(t *testing.T) {
+	measured := map[string]bool{}
+	for _, sub := range subjects {
+		for _, line := range lines(sub.constant + ";" + sub.linear) {
+			measured[strings.ToLower(strings.Fields(repeated.ReplaceAllString(line, ""))[0])] = true
+		}
+	}
+	for _, spec := range types.Specs() {
+		if name := strings.ToLower(spec.Name); (spec.Group.Module != nil || spec.Group.Name == "array") && !measured[name] {
+			t.Errorf("no subject measures %s", name)
 		}
 	}
 }
