@@ -112,12 +112,17 @@ type Ctx struct {
 	Argv   [][]byte
 	Client Client // nil if no client has sent the command
 
+	Fieldsets *Fieldsets // of the connection, usually nil; Reset keeps them
+
+	Keys []Key // the command's keys, in order
+	at   int   // index of the key that was looked up last, if not the first
+
 	Now          int64 // Unix milliseconds, the same for a whole transaction
 	Waited       int64 // milliseconds that a script has fallen behind the clock by waiting for locks
 	DB           *store.DB
 	Expire       ExpireMode
-	Fieldsets    any  // what the connection has prepared with HIMPORT, until RESET; package hash owns it
 	Global       bool // every slot lock is held, not just those of the keys
+	Fetched      bool // the engine has prefetched all of Keys
 	MayBlock     bool // not in a transaction, a script, or from the primary
 	Retry        bool // a blocked command is run again
 	LogOn        bool // someone reads the log of effects: propagate
@@ -126,18 +131,13 @@ type Ctx struct {
 	Subscriber   bool // the client has subscriptions; the engine sets it, Reset keeps it
 	NoTouch      bool // CLIENT NO-TOUCH: lookups do not count as accesses; the engine sets it, Reset keeps it
 
-	Keys []Key // the command's keys, in order
-	at   int   // index of the key that was looked up last, if not the first
-	// Fetched says that the engine has prefetched all of Keys.
-	Fetched bool
-
 	// What the run did; the engine reads and clears it.
 	Failed        bool   // an error was replied
+	Mismatched    bool   // that error came from Mismatch
 	NoVerbatim    bool   // Effects, even if empty, replaces the command itself
 	ErrorCounted  bool   // the error was counted where it arose, in a script
 	TooLong       bool   // see Overrun
 	ErrorText     string // the last error, when Failed
-	Mismatched    bool   // that error came from Mismatch
 	Dirty         int64
 	Changes       []Change
 	Effects       []byte // commands to propagate, as RESP arrays; see Propagate

@@ -30,54 +30,40 @@ func importSpecs() []*command.Spec {
 		Summary: "Commands that write many hashes with the same fields.", Subs: subs}}
 }
 
-// fieldsets is what a connection has prepared.
-type fieldsets struct {
-	named map[string]fieldset
-	bytes int
-}
-
 // maxFieldsetBytes bounds the fieldsets of a connection, which do not count as used memory.
 const maxFieldsetBytes = 4 << 20
 
-type fieldset struct {
-	fields []preparedField // by length, then by bytes, which is their order in Redis
-	bytes  int
-}
-
-type preparedField struct {
-	name     []byte
-	position int // of its value
-}
-
-func fieldsetsOf(c *command.Ctx) *fieldsets {
+func fieldsetsOf(c *command.Ctx) *command.Fieldsets {
 	if c.Fieldsets == nil {
-		c.Fieldsets = &fieldsets{named: map[string]fieldset{}}
+		c.Fieldsets = &command.Fieldsets{Named: map[string]command.Fieldset{}}
 	}
-	return c.Fieldsets.(*fieldsets)
+	return c.Fieldsets
 }
 
 func importPrepare(c *command.Ctx) {
 	const overhead = 48
-	all, set := fieldsetsOf(c), fieldset{}
+	all, set := fieldsetsOf(c), command.Fieldset{}
 	for _, arg := range c.Argv[2:] {
-		set.bytes += len(arg) + overhead
+		set.Bytes += len(arg) + overhead
 	}
-	total := all.bytes - all.named[string(c.Arg(2))].bytes + set.bytes
+	total := all.Bytes - all.Named[string(c.Arg(2))].Bytes + set.Bytes
 	if total > maxFieldsetBytes {
 		c.Error("ERR the fieldsets of this connection would take more than 4 MB; remove some with HIMPORT DISCARD")
 		return
 	}
 	for i, name := range c.Argv[3:] {
-		set.fields = append(set.fields, preparedField{bytes.Clone(name), i})
+		set.Fields = append(set.Fields, command.PreparedField{Name: bytes.Clone(name), Position: i})
 	}
-	slices.SortFunc(set.fields, func(a, b preparedField) int { return cmp.Or(len(a.name)-len(b.name), bytes.Compare(a.name, b.name)) })
-	for i, f := range set.fields[1:] {
-		if bytes.Equal(f.name, set.fields[i].name) {
+	slices.SortFunc(set.Fields, func(a, b command.PreparedField) int {
+		return cmp.Or(len(a.Name)-len(b.Name), bytes.Compare(a.Name, b.Name))
+	})
+	for i, f := range set.Fields[1:] {
+		if bytes.Equal(f.Name, set.Fields[i].Name) {
 			c.Error("ERR duplicate field name in fieldset")
 			return
 		}
 	}
-	all.named[string(c.Arg(2))], all.bytes = set, total
+	all.Named[string(c.Arg(2))], all.Bytes = set, total
 	c.OK()
 }
 
@@ -85,23 +71,23 @@ func importPrepare(c *command.Ctx) {
 func importSet(c *command.Ctx) {
 	o, values := c.Obj(0), c.Argv[4:]
 	c.FindWrite(2, o)
-	set, prepared := fieldsetsOf(c).named[string(c.Arg(3))]
+	set, prepared := fieldsetsOf(c).Named[string(c.Arg(3))]
 	switch {
 	case !c.Typed(o, TypeID):
 		return
 	case !prepared:
 		c.Error("ERR no such fieldset")
 		return
-	case len(values) != len(set.fields):
+	case len(values) != len(set.Fields):
 		c.Error("ERR value count does not match fieldset field count")
 		return
-	case !c.Claim(int64(set.bytes)):
+	case !c.Claim(int64(set.Bytes)):
 		return
 	}
-	defer c.Unclaim(int64(set.bytes))
+	defer c.Unclaim(int64(set.Bytes))
 	pairs := make([][]byte, 0, 2*len(values))
-	for _, f := range set.fields {
-		pairs = append(pairs, f.name, values[f.position])
+	for _, f := range set.Fields {
+		pairs = append(pairs, f.Name, values[f.Position])
 	}
 	if o.Exists() {
 		c.Delete(o)
@@ -122,14 +108,14 @@ func importSet(c *command.Ctx) {
 
 func importDiscard(c *command.Ctx) {
 	all := fieldsetsOf(c)
-	set, prepared := all.named[string(c.Arg(2))]
-	all.bytes -= set.bytes
-	delete(all.named, string(c.Arg(2)))
+	set, prepared := all.Named[string(c.Arg(2))]
+	all.Bytes -= set.Bytes
+	delete(all.Named, string(c.Arg(2)))
 	c.Int(command.BoolInt(prepared))
 }
 
 func importDiscardAll(c *command.Ctx) {
-	c.Int(int64(len(fieldsetsOf(c).named)))
+	c.Int(int64(len(fieldsetsOf(c).Named)))
 	c.Fieldsets = nil
 }
 

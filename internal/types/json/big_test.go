@@ -15,7 +15,7 @@ import (
 // checkMembers checks that a search finds the members of the objects from n down.
 func checkMembers(t *testing.T, d *doc, n node) {
 	for child := range d.children(n) {
-		if d.kind(n) == kindObject && child.start%8 == 0 {
+		if d.kind(n) == kindObject {
 			if got, _ := d.member(n, d.name(child)); got != child {
 				t.Fatalf("the member %s is found at %v, want %v", d.name(child), got, child)
 			}

@@ -93,8 +93,9 @@ func TestChunksBehaveLikePlainText(t *testing.T) {
 			if stored = openDoc(o); !bytes.Equal(stored.value(node{}), text) || !stdjson.Valid(text) {
 				t.Fatalf("after action %d on %s the document is\n%s\nwant\n%s", action, pathText, stored.value(node{}), text)
 			}
-			checkMembers(t, &stored, node{})
 		}
+		stored := openDoc(k.Find("k"))
+		checkMembers(t, &stored, node{})
 	}
 }
 
