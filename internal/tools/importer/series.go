@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/types/timeseries"
 )
 
 // The compaction rules of time series need care. DUMP leaves them out, and a rule writes to its destination
@@ -103,7 +102,7 @@ func (r *round) copyRules(ctx context.Context, s *shard, from *link, to *writer,
 				// Deleting nothing from the open bucket makes the new rule read the samples that are in it already.
 				end := strconv.FormatInt(math.MaxInt64, 10)
 				copied := copiedRule{destination: destinations[i]}
-				if l.retention > 0 && !timeseries.Resumable(e[2].Text()) {
+				if l.retention > 0 && !slices.Contains(plainAggregators, strings.ToLower(e[2].Text())) {
 					copied.wholeFrom = l.newest - l.retention
 				}
 				writes, of = append(writes, create, []string{"TS.DEL", sources[i].name, end, end}), append(of, copied)
@@ -121,6 +120,9 @@ func (r *round) copyRules(ctx context.Context, s *shard, from *link, to *writer,
 	}
 	return r.compareBuckets(ctx, from, to, of)
 }
+
+// plainAggregators have no state beside their value.
+var plainAggregators = []string{"min", "max", "sum", "first", "last", "count", "countnan", "countall"}
 
 // copiedRule is a rule that has just been created at the target.
 type copiedRule struct {

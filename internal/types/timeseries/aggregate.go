@@ -50,11 +50,6 @@ func (g aggregator) resumable() bool {
 	return g == aggMin || g == aggMax || g == aggSum || g == aggFirst || g == aggLast || g.counts()
 }
 
-// Resumable is aggregator.resumable for the aggregator with a name.
-func Resumable(name string) bool {
-	return named[aggregator](aggregatorNames[:], []byte(name)).resumable()
-}
-
 // accumulator is the state of an aggregator within one bucket.
 type accumulator struct {
 	// x is a sum, a count, an area, the maximum, or the first or last value. y is the minimum or a sum of squares.
