@@ -323,7 +323,8 @@ func (a *AOF) switchOn() (begun bool, err error) {
 
 // claim locks the log for this process until it ends. Otherwise a second server, started in
 // the same place by mistake, would write into the same files. Several may share a directory
-// if each has an appendfilename of its own. The caller holds mu.
+// if each has an appendfilename of its own. It also moves away files that a new log would
+// overwrite. The caller holds mu.
 func (a *AOF) claim() error {
 	mark := a.path(a.o.Name + ".lock")
 	if _, ok := a.o.FS.(disk.OS); !ok || a.claimed == mark {
@@ -335,6 +336,10 @@ func (a *AOF) claim() error {
 	}
 	if err != nil {
 		return fmt.Errorf("aof: %w", err)
+	}
+	if err := a.keepUnlisted(a.path("")); err != nil {
+		l.Unlock()
+		return fmt.Errorf("aof: cannot keep the files in %s, whose manifest is missing: %w", a.path(""), err)
 	}
 	a.lock.Unlock()
 	a.claimed, a.lock = mark, l
