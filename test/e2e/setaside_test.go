@@ -243,6 +243,23 @@ func TestFilesThatWereNotLoadedAreSetAside(t *testing.T) {
 			t.Errorf("the copy has %s keys, want 60", got)
 		}
 	})
+	t.Run("a snapshot that is newer than the append-only file", func(t *testing.T) {
+		n := start(t, both)
+		restart := func(appendonly string) {
+			n.Stop()
+			n.Args = append(slices.Clone(n.Args), "--appendonly", appendonly)
+			n.Start()
+		}
+		restart("no")
+		setKeys(n, "unlogged", 5)
+		n.Must("SAVE")
+		wantNothingSetAside(t, n)
+		restart("yes")
+		n.Must("SAVE")
+		if got := keysSetAside(t, n, "dump.rdb.aside"); got != "65" {
+			t.Errorf("the copy has %s keys, want 65", got)
+		}
+	})
 	t.Run("but not its own files, nor after FLUSHALL", func(t *testing.T) {
 		n := start(t, both)
 		for _, command := range []string{"SAVE", "FLUSHALL"} {
@@ -273,8 +290,111 @@ func TestKeysOfALostSlotAreSetAside(t *testing.T) {
 			if got := keysSetAside(t, loser, "dump.rdb.aside"); got != "100" {
 				t.Errorf("the copy has %s keys, want 100", got)
 			}
+
+			// That copy cannot stand for keys that were written after it.
+			setKeys(loser, "{b}", 1000)
+			taker.Must("CLUSTER", "SETSLOT", 3300, "IMPORTING", loser.Myself().ID)
+			taker.Must("CLUSTER", "SETSLOT", 3300, "NODE", taker.Myself().ID)
+			proc.Wait(t, proc.Patience, "the keys are deleted", func() string { return strings.TrimPrefix(loser.Text("DBSIZE"), "0") })
+			if got := keysSetAside(t, loser, "dump.rdb.aside"); got != "1000" {
+				t.Errorf("the second copy has %s keys, want 1000", got)
+			}
 		})
 	}
+}
+
+// syncFromNewPrimary gives n a full sync from a primary that has so many keys, and promotes n again.
+func syncFromNewPrimary(t *testing.T, n *proc.Node, keys int) {
+	t.Helper()
+	p := proc.StartNode(t, proc.Skein(t), "--save", "", "--repl-diskless-sync-delay", "0")
+	defer p.Kill()
+	if keys > 0 {
+		setKeys(p, "k", keys)
+	}
+	n.Must("REPLICAOF", "127.0.0.1", p.Port)
+	proc.WaitInStep(t, p, n)
+	awaitFiles(t, n)
+	n.Must("REPLICAOF", "NO", "ONE")
+}
+
+// Each case begins with 1000 keys, of which 600 are saved.
+func TestTheCopyHasTheKeysThatAFullSyncDropped(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, copy string
+		args       []string
+		run        func(*testing.T, *proc.Node)
+	}{
+		{"they were not saved", "dump.rdb.aside", withSaves, func(t *testing.T, n *proc.Node) {
+			syncFromNewPrimary(t, n, 600)
+		}},
+		{"the primary restarts twice from an old snapshot", "appendonlydir.aside", withAOF, func(t *testing.T, n *proc.Node) {
+			syncFromNewPrimary(t, n, 600)
+			syncFromNewPrimary(t, n, 600)
+		}},
+		{"a long log of one key is dropped later", "appendonlydir.aside", withAOF, func(t *testing.T, n *proc.Node) {
+			syncFromNewPrimary(t, n, 0)
+			n.Must("EVAL", "for i = 1, 2000 do redis.call('INCR', KEYS[1]) end return 0", 1, "counter")
+			syncFromNewPrimary(t, n, 0)
+		}},
+		{"appendonly was off during the sync", "appendonlydir.aside", withAOF, func(t *testing.T, n *proc.Node) {
+			n.Must("CONFIG", "SET", "appendonly", "no")
+			syncFromNewPrimary(t, n, 0)
+			n.Must("CONFIG", "SET", "appendonly", "yes")
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			n := proc.StartNode(t, proc.Skein(t), tt.args...)
+			setKeys(n, "k", 600)
+			n.Must("SAVE")
+			setKeys(n, "k", 1000)
+			tt.run(t, n)
+			if got := keysSetAside(t, n, tt.copy); got != "1000" {
+				t.Errorf("the copy has %s keys, want 1000", got)
+			}
+		})
+	}
+}
+
+func TestFilesWithoutAManifestAreKept(t *testing.T) {
+	t.Parallel()
+	for _, appendonly := range []string{"yes", "no"} {
+		t.Run("started with appendonly "+appendonly, func(t *testing.T) {
+			t.Parallel()
+			n := proc.StartNode(t, proc.Skein(t), withAOF...)
+			setKeys(n, "k", 100)
+			n.Stop()
+			os.Remove(n.Path("appendonlydir/appendonly.aof.manifest"))
+			n.Args = append(slices.Clone(n.Args), "--appendonly", appendonly)
+			n.Start()
+			n.Must("CONFIG", "SET", "appendonly", "yes")
+			awaitFiles(t, n)
+
+			reader := proc.NewNode(t, proc.Skein(t), withAOF...)
+			if err := os.CopyFS(reader.Path("appendonlydir"), os.DirFS(n.Path("appendonlydir/appendonly.aof.unlisted-1"))); err != nil {
+				t.Fatal(err)
+			}
+			writeWhole(t, reader.Path("appendonlydir/appendonly.aof.manifest"),
+				[]byte("file appendonly.aof.1.base.rdb seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n"))
+			reader.Start()
+			if got := reader.Text("DBSIZE"); got != "100" {
+				t.Errorf("the files have %s keys, want 100", got)
+			}
+		})
+	}
+	t.Run("but not what an interrupted start has copied from dump.rdb", func(t *testing.T) {
+		t.Parallel()
+		n := proc.StartNode(t, proc.Skein(t), withSaves...)
+		n.Stop()
+		os.Mkdir(n.Path("appendonlydir"), 0o755)
+		writeWhole(t, n.Path("appendonlydir/appendonly.aof.1.base.rdb"), readWhole(t, n.Path("dump.rdb")))
+		n.Args = slices.Concat(n.Args, withAOF)
+		n.Start()
+		if found, _ := filepath.Glob(n.Path("appendonlydir/*.unlisted-*")); len(found) > 0 {
+			t.Errorf("the node has kept %v", found)
+		}
+	})
 }
 
 // A damaged length makes the rest of the file look like one incomplete command.

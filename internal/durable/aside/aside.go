@@ -17,7 +17,6 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
@@ -49,14 +48,16 @@ type Keeper struct {
 	// Why the present files are at risk; nil: the next save or rewrite continues them.
 	rdbRisk, aofRisk *risk
 	own              ownFiles
-	firstSave        bool      // the RDB file has not been replaced since the start
-	deletedAt        time.Time // when BeforeDelete last kept the data
+	firstSave        bool // the RDB file has not been replaced since the start
+	oldLog           bool // the append-only file on disk was not loaded, so saves leave it behind
+	deletions        burst
 }
 
 // risk describes files whose data the node has dropped from memory.
 type risk struct {
 	reason string
 	keys   int   // in the files
+	memory int64 // as in note
 	always bool  // they are kept even if their replacement has as many keys
 	drops  int64 // Keeper.drops from which on saves show the new data
 }
@@ -72,6 +73,9 @@ const (
 
 // farMore reports whether a is more than twice b.
 func farMore[T int | int64](a, b T) bool { return a > 2*b }
+
+// manyOf reports whether part is at least a tenth of all. An ordinary failover loses fewer keys.
+func manyOf(part, all int) bool { return part > 0 && 10*part >= all }
 
 // New returns a Keeper. Call Open before the node loads its data.
 func New(o Options) *Keeper {
@@ -105,8 +109,9 @@ type FullSync struct {
 	Logged      bool // the append-only file has the present data
 }
 
-// BeforeFullSync is called while the node still has its old data. If the files lack most of that, it
-// writes a snapshot aside. After an error the data must not be dropped.
+// BeforeFullSync is called while the node still has its old data. If the files lack most of that, or
+// lack some and many keys are about to be lost, it writes a snapshot aside.
+// After an error the data must not be dropped.
 func (k *Keeper) BeforeFullSync(ctx context.Context, s FullSync) error {
 	keys := k.keys()
 	if !k.enabled() || !k.persistent() || s.Logged || keys == 0 || k.o.Data.Engine.Dirty() == 0 {
@@ -116,10 +121,13 @@ func (k *Keeper) BeforeFullSync(ctx context.Context, s FullSync) error {
 	saved := k.own.rdbKeys()
 	k.mu.Unlock()
 	n := note{Reason: otherHistory, Keys: keys, Shrunk: farMore(keys, s.Keys)}
+	if s.Keys >= 0 {
+		n.Lost = keys - s.Keys
+	}
 	switch {
 	case n.Shrunk && s.Keys >= 0:
 		n.Reason = fewerSynced
-	case s.SameHistory || !farMore(keys, saved):
+	case s.SameHistory || !farMore(keys, saved) && !manyOf(n.Lost, keys):
 		return nil
 	}
 	return k.keepMemory(ctx, n)
@@ -133,15 +141,13 @@ func (k *Keeper) Dropping(s FullSync) {
 	drops := k.drops.Add(1)
 	threaten := func(r **risk, keys int) {
 		if *r == nil { // else the files still hold what an earlier sync has dropped
-			*r = &risk{reason: fewerSynced, keys: keys, drops: drops}
+			*r = &risk{reason: fewerSynced, keys: keys, memory: k.o.Data.Engine.Store.Heap.Used(), drops: drops}
 		}
 		if !s.SameHistory {
 			(*r).reason, (*r).always = otherHistory, true
 		}
 	}
-	if k.o.Config.AppendOnly.Get() {
-		threaten(&k.aofRisk, k.keys())
-	}
+	threaten(&k.aofRisk, k.keys()) // also while appendonly is off: switching it on replaces the files
 	if s.Logged && !farMore(k.own.rdbKeys(), k.keys()) || k.own.superseded {
 		k.firstSave = false // a better copy is kept
 	} else {
@@ -149,27 +155,21 @@ func (k *Keeper) Dropping(s FullSync) {
 	}
 }
 
-// deleteBurst is for how long the copy of one BeforeDelete also serves later ones. Tools take slots
-// away one at a time, and only the first copy has the keys of all of them.
-const deleteBurst = time.Minute
-
 // BeforeDelete is called before the node deletes so many keys, of slots that it has lost without a
 // migration. It keeps the whole data set. The caller holds no slot locks.
 func (k *Keeper) BeforeDelete(ctx context.Context, deleted int) {
 	if !k.enabled() || !k.persistent() || deleted == 0 {
 		return
 	}
+	keys := k.keys()
 	k.mu.Lock()
-	recent := !k.deletedAt.IsZero() && k.o.Clock.Since(k.deletedAt) < deleteBurst
-	if !recent {
-		k.deletedAt = k.o.Clock.Now()
-	}
+	needed := k.deletions.needsCopy(k.o.Clock.Now(), deleted, keys)
 	k.mu.Unlock()
-	if recent {
+	if !needed {
 		return
 	}
-	if keys := k.keys(); k.o.Config.AppendOnly.Get() || k.o.Data.Engine.Dirty() > 0 {
-		err := k.keepMemory(ctx, note{Reason: slotsLost, Keys: keys, Shrunk: farMore(keys, keys-deleted)})
+	if k.o.Config.AppendOnly.Get() || k.o.Data.Engine.Dirty() > 0 {
+		err := k.keepMemory(ctx, note{Reason: slotsLost, Keys: keys, Lost: deleted, Shrunk: farMore(keys, keys-deleted)})
 		if err == nil {
 			return
 		}
@@ -246,12 +246,12 @@ func (k *Keeper) judgeRDB(r *risk, keys int) (n note, keep bool) {
 	if !k.enabled() || now == nil {
 		return n, false
 	}
-	if !now.sameContent(k.own.RDB) {
+	if !now.sameContent(k.own.RDB) || k.own.Unlogged && !k.oldLog {
 		old, readable := k.countKeys()
-		n = note{Reason: notLoaded, Keys: old, Shrunk: !readable || farMore(old, keys)}
+		n = note{Reason: notLoaded, Keys: old, Lost: old - keys, Shrunk: !readable || farMore(old, keys)}
 		return n, n.Shrunk || old > 0 && !k.own.unknown
 	}
-	n = note{Reason: fewerSaved, Keys: k.own.rdbKeys(), Shrunk: farMore(k.own.rdbKeys(), keys)}
+	n = note{Reason: fewerSaved, Keys: k.own.rdbKeys(), Lost: k.own.rdbKeys() - keys, Shrunk: farMore(k.own.rdbKeys(), keys)}
 	if r != nil {
 		n.Reason = r.reason
 		return n, n.Shrunk || r.always && n.Keys > 0
@@ -276,7 +276,7 @@ func (k *Keeper) BeforeReplace(old aof.Files, own bool) error {
 	defer k.mu.Unlock()
 	n, keep := note{Reason: notLoaded, Shrunk: true}, !own
 	if r := k.aofRisk; r != nil && own {
-		n = note{Reason: r.reason, Keys: r.keys, Shrunk: farMore(r.keys, k.keys())}
+		n = note{Reason: r.reason, Keys: r.keys, Lost: r.keys - k.keys(), Memory: r.memory, Shrunk: farMore(r.keys, k.keys())}
 		keep = n.Shrunk || r.always && r.keys > 0
 	}
 	if keep && k.enabled() && len(old.Names) > 0 {
@@ -284,6 +284,10 @@ func (k *Keeper) BeforeReplace(old aof.Files, own bool) error {
 			return err
 		}
 	}
-	k.aofRisk = nil
+	if k.oldLog && k.own.Unlogged {
+		k.own.Unlogged = false
+		k.writeStamp(false)
+	}
+	k.aofRisk, k.oldLog = nil, false
 	return nil
 }

@@ -31,6 +31,8 @@ type note struct {
 	Reason string    `json:"reason"`
 	Keys   int       `json:"keys,omitempty"` // 0: not counted
 	Bytes  int64     `json:"bytes"`
+	Lost   int       `json:"lost,omitempty"`   // how many fewer keys its replacement had
+	Memory int64     `json:"memory,omitempty"` // that the data of an append-only file took; 0: unknown
 	Shrunk bool      `json:"shrunk,omitempty"` // what replaced it had far fewer keys, or may have had
 	Files  []string  `json:"files"`
 }
@@ -83,10 +85,15 @@ func (s *shelf) find(at place) {
 // outranks reports whether an existing copy is worth more than a new one. Ordinary failovers also
 // make copies, and must not displace one that stands for a loss of data, unless that is tiny.
 func (old *note) outranks(n *note) bool {
-	if n.Shrunk {
-		return old.Shrunk && farMore(old.Bytes, n.Bytes)
+	oldSize, size := old.Bytes, n.Bytes
+	if old.Memory > 0 && n.Memory > 0 { // the length of a log says little about how much data it holds
+		oldSize, size = old.Memory, n.Memory
 	}
-	return old.Shrunk && 10*old.Bytes > n.Bytes
+	loss := old.Shrunk || manyOf(old.Lost, old.Keys) && farMore(old.Lost, n.Lost)
+	if n.Shrunk {
+		return loss && farMore(oldSize, size)
+	}
+	return loss && 10*oldSize > size
 }
 
 // put makes a durable copy in place of the present one, and reports whether it has done so.

@@ -39,6 +39,7 @@ type ownFiles struct {
 	RDB      *stamp `json:"rdb,omitempty"`      // nil: there is none
 	Keys     int    `json:"keys"`               // in the RDB file
 	Manifest *stamp `json:"manifest,omitempty"` // of the append-only file; set only by a clean shutdown
+	Unlogged bool   `json:"unlogged,omitempty"` // the RDB file has data that the append-only file beside it lacks
 
 	unknown    bool // there was no stamp file at the start, and the RDB file was not loaded
 	superseded bool // a newer state of the RDB file's data has been set aside
@@ -97,6 +98,7 @@ func (k *Keeper) Open(log aof.Files) {
 	if text, err := disk.ReadFile(k.o.FS, k.stampPath()); err != nil || json.Unmarshal(text, &k.own) != nil {
 		k.own = ownFiles{unknown: true}
 	}
+	k.oldLog = len(log.Names) > 0 && !k.o.Config.AppendOnly.Get()
 	if k.own.Manifest == nil {
 		return
 	}
@@ -122,10 +124,13 @@ func (k *Keeper) Loaded(log aof.Files) {
 			k.restored.Store(true)
 		}
 		read := k.o.Data.Progress.Status()
-		k.own = ownFiles{RDB: now, Keys: int(read.Keys + read.Expired)}
+		k.own = ownFiles{RDB: now, Keys: int(read.Keys + read.Expired), Unlogged: k.own.Unlogged && k.oldLog}
+	case k.own.Unlogged:
+		k.o.Log.Warn("The RDB file was saved while appendonly was off, but the older append-only file was loaded. "+
+			"To use the RDB file, stop the server with SHUTDOWN NOSAVE and move the directory of the append-only file away", "file", k.rdbPath(), "directory", log.Dir)
 	case !k.own.unknown && !now.sameContent(k.own.RDB):
 		k.o.Log.Warn("Someone else has written the RDB file, and it was not loaded, because there is an append-only file. "+
-			"To restore from it, stop the server and move the directory of the append-only file away", "file", k.rdbPath(), "directory", log.Dir)
+			"To restore from it, stop the server with SHUTDOWN NOSAVE and move the directory of the append-only file away", "file", k.rdbPath(), "directory", log.Dir)
 	}
 	if !k.restored.Load() && !k.own.unknown {
 		k.writeStamp(false)
@@ -158,14 +163,14 @@ func (k *Keeper) Stopped(log aof.Files) {
 
 // saved records that the node has replaced the RDB file. The caller holds mu.
 func (k *Keeper) saved(keys int) {
-	k.own = ownFiles{RDB: k.stampOf(k.rdbPath()), Keys: keys}
+	k.own = ownFiles{RDB: k.stampOf(k.rdbPath()), Keys: keys, Unlogged: k.oldLog}
 	k.writeStamp(false)
 }
 
 // writeStamp writes the stamp file if the node needs one. No file is better than an outdated one.
 func (k *Keeper) writeStamp(sync bool) {
 	text, _ := json.Marshal(k.own)
-	needed := k.o.Config.ClusterEnabled.Get() || k.o.Config.AppendOnly.Get()
+	needed := k.o.Config.ClusterEnabled.Get() || k.o.Config.AppendOnly.Get() || k.oldLog
 	if !needed || disk.AtomicWrite(k.o.FS, k.stampPath(), append(text, '\n'), sync) != nil {
 		k.removeStamp()
 	}
