@@ -40,6 +40,9 @@ func TestLastCopyIsKept(t *testing.T) {
 	last, other := c.Replicas(dead)[0], c.Replicas(seed)[0]
 	dead.WaitSet("{06S}k", "kept") // in slot 0
 	proc.WaitInStep(t, dead, last)
+	for _, n := range c.Nodes { // once the failure is noticed, fit stops earlier, because the cluster is down
+		n.Must("CONFIG", "SET", "cluster-node-timeout", 600_000)
+	}
 	dead.Kill()
 	const refusal = "may have the last copy"
 	skeinCluster(t, true, refusal, "remove", seed.Addr(), last.Addr())

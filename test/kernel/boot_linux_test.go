@@ -87,7 +87,7 @@ func TestUnderQEMU(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Minute)
 	defer cancel()
 	qemu := exec.CommandContext(ctx, filepath.Join(tools, "qemu"), "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
-		"-accel", "tcg", "-smp", "2", "-m", "2048", "-kernel", filepath.Join(tools, "vmlinuz"), "-initrd", initrd,
+		"-accel", "tcg", "-smp", "1", "-m", "2048", "-kernel", filepath.Join(tools, "vmlinuz"), "-initrd", initrd,
 		"-drive", "file="+disk+",if=none,id=disk,format=raw,cache=unsafe", "-device", "nvme,serial=disk,drive=disk",
 		"-append", "console=ttyS0 quiet panic=-1 SKEIN_BIN=/skein -- -test.v -test.run=^TestGuest.*"+os.Getenv("GUEST"))
 	var console bytes.Buffer
