@@ -89,7 +89,7 @@ func TestUnderQEMU(t *testing.T) {
 	qemu := exec.CommandContext(ctx, filepath.Join(tools, "qemu"), "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
 		"-accel", "tcg", "-smp", "1", "-m", "2048", "-kernel", filepath.Join(tools, "vmlinuz"), "-initrd", initrd,
 		"-drive", "file="+disk+",if=none,id=disk,format=raw,cache=unsafe", "-device", "nvme,serial=disk,drive=disk",
-		"-append", "console=ttyS0 quiet panic=-1 SKEIN_BIN=/skein -- -test.v -test.run=^TestGuest.*"+os.Getenv("GUEST"))
+		"-append", "console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable SKEIN_BIN=/skein -- -test.v -test.run=^TestGuest.*"+os.Getenv("GUEST"))
 	var console bytes.Buffer
 	qemu.Stdout, qemu.Stderr = io.MultiWriter(&console, os.Stdout), os.Stderr
 	if err := qemu.Run(); err != nil || !bytes.Contains(console.Bytes(), []byte(passed)) || !bytes.Contains(console.Bytes(), []byte("--- PASS")) {
