@@ -18,6 +18,7 @@ RUN VERSION="$VERSION" scripts/binary.sh "$TARGETOS" "${TARGETARCH:-$(go env GOA
     && for name in redis valkey; do for program in server cli check-rdb check-aof; do \
            ln -s ../../bin/skein /image/usr/local/bin/$name-$program; done; done \
     && install -D -m 644 /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ca-certificates.crt \
+    && install -d -m 1777 /image/tmp \
     && install -d -o 999 -g 999 -m 750 /image/data
 
 FROM ${SHELL_BASE} AS shell

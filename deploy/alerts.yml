@@ -80,3 +80,27 @@ groups:
           summary: "The backup that {{ $labels.instance }} watches is too old, or cannot be checked"
           description: Recent writes cannot be restored. Read the log of `skein backup`.
           runbook: docs/guides/alerts.md#backuptooold
+      - alert: BackupSnapshotTooOld
+        expr: skein_backup_snapshot_age_seconds > skein_backup_max_snapshot_age_seconds and skein_backup_last_restorable_age_seconds <= skein_backup_max_age_seconds
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup that {{ $labels.instance }} watches gets no new snapshots"
+          description: Restores get slower, and old changes cannot be pruned. Read the log of `skein backup`.
+          runbook: docs/guides/alerts.md#backupsnapshottooold
+      - alert: BackupGap
+        expr: time() - skein_backup_last_gap_timestamp_seconds < 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup that {{ $labels.instance }} watches has a new gap"
+          description: A recent period cannot be restored. `skein backup list` shows why.
+          runbook: docs/guides/alerts.md#backupgap
+      - alert: BackupFilesMissing
+        expr: skein_backup_missing_files > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup that {{ $labels.instance }} watches has lost files"
+          description: Some listed times may not be restorable. Run `skein backup verify`.
+          runbook: docs/guides/alerts.md#backupfilesmissing

@@ -28,7 +28,7 @@ const wallReadings = `
 	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Yield engine.Session.Replay engine.Session.pauseBatch
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
 	a deadline that is over: netio.longAgo slotmove.exporter.connect
-	the times of a backup: archive.TimeOf archive.Time.String archive.parseTime backup.describe dataset.openFile dataset.Part.skipRDB restorer.restore.write
+	the times of a backup: archive.TimeOf archive.Time.UTC archive.parseTime dataset.openFile dataset.Part.skipRDB restorer.restore.write
 	when files changed: tlsconf.fileStates aside.Keeper.stampOf
 	which of two histories is later: changelog.generationTime
 	which of two nodes changed something later: shared.Table.next

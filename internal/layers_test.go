@@ -21,7 +21,7 @@ const layerFolders = `
 	types: types/*
 	durable: insync changelog snapshot persist aof aside repl ack
 	cluster: wire nodesconf sim bus slotmove migrate shared configsync durability linkauth sentinel fanout
-	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster archive backup dataset restorer inspect
+	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck restore shutdown guest
 `
 
@@ -133,8 +133,9 @@ const layers = `
 	clusteradmin: resp client cmdline health terminal
 	importer: hashslot resp client cmdline terminal
 	archive: hashslot resp
-	backup: hashslot resp rdb types archive client cmdline terminal
-	dataset: glob hashslot resp mem store rdb command engine clientcmd types aof archive
+	s3store: archive
+	dataset: glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
+	backup: hashslot resp rdb types archive dataset client cmdline terminal
 	restorer: hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp mem store rdb types archive dataset client cmdline terminal
 	cli: config hashslot resp client clusteradmin cmdline terminal
@@ -166,7 +167,7 @@ const layers = `
 	..: guest
 	../skeintest: bus cluster disk guest hashslot journal moment nodesconf resp server client
 
-	../cmd/skein: backup restorer inspect types aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
+	../cmd/skein: s3store backup restorer inspect types aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
 `
 
 // outside says what else packages may not have of the standard library. A name
@@ -216,7 +217,8 @@ const modules = `
 	status: github.com/spf13/cobra
 	clusteradmin: github.com/spf13/cobra
 	importer: github.com/spf13/cobra
-	archive: filippo.io/age github.com/klauspost/compress/zstd github.com/rhnvrm/simples3 github.com/spf13/pflag
+	archive: filippo.io/age github.com/klauspost/compress/zstd github.com/spf13/pflag
+	s3store: github.com/aws/aws-sdk-go-v2/aws github.com/aws/aws-sdk-go-v2/aws/ratelimit github.com/aws/aws-sdk-go-v2/aws/retry github.com/aws/aws-sdk-go-v2/aws/transport/http github.com/aws/aws-sdk-go-v2/config github.com/aws/aws-sdk-go-v2/service/s3 github.com/aws/aws-sdk-go-v2/service/s3/types github.com/aws/smithy-go github.com/aws/smithy-go/logging
 	backup: github.com/spf13/cobra
 	dataset: golang.org/x/sys/unix
 	restorer: github.com/spf13/cobra

@@ -1,9 +1,9 @@
 #!/bin/sh
 # Usage: scripts/peers.sh DIR
 # Installs the servers that Skein is tested beside into DIR, unless they are there: Valkey 9 and
-# Redis 8.0 from Debian's testing release, and Redis 6.2, Redis 8.8 and the S3 server SeaweedFS from conda-forge.
+# Redis 8.0 from Debian's testing release, and Redis 6.2, Redis 8.8 and the S3 servers SeaweedFS and rclone from conda-forge.
 # DIR/host-bin, for PEERS, gets launchers that run the first two outside of DIR, redis-server-6.2,
-# redis-server-8.8 and weed. Needs root, debootstrap, micromamba and 600 MB.
+# redis-server-8.8, weed and rclone. Needs root, debootstrap, micromamba and 600 MB.
 set -eu
 mkdir -p "${1:?usage: scripts/peers.sh DIR}"
 dir=$(cd "$1" && pwd)
@@ -39,6 +39,10 @@ if [ ! -x "$dir/host-bin/redis-server-6.2" ]; then
 	ln -sf "$dir/opt/redis-6.2/bin/redis-server" "$dir/host-bin/redis-server-6.2"
 fi
 
+if [ ! -x "$dir/host-bin/rclone" ]; then
+	micromamba create -q -y -p "$dir/opt/rclone" -c conda-forge rclone >/dev/null
+	ln -sf "$dir/opt/rclone/bin/rclone" "$dir/host-bin/rclone"
+fi
 if [ ! -x "$dir/host-bin/weed" ]; then
 	micromamba create -q -y -p "$dir/opt/seaweedfs" -c conda-forge seaweedfs >/dev/null
 	ln -sf "$dir/opt/seaweedfs/bin/weed" "$dir/host-bin/weed"

@@ -17,6 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/tools/importer"
 	"github.com/skeindb/skein/internal/tools/inspect"
 	"github.com/skeindb/skein/internal/tools/restorer"
+	"github.com/skeindb/skein/internal/tools/s3store"
 	"github.com/skeindb/skein/internal/tools/status"
 )
 
@@ -46,7 +47,7 @@ it acts as that program. The prefixes valkey- and skein- work too.`,
 		return noCommand(cmd, args)
 	}
 	root.AddCommand(serverCommand(), devcluster.Command(), cli.Command(), status.Command(), status.PingCommand(),
-		clusteradmin.Command(), importer.Command(), backup.Command(), restorer.Command(), inspect.Command(),
+		clusteradmin.Command(), importer.Command(), backup.Command(s3store.Open), restorer.Command(s3store.Open), inspect.Command(s3store.Open),
 		checkRDBCommand(), checkAOFCommand(), simCommand(), version, manCommand())
 	completeNoFiles(root)
 	return root

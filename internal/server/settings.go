@@ -98,5 +98,3 @@ func (s *Server) enforceLimits() {
 		s.memory.LimitClients()
 	})
 }
-
-// limits returns the settings of the data types.

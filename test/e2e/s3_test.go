@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"bytes"
 	"crypto/rand"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -75,13 +77,56 @@ func startSeaweed(t *testing.T) *url.URL {
 	return endpoint
 }
 
-// Backups go to a real S3 server, through a proxy that fails some requests.
+// startRclone is like startSeaweed for "rclone serve s3".
+func startRclone(t *testing.T) *url.URL {
+	rclone, err := exec.LookPath(filepath.Join(os.Getenv("PEERS"), "rclone"))
+	if err != nil {
+		t.Skipf("rclone is not in $PEERS; scripts/peers.sh installs it: %v", err)
+	}
+	dir, addr := t.TempDir(), fmt.Sprint("127.0.0.1:", testport.Free(t))
+	if err := os.Mkdir(filepath.Join(dir, "bucket"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(rclone, "serve", "s3", "--addr", addr, "--auth-key", "testkey,testsecret", dir)
+	cmd.Env = []string{"HOME=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true"}
+	if err := proc.Start(cmd); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+	})
+	proc.Wait(t, proc.Patience, "rclone", func() string {
+		conn, err := net.Dial("tcp", addr)
+		if err != nil {
+			return err.Error()
+		}
+		conn.Close()
+		return ""
+	})
+	return &url.URL{Scheme: "http", Host: addr}
+}
+
+// Backups go to real S3 servers, through a proxy that fails some requests.
 func TestBackupToS3(t *testing.T) {
 	proc.Long(t)
 	t.Parallel()
+	t.Run("SeaweedFS", func(t *testing.T) { testBackupToS3(t, startSeaweed(t)) })
+	t.Run("rclone", func(t *testing.T) { testBackupToS3(t, startRclone(t)) })
+}
+
+func testBackupToS3(t *testing.T, server *url.URL) {
 	var requests, parts atomic.Int64
-	forward := httputil.NewSingleHostReverseProxy(startSeaweed(t))
+	forward := httputil.NewSingleHostReverseProxy(server)
 	forward.Transport = &http.Transport{DisableCompression: true}
+	var refused atomic.Int64
+	forward.ModifyResponse = func(r *http.Response) error {
+		if r.StatusCode == http.StatusPreconditionFailed {
+			refused.Add(1)
+		}
+		return nil
+	}
+	defer func() { t.Logf("the server refused %d repeated conditional PUTs", refused.Load()) }()
 	var failed sync.Map
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		isPart := r.URL.Query().Has("partNumber")
@@ -95,11 +140,18 @@ func TestBackupToS3(t *testing.T) {
 		if isPart {
 			parts.Add(1)
 		}
+		if r.Header.Get("If-None-Match") != "" { // the server gets it twice, as after a lost reply
+			body, _ := io.ReadAll(r.Body)
+			first := r.Clone(r.Context())
+			first.Body, r.Body = io.NopCloser(bytes.NewReader(body)), io.NopCloser(bytes.NewReader(body))
+			forward.ServeHTTP(httptest.NewRecorder(), first)
+		}
 		forward.ServeHTTP(w, r)
 	}))
 	defer proxy.Close()
 
-	env := []string{"HOME=" + t.TempDir(), "TMPDIR=" + t.TempDir(), "AWS_REGION=us-east-1", "AWS_ENDPOINT_URL=" + proxy.URL, "AWS_ACCESS_KEY_ID=testkey", "AWS_SECRET_ACCESS_KEY=testsecret"}
+	env := []string{"HOME=" + t.TempDir(), "TMPDIR=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true", "AWS_REGION=us-east-1",
+		"AWS_ENDPOINT_URL=" + proxy.URL, "AWS_ACCESS_KEY_ID=testkey", "AWS_SECRET_ACCESS_KEY=testsecret"}
 	skein := func(args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), proc.Binary(t), args...)
 		cmd.Env = env
@@ -128,7 +180,7 @@ func TestBackupToS3(t *testing.T) {
 		t.Errorf("inspect:\n%s", out)
 	}
 
-	// While a restore waits at its question, another backup prunes the one that it has checked.
+	// While a restore waits at its question, the backup that it has checked is pruned.
 	restore := skein("restore", dest, target.Addr())
 	answer, _ := restore.StdinPipe()
 	output, _ := restore.StdoutPipe()
@@ -144,7 +196,8 @@ func TestBackupToS3(t *testing.T) {
 		}
 	}
 	source.Must("DEL", "big")
-	if out := must("backup", "--retain", "1ms", source.Addr(), dest); !strings.Contains(out, "Deleted backup") {
+	must("backup", source.Addr(), dest)
+	if out := must("backup", "prune", "--retain=1ms", "--keep=1", "--accept-fewer-keys", dest); !strings.Contains(out, "Deleted backup") {
 		t.Errorf("nothing was pruned:\n%s", out)
 	}
 	io.WriteString(answer, "y\n")
@@ -175,10 +228,12 @@ func TestBackupToS3(t *testing.T) {
 		t.Error("the data differs from that before FLUSHALL")
 	}
 
-	for secret, want := range map[string]string{"wrong": "SignatureDoesNotMatch", "": "no S3 credentials"} {
-		env[len(env)-1] = "AWS_SECRET_ACCESS_KEY=" + secret
-		if out, err := skein("backup", "list", dest).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
-			t.Errorf("with the secret %q: %v\n%s", secret, err, out)
-		}
+	if out := must("backup", "list", dest) + must("backup", "verify", dest); strings.Contains(out, "warning") || strings.Contains(out, "no manifest") {
+		t.Errorf("list and verify:\n%s", out)
+	}
+
+	env[len(env)-1] = "AWS_SECRET_ACCESS_KEY=wrong"
+	if out, err := skein("backup", "list", dest).CombinedOutput(); err == nil || !strings.Contains(string(out), "SignatureDoesNotMatch") {
+		t.Errorf("with a wrong secret: %v\n%s", err, out)
 	}
 }

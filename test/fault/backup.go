@@ -1,8 +1,12 @@
 package fault
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"io"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -35,16 +39,30 @@ const (
 
 // archiver is "skein backup --follow", which runs beside the clients. It writes to a real folder.
 type archiver struct {
-	dir  string
-	stop func() // ends the present process of the backup
-	done bool
+	dest    *destination
+	options backuptool.Options
+	stop    func() // ends the present process of the backup
+	done    bool
+	faults  int // that have not ended
+
+	clockError time.Duration
+	ahead      time.Duration   // the highest clockError that the backup has seen
+	listed     []archive.Range // as restorable, at the last look
 }
 
-// WithBackup adds a continuous backup to a schedule. Every third seed restarts it once.
+// WithBackup adds a continuous backup to a schedule, with up to three faults of its own. Every third
+// seed restarts it once.
 func WithBackup(s Schedule) Schedule {
 	s.Steps = slices.Insert(slices.Clone(s.Steps), 0, Step{Verb: "archive"})
-	if i := len(s.Steps) / 2; s.Seed%3 == 0 {
-		s.Steps = slices.Insert(s.Steps, i+1, Step{At: s.Steps[i].At, Verb: "archive"})
+	after := func(i int, verb string, args ...string) {
+		s.Steps = slices.Insert(s.Steps, i+1, Step{At: s.Steps[i].At, Verb: verb, Args: args})
+	}
+	if s.Seed%3 == 0 {
+		after(len(s.Steps)/2, "archive")
+	}
+	rnd := rand.New(rand.NewPCG(s.Seed, 0))
+	for range rnd.IntN(4) {
+		after(rnd.IntN(len(s.Steps)), "archive-fault", archiveFaults[rnd.IntN(len(archiveFaults))], fmt.Sprint(1+rnd.IntN(20), "s"))
 	}
 	return s
 }
@@ -68,28 +86,67 @@ func (r *run) archive([]string) {
 		r.archiver.stop()
 		return
 	}
-	a := &archiver{dir: os.Getenv("TMPDIR") + "/backup", stop: func() {}}
+	a := &archiver{dest: newDestination(os.Getenv("TMPDIR")+"/backup", r.Seed), stop: func() {}}
 	r.archiver = a
-	dest, err := archive.Open(a.dir, archive.Options{})
-	if err != nil {
-		r.fail(checkRestore, "%v", err)
+	a.options = backuptool.Options{Follow: true, SnapshotEvery: 5 * time.Second, IdleEvery: 3 * time.Second, ClockError: func() time.Duration {
+		a.ahead = max(a.ahead, a.clockError)
+		return a.clockError
+	}}
+	if r.Seed%2 == 0 {
+		a.options.Retain = archive.Policy{Period: 15 * time.Second, Keep: 1}
 	}
 	go func() {
 		for i := 0; !a.done; i++ {
 			var ctx context.Context
 			ctx, a.stop = context.WithCancel(context.Background())
-			members := r.members()
-			options := backuptool.Options{Follow: true, SnapshotEvery: 5 * time.Second}
-			if r.Seed%2 == 0 {
-				options.Retain = 15 * time.Second
-			}
-			if err := backuptool.Run(ctx, options, r.login(), members[i%len(members)].ip+":"+clientPortText, dest, noteWriter{r, "backup"}); err != nil {
-				r.note("backup", "exits: %v", err)
-			}
+			r.follow(ctx, "backup", i, a.dest)
 			time.Sleep(200 * time.Millisecond)
 		}
 		a.stop = nil
 	}()
+	go func() {
+		for ; !a.done; time.Sleep(700 * time.Millisecond) {
+			r.checkListed()
+		}
+	}()
+}
+
+// follow runs one process of the backup, which is given the ith member of the cluster.
+func (r *run) follow(ctx context.Context, name string, i int, s archive.Storage) {
+	members := r.members()
+	if err := backuptool.Run(ctx, r.archiver.options, r.login(), members[i%len(members)].ip+":"+clientPortText, openStorage(s), noteWriter{r, name}); err != nil {
+		r.note(name, "exits: %v", err)
+	}
+}
+
+// ranges returns the times that "skein backup list" shows.
+func (a *archiver) ranges() (ranges []archive.Range) {
+	_, contents, _ := archive.Existing(context.Background(), string(a.dest.Folder), archive.Options{}) // none, after an error
+	for _, b := range contents.Backups {
+		ranges = append(ranges, b.Ranges()...)
+	}
+	return ranges
+}
+
+// checkListed checks that the times which were listed before still are, unless retention may remove them.
+func (r *run) checkListed() {
+	a := r.archiver
+	now := a.ranges()
+	slices.SortFunc(now, func(x, y archive.Range) int { return cmp.Compare(x.From, y.From) })
+	for _, was := range a.listed {
+		if period := a.options.Retain.Period; period > 0 {
+			was.From = max(was.From, archive.TimeOf(time.Now().Add(a.ahead-period)))
+		}
+		for _, is := range now {
+			if is.From <= was.From {
+				was.From = max(was.From, is.To+1)
+			}
+		}
+		if was.From <= was.To {
+			r.fail(checkRestore, "%s was listed as restorable, and no longer is", seconds(r.since(was.From)))
+		}
+	}
+	a.listed = now
 }
 
 // checkRestores checks that the backup catches up once the cluster has recovered. Then it restores
@@ -102,24 +159,27 @@ func (r *run) checkRestores() {
 	if !slices.ContainsFunc(r.members(), func(n *node) bool { return !n.moved && slices.Contains(slices.Concat(r.Shards...), n.name) }) {
 		a.stop() // it may know no address of the cluster, so the operator starts it with a new one
 	}
-	var contents archive.Contents
-	var err error
-	read := func() bool {
-		_, contents, err = archive.Existing(context.Background(), a.dir, archive.Options{})
-		return err == nil && len(contents.Backups) > 0
+	recovered := r.now()
+	caughtUp := func() bool {
+		ranges := a.ranges()
+		return a.faults == 0 && len(ranges) > 0 && r.since(ranges[len(ranges)-1].To) > recovered
 	}
-	recovered := archive.TimeOf(time.Now())
-	if !r.await(2*time.Minute, func() bool { return read() && contents.Backups[len(contents.Backups)-1].To > recovered }) {
-		r.fail(checkRestore, "two minutes after the cluster has recovered, the backup cannot restore that time (%v)", err)
+	if !r.await(2*time.Minute, caughtUp) {
+		r.fail(checkRestore, "two minutes after the cluster has recovered, the backup cannot restore that time")
 	}
 	a.done = true
 	a.stop()
-	if !r.await(time.Minute, func() bool { return a.stop == nil }) || !read() {
-		r.fail(checkRestore, "the backup does not stop, or cannot be read (%v)", err)
+	if !r.await(time.Minute, func() bool { return a.stop == nil }) {
+		r.fail(checkRestore, "the backup does not stop")
 	}
-	var ranges []archive.Range
-	for _, b := range contents.Backups {
-		ranges = append(ranges, b.Ranges()...)
+	r.checkListed()
+	ranges, dir := a.ranges(), string(a.dest.Folder)
+	verify := backuptool.Command(nil) // replays all listed times
+	verify.SetArgs([]string{"verify", dir})
+	verify.SetOut(io.Discard)
+	verify.SetErr(io.Discard)
+	if err := verify.Execute(); err != nil && a.dest.harmed == "" {
+		r.fail(checkRestore, "verify fails: %v", err)
 	}
 	var final [groupCount]map[string][]string
 	for i, g := range r.groups {
@@ -133,10 +193,12 @@ func (r *run) checkRestores() {
 		}
 		// The clients have no transactions across slots, so a gap during a move cannot split one.
 		options := restorer.Options{To: at.String(), Yes: true, Replace: true, AllowPartial: true}
-		if err := restorer.Run(context.Background(), options, []string{a.dir}, r.login(), target.ip+":"+clientPortText, nil, noteWriter{r, "restore"}); err != nil {
+		if err := restorer.Run(context.Background(), options, []string{dir}, r.login(), target.ip+":"+clientPortText, nil, noteWriter{r, "restore"}); a.dest.explains(err) {
+			continue
+		} else if err != nil {
 			r.fail(checkRestore, "the restore to %s fails: %v", seconds(r.since(at)), err)
 		}
-		src, err := dataset.Open(context.Background(), []string{a.dir}, at, archive.Options{}) // as the restore has done
+		src, err := dataset.Open(context.Background(), []string{dir}, at, archive.Options{}) // as the restore has done
 		if err != nil {
 			r.fail(checkRestore, "%v", err)
 		}
@@ -155,7 +217,11 @@ func (r *run) checkRestores() {
 	}
 }
 
-func (r *run) since(t archive.Time) time.Duration { return t.Sub(archive.TimeOf(r.origin)) }
+// since returns the time in the run, also for a time of a clock that had jumped.
+func (r *run) since(t archive.Time) time.Duration {
+	d := t.Sub(archive.TimeOf(r.origin))
+	return d - d.Round(clockJump)
+}
 
 // startStandalone starts a server that is no part of the cluster, and that no fault touches.
 func (r *run) startStandalone() *node {

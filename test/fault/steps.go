@@ -66,6 +66,7 @@ func init() {
 		"share":           {"NODES user|library NAME [VALUE]", each((*run).share)},
 		"secret":          {"SECRET", func(r *run, args []string) { r.enqueue("", func() error { return r.changeSecret(args[0]) }) }},
 		"archive":         {"", (*run).archive},
+		"archive-fault":   {"KIND DURATION", (*run).troubleArchive},
 		"on":              {"POINT DELAY STEP", (*run).arm},
 		"wait":            {"", func(*run, []string) {}},
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,6 +51,9 @@ func TestChartBackup(t *testing.T) {
 }
 
 func checkMounts(t *testing.T, pod corev1.PodSpec, c corev1.Container) {
+	if !slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == "/tmp" && !m.ReadOnly }) {
+		t.Errorf("the container %s has no /tmp, which a restore needs", c.Name)
+	}
 	volumes := map[string]bool{}
 	for _, v := range pod.Volumes {
 		volumes[v.Name] = true

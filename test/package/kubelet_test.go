@@ -264,6 +264,10 @@ func (k *kubelet) volumes(p *corev1.Pod, c corev1.Container) (args []string, err
 			args = append(args, "--volume", string(claim.UID)+":"+m.MountPath)
 			continue
 		}
+		if v.EmptyDir != nil {
+			args = append(args, "--tmpfs", m.MountPath+":mode=1777")
+			continue
+		}
 		files := map[string]string{}
 		if v.Secret != nil {
 			secret, err := core.Secrets(namespace).Get(k.ctx, v.Secret.SecretName, metav1.GetOptions{})

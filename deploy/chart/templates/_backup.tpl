@@ -7,6 +7,7 @@ app.kubernetes.io/component: backup
 {{/* What the pods that use the destination have in common. */}}
 {{- define "skein.backupPod" -}}
 {{- $pod := include "skein.toolPod" . | fromYaml }}
+{{- $_ := set $pod "volumes" (append ($pod.volumes | default list) (dict "name" "tmp" "emptyDir" dict)) }}
 {{- with .Values.backup.claim }}
 {{- $_ := set $pod "volumes" (append ($pod.volumes | default list) (dict "name" "backup" "persistentVolumeClaim" (dict "claimName" .))) }}
 {{- end }}
@@ -31,6 +32,7 @@ envFrom:
   - secretRef: {name: {{ . }}}
 {{- end }}
 volumeMounts:
+  - {name: tmp, mountPath: /tmp}
   {{- if .Values.tls.secret }}
   - {name: tls, mountPath: /tls, readOnly: true}
   {{- end }}

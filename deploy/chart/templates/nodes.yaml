@@ -169,11 +169,13 @@ spec:
             {{- toYaml ($own.resources | default .Values.resources) | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
             - {name: config, mountPath: /etc/skein, readOnly: true}
             {{- if .Values.tls.secret }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
       volumes:
+        - {name: tmp, emptyDir: {}} # for skein restore and skein inspect
         - name: config
           configMap: {name: {{ include "skein.name" . }}}
         {{- if .Values.tls.secret }}

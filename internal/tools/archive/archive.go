@@ -6,17 +6,16 @@
 // package knows nothing of servers: package backup writes archives and package dataset reads the
 // keys in them.
 //
-// Read manifest.go, views.go (what a point in time consists of), log.go, file.go, prune.go, then
-// the two kinds of storage, folder.go and s3.go. Any goroutine may use an Archive. A Backup belongs
-// to one goroutine while it is changed.
+// Read manifest.go, views.go (what a point in time consists of), save.go, load.go, log.go, logindex.go
+// and file.go. Then come deletion (retention.go, trim.go, sweep.go, prune.go) and rebuild.go. Package
+// s3store has the storage in a bucket. Any goroutine may use an Archive. A Backup belongs to one
+// goroutine while it is changed.
 package archive
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -26,26 +25,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// storage keeps files under names of the form "backup/file".
-type storage interface {
-	// create begins a file, which appears or replaces an older one when it is committed.
-	create(ctx context.Context, name string) (upload, error)
-	// open returns an error that wraps fs.ErrNotExist if there is no such file.
-	open(ctx context.Context, name string) (io.ReadCloser, error)
-	// list returns the names of the files and folders in dir, which is "" or a backup's ID.
-	list(ctx context.Context, dir string) ([]string, error)
-	// remove succeeds if there is no such file.
-	remove(ctx context.Context, name string) error
-}
-
-type upload interface {
-	io.Writer
-	Commit() error
-	Abort()
-}
-
 // Options say how to reach an archive, and how to encrypt or decrypt its files.
 type Options struct {
+	Remote     Remote   // nil: only folders can be opened
 	Endpoint   string   // of an S3-compatible server
 	Identity   string   // file with age private keys
 	Recipients []string // age public keys, or files with such keys
@@ -65,7 +47,7 @@ func (o *Options) ReadFlags(fs *pflag.FlagSet) {
 // Archive is a folder or an S3 prefix with backups.
 type Archive struct {
 	where      string
-	storage    storage
+	storage    Storage
 	recipients []age.Recipient
 	publicKeys []string
 	identities []age.Identity
@@ -76,9 +58,9 @@ func IsURL(where string) bool { return strings.Contains(where, "://") }
 
 // Open returns the archive in a folder or at s3://bucket/prefix. It need not exist yet.
 func Open(where string, o Options) (a *Archive, err error) {
-	a = &Archive{where: strings.TrimRight(where, "/"), storage: folder(where)}
-	if path, ok := strings.CutPrefix(where, "s3://"); ok {
-		if a.storage, err = openBucket(path, o.Endpoint); err != nil {
+	a = &Archive{where: strings.TrimRight(where, "/"), storage: Folder(where)}
+	if path, ok := strings.CutPrefix(where, "s3://"); ok && o.Remote != nil {
+		if a.storage, err = o.Remote(path, o.Endpoint); err != nil {
 			return nil, err
 		}
 	} else if IsURL(where) || where == "" {
@@ -137,15 +119,16 @@ func (a *Archive) addRecipients(text string) error {
 
 func (a *Archive) String() string { return a.where }
 
+// IsRemote reports whether the archive is in a bucket, where requests cost money.
+func (a *Archive) IsRemote() bool { return IsURL(a.where) }
+
 // HasIdentity reports whether a private key was given.
 func (a *Archive) HasIdentity() bool { return len(a.identities) > 0 }
 
 // RequireEncryption refuses a backup that is not encrypted if a private key was given. Whoever gives a
 // key expects an encrypted backup, so another one may have taken its place.
 func (a *Archive) RequireEncryption(b *Backup) error {
-	content := *b
-	content.Index = nil // a part of the manifest, and never encrypted
-	if a.HasIdentity() && slices.ContainsFunc(content.Files(), func(f File) bool { return !f.encrypted() }) {
+	if a.HasIdentity() && slices.ContainsFunc(b.Files(), func(f File) bool { return parseName(f.Name).holdsData() && !f.encrypted() }) {
 		return fmt.Errorf("backup %s %w", b.ID, ErrNotEncrypted)
 	}
 	return nil

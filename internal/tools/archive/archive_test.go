@@ -11,17 +11,19 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // remote is storage that is not a folder, like a bucket.
-type remote struct{ storage }
+type remote struct{ Storage }
 
 func TestHeldFileOutlivesPruning(t *testing.T) {
-	for _, s := range []storage{folder(t.TempDir()), remote{folder(t.TempDir())}} {
+	for _, s := range []Storage{Folder(t.TempDir()), remote{Folder(t.TempDir())}} {
 		ctx, a := t.Context(), &Archive{storage: s}
-		f, err := a.WriteBytes(ctx, "id", "shard-1", ".rdb", []byte("content"))
+		f, err := a.WriteBytes(ctx, Place{ID: "id"}, "shard-1", ".rdb", []byte("content"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,9 +52,11 @@ func FuzzManifest(f *testing.F) {
 		}
 		f.Add([]byte(e.Backup))
 	}
+	f.Add([]byte(`{"log_end":9,"logs":[{"name":"logindex-0-a.1.9.json.zst","level":1,"covers":9}],"runs":[{"writer":"w"}]}`))
 	f.Add([]byte(`{"layouts":[{"parts":[{"slots":"0-16384"}]}],"snapshots":[{"name":"shard-/../x.zst"}]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		parseManifest(body)
+		parseName(string(body))
 		b, err := parseManifest(fmt.Appendf(nil, "{\"format\":1,\"sha256\":\"%x\",\"backup\":%s}\n", sha256.Sum256(body), body))
 		if err != nil {
 			return
@@ -68,7 +72,12 @@ func FuzzManifest(f *testing.F) {
 			b.Views(r.To)
 		}
 		NoteAt(b.Users, b.To)
-		b.Trim(b.From+(b.To-b.From)/2, b.LogEnd)
+		b.Trim(b.From + (b.To-b.From)/2)
+		b.Keys()
+		Policy{Period: time.Second}.Decide([]*Backup{b}, b.To)
+		a := &Archive{storage: &memory{}}
+		a.Survey(t.Context(), b, 0)
+		a.ReadLog(t.Context(), b, b.LogStart, Forever, func(Record) error { return nil })
 	})
 }
 
@@ -125,11 +134,11 @@ func FuzzFile(f *testing.F) {
 }
 
 type oneFile struct {
-	storage
+	Storage
 	content []byte
 }
 
-func (o oneFile) open(context.Context, string) (io.ReadCloser, error) {
+func (o oneFile) Open(context.Context, string) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(o.content)), nil
 }
 
@@ -138,7 +147,7 @@ func TestTrimKeepsWhatHoldBackNeeds(t *testing.T) {
 	for _, gaps := range [][]Gap{nil, {{From: 22, To: 28}}} {
 		b := &Backup{From: 10, To: 50, Gaps: gaps, Snapshots: []Snapshot{{Shard: 1, Time: 1}, {Shard: 1, Time: 2}, {Shard: 2, Time: 2}, {Shard: 2, Time: 30}}}
 		b.Layouts = []Layout{{5, []Part{{Shard: 1, Slots: "0"}, {Shard: 2, Slots: "1"}}}, {20, []Part{{Shard: 1, Slots: "0", At: 20}, {Shard: 2, Slots: "1"}}}}
-		b.Trim(40, 0)
+		b.Trim(40)
 		views, err := b.Views(45)
 		if err != nil || b.From != 40 {
 			t.Fatalf("from %d: %v", b.From, err)
@@ -146,5 +155,14 @@ func TestTrimKeepsWhatHoldBackNeeds(t *testing.T) {
 		if _, err := b.HoldBack(views, Slots{2}, 25); (err != nil) != (gaps != nil) {
 			t.Errorf("with the gaps %v: %v", gaps, err)
 		}
+	}
+}
+
+func TestTimeBetweenTwoGapsStaysRestorable(t *testing.T) {
+	b := &Backup{From: 1, To: 9}
+	b.AddGap(Gap{From: 2, To: 5})
+	b.AddGap(Gap{From: 5, To: 8})
+	if !slices.Contains(b.Ranges(), Range{5, 5}) {
+		t.Errorf("the ranges are %d", b.Ranges())
 	}
 }

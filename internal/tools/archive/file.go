@@ -3,15 +3,18 @@ package archive
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
 	"io"
 	"io/fs"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -63,34 +66,55 @@ func (d *digest) hex() string { return hex.EncodeToString(d.Sum(nil)) }
 // Write adds a file to the folder of a backup, with the content that src yields. The name gets a
 // random part after stem, so that no run can overwrite a file of another. The file is not part of
 // the backup until a saved manifest lists it.
-func (a *Archive) Write(ctx context.Context, id, stem, extension string, src func(io.Writer) error) (File, error) {
-	return a.write(ctx, id, stem, extension, a.recipients, src)
+func (a *Archive) Write(ctx context.Context, at Place, stem, extension string, src func(io.Writer) error) (File, error) {
+	return a.write(ctx, at, stem, extension, a.recipients, src)
 }
 
 // WriteBytes is Write for content in memory.
-func (a *Archive) WriteBytes(ctx context.Context, id, stem, extension string, content []byte) (File, error) {
-	return a.Write(ctx, id, stem, extension, func(w io.Writer) error {
+func (a *Archive) WriteBytes(ctx context.Context, at Place, stem, extension string, content []byte) (File, error) {
+	return a.Write(ctx, at, stem, extension, func(w io.Writer) error {
 		_, err := w.Write(content)
 		return err
 	})
 }
 
-func (a *Archive) write(ctx context.Context, id, stem, extension string, recipients []age.Recipient, src func(io.Writer) error) (f File, err error) {
-	f.Name = stem + "-" + strings.ToLower(rand.Text()[:8]) + extension + ".zst"
+func (a *Archive) write(ctx context.Context, at Place, stem, extension string, recipients []age.Recipient, src func(io.Writer) error) (f File, err error) {
+	f.Name = stem + "-" + strings.ToLower(rand.Text()[:8]) + "." + strconv.FormatInt(at.Seq, 10) + extension + ".zst"
 	if len(recipients) > 0 {
 		f.Name += ".age"
 	}
-	up, err := a.storage.create(ctx, id+"/"+f.Name)
+	up, err := a.storage.Create(ctx, at.ID+"/"+f.Name)
 	if err != nil {
-		return f, err
+		return f, WriteError{err}
 	}
-	stored := &digest{Hash: sha256.New()}
-	if f.RawSize, err = encode(io.MultiWriter(up, stored), recipients, src); err != nil {
-		up.Abort()
+	sent, stored := &countingWriter{w: up}, &digest{Hash: sha256.New()}
+	if f.RawSize, err = encode(io.MultiWriter(sent, stored), recipients, src); err != nil {
+		if up.Abort(); sent.err != nil {
+			err = WriteError{sent.err}
+		}
 		return f, err
 	}
 	f.Size, f.SHA256 = stored.n, stored.hex()
-	return f, up.Commit()
+	if err := up.Commit(); err != nil {
+		return f, WriteError{err}
+	}
+	return f, nil
+}
+
+// writeJSON writes a part of a manifest. It holds no keys or values, and is never encrypted.
+func (a *Archive) writeJSON(ctx context.Context, at Place, stem, extension string, v any) (File, error) {
+	return a.write(ctx, at, stem, extension+".json", nil, func(w io.Writer) error { return json.NewEncoder(w).Encode(v) })
+}
+
+func (a *Archive) readJSON(ctx context.Context, id string, f File, v any) error {
+	text, err := a.ReadBytes(ctx, id, f)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(text, v); err != nil {
+		return fmt.Errorf("%s is %w: %v", a.Path(id, f.Name), ErrDamaged, err)
+	}
+	return nil
 }
 
 func encode(dst io.Writer, recipients []age.Recipient, src func(io.Writer) error) (rawSize int64, err error) {
@@ -115,13 +139,15 @@ func encode(dst io.Writer, recipients []age.Recipient, src func(io.Writer) error
 }
 
 type countingWriter struct {
-	w io.Writer
-	n int64
+	w   io.Writer
+	n   int64
+	err error // the first that w has returned
 }
 
 func (c *countingWriter) Write(p []byte) (int, error) {
-	c.n += int64(len(p))
-	return c.w.Write(p)
+	n, err := c.w.Write(p)
+	c.n, c.err = c.n+int64(n), cmp.Or(c.err, err)
+	return n, err
 }
 
 // Path returns where a file of a backup is, for messages.
@@ -164,7 +190,7 @@ func (a *Archive) Check(ctx context.Context, id string, f File) error {
 }
 
 func (a *Archive) open(ctx context.Context, id string, f File) (io.ReadCloser, error) {
-	body, err := a.storage.open(ctx, id+"/"+f.Name)
+	body, err := a.storage.Open(ctx, id+"/"+f.Name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s is missing: %w", a.Path(id, f.Name), fs.ErrNotExist)
 	}

@@ -7,15 +7,17 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 )
 
-// folder is storage in a directory. Only its owner can read what is written there.
-type folder string
+// Folder is storage in a directory. Only its owner can read what is written there.
+type Folder string
 
-func (d folder) path(name string) string { return filepath.Join(string(d), name) }
+func (d Folder) path(name string) string { return filepath.Join(string(d), name) }
 
-func (d folder) create(_ context.Context, name string) (upload, error) {
+// Create implements Storage.
+func (d Folder) Create(_ context.Context, name string) (Upload, error) {
 	path := d.path(name)
 	if err := makeDir(filepath.Dir(path)); err != nil {
 		return nil, err
@@ -25,6 +27,32 @@ func (d folder) create(_ context.Context, name string) (upload, error) {
 		return nil, err
 	}
 	return &tempFile{f, path}, nil
+}
+
+// PutNew implements Storage.
+func (d Folder) PutNew(ctx context.Context, name string, content []byte) error {
+	up, err := d.Create(ctx, name)
+	if err != nil {
+		return err
+	}
+	if _, err := up.Write(content); err != nil {
+		up.Abort()
+		return err
+	}
+	return up.(*tempFile).commit(renameIfNew)
+}
+
+// renameIfNew never replaces a file. That is atomic only on file systems with hard links.
+func renameIfNew(from, to string) error {
+	err := os.Link(from, to)
+	if err == nil {
+		os.Remove(from) // if this fails, the file stays until the backup is deleted
+		return nil
+	}
+	if _, statErr := os.Lstat(to); statErr == nil || errors.Is(err, fs.ErrExist) {
+		return fs.ErrExist
+	}
+	return os.Rename(from, to)
 }
 
 // makeDir creates a directory and its missing parents, durably.
@@ -58,10 +86,12 @@ type tempFile struct {
 	path string
 }
 
-func (f *tempFile) Commit() error {
+func (f *tempFile) Commit() error { return f.commit(os.Rename) }
+
+func (f *tempFile) commit(rename func(from, to string) error) error {
 	err := errors.Join(f.Sync(), f.Close())
 	if err == nil {
-		err = os.Rename(f.Name(), f.path)
+		err = rename(f.Name(), f.path)
 	}
 	if err != nil {
 		os.Remove(f.Name())
@@ -75,22 +105,34 @@ func (f *tempFile) Abort() {
 	os.Remove(f.Name())
 }
 
-func (d folder) open(_ context.Context, name string) (io.ReadCloser, error) {
+// Open implements Storage.
+func (d Folder) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	return os.Open(d.path(name))
 }
 
-func (d folder) list(_ context.Context, dir string) (names []string, err error) {
-	entries, err := os.ReadDir(d.path(dir))
+// List implements Storage.
+func (d Folder) List(_ context.Context, dir string, filter Filter) (names []string, err error) {
+	f, err := os.Open(d.path(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
+	} else if err != nil {
+		return nil, err
 	}
-	for _, e := range entries {
-		names = append(names, e.Name())
+	defer f.Close()
+	for {
+		batch, err := f.Readdirnames(1024)
+		names = append(names, slices.DeleteFunc(batch, func(name string) bool { return !filter.Passes(name) })...)
+		if err == io.EOF {
+			slices.Sort(names)
+			return names, nil
+		} else if err != nil {
+			return nil, err
+		}
 	}
-	return names, err
 }
 
-func (d folder) remove(_ context.Context, name string) error {
+// Remove implements Storage.
+func (d Folder) Remove(_ context.Context, name string) error {
 	if err := os.Remove(d.path(name)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

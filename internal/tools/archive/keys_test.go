@@ -54,11 +54,11 @@ func TestIdentityRequiresEncryption(t *testing.T) {
 		return a
 	}
 	write := func(o Options) (*Backup, File) {
-		f, err := open(o).WriteBytes(t.Context(), "b", "users", ".txt", []byte("content"))
+		f, err := open(o).WriteBytes(t.Context(), Place{ID: "b"}, "users", ".txt", []byte("content"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return &Backup{ID: "b", Snapshots: []Snapshot{{File: f}}, Index: &File{Name: "index.json.zst"}}, f
+		return &Backup{ID: "b", Snapshots: []Snapshot{{File: f}}, Index: &File{Name: "index-a.json.zst"}}, f
 	}
 	sealed, sealedFile := write(Options{Recipients: []string{id.Recipient().String()}})
 	plain, _ := write(Options{})

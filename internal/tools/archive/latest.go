@@ -14,32 +14,32 @@ type Watcher struct {
 	single  map[string]bool // by ID
 }
 
-// Latest returns the manifest without its older history, or nil if there is no complete backup. It
-// fails if a manifest cannot be read, because a restore then refuses to choose.
-func (w *Watcher) Latest(ctx context.Context) (latest *Backup, err error) {
-	ids, err := w.Archive.storage.list(ctx, "")
+// Latest returns the manifest without its older history, or nil if there is no backup of all shards.
+// It fails if a backup that began later cannot be read, because a restore may then refuse to choose.
+func (w *Watcher) Latest(ctx context.Context) (*Backup, error) {
+	ids, err := w.Archive.ids(ctx)
 	if err != nil {
 		return nil, err
 	}
-	slices.Sort(ids)
-	single := map[string]bool{}
+	var found []*Backup
+	single, current := map[string]bool{}, false
 	for _, id := range slices.Backward(ids) {
-		if _, err := time.Parse(idLayout, id); err != nil {
-			continue
-		}
-		if single[id] = w.single[id]; single[id] && latest != nil {
+		if single[id] = w.single[id]; single[id] && current {
 			continue
 		}
 		b, err := w.Archive.Peek(ctx, id)
-		if errors.Is(err, ErrNoManifest) {
+		if errors.Is(err, ErrNoManifest) || IsLost(err) && current {
 			continue
 		} else if err != nil {
 			return nil, err
 		}
-		if single[id] = !b.Continuous; latest == nil || b.To > latest.To {
-			latest = b
+		if single[id] = !b.Continuous; b.MissingSlots == "" {
+			found, current = append(found, b), current || b.To <= TimeOf(time.Now())
 		}
 	}
-	w.single = single
-	return latest, nil
+	if w.single = single; len(found) == 0 {
+		return nil, nil
+	}
+	sortBackups(found)
+	return found[len(found)-1], nil
 }

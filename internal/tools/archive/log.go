@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"slices"
-	"sort"
 	"strconv"
 )
 
@@ -36,37 +35,61 @@ func (r Record) Append(dst []byte) []byte {
 // ErrStop ends ReadLog early, without an error.
 var ErrStop = errors.New("stop reading")
 
+// AppendLog writes records as a file at the end of the log. The file takes the place of the last
+// replaced ones, with whose records it must begin. b.To must need no later records.
+func (a *Archive) AppendLog(ctx context.Context, b *Backup, records []byte, replaced int) (err error) {
+	kept, l := len(b.Logs)-replaced, LogFile{Start: b.LogEnd, First: Forever}
+	if replaced > 0 {
+		l.Start = b.Logs[kept].Start
+	}
+	err = readRecords(bufio.NewReader(bytes.NewReader(records)), func(r Record) error {
+		l.First = min(l.First, r.Time)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	fields := fmt.Sprintf(".%d.%s.%s.%d", l.Start+int64(len(records)), b.Writer, b.Shape(), int64(b.To))
+	if l.File, err = a.WriteBytes(ctx, b.Place(), stemAt(kindLog, l.Start), fields, records); err == nil {
+		b.Logs, b.LogEnd = append(b.Logs[:kept], l), l.End()
+	}
+	return err
+}
+
 // ReadLog passes the records from a position of the log up to its end to each, which must not keep
-// them. A damaged file is reported after its records have been passed on.
-func (a *Archive) ReadLog(ctx context.Context, b *Backup, from int64, each func(Record) error) error {
-	logs := b.Logs
-	for from < b.LogEnd {
-		i := sort.Search(len(logs), func(i int) bool { return logs[i].Start+logs[i].RawSize > from })
-		if i == len(logs) || logs[i].Start > from {
-			return fmt.Errorf("backup %s has no log at position %d; it may have been pruned meanwhile", b.ID, from)
-		}
-		f := logs[i]
-		end := min(f.Start+f.RawSize, b.LogEnd)
-		err := a.Read(ctx, b.ID, f.File, func(r io.Reader) error {
-			if _, err := io.CopyN(io.Discard, r, from-f.Start); err != nil {
-				return err
+// them. It skips files that have no record earlier than before. A damaged file is reported after its
+// records have been passed on.
+func (a *Archive) ReadLog(ctx context.Context, b *Backup, from int64, before Time, each func(Record) error) error {
+	for listing := b; ; {
+		var missing LogFile
+		w := logWalk{a: a, b: listing, at: from, end: b.LogEnd, before: before}
+		w.visit = func(f LogFile) error {
+			err := a.Read(ctx, b.ID, f.File, func(r io.Reader) error {
+				if _, err := io.CopyN(io.Discard, r, w.at-f.Start); err != nil {
+					return err
+				}
+				return readRecords(bufio.NewReader(io.LimitReader(r, min(f.End(), b.LogEnd)-w.at)), each)
+			})
+			if errors.Is(err, fs.ErrNotExist) {
+				missing = f
 			}
-			return readRecords(bufio.NewReader(io.LimitReader(r, end-from)), each)
-		})
-		if errors.Is(err, fs.ErrNotExist) { // a running backup merges its small files
-			if now, loadErr := a.Load(ctx, b.ID); loadErr == nil && !slices.Contains(now.Logs, f) {
-				logs = now.Logs
-				continue
+			if IsLost(err) && f.First > b.From {
+				return fmt.Errorf("%w; times up to %s do not need that file", err, f.First)
 			}
-		}
-		if errors.Is(err, ErrStop) {
-			return nil
-		} else if err != nil {
 			return err
 		}
-		from = end
+		err := w.run(ctx)
+		if errors.Is(err, ErrStop) {
+			return nil
+		} else if !slices.Contains(listing.Logs, missing) {
+			return err
+		}
+		now, loadErr := a.Load(ctx, b.ID) // a running backup merges its small files
+		if loadErr != nil || slices.Contains(now.Logs, missing) || now.writerAt(b.LogEnd-1) != b.writerAt(b.LogEnd-1) {
+			return err
+		}
+		listing, from = now, w.at
 	}
-	return nil
 }
 
 func readRecords(r *bufio.Reader, each func(Record) error) error {

@@ -3,23 +3,22 @@ package archive
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"slices"
-	"strings"
 	"time"
 )
 
 // Format is the version of the format that is written, and the highest that is read.
-const Format = 1
+const Format = 2
 
 const (
+	// manifestName is the manifest in format 1. Since format 2 that file only names the format, which
+	// keeps older releases from deleting the backup as one without a manifest.
 	manifestName = "manifest.json"
+	manifestDir  = "manifests" // holds NUMBER.manifest.json
 	idLayout     = "20060102T150405.000000Z"
 )
 
@@ -33,6 +32,27 @@ type Backup struct {
 	// Writer identifies the process that last saved the manifest, at the time Saved.
 	Writer string `json:"writer"`
 	Saved  Time   `json:"saved"`
+	// Seq is the number of the manifest. It is 0 before the first, and in format 1.
+	Seq int64 `json:"seq"`
+	// Next is when the writer will have saved another manifest. It is zero if the writer has finished.
+	Next Time `json:"next,omitzero"`
+	// Interval is the longest time that the writer leaves between two manifests.
+	Interval      time.Duration `json:"interval_ns,omitempty"`
+	SnapshotEvery time.Duration `json:"snapshot_every_ns,omitempty"`
+	// Settled says that no later manifest will add a file that was begun before the manifest of this number.
+	Settled int64 `json:"settled"`
+	// Supersedes names the backups that ended in the future when this one began, because a clock was wrong.
+	Supersedes []string `json:"supersedes,omitempty"`
+	Rebuilt    bool     `json:"rebuilt,omitempty"`
+	// MissingFiles is how many listed files the writer did not find when it last looked.
+	MissingFiles int `json:"missing_files,omitempty"`
+
+	// MissingSlots is set in a partial backup, which lacks the shards that were down.
+	MissingSlots string `json:"missing_slots,omitempty"`
+	// Detached is set if the source was a replica without a link to its primary, so its data may be older than To.
+	Detached bool `json:"detached,omitempty"`
+	// LiveKeys is the number of keys that the servers reported shortly before To, if they did.
+	LiveKeys *int64 `json:"live_keys,omitempty"`
 
 	// Every time from From to To can be restored, except inside Gaps.
 	From Time  `json:"from"`
@@ -44,12 +64,31 @@ type Backup struct {
 	Users     []Note     `json:"users,omitempty"`    // replies to ACL LIST
 	Streams   []Stream   `json:"streams"`
 	Shards    int        `json:"shards"` // the highest number that a shard has been given
-	LogEnd    int64      `json:"log_end"`
 
-	// History is complete in memory. When it is stored, its older entries are in the file Index.
+	// The log is kept from the position LogStart to LogEnd. Its writer still needs it from LogNeeded on.
+	LogStart  int64 `json:"log_start"`
+	LogNeeded int64 `json:"log_needed"`
+	LogEnd    int64 `json:"log_end"`
+	Runs      []Run `json:"runs,omitempty"`
+	// Unmerged is how many files at the end of the log the writer may still replace by one.
+	Unmerged int `json:"unmerged,omitempty"`
+
+	// When History is stored, its older layouts are in the file Index. In format 1, so are its older logs.
 	History
 	Index   *File `json:"index,omitempty"`
-	indexed struct{ logs, layouts int }
+	indexed int   // layouts
+	// Checkpoint is a copy of an earlier manifest of the same shape. Rebuild starts from it.
+	Checkpoint   *File  `json:"checkpoint,omitempty"`
+	checkpointed string // its shape, if this process wrote it
+
+	// Damage has the manifests and indexes that Load had to do without.
+	Damage []error `json:"-"`
+}
+
+// Run is the part of the log that one process wrote. It ends where the next begins.
+type Run struct {
+	Writer string `json:"writer"`
+	Start  int64  `json:"start"`
 }
 
 // History has the lists that grow with time, oldest entry first.
@@ -60,9 +99,10 @@ type History struct {
 
 // Gap is a period that cannot be restored. The times From and To themselves can.
 type Gap struct {
-	From   Time   `json:"from"`
-	To     Time   `json:"to"`
-	Reason string `json:"reason"`
+	From     Time   `json:"from"`
+	To       Time   `json:"to"`
+	Reason   string `json:"reason"`
+	LiveKeys *int64 `json:"live_keys,omitempty"` // shortly before From
 }
 
 // Snapshot is an RDB file of one shard. A shard is one replication history: it keeps its number
@@ -72,13 +112,18 @@ type Snapshot struct {
 	Shard int    `json:"shard"`
 	Node  string `json:"node"`
 	Time  Time   `json:"time"`
-	// Until is the time of a failover that lost writes which the snapshot has.
+	// Until is the last time that can be restored from the snapshot: a failover then lost writes which
+	// the snapshot has, or the log cannot be replayed any further.
 	Until    Time          `json:"until,omitzero"`
 	Offset   int64         `json:"offset"`    // in the replication stream
 	DB       int           `json:"db"`        // selected in the stream at Offset
 	LogStart int64         `json:"log_start"` // the changes after Offset are in the log from here on
 	Keys     map[int]int64 `json:"keys"`      // by database
 	Dialect  string        `json:"dialect,omitempty"`
+	// Settings has the primary's directives that affect a replay and differ from the defaults. nil: unknown.
+	Settings map[string]string `json:"settings,omitzero"`
+	// Missing is set if the file was not found. The snapshot before it is then kept in its place.
+	Missing bool `json:"missing,omitempty"`
 }
 
 // The dialects. The same command can have different effects in them.
@@ -114,7 +159,17 @@ type Stream struct {
 type LogFile struct {
 	File
 	Start int64 `json:"start"`
+	First Time  `json:"first,omitzero"` // no record is earlier
+
+	// If Level is not 0, the file is an index: a list of files of the level below. Together they hold
+	// Covers bytes of the log, in Stored bytes.
+	Level  int   `json:"level,omitempty"`
+	Covers int64 `json:"covers,omitempty"`
+	Stored int64 `json:"stored,omitempty"`
 }
+
+// End returns the position after the piece.
+func (l LogFile) End() int64 { return l.Start + cmp.Or(l.Covers, l.RawSize) }
 
 // Layout says which shards have which slots, at all times after From up to and including the From
 // of the next layout. Layouts before the first restorable time lack the slots that had no snapshot yet.
@@ -134,14 +189,14 @@ type Part struct {
 }
 
 // NewBackup returns a backup that has no files and is not saved yet.
-func (a *Archive) NewBackup(now time.Time) *Backup {
+func (a *Archive) NewBackup(now Time) *Backup {
 	return &Backup{ID: now.UTC().Format(idLayout), Recipients: a.publicKeys}
 }
 
 // SameRecipients reports whether b is encrypted as new files of the archive would be.
 func (a *Archive) SameRecipients(b *Backup) bool { return slices.Equal(a.publicKeys, b.Recipients) }
 
-// Files returns all files that the manifest lists.
+// Files returns the files that the manifest lists itself, without those in the indexes of the log.
 func (b *Backup) Files() (files []File) {
 	for _, s := range b.Snapshots {
 		files = append(files, s.File)
@@ -152,83 +207,60 @@ func (b *Backup) Files() (files []File) {
 	for _, n := range slices.Concat(b.Topology, b.Users) {
 		files = append(files, n.File)
 	}
-	if b.Index != nil {
-		files = append(files, *b.Index)
+	for _, f := range []*File{b.Index, b.Checkpoint} {
+		if f != nil {
+			files = append(files, *f)
+		}
 	}
 	return files
 }
 
-// envelope is the content of manifest.json. The checksum is that of the bytes of Backup.
+// Size returns the bytes of all files. For an index that is pruned in part, it is an estimate.
+func (b *Backup) Size() (bytes int64) {
+	for _, f := range b.Files() {
+		bytes += f.Size
+	}
+	for _, l := range b.Logs {
+		if l.Covers > 0 {
+			bytes += int64(float64(l.Stored) * float64(l.End()-max(l.Start, b.LogStart)) / float64(l.Covers))
+		}
+	}
+	return bytes
+}
+
+// Caveats returns what a user of the backup has to know.
+func (b *Backup) Caveats() (texts []string) {
+	if b.MissingSlots != "" {
+		texts = append(texts, "the backup is partial: it lacks slots "+b.MissingSlots+", whose primaries did not answer")
+	}
+	if b.Detached {
+		texts = append(texts, "the backup is of a replica without a link to its primary, so the data may be older than the backup")
+	}
+	for _, err := range b.Damage {
+		texts = append(texts, fmt.Sprintf("%v. The other files show which times are restorable; run skein backup repair", err))
+	}
+	return texts
+}
+
+// envelope is the content of a manifest file. The checksum is that of the bytes of Backup.
 type envelope struct {
 	Format int             `json:"format"`
 	SHA256 string          `json:"sha256"`
 	Backup json.RawMessage `json:"backup"`
 }
 
-// recentEntries is how many entries of the history a manifest holds before they move to the index.
-// It keeps the manifest small, which is rewritten twice a second.
-const recentEntries = 300
-
-// Save writes the manifest. The last unsettled log files may still be replaced by a later Save.
-func (a *Archive) Save(ctx context.Context, b *Backup, unsettled int) error {
-	if logs := len(b.Logs) - unsettled; logs-b.indexed.logs+len(b.Layouts)-b.indexed.layouts > recentEntries {
-		index, err := a.write(ctx, b.ID, "index", ".json", nil, func(w io.Writer) error {
-			return json.NewEncoder(w).Encode(History{b.Logs[:logs], b.Layouts})
-		})
-		if err != nil {
-			return err
-		}
-		b.Index, b.indexed.logs, b.indexed.layouts = &index, logs, len(b.Layouts)
-	}
-	stored := *b
-	stored.History = History{b.Logs[b.indexed.logs:], b.Layouts[b.indexed.layouts:]}
-	body, err := json.Marshal(&stored)
-	if err != nil {
-		return err
-	}
-	up, err := a.storage.create(ctx, b.ID+"/"+manifestName)
-	if err != nil {
-		return err
-	}
-	if _, err := fmt.Fprintf(up, "{\"format\":%d,\"sha256\":\"%x\",\"backup\":%s}\n", Format, sha256.Sum256(body), body); err != nil {
-		up.Abort()
-		return err
-	}
-	return up.Commit()
-}
-
-// ErrNoManifest says that a backup's folder has no manifest.
-var ErrNoManifest = errors.New("no manifest")
-
-// Peek reads a manifest without the older part of its history.
-func (a *Archive) Peek(ctx context.Context, id string) (*Backup, error) {
-	body, err := a.storage.open(ctx, id+"/"+manifestName)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s/%s has %w", a, id, ErrNoManifest)
-	} else if err != nil {
-		return nil, err
-	}
-	defer body.Close()
-	text, err := io.ReadAll(io.LimitReader(body, 256<<20))
-	if err != nil {
-		return nil, err
-	}
-	b, err := parseManifest(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s %w", a.Path(id, manifestName), err)
-	}
-	b.ID = id // the folder may have been renamed
-	return b, nil
-}
+var errTooNew = errors.New("use a newer skein")
 
 func parseManifest(text []byte) (*Backup, error) {
 	var e envelope
 	b := &Backup{}
 	switch err := json.Unmarshal(text, &e); {
 	case e.Format > Format:
-		return nil, fmt.Errorf("has format %d, and this release reads formats up to %d; use a newer skein", e.Format, Format)
+		return nil, fmt.Errorf("has format %d, and this release reads formats up to %d; %w", e.Format, Format, errTooNew)
 	case err != nil:
 		return nil, fmt.Errorf("is %w: %v", ErrDamaged, err)
+	case e.Format > 1 && e.Backup == nil && e.SHA256 == "":
+		return nil, fmt.Errorf("has %w", ErrNoManifest)
 	case e.Format < 1 || fmt.Sprintf("%x", sha256.Sum256(e.Backup)) != e.SHA256 || !bytes.HasSuffix(text, []byte("}\n")):
 		return nil, fmt.Errorf("is %w: its checksum is wrong", ErrDamaged)
 	}
@@ -236,107 +268,4 @@ func parseManifest(text []byte) (*Backup, error) {
 		return nil, fmt.Errorf("is %w: %v", ErrDamaged, err)
 	}
 	return b, b.checkNames()
-}
-
-// checkNames makes sure that a manifest cannot name files outside its folder.
-func (b *Backup) checkNames() error {
-	for _, f := range b.Files() {
-		if !isDataFile(f.Name) {
-			return fmt.Errorf("is %w: it lists the file %q", ErrDamaged, f.Name)
-		}
-	}
-	return nil
-}
-
-// isDataFile reports whether Write could have made the name.
-func isDataFile(name string) bool {
-	kind, _, _ := strings.Cut(name, "-")
-	return slices.Contains([]string{"shard", "log", "index", "nodes", "users"}, kind) && strings.Contains(name, ".zst") && !strings.ContainsAny(name, `/\`)
-}
-
-// Load reads the manifest of a backup.
-func (a *Archive) Load(ctx context.Context, id string) (*Backup, error) {
-	for tried := ""; ; {
-		b, err := a.Peek(ctx, id)
-		if err != nil || b.Index == nil {
-			return b, err
-		}
-		text, err := a.ReadBytes(ctx, id, *b.Index)
-		if errors.Is(err, fs.ErrNotExist) && tried != b.Index.Name { // a running backup may have replaced it
-			tried = b.Index.Name
-			continue
-		} else if err != nil {
-			return nil, err
-		}
-		var old History
-		if err := json.Unmarshal(text, &old); err != nil {
-			return nil, fmt.Errorf("%s is %w: %v", a.Path(id, b.Index.Name), ErrDamaged, err)
-		}
-		b.indexed.logs, b.indexed.layouts = len(old.Logs), len(old.Layouts)
-		b.History = History{append(old.Logs, b.Logs...), append(old.Layouts, b.Layouts...)}
-		if err := b.checkNames(); err != nil {
-			return nil, fmt.Errorf("%s %w", a.Path(id, b.Index.Name), err)
-		}
-		return b, nil
-	}
-}
-
-// Contents is what an archive holds.
-type Contents struct {
-	Backups    []*Backup // by their last restorable time
-	Incomplete []string  // the IDs of backups that are being written or were interrupted
-	Unreadable []error   // for each manifest that is damaged or too new
-}
-
-// List reads the manifests of all backups, or only of the one with the given ID.
-func (a *Archive) List(ctx context.Context, only string) (c Contents, err error) {
-	names, err := a.storage.list(ctx, "")
-	if err != nil {
-		return c, err
-	}
-	for _, id := range names {
-		if _, err := time.Parse(idLayout, id); err != nil || only != "" && id != only {
-			continue
-		}
-		switch b, err := a.Load(ctx, id); {
-		case err == nil:
-			c.Backups = append(c.Backups, b)
-		case errors.Is(err, ErrNoManifest):
-			if files, err := a.storage.list(ctx, id); err != nil || len(files) > 0 { // some S3 servers keep empty folders
-				c.Incomplete = append(c.Incomplete, id)
-			}
-		default:
-			c.Unreadable = append(c.Unreadable, err)
-		}
-	}
-	slices.SortFunc(c.Backups, func(x, y *Backup) int { return cmp.Compare(x.To, y.To) })
-	return c, ctx.Err()
-}
-
-// Locate accepts the folder of a single backup in the place of an archive. It returns the archive
-// and the backup's ID, which is "" if where does not end in one.
-func Locate(where string) (archive, id string) {
-	where = strings.TrimRight(where, "/")
-	i := strings.LastIndexByte(where, '/')
-	if _, err := time.Parse(idLayout, where[i+1:]); err != nil {
-		return cmp.Or(where, "/"), ""
-	}
-	return cmp.Or(where[:i+1], "."), where[i+1:]
-}
-
-// Existing opens an archive, or one backup in it, that must not be empty.
-func Existing(ctx context.Context, where string, o Options) (*Archive, Contents, error) {
-	if where == "" {
-		return nil, Contents{}, errors.New("the name of the backup is empty")
-	}
-	root, id := Locate(where)
-	a, err := Open(root, o)
-	if err != nil {
-		return nil, Contents{}, err
-	}
-	c, err := a.List(ctx, id)
-	if err == nil && len(c.Backups)+len(c.Unreadable) == 0 {
-		err = fmt.Errorf("there is no complete backup in %s", where)
-	}
-	return a, c, err
 }

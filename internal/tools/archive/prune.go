@@ -3,150 +3,167 @@ package archive
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
 
-// Trim gives up the times before cutoff, but never the last one, and removes from the manifest
-// whatever the remaining times do not need. It changes nothing unless that frees a snapshot. The
-// caller saves the manifest before it deletes the files. Log files from the position keepLog on stay.
-func (b *Backup) Trim(cutoff Time, keepLog int64) {
-	from := min(max(b.From, cutoff), b.To)
-	for _, g := range b.Gaps {
-		if g.From < from && from < g.To {
-			from = g.To
-		}
-	}
-	// HoldBack may need any slot as far back as the start of a move, but cannot go into a gap.
-	back, gapEnd := from, Time(0)
-	for _, l := range b.Layouts[max(b.layoutAt(from), 0):] {
-		for _, p := range l.Parts {
-			back = min(back, cmp.Or(p.At, back))
-		}
-	}
-	for _, g := range b.Gaps {
-		if g.To <= from {
-			gapEnd = g.To
-		}
-	}
-	back = max(back, gapEnd)
-	layouts := slices.Clone(b.Layouts[max(b.layoutAt(back), 0):])
-	if len(layouts) > 0 { // the gap itself is forgotten below
-		layouts[0].From = max(layouts[0].From, gapEnd-1)
-	}
-	earliest := map[int]Time{} // by shard, the first time to which it may have to be restored
-	for _, s := range b.Streams {
-		earliest[s.Shard] = back
-	}
-	for _, l := range layouts {
-		for _, p := range l.Parts {
-			t, seen := earliest[p.Shard]
-			if !seen {
-				t = back
-			}
-			if p.At != 0 {
-				t = min(t, p.At)
-			}
-			earliest[p.Shard] = t
-		}
-	}
-	var kept []Snapshot
-	for _, s := range b.Snapshots {
-		t, needed := earliest[s.Shard]
-		// A newer snapshot replaces s only if no failover has invalidated it. One that can still be
-		// invalidated leaves a gap then, and no hole in the times that the manifest promises.
-		replaced := slices.ContainsFunc(b.Snapshots, func(n Snapshot) bool {
-			return n.Shard == s.Shard && n.Time > s.Time && n.Time <= t && n.Until == 0
-		})
-		if needed && !replaced && (s.Until == 0 || s.Until >= t) {
-			kept = append(kept, s)
-			keepLog = min(keepLog, s.LogStart)
-		}
-	}
-	if len(kept) == len(b.Snapshots) {
-		return
-	}
-	b.From, b.Snapshots, b.Layouts = from, kept, layouts
-	b.Gaps = slices.DeleteFunc(b.Gaps, func(g Gap) bool { return g.To <= from })
-	b.Logs = slices.DeleteFunc(b.Logs, func(l LogFile) bool { return l.Start+l.RawSize <= keepLog })
-	b.Topology, b.Users = notesFrom(b.Topology, from), notesFrom(b.Users, from)
-	b.Index, b.indexed.logs, b.indexed.layouts = nil, 0, 0
-}
+const (
+	// expiredPrefix begins the name of an empty file, which ends in the time when retention first allowed to delete the backup.
+	expiredPrefix = "expired-"
+	// abandonedAfter is the age at which a backup without a manifest is no longer taken to be running.
+	abandonedAfter = 48 * time.Hour
+	// maxConflicts is how often TrimNow tries to get between two manifests of a running backup.
+	maxConflicts = 20
+)
 
-func notesFrom(notes []Note, t Time) []Note {
-	for len(notes) > 1 && notes[1].Time <= t {
-		notes = notes[1:]
-	}
-	return notes
-}
-
-// abandonedAfter is the age at which a backup without a manifest is no longer taken to be running.
-const abandonedAfter = 48 * time.Hour
-
-// Prune deletes the backups other than keep whose last restorable time is before cutoff, and the
-// remains of interrupted ones. It returns their IDs. Backups that cannot be read stay.
-func (a *Archive) Prune(ctx context.Context, cutoff Time, keep string, now time.Time) (deleted []string, err error) {
-	c, err := a.List(ctx, "")
-	if err != nil {
-		return nil, err
-	}
-	var ids []string
+// Expire deletes the backups of the decision that an earlier call has marked at least delay ago, and
+// marks the others. A backup that is to stay loses its mark. With no delay, Expire writes nothing.
+func (a *Archive) Expire(ctx context.Context, c Contents, d Decision, now Time, delay time.Duration) (deleted []string, err error) {
+	ids := slices.Clone(c.Incomplete)
 	for _, b := range c.Backups {
-		if b.ID != keep && max(b.To, b.Saved) < cutoff {
-			ids = append(ids, b.ID)
-		}
-	}
-	for _, id := range c.Incomplete {
-		if began, _ := time.Parse(idLayout, id); TimeOf(began) < cutoff && now.Sub(began) > abandonedAfter {
-			ids = append(ids, id)
-		}
+		ids = append(ids, b.ID)
 	}
 	for _, id := range ids {
-		if err := a.Delete(ctx, id); err != nil {
+		marks, err := a.storage.List(ctx, id, Filter{Prefix: expiredPrefix})
+		if err != nil {
 			return deleted, err
 		}
-		deleted = append(deleted, id)
+		due := slices.Contains(d.Delete, id)
+		if slices.Contains(c.Incomplete, id) {
+			// Remains go only along with a newer backup, which shows that retention has passed them.
+			if !slices.ContainsFunc(d.Delete, func(newer string) bool { return newer > id }) {
+				continue
+			}
+			due = len(marks) > 0 || a.abandoned(ctx, id, now)
+		}
+		ripe := slices.ContainsFunc(marks, func(name string) bool {
+			at, err := strconv.ParseInt(name[len(expiredPrefix):], 10, 64)
+			return err == nil && now.Sub(Time(at)) >= delay
+		})
+		switch {
+		case !due:
+			err = a.Remove(ctx, id, marks...)
+		case ripe || delay == 0:
+			if err = a.Delete(ctx, id); err == nil {
+				deleted = append(deleted, id)
+			}
+		default:
+			err = a.storage.PutNew(ctx, fmt.Sprint(id, "/", expiredPrefix, int64(now)), nil)
+		}
+		if err != nil {
+			return deleted, err
+		}
 	}
 	return deleted, nil
 }
 
-// Delete deletes a backup, beginning with its manifest. Files that Skein has not written stay.
-func (a *Archive) Delete(ctx context.Context, id string) error {
-	if err := a.Remove(ctx, id, manifestName); err != nil {
-		return err
+// abandoned reports whether a backup is old, and the names of its files show that it never had a manifest.
+func (a *Archive) abandoned(ctx context.Context, id string, now Time) bool {
+	if now.Sub(beganAt(id)) < abandonedAfter {
+		return false
 	}
-	if err := a.Sweep(ctx, &Backup{ID: id}); err != nil {
-		return err
-	}
-	if _, isFolder := a.storage.(folder); isFolder {
-		a.storage.remove(ctx, id) // fails if others have put files there
-	}
-	return nil
+	names, err := a.storage.List(ctx, id, Filter{})
+	return err == nil && !slices.ContainsFunc(names, func(name string) bool {
+		n := parseName(name)
+		return n.seq != 0 || n.kind == kindCheckpoint
+	})
 }
 
-// Sweep deletes the files in a backup's folder that its manifest does not list. Nobody may be
-// writing to the backup.
-func (a *Archive) Sweep(ctx context.Context, b *Backup) error {
-	names, err := a.storage.list(ctx, b.ID)
-	if err != nil {
+// Delete deletes a backup. If it is interrupted, the backup is either whole or no longer listed. Files
+// that Skein has not written stay.
+func (a *Archive) Delete(ctx context.Context, id string) error {
+	names, err := a.storage.List(ctx, id, Filter{})
+	manifests, manifestsErr := a.storage.List(ctx, id+"/"+manifestDir, Filter{})
+	if err := cmp.Or(err, manifestsErr); err != nil {
 		return err
 	}
-	listed := map[string]bool{}
-	for _, f := range b.Files() {
-		listed[f.Name] = true
-	}
-	for _, name := range names {
-		if !listed[name] && (isDataFile(name) || strings.HasPrefix(name, manifestName+".") && strings.HasSuffix(name, ".tmp")) {
-			if err := a.Remove(ctx, b.ID, name); err != nil {
-				return err
-			}
+	var checkpoints, heads, data, marks []string
+	for _, name := range manifests {
+		if strings.Contains(name, manifestName) {
+			heads = append(heads, manifestDir+"/"+name)
 		}
 	}
+	for _, name := range names {
+		switch kind := parseName(name).kind; {
+		case kind == kindCheckpoint:
+			checkpoints = append(checkpoints, name)
+		case kind != "":
+			data = append(data, name)
+		case name == manifestName, strings.HasPrefix(name, manifestName+".") && strings.HasSuffix(name, ".tmp"):
+			heads = append(heads, name)
+		case strings.HasPrefix(name, expiredPrefix):
+			marks = append(marks, name)
+		}
+	}
+	for _, group := range [][]string{checkpoints, heads, data, marks} {
+		if err := a.Remove(ctx, id, group...); err != nil {
+			return err
+		}
+	}
+	if !a.IsRemote() { // these fail if others have put files there
+		a.storage.Remove(ctx, id+"/"+manifestDir)
+		a.storage.Remove(ctx, id)
+	}
 	return nil
 }
 
-// Remove deletes one file of a backup.
-func (a *Archive) Remove(ctx context.Context, id, name string) error {
-	return a.storage.remove(ctx, id+"/"+name)
+// TrimNow trims a stored backup, which may be running, and deletes its garbage without a delay. It
+// returns the new manifest and the number of deleted files.
+func (a *Archive) TrimNow(ctx context.Context, id string, cutoff Time) (b *Backup, deleted int, err error) {
+	if b, err = a.Load(ctx, id); err != nil {
+		return nil, 0, err
+	}
+	before, err := a.Survey(ctx, b, b.LogEnd)
+	if err != nil {
+		return nil, 0, err
+	}
+	sweep := func(spare func(name string) bool) error {
+		s, err := a.Survey(ctx, b, b.RecentLog())
+		names := slices.DeleteFunc(s.Garbage, spare)
+		deleted += len(names)
+		return cmp.Or(err, a.Remove(ctx, id, names...))
+	}
+	for conflicts := 0; ; conflicts++ {
+		if b, err = a.Load(ctx, id); err != nil {
+			return nil, deleted, err
+		} else if len(b.Damage) > 0 {
+			return nil, deleted, fmt.Errorf("%w; run skein backup repair", b.Damage[0])
+		}
+		trimmed, format1 := b.clone(), b.Seq == 0
+		if trimmed.NoteMissing(before.Missing); !trimmed.Trim(cutoff) {
+			if format1 { // its names do not show which files are being written
+				return b, deleted, nil
+			}
+			break
+		}
+		b = trimmed
+		// Servers have many ways to say that they are full, so any failure leads to making room. Until the
+		// manifest is saved, it then lists times that are before the cutoff and cannot be restored.
+		if err = a.Save(ctx, b); err != nil && !errors.As(err, new(Conflict)) {
+			if err = sweep(func(name string) bool { return !parseName(name).holdsData() }); err == nil {
+				err = a.Save(ctx, b)
+			}
+		}
+		if err == nil && format1 {
+			err = a.Mark(ctx, id)
+		}
+		if err == nil {
+			break
+		} else if !errors.As(err, new(Conflict)) || conflicts == maxConflicts {
+			return nil, deleted, err
+		}
+	}
+	err = sweep(func(string) bool { return false })
+	return b, deleted, err
+}
+
+// clone returns a copy that Trim may change.
+func (b *Backup) clone() *Backup {
+	c := *b
+	c.Snapshots, c.Gaps, c.Logs = slices.Clone(b.Snapshots), slices.Clone(b.Gaps), slices.Clone(b.Logs)
+	return &c
 }

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -10,8 +11,14 @@ import (
 // Time is Unix time in nanoseconds, by the clock of the machine that ran the backup. Zero means none.
 type Time int64
 
+// Forever is later than all other times.
+const Forever Time = math.MaxInt64
+
 // TimeOf converts t.
 func TimeOf(t time.Time) Time { return Time(t.UnixNano()) }
+
+// UTC converts t.
+func (t Time) UTC() time.Time { return time.Unix(0, int64(t)).UTC() }
 
 // Add returns t+d.
 func (t Time) Add(d time.Duration) Time { return t + Time(d) }
@@ -26,7 +33,7 @@ func (t Time) String() string {
 	if t%Time(time.Millisecond) != 0 {
 		layout = "2006-01-02T15:04:05.000000000Z"
 	}
-	return time.Unix(0, int64(t)).UTC().Format(layout)
+	return t.UTC().Format(layout)
 }
 
 // MarshalText implements encoding.TextMarshaler.

@@ -11,6 +11,9 @@ import (
 // Splitter cuts a replication stream or an append-only file into units: single commands, and
 // transactions from MULTI to EXEC. The zero value is ready for use.
 type Splitter struct {
+	// Inspect, if it is set, is called by Next for each command that is not quiet.
+	Inspect func(argv [][]byte)
+
 	parser resp.Parser
 	argv   [][]byte
 	done   int  // bytes of the unfinished unit that are whole commands
@@ -38,7 +41,9 @@ func (s *Splitter) Next(p []byte) (n int, quiet bool, err error) {
 			} else if err != nil {
 				return 0, false, err
 			}
-			s.argv, quiet = argv, IsQuiet(argv)
+			if s.argv, quiet = argv, IsQuiet(argv); !quiet && s.Inspect != nil {
+				s.Inspect(argv)
+			}
 			s.multi = (s.multi || Is(argv[0], "multi")) && !Is(argv[0], "exec")
 		}
 		if !s.multi {

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 )
@@ -23,22 +22,33 @@ func (b *Backup) Ranges() []Range {
 }
 
 // AddGap records a gap that ends later than all others. It is merged with those that it overlaps.
+// A single time between two gaps stays restorable.
 func (b *Backup) AddGap(g Gap) {
-	for n := len(b.Gaps); n > 0 && b.Gaps[n-1].To >= g.From; n-- {
+	for n := len(b.Gaps); n > 0 && b.Gaps[n-1].To > g.From; n-- {
 		last := b.Gaps[n-1]
-		g, b.Gaps = Gap{min(last.From, g.From), max(last.To, g.To), last.Reason}, b.Gaps[:n-1]
+		g, b.Gaps = Gap{min(last.From, g.From), max(last.To, g.To), last.Reason, last.LiveKeys}, b.Gaps[:n-1]
 	}
 	b.Gaps = append(b.Gaps, g)
 }
 
 // Choose returns the backup that can restore the time t, or the latest time if t is zero. If none
-// can, the error names the nearest times that can be restored.
+// can, the error names the nearest times that can be restored. A partial backup is the last choice.
 func (c Contents) Choose(t Time) (*Backup, Time, error) {
-	if len(c.Unreadable) > 0 { // it may be the one that is wanted
-		return nil, 0, fmt.Errorf("%w\nTo use another backup, name its folder; skein backup list shows them", errors.Join(c.Unreadable...))
+	b, at, err := choose(slices.DeleteFunc(slices.Clone(c.Backups), func(b *Backup) bool { return b.MissingSlots != "" }), t)
+	if err != nil {
+		b, at, err = choose(c.Backups, t)
 	}
+	for id := range c.Unreadable {
+		if err != nil || t == 0 && id > b.ID { // it may be the one that is wanted
+			return nil, 0, fmt.Errorf("%w\nTo use another backup, name its folder; skein backup list shows them", c.Err())
+		}
+	}
+	return b, at, err
+}
+
+func choose(backups []*Backup, t Time) (*Backup, Time, error) {
 	var before, after Time
-	for _, b := range slices.Backward(c.Backups) {
+	for _, b := range slices.Backward(backups) {
 		if t == 0 {
 			return b, b.To, nil
 		}

@@ -5,7 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -18,10 +19,14 @@ import (
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
+// heapLimit keeps a backup to S3 within 256 MB. Its buffers take about 120 MB at most, and the garbage
+// collector would let the heap grow to twice that.
+const heapLimit = 176 << 20
+
 // Command returns "skein backup".
-func Command() *cobra.Command {
+func Command(remote archive.Remote) *cobra.Command {
 	r := &Options{}
-	var o archive.Options
+	o := archive.Options{Remote: remote}
 	cmd := &cobra.Command{
 		Use:   "backup [flags] NODE DEST",
 		Short: "Back up a server or a cluster",
@@ -43,35 +48,50 @@ With --follow the command keeps running and archives every change, so that
 	fs.StringArrayVar(&o.Recipients, "encrypt-to", nil, "encrypt for this age public `key`, or the keys in this file; may be repeated")
 	every := fs.String("snapshot-every", "6h", "with --follow, the `period` between two snapshots")
 	retain := fs.String("retain", "0", "delete what is not needed to restore this last `period`, such as 7d; 0 keeps everything")
+	fs.IntVar(&r.Retain.Keep, "keep", archive.DefaultKeep, "with --retain, "+keepUsage)
+	commit := fs.String("commit-interval", "", "with --follow, save the changes once in this `period` (default 500ms, or 1s for S3)")
+	idle := fs.String("idle-interval", "", "with --follow, the `period` between two commits while nothing changes (default: --commit-interval, and at least 20s for S3)")
+	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "if a shard is down, save the others without waiting for it, and exit with 0")
+	cmd.MarkFlagsMutuallyExclusive("follow", "allow-partial")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var errs [2]error
+		var errs [4]error
 		r.SnapshotEvery, errs[0] = archive.ParsePeriod(*every)
-		r.Retain, errs[1] = archive.ParsePeriod(*retain)
+		r.Retain.Period, errs[1] = archive.ParsePeriod(*retain)
+		r.CommitEvery, errs[2] = parseInterval("--commit-interval", *commit)
+		r.IdleEvery, errs[3] = parseInterval("--idle-interval", *idle)
 		l, loginErr := login(args[0])
 		a, openErr := archive.Open(args[1], o)
-		if err := cmp.Or(errs[0], errs[1], loginErr, openErr); err != nil {
+		if err := cmp.Or(cmp.Or(errs[:]...), loginErr, openErr); err != nil {
 			return err
 		} else if r.SnapshotEvery < time.Second {
 			return errors.New("--snapshot-every must be at least 1s")
+		} else if r.Retain.Keep < 1 {
+			return errKeep
+		}
+		if a.IsRemote() && os.Getenv("GOMEMLIMIT") == "" {
+			defer debug.SetMemoryLimit(debug.SetMemoryLimit(heapLimit))
 		}
 		ctx, stop := cmdline.Interruptible(cmd.Context())
 		defer stop()
 		return Run(ctx, *r, l, client.Addr(args[0]), a, cmd.OutOrStdout())
 	}
-	cmd.AddCommand(listCommand(), verifyCommand(), logCommand(), metricsCommand())
+	cmd.AddCommand(listCommand(o), verifyCommand(o), logCommand(o), pruneCommand(o), repairCommand(o), metricsCommand(o))
 	return cmd
 }
 
-func size(b *archive.Backup) (bytes int64) {
-	for _, f := range b.Files() {
-		bytes += f.Size
+func parseInterval(flag, text string) (time.Duration, error) {
+	if text == "" {
+		return 0, nil
 	}
-	return bytes
+	d, err := archive.ParsePeriod(text)
+	if err == nil && (d < pollEvery || d > time.Hour) {
+		err = fmt.Errorf("%s must be from 100ms to 1h", flag)
+	}
+	return d, err
 }
 
 // reading completes a command whose first argument is an archive. It fails if a manifest cannot be read.
-func reading(cmd *cobra.Command, run func(ctx context.Context, a *archive.Archive, c archive.Contents, args []string, out *terminal.Progress) error) *cobra.Command {
-	var o archive.Options
+func reading(cmd *cobra.Command, o archive.Options, run func(ctx context.Context, a *archive.Archive, c archive.Contents, args []string, out *terminal.Progress) error) *cobra.Command {
 	o.ReadFlags(cmd.Flags())
 	cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -79,27 +99,44 @@ func reading(cmd *cobra.Command, run func(ctx context.Context, a *archive.Archiv
 		if err != nil {
 			return err
 		}
-		return errors.Join(append(c.Unreadable, run(cmd.Context(), a, c, args[1:], terminal.NewProgress(cmd.OutOrStdout())))...)
+		return errors.Join(c.Err(), run(cmd.Context(), a, c, args[1:], terminal.NewProgress(cmd.OutOrStdout())))
 	}
 	return cmd
 }
 
-func listCommand() *cobra.Command {
+// listedLog is how many bytes at the end of the newest log are checked for missing files by "list".
+const listedLog = 1 << 30
+
+func listCommand(o archive.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "list [flags] DEST",
-		Short:   "Show the times that can be restored",
-		Long:    `Show each backup in DEST with the times that it can restore, and its gaps.`,
+		Use:   "list [flags] DEST",
+		Short: "Show the times that can be restored",
+		Long: `Show each backup in DEST with the times that it can restore, its gaps, and the number
+of keys at the end of each period. Only "skein backup verify" reads the data.`,
 		Example: `  skein backup list /var/backups/skein`,
 		Args:    cmdline.Args(1, 1),
 	}
-	return reading(cmd, func(_ context.Context, _ *archive.Archive, c archive.Contents, _ []string, out *terminal.Progress) error {
+	return reading(cmd, o, func(ctx context.Context, a *archive.Archive, c archive.Contents, _ []string, out *terminal.Progress) error {
 		for _, b := range c.Backups {
-			out.Linef("Backup %s of %s: %s, %s", b.ID, b.Source, terminal.Plural(len(b.Snapshots), "snapshot"), terminal.Size(size(b)))
+			out.Linef("Backup %s of %s: %s, %s", b.ID, b.Source, terminal.Plural(len(b.Snapshots), "snapshot"), terminal.Size(b.Size()))
+			keys := b.Keys()
 			for i, r := range b.Ranges() {
 				if i > 0 {
 					out.Linef("  gap: %s", b.Gaps[i-1].Reason)
 				}
 				out.Linef("  restorable from %s to %s", r.From, r.To)
+				out.Linef("    about %s", terminal.Plural(keys[i], "key"))
+			}
+			for _, text := range b.Caveats() {
+				out.Linef("  warning: %s", text)
+			}
+		}
+		if n := len(c.Backups); n > 0 {
+			b := c.Backups[n-1]
+			if s, err := a.Survey(ctx, b, b.LogEnd-listedLog); err != nil {
+				return err
+			} else if len(s.Missing) > 0 {
+				out.Linef("  warning: %s; run skein backup verify", describeMissing(a, b.ID, s.Missing))
 			}
 		}
 		for _, id := range c.Incomplete {
@@ -109,67 +146,7 @@ func listCommand() *cobra.Command {
 	})
 }
 
-func verifyCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "verify [flags] DEST",
-		Short: "Read all backups back and check them",
-		Long: `Check the checksum of every file, and parse every snapshot and the whole log. Without
---identity, only the checksums of an encrypted backup are checked. The exit code is 1
-if anything is damaged or missing.`,
-		Example: `  skein backup verify /var/backups/skein`,
-		Args:    cmdline.Args(1, 1),
-	}
-	return reading(cmd, func(ctx context.Context, a *archive.Archive, c archive.Contents, _ []string, out *terminal.Progress) (all error) {
-		for _, b := range c.Backups {
-			sealed := len(b.Recipients) > 0 && !a.HasIdentity()
-			if err := verify(ctx, a, b, sealed); err != nil {
-				all = errors.Join(all, err)
-			} else if sealed {
-				out.Linef("Backup %s has the right checksums. It is encrypted: give --identity to check its content too.", b.ID)
-			} else if a.HasIdentity() && len(b.Recipients) == 0 {
-				out.Linef("Backup %s is intact. It is not encrypted, so --identity was not used.", b.ID)
-			} else {
-				out.Linef("Backup %s is intact.", b.ID)
-			}
-		}
-		for _, id := range c.Incomplete {
-			out.Linef("Backup %s has no manifest, and was not checked.", id)
-		}
-		return all
-	})
-}
-
-func verify(ctx context.Context, a *archive.Archive, b *archive.Backup, sealed bool) error {
-	failed := map[string]error{}
-	for _, f := range b.Files() {
-		if sealed || !strings.HasPrefix(f.Name, "shard-") {
-			failed[f.Name] = a.Check(ctx, b.ID, f)
-		} else {
-			failed[f.Name] = a.Read(ctx, b.ID, f, func(r io.Reader) error { return survey(r, &archive.Snapshot{Keys: map[int]int64{}}) })
-		}
-	}
-	b, err := a.Load(ctx, b.ID) // a running backup may have replaced files meanwhile
-	if err != nil {
-		return err
-	}
-	for _, f := range b.Files() {
-		err = errors.Join(err, failed[f.Name])
-	}
-	for _, r := range b.Ranges() {
-		_, first := b.Views(r.From)
-		_, last := b.Views(r.To)
-		err = cmp.Or(err, first, last)
-	}
-	if err != nil || sealed || len(b.Logs) == 0 {
-		return err
-	}
-	var s archive.Splitter
-	return a.ReadLog(ctx, b, b.Logs[0].Start, func(r archive.Record) error {
-		return s.Units(r, func([]byte, archive.Time, int64) error { return nil })
-	})
-}
-
-func logCommand() *cobra.Command {
+func logCommand(o archive.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "log [flags] DEST [COMMAND [ARGUMENT...]]",
 		Short: "Find a command in the archived changes",
@@ -184,7 +161,7 @@ The log holds what replicas receive: the effects of a script, not its EVAL.`,
 		Args: cmdline.Args(1, -1),
 	}
 	last := cmd.Flags().Uint("last", 20, "print at most this `number` of commands")
-	return reading(cmd, func(ctx context.Context, a *archive.Archive, c archive.Contents, words []string, out *terminal.Progress) error {
+	return reading(cmd, o, func(ctx context.Context, a *archive.Archive, c archive.Contents, words []string, out *terminal.Progress) error {
 		var lines []string // each begins with a time of fixed width
 		trim := func() {
 			slices.SortStableFunc(lines, func(a, b string) int { return strings.Compare(a[:len(logTime)], b[:len(logTime)]) })
@@ -195,7 +172,7 @@ The log holds what replicas receive: the effects of a script, not its EVAL.`,
 			if len(b.Logs) == 0 {
 				continue
 			}
-			err := a.ReadLog(ctx, b, b.Logs[0].Start, func(r archive.Record) error {
+			err := a.ReadLog(ctx, b, b.LogStart, archive.Forever, func(r archive.Record) error {
 				return s.Units(r, func(unit []byte, t archive.Time, _ int64) error {
 					return s.Commands(unit, func(argv [][]byte, _ []byte) error {
 						if matches(argv, words) {
@@ -233,7 +210,7 @@ func matches(argv [][]byte, words []string) bool {
 }
 
 func describe(t archive.Time, shard int, argv [][]byte) string {
-	line := fmt.Sprintf("%s shard %d %s", time.Unix(0, int64(t)).UTC().Format(logTime), shard, strings.ToUpper(string(argv[0])))
+	line := fmt.Sprintf("%s shard %d %s", t.UTC().Format(logTime), shard, strings.ToUpper(string(argv[0])))
 	for i, arg := range argv[1:] {
 		if i == 6 {
 			return line + " ..."

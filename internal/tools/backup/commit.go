@@ -10,118 +10,154 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
 const (
-	commitEvery = 500 * time.Millisecond
-	notesEvery  = time.Minute
-	pruneEvery  = 10 * time.Minute
-	warnAfter   = 2 * time.Second // of a gap that has not ended
+	takeEvery  = 500 * time.Millisecond
+	notesEvery = time.Minute
+	warnAfter  = 2 * time.Second // of a gap that has not ended
 	// Small log files are merged when there are so many of them, or they hold so many bytes.
-	mergeFiles = 120
+	mergeFiles = 60
 	mergeBytes = 8 << 20
 )
 
 // committer writes the log and the manifest.
 type committer struct {
-	r                *recorder
-	b                *archive.Backup
-	writer, previous string      // Backup.Writer: ours, and the one that we have taken over from
-	visible          bool        // the manifest has been saved
-	broken           string      // why the next span does not continue the last; "": it does
-	stalled          archive.Gap // the last spans that cannot be restored for one reason
+	r       *recorder
+	b       *archive.Backup
+	offered bool        // a manifest has been sent, and may be stored even if that failed
+	visible bool        // the manifest has been saved
+	broken  string      // why the next span does not continue the last; "": it does
+	stalled archive.Gap // the last spans that cannot be restored for one reason
 
 	unwritten []byte // records taken from the buffer
 	small     []byte // the content of the last log files, which will be merged
-	nSmall    int
-	stored    map[string]bool // the files that may exist
 	noted     time.Time
 	notes     map[string]string
-	pruned    time.Time
+
+	lastWrite archive.Time // of the records that were taken
+	saved     struct {
+		at    time.Time
+		to    archive.Time
+		shape string
+		busy  bool // it had changes, and promised the next manifest after CommitEvery
+	}
 }
 
 // run commits until a single backup is complete, or until stop has ended and the last changes are in.
 func (c *committer) run(stop, ctx context.Context) error {
 	r := c.r
-	c.stored, c.notes = map[string]bool{}, map[string]string{}
 	var stopAt archive.Time
+	var failingSince time.Time
 	stopped := stop.Done()
 	defer context.AfterFunc(stop, func() {
 		time.AfterFunc(2*farewell, func() { r.fail(errors.New("interrupted before the last changes were saved")) })
 	})()
 	for failures, next := 0, time.Now(); ; {
-		if next = next.Add(commitEvery); !c.visible || stopAt != 0 {
+		if next = next.Add(min(takeEvery, r.CommitEvery)); !c.visible || stopAt != 0 {
 			next = time.Now().Add(pollEvery / 2)
 		}
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-stopped:
-			if stopped, stopAt = nil, archive.TimeOf(time.Now()); !c.visible {
+			if stopped, stopAt = nil, r.time(); !c.visible {
 				return errors.New("interrupted; no backup was made")
 			}
-			c.noted = time.Time{} // the last commits save the users and the topology as they are now
+			c.noted, c.saved.at = time.Time{}, time.Time{} // commit at once, with the users and the topology as they are now
 		case <-r.full:
 		case <-time.After(time.Until(next)):
 		}
-		next = time.Now()
-		err := c.commit(ctx)
-		switch late := stopAt != 0 && archive.TimeOf(time.Now()).Sub(stopAt) > farewell; {
-		case ctx.Err() != nil:
-		case errors.Is(err, archive.ErrNoManifest):
-			return fmt.Errorf("the backup was deleted while it was running: %w; run the command again to begin a new one", err)
-		case errors.Is(err, errOtherWriter), err != nil && (!c.visible || !r.Follow || late):
-			return err
-		case err != nil:
-			failures++
-			r.retry(ctx, fmt.Errorf("write to %s: %w", r.archive, err), failures+1)
-		case c.visible && !r.Follow, late, stopAt != 0 && c.b.To >= stopAt:
+		if next = time.Now(); len(c.unwritten) < commitBytes {
+			c.take()
+		}
+		late := stopAt != 0 && r.time().Sub(stopAt) > farewell
+		last := !r.Follow || late || stopAt != 0 && c.b.To >= stopAt
+		if !last && failures == 0 && !c.due(next) {
+			continue
+		}
+		err := c.commit(ctx, next, last)
+		r.mu.Lock()
+		r.failing, r.seq = err != nil, c.b.Seq
+		r.mu.Unlock()
+		if failures == 0 {
+			failingSince = next
+		}
+		switch {
+		case err == nil && last && c.visible:
 			return nil
-		default:
+		case err == nil, ctx.Err() != nil:
 			failures = 0
+		case errors.Is(err, errOtherWriter), errors.Is(err, archive.ErrDeleted), client.Refused(err), late, !r.Follow && time.Since(failingSince) > patience:
+			return err
+		default:
+			r.warn(fmt.Errorf("write to %s: %w", r.archive, err))
+			if failures++; archive.IsFull(err) {
+				r.makeRoom(ctx)
+			}
+			sleep(ctx, 100*time.Millisecond<<min(failures, 5))
 		}
 	}
 }
 
-// commit writes what has been recorded. After an error the next call goes on where this one failed.
-func (c *committer) commit(ctx context.Context) error {
+// busy reports whether there is more to commit than the passing of time.
+func (c *committer) busy() bool { return c.lastWrite >= c.saved.to || c.b.Shape() != c.saved.shape }
+
+func (c *committer) due(now time.Time) bool {
+	since := now.Sub(c.saved.at)
+	return len(c.unwritten) >= commitBytes || since >= c.r.IdleEvery || since >= c.r.CommitEvery && (c.saved.busy || c.busy())
+}
+
+// commit writes what has been taken. After an error the next call goes on where this one failed.
+func (c *committer) commit(ctx context.Context, began time.Time, last bool) error {
 	r, b := c.r, c.b
-	if c.visible {
-		if now, err := r.archive.Peek(ctx, b.ID); err != nil {
-			return err
-		} else if now.Writer != c.writer && now.Writer != c.previous {
-			return fmt.Errorf("%w %s", errOtherWriter, r.archive)
-		}
-	}
-	if len(c.unwritten) == 0 {
-		c.take()
-	}
 	if err := c.writeLog(ctx); err != nil || b.To == 0 {
 		return err
 	}
 	if err := c.writeNotes(ctx); err != nil && !c.visible {
+		c.noted = time.Time{}
 		return err
 	} else if err != nil {
 		r.warn(err)
 	}
-	for _, f := range b.Files() {
-		c.stored[f.Name] = true
+	busy := c.busy()
+	if b.Saved = max(r.time(), b.Saved+1); r.Follow {
+		b.Interval, b.SnapshotEvery = r.IdleEvery, r.SnapshotEvery
 	}
-	cutoff := archive.TimeOf(time.Now().Add(-r.Retain))
-	if r.Retain > 0 && r.Follow {
-		b.Trim(cutoff, c.neededLog())
+	switch {
+	case last:
+		b.Next = 0
+	case busy:
+		b.Next = b.Saved.Add(r.CommitEvery)
+	default:
+		b.Next = b.Saved.Add(r.IdleEvery)
 	}
-	b.Writer, b.Saved = c.writer, max(archive.TimeOf(time.Now()), b.Saved+1)
-	if err := r.archive.Save(ctx, b, c.nSmall); err != nil {
+	if err := c.save(ctx); err != nil {
 		return err
 	}
 	if !c.visible && r.Follow {
 		r.out.Linef("Backup %s can be restored from %s on. Archiving changes.", b.ID, b.From)
 	}
-	c.visible = true
+	c.visible, c.saved.at, c.saved.to, c.saved.shape, c.saved.busy = true, began, b.To, b.Shape(), busy
 	r.out.Status("Restorable up to " + b.To.String())
-	return c.clean(ctx, cutoff)
+	return nil
+}
+
+// save writes the manifest. A newer one that names the same writer is an attempt of ours that seemed
+// to fail, or comes from "skein backup prune" or "repair".
+func (c *committer) save(ctx context.Context) error {
+	for c.offered = true; ; {
+		err := c.r.archive.Save(ctx, c.b)
+		conflict, ok := errors.AsType[archive.Conflict](err)
+		if !ok {
+			return err
+		} else if conflict.Newer.Writer != c.b.Writer {
+			return fmt.Errorf("%w %s", errOtherWriter, c.r.archive)
+		}
+		c.b.Adopt(conflict.Newer)
+	}
 }
 
 // take moves what the other goroutines have recorded into the manifest in memory.
@@ -131,15 +167,22 @@ func (c *committer) take() {
 	var received int64
 	r.mu.Lock()
 	if b.To != 0 || len(r.buffer) >= commitBytes || slices.ContainsFunc(r.spans, func(s *span) bool { return s.gap == "" }) {
-		c.unwritten, r.buffer = r.buffer, c.unwritten
-		r.logEnd += int64(len(c.unwritten))
+		if r.logEnd += int64(len(r.buffer)); len(c.unwritten) == 0 {
+			c.unwritten, r.buffer = r.buffer, c.unwritten
+		} else {
+			c.unwritten, r.buffer = append(c.unwritten, r.buffer...), r.buffer[:0]
+		}
 		r.drained.Broadcast()
 	}
 	for _, edit := range r.edits {
 		edit(b)
 	}
 	r.edits, b.Shards, b.Streams = nil, r.shards, nil
+	c.lastWrite, b.Settled, b.LogNeeded = r.lastWrite, r.seq, b.LogEnd-int64(len(c.small))
 	for _, s := range r.streams {
+		if f := s.fetching; f != nil {
+			b.Settled, b.LogNeeded = min(b.Settled, f.seq), min(b.LogNeeded, f.logStart)
+		}
 		if received += s.received; s.id != "" {
 			b.Streams = append(b.Streams, archive.Stream{Shard: s.shard, Node: s.addr, ReplID: s.id, Offset: s.offset})
 		}
@@ -153,12 +196,20 @@ func (c *committer) take() {
 			break
 		}
 		r.blind = slices.DeleteFunc(r.blind, func(g archive.Gap) bool { return g.To < s.from })
-		if i := slices.IndexFunc(r.blind, func(g archive.Gap) bool { return g.From.Add(2*time.Millisecond) < s.to }); i >= 0 {
+		if i := slices.IndexFunc(r.blind, func(g archive.Gap) bool { return g.From.Add(blindMargin) < s.to }); i >= 0 {
 			s.gap = cmp.Or(s.gap, r.blind[i].Reason)
 		}
 		if g, ok := c.extend(s); ok {
 			gaps = append(gaps, g)
 		}
+	}
+	if r.partial && b.To != 0 {
+		missing := r.skipped
+		views, _ := b.Views(b.To) // without them, all skipped slots count as missing
+		for _, v := range views {
+			missing = missing.Without(v.Slots)
+		}
+		b.MissingSlots, b.From, b.Gaps = missing.String(), b.To, nil // earlier times may lack other slots
 	}
 	r.mu.Unlock()
 	for _, g := range gaps {
@@ -191,11 +242,11 @@ func (c *committer) extend(s *span) (g archive.Gap, ends bool) {
 	if b.To == 0 {
 		b.From = s.to
 	} else if ends = c.broken != ""; ends {
-		g = archive.Gap{From: b.To, To: s.to, Reason: c.broken}
+		g = archive.Gap{From: b.To, To: s.to, Reason: c.broken, LiveKeys: b.LiveKeys}
 		b.AddGap(g)
 	}
 	c.addLayout(s)
-	b.To, c.broken, c.stalled = s.to, "", archive.Gap{}
+	b.To, b.LiveKeys, c.broken, c.stalled = s.to, s.keys, "", archive.Gap{}
 	return g, ends
 }
 
@@ -214,42 +265,22 @@ func (c *committer) writeLog(ctx context.Context) error {
 	}
 	content, replaced := c.unwritten, 0
 	large := len(content) >= mergeBytes/4
-	merge := !large && (c.nSmall >= mergeFiles || len(c.small)+len(content) >= mergeBytes)
+	merge := !large && (b.Unmerged >= mergeFiles || len(c.small)+len(content) >= mergeBytes)
 	if merge {
-		content, replaced = append(c.small, content...), c.nSmall
+		content, replaced = append(c.small, content...), b.Unmerged
 	}
-	end := b.LogEnd + int64(len(c.unwritten))
-	start := end - int64(len(content))
-	f, err := c.r.archive.WriteBytes(ctx, b.ID, fmt.Sprintf("log-%016d", start), "", content)
-	if err != nil {
+	if err := c.r.archive.AppendLog(ctx, b, content, replaced); err != nil {
 		return err
 	}
-	b.Logs, b.LogEnd = append(b.Logs[:len(b.Logs)-replaced], archive.LogFile{File: f, Start: start}), end
 	if large || merge {
-		c.small, c.nSmall = c.small[:0], 0
+		c.small, b.Unmerged = c.small[:0], 0
 	} else {
-		c.small, c.nSmall = append(c.small, content...), c.nSmall+1
+		c.small, b.Unmerged = append(c.small, content...), b.Unmerged+1
 	}
 	if c.unwritten = c.unwritten[:0]; cap(c.unwritten) > 2*maxBuffer {
 		c.unwritten = nil
 	}
 	return nil
-}
-
-// neededLog returns the first position in the log that something other than the manifest needs.
-func (c *committer) neededLog() int64 {
-	c.r.mu.Lock()
-	defer c.r.mu.Unlock()
-	first := c.b.LogEnd - int64(len(c.small))
-	for _, s := range c.r.streams {
-		if s.fetching >= 0 {
-			first = min(first, s.fetching)
-		}
-		for _, snap := range s.snapshots {
-			first = min(first, snap.LogStart)
-		}
-	}
-	return first
 }
 
 // writeNotes saves the topology and the users if they have changed.
@@ -280,7 +311,7 @@ func (c *committer) writeNotes(ctx context.Context) error {
 		if essence == c.notes[stem] {
 			return nil
 		}
-		f, err := r.archive.WriteBytes(ctx, b.ID, stem, ".txt", []byte(text))
+		f, err := r.archive.WriteBytes(ctx, b.Place(), stem, ".txt", []byte(text))
 		if err == nil {
 			*notes, c.notes[stem] = append(*notes, archive.Note{File: f, Time: b.To}), essence
 		}
@@ -293,33 +324,4 @@ func (c *committer) writeNotes(ctx context.Context) error {
 		err = note(&b.Users, "users", "ACL", "LIST")
 	}
 	return err
-}
-
-// clean deletes the files that the saved manifest no longer lists, and old backups.
-func (c *committer) clean(ctx context.Context, cutoff archive.Time) error {
-	r, unlisted := c.r, c.stored
-	c.stored = map[string]bool{}
-	for _, f := range c.b.Files() {
-		c.stored[f.Name] = true
-		delete(unlisted, f.Name)
-	}
-	r.workers.Go(func() { // so that a slow archive does not delay the next commit
-		for name := range unlisted {
-			if err := r.archive.Remove(ctx, r.id, name); err != nil && ctx.Err() == nil {
-				r.out.Linef("Warning: cannot delete %s: %v.", r.archive.Path(r.id, name), err)
-			}
-		}
-	})
-	if r.Retain == 0 || time.Since(c.pruned) < pruneEvery {
-		return nil
-	}
-	c.pruned = time.Now()
-	deleted, err := r.archive.Prune(ctx, cutoff, r.id, time.Now())
-	for _, id := range deleted {
-		r.out.Linef("Deleted backup %s, which was older than the retention period.", id)
-	}
-	if err != nil {
-		return fmt.Errorf("backup %s is saved, but older ones cannot be pruned: %w", r.id, err)
-	}
-	return nil
 }

@@ -30,7 +30,7 @@ type inspection struct {
 
 func inspected(t *testing.T, args ...string) (r inspection) {
 	t.Helper()
-	out := must(t, inspect.Command(), append(args, "--json")...)
+	out := must(t, inspect.Command(nil), append(args, "--json")...)
 	if err := json.Unmarshal([]byte(out[strings.Index(out, "{"):]), &r); err != nil {
 		t.Fatalf("%v in %s", err, out)
 	}
@@ -49,6 +49,7 @@ func keysByName(rows []inspectRow) map[string]int64 {
 
 // Values of each type come from the snapshot unchanged, from the snapshot with changes, and from the log alone.
 func TestAllTypesAreRestoredAndInspected(t *testing.T) {
+	t.Parallel()
 	source, target, dir := skeintest.Server(t), skeintest.Cluster(t, 2, 0), t.TempDir()
 	kinds := []struct{ name, create, change, read string }{
 		{"string", "SET %s v EX 9000", "APPEND %s w", "GET %s"},
@@ -67,7 +68,7 @@ func TestAllTypesAreRestoredAndInspected(t *testing.T) {
 	}
 	await()
 	stop()
-	must(t, restorer.Command(), "--yes", dir, target.Addrs()[0])
+	must(t, restorer.Command(nil), "--yes", dir, target.Addrs()[0])
 	types := map[string]int64{}
 	for _, k := range kinds {
 		types[k.name] = 3
@@ -97,7 +98,7 @@ func TestRulesOfTimeSeries(t *testing.T) {
 	source, target := skeintest.Server(t), skeintest.Server(t)
 	do(t, source, "TS.CREATE raw", "TS.CREATE sums", "TS.CREATERULE raw sums AGGREGATION sum 10", "TS.ADD raw 1 5")
 	snapshot := t.TempDir()
-	must(t, Command(), source.Addr(), snapshot)
+	must(t, Command(nil), source.Addr(), snapshot)
 	files, _ := filepath.Glob(snapshot + "/*/shard-*")
 	compressed, _ := os.ReadFile(files[0])
 	var base []byte
@@ -106,7 +107,7 @@ func TestRulesOfTimeSeries(t *testing.T) {
 		return err
 	})
 	for log, next := range map[string]string{"TS.ADD raw 11 7": "PING", "RENAME raw renamed": "TS.ADD renamed 11 7"} {
-		must(t, restorer.Command(), "--yes", "--replace", writeAOF(t, t.TempDir(), string(base), log), target.Addr())
+		must(t, restorer.Command(nil), "--yes", "--replace", writeAOF(t, t.TempDir(), string(base), log), target.Addr())
 		if got := do(t, target, next, "EVAL return(#redis.call('TS.RANGE',KEYS[1],'-','+')..'') 1 sums"); got != "1" {
 			t.Errorf("after %s, the rule has written %s samples, want 1", log, got)
 		}
@@ -121,7 +122,7 @@ func TestReplayOverflowsIntoAFile(t *testing.T) {
 		fmt.Fprintf(&log, "SETRANGE big%d 1000000 %[1]d;RPUSH list %[1]d;SET weight%[1]d %d;", i, 100-i)
 	}
 	log.WriteString("SORT list BY weight* LIMIT 0 1 STORE first;DEL big58;SETRANGE again 1000000 x;")
-	must(t, restorer.Command(), "--yes", "--match", "[fa]*", writeAOF(t, t.TempDir(), "", log.String()), target.Addr())
+	must(t, restorer.Command(nil), "--yes", "--match", "[fa]*", writeAOF(t, t.TempDir(), "", log.String()), target.Addr())
 	if first, again := do(t, target, "LINDEX first 0"), do(t, target, "GET again"); first != "59" || strings.TrimLeft(again, "\x00") != "x" {
 		t.Errorf("first is %q, and again has %d bytes that are not zero", first, len(strings.ReplaceAll(again, "\x00", "")))
 	}
@@ -133,20 +134,20 @@ func TestFormat1(t *testing.T) {
 	state := func() string {
 		return fmt.Sprint(target.Keys(), do(t, target, "GET a"), do(t, target, "LLEN b"), do(t, target, "FCALL one 0"))
 	}
-	must(t, Command(), "verify", "testdata/format1")
-	must(t, restorer.Command(), "--yes", "testdata/format1", target.Addr())
+	must(t, Command(nil), "verify", "testdata/format1")
+	must(t, restorer.Command(nil), "--yes", "testdata/format1", target.Addr())
 	if got, want := state(), "[b c]21"; got != want {
 		t.Errorf("at the end: %s, want %s", got, want)
 	}
-	at := strings.Fields(must(t, Command(), "log", "testdata/format1", "DEL", "a"))[0]
-	must(t, restorer.Command(), "--yes", "--replace", "--to", at, "testdata/format1", target.Addr())
+	at := strings.Fields(must(t, Command(nil), "log", "testdata/format1", "DEL", "a"))[0]
+	must(t, restorer.Command(nil), "--yes", "--replace", "--to", at, "testdata/format1", target.Addr())
 	if got, want := state(), "[a b c]221"; got != want {
 		t.Errorf("before DEL a: %s, want %s", got, want)
 	}
-	if out := must(t, Command(), "list", "testdata/format1"); !strings.Contains(out, "gap: the backup was not running") {
+	if out := must(t, Command(nil), "list", "testdata/format1"); !strings.Contains(out, "gap: the backup was not running") {
 		t.Errorf("no gap in:\n%s", out)
 	}
-	must(t, restorer.Command(), "--yes", "--replace", "--users", key, "testdata/format1-encrypted", target.Addr())
+	must(t, restorer.Command(nil), "--yes", "--replace", "--users", key, "testdata/format1-encrypted", target.Addr())
 	if got, want := state()+do(t, target, "AUTH app secret"), "[b c]21OK"; got != want {
 		t.Errorf("encrypted: %s, want %s", got, want)
 	}
@@ -155,7 +156,7 @@ func TestFormat1(t *testing.T) {
 func TestMetrics(t *testing.T) {
 	source, dir := skeintest.Server(t), t.TempDir()
 	metrics := func(args ...string) map[string]float64 {
-		out, _ := run(t.Context(), Command(), append([]string{"metrics"}, args...)...)
+		out, _ := run(t.Context(), Command(nil), append([]string{"metrics"}, args...)...)
 		m := map[string]float64{}
 		for line := range strings.Lines(out) {
 			if rest, ok := strings.CutPrefix(line, "skein_backup_"); ok {
@@ -172,7 +173,7 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	check("without a backup", true, 1, dir)
-	must(t, Command(), source.Addr(), dir)
+	must(t, Command(nil), source.Addr(), dir)
 	os.Mkdir(filepath.Join(dir, "21000101T000000.000000Z"), 0o700) // incomplete
 	check("after a backup", false, 1, dir)
 	check("after a continuous backup has stopped", true, 1, "--max-age=1ms", "testdata/format1")

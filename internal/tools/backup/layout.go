@@ -18,7 +18,9 @@ func (r *recorder) sources(answers []*answer) (sources, owners []*answer, err er
 	owners = make([]*answer, hashslot.Count)
 	if !r.cluster {
 		a := r.standalone(answers)
-		if a == nil {
+		if i := slices.IndexFunc(answers, func(a *answer) bool { return a.addr == r.seed }); a == nil && i >= 0 {
+			return nil, nil, fmt.Errorf("%s is a replica without a link to its primary, so it has no changes to follow", r.seed)
+		} else if a == nil {
 			return nil, nil, errors.New("the server does not answer, and no replica has taken over")
 		}
 		for slot := range owners {
@@ -54,8 +56,10 @@ func (r *recorder) sources(answers []*answer) (sources, owners []*answer, err er
 		for _, n := range a.nodes {
 			for _, span := range n.Slots {
 				for slot := span[0]; slot <= span[1]; slot++ {
-					if owners[slot] == nil && !answered[n.ID] {
-						return sources, nil, fmt.Errorf("%s does not answer as the primary of slot %d", n.Addr, slot)
+					if down := owners[slot] == nil && !answered[n.ID]; down && r.partial {
+						r.skipped.Add(slot)
+					} else if down {
+						return sources, nil, fmt.Errorf("%s %w %d", n.Addr, errShardDown, slot)
 					} else if owners[slot] == nil && a.self.Primary { // a replica may not know that a slot was deleted
 						owners[slot] = inTransit
 					}
@@ -69,25 +73,33 @@ func (r *recorder) sources(answers []*answer) (sources, owners []*answer, err er
 	return sources, owners, nil
 }
 
+var errShardDown = errors.New("does not answer as the primary of slot")
+
 var inTransit = &answer{}
 
-// standalone returns the server that is being followed or, if that is gone, a replica that has
-// taken over from it.
-func (r *recorder) standalone(answers []*answer) (chosen *answer) {
-	addr, id := r.seed, ""
+// standalone returns the server that is being followed or, if that is gone or has handed over, the
+// primary that has its history.
+func (r *recorder) standalone(answers []*answer) *answer {
+	s := &stream{addr: r.seed}
 	if len(r.streams) > 0 {
-		addr, id = r.streams[0].addr, r.streams[0].id
+		s = r.streams[0]
 	}
+	var followed, successor, seed *answer
 	for _, a := range answers {
-		switch serving := a.info["role"] == "master" || a.info["master_link_status"] == "up"; {
-		case !serving:
-		case a.addr == addr:
-			return a
-		case id != "" && a.info["role"] == "master" && a.info["master_replid2"] == id, a.addr == r.seed && chosen == nil:
-			chosen = a
+		switch primary := a.info["role"] == "master"; {
+		case !primary && a.info["master_link_status"] != "up":
+		case a.addr == s.addr:
+			followed = a
+		case s.id != "" && primary && (a.info["master_replid"] == s.id || a.info["master_replid2"] == s.id):
+			successor = a
+		case a.addr == r.seed:
+			seed = a
 		}
 	}
-	return chosen
+	if followed != nil && s.primary && followed.info["role"] != "master" {
+		return cmp.Or(successor, followed)
+	}
+	return cmp.Or(followed, successor, seed)
 }
 
 // state is where the keys of a slot are in one poll.
@@ -103,6 +115,7 @@ type span struct {
 	parts    []archive.Part
 	marks    []*mark // the streams must reach these
 	gap      string  // why the span cannot be restored, or ""
+	keys     *int64  // of all shards, if that is known
 }
 
 // layouter turns polls into spans. A slot is at rest in a span if its state is the same in the
@@ -113,6 +126,7 @@ type layouter struct {
 	polls [3]struct { // oldest first
 		time   archive.Time
 		states []state
+		keys   *int64
 		marks  map[*stream]*mark
 	}
 	rests [hashslot.Count]struct {
@@ -152,7 +166,13 @@ func (l *layouter) add(now archive.Time, sources, owners []*answer) *span {
 			st.other = a.stream
 		}
 	}
+	p.keys = new(int64)
 	for _, a := range sources {
+		if a.keys == nil {
+			p.keys = nil
+		} else if p.keys != nil {
+			*p.keys += *a.keys
+		}
 		p.marks[a.stream] = a.stream.lastMark
 		for slot := range a.self.Importing {
 			open(slot, a)
@@ -173,7 +193,7 @@ func (l *layouter) add(now archive.Time, sources, owners []*answer) *span {
 
 func (l *layouter) span() *span {
 	first, last, next := &l.polls[0], &l.polls[1], &l.polls[2]
-	s := &span{from: first.time, to: last.time}
+	s := &span{from: first.time, to: last.time, keys: last.keys}
 	ready := func(st *stream) bool { return st == nil || st.ready(s.from) && last.marks[st] != nil }
 	parts := map[archive.Part]*archive.Slots{}
 	add := func(slot int, st *stream, at archive.Time, overrides bool) {
@@ -198,7 +218,13 @@ func (l *layouter) span() *span {
 			s.gap = cmp.Or(s.gap, noSnapshotYet)
 		case rest.until == 0:
 			s.gap = "a slot was being moved when the backup began, and the move has to end or pause first"
-		case rest.owner != nil && (rest.owner.lost || rest.owner.retired && same || !rest.owner.ready(rest.until)), same && st == rest.state:
+		case rest.owner != nil && rest.owner.broke != "":
+			s.gap = rest.owner.broke
+		case rest.owner != nil && rest.owner.retired && (!ready(next.states[slot].owner) || s.to.Sub(s.from) > maxUncertainty):
+			// This is no move. What the old owner did after its last answer is unknown.
+			s.gap = "a shard was restarted or replaced, and its replication stream could not be continued"
+		case rest.other != nil && !rest.other.ready(rest.until),
+			rest.owner != nil && (rest.owner.lost || rest.owner.retired && same || !rest.owner.ready(rest.until)), same && st == rest.state:
 			s.gap = "a shard needed a new snapshot, because its replication stream could not be continued"
 		default:
 			at = rest.until

@@ -24,12 +24,14 @@ const (
 	// The defaults of --max-age. That of single backups suits a daily schedule.
 	continuousMaxAge = time.Minute
 	singleMaxAge     = 26 * time.Hour
+	// snapshotTime is how long the alert allows for fetching the snapshots.
+	snapshotTime = time.Hour
 
 	readTime  = 8 * time.Second // less than Prometheus's default timeout
 	cacheTime = time.Second     // so that a flood of requests does not reach the archive
 )
 
-func metricsCommand() *cobra.Command {
+func metricsCommand(o archive.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "metrics [flags] DEST",
 		Short: "Report the age of the last restorable time to Prometheus",
@@ -41,7 +43,6 @@ stopped or was never started. No private key is needed.`,
 		Args:              cmdline.Args(1, 1),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
 	}
-	var o archive.Options
 	o.EndpointFlag(cmd.Flags())
 	listen := cmd.Flags().String("listen", "", "keep running, and serve the metrics over HTTP at this `address`")
 	maxAge := cmd.Flags().String("max-age", "0", "the alert fires above this `period`; 0 means 1m for a continuous backup, and otherwise 26h")
@@ -124,7 +125,14 @@ func (e *exporter) collect(ctx context.Context) (string, error) {
 		age = max(archive.TimeOf(time.Now()).Sub(b.To).Seconds(), 0)
 	}
 	if b.Continuous {
-		maxAge = continuousMaxAge
+		maxAge = max(continuousMaxAge, 2*b.Interval)
+	}
+	snapshotAge, maxSnapshotAge := age, cmp.Or(e.maxAge, singleMaxAge)
+	for _, s := range b.LastSnapshots() {
+		snapshotAge = max(snapshotAge, archive.TimeOf(time.Now()).Sub(s.Time).Seconds())
+	}
+	if b.Continuous {
+		maxSnapshotAge = 2 * cmp.Or(b.SnapshotEvery, singleMaxAge)
 	}
 	if len(b.Gaps) > 0 {
 		gapEnd = b.Gaps[len(b.Gaps)-1].To
@@ -138,6 +146,10 @@ func (e *exporter) collect(ctx context.Context) (string, error) {
 	gauge("last_restorable_timestamp_seconds", "The last time that can be restored, or 0.", b.To.Sub(0).Seconds())
 	gauge("last_restorable_age_seconds", "How long ago that time is, or +Inf.", age)
 	gauge("max_age_seconds", "The age above which the alert fires.", cmp.Or(e.maxAge, maxAge).Seconds())
+	gauge("snapshot_age_seconds", "The age of the oldest snapshot that the last time needs, or +Inf.", snapshotAge)
+	gauge("max_snapshot_age_seconds", "The age of that snapshot above which the alert fires.", (maxSnapshotAge + snapshotTime).Seconds())
+	gauge("missing_files", "Files of the latest backup that its writer did not find.", float64(b.MissingFiles))
+	gauge("keys", "The approximate number of keys at the last restorable time.", float64(b.Keys()[len(b.Gaps)]))
 	gauge("gaps", "Periods in the latest backup that cannot be restored.", float64(len(b.Gaps)))
 	gauge("last_gap_timestamp_seconds", "The end of the last such period, or 0.", gapEnd.Sub(0).Seconds())
 	return text.String(), err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/tools/dataset"
 )
 
 type replyError = resp.ReplyError
@@ -30,7 +32,9 @@ type answer struct {
 	nodes    []client.Node
 	self     client.Node
 	witness  bool
-	restores int64 // calls of RESTORE so far; only asked while the node imports a slot
+	restores int64             // calls of RESTORE so far; only asked while the node imports a slot
+	settings map[string]string // nil: unknown
+	keys     *int64            // likewise
 	stream   *stream
 }
 
@@ -45,6 +49,10 @@ type contact struct {
 	busy    chan *answer
 	primary bool
 	info    map[string]string // CLUSTER INFO, asked once per connection of a primary without slots
+
+	noConfig bool // the node refuses CONFIG GET on this connection
+	keys     *int64
+	counted  time.Time
 }
 
 // isWitness reports whether the node is a witness, which only a restart can change. A node that refuses
@@ -88,6 +96,11 @@ func (p *poller) run(ctx context.Context) {
 		switch {
 		case err == nil:
 			good = time.Now()
+		case !r.Follow && errors.Is(err, errShardDown) && (time.Since(good) > patience || r.AllowPartial && time.Since(good) > 2*pollWait):
+			r.out.Linef("Warning: %v. Saving the other shards.", err)
+			r.mu.Lock()
+			r.partial, good = true, time.Now()
+			r.mu.Unlock()
 		case !r.Follow && time.Since(good) > patience:
 			r.fail(err)
 		case time.Since(good) > 2*pollWait && ctx.Err() == nil:
@@ -147,7 +160,7 @@ func (p *poller) ask(ctx context.Context) (answers []*answer, silence error) {
 func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 	a := &answer{addr: addr}
 	if c.conn == nil {
-		c.info = nil
+		c.info, c.noConfig, c.keys, c.counted = nil, false, nil, time.Time{}
 		if c.conn, a.err = p.r.login.Open(ctx, addr); a.err != nil {
 			return a
 		}
@@ -183,6 +196,9 @@ func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 			}
 		}
 	}
+	if a.err == nil && !a.witness {
+		a.err = p.queryData(a, c)
+	}
 	if a.info = client.Fields(ask("INFO", "replication")); a.err != nil {
 		c.conn.Close()
 		c.conn = nil
@@ -190,6 +206,31 @@ func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 		a.err = fmt.Errorf("%s has restarted, and a replica may have newer data", addr)
 	}
 	return a
+}
+
+// queryData asks for the settings that a replay needs and, once a second, for the number of keys.
+// Servers do not replicate CONFIG SET, so only asking in each poll shows when a setting has changed.
+func (p *poller) queryData(a *answer, c *contact) (err error) {
+	if !c.noConfig {
+		a.settings, err = dataset.AskSettings(c.conn, askTime)
+		if reply, ok := errors.AsType[replyError](err); ok {
+			if c.noConfig = reply.Code() == "NOPERM" || reply.Code() == "ERR"; c.noConfig && p.r.Follow {
+				p.r.notify("%s refuses CONFIG GET, so a restore will replay its changes with the settings of the target", a.addr)
+			}
+		} else if err != nil {
+			return fmt.Errorf("%s: CONFIG GET: %w", a.addr, err)
+		}
+	}
+	if p.r.Follow && time.Since(c.counted) >= time.Second {
+		v, err := c.conn.Ask(askTime, "INFO", "keyspace")
+		if err == nil {
+			c.keys, c.counted = new(client.KeyspaceTotal(client.Fields(v.Text()), "keys")), time.Now()
+		} else if !client.Refused(err) {
+			return fmt.Errorf("%s: INFO: %w", a.addr, err)
+		}
+	}
+	a.keys = c.keys
+	return nil
 }
 
 // fields splits "a=1,b=2".
@@ -231,6 +272,11 @@ func (p *poller) learn(answers []*answer, complete bool) {
 				named[n.Addr] = named[n.Addr] || n.Primary && !n.Failed
 			}
 		}
+		if host := a.info["master_host"]; host != "" && !p.r.cluster && a.stream != nil {
+			// After a planned failover, the stream moves to the new primary. Otherwise that is only a stand-in.
+			addr := net.JoinHostPort(host, a.info["master_port"])
+			named[addr] = named[addr] || a.stream.primary
+		}
 		named[a.addr] = named[a.addr] || a.stream != nil
 	}
 	for addr, primary := range named {
@@ -271,6 +317,8 @@ func (r *recorder) observe(ctx context.Context, answers []*answer, began time.Ti
 		}
 		if a.stream != nil {
 			a.stream.replicas = a.replicas()
+			a.stream.primary = a.stream.primary || a.info["role"] == "master"
+			r.noteSettings(a)
 			a.stream.note(a, now, began)
 		}
 	}
@@ -283,4 +331,16 @@ func (r *recorder) observe(ctx context.Context, answers []*answer, began time.Ti
 		r.spans = append(r.spans, s)
 	}
 	return nil
+}
+
+// noteSettings asks for a new snapshot if the settings of a source have changed. They did so after the
+// end of the last span, which is two polls ago.
+func (r *recorder) noteSettings(a *answer) {
+	s := a.stream
+	if a.settings == nil {
+		return
+	} else if s.settings != nil && !maps.Equal(s.settings, a.settings) {
+		r.cut(s, r.layouter.polls[1].time, a.number("master_repl_offset"), "a setting that affects the data changed on "+a.addr)
+	}
+	s.settings = a.settings
 }

@@ -61,7 +61,7 @@ func TestRestoreAppendOnlyFilesToATime(t *testing.T) {
 		{"TTLs of an unknown time", oldRDB, "SET c 1", "--shift-ttl", "kept", "does not say when"},
 	} {
 		do(t, target, "FLUSHALL", "SET kept 1")
-		_, err := run(t.Context(), restorer.Command(), "--yes", "--replace", c.flag, writeAOF(t, t.TempDir(), c.base, c.incr), target.Addr())
+		_, err := run(t.Context(), restorer.Command(nil), "--yes", "--replace", c.flag, writeAOF(t, t.TempDir(), c.base, c.incr), target.Addr())
 		if keys := strings.Join(target.Keys(), " "); keys != c.keys || (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
 			t.Errorf("%s: keys %q, error %v; want %q, %q", c.name, keys, err, c.keys, c.refusal)
 		}
@@ -72,17 +72,18 @@ func TestRestoreAServerDirectory(t *testing.T) {
 	target, dir := skeintest.Server(t), t.TempDir()
 	os.WriteFile(filepath.Join(dir, "dump.rdb"), []byte(oldRDB), 0o600)
 	writeAOF(t, filepath.Join(dir, "aof"), oldRDB, "SET a new")
-	out := must(t, restorer.Command(), "--yes", dir, target.Addr())
+	out := must(t, restorer.Command(nil), "--yes", dir, target.Addr())
 	if got := do(t, target, "GET a"); got != "new" || !strings.Contains(out, "a.manifest") {
 		t.Errorf("a is %q after:\n%s", got, out)
 	}
 	writeAOF(t, filepath.Join(dir, "other"), oldRDB, "")
-	if _, err := run(t.Context(), restorer.Command(), "--yes", "--replace", dir, target.Addr()); err == nil {
+	if _, err := run(t.Context(), restorer.Command(nil), "--yes", "--replace", dir, target.Addr()); err == nil {
 		t.Error("one of two append-only folders was chosen")
 	}
 }
 
 func TestReplayInTheDialectOfTheSource(t *testing.T) {
+	t.Parallel()
 	for _, dialect := range []string{"redis", "valkey"} {
 		settings := skeintest.Settings{"dialect": dialect}
 		source, target, dir := skeintest.Server(t, settings), skeintest.Server(t, settings), t.TempDir()
@@ -92,7 +93,7 @@ func TestReplayInTheDialectOfTheSource(t *testing.T) {
 		do(t, source, "JSON.SET j $.z 1.50", "JSON.DEL j $.o[?(@.x==1)]")
 		await()
 		stop()
-		must(t, restorer.Command(), "--yes", dir, target.Addr())
+		must(t, restorer.Command(nil), "--yes", dir, target.Addr())
 		if got, want := do(t, target, "JSON.GET j"), do(t, source, "JSON.GET j"); got != want {
 			t.Errorf("%s: got %s, want %s", dialect, got, want)
 		}
@@ -102,9 +103,9 @@ func TestReplayInTheDialectOfTheSource(t *testing.T) {
 func TestSnapshotDeletedDuringThePrompt(t *testing.T) {
 	source, target, backup, plain := skeintest.Server(t), skeintest.Server(t), t.TempDir(), t.TempDir()
 	do(t, source, "SET a 1")
-	must(t, Command(), source.Addr(), backup)
+	must(t, Command(nil), source.Addr(), backup)
 	for _, dir := range []string{backup, writeAOF(t, plain, oldRDB, "")} {
-		cmd := restorer.Command()
+		cmd := restorer.Command(nil)
 		cmd.SetIn(readerFunc(func(p []byte) (int, error) {
 			os.RemoveAll(dir)
 			return copy(p, "y\n"), io.EOF
@@ -120,7 +121,7 @@ func TestCompleteAFailedRestore(t *testing.T) {
 	target, dir := skeintest.Server(t), writeAOF(t, t.TempDir(), oldRDB, "#TS:1700000005;SADD b 1")
 	// fail lets a restore fail after its checks, and returns the flags that it advises.
 	fail := func(args ...string) []string {
-		cmd, end := restorer.Command(), func() {}
+		cmd, end := restorer.Command(nil), func() {}
 		cmd.SetIn(readerFunc(func(p []byte) (int, error) {
 			end = target.Fail("restore", "ERR no", -1)
 			return copy(p, "y\n"), io.EOF
@@ -139,7 +140,7 @@ func TestCompleteAFailedRestore(t *testing.T) {
 		if again := fail(mode, "--to", "1h ago"); !slices.Equal(again, advised) {
 			t.Errorf("%s: the same command went from %q to %q", mode, advised, again)
 		}
-		must(t, restorer.Command(), append(advised, mode, "--yes", dir, target.Addr())...)
+		must(t, restorer.Command(nil), append(advised, mode, "--yes", dir, target.Addr())...)
 		if keys := target.Keys(); !slices.Equal(keys, []string{"a", "b"}) {
 			t.Errorf("%s: the target has %q", mode, keys)
 		}
@@ -157,7 +158,7 @@ func TestRefusalsBeforeTheTargetIsChanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	do(t, source, "CONFIG SET rdbcompression no", "SETRANGE big 2000000 x")
-	must(t, Command(), "--users", source.Addr(), dir)
+	must(t, Command(nil), "--users", source.Addr(), dir)
 	do(t, target, "SET kept 1")
 	for _, c := range [][2]string{
 		{"ACL SETUSER default -restore", "ACL SETUSER default +@all"},
@@ -166,18 +167,19 @@ func TestRefusalsBeforeTheTargetIsChanged(t *testing.T) {
 		{"CONFIG SET maxmemory 1mb", "CONFIG SET maxmemory 0"},
 	} {
 		do(t, target, c[0])
-		_, err := run(t.Context(), restorer.Command(), "--yes", "--replace", dir, target.Addr())
+		_, err := run(t.Context(), restorer.Command(nil), "--yes", "--replace", dir, target.Addr())
 		if do(t, target, c[1]); !strings.Contains(fmt.Sprint(err), "not changed") || !slices.Equal(target.Keys(), []string{"kept"}) {
 			t.Fatalf("%s: error %v, keys %q", c[0], err, target.Keys())
 		}
 	}
-	out := must(t, restorer.Command(), "--yes", "--merge", "--users", dir, target.Addr())
+	out := must(t, restorer.Command(nil), "--yes", "--merge", "--users", dir, target.Addr())
 	if !strings.Contains(out, "Function libraries with the same names are overwritten") || do(t, target, "FCALL f 0", "DBSIZE") != "2" {
 		t.Errorf("keys %q after:\n%s", target.Keys(), out)
 	}
 }
 
 func TestSlowMoveStaysRestorable(t *testing.T) {
+	t.Parallel()
 	c, dir := skeintest.Cluster(t, 2, 0, skeintest.Settings{"repl-diskless-sync-delay": "0"}), t.TempDir()
 	from, to := c.Owner("b"), c.Owner("a") // "b" is in slot 3300
 	await, _ := follow(t, from.Addr(), dir, "--snapshot-every", "1s")
@@ -195,16 +197,16 @@ func TestSlowMoveStaysRestorable(t *testing.T) {
 		}
 	}
 	await()
-	if out := must(t, Command(), "list", dir); strings.Contains(out, "could not be continued") {
+	if out := must(t, Command(nil), "list", dir); strings.Contains(out, "could not be continued") {
 		t.Errorf("the move left a gap:\n%s", out)
 	}
-	must(t, Command(), "verify", dir)
+	must(t, Command(nil), "verify", dir)
 }
 
 // Valkey replicates CLUSTER FLUSHSLOT as it is. The key "a" is in slot 15495.
 func TestReplayFlushSlot(t *testing.T) {
 	target := skeintest.Server(t)
-	must(t, restorer.Command(), "--yes", writeAOF(t, t.TempDir(), oldRDB, "SET b 1;SET {a}old 1;CLUSTER FLUSHSLOT 15495 ASYNC;SET {a}new 1"), target.Addr())
+	must(t, restorer.Command(nil), "--yes", writeAOF(t, t.TempDir(), oldRDB, "SET b 1;SET {a}old 1;CLUSTER FLUSHSLOT 15495 ASYNC;SET {a}new 1"), target.Addr())
 	if keys := target.Keys(); !slices.Equal(keys, []string{"b", "{a}new"}) {
 		t.Errorf("the target has %q", keys)
 	}
@@ -214,7 +216,7 @@ func TestWarningAboutRulesBetweenSlots(t *testing.T) {
 	dir := writeAOF(t, t.TempDir(), "", "TS.CREATE a;TS.CREATE b;TS.CREATE {a}c;TS.CREATERULE a b AGGREGATION sum 10;TS.CREATERULE a {a}c AGGREGATION sum 10")
 	const warning = `1 compaction rule will be lost, such as the one from "a" to "b"`
 	for addr, want := range map[string]bool{skeintest.Server(t).Addr(): false, skeintest.Cluster(t, 1, 0).Addrs()[0]: true} {
-		if out := must(t, restorer.Command(), "--yes", dir, addr); strings.Contains(out, warning) != want {
+		if out := must(t, restorer.Command(nil), "--yes", dir, addr); strings.Contains(out, warning) != want {
 			t.Errorf("want a warning: %t, got:\n%s", want, out)
 		}
 	}

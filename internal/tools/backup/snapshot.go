@@ -17,45 +17,95 @@ import (
 	"github.com/skeindb/skein/internal/types"
 )
 
-// keepSnapshots fetches a snapshot whenever a shard has none, or an old one.
+const (
+	// maxSnapshots is how many snapshots are fetched at a time. It bounds the memory of their uploads.
+	maxSnapshots = 3
+	// maxBackoff is the longest pause between two snapshots that were not planned.
+	maxBackoff = 10 * time.Minute
+)
+
+// fetch is what a snapshot in progress needs to be left alone.
+type fetch struct {
+	seq      int64 // in the name of its file
+	logStart int64
+}
+
+// keepSnapshots fetches a snapshot whenever a shard has none, or an old one. A full sync is expensive
+// for the server, so the pause doubles with each one that fails or has to be repeated early.
 func (r *recorder) keepSnapshots(ctx context.Context, s *stream) {
+	var lastSync time.Time
+	var pause time.Duration // after lastSync, for a snapshot that is not planned
+	var unwritable bool     // the archive caused the last failure
+	useReplica := true
 	for failures := 0; ctx.Err() == nil; sleep(ctx, pollEvery/4) {
 		r.mu.Lock()
 		n := len(s.snapshots)
-		due := s.id != "" && !s.resumed && (n == 0 || r.Follow && r.now().Sub(s.snapshots[n-1].Time) >= r.SnapshotEvery)
+		old := n > 0 && r.Follow && r.now().Sub(s.snapshots[n-1].Time) >= r.SnapshotEvery
+		due := s.id != "" && !s.resumed && !r.failing && (n == 0 || old || s.renew)
 		r.mu.Unlock()
 		if !due {
 			continue
+		} else if old && failures == 0 || time.Since(lastSync) > 2*maxBackoff {
+			pause = 0
+		} else if time.Since(lastSync) < pause {
+			continue
 		}
-		if err := r.snapshot(ctx, s, failures == 0); err != nil {
-			failures++
+		if unwritable && r.archive.Mark(ctx, r.id) != nil {
+			sleep(ctx, askTime)
+			continue
+		}
+		var snap archive.Snapshot
+		err := r.snapshot(ctx, s, &snap, useReplica)
+		if snap.Time != 0 {
+			lastSync, pause = time.Now(), min(max(2*pause, time.Second/2), maxBackoff)
+		}
+		if archive.IsFull(err) {
+			r.makeRoom(ctx)
+		}
+		switch unwritable = errors.As(err, new(archive.WriteError)); {
+		case err == nil || ctx.Err() != nil:
+			failures, useReplica = 0, true
+		case unwritable && !r.Follow: // the requests have been repeated already
+			r.fail(err)
+		case unwritable:
+			failures, pause = failures+1, max(pause, 15*time.Second)
+			r.warn(err)
+		default:
+			failures, useReplica = failures+1, !useReplica || errors.Is(err, errOutdated)
 			r.retry(ctx, err, failures)
-		} else {
-			failures = 0
 		}
 	}
 }
 
-func (r *recorder) snapshot(ctx context.Context, s *stream, mayUseReplica bool) error {
+var errOutdated = errors.New("the log cannot be replayed from it")
+
+func (r *recorder) snapshot(ctx context.Context, s *stream, snap *archive.Snapshot, mayUseReplica bool) error {
+	select {
+	case r.turns <- struct{}{}:
+		defer func() { <-r.turns }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
 	r.mu.Lock()
-	snap := archive.Snapshot{Shard: s.shard, Node: s.addr, LogStart: r.logEnd, Keys: map[int]int64{}}
-	id, least, replicas := s.id, s.offset, s.replicas
-	s.fetching, s.received = snap.LogStart, 0
+	*snap = archive.Snapshot{Shard: s.shard, Node: s.addr, LogStart: r.logEnd, Keys: map[int]int64{}}
+	id, least, replicas := s.id, max(s.offset, s.floor), s.replicas
+	place := archive.Place{ID: r.id, Seq: r.seq}
+	s.fetching, s.received = &fetch{place.Seq, snap.LogStart}, 0
 	r.mu.Unlock()
 	defer func() {
 		r.mu.Lock()
-		s.fetching = -1
+		s.fetching = nil
 		r.mu.Unlock()
 	}()
 	if i := slices.IndexFunc(replicas, func(addr string) bool { return mayUseReplica && r.inSync(ctx, addr, id, least) }); i >= 0 {
 		snap.Node = replicas[i]
 	}
-	body, err := r.requestSnapshot(ctx, s, &snap, id, least)
+	body, err := r.requestSnapshot(ctx, s, snap, id, least)
 	if err == nil {
-		snap.File, err = r.archive.Write(ctx, r.id, "shard-"+strconv.Itoa(s.shard), ".rdb", func(w io.Writer) error {
-			return survey(io.TeeReader(body, w), &snap)
+		snap.File, err = r.archive.Write(ctx, place, "shard-"+strconv.Itoa(s.shard), ".rdb", func(w io.Writer) error {
+			return survey(io.TeeReader(body, w), snap)
 		})
 	}
 	if err != nil {
@@ -67,19 +117,24 @@ func (r *recorder) snapshot(ctx context.Context, s *stream, mayUseReplica bool) 
 		sleep(ctx, pollEvery/10)
 		r.mu.Lock()
 	}
-	valid := s.id == id && !s.retired && s.offset >= snap.Offset
-	if valid {
+	switch {
+	case s.id != id || s.retired || s.offset < snap.Offset:
+		err = fmt.Errorf("the shard of %s failed over during its snapshot", snap.Node)
+	case snap.Offset < s.floor:
+		err = fmt.Errorf("snapshot of %s: %w: %s", snap.Node, errOutdated, s.broke)
+	default:
+		snap.Settings, s.renew, s.broke = s.settings, false, ""
 		// A restore to just before a command must not use a snapshot that has the command.
 		snap.Time = max(snap.Time, s.time+1)
-		s.snapshots = append(s.snapshots, snap)
+		s.snapshots = append(s.snapshots, *snap)
 		for needed := r.layouter.earliest(s); len(s.snapshots) > 2 && s.snapshots[1].Time <= needed; {
 			s.snapshots = s.snapshots[1:]
 		}
-		r.edits = append(r.edits, func(b *archive.Backup) { b.Snapshots = append(b.Snapshots, snap) })
+		r.edits = append(r.edits, func(b *archive.Backup) { b.Snapshots = append(b.Snapshots, *snap) })
 	}
 	r.mu.Unlock()
-	if !valid {
-		return errors.Join(fmt.Errorf("the shard of %s failed over during its snapshot", snap.Node), r.archive.Remove(ctx, r.id, snap.Name))
+	if err != nil {
+		return errors.Join(err, r.archive.Remove(ctx, r.id, snap.Name))
 	}
 	return nil
 }

@@ -37,8 +37,14 @@ type stream struct {
 	standby map[string]sighting // by address; the last answers of replicas
 
 	snapshots []archive.Snapshot // the last two and those that moving slots need, unless a failover has invalidated them
-	fetching  int64              // position in the log that a snapshot being fetched needs; -1: none
+	fetching  *fetch             // the snapshot in progress, or nil
 	received  int64              // bytes of that snapshot
+	renew     bool               // the last snapshot, or the log since, is missing from the archive
+	floor     int64              // the stream cannot be replayed from an earlier offset
+	broke     string             // why not; "" once there is a new snapshot
+
+	primary  bool              // the node that is followed has been a primary
+	settings map[string]string // see archive.Snapshot
 }
 
 // mark is an offset that a stream had reached at some time.
@@ -60,6 +66,8 @@ const (
 	maxBuffer   = 16 << 20 // of records at which streams wait
 	// A change whose time is more uncertain than this makes a gap.
 	maxUncertainty = 5 * time.Second
+	// A span may reach this far into a period of recorder.blind, which can begin with the span's last poll.
+	blindMargin = 2 * time.Millisecond
 )
 
 func (s *stream) ready(at archive.Time) bool {
@@ -69,14 +77,14 @@ func (s *stream) ready(at archive.Time) bool {
 func (r *recorder) resumeStream(ctx context.Context, b *archive.Backup, at archive.Stream) {
 	s := &stream{shard: at.Shard, addr: at.Node, id: at.ReplID, offset: at.Offset, seen: b.To, time: b.Saved, resumed: true}
 	if snap := b.SnapshotAt(at.Shard, b.Saved); snap != nil && snap.Until == 0 {
-		s.snapshots = append(s.snapshots, *snap)
+		s.snapshots, s.settings = append(s.snapshots, *snap), snap.Settings
 	}
 	r.startStream(ctx, s)
 }
 
 func (r *recorder) startStream(ctx context.Context, s *stream) *stream {
 	ctx, s.stop = context.WithCancel(ctx)
-	s.hangUp, s.fetching = func() {}, -1
+	s.hangUp = func() {}
 	r.streams = append(r.streams, s)
 	r.workers.Go(func() {
 		for failures := 1; ctx.Err() == nil; failures++ {
@@ -97,6 +105,9 @@ func (r *recorder) match(a *answer, pollBegan time.Time) *stream {
 	for _, s := range r.streams {
 		// Opening a stream can change the node's replication ID.
 		if s.id == a.info["master_replid"] || s.addr == a.addr && (s.id == "" || s.opened.After(pollBegan)) {
+			if s.addr != a.addr && !r.cluster { // the link to a replica stays open when that loses its primary
+				s.hangUp()
+			}
 			s.addr = a.addr
 			return s
 		}
@@ -114,8 +125,15 @@ func (r *recorder) match(a *answer, pollBegan time.Time) *stream {
 func (r *recorder) failOver(s *stream, a *answer) {
 	now, fork := r.now(), a.number("second_repl_offset")-1
 	s.hangUp()
+	sameNode := s.addr == a.addr
 	s.addr, s.id, s.version = a.addr, a.info["master_replid"], s.version+1
 	s.markStandby(a.addr)
+	// Writes that were made unobserved, and then lost, never arrive. A node that succeeds itself after a
+	// silence has restarted.
+	if silence := now.Sub(s.lastKnown()); silence > maxUncertainty || sameNode && silence > pollWait {
+		r.addBlind(s.lastKnown(), now, "the backup had no contact with the shard of "+a.addr+" before its restart or failover")
+	}
+	s.floor = min(s.floor, fork)
 	for _, m := range s.marks {
 		m.offset = min(m.offset, fork)
 	}
@@ -149,16 +167,38 @@ func (s *stream) noteStandby(a *answer, now archive.Time) {
 // writes of the old primary, and show that the promotion was recent. Without them, the period since
 // the old primary's last answer is a gap if it is long and has writes.
 func (s *stream) markStandby(addr string) {
-	at, known := s.standby[addr], s.seen
-	if len(s.marks) > 0 {
-		known = s.marks[len(s.marks)-1].time
-	}
+	at, known := s.standby[addr], s.lastKnown()
 	for _, t := range []archive.Time{at.first, at.last} {
 		if t > known {
 			s.marks = append(s.marks, &mark{s: s, offset: at.offset, time: t})
 		}
 	}
 	s.standby = nil
+}
+
+// lastKnown returns the last time for which the offset of the stream is known.
+func (s *stream) lastKnown() archive.Time {
+	if n := len(s.marks); n > 0 {
+		return s.marks[n-1].time
+	}
+	return s.seen
+}
+
+// cut notes that a replay cannot go on after the time t, up to the offset floor. The times from t to
+// the next snapshot become a gap. The caller holds mu.
+func (r *recorder) cut(s *stream, t archive.Time, floor int64, reason string) {
+	if s.floor, s.broke = max(s.floor, floor), reason; len(s.snapshots) == 0 {
+		return
+	}
+	s.snapshots = nil
+	r.addBlind(t.Add(-blindMargin), r.now(), reason)
+	r.edits = append(r.edits, func(b *archive.Backup) {
+		for i, snap := range b.Snapshots {
+			if snap.Shard == s.shard && snap.Until == 0 {
+				b.Snapshots[i].Until = max(t, b.To)
+			}
+		}
+	})
 }
 
 // note records the offset that a poll has found.
@@ -223,7 +263,13 @@ func (r *recorder) receive(ctx context.Context, s *stream) error {
 			r.mu.Unlock()
 		}
 	})
-	var splitter archive.Splitter
+	var problem string // of the unit that is being read
+	splitter := archive.Splitter{Inspect: func(argv [][]byte) {
+		if !r.replayable.Has(argv) {
+			problem = fmt.Sprintf("%s ran the command %.40q, which Skein cannot replay", addr, argv[0])
+			r.notify("%s. The times up to the next snapshot are a gap", problem)
+		}
+	}}
 	var units []unit
 	for buf := make([]byte, 0, readSize); ; {
 		if len(buf) == cap(buf) {
@@ -243,7 +289,7 @@ func (r *recorder) receive(ctx context.Context, s *stream) error {
 			} else if size == 0 {
 				break
 			}
-			used, units = used+size, append(units, unit{size, quiet})
+			used, units, problem = used+size, append(units, unit{size, quiet, problem}), ""
 		}
 		if used == 0 {
 			continue
@@ -260,8 +306,9 @@ func (r *recorder) receive(ctx context.Context, s *stream) error {
 const readSize = 128 << 10
 
 type unit struct {
-	size  int
-	quiet bool
+	size    int
+	quiet   bool
+	problem string // why it cannot be replayed, or ""
 }
 
 // log appends units to the buffer. Their time is when they arrived or, if that is earlier, when a
@@ -277,16 +324,18 @@ func (r *recorder) log(ctx context.Context, s *stream, p []byte, units []unit) {
 		if s.passMarks(); len(s.marks) > 0 {
 			t, limit = s.marks[0].time, s.marks[0].offset-s.offset
 		}
+		t = max(t, s.time+1)
 		size, n, quiet := 0, 0, true
 		for ; n < len(units) && int64(size) < limit; n++ {
-			size, quiet = size+units[n].size, quiet && units[n].quiet
-		}
-		t = max(t, s.time+1)
-		if !quiet && (s.resumed || t.Sub(s.seen) > maxUncertainty) {
-			if last := len(r.blind) - 1; last >= 0 && r.blind[last].From == s.seen {
-				r.blind = r.blind[:last]
+			if size, quiet = size+units[n].size, quiet && units[n].quiet; units[n].problem != "" {
+				r.cut(s, t, s.offset+int64(size), units[n].problem)
 			}
-			r.blind = append(r.blind, archive.Gap{From: s.seen, To: t.Add(time.Millisecond), Reason: "the changes of " + s.addr + " arrived late"})
+		}
+		if !quiet {
+			r.lastWrite = max(r.lastWrite, t+archive.Time(n))
+		}
+		if !quiet && (s.resumed || t.Sub(s.seen) > maxUncertainty) {
+			r.addBlind(s.seen, t.Add(time.Millisecond), "the changes of "+s.addr+" arrived late")
 		}
 		r.buffer = archive.Record{Shard: s.shard, Offset: s.offset, Time: t, Commands: p[:size]}.Append(r.buffer)
 		s.offset, s.time, p, units = s.offset+int64(size), t+archive.Time(n-1), p[size:], units[n:]

@@ -1,11 +1,15 @@
 package backup
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
 // A primary stops answering at offset 100, and a minute later its replica answers as the primary and
@@ -46,6 +50,33 @@ func TestGapBeforeAFailoverThatWasNotObserved(t *testing.T) {
 		}
 		if (len(r.blind) > 0) != tt.gap {
 			t.Errorf("%s: gaps %v, want a gap: %v", tt.name, r.blind, tt.gap)
+		}
+	}
+}
+
+// A server is out of reach for a while, and then answers with a new replication ID, which may or may
+// not continue the old one. Its writes in that period never arrive.
+func TestGapBeforeARestartThatWasNotObserved(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel() // so that a new stream connects to nothing
+	for _, previous := range []string{"", "old"} {
+		s := &stream{addr: "server", id: "old", hangUp: func() {}, stop: func() {}, snapshots: []archive.Snapshot{{}}}
+		r := &recorder{streams: []*stream{s}, last: archive.TimeOf(time.Now().Add(time.Hour)), out: terminal.NewProgress(io.Discard), said: map[string]time.Time{}}
+		r.drained = sync.NewCond(&r.mu)
+		polls := func(id, previous string) {
+			for range 4 {
+				r.last = r.last.Add(pollEvery)
+				r.observe(ended, []*answer{{addr: "server", info: map[string]string{"role": "master", "master_replid": id, "master_replid2": previous, "second_repl_offset": "1"}}}, time.Now())
+			}
+		}
+		polls("old", "")
+		unobserved := r.last.Add(time.Second)
+		r.last = r.last.Add(3 * time.Second)
+		polls("new", previous)
+		c := &committer{r: r, b: &archive.Backup{}}
+		c.take()
+		if _, _, err := (archive.Contents{Backups: []*archive.Backup{c.b}}).Choose(unobserved); err == nil || c.b.To == 0 {
+			t.Errorf("with the previous ID %q, the restorable times are %v", previous, c.b.Ranges())
 		}
 	}
 }

@@ -55,13 +55,13 @@ func TestTransactionsStayWholeDuringAMove(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := a.NewBackup(time.Unix(1700000000, 0))
+		b := a.NewBackup(second(0))
 		b.Cluster, b.From, b.To, b.Gaps, b.Layouts = true, second(1), second(20), c.gaps, c.layouts
 		if c.layouts == nil {
 			b.Layouts = moving
 		}
 		write := func(stem string, content []byte) archive.File {
-			f, err := a.WriteBytes(ctx, b.ID, stem, "", content)
+			f, err := a.WriteBytes(ctx, b.Place(), stem, "", content)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -90,11 +90,11 @@ func TestTransactionsStayWholeDuringAMove(t *testing.T) {
 			log, last[shard], next[shard] = r.Append(log), r.Offset, r.Offset+int64(len(r.Commands))
 		}
 		b.Logs, b.LogEnd = []archive.LogFile{{File: write("log-0", log)}}, int64(len(log))
-		if err := a.Save(ctx, b, 0); err != nil {
+		if err := a.Save(ctx, b); err != nil {
 			t.Fatal(err)
 		}
 		do(t, target, "FLUSHALL", "SET kept 1")
-		out, err := run(ctx, restorer.Command(), append(strings.Fields(c.flag), "--yes", "--replace", dir, target.Addr())...)
+		out, err := run(ctx, restorer.Command(nil), append(strings.Fields(c.flag), "--yes", "--replace", dir, target.Addr())...)
 		var got []string
 		for _, key := range target.Keys() {
 			got = append(got, key+"="+do(t, target, "GET "+key))
@@ -108,6 +108,7 @@ func TestTransactionsStayWholeDuringAMove(t *testing.T) {
 // Scripts write to two slots of a running cluster, before and after one of the slots is moved.
 // Every layout of the backup is restored at its last time.
 func TestScriptsStayWholeInARunningCluster(t *testing.T) {
+	t.Parallel()
 	c, target, dir := skeintest.Cluster(t, 2, 0, skeintest.Settings{"repl-diskless-sync-delay": "0"}), skeintest.Server(t), t.TempDir()
 	from, to := c.Owner("b"), c.Owner("a")
 	const script = "EVAL redis.call('INCR','b');redis.call('INCR','%s') 0"
@@ -128,7 +129,7 @@ func TestScriptsStayWholeInARunningCluster(t *testing.T) {
 		if _, _, err := contents.Choose(l.From); err != nil || len(b.Gaps) > 0 { // a slow machine can cause gaps
 			continue
 		}
-		out := must(t, restorer.Command(), "--yes", "--replace", "--to", l.From.String(), dir, target.Addr())
+		out := must(t, restorer.Command(nil), "--yes", "--replace", "--to", l.From.String(), dir, target.Addr())
 		t.Log(out)
 		if got := do(t, target, "EVAL return(redis.call('INCRBY','b',0)-redis.call('INCRBY','c',0)-redis.call('INCRBY','a',0)..'') 0"); got != "0" {
 			t.Errorf("b-c-a is %s after:\n%s", got, out)

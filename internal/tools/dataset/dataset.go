@@ -6,7 +6,8 @@
 // time (replay.go). So a target receives only final values, whatever its shape, and expiry cannot
 // interfere with the replay.
 //
-// Read dataset.go, sources.go, whole.go, replay.go, spool.go, overflow.go. Different parts may be used by different goroutines.
+// Read dataset.go, sources.go, backup.go, whole.go, replay.go, spool.go, overflow.go.
+// Different parts may be used by different goroutines.
 package dataset
 
 import (
@@ -44,6 +45,8 @@ type Part struct {
 	// Dialect is that of the server which wrote the data. Plain files do not record it; the caller
 	// may set it before Prepare.
 	Dialect string
+	// Settings are those of that server, as AskSettings returns them. If they are nil, the caller may set them too.
+	Settings map[string]string
 
 	// Prepare sets these.
 	Functions map[string][]byte // sources of libraries, by name
@@ -57,6 +60,10 @@ type Part struct {
 	db           int // selected at the start of the changes
 	snapshotSize int64
 	replay       *replay
+
+	// What CheckDisjoint needs of plain files.
+	replID     string
+	keysBySlot []int64
 }
 
 // Prepare reads everything that the part needs, so that damage is found before any key is used.
@@ -79,7 +86,13 @@ func (p *Part) read(ctx context.Context, pattern string, use func(*Key) error) (
 	if p.replay, err = newReplay(ctx, p); err != nil {
 		return fmt.Errorf("%s: %w", p.Name, err)
 	}
+	if p.plain {
+		p.keysBySlot = make([]int64, hashslot.Count)
+	}
 	count := func(k *Key) error {
+		if p.plain {
+			p.keysBySlot[k.Slot]++
+		}
 		if p.wants(k) {
 			return use(k)
 		}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/tools/archive"
 )
 
 // overflowHeap is a heap whose memory beyond residentBytes is a temporary file. A replay needs that
@@ -57,7 +58,7 @@ func (h *overflowHeap) mapFile(region []byte) error {
 		return nil
 	}
 	rest := region[residentBytes:]
-	if h.file, h.unbounded = tempFile(); h.unbounded == nil {
+	if h.file, h.unbounded = archive.TempFile(); h.unbounded == nil {
 		h.unbounded = h.file.Truncate(int64(len(rest))) // sparse
 	}
 	if h.unbounded != nil {

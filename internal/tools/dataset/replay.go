@@ -30,6 +30,7 @@ import (
 type replay struct {
 	p        *Part
 	table    *command.Table
+	limits   *command.Limits
 	splitter archive.Splitter
 	seed     maphash.Seed
 	parents  []uint32 // a union-find forest; 0: no command names a key of the bucket
@@ -63,6 +64,17 @@ func newTable() *command.Table {
 	return command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs())
 }
 
+// Commands is the set of commands that a replay knows. Any goroutine may use it.
+type Commands struct{ table *command.Table }
+
+// NewCommands returns the set.
+func NewCommands() *Commands { return &Commands{newTable()} }
+
+// Has reports whether a command that is not quiet is in the set. The replay carries out some without its engine.
+func (c *Commands) Has(argv [][]byte) bool {
+	return c.table.Written(argv) != nil || archive.Is(argv[0], "function") || archive.Is(argv[0], "trimslots") || archive.IsFlushSlot(argv)
+}
+
 // newReplay reads a part's changes. It returns nil if there are none.
 func newReplay(ctx context.Context, p *Part) (*replay, error) {
 	r := &replay{p: p, table: newTable(), seed: maphash.MakeSeed(), origin: map[int]int{}}
@@ -93,6 +105,7 @@ func newReplay(ctx context.Context, p *Part) (*replay, error) {
 		r.spool.close()
 		return nil, err
 	}
+	r.limits = p.limits()
 	r.touched, r.coarse = make(bitset, buckets/64), make(bitset, min(1<<bits.Len(uint(r.nTouched/4)), buckets/64))
 	for b, parent := range r.parents {
 		if parent != 0 {
@@ -302,9 +315,8 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 	st := store.New(heap.Heap, types.Table(), r.maxDB+1)
 	defer st.Close()
 	st.Reserve(r.maxDB + 1)
-	env, limits := &command.Env{Valkey: r.p.Dialect == archive.Valkey}, command.DefaultLimits()
-	limits.Valkey = env.Valkey
-	env.SetLimits(limits)
+	env := &command.Env{Valkey: r.limits.Valkey}
+	env.SetLimits(r.limits)
 	e := engine.New(engine.Options{Store: st, Env: env, Log: slog.New(slog.DiscardHandler)})
 	e.SetTable(newTable())
 	e.SetGate(engine.GateLoading, true)

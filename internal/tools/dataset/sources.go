@@ -27,10 +27,12 @@ type Source struct {
 	Parts    []*Part
 	Time     archive.Time // of a backup; zero for files
 	Warnings []string
-	// Partial is set if the parts hold only some of the writes of a transaction or script. It names other times.
+	// Partial is set if the parts lack a shard, or hold only some of the writes of a transaction or script.
 	Partial error
 	// Users returns the saved ACL users, one on each line. It is nil if none were saved.
 	Users func(context.Context) ([]byte, error)
+
+	release []func()
 }
 
 // Open finds the data at the time to, or the latest if to is zero. The paths name one archive, or
@@ -49,6 +51,9 @@ func Open(ctx context.Context, paths []string, to archive.Time, o archive.Option
 func (s *Source) Close() {
 	for _, p := range s.Parts {
 		p.close()
+	}
+	for _, release := range s.release {
+		release()
 	}
 }
 
@@ -77,116 +82,6 @@ func (s *Source) open(ctx context.Context, paths []string, to archive.Time, o ar
 	return nil
 }
 
-func (s *Source) openBackup(ctx context.Context, where string, to archive.Time, o archive.Options) error {
-	a, contents, err := archive.Existing(ctx, where, o)
-	if err != nil {
-		return err
-	}
-	b, to, err := contents.Choose(to)
-	if err != nil {
-		return err
-	}
-	if err := a.RequireEncryption(b); err != nil {
-		return err
-	}
-	planned, err := b.Views(to)
-	if err != nil {
-		return err
-	}
-	views, partial, err := keepWhole(ctx, a, b, planned, to)
-	if err != nil {
-		return err
-	}
-	s.Name, s.Time = fmt.Sprintf("backup %s of %s, as of %s", b.ID, b.Source, to), to
-	s.Partial = partial
-	var moving archive.Slots
-	latest := map[int]archive.Time{} // of the views of each shard that has slots at rest
-	for _, v := range planned {
-		if v.Time != to {
-			moving = moving.Union(v.Slots)
-			continue
-		}
-		for _, kept := range views {
-			if shard := v.Snapshot.Shard; kept.Snapshot.Shard == shard {
-				latest[shard] = max(latest[shard], kept.Time)
-			}
-		}
-	}
-	for _, id := range contents.Incomplete {
-		if id > b.ID {
-			s.Warnings = append(s.Warnings, "the newer backup "+id+" has no manifest, and is not used")
-		}
-	}
-	if note, ok := archive.NoteAt(b.Users, to); ok {
-		s.Users = func(ctx context.Context) ([]byte, error) { return a.ReadBytes(ctx, b.ID, note.File) }
-	}
-	for _, v := range views {
-		held, release, err := a.Hold(ctx, b.ID, v.Snapshot.File)
-		if err != nil {
-			return err
-		}
-		p := &Part{Name: "shard " + strconv.Itoa(v.Snapshot.Shard), Slots: v.Slots, Time: v.Time, Overrides: v.Overrides,
-			Dialect: v.Snapshot.Dialect, db: v.Snapshot.DB, snapshotSize: v.Snapshot.RawSize, release: []func(){release}}
-		p.StaleFunctions = v.Time != latest[v.Snapshot.Shard]
-		if moved := v.Slots.Intersect(moving); moved != (archive.Slots{}) {
-			p.warn(fmt.Sprintf("slots %s were being moved, and are restored as of %s", &moved, v.Time))
-		}
-		if linked := v.Slots.Without(moving); v.Time != to && linked != (archive.Slots{}) {
-			p.warn(fmt.Sprintf("slots %s are restored as of %s, to keep transactions and scripts whole that connect them with slots that were being moved", &linked, v.Time))
-		}
-		p.snapshot = func(ctx context.Context, use func(io.Reader) error) error {
-			if p.once {
-				return a.Read(ctx, b.ID, v.Snapshot.File, use)
-			}
-			return held.Read(ctx, b.ID, v.Snapshot.File, use)
-		}
-		p.changes = func(ctx context.Context, each func([]byte) error) error { return viewChanges(ctx, a, b, v, each) }
-		s.Parts = append(s.Parts, p)
-	}
-	return nil
-}
-
-// viewChanges passes on the units of a view's shard after its snapshot and before its time, except
-// those that a failover before that time has lost.
-func viewChanges(ctx context.Context, a *archive.Archive, b *archive.Backup, v archive.View, each func([]byte) error) error {
-	read := func(each func(archive.Record) error) error {
-		return a.ReadLog(ctx, b, v.Snapshot.LogStart, func(r archive.Record) error {
-			if r.Shard != v.Snapshot.Shard {
-				return nil
-			} else if r.Time >= v.Time {
-				return archive.ErrStop
-			}
-			return each(r)
-		})
-	}
-	var forks []int64
-	err := read(func(r archive.Record) error {
-		if len(r.Commands) == 0 {
-			forks = append(forks, r.Offset)
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	var s archive.Splitter
-	next := v.Snapshot.Offset
-	return read(func(r archive.Record) error {
-		if len(r.Commands) == 0 && len(forks) > 0 {
-			forks = forks[1:]
-		}
-		return s.Units(r, func(unit []byte, t archive.Time, offset int64) error {
-			if offset < v.Snapshot.Offset || t >= v.Time || len(forks) > 0 && offset >= slices.Min(forks) {
-				return nil
-			} else if offset != next {
-				return fmt.Errorf("the log is %w: offset %d follows offset %d", archive.ErrDamaged, offset, next)
-			}
-			next += int64(len(unit))
-			return each(unit)
-		})
-	})
-}
-
 // plainFiles returns the files that a path stands for, or none if it may be an archive. In a
 // server's directory the append-only files count before dump.rdb, as they do at its start.
 func plainFiles(path string) ([]string, error) {
@@ -205,7 +100,7 @@ func plainFiles(path string) ([]string, error) {
 		}
 		return files
 	}
-	if len(find("*/manifest.json")) > 0 {
+	if slices.ContainsFunc(find("*"), func(file string) bool { return archive.IsID(filepath.Base(file)) }) {
 		return nil, nil
 	} else if files := find("*.manifest"); len(files) > 0 {
 		return files, nil
@@ -216,7 +111,11 @@ func plainFiles(path string) ([]string, error) {
 	} else if files = find("*.aof"); len(files) > 0 {
 		return nil, fmt.Errorf("%s has no manifest for %s; name the file to restore", path, filepath.Base(files[0]))
 	}
-	return find("*.rdb"), nil
+	files := find("*.rdb")
+	if len(files) > 1 && len(find("dump.rdb")) > 0 { // even if they share no key, the others are probably older copies
+		return nil, fmt.Errorf("%s has dump.rdb and other RDB files, which may overlap; name the ones to use: %s", path, strings.Join(files, ", "))
+	}
+	return files, nil
 }
 
 // openFile completes the part that is named after an RDB file, an append-only file or the manifest
@@ -327,6 +226,8 @@ func (p *Part) skipRDB(src *bufio.Reader, file *os.File, first bool) (io.Reader,
 		if name, value := r.Aux(); event == rdb.EventAux && string(name) == "ctime" {
 			seconds, _ := strconv.ParseInt(string(value), 10, 64)
 			p.Time = archive.TimeOf(time.Unix(seconds, 0))
+		} else if event == rdb.EventAux && string(name) == "repl-id" {
+			p.replID = strings.TrimLeft(string(value), "0") // all zeros: none
 		}
 	}
 }

@@ -3,6 +3,8 @@ package dataset
 import (
 	"fmt"
 	"os"
+
+	"github.com/skeindb/skein/internal/tools/archive"
 )
 
 // spool keeps lists of records in one temporary file, which has no name.
@@ -21,23 +23,13 @@ type list struct {
 
 const tempAdvice = "set TMPDIR to a folder with more room"
 
-// tempFile returns a file that has no name.
-func tempFile() (*os.File, error) {
-	f, err := os.CreateTemp("", "skein-restore-")
-	if err != nil {
-		return nil, fmt.Errorf("%w; set TMPDIR to a folder for temporary files", err)
-	}
-	os.Remove(f.Name())
-	return f, nil
-}
-
 // spill writes a list's tail once it has at least size bytes.
 func (s *spool) spill(l *list, size int) (err error) {
 	if len(l.tail) < size {
 		return nil
 	}
 	if s.file == nil {
-		if s.file, err = tempFile(); err != nil {
+		if s.file, err = archive.TempFile(); err != nil {
 			return err
 		}
 	}

@@ -149,7 +149,7 @@ func (r *round) read(ctx context.Context, a *archive.Archive, b *archive.Backup,
 	for _, s := range b.Streams {
 		unfinished[s.Shard] = true
 	}
-	return a.ReadLog(ctx, b, from, func(rec archive.Record) error {
+	return a.ReadLog(ctx, b, from, r.to, func(rec archive.Record) error {
 		if rec.Time >= r.to {
 			if delete(unfinished, rec.Shard); len(unfinished) == 0 {
 				return archive.ErrStop

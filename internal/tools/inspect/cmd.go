@@ -24,7 +24,7 @@ import (
 const maxTop = 10000
 
 // Command returns "skein inspect".
-func Command() *cobra.Command {
+func Command(remote archive.Remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "inspect [flags] FILE...|BACKUP|NODE",
 		Short: "Report memory by key prefix, type and TTL",
@@ -41,7 +41,7 @@ HOST:PORT, they are what MEMORY USAGE replies. All primaries of a cluster are sc
 	}
 	fs := cmd.Flags()
 	login := cmdline.LoginFlags(fs)
-	var o archive.Options
+	o := archive.Options{Remote: remote}
 	o.ReadFlags(fs)
 	asJSON := fs.Bool("json", false, "print JSON instead of tables")
 	top := fs.Int("top", 20, "list this `number` of prefixes and of keys")

@@ -21,6 +21,7 @@ import (
 type needs struct {
 	mu      sync.Mutex
 	keys    int64 // including those that have expired
+	expired int64
 	lastDB  int
 	bytes   []int64 // of names and RDB values, by primary
 	largest int     // RESTORE payload
@@ -57,6 +58,7 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 		now = p.Time
 	}
 	if k.ExpireAtMs != 0 && k.ExpireAtMs <= int64(now)/int64(time.Millisecond) {
+		n.expired++
 		return
 	}
 	n.lastDB = max(n.lastDB, k.DB)

@@ -50,8 +50,8 @@ type restore struct {
 }
 
 // Command returns "skein restore".
-func Command() *cobra.Command {
-	r := &Options{}
+func Command(remote archive.Remote) *cobra.Command {
+	r := &Options{Archive: archive.Options{Remote: remote}}
 	cmd := &cobra.Command{
 		Use:   "restore [flags] SOURCE... NODE",
 		Short: "Restore a backup into a server or a cluster",
@@ -77,7 +77,7 @@ checked completely before the target is changed. The target must be empty, unles
 	fs.BoolVar(&r.Replace, "replace", false, "first delete the target's keys and functions; with --match, only the matching keys")
 	fs.BoolVar(&r.ShiftTTL, "shift-ttl", false, "give keys the TTL that they had at the time of the data")
 	fs.BoolVar(&r.Users, "users", false, "also restore the ACL users")
-	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "restore a time even if a slot move leaves a transaction or script restored in part")
+	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "restore a backup that lacks a shard, or a time at which a slot move leaves a transaction or script restored in part")
 	cmd.MarkFlagsMutuallyExclusive("merge", "replace")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		node := args[len(args)-1]
@@ -193,10 +193,16 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source) (functions m
 	r.out.Linef("Checking %s.", src.Name)
 	r.needs.bytes, r.needs.samples = make([]int64, len(r.target.primaries)), map[format]sample{}
 	now, dialect := archive.TimeOf(time.Now()), archive.DialectOf(r.target.primaries[0].info)
+	settings := r.targetSettings(ctx, src)
 	err = parallel(ctx, src.Parts, func(ctx context.Context, p *dataset.Part) error {
-		p.Dialect = cmp.Or(p.Dialect, dialect)
+		if p.Dialect = cmp.Or(p.Dialect, dialect); p.Settings == nil {
+			p.Settings = settings
+		}
 		return p.Prepare(ctx, r.Match, func(k *dataset.Key) { r.inspect(p, k, now) })
 	})
+	if err == nil {
+		err = src.CheckDisjoint(ctx)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -216,9 +222,36 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source) (functions m
 	return functions, users, r.check(len(functions) > 0)
 }
 
+// targetSettings returns the settings for the parts that do not record their own, or nil for the defaults.
+func (r *restore) targetSettings(ctx context.Context, src *dataset.Source) (settings map[string]string) {
+	if !slices.ContainsFunc(src.Parts, func(p *dataset.Part) bool { return p.Settings == nil }) {
+		return nil
+	}
+	c, err := r.target.login.Open(ctx, r.target.primaries[0].addr)
+	if err == nil {
+		defer c.Close()
+		settings, err = dataset.AskSettings(c, client.ReplyTime)
+	}
+	if err != nil {
+		r.warn("neither the source nor the target shows its settings, so any changes are replayed with the defaults")
+	}
+	return settings
+}
+
 // plan prints what will happen.
 func (r *restore) plan(src *dataset.Source, libraries int, resumed bool) {
-	r.out.Linef("Plan: restore up to %s into %s (%s).", terminal.Plural(r.needs.keys, "key"), r.target.seed, terminal.Plural(len(r.target.primaries), "shard"))
+	r.out.Linef("Plan: restore up to %s into %s (%s).", terminal.Plural(r.needs.keys-r.needs.expired, "key"), r.target.seed, terminal.Plural(len(r.target.primaries), "shard"))
+	switch n := &r.needs; {
+	case n.keys == 0 && r.Match != "":
+		r.warn(fmt.Sprintf("no key of the source matches %q", r.Match))
+	case n.keys == 0:
+		r.warn("the source is empty: it has no keys at that time")
+	case n.expired == n.keys:
+		r.warn("all keys of the source have expired, so none is restored")
+	}
+	if r.needs.expired > 0 && !r.ShiftTTL {
+		r.out.Linef("Left out as expired: %s. With --shift-ttl, keys get the TTL that they had at the time of the data.", terminal.Plural(r.needs.expired, "key"))
+	}
 	for _, p := range src.Parts {
 		if src.Time == 0 && p.Time != 0 {
 			r.out.Linef("From %s, as of %s.", p.Name, p.Time)

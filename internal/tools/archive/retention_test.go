@@ -1,0 +1,89 @@
+package archive
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// singles returns backups for words like "5:100+20", which is hour 5 with two shards and their keys. "p" marks a partial one.
+func singles(text string) (backups []*Backup) {
+	for word := range strings.FieldsSeq(text) {
+		word, partial := strings.CutSuffix(word, "p")
+		id, shards, _ := strings.Cut(word, ":")
+		h, _ := strconv.Atoi(id)
+		b := &Backup{ID: id, From: hour(h), To: hour(h), History: History{Layouts: []Layout{{}}}}
+		for i, keys := range strings.Split(shards, "+") {
+			n, _ := strconv.ParseInt(keys, 10, 64)
+			b.Snapshots = append(b.Snapshots, Snapshot{Shard: i, Time: hour(h), Keys: map[int]int64{0: n}})
+			b.Layouts[0].Parts = append(b.Layouts[0].Parts, Part{Shard: i, Slots: strconv.Itoa(i)})
+		}
+		if backups = append(backups, b); partial {
+			b.MissingSlots = "9"
+		}
+	}
+	return backups
+}
+
+func TestRetentionOfSingleBackups(t *testing.T) {
+	for _, tt := range []struct {
+		name, backups string
+		keep          int
+		accept        bool
+		deleted       string
+	}{
+		{"the newest state before the period stays", "1:9 2:9 3:9 15:9 16:9", 1, false, "2 1"},
+		{"a minimum number stays", "1:9 2:9 3:9 50:9", 3, false, "1"},
+		{"empty backups delete nothing", "1:9 2:9 3:9 50:0 55:0 60:0 69:0", 1, false, ""},
+		{"until a further period has passed", "1:9 2:9 50:0 65:0 71:0", 1, false, "2 1"},
+		{"or an operator confirms", "1:9 2:9 3:9 50:0", 1, true, "2 1"},
+		{"one empty shard is enough", "1:50+50+50 2:50+50+50 50:50+0+50", 1, false, ""},
+		{"partial backups delete nothing", "1:9 2:9 30:9p 40:9p 60:9p", 2, false, ""},
+		{"a size that swings is still pruned", "1:9 10:0 20:9 30:0 40:9 50:0 60:9", 1, false, "20 10 1"},
+	} {
+		backups := singles(tt.backups)
+		d := Policy{10 * time.Hour, tt.keep, tt.accept}.Decide(backups, backups[len(backups)-1].To)
+		if got := strings.Join(d.Delete, " "); got != tt.deleted {
+			t.Errorf("%s: deletes %q, want %q", tt.name, got, tt.deleted)
+		}
+	}
+}
+
+// The server is down from hour 5 to 50, and its replacement has the given number of keys.
+func TestRetentionAfterAnOutage(t *testing.T) {
+	for _, tt := range []struct{ keys, now, from int }{{9, 51, 1}, {9, 61, 51}, {0, 69, 1}, {0, 71, 61}} {
+		b := singles("1:9")[0]
+		b.Continuous, b.To, b.Gaps = true, hour(tt.now), []Gap{{From: hour(5), To: hour(50)}}
+		b.Snapshots = append(b.Snapshots, singles("3:9")[0].Snapshots[0], Snapshot{Shard: 1, Time: hour(49), Keys: map[int]int64{0: int64(tt.keys)}})
+		b.Layouts = append(b.Layouts, Layout{hour(49), []Part{{Shard: 1, Slots: "0"}}})
+		if b.Trim(Policy{Period: 10 * time.Hour}.Decide([]*Backup{b}, b.To).Cutoff[b.ID]); b.From != hour(tt.from) {
+			t.Errorf("%+v: restorable from %v on", tt, b.From.Sub(hour(0)))
+		}
+	}
+}
+
+func TestBackupsAreDeletedAfterADelay(t *testing.T) {
+	w := newWriter(t)
+	for h, due := range []bool{true, true, false, true, true, true} {
+		var d Decision
+		if due {
+			d.Delete = []string{w.b.ID}
+		}
+		_, err := w.a.Expire(t.Context(), Contents{Backups: []*Backup{w.b}}, d, hour(h), 2*time.Hour)
+		if w.check(err); (len(w.m.files) == 0) != (h == 5) {
+			t.Fatalf("at hour %d the files are %q", h, w.m.matching(""))
+		}
+	}
+}
+
+func TestOnlyBackupsThatNeverHadAManifestAreAbandoned(t *testing.T) {
+	for name, stays := range map[string]bool{"shard-1-a.0.rdb.zst": false, "shard-1-a.7.rdb.zst": true, "shard-1-a.rdb.zst": true, "checkpoint-a.0.json.zst": true} {
+		w := newWriter(t)
+		w.m.files = map[string][]byte{w.b.ID + "/" + name: nil}
+		_, err := w.a.Expire(t.Context(), Contents{Incomplete: []string{w.b.ID}}, Decision{Delete: []string{w.a.NewBackup(hour(1)).ID}}, hour(999), 0)
+		if w.check(err); (len(w.m.files) > 0) != stays {
+			t.Errorf("%s: want it to stay: %t", name, stays)
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package dataset
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/tunables"
+	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/client"
+)
+
+var defaultSettings = sync.OnceValue(func() []config.Pair { return config.New().Get(tunables.AffectingData()...) })
+
+// AskSettings returns those directives of a server that affect a replay and differ from the defaults.
+func AskSettings(c *client.Conn, limit time.Duration) (map[string]string, error) {
+	v, err := c.Ask(limit, append([]string{"CONFIG", "GET"}, tunables.AffectingData()...)...)
+	if err != nil {
+		return nil, err
+	}
+	settings := map[string]string{}
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		if p := (config.Pair{Name: v.Elems[i].Text(), Value: v.Elems[i+1].Text()}); !slices.Contains(defaultSettings(), p) {
+			settings[p.Name] = p.Value
+		}
+	}
+	return settings, nil
+}
+
+// limits returns the settings for the part's replay.
+func (p *Part) limits() *command.Limits {
+	c := config.New()
+	for _, name := range tunables.AffectingData() {
+		if value, ok := p.Settings[name]; ok && c.Assign(name, value) != nil {
+			p.warn(fmt.Sprintf("Skein does not accept the setting %s %.100q, and replays the changes with its default", name, value))
+		}
+	}
+	l := tunables.Limits(c)
+	// The server has accepted each command already, whatever its proto-max-bulk-len.
+	l.Valkey, l.MaxBulk = p.Dialect == archive.Valkey, 4<<30-1
+	return l
+}
