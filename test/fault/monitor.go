@@ -158,6 +158,7 @@ func (r *run) update(n *node, state server.State) {
 		for _, g := range r.groups {
 			n.dropGroup(g) // what it has is another shard's
 		}
+		n.keptAll = n.keptAll && n.follows == me.Primary // the in-sync set was another shard's too
 		if old.View != nil && n.follows != me.Primary && n.fullSyncAt < n.seenUp {
 			n.unsynced = true
 		}
