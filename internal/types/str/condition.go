@@ -116,7 +116,7 @@ func delex(c *command.Ctx) {
 	case !c.Find(1, o):
 		c.Int(0)
 	case o.Type() != store.String:
-		c.Error("ERR Key should be of string type if conditions are specified")
+		c.Mismatch("ERR Key should be of string type if conditions are specified")
 	case !cond.read(c.ArgsFrom(2)):
 		c.Error("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
 	case cond.valid(c):
