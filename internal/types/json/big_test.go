@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -100,6 +101,19 @@ func TestLongStringGrowsInPlace(t *testing.T) {
 	}
 	if copies > 1 {
 		t.Errorf("the string was copied %d times", copies)
+	}
+}
+
+func TestMSetWithAWildcardDoesNotCopyTheDocument(t *testing.T) {
+	k, text := moduletest.New(t, Type{}), `{"few":[1,2],"map":`+object(100_000, "1")+"}"
+	k.Do("JSON.SET", "k", "$", text)
+	argv := bytes.Fields([]byte("JSON.MSET" + strings.Repeat(" k $.map.m5 2 k $.few[*] 3", 10)))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	k.Run(argv...)
+	runtime.ReadMemStats(&after)
+	if n, got := after.TotalAlloc-before.TotalAlloc, k.Line("JSON.GET k .few"); n > uint64(len(text)) || got != "[3,3]" {
+		t.Errorf("%s, after allocating %d bytes for a document of %d", got, n, len(text))
 	}
 }
 

@@ -85,12 +85,14 @@ func (c *call) checkTriplets() (room, growth int, ok bool) {
 }
 
 // checkKey is checkTriplets for those of one key. What the first one adds is known exactly. A later one with a static
-// path adds at most a name and its value. If that does not settle whether the document fits, they are tried on a copy.
+// path adds at most a name and its value. Another path without a filter can select only what it selects now, and what
+// earlier triplets add. If that does not settle whether the document fits, they are tried on a copy.
 func (c *call) checkKey(triplets []int) (room, growth int, ok bool) {
 	if c.d = (doc{}); !c.lookUp(triplets[0]) {
 		return 0, 0, false
 	}
-	later, names, static := 0, 0, true
+	later, names, bounded := 0, 0, true
+	newValues, repeated := 0, 0 // upper bounds; repeated is the text that goes to several places
 	for n, i := range triplets {
 		value, planned := c.planTriplet(i)
 		if c.Failed {
@@ -104,18 +106,30 @@ func (c *call) checkKey(triplets []int) (room, growth int, ok bool) {
 			edits, _, own = c.d.arrange(c.edits)
 			room = max(room, c.d.editRoom(edits, own))
 		}
+		places := 1
+		if !c.static() {
+			places = len(c.found) + newValues
+			repeated += places * len(value)
+			bounded = bounded && (n == 0 || !c.valkey && !hasFilter(c.path.steps)) && repeated <= c.d.size
+		} else {
+			newValues++
+		}
+		if n+1 < len(triplets) && bounded {
+			_, nested := measure(value)
+			newValues += places * nested
+		}
 		if n > 0 {
-			later += len(value) + len(`,"":`) + len(`\u0000`)*len(c.Arg(i+1))
-			names, static = names+1+mostNames(value), static && c.static()
+			later += places*len(value) + len(`,"":`) + len(`\u0000`)*len(c.Arg(i+1))
+			names += 1 + places*mostNames(value)
 		} else if growth = own; !c.fitsGrowth(own) {
 			return 0, 0, false
 		}
 	}
 	switch {
-	case later == 0:
+	case len(triplets) == 1:
 		return room, growth, true
-	case static && c.d.size+growth+later <= c.sizeLimit():
-		return room + c.d.growthRoom(later, names), growth, true
+	case bounded && c.d.size+growth+later <= c.sizeLimit():
+		return room + c.d.growthRoom(later, names), growth + repeated, true
 	}
 	return c.rehearse(triplets)
 }

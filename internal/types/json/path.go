@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -45,6 +46,10 @@ const omitted = math.MinInt
 
 // single reports whether the step selects at most one value.
 func (s *step) single() bool { return s.kind <= stepIndexes && len(s.names)+len(s.indexes) == 1 }
+
+func hasFilter(steps []step) bool {
+	return slices.ContainsFunc(steps, func(s step) bool { return s.kind == stepFilter })
+}
 
 // pathParser keeps the memory of the last path, so that a path without filters allocates nothing.
 type pathParser struct {
