@@ -35,6 +35,8 @@ type Env struct {
 	AnyChecksum atomic.Bool
 	// CrossSlot is what CountCrossSlot has counted.
 	CrossSlot atomic.Int64
+	// RevisionMatters is set once a command has run whose effect depends on the Revision.
+	RevisionMatters atomic.Bool
 	// Copies is for RESTORE-ASKING.
 	Copies Copies
 	// Shards is for commands that ask all shards. It is nil outside a cluster.
@@ -121,15 +123,16 @@ type Ctx struct {
 	Waited       int64 // milliseconds that a script has fallen behind the clock by waiting for locks
 	DB           *store.DB
 	Expire       ExpireMode
-	Global       bool // every slot lock is held, not just those of the keys
-	Fetched      bool // the engine has prefetched all of Keys
-	MayBlock     bool // not in a transaction, a script, or from the primary
-	Retry        bool // a blocked command is run again
-	LogOn        bool // someone reads the log of effects: propagate
-	Scripted     bool // a script called it
-	NoReplyLimit bool // the replies go to nobody, as on the link from the primary
-	Subscriber   bool // the client has subscriptions; the engine sets it, Reset keeps it
-	NoTouch      bool // CLIENT NO-TOUCH: lookups do not count as accesses; the engine sets it, Reset keeps it
+	Revision     Revision // of the file that is being replayed, otherwise 0; Reset keeps it
+	Global       bool     // every slot lock is held, not just those of the keys
+	Fetched      bool     // the engine has prefetched all of Keys
+	MayBlock     bool     // not in a transaction, a script, or from the primary
+	Retry        bool     // a blocked command is run again
+	LogOn        bool     // someone reads the log of effects: propagate
+	Scripted     bool     // a script called it
+	NoReplyLimit bool     // the replies go to nobody, as on the link from the primary
+	Subscriber   bool     // the client has subscriptions; the engine sets it, Reset keeps it
+	NoTouch      bool     // CLIENT NO-TOUCH: lookups do not count as accesses; the engine sets it, Reset keeps it
 
 	// What the run did; the engine reads and clears it.
 	Failed        bool   // an error was replied

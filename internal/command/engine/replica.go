@@ -153,6 +153,9 @@ func (s *Session) SelectDB(n int) {
 	s.publishState()
 }
 
+// SetRevision gives the revision of the commands that Replay gets next from a file.
+func (s *Session) SetRevision(r command.Revision) { s.ctx.Revision = r }
+
 // InMulti reports whether a transaction is being queued. Only the session's goroutine calls
 // it.
 func (s *Session) InMulti() bool { return s.special&specialMulti != 0 }

@@ -18,7 +18,7 @@ var fieldOrder = map[stats.Section]string{
 		redis_version server_name valkey_version valkey_release_stage redis_git_sha1 redis_git_dirty redis_build_id redis_mode
 		server_mode os arch_bits monotonic_clock multiplexing_api atomicvar_api gcc_version process_id process_supervised run_id
 		tcp_port server_time_usec uptime_in_seconds uptime_in_days hz configured_hz lru_clock executable config_file
-		availability_zone io_threads_active shutdown_in_milliseconds listener tls_server_cert_serial skein_version skein_go_version
+		availability_zone io_threads_active shutdown_in_milliseconds listener tls_server_cert_serial skein_version skein_go_version skein_command_revision
 		skein_cores`,
 	stats.Clients: `
 		connected_clients cluster_connections maxclients client_recent_max_input_buffer client_recent_max_output_buffer

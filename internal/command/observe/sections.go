@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/command"
 )
 
 // collectOwn adds the fields that belong to no other package: those about the process, and those
@@ -93,6 +94,7 @@ func (ob *Observer) server(s *stats.Set) {
 	ob.listeners(s)
 	s.Text("skein_version", ob.o.Build)
 	s.Text("skein_go_version", runtime.Version())
+	s.Text("skein_command_revision", strconv.Itoa(int(command.LatestRevision)))
 	s.Gauge("skein_cores", stats.Int(runtime.GOMAXPROCS(0)), "Processors that commands may use.")
 }
 

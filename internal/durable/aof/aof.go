@@ -174,6 +174,8 @@ type AOF struct {
 	claimed   string     // the path that lock locks, "" if there is no lock yet
 	lock      *disk.Lock // may be nil
 
+	revisionNoted bool // in the increment; guarded by mu
+
 	// These fields belong to the holder of the flusher's role.
 	f          disk.File // the increment being written; nil: none
 	size       int64     // of f, whole records

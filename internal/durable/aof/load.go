@@ -295,6 +295,7 @@ type loader struct {
 	last     bool            // nothing follows this file
 	told     map[string]bool // commands whose failure was logged
 	check    verifier
+	revision Revisions
 	origin   string // the last one that the files record
 }
 
@@ -313,6 +314,7 @@ func (l *loader) file(info FileInfo) error {
 		return fmt.Errorf("aof: %w", err)
 	}
 	c := &commands{l: l, f: f, info: info}
+	l.revision.File(size == 0 && info.Type == Base)
 	if size == 0 && info.Type == Base && strings.HasSuffix(info.Name, ".rdb") {
 		return a.damaged(&FormatError{info.Name, 0, "the base is empty, and an RDB file never is: its data is gone"}, false)
 	}
@@ -346,6 +348,7 @@ func (l *loader) base(r *rdb.Reader, f io.ReaderAt, name string) error {
 		Limits: e.Env.Limits().Limits, NowMs: e.Now(),
 		SkipModules: l.settings.SkipModules, AnyVersion: l.settings.AnyVersion, KeyDelay: l.a.o.Data.LoadDelay, Function: l.a.o.Data.LoadFunction,
 		Aux: func(name, value []byte) {
+			l.revision.Aux(r.Version(), name, value)
 			if string(name) == baseAux {
 				cut = string(value)
 			}
@@ -455,6 +458,9 @@ func (c *commands) consume() (bad *badRecord, err error) {
 			c.buf = c.buf[:copy(c.buf, c.buf[to:])]
 			return bad, nil
 		}
+		if err := c.l.revision.Annotation(c.buf[to : to+n]); err != nil {
+			return nil, &FormatError{c.info.Name, c.off + int64(to), err.Error()}
+		}
 		c.l.check.annotation(c.buf[to : to+n])
 		if origin, is := bytes.CutPrefix(c.buf[to:to+n], []byte(originPrefix)); is {
 			c.l.origin = string(bytes.TrimSpace(origin))
@@ -471,6 +477,7 @@ func (c *commands) consume() (bad *badRecord, err error) {
 func (c *commands) replay(p []byte) error {
 	e := c.l.a.e
 	at := c.off + int64(cap(c.buf)-cap(p)) // p is a part of buf
+	c.s.SetRevision(c.l.revision.Current())
 	for len(p) > 0 && c.err == nil {
 		rest := p
 		used, err := c.s.Replay(p, func(argv [][]byte, size int) {

@@ -40,6 +40,7 @@ func (a *AOF) Append(db, last int, cmds []byte, end int64) {
 				a.buf = appendStamp(a.buf, sec)
 			}
 		}
+		a.noteRevision()
 		a.buf = a.rec.prepare(a.buf)
 		from := len(a.buf)
 		a.appended.Add(int64(len(cmds)))

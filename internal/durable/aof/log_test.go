@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 )
@@ -15,7 +17,7 @@ func (nowhere) Write(p []byte) (int, error) { return len(p), nil }
 
 // Big buffers are used again while big writes keep coming, and are gone when those have ended.
 func TestBigBuffersAreKeptWhileUsed(t *testing.T) {
-	a, big := &AOF{f: nowhere{}, collect: true, o: Options{Data: &snapshot.Dataset{Changes: new(changelog.Log)}}}, make([]byte, 2*keepBuffer)
+	a, big := &AOF{e: &engine.Engine{Env: new(command.Env)}, f: nowhere{}, collect: true, o: Options{Data: &snapshot.Dataset{Changes: new(changelog.Log)}}}, make([]byte, 2*keepBuffer)
 	log := func(cmds []byte) {
 		a.Append(0, 0, cmds, 0)
 		a.take()

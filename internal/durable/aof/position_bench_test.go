@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
 )
 
@@ -13,7 +15,7 @@ func BenchmarkAppend(b *testing.B) {
 	set := resp.AppendCommandStrings(nil, "SET", "key:000000012345", "xxx")
 	for name, at := range map[string]changelog.Position{"no position": {}, "position": {State: changelog.Known, ID: strings.Repeat("a", 40)}} {
 		b.Run(name, func(b *testing.B) {
-			a := &AOF{collect: true}
+			a := &AOF{e: &engine.Engine{Env: new(command.Env)}, collect: true}
 			a.Moved(at)
 			b.ReportAllocs()
 			b.SetBytes(int64(len(set)))

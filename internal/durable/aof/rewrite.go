@@ -395,7 +395,7 @@ func (r *rewriting) atCut() {
 		return
 	}
 	r.cut = true
-	a.db, a.second = -1, 0
+	a.db, a.second, a.revisionNoted = -1, 0, false
 	defer func() { a.origin = "" }() // a base of commands does not record it
 	if r.mode == waiting {
 		a.dropBuffer()

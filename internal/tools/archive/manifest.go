@@ -122,6 +122,8 @@ type Snapshot struct {
 	Dialect  string        `json:"dialect,omitempty"`
 	// Settings has the primary's directives that affect a replay and differ from the defaults. nil: unknown.
 	Settings map[string]string `json:"settings,omitzero"`
+	// Revision is the command.Revision of the changes that follow. It is 0 for the first.
+	Revision uint8 `json:"revision,omitempty"`
 	// Missing is set if the file was not found. The snapshot before it is then kept in its place.
 	Missing bool `json:"missing,omitempty"`
 }

@@ -35,6 +35,7 @@ type answer struct {
 	restores int64             // calls of RESTORE so far; only asked while the node imports a slot
 	settings map[string]string // nil: unknown
 	keys     *int64            // likewise
+	revision uint8
 	stream   *stream
 }
 
@@ -50,7 +51,8 @@ type contact struct {
 	primary bool
 	info    map[string]string // CLUSTER INFO, asked once per connection of a primary without slots
 
-	noConfig bool // the node refuses CONFIG GET on this connection
+	revision uint8 // see archive.Snapshot; asked once per connection
+	noConfig bool  // the node refuses CONFIG GET on this connection
 	keys     *int64
 	counted  time.Time
 }
@@ -159,7 +161,8 @@ func (p *poller) ask(ctx context.Context) (answers []*answer, silence error) {
 // keys in its stream up to that offset.
 func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 	a := &answer{addr: addr}
-	if c.conn == nil {
+	fresh := c.conn == nil
+	if fresh {
 		c.info, c.noConfig, c.keys, c.counted = nil, false, nil, time.Time{}
 		if c.conn, a.err = p.r.login.Open(ctx, addr); a.err != nil {
 			return a
@@ -175,6 +178,10 @@ func (p *poller) query(ctx context.Context, addr string, c *contact) *answer {
 		}
 		return v.Text()
 	}
+	if fresh {
+		c.revision = dataset.RevisionOf(client.Fields(ask("INFO", "server")))
+	}
+	a.revision = c.revision
 	if p.r.cluster {
 		if text := ask("CLUSTER", "NODES"); a.err == nil {
 			a.nodes, a.err = client.ParseNodes(text, addr)
@@ -313,7 +320,7 @@ func (r *recorder) observe(ctx context.Context, answers []*answer, began time.Ti
 	for _, a := range sources {
 		if a.stream = r.match(a, began); a.stream == nil && err == nil {
 			r.shards++
-			a.stream = r.startStream(ctx, &stream{shard: r.shards, addr: a.addr, seen: now})
+			a.stream = r.startStream(ctx, &stream{shard: r.shards, addr: a.addr, seen: now, revision: a.revision})
 		}
 		if a.stream != nil {
 			a.stream.replicas = a.replicas()
@@ -333,10 +340,14 @@ func (r *recorder) observe(ctx context.Context, answers []*answer, began time.Ti
 	return nil
 }
 
-// noteSettings asks for a new snapshot if the settings of a source have changed. They did so after the
+// noteSettings asks for a new snapshot if the settings or the revision of a source have changed. They did so after the
 // end of the last span, which is two polls ago.
 func (r *recorder) noteSettings(a *answer) {
 	s := a.stream
+	if s.revision != a.revision {
+		s.revision = a.revision
+		r.cut(s, r.layouter.polls[1].time, a.number("master_repl_offset"), a.addr+" now runs a release in which some commands have other effects")
+	}
 	if a.settings == nil {
 		return
 	} else if s.settings != nil && !maps.Equal(s.settings, a.settings) {

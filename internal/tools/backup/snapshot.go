@@ -123,7 +123,7 @@ func (r *recorder) snapshot(ctx context.Context, s *stream, snap *archive.Snapsh
 	case snap.Offset < s.floor:
 		err = fmt.Errorf("snapshot of %s: %w: %s", snap.Node, errOutdated, s.broke)
 	default:
-		snap.Settings, s.renew, s.broke = s.settings, false, ""
+		snap.Settings, snap.Revision, s.renew, s.broke = s.settings, s.revision, false, ""
 		// A restore to just before a command must not use a snapshot that has the command.
 		snap.Time = max(snap.Time, s.time+1)
 		s.snapshots = append(s.snapshots, *snap)

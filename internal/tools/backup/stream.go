@@ -45,6 +45,7 @@ type stream struct {
 
 	primary  bool              // the node that is followed has been a primary
 	settings map[string]string // see archive.Snapshot
+	revision uint8             // likewise
 }
 
 // mark is an offset that a stream had reached at some time.
@@ -77,7 +78,7 @@ func (s *stream) ready(at archive.Time) bool {
 func (r *recorder) resumeStream(ctx context.Context, b *archive.Backup, at archive.Stream) {
 	s := &stream{shard: at.Shard, addr: at.Node, id: at.ReplID, offset: at.Offset, seen: b.To, time: b.Saved, resumed: true}
 	if snap := b.SnapshotAt(at.Shard, b.Saved); snap != nil && snap.Until == 0 {
-		s.snapshots, s.settings = append(s.snapshots, *snap), snap.Settings
+		s.snapshots, s.settings, s.revision = append(s.snapshots, *snap), snap.Settings, snap.Revision
 	}
 	r.startStream(ctx, s)
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/tools/archive"
 )
 
@@ -132,11 +133,21 @@ func (s *Source) describe(contents archive.Contents, b *archive.Backup) {
 	}
 }
 
+// RevisionOf returns the archive.Snapshot.Revision of a server from its INFO.
+func RevisionOf(info map[string]string) uint8 {
+	if info["skein_version"] == "" {
+		return uint8(command.LatestRevision)
+	}
+	n, _ := strconv.ParseUint(info["skein_command_revision"], 10, 8) // releases with the first revision lack it
+	return uint8(n)
+}
+
 // viewPart returns the part for a view, whose snapshot and log are read through the given archives.
 func viewPart(snapshots, log *archive.Archive, b *archive.Backup, v archive.View) *Part {
 	snap := v.Snapshot
 	return &Part{Name: "shard " + strconv.Itoa(snap.Shard), Slots: v.Slots, Time: v.Time, Overrides: v.Overrides,
 		Dialect: snap.Dialect, Settings: snap.Settings, db: snap.DB, snapshotSize: snap.RawSize,
+		revision: max(command.Revision(snap.Revision), command.FirstRevision),
 		snapshot: func(ctx context.Context, use func(io.Reader) error) error {
 			return snapshots.Read(ctx, b.ID, snap.File, use)
 		},

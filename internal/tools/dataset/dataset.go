@@ -17,6 +17,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/types"
@@ -57,7 +58,8 @@ type Part struct {
 	snapshot     func(ctx context.Context, use func(io.Reader) error) error // nil: none
 	release      []func()                                                   // close the files
 	changes      func(ctx context.Context, each func(units []byte) error) error
-	db           int // selected at the start of the changes
+	db           int              // selected at the start of the changes
+	revision     command.Revision // of the units that changes passes on at present
 	snapshotSize int64
 	replay       *replay
 

@@ -60,6 +60,9 @@ const (
 	chunk      = 256 << 10
 )
 
+// setRevision is the name of an entry in a list of commands. Its argument is the command.Revision of those that follow.
+const setRevision = "revision"
+
 func newTable() *command.Table {
 	return command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs())
 }
@@ -78,7 +81,7 @@ func (c *Commands) Has(argv [][]byte) bool {
 // newReplay reads a part's changes. It returns nil if there are none.
 func newReplay(ctx context.Context, p *Part) (*replay, error) {
 	r := &replay{p: p, table: newTable(), seed: maphash.MakeSeed(), origin: map[int]int{}}
-	db := p.db
+	db, revision := p.db, command.LatestRevision
 	err := p.changes(ctx, func(unit []byte) error {
 		return r.splitter.Commands(unit, func(argv [][]byte, raw []byte) error {
 			if archive.Is(argv[0], "select") && len(argv) == 2 {
@@ -97,6 +100,12 @@ func newReplay(ctx context.Context, p *Part) (*replay, error) {
 			}
 			if err := r.study(db, argv); err != nil {
 				return err
+			}
+			if p.revision > command.LatestRevision {
+				return fmt.Errorf("the commands have revision %d, and this release knows those up to %d: use the release of their server", p.revision, command.LatestRevision)
+			} else if revision != p.revision {
+				revision = p.revision
+				r.changes.tail = resp.AppendCommandStrings(r.changes.tail, setRevision, strconv.Itoa(int(revision)))
 			}
 			return r.add(&r.changes, db, raw, chunk)
 		})
@@ -289,7 +298,10 @@ func (r *replay) run(ctx context.Context, count func(*Key) error) error {
 			return err
 		}
 		var group *list
-		if r.table.Written(argv).EachKey(argv, func(arg int, _ command.KeyFlags) { group = groupOf(argv[arg]) }); group != nil {
+		if !archive.Is(argv[0], setRevision) {
+			r.table.Written(argv).EachKey(argv, func(arg int, _ command.KeyFlags) { group = groupOf(argv[arg]) })
+		}
+		if group != nil {
 			return r.add(group, db, raw, groupChunk)
 		}
 		for i := 0; i < len(groups) && err == nil; i++ {
@@ -336,6 +348,8 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 		return r.splitter.Commands(p, func(argv [][]byte, raw []byte) error {
 			if heap.diskFull.Load() {
 				return errDiskFull
+			} else if archive.Is(argv[0], setRevision) {
+				s.SetRevision(command.Revision(number(argv[1])))
 			} else if archive.Is(argv[0], "trimslots") {
 				for i := 3; i+1 < len(argv); i += 2 {
 					for slot := number(argv[i]); slot <= min(number(argv[i+1]), hashslot.Count-1); slot++ {

@@ -148,9 +148,12 @@ func openFile(p *Part, to archive.Time) error {
 	cut := to - to%archive.Time(time.Second)
 	p.changes = func(ctx context.Context, each func([]byte) error) error {
 		var stamp archive.Time // the last that was read
+		var revisions aof.Revisions
 		for i, file := range files {
 			err := readFile(ctx, file, func(src *bufio.Reader) error {
-				rest, err := p.skipRDB(src, file, i == 0)
+				head, _ := src.Peek(1)
+				revisions.File(i == 0 && len(head) == 0)
+				rest, err := p.skipRDB(src, file, i == 0, &revisions)
 				if err != nil {
 					return err
 				} else if to != 0 && p.Time >= cut {
@@ -166,6 +169,12 @@ func openFile(p *Part, to archive.Time) error {
 					} else if !quiet && stamp == 0 {
 						p.Time = 0 // the command may be of any time after the base
 					}
+					if unit[0] == '#' {
+						if err := revisions.Annotation(unit); err != nil {
+							return err
+						}
+					}
+					p.revision = revisions.Current()
 					return each(unit)
 				})
 			})
@@ -210,7 +219,7 @@ func readFile(ctx context.Context, f *os.File, use func(*bufio.Reader) error) er
 
 // skipRDB returns the commands of a file. If the first file begins with an RDB, that becomes the
 // part's snapshot.
-func (p *Part) skipRDB(src *bufio.Reader, file *os.File, first bool) (io.Reader, error) {
+func (p *Part) skipRDB(src *bufio.Reader, file *os.File, first bool, revisions *aof.Revisions) (io.Reader, error) {
 	if head, _ := src.Peek(rdb.HeaderLen); !first || !rdb.IsFile(head) {
 		return src, nil
 	}
@@ -223,10 +232,14 @@ func (p *Part) skipRDB(src *bufio.Reader, file *os.File, first bool) (io.Reader,
 			p.snapshotSize = r.Offset()
 			return io.MultiReader(bytes.NewReader(r.Buffered()), src), err
 		}
-		if name, value := r.Aux(); event == rdb.EventAux && string(name) == "ctime" {
+		if event != rdb.EventAux {
+			continue
+		}
+		name, value := r.Aux()
+		if revisions.Aux(r.Version(), name, value); string(name) == "ctime" {
 			seconds, _ := strconv.ParseInt(string(value), 10, 64)
 			p.Time = archive.TimeOf(time.Unix(seconds, 0))
-		} else if event == rdb.EventAux && string(name) == "repl-id" {
+		} else if string(name) == "repl-id" {
 			p.replID = strings.TrimLeft(string(value), "0") // all zeros: none
 		}
 	}

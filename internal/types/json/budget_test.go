@@ -128,7 +128,7 @@ func TestEqual(t *testing.T) {
 		{`[1,2]`, `[2,1]`, false},
 		{`[]`, `[1]`, false},
 	} {
-		if equal([]byte(tt.a), []byte(tt.b), false) != tt.want || equal([]byte(tt.b), []byte(tt.a), false) != tt.want {
+		if equal([]byte(tt.a), []byte(tt.b), byValue) != tt.want || equal([]byte(tt.b), []byte(tt.a), byValue) != tt.want {
 			t.Errorf("equal(%s, %s) is not %v", tt.a, tt.b, tt.want)
 		}
 	}

@@ -70,7 +70,7 @@ func handler(run func(*call)) func(*command.Ctx) {
 		c := calls.Get().(*call)
 		valkey := ctx.Env.Valkey
 		c.Ctx, c.o, c.valkey, c.json.valkey, c.paths.valkey, c.eval.valkey = ctx, ctx.Obj(0), valkey, valkey, valkey, valkey
-		c.edits, c.results, c.out = c.edits[:0], c.results[:0], c.out[:0]
+		c.edits, c.results, c.out, c.eval.oldFilters = c.edits[:0], c.results[:0], c.out[:0], false
 		c.json.floats, c.json.limit, c.json.anyBytes, c.eval.replaying = nil, c.depthLimit(), c.replaying(), c.replaying()
 		run(c)
 		const keptBytes = 256 << 10
@@ -189,6 +189,7 @@ func (c *call) lookUp(i int) bool {
 func (c *call) find(steps []step) (ok bool) {
 	if c.eval.budget, c.eval.valueBytes = c.budget(), readValueBytes; c.Spec.Flags&command.Write != 0 {
 		c.eval.valueBytes = writeValueBytes
+		c.eval.oldFilters = hasFilter(steps) && c.LoggedBefore(command.JSONAndRulesRevision)
 	}
 	c.found, ok = c.eval.find(&c.d, steps)
 	return ok || c.fitsBudget(c.eval.refused) && c.fail(errWork)

@@ -14,6 +14,8 @@ type evaluator struct {
 	run   int // counts the calls of find and project
 	// replaying lifts the limits of time: a primary has already run the command.
 	replaying bool
+	// oldFilters gives filters the meaning that they had before command.JSONAndRulesRevision.
+	oldFilters bool
 	// work is how many more values the path may visit. Without it, a short path such as $..*..*..*
 	// could hold a slot's lock for hours.
 	work int

@@ -66,12 +66,15 @@ func (e *evaluator) holds(x *expr, n node) bool {
 		if v := r.of(kindBool); v != nil && x.op == opCall {
 			return e.text(v)[0] == 't'
 		}
-		return len(r.values) > 0
+		return len(r.values) == 1 || len(r.values) > 1 && (e.valkey || !e.oldFilters)
 	}
 	left, right := e.evaluate(x.args[0], n), e.evaluate(x.args[1], n)
 	if e.valkey {
 		a, b := left.one(), right.one()
 		return a != nil && b != nil && a.kind == b.kind && e.relates(x, a, b) != (x.op == opNotEqual)
+	}
+	if e.oldFilters && max(len(left.values), len(right.values)) > 1 {
+		return x.op == opNotEqual
 	}
 	switch x.op {
 	case opIn, opNotIn:
@@ -103,14 +106,17 @@ func (e *evaluator) relates(x *expr, left, right *operand) bool {
 		return false
 	}
 	a, b := e.text(left), e.text(right)
-	var order int
+	order, numbers := 0, byValue
+	if e.oldFilters {
+		numbers = largeAsFloats
+	}
 	switch {
 	case x.op == opEqual || x.op == opNotEqual:
-		return equal(a, b, false)
+		return equal(a, b, numbers)
 	case x.op == opSearch:
 		return left.kind == kindString && e.matches(&x.pattern, unquote(a), unquote(b))
 	case left.kind == kindNumber:
-		order = parseNumber(a).compare(parseNumber(b))
+		order = numbers.parse(a).compare(numbers.parse(b))
 	case left.kind == kindString:
 		order = bytes.Compare(unquote(a), unquote(b))
 	case left.kind < kindArray:
@@ -177,7 +183,7 @@ func (e *evaluator) compute(x *expr, n node) result {
 		e.nodes, e.miss = e.nodes[:first], miss
 		return result{values: e.operands[start:]}
 	case x.op == opTilde:
-		if r := e.evaluate(x.args[0], n); len(r.values) > 0 {
+		if r := e.evaluate(x.args[0], n); len(r.values) > 0 || e.oldFilters {
 			return r
 		}
 		return e.evaluate(x.args[1], n)
@@ -320,7 +326,7 @@ func (e *evaluator) contains(set *valueSet, v *operand) bool {
 	}
 	return slices.ContainsFunc(set.containers, func(other []byte) bool {
 		e.work -= len(other) / 16
-		return e.visit() && equal(e.text(v), other, false)
+		return e.visit() && equal(e.text(v), other, byValue)
 	})
 }
 

@@ -41,6 +41,26 @@ func parseNumber(text []byte) (n number) {
 	return n
 }
 
+// large reports whether n is an integer of 2^63 or more.
+func (n number) large() bool { return n.integer && !n.exact }
+
+// numberRule says how numbers are compared.
+type numberRule uint8
+
+const (
+	byValue        numberRule = iota
+	byValueAndKind            // an integer differs from every floating-point number
+	largeAsFloats             // as before command.JSONAndRulesRevision
+)
+
+func (r numberRule) parse(text []byte) number {
+	n := parseNumber(text)
+	if r == largeAsFloats && n.large() {
+		return number{f: n.f}
+	}
+	return n
+}
+
 func (n number) compare(m number) int {
 	switch {
 	case !n.integer || !m.integer:

@@ -356,6 +356,10 @@ func (c *call) nameBytes(n node) (sum int) {
 }
 
 func arrindex(c *call) {
+	numbers := byValueAndKind
+	if c.valkey {
+		numbers = byValue
+	}
 	if !c.atMost(6) {
 		return
 	}
@@ -384,7 +388,7 @@ func arrindex(c *call) {
 		start = max(start, 0)
 		n, ok := c.d.element(array, start)
 		for i := start; ok && i < stop; i++ {
-			if c.d.kind(n) == kindOf(value[0]) && equal(c.d.value(n), value, !c.valkey) {
+			if c.d.kind(n) == kindOf(value[0]) && equal(c.d.value(n), value, numbers) {
 				return i
 			}
 			n, ok = c.d.next(n)

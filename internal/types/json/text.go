@@ -154,9 +154,8 @@ func measure(text []byte) (depth, values int) {
 
 func isCloser(c byte) bool { return c == ']' || c == '}' }
 
-// equal compares two values. The order of members does not matter. If strict is set, an integer differs
-// from every floating-point number.
-func equal(a, b []byte, strict bool) bool {
+// equal compares two values. The order of members does not matter.
+func equal(a, b []byte, numbers numberRule) bool {
 	k := kindOf(a[0])
 	switch {
 	case bytes.Equal(a, b):
@@ -164,9 +163,9 @@ func equal(a, b []byte, strict bool) bool {
 	case k != kindOf(b[0]):
 		return false
 	case k == kindNumber:
-		x, y := parseNumber(a), parseNumber(b)
-		return x.compare(y) == 0 && (!strict || x.integer == y.integer)
-	case k < kindArray, strict && len(b) > 2*len(a): // only -0.0 is longer than a value that it strictly equals
+		x, y := numbers.parse(a), numbers.parse(b)
+		return x.compare(y) == 0 && (numbers != byValueAndKind || x.integer == y.integer)
+	case k < kindArray, numbers == byValueAndKind && len(b) > 2*len(a): // only -0.0 is longer than a value of its kind that it equals
 		return false
 	}
 	da, db := flatDoc(a), flatDoc(b)
@@ -192,7 +191,7 @@ func equal(a, b []byte, strict bool) bool {
 			}
 			other = db.child(int(members[i]), 1, true)
 		}
-		if !equal(da.value(n), db.value(other), strict) {
+		if !equal(da.value(n), db.value(other), numbers) {
 			return false
 		}
 		if k == kindArray {

@@ -198,7 +198,11 @@ func merge(c *call) {
 		if !c.fitsDepth(n.depth, depth) {
 			return
 		}
-		c.mergeInto(n, &patch, node{})
+		if kindOf(value[0]) == kindNull && n.depth > 0 && c.LoggedBefore(command.JSONAndRulesRevision) {
+			c.remove(n)
+		} else {
+			c.mergeInto(n, &patch, node{})
+		}
 	}
 	if _, ok := c.commit(1, "json.merge"); ok {
 		c.OK()
@@ -417,7 +421,11 @@ func (c *call) calculate(op byte) {
 	// c.out has each new number followed by a comma, and a result is where its number begins.
 	ok := c.open(c.Arg(2)) && c.update(kindNumber, func(n node) int {
 		start, fault := len(c.out), ""
-		if c.out, fault = calculate(c.out, parseNumber(c.d.value(n)), op, operand, c.valkey); fault != "" {
+		x := parseNumber(c.d.value(n))
+		if (x.large() || operand.large()) && !c.valkey && c.LoggedBefore(command.JSONAndRulesRevision) {
+			x = number{f: x.f}
+		}
+		if c.out, fault = calculate(c.out, x, op, operand, c.valkey); fault != "" {
 			c.Mismatch(fault)
 		}
 		c.replace(n, c.out[start:])

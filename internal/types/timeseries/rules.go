@@ -111,7 +111,8 @@ func (k *compactor) added(x sample, newest bool) {
 			r.sum.add(x)
 		case newest && start == r.open:
 			r.sum.add(x)
-		case newest || start >= k.openBucket(r): // the open bucket is ahead of a newest sample only after a deletion
+		case start >= k.openBucket(r),
+			newest && !k.c.LoggedBefore(command.JSONAndRulesRevision): // the open bucket is ahead of it only after a deletion
 			k.reopen(r, bucket)
 		default:
 			if t, ok := k.target(r, ""); ok {
@@ -184,12 +185,13 @@ func (k *compactor) remove(from, to int64) int64 {
 	for i := 0; i < int(k.s.rules) && from <= to; i++ {
 		r := &k.s.allRules()[i]
 		open := max(r.open, r.start(last.time), 0)
+		old := k.c.LoggedBefore(command.JSONAndRulesRevision)
 		// Reading the bucket again would lose its samples beyond the retention period, so it needs a reason.
-		if to >= open && any && (n > 0 || r.open < 0 || open >= k.s.horizon()) {
+		if to >= open && any && (old || n > 0 || r.open < 0 || open >= k.s.horizon()) {
 			k.reopen(r, r.start(open))
 		}
 		newest, left := k.s.last()
-		emptied := n > 0 && (!left || newest.time < open)
+		emptied := !old && n > 0 && (!left || newest.time < open)
 		if from >= open && !emptied {
 			continue
 		}
