@@ -129,13 +129,18 @@ func TestFollowReplacesAMissingSnapshot(t *testing.T) {
 
 func TestReplayUsesTheSettingsOfTheSource(t *testing.T) {
 	t.Parallel()
-	source, dir := skeintest.Server(t, skeintest.Settings{"ts-duplicate-policy": "sum"}), t.TempDir()
+	source, dir := skeintest.Server(t, skeintest.Settings{"stream-idmp-maxsize": "2", "hll-sparse-max-bytes": "2"}), t.TempDir()
 	await, _ := follow(t, source.Addr(), dir)
 	await()
-	for _, policy := range []string{"sum", "max"} {
-		do(t, source, "CONFIG SET ts-duplicate-policy "+policy, "DEL s", "TS.ADD s 1 5", "TS.ADD s 1 2", "TS.ADD s 1 1")
-		if target, out := restored(t, "--to", await(), dir); do(t, target, "DUMP s") != do(t, source, "DUMP s") {
-			t.Errorf("with the policy %s, the series differs:\n%s", policy, out)
+	for _, limit := range []string{"2", "3"} { // the second is set while the backup runs
+		do(t, source, "CONFIG SET stream-idmp-maxsize "+limit, "FLUSHALL")
+		await()
+		do(t, source, "PFADD h a", "XADD s IDMP p 1 * f v", "XADD s IDMP p 2 * f v", "XADD s IDMP p 3 * f v", "XADD s IDMP p 4 * f v")
+		target, out := restored(t, "--to", await(), dir)
+		for _, read := range []string{"STRLEN h", "DUMP s"} {
+			if do(t, target, read) != do(t, source, read) {
+				t.Errorf("with the limit %s, %s differs:\n%s", limit, read, out)
+			}
 		}
 	}
 	must(t, Command(nil), "verify", dir)
