@@ -75,9 +75,10 @@ func (p Policy) Decide(backups []*Backup, now Time) Decision {
 }
 
 // cutoffIn keeps the whole period before an outage that reaches back to the cutoff. The outage may
-// be no more than a clock that has jumped.
+// be no more than a clock that has jumped. A backup that gains no new times loses no old ones.
 func (p Policy) cutoffIn(b *Backup, cutoff Time) Time {
-	for _, g := range append(slices.Clip(b.Gaps), Gap{From: b.To, To: Forever}) {
+	cutoff = min(cutoff, b.To.Add(-p.Period))
+	for _, g := range b.Gaps {
 		if g.From < cutoff && cutoff < g.To {
 			return g.From.Add(-p.Period)
 		}

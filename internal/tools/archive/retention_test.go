@@ -87,3 +87,13 @@ func TestOnlyBackupsThatNeverHadAManifestAreAbandoned(t *testing.T) {
 		}
 	}
 }
+
+func TestStalledBackupKeepsAWholePeriod(t *testing.T) {
+	b := singles("1:9")[0]
+	b.Continuous, b.To = true, hour(20)
+	for _, now := range []int{20, 25, 50} {
+		if got := (Policy{Period: 10 * time.Hour}).Decide([]*Backup{b}, hour(now)).Cutoff[b.ID]; got != hour(10) {
+			t.Errorf("at hour %d, the cutoff is %v", now, got.Sub(hour(0)))
+		}
+	}
+}
