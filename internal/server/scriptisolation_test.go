@@ -65,6 +65,31 @@ func TestNothingExpiresDuringAScript(t *testing.T) {
 	}
 }
 
+// Neither does a key expire that another client's command reaches without naming it.
+func TestNoDestinationExpiresDuringAScript(t *testing.T) {
+	for _, meanwhile := range []string{"RPUSH list 1", "TS.ADD series 5000 1"} {
+		t.Run(meanwhile, func(t *testing.T) {
+			t.Parallel()
+			k := talkTo(t)
+			other := k.another()
+			k.is("RPUSH to1 1", ":1")
+			k.ok("TS.CREATE series")
+			k.ok("TS.CREATE to2")
+			k.ok("TS.CREATERULE series to2 AGGREGATION sum 10")
+			k.is("TS.ADD series 1 1", ":1")
+			k.another().send("BLMOVE list to1 LEFT LEFT 0")
+			k.becomes("INFO clients", "blocked_clients:1")
+			k.beginScript("PEXPIRE to1 400\r\nPEXPIRE to2 400\r\n",
+				"redis.call('time') BEGUN"+compute(1.2)+"return math.min(redis.call('pttl', 'to' .. 1), redis.call('pttl', 'to' .. 2))")
+			time.Sleep(500 * time.Millisecond)
+			other.is(meanwhile, ":")
+			k.hears(":1")
+			k.hears(":1")
+			k.hears(`^:\d`)
+		})
+	}
+}
+
 // A script in a snapshot of Redis 6 can be called by its digest, and other scripts still run.
 func TestScriptFromAFileOfRedis6(t *testing.T) {
 	const script = "return 6"

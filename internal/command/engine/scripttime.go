@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/skeindb/skein/internal/command"
+import (
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
+)
 
 // No key expires during a script. A script that declares its keys has locked them, so nobody else
 // can find them expired. One that uses undeclared keys may come to any key later, and must find it as
@@ -49,11 +52,14 @@ func (s *Session) overtakesScript(spec *command.Spec, scriptTime int64) bool {
 	if s.held.global && spec.GlobalIf != nil { // it reads keys that no argument names
 		return true
 	}
-	o := c.Obj(0)
+	o, serves := c.Obj(0), s.mayServeWaiters(spec)
 	for i := range st.DBs() { // a transaction, a script, MOVE and COPY can reach other databases
 		db := st.DB(i)
 		if db.Empty() {
 			continue
+		}
+		if serves && s.holdsDueSlot(db) {
+			return true
 		}
 		for _, k := range c.Keys {
 			if s.held.confined && db.DueSlot(k.Slot, c.Now) {
@@ -65,7 +71,36 @@ func (s *Session) overtakesScript(spec *command.Spec, scriptTime int64) bool {
 			if at := o.FieldTime(); o.Expired(c.Now) || at != 0 && at <= c.Now {
 				return true
 			}
+			var links store.StripeSet // such as the destinations of compaction rules
+			if o.AddLinks(&links); links.Len() > 0 && s.holdsDueSlot(db) {
+				return true
+			}
 		}
 	}
 	return false
+}
+
+// mayServeWaiters reports whether the planned command may serve a blocked one, such as BLMOVE, which has
+// keys of its own.
+func (s *Session) mayServeWaiters(spec *command.Spec) bool {
+	if spec.Flags&(command.Write|command.MayReplicate) == 0 && spec != s.e.exec {
+		return false
+	}
+	for _, k := range s.ctx.Keys {
+		if s.e.waiters.stripes[store.StripeOf(k.Slot)].n.Load() != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// holdsDueSlot reports whether a key under the command's locks may have expired.
+func (s *Session) holdsDueSlot(db *store.DB) (due bool) {
+	locks := s.held.stripes()
+	locks.Each(func(stripe int) {
+		for slot := stripe; slot < store.Slots && !due; slot += store.Stripes {
+			due = db.DueSlot(uint16(slot), s.ctx.Now)
+		}
+	})
+	return due
 }
