@@ -49,7 +49,7 @@ const systemReadings = `
 	a moment's patience with running commands: engine.Engine.awaitUnlessBusy engine.Engine.WatchLocks engine.freezes.waitThaw bus.Bus.Current bus.Bus.pauseWrites repl.Repl.Pace repl.rounds.await netio.arrivals.wait
 	disks: server.Server.syncAOF bus.Bus.save bus.Bus.write bus.Bus.saveAgain
 	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas bus.Bus.HandOver
-	the process's memory and log: memlimit.Limiter.ReleaseGarbage memlimit.Limiter.WatchContainer tlsconf.failureLog.add
+	the process's memory and log: memlimit.Limiter.ReleaseGarbage memlimit.Limiter.WatchContainer memlimit.Limiter.LimitOutput tlsconf.failureLog.add
 	DEBUG SLEEP: engine.Engine.debugSleep
 	a time that slotmove gives: bus.Bus.TakeSlots
 `

@@ -26,6 +26,11 @@ type Env struct {
 	ReplyLimit, SubscriberReplyLimit atomic.Int64
 	// ContainerRoom is how many bytes the memory limit of the container leaves for data, 0: no limit.
 	ContainerRoom atomic.Int64
+	// Headroom returns how many more bytes the process can take at once before it reaches the limit of its
+	// container. It must be set if ContainerRoom is.
+	Headroom func() int64
+	// ScriptLimit returns how many bytes one script may take, 0: no limit. May be nil.
+	ScriptLimit func() int64
 	// Busy reports whether a script has run for longer than busy-reply-threshold. Commands then
 	// stop waiting for locks. May be nil.
 	Busy func() bool

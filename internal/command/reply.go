@@ -1,24 +1,41 @@
 package command
 
 // The reply methods here replace those of resp.Writer, and write nothing more once the reply has
-// passed client-output-buffer-limit. So no handler can build a reply far beyond it. They look at
-// the limit only when the buffer has to grow. A handler that reads its reply back uses c.Writer.
+// passed client-output-buffer-limit, or what the container has left. So no handler can build a reply far
+// beyond that. They look at the limits only when the buffer has to grow. A handler that reads its reply
+// back uses c.Writer.
 
 // Overrun reports whether the reply is longer than the client may have waiting. Then the reply is
 // dropped and the connection closed, so the handler may stop. A handler that appends to Buf itself
-// must ask now and then. For a command that a script calls it is always false.
+// must ask now and then. In a script, the script's memory limit applies, and only the call fails.
 func (c *Ctx) Overrun() bool { return c.overrunBy(0) }
 
 // overrunBy is Overrun for a reply that is about to grow by n bytes.
 func (c *Ctx) overrunBy(n int) bool {
-	limit := c.Env.ReplyLimit.Load()
-	if c.Subscriber {
-		limit = c.Env.SubscriberReplyLimit.Load()
+	size := int64(len(c.Buf) + n)
+	if size <= alwaysFits || c.NoReplyLimit || c.TooLong {
+		return c.TooLong
 	}
-	if limit > 0 && !c.Scripted && !c.NoReplyLimit && int64(len(c.Buf)+n) > max(limit, alwaysFits) {
-		c.TooLong = true
+	peak := size
+	if n+framing > cap(c.Buf)-len(c.Buf) {
+		peak += 2 * int64(len(c.Buf)) // the buffer is copied, and the copy before it may not be collected yet
 	}
+	limit := c.replyLimit()
+	c.TooLong = limit > 0 && size > limit || !c.Env.FitsContainer(peak)
 	return c.TooLong
+}
+
+// replyLimit returns the configured limit of the reply, 0 if there is none.
+func (c *Ctx) replyLimit() int64 {
+	switch {
+	case c.Scripted && c.Env.ScriptLimit == nil:
+		return 0
+	case c.Scripted:
+		return c.Env.ScriptLimit()
+	case c.Subscriber:
+		return c.Env.SubscriberReplyLimit.Load()
+	}
+	return c.Env.ReplyLimit.Load()
 }
 
 // alwaysFits is the size of a reply that no limit stops, as in Redis, whose fixed buffer is not counted.
@@ -37,7 +54,7 @@ const bigValue = 64 << 10
 // before it. So only commands that write nothing may use it, when they cannot fail any more
 // and no mark (Writer.Defer) is open.
 func (c *Ctx) Value(b []byte) {
-	if len(b) >= bigValue && !c.Scripted && !c.TooLong {
+	if len(b) >= bigValue && !c.Scripted && !c.TooLong && c.Env.FitsContainer(int64(len(b))) {
 		if c.Client != nil && c.Client.SendValue(b) {
 			return
 		}

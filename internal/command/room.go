@@ -40,9 +40,19 @@ func (c *Ctx) nodeBound() (bound int64) {
 	return bound
 }
 
-// FitsScratch reports whether n bytes of working memory fit into Go's heap where address space
-// is limited. If not, it has replied with ErrNoRoom.
-func (c *Ctx) FitsScratch(n int64) bool {
+// FitsScratch reports whether n bytes of working memory fit into the container, and into Go's heap where
+// address space is limited. If not, it has replied with an OOM error.
+func (c *Ctx) FitsScratch(n int64) bool { return c.fitsGoHeap(n) && c.fitsHeadroom(n) }
+
+func (c *Ctx) fitsHeadroom(n int64) bool {
+	if !c.Env.FitsContainer(n) && c.Priority() != store.Replaying {
+		c.Error(ErrOverContainer)
+		return false
+	}
+	return true
+}
+
+func (c *Ctx) fitsGoHeap(n int64) bool {
 	if most := c.Env.Limits().MaxString; most > 0 && n > most && c.Priority() != store.Replaying {
 		c.Error(ErrNoRoom)
 		return false
@@ -54,11 +64,25 @@ func (c *Ctx) FitsScratch(n int64) bool {
 // what to pass to Unclaim. Replies and snapshots copy a string to Go's heap, so it must also fit
 // there.
 func (c *Ctx) ClaimString(o *store.Obj, n int) (claimed int64, ok bool) {
-	claimed = o.GrowBytes(n)
-	if claimed > 0 && !c.FitsScratch(int64(n)) {
-		return 0, false
+	if claimed = o.GrowBytes(n); claimed > 0 {
+		growth := n
+		if o.Exists() {
+			growth -= len(o.Bytes())
+		}
+		if !c.fitsGoHeap(int64(n)) || !c.fitsHeadroom(int64(growth)) {
+			return 0, false
+		}
 	}
 	return claimed, c.Claim(claimed)
+}
+
+// ErrOverContainer is the reply to a command that would get the process killed before eviction could make room.
+const ErrOverContainer = "OOM command not allowed when it needs more memory at once than the container has left."
+
+// FitsContainer reports whether the process can take n more bytes at once.
+func (e *Env) FitsContainer(n int64) bool {
+	const small = 1 << 20
+	return n <= small || e.ContainerRoom.Load() == 0 || n <= e.Headroom()
 }
 
 // Unclaim ends a claim of n bytes.

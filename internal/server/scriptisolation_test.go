@@ -90,6 +90,14 @@ func TestNoDestinationExpiresDuringAScript(t *testing.T) {
 	}
 }
 
+// The reply to a script's call is limited while it is built, and not only when it has become a Lua value.
+func TestReplyToAScriptIsLimited(t *testing.T) {
+	k := talkTo(t, "--script-memory-limit", "1mb")
+	k.is("SADD s "+strings.Repeat("x", 100), ":1")
+	k.is(`EVAL "return #redis.call('srandmember', 's', -100000)" 0`, "not enough memory for the reply")
+	k.is(`EVAL "redis.pcall('srandmember', 's', -100000) return #redis.call('srandmember', 's', -1000)" 0`, ":1000")
+}
+
 // A script in a snapshot of Redis 6 can be called by its digest, and other scripts still run.
 func TestScriptFromAFileOfRedis6(t *testing.T) {
 	const script = "return 6"

@@ -97,6 +97,58 @@ func TestCacheInAContainerBesideASlowSnapshot(t *testing.T) {
 	}
 }
 
+// No client can make a full cache lose its keys, or take it over the container's limit.
+func TestCacheInAContainerBesideAGreedyClient(t *testing.T) {
+	t.Parallel()
+	const limit = 128 << 20
+	for _, tt := range []struct {
+		name, request string
+		reply, logged string // one of them is expected
+		short         bool
+	}{
+		{"unread replies", strings.Repeat("SMEMBERS s\r\n", 3000), "", "Clients were disconnected", true},
+		{"stalled monitor", "MONITOR", "", "Clients were disconnected", false},
+		{"long reply", "SRANDMEMBER s -3000", "", "that the container has left", true},
+		{"long reply to a script", `EVAL "return #redis.call('srandmember', 's', -3000)" 0`, "not enough memory", "", false},
+		{"script", `EVAL "local t = {} for i = 1, 1000 do t[i] = string.rep('x', 1e5) end" 0`, "not enough memory", "", true},
+		{"working memory", `EVAL "redis.call('setrange', 'a', 5000, 1) return redis.call('lcs', 'a', 'a', 'len')" 0`, "OOM", "", false},
+		{"bitmap", "SETBIT b 1000000000 1", "OOM", "", true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			if !tt.short {
+				proc.Long(t)
+			}
+			p, _ := inMockContainer(t, limit)
+			n := proc.StartNode(t, p, "--maxmemory-policy", "allkeys-lru")
+			program := peakResident(t, n) - n.Anonymous() // pages of the binary, which the kernel can drop
+			sizes := []workload.Sizes{{8000, 8000}}
+			full := workload.FillCache(t, n, 85<<20, sizes)
+			n.Must("SADD", "s", strings.Repeat("x", 30_000))
+			if reply, ok := n.Must("SRANDMEMBER", "s", -100).([]any); !ok || len(reply) != 100 {
+				t.Fatal("a reply that fits is incomplete")
+			}
+			conn := connectAndSend(t, n.Port, tt.request+"\r\n")
+			if tt.reply != "" {
+				if got, err := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(got, tt.reply) {
+					t.Errorf("got %q, %v; want %q", got, err, tt.reply)
+				}
+			}
+			workload.FillCache(t, n, 20<<20, sizes)
+			proc.Wait(t, proc.Patience, "the warning", func() string {
+				if !strings.Contains(n.Log(), tt.logged) {
+					return "not in the log"
+				}
+				return ""
+			})
+			full.Lowest = n.InfoInt("memory", "allocator_allocated")
+			full.StayedFull(t)
+			if peak := peakResident(t, n) - program; peak > limit {
+				t.Errorf("%d MB were resident", peak>>20)
+			}
+		})
+	}
+}
+
 // The append-only file of a full cache makes the same holes again when it is loaded.
 func TestCacheInAContainerLoadsItsAppendOnlyFile(t *testing.T) {
 	t.Parallel()

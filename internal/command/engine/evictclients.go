@@ -79,7 +79,19 @@ func (e *Engine) crowded() {
 // more than limit bytes. It ignores replicas and the link from the primary; clients under
 // CLIENT NO-EVICT count but are never closed. It returns the number closed. The caller
 // holds no locks; O(connections).
-func (e *Engine) EvictClients(limit int64) int {
+func (e *Engine) EvictClients(limit int64) int { return e.evictLargest(limit, (*Session).MemUsed) }
+
+// EvictSlowReaders is EvictClients for only the output that clients have not read yet.
+func (e *Engine) EvictSlowReaders(limit int64) int {
+	return e.evictLargest(limit, func(s *Session) int64 {
+		if s.shown.state.Load()&FlagNoEvict != 0 {
+			return 0 // or it would cost all other clients their connections
+		}
+		return int64(s.conn.OutputPending())
+	})
+}
+
+func (e *Engine) evictLargest(limit int64, size func(*Session) int64) int {
 	type client struct {
 		s    *Session
 		size int64
@@ -91,7 +103,7 @@ func (e *Engine) EvictClients(limit int64) int {
 		if s.kill.Load() || s.IsReplica() || s.IsPrimary() || s.isExport() {
 			continue
 		}
-		n := s.MemUsed()
+		n := size(s)
 		sum += n
 		if s.shown.state.Load()&FlagNoEvict == 0 {
 			all = append(all, client{s, n})

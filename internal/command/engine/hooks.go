@@ -6,8 +6,11 @@ import "github.com/skeindb/skein/internal/command"
 // session. Tests may leave out those that they do not need. Their methods may be called from any
 // goroutine.
 type Hooks struct {
-	Ack         Acknowledger // required for a View with Safe
-	Evictor     Evictor
+	Ack     Acknowledger // required for a View with Safe
+	Evictor Evictor
+	// LimitOutput is called after each batch, without locks, and may call EvictSlowReaders. It must be set
+	// if Env.ContainerRoom is.
+	LimitOutput func()
 	Watchdog    Watchdog
 	Node        Node        // required for LimitClients
 	Peers       Peers       // nil in standalone mode

@@ -104,7 +104,10 @@ func (s *Session) runBatch(cmds int) int {
 // caller closes the connection.
 func (s *Session) dropTooLong() {
 	s.e.Log.Warn("Client " + s.conn.RemoteAddr() + " scheduled to be closed ASAP for overcoming of output buffer limits.")
-	s.out.Buf = s.out.Buf[:0]
+	if s.e.Env.ContainerRoom.Load() != 0 {
+		s.e.Log.Warn("A reply is limited by client-output-buffer-limit, and by the memory that the container has left", "left_mb", s.e.Env.Headroom()>>20)
+	}
+	s.out.Buf = nil // a big buffer would count as used memory, and evict keys
 }
 
 // runOne takes one command from its arguments to its reply.

@@ -57,6 +57,7 @@ const (
 	errScriptReads      = "ERR Script attempted to execute a write command while the cluster is down and readonly"
 	errScriptCross      = "ERR Script attempted to access keys that do not hash to the same slot"
 	errScriptUndeclared = "ERR Script attempted to access a key that cannot be locked now"
+	errScriptReply      = "ERR not enough memory for the reply of a command called from script"
 )
 
 // BeginScript begins a script for the command that c runs. End ends it.
@@ -153,6 +154,10 @@ func (r *Script) Call(argv [][]byte) []byte {
 		r.out.Error(text)
 		s.lane().reject(spec, text)
 		return r.out.Buf
+	}
+	if c.TooLong {
+		r.out.Buf, c.TooLong = nil, false
+		c.Error(errScriptReply)
 	}
 	now := max(s.lap(), r.last)
 	s.countCall(r.tally(c.Spec), c.Spec, c.Argv, time.Duration(now-r.last))

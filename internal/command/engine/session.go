@@ -485,6 +485,9 @@ func (s *Session) endBatch() {
 	if s.e.clientLimit.Load() != 0 {
 		s.e.crowded()
 	}
+	if s.e.Env.ContainerRoom.Load() != 0 {
+		s.e.LimitOutput()
+	}
 }
 
 // SetFlag sets or clears one of the exported flags. Only a command of this session may call it.

@@ -112,6 +112,20 @@ func (l *Libraries) memoryLimit() int {
 	return int(l.Memory())
 }
 
+// runLimit returns the memory limit of the script that c runs. A script from a primary or a file must
+// have the result that it had before, so the container does not limit it.
+func (l *Libraries) runLimit(c *command.Ctx) int {
+	limit := l.memoryLimit()
+	if c.Env.ContainerRoom.Load() == 0 || c.NoReplyLimit {
+		return limit
+	}
+	// The variables of libraries are in memory already, and count as the script's too.
+	if left := int(c.Env.Headroom() + l.variables.Load()); limit == 0 || left < limit {
+		return left
+	}
+	return limit
+}
+
 // existsError is the error for a second library with the same name.
 type existsError string
 

@@ -495,7 +495,7 @@ func (r *runner) begin(c *command.Ctx, code *code, name string) *engine.Script {
 		return nil
 	}
 	r.script, r.name, r.argv0 = e, name, c.Argv
-	r.st.Limit(l.memoryLimit())
+	r.st.Limit(l.runLimit(c))
 	r.settings.Begin(&l.settings[r.place])
 	r.turns = r.st.Turns()
 	r.serial.Add(1)

@@ -139,7 +139,7 @@ func (l *Limiter) look() {
 		debug.FreeOSMemory()
 		resident = anonymousBytes()
 	}
-	counted := l.footprint() + l.unsent()
+	counted := l.footprint() + l.forReplicas.Load()
 	if resident > 0 {
 		c.resident.Store(resident)
 		excess := max(resident-counted-(hard-room-gapOf(limit)), 0)

@@ -55,7 +55,7 @@ func (l *Limiter) bounds() (room, gap int64) {
 	}
 	if limit := l.container.limit.Load(); limit > 0 {
 		r := roomOf(limit)
-		r = max(r-l.unsent()-l.container.excess.Load(), r/2)
+		r = max(r-l.forReplicas.Load()-l.container.excess.Load(), r/2)
 		if room == 0 || r < room {
 			return r, gapOf(limit)
 		}

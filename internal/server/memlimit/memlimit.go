@@ -2,7 +2,7 @@
 // limit of its control group, and a limited address space. It decides what counts as used and when
 // the engine evicts, and it returns unused memory to the system.
 //
-// Read memlimit.go, container.go, cgroup.go, holes.go, snapshot.go, replicas.go, addressspace.go, goheap.go.
+// Read memlimit.go, container.go, cgroup.go, holes.go, headroom.go, snapshot.go, replicas.go, addressspace.go, goheap.go.
 package memlimit
 
 import (
@@ -39,6 +39,7 @@ type Limiter struct {
 	forReplicas  atomic.Int64 // see SetReplicaBuffers
 	container    container
 	holes        Holes
+	output       outputGuard
 	snapshotWait atomic.Int64 // nanoseconds that writers have waited for a snapshot
 	goSpace      int64        // bytes of address space for Go's heap; 0: not limited
 }
@@ -51,7 +52,10 @@ func New(cfg *config.Config, log *slog.Logger, clock *moment.Clock, heap *mem.He
 }
 
 // Attach gives the Limiter the other users of memory.
-func (l *Limiter) Attach(e *engine.Engine, clients *netio.Server) { l.engine, l.net = e, clients }
+func (l *Limiter) Attach(e *engine.Engine, clients *netio.Server) {
+	l.engine, l.net = e, clients
+	e.Env.Headroom, e.Env.ScriptLimit = l.freeHeadroom, l.ScriptLimit
+}
 
 // Refresh reads the limits from the configuration. Eviction cannot be undone, so call it only
 // once a CONFIG SET has succeeded as a whole.
@@ -64,6 +68,7 @@ func (l *Limiter) Refresh() {
 // Tick does the periodic work. The cron calls it ten times a second.
 func (l *Limiter) Tick() {
 	l.LimitClients()
+	l.LimitOutput()
 	l.holes.tick()
 }
 

@@ -6,9 +6,6 @@ package memlimit
 // SetReplicaBuffers records the bytes of the stream that are kept only for replicas that lag.
 func (l *Limiter) SetReplicaBuffers(bytes int64) { l.forReplicas.Store(bytes) }
 
-// unsent returns the bytes that wait for clients and replicas.
-func (l *Limiter) unsent() int64 { return l.net.Queued() + l.forReplicas.Load() }
-
 // ReplicaLimits returns the lag at which a replica is cut off, given the configured one, and a lower lag
 // within which writers are slowed to keep it. 0 means none.
 func (l *Limiter) ReplicaLimits(configured, backlog int64) (hard, paced int64) {

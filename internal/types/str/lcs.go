@@ -57,6 +57,9 @@ func lcs(c *command.Ctx) {
 		c.Error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 		return
 	}
+	if !c.FitsScratch(int64(cells * 4)) {
+		return
+	}
 
 	// t[i*w+j] is the length for the first i bytes of a and the first j of b.
 	w := len(b) + 1
