@@ -59,6 +59,7 @@ func prepareGuest() {
 		must(err)
 	}
 	must(os.WriteFile(cgroups+"/cgroup.subtree_control", []byte("+memory +io"), 0))
+	must(os.WriteFile("/proc/sys/kernel/printk", []byte("7"), 0)) // the report of a kill says what has used the memory
 	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_DGRAM, 0)
 	must(err)
 	request := [40]byte{'l', 'o', syscall.IFNAMSIZ: syscall.IFF_UP} // struct ifreq

@@ -2,7 +2,9 @@ package kernel
 
 import (
 	"fmt"
+	"math"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -31,13 +33,33 @@ func newGroup(t *testing.T, limit int64) group {
 	}
 	g := group{t, dir}
 	g.set("memory.max", limit)
+	tightest := make(chan string)
+	go func() { tightest <- g.watch() }()
 	t.Cleanup(func() {
+		t.Log("when least could be reclaimed, in MB:", <-tightest)
 		events := g.get("memory.events")
 		if t.Logf("memory.peak %s, memory.events %s", g.get("memory.peak"), events); !strings.Contains(events, " oom_kill 0") {
 			t.Error("the kernel has killed the server")
 		}
 	})
 	return g
+}
+
+// watch returns, when the test ends, the state of the group at the time when it had the least memory that
+// was free or a clean page of a file.
+func (g group) watch() (state string) {
+	for least := int64(math.MaxInt64); g.t.Context().Err() == nil; time.Sleep(500 * time.Millisecond) {
+		mb := map[string]int64{}
+		for pair := range slices.Chunk(strings.Fields(g.get("memory.stat")+" current "+g.get("memory.current")+" max "+g.get("memory.max")), 2) {
+			if n, _ := strconv.ParseInt(pair[1], 10, 64); n >= 1<<20 {
+				mb[pair[0]] = n >> 20
+			}
+		}
+		if spare := mb["max"] - mb["current"] + mb["file"] - mb["file_dirty"] - mb["file_writeback"]; spare < least {
+			least, state = spare, fmt.Sprint(mb)
+		}
+	}
+	return state
 }
 
 func (g group) set(file string, bytes int64) {
@@ -77,7 +99,7 @@ func awaitField(t *testing.T, n *proc.Node, field, want string) {
 // It follows its limit up and down, and can load its files under that limit.
 func TestGuestCacheStaysFull(t *testing.T) {
 	g := newGroup(t, 256<<20)
-	n := g.start("--maxmemory-policy", "allkeys-lru", "--appendonly", "yes", "--save", "10 1")
+	n := g.start("--maxmemory-policy", "allkeys-lru", "--appendonly", "yes", "--save", "10 1", "--rdbcompression", "no")
 	fill := workload.FillCache(t, n, 200<<20, []workload.Sizes{{4000, 4000}, {10_000, 20_000}, {30_000, 60_000}})
 	fill.StayedFull(t)
 	if saves, rewrites := n.InfoInt("persistence", "rdb_saves"), n.InfoInt("persistence", "aof_rewrites"); saves == 0 || rewrites == 0 {

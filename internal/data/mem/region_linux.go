@@ -5,6 +5,7 @@ package mem
 import (
 	"os"
 	"strings"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -18,10 +19,31 @@ func reserveBytes(n int64) (b []byte, free func() error, err error) { return map
 
 // discard gives the pages of b back; they read as zero afterwards.
 func discard(b []byte) {
+	splitEnds(b)
 	if err := unix.Madvise(b, unix.MADV_DONTNEED); err != nil {
 		// The system refuses this for locked memory (mlockall). The pages stay, but must
 		// be zero as promised.
 		clear(b)
+	}
+}
+
+// splitEnds splits the huge pages of which b covers only a part, and may drop content of b.
+//
+// MADV_DONTNEED only unmaps such a part. It is then no longer resident, but stays charged to the
+// control group, and Linux 6.1 kills the process before it has reclaimed such parts. MADV_FREE
+// splits the page at once.
+func splitEnds(b []byte) {
+	page, huge := os.Getpagesize(), uintptr(hugePageBytes())
+	if len(b) < page {
+		return
+	}
+	start := uintptr(unsafe.Pointer(&b[0]))
+	end := start + uintptr(len(b))
+	if start%huge != 0 {
+		_ = unix.Madvise(b[:page], unix.MADV_FREE)
+	}
+	if end%huge != 0 && end-end%huge >= start {
+		_ = unix.Madvise(b[len(b)-page:], unix.MADV_FREE)
 	}
 }
 
