@@ -157,7 +157,7 @@ func TestBlocksBecomeHugeAgain(t *testing.T) {
 	before := hugeBytes(t)
 	alloc := func() Ref {
 		r := h.Alloc(0, size, Records)
-		clear(h.At(r, size))
+		fill(h.At(r, size), 1) // a split may drop pages of zeros
 		return r
 	}
 	var refs []Ref
