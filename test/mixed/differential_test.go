@@ -106,6 +106,11 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 			t.Errorf("seed %d: %s\nafter %s", seed, text, callsWith(history, key))
 		}
 	}
+	renewReplica := func() {
+		ourReplica.Kill()
+		theirs.Must("FLUSHALL")
+		ourReplica = follow(skein, theirs)
+	}
 	compareData := func() {
 		read := func(n *proc.Node) workload.Contents { return workload.ReadContents(t, n, 1) }
 		check := func(what string, got, want workload.Contents) {
@@ -124,9 +129,7 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 		// so the test goes on with a new replica.
 		if refused := reference.InfoInt("stats", "unexpected_error_replies"); refused > refusedByRedis {
 			refusedByRedis = refused
-			ourReplica.Kill()
-			theirs.Must("FLUSHALL")
-			ourReplica = follow(skein, theirs)
+			renewReplica()
 			return
 		}
 		check("Skein as a replica", read(ourReplica), read(reference))
@@ -139,6 +142,14 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 				compareData()
 			} else if history = history[:i+1]; !endsRound(history, b) { // the data may differ from here on
 				report(history[i][0], fmt.Sprintf("%q\nRedis %s\nSkein %s", history[i], a, b), keyOf(history[i]))
+			} else {
+				// Skein's replica refuses the same damaged HyperLogLogs as Skein does.
+				theirs.Must("SET", "last", 0)
+				theirs.Must("WAIT", 2, proc.Patience.Milliseconds())
+				log := ourReplica.Log()
+				if n := strings.Count(log, "INVALIDOBJ"); n > 0 && n == strings.Count(log, "== CRITICAL ==") {
+					renewReplica()
+				}
 			}
 			theirs.Must("FLUSHALL")
 			ours.Must("FLUSHALL")
