@@ -35,7 +35,7 @@ groups:
           description: Raise maxmemory, delete keys or add a shard.
           runbook: docs/guides/alerts.md#memorynearlyused
       - alert: ContainerMemoryNearlyUsed
-        expr: redis_memory_used_bytes / (redis_skein_container_room_bytes > 0) > 0.9
+        expr: redis_memory_used_bytes / (redis_skein_container_room_bytes > 0) > 0.9 unless on (job, instance) redis_instance_info{maxmemory_policy=~"allkeys-.*"}
         for: 5m
         labels: {severity: warning}
         annotations:
