@@ -46,7 +46,11 @@ func (r *run) checkRefusal(g *group, w *write, p *process, problem string) {
 		if w.command[0] == "EXISTS" && !r.safe && p.cfg.ClusterAllowReadsWhenDown.Get() && p.changedAt < w.sent-time.Second {
 			r.fail(checkServes, "%s refused a read, although it has cluster-allow-reads-when-down yes: %s", n, problem)
 		}
-		if len(r.nodes) == 1 && p.opened && w.sent-p.openedAt > explainAfter && r.diskAt < w.sent-time.Second {
+		began := p.openedAt // a primary waits for 2 s after its start, and a pause may have interrupted that
+		if p.pausedAt > began && p.pausedAt-began < 2*time.Second {
+			began = p.resumedAt
+		}
+		if len(r.nodes) == 1 && p.opened && w.sent-began > explainAfter && r.diskAt < w.sent-time.Second {
 			r.fail(checkServes, "%s is the only node, so nobody can have replaced it, but it refused %v: %s", n, w.command, problem)
 		}
 	}
