@@ -68,12 +68,16 @@ func TestCacheInAContainerStaysFull(t *testing.T) {
 // receiver is stalled, the snapshot must end.
 func TestCacheInAContainerBesideASlowSnapshot(t *testing.T) {
 	const limit = 128 << 20
-	for name, stalled := range map[string]bool{"slow": false, "stalled": true} {
+	for name, tt := range map[string]struct {
+		stalled bool
+		size    int
+	}{"slow": {false, 8000}, "stalled": {true, 8000}, "stalled, with values that are written in pieces": {true, 100_000}} {
+		stalled := tt.stalled
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p, _ := inMockContainer(t, limit)
 			n := proc.StartNode(t, p, "--maxmemory-policy", "allkeys-lru", "--repl-diskless-sync-delay", "0")
-			sizes := []workload.Sizes{{8000, 8000}}
+			sizes := []workload.Sizes{{tt.size, tt.size}}
 			workload.FillCache(t, n, 90<<20, sizes)
 			receiver := connectAndSend(t, n.Port, "")
 			replies := bufio.NewReader(receiver)
@@ -147,6 +151,25 @@ func TestCacheInAContainerBesideAGreedyClient(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A snapshot keeps an evicted collection until it has written it. That must not cause further evictions.
+func TestEvictionOfBigValuesDuringASnapshot(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--maxmemory", "20mb", "--maxmemory-policy", "allkeys-random")
+	add := func(from, to int) (keys int64) {
+		for i := from; i < to; i++ {
+			n.Must("EVAL", "for i = 1, 2000 do redis.call('HSET', KEYS[1], i, ARGV[1]) end return 1", 1, i, strings.Repeat("x", 100))
+		}
+		return n.Must("DBSIZE").(int64)
+	}
+	before := add(0, 120)
+	n.Must("CONFIG", "SET", "rdb-key-save-delay", 60_000_000)
+	n.Must("BGSAVE")
+	if after := add(120, 140); before == 120 || after < before*9/10 {
+		t.Errorf("the cache had %d of 120 keys, and has %d during the snapshot", before, after)
+	}
+	n.Kill()
 }
 
 // The append-only file of a full cache makes the same holes again when it is loaded.

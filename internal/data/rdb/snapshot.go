@@ -43,7 +43,6 @@ type Collector struct {
 	keys      int
 	taken     int64        // bytes that have left buf
 	inParts   atomic.Int64 // bytes that came in parts
-	leaving   atomic.Int64 // size of the former buf that is being written
 	written   atomic.Int64 // bytes that the output has taken
 }
 
@@ -105,7 +104,6 @@ func (c *Collector) Version() int { return c.version }
 func (c *Collector) exchange() []byte {
 	full := c.buf
 	c.taken += int64(len(full))
-	c.leaving.Store(int64(len(full)))
 	c.buf, c.spare = c.spare[:0], nil
 	return full
 }
@@ -113,7 +111,6 @@ func (c *Collector) exchange() []byte {
 // put writes what exchange returned.
 func (c *Collector) put(full []byte) {
 	c.write(full)
-	c.leaving.Store(0)
 	if cap(full) <= keepWindow { // otherwise a big value has enlarged it
 		c.spare = full
 	}
@@ -129,9 +126,9 @@ func (c *Collector) write(p []byte) {
 
 // Buffered implements store.BufferedSink.
 func (c *Collector) Buffered() (bytes, progress int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return int64(len(c.buf)) + c.leaving.Load(), c.written.Load()
+	collected := c.Bytes()
+	written := c.written.Load()
+	return max(collected-written, 0), written
 }
 
 // Keys returns how many keys have been collected so far.

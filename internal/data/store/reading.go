@@ -43,6 +43,7 @@ type reading struct {
 	ref    mem.Ref
 	own    []byte // the header of a value that was deleted, else nil
 	layout Layout // of own
+	held   int64  // bytes of the heap that own refers to
 }
 
 // readings holds the readings under way. Its lock is a leaf.
@@ -51,6 +52,9 @@ type readings struct {
 	open  bool                 // a walk is under way or about to begin
 	byRef map[mem.Ref]*reading // those whose value is in a record
 	queue []*reading           // not finished, in the order they were begun
+
+	// The deleted values in the queue take so many bytes of the heap, and of Go's.
+	held, copied atomic.Int64
 }
 
 // read begins to write out the value of o in pieces.
@@ -125,7 +129,28 @@ func (o *Obj) detach() bool {
 	}
 	delete(r.byRef, o.ref)
 	rd.own, rd.layout = append([]byte(nil), o.Bytes()...), o.Impl()
+	if o.has(ownsMemory) {
+		rd.held = int64(o.owned(heldSamples))
+	}
+	r.held.Add(rd.held)
+	r.copied.Add(int64(len(rd.own)))
 	return true
+}
+
+// heldSamples is how many nodes of a deleted value are measured to estimate its size.
+const heldSamples = 16
+
+// HeldBySnapshot returns about how many bytes of the heap belong to deleted values that a snapshot
+// has yet to write.
+func (st *Store) HeldBySnapshot() int64 { return st.snap.reads.held.Load() }
+
+// freeDetached frees the value of a reading, if it was deleted.
+func (st *Store) freeDetached(rd *reading, slot uint16) {
+	if rd.own != nil {
+		st.lazy.free(st.arena(slot), rd.layout, rd.own, true)
+		st.snap.reads.held.Add(-rd.held)
+		st.snap.reads.copied.Add(-int64(len(rd.own)))
+	}
 }
 
 // finishReadings completes all readings that were begun.
@@ -198,14 +223,13 @@ func (s *Snapshot) lock(rd *reading) uint16 {
 func (st *Store) endReading(rd *reading, slot uint16) {
 	r := &st.snap.reads
 	r.mu.Lock()
+	r.queue[0] = nil // or the array keeps its copy of the value
 	r.queue = r.queue[1:]
 	if r.byRef[rd.ref] == rd {
 		delete(r.byRef, rd.ref)
 	}
 	r.mu.Unlock()
-	if rd.own != nil {
-		st.lazy.free(st.arena(slot), rd.layout, rd.own, true)
-	}
+	st.freeDetached(rd, slot)
 }
 
 // dropReadings removes all readings, since the walk has ended.
@@ -216,8 +240,6 @@ func (st *Store) dropReadings() {
 	r.queue, r.byRef, r.open = nil, nil, false
 	r.mu.Unlock()
 	for _, rd := range left {
-		if rd.own != nil {
-			st.lazy.free(st.arena(uint16(rd.slot.Load())), rd.layout, rd.own, true)
-		}
+		st.freeDetached(rd, uint16(rd.slot.Load()))
 	}
 }

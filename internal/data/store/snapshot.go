@@ -35,11 +35,13 @@ type BufferedSink interface {
 	Buffered() (bytes, progress int64)
 }
 
-// SnapshotBuffer returns the values of BufferedSink.Buffered for the running snapshot, or zeros.
+// SnapshotBuffer returns the values of BufferedSink.Buffered for the running snapshot, or zeros. The bytes
+// include the deleted values that the snapshot still needs.
 func (st *Store) SnapshotBuffer() (bytes, progress int64) {
 	if s := st.snap.cur.Load(); s != nil {
 		if b, ok := s.sink.(BufferedSink); ok {
-			return b.Buffered()
+			bytes, progress = b.Buffered()
+			return bytes + st.HeldBySnapshot() + st.snap.reads.copied.Load(), progress
 		}
 	}
 	return 0, 0

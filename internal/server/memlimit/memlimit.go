@@ -103,7 +103,7 @@ func (l *Limiter) NewEvictor() *evict.Evictor {
 		if l.heap.Crowded() { // the last resort, when holes.go has failed: an allocation must never fail
 			return math.MaxInt64 / 2
 		}
-		return l.heap.Booked() + l.bufferMemory()
+		return l.heap.Booked() - l.engine.Store.HeldBySnapshot() + l.bufferMemory() // evicting more would not free those bytes
 	}
 	await := func(replaying bool) (room int64, ok bool) {
 		if !l.awaitSnapshot() {
