@@ -11,6 +11,7 @@ type count struct {
 	time    Time
 	total   int64
 	bySlots map[string]int64 // of each shard; nil if only the total is known
+	atLeast bool             // the source may have had more keys
 }
 
 // counts returns what is known about the number of keys, oldest first: at each snapshot, and at the

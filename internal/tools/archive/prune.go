@@ -48,6 +48,11 @@ func (a *Archive) Expire(ctx context.Context, c Contents, d Decision, now Time, 
 		case !due:
 			err = a.Remove(ctx, id, marks...)
 		case ripe || delay == 0:
+			if len(deleted) == 0 && d.successor != nil {
+				if err := a.checkSuccessor(ctx, d.successor); err != nil {
+					return nil, err
+				}
+			}
 			if err = a.Delete(ctx, id); err == nil {
 				deleted = append(deleted, id)
 			}
@@ -59,6 +64,16 @@ func (a *Archive) Expire(ctx context.Context, c Contents, d Decision, now Time, 
 		}
 	}
 	return deleted, nil
+}
+
+// checkSuccessor reads the last snapshots of a backup that is about to replace older ones.
+func (a *Archive) checkSuccessor(ctx context.Context, b *Backup) error {
+	for _, s := range b.LastSnapshots() {
+		if err := a.Check(ctx, b.ID, s.File); err != nil {
+			return fmt.Errorf("older backups are kept, because backup %s, which would replace them, cannot be read: %w", b.ID, err)
+		}
+	}
+	return nil
 }
 
 // abandoned reports whether a backup is old, and the names of its files show that it never had a manifest.

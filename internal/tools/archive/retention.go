@@ -39,6 +39,8 @@ type Decision struct {
 	// Drop is set if retention stands still until the time Until.
 	Drop  *Drop
 	Until Time
+	// successor has the newest state from before the period, and so replaces the backups to be deleted.
+	successor *Backup
 }
 
 // Decide applies the policy to backups in the order of Contents.
@@ -48,19 +50,19 @@ type Decision struct {
 // therefore kept for about three periods, and not for ever.
 func (p Policy) Decide(backups []*Backup, now Time) Decision {
 	d := Decision{Cutoff: map[string]Time{}}
-	full := slices.DeleteFunc(slices.Clone(backups), func(b *Backup) bool { return b.MissingSlots != "" || b.Detached || len(b.Damage) > 0 })
+	full := slices.DeleteFunc(slices.Clone(backups), (*Backup).mayLackData)
 	if p.Period == 0 || len(full) == 0 {
 		return d
 	}
 	if !p.AcceptFewerKeys {
-		if d.Drop = firstDrop(full, now.Add(-p.Period).Add(-p.Period)); d.Drop != nil {
+		if d.Drop = firstDrop(backups, now.Add(-p.Period).Add(-p.Period)); d.Drop != nil {
 			now, d.Until = min(now, d.Drop.Before), d.Drop.After.Add(p.Period).Add(p.Period)
 		}
 	}
 	cutoff := now.Add(-p.Period)
-	copies, reachesCutoff := 0, false // of the newer backups
+	copies := 0 // of the newer backups
 	for _, b := range slices.Backward(backups) {
-		if b.To < cutoff && max(b.Saved, b.Next) < cutoff && reachesCutoff && copies >= p.Keep {
+		if b.To < cutoff && max(b.Saved, b.Next) < cutoff && d.successor != nil && copies >= p.Keep {
 			d.Delete = append(d.Delete, b.ID)
 			continue
 		}
@@ -68,10 +70,17 @@ func (p Policy) Decide(backups []*Backup, now Time) Decision {
 			d.Cutoff[b.ID] = p.cutoffIn(b, cutoff)
 		}
 		if b.From <= now && slices.Contains(full, b) {
-			copies, reachesCutoff = copies+b.generations(cutoff, now), reachesCutoff || b.From <= cutoff
+			copies += b.generations(cutoff, now)
+			if d.successor == nil && b.From <= cutoff {
+				d.successor = b
+			}
 		}
 	}
 	return d
+}
+
+func (b *Backup) mayLackData() bool {
+	return b.MissingSlots != "" || b.Detached || len(b.Damage) > 0
 }
 
 // cutoffIn keeps the whole period before an outage that reaches back to the cutoff. The outage may
@@ -109,11 +118,20 @@ const leastShardKeys = 20
 func firstDrop(backups []*Backup, since Time) *Drop {
 	var counts []count
 	for _, b := range backups {
-		counts = append(counts, b.counts()...)
+		for _, c := range b.counts() {
+			c.atLeast = b.mayLackData()
+			counts = append(counts, c)
+		}
 	}
 	slices.SortStableFunc(counts, func(x, y count) int { return cmp.Compare(x.time, y.time) })
 	var last count
 	for _, c := range counts {
+		if c.atLeast {
+			if c.total > last.total {
+				last.time, last.total = c.time, c.total
+			}
+			continue
+		}
 		if c.time > since {
 			if 2*c.total < last.total {
 				return &Drop{last.time, c.time, last.total, c.total, ""}

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"io"
 	"strconv"
 	"strings"
 	"testing"
@@ -40,6 +41,8 @@ func TestRetentionOfSingleBackups(t *testing.T) {
 		{"or an operator confirms", "1:9 2:9 3:9 50:0", 1, true, "2 1"},
 		{"one empty shard is enough", "1:50+50+50 2:50+50+50 50:50+0+50", 1, false, ""},
 		{"partial backups delete nothing", "1:9 2:9 30:9p 40:9p 60:9p", 2, false, ""},
+		{"a fall after a partial backup counts", "1:9p 50:0 61:0", 1, false, ""},
+		{"a small partial backup is no fall", "1:9 2:9 45:1p 50:9", 1, false, "1"},
 		{"a size that swings is still pruned", "1:9 10:0 20:9 30:0 40:9 50:0 60:9", 1, false, "20 10 1"},
 	} {
 		backups := singles(tt.backups)
@@ -94,6 +97,29 @@ func TestStalledBackupKeepsAWholePeriod(t *testing.T) {
 	for _, now := range []int{20, 25, 50} {
 		if got := (Policy{Period: 10 * time.Hour}).Decide([]*Backup{b}, hour(now)).Cutoff[b.ID]; got != hour(10) {
 			t.Errorf("at hour %d, the cutoff is %v", now, got.Sub(hour(0)))
+		}
+	}
+}
+
+func TestDamagedBackupDoesNotReplaceOlderOnes(t *testing.T) {
+	for _, state := range []string{"intact", "damaged", "missing"} {
+		w, backups := newWriter(t), singles("1:9 2:9")
+		f, err := w.a.Write(t.Context(), backups[1].Place(), "shard-1", ".rdb", func(dst io.Writer) error {
+			_, err := io.WriteString(dst, "keys")
+			return err
+		})
+		w.check(err)
+		backups[1].Snapshots[0].File = f
+		switch state {
+		case "damaged":
+			w.m.files["2/"+f.Name][0]++
+		case "missing":
+			delete(w.m.files, "2/"+f.Name)
+		}
+		d := Policy{Period: time.Hour, Keep: 1}.Decide(backups, hour(9))
+		deleted, err := w.a.Expire(t.Context(), Contents{Backups: backups}, d, hour(9), 0)
+		if intact := state == "intact"; (len(deleted) == 1) != intact || (err == nil) != intact {
+			t.Errorf("%s: deleted %q, error %v", state, deleted, err)
 		}
 	}
 }
