@@ -136,6 +136,9 @@ func (a *Archive) TrimNow(ctx context.Context, id string, cutoff Time) (b *Backu
 	if err != nil {
 		return nil, 0, err
 	}
+	if err := a.CheckTrim(ctx, b, before.Missing, cutoff); err != nil {
+		return nil, 0, err
+	}
 	sweep := func(spare func(name string) bool) error {
 		s, err := a.Survey(ctx, b, b.RecentLog())
 		names := slices.DeleteFunc(s.Garbage, spare)
@@ -174,6 +177,25 @@ func (a *Archive) TrimNow(ctx context.Context, id string, cutoff Time) (b *Backu
 	}
 	err = sweep(func(string) bool { return false })
 	return b, deleted, err
+}
+
+// CheckTrim reads the snapshots that would replace older ones in Trim. It takes the names of missing files.
+func (a *Archive) CheckTrim(ctx context.Context, b *Backup, missing []string, cutoff Time) error {
+	trimmed := b.clone()
+	if trimmed.NoteMissing(missing); !trimmed.Trim(cutoff) {
+		return nil
+	}
+	for shard := range trimmed.shardsAt(trimmed.From) {
+		usable := func(s Snapshot) bool { return s.Shard == shard && !slices.Contains(missing, s.Name) }
+		i := slices.IndexFunc(trimmed.Snapshots, usable)
+		if i < 0 || trimmed.Snapshots[i].Name == b.Snapshots[slices.IndexFunc(b.Snapshots, usable)].Name {
+			continue
+		}
+		if err := a.Check(ctx, b.ID, trimmed.Snapshots[i].File); err != nil {
+			return fmt.Errorf("older snapshots are kept, because the one that would replace them cannot be read: %w", err)
+		}
+	}
+	return nil
 }
 
 // clone returns a copy that Trim may change.

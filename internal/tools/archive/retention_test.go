@@ -123,3 +123,20 @@ func TestDamagedBackupDoesNotReplaceOlderOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestDamagedSnapshotDoesNotReplaceOlderOnes(t *testing.T) {
+	w := newWriter(t)
+	first := w.b.ID + "/" + w.b.Snapshots[0].Name
+	for _, damaged := range []bool{true, false} {
+		w.commit("ab")
+		w.snapshot()
+		w.commit("cd")
+		if damaged {
+			w.m.files[w.b.ID+"/"+w.b.Snapshots[1].Name][0]++
+		}
+		_, _, err := w.a.TrimNow(t.Context(), w.b.ID, w.b.To)
+		if _, stays := w.m.files[first]; stays != damaged || IsLost(err) != damaged {
+			t.Fatalf("damaged: %t; the first snapshot stays: %t; error %v", damaged, stays, err)
+		}
+	}
+}

@@ -83,6 +83,8 @@ func prune(ctx context.Context, a *archive.Archive, p archive.Policy, now archiv
 			trimmed, files, trimErr := a.TrimNow(ctx, b.ID, cutoff)
 			if err = errors.Join(err, trimErr); trimErr == nil {
 				out.Linef("Backup %s stays, from %s on. Deleted %s.", b.ID, trimmed.From, terminal.Plural(files, "file"))
+			} else if archive.IsLost(trimErr) {
+				delete(d.Cutoff, b.ID) // a running backup must not trim itself either
 			}
 		case trims && b.Trim(cutoff):
 			out.Linef("Would delete the times before %s from backup %s.", b.From, b.ID)

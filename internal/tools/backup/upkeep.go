@@ -55,7 +55,11 @@ func (u *upkeep) pass(ctx context.Context) error {
 	u.replaceMissing(survey)
 	d, expireErr := u.expire(ctx)
 	if cutoff, ok := d.Cutoff[r.id]; ok {
-		r.edit(func(b *archive.Backup) { b.Trim(cutoff) })
+		if err := r.archive.CheckTrim(ctx, b, survey.Missing, cutoff); err != nil {
+			expireErr = cmp.Or(expireErr, err)
+		} else {
+			r.edit(func(b *archive.Backup) { b.Trim(cutoff) })
+		}
 	}
 	var ripe []string
 	found := map[string]bool{}
