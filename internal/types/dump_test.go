@@ -28,6 +28,23 @@ func TestRestoreAllocatesNothing(t *testing.T) {
 	}
 }
 
+// XSETID can lower the last ID below deleted entries that are still in a node. Such a stream must load.
+func TestStreamWithLoweredLastIDLoads(t *testing.T) {
+	w := newHarness(t)
+	w.limits.StreamEntries = 3
+	w.c.Env.SetLimits(&w.limits)
+	for _, command := range [][]string{{"XADD", "s", "1", "f", "v"}, {"XADD", "s", "7", "f", "v"}, {"XDEL", "s", "7"},
+		{"XSETID", "s", "8", "MAXDELETEDID", "1"}, {"XSETID", "s", "2"}, {"XADD", "s", "3", "f", "v"}, {"XADD", "s", "4", "f", "v"}} {
+		w.do(command...)
+		if got := w.ask("RESTORE", "copy", "0", w.ask("DUMP", "s").Text(), "REPLACE").Text(); got != "OK" {
+			t.Errorf("RESTORE after %v: %s", command, got)
+		}
+	}
+	if got := w.ask("XRANGE", "copy", "2", "+").Elems; len(got) != 2 {
+		t.Errorf("the copy has %d entries from ID 2 on, want 2", len(got))
+	}
+}
+
 // Copies that come with an older ticket than one that was seen are refused. The ticket goes no further.
 func TestTicketsOfCopies(t *testing.T) {
 	w := newHarness(t)

@@ -658,15 +658,14 @@ func (s Stream) Check() error {
 	}
 	live := 0
 	var first, last StreamID
-	any := false
 	for it := s.tree().first(); it.valid(); it.next() {
 		here := 0
 		wrong := ValidateStreamNode(s.node(it.ref()), it.key(), func(id StreamID, deleted bool) string {
-			if any && !last.Less(id) {
+			if live > 0 && !last.Less(id) {
 				return "entries out of order"
 			}
-			last, any = id, true
 			if !deleted {
+				last = id
 				if live == 0 {
 					first = id
 				}

@@ -184,10 +184,10 @@ func readIdempotence(s *source, st *Stream, keep bool) {
 
 // nodeWalk is what the nodes read so far contained.
 type nodeWalk struct {
-	any         bool
-	key         StreamID // of the last node
-	live        uint64
-	first, last StreamID // first is that of a live entry
+	live uint64
+	// Of the live entries. Deleted ones may have greater IDs than those that follow, because XSETID can
+	// lower the last ID.
+	first, last StreamID
 }
 
 // readStreamNode reads one node, and checks it unless node is nil.
@@ -209,17 +209,17 @@ func readStreamNode(s *source, w *nodeWalk, node func(key StreamID, lp []byte)) 
 	if s.err != nil {
 		return
 	}
-	if w.any && !(w.key.Less(key) && w.last.Less(key)) {
+	if w.live > 0 && !w.last.Less(key) {
 		s.corrupt("node keys out of order")
 		return
 	}
 	live := w.live
 	if wrong := ds.ValidateStreamNode(lp, key, func(id StreamID, deleted bool) string {
-		if w.any && !w.last.Less(id) {
+		if w.live > 0 && !w.last.Less(id) {
 			return "entries out of order"
 		}
-		w.any, w.last = true, id
 		if !deleted {
+			w.last = id
 			if w.live == 0 {
 				w.first = id
 			}
@@ -230,7 +230,6 @@ func readStreamNode(s *source, w *nodeWalk, node func(key StreamID, lp []byte)) 
 		s.corrupt("node %d-%d: %s", key.Ms, key.Seq, wrong)
 		return
 	}
-	w.key = key
 	if w.live > live { // servers keep no other nodes
 		node(key, lp)
 	}
