@@ -236,8 +236,8 @@ func xclaim(c *command.Ctx) {
 		e := s.Range(id, id, false)
 		if !e.Next() {
 			if pending {
+				tellLast = tellLast && p.Released() // that is logged as XACK, which has no LASTID
 				dropPending(c, g, p)
-				tellLast = false
 			}
 			continue
 		}
