@@ -3,6 +3,7 @@ package mixed
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,7 +32,8 @@ func writeAsRedis6(t *testing.T, n *proc.Node, sha string, seed uint64) {
 	calls := seededCalls(t, syntax, seed, 5000, func(name string) bool {
 		return !notCompared.MatchString(name) && !strings.HasPrefix(name, "xreadgroup")
 	})
-	for i := range 2000 { // beyond the packed encodings
+	calls = slices.DeleteFunc(calls, setsExpiredString) // such a key could expire between two digests
+	for i := range 2000 {                               // beyond the packed encodings
 		word := fmt.Sprint(seed, "-", i)
 		calls = append(calls, []string{"RPUSH", "long list", word}, []string{"HSET", "big hash", word, word}, []string{"ZADD", "big zset", fmt.Sprint(i), word},
 			[]string{"SADD", "big set", word}, []string{"XADD", "long stream", "*", "f", word})
