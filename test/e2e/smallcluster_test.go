@@ -117,14 +117,23 @@ func TestReplicasServePlainClients(t *testing.T) {
 	})
 }
 
-// switchOver sends SENTINEL FAILOVER until a primary has become a replica.
+// switchOver sends SENTINEL FAILOVER until a primary has become a replica. It repeats an accepted request
+// only when that has timed out, because a second failover could give the primary its role back.
 func switchOver(t *testing.T, primary *proc.Node, sentinel *redis.Client) {
 	t.Helper()
+	const timedOut = 7 * time.Second // cluster-manual-failover-timeout is 5 s
+	var accepted time.Time
 	proc.Wait(t, proc.Patience, "another primary", func() string {
 		if role, err := primary.Do("ROLE"); err == nil && fmt.Sprint(role.([]any)[0]) == "slave" {
 			return ""
 		}
-		return fmt.Sprint("the first primary still leads: ", sentinel.Do(t.Context(), "SENTINEL", "FAILOVER", "mymaster").Err())
+		if time.Since(accepted) > timedOut {
+			if err := sentinel.Do(t.Context(), "SENTINEL", "FAILOVER", "mymaster").Err(); err != nil {
+				return err.Error()
+			}
+			accepted = time.Now()
+		}
+		return "the first primary still leads"
 	})
 }
 
