@@ -259,10 +259,11 @@ func (db *DB) Clear(async bool) int {
 	} else if snap != nil {
 		kept = snap.keep(db, old)
 	}
-	for _, x := range old {
-		s := db.slot(x.slot)
+	// A snapshot that has taken old frees it when it ends, which may be at any time.
+	for i := db.NextOccupied(0); i < Slots; i = db.NextOccupied(i + 1) {
+		s := db.slot(uint16(i))
 		s.dict = ds.Dict{}
-		db.addKeys(x.slot, -s.n.Load(), -s.volatile.Load())
+		db.addKeys(uint16(i), -s.n.Load(), -s.volatile.Load())
 		s.nextExpire.Store(0)
 	}
 	db.withFieldTTL.Store(0)
