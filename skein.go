@@ -14,7 +14,7 @@ import (
 	"log/slog"
 	"net"
 
-	"github.com/skeindb/skein/internal/server/guest"
+	"github.com/skeindb/skein/internal/server/embedded"
 )
 
 // Options are the settings of a server. The zero value is a server on a free port of
@@ -38,12 +38,12 @@ type Options struct {
 }
 
 // Server is a running server. Its methods may be called from any goroutine.
-type Server struct{ node *guest.Node }
+type Server struct{ node *embedded.Node }
 
 // Start starts a server and returns when it serves. The server stops when ctx ends, when
 // Stop is called or when a client sends SHUTDOWN. A program may have several.
 func Start(ctx context.Context, o Options) (*Server, error) {
-	n, err := guest.Start(ctx, guest.Options{Settings: o.Settings, Log: o.Log})
+	n, err := embedded.Start(ctx, embedded.Options{Settings: o.Settings, Log: o.Log})
 	if err != nil {
 		return nil, fmt.Errorf("skein: %w", err)
 	}

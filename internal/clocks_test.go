@@ -16,31 +16,31 @@ import (
 // compares times as they come from a clock, whose differences are those of the monotonic
 // clock: when the wall clock is set no link drops and no failover is late.
 const wallReadings = `
-	the clocks themselves: engine.New engine.Engine.nowAt engine.Engine.SyncClock bus.inMillis slotmove.Mover.now
+	the clocks themselves: engine.New engine.Engine.nowAt engine.Engine.SyncClock bus.inMillis migration.byslot.Mover.now
 	shown as a time of day: acl.ACL.showLog admin.admin.ownDebugSubcommands admin.admin.time bus.ReplyEvents health.Picture.Text health.Picture.setAside aside.shelf.collect health.Watcher.keep engine.Session.showAny logfmt.appendTime
 	shown by INFO, LATENCY and the status page: observe.Observer.Attach observe.Observer.ResetStat observe.Observer.notePeak observe.Observer.others observe.hotKeys.get observe.Observer.server observe.Recorder.Event
 	LASTSAVE: persist.New persist.Saver.end persist.Saver.Collect
-	a forged message of the bus, in tests: forged.Peer.Entry
+	a forged message of the bus, in tests: fakepeer.Peer.Entry
 	written into a file: aof.AOF.begin aof.AOF.Append aof.rewriting.writeBase snapshot.Dataset.Write repl.transfer.write repl.peer.sendRest
 	when keys expire: engine.Engine.expireAll engine.Engine.expireLocalKey engine.Engine.expireMet engine.Engine.serveList engine.Engine.collectKeyspace
 	when keys of a file expire: aof.checker.preamble aof.loader.base persist.Saver.load rdb.CheckMain repl.Repl.loadOptions
-	when keys were used: evict.pool.evictOne snapshot.Dataset.Begin slotmove.Mover.newExporter
+	when keys were used: evict.pool.evictOne snapshot.Dataset.Begin migration.byslot.Mover.newExporter
 	for a command that begins or goes on: engine.Session.retry engine.Session.Detach engine.Session.Yield engine.Session.Replay engine.Session.pauseBatch
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
-	a deadline that is over: netio.longAgo slotmove.exporter.connect
+	a deadline that is over: netio.longAgo migration.byslot.exporter.connect
 	the times of a backup: archive.TimeOf archive.Time.UTC archive.parseTime dataset.openFile dataset.Part.skipRDB restorer.restore.write
 	when files changed: tlsconf.fileStates aside.Keeper.stampOf
 	which of two histories is later: changelog.generationTime
-	which of two nodes changed something later: shared.Table.next
+	which of two nodes changed something later: configmerge.Table.next
 `
 
 func TestTimeoutsGoByTheMonotonicClock(t *testing.T) {
-	check(t, ".", wallReadings, readsWall, "durations are differences of times, or of package moment's stamps")
+	check(t, ".", wallReadings, readsWall, "durations are differences of times, or of package clock's stamps")
 }
 
 // systemReadings are the functions that go by package time instead of the clock that a node
 // is given (moment.Clock), in the packages that have it. A test that moves the clock does
-// not change how long these wait. The rooms aof, slotmove, migrate and function have none:
+// not change how long these wait. The rooms aof, byslot, migrate and function have none:
 // they wait for disks, peers and scripts.
 const systemReadings = `
 	sockets: netio.deadline.over netio.stream.set netio.Conn.linger netio.Conn.readSoon netio.Conn.attend netio.Conn.discard netio.Conn.kickAt netio.Conn.handshake netio.Server.acceptLoop netio.Server.refuse bus.Bus.accept bus.link.authenticate bus.Bus.converseWith bus.Bus.handshakeHangs netio.Server.displaceStranger
@@ -51,11 +51,11 @@ const systemReadings = `
 	the end of the process: shutdown.Coordinator.Begin shutdown.Coordinator.flushBesideScript shutdown.Coordinator.Restart shutdown.Coordinator.Collect shutdown.Coordinator.endScripts shutdown.Coordinator.awaitCommands shutdown.Coordinator.awaitReplicas bus.Bus.HandOver
 	the process's memory and log: memlimit.Limiter.ReleaseGarbage memlimit.Limiter.WatchContainer memlimit.Limiter.LimitOutput tlsconf.failureLog.add
 	DEBUG SLEEP: engine.Engine.debugSleep
-	a time that slotmove gives: bus.Bus.TakeSlots
+	a time that byslot gives: bus.Bus.TakeSlots
 `
 
 func TestNodesGoByTheirClock(t *testing.T) {
-	for _, dir := range []string{"command/engine", "command/acl", "command/observe", "durable/changelog", "durable/repl", "cluster/durability", "cluster/bus", "cluster/shared", "cluster/configsync", "server/restore", "server/shutdown", "server/netio", "server/memlimit", "server/network", "server/tlsconf", "server/web", "server"} {
+	for _, dir := range []string{"command/engine", "command/acl", "command/observe", "durable/changelog", "durable/repl", "cluster/ondisk", "cluster/bus", "cluster/configmerge", "cluster/configsync", "server/dataload", "server/shutdown", "server/netio", "server/memlimit", "server/network", "server/tlsconf", "server/web", "server"} {
 		var own strings.Builder
 		names, rules := parseRules(t, systemReadings)
 		for _, name := range names {

@@ -15,14 +15,14 @@ import (
 // layerFolders are the folders of internal, lowest first, with what is in them. No import leads
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
-	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal turns moment lua lualib stats compat
+	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
 	data: mem ds store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof aside repl ack
-	cluster: wire nodesconf sim bus slotmove migrate shared configsync durability linkauth sentinel fanout
+	cluster: wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth sentinel fanout
 	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster archive s3store dataset backup restorer inspect
-	server: netio uring tlsconf network web process memlimit confcheck restore shutdown guest
+	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 `
 
 // shortName is how layers calls a package: by its path without the layer.
@@ -50,11 +50,11 @@ const layers = `
 	resp:
 	logfmt:
 	journal:
-	turns:
+	yield:
 	lua:
 	lualib: lua
 	uring:
-	moment:
+	clock:
 	mem:
 	disk:
 	disk/disktest: disk
@@ -75,7 +75,7 @@ const layers = `
 	# data
 	ds: lzf mem
 	store: ds hashslot mem
-	rdb: ds hashslot lzf mem resp store turns
+	rdb: ds hashslot lzf mem resp store yield
 
 	# commands
 	command: compat glob hashslot rdb resp store
@@ -87,18 +87,18 @@ const layers = `
 	tracking: command resp store
 	watch:
 	monitor: command
-	route: command moment store
+	route: command clock store
 	hotkeys: command
 	clientinfo:
-	engine: clientinfo command compat glob hashslot hotkeys moment monitor pubsub resp route stats store tracking watch
+	engine: clientinfo command compat glob hashslot hotkeys clock monitor pubsub resp route stats store tracking watch
 
 	# what surrounds the engine: each of these knows it, and none knows another
-	defrag: config engine stats store turns
+	defrag: config engine stats store yield
 	evict: command engine resp store
 	tunables: command config
 	clientcmd: clientinfo command engine tracking
-	netio: connlimit engine moment stats uring
-	acl: command config engine glob moment
+	netio: connlimit engine clock stats uring
+	acl: command config engine glob clock
 	admin: command compat config engine glob rdb store
 	observe: command compat config engine hotkeys journal mem stats store
 	function: command compat engine glob lua lualib rdb resp stats store
@@ -107,21 +107,21 @@ const layers = `
 	changelog: command engine rdb resp
 	snapshot: changelog engine rdb store
 	persist: command config disk engine rdb snapshot stats store
-	aof: changelog command config disk engine moment persist rdb resp snapshot stats store
-	repl: changelog command engine insync moment rdb resp snapshot stats store
-	aside: aof config disk moment rdb snapshot stats store
+	aof: changelog command config disk engine clock persist rdb resp snapshot stats store
+	repl: changelog command engine insync clock rdb resp snapshot stats store
+	aside: aof config disk clock rdb snapshot stats store
 	ack: aof engine repl
 
 	# the cluster around its state machine
-	migrate: command engine rdb resp stats
-	slotmove: command config engine rdb resp stats store turns
-	shared: command config moment
+	migration/bykey: command engine rdb resp stats
+	migration/byslot: command config engine rdb resp stats store yield
+	configmerge: command config clock
 	nodelogin: acl cluster command config engine resp
-	bus: cluster command config connlimit disk engine hashslot insync journal linkauth moment nodelogin nodesconf resp route stats store wire
+	bus: cluster command config connlimit disk engine hashslot insync journal linkauth clock nodelogin nodesconf resp route stats store wire
 	fanout: bus cluster command config engine hashslot nodelogin resp route
 	sentinel: bus cluster command config connlimit engine glob resp
-	configsync: ack acl bus cluster config disk engine function moment shared
-	durability: ack aof bus changelog cluster config disk engine moment
+	configsync: ack acl bus cluster config disk engine function clock configmerge
+	ondisk: ack aof bus changelog cluster config disk engine clock
 
 	# users of servers, from outside
 	terminal:
@@ -145,27 +145,27 @@ const layers = `
 	network: cluster config netio tlsconf
 	web: acl cluster config connlimit dashboard health network nodelogin observe
 	process: config connlimit logfmt netio
-	memlimit: config engine evict mem moment netio stats store turns
+	memlimit: config engine evict mem clock netio stats store yield
 	confcheck: acl clientcmd command config engine types
-	restore: aof aside changelog cluster config durability engine persist rdb repl
-	shutdown: admin aof bus config durability engine function persist repl stats store
+	dataload: aof aside changelog cluster config ondisk engine persist rdb repl
+	shutdown: admin aof bus config ondisk engine function persist repl stats store
 
 	# the composition root
-	server: ack acl admin aof aside bus changelog clientcmd cluster command compat confcheck config configsync connlimit defrag disk durability engine evict fanout function journal logfmt mem memlimit migrate moment netio network nodelogin observe persist process rdb repl restore shared sentinel shutdown slotmove snapshot stats store tlsconf tunables types web
+	server: ack acl admin aof aside bus changelog clientcmd cluster command compat confcheck config configsync connlimit defrag disk ondisk engine evict fanout function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testport:
 	testseed:
-	forged: cluster wire
+	fakepeer: cluster wire
 	labtest: changelog clientcmd command config disk disk/disktest engine mem persist repl resp snapshot store types
 
 	# a user of servers, from outside
 	devcluster: cluster config hashslot mem dashboard client cmdline health terminal
 
 	# nodes inside other programs, and the packages for those
-	guest: confcheck config server
-	..: guest
-	../skeintest: bus cluster disk guest hashslot journal moment nodesconf resp server client
+	embedded: confcheck config server
+	..: embedded
+	../skeintest: bus cluster disk embedded hashslot journal clock nodesconf resp server client
 
 	../cmd/skein: s3store backup restorer inspect types aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
 `
@@ -210,7 +210,7 @@ const modules = `
 	types/*: github.com/zeebo/xxh3 golang.org/x/sys/cpu
 	mem: golang.org/x/sys/unix
 	disk: golang.org/x/sys/unix
-	moment: golang.org/x/sys/unix
+	clock: golang.org/x/sys/unix
 	netio: golang.org/x/sys/unix
 	terminal: golang.org/x/term
 	cmdline: github.com/spf13/cobra github.com/spf13/pflag

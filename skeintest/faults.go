@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/base/moment"
 )
 
 // Loading is an error for Fail: what a server answers while it reads its data.
@@ -19,7 +19,7 @@ const Loading = "LOADING Redis is loading the dataset in memory"
 
 // faults are what the test does to the commands of clients, and what it remembers of them.
 type faults struct {
-	clock *moment.Clock
+	clock *clock.Clock
 	mu    sync.Mutex
 	down  chan struct{} // closed when the node is to end
 	rules []*rule

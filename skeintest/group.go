@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/journal"
-	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
 )
@@ -24,9 +24,9 @@ import (
 type group struct {
 	t       testing.TB
 	began   time.Time
-	clock   moment.Clock // of keys and clients
-	between moment.Clock // of links, time-outs and elections; behind by what Advance skips
-	nodes   []*Node      // does not change once they run
+	clock   clock.Clock // of keys and clients
+	between clock.Clock // of links, time-outs and elections; behind by what Advance skips
+	nodes   []*Node     // does not change once they run
 
 	mu      sync.Mutex
 	cut     map[*Node]bool // those that reach only each other
@@ -227,12 +227,12 @@ func (w *group) tend() {
 			s.RunTimers()
 		}
 	}
-	w.inStep()
+	w.waitForSync()
 }
 
-// inStep returns when the replicas that their primary reaches have everything. So what
+// waitForSync returns when the replicas that their primary reaches have everything. So what
 // clients were told is written is lost only where a test must expect it.
-func (w *group) inStep() {
+func (w *group) waitForSync() {
 	for _, n := range w.nodes {
 		if s := n.server(); s != nil && !n.paused() {
 			s.AskReplicas()
@@ -456,7 +456,7 @@ func (n *Node) dial(ctx context.Context, d *net.Dialer, addr string) (net.Conn, 
 
 // partition cuts these nodes off from all others; none heals.
 func (w *group) partition(nodes []*Node) {
-	w.inStep()
+	w.waitForSync()
 	w.mu.Lock()
 	clear(w.cut)
 	for _, n := range nodes {

@@ -18,7 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/server"
-	"github.com/skeindb/skein/internal/server/guest"
+	"github.com/skeindb/skein/internal/server/embedded"
 )
 
 // Node is a server, alone or in a cluster.
@@ -34,7 +34,7 @@ type Node struct {
 
 	mu   sync.Mutex
 	made *server.Server // nil: down
-	run  *guest.Node    // nil until the node serves
+	run  *embedded.Node // nil until the node serves
 	thaw func()         // nil: not paused
 	past []journal.Event
 }
@@ -66,7 +66,7 @@ func (n *Node) start() error {
 	for name, value := range n.settings {
 		set[name] = value
 	}
-	o := guest.Options{Settings: set, Env: server.Env{
+	o := embedded.Options{Settings: set, Env: server.Env{
 		Clock: &n.w.clock, Nodes: &n.w.between, FS: &n.drive, Dial: n.dial, Watch: n.faults.watch,
 	}}
 	var err error
@@ -83,7 +83,7 @@ func (n *Node) start() error {
 	n.faults.down = make(chan struct{})
 	n.faults.mu.Unlock()
 	o.Made = func(s *server.Server) { n.set(s, nil) }
-	run, err := guest.Start(context.Background(), o)
+	run, err := embedded.Start(context.Background(), o)
 	if err != nil {
 		n.set(nil, nil)
 		return fmt.Errorf("%v: %w", n, err)
@@ -92,7 +92,7 @@ func (n *Node) start() error {
 	return nil
 }
 
-func (n *Node) set(made *server.Server, run *guest.Node) {
+func (n *Node) set(made *server.Server, run *embedded.Node) {
 	n.mu.Lock()
 	n.made, n.run = made, run
 	n.mu.Unlock()
@@ -144,7 +144,7 @@ func (n *Node) Advance(d time.Duration) { n.w.advance(d) }
 func (n *Node) Pause() {
 	n.w.t.Helper()
 	s := n.up()
-	n.w.inStep()
+	n.w.waitForSync()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.thaw == nil {
@@ -184,7 +184,7 @@ func (n *Node) Kill() {
 	n.w.t.Helper()
 	n.up()
 	n.resume()
-	n.w.inStep()
+	n.w.waitForSync()
 	if err := n.end(); err != nil {
 		n.w.t.Fatalf("skeintest: %v: %v", n, err)
 	}

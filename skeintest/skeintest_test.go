@@ -27,12 +27,12 @@ func TestStoryOfAFailedTest(t *testing.T) {
 	f := &failing{TB: t}
 	c := Cluster(f, 3, 1)
 	n := c.Owner("k")
-	heir := n.Replicas()[0]
+	successor := n.Replicas()[0]
 	n.Kill()
 	f.end()
 	log := f.log.String()
 	for _, want := range []string{
-		fmt.Sprintf("%v: this node is a primary now", heir),
+		fmt.Sprintf("%v: this node is a primary now", successor),
 		fmt.Sprintf("node suspected [node %d]", n.i),
 	} {
 		if !strings.Contains(log, want) {

@@ -153,14 +153,14 @@ func (m *Machine) successorOf(n *node) *node {
 // passMarkers lets slots that are open towards n, which is about to be forgotten, be so towards its
 // successor.
 func (m *Machine) passMarkers(n *node) {
-	heir := m.successorOf(n)
-	if !m.cfg.SafeWrites || heir == nil || heir.shard == m.self.shard {
+	successor := m.successorOf(n)
+	if !m.cfg.SafeWrites || successor == nil || successor.shard == m.self.shard {
 		return
 	}
 	for _, marks := range []map[uint16]*node{m.migrating, m.importing} {
 		for slot, o := range marks {
 			if o == n {
-				marks[slot] = heir
+				marks[slot] = successor
 			}
 		}
 	}

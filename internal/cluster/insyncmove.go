@@ -15,7 +15,7 @@ import (
 //	source                                     target
 //	   |                                         | awaits the slots, so that each of its
 //	   |                                         |   successors keeps what comes
-//	   |  <- - - data (package slotmove) - - ->  | all members have everything
+//	   |  <- - - data (package byslot) - - ->  | all members have everything
 //	   | serves the slots no more and gives them |
 //	   | a majority has recorded that            |
 //	   |  safeYours -------------------------->  | takes them

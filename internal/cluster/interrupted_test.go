@@ -153,22 +153,22 @@ func TestDividedByCommands(t *testing.T) {
 }
 
 // The failover of the node with which a slot is divided does not lose the track:
-// it is divided with the heir.
+// it is divided with the successor.
 func TestDividedAfterFailoverOfTheOther(t *testing.T) {
 	l := observerLab(t)
 	l.setSlot(5, SlotMigrating, "c")
 	l.setSlot(5, SlotStable, "")
 	all := *l.node("c").slots
 	l.recv("r", l.claimMsg("r", 20, &all))
-	m := l.msg("c", TypePing) // the old primary is the heir's replica
+	m := l.msg("c", TypePing) // the old primary is the successor's replica
 	m.Flags, m.ReplicaOf, m.ConfigEpoch, m.Slots = FlagReplica|FlagMyself, nid("r"), 20, l.node("r").slots
 	l.recv("c", m)
 	if got := l.moves(5); got.divided != "r" {
-		t.Errorf("divided with %q, want the heir r", got.divided)
+		t.Errorf("divided with %q, want the successor r", got.divided)
 	}
 	l.admin(Undivide{Slot: 5, Node: nid("r")})
 	if got := l.moves(5); got != (moves{}) {
-		t.Errorf("%+v after the heir has no keys", got)
+		t.Errorf("%+v after the successor has no keys", got)
 	}
 }
 
@@ -246,7 +246,7 @@ func TestClaimDuringMove(t *testing.T) {
 	}
 }
 
-// The heir of a primary that does not tell which slots move (Redis) takes a claim of
+// The successor of a primary that does not tell which slots move (Redis) takes a claim of
 // another shard for one in the middle of a move; that of one that does (Valkey,
 // ours) knows. What was said about a slot since, and a hand-over of whole slots,
 // ends the doubt.
@@ -259,9 +259,9 @@ func TestBlindSuccessor(t *testing.T) {
 		do    func(l *lab)
 		keep  bool
 	}{
-		{"heir of Redis", false, nil, func(l *lab) {}, true},
-		{"heir of Valkey", true, nil, func(l *lab) {}, false},
-		{"heir of Redis without the guard", false, func(s *Settings) { s.MoveGuard = false }, func(l *lab) {}, false},
+		{"successor of Redis", false, nil, func(l *lab) {}, true},
+		{"successor of Valkey", true, nil, func(l *lab) {}, false},
+		{"successor of Redis without the guard", false, func(s *Settings) { s.MoveGuard = false }, func(l *lab) {}, false},
 		{"closed by the operator", false, nil, func(l *lab) { l.setSlot(slot, SlotStable, "") }, false},
 		{"another slot was closed", false, nil, func(l *lab) { l.setSlot(slot+1, SlotStable, "") }, true},
 		{"handed over whole", false, nil, func(l *lab) {

@@ -349,8 +349,8 @@ func (m *Machine) yieldToClaim(c *claiming, e uint64, empty bool) {
 	if to != nil && !sameShard {
 		// The shard lost some slots to this claimant and the others to a failover. Which
 		// claim comes last means nothing.
-		if heir := m.heir(c.shard); heir != nil {
-			to, sameShard = heir, true
+		if successor := m.successor(c.shard); successor != nil {
+			to, sameShard = successor, true
 		}
 	}
 	switch {
@@ -364,9 +364,9 @@ func (m *Machine) yieldToClaim(c *claiming, e uint64, empty bool) {
 	}
 }
 
-// heir returns the primary other than old that has slots of self's shard, nil if there is
+// successor returns the primary other than old that has slots of self's shard, nil if there is
 // none. It has won an election against old.
-func (m *Machine) heir(old *node) *node {
+func (m *Machine) successor(old *node) *node {
 	for _, n := range m.nodes {
 		if n != m.self && n != old && n.shard == m.self.shard && n.isPrimary() && n.slotCount > 0 && !n.isFail() {
 			return n

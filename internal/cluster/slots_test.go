@@ -69,8 +69,8 @@ func TestClaims(t *testing.T) {
 func TestLastClaimDoesNotChooseThePrimary(t *testing.T) {
 	for _, order := range [][]string{{"b", "c"}, {"c", "b"}} {
 		l := observerLab(t)
-		heir := l.node("c")
-		heir.shard = l.m.self.shard
+		successor := l.node("c")
+		successor.shard = l.m.self.shard
 		claims := map[string]*SlotSet{"b": new(SlotSet), "c": new(SlotSet)}
 		for name, set := range claims {
 			*set = *l.node(name).slots
@@ -85,7 +85,7 @@ func TestLastClaimDoesNotChooseThePrimary(t *testing.T) {
 		for _, name := range order {
 			l.recv(name, l.claimMsg(name, 12, claims[name]))
 		}
-		if s := l.m.self; !s.isReplica() || s.primary != heir {
+		if s := l.m.self; !s.isReplica() || s.primary != successor {
 			t.Errorf("%v: replica %v of %v, want of c", order, s.isReplica(), s.primary)
 		}
 		if f, ok := taskOf[Follow](l); !ok || f.Primary != nid("c") || f.FullResync {
@@ -98,7 +98,7 @@ func TestLastClaimDoesNotChooseThePrimary(t *testing.T) {
 // it on the other link, takes nothing back.
 func TestLateHeaderOfWinner(t *testing.T) {
 	l := observerLab(t)
-	heir := l.node("r") // of c
+	successor := l.node("r") // of c
 	old := l.msg("r", TypePing)
 	old.ReplicaOf, old.Flags, old.ConfigEpoch, old.Slots = nid("c"), FlagReplica|FlagMyself, l.node("c").configEpoch, l.node("c").slots
 	won := new(SlotSet)
@@ -108,16 +108,16 @@ func TestLateHeaderOfWinner(t *testing.T) {
 		}
 	}
 	l.recv("r", l.claimMsg("r", 20, won))
-	if !heir.isPrimary() || heir.slotCount != won.Len() {
-		t.Fatalf("r has not won: %+v", heir)
+	if !successor.isPrimary() || successor.slotCount != won.Len() {
+		t.Fatalf("r has not won: %+v", successor)
 	}
 	l.recv("r", old)
-	if !heir.isPrimary() {
+	if !successor.isPrimary() {
 		t.Error("r is a replica again by an old message")
 	}
 	l.run(testTimeout + TickPeriod)
 	l.recv("r", old)
-	if heir.isPrimary() {
+	if successor.isPrimary() {
 		t.Error("r is never heeded again")
 	}
 }

@@ -63,7 +63,7 @@ func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.Rea
 	return netio.Direct(conn), nil
 }
 
-// logInForMigration is slotmove.Options.LogIn.
+// logInForMigration is byslot.Options.LogIn.
 func (s *Server) logInForMigration(ctx context.Context, conn net.Conn, node string, internal bool) (done bool, err error) {
 	id, _ := cluster.ParseID(node) // if it is none, no member has it
 	if !internal {

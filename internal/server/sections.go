@@ -2,7 +2,7 @@ package server
 
 import (
 	"github.com/skeindb/skein/internal/cluster/bus"
-	"github.com/skeindb/skein/internal/cluster/slotmove"
+	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/command/function"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/durable/changelog"
@@ -44,7 +44,7 @@ func (s slotStateSection) Load(states string) error {
 }
 
 // slotImportSection is the snapshot.Section of atomic slot migrations into this shard.
-type slotImportSection struct{ mover *slotmove.Mover }
+type slotImportSection struct{ mover *byslot.Mover }
 
 func (s slotImportSection) Save() []rdb.SlotImport { return s.mover.SlotImports() }
 
@@ -54,7 +54,7 @@ func (s slotImportSection) Load(imports []rdb.SlotImport) error {
 }
 
 // slotTaskSection is the snapshot.Section of the import by CLUSTER MIGRATION into this shard.
-type slotTaskSection struct{ mover *slotmove.Mover }
+type slotTaskSection struct{ mover *byslot.Mover }
 
 func (s slotTaskSection) Save() string { return s.mover.ImportNote() }
 

@@ -22,21 +22,21 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
-	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/configmerge"
 	"github.com/skeindb/skein/internal/cluster/configsync"
-	"github.com/skeindb/skein/internal/cluster/durability"
 	"github.com/skeindb/skein/internal/cluster/fanout"
-	"github.com/skeindb/skein/internal/cluster/migrate"
+	"github.com/skeindb/skein/internal/cluster/migration/bykey"
+	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/cluster/ondisk"
 	"github.com/skeindb/skein/internal/cluster/sentinel"
-	"github.com/skeindb/skein/internal/cluster/shared"
-	"github.com/skeindb/skein/internal/cluster/slotmove"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/clientcmd"
@@ -55,11 +55,11 @@ import (
 	"github.com/skeindb/skein/internal/durable/persist"
 	"github.com/skeindb/skein/internal/durable/repl"
 	"github.com/skeindb/skein/internal/durable/snapshot"
+	"github.com/skeindb/skein/internal/server/dataload"
 	"github.com/skeindb/skein/internal/server/memlimit"
 	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/server/network"
 	"github.com/skeindb/skein/internal/server/process"
-	"github.com/skeindb/skein/internal/server/restore"
 	"github.com/skeindb/skein/internal/server/shutdown"
 	"github.com/skeindb/skein/internal/server/tlsconf"
 	"github.com/skeindb/skein/internal/server/web"
@@ -98,18 +98,18 @@ type Server struct {
 
 	acl        *acl.ACL
 	functions  function.Libraries
-	migrator   *migrate.Migrator
-	mover      *slotmove.Mover   // nil in standalone mode
-	shards     *fanout.Shards    // nil outside a cluster
-	keeper     *shared.Keeper    // likewise
-	logins     *nodelogin.Logins // likewise
+	migrator   *bykey.Migrator
+	mover      *byslot.Mover       // nil in standalone mode
+	shards     *fanout.Shards      // nil outside a cluster
+	keeper     *configmerge.Keeper // likewise
+	logins     *nodelogin.Logins   // likewise
 	budget     *connlimit.Budget
 	observer   *observe.Observer
 	tls        *tlsconf.Provider
 	sentinel   *sentinel.Port // nil without a cluster
 	listeners  *network.Listeners
 	dialer     *network.Dialer
-	durability *durability.Tracker
+	durability *ondisk.Tracker
 	aofLater   atomic.Bool // see switchAOFLater
 	cronPaused atomic.Bool // by DEBUG PAUSE-CRON
 	memory     *memlimit.Limiter
@@ -133,7 +133,7 @@ type Env struct {
 	// Clock is the time of keys and clients, Nodes the time between nodes: links, time-outs,
 	// elections. Nodes may be behind, if a time in which nothing happens is skipped. A nil
 	// Clock is the system's, a nil Nodes is Clock.
-	Clock, Nodes *moment.Clock
+	Clock, Nodes *clock.Clock
 
 	// FS is where the node's files are; nil: on the disk. The lock of nodes.conf, what nodes
 	// share and the spool of a full sync are on the disk unless BootID is set; TLS files always are.
@@ -172,7 +172,7 @@ func New(cfg *config.Config, log *slog.Logger) (*Server, error) { return NewIn(E
 // NewIn is New for a node in the given environment.
 func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error) {
 	if env.Clock == nil {
-		env.Clock = new(moment.Clock)
+		env.Clock = new(clock.Clock)
 	}
 	if env.Nodes == nil {
 		env.Nodes = env.Clock
@@ -222,7 +222,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.observer = s.newObserver()
 	s.acl = acl.New(cfg)
 	s.acl.Clock = env.Clock
-	asleep := moment.Asleep
+	asleep := clock.Asleep
 	if env.simulated() {
 		asleep = func() time.Duration { return 0 }
 	}
@@ -237,7 +237,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.newRepl()
 	s.aside = aside.New(aside.Options{Config: cfg, Log: log, FS: s.files(), Clock: env.Clock, Data: s.data})
 	s.saver = persist.New(persist.Options{Data: s.data, Config: cfg, Log: log, FS: s.files(), Now: env.Clock.Now, Guard: s.aside})
-	s.durability = durability.New(durability.Options{Config: cfg, Log: log, FS: s.files(), Clock: env.Clock, Engine: s.engine, Changes: s.changes, Ack: &s.ack})
+	s.durability = ondisk.New(ondisk.Options{Config: cfg, Log: log, FS: s.files(), Clock: env.Clock, Engine: s.engine, Changes: s.changes, Ack: &s.ack})
 	s.newAOF()
 	s.ack.Engine, s.ack.AOF, s.ack.Repl = s.engine, s.aof, s.repl
 	if cfg.ClusterEnabled.Get() {
@@ -254,11 +254,11 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	s.functions.Added = s.engine.RulesChanged
 	s.functions.Deprecated, s.functions.Env = cfg.LuaEnableDeprecatedAPI.Get, s.cmdEnv
 	s.functions.Seconds = func() float64 { return s.env.Clock.Now().Sub(s.engine.Started()).Seconds() }
-	moves := migrate.Options{Dial: s.dialer.MigrationTarget, Cluster: cfg.ClusterEnabled.Get(), Replicas: moveReplicas{s}}
+	moves := bykey.Options{Dial: s.dialer.MigrationTarget, Cluster: cfg.ClusterEnabled.Get(), Replicas: moveReplicas{s}}
 	if s.bus != nil {
 		moves.Safe = s.bus
 	}
-	s.migrator = migrate.New(moves)
+	s.migrator = bykey.New(moves)
 	s.defrag = defrag.New(s.engine, cfg)
 	s.defrag.Urgency = s.memory.Holes(s.defrag.Wake)
 	s.shutdown = shutdown.New(shutdown.Options{Config: cfg, Log: log, Engine: s.engine, Scripts: &s.functions, Saver: s.saver, AOF: s.aof,
@@ -342,7 +342,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	if s.Listening != nil {
 		s.Listening()
 	}
-	loaded, err := restore.Load(restore.Options{Config: s.Config, Log: s.Log, Engine: s.engine, Changes: s.changes, Saver: s.saver, AOF: s.aof,
+	loaded, err := dataload.Load(dataload.Options{Config: s.Config, Log: s.Log, Engine: s.engine, Changes: s.changes, Saver: s.saver, AOF: s.aof,
 		Repl: s.repl, Aside: s.aside, Durability: s.durability, BacklogSize: func() int64 { return s.replSettings().BacklogSize }})
 	if err != nil && ctx.Err() != nil {
 		// The data on disk is complete, the data in memory is not, so nothing is saved.

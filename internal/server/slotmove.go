@@ -13,8 +13,8 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/fanout"
+	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/sentinel"
-	"github.com/skeindb/skein/internal/cluster/slotmove"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -23,10 +23,10 @@ import (
 // newMover makes the node's part in migrations of whole slots.
 func (s *Server) newMover() {
 	c := s.Config
-	s.mover = slotmove.New(slotmove.Options{
+	s.mover = byslot.New(byslot.Options{
 		Engine: s.engine, Log: s.Log.With(journal.Kind("slots")), Cluster: slotCluster{s.bus, c.TLSCluster.Get},
-		Settings: func() slotmove.Settings {
-			return slotmove.Settings{User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),
+		Settings: func() byslot.Settings {
+			return byslot.Settings{User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),
 				Silence:     time.Duration(c.ReplTimeout.Get()) * time.Second,
 				NodeTimeout: c.NodeTimeout(),
 				Patience:    2 * time.Duration(c.ClusterManualFailoverTimeout.Get()) * time.Millisecond,
@@ -62,13 +62,13 @@ func (t moverTasks) ActiveTasks() int       { return t.s.mover.ActiveTasks() }
 func (t moverTasks) InTask(slot int) string { return t.s.mover.InTask(slot) }
 func (t moverTasks) Imports(slot int) bool  { return t.s.mover.Imports(slot) }
 
-// moverRepl implements slotmove.Replication.
+// moverRepl implements byslot.Replication.
 type moverRepl struct {
 	*repl.Repl
 	s *Server
 }
 
-func (r moverRepl) OpenTail(begin func() error) (slotmove.Tail, error) {
+func (r moverRepl) OpenTail(begin func() error) (byslot.Tail, error) {
 	t, err := r.Repl.OpenTail(begin)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (r moverRepl) UnawareReplica(besides []string) bool {
 	return unaware > 0 && aware < len(others) // one outside the cluster cannot take over
 }
 
-// syncAOF is slotmove.Options.SyncFile.
+// syncAOF is byslot.Options.SyncFile.
 func (s *Server) syncAOF(ctx context.Context) error {
 	for {
 		err := s.aof.Flush()
@@ -111,12 +111,12 @@ func (s *Server) clusterSpecs() []*command.Spec {
 			sub.Run = func(c *command.Ctx) { bus.ReplyEvents(s.events, c) }
 		}
 	}
-	specs[i].Subs = append(specs[i].Subs, slotmove.Specs(s.mover)...)
+	specs[i].Subs = append(specs[i].Subs, byslot.Specs(s.mover)...)
 	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards))
 	if s.bus != nil {
 		specs = append(specs, sentinel.Spec(s.bus, s.Config))
 	}
-	return append(specs, slotmove.TrimSpec(s.mover))
+	return append(specs, byslot.TrimSpec(s.mover))
 }
 
 // slotCluster is the cluster as slot migrations need it.
@@ -127,7 +127,7 @@ type slotCluster struct {
 
 func (c slotCluster) MyID() string { return c.b.View().Myself().ID.String() }
 
-func (c slotCluster) Node(id string) (n slotmove.Node, ok bool) {
+func (c slotCluster) Node(id string) (n byslot.Node, ok bool) {
 	parsed, ok := cluster.ParseID(id)
 	if !ok {
 		return n, false
@@ -140,7 +140,7 @@ func (c slotCluster) Node(id string) (n slotmove.Node, ok bool) {
 	if c.tls() {
 		port = v.Addr.TLSPort
 	}
-	return slotmove.Node{Host: v.Addr.IP, Port: strconv.Itoa(int(port)), Shard: v.ShardID.String(), Redis: v.SecretKind == cluster.SecretRedis,
+	return byslot.Node{Host: v.Addr.IP, Port: strconv.Itoa(int(port)), Shard: v.ShardID.String(), Redis: v.SecretKind == cluster.SecretRedis,
 		Primary: v.Flags.Has(cluster.FlagPrimary) && !v.Flags.Has(cluster.FlagFail)}, true
 }
 
@@ -156,7 +156,7 @@ func (c slotCluster) Owner(slot int) string {
 
 // Owners uses the view in force. Writers that were stopped for a hand-over continue when
 // the target owns the slots, and must not see a view in which this node still does.
-func (c slotCluster) Owners(slots *slotmove.Slots) (ids []string) {
+func (c slotCluster) Owners(slots *byslot.Slots) (ids []string) {
 	v := c.b.InForce()
 	var seen []*cluster.NodeView
 	slots.Each(func(slot int) {
@@ -184,44 +184,44 @@ func (c slotCluster) Marked() (importing, migrating bool) {
 	return len(in) > 0, len(out) > 0
 }
 
-func (c slotCluster) Leave(slots *slotmove.Slots) { c.b.LeaveWhole(slots.Each) }
+func (c slotCluster) Leave(slots *byslot.Slots) { c.b.LeaveWhole(slots.Each) }
 
-func (c slotCluster) Revoke(slots *slotmove.Slots, from string) { c.b.Revoke(from, slots.Each) }
+func (c slotCluster) Revoke(slots *byslot.Slots, from string) { c.b.Revoke(from, slots.Each) }
 
-func (c slotCluster) Take(slots *slotmove.Slots, from string, until time.Time) error {
+func (c slotCluster) Take(slots *byslot.Slots, from string, until time.Time) error {
 	return unsure(c.b.TakeSlots(from, until, slots.Each))
 }
 
 func (c slotCluster) Offer(move string, over bool) { c.b.OfferSlots(move, over) }
 
-func (c slotCluster) Await(move string, slots *slotmove.Slots, from string) (pending string, err error) {
+func (c slotCluster) Await(move string, slots *byslot.Slots, from string) (pending string, err error) {
 	pending, err = c.b.AwaitSlots(move, from, slots.Each)
 	return pending, unsure(err)
 }
 
-func (c slotCluster) Give(move string, slots *slotmove.Slots, to string) (pending string, err error) {
+func (c slotCluster) Give(move string, slots *byslot.Slots, to string) (pending string, err error) {
 	pending, err = c.b.GiveSlots(move, to, slots.Each)
 	return pending, unsure(err)
 }
 
 func unsure(err error) error {
 	if errors.Is(err, bus.ErrStopping) {
-		return slotmove.ErrUnsure
+		return byslot.ErrUnsure
 	}
 	return err
 }
 
-func (c slotCluster) Coming() map[string]slotmove.Coming {
-	all := map[string]slotmove.Coming{}
+func (c slotCluster) Coming() map[string]byslot.Coming {
+	all := map[string]byslot.Coming{}
 	for _, h := range c.b.View().Safe.Moves {
 		if h.Stage != cluster.MoveAwaited && h.Stage != cluster.MoveTaken {
 			continue
 		}
-		var s slotmove.Slots
+		var s byslot.Slots
 		for slot := range h.Slots.All() {
 			s.Add(slot)
 		}
-		all[h.ID.String()] = slotmove.Coming{Slots: s, Taken: h.Stage == cluster.MoveTaken}
+		all[h.ID.String()] = byslot.Coming{Slots: s, Taken: h.Stage == cluster.MoveTaken}
 	}
 	return all
 }

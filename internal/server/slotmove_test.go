@@ -11,7 +11,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/cluster/slotmove"
+	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 )
 
 // startNode runs a node of a cluster until the test ends.
@@ -66,7 +66,7 @@ func TestMoverGoesByTheViewInForce(t *testing.T) {
 	mover := slotCluster{s.bus, s.Config.TLSCluster.Get}
 	me := mover.MyID()
 	const slot = 7
-	var slots slotmove.Slots
+	var slots byslot.Slots
 	slots.Add(slot)
 	until := func(what string, ok func() bool) {
 		t.Helper()

@@ -185,7 +185,7 @@ func TestDataFromElsewhereDoesNotFit(t *testing.T) {
 	const full = "needs more memory than memory-reserve"
 	primary := proc.StartNode(t, proc.Skein(t), "--appendonly", "yes")
 	replica := proc.StartNode(t, smallRange(t), "--replicaof", "127.0.0.1", strconv.Itoa(primary.Port), "--replica-read-only", "no")
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	primary.Must("EVAL", `for i = 1, 40 do redis.call('SETRANGE', i, 5e6, 'x') end return 1`, 0)
 	proc.Wait(t, proc.Patience, "the replica gives up", func() string {
 		if !replica.Running() {
@@ -226,7 +226,7 @@ func TestWorkingMemoryInALimitedAddressSpace(t *testing.T) {
 	t.Parallel()
 	n := proc.StartNode(t, smallRange(t), "--repl-write-floor", "0")
 	replica := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", strconv.Itoa(n.Port))
-	proc.WaitInStep(t, n, replica)
+	proc.WaitForSync(t, n, replica)
 	replica.Freeze()
 	for range 40 {
 		n.Must("EVAL", "for i = 1, 50 do redis.call('RPUSH', KEYS[1], unpack({string.byte(string.rep('a', 2000), 1, -1)})) end return 1", 1, "list")

@@ -182,7 +182,7 @@ func TestAdviceForPrimaryAndReplica(t *testing.T) {
 			t.Parallel()
 			primary := proc.StartNode(t, proc.Skein(t), "--shutdown-timeout", "3600")
 			replica := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			test(t, primary, replica)
 			awaitSkein(t, 0, "Healthy: 2 nodes", "status", primary.Addr())
 		})
@@ -202,7 +202,7 @@ func TestAdviceForCluster(t *testing.T) {
 			c := proc.FormShards(t, []int{1, 0, 0}, args...)
 			primary, replica := c.Nodes[0], c.Nodes[3]
 			primary.WaitSet(key, 1)
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			for _, n := range c.Nodes {
 				n.Must("CONFIG", "SET", "cluster-node-timeout", 600_000)
 			}
@@ -282,7 +282,7 @@ func TestAdviceForCluster(t *testing.T) {
 			c := proc.FormShards(t, []int{1, 0})
 			primary, other, replica := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 			primary.WaitSet(key, 1)
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			other.Kill()
 			primary.Kill()
 			primary.Launch()
@@ -298,7 +298,7 @@ func TestAdviceForCluster(t *testing.T) {
 			primary, replica := c.Nodes[0], c.Nodes[1]
 			primary.WaitSet(key, 1)
 			primary.Must("EVAL", "for i = 1, 10000 do redis.call('SET', KEYS[1] .. i, i) end return 1", 1, key)
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			replica.Must("SAVE")
 			primary.Kill()
 			replica.Kill()

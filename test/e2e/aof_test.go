@@ -336,7 +336,7 @@ func TestAOFReplicaAndWait(t *testing.T) {
 		t.Errorf("WAITAOF 1 1 with appendfsync always: %s", got)
 	}
 	aofWork(t, primary, 1)
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	conn.Set(ctx, "waited", "4", 0)
 	if got := fmt.Sprint(conn.Do(ctx, "WAITAOF", 1, 1, 15000).Val()); got != "[1 1]" {
 		t.Errorf("WAITAOF 1 1: %s", got)

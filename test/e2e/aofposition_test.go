@@ -18,10 +18,10 @@ func aofPair(t *testing.T, program proc.Program, replicaArgs ...string) (primary
 	primary = proc.StartNode(t, program, "--appendonly", "yes", "--repl-ping-replica-period", "3600", "--repl-diskless-sync-delay", "0")
 	primary.Must("SET", "before", 1)
 	replica = proc.StartNode(t, proc.Skein(t), append([]string{"--appendonly", "yes", "--replicaof", "127.0.0.1", strconv.Itoa(primary.Port)}, replicaArgs...)...)
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	waitBase(t, replica)
 	aofWork(t, primary, 0)
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	return primary, replica
 }
 
@@ -63,7 +63,7 @@ func waitAnnotation(t *testing.T, n *proc.Node, pattern string) {
 func wantSyncs(t *testing.T, primary, replica *proc.Node, full int64) {
 	t.Helper()
 	primary.Must("INCR", "after")
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	if got := primary.InfoInt("stats", "sync_full"); got != full {
 		t.Errorf("%d full syncs, want %d", got, full)
 	}
@@ -207,7 +207,7 @@ func TestMissedWritesSurviveARestartFromTheAOF(t *testing.T) {
 	c := proc.FormShards(t, []int{1}, "--appendonly", "yes")
 	primary, replica := c.Nodes[0], c.Nodes[1]
 	primary.Must("SET", "k", 1)
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	waitBase(t, replica)
 	replica.Must("CONFIG", "SET", "masterauth", "wrong") // no new sync
 	replica.Must("DEBUG", "POPULATE", 1)                 // key:0 is a string, only here

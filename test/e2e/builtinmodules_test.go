@@ -65,12 +65,12 @@ func TestSketchesAreEqualOnReplicas(t *testing.T) {
 			break
 		}
 		replica := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))
-		proc.WaitInStep(t, primary, replica)
+		proc.WaitForSync(t, primary, replica)
 		replicas = append(replicas, replica)
 		replicas[0].Must("TDIGEST.QUANTILE", "digest", 0.5)
 	}
 	for _, replica := range replicas {
-		proc.WaitInStep(t, primary, replica)
+		proc.WaitForSync(t, primary, replica)
 		if diff := workload.ReadContents(t, replica, 1).Diff(workload.ReadContents(t, primary, 1)); diff != "" {
 			t.Error(diff)
 		}
@@ -98,17 +98,17 @@ func TestDigestIsEqualOnARestartedReplica(t *testing.T) {
 			primary.Must("TDIGEST.CREATE", "k", "COMPRESSION", 10)
 			feedDigest(primary, "k", rnd)
 			replica := proc.StartNode(t, proc.Skein(t), append(args, "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))...)
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			proc.Wait(t, proc.Patience, "the rewrite after the sync", func() string {
 				info := replica.Info("persistence")
 				return want(info["aof_rewrite_scheduled"]+info["aof_rewrite_in_progress"], "00")
 			})
 			feedDigest(primary, "k", rnd)
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			replica.Stop()
 			replica.Start()
 			primary.Must("TDIGEST.ADD", "k", 0.5)
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			if got, want := replica.Text("TDIGEST.INFO", "k"), primary.Text("TDIGEST.INFO", "k"); got != want {
 				t.Errorf("the replica has %s, want %s", got, want)
 			}
@@ -142,7 +142,7 @@ func TestDigestIsQueriedWhileItsSlotMoves(t *testing.T) {
 	if got := to.Text("DUMP", key); got != want {
 		t.Errorf("the target has %q, want %q", got, want)
 	}
-	proc.WaitInStep(t, to, replica)
+	proc.WaitForSync(t, to, replica)
 }
 
 // Redis and Skein load each other's vector sets, search them, and follow each other's changes.

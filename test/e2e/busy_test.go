@@ -201,7 +201,7 @@ func TestFailoverBesideSlowCommand(t *testing.T) {
 	old, next := c.Nodes[2], c.Nodes[3]
 	fillSlow(old)
 	old.Must("SET", "{c1}x", "0")
-	proc.WaitInStep(t, old, next)
+	proc.WaitForSync(t, old, next)
 
 	write := holdSlot(t, old, 3*time.Second, []any{"SET", "{foo}written", "1"})
 	waitHeld(t, old, write)
@@ -222,7 +222,7 @@ func TestFailoverBesideSlowCommand(t *testing.T) {
 	if write.err == nil {
 		t.Error("what a replaced primary wrote was acknowledged")
 	}
-	proc.WaitInStep(t, next, old)
+	proc.WaitForSync(t, next, old)
 	if v, err := next.Do("GET", "{foo}written"); err != redis.Nil {
 		t.Errorf("the new primary has %v, %v of what the old one wrote alone", v, err)
 	}

@@ -55,7 +55,7 @@ func TestCreateByRedisCLI(t *testing.T) {
 			t.Errorf("%s has %d replicas, want 1", p, len(replicas))
 			continue
 		}
-		proc.WaitInStep(t, p, replicas[0])
+		proc.WaitForSync(t, p, replicas[0])
 	}
 
 	// redis-cli --cluster call reaches all of them.

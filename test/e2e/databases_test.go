@@ -59,7 +59,7 @@ func TestClusterDatabases(t *testing.T) {
 			t.Errorf("%s: %q, want %q", tt[0], got, tt[1])
 		}
 	}
-	proc.WaitInStep(t, a, r)
+	proc.WaitForSync(t, a, r)
 	check("written", a, 100)
 	check("at the replica", r, 100)
 
@@ -90,11 +90,11 @@ func TestClusterDatabases(t *testing.T) {
 	}
 	check("moved by hand", a, 100)
 
-	proc.WaitInStep(t, a, r)
+	proc.WaitForSync(t, a, r)
 	r.Stop()
 	r.Start()
 	c.WaitHealthy(proc.Patience)
-	proc.WaitInStep(t, a, r)
+	proc.WaitForSync(t, a, r)
 	check("restarted", r, 100)
 	r.Must("CLUSTER", "FAILOVER")
 	r.WaitSet(tag, "in 0")
@@ -122,14 +122,14 @@ func TestReplicaFollowsDatabases(t *testing.T) {
 		}
 	}
 	r.Must("CLUSTER", "REPLICATE", p.Myself().ID)
-	proc.WaitInStep(t, p, r)
+	proc.WaitForSync(t, p, r)
 	if err := errorOf(r, "SELECT", "1"); err != "ERR SELECT is not allowed in cluster mode" {
 		t.Errorf("SELECT 1 before the primary uses it: %q", err)
 	}
 	conn := p.Raw(2)
 	conn.Do("SELECT", "5")
 	conn.Do("SET", tag, "five")
-	proc.WaitInStep(t, p, r)
+	proc.WaitForSync(t, p, r)
 	has := func() {
 		t.Helper()
 		conn := r.Raw(2)
@@ -142,6 +142,6 @@ func TestReplicaFollowsDatabases(t *testing.T) {
 	has()
 	r.Stop()
 	r.Start()
-	proc.WaitInStep(t, p, r)
+	proc.WaitForSync(t, p, r)
 	has()
 }

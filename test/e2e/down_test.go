@@ -18,7 +18,7 @@ func TestShardGone(t *testing.T) {
 	rest := owner(t, c, "bar")
 	primary.Must("SET", "{foo}k", "kept")
 	rest.Must("SET", "{bar}k", "kept")
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	if got := primary.Text("SAVE"); got != "OK" {
 		t.Fatalf("SAVE: %s", got)
 	}
@@ -70,7 +70,7 @@ func TestShardGone(t *testing.T) {
 	}
 	primary.Must("SET", foo, "2")
 	rest.Must("SET", bar, "2")
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 }
 
 // Slots that nobody has are answered with the other text.

@@ -39,8 +39,8 @@ func TestEvents(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3, 1, "--slowlog-log-slower-than", "20000", "--loglevel", "warning")
 	old := owner(t, c, "foo")
-	heir := c.Replicas(old)[0]
-	_, before := eventsAt(t, heir, 0)
+	successor := c.Replicas(old)[0]
+	_, before := eventsAt(t, successor, 0)
 	old.Kill()
 	wait := func(n *proc.Node, after int64, parts ...string) {
 		t.Helper()
@@ -59,24 +59,24 @@ func TestEvents(t *testing.T) {
 			return strings.Join(lines, "\n")
 		})
 	}
-	wait(heir, before, "cluster notice election won", "the primary was silent for ", " s, 2 of 3 votes")
-	wait(heir, before, "cluster notice this node is a primary now")
+	wait(successor, before, "cluster notice election won", "the primary was silent for ", " s, 2 of 3 votes")
+	wait(successor, before, "cluster notice this node is a primary now")
 
-	heir.Do("DEBUG", "SLEEP", "0.03")
-	wait(heir, before, "slow notice DEBUG SLEEP 0.03 took ", " ms")
-	heir.Must("CONFIG", "SET", "maxmemory", 1)
-	if _, err := heir.Do("SET", "{foo}k", "1"); err == nil {
+	successor.Do("DEBUG", "SLEEP", "0.03")
+	wait(successor, before, "slow notice DEBUG SLEEP 0.03 took ", " ms")
+	successor.Must("CONFIG", "SET", "maxmemory", 1)
+	if _, err := successor.Do("SET", "{foo}k", "1"); err == nil {
 		t.Error("SET without memory")
 	}
-	wait(heir, before, "refused warning 1 command was refused (OOM): this node has reached maxmemory")
-	if lines, _ := eventsAt(t, heir, before); len(lines) < 2 {
+	wait(successor, before, "refused warning 1 command was refused (OOM): this node has reached maxmemory")
+	if lines, _ := eventsAt(t, successor, before); len(lines) < 2 {
 		t.Error(lines)
 	}
-	if v, err := heir.Do("CLUSTER", "EVENTS", "COUNT", 2); err != nil || len(v.([]any)) != 2 {
+	if v, err := successor.Do("CLUSTER", "EVENTS", "COUNT", 2); err != nil || len(v.([]any)) != 2 {
 		t.Errorf("COUNT 2: %v, %v", v, err)
 	}
 	for _, wrong := range [][]any{{"AFTER"}, {"AFTER", -1}, {"COUNT", "x"}, {"NEVER"}} {
-		if v, err := heir.Do(append([]any{"CLUSTER", "EVENTS"}, wrong...)...); err == nil {
+		if v, err := successor.Do(append([]any{"CLUSTER", "EVENTS"}, wrong...)...); err == nil {
 			t.Errorf("%v: %v", wrong, v)
 		}
 	}

@@ -76,7 +76,7 @@ func failoverRound(t *testing.T, c *proc.Cluster, round int, tag string, loops [
 	if len(replicas) != 1 {
 		t.Fatalf("%s has %d replicas, want 1", victim, len(replicas))
 	}
-	heir, id := replicas[0], victim.Myself().ID
+	successor, id := replicas[0], victim.Myself().ID
 
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -120,7 +120,7 @@ func failoverRound(t *testing.T, c *proc.Cluster, round int, tag string, loops [
 	for i, l := range loops {
 		counts[i] = l.done.Load()
 	}
-	proc.Wait(t, proc.Patience, heir.String()+" serves", func() string {
+	proc.Wait(t, proc.Patience, successor.String()+" serves", func() string {
 		if mine.acked.Load() == before {
 			return "no write acknowledged since the kill"
 		}
@@ -128,8 +128,8 @@ func failoverRound(t *testing.T, c *proc.Cluster, round int, tag string, loops [
 	})
 	took = time.Since(killed)
 	proc.AtMost(t, "time without service after the kill", took, failoverLimit)
-	if p := heir.Myself(); !p.Is("master") {
-		t.Errorf("%s has flags %v after the failover", heir, p.Flags)
+	if p := successor.Myself(); !p.Is("master") {
+		t.Errorf("%s has flags %v after the failover", successor, p.Flags)
 	}
 	proc.Wait(t, proc.Patience, "clients go on by themselves", func() string {
 		for i, l := range loops {
@@ -143,19 +143,19 @@ func failoverRound(t *testing.T, c *proc.Cluster, round int, tag string, loops [
 	victim.Start() // the writers do not stop for it
 	c.WaitHealthy(proc.Patience)
 	me := victim.Myself()
-	if me.ID != id || !me.Is("slave") || me.Primary != heir.Myself().ID {
-		t.Errorf("%s came back as %+v, want id %s, a replica of %s", victim, me, id, heir.Myself().ID)
+	if me.ID != id || !me.Is("slave") || me.Primary != successor.Myself().ID {
+		t.Errorf("%s came back as %+v, want id %s, a replica of %s", victim, me, id, successor.Myself().ID)
 	}
 	stop()
-	proc.WaitInStep(t, heir, victim)
+	proc.WaitForSync(t, successor, victim)
 	client := c.Client()
 	for _, w := range writers {
 		dropped += w.check(t, client, map[string]bool{victim.Addr(): true})
 	}
 	for _, p := range c.Primaries() { // rings of the next round are new
-		if p != heir {
+		if p != successor {
 			for _, r := range c.Replicas(p) {
-				proc.WaitInStep(t, p, r)
+				proc.WaitForSync(t, p, r)
 			}
 		}
 		p.Must("FLUSHALL")
@@ -180,14 +180,14 @@ func owner(t *testing.T, c *proc.Cluster, tag string) *proc.Node {
 func TestPausedPrimaryIsDemoted(t *testing.T) {
 	c := proc.StartCluster(t, 3, 1)
 	sleeper := owner(t, c, "foo")
-	heir := c.Replicas(sleeper)[0]
+	successor := c.Replicas(sleeper)[0]
 	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *proc.Node) bool { return n == sleeper })
 	sleeper.Must("SET", "{foo}old", "1")
 	id := sleeper.Myself().ID
 
 	sleeper.Freeze()
 	start := time.Now()
-	heir.WaitSet("{foo}new", "2")
+	successor.WaitSet("{foo}new", "2")
 	proc.AtMost(t, "time without service after SIGSTOP", time.Since(start), failoverLimit)
 	proc.Wait(t, proc.Patience, "the others agree", func() string {
 		for _, n := range others {
@@ -200,11 +200,11 @@ func TestPausedPrimaryIsDemoted(t *testing.T) {
 
 	sleeper.Signal(syscall.SIGCONT)
 	c.WaitHealthy(proc.Patience)
-	if me := sleeper.Myself(); me.ID != id || !me.Is("slave") || me.Primary != heir.Myself().ID {
-		t.Errorf("%s woke as %+v, want id %s, a replica of %s", sleeper, me, id, heir.Myself().ID)
+	if me := sleeper.Myself(); me.ID != id || !me.Is("slave") || me.Primary != successor.Myself().ID {
+		t.Errorf("%s woke as %+v, want id %s, a replica of %s", sleeper, me, id, successor.Myself().ID)
 	}
-	proc.WaitInStep(t, heir, sleeper)
-	if got := heir.Text("MGET", "{foo}old", "{foo}new"); got != "[1 2]" {
+	proc.WaitForSync(t, successor, sleeper)
+	if got := successor.Text("MGET", "{foo}old", "{foo}new"); got != "[1 2]" {
 		t.Errorf("data after the failover: %s, want [1 2]", got)
 	}
 }
@@ -213,7 +213,7 @@ func TestPausedPrimaryIsDemoted(t *testing.T) {
 func TestManualFailover(t *testing.T) {
 	c := proc.StartCluster(t, 3, 1)
 	old := owner(t, c, "foo")
-	heir := c.Replicas(old)[0]
+	successor := c.Replicas(old)[0]
 	w := &shardWriter{tag: "foo", nodes: c.Nodes}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -226,12 +226,12 @@ func TestManualFailover(t *testing.T) {
 		}
 		return ""
 	})
-	if got := heir.Text("CLUSTER", "FAILOVER"); got != "OK" {
+	if got := successor.Text("CLUSTER", "FAILOVER"); got != "OK" {
 		t.Fatalf("CLUSTER FAILOVER: %s", got)
 	}
 	took := proc.Wait(t, proc.Patience, "roles exchanged", func() string {
-		if h, o := heir.Myself(), old.Myself(); !h.Is("master") || !o.Is("slave") {
-			return fmt.Sprintf("%s is %v, %s is %v", heir, h.Flags, old, o.Flags)
+		if h, o := successor.Myself(), old.Myself(); !h.Is("master") || !o.Is("slave") {
+			return fmt.Sprintf("%s is %v, %s is %v", successor, h.Flags, old, o.Flags)
 		}
 		return ""
 	})
@@ -246,8 +246,8 @@ func TestManualFailover(t *testing.T) {
 	wg.Wait()
 	c.WaitHealthy(proc.Patience)
 	w.check(t, c.Client(), nil) // every acknowledged write is there
-	proc.WaitInStep(t, heir, old)
-	if full := heir.InfoInt("stats", "sync_full"); full != 0 {
+	proc.WaitForSync(t, successor, old)
+	if full := successor.InfoInt("stats", "sync_full"); full != 0 {
 		t.Errorf("the old primary was sent the whole data set %d times, want a partial resynchronisation", full)
 	}
 	t.Logf("roles exchanged after %v", took.Round(time.Millisecond))
@@ -265,35 +265,35 @@ func TestSiblingsContinue(t *testing.T) {
 	}
 	fillNode(t, old, "{foo}")
 	for _, r := range replicas {
-		proc.WaitInStep(t, old, r)
+		proc.WaitForSync(t, old, r)
 	}
 	old.Kill()
-	var heir *proc.Node
+	var successor *proc.Node
 	proc.Wait(t, proc.Patience, "a replica is elected", func() string {
 		for _, r := range replicas {
 			if _, err := r.Do("SET", "{foo}after", "1"); err == nil {
-				heir = r
+				successor = r
 				return ""
 			}
 		}
 		return "no replica takes a write"
 	})
 	sibling := replicas[0]
-	if sibling == heir {
+	if sibling == successor {
 		sibling = replicas[1]
 	}
-	proc.Wait(t, proc.Patience, "the sibling follows "+heir.String(), func() string {
-		if info := sibling.Info("replication"); info["master_port"] != fmt.Sprint(heir.Port) || info["master_link_status"] != "up" {
+	proc.Wait(t, proc.Patience, "the sibling follows "+successor.String(), func() string {
+		if info := sibling.Info("replication"); info["master_port"] != fmt.Sprint(successor.Port) || info["master_link_status"] != "up" {
 			return fmt.Sprintf("it follows port %s, link %s", info["master_port"], info["master_link_status"])
 		}
 		return ""
 	})
-	proc.WaitInStep(t, heir, sibling)
-	if full, partial := heir.InfoInt("stats", "sync_full"), heir.InfoInt("stats", "sync_partial_ok"); full != 0 || partial != 1 {
-		t.Errorf("%s: sync_full %d, sync_partial_ok %d; want 0, 1", heir, full, partial)
+	proc.WaitForSync(t, successor, sibling)
+	if full, partial := successor.InfoInt("stats", "sync_full"), successor.InfoInt("stats", "sync_partial_ok"); full != 0 || partial != 1 {
+		t.Errorf("%s: sync_full %d, sync_partial_ok %d; want 0, 1", successor, full, partial)
 	}
 	old.Start()
 	c.WaitHealthy(proc.Patience)
-	proc.WaitInStep(t, heir, old)
-	proc.WaitInStep(t, heir, sibling)
+	proc.WaitForSync(t, successor, old)
+	proc.WaitForSync(t, successor, sibling)
 }

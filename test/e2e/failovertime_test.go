@@ -97,21 +97,21 @@ func failoverTime(t *testing.T, c *proc.Cluster, tag string) time.Duration {
 	t.Helper()
 	c.WaitHealthy(2 * proc.Patience)
 	victim := owner(t, c, tag)
-	heirs := c.Replicas(victim)
-	if len(heirs) != 1 {
-		t.Fatalf("%s has %d replicas, want 1", victim, len(heirs))
+	successors := c.Replicas(victim)
+	if len(successors) != 1 {
+		t.Fatalf("%s has %d replicas, want 1", victim, len(successors))
 	}
-	proc.WaitInStep(t, victim, heirs[0])
+	proc.WaitForSync(t, victim, successors[0])
 	time.Sleep(rand.N(time.Second)) // the phase of pings and ticks
 	start := time.Now()
 	victim.Kill()
 	for {
-		_, err := heirs[0].Do("SET", "{"+tag+"}after", "1")
+		_, err := successors[0].Do("SET", "{"+tag+"}after", "1")
 		if err == nil {
 			break
 		}
 		if time.Since(start) > proc.Patience {
-			t.Fatalf("%s does not serve: %v", heirs[0], err)
+			t.Fatalf("%s does not serve: %v", successors[0], err)
 		}
 		time.Sleep(2 * time.Millisecond)
 	}

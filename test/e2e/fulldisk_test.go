@@ -30,7 +30,7 @@ func TestFailoverOnFullDisks(t *testing.T) {
 	for _, n := range c.Nodes {
 		fillUp(t, n.Path("conf/ballast"))
 	}
-	dead, heir := c.Nodes[0], c.Nodes[3]
+	dead, successor := c.Nodes[0], c.Nodes[3]
 	dead.Kill()
 	proc.Wait(t, proc.Patience, "the replica to take over", func() string {
 		for _, n := range c.Nodes[1:] {
@@ -41,14 +41,14 @@ func TestFailoverOnFullDisks(t *testing.T) {
 				return n.String() + ": " + info["cluster_state"]
 			}
 		}
-		if !heir.IsPrimary() {
+		if !successor.IsPrimary() {
 			return "it is a replica"
 		}
 		return ""
 	})
-	heir.WaitSet("{b}", "1") // slot 3300
+	successor.WaitSet("{b}", "1") // slot 3300
 	dead.Start()
-	proc.WaitInStep(t, heir, dead)
+	proc.WaitForSync(t, successor, dead)
 	c.WaitHealthy(proc.Patience)
 }
 

@@ -44,7 +44,7 @@ func TestFunctionsAreKept(t *testing.T) {
 	n := proc.StartNode(t, proc.Skein(t))
 	n.Must("FUNCTION", "LOAD", library("own", "mine")) // goes with the full sync
 	n.Must("REPLICAOF", "127.0.0.1", real.Port)
-	proc.WaitInStep(t, real, n)
+	proc.WaitForSync(t, real, n)
 	same := func(what string, a, b *proc.Node) {
 		t.Helper()
 		if want, got := libraries(a), libraries(b); got != want || want == "" {
@@ -67,14 +67,14 @@ func TestFunctionsAreKept(t *testing.T) {
 	}
 	for _, s := range steps {
 		real.Must(s...)
-		proc.WaitInStep(t, real, n)
+		proc.WaitForSync(t, real, n)
 		same(fmt.Sprint("stream: ", s[1]), real, n)
 	}
 
 	// Skein's own stream and full sync, to redis-server.
 	n.Must("REPLICAOF", "NO", "ONE")
 	real.Must("REPLICAOF", "127.0.0.1", n.Port)
-	proc.WaitInStep(t, n, real)
+	proc.WaitForSync(t, n, real)
 	n.Must("FUNCTION", "FLUSH", "ASYNC")
 	for _, s := range steps {
 		if s[1] == "DELETE" {
@@ -83,12 +83,12 @@ func TestFunctionsAreKept(t *testing.T) {
 			continue
 		}
 		n.Must(s...)
-		proc.WaitInStep(t, n, real)
+		proc.WaitForSync(t, n, real)
 		same(fmt.Sprint("stream to redis-server: ", s[1]), n, real)
 	}
 	fresh := proc.StartNode(t, proc.Redis(t))
 	fresh.Must("REPLICAOF", "127.0.0.1", n.Port)
-	proc.WaitInStep(t, n, fresh)
+	proc.WaitForSync(t, n, fresh)
 	same("full sync to redis-server", n, fresh)
 	if _, err := n.Do("FUNCTION", "RESTORE", real.Text("FUNCTION", "DUMP"), "FLUSH"); err != nil {
 		t.Error(err)

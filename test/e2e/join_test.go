@@ -49,9 +49,9 @@ func TestJoinerReplacesEmptiedNode(t *testing.T) {
 	t.Parallel()
 	nodes := startJoiner(t)
 	const key = "{06S}k" // in slot 0
-	lost, heir := nodes[0], nodes[1]
+	lost, successor := nodes[0], nodes[1]
 	lost.WaitSet(key, "kept")
-	proc.WaitInStep(t, lost, heir)
+	proc.WaitForSync(t, lost, successor)
 	old := lost.Myself().ID
 	lost.Kill()
 	if err := os.Remove(lost.Path("nodes.conf")); err != nil {
@@ -59,12 +59,12 @@ func TestJoinerReplacesEmptiedNode(t *testing.T) {
 	}
 	lost.Start()
 	proc.Wait(t, proc.ToolPatience, "the node is replaced", func() string {
-		if table := heir.Text("CLUSTER", "NODES"); strings.Contains(table, old) || lost.Myself().Primary != heir.Myself().ID {
+		if table := successor.Text("CLUSTER", "NODES"); strings.Contains(table, old) || lost.Myself().Primary != successor.Myself().ID {
 			return table
 		}
 		return ""
 	})
-	if got := heir.Text("GET", key); got != "kept" {
+	if got := successor.Text("GET", key); got != "kept" {
 		t.Errorf("GET: %q", got)
 	}
 }
@@ -133,12 +133,12 @@ func TestFitAdvisesTakeover(t *testing.T) {
 	t.Parallel()
 	c := proc.FormShards(t, []int{1, 0})
 	lost, other := c.Primaries()[0], c.Primaries()[1]
-	heir := c.Replicas(lost)[0]
+	successor := c.Replicas(lost)[0]
 	lost.Kill()
 	restartEmpty(t, lost)
 	ctx, cancel := context.WithTimeout(t.Context(), proc.ToolPatience)
 	defer cancel()
-	joiner := exec.CommandContext(ctx, proc.Binary(t), "cluster", "fit", "--yes", "--only-join", lost.Addr()+","+heir.Addr(), other.Addr())
+	joiner := exec.CommandContext(ctx, proc.Binary(t), "cluster", "fit", "--yes", "--only-join", lost.Addr()+","+successor.Addr(), other.Addr())
 	out, err := joiner.StdoutPipe()
 	if err = errors.Join(err, joiner.Start()); err != nil {
 		t.Fatal(err)

@@ -39,7 +39,7 @@ func TestLastCopyIsKept(t *testing.T) {
 	dead, seed := c.Primaries()[0], c.Primaries()[1]
 	last, other := c.Replicas(dead)[0], c.Replicas(seed)[0]
 	dead.WaitSet("{06S}k", "kept") // in slot 0
-	proc.WaitInStep(t, dead, last)
+	proc.WaitForSync(t, dead, last)
 	for _, n := range c.Nodes { // once the failure is noticed, fit stops earlier, because the cluster is down
 		n.Must("CONFIG", "SET", "cluster-node-timeout", 600_000)
 	}

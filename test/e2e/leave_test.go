@@ -27,10 +27,10 @@ func TestShutdownFailover(t *testing.T) {
 			t.Parallel()
 			skein := proc.Skein(t)
 			c := proc.FormShardsOf(t, []proc.Shard{{Primary: skein, Replicas: []proc.Program{tt.replica}}, {Primary: skein}, {Primary: skein}}, "--cluster-node-timeout", "30000")
-			old, heir := c.Nodes[0], c.Nodes[3]
+			old, successor := c.Nodes[0], c.Nodes[3]
 			old.Must("CONFIG", "SET", "shutdown-on-sigterm", "safe failover")
 			tag := "{b}" // slot 3300
-			w := &shardWriter{tag: "b", nodes: []*proc.Node{old, heir}}
+			w := &shardWriter{tag: "b", nodes: []*proc.Node{old, successor}}
 			ctx, end := context.WithCancel(t.Context())
 			var writers sync.WaitGroup
 			writers.Go(func() { w.run(ctx) })
@@ -50,10 +50,10 @@ func TestShutdownFailover(t *testing.T) {
 			if code := old.Exit(); code != 0 {
 				t.Errorf("exit code %d\n%s", code, old.Log())
 			}
-			if !heir.IsPrimary() {
+			if !successor.IsPrimary() {
 				t.Fatalf("not succeeded when it had stopped\n%s", old.Log())
 			}
-			heir.WaitSet(tag, "1")
+			successor.WaitSet(tag, "1")
 			t.Logf("the first write at the successor after %v", time.Since(began))
 			written(2000)
 			end()

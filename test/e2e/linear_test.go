@@ -193,8 +193,8 @@ func underFaults(t *testing.T, c *proc.Cluster, lines *proc.Relays, rounds int, 
 	return <-ended
 }
 
-// allInStep waits until each shard can lose a node, since what is promised holds only then.
-func allInStep(t *testing.T, c *proc.Cluster) {
+// allSynced waits until each shard can lose a node, since what is promised holds only then.
+func allSynced(t *testing.T, c *proc.Cluster) {
 	t.Helper()
 	proc.Wait(t, proc.Patience, "a replica in step in each shard", func() string {
 		for _, n := range c.Primaries() {
@@ -214,13 +214,13 @@ func allInStep(t *testing.T, c *proc.Cluster) {
 func TestSafeWrites(t *testing.T) {
 	t.Parallel()
 	c, lines := proc.FormRelayed(t, []int{2, 2, 2}, append([]string{"--cluster-safe-writes", "yes"}, strings.Fields(*linearArgs)...)...)
-	inStep := func() { allInStep(t, c) }
-	inStep()
+	waitForSync := func() { allSynced(t, c) }
+	waitForSync()
 	rounds := *linearRounds
 	if rounds == 0 {
 		rounds = 5
 	}
-	if !linear(t, underFaults(t, c, lines, rounds, []string{"killed", "stopped", "cut off and killed", "killed", "cut off"}, false, true, inStep)) {
+	if !linear(t, underFaults(t, c, lines, rounds, []string{"killed", "stopped", "cut off and killed", "killed", "cut off"}, false, true, waitForSync)) {
 		t.Error("the history is not that of registers")
 	}
 	for _, n := range c.Nodes {

@@ -94,5 +94,5 @@ func TestKeySaveDelay(t *testing.T) {
 		return ""
 	})
 	n.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
-	proc.WaitInStep(t, n, r)
+	proc.WaitForSync(t, n, r)
 }

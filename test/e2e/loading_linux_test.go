@@ -191,7 +191,7 @@ func TestLoadingFromPrimary(t *testing.T) {
 		t.Errorf("GET while loading: %v", last)
 	}
 	link.SetRate(1 << 30)
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	if info := replica.Info("persistence"); info["loading"] != "0" || info["rdb_last_load_keys_loaded"] != "100000" {
 		t.Errorf("after the load: %v", info)
 	}

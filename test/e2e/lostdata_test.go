@@ -50,7 +50,7 @@ func TestPrimaryThatLostItsData(t *testing.T) {
 		t.Helper()
 		primary = owner(t, c, tag)
 		replica = c.Replicas(primary)[0]
-		proc.WaitInStep(t, primary, replica)
+		proc.WaitForSync(t, primary, replica)
 		// It must know its replica, in its file too.
 		proc.Wait(t, proc.Patience, "the primary knows its replica", func() string {
 			peers, err := primary.Peers()
@@ -96,16 +96,16 @@ func TestPrimaryThatLostItsData(t *testing.T) {
 				owner(t, c, tag).Must("SAVE")
 			}
 			fill(t, tag, n/2, n)
-			old, heir := crash(t, tag, tt.lose)
+			old, successor := crash(t, tag, tt.lose)
 			proc.Wait(t, proc.Patience, "the replica has taken over", func() string {
-				if !heir.IsPrimary() || old.IsPrimary() {
-					return fmt.Sprintf("%s primary: %v, %s primary: %v", heir, heir.IsPrimary(), old, old.IsPrimary())
+				if !successor.IsPrimary() || old.IsPrimary() {
+					return fmt.Sprintf("%s primary: %v, %s primary: %v", successor, successor.IsPrimary(), old, old.IsPrimary())
 				}
 				return ""
 			})
 			c.WaitHealthy(proc.Patience)
-			proc.WaitInStep(t, heir, old)
-			if got := heir.Text("DBSIZE"); got != fmt.Sprint(n) {
+			proc.WaitForSync(t, successor, old)
+			if got := successor.Text("DBSIZE"); got != fmt.Sprint(n) {
 				t.Errorf("%s keys are left, want %d", got, n)
 			}
 			if !strings.Contains(old.Log(), "and is asked to take over") {
@@ -135,10 +135,10 @@ func TestPrimaryThatLostItsData(t *testing.T) {
 		p := owner(t, c, tag)
 		p.Args = append(p.Args, "--cluster-lost-data-guard", "no")
 		c.Replicas(p)[0].Must("CONFIG", "SET", "cluster-replica-no-failover", "yes") // however long the restart takes
-		old, heir := crash(t, tag, empty)
+		old, successor := crash(t, tag, empty)
 		c.WaitHealthy(proc.Patience)
-		proc.WaitInStep(t, old, heir)
-		if got := heir.Text("DBSIZE"); got != "0" {
+		proc.WaitForSync(t, old, successor)
+		if got := successor.Text("DBSIZE"); got != "0" {
 			t.Errorf("the replica has %s keys, want 0: something else than the guard keeps the data", got)
 		}
 	})
@@ -153,13 +153,13 @@ func TestReplicaRemembersItsLastChange(t *testing.T) {
 			t.Parallel()
 			c := proc.FormShards(t, []int{1}, append(args, "--repl-ping-replica-period", "1")...)
 			primary, replica := c.Nodes[0], c.Nodes[1]
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			proc.Wait(t, proc.Patience, "the replica's first AOF base", func() string {
 				info := replica.Info("persistence")
 				return strings.Trim(info["aof_rewrite_in_progress"]+info["aof_rewrite_scheduled"], "0")
 			})
 			primary.WaitSet("k", "v")
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			changed := replica.InfoInt("persistence", "skein_change_offset")
 			proc.Wait(t, proc.Patience, "a PING", func() string {
 				if replica.InfoInt("replication", "slave_repl_offset") == changed {

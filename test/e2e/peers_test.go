@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/forged"
+	"github.com/skeindb/skein/internal/fakepeer"
 	"github.com/skeindb/skein/test/proc"
 )
 
@@ -22,7 +22,7 @@ const busOffset = 10000
 
 // A fifth of the slots, for five primaries.
 func fifth(k int) *cluster.SlotSet {
-	return forged.Slots(k*cluster.SlotCount/5, (k+1)*cluster.SlotCount/5-1)
+	return fakepeer.Slots(k*cluster.SlotCount/5, (k+1)*cluster.SlotCount/5-1)
 }
 
 // startNode starts a cluster node with a node timeout in milliseconds.
@@ -40,8 +40,8 @@ func ownSlots(n *proc.Node, epoch int, slots *cluster.SlotSet) {
 }
 
 // meet lets forged peers introduce themselves.
-func meet(n *proc.Node, peers ...*forged.Peer) {
-	forged.Meet(n.Port+busOffset, peers...)
+func meet(n *proc.Node, peers ...*fakepeer.Peer) {
+	fakepeer.Meet(n.Port+busOffset, peers...)
 }
 
 // line is the node's line of CLUSTER NODES about an id, as fields; nil if it does
@@ -116,14 +116,14 @@ func TestFailureReports(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 2000, "--loglevel", "verbose")
 	ownSlots(n, 1, fifth(0))
-	b, c := forged.Primary(t, "b", 2, fifth(1)), forged.Primary(t, "c", 3, fifth(2))
-	d, f := forged.Primary(t, "d", 4, fifth(3)), forged.Primary(t, "f", 5, fifth(4))
-	r, e := forged.Replica(t, "r", c), forged.New(t, "e")
-	voters := []*forged.Peer{b, d, f}
+	b, c := fakepeer.Primary(t, "b", 2, fifth(1)), fakepeer.Primary(t, "c", 3, fifth(2))
+	d, f := fakepeer.Primary(t, "d", 4, fifth(3)), fakepeer.Primary(t, "f", 5, fifth(4))
+	r, e := fakepeer.Replica(t, "r", c), fakepeer.New(t, "e")
+	voters := []*fakepeer.Peer{b, d, f}
 	meet(n, b, c, d, f, r, e)
-	var quiet []*forged.Peer // five more that fall silent
+	var quiet []*fakepeer.Peer // five more that fall silent
 	for i := range 5 {
-		quiet = append(quiet, forged.New(t, "q"+strconv.Itoa(i)))
+		quiet = append(quiet, fakepeer.New(t, "q"+strconv.Itoa(i)))
 	}
 	meet(n, quiet...)
 	count := func(want string) {
@@ -135,7 +135,7 @@ func TestFailureReports(t *testing.T) {
 	suspect := c.Entry(cluster.FlagPrimary | cluster.FlagPFail)
 
 	// Without own suspicion no number of reports makes FAIL.
-	for _, p := range []*forged.Peer{b, d, f, r, e} {
+	for _, p := range []*fakepeer.Peer{b, d, f, r, e} {
 		p.Ping(suspect)
 	}
 	count("3") // neither the replica nor the primary without slots
@@ -148,14 +148,14 @@ func TestFailureReports(t *testing.T) {
 		t.Fatalf("c is %q although the node hears from it", got)
 	}
 
-	for _, p := range append([]*forged.Peer{c}, quiet...) {
+	for _, p := range append([]*fakepeer.Peer{c}, quiet...) {
 		p.Silence(true)
 	}
-	for _, p := range append([]*forged.Peer{c}, quiet...) {
+	for _, p := range append([]*fakepeer.Peer{c}, quiet...) {
 		waitFlags(t, n, p.ID, "master,fail?")
 	}
 	mark := b.Mark()
-	b.AwaitFrom(mark, "a ping about all that are suspected", func(r forged.Received) bool {
+	b.AwaitFrom(mark, "a ping about all that are suspected", func(r fakepeer.Received) bool {
 		seen := 0
 		for _, g := range r.Msg.Gossip {
 			if g.Flags.Has(cluster.FlagPFail) {
@@ -172,7 +172,7 @@ func TestFailureReports(t *testing.T) {
 	if got := flags(t, n, c.ID); got != "master,fail?" {
 		t.Fatalf("with 2 of 5 views c is %q", got)
 	}
-	marks := map[*forged.Peer]int{b: b.Mark(), d: d.Mark(), f: f.Mark(), r: r.Mark(), e: e.Mark()}
+	marks := map[*fakepeer.Peer]int{b: b.Mark(), d: d.Mark(), f: f.Mark(), r: r.Mark(), e: e.Mark()}
 	d.Ping(suspect)
 	if got := flags(t, n, c.ID); got != "master,fail" {
 		t.Fatalf("with 3 of 5 views c is %q", got)
@@ -193,7 +193,7 @@ func TestFailureReports(t *testing.T) {
 func TestGossipCount(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 60000)
-	b, sink := forged.New(t, "b"), forged.New(t, "sink")
+	b, sink := fakepeer.New(t, "b"), fakepeer.New(t, "sink")
 	sink.Silence(true)
 	meet(n, b)
 	known := 2
@@ -201,7 +201,7 @@ func TestGossipCount(t *testing.T) {
 		var entries []cluster.GossipEntry
 		for ; known < size; known++ {
 			e := sink.Entry(cluster.FlagPrimary)
-			e.Node = forged.ID(fmt.Sprintf("%04d", known))
+			e.Node = fakepeer.ID(fmt.Sprintf("%04d", known))
 			entries = append(entries, e)
 		}
 		b.Ping(entries...)
@@ -233,7 +233,7 @@ func TestSuspicion(t *testing.T) {
 	t.Parallel()
 	const T = 2000 * time.Millisecond
 	n := startNode(t, int(T.Milliseconds()))
-	x, y, z := forged.New(t, "x"), forged.New(t, "y"), forged.New(t, "z")
+	x, y, z := fakepeer.New(t, "x"), fakepeer.New(t, "y"), fakepeer.New(t, "z")
 	meet(n, x, y, z)
 	meetTime := time.Now()
 	proc.Wait(t, proc.Patience, "links older than T", func() string { // younger ones are not replaced
@@ -255,7 +255,7 @@ func TestSuspicion(t *testing.T) {
 			suspectedAt = time.Now()
 			ping, _ = strconv.ParseInt(f[4], 10, 64)
 		}
-		for _, p := range []*forged.Peer{y, z} {
+		for _, p := range []*fakepeer.Peer{y, z} {
 			if got := flags(t, n, p.ID); got != "master" {
 				t.Fatalf("%s is %q after %v", p, got, time.Since(deafAt))
 			}
@@ -289,14 +289,14 @@ func TestVoting(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 5000, "--loglevel", "verbose")
 	ownSlots(n, 1, fifth(0))
-	b, c := forged.Primary(t, "b", 2, fifth(1)), forged.Primary(t, "c", 3, fifth(2))
-	r, s, e := forged.Replica(t, "r", c), forged.Replica(t, "s", c), forged.New(t, "e")
-	u := forged.New(t, "u")
-	u.Follow(forged.ID("unknown"), forged.ID("5unknown"), 3, fifth(2))
+	b, c := fakepeer.Primary(t, "b", 2, fifth(1)), fakepeer.Primary(t, "c", 3, fifth(2))
+	r, s, e := fakepeer.Replica(t, "r", c), fakepeer.Replica(t, "s", c), fakepeer.New(t, "e")
+	u := fakepeer.New(t, "u")
+	u.Follow(fakepeer.ID("unknown"), fakepeer.ID("5unknown"), 3, fifth(2))
 	meet(n, b, c, r, s, e, u)
 	epoch := uint64(10)
 	// ask sends a request and reports whether it was granted.
-	ask := func(p *forged.Peer, epoch uint64, edit func(m *cluster.Message)) bool {
+	ask := func(p *fakepeer.Peer, epoch uint64, edit func(m *cluster.Message)) bool {
 		t.Helper()
 		m := p.Request(epoch)
 		if edit != nil {
@@ -317,7 +317,7 @@ func TestVoting(t *testing.T) {
 		}
 		return true
 	}
-	refused := func(p *forged.Peer, words ...string) {
+	refused := func(p *fakepeer.Peer, words ...string) {
 		t.Helper()
 		logged(t, n, append(words, "vote refused: ", "node="+p.ID.String())...)
 	}
@@ -355,7 +355,7 @@ func TestVoting(t *testing.T) {
 	}
 	refused(u, "its primary is unknown")
 	mark := r.Mark()
-	stale := forged.Slots(6000, 6000) // b's
+	stale := fakepeer.Slots(6000, 6000) // b's
 	if ask(r, epoch, func(m *cluster.Message) { m.ConfigEpoch, m.Slots = 1, stale }) {
 		t.Errorf("vote for a stale claim")
 	}
@@ -409,14 +409,14 @@ func TestForgedClaims(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 5000, "--loglevel", "verbose")
 	ownSlots(n, 1, fifth(0))
-	b, c := forged.Primary(t, "b", 2, fifth(1)), forged.Primary(t, "c", 3, fifth(2))
-	r := forged.Replica(t, "r", c)
+	b, c := fakepeer.Primary(t, "b", 2, fifth(1)), fakepeer.Primary(t, "c", 3, fifth(2))
+	r := fakepeer.Replica(t, "r", c)
 	meet(n, b, c, r)
 
 	// b claims what it lost long ago, to c.
 	mark := b.Mark()
 	claim := b.Message(cluster.TypePing)
-	claim.Slots = forged.Slots(cluster.SlotCount/5, 2*cluster.SlotCount/5+99)
+	claim.Slots = fakepeer.Slots(cluster.SlotCount/5, 2*cluster.SlotCount/5+99)
 	b.Ask(claim)
 	up := b.AwaitType(mark, cluster.TypeUpdate).Msg.Update
 	if up.Node != c.ID || up.ConfigEpoch != 3 || up.Slots.Len() != fifth(2).Len() {
@@ -425,10 +425,10 @@ func TestForgedClaims(t *testing.T) {
 	if got := line(t, n, c.ID)[8]; got != "6553-9829" {
 		t.Errorf("c has slots %s", got)
 	}
-	self := forged.ID("") // of the node
+	self := fakepeer.ID("") // of the node
 	copy(self[:], n.Text("CLUSTER", "MYID"))
 	m := b.Message(cluster.TypeUpdate)
-	m.Update = &cluster.Update{ConfigEpoch: 99, Node: self, Slots: forged.Slots(0, 0)}
+	m.Update = &cluster.Update{ConfigEpoch: 99, Node: self, Slots: fakepeer.Slots(0, 0)}
 	b.Send(m)
 	b.Ping()
 	logged(t, n, "UPDATE about this node ignored")
@@ -457,11 +457,11 @@ func TestGossipAddsAndMoves(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 1000, "--cluster-blacklist-ttl", "2")
 	ownSlots(n, 1, fifth(0))
-	b, x := forged.Primary(t, "b", 2, fifth(1)), forged.New(t, "x")
+	b, x := fakepeer.Primary(t, "b", 2, fifth(1)), fakepeer.New(t, "x")
 	meet(n, b, x)
 	x.Close()
 	waitFlags(t, n, x.ID, "master,fail?")
-	moved := forged.New(t, "x")
+	moved := fakepeer.New(t, "x")
 	b.Ping(moved.Entry(cluster.FlagPrimary))
 	waitFlags(t, n, x.ID, "master")
 	if got, want := line(t, n, x.ID)[1], fmt.Sprintf("127.0.0.1:%d@%d", moved.Port, moved.Bus); got != want {
@@ -469,10 +469,10 @@ func TestGossipAddsAndMoves(t *testing.T) {
 	}
 
 	// A stranger is answered, and what it says is ignored; a member's word adds.
-	y, stranger := forged.New(t, "y"), forged.New(t, "w")
+	y, stranger := fakepeer.New(t, "y"), fakepeer.New(t, "w")
 	stranger.Dial(n.Port + busOffset)
 	stranger.Ping(y.Entry(cluster.FlagPrimary))
-	for _, p := range []*forged.Peer{y, stranger} {
+	for _, p := range []*fakepeer.Peer{y, stranger} {
 		if got := flags(t, n, p.ID); got != "" {
 			t.Errorf("%s is in the table by a stranger's word: %q", p, got)
 		}
@@ -501,7 +501,7 @@ func TestGossipAddsAndMoves(t *testing.T) {
 func TestReconnect(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 5000, "--bind-source-addr", "127.0.0.2")
-	x := forged.New(t, "x")
+	x := fakepeer.New(t, "x")
 	meet(n, x)
 	best := time.Hour // a busy machine makes some longer
 	for range 3 {
@@ -515,7 +515,7 @@ func TestReconnect(t *testing.T) {
 		})
 		best = min(best, took)
 		mark := x.Mark()
-		x.AwaitFrom(mark-1, "PING on it", func(r forged.Received) bool { return r.Conn == conns+1 && r.Msg.Type == cluster.TypePing })
+		x.AwaitFrom(mark-1, "PING on it", func(r fakepeer.Received) bool { return r.Conn == conns+1 && r.Msg.Type == cluster.TypePing })
 	}
 	proc.AtMost(t, "quickest new connection", best, 300*time.Millisecond) // three ticks
 	for i := 1; i <= x.Conns(); i++ {
@@ -582,20 +582,20 @@ func TestMeetDeadPort(t *testing.T) {
 func TestManualFailoverAborts(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 15000) // the timeout is the default, 5 s
-	ownSlots(n, 1, forged.Slots(0, cluster.SlotCount-1))
+	ownSlots(n, 1, fakepeer.Slots(0, cluster.SlotCount-1))
 	n.WaitSet("k", "0")
-	r := forged.New(t, "r")
+	r := fakepeer.New(t, "r")
 	meet(n, r)
 	var self, shard cluster.NodeID
 	copy(self[:], n.Text("CLUSTER", "MYID"))
 	copy(shard[:], n.Text("CLUSTER", "MYSHARDID"))
-	r.Follow(self, shard, 1, forged.Slots(0, cluster.SlotCount-1))
+	r.Follow(self, shard, 1, fakepeer.Slots(0, cluster.SlotCount-1))
 	r.Ping()
 	waitFlags(t, n, r.ID, "slave")
 
 	start, mark := time.Now(), r.Mark()
 	r.Send(r.Message(cluster.TypeMFStart))
-	r.AwaitFrom(mark, "a ping with PAUSED", func(m forged.Received) bool { return m.Msg.MFlags&cluster.MFlagPaused != 0 })
+	r.AwaitFrom(mark, "a ping with PAUSED", func(m fakepeer.Received) bool { return m.Msg.MFlags&cluster.MFlagPaused != 0 })
 	offset := n.InfoInt("replication", "master_repl_offset")
 	if _, err := n.Do("SET", "k", "1"); err != nil { // waits
 		t.Fatal(err)
@@ -631,7 +631,7 @@ func TestManualFailoverAborts(t *testing.T) {
 func TestLinkSendLimit(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 60000, "--cluster-link-sendbuf-limit", "1mb")
-	x, y := forged.New(t, "x"), forged.New(t, "y")
+	x, y := fakepeer.New(t, "x"), fakepeer.New(t, "y")
 	meet(n, x, y)
 	conns, mark := x.Conns(), y.Mark()
 	resume := x.Stall()

@@ -17,11 +17,11 @@ import (
 
 // trio is a shard of a primary and two replicas, in a cluster of three primaries.
 type trio struct {
-	c        *proc.Cluster
-	old      *proc.Node
-	replicas []*proc.Node
-	heir     *proc.Node // after elect
-	sibling  *proc.Node
+	c         *proc.Cluster
+	old       *proc.Node
+	replicas  []*proc.Node
+	successor *proc.Node // after elect
+	sibling   *proc.Node
 }
 
 const trioTag = "{bar}" // in the first of three shards
@@ -32,7 +32,7 @@ func newTrio(t *testing.T) *trio {
 	x.old, x.replicas = x.c.Nodes[0], x.c.Nodes[3:]
 	x.old.Must("SET", trioTag, "1")
 	for _, r := range x.replicas {
-		proc.WaitInStep(t, x.old, r)
+		proc.WaitForSync(t, x.old, r)
 	}
 	return x
 }
@@ -44,7 +44,7 @@ func (x *trio) elect(t *testing.T) {
 	proc.Wait(t, proc.Patience, "a replica is elected", func() string {
 		for i, r := range x.replicas {
 			if _, err := r.Do("SET", trioTag+"after", "1"); err == nil {
-				x.heir, x.sibling = r, x.replicas[1-i]
+				x.successor, x.sibling = r, x.replicas[1-i]
 				return ""
 			}
 		}
@@ -53,21 +53,21 @@ func (x *trio) elect(t *testing.T) {
 	x.follows(t, x.sibling)
 }
 
-// follows waits until a node is a replica of the heir.
+// follows waits until a node is a replica of the successor.
 func (x *trio) follows(t *testing.T, n *proc.Node) {
 	t.Helper()
-	proc.Wait(t, proc.Patience, fmt.Sprintf("%s follows %s", n, x.heir), func() string {
-		if info := n.Info("replication"); info["master_port"] != strconv.Itoa(x.heir.Port) || info["master_link_status"] != "up" {
+	proc.Wait(t, proc.Patience, fmt.Sprintf("%s follows %s", n, x.successor), func() string {
+		if info := n.Info("replication"); info["master_port"] != strconv.Itoa(x.successor.Port) || info["master_link_status"] != "up" {
 			return fmt.Sprintf("it follows port %s, link %s", info["master_port"], info["master_link_status"])
 		}
 		return ""
 	})
 }
 
-// syncs returns the counters of the heir.
+// syncs returns the counters of the successor.
 func (x *trio) syncs(t *testing.T) (full, partial int64) {
 	t.Helper()
-	return x.heir.InfoInt("stats", "sync_full"), x.heir.InfoInt("stats", "sync_partial_ok")
+	return x.successor.InfoInt("stats", "sync_full"), x.successor.InfoInt("stats", "sync_partial_ok")
 }
 
 var askedFor = regexp.MustCompile(`Trying a partial resynchronization \(request [0-9a-f]{40}:(\d+)\)`)
@@ -95,7 +95,7 @@ func TestKilledPrimaryCostsNoFullSync(t *testing.T) {
 	x.elect(t)
 	cancel()
 	wg.Wait()
-	second := x.heir.InfoInt("replication", "second_repl_offset")
+	second := x.successor.InfoInt("replication", "second_repl_offset")
 	asked := askedFor.FindAllStringSubmatch(x.sibling.Log(), -1)
 	if len(asked) == 0 {
 		t.Fatalf("%s did not ask for a partial synchronisation", x.sibling)
@@ -105,13 +105,13 @@ func TestKilledPrimaryCostsNoFullSync(t *testing.T) {
 	if ahead := at > second; ahead && full != 1 || !ahead && (full != 0 || partial != 1) {
 		t.Errorf("the sibling asked from %d, the histories part at %d: sync_full %d, sync_partial_ok %d", at, second, full, partial)
 	}
-	proc.WaitInStep(t, x.heir, x.sibling)
+	proc.WaitForSync(t, x.successor, x.sibling)
 	w.check(t, x.c.Client(), map[string]bool{x.old.Addr(): true})
 
 	// The old one comes back without its memory, and has nothing to continue.
 	x.old.Start()
 	x.follows(t, x.old)
-	proc.WaitInStep(t, x.heir, x.old)
+	proc.WaitForSync(t, x.successor, x.old)
 	now, _ := x.syncs(t)
 	if now != full+1 {
 		t.Errorf("sync_full went from %d to %d for a node that came back empty, want one more", full, now)
@@ -119,7 +119,7 @@ func TestKilledPrimaryCostsNoFullSync(t *testing.T) {
 	if strings.Contains(x.old.Log(), "Successful partial resynchronization") {
 		t.Errorf("an empty node continued the stream")
 	}
-	x.heir.Must("CONFIG", "RESETSTAT")
+	x.successor.Must("CONFIG", "RESETSTAT")
 	if full, partial := x.syncs(t); full != 0 || partial != 0 {
 		t.Errorf("after CONFIG RESETSTAT: sync_full %d, sync_partial_ok %d", full, partial)
 	}
@@ -136,7 +136,7 @@ func TestReturningPrimary(t *testing.T) {
 			x := newTrio(t)
 			fillNode(t, x.old, trioTag)
 			for _, r := range x.replicas {
-				proc.WaitInStep(t, x.old, r)
+				proc.WaitForSync(t, x.old, r)
 			}
 			if diverged {
 				for _, r := range x.replicas {
@@ -161,30 +161,30 @@ func TestReturningPrimary(t *testing.T) {
 			}
 			x.elect(t)
 			if full, partial := x.syncs(t); full != 0 || partial != 1 {
-				t.Errorf("%s after the takeover: sync_full %d, sync_partial_ok %d; want 0, 1", x.heir, full, partial)
+				t.Errorf("%s after the takeover: sync_full %d, sync_partial_ok %d; want 0, 1", x.successor, full, partial)
 			}
-			second := x.heir.InfoInt("replication", "second_repl_offset")
+			second := x.successor.InfoInt("replication", "second_repl_offset")
 			if ahead := offset+1 > second; ahead != diverged {
 				t.Fatalf("the old primary ended at %d, the histories part at %d: the test does not show what it means to", offset, second)
 			}
 			x.old.Start()
 			x.follows(t, x.old)
-			proc.WaitInStep(t, x.heir, x.old)
-			proc.WaitInStep(t, x.heir, x.sibling)
+			proc.WaitForSync(t, x.successor, x.old)
+			proc.WaitForSync(t, x.successor, x.sibling)
 			wantFull, wantPartial := int64(0), int64(2)
 			if diverged {
 				wantFull, wantPartial = 1, 1
 			}
 			if full, partial := x.syncs(t); full != wantFull || partial != wantPartial {
-				t.Errorf("%s after the return: sync_full %d, sync_partial_ok %d; want %d, %d", x.heir, full, partial, wantFull, wantPartial)
+				t.Errorf("%s after the return: sync_full %d, sync_partial_ok %d; want %d, %d", x.successor, full, partial, wantFull, wantPartial)
 			}
 			if got := strings.Contains(x.old.Log(), "Successful partial resynchronization"); got == diverged {
 				t.Errorf("the old primary's log tells of a partial resynchronisation: %v", got)
 			}
-			if got := x.heir.Text("EXISTS", trioTag+"nobody"); got != "0" {
+			if got := x.successor.Text("EXISTS", trioTag+"nobody"); got != "0" {
 				t.Errorf("what nobody had received is back")
 			}
-			h, o := x.heir.Info("replication"), x.old.Info("replication")
+			h, o := x.successor.Info("replication"), x.old.Info("replication")
 			if h["master_replid"] != o["master_replid"] {
 				t.Errorf("replid %s at the successor, %s at the old primary", h["master_replid"], o["master_replid"])
 			}
@@ -205,12 +205,12 @@ func TestPartialSyncAfterRestart(t *testing.T) {
 			replica := proc.StartNode(t, programs[pair[1]](t), append(args, "--replicaof", "127.0.0.1 "+strconv.Itoa(primary.Port))...)
 			fillNode(t, primary, "")
 			primary.Must("SELECT", "0")
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 
 			replica.Stop()
 			primary.Must("SET", "while the replica was away", "1")
 			replica.Start()
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			if full, ok := primary.InfoInt("stats", "sync_full"), primary.InfoInt("stats", "sync_partial_ok"); full != 1 || ok != 1 {
 				t.Errorf("replica restarted: sync_full %d, sync_partial_ok %d; want 1, 1", full, ok)
 			}
@@ -219,7 +219,7 @@ func TestPartialSyncAfterRestart(t *testing.T) {
 			primary.Stop()
 			primary.Start()
 			primary.Must("SET", "after the primary's restart", "1")
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			if full, ok := primary.InfoInt("stats", "sync_full"), primary.InfoInt("stats", "sync_partial_ok"); full != 0 || ok != 1 {
 				t.Errorf("primary restarted: sync_full %d, sync_partial_ok %d; want 0, 1", full, ok)
 			}
@@ -245,7 +245,7 @@ func TestKilledLinkLosesNothing(t *testing.T) {
 	t.Parallel()
 	primary := proc.StartNode(t, proc.Skein(t), "--repl-diskless-sync-delay", "0")
 	replica := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1 "+strconv.Itoa(primary.Port))
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	ctx, stop := context.WithCancel(context.Background())
 	var writers sync.WaitGroup
 	for w := range 3 {
@@ -277,7 +277,7 @@ func TestKilledLinkLosesNothing(t *testing.T) {
 	}
 	stop()
 	writers.Wait()
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	if full := primary.InfoInt("stats", "sync_full"); full != 1 {
 		t.Errorf("%d full syncs, want the first alone", full)
 	}

@@ -28,7 +28,7 @@ func pairOf(t *testing.T, args ...string) (primary, replica *proc.Node) {
 	replica = proc.StartNode(t, proc.Skein(t), args...)
 	primary.Must("SET", "k", "v")
 	replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	return primary, replica
 }
 
@@ -68,7 +68,7 @@ func TestReplicationInfoAsRedis(t *testing.T) {
 		args := []string{"--repl-diskless-sync-delay", "0", "--repl-backlog-size", "1mb", "--min-replicas-to-write", "1", "--min-replicas-max-lag", "10"}
 		c := chain{proc.StartNode(t, p, args...), proc.StartNode(t, p, args...)}
 		c.replica.Must("REPLICAOF", "127.0.0.1", c.primary.Port)
-		proc.WaitInStep(t, c.primary, c.replica)
+		proc.WaitForSync(t, c.primary, c.replica)
 		waitField(t, c.primary, "min_slaves_good_slaves", "1")
 		both = append(both, c)
 	}
@@ -174,7 +174,7 @@ func TestReplicaAnnounces(t *testing.T) {
 	primary := proc.StartNode(t, proc.Skein(t))
 	replica := proc.StartNode(t, proc.Skein(t), "--replica-announce-ip", "10.1.2.3", "--replica-announce-port", "7777",
 		"--replica-priority", "42", "--replica-announced", "no", "--replicaof", "127.0.0.1 "+strconv.Itoa(primary.Port))
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	if got := primary.Info("replication")["slave0"]; !strings.HasPrefix(got, "ip=10.1.2.3,port=7777,state=online,") {
 		t.Errorf("slave0:%s", got)
 	}
@@ -268,12 +268,12 @@ func TestDisklessSettings(t *testing.T) {
 				replica.Must("SET", "mine", "1")
 			}
 			replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			if !regexp.MustCompile(tt.want).MatchString(replica.Log()) {
 				t.Errorf("the replica's log does not say %q", tt.want)
 			}
 			primary.Must("SET", "after", "1")
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 		})
 	}
 }
@@ -308,7 +308,7 @@ func TestSwapDBServesItsOwnHistory(t *testing.T) {
 			}
 			primary.Must("CONFIG", "SET", "repl-diskless-sync-delay", 0)
 			primary.Must("SET", "old", 1)
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 		}
 		c := replica.Raw(2)
 		want := func(reply string, args ...string) {
@@ -357,7 +357,7 @@ func TestDisklessDelay(t *testing.T) {
 	if took := time.Since(asked); took < 800*time.Millisecond {
 		t.Errorf("the snapshot began after %v, want a second", took)
 	}
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 }
 
 // repl-backlog-size counts at once: what a replica missed while it was away is kept,
@@ -366,7 +366,7 @@ func TestBacklogSize(t *testing.T) {
 	primary, replica := pairOf(t, "--repl-backlog-size", "64kb")
 	line := proc.NewLink(t, primary, 0)
 	replica.Must(line.Args()...)
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	for _, tt := range []struct {
 		size string
 		full int64
@@ -380,7 +380,7 @@ func TestBacklogSize(t *testing.T) {
 			primary.Must("SET", "big"+strconv.Itoa(i), strings.Repeat("x", 10000))
 		}
 		replica.Signal(syscall.SIGCONT)
-		proc.WaitInStep(t, primary, replica)
+		proc.WaitForSync(t, primary, replica)
 		if got := primary.InfoInt("stats", "sync_full") - before; got != tt.full {
 			t.Errorf("a backlog of %s and 1 MB missed: %d full syncs, want %d", tt.size, got, tt.full)
 		}
@@ -395,7 +395,7 @@ func TestFailoverStates(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			primary, replica := proc.StartNode(t, program(t), "--repl-diskless-sync-delay", "0"), proc.StartNode(t, program(t), "--repl-diskless-sync-delay", "0")
 			replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			waitField(t, primary, "master_failover_state", "no-failover")
 			refused := func(want string, args ...any) {
 				t.Helper()
@@ -447,13 +447,13 @@ func TestFailoverStates(t *testing.T) {
 			waitField(t, replica, "role", "master")
 			waitField(t, primary, "master_failover_state", "no-failover")
 			replica.WaitSet("new", "primary")
-			proc.WaitInStep(t, replica, primary)
+			proc.WaitForSync(t, replica, primary)
 			// And back, in order, to any replica.
 			full := primary.InfoInt("stats", "sync_full")
 			waitField(t, replica, "connected_slaves", "1")
 			replica.Must("FAILOVER")
 			waitField(t, primary, "role", "master")
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			if got := primary.InfoInt("stats", "sync_full"); got != full {
 				t.Errorf("an ordered failover cost %d full syncs", got-full)
 			}
@@ -466,7 +466,7 @@ func TestFailoverStates(t *testing.T) {
 func TestOutputLimitBelowOneWrite(t *testing.T) {
 	primary, replica := pairOf(t, "--client-output-buffer-limit", "replica 10k 0 0")
 	primary.Must("SET", "big", strings.Repeat("x", 200_000))
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	if st := primary.Info("stats"); st["sync_full"] != "1" || st["sync_partial_ok"] != "0" {
 		t.Errorf("%s full and %s partial syncs, want 1 and 0", st["sync_full"], st["sync_partial_ok"])
 	}
@@ -476,9 +476,9 @@ func TestOutputLimitBelowOneWrite(t *testing.T) {
 func TestReplicaIsOfUseAtOnce(t *testing.T) {
 	primary, replica := proc.StartNode(t, proc.Skein(t), "--min-replicas-to-write", "1"), proc.StartNode(t, proc.Skein(t))
 	replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	primary.Must("PFADD", "h", "a", "b")
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	replica.Must("PFCOUNT", "h")
 	if got := replica.Text("GETRANGE", "h", 8, 15); got != "\x02\x00\x00\x00\x00\x00\x00\x00" {
 		t.Errorf("the stored estimate is %q", got)
@@ -508,7 +508,7 @@ func TestStuckReplicaTimesOutAlone(t *testing.T) {
 	stuck.Freeze()
 	defer stuck.Signal(syscall.SIGCONT)
 	sound.Must("REPLICAOF", "127.0.0.1", primary.Port)
-	proc.WaitInStep(t, primary, sound)
+	proc.WaitForSync(t, primary, sound)
 	if n := primary.Info("stats")["sync_full"]; n != "2" {
 		t.Errorf("%s full syncs, want 2", n)
 	}

@@ -16,13 +16,13 @@ func TestRestartAndResetOfReplica(t *testing.T) {
 			c := proc.FormShards(t, []int{1}, args...)
 			primary, replica := c.Nodes[0], c.Nodes[1]
 			primary.WaitSet("k", "v")
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			replica.Stop()
 			replica.Start()
 			if role := replica.Info("replication")["role"]; role != "slave" {
 				t.Errorf("role:%s after the restart", role)
 			}
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			proc.Wait(t, proc.Patience, "the end of the AOF rewrite", func() string {
 				if info := replica.Info("persistence"); info["aof_rewrite_in_progress"] != "0" || info["aof_rewrite_scheduled"] != "0" {
 					return "not yet"

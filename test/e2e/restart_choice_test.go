@@ -21,7 +21,7 @@ func formFirstShard(t *testing.T, args ...string) (c *proc.Cluster, primary, rep
 	t.Helper()
 	c = proc.FormShards(t, []int{1, 0, 0}, slices.Concat(noFailover, args)...)
 	primary, replica = c.Nodes[0], c.Nodes[3]
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	awaitFiles(t, primary, replica)
 	primary.WaitSet("{bar}0", 0)
 	for _, n := range c.Nodes {
@@ -97,7 +97,7 @@ func TestMovedReplicaIsNoCopyOfItsNewShard(t *testing.T) {
 	t.Parallel()
 	c, p, r := formFirstShard(t, withSaves...)
 	setKeys(p, "{bar}", 10)
-	proc.WaitInStep(t, p, r)
+	proc.WaitForSync(t, p, r)
 	r.Must("SAVE")
 	target := c.Nodes[1]
 	target.Must("CONFIG", "SET", "repl-diskless-sync-delay", 600)
@@ -128,18 +128,18 @@ func TestFirstSlotSurvivesARestartOfItsTarget(t *testing.T) {
 	}
 	proc.WaitKnown(t, 5, append(c.Nodes, p, r)...)
 	r.Must("CLUSTER", "REPLICATE", p.Myself().ID)
-	proc.WaitInStep(t, p, r)
+	proc.WaitForSync(t, p, r)
 	source.WaitSet("{bar}0", 0)
 	p.Must("CLUSTER", "SETSLOT", 5061, "IMPORTING", source.Myself().ID)
 	source.Must("CLUSTER", "SETSLOT", 5061, "MIGRATING", p.Myself().ID)
 	source.Must("MIGRATE", "127.0.0.1", p.Port, "{bar}0", 0, 20000)
-	proc.WaitInStep(t, p, r)
+	proc.WaitForSync(t, p, r)
 	p.Kill()
 	p.Start()
 	proc.Wait(t, proc.Patience, "the replica takes over", func() string {
 		return strings.TrimPrefix(fmt.Sprint(r.IsPrimary(), p.IsPrimary()), "true false")
 	})
-	if proc.WaitInStep(t, r, p); p.Text("DBSIZE") != "1" {
+	if proc.WaitForSync(t, r, p); p.Text("DBSIZE") != "1" {
 		t.Error("the key that had moved is lost")
 	}
 }
@@ -157,7 +157,7 @@ func TestRestoredSnapshotIsNotUndone(t *testing.T) {
 				backup := readWhole(t, p.Path("dump.rdb"))
 				p.Must("FLUSHALL")
 				p.Must("SET", "{bar}new", 1)
-				proc.WaitInStep(t, p, r)
+				proc.WaitForSync(t, p, r)
 				r.Stop()
 				p.Stop()
 				writeWhole(t, p.Path("dump.rdb"), backup)
@@ -188,7 +188,7 @@ func TestRestoredSnapshotIsNotUndone(t *testing.T) {
 					return strings.TrimPrefix(fmt.Sprint(reply, " ", err), "OK <nil>")
 				})
 				awaitKeys(t, 200, p, r)
-				proc.WaitInStep(t, p, r)
+				proc.WaitForSync(t, p, r)
 			})
 		}
 	}
@@ -203,7 +203,7 @@ func TestKilledPrimaryIsNotBehindItsReplica(t *testing.T) {
 			t.Parallel()
 			_, p, r := formFirstShard(t, append([]string{"--appendfsync", fsync}, withAOF...)...)
 			for range 2 {
-				proc.WaitInStep(t, p, r)
+				proc.WaitForSync(t, p, r)
 				var writers sync.WaitGroup
 				for range 3 {
 					client := p.NewClient(0)

@@ -33,7 +33,7 @@ func TestRestartOfAll(t *testing.T) {
 			before := map[*proc.Node]state{}
 			for _, p := range c.Primaries() {
 				for _, r := range c.Replicas(p) {
-					proc.WaitInStep(t, p, r)
+					proc.WaitForSync(t, p, r)
 				}
 			}
 			for _, n := range c.Nodes {
@@ -73,7 +73,7 @@ func TestRestartOfAll(t *testing.T) {
 			}
 			for _, p := range c.Primaries() {
 				for _, r := range c.Replicas(p) {
-					proc.WaitInStep(t, p, r)
+					proc.WaitForSync(t, p, r)
 				}
 			}
 		})

@@ -21,7 +21,7 @@ func TestOldDataIsNotPromoted(t *testing.T) {
 		"--cluster-replica-validity-factor", "1", "--repl-ping-replica-period", "1")
 	primary, replica := c.Nodes[0], c.Nodes[3]
 	primary.WaitSet("b", "v")
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	// It may not come back: its password is none.
 	primary.Must("CONFIG", "SET", "requirepass", "secret")
 	primary.Must("CLIENT", "KILL", "TYPE", "replica")
@@ -61,7 +61,7 @@ func TestReplicationStartsWithTheAddress(t *testing.T) {
 	c := proc.FormShards(t, []int{1}) // nobody else could tell the address
 	primary, replica := c.Nodes[0], c.Nodes[1]
 	primary.WaitSet("b", "v")
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	id := primary.Myself().ID
 	replica.Stop()
 	text, err := os.ReadFile(replica.Path("nodes.conf"))
@@ -94,5 +94,5 @@ func TestReplicationStartsWithTheAddress(t *testing.T) {
 		t.Errorf("%v, %+v, %v before the primary was heard of", err, me, i)
 	}
 	primary.Signal(syscall.SIGCONT)
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 }

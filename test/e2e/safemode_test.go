@@ -138,7 +138,7 @@ func TestSafeReadsWait(t *testing.T) {
 			return r.Do("EXEC")
 		},
 	}
-	inStep := func() {
+	waitForSync := func() {
 		t.Helper()
 		proc.Wait(t, proc.Patience, "an in-sync set of three", func() string {
 			if n := members(); n != "2" {
@@ -148,7 +148,7 @@ func TestSafeReadsWait(t *testing.T) {
 		})
 	}
 	for name, read := range read {
-		inStep()
+		waitForSync()
 		p.Must("SET", key, "old")
 		r := c.Replicas(p)[0]
 		r.Freeze()
@@ -168,7 +168,7 @@ func TestSafeReadsWait(t *testing.T) {
 		}
 		r.Signal(syscall.SIGCONT)
 	}
-	inStep()
+	waitForSync()
 	const list = "{06S}list"
 	popped := make(chan error, 1)
 	go func() { popped <- p.NewClient(0).BLPop(t.Context(), 0, list).Err() }()
@@ -214,7 +214,7 @@ func TestFailoverWhileMixed(t *testing.T) {
 		return ""
 	})
 	old.Signal(syscall.SIGCONT)
-	proc.WaitInStep(t, successor, old)
+	proc.WaitForSync(t, successor, old)
 	if got := successor.Text("GET", key); got != "kept" {
 		t.Errorf("GET: %q", got)
 	}
@@ -262,7 +262,7 @@ func TestSafeSlotTravels(t *testing.T) {
 func TestSafeTakeover(t *testing.T) {
 	t.Parallel()
 	c := proc.FormShards(t, []int{1, 1, 1}, "--cluster-safe-writes", "yes", "--cluster-safe-alone", "yes")
-	allInStep(t, c)
+	allSynced(t, c)
 	const key = "{06S}k" // in slot 0
 	old := c.Nodes[0]
 	replica, id := c.Replicas(old)[0], old.Myself().ID
@@ -281,7 +281,7 @@ func TestSafeTakeover(t *testing.T) {
 		t.Errorf("%q gaps, %v", info["cluster_safe_gaps"], err)
 	}
 	old.Start()
-	proc.WaitInStep(t, replica, old)
+	proc.WaitForSync(t, replica, old)
 }
 
 // Goal: a member keeps all acknowledged keys, whatever its own memory limit is.
@@ -345,7 +345,7 @@ func TestSafeShutdownSkipsNonMember(t *testing.T) {
 		return ""
 	})
 	replica.Start()
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	primary.Do("SHUTDOWN", "NOSAVE", "FAILOVER")
 	if log := primary.Log(); !strings.Contains(log, "Unable to find a replica") {
 		t.Errorf("the primary has chosen a successor:\n%s", log)

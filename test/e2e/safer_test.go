@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/forged"
+	"github.com/skeindb/skein/internal/fakepeer"
 	"github.com/skeindb/skein/test/proc"
 )
 
@@ -23,13 +23,13 @@ import (
 // candidate is a replica among forged voters whose primary they call failed. It has no
 // data to be old, so the rules of age and completeness are off except for what args
 // say.
-func candidate(t *testing.T, args ...string) (n *proc.Node, b, c, d *forged.Peer) {
+func candidate(t *testing.T, args ...string) (n *proc.Node, b, c, d *fakepeer.Peer) {
 	t.Helper()
 	third := func(k int) *cluster.SlotSet {
-		return forged.Slots(k*cluster.SlotCount/3, (k+1)*cluster.SlotCount/3-1)
+		return fakepeer.Slots(k*cluster.SlotCount/3, (k+1)*cluster.SlotCount/3-1)
 	}
 	n = startNode(t, 2000, append([]string{"--cluster-replica-validity-factor", "0", "--cluster-sync-guard", "no"}, args...)...)
-	b, c, d = forged.Primary(t, "b", 2, third(0)), forged.Primary(t, "c", 3, third(1)), forged.Primary(t, "d", 4, third(2))
+	b, c, d = fakepeer.Primary(t, "b", 2, third(0)), fakepeer.Primary(t, "c", 3, third(1)), fakepeer.Primary(t, "d", 4, third(2))
 	meet(n, b, c, d)
 	n.Must("CLUSTER", "REPLICATE", c.ID.String())
 	b.Send(b.Fail(c.ID))
@@ -38,7 +38,7 @@ func candidate(t *testing.T, args ...string) (n *proc.Node, b, c, d *forged.Peer
 	return n, b, c, d
 }
 
-func ack(p *forged.Peer, epoch uint64) {
+func ack(p *fakepeer.Peer, epoch uint64) {
 	m := p.Message(cluster.TypeAuthAck)
 	m.CurrentEpoch = epoch
 	p.Send(m)
@@ -77,11 +77,11 @@ func TestLostElectionIsRetried(t *testing.T) {
 	t.Parallel()
 	n, b, _, d := candidate(t)
 	first := b.AwaitType(0, cluster.TypeAuthRequest)
-	second := b.AwaitFrom(0, "a second request", func(r forged.Received) bool {
+	second := b.AwaitFrom(0, "a second request", func(r fakepeer.Received) bool {
 		return r.Msg.Type == cluster.TypeAuthRequest && r.Msg.CurrentEpoch > first.Msg.CurrentEpoch
 	})
 	proc.AtMost(t, "time between two requests for votes", second.At.Sub(first.At), 2*time.Second)
-	for _, p := range []*forged.Peer{b, d} {
+	for _, p := range []*fakepeer.Peer{b, d} {
 		ack(p, second.Msg.CurrentEpoch)
 	}
 	if !isPrimary(n) {
@@ -114,7 +114,7 @@ func TestStalePrimaryDoesNotTakeSlotsBack(t *testing.T) {
 		}
 		c := proc.StartCluster(t, 3, 1, "--cluster-stale-primary-guard", guard)
 		old := owner(t, c, "foo")
-		heir := c.Replicas(old)[0]
+		successor := c.Replicas(old)[0]
 		id := old.Myself().ID
 		old.Kill()
 		path := filepath.Join(old.Dir, "nodes.conf")
@@ -122,7 +122,7 @@ func TestStalePrimaryDoesNotTakeSlotsBack(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		heir.WaitSet("{foo}new", "1")
+		successor.WaitSet("{foo}new", "1")
 		stale := regexp.MustCompile(`(?m)^(`+id+` .* )\d+( connected)`).ReplaceAll(text, []byte("${1}1000$2"))
 		stale = regexp.MustCompile(`currentEpoch \d+`).ReplaceAll(stale, []byte("currentEpoch 1000"))
 		if !regexp.MustCompile(`(?m)^`+id+` .* myself,master .* 1000 connected`).Match(stale) || !strings.Contains(string(stale), "currentEpoch 1000 ") {
@@ -133,17 +133,17 @@ func TestStalePrimaryDoesNotTakeSlotsBack(t *testing.T) {
 		}
 		old.Start()
 		if guard == "no" {
-			logged(t, heir, "own slots were claimed, becoming a replica", "node="+id)
+			logged(t, successor, "own slots were claimed, becoming a replica", "node="+id)
 			continue
 		}
 		c.WaitHealthy(proc.Patience)
-		if me := old.Myself(); !me.Is("slave") || me.Primary != heir.Myself().ID {
-			t.Errorf("%s came back as %+v, want a replica of %s", old, me, heir)
+		if me := old.Myself(); !me.Is("slave") || me.Primary != successor.Myself().ID {
+			t.Errorf("%s came back as %+v, want a replica of %s", old, me, successor)
 		}
-		if got := heir.Text("GET", "{foo}new"); got != "1" {
+		if got := successor.Text("GET", "{foo}new"); got != "1" {
 			t.Errorf("the successor's write is %q", got)
 		}
-		proc.WaitInStep(t, heir, old)
+		proc.WaitForSync(t, successor, old)
 	}
 }
 
@@ -153,10 +153,10 @@ func TestStalePrimaryDoesNotTakeSlotsBack(t *testing.T) {
 func TestCrashDetectionRefused(t *testing.T) {
 	c := proc.StartCluster(t, 3, 1, "--cluster-crash-detection", "refused", "--cluster-refused-period", "1500", "--save", "900 1")
 	victim := owner(t, c, "foo")
-	heir := c.Replicas(victim)[0]
+	successor := c.Replicas(victim)[0]
 	id := victim.Myself().ID
 	victim.Must("SET", "{foo}k", "1")
-	proc.WaitInStep(t, victim, heir)
+	proc.WaitForSync(t, victim, successor)
 	victim.Must("SAVE")
 	victim.Kill()
 	victim.Start()
@@ -164,11 +164,11 @@ func TestCrashDetectionRefused(t *testing.T) {
 	if me := victim.Myself(); me.ID != id || !me.Is("master") {
 		t.Errorf("%s was restarted at once and came back as %+v", victim, me)
 	}
-	proc.WaitInStep(t, victim, heir)
+	proc.WaitForSync(t, victim, successor)
 
 	start := time.Now()
 	victim.Freeze()
-	heir.WaitSet("{foo}k", "2")
+	successor.WaitSet("{foo}k", "2")
 	if took := time.Since(start); took < proc.NodeTimeout {
 		t.Errorf("a frozen node was replaced after %v, want at least %v", took, proc.NodeTimeout)
 	}
@@ -208,7 +208,7 @@ func TestGreaterOffsetWins(t *testing.T) {
 		slices.SortFunc(replicas, func(a, b *proc.Node) int { return strings.Compare(a.Myself().ID, b.Myself().ID) })
 		stale, best := replicas[0], replicas[1]
 		for _, r := range replicas {
-			proc.WaitInStep(t, p, r)
+			proc.WaitForSync(t, p, r)
 		}
 		stale.Must("CONFIG", "SET", "masterauth", "wrong")
 		p.Must("CLIENT", "KILL", "TYPE", "replica")
@@ -221,7 +221,7 @@ func TestGreaterOffsetWins(t *testing.T) {
 		for i := range 200 {
 			p.Must("SET", fmt.Sprintf("{foo}%d", i), round)
 		}
-		proc.WaitInStep(t, p, best)
+		proc.WaitForSync(t, p, best)
 		p.Kill()
 		proc.Wait(t, proc.Patience, "a replica is elected", func() string {
 			for _, r := range replicas {

@@ -86,7 +86,7 @@ func TestScriptsAreAtomic(t *testing.T) {
 	if looks == 0 {
 		t.Error("nobody looked")
 	}
-	proc.WaitInStep(t, p, r)
+	proc.WaitForSync(t, p, r)
 	proc.CompareKeys(t, 1, p, r)
 }
 

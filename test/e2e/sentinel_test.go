@@ -131,7 +131,7 @@ func (w *watched) settled(old *proc.Node) (primary *proc.Node) {
 	w.written++
 	for _, n := range w.nodes {
 		if n != primary {
-			proc.WaitInStep(w.t, primary, n)
+			proc.WaitForSync(w.t, primary, n)
 		}
 	}
 	return primary

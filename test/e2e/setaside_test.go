@@ -106,7 +106,7 @@ func TestFullSyncSetsTheOldDataAside(t *testing.T) {
 			r := proc.StartNode(t, proc.Skein(t), append([]string{"--replicaof", fmt.Sprint("127.0.0.1 ", p.Port)}, tt.args...)...)
 			restartPrimary := func(keys int) {
 				t.Helper()
-				proc.WaitInStep(t, p, r)
+				proc.WaitForSync(t, p, r)
 				awaitFiles(t, r)
 				r.Freeze()
 				p.Kill()
@@ -121,14 +121,14 @@ func TestFullSyncSetsTheOldDataAside(t *testing.T) {
 					}
 					return ""
 				})
-				proc.WaitInStep(t, p, r)
+				proc.WaitForSync(t, p, r)
 				awaitFiles(t, r)
 			}
-			proc.WaitInStep(t, p, r)
+			proc.WaitForSync(t, p, r)
 			awaitFiles(t, r)
 			wantNothingSetAside(t, r)
 			setKeys(p, "old", 1000)
-			if proc.WaitInStep(t, p, r); tt.save {
+			if proc.WaitForSync(t, p, r); tt.save {
 				r.Must("SAVE")
 			}
 			restartPrimary(0)
@@ -312,7 +312,7 @@ func syncFromNewPrimary(t *testing.T, n *proc.Node, keys int) {
 		setKeys(p, "k", keys)
 	}
 	n.Must("REPLICAOF", "127.0.0.1", p.Port)
-	proc.WaitInStep(t, p, n)
+	proc.WaitForSync(t, p, n)
 	awaitFiles(t, n)
 	n.Must("REPLICAOF", "NO", "ONE")
 }

@@ -162,7 +162,7 @@ func TestShardsByCommand(t *testing.T) {
 	// A manual failover: a blocked client is told, the old primary continues the
 	// stream, everybody's CLUSTER SLOTS names the new one, all data is there.
 	a.Must("SET", "bar", "1") // slot 5061
-	proc.WaitInStep(t, a, r)
+	proc.WaitForSync(t, a, r)
 	told := make(chan error, 1)
 	go func() {
 		_, err := a.Do("BLPOP", "{bar}list", "20")

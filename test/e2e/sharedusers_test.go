@@ -120,7 +120,7 @@ func TestFunctionCommandsSentToEachPrimary(t *testing.T) {
 	inTurn(false, "Library not found", "FUNCTION", "DELETE", "lib")
 	inTurn(true, "already exists", "FUNCTION", "RESTORE", payload)
 
-	proc.WaitInStep(t, b, replica)
+	proc.WaitForSync(t, b, replica)
 	if got := replica.InfoInt("stats", "unexpected_error_replies"); got != 0 {
 		t.Errorf("%d commands have failed at the replica", got)
 	}

@@ -166,7 +166,7 @@ func TestShutdownWaitsForReplicas(t *testing.T) {
 	replica.Must("REPLICAOF", "127.0.0.1", strconv.Itoa(n.Port))
 	lag := func() {
 		t.Helper()
-		proc.WaitInStep(t, n, replica)
+		proc.WaitForSync(t, n, replica)
 		proc.Wait(t, proc.Patience, "acknowledgement", func() string {
 			i := n.Info("replication")
 			if !strings.Contains(i["slave0"], "offset="+i["master_repl_offset"]) || !strings.Contains(i["slave0"], "state=online") {

@@ -341,16 +341,16 @@ func TestSlotMigrationFaults(t *testing.T) {
 		to.Must("CONFIG", "SET", "maxmemory", 0)
 
 		middle()
-		heir := c.Replicas(to)[0]
-		heir.Must("CLUSTER", "FAILOVER")
+		successor := c.Replicas(to)[0]
+		successor.Must("CLUSTER", "FAILOVER")
 		workload.WaitJob(t, from, "failed")
 		proc.Wait(t, proc.Patience, "failover", func() string {
-			if workload.RoleOf(heir) != "master" || workload.RoleOf(to) != "slave" {
-				return workload.RoleOf(heir) + ", " + workload.RoleOf(to)
+			if workload.RoleOf(successor) != "master" || workload.RoleOf(to) != "slave" {
+				return workload.RoleOf(successor) + ", " + workload.RoleOf(to)
 			}
 			return ""
 		})
-		to = heir
+		to = successor
 		clean("failover of the target")
 		c.WaitHealthy(proc.Patience)
 
@@ -367,7 +367,7 @@ func TestSlotMigrationFaults(t *testing.T) {
 func TestSlotMigrationKills(t *testing.T) {
 	c := proc.StartCluster(t, 3, 1)
 	from, to := c.Primaries()[0], c.Primaries()[1]
-	heirFrom, heirTo := c.Replicas(from)[0], c.Replicas(to)[0]
+	successorFrom, successorTo := c.Replicas(from)[0], c.Replicas(to)[0]
 	tag := tagsOf(t, from, 1)[0]
 	slot := int(hashslot.Slot([]byte(tag)))
 	value := strings.Repeat("v", 1000)
@@ -407,7 +407,7 @@ func TestSlotMigrationKills(t *testing.T) {
 	start()
 	from.Must("FLUSHALL")
 	workload.WaitJob(t, from, "failed")
-	clean(to, heirTo)
+	clean(to, successorTo)
 
 	fill(from)
 	from.Must("WAIT", 1, 5000)
@@ -417,33 +417,33 @@ func TestSlotMigrationKills(t *testing.T) {
 	if n := from.Text("EXISTS", "{"+tag+"}bulk:1"); n != "1" || !from.Myself().Serves(slot) {
 		t.Errorf("the source has lost its slot")
 	}
-	promoted(heirTo)
-	clean(heirTo)
+	promoted(successorTo)
+	clean(successorTo)
 	to.Start()
 	c.WaitHealthy(proc.Patience)
 	clean(to)
 
-	to, heirTo = heirTo, to
+	to, successorTo = successorTo, to
 	start()
 	from.Kill()
 	workload.WaitJob(t, to, "failed")
-	clean(to, heirTo)
-	promoted(heirFrom)
-	if n := heirFrom.Text("EXISTS", "{"+tag+"}bulk:1", "{"+tag+"}bulk:39999"); n != "2" {
-		t.Errorf("the source's heir has %s of two keys", n)
+	clean(to, successorTo)
+	promoted(successorFrom)
+	if n := successorFrom.Text("EXISTS", "{"+tag+"}bulk:1", "{"+tag+"}bulk:39999"); n != "2" {
+		t.Errorf("the source's successor has %s of two keys", n)
 	}
 	from.Start()
 	c.WaitHealthy(proc.Patience)
 
-	from, heirFrom = heirFrom, from
+	from, successorFrom = successorFrom, from
 	start()
-	heirFrom.Must("CLUSTER", "FAILOVER")
+	successorFrom.Must("CLUSTER", "FAILOVER")
 	workload.WaitJob(t, from, "failed")
-	promoted(heirFrom)
-	clean(to, heirTo)
+	promoted(successorFrom)
+	clean(to, successorTo)
 	c.WaitHealthy(proc.Patience)
-	workload.Migrate(t, heirFrom, to, slot, slot)
-	workload.WaitJob(t, heirFrom, "success")
+	workload.Migrate(t, successorFrom, to, slot, slot)
+	workload.WaitJob(t, successorFrom, "success")
 	if n := to.Text("EXISTS", "{"+tag+"}bulk:1", "{"+tag+"}bulk:39999"); n != "2" {
 		t.Errorf("%s of two keys arrived in the end", n)
 	}
@@ -570,14 +570,14 @@ func TestSlotMigrationCommands(t *testing.T) {
 func TestSlotMigrationWaitsForReplicas(t *testing.T) {
 	c := proc.StartCluster(t, 3, 1)
 	from, to := c.Primaries()[0], c.Primaries()[1]
-	heir := c.Replicas(to)[0]
+	successor := c.Replicas(to)[0]
 	tag := tagsOf(t, from, 1)[0]
 	slot := int(hashslot.Slot([]byte(tag)))
 	const keys = 3000
 	from.Must("DEBUG", "POPULATE", keys, "{"+tag+"}k", 1000)
 	asleep := make(chan error, 1)
 	go func() {
-		_, err := heir.Do("DEBUG", "SLEEP", "1")
+		_, err := successor.Do("DEBUG", "SLEEP", "1")
 		asleep <- err
 	}()
 	workload.Migrate(t, from, to, slot, slot)
@@ -586,9 +586,9 @@ func TestSlotMigrationWaitsForReplicas(t *testing.T) {
 	if err := <-asleep; err != nil {
 		t.Fatal(err)
 	}
-	proc.Wait(t, proc.Patience, "failover", func() string { return want(workload.RoleOf(heir), "master") })
-	if n := workload.SlotKeys(heir, slot); n != keys {
-		t.Errorf("the target's heir has %d keys of %d", n, keys)
+	proc.Wait(t, proc.Patience, "failover", func() string { return want(workload.RoleOf(successor), "master") })
+	if n := workload.SlotKeys(successor, slot); n != keys {
+		t.Errorf("the target's successor has %d keys of %d", n, keys)
 	}
 }
 
@@ -597,7 +597,7 @@ func TestSlotMigrationWaitsForReplicas(t *testing.T) {
 // and the hand-over begins again when it is in step.
 func TestHandoverWaitsForReplica(t *testing.T) {
 	c, relays := proc.FormRelayed(t, []int{1, 1, 0})
-	from, to, heir := c.Nodes[0], c.Nodes[1], c.Nodes[4]
+	from, to, successor := c.Nodes[0], c.Nodes[1], c.Nodes[4]
 	const first, last = 100, 119
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -611,16 +611,16 @@ func TestHandoverWaitsForReplica(t *testing.T) {
 	case <-time.After(proc.Patience):
 		t.Fatalf("no PAUSED: %v", workload.LastJob(t, from))
 	}
-	heir.Freeze()
+	successor.Freeze()
 	relays.Release()
 	writers.Progress(t, 50, "while a replica of the target stands still")
 	if me := to.Myself(); me.Serves(first) {
 		t.Error("the slots have changed hands without the target's replica")
 	}
-	heir.Signal(syscall.SIGCONT)
+	successor.Signal(syscall.SIGCONT)
 	workload.WaitJob(t, from, "success")
 	t.Logf("the longest pause took %s us", from.Info()["slot_migration_max_pause_usec"])
 	stop()
 	t.Log(writers.Check(t, c))
-	proc.WaitInStep(t, to, heir)
+	proc.WaitForSync(t, to, successor)
 }

@@ -75,7 +75,7 @@ func interruptMoves(t *testing.T, args ...string) {
 	}
 	for _, s := range scenarios {
 		if len(args) > 0 {
-			allInStep(t, c)
+			allSynced(t, c)
 			if s == (scenario{"sending", "target replica"}) {
 				continue // MIGRATE answers when the target has a replica again, for which this test waits in vain
 			}
@@ -122,9 +122,9 @@ func interruptMove(t *testing.T, c *proc.Cluster, step, victim string, repair fu
 	}
 	began := time.Now()
 	if victim == "source" || victim == "target" {
-		heir := map[string]*proc.Node{"source": from.replica, "target": to.replica}[victim]
-		proc.Wait(t, proc.Patience, "failover to "+heir.String(), func() string {
-			if !heir.IsPrimary() {
+		successor := map[string]*proc.Node{"source": from.replica, "target": to.replica}[victim]
+		proc.Wait(t, proc.Patience, "failover to "+successor.String(), func() string {
+			if !successor.IsPrimary() {
 				return "it is a replica"
 			}
 			return ""
@@ -141,6 +141,6 @@ func interruptMove(t *testing.T, c *proc.Cluster, step, victim string, repair fu
 	stop()
 	t.Logf("%s; in order again after %v, repaired in %v", writers.Check(t, c), healthy.Round(time.Millisecond), took.Round(time.Millisecond))
 	for _, s := range shardsOf(t, c, slot) {
-		proc.WaitInStep(t, s.primary, s.replica)
+		proc.WaitForSync(t, s.primary, s.replica)
 	}
 }

@@ -108,7 +108,7 @@ func TestReplicationPair(t *testing.T) {
 		requests = "3000"
 	}
 	primary.Benchmark("-q", "-n", requests, "-r", "5000", "-P", "16", "-t", "set,incr,lpush,hset,zadd,sadd,spop")
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	if got := replica.Text("EXISTS", "only here"); got != "0" {
 		t.Errorf("the replica kept data of its own")
 	}
@@ -132,7 +132,7 @@ func TestReplicationPair(t *testing.T) {
 		}
 		return ""
 	})
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 
 	// A cut link resumes where it was; the reply to who cut it means that it is gone.
 	full := primary.InfoInt("stats", "sync_full")
@@ -145,7 +145,7 @@ func TestReplicationPair(t *testing.T) {
 	}
 	primary.Must("SET", "while cut", "1")
 	replica.Signal(syscall.SIGCONT)
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	if got := primary.InfoInt("stats", "sync_full"); got != full {
 		t.Errorf("sync_full went from %d to %d over a cut link, want a partial resynchronisation", full, got)
 	}
@@ -164,7 +164,7 @@ func TestReplicationPair(t *testing.T) {
 	replica.Must("REPLICAOF", "NO", "ONE")
 	replica.Must("SET", "after", "promotion")
 	primary.Must("REPLICAOF", "127.0.0.1", strconv.Itoa(replica.Port))
-	proc.WaitInStep(t, replica, primary)
+	proc.WaitForSync(t, replica, primary)
 	if got := primary.Text("GET", "after"); got != "promotion" {
 		t.Errorf("GET after = %q on the old primary", got)
 	}
@@ -179,8 +179,8 @@ func TestReplicationChain(t *testing.T) {
 		nodes[i].Must("REPLICAOF", "127.0.0.1", fmt.Sprint(nodes[i-1].Port))
 	}
 	nodes[0].Must("SET", "k", "v")
-	proc.WaitInStep(t, nodes[0], nodes[1])
-	proc.WaitInStep(t, nodes[0], nodes[2])
+	proc.WaitForSync(t, nodes[0], nodes[1])
+	proc.WaitForSync(t, nodes[0], nodes[2])
 	nodes[0].Must("SET", "k", "w")
-	proc.WaitInStep(t, nodes[0], nodes[2])
+	proc.WaitForSync(t, nodes[0], nodes[2])
 }

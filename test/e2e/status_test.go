@@ -247,7 +247,7 @@ func TestStatusEndsClusterDown(t *testing.T) {
 			primary, seed := c.Nodes[0], c.Nodes[1]
 			replica := c.Replicas(primary)[0]
 			primary.WaitSet("{"+shardTags[0]+"}", 1)
-			proc.WaitInStep(t, primary, replica)
+			proc.WaitForSync(t, primary, replica)
 			tt.cause(primary, replica)
 			followAdvice(t, awaitFinding(t, seed, tt.finding), tt.finding)
 			awaitSkein(t, 0, "", "cluster", "check", seed.Addr())

@@ -32,7 +32,7 @@ func TestFullSyncIsSaved(t *testing.T) {
 	cache := proc.StartNode(t, proc.Skein(t))
 	for _, n := range []*proc.Node{r, cache} {
 		n.Must("REPLICAOF", "127.0.0.1", p.Port)
-		proc.WaitInStep(t, p, n)
+		proc.WaitForSync(t, p, n)
 	}
 	waitInfo(t, r, "rdb_changes_since_last_save", "0")
 	r.Kill()
@@ -51,7 +51,7 @@ func TestFullSyncSurvivesAnImmediateCrash(t *testing.T) {
 	r.Must("SAVE")
 	r.Must("CONFIG", "SET", "rdb-key-save-delay", 60_000_000)
 	r.Must("REPLICAOF", "127.0.0.1", p.Port)
-	proc.WaitInStep(t, p, r)
+	proc.WaitForSync(t, p, r)
 	r.Must("REPLICAOF", "NO", "ONE")
 	r.Kill()
 	r.Start()
@@ -75,7 +75,7 @@ func TestSaveMeetsFullSync(t *testing.T) {
 		t.Fatal("dump.rdb was replaced during the load")
 	}
 	r.Must("CONFIG", "SET", "key-load-delay", 0)
-	proc.WaitInStep(t, p, r)
+	proc.WaitForSync(t, p, r)
 	waitInfo(t, r, "rdb_changes_since_last_save", "0")
 	r.Kill()
 	r.Args = nil
@@ -135,7 +135,7 @@ func TestReloadOfAReplica(t *testing.T) {
 	t.Parallel()
 	p, r := syncPair(t)
 	r.Must("REPLICAOF", "127.0.0.1", p.Port)
-	proc.WaitInStep(t, p, r)
+	proc.WaitForSync(t, p, r)
 	r.Must("CONFIG", "SET", "rdb-key-save-delay", 1_000_000)
 	reloaded := make(chan string, 1)
 	go func() { reloaded <- errorOf(r, "DEBUG", "RELOAD") }()
@@ -146,7 +146,7 @@ func TestReloadOfAReplica(t *testing.T) {
 	if err := <-reloaded; err != "" {
 		t.Fatal(err)
 	}
-	proc.WaitInStep(t, p, r)
+	proc.WaitForSync(t, p, r)
 }
 
 // Loading an append-only file evicts nothing, although the data is over maxmemory halfway

@@ -140,10 +140,10 @@ func (l *loader) start(t *testing.T, conns int) (stop func()) {
 	return sync.OnceFunc(func() { close(end); wg.Wait() })
 }
 
-// inStepBytes is how far a replica may be behind writers at full speed. On a link
+// caughtUpBytes is how far a replica may be behind writers at full speed. On a link
 // slower than they are, it settles at half the soft output limit, 64 MB by default,
 // where writers are held to what the link carries.
-const inStepBytes = 40 << 20
+const caughtUpBytes = 40 << 20
 
 // syncFigures are what a full sync under writes did to the primary.
 type syncFigures struct {
@@ -202,7 +202,7 @@ func measureSync(t *testing.T, primary *proc.Node, l *loader, follow []any, limi
 		missing := ""
 		for _, r := range replicas {
 			own := r.Info("replication")
-			if at := number(own, "slave_repl_offset"); own["master_link_status"] != "up" || end-at > inStepBytes {
+			if at := number(own, "slave_repl_offset"); own["master_link_status"] != "up" || end-at > caughtUpBytes {
 				missing += fmt.Sprintf("%s: link %s, offset %d of %d; sync_full %s\n", r, own["master_link_status"], at, end, info["sync_full"])
 			}
 		}
@@ -214,7 +214,7 @@ func measureSync(t *testing.T, primary *proc.Node, l *loader, follow []any, limi
 	f.full = primary.InfoInt("stats", "sync_full") - full
 	stop()
 	for _, r := range replicas {
-		proc.WaitInStep(t, primary, r)
+		proc.WaitForSync(t, primary, r)
 	}
 	return f
 }
@@ -287,7 +287,7 @@ func TestReplicasShareOneSnapshot(t *testing.T) {
 	})
 	stop()
 	for _, r := range replicas {
-		proc.WaitInStep(t, primary, r)
+		proc.WaitForSync(t, primary, r)
 	}
 	if n := strings.Count(primary.Log(), "Background RDB transfer started"); n != 1 {
 		t.Errorf("%d snapshots for %d replicas, want 1", n, len(replicas))
@@ -335,5 +335,5 @@ func TestReplicaThatCannotKeepUp(t *testing.T) {
 	})
 	stop()
 	line.SetRate(0)
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 }

@@ -20,9 +20,9 @@ import (
 func TestWokenPrimaryAcknowledgesNothing(t *testing.T) {
 	c := proc.StartCluster(t, 3, 1)
 	sleeper := owner(t, c, "foo")
-	heir := c.Replicas(sleeper)[0]
+	successor := c.Replicas(sleeper)[0]
 	sleeper.Must("SET", "{foo}x", "before")
-	proc.WaitInStep(t, sleeper, heir)
+	proc.WaitForSync(t, sleeper, successor)
 
 	const clients, depth = 50, 100
 	var conns []net.Conn
@@ -44,7 +44,7 @@ func TestWokenPrimaryAcknowledgesNothing(t *testing.T) {
 	for i, conn := range conns {
 		fmt.Fprint(conn, strings.Repeat(fmt.Sprintf("SET {foo}lost:%d 1\r\n", i), depth))
 	}
-	heir.WaitSet("{foo}x", "after")
+	successor.WaitSet("{foo}x", "after")
 	sleeper.Signal(syscall.SIGCONT)
 	told := map[string]int{}
 	for _, conn := range conns {
@@ -69,7 +69,7 @@ func TestWokenPrimaryAcknowledgesNothing(t *testing.T) {
 	}
 	t.Logf("the woken primary said %v", told)
 	c.WaitHealthy(proc.Patience)
-	if got := heir.Text("GET", "{foo}x"); got != "after" {
+	if got := successor.Text("GET", "{foo}x"); got != "after" {
 		t.Errorf("GET {foo}x: %s, want after", got)
 	}
 }
@@ -79,9 +79,9 @@ func TestWokenPrimaryAcknowledgesNothing(t *testing.T) {
 func TestManualFailoverPause(t *testing.T) {
 	c := proc.StartCluster(t, 3, 1)
 	old := owner(t, c, "foo")
-	heir := c.Replicas(old)[0]
+	successor := c.Replicas(old)[0]
 	old.Must("SET", "{foo}n", "0")
-	proc.WaitInStep(t, old, heir)
+	proc.WaitForSync(t, old, successor)
 	var waits []time.Duration
 	for range 3 {
 		done := make(chan time.Duration)
@@ -98,7 +98,7 @@ func TestManualFailoverPause(t *testing.T) {
 				}
 				if _, err := node.Do("INCR", "{foo}n"); err != nil {
 					if node == old {
-						node = heir
+						node = successor
 					} else {
 						node = old
 					}
@@ -114,16 +114,16 @@ func TestManualFailoverPause(t *testing.T) {
 			}
 			return ""
 		})
-		heir.Must("CLUSTER", "FAILOVER")
+		successor.Must("CLUSTER", "FAILOVER")
 		took := proc.Wait(t, proc.Patience, "roles exchanged", func() string {
-			if !heir.Myself().Is("master") || !old.Myself().Is("slave") {
+			if !successor.Myself().Is("master") || !old.Myself().Is("slave") {
 				return "not yet"
 			}
 			return ""
 		})
-		var before any // the first value that the heir shows: it serves a moment after it says that it will
+		var before any // the first value that the successor shows: it serves a moment after it says that it will
 		proc.Wait(t, proc.Patience, "writer goes on", func() string {
-			now, err := heir.Do("GET", "{foo}n")
+			now, err := successor.Do("GET", "{foo}n")
 			if err == nil && before == nil {
 				before = now
 			}
@@ -137,8 +137,8 @@ func TestManualFailoverPause(t *testing.T) {
 		t.Logf("roles exchanged after %v, longest wait of the writer %v", took.Round(time.Millisecond), longest.Round(time.Millisecond))
 		waits = append(waits, longest)
 		c.WaitHealthy(proc.Patience)
-		old, heir = heir, old
-		proc.WaitInStep(t, old, heir)
+		old, successor = successor, old
+		proc.WaitForSync(t, old, successor)
 	}
 	slices.Sort(waits)
 	proc.AtMost(t, "median wait of writes during a manual failover", waits[1], 200*time.Millisecond)

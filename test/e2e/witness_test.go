@@ -108,7 +108,7 @@ func TestAbandonOnlyShard(t *testing.T) {
 		t.Run("safe="+safe, func(t *testing.T) {
 			args := []string{"--cluster-safe-writes", safe}
 			a, b, witness := witnessedShard(t, args...)
-			heir, replica := startNode(t, 1000, args...), startNode(t, 1000, args...)
+			successor, replica := startNode(t, 1000, args...), startNode(t, 1000, args...)
 			other := startNode(t, 1000, append(args, "--cluster-witness", "yes")...)
 			a.Kill()
 			b.Kill()
@@ -119,10 +119,10 @@ func TestAbandonOnlyShard(t *testing.T) {
 			if info, _ := witness.ClusterInfo(); info["cluster_slots_assigned"] != "16384" || info["cluster_known_nodes"] != "3" {
 				t.Fatalf("a command that was refused has changed the cluster: %v", info)
 			}
-			resolve(t, witness, "has no running replica", "NEW-HOST:PORT", heir.Addr())
-			settled(t, heir.Client(), "EXISTS", "k")
-			skeinCluster(t, false, "Healthy: 1 shard, 3 nodes", "add", "--replica-of", "auto", heir.Addr(), replica.Addr())
-			settled(t, heir.Client(), "SET", "k", 1)
+			resolve(t, witness, "has no running replica", "NEW-HOST:PORT", successor.Addr())
+			settled(t, successor.Client(), "EXISTS", "k")
+			skeinCluster(t, false, "Healthy: 1 shard, 3 nodes", "add", "--replica-of", "auto", successor.Addr(), replica.Addr())
+			settled(t, successor.Client(), "SET", "k", 1)
 		})
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
-	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/server"
 	"github.com/skeindb/skein/internal/server/confcheck"
 	"github.com/skeindb/skein/internal/tools/archive"
@@ -227,7 +227,7 @@ func (r *run) since(t archive.Time) time.Duration {
 func (r *run) startStandalone() *node {
 	n := &node{name: "target", disk: &machineDisk{files: disktest.New()}}
 	n.host = r.net.AddHost(r.nextIP(n))
-	p := &process{cfg: config.New(), net: n.host.Start(), clock: new(moment.Clock)}
+	p := &process{cfg: config.New(), net: n.host.Start(), clock: new(clock.Clock)}
 	n.process = p
 	err := confcheck.Loader().Load(p.cfg, config.CommandLine{Options: baseConfig + "cluster-enabled no\nsave \"\"\n"}, nil)
 	if err == nil {

@@ -76,9 +76,9 @@ func (r *run) judgeLoaded(g *group, n *node) {
 			from, survivor = has, replica.process
 		}
 	}
-	for _, heir := range r.shardOf(n) {
-		if has := heir.has[g.index]; heir != n && has > from && heir.up() && !heir.replica() && heir.startedAt < g.ownedAt && heir.promotedAt > g.ownedAt {
-			g.forbid(from, has, "%s had the write when it succeeded %s, but did not take the slot", heir, n)
+	for _, successor := range r.shardOf(n) {
+		if has := successor.has[g.index]; successor != n && has > from && successor.up() && !successor.replica() && successor.startedAt < g.ownedAt && successor.promotedAt > g.ownedAt {
+			g.forbid(from, has, "%s had the write when it succeeded %s, but did not take the slot", successor, n)
 			from = has
 		}
 	}

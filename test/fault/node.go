@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
-	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/server"
 	"github.com/skeindb/skein/internal/server/confcheck"
@@ -67,7 +67,7 @@ type process struct {
 	server     *server.Server // nil until it is built
 	cfg        *config.Config
 	net        *memnet.Process
-	clock      *moment.Clock
+	clock      *clock.Clock
 	release    func() // ends a pause; nil if the process is not paused
 	startedAt  time.Duration
 	pausedAt   time.Duration
@@ -159,7 +159,7 @@ func (r *run) start(n *node) {
 	if err := confcheck.Loader().Load(cfg, config.CommandLine{Options: text}, nil); err != nil {
 		r.fail(checkProcess, "the configuration of %s is invalid: %v", n, err)
 	}
-	p := &process{cfg: cfg, net: n.host.Start(), clock: new(moment.Clock), refusals: map[string]*refusal{},
+	p := &process{cfg: cfg, net: n.host.Start(), clock: new(clock.Clock), refusals: map[string]*refusal{},
 		startedAt: r.now(), pausedAt: longAgo, resumedAt: longAgo, changedAt: longAgo}
 	p.clock.Move(n.skew)
 	n.process, n.restart, n.startErr = p, false, nil

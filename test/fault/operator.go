@@ -225,14 +225,14 @@ func (r *run) remove(n *node, _ []string) error {
 		if i < 0 {
 			return errors.New("it is the last shard")
 		}
-		heir, replicas := r.groups[i].owner, r.replicasOf(n)
+		successor, replicas := r.groups[i].owner, r.replicasOf(n)
 		if !n.state.View.Mine.Empty() {
-			if err := r.moveSlots(byMigrateSlots, n, heir, 0, cluster.SlotCount-1); err != nil {
+			if err := r.moveSlots(byMigrateSlots, n, successor, 0, cluster.SlotCount-1); err != nil {
 				return err
 			}
 		}
 		for _, replica := range replicas {
-			if err := r.replicate(replica, []string{heir.name}); err != nil {
+			if err := r.replicate(replica, []string{successor.name}); err != nil {
 				return err
 			}
 		}
@@ -259,12 +259,12 @@ func (r *run) replace(n *node, args []string) error {
 	if err := r.add(args[0], []string{n.name}); err != nil {
 		return err
 	}
-	heir := r.node(args[0])
-	if !r.await(operatorPatience, func() bool { return heir.replica() && r.settled() }) {
+	successor := r.node(args[0])
+	if !r.await(operatorPatience, func() bool { return successor.replica() && r.settled() }) {
 		return errors.New("the new node is not in sync")
 	}
 	if !n.replica() {
-		if err := r.failover(heir, ""); err != nil {
+		if err := r.failover(successor, ""); err != nil {
 			return err
 		}
 		if !r.await(operatorPatience, n.replica) {

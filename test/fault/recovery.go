@@ -213,9 +213,9 @@ func (r *run) coverSlots() bool {
 	if len(primaries) == 0 || !shardGone && !r.tookOver {
 		return false
 	}
-	heir, add, del := primaries[0], []string{"CLUSTER", "ADDSLOTS"}, []string{"CLUSTER", "DELSLOTS"}
+	successor, add, del := primaries[0], []string{"CLUSTER", "ADDSLOTS"}, []string{"CLUSTER", "DELSLOTS"}
 	for slot := range cluster.SlotCount {
-		owner := heir.state.View.Owner(slot)
+		owner := successor.state.View.Owner(slot)
 		awaited := owner != nil && slices.ContainsFunc(r.nodes, func(n *node) bool { return n.lost && n.id == owner.ID && len(r.replicasOf(n)) > 0 })
 		if awaited || slices.ContainsFunc(primaries, func(n *node) bool { return n.state.View.Mine.Has(slot) }) {
 			continue
@@ -227,14 +227,14 @@ func (r *run) coverSlots() bool {
 	if len(add) == 2 {
 		return false
 	}
-	r.note(heir.name, "gets the %d slots that nobody claims", len(add)-2)
+	r.note(successor.name, "gets the %d slots that nobody claims", len(add)-2)
 	r.tookOver = true
 	for _, g := range r.groups {
 		if slices.Contains(add, strconv.Itoa(g.slot)) {
 			g.contestedAt = min(g.contestedAt, r.now())
 		}
 	}
-	r.commands(heir, del, add, []string{"CLUSTER", "BUMPEPOCH"})
+	r.commands(successor, del, add, []string{"CLUSTER", "BUMPEPOCH"})
 	return true
 }
 

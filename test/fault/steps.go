@@ -199,11 +199,11 @@ func (r *run) deleteFiles(n *node, set fileSet) {
 	n.disk.remove(set)
 	n.setFiles(set, watermarks{}, watermarks{})
 	if set.has("nodes.conf") { // the machine will start as another node, which takes over its name
-		heir := &node{name: n.name, ip: n.ip, host: n.host, disk: n.disk, config: n.config, boots: n.boots, skew: n.skew, replaces: n}
-		heir.resetTimes()
-		heir.disk.backup = nil
+		successor := &node{name: n.name, ip: n.ip, host: n.host, disk: n.disk, config: n.config, boots: n.boots, skew: n.skew, replaces: n}
+		successor.resetTimes()
+		successor.disk.backup = nil
 		n.name, n.member, n.retired, n.disk = "old-"+n.name, false, true, &machineDisk{}
-		r.nodes, r.byIP[n.ip] = append(r.nodes, heir), heir
+		r.nodes, r.byIP[n.ip] = append(r.nodes, successor), successor
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster/migrate"
+	"github.com/skeindb/skein/internal/cluster/migration/bykey"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
@@ -87,13 +87,13 @@ func newNode(t *testing.T, cluster bool, safe ...migrate.Safe) *node {
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())
 	n := &node{e: engine.New(engine.Options{Store: st, Env: env, Now: func() int64 { return 1_700_000_000_000 }})}
-	o := migrate.Options{Cluster: cluster, Dial: func(ctx context.Context, host, port string) (net.Conn, error) {
+	o := bykey.Options{Cluster: cluster, Dial: func(ctx context.Context, host, port string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(host, port))
 	}}
 	if len(safe) > 0 {
 		o.Safe = safe[0]
 	}
-	m := migrate.New(o)
+	m := bykey.New(o)
 	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), m.Specs(), command.IntrospectSpecs()))
 	n.e.SetLog(n)
 	n.e.SetLogOn(true)

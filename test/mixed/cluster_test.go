@@ -55,7 +55,7 @@ func startLayout(t *testing.T, r proc.Real, primaries, replicas proc.Program) *l
 	if l.top.Program.Name != primaries.Name || l.sub.Program.Name != replicas.Name {
 		t.Fatalf("primary %s, replica %s", l.top, l.sub)
 	}
-	inStep(t, l.top, l.sub)
+	waitForSync(t, l.top, l.sub)
 	return l
 }
 
@@ -198,7 +198,7 @@ func TestMixedForgetAndReset(t *testing.T) {
 			l.sub.Must("CLUSTER", "MEET", "127.0.0.1", l.top.Port)
 			proc.WaitKnown(t, len(l.Nodes), l.Nodes...)
 			follow(t, l.sub, l.top)
-			inStep(t, l.top, l.sub)
+			waitForSync(t, l.top, l.sub)
 			l.WaitHealthy(proc.Patience)
 		}
 	})

@@ -50,15 +50,15 @@ func TestClusterIDBesideRealNodes(t *testing.T) {
 		if err != nil || !strings.Contains(string(text), " clusterId ") {
 			t.Fatalf("%v, %s", err, text)
 		}
-		heir := proc.NewNode(t, real, args...)
-		if err := os.WriteFile(heir.Path("nodes.conf"), text, 0o644); err != nil {
+		successor := proc.NewNode(t, real, args...)
+		if err := os.WriteFile(successor.Path("nodes.conf"), text, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		heir.Start()
-		if got := heir.Text("CLUSTER", "MYID"); got != id {
+		successor.Start()
+		if got := successor.Text("CLUSTER", "MYID"); got != id {
 			t.Errorf("a real node started from the file has id %s, want %s", got, id)
 		}
-		all[0] = heir
+		all[0] = successor
 		proc.WaitKnown(t, len(all), all...)
 	})
 }

@@ -52,7 +52,7 @@ func TestMessageCounters(t *testing.T) {
 		skein.Must("CLUSTER", "MEET", "127.0.0.1", real.Port)
 		follow(t, real, skein)
 		skein.WaitSet("foo", "bar")
-		inStep(t, skein, real)
+		waitForSync(t, skein, real)
 		stateOK(t, skein, real)
 		for range 3 {
 			for _, n := range []*proc.Node{skein, real} {

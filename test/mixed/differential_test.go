@@ -90,7 +90,7 @@ func compareRandomCalls(t *testing.T, want func(name string) bool) {
 	theirs, ours := start(peer), start(skein)
 	follow := func(p proc.Program, primary *proc.Node) *proc.Node {
 		replica := start(p, "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))
-		proc.WaitInStep(t, primary, replica)
+		proc.WaitForSync(t, primary, replica)
 		return replica
 	}
 	// Redis does not pass on every new consumer, so its own replica is the measure for ours.

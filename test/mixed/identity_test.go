@@ -245,7 +245,7 @@ func TestMixedIdentity(t *testing.T) {
 			proc.WaitKnown(t, 4, r.nodes()...)
 			for _, shard := range []int{1 - home, home} {
 				r.move(n, shard)
-				inStep(t, r.shards[shard][0], n)
+				waitForSync(t, r.shards[shard][0], n)
 				r.agreed(fmt.Sprintf("with %s in shard %d after a soft reset", n, shard))
 			}
 		}
@@ -264,7 +264,7 @@ func TestMixedIdentity(t *testing.T) {
 			r.leave(n)
 			r.agreed(fmt.Sprintf("with %s alone after a hard reset", n))
 			r.move(n, home)
-			inStep(t, r.shards[home][0], n)
+			waitForSync(t, r.shards[home][0], n)
 			r.agreed(fmt.Sprintf("with %s in shard %d after a hard reset", n, home))
 		}
 	})

@@ -16,18 +16,18 @@ import (
 // left at two nodes, and no acknowledged change is undone.
 //
 // A real node that fix makes the owner takes keys that are still elsewhere for
-// absent ones, so the clients pause while it works. So does an heir of the source
+// absent ones, so the clients pause while it works. So does a successor of the source
 // that cannot know that the slot is moving, as in Redis: there they pause from the
 // loss on.
 func TestMixedMoveInterrupted(t *testing.T) {
 	forEach(t, func(t *testing.T, r proc.Real) {
 		skein, real := proc.Skein(t), r.Program(t)
-		heir := skein
+		successor := skein
 		if r == proc.Valkey {
-			heir = real
+			successor = real
 		}
 		c := proc.FormShardsOf(t, []proc.Shard{
-			{Primary: skein, Replicas: []proc.Program{heir}}, {Primary: real, Replicas: []proc.Program{skein}}, {Primary: skein},
+			{Primary: skein, Replicas: []proc.Program{successor}}, {Primary: real, Replicas: []proc.Program{skein}}, {Primary: skein},
 		})
 		for _, step := range []string{"half", "sending", "moved"} {
 			for _, victim := range []string{"source", "target"} {
@@ -37,7 +37,7 @@ func TestMixedMoveInterrupted(t *testing.T) {
 					}
 					// Then the keys are at two Valkey nodes, and fix makes one delete its own
 					// before they are moved, or not: no node of ours has a part in that.
-					if !heir.Skein && victim == "source" && from == 0 && step != "moved" {
+					if !successor.Skein && victim == "source" && from == 0 && step != "moved" {
 						continue
 					}
 					if !interrupt(t, c, from, step, victim) {
@@ -99,10 +99,10 @@ func (m *interrupted) restore() {
 	m.t.Helper()
 	m.c.WaitAgreed(proc.Patience)
 	for i, n := range m.c.Nodes[:2] {
-		if heir := m.c.Nodes[3+i]; !n.IsPrimary() {
-			inStep(m.t, heir, n)
+		if successor := m.c.Nodes[3+i]; !n.IsPrimary() {
+			waitForSync(m.t, successor, n)
 			n.Must("CLUSTER", "FAILOVER", "TAKEOVER")
-			exchanged(m.t, n, heir)
+			exchanged(m.t, n, successor)
 		}
 	}
 	m.c.WaitAgreed(proc.Patience)
@@ -126,10 +126,10 @@ func (m *interrupted) run(step, victim string) {
 	t, c := m.t, m.c
 	side, isReplica := strings.CutSuffix(victim, " replica")
 	dies := map[string]*proc.Node{"source": m.from, "target": m.to}[side]
-	heir := c.Replicas(dies)[0]
-	pause := victim == "source" && !informed(dies, heir)
+	successor := c.Replicas(dies)[0]
+	pause := victim == "source" && !informed(dies, successor)
 	if isReplica {
-		dies, heir = heir, nil
+		dies, successor = successor, nil
 	}
 	const keys = 40
 	ctx, stop := context.WithCancel(t.Context())
@@ -165,9 +165,9 @@ func (m *interrupted) run(step, victim string) {
 		writers.Progress(t, 20, "at step "+step)
 		kill()
 	}
-	if heir != nil {
-		proc.Wait(t, proc.Patience, "failover to "+heir.String(), func() string {
-			if !heir.IsPrimary() {
+	if successor != nil {
+		proc.Wait(t, proc.Patience, "failover to "+successor.String(), func() string {
+			if !successor.IsPrimary() {
 				return "it is a replica"
 			}
 			return ""
@@ -193,7 +193,7 @@ func (m *interrupted) run(step, victim string) {
 	t.Log(writers.Check(t, c))
 	for _, p := range c.Primaries() {
 		for _, r := range c.Replicas(p) {
-			proc.WaitInStep(t, p, r)
+			proc.WaitForSync(t, p, r)
 		}
 	}
 }

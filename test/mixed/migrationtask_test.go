@@ -308,6 +308,6 @@ func TestClusterOfRedis88MovesToSkeinAndBack(t *testing.T) {
 	}
 	for _, shard := range old {
 		p := primary(shard)
-		proc.WaitInStep(t, p, c.Replicas(p)[0])
+		proc.WaitForSync(t, p, c.Replicas(p)[0])
 	}
 }

@@ -63,11 +63,11 @@ func TestReplicaOfRedis6TakesOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			old, sha := startRedis6(t, args...)
 			n := proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", fmt.Sprint(old.Port))
-			proc.WaitInStep(t, old, n)
+			proc.WaitForSync(t, old, n)
 			writeAsRedis6(t, old, sha, 2)
 			old.Must("CLIENT", "KILL", "TYPE", "replica")
 			writeAsRedis6(t, old, sha, 3)
-			proc.WaitInStep(t, old, n)
+			proc.WaitForSync(t, old, n)
 			if full := old.InfoInt("stats", "sync_full"); full != 1 || n.InfoInt("stats", "unexpected_error_replies") > 0 {
 				t.Errorf("%d full syncs, or refused commands", full)
 			}
@@ -83,7 +83,7 @@ func TestFilesOfRedis6(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			old, sha := startRedis6(t, args...)
 			// Only a server that has had a replica saves its scripts.
-			proc.WaitInStep(t, old, proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", fmt.Sprint(old.Port)))
+			proc.WaitForSync(t, old, proc.StartNode(t, proc.Skein(t), "--replicaof", "127.0.0.1", fmt.Sprint(old.Port)))
 			old.Must("SAVE")
 			digest := old.Digest()
 			old.Stop()

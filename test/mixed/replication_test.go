@@ -231,7 +231,7 @@ func (c *chain) same(when string) {
 	c.t.Helper()
 	c.mix.Stop()
 	for _, n := range []*proc.Node{c.replica, c.last} {
-		proc.WaitInStep(c.t, c.primary, n)
+		proc.WaitForSync(c.t, c.primary, n)
 		counts := c.primary.Program.Skein
 		if got, want := groups(n, counts), groups(c.primary, counts); !slices.Equal(got, want) {
 			c.t.Errorf("%s: consumer groups of %s are\n%s\nwant those of %s\n%s", when, n, strings.Join(got, "\n"), c.primary, strings.Join(want, "\n"))
@@ -271,18 +271,18 @@ func libraries(n *proc.Node) (all []string) {
 func (c *chain) exchange() {
 	c.t.Helper()
 	for range 2 {
-		old, heir := c.primary, c.replica
-		oldFull, heirFull := old.InfoInt("stats", "sync_full"), heir.InfoInt("stats", "sync_full")
-		heir.Must("REPLICAOF", "NO", "ONE")
-		heir.Must("INCR", "promotions")
-		old.Must("REPLICAOF", "127.0.0.1", strconv.Itoa(heir.Port))
-		proc.WaitInStep(c.t, heir, old)
-		proc.WaitInStep(c.t, heir, c.last)
-		if got := heir.Text("WAIT", "1", "5000"); got == "0" {
-			c.t.Errorf("WAIT 1 at %s = 0", heir)
+		old, successor := c.primary, c.replica
+		oldFull, successorFull := old.InfoInt("stats", "sync_full"), successor.InfoInt("stats", "sync_full")
+		successor.Must("REPLICAOF", "NO", "ONE")
+		successor.Must("INCR", "promotions")
+		old.Must("REPLICAOF", "127.0.0.1", strconv.Itoa(successor.Port))
+		proc.WaitForSync(c.t, successor, old)
+		proc.WaitForSync(c.t, successor, c.last)
+		if got := successor.Text("WAIT", "1", "5000"); got == "0" {
+			c.t.Errorf("WAIT 1 at %s = 0", successor)
 		}
 		c.syncs(old, oldFull)
-		c.syncs(heir, heirFull)
-		c.primary, c.replica = heir, old
+		c.syncs(successor, successorFull)
+		c.primary, c.replica = successor, old
 	}
 }

@@ -141,17 +141,17 @@ func TestSlotMigrationTypesValkey9(t *testing.T) {
 func TestImportBeforeReplicas(t *testing.T) {
 	t.Parallel()
 	skein, valkey := proc.Skein(t), valkey9(t)
-	for _, tt := range []struct{ source, target, heir proc.Program }{
+	for _, tt := range []struct{ source, target, successor proc.Program }{
 		{skein, skein, valkey}, {valkey, valkey, skein}, {valkey, skein, valkey}, {skein, valkey, skein},
 	} {
-		t.Run(fmt.Sprintf("%s to %s with %s", tt.source.Name, tt.target.Name, tt.heir.Name), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%s to %s with %s", tt.source.Name, tt.target.Name, tt.successor.Name), func(t *testing.T) {
 			if tt.source.Name != tt.target.Name && !*long {
 				t.Skip("with -long")
 			}
 			rest := proc.Shard{Primary: skein}
-			c := proc.FormShardsOf(t, []proc.Shard{{Primary: tt.source}, {Primary: tt.target, Replicas: []proc.Program{tt.heir, tt.heir}}, rest, rest, rest})
-			source, target, heir, late := c.Nodes[0], c.Nodes[1], c.Nodes[5], c.Nodes[6]
-			for _, n := range []*proc.Node{heir, late} {
+			c := proc.FormShardsOf(t, []proc.Shard{{Primary: tt.source}, {Primary: tt.target, Replicas: []proc.Program{tt.successor, tt.successor}}, rest, rest, rest})
+			source, target, successor, late := c.Nodes[0], c.Nodes[1], c.Nodes[5], c.Nodes[6]
+			for _, n := range []*proc.Node{successor, late} {
 				n.Must("CONFIG", "SET", "propagation-error-behavior", "panic")
 			}
 			late.Stop()
@@ -177,7 +177,7 @@ func TestImportBeforeReplicas(t *testing.T) {
 			late.Must("SAVE")
 			late.Kill()
 			late.Start() // from a file of that time
-			for _, n := range []*proc.Node{heir, late} {
+			for _, n := range []*proc.Node{successor, late} {
 				hasAll(t, target, n)
 				some(n)
 				if got := n.Text("DBSIZE"); got != "0" {
@@ -192,13 +192,13 @@ func TestImportBeforeReplicas(t *testing.T) {
 			}
 			target.Kill()
 			proc.Wait(t, proc.Patience, "a replica in the place of "+target.String(), func() string {
-				if !heir.IsPrimary() && !late.IsPrimary() {
+				if !successor.IsPrimary() && !late.IsPrimary() {
 					return "none"
 				}
 				return ""
 			})
 			source.Signal(syscall.SIGCONT)
-			for _, n := range []*proc.Node{heir, late} {
+			for _, n := range []*proc.Node{successor, late} {
 				proc.Wait(t, proc.Patience, "no half of the slot at "+n.String(), func() string {
 					if k := workload.SlotKeys(n, slot); k > 0 {
 						return fmt.Sprint(k, " keys ", workload.LastJob(t, n))
@@ -443,15 +443,15 @@ func TestLogOfImportsValkey9(t *testing.T) {
 	moveSlots(t, skein, valkey, 0, 99)
 	valkey.Must("SET", "{"+tag+"}later", 1)
 	valkey.Stop()
-	heir := proc.NewNode(t, proc.Skein(t), proc.ClusterArgs("--appendonly", "yes")...)
-	if err := os.CopyFS(heir.Dir, os.DirFS(valkey.Dir)); err != nil {
+	successor := proc.NewNode(t, proc.Skein(t), proc.ClusterArgs("--appendonly", "yes")...)
+	if err := os.CopyFS(successor.Dir, os.DirFS(valkey.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	heir.Start()
-	if keys := heir.Text("KEYS", "*"); !strings.Contains(keys, "}came") || !strings.Contains(keys, "}later") {
+	successor.Start()
+	if keys := successor.Text("KEYS", "*"); !strings.Contains(keys, "}came") || !strings.Contains(keys, "}later") {
 		t.Errorf("it has %s", keys)
 	}
-	if j := workload.LastJob(t, heir); j["state"] != "success" {
+	if j := workload.LastJob(t, successor); j["state"] != "success" {
 		t.Errorf("it knows %v", j)
 	}
 }

@@ -19,8 +19,8 @@ func follow(t *testing.T, n, primary *proc.Node) {
 	})
 }
 
-// inStep waits until the replica has its primary's data, and both know it.
-func inStep(t *testing.T, primary, replica *proc.Node) {
+// waitForSync waits until the replica has its primary's data, and both know it.
+func waitForSync(t *testing.T, primary, replica *proc.Node) {
 	t.Helper()
 	id, pid := replica.Text("CLUSTER", "MYID"), primary.Text("CLUSTER", "MYID")
 	proc.Wait(t, proc.Patience, fmt.Sprintf("%s known as replica of %s", replica, primary), func() string {
@@ -35,7 +35,7 @@ func inStep(t *testing.T, primary, replica *proc.Node) {
 		}
 		return fmt.Sprint(peers, err)
 	})
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 }
 
 // failoverBy makes a replica take over from its primary in agreement with it. The
@@ -59,17 +59,17 @@ func failoverBy(t *testing.T, replica, primary *proc.Node, others ...*proc.Node)
 	exchanged(t, replica, primary)
 }
 
-// exchanged waits until heir is the primary of old, by the opinion of both.
-func exchanged(t *testing.T, heir, old *proc.Node) {
+// exchanged waits until successor is the primary of old, by the opinion of both.
+func exchanged(t *testing.T, successor, old *proc.Node) {
 	t.Helper()
-	proc.Wait(t, proc.Patience, fmt.Sprintf("%s the primary of %s", heir, old), func() string {
-		h, o := heir.Myself(), old.Myself()
+	proc.Wait(t, proc.Patience, fmt.Sprintf("%s the primary of %s", successor, old), func() string {
+		h, o := successor.Myself(), old.Myself()
 		if !h.Is("master") || !o.Is("slave") || o.Primary != h.ID {
 			return fmt.Sprintf("%+v, %+v", h, o)
 		}
 		return ""
 	})
-	inStep(t, heir, old)
+	waitForSync(t, successor, old)
 }
 
 // stateOK waits until the nodes see the cluster in order.

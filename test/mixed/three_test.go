@@ -31,7 +31,7 @@ func TestThreeKinds(t *testing.T) {
 		for _, s := range r.shards {
 			three.tags = append(three.tags, tagOf(t, s[0]))
 			fillNode(t, s[0], three.tags[len(three.tags)-1])
-			inStep(t, s[0], s[1])
+			waitForSync(t, s[0], s[1])
 		}
 		r.dress("three")
 		r.agreed("at first")
@@ -68,28 +68,28 @@ func tagOf(t *testing.T, n *proc.Node) string {
 
 func (c *three) killPrimary(i int) {
 	c.t.Helper()
-	old, heir := c.shards[i][0], c.shards[i][1]
+	old, successor := c.shards[i][0], c.shards[i][1]
 	digest := old.Digest()
 	old.Kill()
-	took := heir.WaitSet(c.tags[i]+"after", "1")
-	c.t.Logf("%s serves %v after %s was killed", heir, took.Round(10*time.Millisecond), old)
+	took := successor.WaitSet(c.tags[i]+"after", "1")
+	c.t.Logf("%s serves %v after %s was killed", successor, took.Round(10*time.Millisecond), old)
 	proc.AtMost(c.t, "failover", took, failoverLimit)
-	heir.Must("DEL", c.tags[i]+"after")
-	if got := heir.Digest(); got != digest {
-		c.t.Errorf("digest %s after the failover to %s, %s before", got, heir, digest)
+	successor.Must("DEL", c.tags[i]+"after")
+	if got := successor.Digest(); got != digest {
+		c.t.Errorf("digest %s after the failover to %s, %s before", got, successor, digest)
 	}
 	old.Start()
 	slices.Reverse(c.shards[i])
 	c.c.WaitHealthy(proc.Patience)
-	exchanged(c.t, heir, old)
+	exchanged(c.t, successor, old)
 }
 
 // killOneOfEach kills a primary of one kind and replicas of the two others, which
-// are its shards' only ones, and starts them again when the heir serves. It comes
+// are its shards' only ones, and starts them again when the successor serves. It comes
 // after killPrimary has exchanged all roles.
 func (c *three) killOneOfEach() {
 	c.t.Helper()
-	i, heir := 0, c.shards[0][1]
+	i, successor := 0, c.shards[0][1]
 	victims := []*proc.Node{c.shards[0][0], c.shards[1][1], c.shards[3][1]}
 	kinds := map[string]bool{}
 	for _, v := range victims {
@@ -99,17 +99,17 @@ func (c *three) killOneOfEach() {
 	if len(kinds) != 3 {
 		c.t.Fatalf("no victim of each kind: %v", victims)
 	}
-	took := heir.WaitSet(c.tags[i]+"after", "1")
-	c.t.Logf("%s serves %v after %v were killed", heir, took.Round(10*time.Millisecond), victims)
-	heir.Must("DEL", c.tags[i]+"after")
+	took := successor.WaitSet(c.tags[i]+"after", "1")
+	c.t.Logf("%s serves %v after %v were killed", successor, took.Round(10*time.Millisecond), victims)
+	successor.Must("DEL", c.tags[i]+"after")
 	for _, v := range victims {
 		v.Start()
 	}
 	slices.Reverse(c.shards[i])
 	c.c.WaitHealthy(proc.Patience)
-	exchanged(c.t, heir, victims[0])
+	exchanged(c.t, successor, victims[0])
 	for _, s := range c.shards {
-		inStep(c.t, s[0], s[1])
+		waitForSync(c.t, s[0], s[1])
 	}
 }
 
@@ -136,7 +136,7 @@ func (c *three) killAll() {
 		if !s[0].IsPrimary() {
 			slices.Reverse(s)
 		}
-		inStep(c.t, s[0], s[1])
+		waitForSync(c.t, s[0], s[1])
 		if got := s[0].Digest(); got != digests[i] {
 			c.t.Errorf("%s has digest %s after the restart, %s before", s[0], got, digests[i])
 		}
@@ -190,7 +190,7 @@ func (c *three) resetAndMeet() {
 		}
 		proc.WaitKnown(c.t, len(c.c.Nodes), c.c.Nodes...)
 		c.move(n, i)
-		inStep(c.t, primary, n)
+		waitForSync(c.t, primary, n)
 		c.c.WaitHealthy(proc.Patience)
 		c.agreed(fmt.Sprintf("after %s was reset and met again", n))
 	}

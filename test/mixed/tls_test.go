@@ -20,7 +20,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/wire"
-	"github.com/skeindb/skein/internal/forged"
+	"github.com/skeindb/skein/internal/fakepeer"
 	"github.com/skeindb/skein/internal/testport"
 	"github.com/skeindb/skein/test/proc"
 )
@@ -79,12 +79,12 @@ func TestMixedTLS(t *testing.T) {
 		stateOK(t, nodes...)
 		nodes[0].WaitSet("b", "1")
 		nodes[1].WaitSet("foo", "2")
-		inStep(t, nodes[0], nodes[3])
-		inStep(t, nodes[1], nodes[2])
+		waitForSync(t, nodes[0], nodes[3])
+		waitForSync(t, nodes[1], nodes[2])
 		failoverBy(t, nodes[3], nodes[0], nodes[1])
 		failoverBy(t, nodes[2], nodes[1], nodes[3])
 
-		meet := wire.Encode(nil, &cluster.Message{Type: cluster.TypeMeet, Sender: forged.ID("f"), Port: 1, BusPort: 2, Flags: cluster.FlagPrimary})
+		meet := wire.Encode(nil, &cluster.Message{Type: cluster.TypeMeet, Sender: fakepeer.ID("f"), Port: 1, BusPort: 2, Flags: cluster.FlagPrimary})
 		for i, n := range nodes {
 			addr := fmt.Sprintf("127.0.0.1:%d", ports[i]+10000)
 			for how, dial := range map[string]func() (net.Conn, error){

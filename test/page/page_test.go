@@ -147,7 +147,7 @@ func TestButtons(t *testing.T) {
 	}
 
 	first := fmt.Sprintf(`[data-addr="127.0.0.1:%d"]`, port)
-	heir := fmt.Sprintf(`[data-addr="127.0.0.1:%d"]`, port+3)
+	successor := fmt.Sprintf(`[data-addr="127.0.0.1:%d"]`, port+3)
 	press := func(what string) {
 		t.Helper()
 		wait(what, `((b) => b && (b.click(), true))(`+what+`)`)
@@ -168,7 +168,7 @@ func TestButtons(t *testing.T) {
 	wait("a command that helps", `document.querySelector("#advice code")?.textContent.startsWith("skein ")`)
 	screenshot("alarm")
 	wait("the election in the timeline", `[...document.querySelectorAll('#events .key')].some(l => /has won the election.*the primary was silent for .*2 of 3 votes/.test(l.textContent))`)
-	wait("the replica is the primary of the first slots", `!document.querySelector('`+heir+`').classList.contains('replica')`)
+	wait("the replica is the primary of the first slots", `!document.querySelector('`+successor+`').classList.contains('replica')`)
 	button("Resume")
 	wait("the paused node is back as its replica", `document.querySelector('`+first+`.replica') !== null && document.querySelector("#verdict.ok") !== null`)
 	wait("the message is gone", `getComputedStyle(document.querySelector("#said")).opacity === "0"`)

@@ -294,9 +294,9 @@ func (c *Cluster) Client() *redis.ClusterClient {
 // as Valkey does. Its digest of the same data may then be another one.
 func plainDigest(n *Node) bool { return strings.HasPrefix(n.Program.Name, "valkey") }
 
-// WaitInStep waits until the replica has all of the primary's stream, however long
+// WaitForSync waits until the replica has all of the primary's stream, however long
 // as it comes nearer, and compares the data of the two. Nothing may write meanwhile.
-func WaitInStep(t testing.TB, primary, replica *Node) {
+func WaitForSync(t testing.TB, primary, replica *Node) {
 	t.Helper()
 	for far := true; far; {
 		var at string

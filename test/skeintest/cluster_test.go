@@ -85,18 +85,18 @@ func breakAndCheck(t *testing.T, c *skeintest.Nodes, rdb *redis.ClusterClient) {
 	check("the start")
 
 	first := c.Owner("key:1")
-	heir := first.Replicas()[0]
+	successor := first.Replicas()[0]
 	first.Kill()
-	if now := c.Owner("key:1"); now != heir {
-		t.Fatalf("after Kill the key is at %v, want %v", now, heir)
+	if now := c.Owner("key:1"); now != successor {
+		t.Fatalf("after Kill the key is at %v, want %v", now, successor)
 	}
 	check("Kill")
 	first.Restart()
-	if all := heir.Replicas(); len(all) != 1 || all[0] != first {
-		t.Fatalf("after Restart the replicas of %v are %v", heir, all)
+	if all := successor.Replicas(); len(all) != 1 || all[0] != first {
+		t.Fatalf("after Restart the replicas of %v are %v", successor, all)
 	}
 	check("Restart")
-	heir.Failover()
+	successor.Failover()
 	if now := c.Owner("key:1"); now != first {
 		t.Fatalf("after Failover the key is at %v, want %v", now, first)
 	}
@@ -104,14 +104,14 @@ func breakAndCheck(t *testing.T, c *skeintest.Nodes, rdb *redis.ClusterClient) {
 
 	first.Pause()
 	c.Advance(time.Minute)
-	if now := c.Owner("key:1"); now != heir {
-		t.Fatalf("a minute after Pause the key is at %v, want %v", now, heir)
+	if now := c.Owner("key:1"); now != successor {
+		t.Fatalf("a minute after Pause the key is at %v, want %v", now, successor)
 	}
 	check("Pause")
 	first.Resume()
 	check("Resume")
 
-	c.Partition(heir)
+	c.Partition(successor)
 	c.Advance(time.Minute)
 	if now := c.Owner("key:1"); now != first {
 		t.Fatalf("a minute after Partition the key is at %v, want %v", now, first)

@@ -101,8 +101,8 @@ type Handover struct {
 	Writers     SureWriters
 }
 
-// inStep waits until each shard with a replica can lose a node, while writes are safe.
-func (h *Handover) inStep(t *testing.T) {
+// waitForSync waits until each shard with a replica can lose a node, while writes are safe.
+func (h *Handover) waitForSync(t *testing.T) {
 	t.Helper()
 	for _, n := range h.C.Primaries() {
 		if !h.Safe || len(h.C.Replicas(n)) == 0 {
@@ -124,7 +124,7 @@ func (h *Handover) run(t *testing.T, scenario string) {
 	i := slices.IndexFunc(handoverPoints, func(p struct{ name, message string }) bool { return p.name == point })
 	message := handoverPoints[i].message
 
-	h.inStep(t)
+	h.waitForSync(t)
 	from, to := h.Sides(t)
 	at := slices.Index(MoveVictims, victim)
 	v := []*proc.Node{from, to, h.Other(from), h.Other(to)}[at]
@@ -209,8 +209,8 @@ func (h *Handover) harm(t *testing.T, v *proc.Node, fault string, primary bool) 
 	case length == "short":
 		time.Sleep(HandoverTimeout / 4)
 	case length == "long" && primary:
-		heir := h.Other(v)
-		proc.Wait(t, proc.Patience, heir.String()+" succeeds", func() string { return notPrimary(heir) })
+		successor := h.Other(v)
+		proc.Wait(t, proc.Patience, successor.String()+" succeeds", func() string { return notPrimary(successor) })
 	case length == "long":
 		h.waitFailed(t, v)
 	}
@@ -345,7 +345,7 @@ func (h *Handover) Check(t *testing.T, owner int) {
 		if !p.IsPrimary() {
 			p = s[1]
 		}
-		proc.WaitInStep(t, p, h.Other(p))
+		proc.WaitForSync(t, p, h.Other(p))
 	}
 }
 

@@ -232,7 +232,7 @@ func WorkBeside(t *testing.T, c *proc.Cluster, others int, tags []string, during
 			stored++
 		}
 		for _, r := range c.Replicas(p) {
-			proc.WaitInStep(t, p, r)
+			proc.WaitForSync(t, p, r)
 		}
 	}
 	if stored != keys+others {

@@ -190,7 +190,7 @@ func (l *TaskLab) Check() {
 		}
 	}
 	WantText(t, replica, primary.Text("DBSIZE"), "DBSIZE")
-	proc.WaitInStep(t, primary, replica)
+	proc.WaitForSync(t, primary, replica)
 	for _, n := range l.shards[1-l.owner] {
 		WantText(t, n, "0", "DBSIZE")
 		WantText(t, n, "0", "CLUSTER", "COUNTKEYSINSLOT", l.Slot)

@@ -32,11 +32,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
-	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
@@ -143,7 +143,7 @@ type Bus struct {
 	opt   Options
 	m     *cluster.Machine // the driver only
 	lock  *disk.Lock
-	clock *moment.Clock // the time between nodes
+	clock *clock.Clock // the time between nodes
 	start time.Time
 	// overdue reports whether the driver has a tick to take; for the driver.
 	overdue func() bool

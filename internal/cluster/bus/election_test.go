@@ -15,7 +15,7 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/forged"
+	"github.com/skeindb/skein/internal/fakepeer"
 )
 
 // Elections of a node on real sockets among forged peers. The row numbers are
@@ -23,7 +23,7 @@ import (
 
 // quarter of the slots.
 func quarter(k int) *cluster.SlotSet {
-	return forged.Slots(k*cluster.SlotCount/4, (k+1)*cluster.SlotCount/4-1)
+	return fakepeer.Slots(k*cluster.SlotCount/4, (k+1)*cluster.SlotCount/4-1)
 }
 
 // tuned changes the machine's settings.
@@ -39,15 +39,15 @@ func tuned(o *Options, f func(*cluster.Settings)) {
 // candidate is a replica of forged primary c, with voters b, d, f.
 type candidate struct {
 	*node
-	b, c, d, f *forged.Peer
+	b, c, d, f *fakepeer.Peer
 }
 
 func newCandidate(t *testing.T, slots *cluster.SlotSet, edit func(*Options)) *candidate {
 	t.Helper()
-	k := &candidate{node: newNodeWith(t, edit), b: forged.Primary(t, "b", 2, quarter(1)), c: forged.Primary(t, "c", 3, slots),
-		d: forged.Primary(t, "d", 4, quarter(2)), f: forged.Primary(t, "f", 5, quarter(3))}
+	k := &candidate{node: newNodeWith(t, edit), b: fakepeer.Primary(t, "b", 2, quarter(1)), c: fakepeer.Primary(t, "c", 3, slots),
+		d: fakepeer.Primary(t, "d", 4, quarter(2)), f: fakepeer.Primary(t, "f", 5, quarter(3))}
 	k.repl.offset.Store(100)
-	forged.Meet(k.port, k.b, k.c, k.d, k.f)
+	fakepeer.Meet(k.port, k.b, k.c, k.d, k.f)
 	k.is("CLUSTER REPLICATE "+k.c.ID.String(), "+OK\r\n")
 	return k
 }
@@ -136,9 +136,9 @@ func TestElectionAmongForgedVoters(t *testing.T) {
 	k := newCandidate(t, quarter(0), func(o *Options) {
 		tuned(o, func(s *cluster.Settings) { s.NodeTimeout, s.EarlyElection = 15000, false })
 	})
-	r, e := forged.Replica(t, "r", k.b), forged.New(t, "e")
-	forged.Meet(k.port, r, e)
-	everyone := []*forged.Peer{k.b, k.d, k.f, r, e}
+	r, e := fakepeer.Replica(t, "r", k.b), fakepeer.New(t, "e")
+	fakepeer.Meet(k.port, r, e)
+	everyone := []*fakepeer.Peer{k.b, k.d, k.f, r, e}
 	mark := k.b.Mark()
 	k.failC()
 	req := k.b.AwaitType(mark, cluster.TypeAuthRequest).Msg
@@ -152,7 +152,7 @@ func TestElectionAmongForgedVoters(t *testing.T) {
 	for _, p := range everyone {
 		p.AwaitType(0, cluster.TypeAuthRequest)
 	}
-	ack := func(p *forged.Peer, epoch uint64) {
+	ack := func(p *fakepeer.Peer, epoch uint64) {
 		m := p.Message(cluster.TypeAuthAck)
 		m.CurrentEpoch = epoch
 		p.Send(m)
@@ -175,7 +175,7 @@ func TestElectionAmongForgedVoters(t *testing.T) {
 		return ""
 	})
 	for _, p := range everyone {
-		p.AwaitFrom(0, "PONG of the winner", func(r forged.Received) bool {
+		p.AwaitFrom(0, "PONG of the winner", func(r fakepeer.Received) bool {
 			return r.Msg.Type == cluster.TypePong && r.Conn > 0 && r.Msg.ConfigEpoch == req.CurrentEpoch && r.Msg.ReplicaOf.IsZero() && r.Msg.Slots.Equal(quarter(0))
 		})
 	}
@@ -184,8 +184,8 @@ func TestElectionAmongForgedVoters(t *testing.T) {
 // Rows 47, 48: of three replicas with different offsets each knows its rank, and
 // when an election is scheduled only the siblings are told the offset.
 func TestRanksAndSiblings(t *testing.T) {
-	b, c := forged.Primary(t, "b", 2, quarter(1)), forged.Primary(t, "c", 3, quarter(0))
-	sibling := forged.Replica(t, "s", c)
+	b, c := fakepeer.Primary(t, "b", 2, quarter(1)), fakepeer.Primary(t, "c", 3, quarter(0))
+	sibling := fakepeer.Replica(t, "s", c)
 	sibling.Set(func(h *cluster.Message) { h.Offset = 1 })
 	var nodes []*node
 	var logs []*logBuffer
@@ -199,7 +199,7 @@ func TestRanksAndSiblings(t *testing.T) {
 		nodes, logs = append(nodes, n), append(logs, l)
 	}
 	for _, n := range nodes {
-		forged.Meet(n.port, b, c, sibling) // one connection each: the last node is the one they talk to
+		fakepeer.Meet(n.port, b, c, sibling) // one connection each: the last node is the one they talk to
 		n.is("CLUSTER REPLICATE "+c.ID.String(), "+OK\r\n")
 	}
 	for _, n := range nodes[1:] {
@@ -226,7 +226,7 @@ func TestRanksAndSiblings(t *testing.T) {
 		l.wait(t, fmt.Sprintf("rank=%d failedPrimaryRank=0 offset=%d", i, 300-100*i))
 	}
 	for i := range nodes {
-		sibling.AwaitFrom(markS, "PONG with the offset", func(r forged.Received) bool {
+		sibling.AwaitFrom(markS, "PONG with the offset", func(r fakepeer.Received) bool {
 			return r.Conn > 0 && r.Msg.Type == cluster.TypePong && r.Msg.Offset == uint64(300-100*i)
 		})
 	}
@@ -304,9 +304,9 @@ func TestVoteIsDurable(t *testing.T) {
 			tuned(o, func(s *cluster.Settings) { s.NodeTimeout = 15000 })
 		})
 		n.is("CLUSTER ADDSLOTSRANGE 0 4095", "+OK\r\n")
-		b, c := forged.Primary(t, "b", 2, quarter(1)), forged.Primary(t, "c", 3, quarter(2))
-		r, s := forged.Replica(t, "r", c), forged.Replica(t, "s", c)
-		forged.Meet(n.port, b, c, r, s)
+		b, c := fakepeer.Primary(t, "b", 2, quarter(1)), fakepeer.Primary(t, "c", 3, quarter(2))
+		r, s := fakepeer.Replica(t, "r", c), fakepeer.Replica(t, "s", c)
+		fakepeer.Meet(n.port, b, c, r, s)
 		b.Send(b.Fail(c.ID))
 		b.Ping()
 		const epoch = 11
@@ -366,9 +366,9 @@ func TestNodesConfSurvivesPowerLoss(t *testing.T) {
 		})
 		n.is("CLUSTER ADDSLOTSRANGE 0 4095", "+OK\r\n")
 		id := n.id()
-		c := forged.Primary(t, "c", 3, quarter(2))
-		r := forged.Replica(t, "r", c)
-		forged.Meet(n.port, c, r)
+		c := fakepeer.Primary(t, "c", 3, quarter(2))
+		r := fakepeer.Replica(t, "r", c)
+		fakepeer.Meet(n.port, c, r)
 		g.StopAt(stop)
 		voted := uint64(0)
 		for epoch := uint64(11); n.unsaved.Load() == nil; epoch++ { // votes, and plain saves between them

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/forged"
+	"github.com/skeindb/skein/internal/fakepeer"
 )
 
 // An accepted link asks a silent peer in time, and gives up in time.
 func TestAcceptedLinksKeepAlive(t *testing.T) {
 	n := newNodeWith(t, func(o *Options) { tuned(o, func(s *cluster.Settings) { s.NodeTimeout = 15000 }) })
-	p := forged.Primary(t, "b", 2, quarter(1))
-	forged.Meet(n.port, p)
+	p := fakepeer.Primary(t, "b", 2, quarter(1))
+	fakepeer.Meet(n.port, p)
 	found := 0
 	n.links.mu.Lock()
 	defer n.links.mu.Unlock()

@@ -12,12 +12,12 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/forged"
+	"github.com/skeindb/skein/internal/fakepeer"
 )
 
 // movingNode owns a quarter of the slots, on a file system that a test can stop; b owns
 // another.
-func movingNode(t *testing.T) (n *node, g *disktest.FS, b *forged.Peer) {
+func movingNode(t *testing.T) (n *node, g *disktest.FS, b *fakepeer.Peer) {
 	g = disktest.New()
 	n = newNodeWith(t, func(o *Options) {
 		g.Mkdir(filepath.Dir(o.Path))
@@ -26,8 +26,8 @@ func movingNode(t *testing.T) (n *node, g *disktest.FS, b *forged.Peer) {
 		tuned(o, func(s *cluster.Settings) { s.NodeTimeout, s.RequireFullCoverage = 15000, false })
 	})
 	n.is("CLUSTER ADDSLOTSRANGE 0 4095", "+OK\r\n")
-	b = forged.Primary(t, "b", 2, quarter(1))
-	forged.Meet(n.port, b)
+	b = fakepeer.Primary(t, "b", 2, quarter(1))
+	fakepeer.Meet(n.port, b)
 	n.client().do("CLUSTER BUMPEPOCH") // else the first slot brings a new epoch, which is saved at once
 	return n, g, b
 }

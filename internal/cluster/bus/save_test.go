@@ -9,12 +9,12 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/cluster"
-	"github.com/skeindb/skein/internal/forged"
+	"github.com/skeindb/skein/internal/fakepeer"
 )
 
 // fullDisk starts a node with slots whose file system is then full, and the forged
 // nodes that it knows: another primary and the replica of it that asks for votes.
-func fullDisk(t *testing.T) (n *node, g *disktest.FS, b, r *forged.Peer) {
+func fullDisk(t *testing.T) (n *node, g *disktest.FS, b, r *fakepeer.Peer) {
 	g = disktest.New()
 	n = newNodeWith(t, func(o *Options) {
 		g.Mkdir(filepath.Dir(o.Path))
@@ -22,9 +22,9 @@ func fullDisk(t *testing.T) (n *node, g *disktest.FS, b, r *forged.Peer) {
 		tuned(o, func(s *cluster.Settings) { s.NodeTimeout = 15000 })
 	})
 	n.is("CLUSTER ADDSLOTSRANGE 0 4095", "+OK\r\n")
-	b = forged.Primary(t, "b", 2, quarter(1))
-	r = forged.Replica(t, "r", b)
-	forged.Meet(n.port, b, r)
+	b = fakepeer.Primary(t, "b", 2, quarter(1))
+	r = fakepeer.Replica(t, "r", b)
+	fakepeer.Meet(n.port, b, r)
 	g.Fail(func(op, _ string) error {
 		if op == "write" {
 			return syscall.ENOSPC

@@ -10,12 +10,12 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
-	"github.com/skeindb/skein/internal/forged"
+	"github.com/skeindb/skein/internal/fakepeer"
 )
 
 // withMeanwhile returns a node beside a primary b with a greater epoch, and a command MEANWHILE
 // that calls f.
-func withMeanwhile(t *testing.T, f func(n *node, b *forged.Peer)) *node {
+func withMeanwhile(t *testing.T, f func(n *node, b *fakepeer.Peer)) *node {
 	n, _, b := movingNode(t)
 	b.Set(func(h *cluster.Message) { h.ConfigEpoch, h.CurrentEpoch = 10, 10 })
 	b.Ping()
@@ -26,7 +26,7 @@ func withMeanwhile(t *testing.T, f func(n *node, b *forged.Peer)) *node {
 
 // redis-cli's fix gets its slot, though the old owner claims it after each command.
 func TestNoMessageInTransaction(t *testing.T) {
-	n := withMeanwhile(t, func(n *node, b *forged.Peer) {
+	n := withMeanwhile(t, func(n *node, b *fakepeer.Peer) {
 		n.post(cluster.Recv{Link: n.View().Node(b.ID).Link, Msg: b.Message(cluster.TypePong)})
 	})
 	got := n.client().do(strings.Join([]string{"MULTI", "CLUSTER DELSLOTS 5000", "MEANWHILE", "CLUSTER ADDSLOTS 5000", "MEANWHILE", "CLUSTER BUMPEPOCH", "EXEC"}, "\r\n"))
@@ -42,7 +42,7 @@ func TestNoMessageInTransaction(t *testing.T) {
 // A transaction that lasts does not keep the node from its peers for ever, or a second time.
 func TestLongTransaction(t *testing.T) {
 	var took []time.Duration
-	n := withMeanwhile(t, func(_ *node, b *forged.Peer) {
+	n := withMeanwhile(t, func(_ *node, b *fakepeer.Peer) {
 		began := time.Now()
 		b.Ping()
 		took = append(took, time.Since(began))

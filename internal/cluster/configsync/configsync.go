@@ -1,5 +1,5 @@
 // Package configsync keeps ACL users, function libraries and chosen settings the same on all Skein
-// nodes of a cluster. Package shared has the protocol, and treats what it shares as text. This
+// nodes of a cluster. Package configmerge has the protocol, and treats what it shares as text. This
 // package gives it the node's peers and file (configsync.go), and reads and applies each kind of
 // entry (parts.go).
 package configsync
@@ -10,12 +10,12 @@ import (
 	"os"
 	"slices"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
-	"github.com/skeindb/skein/internal/cluster/shared"
+	"github.com/skeindb/skein/internal/cluster/configmerge"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
@@ -26,7 +26,7 @@ import (
 type Options struct {
 	Config    *config.Config
 	Log       *slog.Logger
-	Clock     *moment.Clock
+	Clock     *clock.Clock
 	Engine    *engine.Engine
 	Bus       *bus.Bus
 	ACL       *acl.ACL
@@ -41,22 +41,22 @@ type Options struct {
 // node is the local side of a Keeper.
 type node struct {
 	Options
-	keeper *shared.Keeper
+	keeper *configmerge.Keeper
 }
 
 // New returns the node's Keeper, and registers it for changes of users, functions and settings. The
 // caller starts and runs it. ctx ends when the node stops.
-func New(ctx context.Context, o Options) *shared.Keeper {
+func New(ctx context.Context, o Options) *configmerge.Keeper {
 	s := &node{Options: o}
 	c := s.Config
 	path := c.Path(c.ClusterConfigFile.Get()) + ".shared"
 	users, functions, settings := s.sharedUsers(), s.sharedFunctions(), s.sharedSettings()
-	s.keeper = shared.New(shared.Options{
+	s.keeper = configmerge.New(configmerge.Options{
 		On: c.ClusterACLSync.Get,
-		Me: func() shared.Me {
+		Me: func() configmerge.Me {
 			v := s.Bus.View()
 			me := v.Myself()
-			return shared.Me{ID: me.ID.String(), Cluster: v.ClusterID, Member: !v.Mine.Empty() || me.Flags.Has(cluster.FlagReplica)}
+			return configmerge.Me{ID: me.ID.String(), Cluster: v.ClusterID, Member: !v.Mine.Empty() || me.Flags.Has(cluster.FlagReplica)}
 		},
 		Peers: s.skeinNodes,
 		Load: func() (string, error) {
@@ -78,22 +78,22 @@ func New(ctx context.Context, o Options) *shared.Keeper {
 		},
 		Log:   s.Log,
 		Clock: s.Clock,
-		Parts: []*shared.Part{users, functions, settings},
+		Parts: []*configmerge.Part{users, functions, settings},
 	})
 	s.Ack.AwaitShared = func() { s.awaitShared(ctx) }
 	s.ACL.Changed = func(name, rules string, gone bool) {
-		s.keeper.Changed(users, name, shared.Entry{Text: rules, Gone: gone})
+		s.keeper.Changed(users, name, configmerge.Entry{Text: rules, Gone: gone})
 	}
 	s.Functions.Sharing = &function.Sharing{
 		Changed: func(name string, source []byte) {
-			s.keeper.Changed(functions, name, shared.Entry{Text: string(source), Gone: source == nil})
+			s.keeper.Changed(functions, name, configmerge.Entry{Text: string(source), Gone: source == nil})
 		},
 		Replicated: func(name string, source []byte) { s.keeper.Adopt(functions, name, string(source)) },
 		Pending:    s.keeper.Pending,
 	}
 	c.OnChanges(func(changes []config.Change) error {
 		for _, ch := range changes {
-			s.keeper.Changed(settings, ch.Name, shared.Entry{})
+			s.keeper.Changed(settings, ch.Name, configmerge.Entry{})
 		}
 		return nil
 	})
@@ -112,7 +112,7 @@ func (s *node) awaitShared(ctx context.Context) {
 }
 
 // skeinNodes returns the other Skein nodes that can be reached.
-func (s *node) skeinNodes() (peers []shared.Peer) {
+func (s *node) skeinNodes() (peers []configmerge.Peer) {
 	v := s.Bus.View()
 	for i, n := range v.Nodes {
 		const away = cluster.FlagFail | cluster.FlagPFail | cluster.FlagHandshake | cluster.FlagNoAddr
@@ -120,7 +120,7 @@ func (s *node) skeinNodes() (peers []shared.Peer) {
 			continue
 		}
 		id := n.ID
-		peers = append(peers, shared.Peer{ID: id.String(), Ask: func(ctx context.Context, args ...string) (string, error) {
+		peers = append(peers, configmerge.Peer{ID: id.String(), Ask: func(ctx context.Context, args ...string) (string, error) {
 			return s.Bus.Ask(ctx, id, args...)
 		}})
 	}

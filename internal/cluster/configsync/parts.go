@@ -6,22 +6,22 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/skeindb/skein/internal/cluster/shared"
+	"github.com/skeindb/skein/internal/cluster/configmerge"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
 )
 
 // sharedUsers returns the ACL users.
-func (s *node) sharedUsers() *shared.Part {
+func (s *node) sharedUsers() *configmerge.Part {
 	var configured map[string]string // the users at the start
-	return &shared.Part{Name: "user",
+	return &configmerge.Part{Name: "user",
 		Now:   func() (map[string]string, bool) { return s.ACL.Lines(), true },
 		Begin: func(users map[string]string) { configured = users },
-		Take: func(name string, e shared.Entry) (string, error) {
+		Take: func(name string, e configmerge.Entry) (string, error) {
 			now, err := s.ACL.SetLine(s.Engine, name, e.Text, e.Gone, s.keeper.Pending)
 			if errors.Is(err, acl.ErrLater) {
-				return "", shared.ErrLater
+				return "", configmerge.ErrLater
 			}
 			if own := acl.Passwords(configured[name]); err == nil && len(own) > 0 && !slices.Equal(own, acl.Passwords(now)) {
 				delete(configured, name)
@@ -35,9 +35,9 @@ func (s *node) sharedUsers() *shared.Part {
 
 // sharedFunctions returns the function libraries, which primaries share; replicas get them
 // from their primary.
-func (s *node) sharedFunctions() *shared.Part {
+func (s *node) sharedFunctions() *configmerge.Part {
 	ready := func() bool { return !s.Engine.View().Replica && !s.Engine.Gate(engine.GateLoading) }
-	return &shared.Part{Name: "function", Awaited: true,
+	return &configmerge.Part{Name: "function", Awaited: true,
 		Now: func() (map[string]string, bool) {
 			before, libs := ready(), map[string]string{}
 			for _, l := range s.Functions.All() {
@@ -45,7 +45,7 @@ func (s *node) sharedFunctions() *shared.Part {
 			}
 			return libs, before && ready()
 		},
-		Take: func(name string, e shared.Entry) (string, error) {
+		Take: func(name string, e configmerge.Entry) (string, error) {
 			source := []byte(e.Text)
 			if e.Gone {
 				source = nil
@@ -53,9 +53,9 @@ func (s *node) sharedFunctions() *shared.Part {
 			err := s.Functions.Take(s.Engine, name, source)
 			var conflict *function.ConflictError
 			if errors.Is(err, function.ErrLater) {
-				err = shared.ErrLater
+				err = configmerge.ErrLater
 			} else if errors.As(err, &conflict) {
-				err = &shared.ConflictError{Name: conflict.Library, Err: fmt.Errorf("%w in library %s", err, conflict.Library)}
+				err = &configmerge.ConflictError{Name: conflict.Library, Err: fmt.Errorf("%w in library %s", err, conflict.Library)}
 			}
 			return e.Text, err
 		},
@@ -63,7 +63,7 @@ func (s *node) sharedFunctions() *shared.Part {
 }
 
 // sharedSettings returns the settings named in cluster-sync-settings.
-func (s *node) sharedSettings() *shared.Part {
+func (s *node) sharedSettings() *configmerge.Part {
 	c := s.Config
 	now := func() map[string]string {
 		values := map[string]string{}
@@ -73,7 +73,7 @@ func (s *node) sharedSettings() *shared.Part {
 		return values
 	}
 	var passwords map[string]string // in the configuration at the start
-	return &shared.Part{Name: "setting", Chosen: true,
+	return &configmerge.Part{Name: "setting", Chosen: true,
 		Begin: func(map[string]string) {
 			passwords = map[string]string{}
 			for _, p := range c.Get("requirepass", "masterauth", "primaryauth") {
@@ -81,7 +81,7 @@ func (s *node) sharedSettings() *shared.Part {
 			}
 		},
 		Now: func() (map[string]string, bool) { return now(), true },
-		Take: func(name string, e shared.Entry) (string, error) {
+		Take: func(name string, e configmerge.Entry) (string, error) {
 			err := c.Set([]string{name, e.Text}, true)
 			s.Configured()
 			if own := passwords[name]; err == nil && own != "" && own != e.Text {

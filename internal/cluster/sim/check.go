@@ -29,20 +29,20 @@ type vote struct {
 
 // checkState is what the checker remembers about one process.
 type checkState struct {
-	lastClaim  claims           // the slots that each primary last claimed
-	superseded int64            // when another node was elected in its place, 0 = none was
-	lost       *cluster.SlotSet // those of its slots that the other node won
-	successor  uint64           // the epoch with which it won them
-	heir       cluster.NodeID   // the other node
-	divided    bool             // the other node won with votes of seats that are held twice
-	untold     int64            // when it last heard from no node that knew of this
-	seizedFrom *node            // the node whose seat it took without a majority's consent
-	okSince    int64            // when its cluster state became ok
-	running    int64            // since when it has been running without a long pause
-	fresh      *numbers         // who has sent something since then; nil once a majority has
-	ownEpoch   uint64           // from its last time as a primary
-	moved      bool             // slots have moved since whole was called
-	known      evidence
+	lastClaim   claims           // the slots that each primary last claimed
+	superseded  int64            // when another node was elected in its place, 0 = none was
+	lost        *cluster.SlotSet // those of its slots that the other node won
+	successor   uint64           // the epoch with which it won them
+	successorID cluster.NodeID   // the other node
+	divided     bool             // the other node won with votes of seats that are held twice
+	untold      int64            // when it last heard from no node that knew of this
+	seizedFrom  *node            // the node whose seat it took without a majority's consent
+	okSince     int64            // when its cluster state became ok
+	running     int64            // since when it has been running without a long pause
+	fresh       *numbers         // who has sent something since then; nil once a majority has
+	ownEpoch    uint64           // from its last time as a primary
+	moved       bool             // slots have moved since whole was called
+	known       evidence
 }
 
 func (c *checker) init(w *Simulation) {
@@ -257,7 +257,7 @@ func (c *checker) promoted(n *node, old *cluster.View) {
 	if p != nil && p.view != nil && p.state.superseded == 0 {
 		if lost := common(p.view.Mine, n.view.Mine); !lost.Empty() {
 			p.state.superseded, p.state.lost, p.state.successor, p.state.divided = w.now, lost, me.ConfigEpoch, divided
-			p.state.heir = me.ID
+			p.state.successorID = me.ID
 		}
 	}
 	if n.repl.partial {
@@ -327,7 +327,7 @@ func (c *checker) serving(n *node) {
 	acrossCut := func(o *node) bool {
 		return o.seatHeldTwice() && (c.w.net.blocked(o.state.seizedFrom, n) || c.w.net.blocked(n, o.state.seizedFrom))
 	}
-	forgotten := c.w.faults.membership && v.Node(s.heir) == nil
+	forgotten := c.w.faults.membership && v.Node(s.successorID) == nil
 	if (s.divided || forgotten || c.unlisted() || slices.ContainsFunc(c.w.nodes, acrossCut)) && !c.hearsOfSuccessor(n) {
 		s.untold = c.w.now
 	}

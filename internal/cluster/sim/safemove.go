@@ -7,7 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster"
 )
 
-// Slots that move while writes are safe. A slotMove does what package slotmove does in servers:
+// Slots that move while writes are safe. A slotMove does what package byslot does in servers:
 // the target gets the values of the slots while the source goes on changing them, then the
 // source stops its writers, the target gets the rest and waits for its members, and the source
 // gives the slots. Each step needs both processes and a way between them, and the move ends

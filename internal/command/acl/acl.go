@@ -18,8 +18,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -30,7 +30,7 @@ type ACL struct {
 	table *command.Table
 	log   Log
 	// Clock dates what was refused. Set it before the first client.
-	Clock *moment.Clock
+	Clock *clock.Clock
 
 	mu       sync.Mutex // held while accounts are changed
 	accounts sync.Map   // of *Account, by name
@@ -58,7 +58,7 @@ var _ engine.Account = (*Account)(nil)
 // New returns the ACL of a server whose only user is the default one, with the password in
 // requirepass, which is followed when it changes. Load adds the other users.
 func New(cfg *config.Config) *ACL {
-	a := &ACL{cfg: cfg, Clock: new(moment.Clock), first: &Account{name: defaultUser}, limited: func(bool) {}}
+	a := &ACL{cfg: cfg, Clock: new(clock.Clock), first: &Account{name: defaultUser}, limited: func(bool) {}}
 	a.table = command.NewTable()
 	a.replace(map[string]*User{defaultUser: a.byRequirePass()})
 	cfg.UserLines = a.lines

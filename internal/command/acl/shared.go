@@ -8,7 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// What the nodes of a cluster tell each other about users (package shared).
+// What the nodes of a cluster tell each other about users (package configmerge).
 
 // Lines returns the rules of all users by name, in the form that String puts after the
 // name.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/stats"
-	"github.com/skeindb/skein/internal/base/turns"
+	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -124,7 +124,7 @@ func (d *Defragmenter) walk(ctx context.Context, percent int64, urgent bool) (mo
 	e, began := d.engine, time.Now()
 	d.percent.Store(percent)
 	d.since.Store(&began)
-	p := pacer{d: d, turns: turns.New(), cycle: began}
+	p := pacer{d: d, turns: yield.New(), cycle: began}
 	defer func() {
 		if p.turns.End(); p.keysLeft > 0 {
 			d.Urgency.Ended(urgent)
@@ -180,7 +180,7 @@ func (d *Defragmenter) step(db int, slot uint16, at *store.Defrag) (done bool) {
 // pacer keeps a walk within its share of a processor.
 type pacer struct {
 	d     *Defragmenter
-	turns *turns.Turns
+	turns *yield.Yielder
 	cycle time.Time     // when the present cycle of work began
 	early time.Duration // by how much the last sleep was longer than it had to be
 

@@ -39,8 +39,8 @@ import (
 	"github.com/skeindb/skein/internal/command/tracking"
 	"github.com/skeindb/skein/internal/command/watch"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -70,7 +70,7 @@ type Engine struct {
 
 	// Clock times keys and clients. Nodes times what happens between nodes: links, timeouts and
 	// elections. They differ only in tests that move Clock alone.
-	Clock, Nodes *moment.Clock
+	Clock, Nodes *clock.Clock
 
 	Hooks
 	Auth    Authenticator
@@ -106,7 +106,7 @@ type Engine struct {
 	start     time.Time    // when the engine was made; nanos counts from here
 	fastClock bool         // Now is computed from nanos and wallBase
 	wallBase  atomic.Int64 // Unix nanoseconds of start, by the present setting of the wall clock
-	gauge     moment.Gauge // calibrates the stopwatches of sessions
+	gauge     clock.Gauge  // calibrates the stopwatches of sessions
 
 	// Every command reads these, and some commands write them.
 
@@ -224,8 +224,8 @@ type Options struct {
 	Auth  Authenticator
 	Slow  SlowLog
 	// Clock and Nodes may be nil: the system's.
-	Clock, Nodes *moment.Clock
-	// Asleep returns how long the machine has been suspended; nil: package moment's.
+	Clock, Nodes *clock.Clock
+	// Asleep returns how long the machine has been suspended; nil: package clock's.
 	Asleep func() time.Duration
 }
 
@@ -303,7 +303,7 @@ type SlowLog interface {
 func New(o Options) *Engine {
 	e := &Engine{Store: o.Store, Env: o.Env, Log: o.Log, Now: o.Now, Auth: o.Auth, slowlog: o.Slow, Clock: o.Clock, Nodes: o.Nodes}
 	if e.Clock == nil {
-		e.Clock = new(moment.Clock)
+		e.Clock = new(clock.Clock)
 	}
 	if e.Nodes == nil {
 		e.Nodes = e.Clock
@@ -319,7 +319,7 @@ func New(o Options) *Engine {
 	e.Env.Busy = e.busy
 	e.era.Store(1)
 	if o.Asleep == nil {
-		o.Asleep = moment.Asleep
+		o.Asleep = clock.Asleep
 	}
 	e.Lease.Init(e.Clock, e.Nodes, e.start, o.Asleep)
 	e.clients.init()

@@ -9,7 +9,7 @@ import (
 )
 
 // An import session brings the keys of slots that this node does not own yet (package
-// slotmove). Its commands are effects of another primary, so they run like those from the
+// byslot). Its commands are effects of another primary, so they run like those from the
 // link to a primary: without redirects, ACL and replies, and no key expires under them. But
 // this node is a primary and the keys will be its own, so the effects enter the log, and
 // memory has its limit. The slots are hidden, so nobody else can write to them. A command

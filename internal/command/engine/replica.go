@@ -19,7 +19,7 @@ import (
 // Link holds what a session needs if another node is at the other end. A client's is empty.
 type Link struct {
 	// Replica is set once the peer has sent REPLCONF or PSYNC, or has begun to ask for slots
-	// (package slotmove). It does not change after BecomeReplica.
+	// (package byslot). It does not change after BecomeReplica.
 	Replica ReplicaPeer
 	// Import is set by BecomeImport and OpenImport.
 	Import Importer

@@ -11,7 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/command/tracking"
 	"github.com/skeindb/skein/internal/command/watch"
 
-	"github.com/skeindb/skein/internal/base/moment"
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
@@ -98,7 +98,7 @@ type Session struct {
 	LogOffset  int64         // offset in the change log after this session's last write
 	flushed    int64         // total bytes of replies that have left out
 	counted    int64         // the bytes that this session has added to Engine.held
-	stopwatch  moment.Stopwatch
+	stopwatch  clock.Stopwatch
 	tally      tally // statistics that are added to the engine's at the end of the batch
 
 	// Each feature keeps its state in a type of its own.

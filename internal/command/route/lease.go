@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/moment"
+	"github.com/skeindb/skein/internal/base/clock"
 )
 
 // Lease limits how long a primary serves its slots without hearing from the cluster.
@@ -28,7 +28,7 @@ type Lease struct {
 	slept  atomic.Int64
 	wokeAt atomic.Int64 // when a lease that had run out was last renewed
 
-	clock, nodes *moment.Clock
+	clock, nodes *clock.Clock
 	start        time.Time
 	suspended    func() time.Duration
 }
@@ -41,7 +41,7 @@ const lookEvery = time.Millisecond
 
 // Init prepares a lease without a time limit. suspended returns how long the machine has been
 // suspended.
-func (l *Lease) Init(clock, nodes *moment.Clock, start time.Time, suspended func() time.Duration) {
+func (l *Lease) Init(clock, nodes *clock.Clock, start time.Time, suspended func() time.Duration) {
 	l.clock, l.nodes, l.start, l.suspended = clock, nodes, start, suspended
 	l.Lift()
 }

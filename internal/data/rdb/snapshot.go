@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/turns"
+	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -32,9 +32,9 @@ type Collector struct {
 	imports []SlotImport
 	sizes   []dbSize // at the cut
 	version int
-	w       *Writer      // used by the walk
-	turns   *turns.Turns // likewise
-	spare   []byte       // likewise
+	w       *Writer        // used by the walk
+	turns   *yield.Yielder // likewise
+	spare   []byte         // likewise
 
 	mu        sync.Mutex
 	buf       []byte
@@ -156,7 +156,7 @@ func (c *Collector) Write(s *store.Snapshot, w *Writer, info *Info) error {
 		w.slotImport(&c.imports[i])
 	}
 	c.w, c.spare = w, make([]byte, 0, 2*writerBuffer)
-	c.turns = turns.New()
+	c.turns = yield.New()
 	defer c.turns.End()
 	delay, delayed := Delay{PerKey: c.KeyDelay}, 0
 	drain := func() error { return c.drain(writerBuffer) }

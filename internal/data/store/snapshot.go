@@ -216,7 +216,7 @@ func (o *Obj) weight() int {
 
 // Walk visits every record of the snapshot. It calls between, without locks, after each
 // few dozen records. between may wait for an output to drain, and should let others run
-// (package turns), as Part.Put should. Walk returns the error of between, or an error if
+// (package yield), as Part.Put should. Walk returns the error of between, or an error if
 // the snapshot was aborted.
 func (s *Snapshot) Walk(between func() error) error {
 	defer s.Drop()

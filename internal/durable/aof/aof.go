@@ -55,8 +55,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/persist"
@@ -94,7 +94,7 @@ type Settings struct {
 
 // Options are what New needs. All must be set except where it says otherwise.
 type Options struct {
-	Clock *moment.Clock // times the periodic checks; nil: the system's
+	Clock *clock.Clock // times the periodic checks; nil: the system's
 	Data  *snapshot.Dataset
 	// Saver writes the RDB file. Saves and rewrites take turns, and a first log begins with
 	// that file.
@@ -207,7 +207,7 @@ type sizes struct {
 // New returns a log that is switched off. Start starts its goroutines.
 func New(o Options) *AOF {
 	if o.Clock == nil {
-		o.Clock = new(moment.Clock)
+		o.Clock = new(clock.Clock)
 	}
 	a := &AOF{o: o, e: o.Data.Engine, db: -1, age: age{dump: 1, now: 1}, manifest: &Manifest{}, kickFlush: make(chan struct{}, 1), kickCtl: make(chan struct{}, 1)}
 	a.free.L = &a.mu

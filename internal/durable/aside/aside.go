@@ -18,9 +18,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/aof"
@@ -32,7 +32,7 @@ type Options struct {
 	Config *config.Config
 	Log    *slog.Logger
 	FS     disk.FS
-	Clock  *moment.Clock
+	Clock  *clock.Clock
 	Data   *snapshot.Dataset
 }
 

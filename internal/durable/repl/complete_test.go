@@ -30,7 +30,7 @@ func TestComplete(t *testing.T) {
 	is(false, "asked for everything")
 	r.links.cut(false)
 	becomes("full sync")
-	inStep(t, p, r)
+	waitForSync(t, p, r)
 	r.links.cut(true)
 	is(true, "the link is cut")
 	r.repl.Promote()

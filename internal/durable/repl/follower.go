@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/moment"
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -57,14 +57,14 @@ type follower struct {
 	resyncWait time.Duration // see scheduleFullSync; the follower's goroutine
 
 	state     atomic.Int32
-	lastIO    moment.Stamp // of the last byte from the primary
-	downSince moment.Stamp // zero: never was up, or is up
+	lastIO    clock.Stamp // of the last byte from the primary
+	downSince clock.Stamp // zero: never was up, or is up
 
 	readTo atomic.Int64 // place in the stream up to which it has been read
 
 	syncRead, syncTotal, loadedKeys atomic.Int64
-	syncIO                          moment.Stamp // of the last byte of a snapshot
-	loadAt                          moment.Stamp // of the last progress in loading one
+	syncIO                          clock.Stamp // of the last byte of a snapshot
+	loadAt                          clock.Stamp // of the last progress in loading one
 }
 
 func newFollower(r *Repl, host string, port int, o FollowOptions) *follower {

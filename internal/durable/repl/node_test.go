@@ -239,8 +239,8 @@ func (n *node) content() map[string]string {
 	return m
 }
 
-// inStep waits until replica has all that primary logged, and compares the data.
-func inStep(t testing.TB, primary *node, replicas ...*node) {
+// waitForSync waits until replica has all that primary logged, and compares the data.
+func waitForSync(t testing.TB, primary *node, replicas ...*node) {
 	t.Helper()
 	for _, r := range replicas {
 		eventually(t, "replica in step", func() bool {

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/moment"
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
@@ -41,8 +41,8 @@ type peer struct {
 
 	ackOff  atomic.Int64 // stream bytes that the replica has applied
 	fackOff atomic.Int64 // ... and has on disk; -1: unknown
-	ackAt   moment.Stamp // when that, or any sign of life, last arrived
-	sentAt  moment.Stamp // of the last write that succeeded
+	ackAt   clock.Stamp  // when that, or any sign of life, last arrived
+	sentAt  clock.Stamp  // of the last write that succeeded
 
 	// These fields are guarded by r.mu.
 	port          int    // that the replica listens on

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/moment"
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/snapshot"
@@ -180,7 +180,7 @@ type Repl struct {
 	log   *changelog.Log
 	cuts  atomic.Int64 // snapshots begun for replicas
 	slog  *slog.Logger
-	clock *moment.Clock // the time between nodes
+	clock *clock.Clock  // the time between nodes
 	retry time.Duration // retryEvery, or less in tests
 	Stats Stats
 	pace  pacer

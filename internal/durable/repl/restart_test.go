@@ -75,7 +75,7 @@ func TestReplicaRestart(t *testing.T) {
 	eventually(t, "link up", func() bool { return b.repl.Status().LinkUp }, b.logs.String)
 	on.Store(false)
 	wait()
-	inStep(t, p, b)
+	waitForSync(t, p, b)
 	if n := p.repl.Stats.Full.Load(); n != 1 {
 		t.Errorf("%d full syncs, want 1\n%s", n, p.logs)
 	}
@@ -91,7 +91,7 @@ func TestPrimaryRestart(t *testing.T) {
 		p, a := newNode(t, func(s *Settings) { s.PingPeriod = time.Hour }), newNode(t, nil)
 		follow(t, p, a)
 		fill(p.client(), 100)
-		inStep(t, p, a)
+		waitForSync(t, p, a)
 		file := p.save()
 		p2 := newNode(t, nil)
 		at2, gone := p2.load(file), changelog.Deletions{Most: 1000}
@@ -104,7 +104,7 @@ func TestPrimaryRestart(t *testing.T) {
 		p2.repl.log.Restore(changelog.PositionOf(at2), &gone, p2.set.BacklogSize)
 		p2.client().want("SET after restart", "+OK")
 		a.repl.Follow("127.0.0.1", p2.port, FollowOptions{})
-		inStep(t, p2, a)
+		waitForSync(t, p2, a)
 		if full, ok := p2.repl.Stats.Full.Load(), p2.repl.Stats.PartialOK.Load(); dropped && (full != 1 || ok != 0) || !dropped && (full != 0 || ok != 1) {
 			t.Errorf("keys dropped %v: %d full and %d partial syncs\n%s", dropped, full, ok, p2.logs)
 		}
@@ -113,7 +113,7 @@ func TestPrimaryRestart(t *testing.T) {
 		p.client().want("SET more writes", "+OK")
 		follow(t, p, b)
 		b.repl.Follow("127.0.0.1", p2.port, FollowOptions{})
-		inStep(t, p2, b)
+		waitForSync(t, p2, b)
 		b.client().want("GET more", "(nil)")
 	}
 }
@@ -159,7 +159,7 @@ func TestTap(t *testing.T) {
 		c.do(line)
 	}
 	c.want("WAIT 1 0", ":1")
-	inStep(t, p, a)
+	waitForSync(t, p, a)
 	want := []string{"SELECT 3", "SET a 1 PXAT", "MULTI", "INCR n", "SELECT 4", "INCR n", "EXEC", "SELECT 0", "INCR last"}
 	for name, l := range map[string]*tapLog{"primary": own, "replica": copied} {
 		n := p
@@ -191,7 +191,7 @@ func TestBacklogTTL(t *testing.T) {
 	}
 	p.client().want("SET x y", "+OK")
 	a.links.cut(false)
-	inStep(t, p, a)
+	waitForSync(t, p, a)
 	if n := p.repl.Stats.Full.Load(); n != 2 {
 		t.Errorf("%d full syncs, want 2", n)
 	}

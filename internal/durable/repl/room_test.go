@@ -13,7 +13,7 @@ func TestStreamWaitsForRoom(t *testing.T) {
 	p, r := newNode(t, nil), newNode(t, nil)
 	p.client().want("SET a 1", "+OK")
 	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
-	inStep(t, p, r)
+	waitForSync(t, p, r)
 	var taken []mem.Ref
 	for !r.st.Full() {
 		taken = append(taken, r.st.Heap.Alloc(0, 1<<20, mem.Other))
@@ -25,5 +25,5 @@ func TestStreamWaitsForRoom(t *testing.T) {
 	for _, ref := range taken {
 		r.st.Heap.Free(0, ref, mem.Other)
 	}
-	inStep(t, p, r)
+	waitForSync(t, p, r)
 }

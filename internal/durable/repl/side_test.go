@@ -56,7 +56,7 @@ func TestReplicaKeepsTheStream(t *testing.T) {
 			eventually(t, "the stream at the replica", func() bool { return r.repl.Ahead() > i*piece }, r.infoText)
 		}
 		release()
-		inStep(t, p, r)
+		waitForSync(t, p, r)
 		c.want("WAIT 1 0", ":1")
 		if full, kept := p.repl.Stats.Full.Load(), r.repl.Ahead(); full != 1 || kept != 0 {
 			t.Errorf("%d full syncs, %d bytes still kept", full, kept)
@@ -66,7 +66,7 @@ func TestReplicaKeepsTheStream(t *testing.T) {
 		last.repl.Follow("127.0.0.1", r.port, FollowOptions{})
 		last.awaitLine("over a second connection")
 		c.do("APPEND long without-a-SELECT")
-		inStep(t, p, r, last)
+		waitForSync(t, p, r, last)
 	})
 }
 
@@ -87,7 +87,7 @@ func TestSyncBufferLimit(t *testing.T) {
 		r.awaitInfo("master_link_status:up")
 		done.Store(true)
 		wait()
-		inStep(t, p, r, plain)
+		waitForSync(t, p, r, plain)
 		if peak := r.info("replica_full_sync_buffer_peak"); peak != "32768" || p.e.Stats.Snapshots.Load() != 1 {
 			t.Errorf("at most %s bytes kept, %d snapshots", peak, p.e.Stats.Snapshots.Load())
 		}
@@ -107,7 +107,7 @@ func TestOneOfTwoIsCut(t *testing.T) {
 			p.repl.allPeers()[which].conn.Close()
 			p.awaitLine("Background transfer error")
 			release()
-			inStep(t, p, r)
+			waitForSync(t, p, r)
 			p.awaitInfo("connected_slaves:1")
 			if n := p.repl.Stats.Full.Load(); n != 2 {
 				t.Errorf("%d full syncs", n)
@@ -128,7 +128,7 @@ func TestStreamIsCutDuringTheLoad(t *testing.T) {
 		r.links.cut(false)
 		r.awaitLine("Aborting rdb channel sync")
 		release()
-		inStep(t, p, r)
+		waitForSync(t, p, r)
 		if n := p.repl.Stats.Full.Load(); n != 1 {
 			t.Errorf("%d full syncs", n)
 		}
@@ -165,7 +165,7 @@ func TestNoOneAndBack(t *testing.T) {
 	for range 2 {
 		r.client().want("REPLICAOF NO ONE", "+OK")
 		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
-		inStep(t, p, r)
+		waitForSync(t, p, r)
 	}
 	if n, off := p.repl.Stats.Full.Load(), p.info("repl_backlog_first_byte_offset"); n != 2 || off != "1" {
 		t.Errorf("%d full syncs, the stream begins at %s", n, off)

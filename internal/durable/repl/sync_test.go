@@ -68,7 +68,7 @@ func TestFullSyncDuringWrites(t *testing.T) {
 	eventually(t, "more writes", func() bool { return p.repl.Offset() > at+20000 }, func() string { return p.infoText() })
 	on.Store(false)
 	wait()
-	inStep(t, p, a, b)
+	waitForSync(t, p, a, b)
 	if got := p.info("connected_slaves"); got != "2" {
 		t.Errorf("connected_slaves = %s, want 2", got)
 	}
@@ -82,7 +82,7 @@ func follow(t testing.TB, p *node, replicas ...*node) {
 	for _, r := range replicas {
 		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
 	}
-	inStep(t, p, replicas...)
+	waitForSync(t, p, replicas...)
 }
 
 // A link that breaks, in the middle of transactions too, costs no full sync, no
@@ -103,7 +103,7 @@ func TestPartialSyncAfterCut(t *testing.T) {
 	}
 	on.Store(false)
 	wait()
-	inStep(t, p, a)
+	waitForSync(t, p, a)
 	if n := p.repl.Stats.Full.Load(); n != 1 {
 		t.Errorf("%d full syncs, want 1\n%s", n, p.logs)
 	}
@@ -121,7 +121,7 @@ func TestFullSyncForLackOfBacklog(t *testing.T) {
 	eventually(t, "replica gone", func() bool { return p.info("connected_slaves") == "0" }, p.infoText)
 	fill(p.client(), 500)
 	a.links.cut(false)
-	inStep(t, p, a)
+	waitForSync(t, p, a)
 	if n := p.repl.Stats.Full.Load(); n != 2 {
 		t.Errorf("%d full syncs, want 2", n)
 	}
@@ -137,7 +137,7 @@ func TestPromotionContinues(t *testing.T) {
 	p, a, b := newNode(t, nil), newNode(t, nil), newNode(t, nil)
 	follow(t, p, a, b)
 	fill(p.client(), 300)
-	inStep(t, p, a, b)
+	waitForSync(t, p, a, b)
 	id := p.info("master_replid")
 	a.client().want("REPLICAOF NO ONE", "+OK")
 	if got := a.info("master_replid2"); got != id {
@@ -149,7 +149,7 @@ func TestPromotionContinues(t *testing.T) {
 	a.client().want("SET after promotion", "+OK")
 	b.repl.Follow("127.0.0.1", a.port, FollowOptions{})
 	p.repl.Follow("127.0.0.1", a.port, FollowOptions{})
-	inStep(t, a, b, p)
+	waitForSync(t, a, b, p)
 	if f, ok := a.repl.Stats.Full.Load(), a.repl.Stats.PartialOK.Load(); f != 0 || ok != 2 {
 		t.Errorf("%d full and %d partial syncs, want 0 and 2\n%s", f, ok, a.logs)
 	}
@@ -166,12 +166,12 @@ func TestDivergedPrimaryGetsFullSync(t *testing.T) {
 	p, a := newNode(t, nil), newNode(t, nil)
 	follow(t, p, a)
 	fill(p.client(), 10)
-	inStep(t, p, a)
+	waitForSync(t, p, a)
 	a.repl.Promote()
 	p.client().want("SET lost write", "+OK")
 	a.client().want("SET kept write", "+OK")
 	p.repl.Follow("127.0.0.1", a.port, FollowOptions{})
-	inStep(t, a, p)
+	waitForSync(t, a, p)
 	if n := a.repl.Stats.Full.Load(); n != 1 {
 		t.Errorf("%d full syncs, want 1\n%s", n, a.logs)
 	}
@@ -187,12 +187,12 @@ func TestReturnKeepsDatabase(t *testing.T) {
 	c := p.client()
 	c.want("SELECT 9", "+OK")
 	c.want("SET before 1", "+OK")
-	inStep(t, p, a)
+	waitForSync(t, p, a)
 	a.repl.Promote()
 	a.repl.Follow("127.0.0.1", p.port, FollowOptions{})
-	inStep(t, p, a)
+	waitForSync(t, p, a)
 	c.want("SET after 1", "+OK")
-	inStep(t, p, a)
+	waitForSync(t, p, a)
 	if full := p.repl.Stats.Full.Load(); full != 1 {
 		t.Errorf("%d full syncs, want 1", full)
 	}
@@ -215,13 +215,13 @@ func TestChain(t *testing.T) {
 	eventually(t, "writes", func() bool { return p.repl.Offset() > at+20000 }, p.infoText)
 	on.Store(false)
 	wait()
-	inStep(t, p, a, b)
+	waitForSync(t, p, a, b)
 	if got, want := b.info("master_replid"), p.info("master_replid"); got != want {
 		t.Errorf("replid at the end of the chain = %s, want %s", got, want)
 	}
 	a.repl.Promote()
 	a.client().want("SET x 1", "+OK")
-	inStep(t, a, b)
+	waitForSync(t, a, b)
 	if n := a.repl.Stats.Full.Load(); n != 1 {
 		t.Errorf("%d full syncs by the middle, want 1\n%s", n, a.logs)
 	}
@@ -243,8 +243,8 @@ func TestChainFullSyncDuringStream(t *testing.T) {
 	}
 	on.Store(false)
 	wait()
-	inStep(t, p, a)
-	inStep(t, a, b)
+	waitForSync(t, p, a)
+	waitForSync(t, a, b)
 }
 
 func TestWait(t *testing.T) {
@@ -377,7 +377,7 @@ func TestReplicaOfInTransaction(t *testing.T) {
 			t.Errorf("%q: replica %v of %q, want %q", tt.commands, a.repl.IsReplica(), named.Load(), tt.primary)
 		}
 		if tt.primary != "" {
-			inStep(t, p, a)
+			waitForSync(t, p, a)
 		}
 	}
 }
@@ -414,7 +414,7 @@ func TestFailoverCommand(t *testing.T) {
 		return p.repl.IsReplica() && !a.repl.IsReplica() && p.repl.Status().LinkUp
 	}, func() string { return p.logs.String() + a.logs.String() })
 	a.client().want("SET new primary", "+OK")
-	inStep(t, a, p)
+	waitForSync(t, a, p)
 	if n := a.repl.Stats.Full.Load(); n != 0 {
 		t.Errorf("%d full syncs, want 0\n%s", n, a.logs)
 	}
@@ -431,7 +431,7 @@ func TestPromotionBesideSlowRead(t *testing.T) {
 		r.repl.o.Cluster = fakeCluster{}
 		p.client().want("SET k 1", "+OK")
 		r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
-		inStep(t, p, r)
+		waitForSync(t, p, r)
 		const slot = 7
 		r.st.Lock(slot)
 		promoted := make(chan struct{})

@@ -643,7 +643,7 @@ func TestStuckReplica(t *testing.T) {
 	p.change(func(s *Settings) { s.Timeout = 500 * time.Millisecond })
 	eventually(t, "the stuck replica is dropped", func() bool { return strings.Contains(p.logs.String(), "timedout replica") }, p.logs.String)
 	p.change(func(s *Settings) { s.Timeout = time.Minute })
-	inStep(t, p, a)
+	waitForSync(t, p, a)
 	if !strings.Contains(p.logs.String(), "Disconnecting timedout replica (full sync)") {
 		t.Errorf("the stuck replica was not dropped:\n%s", p.logs)
 	}

@@ -14,9 +14,9 @@ import (
 
 	"github.com/skeindb/skein/internal/command/evict"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/base/moment"
-	"github.com/skeindb/skein/internal/base/turns"
+	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
@@ -28,7 +28,7 @@ import (
 type Limiter struct {
 	cfg    *config.Config
 	log    *slog.Logger
-	clock  *moment.Clock
+	clock  *clock.Clock
 	heap   *mem.Heap
 	engine *engine.Engine
 	net    *netio.Server
@@ -45,7 +45,7 @@ type Limiter struct {
 }
 
 // New returns the Limiter of a node whose data is in heap.
-func New(cfg *config.Config, log *slog.Logger, clock *moment.Clock, heap *mem.Heap) *Limiter {
+func New(cfg *config.Config, log *slog.Logger, clock *clock.Clock, heap *mem.Heap) *Limiter {
 	l := &Limiter{cfg: cfg, log: log, clock: clock, heap: heap}
 	l.holes.l, l.holes.wake = l, func() {}
 	return l
@@ -241,11 +241,11 @@ func (l *Limiter) CollapsePages() {
 	if limit := l.container.limit.Load(); limit > 0 && l.container.resident.Load() > hardOf(limit)-gapOf(limit) {
 		return
 	}
-	var t *turns.Turns // mostly there is nothing to do
+	var t *yield.Yielder // mostly there is nothing to do
 	until := time.Now().Add(collapseTime)
 	l.heap.Collapse(func() bool { return time.Now().After(until) }, func() {
 		if t == nil {
-			t = turns.New()
+			t = yield.New()
 		}
 		t.Pass()
 	})

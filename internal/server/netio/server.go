@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/connlimit"
-	"github.com/skeindb/skein/internal/base/moment"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/server/uring"
 )
@@ -80,7 +80,7 @@ type Options struct {
 	Open func(*Conn) Handler // called by the connection's goroutine
 	Log  *slog.Logger
 	// Clock is what deadlines of commands and idle times go by; nil: the system's.
-	Clock *moment.Clock
+	Clock *clock.Clock
 
 	Hooks    ListenerHooks // may be nil
 	Settings func() Settings
@@ -193,7 +193,7 @@ func New(o Options) *Server {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.Clock == nil {
-		o.Clock = new(moment.Clock)
+		o.Clock = new(clock.Clock)
 	}
 	s := &Server{opt: o, conns: map[*Conn]struct{}{}, asked: make(chan chan struct{})}
 	s.ctx, s.stop = context.WithCancel(context.Background())

@@ -22,7 +22,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/cluster/bus"
-	"github.com/skeindb/skein/internal/cluster/durability"
+	"github.com/skeindb/skein/internal/cluster/ondisk"
 	"github.com/skeindb/skein/internal/command/admin"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
@@ -41,7 +41,7 @@ type Options struct {
 	Saver      *persist.Saver
 	AOF        *aof.AOF
 	Repl       *repl.Repl
-	Durability *durability.Tracker
+	Durability *ondisk.Tracker
 	Bus        *bus.Bus // nil on a standalone node
 
 	// Context ends when the node is to stop, and Stop ends it.

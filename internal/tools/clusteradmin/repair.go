@@ -287,7 +287,7 @@ func (t *tool) abandon(seed, name, to string) error {
 	if err := t.confirmDead(p, gone...); err != nil {
 		return err
 	}
-	owner, newID, err := t.heir(p, to)
+	owner, newID, err := t.successor(p, to)
 	if err != nil {
 		return err
 	}
@@ -359,9 +359,9 @@ func (t *tool) confirmDead(p *health.Picture, nodes ...*health.Node) error {
 	})
 }
 
-// heir returns the primary that is to receive abandoned slots. For a node that has yet to join, it
+// successor returns the primary that is to receive abandoned slots. For a node that has yet to join, it
 // also returns its ID.
-func (t *tool) heir(p *health.Picture, name string) (owner *health.Node, newID string, err error) {
+func (t *tool) successor(p *health.Picture, name string) (owner *health.Node, newID string, err error) {
 	if name == "" {
 		if owner, err = t.leastLoaded(p); err != nil {
 			err = errors.New("no running primary can take the slots. Start an empty node, and name it with --to")

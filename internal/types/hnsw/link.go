@@ -108,13 +108,13 @@ func (g *Graph) unlink(a, b ID, level int) {
 // Delete removes a node. Its neighbours are linked to each other instead.
 func (g *Graph) Delete(id ID) {
 	g.changing(id)
-	heir := id
+	successor := id
 	twin, hasTwin := g.twinOf(id)
 	for level := g.Level(id); level >= 0; level-- {
 		orphans := slices.Clone(g.Links(id, level))
 		for _, other := range orphans {
 			if g.unlink(id, other, level); level == g.Level(id) {
-				heir = other
+				successor = other
 			}
 		}
 		left := orphans
@@ -130,7 +130,7 @@ func (g *Graph) Delete(id ID) {
 	if g.entry != id {
 		return
 	}
-	if g.entry = heir; heir == id { // it was alone on its level
+	if g.entry = successor; successor == id { // it was alone on its level
 		for other := range ID(g.Len()) {
 			if g.Has(other) && (g.entry == id || g.Level(other) > g.TopLevel()) {
 				g.entry = other

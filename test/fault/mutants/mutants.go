@@ -8,8 +8,8 @@
 //	Scenario: move-power-loss-after-claim
 //	Check: lost
 //
-//	--- a/internal/cluster/slotmove/importer.go
-//	+++ b/internal/cluster/slotmove/importer.go
+//	--- a/internal/cluster/migration/byslot/importer.go
+//	+++ b/internal/cluster/migration/byslot/importer.go
 //	@@ ...
 //
 // Line numbers are ignored. The old lines of each hunk must occur exactly once in the file, so a

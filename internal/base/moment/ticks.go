@@ -1,6 +1,0 @@
-//go:build amd64 || arm64
-
-package moment
-
-// ticks reads the processor's counter, without waiting for earlier instructions.
-func ticks() uint64

@@ -1,6 +1,0 @@
-//go:build !amd64 && !arm64
-
-package moment
-
-// ticks stands still, so that no Gauge finds a rate.
-func ticks() uint64 { return 0 }

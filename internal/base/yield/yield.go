@@ -1,0 +1,80 @@
+// Package yield lets a goroutine with much work take turns with the connections.
+//
+// A goroutine that only yields (runtime.Gosched) is always runnable, and while something
+// is runnable the scheduler does not poll the network. With one processor, clients would
+// wait up to 10 ms, until the runtime's monitor polls it. So the goroutine waits for the
+// network itself: for a byte that a second goroutine writes into a pipe. It continues
+// when everything that the network had ready before that byte has run.
+package yield
+
+import (
+	"os"
+	"runtime"
+	"time"
+)
+
+// A turn lasts between these two, and grows with the square of the time that the connections took before it.
+// So a few clients hardly wait, and many busy ones leave the work its share.
+const (
+	shortest = 50 * time.Microsecond
+	longest  = 400 * time.Microsecond
+)
+
+// A Yielder divides the work of one goroutine into turns.
+type Yielder struct {
+	r     *os.File
+	kick  chan struct{}
+	since time.Time     // when the work of this turn began
+	least time.Duration // that this turn lasts
+}
+
+// New begins the first turn. End frees the pipe and the goroutine that it uses. If there
+// is no file descriptor for a pipe, Pass only yields.
+func New() *Yielder {
+	t := &Yielder{since: time.Now(), least: shortest}
+	r, w, err := os.Pipe()
+	if err != nil {
+		return t
+	}
+	kick := make(chan struct{}, 1)
+	t.r, t.kick = r, kick
+	go func() {
+		defer w.Close()
+		for range kick {
+			if _, err := w.Write([]byte{0}); err != nil {
+				return // the reader sees the end of the pipe
+			}
+		}
+	}()
+	return t
+}
+
+// Pass ends the turn if it has lasted long enough, and returns when the next one begins.
+// The caller must not hold locks.
+func (t *Yielder) Pass() {
+	ended := time.Now()
+	if ended.Sub(t.since) < t.least {
+		return
+	}
+	if t.kick == nil {
+		runtime.Gosched()
+	} else {
+		t.kick <- struct{}{}
+		var b [1]byte
+		if _, err := t.r.Read(b[:]); err != nil {
+			t.End()
+		}
+	}
+	t.since = time.Now()
+	took := min(t.since.Sub(ended), longest)
+	t.least = max(took*took/longest, shortest)
+}
+
+// End closes the pipe. After that Pass only yields.
+func (t *Yielder) End() {
+	if t.kick != nil {
+		close(t.kick)
+		t.r.Close()
+		t.kick = nil
+	}
+}

@@ -1,0 +1,150 @@
+package bykey
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// A replica that stands still counts as alive until the node timeout is over. The slot's writers
+// must not wait that long, so they are held back for stallPatience, and MIGRATE does the rest of
+// the wait with the slot thawed.
+//
+// If a replica of the target stalls, MIGRATE deletes the copies there, waits, and sends the keys
+// again. It doubles its patience each time, for replicas that are merely slow.
+//
+// If a replica of the source stalls, the keys are gone already. Should that replica take over, the
+// writes to them since the stall are lost, like all others since then. The next MIGRATE waits for
+// it before it freezes anything.
+const stallPatience = time.Second
+
+// confirmSlice is how long the target waits before its number of replicas is checked again.
+const confirmSlice = 200 * time.Millisecond
+
+const (
+	errNoReplicas = errTarget + "NOREPLICAS Not enough good replicas to write."
+	errClosed     = "TRYAGAIN The keys were not moved, because the slot stopped migrating while MIGRATE waited for replicas"
+)
+
+// confirm waits until the target's replicas have the keys that it accepted. If they do not get the
+// keys in time, the keys stay here.
+func (t *transfer) confirm(c *conn) error {
+	end := time.Now().Add(t.r.timeout)
+	if t.patience > 0 {
+		if ok, err := t.replicated(c, time.Now().Add(min(t.patience, t.r.timeout))); ok || err != nil {
+			return err
+		}
+		if ok, err := t.withdraw(c); ok || err != nil {
+			return err
+		}
+	}
+	ok, err := t.replicated(c, end)
+	if !ok && err == nil {
+		if t.accepted = nil; t.errText == "" {
+			t.errText = errNoReplicas
+		}
+	}
+	return err
+}
+
+// replicated reports whether the target's replicas have what was sent over c before the time end.
+// It counts the replicas that this node believes to be alive and that the target reports as
+// connected.
+func (t *transfer) replicated(c *conn, end time.Time) (bool, error) {
+	for {
+		need := t.m.opt.Replicas.Of(t.r.host, t.r.port)
+		if need == 0 {
+			return true, nil
+		}
+		have, err := t.ask(c, "WAIT", strconv.Itoa(need), strconv.FormatInt(confirmSlice.Milliseconds(), 10))
+		if err != nil {
+			return false, err
+		}
+		if have.Err() != nil || have.Int >= int64(need) {
+			return true, nil // on an error, the user may not run WAIT
+		}
+		role, err := t.ask(c, "ROLE")
+		if err != nil {
+			return false, err
+		}
+		if e := role.Elems; len(e) == 3 && e[2].Kind == resp.Array && have.Int >= int64(len(e[2].Elems)) {
+			return true, nil
+		}
+		if !time.Now().Before(end) {
+			return false, nil
+		}
+	}
+}
+
+// withdraw deletes the copies at the target, and reports whether it did. That is safe only if no
+// client can have reached them, and if the target has accepted them all: a key that it refused is its own.
+func (t *transfer) withdraw(c *conn) (bool, error) {
+	if t.errText != "" || !t.m.opt.Replicas.Migrating(t.slot) {
+		return false, nil
+	}
+	if _, err := t.ask(c, "ASKING"); err != nil {
+		return false, err
+	}
+	if _, err := c.Write(resp.AppendCommand(nil, slices.Concat([][]byte{[]byte("DEL")}, t.keys)...)); err != nil {
+		return false, err
+	}
+	reply, err := c.rd.Next()
+	if err != nil || reply.Err() != nil { // the user may not run DEL
+		return false, err
+	}
+	t.accepted, t.stalled = nil, c
+	return true, nil
+}
+
+// awaitStalled waits, after withdraw, until the target's replicas follow again or no longer count.
+// It sets errText if the time end comes first.
+func (t *transfer) awaitStalled(end time.Time) {
+	ok, err := t.replicated(t.stalled, end)
+	if err != nil {
+		t.stalled.Close()
+		t.errText = errRead
+		return
+	}
+	if t.m.conns.put(t.stalled); !ok || !time.Now().Before(end) {
+		t.errText = errNoReplicas
+	}
+}
+
+// confirmDeletion waits until this node's replicas know that the keys have left.
+func (m *Migrator) confirmDeletion(off int64, r *request) {
+	began, limit := time.Now(), min(r.timeout, stallPatience)
+	if m.opt.Replicas.Await(off, limit); time.Since(began) >= limit {
+		m.unconfirmed.Store(off)
+	}
+}
+
+// awaitOwnReplicas waits for a replica of this node that has stalled during an earlier MIGRATE. It
+// returns an error reply if the command cannot go on afterwards.
+func (m *Migrator) awaitOwnReplicas(c *command.Ctx, r *request) (errText string) {
+	off := m.unconfirmed.Load()
+	if off == 0 || r.copy || !c.MayBlock || r.first >= r.last {
+		return ""
+	}
+	slot := command.MakeKey(0, c.Arg(r.first)).Slot
+	if !m.opt.Replicas.Migrating(slot) {
+		return ""
+	}
+	primary := engine.SessionOf(c).Yield(func() { m.opt.Replicas.Await(off, r.timeout) })
+	m.unconfirmed.CompareAndSwap(off, 0)
+	return m.mayGoOn(primary, slot)
+}
+
+// mayGoOn returns an error reply if the node has lost its role or the slot during a wait.
+func (m *Migrator) mayGoOn(primary bool, slot uint16) (errText string) {
+	switch {
+	case !primary:
+		return command.ErrUnblockedRole
+	case !m.opt.Replicas.Migrating(slot):
+		return errClosed
+	}
+	return ""
+}

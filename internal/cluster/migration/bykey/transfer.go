@@ -1,0 +1,270 @@
+package bykey
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// transfer is one conversation with a target:
+//
+//	-> INFO server                    if fields of a hash expire: Valkey 9 wants them
+//	                                  in a form of its own
+//	-> AUTH [user] password           if asked for
+//	-> SELECT db                      unless the connection is on it already
+//	-> RESTORE key ttl payload [REPLACE]   for each key
+//	<- a line for each
+//	-> WAIT n slice, ROLE             if the target has replicas, until they have
+//	                                  what was restored
+//	-> ASKING, DEL key ...            if they stall (replicas.go)
+//
+// The keys are sent at once, then the replies are read. It holds no locks.
+type transfer struct {
+	m       *Migrator
+	r       *request
+	name    []byte   // the command: RESTORE or RESTORE-ASKING
+	args    []int    // positions of the keys in body, in order
+	keys    [][]byte // their names
+	body    []byte   // the RESTORE commands
+	others  []other
+	scratch []byte
+
+	slot   uint16
+	moves  string // while writes are safe: the node to which the slot migrates, else ""
+	ticket int64  // then, see Safe.Ticket
+
+	patience time.Duration // for the target's replicas while the slot is frozen; 0: the whole timeout
+	stalled  *conn         // set if the keys were taken back because that was not enough
+
+	accepted []int  // positions of the keys that were restored
+	errText  string // the first error
+}
+
+// other is what a Valkey 9 gets instead of a part of the body.
+type other struct {
+	from, to int
+	restore  []byte
+}
+
+// pieces returns the body in the form for this target.
+func (t *transfer) pieces(valkey bool) (all [][]byte) {
+	at := 0
+	for _, o := range t.others {
+		if valkey {
+			all = append(all, t.body[at:o.from], o.restore)
+			at = o.to
+		}
+	}
+	return append(all, t.body[at:])
+}
+
+// learn finds out whether the target is a Valkey 9. A target that does not say is treated
+// as a Redis, and refuses what it cannot read.
+func (t *transfer) learn(c *conn, auth []byte) error {
+	if c.learnt {
+		return nil
+	}
+	if len(auth) > 0 { // it is sent again with the keys, and those replies show whether it fails
+		c.SetDeadline(time.Now().Add(t.r.timeout))
+		if _, err := c.Write(auth); err != nil {
+			return err
+		}
+		if _, err := c.rd.Next(); err != nil {
+			return err
+		}
+	}
+	info, err := t.ask(c, "INFO", "server")
+	if err != nil {
+		return err
+	}
+	c.learnt = true
+	_, version, _ := strings.Cut(string(info.Str), "\nvalkey_version:")
+	major, _, _ := strings.Cut(version, ".")
+	n, _ := strconv.Atoi(major)
+	c.valkey = info.Err() == nil && n >= 9
+	return nil
+}
+
+// chunk is how many bytes are written before the deadline is renewed.
+const chunk = 64 << 10
+
+// run sends the request and sets accepted and errText. If a connection fails before any
+// reply, it is replaced once, unless the time ran out: the target may have closed an unused
+// connection long ago. With a ticket nothing is sent twice, since the target would take both.
+func (t *transfer) run() {
+	for retry := t.ticket == 0; ; retry = false {
+		c, errText := t.connect()
+		if errText != "" {
+			t.errText = errText
+			return
+		}
+		answered, errText, err := t.talk(c)
+		if err == nil {
+			if t.stalled == nil {
+				t.m.conns.put(c)
+			}
+			return
+		}
+		c.Close()
+		if retry && !answered && !timedOut(err) {
+			continue
+		}
+		t.errText = errText
+		return
+	}
+}
+
+func timedOut(err error) bool {
+	var e net.Error
+	return errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, &e) && e.Timeout()
+}
+
+// connect takes an unused connection or opens one. A refused connection is reported as a
+// write error, as in Redis, which notices it only when it writes.
+func (t *transfer) connect() (c *conn, errText string) {
+	addr := net.JoinHostPort(t.r.host, t.r.port)
+	for c := t.m.conns.take(addr); c != nil; c = t.m.conns.take(addr) {
+		if t.ticket == 0 {
+			return c, ""
+		}
+		if _, err := t.ask(c, "PING"); err == nil {
+			return c, ""
+		}
+		c.Close()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), t.r.timeout)
+	defer cancel()
+	nc, err := t.m.opt.Dial(ctx, t.r.host, t.r.port)
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return nil, errWrite
+	case err != nil:
+		return nil, errConnect
+	}
+	return &conn{Conn: nc, rd: resp.NewReader(nc), addr: addr, db: unknownDB}, ""
+}
+
+// talk does the whole exchange over c. If it returns an error, the connection must be
+// closed, and errText is the reply. answered reports whether the target had sent any reply
+// before that.
+func (t *transfer) talk(c *conn) (answered bool, errText string, err error) {
+	var head []byte
+	prelude := 0
+	if r := t.r; r.auth {
+		if r.user != nil {
+			head = resp.AppendCommand(head, []byte("AUTH"), r.user, r.password)
+		} else {
+			head = resp.AppendCommand(head, []byte("AUTH"), r.password)
+		}
+		prelude++
+	}
+	if len(t.others) > 0 {
+		if err := t.learn(c, head); err != nil {
+			return false, errRead, err
+		}
+	}
+	if c.db != t.r.db {
+		head = resp.AppendCommandStrings(head, "SELECT", strconv.FormatInt(t.r.db, 10))
+		prelude++
+	}
+	for _, b := range append([][]byte{head}, t.pieces(c.valkey)...) {
+		for len(b) > 0 {
+			n := min(len(b), chunk)
+			c.SetWriteDeadline(time.Now().Add(t.r.timeout))
+			if _, err := c.Write(b[:n]); err != nil {
+				return false, errWrite, err
+			}
+			b = b[n:]
+		}
+	}
+	if t.moves != "" { // an answer that comes late is still better than none
+		defer t.await(c)()
+	}
+	refused := false // AUTH or SELECT was refused
+	for i := range prelude + len(t.args) {
+		line, err := t.readLine(c)
+		if err != nil {
+			return i > 0, errRead, err
+		}
+		bad := line[0] == '-'
+		if bad && t.errText == "" {
+			t.errText = errTarget + string(line[1:])
+		}
+		switch {
+		case i < prelude:
+			refused = refused || bad
+		case !bad && !refused:
+			t.accepted = append(t.accepted, t.args[i-prelude])
+		}
+	}
+	if c.db = t.r.db; t.errText != "" {
+		c.db = unknownDB
+	}
+	if m := t.m; m.opt.Replicas != nil && m.opt.Cluster && !t.r.copy && len(t.accepted) > 0 {
+		if err := t.confirm(c); err != nil {
+			t.accepted = nil
+			return true, errRead, err
+		}
+	}
+	return true, "", nil
+}
+
+// await lets replies take their time, until the slot migrates to another node or to none. What the
+// target has not read yet it would else restore after its copies have been deleted. It returns a
+// function that ends this.
+func (t *transfer) await(c *conn) (end func()) {
+	c.SetReadDeadline(time.Time{})
+	over, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		again := time.NewTicker(awaitEvery)
+		defer again.Stop()
+		for {
+			select {
+			case <-over:
+				return
+			case <-again.C:
+			}
+			if t.m.opt.Safe.MovesTo(t.slot) != t.moves {
+				c.SetReadDeadline(time.Now())
+				return
+			}
+		}
+	}()
+	return func() {
+		close(over)
+		<-done
+	}
+}
+
+const awaitEvery = 50 * time.Millisecond
+
+// ask sends a command and returns the reply.
+func (t *transfer) ask(c *conn, args ...string) (resp.Reply, error) {
+	c.SetDeadline(time.Now().Add(t.r.timeout + confirmSlice))
+	return c.rd.Do(c, args...)
+}
+
+var errLine = errors.New("migrate: the target's reply is not a valid RESP line")
+
+// readLine returns the next reply without its line end. It is valid until the next call.
+func (t *transfer) readLine(c *conn) ([]byte, error) {
+	if t.moves == "" {
+		c.SetReadDeadline(time.Now().Add(t.r.timeout))
+	}
+	line, err := c.rd.Line()
+	if err != nil {
+		return nil, err
+	}
+	if len(line) == 0 || line[0] != '+' && line[0] != '-' {
+		return nil, errLine
+	}
+	return line, nil
+}

@@ -1,0 +1,396 @@
+package byslot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// importer drives an Import. The source's commands run in the session's goroutine; events
+// come from there and from other goroutines.
+type importer struct {
+	m       *Mover
+	s       *engine.Session
+	conn    engine.Conn // nil for a task
+	pull    *puller     // nil unless the job is an attempt of a task
+	name    string      // of the job; can be read without m.mu
+	source  string
+	slots   Slots
+	valkey  bool // the source is a Valkey
+	safe    bool // writes are safe
+	flushes int64
+
+	redisReplicas []string // replicas that follow the job by Redis's notes
+
+	// Guarded by m.mu.
+	i         *Import
+	heardAt   int64 // the session's last activity, as last seen; for the ticker only
+	announced int64 // Mono of the last message to replicas; for the ticker only
+}
+
+var _ engine.Importer = (*importer)(nil)
+
+// ImportFailed implements engine.Importer.
+func (i *importer) ImportFailed(errText string) {
+	i.step(Event{Kind: EvFail, Text: "Failed to apply a command: " + errText})
+}
+
+// Closed implements engine.Importer.
+func (i *importer) Closed() { i.step(Event{Kind: EvClosed}) }
+
+// step gives an event to the machine and does what follows. Any goroutine may call it,
+// without holding locks.
+func (i *importer) step(ev Event) {
+	m := i.m
+	limit := m.o.Settings().LogLen
+	m.mu.Lock()
+	acts := i.i.Step(m.now(), ev)
+	wait, short := i.i.ReplicaWait()
+	var over *Job
+	if len(acts) > 0 && i.i.State.Final() {
+		j := i.i.Job
+		over = &j
+		m.keepLocked(over, limit)
+		for n := range m.imports {
+			if m.imports[n] == i {
+				m.imports = append(m.imports[:n], m.imports[n+1:]...)
+				break
+			}
+		}
+	}
+	m.mu.Unlock()
+	for _, a := range acts {
+		switch a.Kind {
+		case ActSend:
+			i.send(a.Msg)
+		case ActHangUp:
+			if i.s.EndImport(); i.pull != nil {
+				i.pull.hangUp()
+			}
+		case ActReplicas:
+			m.spawn(func() {
+				await := m.o.Repl.AwaitReplicas
+				if i.safe {
+					await = m.o.Repl.AwaitMembers
+				}
+				if !short { // most of the data reaches the disk while the source still serves writes
+					if err := m.syncFile(m.o.Settings().Silence / 2); err != nil {
+						i.step(Event{Kind: EvFail, Text: err.Error()})
+						return
+					}
+				}
+				have := await(m.ctx, time.Duration(wait)*time.Millisecond)
+				if !have && !short && m.ctx.Err() == nil {
+					m.o.Log.Warn("Replicas have not acknowledged in time what a slot migration brought", "name", i.name, "millis", wait)
+				}
+				for m.NoTake.Load() && m.ctx.Err() == nil && i.holdsGrant() {
+					time.Sleep(time.Millisecond)
+				}
+				i.step(Event{Kind: EvReplicated, Flag: have})
+			})
+		case ActAwait:
+			m.spawn(i.await)
+		case ActTake:
+			if i.safe {
+				m.spawn(i.takeGiven)
+			} else {
+				m.spawn(i.take)
+			}
+		case ActShow:
+			m.o.Engine.HideSlots(i.slots.set(), false)
+		case ActAnnounce:
+			if a.Msg.Kind == MsgFinish {
+				m.over(a.Msg)
+				i.tellNote()
+			} else {
+				m.tell(a.Msg)
+			}
+		case ActClean:
+			m.spawn(i.clean)
+		}
+	}
+	if over != nil {
+		m.told(over)
+		if i.pull != nil {
+			close(i.pull.over)
+		}
+	}
+}
+
+func (i *importer) send(msg *Msg) {
+	if i.pull != nil {
+		i.pull.send(msg)
+	} else {
+		i.conn.Push(msg.Append(nil))
+	}
+}
+
+// tellNote tells the replicas how far an attempt of a task is.
+func (i *importer) tellNote() {
+	if i.pull != nil {
+		i.m.mu.Lock()
+		text := i.i.note()
+		i.m.mu.Unlock()
+		i.m.tellNote(text, len(i.redisReplicas) > 0)
+	}
+}
+
+// holdsGrant reports whether the slots are granted and may still be taken.
+func (i *importer) holdsGrant() bool {
+	i.m.mu.Lock()
+	defer i.m.mu.Unlock()
+	return i.i.State == FailoverGranted && !i.i.late(i.m.now())
+}
+
+func (i *importer) take() {
+	i.m.mu.Lock()
+	until := i.i.TakeUntil()
+	i.m.mu.Unlock()
+	i.m.take(&i.slots, i.source, i.flushes, until, i.step)
+}
+
+// take claims slots that from owned, unless the time until (Mono) has passed, and reports
+// the outcome to tell. If the outcome is unknown, it tells neither the source nor replicas
+// anything. The received data must not have been flushed since it arrived, nor be flushed
+// before the claim is made, so a command that flushes everything has to wait.
+func (m *Mover) take(slots *Slots, from string, flushes, until int64, tell func(Event)) {
+	e := m.o.Engine
+	flushed := false
+	e.FreezeSlots(slots.set(), func() { flushed = e.Flushes() != flushes })
+	defer e.ThawSlots(slots.set())
+	if flushed {
+		tell(Event{Kind: EvRefused, Text: errFlushed})
+		return
+	}
+	if err := m.syncFile(time.Duration(until-m.now().Mono) * time.Millisecond); err != nil {
+		tell(Event{Kind: EvRefused, Text: err.Error()})
+		return
+	}
+	switch err := m.o.Cluster.Take(slots, from, m.start.Add(time.Duration(until)*time.Millisecond)); {
+	case err == nil:
+		tell(Event{Kind: EvTaken})
+	case !errors.Is(err, ErrUnsure):
+		tell(Event{Kind: EvRefused, Text: err.Error()})
+	}
+}
+
+// syncFile makes what has arrived durable. It must succeed before the slots are claimed: the
+// claim is saved at once and the source then deletes its keys, so a power failure would
+// otherwise leave this node with the slots and nobody with their data.
+func (m *Mover) syncFile(limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(m.ctx, limit)
+	defer cancel()
+	if err := m.o.SyncFile(ctx); err != nil {
+		return fmt.Errorf("the target cannot sync its append-only file: %w", err)
+	}
+	return nil
+}
+
+// clean deletes what was received, after the session has ended. If this node is no longer a
+// primary, its new primary deletes the keys, and the slots stay hidden until it has.
+func (i *importer) clean() {
+	e := i.m.o.Engine
+	if e.View().Replica {
+		i.m.track(Job{Name: i.name, Import: true, Slots: i.slots, Message: errFailedOver}, i.source)
+	} else {
+		i.m.drop(&i.slots)
+		e.HideSlots(i.slots.set(), false)
+	}
+	i.step(Event{Kind: EvCleaned})
+}
+
+// drop deletes the keys in those slots that this node does not own.
+func (m *Mover) drop(slots *Slots) {
+	me := m.o.Cluster.MyID()
+	var others Slots
+	slots.Each(func(slot int) {
+		if m.o.Cluster.Owner(slot) != me {
+			others.Add(slot)
+		}
+	})
+	m.o.Engine.Trim(others.set(), func(slot uint16) {
+		if m.o.Cluster.Owner(int(slot)) != me { // deleting the earlier slots takes time
+			m.o.Engine.DropSlot(slot)
+		}
+	})
+}
+
+// announce tells replicas of the migration again and again, so that a replica that connects
+// later learns of it too. Only the ticker's goroutine calls it.
+func (i *importer) announce() {
+	i.m.mu.Lock()
+	going := i.i.State < CleaningUp
+	i.m.mu.Unlock()
+	if going && i.m.announceDue(&i.announced) {
+		i.m.tell(i.hello())
+		i.tellNote()
+	}
+}
+
+// lookAtSession tells the machine whether the source has sent anything since the last call:
+// a Valkey sends no messages while it makes its snapshot. Only the ticker's goroutine calls
+// it.
+func (i *importer) lookAtSession() {
+	if at := i.s.RanAt(); at != i.heardAt {
+		i.heardAt = at
+		i.step(Event{Kind: EvHeard})
+	}
+}
+
+func (i *importer) hello() *Msg {
+	return &Msg{Kind: MsgEstablish, Source: i.source, Name: i.name, Slots: i.slots}
+}
+
+// establish runs CLUSTER SYNCSLOTS ESTABLISH from a source.
+func (m *Mover) establish(c *command.Ctx, msg *Msg) {
+	s := engine.SessionOf(c)
+	e, cl := m.o.Engine, m.o.Cluster
+	m.awaitCleaning(&msg.Slots)
+	if errText := m.mayImport(msg, nil); errText != "" {
+		c.Error(errText)
+		return
+	}
+	i := &importer{m: m, s: s, conn: s.Conn(), name: msg.Name, source: msg.Source, slots: msg.Slots, valkey: msg.Valkey, safe: msg.Safe, flushes: e.Flushes()}
+	j := Job{Name: msg.Name, Slots: msg.Slots, Source: msg.Source, Target: cl.MyID(), Valkey: msg.Valkey, Safe: msg.Safe}
+	if errText := m.beginImport(i, j); errText != "" {
+		c.Error(errText)
+		return
+	}
+	s.BecomeImport(i, []byte("+OK\r\n"))
+}
+
+// beginImport makes a job active, hides its slots, and tells the replicas. It returns an error reply
+// if that is not possible.
+func (m *Mover) beginImport(i *importer, j Job) (errText string) {
+	m.mu.Lock()
+	if slot := m.importingLocked(&j.Slots); slot >= 0 {
+		m.mu.Unlock()
+		return "ERR Slot is already being imported on the target by a different migration: " + strconv.Itoa(slot)
+	}
+	i.i = NewImport(j, m.limitsOf(&j), m.now())
+	m.imports = append(m.imports, i)
+	m.mu.Unlock()
+
+	m.o.Engine.HideSlots(i.slots.set(), true)
+	m.drop(&i.slots) // keys that an earlier migration may have left
+	m.tell(i.hello())
+	m.tellValkey(i)
+	i.tellNote()
+	m.o.Log.Info("Slot import begins", "name", i.name, "slots", i.slots.String(), "node", i.source)
+	return ""
+}
+
+// cleaningPatience is how long a new import waits for the end of one that was given up.
+const cleaningPatience = 2 * time.Second
+
+// awaitCleaning waits while an import of some of the slots deletes what it has got. Its source
+// knows nothing of that, and may try again at once.
+func (m *Mover) awaitCleaning(slots *Slots) {
+	cleaning := func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return slices.ContainsFunc(m.imports, func(i *importer) bool { return i.i.State == CleaningUp && slots.Common(&i.slots) >= 0 })
+	}
+	for began := time.Now(); cleaning() && time.Since(began) < cleaningPatience; {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+const errSafeDiffers = "ERR cluster-safe-writes is not the same at both nodes"
+
+// mayImport returns why slots cannot be imported, or "". redisReplicas can be told of the import.
+func (m *Mover) mayImport(msg *Msg, redisReplicas []string) string {
+	cl := m.o.Cluster
+	src, ok := cl.Node(msg.Source)
+	switch {
+	case m.o.Engine.View().Replica:
+		return errOnlyPrimary
+	case msg.Safe != m.o.Settings().Safe:
+		return errSafeDiffers
+	case !ok:
+		return "ERR Target node does not know the source node"
+	case !src.Primary || !m.ownedBy(&msg.Slots, msg.Source):
+		return "ERR Target node does not agree about current slot ownership"
+	case m.o.Repl.UnawareReplica(redisReplicas):
+		return errUnawareReplica
+	}
+	return m.openError(&msg.Slots)
+}
+
+// openError returns the error reply if the slots may not move, or one of them is being moved key by key.
+// In Valkey's dialect any such slot is in the way.
+func (m *Mover) openError(slots *Slots) (errText string) {
+	note := func(importing, migrating bool) {
+		switch {
+		case errText != "":
+		case importing:
+			errText = "ERR Slots are being manually imported"
+		case migrating:
+			errText = "ERR Slots are being manually migrated"
+		}
+	}
+	if m.o.Engine.Env.Valkey {
+		note(m.o.Cluster.Marked())
+	}
+	slots.Each(func(slot int) { note(m.o.Cluster.Open(slot)) })
+	return errText
+}
+
+// importingLocked returns a slot of the set that is being imported, -1 if there is none.
+// The caller holds m.mu.
+func (m *Mover) importingLocked(slots *Slots) int {
+	for _, i := range m.imports {
+		if slot := slots.Common(&i.slots); slot >= 0 {
+			return slot
+		}
+	}
+	for _, t := range m.tracked {
+		if slot := slots.Common(&t.Slots); slot >= 0 {
+			return slot
+		}
+	}
+	return -1
+}
+
+// ownedBy reports whether a node owns all of the slots.
+func (m *Mover) ownedBy(slots *Slots, id string) bool {
+	owners := m.o.Cluster.Owners(slots)
+	return len(owners) == 1 && owners[0] == id
+}
+
+// owns reports whether this node owns all of the slots, by the newest view: a claim is
+// valid once it is made, even if running commands still use an older view.
+func (m *Mover) owns(slots *Slots) bool {
+	me := m.o.Cluster.MyID()
+	return slots.All(func(slot int) bool { return m.o.Cluster.Owner(slot) == me })
+}
+
+// receive handles a message from the source in an import session, whose goroutine calls it.
+func (i *importer) receive(m *Msg) {
+	if i.pull != nil && !i.safe {
+		if m.Kind == MsgEOF && i.pull.reached == noEnd {
+			i.pull.reached = endOfSnapshot
+		} else {
+			i.step(Event{Kind: EvFail, Text: errOutOfTurn})
+		}
+		return
+	}
+	if m.Kind == MsgEOF && i.valkey {
+		// A Valkey makes its snapshot in a child process. The process that then sends the
+		// effects does not know which databases the child has selected, and begins with the
+		// first one.
+		i.s.SelectDB(0)
+	}
+	switch m.Kind {
+	case MsgEstablish, MsgProbe, MsgInherit:
+		i.step(Event{Kind: EvFail, Text: errOutOfTurn})
+	default:
+		i.step(Event{Kind: EvMsg, Msg: m})
+	}
+}

@@ -1,0 +1,109 @@
+package byslot
+
+import (
+	"strconv"
+	"sync"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// records receives the keys of a snapshot from the walk and from writers, and holds them as
+// RESTORE commands until they are sent. Its size is limited by what writers touch while the
+// connection does not move, and they are then slowed down (throttle).
+type records struct {
+	second func() uint32 // present time, as accesses are recorded with it
+	valkey bool          // the target is a Valkey
+	many   bool          // there are several databases
+
+	mu      sync.Mutex
+	buf     []byte
+	payload []byte
+	keys    int64
+	taken   int64 // bytes that have left buf
+	db      int   // selected at the end of buf
+}
+
+var _ store.Sink = (*records)(nil)
+
+// Record implements store.Sink.
+func (r *records) Record(db int, o *store.Obj) {
+	now := r.second()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.valkey {
+		r.payload = rdb.AppendValkeyDump(r.payload[:0], o, false)
+	} else {
+		r.payload = rdb.AppendDump(r.payload[:0], o, false)
+	}
+	// Idle times are sent whatever the eviction policy is: the target may have another.
+	freq := -1
+	idle := int64(0)
+	if o.DB().Store().AccessKind() == store.AccessUses {
+		freq = int(o.Uses(now))
+	} else {
+		idle = int64(o.IdleSeconds(now))
+	}
+	if r.many && (len(r.buf) == 0 || db != r.db) { // the log may have selected another between two buffers
+		r.buf, r.db = resp.AppendCommandStrings(r.buf, "SELECT", strconv.Itoa(db)), db
+	}
+	n := int64(5)
+	if idle > 0 || freq >= 0 {
+		n += 2
+	}
+	r.buf = resp.AppendHeader(r.buf, resp.Array, n)
+	r.buf = resp.AppendBulkString(r.buf, "RESTORE")
+	r.buf = resp.AppendBulk(r.buf, o.Key())
+	r.buf = resp.AppendBulkInt(r.buf, o.ExpireAt())
+	r.buf = resp.AppendBulk(r.buf, r.payload)
+	r.buf = resp.AppendBulkString(r.buf, "ABSTTL")
+	if idle > 0 {
+		r.buf = resp.AppendBulkString(r.buf, "IDLETIME")
+		r.buf = resp.AppendBulkInt(r.buf, idle)
+	}
+	if freq >= 0 {
+		r.buf = resp.AppendBulkString(r.buf, "FREQ")
+		r.buf = resp.AppendBulkInt(r.buf, int64(freq))
+	}
+	if cap(r.payload) > keepBuffer {
+		r.payload = nil
+	}
+	r.keys++
+}
+
+// take returns what has accumulated and continues with the given empty buffer.
+func (r *records) take(empty []byte) []byte {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	full := r.buf
+	r.taken += int64(len(full))
+	if cap(empty) > keepBuffer {
+		empty = nil
+	}
+	r.buf = empty[:0]
+	return full
+}
+
+// count returns the number of keys so far.
+func (r *records) count() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.keys
+}
+
+func (r *records) size() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return int64(len(r.buf))
+}
+
+// Buffered implements store.BufferedSink.
+func (r *records) Buffered() (bytes, progress int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return int64(len(r.buf)), r.taken
+}
+
+// keepBuffer is the largest buffer kept for reuse.
+const keepBuffer = 1 << 20

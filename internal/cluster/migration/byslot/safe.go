@@ -1,0 +1,125 @@
+package byslot
+
+import (
+	"errors"
+	"slices"
+	"time"
+)
+
+// The hand-over while writes are safe (cluster-safe-writes). The data moves as always. But the
+// grant, PROBE and INHERIT rest on clocks and on what one process knows. Here the cluster decides
+// (package cluster, insyncmove.go), with majorities, and whoever leads a side's shard later comes
+// to the same end:
+//
+//	source                                     target
+//	  | SNAPSHOT-EOF                     ------>  | Await: the voters know that the slots may come
+//	  |  <---------------------- REQUEST-PAUSE    | once all members have everything
+//	  | (writes wait) rest, PAUSED       ------>  |
+//	  |  <------------------- REQUEST-FAILOVER    | likewise. From here on it keeps the data until
+//	  | (reads wait) Give                         |   the cluster has told it the outcome
+//	  |                                           | owns the slots
+//
+// pollEvery is how often both sides look how far the cluster is.
+const pollEvery = time.Millisecond
+
+// await tells the cluster, for the target, that the slots are to come.
+func (i *importer) await() {
+	m := i.m
+	limit := time.Now().Add(time.Duration(m.limits().Replicas) * time.Millisecond)
+	for {
+		pending, err := m.o.Cluster.Await(i.name, &i.slots, i.source)
+		switch {
+		case err != nil:
+			i.step(Event{Kind: EvAwaited, Text: err.Error()})
+			return
+		case pending == "":
+			i.step(Event{Kind: EvAwaited, Flag: true})
+			return
+		case time.Now().After(limit):
+			i.step(Event{Kind: EvAwaited, Text: pending})
+			return
+		}
+		select {
+		case <-m.ctx.Done():
+			return
+		case <-time.After(10 * pollEvery):
+		}
+	}
+}
+
+// takeGiven asks for the slots and waits for the outcome. If the node ends first, its next start
+// or its successor settles it.
+func (i *importer) takeGiven() {
+	m, e := i.m, i.m.o.Engine
+	flushed := false
+	e.FreezeSlots(i.slots.set(), func() { flushed = e.Flushes() != i.flushes }) // a command that flushes everything waits
+	defer e.ThawSlots(i.slots.set())
+	if flushed {
+		i.step(Event{Kind: EvRefused, Text: errFlushed})
+		return
+	}
+	if err := m.syncFile(time.Duration(m.limits().Pause) * time.Millisecond); err != nil {
+		i.step(Event{Kind: EvRefused, Text: err.Error()})
+		return
+	}
+	i.send(&Msg{Kind: MsgFailover})
+	for {
+		coming := m.o.Cluster.Coming() // first: a slot is owned before it is no longer coming
+		switch _, waits := coming[i.name]; {
+		case m.owns(&i.slots):
+			i.step(Event{Kind: EvTaken})
+			return
+		case !waits:
+			i.step(Event{Kind: EvRefused, Text: "Source node keeps the slots"})
+			return
+		}
+		select {
+		case <-m.ctx.Done():
+			return
+		case <-time.After(pollEvery):
+		}
+	}
+}
+
+// give gives the slots to the target, or finds that it cannot.
+func (x *exporter) give() {
+	cl := x.m.o.Cluster
+	x.brake.shut()
+	cl.Leave(x.slots)
+	limit := time.Now().Add(time.Duration(x.x.lim.Pause) * time.Millisecond)
+	for {
+		pending, err := cl.Give(x.name, x.slots, x.target())
+		switch {
+		case err == nil && pending == "", errors.Is(err, ErrUnsure):
+			x.step(Event{Kind: EvGiven, Flag: true})
+			return
+		case err != nil:
+			x.step(Event{Kind: EvGiven, Text: err.Error()})
+			return
+		case time.Now().After(limit):
+			x.step(Event{Kind: EvGiven, Text: pending})
+			return
+		}
+		time.Sleep(pollEvery)
+	}
+}
+
+// tickComing hides the slots that this primary awaits, from before its start or as the successor
+// of a target, and does not know from the stream. all are those it knows.
+func (m *Mover) tickComing(all []tracked) {
+	for name, c := range m.o.Cluster.Coming() {
+		known := slices.ContainsFunc(all, func(t tracked) bool { return t.Name == name }) ||
+			slices.ContainsFunc(m.allImports(), func(i *importer) bool { return i.name == name })
+		if !known && !c.Taken {
+			m.track(Job{Name: name, Import: true, Slots: c.Slots, Safe: true}, "")
+		}
+	}
+}
+
+// succeedSafely settles, on a primary, a migration that it knows from its former primary's
+// stream or from its nodes.conf.
+func (m *Mover) succeedSafely(t *tracked) {
+	if _, waits := m.o.Cluster.Coming()[t.Name]; !waits || m.owns(&t.Slots) {
+		m.settle(t.Name, &t.Slots, "The target node failed over, and the source keeps the slots")
+	}
+}

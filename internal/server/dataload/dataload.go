@@ -1,0 +1,113 @@
+// Package dataload loads a node's data when it starts, and decides which position in the replication
+// stream that data has. The position determines whether the node and its replicas can continue
+// without a full sync, and whether a restarted primary is behind its replicas.
+//
+// Packages aof and persist read the files, and package changelog keeps the position.
+package dataload
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/ondisk"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/durable/aof"
+	"github.com/skeindb/skein/internal/durable/aside"
+	"github.com/skeindb/skein/internal/durable/changelog"
+	"github.com/skeindb/skein/internal/durable/persist"
+	"github.com/skeindb/skein/internal/durable/repl"
+)
+
+// Options are the parts of the node that Load needs.
+type Options struct {
+	Config     *config.Config
+	Log        *slog.Logger
+	Engine     *engine.Engine
+	Changes    *changelog.Log
+	Saver      *persist.Saver
+	AOF        *aof.AOF
+	Repl       *repl.Repl
+	Aside      *aside.Keeper
+	Durability *ondisk.Tracker
+	// BacklogSize returns the size of the replication backlog, which clients may change during the load.
+	BacklogSize func() int64
+}
+
+// Load reads the node's data from disk, sets its position in the replication stream, and connects to
+// the primary that replicaof names. It returns the position for the cluster, without HasKeys.
+func Load(o Options) (cluster.Position, error) {
+	primary := o.Config.ReplicaOf.Get()
+	replica := o.Engine.View().Replica || primary.Host != ""
+	var at changelog.Position
+	var quiet int64
+	var gone changelog.Deletions
+	var err error
+	var log aof.Files // that the data comes from
+	o.Aside.Open(o.AOF.OnDisk())
+	o.AOF.SeparateFromDump()
+	if o.Config.AppendOnly.Get() {
+		o.Durability.CheckSyncMark()
+		err = o.AOF.Open()
+		at, quiet, log = o.AOF.LoadedPosition(), o.AOF.LoadedQuiet(), o.AOF.OnDisk()
+	} else {
+		gone.Most = o.Config.ReplBacklogSize.Get()
+		err = o.Saver.Load(replica, gone.Add, func(info *rdb.Info) {
+			o.Changes.RestoreOrigin(info.Origin)
+			if at = changelog.PositionOf(info.Repl); info.Repl != nil {
+				quiet = info.Repl.Quiet
+			}
+		})
+	}
+	if errors.Is(err, rdb.ErrCorrupt) { // in the words of Redis, for which logs are searched
+		o.Log.Warn("Internal error in RDB reading: integrity check failed", "err", err)
+		o.Log.Warn("Terminating server after rdb file reading failure. A file whose integrity check failed stays as it is.")
+	}
+	if err != nil {
+		return cluster.Position{}, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
+	}
+	o.Aside.Loaded(log)
+	keys := 0
+	for i := range o.Engine.Store.DBs() {
+		keys += o.Engine.Store.DB(i).Keys()
+	}
+	found := cluster.Position{ID: at.ID, Offset: uint64(at.Offset), Changed: uint64(at.Offset), Generation: changelog.Generation(at.ID),
+		PrevID: at.PrevID, Fork: uint64(at.ForkOffset)}
+	switch {
+	case replica:
+		if at.State == changelog.Unknown {
+			at.State = o.replicaWithoutPosition(keys)
+		}
+		o.Changes.RestoreReplica(at, o.BacklogSize())
+		o.Changes.SetKeepAliveBytes(quiet)
+	case at.State == changelog.Known:
+		o.Changes.Restore(at, &gone, o.BacklogSize())
+	case !o.Config.ClusterEnabled.Get(): // a cluster would take it for a place in the history of its shard
+		o.Changes.RestoreOffset(o.AOF.LoadedOffset())
+	case !o.Saver.LoadedFileTime().IsZero():
+		o.Changes.SetDataTime(o.Saver.LoadedFileTime())
+		history, _ := o.Changes.LastChange()
+		found.Generation = changelog.Generation(history.ID)
+	}
+	o.Engine.EndLoad(true)
+	if primary.Host != "" {
+		o.Repl.Follow(primary.Host, primary.Port, repl.FollowOptions{})
+	}
+	return found, nil
+}
+
+// replicaWithoutPosition judges the data of a replica whose files record no position.
+func (o *Options) replicaWithoutPosition(keys int) changelog.PositionState {
+	switch {
+	case !o.Config.ClusterEnabled.Get() || keys == 0:
+		return changelog.Unsynced // it may never have been synchronized
+	case o.Config.AppendOnly.Get():
+		// An older release or Redis wrote the files. They hold a complete state, since a full sync
+		// replaces them only when all data has arrived.
+		return changelog.Unknown
+	}
+	return changelog.MissedWrites // the only reason why this release saves a replica without a position
+}
