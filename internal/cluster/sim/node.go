@@ -360,6 +360,7 @@ func (n *node) obey() {
 	}
 	rd := n.m.Ready()
 	defer w.pool.FreeMessages()
+	w.mixReady(&rd)
 	if rd.Save != nil {
 		if n.diskRefuses { // a node that cannot save exits
 			n.kill()

@@ -391,3 +391,19 @@ func (w *Simulation) between(lo, hi int64) int64 { return lo + w.rnd.Int64N(max(
 
 // chance is true once in n times on average.
 func (w *Simulation) chance(n int) bool { return w.rnd.IntN(n) == 0 }
+
+// mixReady adds to the trace hash what a step asks for that no message shows.
+func (w *Simulation) mixReady(rd *cluster.Ready) {
+	var flags, tasks uint64
+	for i, set := range [...]bool{rd.Save != nil, rd.Sync, rd.Claim, rd.Later, rd.Promote, rd.View != nil, rd.Silence > 0, rd.Silence < 0} {
+		if set {
+			flags |= 1 << i
+		}
+	}
+	for _, t := range rd.Tasks {
+		if _, logs := t.(cluster.Event); !logs { // there are events only with a trace
+			tasks++
+		}
+	}
+	w.mix(flags | tasks<<8 | uint64(len(rd.Close))<<24 | uint64(len(rd.Send))<<40)
+}
