@@ -20,7 +20,7 @@ const layerFolders = `
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof aside repl ack
-	cluster: wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth sentinel fanout
+	cluster: model step membership slots quorum recovery safewrites wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth sentinel fanout
 	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 `
@@ -66,11 +66,18 @@ const layers = `
 	# the cluster protocol is a pure machine and stands alone; so does its counterpart on the
 	# side of the data
 	insync:
-	cluster: hashslot
-	wire: cluster
+	model: hashslot
+	step: model
+	membership: model step
+	slots: model step membership
+	quorum: model step membership
+	recovery: model step membership
+	safewrites: model step membership slots recovery
+	cluster: model step membership slots quorum recovery safewrites
+	wire: model
 	linkauth:
-	nodesconf: cluster
-	sim: cluster insync nodesconf wire
+	nodesconf: model
+	sim: cluster model insync nodesconf wire
 
 	# data
 	ds: lzf mem
@@ -116,12 +123,12 @@ const layers = `
 	migration/bykey: command engine rdb resp stats
 	migration/byslot: command config engine rdb resp stats store yield
 	configmerge: command config clock
-	nodelogin: acl cluster command config engine resp
-	bus: cluster command config connlimit disk engine hashslot insync journal linkauth clock nodelogin nodesconf resp route stats store wire
-	fanout: bus cluster command config engine hashslot nodelogin resp route
-	sentinel: bus cluster command config connlimit engine glob resp
-	configsync: ack acl bus cluster config disk engine function clock configmerge
-	ondisk: ack aof bus changelog cluster config disk engine clock
+	nodelogin: acl model command config engine resp
+	bus: cluster model command config connlimit disk engine hashslot insync journal linkauth clock nodelogin nodesconf resp route stats store wire
+	fanout: bus model command config engine hashslot nodelogin resp route
+	sentinel: bus model command config connlimit engine glob resp
+	configsync: ack acl bus model config disk engine function clock configmerge
+	ondisk: ack aof bus changelog model config disk engine clock
 
 	# users of servers, from outside
 	terminal:
@@ -142,30 +149,30 @@ const layers = `
 
 	# the parts of a server process
 	tlsconf: config stats
-	network: cluster config netio tlsconf
-	web: acl cluster config connlimit dashboard health network nodelogin observe
+	network: model config netio tlsconf
+	web: acl model config connlimit dashboard health network nodelogin observe
 	process: config connlimit logfmt netio
 	memlimit: config engine evict mem clock netio stats store yield
 	confcheck: acl clientcmd command config engine types
-	dataload: aof aside changelog cluster config ondisk engine persist rdb repl
+	dataload: aof aside changelog model config ondisk engine persist rdb repl
 	shutdown: admin aof bus config ondisk engine function persist repl stats store
 
 	# the composition root
-	server: ack acl admin aof aside bus changelog clientcmd cluster command compat confcheck config configsync connlimit defrag disk ondisk engine evict fanout function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: ack acl admin aof aside bus changelog clientcmd model command compat confcheck config configsync connlimit defrag disk ondisk engine evict fanout function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testport:
 	testseed:
-	fakepeer: cluster wire
+	fakepeer: model wire
 	labtest: changelog clientcmd command config disk disk/disktest engine mem persist repl resp snapshot store types
 
 	# a user of servers, from outside
-	devcluster: cluster config hashslot mem dashboard client cmdline health terminal
+	devcluster: model config hashslot mem dashboard client cmdline health terminal
 
 	# nodes inside other programs, and the packages for those
 	embedded: confcheck config server
 	..: embedded
-	../skeintest: bus cluster disk embedded hashslot journal clock nodesconf resp server client
+	../skeintest: bus model disk embedded hashslot journal clock nodesconf resp server client
 
 	../cmd/skein: s3store backup restorer inspect types aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
 `
@@ -262,6 +269,10 @@ func TestLayers(t *testing.T) {
 	names, rules := parseRules(t, layers)
 	_, forbidden := parseRules(t, outside)
 	_, others := parseRules(t, modules)
+	machine := append([]string{"cluster"}, rules["cluster"]...)
+	for _, part := range machine {
+		forbidden[part] = forbidden["cluster"]
+	}
 	for i, name := range names {
 		for _, dep := range rules[name] {
 			if j := slices.Index(names, dep); j < 0 || j >= i {
@@ -316,7 +327,7 @@ func TestLayers(t *testing.T) {
 					checkOutside(t, path, file, spec, imported, forbidden[pkg])
 				}
 			}
-			if pkg == "cluster" {
+			if slices.Contains(machine, pkg) {
 				ast.Inspect(file, func(n ast.Node) bool {
 					if _, ok := n.(*ast.GoStmt); ok {
 						t.Errorf("%s starts a goroutine: the machine is pure", path)

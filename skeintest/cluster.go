@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Dial connects to the node with this address through memory, without a socket. It is made
@@ -45,7 +45,7 @@ func (n *Node) Replicas() (all []*Node) {
 func (n *Node) Failover() {
 	n.w.t.Helper()
 	r := n
-	if !n.up().Bus().InForce().Myself().Flags.Has(cluster.FlagReplica) {
+	if !n.up().Bus().InForce().Myself().Flags.Has(model.FlagReplica) {
 		all := n.Replicas()
 		if len(all) == 0 {
 			n.w.t.Fatalf("skeintest: Failover: %v has no replica", n)
@@ -57,7 +57,7 @@ func (n *Node) Failover() {
 		n.w.t.Fatalf("skeintest: Failover: %v: %v", r, err)
 	}
 	n.w.await(fmt.Sprintf("%v takes over", r), func() bool {
-		return !r.up().Bus().InForce().Myself().Flags.Has(cluster.FlagReplica)
+		return !r.up().Bus().InForce().Myself().Flags.Has(model.FlagReplica)
 	})
 	n.w.converge()
 }
@@ -77,7 +77,7 @@ func (c *Nodes) Heal() {
 // when all nodes know.
 func (c *Nodes) MoveSlots(first, last int, to *Node) {
 	c.w.t.Helper()
-	if first < 0 || last >= cluster.SlotCount || first > last {
+	if first < 0 || last >= model.SlotCount || first > last {
 		c.w.t.Fatalf("skeintest: MoveSlots: no slots from %d to %d", first, last)
 	}
 	owners := c.w.owners()
@@ -109,7 +109,7 @@ func (w *group) agree(first, last int, n *Node) bool {
 		}
 		v := s.Bus().InForce()
 		for slot := first; slot <= last; slot++ {
-			if i := v.Owners[slot]; i == cluster.NoSlotOwner || v.Nodes[i].ID != n.id {
+			if i := v.Owners[slot]; i == model.NoSlotOwner || v.Nodes[i].ID != n.id {
 				return false
 			}
 		}

@@ -16,8 +16,8 @@ import (
 
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/journal"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // group is what the nodes of a test share.
@@ -345,19 +345,19 @@ func (w *group) dealt() bool {
 	return true
 }
 
-func (w *group) knows(n *Node, v *cluster.View, hasData bool) bool {
+func (w *group) knows(n *Node, v *model.View, hasData bool) bool {
 	reaches := func(o *Node) bool { return o.server() != nil && !o.paused() && !w.apart(n, o) }
 	majority, lost := w.majority(n), false
-	gone := cluster.FlagFail | cluster.FlagPFail
+	gone := model.FlagFail | model.FlagPFail
 	if majority {
-		gone = cluster.FlagFail // suspicion becomes certainty
+		gone = model.FlagFail // suspicion becomes certainty
 	}
 	for _, o := range w.nodes {
 		seen := v.Node(o.id)
 		switch {
 		case seen == nil: // forgotten, by a command of the test
 		case reaches(o):
-			if seen.Flags.Any(cluster.FlagFail|cluster.FlagPFail) || !hasData && v.Myself().Primary == o.id {
+			if seen.Flags.Any(model.FlagFail|model.FlagPFail) || !hasData && v.Myself().Primary == o.id {
 				return false
 			}
 		case !seen.Flags.Any(gone):
@@ -373,11 +373,11 @@ func (w *group) knows(n *Node, v *cluster.View, hasData bool) bool {
 	}
 	switch {
 	case !majority:
-		return v.State == cluster.StateFail
+		return v.State == model.StateFail
 	case lost:
 		return true // whether it serves depends on the settings
 	}
-	return hasData && v.State == cluster.StateOK
+	return hasData && v.State == model.StateOK
 }
 
 // majority reports whether n and those that it reaches have most of the votes, by what n
@@ -478,8 +478,8 @@ func (w *group) partition(nodes []*Node) {
 
 // owners returns the node that has each slot, nil for none, by the newest claim that any
 // running node knows.
-func (w *group) owners() *[cluster.SlotCount]*Node {
-	owners, newest := new([cluster.SlotCount]*Node), new([cluster.SlotCount]uint64)
+func (w *group) owners() *[model.SlotCount]*Node {
+	owners, newest := new([model.SlotCount]*Node), new([model.SlotCount]uint64)
 	for _, n := range w.nodes {
 		s := n.server()
 		if s == nil {
@@ -493,7 +493,7 @@ func (w *group) owners() *[cluster.SlotCount]*Node {
 			}
 		}
 		for slot, i := range v.Owners {
-			if i != cluster.NoSlotOwner && known[i] != nil && (owners[slot] == nil || v.Nodes[i].ConfigEpoch > newest[slot]) {
+			if i != model.NoSlotOwner && known[i] != nil && (owners[slot] == nil || v.Nodes[i].ConfigEpoch > newest[slot]) {
 				owners[slot], newest[slot] = known[i], v.Nodes[i].ConfigEpoch
 			}
 		}

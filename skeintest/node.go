@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/journal"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/server"
 	"github.com/skeindb/skein/internal/server/embedded"
 )
@@ -25,7 +25,7 @@ import (
 type Node struct {
 	w            *group
 	i            int // place in group.nodes
-	id, shard    cluster.NodeID
+	id, shard    model.NodeID
 	settings     Settings
 	dir          string
 	clients, bus *port
@@ -40,10 +40,10 @@ type Node struct {
 }
 
 // newID returns a random id of a node or a shard.
-func newID() cluster.NodeID {
-	var b [cluster.IDLen / 2]byte
+func newID() model.NodeID {
+	var b [model.IDLen / 2]byte
 	rand.Read(b[:])
-	id, _ := cluster.ParseID(hex.EncodeToString(b[:]))
+	id, _ := model.ParseID(hex.EncodeToString(b[:]))
 	return id
 }
 

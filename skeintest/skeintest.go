@@ -41,7 +41,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 )
 
@@ -107,18 +107,18 @@ func merge(all []Settings) Settings {
 }
 
 // firstVoters returns the voters that skein cluster create would set up for one or two shards.
-func (w *group) firstVoters() cluster.VoterState {
-	v := cluster.VoterState{Mode: cluster.VotersAuto}
+func (w *group) firstVoters() model.VoterState {
+	v := model.VoterState{Mode: model.VotersAuto}
 	count := 3
-	if len(w.nodes) >= cluster.MaxVoters {
-		count = cluster.MaxVoters
+	if len(w.nodes) >= model.MaxVoters {
+		count = model.MaxVoters
 	}
 	if len(w.nodes) >= count {
 		v.Set.Version = 1
 		for _, n := range w.nodes[:count] {
 			v.Set.List = append(v.Set.List, n.id)
 		}
-		slices.SortFunc(v.Set.List, func(a, b cluster.NodeID) int { return slices.Compare(a[:], b[:]) })
+		slices.SortFunc(v.Set.List, func(a, b model.NodeID) int { return slices.Compare(a[:], b[:]) })
 	}
 	return v
 }
@@ -126,28 +126,28 @@ func (w *group) firstVoters() cluster.VoterState {
 // form gives every node the same configuration, as they had it before a restart, and starts
 // them. The first ones are the primaries.
 func (w *group) form(primaries int) error {
-	conf := cluster.NodesConf{CurrentEpoch: uint64(primaries), ClusterID: newClusterID()}
+	conf := model.NodesConf{CurrentEpoch: uint64(primaries), ClusterID: newClusterID()}
 	if primaries < 3 {
 		conf.Voters = w.firstVoters()
 	}
 	for i, n := range w.nodes {
-		c := cluster.ConfNode{ID: n.id, Addr: cluster.Addr{IP: "127.0.0.1", Port: uint16(n.clients.number), BusPort: uint16(n.bus.number)}}
+		c := model.ConfNode{ID: n.id, Addr: model.Addr{IP: "127.0.0.1", Port: uint16(n.clients.number), BusPort: uint16(n.bus.number)}}
 		shard := i % primaries
 		c.ShardID = w.nodes[shard].shard
 		if i < primaries {
-			c.Flags, c.ConfigEpoch, c.Slots = cluster.FlagPrimary, uint64(i+1), new(cluster.SlotSet)
-			for slot := i * cluster.SlotCount / primaries; slot < (i+1)*cluster.SlotCount/primaries; slot++ {
+			c.Flags, c.ConfigEpoch, c.Slots = model.FlagPrimary, uint64(i+1), new(model.SlotSet)
+			for slot := i * model.SlotCount / primaries; slot < (i+1)*model.SlotCount/primaries; slot++ {
 				c.Slots.Add(slot)
 			}
 		} else {
-			c.Flags, c.Primary = cluster.FlagReplica, w.nodes[shard].id
+			c.Flags, c.Primary = model.FlagReplica, w.nodes[shard].id
 		}
 		conf.Nodes = append(conf.Nodes, c)
 	}
 	for i, n := range w.nodes {
 		own := conf
-		own.Nodes = append([]cluster.ConfNode(nil), conf.Nodes...)
-		own.Nodes[i].Flags |= cluster.FlagMyself
+		own.Nodes = append([]model.ConfNode(nil), conf.Nodes...)
+		own.Nodes[i].Flags |= model.FlagMyself
 		if err := n.write("nodes.conf", nodesconf.Encode(&own)); err != nil {
 			return err
 		}

@@ -3,6 +3,8 @@ package cluster
 import (
 	"fmt"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // All nodes are restarted at once, each with the address that another had before. By their
@@ -11,7 +13,7 @@ import (
 func TestAllAddressesChangeAtOnce(t *testing.T) {
 	for _, byHostname := range []bool{true, false} {
 		t.Run(fmt.Sprint("by hostname ", byHostname), func(t *testing.T) {
-			w := newCluster(t, []int{1, 1, 1}, func(i int, s *Settings) {
+			w := newCluster(t, []int{1, 1, 1}, func(i int, s *model.Settings) {
 				s.Hostname = fmt.Sprint("node", i)
 				s.ByHostname = byHostname
 			})
@@ -25,11 +27,11 @@ func TestAllAddressesChangeAtOnce(t *testing.T) {
 					return true
 				})
 			})
-			primaries := map[NodeID]bool{}
+			primaries := map[model.NodeID]bool{}
 			var ips []string
 			w.names = map[string]string{}
 			for i, p := range w.peers {
-				primaries[w.id(i)] = p.m.self.isPrimary()
+				primaries[w.id(i)] = p.m.self.IsPrimary()
 				ips = append(ips, p.ip)
 				w.names[p.cfg.Hostname] = p.ip
 				w.crash(i)
@@ -47,8 +49,8 @@ func TestAllAddressesChangeAtOnce(t *testing.T) {
 			}
 			found := func() bool {
 				return w.settled() && w.all(func(p *peer) bool {
-					for _, n := range p.m.nodes {
-						if o := w.byID(n.id); n.addr.IP != o.ip || n.out == nil && n != p.m.self {
+					for _, n := range p.m.nodes.All {
+						if o := w.byID(n.ID); n.Addr.IP != o.ip || n.Out == nil && n != p.m.self {
 							return false
 						}
 					}
@@ -65,7 +67,7 @@ func TestAllAddressesChangeAtOnce(t *testing.T) {
 			}
 			w.until(5*testTimeout, "all are where they are", found)
 			for i, p := range w.peers {
-				if p.m.self.isPrimary() != primaries[w.id(i)] {
+				if p.m.self.IsPrimary() != primaries[w.id(i)] {
 					t.Errorf("node %d has changed its role", i)
 				}
 			}

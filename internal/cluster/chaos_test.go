@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Crashes, restarts and partitions at random, then peace: no voter votes twice
@@ -45,10 +47,10 @@ func TestChaos(t *testing.T) {
 				case 3:
 					w.heal()
 					if i := rnd.IntN(len(w.peers)); !w.peers[i].down {
-						w.peers[i].admin(Failover{Mode: FailoverMode(rnd.IntN(2))})
+						w.peers[i].admin(model.Failover{Mode: model.FailoverMode(rnd.IntN(2))})
 					}
 				}
-				w.run(Millis(rnd.IntN(int(4 * testTimeout))))
+				w.run(model.Millis(rnd.IntN(int(4 * testTimeout))))
 			}
 			w.heal()
 			for i, p := range w.peers {
@@ -71,7 +73,7 @@ func (w *world) checkVotes() {
 	for i, p := range w.peers {
 		voted := map[uint64]bool{}
 		for _, s := range p.sent {
-			if s.msg.Type != TypeAuthAck {
+			if s.msg.Type != model.TypeAuthAck {
 				continue
 			}
 			if voted[s.msg.CurrentEpoch] {

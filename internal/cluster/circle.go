@@ -1,5 +1,7 @@
 package cluster
 
+import "github.com/skeindb/skein/internal/cluster/model"
+
 // Two nodes can come to follow each other: an elected primary restarts from a nodes.conf in which
 // it is still a replica, and its predecessor hears of the election. The shard then has no
 // primary, and no node has failed, so no election helps. When that has lasted too long to be
@@ -9,29 +11,29 @@ package cluster
 // circle says since when self's primary has claimed, without a break, to follow self.
 type circle struct {
 	circleWith          *node
-	circleAt, circleEnd Millis // its first and last such message
+	circleAt, circleEnd model.Millis // its first and last such message
 }
 
 // breakCircle handles a message in which self's primary p says that it follows self.
 func (m *Machine) breakCircle(p *node) {
-	T := max(m.cfg.NodeTimeout, minWakeGap)
-	if m.circleWith != p || m.since(m.circleEnd) > T || !m.reachesMajority() {
-		m.circleWith, m.circleAt = p, m.now.Mono
+	T := max(m.env.Cfg.NodeTimeout, model.MinWakeGap)
+	if m.circleWith != p || m.env.Since(m.circleEnd) > T || !m.quorum.Majority.Reached() {
+		m.circleWith, m.circleAt = p, m.env.Now.Mono
 	}
-	m.circleEnd = m.now.Mono
+	m.circleEnd = m.env.Now.Mono
 	wait := 2 * T
-	behind := m.local.Unsynced || m.local.ReplOffset < p.offset
-	if behind || m.local.ReplOffset == p.offset && p.id.Less(m.self.id) {
+	behind := m.env.Local.Unsynced || m.env.Local.ReplOffset < p.Offset
+	if behind || m.env.Local.ReplOffset == p.Offset && p.ID.Less(m.self.ID) {
 		wait *= 2 // p goes first, unless it is of another implementation
 	}
-	if m.since(m.circleAt) < wait {
+	if m.env.Since(m.circleAt) < wait {
 		return
 	}
 	m.circleWith = nil
-	if m.cfg.ReplicaNoFailover || m.cfg.ModuleNoFailover || m.cfg.SafeWrites || behind && p.is(FlagNoFailover) {
-		m.event(LevelWarn, "This node and its primary follow each other. Run CLUSTER FAILOVER TAKEOVER on the one with the newer data", p)
+	if m.env.Cfg.ReplicaNoFailover || m.env.Cfg.ModuleNoFailover || m.env.Cfg.SafeWrites || behind && p.Is(model.FlagNoFailover) {
+		m.out.Log(model.LevelWarn, "This node and its primary follow each other. Run CLUSTER FAILOVER TAKEOVER on the one with the newer data", p)
 		return
 	}
-	m.event(LevelWarn, "This node and its primary follow each other, so this node becomes the primary", p)
-	m.startManual(FailoverTakeover)
+	m.out.Log(model.LevelWarn, "This node and its primary follow each other, so this node becomes the primary", p)
+	m.startManual(model.FailoverTakeover)
 }

@@ -4,41 +4,37 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/step"
+)
+
+const (
+	voteSpacingTimeouts              = 2
+	slowRankDelay       model.Millis = 1000 // what Redis, and Valkey before 9, waits for each sibling with more data
+	newcomerDelay       model.Millis = 500  // extra for a replica without data, which may not know its siblings yet
+	manualMarginPart                 = 16   // a manual failover keeps 1/16 of its time in reserve, for ticks and drifting clocks
 )
 
 // election is what self remembers about the election that it stands in.
 type election struct {
-	authTime   Millis // when the request goes out; 0 = no election
-	authFrom   Millis // when the election was scheduled
-	authWait   Millis // the part of the wait that does not depend on ranks
+	authTime   model.Millis // when the request goes out; 0 = no election
+	authFrom   model.Millis // when the election was scheduled
+	authWait   model.Millis // the part of the wait that does not depend on ranks
 	authSent   bool
 	authEpoch  uint64
 	authRank   int
-	authPRank  int    // failed-primary rank
-	authQuorum int    // set at the request: if the table shrinks later, that makes no winner
-	authAgain  Millis // when an early request is repeated; 0 = it is not
-	authFirst  uint64 // epoch of the first election about this failure; 0 = there was none
-	authLost   int    // elections about this failure that expired
-	slowVotes  bool   // a vote for one of them arrived too late
+	authPRank  int          // failed-primary rank
+	authQuorum int          // set at the request: if the table shrinks later, that makes no winner
+	authAgain  model.Millis // when an early request is repeated; 0 = it is not
+	authFirst  uint64       // epoch of the first election about this failure; 0 = there was none
+	authLost   int          // elections about this failure that expired
+	slowVotes  bool         // a vote for one of them arrived too late
 	votedBy    map[*node]struct{}
 	ownVote    bool // self is a listed voter, and has kept its vote in authEpoch for itself
 	votes      int
 	stalled    string // why no failover happens, for the log
-	stalledLog Millis
-}
-
-// voteTimeout returns how long an election may wait for votes, and the time from one
-// election to the next, after lost elections in a row. A new election discards the votes
-// that are still on their way, so the fast retry doubles its wait each time, until it waits
-// as long as Redis does.
-func (m *Machine) voteTimeout(lost int) (timeout, retry Millis) {
-	longest := max(2*m.cfg.NodeTimeout, minVoteTimeout)
-	if !m.cfg.RetryWithinTimeout {
-		return longest, 2 * longest
-	}
-	timeout = min(max(m.cfg.NodeTimeout/4, minFastRetry), maxFastRetry)
-	timeout = min(timeout<<min(lost, maxBackoffs), longest)
-	return timeout, timeout
+	stalledLog model.Millis
 }
 
 // resetBackoff makes the next election the first one about a failure.
@@ -48,17 +44,17 @@ func (m *Machine) resetBackoff() { m.authFirst, m.authLost, m.slowVotes = 0, 0, 
 // pause, it must end before the primary resumes, whose clock may run faster.
 func (m *Machine) manualReady() bool {
 	return m.mfEnd != 0 && m.mfCanStart &&
-		(!m.mfHasOffs || m.now.Mono <= m.mfEnd-m.cfg.ManualFailoverTimeout/manualMarginPart)
+		(!m.mfHasOffs || m.env.Now.Mono <= m.mfEnd-m.env.Cfg.ManualFailoverTimeout/manualMarginPart)
 }
 
 // dataAge returns how old this replica's data is.
-func (m *Machine) dataAge() Millis {
-	if m.local.PrimaryLinkAge < 0 {
+func (m *Machine) dataAge() model.Millis {
+	if m.env.Local.PrimaryLinkAge < 0 {
 		return 1 << 60
 	}
-	age := (m.local.PrimaryLinkAge + m.now.Mono - m.localAt) / 1000 * 1000
-	if age > m.cfg.NodeTimeout {
-		age -= m.cfg.NodeTimeout
+	age := (m.env.Local.PrimaryLinkAge + m.env.Now.Mono - m.localAt) / 1000 * 1000
+	if age > m.env.Cfg.NodeTimeout {
+		age -= m.env.Cfg.NodeTimeout
 	}
 	return age
 }
@@ -66,43 +62,47 @@ func (m *Machine) dataAge() Millis {
 // failoverStep runs a replica's election. Each time it returns without a change of state,
 // it waits for the next tick, a vote, or news.
 func (m *Machine) failoverStep() {
-	s, now, manual := m.self, m.now.Mono, m.manualReady()
-	p := s.primary
-	if !s.isReplica() || p == nil || (!p.isFail() && !manual) ||
-		((m.cfg.ReplicaNoFailover || m.cfg.ModuleNoFailover) && !manual) || (!m.cfg.SlotlessFailover && p.slotCount == 0 && (!m.cfg.SafeWrites || m.idle()) && !(manual && m.cfg.keys() > 0)) {
+	s, now, manual := m.self, m.env.Now.Mono, m.manualReady()
+	p := s.Primary
+	if !s.IsReplica() || p == nil || (!p.IsFail() && !manual) ||
+		((m.env.Cfg.ReplicaNoFailover || m.env.Cfg.ModuleNoFailover) && !manual) || (!m.env.Cfg.SlotlessFailover && p.SlotCount == 0 && (!m.env.Cfg.SafeWrites || m.safe.Shard.Idle()) && !(manual && m.env.Cfg.KeyCount() > 0)) {
 		m.stalled = ""
 		m.resetBackoff()
-		m.speak()
+		if m.safe.Candidate.Withdraw() {
+			m.cancelElection() // votes that are still on their way do not count
+			clear(m.votedBy)
+			m.votes = 0
+		}
 		return
 	}
-	timeout, retry := m.voteTimeout(m.authLost)
+	timeout, retry := m.env.VoteTimeout(m.authLost)
 	if m.slowVotes {
-		timeout, retry = m.voteTimeout(maxBackoffs)
+		timeout, retry = m.env.VoteTimeout(model.MaxBackoffs)
 	}
-	age := m.since(m.authTime)
-	if (m.local.Unsynced || m.needsFullSync) && m.cfg.SyncGuard {
+	age := m.env.Since(m.authTime)
+	if (m.env.Local.Unsynced || m.needsFullSync) && m.env.Cfg.SyncGuard {
 		m.stallUntil("no complete data of this shard", "TAKEOVER")
 		return
 	}
-	if m.local.MissedWrites && m.cfg.SyncGuard && !manual {
+	if m.env.Local.MissedWrites && m.env.Cfg.SyncGuard && !manual {
 		m.stallUntil("this replica has missed writes of its primary", "FORCE")
 		return
 	}
-	if why := m.mayStand(); why != "" {
+	if why := m.safe.Candidate.WhyIneligible(); why != "" {
 		m.stall(why)
 		return
 	}
-	if m.restart != nil && !m.mfHasOffs && !m.compared(m.restart.began) {
+	if !m.mfHasOffs && m.safe.Copies.Comparing() {
 		m.stall("comparing the loaded data with the other nodes of the shard")
 		return
 	}
-	if f := m.cfg.ReplicaValidityFactor; f > 0 && !manual && !m.inSet() {
-		if m.dataAge() > m.cfg.ReplPingPeriod+m.cfg.NodeTimeout*Millis(f) {
+	if f := m.env.Cfg.ReplicaValidityFactor; f > 0 && !manual && !m.safe.Shard.InSet() {
+		if m.dataAge() > m.env.Cfg.ReplPingPeriod+m.env.Cfg.NodeTimeout*model.Millis(f) {
 			m.stallUntil("data too old", "FORCE")
 			return
 		}
 	}
-	if !manual && !m.authSent && m.listed() && m.since(p.voted) < timeout {
+	if !manual && !m.authSent && m.quorum.Voters.Listed() && m.env.Since(p.Voted) < timeout {
 		m.stall("this node has voted for another replica")
 		return
 	}
@@ -132,45 +132,41 @@ func (m *Machine) failoverStep() {
 		m.askForVotes(manual)
 		return
 	}
-	needed := max(m.quorum(), m.authQuorum)
+	needed := max(m.quorum.Voters.Quorum(), m.authQuorum)
 	if m.votes == needed-1 && m.ownVoteCounts() {
 		m.votes++
-		m.noteVoteIn(p, m.authEpoch)
+		m.safe.Voter.NoteVote(p, m.authEpoch)
 	}
 	if m.votes < needed {
 		m.askAgain()
 		m.stall("waiting for votes")
 		return
 	}
-	m.eventX(Event{Level: LevelInfo, What: "election won", Epoch: m.authEpoch, Slot: -1, Info: m.whyElected()}, p)
-	if s.configEpoch < m.authEpoch {
-		m.setOwnEpoch(m.authEpoch)
+	m.out.LogEvent(model.Event{Level: model.LevelInfo, What: "election won", Epoch: m.authEpoch, Slot: -1, Info: m.whyElected()}, p)
+	if s.ConfigEpoch < m.authEpoch {
+		m.slots.Claims.SetOwnEpoch(m.authEpoch)
 	}
 	term := m.authEpoch
 	m.promote()
-	if !m.listed() {
-		m.holdVotes()
-	}
-	m.former = p
-	m.beginTerm(term)
+	m.safe.Candidate.Won(p, term)
 }
 
 // whyElected returns, for the log, why self is about to succeed its primary.
 func (m *Machine) whyElected() string {
-	p := m.self.primary
-	why := fmt.Sprintf("%d of %d votes", m.votes, m.voterCount())
+	p := m.self.Primary
+	why := fmt.Sprintf("%d of %d votes", m.votes, m.quorum.Voters.Count())
 	if m.mfEnd != 0 {
 		why = "on request, " + why
-	} else if p.pongRecv != 0 {
-		why = fmt.Sprintf("the primary was silent for %.1f s, ", float64(m.since(p.pongRecv))/1000) + why
+	} else if p.PongRecv != 0 {
+		why = fmt.Sprintf("the primary was silent for %.1f s, ", float64(m.env.Since(p.PongRecv))/1000) + why
 	}
 	behind := uint64(0)
-	for _, r := range p.replicas {
+	for _, r := range p.Replicas {
 		if r != m.self {
-			behind = max(behind, r.offset)
+			behind = max(behind, r.Offset)
 		}
 	}
-	if own := m.local.ReplOffset; len(p.replicas) > 1 && own > behind {
+	if own := m.env.Local.ReplOffset; len(p.Replicas) > 1 && own > behind {
 		why += fmt.Sprintf(", %d bytes ahead of the other replicas", own-behind)
 	}
 	return why
@@ -178,24 +174,24 @@ func (m *Machine) whyElected() string {
 
 // schedule sets the time of a new election.
 func (m *Machine) schedule(manual bool) {
-	now := m.now.Mono
+	now := m.env.Now.Mono
 	clear(m.votedBy)
 	m.votes = 0
 	m.authSent, m.authQuorum = false, 0
-	m.authFrom, m.authWait = now, m.cfg.ElectionDelay
-	if m.cfg.ElectionJitter > 0 {
-		m.authWait += Millis(m.intn(int(m.cfg.ElectionJitter)))
+	m.authFrom, m.authWait = now, m.env.Cfg.ElectionDelay
+	if m.env.Cfg.ElectionJitter > 0 {
+		m.authWait += model.Millis(m.env.Intn(int(m.env.Cfg.ElectionJitter)))
 	}
 	if manual {
 		m.authTime, m.authRank, m.authPRank = now, 0, 0
 	} else {
 		m.followRanks()
 	}
-	m.eventX(Event{Level: LevelInfo, What: "election scheduled", Slot: -1,
-		Info: fmt.Sprintf("delayMs=%d rank=%d failedPrimaryRank=%d offset=%d", m.authTime-now, m.authRank, m.authPRank, m.local.ReplOffset)}, m.self.primary)
-	for _, r := range m.self.primary.replicas {
+	m.out.LogEvent(model.Event{Level: model.LevelInfo, What: "election scheduled", Slot: -1,
+		Info: fmt.Sprintf("delayMs=%d rank=%d failedPrimaryRank=%d offset=%d", m.authTime-now, m.authRank, m.authPRank, m.env.Local.ReplOffset)}, m.self.Primary)
+	for _, r := range m.self.Primary.Replicas {
 		if r != m.self {
-			m.sendGossip(r.out, TypePong)
+			m.members.Gossip.SendGossip(r.Out, model.TypePong)
 		}
 	}
 }
@@ -205,9 +201,9 @@ func (m *Machine) schedule(manual bool) {
 func (m *Machine) followRanks() {
 	rank, slow := m.rank()
 	m.authRank, m.authPRank = rank, m.failedPrimaryRank()
-	wait := m.authWait + Millis(rank)*m.cfg.RankDelay + Millis(m.authPRank)*m.cfg.FailedPrimaryRankDelay
+	wait := m.authWait + model.Millis(rank)*m.env.Cfg.RankDelay + model.Millis(m.authPRank)*m.env.Cfg.FailedPrimaryRankDelay
 	if slow {
-		wait = max(wait, m.cfg.ElectionDelay+Millis(rank)*slowRankDelay)
+		wait = max(wait, m.env.Cfg.ElectionDelay+model.Millis(rank)*slowRankDelay)
 	}
 	if m.newcomer() {
 		wait += newcomerDelay
@@ -222,17 +218,17 @@ func (m *Machine) followRanks() {
 // for: all siblings know that the primary has failed, and have sent their last offset along
 // with that.
 func (m *Machine) foremost() bool {
-	if !m.cfg.EarlyElection || m.mfEnd != 0 || m.authRank != 0 || m.authPRank != 0 || m.newcomer() {
+	if !m.env.Cfg.EarlyElection || m.mfEnd != 0 || m.authRank != 0 || m.authPRank != 0 || m.newcomer() {
 		return false
 	}
-	for _, r := range m.self.primary.replicas {
-		if r != m.self && !r.is(FlagPrimaryFail) {
+	for _, r := range m.self.Primary.Replicas {
+		if r != m.self && !r.Is(model.FlagPrimaryFail) {
 			return false
 		}
 	}
 	// Voters have one vote for each epoch, so shards that fail together take turns.
-	return !slices.ContainsFunc(m.nodes, func(n *node) bool {
-		return n.isPFail() && n.servesSlots() && len(n.replicas) > 0 && n.shard.Less(m.self.shard)
+	return !slices.ContainsFunc(m.nodes.All, func(n *node) bool {
+		return n.IsPFail() && n.ServesSlots() && len(n.Replicas) > 0 && n.Shard.Less(m.self.Shard)
 	})
 }
 
@@ -241,15 +237,15 @@ func (m *Machine) foremost() bool {
 // has not said that its primary has failed, which Valkey from 9.1 on does as soon as it
 // knows.
 func (m *Machine) rank() (rank int, slow bool) {
-	for _, r := range m.self.primary.replicas {
-		if r == m.self || r.is(FlagNoFailover) {
+	for _, r := range m.self.Primary.Replicas {
+		if r == m.self || r.Is(model.FlagNoFailover) {
 			continue
 		}
 		// Redis, which has no light messages, lets replicas with equal offsets stand at the
 		// same time.
-		if r.offset > m.local.ReplOffset || r.offset == m.local.ReplOffset && r.is(FlagLightPubSub) && r.id.Less(m.self.id) {
+		if r.Offset > m.env.Local.ReplOffset || r.Offset == m.env.Local.ReplOffset && r.Is(model.FlagLightPubSub) && r.ID.Less(m.self.ID) {
 			rank++
-			slow = slow || !r.is(FlagPrimaryFail)
+			slow = slow || !r.Is(model.FlagPrimaryFail)
 		}
 	}
 	return rank, slow
@@ -257,11 +253,11 @@ func (m *Machine) rank() (rank int, slow bool) {
 
 // failedPrimaryRank returns the number of failed shards whose replicas should stand first.
 func (m *Machine) failedPrimaryRank() int {
-	limit := m.cfg.NodeTimeout * Millis(m.cfg.ReplicaValidityFactor)
+	limit := m.env.Cfg.NodeTimeout * model.Millis(m.env.Cfg.ReplicaValidityFactor)
 	rank := 0
-	for _, n := range m.nodes {
-		if n.isFail() && n.servesSlots() && len(n.replicas) > 0 && n.shard.Less(m.self.shard) &&
-			(limit == 0 || m.since(n.failTime) <= limit) {
+	for _, n := range m.nodes.All {
+		if n.IsFail() && n.ServesSlots() && len(n.Replicas) > 0 && n.Shard.Less(m.self.Shard) &&
+			(limit == 0 || m.env.Since(n.FailTime) <= limit) {
 			rank++
 		}
 	}
@@ -273,48 +269,43 @@ func (m *Machine) failedPrimaryRank() int {
 // the voters must judge for themselves whether the primary has failed: this replica's FAIL may be
 // outdated, after a pause or a start from an old nodes.conf.
 func (m *Machine) askForVotes(manual bool) {
-	m.currentEpoch++
-	m.authEpoch, m.authAgain = m.currentEpoch, 0
+	m.nodes.CurrentEpoch++
+	m.authEpoch, m.authAgain = m.nodes.CurrentEpoch, 0
 	m.authFirst = cmp.Or(m.authFirst, m.authEpoch)
 	m.reserveOwnVote()
-	m.viewChanged = true
-	msg := m.header(TypeAuthRequest)
-	started := Event{Level: LevelInfo, What: "election started", Epoch: m.authEpoch, Slot: -1}
+	m.out.ViewChanged = true
+	msg := m.links.Header(model.TypeAuthRequest)
+	started := model.Event{Level: model.LevelInfo, What: "election started", Epoch: m.authEpoch, Slot: -1}
 	if manual {
-		msg.MFlags |= MFlagForceAck
+		msg.MFlags |= model.MFlagForceAck
 	} else if m.foremost() {
-		m.authAgain, started.Info = m.now.Mono+TickPeriod, EarlyElectionInfo
+		m.authAgain, started.Info = m.env.Now.Mono+model.TickPeriod, model.EarlyElectionInfo
 	}
-	if m.cfg.SafeWrites {
-		m.fallSilent()
-		m.tellRelease()
+	if m.env.Cfg.SafeWrites {
+		m.safe.Candidate.Stand(m.mfEpoch)
 	}
-	m.broadcast(msg)
+	m.links.Broadcast(msg)
 	m.authSent = true
-	m.authQuorum = m.quorum()
-	m.save(true)
-	m.todo |= todoState
-	m.eventX(started, m.self.primary)
+	m.authQuorum = m.quorum.Voters.Quorum()
+	m.out.Save(true)
+	m.out.Todo |= step.TodoState
+	m.out.LogEvent(started, m.self.Primary)
 }
-
-// EarlyElectionInfo is the Info of the event "election started" when the election began
-// without a delay.
-const EarlyElectionInfo = "no other replica has more data"
 
 // askAgain repeats the request of an early election, once, to the voters that have not
 // answered. The first request may have overtaken the FAIL message on its way to them.
 func (m *Machine) askAgain() {
-	if m.authAgain == 0 || m.now.Mono < m.authAgain || m.currentEpoch != m.authEpoch {
+	if m.authAgain == 0 || m.env.Now.Mono < m.authAgain || m.nodes.CurrentEpoch != m.authEpoch {
 		return
 	}
 	m.authAgain = 0
-	msg := m.header(TypeAuthRequest)
-	for _, n := range m.nodes {
-		if _, voted := m.votedBy[n]; !voted && m.isVoter(n) && n != m.self.primary {
-			m.send(n.out, msg)
+	msg := m.links.Header(model.TypeAuthRequest)
+	for _, n := range m.nodes.All {
+		if _, voted := m.votedBy[n]; !voted && m.quorum.Voters.IsVoter(n) && n != m.self.Primary {
+			m.links.Send(n.Out, msg)
 		}
 	}
-	m.save(true) // the first request was held back if its save failed, and so must this one be
+	m.out.Save(true) // the first request was held back if its save failed, and so must this one be
 }
 
 // stall notes why the failover does not go on. It logs the reason when it changes, and
@@ -324,109 +315,137 @@ func (m *Machine) stall(reason string) { m.stallUntil(reason, "") }
 // stallUntil is stall for a reason that lasts until the primary returns, or until an operator
 // sends CLUSTER FAILOVER with the given option.
 func (m *Machine) stallUntil(reason, option string) {
-	if m.stalled == reason && m.since(m.stalledLog) < 10000 {
+	if m.stalled == reason && m.env.Since(m.stalledLog) < 10000 {
 		return
 	}
-	m.stalled, m.stalledLog = reason, m.now.Mono
-	info := fmt.Sprintf("votes=%d quorum=%d", m.votes, max(m.quorum(), m.authQuorum))
+	m.stalled, m.stalledLog = reason, m.env.Now.Mono
+	info := fmt.Sprintf("votes=%d quorum=%d", m.votes, max(m.quorum.Voters.Quorum(), m.authQuorum))
 	if option != "" {
 		info = "restart the primary, or send CLUSTER FAILOVER " + option + " to this replica to promote it with the data that it has"
 	}
-	m.eventX(Event{Level: LevelInfo, What: "failover not possible yet: " + reason, Slot: -1, Info: info}, m.self.primary)
+	m.out.LogEvent(model.Event{Level: model.LevelInfo, What: "failover not possible yet: " + reason, Slot: -1, Info: info}, m.self.Primary)
 }
 
 // vote answers a request for a vote.
-func (m *Machine) vote(r *node, msg *Message) {
-	deny := func(why string, e Event) {
-		e.Level, e.What = LevelInfo, "vote refused: "+why
+func (m *Machine) vote(r *node, msg *model.Message) {
+	deny := func(why string, e model.Event) {
+		e.Level, e.What = model.LevelInfo, "vote refused: "+why
 		if e.Epoch == 0 {
 			e.Epoch, e.Slot = msg.CurrentEpoch, -1
 		}
-		m.eventX(e, r)
+		m.out.LogEvent(e, r)
 	}
-	if !m.mayVote() || !m.sameVoters(msg) || m.seatLeaves(r.shard) || m.seatDoubted() && r.primary != m.self {
+	if !m.quorum.Voters.MayVote() || !m.quorum.Voters.SameVoters(msg) || m.safe.Voter.AbstainsFor(r) {
 		return
 	}
-	if !msg.ReplicaOf.IsZero() && (r.primary == nil || r.primary.id != msg.ReplicaOf) && m.takeRole(r, msg) {
+	if !msg.ReplicaOf.IsZero() && (r.Primary == nil || r.Primary.ID != msg.ReplicaOf) && m.takeRole(r, msg) {
 		// It became a replica so recently that no PING has said so yet, but this header
 		// does. Without this, nobody might vote for the replica with the most data.
-		deny("its view of its shard is stale", Event{})
+		deny("its view of its shard is stale", model.Event{})
 		return
 	}
-	p := r.primary
+	p := r.Primary
 	switch {
-	case msg.CurrentEpoch < m.currentEpoch:
-		deny("its epoch is older than ours", Event{})
+	case msg.CurrentEpoch < m.nodes.CurrentEpoch:
+		deny("its epoch is older than ours", model.Event{})
 		return
-	case m.lastVoteEpoch == m.currentEpoch:
-		deny("already voted in this epoch", Event{})
+	case m.nodes.LastVoteEpoch == m.nodes.CurrentEpoch:
+		deny("already voted in this epoch", model.Event{})
 		return
-	case r.isPrimary():
-		deny("it is a primary", Event{})
+	case r.IsPrimary():
+		deny("it is a primary", model.Event{})
 		return
 	case p == nil:
-		deny("its primary is unknown", Event{})
+		deny("its primary is unknown", model.Event{})
 		return
-	case !p.isFail() && !m.hasResigned(p) && msg.MFlags&MFlagForceAck == 0:
-		deny("its primary is up", Event{})
+	case !p.IsFail() && !m.recovery.HasResigned(p) && msg.MFlags&model.MFlagForceAck == 0:
+		deny("its primary is up", model.Event{})
 		return
-	case m.cfg.VoteSpacing && !m.cfg.SafeWrites && m.since(p.voted) < voteSpacingTimeouts*m.cfg.NodeTimeout:
-		deny("voted about this primary not long ago", Event{})
-		return
-	}
-	if m.cfg.SafeWrites && msg.Slots.Empty() && m.successorOf(p) != nil { // it would lead the shard without its slots
-		deny("its primary has been replaced", Event{})
+	case m.env.Cfg.VoteSpacing && !m.env.Cfg.SafeWrites && m.env.Since(p.Voted) < voteSpacingTimeouts*m.env.Cfg.NodeTimeout:
+		deny("voted about this primary not long ago", model.Event{})
 		return
 	}
-	if why := m.refuseVote(r, p); why != "" {
-		deny(why, Event{})
-		m.tellLater(p)
+	if m.env.Cfg.SafeWrites && msg.Slots.Empty() && m.nodes.SuccessorOf(p) != nil { // it would lead the shard without its slots
+		deny("its primary has been replaced", model.Event{})
 		return
 	}
-	for run := range m.runs(msg.Slots) {
-		if !m.newer(run, msg.ConfigEpoch) {
+	if why := m.safe.Voter.RefuseVote(r, p); why != "" {
+		deny(why, model.Event{})
+		m.safe.Voter.TellLater(p)
+		return
+	}
+	for run := range m.slots.Table.Runs(msg.Slots) {
+		if !m.slots.Claims.Newer(run, msg.ConfigEpoch) {
 			continue
 		}
-		owner := run.owner
-		deny("it claims a slot that has a newer owner", Event{
-			Slot: run.first, Epoch: owner.configEpoch, Other: owner.id,
+		owner := run.Owner
+		deny("it claims a slot that has a newer owner", model.Event{
+			Slot: run.First, Epoch: owner.ConfigEpoch, Other: owner.ID,
 			Info: fmt.Sprintf("requestEpoch=%d", msg.ConfigEpoch)})
-		m.sendUpdate(r.out, owner)
+		m.slots.Claims.SendUpdate(r.Out, owner)
 		return
 	}
-	m.lastVoteEpoch = m.currentEpoch
-	m.noteVote(p)
-	m.viewChanged = true
-	p.voted = m.now.Mono
-	m.save(true)
-	m.tellRecords(r)
-	m.send(r.out, m.header(TypeAuthAck))
-	m.eventX(Event{Level: LevelInfo, What: "vote granted", Epoch: m.currentEpoch, Slot: -1, Other: p.id}, r)
+	m.nodes.LastVoteEpoch = m.nodes.CurrentEpoch
+	m.safe.Voter.NoteVote(p, m.nodes.CurrentEpoch)
+	m.out.ViewChanged = true
+	p.Voted = m.env.Now.Mono
+	m.out.Save(true)
+	m.safe.Voter.TellRecords(r)
+	m.links.Send(r.Out, m.links.Header(model.TypeAuthAck))
+	m.out.LogEvent(model.Event{Level: model.LevelInfo, What: "vote granted", Epoch: m.nodes.CurrentEpoch, Slot: -1, Other: p.ID}, r)
 }
 
 // countVote counts a vote (an ACK).
-func (m *Machine) countVote(sender *node, msg *Message) {
+func (m *Machine) countVote(sender *node, msg *model.Message) {
 	if m.authFirst != 0 && msg.CurrentEpoch >= m.authFirst && (msg.CurrentEpoch < m.authEpoch || !m.authSent) && m.authLost > 0 {
 		m.slowVotes = true
 	}
-	if m.authSent && !m.listed() && !m.isVoter(sender) && msg.ReplicaOf.IsZero() && !msg.Slots.Empty() {
+	if m.authSent && !m.quorum.Voters.Listed() && !m.quorum.Voters.IsVoter(sender) && msg.ReplicaOf.IsZero() && !msg.Slots.Empty() {
 		// It has been promoted so recently that no PING has said so yet, but this header does. It
 		// votes only once, and Redis then refuses to vote again for two node timeouts.
 		m.takeRole(sender, msg)
-		m.claim(sender, msg.ConfigEpoch, msg.Slots)
+		m.slots.Claims.Claim(sender, msg.ConfigEpoch, msg.Slots)
 		for earlier := range m.votedBy {
-			if earlier.shard == sender.shard {
+			if earlier.Shard == sender.Shard {
 				return // its predecessor has cast the shard's vote
 			}
 		}
 	}
-	if !m.authSent || m.authTime == 0 || !m.isVoter(sender) || !m.sameVoters(msg) || msg.CurrentEpoch < m.authEpoch {
+	if !m.authSent || m.authTime == 0 || !m.quorum.Voters.IsVoter(sender) || !m.quorum.Voters.SameVoters(msg) || msg.CurrentEpoch < m.authEpoch {
 		return
 	}
-	if _, counted := m.votedBy[sender]; counted && m.cfg.VoteOnceGuard {
+	if _, counted := m.votedBy[sender]; counted && m.env.Cfg.VoteOnceGuard {
 		return
 	}
 	m.votedBy[sender] = struct{}{}
 	m.votes++
-	m.todo |= todoFailover
+	m.out.Todo |= step.TodoFailover
+}
+
+// primaryIsBack ends the election about a primary that is no longer FAIL.
+func (m *Machine) primaryIsBack() {
+	if m.env.Cfg.FreshElection && !m.manualReady() {
+		m.cancelElection() // its next failure needs a new election
+	}
+}
+
+// cancelElection ends the election that self stands in or has scheduled.
+func (m *Machine) cancelElection() { m.authTime, m.authSent = 0, false }
+
+// reserveOwnVote keeps the vote of a candidate that is a listed voter for itself.
+func (m *Machine) reserveOwnVote() {
+	if m.ownVote = m.quorum.Voters.Listed() && m.quorum.Voters.MayVote(); m.ownVote {
+		m.nodes.LastVoteEpoch = m.authEpoch
+	}
+}
+
+// ownVoteCounts reports whether self may now give itself the vote that it has reserved. The vote is
+// cast only if it decides the election, so a lost election leaves the primary's term alone.
+func (m *Machine) ownVoteCounts() bool {
+	return m.ownVote && m.quorum.Voters.MayVote() && m.nodes.LastVoteEpoch == m.authEpoch && m.safe.Voter.RefuseVote(m.self, m.self.Primary) == ""
+}
+
+// newcomer reports whether self is a replica without data that may not know its siblings yet.
+func (m *Machine) newcomer() bool {
+	return m.env.Local.ReplOffset == 0 && (!m.members.Watch.Active() || m.env.Since(m.followedAt) < m.env.Cfg.NodeTimeout)
 }

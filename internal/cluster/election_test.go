@@ -3,17 +3,19 @@ package cluster
 import (
 	"fmt"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // earlyCandidate returns a replica that has asked for votes without a delay.
 func earlyCandidate(t *testing.T) *lab {
 	l := candidateLab(t)
 	l.fail("c")
-	m := l.msg("s", TypePing)
+	m := l.msg("s", model.TypePing)
 	m.Offset = 99
-	m.Flags |= FlagPrimaryFail
+	m.Flags |= model.FlagPrimaryFail
 	l.recv("s", m)
-	if len(l.sentOf(TypeAuthRequest)) == 0 {
+	if len(l.sentOf(model.TypeAuthRequest)) == 0 {
 		t.Fatal("no early election")
 	}
 	return l
@@ -23,10 +25,10 @@ func earlyCandidate(t *testing.T) *lab {
 func TestAutomaticElectionForcesNoVote(t *testing.T) {
 	l := earlyCandidate(t)
 	l.run(testTimeout)
-	l.admin(Failover{}) // the primary never agrees to it
+	l.admin(model.Failover{}) // the primary never agrees to it
 	l.run(testTimeout)
-	for _, e := range l.sentOf(TypeAuthRequest) {
-		if e.Msg.MFlags&MFlagForceAck != 0 {
+	for _, e := range l.sentOf(model.TypeAuthRequest) {
+		if e.Msg.MFlags&model.MFlagForceAck != 0 {
 			t.Fatalf("the request of epoch %d has FORCEACK", e.Msg.CurrentEpoch)
 		}
 	}
@@ -36,10 +38,10 @@ func TestAutomaticElectionForcesNoVote(t *testing.T) {
 func TestEarlyRequestIsRepeated(t *testing.T) {
 	l := earlyCandidate(t)
 	epoch := l.m.authEpoch
-	l.recv("b", l.msg("b", TypeAuthAck))
+	l.recv("b", l.msg("b", model.TypeAuthAck))
 	l.clear()
-	l.run(3 * TickPeriod)
-	again := l.sentOf(TypeAuthRequest)
+	l.run(3 * model.TickPeriod)
+	again := l.sentOf(model.TypeAuthRequest)
 	if len(again) != 2 {
 		t.Fatalf("%d requests, want one each to d and f", len(again))
 	}
@@ -47,7 +49,7 @@ func TestEarlyRequestIsRepeated(t *testing.T) {
 		if e := again[i]; e.Link != l.out[nid(name)] || e.Msg.CurrentEpoch != epoch {
 			t.Errorf("request on link %d in epoch %d, want one to %s in epoch %d", e.Link, e.Msg.CurrentEpoch, name, epoch)
 		}
-		l.recv(name, l.msg(name, TypeAuthAck))
+		l.recv(name, l.msg(name, model.TypeAuthAck))
 	}
 	if !l.promoted {
 		t.Error("not elected")
@@ -57,7 +59,7 @@ func TestEarlyRequestIsRepeated(t *testing.T) {
 // Votes elect a replica if they take less than the two node timeouts that Redis allows them.
 func TestSlowVotes(t *testing.T) {
 	for _, tt := range []struct {
-		delay, within Millis
+		delay, within model.Millis
 		manual        bool
 	}{
 		{700, 3000, false},
@@ -65,23 +67,23 @@ func TestSlowVotes(t *testing.T) {
 		{2200, 4500, true},
 	} {
 		t.Run(fmt.Sprint(tt.delay), func(t *testing.T) {
-			l := candidateLab(t, func(s *Settings) { s.AllowReplicaMigration = false })
+			l := candidateLab(t, func(s *model.Settings) { s.AllowReplicaMigration = false })
 			if tt.manual {
-				l.admin(Failover{Mode: FailoverForce})
+				l.admin(model.Failover{Mode: model.FailoverForce})
 			} else {
 				l.fail("c")
 			}
 			l.elect()
-			votesDue := map[Millis]uint64{}
+			votesDue := map[model.Millis]uint64{}
 			for end := l.now + tt.within; l.now < end && !l.promoted; {
-				for _, e := range l.sentOf(TypeAuthRequest) {
+				for _, e := range l.sentOf(model.TypeAuthRequest) {
 					votesDue[l.now+tt.delay] = e.Msg.CurrentEpoch
 				}
 				l.sent = nil
-				l.run(TickPeriod)
+				l.run(model.TickPeriod)
 				if epoch, due := votesDue[l.now]; due {
 					for _, from := range []string{"b", "d", "f"} {
-						m := l.msg(from, TypeAuthAck)
+						m := l.msg(from, model.TypeAuthAck)
 						m.CurrentEpoch = epoch
 						l.recv(from, m)
 					}
@@ -97,36 +99,36 @@ func TestSlowVotes(t *testing.T) {
 // Without any vote the wait doubles up to two node timeouts. The next failure begins with the
 // short wait again.
 func TestElectionBackoff(t *testing.T) {
-	l := candidateLab(t, func(s *Settings) {
+	l := candidateLab(t, func(s *model.Settings) {
 		s.SetElectionDelay(0)
 		s.EarlyElection, s.AllowReplicaMigration = false, false
 	})
 	for range 2 {
 		l.fail("c")
 		l.elect()
-		for _, want := range []Millis{testTimeout / 4, testTimeout / 2, testTimeout, 2 * testTimeout, 2 * testTimeout} {
+		for _, want := range []model.Millis{testTimeout / 4, testTimeout / 2, testTimeout, 2 * testTimeout, 2 * testTimeout} {
 			l.clear()
-			if got := l.elect(); got != want+TickPeriod {
-				t.Fatalf("next election after %d ms, want %d", got, want+TickPeriod)
+			if got := l.elect(); got != want+model.TickPeriod {
+				t.Fatalf("next election after %d ms, want %d", got, want+model.TickPeriod)
 			}
 		}
-		l.m.clearFail(l.node("c"))
-		l.run(TickPeriod)
+		l.pong("c")
+		l.run(model.TickPeriod)
 		l.clear()
 	}
 }
 
 // A replica that could not apply a write waits for its primary or for the operator.
 func TestReplicaThatMissedWrites(t *testing.T) {
-	l := candidateLab(t, func(s *Settings) { s.AllowReplicaMigration = false })
-	l.step(Local{ReplOffset: 100, MissedWrites: true})
+	l := candidateLab(t, func(s *model.Settings) { s.AllowReplicaMigration = false })
+	l.step(model.Local{ReplOffset: 100, MissedWrites: true})
 	l.fail("c")
 	l.run(2 * testTimeout)
-	if len(l.sentOf(TypeAuthRequest)) > 0 || !l.said("has missed writes") {
+	if len(l.sentOf(model.TypeAuthRequest)) > 0 || !l.said("has missed writes") {
 		t.Fatalf("asked for votes, or did not say why not: %v", l.tasks)
 	}
-	l.admin(Failover{Mode: FailoverForce})
-	if len(l.sentOf(TypeAuthRequest)) == 0 {
+	l.admin(model.Failover{Mode: model.FailoverForce})
+	if len(l.sentOf(model.TypeAuthRequest)) == 0 {
 		t.Error("no election on FORCE")
 	}
 }
@@ -135,22 +137,22 @@ func TestReplicaThatMissedWrites(t *testing.T) {
 func TestVoteOfAJustPromotedVoterCounts(t *testing.T) {
 	for _, predecessorVoted := range []bool{false, true} {
 		l := newLab(t, []labNode{
-			{name: "a", flags: FlagMyself | FlagReplica, primary: "b"},
-			{name: "b", flags: FlagPrimary, epoch: 1, slots: third(0)},
-			{name: "c", flags: FlagPrimary, epoch: 2, slots: third(1)},
-			{name: "d", flags: FlagPrimary, epoch: 3, slots: third(2)},
-			{name: "e", flags: FlagReplica, primary: "d"},
+			{name: "a", flags: model.FlagMyself | model.FlagReplica, primary: "b"},
+			{name: "b", flags: model.FlagPrimary, epoch: 1, slots: third(0)},
+			{name: "c", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+			{name: "d", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
+			{name: "e", flags: model.FlagReplica, primary: "d"},
 		})
-		l.m.currentEpoch = 4 // in which e has won
-		l.admin(Failover{Mode: FailoverForce})
+		l.m.nodes.CurrentEpoch = 4 // in which e has won
+		l.admin(model.Failover{Mode: model.FailoverForce})
 		l.elect()
 		first := "c"
 		if predecessorVoted {
 			first = "d"
 		}
-		l.recv(first, l.msg(first, TypeAuthAck))
-		vote := l.msg("e", TypeAuthAck)
-		vote.ReplicaOf, vote.ConfigEpoch, vote.Flags = NodeID{}, 4, FlagPrimary|FlagMyself
+		l.recv(first, l.msg(first, model.TypeAuthAck))
+		vote := l.msg("e", model.TypeAuthAck)
+		vote.ReplicaOf, vote.ConfigEpoch, vote.Flags = model.NodeID{}, 4, model.FlagPrimary|model.FlagMyself
 		l.recv("e", vote)
 		if l.promoted == predecessorVoted {
 			t.Errorf("with the votes of %s and e: elected = %v", first, l.promoted)

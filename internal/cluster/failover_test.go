@@ -1,32 +1,36 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
 
 // A dead primary is suspected after T, failed by a majority, and replaced by
 // its replica; when it returns it follows the winner (appendix C.6).
 func TestFailover(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
-	epoch := w.peers[0].m.currentEpoch
+	epoch := w.peers[0].m.nodes.CurrentEpoch
 	w.crash(0)
 	took := w.until(10*testTimeout, "replica 3 is a primary everywhere and the state ok", func() bool {
-		return w.peers[3].m.self.isPrimary() && w.all(func(p *peer) bool {
+		return w.peers[3].m.self.IsPrimary() && w.all(func(p *peer) bool {
 			n := p.m.node(w.id(3))
-			return p.m.state == StateOK && n.isPrimary() && n.slotCount > 5000
+			return p.m.env.State == model.StateOK && n.IsPrimary() && n.SlotCount > 5000
 		})
 	})
 	if limit := testTimeout*3/2 + 2000; took > limit {
 		t.Errorf("failover took %d ms, want at most %d", took, limit)
 	}
-	if e := w.peers[3].m.self.configEpoch; e <= epoch {
+	if e := w.peers[3].m.self.ConfigEpoch; e <= epoch {
 		t.Errorf("winner's configEpoch %d, want above %d", e, epoch)
 	}
 	w.restart(0)
 	w.until(10*testTimeout, "old primary follows the winner", func() bool {
 		s := w.peers[0].m.self
-		return s.isReplica() && s.primary != nil && s.primary.id == w.id(3) && w.settled()
+		return s.IsReplica() && s.Primary != nil && s.Primary.ID == w.id(3) && w.settled()
 	})
-	if n := w.sees(1, 0); n.is(FlagFail | FlagPFail) {
-		t.Errorf("returned node is still failed: %04x", n.flags)
+	if n := w.sees(1, 0); n.Is(model.FlagFail | model.FlagPFail) {
+		t.Errorf("returned node is still failed: %04x", n.Flags)
 	}
 }
 
@@ -38,7 +42,7 @@ func TestSiblingsFollowTheWinner(t *testing.T) {
 	w.run(2 * testTimeout)
 	w.crash(0)
 	w.until(10*testTimeout, "replica 4 leads its siblings", func() bool {
-		return w.peers[4].m.self.isPrimary() && w.peers[3].m.self.primary == w.sees(3, 4) && w.peers[5].m.self.primary == w.sees(5, 4)
+		return w.peers[4].m.self.IsPrimary() && w.peers[3].m.self.Primary == w.sees(3, 4) && w.peers[5].m.self.Primary == w.sees(5, 4)
 	})
 	for _, i := range []int{3, 5} {
 		f, ok := lastFollow(w.peers[i])
@@ -47,19 +51,19 @@ func TestSiblingsFollowTheWinner(t *testing.T) {
 		}
 	}
 	w.restart(0)
-	w.until(10*testTimeout, "old primary follows", func() bool { return w.peers[0].m.self.primary == w.sees(0, 4) && w.settled() })
+	w.until(10*testTimeout, "old primary follows", func() bool { return w.peers[0].m.self.Primary == w.sees(0, 4) && w.settled() })
 	if f, _ := lastFollow(w.peers[0]); f.FullResync {
 		t.Errorf("old primary is told to resync in full")
 	}
 }
 
-func lastFollow(p *peer) (Follow, bool) {
+func lastFollow(p *peer) (model.Follow, bool) {
 	for i := len(p.tasks) - 1; i >= 0; i-- {
-		if f, ok := p.tasks[i].(Follow); ok {
+		if f, ok := p.tasks[i].(model.Follow); ok {
 			return f, true
 		}
 	}
-	return Follow{}, false
+	return model.Follow{}, false
 }
 
 // Row 23, 14: a primary cut off alone stops, is replaced, and comes back as a
@@ -69,18 +73,18 @@ func TestPartitionedPrimaryIsReplaced(t *testing.T) {
 	w.run(testTimeout)
 	w.partition([]int{0}, []int{1, 2, 3, 4, 5})
 	cutAt := w.now
-	w.until(5*testTimeout, "the cut off primary stops", func() bool { return w.peers[0].m.state == StateFail })
-	if d := w.now - cutAt; d > testTimeout*3/2+3*TickPeriod {
+	w.until(5*testTimeout, "the cut off primary stops", func() bool { return w.peers[0].m.env.State == model.StateFail })
+	if d := w.now - cutAt; d > testTimeout*3/2+3*model.TickPeriod {
 		t.Errorf("stopped after %d ms", d)
 	}
-	w.until(5*testTimeout, "its replica took over", func() bool { return w.peers[3].m.self.isPrimary() })
-	if w.peers[0].m.self.isReplica() {
+	w.until(5*testTimeout, "its replica took over", func() bool { return w.peers[3].m.self.IsPrimary() })
+	if w.peers[0].m.self.IsReplica() {
 		t.Errorf("demoted without contact")
 	}
 	w.heal()
 	w.until(10*testTimeout, "healed", func() bool { return w.settled() })
-	if s := w.peers[0].m.self; !s.isReplica() || s.primary.id != w.id(3) {
-		t.Errorf("old primary is %04x", s.flags)
+	if s := w.peers[0].m.self; !s.IsReplica() || s.Primary.ID != w.id(3) {
+		t.Errorf("old primary is %04x", s.Flags)
 	}
 }
 
@@ -91,7 +95,7 @@ func TestNoElectionInMinority(t *testing.T) {
 	w.partition([]int{3, 4}, []int{0, 1, 2, 5, 6})
 	w.run(20 * testTimeout)
 	for _, i := range []int{3, 4} {
-		if w.peers[i].m.self.isPrimary() {
+		if w.peers[i].m.self.IsPrimary() {
 			t.Errorf("replica %d became a primary in the minority", i)
 		}
 	}
@@ -105,15 +109,15 @@ func TestRestartOfAll(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
 	epochs := make([]uint64, len(w.peers))
 	for i := range w.peers {
-		w.peers[i].must(SaveConfig{})
-		epochs[i] = w.peers[i].m.currentEpoch
+		w.peers[i].must(model.SaveConfig{})
+		epochs[i] = w.peers[i].m.nodes.CurrentEpoch
 		w.crash(i)
 	}
 	w.run(5 * testTimeout)
 	for i := range w.peers {
 		id := w.id(i)
 		w.restart(i)
-		if w.id(i) != id || w.peers[i].m.currentEpoch != epochs[i] {
+		if w.id(i) != id || w.peers[i].m.nodes.CurrentEpoch != epochs[i] {
 			t.Errorf("node %d: id or epoch changed", i)
 		}
 	}
@@ -133,10 +137,10 @@ func TestManualFailover(t *testing.T) {
 	old, next := w.peers[0], w.peers[3]
 	old.offset, next.offset = 500, 400 // the replica lags
 	w.run(200)
-	epoch := next.m.currentEpoch
-	next.must(Failover{})
+	epoch := next.m.nodes.CurrentEpoch
+	next.must(model.Failover{})
 	w.run(1000)
-	if next.m.self.isPrimary() {
+	if next.m.self.IsPrimary() {
 		t.Fatalf("promoted without the last 100 bytes")
 	}
 	if old.view == nil || !old.view.Paused || !old.view.ManualFailover {
@@ -145,12 +149,12 @@ func TestManualFailover(t *testing.T) {
 	next.offset = 500
 	next.step(next.localFacts())
 	start := w.now
-	w.until(50, "promotion", func() bool { return next.m.self.isPrimary() })
-	w.until(50, "old primary follows", func() bool { return old.m.self.isReplica() })
+	w.until(50, "promotion", func() bool { return next.m.self.IsPrimary() })
+	w.until(50, "old primary follows", func() bool { return old.m.self.IsReplica() })
 	if d := w.now - start; d > 20 {
 		t.Errorf("took %d ms, want a few round trips", d)
 	}
-	if next.m.self.configEpoch <= epoch {
+	if next.m.self.ConfigEpoch <= epoch {
 		t.Errorf("won without a new epoch")
 	}
 	if f, _ := lastFollow(old); f.FullResync || f.Primary != w.id(3) {
@@ -158,7 +162,7 @@ func TestManualFailover(t *testing.T) {
 	}
 	resumed := false
 	for _, e := range old.tasks {
-		if _, ok := e.(ResumeWrites); ok {
+		if _, ok := e.(model.ResumeWrites); ok {
 			resumed = true
 		}
 	}
@@ -168,22 +172,22 @@ func TestManualFailover(t *testing.T) {
 	w.until(5*testTimeout, "settled", w.settled)
 	// And back at once, although an election was held just before.
 	old.offset = 500
-	old.must(Failover{})
-	w.until(200, "failed back", func() bool { return old.m.self.isPrimary() && next.m.self.isReplica() })
+	old.must(model.Failover{})
+	w.until(200, "failed back", func() bool { return old.m.self.IsPrimary() && next.m.self.IsReplica() })
 }
 
 // PAUSED never leaves before the writes really stand still.
 func TestPausedOnlyAfterDone(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
 	w.peers[0].noPause = true
-	w.peers[3].must(Failover{})
+	w.peers[3].must(model.Failover{})
 	w.run(1000)
 	for _, s := range w.peers[0].sent {
-		if s.msg.MFlags&MFlagPaused != 0 {
+		if s.msg.MFlags&model.MFlagPaused != 0 {
 			t.Fatalf("PAUSED sent although the writes were never paused")
 		}
 	}
-	if w.peers[3].m.self.isPrimary() {
+	if w.peers[3].m.self.IsPrimary() {
 		t.Errorf("promoted")
 	}
 }
@@ -193,7 +197,7 @@ func TestManualFailoverTimeout(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
 	old, next := w.peers[0], w.peers[3]
 	old.offset = 500
-	next.must(Failover{})
+	next.must(model.Failover{})
 	w.run(4900)
 	if old.m.mfEnd == 0 || next.m.mfEnd == 0 {
 		t.Fatalf("ended too early")
@@ -202,12 +206,12 @@ func TestManualFailoverTimeout(t *testing.T) {
 	if old.m.mfEnd != 0 || next.m.mfEnd != 0 || old.m.mfPaused {
 		t.Errorf("not ended after 5 s")
 	}
-	if _, ok := old.tasks[len(old.tasks)-1].(ResumeWrites); !ok && !hasResume(old) {
+	if _, ok := old.tasks[len(old.tasks)-1].(model.ResumeWrites); !ok && !hasResume(old) {
 		t.Errorf("writes not resumed")
 	}
 	next.offset = 500
 	w.run(2 * testTimeout)
-	if next.m.self.isPrimary() {
+	if next.m.self.IsPrimary() {
 		t.Errorf("promoted after the end")
 	}
 }
@@ -216,13 +220,13 @@ func TestManualFailoverTimeout(t *testing.T) {
 // its time is over, even if this node forgets it or another one asks.
 func TestPauseOutlivesItsReplica(t *testing.T) {
 	for name, do := range map[string]func(w *world){
-		"forgotten":    func(w *world) { w.peers[0].must(Forget{Node: w.idText(3)}) },
-		"another asks": func(w *world) { w.peers[4].must(Failover{}) },
+		"forgotten":    func(w *world) { w.peers[0].must(model.Forget{Node: w.idText(3)}) },
+		"another asks": func(w *world) { w.peers[4].must(model.Failover{}) },
 	} {
 		w := newCluster(t, []int{2, 1, 1})
 		old := w.peers[0]
 		old.offset = 500 // which nobody reaches
-		w.peers[3].must(Failover{})
+		w.peers[3].must(model.Failover{})
 		w.until(100, "pause", func() bool { return old.m.mfPaused })
 		old.tasks = nil
 		start := w.now
@@ -239,33 +243,33 @@ func TestPauseOutlivesItsReplica(t *testing.T) {
 func TestPauseOutlivesTheSecondToAsk(t *testing.T) {
 	for _, told := range []bool{false, true} {
 		l := newLab(t, []labNode{
-			{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
-			{name: "r", flags: FlagReplica, primary: "a"},
-			{name: "s", flags: FlagReplica, primary: "a"},
+			{name: "a", flags: model.FlagPrimary, epoch: 1, slots: third(0)},
+			{name: "r", flags: model.FlagReplica, primary: "a"},
+			{name: "s", flags: model.FlagReplica, primary: "a"},
 		})
 		ask := func(from string) uint64 {
 			l.clear()
-			l.recv(from, l.msg(from, TypeMFStart))
-			p, ok := taskOf[PauseWrites](l)
+			l.recv(from, l.msg(from, model.TypeMFStart))
+			p, ok := taskOf[model.PauseWrites](l)
 			if !ok {
 				t.Fatalf("%s asks: writes are not paused", from)
 			}
 			return p.ID
 		}
 		if id := ask("r"); told {
-			l.step(Done{ID: id})
+			l.step(model.Done{ID: id})
 		}
 		id := ask("s")
-		l.admin(Forget{Node: nid("s").String()})
-		if _, resumed := taskOf[ResumeWrites](l); resumed == told {
+		l.admin(model.Forget{Node: nid("s").String()})
+		if _, resumed := taskOf[model.ResumeWrites](l); resumed == told {
 			t.Errorf("the first was told %v: writes go on %v", told, resumed)
 		}
-		l.step(Done{ID: id})
+		l.step(model.Done{ID: id})
 		if l.m.mfPaused != told {
 			t.Errorf("the first was told %v: PAUSED %v", told, l.m.mfPaused)
 		}
-		l.run(l.cfg.ManualFailoverTimeout + TickPeriod)
-		if _, resumed := taskOf[ResumeWrites](l); !resumed || l.m.mfEnd != 0 {
+		l.run(l.cfg.ManualFailoverTimeout + model.TickPeriod)
+		if _, resumed := taskOf[model.ResumeWrites](l); !resumed || l.m.mfEnd != 0 {
 			t.Errorf("the first was told %v: writes never go on", told)
 		}
 	}
@@ -275,26 +279,26 @@ func TestPauseOutlivesTheSecondToAsk(t *testing.T) {
 func TestManualFailoverWinsInTime(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		l := newLab(t, []labNode{
-			{name: "r", flags: FlagReplica, primary: "a"},
-			{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
-			{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-			{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
-		}, func(s *Settings) { s.NodeTimeout, s.RetryWithinTimeout = 5000, false }) // votes may take 10 s
-		l.admin(Failover{})
-		m := l.msg("a", TypePing)
-		m.MFlags |= MFlagPaused
+			{name: "r", flags: model.FlagReplica, primary: "a"},
+			{name: "a", flags: model.FlagPrimary, epoch: 1, slots: third(0)},
+			{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+			{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
+		}, func(s *model.Settings) { s.NodeTimeout, s.RetryWithinTimeout = 5000, false }) // votes may take 10 s
+		l.admin(model.Failover{})
+		m := l.msg("a", model.TypePing)
+		m.MFlags |= model.MFlagPaused
 		m.Offset = 100
 		l.recv("a", m)
-		if len(l.sentOf(TypeAuthRequest)) == 0 {
+		if len(l.sentOf(model.TypeAuthRequest)) == 0 {
 			t.Fatal("no election")
 		}
 		if late { // between two ticks
 			l.now = l.m.mfEnd - l.cfg.ManualFailoverTimeout/manualMarginPart + 1
 		}
 		for _, from := range []string{"b", "c"} {
-			l.recv(from, l.msg(from, TypeAuthAck))
+			l.recv(from, l.msg(from, model.TypeAuthAck))
 		}
-		if won := l.m.self.isPrimary(); won == late {
+		if won := l.m.self.IsPrimary(); won == late {
 			t.Errorf("late %v: won %v", late, won)
 		}
 	}
@@ -303,24 +307,24 @@ func TestManualFailoverWinsInTime(t *testing.T) {
 // A primary is asked again to pause when the link to it broke before it answered.
 func TestManualFailoverAsksAgain(t *testing.T) {
 	l := newLab(t, []labNode{
-		{name: "r", flags: FlagReplica, primary: "a"},
-		{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
-		{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-		{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
+		{name: "r", flags: model.FlagReplica, primary: "a"},
+		{name: "a", flags: model.FlagPrimary, epoch: 1, slots: third(0)},
+		{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+		{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
 	})
-	l.admin(Failover{})
+	l.admin(model.Failover{})
 	l.clear()
-	l.step(LinkDown{Link: l.out[nid("a")]})
-	l.run(2 * TickPeriod)
-	l.step(LinkUp{l.out[nid("a")]})
-	if n := len(l.sentOf(TypeMFStart)); n != 1 {
+	l.step(model.LinkDown{Link: l.out[nid("a")]})
+	l.run(2 * model.TickPeriod)
+	l.step(model.LinkUp{Link: l.out[nid("a")]})
+	if n := len(l.sentOf(model.TypeMFStart)); n != 1 {
 		t.Errorf("asked %d times on the new link, want once", n)
 	}
 }
 
 func hasResume(p *peer) bool {
 	for _, e := range p.tasks {
-		if _, ok := e.(ResumeWrites); ok {
+		if _, ok := e.(model.ResumeWrites); ok {
 			return true
 		}
 	}
@@ -333,25 +337,25 @@ func TestForcedFailovers(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
 	w.run(testTimeout)
 	w.crash(0)
-	if got := w.peers[3].admin(Failover{}); got != "" {
+	if got := w.peers[3].admin(model.Failover{}); got != "" {
 		w.run(10)
 	}
 	w.run(10)
-	if got, want := w.peers[3].admin(Failover{}), "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE"; got != want {
+	if got, want := w.peers[3].admin(model.Failover{}), "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE"; got != want {
 		t.Errorf("FAILOVER with a dead primary: %q, want %q", got, want)
 	}
-	w.peers[3].must(Failover{Mode: FailoverForce})
-	w.until(100, "forced promotion", func() bool { return w.peers[3].m.self.isPrimary() })
-	w.until(100, "others follow", func() bool { return w.sees(1, 3).slotCount > 0 && w.sees(2, 3).slotCount > 0 })
+	w.peers[3].must(model.Failover{Mode: model.FailoverForce})
+	w.until(100, "forced promotion", func() bool { return w.peers[3].m.self.IsPrimary() })
+	w.until(100, "others follow", func() bool { return w.sees(1, 3).SlotCount > 0 && w.sees(2, 3).SlotCount > 0 })
 
 	w.partition([]int{4}, []int{0, 1, 2, 3, 5})
-	w.peers[4].must(Failover{Mode: FailoverTakeover})
-	if s := w.peers[4].m.self; !s.isPrimary() || s.slotCount == 0 || s.configEpoch != w.peers[4].m.currentEpoch {
-		t.Errorf("takeover: %04x, %d slots", s.flags, s.slotCount)
+	w.peers[4].must(model.Failover{Mode: model.FailoverTakeover})
+	if s := w.peers[4].m.self; !s.IsPrimary() || s.SlotCount == 0 || s.ConfigEpoch != w.peers[4].m.nodes.CurrentEpoch {
+		t.Errorf("takeover: %04x, %d slots", s.Flags, s.SlotCount)
 	}
 	w.heal()
 	w.until(10*testTimeout, "node 1 follows node 4", func() bool {
-		return w.peers[1].m.self.isReplica() && w.peers[1].m.self.primary.id == w.id(4)
+		return w.peers[1].m.self.IsReplica() && w.peers[1].m.self.Primary.ID == w.id(4)
 	})
 	for _, tt := range []struct {
 		node int
@@ -359,7 +363,7 @@ func TestForcedFailovers(t *testing.T) {
 	}{
 		{2, "ERR You should send CLUSTER FAILOVER to a replica"},
 	} {
-		if got := w.peers[tt.node].admin(Failover{}); got != tt.want {
+		if got := w.peers[tt.node].admin(model.Failover{}); got != tt.want {
 			t.Errorf("node %d: %q, want %q", tt.node, got, tt.want)
 		}
 	}
@@ -376,8 +380,8 @@ func TestReplicaMigration(t *testing.T) {
 		spare = 4
 	}
 	took := w.until(20*testTimeout, "a spare moved to primary 1", func() bool {
-		p := w.peers[spare].m.self.primary
-		return p != nil && p.id == w.id(1)
+		p := w.peers[spare].m.self.Primary
+		return p != nil && p.ID == w.id(1)
 	})
 	if took < migrationDelay {
 		t.Errorf("moved after %d ms, want more than %d", took, migrationDelay)
@@ -386,28 +390,28 @@ func TestReplicaMigration(t *testing.T) {
 		t.Errorf("migration without full resync")
 	}
 	w.run(10 * testTimeout)
-	if p := w.peers[7-spare].m.self.primary; p == nil || p.id != w.id(0) {
+	if p := w.peers[7-spare].m.self.Primary; p == nil || p.ID != w.id(0) {
 		t.Errorf("the other spare left too")
 	}
 	w.restart(5)
 	w.until(10*testTimeout, "settled", w.settled)
 	w.run(10 * testTimeout)
-	if p := w.peers[spare].m.self.primary; p.id != w.id(1) {
+	if p := w.peers[spare].m.self.Primary; p.ID != w.id(1) {
 		t.Errorf("the spare moved back")
 	}
 }
 
 func TestReplicaMigrationOff(t *testing.T) {
-	for name, tune := range map[string]func(i int, s *Settings){
-		"switched off": func(_ int, s *Settings) { s.AllowReplicaMigration = false },
-		"barrier 2":    func(_ int, s *Settings) { s.MigrationBarrier = 2 },
-		"module":       func(_ int, s *Settings) { s.ModuleNoFailover = true },
+	for name, tune := range map[string]func(i int, s *model.Settings){
+		"switched off": func(_ int, s *model.Settings) { s.AllowReplicaMigration = false },
+		"barrier 2":    func(_ int, s *model.Settings) { s.MigrationBarrier = 2 },
+		"module":       func(_ int, s *model.Settings) { s.ModuleNoFailover = true },
 	} {
 		w := newCluster(t, []int{2, 1, 1}, tune)
 		w.crash(5)
 		w.run(20 * testTimeout)
 		for _, i := range []int{3, 4} {
-			if p := w.peers[i].m.self.primary; p == nil || p.id != w.id(0) {
+			if p := w.peers[i].m.self.Primary; p == nil || p.ID != w.id(0) {
 				t.Errorf("%s: replica %d moved", name, i)
 			}
 		}
@@ -419,14 +423,14 @@ func TestAddressChange(t *testing.T) {
 	w := newCluster(t, []int{1, 0, 0})
 	w.run(testTimeout)
 	p := w.peers[0]
-	p.must(SaveConfig{})
+	p.must(model.SaveConfig{})
 	w.crash(0)
 	w.run(300)
-	p.ip, p.cfg.Ports = "10.0.7.7", Addr{Port: 7007, BusPort: 17007}
+	p.ip, p.cfg.Ports = "10.0.7.7", model.Addr{Port: 7007, BusPort: 17007}
 	w.restart(0)
-	want := Addr{IP: "10.0.7.7", Port: 7007, BusPort: 17007}
+	want := model.Addr{IP: "10.0.7.7", Port: 7007, BusPort: 17007}
 	w.until(5*testTimeout, "everyone has the new address", func() bool {
-		return w.all(func(q *peer) bool { return q == p || q.m.node(w.id(0)).addr == want })
+		return w.all(func(q *peer) bool { return q == p || q.m.node(w.id(0)).Addr == want })
 	})
 	if f, _ := lastFollow(w.peers[3]); f.IP != want.IP || f.Port != want.Port || f.FullResync {
 		t.Errorf("replica follows %+v", f)
@@ -443,18 +447,18 @@ func TestAnnounce(t *testing.T) {
 	p.drain()
 	w.until(5*testTimeout, "announced", func() bool {
 		n := w.sees(1, 0)
-		return n.addr.IP == "10.8.8.8" && n.Hostname == "node-0.example" && n.Nodename == "zero" && n.ClientIPv4 == "192.0.2.1" && n.is(FlagNoFailover)
+		return n.Addr.IP == "10.8.8.8" && n.Hostname == "node-0.example" && n.Nodename == "zero" && n.ClientIPv4 == "192.0.2.1" && n.Is(model.FlagNoFailover)
 	})
-	if got := p.m.self.addr.IP; got != "10.8.8.8" {
+	if got := p.m.self.Addr.IP; got != "10.8.8.8" {
 		t.Errorf("own ip %q", got)
 	}
 	p.cfg.Hostname, p.cfg.AnnounceIP = "", ""
 	p.m.Configure(w.times(), p.cfg)
-	if got := p.m.self.addr.IP; got != "" {
+	if got := p.m.self.Addr.IP; got != "" {
 		t.Errorf("own ip %q although it is not announced any more", got)
 	}
 	p.drain()
-	w.until(5*testTimeout, "own ip learnt from the socket", func() bool { return p.m.self.addr.IP == p.ip })
+	w.until(5*testTimeout, "own ip learnt from the socket", func() bool { return p.m.self.Addr.IP == p.ip })
 	w.until(5*testTimeout, "hostname cleared", func() bool { return w.sees(1, 0).Hostname == "" })
 }
 
@@ -462,19 +466,19 @@ func TestAnnounce(t *testing.T) {
 // when it learns it.
 func TestReplicationStartsWhenAddressIsKnown(t *testing.T) {
 	l := newLab(t, []labNode{
-		{name: "a", flags: FlagReplica, primary: "b"},
-		{name: "b", flags: FlagPrimary | FlagNoAddr, epoch: 2, slots: third(1)},
-		{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
+		{name: "a", flags: model.FlagReplica, primary: "b"},
+		{name: "b", flags: model.FlagPrimary | model.FlagNoAddr, epoch: 2, slots: third(1)},
+		{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
 	})
 	l.run(500)
-	if f, ok := taskOf[Follow](l); ok {
+	if f, ok := taskOf[model.Follow](l); ok {
 		t.Fatalf("follows %+v", f)
 	}
-	m := l.msg("b", TypePing)
+	m := l.msg("b", model.TypePing)
 	m.IP = "10.0.5.5"
 	l.recv("b", m)
-	l.run(TickPeriod)
-	if f, ok := taskOf[Follow](l); !ok || f.Primary != nid("b") || f.IP != "10.0.5.5" || f.Port != 7000 {
+	l.run(model.TickPeriod)
+	if f, ok := taskOf[model.Follow](l); !ok || f.Primary != nid("b") || f.IP != "10.0.5.5" || f.Port != 7000 {
 		t.Errorf("follow %+v %v", f, ok)
 	}
 }
@@ -482,14 +486,14 @@ func TestReplicationStartsWhenAddressIsKnown(t *testing.T) {
 // With tls-cluster the ports of headers are the other way round, and
 // tls-replication picks the TLS port.
 func TestTLSPorts(t *testing.T) {
-	w := newCluster(t, []int{1, 0, 0}, func(_ int, s *Settings) {
+	w := newCluster(t, []int{1, 0, 0}, func(_ int, s *model.Settings) {
 		s.TLSCluster, s.TLSReplication = true, true
-		s.Ports = Addr{Port: 6000, TLSPort: 7000, BusPort: 17000}
+		s.Ports = model.Addr{Port: 6000, TLSPort: 7000, BusPort: 17000}
 	})
 	w.run(2 * testTimeout)
-	want := Addr{IP: "10.0.0.1", Port: 6000, TLSPort: 7000, BusPort: 17000}
+	want := model.Addr{IP: "10.0.0.1", Port: 6000, TLSPort: 7000, BusPort: 17000}
 	for i := 1; i < 4; i++ {
-		if got := w.sees(i, 0).addr; got != want {
+		if got := w.sees(i, 0).Addr; got != want {
 			t.Errorf("node %d sees %+v, want %+v", i, got, want)
 		}
 	}

@@ -1,19 +1,23 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
 
 // The observer a, with b, c, d, f as fellow voting primaries, replica r of c
 // and e without slots: size 5, quorum 3.
-func observerLab(t *testing.T, tune ...func(*Settings)) *lab {
-	q := SlotCount / 5
+func observerLab(t *testing.T, tune ...func(*model.Settings)) *lab {
+	q := model.SlotCount / 5
 	return newLab(t, []labNode{
-		{name: "a", flags: FlagPrimary, epoch: 1, slots: slotRange(0, q-1)},
-		{name: "b", flags: FlagPrimary, epoch: 2, slots: slotRange(q, 2*q-1)},
-		{name: "c", flags: FlagPrimary, epoch: 3, slots: slotRange(2*q, 3*q-1)},
-		{name: "d", flags: FlagPrimary, epoch: 4, slots: slotRange(3*q, 4*q-1)},
-		{name: "f", flags: FlagPrimary, epoch: 5, slots: slotRange(4*q, SlotCount-1)},
-		{name: "r", flags: FlagReplica, primary: "c"},
-		{name: "e", flags: FlagPrimary},
+		{name: "a", flags: model.FlagPrimary, epoch: 1, slots: slotRange(0, q-1)},
+		{name: "b", flags: model.FlagPrimary, epoch: 2, slots: slotRange(q, 2*q-1)},
+		{name: "c", flags: model.FlagPrimary, epoch: 3, slots: slotRange(2*q, 3*q-1)},
+		{name: "d", flags: model.FlagPrimary, epoch: 4, slots: slotRange(3*q, 4*q-1)},
+		{name: "f", flags: model.FlagPrimary, epoch: 5, slots: slotRange(4*q, model.SlotCount-1)},
+		{name: "r", flags: model.FlagReplica, primary: "c"},
+		{name: "e", flags: model.FlagPrimary},
 	}, tune...)
 }
 
@@ -23,17 +27,17 @@ var observerPeers = []string{"b", "d", "f", "r", "e"}
 func TestSuspectAfterTimeout(t *testing.T) {
 	l := observerLab(t)
 	c := l.node("c")
-	for c.pingSent == 0 {
-		l.run(TickPeriod)
+	for c.PingSent == 0 {
+		l.run(model.TickPeriod)
 	}
-	at := c.pingSent
-	for !c.isPFail() {
-		l.run(TickPeriod)
+	at := c.PingSent
+	for !c.IsPFail() {
+		l.run(model.TickPeriod)
 		if l.now > at+2*testTimeout {
 			t.Fatalf("never suspected")
 		}
 	}
-	if d := l.now - at; d <= testTimeout || d > testTimeout+TickPeriod {
+	if d := l.now - at; d <= testTimeout || d > testTimeout+model.TickPeriod {
 		t.Errorf("suspected %d ms after the ping, want T + at most a tick", d)
 	}
 }
@@ -42,14 +46,14 @@ func TestSuspectAfterTimeout(t *testing.T) {
 // nor data for T/2 is replaced, and the ping time survives that.
 func TestDataCountsAsLife(t *testing.T) {
 	l := observerLab(t)
-	for range 3 * testTimeout / TickPeriod {
-		l.run(TickPeriod)
-		l.recv("c", l.msg("c", TypeMFStart)) // any message
+	for range 3 * testTimeout / model.TickPeriod {
+		l.run(model.TickPeriod)
+		l.recv("c", l.msg("c", model.TypeMFStart)) // any message
 	}
-	if l.node("c").isPFail() {
+	if l.node("c").IsPFail() {
 		t.Errorf("a node that sends data is suspected for missing pongs")
 	}
-	if !l.node("b").isPFail() {
+	if !l.node("b").IsPFail() {
 		t.Errorf("a silent node is not suspected")
 	}
 }
@@ -57,25 +61,25 @@ func TestDataCountsAsLife(t *testing.T) {
 func TestLinkRecycled(t *testing.T) {
 	l := observerLab(t)
 	c := l.node("c")
-	for c.pingSent == 0 {
-		l.run(TickPeriod)
+	for c.PingSent == 0 {
+		l.run(model.TickPeriod)
 	}
-	old, ping := l.out[nid("c")], c.pingSent
-	for l.now < ping+testTimeout/2+3*TickPeriod {
-		l.run(TickPeriod)
+	old, ping := l.out[nid("c")], c.PingSent
+	for l.now < ping+testTimeout/2+3*model.TickPeriod {
+		l.run(model.TickPeriod)
 	}
 	if !l.closed[old] {
 		t.Fatalf("link not closed after T/2 without an answer")
 	}
-	if c.out == nil || l.out[nid("c")] == old {
+	if c.Out == nil || l.out[nid("c")] == old {
 		t.Fatalf("link not dialled again")
 	}
-	l.step(LinkUp{l.out[nid("c")]})
-	if c.pingSent != ping {
-		t.Errorf("ping time %d after reconnect, want the old %d", c.pingSent, ping)
+	l.step(model.LinkUp{Link: l.out[nid("c")]})
+	if c.PingSent != ping {
+		t.Errorf("ping time %d after reconnect, want the old %d", c.PingSent, ping)
 	}
 	l.pong("c")
-	if c.pingSent != 0 || c.isPFail() {
+	if c.PingSent != 0 || c.IsPFail() {
 		t.Errorf("pong on the new link does not count")
 	}
 }
@@ -85,38 +89,38 @@ func TestLinkRecycled(t *testing.T) {
 // count; FAIL is told to all.
 func TestFailByQuorum(t *testing.T) {
 	l := observerLab(t)
-	l.gossip("b", "c", FlagPrimary|FlagPFail)
-	l.gossip("d", "c", FlagPrimary|FlagFail)
-	l.gossip("f", "c", FlagPrimary|FlagPFail)
-	if l.node("c").isFail() {
+	l.gossip("b", "c", model.FlagPrimary|model.FlagPFail)
+	l.gossip("d", "c", model.FlagPrimary|model.FlagFail)
+	l.gossip("f", "c", model.FlagPrimary|model.FlagPFail)
+	if l.node("c").IsFail() {
 		t.Fatalf("failed without own suspicion")
 	}
 	l.now += 2*testTimeout + 1 // the reports expire
 	l.suspect("c", observerPeers...)
-	l.gossip("r", "c", FlagPrimary|FlagPFail)
-	l.gossip("e", "c", FlagPrimary|FlagPFail)
-	l.gossip("b", "c", FlagPrimary|FlagPFail)
-	l.gossip("b", "c", FlagPrimary|FlagPFail) // once per reporter
-	if got := l.admin(CountFailureReports{string(l.node("c").id[:])}); got != "" {
+	l.gossip("r", "c", model.FlagPrimary|model.FlagPFail)
+	l.gossip("e", "c", model.FlagPrimary|model.FlagPFail)
+	l.gossip("b", "c", model.FlagPrimary|model.FlagPFail)
+	l.gossip("b", "c", model.FlagPrimary|model.FlagPFail) // once per reporter
+	if got := l.admin(model.CountFailureReports{Node: string(l.node("c").ID[:])}); got != "" {
 		t.Fatal(got)
 	}
-	if l.node("c").isFail() || len(l.node("c").reports) != 1 {
-		t.Fatalf("failed by 2 of 5, reports %d", len(l.node("c").reports))
+	if l.node("c").IsFail() || l.node("c").Reports() != 1 {
+		t.Fatalf("failed by 2 of 5, reports %d", l.node("c").Reports())
 	}
-	l.gossip("d", "c", FlagPrimary)
-	l.gossip("b", "c", FlagPrimary) // taken back
-	if len(l.node("c").reports) != 0 {
+	l.gossip("d", "c", model.FlagPrimary)
+	l.gossip("b", "c", model.FlagPrimary) // taken back
+	if l.node("c").Reports() != 0 {
 		t.Errorf("report not withdrawn")
 	}
-	l.gossip("d", "c", FlagPrimary|FlagPFail)
+	l.gossip("d", "c", model.FlagPrimary|model.FlagPFail)
 	l.clear()
-	l.gossip("b", "c", FlagPrimary|FlagPFail)
+	l.gossip("b", "c", model.FlagPrimary|model.FlagPFail)
 	c := l.node("c")
-	if !c.isFail() || c.isPFail() {
+	if !c.IsFail() || c.IsPFail() {
 		t.Fatalf("not failed by 3 of 5")
 	}
-	fails := l.sentOf(TypeFail)
-	if len(fails) != 6 || fails[0].Msg.Fail != c.id {
+	fails := l.sentOf(model.TypeFail)
+	if len(fails) != 6 || fails[0].Msg.Fail != c.ID {
 		t.Errorf("%d FAIL messages, want 6", len(fails))
 	}
 	if l.saves == 0 {
@@ -127,9 +131,9 @@ func TestFailByQuorum(t *testing.T) {
 // Row 28: reports live 2T.
 func TestReportsExpire(t *testing.T) {
 	l := observerLab(t)
-	l.gossip("b", "c", FlagPrimary|FlagPFail)
+	l.gossip("b", "c", model.FlagPrimary|model.FlagPFail)
 	count := func() int {
-		r, err := l.m.Admin(l.times(), CountFailureReports{string(l.node("c").id[:])})
+		r, err := l.m.Admin(l.times(), model.CountFailureReports{Node: string(l.node("c").ID[:])})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,8 +147,8 @@ func TestReportsExpire(t *testing.T) {
 	if got := count(); got != 0 {
 		t.Errorf("after 2T + 1 ms: %d reports, want 0", got)
 	}
-	l.gossip("b", "c", FlagPrimary|FlagPFail)
-	l.m.unbindAll(l.node("b"))
+	l.gossip("b", "c", model.FlagPrimary|model.FlagPFail)
+	l.m.slots.Table.UnbindAll(l.node("b"))
 	if got := count(); got != 0 {
 		t.Errorf("%d reports of a primary that lost its slots, want 0", got)
 	}
@@ -153,21 +157,21 @@ func TestReportsExpire(t *testing.T) {
 // FAIL of a member is obeyed at once, of a stranger never.
 func TestFailMessage(t *testing.T) {
 	l := observerLab(t)
-	m := l.msg("x", TypeFail)
+	m := l.msg("x", model.TypeFail)
 	m.Fail = nid("c")
 	l.recv("x", m)
-	if l.node("c").isFail() {
+	if l.node("c").IsFail() {
 		t.Fatalf("obeyed a stranger")
 	}
-	m = l.msg("r", TypeFail)
+	m = l.msg("r", model.TypeFail)
 	m.Fail = nid("a")
 	l.recv("r", m)
-	if l.m.self.isFail() {
+	if l.m.self.IsFail() {
 		t.Fatalf("self failed by message")
 	}
 	m.Fail = nid("c")
 	l.recv("r", m)
-	if !l.node("c").isFail() {
+	if !l.node("c").IsFail() {
 		t.Errorf("FAIL not obeyed")
 	}
 }
@@ -177,24 +181,24 @@ func TestFailMessage(t *testing.T) {
 func TestFailCleared(t *testing.T) {
 	l := observerLab(t)
 	for _, n := range []string{"c", "r", "e"} {
-		m := l.msg("b", TypeFail)
+		m := l.msg("b", model.TypeFail)
 		m.Fail = nid(n)
 		l.recv("b", m)
 	}
 	for _, n := range []string{"c", "r", "e"} {
 		l.pong(n)
 	}
-	if l.node("r").isFail() || l.node("e").isFail() || !l.node("c").isFail() {
-		t.Fatalf("after a pong: r %v e %v c %v, want only c failed", l.node("r").isFail(), l.node("e").isFail(), l.node("c").isFail())
+	if l.node("r").IsFail() || l.node("e").IsFail() || !l.node("c").IsFail() {
+		t.Fatalf("after a pong: r %v e %v c %v, want only c failed", l.node("r").IsFail(), l.node("e").IsFail(), l.node("c").IsFail())
 	}
 	l.now += 2 * testTimeout
 	l.pong("c")
-	if !l.node("c").isFail() {
+	if !l.node("c").IsFail() {
 		t.Errorf("cleared at 2T")
 	}
 	l.now++
 	l.pong("c")
-	if l.node("c").isFail() {
+	if l.node("c").IsFail() {
 		t.Errorf("not cleared after 2T")
 	}
 }
@@ -211,9 +215,9 @@ func TestPongTimeFromGossip(t *testing.T) {
 	}{
 		{"recent", 0, nil, true},
 		{"a second ahead", 1500, nil, false},
-		{"reported failing", 0, func(l *lab) { l.gossip("b", "c", FlagPrimary|FlagPFail) }, false},
-		{"ping pending", 0, func(l *lab) { l.node("c").pingSent = l.now }, false},
-		{"failing here", 0, func(l *lab) { l.node("c").flags |= FlagFail }, false},
+		{"reported failing", 0, func(l *lab) { l.gossip("b", "c", model.FlagPrimary|model.FlagPFail) }, false},
+		{"ping pending", 0, func(l *lab) { l.node("c").PingSent = l.now }, false},
+		{"failing here", 0, func(l *lab) { l.node("c").Flags |= model.FlagFail }, false},
 	} {
 		l := observerLab(t)
 		l.now += 700
@@ -221,11 +225,11 @@ func TestPongTimeFromGossip(t *testing.T) {
 		if tt.prep != nil {
 			tt.prep(l)
 		}
-		m := l.msg("d", TypePing)
-		m.Gossip = []GossipEntry{{Node: nid("c"), PongRecvSec: uint32((int64(l.times().Wall) + tt.ahead) / 1000), IP: "10.0.0.3", Port: 7000, BusPort: 17000, Flags: FlagPrimary}}
-		old := l.node("c").pongRecv
+		m := l.msg("d", model.TypePing)
+		m.Gossip = []model.GossipEntry{{Node: nid("c"), PongRecvSec: uint32((int64(l.times().Wall) + tt.ahead) / 1000), IP: "10.0.0.3", Port: 7000, BusPort: 17000, Flags: model.FlagPrimary}}
+		old := l.node("c").PongRecv
 		l.recv("d", m)
-		if got := l.node("c").pongRecv != old; got != tt.adopt {
+		if got := l.node("c").PongRecv != old; got != tt.adopt {
 			t.Errorf("%s: adopted %v, want %v", tt.name, got, tt.adopt)
 		}
 	}
@@ -234,20 +238,20 @@ func TestPongTimeFromGossip(t *testing.T) {
 // Row 16: a node that can never be connected to becomes suspect.
 func TestUnreachableBecomesSuspect(t *testing.T) {
 	l := observerLab(t)
-	l.gossip("b", "n", FlagPrimary)
+	l.gossip("b", "n", model.FlagPrimary)
 	for range 40 {
 		for _, d := range l.dials {
 			if d.Node == nid("n") {
-				l.step(LinkDown{Link: d.Link, Refused: true})
+				l.step(model.LinkDown{Link: d.Link, Refused: true})
 			}
 		}
 		l.dials = nil
-		l.run(TickPeriod)
+		l.run(model.TickPeriod)
 		for _, o := range append([]string{"c"}, observerPeers...) {
 			l.pong(o)
 		}
 	}
-	if n := l.node("n"); n == nil || !n.isPFail() {
+	if n := l.node("n"); n == nil || !n.IsPFail() {
 		t.Errorf("not suspected: %+v", n)
 	}
 }
@@ -255,13 +259,13 @@ func TestUnreachableBecomesSuspect(t *testing.T) {
 // Another node at the address: NOADDR, FAIL told to all.
 func TestWrongNodeAtAddress(t *testing.T) {
 	l := observerLab(t)
-	m := l.msg("x", TypePong)
-	l.step(Recv{Link: l.out[nid("c")], Msg: m, PeerIP: "10.0.0.3"})
+	m := l.msg("x", model.TypePong)
+	l.step(model.Recv{Link: l.out[nid("c")], Msg: m, PeerIP: "10.0.0.3"})
 	c := l.node("c")
-	if !c.is(FlagNoAddr) || !c.isFail() || c.addr != (Addr{}) || !l.closed[l.out[nid("c")]] {
-		t.Errorf("flags %04x addr %v", c.flags, c.addr)
+	if !c.Is(model.FlagNoAddr) || !c.IsFail() || c.Addr != (model.Addr{}) || !l.closed[l.out[nid("c")]] {
+		t.Errorf("flags %04x addr %v", c.Flags, c.Addr)
 	}
-	if len(l.sentOf(TypeFail)) == 0 {
+	if len(l.sentOf(model.TypeFail)) == 0 {
 		t.Errorf("no FAIL broadcast")
 	}
 	l.clear()
@@ -272,11 +276,11 @@ func TestWrongNodeAtAddress(t *testing.T) {
 		}
 	}
 	// A PING from it on its own link brings the address back.
-	m = l.msg("c", TypePing)
+	m = l.msg("c", model.TypePing)
 	m.Port, m.BusPort = 7001, 17001
-	l.step(Recv{Link: l.in[nid("c")], Msg: m, PeerIP: "10.0.0.9"})
-	if c.is(FlagNoAddr) || c.addr != (Addr{IP: "10.0.0.9", Port: 7001, BusPort: 17001}) {
-		t.Errorf("address not relearnt: %04x %v", c.flags, c.addr)
+	l.step(model.Recv{Link: l.in[nid("c")], Msg: m, PeerIP: "10.0.0.9"})
+	if c.Is(model.FlagNoAddr) || c.Addr != (model.Addr{IP: "10.0.0.9", Port: 7001, BusPort: 17001}) {
+		t.Errorf("address not relearnt: %04x %v", c.Flags, c.Addr)
 	}
 }
 
@@ -285,20 +289,20 @@ func TestWrongNodeAtAddress(t *testing.T) {
 func TestAddressFromGossip(t *testing.T) {
 	l := observerLab(t)
 	move := func() {
-		m := l.msg("b", TypePing)
-		m.Gossip = []GossipEntry{{Node: nid("c"), IP: "10.9.9.9", Port: 7009, BusPort: 17009, Flags: FlagPrimary}}
+		m := l.msg("b", model.TypePing)
+		m.Gossip = []model.GossipEntry{{Node: nid("c"), IP: "10.9.9.9", Port: 7009, BusPort: 17009, Flags: model.FlagPrimary}}
 		l.recv("b", m)
 	}
 	move()
-	if l.node("c").addr.IP == "10.9.9.9" {
+	if l.node("c").Addr.IP == "10.9.9.9" {
 		t.Fatalf("address of a healthy node taken from gossip")
 	}
 	l.suspect("c", observerPeers...)
 	old := l.out[nid("c")]
 	l.clear()
 	move()
-	if l.node("c").addr != (Addr{IP: "10.9.9.9", Port: 7009, BusPort: 17009}) || !l.closed[old] && l.node("c").out != nil {
-		t.Errorf("address %v", l.node("c").addr)
+	if l.node("c").Addr != (model.Addr{IP: "10.9.9.9", Port: 7009, BusPort: 17009}) || !l.closed[old] && l.node("c").Out != nil {
+		t.Errorf("address %v", l.node("c").Addr)
 	}
 }
 
@@ -306,24 +310,24 @@ func TestAddressFromGossip(t *testing.T) {
 // handshake node, and always all suspects.
 func TestGossipSection(t *testing.T) {
 	for _, n := range []int{2, 3, 4, 30, 100} {
-		nodes := []labNode{{name: "a", flags: FlagPrimary, slots: slotRange(0, 1), epoch: 1}}
+		nodes := []labNode{{name: "a", flags: model.FlagPrimary, slots: slotRange(0, 1), epoch: 1}}
 		for i := 1; i < n; i++ {
-			nodes = append(nodes, labNode{name: string([]byte{'b' + byte(i/26), 'a' + byte(i%26)}), flags: FlagPrimary})
+			nodes = append(nodes, labNode{name: string([]byte{'b' + byte(i/26), 'a' + byte(i%26)}), flags: model.FlagPrimary})
 		}
 		l := newLab(t, nodes)
-		l.admin(Meet{IP: "10.3.3.3", Port: 7000})
+		l.admin(model.Meet{IP: "10.3.3.3", Port: 7000})
 		l.clear()
 		to := nodes[1].name
 		for range 20 {
-			l.recv(to, l.msg(to, TypePing))
+			l.recv(to, l.msg(to, model.TypePing))
 		}
-		total := len(l.m.nodes)
+		total := len(l.m.nodes.All)
 		want := min(max(3, total/10), total-2)
 		most := 0
-		for _, e := range l.sentOf(TypePong) {
-			seen := map[NodeID]bool{}
+		for _, e := range l.sentOf(model.TypePong) {
+			seen := map[model.NodeID]bool{}
 			for _, g := range e.Msg.Gossip {
-				if g.Node == l.m.self.id || g.Node == nid(to) || g.Flags&FlagHandshake != 0 || seen[g.Node] {
+				if g.Node == l.m.self.ID || g.Node == nid(to) || g.Flags&model.FlagHandshake != 0 || seen[g.Node] {
 					t.Errorf("N=%d: entry %v flags %04x", n, g.Node, g.Flags)
 				}
 				seen[g.Node] = true
@@ -337,12 +341,12 @@ func TestGossipSection(t *testing.T) {
 	l := observerLab(t)
 	l.suspect("c", observerPeers...)
 	l.suspect("d", "b", "f", "r", "e")
-	l.run(TickPeriod)
+	l.run(model.TickPeriod)
 	l.clear()
-	l.recv("b", l.msg("b", TypePing))
+	l.recv("b", l.msg("b", model.TypePing))
 	found := 0
-	for _, g := range l.sentOf(TypePong)[0].Msg.Gossip {
-		if g.Flags.Has(FlagPFail) {
+	for _, g := range l.sentOf(model.TypePong)[0].Msg.Gossip {
+		if g.Flags.Has(model.FlagPFail) {
 			found++
 		}
 	}
@@ -355,11 +359,11 @@ func TestGossipSection(t *testing.T) {
 func TestPingInterval(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
 	for range 50 {
-		w.run(TickPeriod)
+		w.run(model.TickPeriod)
 		for _, p := range w.peers {
-			for _, n := range p.m.nodes {
-				if n != p.m.self && n.pingSent == 0 && w.now-n.pongRecv > testTimeout/2+TickPeriod {
-					t.Fatalf("pong of %v is %d ms old and no ping pending", n.id, w.now-n.pongRecv)
+			for _, n := range p.m.nodes.All {
+				if n != p.m.self && n.PingSent == 0 && w.now-n.PongRecv > testTimeout/2+model.TickPeriod {
+					t.Fatalf("pong of %v is %d ms old and no ping pending", n.ID, w.now-n.PongRecv)
 				}
 			}
 		}
@@ -369,15 +373,15 @@ func TestPingInterval(t *testing.T) {
 // One bad id spoils the section, not the message.
 func TestGossipWithBadID(t *testing.T) {
 	l := observerLab(t)
-	m := l.msg("b", TypePing)
+	m := l.msg("b", model.TypePing)
 	bad := nid("z")
 	bad[3] = 'X'
-	m.Gossip = []GossipEntry{{Node: nid("n"), IP: "10.0.0.50", Port: 7000, BusPort: 17000, Flags: FlagPrimary}, {Node: bad, IP: "10.0.0.51", Port: 1, BusPort: 2}}
+	m.Gossip = []model.GossipEntry{{Node: nid("n"), IP: "10.0.0.50", Port: 7000, BusPort: 17000, Flags: model.FlagPrimary}, {Node: bad, IP: "10.0.0.51", Port: 1, BusPort: 2}}
 	l.recv("b", m)
 	if l.node("n") != nil {
 		t.Errorf("a section with an invalid id added nodes")
 	}
-	if len(l.sentOf(TypePong)) != 1 {
+	if len(l.sentOf(model.TypePong)) != 1 {
 		t.Errorf("no PONG")
 	}
 }
@@ -386,17 +390,17 @@ func TestGossipWithBadID(t *testing.T) {
 // adds nothing.
 func TestPongToStranger(t *testing.T) {
 	l := observerLab(t)
-	m := l.msg("x", TypePing)
-	m.Gossip = []GossipEntry{{Node: nid("n"), IP: "10.0.0.50", Port: 7000, BusPort: 17000, Flags: FlagPrimary}}
+	m := l.msg("x", model.TypePing)
+	m.Gossip = []model.GossipEntry{{Node: nid("n"), IP: "10.0.0.50", Port: 7000, BusPort: 17000, Flags: model.FlagPrimary}}
 	l.recv("x", m)
-	p := l.sentOf(TypePong)
+	p := l.sentOf(model.TypePong)
 	if len(p) != 1 || p[0].Link != l.in[nid("x")] {
 		t.Errorf("%d PONGs", len(p))
 	}
 	if l.node("x") != nil || l.node("n") != nil {
 		t.Errorf("a stranger's PING added nodes")
 	}
-	if p[0].Msg.MFlags&MFlagExtData == 0 {
+	if p[0].Msg.MFlags&model.MFlagExtData == 0 {
 		t.Errorf("EXT_DATA is missing")
 	}
 }
@@ -405,14 +409,14 @@ func TestPongToStranger(t *testing.T) {
 func TestLightMessage(t *testing.T) {
 	l := observerLab(t)
 	l.accept(nid("y"))
-	l.step(Heard{l.in[nid("y")]})
+	l.step(model.Heard{Link: l.in[nid("y")]})
 	if !l.closed[l.in[nid("y")]] {
 		t.Errorf("link of a stranger not closed")
 	}
-	l.recv("c", l.msg("c", TypePing))
+	l.recv("c", l.msg("c", model.TypePing))
 	l.now += 5
-	l.step(Heard{l.in[nid("c")]})
-	if l.node("c").dataRecv != l.now {
+	l.step(model.Heard{Link: l.in[nid("c")]})
+	if l.node("c").DataRecv != l.now {
 		t.Errorf("a light message is not a sign of life")
 	}
 	if id, ok := l.m.LinkNode(l.in[nid("c")]); !ok || id != nid("c") {

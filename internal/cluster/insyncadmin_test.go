@@ -3,18 +3,20 @@ package cluster
 import (
 	"strings"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // TAKEOVER beside a primary that leads makes the replica the leader, at the price of one epoch.
 func TestTakeoverFromALeader(t *testing.T) {
 	w := safeCluster(t)
 	w.run(3000) // all hear of the last epoch
-	before := w.peers[3].m.currentEpoch
-	w.peers[3].must(Failover{Mode: FailoverTakeover})
+	before := w.peers[3].m.nodes.CurrentEpoch
+	w.peers[3].must(model.Failover{Mode: model.FailoverTakeover})
 	w.until(1000, "the replica leads, and the old primary follows it", func() bool {
-		return w.peers[3].m.confirmed() && w.peers[0].m.self.primary == w.sees(0, 3)
+		return w.peers[3].m.safe.Leader.Confirmed() && w.peers[0].m.self.Primary == w.sees(0, 3)
 	})
-	if got := w.peers[3].m.currentEpoch; got != before+1 {
+	if got := w.peers[3].m.nodes.CurrentEpoch; got != before+1 {
 		t.Errorf("epoch %d after %d", got, before)
 	}
 }
@@ -24,35 +26,35 @@ func TestTakeoverByNoMember(t *testing.T) {
 	w := safeCluster(t)
 	w.crash(3)
 	p := w.peers[0]
-	p.step(Local{Failing: []NodeID{w.id(3)}, Report: 1 << 40})
-	p.step(Tick{})
-	w.until(5000, "the replica is out of the set", func() bool { return len(p.m.lead.set.Members) == 1 })
+	p.step(model.Local{Failing: []model.NodeID{w.id(3)}, Report: 1 << 40})
+	p.step(model.Tick{})
+	w.until(5000, "the replica is out of the set", func() bool { return len(p.m.safe.Shard.OwnSet().Members) == 1 && len(p.m.View().Safe.Must) == 0 })
 	w.crash(0)
 	w.restart(3)
 	r := w.peers[3]
-	if w.run(10000); r.m.self.isPrimary() {
+	if w.run(10000); r.m.self.IsPrimary() {
 		t.Fatal("a node that is no member was elected")
 	}
-	r.must(Failover{Mode: FailoverTakeover})
-	w.until(1000, "it leads", r.m.confirmed)
-	if r.m.gaps != 1 {
-		t.Errorf("%d gaps are counted, want 1", r.m.gaps)
+	r.must(model.Failover{Mode: model.FailoverTakeover})
+	w.until(1000, "it leads", r.m.safe.Leader.Confirmed)
+	if r.m.View().Safe.Gaps != 1 {
+		t.Errorf("%d gaps are counted, want 1", r.m.View().Safe.Gaps)
 	}
 }
 
 // A replica that leaves its shard is neither of that shard nor the member that it was.
 func TestLeavingEndsMembership(t *testing.T) {
-	for name, cmd := range map[string]func(w *world) Command{
-		"RESET":            func(*world) Command { return Reset{} },
-		"REPLICATE NO ONE": func(*world) Command { return Leave{} },
-		"REPLICATE":        func(w *world) Command { return Replicate{Node: w.idText(1)} },
+	for name, cmd := range map[string]func(w *world) model.Command{
+		"RESET":            func(*world) model.Command { return model.Reset{} },
+		"REPLICATE NO ONE": func(*world) model.Command { return model.Leave{} },
+		"REPLICATE":        func(w *world) model.Command { return model.Replicate{Node: w.idText(1)} },
 	} {
 		w := safeCluster(t)
 		m := w.peers[3].m
-		life, shard := m.life, m.self.shard
+		life, shard := m.safe.Shard.Life(), m.self.Shard
 		w.peers[3].must(cmd(w))
-		if m.life == life || m.self.shard == shard {
-			t.Errorf("%s: life %d after %d, shard %v after %v", name, m.life, life, m.self.shard, shard)
+		if m.safe.Shard.Life() == life || m.self.Shard == shard {
+			t.Errorf("%s: life %d after %d, shard %v after %v", name, m.safe.Shard.Life(), life, m.self.Shard, shard)
 		}
 	}
 }
@@ -61,15 +63,15 @@ func TestLeavingEndsMembership(t *testing.T) {
 func TestVotersAreNotForgotten(t *testing.T) {
 	w := safeCluster(t)
 	p := w.peers[1]
-	if got := p.admin(Forget{Node: w.idText(0)}); !strings.Contains(got, "cannot be forgotten") {
+	if got := p.admin(model.Forget{Node: w.idText(0)}); !strings.Contains(got, "cannot be forgotten") {
 		t.Fatalf("FORGET of a voter: %q", got)
 	}
-	p.must(SetSlot{Slot: 0, Action: SlotImporting, Node: w.idText(0)})
+	p.must(model.SetSlot{Slot: 0, Action: model.SlotImporting, Node: w.idText(0)})
 	w.crash(0)
-	w.until(20000, "a successor is known", func() bool { return p.m.owner(0) == w.sees(1, 3) })
-	p.m.importing[0] = w.sees(1, 0) // as if the command had come late
-	p.must(Forget{Node: w.idText(0)})
-	if p.m.importing[0] != w.sees(1, 3) {
+	w.until(20000, "a successor is known", func() bool { return p.m.slots.Table.Owner(0) == w.sees(1, 3) })
+	p.m.slots.Markers.Replace(model.LoadMarkers{Importing: []model.SlotMark{{Slot: 0, Node: w.sees(1, 0).ID}}}) // as if the command had come late
+	p.must(model.Forget{Node: w.idText(0)})
+	if p.m.slots.Markers.ImportingFrom(0) != w.sees(1, 3) {
 		t.Error("the slot is not open towards the successor")
 	}
 }
@@ -78,11 +80,11 @@ func TestVotersAreNotForgotten(t *testing.T) {
 func TestReplicateRefusesAReplacedPrimary(t *testing.T) {
 	for _, safe := range []bool{false, true} {
 		l := newLab(t, []labNode{
-			{name: "a", flags: FlagReplica, primary: "b"},
-			{name: "b", flags: FlagPrimary, epoch: 2, slots: slotRange(0, SlotCount-1)},
-			{name: "c", flags: FlagPrimary, epoch: 1, shard: "5b"},
-		}, func(s *Settings) { s.SafeWrites = safe })
-		why := l.admin(Replicate{Node: nid("c").String()})
+			{name: "a", flags: model.FlagReplica, primary: "b"},
+			{name: "b", flags: model.FlagPrimary, epoch: 2, slots: slotRange(0, model.SlotCount-1)},
+			{name: "c", flags: model.FlagPrimary, epoch: 1, shard: "5b"},
+		}, func(s *model.Settings) { s.SafeWrites = safe })
+		why := l.admin(model.Replicate{Node: nid("c").String()})
 		if refused := strings.Contains(why, "has been replaced"); refused != safe {
 			t.Errorf("safe writes %v: %q", safe, why)
 		}
@@ -93,11 +95,11 @@ func TestReplicateRefusesAReplacedPrimary(t *testing.T) {
 // has an open slot.
 func TestPrimaryWithoutSlotsFollowsTheOwner(t *testing.T) {
 	l := newLab(t, []labNode{
-		{name: "a", flags: FlagPrimary, epoch: 1, shard: "5b"},
-		{name: "b", flags: FlagPrimary, epoch: 2, slots: slotRange(0, SlotCount-1)},
-	}, func(s *Settings) { s.SafeWrites = true })
-	l.m.importing[7] = l.node("b")
-	if l.run(TickPeriod); l.m.self.primary != l.node("b") {
+		{name: "a", flags: model.FlagPrimary, epoch: 1, shard: "5b"},
+		{name: "b", flags: model.FlagPrimary, epoch: 2, slots: slotRange(0, model.SlotCount-1)},
+	}, func(s *model.Settings) { s.SafeWrites = true })
+	l.m.slots.Markers.Replace(model.LoadMarkers{Importing: []model.SlotMark{{Slot: 7, Node: l.node("b").ID}}})
+	if l.run(model.TickPeriod); l.m.self.Primary != l.node("b") {
 		t.Error("the shard keeps two primaries")
 	}
 }

@@ -3,18 +3,20 @@ package cluster
 import (
 	"strings"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // safeShard returns three shards with safe writes. Peer 0 is the first one's primary, and peers 3
 // and 4 are its replicas.
 func safeShard(t *testing.T, durable bool) *world {
-	w := newCluster(t, []int{2, 0, 0}, func(_ int, s *Settings) { s.SafeWrites, s.DurableData = true, durable })
+	w := newCluster(t, []int{2, 0, 0}, func(_ int, s *model.Settings) { s.SafeWrites, s.DurableData = true, durable })
 	w.until(20000, "both replicas are members", func() bool {
-		return w.peers[0].m.confirmed() && len(w.peers[0].m.lead.set.Members) == 3 && w.peers[3].m.inSet() && w.peers[4].m.inSet()
+		return w.peers[0].m.safe.Leader.Confirmed() && len(w.peers[0].m.safe.Shard.OwnSet().Members) == 3 && len(w.peers[0].m.View().Safe.Must) == 2 && w.peers[3].m.safe.Shard.InSet() && w.peers[4].m.safe.Shard.InSet()
 	})
 	w.run(testTimeout)
 	for _, p := range w.peers {
-		p.must(SaveConfig{})
+		p.must(model.SaveConfig{})
 	}
 	return w
 }
@@ -65,10 +67,10 @@ func TestSafeRestartOfAShard(t *testing.T) {
 				if reason := p.view.SafeRefusal(); !strings.Contains(reason, "CLUSTER FAILOVER TAKEOVER") {
 					t.Fatalf("the reason is %q, want the way out", reason)
 				}
-				p.must(Failover{Mode: FailoverTakeover})
+				p.must(model.Failover{Mode: model.FailoverTakeover})
 			}
 			leader := w.peers[tt.leader]
-			w.until(30000, "the node with the best data leads", func() bool { return leader.m.confirmed() })
+			w.until(30000, "the node with the best data leads", func() bool { return leader.m.safe.Leader.Confirmed() })
 			if got := int(leader.saved.Gaps); got != tt.gaps {
 				t.Errorf("nodes.conf counts %d gaps, want %d", got, tt.gaps)
 			}
@@ -85,7 +87,7 @@ func TestFilesShorterThanRecorded(t *testing.T) {
 	p.m.Configure(w.times(), cfg)
 	p.drain()
 	w.crash(0)
-	if w.startAt(0, 49); p.m.complete() {
+	if w.startAt(0, 49); p.m.safe.Shard.Complete() {
 		t.Error("the node counts as complete")
 	}
 }
@@ -99,14 +101,14 @@ func TestLateMemberRevealsALoss(t *testing.T) {
 		w.crash(4)
 		w.startAt(0, 20)
 		p := w.peers[0]
-		w.until(30000, "the primary leads", func() bool { return p.m.confirmed() })
+		w.until(30000, "the primary leads", func() bool { return p.m.safe.Leader.Confirmed() })
 		if len(p.view.Safe.Barred) != 2 {
 			t.Fatalf("%d replicas are barred, want 2", len(p.view.Safe.Barred))
 		}
 		w.startAt(3, late)
 		w.until(5000, "the replica may synchronize", func() bool { return len(p.view.Safe.Barred) == 1 })
-		if p.m.gaps != gaps {
-			t.Errorf("a replica at offset %d: %d gaps, want %d", late, p.m.gaps, gaps)
+		if p.m.View().Safe.Gaps != gaps {
+			t.Errorf("a replica at offset %d: %d gaps, want %d", late, p.m.View().Safe.Gaps, gaps)
 		}
 	}
 }
@@ -136,7 +138,7 @@ func TestLeaseIsKept(t *testing.T) {
 			w.partition([]int{0}, []int{1, 2, 3, 4})
 			until, _ := w.peers[0].m.SafeUntil()
 			fault(w)
-			w.until(3*long, "a replica is elected", func() bool { return w.peers[3].m.self.isPrimary() || w.peers[4].m.self.isPrimary() })
+			w.until(3*long, "a replica is elected", func() bool { return w.peers[3].m.self.IsPrimary() || w.peers[4].m.self.IsPrimary() })
 			if w.now < until {
 				t.Errorf("a replica was elected %d ms before the end of the lease", until-w.now)
 			}
@@ -146,12 +148,12 @@ func TestLeaseIsKept(t *testing.T) {
 
 func TestForcedFailoverWithSafeWrites(t *testing.T) {
 	w := safeShard(t, true)
-	w.peers[3].must(Failover{Mode: FailoverForce})
-	w.until(1000, "the replica leads", w.peers[3].m.confirmed)
+	w.peers[3].must(model.Failover{Mode: model.FailoverForce})
+	w.until(1000, "the replica leads", w.peers[3].m.safe.Leader.Confirmed)
 
 	outsider := w.peers[4]
-	outsider.m.endLife()
-	if got := outsider.admin(Failover{Mode: FailoverForce}); !strings.Contains(got, "not in the in-sync set") {
+	outsider.m.safe.Shard.EndLife()
+	if got := outsider.admin(model.Failover{Mode: model.FailoverForce}); !strings.Contains(got, "not in the in-sync set") {
 		t.Errorf("FORCE outside the set: %q", got)
 	}
 }
@@ -174,13 +176,13 @@ func TestLateMemberIsRemembered(t *testing.T) {
 			w.crash(4)
 			w.startAt(0, 20)
 			w.startAt(4, 20)
-			w.until(30000, "the primary leads", func() bool { return w.peers[0].m.confirmed() })
-			w.peers[0].step(Local{Failing: []NodeID{w.id(3)}, Report: 1 << 40})
-			w.peers[0].step(Tick{})
-			w.until(5000, "the silent replica is out of the set", func() bool { return !w.peers[0].m.lead.set.has(w.id(3)) })
+			w.until(30000, "the primary leads", func() bool { return w.peers[0].m.safe.Leader.Confirmed() })
+			w.peers[0].step(model.Local{Failing: []model.NodeID{w.id(3)}, Report: 1 << 40})
+			w.peers[0].step(model.Tick{})
+			w.until(5000, "the silent replica is out of the set", func() bool { return !w.peers[0].m.safe.Shard.OwnSet().Has(w.id(3)) })
 			w.run(1000)
 			leader := change(w)
-			w.until(30000, "the shard has a leader again", func() bool { return leader.m.confirmed() })
+			w.until(30000, "the shard has a leader again", func() bool { return leader.m.safe.Leader.Confirmed() })
 			w.startAt(3, 50)
 			w.until(10000, "a gap is counted", func() bool { return leader.saved.Gaps == 1 })
 		})
@@ -192,18 +194,18 @@ func TestTakeoverWithoutAnElection(t *testing.T) {
 	for name, replicas := range map[string][]int{"one primary": {2}, "two primaries": {2, 1}, "no failover": {2, 1, 1}} {
 		t.Run(name, func(t *testing.T) {
 			good, empty := len(replicas), len(replicas)+1
-			w := newCluster(t, replicas, func(i int, s *Settings) {
+			w := newCluster(t, replicas, func(i int, s *model.Settings) {
 				s.SafeWrites, s.ReplicaNoFailover = true, i == good && len(replicas) == 3
 			})
-			w.until(20000, "both replicas are members", func() bool { return w.peers[good].m.inSet() && w.peers[empty].m.inSet() })
+			w.until(20000, "both replicas are members", func() bool { return w.peers[good].m.safe.Shard.InSet() && w.peers[empty].m.safe.Shard.InSet() })
 			w.peers[good].status, w.peers[good].offset, w.peers[good].keys = statusAt(50), 50, map[int]int{0: 1}
 			w.run(testTimeout)
-			w.peers[empty].must(SaveConfig{})
+			w.peers[empty].must(model.SaveConfig{})
 			w.crash(0)
 			w.crash(empty)
 			w.restart(empty)
 			p := w.peers[empty]
-			if got := p.admin(Failover{Mode: FailoverTakeover}); !strings.Contains(got, "Try again") {
+			if got := p.admin(model.Failover{Mode: model.FailoverTakeover}); !strings.Contains(got, "Try again") {
 				t.Fatalf("TAKEOVER before the copies are compared: %q, want a refusal", got)
 			}
 			w.run(5 * testTimeout)
@@ -212,11 +214,11 @@ func TestTakeoverWithoutAnElection(t *testing.T) {
 					t.Errorf("the reason at peer %d is %q, want the way out", i, reason)
 				}
 			}
-			reply, err := p.m.Admin(w.times(), Failover{Mode: FailoverTakeover})
+			reply, err := p.m.Admin(w.times(), model.Failover{Mode: model.FailoverTakeover})
 			if p.drain(); err != nil || reply.Promoted != w.id(good) {
 				t.Fatalf("TAKEOVER promotes %v, %v; want %v", reply.Promoted, err, w.id(good))
 			}
-			w.until(5000, "the complete replica is the primary", func() bool { return w.peers[good].m.self.isPrimary() })
+			w.until(5000, "the complete replica is the primary", func() bool { return w.peers[good].m.self.IsPrimary() })
 		})
 	}
 }

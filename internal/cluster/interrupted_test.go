@@ -1,11 +1,15 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
 
-// setSlot does SETSLOT on the lab's machine, which has to take it.
-func (l *lab) setSlot(slot int, action SlotAction, node string) {
+	"github.com/skeindb/skein/internal/cluster/model"
+)
+
+// SetSlot does SETSLOT on the lab's machine, which has to take it.
+func (l *lab) setSlot(slot int, action model.SlotAction, node string) {
 	l.t.Helper()
-	c := SetSlot{Slot: slot, Action: action}
+	c := model.SetSlot{Slot: slot, Action: action}
 	if node != "" {
 		c.Node = nid(node).String()
 	}
@@ -17,14 +21,14 @@ func (l *lab) setSlot(slot int, action SlotAction, node string) {
 // claim lets a node claim its slots and more, with an epoch above all.
 func (l *lab) claim(from string, more ...int) {
 	l.t.Helper()
-	b := new(SlotSet)
-	if s := l.node(from).slots; s != nil {
+	b := new(model.SlotSet)
+	if s := l.node(from).Slots; s != nil {
 		*b = *s
 	}
 	for _, slot := range more {
 		b.Add(slot)
 	}
-	l.recv(from, l.claimMsg(from, l.m.topEpoch()+1, b))
+	l.recv(from, l.claimMsg(from, l.m.nodes.TopEpoch()+1, b))
 }
 
 // moves is what a view says of a slot.
@@ -54,92 +58,92 @@ func TestDividedByCommands(t *testing.T) {
 		want moves
 	}{
 		{"SETSLOT STABLE of a slot that was migrating leaves it divided", func(l *lab) {
-			l.setSlot(own, SlotMigrating, "b")
-			l.setSlot(own, SlotStable, "")
+			l.setSlot(own, model.SlotMigrating, "b")
+			l.setSlot(own, model.SlotStable, "")
 		}, own, moves{divided: "b"}},
 		{"SETSLOT STABLE of a slot that was not moving does nothing", func(l *lab) {
-			l.setSlot(own, SlotStable, "")
+			l.setSlot(own, model.SlotStable, "")
 		}, own, moves{}},
 		{"SETSLOT STABLE of a slot that was importing drains it", func(l *lab) {
-			l.setSlot(other, SlotImporting, "b")
-			l.setSlot(other, SlotStable, "")
+			l.setSlot(other, model.SlotImporting, "b")
+			l.setSlot(other, model.SlotStable, "")
 		}, other, moves{draining: true}},
 		{"the drained slot can be imported again, as a drain while keys are left", func(l *lab) {
 			l.keys[other] = 2
-			l.setSlot(other, SlotImporting, "b")
-			l.setSlot(other, SlotStable, "")
-			l.setSlot(other, SlotImporting, "b")
+			l.setSlot(other, model.SlotImporting, "b")
+			l.setSlot(other, model.SlotStable, "")
+			l.setSlot(other, model.SlotImporting, "b")
 		}, other, moves{draining: true}},
 		{"SETSLOT IMPORTING without a key is an ordinary import", func(l *lab) {
-			l.setSlot(other, SlotImporting, "b")
+			l.setSlot(other, model.SlotImporting, "b")
 		}, other, moves{}},
 		{"SETSLOT IMPORTING with keys there already is a drain", func(l *lab) {
 			l.keys[other] = 1
-			l.setSlot(other, SlotImporting, "b")
+			l.setSlot(other, model.SlotImporting, "b")
 		}, other, moves{draining: true}},
 		{"DELSLOTS and ADDSLOTS of another's slot divide it with that node", func(l *lab) {
-			l.admin(DelSlots{Slots: []int{other}})
-			l.admin(AddSlots{Slots: []int{other}})
+			l.admin(model.DelSlots{Slots: []int{other}})
+			l.admin(model.AddSlots{Slots: []int{other}})
 		}, other, moves{divided: "b"}},
 		{"a dead primary without replicas has no keys to be asked for", func(l *lab) {
 			l.fail("b")
-			l.admin(DelSlots{Slots: []int{other}})
-			l.admin(AddSlots{Slots: []int{other}})
+			l.admin(model.DelSlots{Slots: []int{other}})
+			l.admin(model.AddSlots{Slots: []int{other}})
 		}, other, moves{}},
 		{"DELSLOTS of one's own slot drains it", func(l *lab) {
-			l.admin(DelSlots{Slots: []int{own}})
+			l.admin(model.DelSlots{Slots: []int{own}})
 		}, own, moves{draining: true}},
 		{"the source drains also if it has no keys and the new owner's claim overtakes the commands", func(l *lab) {
-			l.setSlot(own, SlotMigrating, "b")
+			l.setSlot(own, model.SlotMigrating, "b")
 			l.claim("b", own)
-			l.admin(DelSlots{Slots: []int{own}})
-			l.setSlot(own, SlotNode, "b")
-			l.setSlot(own, SlotImporting, "b")
+			l.admin(model.DelSlots{Slots: []int{own}})
+			l.setSlot(own, model.SlotNode, "b")
+			l.setSlot(own, model.SlotImporting, "b")
 		}, own, moves{draining: true}},
 		{"a slot that has moved normally comes back by an ordinary import", func(l *lab) {
-			l.setSlot(own, SlotMigrating, "b")
+			l.setSlot(own, model.SlotMigrating, "b")
 			l.claim("b", own)
-			l.setSlot(own, SlotNode, "b")
-			l.setSlot(own, SlotImporting, "b")
+			l.setSlot(own, model.SlotNode, "b")
+			l.setSlot(own, model.SlotImporting, "b")
 		}, own, moves{}},
 		{"ADDSLOTS ends the drain", func(l *lab) {
-			l.admin(DelSlots{Slots: []int{own}})
-			l.admin(AddSlots{Slots: []int{own}})
+			l.admin(model.DelSlots{Slots: []int{own}})
+			l.admin(model.AddSlots{Slots: []int{own}})
 		}, own, moves{}},
 		{"DELSLOTS and ADDSLOTS of a divided slot keep with whom", func(l *lab) {
-			l.setSlot(own, SlotMigrating, "b")
-			l.setSlot(own, SlotStable, "")
-			l.admin(DelSlots{Slots: []int{own}})
-			l.admin(AddSlots{Slots: []int{own}})
+			l.setSlot(own, model.SlotMigrating, "b")
+			l.setSlot(own, model.SlotStable, "")
+			l.admin(model.DelSlots{Slots: []int{own}})
+			l.admin(model.AddSlots{Slots: []int{own}})
 		}, own, moves{divided: "b"}},
 		{"the other node has no keys any more", func(l *lab) {
-			l.setSlot(own, SlotMigrating, "b")
-			l.setSlot(own, SlotStable, "")
-			l.admin(Undivide{Slot: own, Node: nid("b")})
+			l.setSlot(own, model.SlotMigrating, "b")
+			l.setSlot(own, model.SlotStable, "")
+			l.admin(model.Undivide{Slot: own, Node: nid("b")})
 		}, own, moves{}},
 		{"a third node has no keys, which says nothing", func(l *lab) {
-			l.setSlot(own, SlotMigrating, "b")
-			l.setSlot(own, SlotStable, "")
-			l.admin(Undivide{Slot: own, Node: nid("d")})
+			l.setSlot(own, model.SlotMigrating, "b")
+			l.setSlot(own, model.SlotStable, "")
+			l.admin(model.Undivide{Slot: own, Node: nid("d")})
 		}, own, moves{divided: "b"}},
 		{"the other node is forgotten", func(l *lab) {
-			l.setSlot(own, SlotMigrating, "b")
-			l.setSlot(own, SlotStable, "")
-			l.admin(Forget{Node: nid("b").String()})
+			l.setSlot(own, model.SlotMigrating, "b")
+			l.setSlot(own, model.SlotStable, "")
+			l.admin(model.Forget{Node: nid("b").String()})
 		}, own, moves{}},
 		{"the slot is given away", func(l *lab) {
-			l.setSlot(own, SlotMigrating, "b")
-			l.setSlot(own, SlotStable, "")
-			l.setSlot(own, SlotNode, "d")
+			l.setSlot(own, model.SlotMigrating, "b")
+			l.setSlot(own, model.SlotStable, "")
+			l.setSlot(own, model.SlotNode, "d")
 		}, own, moves{}},
 		{"a reset forgets all", func(l *lab) {
-			l.setSlot(other, SlotImporting, "b")
-			l.setSlot(other, SlotStable, "")
-			l.admin(Reset{})
+			l.setSlot(other, model.SlotImporting, "b")
+			l.setSlot(other, model.SlotStable, "")
+			l.admin(model.Reset{})
 		}, other, moves{}},
 	} {
 		for _, guard := range []bool{true, false} {
-			l := observerLab(t, func(s *Settings) { s.MoveGuard = guard })
+			l := observerLab(t, func(s *model.Settings) { s.MoveGuard = guard })
 			tt.do(l)
 			want := tt.want
 			if !guard {
@@ -156,17 +160,17 @@ func TestDividedByCommands(t *testing.T) {
 // it is divided with the successor.
 func TestDividedAfterFailoverOfTheOther(t *testing.T) {
 	l := observerLab(t)
-	l.setSlot(5, SlotMigrating, "c")
-	l.setSlot(5, SlotStable, "")
-	all := *l.node("c").slots
+	l.setSlot(5, model.SlotMigrating, "c")
+	l.setSlot(5, model.SlotStable, "")
+	all := *l.node("c").Slots
 	l.recv("r", l.claimMsg("r", 20, &all))
-	m := l.msg("c", TypePing) // the old primary is the successor's replica
-	m.Flags, m.ReplicaOf, m.ConfigEpoch, m.Slots = FlagReplica|FlagMyself, nid("r"), 20, l.node("r").slots
+	m := l.msg("c", model.TypePing) // the old primary is the successor's replica
+	m.Flags, m.ReplicaOf, m.ConfigEpoch, m.Slots = model.FlagReplica|model.FlagMyself, nid("r"), 20, l.node("r").Slots
 	l.recv("c", m)
 	if got := l.moves(5); got.divided != "r" {
 		t.Errorf("divided with %q, want the successor r", got.divided)
 	}
-	l.admin(Undivide{Slot: 5, Node: nid("r")})
+	l.admin(model.Undivide{Slot: 5, Node: nid("r")})
 	if got := l.moves(5); got != (moves{}) {
 		t.Errorf("%+v after the successor has no keys", got)
 	}
@@ -177,28 +181,28 @@ func TestDividedAfterFailoverOfTheOther(t *testing.T) {
 func TestClaimDuringMove(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		tune  func(*Settings)
+		tune  func(*model.Settings)
 		begin func(l *lab)
 		from  string
 		keep  bool
 	}{
 		{"not moving", nil, func(l *lab) {}, "b", false},
-		{"migrating", nil, func(l *lab) { l.setSlot(5, SlotMigrating, "b") }, "b", true},
-		{"migrating to another than the claimer", nil, func(l *lab) { l.setSlot(5, SlotMigrating, "d") }, "b", true},
-		{"divided", nil, func(l *lab) { l.setSlot(5, SlotMigrating, "d"); l.setSlot(5, SlotStable, "") }, "b", true},
+		{"migrating", nil, func(l *lab) { l.setSlot(5, model.SlotMigrating, "b") }, "b", true},
+		{"migrating to another than the claimer", nil, func(l *lab) { l.setSlot(5, model.SlotMigrating, "d") }, "b", true},
+		{"divided", nil, func(l *lab) { l.setSlot(5, model.SlotMigrating, "d"); l.setSlot(5, model.SlotStable, "") }, "b", true},
 		{"no longer divided", nil, func(l *lab) {
-			l.setSlot(5, SlotMigrating, "d")
-			l.setSlot(5, SlotStable, "")
-			l.admin(Undivide{Slot: 5, Node: nid("d")})
+			l.setSlot(5, model.SlotMigrating, "d")
+			l.setSlot(5, model.SlotStable, "")
+			l.admin(model.Undivide{Slot: 5, Node: nid("d")})
 		}, "b", false},
 		{"migrating, claimed by the own shard", nil, func(l *lab) {
-			l.setSlot(5, SlotMigrating, "d")
-			l.node("b").shard = l.m.self.shard
+			l.setSlot(5, model.SlotMigrating, "d")
+			l.node("b").Shard = l.m.self.Shard
 		}, "b", false},
-		{"migrating without the guard", func(s *Settings) { s.MoveGuard = false }, func(l *lab) { l.setSlot(5, SlotMigrating, "b") }, "b", false},
-		{"migrating, and no key is left", nil, func(l *lab) { l.setSlot(5, SlotMigrating, "b"); delete(l.keys, 5) }, "b", false},
+		{"migrating without the guard", func(s *model.Settings) { s.MoveGuard = false }, func(l *lab) { l.setSlot(5, model.SlotMigrating, "b") }, "b", false},
+		{"migrating, and no key is left", nil, func(l *lab) { l.setSlot(5, model.SlotMigrating, "b"); delete(l.keys, 5) }, "b", false},
 	} {
-		var tune []func(*Settings)
+		var tune []func(*model.Settings)
 		if tt.tune != nil {
 			tune = append(tune, tt.tune)
 		}
@@ -208,10 +212,10 @@ func TestClaimDuringMove(t *testing.T) {
 		had := l.keys[5] > 0
 		l.clear()
 		l.claim(tt.from, 5)
-		if l.m.owner(5) != l.node(tt.from) {
+		if l.m.slots.Table.Owner(5) != l.node(tt.from) {
 			t.Fatalf("%s: not taken", tt.name)
 		}
-		d, dropped := taskOf[DropSlotKeys](l)
+		d, dropped := taskOf[model.DropSlotKeys](l)
 		if dropped = dropped && d.Slots.Has(5); dropped != (had && !tt.keep) {
 			t.Errorf("%s: keys dropped: %v", tt.name, dropped)
 		}
@@ -222,12 +226,12 @@ func TestClaimDuringMove(t *testing.T) {
 			continue
 		}
 		// Draining lasts as long as there are keys, then a while for clients.
-		l.run(2 * drainTime)
+		l.run(2 * wantDrainTime)
 		if !l.moves(5).draining {
 			t.Errorf("%s: the drain ended with keys left", tt.name)
 		}
 		delete(l.keys, 5)
-		l.run(drainTime)
+		l.run(wantDrainTime)
 		if l.moves(5).draining {
 			t.Errorf("%s: the drain did not end", tt.name)
 		}
@@ -235,14 +239,14 @@ func TestClaimDuringMove(t *testing.T) {
 
 	l := observerLab(t)
 	l.keys[5] = 3
-	l.setSlot(5, SlotMigrating, "b")
+	l.setSlot(5, model.SlotMigrating, "b")
 	var rest []int
-	for s := range l.m.self.slots.All() {
+	for s := range l.m.self.Slots.All() {
 		rest = append(rest, s)
 	}
 	l.claim("b", rest...)
-	if l.m.self.slotCount != 0 || !l.m.self.isPrimary() {
-		t.Errorf("%d slots, primary %v: a node that holds keys which are nowhere else must not flush them", l.m.self.slotCount, l.m.self.isPrimary())
+	if l.m.self.SlotCount != 0 || !l.m.self.IsPrimary() {
+		t.Errorf("%d slots, primary %v: a node that holds keys which are nowhere else must not flush them", l.m.self.SlotCount, l.m.self.IsPrimary())
 	}
 }
 
@@ -251,53 +255,53 @@ func TestClaimDuringMove(t *testing.T) {
 // ours) knows. What was said about a slot since, and a hand-over of whole slots,
 // ends the doubt.
 func TestBlindSuccessor(t *testing.T) {
-	const slot = SlotCount/2 + 7 // of c
+	const slot = model.SlotCount/2 + 7 // of c
 	for _, tt := range []struct {
 		name  string
 		tells bool
-		tune  func(*Settings)
+		tune  func(*model.Settings)
 		do    func(l *lab)
 		keep  bool
 	}{
 		{"successor of Redis", false, nil, func(l *lab) {}, true},
 		{"successor of Valkey", true, nil, func(l *lab) {}, false},
-		{"successor of Redis without the guard", false, func(s *Settings) { s.MoveGuard = false }, func(l *lab) {}, false},
-		{"closed by the operator", false, nil, func(l *lab) { l.setSlot(slot, SlotStable, "") }, false},
-		{"another slot was closed", false, nil, func(l *lab) { l.setSlot(slot+1, SlotStable, "") }, true},
+		{"successor of Redis without the guard", false, func(s *model.Settings) { s.MoveGuard = false }, func(l *lab) {}, false},
+		{"closed by the operator", false, nil, func(l *lab) { l.setSlot(slot, model.SlotStable, "") }, false},
+		{"another slot was closed", false, nil, func(l *lab) { l.setSlot(slot+1, model.SlotStable, "") }, true},
 		{"handed over whole", false, nil, func(l *lab) {
-			s := new(SlotSet)
+			s := new(model.SlotSet)
 			s.Add(slot)
-			l.admin(Whole{Slots: s})
+			l.admin(model.Whole{Slots: s})
 		}, false},
 		{"it came back after it had gone", false, nil, func(l *lab) {
-			l.admin(DelSlots{Slots: []int{slot}})
-			l.admin(AddSlots{Slots: []int{slot}})
+			l.admin(model.DelSlots{Slots: []int{slot}})
+			l.admin(model.AddSlots{Slots: []int{slot}})
 		}, false},
 	} {
-		q := SlotCount / 4
-		var tune []func(*Settings)
+		q := model.SlotCount / 4
+		var tune []func(*model.Settings)
 		if tt.tune != nil {
 			tune = append(tune, tt.tune)
 		}
 		l := newLab(t, []labNode{
-			{name: "r", flags: FlagReplica, primary: "c"},
-			{name: "a", flags: FlagPrimary, epoch: 1, slots: slotRange(0, q-1)},
-			{name: "b", flags: FlagPrimary, epoch: 2, slots: slotRange(q, 2*q-1)},
-			{name: "c", flags: FlagPrimary, epoch: 3, slots: slotRange(2*q, 3*q-1)},
-			{name: "d", flags: FlagPrimary, epoch: 4, slots: slotRange(3*q, SlotCount-1)},
+			{name: "r", flags: model.FlagReplica, primary: "c"},
+			{name: "a", flags: model.FlagPrimary, epoch: 1, slots: slotRange(0, q-1)},
+			{name: "b", flags: model.FlagPrimary, epoch: 2, slots: slotRange(q, 2*q-1)},
+			{name: "c", flags: model.FlagPrimary, epoch: 3, slots: slotRange(2*q, 3*q-1)},
+			{name: "d", flags: model.FlagPrimary, epoch: 4, slots: slotRange(3*q, model.SlotCount-1)},
 		}, tune...)
-		if m := l.msg("c", TypePing); !tt.tells {
-			m.Flags &^= FlagLightPubSub | FlagLightModule
+		if m := l.msg("c", model.TypePing); !tt.tells {
+			m.Flags &^= model.FlagLightPubSub | model.FlagLightModule
 			l.recv("c", m)
 		}
-		if e := l.admin(Failover{Mode: FailoverTakeover}); e != "" || !l.m.self.isPrimary() {
+		if e := l.admin(model.Failover{Mode: model.FailoverTakeover}); e != "" || !l.m.self.IsPrimary() {
 			t.Fatalf("%s: not promoted: %s", tt.name, e)
 		}
 		l.keys[slot] = 3
 		tt.do(l)
 		l.clear()
 		l.claim("b", slot)
-		d, dropped := taskOf[DropSlotKeys](l)
+		d, dropped := taskOf[model.DropSlotKeys](l)
 		if dropped = dropped && d.Slots.Has(slot); dropped == tt.keep {
 			t.Errorf("%s: keys dropped: %v", tt.name, dropped)
 		}
@@ -313,22 +317,22 @@ func TestClaimWaitsForKeysElsewhere(t *testing.T) {
 	for _, kind := range []string{"foreign", "own", "failed"} {
 		l := observerLab(t)
 		b := l.node("b")
-		slot := b.slots.Next(0)
+		slot := b.Slots.Next(0)
 		if kind == "own" {
-			b.clusterID = 9 // it drains
+			b.ClusterID = 9 // it drains
 		}
-		l.admin(DelSlots{Slots: []int{slot}})
-		l.admin(AddSlots{Slots: []int{slot}})
-		l.admin(BumpEpoch{})
+		l.admin(model.DelSlots{Slots: []int{slot}})
+		l.admin(model.AddSlots{Slots: []int{slot}})
+		l.admin(model.BumpEpoch{})
 		if kind == "failed" {
-			b.flags |= FlagFail
+			b.Flags |= model.FlagFail
 		}
 		claims := func() bool {
 			l.clear()
-			l.run(TickPeriod)
-			l.m.sendPing(l.node("d"))
+			l.run(model.TickPeriod)
+			l.m.members.Gossip.SendPing(l.node("d"))
 			l.drain()
-			return l.sentOf(TypePing)[0].Msg.Slots.Has(slot)
+			return l.sentOf(model.TypePing)[0].Msg.Slots.Has(slot)
 		}
 		wait := kind == "foreign"
 		if got := claims(); got == wait {
@@ -336,23 +340,23 @@ func TestClaimWaitsForKeysElsewhere(t *testing.T) {
 		}
 		l.clear()
 		l.recv("b", l.claimMsg("b", 1, slotRange(slot, slot)))
-		if up := l.sentOf(TypeUpdate); len(up) > 0 == wait {
+		if up := l.sentOf(model.TypeUpdate); len(up) > 0 == wait {
 			t.Errorf("%s: %d UPDATEs to the one with the keys", kind, len(up))
 		}
-		l.admin(Undivide{Slot: slot, Node: nid("b")})
+		l.admin(model.Undivide{Slot: slot, Node: nid("b")})
 		if !claims() {
 			t.Errorf("%s: not claimed when the other has no keys any more", kind)
 		}
 	}
 	l := observerLab(t)
-	slot := l.node("b").slots.Next(0)
-	l.admin(DelSlots{Slots: []int{slot}})
-	l.admin(AddSlots{Slots: []int{slot}})
-	l.now += withholdTime + 1
-	l.step(Tick{})
-	l.m.sendPing(l.node("d"))
+	slot := l.node("b").Slots.Next(0)
+	l.admin(model.DelSlots{Slots: []int{slot}})
+	l.admin(model.AddSlots{Slots: []int{slot}})
+	l.now += wantWithholdTime + 1
+	l.step(model.Tick{})
+	l.m.members.Gossip.SendPing(l.node("d"))
 	l.drain()
-	if p := l.sentOf(TypePing); !p[len(p)-1].Msg.Slots.Has(slot) {
+	if p := l.sentOf(model.TypePing); !p[len(p)-1].Msg.Slots.Has(slot) {
 		t.Error("never claimed")
 	}
 }
@@ -361,25 +365,25 @@ func TestClaimWaitsForKeysElsewhere(t *testing.T) {
 // but takes the slot back if no ADDSLOTS comes.
 func TestAddAfterDelete(t *testing.T) {
 	l := observerLab(t)
-	slot := SlotCount/5 + 3 // b's
-	slots := *l.node("b").shareSlots()
+	slot := model.SlotCount/5 + 3 // b's
+	slots := *l.node("b").ShareSlots()
 	for _, add := range []bool{false, true} {
-		if got := l.admin(DelSlots{Slots: []int{slot}}); got != "" {
+		if got := l.admin(model.DelSlots{Slots: []int{slot}}); got != "" {
 			t.Fatal(got)
 		}
 		l.recv("b", l.claimMsg("b", 2, &slots))
-		if l.m.owner(slot) != nil {
+		if l.m.slots.Table.Owner(slot) != nil {
 			t.Fatal("taken at once")
 		}
 		if add {
-			if got := l.admin(AddSlots{Slots: []int{slot}}); got != "" {
+			if got := l.admin(model.AddSlots{Slots: []int{slot}}); got != "" {
 				t.Error(got)
 			}
 			break
 		}
-		l.run(addTime)
+		l.run(wantAddTime)
 		l.recv("b", l.claimMsg("b", 2, &slots))
-		if l.m.owner(slot) != l.node("b") {
+		if l.m.slots.Table.Owner(slot) != l.node("b") {
 			t.Error("b does not have it back")
 		}
 	}
@@ -391,31 +395,31 @@ func TestLateClaimOfOffer(t *testing.T) {
 	const slot = 5
 	for _, tt := range []struct {
 		name string
-		do   func(l *lab, s *SlotSet)
+		do   func(l *lab, s *model.SlotSet)
 		keep bool
 	}{
-		{"offered and revoked", func(l *lab, s *SlotSet) { l.claim("b") }, true},
-		{"offered again", func(l *lab, s *SlotSet) { l.admin(Whole{Slots: s}) }, false},
+		{"offered and revoked", func(l *lab, s *model.SlotSet) { l.claim("b") }, true},
+		{"offered again", func(l *lab, s *model.SlotSet) { l.admin(model.Whole{Slots: s}) }, false},
 	} {
 		l := newLab(t, []labNode{
-			{name: "a", flags: FlagPrimary, epoch: 1, slots: slotRange(0, SlotCount/2-1)},
-			{name: "b", flags: FlagPrimary, epoch: 2, slots: slotRange(SlotCount/2, SlotCount-1)},
+			{name: "a", flags: model.FlagPrimary, epoch: 1, slots: slotRange(0, model.SlotCount/2-1)},
+			{name: "b", flags: model.FlagPrimary, epoch: 2, slots: slotRange(model.SlotCount/2, model.SlotCount-1)},
 		})
-		s := new(SlotSet)
+		s := new(model.SlotSet)
 		s.Add(slot)
-		l.admin(Revoke{Slots: s, From: nid("b")})
+		l.admin(model.Revoke{Slots: s, From: nid("b")})
 		tt.do(l, s)
 		l.claim("b", slot)
-		if keeps := l.m.self.slots.Has(slot); keeps != tt.keep {
+		if keeps := l.m.self.Slots.Has(slot); keeps != tt.keep {
 			t.Errorf("%s: kept %v", tt.name, keeps)
 		}
 		if !tt.keep {
 			continue
 		}
-		if b := l.node("b"); l.m.self.configEpoch <= b.configEpoch {
-			t.Errorf("%s: epoch %d, the other has %d", tt.name, l.m.self.configEpoch, b.configEpoch)
+		if b := l.node("b"); l.m.self.ConfigEpoch <= b.ConfigEpoch {
+			t.Errorf("%s: epoch %d, the other has %d", tt.name, l.m.self.ConfigEpoch, b.ConfigEpoch)
 		}
-		if l.claim("b", slot); l.m.self.slots.Has(slot) {
+		if l.claim("b", slot); l.m.self.Slots.Has(slot) {
 			t.Errorf("%s: kept against a second claim", tt.name)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Rules of which docs/dev/mechanisms.md names the test, by exact times and counts.
@@ -13,19 +15,19 @@ import (
 // suspected T after the first attempt.
 func TestUnreachableAfterT(t *testing.T) {
 	l := observerLab(t)
-	l.gossip("b", "n", FlagPrimary)
-	first := Millis(0)
-	for !l.node("n").isPFail() {
+	l.gossip("b", "n", model.FlagPrimary)
+	first := model.Millis(0)
+	for !l.node("n").IsPFail() {
 		for _, d := range l.dials {
 			if d.Node == nid("n") {
 				if first == 0 {
 					first = l.now
 				}
-				l.step(LinkDown{Link: d.Link, Refused: true})
+				l.step(model.LinkDown{Link: d.Link, Refused: true})
 			}
 		}
 		l.dials = nil
-		l.run(TickPeriod)
+		l.run(model.TickPeriod)
 		for _, o := range append([]string{"c"}, observerPeers...) {
 			l.pong(o)
 		}
@@ -33,14 +35,14 @@ func TestUnreachableAfterT(t *testing.T) {
 			t.Fatal("never suspected")
 		}
 	}
-	if d := l.now - first; d <= testTimeout || d > testTimeout+2*TickPeriod {
+	if d := l.now - first; d <= testTimeout || d > testTimeout+2*model.TickPeriod {
 		t.Errorf("suspected %d ms after the first attempt, want T = %d", d, testTimeout)
 	}
 }
 
 // recorder notes what chance gave.
 type recorder struct {
-	Rand
+	model.Rand
 	drawn []uint64
 }
 
@@ -53,30 +55,30 @@ func (r *recorder) Uint64() uint64 {
 // Row 18: one ping in ten ticks, to the node of the sample that was heard longest
 // ago.
 func TestRandomPing(t *testing.T) {
-	l := observerLab(t, func(s *Settings) { s.PingInterval, s.NodeTimeout = 1<<30, 1<<31 })
+	l := observerLab(t, func(s *model.Settings) { s.PingInterval, s.NodeTimeout = 1<<30, 1<<31 })
 	rec := &recorder{Rand: rand.NewPCG(3, 4)}
-	l.m.rnd = rec
+	l.m.env.Rand = rec
 	all := append([]string{"c"}, observerPeers...)
 	pings := 0
 	for i := range 2000 {
 		rec.drawn = nil
 		l.sent = nil
-		heard := map[*node]Millis{}
-		for _, n := range l.m.nodes {
-			heard[n] = n.pongRecv
+		heard := map[*node]model.Millis{}
+		for _, n := range l.m.nodes.All {
+			heard[n] = n.PongRecv
 		}
-		l.run(TickPeriod)
-		sent := l.sentOf(TypePing)
+		l.run(model.TickPeriod)
+		sent := l.sentOf(model.TypePing)
 		if len(sent) == 0 {
 			continue
 		}
 		pings++
-		if len(sent) > 1 || l.m.ticks%randomPingTicks != 0 {
-			t.Fatalf("%d pings in tick %d", len(sent), l.m.ticks)
+		if len(sent) > 1 || l.m.env.Ticks%10 != 0 {
+			t.Fatalf("%d pings in tick %d", len(sent), l.m.env.Ticks)
 		}
-		to := l.m.link(sent[0].Link).node
-		for _, x := range rec.drawn[:randomPingDraws] {
-			n := l.m.nodes[int((x>>1)%uint64(len(l.m.nodes)))]
+		to := l.m.links.Get(sent[0].Link).Node
+		for _, x := range rec.drawn[:wantRandomPingDraws] {
+			n := l.m.nodes.All[int((x>>1)%uint64(len(l.m.nodes.All)))]
 			if n != l.m.self && heard[n] < heard[to] {
 				t.Fatalf("round %d: pinged a node heard at %d, drew one heard at %d", i, heard[to], heard[n])
 			}
@@ -95,42 +97,42 @@ func TestRandomPing(t *testing.T) {
 // Row 19: in a table of 1000 nodes no pong is older than T/2 and a tick without
 // a ping on its way.
 func TestPingAgeOfThousand(t *testing.T) {
-	nodes := []labNode{{name: "a", flags: FlagPrimary, epoch: 1, slots: slotRange(0, 1)}}
+	nodes := []labNode{{name: "a", flags: model.FlagPrimary, epoch: 1, slots: slotRange(0, 1)}}
 	for i := 1; i < 1000; i++ {
-		nodes = append(nodes, labNode{name: fmt.Sprintf("b%03d", i), flags: FlagPrimary})
+		nodes = append(nodes, labNode{name: fmt.Sprintf("b%03d", i), flags: model.FlagPrimary})
 	}
-	l := newLab(t, nodes[:1], func(s *Settings) { s.NodeTimeout = 15000 })
+	l := newLab(t, nodes[:1], func(s *model.Settings) { s.NodeTimeout = 15000 })
 	for i := 1; i < len(nodes); i++ {
-		n := l.m.addNode(nid(nodes[i].name), FlagPrimary)
-		n.addr = Addr{IP: "10.1.0.1", Port: uint16(i), BusPort: uint16(10000 + i)}
+		n := l.m.nodes.Add(nid(nodes[i].name), model.FlagPrimary)
+		n.Addr = model.Addr{IP: "10.1.0.1", Port: uint16(i), BusPort: uint16(10000 + i)}
 	}
-	l.run(TickPeriod)
+	l.run(model.TickPeriod)
 	for _, d := range l.dials {
-		l.m.Step(l.times(), LinkUp{d.Link})
+		l.m.Step(l.times(), model.LinkUp{Link: d.Link})
 	}
-	oldest := Millis(0)
+	oldest := model.Millis(0)
 	for tick := range 600 {
 		l.drainQuietly()
 		for _, e := range l.sent {
-			if e.Msg.Type != TypePing {
+			if e.Msg.Type != model.TypePing {
 				continue
 			}
-			k := l.m.link(e.Link)
-			l.m.Step(l.times(), Recv{Link: e.Link, Msg: &Message{Type: TypePong, Sender: k.node.id, Flags: FlagPrimary, Port: k.node.addr.Port, BusPort: k.node.addr.BusPort, CurrentEpoch: 10}})
+			k := l.m.links.Get(e.Link)
+			l.m.Step(l.times(), model.Recv{Link: e.Link, Msg: &model.Message{Type: model.TypePong, Sender: k.Node.ID, Flags: model.FlagPrimary, Port: k.Node.Addr.Port, BusPort: k.Node.Addr.BusPort, CurrentEpoch: 10}})
 		}
 		l.sent = nil
-		l.now += TickPeriod
-		l.m.Step(l.times(), Tick{})
+		l.now += model.TickPeriod
+		l.m.Step(l.times(), model.Tick{})
 		if tick < 10 {
 			continue
 		}
-		for _, n := range l.m.nodes[1:] {
-			if n.pingSent == 0 {
-				oldest = max(oldest, l.now-n.pongRecv)
+		for _, n := range l.m.nodes.All[1:] {
+			if n.PingSent == 0 {
+				oldest = max(oldest, l.now-n.PongRecv)
 			}
 		}
 	}
-	if limit := l.cfg.NodeTimeout/2 + TickPeriod; oldest > limit || oldest < limit/2 {
+	if limit := l.cfg.NodeTimeout/2 + model.TickPeriod; oldest > limit || oldest < limit/2 {
 		t.Errorf("the oldest pong was %d ms old, want at most %d", oldest, limit)
 	}
 }
@@ -162,35 +164,35 @@ func TestChangesSpread(t *testing.T) {
 			p.cfg.ReplicaNoFailover = true
 			p.m.Configure(w.times(), p.cfg)
 			p.drain()
-		}, func(n *node) bool { return n.is(FlagNoFailover) }},
-		{"an epoch", func() { p.must(BumpEpoch{}) }, func(n *node) bool { return n.configEpoch == p.m.self.configEpoch }},
-		{"a slot given up", func() { p.must(DelSlots{Slots: []int{p.m.self.slots.Next(0)}}) }, nil},
+		}, func(n *node) bool { return n.Is(model.FlagNoFailover) }},
+		{"an epoch", func() { p.must(model.BumpEpoch{}) }, func(n *node) bool { return n.ConfigEpoch == p.m.self.ConfigEpoch }},
+		{"a slot given up", func() { p.must(model.DelSlots{Slots: []int{p.m.self.Slots.Next(0)}}) }, nil},
 	} {
 		tt.change()
-		first := p.m.self.slots.Next(0) - 1
+		first := p.m.self.Slots.Next(0) - 1
 		took := w.until(2*testTimeout, tt.name, func() bool {
 			return w.all(func(q *peer) bool {
 				if q == p {
 					return true
 				}
 				if tt.known == nil {
-					return q.m.unclaimed(first)
+					return q.m.slots.Table.Unclaimed(first)
 				}
-				return tt.known(q.m.node(p.m.self.id))
+				return tt.known(q.m.node(p.m.self.ID))
 			})
 		})
-		if limit := testTimeout/2 + 3*TickPeriod; took > limit {
+		if limit := testTimeout/2 + 3*model.TickPeriod; took > limit {
 			t.Errorf("%s was known to all after %d ms, want %d", tt.name, took, limit)
 		}
 	}
 	// A failure seen by some is FAIL to all a tick after it is to the first.
 	w.crash(2)
 	w.until(3*testTimeout, "FAIL at one", func() bool {
-		return slices.ContainsFunc(w.peers, func(q *peer) bool { return !q.down && q.m.node(w.id(2)).isFail() })
+		return slices.ContainsFunc(w.peers, func(q *peer) bool { return !q.down && q.m.node(w.id(2)).IsFail() })
 	})
 	if took := w.until(testTimeout, "FAIL at all", func() bool {
-		return w.all(func(q *peer) bool { return q.m.node(w.id(2)).isFail() })
-	}); took > TickPeriod {
+		return w.all(func(q *peer) bool { return q.m.node(w.id(2)).IsFail() })
+	}); took > model.TickPeriod {
 		t.Errorf("FAIL reached all %d ms after the first", took)
 	}
 }
@@ -211,7 +213,7 @@ func TestGossipSavesPings(t *testing.T) {
 		w.run(20 * testTimeout)
 		for _, p := range w.peers {
 			for _, s := range p.sent {
-				if s.msg.Type == TypePing {
+				if s.msg.Type == model.TypePing {
 					n++
 				}
 			}
@@ -228,7 +230,7 @@ func TestGossipSavesPings(t *testing.T) {
 // Row 43: the age of a replica's data, in whole seconds, less T if above it.
 func TestDataAge(t *testing.T) {
 	l := candidateLab(t)
-	for _, tt := range []struct{ age, later, want Millis }{
+	for _, tt := range []struct{ age, later, want model.Millis }{
 		{0, 0, 0},
 		{999, 0, 0},
 		{1999, 0, 1000},
@@ -238,8 +240,8 @@ func TestDataAge(t *testing.T) {
 		{500, 700, 1000}, // grows between two looks
 		{-1, 0, 1 << 60}, // never
 	} {
-		l.step(Local{ReplOffset: 100, PrimaryLinkAge: tt.age})
-		l.m.now.Mono += tt.later
+		l.step(model.Local{ReplOffset: 100, PrimaryLinkAge: tt.age})
+		l.m.env.Now.Mono += tt.later
 		if got := l.m.dataAge(); got != tt.want {
 			t.Errorf("link age %d, %d ms ago: data age %d, want %d", tt.age, tt.later, got, tt.want)
 		}
@@ -251,12 +253,12 @@ func TestDataAge(t *testing.T) {
 // and two ranks are two seconds.
 func TestElectionDelayHistogram(t *testing.T) {
 	const rounds = 5000
-	l := candidateLab(t, func(s *Settings) { s.ElectionDelay, s.ElectionJitter = 500, 500 })
-	l.node("s").offset = 99
+	l := candidateLab(t, func(s *model.Settings) { s.ElectionDelay, s.ElectionJitter = 500, 500 })
+	l.node("s").Offset = 99
 	var bins [10]int
 	for range rounds {
 		l.m.schedule(false)
-		d := l.m.authTime - l.m.now.Mono - 500
+		d := l.m.authTime - l.m.env.Now.Mono - 500
 		if d < 0 || d >= 500 {
 			t.Fatalf("delay 500%+d ms", d)
 		}
@@ -269,26 +271,26 @@ func TestElectionDelayHistogram(t *testing.T) {
 	}
 	for _, n := range []string{"s", "e"} { // two siblings ahead
 		if n == "e" {
-			l.node(n).flags ^= FlagPrimary | FlagReplica
-			l.m.setPrimary(l.node(n), l.node("c"))
+			l.node(n).Flags ^= model.FlagPrimary | model.FlagReplica
+			l.m.nodes.SetPrimary(l.node(n), l.node("c"))
 		}
-		l.node(n).offset = 1000
+		l.node(n).Offset = 1000
 	}
 	for range 100 {
 		l.m.schedule(false)
-		if d := l.m.authTime - l.m.now.Mono; d < 2500 || d >= 3000 || l.m.authRank != 2 {
+		if d := l.m.authTime - l.m.env.Now.Mono; d < 2500 || d >= 3000 || l.m.authRank != 2 {
 			t.Fatalf("rank %d waits %d ms, want 2500 to 3000", l.m.authRank, d)
 		}
 	}
-	l.m.out = Ready{}
+	l.m.out.Ready = model.Ready{}
 }
 
 // Row 66: an older claim never takes a slot, be it imported or not; a newer one
 // takes it and settles the marker.
 func TestClaimOfImportingSlot(t *testing.T) {
 	l := observerLab(t)
-	slot := 2*SlotCount/5 + 50 // c's, epoch 3
-	if got := l.admin(SetSlot{Slot: slot, Action: SlotImporting, Node: text(nid("c"))}); got != "" {
+	slot := 2*model.SlotCount/5 + 50 // c's, epoch 3
+	if got := l.admin(model.SetSlot{Slot: slot, Action: model.SlotImporting, Node: text(nid("c"))}); got != "" {
 		t.Fatal(got)
 	}
 	for _, tt := range []struct {
@@ -296,14 +298,14 @@ func TestClaimOfImportingSlot(t *testing.T) {
 		epoch uint64
 		taken bool
 	}{{"b", 2, false}, {"b", 3, false}, {"d", 4, true}} {
-		s := *l.node(tt.from).slots
+		s := *l.node(tt.from).Slots
 		s.Add(slot)
 		l.recv(tt.from, l.claimMsg(tt.from, tt.epoch, &s))
-		if got := l.m.owner(slot) == l.node(tt.from); got != tt.taken {
+		if got := l.m.slots.Table.Owner(slot) == l.node(tt.from); got != tt.taken {
 			t.Errorf("claim of %s with epoch %d: taken %v, want %v", tt.from, tt.epoch, got, tt.taken)
 		}
 	}
-	if l.m.importing[uint16(slot)] != nil {
+	if l.m.slots.Markers.ImportingFrom(slot) != nil {
 		t.Errorf("still importing from who does not own it")
 	}
 }
@@ -312,23 +314,23 @@ func TestClaimOfImportingSlot(t *testing.T) {
 // working one; only replicas count them.
 func TestOrphans(t *testing.T) {
 	for _, replica := range []bool{true, false} {
-		self := labNode{name: "a", flags: FlagPrimary, epoch: 9}
+		self := labNode{name: "a", flags: model.FlagPrimary, epoch: 9}
 		if replica {
-			self = labNode{name: "a", flags: FlagReplica, primary: "b"}
+			self = labNode{name: "a", flags: model.FlagReplica, primary: "b"}
 		}
 		l := newLab(t, []labNode{self,
-			{name: "b", flags: FlagPrimary, epoch: 2, slots: third(0)},
-			{name: "c", flags: FlagPrimary, epoch: 3, slots: third(1)}, // loses its replica
-			{name: "d", flags: FlagPrimary, epoch: 4, slots: third(2)}, // loses its replica and fails
-			{name: "f", flags: FlagPrimary, epoch: 5},                  // no slots
-			{name: "r", flags: FlagReplica, primary: "c"},
-			{name: "s", flags: FlagReplica, primary: "b"},
-			{name: "u", flags: FlagReplica, primary: "d"},
-			{name: "v", flags: FlagReplica, primary: "f"},
+			{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(0)},
+			{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(1)}, // loses its replica
+			{name: "d", flags: model.FlagPrimary, epoch: 4, slots: third(2)}, // loses its replica and fails
+			{name: "f", flags: model.FlagPrimary, epoch: 5},                  // no slots
+			{name: "r", flags: model.FlagReplica, primary: "c"},
+			{name: "s", flags: model.FlagReplica, primary: "b"},
+			{name: "u", flags: model.FlagReplica, primary: "d"},
+			{name: "v", flags: model.FlagReplica, primary: "f"},
 		})
 		counts := func() [3]int {
-			o, most, own := l.m.tickPings()
-			l.m.out = Ready{}
+			o, most, own := l.m.members.Detector.TickPings(nil)
+			l.m.out.Ready = model.Ready{}
 			return [3]int{o, most, own}
 		}
 		want := [3]int{0, 2, 2}

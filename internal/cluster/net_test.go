@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // world is a small network of machines in virtual time: messages take one
@@ -11,7 +13,7 @@ import (
 // It is the driver of this package's tests; package sim has the real one.
 type world struct {
 	t     *testing.T
-	now   Millis
+	now   model.Millis
 	peers []*peer
 	queue []delivery // in order of time
 	conns uint64
@@ -25,42 +27,42 @@ type peer struct {
 	w       *world
 	i       int
 	m       *Machine
-	cfg     Settings
+	cfg     model.Settings
 	ip      string
 	down    bool
-	conns   map[LinkID]*conn
-	saved   *NodesConf
-	view    *View
-	events  []Event
-	tasks   []Task
+	conns   map[model.LinkID]*conn
+	saved   *model.NodesConf
+	view    *model.View
+	events  []model.Event
+	tasks   []model.Task
 	sent    []sentMsg
 	offset  uint64
-	status  ReplicaStatus // what it tells a restarted primary
-	linkAge Millis        // reported data age; -1 = never up
-	noPause bool          // PauseWrites is never confirmed
-	mute    bool          // its gossip sections are empty
+	status  model.ReplicaStatus // what it tells a restarted primary
+	linkAge model.Millis        // reported data age; -1 = never up
+	noPause bool                // PauseWrites is never confirmed
+	mute    bool                // its gossip sections are empty
 	keys    map[int]int
 	drains  int
-	old     bool // a version that knows neither peerModule nor moves of slots while writes are safe
+	old     bool // a version that knows neither PeerModule nor moves of slots while writes are safe
 	views   int
 }
 
 type sentMsg struct {
-	at  Millis
+	at  model.Millis
 	to  int // peer index, -1 if unknown
-	msg *Message
+	msg *model.Message
 }
 
 // conn is one end of a connection.
 type conn struct {
-	id     LinkID
+	id     model.LinkID
 	owner  *peer
 	far    *conn
 	broken bool
 }
 
 type delivery struct {
-	at Millis
+	at model.Millis
 	do func()
 }
 
@@ -71,19 +73,20 @@ func (p *peer) Keys() int {
 	}
 	return n
 }
+
 func (p *peer) KeysInSlot(slot int) int { return p.keys[slot] }
 
 // testTimeout is T in most tests.
-const testTimeout Millis = 2000
+const testTimeout model.Millis = 2000
 
-func newWorld(t *testing.T, n int, tune ...func(i int, s *Settings)) *world {
+func newWorld(t *testing.T, n int, tune ...func(i int, s *model.Settings)) *world {
 	t.Helper()
 	w := &world{t: t, now: 1_000_000, rnd: rand.New(rand.NewPCG(7, 11)), cut: map[[2]int]bool{}}
 	for i := range n {
-		p := &peer{w: w, i: i, ip: fmt.Sprintf("10.0.0.%d", i+1), conns: map[LinkID]*conn{}, keys: map[int]int{}}
-		p.cfg = DefaultSettings()
+		p := &peer{w: w, i: i, ip: fmt.Sprintf("10.0.0.%d", i+1), conns: map[model.LinkID]*conn{}, keys: map[int]int{}}
+		p.cfg = model.DefaultSettings()
 		p.cfg.NodeTimeout = testTimeout
-		p.cfg.Ports = Addr{Port: 7000, BusPort: 17000}
+		p.cfg.Ports = model.Addr{Port: 7000, BusPort: 17000}
 		p.cfg.Keys = p
 		for _, f := range tune {
 			f(i, &p.cfg)
@@ -94,9 +97,9 @@ func newWorld(t *testing.T, n int, tune ...func(i int, s *Settings)) *world {
 	return w
 }
 
-func (w *world) times() Times { return Times{Mono: w.now, Wall: w.now + 1_700_000_000_000} }
+func (w *world) times() model.Times { return model.Times{Mono: w.now, Wall: w.now + 1_700_000_000_000} }
 
-func (p *peer) start(boot *NodesConf) {
+func (p *peer) start(boot *model.NodesConf) {
 	p.down = false
 	p.m = New(p.cfg, rand.NewPCG(uint64(p.i+1), uint64(p.w.now)), boot, p.w.times())
 	p.drain()
@@ -113,7 +116,7 @@ func (w *world) crash(i int) {
 
 func (w *world) restart(i int) { w.peers[i].start(w.peers[i].saved) }
 
-func (w *world) after(d Millis, do func()) {
+func (w *world) after(d model.Millis, do func()) {
 	at := w.now + d
 	k := len(w.queue)
 	for k > 0 && w.queue[k-1].at > at {
@@ -136,7 +139,7 @@ func (w *world) breakConn(c *conn) {
 			if !f.broken {
 				f.broken = true
 				delete(f.owner.conns, f.id)
-				f.owner.step(LinkDown{Link: f.id})
+				f.owner.step(model.LinkDown{Link: f.id})
 			}
 		})
 	}
@@ -161,7 +164,7 @@ func (w *world) partition(groups ...[]int) {
 
 func (w *world) heal() { clear(w.cut) }
 
-func (p *peer) step(in Input) {
+func (p *peer) step(in model.Input) {
 	if p.down {
 		return
 	}
@@ -170,7 +173,7 @@ func (p *peer) step(in Input) {
 }
 
 // admin runs a command and returns its error text, "" if none.
-func (p *peer) admin(c Command) string {
+func (p *peer) admin(c model.Command) string {
 	_, err := p.m.Admin(p.w.times(), c)
 	p.drain()
 	if err != nil {
@@ -179,7 +182,7 @@ func (p *peer) admin(c Command) string {
 	return ""
 }
 
-func (p *peer) must(c Command) {
+func (p *peer) must(c model.Command) {
 	p.w.t.Helper()
 	if e := p.admin(c); e != "" {
 		p.w.t.Fatalf("node %d: %T%+v: %s", p.i, c, c, e)
@@ -205,23 +208,23 @@ func (p *peer) drain() {
 	for _, e := range rd.Tasks {
 		p.tasks = append(p.tasks, e)
 		switch e := e.(type) {
-		case Event:
+		case model.Event:
 			p.events = append(p.events, e)
 			if w.trace {
 				w.t.Logf("t=%d node %d: %s", w.now, p.i, e)
 			}
-		case PauseWrites:
+		case model.PauseWrites:
 			if !p.noPause {
 				w.after(1, func() {
 					p.step(p.localFacts())
-					p.step(Done{e.ID})
+					p.step(model.Done{ID: e.ID})
 				})
 			}
-		case DropSlotKeys:
+		case model.DropSlotKeys:
 			for slot := range e.Slots.All() {
 				delete(p.keys, slot)
 			}
-		case FlushAll:
+		case model.FlushAll:
 			clear(p.keys)
 		}
 	}
@@ -258,7 +261,7 @@ func (p *peer) drain() {
 	}
 }
 
-func (w *world) connect(c *conn, d Dial) {
+func (w *world) connect(c *conn, d model.Dial) {
 	if c.broken || c.owner.down {
 		return
 	}
@@ -277,54 +280,54 @@ func (w *world) connect(c *conn, d Dial) {
 	if to == nil || to.down {
 		c.broken = true
 		delete(c.owner.conns, c.id)
-		c.owner.step(LinkDown{Link: c.id, Refused: true})
+		c.owner.step(model.LinkDown{Link: c.id, Refused: true})
 		return
 	}
 	w.conns++
-	f := &conn{id: InboundLink(w.conns), owner: to, far: c}
+	f := &conn{id: model.InboundLink(w.conns), owner: to, far: c}
 	c.far = f
 	to.conns[f.id] = f
-	to.step(Accepted{f.id})
-	c.owner.step(LinkUp{c.id})
+	to.step(model.Accepted{Link: f.id})
+	c.owner.step(model.LinkUp{Link: c.id})
 }
 
-func (w *world) deliver(c *conn, msg *Message) {
-	if m := msg.Module; m != nil && (m.ID == peerModule || m.Kind >= safeAble) && (c.owner.old || c.far != nil && c.far.owner.old) {
+func (w *world) deliver(c *conn, msg *model.Message) {
+	if m := msg.Module; m != nil && (m.ID == model.PeerModule || m.Kind >= model.SafeAble) && (c.owner.old || c.far != nil && c.far.owner.old) {
 		return
 	}
 	f := c.far
 	if c.broken && f == nil || f == nil || f.broken || w.isCut(c.owner.i, f.owner.i) {
 		return
 	}
-	f.owner.step(Recv{Link: f.id, Msg: msg, PeerIP: c.owner.ip, LocalIP: f.owner.ip})
+	f.owner.step(model.Recv{Link: f.id, Msg: msg, PeerIP: c.owner.ip, LocalIP: f.owner.ip})
 }
 
-func (p *peer) localFacts() Local {
-	l := Local{ReplOffset: p.offset, PrimaryLinkAge: p.linkAge,
+func (p *peer) localFacts() model.Local {
+	l := model.Local{ReplOffset: p.offset, PrimaryLinkAge: p.linkAge,
 		Position: p.status.Position, Loading: p.status.Loading, Unsynced: p.status.Unsynced, MissedWrites: p.status.MissedWrites}
 	s := p.m.self
-	if s.isReplica() && s.primary != nil {
-		if q := p.w.byID(s.primary.id); q != nil && !q.down && !p.w.isCut(p.i, q.i) {
+	if s.IsReplica() && s.Primary != nil {
+		if q := p.w.byID(s.Primary.ID); q != nil && !q.down && !p.w.isCut(p.i, q.i) {
 			l.PrimaryLinkUp = true
 			p.linkAge = 0
 		} else if p.linkAge >= 0 {
-			p.linkAge += TickPeriod
+			p.linkAge += model.TickPeriod
 		}
 		l.PrimaryLinkAge = p.linkAge
 	}
-	if p.cfg.SafeWrites && s.isPrimary() {
+	if p.cfg.SafeWrites && s.IsPrimary() {
 		for _, q := range p.w.peers { // replicas are always in step here
-			if r := q.m.self.primary; r != nil && r.id == s.id && !q.down && !p.w.isCut(p.i, q.i) {
-				l.Joined = append(l.Joined, Member{q.m.self.id, q.m.Life()})
+			if r := q.m.self.Primary; r != nil && r.ID == s.ID && !q.down && !p.w.isCut(p.i, q.i) {
+				l.Joined = append(l.Joined, model.Member{ID: q.m.self.ID, Life: q.m.Life()})
 			}
 		}
 	}
 	return l
 }
 
-func (w *world) byID(id NodeID) *peer {
+func (w *world) byID(id model.NodeID) *peer {
 	for _, p := range w.peers {
-		if p.m.self.id == id {
+		if p.m.self.ID == id {
 			return p
 		}
 	}
@@ -332,10 +335,10 @@ func (w *world) byID(id NodeID) *peer {
 }
 
 // run lets d milliseconds pass.
-func (w *world) run(d Millis) {
+func (w *world) run(d model.Millis) {
 	end := w.now + d
 	for {
-		next := (w.now/TickPeriod + 1) * TickPeriod
+		next := (w.now/model.TickPeriod + 1) * model.TickPeriod
 		for len(w.queue) > 0 && w.queue[0].at < min(next, end+1) {
 			q := w.queue[0]
 			w.queue = w.queue[1:]
@@ -349,14 +352,14 @@ func (w *world) run(d Millis) {
 		w.now = next
 		for _, p := range w.peers {
 			p.step(p.localFacts())
-			p.step(Tick{})
+			p.step(model.Tick{})
 		}
 	}
 }
 
 // until lets time pass until cond holds, at most limit milliseconds, and returns
 // how long it took.
-func (w *world) until(limit Millis, what string, cond func() bool) Millis {
+func (w *world) until(limit model.Millis, what string, cond func() bool) model.Millis {
 	w.t.Helper()
 	start := w.now
 	for w.now-start < limit {
@@ -376,14 +379,14 @@ func (w *world) until(limit Millis, what string, cond func() bool) Millis {
 func (w *world) dump() string {
 	s := ""
 	for _, p := range w.peers {
-		s += fmt.Sprintf("node %d %v down=%v state=%d size=%d currentEpoch=%d\n", p.i, p.m.self.id, p.down, p.m.state, p.m.size, p.m.currentEpoch)
-		for _, n := range p.m.nodes {
+		s += fmt.Sprintf("node %d %v down=%v state=%d size=%d currentEpoch=%d\n", p.i, p.m.self.ID, p.down, p.m.env.State, p.m.slots.Table.Size(), p.m.nodes.CurrentEpoch)
+		for _, n := range p.m.nodes.All {
 			pr := ""
-			if n.primary != nil {
-				pr = n.primary.id.String()[:6]
+			if n.Primary != nil {
+				pr = n.Primary.ID.String()[:6]
 			}
 			s += fmt.Sprintf("    %s flags=%04x epoch=%d slots=%d primary=%s reports=%d out=%v in=%v\n",
-				n.id.String()[:6], uint16(n.flags), n.configEpoch, n.slotCount, pr, len(n.reports), n.out != nil, n.in != nil)
+				n.ID.String()[:6], uint16(n.Flags), n.ConfigEpoch, n.SlotCount, pr, n.Reports(), n.Out != nil, n.In != nil)
 		}
 		for _, e := range p.events[max(0, len(p.events)-8):] {
 			s += fmt.Sprintf("      . %s\n", e)
@@ -392,8 +395,9 @@ func (w *world) dump() string {
 	return s
 }
 
-func (w *world) id(i int) NodeID     { return w.peers[i].m.self.id }
-func (w *world) idText(i int) string { return w.peers[i].m.self.id.String() }
+func (w *world) id(i int) model.NodeID { return w.peers[i].m.self.ID }
+
+func (w *world) idText(i int) string { return w.peers[i].m.self.ID.String() }
 
 // sees returns what node i thinks of node j, nil if unknown.
 func (w *world) sees(i, j int) *node { return w.peers[i].m.node(w.id(j)) }
@@ -412,23 +416,23 @@ func (w *world) all(f func(p *peer) bool) bool {
 func (w *world) meetAll() {
 	w.t.Helper()
 	for i := 1; i < len(w.peers); i++ {
-		w.peers[0].must(Meet{IP: w.peers[i].ip, Port: 7000})
+		w.peers[0].must(model.Meet{IP: w.peers[i].ip, Port: 7000})
 	}
 	w.until(20*testTimeout, "all nodes know each other", func() bool {
 		return w.all(func(p *peer) bool {
-			for _, n := range p.m.nodes {
-				if n.inHandshake() {
+			for _, n := range p.m.nodes.All {
+				if n.InHandshake() {
 					return false
 				}
 			}
-			return len(p.m.nodes) == len(w.peers)
+			return len(p.m.nodes.All) == len(w.peers)
 		})
 	})
 }
 
 // newCluster builds a running cluster: shards[k] replicas for the k-th primary.
 // Nodes 0..len(shards)-1 are the primaries, the replicas follow in order.
-func newCluster(t *testing.T, shards []int, tune ...func(i int, s *Settings)) *world {
+func newCluster(t *testing.T, shards []int, tune ...func(i int, s *model.Settings)) *world {
 	t.Helper()
 	n := len(shards)
 	total := n
@@ -438,17 +442,17 @@ func newCluster(t *testing.T, shards []int, tune ...func(i int, s *Settings)) *w
 	w := newWorld(t, total, tune...)
 	for k := range n {
 		var slots []int
-		for s := k * SlotCount / n; s < (k+1)*SlotCount/n; s++ {
+		for s := k * model.SlotCount / n; s < (k+1)*model.SlotCount/n; s++ {
 			slots = append(slots, s)
 		}
-		w.peers[k].must(AddSlots{Slots: slots})
-		w.peers[k].must(SetConfigEpoch{Epoch: int64(k + 1)})
+		w.peers[k].must(model.AddSlots{Slots: slots})
+		w.peers[k].must(model.SetConfigEpoch{Epoch: int64(k + 1)})
 	}
 	w.meetAll()
 	i := n
 	for k, r := range shards {
 		for range r {
-			w.peers[i].must(Replicate{Node: w.idText(k)})
+			w.peers[i].must(model.Replicate{Node: w.idText(k)})
 			i++
 		}
 	}
@@ -460,19 +464,19 @@ func newCluster(t *testing.T, shards []int, tune ...func(i int, s *Settings)) *w
 func (w *world) settled() bool {
 	var first *peer
 	return w.all(func(p *peer) bool {
-		if p.m.state != StateOK {
+		if p.m.env.State != model.StateOK {
 			return false
 		}
 		if first == nil {
 			first = p
 		}
-		if len(p.m.nodes) != len(first.m.nodes) {
+		if len(p.m.nodes.All) != len(first.m.nodes.All) {
 			return false
 		}
-		for _, n := range p.m.nodes {
-			o := first.m.node(n.id)
-			if o == nil || n.isPrimary() != o.isPrimary() || !n.slots.Equal(o.slots) ||
-				(n.primary == nil) != (o.primary == nil) || n.primary != nil && n.primary.id != o.primary.id {
+		for _, n := range p.m.nodes.All {
+			o := first.m.node(n.ID)
+			if o == nil || n.IsPrimary() != o.IsPrimary() || !n.Slots.Equal(o.Slots) ||
+				(n.Primary == nil) != (o.Primary == nil) || n.Primary != nil && n.Primary.ID != o.Primary.ID {
 				return false
 			}
 		}

@@ -1,19 +1,21 @@
 package cluster
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/recovery"
 )
 
-func statusAt(offset uint64) ReplicaStatus {
-	return ReplicaStatus{Position: Position{ID: "a", Generation: 1, Offset: offset, Changed: offset}}
+func statusAt(offset uint64) model.ReplicaStatus {
+	return model.ReplicaStatus{Position: model.Position{ID: "a", Generation: 1, Offset: offset, Changed: offset}}
 }
 
 // recoveryCluster returns three shards. Peer 0 is the first one's primary, and its replicas are
 // peers 3 and up, with keys and the given statuses.
-func recoveryCluster(t *testing.T, replicas ...ReplicaStatus) *world {
+func recoveryCluster(t *testing.T, replicas ...model.ReplicaStatus) *world {
 	w := newCluster(t, []int{len(replicas), 0, 0})
 	for i, s := range replicas {
 		r := w.peers[3+i]
@@ -23,7 +25,7 @@ func recoveryCluster(t *testing.T, replicas ...ReplicaStatus) *world {
 	}
 	w.peers[0].keys = map[int]int{0: 1}
 	w.run(testTimeout)
-	w.peers[0].must(SaveConfig{})
+	w.peers[0].must(model.SaveConfig{})
 	return w
 }
 
@@ -37,35 +39,38 @@ func (w *world) restartAt(offset uint64) *peer {
 	return p
 }
 
-func (p *peer) serves() bool { return p.m.self.isPrimary() && p.m.state == StateOK }
+func (p *peer) serves() bool { return p.m.self.IsPrimary() && p.m.env.State == model.StateOK }
 
 func TestRecoveryChoosesTheLeader(t *testing.T) {
-	with := func(s ReplicaStatus, change func(*ReplicaStatus)) ReplicaStatus { change(&s); return s }
-	noFailover := with(statusAt(30), func(s *ReplicaStatus) { s.NoFailover = true })
+	with := func(s model.ReplicaStatus, change func(*model.ReplicaStatus)) model.ReplicaStatus {
+		change(&s)
+		return s
+	}
+	noFailover := with(statusAt(30), func(s *model.ReplicaStatus) { s.NoFailover = true })
 	for _, tt := range []struct {
 		name     string
-		replicas []ReplicaStatus
+		replicas []model.ReplicaStatus
 		leader   int    // -1: the primary waits for an operator
 		reason   string // part of what it then says
 	}{
-		{"no replica is ahead", []ReplicaStatus{statusAt(10), statusAt(9)}, 0, ""},
-		{"the replica that is furthest ahead", []ReplicaStatus{statusAt(11), statusAt(12), statusAt(9)}, 4, ""},
-		{"data of another shard does not count", []ReplicaStatus{with(statusAt(99), func(s *ReplicaStatus) { s.Unsynced = true })}, 0, ""},
-		{"with the same data, the replica that may fail over", []ReplicaStatus{noFailover, statusAt(30)}, 4, ""},
-		{"one that may not is furthest ahead", []ReplicaStatus{noFailover, statusAt(20)}, -1, "cluster-replica-no-failover yes"},
-		{"only one that may not is ahead", []ReplicaStatus{noFailover, statusAt(10)}, -1, "cluster-replica-no-failover yes. To keep that data, run CLUSTER FAILOVER FORCE"},
-		{"one with missed writes is ahead", []ReplicaStatus{with(statusAt(20), func(s *ReplicaStatus) { s.MissedWrites = true })}, -1, "has missed writes"},
-		{"one is still loading", []ReplicaStatus{with(statusAt(0), func(s *ReplicaStatus) { s.Loading = true })}, -1, "has loaded its data"},
+		{"no replica is ahead", []model.ReplicaStatus{statusAt(10), statusAt(9)}, 0, ""},
+		{"the replica that is furthest ahead", []model.ReplicaStatus{statusAt(11), statusAt(12), statusAt(9)}, 4, ""},
+		{"data of another shard does not count", []model.ReplicaStatus{with(statusAt(99), func(s *model.ReplicaStatus) { s.Unsynced = true })}, 0, ""},
+		{"with the same data, the replica that may fail over", []model.ReplicaStatus{noFailover, statusAt(30)}, 4, ""},
+		{"one that may not is furthest ahead", []model.ReplicaStatus{noFailover, statusAt(20)}, -1, "cluster-replica-no-failover yes"},
+		{"only one that may not is ahead", []model.ReplicaStatus{noFailover, statusAt(10)}, -1, "cluster-replica-no-failover yes. To keep that data, run CLUSTER FAILOVER FORCE"},
+		{"one with missed writes is ahead", []model.ReplicaStatus{with(statusAt(20), func(s *model.ReplicaStatus) { s.MissedWrites = true })}, -1, "has missed writes"},
+		{"one is still loading", []model.ReplicaStatus{with(statusAt(0), func(s *model.ReplicaStatus) { s.Loading = true })}, -1, "has loaded its data"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w := recoveryCluster(t, tt.replicas...)
 			p := w.restartAt(10)
 			for range 300 {
-				if w.run(TickPeriod); p.serves() && tt.leader != 0 {
+				if w.run(model.TickPeriod); p.serves() && tt.leader != 0 {
 					t.Fatal("the primary serves its older data")
 				}
 			}
-			if leader := slices.IndexFunc(w.peers, func(q *peer) bool { return q.serves() && q.m.self.slots.Has(0) }); leader != tt.leader {
+			if leader := slices.IndexFunc(w.peers, func(q *peer) bool { return q.serves() && q.m.self.Slots.Has(0) }); leader != tt.leader {
 				t.Fatalf("peer %d leads, want %d\n%s", leader, tt.leader, w.dump())
 			}
 			if tt.leader >= 0 {
@@ -75,7 +80,7 @@ func TestRecoveryChoosesTheLeader(t *testing.T) {
 				t.Errorf("the view has %+v, want a reason with %q and no colon", p.view.Recovery, tt.reason)
 			}
 			if p.cfg.LostDataGuard = len(tt.replicas) > 1; p.cfg.LostDataGuard {
-				p.must(AcceptData{})
+				p.must(model.AcceptData{})
 			}
 			p.m.Configure(w.times(), p.cfg)
 			w.until(testTimeout, "the primary serves after ACCEPTDATA, or with the guard off", p.serves)
@@ -90,7 +95,7 @@ func TestRecoveryGivesUpOnAMissingReplica(t *testing.T) {
 	p := w.peers[0]
 	p.cfg.NodeTimeout, p.keys = 600_000, nil
 	w.restartAt(0)
-	w.until(maxEmptyWait+1000, "the primary serves", p.serves)
+	w.until(wantMaxEmptyWait+1000, "the primary serves", p.serves)
 }
 
 // A primary that starts cut off from everyone must still ask its replica when the network returns.
@@ -100,12 +105,12 @@ func TestRecoveryOutlastsAPartition(t *testing.T) {
 	w.peers[3].m.Configure(w.times(), w.peers[3].cfg)
 	w.partition([]int{0}, []int{1, 2, 3})
 	p := w.restartAt(10)
-	w.run(3 * maxConnectedWait)
+	w.run(3 * recovery.MaxConnectedWait)
 	if r := p.view.Recovery; !r.Active || r.Loading {
 		t.Fatalf("while cut off the view has %+v, want an active recovery that admits commands", r)
 	}
 	w.heal()
-	w.run(3 * maxConnectedWait)
+	w.run(3 * recovery.MaxConnectedWait)
 	if p.serves() {
 		t.Error("the primary serves its older data")
 	}
@@ -115,16 +120,16 @@ func TestRecoveryOutlastsAPartition(t *testing.T) {
 func TestLateTakeOverIsIgnored(t *testing.T) {
 	w := recoveryCluster(t, statusAt(20))
 	p, r := w.peers[0], w.peers[3]
-	request := func(answeredAt Millis) {
-		p.m.send(w.sees(0, 3).out, p.m.peerMessage(peerTakeOver, appendTime(nil, answeredAt)))
+	request := func(answeredAt model.Millis) {
+		p.m.links.Send(w.sees(0, 3).Out, p.m.links.PeerMessage(model.PeerTakeOver, model.AppendTime(nil, answeredAt)))
 		p.drain()
-		w.run(handOverTime)
+		w.run(recovery.HandOverTime)
 	}
-	w.run(handOverTime)
-	if request(w.now - handOverTime); r.m.self.isPrimary() {
+	w.run(recovery.HandOverTime)
+	if request(w.now - recovery.HandOverTime); r.m.self.IsPrimary() {
 		t.Fatal("a late request has promoted the replica")
 	}
-	if request(w.now); !r.m.self.isPrimary() {
+	if request(w.now); !r.m.self.IsPrimary() {
 		t.Fatal("a timely request has not promoted the replica")
 	}
 }
@@ -140,10 +145,10 @@ func TestRecoveryWithAReplicaThatRefusesCommands(t *testing.T) {
 		p.tasks = nil
 		for _, task := range tasks {
 			switch task := task.(type) {
-			case ProbeReplica:
-				p.step(Probed{Node: task.Node, Denied: true})
-			case PromoteReplica:
-				p.step(PromoteDenied(task))
+			case model.ProbeReplica:
+				p.step(model.Probed{Node: task.Node, Denied: true})
+			case model.PromoteReplica:
+				p.step(model.PromoteDenied(task))
 			}
 		}
 		if p.serves() {
@@ -156,7 +161,7 @@ func TestRecoveryWithAReplicaThatRefusesCommands(t *testing.T) {
 // A replica that restarts while the primary waits is silent on the bus until it has loaded its
 // files. The primary goes on waiting, even if it may not ask over the client port.
 func TestRecoveryWaitsForAReplicaThatRestarts(t *testing.T) {
-	for _, probed := range []Probed{{Status: ReplicaStatus{Loading: true}}, {Denied: true}} {
+	for _, probed := range []model.Probed{{Status: model.ReplicaStatus{Loading: true}}, {Denied: true}} {
 		status := statusAt(20)
 		status.NoFailover = true
 		w := recoveryCluster(t, status)
@@ -165,39 +170,21 @@ func TestRecoveryWaitsForAReplicaThatRestarts(t *testing.T) {
 		r.down, probed.Node = true, w.id(3) // its sockets stay open
 		for range 100 {
 			p.tasks = nil
-			w.run(TickPeriod)
-			if l := w.sees(0, 3).out; l != nil {
-				l.up = true
+			w.run(model.TickPeriod)
+			if l := w.sees(0, 3).Out; l != nil {
+				l.Up = true
 			} else {
-				p.m.dial(w.sees(0, 3))
-				w.sees(0, 3).out.up = true
+				p.m.members.Detector.TickLinks()
+				w.sees(0, 3).Out.Up = true
 			}
-			if slices.Contains(p.tasks, Task(ProbeReplica{probed.Node})) {
+			if slices.Contains(p.tasks, model.Task(model.ProbeReplica{Node: probed.Node})) {
 				p.step(probed)
 			}
 		}
-		if !w.sees(0, 3).isFail() || p.m.recovery == nil {
-			t.Errorf("with %+v: the replica is FAIL: %v; the primary has %+v", probed, w.sees(0, 3).isFail(), p.view.Recovery)
+		if !w.sees(0, 3).IsFail() || !p.m.recovery.Active() {
+			t.Errorf("with %+v: the replica is FAIL: %v; the primary has %+v", probed, w.sees(0, 3).IsFail(), p.view.Recovery)
 		}
 	}
-}
-
-// Whatever parses as a status encodes to the same status again.
-func FuzzReplicaStatus(f *testing.F) {
-	s := ReplicaStatus{Position: Position{ID: strings.Repeat("a", 40), Offset: 4, Changed: 3, Generation: 2, PrevID: "b", Fork: 1, HasKeys: true}, Unsynced: true}
-	b := appendStatus(nil, 7, s)
-	if at, got, ok := parseStatus(b); !ok || at != 7 || got != s {
-		f.Fatalf("parseStatus = %d, %+v, %v, want 7, %+v", at, got, ok, s)
-	}
-	f.Add(b)
-	f.Add(b[:statusLen-1])
-	f.Add(bytes.Repeat([]byte{0xff}, statusLen+1))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		at, s, ok := parseStatus(b)
-		if at2, s2, ok2 := parseStatus(appendStatus(nil, at, s)); ok && (!ok2 || at2 != at || s2 != s) {
-			t.Errorf("%d, %+v comes back as %d, %+v", at, s, at2, s2)
-		}
-	})
 }
 
 // A primary that is importing its first slot has keys to lose, although it has no slots.
@@ -205,17 +192,17 @@ func TestRecoveryOfAPrimaryWithoutSlots(t *testing.T) {
 	for _, keys := range []int{0, 150} {
 		w := newCluster(t, []int{1, 0, 0, 0})
 		p, r := w.peers[0], w.peers[4]
-		w.peers[1].must(TakeSlots{Slots: p.m.self.shareSlots(), From: w.id(0)})
+		w.peers[1].must(model.TakeSlots{Slots: p.m.self.ShareSlots(), From: w.id(0)})
 		for _, q := range []*peer{p, r} {
 			q.cfg.AllowReplicaMigration = false
 			q.m.Configure(w.times(), q.cfg)
 		}
-		w.until(testTimeout, "the slots have moved", func() bool { return w.settled() && p.m.self.slotCount == 0 })
+		w.until(testTimeout, "the slots have moved", func() bool { return w.settled() && p.m.self.SlotCount == 0 })
 		r.status, r.keys = statusAt(20), map[int]int{0: keys}
-		p.must(SaveConfig{})
+		p.must(model.SaveConfig{})
 		w.restartAt(10)
 		w.run(3 * testTimeout)
-		if replaced := p.m.self.isReplica() && r.m.self.isPrimary(); replaced != (keys > 0) || p.m.recovery != nil {
+		if replaced := p.m.self.IsReplica() && r.m.self.IsPrimary(); replaced != (keys > 0) || p.m.recovery.Active() {
 			t.Errorf("with %d keys at the replica: replaced = %v\n%s", keys, replaced, w.dump())
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Nodes that have secrets agree on the smallest, also after a restart, and a node that is reset
@@ -11,62 +13,60 @@ import (
 func TestSecretsConverge(t *testing.T) {
 	const without = 3
 	next := byte('z')
-	w := newCluster(t, []int{1, 1, 0}, func(i int, s *Settings) {
+	w := newCluster(t, []int{1, 1, 0}, func(i int, s *model.Settings) {
 		if i != without {
-			s.NewSecret = func() Secret {
+			s.NewSecret = func() model.Secret {
 				next--
-				return Secret{next}
+				return model.Secret{next}
 			}
 		}
 	})
-	agree := func(want Secret) {
+	agree := func(want model.Secret) {
 		t.Helper()
 		w.until(10*testTimeout, "one secret", func() bool {
 			return w.all(func(p *peer) bool { return p == w.peers[without] || p.m.View().Secret == want })
 		})
 	}
-	agree(Secret{next})
+	agree(model.Secret{next})
 	w.crash(4)
 	w.restart(4)
-	common := Secret{next}
+	common := model.Secret{next}
 	agree(common)
 
-	var e Extensions
-	if w.peers[0].m.extend(&e, w.sees(0, without)); e.Secret != nil || w.peers[without].m.hasSecret() {
+	if e := w.peers[0].m.pongFor(w.sees(0, without)).Ext; e.Secret != nil || w.peers[without].m.View().Secret != (model.Secret{}) {
 		t.Error("a node without a secret is sent one")
 	}
-	if w.peers[0].m.extend(&e, w.sees(0, 1)); e.Secret == nil || !e.SecretForSkein {
+	if e := w.peers[0].m.pongFor(w.sees(0, 1)).Ext; e.Secret == nil || !e.SecretForSkein {
 		t.Errorf("a Skein node is sent the secret %v, in Skein's form: %v", e.Secret != nil, e.SecretForSkein)
 	}
-	if w.peers[4].must(Reset{}); w.peers[4].m.View().Secret == common {
+	if w.peers[4].must(model.Reset{}); w.peers[4].m.View().Secret == common {
 		t.Error("CLUSTER RESET keeps the secret")
 	}
 }
 
 // A Redis is sent the secret as extension 4 only after it has sent its own.
 func TestSecretOfRedis(t *testing.T) {
-	w := newCluster(t, []int{0, 0}, func(i int, s *Settings) {
+	w := newCluster(t, []int{0, 0}, func(i int, s *model.Settings) {
 		if i == 0 {
-			s.NewSecret = func() Secret { return Secret{'z'} }
+			s.NewSecret = func() model.Secret { return model.Secret{'z'} }
 		}
 	})
-	m, redis, theirs := w.peers[0].m, w.sees(0, 1), Secret{'a', 'b', 'c'}
-	m.takeSecret(redis, &Message{Ext: Extensions{Secret: theirs[:]}})
-	var e Extensions
-	if m.extend(&e, redis); string(e.Secret) != string(theirs[:]) || e.SecretForSkein {
+	m, redis, theirs := w.peers[0].m, w.sees(0, 1), model.Secret{'a', 'b', 'c'}
+	m.members.Gossip.TakeSecret(redis, &model.Message{Ext: model.Extensions{Secret: theirs[:]}})
+	if e := m.pongFor(redis).Ext; string(e.Secret) != string(theirs[:]) || e.SecretForSkein {
 		t.Errorf("the Redis is sent %q, in Skein's form: %v", e.Secret, e.SecretForSkein)
 	}
-	if text := fmt.Sprintf("%v %+v %#v", m.secret, m.View(), m.secret); strings.Contains(text, "abc") || strings.Contains(text, "97 98 99") {
+	if text := fmt.Sprintf("%v %+v %#v", m.View().Secret, m.View(), m.View().Secret); strings.Contains(text, "abc") || strings.Contains(text, "97 98 99") {
 		t.Errorf("the secret is printed: %s", text)
 	}
 }
 
 // Nodes with the login between nodes keep their secrets to themselves.
 func TestSecretIsNotSentToNodesWithLogin(t *testing.T) {
-	w := newCluster(t, []int{0, 0}, func(i int, s *Settings) {
-		s.NodeLogin, s.NewSecret = true, func() Secret { return Secret{'a' + byte(i)} }
+	w := newCluster(t, []int{0, 0}, func(i int, s *model.Settings) {
+		s.NodeLogin, s.NewSecret = true, func() model.Secret { return model.Secret{'a' + byte(i)} }
 	})
-	if a, b := w.peers[0].m.View(), w.peers[1].m.View(); a.Secret == b.Secret || a.Node(b.Myself().ID).Login != LoginPresent {
+	if a, b := w.peers[0].m.View(), w.peers[1].m.View(); a.Secret == b.Secret || a.Node(b.Myself().ID).Login != model.LoginPresent {
 		t.Error("the nodes have exchanged a secret, or do not know of each other's login")
 	}
 }
@@ -74,21 +74,21 @@ func TestSecretIsNotSentToNodesWithLogin(t *testing.T) {
 // After FORGET, the other members agree on a secret that the forgotten node does not have.
 func TestForgetRenewsTheSecret(t *testing.T) {
 	drawn := byte(0)
-	w := newCluster(t, []int{1, 0, 0}, func(_ int, s *Settings) {
-		s.NewSecret = func() Secret {
+	w := newCluster(t, []int{1, 0, 0}, func(_ int, s *model.Settings) {
+		s.NewSecret = func() model.Secret {
 			drawn++
-			return Secret{'z', '!', '!', '!', '!', '!', '!', '!', drawn}
+			return model.Secret{'z', '!', '!', '!', '!', '!', '!', '!', drawn}
 		}
 	})
 	gone := w.peers[3]
 	agree := func(but *peer) bool {
-		return w.all(func(p *peer) bool { return p == but || p.m.secret == w.peers[0].m.secret })
+		return w.all(func(p *peer) bool { return p == but || p.m.View().Secret == w.peers[0].m.View().Secret })
 	}
 	w.until(10*testTimeout, "one secret", func() bool { return agree(nil) })
-	old := gone.m.secret
-	w.peers[0].must(Forget{Node: gone.m.self.id.String()})
+	old := gone.m.View().Secret
+	w.peers[0].must(model.Forget{Node: gone.m.self.ID.String()})
 	w.until(10*testTimeout, "a new secret", func() bool { return agree(gone) })
-	if now := w.peers[0].m.secret; now == old || gone.m.secret != old || now[counterLen] == old[counterLen] {
+	if now := w.peers[0].m.View().Secret; now == old || gone.m.View().Secret != old || now[8] == old[8] {
 		t.Error("the forgotten node knows the secret, or its random part")
 	}
 }

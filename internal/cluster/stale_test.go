@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // A primary that is started from an old nodes.conf with the highest epoch of all
@@ -11,20 +13,20 @@ import (
 // the guard the successor gives way to it, as by the rule of epochs it must.
 func TestStalePrimaryYields(t *testing.T) {
 	for _, guard := range []bool{true, false} {
-		w := newCluster(t, []int{1, 1, 1}, func(_ int, s *Settings) { s.StalePrimaryGuard = guard })
+		w := newCluster(t, []int{1, 1, 1}, func(_ int, s *model.Settings) { s.StalePrimaryGuard = guard })
 		old := w.peers[0]
-		old.must(SaveConfig{})
+		old.must(model.SaveConfig{})
 		w.run(testTimeout)
 		backup := old.saved
 		w.crash(0)
-		w.until(5*testTimeout, "successor elected", func() bool { return w.peers[3].m.self.isPrimary() })
-		epoch := w.peers[3].m.self.configEpoch
+		w.until(5*testTimeout, "successor elected", func() bool { return w.peers[3].m.self.IsPrimary() })
+		epoch := w.peers[3].m.self.ConfigEpoch
 
 		conf := *backup
 		conf.CurrentEpoch = 1000
 		conf.Nodes = slices.Clone(conf.Nodes)
 		for i := range conf.Nodes {
-			if conf.Nodes[i].Flags.Has(FlagMyself) {
+			if conf.Nodes[i].Flags.Has(model.FlagMyself) {
 				conf.Nodes[i].ConfigEpoch = 1000
 			}
 		}
@@ -37,8 +39,8 @@ func TestStalePrimaryYields(t *testing.T) {
 		if followed == guard {
 			t.Errorf("guard %v: the successor followed the old primary: %v", guard, followed)
 		}
-		if next := w.peers[3].m.self; guard && (!next.isPrimary() || next.configEpoch != epoch || !old.m.self.isReplica()) {
-			t.Errorf("the successor has flags %04x, epoch %d, had %d", next.flags, next.configEpoch, epoch)
+		if next := w.peers[3].m.self; guard && (!next.IsPrimary() || next.ConfigEpoch != epoch || !old.m.self.IsReplica()) {
+			t.Errorf("the successor has flags %04x, epoch %d, had %d", next.Flags, next.ConfigEpoch, epoch)
 		}
 	}
 }
@@ -46,41 +48,41 @@ func TestStalePrimaryYields(t *testing.T) {
 // One node's word does not unseat a primary: it may be the stale one.
 func TestUnprovenWeighsVoters(t *testing.T) {
 	l := newLab(t, []labNode{
-		{name: "a", flags: FlagPrimary, epoch: 9, slots: third(0)},
-		{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-		{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
-		{name: "r", flags: FlagReplica, primary: "a"},
+		{name: "a", flags: model.FlagPrimary, epoch: 9, slots: third(0)},
+		{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+		{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
+		{name: "r", flags: model.FlagReplica, primary: "a"},
 	})
-	l.m.unproven = true
+	l.m.quorum.Majority.StartFromFile()
 	update := func(from string) {
-		m := l.msg(from, TypeUpdate)
-		m.Update = &Update{ConfigEpoch: 4, Node: nid("r"), Slots: third(0)}
+		m := l.msg(from, model.TypeUpdate)
+		m.Update = &model.Update{ConfigEpoch: 4, Node: nid("r"), Slots: third(0)}
 		l.recv(from, m)
 	}
 	l.clear()
-	l.m.sendPing(l.node("b"))
+	l.m.members.Gossip.SendPing(l.node("b"))
 	l.drain()
-	if p := l.sentOf(TypePing); len(p) != 1 || p[0].Msg.ConfigEpoch != 0 || !p[0].Msg.Slots.Equal(third(0)) {
+	if p := l.sentOf(model.TypePing); len(p) != 1 || p[0].Msg.ConfigEpoch != 0 || !p[0].Msg.Slots.Equal(third(0)) {
 		t.Fatalf("an unproven primary sends %+v, want its slots with epoch 0", p)
 	}
 	for range 3 {
 		update("b")
 		update("r") // who claims is no witness
 	}
-	if !l.m.self.isPrimary() {
+	if !l.m.self.IsPrimary() {
 		t.Fatalf("yields to the word of one voter")
 	}
-	l.node("r").flags |= FlagNoAddr
+	l.node("r").Flags |= model.FlagNoAddr
 	update("c")
-	if !l.m.self.isPrimary() {
+	if !l.m.self.IsPrimary() {
 		t.Fatalf("yields to a node that is gone")
 	}
-	l.node("r").flags &^= FlagNoAddr
+	l.node("r").Flags &^= model.FlagNoAddr
 	update("c")
-	if !l.m.self.isReplica() || l.m.self.primary != l.node("r") || l.node("r").slotCount == 0 {
+	if !l.m.self.IsReplica() || l.m.self.Primary != l.node("r") || l.node("r").SlotCount == 0 {
 		t.Errorf("does not yield to a majority")
 	}
-	if l.m.unproven {
+	if l.m.quorum.Majority.Unproven() {
 		t.Errorf("a replica is unproven")
 	}
 }
@@ -90,24 +92,24 @@ func TestUnprovenWeighsVoters(t *testing.T) {
 // and nobody to serve their slots.
 func TestUnprovenWeighsVotersBeforeTheFirstTick(t *testing.T) {
 	l := newLab(t, []labNode{
-		{name: "a", flags: FlagPrimary, epoch: 9, slots: third(0)},
-		{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-		{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
-		{name: "r", flags: FlagReplica, primary: "a"},
+		{name: "a", flags: model.FlagPrimary, epoch: 9, slots: third(0)},
+		{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+		{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
+		{name: "r", flags: model.FlagReplica, primary: "a"},
 	})
 	l.m = New(l.cfg, rand.NewPCG(3, 4), l.m.Conf(), l.times())
 	l.drain()
 	for _, from := range []string{"b", "c"} {
-		if !l.m.unproven || !l.m.self.isPrimary() {
+		if !l.m.quorum.Majority.Unproven() || !l.m.self.IsPrimary() {
 			t.Fatalf("yields before %s said anything", from)
 		}
 		l.accept(nid(from))
-		m := l.msg(from, TypeUpdate)
-		m.Update = &Update{ConfigEpoch: 4, Node: nid("r"), Slots: third(0)}
+		m := l.msg(from, model.TypeUpdate)
+		m.Update = &model.Update{ConfigEpoch: 4, Node: nid("r"), Slots: third(0)}
 		l.recv(from, m)
 	}
-	if l.m.ticks != 0 || !l.m.self.isReplica() {
-		t.Errorf("after %d ticks a majority was not yielded to", l.m.ticks)
+	if l.m.env.Ticks != 0 || !l.m.self.IsReplica() {
+		t.Errorf("after %d ticks a majority was not yielded to", l.m.env.Ticks)
 	}
 }
 
@@ -119,27 +121,27 @@ func TestUnprovenTakesBack(t *testing.T) {
 		back  bool
 	}{{9, true}, {8, false}, {4, false}} {
 		l := newLab(t, []labNode{
-			{name: "a", flags: FlagPrimary, epoch: 9, slots: third(0)},
-			{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-			{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
-			{name: "r", flags: FlagPrimary, epoch: 4, shard: "5a"},
+			{name: "a", flags: model.FlagPrimary, epoch: 9, slots: third(0)},
+			{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+			{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
+			{name: "r", flags: model.FlagPrimary, epoch: 4, shard: "5a"},
 		})
-		l.m.unproven = true
+		l.m.quorum.Majority.StartFromFile()
 		for _, from := range []string{"b", "c"} {
-			m := l.msg(from, TypeUpdate)
-			m.Update = &Update{ConfigEpoch: 4, Node: nid("r"), Slots: third(0)}
+			m := l.msg(from, model.TypeUpdate)
+			m.Update = &model.Update{ConfigEpoch: 4, Node: nid("r"), Slots: third(0)}
 			l.recv(from, m)
 		}
-		if !l.m.self.isReplica() {
+		if !l.m.self.IsReplica() {
 			t.Fatal("did not yield")
 		}
-		m := l.msg("r", TypePing)
-		m.Flags = m.Flags&^FlagPrimary | FlagReplica
+		m := l.msg("r", model.TypePing)
+		m.Flags = m.Flags&^model.FlagPrimary | model.FlagReplica
 		m.ReplicaOf, m.ConfigEpoch, m.Slots = nid("a"), tt.epoch, third(0)
 		l.recv("r", m)
 		r := l.node("r")
-		if back := l.m.self.isPrimary() && l.m.self.slots.Equal(third(0)) && l.m.self.configEpoch == 9 && r.isReplica() && r.primary == l.m.self; back != tt.back {
-			t.Errorf("told of epoch %d: primary again %v, r is a replica %v", tt.epoch, l.m.self.isPrimary(), r.isReplica())
+		if back := l.m.self.IsPrimary() && l.m.self.Slots.Equal(third(0)) && l.m.self.ConfigEpoch == 9 && r.IsReplica() && r.Primary == l.m.self; back != tt.back {
+			t.Errorf("told of epoch %d: primary again %v, r is a replica %v", tt.epoch, l.m.self.IsPrimary(), r.IsReplica())
 		}
 	}
 }
@@ -147,19 +149,19 @@ func TestUnprovenTakesBack(t *testing.T) {
 // A shard's claim to single slots of another one is left to the epochs.
 func TestUnprovenKeepsImportedSlots(t *testing.T) {
 	l := newLab(t, []labNode{
-		{name: "a", flags: FlagPrimary, epoch: 9, slots: third(0)},
-		{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-		{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
+		{name: "a", flags: model.FlagPrimary, epoch: 9, slots: third(0)},
+		{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+		{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
 	})
-	l.m.unproven = true
+	l.m.quorum.Majority.StartFromFile()
 	b := *third(1)
 	b.Add(100) // a had it from b, and nobody knows yet
 	for _, from := range []string{"b", "c"} {
-		m := l.msg(from, TypeUpdate)
-		m.Update = &Update{ConfigEpoch: 4, Node: nid("b"), Slots: &b}
+		m := l.msg(from, model.TypeUpdate)
+		m.Update = &model.Update{ConfigEpoch: 4, Node: nid("b"), Slots: &b}
 		l.recv(from, m)
 	}
-	if l.m.owner(100) != l.m.self {
+	if l.m.slots.Table.Owner(100) != l.m.self {
 		t.Errorf("gave an imported slot up")
 	}
 }
@@ -173,15 +175,15 @@ func TestForgottenPrimaryIsCorrected(t *testing.T) {
 	old, next := w.peers[0], w.peers[3]
 	id := w.id(0)
 	w.crash(0)
-	w.until(5*testTimeout, "successor elected", func() bool { return next.m.self.isPrimary() })
+	w.until(5*testTimeout, "successor elected", func() bool { return next.m.self.IsPrimary() })
 	w.run(testTimeout)
 	for _, p := range w.peers[1:] {
-		p.must(Forget{text(id)})
+		p.must(model.Forget{Node: text(id)})
 	}
 	w.cut[[2]int{0, 3}] = true
 	w.restart(0)
-	w.until(2*testTimeout, "yielded", func() bool { return old.m.self.isReplica() })
-	if old.m.self.primary == nil || old.m.self.primary.id != next.m.self.id {
+	w.until(2*testTimeout, "yielded", func() bool { return old.m.self.IsReplica() })
+	if old.m.self.Primary == nil || old.m.self.Primary.ID != next.m.self.ID {
 		t.Errorf("it follows another node than its successor")
 	}
 	for i, p := range w.peers[1:] {
@@ -196,28 +198,28 @@ func TestForgottenPrimaryIsCorrected(t *testing.T) {
 func TestStrangersClaim(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
-		edit    func(m *Message)
+		edit    func(m *model.Message)
 		updates int
 	}{
-		{"older claim", func(*Message) {}, 1},
-		{"as old", func(m *Message) { m.ConfigEpoch = 3 }, 0},
-		{"newer", func(m *Message) { m.ConfigEpoch = 4 }, 0},
-		{"no slots", func(m *Message) { m.Slots = nil }, 0},
-		{"a replica", func(m *Message) { m.ReplicaOf = nid("c") }, 0},
-		{"another cluster", func(m *Message) { m.ClusterID = 77 }, 0},
-		{"a PONG", func(m *Message) { m.Type = TypePong }, 0},
+		{"older claim", func(*model.Message) {}, 1},
+		{"as old", func(m *model.Message) { m.ConfigEpoch = 3 }, 0},
+		{"newer", func(m *model.Message) { m.ConfigEpoch = 4 }, 0},
+		{"no slots", func(m *model.Message) { m.Slots = nil }, 0},
+		{"a replica", func(m *model.Message) { m.ReplicaOf = nid("c") }, 0},
+		{"another cluster", func(m *model.Message) { m.ClusterID = 77 }, 0},
+		{"a PONG", func(m *model.Message) { m.Type = model.TypePong }, 0},
 	} {
 		l := newLab(t, []labNode{
-			{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
-			{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-			{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
+			{name: "a", flags: model.FlagPrimary, epoch: 1, slots: third(0)},
+			{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+			{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
 		})
-		l.m.clusterID = 5
-		m := l.msg("f", TypePing)
-		m.ConfigEpoch, m.Slots = 2, slotRange(SlotCount-5, SlotCount-1)
+		l.m.members.Identity.Load(5)
+		m := l.msg("f", model.TypePing)
+		m.ConfigEpoch, m.Slots = 2, slotRange(model.SlotCount-5, model.SlotCount-1)
 		tt.edit(m)
 		l.recv("f", m)
-		up := l.sentOf(TypeUpdate)
+		up := l.sentOf(model.TypeUpdate)
 		if len(up) != tt.updates {
 			t.Errorf("%s: %d UPDATEs, want %d", tt.name, len(up), tt.updates)
 			continue
@@ -248,25 +250,25 @@ func TestYieldedWithTheSameEpoch(t *testing.T) {
 		{"same epoch, and it does not follow", 9, false, "c"},
 	} {
 		l := newLab(t, []labNode{
-			{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
-			{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-			{name: "c", flags: FlagPrimary, epoch: 9, slots: third(2)},
-			{name: "d", flags: FlagReplica, primary: "c"},
+			{name: "a", flags: model.FlagPrimary, epoch: 1, slots: third(0)},
+			{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+			{name: "c", flags: model.FlagPrimary, epoch: 9, slots: third(2)},
+			{name: "d", flags: model.FlagReplica, primary: "c"},
 		})
 		if tt.follows {
-			m := l.msg("c", TypePing)
-			m.Flags, m.ReplicaOf, m.ConfigEpoch = m.Flags&^FlagPrimary|FlagReplica, nid("d"), 9
+			m := l.msg("c", model.TypePing)
+			m.Flags, m.ReplicaOf, m.ConfigEpoch = m.Flags&^model.FlagPrimary|model.FlagReplica, nid("d"), 9
 			l.recv("c", m)
-			if c := l.node("c"); !c.isReplica() || c.primary != l.node("d") {
+			if c := l.node("c"); !c.IsReplica() || c.Primary != l.node("d") {
 				t.Fatalf("%s: c does not follow d", tt.name)
 			}
 		}
-		m := l.msg("d", TypePing)
-		m.Flags = m.Flags&^FlagReplica | FlagPrimary
-		m.ReplicaOf, m.ConfigEpoch, m.Slots = NodeID{}, tt.claims, third(2)
+		m := l.msg("d", model.TypePing)
+		m.Flags = m.Flags&^model.FlagReplica | model.FlagPrimary
+		m.ReplicaOf, m.ConfigEpoch, m.Slots = model.NodeID{}, tt.claims, third(2)
 		l.recv("d", m)
-		for _, slot := range []int{2*SlotCount/3 + 1, SlotCount - 1} {
-			if o := l.m.owner(slot); o != l.node(tt.want) {
+		for _, slot := range []int{2*model.SlotCount/3 + 1, model.SlotCount - 1} {
+			if o := l.m.slots.Table.Owner(slot); o != l.node(tt.want) {
 				t.Errorf("%s: slot %d is not %s's", tt.name, slot, tt.want)
 			}
 		}
@@ -277,11 +279,11 @@ func TestYieldedWithTheSameEpoch(t *testing.T) {
 // other's claim while it is unproven, so the answer has to count without it.
 func TestUnprovenPrimariesDoNotWaitForEachOther(t *testing.T) {
 	l := newLab(t, []labNode{
-		{name: "a", flags: FlagPrimary, epoch: 3, slots: slotRange(0, 99)},
-		{name: "b", flags: FlagReplica, primary: "c", slots: slotRange(100, SlotCount-1)},
-		{name: "c", flags: FlagPrimary},
-	}, func(s *Settings) { s.StalePrimaryGuard = true })
-	if l.m.size != 2 || l.m.unproven {
-		t.Errorf("%d voters, unproven: %v", l.m.size, l.m.unproven)
+		{name: "a", flags: model.FlagPrimary, epoch: 3, slots: slotRange(0, 99)},
+		{name: "b", flags: model.FlagReplica, primary: "c", slots: slotRange(100, model.SlotCount-1)},
+		{name: "c", flags: model.FlagPrimary},
+	}, func(s *model.Settings) { s.StalePrimaryGuard = true })
+	if l.m.slots.Table.Size() != 2 || l.m.quorum.Majority.Unproven() {
+		t.Errorf("%d voters, unproven: %v", l.m.slots.Table.Size(), l.m.quorum.Majority.Unproven())
 	}
 }

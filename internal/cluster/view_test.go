@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // checkView compares the view published last with the machine: whatever a
@@ -15,37 +17,37 @@ func (p *peer) checkView() {
 		w.t.Helper()
 		w.t.Fatalf("t=%d node %d: view: %s", w.now, p.i, fmt.Sprintf(format, args...))
 	}
-	if len(v.Nodes) != len(m.nodes) {
-		fail("%d nodes, want %d", len(v.Nodes), len(m.nodes))
+	if len(v.Nodes) != len(m.nodes.All) {
+		fail("%d nodes, want %d", len(v.Nodes), len(m.nodes.All))
 	}
-	if v.State != m.state || v.Size != m.size || v.ClusterID != m.clusterID || v.CurrentEpoch != m.currentEpoch || v.LastVoteEpoch != m.lastVoteEpoch ||
+	if v.State != m.env.State || v.Size != m.slots.Table.Size() || v.ClusterID != m.members.Identity.ID() || v.CurrentEpoch != m.nodes.CurrentEpoch || v.LastVoteEpoch != m.nodes.LastVoteEpoch ||
 		v.ManualFailover != (m.mfEnd != 0) || v.Paused != m.mfPaused {
-		fail("state %d size %d epochs %d %d, machine has %d %d %d %d", v.State, v.Size, v.CurrentEpoch, v.LastVoteEpoch, m.state, m.size, m.currentEpoch, m.lastVoteEpoch)
+		fail("state %d size %d epochs %d %d, machine has %d %d %d %d", v.State, v.Size, v.CurrentEpoch, v.LastVoteEpoch, m.env.State, m.slots.Table.Size(), m.nodes.CurrentEpoch, m.nodes.LastVoteEpoch)
 	}
 	status := m.NodeStatus(w.times(), v)
 	for i, nv := range v.Nodes {
 		n := m.node(nv.ID)
-		if n == nil || status[i].Reports != len(n.reports) || n != m.self && status[i].Offset != n.offset {
+		if n == nil || status[i].Reports != n.Reports() || n != m.self && status[i].Offset != n.Offset {
 			fail("node %v is unknown or its status elsewhere", nv.ID)
 		}
-		if got, want := *nv, *m.nodeView(n); !reflect.DeepEqual(got, want) {
-			fail("node %v is %+v, want %+v", n.id, got, want)
+		if got, want := *nv, *m.nodes.NodeView(n); !reflect.DeepEqual(got, want) {
+			fail("node %v is %+v, want %+v", n.ID, got, want)
 		}
 	}
-	if v.Myself().ID != m.self.id || !v.Mine.Equal(m.self.slots) {
+	if v.Myself().ID != m.self.ID || !v.Mine.Equal(m.self.Slots) {
 		fail("myself is %v", v.Myself().ID)
 	}
-	for slot := range SlotCount {
-		o, want := v.Owner(slot), m.owner(slot)
-		if (o == nil) != (want == nil) || o != nil && o.ID != want.id {
+	for slot := range model.SlotCount {
+		o, want := v.Owner(slot), m.slots.Table.Owner(slot)
+		if (o == nil) != (want == nil) || o != nil && o.ID != want.ID {
 			fail("wrong owner of slot %d", slot)
 		}
 	}
 	mig, imp := v.Markers()
-	if !reflect.DeepEqual(mig, markers(m.migrating)) || !reflect.DeepEqual(imp, markers(m.importing)) {
+	if wantMig, wantImp := m.slots.Markers.List(); !reflect.DeepEqual(mig, wantMig) || !reflect.DeepEqual(imp, wantImp) {
 		fail("markers %v %v", mig, imp)
 	}
-	h, want := v.Header(TypePublish, 7), m.header(TypePublish)
+	h, want := v.Header(model.TypePublish, 7), m.links.Header(model.TypePublish)
 	want.Offset = 7
 	if !reflect.DeepEqual(h, want) {
 		fail("header %+v, want %+v", h, want)
@@ -54,13 +56,13 @@ func (p *peer) checkView() {
 
 // A machine started from what another saved is the same machine (invariant 24).
 func TestRestartIsIdentity(t *testing.T) {
-	w := newCluster(t, []int{2, 1, 1}, func(i int, s *Settings) {
+	w := newCluster(t, []int{2, 1, 1}, func(i int, s *model.Settings) {
 		s.Hostname = fmt.Sprintf("host-%d", i)
 		s.Nodename = fmt.Sprintf("name-%d", i)
 		s.ClientIPv4 = fmt.Sprintf("192.0.2.%d", i+1)
 	})
-	w.peers[0].must(SetSlot{Slot: 1, Action: SlotMigrating, Node: text(w.id(1))})
-	w.peers[0].must(SetSlot{Slot: 9000, Action: SlotImporting, Node: text(w.id(1))})
+	w.peers[0].must(model.SetSlot{Slot: 1, Action: model.SlotMigrating, Node: text(w.id(1))})
+	w.peers[0].must(model.SetSlot{Slot: 9000, Action: model.SlotImporting, Node: text(w.id(1))})
 	w.run(2 * testTimeout)
 	w.crash(4)
 	w.run(3 * testTimeout)
@@ -75,13 +77,13 @@ func TestRestartIsIdentity(t *testing.T) {
 		}
 		got, want := q.Conf(), p.m.Conf()
 		// Links and times are new, an old suspicion is not kept as such.
-		for _, c := range []*NodesConf{got, want} {
+		for _, c := range []*model.NodesConf{got, want} {
 			for j := range c.Nodes {
 				n := &c.Nodes[j]
 				n.PingSent, n.PongReceived, n.Connected = 0, 0, false
-				n.Flags &= FlagPrimary | FlagReplica | FlagMyself | FlagFail | FlagNoFailover
+				n.Flags &= model.FlagPrimary | model.FlagReplica | model.FlagMyself | model.FlagFail | model.FlagNoFailover
 				if n.Slots == nil {
-					n.Slots = new(SlotSet)
+					n.Slots = new(model.SlotSet)
 				}
 			}
 		}
@@ -99,12 +101,12 @@ func TestRestartIsIdentity(t *testing.T) {
 // A replica takes the open slots that a full sync brings.
 func TestLoadMarkers(t *testing.T) {
 	l := candidateLab(t)
-	if got := l.admin(LoadMarkers{Migrating: []SlotMark{{4097, nid("d")}, {5, nid("x")}}, Importing: []SlotMark{{1, nid("b")}}}); got != "" {
+	if got := l.admin(model.LoadMarkers{Migrating: []model.SlotMark{{Slot: 4097, Node: nid("d")}, {Slot: 5, Node: nid("x")}}, Importing: []model.SlotMark{{Slot: 1, Node: nid("b")}}}); got != "" {
 		t.Fatal(got)
 	}
 	v := l.m.View()
 	mig, imp := v.Markers()
-	if len(mig) != 1 || mig[0] != (SlotMark{4097, nid("d")}) || len(imp) != 1 || imp[0] != (SlotMark{1, nid("b")}) {
+	if len(mig) != 1 || mig[0] != (model.SlotMark{Slot: 4097, Node: nid("d")}) || len(imp) != 1 || imp[0] != (model.SlotMark{Slot: 1, Node: nid("b")}) {
 		t.Errorf("markers %v %v", mig, imp)
 	}
 }

@@ -1,29 +1,33 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
 
 // The voter is primary a with b, c as fellow primaries; r is a replica of c.
-func voterLab(t *testing.T, tune ...func(*Settings)) *lab {
+func voterLab(t *testing.T, tune ...func(*model.Settings)) *lab {
 	return newLab(t, []labNode{
-		{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
-		{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-		{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
-		{name: "r", flags: FlagReplica, primary: "c"},
-		{name: "s", flags: FlagReplica, primary: "c"},
-		{name: "e", flags: FlagPrimary}, // no slots
+		{name: "a", flags: model.FlagPrimary, epoch: 1, slots: third(0)},
+		{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+		{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
+		{name: "r", flags: model.FlagReplica, primary: "c"},
+		{name: "s", flags: model.FlagReplica, primary: "c"},
+		{name: "e", flags: model.FlagPrimary}, // no slots
 	}, tune...)
 }
 
 func (l *lab) fail(name string) {
-	m := l.msg("b", TypeFail)
+	m := l.msg("b", model.TypeFail)
 	m.Fail = nid(name)
 	l.recv("b", m)
 }
 
 // request is r's request for epoch 11, as it should be.
-func (l *lab) request(from string) *Message {
-	m := l.msg(from, TypeAuthRequest)
-	m.CurrentEpoch = l.m.currentEpoch + 1
+func (l *lab) request(from string) *model.Message {
+	m := l.msg(from, model.TypeAuthRequest)
+	m.CurrentEpoch = l.m.nodes.CurrentEpoch + 1
 	return m
 }
 
@@ -32,65 +36,66 @@ func (l *lab) request(from string) *Message {
 func TestVote(t *testing.T) {
 	tests := []struct {
 		name  string
-		setup func(l *lab) (from string, msg *Message)
+		setup func(l *lab) (from string, msg *model.Message)
 		deny  string // event, "" = granted, "silent" = no event, no vote
 	}{
-		{"granted for a failed primary", func(l *lab) (string, *Message) {
+		{"granted for a failed primary", func(l *lab) (string, *model.Message) {
 			l.fail("c")
 			return "r", l.request("r")
 		}, ""},
-		{"old epoch", func(l *lab) (string, *Message) {
+		{"old epoch", func(l *lab) (string, *model.Message) {
 			l.fail("c")
 			m := l.request("r")
-			m.CurrentEpoch = l.m.currentEpoch - 1
+			m.CurrentEpoch = l.m.nodes.CurrentEpoch - 1
 			return "r", m
 		}, "older than ours"},
-		{"already voted in this epoch", func(l *lab) (string, *Message) {
+		{"already voted in this epoch", func(l *lab) (string, *model.Message) {
 			l.fail("c")
 			l.recv("s", l.request("s"))
-			if len(l.sentOf(TypeAuthAck)) != 1 {
+			if len(l.sentOf(model.TypeAuthAck)) != 1 {
 				l.t.Fatalf("the first request got no vote")
 			}
 			l.sent = nil
 			m := l.request("r")
-			m.CurrentEpoch = l.m.currentEpoch
+			m.CurrentEpoch = l.m.nodes.CurrentEpoch
 			return "r", m
 		}, "already voted"},
-		{"requester is a primary", func(l *lab) (string, *Message) {
+		{"requester is a primary", func(l *lab) (string, *model.Message) {
 			l.fail("c")
 			return "e", l.request("e")
 		}, "it is a primary"},
-		{"primary of requester unknown", func(l *lab) (string, *Message) {
-			l.m.removeReplica(l.node("r").primary, l.node("r"))
-			l.node("r").primary = nil
+		{"primary of requester unknown", func(l *lab) (string, *model.Message) {
+			l.m.nodes.SetPrimary(l.node("r"), nil)
+			l.node("r").Primary = nil
 			return "r", l.request("r")
 		}, "primary is unknown"},
-		{"primary of requester up", func(l *lab) (string, *Message) {
+		{"primary of requester up", func(l *lab) (string, *model.Message) {
 			return "r", l.request("r")
 		}, "primary is up"},
-		{"primary up, but vote forced", func(l *lab) (string, *Message) {
+		{"primary up, but vote forced", func(l *lab) (string, *model.Message) {
 			m := l.request("r")
-			m.MFlags |= MFlagForceAck
+			m.MFlags |= model.MFlagForceAck
 			return "r", m
 		}, ""},
-		{"claims a slot with a newer owner", func(l *lab) (string, *Message) {
+		{"claims a slot with a newer owner", func(l *lab) (string, *model.Message) {
 			l.fail("c")
 			m := l.request("r")
 			s := *m.Slots
-			s.Add(SlotCount / 2) // b's, epoch 2
+			s.Add(model.SlotCount / 2) // b's, epoch 2
 			m.Slots, m.ConfigEpoch = &s, 1
 			return "r", m
 		}, "newer owner"},
-		{"claims an unclaimed slot of a newer owner", func(l *lab) (string, *Message) {
+		{"claims an unclaimed slot of a newer owner", func(l *lab) (string, *model.Message) {
 			l.fail("c")
 			m := l.request("r")
 			s := *m.Slots
-			s.Add(SlotCount / 2)
-			l.m.setUnclaimed(SlotCount/2, SlotCount/2+1, true)
+			s.Add(model.SlotCount / 2)
+			o := l.m.slots.Table.Owner(model.SlotCount / 2)
+			l.m.slots.Claims.Claim(o, o.ConfigEpoch, o.Slots.Without(slotRange(model.SlotCount/2, model.SlotCount/2)))
 			m.Slots, m.ConfigEpoch = &s, 1
-			for i := range SlotCount {
-				if l.m.owner(i) == l.node("c") {
-					l.node("c").configEpoch = 1
+			for i := range model.SlotCount {
+				if l.m.slots.Table.Owner(i) == l.node("c") {
+					l.node("c").ConfigEpoch = 1
 				}
 			}
 			return "r", m
@@ -103,7 +108,7 @@ func TestVote(t *testing.T) {
 			l.syncs = 0
 			l.tasks = nil
 			l.recv(from, msg)
-			acks := l.sentOf(TypeAuthAck)
+			acks := l.sentOf(model.TypeAuthAck)
 			if tt.deny == "" {
 				if len(acks) != 1 || acks[0].Link != l.out[nid(from)] {
 					t.Fatalf("%d votes, want one on the requester's link; tasks %v", len(acks), l.tasks)
@@ -111,8 +116,8 @@ func TestVote(t *testing.T) {
 				if l.syncs == 0 {
 					t.Errorf("vote not saved with sync")
 				}
-				if l.m.lastVoteEpoch != msg.CurrentEpoch || acks[0].Msg.CurrentEpoch != msg.CurrentEpoch {
-					t.Errorf("lastVoteEpoch %d, ack epoch %d, want %d", l.m.lastVoteEpoch, acks[0].Msg.CurrentEpoch, msg.CurrentEpoch)
+				if l.m.nodes.LastVoteEpoch != msg.CurrentEpoch || acks[0].Msg.CurrentEpoch != msg.CurrentEpoch {
+					t.Errorf("lastVoteEpoch %d, ack epoch %d, want %d", l.m.nodes.LastVoteEpoch, acks[0].Msg.CurrentEpoch, msg.CurrentEpoch)
 				}
 				return
 			}
@@ -129,18 +134,18 @@ func TestVote(t *testing.T) {
 // Row 55: replicas and primaries without slots never vote.
 func TestVoteOnlyOfVotingPrimaries(t *testing.T) {
 	for _, self := range []labNode{
-		{name: "a", flags: FlagPrimary},
-		{name: "a", flags: FlagReplica, primary: "b"},
+		{name: "a", flags: model.FlagPrimary},
+		{name: "a", flags: model.FlagReplica, primary: "b"},
 	} {
 		l := newLab(t, []labNode{
 			self,
-			{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-			{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
-			{name: "r", flags: FlagReplica, primary: "c"},
+			{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+			{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
+			{name: "r", flags: model.FlagReplica, primary: "c"},
 		})
 		l.fail("c")
 		l.recv("r", l.request("r"))
-		if n := len(l.sentOf(TypeAuthAck)); n != 0 {
+		if n := len(l.sentOf(model.TypeAuthAck)); n != 0 {
 			t.Errorf("%04x gave %d votes", uint16(self.flags), n)
 		}
 	}
@@ -150,7 +155,7 @@ func TestVoteOnlyOfVotingPrimaries(t *testing.T) {
 // it the next epoch is enough.
 func TestVoteSpacing(t *testing.T) {
 	for _, spacing := range []bool{false, true} {
-		l := voterLab(t, func(s *Settings) { s.VoteSpacing = spacing })
+		l := voterLab(t, func(s *model.Settings) { s.VoteSpacing = spacing })
 		l.fail("c")
 		l.recv("r", l.request("r"))
 		l.now += 2*testTimeout - 1
@@ -159,12 +164,12 @@ func TestVoteSpacing(t *testing.T) {
 		if spacing {
 			want = 1
 		}
-		if n := len(l.sentOf(TypeAuthAck)); n != want {
+		if n := len(l.sentOf(model.TypeAuthAck)); n != want {
 			t.Errorf("VoteSpacing %v: %d votes within 2T, want %d", spacing, n, want)
 		}
 		l.now++
 		l.recv("s", l.request("s"))
-		if n := len(l.sentOf(TypeAuthAck)); n != want+1 {
+		if n := len(l.sentOf(model.TypeAuthAck)); n != want+1 {
 			t.Errorf("VoteSpacing %v: %d votes after 2T, want %d", spacing, n, want+1)
 		}
 	}
@@ -176,10 +181,10 @@ func TestRefusedVoteSendsUpdate(t *testing.T) {
 	l.fail("c")
 	m := l.request("r")
 	s := *m.Slots
-	s.Add(SlotCount / 2)
+	s.Add(model.SlotCount / 2)
 	m.Slots, m.ConfigEpoch = &s, 1
 	l.recv("r", m)
-	up := l.sentOf(TypeUpdate)
+	up := l.sentOf(model.TypeUpdate)
 	if len(up) != 1 || up[0].Link != l.out[nid("r")] {
 		t.Fatalf("updates: %v, want one to r", up)
 	}
@@ -190,31 +195,31 @@ func TestRefusedVoteSendsUpdate(t *testing.T) {
 
 // The candidate is replica a of failed primary c, with voters b, d, f and its
 // sibling s.
-func candidateLab(t *testing.T, tune ...func(*Settings)) *lab {
-	q := SlotCount / 4
+func candidateLab(t *testing.T, tune ...func(*model.Settings)) *lab {
+	q := model.SlotCount / 4
 	return newLab(t, []labNode{
-		{name: "a", flags: FlagReplica, primary: "c"},
-		{name: "b", flags: FlagPrimary, epoch: 2, slots: slotRange(0, q-1)},
-		{name: "c", flags: FlagPrimary, epoch: 3, slots: slotRange(q, 2*q-1)},
-		{name: "d", flags: FlagPrimary, epoch: 4, slots: slotRange(2*q, 3*q-1)},
-		{name: "f", flags: FlagPrimary, epoch: 5, slots: slotRange(3*q, SlotCount-1)},
-		{name: "s", flags: FlagReplica, primary: "c"},
-		{name: "e", flags: FlagPrimary},
+		{name: "a", flags: model.FlagReplica, primary: "c"},
+		{name: "b", flags: model.FlagPrimary, epoch: 2, slots: slotRange(0, q-1)},
+		{name: "c", flags: model.FlagPrimary, epoch: 3, slots: slotRange(q, 2*q-1)},
+		{name: "d", flags: model.FlagPrimary, epoch: 4, slots: slotRange(2*q, 3*q-1)},
+		{name: "f", flags: model.FlagPrimary, epoch: 5, slots: slotRange(3*q, model.SlotCount-1)},
+		{name: "s", flags: model.FlagReplica, primary: "c"},
+		{name: "e", flags: model.FlagPrimary},
 	}, tune...)
 }
 
 // elect runs until the request for votes left and returns the time it took.
-func (l *lab) elect() Millis {
+func (l *lab) elect() model.Millis {
 	l.t.Helper()
 	start := l.now
 	for range 200 {
-		if len(l.sentOf(TypeAuthRequest)) > 0 {
+		if len(l.sentOf(model.TypeAuthRequest)) > 0 {
 			return l.now - start
 		}
-		l.step(Local{ReplOffset: 100, PrimaryLinkAge: 0})
-		l.run(TickPeriod)
+		l.step(model.Local{ReplOffset: 100, PrimaryLinkAge: 0})
+		l.run(model.TickPeriod)
 	}
-	l.t.Fatalf("no request for votes: auth=%d now=%d sent=%v stalled=%q flags=%04x %v", l.m.authTime, l.now, l.m.authSent, l.m.stalled, l.m.self.primary.flags, l.tasks)
+	l.t.Fatalf("no request for votes: auth=%d now=%d sent=%v stalled=%q flags=%04x %v", l.m.authTime, l.now, l.m.authSent, l.m.stalled, l.m.self.Primary.Flags, l.tasks)
 	return 0
 }
 
@@ -224,18 +229,18 @@ func TestCountVotes(t *testing.T) {
 	l.fail("c")
 	l.elect()
 	epoch := l.m.authEpoch
-	reqs := l.sentOf(TypeAuthRequest)
+	reqs := l.sentOf(model.TypeAuthRequest)
 	if len(reqs) != 6 {
 		t.Errorf("%d requests, want one to each of 6 nodes", len(reqs))
 	}
-	if r := reqs[0].Msg; r.CurrentEpoch != 11 || r.ConfigEpoch != 3 || !r.Slots.Equal(l.node("c").slots) || r.MFlags&MFlagForceAck != 0 {
+	if r := reqs[0].Msg; r.CurrentEpoch != 11 || r.ConfigEpoch != 3 || !r.Slots.Equal(l.node("c").Slots) || r.MFlags&model.MFlagForceAck != 0 {
 		t.Errorf("request has epochs %d, %d", r.CurrentEpoch, r.ConfigEpoch)
 	}
 	if l.syncs == 0 {
 		t.Errorf("the new epoch was not synced")
 	}
 	ack := func(from string, e uint64) {
-		m := l.msg(from, TypeAuthAck)
+		m := l.msg(from, model.TypeAuthAck)
 		m.CurrentEpoch = e
 		l.recv(from, m)
 	}
@@ -245,13 +250,13 @@ func TestCountVotes(t *testing.T) {
 	ack("b", epoch)
 	ack("b", epoch) // twice the same voter
 	ack("d", epoch)
-	if !l.m.self.isReplica() {
+	if !l.m.self.IsReplica() {
 		t.Fatalf("promoted with 2 of 4 votes")
 	}
 	l.clear()
 	ack("f", epoch) // quorum of 4 is 3: no tick in between (mechanism 9)
 	s := l.m.self
-	if !s.isPrimary() || s.configEpoch != epoch || s.slotCount != SlotCount/4 || l.node("c").slotCount != 0 {
+	if !s.IsPrimary() || s.ConfigEpoch != epoch || s.SlotCount != model.SlotCount/4 || l.node("c").SlotCount != 0 {
 		t.Fatalf("not promoted with 3 of 4 votes")
 	}
 	if !l.promoted {
@@ -261,8 +266,8 @@ func TestCountVotes(t *testing.T) {
 		t.Errorf("promotion not synced")
 	}
 	pongs := 0
-	for _, e := range l.sentOf(TypePong) {
-		if e.Msg.ConfigEpoch == epoch && e.Msg.Slots.Len() == SlotCount/4 && e.Msg.ReplicaOf.IsZero() {
+	for _, e := range l.sentOf(model.TypePong) {
+		if e.Msg.ConfigEpoch == epoch && e.Msg.Slots.Len() == model.SlotCount/4 && e.Msg.ReplicaOf.IsZero() {
 			pongs++
 		}
 	}
@@ -277,35 +282,35 @@ func TestElectionDelay(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		offset uint64 // of sibling s; self has 100
-		sib    Flags
-		min    Millis
+		sib    model.Flags
+		min    model.Millis
 	}{
 		{"best offset", 99, 0, 500},
 		{"equal offset, smaller id", 100, 0, 500},
 		{"sibling ahead", 101, 0, 1500},
-		{"sibling ahead but never elected", 101, FlagNoFailover, 500},
+		{"sibling ahead but never elected", 101, model.FlagNoFailover, 500},
 	} {
 		l := candidateLab(t)
-		l.node("s").offset = tt.offset
-		l.node("s").flags |= tt.sib
+		l.node("s").Offset = tt.offset
+		l.node("s").Flags |= tt.sib
 		l.fail("c")
 		got := l.elect()
-		if max := tt.min + 500 + 2*TickPeriod; got < tt.min || got > max {
+		if max := tt.min + 500 + 2*model.TickPeriod; got < tt.min || got > max {
 			t.Errorf("%s: asked after %d ms, want %d to %d", tt.name, got, tt.min, max)
 		}
 	}
 	l := candidateLab(t)
-	l.node("s").offset = 99
+	l.node("s").Offset = 99
 	l.fail("c")
 	l.run(200)
 	at := l.m.authTime
-	l.node("s").offset = 200
-	l.run(TickPeriod)
+	l.node("s").Offset = 200
+	l.run(model.TickPeriod)
 	if l.m.authTime != at+1000 {
 		t.Errorf("news of a better sibling moved the election by %d ms, want 1000", l.m.authTime-at)
 	}
-	l.node("s").offset = 10
-	l.run(TickPeriod)
+	l.node("s").Offset = 10
+	l.run(model.TickPeriod)
 	if l.m.authTime != at {
 		t.Errorf("the delay was not taken back")
 	}
@@ -326,31 +331,31 @@ func TestEarlyElection(t *testing.T) {
 		{"less data", 100, 101, true, nil, false},
 		{"no data", 0, 0, true, nil, false},
 		{"another shard is about to fail", 100, 99, true, func(l *lab) {
-			l.node("e").flags ^= FlagPrimary | FlagReplica
-			l.m.setPrimary(l.node("e"), l.node("b"))
-			l.node("b").shard, l.m.self.shard = nid("1"), nid("2")
-			l.node("b").flags |= FlagPFail
+			l.node("e").Flags ^= model.FlagPrimary | model.FlagReplica
+			l.m.nodes.SetPrimary(l.node("e"), l.node("b"))
+			l.node("b").Shard, l.m.self.Shard = nid("1"), nid("2")
+			l.node("b").Flags |= model.FlagPFail
 		}, false},
-		{"a fixed delay", 100, 99, true, func(l *lab) { l.m.cfg.EarlyElection = false }, false},
+		{"a fixed delay", 100, 99, true, func(l *lab) { l.m.env.Cfg.EarlyElection = false }, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l := candidateLab(t)
 			if tt.tune != nil {
 				tt.tune(l)
 			}
-			l.step(Local{ReplOffset: tt.ours})
+			l.step(model.Local{ReplOffset: tt.ours})
 			l.fail("c")
 			if tt.knows {
-				m := l.msg("s", TypePing)
+				m := l.msg("s", model.TypePing)
 				m.Offset = tt.sibs
-				m.Flags |= FlagPrimaryFail
+				m.Flags |= model.FlagPrimaryFail
 				l.recv("s", m)
 			}
-			asked := l.sentOf(TypeAuthRequest)
+			asked := l.sentOf(model.TypeAuthRequest)
 			if got := len(asked) > 0; got != tt.early {
 				t.Fatalf("asked at once: %v, want %v", got, tt.early)
 			}
-			if tt.early && (asked[0].Msg.MFlags&MFlagForceAck != 0 || asked[0].Msg.Flags&FlagPrimaryFail == 0) {
+			if tt.early && (asked[0].Msg.MFlags&model.MFlagForceAck != 0 || asked[0].Msg.Flags&model.FlagPrimaryFail == 0) {
 				t.Errorf("flags %x, message flags %x", asked[0].Msg.Flags, asked[0].Msg.MFlags)
 			}
 		})
@@ -364,27 +369,27 @@ func TestElectionAfterSlowSibling(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		offset   uint64 // the sibling's, which has the smaller id; self has 100
-		flags    Flags
-		min, max Millis
+		flags    model.Flags
+		min, max model.Millis
 	}{
 		{"Redis has more", 101, 0, 1100, 1100},
-		{"Valkey 8 has more", 101, FlagLightPubSub, 1100, 1100},
-		{"Valkey 9 has more", 101, FlagLightPubSub | FlagPrimaryFail, 300, 400},
+		{"Valkey 8 has more", 101, model.FlagLightPubSub, 1100, 1100},
+		{"Valkey 9 has more", 101, model.FlagLightPubSub | model.FlagPrimaryFail, 300, 400},
 		{"Redis has as much", 100, 0, 100, 200},
-		{"Valkey 8 has as much", 100, FlagLightPubSub, 1100, 1100},
+		{"Valkey 8 has as much", 100, model.FlagLightPubSub, 1100, 1100},
 		{"Redis has less", 99, 0, 100, 200},
 	} {
-		l := candidateLab(t, func(s *Settings) { s.SetElectionDelay(100) })
+		l := candidateLab(t, func(s *model.Settings) { s.SetElectionDelay(100) })
 		s := l.node("s")
-		l.m.self.id, s.id = nid("z"), nid("a")
-		s.flags, s.offset = FlagReplica|tt.flags, tt.offset
-		l.m.local.ReplOffset = 100
-		l.m.self.primary.flags |= FlagFail
+		l.m.self.ID, s.ID = nid("z"), nid("a")
+		s.Flags, s.Offset = model.FlagReplica|tt.flags, tt.offset
+		l.m.env.Local.ReplOffset = 100
+		l.m.self.Primary.Flags |= model.FlagFail
 		l.m.schedule(false)
-		if got := l.m.authTime - l.m.now.Mono; got < tt.min || got > tt.max {
+		if got := l.m.authTime - l.m.env.Now.Mono; got < tt.min || got > tt.max {
 			t.Errorf("%s: waits %d ms, want %d to %d", tt.name, got, tt.min, tt.max)
 		}
-		l.m.out = Ready{}
+		l.m.out.Ready = model.Ready{}
 	}
 }
 
@@ -392,11 +397,11 @@ func TestElectionAfterSlowSibling(t *testing.T) {
 func TestElectionTellsSiblings(t *testing.T) {
 	l := candidateLab(t)
 	l.clear()
-	l.step(Local{ReplOffset: 100, PrimaryLinkAge: 0})
+	l.step(model.Local{ReplOffset: 100, PrimaryLinkAge: 0})
 	l.fail("c")
-	l.run(TickPeriod)
+	l.run(model.TickPeriod)
 	n := 0
-	for _, e := range l.sentOf(TypePong) {
+	for _, e := range l.sentOf(model.TypePong) {
 		if e.Link != l.out[nid("s")] || e.Msg.Offset != 100 {
 			t.Errorf("PONG to link %d with offset %d", e.Link, e.Msg.Offset)
 		}
@@ -410,10 +415,10 @@ func TestElectionTellsSiblings(t *testing.T) {
 // A failed shard with a smaller id delays by 500 ms.
 func TestFailedPrimaryRank(t *testing.T) {
 	l := candidateLab(t)
-	l.m.setPrimary(l.node("s"), l.node("b"))
-	l.node("b").shard, l.m.self.shard = nid("1"), nid("2")
-	l.node("c").shard = nid("2")
-	m := l.msg("d", TypeFail)
+	l.m.nodes.SetPrimary(l.node("s"), l.node("b"))
+	l.node("b").Shard, l.m.self.Shard = nid("1"), nid("2")
+	l.node("c").Shard = nid("2")
+	m := l.msg("d", model.TypeFail)
 	m.Fail = nid("b")
 	l.recv("d", m)
 	l.fail("c")
@@ -430,26 +435,26 @@ func TestFailedPrimaryRank(t *testing.T) {
 func TestElectionConditions(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		tune func(*Settings)
+		tune func(*model.Settings)
 		prep func(l *lab)
-		age  Millis
+		age  model.Millis
 		want bool
 	}{
 		{"failed primary", nil, nil, 0, true},
-		{"primary only suspected", nil, func(l *lab) { l.node("c").flags = l.node("c").flags&^FlagFail | FlagPFail }, 0, false},
-		{"failover switched off", func(s *Settings) { s.ReplicaNoFailover = true }, nil, 0, false},
-		{"module forbids it", func(s *Settings) { s.ModuleNoFailover = true }, nil, 0, false},
-		{"primary without slots", nil, func(l *lab) { l.m.unbindAll(l.node("c")) }, 0, true},
-		{"primary without slots, Redis", func(s *Settings) { s.SlotlessFailover = false }, func(l *lab) { l.m.unbindAll(l.node("c")) }, 0, false},
+		{"primary only suspected", nil, func(l *lab) { l.node("c").Flags = l.node("c").Flags&^model.FlagFail | model.FlagPFail }, 0, false},
+		{"failover switched off", func(s *model.Settings) { s.ReplicaNoFailover = true }, nil, 0, false},
+		{"module forbids it", func(s *model.Settings) { s.ModuleNoFailover = true }, nil, 0, false},
+		{"primary without slots", nil, func(l *lab) { l.m.slots.Table.UnbindAll(l.node("c")) }, 0, true},
+		{"primary without slots, Redis", func(s *model.Settings) { s.SlotlessFailover = false }, func(l *lab) { l.m.slots.Table.UnbindAll(l.node("c")) }, 0, false},
 		{"data age at the limit", nil, nil, 10*testTimeout + 10000 + testTimeout, true},
 		{"data age above the limit", nil, nil, 10*testTimeout + 10000 + testTimeout + 1000, false},
-		{"data age without limit", func(s *Settings) { s.ReplicaValidityFactor = 0 }, nil, 1 << 40, true},
+		{"data age without limit", func(s *model.Settings) { s.ReplicaValidityFactor = 0 }, nil, 1 << 40, true},
 		{"never had data", nil, nil, -1, false},
-		{"data of another shard", func(s *Settings) { s.ReplicaValidityFactor = 0 }, func(l *lab) { l.unsynced = true }, 0, false},
-		{"never had data, no limit", func(s *Settings) { s.ReplicaValidityFactor = 0 }, nil, -1, true},
+		{"data of another shard", func(s *model.Settings) { s.ReplicaValidityFactor = 0 }, func(l *lab) { l.unsynced = true }, 0, false},
+		{"never had data, no limit", func(s *model.Settings) { s.ReplicaValidityFactor = 0 }, nil, -1, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var tune []func(*Settings)
+			var tune []func(*model.Settings)
 			if tt.tune != nil {
 				tune = append(tune, tt.tune)
 			}
@@ -460,10 +465,10 @@ func TestElectionConditions(t *testing.T) {
 			}
 			l.clear()
 			for range 30 {
-				l.step(Local{ReplOffset: 100, PrimaryLinkAge: tt.age, Unsynced: l.unsynced})
-				l.run(TickPeriod)
+				l.step(model.Local{ReplOffset: 100, PrimaryLinkAge: tt.age, Unsynced: l.unsynced})
+				l.run(model.TickPeriod)
 			}
-			if got := len(l.sentOf(TypeAuthRequest)) > 0; got != tt.want {
+			if got := len(l.sentOf(model.TypeAuthRequest)) > 0; got != tt.want {
 				t.Errorf("asked for votes: %v, want %v; %v", got, tt.want, l.tasks)
 			}
 		})
@@ -472,20 +477,20 @@ func TestElectionConditions(t *testing.T) {
 
 // Nothing that a replica hears begins an election that a setting forbids.
 func TestForbiddenElectionAndNews(t *testing.T) {
-	for name, tune := range map[string]func(s *Settings){
-		"allowed": func(s *Settings) {}, "module": func(s *Settings) { s.ModuleNoFailover = true }, "replica": func(s *Settings) { s.ReplicaNoFailover = true },
+	for name, tune := range map[string]func(s *model.Settings){
+		"allowed": func(s *model.Settings) {}, "module": func(s *model.Settings) { s.ModuleNoFailover = true }, "replica": func(s *model.Settings) { s.ReplicaNoFailover = true },
 	} {
 		l := candidateLab(t, tune)
 		l.fail("c")
 		for i := range 30 {
-			m := l.msg("s", TypePing)
+			m := l.msg("s", model.TypePing)
 			if i%2 == 0 {
-				m.Flags |= FlagPrimaryFail
+				m.Flags |= model.FlagPrimaryFail
 			}
 			l.recv("s", m)
-			l.run(TickPeriod)
+			l.run(model.TickPeriod)
 		}
-		if asked := len(l.sentOf(TypeAuthRequest)) > 0; asked != (name == "allowed") {
+		if asked := len(l.sentOf(model.TypeAuthRequest)) > 0; asked != (name == "allowed") {
 			t.Errorf("%s: asked for votes: %v", name, asked)
 		}
 	}
@@ -495,7 +500,7 @@ func TestForbiddenElectionAndNews(t *testing.T) {
 // with a new epoch, comes after twice that; with RetryWithinTimeout both within T.
 func TestElectionRetry(t *testing.T) {
 	for _, fast := range []bool{false, true} {
-		l := candidateLab(t, func(s *Settings) { s.RetryWithinTimeout = fast })
+		l := candidateLab(t, func(s *model.Settings) { s.RetryWithinTimeout = fast })
 		wait, next := 2*testTimeout, 4*testTimeout
 		if fast {
 			wait, next = testTimeout/4, testTimeout/4
@@ -504,29 +509,29 @@ func TestElectionRetry(t *testing.T) {
 	}
 }
 
-func (l *lab) retry(wait, next Millis) {
+func (l *lab) retry(wait, next model.Millis) {
 	t := l.t
 	l.fail("c")
 	l.elect()
 	first, at := l.m.authEpoch, l.m.authTime
 	l.clear()
 	for l.now <= at+wait {
-		l.step(Local{ReplOffset: 100, PrimaryLinkAge: 0})
-		l.run(TickPeriod)
+		l.step(model.Local{ReplOffset: 100, PrimaryLinkAge: 0})
+		l.run(model.TickPeriod)
 	}
 	for _, from := range []string{"b", "d", "f"} { // too late
-		m := l.msg(from, TypeAuthAck)
+		m := l.msg(from, model.TypeAuthAck)
 		m.CurrentEpoch = first
 		l.recv(from, m)
 	}
-	if !l.m.self.isReplica() {
+	if !l.m.self.IsReplica() {
 		t.Fatalf("votes counted after the election expired")
 	}
 	l.elect()
 	if l.m.authEpoch <= first {
 		t.Errorf("second election has epoch %d, the first had %d", l.m.authEpoch, first)
 	}
-	if d := l.m.authTime - at; d < next+500 || d > next+1000+4*TickPeriod {
+	if d := l.m.authTime - at; d < next+500 || d > next+1000+4*model.TickPeriod {
 		t.Errorf("second election %d ms after the first, want about %d", d, next+750)
 	}
 }
@@ -536,16 +541,16 @@ func TestElectionCancelledByNewerEpoch(t *testing.T) {
 	l := candidateLab(t)
 	l.fail("c")
 	l.elect()
-	m := l.msg("b", TypePing)
+	m := l.msg("b", model.TypePing)
 	m.CurrentEpoch, m.ConfigEpoch = 40, 40
 	l.recv("b", m)
 	if l.m.authSent && l.m.authTime != 0 && l.m.authEpoch <= 40 {
 		t.Errorf("election still on")
 	}
 	for _, from := range []string{"b", "d", "f"} {
-		l.recv(from, l.msg(from, TypeAuthAck))
+		l.recv(from, l.msg(from, model.TypeAuthAck))
 	}
-	if !l.m.self.isReplica() {
+	if !l.m.self.IsReplica() {
 		t.Errorf("promoted by votes of a cancelled election")
 	}
 }
@@ -558,34 +563,34 @@ func TestQuorumDoesNotDip(t *testing.T) {
 	l.elect()
 	epoch := l.m.authEpoch
 	for _, n := range []string{"b", "d"} { // both say: replica of a node of our shard
-		l.node(n).shard = l.node("e").shard
-		m := l.msg(n, TypePing)
+		l.node(n).Shard = l.node("e").Shard
+		m := l.msg(n, model.TypePing)
 		m.ReplicaOf, m.Slots = nid("e"), nil
 		l.recv(n, m)
-		if !l.node(n).isReplica() || l.node(n).slotCount == 0 {
+		if !l.node(n).IsReplica() || l.node(n).SlotCount == 0 {
 			t.Fatalf("%s is not a demoted node with slots", n)
 		}
 	}
-	if l.m.size != 4 {
-		t.Errorf("size %d while two seats wait for their successor, want 4", l.m.size)
+	if l.m.slots.Table.Size() != 4 {
+		t.Errorf("size %d while two seats wait for their successor, want 4", l.m.slots.Table.Size())
 	}
-	l.admin(DelSlots{Slots: slotList(l.node("b").slots)}) // now two seats go for good
-	l.admin(DelSlots{Slots: slotList(l.node("d").slots)})
-	if l.m.size != 2 {
-		t.Errorf("size %d, want 2", l.m.size)
+	l.admin(model.DelSlots{Slots: slotList(l.node("b").Slots)}) // now two seats go for good
+	l.admin(model.DelSlots{Slots: slotList(l.node("d").Slots)})
+	if l.m.slots.Table.Size() != 2 {
+		t.Errorf("size %d, want 2", l.m.slots.Table.Size())
 	}
-	m := l.msg("f", TypeAuthAck)
+	m := l.msg("f", model.TypeAuthAck)
 	m.CurrentEpoch = epoch
 	l.recv("f", m)
-	m = l.msg("c", TypeAuthAck)
+	m = l.msg("c", model.TypeAuthAck)
 	m.CurrentEpoch = epoch
 	l.recv("c", m)
-	if !l.m.self.isReplica() {
+	if !l.m.self.IsReplica() {
 		t.Errorf("won with 2 votes an election that began with a quorum of 3")
 	}
 }
 
-func slotList(s *SlotSet) (list []int) {
+func slotList(s *model.SlotSet) (list []int) {
 	for slot := range s.All() {
 		list = append(list, slot)
 	}
@@ -596,16 +601,16 @@ func slotList(s *SlotSet) (list []int) {
 // follows nobody.
 func TestPromotionVoidsFollow(t *testing.T) {
 	l := newLab(t, []labNode{
-		{name: "r", flags: FlagReplica, primary: "a"},
-		{name: "a", flags: FlagPrimary, epoch: 1, slots: third(0)},
-		{name: "b", flags: FlagPrimary, epoch: 2, slots: third(1)},
-		{name: "c", flags: FlagPrimary, epoch: 3, slots: third(2)},
+		{name: "r", flags: model.FlagReplica, primary: "a"},
+		{name: "a", flags: model.FlagPrimary, epoch: 1, slots: third(0)},
+		{name: "b", flags: model.FlagPrimary, epoch: 2, slots: third(1)},
+		{name: "c", flags: model.FlagPrimary, epoch: 3, slots: third(2)},
 	})
 	l.m.follow(false)
-	l.m.startManual(FailoverTakeover)
+	l.m.startManual(model.FailoverTakeover)
 	rd := l.m.Ready()
 	for _, e := range rd.Tasks {
-		if _, ok := e.(Follow); ok {
+		if _, ok := e.(model.Follow); ok {
 			t.Errorf("promoted %v, and told to follow", rd.Promote)
 		}
 	}

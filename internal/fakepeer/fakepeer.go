@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
@@ -28,12 +28,12 @@ const patience = 20 * time.Second
 type Received struct {
 	At   time.Time
 	Conn int
-	Msg  *cluster.Message
+	Msg  *model.Message
 }
 
 // Peer is one forged node.
 type Peer struct {
-	ID   cluster.NodeID
+	ID   model.NodeID
 	Port int // for clients; nothing listens there
 	Bus  int // listening
 
@@ -43,10 +43,10 @@ type Peer struct {
 	gate sync.RWMutex // held for writing: nobody reads
 
 	mu     sync.Mutex
-	head   cluster.Message // what its headers say
-	epoch  uint64          // greatest currentEpoch seen
-	silent bool            // answers nothing
-	deaf   map[int]bool    // connections that are read no more
+	head   model.Message // what its headers say
+	epoch  uint64        // greatest currentEpoch seen
+	silent bool          // answers nothing
+	deaf   map[int]bool  // connections that are read no more
 	log    []Received
 	news   chan struct{} // closed and replaced at every message
 	conns  []net.Conn    // [0] dialled, nil before Meet
@@ -55,8 +55,8 @@ type Peer struct {
 }
 
 // ID makes a node id that sorts like its name.
-func ID(name string) cluster.NodeID {
-	id, ok := cluster.ParseID(name + strings.Repeat("0", cluster.IDLen-len(name)))
+func ID(name string) model.NodeID {
+	id, ok := model.ParseID(name + strings.Repeat("0", model.IDLen-len(name)))
 	if !ok {
 		panic("forged: bad name " + name)
 	}
@@ -64,8 +64,8 @@ func ID(name string) cluster.NodeID {
 }
 
 // Slots is the set of the slots from first to last.
-func Slots(first, last int) *cluster.SlotSet {
-	s := new(cluster.SlotSet)
+func Slots(first, last int) *model.SlotSet {
+	s := new(model.SlotSet)
 	for i := first; i <= last; i++ {
 		s.Add(i)
 	}
@@ -82,8 +82,8 @@ func New(t testing.TB, name string) *Peer {
 	}
 	p := &Peer{ID: ID(name), t: t, ln: ln, Bus: ln.Addr().(*net.TCPAddr).Port, Port: 1024 + rand.IntN(9000),
 		deaf: map[int]bool{}, news: make(chan struct{}), conns: []net.Conn{nil}, remote: []string{""}}
-	p.head = cluster.Message{Sender: p.ID, Port: uint16(p.Port), BusPort: uint16(p.Bus),
-		Flags: cluster.FlagPrimary | cluster.FlagMyself, MFlags: cluster.MFlagExtData}
+	p.head = model.Message{Sender: p.ID, Port: uint16(p.Port), BusPort: uint16(p.Bus),
+		Flags: model.FlagPrimary | model.FlagMyself, MFlags: model.MFlagExtData}
 	p.head.Ext.ShardID = ID("5" + name)
 	p.wg.Add(1)
 	go p.accept()
@@ -92,10 +92,10 @@ func New(t testing.TB, name string) *Peer {
 }
 
 // Primary makes a peer that owns slots with an epoch.
-func Primary(t testing.TB, name string, epoch uint64, slots *cluster.SlotSet) *Peer {
+func Primary(t testing.TB, name string, epoch uint64, slots *model.SlotSet) *Peer {
 	t.Helper()
 	p := New(t, name)
-	p.Set(func(h *cluster.Message) { h.ConfigEpoch, h.Slots, h.CurrentEpoch = epoch, slots, epoch })
+	p.Set(func(h *model.Message) { h.ConfigEpoch, h.Slots, h.CurrentEpoch = epoch, slots, epoch })
 	return p
 }
 
@@ -111,9 +111,9 @@ func Replica(t testing.TB, name string, of *Peer) *Peer {
 }
 
 // Follow makes its headers those of a replica of a node.
-func (p *Peer) Follow(primary, shard cluster.NodeID, epoch uint64, slots *cluster.SlotSet) {
-	p.Set(func(h *cluster.Message) {
-		h.Flags = h.Flags&^cluster.FlagPrimary | cluster.FlagReplica
+func (p *Peer) Follow(primary, shard model.NodeID, epoch uint64, slots *model.SlotSet) {
+	p.Set(func(h *model.Message) {
+		h.Flags = h.Flags&^model.FlagPrimary | model.FlagReplica
 		h.ReplicaOf, h.Ext.ShardID, h.ConfigEpoch, h.Slots = primary, shard, epoch, slots
 	})
 }
@@ -133,7 +133,7 @@ func (p *Peer) Close() {
 }
 
 // Set changes what its headers say from now on.
-func (p *Peer) Set(f func(h *cluster.Message)) {
+func (p *Peer) Set(f func(h *model.Message)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f(&p.head)
@@ -234,7 +234,7 @@ func (p *Peer) read(i int, c net.Conn) {
 	}
 }
 
-func (p *Peer) take(i int, c net.Conn, msg *cluster.Message) {
+func (p *Peer) take(i int, c net.Conn, msg *model.Message) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.deaf[i] {
@@ -244,39 +244,39 @@ func (p *Peer) take(i int, c net.Conn, msg *cluster.Message) {
 	p.log = append(p.log, Received{time.Now(), i, msg})
 	close(p.news)
 	p.news = make(chan struct{})
-	if !p.silent && (msg.Type == cluster.TypePing || msg.Type == cluster.TypeMeet) {
-		p.write(c, p.message(cluster.TypePong))
+	if !p.silent && (msg.Type == model.TypePing || msg.Type == model.TypeMeet) {
+		p.write(c, p.message(model.TypePong))
 	}
 }
 
 func (p *Peer) String() string { return p.ID.String()[:4] }
 
 // message starts a message of its own; p.mu is held.
-func (p *Peer) message(t cluster.Type) *cluster.Message {
+func (p *Peer) message(t model.Type) *model.Message {
 	m := p.head
 	m.Type = t
 	m.CurrentEpoch = max(m.CurrentEpoch, p.epoch)
-	if t > cluster.TypeMeet {
-		m.Ext, m.MFlags = cluster.Extensions{}, m.MFlags&^cluster.MFlagExtData
+	if t > model.TypeMeet {
+		m.Ext, m.MFlags = model.Extensions{}, m.MFlags&^model.MFlagExtData
 	}
 	return &m
 }
 
 // Message starts a message of type t with its header as it is now.
-func (p *Peer) Message(t cluster.Type) *cluster.Message {
+func (p *Peer) Message(t model.Type) *model.Message {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.message(t)
 }
 
 // write sends; a connection that is gone shows when somebody waits for an answer.
-func (p *Peer) write(c net.Conn, m *cluster.Message) {
+func (p *Peer) write(c net.Conn, m *model.Message) {
 	c.SetWriteDeadline(time.Now().Add(patience))
 	c.Write(wire.Encode(nil, m))
 }
 
 // Send sends a message on the connection that it dialled.
-func (p *Peer) Send(m *cluster.Message) {
+func (p *Peer) Send(m *model.Message) {
 	p.t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -288,7 +288,7 @@ func (p *Peer) Send(m *cluster.Message) {
 
 // SendBack sends a message on the last connection that it accepted: the node's
 // own outbound link.
-func (p *Peer) SendBack(m *cluster.Message) {
+func (p *Peer) SendBack(m *model.Message) {
 	p.t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -321,42 +321,42 @@ func Meet(bus int, peers ...*Peer) {
 		p.t.Helper()
 		p.Dial(bus)
 		marks[i] = p.Mark()
-		p.Send(p.Message(cluster.TypeMeet))
+		p.Send(p.Message(model.TypeMeet))
 	}
 	for i, p := range peers {
-		p.AwaitFrom(marks[i], "a connection back", func(r Received) bool { return r.Conn > 0 && r.Msg.Type == cluster.TypePing })
+		p.AwaitFrom(marks[i], "a connection back", func(r Received) bool { return r.Conn > 0 && r.Msg.Type == model.TypePing })
 		// Its PONG to that gave the node its name. What follows on the same connection
 		// comes after that, and what it asks then, anywhere, counts whole.
 		mark := p.Mark()
-		p.SendBack(p.Message(cluster.TypePing))
-		p.AwaitFrom(mark, "PONG on its connection", func(r Received) bool { return r.Conn > 0 && r.Msg.Type == cluster.TypePong })
+		p.SendBack(p.Message(model.TypePing))
+		p.AwaitFrom(mark, "PONG on its connection", func(r Received) bool { return r.Conn > 0 && r.Msg.Type == model.TypePong })
 		p.Ping()
 	}
 }
 
 // Entry is what a peer says in gossip about another.
-func (p *Peer) Entry(flags cluster.Flags) cluster.GossipEntry {
+func (p *Peer) Entry(flags model.Flags) model.GossipEntry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return cluster.GossipEntry{Node: p.ID, IP: "127.0.0.1", Port: uint16(p.Port), BusPort: uint16(p.Bus), Flags: flags,
+	return model.GossipEntry{Node: p.ID, IP: "127.0.0.1", Port: uint16(p.Port), BusPort: uint16(p.Bus), Flags: flags,
 		PongRecvSec: uint32(time.Now().Unix())}
 }
 
 // Ping sends PING with a gossip section and returns the PONG; everything sent
 // before on this connection has been processed then.
-func (p *Peer) Ping(gossip ...cluster.GossipEntry) *cluster.Message {
+func (p *Peer) Ping(gossip ...model.GossipEntry) *model.Message {
 	p.t.Helper()
-	m := p.Message(cluster.TypePing)
+	m := p.Message(model.TypePing)
 	m.Gossip = gossip
 	return p.Ask(m)
 }
 
 // Ask sends a PING or MEET made by the test and returns the PONG.
-func (p *Peer) Ask(m *cluster.Message) *cluster.Message {
+func (p *Peer) Ask(m *model.Message) *model.Message {
 	p.t.Helper()
 	mark := p.Mark()
 	p.Send(m)
-	return p.AwaitFrom(mark, "PONG", func(r Received) bool { return r.Conn == 0 && r.Msg.Type == cluster.TypePong }).Msg
+	return p.AwaitFrom(mark, "PONG", func(r Received) bool { return r.Conn == 0 && r.Msg.Type == model.TypePong }).Msg
 }
 
 // Mark is the present end of what was received.
@@ -374,7 +374,7 @@ func (p *Peer) Since(mark int) []Received {
 }
 
 // Count counts the messages of a type after a mark.
-func (p *Peer) Count(mark int, t cluster.Type) (n int) {
+func (p *Peer) Count(mark int, t model.Type) (n int) {
 	for _, r := range p.Since(mark) {
 		if r.Msg.Type == t {
 			n++
@@ -398,7 +398,7 @@ func (p *Peer) Remote(i int) string {
 }
 
 // AwaitType waits for a message of a type after a mark.
-func (p *Peer) AwaitType(mark int, t cluster.Type) Received {
+func (p *Peer) AwaitType(mark int, t model.Type) Received {
 	p.t.Helper()
 	return p.AwaitFrom(mark, t.String(), func(r Received) bool { return r.Msg.Type == t })
 }
@@ -427,15 +427,15 @@ func (p *Peer) AwaitFrom(mark int, what string, fits func(r Received) bool) Rece
 }
 
 // Request is its request for a vote, as it should be.
-func (p *Peer) Request(epoch uint64) *cluster.Message {
-	m := p.Message(cluster.TypeAuthRequest)
+func (p *Peer) Request(epoch uint64) *model.Message {
+	m := p.Message(model.TypeAuthRequest)
 	m.CurrentEpoch = epoch
 	return m
 }
 
 // Fail is its word that a node has failed.
-func (p *Peer) Fail(id cluster.NodeID) *cluster.Message {
-	m := p.Message(cluster.TypeFail)
+func (p *Peer) Fail(id model.NodeID) *model.Message {
+	m := p.Message(model.TypeFail)
 	m.Fail = id
 	return m
 }

@@ -8,7 +8,7 @@ import (
 	"net"
 
 	"github.com/skeindb/skein/internal/base/connlimit"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/durable/repl"
 	"github.com/skeindb/skein/internal/server/netio"
@@ -41,7 +41,7 @@ func (s *Server) newLogins() *nodelogin.Logins {
 	return nodelogin.New(nodelogin.Options{Config: s.Config, ACL: s.acl, Engine: s.engine, View: s.newestView})
 }
 
-func (s *Server) newestView() *cluster.View { return s.bus.Newest() }
+func (s *Server) newestView() *model.View { return s.bus.Newest() }
 
 // dialPrimary is repl.Options.Dial. A replica logs in as a node if its primary is a current Skein.
 func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.ReadWriteCloser, error) {
@@ -65,7 +65,7 @@ func (s *Server) dialPrimary(ctx context.Context, host string, port int) (io.Rea
 
 // logInForMigration is byslot.Options.LogIn.
 func (s *Server) logInForMigration(ctx context.Context, conn net.Conn, node string, internal bool) (done bool, err error) {
-	id, _ := cluster.ParseID(node) // if it is none, no member has it
+	id, _ := model.ParseID(node) // if it is none, no member has it
 	if !internal {
 		loggedIn, err := s.logins.AsReplicationUser(ctx, conn, id, nodelogin.Needed)
 		return loggedIn != nil, err

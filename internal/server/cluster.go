@@ -13,8 +13,8 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/sentinel"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/server/network"
@@ -95,7 +95,7 @@ func (t busTransport) Dial(ctx context.Context, d *net.Dialer, addr string) (net
 	return t.s.env.Dial(ctx, d, addr)
 }
 
-func (t busTransport) DialClientPort(ctx context.Context, a cluster.Addr) (net.Conn, error) {
+func (t busTransport) DialClientPort(ctx context.Context, a model.Addr) (net.Conn, error) {
 	return t.s.dialer.Node(ctx, a)
 }
 
@@ -135,13 +135,13 @@ func (s *Server) findBusPort() int64 {
 	case c.ClusterPort.Get() != 0:
 		return c.ClusterPort.Get()
 	case c.TLSCluster.Get():
-		return c.TLSPort.Get() + cluster.BusOffset
+		return c.TLSPort.Get() + model.BusOffset
 	}
-	return c.Port.Get() + cluster.BusOffset
+	return c.Port.Get() + model.BusOffset
 }
 
 // clusterSettings returns the machine's settings as configured now.
-func (s *Server) clusterSettings() cluster.Settings {
+func (s *Server) clusterSettings() model.Settings {
 	c := s.Config
 	or := func(announced, own int64) uint16 {
 		if announced != 0 {
@@ -149,35 +149,35 @@ func (s *Server) clusterSettings() cluster.Settings {
 		}
 		return uint16(own)
 	}
-	set := cluster.DefaultSettings()
-	set.NodeTimeout = cluster.Millis(c.NodeTimeout().Milliseconds())
-	set.PingInterval = cluster.Millis(c.ClusterPingInterval.Get())
+	set := model.DefaultSettings()
+	set.NodeTimeout = model.Millis(c.NodeTimeout().Milliseconds())
+	set.PingInterval = model.Millis(c.ClusterPingInterval.Get())
 	set.GossipPercent = int(c.ClusterGossipPercent.Get())
-	set.Ports = cluster.Addr{
+	set.Ports = model.Addr{
 		Port:    or(c.ClusterAnnouncePort.Get(), c.Port.Get()),
 		TLSPort: or(c.ClusterAnnounceTLSPort.Get(), c.TLSPort.Get()),
 		BusPort: or(c.ClusterAnnounceBusPort.Get(), s.busPort),
 	}
 	set.AnnounceIP = c.ClusterAnnounceIP.Get()
-	set.Names = cluster.Names{
+	set.Names = model.Names{
 		Hostname: c.ClusterAnnounceHostname.Get(), Nodename: c.ClusterAnnounceHumanNodename.Get(), Zone: c.AvailabilityZone.Get(),
 		ClientIPv4: c.ClusterAnnounceClientIPv4.Get(), ClientIPv6: c.ClusterAnnounceClientIPv6.Get(),
 		ClientPort: uint16(c.ClusterAnnounceClientPort.Get()), ClientTLSPort: uint16(c.ClusterAnnounceClientTLSPort.Get()),
 	}
 	set.TLSCluster, set.TLSReplication = c.TLSCluster.Get(), c.TLSReplication.Get()
 	set.ReplicaValidityFactor = min(c.ClusterReplicaValidityFactor.Get(), (1<<62)/max(int64(set.NodeTimeout), 1)) // it multiplies the timeout
-	set.ReplPingPeriod = cluster.Millis(c.ReplPingReplicaPeriod.Get() * 1000)
+	set.ReplPingPeriod = model.Millis(c.ReplPingReplicaPeriod.Get() * 1000)
 	set.ReplicaNoFailover = c.ClusterReplicaNoFailover.Get()
 	set.MigrationBarrier = int(c.ClusterMigrationBarrier.Get())
 	set.AllowReplicaMigration = c.ClusterAllowReplicaMigration.Get()
 	set.RequireFullCoverage = c.ClusterRequireFullCoverage.Get()
-	set.BlacklistTTL = cluster.Millis(c.ClusterBlacklistTTL.Get() * 1000)
-	set.ManualFailoverTimeout = cluster.Millis(c.ClusterManualFailoverTimeout.Get())
+	set.BlacklistTTL = model.Millis(c.ClusterBlacklistTTL.Get() * 1000)
+	set.ManualFailoverTimeout = model.Millis(c.ClusterManualFailoverTimeout.Get())
 	set.VoteSpacing = c.ClusterVoteSpacing.Get()
 	set.SlotlessFailover = c.ClusterSlotlessFailover.Get()
 	set.ModuleNoFailover = c.ClusterModuleNoFailover.Get()
 	set.CrashDetection = c.ClusterCrashDetection.Get() == config.CrashRefused
-	set.RefusedPeriod = cluster.Millis(c.ClusterRefusedPeriod.Get())
+	set.RefusedPeriod = model.Millis(c.ClusterRefusedPeriod.Get())
 	delay, fixed := electionDelay(c.ClusterElectionDelay.Get(), &set)
 	set.SetElectionDelay(delay)
 	set.EarlyElection = !fixed
@@ -198,12 +198,12 @@ func (s *Server) clusterSettings() cluster.Settings {
 // fastElectionDelay is the automatic delay if crashes are detected by refused connections.
 // FAIL is then known everywhere within the time of one message, because the first node that
 // counts a majority sends it to all.
-const fastElectionDelay cluster.Millis = 100
+const fastElectionDelay model.Millis = 100
 
 // electionDelay reads cluster-election-delay, which was checked when it was set. fixed says
 // that it is a number, which then applies whatever else is known.
-func electionDelay(text string, set *cluster.Settings) (delay cluster.Millis, fixed bool) {
-	delay = cluster.ScaledElectionDelay(set.NodeTimeout)
+func electionDelay(text string, set *model.Settings) (delay model.Millis, fixed bool) {
+	delay = model.ScaledElectionDelay(set.NodeTimeout)
 	switch {
 	case text == config.ElectionScaled:
 		return delay, false
@@ -216,7 +216,7 @@ func electionDelay(text string, set *cluster.Settings) (delay cluster.Millis, fi
 	if err != nil {
 		panic(fmt.Sprintf("server: cluster-election-delay %q", text))
 	}
-	return cluster.Millis(ms), true
+	return model.Millis(ms), true
 }
 
 // clusterDirectives returns the directives that may change the machine's settings at run

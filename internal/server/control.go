@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/journal"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -83,12 +83,12 @@ func (s *Server) HasData() bool {
 		return false
 	}
 	v, st := s.bus.InForce(), s.repl.Status()
-	return v != nil && v.Myself().Flags.Has(cluster.FlagReplica) == st.Replica && (!st.Replica || st.LinkUp)
+	return v != nil && v.Myself().Flags.Has(model.FlagReplica) == st.Replica && (!st.Replica || st.LinkUp)
 }
 
 // State is what a test can see of a cluster node without sending it a command.
 type State struct {
-	View *cluster.View
+	View *model.View
 	// Loading is set while the node reads its data, or checks whether a replica has
 	// newer data.
 	Loading bool

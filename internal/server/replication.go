@@ -10,7 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/base/logfmt"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/durable/aside"
 	"github.com/skeindb/skein/internal/durable/changelog"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -173,9 +173,9 @@ func (c clusterRepl) Follow(host string, port int, full bool) {
 	c.Repl.Follow(host, port, repl.FollowOptions{Full: full})
 }
 func (c clusterRepl) Generation(id string) uint64 { return changelog.Generation(id) }
-func (c clusterRepl) Position() cluster.Position {
+func (c clusterRepl) Position() model.Position {
 	h, changed := c.changes.LastChange()
-	p := cluster.Position{ID: h.ID, Offset: uint64(h.Next - 1), Changed: uint64(changed), Generation: changelog.Generation(h.ID)}
+	p := model.Position{ID: h.ID, Offset: uint64(h.Next - 1), Changed: uint64(changed), Generation: changelog.Generation(h.ID)}
 	if h.Second > 0 {
 		p.PrevID, p.Fork = h.ID2, uint64(h.Second-1)
 	}

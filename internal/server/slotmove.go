@@ -10,10 +10,10 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/journal"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/fanout"
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/sentinel"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/durable/aof"
@@ -128,20 +128,20 @@ type slotCluster struct {
 func (c slotCluster) MyID() string { return c.b.View().Myself().ID.String() }
 
 func (c slotCluster) Node(id string) (n byslot.Node, ok bool) {
-	parsed, ok := cluster.ParseID(id)
+	parsed, ok := model.ParseID(id)
 	if !ok {
 		return n, false
 	}
 	v := c.b.View().Node(parsed)
-	if v == nil || v.Flags.Has(cluster.FlagHandshake) {
+	if v == nil || v.Flags.Has(model.FlagHandshake) {
 		return n, false
 	}
 	port := v.Addr.Port
 	if c.tls() {
 		port = v.Addr.TLSPort
 	}
-	return byslot.Node{Host: v.Addr.IP, Port: strconv.Itoa(int(port)), Shard: v.ShardID.String(), Redis: v.SecretKind == cluster.SecretRedis,
-		Primary: v.Flags.Has(cluster.FlagPrimary) && !v.Flags.Has(cluster.FlagFail)}, true
+	return byslot.Node{Host: v.Addr.IP, Port: strconv.Itoa(int(port)), Shard: v.ShardID.String(), Redis: v.SecretKind == model.SecretRedis,
+		Primary: v.Flags.Has(model.FlagPrimary) && !v.Flags.Has(model.FlagFail)}, true
 }
 
 func (c slotCluster) Replicas() []string { return c.b.OwnLiveReplicaIDs() }
@@ -158,7 +158,7 @@ func (c slotCluster) Owner(slot int) string {
 // the target owns the slots, and must not see a view in which this node still does.
 func (c slotCluster) Owners(slots *byslot.Slots) (ids []string) {
 	v := c.b.InForce()
-	var seen []*cluster.NodeView
+	var seen []*model.NodeView
 	slots.Each(func(slot int) {
 		n := v.Owner(slot)
 		if slices.Contains(seen, n) {
@@ -214,14 +214,14 @@ func unsure(err error) error {
 func (c slotCluster) Coming() map[string]byslot.Coming {
 	all := map[string]byslot.Coming{}
 	for _, h := range c.b.View().Safe.Moves {
-		if h.Stage != cluster.MoveAwaited && h.Stage != cluster.MoveTaken {
+		if h.Stage != model.MoveAwaited && h.Stage != model.MoveTaken {
 			continue
 		}
 		var s byslot.Slots
 		for slot := range h.Slots.All() {
 			s.Add(slot)
 		}
-		all[h.ID.String()] = byslot.Coming{Slots: s, Taken: h.Stage == cluster.MoveTaken}
+		all[h.ID.String()] = byslot.Coming{Slots: s, Taken: h.Stage == model.MoveTaken}
 	}
 	return all
 }

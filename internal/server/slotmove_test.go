@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // startNode runs a node of a cluster until the test ends.
@@ -76,7 +76,7 @@ func TestMoverGoesByTheViewInForce(t *testing.T) {
 			}
 		}
 	}
-	if _, err := s.bus.Admin(cluster.AddSlots{Slots: []int{slot, slot + 1}}); err != nil {
+	if _, err := s.bus.Admin(model.AddSlots{Slots: []int{slot, slot + 1}}); err != nil {
 		t.Fatal(err)
 	}
 	until("the owner", func() bool { return slices.Equal(mover.Owners(&slots), []string{me}) })
@@ -84,7 +84,7 @@ func TestMoverGoesByTheViewInForce(t *testing.T) {
 	s.store.Lock(slot) // by a command that runs
 	given := make(chan error, 1)
 	go func() {
-		_, err := s.bus.Admin(cluster.DelSlots{Slots: []int{slot}})
+		_, err := s.bus.Admin(model.DelSlots{Slots: []int{slot}})
 		given <- err
 	}()
 	until("a view without owner", func() bool { return s.bus.View().Owner(slot) == nil })

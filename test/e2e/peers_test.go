@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/fakepeer"
 	"github.com/skeindb/skein/test/proc"
 )
@@ -21,8 +21,8 @@ import (
 const busOffset = 10000
 
 // A fifth of the slots, for five primaries.
-func fifth(k int) *cluster.SlotSet {
-	return fakepeer.Slots(k*cluster.SlotCount/5, (k+1)*cluster.SlotCount/5-1)
+func fifth(k int) *model.SlotSet {
+	return fakepeer.Slots(k*model.SlotCount/5, (k+1)*model.SlotCount/5-1)
 }
 
 // startNode starts a cluster node with a node timeout in milliseconds.
@@ -32,7 +32,7 @@ func startNode(t *testing.T, timeout int, args ...string) *proc.Node {
 }
 
 // ownSlots makes the node the owner of a range of slots with an epoch.
-func ownSlots(n *proc.Node, epoch int, slots *cluster.SlotSet) {
+func ownSlots(n *proc.Node, epoch int, slots *model.SlotSet) {
 	for first, last := range slots.Ranges() {
 		n.Must("CLUSTER", "ADDSLOTSRANGE", first, last)
 	}
@@ -46,7 +46,7 @@ func meet(n *proc.Node, peers ...*fakepeer.Peer) {
 
 // line is the node's line of CLUSTER NODES about an id, as fields; nil if it does
 // not know it.
-func line(t *testing.T, n *proc.Node, id cluster.NodeID) []string {
+func line(t *testing.T, n *proc.Node, id model.NodeID) []string {
 	t.Helper()
 	for l := range strings.Lines(n.Text("CLUSTER", "NODES")) {
 		if f := strings.Fields(l); len(f) >= 8 && f[0] == id.String() {
@@ -57,7 +57,7 @@ func line(t *testing.T, n *proc.Node, id cluster.NodeID) []string {
 }
 
 // flags are the flags of an id in CLUSTER NODES, "" if it is unknown.
-func flags(t *testing.T, n *proc.Node, id cluster.NodeID) string {
+func flags(t *testing.T, n *proc.Node, id model.NodeID) string {
 	t.Helper()
 	if f := line(t, n, id); f != nil {
 		return f[2]
@@ -66,7 +66,7 @@ func flags(t *testing.T, n *proc.Node, id cluster.NodeID) string {
 }
 
 // waitFlags waits until the node shows an id with these flags.
-func waitFlags(t *testing.T, n *proc.Node, id cluster.NodeID, want string) time.Duration {
+func waitFlags(t *testing.T, n *proc.Node, id model.NodeID, want string) time.Duration {
 	t.Helper()
 	return proc.Wait(t, proc.Patience, fmt.Sprintf("%s shows %.4s as %q", n, id, want), func() string {
 		if got := flags(t, n, id); got != want {
@@ -132,7 +132,7 @@ func TestFailureReports(t *testing.T) {
 			t.Fatalf("COUNT-FAILURE-REPORTS: %s, want %s", got, want)
 		}
 	}
-	suspect := c.Entry(cluster.FlagPrimary | cluster.FlagPFail)
+	suspect := c.Entry(model.FlagPrimary | model.FlagPFail)
 
 	// Without own suspicion no number of reports makes FAIL.
 	for _, p := range []*fakepeer.Peer{b, d, f, r, e} {
@@ -140,7 +140,7 @@ func TestFailureReports(t *testing.T) {
 	}
 	count("3") // neither the replica nor the primary without slots
 	for _, p := range voters {
-		p.Ping(c.Entry(cluster.FlagPrimary))
+		p.Ping(c.Entry(model.FlagPrimary))
 	}
 	count("0")
 	logged(t, n, "reported back online", "node="+c.ID.String(), "other="+b.ID.String())
@@ -158,11 +158,11 @@ func TestFailureReports(t *testing.T) {
 	b.AwaitFrom(mark, "a ping about all that are suspected", func(r fakepeer.Received) bool {
 		seen := 0
 		for _, g := range r.Msg.Gossip {
-			if g.Flags.Has(cluster.FlagPFail) {
+			if g.Flags.Has(model.FlagPFail) {
 				seen++
 			}
 		}
-		return r.Msg.Type == cluster.TypePing && seen == len(quiet)+1
+		return r.Msg.Type == model.TypePing && seen == len(quiet)+1
 	})
 	// Five primaries with slots: two views of c are not enough, the third is.
 	b.Ping(suspect)
@@ -178,7 +178,7 @@ func TestFailureReports(t *testing.T) {
 		t.Fatalf("with 3 of 5 views c is %q", got)
 	}
 	for p, mark := range marks {
-		if got := p.AwaitType(mark, cluster.TypeFail); got.Msg.Fail != c.ID {
+		if got := p.AwaitType(mark, model.TypeFail); got.Msg.Fail != c.ID {
 			t.Errorf("FAIL about %v", got.Msg.Fail)
 		}
 	}
@@ -198,9 +198,9 @@ func TestGossipCount(t *testing.T) {
 	meet(n, b)
 	known := 2
 	for _, size := range []int{4, 30, 100, 1000} {
-		var entries []cluster.GossipEntry
+		var entries []model.GossipEntry
 		for ; known < size; known++ {
-			e := sink.Entry(cluster.FlagPrimary)
+			e := sink.Entry(model.FlagPrimary)
 			e.Node = fakepeer.ID(fmt.Sprintf("%04d", known))
 			entries = append(entries, e)
 		}
@@ -249,8 +249,8 @@ func TestSuspicion(t *testing.T) {
 	var suspectedAt, reconnectedAt time.Time
 	var ping int64
 	for end := time.Now().Add(3 * T); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		y.Send(&cluster.Message{Type: cluster.TypePublish, Sender: y.ID, Port: uint16(y.Port), BusPort: uint16(y.Bus), Flags: cluster.FlagPrimary | cluster.FlagMyself,
-			Pub: &cluster.Publish{Channel: []byte("c"), Payload: []byte("m")}})
+		y.Send(&model.Message{Type: model.TypePublish, Sender: y.ID, Port: uint16(y.Port), BusPort: uint16(y.Bus), Flags: model.FlagPrimary | model.FlagMyself,
+			Pub: &model.Publish{Channel: []byte("c"), Payload: []byte("m")}})
 		if f := line(t, n, x.ID); suspectedAt.IsZero() && f[2] == "master,fail?" {
 			suspectedAt = time.Now()
 			ping, _ = strconv.ParseInt(f[4], 10, 64)
@@ -296,7 +296,7 @@ func TestVoting(t *testing.T) {
 	meet(n, b, c, r, s, e, u)
 	epoch := uint64(10)
 	// ask sends a request and reports whether it was granted.
-	ask := func(p *fakepeer.Peer, epoch uint64, edit func(m *cluster.Message)) bool {
+	ask := func(p *fakepeer.Peer, epoch uint64, edit func(m *model.Message)) bool {
 		t.Helper()
 		m := p.Request(epoch)
 		if edit != nil {
@@ -308,7 +308,7 @@ func TestVoting(t *testing.T) {
 		if acksSent(t, n) == before {
 			return false
 		}
-		ack := p.AwaitType(mark, cluster.TypeAuthAck)
+		ack := p.AwaitType(mark, model.TypeAuthAck)
 		if ack.Conn == 0 || ack.Msg.CurrentEpoch != epoch {
 			t.Errorf("ACK on connection %d with epoch %d, want the node's own, %d", ack.Conn, ack.Msg.CurrentEpoch, epoch)
 		}
@@ -327,7 +327,7 @@ func TestVoting(t *testing.T) {
 	}
 	refused(r, "its primary is up")
 	epoch++
-	if !ask(r, epoch, func(m *cluster.Message) { m.MFlags |= cluster.MFlagForceAck }) {
+	if !ask(r, epoch, func(m *model.Message) { m.MFlags |= model.MFlagForceAck }) {
 		t.Errorf("no vote for a forced request")
 	}
 	b.Send(b.Fail(c.ID))
@@ -356,11 +356,11 @@ func TestVoting(t *testing.T) {
 	refused(u, "its primary is unknown")
 	mark := r.Mark()
 	stale := fakepeer.Slots(6000, 6000) // b's
-	if ask(r, epoch, func(m *cluster.Message) { m.ConfigEpoch, m.Slots = 1, stale }) {
+	if ask(r, epoch, func(m *model.Message) { m.ConfigEpoch, m.Slots = 1, stale }) {
 		t.Errorf("vote for a stale claim")
 	}
 	refused(r, "it claims a slot that has a newer owner", "slot=6000", "epoch=2", "requestEpoch=1", "other="+b.ID.String())
-	if up := r.AwaitType(mark, cluster.TypeUpdate).Msg.Update; up.Node != b.ID || up.ConfigEpoch != 2 {
+	if up := r.AwaitType(mark, model.TypeUpdate).Msg.Update; up.Node != b.ID || up.ConfigEpoch != 2 {
 		t.Errorf("UPDATE about %v", up.Node)
 	}
 	// The same primary twice within 2T: Valkey's rule is the default.
@@ -415,10 +415,10 @@ func TestForgedClaims(t *testing.T) {
 
 	// b claims what it lost long ago, to c.
 	mark := b.Mark()
-	claim := b.Message(cluster.TypePing)
-	claim.Slots = fakepeer.Slots(cluster.SlotCount/5, 2*cluster.SlotCount/5+99)
+	claim := b.Message(model.TypePing)
+	claim.Slots = fakepeer.Slots(model.SlotCount/5, 2*model.SlotCount/5+99)
 	b.Ask(claim)
-	up := b.AwaitType(mark, cluster.TypeUpdate).Msg.Update
+	up := b.AwaitType(mark, model.TypeUpdate).Msg.Update
 	if up.Node != c.ID || up.ConfigEpoch != 3 || up.Slots.Len() != fifth(2).Len() {
 		t.Errorf("UPDATE about %v, epoch %d, %d slots", up.Node, up.ConfigEpoch, up.Slots.Len())
 	}
@@ -427,8 +427,8 @@ func TestForgedClaims(t *testing.T) {
 	}
 	self := fakepeer.ID("") // of the node
 	copy(self[:], n.Text("CLUSTER", "MYID"))
-	m := b.Message(cluster.TypeUpdate)
-	m.Update = &cluster.Update{ConfigEpoch: 99, Node: self, Slots: fakepeer.Slots(0, 0)}
+	m := b.Message(model.TypeUpdate)
+	m.Update = &model.Update{ConfigEpoch: 99, Node: self, Slots: fakepeer.Slots(0, 0)}
 	b.Send(m)
 	b.Ping()
 	logged(t, n, "UPDATE about this node ignored")
@@ -437,9 +437,9 @@ func TestForgedClaims(t *testing.T) {
 	}
 
 	// r says that it is a primary, with c's slots and a newer epoch.
-	r.Set(func(h *cluster.Message) {
-		h.ReplicaOf = cluster.NodeID{}
-		h.Flags = h.Flags&^cluster.FlagReplica | cluster.FlagPrimary
+	r.Set(func(h *model.Message) {
+		h.ReplicaOf = model.NodeID{}
+		h.Flags = h.Flags&^model.FlagReplica | model.FlagPrimary
 		h.ConfigEpoch = 20
 	})
 	r.Ping()
@@ -462,7 +462,7 @@ func TestGossipAddsAndMoves(t *testing.T) {
 	x.Close()
 	waitFlags(t, n, x.ID, "master,fail?")
 	moved := fakepeer.New(t, "x")
-	b.Ping(moved.Entry(cluster.FlagPrimary))
+	b.Ping(moved.Entry(model.FlagPrimary))
 	waitFlags(t, n, x.ID, "master")
 	if got, want := line(t, n, x.ID)[1], fmt.Sprintf("127.0.0.1:%d@%d", moved.Port, moved.Bus); got != want {
 		t.Errorf("address %s, want %s", got, want)
@@ -471,21 +471,21 @@ func TestGossipAddsAndMoves(t *testing.T) {
 	// A stranger is answered, and what it says is ignored; a member's word adds.
 	y, stranger := fakepeer.New(t, "y"), fakepeer.New(t, "w")
 	stranger.Dial(n.Port + busOffset)
-	stranger.Ping(y.Entry(cluster.FlagPrimary))
+	stranger.Ping(y.Entry(model.FlagPrimary))
 	for _, p := range []*fakepeer.Peer{y, stranger} {
 		if got := flags(t, n, p.ID); got != "" {
 			t.Errorf("%s is in the table by a stranger's word: %q", p, got)
 		}
 	}
-	b.Ping(y.Entry(cluster.FlagPrimary))
+	b.Ping(y.Entry(model.FlagPrimary))
 	waitFlags(t, n, y.ID, "master")
-	y.AwaitType(0, cluster.TypePing)
+	y.AwaitType(0, model.TypePing)
 
 	// A member that never heard of FORGET goes on talking of y.
 	forgot := time.Now()
 	n.Must("CLUSTER", "FORGET", y.ID.String())
 	proc.Wait(t, proc.Patience, "y is known again", func() string {
-		b.Ping(y.Entry(cluster.FlagPrimary))
+		b.Ping(y.Entry(model.FlagPrimary))
 		if flags(t, n, y.ID) == "" {
 			return "not yet"
 		}
@@ -515,7 +515,7 @@ func TestReconnect(t *testing.T) {
 		})
 		best = min(best, took)
 		mark := x.Mark()
-		x.AwaitFrom(mark-1, "PING on it", func(r fakepeer.Received) bool { return r.Conn == conns+1 && r.Msg.Type == cluster.TypePing })
+		x.AwaitFrom(mark-1, "PING on it", func(r fakepeer.Received) bool { return r.Conn == conns+1 && r.Msg.Type == model.TypePing })
 	}
 	proc.AtMost(t, "quickest new connection", best, 300*time.Millisecond) // three ticks
 	for i := 1; i <= x.Conns(); i++ {
@@ -582,20 +582,20 @@ func TestMeetDeadPort(t *testing.T) {
 func TestManualFailoverAborts(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 15000) // the timeout is the default, 5 s
-	ownSlots(n, 1, fakepeer.Slots(0, cluster.SlotCount-1))
+	ownSlots(n, 1, fakepeer.Slots(0, model.SlotCount-1))
 	n.WaitSet("k", "0")
 	r := fakepeer.New(t, "r")
 	meet(n, r)
-	var self, shard cluster.NodeID
+	var self, shard model.NodeID
 	copy(self[:], n.Text("CLUSTER", "MYID"))
 	copy(shard[:], n.Text("CLUSTER", "MYSHARDID"))
-	r.Follow(self, shard, 1, fakepeer.Slots(0, cluster.SlotCount-1))
+	r.Follow(self, shard, 1, fakepeer.Slots(0, model.SlotCount-1))
 	r.Ping()
 	waitFlags(t, n, r.ID, "slave")
 
 	start, mark := time.Now(), r.Mark()
-	r.Send(r.Message(cluster.TypeMFStart))
-	r.AwaitFrom(mark, "a ping with PAUSED", func(m fakepeer.Received) bool { return m.Msg.MFlags&cluster.MFlagPaused != 0 })
+	r.Send(r.Message(model.TypeMFStart))
+	r.AwaitFrom(mark, "a ping with PAUSED", func(m fakepeer.Received) bool { return m.Msg.MFlags&model.MFlagPaused != 0 })
 	offset := n.InfoInt("replication", "master_repl_offset")
 	if _, err := n.Do("SET", "k", "1"); err != nil { // waits
 		t.Fatal(err)
@@ -607,11 +607,11 @@ func TestManualFailoverAborts(t *testing.T) {
 	proc.AtMost(t, "wait of a write after MFSTART", took, 9*time.Second)
 	paused, pings := 0, 0
 	for _, m := range r.Since(mark) {
-		if m.Msg.MFlags&cluster.MFlagPaused == 0 {
+		if m.Msg.MFlags&model.MFlagPaused == 0 {
 			continue
 		}
 		paused++
-		if m.Msg.Type == cluster.TypePing {
+		if m.Msg.Type == model.TypePing {
 			pings++
 		}
 		if m.Msg.Offset != uint64(offset) {
@@ -621,7 +621,7 @@ func TestManualFailoverAborts(t *testing.T) {
 	if pings < 25 || pings > 60 {
 		t.Errorf("%d pings with PAUSED in 5 s, want one a tick", pings)
 	}
-	if m := r.Ping(); m.MFlags&cluster.MFlagPaused != 0 {
+	if m := r.Ping(); m.MFlags&model.MFlagPaused != 0 {
 		t.Errorf("PAUSED after the end")
 	}
 }
@@ -654,7 +654,7 @@ func TestLinkSendLimit(t *testing.T) {
 		return ""
 	})
 	proc.Wait(t, proc.Patience, "y gets all", func() string {
-		if got := y.Count(mark, cluster.TypePublish); got != sent {
+		if got := y.Count(mark, model.TypePublish); got != sent {
 			return fmt.Sprintf("%d of %d", got, sent)
 		}
 		return ""

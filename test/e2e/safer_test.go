@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/fakepeer"
 	"github.com/skeindb/skein/test/proc"
 )
@@ -25,8 +25,8 @@ import (
 // say.
 func candidate(t *testing.T, args ...string) (n *proc.Node, b, c, d *fakepeer.Peer) {
 	t.Helper()
-	third := func(k int) *cluster.SlotSet {
-		return fakepeer.Slots(k*cluster.SlotCount/3, (k+1)*cluster.SlotCount/3-1)
+	third := func(k int) *model.SlotSet {
+		return fakepeer.Slots(k*model.SlotCount/3, (k+1)*model.SlotCount/3-1)
 	}
 	n = startNode(t, 2000, append([]string{"--cluster-replica-validity-factor", "0", "--cluster-sync-guard", "no"}, args...)...)
 	b, c, d = fakepeer.Primary(t, "b", 2, third(0)), fakepeer.Primary(t, "c", 3, third(1)), fakepeer.Primary(t, "d", 4, third(2))
@@ -39,7 +39,7 @@ func candidate(t *testing.T, args ...string) (n *proc.Node, b, c, d *fakepeer.Pe
 }
 
 func ack(p *fakepeer.Peer, epoch uint64) {
-	m := p.Message(cluster.TypeAuthAck)
+	m := p.Message(model.TypeAuthAck)
 	m.CurrentEpoch = epoch
 	p.Send(m)
 	p.Ping() // what comes before it has been handled when it is answered
@@ -56,7 +56,7 @@ func TestVoteCountedOnce(t *testing.T) {
 	t.Parallel()
 	for _, guard := range []string{"yes", "no"} {
 		n, b, _, d := candidate(t, "--cluster-vote-once-guard", guard)
-		epoch := b.AwaitType(0, cluster.TypeAuthRequest).Msg.CurrentEpoch
+		epoch := b.AwaitType(0, model.TypeAuthRequest).Msg.CurrentEpoch
 		for range 3 {
 			ack(b, epoch)
 		}
@@ -76,9 +76,9 @@ func TestVoteCountedOnce(t *testing.T) {
 func TestLostElectionIsRetried(t *testing.T) {
 	t.Parallel()
 	n, b, _, d := candidate(t)
-	first := b.AwaitType(0, cluster.TypeAuthRequest)
+	first := b.AwaitType(0, model.TypeAuthRequest)
 	second := b.AwaitFrom(0, "a second request", func(r fakepeer.Received) bool {
-		return r.Msg.Type == cluster.TypeAuthRequest && r.Msg.CurrentEpoch > first.Msg.CurrentEpoch
+		return r.Msg.Type == model.TypeAuthRequest && r.Msg.CurrentEpoch > first.Msg.CurrentEpoch
 	})
 	proc.AtMost(t, "time between two requests for votes", second.At.Sub(first.At), 2*time.Second)
 	for _, p := range []*fakepeer.Peer{b, d} {
@@ -95,13 +95,13 @@ func TestUnsyncedReplicaDoesNotStand(t *testing.T) {
 	n, b, _, _ := candidate(t, "--cluster-sync-guard", "yes")
 	logged(t, n, "no complete data of this shard")
 	for end := time.Now().Add(2 * time.Second); time.Now().Before(end); { // twice the longest delay
-		if b.Ping(); b.Count(0, cluster.TypeAuthRequest) > 0 {
+		if b.Ping(); b.Count(0, model.TypeAuthRequest) > 0 {
 			t.Fatal("asks for votes without data")
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
 	n.Must("CONFIG", "SET", "cluster-sync-guard", "no")
-	b.AwaitType(0, cluster.TypeAuthRequest)
+	b.AwaitType(0, model.TypeAuthRequest)
 }
 
 // A primary that is started again from an old nodes.conf in which its epoch is

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // What a slot migration promises (docs/reference/cluster.md, "What a fault can lose"). A move
@@ -37,7 +37,7 @@ func (t *transfer) carries(key string) bool { return t.keys == nil || slices.Con
 
 // undoneBy reports whether a gap may have taken the transfer from a shard, whose replicas that
 // were waited for are given.
-func (t *transfer) undoneBy(g *gap, shard cluster.NodeID, waitedFor []*process) bool {
+func (t *transfer) undoneBy(g *gap, shard model.NodeID, waitedFor []*process) bool {
 	return g.allowed && !g.returned && g.shard == shard && g.from <= t.done && t.sent <= g.to && !slices.Contains(waitedFor, g.survivor)
 }
 
@@ -154,7 +154,7 @@ func (w *replicaWatch) update() {
 	if slices.ContainsFunc(w.replicas, func(n *node) bool {
 		seen := v.Node(n.id)
 		return !n.up() || !n.state.Repl.LinkUp || n.syncedAt < n.linkedSince || !n.net.ConnectedTo(w.primary.net, clientPort) ||
-			seen == nil || seen.Primary != w.primary.id || seen.Flags.Any(cluster.FlagFail|cluster.FlagPFail)
+			seen == nil || seen.Primary != w.primary.id || seen.Flags.Any(model.FlagFail|model.FlagPFail)
 	}) {
 		w.replicas = nil
 	}
@@ -222,7 +222,7 @@ func (r *run) endImports(n *node) {
 }
 
 // moveTo returns the move that may have brought a group to a shard, or nil.
-func (g *group) moveTo(shard cluster.NodeID) *move {
+func (g *group) moveTo(shard model.NodeID) *move {
 	for _, m := range slices.Backward(g.moves) {
 		if m.to == shard && (m.ended == 0 || m.ended > g.ownedAt) {
 			return m

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Clients never write the same element twice. Each item is added once and perhaps removed,
@@ -18,8 +18,8 @@ type write struct {
 	command  []string
 	outcome  outcome
 	node     *node
-	shard    cluster.NodeID // of node, at that time
-	removes  bool           // it deletes a key or an element
+	shard    model.NodeID // of node, at that time
+	removes  bool         // it deletes a key or an element
 	sent     time.Duration
 	answered time.Duration
 	// stale is set if a node answered that had been replaced already. The write is then lost,
@@ -61,8 +61,8 @@ func (it *item) key() string {
 // A gap is a span of time whose writes the primary of a shard may lack from now on.
 type gap struct {
 	from, to time.Duration
-	shard    cluster.NodeID // zero for any
-	survivor *process       // whose data the shard goes on with
+	shard    model.NodeID // zero for any
+	survivor *process     // whose data the shard goes on with
 	allowed  bool
 	returned bool   // the source of a move has taken the slot back, with all that it had
 	reason   string // why it is not allowed

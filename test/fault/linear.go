@@ -10,7 +10,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // An operation is what a client did with one register, or learned about it. A register is a key
@@ -18,11 +18,11 @@ import (
 type operation struct {
 	kind     string // as the report shows it
 	node     *node
-	shard    cluster.NodeID // of node, for a write
-	from, to time.Duration  // to is never if no reply came
-	writes   string         // the new value; "" for a read
-	found    string         // the value before
-	blind    bool           // found is not known
+	shard    model.NodeID  // of node, for a write
+	from, to time.Duration // to is never if no reply came
+	writes   string        // the new value; "" for a read
+	found    string        // the value before
+	blind    bool          // found is not known
 }
 
 const (

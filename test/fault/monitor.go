@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/server"
 )
 
@@ -21,8 +21,8 @@ type observed struct {
 	suspectedAt time.Duration // when a primary last had it as FAIL
 	linkedSince time.Duration // when its link to a primary last came up
 	promotedAt  time.Duration
-	shard       cluster.NodeID
-	follows     cluster.NodeID // its primary; zero if it is one
+	shard       model.NodeID
+	follows     model.NodeID // its primary; zero if it is one
 	order       order
 	unapplied   int64
 	lacksWrite  bool // a command of its primary has failed here, and it has not caught up since
@@ -154,7 +154,7 @@ func (r *run) sample() {
 
 func (r *run) update(n *node, state server.State) {
 	old, me, now := n.state, state.View.Myself(), r.now()
-	if n.shard != me.ShardID && me.Flags.Has(cluster.FlagReplica) {
+	if n.shard != me.ShardID && me.Flags.Has(model.FlagReplica) {
 		for _, g := range r.groups {
 			n.dropGroup(g) // what it has is another shard's
 		}
@@ -184,7 +184,7 @@ func (r *run) update(n *node, state server.State) {
 func (r *run) trackSuspicion(n *node) {
 	for _, voter := range r.nodes {
 		if v := voter.state.View; v != nil && voter.up() && voter.mayVote() && (voter.shard != n.shard || voter.promotedAt < r.now()) {
-			if seen := v.Node(n.id); seen != nil && seen.Flags.Has(cluster.FlagFail) {
+			if seen := v.Node(n.id); seen != nil && seen.Flags.Has(model.FlagFail) {
 				n.suspectedAt = r.now()
 			}
 		}
@@ -286,7 +286,7 @@ func (r *run) judgePromotion(n *node) {
 }
 
 func (n *node) replica() bool {
-	return n.state.View != nil && n.state.View.Myself().Flags.Has(cluster.FlagReplica)
+	return n.state.View != nil && n.state.View.Myself().Flags.Has(model.FlagReplica)
 }
 
 // claims reports whether the node has its data and takes itself for the owner of a group's slot.
@@ -294,7 +294,7 @@ func (n *node) claims(g *group) bool {
 	return n.member && n.up() && n.opened && !n.replica() && n.state.View.Mine.Has(g.slot)
 }
 
-func (n *node) owns(slots *cluster.SlotSet) bool {
+func (n *node) owns(slots *model.SlotSet) bool {
 	return n.up() && n.state.View != nil && n.state.View.Mine.Overlaps(slots)
 }
 
@@ -345,11 +345,11 @@ func (r *run) unsettled() string {
 		if !n.running() || v == nil {
 			return n.name + " is not running"
 		}
-		if n.state.Loading || v.State != cluster.StateOK || n.replica() && (!n.state.Repl.LinkUp || n.mark == nil) {
+		if n.state.Loading || v.State != model.StateOK || n.replica() && (!n.state.Repl.LinkUp || n.mark == nil) {
 			return n.name + " is " + r.role(n)
 		}
 		for _, other := range members {
-			if seen := v.Node(other.id); seen == nil || seen.Primary != other.follows || seen.Flags.Any(cluster.FlagFail|cluster.FlagPFail) {
+			if seen := v.Node(other.id); seen == nil || seen.Primary != other.follows || seen.Flags.Any(model.FlagFail|model.FlagPFail) {
 				return fmt.Sprintf("%s does not see %s as %s", n, other, r.role(other))
 			}
 		}
@@ -380,7 +380,7 @@ func (r *run) role(n *node) string {
 	if n.state.Loading {
 		text += ", loading"
 	}
-	if n.state.View.State != cluster.StateOK {
+	if n.state.View.State != model.StateOK {
 		text += ", cluster_state:fail"
 	}
 	return text

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // A moveKind is a kind of slot migration, by its word in the step "move".
@@ -25,7 +25,7 @@ const (
 type move struct {
 	kind           moveKind
 	source, target *node
-	from, to       cluster.NodeID // their shards
+	from, to       model.NodeID // their shards
 	groups         []*group
 	began          time.Duration
 	ended          time.Duration // 0 until the move is known to be over
@@ -112,7 +112,7 @@ const migrateTimeout = 2 * time.Second
 func (r *run) moveSlots(kind moveKind, source, target *node, first, last int) error {
 	defer r.changingLayout()()
 	var ranges []string
-	var moving cluster.SlotSet
+	var moving model.SlotSet
 	for from, to := range source.state.View.Mine.Ranges() {
 		if from, to = max(from, first), min(to, last); from <= to {
 			ranges = append(ranges, strconv.Itoa(from), strconv.Itoa(to))

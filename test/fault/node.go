@@ -14,7 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/server"
 	"github.com/skeindb/skein/internal/server/confcheck"
 	"github.com/skeindb/skein/test/fault/memnet"
@@ -23,7 +23,7 @@ import (
 const (
 	clientPort     = 6379
 	clientPortText = "6379"
-	busPort        = clientPort + cluster.BusOffset
+	busPort        = clientPort + model.BusOffset
 )
 
 // baseConfig comes before the lines of a schedule. Clients log in as app, the operator as default.
@@ -49,7 +49,7 @@ type node struct {
 	boots    int
 	skew     time.Duration // how far the machine's clock is ahead
 	drift    float64       // how much faster it runs: 0.05 is 5%
-	id       cluster.NodeID
+	id       model.NodeID
 	member   bool  // the node belongs to the cluster, and its identity is not lost
 	retired  bool  // it never starts again
 	restart  bool  // start it when the running process exits
@@ -183,7 +183,7 @@ func (r *run) start(n *node) {
 }
 
 // identify records the ID with which a node has started.
-func (r *run) identify(n *node, id cluster.NodeID) {
+func (r *run) identify(n *node, id model.NodeID) {
 	if n.member && n.id != id {
 		r.fail(checkProcess, "%s has lost its node ID, although its nodes.conf was not removed", n)
 	}

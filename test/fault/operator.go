@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // operatorPatience is how long the operator waits for a reply or a result before giving up.
@@ -227,7 +227,7 @@ func (r *run) remove(n *node, _ []string) error {
 		}
 		successor, replicas := r.groups[i].owner, r.replicasOf(n)
 		if !n.state.View.Mine.Empty() {
-			if err := r.moveSlots(byMigrateSlots, n, successor, 0, cluster.SlotCount-1); err != nil {
+			if err := r.moveSlots(byMigrateSlots, n, successor, 0, model.SlotCount-1); err != nil {
 				return err
 			}
 		}
@@ -246,7 +246,7 @@ func (r *run) remove(n *node, _ []string) error {
 	return nil
 }
 
-func (r *run) forget(id cluster.NodeID) {
+func (r *run) forget(id model.NodeID) {
 	for _, n := range r.members() {
 		if n.running() {
 			r.command(n, "CLUSTER", "FORGET", id.String())

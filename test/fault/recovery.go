@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // convergeWithin covers repl-timeout, after which a replica gives up a dead link, and a full sync.
@@ -214,7 +214,7 @@ func (r *run) coverSlots() bool {
 		return false
 	}
 	successor, add, del := primaries[0], []string{"CLUSTER", "ADDSLOTS"}, []string{"CLUSTER", "DELSLOTS"}
-	for slot := range cluster.SlotCount {
+	for slot := range model.SlotCount {
 		owner := successor.state.View.Owner(slot)
 		awaited := owner != nil && slices.ContainsFunc(r.nodes, func(n *node) bool { return n.lost && n.id == owner.ID && len(r.replicasOf(n)) > 0 })
 		if awaited || slices.ContainsFunc(primaries, func(n *node) bool { return n.state.View.Mine.Has(slot) }) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/test/fault/memnet"
 )
 
@@ -53,8 +53,8 @@ type group struct {
 	tag         string // with braces
 	db          int
 
-	owner     *node          // the primary with the best claim to the slot
-	shard     cluster.NodeID // of owner, when it last claimed the slot
+	owner     *node        // the primary with the best claim to the slot
+	shard     model.NodeID // of owner, when it last claimed the slot
 	epoch     uint64
 	ownedAt   time.Duration   // when owner took over
 	failovers []time.Duration // when a promoted replica took over
@@ -64,13 +64,13 @@ type group struct {
 	// operator assigned the slot anew.
 	contestedAt time.Duration
 
-	move       *move            // the last attempt to move the slot; nil if there was none
-	moves      []*move          // all of them
-	shards     []cluster.NodeID // that have had the slot, or were to get it
-	other      *node            // see trackOther
-	otherAt    time.Duration    // when it was promoted
-	exporter   *process         // the source of the atomic move by which owner got the slot
-	claimKnown bool             // most voters have seen that the owner's shard has the slot
+	move       *move          // the last attempt to move the slot; nil if there was none
+	moves      []*move        // all of them
+	shards     []model.NodeID // that have had the slot, or were to get it
+	other      *node          // see trackOther
+	otherAt    time.Duration  // when it was promoted
+	exporter   *process       // the source of the atomic move by which owner got the slot
+	claimKnown bool           // most voters have seen that the owner's shard has the slot
 
 	haste int           // how many commands the group's client is to send without a pause
 	alert chan struct{} // ends its pause
@@ -181,7 +181,7 @@ func (r *run) await(limit time.Duration, done func() bool) bool {
 // form starts the nodes and makes a cluster of them.
 func (r *run) form() {
 	for i := range r.groups {
-		g := &group{index: i, first: i * cluster.SlotCount / groupCount, last: (i+1)*cluster.SlotCount/groupCount - 1,
+		g := &group{index: i, first: i * model.SlotCount / groupCount, last: (i+1)*model.SlotCount/groupCount - 1,
 			ownedAt: longAgo, contestedAt: never, alert: make(chan struct{}, 1)}
 		for n := 0; g.tag == "" || g.slot < g.first || g.slot > g.last; n++ {
 			g.tag = "{" + strconv.Itoa(n) + "}"
@@ -229,7 +229,7 @@ func (r *run) form() {
 	}
 	wait("the nodes did not agree on their roles", func() bool { r.sample(); return r.settled() })
 	for _, g := range r.groups {
-		g.shards = []cluster.NodeID{g.owner.shard}
+		g.shards = []model.NodeID{g.owner.shard}
 	}
 	r.beginVoters()
 	r.beginSafe()

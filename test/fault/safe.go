@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	toolclient "github.com/skeindb/skein/internal/tools/client"
 )
 
@@ -91,9 +91,9 @@ func (r *run) trackSafe() {
 		r.gapsSeen[n] = safe.Gaps
 		if safe.Leads && !n.replica() && n.opened && slices.ContainsFunc(r.groups[:], func(g *group) bool { _, leads := g.ledBy(n); return leads }) {
 			for _, o := range r.shardOf(n) {
-				member := slices.ContainsFunc(safe.Must, func(m cluster.Member) bool { return m.ID == o.id })
+				member := slices.ContainsFunc(safe.Must, func(m model.Member) bool { return m.ID == o.id })
 				synced := o.up() && o.state.View != nil && o.state.Repl.LinkUp && o.syncedAt >= o.linkedSince &&
-					slices.Contains(safe.Must, cluster.Member{ID: o.id, Life: o.state.View.Safe.Life})
+					slices.Contains(safe.Must, model.Member{ID: o.id, Life: o.state.View.Safe.Life})
 				o.keptAll = o == n || synced || member && o.keptAll
 			}
 		}
@@ -200,7 +200,7 @@ func (r *run) allowLonePrimaries() {
 // helpSafe sends CLUSTER FAILOVER TAKEOVER where CLUSTER INFO asks for it, and reports whether it
 // did. It chooses the node with the least data, because the command must find the best copy.
 func (r *run) helpSafe() (helped bool) {
-	var done []cluster.NodeID
+	var done []model.NodeID
 	for _, g := range r.groups {
 		asking := r.filter(func(n *node) bool {
 			if !r.safe || !n.member || !n.up() || n.shard != g.owner.shard && (g.move == nil || n.shard != g.move.target.shard) {

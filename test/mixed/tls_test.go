@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/wire"
 	"github.com/skeindb/skein/internal/fakepeer"
 	"github.com/skeindb/skein/internal/testport"
@@ -84,7 +84,7 @@ func TestMixedTLS(t *testing.T) {
 		failoverBy(t, nodes[3], nodes[0], nodes[1])
 		failoverBy(t, nodes[2], nodes[1], nodes[3])
 
-		meet := wire.Encode(nil, &cluster.Message{Type: cluster.TypeMeet, Sender: fakepeer.ID("f"), Port: 1, BusPort: 2, Flags: cluster.FlagPrimary})
+		meet := wire.Encode(nil, &model.Message{Type: model.TypeMeet, Sender: fakepeer.ID("f"), Port: 1, BusPort: 2, Flags: model.FlagPrimary})
 		for i, n := range nodes {
 			addr := fmt.Sprintf("127.0.0.1:%d", ports[i]+10000)
 			for how, dial := range map[string]func() (net.Conn, error){

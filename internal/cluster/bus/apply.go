@@ -6,7 +6,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command/route"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/insync"
 )
@@ -23,7 +23,7 @@ import (
 // with a promotion until the Follow before it is carried out, and with a view that brings
 // slots, or lets their keys in one by one, until the old keys in them are deleted.
 type applier struct {
-	soleOwner *cluster.NodeView // the last node that owned all slots; for show
+	soleOwner *model.NodeView // the last node that owned all slots; for show
 
 	b       *Bus
 	mu      sync.Mutex
@@ -34,28 +34,28 @@ type applier struct {
 	recheck chan struct{}
 
 	// What is queued and not yet carried out.
-	follows  int             // Follow
-	drops    int             // DropSlotKeys, FlushAll
-	dropping cluster.SlotSet // the slots of these DropSlotKeys, empty when there are none
+	follows  int           // Follow
+	drops    int           // DropSlotKeys, FlushAll
+	dropping model.SlotSet // the slots of these DropSlotKeys, empty when there are none
 
-	newest *cluster.View   // the last one shown
+	newest *model.View     // the last one shown
 	stale  store.StripeSet // locks of commands that may still use an older view
 
 	// For the first goroutine only.
-	replica bool             // the last role shown
-	safe    bool             // writes are safe
-	leads   bool             // ... and this node leads its shard
-	serves  bool             // ... and this node is a primary that holds replies back
-	slots   *cluster.SlotSet // the shard's slots as last shown
+	replica bool           // the last role shown
+	safe    bool           // writes are safe
+	leads   bool           // ... and this node leads its shard
+	serves  bool           // ... and this node is a primary that holds replies back
+	slots   *model.SlotSet // the shard's slots as last shown
 }
 
 // applyItem is one of: a view, a promotion, a task, or somebody who waits until the items
 // before it are shown, or carried out.
 type applyItem struct {
-	view    *cluster.View
+	view    *model.View
 	became  bool // with a view that is shown: the role was lost
 	promote bool
-	task    cluster.Task
+	task    model.Task
 	shown   chan struct{}
 	done    chan struct{}
 }
@@ -168,18 +168,18 @@ func (a *applier) wait(ok func() bool) bool {
 }
 
 // show makes v the view that commands see.
-func (a *applier) show(v *cluster.View) {
+func (a *applier) show(v *model.View) {
 	b, eng := a.b, a.b.opt.Engine
-	ev := &route.View{Cluster: true, Replica: v.Myself().Flags.Has(cluster.FlagReplica), Own: new([256]uint64),
+	ev := &route.View{Cluster: true, Replica: v.Myself().Flags.Has(model.FlagReplica), Own: new([256]uint64),
 		Router: &router{b: b, v: v}, NodeID: v.Myself().ID.String()}
-	if v.State == cluster.StateOK && !ev.Replica {
+	if v.State == model.StateOK && !ev.Replica {
 		ev.Held = new([256]uint64)
 		for i := range ev.Held {
 			ev.Held[i] = v.Mine.Word(i)
 			ev.Own[i] = ev.Held[i] &^ v.Open.Word(i)
 		}
 		for _, h := range v.Safe.Moves {
-			if h.Stage == cluster.MoveGiven {
+			if h.Stage == model.MoveGiven {
 				for i := range ev.Held {
 					ev.Held[i] &^= h.Slots.Word(i)
 					ev.Own[i] &^= h.Slots.Word(i)
@@ -194,7 +194,7 @@ func (a *applier) show(v *cluster.View) {
 	}
 	if v.Safe.On && !v.Safe.Leads && (!v.Safe.Idle || v.Safe.Holds()) {
 		ev.Held, ev.Own = nil, new([256]uint64) // the router refuses
-		if v.State == cluster.StateOK {
+		if v.State == model.StateOK {
 			ev.NoLease = notLeading(v)
 		}
 		ev.Refusal = notLeading(v)
@@ -225,7 +225,7 @@ func (a *applier) show(v *cluster.View) {
 		}
 	}
 	if a.replica = ev.Replica; !a.replica { // a replica's origin changes with its Follow
-		b.setOrigin(cluster.Origin{Shard: v.Myself().ShardID, Primary: v.Myself().ID})
+		b.setOrigin(model.Origin{Shard: v.Myself().ShardID, Primary: v.Myself().ID})
 	}
 	b.endRecovery(v)
 	eng.SetView(ev)
@@ -247,15 +247,15 @@ func (a *applier) show(v *cluster.View) {
 
 // addStale adds to set the locks of all slots where commands that use the old view may do
 // what the next one, v, forbids.
-func addStale(set *store.StripeSet, old, v *cluster.View) {
-	replica := v.Myself().Flags.Has(cluster.FlagReplica)
-	if old.Myself().Flags.Has(cluster.FlagReplica) != replica || old.State != v.State || old.NoRedirect != v.NoRedirect ||
+func addStale(set *store.StripeSet, old, v *model.View) {
+	replica := v.Myself().Flags.Has(model.FlagReplica)
+	if old.Myself().Flags.Has(model.FlagReplica) != replica || old.State != v.State || old.NoRedirect != v.NoRedirect ||
 		replica && !shardSlots(old).Equal(shardSlots(v)) {
 		set.AddAll()
 		return
 	}
 	if old.Mine != v.Mine { // successive views share it
-		for i := range cluster.SlotCount / 64 {
+		for i := range model.SlotCount / 64 {
 			for gone := old.Mine.Word(i) &^ v.Mine.Word(i); gone != 0; gone &= gone - 1 {
 				set.Add(uint16(64*i + bits.TrailingZeros64(gone)))
 			}
@@ -274,8 +274,8 @@ func addStale(set *store.StripeSet, old, v *cluster.View) {
 }
 
 // sameMove reports whether an open slot has the same state in both views.
-func sameMove(a, b *cluster.View, slot int) bool {
-	same := func(n, o *cluster.NodeView) bool { return n == o || n != nil && o != nil && n.ID == o.ID }
+func sameMove(a, b *model.View, slot int) bool {
+	same := func(n, o *model.NodeView) bool { return n == o || n != nil && o != nil && n.ID == o.ID }
 	return same(a.MigratingTo(slot), b.MigratingTo(slot)) && same(a.ImportingFrom(slot), b.ImportingFrom(slot)) &&
 		same(a.DividedWith(slot), b.DividedWith(slot)) && a.Draining(slot) == b.Draining(slot)
 }

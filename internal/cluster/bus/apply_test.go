@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -14,17 +14,17 @@ import (
 func servingNode(t *testing.T) *node {
 	n := newNodeWith(t, func(o *Options) {
 		settings := o.Settings
-		o.Settings = func() cluster.Settings {
+		o.Settings = func() model.Settings {
 			s := settings()
 			s.RequireFullCoverage = false
 			return s
 		}
 	})
-	if _, err := n.Admin(cluster.AddSlots{Slots: allSlots()}); err != nil {
+	if _, err := n.Admin(model.AddSlots{Slots: allSlots()}); err != nil {
 		t.Fatal(err)
 	}
 	until(t, "the state", func() string {
-		if n.InForce().State != cluster.StateOK || n.InForce() != n.view.Load() {
+		if n.InForce().State != model.StateOK || n.InForce() != n.view.Load() {
 			return "not ok, or not in force"
 		}
 		return ""
@@ -33,7 +33,7 @@ func servingNode(t *testing.T) *node {
 }
 
 func allSlots() (slots []int) {
-	for slot := range cluster.SlotCount {
+	for slot := range model.SlotCount {
 		slots = append(slots, slot)
 	}
 	return slots
@@ -49,7 +49,7 @@ func TestViewBesideSlowCommand(t *testing.T) {
 	unlock := func() { n.e.Store.Unlock(held) }
 	defer func() { unlock() }()
 
-	admin := func(cmd cluster.Command) <-chan error {
+	admin := func(cmd model.Command) <-chan error {
 		ended := make(chan error, 1)
 		go func() {
 			_, err := n.Admin(cmd)
@@ -57,7 +57,7 @@ func TestViewBesideSlowCommand(t *testing.T) {
 		}()
 		return ended
 	}
-	for _, cmd := range []cluster.Command{cluster.BumpEpoch{}, cluster.DelSlots{Slots: []int{free}}, cluster.AddSlots{Slots: []int{free}}} {
+	for _, cmd := range []model.Command{model.BumpEpoch{}, model.DelSlots{Slots: []int{free}}, model.AddSlots{Slots: []int{free}}} {
 		select {
 		case err := <-admin(cmd):
 			if err != nil {
@@ -69,12 +69,12 @@ func TestViewBesideSlowCommand(t *testing.T) {
 		if n.View() != n.view.Load() {
 			t.Errorf("after %T the view is not shown: the lease would end", cmd)
 		}
-		if cmd, ok := cmd.(cluster.DelSlots); ok && n.e.View().Owns(free) {
+		if cmd, ok := cmd.(model.DelSlots); ok && n.e.View().Owns(free) {
 			t.Errorf("after %v the slot is served", cmd)
 		}
 	}
 
-	lost := admin(cluster.DelSlots{Slots: []int{held}})
+	lost := admin(model.DelSlots{Slots: []int{held}})
 	until(t, "the slot is not served any more", func() string {
 		if n.View() != n.view.Load() || n.e.View().Owns(held) {
 			return "it is"
@@ -106,8 +106,8 @@ func TestViewWaitsForEffect(t *testing.T) {
 	n := servingNode(t)
 	const slot = 7
 	n.e.Store.Lock(slot)
-	n.apply.put(applyItem{task: cluster.DropSlotKeys{Slots: one(slot)}})
-	n.apply.put(applyItem{task: cluster.Follow{IP: "127.0.0.1", Port: 1}})
+	n.apply.put(applyItem{task: model.DropSlotKeys{Slots: one(slot)}})
+	n.apply.put(applyItem{task: model.Follow{IP: "127.0.0.1", Port: 1}})
 	until(t, "the tasks", func() string {
 		n.apply.mu.Lock()
 		defer n.apply.mu.Unlock()
@@ -169,7 +169,7 @@ func TestLateDeletionSparesMigration(t *testing.T) {
 	n.e.Store.Lock(lost)
 	both := one(lost)
 	both.Add(back)
-	n.apply.put(applyItem{task: cluster.DropSlotKeys{Slots: both}})
+	n.apply.put(applyItem{task: model.DropSlotKeys{Slots: both}})
 	n.e.Store.Lock(back)
 	n.e.Store.HideSlot(back, true)
 	n.e.Store.Unlock(back)
@@ -182,8 +182,8 @@ func TestLateDeletionSparesMigration(t *testing.T) {
 	}
 }
 
-func one(slot int) *cluster.SlotSet {
-	set := new(cluster.SlotSet)
+func one(slot int) *model.SlotSet {
+	set := new(model.SlotSet)
 	set.Add(slot)
 	return set
 }

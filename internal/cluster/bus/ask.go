@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 )
 
@@ -19,7 +19,7 @@ import (
 const askTimeout = time.Second
 
 // talk is converse for replies that are texts or numbers.
-func (b *Bus) talk(ctx context.Context, n *cluster.NodeView, f func(do func(args ...string) (string, error)) error) error {
+func (b *Bus) talk(ctx context.Context, n *model.NodeView, f func(do func(args ...string) (string, error)) error) error {
 	return b.converse(ctx, n, func(do func(args ...string) (resp.Reply, error)) error {
 		return f(func(args ...string) (string, error) {
 			reply, err := do(args...)
@@ -30,11 +30,11 @@ func (b *Bus) talk(ctx context.Context, n *cluster.NodeView, f func(do func(args
 
 // converse connects to a node of this shard, or to the other end of a migration, as a client with the
 // rights of a replication link, and lets f send commands.
-func (b *Bus) converse(ctx context.Context, n *cluster.NodeView, f func(do func(args ...string) (resp.Reply, error)) error) error {
+func (b *Bus) converse(ctx context.Context, n *model.NodeView, f func(do func(args ...string) (resp.Reply, error)) error) error {
 	return b.converseWith(ctx, n, nodelogin.Needed, f)
 }
 
-func (b *Bus) converseWith(ctx context.Context, n *cluster.NodeView, trust nodelogin.Trust, f func(do func(args ...string) (resp.Reply, error)) error) error {
+func (b *Bus) converseWith(ctx context.Context, n *model.NodeView, trust nodelogin.Trust, f func(do func(args ...string) (resp.Reply, error)) error) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	conn, err := b.opt.Transport.DialClientPort(ctx, n.Addr)
@@ -75,7 +75,7 @@ func (b *Bus) converseWith(ctx context.Context, n *cluster.NodeView, trust nodel
 
 // Ask runs a command on any member that has proved that it belongs to the cluster,
 // as a client with the rights of a replication link.
-func (b *Bus) Ask(ctx context.Context, id cluster.NodeID, args ...string) (reply string, err error) {
+func (b *Bus) Ask(ctx context.Context, id model.NodeID, args ...string) (reply string, err error) {
 	n := b.View().Node(id)
 	if n == nil {
 		return "", fmt.Errorf("bus: ask %s: no such node", id)

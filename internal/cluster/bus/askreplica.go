@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // What a primary asks of its replicas over a client connection, which every implementation understands.
@@ -17,7 +17,7 @@ import (
 var errNotReplica = errors.New("bus: the node is not a replica of this one")
 
 // statusOf reads a replica's status from INFO. A replica that is loading answers with an error.
-func (b *Bus) statusOf(ctx context.Context, n *cluster.NodeView) (s cluster.ReplicaStatus, err error) {
+func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaStatus, err error) {
 	f := map[string]string{}
 	err = b.talk(ctx, n, func(do func(args ...string) (string, error)) error {
 		if _, err := do("PING"); replyHas(err, "LOADING") { // this needs no right to INFO
@@ -62,7 +62,7 @@ func (b *Bus) statusOf(ctx context.Context, n *cluster.NodeView) (s cluster.Repl
 
 // orderFailover sends CLUSTER FAILOVER FORCE to a replica, if wanted still returns true for the
 // newest view just before.
-func (b *Bus) orderFailover(ctx context.Context, n *cluster.NodeView, wanted func(*cluster.View) bool) error {
+func (b *Bus) orderFailover(ctx context.Context, n *model.NodeView, wanted func(*model.View) bool) error {
 	return b.talk(ctx, n, func(do func(args ...string) (string, error)) error {
 		// Another replica may have been elected meanwhile, and this one may follow it by now.
 		table, err := do("CLUSTER", "NODES")

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/linkauth"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // authenticate runs the handshake of cluster-secret on the link's connection, if one is needed. It
@@ -40,7 +40,7 @@ func (l *link) authenticate() bool {
 // handshakeHangs reports whether a node's bus port is open but leaves the handshake of cluster-secret or TLS
 // unanswered, as a Skein node does while it loads its files. It looks several times, because such a link is
 // replaced now and then.
-func (b *Bus) handshakeHangs(id cluster.NodeID) bool {
+func (b *Bus) handshakeHangs(id model.NodeID) bool {
 	const looks, period = 4, 100 * time.Millisecond
 	var last *link
 	for range looks {
@@ -66,7 +66,7 @@ func (b *Bus) handshakeHangs(id cluster.NodeID) bool {
 }
 
 // endsOf returns the nodes that a new outbound link is to connect.
-func (b *Bus) endsOf(d cluster.Dial) linkauth.Ends {
+func (b *Bus) endsOf(d model.Dial) linkauth.Ends {
 	ends := linkauth.Ends{From: b.view.Load().Myself().ID}
 	if !d.Handshake {
 		ends.To = d.Node
@@ -78,26 +78,26 @@ func (b *Bus) endsOf(d cluster.Dial) linkauth.Ends {
 // Messages do not name their receiver, so a link that is diverted to another member could otherwise
 // hand it a vote. A PING may reach any node: its PONG tells the dialer that the address has changed
 // hands, and it tells the receiver where the dialer is. Only the link's reader calls it.
-func (l *link) fitsEnds(msg *cluster.Message) bool {
-	to := cluster.NodeID(l.ends.To)
+func (l *link) fitsEnds(msg *model.Message) bool {
+	to := model.NodeID(l.ends.To)
 	switch {
 	case l.secret == "":
 		return true
 	case l.id.Inbound():
 		fromDialer := msg.Light || msg.Sender == l.ends.From
-		return fromDialer && (to.IsZero() || to == l.bus.view.Load().Myself().ID || msg.Type == cluster.TypePing)
+		return fromDialer && (to.IsZero() || to == l.bus.view.Load().Myself().ID || msg.Type == model.TypePing)
 	case msg.Light:
 		return true
 	case to.IsZero(): // after CLUSTER MEET, the first answer tells which node this is
 		l.ends.To = msg.Sender
 		return true
 	}
-	return msg.Sender == to || msg.Type == cluster.TypePong
+	return msg.Sender == to || msg.Type == model.TypePong
 }
 
 // account tells the budget about a message on an accepted link. The link is a stranger's until a
 // member has sent one. Only the link's reader calls it.
-func (l *link) account(msg *cluster.Message) {
+func (l *link) account(msg *model.Message) {
 	if l.known || !l.id.Inbound() {
 		return
 	}
@@ -114,7 +114,7 @@ func (l *link) account(msg *cluster.Message) {
 const linksPerNode = 3
 
 // reserve counts a link as one of a member's, and reports whether the member may have another.
-func (t *linkTable) reserve(l *link, id cluster.NodeID) bool {
+func (t *linkTable) reserve(l *link, id model.NodeID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.m[l.id] != l || t.reserved[id] == linksPerNode {
@@ -142,7 +142,7 @@ func (b *Bus) checkSecrets() {
 	}
 	for _, l := range b.links.withOtherSecret(secrets) {
 		b.links.close(l)
-		b.m.Step(b.now(), cluster.LinkDown{Link: l})
+		b.m.Step(b.now(), model.LinkDown{Link: l})
 	}
 	b.recheckLogins()
 }
@@ -154,28 +154,28 @@ func (b *Bus) recheckLogins() {
 }
 
 // refusalLogPeriod is the time between two log lines about secrets: a peer tries again at each tick.
-const refusalLogPeriod cluster.Millis = 10_000
+const refusalLogPeriod model.Millis = 10_000
 
 // hangups tells a peer that refuses the secret from one whose process is ending. Both close the
 // connection during the handshake, but only the first keeps doing so.
 type hangups struct {
 	mu    sync.Mutex
-	since map[string]cluster.Millis // by address
+	since map[string]model.Millis // by address
 }
 
 // Hangups of one peer are a refusal if they are this far apart.
-const minHangupGap, maxHangupGap cluster.Millis = 500, 3000
+const minHangupGap, maxHangupGap model.Millis = 500, 3000
 
 // repeated notes a hangup, and reports whether the peer has been hanging up for a while.
-func (h *hangups) repeated(addr string, now cluster.Millis) bool {
+func (h *hangups) repeated(addr string, now model.Millis) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	maps.DeleteFunc(h.since, func(_ string, at cluster.Millis) bool { return now-at > maxHangupGap })
+	maps.DeleteFunc(h.since, func(_ string, at model.Millis) bool { return now-at > maxHangupGap })
 	if at, ok := h.since[addr]; ok {
 		return now-at >= minHangupGap
 	}
 	if h.since == nil {
-		h.since = map[string]cluster.Millis{}
+		h.since = map[string]model.Millis{}
 	}
 	h.since[addr] = now
 	return false
@@ -197,7 +197,7 @@ func (b *Bus) logRefusal(conn net.Conn, err error) {
 }
 
 // withOtherSecret returns the links whose secret is none of these. Only the driver calls it.
-func (t *linkTable) withOtherSecret(secrets []string) (ids []cluster.LinkID) {
+func (t *linkTable) withOtherSecret(secrets []string) (ids []model.LinkID) {
 	if !t.admitted.Swap(false) && slices.Equal(secrets, t.secrets) {
 		return nil
 	}

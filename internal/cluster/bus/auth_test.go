@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/linkauth"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
@@ -20,7 +21,7 @@ func TestLinksAreBoundToTheirNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	id := func(c byte) (id cluster.NodeID) {
+	id := func(c byte) (id model.NodeID) {
 		for i := range id {
 			id[i] = c
 		}
@@ -28,16 +29,16 @@ func TestLinksAreBoundToTheirNodes(t *testing.T) {
 	}
 	self, dialer, other := n.View().Myself().ID, id('a'), id('b')
 	requests := func() (count uint64) {
-		n.call(untilRun, func(m *cluster.Machine, _ cluster.Times) { count = m.Counters().Received[cluster.TypeAuthRequest] })
+		n.call(untilRun, func(m *cluster.Machine, _ model.Times) { count = m.Counters().Received[model.TypeAuthRequest] })
 		return count
 	}
 	for _, tt := range []struct {
 		name       string
-		sender, to cluster.NodeID
+		sender, to model.NodeID
 		want       uint64
 	}{
 		{"a link to this node", dialer, self, 1},
-		{"a link after CLUSTER MEET", dialer, cluster.NodeID{}, 1},
+		{"a link after CLUSTER MEET", dialer, model.NodeID{}, 1},
 		{"a link that was meant for another node", dialer, other, 0},
 		{"a message of another node", other, self, 0},
 	} {
@@ -52,8 +53,8 @@ func TestLinksAreBoundToTheirNodes(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
-		sealed.Write(wire.Encode(nil, &cluster.Message{Type: cluster.TypeAuthRequest, Sender: tt.sender}))
-		sealed.Write(wire.Encode(nil, &cluster.Message{Type: cluster.TypePing, Sender: dialer}))
+		sealed.Write(wire.Encode(nil, &model.Message{Type: model.TypeAuthRequest, Sender: tt.sender}))
+		sealed.Write(wire.Encode(nil, &model.Message{Type: model.TypePing, Sender: dialer}))
 		if _, err := sealed.Read(make([]byte, 1)); err != nil {
 			t.Fatalf("%s: no answer to the PING: %v", tt.name, err)
 		}
@@ -68,7 +69,7 @@ func TestOnlyRepeatedHangupsAreRefusals(t *testing.T) {
 	var h hangups
 	for _, tt := range []struct {
 		addr string
-		at   cluster.Millis
+		at   model.Millis
 		want bool
 	}{
 		{"a", 1000, false}, {"a", 1001, false}, {"b", 1600, false}, {"a", 1600, true}, {"a", 60_000, false},
@@ -81,11 +82,11 @@ func TestOnlyRepeatedHangupsAreRefusals(t *testing.T) {
 
 // On a link that this node has opened, only the expected node may send more than a PONG.
 func TestDialledLinksAreBoundToTheirNode(t *testing.T) {
-	expected, other := cluster.NodeID{'a'}, cluster.NodeID{'b'}
-	for _, to := range []cluster.NodeID{expected, {}} { // the second is a link after CLUSTER MEET
+	expected, other := model.NodeID{'a'}, model.NodeID{'b'}
+	for _, to := range []model.NodeID{expected, {}} { // the second is a link after CLUSTER MEET
 		l := &link{id: 1, secret: "secret", ends: linkauth.Ends{To: to}}
-		if !l.fitsEnds(&cluster.Message{Type: cluster.TypePong, Sender: expected}) || !l.fitsEnds(&cluster.Message{Type: cluster.TypePong, Sender: other}) ||
-			!l.fitsEnds(&cluster.Message{Type: cluster.TypeAuthAck, Sender: expected}) || l.fitsEnds(&cluster.Message{Type: cluster.TypeAuthAck, Sender: other}) {
+		if !l.fitsEnds(&model.Message{Type: model.TypePong, Sender: expected}) || !l.fitsEnds(&model.Message{Type: model.TypePong, Sender: other}) ||
+			!l.fitsEnds(&model.Message{Type: model.TypeAuthAck, Sender: expected}) || l.fitsEnds(&model.Message{Type: model.TypeAuthAck, Sender: other}) {
 			t.Errorf("a link that was opened to %q takes the wrong messages", to)
 		}
 	}

@@ -38,6 +38,7 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -56,7 +57,7 @@ type Replication interface {
 	Offset() int64
 	// Position returns how recent the node's data is, without HasKeys. Generation returns the
 	// generation in a replication ID.
-	Position() cluster.Position
+	Position() model.Position
 	Generation(id string) uint64
 	// SetEpoch tells the configEpoch of this node as a primary, which goes into its replication IDs.
 	SetEpoch(epoch uint64)
@@ -112,7 +113,7 @@ type Options struct {
 
 	// Settings returns the machine's settings as configured now; the bus fills
 	// in Keys.
-	Settings  func() cluster.Settings
+	Settings  func() model.Settings
 	Bind      []string  // addresses to listen on, as the bind directive
 	Port      int       // bus port to listen on
 	Transport Transport // nil: plain TCP
@@ -166,14 +167,14 @@ type Bus struct {
 	recovery recovery
 	early    earlyMarks // for the driver
 	pause    writePause
-	view     atomic.Pointer[cluster.View] // the machine's last one; View and inForce come later
+	view     atomic.Pointer[model.View] // the machine's last one; View and inForce come later
 	links    linkTable
 	apply    applier
 	lns      []net.Listener
 
 	inbound       atomic.Uint64
-	followed      atomic.Uint64                // ID of the last cluster.Follow carried out
-	inForce       atomic.Pointer[cluster.View] // the view that every running command uses
+	followed      atomic.Uint64              // ID of the last model.Follow carried out
+	inForce       atomic.Pointer[model.View] // the view that every running command uses
 	lease         leaseState
 	lastTick      atomic.Int64              // lease of the last tick, in the engine's time
 	blocked       atomic.Pointer[saveBlock] // the present or next wait for a claim to be saved
@@ -210,7 +211,7 @@ func New(o Options) (*Bus, error) {
 	b.transactions, b.divided = transactions{}, make(chan struct{}, 1)
 	b.blocked.Store(newSaveBlock())
 	b.links.init()
-	b.recovery.usable, b.recovery.busy = make(chan struct{}), map[cluster.Task]bool{}
+	b.recovery.usable, b.recovery.busy = make(chan struct{}), map[model.Task]bool{}
 	b.dropFilter.Store(-1)
 	b.apply.init(b)
 	if b.opt.Transport == nil {
@@ -279,18 +280,18 @@ type chance struct{}
 func (chance) Uint64() uint64 { return rand.Uint64() }
 
 // now reads both clocks.
-func (b *Bus) now() cluster.Times {
+func (b *Bus) now() model.Times {
 	t := b.clock.Now()
 	return inMillis(t, t.Sub(b.start)+b.opt.Engine.Lease.Slept()) // the other nodes' clocks went on
 }
 
 // inMillis rounds both clocks down at the same instant. Else their difference would change from reading to
 // reading, and with it every time that is shown.
-func inMillis(wall time.Time, mono time.Duration) cluster.Times {
-	return cluster.Times{Mono: cluster.Millis(mono/time.Millisecond) + 1, Wall: cluster.Millis(wall.Add(-mono % time.Millisecond).UnixMilli())}
+func inMillis(wall time.Time, mono time.Duration) model.Times {
+	return model.Times{Mono: model.Millis(mono/time.Millisecond) + 1, Wall: model.Millis(wall.Add(-mono % time.Millisecond).UnixMilli())}
 }
 
-func (b *Bus) settings() cluster.Settings {
+func (b *Bus) settings() model.Settings {
 	s := b.opt.Settings()
 	s.Keys, s.NewSecret, s.NodeLogin = keyspace{b.opt.Engine}, newSecret, b.opt.Logins != nil
 	s.DisableRandomPing = b.noRandomPing.Load()
@@ -339,10 +340,10 @@ func (b *Bus) Listen() error {
 
 // Start checks the loaded data against the slots and joins the cluster. loaded is the position of
 // that data.
-func (b *Bus) Start(loaded cluster.Position) error {
+func (b *Bus) Start(loaded model.Position) error {
 	b.m.Configure(b.now(), b.settings()) // they may have changed during the load
 	b.m.Recover(b.now(), loaded)
-	if me := b.view.Load().Myself(); me.Flags.Has(cluster.FlagReplica) {
+	if me := b.view.Load().Myself(); me.Flags.Has(model.FlagReplica) {
 		b.judgeData()
 		// Replication shows the role to clients, so it must begin before the node is ready.
 		b.m.ResumeReplication(b.now())
@@ -394,7 +395,7 @@ func (b *Bus) Close() {
 		return
 	}
 	close(b.closing)
-	b.call(untilInForce, func(m *cluster.Machine, now cluster.Times) { m.Admin(now, cluster.SaveConfig{}) })
+	b.call(untilInForce, func(m *cluster.Machine, now model.Times) { m.Admin(now, model.SaveConfig{}) })
 	close(b.quit)
 	for _, l := range b.lns {
 		l.Close()
@@ -409,7 +410,7 @@ func (b *Bus) Close() {
 // Reconfigure applies changed directives. The caller may hold locks. Before Start it
 // returns at once, and Start applies them.
 func (b *Bus) Reconfigure() {
-	configure := func(m *cluster.Machine, now cluster.Times) {
+	configure := func(m *cluster.Machine, now model.Times) {
 		m.Configure(now, b.settings())
 		b.checkSecrets()
 	}
@@ -422,10 +423,10 @@ func (b *Bus) Reconfigure() {
 
 // View returns the cluster as the engine routes by it now. The engine uses the same
 // pointer, so the next command has the slots and the role that a reader sees here.
-func (b *Bus) View() *cluster.View { return b.opt.Engine.View().Router.(*router).v }
+func (b *Bus) View() *model.View { return b.opt.Engine.View().Router.(*router).v }
 
 // Newest returns the last view of the state machine, which View may not show yet. It never blocks.
-func (b *Bus) Newest() *cluster.View { return b.view.Load() }
+func (b *Bus) Newest() *model.View { return b.view.Load() }
 
 // showPatience is how long Current waits for a view that cannot be shown yet.
 const showPatience = 20 * time.Millisecond
@@ -433,7 +434,7 @@ const showPatience = 20 * time.Millisecond
 // Current is View for commands that ask about the cluster. It includes everything that was
 // answered before, such as a CONFIG SET or another question. Only a view that waits for the
 // deletion of keys may be missing. The caller may hold locks.
-func (b *Bus) Current() *cluster.View {
+func (b *Bus) Current() *model.View {
 	if b.View() != b.view.Load() {
 		shown := make(chan struct{})
 		b.apply.put(applyItem{shown: shown})
@@ -449,7 +450,7 @@ func (b *Bus) Current() *cluster.View {
 // InForce returns the newest view that all commands obey: none is running, or will run,
 // that an older view allows something which this one forbids. View may be ahead of it while
 // commands hold slots.
-func (b *Bus) InForce() *cluster.View { return b.inForce.Load() }
+func (b *Bus) InForce() *model.View { return b.inForce.Load() }
 
 // Stall freezes the bus until the returned function is called, as if the process were
 // stopped (DEBUG SLEEP).

@@ -19,7 +19,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
@@ -74,19 +74,19 @@ func (f *fakeRepl) Link() (bool, time.Duration) {
 	}
 	return true, time.Duration(f.age.Load())
 }
-func (f *fakeRepl) Complete() bool             { return !f.foreign.Load() }
-func (f *fakeRepl) Doubt()                     {}
-func (f *fakeRepl) Origin() string             { return "" }
-func (f *fakeRepl) SetOrigin(string)           {}
-func (f *fakeRepl) Distrust()                  { f.foreign.Store(true) }
-func (f *fakeRepl) MissedWrites() bool         { return false }
-func (f *fakeRepl) SlotReplicas() int          { return int(f.replicas.Load()) }
-func (f *fakeRepl) SetSafe(insync.State)       {}
-func (f *fakeRepl) SetEpoch(uint64)            {}
-func (f *fakeRepl) EndRecovery()               {}
-func (f *fakeRepl) Generation(string) uint64   { return 0 }
-func (f *fakeRepl) Position() cluster.Position { return cluster.Position{} }
-func (f *fakeRepl) Silence(bool)               {}
+func (f *fakeRepl) Complete() bool           { return !f.foreign.Load() }
+func (f *fakeRepl) Doubt()                   {}
+func (f *fakeRepl) Origin() string           { return "" }
+func (f *fakeRepl) SetOrigin(string)         {}
+func (f *fakeRepl) Distrust()                { f.foreign.Store(true) }
+func (f *fakeRepl) MissedWrites() bool       { return false }
+func (f *fakeRepl) SlotReplicas() int        { return int(f.replicas.Load()) }
+func (f *fakeRepl) SetSafe(insync.State)     {}
+func (f *fakeRepl) SetEpoch(uint64)          {}
+func (f *fakeRepl) EndRecovery()             {}
+func (f *fakeRepl) Generation(string) uint64 { return 0 }
+func (f *fakeRepl) Position() model.Position { return model.Position{} }
+func (f *fakeRepl) Silence(bool)             {}
 func (f *fakeRepl) SafeReport() ([]insync.Member, [][40]byte, uint64) {
 	return nil, nil, 0
 }
@@ -132,10 +132,10 @@ func newNodeWith(t *testing.T, edit func(*Options)) *node {
 func (n *node) options() Options {
 	o := Options{
 		Engine: n.e, Repl: n.repl, Log: slog.New(slog.DiscardHandler), FS: disk.OS{}, BootID: "one", Path: filepath.Join(n.dir, "nodes.conf"),
-		Settings: func() cluster.Settings {
-			s := cluster.DefaultSettings()
+		Settings: func() model.Settings {
+			s := model.DefaultSettings()
 			s.NodeTimeout, s.StartDelay = testTimeout, 0
-			s.Ports = cluster.Addr{Port: uint16(n.port - 10000), BusPort: uint16(n.port)}
+			s.Ports = model.Addr{Port: uint16(n.port - 10000), BusPort: uint16(n.port)}
 			return s
 		},
 		Bind: []string{"127.0.0.1"}, Port: n.port,
@@ -167,7 +167,7 @@ func (n *node) open() {
 	if err := n.Listen(); err != nil {
 		n.t.Fatal(err)
 	}
-	if err := n.Start(cluster.Position{}); err != nil {
+	if err := n.Start(model.Position{}); err != nil {
 		n.t.Fatal(err)
 	}
 }
@@ -252,13 +252,13 @@ func agree(t *testing.T, nodes ...*node) {
 	until(t, "the cluster forms", func() string {
 		for i, n := range nodes {
 			v := n.View()
-			if v.State != cluster.StateOK {
+			if v.State != model.StateOK {
 				return fmt.Sprintf("node %d is down:\n%s", i, n.NodesText(false, ""))
 			}
 			for _, other := range nodes {
-				id, _ := cluster.ParseID(other.id())
+				id, _ := model.ParseID(other.id())
 				o := v.Node(id)
-				if o == nil || o != v.Myself() && o.Link == 0 || o.Flags.Any(cluster.FlagHandshake|cluster.FlagPFail|cluster.FlagFail) {
+				if o == nil || o != v.Myself() && o.Link == 0 || o.Flags.Any(model.FlagHandshake|model.FlagPFail|model.FlagFail) {
 					return fmt.Sprintf("node %d does not know %s:\n%s", i, id, n.NodesText(false, ""))
 				}
 			}
@@ -298,8 +298,8 @@ func TestPublish(t *testing.T) {
 		}
 	}
 	arrives(light)
-	const slotMap = cluster.SlotCount / 8 // which only a full header has
-	if n := b.received[cluster.TypePublish].bytes.Load(); n == 0 || n > slotMap {
+	const slotMap = model.SlotCount / 8 // which only a full header has
+	if n := b.received[model.TypePublish].bytes.Load(); n == 0 || n > slotMap {
 		t.Errorf("%d bytes received, want a light message", n)
 	}
 	if info := a.InfoText(); !strings.Contains(info, "cluster_stats_messages_publish_sent:2\r\n") {
@@ -308,7 +308,7 @@ func TestPublish(t *testing.T) {
 
 	// A node that does not take the light form gets the full one.
 	v := *a.View()
-	v.Nodes = append([]*cluster.NodeView(nil), v.Nodes...)
+	v.Nodes = append([]*model.NodeView(nil), v.Nodes...)
 	for i, n := range v.Nodes {
 		heavy := *n
 		heavy.Light = false
@@ -317,13 +317,13 @@ func TestPublish(t *testing.T) {
 	a.view.Store(&v)
 	a.is("PUBLISH news full", ":0\r\n")
 	arrives(full)
-	if n := b.received[cluster.TypePublish].bytes.Load(); n < slotMap && a.view.Load() == &v {
+	if n := b.received[model.TypePublish].bytes.Load(); n < slotMap && a.view.Load() == &v {
 		t.Errorf("%d bytes received: the second message was to be full", n)
 	}
 
 	// c is of another shard.
 	c.is("SPUBLISH {"+keyOf(c)+"}ch x", ":0\r\n")
-	if n := c.sent[cluster.TypePublishShard].messages.Load(); n != 0 {
+	if n := c.sent[model.TypePublishShard].messages.Load(); n != 0 {
 		t.Errorf("SPUBLISH went to %d nodes of other shards", n)
 	}
 }
@@ -382,7 +382,7 @@ func TestDebugAids(t *testing.T) {
 			return ""
 		})
 	}
-	id, _ := cluster.ParseID(b.id())
+	id, _ := model.ParseID(b.id())
 	old := a.View().Node(id).Link
 	if err := a.KillLinks(true, true, b.id()); err != nil {
 		t.Fatal(err)
@@ -399,7 +399,7 @@ func TestDebugAids(t *testing.T) {
 	}
 	c.DropPackets(-2)
 	until(t, "the deaf node is cut off", func() string {
-		if c.View().State == cluster.StateOK {
+		if c.View().State == model.StateOK {
 			return c.NodesText(false, "")
 		}
 		return ""
@@ -430,7 +430,7 @@ func TestFailover(t *testing.T) {
 	id, key := a.id(), keyOf(a)
 	until(t, "the others know the replica", func() string {
 		for _, n := range []*node{b, c} {
-			rid, _ := cluster.ParseID(r.id())
+			rid, _ := model.ParseID(r.id())
 			if n.View().Node(rid).Primary.IsZero() {
 				return n.NodesText(false, "")
 			}
@@ -439,20 +439,20 @@ func TestFailover(t *testing.T) {
 	})
 	a.Close()
 	until(t, "the primary has failed", func() string {
-		aid, _ := cluster.ParseID(id)
-		if !r.View().Node(aid).Flags.Has(cluster.FlagFail) {
+		aid, _ := model.ParseID(id)
+		if !r.View().Node(aid).Flags.Has(model.FlagFail) {
 			return r.NodesText(false, "")
 		}
 		return ""
 	})
 	for end := time.Now().Add(3 * testTimeout / 2 * time.Millisecond); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if r.View().Myself().Flags.Has(cluster.FlagPrimary) {
+		if r.View().Myself().Flags.Has(model.FlagPrimary) {
 			t.Fatal("a replica with foreign data was elected")
 		}
 	}
 	r.repl.foreign.Store(false)
 	agree(t, b, c, r)
-	if v := r.View(); !v.Myself().Flags.Has(cluster.FlagPrimary) || *v.Mine != *slots || r.repl.primary() != "" {
+	if v := r.View(); !v.Myself().Flags.Has(model.FlagPrimary) || *v.Mine != *slots || r.repl.primary() != "" {
 		t.Errorf("after the failover the replica is %v and follows %q", v.Myself(), r.repl.primary())
 	}
 	until(t, "the replica serves", func() string {
@@ -542,9 +542,9 @@ func configWith(set redirectSettings) *config.Config {
 // clientPorts is a Transport whose connections to client ports the test supplies.
 type clientPorts struct {
 	plainTCP
-	dial func(context.Context, cluster.Addr) (net.Conn, error)
+	dial func(context.Context, model.Addr) (net.Conn, error)
 }
 
-func (c clientPorts) DialClientPort(ctx context.Context, a cluster.Addr) (net.Conn, error) {
+func (c clientPorts) DialClientPort(ctx context.Context, a model.Addr) (net.Conn, error) {
 	return c.dial(ctx, a)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
@@ -49,9 +50,9 @@ func Specs(b *Bus) []*command.Spec {
 				sub("flushslots", 2, admin, "3.0.0", "", "Unassigns all slots of this node.", flushSlots),
 				sub("bumpepoch", 2, admin, "3.0.0", "", "Advances this node's configEpoch.", bumpEpoch),
 				sub("set-config-epoch", 3, admin, "3.0.0", "config-epoch", "Sets the configEpoch of a new node.", setConfigEpoch),
-				sub("saveconfig", 2, admin, "3.0.0", "", "Writes nodes.conf.", func(b *Bus, c *command.Ctx) { b.admin(c, cluster.SaveConfig{}) }),
+				sub("saveconfig", 2, admin, "3.0.0", "", "Writes nodes.conf.", func(b *Bus, c *command.Ctx) { b.admin(c, model.SaveConfig{}) }),
 				sub("meet", -4, admin, "3.0.0", "ip port [cluster-bus-port:integer@4.0.0]", "Introduces this node to another.", meet),
-				sub("forget", 3, admin, "3.0.0", "node-id", "Removes a node from this node's list of cluster nodes.", func(b *Bus, c *command.Ctx) { b.admin(c, cluster.Forget{Node: string(c.Arg(2))}) }),
+				sub("forget", 3, admin, "3.0.0", "node-id", "Removes a node from this node's list of cluster nodes.", func(b *Bus, c *command.Ctx) { b.admin(c, model.Forget{Node: string(c.Arg(2))}) }),
 				sub("replicate", -3, admin, "3.0.0", "<args: node-id | {no-one@9.0.0: NO ONE}>", "Makes this node a replica of another, or an empty primary.", replicate),
 				sub("failover", -2, admin, "3.0.0", "[options: FORCE | TAKEOVER]", "Makes this replica the primary of its shard.", failover),
 				sub("acceptdata", 2, f|command.Admin|command.Loading, "7.2.4", "", "Makes a restarted primary serve the data that it has loaded, although a replica may have newer data.", acceptData),
@@ -93,9 +94,9 @@ func Specs(b *Bus) []*command.Spec {
 func replicate(b *Bus, c *command.Ctx) {
 	switch {
 	case len(c.Argv) == 3:
-		b.admin(c, cluster.Replicate{Node: string(c.Arg(2))})
+		b.admin(c, model.Replicate{Node: string(c.Arg(2))})
 	case len(c.Argv) == 4 && command.Word(c.Arg(2), "no") && command.Word(c.Arg(3), "one"):
-		b.admin(c, cluster.Leave{})
+		b.admin(c, model.Leave{})
 	default:
 		c.SubSyntax()
 	}
@@ -106,7 +107,7 @@ func acceptData(b *Bus, c *command.Ctx) {
 		c.Error(engine.ErrLoading)
 		return
 	}
-	b.admin(c, cluster.AcceptData{})
+	b.admin(c, model.AcceptData{})
 }
 
 func acceptID(b *Bus, c *command.Ctx) {
@@ -115,7 +116,7 @@ func acceptID(b *Bus, c *command.Ctx) {
 		c.Error("ERR Invalid cluster ID: give the cluster_id from CLUSTER INFO of the other node")
 		return
 	}
-	b.admin(c, cluster.AcceptClusterID{ID: id})
+	b.admin(c, model.AcceptClusterID{ID: id})
 }
 
 // subTips returns the tips of a CLUSTER subcommand.
@@ -131,7 +132,7 @@ func subTips(name string) []string {
 
 // admin carries out a command of the machine. It replies OK or the error once all
 // consequences have taken effect.
-func (b *Bus) admin(c *command.Ctx, cmd cluster.Command) {
+func (b *Bus) admin(c *command.Ctx, cmd model.Command) {
 	if _, err := b.adminFor(c, cmd); err != nil {
 		c.Error(err.Error())
 		return
@@ -141,7 +142,7 @@ func (b *Bus) admin(c *command.Ctx, cmd cluster.Command) {
 
 // adminFor is Admin for a client's command. A transaction holds the locks of its keys, so
 // there it does not wait until everything has taken effect.
-func (b *Bus) adminFor(c *command.Ctx, cmd cluster.Command) (cluster.AdminReply, error) {
+func (b *Bus) adminFor(c *command.Ctx, cmd model.Command) (model.AdminReply, error) {
 	if c.MayBlock {
 		return b.Admin(cmd)
 	}
@@ -154,18 +155,18 @@ var ErrStopping = errors.New("ERR the node is shutting down")
 
 // Admin carries out a command of the machine and waits until it has taken effect. The
 // caller must hold no slot locks.
-func (b *Bus) Admin(cmd cluster.Command) (cluster.AdminReply, error) {
+func (b *Bus) Admin(cmd model.Command) (model.AdminReply, error) {
 	return b.adminUntil(untilInForce, cmd)
 }
 
-func (b *Bus) adminUntil(until stage, cmd cluster.Command) (cluster.AdminReply, error) {
+func (b *Bus) adminUntil(until stage, cmd model.Command) (model.AdminReply, error) {
 	if err := b.mayChange(cmd); err != nil {
-		return cluster.AdminReply{}, err
+		return model.AdminReply{}, err
 	}
-	var reply cluster.AdminReply
+	var reply model.AdminReply
 	var refusal error
-	if err := b.callForClient(until, func(m *cluster.Machine, now cluster.Times) { reply, refusal = m.Admin(now, cmd) }); err != nil {
-		return cluster.AdminReply{}, err
+	if err := b.callForClient(until, func(m *cluster.Machine, now model.Times) { reply, refusal = m.Admin(now, cmd) }); err != nil {
+		return model.AdminReply{}, err
 	}
 	return reply, refusal
 }
@@ -199,9 +200,9 @@ func addSlots(b *Bus, c *command.Ctx) {
 		}
 	}
 	if strings.HasPrefix(c.Spec.Name, "add") {
-		b.admin(c, cluster.AddSlots{Slots: slots, Bad: bad})
+		b.admin(c, model.AddSlots{Slots: slots, Bad: bad})
 	} else {
-		b.admin(c, cluster.DelSlots{Slots: slots, Bad: bad})
+		b.admin(c, model.DelSlots{Slots: slots, Bad: bad})
 	}
 }
 
@@ -213,9 +214,9 @@ func parseSlotRanges(args [][]byte) (slots []int, bad error) {
 		last, ok2 := command.ParseSlot(args[i+1])
 		switch {
 		case !ok1 || !ok2:
-			return slots, cluster.AdminError(command.ErrBadSlot)
+			return slots, model.AdminError(command.ErrBadSlot)
 		case first > last:
-			return slots, cluster.AdminError(command.SlotOrder(first, last))
+			return slots, model.AdminError(command.SlotOrder(first, last))
 		}
 		for s := first; s <= last; s++ {
 			slots = append(slots, s)
@@ -229,11 +230,11 @@ func flushSlots(b *Bus, c *command.Ctx) {
 		c.Error("ERR DB must be empty to perform CLUSTER FLUSHSLOTS.")
 		return
 	}
-	b.admin(c, cluster.FlushSlots{})
+	b.admin(c, model.FlushSlots{})
 }
 
 func bumpEpoch(b *Bus, c *command.Ctx) {
-	r, err := b.adminFor(c, cluster.BumpEpoch{})
+	r, err := b.adminFor(c, model.BumpEpoch{})
 	switch {
 	case err != nil:
 		c.Error(err.Error())
@@ -250,7 +251,7 @@ func setConfigEpoch(b *Bus, c *command.Ctx) {
 		c.Error(command.ErrNotInteger)
 		return
 	}
-	b.admin(c, cluster.SetConfigEpoch{Epoch: n})
+	b.admin(c, model.SetConfigEpoch{Epoch: n})
 }
 
 func meet(b *Bus, c *command.Ctx) {
@@ -273,7 +274,7 @@ func meet(b *Bus, c *command.Ctx) {
 			bus = -1
 		}
 	}
-	b.admin(c, cluster.Meet{IP: string(c.Arg(2)), Port: port, BusPort: bus})
+	b.admin(c, model.Meet{IP: string(c.Arg(2)), Port: port, BusPort: bus})
 }
 
 func unknownForm(c *command.Ctx) {
@@ -281,7 +282,7 @@ func unknownForm(c *command.Ctx) {
 }
 
 func failover(b *Bus, c *command.Ctx) {
-	mode := cluster.FailoverDefault
+	mode := model.FailoverDefault
 	switch {
 	case !b.running.Load() && !engine.SessionOf(c).IsPrimary():
 		c.Error(engine.ErrLoading)
@@ -294,31 +295,31 @@ func failover(b *Bus, c *command.Ctx) {
 			return
 		}
 		b.opt.Log.Info("Forced failover primary request accepted.")
-		mode = cluster.FailoverForce
+		mode = model.FailoverForce
 	case len(c.Argv) > 3:
 		unknownForm(c)
 		return
 	case len(c.Argv) == 3 && command.Word(c.Arg(2), "force"):
-		mode = cluster.FailoverForce
+		mode = model.FailoverForce
 	case len(c.Argv) == 3 && command.Word(c.Arg(2), "takeover"):
-		mode = cluster.FailoverTakeover
+		mode = model.FailoverTakeover
 	case len(c.Argv) == 3:
 		c.Error(command.ErrSyntax)
 		return
 	}
-	if safe := b.view.Load().Safe; mode == cluster.FailoverTakeover && (safe.Holds() || safe.Stuck) {
+	if safe := b.view.Load().Safe; mode == model.FailoverTakeover && (safe.Holds() || safe.Stuck) {
 		const warning = ". Acknowledged writes may be missing"
-		switch reply, err := b.adminFor(c, cluster.Failover{Mode: mode}); {
+		switch reply, err := b.adminFor(c, model.Failover{Mode: mode}); {
 		case err != nil:
 			c.Error(err.Error())
-		case reply.Chooser != (cluster.NodeID{}):
+		case reply.Chooser != (model.NodeID{}):
 			c.Simple("OK, primary " + reply.Chooser.String() + " promotes the node with the newest data" + warning)
 		default:
 			c.Simple("OK, node " + reply.Promoted.String() + " takes over without an election" + warning)
 		}
 		return
 	}
-	b.admin(c, cluster.Failover{Mode: mode})
+	b.admin(c, model.Failover{Mode: mode})
 }
 
 func reset(b *Bus, c *command.Ctx) {
@@ -333,11 +334,11 @@ func reset(b *Bus, c *command.Ctx) {
 		c.Error(command.ErrSyntax)
 		return
 	}
-	b.admin(c, cluster.Reset{Hard: hard})
+	b.admin(c, model.Reset{Hard: hard})
 }
 
 func countFailureReports(b *Bus, c *command.Ctx) {
-	r, err := b.adminFor(c, cluster.CountFailureReports{Node: string(c.Arg(2))})
+	r, err := b.adminFor(c, model.CountFailureReports{Node: string(c.Arg(2))})
 	if err != nil {
 		c.Error(err.Error())
 		return

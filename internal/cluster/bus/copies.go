@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
@@ -61,7 +61,7 @@ func (b *Bus) ClearCopies(slot uint16) {
 	}
 }
 
-func (b *Bus) clearCopies(ctx context.Context, at *cluster.NodeView, slot uint16) error {
+func (b *Bus) clearCopies(ctx context.Context, at *model.NodeView, slot uint16) error {
 	st := b.opt.Engine.Store
 	return b.converse(ctx, at, func(do func(args ...string) (resp.Reply, error)) error {
 		if _, err := do("CLUSTER", "REFUSECOPIES", strconv.Itoa(int(slot)), strconv.FormatInt(b.Ticket(), 10)); err != nil {
@@ -107,7 +107,7 @@ func has(st *store.Store, db int, name []byte) bool {
 
 // clearOpen is called when this node begins to lead its shard by v, before it serves: only then what it
 // has is what counts. It may be the successor of a primary that was moving slots, or was restarted.
-func (b *Bus) clearOpen(v *cluster.View) {
+func (b *Bus) clearOpen(v *model.View) {
 	c := &b.copies
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -191,7 +191,7 @@ func (b *Bus) MovesTo(slot uint16) string {
 		return ""
 	default:
 	}
-	if to == nil || !v.Safe.On || v.Myself().Flags.Has(cluster.FlagReplica) {
+	if to == nil || !v.Safe.On || v.Myself().Flags.Has(model.FlagReplica) {
 		return ""
 	}
 	return to.ID.String()

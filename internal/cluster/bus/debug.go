@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -59,11 +60,11 @@ func (b *Bus) debugKillLinks(c *command.Ctx) {
 // error is the reply.
 func (b *Bus) KillLinks(to, from bool, node string) error {
 	err := errors.New("Unknown node " + node)
-	id, ok := cluster.ParseID([]byte(node))
+	id, ok := model.ParseID([]byte(node))
 	if !ok {
 		return err
 	}
-	b.call(untilRun, func(m *cluster.Machine, now cluster.Times) {
+	b.call(untilRun, func(m *cluster.Machine, now model.Times) {
 		if m.View().Node(id) == nil {
 			return
 		}
@@ -71,7 +72,7 @@ func (b *Bus) KillLinks(to, from bool, node string) error {
 		for _, l := range m.LinkStatus(now, nil) {
 			if l.Node == id && (l.Link.Inbound() && from || !l.Link.Inbound() && to) {
 				b.links.close(l.Link)
-				m.Step(now, cluster.LinkDown{Link: l.Link})
+				m.Step(now, model.LinkDown{Link: l.Link})
 			}
 		}
 	})
@@ -89,7 +90,7 @@ func (b *Bus) CloseOnDrop(on bool) { b.dropClose.Store(on) }
 // SetRandomPing turns the ping of a random node on or off.
 func (b *Bus) SetRandomPing(on bool) {
 	b.noRandomPing.Store(!on)
-	b.call(untilRun, func(m *cluster.Machine, now cluster.Times) { m.Configure(now, b.settings()) })
+	b.call(untilRun, func(m *cluster.Machine, now model.Times) { m.Configure(now, b.settings()) })
 }
 
 // SetDialing lets new connections to other nodes be made, or fail.

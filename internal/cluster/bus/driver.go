@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -21,8 +22,8 @@ const turnEvents = 128
 
 // event is one thing for the driver: an input of the machine, or a call.
 type event struct {
-	in      cluster.Input
-	call    func(m *cluster.Machine, now cluster.Times)
+	in      model.Input
+	call    func(m *cluster.Machine, now model.Times)
 	until   stage
 	reached chan struct{} // closed when the consequences have reached that stage; nil: nobody waits
 }
@@ -38,7 +39,7 @@ const (
 )
 
 // post hands an input to the driver. It waits while the queue is full.
-func (b *Bus) post(in cluster.Input) {
+func (b *Bus) post(in model.Input) {
 	select {
 	case b.events <- event{in: in}:
 	case <-b.quit:
@@ -51,14 +52,14 @@ func (b *Bus) post(in cluster.Input) {
 // others may need a running command to end. Before Start it waits, except with untilRun,
 // which then does nothing. It returns false if the node is stopping; then f may or may not
 // have run.
-func (b *Bus) call(until stage, f func(m *cluster.Machine, now cluster.Times)) bool {
+func (b *Bus) call(until stage, f func(m *cluster.Machine, now model.Times)) bool {
 	return b.callUnless(nil, until, f)
 }
 
 // callForClient is call for a client's command, which must be answered even while the driver
 // waits for the disk to accept a claim. After an error f may still run, so the caller must not
 // read what f writes.
-func (b *Bus) callForClient(until stage, f func(m *cluster.Machine, now cluster.Times)) error {
+func (b *Bus) callForClient(until stage, f func(m *cluster.Machine, now model.Times)) error {
 	block := b.blocked.Load()
 	if err := block.reply(); err != nil {
 		return err
@@ -69,11 +70,11 @@ func (b *Bus) callForClient(until stage, f func(m *cluster.Machine, now cluster.
 	if block.reply() == nil {
 		return ErrStopping
 	}
-	return cluster.AdminError(block.reply().Error() + ". The command takes effect when the file can be saved")
+	return model.AdminError(block.reply().Error() + ". The command takes effect when the file can be saved")
 }
 
 // callUnless is call, but also returns false when giveUp is closed.
-func (b *Bus) callUnless(giveUp <-chan struct{}, until stage, f func(m *cluster.Machine, now cluster.Times)) bool {
+func (b *Bus) callUnless(giveUp <-chan struct{}, until stage, f func(m *cluster.Machine, now model.Times)) bool {
 	if until == untilRun && !b.running.Load() {
 		return false
 	}
@@ -101,14 +102,14 @@ func (b *Bus) callUnless(giveUp <-chan struct{}, until stage, f func(m *cluster.
 func (b *Bus) drive() {
 	defer b.wg.Done()
 	defer close(b.dead)
-	tick := b.clock.NewAlignedTicker(time.Duration(cluster.TickPeriod) * time.Millisecond)
+	tick := b.clock.NewAlignedTicker(time.Duration(model.TickPeriod) * time.Millisecond)
 	defer tick.Stop()
 	catchUp := b.clock.NewTimer(0) // runs during a manual failover of this replica
 	defer catchUp.Stop()
 	armed, offset := true, int64(-1)
 	wake := b.clock.NewTimer(0) // runs until Machine.WakeAt
 	defer wake.Stop()
-	wakeAt := cluster.Millis(0)
+	wakeAt := model.Millis(0)
 	b.overdue = func() bool { return len(tick.C)+len(wake.C) > 0 }
 	for {
 		var waiting []event
@@ -123,11 +124,11 @@ func (b *Bus) drive() {
 			b.saveAgain()
 			b.early.apply(b.m, b.now())
 			b.m.Step(b.now(), b.local())
-			b.m.Step(b.now(), cluster.Tick{})
+			b.m.Step(b.now(), model.Tick{})
 		case <-wake.C:
 			wakeAt = 0
 			b.stalled.RLock()
-			b.m.Step(b.now(), cluster.Wake{})
+			b.m.Step(b.now(), model.Wake{})
 		case <-catchUp.C:
 			if armed = b.catchingUp(); !armed {
 				continue
@@ -197,7 +198,7 @@ func (b *Bus) endTurn(waiting []event, good int64) bool {
 // catchingUp reports whether this node is a replica in a manual failover.
 func (b *Bus) catchingUp() bool {
 	v := b.view.Load()
-	return v.ManualFailover && v.Myself().Flags.Has(cluster.FlagReplica)
+	return v.ManualFailover && v.Myself().Flags.Has(model.FlagReplica)
 }
 
 // catchUpPeriod is how often a replica in a manual failover checks whether it has reached
@@ -218,9 +219,9 @@ func (b *Bus) handle(ev event, waiting []event) []event {
 		return waiting
 	}
 	switch in := ev.in.(type) {
-	case cluster.Heard:
+	case model.Heard:
 		b.m.Step(now, in)
-	case cluster.Recv:
+	case model.Recv:
 		if in.Msg.NeedsLocal() {
 			b.m.Step(now, b.local())
 		}
@@ -230,7 +231,7 @@ func (b *Bus) handle(ev event, waiting []event) []event {
 				b.deliver(in.Msg)
 			}
 		}
-	case cluster.Done:
+	case model.Done:
 		// The final offset comes first, so that headers carry it.
 		b.m.Step(now, b.local())
 		b.m.Step(now, in)
@@ -240,24 +241,24 @@ func (b *Bus) handle(ev event, waiting []event) []event {
 	return waiting
 }
 
-func (b *Bus) deliver(msg *cluster.Message) {
-	b.opt.Engine.PubSub.Deliver(msg.Type == cluster.TypePublishShard, msg.Pub.Channel, msg.Pub.Payload)
+func (b *Bus) deliver(msg *model.Message) {
+	b.opt.Engine.PubSub.Deliver(msg.Type == model.TypePublishShard, msg.Pub.Channel, msg.Pub.Payload)
 }
 
 // local returns the facts about the node's own data.
-func (b *Bus) local() cluster.Local {
+func (b *Bus) local() model.Local {
 	followed := b.followed.Load() // read before the facts, which may be newer
 	up, age := b.opt.Repl.Link()
-	l := cluster.Local{FollowID: followed, Unsynced: !b.opt.Repl.Complete(), ReplOffset: uint64(max(b.opt.Repl.Offset(), 0)), PrimaryLinkUp: up, PrimaryLinkAge: -1}
+	l := model.Local{FollowID: followed, Unsynced: !b.opt.Repl.Complete(), ReplOffset: uint64(max(b.opt.Repl.Offset(), 0)), PrimaryLinkUp: up, PrimaryLinkAge: -1}
 	l.MissedWrites = b.opt.Repl.MissedWrites()
 	l.Position, l.Loading = b.opt.Repl.Position(), b.opt.Engine.Gate(engine.GateLoading|engine.GateAsyncLoading)
 	if age >= 0 {
-		l.PrimaryLinkAge = cluster.Millis(age / time.Millisecond)
+		l.PrimaryLinkAge = model.Millis(age / time.Millisecond)
 	}
 	if b.m.Settings().SafeWrites {
 		joined, failing, number := b.opt.Repl.SafeReport()
 		for _, o := range joined {
-			l.Joined = append(l.Joined, cluster.Member{ID: o.ID, Life: o.Life})
+			l.Joined = append(l.Joined, model.Member{ID: o.ID, Life: o.Life})
 		}
 		for _, id := range failing {
 			l.Failing = append(l.Failing, id)
@@ -290,7 +291,7 @@ func (b *Bus) obey() error {
 		if rd.Silence != 0 {
 			b.opt.Repl.Silence(rd.Silence > 0)
 		}
-		if v := rd.View; v != nil && v.Myself().Flags.Has(cluster.FlagPrimary) {
+		if v := rd.View; v != nil && v.Myself().Flags.Has(model.FlagPrimary) {
 			b.opt.Repl.SetEpoch(v.Myself().ConfigEpoch)
 		}
 		if rd.Promote {
@@ -308,12 +309,12 @@ func (b *Bus) obey() error {
 		}
 		for _, e := range rd.Tasks {
 			switch task := e.(type) {
-			case cluster.Event:
+			case model.Event:
 				b.logEvent(task)
 				b.known.event(task)
-			case cluster.ProbeReplica:
+			case model.ProbeReplica:
 				b.askReplica(task, task.Node, b.probe)
-			case cluster.PromoteReplica:
+			case model.PromoteReplica:
 				b.askReplica(task, task.Node, b.promote)
 			default:
 				b.apply.put(applyItem{task: e})
@@ -345,7 +346,7 @@ func (b *Bus) checkLinks() {
 		b.limitHits.Add(1)
 		b.opt.Log.Warn("Freeing outbound cluster link due to exceeding send buffer memory limit", "link", uint64(l))
 		b.links.close(l)
-		b.m.Step(b.now(), cluster.LinkDown{Link: l})
+		b.m.Step(b.now(), model.LinkDown{Link: l})
 	}
 }
 
@@ -353,19 +354,19 @@ func (b *Bus) checkLinks() {
 // messages are never below it.
 const verbose = slog.Level(-2)
 
-func levelOf(e cluster.Event) slog.Level {
+func levelOf(e model.Event) slog.Level {
 	switch e.Level {
-	case cluster.LevelDebug:
+	case model.LevelDebug:
 		return verbose
-	case cluster.LevelWarn:
+	case model.LevelWarn:
 		return slog.LevelWarn
 	}
 	return slog.LevelInfo
 }
 
-func (b *Bus) logEvent(e cluster.Event) {
+func (b *Bus) logEvent(e model.Event) {
 	var attrs []any
-	about := func(key string, id cluster.NodeID) {
+	about := func(key string, id model.NodeID) {
 		if id.IsZero() {
 			return
 		}

@@ -6,17 +6,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Goal: log lines about a node have the name that cluster-announce-human-nodename gave it.
 func TestEventsNameNodes(t *testing.T) {
 	var log bytes.Buffer
 	b := &Bus{opt: Options{Log: slog.New(slog.NewTextHandler(&log, nil))}}
-	named, plain := cluster.NodeID{1}, cluster.NodeID{2}
-	event := cluster.Event{Level: cluster.LevelInfo, What: "node failed", Node: named, Other: plain, Slot: -1}
+	named, plain := model.NodeID{1}, model.NodeID{2}
+	event := model.Event{Level: model.LevelInfo, What: "node failed", Node: named, Other: plain, Slot: -1}
 	b.logEvent(event) // before there is a view
-	b.view.Store(&cluster.View{Nodes: []*cluster.NodeView{{ID: named, Names: cluster.Names{Nodename: "rack-7"}}, {ID: plain}}})
+	b.view.Store(&model.View{Nodes: []*model.NodeView{{ID: named, Names: model.Names{Nodename: "rack-7"}}, {ID: plain}}})
 	b.logEvent(event)
 	lines := strings.Split(log.String(), "\n")
 	if strings.Contains(lines[0], "-name=") || !strings.Contains(lines[1], " node-name=rack-7 ") || strings.Contains(lines[1], "other-name") {

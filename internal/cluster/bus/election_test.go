@@ -14,7 +14,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/fakepeer"
 )
 
@@ -22,14 +22,14 @@ import (
 // those of docs/dev/mechanisms.md.
 
 // quarter of the slots.
-func quarter(k int) *cluster.SlotSet {
-	return fakepeer.Slots(k*cluster.SlotCount/4, (k+1)*cluster.SlotCount/4-1)
+func quarter(k int) *model.SlotSet {
+	return fakepeer.Slots(k*model.SlotCount/4, (k+1)*model.SlotCount/4-1)
 }
 
 // tuned changes the machine's settings.
-func tuned(o *Options, f func(*cluster.Settings)) {
+func tuned(o *Options, f func(*model.Settings)) {
 	base := o.Settings
-	o.Settings = func() cluster.Settings {
+	o.Settings = func() model.Settings {
 		s := base()
 		f(&s)
 		return s
@@ -42,7 +42,7 @@ type candidate struct {
 	b, c, d, f *fakepeer.Peer
 }
 
-func newCandidate(t *testing.T, slots *cluster.SlotSet, edit func(*Options)) *candidate {
+func newCandidate(t *testing.T, slots *model.SlotSet, edit func(*Options)) *candidate {
 	t.Helper()
 	k := &candidate{node: newNodeWith(t, edit), b: fakepeer.Primary(t, "b", 2, quarter(1)), c: fakepeer.Primary(t, "c", 3, slots),
 		d: fakepeer.Primary(t, "d", 4, quarter(2)), f: fakepeer.Primary(t, "f", 5, quarter(3))}
@@ -94,12 +94,12 @@ func TestElectionTruthTable(t *testing.T) {
 		fail, manual, slots, nofail, slotless := i&1 != 0, i&2 != 0, i&4 != 0, i&8 != 0, i&16 != 0
 		t.Run(fmt.Sprintf("fail=%v manual=%v slots=%v nofailover=%v slotless=%v", fail, manual, slots, nofail, slotless), func(t *testing.T) {
 			t.Parallel()
-			var owned *cluster.SlotSet
+			var owned *model.SlotSet
 			if slots {
 				owned = quarter(0)
 			}
 			k := newCandidate(t, owned, func(o *Options) {
-				tuned(o, func(s *cluster.Settings) {
+				tuned(o, func(s *model.Settings) {
 					s.NodeTimeout, s.ElectionDelay, s.ElectionJitter, s.EarlyElection = 15000, 0, 0, false
 					s.ReplicaNoFailover, s.SlotlessFailover = nofail, slotless
 				})
@@ -113,15 +113,15 @@ func TestElectionTruthTable(t *testing.T) {
 			}
 			want := (fail || manual) && (slots || slotless) && (!nofail || manual)
 			if want {
-				r := k.b.AwaitType(mark, cluster.TypeAuthRequest)
-				if forced := r.Msg.MFlags&cluster.MFlagForceAck != 0; forced != manual {
+				r := k.b.AwaitType(mark, model.TypeAuthRequest)
+				if forced := r.Msg.MFlags&model.MFlagForceAck != 0; forced != manual {
 					t.Errorf("FORCEACK %v, want %v", forced, manual)
 				}
 				return
 			}
 			// An election would begin within a tick.
-			for end := time.Now().Add(5 * time.Duration(cluster.TickPeriod) * time.Millisecond); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-				if k.b.Count(mark, cluster.TypeAuthRequest) > 0 {
+			for end := time.Now().Add(5 * time.Duration(model.TickPeriod) * time.Millisecond); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+				if k.b.Count(mark, model.TypeAuthRequest) > 0 {
 					t.Fatal("stands for election")
 				}
 			}
@@ -134,15 +134,15 @@ func TestElectionTruthTable(t *testing.T) {
 // exactly the quorum wins.
 func TestElectionAmongForgedVoters(t *testing.T) {
 	k := newCandidate(t, quarter(0), func(o *Options) {
-		tuned(o, func(s *cluster.Settings) { s.NodeTimeout, s.EarlyElection = 15000, false })
+		tuned(o, func(s *model.Settings) { s.NodeTimeout, s.EarlyElection = 15000, false })
 	})
 	r, e := fakepeer.Replica(t, "r", k.b), fakepeer.New(t, "e")
 	fakepeer.Meet(k.port, r, e)
 	everyone := []*fakepeer.Peer{k.b, k.d, k.f, r, e}
 	mark := k.b.Mark()
 	k.failC()
-	req := k.b.AwaitType(mark, cluster.TypeAuthRequest).Msg
-	if req.ConfigEpoch != 3 || !req.Slots.Equal(quarter(0)) || req.MFlags&cluster.MFlagForceAck != 0 || req.ReplicaOf != k.c.ID {
+	req := k.b.AwaitType(mark, model.TypeAuthRequest).Msg
+	if req.ConfigEpoch != 3 || !req.Slots.Equal(quarter(0)) || req.MFlags&model.MFlagForceAck != 0 || req.ReplicaOf != k.c.ID {
 		t.Errorf("request: configEpoch %d, %d slots, mflags %x", req.ConfigEpoch, req.Slots.Len(), req.MFlags)
 	}
 	text, err := os.ReadFile(filepath.Join(k.dir, "nodes.conf"))
@@ -150,10 +150,10 @@ func TestElectionAmongForgedVoters(t *testing.T) {
 		t.Errorf("nodes.conf lacks %q although the request has left: %v\n%s", want, err, text)
 	}
 	for _, p := range everyone {
-		p.AwaitType(0, cluster.TypeAuthRequest)
+		p.AwaitType(0, model.TypeAuthRequest)
 	}
 	ack := func(p *fakepeer.Peer, epoch uint64) {
-		m := p.Message(cluster.TypeAuthAck)
+		m := p.Message(model.TypeAuthAck)
 		m.CurrentEpoch = epoch
 		p.Send(m)
 		p.Ping()
@@ -164,19 +164,19 @@ func TestElectionAmongForgedVoters(t *testing.T) {
 	ack(k.b, req.CurrentEpoch)
 	ack(k.b, req.CurrentEpoch)
 	ack(k.d, req.CurrentEpoch)
-	if !k.View().Myself().Flags.Has(cluster.FlagReplica) {
+	if !k.View().Myself().Flags.Has(model.FlagReplica) {
 		t.Fatal("promoted by two of four votes, and some that do not count")
 	}
 	ack(k.f, req.CurrentEpoch)
 	until(t, "promotion", func() string {
-		if me := k.View().Myself(); !me.Flags.Has(cluster.FlagPrimary) || me.ConfigEpoch != req.CurrentEpoch || !me.Slots.Equal(quarter(0)) {
+		if me := k.View().Myself(); !me.Flags.Has(model.FlagPrimary) || me.ConfigEpoch != req.CurrentEpoch || !me.Slots.Equal(quarter(0)) {
 			return k.NodesText(false, "")
 		}
 		return ""
 	})
 	for _, p := range everyone {
 		p.AwaitFrom(0, "PONG of the winner", func(r fakepeer.Received) bool {
-			return r.Msg.Type == cluster.TypePong && r.Conn > 0 && r.Msg.ConfigEpoch == req.CurrentEpoch && r.Msg.ReplicaOf.IsZero() && r.Msg.Slots.Equal(quarter(0))
+			return r.Msg.Type == model.TypePong && r.Conn > 0 && r.Msg.ConfigEpoch == req.CurrentEpoch && r.Msg.ReplicaOf.IsZero() && r.Msg.Slots.Equal(quarter(0))
 		})
 	}
 }
@@ -186,14 +186,14 @@ func TestElectionAmongForgedVoters(t *testing.T) {
 func TestRanksAndSiblings(t *testing.T) {
 	b, c := fakepeer.Primary(t, "b", 2, quarter(1)), fakepeer.Primary(t, "c", 3, quarter(0))
 	sibling := fakepeer.Replica(t, "s", c)
-	sibling.Set(func(h *cluster.Message) { h.Offset = 1 })
+	sibling.Set(func(h *model.Message) { h.Offset = 1 })
 	var nodes []*node
 	var logs []*logBuffer
 	for i := range 3 {
 		l := &logBuffer{}
 		n := newNodeWith(t, func(o *Options) {
 			o.Log = slog.New(slog.NewTextHandler(l, nil))
-			tuned(o, func(s *cluster.Settings) { s.NodeTimeout, s.ElectionDelay, s.PingInterval = 15000, 60000, 300 })
+			tuned(o, func(s *model.Settings) { s.NodeTimeout, s.ElectionDelay, s.PingInterval = 15000, 60000, 300 })
 		})
 		n.repl.offset.Store(int64(300 - 100*i))
 		nodes, logs = append(nodes, n), append(logs, l)
@@ -227,11 +227,11 @@ func TestRanksAndSiblings(t *testing.T) {
 	}
 	for i := range nodes {
 		sibling.AwaitFrom(markS, "PONG with the offset", func(r fakepeer.Received) bool {
-			return r.Conn > 0 && r.Msg.Type == cluster.TypePong && r.Msg.Offset == uint64(300-100*i)
+			return r.Conn > 0 && r.Msg.Type == model.TypePong && r.Msg.Offset == uint64(300-100*i)
 		})
 	}
 	for _, r := range b.Since(markB) {
-		if r.Msg.Type == cluster.TypePong && r.Conn > 0 {
+		if r.Msg.Type == model.TypePong && r.Conn > 0 {
 			t.Errorf("a PONG that nobody asked for went to a primary of another shard")
 		}
 	}
@@ -242,7 +242,7 @@ func TestFailoverReasonsLogged(t *testing.T) {
 	l := &logBuffer{}
 	k := newCandidate(t, quarter(0), func(o *Options) {
 		o.Log = slog.New(slog.NewTextHandler(l, nil))
-		tuned(o, func(s *cluster.Settings) {
+		tuned(o, func(s *model.Settings) {
 			s.NodeTimeout, s.ReplicaValidityFactor, s.ReplPingPeriod, s.EarlyElection = 1000, 1, 1000, false
 		})
 	})
@@ -301,7 +301,7 @@ func TestVoteIsDurable(t *testing.T) {
 		n := newNodeWith(t, func(o *Options) {
 			g.Mkdir(filepath.Dir(o.Path))
 			o.FS = g
-			tuned(o, func(s *cluster.Settings) { s.NodeTimeout = 15000 })
+			tuned(o, func(s *model.Settings) { s.NodeTimeout = 15000 })
 		})
 		n.is("CLUSTER ADDSLOTSRANGE 0 4095", "+OK\r\n")
 		b, c := fakepeer.Primary(t, "b", 2, quarter(1)), fakepeer.Primary(t, "c", 3, quarter(2))
@@ -314,7 +314,7 @@ func TestVoteIsDurable(t *testing.T) {
 		mark := r.Mark()
 		r.Send(r.Request(epoch))
 		<-g.waiting // the vote is being written
-		if r.Count(mark, cluster.TypeAuthAck) > 0 {
+		if r.Count(mark, model.TypeAuthAck) > 0 {
 			t.Fatalf("ACK before the sync")
 		}
 		if crashFirst {
@@ -323,12 +323,12 @@ func TestVoteIsDurable(t *testing.T) {
 			until(t, "the failure to save", func() string { return unsaved(n, disktest.ErrCrashed) })
 		} else {
 			g.gate.Unlock()
-			r.AwaitType(mark, cluster.TypeAuthAck)
+			r.AwaitType(mark, model.TypeAuthAck)
 			g.StopAt(1)
 		}
 		n.Close()
 		g.Crash(rand.New(rand.NewPCG(1, 1)))
-		if got := r.Count(mark, cluster.TypeAuthAck); got > 0 == crashFirst {
+		if got := r.Count(mark, model.TypeAuthAck); got > 0 == crashFirst {
 			t.Fatalf("crash before the sync %v: %d votes", crashFirst, got)
 		}
 		n.open()
@@ -362,7 +362,7 @@ func TestNodesConfSurvivesPowerLoss(t *testing.T) {
 		n := newNodeWith(t, func(o *Options) {
 			g.Mkdir(filepath.Dir(o.Path))
 			o.FS = g
-			tuned(o, func(s *cluster.Settings) { s.NodeTimeout = 15000 })
+			tuned(o, func(s *model.Settings) { s.NodeTimeout = 15000 })
 		})
 		n.is("CLUSTER ADDSLOTSRANGE 0 4095", "+OK\r\n")
 		id := n.id()
@@ -373,14 +373,14 @@ func TestNodesConfSurvivesPowerLoss(t *testing.T) {
 		voted := uint64(0)
 		for epoch := uint64(11); n.unsaved.Load() == nil; epoch++ { // votes, and plain saves between them
 			m := r.Request(epoch)
-			m.MFlags |= cluster.MFlagForceAck
+			m.MFlags |= model.MFlagForceAck
 			mark := r.Mark()
 			r.Send(m)
-			h := r.Message(cluster.TypePing)
+			h := r.Message(model.TypePing)
 			h.Ext.Hostname = fmt.Sprintf("host-%d", epoch)
 			r.Send(h)
 			until(t, "a vote, or the end", func() string {
-				if r.Count(mark, cluster.TypeAuthAck) > 0 {
+				if r.Count(mark, model.TypeAuthAck) > 0 {
 					voted = epoch
 				} else if n.unsaved.Load() == nil {
 					return "neither"

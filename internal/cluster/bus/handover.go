@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // A primary that is told to stop may first let a replica take over (SHUTDOWN FAILOVER). Its
@@ -28,7 +28,7 @@ var errNoSuccessor = errors.New("no replica that has all the data took over")
 // Leads reports whether clients write to slots of this node.
 func (b *Bus) Leads() bool {
 	me := b.InForce().Myself()
-	return me.Flags.Has(cluster.FlagPrimary) && !me.Slots.Empty()
+	return me.Flags.Has(model.FlagPrimary) && !me.Slots.Empty()
 }
 
 // HandOver returns when a replica has taken over from this node, or at once if it is not a
@@ -51,7 +51,7 @@ func (b *Bus) HandOver(ctx context.Context, by string, order func(cmd []byte), i
 			return errNoSuccessor
 		}
 		b.opt.Log.Info("Perform auto failover to replica " + best.ID.String() + " on shutdown.")
-		if err := b.orderFailover(ctx, best, func(v *cluster.View) bool { return !v.Mine.Empty() }); err != nil {
+		if err := b.orderFailover(ctx, best, func(v *model.View) bool { return !v.Mine.Empty() }); err != nil {
 			return err
 		}
 	}
@@ -68,15 +68,15 @@ func (b *Bus) HandOver(ctx context.Context, by string, order func(cmd []byte), i
 }
 
 // replicaWith returns a replica that has the stream id up to offset and can be elected, or nil.
-func (b *Bus) replicaWith(ctx context.Context, id string, offset uint64) *cluster.NodeView {
+func (b *Bus) replicaWith(ctx context.Context, id string, offset uint64) *model.NodeView {
 	v := b.view.Load()
-	answers := make(chan *cluster.NodeView, len(v.Nodes))
+	answers := make(chan *model.NodeView, len(v.Nodes))
 	asked := 0
 	for _, n := range v.Nodes {
-		if n.Primary != v.Myself().ID || n.Flags.Has(cluster.FlagFail) || n.Addr.IP == "" {
+		if n.Primary != v.Myself().ID || n.Flags.Has(model.FlagFail) || n.Addr.IP == "" {
 			continue
 		}
-		if v.Safe.Holds() && !slices.ContainsFunc(v.Safe.Must, func(m cluster.Member) bool { return m.ID == n.ID }) {
+		if v.Safe.Holds() && !slices.ContainsFunc(v.Safe.Must, func(m model.Member) bool { return m.ID == n.ID }) {
 			continue // nobody would vote for it
 		}
 		asked++
@@ -87,7 +87,7 @@ func (b *Bus) replicaWith(ctx context.Context, id string, offset uint64) *cluste
 			answers <- n
 		}()
 	}
-	var found *cluster.NodeView
+	var found *model.NodeView
 	for range asked {
 		found = cmp.Or(found, <-answers)
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -26,9 +26,9 @@ func TestIdle(t *testing.T) {
 	for i := range nodes {
 		nodes[i] = newNodeWith(t, func(o *Options) {
 			own := o.Settings
-			o.Settings = func() cluster.Settings {
+			o.Settings = func() model.Settings {
 				s := own()
-				s.NodeTimeout = cluster.DefaultSettings().NodeTimeout
+				s.NodeTimeout = model.DefaultSettings().NodeTimeout
 				return s
 			}
 		})
@@ -69,7 +69,7 @@ func TestIdle(t *testing.T) {
 	}
 	apart := func() int {
 		for i, n := range nodes {
-			if v := n.View(); v.State != cluster.StateOK || len(v.Nodes) != len(nodes) {
+			if v := n.View(); v.State != model.StateOK || len(v.Nodes) != len(nodes) {
 				return i
 			}
 		}
@@ -80,7 +80,7 @@ func TestIdle(t *testing.T) {
 			t.Fatalf("node %d does not see the cluster:\n%s", apart(), nodes[apart()].NodesText(false, ""))
 		}
 	}
-	time.Sleep(time.Duration(cluster.DefaultSettings().NodeTimeout) * time.Millisecond) // until the pings are spread out
+	time.Sleep(time.Duration(model.DefaultSettings().NodeTimeout) * time.Millisecond) // until the pings are spread out
 	agree(t, nodes...)
 	measure("one cluster")
 }

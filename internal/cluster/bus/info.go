@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/skeindb/skein/internal/base/stats"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/insync"
@@ -35,21 +35,21 @@ func (b *Bus) collectClusterInfo(s *stats.Set) {
 	v := b.Current()
 	var assigned, ok, pfail, fail int
 	for _, o := range v.Owners {
-		if o == cluster.NoSlotOwner {
+		if o == model.NoSlotOwner {
 			continue
 		}
 		assigned++
 		switch f := v.Nodes[o].Flags; {
-		case f.Has(cluster.FlagFail):
+		case f.Has(model.FlagFail):
 			fail++
-		case f.Has(cluster.FlagPFail):
+		case f.Has(model.FlagPFail):
 			pfail++
 		default:
 			ok++
 		}
 	}
 	refusal := cmp.Or(v.SafeRefusal(), b.whyLeaseOver(v))
-	s.Gauge("cluster_state", stats.State(v.State == cluster.StateOK && refusal == "", "ok", "fail"), "1 if the cluster is ok.")
+	s.Gauge("cluster_state", stats.State(v.State == model.StateOK && refusal == "", "ok", "fail"), "1 if the cluster is ok.")
 	if reason := cmp.Or(refusal, v.Reason); reason != "" {
 		s.Text("cluster_state_reason", reason)
 	}
@@ -65,7 +65,7 @@ func (b *Bus) collectClusterInfo(s *stats.Set) {
 		switch {
 		case safe.Mixed:
 			state = "mixed"
-		case !safe.Leads && v.Myself().Flags.Has(cluster.FlagPrimary) && !safe.Idle:
+		case !safe.Leads && v.Myself().Flags.Has(model.FlagPrimary) && !safe.Idle:
 			state = "waiting"
 		}
 		s.Text("cluster_safe_writes", state)
@@ -93,10 +93,10 @@ func (b *Bus) collectClusterInfo(s *stats.Set) {
 	}
 	b.sent.collectBytes(s, "sent")
 	b.received.collectBytes(s, "received")
-	nodes, voters := failing(v, cluster.FlagPFail)
+	nodes, voters := failing(v, model.FlagPFail)
 	s.Gauge("cluster_nodes_pfail", stats.Int(nodes), "Nodes that may have failed.")
 	s.Gauge("cluster_voting_nodes_pfail", stats.Int(voters), "Primaries with slots that may have failed.")
-	nodes, voters = failing(v, cluster.FlagFail)
+	nodes, voters = failing(v, model.FlagFail)
 	s.Gauge("cluster_nodes_fail", stats.Int(nodes), "Nodes that have failed.")
 	s.Gauge("cluster_voting_nodes_fail", stats.Int(voters), "Primaries with slots that have failed.")
 }

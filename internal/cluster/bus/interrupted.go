@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 const (
@@ -29,7 +30,7 @@ func (b *Bus) watchDivided() {
 		<-b.quit
 		cancel()
 	}()
-	idle := map[cluster.SlotMark]int{}
+	idle := map[model.SlotMark]int{}
 	for {
 		select {
 		case <-b.quit:
@@ -60,15 +61,15 @@ func (b *Bus) watchDivided() {
 			}
 			delete(idle, m)
 			b.opt.Log.Info(slotWhole, "slot", m.Slot, "node", m.Node)
-			b.call(untilSaved, func(mc *cluster.Machine, now cluster.Times) {
-				mc.Admin(now, cluster.Undivide{Slot: int(m.Slot), Node: m.Node})
+			b.call(untilSaved, func(mc *cluster.Machine, now model.Times) {
+				mc.Admin(now, model.Undivide{Slot: int(m.Slot), Node: m.Node})
 			})
 		}
 	}
 }
 
 // keysAt asks a node how many keys of a slot it has, and whether it is importing the slot.
-func (b *Bus) keysAt(ctx context.Context, n *cluster.NodeView, slot int) (keys int, importing bool, err error) {
+func (b *Bus) keysAt(ctx context.Context, n *model.NodeView, slot int) (keys int, importing bool, err error) {
 	err = b.talk(ctx, n, func(do func(args ...string) (string, error)) error {
 		// Ask for the marker first: once it is gone, no client can create a new key there.
 		text, err := do("CLUSTER", "NODES")

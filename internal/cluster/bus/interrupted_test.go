@@ -11,7 +11,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // A slot is divided between a, its owner, and b (100), and another is b's while a
@@ -21,7 +21,7 @@ func TestRouteOfDividedSlots(t *testing.T) {
 	const tryAgain = "TRYAGAIN Multiple keys request during rehashing of slot"
 	m := routeMachine(t, false, false)
 	for _, slot := range []int{100, 6000} {
-		if _, err := m.Admin(cluster.Times{Mono: 201, Wall: 201}, cluster.SetSlot{Slot: slot, Action: cluster.SlotStable}); err != nil {
+		if _, err := m.Admin(model.Times{Mono: 201, Wall: 201}, model.SetSlot{Slot: slot, Action: model.SlotStable}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -73,7 +73,7 @@ func TestKeysAtOtherNode(t *testing.T) {
 		{"no number", fmt.Sprintf(line, ""), "x", 0, false, true},
 	} {
 		asked := make(chan string, 2)
-		dial := func(context.Context, cluster.Addr) (net.Conn, error) {
+		dial := func(context.Context, model.Addr) (net.Conn, error) {
 			near, far := net.Pipe()
 			go func() {
 				defer far.Close()
@@ -103,7 +103,7 @@ func TestKeysAtOtherNode(t *testing.T) {
 			return near, nil
 		}
 		b := &Bus{opt: Options{Transport: clientPorts{dial: dial}, Config: config.New()}}
-		keys, importing, err := b.keysAt(t.Context(), &cluster.NodeView{}, 7)
+		keys, importing, err := b.keysAt(t.Context(), &model.NodeView{}, 7)
 		if (err != nil) != tt.fails || !tt.fails && (keys != tt.keys || importing != tt.importing) {
 			t.Errorf("%s: %d keys, importing %v, %v", tt.name, keys, importing, err)
 		}

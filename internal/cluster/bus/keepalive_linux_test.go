@@ -5,13 +5,13 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/fakepeer"
 )
 
 // An accepted link asks a silent peer in time, and gives up in time.
 func TestAcceptedLinksKeepAlive(t *testing.T) {
-	n := newNodeWith(t, func(o *Options) { tuned(o, func(s *cluster.Settings) { s.NodeTimeout = 15000 }) })
+	n := newNodeWith(t, func(o *Options) { tuned(o, func(s *model.Settings) { s.NodeTimeout = 15000 }) })
 	p := fakepeer.Primary(t, "b", 2, quarter(1))
 	fakepeer.Meet(n.port, p)
 	found := 0

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // known writes what happens in the words that alerts and runbooks for Redis and Valkey look
@@ -19,10 +20,10 @@ type known struct {
 	log    *slog.Logger
 	valkey bool
 
-	v, old *cluster.View // the newest view and the one before it
-	down   string        // the last reason given for the state fail
-	asking bool          // it has asked for votes, and has no outcome
-	waited bool          // the present election was scheduled with a delay
+	v, old *model.View // the newest view and the one before it
+	down   string      // the last reason given for the state fail
+	asking bool        // it has asked for votes, and has no outcome
+	waited bool        // the present election was scheduled with a delay
 }
 
 // sentences has the known line for events of the machine, by Event.What.
@@ -50,7 +51,7 @@ var sentences = map[string]string{
 }
 
 // event says an event of the machine, if there are known words for it.
-func (k *known) event(e cluster.Event) {
+func (k *known) event(e model.Event) {
 	level := levelOf(e)
 	if k.v == nil || !k.log.Enabled(context.Background(), level) {
 		return
@@ -58,7 +59,7 @@ func (k *known) event(e cluster.Event) {
 	switch e.What {
 	case "election started":
 		k.asking = true
-		if early := e.Info == cluster.EarlyElectionInfo; early && k.waited {
+		if early := e.Info == model.EarlyElectionInfo; early && k.waited {
 			k.say(level, "Myself become the best ranked replica, initiate the election immediately.")
 		} else if early {
 			k.say(level, "This is the best ranked replica and can initiate the election immediately.")
@@ -106,31 +107,31 @@ func (k *known) scheduled(info string) {
 }
 
 // sent says what a message on its way shows.
-func (k *known) sent(m *cluster.Machine, e cluster.Envelope) {
+func (k *known) sent(m *cluster.Machine, e model.Envelope) {
 	to := func() string {
 		id, _ := m.LinkNode(e.Link)
 		return k.name(id)
 	}
 	switch msg := e.Msg; msg.Type {
-	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
+	case model.TypePing, model.TypePong, model.TypeMeet:
 		if k.log.Enabled(context.Background(), slog.LevelDebug) {
 			k.say(slog.LevelDebug, "Sending %s packet to node %s on link %d", msg.Type, to(), uint64(e.Link))
 		}
-	case cluster.TypeUpdate:
+	case model.TypeUpdate:
 		k.say(verbose, "Node %s has old slots configuration, sending an UPDATE message about %s", to(), k.name(msg.Update.Node))
 	}
 }
 
 // show takes a new view and says how it differs from the last. covered is
 // cluster-require-full-coverage.
-func (k *known) show(v *cluster.View, covered bool) {
+func (k *known) show(v *model.View, covered bool) {
 	k.old, k.v = cmp.Or(k.v, v), v
-	if v.Myself().Flags.Has(cluster.FlagPrimary) && v.Mine.Empty() && !k.old.Mine.Empty() {
+	if v.Myself().Flags.Has(model.FlagPrimary) && v.Mine.Empty() && !k.old.Mine.Empty() {
 		k.say(slog.LevelInfo, "My last slot is gone. I am now an empty primary.")
 	}
-	if v.State == cluster.StateOK {
+	if v.State == model.StateOK {
 		k.down = ""
-	} else if k.old.State == cluster.StateOK || k.down != "" { // a node that starts is not down
+	} else if k.old.State == model.StateOK || k.down != "" { // a node that starts is not down
 		if why := whyDown(v, covered); why != "" && why != k.down {
 			k.down = why
 			k.say(slog.LevelWarn, "Cluster is currently down: %s", why)
@@ -139,28 +140,28 @@ func (k *known) show(v *cluster.View, covered bool) {
 }
 
 // whyDown returns why a cluster does not serve, "" if the view does not show it.
-func whyDown(v *cluster.View, covered bool) string {
+func whyDown(v *model.View, covered bool) string {
 	reached, served := 0, 0
 	for _, n := range v.Nodes {
-		if n.Slots.Empty() || n.Flags.Has(cluster.FlagFail) {
+		if n.Slots.Empty() || n.Flags.Has(model.FlagFail) {
 			continue
 		}
 		served += n.Slots.Len()
-		if !n.Flags.Has(cluster.FlagPFail) {
+		if !n.Flags.Has(model.FlagPFail) {
 			reached++
 		}
 	}
 	switch {
 	case v.Size > 0 && reached <= v.Size/2:
 		return "I am part of a minority partition."
-	case covered && served < cluster.SlotCount:
+	case covered && served < model.SlotCount:
 		return "At least one hash slot is not served by any available node."
 	}
 	return ""
 }
 
 // name returns a node's id, and in brackets its name for people or else its address.
-func (k *known) name(id cluster.NodeID) string {
+func (k *known) name(id model.NodeID) string {
 	n := k.v.Node(id)
 	switch {
 	case id.IsZero():

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/stats"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
@@ -38,7 +38,7 @@ func TestKnownLinesOfAFailure(t *testing.T) {
 	for _, want := range []string{"packet to node ", "FAIL message received from ", "milliseconds (rank #0, offset ", "Starting a failover election for epoch "} {
 		log.wait(t, want)
 	}
-	if nodes, voters := failing(k.view.Load(), cluster.FlagFail); nodes != 1 || voters != 1 {
+	if nodes, voters := failing(k.view.Load(), model.FlagFail); nodes != 1 || voters != 1 {
 		t.Errorf("%d nodes and %d voters have failed, want one", nodes, voters)
 	}
 }
@@ -46,7 +46,7 @@ func TestKnownLinesOfAFailure(t *testing.T) {
 // Light and damaged messages count like others, until a reset.
 func TestTally(t *testing.T) {
 	var b Bus
-	frame := wire.Encode(nil, &cluster.Message{Type: cluster.TypePublish, Light: true, Pub: &cluster.Publish{Channel: []byte("c")}})
+	frame := wire.Encode(nil, &model.Message{Type: model.TypePublish, Light: true, Pub: &model.Publish{Channel: []byte("c")}})
 	b.sent.add(frame)
 	b.sent.add(frame[:len(frame)-1])
 	b.sent.add(frame[:4])

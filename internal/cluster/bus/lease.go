@@ -4,7 +4,7 @@ import (
 	"math"
 	"sync"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // leaseState is what the bus remembers about the engine's lease (route/lease.go).
@@ -12,7 +12,7 @@ type leaseState struct {
 	mu sync.Mutex // orders changes of the lease; a leaf
 
 	// The settings by which it was last renewed, for the driver only.
-	timeout cluster.Millis
+	timeout model.Millis
 	safe    bool
 }
 
@@ -75,15 +75,15 @@ func (b *Bus) limitLease() {
 
 // whyLeaseOver returns why this primary refuses clients although its view does not say so, or "".
 // The driver publishes no view while it waits for the disk.
-func (b *Bus) whyLeaseOver(v *cluster.View) string {
+func (b *Bus) whyLeaseOver(v *model.View) string {
 	if v.Mine.Empty() || !b.opt.Engine.Lease.Over() {
 		return ""
 	}
 	if block := b.blocked.Load(); block.reply() != nil {
 		return "This primary cannot save its cluster configuration: " + block.cause.Error() + ". It serves again when the file can be written"
 	}
-	if v.Safe.Holds() && v.State == cluster.StateOK && !v.ManualFailover {
-		return cluster.NotConfirmed
+	if v.Safe.Holds() && v.State == model.StateOK && !v.ManualFailover {
+		return model.NotConfirmed
 	}
 	return ""
 }

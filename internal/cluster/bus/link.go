@@ -16,13 +16,14 @@ import (
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/linkauth"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
 // link is one connection of the bus, perhaps still being made. Messages queue up until the
 // writer has sent them.
 type link struct {
-	id     cluster.LinkID
+	id     model.LinkID
 	bus    *Bus
 	mu     sync.Mutex
 	conn   net.Conn // nil while connecting
@@ -31,7 +32,7 @@ type link struct {
 	closed bool
 	cancel context.CancelFunc // cancels the dial
 	to     string             // the address that is dialled
-	born   cluster.Millis     // Unix time
+	born   model.Millis       // Unix time
 	sent   int64              // bytes of all messages that were queued
 	taken  atomic.Int64       // bytes of all messages that the driver was given, or that were dropped
 
@@ -44,18 +45,18 @@ type link struct {
 
 	// Of an accepted link.
 	ticket      *connlimit.Ticket
-	connected   atomic.Bool    // of an outbound link: TCP has connected
-	known       bool           // it is a member's, and has left the budget
-	reservedFor cluster.NodeID // that member; guarded by linkTable.mu
+	connected   atomic.Bool  // of an outbound link: TCP has connected
+	known       bool         // it is a member's, and has left the budget
+	reservedFor model.NodeID // that member; guarded by linkTable.mu
 }
 
 // linkTable holds the links by id.
 type linkTable struct {
 	mu    sync.Mutex
-	m     map[cluster.LinkID]*link
+	m     map[model.LinkID]*link
 	ended bool // closeAll was called
 
-	reserved map[cluster.NodeID]int // accepted links outside the budget, by member
+	reserved map[model.NodeID]int // accepted links outside the budget, by member
 
 	// These spare each tick a look at all links.
 	queued   atomic.Int64 // the sum of their sizes
@@ -63,9 +64,9 @@ type linkTable struct {
 	secrets  []string     // of that call
 }
 
-func (t *linkTable) init() { t.m, t.reserved = map[cluster.LinkID]*link{}, map[cluster.NodeID]int{} }
+func (t *linkTable) init() { t.m, t.reserved = map[model.LinkID]*link{}, map[model.NodeID]int{} }
 
-func (t *linkTable) get(id cluster.LinkID) *link {
+func (t *linkTable) get(id model.LinkID) *link {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.m[id]
@@ -83,7 +84,7 @@ func (t *linkTable) add(l *link) {
 }
 
 // close closes a link and forgets it. The machine knows already, or the caller tells it.
-func (t *linkTable) close(id cluster.LinkID) {
+func (t *linkTable) close(id model.LinkID) {
 	t.mu.Lock()
 	l := t.m[id]
 	delete(t.m, id)
@@ -100,7 +101,7 @@ func (t *linkTable) closeAll() {
 	t.mu.Lock()
 	all := t.m
 	t.ended = true
-	t.m = map[cluster.LinkID]*link{}
+	t.m = map[model.LinkID]*link{}
 	t.mu.Unlock()
 	for _, l := range all {
 		l.close()
@@ -108,7 +109,7 @@ func (t *linkTable) closeAll() {
 }
 
 // over returns the links with more than limit bytes waiting. A limit of 0 is none.
-func (t *linkTable) over(limit int64) (ids []cluster.LinkID) {
+func (t *linkTable) over(limit int64) (ids []model.LinkID) {
 	if t.queued.Load() == 0 {
 		return nil
 	}
@@ -127,7 +128,7 @@ func (t *linkTable) over(limit int64) (ids []cluster.LinkID) {
 const inboundSendLimit = 256 << 20
 
 // send queues a message. Without a link it is lost, as it is when a link breaks.
-func (t *linkTable) send(e cluster.Envelope) {
+func (t *linkTable) send(e model.Envelope) {
 	switch l := t.get(e.Link); {
 	case l == nil:
 	case e.Compact:
@@ -193,11 +194,11 @@ func (l *link) close() {
 // down closes the link after an error and tells the driver.
 func (l *link) down(refused bool) {
 	l.bus.links.close(l.id)
-	l.bus.post(cluster.LinkDown{Link: l.id, Refused: refused})
+	l.bus.post(model.LinkDown{Link: l.id, Refused: refused})
 }
 
 // dial connects a link in the background.
-func (b *Bus) dial(d cluster.Dial) {
+func (b *Bus) dial(d model.Dial) {
 	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
 	l := &link{id: d.Link, bus: b, born: b.now().Wall, cancel: cancel, ends: b.endsOf(d), to: net.JoinHostPort(d.IP, strconv.Itoa(int(d.Port)))}
 	b.links.add(l)
@@ -238,7 +239,7 @@ func (b *Bus) dial(d cluster.Dial) {
 			l.down(false)
 			return
 		}
-		b.post(cluster.LinkUp{Link: l.id})
+		b.post(model.LinkUp{Link: l.id})
 		l.serve()
 	}()
 }
@@ -248,7 +249,7 @@ func (b *Bus) dial(d cluster.Dial) {
 const lookupTime = time.Second
 
 // connect connects to a node, by its name if that is wanted and leads somewhere.
-func (b *Bus) connect(ctx context.Context, nd *net.Dialer, d cluster.Dial) (conn net.Conn, err error) {
+func (b *Bus) connect(ctx context.Context, nd *net.Dialer, d model.Dial) (conn net.Conn, err error) {
 	if b.noDial.Load() {
 		return nil, errNoDial
 	}
@@ -377,8 +378,8 @@ func (l *link) receive(dec *wire.Decoder, frame []byte, peer, local string) bool
 	}
 	if msg.Light {
 		select {
-		case b.events <- event{call: func(m *cluster.Machine, now cluster.Times) {
-			m.Step(now, cluster.Heard{Link: l.id})
+		case b.events <- event{call: func(m *cluster.Machine, now model.Times) {
+			m.Step(now, model.Heard{Link: l.id})
 			if _, ok := m.LinkNode(l.id); ok && msg.Pub != nil {
 				b.deliver(msg)
 			}
@@ -388,7 +389,7 @@ func (l *link) receive(dec *wire.Decoder, frame []byte, peer, local string) bool
 		}
 		return true
 	}
-	b.post(cluster.Recv{Link: l.id, Msg: msg, PeerIP: peer, LocalIP: local})
+	b.post(model.Recv{Link: l.id, Msg: msg, PeerIP: peer, LocalIP: local})
 	return true
 }
 
@@ -415,7 +416,7 @@ func (b *Bus) accept(ln net.Listener) {
 		go func() {
 			defer b.wg.Done()
 			defer ticket.Leave()
-			l := &link{id: cluster.InboundLink(b.inbound.Add(1)), bus: b, born: b.now().Wall, conn: conn, ticket: ticket}
+			l := &link{id: model.InboundLink(b.inbound.Add(1)), bus: b, born: b.now().Wall, conn: conn, ticket: ticket}
 			b.links.add(l) // before the handshake, so that Close ends it
 			select {
 			case <-b.quit:
@@ -438,7 +439,7 @@ func (b *Bus) accept(ln net.Listener) {
 				b.links.close(l.id)
 				return
 			}
-			b.post(cluster.Accepted{Link: l.id})
+			b.post(model.Accepted{Link: l.id})
 			l.serve()
 		}()
 	}
@@ -486,15 +487,15 @@ func addrIP(a net.Addr) string {
 // channel, to those of its own shard.
 func (b *Bus) Publish(shard bool, channel, message []byte) {
 	v := b.view.Load()
-	t := cluster.TypePublish
+	t := model.TypePublish
 	if shard {
-		t = cluster.TypePublishShard
+		t = model.TypePublishShard
 	}
-	pub := &cluster.Publish{Channel: channel, Payload: message}
+	pub := &model.Publish{Channel: channel, Payload: message}
 	var full, light []byte
 	me := v.Myself()
 	for i, n := range v.Nodes {
-		if i == v.Me || n.Link == 0 || n.Flags.Any(cluster.FlagHandshake) || shard && !sameShard(v, me, n) {
+		if i == v.Me || n.Link == 0 || n.Flags.Any(model.FlagHandshake) || shard && !sameShard(v, me, n) {
 			continue
 		}
 		l := b.links.get(n.Link)
@@ -503,7 +504,7 @@ func (b *Bus) Publish(shard bool, channel, message []byte) {
 		}
 		if n.Light {
 			if light == nil {
-				light = wire.Encode(nil, &cluster.Message{Type: t, Light: true, Pub: pub})
+				light = wire.Encode(nil, &model.Message{Type: t, Light: true, Pub: pub})
 			}
 			l.write(light)
 		} else {
@@ -518,8 +519,8 @@ func (b *Bus) Publish(shard bool, channel, message []byte) {
 }
 
 // sameShard reports whether n belongs to the same shard as me.
-func sameShard(v *cluster.View, me, n *cluster.NodeView) bool {
-	top := func(n *cluster.NodeView) cluster.NodeID {
+func sameShard(v *model.View, me, n *model.NodeView) bool {
+	top := func(n *model.NodeView) model.NodeID {
 		if n.Primary.IsZero() {
 			return n.ID
 		}

@@ -4,18 +4,18 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Without cluster-link-sendbuf-limit no published message is dropped for a long queue.
 func TestSendLimitsOfLinks(t *testing.T) {
-	const outbound = cluster.LinkID(1)
-	inbound := cluster.InboundLink(1)
+	const outbound = model.LinkID(1)
+	inbound := model.InboundLink(1)
 	var links linkTable
 	links.init()
 	links.m[outbound], links.m[inbound] = &link{size: 1 << 30}, &link{size: 1 << 30}
 	links.queued.Store(2 << 30)
-	for limit, want := range map[int64][]cluster.LinkID{0: {inbound}, 1 << 20: {outbound, inbound}, 1 << 31: nil} {
+	for limit, want := range map[int64][]model.LinkID{0: {inbound}, 1 << 20: {outbound, inbound}, 1 << 31: nil} {
 		if got := slices.Sorted(slices.Values(links.over(limit))); !slices.Equal(got, want) {
 			t.Errorf("limit %d: closes %v, want %v", limit, got, want)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -17,23 +18,23 @@ import (
 
 // status returns the view that commands use, so that a client that reads of a promotion
 // here is served at once, and the part that changes with every message.
-func (b *Bus) status() (*cluster.View, []cluster.NodeStatus) {
+func (b *Bus) status() (*model.View, []model.NodeStatus) {
 	v := b.Current()
-	var st []cluster.NodeStatus
+	var st []model.NodeStatus
 	for {
 		block := b.blocked.Load()
 		if block.reply() != nil {
-			last := make([]cluster.NodeStatus, len(v.Nodes))
+			last := make([]model.NodeStatus, len(v.Nodes))
 			for i, n := range v.Nodes {
 				last[i] = block.status[n.ID]
 			}
 			return v, last
 		}
-		if b.callUnless(block.begun, untilRun, func(m *cluster.Machine, now cluster.Times) { st = m.NodeStatus(now, v) }) {
+		if b.callUnless(block.begun, untilRun, func(m *cluster.Machine, now model.Times) { st = m.NodeStatus(now, v) }) {
 			return v, st
 		}
 		if block.reply() == nil {
-			return v, make([]cluster.NodeStatus, len(v.Nodes)) // the bus is not running: it has no pings to report
+			return v, make([]model.NodeStatus, len(v.Nodes)) // the bus is not running: it has no pings to report
 		}
 	}
 }
@@ -56,7 +57,7 @@ func (b *Bus) NodesText(tls bool, localIP string) string {
 	return out.String()
 }
 
-func nodeLine(v *cluster.View, i int, st cluster.NodeStatus, tls bool, localIP string) string {
+func nodeLine(v *model.View, i int, st model.NodeStatus, tls bool, localIP string) string {
 	n := v.Nodes[i]
 	line := fmt.Appendf(nil, "%s %s:%d@%d", n.ID, clientIP(n, localIP), clientPort(n, tls), n.Addr.BusPort)
 	if n.Hostname != "" {
@@ -91,8 +92,8 @@ func nodeLine(v *cluster.View, i int, st cluster.NodeStatus, tls bool, localIP s
 
 func replicasCommand(b *Bus, c *command.Ctx) {
 	v, st := b.status()
-	id, ok := cluster.ParseID(c.Arg(2))
-	n := (*cluster.NodeView)(nil)
+	id, ok := model.ParseID(c.Arg(2))
+	n := (*model.NodeView)(nil)
 	if ok {
 		n = v.Node(id)
 	}
@@ -100,7 +101,7 @@ func replicasCommand(b *Bus, c *command.Ctx) {
 	case n == nil:
 		c.Error("ERR Unknown node " + string(c.Arg(2)))
 		return
-	case !n.Flags.Has(cluster.FlagPrimary):
+	case !n.Flags.Has(model.FlagPrimary):
 		c.Error("ERR The specified node is not a master")
 		return
 	}
@@ -117,8 +118,8 @@ func replicasCommand(b *Bus, c *command.Ctx) {
 
 // linksCommand runs CLUSTER LINKS.
 func linksCommand(b *Bus, c *command.Ctx) {
-	var st []cluster.LinkStatus
-	if b.callForClient(untilRun, func(m *cluster.Machine, now cluster.Times) { st = m.LinkStatus(now, nil) }) != nil {
+	var st []model.LinkStatus
+	if b.callForClient(untilRun, func(m *cluster.Machine, now model.Times) { st = m.LinkStatus(now, nil) }) != nil {
 		if err := b.blocked.Load().reply(); err != nil {
 			c.Error(err.Error())
 		} else {
@@ -158,16 +159,16 @@ func linksCommand(b *Bus, c *command.Ctx) {
 }
 
 // byID orders nodes, so that every node gives the same answer.
-func byID(a, b *cluster.NodeView) int { return bytes.Compare(a.ID[:], b.ID[:]) }
+func byID(a, b *model.NodeView) int { return bytes.Compare(a.ID[:], b.ID[:]) }
 
 // slotsCommand runs CLUSTER SLOTS.
 func slotsCommand(b *Bus, c *command.Ctx) {
 	v := b.Current()
 	s := engine.SessionOf(c)
 	set := b.redirects()
-	replicas := map[cluster.NodeID][]*cluster.NodeView{}
+	replicas := map[model.NodeID][]*model.NodeView{}
 	for _, n := range v.Nodes {
-		if !n.Primary.IsZero() && n.HasOffset && !n.Flags.Has(cluster.FlagFail) {
+		if !n.Primary.IsZero() && n.HasOffset && !n.Flags.Has(model.FlagFail) {
 			replicas[n.Primary] = append(replicas[n.Primary], n)
 		}
 	}
@@ -181,7 +182,7 @@ func slotsCommand(b *Bus, c *command.Ctx) {
 		for last+1 < store.Slots && v.Owners[last+1] == o {
 			last++
 		}
-		if o != cluster.NoSlotOwner {
+		if o != model.NoSlotOwner {
 			n := v.Nodes[o]
 			c.Array(3 + len(replicas[n.ID]))
 			c.Int(int64(first))
@@ -197,7 +198,7 @@ func slotsCommand(b *Bus, c *command.Ctx) {
 	c.EndArray(mark, count)
 }
 
-func slotsNode(c *command.Ctx, n *cluster.NodeView, s *engine.Session, set redirectSettings) {
+func slotsNode(c *command.Ctx, n *model.NodeView, s *engine.Session, set redirectSettings) {
 	c.Array(4)
 	if set.Endpoint == config.EndpointUnknown {
 		c.Null()
@@ -238,10 +239,10 @@ func shardsCommand(b *Bus, c *command.Ctx) {
 	v, st := b.status()
 	s := engine.SessionOf(c)
 	set := b.redirects()
-	var order []cluster.NodeID
-	shards := map[cluster.NodeID][]int{}
+	var order []model.NodeID
+	shards := map[model.NodeID][]int{}
 	for i, n := range v.Nodes {
-		if n.Flags.Has(cluster.FlagHandshake) {
+		if n.Flags.Has(model.FlagHandshake) {
 			continue
 		}
 		if _, ok := shards[n.ShardID]; !ok {
@@ -253,7 +254,7 @@ func shardsCommand(b *Bus, c *command.Ctx) {
 	for _, id := range order {
 		slices.SortFunc(shards[id], func(i, j int) int { // the primary first
 			a, b := v.Nodes[i], v.Nodes[j]
-			return cmp.Or(cmp.Compare(a.Flags&cluster.FlagReplica, b.Flags&cluster.FlagReplica), byID(a, b))
+			return cmp.Or(cmp.Compare(a.Flags&model.FlagReplica, b.Flags&model.FlagReplica), byID(a, b))
 		})
 		if c.Env.Valkey {
 			c.Map(3)
@@ -282,7 +283,7 @@ func shardsCommand(b *Bus, c *command.Ctx) {
 	}
 }
 
-func shardNode(c *command.Ctx, n *cluster.NodeView, st cluster.NodeStatus, s *engine.Session, set redirectSettings) {
+func shardNode(c *command.Ctx, n *model.NodeView, st model.NodeStatus, s *engine.Session, set redirectSettings) {
 	size := 6
 	for _, has := range []bool{n.Addr.Port != 0, n.Addr.TLSPort != 0, n.Hostname != "", n.Zone != ""} {
 		if has {
@@ -309,13 +310,13 @@ func shardNode(c *command.Ctx, n *cluster.NodeView, st cluster.NodeStatus, s *en
 		c.BulkString(n.Hostname)
 	}
 	role, health := "master", "online"
-	if n.Flags.Has(cluster.FlagReplica) {
+	if n.Flags.Has(model.FlagReplica) {
 		role = "replica"
 		if st.Offset == 0 {
 			health = "loading"
 		}
 	}
-	if n.Flags.Has(cluster.FlagFail) {
+	if n.Flags.Has(model.FlagFail) {
 		health = "fail"
 	}
 	c.BulkString("role")

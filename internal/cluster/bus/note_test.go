@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/disk/disktest"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/fakepeer"
 )
 
@@ -22,8 +22,8 @@ func movingNode(t *testing.T) (n *node, g *disktest.FS, b *fakepeer.Peer) {
 	n = newNodeWith(t, func(o *Options) {
 		g.Mkdir(filepath.Dir(o.Path))
 		o.FS, o.BootID = g, fmt.Sprint("boot ", g.Crashes())
-		o.Transport = clientPorts{dial: func(context.Context, cluster.Addr) (net.Conn, error) { return nil, errors.New("b is no server") }}
-		tuned(o, func(s *cluster.Settings) { s.NodeTimeout, s.RequireFullCoverage = 15000, false })
+		o.Transport = clientPorts{dial: func(context.Context, model.Addr) (net.Conn, error) { return nil, errors.New("b is no server") }}
+		tuned(o, func(s *model.Settings) { s.NodeTimeout, s.RequireFullCoverage = 15000, false })
 	})
 	n.is("CLUSTER ADDSLOTSRANGE 0 4095", "+OK\r\n")
 	b = fakepeer.Primary(t, "b", 2, quarter(1))
@@ -39,12 +39,12 @@ func TestSetSlotOutlivesKill(t *testing.T) {
 	theirs := 4096
 	for _, step := range []struct {
 		cmd  string
-		done func(v *cluster.View) bool
+		done func(v *model.View) bool
 	}{
-		{fmt.Sprintf("SETSLOT %d IMPORTING %s", theirs, b.ID), func(v *cluster.View) bool { return v.ImportingFrom(theirs) != nil }},
-		{fmt.Sprintf("SETSLOT %d NODE %s", theirs, n.id()), func(v *cluster.View) bool { return v.Owner(theirs) == v.Myself() }},
-		{fmt.Sprintf("SETSLOT 5 MIGRATING %s", b.ID), func(v *cluster.View) bool { return v.MigratingTo(5) != nil }},
-		{fmt.Sprintf("SETSLOT 5 NODE %s", b.ID), func(v *cluster.View) bool { return v.Owner(5) != v.Myself() }},
+		{fmt.Sprintf("SETSLOT %d IMPORTING %s", theirs, b.ID), func(v *model.View) bool { return v.ImportingFrom(theirs) != nil }},
+		{fmt.Sprintf("SETSLOT %d NODE %s", theirs, n.id()), func(v *model.View) bool { return v.Owner(theirs) == v.Myself() }},
+		{fmt.Sprintf("SETSLOT 5 MIGRATING %s", b.ID), func(v *model.View) bool { return v.MigratingTo(5) != nil }},
+		{fmt.Sprintf("SETSLOT 5 NODE %s", b.ID), func(v *model.View) bool { return v.Owner(5) != v.Myself() }},
 	} {
 		n.is("CLUSTER "+step.cmd, "+OK\r\n")
 		g.Fail(func(string, string) error { return errors.New("killed") })
@@ -95,7 +95,7 @@ func TestSlotOutlivesPowerLossWithItsFirstKey(t *testing.T) {
 		n, g, b := movingNode(t)
 		const key, slot = "c", 7365
 		until(t, "the cluster up", func() string {
-			if n.View().State != cluster.StateOK {
+			if n.View().State != model.StateOK {
 				return n.client().do("CLUSTER INFO")
 			}
 			return ""

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // writePause is the pause of writes for a manual failover. Done is reported once no write
@@ -21,7 +21,7 @@ type writePause struct {
 const pausePatience = 100 * time.Millisecond
 
 // pauseWrites carries out PauseWrites. It does not wait.
-func (b *Bus) pauseWrites(e cluster.PauseWrites) {
+func (b *Bus) pauseWrites(e model.PauseWrites) {
 	eng := b.opt.Engine
 	p := &b.pause
 	p.mu.Lock()
@@ -37,7 +37,7 @@ func (b *Bus) pauseWrites(e cluster.PauseWrites) {
 			select {
 			case <-quiet:
 				timer.Stop()
-				b.post(cluster.Done{ID: e.ID})
+				b.post(model.Done{ID: e.ID})
 				return
 			case <-timer.C:
 				p.during(e.ID, func() { eng.Unpause(failoverPause) })
@@ -54,7 +54,7 @@ func (b *Bus) pauseWrites(e cluster.PauseWrites) {
 }
 
 // resumeWrites carries out ResumeWrites.
-func (b *Bus) resumeWrites(e cluster.ResumeWrites) {
+func (b *Bus) resumeWrites(e model.ResumeWrites) {
 	b.pause.mu.Lock()
 	b.pause.id = 0
 	if e.Lapsed {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Writes are paused for a manual failover beside a slow command: the pause does not
@@ -16,7 +16,7 @@ func TestPauseWritesBesideSlowCommand(t *testing.T) {
 		n := servingNode(t)
 		n.e.Store.Lock(slot)
 		paused := func() bool { w, _ := n.e.Paused(); return w }
-		n.apply.put(applyItem{task: cluster.PauseWrites{ID: 1, Until: n.now().Mono + 100_000}})
+		n.apply.put(applyItem{task: model.PauseWrites{ID: 1, Until: n.now().Mono + 100_000}})
 		done := make(chan struct{})
 		n.apply.put(applyItem{done: done})
 		<-done
@@ -33,7 +33,7 @@ func TestPauseWritesBesideSlowCommand(t *testing.T) {
 			return ""
 		})
 		if resumed {
-			n.apply.put(applyItem{task: cluster.ResumeWrites{}})
+			n.apply.put(applyItem{task: model.ResumeWrites{}})
 			done := make(chan struct{})
 			n.apply.put(applyItem{done: done})
 			<-done

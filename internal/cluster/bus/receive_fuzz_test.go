@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/cluster/wire"
 	"github.com/skeindb/skein/internal/command"
@@ -54,12 +55,12 @@ const (
 	rawStream = 0xff
 )
 
-func member(c byte) cluster.NodeID { return cluster.NodeID(bytes.Repeat([]byte{c}, cluster.IDLen)) }
+func member(c byte) model.NodeID { return model.NodeID(bytes.Repeat([]byte{c}, model.IDLen)) }
 
 type receiveEnv struct {
 	engine    *engine.Engine
 	templates [][]byte
-	confs     [2]*cluster.NodesConf // as a primary, as a replica
+	confs     [2]*model.NodesConf // as a primary, as a replica
 }
 
 func newReceiveEnv(tb testing.TB) *receiveEnv {
@@ -87,58 +88,58 @@ func newReceiveEnv(tb testing.TB) *receiveEnv {
 	}
 	// Of members, so that they get further than the captured ones of strangers.
 	// Few slots each: a table walked quickly is a table walked often.
-	third := func(k int) *cluster.SlotSet {
-		s := new(cluster.SlotSet)
+	third := func(k int) *model.SlotSet {
+		s := new(model.SlotSet)
 		for i := range 40 {
-			s.Add(k*cluster.SlotCount/3 + i)
+			s.Add(k*model.SlotCount/3 + i)
 		}
 		return s
 	}
-	for _, typ := range []cluster.Type{cluster.TypePing, cluster.TypePong, cluster.TypeMeet, cluster.TypeFail, cluster.TypePublish,
-		cluster.TypeAuthRequest, cluster.TypeAuthAck, cluster.TypeUpdate, cluster.TypeMFStart, cluster.TypeModule, cluster.TypePublishShard} {
+	for _, typ := range []model.Type{model.TypePing, model.TypePong, model.TypeMeet, model.TypeFail, model.TypePublish,
+		model.TypeAuthRequest, model.TypeAuthAck, model.TypeUpdate, model.TypeMFStart, model.TypeModule, model.TypePublishShard} {
 		for k, sender := range []byte{'b', 'r', 's', 'z', 'a'} {
-			m := &cluster.Message{Type: typ, Port: 7001, BusPort: 17001, CurrentEpoch: 7, ConfigEpoch: 2, Sender: member(sender),
-				Slots: third(1), Flags: cluster.FlagPrimary | cluster.FlagMyself | cluster.FlagLightPubSub, IP: []string{"", "10.0.0.2"}[k&1]}
+			m := &model.Message{Type: typ, Port: 7001, BusPort: 17001, CurrentEpoch: 7, ConfigEpoch: 2, Sender: member(sender),
+				Slots: third(1), Flags: model.FlagPrimary | model.FlagMyself | model.FlagLightPubSub, IP: []string{"", "10.0.0.2"}[k&1]}
 			switch sender {
 			case 'r':
-				m.ReplicaOf, m.Flags, m.ConfigEpoch, m.Slots = member('b'), cluster.FlagReplica, 2, third(1)
+				m.ReplicaOf, m.Flags, m.ConfigEpoch, m.Slots = member('b'), model.FlagReplica, 2, third(1)
 			case 's':
-				m.ReplicaOf, m.Flags, m.ConfigEpoch, m.Slots = member('a'), cluster.FlagReplica, 1, third(0)
+				m.ReplicaOf, m.Flags, m.ConfigEpoch, m.Slots = member('a'), model.FlagReplica, 1, third(0)
 			case 'z':
 				m.Slots = nil
 			}
 			switch typ {
-			case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
-				m.MFlags = cluster.MFlagExtData
-				m.Gossip = []cluster.GossipEntry{
-					{Node: member('c'), IP: "10.0.0.3", Port: 7000, BusPort: 17000, Flags: cluster.FlagPrimary | cluster.FlagFail},
-					{Node: member('y'), IP: "10.0.0.9", Port: 7000, BusPort: 17000, Flags: cluster.FlagReplica}}
-				m.Ext = cluster.Extensions{Names: cluster.Names{Hostname: "h", Nodename: "n", ClientIPv4: "1.2.3.4", ClientPort: 1, Zone: "z"}, ShardID: member('2'),
-					Forgotten: []cluster.Forgotten{{Node: member('s'), TTLSec: 60}}}
-			case cluster.TypeFail:
+			case model.TypePing, model.TypePong, model.TypeMeet:
+				m.MFlags = model.MFlagExtData
+				m.Gossip = []model.GossipEntry{
+					{Node: member('c'), IP: "10.0.0.3", Port: 7000, BusPort: 17000, Flags: model.FlagPrimary | model.FlagFail},
+					{Node: member('y'), IP: "10.0.0.9", Port: 7000, BusPort: 17000, Flags: model.FlagReplica}}
+				m.Ext = model.Extensions{Names: model.Names{Hostname: "h", Nodename: "n", ClientIPv4: "1.2.3.4", ClientPort: 1, Zone: "z"}, ShardID: member('2'),
+					Forgotten: []model.Forgotten{{Node: member('s'), TTLSec: 60}}}
+			case model.TypeFail:
 				m.Fail = member('c')
-			case cluster.TypePublish, cluster.TypePublishShard:
-				m.Pub = &cluster.Publish{Channel: []byte("ch"), Payload: []byte("hello")}
-				light := &cluster.Message{Type: typ, Light: true, Pub: m.Pub}
+			case model.TypePublish, model.TypePublishShard:
+				m.Pub = &model.Publish{Channel: []byte("ch"), Payload: []byte("hello")}
+				light := &model.Message{Type: typ, Light: true, Pub: m.Pub}
 				e.templates = append(e.templates, wire.Encode(nil, light))
-			case cluster.TypeModule:
-				m.Module = &cluster.Module{ID: 1, Payload: []byte("x")}
-			case cluster.TypeUpdate:
-				m.Update = &cluster.Update{ConfigEpoch: 9, Node: member("acr"[k%3]), Slots: third(k % 3)}
+			case model.TypeModule:
+				m.Module = &model.Module{ID: 1, Payload: []byte("x")}
+			case model.TypeUpdate:
+				m.Update = &model.Update{ConfigEpoch: 9, Node: member("acr"[k%3]), Slots: third(k % 3)}
 			}
 			e.templates = append(e.templates, wire.Encode(nil, m))
 		}
 	}
 	for i := range e.confs {
-		conf := &cluster.NodesConf{CurrentEpoch: 7, LastVoteEpoch: 5}
+		conf := &model.NodesConf{CurrentEpoch: 7, LastVoteEpoch: 5}
 		for k, c := range []byte{'a', 'b', 'c', 'r', 's', 'q'} {
-			n := cluster.ConfNode{ID: member(c), Addr: cluster.Addr{IP: "10.0.0." + string('1'+rune(k)), Port: 7000, BusPort: 17000},
-				Flags: cluster.FlagPrimary, ConfigEpoch: uint64(k + 1), ShardID: member('1' + byte(k%3))}
+			n := model.ConfNode{ID: member(c), Addr: model.Addr{IP: "10.0.0." + string('1'+rune(k)), Port: 7000, BusPort: 17000},
+				Flags: model.FlagPrimary, ConfigEpoch: uint64(k + 1), ShardID: member('1' + byte(k%3))}
 			if k < 3 {
 				n.Slots = third(k)
 			} else {
 				p := map[byte]byte{'r': 'b', 's': 'a', 'q': 'b'}[c]
-				n.Flags, n.Primary, n.ShardID = cluster.FlagReplica, member(p), member(map[byte]byte{'a': '1', 'b': '2'}[p])
+				n.Flags, n.Primary, n.ShardID = model.FlagReplica, member(p), member(map[byte]byte{'a': '1', 'b': '2'}[p])
 			}
 			conf.Nodes = append(conf.Nodes, n)
 		}
@@ -146,10 +147,10 @@ func newReceiveEnv(tb testing.TB) *receiveEnv {
 		if i == 1 {
 			me = &conf.Nodes[5]
 		} else {
-			me.Migrating = []cluster.SlotMark{{Slot: 5, Node: member('b')}}
-			me.Importing = []cluster.SlotMark{{Slot: 10930, Node: member('c')}}
+			me.Migrating = []model.SlotMark{{Slot: 5, Node: member('b')}}
+			me.Importing = []model.SlotMark{{Slot: 10930, Node: member('c')}}
 		}
-		me.Flags |= cluster.FlagMyself
+		me.Flags |= model.FlagMyself
 		e.confs[i] = conf
 	}
 	return e
@@ -305,9 +306,9 @@ func (e *receiveEnv) run(t *testing.T, program []byte) {
 	}
 	kind := program[0]
 	stream := e.receiveStream(program[1:])
-	set := cluster.DefaultSettings()
+	set := model.DefaultSettings()
 	set.StartDelay, set.RequireFullCoverage = 0, false
-	set.Ports = cluster.Addr{Port: 7000, BusPort: 17000}
+	set.Ports = model.Addr{Port: 7000, BusPort: 17000}
 	b := &Bus{clock: e.engine.Nodes, start: e.engine.Nodes.Now(), quit: make(chan struct{}),
 		events: make(chan event, len(stream)/16+2)} // room for all: the shortest message has 16 bytes
 	b.opt.Log, b.opt.Engine = slog.New(slog.DiscardHandler), e.engine
@@ -317,23 +318,23 @@ func (e *receiveEnv) run(t *testing.T, program []byte) {
 	m := cluster.New(set, seeded, e.confs[kind/linkKinds&1], b.now())
 	b.m = m
 	b.view.Store(m.View())
-	step := func(in cluster.Input) cluster.Ready { m.Step(b.now(), in); return m.Ready() }
-	m.Admin(b.now(), cluster.Meet{IP: "10.0.0.77", Port: 7000})
+	step := func(in model.Input) model.Ready { m.Step(b.now(), in); return m.Ready() }
+	m.Admin(b.now(), model.Meet{IP: "10.0.0.77", Port: 7000})
 	m.Ready()
-	var lid cluster.LinkID
-	for _, d := range step(cluster.Tick{}).Dial {
-		step(cluster.LinkUp{Link: d.Link})
+	var lid model.LinkID
+	for _, d := range step(model.Tick{}).Dial {
+		step(model.LinkUp{Link: d.Link})
 		ofKind := map[string]byte{"10.0.0.2": outboundPrimary, "10.0.0.4": outboundReplica, "10.0.0.77": outboundMeet}
 		if k, ok := ofKind[d.IP]; ok && (k == kind%linkKinds || k == outboundMeet && kind%linkKinds == outboundHandshake) {
 			lid = d.Link
 		}
 	}
 	if lid == 0 {
-		lid = cluster.InboundLink(b.inbound.Add(1))
-		step(cluster.Accepted{Link: lid})
+		lid = model.InboundLink(b.inbound.Add(1))
+		step(model.Accepted{Link: lid})
 		if kind%linkKinds == inboundMember {
-			step(cluster.Recv{Link: lid, PeerIP: "10.0.0.2", LocalIP: "10.0.0.1",
-				Msg: &cluster.Message{Type: cluster.TypePing, Sender: member('b'), CurrentEpoch: 7, ConfigEpoch: 2, Flags: cluster.FlagPrimary, Slots: e.confs[0].Nodes[1].Slots}})
+			step(model.Recv{Link: lid, PeerIP: "10.0.0.2", LocalIP: "10.0.0.1",
+				Msg: &model.Message{Type: model.TypePing, Sender: member('b'), CurrentEpoch: 7, ConfigEpoch: 2, Flags: model.FlagPrimary, Slots: e.confs[0].Nodes[1].Slots}})
 		}
 	}
 
@@ -376,7 +377,7 @@ func (e *receiveEnv) run(t *testing.T, program []byte) {
 
 // timeless is the state except for the times of pings and pongs, which the two clocks
 // round apart.
-func timeless(c *cluster.NodesConf) []byte {
+func timeless(c *model.NodesConf) []byte {
 	for i := range c.Nodes {
 		c.Nodes[i].PingSent, c.Nodes[i].PongReceived = 0, 0
 	}
@@ -386,10 +387,10 @@ func timeless(c *cluster.NodesConf) []byte {
 // handle passes one event on as the driver does and looks at what came of it.
 // open tells whether the machine has the link still; what comes on a link that
 // it closed is ignored.
-func (e *receiveEnv) handle(t *testing.T, b *Bus, ev event, lid cluster.LinkID, open bool) bool {
+func (e *receiveEnv) handle(t *testing.T, b *Bus, ev event, lid model.LinkID, open bool) bool {
 	m := b.m
 	before := m.Conf()
-	in, isRecv := ev.in.(cluster.Recv)
+	in, isRecv := ev.in.(model.Recv)
 	stranger := isRecv && m.View().Node(in.Msg.Sender) == nil
 	b.handle(ev, nil)
 	rd := m.Ready()
@@ -412,11 +413,11 @@ func (e *receiveEnv) handle(t *testing.T, b *Bus, ev event, lid cluster.LinkID, 
 		if !wellFormed(raw) {
 			t.Fatalf("sends a malformed %v", env.Msg.Type)
 		}
-		if env.Link == lid && env.Msg.Type == cluster.TypePong {
+		if env.Link == lid && env.Msg.Type == model.TypePong {
 			pongs++
 		}
 		for i := range env.Msg.Gossip {
-			if g := &env.Msg.Gossip[i]; g.Node == view.Myself().ID || g.Flags.Any(cluster.FlagHandshake|cluster.FlagNoAddr) {
+			if g := &env.Msg.Gossip[i]; g.Node == view.Myself().ID || g.Flags.Any(model.FlagHandshake|model.FlagNoAddr) {
 				t.Fatalf("gossips %v with flags %x", g.Node, g.Flags)
 			}
 		}
@@ -424,14 +425,14 @@ func (e *receiveEnv) handle(t *testing.T, b *Bus, ev event, lid cluster.LinkID, 
 	if !isRecv || in.Msg.Light {
 		return open
 	}
-	ping := in.Msg.Type == cluster.TypePing || in.Msg.Type == cluster.TypeMeet
+	ping := in.Msg.Type == model.TypePing || in.Msg.Type == model.TypeMeet
 	if ping && open && pongs == 0 {
 		t.Fatalf("%v was not answered", in.Msg.Type)
 	}
 	if ping && lid.Inbound() && pongs > 1 {
 		t.Fatalf("%v was answered %d times", in.Msg.Type, pongs)
 	}
-	if stranger && in.Msg.Type > cluster.TypeMeet || !wasOpen {
+	if stranger && in.Msg.Type > model.TypeMeet || !wasOpen {
 		if len(rd.Send)+len(rd.Close)+len(rd.Tasks) > 0 || !bytes.Equal(timeless(after), timeless(before)) {
 			t.Fatalf("%v of a stranger or on a closed link was not ignored", in.Msg.Type)
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -20,7 +20,7 @@ type recovery struct {
 	begun, open bool          // for the goroutine that shows views
 
 	mu   sync.Mutex
-	busy map[cluster.Task]bool // the tasks that are running
+	busy map[model.Task]bool // the tasks that are running
 }
 
 // DataUsable returns a channel that is closed, after Start, when commands may use the loaded
@@ -29,14 +29,14 @@ func (b *Bus) DataUsable() <-chan struct{} { return b.recovery.usable }
 
 // endRecovery lets replicas synchronize with a primary whose recovery is over. A node that has
 // become a replica goes on refusing them until it follows its primary (carryOut).
-func (b *Bus) endRecovery(v *cluster.View) {
-	if b.recovery.begun && !v.Recovery.Active && v.Myself().Flags.Has(cluster.FlagPrimary) {
+func (b *Bus) endRecovery(v *model.View) {
+	if b.recovery.begun && !v.Recovery.Active && v.Myself().Flags.Has(model.FlagPrimary) {
 		b.opt.Repl.EndRecovery()
 	}
 }
 
 // openData lets commands use the data if the view that they go by allows it.
-func (b *Bus) openData(v *cluster.View) {
+func (b *Bus) openData(v *model.View) {
 	if rc := &b.recovery; rc.begun && !rc.open && !v.Recovery.Loading {
 		rc.open = true
 		b.opt.Engine.SetGate(engine.GateRecovery, false)
@@ -46,7 +46,7 @@ func (b *Bus) openData(v *cluster.View) {
 
 // askReplica carries out a ProbeReplica or PromoteReplica in the background, unless the same task
 // is still running.
-func (b *Bus) askReplica(task cluster.Task, id cluster.NodeID, ask func(*cluster.NodeView) cluster.Input) {
+func (b *Bus) askReplica(task model.Task, id model.NodeID, ask func(*model.NodeView) model.Input) {
 	rc, n := &b.recovery, b.view.Load().Node(id)
 	rc.mu.Lock()
 	defer rc.mu.Unlock()
@@ -65,48 +65,48 @@ func (b *Bus) askReplica(task cluster.Task, id cluster.NodeID, ask func(*cluster
 }
 
 // probe returns the result of a ProbeReplica, or nil if the replica cannot be reached.
-func (b *Bus) probe(n *cluster.NodeView) cluster.Input {
+func (b *Bus) probe(n *model.NodeView) model.Input {
 	switch status, err := b.statusOf(context.Background(), n); {
 	case err == nil:
-		return cluster.Probed{Node: n.ID, Status: status}
+		return model.Probed{Node: n.ID, Status: status}
 	case replyHas(err, "LOADING"), nodelogin.Unauthorized(err) && b.handshakeHangs(n.ID):
-		return cluster.Probed{Node: n.ID, Status: cluster.ReplicaStatus{Loading: true}}
+		return model.Probed{Node: n.ID, Status: model.ReplicaStatus{Loading: true}}
 	case nodelogin.Unauthorized(err):
-		return cluster.Probed{Node: n.ID, Denied: true}
+		return model.Probed{Node: n.ID, Denied: true}
 	}
 	return nil
 }
 
 // promote carries out a PromoteReplica. It returns PromoteDenied if the replica refuses, else nil.
-func (b *Bus) promote(n *cluster.NodeView) cluster.Input {
-	err := b.orderFailover(context.Background(), n, func(v *cluster.View) bool { return v.Recovery.Active })
+func (b *Bus) promote(n *model.NodeView) model.Input {
+	err := b.orderFailover(context.Background(), n, func(v *model.View) bool { return v.Recovery.Active })
 	if err != nil && !errors.Is(err, errNotReplica) {
 		b.opt.Log.Warn("The replica with newer data could not be told to take over", "replica", n.ID, "err", err)
 	}
 	if nodelogin.Unauthorized(err) && err != nodelogin.ErrSilent {
-		return cluster.PromoteDenied{Node: n.ID}
+		return model.PromoteDenied{Node: n.ID}
 	}
 	return nil
 }
 
 // setOrigin makes the data files record a shard and its primary, as two IDs with a space between.
-func (b *Bus) setOrigin(o cluster.Origin) {
+func (b *Bus) setOrigin(o model.Origin) {
 	b.opt.Repl.SetOrigin(o.Shard.String() + " " + o.Primary.String())
 }
 
 // judgeData decides whether the data that a replica has loaded counts as its shard's.
 func (b *Bus) judgeData() {
-	var from cluster.Origin
+	var from model.Origin
 	shard, primary, _ := strings.Cut(b.opt.Repl.Origin(), " ")
-	if id, ok := cluster.ParseID(shard); ok {
+	if id, ok := model.ParseID(shard); ok {
 		from.Shard = id
-		from.Primary, _ = cluster.ParseID(primary)
+		from.Primary, _ = model.ParseID(primary)
 	}
 	switch b.m.JudgeData(from) {
-	case cluster.DataForeign:
+	case model.DataForeign:
 		b.opt.Log.Warn("The loaded data does not belong to this replica's shard", "origin", shard)
 		b.opt.Repl.Distrust()
-	case cluster.DataDoubtful:
+	case model.DataDoubtful:
 		b.opt.Log.Warn("The data files do not name their shard, and most of their keys are in slots of other shards. " +
 			"Until it has synchronized, this replica counts as one that has missed writes")
 		b.opt.Repl.Doubt()
@@ -114,7 +114,7 @@ func (b *Bus) judgeData() {
 }
 
 // beforeDelete announces that the keys of slots are deleted which have not been moved.
-func (b *Bus) beforeDelete(slots *cluster.SlotSet) {
+func (b *Bus) beforeDelete(slots *model.SlotSet) {
 	if b.opt.BeforeDelete == nil {
 		return
 	}

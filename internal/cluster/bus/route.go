@@ -7,7 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/command/route"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // redirectSettings are the directives that redirects obey.
@@ -26,7 +26,7 @@ func (b *Bus) redirects() redirectSettings {
 // router decides, by one view, where a command's slot is served.
 type router struct {
 	b *Bus
-	v *cluster.View
+	v *model.View
 }
 
 const (
@@ -62,7 +62,7 @@ func (r *router) Route(q *route.Query) string {
 	if owner == nil {
 		return errUnbound
 	}
-	if v.State != cluster.StateOK || q.LeaseOver {
+	if v.State != model.StateOK || q.LeaseOver {
 		switch {
 		case q.Shard:
 			if !set.PubsubShardWhenDown {
@@ -76,14 +76,14 @@ func (r *router) Route(q *route.Query) string {
 			return errDownRead
 		}
 	}
-	isPrimary := me.Flags.Has(cluster.FlagPrimary)
+	isPrimary := me.Flags.Has(model.FlagPrimary)
 	top := me
 	if !isPrimary {
 		if p := v.Node(me.Primary); p != nil {
 			top = p
 		}
 	}
-	var target *cluster.NodeView
+	var target *model.NodeView
 	importing := false
 	plain := !isPrimary && !q.ReadOnly && r.Standalone() // clients of a standalone server send no READONLY
 	readOnly := q.ReadOnly || plain && !q.MayWrite
@@ -93,8 +93,8 @@ func (r *router) Route(q *route.Query) string {
 		}
 		importing = target == nil && v.ImportingFrom(slot) != nil
 	}
-	var other *cluster.NodeView // the node that may have keys of this slot of ours
-	draining := false           // this node may have keys of another node's slot
+	var other *model.NodeView // the node that may have keys of this slot of ours
+	draining := false         // this node may have keys of another node's slot
 	if isPrimary && target == nil {
 		if owner == me {
 			other = v.DividedWith(slot)
@@ -175,14 +175,14 @@ func (r *router) inShard(slot int) bool {
 }
 
 // notLeading returns the error of a primary that safe writes keep from serving.
-func notLeading(v *cluster.View) string {
+func notLeading(v *model.View) string {
 	if v.Safe.Refusal != "" {
 		return "CLUSTERDOWN " + v.Safe.Refusal
 	}
 	return errNoLead
 }
 
-func (r *router) redirect(kind string, slot int, to *cluster.NodeView, q *route.Query, set redirectSettings) string {
+func (r *router) redirect(kind string, slot int, to *model.NodeView, q *route.Query, set redirectSettings) string {
 	var b strings.Builder
 	b.WriteString(kind)
 	b.WriteByte(' ')
@@ -196,7 +196,7 @@ func (r *router) redirect(kind string, slot int, to *cluster.NodeView, q *route.
 
 // endpoint returns the address of a node that clients are given. localIP is the address
 // that the client connected to, which shows its address family.
-func endpoint(n *cluster.NodeView, localIP string, t config.EndpointType) string {
+func endpoint(n *model.NodeView, localIP string, t config.EndpointType) string {
 	switch t {
 	case config.EndpointHostname:
 		if n.Hostname == "" {
@@ -210,7 +210,7 @@ func endpoint(n *cluster.NodeView, localIP string, t config.EndpointType) string
 }
 
 // clientIP returns the node's address for a client that connected to localIP.
-func clientIP(n *cluster.NodeView, localIP string) string {
+func clientIP(n *model.NodeView, localIP string) string {
 	if six := strings.Contains(localIP, ":"); six && n.ClientIPv6 != "" {
 		return n.ClientIPv6
 	} else if !six && n.ClientIPv4 != "" {
@@ -219,7 +219,7 @@ func clientIP(n *cluster.NodeView, localIP string) string {
 	return n.Addr.IP
 }
 
-func clientPort(n *cluster.NodeView, tls bool) uint16 {
+func clientPort(n *model.NodeView, tls bool) uint16 {
 	switch {
 	case tls && n.ClientTLSPort != 0:
 		return n.ClientTLSPort

@@ -8,6 +8,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 )
 
@@ -27,7 +28,7 @@ vars currentEpoch 3 lastVoteEpoch 0
 `
 
 // routeView is what the primary a or its replica r knows.
-func routeView(t *testing.T, replica, coverage bool) *cluster.View {
+func routeView(t *testing.T, replica, coverage bool) *model.View {
 	t.Helper()
 	return routeMachine(t, replica, coverage).View()
 }
@@ -43,11 +44,11 @@ func routeMachine(t *testing.T, replica, coverage bool) *cluster.Machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	set := cluster.DefaultSettings()
+	set := model.DefaultSettings()
 	set.StartDelay, set.WakeGuard, set.StalePrimaryGuard, set.RequireFullCoverage = 0, false, false, coverage
-	set.Ports = cluster.Addr{Port: 7001, TLSPort: 7101, BusPort: 17001}
-	m := cluster.New(set, fixed{}, boot, cluster.Times{Mono: 1, Wall: 1})
-	m.Step(cluster.Times{Mono: 101, Wall: 101}, cluster.Tick{})
+	set.Ports = model.Addr{Port: 7001, TLSPort: 7101, BusPort: 17001}
+	m := cluster.New(set, fixed{}, boot, model.Times{Mono: 1, Wall: 1})
+	m.Step(model.Times{Mono: 101, Wall: 101}, model.Tick{})
 	return m
 }
 
@@ -107,7 +108,7 @@ func TestRoute(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			v := routeView(t, tt.replica, tt.fail) // an uncovered slot makes a cluster fail that wants all
-			if ok := v.State == cluster.StateOK; ok == tt.fail {
+			if ok := v.State == model.StateOK; ok == tt.fail {
 				t.Fatalf("state %d", v.State)
 			}
 			asked := 0

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 )
 
@@ -30,7 +31,7 @@ const savePeriod = time.Second
 // the new one, complete and with every vote that was ever sent; with sync it is surely the
 // new one. saved is false if that failed. err is set if nothing that depends on it may
 // happen.
-func (b *Bus) save(c *cluster.NodesConf, sync, claim bool) (saved bool, err error) {
+func (b *Bus) save(c *model.NodesConf, sync, claim bool) (saved bool, err error) {
 	text := nodesconf.Encode(c)
 	err = b.write(text, sync)
 	if err == nil || !claim {
@@ -41,7 +42,7 @@ func (b *Bus) save(c *cluster.NodesConf, sync, claim bool) (saved bool, err erro
 	}
 	b.opt.Log.Warn("This node has new slots or a new epoch, but the cluster configuration cannot be saved. The node sends no cluster messages until the file is saved", "err", err)
 	block := b.blocked.Load()
-	block.cause, block.status = err, map[cluster.NodeID]cluster.NodeStatus{}
+	block.cause, block.status = err, map[model.NodeID]model.NodeStatus{}
 	v := b.view.Load()
 	for i, status := range b.m.NodeStatus(b.now(), v) {
 		block.status[v.Nodes[i].ID] = status
@@ -65,7 +66,7 @@ func (b *Bus) save(c *cluster.NodesConf, sync, claim bool) (saved bool, err erro
 type saveBlock struct {
 	begun  chan struct{} // closed when the other fields are set
 	cause  error
-	status map[cluster.NodeID]cluster.NodeStatus // which does not change during the period
+	status map[model.NodeID]model.NodeStatus // which does not change during the period
 }
 
 func newSaveBlock() *saveBlock { return &saveBlock{begun: make(chan struct{})} }
@@ -81,7 +82,7 @@ func (s *saveBlock) reply() error {
 }
 
 func unsavedError(cause error) error {
-	return cluster.AdminError("ERR the cluster configuration cannot be saved: " + cause.Error())
+	return model.AdminError("ERR the cluster configuration cannot be saved: " + cause.Error())
 }
 
 // write replaces nodes.conf with text and records whether it could.
@@ -114,7 +115,7 @@ func (b *Bus) Saved() bool { return !b.owed.Load() }
 // one after another. The caller may hold slot locks.
 func (b *Bus) keepSlots() {
 	if b.later.Load() {
-		b.call(untilSaved, func(m *cluster.Machine, now cluster.Times) { m.Admin(now, cluster.SaveConfig{}) })
+		b.call(untilSaved, func(m *cluster.Machine, now model.Times) { m.Admin(now, model.SaveConfig{}) })
 	}
 }
 
@@ -127,14 +128,14 @@ func (b *Bus) saveAgain() {
 		pause = min(10*b.took, savePeriod)
 	}
 	if (b.later.Load() || b.unsaved.Load() != nil) && time.Since(b.triedAt) >= pause {
-		b.m.Admin(b.now(), cluster.SaveConfig{})
+		b.m.Admin(b.now(), model.SaveConfig{})
 	}
 }
 
 // mayChange returns the error for a command that changes the cluster while changes cannot
 // be saved.
-func (b *Bus) mayChange(cmd cluster.Command) error {
-	_, question := cmd.(cluster.CountFailureReports)
+func (b *Bus) mayChange(cmd model.Command) error {
+	_, question := cmd.(model.CountFailureReports)
 	if err := b.unsaved.Load(); err != nil && !question {
 		return unsavedError(*err)
 	}

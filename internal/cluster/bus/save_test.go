@@ -9,6 +9,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/fakepeer"
 )
 
@@ -19,7 +20,7 @@ func fullDisk(t *testing.T) (n *node, g *disktest.FS, b, r *fakepeer.Peer) {
 	n = newNodeWith(t, func(o *Options) {
 		g.Mkdir(filepath.Dir(o.Path))
 		o.FS = g
-		tuned(o, func(s *cluster.Settings) { s.NodeTimeout = 15000 })
+		tuned(o, func(s *model.Settings) { s.NodeTimeout = 15000 })
 	})
 	n.is("CLUSTER ADDSLOTSRANGE 0 4095", "+OK\r\n")
 	b = fakepeer.Primary(t, "b", 2, quarter(1))
@@ -40,7 +41,7 @@ func TestFullDiskWithholdsVotes(t *testing.T) {
 	n, g, _, r := fullDisk(t)
 	ask := func(epoch uint64) {
 		m := r.Request(epoch)
-		m.MFlags |= cluster.MFlagForceAck
+		m.MFlags |= model.MFlagForceAck
 		r.Send(m)
 	}
 	mark := r.Mark()
@@ -54,10 +55,10 @@ func TestFullDiskWithholdsVotes(t *testing.T) {
 	}
 	wantStatus("err")
 	r.Ping()
-	if got := r.Count(mark, cluster.TypeAuthAck); got != 0 {
+	if got := r.Count(mark, model.TypeAuthAck); got != 0 {
 		t.Errorf("%d votes from a full disk", got)
 	}
-	if _, err := n.Admin(cluster.BumpEpoch{}); err == nil {
+	if _, err := n.Admin(model.BumpEpoch{}); err == nil {
 		t.Error("a new epoch was taken that cannot be saved")
 	}
 	g.Fail(nil)
@@ -69,7 +70,7 @@ func TestFullDiskWithholdsVotes(t *testing.T) {
 	})
 	wantStatus("ok")
 	ask(12)
-	r.AwaitType(mark, cluster.TypeAuthAck)
+	r.AwaitType(mark, model.TypeAuthAck)
 }
 
 // A claim of the node that cannot be saved is told to nobody until it is.
@@ -79,7 +80,7 @@ func TestFullDiskWithholdsClaims(t *testing.T) {
 	done := make(chan error, 1)
 	mark := b.Mark()
 	go func() { // as a command that came before the first failure
-		n.call(untilInForce, func(m *cluster.Machine, now cluster.Times) { m.Admin(now, cluster.BumpEpoch{}) })
+		n.call(untilInForce, func(m *cluster.Machine, now model.Times) { m.Admin(now, model.BumpEpoch{}) })
 		done <- nil
 	}()
 	until(t, "the failure to save", func() string { return unsaved(n, syscall.ENOSPC) })
@@ -107,8 +108,8 @@ func TestFullDiskAnswersClaims(t *testing.T) {
 	epoch := n.View().CurrentEpoch
 	answer := make(chan error, 1)
 	go func() {
-		_, err := n.Admin(cluster.BumpEpoch{})
-		if _, status := n.status(); !slices.ContainsFunc(status, func(s cluster.NodeStatus) bool { return s.PongReceived != 0 }) {
+		_, err := n.Admin(model.BumpEpoch{})
+		if _, status := n.status(); !slices.ContainsFunc(status, func(s model.NodeStatus) bool { return s.PongReceived != 0 }) {
 			t.Error("CLUSTER NODES shows no time of a PONG")
 		}
 		answer <- err

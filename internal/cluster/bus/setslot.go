@@ -10,6 +10,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -37,7 +38,7 @@ func setSlot(b *Bus, c *command.Ctx) {
 	v := b.View()
 	me := v.Myself()
 	cmd, rest, errText := parseSetSlot(c.Argv)
-	switch replica := me.Flags.Has(cluster.FlagReplica); {
+	switch replica := me.Flags.Has(model.FlagReplica); {
 	case replica && errText == "" && lastSlotGiven(v, cmd):
 		c.OK()
 		return
@@ -54,14 +55,14 @@ func setSlot(b *Bus, c *command.Ctx) {
 			return
 		}
 	}
-	opens := cmd.Action == cluster.SlotMigrating || cmd.Action == cluster.SlotImporting
+	opens := cmd.Action == model.SlotMigrating || cmd.Action == model.SlotImporting
 	if opens && c.Env.Valkey && b.opt.Moving != nil {
 		if errText := b.opt.Moving(); errText != "" {
 			c.Error(errText)
 			return
 		}
 	}
-	if v.Safe.On && cmd.Action == cluster.SlotImporting && b.opt.Engine.Store.SlotHidden(uint16(cmd.Slot)) {
+	if v.Safe.On && cmd.Action == model.SlotImporting && b.opt.Engine.Store.SlotHidden(uint16(cmd.Slot)) {
 		c.Error("ERR Slot " + strconv.Itoa(cmd.Slot) + " is being imported.")
 		return
 	}
@@ -78,11 +79,11 @@ func setSlot(b *Bus, c *command.Ctx) {
 		c.Error(errText)
 		return
 	}
-	if v.Safe.On && cmd.Action == cluster.SlotNode {
+	if v.Safe.On && cmd.Action == model.SlotNode {
 		b.handSlot(c, cmd, time.Duration(timeout)*time.Millisecond)
 		return
 	}
-	if v.Safe.Idle && cmd.Action == cluster.SlotImporting && c.MayBlock && me.Flags.Has(cluster.FlagPrimary) {
+	if v.Safe.Idle && cmd.Action == model.SlotImporting && c.MayBlock && me.Flags.Has(model.FlagPrimary) {
 		b.prepareImport()
 	}
 	r := b.opt.Repl
@@ -90,7 +91,7 @@ func setSlot(b *Bus, c *command.Ctx) {
 	// A primary that gives its last slot away becomes a replica when the new owner's claim
 	// arrives. That ends the wait for its replicas, which learn of the move from the same
 	// claim.
-	last := cmd.Action == cluster.SlotNode && cmd.Node != me.ID.String() && me.Slots != nil && me.Slots.Len() == 1 && me.Slots.Has(cmd.Slot)
+	last := cmd.Action == model.SlotNode && cmd.Node != me.ID.String() && me.Slots != nil && me.Slots.Len() == 1 && me.Slots.Has(cmd.Slot)
 	if n == 0 || last {
 		b.applySetSlot(c, cmd)
 		return
@@ -123,17 +124,17 @@ const rejoinPatience = 6 * time.Second
 
 // checkSetSlot returns the error that cmd would have. Tools give up at the first error, so it
 // outwaits the one that passes by itself.
-func (b *Bus) checkSetSlot(cmd cluster.SetSlot, mayWait bool) error {
+func (b *Bus) checkSetSlot(cmd model.SetSlot, mayWait bool) error {
 	for end := b.clock.Now().Add(rejoinPatience); ; {
 		var refusal error
-		if err := b.callForClient(untilRun, func(m *cluster.Machine, _ cluster.Times) { refusal = m.CheckSetSlot(cmd) }); err != nil {
+		if err := b.callForClient(untilRun, func(m *cluster.Machine, _ model.Times) { refusal = m.CheckSetSlot(cmd) }); err != nil {
 			return err
 		}
-		if refusal != cluster.ErrMayBeReplaced || !mayWait || b.clock.Now().After(end) {
+		if refusal != model.ErrMayBeReplaced || !mayWait || b.clock.Now().After(end) {
 			return refusal
 		}
 		select {
-		case <-b.clock.After(time.Duration(cluster.TickPeriod) * time.Millisecond):
+		case <-b.clock.After(time.Duration(model.TickPeriod) * time.Millisecond):
 		case <-b.quit:
 			return ErrStopping
 		}
@@ -142,13 +143,13 @@ func (b *Bus) checkSetSlot(cmd cluster.SetSlot, mayWait bool) error {
 
 // lastSlotGiven reports whether cmd gives away what was this node's last slot, and the new owner's
 // claim came first and has made this node a replica.
-func lastSlotGiven(v *cluster.View, cmd cluster.SetSlot) bool {
+func lastSlotGiven(v *model.View, cmd model.SetSlot) bool {
 	owner := v.Owner(cmd.Slot)
-	return cmd.Action == cluster.SlotNode && v.Myself().Flags.Has(cluster.FlagReplica) && owner != nil && owner.ID.String() == cmd.Node
+	return cmd.Action == model.SlotNode && v.Myself().Flags.Has(model.FlagReplica) && owner != nil && owner.ID.String() == cmd.Node
 }
 
 // applySetSlot carries out cmd and replies.
-func (b *Bus) applySetSlot(c *command.Ctx, cmd cluster.SetSlot) {
+func (b *Bus) applySetSlot(c *command.Ctx, cmd model.SetSlot) {
 	if _, err := b.adminFor(c, cmd); err != nil {
 		b.refuseSetSlot(c, cmd, err)
 		return
@@ -159,9 +160,9 @@ func (b *Bus) applySetSlot(c *command.Ctx, cmd cluster.SetSlot) {
 // refuseSetSlot replies to a SETSLOT that the state machine has refused. The machine may know of a
 // claim that the view does not show yet, so the view must catch up first: redis-cli takes "only
 // with masters" to mean that the slot has moved.
-func (b *Bus) refuseSetSlot(c *command.Ctx, cmd cluster.SetSlot, refusal error) {
-	if cmd.Action == cluster.SlotNode && c.MayBlock &&
-		b.callForClient(untilShown, func(*cluster.Machine, cluster.Times) {}) == nil && lastSlotGiven(b.View(), cmd) {
+func (b *Bus) refuseSetSlot(c *command.Ctx, cmd model.SetSlot, refusal error) {
+	if cmd.Action == model.SlotNode && c.MayBlock &&
+		b.callForClient(untilShown, func(*cluster.Machine, model.Times) {}) == nil && lastSlotGiven(b.View(), cmd) {
 		c.OK()
 		return
 	}
@@ -174,7 +175,7 @@ func (b *Bus) prepareImport() {
 	again := b.clock.NewTicker(handPoll)
 	defer again.Stop()
 	for end := b.clock.Now().Add(handPatience); b.clock.Now().Before(end); {
-		if b.callForClient(untilShown, func(m *cluster.Machine, now cluster.Times) { m.ExpectSlots(now) }) != nil {
+		if b.callForClient(untilShown, func(m *cluster.Machine, now model.Times) { m.ExpectSlots(now) }) != nil {
 			return
 		}
 		if safe := b.View().Safe; safe.Mixed || safe.Leads && len(safe.Must) >= min(b.OwnLiveReplicas(), 1) {
@@ -191,8 +192,8 @@ func (b *Bus) prepareImport() {
 const handPatience = 5 * time.Second
 
 // handSlot runs SETSLOT NODE while writes are safe, when it is up to both shards who owns the slot
-// (cluster.HandSlot). In a transaction nothing can be waited for.
-func (b *Bus) handSlot(c *command.Ctx, cmd cluster.SetSlot, limit time.Duration) {
+// (model.HandSlot). In a transaction nothing can be waited for.
+func (b *Bus) handSlot(c *command.Ctx, cmd model.SetSlot, limit time.Duration) {
 	until := untilShown
 	if !c.MayBlock {
 		until = untilSaved
@@ -200,11 +201,11 @@ func (b *Bus) handSlot(c *command.Ctx, cmd cluster.SetSlot, limit time.Duration)
 	end := b.clock.Now().Add(max(limit, handPatience))
 	again := b.clock.NewTicker(handPoll)
 	defer again.Stop()
-	hand := cluster.HandSlot{Slot: cmd.Slot, Node: cmd.Node, ID: newMove()}
+	hand := model.HandSlot{Slot: cmd.Slot, Node: cmd.Node, ID: newMove()}
 	for {
-		var r cluster.AdminReply
+		var r model.AdminReply
 		var refusal error
-		err := b.callForClient(until, func(m *cluster.Machine, now cluster.Times) {
+		err := b.callForClient(until, func(m *cluster.Machine, now model.Times) {
 			r, refusal = m.Admin(now, hand)
 			_, hand.Asked = m.View().Safe.Move(hand.ID)
 		})
@@ -229,7 +230,7 @@ func (b *Bus) handSlot(c *command.Ctx, cmd cluster.SetSlot, limit time.Duration)
 	}
 }
 
-func newMove() (id cluster.MoveID) {
+func newMove() (id model.MoveID) {
 	var b [len(id) / 2]byte
 	rand.Read(b[:])
 	hex.Encode(id[:], b[:])
@@ -247,7 +248,7 @@ func (b *Bus) followSetSlot(c *command.Ctx) {
 		return
 	}
 	cmd.Propagated = true
-	b.call(untilSaved, func(m *cluster.Machine, now cluster.Times) {
+	b.call(untilSaved, func(m *cluster.Machine, now model.Times) {
 		m.Admin(now, cmd)
 		b.early.note(m.View(), cmd)
 	})
@@ -256,24 +257,24 @@ func (b *Bus) followSetSlot(c *command.Ctx) {
 // earlyMarks are open slots of which a replica has heard from its primary before it knows the
 // node on the other side, as happens to one that has just joined. The machine drops these.
 type earlyMarks struct {
-	primary cluster.NodeID
-	bySlot  map[int]cluster.SetSlot
+	primary model.NodeID
+	bySlot  map[int]model.SetSlot
 }
 
 // note takes the primary's last word about a slot.
-func (e *earlyMarks) note(v *cluster.View, cmd cluster.SetSlot) {
+func (e *earlyMarks) note(v *model.View, cmd model.SetSlot) {
 	if p := v.Myself().Primary; e.bySlot == nil || e.primary != p {
-		*e = earlyMarks{p, map[int]cluster.SetSlot{}}
+		*e = earlyMarks{p, map[int]model.SetSlot{}}
 	}
 	delete(e.bySlot, cmd.Slot)
-	if id, ok := cluster.ParseID(cmd.Node); ok && cmd.Action != cluster.SlotNode && v.Node(id) == nil {
+	if id, ok := model.ParseID(cmd.Node); ok && cmd.Action != model.SlotNode && v.Node(id) == nil {
 		e.bySlot[cmd.Slot] = cmd
 	}
 }
 
 // apply opens the slots whose nodes and owners are known by now. The machine refuses those
 // that have changed hands meanwhile.
-func (e *earlyMarks) apply(m *cluster.Machine, now cluster.Times) {
+func (e *earlyMarks) apply(m *cluster.Machine, now model.Times) {
 	if len(e.bySlot) == 0 {
 		return
 	}
@@ -282,7 +283,7 @@ func (e *earlyMarks) apply(m *cluster.Machine, now cluster.Times) {
 		e.bySlot = nil
 	}
 	for slot, cmd := range e.bySlot {
-		if id, _ := cluster.ParseID(cmd.Node); v.Node(id) != nil && v.Owner(slot) != nil {
+		if id, _ := model.ParseID(cmd.Node); v.Node(id) != nil && v.Owner(slot) != nil {
 			delete(e.bySlot, slot)
 			m.Admin(now, cmd)
 		}
@@ -291,7 +292,7 @@ func (e *earlyMarks) apply(m *cluster.Machine, now cluster.Times) {
 
 // parseSetSlot reads CLUSTER SETSLOT slot action [node] and returns what follows, TIMEOUT
 // ms or nothing, in rest. errText is the error reply if the form is wrong.
-func parseSetSlot(argv [][]byte) (cmd cluster.SetSlot, rest [][]byte, errText string) {
+func parseSetSlot(argv [][]byte) (cmd model.SetSlot, rest [][]byte, errText string) {
 	slot, ok := command.ParseSlot(argv[2])
 	if !ok {
 		return cmd, nil, command.ErrBadSlot
@@ -300,19 +301,19 @@ func parseSetSlot(argv [][]byte) (cmd cluster.SetSlot, rest [][]byte, errText st
 	rest = argv[4:]
 	switch action := argv[3]; {
 	case command.Word(action, "stable"):
-		cmd.Action = cluster.SlotStable
+		cmd.Action = model.SlotStable
 	case len(rest) == 0:
 		return cmd, nil, errSetSlotForm
 	case command.Word(action, "migrating"):
-		cmd.Action = cluster.SlotMigrating
+		cmd.Action = model.SlotMigrating
 	case command.Word(action, "importing"):
-		cmd.Action = cluster.SlotImporting
+		cmd.Action = model.SlotImporting
 	case command.Word(action, "node"):
-		cmd.Action = cluster.SlotNode
+		cmd.Action = model.SlotNode
 	default:
 		return cmd, nil, errSetSlotForm
 	}
-	if cmd.Action != cluster.SlotStable {
+	if cmd.Action != model.SlotStable {
 		cmd.Node, rest = string(rest[0]), rest[1:]
 	}
 	if len(rest) > 2 || len(rest) > 0 && !command.Word(rest[0], "timeout") {
@@ -345,9 +346,9 @@ func (b *Bus) SlotStates() string {
 	return appendSlotStates(b.view.Load().Markers())
 }
 
-func appendSlotStates(migrating, importing []cluster.SlotMark) string {
+func appendSlotStates(migrating, importing []model.SlotMark) string {
 	var out strings.Builder
-	write := func(marks []cluster.SlotMark, arrow byte) {
+	write := func(marks []model.SlotMark, arrow byte) {
 		for _, m := range marks {
 			out.WriteString(strconv.Itoa(int(m.Slot)))
 			out.WriteByte(arrow)
@@ -368,23 +369,23 @@ func (b *Bus) LoadSlotStates(text string) {
 		b.opt.Log.Warn("Cannot read the migrating and importing slots that came with the full sync")
 		return
 	}
-	b.call(untilSaved, func(m *cluster.Machine, now cluster.Times) {
-		if !m.View().Myself().Flags.Has(cluster.FlagReplica) {
+	b.call(untilSaved, func(m *cluster.Machine, now model.Times) {
+		if !m.View().Myself().Flags.Has(model.FlagReplica) {
 			return
 		}
 		m.Admin(now, cmd)
 		b.early = earlyMarks{}
 		for i, mark := range slices.Concat(cmd.Migrating, cmd.Importing) {
-			open := cluster.SetSlot{Slot: int(mark.Slot), Action: cluster.SlotImporting, Node: mark.Node.String(), Propagated: true}
+			open := model.SetSlot{Slot: int(mark.Slot), Action: model.SlotImporting, Node: mark.Node.String(), Propagated: true}
 			if i < len(cmd.Migrating) {
-				open.Action = cluster.SlotMigrating
+				open.Action = model.SlotMigrating
 			}
 			b.early.note(m.View(), open)
 		}
 	})
 }
 
-func parseSlotStates(text string) (cmd cluster.LoadMarkers, ok bool) {
+func parseSlotStates(text string) (cmd model.LoadMarkers, ok bool) {
 	for text != "" {
 		item, rest, _ := strings.Cut(text, ",")
 		text = rest
@@ -393,11 +394,11 @@ func parseSlotStates(text string) (cmd cluster.LoadMarkers, ok bool) {
 			return cmd, false
 		}
 		slot, err := strconv.ParseUint(item[:i], 10, 16)
-		id, ok := cluster.ParseID(item[i+1:])
-		if err != nil || slot >= cluster.SlotCount || !ok {
+		id, ok := model.ParseID(item[i+1:])
+		if err != nil || slot >= model.SlotCount || !ok {
 			return cmd, false
 		}
-		mark := cluster.SlotMark{Slot: uint16(slot), Node: id}
+		mark := model.SlotMark{Slot: uint16(slot), Node: id}
 		if item[i] == '<' {
 			cmd.Importing = append(cmd.Importing, mark)
 		} else {
@@ -412,7 +413,7 @@ func parseSlotStates(text string) (cmd cluster.LoadMarkers, ok bool) {
 func (b *Bus) LiveReplicas(host string, port uint16) int {
 	v := b.view.Load()
 	for _, n := range v.Nodes {
-		if slices.Contains([]uint16{n.Addr.Port, n.Addr.TLSPort, n.ClientPort, n.ClientTLSPort}, port) && n.Flags.Has(cluster.FlagPrimary) &&
+		if slices.Contains([]uint16{n.Addr.Port, n.Addr.TLSPort, n.ClientPort, n.ClientTLSPort}, port) && n.Flags.Has(model.FlagPrimary) &&
 			(n.Addr.IP == host || n.Hostname == host || n.ClientIPv4 == host || n.ClientIPv6 == host) {
 			return liveReplicas(v, n.ID)
 		}
@@ -437,7 +438,7 @@ func (b *Bus) OwnLiveReplicaIDs() (ids []string) {
 	return ids
 }
 
-func liveReplicas(v *cluster.View, id cluster.NodeID) (count int) {
+func liveReplicas(v *model.View, id model.NodeID) (count int) {
 	for _, n := range v.Nodes {
 		if isLiveReplica(n, id) {
 			count++
@@ -446,6 +447,6 @@ func liveReplicas(v *cluster.View, id cluster.NodeID) (count int) {
 	return count
 }
 
-func isLiveReplica(n *cluster.NodeView, of cluster.NodeID) bool {
-	return n.Primary == of && n.Flags&(cluster.FlagFail|cluster.FlagPFail) == 0
+func isLiveReplica(n *model.NodeView, of model.NodeID) bool {
+	return n.Primary == of && n.Flags&(model.FlagFail|model.FlagPFail) == 0
 }

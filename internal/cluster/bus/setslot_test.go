@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Goal: every form of CLUSTER SETSLOT that is wrong gets the reply of Valkey 8,
@@ -59,7 +59,7 @@ func TestSetSlotReplicated(t *testing.T) {
 	c := n.client()
 	c.do("CLUSTER ADDSLOTSRANGE 0 16383")
 	until(t, "state ok", func() string {
-		if n.View().State != cluster.StateOK {
+		if n.View().State != model.StateOK {
 			return "state fail"
 		}
 		return ""
@@ -103,9 +103,9 @@ func TestSetSlotReplicated(t *testing.T) {
 }
 
 func TestSlotStates(t *testing.T) {
-	a, b := cluster.NodeID([]byte(strings.Repeat("a", 40))), cluster.NodeID([]byte(strings.Repeat("b", 40)))
+	a, b := model.NodeID([]byte(strings.Repeat("a", 40))), model.NodeID([]byte(strings.Repeat("b", 40)))
 	cmd, ok := parseSlotStates(fmt.Sprintf("7<%s,9<%s,16383>%s,", a, b, b))
-	want := cluster.LoadMarkers{Importing: []cluster.SlotMark{{Slot: 7, Node: a}, {Slot: 9, Node: b}}, Migrating: []cluster.SlotMark{{Slot: 16383, Node: b}}}
+	want := model.LoadMarkers{Importing: []model.SlotMark{{Slot: 7, Node: a}, {Slot: 9, Node: b}}, Migrating: []model.SlotMark{{Slot: 16383, Node: b}}}
 	if !ok || fmt.Sprint(cmd) != fmt.Sprint(want) {
 		t.Errorf("parsed %v %v, want %v", cmd, ok, want)
 	}

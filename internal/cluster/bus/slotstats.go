@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -145,7 +145,7 @@ func (b *Bus) replySlotStats(c *command.Ctx, stats []slotStat) {
 
 // shardSlots returns the slots of the node's own shard: its primary's, if it is a replica
 // of a known one.
-func shardSlots(v *cluster.View) *cluster.SlotSet {
+func shardSlots(v *model.View) *model.SlotSet {
 	me := v.Myself()
 	if p := v.Node(me.Primary); p != nil {
 		return p.Slots

@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"strconv"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 )
 
 // A cluster of one shard with CLUSTER VOTERS AUTO can stand in for a standalone server with Sentinels.
 
 // standalone reports whether the cluster of a view behaves like a standalone server.
-func (b *Bus) standalone(v *cluster.View) bool {
+func (b *Bus) standalone(v *model.View) bool {
 	return v.Voters.Mode.Auto() && b.opt.Config.ClusterStandalone.Get() && v.SoleOwner() != nil
 }
 
@@ -30,7 +30,7 @@ func (r *router) SpansSlots() bool {
 func (r *router) Standalone() bool { return r.b.standalone(r.v) }
 
 // ClientAddr returns the address of a node for a client that has connected to localIP.
-func (b *Bus) ClientAddr(n *cluster.NodeView, localIP string, tls bool) (host, port string) {
+func (b *Bus) ClientAddr(n *model.NodeView, localIP string, tls bool) (host, port string) {
 	if host = endpoint(n, localIP, b.redirects().Endpoint); host == "" || host == "?" {
 		host = clientIP(n, localIP)
 	}
@@ -49,14 +49,14 @@ func (b *Bus) SentinelsUseTLS() bool {
 // announceSwitch does what Sentinel does when the primary of the only shard changes: it publishes
 // +switch-master, and closes the client connections of a primary that has been demoted. Subscribers
 // stay, because messages reach them on any node.
-func (a *applier) announceSwitch(v *cluster.View, demoted bool) {
+func (a *applier) announceSwitch(v *model.View, demoted bool) {
 	b, old, now := a.b, a.soleOwner, v.SoleOwner()
 	if demoted && old != nil && v.Voters.Mode.Auto() && b.opt.Config.ClusterStandalone.Get() {
 		b.demoted.Store(true)
 		b.opt.Engine.KillNormalClients()
 	}
 	if now == nil {
-		if v.Size > 1 && v.State == cluster.StateOK {
+		if v.Size > 1 && v.State == model.StateOK {
 			a.soleOwner = nil
 		}
 		return
@@ -75,4 +75,4 @@ func (a *applier) announceSwitch(v *cluster.View, demoted bool) {
 }
 
 // AdminFor carries out a command of the machine for a client.
-func (b *Bus) AdminFor(c *command.Ctx, cmd cluster.Command) { b.admin(c, cmd) }
+func (b *Bus) AdminFor(c *command.Ctx, cmd model.Command) { b.admin(c, cmd) }

@@ -4,12 +4,12 @@ import (
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/base/stats"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
 // tally counts the messages of one direction by type, for CLUSTER INFO.
-type tally [cluster.TypeCount]struct{ messages, bytes atomic.Uint64 }
+type tally [model.TypeCount]struct{ messages, bytes atomic.Uint64 }
 
 // add counts a frame, also one that cannot be decoded.
 func (t *tally) add(frame []byte) {
@@ -27,7 +27,7 @@ func (t *tally) collectMessages(s *stats.Set, dir string) {
 	for i := range t {
 		n := t[i].messages.Load()
 		if n > 0 {
-			s.Counter("cluster_stats_messages_"+cluster.Type(i).String()+"_"+dir, stats.Uint(n), "Messages "+dir+" on the bus.")
+			s.Counter("cluster_stats_messages_"+model.Type(i).String()+"_"+dir, stats.Uint(n), "Messages "+dir+" on the bus.")
 		}
 		total += n
 	}
@@ -40,8 +40,8 @@ func (t *tally) collectBytes(s *stats.Set, dir string) {
 		total += t[i].bytes.Load()
 	}
 	s.Counter("cluster_stats_bytes_"+dir, stats.Uint(total).In(stats.UnitBytes), "Bytes "+dir+" on the bus.")
-	s.Counter("cluster_stats_pubsub_bytes_"+dir, stats.Uint(t[cluster.TypePublish].bytes.Load()+t[cluster.TypePublishShard].bytes.Load()).In(stats.UnitBytes), "Bytes "+dir+" on the bus.")
-	s.Counter("cluster_stats_module_bytes_"+dir, stats.Uint(t[cluster.TypeModule].bytes.Load()).In(stats.UnitBytes), "Bytes "+dir+" on the bus.")
+	s.Counter("cluster_stats_pubsub_bytes_"+dir, stats.Uint(t[model.TypePublish].bytes.Load()+t[model.TypePublishShard].bytes.Load()).In(stats.UnitBytes), "Bytes "+dir+" on the bus.")
+	s.Counter("cluster_stats_module_bytes_"+dir, stats.Uint(t[model.TypeModule].bytes.Load()).In(stats.UnitBytes), "Bytes "+dir+" on the bus.")
 }
 
 // ResetStat zeroes the counters of CLUSTER INFO.
@@ -56,11 +56,11 @@ func (b *Bus) ResetStat() {
 }
 
 // failing returns how many nodes have a flag, and how many of these have a vote.
-func failing(v *cluster.View, flag cluster.Flags) (nodes, voters int) {
+func failing(v *model.View, flag model.Flags) (nodes, voters int) {
 	for _, n := range v.Nodes {
 		if n.Flags.Has(flag) {
 			nodes++
-			if n.Flags.Has(cluster.FlagPrimary) && !n.Slots.Empty() {
+			if n.Flags.Has(model.FlagPrimary) && !n.Slots.Empty() {
 				voters++
 			}
 		}

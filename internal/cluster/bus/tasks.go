@@ -3,7 +3,7 @@ package bus
 import (
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -14,16 +14,16 @@ func (a *applier) later(it applyItem) {
 	defer a.mu.Unlock()
 	a.toCarry.put(it)
 	switch e := it.task.(type) {
-	case cluster.Follow:
+	case model.Follow:
 		a.follows++
-	case cluster.DropSlotKeys:
+	case model.DropSlotKeys:
 		a.drops++
 		for slot := range e.Slots.All() {
 			a.dropping.Add(slot)
 		}
-	case cluster.FlushAll:
+	case model.FlushAll:
 		a.drops++
-		for slot := range cluster.SlotCount {
+		for slot := range model.SlotCount {
 			a.dropping.Add(slot)
 		}
 	}
@@ -40,11 +40,11 @@ func (a *applier) carryItem(it applyItem) {
 		a.carryOut(it.task)
 		a.mu.Lock()
 		switch it.task.(type) {
-		case cluster.Follow:
+		case model.Follow:
 			a.follows--
-		case cluster.DropSlotKeys, cluster.FlushAll:
+		case model.DropSlotKeys, model.FlushAll:
 			if a.drops--; a.drops == 0 {
-				a.dropping = cluster.SlotSet{}
+				a.dropping = model.SlotSet{}
 			}
 		}
 		a.carried.Broadcast()
@@ -90,20 +90,20 @@ func (a *applier) runRecheck() {
 	}
 }
 
-func (a *applier) carryOut(e cluster.Task) {
+func (a *applier) carryOut(e model.Task) {
 	b := a.b
 	eng := b.opt.Engine
 	switch e := e.(type) {
-	case cluster.Follow:
+	case model.Follow:
 		b.opt.Repl.Follow(e.IP, int(e.Port), e.FullResync)
-		b.setOrigin(cluster.Origin{Shard: e.Shard, Primary: e.Primary})
+		b.setOrigin(model.Origin{Shard: e.Shard, Primary: e.Primary})
 		b.opt.Repl.EndRecovery()
 		b.followed.Store(e.ID)
-	case cluster.PauseWrites:
+	case model.PauseWrites:
 		b.pauseWrites(e)
-	case cluster.ResumeWrites:
+	case model.ResumeWrites:
 		b.resumeWrites(e)
-	case cluster.DropSlotKeys:
+	case model.DropSlotKeys:
 		if e.Unmoved {
 			b.beforeDelete(e.Slots)
 		}
@@ -115,7 +115,7 @@ func (a *applier) carryOut(e cluster.Task) {
 			b.known.say(verbose, "Deleting keys in dirty slot %d", slot)
 			eng.DropShown(slot)
 		})
-	case cluster.FlushAll:
+	case model.FlushAll:
 		eng.FlushAll()
 		if b.opt.SyncAOF == nil {
 			break
@@ -123,7 +123,7 @@ func (a *applier) carryOut(e cluster.Task) {
 		if err := b.opt.SyncAOF(); err != nil {
 			b.opt.Log.Warn("The keys are deleted, but the AOF does not record that yet. A restart now would load them again", "err", err)
 		}
-	case cluster.SlotsLost:
+	case model.SlotsLost:
 		back := shardSlots(b.View()) // slots that are ours again by now
 		eng.PubSub.DropShardSubscriptions(func(slot uint16) bool { return e.Slots.Has(int(slot)) && !back.Has(int(slot)) })
 	}

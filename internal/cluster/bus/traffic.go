@@ -4,6 +4,7 @@ import (
 	"net"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Settle returns when the driver has taken everything that was due or in its queue at the
@@ -11,7 +12,7 @@ import (
 // false if the bus is not running.
 func (b *Bus) Settle() bool {
 	for due := true; due; {
-		if !b.call(untilSaved, func(*cluster.Machine, cluster.Times) { due = b.overdue() }) {
+		if !b.call(untilSaved, func(*cluster.Machine, model.Times) { due = b.overdue() }) {
 			return false
 		}
 	}

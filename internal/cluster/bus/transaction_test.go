@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/command/clientcmd"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/fakepeer"
@@ -17,7 +18,7 @@ import (
 // that calls f.
 func withMeanwhile(t *testing.T, f func(n *node, b *fakepeer.Peer)) *node {
 	n, _, b := movingNode(t)
-	b.Set(func(h *cluster.Message) { h.ConfigEpoch, h.CurrentEpoch = 10, 10 })
+	b.Set(func(h *model.Message) { h.ConfigEpoch, h.CurrentEpoch = 10, 10 })
 	b.Ping()
 	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), Specs(n.Bus), []*command.Spec{{Name: "meanwhile", Group: command.Cluster, Arity: 1,
 		Flags: command.Session, Run: func(c *command.Ctx) { f(n, b); c.OK() }}}))
@@ -27,7 +28,7 @@ func withMeanwhile(t *testing.T, f func(n *node, b *fakepeer.Peer)) *node {
 // redis-cli's fix gets its slot, though the old owner claims it after each command.
 func TestNoMessageInTransaction(t *testing.T) {
 	n := withMeanwhile(t, func(n *node, b *fakepeer.Peer) {
-		n.post(cluster.Recv{Link: n.View().Node(b.ID).Link, Msg: b.Message(cluster.TypePong)})
+		n.post(model.Recv{Link: n.View().Node(b.ID).Link, Msg: b.Message(model.TypePong)})
 	})
 	got := n.client().do(strings.Join([]string{"MULTI", "CLUSTER DELSLOTS 5000", "MEANWHILE", "CLUSTER ADDSLOTS 5000", "MEANWHILE", "CLUSTER BUMPEPOCH", "EXEC"}, "\r\n"))
 	if want := "*5\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n+BUMPED 11\r\n"; !strings.HasSuffix(got, want) {
@@ -51,7 +52,7 @@ func TestLongTransaction(t *testing.T) {
 	if len(took) != 2 || took[1] >= transactionLimit {
 		t.Errorf("pings were answered after %v", took)
 	}
-	n.call(untilRun, func(*cluster.Machine, cluster.Times) {
+	n.call(untilRun, func(*cluster.Machine, model.Times) {
 		if len(n.transactions) != 0 {
 			t.Error("the transaction is remembered after its end")
 		}

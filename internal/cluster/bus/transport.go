@@ -6,7 +6,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Transport makes the bus's connections, so that the bus needs to know neither certificates nor
@@ -23,7 +23,7 @@ type Transport interface {
 	// may be called often.
 	HandshakeFailed(peer string, err error)
 	// DialClientPort connects to a node's client port, with TLS if replication uses it.
-	DialClientPort(ctx context.Context, a cluster.Addr) (net.Conn, error)
+	DialClientPort(ctx context.Context, a model.Addr) (net.Conn, error)
 }
 
 // plainTCP is the Transport without TLS.
@@ -37,6 +37,6 @@ func (plainTCP) Dial(ctx context.Context, d *net.Dialer, addr string) (net.Conn,
 	return d.DialContext(ctx, "tcp", addr)
 }
 
-func (t plainTCP) DialClientPort(ctx context.Context, a cluster.Addr) (net.Conn, error) {
+func (t plainTCP) DialClientPort(ctx context.Context, a model.Addr) (net.Conn, error) {
 	return t.Dial(ctx, new(net.Dialer), net.JoinHostPort(a.IP, strconv.Itoa(int(a.Port))))
 }

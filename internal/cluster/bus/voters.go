@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/stats"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -21,24 +21,24 @@ func votersCommand(b *Bus, c *command.Ctx) {
 	case len(c.Argv) > 3:
 		c.SubSyntax()
 	case command.Word(c.Arg(2), "auto"):
-		b.admin(c, cluster.SetVoters{Auto: true})
+		b.admin(c, model.SetVoters{Auto: true})
 	case command.Word(c.Arg(2), "primaries"):
-		b.admin(c, cluster.SetVoters{})
+		b.admin(c, model.SetVoters{})
 	case command.Word(c.Arg(2), "reset"):
-		b.admin(c, cluster.ResetVoters{})
+		b.admin(c, model.ResetVoters{})
 	default:
 		c.SubSyntax()
 	}
 }
 
 // holdsData reports whether a nodes.conf, which may be nil, describes this node as a replica or an owner of slots.
-func holdsData(conf *cluster.NodesConf) bool {
-	return conf != nil && slices.ContainsFunc(conf.Nodes, func(n cluster.ConfNode) bool {
-		return n.Flags.Has(cluster.FlagMyself) && (n.Flags.Has(cluster.FlagReplica) || !n.Slots.Empty())
+func holdsData(conf *model.NodesConf) bool {
+	return conf != nil && slices.ContainsFunc(conf.Nodes, func(n model.ConfNode) bool {
+		return n.Flags.Has(model.FlagMyself) && (n.Flags.Has(model.FlagReplica) || !n.Slots.Empty())
 	})
 }
 
-func voterIDs(v *cluster.View) (ids []string) {
+func voterIDs(v *model.View) (ids []string) {
 	for _, id := range v.Voters.List {
 		ids = append(ids, id.String())
 	}
@@ -52,7 +52,7 @@ func voterIDs(v *cluster.View) (ids []string) {
 
 // collectVoters adds the witnesses to CLUSTER INFO, and what concerns voter lists if the operator has
 // ever chosen a mode.
-func (b *Bus) collectVoters(s *stats.Set, v *cluster.View) {
+func (b *Bus) collectVoters(s *stats.Set, v *model.View) {
 	if v.Myself().Witness {
 		s.Text("cluster_witness", "yes")
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/configmerge"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/function"
@@ -56,7 +56,7 @@ func New(ctx context.Context, o Options) *configmerge.Keeper {
 		Me: func() configmerge.Me {
 			v := s.Bus.View()
 			me := v.Myself()
-			return configmerge.Me{ID: me.ID.String(), Cluster: v.ClusterID, Member: !v.Mine.Empty() || me.Flags.Has(cluster.FlagReplica)}
+			return configmerge.Me{ID: me.ID.String(), Cluster: v.ClusterID, Member: !v.Mine.Empty() || me.Flags.Has(model.FlagReplica)}
 		},
 		Peers: s.skeinNodes,
 		Load: func() (string, error) {
@@ -106,7 +106,7 @@ func (s *node) awaitShared(ctx context.Context) {
 	if s.keeper.Unflushed() {
 		members := s.Bus.View().Safe.Must
 		s.keeper.Flush(ctx, func(id string) bool {
-			return slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID.String() == id })
+			return slices.ContainsFunc(members, func(m model.Member) bool { return m.ID.String() == id })
 		})
 	}
 }
@@ -115,7 +115,7 @@ func (s *node) awaitShared(ctx context.Context) {
 func (s *node) skeinNodes() (peers []configmerge.Peer) {
 	v := s.Bus.View()
 	for i, n := range v.Nodes {
-		const away = cluster.FlagFail | cluster.FlagPFail | cluster.FlagHandshake | cluster.FlagNoAddr
+		const away = model.FlagFail | model.FlagPFail | model.FlagHandshake | model.FlagNoAddr
 		if i == v.Me || !n.Skein || n.Flags&away != 0 {
 			continue
 		}

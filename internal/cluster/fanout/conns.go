@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -26,8 +26,8 @@ type conn struct {
 // conns keeps connections between searches.
 type conns struct {
 	mu     sync.Mutex
-	idle   map[cluster.NodeID][]*conn
-	turns  map[cluster.NodeID]chan struct{} // each has an element for every exchange under way
+	idle   map[model.NodeID][]*conn
+	turns  map[model.NodeID]chan struct{} // each has an element for every exchange under way
 	closed bool
 }
 
@@ -35,7 +35,7 @@ type conns struct {
 const maxConns = 16
 
 // address returns the client port of a node, as for migrations.
-func (s *Shards) address(n *cluster.NodeView) string {
+func (s *Shards) address(n *model.NodeView) string {
 	port := n.Addr.Port
 	if s.o.Config.TLSCluster.Get() {
 		port = n.Addr.TLSPort
@@ -45,7 +45,7 @@ func (s *Shards) address(n *cluster.NodeView) string {
 
 // exchange sends a request to a node and returns the reply. If an idle connection fails, which the other
 // node may have closed long ago, it tries the next one, and then a new one.
-func (s *Shards) exchange(ctx context.Context, v *cluster.View, n *cluster.NodeView, request []byte) (resp.Reply, error) {
+func (s *Shards) exchange(ctx context.Context, v *model.View, n *model.NodeView, request []byte) (resp.Reply, error) {
 	turns := s.conns.turnsOf(n.ID)
 	select {
 	case turns <- struct{}{}:
@@ -73,7 +73,7 @@ func (s *Shards) exchange(ctx context.Context, v *cluster.View, n *cluster.NodeV
 }
 
 // connect opens an internal connection. An older Skein node gets the internal secret.
-func (s *Shards) connect(ctx context.Context, id cluster.NodeID, address string, secret []byte) (*conn, error) {
+func (s *Shards) connect(ctx context.Context, id model.NodeID, address string, secret []byte) (*conn, error) {
 	host, port, _ := net.SplitHostPort(address)
 	nc, err := s.o.Dial(ctx, host, port)
 	if err != nil {
@@ -113,11 +113,11 @@ func (c *conn) do(ctx context.Context, request []byte) (reply resp.Reply, err er
 	return reply, err
 }
 
-func (p *conns) turnsOf(id cluster.NodeID) chan struct{} {
+func (p *conns) turnsOf(id model.NodeID) chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.turns == nil {
-		p.turns = map[cluster.NodeID]chan struct{}{}
+		p.turns = map[model.NodeID]chan struct{}{}
 	}
 	if p.turns[id] == nil {
 		p.turns[id] = make(chan struct{}, maxConns)
@@ -126,7 +126,7 @@ func (p *conns) turnsOf(id cluster.NodeID) chan struct{} {
 }
 
 // take returns an idle connection to a node at an address, or nil.
-func (p *conns) take(id cluster.NodeID, address string) *conn {
+func (p *conns) take(id model.NodeID, address string) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for n := len(p.idle[id]); n > 0; n-- {
@@ -139,7 +139,7 @@ func (p *conns) take(id cluster.NodeID, address string) *conn {
 	return nil
 }
 
-func (p *conns) put(id cluster.NodeID, c *conn) {
+func (p *conns) put(id model.NodeID, c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || len(p.idle[id]) == maxConns {
@@ -147,17 +147,17 @@ func (p *conns) put(id cluster.NodeID, c *conn) {
 		return
 	}
 	if p.idle == nil {
-		p.idle = map[cluster.NodeID][]*conn{}
+		p.idle = map[model.NodeID][]*conn{}
 	}
 	p.idle[id] = append(p.idle[id], c)
 }
 
 // forget closes the connections to nodes that have left the cluster, once there are more entries than nodes.
-func (p *conns) forget(v *cluster.View) {
+func (p *conns) forget(v *model.View) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if max(len(p.idle), len(p.turns)) >= len(v.Nodes) {
-		p.drop(func(id cluster.NodeID) bool { return v.Node(id) == nil })
+		p.drop(func(id model.NodeID) bool { return v.Node(id) == nil })
 	}
 }
 
@@ -165,11 +165,11 @@ func (p *conns) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
-	p.drop(func(cluster.NodeID) bool { return true })
+	p.drop(func(model.NodeID) bool { return true })
 }
 
-func (p *conns) drop(which func(cluster.NodeID) bool) {
-	maps.DeleteFunc(p.turns, func(id cluster.NodeID, _ chan struct{}) bool { return which(id) })
+func (p *conns) drop(which func(model.NodeID) bool) {
+	maps.DeleteFunc(p.turns, func(id model.NodeID, _ chan struct{}) bool { return which(id) })
 	for id, all := range p.idle {
 		if which(id) {
 			for _, c := range all {

@@ -21,8 +21,8 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -62,7 +62,7 @@ const (
 // Search implements command.Shards.
 func (s *Shards) Search(c *command.Ctx) ([]command.Found, string) {
 	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: c.Argv}
-	left := new(cluster.SlotSet)
+	left := new(model.SlotSet)
 	for i := range left {
 		left[i] = 0xff
 	}
@@ -93,7 +93,7 @@ func (s *Shards) Moving(slot uint16) bool {
 }
 
 // round asks for the slots in left, and removes those from it that it has a whole answer for.
-func (s *Shards) round(c *command.Ctx, q question, left *cluster.SlotSet) ([]command.Found, string) {
+func (s *Shards) round(c *command.Ctx, q question, left *model.SlotSet) ([]command.Found, string) {
 	v := s.o.Bus.View()
 	s.conns.forget(v)
 	owners, assigned := plan{}, 0
@@ -117,7 +117,7 @@ func (s *Shards) round(c *command.Ctx, q question, left *cluster.SlotSet) ([]com
 
 // followMoves completes the first answer with the keys of its shared slots that are on other nodes. It removes the
 // slots from first.served whose state has changed meanwhile, and returns the keys of the others.
-func (s *Shards) followMoves(c *command.Ctx, v *cluster.View, q question, first *answer) ([]command.Found, string) {
+func (s *Shards) followMoves(c *command.Ctx, v *model.View, q question, first *answer) ([]command.Found, string) {
 	others, owners := plan{}, plan{}
 	for slot, id := range first.shared {
 		if other := v.Node(id); other != nil {
@@ -156,22 +156,22 @@ func (s *Shards) followMoves(c *command.Ctx, v *cluster.View, q question, first 
 }
 
 // plan says which slots each node is asked for.
-type plan map[*cluster.NodeView]*cluster.SlotSet
+type plan map[*model.NodeView]*model.SlotSet
 
-func (p plan) add(n *cluster.NodeView, slot int) {
+func (p plan) add(n *model.NodeView, slot int) {
 	if p[n] == nil {
-		p[n] = new(cluster.SlotSet)
+		p[n] = new(model.SlotSet)
 	}
 	p[n].Add(slot)
 }
 
 // askAll asks the nodes at the same time, and returns the union of their answers.
-func (s *Shards) askAll(c *command.Ctx, v *cluster.View, q question, p plan) (all answer, errText string) {
+func (s *Shards) askAll(c *command.Ctx, v *model.View, q question, p plan) (all answer, errText string) {
 	ctx, cancel := context.WithTimeout(s.o.Context, s.o.Config.NodeTimeout())
 	defer cancel()
 	var wg sync.WaitGroup
 	var mu sync.Mutex
-	all = answer{served: new(cluster.SlotSet), shared: map[int]cluster.NodeID{}}
+	all = answer{served: new(model.SlotSet), shared: map[int]model.NodeID{}}
 	merge := func(a answer, failure string) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -195,9 +195,9 @@ func (s *Shards) askAll(c *command.Ctx, v *cluster.View, q question, p plan) (al
 }
 
 // ask asks another node.
-func (s *Shards) ask(ctx context.Context, v *cluster.View, n *cluster.NodeView, q *question) (a answer, errText string) {
+func (s *Shards) ask(ctx context.Context, v *model.View, n *model.NodeView, q *question) (a answer, errText string) {
 	err := errors.New("it has failed")
-	if !n.Flags.Has(cluster.FlagFail) {
+	if !n.Flags.Has(model.FlagFail) {
 		var reply resp.Reply
 		if reply, err = s.exchange(ctx, v, n, q.append(nil)); err == nil {
 			a, err = parseAnswer(&reply, q.slots)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/route"
@@ -20,7 +20,7 @@ import (
 // slots is a bitmap of 2048 bytes. With ASKING, the node answers for the slots that it would serve after ASKING.
 type question struct {
 	db       int
-	slots    *cluster.SlotSet
+	slots    *model.SlotSet
 	asking   bool
 	readOnly bool // a replica may answer; only for the node's own clients
 	spec     *command.Spec
@@ -33,8 +33,8 @@ type question struct {
 //	an array with each of these whose keys may also be on another node, followed by that node's ID
 //	an array with each key, followed by its data
 type answer struct {
-	served *cluster.SlotSet
-	shared map[int]cluster.NodeID
+	served *model.SlotSet
+	shared map[int]model.NodeID
 	found  []command.Found
 }
 
@@ -105,7 +105,7 @@ func (s *Shards) serve(c *command.Ctx) {
 // answer searches those of the slots for which this node would serve a read.
 func (s *Shards) answer(c *command.Ctx, q *question) (a answer, errText string) {
 	a.found, errText = c.SearchHere(q.spec, q.argv, q.db, func() command.Scope {
-		a.served, a.shared = new(cluster.SlotSet), map[int]cluster.NodeID{}
+		a.served, a.shared = new(model.SlotSet), map[int]model.NodeID{}
 		routes, v := s.o.Engine.View(), s.o.Bus.View()
 		query := route.Query{Asking: q.asking, ReadOnly: q.readOnly, LeaseOver: engine.SessionOf(c).LeaseOver() && !routes.Replica,
 			Present: func() (existing, missing int) { return 1, 0 }}
@@ -133,31 +133,31 @@ func (s *Shards) answer(c *command.Ctx, q *question) (a answer, errText string) 
 	return a, errText
 }
 
-func parseSlots(b []byte) *cluster.SlotSet {
-	if len(b) != len(cluster.SlotSet{}) {
+func parseSlots(b []byte) *model.SlotSet {
+	if len(b) != len(model.SlotSet{}) {
 		return nil
 	}
-	slots := cluster.SlotSet(b)
+	slots := model.SlotSet(b)
 	return &slots
 }
 
 var errAnswer = errors.New("its reply is malformed")
 
 // parseAnswer reads the reply to a question about some slots.
-func parseAnswer(r *resp.Reply, asked *cluster.SlotSet) (a answer, err error) {
+func parseAnswer(r *resp.Reply, asked *model.SlotSet) (a answer, err error) {
 	if err := r.Err(); err != nil {
 		return a, err
 	}
 	if len(r.Elems) != 3 || len(r.Elems[1].Elems)%2 != 0 || len(r.Elems[2].Elems)%2 != 0 {
 		return a, errAnswer
 	}
-	a = answer{served: parseSlots(r.Elems[0].Str), shared: map[int]cluster.NodeID{}}
+	a = answer{served: parseSlots(r.Elems[0].Str), shared: map[int]model.NodeID{}}
 	if a.served == nil || !asked.Contains(a.served) {
 		return a, errAnswer
 	}
 	for e := r.Elems[1].Elems; len(e) > 0; e = e[2:] {
-		id, ok := cluster.ParseID(e[1].Text())
-		if slot := e[0].Int; !ok || slot < 0 || slot >= cluster.SlotCount || !a.served.Has(int(slot)) {
+		id, ok := model.ParseID(e[1].Text())
+		if slot := e[0].Int; !ok || slot < 0 || slot >= model.SlotCount || !a.served.Has(int(slot)) {
 			return a, errAnswer
 		}
 		a.shared[int(e[0].Int)] = id

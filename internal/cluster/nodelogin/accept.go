@@ -5,7 +5,7 @@ import (
 	"crypto/subtle"
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -80,7 +80,7 @@ func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText st
 			continue
 		}
 		h, proved := a.hello, a.keys[i]
-		check := func(v *cluster.View) string {
+		check := func(v *model.View) string {
 			if errText := l.checkEnds(v, &h); errText != "" {
 				return errText
 			}
@@ -104,7 +104,7 @@ func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText st
 		default:
 			s.LogIn(account)
 		}
-		l.grant(s, func(v *cluster.View) bool { return check(v) == "" })
+		l.grant(s, func(v *model.View) bool { return check(v) == "" })
 		c.OK()
 		return ""
 	}
@@ -112,7 +112,7 @@ func (l *Logins) finish(c *command.Ctx, a *attempt, response []byte) (errText st
 }
 
 // checkEnds returns why this node takes no login between these nodes by this method, or "".
-func (l *Logins) checkEnds(v *cluster.View, h *hello) (errText string) {
+func (l *Logins) checkEnds(v *model.View, h *hello) (errText string) {
 	switch {
 	case h.to != v.Myself().ID:
 		return errOtherNode
@@ -189,7 +189,7 @@ func (l *Logins) LogInInternal(c *command.Ctx, secret []byte) {
 	s.LogInInternal(allows)
 	renewals := v.SecretRenewals
 	_, searches := secretUsers(v)
-	l.grant(s, func(v *cluster.View) bool {
+	l.grant(s, func(v *model.View) bool {
 		redis, oldSkein := secretUsers(v)
 		return v.SecretRenewals == renewals && (oldSkein || redis && !searches)
 	})
@@ -198,7 +198,7 @@ func (l *Logins) LogInInternal(c *command.Ctx, secret []byte) {
 
 // internalRights returns the commands that Redis's internal secret allows, or nil if it is refused. It is
 // accepted only while some member needs it, and only for what such a member sends.
-func internalRights(v *cluster.View, secret []byte) func(*command.Spec) bool {
+func internalRights(v *model.View, secret []byte) func(*command.Spec) bool {
 	redis, oldSkein := secretUsers(v)
 	if !redis && !oldSkein || subtle.ConstantTimeCompare(secret, v.Secret[:]) != 1 {
 		return nil
@@ -209,16 +209,16 @@ func internalRights(v *cluster.View, secret []byte) func(*command.Spec) bool {
 }
 
 // secretUsers reports which kinds of members log in with the internal secret.
-func secretUsers(v *cluster.View) (redis, oldSkein bool) {
+func secretUsers(v *model.View) (redis, oldSkein bool) {
 	for _, n := range v.Nodes {
-		redis = redis || n.SecretKind == cluster.SecretRedis
-		oldSkein = oldSkein || n.SecretKind == cluster.SecretSkein && n.Login != cluster.LoginPresent
+		redis = redis || n.SecretKind == model.SecretRedis
+		oldSkein = oldSkein || n.SecretKind == model.SecretSkein && n.Login != model.LoginPresent
 	}
 	return redis, oldSkein
 }
 
 // grant notes the login of a session, which has just been logged in.
-func (l *Logins) grant(s *engine.Session, valid func(*cluster.View) bool) {
+func (l *Logins) grant(s *engine.Session, valid func(*model.View) bool) {
 	l.mu.Lock()
 	l.granted[s] = valid
 	l.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
@@ -47,11 +47,11 @@ func Of(user string) Rights { return Rights{user} }
 // The other node closes the connection when it no longer accepts the login. The returned connection is
 // conn with the same check on this side: once the member is forgotten or this node has given up the
 // secret or password, a Write closes it and returns ErrEnded.
-func (l *Logins) LogIn(ctx context.Context, conn net.Conn, id cluster.NodeID, rights Rights) (net.Conn, error) {
+func (l *Logins) LogIn(ctx context.Context, conn net.Conn, id model.NodeID, rights Rights) (net.Conn, error) {
 	return l.logInWith(ctx, conn, id, rights, l.credentials())
 }
 
-func (l *Logins) logInWith(ctx context.Context, conn net.Conn, id cluster.NodeID, rights Rights, credentials []credential) (net.Conn, error) {
+func (l *Logins) logInWith(ctx context.Context, conn net.Conn, id model.NodeID, rights Rights, credentials []credential) (net.Conn, error) {
 	switch n := l.awaitAnswer(ctx, id); {
 	case n == nil:
 		return nil, ErrNotMember
@@ -70,7 +70,7 @@ func (l *Logins) logInWith(ctx context.Context, conn net.Conn, id cluster.NodeID
 		case failure == ErrUnsupported:
 			// A server must not get a password by refusing.
 			switch n := member(l.o.View(), id); {
-			case n == nil || n.Login == cluster.LoginPresent:
+			case n == nil || n.Login == model.LoginPresent:
 				return nil, ErrUnproved
 			case !needsRedisLogin(n):
 				return nil, ErrSilent
@@ -87,7 +87,7 @@ func (l *Logins) logInWith(ctx context.Context, conn net.Conn, id cluster.NodeID
 
 // needsRedisLogin reports whether a member lacks this login, and answers on the bus. Membership alone is not
 // enough: it outlasts a rotation of cluster-secret, and the address of a stopped node may go to another server.
-func needsRedisLogin(n *cluster.NodeView) bool { return n.Login == cluster.LoginAbsent && n.Answers }
+func needsRedisLogin(n *model.NodeView) bool { return n.Login == model.LoginAbsent && n.Answers }
 
 // Trust says which nodes without this login may be sent masterauth.
 type Trust uint8
@@ -103,7 +103,7 @@ const (
 
 // AsReplicationUser logs in with the rights of masteruser. If it returns no connection and no error,
 // the caller goes on as Redis does, and sends AUTH if masterauth is set.
-func (l *Logins) AsReplicationUser(ctx context.Context, conn net.Conn, id cluster.NodeID, trust Trust) (net.Conn, error) {
+func (l *Logins) AsReplicationUser(ctx context.Context, conn net.Conn, id model.NodeID, trust Trust) (net.Conn, error) {
 	user := defaultUser
 	if l.o.Config.MasterAuth.Get() != "" {
 		user = l.passwords()[0].owner
@@ -129,7 +129,7 @@ func (l *Logins) AsReplicationUser(ctx context.Context, conn net.Conn, id cluste
 
 // provedOnBus reports whether a member answers on a bus that strangers cannot join. Membership alone is
 // not enough, because it outlasts a rotation of cluster-secret.
-func (l *Logins) provedOnBus(id cluster.NodeID) bool {
+func (l *Logins) provedOnBus(id model.NodeID) bool {
 	n := member(l.o.View(), id)
 	return n != nil && n.Answers && !l.o.Config.BusIsOpen()
 }
@@ -157,9 +157,9 @@ func (l *Logins) UsesPasswords() bool {
 // tries the login without knowing whether the member has it, which leaves an entry in a Redis's ACL LOG.
 const answerWait = 500 * time.Millisecond
 
-func (l *Logins) awaitAnswer(ctx context.Context, id cluster.NodeID) *cluster.NodeView {
+func (l *Logins) awaitAnswer(ctx context.Context, id model.NodeID) *model.NodeView {
 	for end := time.Now().Add(answerWait); ; time.Sleep(answerWait / 50) {
-		if n := member(l.o.View(), id); n == nil || n.Login == cluster.LoginPresent || needsRedisLogin(n) || ctx.Err() != nil || time.Now().After(end) {
+		if n := member(l.o.View(), id); n == nil || n.Login == model.LoginPresent || needsRedisLogin(n) || ctx.Err() != nil || time.Now().After(end) {
 			return n
 		}
 	}
@@ -236,9 +236,9 @@ func (g *guardedStream) accepted() bool {
 type guarded struct {
 	net.Conn
 	logins     *Logins
-	id         cluster.NodeID
+	id         model.NodeID
 	credential credential
-	checked    *cluster.View // the last view in which id was a member
+	checked    *model.View // the last view in which id was a member
 }
 
 func (g *guarded) Write(b []byte) (int, error) {

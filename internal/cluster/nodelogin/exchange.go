@@ -14,7 +14,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // The exchange is SPEKE on the curve P-256: Diffie-Hellman with a generator that is derived from the
@@ -35,7 +35,7 @@ const (
 	tagResponse = '2'
 
 	size      = 32 // of a coordinate, a key and a confirmation
-	helloHead = 1 + 2*cluster.IDLen + 1 + size
+	helloHead = 1 + 2*model.IDLen + 1 + size
 	padTo     = 64
 
 	// maxKeys limits the work for one hello, and the guesses that it can test.
@@ -58,7 +58,7 @@ func secretKey(secret string) key     { return passwordKey("skein cluster-secret
 
 // hello is the dialer's first message.
 type hello struct {
-	from, to cluster.NodeID
+	from, to model.NodeID
 	method   method
 	share    [size]byte
 	owner    string // the user whose password is the key; "" with bySecret
@@ -74,7 +74,7 @@ func parseHello(b []byte) (h hello, ok bool) {
 		return h, false
 	}
 	owner, user, ok := bytes.Cut(b[helloHead:], []byte{0})
-	h = hello{cluster.NodeID(b[1:]), cluster.NodeID(b[1+cluster.IDLen:]), method(b[helloHead-size-1]), [size]byte(b[helloHead-size:]), string(owner), string(user)}
+	h = hello{model.NodeID(b[1:]), model.NodeID(b[1+model.IDLen:]), method(b[helloHead-size-1]), [size]byte(b[helloHead-size:]), string(owner), string(user)}
 	return h, ok && (h.method == bySecret || h.method == byPassword)
 }
 

@@ -5,13 +5,13 @@ import (
 	"net"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 var InternalRights = internalRights
 
 // LogInWithHash tries to log in with the hash of a password alone.
-func (l *Logins) LogInWithHash(conn net.Conn, to cluster.NodeID, password string) error {
+func (l *Logins) LogInWithHash(conn net.Conn, to model.NodeID, password string) error {
 	c := passwordOf(defaultUser, password)
 	c.password = ""
 	return l.prove(conn, hello{from: l.o.View().Myself().ID, to: to, method: byPassword, owner: c.owner}, c)

@@ -19,7 +19,7 @@ import (
 	"sync"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/engine"
 )
@@ -29,7 +29,7 @@ type Options struct {
 	Config *config.Config
 	ACL    *acl.ACL
 	Engine *engine.Engine
-	View   func() *cluster.View // the newest view; it must not block
+	View   func() *model.View // the newest view; it must not block
 }
 
 // Logins is a node's part in logins between nodes, in both directions. It implements engine.Peers.
@@ -38,12 +38,12 @@ type Logins struct {
 
 	mu      sync.Mutex // a leaf
 	pending map[*engine.Session]*attempt
-	granted map[*engine.Session]func(*cluster.View) bool // whether the login is still valid
+	granted map[*engine.Session]func(*model.View) bool // whether the login is still valid
 }
 
 // New returns the Logins of a node.
 func New(o Options) *Logins {
-	return &Logins{o: o, pending: map[*engine.Session]*attempt{}, granted: map[*engine.Session]func(*cluster.View) bool{}}
+	return &Logins{o: o, pending: map[*engine.Session]*attempt{}, granted: map[*engine.Session]func(*model.View) bool{}}
 }
 
 const defaultUser = "default"
@@ -73,8 +73,8 @@ func (l *Logins) passwords() (list []credential) {
 }
 
 // member returns a node that has completed its handshake and has not been forgotten, or nil.
-func member(v *cluster.View, id cluster.NodeID) *cluster.NodeView {
-	if n := v.Node(id); n != nil && !n.Flags.Has(cluster.FlagHandshake) {
+func member(v *model.View, id model.NodeID) *model.NodeView {
+	if n := v.Node(id); n != nil && !n.Flags.Has(model.FlagHandshake) {
 		return n
 	}
 	return nil

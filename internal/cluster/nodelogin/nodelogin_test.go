@@ -10,7 +10,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
@@ -21,7 +21,7 @@ import (
 type lab struct {
 	t        *testing.T
 	primary  *skeintest.Node
-	from, to cluster.NodeID
+	from, to model.NodeID
 	admin    talker
 }
 
@@ -50,10 +50,10 @@ func newLab(t *testing.T, settings skeintest.Settings) *lab {
 	t.Parallel()
 	c := skeintest.Cluster(t, 1, 1, skeintest.Settings{"requirepass": "password"}, settings)
 	l := &lab{t: t, primary: c.Owner("key")}
-	for id, n := range map[*cluster.NodeID]*skeintest.Node{&l.to: l.primary, &l.from: l.primary.Replicas()[0]} {
+	for id, n := range map[*model.NodeID]*skeintest.Node{&l.to: l.primary, &l.from: l.primary.Replicas()[0]} {
 		do := talk(l.dialNode(n))
 		do("AUTH", "password")
-		*id, _ = cluster.ParseID(do("CLUSTER", "MYID"))
+		*id, _ = model.ParseID(do("CLUSTER", "MYID"))
 	}
 	l.admin = talk(l.dial())
 	l.must("AUTH password")
@@ -80,14 +80,14 @@ func (l *lab) dialNode(n *skeintest.Node) net.Conn {
 }
 
 // dialer returns the Logins of a node with these settings, which knows itself and one other node.
-func (l *lab) dialer(from, to cluster.NodeID, settings string) (*nodelogin.Logins, *config.Config) {
+func (l *lab) dialer(from, to model.NodeID, settings string) (*nodelogin.Logins, *config.Config) {
 	cfg := config.New()
 	users := acl.New(cfg)
 	if err := cfg.Set(strings.Fields(settings), true); err != nil {
 		l.t.Fatal(err)
 	}
-	v := &cluster.View{Nodes: []*cluster.NodeView{{ID: from}, {ID: to, Login: cluster.LoginPresent}}}
-	return nodelogin.New(nodelogin.Options{Config: cfg, ACL: users, View: func() *cluster.View { return v }}), cfg
+	v := &model.View{Nodes: []*model.NodeView{{ID: from}, {ID: to, Login: model.LoginPresent}}}
+	return nodelogin.New(nodelogin.Options{Config: cfg, ACL: users, View: func() *model.View { return v }}), cfg
 }
 
 func (l *lab) logIn(settings string, rights nodelogin.Rights) (talker, error) {
@@ -143,8 +143,8 @@ func TestRightsOfALogin(t *testing.T) {
 
 func TestLoginIsBoundToBothNodes(t *testing.T) {
 	l := newLab(t, nil)
-	other, _ := cluster.ParseID(strings.Repeat("a", cluster.IDLen))
-	for want, ends := range map[string][2]cluster.NodeID{"not a member": {other, l.to}, "Another node answers": {l.from, other}} {
+	other, _ := model.ParseID(strings.Repeat("a", model.IDLen))
+	for want, ends := range map[string][2]model.NodeID{"not a member": {other, l.to}, "Another node answers": {l.from, other}} {
 		logins, _ := l.dialer(ends[0], ends[1], "masterauth password")
 		if _, err := logins.LogIn(t.Context(), l.dial(), ends[1], nodelogin.Internal); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -230,18 +230,18 @@ func TestDialerGivesUpAConnectionWithItsSecret(t *testing.T) {
 
 // Redis's internal secret opens nothing in a cluster of current nodes, even for someone who has it.
 func TestInternalSecretNeedsAMemberThatUsesIt(t *testing.T) {
-	secret := cluster.Secret([]byte(strings.Repeat("s", cluster.IDLen)))
+	secret := model.Secret([]byte(strings.Repeat("s", model.IDLen)))
 	for _, tt := range []struct {
 		name          string
-		other         cluster.NodeView
+		other         model.NodeView
 		login, search bool
 	}{
-		{"a current Skein", cluster.NodeView{SecretKind: cluster.SecretSkein, Login: cluster.LoginPresent}, false, false},
-		{"Redis 7", cluster.NodeView{Login: cluster.LoginAbsent}, false, false},
-		{"Redis 8", cluster.NodeView{SecretKind: cluster.SecretRedis, Login: cluster.LoginAbsent}, true, false},
-		{"an older Skein", cluster.NodeView{SecretKind: cluster.SecretSkein, Login: cluster.LoginAbsent}, true, true},
+		{"a current Skein", model.NodeView{SecretKind: model.SecretSkein, Login: model.LoginPresent}, false, false},
+		{"Redis 7", model.NodeView{Login: model.LoginAbsent}, false, false},
+		{"Redis 8", model.NodeView{SecretKind: model.SecretRedis, Login: model.LoginAbsent}, true, false},
+		{"an older Skein", model.NodeView{SecretKind: model.SecretSkein, Login: model.LoginAbsent}, true, true},
 	} {
-		v := &cluster.View{Secret: secret, Nodes: []*cluster.NodeView{{}, &tt.other}}
+		v := &model.View{Secret: secret, Nodes: []*model.NodeView{{}, &tt.other}}
 		allows := nodelogin.InternalRights(v, secret[:])
 		if (allows != nil) != tt.login || tt.login && (!allows(&command.Spec{Full: "cluster|syncslots"}) || allows(&command.Spec{Full: "cluster|searchshard"}) != tt.search) {
 			t.Errorf("beside %s, want a login: %v, searches: %v", tt.name, tt.login, tt.search)

@@ -6,13 +6,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // appendShard writes an in-sync record as nodes.conf has it, without blanks:
 //
 //	shard:vote[:term:leader:number:settled:member/life[,member/life ...][:move ...]]
-func appendShard(b []byte, c *cluster.ConfShard) []byte {
+func appendShard(b []byte, c *model.ConfShard) []byte {
 	num := func(before byte, n uint64) { b = strconv.AppendUint(append(b, before), n, 10) }
 	b = append(b, c.Shard[:]...)
 	num(':', c.Vote)
@@ -38,14 +38,14 @@ func appendShard(b []byte, c *cluster.ConfShard) []byte {
 	return b
 }
 
-func parseShard(text string) (c cluster.ConfShard, err error) {
+func parseShard(text string) (c model.ConfShard, err error) {
 	bad := fmt.Errorf("%q is not a valid in-sync set", text)
 	f := strings.Split(text, ":")
 	if len(f) != 2 && len(f) < 7 {
 		return c, bad
 	}
 	var ok bool
-	if c.Shard, ok = cluster.ParseID(f[0]); !ok {
+	if c.Shard, ok = model.ParseID(f[0]); !ok {
 		return c, bad
 	}
 	var numbers [6]uint64
@@ -60,14 +60,14 @@ func parseShard(text string) (c cluster.ConfShard, err error) {
 	if c.Vote = numbers[1]; len(f) == 2 {
 		return c, nil
 	}
-	s := &cluster.InSync{Shard: c.Shard, Term: numbers[2], Number: numbers[4], Settled: numbers[5] != 0}
-	if s.Leader, ok = cluster.ParseID(f[3]); !ok {
+	s := &model.InSync{Shard: c.Shard, Term: numbers[2], Number: numbers[4], Settled: numbers[5] != 0}
+	if s.Leader, ok = model.ParseID(f[3]); !ok {
 		return c, bad
 	}
 	for word := range strings.SplitSeq(f[6], ",") {
 		id, life, _ := strings.Cut(word, "/")
-		o := cluster.Member{}
-		if o.ID, ok = cluster.ParseID(id); !ok {
+		o := model.Member{}
+		if o.ID, ok = model.ParseID(id); !ok {
 			return c, bad
 		}
 		if o.Life, err = confUint(life, math.MaxUint64); err != nil {
@@ -87,7 +87,7 @@ func parseShard(text string) (c cluster.ConfShard, err error) {
 }
 
 // appendMove writes a move as nodes.conf has it: id/other shard/stage/a-b,c-d ...
-func appendMove(b []byte, h *cluster.SlotMove) []byte {
+func appendMove(b []byte, h *model.SlotMove) []byte {
 	b = append(append(append(b, h.ID[:]...), '/'), h.Other[:]...)
 	b = strconv.AppendUint(append(b, '/'), uint64(h.Stage), 10)
 	before := byte('/')
@@ -99,23 +99,23 @@ func appendMove(b []byte, h *cluster.SlotMove) []byte {
 	return b
 }
 
-func parseMove(text string) (h cluster.SlotMove, ok bool) {
+func parseMove(text string) (h model.SlotMove, ok bool) {
 	f := strings.Split(text, "/")
 	if len(f) != 4 {
 		return h, false
 	}
 	var other bool
-	h.ID, ok = cluster.ParseID(f[0])
-	h.Other, other = cluster.ParseID(f[1])
-	stage, err := confUint(f[2], uint64(cluster.MoveAsked))
+	h.ID, ok = model.ParseID(f[0])
+	h.Other, other = model.ParseID(f[1])
+	stage, err := confUint(f[2], uint64(model.MoveAsked))
 	if !ok || !other || err != nil {
 		return h, false
 	}
-	h.Stage, h.Slots = cluster.MoveStage(stage), new(cluster.SlotSet)
+	h.Stage, h.Slots = model.MoveStage(stage), new(model.SlotSet)
 	for word := range strings.SplitSeq(f[3], ",") {
 		a, b, _ := strings.Cut(word, "-")
-		first, err := confUint(a, cluster.SlotCount-1)
-		last, err2 := confUint(b, cluster.SlotCount-1)
+		first, err := confUint(a, model.SlotCount-1)
+		last, err2 := confUint(b, model.SlotCount-1)
 		if err != nil || err2 != nil || !h.AddRange(first, last) {
 			return h, false
 		}

@@ -1,6 +1,6 @@
 // Package nodesconf reads and writes the text of nodes.conf, in which a cluster node keeps its
 // identity, epochs and view of the cluster across restarts. It reads the files of Redis and Valkey,
-// and they can read what it writes. It converts between bytes and cluster.NodesConf, and does no I/O.
+// and they can read what it writes. It converts between bytes and model.NodesConf, and does no I/O.
 package nodesconf
 
 import (
@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // nodes.conf is text, a line per node and a last line of variables:
@@ -31,21 +31,21 @@ import (
 
 // confFlags are the flags with a name, in the order they are written.
 var confFlags = []struct {
-	flag cluster.Flags
+	flag model.Flags
 	name string
 }{
-	{cluster.FlagMyself, "myself"},
-	{cluster.FlagPrimary, "master"},
-	{cluster.FlagReplica, "slave"},
-	{cluster.FlagPFail, "fail?"},
-	{cluster.FlagFail, "fail"},
-	{cluster.FlagHandshake, "handshake"},
-	{cluster.FlagNoAddr, "noaddr"},
-	{cluster.FlagNoFailover, "nofailover"},
+	{model.FlagMyself, "myself"},
+	{model.FlagPrimary, "master"},
+	{model.FlagReplica, "slave"},
+	{model.FlagPFail, "fail?"},
+	{model.FlagFail, "fail"},
+	{model.FlagHandshake, "handshake"},
+	{model.FlagNoAddr, "noaddr"},
+	{model.FlagNoFailover, "nofailover"},
 }
 
 // AppendFlags appends f as CLUSTER NODES and nodes.conf show it.
-func AppendFlags(dst []byte, f cluster.Flags) []byte {
+func AppendFlags(dst []byte, f model.Flags) []byte {
 	start := len(dst)
 	for _, cf := range confFlags {
 		if f.Has(cf.flag) {
@@ -63,7 +63,7 @@ func AppendFlags(dst []byte, f cluster.Flags) []byte {
 
 // AppendRanges appends the slots of s as CLUSTER NODES and nodes.conf show
 // them, each item after a space.
-func AppendRanges(dst []byte, s *cluster.SlotSet) []byte {
+func AppendRanges(dst []byte, s *model.SlotSet) []byte {
 	for first, last := range s.Ranges() {
 		dst = strconv.AppendInt(append(dst, ' '), int64(first), 10)
 		if last > first {
@@ -75,7 +75,7 @@ func AppendRanges(dst []byte, s *cluster.SlotSet) []byte {
 
 // Encode returns the text of nodes.conf. It leaves out names and addresses that the format
 // cannot hold, so that the file always loads.
-func Encode(c *cluster.NodesConf) []byte {
+func Encode(c *model.NodesConf) []byte {
 	dst := make([]byte, 0, 64+256*len(c.Nodes))
 	for i := range c.Nodes {
 		dst = appendNode(dst, &c.Nodes[i])
@@ -88,7 +88,7 @@ func Encode(c *cluster.NodesConf) []byte {
 		dst = strconv.AppendUint(append(dst, " clusterId "...), c.ClusterID, 10)
 		before := " hearsay "
 		for i := range c.Nodes {
-			if n := &c.Nodes[i]; n.Hearsay && !n.Flags.Has(cluster.FlagMyself) {
+			if n := &c.Nodes[i]; n.Hearsay && !n.Flags.Has(model.FlagMyself) {
 				dst = append(append(dst, before...), n.ID[:]...)
 				before = ","
 			}
@@ -105,7 +105,7 @@ func Encode(c *cluster.NodesConf) []byte {
 	optional(" seated ", c.Seated)
 	optional(" gaps ", c.Gaps)
 	for _, u := range c.Unchecked {
-		dst = hex.AppendEncode(append(dst, " unchecked "...), cluster.AppendUnchecked(nil, u))
+		dst = hex.AppendEncode(append(dst, " unchecked "...), model.AppendUnchecked(nil, u))
 	}
 	for i := range c.Shards {
 		dst = appendShard(append(dst, " inSync "...), &c.Shards[i])
@@ -119,7 +119,7 @@ func Encode(c *cluster.NodesConf) []byte {
 	return append(dst, '\n')
 }
 
-func appendNode(dst []byte, n *cluster.ConfNode) []byte {
+func appendNode(dst []byte, n *model.ConfNode) []byte {
 	dst = append(dst, n.ID[:]...)
 	dst = append(dst, ' ')
 	if confText(n.Addr.IP) {
@@ -181,7 +181,7 @@ func appendNode(dst []byte, n *cluster.ConfNode) []byte {
 	return append(dst, '\n')
 }
 
-func appendMark(dst []byte, m cluster.SlotMark, arrow string) []byte {
+func appendMark(dst []byte, m model.SlotMark, arrow string) []byte {
 	dst = strconv.AppendUint(append(dst, " ["...), uint64(m.Slot), 10)
 	dst = append(append(dst, arrow...), m.Node[:]...)
 	return append(dst, ']')
@@ -209,11 +209,11 @@ func isIP(s string) bool {
 // the log. An error names the line; then the process must not start.
 //
 // The result is what the file says. cluster.New decides what a machine makes of it at start.
-func Parse(text []byte, tlsCluster bool) (c *cluster.NodesConf, skipped []string, err error) {
+func Parse(text []byte, tlsCluster bool) (c *model.NodesConf, skipped []string, err error) {
 	if len(text) == 0 {
 		return nil, nil, nil
 	}
-	p := confParser{conf: &cluster.NodesConf{}, tlsCluster: tlsCluster, myself: -1, index: map[cluster.NodeID]int{}}
+	p := confParser{conf: &model.NodesConf{}, tlsCluster: tlsCluster, myself: -1, index: map[model.NodeID]int{}}
 	for line := 1; len(text) > 0; line++ {
 		var row []byte
 		row, text, _ = bytes.Cut(text, []byte{'\n'})
@@ -243,20 +243,20 @@ func Parse(text []byte, tlsCluster bool) (c *cluster.NodesConf, skipped []string
 }
 
 type confParser struct {
-	conf       *cluster.NodesConf
+	conf       *model.NodesConf
 	tlsCluster bool
 	myself     int // index in conf.Nodes, -1 while unknown
-	index      map[cluster.NodeID]int
-	assigned   cluster.SlotSet
-	migrating  map[uint16]cluster.NodeID
-	importing  map[uint16]cluster.NodeID
-	hearsay    []cluster.NodeID
+	index      map[model.NodeID]int
+	assigned   model.SlotSet
+	migrating  map[uint16]model.NodeID
+	importing  map[uint16]model.NodeID
+	hearsay    []model.NodeID
 	skipped    []string
 }
 
-func parseIDs(s string) (ids []cluster.NodeID, err error) {
+func parseIDs(s string) (ids []model.NodeID, err error) {
 	for text := range strings.SplitSeq(s, ",") {
-		id, ok := cluster.ParseID(text)
+		id, ok := model.ParseID(text)
 		if !ok {
 			return nil, fmt.Errorf("invalid node id %q", text)
 		}
@@ -266,15 +266,15 @@ func parseIDs(s string) (ids []cluster.NodeID, err error) {
 }
 
 // marks returns the markers of a slot map in ascending order.
-func marks(of *map[uint16]cluster.NodeID) []cluster.SlotMark {
+func marks(of *map[uint16]model.NodeID) []model.SlotMark {
 	if len(*of) == 0 {
 		return nil
 	}
-	list := make([]cluster.SlotMark, 0, len(*of))
+	list := make([]model.SlotMark, 0, len(*of))
 	for slot, id := range *of {
-		list = append(list, cluster.SlotMark{Slot: slot, Node: id})
+		list = append(list, model.SlotMark{Slot: slot, Node: id})
 	}
-	slices.SortFunc(list, func(a, b cluster.SlotMark) int { return cmp.Compare(a.Slot, b.Slot) })
+	slices.SortFunc(list, func(a, b model.SlotMark) int { return cmp.Compare(a.Slot, b.Slot) })
 	return list
 }
 
@@ -295,27 +295,27 @@ func (p *confParser) vars(f []string) (err error) {
 		case "lifeOffset":
 			p.conf.LifeOffset, err = confUint(f[i+1], math.MaxUint64)
 		case "lease":
-			p.conf.Lease, err = confUint(f[i+1], cluster.MaxLease)
+			p.conf.Lease, err = confUint(f[i+1], model.MaxLease)
 		case "seated":
 			p.conf.Seated, err = confUint(f[i+1], 1)
 		case "gaps":
 			p.conf.Gaps, err = confUint(f[i+1], math.MaxInt32)
 		case "unchecked":
 			b, bad := hex.DecodeString(f[i+1])
-			list, ok := cluster.ParseUnchecked(b)
+			list, ok := model.ParseUnchecked(b)
 			if bad != nil || !ok {
 				err = fmt.Errorf("%q is not a node ID with a replication position", f[i+1])
 			}
 			p.conf.Unchecked = append(p.conf.Unchecked, list...)
 		case "inSync":
-			var s cluster.ConfShard
+			var s model.ConfShard
 			if s, err = parseShard(f[i+1]); err == nil {
 				p.conf.Shards = append(p.conf.Shards, s)
 			}
 		case "voterMode":
 			var mode uint64
 			mode, err = confUint(f[i+1], math.MaxUint32)
-			p.conf.Voters.Mode = cluster.VoterMode(mode)
+			p.conf.Voters.Mode = model.VoterMode(mode)
 		case "voters":
 			p.conf.Voters.Set, err = parseVoterSet(f[i+1])
 		case "votersPromised":
@@ -342,9 +342,9 @@ func (p *confParser) node(f []string) (err error) {
 	if len(f) < 8 {
 		return fmt.Errorf("%d fields, want at least 8", len(f))
 	}
-	n := cluster.ConfNode{}
+	n := model.ConfNode{}
 	var ok bool
-	if n.ID, ok = cluster.ParseID(f[0]); !ok {
+	if n.ID, ok = model.ParseID(f[0]); !ok {
 		return fmt.Errorf("invalid node id %q", f[0])
 	}
 	if err := p.addr(&n, f[1]); err != nil {
@@ -354,16 +354,16 @@ func (p *confParser) node(f []string) (err error) {
 		return err
 	}
 	if f[3] != "-" {
-		if n.Primary, ok = cluster.ParseID(f[3]); !ok {
+		if n.Primary, ok = model.ParseID(f[3]); !ok {
 			return fmt.Errorf("invalid primary id %q", f[3])
 		}
 	}
-	for i, to := range []*cluster.Millis{&n.PingSent, &n.PongReceived} {
+	for i, to := range []*model.Millis{&n.PingSent, &n.PongReceived} {
 		v, err := confUint(f[4+i], math.MaxInt64)
 		if err != nil {
 			return fmt.Errorf("time: %w", err)
 		}
-		*to = cluster.Millis(v)
+		*to = model.Millis(v)
 	}
 	if n.ConfigEpoch, err = confUint(f[6], math.MaxUint64); err != nil {
 		return fmt.Errorf("configEpoch: %w", err)
@@ -379,7 +379,7 @@ func (p *confParser) node(f []string) (err error) {
 		p.index[n.ID] = at
 		p.conf.Nodes = append(p.conf.Nodes, n)
 	}
-	if n.Flags.Has(cluster.FlagMyself) {
+	if n.Flags.Has(model.FlagMyself) {
 		if p.myself >= 0 {
 			return fmt.Errorf("a second node is flagged myself")
 		}
@@ -395,7 +395,7 @@ func (p *confParser) node(f []string) (err error) {
 	return nil
 }
 
-func (p *confParser) addr(n *cluster.ConfNode, s string) error {
+func (p *confParser) addr(n *model.ConfNode, s string) error {
 	s, rest, hasHost := strings.Cut(s, ",")
 	colon := strings.LastIndexByte(s, ':')
 	if colon < 0 {
@@ -407,7 +407,7 @@ func (p *confParser) addr(n *cluster.ConfNode, s string) error {
 	if err != nil {
 		return fmt.Errorf("port: %w", err)
 	}
-	bus := port + cluster.BusOffset
+	bus := port + model.BusOffset
 	if hasBus {
 		bus, err = confUint(busText, math.MaxUint16)
 	}
@@ -442,7 +442,7 @@ func (p *confParser) addr(n *cluster.ConfNode, s string) error {
 					port = v
 				}
 			case "shard-id":
-				if n.ShardID, ok = cluster.ParseID(value); !ok {
+				if n.ShardID, ok = model.ParseID(value); !ok {
 					return fmt.Errorf("invalid shard id %q", value)
 				}
 			case "client-tcp-port", "client-tls-port":
@@ -481,7 +481,7 @@ func (p *confParser) addr(n *cluster.ConfNode, s string) error {
 	return nil
 }
 
-func parseFlags(s string) (f cluster.Flags, err error) {
+func parseFlags(s string) (f model.Flags, err error) {
 next:
 	for name := range strings.SplitSeq(s, ",") {
 		switch name {
@@ -503,7 +503,7 @@ next:
 	return f, nil
 }
 
-func (p *confParser) slots(n *cluster.ConfNode, item string) error {
+func (p *confParser) slots(n *model.ConfNode, item string) error {
 	if mark, ok := strings.CutPrefix(item, "["); ok {
 		to := &p.migrating
 		slotText, idText, found := strings.Cut(mark, "->-")
@@ -511,14 +511,14 @@ func (p *confParser) slots(n *cluster.ConfNode, item string) error {
 			to = &p.importing
 			slotText, idText, found = strings.Cut(mark, "-<-")
 		}
-		slot, err := confUint(slotText, cluster.SlotCount-1)
+		slot, err := confUint(slotText, model.SlotCount-1)
 		idText, closed := strings.CutSuffix(idText, "]")
-		id, valid := cluster.ParseID(idText)
+		id, valid := model.ParseID(idText)
 		if !found || err != nil || !closed || !valid {
 			return fmt.Errorf("malformed slot marker %q", item)
 		}
 		if *to == nil {
-			*to = map[uint16]cluster.NodeID{}
+			*to = map[uint16]model.NodeID{}
 		}
 		(*to)[uint16(slot)] = id
 		return nil
@@ -527,13 +527,13 @@ func (p *confParser) slots(n *cluster.ConfNode, item string) error {
 	if !isRange {
 		lastText = firstText
 	}
-	first, err1 := confUint(firstText, cluster.SlotCount-1)
-	last, err2 := confUint(lastText, cluster.SlotCount-1)
+	first, err1 := confUint(firstText, model.SlotCount-1)
+	last, err2 := confUint(lastText, model.SlotCount-1)
 	if err1 != nil || err2 != nil || first > last {
 		return fmt.Errorf("malformed slots %q", item)
 	}
 	if n.Slots == nil {
-		n.Slots = new(cluster.SlotSet)
+		n.Slots = new(model.SlotSet)
 	}
 	for slot := int(first); slot <= int(last); slot++ {
 		if slot&7 == 0 && slot+7 <= int(last) && p.assigned[slot>>3] == 0 { // eight at once

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 const (
@@ -19,8 +20,8 @@ const (
 	idC = "292f8b365bb7edb5e285caf0b7e6ddc7265d2f4f"
 )
 
-func mustID(s string) cluster.NodeID {
-	id, ok := cluster.ParseID(s)
+func mustID(s string) model.NodeID {
+	id, ok := model.ParseID(s)
 	if !ok {
 		panic(s)
 	}
@@ -29,12 +30,12 @@ func mustID(s string) cluster.NodeID {
 
 // The text of a small cluster, each part of the grammar once.
 func TestNodesConfText(t *testing.T) {
-	c := &cluster.NodesConf{CurrentEpoch: 7, LastVoteEpoch: 6, Nodes: []cluster.ConfNode{
-		{ID: mustID(idA), Addr: cluster.Addr{IP: "127.0.0.1", Port: 7000, TLSPort: 0, BusPort: 17000}, Flags: cluster.FlagMyself | cluster.FlagPrimary | cluster.FlagLightPubSub,
+	c := &model.NodesConf{CurrentEpoch: 7, LastVoteEpoch: 6, Nodes: []model.ConfNode{
+		{ID: mustID(idA), Addr: model.Addr{IP: "127.0.0.1", Port: 7000, TLSPort: 0, BusPort: 17000}, Flags: model.FlagMyself | model.FlagPrimary | model.FlagLightPubSub,
 			ShardID: mustID(idC), ConfigEpoch: 3, Connected: true, Slots: ranges(0, 5460, 5462, 5462, 16383, 16383),
-			Migrating: []cluster.SlotMark{{Slot: 10, Node: mustID(idB)}}, Importing: []cluster.SlotMark{{Slot: 10, Node: mustID(idC)}, {Slot: 9000, Node: mustID(idB)}}},
-		{ID: mustID(idB), Addr: cluster.Addr{IP: "fe80::1", Port: 7001, TLSPort: 7101, BusPort: 17001}, Names: cluster.Names{Hostname: "host-b", Nodename: "b one",
-			ClientIPv4: "10.0.0.1", ClientIPv6: "::2", ClientPort: 1, ClientTLSPort: 2, Zone: "z"}, ShardID: mustID(idC), Flags: cluster.FlagReplica | cluster.FlagPFail | cluster.FlagNoFailover,
+			Migrating: []model.SlotMark{{Slot: 10, Node: mustID(idB)}}, Importing: []model.SlotMark{{Slot: 10, Node: mustID(idC)}, {Slot: 9000, Node: mustID(idB)}}},
+		{ID: mustID(idB), Addr: model.Addr{IP: "fe80::1", Port: 7001, TLSPort: 7101, BusPort: 17001}, Names: model.Names{Hostname: "host-b", Nodename: "b one",
+			ClientIPv4: "10.0.0.1", ClientIPv6: "::2", ClientPort: 1, ClientTLSPort: 2, Zone: "z"}, ShardID: mustID(idC), Flags: model.FlagReplica | model.FlagPFail | model.FlagNoFailover,
 			Primary: mustID(idA), PingSent: 1700000000001, PongReceived: 1700000000002, ConfigEpoch: 3},
 		{ID: mustID(idC)},
 	}}
@@ -53,8 +54,8 @@ func TestNodesConfText(t *testing.T) {
 		t.Errorf("Encode:\n%s\nwant:\n%s", got, want)
 	}
 	c.Life = 12
-	c.Shards = []cluster.ConfShard{{Shard: mustID(idB), Vote: 4}, {Shard: mustID(idC), Vote: 7, Set: &cluster.InSync{Shard: mustID(idC), Term: 6, Leader: mustID(idA),
-		Number: 3, Settled: true, Members: []cluster.Member{{ID: mustID(idA), Life: 12}, {ID: mustID(idB), Life: 13}}}}}
+	c.Shards = []model.ConfShard{{Shard: mustID(idB), Vote: 4}, {Shard: mustID(idC), Vote: 7, Set: &model.InSync{Shard: mustID(idC), Term: 6, Leader: mustID(idA),
+		Number: 3, Settled: true, Members: []model.Member{{ID: mustID(idA), Life: 12}, {ID: mustID(idB), Life: 13}}}}}
 	want = strings.TrimSuffix(want, "\n") + " life 12 inSync " + idB + ":4 inSync " + idC + ":7:6:" + idA + ":3:1:" + idA + "/12," + idB + "/13\n"
 	if got := string(Encode(c)); got != want {
 		t.Errorf("Encode:\n%s\nwant:\n%s", got, want)
@@ -62,7 +63,7 @@ func TestNodesConfText(t *testing.T) {
 	if back, _, err := Parse([]byte(want), false); err != nil || !reflect.DeepEqual(back.Shards, c.Shards) { // as versions without moves write it
 		t.Errorf("read back: %+v, %v", back, err)
 	}
-	c.Shards[1].Set.Moves = []cluster.SlotMove{{ID: mustID(idA), Other: mustID(idB), Stage: cluster.MoveGiven, Slots: slotRange(3, 5)}, {ID: mustID(idB), Other: mustID(idA), Stage: cluster.MoveAwaited, Slots: slotRange(9, 9)}}
+	c.Shards[1].Set.Moves = []model.SlotMove{{ID: mustID(idA), Other: mustID(idB), Stage: model.MoveGiven, Slots: slotRange(3, 5)}, {ID: mustID(idB), Other: mustID(idA), Stage: model.MoveAwaited, Slots: slotRange(9, 9)}}
 	c.Shards[1].Set.Moves[0].Slots.Add(8)
 	want = strings.TrimSuffix(want, "\n") + ":" + idA + "/" + idB + "/2/3-5,8-8:" + idB + "/" + idA + "/0/9-9\n"
 	if got := string(Encode(c)); got != want {
@@ -83,54 +84,54 @@ func TestNodesConfText(t *testing.T) {
 // Files as older and other servers write them, and what they mean.
 func TestParseNodesConf(t *testing.T) {
 	const me = idA + " :0@0 myself,master - 0 0 0 connected\n"
-	node := func(c *cluster.NodesConf, id string) cluster.ConfNode {
+	node := func(c *model.NodesConf, id string) model.ConfNode {
 		for _, n := range c.Nodes {
 			if n.ID == mustID(id) {
 				return n
 			}
 		}
-		return cluster.ConfNode{}
+		return model.ConfNode{}
 	}
 	for _, tt := range []struct {
 		name, text string
 		tls        bool
-		got        func(c *cluster.NodesConf) any
+		got        func(c *model.NodesConf) any
 		want       any
 	}{
 		{"address without bus port", idA + " 1.2.3.4:7000 myself,master - 0 0 0 connected", false,
-			func(c *cluster.NodesConf) any { return c.Nodes[0].Addr }, cluster.Addr{IP: "1.2.3.4", Port: 7000, TLSPort: 0, BusPort: 17000}},
+			func(c *model.NodesConf) any { return c.Nodes[0].Addr }, model.Addr{IP: "1.2.3.4", Port: 7000, TLSPort: 0, BusPort: 17000}},
 		{"an old file of a TLS cluster", idA + " 1.2.3.4:7000@17000 myself,master - 0 0 0 connected", true,
-			func(c *cluster.NodesConf) any { return c.Nodes[0].Addr }, cluster.Addr{IP: "1.2.3.4", Port: 0, TLSPort: 7000, BusPort: 17000}},
+			func(c *model.NodesConf) any { return c.Nodes[0].Addr }, model.Addr{IP: "1.2.3.4", Port: 0, TLSPort: 7000, BusPort: 17000}},
 		{"a new file of a TLS cluster", idA + " 1.2.3.4:0@17000,,tls-port=7000 myself,master - 0 0 0 connected", true,
-			func(c *cluster.NodesConf) any { return c.Nodes[0].Addr }, cluster.Addr{IP: "1.2.3.4", Port: 0, TLSPort: 7000, BusPort: 17000}},
+			func(c *model.NodesConf) any { return c.Nodes[0].Addr }, model.Addr{IP: "1.2.3.4", Port: 0, TLSPort: 7000, BusPort: 17000}},
 		{"tcp-port overrides", idA + " 1.2.3.4:7000@17000,,tcp-port=7005 myself,master - 0 0 0 connected", false,
-			func(c *cluster.NodesConf) any { return c.Nodes[0].Addr }, cluster.Addr{IP: "1.2.3.4", Port: 7005, TLSPort: 0, BusPort: 17000}},
+			func(c *model.NodesConf) any { return c.Nodes[0].Addr }, model.Addr{IP: "1.2.3.4", Port: 7005, TLSPort: 0, BusPort: 17000}},
 		{"bare IPv6", idA + " ::1:7000@17000 myself,master - 0 0 0 connected", false,
-			func(c *cluster.NodesConf) any { return c.Nodes[0].Addr.IP }, "::1"},
+			func(c *model.NodesConf) any { return c.Nodes[0].Addr.IP }, "::1"},
 		{"hostname of Redis 7.0", idA + " 1.2.3.4:7000@17000,host.example myself,master - 0 0 0 connected", false,
-			func(c *cluster.NodesConf) any { return c.Nodes[0].Hostname }, "host.example"},
+			func(c *model.NodesConf) any { return c.Nodes[0].Hostname }, "host.example"},
 		{"flags by their new names", me + idB + " :0@0 replica,fail " + idA + " 0 0 0 connected", false,
-			func(c *cluster.NodesConf) any { return node(c, idB).Flags }, cluster.FlagReplica | cluster.FlagFail},
+			func(c *model.NodesConf) any { return node(c, idB).Flags }, model.FlagReplica | model.FlagFail},
 		{"no flags", me + idB + " :0@0 noflags - 0 0 0 connected", false,
-			func(c *cluster.NodesConf) any { return node(c, idB).Flags }, cluster.Flags(0)},
+			func(c *model.NodesConf) any { return node(c, idB).Flags }, model.Flags(0)},
 		{"padding of Redis 7.0", me + "vars currentEpoch 5 lastVoteEpoch 4\n\n\n\n", false,
-			func(c *cluster.NodesConf) any { return [2]uint64{c.CurrentEpoch, c.LastVoteEpoch} }, [2]uint64{5, 4}},
+			func(c *model.NodesConf) any { return [2]uint64{c.CurrentEpoch, c.LastVoteEpoch} }, [2]uint64{5, 4}},
 		{"no line end", me + "vars currentEpoch 5 lastVoteEpoch 4", false,
-			func(c *cluster.NodesConf) any { return c.CurrentEpoch }, uint64(5)},
+			func(c *model.NodesConf) any { return c.CurrentEpoch }, uint64(5)},
 		{"quoted fields", strings.Replace(me, "-", `"\x2d"`, 1), false,
-			func(c *cluster.NodesConf) any { return c.Nodes[0].Primary }, cluster.NodeID{}},
+			func(c *model.NodesConf) any { return c.Nodes[0].Primary }, model.NodeID{}},
 		{"a slot of two lines is the first's", strings.Replace(me, "connected", "connected 5-7", 1) +
 			idB + " :0@0 master - 0 0 0 connected 7-8", false,
-			func(c *cluster.NodesConf) any { return [2]int{node(c, idA).Slots.Len(), node(c, idB).Slots.Len()} }, [2]int{3, 1}},
+			func(c *model.NodesConf) any { return [2]int{node(c, idA).Slots.Len(), node(c, idB).Slots.Len()} }, [2]int{3, 1}},
 		{"a node's second line fills it in", me + idB + " 1.1.1.1:1@1 master - 0 0 0 connected 7\n" +
 			idB + " 2.2.2.2:2@2 master - 0 0 4 connected 8", false,
-			func(c *cluster.NodesConf) any {
+			func(c *model.NodesConf) any {
 				n := node(c, idB)
 				return fmt.Sprint(n.Addr, n.ConfigEpoch, n.Slots.Len(), len(c.Nodes))
 			}, "{2.2.2.2 2 0 2} 4 2 2"},
 		{"markers", strings.Replace(me, "connected", "connected 5 [5->-"+idB+"] [3-<-"+idC+"]", 1), false,
-			func(c *cluster.NodesConf) any { return fmt.Sprint(c.Nodes[0].Migrating, c.Nodes[0].Importing) },
-			fmt.Sprint([]cluster.SlotMark{{Slot: 5, Node: mustID(idB)}}, []cluster.SlotMark{{Slot: 3, Node: mustID(idC)}})},
+			func(c *model.NodesConf) any { return fmt.Sprint(c.Nodes[0].Migrating, c.Nodes[0].Importing) },
+			fmt.Sprint([]model.SlotMark{{Slot: 5, Node: mustID(idB)}}, []model.SlotMark{{Slot: 3, Node: mustID(idC)}})},
 	} {
 		c, skipped, err := Parse([]byte(tt.text), tt.tls)
 		if err != nil || len(skipped) > 0 {
@@ -196,17 +197,17 @@ func TestParseNodesConfRefuses(t *testing.T) {
 }
 
 // randomConf draws a configuration the grammar can hold completely.
-func randomConf(r *rand.Rand) *cluster.NodesConf {
+func randomConf(r *rand.Rand) *model.NodesConf {
 	pick := func(s ...string) string { return s[r.IntN(len(s))] }
-	c := &cluster.NodesConf{CurrentEpoch: r.Uint64(), LastVoteEpoch: r.Uint64()}
-	ids := make([]cluster.NodeID, 1+r.IntN(8))
+	c := &model.NodesConf{CurrentEpoch: r.Uint64(), LastVoteEpoch: r.Uint64()}
+	ids := make([]model.NodeID, 1+r.IntN(8))
 	for i := range ids {
 		for k := range ids[i] {
 			ids[i][k] = "0123456789abcdef"[r.IntN(16)]
 		}
 	}
-	owner := make([]int, cluster.SlotCount)
-	for s, to := 0, 0; s < cluster.SlotCount; s++ {
+	owner := make([]int, model.SlotCount)
+	for s, to := 0, 0; s < model.SlotCount; s++ {
 		if r.IntN(200) == 0 {
 			to = r.IntN(len(ids) + 1)
 		}
@@ -214,13 +215,13 @@ func randomConf(r *rand.Rand) *cluster.NodesConf {
 	}
 	me := r.IntN(len(ids))
 	for i, id := range ids {
-		n := cluster.ConfNode{
+		n := model.ConfNode{
 			ID:   id,
-			Addr: cluster.Addr{IP: pick("", "10.0.0.1", "fe80::7"), Port: uint16(r.Uint32()), TLSPort: uint16(r.Uint32()), BusPort: uint16(r.Uint32())},
-			Names: cluster.Names{Hostname: pick("", "host-7.example"), Nodename: pick("", "n:1", "ünï/x.y"), Zone: pick("", "eu-1a"),
+			Addr: model.Addr{IP: pick("", "10.0.0.1", "fe80::7"), Port: uint16(r.Uint32()), TLSPort: uint16(r.Uint32()), BusPort: uint16(r.Uint32())},
+			Names: model.Names{Hostname: pick("", "host-7.example"), Nodename: pick("", "n:1", "ünï/x.y"), Zone: pick("", "eu-1a"),
 				ClientIPv4: pick("", "1.2.3.4"), ClientIPv6: pick("", "::1"), ClientPort: uint16(r.Uint32()), ClientTLSPort: uint16(r.Uint32())},
-			Flags:    cluster.Flags(r.IntN(4))<<2&^cluster.FlagMyself | []cluster.Flags{cluster.FlagPrimary, cluster.FlagReplica, 0}[r.IntN(3)] | cluster.Flags(r.IntN(2))*cluster.FlagNoFailover,
-			PingSent: cluster.Millis(r.Int64()), PongReceived: cluster.Millis(r.Int64()), ConfigEpoch: r.Uint64(), Connected: r.IntN(2) == 0,
+			Flags:    model.Flags(r.IntN(4))<<2&^model.FlagMyself | []model.Flags{model.FlagPrimary, model.FlagReplica, 0}[r.IntN(3)] | model.Flags(r.IntN(2))*model.FlagNoFailover,
+			PingSent: model.Millis(r.Int64()), PongReceived: model.Millis(r.Int64()), ConfigEpoch: r.Uint64(), Connected: r.IntN(2) == 0,
 		}
 		if r.IntN(2) == 0 {
 			n.ShardID = ids[r.IntN(len(ids))]
@@ -231,27 +232,27 @@ func randomConf(r *rand.Rand) *cluster.NodesConf {
 		for s, to := range owner {
 			if to == i {
 				if n.Slots == nil {
-					n.Slots = new(cluster.SlotSet)
+					n.Slots = new(model.SlotSet)
 				}
 				n.Slots.Add(s)
 			}
 		}
 		if i == me {
-			n.Flags |= cluster.FlagMyself
-			for s := r.IntN(4000); s < cluster.SlotCount; s += 1 + r.IntN(4000) {
+			n.Flags |= model.FlagMyself
+			for s := r.IntN(4000); s < model.SlotCount; s += 1 + r.IntN(4000) {
 				list := &n.Migrating
 				if r.IntN(2) == 0 {
 					list = &n.Importing
 				}
-				*list = append(*list, cluster.SlotMark{Slot: uint16(s), Node: ids[r.IntN(len(ids))]})
+				*list = append(*list, model.SlotMark{Slot: uint16(s), Node: ids[r.IntN(len(ids))]})
 			}
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
 	if r.IntN(2) == 0 {
 		c.Life = r.Uint64() | 1
-		c.Shards = []cluster.ConfShard{{Shard: ids[0], Vote: r.Uint64(), Set: &cluster.InSync{Shard: ids[0], Term: r.Uint64(), Leader: ids[0], Number: r.Uint64(),
-			Settled: r.IntN(2) == 0, Members: []cluster.Member{{ID: ids[0], Life: r.Uint64()}}, Moves: randomMoves(r, ids)}}, {Shard: ids[len(ids)-1], Vote: r.Uint64()}}
+		c.Shards = []model.ConfShard{{Shard: ids[0], Vote: r.Uint64(), Set: &model.InSync{Shard: ids[0], Term: r.Uint64(), Leader: ids[0], Number: r.Uint64(),
+			Settled: r.IntN(2) == 0, Members: []model.Member{{ID: ids[0], Life: r.Uint64()}}, Moves: randomMoves(r, ids)}}, {Shard: ids[len(ids)-1], Vote: r.Uint64()}}
 	}
 	return c
 }
@@ -274,7 +275,7 @@ func TestNodesConfRoundTrip(t *testing.T) {
 // What peers sent may not make the file unreadable.
 func TestNodesConfLeavesOutWhatCannotBeRead(t *testing.T) {
 	for _, bad := range []string{"a b", "a\nb", "a,b", "a=b", `"`, "'", "a\x00b", "a\x7fb", "x{y}", "a@b", "a\\b", "~"} {
-		c := &cluster.NodesConf{Nodes: []cluster.ConfNode{{ID: mustID(idA), Flags: cluster.FlagMyself, Addr: cluster.Addr{IP: bad}, Names: cluster.Names{Hostname: bad,
+		c := &model.NodesConf{Nodes: []model.ConfNode{{ID: mustID(idA), Flags: model.FlagMyself, Addr: model.Addr{IP: bad}, Names: model.Names{Hostname: bad,
 			Nodename: bad, ClientIPv4: bad, ClientIPv6: bad, Zone: bad}}}}
 		back, _, err := Parse(Encode(c), false)
 		if err != nil {
@@ -336,7 +337,7 @@ func FuzzParse(f *testing.F) {
 		if text := Encode(back); !bytes.Equal(text, again) {
 			t.Fatalf("saved\n%s\nloaded and saved\n%s", again, text)
 		}
-		m := cluster.New(cluster.DefaultSettings(), rand.New(rand.NewPCG(1, 2)), c, cluster.Times{Mono: 1000, Wall: 1_700_000_000_000})
+		m := cluster.New(model.DefaultSettings(), rand.New(rand.NewPCG(1, 2)), c, model.Times{Mono: 1000, Wall: 1_700_000_000_000})
 		if err := m.CheckInvariants(); err != nil {
 			t.Fatalf("%v after\n%s", err, text)
 		}
@@ -349,26 +350,26 @@ func FuzzParse(f *testing.F) {
 		if err != nil || len(skipped) > 0 {
 			t.Fatalf("a machine's own file: %v, skipped %q\n%s", err, skipped, saved)
 		}
-		m = cluster.New(cluster.DefaultSettings(), rand.New(rand.NewPCG(1, 3)), back, cluster.Times{Mono: 1000, Wall: 1_700_000_000_000})
+		m = cluster.New(model.DefaultSettings(), rand.New(rand.NewPCG(1, 3)), back, model.Times{Mono: 1000, Wall: 1_700_000_000_000})
 		if again := Encode(m.Conf()); !bytes.Equal(again, saved) {
 			t.Fatalf("saved\n%s\nstarted from it and saved\n%s", saved, again)
 		}
 	})
 }
 
-func randomMoves(r *rand.Rand, ids []cluster.NodeID) (moves []cluster.SlotMove) {
+func randomMoves(r *rand.Rand, ids []model.NodeID) (moves []model.SlotMove) {
 	for range r.IntN(3) {
-		h := cluster.SlotMove{ID: ids[r.IntN(len(ids))], Other: ids[r.IntN(len(ids))], Stage: cluster.MoveStage(r.IntN(4)), Slots: slotRange(r.IntN(100), 100)}
+		h := model.SlotMove{ID: ids[r.IntN(len(ids))], Other: ids[r.IntN(len(ids))], Stage: model.MoveStage(r.IntN(4)), Slots: slotRange(r.IntN(100), 100)}
 		for range r.IntN(3) * 700 {
-			h.Slots.Add(r.IntN(cluster.SlotCount))
+			h.Slots.Add(r.IntN(model.SlotCount))
 		}
 		moves = append(moves, h)
 	}
 	return moves
 }
 
-func slotRange(first, last int) *cluster.SlotSet {
-	s := new(cluster.SlotSet)
+func slotRange(first, last int) *model.SlotSet {
+	s := new(model.SlotSet)
 	for i := first; i <= last; i++ {
 		s.Add(i)
 	}
@@ -376,8 +377,8 @@ func slotRange(first, last int) *cluster.SlotSet {
 }
 
 // ranges builds a set of slots from pairs of first and last.
-func ranges(pairs ...int) *cluster.SlotSet {
-	s := new(cluster.SlotSet)
+func ranges(pairs ...int) *model.SlotSet {
+	s := new(model.SlotSet)
 	for i := 0; i < len(pairs); i += 2 {
 		for slot := pairs[i]; slot <= pairs[i+1]; slot++ {
 			s.Add(slot)

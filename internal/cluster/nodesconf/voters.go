@@ -6,13 +6,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // appendVoterSet writes a variable with a voter set, unless its version is 0:
 //
 //	name version[:id[,id ...]]
-func appendVoterSet(b []byte, name string, s cluster.VoterSet) []byte {
+func appendVoterSet(b []byte, name string, s model.VoterSet) []byte {
 	if s.Version == 0 {
 		return b
 	}
@@ -23,12 +23,12 @@ func appendVoterSet(b []byte, name string, s cluster.VoterSet) []byte {
 	return b
 }
 
-func parseVoterSet(text string) (s cluster.VoterSet, err error) {
+func parseVoterSet(text string) (s model.VoterSet, err error) {
 	version, list, listed := strings.Cut(text, ":")
 	s.Version, err = confUint(version, math.MaxUint64)
 	if listed {
 		for word := range strings.SplitSeq(list, ",") {
-			id, _ := cluster.ParseID(word)
+			id, _ := model.ParseID(word)
 			s.List = append(s.List, id)
 		}
 	}

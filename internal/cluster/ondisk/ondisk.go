@@ -15,8 +15,8 @@ import (
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/durable/ack"
 	"github.com/skeindb/skein/internal/durable/aof"
@@ -87,7 +87,7 @@ func (t *Tracker) alwaysSynced() bool {
 func (t *Tracker) SetBus(b *bus.Bus) { t.bus = b }
 
 // Describe fills in the settings through which the state machine learns about the files.
-func (t *Tracker) Describe(set *cluster.Settings) {
+func (t *Tracker) Describe(set *model.Settings) {
 	set.DurableData, set.DataOffset, set.TruncatedLife = t.complete.Load(), uint64(t.offset.Load()), t.truncated.Load()
 }
 

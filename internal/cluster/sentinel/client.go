@@ -11,8 +11,8 @@ import (
 
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 const (
@@ -231,7 +231,7 @@ func (c *client) query() query {
 	localIP, _, _ := net.SplitHostPort(c.raw.LocalAddr().String())
 	q := newQuery(c, c.Bus, c.Config, localIP, c.secure)
 	q.onPort = true
-	q.admin = func(cmd cluster.Command) {
+	q.admin = func(cmd model.Command) {
 		if _, err := c.Bus.Admin(cmd); err != nil {
 			c.Error(err.Error())
 		} else {

@@ -10,15 +10,15 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
 const (
 	errNoSuchMaster = "ERR No such master with that name"
-	down            = cluster.FlagPFail | cluster.FlagFail
+	down            = model.FlagPFail | model.FlagFail
 )
 
 // replier takes a reply, on the client port or on the Sentinel port.
@@ -36,13 +36,13 @@ type query struct {
 	replier
 	bus     *bus.Bus
 	cfg     *config.Config
-	view    *cluster.View
-	primary *cluster.NodeView // nil: no single node owns all slots
+	view    *model.View
+	primary *model.NodeView // nil: no single node owns all slots
 
 	localIP string // that the client has connected to
 	tls     bool
-	onPort  bool                  // the client uses the Sentinel port
-	admin   func(cluster.Command) // carries out a command, and replies
+	onPort  bool                // the client uses the Sentinel port
+	admin   func(model.Command) // carries out a command, and replies
 }
 
 func newQuery(to replier, b *bus.Bus, cfg *config.Config, localIP string, tls bool) query {
@@ -71,7 +71,7 @@ var subcommands = []subcommand{
 	{"ckquorum", "master-name", false, "Checks that enough voters are reachable for a failover.", query.checkQuorum},
 	{"myid", "", false, "Returns this node's ID.", func(q query) { q.BulkString(q.view.Myself().ID.String()) }},
 	{"failover", "master-name", true, "Promotes the best replica without losing writes.", func(q query) {
-		q.admin(cluster.SwitchOver{Primary: q.primary.ID})
+		q.admin(model.SwitchOver{Primary: q.primary.ID})
 	}},
 }
 
@@ -88,7 +88,7 @@ func Spec(b *bus.Bus, cfg *config.Config) *command.Spec {
 			Syntax: sub.syntax, Summary: sub.summary, Complexity: "O(N) with the number of nodes", Run: func(c *command.Ctx) {
 				conn := engine.SessionOf(c).Conn()
 				q := newQuery(c, b, cfg, conn.LocalIP(), conn.TLS())
-				q.admin = func(cmd cluster.Command) { b.AdminFor(c, cmd) }
+				q.admin = func(cmd model.Command) { b.AdminFor(c, cmd) }
 				q.answer(sub, string(c.Arg(sub.arity()-1)))
 			}})
 	}
@@ -108,7 +108,7 @@ func (q query) answer(sub subcommand, name string) {
 }
 
 // addr returns the address of a node as the client should use it.
-func (q query) addr(n *cluster.NodeView) (host, port string) {
+func (q query) addr(n *model.NodeView) (host, port string) {
 	return q.bus.ClientAddr(n, q.localIP, q.tls)
 }
 
@@ -126,11 +126,11 @@ func (q query) address() {
 // outdated reports whether the voters may have elected a primary of which this node has not heard. The
 // node then names none, so that the client asks the next Sentinel.
 func (q query) outdated() bool {
-	return q.view.Voters.List != nil && (!q.hasQuorum() || q.primary == q.view.Myself() && q.view.State != cluster.StateOK)
+	return q.view.Voters.List != nil && (!q.hasQuorum() || q.primary == q.view.Myself() && q.view.State != model.StateOK)
 }
 
 func (q query) usableVoters() int {
-	return len(q.nodes(func(n *cluster.NodeView) bool { return q.view.IsVoter(n) && !n.Flags.Any(down) }))
+	return len(q.nodes(func(n *model.NodeView) bool { return q.view.IsVoter(n) && !n.Flags.Any(down) }))
 }
 
 func (q query) hasQuorum() bool { return q.usableVoters() > q.view.Voters.Count/2 }
@@ -138,7 +138,7 @@ func (q query) hasQuorum() bool { return q.usableVoters() > q.view.Voters.Count/
 // status returns the state of the primary in the words of INFO.
 func (q query) status() string {
 	switch {
-	case q.primary.Flags.Has(cluster.FlagFail):
+	case q.primary.Flags.Has(model.FlagFail):
 		return "odown"
 	case q.primary.Flags.Any(down) || q.outdated():
 		return "sdown"
@@ -173,7 +173,7 @@ func (q query) replicas() {
 		if n.Flags.Any(down) || q.primary.Flags.Any(down) {
 			link = "err"
 		}
-		if n.Flags.Has(cluster.FlagNoFailover) {
+		if n.Flags.Has(model.FlagNoFailover) {
 			priority = "0"
 		}
 		h, p := q.addr(n)
@@ -203,11 +203,11 @@ func (q query) checkQuorum() {
 
 // isReplica selects the replicas from which clients may read. With safe writes there are none, and
 // client libraries then read from the primary.
-func (q query) isReplica(n *cluster.NodeView) bool {
+func (q query) isReplica(n *model.NodeView) bool {
 	return n.Primary == q.primary.ID && !q.view.Safe.On
 }
 
-func (q query) isOtherSentinel(n *cluster.NodeView) bool {
+func (q query) isOtherSentinel(n *model.NodeView) bool {
 	if q.onPort {
 		return n != q.view.Myself() && n.SentinelPort != 0
 	}
@@ -215,9 +215,9 @@ func (q query) isOtherSentinel(n *cluster.NodeView) bool {
 }
 
 // nodes returns the members with an address that a test selects.
-func (q query) nodes(selects func(*cluster.NodeView) bool) (list []*cluster.NodeView) {
+func (q query) nodes(selects func(*model.NodeView) bool) (list []*model.NodeView) {
 	for _, n := range q.view.Nodes {
-		if !n.Flags.Any(cluster.FlagHandshake|cluster.FlagNoAddr) && selects(n) {
+		if !n.Flags.Any(model.FlagHandshake|model.FlagNoAddr) && selects(n) {
 			list = append(list, n)
 		}
 	}
@@ -225,9 +225,9 @@ func (q query) nodes(selects func(*cluster.NodeView) bool) (list []*cluster.Node
 }
 
 // describe replies with the fields that every instance has, and with more names and values.
-func (q query) describe(n *cluster.NodeView, name, role string, more ...string) {
+func (q query) describe(n *model.NodeView, name, role string, more ...string) {
 	flags := role
-	if role == "master" && n.Flags.Has(cluster.FlagFail) {
+	if role == "master" && n.Flags.Has(model.FlagFail) {
 		flags = "o_down," + flags
 	}
 	if n.Flags.Any(down) || role == "master" && q.outdated() {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 )
 
@@ -12,47 +12,47 @@ import (
 // numbers. It sees only what leaves the machines: messages, saves and views.
 type checker struct {
 	w          *Simulation
-	votes      map[vote]cluster.NodeID   // the candidate that got it
-	tally      map[vote]int              // votes sent to a candidate, by candidate and epoch
-	sound      map[vote]int              // ... counting only voters whose seat is not held twice
-	shards     int                       // shards with slots; nothing in a simulation changes it
-	winners    map[uint64]cluster.NodeID // by election epoch
-	voterSets  map[uint64]bool           // the versions that some node has had
-	successors map[uint64]uint64         // of versions
-	byID       map[cluster.NodeID]*node  // the host that runs under an id
+	votes      map[vote]model.NodeID   // the candidate that got it
+	tally      map[vote]int            // votes sent to a candidate, by candidate and epoch
+	sound      map[vote]int            // ... counting only voters whose seat is not held twice
+	shards     int                     // shards with slots; nothing in a simulation changes it
+	winners    map[uint64]model.NodeID // by election epoch
+	voterSets  map[uint64]bool         // the versions that some node has had
+	successors map[uint64]uint64       // of versions
+	byID       map[model.NodeID]*node  // the host that runs under an id
 }
 
 type vote struct {
-	voter cluster.NodeID
+	voter model.NodeID
 	epoch uint64
 }
 
 // checkState is what the checker remembers about one process.
 type checkState struct {
-	lastClaim   claims           // the slots that each primary last claimed
-	superseded  int64            // when another node was elected in its place, 0 = none was
-	lost        *cluster.SlotSet // those of its slots that the other node won
-	successor   uint64           // the epoch with which it won them
-	successorID cluster.NodeID   // the other node
-	divided     bool             // the other node won with votes of seats that are held twice
-	untold      int64            // when it last heard from no node that knew of this
-	seizedFrom  *node            // the node whose seat it took without a majority's consent
-	okSince     int64            // when its cluster state became ok
-	running     int64            // since when it has been running without a long pause
-	fresh       *numbers         // who has sent something since then; nil once a majority has
-	ownEpoch    uint64           // from its last time as a primary
-	moved       bool             // slots have moved since whole was called
+	lastClaim   claims         // the slots that each primary last claimed
+	superseded  int64          // when another node was elected in its place, 0 = none was
+	lost        *model.SlotSet // those of its slots that the other node won
+	successor   uint64         // the epoch with which it won them
+	successorID model.NodeID   // the other node
+	divided     bool           // the other node won with votes of seats that are held twice
+	untold      int64          // when it last heard from no node that knew of this
+	seizedFrom  *node          // the node whose seat it took without a majority's consent
+	okSince     int64          // when its cluster state became ok
+	running     int64          // since when it has been running without a long pause
+	fresh       *numbers       // who has sent something since then; nil once a majority has
+	ownEpoch    uint64         // from its last time as a primary
+	moved       bool           // slots have moved since whole was called
 	known       evidence
 }
 
 func (c *checker) init(w *Simulation) {
 	c.w = w
-	c.votes = map[vote]cluster.NodeID{}
+	c.votes = map[vote]model.NodeID{}
 	c.tally = map[vote]int{}
 	c.sound = map[vote]int{}
-	c.winners = map[uint64]cluster.NodeID{}
+	c.winners = map[uint64]model.NodeID{}
 	c.voterSets, c.successors = map[uint64]bool{}, map[uint64]uint64{}
-	c.byID = map[cluster.NodeID]*node{}
+	c.byID = map[model.NodeID]*node{}
 }
 
 func (s *checkState) restart(now int64) {
@@ -69,13 +69,13 @@ func (s *checkState) awake(now int64) {
 }
 
 // heard records claims before the machine sees them.
-func (s *checkState) heard(known *ids, m *cluster.Message) {
+func (s *checkState) heard(known *ids, m *model.Message) {
 	switch m.Type {
-	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
+	case model.TypePing, model.TypePong, model.TypeMeet:
 		if m.ReplicaOf.IsZero() {
 			s.lastClaim.set(known.of(&m.Sender), m.Slots, m.ConfigEpoch)
 		}
-	case cluster.TypeUpdate: // in the words of a third node, who may not have heard the last one
+	case model.TypeUpdate: // in the words of a third node, who may not have heard the last one
 		if who := known.of(&m.Update.Node); !s.lastClaim.of(who).heard || m.Update.ConfigEpoch > s.lastClaim.of(who).epoch {
 			s.lastClaim.set(who, m.Update.Slots, m.Update.ConfigEpoch)
 		}
@@ -83,7 +83,7 @@ func (s *checkState) heard(known *ids, m *cluster.Message) {
 }
 
 // started checks that a process has everything that its predecessor saved (3, 2).
-func (c *checker) started(n *node, conf *cluster.NodesConf) {
+func (c *checker) started(n *node, conf *model.NodesConf) {
 	c.byID[n.id] = n
 	if conf == nil {
 		return
@@ -94,7 +94,7 @@ func (c *checker) started(n *node, conf *cluster.NodesConf) {
 	}
 	c.loaded(n, conf)
 	for _, nv := range n.view.Nodes {
-		if nv.Flags.Has(cluster.FlagFail) {
+		if nv.Flags.Has(model.FlagFail) {
 			n.state.known.failedAt[nv.ID] = n.times().Mono
 		}
 	}
@@ -102,15 +102,15 @@ func (c *checker) started(n *node, conf *cluster.NodesConf) {
 
 // sending checks a message before it is sent: one vote for each epoch (1), and nothing that
 // would not survive a loss of power (2, 10). to is given for votes only.
-func (c *checker) sending(n, to *node, m *cluster.Message) {
+func (c *checker) sending(n, to *node, m *model.Message) {
 	w, disk := c.w, n.disk.synced
 	if m.Light {
 		return
 	}
 	switch m.Type {
-	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
+	case model.TypePing, model.TypePong, model.TypeMeet:
 		c.gossiping(n, m)
-	case cluster.TypeAuthAck:
+	case model.TypeAuthAck:
 		k := vote{n.view.Myself().ID, m.CurrentEpoch}
 		if first, ok := c.votes[k]; ok {
 			w.fail(n, "1", "second vote in epoch %d, the first went to %v", k.epoch, first)
@@ -125,12 +125,12 @@ func (c *checker) sending(n, to *node, m *cluster.Message) {
 		if disk == nil || disk.LastVoteEpoch < m.CurrentEpoch {
 			w.fail(n, "2", "vote in epoch %d sent before it was synced", m.CurrentEpoch)
 		}
-	case cluster.TypeAuthRequest:
+	case model.TypeAuthRequest:
 		if disk == nil || disk.CurrentEpoch < m.CurrentEpoch {
 			w.fail(n, "10", "election of epoch %d announced before it was synced", m.CurrentEpoch)
 		}
 	}
-	if m.Sender != n.view.Myself().ID || m.CurrentEpoch > n.view.CurrentEpoch && m.Type != cluster.TypeAuthRequest {
+	if m.Sender != n.view.Myself().ID || m.CurrentEpoch > n.view.CurrentEpoch && m.Type != model.TypeAuthRequest {
 		w.fail(n, "3", "header of %v says epoch %d, the view %d", m.Type, m.CurrentEpoch, n.view.CurrentEpoch)
 	}
 	if m.ReplicaOf.IsZero() && m.ConfigEpoch > 0 && (disk == nil || m.ConfigEpoch > disk.CurrentEpoch) {
@@ -140,7 +140,7 @@ func (c *checker) sending(n, to *node, m *cluster.Message) {
 
 // viewChanged compares a node's new view with the previous one: 3, 4, 6 and 7. If slots
 // moved, the machine's own check covers 8 and 9.
-func (c *checker) viewChanged(n *node, old *cluster.View) {
+func (c *checker) viewChanged(n *node, old *model.View) {
 	w, v := c.w, n.view
 	me := v.Myself()
 	w.mix(uint64(n.i), v.CurrentEpoch, v.LastVoteEpoch, uint64(v.State), uint64(me.Flags), me.ConfigEpoch)
@@ -155,7 +155,7 @@ func (c *checker) viewChanged(n *node, old *cluster.View) {
 			continue
 		}
 		was := counterpart(old, i, &nv.ID)
-		if was != nil && old.Myself().ID == me.ID && was.Flags.Has(cluster.FlagPrimary) && nv.Flags.Has(cluster.FlagPrimary) && nv.ConfigEpoch < was.ConfigEpoch {
+		if was != nil && old.Myself().ID == me.ID && was.Flags.Has(model.FlagPrimary) && nv.Flags.Has(model.FlagPrimary) && nv.ConfigEpoch < was.ConfigEpoch {
 			w.fail(n, "7", "configEpoch of %v fell from %d to %d", nv.ID, was.ConfigEpoch, nv.ConfigEpoch)
 		}
 	}
@@ -183,7 +183,7 @@ func (c *checker) viewChanged(n *node, old *cluster.View) {
 		n.state.okSince = w.now
 	}
 	was := old.Myself()
-	took := was.Flags.Has(cluster.FlagReplica) && me.Flags.Has(cluster.FlagPrimary)
+	took := was.Flags.Has(model.FlagReplica) && me.Flags.Has(model.FlagPrimary)
 	if took && n.adminThisStep {
 		n.state.fresh = nil // the operator who commands a TAKEOVER takes the responsibility
 		n.state.seizedFrom = c.byID[was.Primary]
@@ -194,7 +194,7 @@ func (c *checker) viewChanged(n *node, old *cluster.View) {
 	if took && me.ConfigEpoch == n.state.ownEpoch && v.CurrentEpoch == old.CurrentEpoch {
 		took = false // it had yielded to a node that follows it, and is the primary again
 	}
-	if me.Flags.Has(cluster.FlagPrimary) {
+	if me.Flags.Has(model.FlagPrimary) {
 		n.state.ownEpoch = me.ConfigEpoch
 	} else {
 		n.state.seizedFrom = nil
@@ -217,7 +217,7 @@ func (c *checker) viewChanged(n *node, old *cluster.View) {
 
 // counterpart returns what a view says about the i-th node of another view or of
 // nodes.conf, nil if it does not know that node.
-func counterpart(v *cluster.View, i int, id *cluster.NodeID) *cluster.NodeView {
+func counterpart(v *model.View, i int, id *model.NodeID) *model.NodeView {
 	if i < len(v.Nodes) && v.Nodes[i].ID.Same(id) {
 		return v.Nodes[i] // usually the index is the same
 	}
@@ -229,7 +229,7 @@ func counterpart(v *cluster.View, i int, id *cluster.NodeID) *cluster.NodeView {
 // The old primary of a shard, which has not heard of its successor, and the successor can
 // each give a vote. The collision of epochs that follows is resolved like any other. An
 // election with fewer votes was not won by the rules.
-func (c *checker) bothElected(a, b cluster.NodeID, epoch uint64) bool {
+func (c *checker) bothElected(a, b model.NodeID, epoch uint64) bool {
 	most := c.shards/2 + 1
 	return c.tally[vote{a, epoch}] >= most && c.tally[vote{b, epoch}] >= most
 }
@@ -239,13 +239,13 @@ func (c *checker) bothElected(a, b cluster.NodeID, epoch uint64) bool {
 // node has not heard of it. From then on two majorities may have no node in common.
 func (n *node) seatHeldTwice() bool {
 	p := n.state.seizedFrom
-	return p != nil && p.view != nil && n.view != nil && p.view.Myself().Flags.Has(cluster.FlagPrimary) && p.view.Mine.Overlaps(n.view.Mine)
+	return p != nil && p.view != nil && n.view != nil && p.view.Myself().Flags.Has(model.FlagPrimary) && p.view.Mine.Overlaps(n.view.Mine)
 }
 
 // promoted checks the data of a node that an election has made primary. It must not be too
 // old (15) and, after a manual failover in agreement with the old primary, it must include
 // everything that the old primary acknowledged (16).
-func (c *checker) promoted(n *node, old *cluster.View) {
+func (c *checker) promoted(n *node, old *model.View) {
 	w, me := c.w, n.view.Myself()
 	p := c.byID[old.Myself().Primary]
 	election, most := vote{me.ID, me.ConfigEpoch}, c.shards/2+1
@@ -266,7 +266,7 @@ func (c *checker) promoted(n *node, old *cluster.View) {
 	if !old.ManualFailover {
 		if f := w.cfg.ReplicaValidityFactor; f > 0 && !w.cfg.SafeWrites { // a member of the in-sync set lacks nothing
 			// The machine measures the age in whole seconds, less one T, at each tick.
-			most := w.cfg.ReplPingPeriod + w.cfg.NodeTimeout*cluster.Millis(f+1) + 1200
+			most := w.cfg.ReplPingPeriod + w.cfg.NodeTimeout*model.Millis(f+1) + 1200
 			if age := n.local().PrimaryLinkAge; age < 0 || age > most {
 				w.fail(n, "15", "won with data %d ms old, at most %d may win", age, most)
 			}
@@ -278,14 +278,14 @@ func (c *checker) promoted(n *node, old *cluster.View) {
 	if primary == nil || p == nil || w.cfg.SafeWrites && w.faults.seized { // another node may have passed a TAKEOVER on to it
 		return
 	}
-	if n.failover == cluster.FailoverDefault && !primary.Flags.Has(cluster.FlagFail) && p.up && p.repl.offset-p.dropped > n.repl.offset && (!w.cfg.SafeWrites || p.view.Safe.Leads && !p.view.Safe.Behind) && p.view.Myself().Flags.Has(cluster.FlagPrimary) {
+	if n.failover == model.FailoverDefault && !primary.Flags.Has(model.FlagFail) && p.up && p.repl.offset-p.dropped > n.repl.offset && (!w.cfg.SafeWrites || p.view.Safe.Leads && !p.view.Safe.Behind) && p.view.Myself().Flags.Has(model.FlagPrimary) {
 		w.fail(n, "16", "manual failover at offset %d, node %d is at %d", n.repl.offset, p.i, p.repl.offset)
 	}
 }
 
 // common returns the slots that are in both sets. A replica that knew of none of its
 // primary's slots takes over none.
-func common(a, b *cluster.SlotSet) *cluster.SlotSet { return a.Without(a.Without(b)) }
+func common(a, b *model.SlotSet) *model.SlotSet { return a.Without(a.Without(b)) }
 
 // serving checks at a tick that a primary that accepts writes may do so (14, 25). It must
 // have heard from a majority of primaries since it was started, or since it woke from a
@@ -302,7 +302,7 @@ func (c *checker) serving(n *node) {
 	if c.w.cfg.SafeWrites && !v.Mine.Empty() && !n.mayServe() {
 		return
 	}
-	if s.fresh != nil && v.State == cluster.StateOK && !v.Mine.Empty() {
+	if s.fresh != nil && v.State == model.StateOK && !v.Mine.Empty() {
 		votes := 0
 		for _, nv := range v.Nodes {
 			if v.IsVoter(nv) && (nv == v.Myself() || s.fresh.has(c.w.ids.of(&nv.ID))) {
@@ -320,7 +320,7 @@ func (c *checker) serving(n *node) {
 	}
 	// It may keep slots that its successor had not heard of. A command or a collision may
 	// also have given it an epoch that wins the others back.
-	if me := v.Myself(); !s.lost.Overlaps(v.Mine) || me.Flags.Has(cluster.FlagReplica) || me.ConfigEpoch >= s.successor {
+	if me := v.Myself(); !s.lost.Overlaps(v.Mine) || me.Flags.Has(model.FlagReplica) || me.ConfigEpoch >= s.successor {
 		s.superseded = 0
 		return
 	}
@@ -332,7 +332,7 @@ func (c *checker) serving(n *node) {
 		s.untold = c.w.now
 	}
 	since := max(s.superseded, s.running, s.okSince, s.untold)
-	if limit := 2*int64(c.w.cfg.NodeTimeout)*ms + 3*second; v.State == cluster.StateOK && c.w.now-since > limit {
+	if limit := 2*int64(c.w.cfg.NodeTimeout)*ms + 3*second; v.State == model.StateOK && c.w.now-since > limit {
 		c.w.fail(n, "14", "still serves %d ms after its successor was elected", (c.w.now-since)/ms)
 	}
 }
@@ -344,11 +344,11 @@ func (c *checker) hearsOfSuccessor(n *node) bool {
 	lost := common(n.state.lost, v.Mine)
 	for _, nv := range v.Nodes {
 		o := c.byID[nv.ID]
-		if nv == me || nv.Flags.Any(cluster.FlagPFail|cluster.FlagFail|cluster.FlagHandshake) || o == nil || o.view == nil {
+		if nv == me || nv.Flags.Any(model.FlagPFail|model.FlagFail|model.FlagHandshake) || o == nil || o.view == nil {
 			continue
 		}
 		for slot := range lost.All() {
-			if i := o.view.Owners[slot]; i != cluster.NoSlotOwner && o.view.Nodes[i].ID != me.ID && o.view.Nodes[i].ConfigEpoch > me.ConfigEpoch {
+			if i := o.view.Owners[slot]; i != model.NoSlotOwner && o.view.Nodes[i].ID != me.ID && o.view.Nodes[i].ConfigEpoch > me.ConfigEpoch {
 				return true
 			}
 		}
@@ -357,7 +357,7 @@ func (c *checker) hearsOfSuccessor(n *node) bool {
 }
 
 // rebound checks that each slot that changed its owner in n's view was allowed to (6).
-func (c *checker) rebound(n *node, old, v *cluster.View) {
+func (c *checker) rebound(n *node, old, v *model.View) {
 	if n.adminThisStep {
 		return
 	}
@@ -383,7 +383,7 @@ func (c *checker) rebound(n *node, old, v *cluster.View) {
 }
 
 // alikeEnd returns the end of the run of slots, up to limit, that are alike in all that illegal looks at.
-func (c *checker) alikeEnd(n *node, old *cluster.View, slot, limit int) int {
+func (c *checker) alikeEnd(n *node, old *model.View, slot, limit int) int {
 	v, end := n.view, slot+1
 	for end < limit && v.Owners[end] == v.Owners[slot] {
 		end++
@@ -395,17 +395,17 @@ func (c *checker) alikeEnd(n *node, old *cluster.View, slot, limit int) int {
 	return end
 }
 
-func idOf(n *cluster.NodeView) cluster.NodeID {
+func idOf(n *model.NodeView) model.NodeID {
 	if n == nil {
-		return cluster.NodeID{}
+		return model.NodeID{}
 	}
 	return n.ID
 }
 
 // illegal returns why a slot must not go from one node to another, "" if it may.
-func (c *checker) illegal(n *node, slot int, old, v *cluster.View, from, to *cluster.NodeView) string {
+func (c *checker) illegal(n *node, slot int, old, v *model.View, from, to *model.NodeView) string {
 	now := counterpart(v, int(old.Owners[slot]), &from.ID)
-	if now == nil || from.Flags.Has(cluster.FlagReplica) || now.Flags.Has(cluster.FlagReplica) {
+	if now == nil || from.Flags.Has(model.FlagReplica) || now.Flags.Has(model.FlagReplica) {
 		return "" // the owner was deleted or demoted
 	}
 	if to == nil {
@@ -420,7 +420,7 @@ func (c *checker) illegal(n *node, slot int, old, v *cluster.View, from, to *clu
 		if n.moved(slot) {
 			return ""
 		}
-		if was.Flags.Has(cluster.FlagReplica) && was.Primary == from.ID {
+		if was.Flags.Has(model.FlagReplica) && was.Primary == from.ID {
 			return "" // promotion
 		}
 		return "taken by this node without promotion"
@@ -428,7 +428,7 @@ func (c *checker) illegal(n *node, slot int, old, v *cluster.View, from, to *clu
 	if to.ConfigEpoch > from.ConfigEpoch {
 		return ""
 	}
-	if from.ID == me.ID && to.ConfigEpoch > old.Header(cluster.TypePong, 0).ConfigEpoch {
+	if from.ID == me.ID && to.ConfigEpoch > old.Header(model.TypePong, 0).ConfigEpoch {
 		return "" // just started from its file, it claims its slots with epoch 0
 	}
 	if c := n.state.lastClaim.of(c.w.ids.of(&from.ID)); c.heard && !c.slots.Has(slot) {
@@ -454,8 +454,8 @@ func (c *checker) whole(n *node) {
 // twice (5, 9, 18, 19, 21). Otherwise the error says what differs.
 func (c *checker) agreed() error {
 	nodes := c.w.nodes
-	views := make([]*cluster.View, len(nodes))
-	truth := map[cluster.NodeID]*cluster.NodeView{}
+	views := make([]*model.View, len(nodes))
+	truth := map[model.NodeID]*model.NodeView{}
 	for i, n := range nodes {
 		if !n.up || n.paused {
 			return fmt.Errorf("node %d does not run", i)
@@ -464,12 +464,12 @@ func (c *checker) agreed() error {
 		me := views[i].Myself()
 		truth[me.ID] = me
 	}
-	epochs := map[uint64]cluster.NodeID{}
+	epochs := map[uint64]model.NodeID{}
 	covered := 0
 	for i := range nodes {
 		me := views[i].Myself()
-		if me.Flags.Has(cluster.FlagReplica) {
-			if p := truth[me.Primary]; p == nil || !p.Flags.Has(cluster.FlagPrimary) {
+		if me.Flags.Has(model.FlagReplica) {
+			if p := truth[me.Primary]; p == nil || !p.Flags.Has(model.FlagPrimary) {
 				return fmt.Errorf("node %d follows %v, which is no primary", i, me.Primary)
 			}
 			continue
@@ -482,11 +482,11 @@ func (c *checker) agreed() error {
 			epochs[me.ConfigEpoch] = me.ID
 		}
 	}
-	if covered != cluster.SlotCount {
+	if covered != model.SlotCount {
 		return fmt.Errorf("%d slots have an owner", covered)
 	}
 	for i, v := range views {
-		if v.State != cluster.StateOK {
+		if v.State != model.StateOK {
 			return fmt.Errorf("node %d: cluster state fail", i)
 		}
 		if v.ClusterID != views[0].ClusterID {
@@ -497,15 +497,15 @@ func (c *checker) agreed() error {
 		}
 		for _, nv := range v.Nodes {
 			own := truth[nv.ID]
-			switch role := cluster.FlagPrimary | cluster.FlagReplica; {
+			switch role := model.FlagPrimary | model.FlagReplica; {
 			case own == nil:
 				return fmt.Errorf("node %d knows %v, which is nobody's id", i, nv.ID)
-			case nv.Flags.Any(cluster.FlagPFail | cluster.FlagFail | cluster.FlagHandshake | cluster.FlagNoAddr):
+			case nv.Flags.Any(model.FlagPFail | model.FlagFail | model.FlagHandshake | model.FlagNoAddr):
 				return fmt.Errorf("node %d sees %v with flags %s", i, nv.ID, nodesconf.AppendFlags(nil, nv.Flags))
 			case nv.Flags&role != own.Flags&role || nv.Primary != own.Primary:
 				return fmt.Errorf("node %d sees %v as %s of %v, it is %s of %v", i, nv.ID,
 					nodesconf.AppendFlags(nil, nv.Flags), nv.Primary, nodesconf.AppendFlags(nil, own.Flags), own.Primary)
-			case nv.Flags.Has(cluster.FlagPrimary) && nv.ConfigEpoch != own.ConfigEpoch && !own.Slots.Empty():
+			case nv.Flags.Has(model.FlagPrimary) && nv.ConfigEpoch != own.ConfigEpoch && !own.Slots.Empty():
 				return fmt.Errorf("node %d thinks %v has configEpoch %d, it has %d", i, nv.ID, nv.ConfigEpoch, own.ConfigEpoch)
 			case !nv.Slots.Equal(own.Slots):
 				return fmt.Errorf("node %d thinks %v has %d slots, it has %d", i, nv.ID, nv.Slots.Len(), own.Slots.Len())

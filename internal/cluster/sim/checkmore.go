@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Invariants about failures, membership and gossip (11 to 13, 17, 20 to 22, 24, 30). Like
@@ -13,37 +13,37 @@ import (
 // evidence is what one process has been told.
 type evidence struct {
 	reports    accusations
-	failMsg    cluster.NodeID // named by the FAIL message being received
-	failedAt   map[cluster.NodeID]cluster.Millis
-	forgotten  map[cluster.NodeID]cluster.Millis // until when
-	handshakes map[cluster.NodeID]int64          // since when in the view
+	failMsg    model.NodeID // named by the FAIL message being received
+	failedAt   map[model.NodeID]model.Millis
+	forgotten  map[model.NodeID]model.Millis // until when
+	handshakes map[model.NodeID]int64        // since when in the view
 }
 
 func newEvidence() evidence {
-	return evidence{failedAt: map[cluster.NodeID]cluster.Millis{},
-		forgotten: map[cluster.NodeID]cluster.Millis{}, handshakes: map[cluster.NodeID]int64{}}
+	return evidence{failedAt: map[model.NodeID]model.Millis{},
+		forgotten: map[model.NodeID]model.Millis{}, handshakes: map[model.NodeID]int64{}}
 }
 
-func (s *checkState) forgot(id cluster.NodeID, until cluster.Millis) { s.known.forgotten[id] = until }
+func (s *checkState) forgot(id model.NodeID, until model.Millis) { s.known.forgotten[id] = until }
 
 // told records what a message says about other nodes, before the machine sees it.
-func (e *evidence) told(known *ids, v *cluster.View, m *cluster.Message, now cluster.Millis) {
-	e.failMsg = cluster.NodeID{}
-	if m.Type == cluster.TypeFail {
+func (e *evidence) told(known *ids, v *model.View, m *model.Message, now model.Millis) {
+	e.failMsg = model.NodeID{}
+	if m.Type == model.TypeFail {
 		e.failMsg = m.Fail
 	}
 	by := known.of(&m.Sender)
 	for i := range m.Gossip {
-		if g := &m.Gossip[i]; g.Flags.Any(cluster.FlagFail | cluster.FlagPFail) {
+		if g := &m.Gossip[i]; g.Flags.Any(model.FlagFail | model.FlagPFail) {
 			e.reports.set(by, known.of(&g.Node), now)
 		}
 	}
 	for _, f := range m.Ext.Forgotten { // peers may forget any node but the receiver and its primary
 		nv := v.Node(f.Node)
-		if nv == nil || nv.Flags.Has(cluster.FlagMyself) || nv.ID == v.Myself().Primary || v.Node(m.Sender) == nil {
+		if nv == nil || nv.Flags.Has(model.FlagMyself) || nv.ID == v.Myself().Primary || v.Node(m.Sender) == nil {
 			continue
 		}
-		e.forgotten[f.Node] = now + cluster.Millis(min(f.TTLSec, 1<<30))*1000 - 1000
+		e.forgotten[f.Node] = now + model.Millis(min(f.TTLSec, 1<<30))*1000 - 1000
 	}
 }
 
@@ -53,15 +53,15 @@ func (e *evidence) told(known *ids, v *cluster.View, m *cluster.Message, now clu
 // primary, and was delayed. The machine drops it, and what it says is older than the
 // reports. So is an answer by which a handshake turns out to be with a member. The sender runs
 // on host from, which usually is also its index in the view.
-func (e *evidence) withdrew(known *ids, before, v *cluster.View, from int, m *cluster.Message) {
+func (e *evidence) withdrew(known *ids, before, v *model.View, from int, m *model.Message) {
 	by := known.of(&m.Sender)
-	if !e.reports.some(by) || m.Type == cluster.TypePong && len(v.Nodes) < len(before.Nodes) {
+	if !e.reports.some(by) || m.Type == model.TypePong && len(v.Nodes) < len(before.Nodes) {
 		return
 	}
 	old := !m.ReplicaOf.IsZero() // perhaps; checked only if it matters
 	for i := range m.Gossip {
 		g := &m.Gossip[i]
-		if g.Flags.Any(cluster.FlagFail | cluster.FlagPFail) {
+		if g.Flags.Any(model.FlagFail | model.FlagPFail) {
 			continue
 		}
 		about := known.of(&g.Node)
@@ -69,7 +69,7 @@ func (e *evidence) withdrew(known *ids, before, v *cluster.View, from int, m *cl
 			continue
 		}
 		if old {
-			if nv := counterpart(v, from, &m.Sender); nv != nil && nv.Flags.Has(cluster.FlagPrimary) {
+			if nv := counterpart(v, from, &m.Sender); nv != nil && nv.Flags.Has(model.FlagPrimary) {
 				return
 			}
 			old = false
@@ -79,7 +79,7 @@ func (e *evidence) withdrew(known *ids, before, v *cluster.View, from int, m *cl
 }
 
 // members checks what changed in the list of nodes: 11, 12, 13, 20.
-func (c *checker) members(n *node, old, v *cluster.View) {
+func (c *checker) members(n *node, old, v *model.View) {
 	e := &n.state.known
 	now := n.times().Mono
 	for i, nv := range v.Nodes {
@@ -91,7 +91,7 @@ func (c *checker) members(n *node, old, v *cluster.View) {
 			c.entered(n, old, nv, now)
 			continue
 		}
-		switch failed, before := nv.Flags.Has(cluster.FlagFail), was.Flags.Has(cluster.FlagFail); {
+		switch failed, before := nv.Flags.Has(model.FlagFail), was.Flags.Has(model.FlagFail); {
 		case failed && !before:
 			e.failedAt[nv.ID] = now
 			if !c.mayFail(n, old, v, nv, now) {
@@ -100,7 +100,7 @@ func (c *checker) members(n *node, old, v *cluster.View) {
 		case before && !failed && !n.adminThisStep:
 			T := c.w.cfg.NodeTimeout
 			at, timed := e.failedAt[nv.ID]
-			kept := was.Flags.Has(cluster.FlagPrimary) && nv.Flags.Has(cluster.FlagPrimary) && !was.Slots.Empty() && !nv.Slots.Empty()
+			kept := was.Flags.Has(model.FlagPrimary) && nv.Flags.Has(model.FlagPrimary) && !was.Slots.Empty() && !nv.Slots.Empty()
 			if timed && kept && now-at <= 2*T {
 				c.w.fail(n, "13", "%v is no longer FAIL after %d ms, with its slots", nv.ID, now-at)
 			}
@@ -114,9 +114,9 @@ func (c *checker) members(n *node, old, v *cluster.View) {
 
 // mayFail reports whether there was a reason for FAIL (11). It counts only what voting
 // primaries said in the last 2T (12). Which nodes vote may have changed in this very step.
-func (c *checker) mayFail(n *node, old, v *cluster.View, nv *cluster.NodeView, now cluster.Millis) bool {
+func (c *checker) mayFail(n *node, old, v *model.View, nv *model.NodeView, now model.Millis) bool {
 	e := &n.state.known
-	if e.failMsg == nv.ID || nv.Flags.Has(cluster.FlagNoAddr) {
+	if e.failMsg == nv.ID || nv.Flags.Has(model.FlagNoAddr) {
 		return true
 	}
 	votes, about := 0, c.w.ids.of(&nv.ID)
@@ -130,7 +130,7 @@ func (c *checker) mayFail(n *node, old, v *cluster.View, nv *cluster.NodeView, n
 		if was := counterpart(old, i, &o.ID); !v.IsVoter(o) && (was == nil || !old.IsVoter(was)) {
 			continue
 		}
-		if o.Flags.Has(cluster.FlagMyself) {
+		if o.Flags.Has(model.FlagMyself) {
 			votes++
 		} else if at := e.reports.at(c.w.ids.of(&o.ID), about); at != 0 && now-at <= 2*c.w.cfg.NodeTimeout {
 			votes++
@@ -141,18 +141,18 @@ func (c *checker) mayFail(n *node, old, v *cluster.View, nv *cluster.NodeView, n
 
 // entered checks a new member. A node that was forgotten may come back by a handshake, but
 // not through gossip (20).
-func (c *checker) entered(n *node, old *cluster.View, nv *cluster.NodeView, now cluster.Millis) {
+func (c *checker) entered(n *node, old *model.View, nv *model.NodeView, now model.Millis) {
 	e := &n.state.known
-	if nv.Flags.Has(cluster.FlagFail) {
+	if nv.Flags.Has(model.FlagFail) {
 		e.failedAt[nv.ID] = now
 	}
 	until, forgotten := e.forgotten[nv.ID]
-	if !forgotten || nv.Flags.Has(cluster.FlagHandshake) {
+	if !forgotten || nv.Flags.Has(model.FlagHandshake) {
 		return
 	}
 	delete(e.forgotten, nv.ID)
 	for _, o := range old.Nodes {
-		if o.Flags.Has(cluster.FlagHandshake) {
+		if o.Flags.Has(model.FlagHandshake) {
 			return // it came back by a handshake, or may have
 		}
 	}
@@ -162,11 +162,11 @@ func (c *checker) entered(n *node, old *cluster.View, nv *cluster.NodeView, now 
 }
 
 // handshakes updates the list of unfinished handshakes (21).
-func (c *checker) handshakes(n *node, v *cluster.View) {
+func (c *checker) handshakes(n *node, v *model.View) {
 	e := &n.state.known
-	since := map[cluster.NodeID]int64{}
+	since := map[model.NodeID]int64{}
 	for _, nv := range v.Nodes {
-		if nv.Flags.Has(cluster.FlagHandshake) {
+		if nv.Flags.Has(model.FlagHandshake) {
 			if since[nv.ID] = c.w.now; e.handshakes[nv.ID] != 0 {
 				since[nv.ID] = e.handshakes[nv.ID]
 			}
@@ -188,17 +188,17 @@ func (c *checker) ticked(n *node) {
 
 // gossiping checks the gossip section of a message that is about to be sent. It must not
 // contain self or a handshake (21), nor more than N-2 nodes besides suspects (30).
-func (c *checker) gossiping(n *node, m *cluster.Message) {
+func (c *checker) gossiping(n *node, m *model.Message) {
 	healthy := len(m.PongTimes)
 	for i := range m.Gossip {
 		g := &m.Gossip[i]
-		if g.Flags.Any(cluster.FlagMyself) {
+		if g.Flags.Any(model.FlagMyself) {
 			c.w.fail(n, "30", "gossips about itself")
 		}
-		if g.Flags.Has(cluster.FlagHandshake) {
+		if g.Flags.Has(model.FlagHandshake) {
 			c.w.fail(n, "21", "gossips handshake %v", g.Node)
 		}
-		if !g.Flags.Has(cluster.FlagPFail) {
+		if !g.Flags.Has(model.FlagPFail) {
 			healthy++
 		}
 	}
@@ -208,9 +208,9 @@ func (c *checker) gossiping(n *node, m *cluster.Message) {
 }
 
 // saved checks that a nodes.conf to be written contains no handshake (21).
-func (c *checker) saved(n *node, conf *cluster.NodesConf) {
+func (c *checker) saved(n *node, conf *model.NodesConf) {
 	for i := range conf.Nodes {
-		if conf.Nodes[i].Flags.Has(cluster.FlagHandshake) {
+		if conf.Nodes[i].Flags.Has(model.FlagHandshake) {
 			c.w.fail(n, "21", "nodes.conf holds handshake %v", conf.Nodes[i].ID)
 		}
 	}
@@ -218,7 +218,7 @@ func (c *checker) saved(n *node, conf *cluster.NodesConf) {
 
 // answered checks that a PING or MEET got its PONG, exactly one if the peer dialled the
 // link (22).
-func (c *checker) answered(n *node, l cluster.LinkID, t cluster.Type, pongs int, open bool) {
+func (c *checker) answered(n *node, l model.LinkID, t model.Type, pongs int, open bool) {
 	if open && n.up && (pongs == 0 || l.Inbound() && pongs > 1) {
 		c.w.fail(n, "22", "%v got %d PONGs", t, pongs)
 	}
@@ -226,26 +226,26 @@ func (c *checker) answered(n *node, l cluster.LinkID, t cluster.Type, pongs int,
 
 // paused checks that no write is accepted while headers promise that (17).
 func (c *checker) paused(n *node) {
-	if n.view.Paused && !n.writesPaused && n.view.Myself().Flags.Has(cluster.FlagPrimary) {
+	if n.view.Paused && !n.writesPaused && n.view.Myself().Flags.Has(model.FlagPrimary) {
 		c.w.fail(n, "17", "takes writes while its headers say PAUSED")
 	}
 }
 
 // loaded compares what a process starts with to what its predecessor saved (24).
-func (c *checker) loaded(n *node, conf *cluster.NodesConf) {
+func (c *checker) loaded(n *node, conf *model.NodesConf) {
 	v := n.view
 	for i := range conf.Nodes {
 		cn := &conf.Nodes[i]
 		nv := counterpart(v, i, &cn.ID)
-		const role = cluster.FlagPrimary | cluster.FlagReplica | cluster.FlagMyself
+		const role = model.FlagPrimary | model.FlagReplica | model.FlagMyself
 		switch {
 		case nv == nil:
 			c.w.fail(n, "24", "%v of nodes.conf is unknown after the start", cn.ID)
-		case nv.Flags&role != cn.Flags&role || nv.Primary != cn.Primary || nv.Addr != cn.Addr && !cn.Flags.Has(cluster.FlagMyself):
+		case nv.Flags&role != cn.Flags&role || nv.Primary != cn.Primary || nv.Addr != cn.Addr && !cn.Flags.Has(model.FlagMyself):
 			c.w.fail(n, "24", "%v was saved as %x of %v at %v, loaded as %x of %v at %v", cn.ID, cn.Flags, cn.Primary, cn.Addr, nv.Flags, nv.Primary, nv.Addr)
 		case cn.Primary.IsZero() && nv.ConfigEpoch != cn.ConfigEpoch:
 			c.w.fail(n, "24", "%v was saved with configEpoch %d, loaded with %d", cn.ID, cn.ConfigEpoch, nv.ConfigEpoch)
-		case !nv.Slots.Equal(cn.Slots) && !cn.Flags.Has(cluster.FlagReplica|cluster.FlagMyself):
+		case !nv.Slots.Equal(cn.Slots) && !cn.Flags.Has(model.FlagReplica|model.FlagMyself):
 			c.w.fail(n, "24", "%v was saved with %d slots, loaded with %d", cn.ID, cn.Slots.Len(), nv.Slots.Len())
 		}
 	}

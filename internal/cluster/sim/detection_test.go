@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 var (
@@ -51,11 +51,11 @@ const detectionTimeout = 5 * second
 // shards is its replica. With fewer than three shards, replicas vote.
 func steadyCluster(seed uint64, nodes, shards int, watch, safe bool) *Simulation {
 	w := newSimulation(seed, Options{Nodes: nodes, Voters: shards < 3, Safe: safe})
-	w.defaultSettings(cluster.Millis(detectionTimeout / ms))
+	w.defaultSettings(model.Millis(detectionTimeout / ms))
 	w.cfg.WatchPrimary, w.cfg.SafeWrites = watch, safe
 	w.createShards(shards)
 	if shards < 3 {
-		w.nodes[0].admin(cluster.SetVoters{Auto: true})
+		w.nodes[0].admin(model.SetVoters{Auto: true})
 	}
 	w.runUntil(w.now+w.between(2*detectionTimeout, 3*detectionTimeout), nil)
 	return w

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // faults starts faults at random, by the seed. Each is undone after a while, or when the
@@ -308,9 +308,9 @@ func (f *faults) slow() {
 func (f *faults) clock() {
 	n := f.any()
 	if f.w.chance(2) {
-		n.skew += cluster.Millis(f.w.between(-7_200_000, 7_200_000))
+		n.skew += model.Millis(f.w.between(-7_200_000, 7_200_000))
 	} else {
-		n.skew += cluster.Millis(f.w.between(-2000, 2000))
+		n.skew += model.Millis(f.w.between(-2000, 2000))
 	}
 	n.drift(f.w.between(-20_000, 20_000))
 	f.w.tracef(n, "clock off by %d ms, %d ppm", n.skew, n.driftPPM)
@@ -320,7 +320,7 @@ func (f *faults) clock() {
 func (f *faults) replica() *node {
 	for range 20 {
 		n := f.any()
-		if n.up && !n.paused && n.view.Myself().Flags.Has(cluster.FlagReplica) {
+		if n.up && !n.paused && n.view.Myself().Flags.Has(model.FlagReplica) {
 			return n
 		}
 	}
@@ -329,13 +329,13 @@ func (f *faults) replica() *node {
 
 func (f *faults) failover() {
 	if n := f.replica(); n != nil {
-		mode := cluster.FailoverDefault
+		mode := model.FailoverDefault
 		if f.w.chance(4) {
-			mode = cluster.FailoverForce
+			mode = model.FailoverForce
 		}
 		was := n.failover
 		n.failover = mode
-		if n.admin(cluster.Failover{Mode: mode}) != nil {
+		if n.admin(model.Failover{Mode: mode}) != nil {
 			n.failover = was // the earlier failover goes on
 		}
 	}
@@ -343,8 +343,8 @@ func (f *faults) failover() {
 
 func (f *faults) bump() {
 	for range 2 + f.w.rnd.IntN(3) {
-		if n := f.any(); n.up && !n.paused && n.view.Myself().Flags.Has(cluster.FlagPrimary) {
-			n.admin(cluster.BumpEpoch{})
+		if n := f.any(); n.up && !n.paused && n.view.Myself().Flags.Has(model.FlagPrimary) {
+			n.admin(model.BumpEpoch{})
 		}
 	}
 }
@@ -354,7 +354,7 @@ func (f *faults) takeover() {
 	if f.w.opt.Safe && f.w.seed%4 != 1 {
 		return
 	}
-	if n := f.replica(); n != nil && n.admin(cluster.Failover{Mode: cluster.FailoverTakeover}) == nil {
+	if n := f.replica(); n != nil && n.admin(model.Failover{Mode: model.FailoverTakeover}) == nil {
 		f.seized = true
 	}
 }

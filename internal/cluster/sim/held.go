@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/skeindb/skein/internal/cluster"
+import "github.com/skeindb/skein/internal/cluster/model"
 
 // When a large cluster is cut in two, hundreds of thousands of messages wait until the cut
 // is healed, with a hundred gossip entries each. Apart from times and flags, nearly all
@@ -8,7 +8,7 @@ import "github.com/skeindb/skein/internal/cluster"
 
 // shorthand stores what entries say apart from times and flags.
 type shorthand struct {
-	said []cluster.GossipEntry
+	said []model.GossipEntry
 	last []int32 // by number of a node: 1 + the index in said of the last entry about it; 0: none
 }
 
@@ -16,7 +16,7 @@ type shorthand struct {
 type brief struct {
 	said       int32
 	sent, pong uint32
-	flags      cluster.Flags
+	flags      model.Flags
 }
 
 // abridge shortens the gossip of a frame, unless several connections share the frame.
@@ -33,7 +33,7 @@ func (s *shorthand) abridge(known *ids, f *frame) {
 }
 
 // place returns the index in said of an entry that says the same.
-func (s *shorthand) place(known *ids, g *cluster.GossipEntry) int32 {
+func (s *shorthand) place(known *ids, g *model.GossipEntry) int32 {
 	k := known.of(&g.Node)
 	for k >= len(s.last) {
 		s.last = append(s.last, 0)
@@ -53,7 +53,7 @@ func (s *shorthand) restore(f *frame) {
 	if f == nil || f.briefs == nil {
 		return
 	}
-	f.msg.Gossip = make([]cluster.GossipEntry, len(f.briefs))
+	f.msg.Gossip = make([]model.GossipEntry, len(f.briefs))
 	for i, b := range f.briefs {
 		g := s.said[b.said]
 		g.PingSentSec, g.PongRecvSec, g.Flags = b.sent, b.pong, b.flags

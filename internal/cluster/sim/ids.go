@@ -4,16 +4,16 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // ids numbers the node ids of a simulation in the order in which they are first seen. What is
 // recorded about nodes for each message can then be kept in slices, and not in maps with
 // keys of 40 bytes.
 type ids struct {
-	number map[cluster.NodeID]int
+	number map[model.NodeID]int
 	recent [1 << recentBits]struct { // answers most calls of of
-		id     cluster.NodeID
+		id     model.NodeID
 		number int
 		known  bool
 	}
@@ -22,7 +22,7 @@ type ids struct {
 const recentBits = 10
 
 // of returns the number of an id.
-func (t *ids) of(id *cluster.NodeID) int {
+func (t *ids) of(id *model.NodeID) int {
 	r := &t.recent[binary.LittleEndian.Uint64(id[:])*0x9E3779B97F4A7C15>>(64-recentBits)]
 	if r.known && r.id.Same(id) {
 		return r.number
@@ -30,7 +30,7 @@ func (t *ids) of(id *cluster.NodeID) int {
 	k, known := t.number[*id]
 	if !known {
 		if t.number == nil {
-			t.number = map[cluster.NodeID]int{}
+			t.number = map[model.NodeID]int{}
 		}
 		k = len(t.number)
 		t.number[*id] = k
@@ -81,7 +81,7 @@ func (a *accuser) place(about int) (i int, accused bool) {
 }
 
 // set records that one node calls another failing.
-func (a *accusations) set(by, about int, at cluster.Millis) {
+func (a *accusations) set(by, about int, at model.Millis) {
 	for by >= len(*a) {
 		*a = append(*a, accuser{})
 	}
@@ -110,10 +110,10 @@ func (a accusations) withdraw(by, about int) {
 func (a accusations) some(by int) bool { return by < len(a) && len(a[by].list) > 0 }
 
 // at returns when one node last called the other failing, 0 if it does not.
-func (a accusations) at(by, about int) cluster.Millis {
+func (a accusations) at(by, about int) model.Millis {
 	if a.some(by) {
 		if i, accused := a[by].find(about); accused {
-			return cluster.Millis(a[by].list[i].at)
+			return model.Millis(a[by].list[i].at)
 		}
 	}
 	return 0
@@ -123,14 +123,14 @@ func (a accusations) at(by, about int) cluster.Millis {
 type claims []claim
 
 type claim struct {
-	slots *cluster.SlotSet
+	slots *model.SlotSet
 	epoch uint64
 	heard bool
 }
 
 // set notes a claim unless it is older than the last one. A node that has just started claims with
 // epoch 0.
-func (c *claims) set(of int, slots *cluster.SlotSet, epoch uint64) {
+func (c *claims) set(of int, slots *model.SlotSet, epoch uint64) {
 	for of >= len(*c) {
 		*c = append(*c, claim{})
 	}

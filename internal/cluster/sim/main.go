@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Flags are the flags of "skein sim".
@@ -63,7 +63,7 @@ func (f *Flags) Run(stdout io.Writer) int {
 		}
 		return 0
 	}
-	opt := Options{Nodes: f.nodes, FaultTime: cluster.Millis(f.faultTime.Milliseconds()), Messages: f.verbose, Refused: f.refused, Safe: f.safe || f.flaw != "", Flaw: f.flaw, Voters: f.voters}
+	opt := Options{Nodes: f.nodes, FaultTime: model.Millis(f.faultTime.Milliseconds()), Messages: f.verbose, Refused: f.refused, Safe: f.safe || f.flaw != "", Flaw: f.flaw, Voters: f.voters}
 	first, last, err := parseSeeds(f.seeds)
 	switch {
 	case f.faults == "all":
@@ -171,8 +171,8 @@ type campaign struct {
 	replay  string
 
 	failed                                                   int
-	heal                                                     []cluster.Millis
-	virtual                                                  cluster.Millis
+	heal                                                     []model.Millis
+	virtual                                                  model.Millis
 	steps, messages, elections, crashes, moves, voterChanges int
 }
 

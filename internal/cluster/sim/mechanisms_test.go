@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // countTicks lets d microseconds pass and counts the ticks of each node.
@@ -51,7 +51,7 @@ func TestReportsMeetWithin2T(t *testing.T) {
 		w.runUntil(w.now+4*T, nil)
 		victim := w.nodes[0]
 		victim.kill()
-		flagged := func(f cluster.Flags) bool {
+		flagged := func(f model.Flags) bool {
 			for _, n := range w.nodes[1:] {
 				if v := n.view.Node(victim.id); v != nil && v.Flags.Any(f) {
 					return true
@@ -65,11 +65,11 @@ func TestReportsMeetWithin2T(t *testing.T) {
 			}
 			return cond()
 		}
-		if !until(w.now+3*T, func() bool { return flagged(cluster.FlagPFail | cluster.FlagFail) }) {
+		if !until(w.now+3*T, func() bool { return flagged(model.FlagPFail | model.FlagFail) }) {
 			t.Fatalf("seed %d: nobody suspects the dead node: %v", seed, w.err)
 		}
 		suspected := w.now
-		if !until(suspected+2*T, func() bool { return flagged(cluster.FlagFail) }) {
+		if !until(suspected+2*T, func() bool { return flagged(model.FlagFail) }) {
 			late++
 			t.Logf("seed %d: no FAIL within 2T", seed)
 		}

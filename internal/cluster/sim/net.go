@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
 
@@ -48,7 +48,7 @@ type conn struct {
 type end struct {
 	node *node // nil for side 1 until accepted
 	boot uint32
-	link cluster.LinkID
+	link model.LinkID
 	open bool
 }
 
@@ -66,7 +66,7 @@ type pipe struct {
 // or, usually, as the message that these bytes are known to decode to. See encode.
 type frame struct {
 	buf    []byte // empty unless the message is sent as bytes
-	msg    cluster.Message
+	msg    model.Message
 	briefs []brief // replaces msg.Gossip while the message is held back
 	refs   int
 }
@@ -113,7 +113,7 @@ func (nw *network) delay(from, to *node) int64 {
 }
 
 // dial starts a connection from n to an address.
-func (nw *network) dial(n *node, d cluster.Dial) {
+func (nw *network) dial(n *node, d model.Dial) {
 	c := &conn{target: d.IP}
 	c.pipes[0] = pipe{conn: c, side: 0}
 	c.pipes[1] = pipe{conn: c, side: 1}
@@ -158,7 +158,7 @@ func (nw *network) connect(c *conn) {
 	c.stands = true
 	to.accepts++
 	b := &c.ends[1]
-	*b = end{node: to, boot: to.boot, link: cluster.InboundLink(to.accepts), open: true}
+	*b = end{node: to, boot: to.boot, link: model.InboundLink(to.accepts), open: true}
 	to.addLink(b.link, c)
 	w.mix(uint64(evConnect), uint64(w.now), uint64(a.node.i), uint64(to.i))
 	w.push(event{at: w.now, kind: evAccept, node: to, boot: to.boot, conn: c})
@@ -178,7 +178,7 @@ func (nw *network) lose(c *conn, side uint8, refused bool) {
 	n := e.node
 	nw.drop(c, side)
 	nw.w.push(event{at: nw.w.now, kind: evNode, node: n, boot: e.boot, fn: func() {
-		n.step(cluster.LinkDown{Link: e.link, Refused: refused})
+		n.step(model.LinkDown{Link: e.link, Refused: refused})
 	}})
 }
 
@@ -323,7 +323,7 @@ func (nw *network) track(c *conn) {
 // codec would take more time than the machines themselves, and does not change the
 // messages. So only one message in bytesShare is converted to bytes, and compared with the
 // original. TestBytesOfEveryMessage shows that simulations are the same if all messages are.
-func (w *Simulation) encode(m *cluster.Message, compact bool) *frame {
+func (w *Simulation) encode(m *model.Message, compact bool) *frame {
 	var f *frame
 	if n := len(w.frames); n > 0 {
 		f, w.frames = w.frames[n-1], w.frames[:n-1]
@@ -340,12 +340,12 @@ func (w *Simulation) encode(m *cluster.Message, compact bool) *frame {
 		}
 		f.buf = encodeFor(f.buf, m, compact)
 	}
-	spare := cluster.Message{Type: taken, Gossip: f.msg.Gossip[:0], PongTimes: f.msg.PongTimes[:0]}
+	spare := model.Message{Type: taken, Gossip: f.msg.Gossip[:0], PongTimes: f.msg.PongTimes[:0]}
 	f.msg, *m = *m, spare
 	return f
 }
 
-func encodeFor(dst []byte, m *cluster.Message, compact bool) []byte {
+func encodeFor(dst []byte, m *model.Message, compact bool) []byte {
 	if compact {
 		return wire.EncodeCompact(dst, m)
 	}
@@ -353,7 +353,7 @@ func encodeFor(dst []byte, m *cluster.Message, compact bool) []byte {
 }
 
 // taken is the type of a message whose content has moved into a frame.
-const taken = ^cluster.Type(0)
+const taken = ^model.Type(0)
 
 func (w *Simulation) release(f *frame) {
 	if f == nil {
@@ -372,7 +372,7 @@ func (w *Simulation) release(f *frame) {
 // decode reads a frame. The frame must be kept until the message is no longer used. What a
 // machine has sent must be well formed and mean what it was meant to, so some are
 // encoded again and compared.
-func (w *Simulation) decode(n *node, f *frame) *cluster.Message {
+func (w *Simulation) decode(n *node, f *frame) *model.Message {
 	if len(f.buf) == 0 {
 		return &f.msg
 	}

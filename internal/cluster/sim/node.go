@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
@@ -23,10 +24,10 @@ type node struct {
 	catchingUp bool // it runs again, but has not yet handled all of its inbox
 	pausedAt   int64
 	boot       uint32 // number of the process
-	id         cluster.NodeID
+	id         model.NodeID
 
 	m          *cluster.Machine
-	view       *cluster.View
+	view       *model.View
 	inbox      []event
 	dialled    []*conn // by link id; nil for closed ones
 	accepted   []*conn // by number
@@ -37,26 +38,26 @@ type node struct {
 	// wrong by skew.
 	monoStart int64
 	driftPPM  int64
-	skew      cluster.Millis
+	skew      model.Millis
 
 	disk  disk
 	repl  replication
 	safe  safeData
 	state checkState
 
-	wakeAt cluster.Millis // when the machine will next get a Wake
+	wakeAt model.Millis // when the machine will next get a Wake
 
 	// Faults that wait for the right moment.
 	dieAtSave     dying
 	writesPaused  bool
-	dropped       uint64         // bytes in the stream since then, for keys that nobody serves here
-	diskRefuses   bool           // writing nodes.conf fails
-	resumedAt     int64          // when the last pause ended
-	pings         cluster.LinkID // the link on which the PING or MEET being handled came
-	members       int            // nodes in the view before this step
-	pongs         int            // number of PONGs sent on that link in this step
+	dropped       uint64       // bytes in the stream since then, for keys that nobody serves here
+	diskRefuses   bool         // writing nodes.conf fails
+	resumedAt     int64        // when the last pause ended
+	pings         model.LinkID // the link on which the PING or MEET being handled came
+	members       int          // nodes in the view before this step
+	pongs         int          // number of PONGs sent on that link in this step
 	pingClosed    bool
-	failover      cluster.FailoverMode // from the last CLUSTER FAILOVER here
+	failover      model.FailoverMode // from the last CLUSTER FAILOVER here
 	adminThisStep bool
 }
 
@@ -72,17 +73,17 @@ const (
 // of power it is the last synced version or any later one. After the death of the process
 // alone it is the newest. The text is made only when it is read.
 type disk struct {
-	synced *cluster.NodesConf
-	newest *cluster.NodesConf
-	pool   *cluster.Pool
+	synced *model.NodesConf
+	newest *model.NodesConf
+	pool   *model.Pool
 	// between are versions between the two. If there are many, some are left out. In large
 	// simulations all are, because they would fill the memory.
-	between []*cluster.NodesConf
+	between []*model.NodesConf
 	many    int // how many of them are kept at most
 }
 
 // write replaces the file.
-func (d *disk) write(c *cluster.NodesConf, sync bool) {
+func (d *disk) write(c *model.NodesConf, sync bool) {
 	old := d.newest
 	d.newest = c
 	switch {
@@ -126,7 +127,7 @@ func (d *disk) empty() {
 }
 
 // spare gives back a version that is no longer needed.
-func (d *disk) spare(c *cluster.NodesConf) {
+func (d *disk) spare(c *model.NodesConf) {
 	if c != nil {
 		d.pool.FreeConf(c)
 	}
@@ -147,10 +148,10 @@ type replication struct {
 	followID uint64
 }
 
-func (n *node) times() cluster.Times {
-	return cluster.Times{
-		Mono: cluster.Millis(1000 + n.elapsed()/ms),
-		Wall: cluster.Millis(1_700_000_000_000+n.w.now/ms) + n.skew,
+func (n *node) times() model.Times {
+	return model.Times{
+		Mono: model.Millis(1000 + n.elapsed()/ms),
+		Wall: model.Millis(1_700_000_000_000+n.w.now/ms) + n.skew,
 	}
 }
 
@@ -217,7 +218,7 @@ func (n *node) start() {
 // shareSets makes all processes of a simulation share the slot sets and addresses that they read
 // from their files, as is done with those in messages. With thousands of nodes they would
 // otherwise fill the memory.
-func (w *Simulation) shareSets(conf *cluster.NodesConf) {
+func (w *Simulation) shareSets(conf *model.NodesConf) {
 	for i := range conf.Nodes {
 		cn := &conf.Nodes[i]
 		if n := w.byIP[cn.Addr.IP]; n != nil {
@@ -258,15 +259,15 @@ func (n *node) handle(e event) {
 		to := &e.conn.ends[1-e.side]
 		if to.open {
 			n.w.net.drop(e.conn, 1-e.side)
-			n.step(cluster.LinkDown{Link: to.link})
+			n.step(model.LinkDown{Link: to.link})
 		}
 	case evAccept:
 		if to := &e.conn.ends[1]; to.open {
-			n.step(cluster.Accepted{Link: to.link})
+			n.step(model.Accepted{Link: to.link})
 		}
 	case evUp:
 		if from := &e.conn.ends[0]; from.open {
-			n.step(cluster.LinkUp{Link: from.link})
+			n.step(model.LinkUp{Link: from.link})
 		}
 	case evNode:
 		e.fn()
@@ -280,7 +281,7 @@ func (n *node) tick() {
 		n.tickSafe()
 	}
 	n.m.Step(n.times(), n.local())
-	n.step(cluster.Tick{})
+	n.step(model.Tick{})
 	if n.up {
 		w.checker.serving(n)
 		w.checker.ticked(n)
@@ -317,8 +318,8 @@ func (n *node) recv(e event) {
 		n.state.fresh.add(w.ids.of(&m.Sender))
 	}
 	before := n.view
-	in := cluster.Recv{Link: to.link, Msg: m, PeerIP: from.ip, LocalIP: n.ip}
-	if t := m.Type; t == cluster.TypePing || t == cluster.TypeMeet {
+	in := model.Recv{Link: to.link, Msg: m, PeerIP: from.ip, LocalIP: n.ip}
+	if t := m.Type; t == model.TypePing || t == model.TypeMeet {
 		n.pings, n.pongs, n.pingClosed = in.Link, 0, false
 		n.step(in)
 		n.pings = 0
@@ -327,24 +328,24 @@ func (n *node) recv(e event) {
 		n.step(in)
 	}
 	n.state.known.withdrew(&w.ids, before, n.view, from.i, m)
-	n.state.known.failMsg = cluster.NodeID{}
+	n.state.known.failMsg = model.NodeID{}
 	w.release(e.frame)
 }
 
 // step gives the machine one input and carries out what it wants done.
-func (n *node) step(in cluster.Input) {
+func (n *node) step(in model.Input) {
 	n.w.res.Steps++
 	n.m.Step(n.times(), in)
 	n.obey()
 }
 
 // admin runs a command as if a client of this node had sent it.
-func (n *node) admin(cmd cluster.Command) error {
+func (n *node) admin(cmd model.Command) error {
 	n.w.res.Steps++
 	n.adminThisStep = true
 	_, err := n.m.Admin(n.times(), cmd)
 	n.w.tracef(n, "command %T%+v: %v", cmd, cmd, err)
-	if _, reset := cmd.(cluster.Reset); reset && err == nil {
+	if _, reset := cmd.(model.Reset); reset && err == nil {
 		clear(n.state.known.forgotten) // the blacklist is empty too
 	}
 	n.obey()
@@ -407,7 +408,7 @@ func (n *node) obey() {
 	for _, d := range rd.Dial {
 		w.net.dial(n, d)
 	}
-	var last *cluster.Message
+	var last *model.Message
 	var f *frame
 	for _, s := range rd.Send {
 		c := n.link(s.Link)
@@ -415,6 +416,7 @@ func (n *node) obey() {
 			continue
 		}
 		if s.Msg != last {
+			n.falsify(s.Msg)
 			last, f = s.Msg, w.encode(s.Msg, s.Compact)
 		} else {
 			f.refs++
@@ -422,12 +424,12 @@ func (n *node) obey() {
 		if w.net.counting {
 			w.net.bytes += int64(len(encodeFor(nil, &f.msg, s.Compact)))
 		}
-		if s.Link == n.pings && f.msg.Type == cluster.TypePong {
+		if s.Link == n.pings && f.msg.Type == model.TypePong {
 			n.pongs++
 		}
 		side := sideOf(s.Link)
 		var to *node
-		if f.msg.Type == cluster.TypeAuthAck {
+		if f.msg.Type == model.TypeAuthAck {
 			to = c.peer(side)
 		}
 		w.checker.sending(n, to, &f.msg)
@@ -441,14 +443,14 @@ func (n *node) obey() {
 		n.later(int64(at-n.times().Mono)*ms, func() {
 			if n.wakeAt == at {
 				n.wakeAt = 0
-				n.step(cluster.Wake{})
+				n.step(model.Wake{})
 			}
 		})
 	}
 }
 
 // sideOf returns the side of a connection to which a link id belongs.
-func sideOf(l cluster.LinkID) uint8 {
+func sideOf(l model.LinkID) uint8 {
 	if l.Inbound() {
 		return 1
 	}
@@ -458,21 +460,21 @@ func sideOf(l cluster.LinkID) uint8 {
 // links of a process: dialled ones are numbered by the machine from 1 on,
 // accepted ones by n.accepts.
 
-func (n *node) place(l cluster.LinkID) (list *[]*conn, i int) {
+func (n *node) place(l model.LinkID) (list *[]*conn, i int) {
 	if l.Inbound() {
 		return &n.accepted, int(uint64(l)<<1>>1 - n.acceptBase)
 	}
 	return &n.dialled, int(l)
 }
 
-func (n *node) link(l cluster.LinkID) *conn {
+func (n *node) link(l model.LinkID) *conn {
 	if list, i := n.place(l); i >= 0 && i < len(*list) {
 		return (*list)[i]
 	}
 	return nil
 }
 
-func (n *node) addLink(l cluster.LinkID, c *conn) {
+func (n *node) addLink(l model.LinkID, c *conn) {
 	list, i := n.place(l)
 	for len(*list) <= i {
 		*list = append(*list, nil)
@@ -480,20 +482,20 @@ func (n *node) addLink(l cluster.LinkID, c *conn) {
 	(*list)[i] = c
 }
 
-func (n *node) dropLink(l cluster.LinkID) {
+func (n *node) dropLink(l model.LinkID) {
 	if list, i := n.place(l); i >= 0 && i < len(*list) {
 		(*list)[i] = nil
 	}
 }
 
-func (n *node) task(e cluster.Task) {
+func (n *node) task(e model.Task) {
 	w := n.w
 	switch e := e.(type) {
-	case cluster.Event:
-		if w.opt.Trace != nil && (e.Level > cluster.LevelDebug || w.opt.Messages) {
+	case model.Event:
+		if w.opt.Trace != nil && (e.Level > model.LevelDebug || w.opt.Messages) {
 			w.tracef(n, "%v", e)
 		}
-	case cluster.Follow:
+	case model.Follow:
 		r := &n.repl
 		r.from = w.byIP[e.IP]
 		if r.up {
@@ -503,19 +505,19 @@ func (n *node) task(e cluster.Task) {
 		r.partial = r.partial || e.FullResync
 		r.followID = e.ID
 		n.safe.silent = false
-	case cluster.PauseWrites:
+	case model.PauseWrites:
 		n.writesPaused, n.dropped = true, 0
 		n.later(w.between(ms, 30*ms), func() {
 			if n.writesPaused {
 				n.m.Step(n.times(), n.local())
-				n.step(cluster.Done{ID: e.ID})
+				n.step(model.Done{ID: e.ID})
 			}
 		})
-	case cluster.ResumeWrites:
+	case model.ResumeWrites:
 		n.writesPaused = false
-	case cluster.DropSlotKeys:
+	case model.DropSlotKeys:
 		n.dropKeys(e.Slots)
-	case cluster.FlushAll:
+	case model.FlushAll:
 		n.repl.offset, n.safe.v = 0, [samples]uint32{}
 	}
 }
@@ -525,14 +527,14 @@ func (n *node) later(d int64, fn func()) {
 	n.w.push(event{at: n.w.now + d, kind: evNode, node: n, boot: n.boot, fn: fn})
 }
 
-func (n *node) local() cluster.Local {
+func (n *node) local() model.Local {
 	r := &n.repl
-	l := cluster.Local{ReplOffset: r.offset, PrimaryLinkUp: r.up, PrimaryLinkAge: -1, Unsynced: r.partial, FollowID: r.followID}
+	l := model.Local{ReplOffset: r.offset, PrimaryLinkUp: r.up, PrimaryLinkAge: -1, Unsynced: r.partial, FollowID: r.followID}
 	if n.w.cfg.SafeWrites {
 		n.localSafe(&l)
 	}
 	if r.everUp {
-		l.PrimaryLinkAge = cluster.Millis((n.w.now - r.lastByte) / ms)
+		l.PrimaryLinkAge = model.Millis((n.w.now - r.lastByte) / ms)
 	}
 	return l
 }
@@ -543,7 +545,7 @@ func (n *node) replicate() {
 	w, r := n.w, &n.repl
 	me := n.view.Myself()
 	if r.from == nil {
-		if !w.cfg.SafeWrites && me.Flags.Has(cluster.FlagPrimary) && n.view.State == cluster.StateOK && !n.writesPaused && !me.Slots.Empty() {
+		if !w.cfg.SafeWrites && me.Flags.Has(model.FlagPrimary) && n.view.State == model.StateOK && !n.writesPaused && !me.Slots.Empty() {
 			r.offset += uint64(w.rnd.IntN(2000))
 		}
 		return

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Faults that operators make: commands that are allowed at any time, but given to the wrong
@@ -40,7 +40,7 @@ func (f *faults) meet() {
 	if f.w.chance(4) {
 		ip = "10.255.255.1" // nobody has this address
 	}
-	n.admin(cluster.Meet{IP: ip, Port: clientPort})
+	n.admin(model.Meet{IP: ip, Port: clientPort})
 }
 
 // forget makes one node, or all running ones, forget another.
@@ -53,7 +53,7 @@ func (f *faults) forget() {
 			continue
 		}
 		known := n.view.Node(victim.id) != nil // otherwise it is already forgotten, and this does not make that last longer
-		if n.admin(cluster.Forget{Node: victim.id.String()}) == nil && known {
+		if n.admin(model.Forget{Node: victim.id.String()}) == nil && known {
 			n.state.forgot(victim.id, n.times().Mono+f.w.cfg.BlacklistTTL)
 		}
 	}
@@ -63,7 +63,7 @@ func (f *faults) forget() {
 func (f *faults) reset() {
 	if n := f.replica(); n != nil {
 		f.membership = true
-		n.admin(cluster.Reset{Hard: f.w.chance(2)})
+		n.admin(model.Reset{Hard: f.w.chance(2)})
 	}
 }
 
@@ -71,7 +71,7 @@ func (f *faults) reset() {
 func (f *faults) replicate() {
 	n, p := f.replica(), f.awake()
 	if n != nil && p != nil && p != n {
-		n.admin(cluster.Replicate{Node: p.id.String()})
+		n.admin(model.Replicate{Node: p.id.String()})
 	}
 }
 
@@ -80,7 +80,7 @@ func (f *faults) replicate() {
 // own the slot, gives the slot away. So it always has an owner.
 func (f *faults) setslot() {
 	w := f.w
-	slot := w.rnd.IntN(cluster.SlotCount)
+	slot := w.rnd.IntN(model.SlotCount)
 	from, to := f.awake(), f.awake()
 	for _, n := range w.nodes {
 		if n.up && !n.paused && n.view.Mine.Has(slot) {
@@ -90,30 +90,30 @@ func (f *faults) setslot() {
 	if from == nil || to == nil || from == to {
 		return
 	}
-	set := func(n *node, a cluster.SlotAction, of *node) error {
+	set := func(n *node, a model.SlotAction, of *node) error {
 		id := ""
 		if of != nil {
 			id = of.id.String()
 		}
-		if w.opt.Safe && a == cluster.SlotNode { // as a server does
-			return n.admin(cluster.HandSlot{Slot: slot, Node: id, ID: w.randomID()})
+		if w.opt.Safe && a == model.SlotNode { // as a server does
+			return n.admin(model.HandSlot{Slot: slot, Node: id, ID: w.randomID()})
 		}
-		return n.admin(cluster.SetSlot{Slot: slot, Action: a, Node: id})
+		return n.admin(model.SetSlot{Slot: slot, Action: a, Node: id})
 	}
 	switch w.rnd.IntN(6) {
 	case 0:
-		set(f.awake(), cluster.SlotStable, nil)
+		set(f.awake(), model.SlotStable, nil)
 	case 1:
-		set(to, cluster.SlotImporting, from)
+		set(to, model.SlotImporting, from)
 	case 2:
-		set(from, cluster.SlotMigrating, to)
+		set(from, model.SlotMigrating, to)
 	default:
-		err := set(to, cluster.SlotImporting, from)
-		if e := set(from, cluster.SlotMigrating, to); err == nil {
+		err := set(to, model.SlotImporting, from)
+		if e := set(from, model.SlotMigrating, to); err == nil {
 			err = e
 		}
-		if err == nil && from.up && to.up && set(to, cluster.SlotNode, to) == nil && from.up && w.chance(2) {
-			set(from, cluster.SlotNode, to)
+		if err == nil && from.up && to.up && set(to, model.SlotNode, to) == nil && from.up && w.chance(2) {
+			set(from, model.SlotNode, to)
 		}
 	}
 }
@@ -124,20 +124,20 @@ func (f *faults) setslot() {
 func (f *faults) takeSlots() {
 	w := f.w
 	from, to := f.awake(), f.awake()
-	if from == nil || from == to || !to.view.Myself().Flags.Has(cluster.FlagPrimary) {
+	if from == nil || from == to || !to.view.Myself().Flags.Has(model.FlagPrimary) {
 		return
 	}
 	n := from.view.Mine.Len() / 2
 	if n < 50 { // no shard may lose all its slots, since the checker relies on their number
 		return
 	}
-	slots := new(cluster.SlotSet)
+	slots := new(model.SlotSet)
 	slot := from.view.Mine.Next(0)
 	for range 1 + w.rnd.IntN(n) {
 		slots.Add(slot)
 		slot = from.view.Mine.Next(slot + 1)
 	}
-	to.admin(cluster.TakeSlots{Slots: slots, From: from.id})
+	to.admin(model.TakeSlots{Slots: slots, From: from.id})
 }
 
 // repair does what an operator does after membership was changed. Once a second, all nodes
@@ -145,7 +145,7 @@ func (f *faults) takeSlots() {
 // much there still was to do.
 func (f *faults) repair() (todo int) {
 	w := f.w
-	alive := map[cluster.NodeID]*node{}
+	alive := map[model.NodeID]*node{}
 	for _, n := range w.nodes {
 		if n.up && !n.paused {
 			alive[n.view.Myself().ID] = n
@@ -155,24 +155,24 @@ func (f *faults) repair() (todo int) {
 		if !n.up || n.paused {
 			continue
 		}
-		known := map[cluster.NodeID]bool{}
+		known := map[model.NodeID]bool{}
 		for _, nv := range n.view.Nodes {
 			known[nv.ID] = true
-			if alive[nv.ID] == nil && !nv.Flags.Has(cluster.FlagHandshake) && nv.ID != n.view.Myself().Primary {
+			if alive[nv.ID] == nil && !nv.Flags.Has(model.FlagHandshake) && nv.ID != n.view.Myself().Primary {
 				todo++
-				if n.admin(cluster.Forget{Node: nv.ID.String()}) != nil {
+				if n.admin(model.Forget{Node: nv.ID.String()}) != nil {
 					n.closeSlots(nv.ID)
 				}
 			}
 		}
 		if p := n.view.Myself().Primary; !p.IsZero() && alive[p] == nil {
 			todo++
-			n.admin(cluster.Reset{})
+			n.admin(model.Reset{})
 		}
 		for _, o := range w.nodes {
 			if alive[o.id] == o && !known[o.id] {
 				todo++
-				n.admin(cluster.Meet{IP: o.ip, Port: clientPort})
+				n.admin(model.Meet{IP: o.ip, Port: clientPort})
 				break // gossip does the rest
 			}
 		}
@@ -191,16 +191,16 @@ func (f *faults) mergeIDs() {
 	for _, n := range nodes {
 		other := func(o *node) bool { return o.view.ClusterID != 0 && o.view.ClusterID != n.view.ClusterID }
 		if i := slices.IndexFunc(nodes, other); i >= 0 {
-			n.admin(cluster.AcceptClusterID{ID: nodes[i].view.ClusterID})
+			n.admin(model.AcceptClusterID{ID: nodes[i].view.ClusterID})
 		}
 	}
 }
 
 // closeSlots closes the slots that are open towards a node that is gone.
-func (n *node) closeSlots(gone cluster.NodeID) {
+func (n *node) closeSlots(gone model.NodeID) {
 	for _, k := range slices.Concat(n.view.Markers()) {
 		if k.Node == gone {
-			n.admin(cluster.SetSlot{Slot: int(k.Slot), Action: cluster.SlotStable})
+			n.admin(model.SetSlot{Slot: int(k.Slot), Action: model.SlotStable})
 		}
 	}
 }
@@ -210,14 +210,14 @@ func (n *node) closeSlots(gone cluster.NodeID) {
 // not know of slots that were given to its shard.
 func (f *faults) cover() {
 	owners := slices.DeleteFunc(slices.Clone(f.w.nodes), func(n *node) bool { return n.view.Mine.Empty() })
-	free := new(cluster.SlotSet)
-	for slot := range cluster.SlotCount {
+	free := new(model.SlotSet)
+	for slot := range model.SlotCount {
 		free.Add(slot)
 	}
 	for _, n := range owners {
 		free = free.Without(n.view.Mine)
 		for _, h := range n.view.Safe.Moves {
-			if i := slices.IndexFunc(owners, func(o *node) bool { return o.view.Myself().ShardID == h.Other }); i >= 0 && h.Stage == cluster.MoveGiven {
+			if i := slices.IndexFunc(owners, func(o *node) bool { return o.view.Myself().ShardID == h.Other }); i >= 0 && h.Stage == model.MoveGiven {
 				owners[i].adopt(h.Slots)
 			}
 		}
@@ -232,17 +232,17 @@ func (f *faults) cover() {
 func (f *faults) promoteWaiting() {
 	for _, n := range f.w.nodes {
 		if !n.view.Mine.Empty() && strings.Contains(n.view.Safe.Refusal, "CLUSTER FAILOVER TAKEOVER") {
-			n.admin(cluster.Failover{Mode: cluster.FailoverTakeover})
+			n.admin(model.Failover{Mode: model.FailoverTakeover})
 		}
 	}
 }
 
 // adopt makes slots a node's own, as redis-cli's fix does.
-func (n *node) adopt(set *cluster.SlotSet) {
+func (n *node) adopt(set *model.SlotSet) {
 	slots := slices.Collect(set.All())
-	n.admin(cluster.DelSlots{Slots: slices.DeleteFunc(slices.Clone(slots), func(slot int) bool { return n.view.Owner(slot) == nil })})
-	n.admin(cluster.AddSlots{Slots: slots})
-	n.admin(cluster.BumpEpoch{})
+	n.admin(model.DelSlots{Slots: slices.DeleteFunc(slices.Clone(slots), func(slot int) bool { return n.view.Owner(slot) == nil })})
+	n.admin(model.AddSlots{Slots: slots})
+	n.admin(model.BumpEpoch{})
 }
 
 // agreedOrRepaired checks for agreement, and repairs the cluster if there is none.

@@ -13,19 +13,19 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // sample holds the measurements from one simulation.
 type sample struct {
-	detect, failover cluster.Millis // after the death of a primary
-	messages, bytes  float64        // sent per node and second, while idle
+	detect, failover model.Millis // after the death of a primary
+	messages, bytes  float64      // sent per node and second, while idle
 }
 
 // measure runs one simulation. The cluster is idle for two ping rounds, then one of its
 // primaries loses power. Detection is complete when every other primary sees it as FAIL,
 // and the failover when its replica owns its slots.
-func measure(seed uint64, nodes int, T cluster.Millis) (s sample, err error) {
+func measure(seed uint64, nodes int, T model.Millis) (s sample, err error) {
 	w := newSimulation(seed, Options{Nodes: nodes, Faults: []string{}})
 	w.defaultSettings(T)
 	w.cfg.WatchPrimary = true // as in servers
@@ -46,18 +46,18 @@ func measure(seed uint64, nodes int, T cluster.Millis) (s sample, err error) {
 	victim := w.nodes[w.rnd.IntN(primaries)]
 	victim.losePower()
 	died := w.now
-	until := func(what string, done func() bool) cluster.Millis {
+	until := func(what string, done func() bool) model.Millis {
 		for w.err == nil && !done() {
 			if w.now-died > 10*int64(T)*ms {
 				w.fail(nil, "report", "%s: not in 10 node timeouts", what)
 			}
 			w.runUntil(w.now+20*ms, nil)
 		}
-		return cluster.Millis((w.now - died) / ms)
+		return model.Millis((w.now - died) / ms)
 	}
 	s.detect = until("detection", func() bool {
 		for _, n := range w.nodes[:primaries] {
-			if n != victim && !n.view.Node(victim.id).Flags.Has(cluster.FlagFail) {
+			if n != victim && !n.view.Node(victim.id).Flags.Has(model.FlagFail) {
 				return false
 			}
 		}
@@ -65,7 +65,7 @@ func measure(seed uint64, nodes int, T cluster.Millis) (s sample, err error) {
 	})
 	s.failover = until("failover", func() bool {
 		for _, n := range w.nodes[primaries:] {
-			if me := n.view.Myself(); me.Flags.Has(cluster.FlagPrimary) && !me.Slots.Empty() && n.view.State == cluster.StateOK {
+			if me := n.view.Myself(); me.Flags.Has(model.FlagPrimary) && !me.Slots.Empty() && n.view.State == model.StateOK {
 				return true
 			}
 		}
@@ -108,7 +108,7 @@ func Report(dir string, sizes []int, progress io.Writer) error {
 // measureSize runs some simulations of one size, fewer if they are large.
 func measureSize(n int) (row, error) {
 	r := row{nodes: n, runs: min(max(2000/n, 1), 20)}
-	var detect, failover []cluster.Millis
+	var detect, failover []model.Millis
 	for seed := range uint64(r.runs) {
 		s, err := measure(seed+1, n, reportTimeout)
 		if err != nil {
@@ -128,8 +128,8 @@ func measureSize(n int) (row, error) {
 // row is a line of the report.
 type row struct {
 	nodes, runs              int
-	detect, failover         cluster.Millis // medians
-	detectMost, failoverMost cluster.Millis
+	detect, failover         model.Millis // medians
+	detectMost, failoverMost model.Millis
 	messages, bytes          float64
 }
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/durable/insync"
 )
 
@@ -17,7 +17,7 @@ import (
 // samples is the number of values. They lie in evenly spaced slots.
 const samples = 32
 
-func slotOf(sample int) int { return sample * cluster.SlotCount / samples }
+func slotOf(sample int) int { return sample * model.SlotCount / samples }
 
 // safeData is a node's data, and its part in the in-sync set of its shard.
 type safeData struct {
@@ -27,11 +27,11 @@ type safeData struct {
 	pending []answer // that clients wait for, by place in the stream
 	silent  bool     // it confirms nothing
 	closed  [samples]closing
-	leads   bool            // it led its shard at its last tick
-	cleared int             // counts calls of clearOpen
-	gaps    int             // as last seen in the view
-	moves   []*slotMove     // of which it is the source
-	known   *cluster.InSync // its record of its own shard before this step
+	leads   bool          // it led its shard at its last tick
+	cleared int           // counts calls of clearOpen
+	gaps    int           // as last seen in the view
+	moves   []*slotMove   // of which it is the source
+	known   *model.InSync // its record of its own shard before this step
 }
 
 // answer is what a client waits for: that of a write or a read, or with ask that the value is at
@@ -72,7 +72,7 @@ func (l *ledger) lose(sample int, left uint32) {
 // mayServe reports whether a primary may serve clients at all.
 func (n *node) mayServe() bool {
 	until, _ := n.m.SafeUntil()
-	return n.view.Safe.Leads && n.view.State == cluster.StateOK && !n.writesPaused && n.times().Mono < until
+	return n.view.Safe.Leads && n.view.State == model.StateOK && !n.writesPaused && n.times().Mono < until
 }
 
 // serveClients lets a primary serve a few clients.
@@ -138,7 +138,7 @@ func (n *node) tickSafe() {
 	if w.chance(10) {
 		d.disk, d.diskOff = d.v, n.repl.offset
 	}
-	if !n.view.Myself().Flags.Has(cluster.FlagPrimary) {
+	if !n.view.Myself().Flags.Has(model.FlagPrimary) {
 		d.pending, d.leads = nil, false
 		return
 	}
@@ -168,14 +168,14 @@ func (n *node) confirm(p *node, first bool) {
 			p.safe.tracker.Up(who)
 		}
 		p.safe.tracker.Ack(who.ID, off)
-		if p.view.Myself().Flags.Has(cluster.FlagPrimary) {
+		if p.view.Myself().Flags.Has(model.FlagPrimary) {
 			p.answer()
 		}
 	}})
 }
 
 // obeySafe takes what the machine says about safe writes.
-func (n *node) obeySafe(rd *cluster.Ready) {
+func (n *node) obeySafe(rd *model.Ready) {
 	d := &n.safe
 	switch rd.Silence {
 	case 1:
@@ -194,7 +194,7 @@ func (n *node) obeySafe(rd *cluster.Ready) {
 		}
 		if gaps := rd.View.Safe.Gaps; gaps > d.gaps && !n.w.hasMember(rd.View, d.known) { // beyond what is promised
 			for s := range samples {
-				if rd.View.Mine.Has(slotOf(s)) || rd.View.ImportingFrom(slotOf(s)) != nil || slices.ContainsFunc(rd.View.Safe.Moves, func(h cluster.SlotMove) bool { return h.Slots.Has(slotOf(s)) }) {
+				if rd.View.Mine.Has(slotOf(s)) || rd.View.ImportingFrom(slotOf(s)) != nil || slices.ContainsFunc(rd.View.Safe.Moves, func(h model.SlotMove) bool { return h.Slots.Has(slotOf(s)) }) {
 					n.w.ledger.lose(s, d.v[s])
 				}
 			}
@@ -206,7 +206,7 @@ func (n *node) obeySafe(rd *cluster.Ready) {
 }
 
 // recordOf returns the in-sync set of a shard in the node's nodes.conf, nil if there is none.
-func (n *node) recordOf(shard cluster.NodeID) *cluster.InSync {
+func (n *node) recordOf(shard model.NodeID) *model.InSync {
 	if conf := n.disk.newest; conf != nil {
 		for _, c := range conf.Shards {
 			if c.Shard == shard {
@@ -220,16 +220,16 @@ func (n *node) recordOf(shard cluster.NodeID) *cluster.InSync {
 // hasMember reports whether a primary is wrong to say that no node has all data of its shard: it
 // knows one that all other voters have recorded as a member, with the data that it still has. known
 // is the primary's own record until now.
-func (w *Simulation) hasMember(v *cluster.View, known *cluster.InSync) bool {
+func (w *Simulation) hasMember(v *model.View, known *model.InSync) bool {
 	me := v.Myself()
 	return slices.ContainsFunc(w.nodes, func(o *node) bool {
 		if nv := v.Node(o.id); nv == nil || nv == me || nv.ShardID != me.ShardID || o.repl.partial || !o.up && !w.cfg.DurableData {
 			return false
 		}
-		names := func(c cluster.ConfShard) bool {
-			return c.Shard == me.ShardID && c.Set != nil && slices.Contains(c.Set.Members, cluster.Member{ID: o.id, Life: o.m.Life()})
+		names := func(c model.ConfShard) bool {
+			return c.Shard == me.ShardID && c.Set != nil && slices.Contains(c.Set.Members, model.Member{ID: o.id, Life: o.m.Life()})
 		}
-		removed := known != nil && known.Settled && !slices.ContainsFunc(known.Members, func(m cluster.Member) bool { return m.ID == o.id })
+		removed := known != nil && known.Settled && !slices.ContainsFunc(known.Members, func(m model.Member) bool { return m.ID == o.id })
 		missedRemoval := func(voter *node) bool {
 			set := voter.recordOf(me.ShardID)
 			return removed && set != nil && cmp.Or(cmp.Compare(set.Term, known.Term), cmp.Compare(set.Number, known.Number)) < 0
@@ -238,7 +238,7 @@ func (w *Simulation) hasMember(v *cluster.View, known *cluster.InSync) bool {
 			return o.id != me.ID && o.view != nil && o.view.Voters.Version == v.Voters.Version && o.view.IsVoter(o.view.Myself()) && !missedRemoval(o)
 		}
 		own := slices.ContainsFunc(w.checker.byID[me.ID].disk.newest.Shards, names)
-		gone := func(id cluster.NodeID) bool {
+		gone := func(id model.NodeID) bool {
 			return !slices.ContainsFunc(w.nodes, func(o *node) bool { return o.id == id })
 		}
 		if !slices.ContainsFunc(w.nodes, other) { // its own record decides
@@ -253,10 +253,10 @@ func (w *Simulation) hasMember(v *cluster.View, known *cluster.InSync) bool {
 }
 
 // localSafe adds to what the machine is told.
-func (n *node) localSafe(l *cluster.Local) {
+func (n *node) localSafe(l *model.Local) {
 	joined, failing, number := n.safe.tracker.Report()
 	for _, o := range joined {
-		l.Joined = append(l.Joined, cluster.Member{ID: o.ID, Life: o.Life})
+		l.Joined = append(l.Joined, model.Member{ID: o.ID, Life: o.Life})
 	}
 	for _, id := range failing {
 		l.Failing = append(l.Failing, id)
@@ -276,7 +276,7 @@ func (n *node) restartSafe() {
 // leading returns nil if every primary with slots may serve.
 func (c *checker) leading() error {
 	for _, n := range c.w.nodes {
-		if v := n.view; v.Myself().Flags.Has(cluster.FlagPrimary) && !v.Myself().Slots.Empty() {
+		if v := n.view; v.Myself().Flags.Has(model.FlagPrimary) && !v.Myself().Slots.Empty() {
 			if until, _ := n.m.SafeUntil(); !v.Safe.Leads || n.times().Mono >= until {
 				return fmt.Errorf("node %d does not lead its shard", n.i)
 			}
@@ -299,7 +299,7 @@ func (c *checker) readAll() {
 	}
 }
 
-// Keys implements cluster.Keyspace: each value is a key.
+// Keys implements model.Keyspace: each value is a key.
 func (n *node) Keys() (count int) {
 	for s := range samples {
 		count += n.KeysInSlot(slotOf(s))
@@ -307,9 +307,9 @@ func (n *node) Keys() (count int) {
 	return count
 }
 
-// KeysInSlot implements cluster.Keyspace.
+// KeysInSlot implements model.Keyspace.
 func (n *node) KeysInSlot(slot int) int {
-	const apart = cluster.SlotCount / samples
+	const apart = model.SlotCount / samples
 	if slot%apart == 0 && n.safe.v[slot/apart] != 0 {
 		return 1
 	}
@@ -317,7 +317,7 @@ func (n *node) KeysInSlot(slot int) int {
 }
 
 // dropKeys deletes the keys of slots that the node has lost. Replicas hear of it.
-func (n *node) dropKeys(slots *cluster.SlotSet) {
+func (n *node) dropKeys(slots *model.SlotSet) {
 	for s := range samples {
 		if slots.Has(slotOf(s)) && n.safe.v[s] != 0 {
 			n.w.tracef(n, "drops value %d, version %d", s, n.safe.v[s])

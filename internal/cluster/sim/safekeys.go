@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Slots that move key by key while writes are safe, as by redis-cli --cluster reshard: SETSLOT at
@@ -14,7 +14,7 @@ type keyMove struct {
 	w        *Simulation
 	slot     int
 	from, to *node
-	id       cluster.MoveID
+	id       model.MoveID
 	asked    bool
 	tries    int
 }
@@ -27,14 +27,14 @@ func (f *faults) moveKeys() {
 	}
 	m := &keyMove{w: f.w, from: from, to: to, slot: -1}
 	for slot := range from.view.Open.All() {
-		if t := from.view.MigratingTo(slot); t != nil && f.w.checker.byID[t.ID] != nil && slot%(cluster.SlotCount/samples) == 0 {
+		if t := from.view.MigratingTo(slot); t != nil && f.w.checker.byID[t.ID] != nil && slot%(model.SlotCount/samples) == 0 {
 			m.slot, m.to = slot, f.w.checker.byID[t.ID]
 		}
 	}
 	if m.slot < 0 {
 		m.slot = slotOf(f.w.rnd.IntN(samples))
 	}
-	if from.view.Mine.Has(m.slot) && from.view.Mine.Len() > cluster.SlotCount/len(f.w.nodes)/2 {
+	if from.view.Mine.Has(m.slot) && from.view.Mine.Len() > model.SlotCount/len(f.w.nodes)/2 {
 		m.later(m.mark)
 	}
 }
@@ -43,7 +43,7 @@ func (f *faults) moveKeys() {
 func (m *keyMove) later(step func()) {
 	m.w.after(m.w.between(ms, 30*ms), func() {
 		for _, n := range []*node{m.from, m.to} {
-			if !n.up || n.paused || n.writesPaused || !n.view.Myself().Flags.Has(cluster.FlagPrimary) {
+			if !n.up || n.paused || n.writesPaused || !n.view.Myself().Flags.Has(model.FlagPrimary) {
 				return
 			}
 		}
@@ -55,11 +55,11 @@ func (m *keyMove) later(step func()) {
 
 // mark opens the slot at both sides. What they tell their replicas has a place in the stream.
 func (m *keyMove) mark() {
-	set := func(n *node, a cluster.SlotAction, of *node) error {
+	set := func(n *node, a model.SlotAction, of *node) error {
 		n.repl.offset++
-		return n.admin(cluster.SetSlot{Slot: m.slot, Action: a, Node: of.id.String()})
+		return n.admin(model.SetSlot{Slot: m.slot, Action: a, Node: of.id.String()})
 	}
-	if set(m.to, cluster.SlotImporting, m.from) == nil && set(m.from, cluster.SlotMigrating, m.to) == nil {
+	if set(m.to, model.SlotImporting, m.from) == nil && set(m.from, model.SlotMigrating, m.to) == nil {
 		m.later(m.migrate)
 	}
 }
@@ -67,7 +67,7 @@ func (m *keyMove) mark() {
 // migrate is MIGRATE: the target gets the key, while nobody writes to it, and when its members
 // have it too, the source deletes its own.
 func (m *keyMove) migrate() {
-	s, from, to := m.slot*samples/cluster.SlotCount, m.from, m.to
+	s, from, to := m.slot*samples/model.SlotCount, m.from, m.to
 	if t, f := from.view.MigratingTo(m.slot), to.view.ImportingFrom(m.slot); t == nil || f == nil || t.ID != to.id || f.ID != from.id {
 		return // RESTORE-ASKING would be redirected
 	}
@@ -93,7 +93,7 @@ func (m *keyMove) migrate() {
 	confirm = func() {
 		switch {
 		case from.boot != boot || !from.up:
-		case m.tries > 20 || to.boot != toBoot || !to.up || !to.view.Myself().Flags.Has(cluster.FlagPrimary) || !from.view.Myself().Flags.Has(cluster.FlagPrimary):
+		case m.tries > 20 || to.boot != toBoot || !to.up || !to.view.Myself().Flags.Has(model.FlagPrimary) || !from.view.Myself().Flags.Has(model.FlagPrimary):
 			end()
 		case from.paused || from.writesPaused || to.paused || to.safe.tracker.Confirmed() < sent || m.w.net.blocked(from, to) || m.w.net.blocked(to, from):
 			m.tries++
@@ -117,10 +117,10 @@ func (m *keyMove) hand() {
 	if m.id.IsZero() {
 		m.id, m.tries = m.w.randomID(), 0
 		if m.w.chance(3) {
-			m.from.ask(cluster.HandSlot{Slot: m.slot, Node: m.to.id.String(), ID: m.w.randomID()})
+			m.from.ask(model.HandSlot{Slot: m.slot, Node: m.to.id.String(), ID: m.w.randomID()})
 		}
 	}
-	pending, err := m.to.ask(cluster.HandSlot{Slot: m.slot, Node: m.to.id.String(), ID: m.id, Asked: m.asked})
+	pending, err := m.to.ask(model.HandSlot{Slot: m.slot, Node: m.to.id.String(), ID: m.id, Asked: m.asked})
 	_, m.asked = m.to.view.Safe.Move(m.id)
 	switch m.tries++; {
 	case err == nil && pending == "":
@@ -134,7 +134,7 @@ func (m *keyMove) hand() {
 func (n *node) serveAsking(by *node, a answer) {
 	w := n.w
 	w.after(w.between(100*us, 5*ms), func() {
-		if !n.up || n.paused || !n.mayServe() || !n.view.Myself().Flags.Has(cluster.FlagPrimary) {
+		if !n.up || n.paused || !n.mayServe() || !n.view.Myself().Flags.Has(model.FlagPrimary) {
 			return
 		}
 		from := n.view.ImportingFrom(slotOf(a.sample))
@@ -150,15 +150,15 @@ func (n *node) clearOpen() {
 	migrating, _ := n.view.Markers()
 	n.safe.cleared++
 	for _, m := range migrating {
-		if slot := int(m.Slot); !n.view.Safe.Given(slot) && slot%(cluster.SlotCount/samples) == 0 {
-			n.safe.closed[slot*samples/cluster.SlotCount] = closedToWriters
+		if slot := int(m.Slot); !n.view.Safe.Given(slot) && slot%(model.SlotCount/samples) == 0 {
+			n.safe.closed[slot*samples/model.SlotCount] = closedToWriters
 			n.clearCopies(slot)
 		}
 	}
 }
 
 func (n *node) clearCopies(slot int) {
-	w, s := n.w, slot*samples/cluster.SlotCount
+	w, s := n.w, slot*samples/model.SlotCount
 	n.later(w.between(ms, 30*ms), func() {
 		to := n.view.MigratingTo(slot)
 		if to == nil || n.view.Safe.Given(slot) || !n.view.Safe.Leads {
@@ -183,6 +183,6 @@ func (n *node) clearCopies(slot int) {
 func (n *node) followMarkers(p *node) {
 	migrating, importing := p.view.Markers()
 	if m, i := n.view.Markers(); !slices.Equal(m, migrating) || !slices.Equal(i, importing) {
-		n.admin(cluster.LoadMarkers{Migrating: migrating, Importing: importing})
+		n.admin(model.LoadMarkers{Migrating: migrating, Importing: importing})
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Slots that move while writes are safe. A slotMove does what package byslot does in servers:
@@ -24,14 +24,14 @@ const (
 
 type slotMove struct {
 	w            *Simulation
-	id           cluster.MoveID
-	slots        *cluster.SlotSet
+	id           model.MoveID
+	slots        *model.SlotSet
 	from, to     *node
 	fromBoot     uint32
 	toBoot       uint32
 	until        int64  // the source's writers wait no longer
 	sent         uint64 // the target's place in its stream when it had everything
-	fromID, toID cluster.NodeID
+	fromID, toID model.NodeID
 }
 
 // twoPrimaries returns two running primaries, nil if writes are not safe or there are none.
@@ -39,7 +39,7 @@ func (f *faults) twoPrimaries() (a, b *node) {
 	w := f.w
 	var primaries []*node
 	for _, n := range w.nodes {
-		if w.opt.Safe && n.up && !n.paused && n.view.Myself().Flags.Has(cluster.FlagPrimary) {
+		if w.opt.Safe && n.up && !n.paused && n.view.Myself().Flags.Has(model.FlagPrimary) {
 			primaries = append(primaries, n)
 		}
 	}
@@ -58,22 +58,22 @@ func (f *faults) moveSlots() {
 		return
 	}
 	mine := from.view.Mine
-	if mine.Len() < cluster.SlotCount/len(w.nodes)/2 { // no shard may lose all its slots, since the checker relies on their number
+	if mine.Len() < model.SlotCount/len(w.nodes)/2 { // no shard may lose all its slots, since the checker relies on their number
 		return
 	}
-	m := &slotMove{w: w, id: w.randomID(), slots: new(cluster.SlotSet), from: from, to: to, fromBoot: from.boot, toBoot: to.boot, fromID: from.id, toID: to.id}
-	for slot, left := w.rnd.IntN(cluster.SlotCount), mine.Len()/4; left > 0; left-- {
+	m := &slotMove{w: w, id: w.randomID(), slots: new(model.SlotSet), from: from, to: to, fromBoot: from.boot, toBoot: to.boot, fromID: from.id, toID: to.id}
+	for slot, left := w.rnd.IntN(model.SlotCount), mine.Len()/4; left > 0; left-- {
 		if slot = mine.Next(slot); slot < 0 {
 			slot = mine.Next(0)
 		}
 		m.slots.Add(slot)
-		slot = (slot + 1) % cluster.SlotCount
+		slot = (slot + 1) % model.SlotCount
 	}
 	if slices.ContainsFunc(from.safe.moves, func(o *slotMove) bool { return o.fromBoot == from.boot && o.slots.Overlaps(m.slots) }) {
 		return // a server refuses to move a slot twice at once
 	}
 	from.safe.moves = append(from.safe.moves, m)
-	from.admin(cluster.OfferSlots{ID: m.id})
+	from.admin(model.OfferSlots{ID: m.id})
 	w.tracef(from, "begins to move %d slots to %v, %v", m.slots.Len(), to, m.id)
 	m.later(m.prepare)
 }
@@ -110,7 +110,7 @@ func (m *slotMove) end(why string) {
 	m.w.tracef(m.from, "move %v is over: %s", m.id, why)
 	m.close(open)
 	m.from.safe.moves = slices.DeleteFunc(m.from.safe.moves, func(o *slotMove) bool { return o == m })
-	m.from.admin(cluster.OfferSlots{ID: m.id, Over: true})
+	m.from.admin(model.OfferSlots{ID: m.id, Over: true})
 }
 
 func (m *slotMove) each(visit func(sample int)) {
@@ -130,7 +130,7 @@ func (m *slotMove) copy() {
 	m.sent = m.to.repl.offset
 }
 
-func (m *slotMove) isPrimary(n *node) bool { return n.view.Myself().Flags.Has(cluster.FlagPrimary) }
+func (m *slotMove) isPrimary(n *node) bool { return n.view.Myself().Flags.Has(model.FlagPrimary) }
 
 // prepare brings the first copy, until the target's voters know of the move.
 func (m *slotMove) prepare() {
@@ -139,7 +139,7 @@ func (m *slotMove) prepare() {
 		return
 	}
 	m.copy()
-	pending, err := m.to.ask(cluster.AwaitSlots{ID: m.id, Slots: m.slots, From: m.fromID})
+	pending, err := m.to.ask(model.AwaitSlots{ID: m.id, Slots: m.slots, From: m.fromID})
 	switch {
 	case err != nil:
 		m.end(err.Error())
@@ -171,7 +171,7 @@ func (m *slotMove) give() {
 		return
 	}
 	m.close(closedToAll)
-	pending, err := m.from.ask(cluster.GiveSlots{ID: m.id, Slots: m.slots, To: m.toID})
+	pending, err := m.from.ask(model.GiveSlots{ID: m.id, Slots: m.slots, To: m.toID})
 	switch {
 	case err != nil:
 		m.end(err.Error())
@@ -184,7 +184,7 @@ func (m *slotMove) give() {
 }
 
 // ask runs a command that may have to be repeated.
-func (n *node) ask(cmd cluster.Command) (pending string, err error) {
+func (n *node) ask(cmd model.Command) (pending string, err error) {
 	n.w.res.Steps++
 	n.adminThisStep = true
 	r, err := n.m.Admin(n.times(), cmd)
@@ -199,7 +199,7 @@ func (n *node) ask(cmd cluster.Command) (pending string, err error) {
 // moved reports whether the node may make a slot its own because of a move.
 func (n *node) moved(slot int) bool {
 	for _, h := range n.view.Safe.Moves {
-		if h.Stage == cluster.MoveTaken && h.Slots.Has(slot) {
+		if h.Stage == model.MoveTaken && h.Slots.Has(slot) {
 			return true
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 )
 
@@ -36,11 +36,11 @@ type scenario struct {
 	clusters int
 	nodes    int
 	prims    int
-	timeout  cluster.Millis
+	timeout  model.Millis
 	seed     uint64
 	cuts     []func()
 	began    bool
-	owner    map[cluster.NodeID]int // id -> cluster
+	owner    map[model.NodeID]int // id -> cluster
 }
 
 // RunScenario runs the scenario in a file and returns what went wrong, if anything.
@@ -84,7 +84,7 @@ func (s *scenario) do(f []string, trace *os.File) error {
 			case "primaries":
 				s.prims = n
 			case "timeout":
-				s.timeout = cluster.Millis(n)
+				s.timeout = model.Millis(n)
 			case "seed":
 				s.seed = uint64(n)
 			}
@@ -143,7 +143,7 @@ func (s *scenario) do(f []string, trace *os.File) error {
 		}
 		a, b := set[0], set[1]
 		if f[0] == "meet" {
-			a.admin(cluster.Meet{IP: b.ip, Port: clientPort})
+			a.admin(model.Meet{IP: b.ip, Port: clientPort})
 			return nil
 		}
 		a.ip, b.ip = b.ip, a.ip
@@ -163,7 +163,7 @@ func (s *scenario) do(f []string, trace *os.File) error {
 		case "resume":
 			n.resume()
 		case "bump":
-			n.admin(cluster.BumpEpoch{})
+			n.admin(model.BumpEpoch{})
 		case "move":
 			delete(w.byIP, n.ip)
 			n.ip = "10.99" + strings.TrimPrefix(n.ip, "10.0")
@@ -193,7 +193,7 @@ func (s *scenario) begin(trace *os.File) {
 	}
 	w := newSimulation(s.seed, opt)
 	w.defaultSettings(s.timeout)
-	s.w, s.owner = w, map[cluster.NodeID]int{}
+	s.w, s.owner = w, map[model.NodeID]int{}
 	all := w.nodes
 	for c := range s.clusters {
 		w.nodes = all[c*s.nodes : (c+1)*s.nodes]
@@ -293,7 +293,7 @@ func (s *scenario) holds(cond string) error {
 			return err
 		}
 		for _, n := range set {
-			if ok := n.up && n.view.State == cluster.StateOK; ok != (word == "serve") {
+			if ok := n.up && n.view.State == model.StateOK; ok != (word == "serve") {
 				return fmt.Errorf("%v: runs and serves: %v", n, ok)
 			}
 		}
@@ -323,7 +323,7 @@ func (s *scenario) agree(c int) error {
 		if !n.up || n.paused {
 			continue
 		}
-		if n.view.State != cluster.StateOK {
+		if n.view.State != model.StateOK {
 			return fmt.Errorf("%v: state fail", n)
 		}
 		if first == nil {
@@ -334,10 +334,10 @@ func (s *scenario) agree(c int) error {
 		for _, nv := range n.view.Nodes {
 			o := s.w.checker.byID[nv.ID]
 			runs := o != nil && o.up && !o.paused
-			if runs && nv.Flags.Any(cluster.FlagFail|cluster.FlagPFail|cluster.FlagHandshake) {
+			if runs && nv.Flags.Any(model.FlagFail|model.FlagPFail|model.FlagHandshake) {
 				return fmt.Errorf("%v sees %v with flags %s", n, o, nodesconf.AppendFlags(nil, nv.Flags))
 			}
-			if nv.Slots.Empty() || !nv.Flags.Has(cluster.FlagPrimary) {
+			if nv.Slots.Empty() || !nv.Flags.Has(model.FlagPrimary) {
 				continue
 			}
 			if !runs || !o.view.Myself().Slots.Equal(nv.Slots) || epochs[nv.ConfigEpoch] {
@@ -346,7 +346,7 @@ func (s *scenario) agree(c int) error {
 			epochs[nv.ConfigEpoch] = true
 			covered += nv.Slots.Len()
 		}
-		if covered != cluster.SlotCount {
+		if covered != model.SlotCount {
 			return fmt.Errorf("%v: %d slots have an owner", n, covered)
 		}
 	}

@@ -3,7 +3,7 @@ package sim
 import (
 	"fmt"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // shape chooses the number of primaries; the other nodes become replicas, usually one or
@@ -21,7 +21,7 @@ func (w *Simulation) shape() int {
 
 // slotsOf returns the first and last slot of the i-th of n primaries.
 func slotsOf(i, n int) (first, last int) {
-	return i * cluster.SlotCount / n, (i+1)*cluster.SlotCount/n - 1
+	return i * model.SlotCount / n, (i+1)*model.SlotCount/n - 1
 }
 
 // createFromFiles starts all nodes with the nodes.conf of a complete cluster.
@@ -29,29 +29,29 @@ func (w *Simulation) createFromFiles() { w.createShards(w.shape()) }
 
 func (w *Simulation) createShards(primaries int) {
 	w.checker.shards = primaries
-	all := make([]cluster.ConfNode, len(w.nodes))
+	all := make([]model.ConfNode, len(w.nodes))
 	for i := range all {
 		n := &all[i]
 		n.ID = w.randomID()
-		n.Addr = cluster.Addr{IP: w.nodes[i].ip, Port: clientPort, BusPort: busPort}
+		n.Addr = model.Addr{IP: w.nodes[i].ip, Port: clientPort, BusPort: busPort}
 		n.Connected = true
 		if i < primaries {
-			n.Flags, n.ConfigEpoch, n.ShardID = cluster.FlagPrimary, uint64(i+1), w.randomID()
-			n.Slots = new(cluster.SlotSet)
+			n.Flags, n.ConfigEpoch, n.ShardID = model.FlagPrimary, uint64(i+1), w.randomID()
+			n.Slots = new(model.SlotSet)
 			first, last := slotsOf(i, primaries)
 			for slot := first; slot <= last; slot++ {
 				n.Slots.Add(slot)
 			}
 		} else if !w.follows(i, primaries) {
-			n.Flags, n.ShardID = cluster.FlagPrimary, w.randomID()
+			n.Flags, n.ShardID = model.FlagPrimary, w.randomID()
 		} else {
 			p := &all[i%primaries]
-			n.Flags, n.Primary, n.ShardID, n.ConfigEpoch = cluster.FlagReplica, p.ID, p.ShardID, p.ConfigEpoch
+			n.Flags, n.Primary, n.ShardID, n.ConfigEpoch = model.FlagReplica, p.ID, p.ShardID, p.ConfigEpoch
 		}
 	}
 	for i, n := range w.nodes {
-		conf := &cluster.NodesConf{CurrentEpoch: uint64(primaries), Nodes: append([]cluster.ConfNode(nil), all...)}
-		conf.Nodes[i].Flags |= cluster.FlagMyself
+		conf := &model.NodesConf{CurrentEpoch: uint64(primaries), Nodes: append([]model.ConfNode(nil), all...)}
+		conf.Nodes[i].Flags |= model.FlagMyself
 		n.disk.synced, n.disk.newest = conf, conf
 	}
 	for _, n := range w.nodes {
@@ -64,7 +64,7 @@ func (w *Simulation) createShards(primaries int) {
 func (w *Simulation) createByCommands() {
 	primaries := w.shape()
 	epochs := !w.chance(4) // if not set, all primaries start with the same epoch
-	must := func(n *node, cmd cluster.Command) {
+	must := func(n *node, cmd model.Command) {
 		if err := n.admin(cmd); err != nil {
 			w.fail(n, "setup", "%T: %v", cmd, err)
 		}
@@ -76,14 +76,14 @@ func (w *Simulation) createByCommands() {
 			for slot, last := slotsOf(i, primaries); slot <= last; slot++ {
 				slots = append(slots, slot)
 			}
-			must(n, cluster.AddSlots{Slots: slots})
+			must(n, model.AddSlots{Slots: slots})
 		}
 		if epochs {
-			must(n, cluster.SetConfigEpoch{Epoch: int64(i + 1)})
+			must(n, model.SetConfigEpoch{Epoch: int64(i + 1)})
 		}
 	}
 	for _, n := range w.nodes[1:] {
-		must(n, cluster.Meet{IP: w.nodes[0].ip, Port: clientPort})
+		must(n, model.Meet{IP: w.nodes[0].ip, Port: clientPort})
 	}
 	w.runUntil(w.now+60*second+int64(w.cfg.NodeTimeout)*20*ms, w.checker.agreed)
 	if err := w.checker.agreed(); err != nil {
@@ -91,12 +91,12 @@ func (w *Simulation) createByCommands() {
 		return
 	}
 	for i := primaries; i < len(w.nodes) && w.follows(i, primaries); i++ {
-		must(w.nodes[i], cluster.Replicate{Node: w.nodes[i%primaries].id.String()})
+		must(w.nodes[i], model.Replicate{Node: w.nodes[i%primaries].id.String()})
 	}
 	w.runUntil(w.now+second, nil) // the news must have left before agreement counts
 }
 
-func (w *Simulation) randomID() (id cluster.NodeID) {
+func (w *Simulation) randomID() (id model.NodeID) {
 	copy(id[:], fmt.Sprintf("%016x%016x%08x", w.rnd.Uint64(), w.rnd.Uint64(), w.rnd.Uint32()))
 	return id
 }

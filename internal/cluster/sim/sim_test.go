@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // seeds runs simulations as subtests named after their seeds.
@@ -154,11 +154,11 @@ func TestEachFault(t *testing.T) {
 			_, after, _ := strings.Cut(trace.String(), "faults begin")
 			signs := map[string]string{"kill": "killed", "power": "loses power", "pause": "paused", "partition": "both=true",
 				"oneway": "both=false", "isolate": "both=true", "reset": "connections reset", "slow": "slowed by",
-				"clock": "clock off", "failover": "command cluster.Failover", "bump": "command cluster.BumpEpoch",
-				"takeover": "command cluster.Failover", "disk": "disk refuses", "meet": "command cluster.Meet",
-				"setslot": "command cluster.SetSlot", "replicate": "command cluster.Replicate", "forget": "command cluster.Forget",
-				"nodereset": "command cluster.Reset", "takeslots": "command cluster.TakeSlots", "moveslots": "begins to move", "movekeys": "command cluster.SetSlot",
-				"voters": "command cluster.SetVoters"}
+				"clock": "clock off", "failover": "command model.Failover", "bump": "command model.BumpEpoch",
+				"takeover": "command model.Failover", "disk": "disk refuses", "meet": "command model.Meet",
+				"setslot": "command model.SetSlot", "replicate": "command model.Replicate", "forget": "command model.Forget",
+				"nodereset": "command model.Reset", "takeslots": "command model.TakeSlots", "moveslots": "begins to move", "movekeys": "command model.SetSlot",
+				"voters": "command model.SetVoters"}
 			if signs[k.name] == "" || !strings.Contains(after, signs[k.name]) {
 				t.Errorf("no %q in the trace", signs[k.name])
 			}
@@ -169,8 +169,8 @@ func TestEachFault(t *testing.T) {
 // The checker notices what a broken machine would do. Each row forges one
 // message or view of a node that is otherwise sound.
 func TestCheckerNotices(t *testing.T) {
-	id := func(c byte) cluster.NodeID { return cluster.NodeID(bytes.Repeat([]byte{c}, cluster.IDLen)) }
-	epoch := func(nv *cluster.NodeView, e uint64) *cluster.NodeView {
+	id := func(c byte) model.NodeID { return model.NodeID(bytes.Repeat([]byte{c}, model.IDLen)) }
+	epoch := func(nv *model.NodeView, e uint64) *model.NodeView {
 		c := *nv
 		c.ConfigEpoch = e
 		return &c
@@ -195,7 +195,7 @@ func TestCheckerNotices(t *testing.T) {
 		n.view = &v
 		w.checker.viewChanged(n, old)
 	}
-	edit := func(w *Simulation, n *node, f func(v *cluster.View)) {
+	edit := func(w *Simulation, n *node, f func(v *model.View)) {
 		old, v := n.view, *n.view
 		v.Nodes = slices.Clone(old.Nodes)
 		f(&v)
@@ -203,30 +203,30 @@ func TestCheckerNotices(t *testing.T) {
 		w.checker.viewChanged(n, old)
 	}
 	// win promotes a replica, prepared by f, with the next epoch.
-	win := func(w *Simulation, f func(r *node, v *cluster.View)) {
-		i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.view.Myself().Flags.Has(cluster.FlagReplica) })
+	win := func(w *Simulation, f func(r *node, v *model.View)) {
+		i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.view.Myself().Flags.Has(model.FlagReplica) })
 		r := w.nodes[i]
 		before := *r.view
 		f(r, &before)
 		r.view = &before
-		edit(w, r, func(v *cluster.View) {
+		edit(w, r, func(v *model.View) {
 			v.CurrentEpoch += 7
 			won := epoch(v.Myself(), v.CurrentEpoch)
-			won.Flags = won.Flags&^cluster.FlagReplica | cluster.FlagPrimary
+			won.Flags = won.Flags&^model.FlagReplica | model.FlagPrimary
 			v.Nodes[v.Me] = won
 		})
 	}
-	ack := func(n *node, e uint64) *cluster.Message {
-		return &cluster.Message{Type: cluster.TypeAuthAck, Sender: n.id, CurrentEpoch: e}
+	ack := func(n *node, e uint64) *model.Message {
+		return &model.Message{Type: model.TypeAuthAck, Sender: n.id, CurrentEpoch: e}
 	}
 	// replace elects a replica of n by the votes of voters.
 	replace := func(w *Simulation, n *node, voters ...*node) {
-		win(w, func(r *node, v *cluster.View) {
+		win(w, func(r *node, v *model.View) {
 			if v.Myself().Primary != n.id {
 				t.Fatalf("the first replica follows another node")
 			}
 			for _, from := range voters {
-				edit(w, from, func(v *cluster.View) { v.CurrentEpoch = r.view.CurrentEpoch + 7 })
+				edit(w, from, func(v *model.View) { v.CurrentEpoch = r.view.CurrentEpoch + 7 })
 				synced := *from.disk.synced
 				synced.LastVoteEpoch = from.view.CurrentEpoch
 				from.disk.synced = &synced
@@ -242,7 +242,7 @@ func TestCheckerNotices(t *testing.T) {
 		w.now += 3*second + int64(2*w.cfg.NodeTimeout)*ms + 1
 		w.checker.serving(n)
 	}
-	takeover := func(n *node) { n.admin(cluster.Failover{Mode: cluster.FailoverTakeover}) }
+	takeover := func(n *node) { n.admin(model.Failover{Mode: model.FailoverTakeover}) }
 	for _, tt := range []struct {
 		name, want string
 		do         func(w *Simulation, n *node)
@@ -259,31 +259,31 @@ func TestCheckerNotices(t *testing.T) {
 		}},
 		{"a vote that is not on disk", "invariant 2", func(w *Simulation, n *node) { w.checker.sending(n, w.nodes[5], ack(n, n.view.CurrentEpoch)) }},
 		{"an election that is not on disk", "invariant 10", func(w *Simulation, n *node) {
-			w.checker.sending(n, w.nodes[5], &cluster.Message{Type: cluster.TypeAuthRequest, Sender: n.id, ReplicaOf: id('p'), CurrentEpoch: n.disk.synced.CurrentEpoch + 1})
+			w.checker.sending(n, w.nodes[5], &model.Message{Type: model.TypeAuthRequest, Sender: n.id, ReplicaOf: id('p'), CurrentEpoch: n.disk.synced.CurrentEpoch + 1})
 		}},
 		{"an epoch that is not on disk", "invariant 10", func(w *Simulation, n *node) {
-			w.checker.sending(n, w.nodes[5], &cluster.Message{Type: cluster.TypePing, Sender: n.id, ConfigEpoch: n.disk.synced.CurrentEpoch + 1})
+			w.checker.sending(n, w.nodes[5], &model.Message{Type: model.TypePing, Sender: n.id, ConfigEpoch: n.disk.synced.CurrentEpoch + 1})
 		}},
 		{"currentEpoch falls", "invariant 3", func(w *Simulation, n *node) {
-			edit(w, n, func(v *cluster.View) { v.CurrentEpoch-- })
+			edit(w, n, func(v *model.View) { v.CurrentEpoch-- })
 		}},
 		{"lastVoteEpoch falls", "invariant 2", func(w *Simulation, n *node) {
-			edit(w, n, func(v *cluster.View) { v.LastVoteEpoch = 5 })
+			edit(w, n, func(v *model.View) { v.LastVoteEpoch = 5 })
 			w.err = nil
-			edit(w, n, func(v *cluster.View) { v.LastVoteEpoch = 4 })
+			edit(w, n, func(v *model.View) { v.LastVoteEpoch = 4 })
 		}},
 		{"a configEpoch above currentEpoch", "invariant 3", func(w *Simulation, n *node) {
-			edit(w, n, func(v *cluster.View) { v.Nodes[1] = epoch(v.Nodes[1], v.CurrentEpoch+1) })
+			edit(w, n, func(v *model.View) { v.Nodes[1] = epoch(v.Nodes[1], v.CurrentEpoch+1) })
 		}},
 		{"a configEpoch falls", "invariant 7", func(w *Simulation, n *node) {
-			edit(w, n, func(v *cluster.View) { v.Nodes[1] = epoch(v.Nodes[1], 0) })
+			edit(w, n, func(v *model.View) { v.Nodes[1] = epoch(v.Nodes[1], 0) })
 		}},
 		{"two winners of an epoch", "invariant 4", func(w *Simulation, n *node) {
 			for _, r := range w.nodes {
-				if me := r.view.Myself(); me.Flags.Has(cluster.FlagReplica) {
-					edit(w, r, func(v *cluster.View) {
+				if me := r.view.Myself(); me.Flags.Has(model.FlagReplica) {
+					edit(w, r, func(v *model.View) {
 						won := epoch(me, v.CurrentEpoch)
-						won.Flags = me.Flags&^cluster.FlagReplica | cluster.FlagPrimary
+						won.Flags = me.Flags&^model.FlagReplica | model.FlagPrimary
 						v.Nodes[v.Me] = won
 					})
 				}
@@ -293,12 +293,12 @@ func TestCheckerNotices(t *testing.T) {
 		{"a slot goes to an equal claim", "invariant 6", func(w *Simulation, n *node) { give(w, n, 2) }},
 		{"a slot goes to a newer claim", "", func(w *Simulation, n *node) { give(w, n, 9) }},
 		{"a slot that its owner gave up goes to an older claim", "", func(w *Simulation, n *node) {
-			n.state.heard(&w.ids, &cluster.Message{Type: cluster.TypePing, Sender: w.nodes[1].id, ConfigEpoch: 2})
+			n.state.heard(&w.ids, &model.Message{Type: model.TypePing, Sender: w.nodes[1].id, ConfigEpoch: 2})
 			give(w, n, 1)
 		}},
 		{"a slot that only an old claim of its owner lacked goes to an older claim", "invariant 6", func(w *Simulation, n *node) {
-			n.state.heard(&w.ids, &cluster.Message{Type: cluster.TypePing, Sender: w.nodes[1].id, Slots: w.nodes[1].view.Mine, ConfigEpoch: 2})
-			n.state.heard(&w.ids, &cluster.Message{Type: cluster.TypePing, Sender: w.nodes[1].id, ConfigEpoch: 1})
+			n.state.heard(&w.ids, &model.Message{Type: model.TypePing, Sender: w.nodes[1].id, Slots: w.nodes[1].view.Mine, ConfigEpoch: 2})
+			n.state.heard(&w.ids, &model.Message{Type: model.TypePing, Sender: w.nodes[1].id, ConfigEpoch: 1})
 			give(w, n, 1)
 		}},
 		{"a primary serves before it has heard from anyone", "invariant 14", func(w *Simulation, n *node) {
@@ -343,7 +343,7 @@ func TestCheckerNotices(t *testing.T) {
 		}},
 		{"the same, and the other holder of the seat knew", "invariant 14", func(w *Simulation, n *node) {
 			takeover(w.nodes[4])
-			edit(w, w.nodes[1], func(v *cluster.View) { v.Mine = new(cluster.SlotSet) })
+			edit(w, w.nodes[1], func(v *model.View) { v.Mine = new(model.SlotSet) })
 			replace(w, n, w.nodes[4], w.nodes[2])
 			servesLate(w, n)
 		}},
@@ -351,7 +351,7 @@ func TestCheckerNotices(t *testing.T) {
 			takeover(w.nodes[4])
 			replace(w, n, w.nodes[4], w.nodes[2])
 			servesLate(w, n)
-			edit(w, w.nodes[2], func(v *cluster.View) {
+			edit(w, w.nodes[2], func(v *model.View) {
 				owners := *v.Owners
 				for i, nv := range v.Nodes {
 					if nv.ID == w.nodes[3].id {
@@ -370,22 +370,22 @@ func TestCheckerNotices(t *testing.T) {
 			servesLate(w, n)
 		}},
 		{"a replica without all data wins", "invariant 15", func(w *Simulation, n *node) {
-			win(w, func(r *node, v *cluster.View) { r.repl.partial = true })
+			win(w, func(r *node, v *model.View) { r.repl.partial = true })
 		}},
 		{"a replica with old data wins", "invariant 15", func(w *Simulation, n *node) {
-			win(w, func(r *node, v *cluster.View) { r.repl.lastByte = w.now - 200*second })
+			win(w, func(r *node, v *model.View) { r.repl.lastByte = w.now - 200*second })
 		}},
-		{"a replica with fresh data wins", "", func(w *Simulation, n *node) { win(w, func(r *node, v *cluster.View) {}) }},
+		{"a replica with fresh data wins", "", func(w *Simulation, n *node) { win(w, func(r *node, v *model.View) {}) }},
 		{"a manual failover loses writes", "invariant 16", func(w *Simulation, n *node) {
-			win(w, func(r *node, v *cluster.View) {
+			win(w, func(r *node, v *model.View) {
 				v.ManualFailover = true
 				r.repl.offset = 0
 			})
 		}},
 		{"a slot is lost", "invariant 6", func(w *Simulation, n *node) {
-			edit(w, n, func(v *cluster.View) {
+			edit(w, n, func(v *model.View) {
 				owners := *v.Owners
-				owners[w.nodes[1].view.Mine.Next(0)] = cluster.NoSlotOwner
+				owners[w.nodes[1].view.Mine.Next(0)] = model.NoSlotOwner
 				v.Owners = &owners
 			})
 		}},
@@ -398,12 +398,12 @@ func TestCheckerNotices(t *testing.T) {
 		}
 		n := w.nodes[0]
 		// From files, node i has configEpoch i+1; node 2 is made the older one.
-		edit(w, n, func(v *cluster.View) {
+		edit(w, n, func(v *model.View) {
 			for i, nv := range v.Nodes {
 				if nv.ID == w.nodes[2].id {
 					c := *nv
 					c.ConfigEpoch = 1
-					c.Flags &^= cluster.FlagPrimary // or its fall would be noticed
+					c.Flags &^= model.FlagPrimary // or its fall would be noticed
 					v.Nodes[i] = &c
 				}
 			}
@@ -449,19 +449,19 @@ func TestLateMessageWithdrawsNoReport(t *testing.T) {
 	n := w.nodes[3]
 	by, about := n.view.Myself().Primary, w.nodes[1].id
 	for _, tt := range []struct {
-		replicaOf cluster.NodeID
-		sender    cluster.Flags // in the view after the step
+		replicaOf model.NodeID
+		sender    model.Flags // in the view after the step
 		stands    bool
 	}{
-		{n.id, cluster.FlagPrimary, true},
-		{w.nodes[2].id, cluster.FlagPrimary, true},
-		{w.nodes[2].id, cluster.FlagReplica, false},
-		{cluster.NodeID{}, cluster.FlagPrimary, false},
+		{n.id, model.FlagPrimary, true},
+		{w.nodes[2].id, model.FlagPrimary, true},
+		{w.nodes[2].id, model.FlagReplica, false},
+		{model.NodeID{}, model.FlagPrimary, false},
 	} {
 		e := newEvidence()
-		m := &cluster.Message{Type: cluster.TypePing, Sender: by, Gossip: []cluster.GossipEntry{{Node: about, Flags: cluster.FlagPrimary | cluster.FlagPFail}}}
+		m := &model.Message{Type: model.TypePing, Sender: by, Gossip: []model.GossipEntry{{Node: about, Flags: model.FlagPrimary | model.FlagPFail}}}
 		e.told(&w.ids, n.view, m, 7)
-		m.ReplicaOf, m.Gossip[0].Flags = tt.replicaOf, cluster.FlagPrimary
+		m.ReplicaOf, m.Gossip[0].Flags = tt.replicaOf, model.FlagPrimary
 		e.told(&w.ids, n.view, m, 8)
 		after := *n.view
 		after.Nodes = slices.Clone(after.Nodes)
@@ -488,11 +488,11 @@ func TestAgreedNotices(t *testing.T) {
 		{"a node is down", "does not run", func(w *Simulation) { w.nodes[3].kill() }},
 		{"a node is paused", "does not run", func(w *Simulation) { w.nodes[3].pause() }},
 		{"slots without owner", "slots have an owner", func(w *Simulation) {
-			w.nodes[0].admin(cluster.FlushSlots{})
+			w.nodes[0].admin(model.FlushSlots{})
 		}},
-		{"an epoch not yet known", "configEpoch", func(w *Simulation) { w.nodes[0].admin(cluster.BumpEpoch{}) }},
+		{"an epoch not yet known", "configEpoch", func(w *Simulation) { w.nodes[0].admin(model.BumpEpoch{}) }},
 		{"a node forgotten by one", "nodes", func(w *Simulation) {
-			w.nodes[0].admin(cluster.Forget{Node: w.nodes[5].id.String()})
+			w.nodes[0].admin(model.Forget{Node: w.nodes[5].id.String()})
 		}},
 	} {
 		w := newSimulation(1, Options{Nodes: 6})
@@ -513,18 +513,18 @@ func TestAgreedNotices(t *testing.T) {
 func TestShorthand(t *testing.T) {
 	w := newSimulation(1, Options{Nodes: 3})
 	w.createFromFiles()
-	entry := func(node int, ip string, port uint16, sent uint32, flags cluster.Flags) cluster.GossipEntry {
-		return cluster.GossipEntry{Node: w.nodes[node].id, IP: ip, Port: port, PPort: port + 1, BusPort: port + 2, PingSentSec: sent, PongRecvSec: 9, Flags: flags}
+	entry := func(node int, ip string, port uint16, sent uint32, flags model.Flags) model.GossipEntry {
+		return model.GossipEntry{Node: w.nodes[node].id, IP: ip, Port: port, PPort: port + 1, BusPort: port + 2, PingSentSec: sent, PongRecvSec: 9, Flags: flags}
 	}
 	var frames []*frame
-	var want [][]cluster.GossipEntry
-	for _, gossip := range [][]cluster.GossipEntry{
-		{entry(0, "10.0.0.1", 7000, 0, cluster.FlagPrimary), entry(1, "10.0.0.2", 7000, 5, cluster.FlagReplica)},
-		{entry(1, "10.0.0.9", 7000, 0, cluster.FlagReplica), entry(0, "10.0.0.1", 7000, 6, cluster.FlagPrimary|cluster.FlagPFail)},
-		{entry(1, "10.0.0.9", 7001, 0, cluster.FlagReplica)},
-		{entry(1, "10.0.0.2", 7000, 0, cluster.FlagReplica)},
+	var want [][]model.GossipEntry
+	for _, gossip := range [][]model.GossipEntry{
+		{entry(0, "10.0.0.1", 7000, 0, model.FlagPrimary), entry(1, "10.0.0.2", 7000, 5, model.FlagReplica)},
+		{entry(1, "10.0.0.9", 7000, 0, model.FlagReplica), entry(0, "10.0.0.1", 7000, 6, model.FlagPrimary|model.FlagPFail)},
+		{entry(1, "10.0.0.9", 7001, 0, model.FlagReplica)},
+		{entry(1, "10.0.0.2", 7000, 0, model.FlagReplica)},
 	} {
-		f := &frame{refs: 1, msg: cluster.Message{Gossip: gossip}}
+		f := &frame{refs: 1, msg: model.Message{Gossip: gossip}}
 		want = append(want, gossip)
 		if w.shorthand.abridge(&w.ids, f); f.msg.Gossip != nil {
 			t.Error("it has its gossip twice")
@@ -560,7 +560,7 @@ func TestQueueOrder(t *testing.T) {
 // A process killed by lost power wakes up with a version of nodes.conf from the
 // last synced one on, and without what came after it.
 func TestPowerLossForgetsUnsynced(t *testing.T) {
-	old, mid := &cluster.NodesConf{CurrentEpoch: 1}, &cluster.NodesConf{CurrentEpoch: 2}
+	old, mid := &model.NodesConf{CurrentEpoch: 1}, &model.NodesConf{CurrentEpoch: 2}
 	seen := map[uint64]int{}
 	w := newSimulation(3, Options{Nodes: 1})
 	n := w.nodes[0]

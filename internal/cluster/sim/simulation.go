@@ -19,7 +19,7 @@ import (
 	"io"
 	"math/rand/v2"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/cluster/wire"
 )
@@ -29,7 +29,7 @@ type Options struct {
 	Nodes  int
 	Faults []string // names of faults that may happen; nil = DefaultFaults
 	// FaultTime is how long faults happen; 0 = the seed chooses.
-	FaultTime cluster.Millis
+	FaultTime model.Millis
 	// Refused sets cluster-crash-detection to refused in all simulations, not only in a third of
 	// them.
 	Refused bool
@@ -49,10 +49,10 @@ type Options struct {
 // Result is the outcome of one simulation.
 type Result struct {
 	Seed         uint64
-	Err          error          // nil: no invariant violated, the cluster healed
-	Hash         uint64         // of the whole history
-	Virtual      cluster.Millis // time passed in the simulation
-	HealTime     cluster.Millis // from the end of the faults to agreement
+	Err          error        // nil: no invariant violated, the cluster healed
+	Hash         uint64       // of the whole history
+	Virtual      model.Millis // time passed in the simulation
+	HealTime     model.Millis // from the end of the faults to agreement
 	Steps        int
 	Messages     int
 	Elections    int // number of elections won
@@ -73,7 +73,7 @@ type Simulation struct {
 	opt   Options
 	seed  uint64
 	rnd   *rand.Rand
-	cfg   cluster.Settings
+	cfg   model.Settings
 	now   int64
 	seq   uint64
 	queue []event // a heap, see push
@@ -87,10 +87,10 @@ type Simulation struct {
 	faults  faults
 	checker checker
 	decoder wire.Decoder
-	message cluster.Message // the one being received
-	frames  []*frame        // free list
-	bufs    [][]byte        // of frames, to be used again
-	pool    cluster.Pool
+	message model.Message // the one being received
+	frames  []*frame      // free list
+	bufs    [][]byte      // of frames, to be used again
+	pool    model.Pool
 
 	shorthand shorthand // of the gossip that is held back
 	ledger    ledger    // with Options.Safe
@@ -133,7 +133,7 @@ func Run(seed uint64, opt Options) Result { return new(runner).run(seed, opt) }
 
 // A runner runs simulations one after the other, each in the memory of the previous one.
 type runner struct {
-	pool   cluster.Pool
+	pool   model.Pool
 	frames []*frame
 	queue  []event
 }
@@ -150,19 +150,19 @@ func (r *runner) run(seed uint64, opt Options) Result {
 		n.disk.empty()
 	}
 	r.pool, r.frames, r.queue = w.pool, w.frames, w.queue[:0]
-	w.res.Err, w.res.Hash, w.res.Virtual = w.err, w.hash, cluster.Millis(w.now/ms)
+	w.res.Err, w.res.Hash, w.res.Virtual = w.err, w.hash, model.Millis(w.now/ms)
 	return w.res
 }
 
 // defaultSettings uses the settings of a new server, except for the node timeout.
-func (w *Simulation) defaultSettings(timeout cluster.Millis) {
-	w.cfg = cluster.DefaultSettings()
+func (w *Simulation) defaultSettings(timeout model.Millis) {
+	w.cfg = model.DefaultSettings()
 	if !w.opt.newMemory {
 		w.cfg.Pool = &w.pool
 	}
 	w.cfg.NoEvents = w.opt.Trace == nil
 	w.cfg.NodeTimeout, w.cfg.CompactBus = timeout, true
-	w.cfg.Ports = cluster.Addr{Port: clientPort, BusPort: busPort}
+	w.cfg.Ports = model.Addr{Port: clientPort, BusPort: busPort}
 }
 
 func newSimulation(seed uint64, opt Options) *Simulation {
@@ -171,7 +171,7 @@ func newSimulation(seed uint64, opt Options) *Simulation {
 		byIP: map[string]*node{}, hash: 14695981039346656037,
 	}
 	w.res.Seed = seed
-	w.defaultSettings(cluster.Millis(1500 + w.rnd.IntN(3500)))
+	w.defaultSettings(model.Millis(1500 + w.rnd.IntN(3500)))
 	w.cfg.RequireFullCoverage = !w.chance(6)
 	w.cfg.AllowReplicaMigration = !w.chance(6)
 	w.cfg.SlotlessFailover = !w.chance(6)
@@ -183,18 +183,17 @@ func newSimulation(seed uint64, opt Options) *Simulation {
 	}
 	if w.chance(3) || opt.Refused {
 		w.cfg.CrashDetection = true
-		w.cfg.RefusedPeriod = cluster.Millis(w.rnd.IntN(600))
+		w.cfg.RefusedPeriod = model.Millis(w.rnd.IntN(600))
 	}
 	switch w.rnd.IntN(4) {
 	case 0:
-		w.cfg.SetElectionDelay(cluster.ScaledElectionDelay(w.cfg.NodeTimeout))
+		w.cfg.SetElectionDelay(model.ScaledElectionDelay(w.cfg.NodeTimeout))
 	case 1:
 		w.cfg.SetElectionDelay(100)
 	}
 	w.cfg.WatchPrimary = seed%3 == 0 || opt.Voters && seed%3 == 1
 	w.cfg.CompactBus = seed%5 != 4
 	w.cfg.EarlyElection = w.seed%4 != 3
-	w.cfg.Flaw = map[string]cluster.Flaw{"vote": cluster.FlawVote, "record": cluster.FlawRecord, "move": cluster.FlawMove}[opt.Flaw]
 	if opt.Safe {
 		w.cfg.SafeWrites, w.cfg.DurableData = true, w.chance(3)
 	}
@@ -221,7 +220,7 @@ func (w *Simulation) live() {
 		w.createFromFiles()
 	}
 	if w.opt.Voters && w.err == nil {
-		w.nodes[0].admin(cluster.SetVoters{Auto: true})
+		w.nodes[0].admin(model.SetVoters{Auto: true})
 	}
 	w.runUntil(w.now+30*second+20*T, w.checker.agreed)
 	if w.err == nil && w.checker.agreed() != nil {
@@ -246,7 +245,7 @@ func (w *Simulation) live() {
 	// FAIL is cleared 2T after it was set, elections are tried again after 4T, and several
 	// shards may have to wait for each other. What takes longer than this is stuck.
 	w.runUntil(w.now+60*second+40*T, w.agreedOrRepaired)
-	w.res.HealTime = cluster.Millis((w.now - healed) / ms)
+	w.res.HealTime = model.Millis((w.now - healed) / ms)
 	if w.err == nil {
 		if err := w.checker.agreed(); err != nil {
 			w.fail(nil, "18", "no agreement %d ms after healing: %v", w.res.HealTime, err)
@@ -393,7 +392,7 @@ func (w *Simulation) between(lo, hi int64) int64 { return lo + w.rnd.Int64N(max(
 func (w *Simulation) chance(n int) bool { return w.rnd.IntN(n) == 0 }
 
 // mixReady adds to the trace hash what a step asks for that no message shows.
-func (w *Simulation) mixReady(rd *cluster.Ready) {
+func (w *Simulation) mixReady(rd *model.Ready) {
 	var flags, tasks uint64
 	for i, set := range [...]bool{rd.Save != nil, rd.Sync, rd.Claim, rd.Later, rd.Promote, rd.View != nil, rd.Silence > 0, rd.Silence < 0} {
 		if set {
@@ -401,7 +400,7 @@ func (w *Simulation) mixReady(rd *cluster.Ready) {
 		}
 	}
 	for _, t := range rd.Tasks {
-		if _, logs := t.(cluster.Event); !logs { // there are events only with a trace
+		if _, logs := t.(model.Event); !logs { // there are events only with a trace
 			tasks++
 		}
 	}

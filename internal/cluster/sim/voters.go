@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Simulations with voter lists (Options.Voters) begin with one to three shards. Operators switch
@@ -26,7 +26,7 @@ func (w *Simulation) follows(i, primaries int) bool {
 // switchVoters sends CLUSTER VOTERS to a node, mostly with AUTO.
 func (f *faults) switchVoters() {
 	if n := f.awake(); n != nil && f.w.opt.Voters {
-		n.admin(cluster.SetVoters{Auto: !f.w.chance(3)})
+		n.admin(model.SetVoters{Auto: !f.w.chance(3)})
 	}
 }
 
@@ -39,7 +39,7 @@ func (f *faults) restoreVoters() {
 				left++
 			}
 		}
-		if list != nil && left <= len(list)/2 && !n.view.Mine.Empty() && n.admin(cluster.ResetVoters{}) == nil {
+		if list != nil && left <= len(list)/2 && !n.view.Mine.Empty() && n.admin(model.ResetVoters{}) == nil {
 			f.seized = true
 		}
 	}
@@ -56,12 +56,12 @@ func (c *checker) votersAgree() bool {
 
 // votersChanged checks that a node's voter set only moves forward, and that the successor of a list
 // is unique (31).
-func (c *checker) votersChanged(n *node, old, v *cluster.View) {
+func (c *checker) votersChanged(n *node, old, v *model.View) {
 	was, now := old.Voters, v.Voters
 	if now.Version == was.Version || n.adminThisStep {
 		return
 	}
-	if old.State == cluster.StateOK {
+	if old.State == model.StateOK {
 		n.state.fresh = nil // it has heard from a majority of the old voters
 	}
 	if now.Version < was.Version {
@@ -80,7 +80,7 @@ func (c *checker) votersChanged(n *node, old, v *cluster.View) {
 
 // elected checks that a winner among listed voters had a majority of them, itself included, and is
 // the only winner of its epoch (4).
-func (c *checker) elected(n *node, old *cluster.View) {
+func (c *checker) elected(n *node, old *model.View) {
 	me, list := n.view.Myself(), old.Voters.List
 	votes := 0
 	for _, id := range list {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // Small clusters keep all invariants while their voters change.
@@ -45,7 +45,7 @@ func TestNoMarkerNamesTheNodeItself(t *testing.T) {
 	w := newSimulation(1, Options{Nodes: 2})
 	w.createShards(1)
 	replica := w.nodes[1]
-	replica.admin(cluster.LoadMarkers{Migrating: []cluster.SlotMark{{Slot: 7, Node: replica.id}}})
+	replica.admin(model.LoadMarkers{Migrating: []model.SlotMark{{Slot: 7, Node: replica.id}}})
 	if to := replica.view.MigratingTo(7); to != nil {
 		t.Errorf("slot 7 migrates to %v", to.ID)
 	}
@@ -57,10 +57,10 @@ func TestForgottenPrimaryStops(t *testing.T) {
 	w := newSimulation(1, Options{Nodes: 4, Voters: true})
 	w.cfg.BlacklistTTL = 600_000
 	w.createShards(2)
-	w.nodes[0].admin(cluster.SetVoters{Auto: true})
+	w.nodes[0].admin(model.SetVoters{Auto: true})
 	w.runUntil(w.now+20*second, nil)
 	old, others := w.nodes[0], w.nodes[1:]
-	forget := cluster.Forget{Node: old.id.String()}
+	forget := model.Forget{Node: old.id.String()}
 	if err := others[0].admin(forget); err == nil {
 		t.Fatal("a running primary was forgotten")
 	}
@@ -74,7 +74,7 @@ func TestForgottenPrimaryStops(t *testing.T) {
 	w.runUntil(w.now+20*second, nil)
 	old.resume()
 	w.runUntil(w.now+30*second, nil)
-	if w.err != nil || old.view.State == cluster.StateOK && !old.view.Mine.Empty() {
+	if w.err != nil || old.view.State == model.StateOK && !old.view.Mine.Empty() {
 		t.Errorf("the forgotten node has state %d and %d slots, %v", old.view.State, old.view.Mine.Len(), w.err)
 	}
 }
@@ -85,7 +85,7 @@ func TestPrimaryThatForgotItsSuccessorStops(t *testing.T) {
 		w := newSimulation(1, Options{Nodes: shards + 2, Voters: true})
 		w.cfg.BlacklistTTL = 600_000
 		w.createShards(shards)
-		w.nodes[0].admin(cluster.SetVoters{Auto: true})
+		w.nodes[0].admin(model.SetVoters{Auto: true})
 		w.runUntil(w.now+20*second, nil)
 		old := w.nodes[0]
 		slot := old.view.Mine.Next(0)
@@ -93,14 +93,14 @@ func TestPrimaryThatForgotItsSuccessorStops(t *testing.T) {
 		w.runUntil(w.now+3*int64(w.cfg.NodeTimeout)*ms, nil)
 		successor := w.nodes[slices.IndexFunc(w.nodes, func(n *node) bool { return n != old && n.view.Mine.Has(slot) })]
 		old.paused = false // the command comes before the messages that have waited
-		if err := old.admin(cluster.Forget{Node: successor.id.String()}); err != nil {
+		if err := old.admin(model.Forget{Node: successor.id.String()}); err != nil {
 			t.Fatal(err)
 		}
 		old.paused = true
 		old.resume()
 		for end := w.now + 30*second; w.now < end && w.err == nil; {
 			w.runUntil(w.now+50*ms, nil)
-			if old.view.State == cluster.StateOK && old.view.Mine.Has(slot) {
+			if old.view.State == model.StateOK && old.view.Mine.Has(slot) {
 				t.Fatalf("%d shards: the replaced primary serves", shards)
 			}
 		}
@@ -116,17 +116,17 @@ func TestAnyNodeMayFail(t *testing.T) {
 		for victim := range 2 * (shards + 2) {
 			w := newSimulation(1, Options{Nodes: shards + 2, Voters: true, Safe: victim%2 == 1})
 			w.createShards(shards)
-			w.nodes[0].admin(cluster.SetVoters{Auto: true})
+			w.nodes[0].admin(model.SetVoters{Auto: true})
 			w.runUntil(w.now+20*second, nil)
 			w.nodes[victim/2].losePower()
 			w.runUntil(w.now+3*int64(w.cfg.NodeTimeout)*ms, nil)
 			served := 0
 			for _, n := range w.nodes {
-				if n.up && n.view.State == cluster.StateOK && (!w.opt.Safe || n.mayServe()) {
+				if n.up && n.view.State == model.StateOK && (!w.opt.Safe || n.mayServe()) {
 					served += n.view.Mine.Len()
 				}
 			}
-			if w.err != nil || served != cluster.SlotCount {
+			if w.err != nil || served != model.SlotCount {
 				t.Errorf("%d shards, safe %v, without node %d: %d slots are served, %v", shards, w.opt.Safe, victim/2, served, w.err)
 			}
 		}

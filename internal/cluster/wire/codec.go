@@ -1,4 +1,4 @@
-// Package wire is the codec of the cluster bus: it converts between cluster.Message and the bytes
+// Package wire is the codec of the cluster bus: it converts between model.Message and the bytes
 // that Redis, Valkey and Skein nodes exchange. It does no I/O.
 //
 // Read codec.go (the layout, Encode and Decoder), then frame.go (splitting a stream into messages)
@@ -13,7 +13,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // The bytes of a bus message, all integers big endian.
@@ -81,7 +81,7 @@ const (
 	offState        = 2252
 	offMFlags       = 2253
 
-	updateLen     = 8 + cluster.IDLen + cluster.SlotCount/8
+	updateLen     = 8 + model.IDLen + model.SlotCount/8
 	publishHeader = 4 + 4     // channel length, payload length
 	moduleHeader  = 8 + 4 + 1 // module id, payload length, kind
 
@@ -125,10 +125,10 @@ func discard(format string, args ...any) error {
 // has MFlagExtData, since receivers look at them only then. A message of an unknown type is
 // only its header. Encode panics on a Message that no layout can hold (a light PING, more
 // than 65535 gossip entries, texts of 64 KiB). Addresses are cut to 45 bytes.
-func Encode(dst []byte, m *cluster.Message) []byte {
+func Encode(dst []byte, m *model.Message) []byte {
 	start := len(dst)
 	if m.Light {
-		if m.Type != cluster.TypePublish && m.Type != cluster.TypePublishShard && m.Type != cluster.TypeModule {
+		if m.Type != model.TypePublish && m.Type != model.TypePublishShard && m.Type != model.TypeModule {
 			panic(fmt.Sprintf("cluster: encode: no light form of %v", m.Type))
 		}
 		dst = append(dst, signature...)
@@ -143,9 +143,9 @@ func Encode(dst []byte, m *cluster.Message) []byte {
 }
 
 // encodeData appends what follows the header, and completes the message that begins at start.
-func encodeData(dst []byte, start int, m *cluster.Message) []byte {
+func encodeData(dst []byte, start int, m *model.Message) []byte {
 	switch m.Type {
-	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
+	case model.TypePing, model.TypePong, model.TypeMeet:
 		if len(m.Gossip) > 1<<16-1 {
 			panic(fmt.Sprintf("cluster: encode: %d gossip entries", len(m.Gossip)))
 		}
@@ -154,24 +154,24 @@ func encodeData(dst []byte, start int, m *cluster.Message) []byte {
 		for i := range m.Gossip {
 			encodeGossip((*[gossipLen]byte)(dst[n+i*gossipLen:]), &m.Gossip[i])
 		}
-		if m.MFlags&cluster.MFlagExtData != 0 {
+		if m.MFlags&model.MFlagExtData != 0 {
 			dst = encodeExtensions(dst, &m.Ext)
 			if m.Digest != 0 {
 				dst = appendPongTimes(dst, m)
 			}
 		}
-	case cluster.TypeFail:
+	case model.TypeFail:
 		dst = append(dst, m.Fail[:]...)
-	case cluster.TypePublish, cluster.TypePublishShard:
+	case model.TypePublish, model.TypePublishShard:
 		dst = be32(dst, uint32(len(m.Pub.Channel)))
 		dst = be32(dst, uint32(len(m.Pub.Payload)))
 		dst = append(dst, m.Pub.Channel...)
 		dst = append(dst, m.Pub.Payload...)
-	case cluster.TypeUpdate:
+	case model.TypeUpdate:
 		dst = binary.BigEndian.AppendUint64(dst, m.Update.ConfigEpoch)
 		dst = append(dst, m.Update.Node[:]...)
 		dst = appendSlots(dst, m.Update.Slots)
-	case cluster.TypeModule:
+	case model.TypeModule:
 		dst = binary.LittleEndian.AppendUint64(dst, m.Module.ID)
 		dst = be32(dst, uint32(len(m.Module.Payload)))
 		dst = append(dst, m.Module.Kind)
@@ -186,7 +186,7 @@ func encodeData(dst []byte, start int, m *cluster.Message) []byte {
 }
 
 // encodeHeader writes the full header except for totlen, which stays zero.
-func encodeHeader(b *[headerLen]byte, m *cluster.Message) {
+func encodeHeader(b *[headerLen]byte, m *model.Message) {
 	copy(b[:], signature)
 	binary.BigEndian.PutUint32(b[offTotlen:], 0)
 	binary.BigEndian.PutUint16(b[offVersion:], busVersion)
@@ -196,16 +196,16 @@ func encodeHeader(b *[headerLen]byte, m *cluster.Message) {
 	binary.BigEndian.PutUint64(b[offCurrentEpoch:], m.CurrentEpoch)
 	binary.BigEndian.PutUint64(b[offConfigEpoch:], m.ConfigEpoch)
 	binary.BigEndian.PutUint64(b[offOffset:], m.Offset)
-	*(*cluster.NodeID)(b[offSender:]) = m.Sender
+	*(*model.NodeID)(b[offSender:]) = m.Sender
 	if m.Slots != nil {
-		*(*cluster.SlotSet)(b[offSlots:]) = *m.Slots
+		*(*model.SlotSet)(b[offSlots:]) = *m.Slots
 	} else {
-		*(*cluster.SlotSet)(b[offSlots:]) = cluster.SlotSet{}
+		*(*model.SlotSet)(b[offSlots:]) = model.SlotSet{}
 	}
-	*(*cluster.NodeID)(b[offReplicaOf:]) = m.ReplicaOf
+	*(*model.NodeID)(b[offReplicaOf:]) = m.ReplicaOf
 	clear(b[offIP:offClusterID])
 	copy(b[offIP:offIP+ipLen-1], m.IP)
-	if m.Type <= cluster.TypeMeet {
+	if m.Type <= model.TypeMeet {
 		binary.BigEndian.PutUint16(b[offCount:], uint16(len(m.Gossip)))
 		count, _ := measureExtensions(m)
 		binary.BigEndian.PutUint16(b[offExtensions:], uint16(count))
@@ -220,8 +220,8 @@ func encodeHeader(b *[headerLen]byte, m *cluster.Message) {
 	b[offState], b[offMFlags], b[offMFlags+1], b[offMFlags+2] = m.State, m.MFlags, 0, 0
 }
 
-func encodeGossip(b *[gossipLen]byte, g *cluster.GossipEntry) {
-	*(*cluster.NodeID)(b[:]) = g.Node
+func encodeGossip(b *[gossipLen]byte, g *model.GossipEntry) {
+	*(*model.NodeID)(b[:]) = g.Node
 	binary.BigEndian.PutUint32(b[40:], g.PingSentSec)
 	binary.BigEndian.PutUint32(b[44:], g.PongRecvSec)
 	*(*[ipLen]byte)(b[48:]) = [ipLen]byte{}
@@ -235,7 +235,7 @@ func encodeGossip(b *[gossipLen]byte, g *cluster.GossipEntry) {
 
 // encodeExtensions appends the extensions present in e in the order in which Valkey sends
 // them, then those of later versions, and finally Redis 8's secret.
-func encodeExtensions(dst []byte, e *cluster.Extensions) []byte {
+func encodeExtensions(dst []byte, e *model.Extensions) []byte {
 	text := func(kind uint16, s string) {
 		if s == "" {
 			return
@@ -262,22 +262,22 @@ func encodeExtensions(dst []byte, e *cluster.Extensions) []byte {
 		panic(fmt.Sprintf("cluster: encode: %d forgotten nodes", len(e.Forgotten)))
 	}
 	for i := range e.Forgotten {
-		dst = extHeader(dst, extForgotten, extHeaderLen+cluster.IDLen+8)
+		dst = extHeader(dst, extForgotten, extHeaderLen+model.IDLen+8)
 		dst = append(dst, e.Forgotten[i].Node[:]...)
 		dst = binary.BigEndian.AppendUint64(dst, e.Forgotten[i].TTLSec)
 	}
 	if !e.ShardID.IsZero() {
-		dst = append(extHeader(dst, extShardID, extHeaderLen+cluster.IDLen), e.ShardID[:]...)
+		dst = append(extHeader(dst, extShardID, extHeaderLen+model.IDLen), e.ShardID[:]...)
 	}
 	port(extClientPort, e.ClientPort)
 	port(extClientTLSPort, e.ClientTLSPort)
 	text(extZone, e.Zone)
-	if len(e.Secret) == cluster.IDLen {
+	if len(e.Secret) == model.IDLen {
 		kind := extIPv4OrSecret
 		if e.SecretForSkein {
 			kind = extSkeinSecret
 		}
-		dst = append(extHeader(dst, kind, extHeaderLen+cluster.IDLen), e.Secret...)
+		dst = append(extHeader(dst, kind, extHeaderLen+model.IDLen), e.Secret...)
 	}
 	return dst
 }
@@ -291,7 +291,7 @@ func extHeader(dst []byte, kind uint16, size int) []byte {
 // Decode reads one complete message; frame must be exactly the bytes that FrameLen cut off.
 // The error is ErrDiscard or ErrCloseLink, wrapped with the reason. Only the payloads of
 // Pub and Module point into frame.
-func Decode(frame []byte) (*cluster.Message, error) {
+func Decode(frame []byte) (*model.Message, error) {
 	var d Decoder
 	return d.Decode(frame)
 }
@@ -302,12 +302,12 @@ func Decode(frame []byte) (*cluster.Message, error) {
 // concurrent use.
 type Decoder struct {
 	ips  memo[ipText]
-	sets memo[*cluster.SlotSet] // the last set of each sender
+	sets memo[*model.SlotSet] // the last set of each sender
 }
 
 // Decode does what the function Decode does.
-func (d *Decoder) Decode(frame []byte) (*cluster.Message, error) {
-	m := new(cluster.Message)
+func (d *Decoder) Decode(frame []byte) (*model.Message, error) {
+	m := new(model.Message)
 	if err := d.DecodeInto(m, frame); err != nil {
 		return nil, err
 	}
@@ -316,7 +316,7 @@ func (d *Decoder) Decode(frame []byte) (*cluster.Message, error) {
 
 // DecodeInto decodes into an existing message, whose gossip section it overwrites. After an
 // error the contents of m are useless.
-func (d *Decoder) DecodeInto(m *cluster.Message, frame []byte) error {
+func (d *Decoder) DecodeInto(m *model.Message, frame []byte) error {
 	n, err := FrameLen(frame)
 	if err != nil {
 		return err
@@ -328,7 +328,7 @@ func (d *Decoder) DecodeInto(m *cluster.Message, frame []byte) error {
 		return discard("message version %d", v)
 	}
 	kind := binary.BigEndian.Uint16(frame[offType:])
-	*m = cluster.Message{Type: TypeOf(frame), Gossip: m.Gossip[:0], PongTimes: m.PongTimes[:0]}
+	*m = model.Message{Type: TypeOf(frame), Gossip: m.Gossip[:0], PongTimes: m.PongTimes[:0]}
 	if kind&(lightBit|compactBit) == lightBit|compactBit {
 		var header [headerLen]byte
 		data, err := expandHeader(&header, frame)
@@ -340,9 +340,9 @@ func (d *Decoder) DecodeInto(m *cluster.Message, frame []byte) error {
 	if kind&lightBit != 0 {
 		m.Light = true
 		switch m.Type {
-		case cluster.TypePublish, cluster.TypePublishShard:
+		case model.TypePublish, model.TypePublishShard:
 			err = decodePublish(m, frame[lightLen:])
-		case cluster.TypeModule:
+		case model.TypeModule:
 			err = decodeModule(m, frame[lightLen:])
 		default:
 			err = discard("light message of type %d", m.Type)
@@ -353,41 +353,41 @@ func (d *Decoder) DecodeInto(m *cluster.Message, frame []byte) error {
 }
 
 // decodeFull reads a message with a full header. m.Type is set already.
-func (d *Decoder) decodeFull(m *cluster.Message, header, data []byte) error {
+func (d *Decoder) decodeFull(m *model.Message, header, data []byte) error {
 	m.MFlags = header[offMFlags]
 	switch m.Type {
-	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
+	case model.TypePing, model.TypePong, model.TypeMeet:
 		// Validated and read below, once the sender's flags are known.
-	case cluster.TypeFail:
-		if len(data) != cluster.IDLen {
+	case model.TypeFail:
+		if len(data) != model.IDLen {
 			return badLength(m.Type, data)
 		}
-		m.Fail = cluster.NodeID(data)
-	case cluster.TypePublish, cluster.TypePublishShard:
+		m.Fail = model.NodeID(data)
+	case model.TypePublish, model.TypePublishShard:
 		if err := decodePublish(m, data); err != nil {
 			return err
 		}
-	case cluster.TypeAuthRequest, cluster.TypeAuthAck, cluster.TypeMFStart:
+	case model.TypeAuthRequest, model.TypeAuthAck, model.TypeMFStart:
 		if len(data) != 0 {
 			return badLength(m.Type, data)
 		}
-	case cluster.TypeUpdate:
+	case model.TypeUpdate:
 		if len(data) != updateLen {
 			return badLength(m.Type, data)
 		}
-		m.Update = &cluster.Update{
+		m.Update = &model.Update{
 			ConfigEpoch: binary.BigEndian.Uint64(data),
-			Node:        cluster.NodeID(data[8:]),
+			Node:        model.NodeID(data[8:]),
 		}
-		m.Update.Slots = d.slots(m.Update.Node, data[8+cluster.IDLen:])
-	case cluster.TypeModule:
+		m.Update.Slots = d.slots(m.Update.Node, data[8+model.IDLen:])
+	case model.TypeModule:
 		if err := decodeModule(m, data); err != nil {
 			return err
 		}
 	}
 	m.Port = binary.BigEndian.Uint16(header[offPort:])
-	m.Features = cluster.Features(header[offFeatures])
-	m.VoterMode = cluster.VoterMode(binary.BigEndian.Uint32(header[offVoterMode:]))
+	m.Features = model.Features(header[offFeatures])
+	m.VoterMode = model.VoterMode(binary.BigEndian.Uint32(header[offVoterMode:]))
 	m.VoterVersion = binary.BigEndian.Uint64(header[offVoterVersion:])
 	m.ClusterID = binary.BigEndian.Uint64(header[offClusterID:])
 	m.PPort = binary.BigEndian.Uint16(header[offPPort:])
@@ -395,14 +395,14 @@ func (d *Decoder) decodeFull(m *cluster.Message, header, data []byte) error {
 	m.CurrentEpoch = binary.BigEndian.Uint64(header[offCurrentEpoch:])
 	m.ConfigEpoch = binary.BigEndian.Uint64(header[offConfigEpoch:])
 	m.Offset = binary.BigEndian.Uint64(header[offOffset:])
-	m.Sender = cluster.NodeID(header[offSender:])
-	m.ReplicaOf = cluster.NodeID(header[offReplicaOf:])
-	m.Flags = cluster.Flags(binary.BigEndian.Uint16(header[offFlags:]))
+	m.Sender = model.NodeID(header[offSender:])
+	m.ReplicaOf = model.NodeID(header[offReplicaOf:])
+	m.Flags = model.Flags(binary.BigEndian.Uint16(header[offFlags:]))
 	m.State = header[offState]
-	if m.Type <= cluster.TypeMeet {
+	if m.Type <= model.TypeMeet {
 		count := int(binary.BigEndian.Uint16(header[offCount:]))
 		exts := int(binary.BigEndian.Uint16(header[offExtensions:]))
-		if m.MFlags&cluster.MFlagExtData == 0 {
+		if m.MFlags&model.MFlagExtData == 0 {
 			exts = 0
 		}
 		if err := d.decodePing(m, data, count, exts); err != nil {
@@ -414,11 +414,11 @@ func (d *Decoder) decodeFull(m *cluster.Message, header, data []byte) error {
 	return nil
 }
 
-func badLength(t cluster.Type, data []byte) error {
+func badLength(t model.Type, data []byte) error {
 	return discard("%v of %d bytes", t, headerLen+len(data))
 }
 
-func decodePublish(m *cluster.Message, data []byte) error {
+func decodePublish(m *model.Message, data []byte) error {
 	if len(data) < publishHeader {
 		return discard("%v without lengths", m.Type)
 	}
@@ -428,18 +428,18 @@ func decodePublish(m *cluster.Message, data []byte) error {
 	if c+p != uint64(len(data)) {
 		return discard("%v of %d + %d bytes in %d", m.Type, c, p, len(data))
 	}
-	m.Pub = &cluster.Publish{Channel: data[:c:c], Payload: data[c:]}
+	m.Pub = &model.Publish{Channel: data[:c:c], Payload: data[c:]}
 	return nil
 }
 
-func decodeModule(m *cluster.Message, data []byte) error {
+func decodeModule(m *model.Message, data []byte) error {
 	if len(data) < moduleHeader {
 		return discard("module message without header")
 	}
 	if n := uint64(binary.BigEndian.Uint32(data[8:])); n != uint64(len(data)-moduleHeader) {
 		return discard("module message of %d bytes in %d", n, len(data)-moduleHeader)
 	}
-	m.Module = &cluster.Module{
+	m.Module = &model.Module{
 		ID:      binary.LittleEndian.Uint64(data),
 		Kind:    data[12],
 		Payload: data[moduleHeader:],
@@ -449,7 +449,7 @@ func decodeModule(m *cluster.Message, data []byte) error {
 
 // decodePing reads gossip and extensions, and checks in this order: the gossip count must
 // fit, then each extension, then the total length must be exact.
-func (d *Decoder) decodePing(m *cluster.Message, data []byte, count, exts int) error {
+func (d *Decoder) decodePing(m *model.Message, data []byte, count, exts int) error {
 	if count*gossipLen > len(data) {
 		return discard("%v with %d gossip entries in %d bytes", m.Type, count, len(data))
 	}
@@ -486,15 +486,15 @@ func (d *Decoder) decodePing(m *cluster.Message, data []byte, count, exts int) e
 	return nil
 }
 
-func (d *Decoder) decodeGossip(g *cluster.GossipEntry, b []byte) {
+func (d *Decoder) decodeGossip(g *model.GossipEntry, b []byte) {
 	b = b[:gossipLen]
-	g.Node = cluster.NodeID(b)
+	g.Node = model.NodeID(b)
 	g.PingSentSec = binary.BigEndian.Uint32(b[40:])
 	g.PongRecvSec = binary.BigEndian.Uint32(b[44:])
 	g.IP = d.ip(b[48:])
 	g.Port = binary.BigEndian.Uint16(b[94:])
 	g.BusPort = binary.BigEndian.Uint16(b[96:])
-	g.Flags = cluster.Flags(binary.BigEndian.Uint16(b[98:]))
+	g.Flags = model.Flags(binary.BigEndian.Uint16(b[98:]))
 	g.PPort = binary.BigEndian.Uint16(b[100:])
 }
 
@@ -502,28 +502,28 @@ func (d *Decoder) decodeGossip(g *cluster.GossipEntry, b []byte) {
 // forgotten nodes add up. Type 4 is a client's IPv4 address if Valkey sends it, and 40
 // bytes of secret if Redis 8 does. Only Valkey sets bit LightPubSub in its header. To take
 // one for the other would spread the secret as an address.
-func decodeExtension(e *cluster.Extensions, kind uint16, data []byte, sender cluster.Flags) error {
+func decodeExtension(e *model.Extensions, kind uint16, data []byte, sender model.Flags) error {
 	switch kind {
 	case extHostname:
 		return extText(&e.Hostname, kind, data)
 	case extNodename:
 		return extText(&e.Nodename, kind, data)
 	case extForgotten:
-		if len(data) < cluster.IDLen+8 {
+		if len(data) < model.IDLen+8 {
 			return discard("extension %d with %d bytes of data", kind, len(data))
 		}
-		e.Forgotten = append(e.Forgotten, cluster.Forgotten{Node: cluster.NodeID(data), TTLSec: binary.BigEndian.Uint64(data[cluster.IDLen:])})
+		e.Forgotten = append(e.Forgotten, model.Forgotten{Node: model.NodeID(data), TTLSec: binary.BigEndian.Uint64(data[model.IDLen:])})
 	case extShardID:
-		if len(data) < cluster.IDLen {
+		if len(data) < model.IDLen {
 			return discard("extension %d with %d bytes of data", kind, len(data))
 		}
 		// An id that nodes.conf could not hold is treated as absent.
-		if id := cluster.NodeID(data); id.Valid() {
+		if id := model.NodeID(data); id.Valid() {
 			e.ShardID = id
 		}
 	case extIPv4OrSecret:
-		if !sender.Has(cluster.FlagLightPubSub) {
-			if len(data) == cluster.IDLen {
+		if !sender.Has(model.FlagLightPubSub) {
+			if len(data) == model.IDLen {
 				e.Secret, e.SecretForSkein = bytes.Clone(data), false
 			}
 			return nil
@@ -536,7 +536,7 @@ func decodeExtension(e *cluster.Extensions, kind uint16, data []byte, sender clu
 			e.ClientIPv4 = ip
 		}
 	case extSkeinSecret:
-		if len(data) == cluster.IDLen {
+		if len(data) == model.IDLen {
 			e.Secret, e.SecretForSkein = bytes.Clone(data), true
 		}
 	case extIPv6:
@@ -602,8 +602,8 @@ func (t *ipText) is(b []byte) bool {
 }
 
 // slots reads a bitmap and returns nil if it is empty.
-func (d *Decoder) slots(node cluster.NodeID, b []byte) *cluster.SlotSet {
-	set := (*cluster.SlotSet)(b)
+func (d *Decoder) slots(node model.NodeID, b []byte) *model.SlotSet {
+	set := (*model.SlotSet)(b)
 	places := d.sets.places(binary.LittleEndian.Uint64(node[:]))
 	for i := range places {
 		if places[i] != nil && *places[i] == *set {
@@ -645,13 +645,13 @@ func (t *memo[T]) missed() { t.misses++ }
 
 var (
 	zeros   [8]byte // the most padding that an extension needs
-	noSlots cluster.SlotSet
+	noSlots model.SlotSet
 )
 
 func be16(dst []byte, v uint16) []byte { return binary.BigEndian.AppendUint16(dst, v) }
 func be32(dst []byte, v uint32) []byte { return binary.BigEndian.AppendUint32(dst, v) }
 
-func appendSlots(dst []byte, s *cluster.SlotSet) []byte {
+func appendSlots(dst []byte, s *model.SlotSet) []byte {
 	if s == nil {
 		s = &noSlots
 	}

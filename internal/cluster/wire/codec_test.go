@@ -14,12 +14,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // The first bytes of a MEET, worked out by hand.
 func TestEncodeMeetHead(t *testing.T) {
-	got := Encode(nil, &cluster.Message{Type: cluster.TypeMeet, Port: 7000})
+	got := Encode(nil, &model.Message{Type: model.TypeMeet, Port: 7000})
 	want, _ := hex.DecodeString("52436D62" + "000008D0" + "0001" + "1B58" + "0002" + "0000")
 	if len(got) != 2256 || !bytes.Equal(got[:16], want) {
 		t.Errorf("MEET of %d bytes begins % X, want 2256 bytes, % X", len(got), got[:16], want)
@@ -37,8 +37,8 @@ func TestEncodePingLength(t *testing.T) {
 		{3, "", 2616},
 		{3, "node-1.example", 2640},
 	} {
-		m := &cluster.Message{Type: cluster.TypePing, MFlags: cluster.MFlagExtData, Gossip: make([]cluster.GossipEntry, tt.gossip),
-			Ext: cluster.Extensions{ShardID: testID('s'), Names: cluster.Names{Hostname: tt.hostname}}}
+		m := &model.Message{Type: model.TypePing, MFlags: model.MFlagExtData, Gossip: make([]model.GossipEntry, tt.gossip),
+			Ext: model.Extensions{ShardID: testID('s'), Names: model.Names{Hostname: tt.hostname}}}
 		b := Encode(nil, m)
 		if len(b) != tt.want || binary.BigEndian.Uint32(b[4:]) != uint32(tt.want) {
 			t.Errorf("%d entries, hostname %q: %d bytes, totlen %d, want %d",
@@ -50,14 +50,14 @@ func TestEncodePingLength(t *testing.T) {
 // Every field of the header, a gossip entry and each extension stands at its
 // documented offset: the expected bytes are placed by hand.
 func TestEncodeLayout(t *testing.T) {
-	m := &cluster.Message{
-		Type: cluster.TypePong, Port: 0x0102, PPort: 0x0304, BusPort: 0x0506,
+	m := &model.Message{
+		Type: model.TypePong, Port: 0x0102, PPort: 0x0304, BusPort: 0x0506,
 		CurrentEpoch: 0x1112131415161718, ConfigEpoch: 0x2122232425262728, Offset: 0x3132333435363738,
 		Sender: testID('a'), Slots: ranges(0, 5460), ReplicaOf: testID('b'), IP: "10.1.2.3",
-		Flags: cluster.FlagReplica | cluster.FlagMyself | cluster.FlagLightPubSub, State: cluster.StateFail, MFlags: cluster.MFlagExtData | cluster.MFlagPaused,
-		Gossip: []cluster.GossipEntry{{Node: testID('c'), PingSentSec: 0x41424344, PongRecvSec: 0x51525354,
-			IP: "::1", Port: 0x6162, BusPort: 0x6364, Flags: cluster.FlagPrimary | cluster.FlagPFail, PPort: 0x6566}},
-		Ext: cluster.Extensions{Forgotten: []cluster.Forgotten{{Node: testID('f'), TTLSec: 61}}, ShardID: testID('d'), Names: cluster.Names{Hostname: "h1", Nodename: "1234567",
+		Flags: model.FlagReplica | model.FlagMyself | model.FlagLightPubSub, State: model.StateFail, MFlags: model.MFlagExtData | model.MFlagPaused,
+		Gossip: []model.GossipEntry{{Node: testID('c'), PingSentSec: 0x41424344, PongRecvSec: 0x51525354,
+			IP: "::1", Port: 0x6162, BusPort: 0x6364, Flags: model.FlagPrimary | model.FlagPFail, PPort: 0x6566}},
+		Ext: model.Extensions{Forgotten: []model.Forgotten{{Node: testID('f'), TTLSec: 61}}, ShardID: testID('d'), Names: model.Names{Hostname: "h1", Nodename: "1234567",
 			ClientIPv4: "1.2.3.4", ClientIPv6: "::2", ClientPort: 0x7172, ClientTLSPort: 0x7374, Zone: "z"}},
 	}
 	want := make([]byte, 2256)
@@ -105,14 +105,14 @@ func TestEncodeLayout(t *testing.T) {
 
 func TestSlotBitmapOrder(t *testing.T) {
 	for _, tt := range []struct {
-		set  *cluster.SlotSet
+		set  *model.SlotSet
 		want map[int]byte // bytes of the bitmap that are neither 00 nor FF
 	}{
 		{ranges(0, 5460), map[int]byte{682: 0x1F}},
 		{ranges(5461, 10922), map[int]byte{682: 0xE0, 1365: 0x07}},
 		{ranges(10923, 16383), map[int]byte{1365: 0xF8}},
 	} {
-		for i, b := range Encode(nil, &cluster.Message{Type: cluster.TypeAuthAck, Slots: tt.set})[80:2128] {
+		for i, b := range Encode(nil, &model.Message{Type: model.TypeAuthAck, Slots: tt.set})[80:2128] {
 			if b != 0 && b != 0xFF || tt.want[i] != 0 {
 				if b != tt.want[i] {
 					t.Errorf("byte %d of the bitmap is %#02x, want %#02x", i, b, tt.want[i])
@@ -124,23 +124,23 @@ func TestSlotBitmapOrder(t *testing.T) {
 
 // The lengths of the types without gossip.
 func TestEncodeLengths(t *testing.T) {
-	pub := &cluster.Publish{Channel: []byte("news"), Payload: []byte("hello!")}
-	mod := &cluster.Module{ID: 7, Kind: 9, Payload: []byte("xyz")}
+	pub := &model.Publish{Channel: []byte("news"), Payload: []byte("hello!")}
+	mod := &model.Module{ID: 7, Kind: 9, Payload: []byte("xyz")}
 	for _, tt := range []struct {
-		m    cluster.Message
+		m    model.Message
 		want int
 	}{
-		{cluster.Message{Type: cluster.TypeFail, Fail: testID('x')}, 2296},
-		{cluster.Message{Type: cluster.TypePublish, Pub: pub}, 2264 + 10},
-		{cluster.Message{Type: cluster.TypePublishShard, Pub: pub}, 2264 + 10},
-		{cluster.Message{Type: cluster.TypeAuthRequest}, 2256},
-		{cluster.Message{Type: cluster.TypeAuthAck}, 2256},
-		{cluster.Message{Type: cluster.TypeUpdate, Update: &cluster.Update{Node: testID('u'), Slots: ranges(3, 3)}}, 4352},
-		{cluster.Message{Type: cluster.TypeMFStart}, 2256},
-		{cluster.Message{Type: cluster.TypeModule, Module: mod}, 2269 + 3},
-		{cluster.Message{Type: cluster.TypePublish, Light: true, Pub: pub}, 24 + 10},
-		{cluster.Message{Type: cluster.TypePublishShard, Light: true, Pub: pub}, 24 + 10},
-		{cluster.Message{Type: cluster.TypeModule, Light: true, Module: mod}, 29 + 3},
+		{model.Message{Type: model.TypeFail, Fail: testID('x')}, 2296},
+		{model.Message{Type: model.TypePublish, Pub: pub}, 2264 + 10},
+		{model.Message{Type: model.TypePublishShard, Pub: pub}, 2264 + 10},
+		{model.Message{Type: model.TypeAuthRequest}, 2256},
+		{model.Message{Type: model.TypeAuthAck}, 2256},
+		{model.Message{Type: model.TypeUpdate, Update: &model.Update{Node: testID('u'), Slots: ranges(3, 3)}}, 4352},
+		{model.Message{Type: model.TypeMFStart}, 2256},
+		{model.Message{Type: model.TypeModule, Module: mod}, 2269 + 3},
+		{model.Message{Type: model.TypePublish, Light: true, Pub: pub}, 24 + 10},
+		{model.Message{Type: model.TypePublishShard, Light: true, Pub: pub}, 24 + 10},
+		{model.Message{Type: model.TypeModule, Light: true, Module: mod}, 29 + 3},
 	} {
 		b := Encode(nil, &tt.m)
 		if len(b) != tt.want {
@@ -158,13 +158,13 @@ func TestEncodeLengths(t *testing.T) {
 
 // Each row breaks one rule in a good message.
 func TestDecodeRefuses(t *testing.T) {
-	ping := func() *cluster.Message {
-		return &cluster.Message{Type: cluster.TypePing, Sender: testID('a'), MFlags: cluster.MFlagExtData, Gossip: make([]cluster.GossipEntry, 2),
-			Ext: cluster.Extensions{Names: cluster.Names{Hostname: "host"}, ShardID: testID('s')}}
+	ping := func() *model.Message {
+		return &model.Message{Type: model.TypePing, Sender: testID('a'), MFlags: model.MFlagExtData, Gossip: make([]model.GossipEntry, 2),
+			Ext: model.Extensions{Names: model.Names{Hostname: "host"}, ShardID: testID('s')}}
 	}
-	pub := &cluster.Message{Type: cluster.TypePublish, Pub: &cluster.Publish{Channel: []byte("ch"), Payload: []byte("payload")}}
-	light := &cluster.Message{Type: cluster.TypePublish, Light: true, Pub: pub.Pub}
-	module := &cluster.Message{Type: cluster.TypeModule, Module: &cluster.Module{Payload: []byte("xyz")}}
+	pub := &model.Message{Type: model.TypePublish, Pub: &model.Publish{Channel: []byte("ch"), Payload: []byte("payload")}}
+	light := &model.Message{Type: model.TypePublish, Light: true, Pub: pub.Pub}
+	module := &model.Message{Type: model.TypeModule, Module: &model.Module{Payload: []byte("xyz")}}
 	const ext = 2256 + 2*104 // the first extension of ping
 	set16 := func(off int, v uint16) func([]byte) []byte {
 		return func(b []byte) []byte { binary.BigEndian.PutUint16(b[off:], v); return b }
@@ -181,7 +181,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name   string
-		m      *cluster.Message
+		m      *model.Message
 		break_ func([]byte) []byte
 		want   error
 	}{
@@ -206,9 +206,9 @@ func TestDecodeRefuses(t *testing.T) {
 		{"short forgotten node", ping(), set16(ext+4, extForgotten), ErrDiscard},
 		{"trailing bytes", ping(), resize(8), ErrDiscard},
 		{"cut short", ping(), resize(-8), ErrDiscard},
-		{"AUTH_REQUEST with data", &cluster.Message{Type: cluster.TypeAuthRequest}, resize(1), ErrDiscard},
-		{"FAIL without id", &cluster.Message{Type: cluster.TypeFail}, resize(-1), ErrDiscard},
-		{"UPDATE cut short", &cluster.Message{Type: cluster.TypeUpdate, Update: &cluster.Update{}}, resize(-1), ErrDiscard},
+		{"AUTH_REQUEST with data", &model.Message{Type: model.TypeAuthRequest}, resize(1), ErrDiscard},
+		{"FAIL without id", &model.Message{Type: model.TypeFail}, resize(-1), ErrDiscard},
+		{"UPDATE cut short", &model.Message{Type: model.TypeUpdate, Update: &model.Update{}}, resize(-1), ErrDiscard},
 		{"PUBLISH with a longer channel", pub, set32(2256, 3), ErrDiscard},
 		{"PUBLISH with lengths that overflow 32 bits", pub, set32(2256, 1<<32-7), ErrDiscard},
 		{"PUBLISH without lengths", pub, resize(-10), ErrDiscard},
@@ -232,7 +232,7 @@ func TestDecodeRefuses(t *testing.T) {
 
 // A message of a type nobody knows is well formed whatever its length.
 func TestDecodeUnknownType(t *testing.T) {
-	b := append(Encode(nil, &cluster.Message{Type: cluster.TypeCount + 5, Sender: testID('a'), CurrentEpoch: 9}), "whatever"...)
+	b := append(Encode(nil, &model.Message{Type: model.TypeCount + 5, Sender: testID('a'), CurrentEpoch: 9}), "whatever"...)
 	binary.BigEndian.PutUint32(b[4:], uint32(len(b)))
 	m, err := Decode(b)
 	if err != nil || m.CurrentEpoch != 9 || m.Sender != testID('a') {
@@ -241,10 +241,10 @@ func TestDecodeUnknownType(t *testing.T) {
 }
 
 func TestDecodeSkipsUnknownExtensions(t *testing.T) {
-	b := Encode(nil, &cluster.Message{Type: cluster.TypePing, MFlags: cluster.MFlagExtData, Ext: cluster.Extensions{Names: cluster.Names{Hostname: "host", Zone: "z"}}})
+	b := Encode(nil, &model.Message{Type: model.TypePing, MFlags: model.MFlagExtData, Ext: model.Extensions{Names: model.Names{Hostname: "host", Zone: "z"}}})
 	binary.BigEndian.PutUint16(b[2256+4:], 99)
 	m, err := Decode(b)
-	if err != nil || !reflect.DeepEqual(m.Ext, cluster.Extensions{Names: cluster.Names{Zone: "z"}}) {
+	if err != nil || !reflect.DeepEqual(m.Ext, model.Extensions{Names: model.Names{Zone: "z"}}) {
 		t.Errorf("Decode = %+v, %v, want zone z alone", m, err)
 	}
 }
@@ -254,52 +254,52 @@ func TestDecodeExtensionFour(t *testing.T) {
 	secret := []byte(strings.Repeat("5", 40))
 	for _, tt := range []struct {
 		name  string
-		flags cluster.Flags
-		ext   cluster.Extensions
-		want  cluster.Extensions
+		flags model.Flags
+		ext   model.Extensions
+		want  model.Extensions
 	}{
-		{"address from Valkey", cluster.FlagLightPubSub, cluster.Extensions{Names: cluster.Names{ClientIPv4: "10.0.0.1"}}, cluster.Extensions{Names: cluster.Names{ClientIPv4: "10.0.0.1"}}},
-		{"no address from Valkey", cluster.FlagLightPubSub, cluster.Extensions{Names: cluster.Names{ClientIPv4: "ten"}}, cluster.Extensions{}},
-		{"secret from Redis", 0, cluster.Extensions{Secret: secret}, cluster.Extensions{Secret: secret}},
-		{"secret from Skein", cluster.FlagLightPubSub, cluster.Extensions{Secret: secret, SecretForSkein: true}, cluster.Extensions{Secret: secret, SecretForSkein: true}},
-		{"another length from Redis", 0, cluster.Extensions{Names: cluster.Names{ClientIPv4: "10.0.0.1"}}, cluster.Extensions{}},
+		{"address from Valkey", model.FlagLightPubSub, model.Extensions{Names: model.Names{ClientIPv4: "10.0.0.1"}}, model.Extensions{Names: model.Names{ClientIPv4: "10.0.0.1"}}},
+		{"no address from Valkey", model.FlagLightPubSub, model.Extensions{Names: model.Names{ClientIPv4: "ten"}}, model.Extensions{}},
+		{"secret from Redis", 0, model.Extensions{Secret: secret}, model.Extensions{Secret: secret}},
+		{"secret from Skein", model.FlagLightPubSub, model.Extensions{Secret: secret, SecretForSkein: true}, model.Extensions{Secret: secret, SecretForSkein: true}},
+		{"another length from Redis", 0, model.Extensions{Names: model.Names{ClientIPv4: "10.0.0.1"}}, model.Extensions{}},
 	} {
-		m, err := Decode(Encode(nil, &cluster.Message{Type: cluster.TypePing, Flags: tt.flags, MFlags: cluster.MFlagExtData, Ext: tt.ext}))
+		m, err := Decode(Encode(nil, &model.Message{Type: model.TypePing, Flags: tt.flags, MFlags: model.MFlagExtData, Ext: tt.ext}))
 		if err != nil || !reflect.DeepEqual(m.Ext, tt.want) {
 			t.Errorf("%s: Decode = %+v, %v, want %+v", tt.name, m, err, tt.want)
 		}
 	}
-	b := Encode(nil, &cluster.Message{Type: cluster.TypePing, Flags: cluster.FlagLightPubSub, MFlags: cluster.MFlagExtData, Ext: cluster.Extensions{Secret: secret}})
+	b := Encode(nil, &model.Message{Type: model.TypePing, Flags: model.FlagLightPubSub, MFlags: model.MFlagExtData, Ext: model.Extensions{Secret: secret}})
 	if _, err := Decode(b); !errors.Is(err, ErrDiscard) {
 		t.Errorf("40 bytes without NUL as an address: %v, want ErrDiscard", err)
 	}
 }
 
 // randomMessage draws a message that is equal to what Decode makes of it.
-func randomMessage(r *rand.Rand) *cluster.Message {
-	id := func() cluster.NodeID { return testID("abcdef0123456789"[r.IntN(16)]) }
+func randomMessage(r *rand.Rand) *model.Message {
+	id := func() model.NodeID { return testID("abcdef0123456789"[r.IntN(16)]) }
 	text := func() string { return []string{"", "a", "1234567", "12345678", "node-7.example.org"}[r.IntN(5)] }
 	ip := func() string { return []string{"", "127.0.0.1", "10.1.2.3", "fe80::1"}[r.IntN(4)] }
-	set := func() *cluster.SlotSet {
+	set := func() *model.SlotSet {
 		if r.IntN(3) == 0 {
 			return nil
 		}
-		first := r.IntN(cluster.SlotCount)
-		return ranges(first, first+r.IntN(cluster.SlotCount-first), 77, 77)
+		first := r.IntN(model.SlotCount)
+		return ranges(first, first+r.IntN(model.SlotCount-first), 77, 77)
 	}
 	data := func() []byte { return make([]byte, r.IntN(100)) }
-	m := &cluster.Message{Type: cluster.Type(r.IntN(int(cluster.TypeCount)))}
+	m := &model.Message{Type: model.Type(r.IntN(int(model.TypeCount)))}
 	switch m.Type {
-	case cluster.TypePublish, cluster.TypePublishShard:
+	case model.TypePublish, model.TypePublishShard:
 		m.Light = r.IntN(2) == 0
-		m.Pub = &cluster.Publish{Channel: data(), Payload: data()}
-	case cluster.TypeModule:
+		m.Pub = &model.Publish{Channel: data(), Payload: data()}
+	case model.TypeModule:
 		m.Light = r.IntN(2) == 0
-		m.Module = &cluster.Module{ID: r.Uint64(), Kind: uint8(r.Uint32()), Payload: data()}
-	case cluster.TypeFail:
+		m.Module = &model.Module{ID: r.Uint64(), Kind: uint8(r.Uint32()), Payload: data()}
+	case model.TypeFail:
 		m.Fail = id()
-	case cluster.TypeUpdate:
-		m.Update = &cluster.Update{ConfigEpoch: r.Uint64(), Node: id(), Slots: set()}
+	case model.TypeUpdate:
+		m.Update = &model.Update{ConfigEpoch: r.Uint64(), Node: id(), Slots: set()}
 	}
 	if m.Light {
 		return m
@@ -307,30 +307,30 @@ func randomMessage(r *rand.Rand) *cluster.Message {
 	m.Port, m.PPort, m.BusPort = uint16(r.Uint32()), uint16(r.Uint32()), uint16(r.Uint32())
 	m.CurrentEpoch, m.ConfigEpoch, m.Offset = r.Uint64(), r.Uint64(), r.Uint64()
 	m.Sender, m.ReplicaOf, m.Slots, m.IP = id(), id(), set(), ip()
-	m.Flags, m.State, m.MFlags = cluster.Flags(r.Uint32()), uint8(r.IntN(2)), uint8(r.IntN(8))
-	if m.Type > cluster.TypeMeet {
+	m.Flags, m.State, m.MFlags = model.Flags(r.Uint32()), uint8(r.IntN(2)), uint8(r.IntN(8))
+	if m.Type > model.TypeMeet {
 		return m
 	}
 	for range r.IntN(6) {
-		m.Gossip = append(m.Gossip, cluster.GossipEntry{Node: id(), PingSentSec: r.Uint32(), PongRecvSec: r.Uint32(), IP: ip(),
-			Port: uint16(r.Uint32()), PPort: uint16(r.Uint32()), BusPort: uint16(r.Uint32()), Flags: cluster.Flags(r.Uint32())})
+		m.Gossip = append(m.Gossip, model.GossipEntry{Node: id(), PingSentSec: r.Uint32(), PongRecvSec: r.Uint32(), IP: ip(),
+			Port: uint16(r.Uint32()), PPort: uint16(r.Uint32()), BusPort: uint16(r.Uint32()), Flags: model.Flags(r.Uint32())})
 	}
-	if m.MFlags&cluster.MFlagExtData != 0 {
-		m.Ext = cluster.Extensions{Names: cluster.Names{Hostname: text(), Nodename: text(), ClientIPv6: text(), Zone: text(),
+	if m.MFlags&model.MFlagExtData != 0 {
+		m.Ext = model.Extensions{Names: model.Names{Hostname: text(), Nodename: text(), ClientIPv6: text(), Zone: text(),
 			ClientPort: uint16(r.IntN(3)), ClientTLSPort: uint16(r.IntN(3))}}
 		if r.IntN(2) == 0 {
 			m.Ext.ShardID = id()
 		}
 		for range r.IntN(3) {
-			m.Ext.Forgotten = append(m.Ext.Forgotten, cluster.Forgotten{Node: id(), TTLSec: r.Uint64()})
+			m.Ext.Forgotten = append(m.Ext.Forgotten, model.Forgotten{Node: id(), TTLSec: r.Uint64()})
 		}
 		if r.IntN(2) == 0 {
 			m.Digest = r.Uint64() | 1
 			for range r.IntN(6) {
-				m.PongTimes = append(m.PongTimes, cluster.PongTime{Rank: uint16(r.Uint32()), Sec: r.Uint32() >> r.IntN(32)})
+				m.PongTimes = append(m.PongTimes, model.PongTime{Rank: uint16(r.Uint32()), Sec: r.Uint32() >> r.IntN(32)})
 			}
 		}
-		if m.Flags.Has(cluster.FlagLightPubSub) {
+		if m.Flags.Has(model.FlagLightPubSub) {
 			m.Ext.ClientIPv4 = []string{"", "1.2.3.4"}[r.IntN(2)]
 		} else if r.IntN(2) == 0 {
 			m.Ext.Secret = make([]byte, 40)
@@ -350,7 +350,7 @@ func TestCodecRoundTrip(t *testing.T) {
 		if n := EncodedLen(m); n != len(b) {
 			t.Fatalf("EncodedLen = %d, want %d: %+v", n, len(b), m)
 		}
-		for _, decode := range []func([]byte) (*cluster.Message, error){Decode, d.Decode} {
+		for _, decode := range []func([]byte) (*model.Message, error){Decode, d.Decode} {
 			back, err := decode(b)
 			if err != nil || !sameMessage(m, back) {
 				t.Fatalf("Decode(Encode(m)) = %+v, %v, want %+v", back, err, m)
@@ -360,7 +360,7 @@ func TestCodecRoundTrip(t *testing.T) {
 }
 
 // sameMessage compares by value; an empty and a nil payload are the same.
-func sameMessage(a, b *cluster.Message) bool {
+func sameMessage(a, b *model.Message) bool {
 	ca, cb := *a, *b
 	ca.Slots, cb.Slots = nil, nil
 	if !a.Slots.Equal(b.Slots) {
@@ -369,7 +369,7 @@ func sameMessage(a, b *cluster.Message) bool {
 	return fmt.Sprintf("%+v", deref(&ca)) == fmt.Sprintf("%+v", deref(&cb))
 }
 
-func deref(m *cluster.Message) []any {
+func deref(m *model.Message) []any {
 	out := []any{*m}
 	if m.Pub != nil {
 		out = append(out, *m.Pub)
@@ -389,7 +389,7 @@ func deref(m *cluster.Message) []any {
 // A Decoder gives back the same set for a sender whose slots did not change.
 func TestDecoderSharesSets(t *testing.T) {
 	var d Decoder
-	b := Encode(nil, &cluster.Message{Type: cluster.TypePing, Sender: testID('a'), Slots: ranges(1, 9)})
+	b := Encode(nil, &model.Message{Type: model.TypePing, Sender: testID('a'), Slots: ranges(1, 9)})
 	m1, err1 := d.Decode(b)
 	clear(bytes.Clone(b))
 	m2, err2 := d.Decode(b)
@@ -409,7 +409,7 @@ func TestFramer(t *testing.T) {
 	var want [][]byte
 	for range 300 {
 		m := randomMessage(r)
-		if m.Type == cluster.TypePublish && r.IntN(4) == 0 {
+		if m.Type == model.TypePublish && r.IntN(4) == 0 {
 			m.Pub.Payload = make([]byte, 1<<19)
 		}
 		b := Encode(nil, m)
@@ -550,16 +550,16 @@ func BenchmarkDecodePing(b *testing.B) {
 }
 
 // benchPing is a ping in a cluster of 50 nodes.
-func benchPing() *cluster.Message {
-	m := &cluster.Message{Type: cluster.TypePing, Sender: testID('a'), Slots: ranges(0, 5460), MFlags: cluster.MFlagExtData,
-		Ext: cluster.Extensions{ShardID: testID('s')}}
+func benchPing() *model.Message {
+	m := &model.Message{Type: model.TypePing, Sender: testID('a'), Slots: ranges(0, 5460), MFlags: model.MFlagExtData,
+		Ext: model.Extensions{ShardID: testID('s')}}
 	for i := range 5 {
-		m.Gossip = append(m.Gossip, cluster.GossipEntry{Node: testID(byte('b' + i)), IP: fmt.Sprintf("10.0.0.%d", i), Port: 7000})
+		m.Gossip = append(m.Gossip, model.GossipEntry{Node: testID(byte('b' + i)), IP: fmt.Sprintf("10.0.0.%d", i), Port: 7000})
 	}
 	return m
 }
 
-func testID(c byte) (id cluster.NodeID) {
+func testID(c byte) (id model.NodeID) {
 	for i := range id {
 		id[i] = c
 	}
@@ -567,8 +567,8 @@ func testID(c byte) (id cluster.NodeID) {
 }
 
 // ranges builds a set of slots from pairs of first and last.
-func ranges(pairs ...int) *cluster.SlotSet {
-	s := new(cluster.SlotSet)
+func ranges(pairs ...int) *model.SlotSet {
+	s := new(model.SlotSet)
 	for i := 0; i < len(pairs); i += 2 {
 		for slot := pairs[i]; slot <= pairs[i+1]; slot++ {
 			s.Add(slot)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // The compact form, which Skein nodes send to each other. It is the same message with a shorter
@@ -22,8 +22,8 @@ const (
 )
 
 // EncodeCompact is Encode with the compact header. It is only for links on which
-// cluster.FeatureCompact has arrived.
-func EncodeCompact(dst []byte, m *cluster.Message) []byte {
+// model.FeatureCompact has arrived.
+func EncodeCompact(dst []byte, m *model.Message) []byte {
 	if m.Light {
 		return Encode(dst, m)
 	}
@@ -95,7 +95,7 @@ func expandHeader(header *[headerLen]byte, frame []byte) (data []byte, err error
 //	0            8                 12          14
 const pongTimesHeader = 14
 
-func newestPong(times []cluster.PongTime) (newest uint32) {
+func newestPong(times []model.PongTime) (newest uint32) {
 	for _, t := range times {
 		newest = max(newest, t.Sec)
 	}
@@ -103,7 +103,7 @@ func newestPong(times []cluster.PongTime) (newest uint32) {
 }
 
 // pongTimesLen returns the length of that extension.
-func pongTimesLen(times []cluster.PongTime) int {
+func pongTimesLen(times []model.PongTime) int {
 	n, newest := extHeaderLen+pongTimesHeader+3*len(times), newestPong(times)
 	for _, t := range times {
 		for age := newest - t.Sec; age >= 0x80; age >>= 7 {
@@ -113,7 +113,7 @@ func pongTimesLen(times []cluster.PongTime) int {
 	return (n + 7) &^ 7
 }
 
-func appendPongTimes(dst []byte, m *cluster.Message) []byte {
+func appendPongTimes(dst []byte, m *model.Message) []byte {
 	size, newest := pongTimesLen(m.PongTimes), newestPong(m.PongTimes)
 	if size > maxExtLen {
 		panic(fmt.Sprintf("cluster: encode: %d short gossip entries", len(m.PongTimes)))
@@ -127,7 +127,7 @@ func appendPongTimes(dst []byte, m *cluster.Message) []byte {
 	return append(dst, zeros[:end-len(dst)]...)
 }
 
-func decodePongTimes(m *cluster.Message, data []byte) error {
+func decodePongTimes(m *model.Message, data []byte) error {
 	if len(data) < pongTimesHeader || binary.BigEndian.Uint64(data) == 0 {
 		return discard("short gossip without a digest")
 	}
@@ -143,7 +143,7 @@ func decodePongTimes(m *cluster.Message, data []byte) error {
 		if n <= 0 || age > uint64(newest) {
 			return discard("short gossip entry with a bad time")
 		}
-		m.PongTimes = append(m.PongTimes, cluster.PongTime{Rank: binary.BigEndian.Uint16(data), Sec: newest - uint32(age)})
+		m.PongTimes = append(m.PongTimes, model.PongTime{Rank: binary.BigEndian.Uint16(data), Sec: newest - uint32(age)})
 		data = data[2+n:]
 	}
 	return nil

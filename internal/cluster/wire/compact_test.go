@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 func TestCompactRoundTrip(t *testing.T) {
@@ -15,7 +15,7 @@ func TestCompactRoundTrip(t *testing.T) {
 	for i := range 3000 {
 		m := randomMessage(r)
 		if !m.Light && i%4 == 0 { // slots without any pattern
-			m.Slots = new(cluster.SlotSet)
+			m.Slots = new(model.SlotSet)
 			for k := range m.Slots {
 				m.Slots[k] = []byte{0, 0xff, byte(r.Uint32())}[r.IntN(3)]
 			}
@@ -31,9 +31,9 @@ func TestCompactRoundTrip(t *testing.T) {
 }
 
 func TestCompactPingIsShort(t *testing.T) {
-	m := &cluster.Message{Type: cluster.TypePing, Sender: testID('a'), Slots: ranges(100, 5000), CurrentEpoch: 500, MFlags: cluster.MFlagExtData, Digest: 1}
+	m := &model.Message{Type: model.TypePing, Sender: testID('a'), Slots: ranges(100, 5000), CurrentEpoch: 500, MFlags: model.MFlagExtData, Digest: 1}
 	for i := range uint16(100) {
-		m.PongTimes = append(m.PongTimes, cluster.PongTime{Rank: i * 10, Sec: 1_800_000_000 - uint32(i%8)})
+		m.PongTimes = append(m.PongTimes, model.PongTime{Rank: i * 10, Sec: 1_800_000_000 - uint32(i%8)})
 	}
 	if n := len(EncodeCompact(nil, m)); n > 420 {
 		t.Errorf("a ping about 100 nodes has %d bytes", n)
@@ -41,7 +41,7 @@ func TestCompactPingIsShort(t *testing.T) {
 }
 
 func TestCutCompactMessageIsDropped(t *testing.T) {
-	m := &cluster.Message{Type: cluster.TypePing, Sender: testID('a'), MFlags: cluster.MFlagExtData, Digest: 1, PongTimes: []cluster.PongTime{{Sec: 9}}}
+	m := &model.Message{Type: model.TypePing, Sender: testID('a'), MFlags: model.MFlagExtData, Digest: 1, PongTimes: []model.PongTime{{Sec: 9}}}
 	b := EncodeCompact(nil, m)
 	for n := lightLen; n < len(b); n++ {
 		binary.BigEndian.PutUint32(b[offTotlen:], uint32(n))

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 // MaxFrame is the longest message accepted from a peer. Only PUBLISH and MODULE grow beyond
@@ -33,43 +33,43 @@ func FrameLen(b []byte) (int, error) {
 }
 
 // TypeOf returns the type of the message in a frame that a Framer has cut off.
-func TypeOf(frame []byte) cluster.Type {
+func TypeOf(frame []byte) model.Type {
 	kind := binary.BigEndian.Uint16(frame[offType:])
 	if kind&lightBit != 0 {
 		kind &^= lightBit | compactBit
 	}
-	return cluster.Type(kind)
+	return model.Type(kind)
 }
 
 // EncodedLen returns the number of bytes that Encode makes of m.
-func EncodedLen(m *cluster.Message) int {
+func EncodedLen(m *model.Message) int {
 	n := headerLen
 	if m.Light {
 		n = lightLen
 	}
 	switch m.Type {
-	case cluster.TypePing, cluster.TypePong, cluster.TypeMeet:
+	case model.TypePing, model.TypePong, model.TypeMeet:
 		_, size := measureExtensions(m)
 		n += len(m.Gossip)*gossipLen + size
-	case cluster.TypeFail:
-		n += cluster.IDLen
-	case cluster.TypePublish, cluster.TypePublishShard:
+	case model.TypeFail:
+		n += model.IDLen
+	case model.TypePublish, model.TypePublishShard:
 		n += publishHeader + len(m.Pub.Channel) + len(m.Pub.Payload)
-	case cluster.TypeUpdate:
+	case model.TypeUpdate:
 		n += updateLen
-	case cluster.TypeModule:
+	case model.TypeModule:
 		n += moduleHeader + len(m.Module.Payload)
 	}
 	return n
 }
 
 // measureExtensions returns the number of extensions of a PING, PONG or MEET, and their bytes.
-func measureExtensions(m *cluster.Message) (count, size int) {
-	if m.MFlags&cluster.MFlagExtData == 0 {
+func measureExtensions(m *model.Message) (count, size int) {
+	if m.MFlags&model.MFlagExtData == 0 {
 		return 0, 0
 	}
 	e := &m.Ext
-	count, size = len(e.Forgotten), len(e.Forgotten)*(extHeaderLen+cluster.IDLen+8)
+	count, size = len(e.Forgotten), len(e.Forgotten)*(extHeaderLen+model.IDLen+8)
 	add := func(present bool, data int) {
 		if present {
 			count, size = count+1, size+extHeaderLen+data
@@ -80,8 +80,8 @@ func measureExtensions(m *cluster.Message) (count, size int) {
 	}
 	add(e.ClientPort != 0, 8)
 	add(e.ClientTLSPort != 0, 8)
-	add(!e.ShardID.IsZero(), cluster.IDLen)
-	add(len(e.Secret) == cluster.IDLen, cluster.IDLen)
+	add(!e.ShardID.IsZero(), model.IDLen)
+	add(len(e.Secret) == model.IDLen, model.IDLen)
 	add(m.Digest != 0, pongTimesLen(m.PongTimes)-extHeaderLen)
 	return count, size
 }

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/testport"
 )
@@ -50,18 +50,18 @@ func TestRealBus(t *testing.T) {
 			return strings.Count(nodes, " connected") == 4 && !strings.Contains(nodes, "handshake"), nodes
 		})
 	}
-	peer.await(t, "a ping with gossip", func(m *cluster.Message) bool { return m.Type == cluster.TypePing && len(m.Gossip) > 0 })
+	peer.await(t, "a ping with gossip", func(m *model.Message) bool { return m.Type == model.TypePing && len(m.Gossip) > 0 })
 
 	a.cli(t, "PUBLISH", "channel", "text")
-	peer.await(t, "PUBLISH", func(m *cluster.Message) bool {
-		return m.Type == cluster.TypePublish && string(m.Pub.Channel) == "channel"
+	peer.await(t, "PUBLISH", func(m *model.Message) bool {
+		return m.Type == model.TypePublish && string(m.Pub.Channel) == "channel"
 	})
 
 	// A claim of slots that b owns at a higher epoch is answered with UPDATE.
 	b.cli(t, "CLUSTER", "BUMPEPOCH")
-	peer.await(t, "the bumped epoch", func(m *cluster.Message) bool { return m.ConfigEpoch > 0 && m.Slots.Has(5461) })
+	peer.await(t, "the bumped epoch", func(m *model.Message) bool { return m.ConfigEpoch > 0 && m.Slots.Has(5461) })
 	peer.claim(ranges(5461, 5470))
-	peer.await(t, "UPDATE", func(m *cluster.Message) bool { return m.Type == cluster.TypeUpdate && m.Update.Slots.Has(5461) })
+	peer.await(t, "UPDATE", func(m *model.Message) bool { return m.Type == model.TypeUpdate && m.Update.Slots.Has(5461) })
 
 	// As a primary of one slot the peer gets a replica, and with a vote to give
 	// sees the election after its death.
@@ -72,18 +72,18 @@ func TestRealBus(t *testing.T) {
 	})
 	c.cli(t, "CLUSTER", "REPLICATE", peer.id.String())
 	c.cli(t, "CLUSTER", "FAILOVER")
-	peer.await(t, "MFSTART", func(m *cluster.Message) bool { return m.Type == cluster.TypeMFStart })
+	peer.await(t, "MFSTART", func(m *model.Message) bool { return m.Type == model.TypeMFStart })
 	bID := strings.TrimSpace(b.cli(t, "CLUSTER", "MYID"))
 	c.cli(t, "CLUSTER", "REPLICATE", bID)
-	peer.await(t, "the replica's new primary", func(m *cluster.Message) bool { return m.ReplicaOf.String() == bID })
+	peer.await(t, "the replica's new primary", func(m *model.Message) bool { return m.ReplicaOf.String() == bID })
 	eventually(t, "the replica to be in sync", func() (bool, string) {
 		info := c.cli(t, "INFO", "replication")
 		return strings.Contains(info, "master_link_status:up"), info
 	})
 	b.kill()
 	peer.accuse(bID)
-	peer.await(t, "FAIL", func(m *cluster.Message) bool { return m.Type == cluster.TypeFail && m.Fail.String() == bID })
-	peer.await(t, "AUTH_REQUEST", func(m *cluster.Message) bool { return m.Type == cluster.TypeAuthRequest })
+	peer.await(t, "FAIL", func(m *model.Message) bool { return m.Type == model.TypeFail && m.Fail.String() == bID })
+	peer.await(t, "AUTH_REQUEST", func(m *model.Message) bool { return m.Type == model.TypeAuthRequest })
 
 	for _, s := range []*realServer{a, c} {
 		text, err := os.ReadFile(s.conf)
@@ -113,11 +113,11 @@ func TestRealServerLoadsOurConf(t *testing.T) {
 	}
 	dir := t.TempDir()
 	port := uint16(testport.Free(t))
-	c := &cluster.NodesConf{CurrentEpoch: 12, LastVoteEpoch: 11, Nodes: []cluster.ConfNode{
-		{ID: mustID(idA), Addr: cluster.Addr{IP: "127.0.0.1", Port: port, TLSPort: 0, BusPort: port + 10000}, Flags: cluster.FlagMyself | cluster.FlagPrimary, ShardID: mustID(idC),
-			ConfigEpoch: 9, Connected: true, Slots: ranges(0, 99, 200, 200), Migrating: []cluster.SlotMark{{Slot: 7, Node: mustID(idB)}}},
-		{ID: mustID(idB), Addr: cluster.Addr{IP: "127.0.0.1", Port: 1, TLSPort: 0, BusPort: 10001}, Flags: cluster.FlagPrimary | cluster.FlagFail, ConfigEpoch: 8, Slots: ranges(100, 199)},
-		{ID: mustID(idC), Addr: cluster.Addr{IP: "127.0.0.1", Port: 2, TLSPort: 0, BusPort: 10002}, Flags: cluster.FlagReplica, Primary: mustID(idA), ConfigEpoch: 9},
+	c := &model.NodesConf{CurrentEpoch: 12, LastVoteEpoch: 11, Nodes: []model.ConfNode{
+		{ID: mustID(idA), Addr: model.Addr{IP: "127.0.0.1", Port: port, TLSPort: 0, BusPort: port + 10000}, Flags: model.FlagMyself | model.FlagPrimary, ShardID: mustID(idC),
+			ConfigEpoch: 9, Connected: true, Slots: ranges(0, 99, 200, 200), Migrating: []model.SlotMark{{Slot: 7, Node: mustID(idB)}}},
+		{ID: mustID(idB), Addr: model.Addr{IP: "127.0.0.1", Port: 1, TLSPort: 0, BusPort: 10001}, Flags: model.FlagPrimary | model.FlagFail, ConfigEpoch: 8, Slots: ranges(100, 199)},
+		{ID: mustID(idC), Addr: model.Addr{IP: "127.0.0.1", Port: 2, TLSPort: 0, BusPort: 10002}, Flags: model.FlagReplica, Primary: mustID(idA), ConfigEpoch: 9},
 	}}
 	if err := os.WriteFile(filepath.Join(dir, "ours-nodes.conf"), nodesconf.Encode(c), 0o644); err != nil {
 		t.Fatal(err)
@@ -233,7 +233,7 @@ func writeGolden(t *testing.T, name string, b []byte) {
 // realPeer speaks just enough of the bus to be a member: it answers PING and
 // MEET, connects back to whoever connected to it, and pings once a while.
 type realPeer struct {
-	id     cluster.NodeID
+	id     model.NodeID
 	port   uint16
 	listen net.Listener
 	wg     sync.WaitGroup
@@ -241,10 +241,10 @@ type realPeer struct {
 	mu       sync.Mutex
 	conns    map[net.Conn]bool
 	dialled  map[string]net.Conn // by bus address
-	slots    *cluster.SlotSet
-	accused  []cluster.GossipEntry
+	slots    *model.SlotSet
+	accused  []model.GossipEntry
 	epoch    uint64
-	received []*cluster.Message
+	received []*model.Message
 	shapes   map[string][]byte // one frame of each shape
 	faults   []error
 	stopped  bool
@@ -288,10 +288,10 @@ func (p *realPeer) stop() {
 }
 
 // message makes one of the peer's own; p.mu is held.
-func (p *realPeer) message(t cluster.Type) *cluster.Message {
-	m := &cluster.Message{Type: t, Port: p.port, BusPort: p.port + 10000, CurrentEpoch: p.epoch, Sender: p.id, Slots: p.slots,
-		Flags: cluster.FlagPrimary | cluster.FlagMyself, Offset: 1}
-	if t <= cluster.TypeMeet {
+func (p *realPeer) message(t model.Type) *model.Message {
+	m := &model.Message{Type: t, Port: p.port, BusPort: p.port + 10000, CurrentEpoch: p.epoch, Sender: p.id, Slots: p.slots,
+		Flags: model.FlagPrimary | model.FlagMyself, Offset: 1}
+	if t <= model.TypeMeet {
 		m.Gossip = p.accused
 	}
 	return m
@@ -304,7 +304,7 @@ func (p *realPeer) meet(t *testing.T, s *realServer) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	conn.Write(Encode(nil, p.message(cluster.TypeMeet)))
+	conn.Write(Encode(nil, p.message(model.TypeMeet)))
 }
 
 // dial opens the link to a bus address unless there is one.
@@ -327,7 +327,7 @@ func (p *realPeer) dial(addr string) net.Conn {
 }
 
 // claim changes the slots the peer says it owns and pings everyone with them.
-func (p *realPeer) claim(s *cluster.SlotSet) {
+func (p *realPeer) claim(s *model.SlotSet) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.slots = s
@@ -338,13 +338,13 @@ func (p *realPeer) claim(s *cluster.SlotSet) {
 func (p *realPeer) accuse(id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.accused = []cluster.GossipEntry{{Node: mustID(id), IP: "127.0.0.1", Port: 1, BusPort: 1, Flags: cluster.FlagPrimary | cluster.FlagPFail}}
+	p.accused = []model.GossipEntry{{Node: mustID(id), IP: "127.0.0.1", Port: 1, BusPort: 1, Flags: model.FlagPrimary | model.FlagPFail}}
 	p.pingAll()
 }
 
 func (p *realPeer) pingAll() {
 	for _, conn := range p.dialled {
-		conn.Write(Encode(nil, p.message(cluster.TypePing)))
+		conn.Write(Encode(nil, p.message(model.TypePing)))
 	}
 }
 
@@ -400,15 +400,15 @@ func (p *realPeer) fault(err error) {
 	p.faults = append(p.faults, err)
 }
 
-func (p *realPeer) take(conn net.Conn, m *cluster.Message, frame []byte) {
+func (p *realPeer) take(conn net.Conn, m *model.Message, frame []byte) {
 	if again := Encode(nil, m); !bytes.Equal(again, frame) {
 		i := firstDiff(again, frame)
 		p.fault(fmt.Errorf("%v of %d bytes is written again as %d, differs at %d: % x, want % x", m.Type, len(frame),
 			len(again), i, again[i:min(len(again), i+16)], frame[i:min(len(frame), i+16)]))
 	}
-	if m.Type == cluster.TypePing || m.Type == cluster.TypeMeet {
+	if m.Type == model.TypePing || m.Type == model.TypeMeet {
 		p.mu.Lock()
-		conn.Write(Encode(nil, p.message(cluster.TypePong)))
+		conn.Write(Encode(nil, p.message(model.TypePong)))
 		p.mu.Unlock()
 		p.dial(fmt.Sprintf("127.0.0.1:%d", m.BusPort))
 	}
@@ -438,13 +438,13 @@ func (p *realPeer) take(conn net.Conn, m *cluster.Message, frame []byte) {
 }
 
 // bytes2message decodes a copy, which outlives the frame.
-func bytes2message(frame []byte) *cluster.Message {
+func bytes2message(frame []byte) *model.Message {
 	m, _ := Decode(bytes.Clone(frame))
 	return m
 }
 
 // await waits for a message, pinging all the while so that links stay alive.
-func (p *realPeer) await(t *testing.T, what string, is func(m *cluster.Message) bool) {
+func (p *realPeer) await(t *testing.T, what string, is func(m *model.Message) bool) {
 	t.Helper()
 	eventually(t, what, func() (bool, string) {
 		p.mu.Lock()
@@ -472,8 +472,8 @@ const (
 	idC = "292f8b365bb7edb5e285caf0b7e6ddc7265d2f4f"
 )
 
-func mustID(s string) cluster.NodeID {
-	id, ok := cluster.ParseID(s)
+func mustID(s string) model.NodeID {
+	id, ok := model.ParseID(s)
 	if !ok {
 		panic(s)
 	}

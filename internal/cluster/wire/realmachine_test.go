@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/testport"
 )
 
@@ -27,21 +28,21 @@ type live struct {
 	start time.Time
 	do    chan func()
 	quit  chan struct{}
-	conns map[cluster.LinkID]net.Conn
-	wait  map[cluster.LinkID][]byte // for links that are still connecting
+	conns map[model.LinkID]net.Conn
+	wait  map[model.LinkID][]byte // for links that are still connecting
 	n     uint64
-	facts cluster.Local
+	facts model.Local
 	said  []string
 }
 
 func startLive(t *testing.T) *live {
 	l := &live{t: t, port: uint16(testport.Free(t)), start: time.Now(), do: make(chan func(), 1000), quit: make(chan struct{}),
-		conns: map[cluster.LinkID]net.Conn{}, wait: map[cluster.LinkID][]byte{}}
-	cfg := cluster.DefaultSettings()
+		conns: map[model.LinkID]net.Conn{}, wait: map[model.LinkID][]byte{}}
+	cfg := model.DefaultSettings()
 	cfg.NodeTimeout = 1000
-	cfg.Ports = cluster.Addr{Port: l.port, BusPort: l.port + 10000}
+	cfg.Ports = model.Addr{Port: l.port, BusPort: l.port + 10000}
 	cfg.Hostname = "skein.example"
-	l.facts = cluster.Local{ReplOffset: 1}
+	l.facts = model.Local{ReplOffset: 1}
 	ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", l.port+10000))
 	if err != nil {
 		t.Fatal(err)
@@ -55,9 +56,9 @@ func startLive(t *testing.T) *live {
 			}
 			l.post(func() {
 				l.n++
-				id := cluster.InboundLink(l.n)
+				id := model.InboundLink(l.n)
 				l.conns[id] = c
-				l.step(cluster.Accepted{Link: id})
+				l.step(model.Accepted{Link: id})
 				go l.read(id, c)
 			})
 		}
@@ -65,7 +66,7 @@ func startLive(t *testing.T) *live {
 	finished := make(chan struct{})
 	go func() {
 		defer close(finished)
-		tick := time.NewTicker(time.Duration(cluster.TickPeriod) * time.Millisecond)
+		tick := time.NewTicker(time.Duration(model.TickPeriod) * time.Millisecond)
 		defer tick.Stop()
 		for {
 			select {
@@ -73,7 +74,7 @@ func startLive(t *testing.T) *live {
 				f()
 			case <-tick.C:
 				l.step(l.facts)
-				l.step(cluster.Tick{})
+				l.step(model.Tick{})
 			case <-l.quit:
 				for _, c := range l.conns {
 					c.Close()
@@ -90,8 +91,8 @@ func startLive(t *testing.T) *live {
 	return l
 }
 
-func (l *live) now() cluster.Times {
-	return cluster.Times{Mono: 1 + cluster.Millis(time.Since(l.start).Milliseconds()), Wall: cluster.Millis(time.Now().UnixMilli())}
+func (l *live) now() model.Times {
+	return model.Times{Mono: 1 + model.Millis(time.Since(l.start).Milliseconds()), Wall: model.Millis(time.Now().UnixMilli())}
 }
 
 func (l *live) post(f func()) {
@@ -108,7 +109,7 @@ func (l *live) ask(f func()) {
 	<-done
 }
 
-func (l *live) must(c cluster.Command) {
+func (l *live) must(c model.Command) {
 	l.t.Helper()
 	var err error
 	l.ask(func() {
@@ -120,7 +121,7 @@ func (l *live) must(c cluster.Command) {
 	}
 }
 
-func (l *live) step(in cluster.Input) {
+func (l *live) step(in model.Input) {
 	l.m.Step(l.now(), in)
 	l.obey()
 }
@@ -132,8 +133,8 @@ func (l *live) obey() {
 	rd := l.m.Ready()
 	for _, e := range rd.Tasks {
 		l.said = append(l.said, fmt.Sprintf("%d %v", l.now().Mono, e))
-		if p, ok := e.(cluster.PauseWrites); ok {
-			l.post(func() { l.step(l.facts); l.step(cluster.Done{ID: p.ID}) })
+		if p, ok := e.(model.PauseWrites); ok {
+			l.post(func() { l.step(l.facts); l.step(model.Done{ID: p.ID}) })
 		}
 	}
 	for _, id := range rd.Close {
@@ -151,7 +152,7 @@ func (l *live) obey() {
 				queued, wanted := l.wait[d.Link]
 				delete(l.wait, d.Link)
 				if err != nil {
-					l.step(cluster.LinkDown{Link: d.Link, Refused: errors.Is(err, syscall.ECONNREFUSED)})
+					l.step(model.LinkDown{Link: d.Link, Refused: errors.Is(err, syscall.ECONNREFUSED)})
 					return
 				}
 				if !wanted {
@@ -160,7 +161,7 @@ func (l *live) obey() {
 				}
 				l.conns[d.Link] = c
 				c.Write(queued)
-				l.step(cluster.LinkUp{Link: d.Link})
+				l.step(model.LinkUp{Link: d.Link})
 				go l.read(d.Link, c)
 			})
 		}()
@@ -175,8 +176,8 @@ func (l *live) obey() {
 	}
 }
 
-func (l *live) myself() *cluster.NodeView        { return l.m.View().Myself() }
-func (l *live) node(id string) *cluster.NodeView { return l.m.View().Node(mustID(id)) }
+func (l *live) myself() *model.NodeView        { return l.m.View().Myself() }
+func (l *live) node(id string) *model.NodeView { return l.m.View().Node(mustID(id)) }
 
 // offset returns the replication offset that the machine has heard from a node.
 func (l *live) offset(id string) uint64 {
@@ -184,7 +185,7 @@ func (l *live) offset(id string) uint64 {
 	return l.m.NodeStatus(l.now(), v)[slices.Index(v.Nodes, v.Node(mustID(id)))].Offset
 }
 
-func (l *live) read(id cluster.LinkID, c net.Conn) {
+func (l *live) read(id model.LinkID, c net.Conn) {
 	host := func(a net.Addr) string { return a.(*net.TCPAddr).IP.String() }
 	var fr Framer
 	for {
@@ -201,7 +202,7 @@ func (l *live) read(id cluster.LinkID, c net.Conn) {
 				continue
 			}
 			l.post(func() {
-				l.step(cluster.Recv{Link: id, Msg: msg, PeerIP: host(c.RemoteAddr()), LocalIP: host(c.LocalAddr())})
+				l.step(model.Recv{Link: id, Msg: msg, PeerIP: host(c.RemoteAddr()), LocalIP: host(c.LocalAddr())})
 			})
 		}
 		if err != nil {
@@ -209,7 +210,7 @@ func (l *live) read(id cluster.LinkID, c net.Conn) {
 			l.post(func() {
 				if l.conns[id] == c {
 					delete(l.conns, id)
-					l.step(cluster.LinkDown{Link: id})
+					l.step(model.LinkDown{Link: id})
 				}
 			})
 			return
@@ -246,7 +247,7 @@ func machineAmong(t *testing.T, path string) {
 	dir := t.TempDir()
 	a, b, c, d := startReal(t, path, dir, "a"), startReal(t, path, dir, "b"), startReal(t, path, dir, "c"), startReal(t, path, dir, "d")
 	for i, s := range []*realServer{a, b, c} {
-		s.cli(t, "CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(i*cluster.SlotCount/3), fmt.Sprint((i+1)*cluster.SlotCount/3-1))
+		s.cli(t, "CLUSTER", "ADDSLOTSRANGE", fmt.Sprint(i*model.SlotCount/3), fmt.Sprint((i+1)*model.SlotCount/3-1))
 		s.cli(t, "CLUSTER", "SET-CONFIG-EPOCH", fmt.Sprint(i+1))
 	}
 	l := startLive(t)
@@ -254,7 +255,7 @@ func machineAmong(t *testing.T, path string) {
 		a.cli(t, "CLUSTER", "MEET", "127.0.0.1", s.port)
 	}
 	port := func(s *realServer) (p int64) { fmt.Sscan(s.port, &p); return }
-	l.must(cluster.Meet{IP: "127.0.0.1", Port: port(a)})
+	l.must(model.Meet{IP: "127.0.0.1", Port: port(a)})
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(strings.Join(l.said[max(0, len(l.said)-60):], "\n"))
@@ -281,7 +282,7 @@ func machineAmong(t *testing.T, path string) {
 				return false, n
 			}
 		}
-		return ask(func() bool { return len(l.m.View().Nodes) == 5 && l.m.View().State == cluster.StateOK }), "the machine itself"
+		return ask(func() bool { return len(l.m.View().Nodes) == 5 && l.m.View().State == model.StateOK }), "the machine itself"
 	})
 	idA, idB, idC, idD := id(a), id(b), id(c), id(d)
 	for i, s := range everyone {
@@ -296,12 +297,12 @@ func machineAmong(t *testing.T, path string) {
 	})
 	shard := func(s *realServer) string { return strings.TrimSpace(s.cli(t, "CLUSTER", "MYSHARDID")) }
 	d.cli(t, "CLUSTER", "REPLICATE", idC)
-	l.must(cluster.Replicate{Node: idA})
+	l.must(model.Replicate{Node: idA})
 	l.ask(func() { l.facts.PrimaryLinkUp = true })
 	eventually(t, "replicas known", func() (bool, string) {
 		s := line(b, my) + "\n" + line(b, idD) + "\n" + line(c, my)
 		return strings.Count(s, "slave "+idA) == 2 && strings.Contains(s, "slave "+idC) &&
-			ask(func() bool { return l.node(idD).Flags.Has(cluster.FlagReplica) }), s
+			ask(func() bool { return l.node(idD).Flags.Has(model.FlagReplica) }), s
 	})
 	eventually(t, "the real replica to be in sync", func() (bool, string) {
 		s := d.cli(t, "INFO", "replication")
@@ -309,7 +310,7 @@ func machineAmong(t *testing.T, path string) {
 	})
 
 	a.kill()
-	l.ask(func() { l.facts = cluster.Local{ReplOffset: 1} })
+	l.ask(func() { l.facts = model.Local{ReplOffset: 1} })
 	eventually(t, "the machine elected", func() (bool, string) {
 		s := line(b, my) + "\n" + line(c, my) + "\n" + line(d, my)
 		return strings.Count(s, "connected 0-5460") == 3 && strings.Count(s, "master") == 3, s
@@ -332,7 +333,7 @@ func machineAmong(t *testing.T, path string) {
 	eventually(t, "the machine to see it", func() (bool, string) {
 		return ask(func() bool {
 			n := l.node(idD)
-			return n.Flags.Has(cluster.FlagPrimary) && n.Slots.Len() > 5000 && l.m.View().State == cluster.StateOK
+			return n.Flags.Has(model.FlagPrimary) && n.Slots.Len() > 5000 && l.m.View().State == model.StateOK
 		}), "not yet"
 	})
 	if modern {
@@ -353,12 +354,12 @@ func machineAmong(t *testing.T, path string) {
 	eventually(t, "a to take over from the machine", func() (bool, string) {
 		s := line(b, my) + "\n" + line(a, my) + "\n" + line(a, idA)
 		return strings.Count(s, "slave "+idA) == 2 && strings.Contains(s, "myself,master") &&
-			ask(func() bool { return l.myself().Flags.Has(cluster.FlagReplica) && text(l.myself().Primary) == idA }), s
+			ask(func() bool { return l.myself().Flags.Has(model.FlagReplica) && text(l.myself().Primary) == idA }), s
 	})
 	// And back: the machine waits for the real primary's pause and its offset,
 	// which is 0, as nobody wrote.
-	l.ask(func() { l.facts = cluster.Local{PrimaryLinkUp: true}; l.step(l.facts) })
-	l.must(cluster.Failover{})
+	l.ask(func() { l.facts = model.Local{PrimaryLinkUp: true}; l.step(l.facts) })
+	l.must(model.Failover{})
 	eventually(t, "the machine to take over from a", func() (bool, string) {
 		s := line(a, idA) + "\n" + line(b, my)
 		return strings.Contains(s, "myself,slave "+my) && strings.Contains(s, "master"), s
@@ -368,7 +369,7 @@ func machineAmong(t *testing.T, path string) {
 	}
 
 	// FORGET reaches everyone by gossip, if the servers know that.
-	l.must(cluster.Forget{Node: idC})
+	l.must(model.Forget{Node: idC})
 	if !modern {
 		for _, s := range []*realServer{a, b, d} {
 			s.cli(t, "CLUSTER", "FORGET", idC)
@@ -387,4 +388,4 @@ func machineAmong(t *testing.T, path string) {
 	}
 }
 
-func text(id cluster.NodeID) string { return string(id[:]) }
+func text(id model.NodeID) string { return string(id[:]) }

@@ -11,7 +11,7 @@ import (
 	"log/slog"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/ondisk"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -39,7 +39,7 @@ type Options struct {
 
 // Load reads the node's data from disk, sets its position in the replication stream, and connects to
 // the primary that replicaof names. It returns the position for the cluster, without HasKeys.
-func Load(o Options) (cluster.Position, error) {
+func Load(o Options) (model.Position, error) {
 	primary := o.Config.ReplicaOf.Get()
 	replica := o.Engine.View().Replica || primary.Host != ""
 	var at changelog.Position
@@ -67,14 +67,14 @@ func Load(o Options) (cluster.Position, error) {
 		o.Log.Warn("Terminating server after rdb file reading failure. A file whose integrity check failed stays as it is.")
 	}
 	if err != nil {
-		return cluster.Position{}, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
+		return model.Position{}, fmt.Errorf("Fatal error loading the DB, check server logs. Exiting. %w", err)
 	}
 	o.Aside.Loaded(log)
 	keys := 0
 	for i := range o.Engine.Store.DBs() {
 		keys += o.Engine.Store.DB(i).Keys()
 	}
-	found := cluster.Position{ID: at.ID, Offset: uint64(at.Offset), Changed: uint64(at.Offset), Generation: changelog.Generation(at.ID),
+	found := model.Position{ID: at.ID, Offset: uint64(at.Offset), Changed: uint64(at.Offset), Generation: changelog.Generation(at.ID),
 		PrevID: at.PrevID, Fork: uint64(at.ForkOffset)}
 	switch {
 	case replica:

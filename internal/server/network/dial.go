@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/server/tlsconf"
 )
 
@@ -47,7 +47,7 @@ func (d *Dialer) Dial(ctx context.Context, host, port string, secure, multipath 
 }
 
 // Node connects to the client port of a cluster node, as replication would.
-func (d *Dialer) Node(ctx context.Context, a cluster.Addr) (net.Conn, error) {
+func (d *Dialer) Node(ctx context.Context, a model.Addr) (net.Conn, error) {
 	port, secure := a.Port, d.Config.TLSReplication.Get()
 	if secure {
 		port = a.TLSPort

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 )
 
@@ -58,13 +58,13 @@ func (s *server) logIn(ctx context.Context, conn net.Conn, addr string) (ready n
 }
 
 // nodeAt returns the member whose clients connect to an address, or nil. It prefers one that has not failed.
-func nodeAt(v *cluster.View, addr string) (found *cluster.NodeView) {
+func nodeAt(v *model.View, addr string) (found *model.NodeView) {
 	host, text, _ := net.SplitHostPort(addr)
 	port, _ := strconv.ParseUint(text, 10, 16)
 	for _, n := range v.Nodes {
 		there := slices.Contains([]string{n.Addr.IP, n.Hostname, n.ClientIPv4, n.ClientIPv6}, host) &&
 			slices.Contains([]uint16{n.Addr.Port, n.Addr.TLSPort, n.ClientPort, n.ClientTLSPort}, uint16(port))
-		if there && !n.Flags.Has(cluster.FlagHandshake) && (found == nil || found.Flags.Any(cluster.FlagFail|cluster.FlagPFail)) {
+		if there && !n.Flags.Has(model.FlagHandshake) && (found == nil || found.Flags.Any(model.FlagFail|model.FlagPFail)) {
 			found = n
 		}
 	}

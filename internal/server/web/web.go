@@ -12,7 +12,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/connlimit"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/observe"
@@ -31,7 +31,7 @@ type Options struct {
 	Budget   *connlimit.Budget
 	// Logins is nil in standalone mode, and View is then not called.
 	Logins *nodelogin.Logins
-	View   func() *cluster.View
+	View   func() *model.View
 	// Protected reports whether only clients on this machine may connect.
 	Protected func() bool
 }

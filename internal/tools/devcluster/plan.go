@@ -3,10 +3,10 @@ package devcluster
 import (
 	"fmt"
 
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-const slots = cluster.SlotCount
+const slots = model.SlotCount
 
 // place is one node's part in the plan.
 type place struct {
@@ -22,8 +22,8 @@ func newPlan(primaries, replicas, port int) ([]place, error) {
 		return nil, fmt.Errorf("up: --primaries %d --replicas %d: there must be 1 to %d primaries, and the number of replicas cannot be negative", primaries, replicas, slots)
 	}
 	n := primaries * (min(replicas, 65535) + 1) // without overflow
-	if last := 65535 - cluster.BusOffset; port < 1 || n > last || port+n-1 > last {
-		return nil, fmt.Errorf("up: %d nodes do not fit from --port %d: client ports must be in 1..%d, because the cluster bus uses the port plus %d", n, port, last, cluster.BusOffset)
+	if last := 65535 - model.BusOffset; port < 1 || n > last || port+n-1 > last {
+		return nil, fmt.Errorf("up: %d nodes do not fit from --port %d: client ports must be in 1..%d, because the cluster bus uses the port plus %d", n, port, last, model.BusOffset)
 	}
 	plan := make([]place, n)
 	for i := range plan {

@@ -27,7 +27,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
@@ -83,7 +83,7 @@ func New(o Options, stdout io.Writer) (*Cluster, error) {
 	}
 	if port := o.DashboardPort; port < 0 || port > 65535 {
 		return nil, fmt.Errorf("up: --dashboard-port %d is not a port", port)
-	} else if slices.ContainsFunc(plan, func(p place) bool { return port == p.port || port == p.port+cluster.BusOffset }) {
+	} else if slices.ContainsFunc(plan, func(p place) bool { return port == p.port || port == p.port+model.BusOffset }) {
 		return nil, fmt.Errorf("up: --dashboard-port %d is needed by a node", port)
 	}
 	c.out.Interval = 0 // watch sets the pace
@@ -166,7 +166,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 // prepare makes the directories, or returns an error if the cluster could not work.
 func (c *Cluster) prepare() error {
 	for _, n := range c.nodes { // first, so that --fresh deletes nothing if the cluster cannot start
-		for _, port := range []int{n.port, n.port + cluster.BusOffset} {
+		for _, port := range []int{n.port, n.port + model.BusOffset} {
 			if err := portFree(c.host, port); err != nil {
 				return fmt.Errorf("up: %w; another cluster may be running, or choose another --port", err)
 			}

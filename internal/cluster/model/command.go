@@ -1,0 +1,256 @@
+package model
+
+import "fmt"
+
+// Command is a CLUSTER subcommand that changes something, for Machine.Admin. Arguments that
+// are ids are kept as raw text, because error replies quote them.
+type Command interface{ command() }
+
+// The commands.
+type (
+	// Meet starts a handshake. BusPort 0 means Port + 10000.
+	Meet struct {
+		IP            string
+		Port, BusPort int64
+	}
+	// Forget deletes a node and blacklists its id.
+	Forget struct{ Node string }
+	// Replicate makes this node a replica of Node.
+	Replicate struct{ Node string }
+	// Leave makes a replica an empty primary, in a shard of its own.
+	Leave struct{}
+	// Failover starts a manual failover of a replica.
+	Failover struct{ Mode FailoverMode }
+	// AddSlots binds slots to this node, DelSlots unbinds slots here. The numbers must be
+	// in range; a slot named twice is refused. Bad is the error for what follows Slots in
+	// the command. It is returned only if nothing is wrong with Slots.
+	AddSlots struct {
+		Slots []int
+		Bad   error
+	}
+	DelSlots struct {
+		Slots []int
+		Bad   error
+	}
+	// FlushSlots unbinds all slots of this node.
+	FlushSlots struct{}
+	// SetSlot opens, closes or assigns a slot. Propagated is set if it came over the
+	// replication link.
+	SetSlot struct {
+		Slot       int
+		Action     SlotAction
+		Node       string
+		Propagated bool
+	}
+	// LoadMarkers replaces all open slots with those that a full sync gives a replica.
+	// Markers that name unknown nodes are left out.
+	LoadMarkers struct{ Migrating, Importing []SlotMark }
+	// Reset empties the node table.
+	Reset struct{ Hard bool }
+	// BumpEpoch takes a new configEpoch without agreement.
+	BumpEpoch struct{}
+	// SetConfigEpoch gives a fresh node its first configEpoch.
+	SetConfigEpoch struct{ Epoch int64 }
+	// SaveConfig makes the next Ready save and sync.
+	SaveConfig struct{}
+	// CountFailureReports counts the valid failure reports about Node.
+	CountFailureReports struct{ Node string }
+	// KillLinks closes the links to and from a node (DEBUG CLUSTERLINK KILL).
+	KillLinks struct {
+		Node     string
+		To, From bool
+	}
+)
+
+func (Meet) command() {}
+
+// FailoverMode is the option of CLUSTER FAILOVER.
+type FailoverMode uint8
+
+// The modes: in agreement with the primary, without it, without votes.
+const (
+	FailoverDefault FailoverMode = iota
+	FailoverForce
+	FailoverTakeover
+)
+
+// SlotAction is the action of CLUSTER SETSLOT.
+type SlotAction uint8
+
+// The actions.
+const (
+	SlotMigrating SlotAction = iota
+	SlotImporting
+	SlotNode
+	SlotStable
+)
+
+// AdminReply is the reply of a command that succeeded: OK, unless a field says more.
+type AdminReply struct {
+	// TAKEOVER sets one of these: the node that takes over, or the primary that will choose it.
+	Promoted, Chooser NodeID
+
+	Bumped bool   // BumpEpoch: a new epoch was taken
+	Epoch  uint64 // BumpEpoch: own configEpoch
+	Count  int    // CountFailureReports
+	// Pending says why AwaitSlots, GiveSlots or HandSlot must be repeated.
+	Pending string
+}
+
+// AdminError is the error reply of a command, without the leading dash.
+type AdminError string
+
+func (e AdminError) Error() string { return string(e) }
+
+// ErrMayBeReplaced refuses to take slots. Unless the node is still cut off, it lasts for at most 5 s.
+const ErrMayBeReplaced = AdminError("ERR This node was cut off a moment ago and may have been replaced. Try again")
+
+func Errorf(format string, args ...any) error {
+	return AdminError("ERR " + fmt.Sprintf(format, args...))
+}
+
+// SetVoters is CLUSTER VOTERS AUTO, or CLUSTER VOTERS PRIMARIES.
+type SetVoters struct{ Auto bool }
+
+func (SetVoters) command() {}
+
+// ResetVoters is CLUSTER VOTERS RESET: the primaries vote from now on, without the consent of the
+// listed voters.
+type ResetVoters struct{}
+
+func (ResetVoters) command() {}
+
+// AcceptData makes a restarted primary serve the data that it has loaded, although replicas may
+// have newer data. A primary that serves already is not affected.
+type AcceptData struct{}
+
+func (AcceptData) command() {}
+
+// AcceptClusterID lets nodes with another ID meet this one for acceptIDTime. It repairs a cluster
+// whose parts have drawn different IDs. Once they are members, the usual rule picks one ID.
+type AcceptClusterID struct{ ID uint64 }
+
+func (AcceptClusterID) command() {}
+
+// SwitchOver asks the best replica of Primary for a coordinated failover. Unlike CLUSTER FAILOVER, it
+// may be sent to any node (SENTINEL FAILOVER).
+type SwitchOver struct{ Primary NodeID }
+
+func (SwitchOver) command() {}
+
+// HandSlot is SETSLOT NODE while writes are safe, the end of a move key by key: the source
+// gives the slot once it is MIGRATING and without keys. ID is for the target's move. Repeat
+// it while the reply is Pending, with Asked if this node then had the move.
+type HandSlot struct {
+	Slot  int
+	Node  string
+	ID    MoveID
+	Asked bool
+}
+
+func (HandSlot) command() {}
+
+type (
+	// AwaitSlots prepares this node for slots that are to come from From. It must have
+	// succeeded before the source may give them. Repeat it while the reply is Pending.
+	AwaitSlots struct {
+		ID    MoveID
+		Slots *SlotSet
+		From  NodeID
+	}
+	// OfferSlots says that this node may give slots away in this move, or, with Over, that it
+	// will not any more.
+	OfferSlots struct {
+		ID   MoveID
+		Over bool
+	}
+	// GiveSlots gives slots that were offered to To, which has all their data and awaits them.
+	// They are not served here again. Repeat it while the reply is Pending.
+	GiveSlots struct {
+		ID    MoveID
+		Slots *SlotSet
+		To    NodeID
+	}
+)
+
+func (AwaitSlots) command() {}
+
+// String is for traces, which would differ from run to run if they printed pointers.
+func (c AwaitSlots) String() string { return fmt.Sprintf("{%d slots from %v}", c.Slots.Len(), c.From) }
+
+// TakeSlots makes this node the owner of slots whose data it has received from From, which
+// has stopped writes to them and agreed to hand them over. It is a claim with a new
+// configEpoch, saved before anyone hears of it and then sent to all. It fails if this node
+// does not know From as the owner of every one of them, or if the time until which From
+// waits, if there is one, has passed.
+type TakeSlots struct {
+	Slots *SlotSet
+	From  NodeID
+	Until Millis // Mono; 0: any time
+}
+
+func (TakeSlots) command() {}
+
+// String is for traces, which would differ from run to run if they printed pointers.
+func (c TakeSlots) String() string { return fmt.Sprintf("{%d slots from %v}", c.Slots.Len(), c.From) }
+
+// Undivide says that Node no longer has keys of Slot.
+type Undivide struct {
+	Slot int
+	Node NodeID
+}
+
+func (Undivide) command() {}
+
+// Whole says that the slots are handed over together with their data, so that keys left
+// here when they are claimed are useless.
+type Whole struct{ Slots *SlotSet }
+
+func (Whole) command() {}
+
+// Revoke ends an offer to hand over slots of self together with their data. The target's claim may
+// come later all the same, if it was paused, restarted or cut off. Self then keeps the slots, with
+// what has been written to them since. But if self has not served since, it may be the one that
+// was cut off, and the target may have served for long. The claim then stands.
+type Revoke struct {
+	Slots *SlotSet
+	From  NodeID
+}
+
+func (Revoke) command() {}
+
+func (Forget) command() {}
+
+func (Replicate) command() {}
+
+func (Leave) command() {}
+
+func (Failover) command() {}
+
+func (AddSlots) command() {}
+
+func (DelSlots) command() {}
+
+func (FlushSlots) command() {}
+
+func (SetSlot) command() {}
+
+func (LoadMarkers) command() {}
+
+func (Reset) command() {}
+
+func (BumpEpoch) command() {}
+
+func (SetConfigEpoch) command() {}
+
+func (SaveConfig) command() {}
+
+func (CountFailureReports) command() {}
+
+func (KillLinks) command() {}
+
+func (OfferSlots) command() {}
+
+func (GiveSlots) command() {}
+
+func (c GiveSlots) String() string { return fmt.Sprintf("{%d slots to %v}", c.Slots.Len(), c.To) }

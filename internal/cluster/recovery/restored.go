@@ -1,0 +1,37 @@
+package recovery
+
+import (
+	"fmt"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
+
+// When a restarted primary and a replica disagree, and the primary must not decide by itself, an
+// operator chooses: CLUSTER FAILOVER on the replica, or CLUSTER ACCEPTDATA on the primary.
+
+func (gd *Guard) AcceptData() error {
+	switch {
+	case !gd.self.IsPrimary():
+		return model.Errorf("This node is a replica. Send CLUSTER ACCEPTDATA to a restarted primary that waits for its replicas")
+	case gd.state == nil:
+		return nil
+	case !gd.copies.InCharge():
+		gd.state.accepted = true
+	default:
+		if err := gd.copies.AcceptIncomplete(); err != nil {
+			return err
+		}
+	}
+	gd.out.Log(model.LevelWarn, "This primary serves the data that it has loaded, by CLUSTER ACCEPTDATA. Its replicas will drop any newer data", nil)
+	return nil
+}
+
+// RestoredReason says why a primary with restored files waits. option is that of the CLUSTER
+// FAILOVER that would promote the replica.
+func (gd *Guard) RestoredReason(replica *node, option string) string {
+	return fmt.Sprintf("the data files of this primary were replaced, as by a restore, and replica %s has newer data. "+
+		"To serve the restored data, run CLUSTER ACCEPTDATA on this primary. To keep the newer data, run CLUSTER FAILOVER %s on the replica", gd.nodes.NameOf(replica), option)
+}
+
+// Decline notes that an operator has chosen a replica's data over self's.
+func (gd *Guard) Decline() { gd.state.Declined = true }

@@ -1,0 +1,105 @@
+package safewrites
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
+
+// Candidate decides whether a replica may stand for election.
+type Candidate struct {
+	*deps
+	silent bool // self has stood for election and gives its primary no word
+	called bool // voters have said that self is a member, whatever self knows: during a manual failover
+	best   bool // self was told so
+}
+
+// WhyIneligible returns why self must not stand for election, "" if it may.
+func (cd *Candidate) WhyIneligible() string {
+	if !cd.env.Cfg.SafeWrites || cd.called && cd.host.InManualFailover() {
+		return ""
+	}
+	if set := cd.shard.OwnSet(); set != nil && !slices.Contains(set.Members, model.Member{ID: cd.self.ID, Life: cd.shard.life}) {
+		return "not in the in-sync set"
+	}
+	return ""
+}
+
+// Stand ends self's word to its primary, before anybody hears that self stands for
+// election.
+func (cd *Candidate) Stand(released uint64) {
+	cd.silent, cd.out.Ready.Silence = true, 1
+	cd.tellRelease(released)
+}
+
+// tellRelease tells the voters if self's primary serves nobody until a manual failover is
+// over. If it serves again, it does so in another term, whose epoch is greater.
+func (cd *Candidate) tellRelease(released uint64) {
+	set := cd.shard.OwnSet()
+	if set == nil || set.Term > released {
+		return
+	}
+	msg := cd.shard.safeMessage(model.SafeRelease, binary.BigEndian.AppendUint64(bytes.Clone(set.Shard[:]), set.Term))
+	for _, n := range cd.nodes.All {
+		if cd.voters.IsVoter(n) {
+			cd.links.Send(n.Out, msg)
+		}
+	}
+	if cd.voters.Listed() {
+		cd.voter.release(set.Shard, set.Term)
+	}
+}
+
+// Withdraw gives up an election that was not won, so that self may confirm to its primary again.
+func (cd *Candidate) Withdraw() bool {
+	if !cd.silent || !cd.self.IsReplica() {
+		return false
+	}
+	cd.silent, cd.out.Ready.Silence = false, -1
+	return true
+}
+
+// Won begins the term in which self has succeeded p.
+func (cd *Candidate) Won(p *node, term uint64) {
+	if !cd.voters.Listed() {
+		cd.voter.holdVotes()
+	}
+	cd.leader.former = p
+	cd.leader.beginTerm(term)
+}
+
+// FollowsAgain notes a Follow task, after which replication confirms writes again.
+func (cd *Candidate) FollowsAgain() { cd.silent = false }
+
+// hearHandOver handles the request of a primary that has lost data that self take over.
+func (cd *Candidate) hearHandOver(sender *node, msg *model.Message) {
+	set, _ := model.ParseInSync(msg.Module.Payload)
+	if own := cd.shard.OwnSet(); set != nil && own != nil && sender == cd.self.Primary && set.Leader == sender.ID && own.Leader == cd.self.ID && own.Term > set.Term {
+		cd.shard.keep(set) // self's TAKEOVER has come to nothing
+	}
+	cd.called = cd.best && cd.host.InManualFailover() || set != nil && set.Shard == cd.self.Shard && slices.Contains(set.Members, model.Member{ID: cd.self.ID, Life: cd.shard.life})
+	switch {
+	case !cd.self.IsReplica() || cd.self.Primary != sender:
+	case cd.WhyIneligible() != "" && !cd.called || cd.env.Local.Unsynced:
+		cd.links.Send(sender.Out, cd.shard.safeMessage(model.SafeLost, nil))
+	case !cd.host.InManualFailover() && cd.env.OwnStatus().NoFailover:
+	default:
+		if !cd.host.InManualFailover() { // else an operator has told it already
+			cd.out.Log(model.LevelInfo, "the primary has lost data that is here", sender)
+			cd.host.StartManual(model.FailoverForce)
+		}
+		cd.host.PrimaryReleased(msg.ConfigEpoch)
+	}
+}
+
+// hearBest makes self stand for election although it is not complete: no member is, and it has
+// the most. answeredAt is when self sent the status that the primary goes by.
+func (cd *Candidate) hearBest(answeredAt model.Millis, epoch uint64) {
+	cd.host.TakeOver(answeredAt)
+	if cd.host.InManualFailover() {
+		cd.called, cd.best = true, true
+		cd.host.PrimaryReleased(epoch)
+	}
+}

@@ -1,0 +1,80 @@
+package safewrites
+
+import (
+	"slices"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
+
+// leaseMargin is the part of the node timeout by which the leader's clock may be slow.
+const leaseMargin = 16
+
+// renewLease lets the lease begin when the last set that a majority has answered was sent.
+func (ld *Leader) renewLease() {
+	l := &ld.lead
+	at, began := make([]model.Millis, 0, 64), max(l.until-ld.leaseTime(), 0)
+	if ld.confirmsSelf() {
+		at = append(at, ld.env.Now.Mono) // self does not vote about its own shard
+	}
+	for _, v := range ld.nodes.All {
+		if ld.peers.Of(v).echo > began && ld.voters.IsVoter(v) {
+			at = append(at, ld.peers.Of(v).echo)
+		}
+	}
+	if q := ld.voters.Quorum(); len(at) >= q {
+		slices.Sort(at)
+		l.until = max(l.until, at[len(at)-q]+ld.leaseTime())
+	}
+}
+
+// forgetConfirmations keeps the answers that voters have given so far from renewing the lease.
+func (ld *Leader) forgetConfirmations() {
+	for _, n := range ld.nodes.All {
+		ld.peers.Of(n).echo = 0
+	}
+}
+
+func (ld *Leader) leaseRequest() uint64 {
+	return uint64(min(ld.env.Cfg.NodeTimeout, model.MaxLease))<<model.LeaseShift | uint64(ld.env.Now.Mono)
+}
+
+// leaseTime is how long self may serve after it has told what a majority confirms.
+func (ld *Leader) leaseTime() model.Millis {
+	return usableLease(min(ld.env.Cfg.NodeTimeout, model.MaxLease))
+}
+
+func usableLease(length model.Millis) model.Millis { return length - length/leaseMargin }
+
+// ReleaseLead gives up the lease, once clients are paused for a manual failover.
+func (ld *Leader) ReleaseLead() { ld.lead.released = true }
+
+// TakeLeadBack ends the time in which a primary serves nobody for the sake of a manual
+// failover. It reports whether there was one.
+func (ld *Leader) TakeLeadBack() bool {
+	l := &ld.lead
+	if !l.released {
+		return false
+	}
+	ld.resign() // voters may know that the term was released
+	ld.lead.released = false
+	return ld.env.Cfg.SafeWrites
+}
+
+// HoldsLead reports whether nobody can have been elected in self's place. Without safe writes
+// it does not know better, and says yes.
+func (ld *Leader) HoldsLead() bool {
+	l := &ld.lead
+	return !ld.env.Cfg.SafeWrites || !ld.self.ServesSlots() || ld.shard.leads() && !l.released && (ld.env.Now.Mono < l.until || ld.shard.mixed)
+}
+
+// LeadsOver reports whether a claim by s, a node of self's own shard, cannot have been won.
+func (ld *Leader) LeadsOver(s *node) bool {
+	return ld.shard.InForce() && s.SharesShard(ld.self) && ld.HoldsLead()
+}
+
+// DefendLead sends self's set to a node of its shard that claims its slots.
+func (ld *Leader) DefendLead(s *node) {
+	if ld.LeadsOver(s) && ld.lead.set != nil { // after a TAKEOVER s may think the same: the later term stands
+		ld.links.Send(s.Out, ld.setMessage(ld.lead.set))
+	}
+}

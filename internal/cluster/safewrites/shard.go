@@ -1,0 +1,318 @@
+package safewrites
+
+import (
+	"slices"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
+
+// Safe writes (Settings.SafeWrites): what a client was told is done is in the data of every
+// later primary of its shard.
+//
+// Each shard has an in-sync set: its primary and the replicas without whose word the primary
+// answers no client. A majority of the voters has recorded the set, durably, before it
+// counts, and a voter votes for members of the newest set it knows and for nobody else. Any
+// two majorities have a voter in common, so a replica that lacks an acknowledged write finds
+// no majority.
+//
+// A primary leads its shard for a term, which is the epoch of the election that it won. After
+// a start it has to win one as well (askToLead). Sets are numbered within a term. The first of
+// a term may hold no node that the voters do not know as a member; after that the primary
+// vouches for whom it takes in, since it has already waited for that node's word for a while
+// (Local.Joined). A node that it takes out must be waited for until the smaller set is
+// recorded.
+//
+// When a replica takes the place of a voter, it knows nothing of what that one recorded. So
+// every vote comes with all that the voter knows (TellRecords), and the winner has it from a
+// majority before it votes itself.
+//
+// A voter that has recorded a set, or hears of it again, promises not to vote about that
+// shard for the leader's node timeout, also if it is restarted.
+// Until then, less a margin for clocks that run at different speeds, the
+// primary may serve reads (SafeUntil). Voters keep time by the monotonic clock.
+//
+// A replica that stands for election gives its old primary no word any more (Ready.Silence):
+// whatever that one does, it can acknowledge nothing that the candidate lacks. A node that was
+// restarted has lost what it had not on disk. So members are named with the life of their
+// data, and one with another life is not meant.
+
+// Shard holds the in-sync sets that self has recorded, and tells what they mean for self's own shard.
+type Shard struct {
+	*deps
+	life uint64
+	// After a restart (insyncrestart.go).
+	lifeOffset uint64 // see NodesConf
+	records    model.Records
+	gaps       int          // see SafeLead
+	mixed      bool         // a voter takes no part, or may not
+	outside    *node        // that voter
+	dropsKeys  bool         // if self is idle, it may still have keys of writes that were lost
+	busyAt     model.Millis // when self was last not idle
+	blank      bool         // self has been an idle primary since it last led, so it has nothing to lose
+	oldPrimary bool         // self's primary is of a release that does not tell replicas what is confirmed
+}
+
+// Life returns the life of self's data.
+func (sh *Shard) Life() uint64 { return sh.life }
+
+// OwnSet returns the newest set of self's shard that is known here, nil if there is none.
+func (sh *Shard) OwnSet() *model.InSync { return sh.records.Of(&sh.self.Shard).Set }
+
+// loose reports whether self serves although writes are not safe.
+func (sh *Shard) loose() bool { return sh.mixed && sh.env.Cfg.SafeMixed && sh.self.IsPrimary() }
+
+// leads reports whether self may serve its slots as far as safe writes are concerned.
+func (sh *Shard) leads() bool {
+	return !sh.env.Cfg.SafeWrites || sh.loose() || sh.leader.lead.term != 0 && sh.leader.lead.set != nil && !sh.mixed
+}
+
+func (sh *Shard) View() model.SafeLead {
+	if !sh.env.Cfg.SafeWrites {
+		return model.SafeLead{}
+	}
+	idle := sh.Idle()
+	// Until its first sync, a replica may hold unconfirmed writes of the shard that it has left.
+	unchecked := sh.self.IsReplica() && (sh.oldPrimary || sh.OwnSet() == nil) && !sh.env.Local.Unsynced
+	s := model.SafeLead{On: true, Idle: idle, Loose: idle && sh.self.IsPrimary() && (!sh.dropsKeys || sh.env.Cfg.KeyCount() == 0) || sh.loose() || unchecked, Mixed: sh.mixed && sh.self.IsPrimary() || sh.status.primaryMixedAt != 0, Life: sh.life, Leads: sh.leads(),
+		Behind: sh.self.IsPrimary() && !idle && !sh.Complete() && !sh.loose(), Heeded: sh.leader.heeded, Gaps: sh.gaps,
+		Refusal: sh.status.refusalReason(), Barred: sh.copies.barred()}
+	s.Stuck = s.Refusal != "" && s.Refusal == sh.status.waiting
+	if sh.self.IsPrimary() {
+		s.Moves = sh.mover.Moves()
+	}
+	if sh.leader.lead.set != nil {
+		s.Must = append(s.Must, sh.leader.lead.set.Members...)
+	}
+	for _, o := range sh.leader.lead.may {
+		if !slices.Contains(s.Must, o) {
+			s.Must = append(s.Must, o)
+		}
+	}
+	s.Must = slices.DeleteFunc(s.Must, func(o model.Member) bool { return o.ID == sh.self.ID })
+	return s
+}
+
+// Idle reports whether self's shard has no data to keep safe: it has no slots, and no keys of any.
+func (sh *Shard) Idle() bool {
+	p := sh.nodes.MyPrimary()
+	return p != nil && p.SlotCount == 0 && !sh.markers.HoldsForeignSlots() && len(sh.mover.Moves()) == 0
+}
+
+// Complete reports whether self has everything that its shard has acknowledged, as far as it
+// knows: it is a member with the life of its present data.
+func (sh *Shard) Complete() bool {
+	set := sh.OwnSet()
+	return set == nil || slices.Contains(set.Members, model.Member{ID: sh.self.ID, Life: sh.life})
+}
+
+// maxDropTime limits how long an idle primary hides the keys of slots that it has lost.
+const maxDropTime model.Millis = 2000
+
+// noteIdle keeps what self has to remember of being idle.
+func (sh *Shard) noteIdle() {
+	idle := sh.Idle()
+	if !idle {
+		sh.busyAt = sh.env.Now.Mono
+	}
+	drops := !idle || sh.busyAt != 0 && sh.env.Since(sh.busyAt) < maxDropTime && sh.env.Cfg.KeyCount() > 0
+	sh.dropsKeys, sh.out.ViewChanged = drops, sh.out.ViewChanged || drops != sh.dropsKeys
+	sh.blank = sh.self.IsPrimary() && (idle || sh.blank && sh.leader.lead.set == nil)
+}
+
+// InSet reports whether self is a member of its shard's in-sync set, so that its data is recent
+// however long it has not heard of its primary.
+func (sh *Shard) InSet() bool { return sh.env.Cfg.SafeWrites && sh.OwnSet() != nil && sh.Complete() }
+
+// holders returns the members of the newest in-sync sets of self's shard that are known, with
+// their nodes, nil for those that are unknown by now.
+func (sh *Shard) holders() map[model.NodeID]*node {
+	all := map[model.NodeID]*node{}
+	for _, set := range []*model.InSync{sh.OwnSet(), sh.leader.later} {
+		if set == nil {
+			continue
+		}
+		for _, o := range set.Members {
+			if o.ID != sh.self.ID {
+				all[o.ID] = sh.nodes.Get(&o.ID)
+			}
+		}
+	}
+	return all
+}
+
+// findOutsiders looks for voters that answer everything but messages about safe writes: nodes
+// of other implementations, of older versions, or without the setting. They may vote for
+// anybody.
+func (sh *Shard) findOutsiders() {
+	var who *node
+	unknown := false
+	for _, n := range sh.nodes.All {
+		if n == sh.self || !sh.voters.IsVoter(n) || n.IsFail() {
+			continue
+		}
+		unknown = unknown || sh.peers.Of(n).safeHeard == 0
+		if sh.peers.Of(n).safeAsked != 0 && sh.peers.Of(n).safeHeard < sh.peers.Of(n).safeAsked && n.PongRecv-sh.peers.Of(n).safeAsked > max(outsiderTime, sh.env.Cfg.NodeTimeout/2) {
+			who = n
+		}
+	}
+	if who != nil && sh.outside == nil {
+		sh.out.Log(model.LevelWarn, "safe writes are not in force: this primary does not have cluster-safe-writes", who)
+	}
+	sh.outside = who
+	l := &sh.leader.lead
+	ready := l.set != nil && sh.env.Now.Mono < l.until && (len(l.set.Members) > 1 || len(sh.self.Replicas) == 0)
+	if sh.mixed == (who != nil) || sh.loose() && (unknown || !ready) {
+		return // clients do not notice that writes become safe
+	}
+	sh.mixed, sh.out.ViewChanged = who != nil, true
+	if !sh.mixed {
+		sh.out.Log(model.LevelInfo, "safe writes are in force: all primaries take part in them", nil)
+	}
+}
+
+// outsiderTime is how long a voter may take for its first answer.
+const outsiderTime model.Millis = 2000
+
+// keep records a set.
+func (sh *Shard) keep(set *model.InSync) {
+	r := sh.records.Of(&set.Shard)
+	r.Set = set
+	sh.records.Put(set.Shard, r)
+	sh.out.Save(true)
+	sh.out.ClaimNow = sh.out.ClaimNow || set.Leader == sh.self.ID
+}
+
+// Load takes from nodes.conf what concerns safe writes.
+func (sh *Shard) Load(boot *model.NodesConf) {
+	if boot != nil {
+		for _, c := range boot.Shards {
+			sh.records.Put(c.Shard, model.Record{Set: c.Set, Vote: c.Vote})
+		}
+		sh.life, sh.lifeOffset = boot.Life, boot.LifeOffset // there only if the data is complete
+		sh.leader.seated = boot.Seated != 0
+		if sh.env.Cfg.SafeWrites {
+			sh.copies.unchecked = boot.Unchecked
+		}
+		sh.gaps, sh.voter.longestLease, sh.voter.longestLeaseAt = int(boot.Gaps), model.Millis(boot.Lease), sh.env.Now.Mono
+		if sh.life != 0 && !sh.env.Cfg.DurableData {
+			sh.out.ClaimNow = true // this process must not confirm anything before the life is out of the file
+			sh.out.Save(true)
+		}
+		sh.voter.holdVotes()
+	}
+	sh.drawLife()
+}
+
+// Configure takes account of new settings, before they replace the old ones.
+func (sh *Shard) Configure(cfg *model.Settings) {
+	if sh.env.Cfg.SafeWrites != cfg.SafeWrites || sh.env.Cfg.DurableData != cfg.DurableData {
+		sh.out.Save(true) // nodes.conf says whether the data outlives the process
+	}
+	if cfg.DataOffset != sh.env.Cfg.DataOffset && cfg.DataOffset != 0 {
+		sh.lifeOffset = cfg.DataOffset
+		sh.out.Save(false)
+	}
+	if cfg.SafeWrites && cfg.NodeTimeout != sh.env.Cfg.NodeTimeout {
+		// Voters drop their promise when they elect self again, so no lease may outlast the next one.
+		sh.leader.lead.until = min(sh.leader.lead.until, sh.env.Now.Mono+usableLease(cfg.NodeTimeout))
+		sh.leader.forgetConfirmations()
+	}
+}
+
+// Switch takes account of a change of Settings.SafeWrites. What was recorded until then says
+// nothing about what happens without it, but the leases that self has given still run. With
+// SafeMixed a cluster that serves goes on, and it is not in force before all voters take part.
+func (sh *Shard) Switch() {
+	if sh.candidate.silent {
+		sh.out.Ready.Silence = -1
+	}
+	leases, longest, longestAt := sh.voter.leases, sh.voter.longestLease, sh.voter.longestLeaseAt
+	sh.Reset()
+	sh.voter.leases, sh.voter.longestLease, sh.voter.longestLeaseAt = leases, longest, longestAt
+	sh.mixed = sh.env.Cfg.SafeWrites && sh.env.Cfg.SafeMixed
+	sh.drawLife()
+}
+
+func (sh *Shard) drawLife() {
+	if sh.life == 0 && sh.env.Cfg.SafeWrites {
+		sh.life = max(sh.env.Rand.Uint64(), 1)
+	}
+}
+
+// Save puts into nodes.conf what concerns safe writes.
+func (sh *Shard) Save(c *model.NodesConf) {
+	c.Life, c.LifeOffset, c.Seated, c.Unchecked = 0, 0, 0, sh.copies.unchecked
+	if sh.leader.seated && sh.self.IsPrimary() {
+		c.Seated = 1
+	}
+	if sh.env.Cfg.SafeWrites && sh.env.Cfg.DurableData {
+		c.Life, c.LifeOffset = sh.life, sh.lifeOffset
+	}
+	c.Lease, c.Gaps, c.Shards = uint64(sh.voter.longestLease), uint64(sh.gaps), sh.savedRecords(c.Shards[:0])
+}
+
+// savedRecords returns the records for nodes.conf, by shard, without those of shards that are
+// gone.
+func (sh *Shard) savedRecords(to []model.ConfShard) []model.ConfShard {
+	for _, c := range sh.records {
+		gone := func() bool {
+			return !slices.ContainsFunc(sh.nodes.All, func(n *node) bool { return n.Shard.Same(&c.Shard) })
+		}
+		if c.Set != nil && len(c.Set.Moves) > 0 && gone() { // it has given all its slots away
+			set := *c.Set
+			set.Moves, c.Set = nil, &set
+		}
+		if len(sh.records) <= 2*len(sh.nodes.All) || !gone() {
+			to = append(to, c)
+		}
+	}
+	return to
+}
+
+// peerSafety is what self knows about another node's part in safe writes.
+type peerSafety struct {
+	echo      model.Millis // when the last set of self's term that it has answered was sent (insynclead.go)
+	safeAsked model.Millis // when it was sent what it has not answered yet (insync.go), 0 = nothing
+	safeHeard model.Millis // when it last sent something about safe writes
+	ableAsked model.Millis // when it was last asked whether it knows moves of slots (insyncmove.go)
+	agreed    uint64       // a replica of self: the slotsGen whose slots it has named as self's
+}
+
+// InForce reports whether safe writes are on, and no voter is known to lack them.
+func (sh *Shard) InForce() bool { return sh.env.Cfg.SafeWrites && !sh.mixed }
+
+// Reset forgets everything except the life of the data and the count of gaps.
+func (sh *Shard) Reset() {
+	life, gaps := sh.life, sh.gaps
+	sh.clearState()
+	sh.life, sh.gaps = life, gaps
+}
+
+// EndLife ends the life of self's data, which has turned out incomplete, or is about to be deleted
+// or replaced by that of another shard. Self is then not the member that its shard may wait for.
+func (sh *Shard) EndLife() {
+	if !sh.env.Cfg.SafeWrites {
+		return
+	}
+	sh.life, sh.lifeOffset = 0, 0
+	if !sh.recovery.Active() {
+		sh.copies.restart = nil
+	}
+	sh.drawLife()
+	sh.out.ViewChanged = true
+	sh.out.Save(true)
+}
+
+// countGap reports that acknowledged writes may be lost.
+func (sh *Shard) countGap(what string, n *node) {
+	sh.gaps++
+	sh.out.ViewChanged = true
+	sh.out.Save(true)
+	sh.out.Log(model.LevelWarn, what, n)
+}
+
+// leadsShard reports whether self has a shard to lead: it has slots, or is about to get some.
+func (sh *Shard) leadsShard() bool {
+	s := sh.self
+	return s.ServesSlots() || s.IsPrimary() && (sh.mover.wanted != 0 && sh.env.Since(sh.mover.wanted) < wantTime || sh.env.Cfg.SafeWrites && !sh.Idle())
+}

@@ -1,0 +1,308 @@
+package safewrites
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+)
+
+// What voters and candidates do for safe writes (insync.go).
+
+// Voter records the sets of other shards, gives leases, and decides whom self may vote for.
+type Voter struct {
+	*deps
+	leases map[model.NodeID]model.Millis // by shard: no vote about it before that time
+	freed  map[model.NodeID]uint64       // by shard: the term whose leader has given up its lease
+	// The longest lease that self may have given, and when a leader last asked for one so long.
+	longestLease, longestLeaseAt model.Millis
+}
+
+// LongestLease returns the length of the longest lease that self may have given.
+func (vt *Voter) LongestLease() model.Millis { return vt.longestLease }
+
+// RefuseVote returns why self must not vote for r, to lead the shard of p, "" if it may as far
+// as safe writes are concerned.
+func (vt *Voter) RefuseVote(r, p *node) string {
+	if !vt.env.Cfg.SafeWrites || vt.shard.loose() {
+		return ""
+	}
+	set := vt.shard.records.Of(&p.Shard).Set
+	switch {
+	case set == nil && r != p && vt.env.Since(vt.env.RunningSince) < 2*vt.env.Cfg.NodeTimeout:
+		return "its shard's in-sync set is not known yet"
+	case set != nil && !set.Has(r.ID):
+		return "it is not in its shard's in-sync set"
+	case p == vt.self && r != p && vt.leader.HoldsLead(), vt.leadsInPlaceOf(p) && vt.leader.HoldsLead():
+		return "this node leads that shard"
+	case set == nil && vt.leases[p.Shard] > vt.env.Now.Mono && r != p,
+		set != nil && vt.leases[p.Shard] > vt.env.Now.Mono && vt.freed[p.Shard] != set.Term && set.Leader != r.ID:
+		return "its primary may still serve"
+	}
+	return ""
+}
+
+// leadsInPlaceOf reports whether self is a listed voter that has succeeded p.
+func (vt *Voter) leadsInPlaceOf(p *node) bool {
+	return vt.voters.Listed() && p != vt.self && p.Shard == vt.self.Shard && vt.leader.lead.term != 0
+}
+
+// noteVoteNow notes a vote about p's shard in the current epoch.
+func (vt *Voter) noteVoteNow(p *node) { vt.NoteVote(p, vt.nodes.CurrentEpoch) }
+
+func (vt *Voter) NoteVote(p *node, epoch uint64) {
+	if !vt.env.Cfg.SafeWrites {
+		return
+	}
+	r := vt.shard.records.Of(&p.Shard)
+	r.Vote = max(r.Vote, epoch)
+	vt.shard.records.Put(p.Shard, r)
+	delete(vt.leases, p.Shard)
+	if p == vt.self && vt.leader.lead.asked != epoch || vt.leadsInPlaceOf(p) {
+		vt.leader.resign() // also from what it asked for earlier
+	}
+}
+
+// release notes that the leader of a term has given up its lease.
+func (vt *Voter) release(shard model.NodeID, term uint64) {
+	if vt.freed == nil {
+		vt.freed = map[model.NodeID]uint64{}
+	}
+	vt.freed[shard] = term
+}
+
+// hearSet records a set that a leader tells, if it may follow what is known, and answers.
+func (vt *Voter) hearSet(sender *node, set *model.InSync, request []byte, sameVoters bool) {
+	length := model.Millis(binary.BigEndian.Uint64(request) >> model.LeaseShift)
+	if sender == vt.self.Primary && vt.shard.oldPrimary != (length == 0) {
+		vt.shard.oldPrimary, vt.out.ViewChanged = length == 0, true
+	}
+	if sender.IsPrimary() {
+		vt.nodes.TakeShard(sender, set.Shard) // it may not have told yet
+	}
+	if !sameVoters || vt.voters.Abstaining() || vt.seatLeaves(set.Shard) || vt.seatDoubted() && set.Shard != vt.self.Shard {
+		vt.abstain(sender)
+		return
+	}
+	r := vt.shard.records.Of(&set.Shard)
+	known := r.Set
+	same := set.Is(known)
+	if !same && !r.Follows(set) || r.Vote > set.Term {
+		if vt.voters.IsVoter(vt.self) {
+			if set.Widens(known) {
+				// It does not count, but its members may be elected: they have all of its term. The vote
+				// may have gone to a process of the leader that was dead by then.
+				vt.shard.keep(set)
+				known = set
+			}
+			vt.links.Send(sender.Out, vt.shard.safeMessage(model.SafeRefused, model.AppendInSync(binary.BigEndian.AppendUint64(nil, r.Vote), known)))
+		} else if sender == vt.self.Primary && r.Follows(set) {
+			vt.shard.keep(set) // a vote that came to nothing must not keep a replica from knowing that it is a member
+		}
+		return
+	}
+	if !same {
+		vt.shard.keep(set)
+		if set.Shard == vt.self.Shard && vt.leader.lead.term != 0 {
+			vt.leader.resign() // or it would outbid its successor's claim until the lease is over
+		}
+	}
+	if !vt.voters.IsVoter(vt.self) && (set.Settled || vt.voters.Listed() || vt.self.Shard != set.Shard) {
+		return // only a former primary has to answer, to its successor's first set
+	}
+	if vt.env.Local.Unsaved {
+		vt.abstain(sender)
+		return
+	}
+	vt.giveLease(set.Shard, cmp.Or(length, min(vt.env.Cfg.NodeTimeout, model.MaxLease)))
+	b := append(make([]byte, 0, 64), set.Shard[:]...)
+	b = binary.BigEndian.AppendUint64(b, set.Term)
+	b = binary.BigEndian.AppendUint64(b, set.Number)
+	vt.links.Send(sender.Out, vt.shard.safeMessage(model.SafeRecorded, append(b, request...)))
+}
+
+// giveLease promises not to vote about a shard for a time. nodes.conf has only the longest such
+// time, for which a restarted node votes about no shard.
+func (vt *Voter) giveLease(shard model.NodeID, length model.Millis) {
+	vt.extendLease(shard, length)
+	if length >= vt.longestLease || vt.env.Since(vt.longestLeaseAt) > vt.longestLease {
+		if length != vt.longestLease {
+			vt.out.Save(true)
+		}
+		vt.longestLease, vt.longestLeaseAt = length, vt.env.Now.Mono
+	}
+}
+
+func (vt *Voter) extendLease(shard model.NodeID, length model.Millis) {
+	if vt.leases == nil {
+		vt.leases = map[model.NodeID]model.Millis{}
+	}
+	vt.leases[shard] = max(vt.leases[shard], vt.env.Now.Mono+length)
+}
+
+// hearOutdated lets the owner of a shard's slots count as a member of a set that is without it. It has
+// led the shard since, or has found that none of the members has the data any more.
+func (vt *Voter) hearOutdated(p *node, set *model.InSync) {
+	known := vt.shard.records.Of(&p.Shard).Set
+	if set.Is(known) && !known.Has(p.ID) && p.ServesSlots() && vt.leases[p.Shard] <= vt.env.Now.Mono {
+		wider := *known
+		wider.Members = append(slices.Clone(known.Members), model.Member{ID: p.ID})
+		vt.shard.keep(&wider)
+	}
+}
+
+// TellRecords sends what self has recorded to a node that it votes for.
+func (vt *Voter) TellRecords(to *node) {
+	if !vt.env.Cfg.SafeWrites {
+		return
+	}
+	b := model.AppendRecords(nil, vt.shard.savedRecords(nil))
+	vt.links.Send(to.Out, vt.shard.safeMessage(model.SafeKnown, binary.BigEndian.AppendUint64(b, uint64(vt.longestLease))))
+}
+
+// learnOwnRecord takes a listed voter's record of self's shard, which comes with its vote. The first
+// set of self's term must have no member that the voters have seen leave.
+func (vt *Voter) learnOwnRecord(b []byte) {
+	list, _ := model.ParseRecords(b)
+	for _, c := range list {
+		if c.Shard == vt.self.Shard && vt.self.IsReplica() && c.Set != nil && c.Set.After(vt.shard.OwnSet()) {
+			vt.shard.keep(model.NewerSet(vt.shard.OwnSet(), c.Set))
+		}
+	}
+}
+
+// learnRecords takes what a voter has recorded, where it is newer.
+func (vt *Voter) learnRecords(b []byte) {
+	list, b := model.ParseRecords(b)
+	for _, c := range list {
+		r := vt.shard.records.Of(&c.Shard)
+		if c.Set != nil && c.Set.After(r.Set) {
+			r.Set = c.Set
+		}
+		r.Vote = max(r.Vote, c.Vote)
+		vt.shard.records.Put(c.Shard, r)
+	}
+	if len(b) == 8 { // older releases send no lease
+		vt.longestLease, vt.longestLeaseAt = max(vt.longestLease, model.Millis(min(binary.BigEndian.Uint64(b), model.MaxLease))), vt.env.Now.Mono
+	}
+	vt.holdVotes()
+	vt.out.Save(true)
+}
+
+// holdVotes makes self, which has just started or become a voter, respect leases of which it does
+// not know.
+func (vt *Voter) holdVotes() {
+	for _, c := range vt.shard.records {
+		if c.Shard != vt.self.Shard {
+			vt.extendLease(c.Shard, cmp.Or(vt.longestLease, vt.env.Cfg.NodeTimeout))
+		}
+	}
+}
+
+// TellLater tells the primary of a replica that was refused a vote what is known of its shard.
+func (vt *Voter) TellLater(p *node) {
+	if set := vt.shard.records.Of(&p.Shard).Set; vt.env.Cfg.SafeWrites && set != nil && p != vt.self {
+		vt.links.Send(p.Out, vt.shard.safeMessage(model.SafeRefused, model.AppendInSync(binary.BigEndian.AppendUint64(nil, vt.shard.records.Of(&p.Shard).Vote), set)))
+	}
+}
+
+// grantLead votes for a primary that asks to lead its own shard.
+func (vt *Voter) grantLead(p *node, msg *model.Message, epoch uint64) {
+	if !vt.voters.SameVoters(msg) || vt.voters.Abstaining() || vt.seatLeaves(p.Shard) || vt.env.Local.Unsaved {
+		vt.abstain(p)
+		return
+	}
+	if !vt.voters.IsVoter(vt.self) || !p.IsPrimary() || epoch != msg.CurrentEpoch || epoch < vt.nodes.CurrentEpoch || vt.nodes.LastVoteEpoch >= epoch {
+		return
+	}
+	if why := vt.RefuseVote(p, p); why != "" {
+		vt.out.LogEvent(model.Event{Level: model.LevelInfo, What: "lead refused: " + why, Epoch: epoch, Slot: -1}, p)
+		r := vt.shard.records.Of(&p.Shard)
+		vt.links.Send(p.Out, vt.shard.safeMessage(model.SafeRefused, model.AppendInSync(binary.BigEndian.AppendUint64(nil, r.Vote), r.Set)))
+		return
+	}
+	vt.nodes.LastVoteEpoch = epoch
+	vt.noteVoteNow(p)
+	vt.out.ViewChanged = true
+	vt.out.Save(true)
+	if !p.ServesSlots() && !vt.voters.Listed() { // it is about to become one
+		vt.TellRecords(p)
+	}
+	vt.links.Send(p.Out, vt.shard.safeMessage(model.SafeGrant, binary.BigEndian.AppendUint64(nil, epoch)))
+}
+
+// seatLeaves reports whether self gives all its slots away, and its vote with them: what it has
+// recorded goes to the new owner, and what it recorded now would not. So it answers only that
+// one, and its own shard.
+func (vt *Voter) seatLeaves(asks model.NodeID) bool {
+	moves := vt.mover.Moves()
+	if len(moves) == 0 || vt.voters.Listed() || asks == vt.self.Shard || !vt.self.ServesSlots() || !vt.mover.NotGiven(vt.self.Slots).Empty() {
+		return false
+	}
+	return !slices.ContainsFunc(moves, func(h model.SlotMove) bool { return h.Stage == model.MoveGiven && h.Other == asks })
+}
+
+// seatDoubted reports whether another node may have won self's seat among the voters. A majority
+// must not have both their votes in it.
+func (vt *Voter) seatDoubted() bool {
+	l := &vt.leader.lead
+	return vt.env.Cfg.SafeWrites && !vt.voters.Listed() && vt.self.ServesSlots() && (l.released || l.doubted != 0 && l.until < l.doubted+vt.leader.leaseTime())
+}
+
+// abstain answers a leader without a word for or against it, so that it does not take self for a node
+// that knows nothing of safe writes.
+func (vt *Voter) abstain(leader *node) {
+	vt.links.Send(leader.Out, vt.shard.safeMessage(model.SafeRefused, make([]byte, 8)))
+}
+
+// AbstainsFor reports whether self must not answer candidate r, because its own seat may pass to another node.
+func (vt *Voter) AbstainsFor(r *node) bool {
+	return vt.seatLeaves(r.Shard) || vt.seatDoubted() && r.Primary != vt.self
+}
+
+// Promises returns what self has promised as a voter.
+func (vt *Voter) Promises() model.Promises {
+	p := model.Promises{LastVote: vt.nodes.LastVoteEpoch}
+	if vt.env.Cfg.SafeWrites {
+		p.Lease, p.Records = max(vt.longestLease, min(vt.env.Cfg.NodeTimeout, model.MaxLease)), vt.shard.savedRecords(nil)
+	}
+	return p
+}
+
+// TakePromises makes self keep what earlier voters have promised about in-sync sets and leases.
+func (vt *Voter) TakePromises(p model.Promises) {
+	vt.leader.forgetConfirmations()
+	if !vt.env.Cfg.SafeWrites {
+		return
+	}
+	if vt.leader.lead.set == nil {
+		vt.leader.StepDown() // its votes, or its first set, may count only in part
+	}
+	for _, r := range p.Records {
+		vt.learnRecord(r)
+	}
+	vt.longestLease, vt.longestLeaseAt = max(vt.longestLease, p.Lease), vt.env.Now.Mono
+	for _, r := range vt.shard.records {
+		vt.extendLease(r.Shard, vt.longestLease)
+	}
+	if own := vt.shard.OwnSet(); vt.leader.lead.term != 0 && (own.Term > vt.leader.lead.term || own.Leader != vt.self.ID) {
+		vt.leader.resign()
+	}
+}
+
+// learnRecord merges another voter's record into self's.
+func (vt *Voter) learnRecord(c model.ConfShard) {
+	r := vt.shard.records.Of(&c.Shard)
+	switch own := r.Set; {
+	case c.Set == nil:
+	case own != nil && own.Leader == vt.self.ID && c.Set.Leader == vt.self.ID && own.Term == c.Set.Term:
+		// A leader's own record keeps members until their removal has taken effect.
+	case c.Set.After(own):
+		r.Set = c.Set
+	default:
+		r.Set = model.NewerSet(own, c.Set)
+	}
+	r.Vote = max(r.Vote, c.Vote)
+	vt.shard.records.Put(c.Shard, r)
+}

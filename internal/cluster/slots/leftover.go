@@ -1,0 +1,107 @@
+package slots
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/step"
+)
+
+// What a primary leaves behind that was replaced while slots moved.
+
+// leaveRest leaves the slots that a successor does not claim to it as well: they have gone to
+// another shard, and it sees to what is left of that. A claim that takes no slot from self says so
+// only if self knows that it has given them.
+func (cl *Claims) leaveRest(successor *node, took bool) {
+	if took || cl.self.IsPrimary() && cl.mover.NotGiven(cl.self.Slots).Empty() {
+		cl.slots.Rebind(cl.self.Slots, successor)
+	}
+}
+
+// hasLeftSlots reports whether a replica of s owns slots, as far as known. They were its own as a
+// primary, and s, its successor, did not claim them with the rest: they are for any other node that
+// does.
+func (cl *Claims) hasLeftSlots(s *node) bool {
+	return slices.ContainsFunc(s.Replicas, func(r *node) bool { return cl.leftSlots(r, s) })
+}
+
+func (cl *Claims) leftSlots(r, s *node) bool {
+	return r.SlotCount > 0 && r != cl.self && r.ConfigEpoch < s.ConfigEpoch
+}
+
+// FreeLeftSlots gives them to the next node that claims them.
+func (cl *Claims) FreeLeftSlots(s *node) {
+	for _, r := range s.Replicas {
+		if cl.leftSlots(r, s) {
+			for first, last := range r.Slots.Ranges() {
+				cl.slots.setUnclaimed(first, last+1, true)
+			}
+			cl.slots.countLeftSeats()
+			cl.slots.CountSeats()
+		}
+	}
+}
+
+// DropStrays deletes keys that a new leader has of slots that its shard has given away: its
+// predecessor may have come to its end before it had deleted them all. They would come to light when
+// the slot comes back key by key. unmoved is as in DropSlotKeys.
+func (cl *Claims) DropStrays(unmoved bool) {
+	var strays *model.SlotSet
+	var open model.SlotSet
+	cl.markers.addOpen(&open)
+	for slot, o := range cl.slots.owners[:] {
+		if o != model.NoSlotOwner && o != cl.self.Idx && cl.env.Cfg.KeysInSlot(slot) > 0 && !open.Has(slot) && !cl.mover.Comes(slot) {
+			model.AddSlot(&strays, slot)
+		}
+	}
+	if strays != nil {
+		cl.out.Task(model.DropSlotKeys{Slots: strays, Unmoved: unmoved})
+	}
+}
+
+// inheritImport makes self the owner of a slot that it is importing, when s claims that slot. s is
+// the primary that self has replaced, and was given the slot while it was cut off. If s kept it,
+// the shard would have two primaries.
+func (cl *Claims) inheritImport(slot int, s *node) bool {
+	source := cl.markers.importing[uint16(slot)]
+	if source == nil || source.Shard == s.Shard || !cl.self.ServesSlots() || cl.env.Cfg.SafeWrites || cl.majority.MayOutbidSuccessor() {
+		return false
+	}
+	cl.out.LogEvent(model.Event{Level: model.LevelWarn, What: "the replaced primary was given a slot that this shard imports, taking it", Slot: slot}, s)
+	delete(cl.markers.importing, uint16(slot))
+	cl.slots.unbind(slot)
+	cl.slots.bindSlot(slot, cl.self)
+	cl.guard.movedIn[uint16(slot)] = source
+	cl.SetOwnEpoch(cl.nodes.TopEpoch() + 1)
+	cl.out.Todo |= step.TodoPong | step.TodoState
+	return true
+}
+
+// Inherit gives self, which has just been promoted, the slots of its old primary.
+func (cl *Claims) Inherit(old *node) {
+	s := cl.self
+	heard := cl.env.Cfg.SafeWrites && old.SlotCount > 0
+	for _, n := range cl.nodes.All {
+		// A demoted primary of the shard may still hold the slots: its successor, our old
+		// primary, died before we heard its claim.
+		if n != old && (n.Shard != s.Shard || !n.IsReplica() || n == s) {
+			continue
+		}
+		slots := n.Slots
+		if heard && cl.leftSlots(n, old) { // what its claim left out has gone to another shard, or is on its way
+			slots = slots.Without(cl.mover.NotGiven(slots))
+		}
+		cl.slots.Rebind(slots, s)
+	}
+	cl.markers.closeImports(s.Slots)
+	cl.guard.succeedBlind(old)
+}
+
+// Adopt makes self the owner of slots that another shard has given to it. It returns how many are new.
+func (cl *Claims) Adopt(slots *model.SlotSet) int {
+	come := slots.Without(cl.self.Slots)
+	maps.DeleteFunc(cl.markers.importing, func(slot uint16, _ *node) bool { return come.Has(int(slot)) })
+	cl.slots.Rebind(come, cl.self)
+	return come.Len()
+}
