@@ -18,11 +18,23 @@
 // The order is a safety property: a vote, an epoch or a slot claim never
 // reaches the wire before it would survive a crash.
 //
-// Read types.go, message.go, input.go, ready.go, settings.go, then machine.go
-// (the life of one Step), node.go (the table), recv.go (a message), cron.go (a
-// tick), gossip.go, failure.go, slots.go, election.go, manual.go, replica.go,
-// state.go, admin.go, view.go, check.go. Packages wire and nodesconf turn messages and
-// state into bytes.
+// # Parts
+//
+// Machine passes each input to its parts, which are packages of their own:
+//
+//	membership  the node table, links, gossip and failure detection
+//	slots       ownership, and open and divided slots
+//	quorum      the voter set and its changes; whether a majority is reachable
+//	recovery    what a restarted primary does before it serves
+//	safewrites  terms, leases and in-sync sets
+//
+// Each part owns its state and records what it wants done in step.Effects. All use the node table and
+// the links. Whatever else a part needs from the others is listed, as interfaces, in its parts.go.
+// Package model has the values that enter and leave the machine, and packages wire and nodesconf turn
+// them into bytes.
+//
+// Machine itself decides the node's role. Read machine.go (one step), recv.go (a message), election.go,
+// manual.go and roles.go.
 //
 // docs/dev/protocol.md has the rules, and links to the formats of the messages. Where Redis 7,
 // Redis 8 and Valkey differ the machine follows Valkey unless a Setting says otherwise.

@@ -195,7 +195,7 @@ func (m *Machine) takeExtensions(sender *node, msg *model.Message) {
 		m.out.Log(model.LevelInfo, "forgotten on a peer's word", n)
 		m.forget(n, ttl)
 		if n == sender {
-			return // rule D.9
+			return
 		}
 	}
 	shard := e.ShardID

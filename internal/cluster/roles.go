@@ -220,7 +220,7 @@ func (m *Machine) takeRole(sender *node, msg *model.Message) (stale bool) {
 		return false
 	}
 	if old := sender.Primary; old != nil && old != m.self && old.IsPrimary() && old.Shard != x.Shard && sender.SlotCount > 0 {
-		m.slots.Table.Rebind(sender.Slots, old) // its successor's claim has not come yet, and they do not change the shard with it
+		m.slots.Table.Rebind(sender.Slots, old) // the slots stay in the old shard, whose primary has yet to claim them
 	}
 	m.nodes.SetPrimary(sender, x)
 	m.flatten()

@@ -14,6 +14,7 @@ type Admission struct {
 	blacklist []blacklisted
 }
 
+// Meet is CLUSTER MEET.
 func (ad *Admission) Meet(c model.Meet) error {
 	if c.Port < 1 || c.Port > 65535 {
 		return model.Errorf("Port number is out of range")
@@ -297,6 +298,7 @@ func (ad *Admission) Ban(n *Node, ttl model.Millis) {
 	}
 }
 
+// IsBlacklisted reports whether a node was forgotten so recently that gossip must not bring it back.
 func (ad *Admission) IsBlacklisted(id model.NodeID) bool {
 	if len(ad.blacklist) == 0 {
 		return false

@@ -27,7 +27,7 @@ import (
 // Identity holds the cluster's ID.
 type Identity struct {
 	*deps
-	clusterID  uint64       // 0: none yet (clusterid.go)
+	clusterID  uint64       // 0: none yet
 	idsDiffer  bool         // a member sent another one
 	foreignLog model.Millis // when a foreign node was last logged
 	acceptedID uint64       // from the last AcceptClusterID, and when that was

@@ -83,7 +83,7 @@ func (fd *Detector) markFailIfAgreed(n *Node) {
 	if !fd.voters.IsVoter(fd.self) && !fd.slots.AllAssigned() {
 		return
 	}
-	fd.slots.CountSeats() // this step may have brought some
+	fd.slots.CountSeats() // this step may have changed the number
 	fd.ExpireReports(n)
 	votes := len(n.reports)
 	if fd.voters.IsVoter(fd.self) {
@@ -109,6 +109,7 @@ func (fd *Detector) markFail(n *Node) {
 	}
 }
 
+// BroadcastFail tells all nodes that n has failed.
 func (fd *Detector) BroadcastFail(n *Node) {
 	msg := fd.links.Header(model.TypeFail)
 	msg.Fail = n.ID

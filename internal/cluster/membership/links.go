@@ -159,6 +159,7 @@ func (ls *Links) Header(t model.Type) *model.Message {
 	return msg
 }
 
+// PeerMessage returns a message of PeerModule.
 func (ls *Links) PeerMessage(kind uint8, payload []byte) *model.Message {
 	msg := ls.Header(model.TypeModule)
 	msg.Module = &model.Module{ID: model.PeerModule, Kind: kind, Payload: payload}

@@ -17,27 +17,92 @@ type Node struct {
 	Out       *Link
 	In        *Link
 	Addr      model.Addr
-	rank      uint16 // valid after Machine.sortedMembers
+	rank      uint16 // valid after Table.sortedMembers
 	SlotCount int
 	DataRecv  model.Millis
 	*nodeRest
 }
 
-// Lost reports whether a primary has failed and no replica can succeed it.
-func (n *Node) Lost() bool { return n.IsFail() && n.HealthyReplicas() == 0 }
+// nodeRest holds what is needed when a node itself sends something, or less often.
+type nodeRest struct {
+	reports      []report     // by idx
+	oldestReport model.Millis // no report is older
+	votesLost    uint32       // Table.votesLost when all reports were last checked
+	created      model.Millis
+	meetSent     model.Millis
+	inboundFreed model.Millis
+	Primary      *Node
+	Slots        *model.SlotSet  // nil = none; may be shared with messages, see OwnSlots
+	view         *model.NodeView // cached, nil after a change: see Table.Outdate
 
+	Gone        bool // deleted from the table
+	Hearsay     bool // known from gossip only (clusterid.go)
+	ForgotSelf  bool // it has said that it was told to forget self, and has not connected since
+	introduced  bool // added since the start, and has never connected to self
+	byHandshake bool // added by a handshake
+	Shared      bool // slots came from outside or were given out: copy before a change
+	Told        bool // it has itself said what it owns with its configEpoch
+	secretKind  model.SecretKind
+	Idx         uint16 // a small number that identifies the node; reused after deletion
+	reportAt    uint16 // where its last report was found, which is usually where the next one is
+	ConfigEpoch uint64 // own, also for a replica: see Epoch
+	ClusterID   uint64 // the last one it sent
+	digest      uint64 // of its members, as it last sent it
+	Offset      uint64
+	Replicas    []*Node // by id
+	FailTime    model.Millis
+
+	Shard         model.NodeID
+	OrphanedSince model.Millis // since when this primary has had no working replica
+	Voted         model.Millis // last vote for a replica of this primary
+	refusedSince  model.Millis // connections are refused since then, 0 = they are not
+
+	refusedLast  model.Millis // the last refusal of that run
+	PrimaryAt    model.Millis // when it was heard to have become a primary
+	misledAt     model.Millis // when another node last answered in its place
+	KnowsMoves   bool         // it has said on its present link that it can move slots with safe writes
+	pingDue      model.Millis // when the last ping of pingNow would have been sent otherwise
+	excusedUntil model.Millis // its pending ping counts as unanswered only from then on (watch.go)
+	Spoke        bool         // it has sent a header to this process
+	Features     model.Features
+	peerSentinel
+	model.Names
+}
+
+// report says that from thinks that another node fails.
+type report struct {
+	from *Node
+	at   model.Millis
+}
+
+// CompareID orders nodes by their IDs.
+func CompareID(a, b *Node) int { return a.ID.Compare(&b.ID) }
+
+// peerSentinel is what a node has said about its Sentinel port.
+type peerSentinel struct {
+	sentinelPort   uint16 // 0: none
+	sentinelPortAt model.Millis
+}
+
+// Is reports whether n has any of the flags.
 func (n *Node) Is(f model.Flags) bool { return n.Flags&f != 0 }
 
+// IsPrimary reports whether n is a primary.
 func (n *Node) IsPrimary() bool { return n.Flags&model.FlagPrimary != 0 }
 
+// IsReplica reports whether n is a replica.
 func (n *Node) IsReplica() bool { return n.Flags&model.FlagReplica != 0 }
 
+// IsFail reports whether the cluster has agreed that n has failed.
 func (n *Node) IsFail() bool { return n.Flags&model.FlagFail != 0 }
 
+// IsPFail reports whether self suspects n.
 func (n *Node) IsPFail() bool { return n.Flags&model.FlagPFail != 0 }
 
+// InHandshake reports whether n's ID is not known yet.
 func (n *Node) InHandshake() bool { return n.Flags&model.FlagHandshake != 0 }
 
+// ServesSlots reports whether n is a primary with slots.
 func (n *Node) ServesSlots() bool { return n.IsPrimary() && n.SlotCount > 0 }
 
 // Top returns the primary at the head of n's chain of primaries, or n itself if its primary
@@ -124,62 +189,5 @@ func (n *Node) Reports() int { return len(n.reports) }
 // SharesShard reports whether two nodes belong to the same shard, as far as known.
 func (n *Node) SharesShard(o *Node) bool { return n.Shard == o.Shard || n.Primary == o }
 
-// nodeRest holds what is needed when a node itself sends something, or less often.
-type nodeRest struct {
-	reports      []report     // by idx
-	oldestReport model.Millis // no report is older
-	votesLost    uint32       // Machine.votesLost when all reports were last checked
-	created      model.Millis
-	meetSent     model.Millis
-	inboundFreed model.Millis
-	Primary      *Node
-	Slots        *model.SlotSet  // nil = none; may be shared with messages, see OwnSlots
-	view         *model.NodeView // cached, nil after a change: see Machine.outdate
-
-	Gone        bool // deleted from the table
-	Hearsay     bool // known from gossip only (clusterid.go)
-	ForgotSelf  bool // it has said that it was told to forget self, and has not connected since
-	introduced  bool // added since the start, and has never connected to self
-	byHandshake bool // added by a handshake
-	Shared      bool // slots came from outside or were given out: copy before a change
-	Told        bool // it has itself said what it owns with its configEpoch
-	secretKind  model.SecretKind
-	Idx         uint16 // identifies the node in Machine.owners; reused after deletion
-	reportAt    uint16 // where its last report was found, which is usually where the next one is
-	ConfigEpoch uint64 // own, also for a replica: see Epoch
-	ClusterID   uint64 // the last one it sent
-	digest      uint64 // of its members, as it last sent it
-	Offset      uint64
-	Replicas    []*Node // by id
-	FailTime    model.Millis
-
-	Shard         model.NodeID
-	OrphanedSince model.Millis // since when this primary has had no working replica
-	Voted         model.Millis // last vote for a replica of this primary
-	refusedSince  model.Millis // connections are refused since then, 0 = they are not
-
-	refusedLast  model.Millis // the last refusal of that run
-	PrimaryAt    model.Millis // when it was heard to have become a primary
-	misledAt     model.Millis // when another node last answered in its place
-	KnowsMoves   bool         // it has said on its present link that it can move slots with safe writes
-	pingDue      model.Millis // when the last ping of pingNow would have been sent otherwise
-	excusedUntil model.Millis // its pending ping counts as unanswered only from then on (watch.go)
-	Spoke        bool         // it has sent a header to this process
-	Features     model.Features
-	peerSentinel
-	model.Names
-}
-
-// report says that from thinks that another node fails.
-type report struct {
-	from *Node
-	at   model.Millis
-}
-
-func CompareID(a, b *Node) int { return a.ID.Compare(&b.ID) }
-
-// peerSentinel is what a node has said about its Sentinel port.
-type peerSentinel struct {
-	sentinelPort   uint16 // 0: none
-	sentinelPortAt model.Millis
-}
+// Lost reports whether a primary has failed and no replica can succeed it.
+func (n *Node) Lost() bool { return n.IsFail() && n.HealthyReplicas() == 0 }

@@ -47,8 +47,7 @@ func (fd *Detector) TickLinks() {
 	}
 }
 
-// misledPause is how long a node waits before it asks again for the address of one in whose
-// place another has answered.
+// misledPause is the wait before a host name is dialled again, after it has led to the wrong node.
 const misledPause model.Millis = 500
 
 const (

@@ -14,6 +14,7 @@ const (
 	sentinelPortLife  model.Millis = 10_000 // a node that sends other messages for this long has no port any more
 )
 
+// TickSentinelPort announces self's Sentinel port, and forgets those that are no longer announced.
 func (gs *Gossip) TickSentinelPort() {
 	if gs.env.Cfg.SentinelPort == 0 || gs.env.Ticks%sentinelPortTicks != 0 || gs.slots.Size() != 1 {
 		return
@@ -29,6 +30,7 @@ func (gs *Gossip) TickSentinelPort() {
 	}
 }
 
+// TakeSentinelPort stores the Sentinel port that n has announced.
 func (gs *Gossip) TakeSentinelPort(n *Node, port uint16) {
 	if n.sentinelPort != port {
 		gs.nodes.Changed(n)

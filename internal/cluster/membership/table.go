@@ -15,9 +15,9 @@ type Table struct {
 	byID          nodesByID
 	byIdx         []*Node
 	freeIdx       []uint16
-	deletions     uint    // counts nodes deleted
-	members       members // members.go
-	votesLost     uint32  // counts how often another node lost its vote
+	deletions     uint // counts nodes deleted
+	members       members
+	votesLost     uint32 // counts how often another node lost its vote
 	CurrentEpoch  uint64
 	LastVoteEpoch uint64
 	outdated      []*Node  // nodes whose part of view is out of date
@@ -35,7 +35,7 @@ func (tb *Table) addReplica(n, r *Node) {
 		return
 	}
 	n.Replicas = slices.Insert(n.Replicas, i, r)
-	n.Flags |= model.FlagMigrateTo // it has a replica to lose, or had one
+	n.Flags |= model.FlagMigrateTo // if it loses its replicas, others may migrate to it
 	tb.Outdate(n)
 }
 
@@ -140,6 +140,7 @@ func (tb *Table) remove(n *Node) {
 	tb.tableChanged, tb.out.ViewChanged = true, true
 }
 
+// Lookup returns the node whose ID is text, or nil.
 func (tb *Table) Lookup(text string) *Node {
 	id, ok := model.ParseID(text)
 	if !ok {
@@ -194,6 +195,7 @@ func (tb *Table) TakeShard(n *Node, shard model.NodeID) {
 	}
 }
 
+// AnyReplica reports whether any primary has a replica.
 func (tb *Table) AnyReplica() bool {
 	for _, n := range tb.All {
 		if len(n.Replicas) > 0 {

@@ -50,6 +50,7 @@ func (tb *Table) nodeViews(spare []*model.NodeView, last *model.View) []*model.N
 	return nodes
 }
 
+// NodeView builds what a view shows of n.
 func (tb *Table) NodeView(n *Node) *model.NodeView {
 	v := tb.env.Cfg.Pool.NodeView()
 	*v = model.NodeView{

@@ -118,7 +118,7 @@ func (wt *Watch) tellVotersAbout(p *Node, kind uint8) {
 	}
 }
 
-// alerted takes a replica's word that its primary p is silent. p may be nil.
+// alerted handles a replica's alert that its primary p is silent. p may be nil.
 func (wt *Watch) alerted(p *Node) {
 	if p != nil {
 		p.excusedUntil = min(p.excusedUntil, wt.env.Now.Mono)
@@ -126,7 +126,7 @@ func (wt *Watch) alerted(p *Node) {
 	}
 }
 
-// alertWithdrawn takes a replica's word that its primary p answers again. p may be nil. Silence is
+// alertWithdrawn handles a replica's message that its primary p answers again. p may be nil. Silence is
 // excused for at most T, so that a primary which only its replica can reach is still replaced.
 func (wt *Watch) alertWithdrawn(p *Node) {
 	if p != nil && p.PingSent != 0 {

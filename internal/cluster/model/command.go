@@ -100,11 +100,13 @@ type AdminReply struct {
 // AdminError is the error reply of a command, without the leading dash.
 type AdminError string
 
+// Error returns the reply.
 func (e AdminError) Error() string { return string(e) }
 
 // ErrMayBeReplaced refuses to take slots. Unless the node is still cut off, it lasts for at most 5 s.
 const ErrMayBeReplaced = AdminError("ERR This node was cut off a moment ago and may have been replaced. Try again")
 
+// Errorf returns an AdminError with the prefix ERR.
 func Errorf(format string, args ...any) error {
 	return AdminError("ERR " + fmt.Sprintf(format, args...))
 }
@@ -138,9 +140,9 @@ type SwitchOver struct{ Primary NodeID }
 
 func (SwitchOver) command() {}
 
-// HandSlot is SETSLOT NODE while writes are safe, the end of a move key by key: the source
-// gives the slot once it is MIGRATING and without keys. ID is for the target's move. Repeat
-// it while the reply is Pending, with Asked if this node then had the move.
+// HandSlot is SETSLOT NODE with safe writes, which ends a migration key by key. The source gives the
+// slot away once it is MIGRATING and has no keys. ID names the move at the target. Repeat the command
+// while the reply is Pending, and set Asked once the view has shown the move.
 type HandSlot struct {
 	Slot  int
 	Node  string
@@ -217,40 +219,24 @@ type Revoke struct {
 	From  NodeID
 }
 
-func (Revoke) command() {}
-
-func (Forget) command() {}
-
-func (Replicate) command() {}
-
-func (Leave) command() {}
-
-func (Failover) command() {}
-
-func (AddSlots) command() {}
-
-func (DelSlots) command() {}
-
-func (FlushSlots) command() {}
-
-func (SetSlot) command() {}
-
-func (LoadMarkers) command() {}
-
-func (Reset) command() {}
-
-func (BumpEpoch) command() {}
-
-func (SetConfigEpoch) command() {}
-
-func (SaveConfig) command() {}
-
+func (Revoke) command()              {}
+func (Forget) command()              {}
+func (Replicate) command()           {}
+func (Leave) command()               {}
+func (Failover) command()            {}
+func (AddSlots) command()            {}
+func (DelSlots) command()            {}
+func (FlushSlots) command()          {}
+func (SetSlot) command()             {}
+func (LoadMarkers) command()         {}
+func (Reset) command()               {}
+func (BumpEpoch) command()           {}
+func (SetConfigEpoch) command()      {}
+func (SaveConfig) command()          {}
 func (CountFailureReports) command() {}
+func (KillLinks) command()           {}
+func (OfferSlots) command()          {}
+func (GiveSlots) command()           {}
 
-func (KillLinks) command() {}
-
-func (OfferSlots) command() {}
-
-func (GiveSlots) command() {}
-
+// String is for traces, as that of AwaitSlots.
 func (c GiveSlots) String() string { return fmt.Sprintf("{%d slots to %v}", c.Slots.Len(), c.To) }

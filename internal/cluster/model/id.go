@@ -44,6 +44,7 @@ func (id NodeID) String() string {
 // Less orders ids bytewise.
 func (id NodeID) Less(o NodeID) bool { return id.Compare(&o) < 0 }
 
+// Compare orders IDs bytewise, and returns -1, 0 or 1.
 func (id *NodeID) Compare(o *NodeID) int {
 	if c := cmp.Compare(binary.BigEndian.Uint64(id[:]), binary.BigEndian.Uint64(o[:])); c != 0 {
 		return c

@@ -83,8 +83,8 @@ type Local struct {
 	// MissedWrites says that the replica could not apply a write of its primary and has not
 	// synchronized since. It is elected only in a manual failover.
 	MissedWrites bool
-	// Joined are replicas that have caught up and without whose word no client is answered any
-	// more. Failing are members of the in-sync set that have given no word for too long. Both
+	// Joined are replicas that have caught up, and whose confirmation clients wait for already.
+	// Failing are members of the in-sync set that have confirmed nothing for too long. Both
 	// are for safe writes, and as of the given Report.
 	Joined  []Member
 	Failing []NodeID
@@ -100,23 +100,15 @@ type Local struct {
 // Local with the final offset must come first.
 type Done struct{ ID uint64 }
 
-func (Tick) input() {}
-
-func (Wake) input() {}
-
-func (Recv) input() {}
-
-func (Heard) input() {}
-
+func (Tick) input()     {}
+func (Wake) input()     {}
+func (Recv) input()     {}
+func (Heard) input()    {}
 func (Accepted) input() {}
-
-func (LinkUp) input() {}
-
+func (LinkUp) input()   {}
 func (LinkDown) input() {}
-
-func (Local) input() {}
-
-func (Done) input() {}
+func (Local) input()    {}
+func (Done) input()     {}
 
 // Keyspace answers the machine's questions about the node's keys. It is called during Step
 // and Admin and must not block.

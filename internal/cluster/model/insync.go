@@ -5,7 +5,7 @@ import "slices"
 // Member is a node of an in-sync set.
 type Member struct {
 	ID   NodeID
-	Life uint64 // drawn when a process starts without all that it had acknowledged
+	Life uint64 // random; changes whenever the node may have lost writes that it had confirmed
 }
 
 // InSync is an in-sync set. It is immutable.
@@ -16,9 +16,10 @@ type InSync struct {
 	Number  uint64 // from 1 within the term
 	Settled bool   // this or an earlier set of the term was recorded by a majority
 	Members []Member
-	Moves   []SlotMove // slots that change hands (insyncmove.go)
+	Moves   []SlotMove // migrations to or from the shard
 }
 
+// Has reports whether a node is a member. s may be nil.
 func (s *InSync) Has(id NodeID) bool {
 	return s != nil && slices.ContainsFunc(s.Members, func(m Member) bool { return m.ID == id })
 }
@@ -49,13 +50,15 @@ func (s *InSync) With(members []Member, settled bool) *InSync {
 	return &InSync{s.Shard, s.Term, s.Leader, s.Number + 1, settled, members, s.Moves}
 }
 
-// Again returns s with a number beyond a smaller set that its leader may have proposed, and never gone by.
+// Again returns a copy of s to be proposed once more. Its number is above that of a smaller set which
+// the leader may have proposed before its restart, and which never came into force.
 func (s *InSync) Again() *InSync {
 	again := *s
 	again.Number += 2
 	return &again
 }
 
+// Move returns the move with an ID, or nil. s may be nil.
 func (s *InSync) Move(id MoveID) *SlotMove {
 	if s != nil {
 		for i := range s.Moves {
@@ -73,7 +76,7 @@ type Record struct {
 	Vote uint64  // the epoch of its last vote about this shard
 }
 
-// Follows reports whether a set may take the place of what is recorded.
+// Follows reports whether a voter may replace the recorded set with this one.
 func (r *Record) Follows(set *InSync) bool {
 	known := r.Set
 	switch {
@@ -104,6 +107,7 @@ func (t Records) find(shard *NodeID) (i int, found bool) {
 	return i, false
 }
 
+// Of returns the record of a shard, which is empty if there is none.
 func (t Records) Of(shard *NodeID) Record {
 	if i, found := t.find(shard); found {
 		return Record{t[i].Set, t[i].Vote}
@@ -111,6 +115,7 @@ func (t Records) Of(shard *NodeID) Record {
 	return Record{}
 }
 
+// Put sets the record of a shard.
 func (t *Records) Put(shard NodeID, r Record) {
 	i, found := t.find(&shard)
 	if !found {
@@ -119,8 +124,9 @@ func (t *Records) Put(shard NodeID, r Record) {
 	(*t)[i] = ConfShard{shard, r.Vote, r.Set}
 }
 
-// NewerSet returns the later of two in-sync sets of a shard, either of which may be nil. The first set
-// of a term may be on its way to a refusal, so it keeps only members that the earlier set has too.
+// NewerSet returns the later of two in-sync sets of a shard, either of which may be nil. The voters may
+// still refuse the first set of a term, so of such a set only the members remain that the earlier one
+// has too.
 func NewerSet(a, b *InSync) *InSync {
 	if a == nil || b != nil && (b.After(a) || b.Rivals(a) && b.Leader.Less(a.Leader)) {
 		a, b = b, a
@@ -147,6 +153,7 @@ type SlotMove struct {
 	Slots *SlotSet
 }
 
+// Awaited reports whether the target is still waiting for the source's decision.
 func (h *SlotMove) Awaited() bool { return h.Stage == MoveAwaited || h.Stage == MoveAsked }
 
 // MoveStage says how far a move is.
@@ -162,6 +169,7 @@ const (
 	MoveAsked
 )
 
+// InMove reports whether a slot belongs to a move in the given stage.
 func InMove(moves []SlotMove, slot int, stage MoveStage) bool {
 	for i := range moves {
 		if moves[i].Stage == stage && moves[i].Slots.Has(slot) {

@@ -37,9 +37,9 @@ func ParseRecords(b []byte) (list []ConfShard, rest []byte) {
 //
 //	shard 40 | term u64 | leader 40 | number u64 | settled u8 | members: id 40, life u64 ...
 //
-// With moves of slots (insyncmove.go), settled has the bit inSyncMoves. The number of members,
+// With moves of slots , settled has the bit inSyncMoves. The number of members,
 // u16, comes before them and the moves after them. If the length then could be that of a set
-// without moves, a zero byte follows: who does not know moves must not take it for one.
+// without moves, a zero byte follows: a version without moves must refuse it.
 const (
 	inSyncHead   = 2*IDLen + 17
 	inSyncMember = IDLen + 8
@@ -115,6 +115,7 @@ const (
 	manyRanges = 0xffff
 )
 
+// Append encodes a move.
 func (h *SlotMove) Append(b []byte) []byte {
 	b = append(append(append(b, h.ID[:]...), h.Other[:]...), byte(h.Stage))
 	at := len(b)

@@ -39,7 +39,7 @@ const (
 	MFlagForceAck                   // vote even though the primary is up
 	MFlagExtData                    // sender supports ping extensions
 
-	MFlagSecret uint8 = 1 << 7 // only Skein: sender accepts the internal secret (secret.go)
+	MFlagSecret uint8 = 1 << 7 // only Skein: sender accepts the internal secret (membership/secret.go)
 )
 
 // Message is a bus message as a Go struct; package wire converts it to bytes and back. It is
@@ -62,8 +62,8 @@ type Message struct {
 	Slots        *SlotSet // of the sender, or of its primary; nil = none
 	ReplicaOf    NodeID   // zero when the sender has no primary
 	IP           string   // announced address, usually empty
-	ClusterID    uint64   // 0: none (clusterid.go)
-	VoterVersion uint64   // of the sender's voter set (voters.go)
+	ClusterID    uint64   // 0: none (membership/clusterid.go)
+	VoterVersion uint64   // of the sender's voter set (package quorum)
 	VoterMode    VoterMode
 	Features     Features
 	Flags        Flags
@@ -71,7 +71,7 @@ type Message struct {
 	MFlags       uint8
 
 	Gossip    []GossipEntry // PING, PONG, MEET
-	Digest    uint64        // PING, PONG, MEET between Skein nodes: of the sender's members (members.go); 0 = none
+	Digest    uint64        // PING, PONG, MEET between Skein nodes: of the sender's members (membership/digest.go); 0 = none
 	PongTimes []PongTime    // only with Digest
 	Ext       Extensions    // PING, PONG, MEET
 	Fail      NodeID        // FAIL: the failed node

@@ -1,7 +1,6 @@
 package model
 
-// Questions that Skein nodes ask each other over the bus, where no ACL user is needed. An answer
-// goes back on the link of the question.
+// Skein's own messages travel as MODULE messages with one of three module IDs.
 
 // SafeModule marks a MODULE message as one about safe writes. Other implementations ignore
 // modules that they do not have.
@@ -14,18 +13,18 @@ const (
 	SafeRefused                    // or: vote, InSync
 	SafeAsk                        // a primary asks to lead: epoch
 	SafeGrant                      // epoch
-	SafeHandOver                   // a primary without all its data to a member: take over. What voters know, if that is something else
-	SafeLost                       // the answer: neither has this one all its data
+	SafeHandOver                   // a primary without all its data to a member: take over. The set that the voters know, if it differs
+	SafeLost                       // the answer: this member has lost data too
 	SafeRelease                    // a candidate: its primary has given up the lease of this term. Shard, term
 	SafeKnown                      // with a vote: all that the voter has recorded, the longest lease
-	SafeAble                       // 0: do you know moves of slots? 1: yes
-	SafeWhose                      // a target to the source: has this move's source given the slots?
+	SafeAble                       // 0: do you support moves of slots? 1: yes
+	SafeWhose                      // a target to the source: have you given the slots?
 	SafeYours                      // the answer, or unasked: yes
 	SafeKept                       // no, and it will not
 	SafeTake                       // a source to the target: an operator wants this move to end
-	SafeOutdated                   // a primary to a voter that refuses it: your set has been left behind. InSync
+	SafeOutdated                   // a primary to a voter that refuses it: your set is outdated. InSync
 	SafeAskCopy                    // to the nodes of the own shard: how new is your data? From a primary, why it cannot lead
-	SafeCopy                       // the answer: flags (1 byte), status (peerwire.go)
+	SafeCopy                       // the answer: flags (1 byte), status (AppendStatus)
 	SafeBest                       // a primary to a member: no member is complete, and you have the most. The time from SafeCopy
 	SafeChoose                     // a replica to a primary that cannot lead: an operator has sent TAKEOVER.
 	SafeSeize                      // to the node with the best data: carry out that TAKEOVER. The time from SafeCopy
@@ -34,8 +33,8 @@ const (
 	SafeMixed                      // a primary to its replicas: a voter takes no part in safe writes
 )
 
-// PeerModule marks a MODULE message as one of these. Other implementations ignore modules that
-// they do not have.
+// PeerModule marks a MODULE message as a question between Skein nodes, which needs no ACL user.
+// The answer goes back on the same link.
 const PeerModule = uint64(0x726565706e6b73) // "sknpeer"
 
 // Kinds of these messages, and their payloads. Times are those of the named node's monotonic
@@ -74,6 +73,7 @@ func (msg *Message) Promises() bool {
 // had to be saved is, since the set may have come with an earlier Save.
 func (msg *Message) Confirms() bool { return msg.IsModule(SafeModule, SafeRecorded) }
 
+// IsModule reports whether msg is a MODULE message with this module ID and kind.
 func (msg *Message) IsModule(id uint64, kind uint8) bool {
 	return msg.Module != nil && msg.Module.ID == id && msg.Module.Kind == kind
 }

@@ -6,7 +6,7 @@ type NodesConf struct {
 	CurrentEpoch  uint64
 	LastVoteEpoch uint64
 	ClusterID     uint64 // 0: none
-	Life          uint64 // 0: the data does not outlive the process (insync.go)
+	Life          uint64 // 0: the data does not outlive the process (package safewrites)
 	LifeOffset    uint64 // with Life: the data files reach at least this offset
 	Lease         uint64 // the longest lease that may be in force, in milliseconds
 	Seated        uint64 // 1: self surely was a voter when its last term began

@@ -62,8 +62,7 @@ func (p *Pool) Message() *Message {
 	return msg
 }
 
-// conf, view, table and NodeView return memory that the caller must overwrite.
-
+// Conf returns memory that the caller must overwrite.
 func (p *Pool) Conf() *NodesConf {
 	if p == nil {
 		return new(NodesConf)
@@ -71,6 +70,7 @@ func (p *Pool) Conf() *NodesConf {
 	return taken(&p.confs)
 }
 
+// View returns memory that the caller must overwrite.
 func (p *Pool) View() *View {
 	if p == nil {
 		return new(View)
@@ -78,6 +78,7 @@ func (p *Pool) View() *View {
 	return taken(&p.views)
 }
 
+// OwnerTable returns memory for View.Owners that the caller must overwrite.
 func (p *Pool) OwnerTable() *[SlotCount]uint16 {
 	if p == nil {
 		return new([SlotCount]uint16)
@@ -85,6 +86,7 @@ func (p *Pool) OwnerTable() *[SlotCount]uint16 {
 	return taken(&p.owners)
 }
 
+// NodeView returns memory that the caller must overwrite.
 func (p *Pool) NodeView() *NodeView {
 	if p == nil {
 		return new(NodeView)

@@ -2,7 +2,7 @@ package model
 
 import "fmt"
 
-// Ready is what the machine wants done, in the order of the fields (see the package doc).
+// Ready is what the machine wants done, in the order of the fields (see package cluster).
 // Its slices belong to the caller until the next Ready. What they, Save and View point to
 // belongs to the caller until it is given back to Settings.Pool.
 type Ready struct {
@@ -110,26 +110,20 @@ type Event struct {
 // EventLevel is the severity of an event.
 type EventLevel uint8
 
-// The levels: for debugging, for information, for worry.
+// The levels: debugging, information and warnings.
 const (
 	LevelDebug EventLevel = iota
 	LevelInfo
 	LevelWarn
 )
 
-func (Follow) task() {}
-
-func (PauseWrites) task() {}
-
+func (Follow) task()       {}
+func (PauseWrites) task()  {}
 func (ResumeWrites) task() {}
-
 func (DropSlotKeys) task() {}
-
-func (FlushAll) task() {}
-
-func (SlotsLost) task() {}
-
-func (Event) task() {}
+func (FlushAll) task()     {}
+func (SlotsLost) task()    {}
+func (Event) task()        {}
 
 // String returns the event on one line.
 func (e Event) String() string {

@@ -8,7 +8,7 @@ type Settings struct {
 	NodeTimeout Millis
 	// PingInterval is how old the last pong may be before a ping is due; 0 = T/2.
 	PingInterval Millis
-	// GossipPercent is the share of the nodes that a message tells of; it is three at least.
+	// GossipPercent is the share of the nodes that a message gossips about, but at least three.
 	GossipPercent int
 
 	// Ports are the ports that this node announces, each already taken from the announce
@@ -69,7 +69,7 @@ type Settings struct {
 	WakeGuard bool
 	// MoveGuard keeps keys reachable that an interrupted move left on two nodes, while the
 	// move is repaired. It also keeps a slot that was just moved here from going back to a
-	// source that has not been told (interrupted.go).
+	// source that has not been told (slots/interrupted.go).
 	MoveGuard bool
 	// SyncGuard keeps a replica without complete data of its shard from standing for
 	// election (Local.Unsynced, Local.MissedWrites). Redis and Valkey promote whatever it has,
@@ -77,16 +77,16 @@ type Settings struct {
 	SyncGuard bool
 	// StalePrimaryGuard concerns a primary that was started from its nodes.conf. It does
 	// not tell its epoch until it has heard from a majority, and yields if the majority
-	// names another node of its shard, whatever the epochs (stale.go). Otherwise a file
+	// names another node of its shard, whatever the epochs (quorum/stale.go). Otherwise a file
 	// with a high epoch takes slots back from the successor, whose writes are then lost.
 	StalePrimaryGuard bool
 	// LostDataGuard makes a restarted primary hand over to a replica that has newer data
-	// (recovery.go). Otherwise the replica drops that data.
+	// (package recovery). Otherwise the replica drops that data.
 	LostDataGuard bool
 	// VoteOnceGuard counts each voter only once in an election, however many ACKs it sends.
 	VoteOnceGuard bool
 	// ClusterIDGuard gives clusters an id and keeps two of them from becoming one
-	// (clusterid.go).
+	// (membership/clusterid.go).
 	ClusterIDGuard bool
 	// FreshElection treats each failure of a primary separately. Redis and Valkey skip an
 	// election if they scheduled another one less than four node timeouts ago, so a replica
@@ -98,7 +98,7 @@ type Settings struct {
 	CrashDetection bool
 	RefusedPeriod  Millis
 
-	// SafeWrites keeps every acknowledged write through all failovers (insync.go). DurableData
+	// SafeWrites keeps every acknowledged write through all failovers (package safewrites). DurableData
 	// says that what this node has confirmed is on its disk, and so outlives the process.
 	SafeWrites  bool
 	DurableData bool
@@ -108,19 +108,19 @@ type Settings struct {
 	TruncatedLife uint64
 	// RestoredFiles says that the node has loaded data files that it has not written itself.
 	RestoredFiles bool
-	// SafeMixed lets primaries serve without that while voters do not take part in it.
+	// SafeMixed lets primaries serve without safe writes while some voters do not have them.
 	SafeMixed bool
 
 	// WatchPrimary makes a replica probe its primary, and alert the voters when that is silent
-	// (watch.go). Servers set it.
+	// (membership/watch.go). Servers set it.
 	WatchPrimary bool
 
-	// CompactBus sends shorter messages to nodes that have it too (members.go). Servers set it.
+	// CompactBus sends shorter messages to nodes that have it too (membership/digest.go). Servers set it.
 	CompactBus bool
 
-	// Witness makes the node refuse slots and replication. It only votes (voters.go).
+	// Witness makes the node refuse slots and replication. It only votes (package quorum).
 	Witness bool
-	// SentinelPort is told to the other nodes (sentinelport.go); 0: there is none.
+	// SentinelPort is told to the other nodes (membership/sentinelport.go); 0: there is none.
 	SentinelPort uint16
 
 	// ByHostname is for nodes whose addresses change, perhaps all at once. Members are
@@ -144,7 +144,7 @@ type Settings struct {
 	// nil, but Machine.View still builds one on demand.
 	NoViews bool
 
-	// NewSecret returns a random internal secret (secret.go); nil: the node has none.
+	// NewSecret returns a random internal secret (membership/secret.go); nil: the node has none.
 	NewSecret func() Secret
 	// NodeLogin says that the node has the login between nodes (FeatureLogin).
 	NodeLogin bool
@@ -216,8 +216,10 @@ const (
 // older than this: on waking, they may run before the machine's step.
 func (s *Settings) WakeGap() Millis { return max(s.NodeTimeout, MinWakeGap) + TickPeriod }
 
+// HandshakeTimeout returns how long a handshake may take.
 func (s *Settings) HandshakeTimeout() Millis { return max(s.NodeTimeout, minHandshakeTimeout) }
 
+// PingPeriod returns PingInterval, or its default.
 func (s *Settings) PingPeriod() Millis {
 	if s.PingInterval > 0 {
 		return s.PingInterval
@@ -225,6 +227,7 @@ func (s *Settings) PingPeriod() Millis {
 	return s.NodeTimeout / 2
 }
 
+// RejoinDelay returns how long a primary that was cut off waits to hear whether it was replaced.
 func (s *Settings) RejoinDelay() Millis {
 	return min(max(s.NodeTimeout, MinRejoinDelay), maxRejoinDelay)
 }
@@ -254,6 +257,7 @@ func (s *Settings) ReplPort(a Addr) uint16 {
 	return a.Port
 }
 
+// KeyCount returns the number of the node's keys.
 func (s *Settings) KeyCount() int {
 	if s.Keys == nil {
 		return 0
@@ -261,6 +265,7 @@ func (s *Settings) KeyCount() int {
 	return s.Keys.Keys()
 }
 
+// KeysInSlot returns the number of the node's keys in a slot.
 func (s *Settings) KeysInSlot(slot int) int {
 	if s.Keys == nil {
 		return 0

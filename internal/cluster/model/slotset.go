@@ -27,6 +27,7 @@ func (s *SlotSet) Word(i int) uint64 {
 	return binary.LittleEndian.Uint64(s[8*i:])
 }
 
+// SetWord replaces the 64 slots that Word returns.
 func (s *SlotSet) SetWord(i int, w uint64) { binary.LittleEndian.PutUint64(s[8*i:], w) }
 
 // Add puts slot into the set.
@@ -35,8 +36,7 @@ func (s *SlotSet) Add(slot int) { s[slot>>3] |= 1 << (slot & 7) }
 // Remove takes slot out of the set.
 func (s *SlotSet) Remove(slot int) { s[slot>>3] &^= 1 << (slot & 7) }
 
-// SetRange puts the slots from first up to, and without, end into the set or takes them out. It
-// returns for how many that was a change.
+// SetRange adds or removes the slots from first to end-1. It returns how many of them changed.
 func (s *SlotSet) SetRange(first, end int, in bool) (changed int) {
 	for ; first < end; first = first&^63 + 64 {
 		mask := ^uint64(0) << (first & 63)
@@ -156,7 +156,7 @@ func (s *SlotSet) RunEnd(from, limit int) int {
 	return min(i<<6+bits.TrailingZeros64(w), limit)
 }
 
-// All iterates over the slots in ascending order. The slot at hand may be taken out meanwhile.
+// All iterates over the slots in ascending order. The loop may remove the current slot.
 func (s *SlotSet) All() func(yield func(int) bool) {
 	return func(yield func(int) bool) {
 		for i := 0; s != nil && i < SlotWords; i++ {
@@ -186,6 +186,7 @@ func (s *SlotSet) Ranges() func(yield func(first, last int) bool) {
 // NoSlots is the empty set. It must never be modified.
 var NoSlots SlotSet
 
+// AddSlot adds a slot to a set, which it allocates if it is nil.
 func AddSlot(s **SlotSet, slot int) {
 	if *s == nil {
 		*s = new(SlotSet)

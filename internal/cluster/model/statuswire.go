@@ -6,10 +6,13 @@ import (
 	"strings"
 )
 
+// TimeLen is the length of an encoded time.
 const TimeLen = 8
 
+// AppendTime encodes a time.
 func AppendTime(b []byte, t Millis) []byte { return binary.BigEndian.AppendUint64(b, uint64(t)) }
 
+// ParseTime reads a time from the first TimeLen bytes.
 func ParseTime(b []byte) Millis { return Millis(binary.BigEndian.Uint64(b) &^ (1 << 63)) }
 
 const (
@@ -39,6 +42,7 @@ func AppendStatus(b []byte, at Millis, s ReplicaStatus) []byte {
 	return append(append(append(b, flags), id[:]...), prev[:]...)
 }
 
+// ParseStatus reads what AppendStatus has written.
 func ParseStatus(b []byte) (at Millis, s ReplicaStatus, ok bool) {
 	if len(b) < statusLen {
 		return 0, s, false
@@ -58,7 +62,7 @@ func (s *ReplicaStatus) flags() [6]*bool {
 	return [...]*bool{&s.HasKeys, &s.Loading, &s.Unsynced, &s.MissedWrites, &s.NoFailover, &s.Restarted}
 }
 
-// AppendUnchecked writes, for each node, its ID and a status (peerwire.go) with the position.
+// AppendUnchecked writes, for each node, its ID and a status (AppendStatus) with the position.
 // Messages and nodes.conf both use this form.
 func AppendUnchecked(b []byte, list ...Unchecked) []byte {
 	const noTime = 1 // a status with the time 0 is invalid

@@ -90,10 +90,10 @@ type Features uint8
 const (
 	FeatureVoters   Features = 1 << iota // knows voter lists
 	FeatureWitness                       // holds no data (Settings.Witness)
-	FeatureWatch                         // answers probes and alerts (watch.go)
+	FeatureWatch                         // answers probes and alerts (membership/watch.go)
 	FeatureAbstains                      // does not vote in the set whose version it sends
-	FeatureCompact                       // reads the compact header and short gossip (members.go)
-	FeatureLogin                         // has the login between nodes, and needs no internal secret (secret.go)
+	FeatureCompact                       // reads the compact header and short gossip (membership/digest.go)
+	FeatureLogin                         // has the login between nodes, and needs no internal secret (membership/secret.go)
 )
 
 // Secret is an internal secret. The zero value is none.

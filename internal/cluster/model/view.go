@@ -18,7 +18,7 @@ type View struct {
 
 	Targets       map[uint16]uint16 // slot -> index in Nodes; few
 	Sources       map[uint16]uint16
-	DividedNodes  map[uint16]uint16 // see interrupted.go
+	DividedNodes  map[uint16]uint16 // see slots/interrupted.go
 	FreshSlots    *SlotSet
 	DrainingSlots *SlotSet // nil: none
 
@@ -39,7 +39,7 @@ type View struct {
 	// Reason says why State is StateFail, as a phrase without colons; "" if it is StateOK.
 	Reason string
 
-	TableGen   uint64  // Machine.tableGen: views with the same value have each node at the same index
+	TableGen   uint64  // views with the same value have each node at the same index
 	BaseHeader Message // of a message without payload; Offset and MFlags are filled in later
 }
 
@@ -210,17 +210,17 @@ type Recovery struct {
 	Reason string
 }
 
-// SafeLead is what the data side of a primary has to obey.
+// SafeLead tells replication and the engine what safe writes demand of them.
 type SafeLead struct {
 	On     bool     // clients are answered when every member in Must has confirmed
 	Loose  bool     // but they are answered at once for the time being (Settings.SafeMixed)
 	Idle   bool     // the shard has no slots and gets none
 	Behind bool     // this node lacks acknowledged data and is about to be replaced: it serves no replicas either
 	Leads  bool     // this node may serve its slots
-	Must   []Member // members of the sets that count or may count, without this node
+	Must   []Member // the other members of the set in force and of those proposed since
 	Heeded uint64   // Must takes account of Local up to this Report
-	// Gaps counts how often this node has led on although nobody was left that surely had
-	// everything: acknowledged writes may be missing since.
+	// Gaps counts how often this node began to lead although no node was known to have all
+	// acknowledged writes.
 	Gaps int
 	// Mixed says that a voter takes no part in safe writes, so that they are not in force.
 	Mixed bool

@@ -11,7 +11,7 @@ import (
 )
 
 // Which voter set the cluster should have. These rules only serve availability: any sequence of
-// sets is safe (voterschange.go).
+// sets is safe (change.go).
 
 // Tick begins a change of the voter set if one is due and self is the node to lead it.
 func (vs *Voters) Tick() {

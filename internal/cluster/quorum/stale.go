@@ -103,6 +103,6 @@ func (mj *Majority) Outvote(sender, n *node, u *model.Update) bool {
 			votes++
 		}
 	}
-	mj.slots.CountSeats() // this step may have brought some
+	mj.slots.CountSeats() // this step may have changed the number
 	return votes >= mj.voters.Quorum()
 }

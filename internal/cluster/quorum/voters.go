@@ -7,17 +7,6 @@ import (
 	"github.com/skeindb/skein/internal/cluster/step"
 )
 
-// Who votes.
-//
-// In Redis the voters are the primaries with slots, so a cluster with one or two shards loses its
-// majority with any primary. Such a cluster may have a voter list instead: three or five nodes of
-// any role. The list takes the place of the primaries wherever a majority is needed: for FAIL, for
-// elections, for the cluster state, and for in-sync sets and leases.
-//
-// Each voter set, be it a list or "the primaries", has a version. A node votes only for nodes that
-// have its own version, and counts only such votes, so no majority mixes two sets. votersplan.go
-// decides which set is wanted, and voterschange.go gets from one to the next.
-
 // Voters holds the voter set, and takes part in changing it.
 type Voters struct {
 	*deps
@@ -144,6 +133,7 @@ func (vs *Voters) setVoterMode(mode model.VoterMode) {
 	vs.out.Save(true)
 }
 
+// SetMode is CLUSTER VOTERS AUTO or PRIMARIES.
 func (vs *Voters) SetMode(c model.SetVoters) {
 	mode := vs.state.Mode&^1 + 2
 	if c.Auto {
@@ -153,6 +143,7 @@ func (vs *Voters) SetMode(c model.SetVoters) {
 	vs.out.Todo |= step.TodoPong
 }
 
+// DropList is CLUSTER VOTERS RESET.
 func (vs *Voters) DropList() error {
 	if !vs.Listed() && !vs.Abstaining() {
 		return model.Errorf("The primaries are the voters already")
@@ -203,6 +194,7 @@ func (vs *Voters) LastOfMajority(n *node) bool {
 // no vote of n's shard, so without n they would let an outdated primary serve its slots again.
 func (vs *Voters) StillServes(n *node) bool { return vs.Listed() && n.ServesSlots() && !n.IsFail() }
 
+// View returns what a view shows of the voters.
 func (vs *Voters) View() model.Voters {
 	return model.Voters{Mode: vs.state.Mode, VoterSet: vs.state.Set, Count: vs.Count(), Changing: vs.Abstaining(), NoList: vs.noList}
 }

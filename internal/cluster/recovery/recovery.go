@@ -9,27 +9,6 @@ import (
 	"github.com/skeindb/skein/internal/cluster/step"
 )
 
-// Recovery decides who leads a shard after its primary has restarted.
-//
-// A primary may come back with less data than its replicas have. If it served them, they would
-// replace their data with its own. So with LostDataGuard it serves neither clients nor replicas
-// until it has compared positions with its replicas:
-//
-//   - If no replica is ahead, the primary serves.
-//   - If one is ahead, the primary asks it to take over. That is an election like any other, in
-//     which the voters do not need to see the primary as failed.
-//   - If the replica that is furthest ahead must not be promoted without an operator, the primary
-//     waits and says which command to send.
-//   - It also waits if its files were put in place by someone else, and the replicas that are ahead
-//     have restarted too. That is how a backup is restored, and a failover would undo it.
-//   - A replica that does not answer is given a few seconds, counted from when the primary can
-//     reach a majority. One that is ahead counts until the cluster agrees that it has failed.
-//
-// Positions travel over the bus (peerwire.go). For a replica that does not answer there, such as
-// Redis, the driver uses a client connection (ProbeReplica, PromoteReplica). If that is refused,
-// the offset in the replica's message headers has to do, and the primary announces its own
-// failure so that the replica stands for election.
-
 // Guard keeps a restarted primary from serving until it knows that no replica has newer data.
 type Guard struct {
 	deps
@@ -281,6 +260,7 @@ func (gd *Guard) showRecovery(loading bool, reason string, r *node) {
 	}
 }
 
+// End ends the recovery, if there is one.
 func (gd *Guard) End() {
 	if gd.state != nil {
 		gd.state, gd.out.ViewChanged = nil, true

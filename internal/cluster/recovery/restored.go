@@ -9,6 +9,7 @@ import (
 // When a restarted primary and a replica disagree, and the primary must not decide by itself, an
 // operator chooses: CLUSTER FAILOVER on the replica, or CLUSTER ACCEPTDATA on the primary.
 
+// AcceptData is CLUSTER ACCEPTDATA.
 func (gd *Guard) AcceptData() error {
 	switch {
 	case !gd.self.IsPrimary():

@@ -2,7 +2,8 @@ package safewrites
 
 import "github.com/skeindb/skein/internal/cluster/model"
 
-// Who knows which slots a shard has, and who has its seat among the voters, while writes are safe.
+// Every member of an in-sync set must know its primary's slots, or it would claim the wrong ones after a
+// failover.
 
 // CompareSlots notes whether a replica of self knows which slots self has.
 func (ld *Leader) CompareSlots(r *node, msg *model.Message) {
@@ -12,7 +13,7 @@ func (ld *Leader) CompareSlots(r *node, msg *model.Message) {
 	}
 	if !ld.self.Slots.Equal(msg.Slots) {
 		for run := range ld.slots.Runs(msg.Slots) {
-			if run.Owner != nil && run.Owner != ld.self { // nobody claims the others
+			if run.Owner != nil && run.Owner != ld.self { // slots without an owner need no correction
 				ld.claims.SendUpdate(r.Out, run.Owner)
 				return
 			}

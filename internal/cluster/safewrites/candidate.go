@@ -11,9 +11,9 @@ import (
 // Candidate decides whether a replica may stand for election.
 type Candidate struct {
 	*deps
-	silent bool // self has stood for election and gives its primary no word
-	called bool // voters have said that self is a member, whatever self knows: during a manual failover
-	best   bool // self was told so
+	silent bool // self stands for election, and confirms no writes to its primary
+	called bool // in this manual failover, self's primary has said that the voters know self as a member
+	best   bool // self's primary has said that self has the best copy
 }
 
 // WhyIneligible returns why self must not stand for election, "" if it may.
@@ -27,15 +27,15 @@ func (cd *Candidate) WhyIneligible() string {
 	return ""
 }
 
-// Stand ends self's word to its primary, before anybody hears that self stands for
-// election.
+// Stand stops self's confirmations to its primary. It must be called before self asks for votes.
+// released is the last term for which the primary has given up its lease.
 func (cd *Candidate) Stand(released uint64) {
 	cd.silent, cd.out.Ready.Silence = true, 1
 	cd.tellRelease(released)
 }
 
-// tellRelease tells the voters if self's primary serves nobody until a manual failover is
-// over. If it serves again, it does so in another term, whose epoch is greater.
+// tellRelease tells the voters that self's primary has given up its lease for a manual failover. If it
+// serves again, it does so in a later term.
 func (cd *Candidate) tellRelease(released uint64) {
 	set := cd.shard.OwnSet()
 	if set == nil || set.Term > released {
@@ -52,7 +52,8 @@ func (cd *Candidate) tellRelease(released uint64) {
 	}
 }
 
-// Withdraw gives up an election that was not won, so that self may confirm to its primary again.
+// Withdraw lets a replica that stood for election confirm writes to its primary again. It reports
+// whether self stood; the caller must then discard the election.
 func (cd *Candidate) Withdraw() bool {
 	if !cd.silent || !cd.self.IsReplica() {
 		return false
@@ -94,8 +95,8 @@ func (cd *Candidate) hearHandOver(sender *node, msg *model.Message) {
 	}
 }
 
-// hearBest makes self stand for election although it is not complete: no member is, and it has
-// the most. answeredAt is when self sent the status that the primary goes by.
+// hearBest makes self stand for election although it may lack writes, because no member has them all and
+// self has the most. answeredAt is when self sent the status on which the primary has based that.
 func (cd *Candidate) hearBest(answeredAt model.Millis, epoch uint64) {
 	cd.host.TakeOver(answeredAt)
 	if cd.host.InManualFailover() {

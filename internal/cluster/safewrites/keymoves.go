@@ -7,7 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-// The end of a move key by key while writes are safe (insyncmove.go).
+// The end of a move key by key while writes are safe .
 
 // emptyFor reports whether slots of self migrate to n key by key, and no key is left.
 func (mv *Mover) emptyFor(n *node, slots *model.SlotSet) bool {
@@ -53,7 +53,8 @@ func (mv *Mover) EndKeyMove(c model.HandSlot, o, n *node) (pending string, err e
 	return "", nil // the new owner tells this node
 }
 
-// hearTake begins the end of a move key by key because the source was told so first.
+// hearTake asks for a slot whose keys have moved, when the operator has sent SETSLOT NODE to the source
+// first.
 func (mv *Mover) hearTake(sender *node, h *model.SlotMove) {
 	if mv.imports(sender, h.Slots) {
 		mv.AwaitSlots(model.AwaitSlots{ID: h.ID, Slots: h.Slots, From: sender.ID}, model.MoveAsked)

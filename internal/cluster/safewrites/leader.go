@@ -10,17 +10,14 @@ import (
 	"github.com/skeindb/skein/internal/cluster/step"
 )
 
-// How a primary leads its shard while writes are safe: its term, its in-sync set, its lease. The
-// rules are in insync.go.
-
 // Leader keeps a primary's term, its in-sync set and its lease.
 type Leader struct {
 	*deps
 	lead       lead
-	later      *model.InSync                  // what voters know of self's shard while self is not complete
-	votersSets map[model.NodeID]*model.InSync // ... and what each of them has said last
-	former     *node                          // whose place as a voter self has taken, until a majority has recorded a set
-	heeded     uint64                         // the last Local.Report that was taken account of
+	later      *model.InSync                  // while self lacks writes: the newest set of its shard that a voter has named
+	votersSets map[model.NodeID]*model.InSync // while self lacks writes: the set that each voter has named last
+	former     *node                          // the primary that self has replaced, until a majority has recorded self's first set
+	heeded     uint64                         // the last Local.Report that the set reflects
 	lost       map[model.NodeID]struct{}      // members that have told self that they are not complete either
 	seated     bool                           // lead.voter of self's last term, which holds for the next one if that term got no set
 }
@@ -31,13 +28,13 @@ type lead struct {
 	voter    bool           // it was surely one of the voters when the term began
 	set      *model.InSync  // recorded by a majority; nil: none in this term
 	next     *model.InSync  // proposed
-	may      []model.Member // of sets proposed since set, any of which some voters may have recorded last
+	may      []model.Member // the members of all sets proposed since set, since voters may have recorded any of them
 	since    model.Millis
 	recorded map[*node]struct{}
 	sentAt   model.Millis
 	until    model.Millis              // end of the lease
 	failedAt model.Millis              // since when a member is to be removed, and no majority has answered; 0: none is
-	released bool                      // it serves nobody until a manual failover is over
+	released bool                      // it has given up its lease for a manual failover
 	taken    map[model.MoveID]struct{} // moves whose slots self has made its own in this term
 
 	// rival is the newest epoch in which a voter has voted about the shard since self won its
@@ -53,11 +50,11 @@ type lead struct {
 	handed  model.Millis // when a member was last told to take over
 }
 
-// manyVoters is the size of a cluster above which sets are told less often: the messages grow with
-// its square.
+// manyVoters is the number of voters above which leaders repeat their sets less often. The number of
+// messages grows with its square.
 const manyVoters = 16
 
-// tellPeriod returns after how long a set is told again.
+// tellPeriod returns the time after which a leader repeats its set.
 func (ld *Leader) tellPeriod() model.Millis {
 	switch {
 	case ld.voters.Count() > manyVoters && ld.lead.next == nil:
@@ -68,8 +65,7 @@ func (ld *Leader) tellPeriod() model.Millis {
 	return max(ld.env.Cfg.NodeTimeout/8, model.TickPeriod)
 }
 
-// ruledOut reports whether a node that self takes for a member cannot be elected, as it is none for
-// too many voters. Then no majority has recorded that it is.
+// ruledOut reports whether so many voters know a set without this node that it cannot be elected.
 func (ld *Leader) ruledOut(id model.NodeID) bool {
 	without := 0
 	for v, set := range ld.votersSets {
@@ -84,7 +80,7 @@ func (ld *Leader) ruledOut(id model.NodeID) bool {
 func (ld *Leader) Tick() {
 	l := &ld.lead
 	if len(ld.votersSets)+len(ld.lost) > 0 && ld.shard.Complete() {
-		ld.votersSets, ld.later, ld.lost = nil, nil, nil // what others said then says nothing about a later loss
+		ld.votersSets, ld.later, ld.lost = nil, nil, nil // these answers would be outdated after a later loss of data
 	}
 	if ld.env.Cfg.SafeWrites {
 		defer ld.copies.tickCopies()
@@ -105,7 +101,7 @@ func (ld *Leader) Tick() {
 	case !ld.shard.Complete() && !ld.copies.leadIncomplete():
 		ld.handOver()
 	case l.term == 0:
-		if ld.env.State == model.StateOK { // else nobody is served, and a node that is still to join keeps its epoch
+		if ld.env.State == model.StateOK { // otherwise it serves nobody anyway, and a node that has yet to join must keep its epoch
 			ld.askToLead()
 		}
 	case (ld.env.Now.Mono > l.until || l.set == nil) && ld.env.Since(l.since) > ld.env.Cfg.NodeTimeout/2 && ld.majority.Reached():
@@ -153,7 +149,7 @@ func (ld *Leader) beginTerm(term uint64) {
 	ld.candidate.best, ld.copies.restart = false, nil
 	members := []model.Member{{ID: ld.self.ID, Life: ld.shard.life}}
 	if old := ld.shard.OwnSet(); old != nil {
-		for _, o := range old.Members { // they have all that was acknowledged, but for the old leader's own unconfirmed end
+		for _, o := range old.Members { // the old leader stays out, because it may have writes that self lacks
 			if o.ID != old.Leader && o.ID != ld.self.ID {
 				members = append(members, o)
 			}
@@ -162,7 +158,7 @@ func (ld *Leader) beginTerm(term uint64) {
 	ld.leadWith(term, members, false)
 }
 
-// leadWith proposes the first set of a term. seized says that nobody has voted.
+// leadWith proposes the first set of a term. seized says that the term began without an election.
 func (ld *Leader) leadWith(term uint64, members []model.Member, seized bool) {
 	old := ld.shard.OwnSet()
 	voter := seized || old == nil || (old.Settled || ld.seated) && old.Leader == ld.self.ID || ld.voters.EverListed() && ld.shardFollows()
@@ -186,9 +182,9 @@ func (ld *Leader) shardFollows() bool {
 	})
 }
 
-// offer makes a set the proposed one. Self is the first to record it, but with those who are to leave
-// still in it, under a number of its own. They have everything until a majority has recorded the set,
-// and if self loses its data before that, it has to know.
+// offer proposes a set. Self records it first, but under a lower number and with the members that are
+// being removed. Those have all acknowledged writes until a majority has recorded the removal, and self
+// must know that if it loses its data meanwhile.
 func (ld *Leader) offer(set *model.InSync) {
 	l := &ld.lead
 	own := *set
@@ -208,7 +204,7 @@ func (ld *Leader) offer(set *model.InSync) {
 	ld.countRecorded()
 }
 
-// propose changes the set as the data side says.
+// propose adds the replicas that have caught up to the set, and removes those that are failing.
 func (ld *Leader) propose() {
 	l := &ld.lead
 	if l.set == nil {
@@ -300,12 +296,9 @@ func (ld *Leader) sendSet(set *model.InSync) {
 	}
 }
 
-// countRecorded puts the proposed set into force if a majority has recorded it, and renews
-// the lease.
-//
-// A former primary may not know that self has taken its place, and may look for a majority
-// with itself among them. So the first set after that needs a majority of the voters as they
-// were, without self.
+// countRecorded puts the proposed set into force if a majority has recorded it, and renews the lease. A
+// former primary may not know that self has replaced it, and may still count its own vote. So the first
+// set after a failover needs a majority of the former voters, without self.
 func (ld *Leader) countRecorded() {
 	l := &ld.lead
 	if l.next != nil {
@@ -345,8 +338,8 @@ func (ld *Leader) confirmsSelf() bool {
 	return ld.voters.MayVote() && (!ld.voters.EverListed() || ld.shard.records.Of(&ld.self.Shard).Vote <= ld.lead.term || ld.voters.Count() < model.MinVoters)
 }
 
-// askToLead makes a primary that was started, or whose term the voters do not know any more,
-// stand for election as what it is.
+// askToLead asks the voters for a new term. A primary does so after its start, and when they no longer
+// confirm its term.
 func (ld *Leader) askToLead() {
 	l := &ld.lead
 	timeout, _ := ld.env.VoteTimeout(max(l.asks-1, 0))
@@ -403,8 +396,7 @@ func (ld *Leader) countGrants() {
 	ld.beginTerm(l.asked)
 }
 
-// handOver tells a member to take over from a primary that was restarted
-// without everything it had acknowledged.
+// handOver asks a member to take over, after self has restarted without all acknowledged writes.
 func (ld *Leader) handOver() {
 	l := &ld.lead
 	if timeout, _ := ld.env.VoteTimeout(0); ld.env.Since(l.handed) < timeout {
@@ -454,7 +446,8 @@ func (ld *Leader) hearRecorded(sender *node, term, number, request uint64) {
 	}
 }
 
-// hearRefused takes a voter's word that it knows better.
+// hearRefused handles a voter's refusal. It comes with the epoch of the voter's last vote on self's
+// shard, and the set that it has recorded.
 func (ld *Leader) hearRefused(sender *node, vote uint64, known *model.InSync) {
 	l := &ld.lead
 	if !ld.voters.IsVoter(sender) {
@@ -485,10 +478,10 @@ func (ld *Leader) hearRefused(sender *node, vote uint64, known *model.InSync) {
 	if vote > l.term || l.next == nil || l.set != nil || known == nil {
 		return // without a majority the lease will lapse
 	}
-	if !known.Has(ld.self.ID) && ld.env.Since(l.since) > ld.env.Cfg.NodeTimeout/4 { // it has missed that self joined, and is needed
+	if !known.Has(ld.self.ID) && ld.env.Since(l.since) > ld.env.Cfg.NodeTimeout/4 { // the voter's set is from before self joined, and its answer is needed
 		ld.tellOutdated(sender, known)
 	}
-	var members []model.Member // of a first set, those that the voter knows as well
+	var members []model.Member // the first set of a term keeps only the members that the voter knows
 	for _, o := range l.next.Members {
 		if known.Has(o.ID) || o.ID == ld.self.ID {
 			members = append(members, o)
@@ -500,15 +493,15 @@ func (ld *Leader) hearRefused(sender *node, vote uint64, known *model.InSync) {
 	}
 }
 
-// willRecord reports whether a voter has only missed self's last set, or knows the smaller one after it.
-// handOver tells it again.
+// willRecord reports whether a voter with record r will accept self's last set when handOver repeats it.
+// That is so if it has only missed that set, or has recorded the smaller one that self proposed next.
 func (ld *Leader) willRecord(r model.Record) bool {
 	own := ld.shard.OwnSet()
 	return own.Leader == ld.self.ID && (own.Again().Widens(r.Set) || r.Vote <= own.Term && r.Set.Term == own.Term && r.Follows(own))
 }
 
-// hearDenied takes the word of a voter that does not let self lead. If a majority knows of a
-// later set without self, self has to hand over to one of its members.
+// hearDenied handles a voter's refusal of a new term. If too many voters know a later set without self,
+// self adopts that set, and then hands over to one of its members.
 func (ld *Leader) hearDenied(sender *node, known *model.InSync) {
 	l, own := &ld.lead, ld.shard.OwnSet()
 	if l.asked == 0 || known == nil || known.Shard != ld.self.Shard || known.Has(ld.self.ID) {
@@ -552,8 +545,8 @@ func (ld *Leader) Confirmed() bool {
 	return ld.self.IsPrimary() && l.term != 0 && l.set != nil && !l.released && !ld.shard.mixed && ld.env.Now.Mono < l.until
 }
 
-// followSuccessor does the same where self learns only later that the claimant leads its own shard.
-// It reports whether there is such a node.
+// followSuccessor makes self a replica of the leader of the newest set, and gives it self's slots. This
+// is needed if that node's claim arrived before its shard ID. It reports whether there is such a leader.
 func (ld *Leader) followSuccessor() bool {
 	s := ld.nodes.Get(&ld.shard.OwnSet().Leader)
 	if s == nil || s == ld.self || !s.IsPrimary() || s.Shard != ld.self.Shard || s.ConfigEpoch < ld.self.ConfigEpoch || ld.shard.loose() {

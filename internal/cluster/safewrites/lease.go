@@ -6,10 +6,11 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-// leaseMargin is the part of the node timeout by which the leader's clock may be slow.
+// leaseMargin allows for a slow clock: the leader leaves 1/16 of each lease unused.
 const leaseMargin = 16
 
-// renewLease lets the lease begin when the last set that a majority has answered was sent.
+// renewLease extends the lease. It counts from when self sent the last proposal that a majority has
+// answered.
 func (ld *Leader) renewLease() {
 	l := &ld.lead
 	at, began := make([]model.Millis, 0, 64), max(l.until-ld.leaseTime(), 0)
@@ -38,7 +39,7 @@ func (ld *Leader) leaseRequest() uint64 {
 	return uint64(min(ld.env.Cfg.NodeTimeout, model.MaxLease))<<model.LeaseShift | uint64(ld.env.Now.Mono)
 }
 
-// leaseTime is how long self may serve after it has told what a majority confirms.
+// leaseTime returns how long self may serve after it has sent a proposal that a majority answers.
 func (ld *Leader) leaseTime() model.Millis {
 	return usableLease(min(ld.env.Cfg.NodeTimeout, model.MaxLease))
 }
@@ -48,8 +49,8 @@ func usableLease(length model.Millis) model.Millis { return length - length/leas
 // ReleaseLead gives up the lease, once clients are paused for a manual failover.
 func (ld *Leader) ReleaseLead() { ld.lead.released = true }
 
-// TakeLeadBack ends the time in which a primary serves nobody for the sake of a manual
-// failover. It reports whether there was one.
+// TakeLeadBack undoes ReleaseLead when a manual failover ends. It reports whether self needs a new lease
+// before it serves.
 func (ld *Leader) TakeLeadBack() bool {
 	l := &ld.lead
 	if !l.released {
@@ -60,14 +61,15 @@ func (ld *Leader) TakeLeadBack() bool {
 	return ld.env.Cfg.SafeWrites
 }
 
-// HoldsLead reports whether nobody can have been elected in self's place. Without safe writes
-// it does not know better, and says yes.
+// HoldsLead reports whether no other node can have been elected in self's place. Without safe writes
+// that is unknown, and it returns true.
 func (ld *Leader) HoldsLead() bool {
 	l := &ld.lead
 	return !ld.env.Cfg.SafeWrites || !ld.self.ServesSlots() || ld.shard.leads() && !l.released && (ld.env.Now.Mono < l.until || ld.shard.mixed)
 }
 
-// LeadsOver reports whether a claim by s, a node of self's own shard, cannot have been won.
+// LeadsOver reports whether s belongs to self's shard and cannot have been elected, because self holds
+// the lease.
 func (ld *Leader) LeadsOver(s *node) bool {
 	return ld.shard.InForce() && s.SharesShard(ld.self) && ld.HoldsLead()
 }

@@ -9,36 +9,34 @@ import (
 	"github.com/skeindb/skein/internal/cluster/step"
 )
 
-// How slots change hands while writes are safe.
+// How slots move with safe writes.
 //
-// The shard that gives slots away decides who owns them, by the in-sync set that a majority of
-// the voters records. Both shards have the move in their sets:
+// The source shard decides who owns the slots, by an entry in its in-sync set that a majority of the
+// voters has saved. The target shard has an entry too:
 //
 //	source                                     target
-//	   |                                         | awaits the slots, so that each of its
-//	   |                                         |   successors keeps what comes
-//	   |  <- - - data (package byslot) - - ->  | all members have everything
-//	   | serves the slots no more and gives them |
-//	   | a majority has recorded that            |
-//	   |  SafeYours -------------------------->  | takes them
-//	   |                                         | a majority has recorded that: claims them
-//	   |  <----------------------------- claim   |   with a new configEpoch, and serves
+//	   |                                         | records that it awaits the slots, so that
+//	   |                                         |   a successor keeps the data that arrives
+//	   |  <- - - - data (package byslot) - - ->  | all members have the data
+//	   | stops serving the slots                 |
+//	   | records that it has given them          |
+//	   |  SafeYours -------------------------->  | records that it has taken them
+//	   |  <----------------------------- claim   | claims them with a new configEpoch, and serves
 //
-// Each step is final once it is recorded, so it does not matter who says it, how often or how
-// late. A source that has given slots never serves them again, and the target, which has all
-// data, cannot refuse them. A leader that awaits slots keeps asking the source's shard
-// (SafeWhose). Its leader says no (SafeKept) only if it has not given them, and will not:
-// what its predecessor had proposed without a majority no longer counts, and of its own moves
-// it knows until when they may come to that (offers).
+// Each step is final once it is recorded, so a message may come late, twice, or from a successor. A
+// source that has given slots never serves them again, and the target cannot refuse them. While the
+// target waits, it keeps asking the source (SafeWhose). The source's leader answers SafeKept only if it
+// has not given the slots and no longer offers them. What its predecessor proposed without reaching a
+// majority does not count.
 //
-// An entry leaves the set when every member knows who owns the slots, by its headers. For the
-// same reason a replica becomes a member only when it knows which slots its primary has.
+// An entry leaves the set when the headers of all members show that they know the new owner. For the
+// same reason, a replica becomes a member only when it knows its primary's slots.
 
 // Mover hands slots over between shards.
 type Mover struct {
 	*deps
 	offers map[model.MoveID]struct{} // moves that self may still give slots to
-	wanted model.Millis              // when slots were last to come here (AwaitSlots)
+	wanted model.Millis              // when a migration to self was last announced
 }
 
 // maxMoveBytes limits what the moves take in a message with a set.
@@ -70,7 +68,7 @@ func (mv *Mover) NotGiven(set *model.SlotSet) *model.SlotSet {
 	return set
 }
 
-// Comes reports whether a slot is on its way to self, or self's although it has not claimed it yet.
+// Comes reports whether a slot is moving to self, or has been given to self and is not claimed yet.
 func (mv *Mover) Comes(slot int) bool {
 	moves := mv.Moves()
 	return model.ChangesHands(moves, slot) && !model.InMove(moves, slot, model.MoveGiven)
@@ -78,8 +76,8 @@ func (mv *Mover) Comes(slot int) bool {
 
 const wantTime model.Millis = 10000
 
-// unable returns a node whose help a move needs and which has not said that it knows what that
-// is, nil if there is none. Those that have not are asked.
+// unable returns a voter or member that has not said that it supports moves with safe writes, or nil. It
+// asks all such nodes.
 func (mv *Mover) unable(set *model.InSync) (who *node) {
 	for _, n := range mv.nodes.All {
 		if n == mv.self || n.InHandshake() || n.Is(model.FlagFail|model.FlagPFail) || n.KnowsMoves || !mv.voters.IsVoter(n) && !set.Has(n.ID) {
@@ -98,7 +96,7 @@ func (mv *Mover) askAble(n *node) {
 	}
 }
 
-// mayMove returns why no move can go on, "" if it can. It is worth waiting for.
+// mayMove returns why moves must wait, or "".
 func (mv *Mover) mayMove() string {
 	l := &mv.leader.lead
 	switch {
@@ -153,6 +151,7 @@ func (mv *Mover) AwaitSlots(c model.AwaitSlots, stage model.MoveStage) (pending 
 	return pending, nil
 }
 
+// OfferSlots carries out the command of that name.
 func (mv *Mover) OfferSlots(c model.OfferSlots) {
 	if c.Over {
 		delete(mv.offers, c.ID)
@@ -164,6 +163,7 @@ func (mv *Mover) OfferSlots(c model.OfferSlots) {
 	mv.offers[c.ID] = struct{}{}
 }
 
+// GiveSlots carries out the command of that name. pending says why it must be repeated.
 func (mv *Mover) GiveSlots(c model.GiveSlots) (pending string, err error) {
 	to := mv.nodes.Get(&c.To)
 	_, offered := mv.offers[c.ID]
@@ -207,7 +207,7 @@ func (mv *Mover) changeMoves(moves []model.SlotMove) {
 	mv.leader.tellSet()
 }
 
-// settleMoves does what follows when a set has come into force.
+// settleMoves takes the next step of each move, once a majority has recorded the set.
 func (mv *Mover) settleMoves() {
 	l := &mv.leader.lead
 	took := 0
@@ -231,7 +231,7 @@ func (mv *Mover) settleMoves() {
 	}
 }
 
-// tellGiven tells the other shard that slots are its own.
+// tellGiven tells the target shard that it owns the slots now.
 func (mv *Mover) tellGiven(h *model.SlotMove) { mv.tellOther(h, model.SafeYours) }
 
 // tellOther tells the primaries of the other shard about a move.
@@ -277,7 +277,7 @@ func (mv *Mover) sourceGone(h *model.SlotMove) bool {
 	return gone
 }
 
-// forgetSettled takes moves out of the set whose slots every member knows the owner of.
+// forgetSettled removes the completed moves from the set, once every member knows who owns their slots.
 func (mv *Mover) forgetSettled() {
 	l := &mv.leader.lead
 	settled := func(h model.SlotMove) bool {
@@ -291,7 +291,7 @@ func (mv *Mover) forgetSettled() {
 // askWhose asks the source of a move whether it has given the slots.
 func (mv *Mover) askWhose(h *model.SlotMove) { mv.tellOther(h, model.SafeWhose) }
 
-// hearWhose answers that.
+// hearWhose tells the target of a move whether self has given it the slots, or keeps them.
 func (mv *Mover) hearWhose(sender *node, asked *model.SlotMove) {
 	l, id := &mv.leader.lead, asked.ID
 	if !mv.leader.Confirmed() {
@@ -318,9 +318,9 @@ func (mv *Mover) hearYours(sender *node, h *model.SlotMove) {
 	case l.set == nil || !mv.self.IsPrimary():
 	case known != nil:
 		mv.endAwaited(sender.Shard, h.ID, true)
-	case mv.imports(sender, h.Slots): // the question was given up, and answered
+	case mv.imports(sender, h.Slots): // self had stopped waiting, but the source has given the slots after all
 		mv.addMove(model.SlotMove{ID: h.ID, Other: sender.Shard, Stage: model.MoveTaken, Slots: h.Slots})
-	default: // it has not heard that they were taken, and perhaps moved on
+	default: // the source has not heard that the slots were taken; they may even have moved again
 		if o := mv.slots.Owner(h.Slots.Next(0)); o == mv.self {
 			mv.gossip.SendGossip(sender.Out, model.TypePong)
 		} else if o != nil && o != sender {
@@ -329,7 +329,8 @@ func (mv *Mover) hearYours(sender *node, h *model.SlotMove) {
 	}
 }
 
-// endAwaited ends the time in which self awaits the slots of a move, as their source says.
+// endAwaited records the source's decision on a move that self awaits. take says that self gets the
+// slots.
 func (mv *Mover) endAwaited(source model.NodeID, id model.MoveID, take bool) {
 	l := &mv.leader.lead
 	if l.set == nil || !mv.self.IsPrimary() {

@@ -9,7 +9,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/recovery"
 )
 
-// What a restart means for safe writes (insync.go). This is the stricter form of recovery.go.
+// What a restart means for safe writes. Package recovery has the procedure without them.
 //
 // A node keeps the life of its data over a restart if it was shut down cleanly, or if it confirms
 // only what is on its disk. Files can be damaged or replaced all the same, so it checks them twice:
@@ -20,7 +20,7 @@ import (
 //     If one is ahead, its life ends.
 //
 // A member that does not answer is given a few seconds. If the node then leads, that member may not
-// synchronize until it has told its position, so that a loss is at least reported (insyncunchecked.go).
+// synchronize until it has told its position, so that a loss is at least reported (unchecked.go).
 //
 // If no member is complete, the one with the most data leads and counts a gap. The shard waits for
 // an operator if a member that may be complete is silent, or if the best copy is outside the set.
@@ -109,8 +109,8 @@ func (cp *Copies) TickRecovery() bool {
 // InCharge reports whether safe writes decide when the recovery ends.
 func (cp *Copies) InCharge() bool { return cp.restart != nil && !cp.shard.loose() }
 
-// compared reports whether self may rely on its files: no member is ahead, and each has
-// answered or was waited for long enough since a time. If one is ahead, self's life ends.
+// compared reports whether self may rely on its files: no member is ahead, and each has either answered
+// or been silent for long enough since the given time. If one is ahead, self leaves the set.
 func (cp *Copies) compared(since model.Millis) bool {
 	members := cp.shard.holders() // any other node may be ahead by writes that were never acknowledged
 	if n := cp.betterCopyAmong(func(n *node) bool { return members[n.ID] != nil }); n != nil {
@@ -290,8 +290,8 @@ func (cp *Copies) completeCopy() *node {
 
 const noCompleteCopy = "No node of this shard is known to have all acknowledged writes. This node has the newest data and leads; the last writes may be missing"
 
-// leadIncomplete lets a primary lead that is not complete, if no node is left that could be and
-// none has more. It reports whether that is so.
+// leadIncomplete lets a primary lead that may lack acknowledged writes, if no other node can have them
+// all and none has more data. It reports whether self may lead.
 func (cp *Copies) leadIncomplete() bool {
 	if !cp.shard.loose() && !cp.shard.blank {
 		if cp.awaitedMember() != nil || cp.yieldToBest() {
@@ -307,7 +307,7 @@ func (cp *Copies) leadIncomplete() bool {
 	return true
 }
 
-// awaitedMember returns a member that may have everything, although it may be silent now.
+// awaitedMember returns a member that may have all acknowledged writes, reachable or not, or nil.
 func (cp *Copies) awaitedMember() (first *node) {
 	for id, n := range cp.shard.holders() {
 		if _, lost := cp.leader.lost[id]; !lost && n != nil && n.Shard == cp.self.Shard && !cp.leader.ruledOut(id) && (first == nil || id.Less(first.ID)) {

@@ -6,45 +6,14 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-// Safe writes (Settings.SafeWrites): what a client was told is done is in the data of every
-// later primary of its shard.
-//
-// Each shard has an in-sync set: its primary and the replicas without whose word the primary
-// answers no client. A majority of the voters has recorded the set, durably, before it
-// counts, and a voter votes for members of the newest set it knows and for nobody else. Any
-// two majorities have a voter in common, so a replica that lacks an acknowledged write finds
-// no majority.
-//
-// A primary leads its shard for a term, which is the epoch of the election that it won. After
-// a start it has to win one as well (askToLead). Sets are numbered within a term. The first of
-// a term may hold no node that the voters do not know as a member; after that the primary
-// vouches for whom it takes in, since it has already waited for that node's word for a while
-// (Local.Joined). A node that it takes out must be waited for until the smaller set is
-// recorded.
-//
-// When a replica takes the place of a voter, it knows nothing of what that one recorded. So
-// every vote comes with all that the voter knows (TellRecords), and the winner has it from a
-// majority before it votes itself.
-//
-// A voter that has recorded a set, or hears of it again, promises not to vote about that
-// shard for the leader's node timeout, also if it is restarted.
-// Until then, less a margin for clocks that run at different speeds, the
-// primary may serve reads (SafeUntil). Voters keep time by the monotonic clock.
-//
-// A replica that stands for election gives its old primary no word any more (Ready.Silence):
-// whatever that one does, it can acknowledge nothing that the candidate lacks. A node that was
-// restarted has lost what it had not on disk. So members are named with the life of their
-// data, and one with another life is not meant.
-
 // Shard holds the in-sync sets that self has recorded, and tells what they mean for self's own shard.
 type Shard struct {
 	*deps
-	life uint64
-	// After a restart (insyncrestart.go).
+	life       uint64
 	lifeOffset uint64 // see NodesConf
 	records    model.Records
 	gaps       int          // see SafeLead
-	mixed      bool         // a voter takes no part, or may not
+	mixed      bool         // a voter does not have safe writes, or is not known to
 	outside    *node        // that voter
 	dropsKeys  bool         // if self is idle, it may still have keys of writes that were lost
 	busyAt     model.Millis // when self was last not idle
@@ -66,6 +35,7 @@ func (sh *Shard) leads() bool {
 	return !sh.env.Cfg.SafeWrites || sh.loose() || sh.leader.lead.term != 0 && sh.leader.lead.set != nil && !sh.mixed
 }
 
+// View returns what a view shows of safe writes.
 func (sh *Shard) View() model.SafeLead {
 	if !sh.env.Cfg.SafeWrites {
 		return model.SafeLead{}
@@ -92,14 +62,15 @@ func (sh *Shard) View() model.SafeLead {
 	return s
 }
 
-// Idle reports whether self's shard has no data to keep safe: it has no slots, and no keys of any.
+// Idle reports whether self's shard has no data to protect: it owns no slots, and none is moving to or
+// from it.
 func (sh *Shard) Idle() bool {
 	p := sh.nodes.MyPrimary()
 	return p != nil && p.SlotCount == 0 && !sh.markers.HoldsForeignSlots() && len(sh.mover.Moves()) == 0
 }
 
-// Complete reports whether self has everything that its shard has acknowledged, as far as it
-// knows: it is a member with the life of its present data.
+// Complete reports whether self, as far as it knows, has all acknowledged writes of its shard. It does
+// if the in-sync set names it with the life of its present data.
 func (sh *Shard) Complete() bool {
 	set := sh.OwnSet()
 	return set == nil || slices.Contains(set.Members, model.Member{ID: sh.self.ID, Life: sh.life})
@@ -108,7 +79,7 @@ func (sh *Shard) Complete() bool {
 // maxDropTime limits how long an idle primary hides the keys of slots that it has lost.
 const maxDropTime model.Millis = 2000
 
-// noteIdle keeps what self has to remember of being idle.
+// noteIdle updates dropsKeys and blank.
 func (sh *Shard) noteIdle() {
 	idle := sh.Idle()
 	if !idle {
@@ -119,12 +90,12 @@ func (sh *Shard) noteIdle() {
 	sh.blank = sh.self.IsPrimary() && (idle || sh.blank && sh.leader.lead.set == nil)
 }
 
-// InSet reports whether self is a member of its shard's in-sync set, so that its data is recent
-// however long it has not heard of its primary.
+// InSet reports whether self is a member of its shard's in-sync set. Its data is then recent enough for
+// an election, however long its primary has been silent.
 func (sh *Shard) InSet() bool { return sh.env.Cfg.SafeWrites && sh.OwnSet() != nil && sh.Complete() }
 
-// holders returns the members of the newest in-sync sets of self's shard that are known, with
-// their nodes, nil for those that are unknown by now.
+// holders returns the other members of the newest known in-sync sets of self's shard. The node is nil
+// for a member that has been forgotten.
 func (sh *Shard) holders() map[model.NodeID]*node {
 	all := map[model.NodeID]*node{}
 	for _, set := range []*model.InSync{sh.OwnSet(), sh.leader.later} {
@@ -162,7 +133,7 @@ func (sh *Shard) findOutsiders() {
 	l := &sh.leader.lead
 	ready := l.set != nil && sh.env.Now.Mono < l.until && (len(l.set.Members) > 1 || len(sh.self.Replicas) == 0)
 	if sh.mixed == (who != nil) || sh.loose() && (unknown || !ready) {
-		return // clients do not notice that writes become safe
+		return // switch only when that causes no pause for clients
 	}
 	sh.mixed, sh.out.ViewChanged = who != nil, true
 	if !sh.mixed {
@@ -182,7 +153,7 @@ func (sh *Shard) keep(set *model.InSync) {
 	sh.out.ClaimNow = sh.out.ClaimNow || set.Leader == sh.self.ID
 }
 
-// Load takes from nodes.conf what concerns safe writes.
+// Load takes the state of safe writes from nodes.conf. boot is nil at the first start.
 func (sh *Shard) Load(boot *model.NodesConf) {
 	if boot != nil {
 		for _, c := range boot.Shards {
@@ -219,9 +190,9 @@ func (sh *Shard) Configure(cfg *model.Settings) {
 	}
 }
 
-// Switch takes account of a change of Settings.SafeWrites. What was recorded until then says
-// nothing about what happens without it, but the leases that self has given still run. With
-// SafeMixed a cluster that serves goes on, and it is not in force before all voters take part.
+// Switch applies a change of Settings.SafeWrites. The recorded sets are dropped, because they say
+// nothing about writes that are made while the setting is off. Leases that self has given stay in force.
+// With SafeMixed the node goes on serving until all voters have the setting.
 func (sh *Shard) Switch() {
 	if sh.candidate.silent {
 		sh.out.Ready.Silence = -1
@@ -239,7 +210,7 @@ func (sh *Shard) drawLife() {
 	}
 }
 
-// Save puts into nodes.conf what concerns safe writes.
+// Save adds the state of safe writes to nodes.conf.
 func (sh *Shard) Save(c *model.NodesConf) {
 	c.Life, c.LifeOffset, c.Seated, c.Unchecked = 0, 0, 0, sh.copies.unchecked
 	if sh.leader.seated && sh.self.IsPrimary() {
@@ -271,11 +242,11 @@ func (sh *Shard) savedRecords(to []model.ConfShard) []model.ConfShard {
 
 // peerSafety is what self knows about another node's part in safe writes.
 type peerSafety struct {
-	echo      model.Millis // when the last set of self's term that it has answered was sent (insynclead.go)
-	safeAsked model.Millis // when it was sent what it has not answered yet (insync.go), 0 = nothing
+	echo      model.Millis // when self sent the last proposal of this term that the node has answered
+	safeAsked model.Millis // when it was sent a request that is still unanswered; 0: there is none
 	safeHeard model.Millis // when it last sent something about safe writes
-	ableAsked model.Millis // when it was last asked whether it knows moves of slots (insyncmove.go)
-	agreed    uint64       // a replica of self: the slotsGen whose slots it has named as self's
+	ableAsked model.Millis // when it was last asked whether it supports moves of slots
+	agreed    uint64       // for a replica of self: the generation of self's slots that its headers have shown
 }
 
 // InForce reports whether safe writes are on, and no voter is known to lack them.
@@ -288,8 +259,8 @@ func (sh *Shard) Reset() {
 	sh.life, sh.gaps = life, gaps
 }
 
-// EndLife ends the life of self's data, which has turned out incomplete, or is about to be deleted
-// or replaced by that of another shard. Self is then not the member that its shard may wait for.
+// EndLife gives self's data a new life, which takes self out of the in-sync set. It is called when the
+// data turns out to be incomplete, or is about to be deleted or replaced by another shard's.
 func (sh *Shard) EndLife() {
 	if !sh.env.Cfg.SafeWrites {
 		return

@@ -17,7 +17,7 @@ type Status struct {
 	waitingLoggedAt model.Millis
 	primaryWaits    string // the same, as self's primary last said it
 	primaryWaitsAt  model.Millis
-	// Why a primary that has its data refuses clients: as self has told it, and as self was told.
+	// Why a primary that has its data refuses clients: what self has told its replicas, and what its primary has told self.
 	refusalTold, primaryRefuses     string
 	refusalToldAt, primaryRefusesAt model.Millis
 	// When self has last told its replicas, or was told, that a voter takes no part.

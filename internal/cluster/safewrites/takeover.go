@@ -6,7 +6,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/step"
 )
 
-// What the commands of operators mean for safe writes (insync.go).
+// The commands with which an operator chooses the leader of a shard that has none.
 
 // Seize begins a term without votes, for the named command of an operator. Its first set says that it is
 // settled, so that voters record it whoever they know as members. Self is alone in it: the others

@@ -8,8 +8,6 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-// What voters and candidates do for safe writes (insync.go).
-
 // Voter records the sets of other shards, gives leases, and decides whom self may vote for.
 type Voter struct {
 	*deps
@@ -22,8 +20,7 @@ type Voter struct {
 // LongestLease returns the length of the longest lease that self may have given.
 func (vt *Voter) LongestLease() model.Millis { return vt.longestLease }
 
-// RefuseVote returns why self must not vote for r, to lead the shard of p, "" if it may as far
-// as safe writes are concerned.
+// RefuseVote returns why safe writes forbid a vote for r as the leader of p's shard, or "".
 func (vt *Voter) RefuseVote(r, p *node) string {
 	if !vt.env.Cfg.SafeWrites || vt.shard.loose() {
 		return ""
@@ -51,6 +48,7 @@ func (vt *Voter) leadsInPlaceOf(p *node) bool {
 // noteVoteNow notes a vote about p's shard in the current epoch.
 func (vt *Voter) noteVoteNow(p *node) { vt.NoteVote(p, vt.nodes.CurrentEpoch) }
 
+// NoteVote records that self has voted on the leader of p's shard in an epoch.
 func (vt *Voter) NoteVote(p *node, epoch uint64) {
 	if !vt.env.Cfg.SafeWrites {
 		return
@@ -60,7 +58,7 @@ func (vt *Voter) NoteVote(p *node, epoch uint64) {
 	vt.shard.records.Put(p.Shard, r)
 	delete(vt.leases, p.Shard)
 	if p == vt.self && vt.leader.lead.asked != epoch || vt.leadsInPlaceOf(p) {
-		vt.leader.resign() // also from what it asked for earlier
+		vt.leader.resign() // this also ends an earlier request for a term
 	}
 }
 
@@ -72,14 +70,14 @@ func (vt *Voter) release(shard model.NodeID, term uint64) {
 	vt.freed[shard] = term
 }
 
-// hearSet records a set that a leader tells, if it may follow what is known, and answers.
+// hearSet records the set that a leader proposes, if it may replace the recorded one, and answers.
 func (vt *Voter) hearSet(sender *node, set *model.InSync, request []byte, sameVoters bool) {
 	length := model.Millis(binary.BigEndian.Uint64(request) >> model.LeaseShift)
 	if sender == vt.self.Primary && vt.shard.oldPrimary != (length == 0) {
 		vt.shard.oldPrimary, vt.out.ViewChanged = length == 0, true
 	}
 	if sender.IsPrimary() {
-		vt.nodes.TakeShard(sender, set.Shard) // it may not have told yet
+		vt.nodes.TakeShard(sender, set.Shard) // no PING may have told its shard ID yet
 	}
 	if !sameVoters || vt.voters.Abstaining() || vt.seatLeaves(set.Shard) || vt.seatDoubted() && set.Shard != vt.self.Shard {
 		vt.abstain(sender)
@@ -91,8 +89,8 @@ func (vt *Voter) hearSet(sender *node, set *model.InSync, request []byte, sameVo
 	if !same && !r.Follows(set) || r.Vote > set.Term {
 		if vt.voters.IsVoter(vt.self) {
 			if set.Widens(known) {
-				// It does not count, but its members may be elected: they have all of its term. The vote
-				// may have gone to a process of the leader that was dead by then.
+				// The set gets no confirmation, but its members may be elected, since they have all writes
+				// of its term. Self's later vote may have gone to a leader that had already crashed.
 				vt.shard.keep(set)
 				known = set
 			}
@@ -141,8 +139,8 @@ func (vt *Voter) extendLease(shard model.NodeID, length model.Millis) {
 	vt.leases[shard] = max(vt.leases[shard], vt.env.Now.Mono+length)
 }
 
-// hearOutdated lets the owner of a shard's slots count as a member of a set that is without it. It has
-// led the shard since, or has found that none of the members has the data any more.
+// hearOutdated adds the owner of a shard's slots to a recorded set that lacks it. That node has led the
+// shard since the set was recorded, or has found that no member has the data any more.
 func (vt *Voter) hearOutdated(p *node, set *model.InSync) {
 	known := vt.shard.records.Of(&p.Shard).Set
 	if set.Is(known) && !known.Has(p.ID) && p.ServesSlots() && vt.leases[p.Shard] <= vt.env.Now.Mono {
@@ -190,8 +188,8 @@ func (vt *Voter) learnRecords(b []byte) {
 	vt.out.Save(true)
 }
 
-// holdVotes makes self, which has just started or become a voter, respect leases of which it does
-// not know.
+// holdVotes keeps self from voting for the length of a lease. It has just started or become a voter, and
+// does not know which leases its earlier process or its predecessor has given.
 func (vt *Voter) holdVotes() {
 	for _, c := range vt.shard.records {
 		if c.Shard != vt.self.Shard {
@@ -200,7 +198,8 @@ func (vt *Voter) holdVotes() {
 	}
 }
 
-// TellLater tells the primary of a replica that was refused a vote what is known of its shard.
+// TellLater sends self's record of a shard to its primary p, after self has refused a vote to one of p's
+// replicas.
 func (vt *Voter) TellLater(p *node) {
 	if set := vt.shard.records.Of(&p.Shard).Set; vt.env.Cfg.SafeWrites && set != nil && p != vt.self {
 		vt.links.Send(p.Out, vt.shard.safeMessage(model.SafeRefused, model.AppendInSync(binary.BigEndian.AppendUint64(nil, vt.shard.records.Of(&p.Shard).Vote), set)))
@@ -232,9 +231,9 @@ func (vt *Voter) grantLead(p *node, msg *model.Message, epoch uint64) {
 	vt.links.Send(p.Out, vt.shard.safeMessage(model.SafeGrant, binary.BigEndian.AppendUint64(nil, epoch)))
 }
 
-// seatLeaves reports whether self gives all its slots away, and its vote with them: what it has
-// recorded goes to the new owner, and what it recorded now would not. So it answers only that
-// one, and its own shard.
+// seatLeaves reports whether self must not answer shard asks, because self is giving away its last slots
+// and with them its seat among the voters. The new owner has been sent self's records, and would miss
+// any later one. So self answers only that shard and its own.
 func (vt *Voter) seatLeaves(asks model.NodeID) bool {
 	moves := vt.mover.Moves()
 	if len(moves) == 0 || vt.voters.Listed() || asks == vt.self.Shard || !vt.self.ServesSlots() || !vt.mover.NotGiven(vt.self.Slots).Empty() {
@@ -243,15 +242,15 @@ func (vt *Voter) seatLeaves(asks model.NodeID) bool {
 	return !slices.ContainsFunc(moves, func(h model.SlotMove) bool { return h.Stage == model.MoveGiven && h.Other == asks })
 }
 
-// seatDoubted reports whether another node may have won self's seat among the voters. A majority
-// must not have both their votes in it.
+// seatDoubted reports whether another node may have been elected in self's place. A majority must not
+// count the votes of both.
 func (vt *Voter) seatDoubted() bool {
 	l := &vt.leader.lead
 	return vt.env.Cfg.SafeWrites && !vt.voters.Listed() && vt.self.ServesSlots() && (l.released || l.doubted != 0 && l.until < l.doubted+vt.leader.leaseTime())
 }
 
-// abstain answers a leader without a word for or against it, so that it does not take self for a node
-// that knows nothing of safe writes.
+// abstain sends a leader an answer that neither confirms nor refuses. Without any answer, the leader
+// would conclude that self does not have safe writes.
 func (vt *Voter) abstain(leader *node) {
 	vt.links.Send(leader.Out, vt.shard.safeMessage(model.SafeRefused, make([]byte, 8)))
 }
@@ -277,7 +276,7 @@ func (vt *Voter) TakePromises(p model.Promises) {
 		return
 	}
 	if vt.leader.lead.set == nil {
-		vt.leader.StepDown() // its votes, or its first set, may count only in part
+		vt.leader.StepDown() // answers of the old voters to its request or its first set no longer count
 	}
 	for _, r := range p.Records {
 		vt.learnRecord(r)

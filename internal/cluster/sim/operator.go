@@ -124,7 +124,7 @@ func (f *faults) setslot() {
 func (f *faults) takeSlots() {
 	w := f.w
 	from, to := f.awake(), f.awake()
-	if from == nil || from == to || !to.view.Myself().Flags.Has(model.FlagPrimary) {
+	if from == nil || to == nil || from == to || !to.view.Myself().Flags.Has(model.FlagPrimary) {
 		return
 	}
 	n := from.view.Mine.Len() / 2

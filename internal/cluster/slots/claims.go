@@ -63,8 +63,8 @@ func (cl *Claims) Claim(s *node, e uint64, b *model.SlotSet) {
 	}
 	c := claiming{by: s, sameShard: s.Shard == cl.self.Shard, shard: cl.nodes.MyPrimary()}
 	old := e < s.ConfigEpoch
-	// Slots about which something more is known than their owner are judged one by one. Most others
-	// need no look at all: s neither has nor claims them, or surely has them.
+	// Slots with a marker or a recent move are judged one by one, the others in ranges. Slots on
+	// which the claim and the table agree are skipped.
 	var single, news model.SlotSet
 	cl.guard.addNoted(&single)
 	for i := range model.SlotWords {
@@ -113,8 +113,8 @@ func (cl *Claims) Claim(s *node, e uint64, b *model.SlotSet) {
 	}
 }
 
-// takeFor makes a claimant the owner of a run of slots that differ in nothing but their keys,
-// unless self has a reason to keep them.
+// takeFor gives a range of slots to a claimant, unless self has a reason to keep them. All slots of the
+// range have the same owner and markers.
 func (cl *Claims) takeFor(c *claiming, slot, end int) {
 	s, owner := c.by, cl.slots.Owner(slot)
 	if cl.rumour(s, slot) {
@@ -137,7 +137,7 @@ func (cl *Claims) takeFor(c *claiming, slot, end int) {
 		cl.out.Save(true)
 		switch {
 		case owner != cl.self:
-		case !cl.mover.Gives(k) && cl.guard.drainTaken(k, s): // what self has given away is all there
+		case !cl.mover.Gives(k) && cl.guard.drainTaken(k, s): // the target has all keys of a slot that self has given away
 			c.held = true
 		default:
 			model.AddSlot(&c.dirty, k)
@@ -247,6 +247,7 @@ func (cl *Claims) Newer(r Run, e uint64) bool {
 	return !cl.slots.Unclaimed(r.First) && r.Owner.ConfigEpoch > e
 }
 
+// SendUpdate tells the node at the other end of a link which slots another node owns.
 func (cl *Claims) SendUpdate(to *link, about *node) {
 	if to == nil || about == cl.self && cl.majority.Unproven() {
 		return
@@ -359,17 +360,16 @@ func (cl *Claims) overruled(sender, n *node, u *model.Update) bool {
 	return true
 }
 
-// rumour reports whether a slot of self's shard is claimed for another shard in the words of a
-// third node. While writes are safe these do not count: the shard itself says when it gives a
-// slot away.
+// rumour reports whether a third node's UPDATE says that s, of another shard, owns a slot of self's
+// shard. With safe writes that is ignored, because only the shard itself can give a slot away.
 func (cl *Claims) rumour(s *node, slot int) bool {
 	p := cl.nodes.MyPrimary()
 	return cl.env.Cfg.SafeWrites && cl.updateBy != nil && cl.updateBy != p && p != nil && cl.slots.Owner(slot) == p &&
 		!s.SharesShard(cl.self) && !cl.slots.notClaimed.Has(slot) && !cl.mover.Gives(slot)
 }
 
-// givenTo reports whether s may claim a slot that self has given away: it is of the shard that got
-// it, or has it from there, as a node of that shard says.
+// givenTo reports whether s may claim a slot that self has given away. It may if it belongs to the
+// target shard, or if a node of that shard names it as the owner.
 func (cl *Claims) givenTo(slot int, s *node) bool {
 	for _, h := range cl.mover.Moves() {
 		if h.Stage == model.MoveGiven && h.Slots.Has(slot) && (s.Shard == h.Other || cl.updateBy != nil && cl.updateBy.Shard == h.Other) {

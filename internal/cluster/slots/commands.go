@@ -12,6 +12,7 @@ type Commands struct {
 	*deps
 }
 
+// TakeSlots carries out the command of that name.
 func (cm *Commands) TakeSlots(c model.TakeSlots) error {
 	from := cm.nodes.Get(&c.From)
 	switch {
@@ -67,6 +68,7 @@ func (cm *Commands) checkSlots(slots []int, add bool) error {
 	return nil
 }
 
+// AddSlots is CLUSTER ADDSLOTS.
 func (cm *Commands) AddSlots(c model.AddSlots) error {
 	if err := cmp.Or(cm.checkSlots(c.Slots, true), c.Bad); err != nil {
 		return err
@@ -89,6 +91,7 @@ func (cm *Commands) AddSlots(c model.AddSlots) error {
 	return nil
 }
 
+// DelSlots is CLUSTER DELSLOTS.
 func (cm *Commands) DelSlots(c model.DelSlots) error {
 	if err := cmp.Or(cm.checkSlots(c.Slots, false), c.Bad); err != nil {
 		return err
@@ -141,6 +144,7 @@ func (cm *Commands) saveSlot(slot int, claimed, had, sync bool) {
 	cm.out.SlotsNow = true
 }
 
+// FlushSlots is CLUSTER FLUSHSLOTS.
 func (cm *Commands) FlushSlots() error {
 	if cm.env.Cfg.KeyCount() > 0 {
 		return model.Errorf("DB must be empty to perform CLUSTER FLUSHSLOTS.")

@@ -33,9 +33,9 @@ import (
 // Guard keeps keys from being lost or unreachable after a migration was interrupted.
 type Guard struct {
 	*deps
-	divided   map[uint16]*node        // self's slot -> the node that may have keys of it (interrupted.go)
+	divided   map[uint16]*node        // self's slot -> the node that may have keys of it
 	divisions map[uint16]division     // divided slots -> what that node has answered (divided.go)
-	withheld  map[uint16]model.Millis // divided slots -> not claimed before then (interrupted.go)
+	withheld  map[uint16]model.Millis // divided slots -> not claimed before then
 	draining  map[uint16]drain        // others' slots of which self may have keys
 	blind     *model.SlotSet          // self's slots that may be moving without its knowledge; nil: none
 	overtaken *model.SlotSet          // slots that another shard claimed while they were migrating, until SETSLOT; nil: none
@@ -49,7 +49,7 @@ type Guard struct {
 	takenAt   model.Millis
 }
 
-// addNoted puts the slots into s for which a claim has to look at one of these tables.
+// addNoted adds to s the slots with a marker or a recent move. A claim must judge those one by one.
 func (gd *Guard) addNoted(s *model.SlotSet) {
 	addKeys(s, gd.markers.migrating)
 	addKeys(s, gd.markers.importing)
@@ -115,6 +115,7 @@ func (gd *Guard) startDrain(slot int, armed bool) {
 	}
 }
 
+// Revoke carries out the command of that name.
 func (gd *Guard) Revoke(c model.Revoke) {
 	n := gd.nodes.Get(&c.From)
 	gd.resumed = gd.env.State == model.StateOK || gd.resumed && len(gd.revoked) > 0
@@ -136,7 +137,7 @@ func (gd *Guard) succeedBlind(old *node) {
 	}
 }
 
-// noted says that self now knows whether a slot is moving.
+// noted records that self now knows whether a slot is moving.
 func (gd *Guard) noted(slot int) {
 	if gd.blind != nil {
 		gd.blind.Remove(slot)

@@ -8,20 +8,19 @@ import (
 	"github.com/skeindb/skein/internal/cluster/step"
 )
 
-// What a primary leaves behind that was replaced while slots moved.
+// The slots, markers and keys that remain when a primary is replaced during a migration.
 
-// leaveRest leaves the slots that a successor does not claim to it as well: they have gone to
-// another shard, and it sees to what is left of that. A claim that takes no slot from self says so
-// only if self knows that it has given them.
+// leaveRest assigns self's remaining slots to its successor. The successor does not claim them because
+// they have moved to another shard, and it completes that move. took says that its claim has taken slots
+// from self. If not, this happens only when self has itself given all its slots away.
 func (cl *Claims) leaveRest(successor *node, took bool) {
 	if took || cl.self.IsPrimary() && cl.mover.NotGiven(cl.self.Slots).Empty() {
 		cl.slots.Rebind(cl.self.Slots, successor)
 	}
 }
 
-// hasLeftSlots reports whether a replica of s owns slots, as far as known. They were its own as a
-// primary, and s, its successor, did not claim them with the rest: they are for any other node that
-// does.
+// hasLeftSlots reports whether a replica of s still owns slots in the table. It owned them as a primary,
+// and s, its successor, has not claimed them.
 func (cl *Claims) hasLeftSlots(s *node) bool {
 	return slices.ContainsFunc(s.Replicas, func(r *node) bool { return cl.leftSlots(r, s) })
 }
@@ -30,7 +29,7 @@ func (cl *Claims) leftSlots(r, s *node) bool {
 	return r.SlotCount > 0 && r != cl.self && r.ConfigEpoch < s.ConfigEpoch
 }
 
-// FreeLeftSlots gives them to the next node that claims them.
+// FreeLeftSlots lets any node claim the slots that replicas of s still own in the table.
 func (cl *Claims) FreeLeftSlots(s *node) {
 	for _, r := range s.Replicas {
 		if cl.leftSlots(r, s) {
@@ -43,9 +42,9 @@ func (cl *Claims) FreeLeftSlots(s *node) {
 	}
 }
 
-// DropStrays deletes keys that a new leader has of slots that its shard has given away: its
-// predecessor may have come to its end before it had deleted them all. They would come to light when
-// the slot comes back key by key. unmoved is as in DropSlotKeys.
+// DropStrays deletes the keys that a new primary has in slots of other shards. Its predecessor may have
+// failed before it had deleted them, and they would reappear if the slot came back key by key. unmoved
+// is as in DropSlotKeys.
 func (cl *Claims) DropStrays(unmoved bool) {
 	var strays *model.SlotSet
 	var open model.SlotSet

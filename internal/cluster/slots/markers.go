@@ -42,6 +42,7 @@ func (mk *Markers) Restore(cn *model.ConfNode, get func(model.NodeID) *node) {
 	}
 }
 
+// Replace sets the open slots to those that a full sync has brought.
 func (mk *Markers) Replace(c model.LoadMarkers) {
 	mk.CloseAll()
 	// The other side of a move may since have become a replica in this shard. With a marker that names
@@ -72,8 +73,7 @@ func (mk *Markers) CloseAll() {
 	clear(mk.importing)
 }
 
-// PassToSuccessor lets slots that are open towards n, which is about to be forgotten, be so towards its
-// successor.
+// PassToSuccessor makes the markers that name n, which is about to be forgotten, name its successor.
 func (mk *Markers) PassToSuccessor(n *node) {
 	successor := mk.nodes.SuccessorOf(n)
 	if !mk.env.Cfg.SafeWrites || successor == nil || successor.Shard == mk.self.Shard {
@@ -88,8 +88,9 @@ func (mk *Markers) PassToSuccessor(n *node) {
 	}
 }
 
-// DependOn reports whether a node must not be forgotten. Without a voter self would take fewer for a
-// majority than the others do, and without the other side of a move not know where keys are.
+// DependOn reports whether safe writes need a node, so that it must not be forgotten. Without a voter,
+// self would count a smaller majority than the other nodes do. Without the other side of a migration, it
+// would not know where keys are.
 func (mk *Markers) DependOn(n *node) bool {
 	if !mk.env.Cfg.SafeWrites || mk.nodes.SuccessorOf(n) != nil {
 		return false
@@ -177,7 +178,7 @@ func (mk *Markers) closeOppositeMarker(c model.SetSlot) {
 	}
 }
 
-// FirstOpen returns the first of those that is in set, or -1.
+// FirstOpen returns the first slot of set that is migrating, importing, divided or draining, or -1.
 func (mk *Markers) FirstOpen(set *model.SlotSet) int {
 	var open model.SlotSet
 	mk.addOpen(&open)
@@ -187,8 +188,7 @@ func (mk *Markers) FirstOpen(set *model.SlotSet) int {
 // HoldsForeignSlots reports whether self may have keys of slots that it imports or drains.
 func (mk *Markers) HoldsForeignSlots() bool { return len(mk.importing)+len(mk.guard.draining) > 0 }
 
-// addOpen puts the slots into s that move key by key, or of which such a move has left keys at two
-// nodes.
+// addOpen adds to s the slots that are migrating, importing, divided or draining.
 func (mk *Markers) addOpen(s *model.SlotSet) {
 	addKeys(s, mk.migrating)
 	addKeys(s, mk.importing)

@@ -7,10 +7,9 @@ import (
 	"github.com/skeindb/skein/internal/cluster/step"
 )
 
-// Who owns which slot. Slots change hands in runs, from a first one up to, and without, an end.
-//
-// owners, the nodes' slot sets and their counts always agree: only bindRun and unbindRun change
-// them. A node's set may also be replaced by an equal one: see SameSlots.
+// Table.owners, the nodes' slot sets and their counts always agree, because only bindRun and unbindRun
+// change them. Both take the slots from first to end-1. Node.SameSlots may replace a set by an equal
+// one.
 
 // Table records who owns which slot.
 type Table struct {
@@ -20,7 +19,7 @@ type Table struct {
 	unclaimedSlots int                      // size of notClaimed
 	assigned       int                      // slots with an owner
 	seats          int                      // nodes with slots
-	leftSeats      int                      // those of them that do not count (left.go)
+	leftSeats      int                      // former primaries among them, which do not count (leftover.go)
 	size           int
 	slotsGen       uint64 // counts changes of self's slots and epoch
 	oddSlots       bool   // ADDSLOTS was used on a replica, which is allowed
@@ -93,7 +92,7 @@ func (tb *Table) gotSeat(n *node) {
 // unbind removes the owner of a slot.
 func (tb *Table) unbind(slot int) { tb.unbindRun(slot, slot+1) }
 
-// unbindRun removes the owner of slots that all have the same.
+// unbindRun removes the owner of a range of slots, all of which must have the same owner.
 func (tb *Table) unbindRun(first, end int) {
 	n := tb.Owner(first)
 	if n == nil {
@@ -135,6 +134,7 @@ func (tb *Table) slotsChanged(n *node) {
 	tb.out.ViewChanged = true
 }
 
+// Owner returns the owner of a slot, or nil.
 func (tb *Table) Owner(slot int) *node {
 	if i := tb.owners[slot]; i != model.NoSlotOwner {
 		return tb.nodes.At(i)
@@ -156,14 +156,14 @@ func (tb *Table) setUnclaimed(first, end int, yes bool) {
 	}
 }
 
-// Run is slots that have one owner, who claims all of them or none.
+// Run is a range of slots with one owner, who claims either all of them or none.
 type Run struct {
 	First, end int
 	Owner      *node // nil: nobody
 }
 
-// Runs iterates over the slots of set in ascending order. The run at hand may change its owner
-// meanwhile.
+// Runs iterates over the slots of set in ascending order. The loop may give the current run another
+// owner.
 func (tb *Table) Runs(set *model.SlotSet) func(yield func(Run) bool) {
 	return func(yield func(Run) bool) {
 		for first, last := range set.Ranges() {
@@ -191,7 +191,7 @@ func (tb *Table) runAt(first, limit int) Run {
 	return Run{first, end, o}
 }
 
-// fill sets all of a list that is not empty.
+// fill sets all elements of a list, which must not be empty.
 func fill(list []uint16, v uint16) {
 	list[0] = v
 	for n := 1; n < len(list); n *= 2 {
@@ -233,9 +233,9 @@ func (tb *Table) CountSeats() {
 	}
 }
 
-// countLeftSeats counts, while writes are safe, the replicas that have such slots beside a successor
-// with a seat. A shard has one vote; with two the target of these slots might find no majority to
-// claim them with.
+// countLeftSeats counts, with safe writes, the former primaries that still own slots although their
+// successor owns some too. They must not count as voters: if the shard had two votes, the target of
+// those slots might find no majority to claim them.
 func (tb *Table) countLeftSeats() {
 	tb.leftSeats = 0
 	for _, n := range tb.nodes.All {

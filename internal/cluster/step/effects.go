@@ -23,14 +23,16 @@ type Effects struct {
 // NewEffects returns empty effects.
 func NewEffects(env *Env) Effects { return Effects{env: env} }
 
+// Todo is the work that is put off to the end of a step, so that it is done only once.
 type Todo uint8
 
+// The kinds of such work.
 const (
-	TodoManual Todo = 1 << iota
-	TodoFailover
-	TodoState
-	TodoPong
-	TodoTellPrimary // a replica tells its primary what it knows of its slots (insyncmove.go)
+	TodoManual      Todo = 1 << iota // advance a manual failover
+	TodoFailover                     // advance the election
+	TodoState                        // evaluate the cluster state
+	TodoPong                         // send a PONG to all nodes
+	TodoTellPrimary                  // a replica tells its primary what it knows of its slots
 )
 
 // Save makes the next Ready ask for nodes.conf to be written, durably if sync is set.
