@@ -163,6 +163,7 @@ const layers = `
 	# for tests: free ports; nodes without connections
 	testport:
 	testseed:
+	parttest: model step membership
 	fakepeer: model wire
 	labtest: changelog clientcmd command config disk disk/disktest engine mem persist repl resp snapshot store types
 

@@ -8,9 +8,9 @@ import (
 
 // The commands with which an operator chooses the leader of a shard that has none.
 
-// Seize begins a term without votes, for the named command of an operator. Its first set says that it is
-// settled, so that voters record it whoever they know as members. Self is alone in it: the others
-// may have more or less.
+// Seize begins a term without an election, because of the named command. The first set is marked as
+// settled, so that voters record it even if self was no member. Self is its only member, since the
+// data of the others may differ.
 func (cp *Copies) Seize(command string) {
 	if !cp.env.Cfg.SafeWrites || !cp.shard.leadsShard() {
 		return

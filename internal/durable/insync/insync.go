@@ -1,7 +1,6 @@
 // Package insync decides when a primary may acknowledge a write under cluster-safe-writes: when
 // every member of the shard's in-sync set has received it. The cluster names the members, and
-// is told which replicas have caught up and which have fallen behind (package cluster,
-// insync.go).
+// is told which replicas have caught up and which have fallen behind (package safewrites).
 //
 // A Tracker does nothing by itself. Package repl drives it in a server, and package sim in a
 // simulation. It is not safe for concurrent use.
