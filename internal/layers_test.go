@@ -15,13 +15,13 @@ import (
 // layerFolders are the folders of internal, lowest first, with what is in them. No import leads
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
-	base: resp bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
+	base: resp client bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
 	data: mem ds store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth sentinel fanout
-	tools: terminal client cmdline status health dashboard clusteradmin importer cli devcluster archive s3store dataset backup restorer inspect
+	tools: terminal cmdline status health dashboard clusteradmin importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 `
 
@@ -62,6 +62,7 @@ const layers = `
 	connlimit:
 	compat: stats
 	config: compat disk glob
+	client: hashslot resp
 
 	# the cluster protocol is a pure machine and stands alone; so does its counterpart on the
 	# side of the data
@@ -120,19 +121,18 @@ const layers = `
 	ack: aof engine repl
 
 	# the cluster around its state machine
-	migration/bykey: command engine rdb resp stats
-	migration/byslot: command config engine rdb resp stats store yield
+	migration/bykey: command engine rdb resp stats client
+	migration/byslot: command config engine rdb resp stats store yield client
 	configmerge: command config clock
-	nodelogin: acl model command config engine resp
-	bus: cluster model command config connlimit disk engine hashslot insync journal linkauth clock nodelogin nodesconf resp route stats store wire
-	fanout: bus model command config engine hashslot nodelogin resp route
+	nodelogin: acl model command config engine resp client
+	bus: cluster model command config connlimit disk engine hashslot insync journal linkauth clock nodelogin nodesconf resp route stats store wire client
+	fanout: bus model command config engine hashslot nodelogin resp route client
 	sentinel: bus model command config connlimit engine glob resp
 	configsync: ack acl bus model config disk engine function clock configmerge
 	ondisk: ack aof bus changelog model config disk engine clock
 
 	# users of servers, from outside
 	terminal:
-	client: hashslot resp
 	cmdline: client terminal
 	health: config resp client terminal
 	status: client cmdline health terminal

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	tool "github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/clock"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
@@ -21,7 +22,6 @@ import (
 	"github.com/skeindb/skein/internal/server/confcheck"
 	"github.com/skeindb/skein/internal/tools/archive"
 	backuptool "github.com/skeindb/skein/internal/tools/backup"
-	tool "github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/restorer"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	toolclient "github.com/skeindb/skein/internal/tools/client"
+	toolclient "github.com/skeindb/skein/internal/base/client"
 )
 
 // explainAfter is how long a node may refuse clients before its status must show why.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	toolclient "github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster/model"
-	toolclient "github.com/skeindb/skein/internal/tools/client"
 )
 
 // With cluster-safe-writes a write may be lost only if no member of the in-sync set has kept it

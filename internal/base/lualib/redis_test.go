@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/lua"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 var rounds = flag.Int("rounds", 3000, "random expressions that are compared with redis-server")

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
-	"strings"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 )
 
 // What a primary asks of its replicas over a client connection, which every implementation understands.
@@ -19,20 +21,16 @@ var errNotReplica = errors.New("bus: the node is not a replica of this one")
 // statusOf reads a replica's status from INFO. A replica that is loading answers with an error.
 func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaStatus, err error) {
 	f := map[string]string{}
-	err = b.talk(ctx, n, func(do func(args ...string) (string, error)) error {
-		if _, err := do("PING"); replyHas(err, "LOADING") { // this needs no right to INFO
+	err = b.withClient(ctx, n, nodelogin.Needed, func(c *client.Conn) error {
+		if _, err := c.Call("PING"); client.HasCode(err, "LOADING") { // this needs no right to INFO
 			return err
 		}
 		for _, section := range []string{"replication", "persistence", "keyspace"} {
-			info, err := do("INFO", section)
+			info, err := c.Call("INFO", section)
 			if err != nil {
 				return err
 			}
-			for line := range strings.Lines(info) {
-				if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
-					f[name] = value
-				}
-			}
+			maps.Copy(f, client.Fields(info.Text()))
 		}
 		return nil
 	})
@@ -48,9 +46,7 @@ func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaS
 	if second, err := strconv.ParseUint(f["second_repl_offset"], 10, 63); err == nil && second > 0 {
 		s.PrevID, s.Fork = f["master_replid2"], second-1
 	}
-	for name, value := range f {
-		s.HasKeys = s.HasKeys || strings.HasPrefix(name, "db") && strings.HasPrefix(value, "keys=")
-	}
+	s.HasKeys = len(client.Keyspace(f, "keys")) > 0
 	if s.Offset, err = strconv.ParseUint(f["slave_repl_offset"], 10, 63); err == nil {
 		s.Changed, err = strconv.ParseUint(cmp.Or(f["skein_change_offset"], f["slave_repl_offset"]), 10, 63)
 	}
@@ -63,17 +59,17 @@ func (b *Bus) statusOf(ctx context.Context, n *model.NodeView) (s model.ReplicaS
 // orderFailover sends CLUSTER FAILOVER FORCE to a replica, if wanted still returns true for the
 // newest view just before.
 func (b *Bus) orderFailover(ctx context.Context, n *model.NodeView, wanted func(*model.View) bool) error {
-	return b.talk(ctx, n, func(do func(args ...string) (string, error)) error {
+	return b.withClient(ctx, n, nodelogin.Needed, func(c *client.Conn) error {
 		// Another replica may have been elected meanwhile, and this one may follow it by now.
-		table, err := do("CLUSTER", "NODES")
+		table, err := c.Table()
 		if err != nil {
 			return err
 		}
 		v := b.view.Load()
-		if f := ownLine(table); !wanted(v) || len(f) < 4 || f[3] != v.Myself().ID.String() {
+		if !wanted(v) || table.Myself().PrimaryID != v.Myself().ID.String() {
 			return errNotReplica
 		}
-		_, err = do("CLUSTER", "FAILOVER", "FORCE")
+		_, err = c.Call("CLUSTER", "FAILOVER", "FORCE")
 		return err
 	})
 }

@@ -208,20 +208,20 @@ func (c *conn) take() string {
 	return s
 }
 
-type client struct {
+type session struct {
 	*conn
 	s *engine.Session
 }
 
-func (n *node) client() *client {
+func (n *node) client() *session {
 	c := &conn{}
 	s := n.e.Open(c)
 	n.t.Cleanup(s.Close)
-	return &client{c, s}
+	return &session{c, s}
 }
 
 // do runs one command, given as words.
-func (c *client) do(line string) string {
+func (c *session) do(line string) string {
 	c.s.Feed([]byte(line + "\r\n"))
 	return c.take()
 }

@@ -7,8 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
@@ -63,21 +64,21 @@ func (b *Bus) ClearCopies(slot uint16) {
 
 func (b *Bus) clearCopies(ctx context.Context, at *model.NodeView, slot uint16) error {
 	st := b.opt.Engine.Store
-	return b.converse(ctx, at, func(do func(args ...string) (resp.Reply, error)) error {
-		if _, err := do("CLUSTER", "REFUSECOPIES", strconv.Itoa(int(slot)), strconv.FormatInt(b.Ticket(), 10)); err != nil {
+	return b.withClient(ctx, at, nodelogin.Needed, func(c *client.Conn) error {
+		if _, err := c.Call("CLUSTER", "REFUSECOPIES", strconv.Itoa(int(slot)), strconv.FormatInt(b.Ticket(), 10)); err != nil {
 			return err
 		}
 		for i := range st.DBs() {
 			if i > 0 {
-				if _, err := do("SELECT", strconv.Itoa(i)); err != nil {
+				if _, err := c.Call("SELECT", strconv.Itoa(i)); err != nil {
 					return err
 				}
 			}
-			count, err := do("CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(int(slot)))
+			count, err := c.Call("CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(int(slot)))
 			if err != nil {
 				return err
 			}
-			keys, err := do("CLUSTER", "GETKEYSINSLOT", strconv.Itoa(int(slot)), count.Text())
+			keys, err := c.Call("CLUSTER", "GETKEYSINSLOT", strconv.Itoa(int(slot)), count.Text())
 			if err != nil {
 				return err
 			}
@@ -85,10 +86,10 @@ func (b *Bus) clearCopies(ctx context.Context, at *model.NodeView, slot uint16) 
 				if !has(st, i, k.Str) {
 					continue
 				}
-				if _, err := do("ASKING"); err != nil {
+				if _, err := c.Call("ASKING"); err != nil {
 					return err
 				}
-				if _, err := do("DEL", k.Text()); err != nil {
+				if _, err := c.Call("DEL", k.Text()); err != nil {
 					return err
 				}
 			}

@@ -2,13 +2,13 @@ package bus
 
 import (
 	"context"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
 )
 
 const (
@@ -70,15 +70,16 @@ func (b *Bus) watchDivided() {
 
 // keysAt asks a node how many keys of a slot it has, and whether it is importing the slot.
 func (b *Bus) keysAt(ctx context.Context, n *model.NodeView, slot int) (keys int, importing bool, err error) {
-	err = b.talk(ctx, n, func(do func(args ...string) (string, error)) error {
+	err = b.withClient(ctx, n, nodelogin.Needed, func(c *client.Conn) error {
 		// Ask for the marker first: once it is gone, no client can create a new key there.
-		text, err := do("CLUSTER", "NODES")
+		table, err := c.Table()
 		if err != nil {
 			return err
 		}
-		importing = slices.ContainsFunc(ownLine(text), func(f string) bool { return strings.HasPrefix(f, "["+strconv.Itoa(slot)+"-<-") })
-		if text, err = do("CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(slot)); err == nil {
-			keys, err = strconv.Atoi(text)
+		_, importing = table.Myself().Importing[slot]
+		count, err := c.Call("CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(slot))
+		if err == nil {
+			keys, err = strconv.Atoi(count.Text())
 		}
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -69,7 +70,7 @@ func (b *Bus) probe(n *model.NodeView) model.Input {
 	switch status, err := b.statusOf(context.Background(), n); {
 	case err == nil:
 		return model.Probed{Node: n.ID, Status: status}
-	case replyHas(err, "LOADING"), nodelogin.Unauthorized(err) && b.handshakeHangs(n.ID):
+	case client.HasCode(err, "LOADING"), nodelogin.Unauthorized(err) && b.handshakeHangs(n.ID):
 		return model.Probed{Node: n.ID, Status: model.ReplicaStatus{Loading: true}}
 	case nodelogin.Unauthorized(err):
 		return model.Probed{Node: n.ID, Denied: true}

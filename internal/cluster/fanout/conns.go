@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
@@ -18,8 +19,7 @@ import (
 
 // conn is an internal connection to another node.
 type conn struct {
-	net.Conn
-	replies *resp.Reader
+	*client.Conn
 	address string
 }
 
@@ -79,21 +79,22 @@ func (s *Shards) connect(ctx context.Context, id model.NodeID, address string, s
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{nc, resp.NewReader(nc), address}
-	c.replies.MaxBytes = math.MaxInt64 // an answer is as large as the client's reply
-	if c.Conn, err = s.o.Logins.LogIn(ctx, nc, id, nodelogin.Internal); err == nil {
+	c := &conn{client.New(nc), address}
+	c.MaxBytes = math.MaxInt64 // an answer is as large as the client's reply
+	loggedIn, err := s.o.Logins.LogIn(ctx, nc, id, nodelogin.Internal)
+	if err == nil {
+		c.Conn.Conn = loggedIn // it checks before each write that the login is still valid
 		return c, nil
 	}
 	if !errors.Is(err, nodelogin.ErrUnsupported) {
 		nc.Close()
 		return nil, err
 	}
-	c.Conn = nc
 	reply, err := c.do(ctx, resp.AppendCommand(nil, []byte("AUTH"), []byte(engine.InternalUser), secret))
 	if err == nil && reply.Err() != nil {
 		c.Close()
 		// Only the error's code, because a server that does not know AUTH repeats its arguments.
-		err = fmt.Errorf("it does not accept the cluster's internal secret (%s)", resp.ReplyError(reply.Str).Code())
+		err = fmt.Errorf("it does not accept the cluster's internal secret (%s)", client.Code(reply.Err()))
 	}
 	return c, err
 }
@@ -101,9 +102,7 @@ func (s *Shards) connect(ctx context.Context, id model.NodeID, address string, s
 // do sends a request and reads the reply. After an error, the connection is closed.
 func (c *conn) do(ctx context.Context, request []byte) (reply resp.Reply, err error) {
 	stop := context.AfterFunc(ctx, func() { c.Close() })
-	if _, err = c.Write(request); err == nil {
-		reply, err = c.replies.Next()
-	}
+	reply, err = c.SendEncoded(request)
 	if !stop() {
 		return reply, ctx.Err()
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -27,7 +28,7 @@ var (
 // Unauthorized reports whether a login has failed for lack of a credential or of trust, on either side.
 // The connection is then still open, and not logged in.
 func Unauthorized(err error) bool {
-	return err == ErrUnproved || err == ErrOpenBus || err == ErrSilent || err == ErrNoPassword || errors.As(err, new(resp.ReplyError))
+	return err == ErrUnproved || err == ErrOpenBus || err == ErrSilent || err == ErrNoPassword || client.Refused(err)
 }
 
 // Rights say what a connection may do after the login.
@@ -76,7 +77,7 @@ func (l *Logins) logInWith(ctx context.Context, conn net.Conn, id model.NodeID, 
 				return nil, ErrSilent
 			}
 			return nil, failure
-		case failure != ErrUnproved && !errors.As(failure, new(resp.ReplyError)):
+		case failure != ErrUnproved && !client.Refused(failure):
 			return nil, failure
 		case i == 0:
 			err = failure
@@ -172,9 +173,9 @@ const maxReply = 64 << 10
 func (l *Logins) prove(conn net.Conn, h hello, c credential) error {
 	mine := newHalf(c.key)
 	h.share = mine.share
-	replies := resp.NewReader(conn)
-	replies.MaxBytes = maxReply
-	reply, err := replies.Do(conn, "AUTH", engine.NodeUser, string(h.encode()))
+	node := client.New(conn)
+	node.MaxBytes = maxReply
+	reply, err := node.Send("AUTH", engine.NodeUser, string(h.encode()))
 	if err != nil {
 		return err
 	}
@@ -185,7 +186,7 @@ func (l *Logins) prove(conn net.Conn, h hello, c credential) error {
 	if response == nil {
 		return ErrUnproved
 	}
-	if reply, err = replies.Do(conn, "AUTH", engine.NodeUser, string(response)); err != nil {
+	if reply, err = node.Send("AUTH", engine.NodeUser, string(response)); err != nil {
 		return err
 	}
 	return refusal(&reply)

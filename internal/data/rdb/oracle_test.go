@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/testport"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // oracle is a real server that loads the same files. It follows a primary that does

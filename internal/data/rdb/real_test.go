@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/testport"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // startRedis runs a real redis-server with its data in dir until the test ends.

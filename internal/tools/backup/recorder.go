@@ -24,8 +24,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/archive"
-	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )

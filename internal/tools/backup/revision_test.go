@@ -5,8 +5,8 @@ import (
 	"net"
 	"testing"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/archive"
-	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/skeintest"
 )
 

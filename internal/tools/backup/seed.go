@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/archive"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // noSlots refuses a node outside a working cluster. Its empty backup would become the latest one,

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/archive"
-	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/restorer"
 	"github.com/skeindb/skein/skeintest"
 )

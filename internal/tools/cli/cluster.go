@@ -2,49 +2,15 @@ package cli
 
 import (
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
-	"strings"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
-// redirect is a MOVED or ASK reply.
-type redirect struct {
-	ask  bool
-	slot int
-	addr string
-}
-
-func (s *session) redirect(v resp.Reply) (to redirect, ok bool) {
-	if v.Err() == nil {
-		return to, false
-	}
-	word := strings.Fields(v.Text())
-	if len(word) != 3 || word[0] != "MOVED" && word[0] != "ASK" {
-		return to, false
-	}
-	slot, err := strconv.Atoi(word[1])
-	colon := strings.LastIndexByte(word[2], ':') // an IPv6 address comes without brackets
-	if err != nil || slot < 0 || slot >= hashslot.Count || colon < 0 {
-		return to, false
-	}
-	return redirect{word[0] == "ASK", slot, s.peerAddr(word[2][:colon], word[2][colon+1:])}, true
-}
-
-// peerAddr returns the address of a node that this one has named. Without a host, it is on the
-// same host as this one.
-func (s *session) peerAddr(host, port string) string {
-	if host == "" || host == "?" {
-		var err error
-		if host, _, err = net.SplitHostPort(s.addr); err != nil {
-			host = "127.0.0.1" // the session uses a Unix socket
-		}
-	}
-	return net.JoinHostPort(strings.Trim(host, "[]"), port)
+func (s *session) redirect(v resp.Reply) (to client.Redirect, ok bool) {
+	return client.ParseRedirect(v.Err(), s.addr)
 }
 
 // layout says which primary serves each slot.
@@ -57,7 +23,7 @@ type layout struct {
 func (s *session) layout() (*layout, error) {
 	ranges, err := s.query("CLUSTER", "SLOTS")
 	if client.Refused(err) {
-		if strings.Contains(err.Error(), "cluster support disabled") || s.saysStandalone() {
+		if client.Is(err, client.ClusterDisabled) || s.saysStandalone() {
 			return nil, nil
 		}
 		return nil, fmt.Errorf("cannot list the primaries of the cluster; pass -c=false to use only this node: %w", err)
@@ -71,7 +37,7 @@ func (s *session) layout() (*layout, error) {
 			return nil, fmt.Errorf("%s: unexpected reply to CLUSTER SLOTS", s.addr)
 		}
 		node := r.Elems[2].Elems
-		addr := s.peerAddr(node[0].Text(), node[1].Text())
+		addr := client.PeerAddr(s.addr, node[0].Text(), node[1].Text())
 		if len(node) > 2 && myID.Err() == nil && node[2].Text() == myID.Text() {
 			addr = s.addr // known to work, also through a forwarded port
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
@@ -33,7 +34,7 @@ func (t *tool) loadManual() error {
 	defer cancel()
 	v, err := own.query("COMMAND", "DOCS")
 	if err != nil {
-		if v.Err() == nil || !strings.HasPrefix(v.Text(), "NOAUTH") {
+		if !client.HasCode(v.Err(), "NOAUTH") {
 			t.manual = manual{} // the prompt need not ask again
 		}
 		return err

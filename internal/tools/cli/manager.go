@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/clusteradmin"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 )
@@ -142,13 +142,14 @@ func refuseSlotOwner(t *tool, seed, id string) error {
 	if err != nil {
 		return err
 	}
-	const firstSlotField = 8
-	for line := range strings.Lines(table.Text()) {
-		if f := strings.Fields(line); len(f) > firstSlotField && f[0] == id {
-			return fmt.Errorf("node %s has slots; move them to other nodes first", id)
-		} else if len(f) > 0 && f[0] == id {
-			return nil
-		}
+	nodes, err := client.ParseTable(table.Text())
+	switch n := nodes.ByID(id); {
+	case err != nil:
+		return err
+	case n.ID == "":
+		return fmt.Errorf("the cluster has no node with the ID %s", id)
+	case n.HasSlots():
+		return fmt.Errorf("node %s has slots; move them to other nodes first", id)
 	}
-	return fmt.Errorf("the cluster has no node with the ID %s", id)
+	return nil
 }

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // loader sends the input of --pipe to the primaries of a cluster. It works in batches: all nodes
@@ -263,16 +263,16 @@ func (l *loader) followRedirects(r *request) error {
 			break
 		}
 		to, _ := l.redirect(r.replies[at])
-		if r.n > 1 && r.slot != noSlot && to.slot != r.slot {
+		if r.n > 1 && r.slot != noSlot && to.Slot != r.slot {
 			break // a transaction over several slots can run nowhere
 		}
 		requests := []*request{r}
-		if to.ask {
+		if to.Ask {
 			requests = []*request{{commands: resp.AppendCommandStrings(nil, "ASKING"), n: 1}, r}
 		} else {
-			l.slots.owner[to.slot] = to.addr
+			l.slots.owner[to.Slot] = to.Addr
 		}
-		if err := l.deliver(l.node(to.addr), requests...); err != nil {
+		if err := l.deliver(l.node(to.Addr), requests...); err != nil {
 			return err
 		}
 	}

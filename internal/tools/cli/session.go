@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // login is what a new connection must be told to continue the session.
@@ -94,7 +94,7 @@ func (s *session) connect() error {
 	} else if err != nil {
 		return &dialError{s.addr, err}
 	}
-	s.conn = &client.Conn{Conn: conn, Reader: resp.NewReader(conn)}
+	s.conn = client.New(conn)
 	s.conn.MaxBytes = math.MaxInt64
 	conn.SetDeadline(time.Now().Add(loginTime))
 	var steps [][]string
@@ -269,11 +269,11 @@ func (s *session) ask(args []string) (v resp.Reply, err error) {
 			return v, nil
 		}
 		if s.onRedirect != nil {
-			s.onRedirect(strconv.Itoa(to.slot), to.addr)
+			s.onRedirect(strconv.Itoa(to.Slot), to.Addr)
 		}
 		s.hangUp()
-		s.addr, first = to.addr, nil
-		if to.ask {
+		s.addr, first = to.Addr, nil
+		if to.Ask {
 			first = append(first, "ASKING") // it lasts until the end of a transaction
 		}
 		if s.tx.open {

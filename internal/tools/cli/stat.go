@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 

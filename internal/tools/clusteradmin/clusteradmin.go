@@ -17,8 +17,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
@@ -47,9 +47,6 @@ func (t *tool) close() {
 // silentTime is how long the tool waits for a reply without saying so.
 const silentTime = 2 * time.Second
 
-// noPassword is part of the reply to AUTH from a server that has no password.
-const noPassword = "without any password configured"
-
 // connect returns the connection to a node, and opens it if necessary.
 func (t *tool) connect(addr string) (*client.Conn, error) {
 	if c := t.conns[addr]; c != nil {
@@ -60,7 +57,7 @@ func (t *tool) connect(addr string) (*client.Conn, error) {
 		return nil, fmt.Errorf("cannot connect to %s: %w", addr, err)
 	}
 	c, err := client.On(conn, t.user, t.password, replyTime)
-	if err != nil && strings.Contains(err.Error(), noPassword) {
+	if client.Is(err, client.NoPassword) {
 		return nil, fmt.Errorf("cannot log in to %s, because it has no password. If the other nodes have one, set requirepass and masterauth on this node too; otherwise leave out -a and REDISCLI_AUTH: %w", addr, err)
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot log in to %s: %w", addr, err)
@@ -87,10 +84,23 @@ func (t *tool) do(addr string, args ...string) (resp.Reply, error) {
 	case !client.Refused(err):
 		c.Close()
 		delete(t.conns, addr)
-	case strings.HasPrefix(err.Error(), "NOAUTH"):
+	case client.HasCode(err, "NOAUTH"):
 		return v, fmt.Errorf("%s requires a password; give it with -a or REDISCLI_AUTH: %w", addr, err)
 	}
 	return v, fmt.Errorf("%s: %s: %w", addr, name, err)
+}
+
+// table returns the CLUSTER NODES of a node.
+func (t *tool) table(addr string) (client.Table, error) {
+	v, err := t.do(addr, "CLUSTER", "NODES")
+	if err != nil {
+		return nil, err
+	}
+	table, err := client.ParseTable(v.Text())
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", addr, err)
+	}
+	return table, nil
 }
 
 // confirm asks whether to carry out the plan that was shown.

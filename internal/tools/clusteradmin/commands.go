@@ -35,10 +35,10 @@ func (t *tool) form(all []seat) error {
 		if err != nil {
 			return err
 		}
-		if k := slices.Index(ids, m.id); k >= 0 {
+		if k := slices.Index(ids, m.ID); k >= 0 {
 			return fmt.Errorf("%s and %s are the same node, or have copies of one nodes.conf", addrs[k], s.addr)
 		}
-		members[i], ids[i], addrs[i] = m, m.id, s.addr
+		members[i], ids[i], addrs[i] = m, m.ID, s.addr
 	}
 	for i, s := range all {
 		for id, peer := range members[i].peers {
@@ -49,13 +49,13 @@ func (t *tool) form(all []seat) error {
 		// An interrupted run leaves a primary with exactly its slots. Once it has met the
 		// others, it and its replicas can have keys from clients.
 		m := members[i]
-		assigned := s.primary == i && slices.Equal(m.slots, []string{s.slotsField()})
-		if assigned && (len(m.peers) > 0 || len(all) == 1) || m.primary == ids[s.primary] {
+		assigned := s.primary == i && slices.Equal(m.Slots, [][2]int{s.slots}) && len(m.OpenSlots()) == 0
+		if assigned && (len(m.peers) > 0 || len(all) == 1) || m.PrimaryID == ids[s.primary] {
 			continue
 		}
 		if assigned {
-			m.slots = nil
-		} else if m.hasSlots() && len(m.peers) > 0 {
+			m.Slots = nil
+		} else if m.HasSlots() && len(m.peers) > 0 {
 			return fmt.Errorf("%s owns other slots than planned, so the cluster may already be formed. Use skein cluster check to see its state, and skein cluster add or fit to change it", s.addr)
 		}
 		if err := t.checkEmpty(s.addr, m); err != nil {
@@ -88,7 +88,7 @@ func (t *tool) form(all []seat) error {
 		if s.primary != i || s.witness {
 			continue
 		}
-		if !members[i].hasSlots() {
+		if !members[i].HasSlots() {
 			if _, err := t.do(s.addr, slotRanges("ADDSLOTSRANGE", []health.Range{s.slots})...); err != nil {
 				return err
 			}
@@ -104,7 +104,7 @@ func (t *tool) form(all []seat) error {
 		return err
 	}
 	for i, s := range all {
-		if s.primary != i && members[i].primary != ids[s.primary] {
+		if s.primary != i && members[i].PrimaryID != ids[s.primary] {
 			if err := t.replicate(s.addr, ids[s.primary]); err != nil {
 				return err
 			}

@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -19,7 +18,7 @@ var errNotEmpty = errors.New("a new node must be empty")
 // checkEmpty returns an error if a node that is to join a cluster has keys or slots.
 func (t *tool) checkEmpty(addr string, m member) error {
 	keys, err := t.countKeys(addr)
-	if err != nil || keys == 0 && !m.hasSlots() {
+	if err != nil || keys == 0 && !m.HasSlots() {
 		return err
 	}
 	holds := "owns slots"
@@ -35,7 +34,7 @@ func (t *tool) checkEmpty(addr string, m member) error {
 func (t *tool) countKeys(addr string) (keys int, err error) {
 	waitErr := t.await(addr+" to load its data", func() string {
 		size, askErr := t.do(addr, "DBSIZE")
-		if err = askErr; strings.HasPrefix(size.Text(), "LOADING") {
+		if err = askErr; client.HasCode(err, "LOADING") {
 			return size.Text()
 		}
 		return ""

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -99,8 +100,7 @@ func (t *tool) findMember(shards [][]string, some bool) (seed string, formed boo
 		ask := func() string {
 			v, err := t.do(addr, "CLUSTER", "INFO")
 			if info = v.Text(); err != nil {
-				if text := err.Error(); strings.Contains(text, "NOAUTH") || strings.Contains(text, "WRONGPASS") ||
-					strings.Contains(text, noPassword) || strings.Contains(text, "cluster support disabled") {
+				if client.HasCode(err, "NOAUTH", "WRONGPASS") || client.Is(err, client.NoPassword, client.ClusterDisabled) {
 					mistake = err
 					return ""
 				}
@@ -124,14 +124,12 @@ func (t *tool) findMember(shards [][]string, some bool) (seed string, formed boo
 			return "", false, mistake
 		}
 		answered = true
-		table, err := t.do(addr, "CLUSTER", "NODES")
+		table, err := t.table(addr)
 		if err != nil {
 			return "", false, err
 		}
-		followed = followed || strings.Contains(table.Text(), "slave")
-		_, count, _ := strings.Cut(info, "cluster_slots_assigned:")
-		count, _, _ = strings.Cut(count, "\r")
-		if n, _ := strconv.Atoi(count); n > most {
+		followed = followed || slices.ContainsFunc(table, func(n client.Node) bool { return n.Replica })
+		if n, _ := strconv.Atoi(client.Fields(info)["cluster_slots_assigned"]); n > most {
 			seed, most = addr, n
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/health"
 )
@@ -106,10 +106,8 @@ func (t *tool) checkDistinctSlots(addrs []string) error {
 		if err != nil {
 			return err
 		}
-		for _, field := range m.slots {
-			var first, last int
-			n, _ := fmt.Sscanf(field, "%d-%d", &first, &last) // an open slot begins with a bracket
-			for slot := first; n > 0 && slot <= max(first, last); slot++ {
+		for _, r := range m.Slots {
+			for slot := r[0]; slot <= r[1]; slot++ {
 				if other := owners[slot]; other != "" {
 					return fmt.Errorf("%s and %s both own slot %d, so a merge would delete the keys of one of them. To combine their data, use skein import", other, addr, slot)
 				}
@@ -128,8 +126,7 @@ func (t *tool) clusterIDs(addrs []string) (idOf map[string]string, ids []string,
 		if err != nil {
 			return nil, nil, err
 		}
-		_, rest, _ := strings.Cut(info.Text(), "\ncluster_id:")
-		id, _, _ := strings.Cut(rest, "\r")
+		id := client.Fields(info.Text())["cluster_id"]
 		if idOf[addr] = id; strings.Trim(id, "0") == "" {
 			idOf[addr] = "none"
 		} else if !slices.Contains(ids, id) {

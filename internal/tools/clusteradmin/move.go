@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -120,7 +120,7 @@ func (t *tool) atOnce(m transfer, b *progress) error {
 	}
 	for began := time.Now(); ; {
 		job, err := t.lastJob(m.from.Addr)
-		if err != nil && !strings.Contains(err.Error(), "LOADING") { // without slots it copies the data of another
+		if err != nil && !client.HasCode(err, "LOADING") { // without slots it copies the data of another
 			return err
 		}
 		switch job["state"] {
@@ -180,10 +180,10 @@ func (t *tool) keyByKey(p *health.Picture, m transfer, done func(slots int)) err
 			return errInterrupted
 		}
 		s := strconv.Itoa(slot)
-		if _, err := t.do(m.to.Addr, "CLUSTER", "SETSLOT", s, "IMPORTING", m.from.ID); err != nil && !strings.Contains(err.Error(), "already the owner") {
+		if _, err := t.do(m.to.Addr, "CLUSTER", "SETSLOT", s, "IMPORTING", m.from.ID); err != nil && !client.Is(err, client.AlreadySlotOwner) {
 			return err
 		}
-		if _, err := t.do(m.from.Addr, "CLUSTER", "SETSLOT", s, "MIGRATING", m.to.ID); err != nil && !strings.Contains(err.Error(), "not the owner") {
+		if _, err := t.do(m.from.Addr, "CLUSTER", "SETSLOT", s, "MIGRATING", m.to.ID); err != nil && !client.Is(err, client.NotSlotOwner) {
 			return err
 		}
 		if err := t.migrateSlot(m.from, m.to, s); err != nil {

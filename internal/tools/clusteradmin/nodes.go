@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -88,31 +88,19 @@ func shardOf(p *health.Picture, n *health.Node) (s health.Shard, ok bool) {
 
 // member is a node as it describes itself in CLUSTER NODES.
 type member struct {
-	id, busPort string
-	primary     string            // ID, or "-"
-	slots       []string          // ranges, and open slots
-	peers       map[string]string // addresses by ID
+	client.Node
+	peers map[string]string // addresses by ID
 }
 
-func (m member) hasSlots() bool { return len(m.slots) > 0 }
-
 func (t *tool) describe(addr string) (member, error) {
-	table, err := t.do(addr, "CLUSTER", "NODES")
-	if err != nil && strings.Contains(err.Error(), "cluster support disabled") {
+	table, err := t.table(addr)
+	if client.Is(err, client.ClusterDisabled) {
 		err = errors.New(addr + " is not in cluster mode: start it with cluster-enabled yes")
 	}
-	m := member{peers: map[string]string{}}
-	for line := range strings.Lines(table.Text()) {
-		f := strings.Fields(line)
-		if len(f) < 8 || strings.Contains(f[2], "handshake") {
-			continue
-		}
-		address, _, _ := strings.Cut(f[1], ",")
-		address, busPort, _ := strings.Cut(address, "@")
-		if strings.Contains(f[2], "myself") {
-			m.id, m.busPort, m.primary, m.slots = f[0], busPort, f[3], f[8:]
-		} else {
-			m.peers[f[0]] = client.Bracket(address)
+	m := member{table.Myself(), map[string]string{}}
+	for _, n := range table.Members() {
+		if !n.Myself {
+			m.peers[n.ID] = n.Addr
 		}
 	}
 	return m, err
@@ -125,21 +113,21 @@ func (t *tool) checkNew(p *health.Picture, addr string) (id string, err error) {
 	if err != nil {
 		return "", err
 	}
-	known := p.ByID(m.id)
+	known := p.ByID(m.ID)
 	switch {
 	case known != nil && known.Replaced:
 		return "", fmt.Errorf("%s was reset but still has the ID of a member. Give it a new ID with CLUSTER RESET HARD", addr)
-	case known != nil && m.hasSlots():
+	case known != nil && m.HasSlots():
 		return "", fmt.Errorf("%s is already a primary of this cluster", addr)
 	case known != nil:
-		return m.id, checkErasable(p, known)
+		return m.ID, checkErasable(p, known)
 	}
 	for id, peer := range m.peers {
 		if p.ByID(id) == nil {
 			return "", fmt.Errorf("%s belongs to another cluster: it knows node %s", addr, peer)
 		}
 	}
-	return m.id, t.checkEmpty(addr, m)
+	return m.ID, t.checkEmpty(addr, m)
 }
 
 // checkLogin returns an error if the node at from could not log in to the node at to, as it has
@@ -165,9 +153,9 @@ func (t *tool) checkLogin(from, to string) error {
 	}
 	switch {
 	case !client.Refused(err):
-	case strings.HasPrefix(err.Error(), "NOAUTH"):
+	case client.HasCode(err, "NOAUTH"):
 		return fmt.Errorf("%s cannot log in to %s, which requires a password: masterauth is not set. Set masterauth on every node", from, to)
-	case strings.HasPrefix(err.Error(), "WRONGPASS"):
+	case client.HasCode(err, "WRONGPASS"):
 		return fmt.Errorf("%s cannot log in to %s: its masterauth or masteruser is wrong", from, to)
 	}
 	return nil
@@ -185,8 +173,8 @@ func (t *tool) meet(member, addr string) error {
 		return err
 	}
 	args := []string{"CLUSTER", "MEET", host, port}
-	if m.busPort != "" && m.busPort != "0" {
-		args = append(args, m.busPort)
+	if m.BusPort != "" && m.BusPort != "0" {
+		args = append(args, m.BusPort)
 	}
 	_, err = t.do(member, args...)
 	return err
@@ -209,7 +197,7 @@ func (t *tool) admit(seed, addr, id string, primary *health.Node) error {
 		if err != nil {
 			return err.Error()
 		}
-		if old.id != id && (old.peers[id] == "" || joined.peers[old.id] == "") {
+		if old.ID != id && (old.peers[id] == "" || joined.peers[old.ID] == "") {
 			return "it has not met " + seed + busHint
 		}
 		return ""
@@ -232,7 +220,7 @@ func (t *tool) forget(p *health.Picture, gone ...*health.Node) error {
 		}
 		for _, g := range gone {
 			if err := t.await(n.Addr+" to forget "+g.Addr, func() string { // it may be loading
-				if _, err := t.do(n.Addr, "CLUSTER", "FORGET", g.ID); err != nil && !strings.Contains(err.Error(), "Unknown node") {
+				if _, err := t.do(n.Addr, "CLUSTER", "FORGET", g.ID); err != nil && !client.Is(err, client.UnknownNode) {
 					return err.Error()
 				}
 				return ""

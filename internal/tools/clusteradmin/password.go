@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -88,7 +88,7 @@ func (t *tool) logInToPeers(seed, old string, lacks map[string]bool) (skipped []
 		if err != nil {
 			return nil, err
 		}
-		known[m.id] = true
+		known[m.ID] = true
 	}
 	m, err := t.describe(seed)
 	if err != nil {
@@ -104,7 +104,7 @@ func (t *tool) logInToPeers(seed, old string, lacks map[string]bool) (skipped []
 		} else if err != nil {
 			fmt.Fprintf(t.out, "Skipping %s: %v\n", addr, err)
 			skipped = append(skipped, addr)
-		} else if there, err := t.describe(addr); err != nil || there.id != id {
+		} else if there, err := t.describe(addr); err != nil || there.ID != id {
 			fmt.Fprintf(t.out, "Skipping %s, where another server answers\n", addr)
 			delete(lacks, addr)
 			skipped = append(skipped, addr)

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -19,14 +19,6 @@ type seat struct {
 	addr    string
 	primary int // index of the node that it follows; its own index for a primary
 	slots   health.Range
-}
-
-// slotsField returns the seat's slots as CLUSTER NODES lists them.
-func (s seat) slotsField() string {
-	if s.slots[0] == s.slots[1] {
-		return strconv.Itoa(s.slots[0])
-	}
-	return fmt.Sprintf("%d-%d", s.slots[0], s.slots[1])
 }
 
 // normalize completes addresses in place. It returns an error if one occurs twice.

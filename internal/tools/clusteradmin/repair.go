@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -141,7 +141,7 @@ func (t *tool) deadNode(p *health.Picture, name string) (*health.Node, error) {
 			return !o.Replaced || o.HasAddr() && !sameAddr(o.Addr, client.Addr(name))
 		})
 		if len(lost) == 1 {
-			if m, err := t.describe(client.Addr(name)); err == nil && !m.hasSlots() {
+			if m, err := t.describe(client.Addr(name)); err == nil && !m.HasSlots() {
 				return lost[0], nil
 			}
 		}
@@ -343,15 +343,13 @@ func (t *tool) confirmDead(p *health.Picture, nodes ...*health.Node) error {
 			if !witness.Up {
 				continue
 			}
-			table, err := t.do(witness.Addr, "CLUSTER", "NODES")
+			table, err := t.table(witness.Addr)
 			if err != nil {
 				return err.Error()
 			}
-			for line := range strings.Lines(table.Text()) {
-				f := strings.Fields(line)
-				i := slices.IndexFunc(nodes, func(n *health.Node) bool { return len(f) >= 8 && n.ID == f[0] && !n.Replaced })
-				if i >= 0 && f[7] == "connected" && !strings.Contains(f[2], ",fail") {
-					return fmt.Sprintf("%s still has a link to %s. If that node is dead, try again after cluster-node-timeout", witness.Addr, label(nodes[i]))
+			for _, n := range nodes {
+				if seen := table.ByID(n.ID); !n.Replaced && seen.Connected && !seen.Failed && !seen.Suspect {
+					return fmt.Sprintf("%s still has a link to %s. If that node is dead, try again after cluster-node-timeout", witness.Addr, label(n))
 				}
 			}
 		}
@@ -407,7 +405,7 @@ func (t *tool) reassign(p *health.Picture, dead, owner *health.Node) error {
 			continue
 		}
 		// A node that has just joined may not know that the slots have an owner.
-		if _, err := t.do(n.Addr, slotRanges("DELSLOTSRANGE", ranges(slots))...); err != nil && !strings.Contains(err.Error(), "already unassigned") {
+		if _, err := t.do(n.Addr, slotRanges("DELSLOTSRANGE", ranges(slots))...); err != nil && !client.Is(err, client.SlotUnassigned) {
 			return err
 		}
 		// With the highest epoch, the claim wins over the dead node's at all other nodes.

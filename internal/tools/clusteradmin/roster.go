@@ -3,9 +3,7 @@ package clusteradmin
 import (
 	"net"
 	"slices"
-	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -34,21 +32,20 @@ func (t *tool) roster(seed string, shards [][]string) (*roster, error) {
 			r.of[n.Addr] = n
 		}
 	}
-	table, err := t.do(seed, "CLUSTER", "NODES")
+	table, err := t.table(seed)
 	if err != nil {
 		return nil, err
 	}
-	for line := range strings.Lines(table.Text()) {
-		f := strings.Fields(line)
-		if len(f) < 2 || byID[f[0]] == nil || byID[f[0]].Replaced {
+	for _, line := range table {
+		n := byID[line.ID]
+		if n == nil || n.Replaced {
 			continue
 		}
-		parts := strings.Split(f[1], ",")
-		if _, port, err := net.SplitHostPort(client.Bracket(strings.Split(parts[0], "@")[0])); err == nil && len(parts) > 1 && parts[1] != "" {
-			if name := net.JoinHostPort(parts[1], port); r.of[name] == nil || !r.of[name].Up {
-				r.of[name] = byID[f[0]]
+		if _, port, err := net.SplitHostPort(line.Addr); err == nil && line.Hostname != "" {
+			if name := net.JoinHostPort(line.Hostname, port); r.of[name] == nil || !r.of[name].Up {
+				r.of[name] = n
 			}
-			r.named[byID[f[0]]] = true
+			r.named[n] = true
 		}
 	}
 	for _, addr := range slices.Concat(shards...) {

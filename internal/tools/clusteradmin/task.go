@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -37,7 +37,7 @@ func (t *tool) byTask(m transfer, b *progress) error {
 		args = append(args, strconv.Itoa(r[0]), strconv.Itoa(r[1]))
 	}
 	v, err := t.do(m.to.Addr, args...)
-	if err != nil && strings.Contains(err.Error(), "NOPERM") {
+	if client.HasCode(err, "NOPERM") {
 		return errNotAtOnce
 	}
 	if err != nil {

@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -88,7 +87,7 @@ func (t *tool) letReplicasVote(all []seat) (bool, error) {
 	}
 	for _, s := range all {
 		_, err := t.do(s.addr, "CLUSTER", "VOTERS")
-		if err != nil && strings.Contains(strings.ToLower(err.Error()), "unknown subcommand") {
+		if client.Is(err, client.UnknownSubcommand) {
 			fmt.Fprintf(t.out, "%s does not support CLUSTER VOTERS, so this cluster needs three shards to fail over automatically.\n", s.addr)
 			return false, nil
 		}

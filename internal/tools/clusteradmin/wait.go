@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -145,25 +146,20 @@ func (t *tool) disagreement(p *health.Picture) string {
 			continue
 		}
 		info, err := t.do(n.Addr, "CLUSTER", "INFO")
-		if err != nil || !strings.Contains(info.Text(), "cluster_state:ok") {
+		if err != nil || client.Fields(info.Text())["cluster_state"] != "ok" {
 			return n.Addr + " does not report cluster_state:ok"
 		}
-		table, err := t.do(n.Addr, "CLUSTER", "NODES")
+		table, err := t.table(n.Addr)
 		if err != nil {
 			return err.Error()
 		}
 		var seen []string
-		for line := range strings.Lines(table.Text()) {
-			f := strings.Fields(line)
-			if len(f) < 8 {
-				continue
-			}
+		for _, line := range table {
 			// Nodes that joined later may never hear of a member that is down, or of its role.
-			if known := p.ByID(f[0]); len(f) == 8 && (strings.Contains(f[2], "noaddr") || known != nil && !known.Running()) {
+			if known := p.ByID(line.ID); !line.HasSlots() && (line.NoAddr || known != nil && !known.Running()) {
 				continue
 			}
-			slots := slices.DeleteFunc(f[8:], func(word string) bool { return word[0] == '[' }) // only its two ends list an open slot
-			seen = append(seen, fmt.Sprint(f[0], strings.Contains(f[2], "slave"), f[3], slots))
+			seen = append(seen, fmt.Sprint(line.ID, line.Replica, line.PrimaryID, line.Slots))
 		}
 		slices.Sort(seen)
 		if view := strings.Join(seen, "\n"); first == nil {

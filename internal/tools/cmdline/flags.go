@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // AuthFlags adds --user and -a, --pass.

@@ -6,11 +6,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/tunables"
 	"github.com/skeindb/skein/internal/tools/archive"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 var defaultSettings = sync.OnceValue(func() []config.Pair { return config.New().Get(tunables.AffectingData()...) })

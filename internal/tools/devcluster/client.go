@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // replyTimeout is the longest time to wait for one reply.

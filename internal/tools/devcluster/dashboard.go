@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/dashboard"
 	"github.com/skeindb/skein/internal/tools/health"
 )

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // The pause between two checks of a node that is waited for.
@@ -85,9 +83,9 @@ func (c *Cluster) form(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		me := view.myself()
-		ids[i] = me.id
-		if i != n.primary || len(me.slots) > 0 || me.primary != "-" {
+		me := view.Myself()
+		ids[i] = me.ID
+		if i != n.primary || me.HasSlots() || me.PrimaryID != "" {
 			continue
 		}
 		if len(view) == 1 { // an epoch can be set only on a node that knows no other
@@ -116,7 +114,7 @@ func (c *Cluster) form(ctx context.Context) error {
 				return err.Error()
 			}
 			for i, id := range ids {
-				if !slices.ContainsFunc(view, func(p peer) bool { return p.id == id && p.link }) {
+				if !view.ByID(id).Connected {
 					return fmt.Sprintf("node %d does not know node %d", n.port, c.nodes[i].port)
 				}
 			}
@@ -157,14 +155,14 @@ func (c *Cluster) letReplicasVote(ctx context.Context) error {
 		return nil
 	}
 	if _, err := c.do(c.nodes[0], "CLUSTER", "VOTERS", "AUTO"); err != nil {
-		if strings.Contains(strings.ToLower(err.Error()), "unknown subcommand") {
+		if client.Is(err, client.UnknownSubcommand) {
 			return nil // the nodes run another server
 		}
 		return fmt.Errorf("up: node %d: CLUSTER VOTERS: %w", c.nodes[0].port, err)
 	}
 	return c.await(ctx, "the voters", func() string {
 		for _, n := range c.nodes {
-			if info, _ := c.do(n, "CLUSTER", "INFO"); len(c.nodes) >= minVoters && fields(info)["cluster_voters"] == "" {
+			if info, _ := c.do(n, "CLUSTER", "INFO"); len(c.nodes) >= minVoters && client.Fields(info)["cluster_voters"] == "" {
 				return fmt.Sprintf("node %d has no voter list yet", n.port)
 			}
 		}
@@ -188,95 +186,69 @@ func (c *Cluster) settle(ctx context.Context) error {
 				continue
 			}
 			ready[i] = true
-			c.out.Linef("node %d ready: %s  id %s", n.port, me, me.id)
+			c.out.Linef("node %d ready: %s  id %s", n.port, role(me), me.ID)
 		}
 		return missing
 	})
 }
 
 // ready returns n's own view of itself, or why it is not ready.
-func (c *Cluster) ready(n *node) (me peer, why string) {
-	not := func(format string, args ...any) (peer, string) {
+func (c *Cluster) ready(n *node) (me client.Node, why string) {
+	not := func(format string, args ...any) (client.Node, string) {
 		return me, fmt.Sprintf("node %d ", n.port) + fmt.Sprintf(format, args...)
 	}
 	info, err := c.do(n, "CLUSTER", "INFO")
 	if err != nil {
 		return not("does not answer: %v", err)
 	}
-	if f := fields(info); f["cluster_state"] != "ok" || f["cluster_known_nodes"] != strconv.Itoa(len(c.nodes)) {
+	if f := client.Fields(info); f["cluster_state"] != "ok" || f["cluster_known_nodes"] != strconv.Itoa(len(c.nodes)) {
 		return not("has state %s and knows %s nodes", f["cluster_state"], f["cluster_known_nodes"])
 	}
 	view, err := c.view(n)
 	if err != nil {
 		return not("does not answer: %v", err)
 	}
-	me = view.myself()
-	if me.primary == "-" {
+	me = view.Myself()
+	if me.PrimaryID == "" {
 		return me, ""
 	}
 	repl, err := c.do(n, "INFO", "replication")
 	if err != nil {
 		return not("does not answer: %v", err)
 	}
-	if f := fields(repl); f["master_link_status"] != "up" {
+	if f := client.Fields(repl); f["master_link_status"] != "up" {
 		return not("has master_link_status:%s", f["master_link_status"])
 	}
 	return me, ""
 }
 
-// peer is a line of CLUSTER NODES.
-type peer struct {
-	id, addr, flags string
-	primary         string // id, "-" for a primary
-	link            bool   // connected
-	slots           []string
-}
-
-func (p peer) String() string {
+// role describes a node for the line that says that it is ready.
+func role(n client.Node) string {
 	switch {
-	case p.primary != "-":
-		return "replica of " + p.primary[:8]
-	case len(p.slots) == 0:
+	case n.PrimaryID != "":
+		return fmt.Sprintf("replica of %.8s", n.PrimaryID)
+	case len(n.Slots) == 0:
 		return "primary without slots"
 	}
-	return "primary of slots " + strings.Join(p.slots, " ")
-}
-
-type peers []peer
-
-func (ps peers) myself() peer {
-	for _, p := range ps {
-		if strings.Contains(p.flags, "myself") {
-			return p
+	text := "primary of slots"
+	for _, r := range n.Slots {
+		text += " " + strconv.Itoa(r[0])
+		if r[1] > r[0] {
+			text += "-" + strconv.Itoa(r[1])
 		}
 	}
-	return peer{primary: "-"}
+	return text
 }
 
 // view asks n how it sees the cluster.
-func (c *Cluster) view(n *node) (peers, error) {
+func (c *Cluster) view(n *node) (client.Table, error) {
 	text, err := c.do(n, "CLUSTER", "NODES")
 	if err != nil {
 		return nil, fmt.Errorf("up: node %d: CLUSTER NODES: %w", n.port, err)
 	}
-	var list peers
-	for line := range strings.Lines(text) {
-		f := strings.Fields(line)
-		if len(f) < 8 || len(f[0]) != 40 {
-			return nil, fmt.Errorf("up: node %d: CLUSTER NODES: bad line %q", n.port, line)
-		}
-		list = append(list, peer{id: f[0], addr: f[1], flags: f[2], primary: f[3], link: f[7] == "connected", slots: f[8:]})
+	table, err := client.ParseTable(text)
+	if err != nil {
+		return nil, fmt.Errorf("up: node %d: %w", n.port, err)
 	}
-	return list, nil
-}
-
-// fields reads the "name:value" lines of INFO and CLUSTER INFO.
-func fields(text string) map[string]string {
-	m := make(map[string]string)
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":"); ok {
-			m[name] = value
-		}
-	}
-	return m
+	return table, nil
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // The time between two status lines, on a terminal and elsewhere.
@@ -60,10 +62,10 @@ func (s *sample) take(c *Cluster, n *node) {
 		return
 	}
 	s.up = true
-	f := fields(cluster)
+	f := client.Fields(cluster)
 	s.ok = f["cluster_state"] == "ok"
 	s.slots, _ = strconv.Atoi(f["cluster_slots_ok"])
-	f = fields(info)
+	f = client.Fields(info)
 	s.primary = f["role"] == "master"
 	s.commands, _ = strconv.ParseInt(f["total_commands_processed"], 10, 64)
 	if dt := s.at.Sub(old.at).Seconds(); old.up && old.starts == s.starts && dt > 0 {

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // source is a node that is asked, and its last answers.
@@ -23,7 +23,7 @@ type source struct {
 	rejected   bool   // err is an error reply, so the node runs; refusals explains it
 	info       map[string]string
 	cluster    map[string]string // of CLUSTER INFO
-	table      string            // of CLUSTER NODES; "" in standalone mode
+	table      client.Table      // nil in standalone mode
 	refuses    string            // why its cluster state is fail; "" if it is ok
 	recovering bool              // it has restarted, and answers LOADING until it has compared its data
 	refusals   []refusal
@@ -139,7 +139,7 @@ func (s *source) connect(ctx context.Context, o *Options) error {
 }
 
 func (s *source) askCluster() error {
-	s.table, s.cluster, s.refuses = "", nil, ""
+	s.table, s.cluster, s.refuses = nil, nil, ""
 	if s.info["cluster_enabled"] != "1" {
 		return nil
 	}
@@ -149,7 +149,7 @@ func (s *source) askCluster() error {
 	} else if err != nil {
 		return err
 	}
-	s.table = table.Text()
+	s.table, _ = client.ParseTable(table.Text()) // a report on the readable lines is better than none
 	state, err := s.tell("CLUSTER", "INFO")
 	if s.cluster = client.Fields(state.Text()); s.cluster["cluster_state"] == "fail" {
 		s.refuses = cmp.Or(s.cluster["cluster_state_reason"], "its log has the reason")
@@ -198,12 +198,12 @@ func (s *source) askEvents() error {
 // askExports asks a primary which slots it is giving away as a whole.
 func (s *source) askExports() error {
 	s.exports = nil
-	if s.noMigrations || s.table == "" || s.info["role"] != "master" {
+	if s.noMigrations || s.table == nil || s.info["role"] != "master" {
 		return nil
 	}
 	jobs, err := s.do("CLUSTER", "GETSLOTMIGRATIONS")
 	if client.Refused(err) {
-		s.noMigrations = strings.HasPrefix(err.Error(), "ERR")
+		s.noMigrations = client.HasCode(err, "ERR")
 		return nil
 	}
 	for _, job := range jobs.Elems {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // examination collects the findings of a picture.

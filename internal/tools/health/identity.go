@@ -3,29 +3,16 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // An address does not identify a node: a machine that has lost its disk comes back at the same
 // address with a new node ID, and one that was reset keeps its ID but knows no other node. What
 // such a node reports says nothing about the cluster.
 
-// identity returns the node's own ID and the IDs of the others in its table.
-func (s *source) identity() (id string, peers []string) {
-	for line := range strings.Lines(s.table) {
-		if f := strings.Fields(line); len(f) >= 8 && strings.Contains(f[2], "myself") {
-			id = f[0]
-		} else if len(f) >= 8 {
-			peers = append(peers, f[0])
-		}
-	}
-	return id, peers
-}
-
 // mismatch returns why the server that answered is not the member with the given ID of a cluster
 // of the given size, or "" if it is.
 func (s *source) mismatch(want string, size int) string {
-	id, peers := s.identity()
+	id := s.table.Myself().ID
 	switch {
 	case s.info["cluster_enabled"] == "0":
 		return fmt.Sprintf("a server without cluster mode answers at the address of node %.8s", want)
@@ -33,7 +20,7 @@ func (s *source) mismatch(want string, size int) string {
 		return ""
 	case id != want:
 		return fmt.Sprintf("node %.8s answers at the address of node %.8s", id, want)
-	case size > 1 && len(peers) == 0:
+	case size > 1 && len(s.table) == 1:
 		return fmt.Sprintf("node %.8s was reset and knows no other node", id)
 	}
 	return ""
@@ -50,7 +37,7 @@ func (w *Watcher) markOutsiders(last *Picture) {
 	}
 	found := false
 	for _, s := range w.at {
-		id, _ := s.identity()
+		id := s.table.Myself().ID
 		s.outsider = !members[id] || s.mismatch(id, len(members)) != ""
 		found = found || !s.outsider && s.err == ""
 	}
@@ -58,6 +45,6 @@ func (w *Watcher) markOutsiders(last *Picture) {
 		return
 	}
 	for _, s := range w.at {
-		s.outsider = s.table != "" && !slices.Contains(w.o.Seeds, s.addr)
+		s.outsider = s.table != nil && !slices.Contains(w.o.Seeds, s.addr)
 	}
 }

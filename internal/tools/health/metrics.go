@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // ratio follows the quotient of two counters. Its value is that of the last interval in which the
@@ -43,22 +43,12 @@ func (s *source) askMetrics() error {
 	var micros, calls int64
 	for name, value := range client.Fields(v.Text()) {
 		if command, ok := strings.CutPrefix(name, "cmdstat_"); ok && !housekeeping(command) {
-			f := pairs(value)
+			f := client.Pairs(value)
 			micros, calls = micros+number(f["usec"]), calls+number(f["calls"])
 		}
 	}
 	s.latency.update(micros, calls)
 	return err
-}
-
-// pairs reads the value of an INFO field of the form "a=1,b=2".
-func pairs(value string) map[string]string {
-	m := map[string]string{}
-	for pair := range strings.SplitSeq(value, ",") {
-		name, value, _ := strings.Cut(pair, "=")
-		m[name] = value
-	}
-	return m
 }
 
 // Latency holds the percentiles of a command's execution time since the server's start, in
@@ -74,7 +64,7 @@ func (d *Details) latencies(s *source) error {
 	v, err := s.tell("INFO", "latencystats")
 	for name, value := range client.Fields(v.Text()) {
 		if command, ok := strings.CutPrefix(name, "latency_percentiles_usec_"); ok && !housekeeping(command) {
-			f := pairs(value)
+			f := client.Pairs(value)
 			get := func(name string) float64 { x, _ := strconv.ParseFloat(f[name], 64); return x }
 			d.Latency = append(d.Latency, Latency{command, get("p50"), get("p99"), get("p99.9")})
 		}

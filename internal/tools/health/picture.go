@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // SlotCount is the number of slots of a cluster.
@@ -207,7 +207,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 	*p = Picture{}
 	var table *source // from the best-informed node
 	for _, s := range at {
-		if asked[s.addr] && s.err == "" && s.table != "" && !s.outsider && (table == nil || better(s, table)) {
+		if asked[s.addr] && s.err == "" && s.table != nil && !s.outsider && (table == nil || better(s, table)) {
 			table = s
 		}
 	}
@@ -216,7 +216,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 		p.fromTable(table)
 		for _, s := range at {
 			if asked[s.addr] && s.err == "" && !s.outsider {
-				p.moves(s.table)
+				p.moves(s.table.Myself())
 				p.Migrations = append(p.Migrations, s.exports...)
 			}
 		}
@@ -277,52 +277,43 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 // that joined later never hear; one with fewer unreachable nodes; and the smaller address, so
 // that the choice is stable.
 func better(a, b *source) bool {
-	if x, y := strings.Count(a.table, "\n") > 1, strings.Count(b.table, "\n") > 1; x != y {
+	noAddr := func(n client.Node) bool { return n.NoAddr }
+	unreachable := func(n client.Node) bool { return n.Failed || n.Suspect } // a node that is cut off lists the most
+	if x, y := len(a.table) > 1, len(b.table) > 1; x != y {
 		return x
 	}
-	if x, y := strings.Count(a.table, "noaddr"), strings.Count(b.table, "noaddr"); x != y {
+	if x, y := countNodes(a.table, noAddr), countNodes(b.table, noAddr); x != y {
 		return x > y
 	}
-	if x, y := doubts(a.table), doubts(b.table); x != y {
+	if x, y := countNodes(a.table, unreachable), countNodes(b.table, unreachable); x != y {
 		return x < y
 	}
 	return compareAddr(a.addr, b.addr) < 0
 }
 
-// doubts counts the nodes that a table marks as unreachable. A node that is cut off has the
-// most.
-func doubts(table string) int { return strings.Count(table, ",fail") }
+func countNodes(table client.Table, match func(client.Node) bool) (count int) {
+	for _, n := range table {
+		if match(n) {
+			count++
+		}
+	}
+	return count
+}
 
 // fromTable reads nodes and slots from CLUSTER NODES.
 func (p *Picture) fromTable(s *source) {
-	for line := range strings.Lines(s.table) {
-		f := strings.Fields(line)
-		if len(f) < 8 || strings.Contains(f[2], "handshake") {
-			continue
+	for _, line := range s.table.Members() {
+		n := &Node{ID: line.ID, Addr: line.Addr, Primary: line.PrimaryID, Replica: line.Replica, Failed: line.Failed, Suspect: line.Suspect}
+		if line.Myself {
+			n.Addr = s.addr // a node may not know its own address
 		}
-		addr, _, _ := strings.Cut(f[1], "@")
-		if strings.Contains(f[2], "myself") {
-			addr = s.addr // a node may not know its own address
-		} else {
-			addr = client.Bracket(addr)
-		}
-		flags := strings.Split(f[2], ",")
-		n := &Node{ID: f[0], Addr: addr, Replica: slices.Contains(flags, "slave"), Failed: slices.Contains(flags, "fail"), Suspect: slices.Contains(flags, "fail?")}
-		n.roleKnown, n.noFailover = true, slices.Contains(flags, "nofailover")
-		n.linked = f[7] == "connected" && !n.Failed && !n.Suspect
-		if slices.Contains(flags, "noaddr") { // it remains a member, and may own slots
+		n.roleKnown, n.noFailover = true, line.NoFailover
+		n.linked = line.Connected && !n.Failed && !n.Suspect
+		if line.NoAddr { // it remains a member, and may own slots
 			n.Addr, n.Replaced, n.Error = "node "+n.ID[:min(len(n.ID), 8)], true, "another node answered at its address"
 		}
-		if f[3] != "-" {
-			n.Primary = f[3]
-		}
-		for _, word := range f[8:] {
-			if word[0] == '[' { // an open slot, see moves
-				continue
-			}
-			if r, ok := parseRange(word); ok {
-				n.slots = append(n.slots, r)
-			}
+		for _, r := range line.Slots {
+			n.slots = append(n.slots, r)
 		}
 		p.Nodes = append(p.Nodes, n)
 	}
@@ -352,28 +343,18 @@ func compareAddr(a, b string) int {
 	return x - y
 }
 
-// moves reads the open slots that a node lists in its own line: "[93->-id]" and
-// "[93-<-id]". Replicas list those of their primary as well.
-func (p *Picture) moves(table string) {
-	for line := range strings.Lines(table) {
-		f := strings.Fields(line)
-		if len(f) < 8 || !strings.Contains(f[2], "myself") || strings.Contains(f[2], "slave") {
-			continue
+// moves adds the open slots that a node lists in its own line. A replica only repeats those of its primary.
+func (p *Picture) moves(n client.Node) {
+	add := func(m Move) {
+		if !n.Replica && !slices.Contains(p.Moves, m) {
+			p.Moves = append(p.Moves, m)
 		}
-		for _, word := range f[8:] {
-			slot, rest, _ := strings.Cut(strings.Trim(word, "[]"), "-")
-			n, err := strconv.Atoi(slot)
-			if word[0] != '[' || err != nil || len(rest) < 2 {
-				continue
-			}
-			m := Move{Slot: n, From: f[0], To: rest[2:]}
-			if rest[0] == '<' {
-				m.From, m.To = m.To, m.From
-			}
-			if !slices.Contains(p.Moves, m) {
-				p.Moves = append(p.Moves, m)
-			}
-		}
+	}
+	for slot, to := range n.Migrating {
+		add(Move{Slot: slot, From: n.ID, To: to})
+	}
+	for slot, from := range n.Importing {
+		add(Move{Slot: slot, From: from, To: n.ID})
 	}
 }
 
@@ -413,7 +394,7 @@ func (p *Picture) fromInfo(at map[string]*source, asked map[string]bool) {
 			if !ok {
 				break
 			}
-			part := pairs(line)
+			part := client.Pairs(line)
 			r := add(net.JoinHostPort(part["ip"], part["port"]))
 			r.Replica, r.Primary = true, n.ID
 		}

@@ -3,7 +3,6 @@ package health
 import (
 	"context"
 	"errors"
-	"strings"
 )
 
 // Ready returns nil if the node at addr serves clients, and otherwise why it does not. It asks no
@@ -30,7 +29,7 @@ func Ready(ctx context.Context, o Options, addr string, readOnly bool) error {
 		return errors.New("the node is not a member of a cluster yet")
 	case s.refuses != "":
 		return errors.New("the node refuses clients with " + s.downCode() + ": " + s.refuses)
-	case replica && s.info["master_link_status"] != "up", !replica && strings.Contains(s.table, "myself,slave"):
+	case replica && s.info["master_link_status"] != "up", !replica && s.table.Myself().Replica:
 		return errors.New("the replica is not in sync: it has no link to its primary, or does not have the data yet")
 	}
 	return nil

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // refusal is a reason for which a node refuses its clients, and the remedy.
@@ -27,12 +27,12 @@ func rejection(err error) *refusal {
 		return nil
 	}
 	text := err.Error()
-	switch code, _, _ := strings.Cut(text, " "); {
+	switch code := client.Code(err); {
 	case code == "BUSY":
-		return busy(strings.Contains(text, "FUNCTION KILL"))
+		return busy(client.Is(err, client.FunctionRunning))
 	case code == "STUCK":
 		return stuck()
-	case strings.Contains(text, "max number of clients"):
+	case client.Is(err, client.TooManyClients):
 		return full(defaultMaxClients)
 	case code == "DENIED":
 		return &refusal{state: "protected", text: "is in protected mode and refuses clients from other machines",
@@ -42,7 +42,7 @@ func rejection(err error) *refusal {
 			advice: "Log in with --user as a user that may run INFO, PING, CLUSTER NODES and CLUSTER INFO."}
 	case code == "NOAUTH":
 		return &refusal{state: noAccess, text: "requires a password (NOAUTH)", advice: passwordAdvice}
-	case code == "WRONGPASS", strings.Contains(text, "AUTH"):
+	case code == "WRONGPASS", client.Is(err, client.LoginFailed):
 		return &refusal{state: noAccess, text: "rejects the login: " + text, advice: passwordAdvice}
 	}
 	return &refusal{state: "refusing", text: "refuses to report its state: " + text, advice: "Its log has the details."}
@@ -85,9 +85,9 @@ func (s *source) askRefusals() error {
 	if s.paused() || s.loading() {
 		return nil
 	}
-	v, err := s.do("PING")
+	_, err := s.do("PING")
 	if client.Refused(err) {
-		s.notePing(v.Text())
+		s.notePing(err)
 	} else if err != nil {
 		return err
 	}
@@ -157,7 +157,8 @@ func (s *source) notePause() {
 
 // notePing interprets an error reply to PING, which a node refuses whenever it refuses reads, and
 // also when it cannot persist writes.
-func (s *source) notePing(reply string) {
+func (s *source) notePing(err error) {
+	reply := err.Error()
 	switch code, text, _ := strings.Cut(reply, " "); {
 	case code == "NOPERM": // the other checks still apply
 	case code == "BUSY":
@@ -165,9 +166,9 @@ func (s *source) notePing(reply string) {
 		s.refuse(*busy(len(stats.Elems) > 1 && !stats.Elems[1].Null))
 	case code == "STUCK":
 		s.refuse(*stuck())
-	case code == "MISCONF" && strings.Contains(text, "RDB snapshots"):
+	case code == "MISCONF" && client.Is(err, client.SnapshotFailed):
 		s.refuseWrites(code, "its last snapshot failed", snapshotAdvice, "BGSAVE")
-	case code == "MISCONF" && strings.Contains(text, "AOF file"):
+	case code == "MISCONF" && client.Is(err, client.AOFWriteFailed):
 		s.refuseWrites(code, "it cannot write its append-only file", "Fix the disk error ("+strings.TrimPrefix(text, "Errors writing to the AOF file: ")+"). The node retries by itself.", "")
 	case code == "MISCONF":
 		s.refuseWrites(code, "it cannot persist its data", "The node reports: "+text, "")

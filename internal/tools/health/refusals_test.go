@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 func TestOOMNamesTheLimit(t *testing.T) {

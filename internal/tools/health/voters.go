@@ -92,19 +92,8 @@ func (p *Picture) addHearsay(s *source) {
 		return
 	}
 	for _, id := range append(witnesses, strings.Fields(s.cluster["cluster_voters"])...) {
-		if n := p.ByID(id); n != nil && len(n.slots) == 0 && s.marksFailed(id) {
+		if n := p.ByID(id); n != nil && len(n.slots) == 0 && s.table.ByID(id).Failed {
 			n.Failed = true
 		}
 	}
-}
-
-// marksFailed reports whether the node's table has the flag fail for the node with the given ID.
-func (s *source) marksFailed(id string) bool {
-	for line := range strings.Lines(s.table) {
-		if strings.HasPrefix(line, id) {
-			f := strings.Fields(line)
-			return len(f) >= 8 && slices.Contains(strings.Split(f[2], ","), "fail")
-		}
-	}
-	return false
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // id makes a node id of one letter.
@@ -31,9 +33,9 @@ func sources(table string, down ...string) map[string]*source {
 		}
 		at[addr] = s
 	}
-	at["10.0.0.1:7000"].table = table
+	at["10.0.0.1:7000"].table, _ = client.ParseTable(table)
 	for _, addr := range down {
-		at[addr].err, at[addr].table = "connection refused", ""
+		at[addr].err, at[addr].table = "connection refused", nil
 	}
 	return at
 }
@@ -121,7 +123,7 @@ func TestStandalone(t *testing.T) {
 // does not know it.
 func TestMemberWithoutAddress(t *testing.T) {
 	at := sources(table("10.0.0.3:7000@17000 master", ":0@0 master,fail,noaddr"))
-	at["10.0.0.2:7000"].table = id("b") + " :7000@17000 myself,master - 0 0 2 connected 5461-10922\n" + id("a") + " 10.0.0.1:7000@17000 master - 0 0 1 connected 0-5460\n"
+	at["10.0.0.2:7000"].table, _ = client.ParseTable(id("b") + " :7000@17000 myself,master - 0 0 2 connected 5461-10922\n" + id("a") + " 10.0.0.1:7000@17000 master - 0 0 1 connected 0-5460\n")
 	asked := map[string]bool{}
 	for addr := range at {
 		asked[addr] = true

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -48,7 +48,7 @@ func (r *round) copy(ctx context.Context, s *shard, from *link, to *writer, batc
 	var failed error
 	err := from.run(db, ask, func(i int, v resp.Reply) {
 		switch n := i / 3; {
-		case v.Err() != nil && strings.HasPrefix(v.Text(), "MOVED"):
+		case client.HasCode(v.Err(), "MOVED"):
 			failed = errTopology
 		case i%3 == 0:
 			if sizes[n] = v.Int; v.Err() != nil {

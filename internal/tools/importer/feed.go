@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // feed tells a shard which of its keys change: a replicationFeed or a trackingFeed. It reports

@@ -2,9 +2,8 @@ package importer
 
 import (
 	"fmt"
-	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // dumpFunctions returns a server's function libraries as a payload of FUNCTION DUMP, and their
@@ -63,7 +62,7 @@ func (r *round) functions() error {
 			if present[name] {
 				continue
 			}
-			if _, err := l.one("FUNCTION", "DELETE", name); err != nil && !strings.Contains(err.Error(), "Library not found") {
+			if _, err := l.one("FUNCTION", "DELETE", name); err != nil && !client.Is(err, client.NoSuchLibrary) {
 				return err
 			}
 		}

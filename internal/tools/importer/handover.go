@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 const (

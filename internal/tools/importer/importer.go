@@ -22,7 +22,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // Only changes at the origin are followed. This file checks that the target has kept what it was
@@ -107,17 +107,19 @@ func (o *origin) checkOpenSlots(ctx context.Context) error {
 		}
 		v, err := l.one("CLUSTER", "NODES")
 		l.Close()
+		var table client.Table
+		if err == nil {
+			table, err = client.ParseTable(v.Text())
+		}
 		if err != nil {
 			return fmt.Errorf("cannot check the origin for open slots: %w", err)
 		}
-		for line := range strings.Lines(v.Text()) {
-			switch f := strings.Fields(line); {
-			case len(f) > 8 && strings.HasPrefix(f[len(f)-1], "["):
-				slot, _, _ := strings.Cut(f[len(f)-1][1:], "-")
-				return final{fmt.Errorf("slot %s of the origin is open at %s. Let its migration finish, or run skein cluster fix %[2]s; then run this again", slot, addrs[i])}
-			case i == 0 && len(f) == 8 && f[2] == "master" && f[7] == "connected": // it may be receiving its first slot
-				addr, _, _ := strings.Cut(f[1], "@")
-				addrs = append(addrs, client.Bracket(addr))
+		for _, n := range table {
+			switch open := n.OpenSlots(); {
+			case len(open) > 0:
+				return final{fmt.Errorf("slot %d of the origin is open at %s. Let its migration finish, or run skein cluster fix %[2]s; then run this again", open[len(open)-1], addrs[i])}
+			case i == 0 && n.Primary && !n.Myself && !n.HasSlots() && n.Connected && !n.Failed && !n.Suspect && !n.NoAddr: // it may be receiving its first slot
+				addrs = append(addrs, n.Addr)
 			}
 		}
 	}

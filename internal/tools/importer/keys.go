@@ -3,8 +3,8 @@ package importer
 import (
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // keyFinder finds the keys of commands. It asks the server that ran them, so it also knows

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // place is a server, and how to log in there.
@@ -101,7 +101,7 @@ func (p place) open(ctx context.Context, addr string) (*link, error) {
 			return &link{Conn: c, first: p.db, oneDB: p.oneDB}, nil
 		}
 		// A sentinel often has no password where its servers have one.
-		if text := err.Error(); p.password == "" || !strings.Contains(text, "no password is set") && !strings.Contains(text, "without any password") {
+		if p.password == "" || !client.Is(err, client.NoPassword) {
 			return nil, fmt.Errorf("%s: %w", addr, err)
 		}
 		p.user, p.password = "", ""

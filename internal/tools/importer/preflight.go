@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // preflight finds out, before anything is written, whether the import can succeed. It changes no

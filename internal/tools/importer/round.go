@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -247,7 +248,7 @@ func (r *round) eachSurplusKey(ctx context.Context, found func(*shard, key)) err
 					var failed error
 					err := links[s].run(db, cmds, func(i int, v resp.Reply) {
 						switch {
-						case v.Err() != nil && strings.HasPrefix(v.Text(), "MOVED"):
+						case client.HasCode(v.Err(), "MOVED"):
 							failed = errTopology
 						case v.Err() != nil:
 							failed = fmt.Errorf("%s: EXISTS: %w", s.addr, v.Err())

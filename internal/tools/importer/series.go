@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -40,9 +41,9 @@ func readLinks(from *link, keys []key) ([]seriesLinks, error) {
 	all := make([]seriesLinks, len(keys))
 	var failed error
 	err := from.run(keys[0].db, ask, func(i int, v resp.Reply) {
-		switch text := v.Text(); {
-		case v.Err() == nil, hasAnyPrefix(text, []string{"ERR TSDB: the key does not exist", "ERR WRONGTYPE", "WRONGTYPE"}):
-		case strings.HasPrefix(text, "MOVED"):
+		switch err := v.Err(); {
+		case err == nil, client.Is(err, client.NoSuchSeries, client.NotASeries), client.HasCode(err, "WRONGTYPE"):
+		case client.HasCode(err, "MOVED"):
 			failed = errTopology
 		default:
 			failed = fmt.Errorf("%s: TS.INFO %q: %w", from.RemoteAddr(), keys[i].name, v.Err())
@@ -111,7 +112,7 @@ func (r *round) copyRules(ctx context.Context, s *shard, from *link, to *writer,
 	}
 	err = to.run(ctx, series[0].db, writes, func(i int, v resp.Reply) {
 		// A source that is missing or out of date will be copied, and then this destination again.
-		if v.Err() != nil && !hasAnyPrefix(v.Text(), []string{"ERR TSDB: the ", "ERR WRONGTYPE"}) {
+		if v.Err() != nil && !client.Is(v.Err(), client.SeriesRuleRefused, client.NotASeries) {
 			r.refuse(of[i/2].destination, fmt.Errorf("its compaction rule from %q: %w", writes[i][1], v.Err()))
 		}
 	})

@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // target is where the keys go: one server, or a cluster of any shape.
@@ -107,7 +106,7 @@ func (w *writer) link(ctx context.Context, addr string) (*link, error) {
 const steadyTime = time.Minute
 
 // passing are the errors of a cluster that changes, or of a node that is not ready.
-var passing = []string{"MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "READONLY", "MASTERDOWN", "BUSY "}
+var passing = []string{"MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "READONLY", "MASTERDOWN", "BUSY"}
 
 // keyOf returns the key of a command as this package sends them.
 func keyOf(args []string) string {
@@ -142,8 +141,8 @@ func (w *writer) run(ctx context.Context, db int, cmds [][]string, each func(i i
 				}
 				err = l.run(db, part, func(n int, v resp.Reply) {
 					answered++
-					if text := v.Text(); v.Err() != nil && hasAnyPrefix(text, passing) {
-						todo, why = append(todo, list[n]), fmt.Errorf("%s: %s", addr, text)
+					if client.HasCode(v.Err(), passing...) {
+						todo, why = append(todo, list[n]), fmt.Errorf("%s: %s", addr, v.Text())
 						return
 					}
 					each(list[n], v)
@@ -173,13 +172,4 @@ func (w *writer) run(ctx context.Context, db int, cmds [][]string, each func(i i
 		}
 		w.t.learn(ctx) // if that fails, the next try says so
 	}
-}
-
-func hasAnyPrefix(s string, prefixes []string) bool {
-	for _, p := range prefixes {
-		if strings.HasPrefix(s, p) {
-			return true
-		}
-	}
-	return false
 }

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // Client tracking reports only changes that a cache has to know about. It is silent about

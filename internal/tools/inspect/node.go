@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // scanCount is small, so that other clients do not wait long behind one pipeline.

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
-	"github.com/skeindb/skein/internal/tools/client"
 	"github.com/skeindb/skein/internal/tools/dataset"
 	"github.com/skeindb/skein/internal/tools/terminal"
 	"github.com/skeindb/skein/internal/types/timeseries"

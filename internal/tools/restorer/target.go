@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/archive"
-	"github.com/skeindb/skein/internal/tools/client"
 )
 
 // markerKey exists while a restore is unfinished. It lets the same command continue with the same

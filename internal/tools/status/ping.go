@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/skeindb/skein/internal/tools/client"
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/health"
 	"github.com/skeindb/skein/internal/tools/terminal"
@@ -88,7 +88,7 @@ func ping(ctx context.Context, dial client.DialFunc, addr string) (answer string
 	}
 	defer c.Close()
 	v, err := c.Ask(pingTime, "PING")
-	if client.Refused(err) && !strings.HasPrefix(err.Error(), "STUCK ") {
+	if client.Refused(err) && !client.HasCode(err, "STUCK") {
 		return err.Error(), nil
 	}
 	return v.Text(), err

@@ -1,11 +1,10 @@
 package bykey
 
 import (
-	"net"
 	"sync"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // conns keeps open connections to targets that are not in use. A slot is moved by many
@@ -18,8 +17,7 @@ type conns struct {
 
 // conn is a connection to a target. It belongs to whoever took it.
 type conn struct {
-	net.Conn
-	rd    *resp.Reader
+	*client.Conn
 	addr  string // the address that was dialled
 	db    int64  // selected database
 	timer *time.Timer

@@ -92,7 +92,7 @@ func (t *transfer) withdraw(c *conn) (bool, error) {
 	if _, err := c.Write(resp.AppendCommand(nil, slices.Concat([][]byte{[]byte("DEL")}, t.keys)...)); err != nil {
 		return false, err
 	}
-	reply, err := c.rd.Next()
+	reply, err := c.Next()
 	if err != nil || reply.Err() != nil { // the user may not run DEL
 		return false, err
 	}

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -73,10 +73,7 @@ func (t *transfer) learn(c *conn, auth []byte) error {
 	}
 	if len(auth) > 0 { // it is sent again with the keys, and those replies show whether it fails
 		c.SetDeadline(time.Now().Add(t.r.timeout))
-		if _, err := c.Write(auth); err != nil {
-			return err
-		}
-		if _, err := c.rd.Next(); err != nil {
+		if _, err := c.SendEncoded(auth); err != nil {
 			return err
 		}
 	}
@@ -85,8 +82,7 @@ func (t *transfer) learn(c *conn, auth []byte) error {
 		return err
 	}
 	c.learnt = true
-	_, version, _ := strings.Cut(string(info.Str), "\nvalkey_version:")
-	major, _, _ := strings.Cut(version, ".")
+	major, _, _ := strings.Cut(client.Fields(info.Text())["valkey_version"], ".")
 	n, _ := strconv.Atoi(major)
 	c.valkey = info.Err() == nil && n >= 9
 	return nil
@@ -113,17 +109,12 @@ func (t *transfer) run() {
 			return
 		}
 		c.Close()
-		if retry && !answered && !timedOut(err) {
+		if retry && !answered && !client.TimedOut(err) {
 			continue
 		}
 		t.errText = errText
 		return
 	}
-}
-
-func timedOut(err error) bool {
-	var e net.Error
-	return errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, &e) && e.Timeout()
 }
 
 // connect takes an unused connection or opens one. A refused connection is reported as a
@@ -148,7 +139,7 @@ func (t *transfer) connect() (c *conn, errText string) {
 	case err != nil:
 		return nil, errConnect
 	}
-	return &conn{Conn: nc, rd: resp.NewReader(nc), addr: addr, db: unknownDB}, ""
+	return &conn{Conn: client.New(nc), addr: addr, db: unknownDB}, ""
 }
 
 // talk does the whole exchange over c. If it returns an error, the connection must be
@@ -249,7 +240,7 @@ const awaitEvery = 50 * time.Millisecond
 // ask sends a command and returns the reply.
 func (t *transfer) ask(c *conn, args ...string) (resp.Reply, error) {
 	c.SetDeadline(time.Now().Add(t.r.timeout + confirmSlice))
-	return c.rd.Do(c, args...)
+	return c.Send(args...)
 }
 
 var errLine = errors.New("migrate: the target's reply is not a valid RESP line")
@@ -259,7 +250,7 @@ func (t *transfer) readLine(c *conn) ([]byte, error) {
 	if t.moves == "" {
 		c.SetReadDeadline(time.Now().Add(t.r.timeout))
 	}
-	line, err := c.rd.Line()
+	line, err := c.Line()
 	if err != nil {
 		return nil, err
 	}

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"net"
-	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 )
@@ -70,25 +70,25 @@ func (m *Mover) ask(ctx context.Context, node string, question *Msg) string {
 	if _, err := nc.Write(question.Append(cmd)); err != nil {
 		return ""
 	}
-	rd := resp.NewReader(nc)
+	c := client.New(nc)
 	var answer resp.Reply
 	for range replies {
-		if answer, err = rd.Next(); err != nil {
+		if answer, err = c.Next(); err != nil {
 			return ""
 		}
 	}
 	if answer.Kind != resp.Error || answer.Text() != command.ErrSyntax {
 		return answer.Text()
 	}
-	jobs, err := rd.Do(nc, "CLUSTER", "GETSLOTMIGRATIONS")
-	if err != nil || jobs.Err() != nil {
+	jobs, err := c.Call("CLUSTER", "GETSLOTMIGRATIONS")
+	if err != nil {
 		return ""
 	}
-	nodes, err := rd.Do(nc, "CLUSTER", "NODES")
-	if err != nil || nodes.Err() != nil {
+	nodes, err := c.Table()
+	if err != nil {
 		return ""
 	}
-	return valkeyAnswer(question, &jobs, nodes.Text())
+	return valkeyAnswer(question, &jobs, nodes.Myself())
 }
 
 // askInternally is ask for an attempt of a task, which needs no user's password.
@@ -101,37 +101,33 @@ func (m *Mover) askInternally(ctx context.Context, node string, question *Msg) s
 	if n, _ := m.o.Cluster.Node(node); n.Redis {
 		return p.askRedis(question)
 	}
-	if _, err := p.Write(question.Append(nil)); err != nil {
-		return ""
-	}
-	answer, _ := p.rd.Next() // without one, the caller asks again
+	answer, _ := p.SendEncoded(question.Append(nil)) // without one, the caller asks again
 	return answer.Text()
 }
 
 // valkeyAnswer returns what a Valkey would answer to a question, given its migrations and
 // its view of the cluster.
-func valkeyAnswer(question *Msg, jobs *resp.Reply, nodes string) string {
+func valkeyAnswer(question *Msg, jobs *resp.Reply, node client.Node) string {
 	state := ""
 	for i := range jobs.Elems {
 		if job := &jobs.Elems[i]; field(job, "name") == question.Name {
 			state = field(job, "state")
 		}
 	}
-	return answerByLists(question, state, nodes)
+	return answerByLists(question, state, node)
 }
 
 // answerByLists answers a question from the state that a node reports for the migration, and its
 // CLUSTER NODES. A migration that it no longer knows ("") ended with an earlier process; then the
 // owner of the slots decides. A replica may be succeeding its primary, so it must be asked again.
-func answerByLists(question *Msg, state, nodes string) string {
+func answerByLists(question *Msg, state string, node client.Node) string {
 	taken, never := probeTaken, probeNever
 	if question.Kind == MsgInherit {
 		taken, never = inheritTaken, inheritNever
 	}
-	primary, has := ownSlots(nodes)
-	owns := question.Slots.All(has.Has)
+	owns := question.Slots.All(node.Owns)
 	switch {
-	case state != "" && !stateByName(state).Final() || !primary:
+	case state != "" && !stateByName(state).Final() || !node.Primary:
 		return probeWait
 	case question.Kind == MsgProbe && owns, question.Kind == MsgInherit && state == Success.String():
 		return taken
@@ -139,29 +135,6 @@ func answerByLists(question *Msg, state, nodes string) string {
 		return never
 	}
 	return probeWait // the cluster's view will tell
-}
-
-// ownSlots returns the role and the slots of the node that sent a reply to CLUSTER NODES.
-func ownSlots(nodes string) (primary bool, slots Slots) {
-	for line := range strings.Lines(nodes) {
-		fields := strings.Fields(line)
-		if len(fields) < 8 || !strings.Contains(fields[2], "myself") {
-			continue
-		}
-		primary = strings.Contains(fields[2], "master")
-		for _, f := range fields[8:] {
-			from, to, two := strings.Cut(f, "-")
-			if !two {
-				to = from
-			}
-			first, ok1 := command.ParseSlot([]byte(from))
-			last, ok2 := command.ParseSlot([]byte(to))
-			for slot := first; ok1 && ok2 && slot <= last; slot++ { // skips open slots: [5->-id]
-				slots.Add(slot)
-			}
-		}
-	}
-	return primary, slots
 }
 
 const askTime = 500 * time.Millisecond

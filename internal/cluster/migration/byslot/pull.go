@@ -204,7 +204,7 @@ func (p *puller) requestSlots() (err error) {
 func (p *puller) run() {
 	i := p.i
 	var reader sync.WaitGroup
-	reader.Go(func() { p.inbox.fill(p.main.rd) })
+	reader.Go(func() { p.inbox.fill(p.main.Reader) })
 	defer func() {
 		p.hangUp()
 		reader.Wait()
@@ -267,7 +267,7 @@ func (p *puller) loadSnapshot() error {
 	ch.SetDeadline(time.Time{})
 	var line []byte
 	for len(line) == 0 { // the source sends empty lines while another snapshot is being made
-		if line, err = ch.rd.Line(); err != nil {
+		if line, err = ch.Line(); err != nil {
 			return err
 		}
 		i.step(Event{Kind: EvHeard})
@@ -278,7 +278,7 @@ func (p *puller) loadSnapshot() error {
 	i.step(Event{Kind: EvMsg, Msg: &Msg{Kind: MsgAck, Mark: noMark}})
 	buf := make([]byte, 4*inboxBlock)
 	for p.reached == noEnd {
-		n, err := ch.rd.Read(buf)
+		n, err := ch.Read(buf)
 		if p.apply(buf[:n]); p.reached == noEnd && (err != nil || i.s.Closing()) {
 			return errors.New("the connection is closed")
 		}

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -18,9 +18,13 @@ import (
 
 // peer is an internal connection to another node. Redis runs any command on it, and Skein only
 // CLUSTER SYNCSLOTS.
-type peer struct {
-	net.Conn
-	rd *resp.Reader
+type peer struct{ *client.Conn }
+
+// renamed is client.Conn.Renamed for a peer. It leaves out CLUSTER, because the messages of a migration
+// always use that name: a migration must not begin if it could not be finished.
+func (m *Mover) renamed(command string) (name string, ok bool) {
+	name, ok = m.o.Engine.Table.NameFor(command)
+	return name, ok && command != "CLUSTER"
 }
 
 // logIn opens an internal connection. Everything on it must be done within limit, unless the caller
@@ -30,7 +34,8 @@ func (m *Mover) logIn(ctx context.Context, node string, limit time.Duration) (*p
 	if err != nil {
 		return nil, errors.New(config.Strerror(err))
 	}
-	p := &peer{nc, resp.NewReader(nc)}
+	p := &peer{client.New(nc)}
+	p.Renamed = m.renamed
 	nc.SetDeadline(time.Now().Add(limit))
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
 	switch done, err := m.logInAsNode(ctx, nc, node, true, limit); {
@@ -40,10 +45,10 @@ func (m *Mover) logIn(ctx context.Context, node string, limit time.Duration) (*p
 	case done:
 		return p, nil
 	}
-	reply, err := p.rd.Do(nc, "AUTH", engine.InternalUser, m.o.Cluster.Secret())
+	reply, err := p.Send("AUTH", engine.InternalUser, m.o.Cluster.Secret())
 	if err == nil && reply.Err() != nil {
 		// Only the error's code, because a server that does not know AUTH repeats its arguments.
-		code, _, _ := strings.Cut(reply.Text(), " ")
+		code := client.Code(reply.Err())
 		err = fmt.Errorf("the node does not accept the cluster's internal secret (%s)", printable([]byte(code)))
 	}
 	if err != nil {
@@ -55,7 +60,7 @@ func (m *Mover) logIn(ctx context.Context, node string, limit time.Duration) (*p
 
 // do runs a command. An error reply is an error.
 func (p *peer) do(args ...string) (resp.Reply, error) {
-	reply, err := p.rd.Do(p.Conn, args...)
+	reply, err := p.Send(args...)
 	if err == nil && reply.Err() != nil {
 		err = errors.New(printable(reply.Str))
 	}
@@ -95,7 +100,7 @@ func (p *peer) askRedis(question *Msg) string {
 	if err != nil {
 		return ""
 	}
-	nodes, err := p.do("CLUSTER", "NODES")
+	nodes, err := p.Table()
 	if err != nil {
 		return ""
 	}
@@ -108,7 +113,7 @@ func (p *peer) askRedis(question *Msg) string {
 			state = Cancelled.String()
 		}
 	}
-	return answerByLists(question, state, nodes.Text())
+	return answerByLists(question, state, nodes.Myself())
 }
 
 // handOverLimits returns, for a Redis source, how long it pauses writes at most and how many bytes
@@ -137,9 +142,7 @@ func (p *peer) msetexCalls() (string, error) {
 	if info.Err() != nil { // INFO is renamed
 		return "", fmt.Errorf("%s from a node whose INFO cannot be read: %w", errNotAtomic, err)
 	}
-	_, stats, _ := strings.Cut(info.Text(), "cmdstat_msetex:calls=")
-	calls, _, _ := strings.Cut(stats, ",")
-	return calls, err
+	return client.Pairs(client.Fields(info.Text())["cmdstat_msetex"])["calls"], err
 }
 
 // redisTarget is what a source can see of the health of a Redis target.
@@ -153,11 +156,11 @@ func (p *peer) inspect() (t redisTarget, err error) {
 	if err != nil {
 		return t, err
 	}
-	for line := range strings.Lines(info.Text()) {
-		switch name, value, _ := strings.Cut(strings.TrimSpace(line), ":"); {
+	for name, value := range client.Fields(info.Text()) {
+		switch {
 		case name == "unexpected_error_replies":
 			t.failedCommands = value
-		case strings.HasPrefix(name, "slave") && strings.Contains(value, "state=online"):
+		case strings.HasPrefix(name, "slave") && client.Pairs(value)["state"] == "online":
 			t.replicas++
 		}
 	}

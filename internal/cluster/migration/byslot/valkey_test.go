@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -138,7 +139,11 @@ func TestValkeyAnswers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := valkeyAnswer(tt.question, &reply, tt.nodes); got != tt.want {
+		table, err := client.ParseTable(tt.nodes)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := valkeyAnswer(tt.question, &reply, table.Myself()); got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
 		}
 	}

@@ -1,12 +1,14 @@
-// Package client speaks to servers of any kind as a client: for commands of skein that look at
-// nodes, or change them, from outside.
+// Package client calls a Skein, Redis or Valkey server. The tools use it, and so does a node that
+// has a question for another node. Pools and retries are left to the caller.
+//
+// Read client.go (Conn), login.go and tls.go (connecting), errors.go (error codes and redirects),
+// and the parsers in nodes.go (CLUSTER NODES) and info.go (INFO). texts.go is the only place that
+// recognizes a server's message by its wording.
 package client
 
 import (
 	"context"
-	"errors"
 	"net"
-	"strconv"
 	"strings"
 	"time"
 
@@ -25,15 +27,23 @@ func Dial(ctx context.Context, addr string) (net.Conn, error) {
 type Conn struct {
 	net.Conn
 	*resp.Reader
+
+	// Renamed, if set, returns the name that rename-command has given to a command. A command that the
+	// server does not know is sent again under that name. Such names are often secret, so set it only
+	// for members of the caller's own cluster.
+	Renamed func(command string) (name string, ok bool)
 }
+
+// New returns a Conn that uses conn. It sends nothing.
+func New(conn net.Conn) *Conn { return &Conn{Conn: conn, Reader: resp.NewReader(conn)} }
 
 // Read reads through the Reader, which has read ahead.
 func (c *Conn) Read(b []byte) (int, error) { return c.Reader.Read(b) }
 
-// On begins to talk over conn, and logs in unless user and password are "". It closes conn
+// On returns a Conn that uses conn, and logs in unless user and password are "". It closes conn
 // if that fails.
 func On(conn net.Conn, user, password string, limit time.Duration) (*Conn, error) {
-	c := &Conn{conn, resp.NewReader(conn)}
+	c := New(conn)
 	if auth := resp.AuthArgs(user, password); auth != nil {
 		if _, err := c.Ask(limit, auth...); err != nil {
 			conn.Close()
@@ -43,21 +53,42 @@ func On(conn net.Conn, user, password string, limit time.Duration) (*Conn, error
 	return c, nil
 }
 
-// Ask sends a command and returns its reply, within the limit. An error reply is an error
-// (Refused); after any other the connection is done for.
+// Ask is Call with a time limit.
 func (c *Conn) Ask(limit time.Duration, args ...string) (resp.Reply, error) {
 	if err := c.SetDeadline(time.Now().Add(limit)); err != nil {
 		return resp.Reply{}, err
 	}
-	v, err := c.Do(c.Conn, args...)
+	return c.Call(args...)
+}
+
+// Call sends a command and returns its reply, under the deadline that the connection has. An error
+// reply is also returned as an error (see Refused). After any other error, close the connection.
+func (c *Conn) Call(args ...string) (resp.Reply, error) {
+	v, err := c.Send(args...)
 	if err == nil {
 		err = v.Err()
 	}
 	return v, err
 }
 
-// Refused reports whether err is the reply of a server that can be asked again.
-func Refused(err error) bool { return errors.As(err, new(resp.ReplyError)) }
+// Send is like Call, but returns an error only if the connection fails.
+func (c *Conn) Send(args ...string) (resp.Reply, error) {
+	v, err := c.Do(c.Conn, args...)
+	if err == nil && c.Renamed != nil && Is(v.Err(), UnknownCommand) {
+		if name, ok := c.Renamed(args[0]); ok && !strings.EqualFold(name, args[0]) {
+			return c.Do(c.Conn, append([]string{name}, args[1:]...)...)
+		}
+	}
+	return v, err
+}
+
+// SendEncoded is like Send for a command that is already in RESP. It ignores Renamed.
+func (c *Conn) SendEncoded(command []byte) (resp.Reply, error) {
+	if _, err := c.Write(command); err != nil {
+		return resp.Reply{}, err
+	}
+	return c.Next()
+}
 
 // Addr completes the address of a node as people type it: ":7000" is on this machine, and
 // the port is 6379 if none is named. An IPv6 address without brackets is taken to end with a
@@ -84,42 +115,4 @@ func Bracket(addr string) string {
 		return addr
 	}
 	return net.JoinHostPort(addr[:i], addr[i+1:])
-}
-
-// Fields returns the "name:value" lines of INFO.
-func Fields(text string) map[string]string {
-	m := map[string]string{}
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":"); ok {
-			m[name] = value
-		}
-	}
-	return m
-}
-
-// Keyspace returns one number of each database that has keys, such as "keys" or "expires", from
-// the fields of INFO.
-func Keyspace(info map[string]string, what string) map[int]int64 {
-	counts := map[int]int64{}
-	for name, value := range info {
-		number, ok := strings.CutPrefix(name, "db")
-		db, err := strconv.Atoi(number)
-		if !ok || err != nil {
-			continue
-		}
-		for pair := range strings.SplitSeq(value, ",") {
-			if text, ok := strings.CutPrefix(pair, what+"="); ok {
-				counts[db], _ = strconv.ParseInt(text, 10, 64)
-			}
-		}
-	}
-	return counts
-}
-
-// KeyspaceTotal returns the sum of such a number over all databases.
-func KeyspaceTotal(info map[string]string, what string) (total int64) {
-	for _, n := range Keyspace(info, what) {
-		total += n
-	}
-	return total
 }

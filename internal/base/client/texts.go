@@ -1,0 +1,69 @@
+package client
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// This file has every message that is recognized by its wording. All of them come from programs that
+// can no longer change it: Redis, Valkey and released versions of Skein. Give a new message a code instead.
+
+// Refusal is a kind of error reply for which Redis has no error code of its own. Skein uses the
+// same words for these.
+type Refusal uint8
+
+const (
+	UnknownCommand Refusal = iota
+	UnknownSubcommand
+	NoPassword  // AUTH was sent to a server that has no password
+	LoginFailed // the error is about AUTH
+	TooManyClients
+	FunctionRunning // BUSY because of a function, not a script
+	SnapshotFailed  // a cause of MISCONF
+	AOFWriteFailed  // a cause of MISCONF
+	ClusterDisabled
+	UnknownNode
+	AlreadySlotOwner
+	NotSlotOwner
+	SlotUnassigned
+	NoSuchLibrary
+	NoSuchSeries
+	SeriesRuleRefused // a series of a compaction rule is missing, or has another rule
+	NotASeries
+)
+
+var refusalTexts = [...][]string{
+	UnknownCommand:    {"ERR unknown command"},
+	UnknownSubcommand: {"unknown subcommand", "Unknown subcommand"},
+	NoPassword:        {"without any password", "no password is set"},
+	LoginFailed:       {"AUTH"},
+	TooManyClients:    {"max number of clients"},
+	FunctionRunning:   {"FUNCTION KILL"},
+	SnapshotFailed:    {"RDB snapshots"},
+	AOFWriteFailed:    {"AOF file"},
+	ClusterDisabled:   {"cluster support disabled"},
+	UnknownNode:       {"Unknown node"},
+	AlreadySlotOwner:  {"already the owner"},
+	NotSlotOwner:      {"not the owner"},
+	SlotUnassigned:    {"already unassigned"},
+	NoSuchLibrary:     {"Library not found"},
+	NoSuchSeries:      {"ERR TSDB: the key does not exist"},
+	SeriesRuleRefused: {"ERR TSDB: the "},
+	NotASeries:        {"ERR WRONGTYPE"},
+}
+
+// Is reports whether err wraps an error reply of one of the kinds. It ignores the text that was added
+// by wrapping.
+func Is(err error, kinds ...Refusal) bool {
+	reply, _ := errors.AsType[resp.ReplyError](err)
+	for _, kind := range kinds {
+		for _, text := range refusalTexts[kind] {
+			if strings.Contains(string(reply), text) {
+				return true
+			}
+		}
+	}
+	return false
+}
