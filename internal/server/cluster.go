@@ -14,8 +14,9 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/commands"
+	"github.com/skeindb/skein/internal/cluster/commands/sentinel"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/cluster/sentinel"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/server/network"
 )
@@ -25,17 +26,25 @@ func (s *Server) newBus() error {
 	c := s.Config
 	s.busPort = s.findBusPort()
 	s.logins = s.newLogins()
+	log, replication := s.Log.With(journal.Kind("cluster")), clusterRepl{s.repl, s.changes}
+	s.cluster = commands.New(commands.Options{
+		Engine:   s.engine,
+		Config:   c,
+		Log:      log,
+		Repl:     replication,
+		Logins:   s.logins,
+		Moving:   func() string { return s.mover.Busy() },
+		Tasks:    moverTasks{s},
+		Switched: func(text string) { s.sentinel.Switched(text) },
+	})
 	b, err := bus.New(bus.Options{
 		Engine:       s.engine,
-		Repl:         clusterRepl{s.repl, s.changes},
+		Repl:         replication,
 		SyncAOF:      s.aof.Flush,
 		BeforeDelete: func(keys int) { s.aside.BeforeDelete(s.ctx, keys) },
-		Log:          s.Log.With(journal.Kind("cluster")),
+		Log:          log,
 		Known:        s.plainLog,
-		Moving:       func() string { return s.mover.Busy() },
-		Tasks:        moverTasks{s},
-		Switched:     func(text string) { s.sentinel.Switched(text) },
-		Events:       s.events,
+		Clients:      s.cluster,
 		FS:           s.files(),
 		Path:         c.Path(c.ClusterConfigFile.Get()),
 		BootID:       cmp.Or(s.env.BootID, disk.BootID()),
@@ -52,10 +61,11 @@ func (s *Server) newBus() error {
 		return err
 	}
 	s.bus = b
+	s.cluster.SetBus(b)
 	s.data.SlotStates = slotStateSection{b}
 	s.durability.SetBus(b)
 	s.engine.PubSub.Forward = b.Publish
-	s.sentinel = sentinel.NewPort(sentinel.Options{Bus: b, Config: c, Log: s.Log, Budget: s.budget, TLS: s.tls.ForClients, Protected: s.protected, AnyoneMayFailOver: s.anyoneMayFailOver})
+	s.sentinel = sentinel.NewPort(sentinel.Options{Cluster: s.cluster, Config: c, Log: s.Log, Budget: s.budget, TLS: s.tls.ForClients, Protected: s.protected, AnyoneMayFailOver: s.anyoneMayFailOver})
 	return nil
 }
 

@@ -29,6 +29,8 @@ import (
 	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/commands"
+	"github.com/skeindb/skein/internal/cluster/commands/sentinel"
 	"github.com/skeindb/skein/internal/cluster/configmerge"
 	"github.com/skeindb/skein/internal/cluster/configsync"
 	"github.com/skeindb/skein/internal/cluster/fanout"
@@ -36,7 +38,6 @@ import (
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/ondisk"
-	"github.com/skeindb/skein/internal/cluster/sentinel"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/clientcmd"
@@ -86,7 +87,8 @@ type Server struct {
 	evict    *evict.Evictor
 	defrag   *defrag.Defragmenter
 	net      *netio.Server
-	bus      *bus.Bus // nil in standalone mode
+	bus      *bus.Bus          // nil in standalone mode
+	cluster  *commands.Cluster // nil in standalone mode
 	busPort  int64
 	changes  *changelog.Log
 	data     *snapshot.Dataset

@@ -11,10 +11,11 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/commands"
+	"github.com/skeindb/skein/internal/cluster/commands/sentinel"
 	"github.com/skeindb/skein/internal/cluster/fanout"
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/model"
-	"github.com/skeindb/skein/internal/cluster/sentinel"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -55,7 +56,7 @@ func (s *Server) inboxLimit() int64 {
 	return cmp.Or(s.Config.ReplicaFullSyncBufferLimit.Get(), s.memory.OutputLimit(out.Hard))
 }
 
-// moverTasks implements bus.Tasks. The bus is made before the mover.
+// moverTasks implements commands.Tasks. The bus is made before the mover.
 type moverTasks struct{ s *Server }
 
 func (t moverTasks) ActiveTasks() int       { return t.s.mover.ActiveTasks() }
@@ -104,17 +105,12 @@ func (s *Server) syncAOF(ctx context.Context) error {
 // clusterSpecs returns the CLUSTER command with the subcommands of all packages that have
 // some.
 func (s *Server) clusterSpecs() []*command.Spec {
-	specs := bus.Specs(s.bus)
+	specs := commands.Specs(s.cluster, s.events)
 	i := slices.IndexFunc(specs, func(c *command.Spec) bool { return c.Name == "cluster" })
-	for _, sub := range specs[i].Subs {
-		if sub.Name == "events" && s.bus == nil {
-			sub.Run = func(c *command.Ctx) { bus.ReplyEvents(s.events, c) }
-		}
-	}
 	specs[i].Subs = append(specs[i].Subs, byslot.Specs(s.mover)...)
 	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards))
 	if s.bus != nil {
-		specs = append(specs, sentinel.Spec(s.bus, s.Config))
+		specs = append(specs, sentinel.Spec(s.cluster, s.Config))
 	}
 	return append(specs, byslot.TrimSpec(s.mover))
 }

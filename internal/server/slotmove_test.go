@@ -52,7 +52,7 @@ func TestNewPortOfAClusterNode(t *testing.T) {
 	if err := s.Config.Set([]string{"port", next}, true); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := s.bus.NodesText(false, ""), fmt.Sprintf(" :%s@%d ", next, bus); !strings.Contains(got, want) {
+	if got, want := s.cluster.NodesText(false, ""), fmt.Sprintf(" :%s@%d ", next, bus); !strings.Contains(got, want) {
 		t.Errorf("CLUSTER NODES: %s, want %q", got, want)
 	}
 }

@@ -23,8 +23,6 @@ import (
 // with a promotion until the Follow before it is carried out, and with a view that brings
 // slots, or lets their keys in one by one, until the old keys in them are deleted.
 type applier struct {
-	soleOwner *model.NodeView // the last node that owned all slots; for show
-
 	b       *Bus
 	mu      sync.Mutex
 	closed  bool
@@ -171,7 +169,7 @@ func (a *applier) wait(ok func() bool) bool {
 func (a *applier) show(v *model.View) {
 	b, eng := a.b, a.b.opt.Engine
 	ev := &route.View{Cluster: true, Replica: v.Myself().Flags.Has(model.FlagReplica), Own: new([256]uint64),
-		Router: &router{b: b, v: v}, NodeID: v.Myself().ID.String()}
+		Router: b.opt.Clients.Router(v), NodeID: v.Myself().ID.String()}
 	if v.State == model.StateOK && !ev.Replica {
 		ev.Held = new([256]uint64)
 		for i := range ev.Held {
@@ -187,7 +185,7 @@ func (a *applier) show(v *model.View) {
 			}
 		}
 	}
-	if slots := shardSlots(v); slots != a.slots && !slots.Equal(a.slots) {
+	if slots := v.ShardSlots(); slots != a.slots && !slots.Equal(a.slots) {
 		old := a.slots
 		eng.ResetSlotUsage(func(slot int) bool { return slots.Has(slot) != old.Has(slot) })
 		a.slots = slots
@@ -195,9 +193,9 @@ func (a *applier) show(v *model.View) {
 	if v.Safe.On && !v.Safe.Leads && (!v.Safe.Idle || v.Safe.Holds()) {
 		ev.Held, ev.Own = nil, new([256]uint64) // the router refuses
 		if v.State == model.StateOK {
-			ev.NoLease = notLeading(v)
+			ev.NoLease = NotLeading(v)
 		}
-		ev.Refusal = notLeading(v)
+		ev.Refusal = NotLeading(v)
 	}
 	ev.Safe = v.Safe.Holds()
 	if a.serves && (ev.Replica || v.Safe.Idle) {
@@ -231,7 +229,7 @@ func (a *applier) show(v *model.View) {
 	eng.SetView(ev)
 	b.openData(v)
 	b.renewLease()
-	a.announceSwitch(v, became)
+	b.opt.Clients.Shown(v, became)
 	a.mu.Lock()
 	if a.newest != nil {
 		addStale(&a.stale, a.newest, v)
@@ -250,7 +248,7 @@ func (a *applier) show(v *model.View) {
 func addStale(set *store.StripeSet, old, v *model.View) {
 	replica := v.Myself().Flags.Has(model.FlagReplica)
 	if old.Myself().Flags.Has(model.FlagReplica) != replica || old.State != v.State || old.NoRedirect != v.NoRedirect ||
-		replica && !shardSlots(old).Equal(shardSlots(v)) {
+		replica && !old.ShardSlots().Equal(v.ShardSlots()) {
 		set.AddAll()
 		return
 	}

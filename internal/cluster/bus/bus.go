@@ -1,15 +1,18 @@
 // Package bus drives the cluster protocol (package cluster) on real sockets, a
 // real file and the real clock, and carries out what it decides: views for the
-// engine, replication, pauses, deleted keys. The CLUSTER commands and the
-// redirects of clients are here too.
+// engine, replication, pauses, deleted keys.
 //
-// All rules of the protocol are in cluster, none are here.
+// The rules of the protocol are in package cluster. The CLUSTER commands and the redirects of
+// clients are in package commands, which cannot reach the Machine except through this package.
 //
-// Read bus.go, driver.go (the loop), save.go (nodes.conf, also on a full disk), link.go
-// (connections), apply.go (views), tasks.go, pause.go, route.go (redirects), recovery.go
-// (a primary that lost data), interrupted.go (slots at two nodes), ask.go (asking nodes
-// as a client), known.go (log lines as others have them), then the CLUSTER commands: commands.go, nodes.go, setslot.go,
-// slotstats.go, take.go.
+// Read in this order:
+//
+//   - the driver: bus.go, driver.go (the loop), save.go and note.go (nodes.conf)
+//   - the links: link.go, auth.go
+//   - the machine's outputs: apply.go (views), tasks.go, lease.go, pause.go, known.go (log lines)
+//   - calls into the machine: admin.go, status.go, openslots.go, take.go
+//   - requests to other nodes for which the bus has no message: ask.go, and its users recovery.go,
+//     interrupted.go, copies.go and handover.go
 //
 // # Goroutines
 //
@@ -28,6 +31,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,12 +40,12 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/disk"
-	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/route"
 	"github.com/skeindb/skein/internal/durable/insync"
 )
 
@@ -81,13 +85,6 @@ type Replication interface {
 	// MissedWrites reports whether a write of the primary could not be applied, and no full
 	// sync has made up for it yet.
 	MissedWrites() bool
-	// SlotReplicas returns the number of online replicas that execute CLUSTER SETSLOT from
-	// the stream. Confirm appends cmd to the stream and parks the running session until n
-	// of them have it or the time is over (0: never), then calls done. late reports whether
-	// a snapshot may have missed what cmd does; Append then appends cmd once more.
-	SlotReplicas() int
-	Confirm(s *engine.Session, cmd []byte, n int, timeoutMs int64, done func(ok bool, late func() bool))
-	Append(cmd []byte)
 	// SetSafe, SafeReport and Silence are about safe writes: what counts now, which replicas
 	// have caught up or fallen behind, and whether this one may confirm anything.
 	SetSafe(insync.State)
@@ -97,15 +94,15 @@ type Replication interface {
 
 // Options are what a Bus needs.
 type Options struct {
-	Engine *engine.Engine
-	Repl   Replication
+	Engine  *engine.Engine
+	Repl    Replication
+	Clients Clients
 	// SyncAOF returns when all that was logged is on disk. May be nil.
 	SyncAOF func() error
 	// BeforeDelete is called before so many keys are deleted that may exist nowhere else. May be nil.
 	BeforeDelete func(keys int)
 	Log          *slog.Logger
-	Events       *journal.Journal // for CLUSTER EVENTS; nil: a journal that stays empty
-	Known        *slog.Logger     // for the lines of known.go, which the journal has in other words; nil: none
+	Known        *slog.Logger // for the lines of known.go, which the journal has in other words; nil: none
 	FS           disk.FS
 	Path         string // of nodes.conf
 	BootID       string // of the machine (disk.BootID); "": what is newer than nodes.conf is never put off
@@ -117,26 +114,26 @@ type Options struct {
 	Bind      []string  // addresses to listen on, as the bind directive
 	Port      int       // bus port to listen on
 	Transport Transport // nil: plain TCP
-	// Config has the directives that the bus reads itself: those on redirects, bind-source-addr,
+	// Config has the directives that the bus reads itself: bind-source-addr,
 	// cluster-link-sendbuf-limit, and the credentials for other nodes.
 	Config *config.Config
 	Logins *nodelogin.Logins // nil: the bus logs in to other nodes as Redis does
 	Budget *connlimit.Budget // counts accepted links; may be nil
-
-	// Moving returns an error reply while whole slots move from or to this node. May be nil.
-	Moving func() (errText string)
-	Tasks  Tasks // may be nil
-	// Switched gets each message of SwitchChannel, and must not block. May be nil.
-	Switched func(text string)
 }
 
-// Tasks tells of the node's part in CLUSTER MIGRATION.
-type Tasks interface {
-	ActiveTasks() int
-	// InTask returns an error reply if a slot belongs to the active task, else "".
-	InTask(slot int) (errText string)
-	// Imports reports whether a task is bringing a slot into this node's shard.
-	Imports(slot int) bool
+// Clients is the side of a node that faces its clients. Package commands implements it. One goroutine
+// at a time calls its methods, for the first time during New.
+type Clients interface {
+	// Router returns the router that commands use while v is the current view.
+	Router(v *model.View) Router
+	// Shown is called when v has become the current view. demoted says that v has made this node a replica.
+	Shown(v *model.View, demoted bool)
+}
+
+// Router redirects commands according to one view.
+type Router interface {
+	route.Router
+	View() *model.View
 }
 
 // Bus is one node's part in the cluster.
@@ -180,8 +177,6 @@ type Bus struct {
 	blocked       atomic.Pointer[saveBlock] // the present or next wait for a claim to be saved
 	running       atomic.Bool               // the driver takes events
 	limitHits     atomic.Int64              // links closed because of the send limit
-	crossSlot     atomic.Int64              // commands served that span slots (standalone.go)
-	demoted       atomic.Bool               // this process has been the primary of the only shard
 	hangups       hangups
 	refusalLogged atomic.Int64 // when a wrong cluster-secret was last logged
 	sent          tally
@@ -216,9 +211,6 @@ func New(o Options) (*Bus, error) {
 	b.apply.init(b)
 	if b.opt.Transport == nil {
 		b.opt.Transport = plainTCP{}
-	}
-	if b.opt.Events == nil {
-		b.opt.Events = journal.New(1)
 	}
 	lock, err := disk.NoLock(o.Path), error(nil)
 	if !o.NoLock {
@@ -272,6 +264,13 @@ func New(o Options) (*Bus, error) {
 		o.Log.Info("Node configuration loaded, I'm " + b.View().Myself().ID.String())
 	}
 	return b, nil
+}
+
+// holdsData reports whether a nodes.conf, which may be nil, describes this node as a replica or an owner of slots.
+func holdsData(conf *model.NodesConf) bool {
+	return conf != nil && slices.ContainsFunc(conf.Nodes, func(n model.ConfNode) bool {
+		return n.Flags.Has(model.FlagMyself) && (n.Flags.Has(model.FlagReplica) || !n.Slots.Empty())
+	})
 }
 
 // chance is the machine's source of randomness.
@@ -423,7 +422,7 @@ func (b *Bus) Reconfigure() {
 
 // View returns the cluster as the engine routes by it now. The engine uses the same
 // pointer, so the next command has the slots and the role that a reader sees here.
-func (b *Bus) View() *model.View { return b.opt.Engine.View().Router.(*router).v }
+func (b *Bus) View() *model.View { return b.opt.Engine.View().Router.(Router).View() }
 
 // Newest returns the last view of the state machine, which View may not show yet. It never blocks.
 func (b *Bus) Newest() *model.View { return b.view.Load() }

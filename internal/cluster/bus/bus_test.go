@@ -105,15 +105,28 @@ func (f *fakeRepl) Confirm(_ *engine.Session, cmd []byte, n int, timeoutMs int64
 	done(f.acks.Load(), func() bool { return f.late.Load() })
 }
 
+// Commands is what these tests use of package commands. That package imports this one, so the
+// external test package supplies it through NewCommands.
+type Commands interface {
+	Clients
+	SetBus(*Bus)
+	NodesText(tls bool, localIP string) string
+	InfoText() string
+}
+
+var NewCommands func(Options) (c Commands, specs func() []*command.Spec)
+
 // node is a bus with an engine in this process, on real sockets.
 type node struct {
 	*Bus
-	t    *testing.T
-	e    *engine.Engine
-	repl *fakeRepl
-	dir  string
-	port int // of the bus; the client port is 10000 less and not served
-	edit func(*Options)
+	Commands
+	specs func() []*command.Spec
+	t     *testing.T
+	e     *engine.Engine
+	repl  *fakeRepl
+	dir   string
+	port  int // of the bus; the client port is 10000 less and not served
+	edit  func(*Options)
 }
 
 // testTimeout is the node timeout: long enough for a busy machine.
@@ -139,7 +152,7 @@ func (n *node) options() Options {
 			return s
 		},
 		Bind: []string{"127.0.0.1"}, Port: n.port,
-		Config: configWith(redirectSettings{PubsubShardWhenDown: true}),
+		Config: config.New(),
 	}
 	if n.edit != nil {
 		n.edit(&o)
@@ -159,11 +172,15 @@ func (n *node) open() {
 	env := &command.Env{}
 	env.SetLimits(command.DefaultLimits())
 	n.e = engine.New(engine.Options{Store: st, Env: env, Log: slog.New(slog.DiscardHandler)})
-	if n.Bus, err = New(n.options()); err != nil {
+	o := n.options()
+	n.Commands, n.specs = NewCommands(o)
+	o.Clients = n.Commands
+	if n.Bus, err = New(o); err != nil {
 		n.t.Fatal(err)
 	}
+	n.SetBus(n.Bus)
 	n.e.PubSub.Forward = n.Bus.Publish
-	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), Specs(n.Bus)))
+	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), n.specs()))
 	if err := n.Listen(); err != nil {
 		n.t.Fatal(err)
 	}
@@ -524,19 +541,6 @@ func TestClocksKeepTheirDistance(t *testing.T) {
 			t.Fatalf("%+v after %v, %+v at first", at, d, first)
 		}
 	}
-}
-
-// configWith returns a configuration with these settings for redirects.
-func configWith(set redirectSettings) *config.Config {
-	c := config.New()
-	word := map[bool]string{false: "no", true: "yes"}
-	endpoint := map[config.EndpointType]string{config.EndpointIP: "ip", config.EndpointHostname: "hostname", config.EndpointUnknown: "unknown-endpoint"}
-	if err := errors.Join(c.Assign("cluster-preferred-endpoint-type", endpoint[set.Endpoint]),
-		c.Assign("cluster-allow-reads-when-down", word[set.ReadsWhenDown]),
-		c.Assign("cluster-allow-pubsubshard-when-down", word[set.PubsubShardWhenDown])); err != nil {
-		panic(err)
-	}
-	return c
 }
 
 // clientPorts is a Transport whose connections to client ports the test supplies.

@@ -165,23 +165,6 @@ func (b *Bus) Ticket() int64 {
 	return int64(b.view.Load().Myself().ConfigEpoch<<32 | uint64(b.copies.tickets.Add(1)))
 }
 
-// refuseCopies runs CLUSTER REFUSECOPIES: copies of keys that were sent with an older ticket do not
-// become keys here any more.
-func refuseCopies(b *Bus, c *command.Ctx) {
-	slot, ok := command.ParseInt(c.Arg(2))
-	ticket, ok2 := command.ParseInt(c.Arg(3))
-	switch {
-	case !ok || !ok2:
-		c.Error(command.ErrNotInteger)
-		return
-	case slot < 0 || slot >= store.Slots:
-		c.Error("ERR Invalid slot")
-		return
-	}
-	c.Env.Copies.Admit(uint16(slot), uint64(ticket))
-	c.OK()
-}
-
 // MovesTo returns the id of the node to which a slot migrates key by key while writes are safe, ""
 // if it does not.
 func (b *Bus) MovesTo(slot uint16) string {

@@ -16,6 +16,10 @@ import (
 // An event that is renamed in the machine would lose its known line unnoticed.
 func TestKnownEventsExist(t *testing.T) {
 	files, _ := filepath.Glob("../*.go")
+	for _, part := range []string{"membership", "slots", "quorum", "recovery", "safewrites"} {
+		more, _ := filepath.Glob("../" + part + "/*.go")
+		files = append(files, more...)
+	}
 	var source strings.Builder
 	for _, f := range files {
 		if text, _ := os.ReadFile(f); !strings.HasSuffix(f, "_test.go") {
@@ -38,9 +42,6 @@ func TestKnownLinesOfAFailure(t *testing.T) {
 	for _, want := range []string{"packet to node ", "FAIL message received from ", "milliseconds (rank #0, offset ", "Starting a failover election for epoch "} {
 		log.wait(t, want)
 	}
-	if nodes, voters := failing(k.view.Load(), model.FlagFail); nodes != 1 || voters != 1 {
-		t.Errorf("%d nodes and %d voters have failed, want one", nodes, voters)
-	}
 }
 
 // Light and damaged messages count like others, until a reset.
@@ -61,4 +62,15 @@ func TestTally(t *testing.T) {
 	if b.sent.collectBytes(&got, "sent"); got.Value("cluster_stats_bytes_sent").String() != "0" {
 		t.Errorf("after a reset: %v", got.Fields)
 	}
+}
+
+func TestValkeyCountsFailedNodes(t *testing.T) {
+	k := newCandidate(t, quarter(0), func(o *Options) { o.Engine.Env.Valkey = true })
+	k.failC()
+	until(t, "one failed node, which is a voter", func() string {
+		if info := k.InfoText(); !strings.Contains(info, "cluster_nodes_fail:1\r\ncluster_voting_nodes_fail:1\r\n") {
+			return info
+		}
+		return ""
+	})
 }

@@ -73,9 +73,9 @@ func (b *Bus) limitLease() {
 	}
 }
 
-// whyLeaseOver returns why this primary refuses clients although its view does not say so, or "".
+// WhyLeaseOver returns why this primary refuses clients although its view does not say so, or "".
 // The driver publishes no view while it waits for the disk.
-func (b *Bus) whyLeaseOver(v *model.View) string {
+func (b *Bus) WhyLeaseOver(v *model.View) string {
 	if v.Mine.Empty() || !b.opt.Engine.Lease.Over() {
 		return ""
 	}
@@ -86,4 +86,12 @@ func (b *Bus) whyLeaseOver(v *model.View) string {
 		return model.NotConfirmed
 	}
 	return ""
+}
+
+// NotLeading returns the error of a primary that safe writes keep from serving.
+func NotLeading(v *model.View) string {
+	if v.Safe.Refusal != "" {
+		return "CLUSTERDOWN " + v.Safe.Refusal
+	}
+	return "CLUSTERDOWN The other primaries have not confirmed this one yet (cluster-safe-writes)"
 }

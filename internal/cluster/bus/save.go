@@ -110,10 +110,10 @@ func (b *Bus) write(text []byte, sync bool) error {
 // Saved reports whether nodes.conf has everything that had to be durable.
 func (b *Bus) Saved() bool { return !b.owed.Load() }
 
-// keepSlots makes what this node knows of open slots durable before a key of one moves. It
+// KeepSlots makes what this node knows of open slots durable before a key of one moves. It
 // is not done at each change, because redis-cli opens and closes thousands of empty slots
 // one after another. The caller may hold slot locks.
-func (b *Bus) keepSlots() {
+func (b *Bus) KeepSlots() {
 	if b.later.Load() {
 		b.call(untilSaved, func(m *cluster.Machine, now model.Times) { m.Admin(now, model.SaveConfig{}) })
 	}

@@ -109,7 +109,7 @@ func TestFullDiskAnswersClaims(t *testing.T) {
 	answer := make(chan error, 1)
 	go func() {
 		_, err := n.Admin(model.BumpEpoch{})
-		if _, status := n.status(); !slices.ContainsFunc(status, func(s model.NodeStatus) bool { return s.PongReceived != 0 }) {
+		if _, status := n.Status(); !slices.ContainsFunc(status, func(s model.NodeStatus) bool { return s.PongReceived != 0 }) {
 			t.Error("CLUSTER NODES shows no time of a PONG")
 		}
 		answer <- err

@@ -55,15 +55,16 @@ func (b *Bus) ResetStat() {
 	}
 }
 
-// failing returns how many nodes have a flag, and how many of these have a vote.
-func failing(v *model.View, flag model.Flags) (nodes, voters int) {
-	for _, n := range v.Nodes {
-		if n.Flags.Has(flag) {
-			nodes++
-			if n.Flags.Has(model.FlagPrimary) && !n.Slots.Empty() {
-				voters++
-			}
-		}
-	}
-	return nodes, voters
+// CollectCounters adds the state of nodes.conf and the counters of the links to CLUSTER INFO.
+func (b *Bus) CollectCounters(s *stats.Set) {
+	s.Gauge("cluster_config_save_status", stats.State(b.unsaved.Load() == nil, "ok", "err"), "1 if the last attempt to save nodes.conf succeeded.")
+	b.sent.collectMessages(s, "sent")
+	b.received.collectMessages(s, "received")
+	s.Counter("total_cluster_links_buffer_limit_exceeded", stats.Int(b.limitHits.Load()), "Links closed because of cluster-link-sendbuf-limit.")
+}
+
+// CollectBytes adds the byte counters that Valkey has in CLUSTER INFO.
+func (b *Bus) CollectBytes(s *stats.Set) {
+	b.sent.collectBytes(s, "sent")
+	b.received.collectBytes(s, "received")
 }

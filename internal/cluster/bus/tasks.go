@@ -124,7 +124,7 @@ func (a *applier) carryOut(e model.Task) {
 			b.opt.Log.Warn("The keys are deleted, but the AOF does not record that yet. A restart now would load them again", "err", err)
 		}
 	case model.SlotsLost:
-		back := shardSlots(b.View()) // slots that are ours again by now
+		back := b.View().ShardSlots() // slots that are ours again by now
 		eng.PubSub.DropShardSubscriptions(func(slot uint16) bool { return e.Slots.Has(int(slot)) && !back.Has(int(slot)) })
 	}
 }

@@ -33,8 +33,8 @@ func (t transactions) hold() bool {
 	return false
 }
 
-// holdFor makes the machine's inputs wait until the transaction of s ends, if it is in one.
-func (b *Bus) holdFor(s *engine.Session) {
+// HoldFor makes the machine's inputs wait until the transaction of s ends, if it is in one.
+func (b *Bus) HoldFor(s *engine.Session) {
 	if !s.InTransaction() || !b.running.Load() {
 		return
 	}

@@ -20,7 +20,7 @@ func withMeanwhile(t *testing.T, f func(n *node, b *fakepeer.Peer)) *node {
 	n, _, b := movingNode(t)
 	b.Set(func(h *model.Message) { h.ConfigEpoch, h.CurrentEpoch = 10, 10 })
 	b.Ping()
-	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), Specs(n.Bus), []*command.Spec{{Name: "meanwhile", Group: command.Cluster, Arity: 1,
+	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), n.specs(), []*command.Spec{{Name: "meanwhile", Group: command.Cluster, Arity: 1,
 		Flags: command.Session, Run: func(c *command.Ctx) { f(n, b); c.OK() }}}))
 	return n
 }

@@ -88,6 +88,16 @@ func (v *View) Owner(slot int) *NodeView {
 	return nil
 }
 
+// ShardSlots returns the slots of the node's own shard: its primary's, if it is a replica
+// of a known one.
+func (v *View) ShardSlots() *SlotSet {
+	me := v.Myself()
+	if p := v.Node(me.Primary); p != nil {
+		return p.Slots
+	}
+	return me.Slots
+}
+
 // SoleOwner returns the node that owns all slots, or nil.
 func (v *View) SoleOwner() *NodeView { return v.Sole }
 

@@ -1,35 +1,35 @@
-package bus
+package commands
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
-	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// Specs returns CLUSTER and the related commands. b is nil in standalone mode: the commands
-// then reply that cluster support is disabled.
-func Specs(b *Bus) []*command.Spec {
+// Specs returns CLUSTER and the related commands. cl is nil in standalone mode: the commands
+// then reply that cluster support is disabled, except for CLUSTER EVENTS.
+func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 	const f = command.Session | command.Stale
 	const admin = f | command.Admin | command.NoAsyncLoading
-	sub := func(name string, arity int, flags command.Flags, since, syntax, summary string, run func(*Bus, *command.Ctx)) *command.Spec {
+	const add, ranges = true, true
+	sub := func(name string, arity int, flags command.Flags, since, syntax, summary string, run func(*Cluster, *command.Ctx)) *command.Spec {
 		return &command.Spec{Name: name, Group: command.Cluster, Since: since, Arity: arity, Flags: flags, Syntax: syntax, Summary: summary,
 			Complexity: "O(N) with what it names", Tips: subTips(name), Run: func(c *command.Ctx) {
-				if b == nil {
+				if cl == nil {
 					c.Error(command.ErrNoCluster)
 					return
 				}
 				if flags&command.Admin != 0 {
-					b.holdFor(engine.SessionOf(c))
+					cl.bus.HoldFor(engine.SessionOf(c))
 				}
-				run(b, c)
+				run(cl, c)
 			}}
 	}
 	old := func(instead string, s *command.Spec) *command.Spec {
@@ -40,19 +40,23 @@ func Specs(b *Bus) []*command.Spec {
 		return &command.Spec{Name: name, Group: command.Cluster, Since: since, Arity: 1, Complexity: "O(1)", Summary: summary,
 			Flags: command.Session | command.Fast | flags, Categories: []string{"connection"}, Run: run}
 	}
+	listEvents := sub("events", -2, f|command.Admin|command.Loading, "7.2.4", "[AFTER id] [COUNT count]", "Lists recent cluster events, as this node saw them.", func(_ *Cluster, c *command.Ctx) { replyEvents(events, c) })
+	if cl == nil {
+		listEvents.Run = func(c *command.Ctx) { replyEvents(events, c) }
+	}
 	return []*command.Spec{
 		{Name: "cluster", Group: command.Cluster, Since: "3.0.0", Arity: -2, Complexity: "Depends on the subcommand", Summary: "A container for cluster commands.",
 			Subs: []*command.Spec{
-				sub("addslots", -3, admin, "3.0.0", "slot...", "Assigns slots to this node.", addSlots),
-				sub("addslotsrange", -4, admin, "7.0.0", "{range: start-slot end-slot}...", "Assigns ranges of slots to this node.", addSlots),
-				sub("delslots", -3, admin, "3.0.0", "slot...", "Unassigns slots in this node's view.", addSlots),
-				sub("delslotsrange", -4, admin, "7.0.0", "{range: start-slot end-slot}...", "Unassigns ranges of slots in this node's view.", addSlots),
+				sub("addslots", -3, admin, "3.0.0", "slot...", "Assigns slots to this node.", changeSlots(add, !ranges)),
+				sub("addslotsrange", -4, admin, "7.0.0", "{range: start-slot end-slot}...", "Assigns ranges of slots to this node.", changeSlots(add, ranges)),
+				sub("delslots", -3, admin, "3.0.0", "slot...", "Unassigns slots in this node's view.", changeSlots(!add, !ranges)),
+				sub("delslotsrange", -4, admin, "7.0.0", "{range: start-slot end-slot}...", "Unassigns ranges of slots in this node's view.", changeSlots(!add, ranges)),
 				sub("flushslots", 2, admin, "3.0.0", "", "Unassigns all slots of this node.", flushSlots),
 				sub("bumpepoch", 2, admin, "3.0.0", "", "Advances this node's configEpoch.", bumpEpoch),
 				sub("set-config-epoch", 3, admin, "3.0.0", "config-epoch", "Sets the configEpoch of a new node.", setConfigEpoch),
-				sub("saveconfig", 2, admin, "3.0.0", "", "Writes nodes.conf.", func(b *Bus, c *command.Ctx) { b.admin(c, model.SaveConfig{}) }),
+				sub("saveconfig", 2, admin, "3.0.0", "", "Writes nodes.conf.", func(cl *Cluster, c *command.Ctx) { cl.Admin(c, model.SaveConfig{}) }),
 				sub("meet", -4, admin, "3.0.0", "ip port [cluster-bus-port:integer@4.0.0]", "Introduces this node to another.", meet),
-				sub("forget", 3, admin, "3.0.0", "node-id", "Removes a node from this node's list of cluster nodes.", func(b *Bus, c *command.Ctx) { b.admin(c, model.Forget{Node: string(c.Arg(2))}) }),
+				sub("forget", 3, admin, "3.0.0", "node-id", "Removes a node from this node's list of cluster nodes.", func(cl *Cluster, c *command.Ctx) { cl.Admin(c, model.Forget{Node: string(c.Arg(2))}) }),
 				sub("replicate", -3, admin, "3.0.0", "<args: node-id | {no-one@9.0.0: NO ONE}>", "Makes this node a replica of another, or an empty primary.", replicate),
 				sub("failover", -2, admin, "3.0.0", "[options: FORCE | TAKEOVER]", "Makes this replica the primary of its shard.", failover),
 				sub("acceptdata", 2, f|command.Admin|command.Loading, "7.2.4", "", "Makes a restarted primary serve the data that it has loaded, although a replica may have newer data.", acceptData),
@@ -65,23 +69,23 @@ func Specs(b *Bus) []*command.Spec {
 				old("7.0.0 CLUSTER SHARDS", sub("slots", 2, f|command.Loading, "3.0.0", "", "Returns which nodes serve which slots.", slotsCommand)),
 				sub("shards", 2, f|command.Loading, "7.0.0", "", "Lists the shards with their slots and nodes.", shardsCommand),
 				sub("links", 2, f|command.Loading, "7.0.0", "", "Lists this node's cluster bus links.", linksCommand),
-				sub("myid", 2, f|command.Loading, "3.0.0", "", "Returns this node's ID.", func(b *Bus, c *command.Ctx) { c.BulkString(b.View().Myself().ID.String()) }),
-				sub("myshardid", 2, f|command.Loading, "7.2.0", "", "Returns the ID of this node's shard.", func(b *Bus, c *command.Ctx) { c.BulkString(b.View().Myself().ShardID.String()) }),
-				sub("keyslot", 3, f|command.Loading, "3.0.0", "key", "Returns the hash slot of a key.", func(_ *Bus, c *command.Ctx) { c.Int(int64(hashslot.Slot(c.Arg(2)))) }),
+				sub("myid", 2, f|command.Loading, "3.0.0", "", "Returns this node's ID.", func(cl *Cluster, c *command.Ctx) { c.BulkString(cl.bus.View().Myself().ID.String()) }),
+				sub("myshardid", 2, f|command.Loading, "7.2.0", "", "Returns the ID of this node's shard.", func(cl *Cluster, c *command.Ctx) { c.BulkString(cl.bus.View().Myself().ShardID.String()) }),
+				sub("keyslot", 3, f|command.Loading, "3.0.0", "key", "Returns the hash slot of a key.", func(_ *Cluster, c *command.Ctx) { c.Int(int64(hashslot.Slot(c.Arg(2)))) }),
 				sub("countkeysinslot", 3, f, "3.0.0", "slot", "Counts the keys of a slot.", countKeysInSlot),
 				sub("getkeysinslot", 4, f&^command.Session|command.OwnLocks, "3.0.0", "slot count", "Lists keys of a slot.", getKeysInSlot),
 				sub("replicas", 3, f|command.Admin|command.Loading, "5.0.0", "node-id", "Lists the replicas of a primary.", replicasCommand),
 				old("5.0.0 CLUSTER REPLICAS", sub("slaves", 3, f|command.Admin|command.Loading, "3.0.0", "node-id", "Lists the replicas of a primary. Older name of CLUSTER REPLICAS.", replicasCommand)),
 				sub("slot-stats", -4, f|command.Loading, "8.0.0", "<filter: SLOTSRANGE {slotsrange: start-slot end-slot} | ORDERBY {orderby: metric [LIMIT limit] [order: ASC | DESC]}>", "Returns usage statistics of slots.", slotStats),
 				sub("voters", -2, admin, "7.2.4", "[action: AUTO | PRIMARIES | RESET]", "Lists the voters, or sets whether replicas may vote in a cluster of one or two shards.", votersCommand),
-				sub("events", -2, f|command.Admin|command.Loading, "7.2.4", "[AFTER id] [COUNT count]", "Lists recent cluster events, as this node saw them.", eventsCommand),
+				listEvents,
 				sub("refusecopies", 4, f|command.Admin|command.Internal, "7.2.4", "slot ticket", "Refuses late keys from an abandoned MIGRATE; used between servers.", refuseCopies),
 				sub("help", 2, f|command.Loading, "5.0.0", "", "Lists the subcommands.", help),
 			}},
-		session("readonly", "3.0.0", "Lets a replica serve reads of this connection.", command.Loading|command.Stale, setReadOnly(b, true)),
-		session("readwrite", "3.0.0", "Ends READONLY.", command.Loading|command.Stale, setReadOnly(b, false)),
+		session("readonly", "3.0.0", "Lets a replica serve reads of this connection.", command.Loading|command.Stale, setReadOnly(cl, true)),
+		session("readwrite", "3.0.0", "Ends READONLY.", command.Loading|command.Stale, setReadOnly(cl, false)),
 		session("asking", "3.0.0", "Lets the next command use a slot that is being imported.", 0, func(c *command.Ctx) {
-			if b == nil {
+			if cl == nil {
 				c.Error(command.ErrNoCluster)
 				return
 			}
@@ -91,32 +95,32 @@ func Specs(b *Bus) []*command.Spec {
 	}
 }
 
-func replicate(b *Bus, c *command.Ctx) {
+func replicate(cl *Cluster, c *command.Ctx) {
 	switch {
 	case len(c.Argv) == 3:
-		b.admin(c, model.Replicate{Node: string(c.Arg(2))})
+		cl.Admin(c, model.Replicate{Node: string(c.Arg(2))})
 	case len(c.Argv) == 4 && command.Word(c.Arg(2), "no") && command.Word(c.Arg(3), "one"):
-		b.admin(c, model.Leave{})
+		cl.Admin(c, model.Leave{})
 	default:
 		c.SubSyntax()
 	}
 }
 
-func acceptData(b *Bus, c *command.Ctx) {
-	if !b.running.Load() {
+func acceptData(cl *Cluster, c *command.Ctx) {
+	if !cl.bus.Running() {
 		c.Error(engine.ErrLoading)
 		return
 	}
-	b.admin(c, model.AcceptData{})
+	cl.Admin(c, model.AcceptData{})
 }
 
-func acceptID(b *Bus, c *command.Ctx) {
+func acceptID(cl *Cluster, c *command.Ctx) {
 	id, err := strconv.ParseUint(string(c.Arg(2)), 16, 64)
 	if err != nil || id == 0 {
 		c.Error("ERR Invalid cluster ID: give the cluster_id from CLUSTER INFO of the other node")
 		return
 	}
-	b.admin(c, model.AcceptClusterID{ID: id})
+	cl.Admin(c, model.AcceptClusterID{ID: id})
 }
 
 // subTips returns the tips of a CLUSTER subcommand.
@@ -130,45 +134,20 @@ func subTips(name string) []string {
 	return nil
 }
 
-// admin carries out a command of the machine. It replies OK or the error once all
+// Admin carries out a command of the machine. It replies OK or the error once all
 // consequences have taken effect.
-func (b *Bus) admin(c *command.Ctx, cmd model.Command) {
-	if _, err := b.adminFor(c, cmd); err != nil {
+func (cl *Cluster) Admin(c *command.Ctx, cmd model.Command) {
+	_, err := cl.bus.AdminFor(cmd, c.MayBlock)
+	replyOK(c, err)
+}
+
+// replyOK replies with err, or with OK if it is nil.
+func replyOK(c *command.Ctx, err error) {
+	if err != nil {
 		c.Error(err.Error())
 		return
 	}
 	c.OK()
-}
-
-// adminFor is Admin for a client's command. A transaction holds the locks of its keys, so
-// there it does not wait until everything has taken effect.
-func (b *Bus) adminFor(c *command.Ctx, cmd model.Command) (model.AdminReply, error) {
-	if c.MayBlock {
-		return b.Admin(cmd)
-	}
-	return b.adminUntil(untilSaved, cmd)
-}
-
-// ErrStopping says that the node is stopping or has stopped: the command may or may not
-// have been carried out.
-var ErrStopping = errors.New("ERR the node is shutting down")
-
-// Admin carries out a command of the machine and waits until it has taken effect. The
-// caller must hold no slot locks.
-func (b *Bus) Admin(cmd model.Command) (model.AdminReply, error) {
-	return b.adminUntil(untilInForce, cmd)
-}
-
-func (b *Bus) adminUntil(until stage, cmd model.Command) (model.AdminReply, error) {
-	if err := b.mayChange(cmd); err != nil {
-		return model.AdminReply{}, err
-	}
-	var reply model.AdminReply
-	var refusal error
-	if err := b.callForClient(until, func(m *cluster.Machine, now model.Times) { reply, refusal = m.Admin(now, cmd) }); err != nil {
-		return model.AdminReply{}, err
-	}
-	return reply, refusal
 }
 
 // parseSlot reads a slot number. If it is wrong, it replies with the error.
@@ -180,11 +159,16 @@ func parseSlot(c *command.Ctx, arg []byte) (int, bool) {
 	return n, ok
 }
 
-func addSlots(b *Bus, c *command.Ctx) {
+// changeSlots returns the handler of ADDSLOTS or DELSLOTS, or of their forms that take ranges.
+func changeSlots(add, ranges bool) func(*Cluster, *command.Ctx) {
+	return func(cl *Cluster, c *command.Ctx) { cl.changeSlots(c, add, ranges) }
+}
+
+func (cl *Cluster) changeSlots(c *command.Ctx, add, ranges bool) {
 	var slots []int
-	var bad error // an error behind the slots, which are checked first
+	var bad error // reported only if the slots before it are acceptable
 	args := c.Argv[2:]
-	if strings.HasSuffix(c.Spec.Name, "range") {
+	if ranges {
 		if len(args)%2 != 0 {
 			c.Error(command.WrongArity(c.Spec.Full))
 			return
@@ -199,10 +183,10 @@ func addSlots(b *Bus, c *command.Ctx) {
 			slots = append(slots, s)
 		}
 	}
-	if strings.HasPrefix(c.Spec.Name, "add") {
-		b.admin(c, model.AddSlots{Slots: slots, Bad: bad})
+	if add {
+		cl.Admin(c, model.AddSlots{Slots: slots, Bad: bad})
 	} else {
-		b.admin(c, model.DelSlots{Slots: slots, Bad: bad})
+		cl.Admin(c, model.DelSlots{Slots: slots, Bad: bad})
 	}
 }
 
@@ -225,16 +209,16 @@ func parseSlotRanges(args [][]byte) (slots []int, bad error) {
 	return slots, nil
 }
 
-func flushSlots(b *Bus, c *command.Ctx) {
-	if (keyspace{b.opt.Engine}).Keys() > 0 {
+func flushSlots(cl *Cluster, c *command.Ctx) {
+	if cl.bus.HasKeys() {
 		c.Error("ERR DB must be empty to perform CLUSTER FLUSHSLOTS.")
 		return
 	}
-	b.admin(c, model.FlushSlots{})
+	cl.Admin(c, model.FlushSlots{})
 }
 
-func bumpEpoch(b *Bus, c *command.Ctx) {
-	r, err := b.adminFor(c, model.BumpEpoch{})
+func bumpEpoch(cl *Cluster, c *command.Ctx) {
+	r, err := cl.bus.AdminFor(model.BumpEpoch{}, c.MayBlock)
 	switch {
 	case err != nil:
 		c.Error(err.Error())
@@ -245,16 +229,16 @@ func bumpEpoch(b *Bus, c *command.Ctx) {
 	}
 }
 
-func setConfigEpoch(b *Bus, c *command.Ctx) {
+func setConfigEpoch(cl *Cluster, c *command.Ctx) {
 	n, ok := command.ParseInt(c.Arg(2))
 	if !ok {
 		c.Error(command.ErrNotInteger)
 		return
 	}
-	b.admin(c, model.SetConfigEpoch{Epoch: n})
+	cl.Admin(c, model.SetConfigEpoch{Epoch: n})
 }
 
-func meet(b *Bus, c *command.Ctx) {
+func meet(cl *Cluster, c *command.Ctx) {
 	if len(c.Argv) > 5 {
 		unknownForm(c)
 		return
@@ -274,27 +258,27 @@ func meet(b *Bus, c *command.Ctx) {
 			bus = -1
 		}
 	}
-	b.admin(c, model.Meet{IP: string(c.Arg(2)), Port: port, BusPort: bus})
+	cl.Admin(c, model.Meet{IP: string(c.Arg(2)), Port: port, BusPort: bus})
 }
 
 func unknownForm(c *command.Ctx) {
 	c.Error("ERR unknown subcommand or wrong number of arguments for '" + string(c.Arg(1)) + "'. Try CLUSTER HELP.")
 }
 
-func failover(b *Bus, c *command.Ctx) {
+func failover(cl *Cluster, c *command.Ctx) {
 	mode := model.FailoverDefault
 	switch {
-	case !b.running.Load() && !engine.SessionOf(c).IsPrimary():
+	case !cl.bus.Running() && !engine.SessionOf(c).IsPrimary():
 		c.Error(engine.ErrLoading)
 		return
 	case len(c.Argv) == 5 && command.Word(c.Arg(2), "force") && command.Word(c.Arg(3), "replicaid") && engine.SessionOf(c).IsPrimary():
 		// A primary that is about to stop sends this to all its replicas, and names the one
 		// it means.
-		if string(c.Arg(4)) != b.view.Load().Myself().ID.String() {
+		if string(c.Arg(4)) != cl.bus.Newest().Myself().ID.String() {
 			c.OK()
 			return
 		}
-		b.opt.Log.Info("Forced failover primary request accepted.")
+		cl.opt.Log.Info("Forced failover primary request accepted.")
 		mode = model.FailoverForce
 	case len(c.Argv) > 3:
 		unknownForm(c)
@@ -307,9 +291,9 @@ func failover(b *Bus, c *command.Ctx) {
 		c.Error(command.ErrSyntax)
 		return
 	}
-	if safe := b.view.Load().Safe; mode == model.FailoverTakeover && (safe.Holds() || safe.Stuck) {
+	if safe := cl.bus.Newest().Safe; mode == model.FailoverTakeover && (safe.Holds() || safe.Stuck) {
 		const warning = ". Acknowledged writes may be missing"
-		switch reply, err := b.adminFor(c, model.Failover{Mode: mode}); {
+		switch reply, err := cl.bus.AdminFor(model.Failover{Mode: mode}, c.MayBlock); {
 		case err != nil:
 			c.Error(err.Error())
 		case reply.Chooser != (model.NodeID{}):
@@ -319,10 +303,10 @@ func failover(b *Bus, c *command.Ctx) {
 		}
 		return
 	}
-	b.admin(c, model.Failover{Mode: mode})
+	cl.Admin(c, model.Failover{Mode: mode})
 }
 
-func reset(b *Bus, c *command.Ctx) {
+func reset(cl *Cluster, c *command.Ctx) {
 	hard := false
 	switch {
 	case len(c.Argv) > 3:
@@ -334,11 +318,11 @@ func reset(b *Bus, c *command.Ctx) {
 		c.Error(command.ErrSyntax)
 		return
 	}
-	b.admin(c, model.Reset{Hard: hard})
+	cl.Admin(c, model.Reset{Hard: hard})
 }
 
-func countFailureReports(b *Bus, c *command.Ctx) {
-	r, err := b.adminFor(c, model.CountFailureReports{Node: string(c.Arg(2))})
+func countFailureReports(cl *Cluster, c *command.Ctx) {
+	r, err := cl.bus.AdminFor(model.CountFailureReports{Node: string(c.Arg(2))}, c.MayBlock)
 	if err != nil {
 		c.Error(err.Error())
 		return
@@ -346,7 +330,7 @@ func countFailureReports(b *Bus, c *command.Ctx) {
 	c.Int(int64(r.Count))
 }
 
-func countKeysInSlot(b *Bus, c *command.Ctx) {
+func countKeysInSlot(cl *Cluster, c *command.Ctx) {
 	n, ok := command.ParseInt(c.Arg(2))
 	if !ok {
 		c.Error(command.ErrNotInteger)
@@ -356,7 +340,7 @@ func countKeysInSlot(b *Bus, c *command.Ctx) {
 		c.Error("ERR Invalid slot")
 		return
 	}
-	if b.conceals(int(n)) {
+	if cl.conceals(int(n)) {
 		c.Int(0)
 		return
 	}
@@ -365,11 +349,11 @@ func countKeysInSlot(b *Bus, c *command.Ctx) {
 
 // conceals reports whether the keys of a slot are neither counted nor listed. Valkey shows those
 // that its atomic migration has brought so far, and Redis does not.
-func (b *Bus) conceals(slot int) bool {
-	return b.opt.Engine.Store.SlotHidden(uint16(slot)) && b.opt.Tasks != nil && b.opt.Tasks.Imports(slot)
+func (cl *Cluster) conceals(slot int) bool {
+	return cl.opt.Engine.Store.SlotHidden(uint16(slot)) && cl.opt.Tasks != nil && cl.opt.Tasks.Imports(slot)
 }
 
-func getKeysInSlot(b *Bus, c *command.Ctx) {
+func getKeysInSlot(cl *Cluster, c *command.Ctx) {
 	n, ok := command.ParseInt(c.Arg(2))
 	count, ok2 := command.ParseInt(c.Arg(3))
 	if !ok || !ok2 {
@@ -380,7 +364,7 @@ func getKeysInSlot(b *Bus, c *command.Ctx) {
 		c.Error("ERR Invalid slot or number of keys")
 		return
 	}
-	if b.conceals(int(n)) {
+	if cl.conceals(int(n)) {
 		count = 0
 	}
 	slot := uint16(n)
@@ -404,7 +388,7 @@ func getKeysInSlot(b *Bus, c *command.Ctx) {
 	c.EndArray(mark, got)
 }
 
-func help(_ *Bus, c *command.Ctx) {
+func help(_ *Cluster, c *command.Ctx) {
 	lines := []string{"CLUSTER <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}
 	for _, s := range c.Spec.Parent.Subs {
 		if s.Name == "help" || s.Name == "slaves" {
@@ -421,10 +405,10 @@ func help(_ *Bus, c *command.Ctx) {
 
 // setReadOnly returns the handler of READONLY or READWRITE. Without a cluster Redis refuses both.
 // Valkey takes them, for clients that have sent CLIENT CAPA redirect.
-func setReadOnly(b *Bus, on bool) func(*command.Ctx) {
+func setReadOnly(cl *Cluster, on bool) func(*command.Ctx) {
 	return func(c *command.Ctx) {
 		s := engine.SessionOf(c)
-		if b == nil && !c.Env.Valkey && !s.FollowsRedirects() {
+		if cl == nil && !c.Env.Valkey && !s.FollowsRedirects() {
 			c.Error(command.ErrNoCluster)
 			return
 		}

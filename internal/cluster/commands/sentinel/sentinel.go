@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/commands"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -34,7 +34,7 @@ type replier interface {
 // query is one SENTINEL command with the state that answers it.
 type query struct {
 	replier
-	bus     *bus.Bus
+	cluster *commands.Cluster
 	cfg     *config.Config
 	view    *model.View
 	primary *model.NodeView // nil: no single node owns all slots
@@ -45,9 +45,9 @@ type query struct {
 	admin   func(model.Command) // carries out a command, and replies
 }
 
-func newQuery(to replier, b *bus.Bus, cfg *config.Config, localIP string, tls bool) query {
-	view := b.Current()
-	return query{replier: to, bus: b, cfg: cfg, view: view, primary: view.SoleOwner(), localIP: localIP, tls: tls}
+func newQuery(to replier, cl *commands.Cluster, cfg *config.Config, localIP string, tls bool) query {
+	view := cl.Bus().Current()
+	return query{replier: to, cluster: cl, cfg: cfg, view: view, primary: view.SoleOwner(), localIP: localIP, tls: tls}
 }
 
 // A subcommand is one of SENTINEL.
@@ -76,7 +76,7 @@ var subcommands = []subcommand{
 }
 
 // Spec returns the SENTINEL command of a cluster node.
-func Spec(b *bus.Bus, cfg *config.Config) *command.Spec {
+func Spec(cl *commands.Cluster, cfg *config.Config) *command.Spec {
 	spec := &command.Spec{Name: "sentinel", Group: command.Cluster, Since: "2.8.4", Arity: -2, Complexity: "Depends on the subcommand",
 		Summary: "A container for the commands with which Sentinel clients find the primary."}
 	for _, sub := range subcommands {
@@ -87,8 +87,8 @@ func Spec(b *bus.Bus, cfg *config.Config) *command.Spec {
 		spec.Subs = append(spec.Subs, &command.Spec{Name: sub.name, Group: command.Cluster, Since: "2.8.4", Arity: sub.arity(), Flags: flags,
 			Syntax: sub.syntax, Summary: sub.summary, Complexity: "O(N) with the number of nodes", Run: func(c *command.Ctx) {
 				conn := engine.SessionOf(c).Conn()
-				q := newQuery(c, b, cfg, conn.LocalIP(), conn.TLS())
-				q.admin = func(cmd model.Command) { b.AdminFor(c, cmd) }
+				q := newQuery(c, cl, cfg, conn.LocalIP(), conn.TLS())
+				q.admin = func(cmd model.Command) { cl.Admin(c, cmd) }
 				q.answer(sub, string(c.Arg(sub.arity()-1)))
 			}})
 	}
@@ -109,7 +109,7 @@ func (q query) answer(sub subcommand, name string) {
 
 // addr returns the address of a node as the client should use it.
 func (q query) addr(n *model.NodeView) (host, port string) {
-	return q.bus.ClientAddr(n, q.localIP, q.tls)
+	return q.cluster.ClientAddr(n, q.localIP, q.tls)
 }
 
 func (q query) address() {

@@ -1,7 +1,6 @@
-package bus
+package commands
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/stats"
@@ -10,10 +9,10 @@ import (
 )
 
 // votersCommand runs CLUSTER VOTERS.
-func votersCommand(b *Bus, c *command.Ctx) {
+func votersCommand(cl *Cluster, c *command.Ctx) {
 	switch {
 	case len(c.Argv) == 2:
-		ids := voterIDs(b.Current())
+		ids := voterIDs(cl.bus.Current())
 		c.Array(len(ids))
 		for _, id := range ids {
 			c.BulkString(id)
@@ -21,21 +20,14 @@ func votersCommand(b *Bus, c *command.Ctx) {
 	case len(c.Argv) > 3:
 		c.SubSyntax()
 	case command.Word(c.Arg(2), "auto"):
-		b.admin(c, model.SetVoters{Auto: true})
+		cl.Admin(c, model.SetVoters{Auto: true})
 	case command.Word(c.Arg(2), "primaries"):
-		b.admin(c, model.SetVoters{})
+		cl.Admin(c, model.SetVoters{})
 	case command.Word(c.Arg(2), "reset"):
-		b.admin(c, model.ResetVoters{})
+		cl.Admin(c, model.ResetVoters{})
 	default:
 		c.SubSyntax()
 	}
-}
-
-// holdsData reports whether a nodes.conf, which may be nil, describes this node as a replica or an owner of slots.
-func holdsData(conf *model.NodesConf) bool {
-	return conf != nil && slices.ContainsFunc(conf.Nodes, func(n model.ConfNode) bool {
-		return n.Flags.Has(model.FlagMyself) && (n.Flags.Has(model.FlagReplica) || !n.Slots.Empty())
-	})
 }
 
 func voterIDs(v *model.View) (ids []string) {
@@ -52,7 +44,7 @@ func voterIDs(v *model.View) (ids []string) {
 
 // collectVoters adds the witnesses to CLUSTER INFO, and what concerns voter lists if the operator has
 // ever chosen a mode.
-func (b *Bus) collectVoters(s *stats.Set, v *model.View) {
+func (cl *Cluster) collectVoters(s *stats.Set, v *model.View) {
 	if v.Myself().Witness {
 		s.Text("cluster_witness", "yes")
 	}
@@ -79,5 +71,5 @@ func (b *Bus) collectVoters(s *stats.Set, v *model.View) {
 	if v.Voters.NoList != "" {
 		s.Text("cluster_voters_reason", v.Voters.NoList)
 	}
-	s.Counter("cluster_cross_slot_commands", stats.Int(b.crossSlot.Load()), "Commands on several slots that this node has served as the only shard.")
+	s.Counter("cluster_cross_slot_commands", stats.Int(cl.crossSlot.Load()), "Commands on several slots that this node has served as the only shard.")
 }

@@ -1,6 +1,7 @@
-package bus
+package commands
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -8,11 +9,12 @@ import (
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster"
+	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 )
 
-// fixed is chance without any.
+// fixed is a random source that always returns the same number.
 type fixed struct{}
 
 func (fixed) Uint64() uint64 { return 1 }
@@ -113,7 +115,7 @@ func TestRoute(t *testing.T) {
 			}
 			asked := 0
 			tt.q.Present = func() (int, int) { asked++; return tt.existing, tt.missing }
-			r := &router{b: &Bus{opt: Options{Config: configWith(tt.set)}}, v: v}
+			r := &router{cl: &Cluster{bus: new(bus.Bus), opt: Options{Config: configWith(tt.set)}}, v: v}
 			if got := r.Route(&tt.q); got != tt.want {
 				t.Errorf("Route(%+v) = %q, want %q", tt.q, got, tt.want)
 			}
@@ -122,4 +124,59 @@ func TestRoute(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A slot is divided between a, its owner, and b (100), and another is b's while a
+// drains it (6000): a key that is missing at the owner is asked for at the other,
+// and one that is missing at the other goes back, so no client goes to and fro.
+func TestRouteOfDividedSlots(t *testing.T) {
+	const tryAgain = "TRYAGAIN Multiple keys request during rehashing of slot"
+	m := routeMachine(t, false, false)
+	for _, slot := range []int{100, 6000} {
+		if _, err := m.Admin(model.Times{Mono: 201, Wall: 201}, model.SetSlot{Slot: slot, Action: model.SlotStable}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	v := m.View()
+	if v.DividedWith(100) == nil || !v.Draining(6000) {
+		t.Fatalf("divided with %v, draining %v", v.DividedWith(100), v.Draining(6000))
+	}
+	type q = route.Query
+	for _, tt := range []struct {
+		name              string
+		q                 q
+		existing, missing int
+		want              string
+	}{
+		{"owner, key here", q{Slot: 100}, 1, 0, ""},
+		{"owner, key missing", q{Slot: 100}, 0, 1, "ASK 100 10.0.0.2:7002"},
+		{"owner, a write of a missing key", q{Slot: 100, Write: true}, 0, 1, "ASK 100 10.0.0.2:7002"},
+		{"owner, client has been at the other", q{Slot: 100, Asking: true}, 0, 1, ""},
+		{"owner, keys at both", q{Slot: 100, Multi: true}, 1, 1, tryAgain},
+		{"owner, MIGRATE", q{Slot: 100, Migrate: true}, 0, 1, ""},
+		{"draining, not asking", q{Slot: 6000}, 1, 0, "MOVED 6000 10.0.0.2:7002"},
+		{"draining, key here", q{Slot: 6000, Asking: true}, 1, 0, ""},
+		{"draining, key missing: no new one is made", q{Slot: 6000, Asking: true, Write: true}, 0, 1, "ASK 6000 10.0.0.2:7002"},
+		{"draining, keys at both", q{Slot: 6000, Asking: true, Multi: true}, 1, 1, tryAgain},
+		{"draining, MIGRATE", q{Slot: 6000, Migrate: true}, 0, 1, ""},
+	} {
+		tt.q.Present = func() (int, int) { return tt.existing, tt.missing }
+		r := &router{cl: &Cluster{bus: new(bus.Bus), opt: Options{Config: configWith(redirectSettings{})}}, v: v}
+		if got := r.Route(&tt.q); got != tt.want {
+			t.Errorf("%s: Route = %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+// configWith returns a configuration with these settings for redirects.
+func configWith(set redirectSettings) *config.Config {
+	c := config.New()
+	word := map[bool]string{false: "no", true: "yes"}
+	endpoint := map[config.EndpointType]string{config.EndpointIP: "ip", config.EndpointHostname: "hostname", config.EndpointUnknown: "unknown-endpoint"}
+	if err := errors.Join(c.Assign("cluster-preferred-endpoint-type", endpoint[set.Endpoint]),
+		c.Assign("cluster-allow-reads-when-down", word[set.ReadsWhenDown]),
+		c.Assign("cluster-allow-pubsubshard-when-down", word[set.PubsubShardWhenDown])); err != nil {
+		panic(err)
+	}
+	return c
 }

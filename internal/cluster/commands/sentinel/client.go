@@ -11,7 +11,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/commands"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
@@ -229,10 +229,10 @@ func (c *client) sentinel(args []string) {
 
 func (c *client) query() query {
 	localIP, _, _ := net.SplitHostPort(c.raw.LocalAddr().String())
-	q := newQuery(c, c.Bus, c.Config, localIP, c.secure)
+	q := newQuery(c, c.Cluster, c.Config, localIP, c.secure)
 	q.onPort = true
 	q.admin = func(cmd model.Command) {
-		if _, err := c.Bus.Admin(cmd); err != nil {
+		if _, err := c.Cluster.Bus().Admin(cmd); err != nil {
 			c.Error(err.Error())
 		} else {
 			c.OK()
@@ -282,14 +282,14 @@ func (c *client) confirm(word, name string) {
 
 // deliver sends +switch-master, if the client has subscribed to it.
 func (c *client) deliver(text string) {
-	if slices.Contains(c.channels, bus.SwitchChannel) {
+	if slices.Contains(c.channels, commands.SwitchChannel) {
 		c.Push(3)
-		c.bulks("message", bus.SwitchChannel, text)
+		c.bulks("message", commands.SwitchChannel, text)
 	}
 	for _, pattern := range c.patterns {
-		if glob.Match([]byte(pattern), []byte(bus.SwitchChannel), false) {
+		if glob.Match([]byte(pattern), []byte(commands.SwitchChannel), false) {
 			c.Push(4)
-			c.bulks("pmessage", pattern, bus.SwitchChannel, text)
+			c.bulks("pmessage", pattern, commands.SwitchChannel, text)
 		}
 	}
 }

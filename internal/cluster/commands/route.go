@@ -1,4 +1,4 @@
-package bus
+package commands
 
 import (
 	"strconv"
@@ -7,6 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/command/route"
 
 	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
@@ -17,27 +18,32 @@ type redirectSettings struct {
 	PubsubShardWhenDown bool // cluster-allow-pubsubshard-when-down
 }
 
-func (b *Bus) redirects() redirectSettings {
-	c := b.opt.Config
+func (cl *Cluster) redirects() redirectSettings {
+	c := cl.opt.Config
 	return redirectSettings{Endpoint: c.ClusterPreferredEndpointType.Get(),
 		ReadsWhenDown: c.ClusterAllowReadsWhenDown.Get(), PubsubShardWhenDown: c.ClusterAllowPubsubshardWhenDown.Get()}
 }
 
 // router decides, by one view, where a command's slot is served.
 type router struct {
-	b *Bus
-	v *model.View
+	cl *Cluster
+	v  *model.View
 }
 
 const (
 	errUnbound  = "CLUSTERDOWN Hash slot not served"
 	errDown     = "CLUSTERDOWN The cluster is down"
 	errDownRead = "CLUSTERDOWN The cluster is down and only accepts read commands"
-	errNoLead   = "CLUSTERDOWN The other primaries have not confirmed this one yet (cluster-safe-writes)"
 	errGiven    = "CLUSTERDOWN The slot belongs to another node, which has not answered yet"
 	errBehind   = "CLUSTERDOWN This primary has restarted with older data than its replica has. See cluster_state_reason in CLUSTER INFO"
 	errTryAgain = "TRYAGAIN Multiple keys request during rehashing of slot"
 )
+
+// Router implements bus.Clients.
+func (cl *Cluster) Router(v *model.View) bus.Router { return &router{cl, v} }
+
+// View implements bus.Router.
+func (r *router) View() *model.View { return r.v }
 
 // Unserved implements route.Router.
 func (r *router) Unserved(slot uint16) bool { return !r.v.NoRedirect && r.v.Owner(int(slot)) == nil }
@@ -46,10 +52,10 @@ func (r *router) Unserved(slot uint16) bool { return !r.v.NoRedirect && r.v.Owne
 func (r *router) Route(q *route.Query) string {
 	v, slot := r.v, int(q.Slot)
 	if v.Safe.Stuck && !q.Shard && r.inShard(slot) {
-		return notLeading(v)
+		return bus.NotLeading(v)
 	}
 	if q.LeaseOver && (v.NoRedirect || v.Safe.On && !q.Shard) {
-		if why := r.b.whyLeaseOver(v); why != "" && v.Safe.On {
+		if why := r.cl.bus.WhyLeaseOver(v); why != "" && v.Safe.On {
 			return "CLUSTERDOWN " + why
 		}
 		return errDown
@@ -57,7 +63,7 @@ func (r *router) Route(q *route.Query) string {
 	if v.NoRedirect {
 		return ""
 	}
-	set := r.b.redirects()
+	set := r.cl.redirects()
 	owner, me := v.Owner(slot), v.Myself()
 	if owner == nil {
 		return errUnbound
@@ -104,10 +110,10 @@ func (r *router) Route(q *route.Query) string {
 	}
 	moving := target != nil || importing || other != nil || draining
 	if (importing || draining) && (q.Asking || q.Migrate) && isPrimary && v.Safe.Holds() && !v.Safe.Leads && !q.Shard {
-		return notLeading(v)
+		return bus.NotLeading(v)
 	}
 	if moving && q.Migrate && isPrimary {
-		r.b.keepSlots()
+		r.cl.bus.KeepSlots()
 		return ""
 	}
 	if moving && (!draining || q.Asking) && q.CrossDB {
@@ -140,7 +146,7 @@ func (r *router) Route(q *route.Query) string {
 			return errTryAgain
 		}
 		if q.Write {
-			r.b.keepSlots()
+			r.cl.bus.KeepSlots()
 		}
 		return ""
 	}
@@ -148,50 +154,42 @@ func (r *router) Route(q *route.Query) string {
 		return ""
 	}
 	if owner == me && !q.Shard && v.Safe.Given(slot) {
-		if r.b.opt.Engine.SlotShut(q.Slot) {
+		if r.cl.opt.Engine.SlotShut(q.Slot) {
 			return route.Later
 		}
 		return errGiven
 	}
 	if owner == me {
 		if v.Safe.On && !v.Safe.Leads && !q.Shard {
-			return notLeading(v)
+			return bus.NotLeading(v)
 		}
 		if q.Write && v.Fresh(slot) {
-			r.b.keepSlots()
+			r.cl.bus.KeepSlots()
 		}
 		return ""
 	}
 	// A Sentinel client may have been sent here by a node that had not heard of the failover yet. It
 	// does not understand MOVED, and asks again only when it connects.
-	q.HangUp = plain && r.b.demoted.Load()
+	q.HangUp = plain && r.cl.demoted.Load()
 	return r.redirect("MOVED", slot, owner, q, set)
 }
 
 // inShard reports whether a slot belongs to this node's shard.
 func (r *router) inShard(slot int) bool {
-	slots := shardSlots(r.v)
+	slots := r.v.ShardSlots()
 	return slots != nil && slots.Has(slot)
 }
 
-// notLeading returns the error of a primary that safe writes keep from serving.
-func notLeading(v *model.View) string {
-	if v.Safe.Refusal != "" {
-		return "CLUSTERDOWN " + v.Safe.Refusal
-	}
-	return errNoLead
-}
-
 func (r *router) redirect(kind string, slot int, to *model.NodeView, q *route.Query, set redirectSettings) string {
-	var b strings.Builder
-	b.WriteString(kind)
-	b.WriteByte(' ')
-	b.WriteString(strconv.Itoa(slot))
-	b.WriteByte(' ')
-	b.WriteString(endpoint(to, q.LocalIP, set.Endpoint))
-	b.WriteByte(':')
-	b.WriteString(strconv.Itoa(int(clientPort(to, q.TLS))))
-	return b.String()
+	var out strings.Builder
+	out.WriteString(kind)
+	out.WriteByte(' ')
+	out.WriteString(strconv.Itoa(slot))
+	out.WriteByte(' ')
+	out.WriteString(endpoint(to, q.LocalIP, set.Endpoint))
+	out.WriteByte(':')
+	out.WriteString(strconv.Itoa(int(clientPort(to, q.TLS))))
+	return out.String()
 }
 
 // endpoint returns the address of a node that clients are given. localIP is the address

@@ -1,11 +1,10 @@
-package bus
+package commands
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
 
-	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -33,20 +32,20 @@ type slotStat struct {
 }
 
 // slotStats runs CLUSTER SLOT-STATS.
-func slotStats(b *Bus, c *command.Ctx) {
+func slotStats(cl *Cluster, c *command.Ctx) {
 	a := c.ArgsFrom(2)
 	switch {
 	case a.Is("slotsrange") && len(c.Argv) == 5:
-		b.slotStatsRange(c)
+		cl.slotStatsRange(c)
 	case a.Is("orderby"):
-		b.slotStatsOrder(c)
+		cl.slotStatsOrder(c)
 	default:
 		c.SubSyntax()
 	}
 }
 
 // slotStatsRange handles SLOTSRANGE: the slots from first to last.
-func (b *Bus) slotStatsRange(c *command.Ctx) {
+func (cl *Cluster) slotStatsRange(c *command.Ctx) {
 	first, ok := parseSlot(c, c.Arg(3))
 	if !ok {
 		return
@@ -59,11 +58,11 @@ func (b *Bus) slotStatsRange(c *command.Ctx) {
 		c.Error(fmt.Sprintf("ERR Start slot number %d is greater than end slot number %d", first, last))
 		return
 	}
-	b.replySlotStats(c, b.statsOf(first, last))
+	cl.replySlotStats(c, cl.statsOf(first, last))
 }
 
 // slotStatsOrder handles ORDERBY: slots sorted by a metric, and by number if equal.
-func (b *Bus) slotStatsOrder(c *command.Ctx) {
+func (cl *Cluster) slotStatsOrder(c *command.Ctx) {
 	metric := slices.IndexFunc(slotMetrics[:], func(name string) bool { return command.Word(c.Arg(3), name) })
 	if metric < 0 || !slices.Contains(enabledMetrics(c), metric) {
 		c.Error("ERR Unrecognized sort metric for ORDERBY.")
@@ -102,24 +101,24 @@ func (b *Bus) slotStatsOrder(c *command.Ctx) {
 		}
 		args = args[n:]
 	}
-	stats := b.statsOf(0, store.Slots-1)
+	stats := cl.statsOf(0, store.Slots-1)
 	slices.SortStableFunc(stats, func(x, y slotStat) int {
 		if desc {
 			x, y = y, x
 		}
 		return cmp.Compare(x.values[metric], y.values[metric])
 	})
-	b.replySlotStats(c, stats[:min(int(limit), len(stats))])
+	cl.replySlotStats(c, stats[:min(int(limit), len(stats))])
 }
 
 // statsOf returns the statistics of the slots from first to last that belong to the node's
 // shard.
-func (b *Bus) statsOf(first, last int) (stats []slotStat) {
-	own := shardSlots(b.View())
+func (cl *Cluster) statsOf(first, last int) (stats []slotStat) {
+	own := cl.bus.View().ShardSlots()
 	for slot := own.Next(first); slot >= 0 && slot <= last; slot = own.Next(slot + 1) {
 		s := slotStat{slot: slot}
-		s.values[0] = int64(b.opt.Engine.Store.SlotKeys(uint16(slot)))
-		if u := b.opt.Engine.SlotUsage(slot); u != nil {
+		s.values[0] = int64(cl.opt.Engine.Store.SlotKeys(uint16(slot)))
+		if u := cl.opt.Engine.SlotUsage(slot); u != nil {
 			s.values[1] = u.Nanos.Load() / 1000
 			s.values[2] = u.In.Load()
 			s.values[3] = u.Out.Load()
@@ -129,7 +128,7 @@ func (b *Bus) statsOf(first, last int) (stats []slotStat) {
 	return stats
 }
 
-func (b *Bus) replySlotStats(c *command.Ctx, stats []slotStat) {
+func (cl *Cluster) replySlotStats(c *command.Ctx, stats []slotStat) {
 	metrics := enabledMetrics(c)
 	c.Array(len(stats))
 	for _, s := range stats {
@@ -141,14 +140,4 @@ func (b *Bus) replySlotStats(c *command.Ctx, stats []slotStat) {
 			c.Int(s.values[i])
 		}
 	}
-}
-
-// shardSlots returns the slots of the node's own shard: its primary's, if it is a replica
-// of a known one.
-func shardSlots(v *model.View) *model.SlotSet {
-	me := v.Myself()
-	if p := v.Node(me.Primary); p != nil {
-		return p.Slots
-	}
-	return me.Slots
 }

@@ -1,4 +1,4 @@
-package bus
+package commands
 
 import (
 	"cmp"
@@ -12,27 +12,27 @@ import (
 )
 
 // infoCommand runs CLUSTER INFO.
-func infoCommand(b *Bus, c *command.Ctx) { c.Verbatim("txt", b.InfoText()) }
+func infoCommand(cl *Cluster, c *command.Ctx) { c.Verbatim("txt", cl.InfoText()) }
 
 // InfoText returns what CLUSTER INFO prints.
-func (b *Bus) InfoText() string { return stats.Lines(b, stats.ClusterInfo) }
+func (cl *Cluster) InfoText() string { return stats.Lines(cl, stats.ClusterInfo) }
 
-// Collect implements stats.Source. b is nil in standalone mode.
-func (b *Bus) Collect(s *stats.Set) {
+// Collect implements stats.Source. cl is nil in standalone mode.
+func (cl *Cluster) Collect(s *stats.Set) {
 	if s.Begin(stats.Clients) {
 		links := 0
-		if b != nil {
-			links, _ = b.LinkMemory()
+		if cl != nil {
+			links, _ = cl.bus.LinkMemory()
 		}
 		s.Gauge("cluster_connections", stats.Int(links), "Connections of the cluster bus.")
 	}
-	if b != nil && s.Begin(stats.ClusterInfo) {
-		b.collectClusterInfo(s)
+	if cl != nil && s.Begin(stats.ClusterInfo) {
+		cl.collectClusterInfo(s)
 	}
 }
 
-func (b *Bus) collectClusterInfo(s *stats.Set) {
-	v := b.Current()
+func (cl *Cluster) collectClusterInfo(s *stats.Set) {
+	v := cl.bus.Current()
 	var assigned, ok, pfail, fail int
 	for _, o := range v.Owners {
 		if o == model.NoSlotOwner {
@@ -48,7 +48,7 @@ func (b *Bus) collectClusterInfo(s *stats.Set) {
 			ok++
 		}
 	}
-	refusal := cmp.Or(v.SafeRefusal(), b.whyLeaseOver(v))
+	refusal := cmp.Or(v.SafeRefusal(), cl.bus.WhyLeaseOver(v))
 	s.Gauge("cluster_state", stats.State(v.State == model.StateOK && refusal == "", "ok", "fail"), "1 if the cluster is ok.")
 	if reason := cmp.Or(refusal, v.Reason); reason != "" {
 		s.Text("cluster_state_reason", reason)
@@ -69,30 +69,26 @@ func (b *Bus) collectClusterInfo(s *stats.Set) {
 			state = "waiting"
 		}
 		s.Text("cluster_safe_writes", state)
-		if safe.Holds() && safe.Leads && b.opt.Engine.Gate(engine.GateMinReplicas) {
+		if safe.Holds() && safe.Leads && cl.opt.Engine.Gate(engine.GateMinReplicas) {
 			s.Text("cluster_safe_reason", insync.ReadOnlyReason)
 		}
 		s.Gauge("cluster_safe_members", stats.Int(len(safe.Must)), "Size of the in-sync set.")
 		s.Counter("cluster_safe_gaps", stats.Uint(uint64(safe.Gaps)), "Times that the shard may have lost acknowledged writes.")
 	}
-	b.collectVoters(s, v)
+	cl.collectVoters(s, v)
 	s.Gauge("cluster_my_epoch", stats.Uint(v.Myself().ConfigEpoch), "The epoch of this node's slots.")
 	if v.ClusterID != 0 {
 		s.Text("cluster_id", fmt.Sprintf("%016x", v.ClusterID))
 	}
-	if logins := b.opt.Logins; logins != nil && logins.UsesPasswords() && b.opt.Config.BusIsOpen() {
+	if logins := cl.opt.Logins; logins != nil && logins.UsesPasswords() && cl.opt.Config.BusIsOpen() {
 		s.Text("cluster_bus_warning", "clients need a password, but anyone who reaches the bus port can join")
 	}
-	s.Gauge("cluster_config_save_status", stats.State(b.unsaved.Load() == nil, "ok", "err"), "1 if the last attempt to save nodes.conf succeeded.")
-	b.sent.collectMessages(s, "sent")
-	b.received.collectMessages(s, "received")
-	s.Counter("total_cluster_links_buffer_limit_exceeded", stats.Int(b.limitHits.Load()), "Links closed because of cluster-link-sendbuf-limit.")
-	if !b.opt.Engine.Env.Valkey {
-		b.collectMigration(s)
+	cl.bus.CollectCounters(s)
+	if !cl.opt.Engine.Env.Valkey {
+		cl.collectMigration(s)
 		return
 	}
-	b.sent.collectBytes(s, "sent")
-	b.received.collectBytes(s, "received")
+	cl.bus.CollectBytes(s)
 	nodes, voters := failing(v, model.FlagPFail)
 	s.Gauge("cluster_nodes_pfail", stats.Int(nodes), "Nodes that may have failed.")
 	s.Gauge("cluster_voting_nodes_pfail", stats.Int(voters), "Primaries with slots that may have failed.")
@@ -102,10 +98,10 @@ func (b *Bus) collectClusterInfo(s *stats.Set) {
 }
 
 // collectMigration adds the fields of CLUSTER INFO that Redis has for atomic slot migration.
-func (b *Bus) collectMigration(s *stats.Set) {
-	tasks, trims := 0, &b.opt.Engine.Trims
-	if b.opt.Tasks != nil {
-		tasks = b.opt.Tasks.ActiveTasks()
+func (cl *Cluster) collectMigration(s *stats.Set) {
+	tasks, trims := 0, &cl.opt.Engine.Trims
+	if cl.opt.Tasks != nil {
+		tasks = cl.opt.Tasks.ActiveTasks()
 	}
 	completed := trims.Completed.Load() // first, so that it is never ahead of started
 	started := trims.Started.Load()
@@ -118,9 +114,15 @@ func (b *Bus) collectMigration(s *stats.Set) {
 	s.Counter("cluster_slot_migration_stats_active_trim_cancelled", stats.Int(0), "Always 0, because a trim runs to its end.")
 }
 
-// LinkMemory returns the number of links and the bytes that wait to be sent on them.
-func (b *Bus) LinkMemory() (n int, bytes int64) {
-	b.links.mu.Lock()
-	defer b.links.mu.Unlock()
-	return len(b.links.m), b.links.queued.Load()
+// failing returns how many nodes have a flag, and how many of these have a vote.
+func failing(v *model.View, flag model.Flags) (nodes, voters int) {
+	for _, n := range v.Nodes {
+		if n.Flags.Has(flag) {
+			nodes++
+			if n.Flags.Has(model.FlagPrimary) && !n.Slots.Empty() {
+				voters++
+			}
+		}
+	}
+	return nodes, voters
 }

@@ -1,4 +1,4 @@
-package bus
+package commands
 
 import (
 	"math"
@@ -7,11 +7,9 @@ import (
 	"github.com/skeindb/skein/internal/command"
 )
 
-func eventsCommand(b *Bus, c *command.Ctx) { ReplyEvents(b.opt.Events, c) }
-
-// ReplyEvents runs CLUSTER EVENTS: it returns the entries of a journal after an id, oldest
+// replyEvents runs CLUSTER EVENTS: it returns the entries of a journal after an id, oldest
 // first. It needs no bus, because a standalone server has events too.
-func ReplyEvents(j *journal.Journal, c *command.Ctx) {
+func replyEvents(j *journal.Journal, c *command.Ctx) {
 	after, count := int64(0), int64(100)
 	a := c.ArgsFrom(2)
 	for a.More() {

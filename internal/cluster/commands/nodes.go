@@ -1,4 +1,4 @@
-package bus
+package commands
 
 import (
 	"bytes"
@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
 	"github.com/skeindb/skein/internal/command"
@@ -16,39 +15,16 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// status returns the view that commands use, so that a client that reads of a promotion
-// here is served at once, and the part that changes with every message.
-func (b *Bus) status() (*model.View, []model.NodeStatus) {
-	v := b.Current()
-	var st []model.NodeStatus
-	for {
-		block := b.blocked.Load()
-		if block.reply() != nil {
-			last := make([]model.NodeStatus, len(v.Nodes))
-			for i, n := range v.Nodes {
-				last[i] = block.status[n.ID]
-			}
-			return v, last
-		}
-		if b.callUnless(block.begun, untilRun, func(m *cluster.Machine, now model.Times) { st = m.NodeStatus(now, v) }) {
-			return v, st
-		}
-		if block.reply() == nil {
-			return v, make([]model.NodeStatus, len(v.Nodes)) // the bus is not running: it has no pings to report
-		}
-	}
-}
-
 // nodesCommand runs CLUSTER NODES.
-func nodesCommand(b *Bus, c *command.Ctx) {
+func nodesCommand(cl *Cluster, c *command.Ctx) {
 	conn := engine.SessionOf(c).Conn()
-	c.Verbatim("txt", b.NodesText(conn.TLS(), conn.LocalIP()))
+	c.Verbatim("txt", cl.NodesText(conn.TLS(), conn.LocalIP()))
 }
 
 // NodesText returns the node table as CLUSTER NODES prints it, for a client with or without
 // TLS that connected to localIP.
-func (b *Bus) NodesText(tls bool, localIP string) string {
-	v, st := b.status()
+func (cl *Cluster) NodesText(tls bool, localIP string) string {
+	v, st := cl.bus.Status()
 	var out strings.Builder
 	for i := range v.Nodes {
 		out.WriteString(nodeLine(v, i, st[i], tls, localIP))
@@ -90,8 +66,8 @@ func nodeLine(v *model.View, i int, st model.NodeStatus, tls bool, localIP strin
 	return string(line)
 }
 
-func replicasCommand(b *Bus, c *command.Ctx) {
-	v, st := b.status()
+func replicasCommand(cl *Cluster, c *command.Ctx) {
+	v, st := cl.bus.Status()
 	id, ok := model.ParseID(c.Arg(2))
 	n := (*model.NodeView)(nil)
 	if ok {
@@ -117,14 +93,10 @@ func replicasCommand(b *Bus, c *command.Ctx) {
 }
 
 // linksCommand runs CLUSTER LINKS.
-func linksCommand(b *Bus, c *command.Ctx) {
-	var st []model.LinkStatus
-	if b.callForClient(untilRun, func(m *cluster.Machine, now model.Times) { st = m.LinkStatus(now, nil) }) != nil {
-		if err := b.blocked.Load().reply(); err != nil {
-			c.Error(err.Error())
-		} else {
-			c.Array(0) // the bus is not running
-		}
+func linksCommand(cl *Cluster, c *command.Ctx) {
+	st, err := cl.bus.Links()
+	if err != nil {
+		c.Error(err.Error())
 		return
 	}
 	c.Array(len(st))
@@ -133,13 +105,8 @@ func linksCommand(b *Bus, c *command.Ctx) {
 		if s.Link.Inbound() {
 			direction = "from"
 		}
-		n, size := 0, 0
-		if l := b.links.get(s.Link); l != nil {
-			n, size = l.pending()
-			s.Created = l.born // the machine's comes from two clocks, and wavers
-		}
 		events := "r"
-		if n > 0 {
+		if s.QueuedMessages > 0 {
 			events = "rw"
 		}
 		c.Map(6)
@@ -152,9 +119,9 @@ func linksCommand(b *Bus, c *command.Ctx) {
 		c.BulkString("events")
 		c.BulkString(events)
 		c.BulkString("send-buffer-allocated")
-		c.Int(int64(size))
+		c.Int(int64(s.QueuedBytes))
 		c.BulkString("send-buffer-used")
-		c.Int(int64(size))
+		c.Int(int64(s.QueuedBytes))
 	}
 }
 
@@ -162,10 +129,10 @@ func linksCommand(b *Bus, c *command.Ctx) {
 func byID(a, b *model.NodeView) int { return bytes.Compare(a.ID[:], b.ID[:]) }
 
 // slotsCommand runs CLUSTER SLOTS.
-func slotsCommand(b *Bus, c *command.Ctx) {
-	v := b.Current()
+func slotsCommand(cl *Cluster, c *command.Ctx) {
+	v := cl.bus.Current()
 	s := engine.SessionOf(c)
-	set := b.redirects()
+	set := cl.redirects()
 	replicas := map[model.NodeID][]*model.NodeView{}
 	for _, n := range v.Nodes {
 		if !n.Primary.IsZero() && n.HasOffset && !n.Flags.Has(model.FlagFail) {
@@ -235,10 +202,10 @@ func slotsNode(c *command.Ctx, n *model.NodeView, s *engine.Session, set redirec
 }
 
 // shardsCommand runs CLUSTER SHARDS.
-func shardsCommand(b *Bus, c *command.Ctx) {
-	v, st := b.status()
+func shardsCommand(cl *Cluster, c *command.Ctx) {
+	v, st := cl.bus.Status()
 	s := engine.SessionOf(c)
-	set := b.redirects()
+	set := cl.redirects()
 	var order []model.NodeID
 	shards := map[model.NodeID][]int{}
 	for i, n := range v.Nodes {

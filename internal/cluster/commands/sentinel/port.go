@@ -13,7 +13,7 @@ import (
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster/bus"
+	"github.com/skeindb/skein/internal/cluster/commands"
 )
 
 const (
@@ -26,11 +26,11 @@ const (
 
 // Options are what a Port needs from its node.
 type Options struct {
-	Bus    *bus.Bus
-	Config *config.Config
-	Log    *slog.Logger
-	Budget *connlimit.Budget  // may be nil
-	TLS    func() *tls.Config // for the node's clients
+	Cluster *commands.Cluster
+	Config  *config.Config
+	Log     *slog.Logger
+	Budget  *connlimit.Budget  // may be nil
+	TLS     func() *tls.Config // for the node's clients
 	// Protected reports whether the node admits only clients on this machine.
 	Protected func() bool
 	// AnyoneMayFailOver reports whether the client port allows SENTINEL FAILOVER without a login.
@@ -91,7 +91,7 @@ func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn, 
 	defer ticket.Leave()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	c := &client{Port: p, raw: conn, events: make(chan string, maxEvents), secure: p.Bus.SentinelsUseTLS()}
+	c := &client{Port: p, raw: conn, events: make(chan string, maxEvents), secure: p.Cluster.SentinelsUseTLS()}
 	context.AfterFunc(ctx, func() { c.raw.Close() })
 	defer p.leave(c)
 	refusal := p.admit(c)

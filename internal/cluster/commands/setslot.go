@@ -1,0 +1,219 @@
+package commands
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+const (
+	errSetSlotForm = "ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP"
+	errSetSlotRole = "ERR Please use SETSLOT only with masters."
+	errNoReplicas  = "NOREPLICAS Not enough good replicas to write."
+	errTimeoutInt  = "ERR timeout is not an integer or out of range"
+
+	// setSlotTimeout is how long replicas may take to acknowledge a SETSLOT, in
+	// milliseconds.
+	setSlotTimeout = 2000
+)
+
+// setSlot runs CLUSTER SETSLOT. A primary whose replicas can execute the command lets them
+// do so first. If the primary then fails, its successor knows which slots are open, or that
+// one has a new owner.
+func setSlot(cl *Cluster, c *command.Ctx) {
+	s := engine.SessionOf(c)
+	if s.IsPrimary() {
+		cl.followSetSlot(c)
+		return
+	}
+	v := cl.bus.View()
+	me := v.Myself()
+	cmd, rest, errText := parseSetSlot(c.Argv)
+	switch replica := me.Flags.Has(model.FlagReplica); {
+	case replica && errText == "" && lastSlotGiven(v, cmd):
+		c.OK()
+		return
+	case replica:
+		c.Error(errSetSlotRole)
+		return
+	case errText != "":
+		c.Error(errText)
+		return
+	}
+	if cl.opt.Tasks != nil {
+		if errText := cl.opt.Tasks.InTask(cmd.Slot); errText != "" {
+			c.Error(errText)
+			return
+		}
+	}
+	opens := cmd.Action == model.SlotMigrating || cmd.Action == model.SlotImporting
+	if opens && c.Env.Valkey && cl.opt.Moving != nil {
+		if errText := cl.opt.Moving(); errText != "" {
+			c.Error(errText)
+			return
+		}
+	}
+	if v.Safe.On && cmd.Action == model.SlotImporting && cl.opt.Engine.Store.SlotHidden(uint16(cmd.Slot)) {
+		c.Error("ERR Slot " + strconv.Itoa(cmd.Slot) + " is being imported.")
+		return
+	}
+	if err := cl.bus.CheckSetSlot(cmd, c.MayBlock); err != nil {
+		cl.refuseSetSlot(c, cmd, err)
+		return
+	}
+	if opens && c.Env.Valkey && cmd.Node == me.ID.String() {
+		c.Error("ERR Target node is myself")
+		return
+	}
+	timeout, errText := setSlotWait(rest)
+	if errText != "" {
+		c.Error(errText)
+		return
+	}
+	if v.Safe.On && cmd.Action == model.SlotNode {
+		replyOK(c, cl.bus.HandSlot(cmd, time.Duration(timeout)*time.Millisecond, c.MayBlock))
+		return
+	}
+	if v.Safe.Idle && cmd.Action == model.SlotImporting && c.MayBlock && me.Flags.Has(model.FlagPrimary) {
+		cl.bus.PrepareImport()
+	}
+	r := cl.opt.Repl
+	n := r.SlotReplicas()
+	// A primary that gives its last slot away becomes a replica when the new owner's claim
+	// arrives. That ends the wait for its replicas, which learn of the move from the same
+	// claim.
+	last := cmd.Action == model.SlotNode && cmd.Node != me.ID.String() && me.Slots != nil && me.Slots.Len() == 1 && me.Slots.Has(cmd.Slot)
+	if n == 0 || last {
+		cl.applySetSlot(c, cmd)
+		return
+	}
+	if cl.opt.Engine.Gate(engine.GatePauseWrite | engine.GatePauseAll) {
+		c.Error(errNoReplicas) // the offset must not change: one of them is taking over
+		return
+	}
+	stream := resp.AppendCommand(nil, c.Argv...)
+	if !c.MayBlock { // a transaction goes on without waiting for the replicas
+		r.Append(stream)
+		cl.applySetSlot(c, cmd)
+		return
+	}
+	r.Confirm(s, stream, n, timeout, func(ok bool, late func() bool) {
+		if !ok {
+			c.Error(errNoReplicas)
+			return
+		}
+		cl.applySetSlot(c, cmd)
+		if late() {
+			r.Append(stream)
+		}
+	})
+}
+
+// lastSlotGiven reports whether cmd gives away what was this node's last slot, and the new owner's
+// claim came first and has made this node a replica.
+func lastSlotGiven(v *model.View, cmd model.SetSlot) bool {
+	owner := v.Owner(cmd.Slot)
+	return cmd.Action == model.SlotNode && v.Myself().Flags.Has(model.FlagReplica) && owner != nil && owner.ID.String() == cmd.Node
+}
+
+// applySetSlot carries out cmd and replies.
+func (cl *Cluster) applySetSlot(c *command.Ctx, cmd model.SetSlot) {
+	if _, err := cl.bus.AdminFor(cmd, c.MayBlock); err != nil {
+		cl.refuseSetSlot(c, cmd, err)
+		return
+	}
+	c.OK()
+}
+
+// refuseSetSlot replies to a SETSLOT that the state machine has refused. The machine may know of a
+// claim that the view does not show yet, so the view must catch up first: redis-cli takes "only
+// with masters" to mean that the slot has moved.
+func (cl *Cluster) refuseSetSlot(c *command.Ctx, cmd model.SetSlot, refusal error) {
+	if cmd.Action == model.SlotNode && c.MayBlock && cl.bus.AwaitView() == nil && lastSlotGiven(cl.bus.View(), cmd) {
+		c.OK()
+		return
+	}
+	c.Error(refusal.Error())
+}
+
+// followSetSlot executes the primary's SETSLOT. The acknowledgement of the stream promises
+// that it is in nodes.conf; there is nobody to send an error to.
+func (cl *Cluster) followSetSlot(c *command.Ctx) {
+	cmd, _, errText := parseSetSlot(c.Argv)
+	if errText != "" {
+		return
+	}
+	cl.bus.FollowSetSlot(cmd)
+}
+
+// parseSetSlot reads CLUSTER SETSLOT slot action [node] and returns what follows, TIMEOUT
+// ms or nothing, in rest. errText is the error reply if the form is wrong.
+func parseSetSlot(argv [][]byte) (cmd model.SetSlot, rest [][]byte, errText string) {
+	slot, ok := command.ParseSlot(argv[2])
+	if !ok {
+		return cmd, nil, command.ErrBadSlot
+	}
+	cmd.Slot = slot
+	rest = argv[4:]
+	switch action := argv[3]; {
+	case command.Word(action, "stable"):
+		cmd.Action = model.SlotStable
+	case len(rest) == 0:
+		return cmd, nil, errSetSlotForm
+	case command.Word(action, "migrating"):
+		cmd.Action = model.SlotMigrating
+	case command.Word(action, "importing"):
+		cmd.Action = model.SlotImporting
+	case command.Word(action, "node"):
+		cmd.Action = model.SlotNode
+	default:
+		return cmd, nil, errSetSlotForm
+	}
+	if cmd.Action != model.SlotStable {
+		cmd.Node, rest = string(rest[0]), rest[1:]
+	}
+	if len(rest) > 2 || len(rest) > 0 && !command.Word(rest[0], "timeout") {
+		return cmd, nil, errSetSlotForm
+	}
+	return cmd, rest, ""
+}
+
+// setSlotWait reads TIMEOUT ms, or nothing.
+func setSlotWait(args [][]byte) (ms int64, errText string) {
+	switch len(args) {
+	case 0:
+		return setSlotTimeout, ""
+	case 1:
+		return 0, "ERR Missing timeout value"
+	}
+	ms, ok := command.ParseInt(args[1])
+	switch {
+	case !ok:
+		return 0, errTimeoutInt
+	case ms < 0:
+		return 0, command.ErrTimeoutNeg
+	}
+	return ms, ""
+}
+
+// refuseCopies runs CLUSTER REFUSECOPIES: copies of keys that were sent with an older ticket do not
+// become keys here any more.
+func refuseCopies(cl *Cluster, c *command.Ctx) {
+	slot, ok := command.ParseInt(c.Arg(2))
+	ticket, ok2 := command.ParseInt(c.Arg(3))
+	switch {
+	case !ok || !ok2:
+		c.Error(command.ErrNotInteger)
+		return
+	case slot < 0 || slot >= store.Slots:
+		c.Error("ERR Invalid slot")
+		return
+	}
+	c.Env.Copies.Admit(uint16(slot), uint64(ticket))
+	c.OK()
+}
