@@ -49,7 +49,7 @@ func (a *Archive) Expire(ctx context.Context, c Contents, d Decision, now Time, 
 			err = a.Remove(ctx, id, marks...)
 		case ripe || delay == 0:
 			if len(deleted) == 0 && d.successor != nil {
-				if err := a.checkSuccessor(ctx, d.successor); err != nil {
+				if err := a.checkKept(ctx, d); err != nil {
 					return nil, err
 				}
 			}
@@ -66,11 +66,30 @@ func (a *Archive) Expire(ctx context.Context, c Contents, d Decision, now Time, 
 	return deleted, nil
 }
 
-// checkSuccessor reads the last snapshots of a backup that is about to replace older ones.
-func (a *Archive) checkSuccessor(ctx context.Context, b *Backup) error {
+// checkKept reads the last snapshots of the backups that justify deleting older ones: the successor,
+// and as many others as it takes to find Policy.Keep intact ones.
+func (a *Archive) checkKept(ctx context.Context, d Decision) (problems error) {
+	needed := d.keep
+	for _, b := range slices.Backward(d.kept) {
+		if needed <= 0 && b.Backup != d.successor {
+			continue
+		}
+		if err := a.checkLastSnapshots(ctx, b.Backup); err == nil {
+			needed -= b.copies
+		} else if problems = errors.Join(problems, err); b.Backup == d.successor {
+			return fmt.Errorf("older backups are kept, because backup %s, which would replace them, cannot be read: %w", b.ID, err)
+		}
+	}
+	if needed > 0 {
+		return fmt.Errorf("older backups are kept, because fewer than %d newer ones (--keep) can be read: %w", d.keep, problems)
+	}
+	return nil
+}
+
+func (a *Archive) checkLastSnapshots(ctx context.Context, b *Backup) error {
 	for _, s := range b.LastSnapshots() {
 		if err := a.Check(ctx, b.ID, s.File); err != nil {
-			return fmt.Errorf("older backups are kept, because backup %s, which would replace them, cannot be read: %w", b.ID, err)
+			return err
 		}
 	}
 	return nil

@@ -2,9 +2,7 @@ package archive
 
 import (
 	"cmp"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -25,13 +23,6 @@ func (p Policy) Delay() time.Duration {
 	return min(cmp.Or(p.Period, longest), longest)
 }
 
-// Drop is a fall in the number of keys, of all shards or of one, to less than half. The source may have lost its data.
-type Drop struct {
-	Before, After Time
-	Had, Has      int64
-	Slots         string // of the shard, if it is only one
-}
-
 // Decision is what a policy allows to delete.
 type Decision struct {
 	Delete []string        // the IDs of whole backups
@@ -41,6 +32,14 @@ type Decision struct {
 	Until Time
 	// successor has the newest state from before the period, and so replaces the backups to be deleted.
 	successor *Backup
+	// kept has the backups that count towards Policy.Keep, newest first.
+	kept []keptBackup
+	keep int
+}
+
+type keptBackup struct {
+	*Backup
+	copies int
 }
 
 // Decide applies the policy to backups in the order of Contents.
@@ -49,14 +48,14 @@ type Decision struct {
 // it would have been just before, until two periods have passed. Data whose size keeps swinging is
 // therefore kept for about three periods, and not for ever.
 func (p Policy) Decide(backups []*Backup, now Time) Decision {
-	d := Decision{Cutoff: map[string]Time{}}
+	d := Decision{Cutoff: map[string]Time{}, keep: p.Keep}
 	full := slices.DeleteFunc(slices.Clone(backups), (*Backup).mayLackData)
 	if p.Period == 0 || len(full) == 0 {
 		return d
 	}
 	if !p.AcceptFewerKeys {
-		if d.Drop = firstDrop(backups, now.Add(-p.Period).Add(-p.Period)); d.Drop != nil {
-			now, d.Until = min(now, d.Drop.Before), d.Drop.After.Add(p.Period).Add(p.Period)
+		if d.Drop, d.Until = p.pendingDrop(backups, now); d.Drop != nil {
+			now = min(now, d.Drop.Before)
 		}
 	}
 	cutoff := now.Add(-p.Period)
@@ -70,7 +69,8 @@ func (p Policy) Decide(backups []*Backup, now Time) Decision {
 			d.Cutoff[b.ID] = p.cutoffIn(b, cutoff)
 		}
 		if b.From <= now && slices.Contains(full, b) {
-			copies += b.generations(cutoff, now)
+			n := b.generations(cutoff, now)
+			copies, d.kept = copies+n, append(d.kept, keptBackup{b, n})
 			if d.successor == nil && b.From <= cutoff {
 				d.successor = b
 			}
@@ -109,43 +109,4 @@ func (b *Backup) generations(from, to Time) int {
 		n = min(n, byShard[shard])
 	}
 	return max(n, 1)
-}
-
-// leastShardKeys is the size below which a single shard may halve by chance.
-const leastShardKeys = 20
-
-// firstDrop returns the first drop that was seen after since, or nil.
-func firstDrop(backups []*Backup, since Time) *Drop {
-	var counts []count
-	for _, b := range backups {
-		for _, c := range b.counts() {
-			c.atLeast = b.mayLackData()
-			counts = append(counts, c)
-		}
-	}
-	slices.SortStableFunc(counts, func(x, y count) int { return cmp.Compare(x.time, y.time) })
-	var last count
-	for _, c := range counts {
-		if c.atLeast {
-			if c.total > last.total {
-				last.time, last.total = c.time, c.total
-			}
-			continue
-		}
-		if c.time > since {
-			if 2*c.total < last.total {
-				return &Drop{last.time, c.time, last.total, c.total, ""}
-			}
-			for _, slots := range slices.Sorted(maps.Keys(c.bySlots)) {
-				if had, has := last.bySlots[slots], c.bySlots[slots]; had >= leastShardKeys && 2*has < had {
-					return &Drop{last.time, c.time, had, has, strings.TrimSuffix(slots, ",")}
-				}
-			}
-		}
-		if c.bySlots == nil {
-			c.bySlots = last.bySlots
-		}
-		last = c
-	}
-	return nil
 }

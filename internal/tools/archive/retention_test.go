@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"io"
 	"strconv"
 	"strings"
 	"testing"
@@ -37,7 +36,12 @@ func TestRetentionOfSingleBackups(t *testing.T) {
 		{"the newest state before the period stays", "1:9 2:9 3:9 15:9 16:9", 1, false, "2 1"},
 		{"a minimum number stays", "1:9 2:9 3:9 50:9", 3, false, "1"},
 		{"empty backups delete nothing", "1:9 2:9 3:9 50:0 55:0 60:0 69:0", 1, false, ""},
-		{"until a further period has passed", "1:9 2:9 50:0 65:0 71:0", 1, false, "2 1"},
+		{"until a further period has passed", "1:9 2:9 50:0 56:0 65:0 71:0", 1, false, "50 2 1"},
+		{"a second outage does not use up that period", "1:9 2:9 50:0 200:0 201:0 209:0", 3, false, ""},
+		{"but the period after it does", "1:9 2:9 50:0 200:0 205:0 211:0", 3, false, "50 2 1"},
+		{"a gradual fall counts", "1:100 4:70 7:45 10:30 13:20 16:12 19:8", 1, false, ""},
+		{"also in one shard", "1:900+100 4:900+70 7:900+45 16:900+30", 1, false, ""},
+		{"a slow decline does not", "1:100 11:80 21:64 31:51 41:41", 1, false, "21 11 1"},
 		{"or an operator confirms", "1:9 2:9 3:9 50:0", 1, true, "2 1"},
 		{"one empty shard is enough", "1:50+50+50 2:50+50+50 50:50+0+50", 1, false, ""},
 		{"partial backups delete nothing", "1:9 2:9 30:9p 40:9p 60:9p", 2, false, ""},
@@ -102,24 +106,33 @@ func TestStalledBackupKeepsAWholePeriod(t *testing.T) {
 }
 
 func TestDamagedBackupDoesNotReplaceOlderOnes(t *testing.T) {
-	for _, state := range []string{"intact", "damaged", "missing"} {
-		w, backups := newWriter(t), singles("1:9 2:9")
-		f, err := w.a.Write(t.Context(), backups[1].Place(), "shard-1", ".rdb", func(dst io.Writer) error {
-			_, err := io.WriteString(dst, "keys")
-			return err
-		})
-		w.check(err)
-		backups[1].Snapshots[0].File = f
-		switch state {
-		case "damaged":
-			w.m.files["2/"+f.Name][0]++
-		case "missing":
-			delete(w.m.files, "2/"+f.Name)
+	for _, tt := range []struct {
+		damaged, missing string
+		keep             int
+		deletes          bool
+	}{
+		{keep: 3, deletes: true},
+		{damaged: "2", keep: 1},
+		{missing: "2", keep: 1},
+		{damaged: "8", keep: 3},
+		{missing: "9", keep: 3},
+		{damaged: "9", keep: 2, deletes: true},
+	} {
+		w, backups := newWriter(t), singles("1:9 2:9 8:9 9:9")
+		for _, b := range backups {
+			f, err := w.a.WriteBytes(t.Context(), b.Place(), "shard-1", ".rdb", []byte("keys"))
+			w.check(err)
+			switch b.Snapshots[0].File = f; b.ID {
+			case tt.damaged:
+				w.m.files[b.ID+"/"+f.Name][0]++
+			case tt.missing:
+				delete(w.m.files, b.ID+"/"+f.Name)
+			}
 		}
-		d := Policy{Period: time.Hour, Keep: 1}.Decide(backups, hour(9))
+		d := Policy{Period: 5 * time.Hour, Keep: tt.keep}.Decide(backups, hour(9))
 		deleted, err := w.a.Expire(t.Context(), Contents{Backups: backups}, d, hour(9), 0)
-		if intact := state == "intact"; (len(deleted) == 1) != intact || (err == nil) != intact {
-			t.Errorf("%s: deleted %q, error %v", state, deleted, err)
+		if (len(deleted) == 1) != tt.deletes || (err == nil) != tt.deletes {
+			t.Errorf("%+v: deleted %q, error %v", tt, deleted, err)
 		}
 	}
 }
