@@ -106,6 +106,10 @@ func (r *Repl) sync(c *command.Ctx) {
 // set to send.
 func (r *Repl) maySync(c *command.Ctx) bool {
 	if f := r.follower.Load(); f != nil && f.linkState() != linkConnected {
+		// This replica may have the last copy of its shard, and a cluster that is down refuses reads.
+		if f.linkState() != linkSync && r.wantsBackup(engine.SessionOf(c)) {
+			return true
+		}
 		c.Error(errNoPrimaryLink)
 		return false
 	}
@@ -125,6 +129,14 @@ func (r *Repl) maySync(c *command.Ctx) bool {
 		return false
 	}
 	return true
+}
+
+// wantsBackup reports whether a connection asks only for a snapshot, and will never serve its data.
+func (r *Repl) wantsBackup(s *engine.Session) bool {
+	p, ok := s.Link.Replica.(*peer)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return ok && p.observer && p.rdbOnly
 }
 
 func (r *Repl) startFull(c *command.Ctx, p *peer, psync bool) {

@@ -32,7 +32,7 @@ func (r *Repl) sendFiltered(p *peer) {
 			if p.rdbOnly {
 				return
 			}
-			if at, err = r.beginStream(); err != nil {
+			if at, err = r.beginStream(false); err != nil {
 				return
 			}
 			rd = r.log.Attach(at.Offset)

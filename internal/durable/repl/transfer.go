@@ -212,7 +212,7 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 	var at *rdb.ReplInfo
 	var states string
 	r.log.Cut(func() {
-		if at, err = r.beginStream(); err != nil {
+		if at, err = r.beginStream(r.onlyBackupsWait()); err != nil {
 			return
 		}
 		imports := r.data.SlotImports.Save()
@@ -341,10 +341,12 @@ func (r *Repl) makeSnapshot(s *Settings) error {
 
 // beginStream makes sure that changes are logged from here on, and returns the place at which
 // a new replica's stream begins. Call it only within a cut. It fails on a replica that has lost
-// its link, or its place in the primary's history, since the request was accepted.
-func (r *Repl) beginStream() (*rdb.ReplInfo, error) {
-	if f := r.follower.Load(); f != nil && f.linkState() != linkConnected {
-		return nil, errNoPlace
+// its link, or its place in the primary's history, since the request was accepted. A backup needs no link.
+func (r *Repl) beginStream(forBackup bool) (*rdb.ReplInfo, error) {
+	if f := r.follower.Load(); f != nil {
+		if state := f.linkState(); state == linkSync || state != linkConnected && !forBackup {
+			return nil, errNoPlace
+		}
 	}
 	if r.e.Store.Incomplete() {
 		return nil, store.ErrIncomplete
@@ -357,6 +359,13 @@ func (r *Repl) beginStream() (*rdb.ReplInfo, error) {
 	}
 	r.log.Reselect()
 	return at, nil
+}
+
+// onlyBackupsWait reports whether the next snapshot is for backups alone. See maySync.
+func (r *Repl) onlyBackupsWait() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !slices.ContainsFunc(r.peers, func(p *peer) bool { return p.state == peerWaitStart && !(p.observer && p.rdbOnly) })
 }
 
 // disconnect closes the replicas that the snapshot is for, which ends a walk that waits for them.
