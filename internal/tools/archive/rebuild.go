@@ -12,6 +12,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 )
 
 // ErrNoCheckpoint says that a manifest cannot be rebuilt.
@@ -141,6 +142,24 @@ func (a *Archive) checkLatest(ctx context.Context, b *Backup) error {
 		b.Damage = append(b.Damage, fmt.Errorf("backup %s is %w: its newest manifests are missing", b.ID, ErrDamaged))
 	}
 	return err
+}
+
+// CheckIncomplete fails if the files of a backup without a manifest suggest that it had one. The names of
+// format 1 do not tell, so they count as a loss.
+func (a *Archive) CheckIncomplete(ctx context.Context, id string) error {
+	names, err := a.storage.List(ctx, id, Filter{})
+	hadManifest := slices.ContainsFunc(names, func(name string) bool {
+		n := parseName(name)
+		return !n.unfinished && (n.seq != 0 || n.kind == kindCheckpoint || name == manifestDir)
+	})
+	expired := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, expiredPrefix) })
+	if err != nil || !hadManifest || expired {
+		return err
+	}
+	if _, err := a.Peek(ctx, id); !errors.Is(err, ErrNoManifest) { // a running backup has just written its first
+		return err
+	}
+	return fmt.Errorf("backup %s has no manifest, and none can be rebuilt. skein restore reads its shard-*.rdb.zst as files; if you do not need them, delete its folder", id)
 }
 
 // Repair saves the manifest of a backup that has Damage. The backup is never continued after that, so

@@ -42,6 +42,7 @@ cannot be replayed.`,
 		}
 		for _, id := range c.Incomplete {
 			out.Linef("Backup %s has no manifest, and was not checked.", id)
+			all = errors.Join(all, a.CheckIncomplete(ctx, id))
 		}
 		return all
 	})
