@@ -14,7 +14,7 @@ type Watcher struct {
 	single  map[string]bool // by ID
 }
 
-// Latest returns the manifest without its older history, or nil if there is no backup of all shards.
+// Latest returns the manifest without its older history, or nil if there is no backup with current data of all shards.
 // It fails if a backup that began later cannot be read, because a restore may then refuse to choose.
 func (w *Watcher) Latest(ctx context.Context) (*Backup, error) {
 	ids, err := w.Archive.ids(ctx)
@@ -33,7 +33,7 @@ func (w *Watcher) Latest(ctx context.Context) (*Backup, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if single[id] = !b.Continuous; b.MissingSlots == "" {
+		if single[id] = !b.Continuous; b.MissingSlots == "" && !b.Detached {
 			found, current = append(found, b), current || b.To <= TimeOf(time.Now())
 		}
 	}

@@ -49,7 +49,7 @@ type Backup struct {
 
 	// MissingSlots is set in a partial backup, which lacks the shards that were down.
 	MissingSlots string `json:"missing_slots,omitempty"`
-	// Detached is set if the source was a replica without a link to its primary, so its data may be older than To.
+	// Detached is set if a shard was copied from a replica without a link to its primary, so its data may be older than To.
 	Detached bool `json:"detached,omitempty"`
 	// LiveKeys is the number of keys that the servers reported shortly before To, if they did.
 	LiveKeys *int64 `json:"live_keys,omitempty"`
@@ -236,7 +236,7 @@ func (b *Backup) Caveats() (texts []string) {
 		texts = append(texts, "the backup is partial: it lacks slots "+b.MissingSlots+", whose primaries did not answer")
 	}
 	if b.Detached {
-		texts = append(texts, "the backup is of a replica without a link to its primary, so the data may be older than the backup")
+		texts = append(texts, "the backup has data from a replica without a link to its primary, and that data may be older than the backup")
 	}
 	for _, err := range b.Damage {
 		texts = append(texts, fmt.Sprintf("%v. The other files show which times are restorable; run skein backup repair", err))

@@ -51,7 +51,7 @@ With --follow the command keeps running and archives every change, so that
 	fs.IntVar(&r.Retain.Keep, "keep", archive.DefaultKeep, "with --retain, "+keepUsage)
 	commit := fs.String("commit-interval", "", "with --follow, save the changes once in this `period` (default 500ms, or 1s for S3)")
 	idle := fs.String("idle-interval", "", "with --follow, the `period` between two commits while nothing changes (default: --commit-interval, and at least 20s for S3)")
-	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "if a shard is down, save the others without waiting for it, and exit with 0")
+	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "do not wait for a primary that is down, and exit with 0 even if its shard cannot be saved")
 	cmd.MarkFlagsMutuallyExclusive("follow", "allow-partial")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var errs [4]error

@@ -187,6 +187,9 @@ func (c *committer) take() {
 			b.Streams = append(b.Streams, archive.Stream{Shard: s.shard, Node: s.addr, ReplID: s.id, Offset: s.offset})
 		}
 	}
+	for _, o := range r.orphans {
+		b.Streams = append(b.Streams, o.Stream)
+	}
 	for ; len(r.spans) > 0; r.spans = r.spans[1:] {
 		s := r.spans[0]
 		if slices.ContainsFunc(s.marks, func(m *mark) bool { return !m.reached && m.s.retired }) {
@@ -209,6 +212,7 @@ func (c *committer) take() {
 		for _, v := range views {
 			missing = missing.Without(v.Slots)
 		}
+		missing = missing.Union(r.divided)
 		b.MissingSlots, b.From, b.Gaps = missing.String(), b.To, nil // earlier times may lack other slots
 	}
 	r.mu.Unlock()

@@ -34,31 +34,54 @@ func detached(info map[string]string) bool {
 	return info["master_link_status"] == "down" && info["master_sync_in_progress"] != "1"
 }
 
-// saveDetached backs up a replica whose primary is down, and which may hold the last copy of the data.
-// Such a server refuses PSYNC. But its data stands still, so SCAN and DUMP give one point in time.
+// saveDetached backs up a standalone replica whose primary is down.
 func (c *committer) saveDetached(ctx context.Context) error {
 	r, b := c.r, c.b
-	conn, err := r.login.Open(ctx, r.seed)
+	snap, at, err := r.copyReplica(ctx, b.Place(), r.seed, 1)
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
-	info, err := conn.Info()
-	if err != nil {
-		return fmt.Errorf("%s: INFO: %w", r.seed, err)
-	} else if client.KeyspaceTotal(info, "keys") == 0 {
-		return fmt.Errorf("%s is a replica that has no keys and no link to its primary; name another server", r.seed)
-	}
-	snap := archive.Snapshot{Shard: 1, Node: r.seed, Time: r.time(), Dialect: archive.DialectOf(info), Keys: map[int]int64{}}
-	snap.File, err = r.archive.Write(ctx, b.Place(), "shard-1", ".rdb", func(w io.Writer) error { return dumpAll(conn, info, &snap, w) })
-	if err != nil {
-		return fmt.Errorf("copy the keys of %s, a replica without a link to its primary: %w", r.seed, err)
-	}
 	all := archive.AllSlots()
-	b.Detached, b.Shards, b.Snapshots = true, 1, []archive.Snapshot{snap}
-	b.Streams = []archive.Stream{{Shard: 1, Node: r.seed, ReplID: info["master_replid"]}}
+	b.Detached, b.Shards, b.Snapshots, b.Streams = true, 1, []archive.Snapshot{snap}, []archive.Stream{at}
 	c.extend(&span{from: snap.Time, to: r.time(), parts: []archive.Part{{Shard: 1, Slots: all.String()}}})
 	return c.commit(ctx, time.Now(), true)
+}
+
+// copyReplica saves a snapshot of a replica whose primary is down, and which may hold the last copy of the data.
+// Redis, Valkey and older releases then refuse PSYNC. But the data stands still, so SCAN and DUMP give one point in time.
+func (r *recorder) copyReplica(ctx context.Context, place archive.Place, addr string, shard int) (snap archive.Snapshot, at archive.Stream, err error) {
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	conn, err := r.login.Open(ctx, addr)
+	if err != nil {
+		return snap, at, err
+	}
+	info, err := conn.Info()
+	if err != nil {
+		return snap, at, fmt.Errorf("%s: INFO: %w", addr, err)
+	} else if client.KeyspaceTotal(info, "keys") == 0 {
+		return snap, at, fmt.Errorf("%s is a replica that has no keys and no link to its primary", addr)
+	}
+	at = archive.Stream{Shard: shard, Node: addr, ReplID: info["master_replid"], Offset: (&answer{info: info}).number("master_repl_offset")}
+	snap = archive.Snapshot{Shard: shard, Node: addr, Time: r.time(), Dialect: archive.DialectOf(info), Keys: map[int]int64{}}
+	body, err := r.requestSnapshot(ctx, &stream{}, &snap, at.ReplID, at.Offset)
+	write := func(w io.Writer) error { return survey(io.TeeReader(body, w), &snap) }
+	if err != nil {
+		write, err = func(w io.Writer) error { return dumpAll(conn, info, &snap, w) }, nil
+		if r.cluster {
+			_, err = conn.Ask(askTime, "READONLY")
+		}
+	}
+	if err == nil {
+		snap.File, err = r.archive.Write(ctx, place, "shard-"+strconv.Itoa(shard), ".rdb", write)
+	}
+	if reply, ok := errors.AsType[replyError](err); ok && reply.Code() == "CLUSTERDOWN" {
+		err = fmt.Errorf("%w; run CONFIG SET cluster-allow-reads-when-down yes on that replica, and repeat the backup", err)
+	}
+	if err != nil {
+		err = fmt.Errorf("copy the keys of %s, a replica without a link to its primary: %w", addr, err)
+	}
+	return snap, at, err
 }
 
 // dumpAll writes the functions and keys of a server as an RDB. It fails if they change meanwhile.

@@ -49,8 +49,8 @@ func (r *recorder) sources(answers []*answer) (sources, owners []*answer, err er
 			sources = append(sources, a)
 		}
 	}
-	if len(sources) == 0 {
-		return nil, nil, errors.New("no primary answers")
+	if len(sources) == 0 && (len(r.orphans) == 0 || len(answers) == 0) {
+		return nil, nil, errNoPrimary
 	}
 	for _, a := range answers {
 		for _, n := range a.nodes {
@@ -67,13 +67,16 @@ func (r *recorder) sources(answers []*answer) (sources, owners []*answer, err er
 			}
 		}
 	}
-	if !slices.ContainsFunc(owners, func(a *answer) bool { return a != nil }) {
+	if len(r.orphans) == 0 && !slices.ContainsFunc(owners, func(a *answer) bool { return a != nil }) {
 		return nil, nil, noSlots(sources[0].addr)
 	}
 	return sources, owners, nil
 }
 
-var errShardDown = errors.New("does not answer as the primary of slot")
+var (
+	errShardDown = errors.New("does not answer as the primary of slot")
+	errNoPrimary = errors.New("no primary answers")
+)
 
 var inTransit = &answer{}
 

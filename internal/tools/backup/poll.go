@@ -98,8 +98,11 @@ func (p *poller) run(ctx context.Context) {
 		switch {
 		case err == nil:
 			good = time.Now()
-		case !r.Follow && errors.Is(err, errShardDown) && (time.Since(good) > patience || r.AllowPartial && time.Since(good) > 2*pollWait):
-			r.out.Linef("Warning: %v. Saving the other shards.", err)
+		case !r.Follow && !r.partial && (errors.Is(err, errShardDown) || errors.Is(err, errNoPrimary)) && (time.Since(good) > patience || r.AllowPartial && time.Since(good) > 2*pollWait):
+			r.out.Linef("Warning: %v. Saving what the other nodes have.", err)
+			if r.saveOrphans(ctx, answers); errors.Is(err, errNoPrimary) && len(r.orphans) == 0 {
+				r.fail(err)
+			}
 			r.mu.Lock()
 			r.partial, good = true, time.Now()
 			r.mu.Unlock()
@@ -333,8 +336,12 @@ func (r *recorder) observe(ctx context.Context, answers []*answer, began time.Ti
 		return err
 	}
 	r.retainStreams(sources)
+	if r.partial {
+		r.noteDivided(sources)
+	}
 	// The margin keeps the times of all units up to the polled offsets before the end of the span.
 	if s := r.layouter.add(now.Add(time.Millisecond), sources, owners); s != nil {
+		r.addOrphans(s)
 		r.spans = append(r.spans, s)
 	}
 	return nil

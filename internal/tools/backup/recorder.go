@@ -116,6 +116,8 @@ type recorder struct {
 	failing   bool          // the last commit has failed
 	partial   bool          // shards that do not answer are left out
 	skipped   archive.Slots // of such shards
+	divided   archive.Slots // that were being moved to or from such shards
+	orphans   []orphan      // such shards that were copied from a replica
 	streams   []*stream
 	shards    int
 	buffer    []byte // records that are not written yet

@@ -290,10 +290,76 @@ func TestBackupOfAReplicaWhosePrimaryIsDown(t *testing.T) {
 	replica := replicaOf(t, primary)
 	primary.Kill()
 	eventually(t, "the link to break", func() bool { return strings.Contains(do(t, replica, "INFO"), "link_status:down") })
+	do(t, replica, "ACL SETUSER default -psync") // other servers refuse PSYNC in this state
 	must(t, Command(nil), replica.Addr(), dir)
 	target, out := restored(t, dir)
 	wantText(t, out, "without a link")
 	wantText(t, do(t, target, "PEXPIRETIME a")+do(t, target, "HGET h f")+do(t, target, "SELECT 3", "JSON.GET j"), "4000000000000v[1]")
+	wantText(t, must(t, Command(nil), "metrics", dir), "skein_backup_last_restorable_age_seconds +Inf")
+}
+
+func TestBackupOfClusterReplicasWhosePrimariesAreDown(t *testing.T) {
+	t.Parallel()
+	for _, down := range []string{"a", "a b"} {
+		t.Run(down, func(t *testing.T) {
+			t.Parallel()
+			c, dir := skeintest.Cluster(t, 2, 1, skeintest.Settings{"cluster-replica-no-failover": "yes"}), t.TempDir()
+			owners, replica := map[string]*skeintest.Node{"a": c.Owner("a"), "b": c.Owner("b")}, c.Owner("a").Replicas()[0]
+			for key, owner := range owners {
+				do(t, owner, "SET "+key+" 1", "WAIT 1 0")
+			}
+			for key := range strings.FieldsSeq(down) {
+				owners[key].Kill()
+			}
+			c.Advance(time.Minute)
+			wantText(t, do(t, replica, "CLUSTER INFO"), "cluster_state:fail")
+			wantText(t, must(t, Command(nil), "--allow-partial", replica.Addr(), dir), "2 shards")
+			must(t, Command(nil), "verify", dir)
+			target, out := restored(t, dir)
+			wantText(t, out, "without a link")
+			wantText(t, target.Keys(), "[a b]")
+		})
+	}
+}
+
+func TestRestoreOfAStaleReplicaNamesTheBackupWithNewerData(t *testing.T) {
+	t.Parallel()
+	primary, dir := skeintest.Server(t), t.TempDir()
+	do(t, primary, "SET a old")
+	replica := replicaOf(t, primary)
+	do(t, replica, "CONFIG SET masteruser nobody masterauth wrong", "CLIENT KILL TYPE master")
+	eventually(t, "the link to break", func() bool { return strings.Contains(do(t, replica, "INFO"), "link_status:down") })
+	do(t, primary, "SET a new")
+	must(t, Command(nil), primary.Addr(), dir)
+	newer := latest(t, dir).ID
+	must(t, Command(nil), replica.Addr(), dir)
+	_, out := restored(t, dir)
+	wantText(t, out, newer+" is further along")
+}
+
+func TestSlotOnItsWayToADeadPrimaryCountsAsMissing(t *testing.T) {
+	t.Parallel()
+	c, dir := skeintest.Cluster(t, 2, 0), t.TempDir()
+	alive, dead := c.Owner("b"), c.Owner("a")
+	do(t, dead, "CLUSTER SETSLOT 7 IMPORTING "+do(t, alive, "CLUSTER MYID"))
+	do(t, alive, "CLUSTER SETSLOT 7 MIGRATING "+do(t, dead, "CLUSTER MYID"))
+	dead.Kill()
+	wantText(t, must(t, Command(nil), "--allow-partial", alive.Addr(), dir), "lacks slots 7")
+}
+
+func TestVerifyFailsIfAManifestCannotBeRebuilt(t *testing.T) {
+	t.Parallel()
+	source, dir := skeintest.Server(t), t.TempDir()
+	must(t, Command(nil), source.Addr(), dir)
+	other := filepath.Join(dir, "20200101T000000.000000Z")
+	for name, lost := range map[string]bool{"shard-1-a.0.rdb.zst": false, "shard-1-a.rdb.zst.1.tmp": false, "shard-1-a.7.rdb.zst": true, "shard-1-a.rdb.zst": true, "checkpoint-a.0.json.zst": true} {
+		if err := errors.Join(os.RemoveAll(other), os.Mkdir(other, 0o700), os.WriteFile(filepath.Join(other, name), nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := run(t.Context(), Command(nil), "verify", dir); (err != nil) != lost {
+			t.Errorf("with only %s: error %v", name, err)
+		}
+	}
 }
 
 func TestPartialBackup(t *testing.T) {
