@@ -178,3 +178,15 @@ func (c *Ctx) OnOff(arg []byte) (on, ok bool) {
 	c.Error(ErrSyntax)
 	return false, false
 }
+
+// HasWord reports whether an argument at position from or later is one of the words (see Word).
+func HasWord(argv [][]byte, from int, words ...string) bool {
+	for _, a := range argv[min(from, len(argv)):] {
+		for _, w := range words {
+			if Word(a, w) {
+				return true
+			}
+		}
+	}
+	return false
+}

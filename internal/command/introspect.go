@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -337,25 +338,8 @@ func PreciseFlags(s *Spec, argv [][]byte, f KeyFlags) KeyFlags {
 	if f&VariableFlags == 0 {
 		return f
 	}
-	has := func(from int, words ...string) bool {
-		for _, a := range argv[min(from, len(argv)):] {
-			for _, w := range words {
-				if Word(a, w) {
-					return true
-				}
-			}
-		}
-		return false
-	}
-	switch {
-	case s.Name == "set" && !has(3, "get") && has(3, "ifeq", "ifne", "ifdeq", "ifdne"):
-		return RW | Update
-	case s.Name == "set" && !has(3, "get"):
-		return OW | Update
-	case s.Name == "delex" && len(argv) == 2:
-		return RM | Delete
-	case s.Name == "bitfield" && !has(2, "set", "incrby"):
-		return RO | Access
+	if s.KeyUse != nil {
+		f = cmp.Or(s.KeyUse(argv), f)
 	}
 	return f &^ VariableFlags
 }

@@ -107,7 +107,7 @@ func ClaimArguments(specs []*Spec) {
 	for _, spec := range specs {
 		ClaimArguments(spec.Subs)
 		run := spec.Run
-		if run == nil || spec.Flags&Write == 0 || onlyDeletes[spec.Name] {
+		if run == nil || spec.Flags&Write == 0 || spec.Flags&OnlyDeletes != 0 {
 			continue
 		}
 		spec.Run = func(c *Ctx) {
@@ -122,8 +122,6 @@ func ClaimArguments(specs []*Spec) {
 		}
 	}
 }
-
-var onlyDeletes = map[string]bool{"del": true, "unlink": true, "getdel": true, "delifeq": true, "delex": true}
 
 // ErrOverMaxMemory is the reply to a command that asks for a value that maxmemory has no room for.
 const ErrOverMaxMemory = "OOM command not allowed when the requested size would exceed 'maxmemory'."

@@ -21,7 +21,7 @@ const (
 	Admin                             // @admin and @dangerous
 	PubSubFlag                        // about channels
 	NoScript                          // refused in scripts
-	Blocking                          // about channels
+	Blocking                          // may wait for a key
 	Loading                           // allowed while a data set is loaded
 	Stale                             // allowed on a replica whose data is stale
 	SkipMonitor                       // not shown to MONITOR
@@ -61,6 +61,76 @@ const (
 	// Subscribes: adds subscriptions. It waits for a script that uses undeclared keys, so that the
 	// client either gets all messages of that script or finds all of its writes.
 	Subscribes
+
+	// ShowsData: lacks ReadOnly, but reveals replicated data, which includes function libraries.
+	// With safe writes, its reply waits like that of a read.
+	ShowsData
+	// ShowsNoData: has ReadOnly as in Redis, but reveals no data, so its reply never waits.
+	ShowsNoData
+	// CountsKeys: only counts keys. On a replica that describes the node's own copy, like INFO, so the
+	// reply does not wait. Tools ask for it while the primary is down.
+	CountsKeys
+	// WritesCache: a read that may update a cache inside the value. It waits while writes are paused.
+	WritesCache
+	// OnlyDeletes: needs no memory, so it runs even if the heap is full.
+	OnlyDeletes
+
+	// AllowPaused: runs even during CLIENT PAUSE ALL.
+	AllowPaused
+	// AllowSubscribed: a RESP2 client may send it while it has subscriptions.
+	AllowSubscribed
+	// AllowRecovery: lacks Loading, but runs while a restarted primary compares its data with its replicas'.
+	AllowRecovery
+	// HealthCheck: gets BUSY, STUCK and MISCONF although it needs neither locks nor the disk, so that
+	// monitors notice these states. Internal connections may send it.
+	HealthCheck
+
+	// RepliesByPush: is answered with push messages, which CLIENT REPLY does not suppress.
+	RepliesByPush
+	// KeepsCaching: does not count as the next command after CLIENT CACHING.
+	KeepsCaching
+	// FromReplica: replicas send it on their replication link, so an unwanted reply does not close the link.
+	FromReplica
+
+	// NotQueued: runs at once inside MULTI.
+	NotQueued
+	// NoMultiInValkey: like NoMulti, but only in Valkey's dialect.
+	NoMultiInValkey
+	// DelimitsMulti: begins or ends a transaction.
+	DelimitsMulti
+	// RunsQueue: runs the queued commands, whose time is counted separately.
+	RunsQueue
+
+	// SelectsDB: its first argument becomes the connection's database.
+	SelectsDB
+	// AllDBs: acts on every database, so a user needs the right to all of them.
+	AllDBs
+	// LocksLate: may take any slot lock at a point where it can no longer give up with BUSY, so it first
+	// waits for running scripts. See also Spec.LocksLateIf.
+	LocksLate
+	// ChangesUsers: may change ACL users.
+	ChangesUsers
+	// SetsConfig: its arguments are pairs of a directive and its new value.
+	SetsConfig
+
+	// SyncsSlots: carries the protocol of atomic slot migration.
+	SyncsSlots
+	// TrimsSlots: deletes the keys of slots that the node does not own. A replica logs the deletions instead.
+	TrimsSlots
+	// SearchesShard: asks for one shard's part of a search (search.go).
+	SearchesShard
+	// RestoresFunctions: loads function libraries from a dump. The source of a slot migration may send it.
+	RestoresFunctions
+)
+
+// ChannelArgs says which arguments of a command are channels for which a user needs a right.
+type ChannelArgs uint8
+
+const (
+	NoChannels ChannelArgs = iota
+	FirstIsChannel
+	AllAreChannels
+	AllArePatterns
 )
 
 var flagNames = []struct {
@@ -121,6 +191,19 @@ type Spec struct {
 	// Says returns the flags that hold for a call, if its arguments say more than Flags: a
 	// script may declare that it writes nothing.
 	Says func(argv [][]byte) Flags
+	// LocksLateIf reports whether a call behaves as if the LocksLate flag were set.
+	LocksLateIf func(argv [][]byte) bool
+	// KeyUse returns what a call does to a key that has VariableFlags, or 0 for all that Keys lists.
+	KeyUse func(argv [][]byte) KeyFlags
+	// DBArgs returns the positions of the arguments that are numbers of databases. The caller must not
+	// change the result. A command with such arguments and no keys does not use the selected database.
+	DBArgs func(argv [][]byte) []int
+	// LeavesDB reports whether a call that runs in database db puts a key into another one.
+	LeavesDB func(argv [][]byte, db int) bool
+	// Secrets returns the range of arguments that MONITOR and the slow log hide. It may be empty, or
+	// reach past the last argument.
+	Secrets  func(argv [][]byte) (from, to int)
+	Channels ChannelArgs
 
 	// Derived by NewTable.
 	ID     int    // dense index, for statistics
@@ -130,6 +213,16 @@ type Spec struct {
 	first, last, step int  // key range, if a single key spec of the simple kind covers all keys
 	simple            bool // first, last and step are valid
 	count             int  // position of the number of keys, if a single key spec of that kind covers all
+}
+
+// ArgsAt returns a Spec.DBArgs for arguments at fixed positions.
+func ArgsAt(positions ...int) func([][]byte) []int {
+	return func([][]byte) []int { return positions }
+}
+
+// SecretFrom returns a Spec.Secrets that hides the argument at position first and all later ones.
+func SecretFrom(first int) func([][]byte) (from, to int) {
+	return func(argv [][]byte) (int, int) { return first, len(argv) }
 }
 
 // CallFlags returns the flags that hold for a call.

@@ -296,7 +296,7 @@ func (s *Server) table() *command.Table {
 	core := engine.Specs()
 	if compat.SubscribeDeniesOOM(s.Config.RedisVersion.Get()) {
 		for _, spec := range core {
-			if spec.Name == "subscribe" || spec.Name == "psubscribe" || spec.Name == "ssubscribe" {
+			if spec.Channels == command.AllAreChannels || spec.Channels == command.AllArePatterns {
 				spec.Flags |= command.DenyOOM
 			}
 		}

@@ -204,7 +204,7 @@ func internalRights(v *model.View, secret []byte) func(*command.Spec) bool {
 		return nil
 	}
 	return func(spec *command.Spec) bool {
-		return spec.Full == "cluster|syncslots" || oldSkein && spec.Full == "cluster|searchshard"
+		return spec.Flags&command.SyncsSlots != 0 || oldSkein && spec.Flags&command.SearchesShard != 0
 	}
 }
 

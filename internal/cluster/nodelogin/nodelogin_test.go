@@ -243,7 +243,7 @@ func TestInternalSecretNeedsAMemberThatUsesIt(t *testing.T) {
 	} {
 		v := &model.View{Secret: secret, Nodes: []*model.NodeView{{}, &tt.other}}
 		allows := nodelogin.InternalRights(v, secret[:])
-		if (allows != nil) != tt.login || tt.login && (!allows(&command.Spec{Full: "cluster|syncslots"}) || allows(&command.Spec{Full: "cluster|searchshard"}) != tt.search) {
+		if (allows != nil) != tt.login || tt.login && (!allows(&command.Spec{Flags: command.SyncsSlots}) || allows(&command.Spec{Flags: command.SearchesShard}) != tt.search) {
 			t.Errorf("beside %s, want a login: %v, searches: %v", tt.name, tt.login, tt.search)
 		}
 		if nodelogin.InternalRights(v, []byte("wrong")) != nil {

@@ -23,6 +23,10 @@ func (a *ACL) Specs() []*command.Spec {
 		return &command.Spec{Name: name, Group: command.Server, Since: since, Arity: arity, Flags: flags, Syntax: syntax,
 			Complexity: complexity, Summary: summary, Run: run}
 	}
+	secret := func(s *command.Spec) *command.Spec {
+		s.Secrets = command.SecretFrom(2)
+		return s
+	}
 	everywhere := func(s *command.Spec) *command.Spec {
 		s.Tips = []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
 		return s
@@ -34,12 +38,12 @@ func (a *ACL) Specs() []*command.Spec {
 			sub("whoami", "6.0.0", 2, anyone, "", "O(1)", "Returns the name under which the client is logged in.", whoami),
 			sub("users", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Lists the names of the users.", consistent(a.userNames)),
 			sub("list", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Lists the users with their rules.", consistent(a.list)),
-			sub("getuser", "6.0.0", 3, operator, "username", "O(N), N being the number of rules.", "Returns the rules of a user.", consistent(a.getUser)),
+			secret(sub("getuser", "6.0.0", 3, operator, "username", "O(N), N being the number of rules.", "Returns the rules of a user.", consistent(a.getUser))),
 			sub("genpass", "6.0.0", -2, anyone, "[bits]", "O(1)", "Generates a random password.", genPass),
 			sub("log", "6.0.0", -2, operator, "[operation: count | RESET]", "O(N), N being the number of entries.", "Lists recent commands and logins that the ACL denied.", a.showLog),
-			everywhere(sub("setuser", "6.0.0", -3, operator, "username [rule...]", "O(N), N being the number of rules.", "Creates a user, or changes its passwords and permissions.", a.setUser)),
-			everywhere(sub("deluser", "6.0.0", -3, operator, "username...", "O(N), N being the number of users given.", "Deletes users.", a.delUser)),
-			sub("load", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Reloads the users from the ACL file.", a.loadCommand),
+			everywhere(secret(sub("setuser", "6.0.0", -3, operator|command.ChangesUsers, "username [rule...]", "O(N), N being the number of rules.", "Creates a user, or changes its passwords and permissions.", a.setUser))),
+			everywhere(secret(sub("deluser", "6.0.0", -3, operator|command.ChangesUsers, "username...", "O(N), N being the number of users given.", "Deletes users.", a.delUser))),
+			sub("load", "6.0.0", 2, operator|command.ChangesUsers, "", "O(N), N being the number of users.", "Reloads the users from the ACL file.", a.loadCommand),
 			everywhere(sub("save", "6.0.0", 2, operator, "", "O(N), N being the number of users.", "Saves the users to the ACL file.", a.saveCommand)),
 			sub("dryrun", "7.0.0", -4, operator, "username command [arg...]", "O(1)", "Tells whether a user may run a command.", consistent(a.dryRun)),
 			sub("help", "6.0.0", 2, command.Session|command.Loading|command.Stale, "", "O(1)", "Describes the subcommands.", help),

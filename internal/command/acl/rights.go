@@ -390,22 +390,7 @@ func (r *Rights) mayEnter(c *engine.Call) (arg int, ok bool) {
 		n, ok := command.ParseInt(argv[i])
 		return int(n), ok && n >= 0 && n < int64(c.DBs)
 	}
-	var names []int
-	switch s.Full {
-	case "select":
-		names = []int{1}
-	case "swapdb":
-		names = []int{1, 2}
-	case "move":
-		names = []int{2}
-	case "copy":
-		for i := 3; i < len(argv); i++ {
-			if command.Word(argv[i], "db") {
-				i++
-				names = append(names, i)
-			}
-		}
-	case "flushall", "cluster|flushslot", "cluster|migrateslots", "cluster|cancelslotmigrations", "cluster|migration", "trimslots":
+	if s.Flags&command.AllDBs != 0 {
 		for db := range c.DBs {
 			if !may(db) {
 				return 0, false
@@ -413,12 +398,16 @@ func (r *Rights) mayEnter(c *engine.Call) (arg int, ok bool) {
 		}
 		return 0, true
 	}
+	var names []int
+	if s.DBArgs != nil {
+		names = s.DBArgs(argv)
+	}
 	for _, i := range names {
 		if db, ok := named(i); ok && !may(db) {
 			return i, false
 		}
 	}
-	return 0, r.ofData[s.ID>>6]&(1<<(s.ID&63)) == 0 || s.Full == "swapdb" || may(c.DB)
+	return 0, r.ofData[s.ID>>6]&(1<<(s.ID&63)) == 0 || s.DBArgs != nil && !s.HasKeys() || may(c.DB)
 }
 
 func (r *Rights) mayUse(key []byte, f command.KeyFlags) bool {
@@ -448,12 +437,12 @@ func (r *Rights) mayHear(name string, pattern bool) bool {
 // channelArgs returns the range of arguments that are channels for which a right is needed.
 // Unsubscribing needs none.
 func channelArgs(s *command.Spec, argv [][]byte) (from, to int, pattern bool) {
-	switch s.Full {
-	case "publish", "spublish":
+	switch s.Channels {
+	case command.FirstIsChannel:
 		return 1, 2, false
-	case "subscribe", "ssubscribe":
+	case command.AllAreChannels:
 		return 1, len(argv), false
-	case "psubscribe":
+	case command.AllArePatterns:
 		return 1, len(argv), true
 	}
 	return 0, 0, false

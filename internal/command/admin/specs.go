@@ -16,10 +16,10 @@ func (a *admin) specs() []*command.Spec {
 			Summary: "Commands about the node's configuration.",
 			Subs: []*command.Spec{
 				{Name: "get", Group: server, Since: "2.0.0", Arity: -3, Complexity: "O(N), N being the number of directives.",
-					Summary: "Returns the values of directives.", Syntax: "parameter...", Flags: operator, Run: a.configGet},
+					Summary: "Returns the values of directives.", Syntax: "parameter...", Flags: operator | command.AllowPaused, Run: a.configGet},
 				{Name: "set", Group: server, Since: "2.0.0", Arity: -4, Complexity: "O(N), N being the number of directives given.",
 					Summary: "Sets directives at run time. If one value is refused, none is changed.", Syntax: "{data: parameter value}...",
-					Flags: operator, Tips: allNodes, Run: a.configSet},
+					Flags: operator | command.SetsConfig, Tips: allNodes, Run: a.configSet},
 				{Name: "rewrite", Group: server, Since: "2.8.0", Arity: 2, Complexity: "O(1)",
 					Summary: "Writes the current values into the configuration file.", Flags: operator, Tips: allNodes, Run: a.configRewrite},
 				{Name: "resetstat", Group: server, Since: "2.0.0", Arity: 2, Complexity: "O(1)",
@@ -29,14 +29,14 @@ func (a *admin) specs() []*command.Spec {
 			}},
 		{Name: "debug", Group: server, Since: "1.0.0", Arity: -2, Complexity: "Depends on the subcommand.",
 			Summary: "Commands for debugging and testing the server.", Syntax: "",
-			Flags: operator&^command.Session | command.OwnLocks | command.Internal, Run: a.debug},
+			Flags: operator&^command.Session | command.OwnLocks | command.Internal | command.AllowPaused, LocksLateIf: debugLocksLate, Run: a.debug},
 		{Name: "time", Group: server, Since: "2.6.0", Arity: 1, Complexity: "O(1)", Summary: "Returns the node's time.",
 			Flags: anyone | command.Fast, Tips: random, Run: a.time},
 		{Name: "shutdown", Group: server, Since: "1.0.0", Arity: -1,
 			Complexity: "O(N) with the keys when the data set is saved, otherwise O(1).", Summary: "Stops the node, saving the data set first if so configured.",
 			Syntax: "[abort-selector: {save-selector-block: [save-selector: NOSAVE | SAVE] [NOW@7.0.0] [FORCE@7.0.0] [SAFE@9.0.0] [FAILOVER@9.0.0]} | ABORT@7.0.0]", Flags: operator | command.NoMulti | command.AllowBusy, Run: a.shutdown},
 		{Name: "lolwut", Group: server, Since: "5.0.0", Arity: -1, Complexity: "O(1)", Summary: "Shows a drawing and the version.",
-			Syntax: "[VERSION version:integer]", Flags: command.Session | command.ReadOnly | command.Fast, Run: a.lolwut},
+			Syntax: "[VERSION version:integer]", Flags: command.Session | command.ReadOnly | command.Fast | command.ShowsNoData, Run: a.lolwut},
 		{Name: "module", Group: server, Since: "4.0.0", Arity: -2, Complexity: "Depends on the subcommand.", Flags: command.Session,
 			Summary: "Commands about modules.",
 			Subs: []*command.Spec{
@@ -54,4 +54,9 @@ func (a *admin) specs() []*command.Spec {
 					Summary: "Describes the subcommands.", Flags: anyone, Run: moduleHelp},
 			}},
 	}
+}
+
+// debugLocksLate implements command.Spec.LocksLateIf.
+func debugLocksLate(argv [][]byte) bool {
+	return len(argv) > 1 && command.HasWord(argv[:2], 1, "sleep", "reload", "loadaof", "change-repl-id")
 }

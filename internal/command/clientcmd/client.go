@@ -16,7 +16,7 @@ func Specs() []*command.Spec {
 	const f = command.Session | command.NoScript | command.Loading | command.Stale
 	sub := func(name, since string, arity int, syntax, complexity, summary string, flags command.Flags, run func(*command.Ctx), tips ...string) *command.Spec {
 		return &command.Spec{Name: name, Group: command.Connection, Since: since, Arity: arity, Syntax: syntax, Complexity: complexity,
-			Summary: summary, Flags: f | flags, Tips: tips, Run: run}
+			Summary: summary, Flags: f | command.KeepsCaching | flags, Tips: tips, Run: run}
 	}
 	help := sub("help", "5.0.0", 2, "", "O(1)", "Describes the subcommands.", 0, clientHelp)
 	help.Flags &^= command.NoScript
@@ -46,13 +46,13 @@ func Specs() []*command.Spec {
 			sub("import-source", "8.1.0", 3, "<enabled: ON | OFF>", "O(1)", "Marks the connection as the source of an import (import-mode).", 0, clientImportSource),
 			sub("info", "6.2.0", 2, "", "O(1)", "Describes this connection.", 0, clientInfo, "nondeterministic_output"),
 			sub("kill", "2.4.0", -3, "<filter: old-format/ip:port | <new-format: "+strings.NewReplacer("] [", "] | [", "TYPES", "NORMAL | MASTER | PRIMARY | SLAVE | REPLICA | PUBSUB").Replace(killed+filters)+">...>",
-				"O(N) with the connections", "Closes connections.", admin|command.OwnLocks, clientKill),
+				"O(N) with the connections", "Closes connections.", admin|command.OwnLocks|command.AllowPaused, clientKill),
 			sub("list", "2.4.0", -2, listed+strings.Replace(filters, "TYPES", types, 1),
-				"O(N) with the connections", "Describes the connections.", admin, clientList, "nondeterministic_output"),
+				"O(N) with the connections", "Describes the connections.", admin|command.AllowPaused, clientList, "nondeterministic_output"),
 			sub("no-evict", "7.0.0", 3, "<enabled: ON | OFF>", "O(1)", "Exempts the connection from client eviction.", admin, clientNoEvict),
 			sub("no-touch", "7.2.0", 3, "<enabled: ON | OFF>", "O(1)", "Makes the connection's commands leave the access times of keys alone.", 0, clientNoTouch),
 			sub("pause", "3.0.0", -3, "timeout [mode@6.2.0: WRITE | ALL]", "O(1)", "Pauses the commands of clients for a given time.", admin|command.OwnLocks, clientPause),
-			sub("reply", "3.2.0", 3, "<action: ON | OFF | SKIP>", "O(1)", "Turns replies to this connection on or off.", 0, clientReply),
+			sub("reply", "3.2.0", 3, "<action: ON | OFF | SKIP>", "O(1)", "Turns replies to this connection on or off.", command.NoMultiInValkey, clientReply),
 			sub("setinfo", "7.2.0", 4, "<attr: LIB-NAME libname | LIB-VER libver>", "O(1)", "Sets the name or version of the client's library.", 0, clientSetInfo,
 				"request_policy:all_nodes", "response_policy:all_succeeded"),
 			sub("setname", "2.6.9", 3, "connection-name", "O(1)", "Names the connection.", 0, clientSetName,
@@ -61,7 +61,7 @@ func Specs() []*command.Spec {
 				"O(1). Some options may introduce additional complexity.", "Controls invalidation messages for client-side caching.", 0, withCache(tracking.Tracking)),
 			sub("trackinginfo", "6.2.0", 2, "", "O(1)", "Describes the connection's client-side caching.", 0, withCache(tracking.Info)),
 			sub("unblock", "5.0.0", -3, "client-id [unblock-type: TIMEOUT | ERROR]", "O(1)", "Ends another client's blocking command.", admin, clientUnblock),
-			sub("unpause", "6.2.0", 2, "", "O(N) with the commands held back", "Ends CLIENT PAUSE.", admin, clientUnpause),
+			sub("unpause", "6.2.0", 2, "", "O(N) with the commands held back", "Ends CLIENT PAUSE.", admin|command.AllowPaused, clientUnpause),
 		}}}
 }
 

@@ -27,27 +27,12 @@ const adviceNoReplicas = " With cluster-safe-writes a primary needs a replica th
 // EndEra drops the replies and messages that wait for confirmation. Any goroutine may call it.
 func (e *Engine) EndEra() { e.era.Add(1) }
 
-// inspectsData reports whether a command without the flag ReadOnly shows replicated data.
-// Libraries are such data, so FCALL does even if the function uses no key.
-func inspectsData(spec *command.Spec) bool {
-	if spec.Parent == nil {
-		return spec.UndeclaredKeys != nil && spec.Full == "fcall"
-	}
-	switch spec.Full {
-	case "cluster|getkeysinslot", "cluster|countkeysinslot", "cluster|slot-stats", "function|list", "function|dump", "function|stats":
-		return true
-	}
-	return false
-}
-
-// dataFlags returns the flags Write and ReadOnly of a command as far as it reveals data. The
-// number of a replica's keys describes that node's copy, like INFO, and tools ask for it while
-// the primary is down.
+// dataFlags returns the flags Write and ReadOnly of a command, corrected for the data that it really reveals.
 func dataFlags(spec *command.Spec, replica bool) command.Flags {
 	switch {
-	case spec.Full == "lolwut", replica && (spec.Full == "dbsize" || spec.Full == "cluster|countkeysinslot" || spec.Full == "cluster|slot-stats"):
+	case spec.Flags&command.ShowsNoData != 0, replica && spec.Flags&command.CountsKeys != 0:
 		return 0
-	case inspectsData(spec):
+	case spec.Flags&command.ShowsData != 0:
 		return command.ReadOnly
 	}
 	return spec.Flags & (command.ReadOnly | command.Write)

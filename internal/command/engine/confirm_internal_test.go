@@ -12,10 +12,10 @@ import (
 func TestCommandsThatShowDataWait(t *testing.T) {
 	parent := &command.Spec{}
 	for _, spec := range []*command.Spec{
-		{Full: "fcall", UndeclaredKeys: func(argv [][]byte) bool { panic("not called") }},
-		{Full: "function|stats", Parent: parent},
-		{Full: "cluster|slot-stats", Parent: parent},
-		{Full: "cluster|getkeysinslot", Parent: parent},
+		{Full: "fcall", Flags: command.ShowsData, UndeclaredKeys: func(argv [][]byte) bool { panic("not called") }},
+		{Full: "function|stats", Flags: command.ShowsData, Parent: parent},
+		{Full: "cluster|slot-stats", Flags: command.ShowsData, Parent: parent},
+		{Full: "cluster|getkeysinslot", Flags: command.ShowsData, Parent: parent},
 	} {
 		var direct, nested Session
 		direct.markTouched(&route.View{Safe: true}, spec)

@@ -164,7 +164,7 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 	if g&GateOOM != 0 && (f&command.DenyOOM != 0 || queue) {
 		return errOOM, false
 	}
-	if write || spec.Full == "ping" {
+	if write || spec.Flags&command.HealthCheck != 0 {
 		if g&GateMisconf != 0 && g&GateReplica == 0 {
 			if text := s.e.misconfText(); text != "" { // if "", the error has just been lifted
 				return text, false
@@ -185,7 +185,7 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 			return errReadOnly, false
 		}
 	}
-	if s.subscriber.Any() && s.out.Proto == 2 && !allowedSubscribed(spec) {
+	if s.subscriber.Any() && s.out.Proto == 2 && spec.Flags&command.AllowSubscribed == 0 {
 		return errSubContext1 + spec.Full + errSubContext2, false
 	}
 	if g&GateStale != 0 && f&command.Stale == 0 {
@@ -194,15 +194,15 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 	if g&(GateLoading|GateOtherData) != 0 && f&command.Loading == 0 || g&GateAsyncLoading != 0 && f&command.NoAsyncLoading != 0 {
 		return ErrLoading, false
 	}
-	if g&GateRecovery != 0 && f&command.Loading == 0 && spec.Full != "cluster|failover" {
+	if g&GateRecovery != 0 && f&command.Loading == 0 && spec.Flags&command.AllowRecovery == 0 {
 		return errRecovery, false
 	}
 	if g&(GatePauseAll|GatePauseWrite) != 0 && !s.multi.running {
-		may := write || f&command.MayReplicate != 0 || f&command.PubSubFlag != 0 && spec.Full == "publish" || spec.Full == "pfcount"
+		may := write || f&command.MayReplicate != 0 || spec.Flags&command.WritesCache != 0
 		if spec == s.e.exec {
 			may = s.multi.writes
 		}
-		if g&GatePauseAll != 0 && !neverPaused(spec) || g&GatePauseWrite != 0 && may {
+		if g&GatePauseAll != 0 && spec.Flags&command.AllowPaused == 0 || g&GatePauseWrite != 0 && may {
 			return "", true
 		}
 	}
@@ -213,22 +213,4 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 		return "", true
 	}
 	return "", false
-}
-
-// neverPaused reports whether a command works even during CLIENT PAUSE ALL, as those that
-// end it do.
-func neverPaused(spec *command.Spec) bool {
-	switch spec.Full {
-	case "client|unpause", "client|kill", "client|list", "info", "replconf", "psync", "sync", "cluster|nodes", "cluster|info", "config|get", "debug":
-		return true
-	}
-	return false
-}
-
-func allowedSubscribed(spec *command.Spec) bool {
-	switch spec.Full {
-	case "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe", "ping", "quit", "reset":
-		return true
-	}
-	return false
 }

@@ -19,11 +19,11 @@ func helloSpecs() []*command.Spec {
 	const f = command.Session | command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy
 	return []*command.Spec{
 		{Name: "hello", Group: command.Connection, Since: "6.0.0", Arity: -1, Complexity: "O(1)", Summary: "Selects the protocol version, optionally logs in, and describes the server.",
-			Syntax: "[arguments: protover [AUTH {auth: username password}] [SETNAME clientname]]", Flags: f, Run: helloRun},
+			Syntax: "[arguments: protover [AUTH {auth: username password}] [SETNAME clientname]]", Flags: f, Secrets: helloSecrets, Run: helloRun},
 		{Name: "auth", Group: command.Connection, Since: "1.0.0", Arity: -2, Complexity: "O(N) with the passwords of the user", Summary: "Logs in.",
-			Syntax: "[username@6.0.0] password", Flags: f, Run: authRun},
+			Syntax: "[username@6.0.0] password", Flags: f, Secrets: command.SecretFrom(1), Run: authRun},
 		{Name: "reset", Group: command.Connection, Since: "6.2.0", Arity: 1, Complexity: "O(1)", Summary: "Resets the connection to its initial state.",
-			Flags: f, Run: resetRun},
+			Flags: f | command.AllowSubscribed | command.NotQueued, Run: resetRun},
 	}
 }
 
@@ -223,4 +223,17 @@ func ValidName(name []byte) bool {
 		}
 	}
 	return true
+}
+
+// helloSecrets implements command.Spec.Secrets.
+func helloSecrets(argv [][]byte) (from, to int) {
+	for i := 2; i < len(argv); i++ {
+		switch {
+		case command.Word(argv[i], "auth"):
+			return i + 1, i + 3
+		case command.Word(argv[i], "setname"):
+			i++
+		}
+	}
+	return 0, 0
 }

@@ -97,11 +97,11 @@ func (s *Session) IsImport() bool { return s.shown.state.Load()>>16&specialImpor
 
 // gateImport does the work of gate for an import session.
 func (s *Session) gateImport(g uint32, spec *command.Spec) (refuse string, wait bool) {
-	f, functions := spec.Flags, s.special&specialFunctions != 0 && spec.Full == "function|restore"
+	f, functions := spec.Flags, s.special&specialFunctions != 0 && spec.Flags&command.RestoresFunctions != 0
 	switch {
-	case spec.Full == "cluster|syncslots" || spec.Full == "select":
+	case f&(command.SyncsSlots|command.SelectsDB) != 0:
 		return "", false
-	case !functions && (f&(command.Write|command.ReplicatedRead) == 0 && spec.Full != "pfcount" || len(s.ctx.Keys) == 0): // PFCOUNT updates a cache
+	case !functions && (f&(command.Write|command.ReplicatedRead|command.WritesCache) == 0 || len(s.ctx.Keys) == 0):
 		return errImportWhat, false
 	case g&GateReplica != 0:
 		return errReadOnly, false

@@ -68,7 +68,7 @@ func (s *Session) NeverLoggedIn() bool { return s.login.awaited.Load() }
 
 // gateInternal returns the error for a command that an internal connection may not run, or "".
 func (s *Session) gateInternal(spec *command.Spec) string {
-	if spec.Flags&command.NoAuth != 0 || spec.Full == "ping" || s.login.allows(spec) {
+	if spec.Flags&command.NoAuth != 0 || spec.Flags&command.HealthCheck != 0 || s.login.allows(spec) {
 		return ""
 	}
 	s.e.Stats.DeniedCommand.Add(1)

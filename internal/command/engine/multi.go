@@ -85,17 +85,12 @@ func (s *Session) runSpecial(p *planned) (done bool) {
 	if s.special&specialMulti == 0 {
 		return false
 	}
-	switch p.spec.Full {
-	case "exec", "discard", "quit", "reset":
+	switch {
+	case p.hasFlag(command.NoMultiInValkey) && s.e.Env.Valkey:
+		s.refuseInMulti(p.spec)
+		return true
+	case p.hasFlag(command.NotQueued):
 		return false
-	case "multi", "watch", "client|reply":
-		if s.e.Env.Valkey {
-			s.refuseInMulti(p.spec)
-			return true
-		}
-		if p.spec.Full != "client|reply" {
-			return false
-		}
 	}
 	s.queueCommand(p)
 	return true
@@ -126,7 +121,7 @@ func (s *Session) queueCommand(p *planned) {
 	for _, a := range argv {
 		size += len(a) + int(unsafe.Sizeof(a))
 	}
-	if spec.Full == "select" {
+	if spec.Flags&command.SelectsDB != 0 {
 		if n, ok := command.ParseInt(argv[1]); ok && n >= 0 && n < int64(s.usableDBs()) {
 			m.db = int(n)
 		}

@@ -3,6 +3,8 @@ package engine
 import (
 	"slices"
 	"sync"
+
+	"github.com/skeindb/skein/internal/command"
 )
 
 // pushState keeps what is sent to a client besides its replies (messages, invalidations,
@@ -122,7 +124,7 @@ func (s *Session) afterSpecial(p *planned, quiet bool) {
 		return
 	}
 	if s.special&specialReply != 0 {
-		if quiet && s.flags&(flagReplyOff|flagReplySkip) != 0 && !confirmsByPush(p) {
+		if quiet && s.flags&(flagReplyOff|flagReplySkip) != 0 && !p.hasFlag(command.RepliesByPush) {
 			s.out.Buf = s.out.Buf[:0]
 		}
 		s.flags &^= flagReplySkip
@@ -133,27 +135,13 @@ func (s *Session) afterSpecial(p *planned, quiet bool) {
 			s.special &^= specialReply
 		}
 	}
-	if s.special&specialMulti == 0 && !isClientCommand(p) {
+	if s.special&specialMulti == 0 && !p.hasFlag(command.KeepsCaching) {
 		s.cache.EndCaching()
 	}
 }
 
-// confirmsByPush reports whether the command answers by pushes, which CLIENT REPLY does not
-// affect.
-func confirmsByPush(p *planned) bool {
-	if p.spec == nil {
-		return false
-	}
-	switch p.spec.Full {
-	case "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe":
-		return true
-	}
-	return false
-}
-
-func isClientCommand(p *planned) bool {
-	return p.spec != nil && p.spec.Parent != nil && p.spec.Parent.Name == "client"
-}
+// hasFlag reports whether the command is known and has a flag.
+func (p *planned) hasFlag(f command.Flags) bool { return p.spec != nil && p.spec.Flags&f != 0 }
 
 // ReplyMode is an argument of CLIENT REPLY.
 type ReplyMode uint8

@@ -70,7 +70,7 @@ func (s *Session) MarkSnapshotOnly() { s.flags |= flagSnapshotOnly }
 // dropReply ends the link of a replica that has asked for an answer. It cannot have one: the
 // feed writes to the connection, and a reply would be read as part of the stream.
 func (s *Session) dropReply() {
-	if spec := s.shown.lastCmd.Load(); spec != nil && spec.Name != "replconf" {
+	if spec := s.shown.lastCmd.Load(); spec != nil && spec.Flags&command.FromReplica == 0 {
 		s.e.Log.Warn("Replica generated a reply to command '" + spec.Full + "', disconnecting it: " + s.conn.RemoteAddr())
 		s.closing = true
 	}

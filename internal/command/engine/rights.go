@@ -55,7 +55,7 @@ func (s *Session) limited() bool {
 
 // changesRules reports whether a command may change users or settings.
 func changesRules(spec *command.Spec) bool {
-	return spec.Full == "config|set" || spec.Full == "acl|setuser" || spec.Full == "acl|deluser" || spec.Full == "acl|load"
+	return spec.Flags&(command.SetsConfig|command.ChangesUsers) != 0
 }
 
 // ReadUsers calls read, again if necessary, so that its last call sees no half of a transaction

@@ -109,7 +109,7 @@ func (s *Session) route(v *route.View, spec *command.Spec, keys []command.Key) s
 	q := route.Query{
 		Slot: slot, Write: flags&command.Write != 0 || spec == s.e.exec && s.multi.flags&command.Write != 0,
 		MayWrite: flags&(command.MayReplicate|command.ReadOnly) == command.MayReplicate,
-		Shard:    spec.Flags&command.PubSubFlag != 0 || spec == s.e.exec && s.multi.onlyChannels(), Migrate: spec.Full == "migrate",
+		Shard:    spec.Flags&command.PubSubFlag != 0 || spec == s.e.exec && s.multi.onlyChannels(), Migrate: spec.Flags&command.Freezes != 0,
 		ReadOnly: s.flags&FlagReadOnly != 0, Asking: s.flags&flagAsking != 0 || spec.Flags&command.Asking != 0,
 		TLS: s.conn.TLS(), LocalIP: s.conn.LocalIP(), Hidden: s.e.Store.SlotHidden(slot), LeaseOver: leaseOver,
 	}
@@ -153,7 +153,7 @@ func (s *Session) route(v *route.View, spec *command.Spec, keys []command.Key) s
 func (s *Session) eachQueued(visit func(q queued, db int)) {
 	db := s.dbIndex
 	for _, q := range s.multi.queue {
-		if q.spec.Full != "select" {
+		if q.spec.Flags&command.SelectsDB == 0 {
 			visit(q, db)
 		} else if n, ok := command.ParseInt(q.argv[1]); ok && n >= 0 && n < int64(s.e.Store.DBs()) {
 			db = int(n)
@@ -183,12 +183,12 @@ func (s *Session) queuedPresent() (existing, missing int) {
 func (s *Session) crossesDBs(spec *command.Spec) (crosses bool) {
 	switch {
 	case spec == s.e.exec:
-		s.eachQueued(func(q queued, db int) { crosses = crosses || route.LeavesDB(q.spec, q.argv, db) })
+		s.eachQueued(func(q queued, db int) { crosses = crosses || q.spec.LeavesDB != nil && q.spec.LeavesDB(q.argv, db) })
 		return crosses
 	case s.InMulti() && !s.multi.running:
 		return false // EXEC is asked
 	}
-	return route.LeavesDB(spec, s.ctx.Argv, s.dbIndex)
+	return spec.LeavesDB != nil && spec.LeavesDB(s.ctx.Argv, s.dbIndex)
 }
 
 // slept is called when the part of the lease that the batch began with is over, and stores

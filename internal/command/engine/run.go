@@ -228,7 +228,7 @@ func (s *Session) markTouched(v *route.View, spec *command.Spec) {
 // markFlags is markTouched for a command that has keys or is called by a script.
 func (s *Session) markFlags(v *route.View, spec *command.Spec) {
 	s.touched |= spec.Flags
-	if v.Safe && inspectsData(spec) {
+	if v.Safe && spec.Flags&command.ShowsData != 0 {
 		s.touched |= command.ReadOnly
 	}
 }

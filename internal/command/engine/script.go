@@ -477,7 +477,7 @@ func (s *Session) toldBusy(spec *command.Spec) bool {
 	switch {
 	case e.Watchdog == nil:
 		return false
-	case spec.Full == "ping": // while data is loaded it hears LOADING instead
+	case spec.Flags&command.HealthCheck != 0: // while data is loaded it hears LOADING instead
 		return !e.Gate(GateLoading) && e.Watchdog.SlowScript(false)
 	case s.locksAllLater(spec):
 		return !e.awaitRunning()
@@ -491,22 +491,13 @@ func (s *Session) toldBusy(spec *command.Spec) bool {
 // point where it cannot give up. Such a command first waits for the scripts that are running.
 func (s *Session) locksAllLater(spec *command.Spec) bool {
 	if spec == s.e.exec {
-		return s.multi.flags&command.Admin != 0 && slices.ContainsFunc(s.multi.queue, func(q queued) bool { return cannotGiveUp(q.spec, q.argv) })
+		return s.multi.flags&command.Admin != 0 && slices.ContainsFunc(s.multi.queue, func(q queued) bool { return locksLate(q.spec, q.argv) })
 	}
-	return len(s.ctx.Keys) == 0 && s.special&specialMulti == 0 && cannotGiveUp(spec, s.ctx.Argv)
+	return len(s.ctx.Keys) == 0 && s.special&specialMulti == 0 && locksLate(spec, s.ctx.Argv)
 }
 
-func cannotGiveUp(spec *command.Spec, argv [][]byte) bool {
-	switch spec.Full {
-	case "save", "bgsave", "sync", "psync", "replicaof", "slaveof",
-		"cluster|addslots", "cluster|addslotsrange", "cluster|delslots", "cluster|delslotsrange", "cluster|flushslots",
-		"cluster|setslot", "cluster|reset", "cluster|replicate":
-		return true
-	case "debug":
-		return slices.ContainsFunc([]string{"sleep", "reload", "loadaof", "change-repl-id"},
-			func(sub string) bool { return len(argv) > 1 && command.Word(argv[1], sub) })
-	}
-	return false
+func locksLate(spec *command.Spec, argv [][]byte) bool {
+	return spec.Flags&command.LocksLate != 0 || spec.LocksLateIf != nil && spec.LocksLateIf(argv)
 }
 
 // LockOrSkip locks a slot for work in the background, such as expiry. It returns false instead

@@ -58,5 +58,5 @@ func lockName(stripe int) string {
 // tellsStuck reports whether a command gets errStuck. A slow script has its own reply, BUSY, which
 // says how to end it.
 func (s *Session) tellsStuck(gates uint32, spec *command.Spec) bool {
-	return gates&GateStuck != 0 && spec.Full == "ping" && s.special&specialPrimary == 0 && !s.e.ScriptBusy()
+	return gates&GateStuck != 0 && spec.Flags&command.HealthCheck != 0 && s.special&specialPrimary == 0 && !s.e.ScriptBusy()
 }

@@ -93,38 +93,15 @@ var redacted = []byte("(redacted)")
 // Redact returns argv without passwords and names of users, for MONITOR and SLOWLOG. MONITOR
 // never shows CONFIG SET, and the slow log hides its secrets by the table of directives.
 func Redact(spec *command.Spec, argv [][]byte) [][]byte {
-	hide := func(from, to int) [][]byte {
-		out := slices.Clone(argv)
-		for i := from; i < min(to, len(out)); i++ {
-			out[i] = redacted
-		}
-		return out
+	if spec.Secrets == nil {
+		return argv
 	}
-	switch spec.Full {
-	case "auth":
-		return hide(1, len(argv))
-	case "hello":
-		for i := 2; i < len(argv); i++ {
-			switch {
-			case command.Word(argv[i], "auth"):
-				return hide(i+1, i+3)
-			case command.Word(argv[i], "setname"):
-				i++
-			}
-		}
-	case "migrate":
-		for i := 6; i < len(argv); i++ {
-			switch {
-			case command.Word(argv[i], "auth"):
-				return hide(i+1, i+2)
-			case command.Word(argv[i], "auth2"):
-				return hide(i+1, i+3)
-			case command.Word(argv[i], "keys"):
-				return argv
-			}
-		}
-	case "acl|setuser", "acl|getuser", "acl|deluser":
-		return hide(2, len(argv))
+	from, to := spec.Secrets(argv)
+	if from < to {
+		argv = slices.Clone(argv)
+	}
+	for i := from; i < min(to, len(argv)); i++ {
+		argv[i] = redacted
 	}
 	return argv
 }

@@ -298,7 +298,7 @@ func slowlogHelp(c *command.Ctx) {
 // hideSecrets returns argv without the values that CONFIG SET, under whatever name it has been
 // given, assigns to sensitive directives.
 func (r *Recorder) hideSecrets(argv [][]byte) [][]byte {
-	if s := r.Table().Written(argv); s == nil || s.Full != "config|set" {
+	if s := r.Table().Written(argv); s == nil || s.Flags&command.SetsConfig == 0 {
 		return argv
 	}
 	argv = slices.Clone(argv)

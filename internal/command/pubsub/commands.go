@@ -15,7 +15,7 @@ func Specs(subscriber func(*command.Ctx) *Subscriber) []*command.Spec {
 	on := func(kind Kind, run func(*command.Ctx, *Subscriber, Kind)) func(*command.Ctx) {
 		return func(c *command.Ctx) { run(c, subscriber(c), kind) }
 	}
-	const f = command.Session | command.PubSubFlag | command.NoScript | command.Loading | command.Stale
+	const f = command.Session | command.PubSubFlag | command.NoScript | command.Loading | command.Stale | command.AllowSubscribed | command.RepliesByPush
 	channel := command.OneKey(command.NotKey)
 	channels := command.KeyRange(1, -1, 1, command.NotKey)
 	sub := func(name, since, syntax, complexity, summary string, arity int, run func(*command.Ctx)) *command.Spec {
@@ -24,11 +24,11 @@ func Specs(subscriber func(*command.Ctx) *Subscriber) []*command.Spec {
 	}
 	return []*command.Spec{
 		{Name: "subscribe", Group: command.PubSub, Since: "2.0.0", Arity: -2, Complexity: "O(N) with the channels", Syntax: "channel...",
-			Summary: "Subscribes to channels.", Flags: f | command.Subscribes, Run: on(Channel, subscribe)},
+			Summary: "Subscribes to channels.", Flags: f | command.Subscribes, Channels: command.AllAreChannels, Run: on(Channel, subscribe)},
 		{Name: "psubscribe", Group: command.PubSub, Since: "2.0.0", Arity: -2, Complexity: "O(N) with the patterns", Syntax: "pattern...",
-			Summary: "Subscribes to the channels that match patterns.", Flags: f | command.Subscribes, Run: on(Pattern, subscribe)},
+			Summary: "Subscribes to the channels that match patterns.", Flags: f | command.Subscribes, Channels: command.AllArePatterns, Run: on(Pattern, subscribe)},
 		{Name: "ssubscribe", Group: command.PubSub, Since: "7.0.0", Arity: -2, Complexity: "O(N) with the channels", Syntax: "shardchannel...",
-			Summary: "Subscribes to shard channels.", Flags: f, Keys: channels, Run: on(Shard, subscribe)},
+			Summary: "Subscribes to shard channels.", Flags: f, Channels: command.AllAreChannels, Keys: channels, Run: on(Shard, subscribe)},
 		{Name: "unsubscribe", Group: command.PubSub, Since: "2.0.0", Arity: -1, Complexity: "O(N) with the channels", Syntax: "[channel...]",
 			Summary: "Unsubscribes from channels.", Flags: f, Run: on(Channel, unsubscribe)},
 		{Name: "punsubscribe", Group: command.PubSub, Since: "2.0.0", Arity: -1, Complexity: "O(N) with the patterns", Syntax: "[pattern...]",
@@ -36,9 +36,9 @@ func Specs(subscriber func(*command.Ctx) *Subscriber) []*command.Spec {
 		{Name: "sunsubscribe", Group: command.PubSub, Since: "7.0.0", Arity: -1, Complexity: "O(N) with the channels", Syntax: "[shardchannel...]",
 			Summary: "Unsubscribes from shard channels.", Flags: f, Keys: channels, Run: on(Shard, unsubscribe)},
 		{Name: "publish", Group: command.PubSub, Since: "2.0.0", Arity: 3, Complexity: "O(N+M) with the subscribers and the patterns", Syntax: "channel message",
-			Summary: "Sends a message to a channel.", Flags: command.Session | command.PubSubFlag | command.Loading | command.Stale | command.Fast | command.MayReplicate, Run: on(Channel, publish)},
+			Summary: "Sends a message to a channel.", Flags: command.Session | command.PubSubFlag | command.Loading | command.Stale | command.Fast | command.MayReplicate, Channels: command.FirstIsChannel, Run: on(Channel, publish)},
 		{Name: "spublish", Group: command.PubSub, Since: "7.0.0", Arity: 3, Complexity: "O(N) with the subscribers", Syntax: "shardchannel message",
-			Summary: "Sends a message to a shard channel.", Flags: command.Session | command.PubSubFlag | command.Loading | command.Stale | command.Fast | command.MayReplicate,
+			Summary: "Sends a message to a shard channel.", Flags: command.Session | command.PubSubFlag | command.Loading | command.Stale | command.Fast | command.MayReplicate, Channels: command.FirstIsChannel,
 			Keys: channel, Run: on(Shard, publish)},
 		{Name: "pubsub", Group: command.PubSub, Since: "2.8.0", Arity: -2, Complexity: "Depends on the subcommand", Summary: "A container for pub/sub commands.", Categories: []string{"-pubsub"},
 			Subs: []*command.Spec{

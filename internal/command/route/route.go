@@ -52,16 +52,3 @@ func (v *View) LastServed(slot uint16, readOnly bool) int {
 	}
 	return last
 }
-
-// LeavesDB reports whether a command that runs in database db carries a key into another one.
-func LeavesDB(spec *command.Spec, argv [][]byte, db int) (leaves bool) {
-	if spec.Full != "copy" {
-		return spec.Full == "move"
-	}
-	for i := 3; i+1 < len(argv); i++ {
-		if n, ok := command.ParseInt(argv[i+1]); ok && command.Word(argv[i], "db") {
-			leaves = n != int64(db)
-		}
-	}
-	return leaves
-}

@@ -532,7 +532,7 @@ func (c *commands) refused(e *engine.Engine, argv [][]byte) string {
 			return fmt.Sprintf("Unknown command '%s' reading the append only file: %s", clip(argv[0]), failure.Text)
 		}
 		return fmt.Sprintf("Unknown command '%s' reading the append only file", clip(argv[0]))
-	case spec.Name == "select" && len(argv) == 2 && !c.s.InMulti():
+	case spec.Flags&command.SelectsDB != 0 && len(argv) == 2 && !c.s.InMulti():
 		if n, ok := command.ParseInt(argv[1]); !ok || int(n) != c.s.DBIndex() {
 			return fmt.Sprintf("the file uses database %q, but only %d are configured", clip(argv[1]), e.Store.DBs())
 		}

@@ -15,9 +15,9 @@ func (s *Saver) Specs() []*command.Spec {
 	const f = command.Session | command.Admin | command.NoScript | command.NoAsyncLoading
 	return []*command.Spec{
 		{Name: "save", Group: command.Server, Since: "1.0.0", Arity: 1, Complexity: "O(N) with the keys", Summary: "Saves the data set to disk synchronously.",
-			Flags: f | command.NoMulti, Run: s.saveRun},
+			Flags: f | command.NoMulti | command.LocksLate, Run: s.saveRun},
 		{Name: "bgsave", Group: command.Server, Since: "1.0.0", Arity: -1, Complexity: "O(1)", Summary: "Saves the data set in the background.",
-			Syntax: "[operation: SCHEDULE@3.2.2 | CANCEL@8.1.0]", Flags: f, Run: s.bgsaveRun},
+			Syntax: "[operation: SCHEDULE@3.2.2 | CANCEL@8.1.0]", Flags: f | command.LocksLate, Run: s.bgsaveRun},
 		{Name: "lastsave", Group: command.Server, Since: "1.0.0", Arity: 1, Complexity: "O(1)", Summary: "Returns the Unix time of the last successful save.",
 			Flags: command.Session | command.Loading | command.Stale | command.Fast, Categories: []string{"admin", "dangerous"},
 			Tips: []string{"nondeterministic_output"}, Run: func(c *command.Ctx) { c.Int(s.lastSave.Load()) }},

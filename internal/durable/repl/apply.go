@@ -505,11 +505,11 @@ func (a *applier) keep(argv [][]byte, raw []byte, db int) {
 	if spec == nil || spec.Group == command.Cluster {
 		return // slots are in nodes.conf, not in the data
 	}
-	if spec.Name == "trimslots" {
+	if spec.Flags&command.TrimsSlots != 0 {
 		return // see keepDropped
 	}
-	multi := spec.Name == "multi" || spec.Name == "exec" || spec.Name == "discard"
-	inside := spec.Name == "select" && len(a.tapped) > 0
+	multi := spec.Flags&command.DelimitsMulti != 0
+	inside := spec.Flags&command.SelectsDB != 0 && len(a.tapped) > 0
 	if !multi && !inside && spec.Flags&(command.Write|command.MayReplicate|command.ReplicatedRead) == 0 {
 		return
 	}

@@ -15,11 +15,11 @@ func genericSpecs() []*command.Spec {
 		{Name: "del", Group: command.Generic, Since: "1.0.0", Arity: -2,
 			Complexity: "O(N), N being the number of keys; the memory of big values is freed in the background.",
 			Summary:    "Deletes keys.", Syntax: "key...",
-			Flags: command.Write, Keys: command.KeyRange(1, -1, 1, command.RM|command.Delete), Tips: sum, Run: del},
+			Flags: command.Write | command.OnlyDeletes, Keys: command.KeyRange(1, -1, 1, command.RM|command.Delete), Tips: sum, Run: del},
 		{Name: "unlink", Group: command.Generic, Since: "4.0.0", Arity: -2,
 			Complexity: "O(N), N being the number of keys; the memory of big values is freed in the background.",
 			Summary:    "Deletes keys without waiting for their memory to be freed.", Syntax: "key...",
-			Flags: command.Write | command.Fast, Keys: command.KeyRange(1, -1, 1, command.RM|command.Delete), Tips: sum, Run: del},
+			Flags: command.Write | command.Fast | command.OnlyDeletes, Keys: command.KeyRange(1, -1, 1, command.RM|command.Delete), Tips: sum, Run: del},
 		{Name: "exists", Group: command.Generic, Since: "1.0.0", Arity: -2, Complexity: "O(N), N being the number of keys.",
 			Summary: "Counts which of the keys exist; a key named twice counts twice.", Syntax: "key...",
 			Flags: command.ReadOnly | command.Fast, Keys: command.KeyRange(1, -1, 1, command.RO), Tips: sum, Run: exists},
@@ -42,11 +42,11 @@ func genericSpecs() []*command.Spec {
 		{Name: "copy", Group: command.Generic, Since: "6.2.0", Arity: -3,
 			Complexity: "O(N), N being the number of elements of the value; O(1) for strings.",
 			Summary:    "Copies a key's value and expiry to a new key.",
-			Syntax:     "source destination [DB destination-db] [REPLACE]", Flags: command.Write | command.DenyOOM,
+			Syntax:     "source destination [DB destination-db] [REPLACE]", Flags: command.Write | command.DenyOOM, DBArgs: copyDBArgs, LeavesDB: copyLeavesDB,
 			Keys: []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Step: 1},
 				{Flags: command.OW | command.Update, Index: 2, Step: 1}}, Run: copyKey},
 		{Name: "move", Group: command.Generic, Since: "1.0.0", Arity: 3, Complexity: "O(1)",
-			Summary: "Moves a key to another database.", Syntax: "key db", Flags: command.Write | command.Fast,
+			Summary: "Moves a key to another database.", Syntax: "key db", Flags: command.Write | command.Fast, DBArgs: command.ArgsAt(2), LeavesDB: func([][]byte, int) bool { return true },
 			Keys: command.OneKey(command.RW | command.Access | command.Update), Run: move},
 		{Name: "object", Group: command.Generic, Since: "2.2.3", Arity: -2, Complexity: "Depends on the subcommand.",
 			Summary: "A container for commands that inspect how values are stored.", Categories: []string{"-keyspace"},
@@ -399,4 +399,25 @@ func copyValue(c *command.Ctx, src *store.Obj, db *store.DB, key []byte, dst *st
 	src.Impl().Copy(dst.Arena(), to, src.Arena(), v, &c.Env.Limits().Limits)
 	dst.NoteFieldTime()
 	dst.Index()
+}
+
+// copyDBArgs implements command.Spec.DBArgs.
+func copyDBArgs(argv [][]byte) (positions []int) {
+	for i := 3; i < len(argv); i++ {
+		if command.Word(argv[i], "db") {
+			i++
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+// copyLeavesDB implements command.Spec.LeavesDB. The last DB option counts.
+func copyLeavesDB(argv [][]byte, db int) (leaves bool) {
+	for i := 3; i+1 < len(argv); i++ {
+		if n, ok := command.ParseInt(argv[i+1]); ok && command.Word(argv[i], "db") {
+			leaves = n != int64(db)
+		}
+	}
+	return leaves
 }

@@ -34,8 +34,8 @@ func bitmapSpecs() []*command.Spec {
 		{Name: "bitfield", Group: bitmapGroup, Since: "3.2.0", Arity: -2, Complexity: "O(1) for each operation.",
 			Summary: "Reads and changes integers of any width within a string value.",
 			Syntax:  "key [operation: GET {get-block: encoding offset} | {write: [OVERFLOW <overflow-block: WRAP | SAT | FAIL>] <write-operation: SET {set-block: encoding offset value:integer} | INCRBY {incrby-block: encoding offset increment:integer}>}]...",
-			Flags:   command.Write | command.DenyOOM,
-			Keys:    command.OneKey(command.RW | command.Access | command.Update | command.VariableFlags), Run: bitfield},
+			Flags:   command.Write | command.DenyOOM, KeyUse: bitfieldKeyUse,
+			Keys: command.OneKey(command.RW | command.Access | command.Update | command.VariableFlags), Run: bitfield},
 		{Name: "bitfield_ro", Group: bitmapGroup, Since: "6.0.0", Arity: -2, Complexity: "O(1) for each operation.",
 			Summary: "Reads integers of any width within a string value.", Syntax: "key [GET {get-block: encoding offset}+...]",
 			Flags: command.ReadOnly | command.Fast, Keys: command.OneKey(command.RO | command.Access), Run: bitfield},
@@ -509,4 +509,12 @@ func putBits(b []byte, off int64, n int, v uint64) {
 		off += int64(take)
 		n -= take
 	}
+}
+
+// bitfieldKeyUse implements command.Spec.KeyUse.
+func bitfieldKeyUse(argv [][]byte) command.KeyFlags {
+	if command.HasWord(argv, 2, "set", "incrby") {
+		return 0
+	}
+	return command.RO | command.Access
 }

@@ -22,7 +22,7 @@ func hyperLogLogSpecs() []*command.Spec {
 		{Name: "pfcount", Group: hyperLogLogGroup, Since: "2.8.9", Arity: -2,
 			Complexity: "O(1) for one key whose estimate is known, else O(N), N being the number of keys, with a large constant.",
 			Summary:    "Estimates how many different elements one or several HyperLogLogs were given.", Syntax: "key...",
-			Flags: command.ReadOnly, Keys: command.KeyRange(1, -1, 1, command.RW|command.Access), Run: pfcount},
+			Flags: command.ReadOnly | command.WritesCache, Keys: command.KeyRange(1, -1, 1, command.RW|command.Access), Run: pfcount},
 		{Name: "pfmerge", Group: hyperLogLogGroup, Since: "2.8.9", Arity: -2,
 			Complexity: "O(N), N being the number of keys, with a large constant.",
 			Summary:    "Merges HyperLogLogs into one.", Syntax: "destkey [sourcekey...]",

@@ -16,15 +16,15 @@ func stringSpecs() []*command.Spec {
 		{Name: "set", Group: stringGroup, Since: "1.0.0", Arity: -3, Complexity: "O(1)",
 			Summary: "Sets the string value of a key, whatever it held before, and optionally its expiry.",
 			Syntax:  "key value [condition@2.6.12: NX | XX | IFEQ ifeq-value@8.4.0 | IFNE ifne-value@8.4.0 | IFDEQ ifdeq-digest:integer@8.4.0 | IFDNE ifdne-digest:integer@8.4.0] [GET@6.2.0] [expiration: EX seconds@2.6.12 | PX milliseconds@2.6.12 | EXAT unix-time-seconds@6.2.0 | PXAT unix-time-milliseconds@6.2.0 | KEEPTTL@6.0.0]",
-			Flags:   command.Write | command.DenyOOM,
-			Keys:    command.OneKey(command.RW | command.Access | command.Update | command.VariableFlags), Run: set},
+			Flags:   command.Write | command.DenyOOM, KeyUse: setKeyUse,
+			Keys: command.OneKey(command.RW | command.Access | command.Update | command.VariableFlags), Run: set},
 		{Name: "getset", Group: stringGroup, Since: "1.0.0", Deprecated: "6.2.0 SET with GET", Arity: 3, Complexity: "O(1)",
 			Summary: "Sets the string value of a key and returns the previous one.", Syntax: "key value",
 			Flags: command.Write | command.DenyOOM | command.Fast,
 			Keys:  command.OneKey(command.RW | command.Access | command.Update), Run: getset},
 		{Name: "getdel", Group: stringGroup, Since: "6.2.0", Arity: 2, Complexity: "O(1)",
 			Summary: "Returns the string value of a key and deletes the key.", Syntax: "key",
-			Flags: command.Write | command.Fast,
+			Flags: command.Write | command.Fast | command.OnlyDeletes,
 			Keys:  command.OneKey(command.RW | command.Access | command.Delete), Run: getdel},
 		{Name: "getex", Group: stringGroup, Since: "6.2.0", Arity: -2, Complexity: "O(1)",
 			Summary: "Returns the string value of a key and sets or removes its expiry.",
@@ -62,11 +62,11 @@ func stringSpecs() []*command.Spec {
 			Tips: []string{"request_policy:multi_shard", "response_policy:all_succeeded"}, Run: msetex},
 		{Name: "delifeq", Group: stringGroup, Since: "9.0.0", Arity: 3, Complexity: "O(1)",
 			Summary: "Deletes a key if its string value is the one given.", Syntax: "key value",
-			Flags: command.Write | command.Fast, Keys: command.OneKey(command.RM | command.Delete), Run: delifeq},
+			Flags: command.Write | command.Fast | command.OnlyDeletes, Keys: command.OneKey(command.RM | command.Delete), Run: delifeq},
 		{Name: "delex", Group: stringGroup, Since: "8.4.0", Arity: -2, Complexity: "O(N), N being the length of the value.",
 			Summary: "Deletes a key, optionally only if its string value or the digest of that value meets a condition.",
 			Syntax:  "key [condition: IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest:integer | IFDNE ifdne-digest:integer]",
-			Flags:   command.Write | command.Fast, Keys: command.OneKey(command.RW | command.Delete | command.VariableFlags), Run: delex},
+			Flags:   command.Write | command.Fast | command.OnlyDeletes, KeyUse: delexKeyUse, Keys: command.OneKey(command.RW | command.Delete | command.VariableFlags), Run: delex},
 		{Name: "digest", Group: stringGroup, Since: "8.4.0", Arity: 2, Complexity: "O(N), N being the length of the value.",
 			Summary: "Returns the XXH3 hash of a string value.", Syntax: "key",
 			Flags: command.ReadOnly | command.Fast, Keys: command.OneKey(command.RO | command.Access), Run: digest},
@@ -807,4 +807,23 @@ func incrbyfloat(c *command.Ctx) {
 	c.Changed(1, "incrbyfloat")
 	c.Propagate([]byte("SET"), c.Argv[1], sum, []byte("KEEPTTL"))
 	c.Bulk(sum)
+}
+
+// setKeyUse implements command.Spec.KeyUse.
+func setKeyUse(argv [][]byte) command.KeyFlags {
+	switch {
+	case command.HasWord(argv, 3, "get"):
+		return 0
+	case command.HasWord(argv, 3, "ifeq", "ifne", "ifdeq", "ifdne"):
+		return command.RW | command.Update
+	}
+	return command.OW | command.Update
+}
+
+// delexKeyUse implements command.Spec.KeyUse.
+func delexKeyUse(argv [][]byte) command.KeyFlags {
+	if len(argv) > 2 {
+		return 0
+	}
+	return command.RM | command.Delete
 }

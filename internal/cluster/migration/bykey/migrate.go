@@ -97,7 +97,7 @@ func (m *Migrator) Specs() []*command.Spec {
 			Summary:    "Moves keys to another server.",
 			Syntax: "host port <key-selector: key | empty-string=> destination-db timeout [COPY@3.0.0] [REPLACE@3.0.0] " +
 				"[authentication: AUTH auth/password@4.0.7 | AUTH2 {auth2@6.0.0: username password}] [KEYS keys/key@3.0.6...]",
-			Flags: command.Write | command.Freezes, Categories: []string{"dangerous"}, Tips: []string{"nondeterministic_output"},
+			Flags: command.Write | command.Freezes, Secrets: secrets, Categories: []string{"dangerous"}, Tips: []string{"nondeterministic_output"},
 			Keys: []command.KeySpec{{Flags: f, Index: 3, Step: 1},
 				{Flags: f | command.Incomplete, Keyword: "KEYS", StartFrom: -2, Last: -1, Step: 1}},
 			FindKeys: findKeys, Run: m.run},
@@ -332,4 +332,19 @@ func (t *transfer) restore(dst, key []byte, ttl int64, payload []byte) []byte {
 		dst = resp.AppendBulkInt(resp.AppendBulkString(dst, "TICKET"), t.ticket)
 	}
 	return dst
+}
+
+// secrets implements command.Spec.Secrets.
+func secrets(argv [][]byte) (from, to int) {
+	for i := 6; i < len(argv); i++ {
+		switch {
+		case command.Word(argv[i], "auth"):
+			return i + 1, i + 2
+		case command.Word(argv[i], "auth2"):
+			return i + 1, i + 3
+		case command.Word(argv[i], "keys"):
+			return 0, 0
+		}
+	}
+	return 0, 0
 }

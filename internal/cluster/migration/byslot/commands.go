@@ -27,18 +27,18 @@ func Specs(m *Mover) []*command.Spec {
 				}
 			}}
 	}
-	flush := sub("flushslot", -3, f&^(command.Session|command.OwnLocks)|command.Write|command.Global, "slot [flush-type: ASYNC | SYNC]", "Deletes the keys of a slot.", (*Mover).flushSlot)
+	flush := sub("flushslot", -3, f&^(command.Session|command.OwnLocks)|command.Write|command.Global|command.AllDBs, "slot [flush-type: ASYNC | SYNC]", "Deletes the keys of a slot.", (*Mover).flushSlot)
 	flush.Categories = []string{"keyspace"}
-	migration := sub("migration", -4, f|command.Stale, "<subcommand: IMPORT {import: start-slot end-slot}... | CANCEL <cancel: ID task-id | ALL> | STATUS <status: [ID task-id] | [ALL]>>",
+	migration := sub("migration", -4, f|command.Stale|command.AllDBs, "<subcommand: IMPORT {import: start-slot end-slot}... | CANCEL <cancel: ID task-id | ALL> | STATUS <status: [ID task-id] | [ALL]>>",
 		"Imports slots with their data from another primary, or shows or cancels such tasks.", (*Mover).migration)
 	migration.Since = "8.4.0"
 	return []*command.Spec{
 		migration,
-		sub("migrateslots", -4, f|command.Stale, "{migration-group: slotsrange-token=SLOTSRANGE {range: start-slot end-slot}... node-token=NODE node-id}...",
+		sub("migrateslots", -4, f|command.Stale|command.AllDBs, "{migration-group: slotsrange-token=SLOTSRANGE {range: start-slot end-slot}... node-token=NODE node-id}...",
 			"Moves slots with their data to another primary.", (*Mover).migrateSlots),
 		sub("getslotmigrations", 2, command.Session|command.Admin|command.Stale|command.NoAsyncLoading, "", "Lists running and recent slot migrations.", (*Mover).getSlotMigrations),
-		sub("cancelslotmigrations", 2, f|command.Stale, "", "Cancels all running slot migrations.", (*Mover).cancelSlotMigrations),
-		sub("syncslots", -3, f|command.Stale|command.Peers|command.Internal, "", "Used between nodes that move slots.", (*Mover).syncSlots),
+		sub("cancelslotmigrations", 2, f|command.Stale|command.AllDBs, "", "Cancels all running slot migrations.", (*Mover).cancelSlotMigrations),
+		sub("syncslots", -3, f|command.Stale|command.Peers|command.Internal|command.SyncsSlots, "", "Used between nodes that move slots.", (*Mover).syncSlots),
 		flush,
 	}
 }
