@@ -81,14 +81,15 @@ const layers = `
 	sim: cluster model insync nodesconf wire
 
 	# data
-	ds: lzf mem
+	ds: mem
+	ds/dstest: ds mem
 	store: ds hashslot mem
 	rdb: ds hashslot lzf mem resp store yield
 
 	# commands
 	command: compat glob hashslot rdb resp store
 	# The packages below internal/types share one rule, and may import each other.
-	types/*: bitvec command ds glob hashslot mem rdb resp store
+	types/*: bitvec command ds glob hashslot mem rdb resp store lzf
 	types: types/* command store
 	# features that the engine has one value of
 	pubsub: command glob hashslot resp

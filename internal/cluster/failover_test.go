@@ -7,7 +7,7 @@ import (
 )
 
 // A dead primary is suspected after T, failed by a majority, and replaced by
-// its replica; when it returns it follows the winner (appendix C.6).
+// its replica; when it returns it follows the winner.
 func TestFailover(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
 	epoch := w.peers[0].m.nodes.CurrentEpoch

@@ -11,8 +11,10 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/list"
+	"github.com/skeindb/skein/internal/types/list/quicklist"
 	"github.com/skeindb/skein/internal/types/set"
 	"github.com/skeindb/skein/internal/types/zset"
+	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
 
 // listGrammar and zsetGrammar describe commands: words in capitals stand for
@@ -177,7 +179,7 @@ func (w *harness) check() {
 		var err error
 		switch encoding(o) {
 		case "quicklist":
-			err = ds.OpenQuicklist(o.Arena(), o.Bytes()).Check()
+			err = quicklist.Open(o.Arena(), o.Bytes()).Check()
 		case "skiplist":
 			err = ds.OpenZSet(o.Arena(), o.Bytes()).Check()
 		case "hashtable":
@@ -200,12 +202,12 @@ func (w *harness) check() {
 			switch {
 			case err != nil:
 			case o.TypeInfo().Name == "zset":
-				if err = ds.ValidateLPZ(o.Bytes(), true); err == nil && n/2 > w.limits.ZSetEntries {
+				if err = zpack.Validate(o.Bytes(), true); err == nil && n/2 > w.limits.ZSetEntries {
 					err = fmt.Errorf("listpack of %d members", n/2)
 				}
 			case o.TypeInfo().Name == "set" && n > w.limits.SetEntries, o.TypeInfo().Name == "hash" && n/2 > w.limits.HashEntries:
 				err = fmt.Errorf("listpack of %d elements", n)
-			case o.TypeInfo().Name == "list" && !ds.ListNodeFits(w.limits.ListSize, len(o.Bytes()), n):
+			case o.TypeInfo().Name == "list" && !quicklist.NodeFits(w.limits.ListSize, len(o.Bytes()), n):
 				err = fmt.Errorf("listpack of %d elements", n)
 			}
 		}

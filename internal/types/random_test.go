@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
 
 // Words that random commands are made of, besides keys and the options that the
@@ -113,7 +114,7 @@ func (w *harness) dump(now int64) string {
 				}
 			case encoding(o) == "skiplist":
 				ds.OpenZSet(o.Arena(), o.Bytes()).Each(func(m []byte, s float64) bool {
-					lines = append(lines, string(ds.AppendScore(append(bytes.Clone(m), ' '), s)))
+					lines = append(lines, string(zpack.AppendScore(append(bytes.Clone(m), ' '), s)))
 					return true
 				})
 			default:

@@ -3,22 +3,12 @@ package ds
 // The MemSampled methods estimate what a value of many nodes owns from a few of them.
 // They look at up to samples nodes of each kind, and are exact if there are no more.
 
-// scaled extends the sum over seen things to all of them.
-func scaled(sum, seen, all int) int {
+// Extrapolate extends the sum over seen things to all of them.
+func Extrapolate(sum, seen, all int) int {
 	if seen == all {
 		return sum
 	}
 	return int(float64(sum) / float64(seen) * float64(all))
-}
-
-// MemSampled estimates MemUsed from the first samples nodes.
-func (q Quicklist) MemSampled(samples int) int {
-	sum, seen := 0, 0
-	for r := q.head(); r != 0 && seen < samples; r = q.node(r).next() {
-		sum += q.a.Size(r)
-		seen++
-	}
-	return scaled(sum, seen, q.NodeCount())
 }
 
 // MemSampled estimates MemUsed from the first samples nodes and pending entries. O(groups
@@ -50,7 +40,7 @@ func (t idTree) memSampled(samples int) int {
 	sum, seen := 0, 0
 	for n := 0; leaf != 0; leaf = t.node(leaf).next {
 		if n++; n > samples {
-			return scaled(sum, seen, t.Len()) / idCap * (idCap + 1) // with the nodes above
+			return Extrapolate(sum, seen, t.Len()) / idCap * (idCap + 1) // with the nodes above
 		}
 		sum += t.a.Size(leaf)
 		seen += int(t.node(leaf).count)
@@ -66,5 +56,5 @@ func (t idTree) valuesSampled(samples int) int {
 		sum += t.a.Size(it.ref())
 		seen++
 	}
-	return scaled(sum, seen, t.Len())
+	return Extrapolate(sum, seen, t.Len())
 }

@@ -9,7 +9,6 @@ import (
 // What a few nodes tell of a value is near the truth, and all nodes tell the truth.
 func TestMemSampled(t *testing.T) {
 	a := newArena(t)
-	q := InitQuicklist(a, make([]byte, QuicklistHeader))
 	s := InitStream(a, make([]byte, StreamHeader))
 	h := InitTTLTable(a, make([]byte, TTLTableHeader))
 	g, _ := s.CreateGroup([]byte("g"), StreamID{}, 0)
@@ -26,18 +25,16 @@ func TestMemSampled(t *testing.T) {
 	for i := range 50_000 {
 		if i&(i-1) == 0 {
 			used := int(a.Used())
-			if got := q.MemSampled(math.MaxInt) + s.MemSampled(math.MaxInt) + h.MemSampled(math.MaxInt); got != used {
+			if got := s.MemSampled(math.MaxInt) + h.MemSampled(math.MaxInt); got != used {
 				t.Fatalf("%d elements: %d bytes, the heap says %d", i, got, used)
 			}
 		}
 		e := fmt.Appendf(nil, "element:%06d", i)
-		q.PushTail(e, -2)
 		id := StreamID{uint64(i + 1), 0}
 		s.Append(id, [][]byte{[]byte("f"), e}, StreamLimits{Bytes: 4096, Entries: 100})
 		g.AddPending(id, c, 11, 1)
 		h.Set(e, e, int64(1_000_000+i))
 	}
-	check("list", q.MemUsed(), q.MemSampled)
 	check("stream", s.MemUsed(), s.MemSampled)
 	check("hash", h.MemUsed(), h.MemSampled)
 }

@@ -35,12 +35,12 @@ import (
 // with bit 7 set, so that it reads from the right: it leads to the element
 // before.
 const (
-	lpHeader       = 6
-	lpCountUnknown = 0xffff
-	lpEnd          = 0xff
+	LPHeader       = 6      // bytes before the first element
+	LPCountUnknown = 0xffff // the count in the header if there are that many elements or more
+	LPEnd          = 0xff   // the last byte
 
 	// LPEmptySize is the size of a listpack without elements.
-	LPEmptySize = lpHeader + 1
+	LPEmptySize = LPHeader + 1
 	// LPMaxSize is the most bytes a listpack may have; callers convert before that.
 	LPMaxSize = 1 << 30
 )
@@ -108,10 +108,10 @@ func (e Elem) Float() (float64, bool) {
 
 // First returns the first element's position, -1 if there is none.
 func (p LP) First() int {
-	if p[lpHeader] == lpEnd {
+	if p[LPHeader] == LPEnd {
 		return -1
 	}
-	return lpHeader
+	return LPHeader
 }
 
 // Last returns the last element's position, -1 if there is none.
@@ -120,7 +120,7 @@ func (p LP) Last() int { return p.Prev(len(p) - 1) }
 // Next returns the position after off's element, -1 at the end.
 func (p LP) Next(off int) int {
 	off = p.After(off)
-	if p[off] == lpEnd {
+	if p[off] == LPEnd {
 		return -1
 	}
 	return off
@@ -129,7 +129,7 @@ func (p LP) Next(off int) int {
 // Prev returns the position before off, or -1 if off is the first element's. off may be
 // the end byte's.
 func (p LP) Prev(off int) int {
-	if off <= lpHeader {
+	if off <= LPHeader {
 		return -1
 	}
 	e, n := lpReadBacklen(p, off)
@@ -178,11 +178,11 @@ func (p LP) End() int { return len(p) - 1 }
 
 // Count returns the number of elements. O(1) below 65535 elements, else O(n).
 func (p LP) Count() int {
-	if n := int(binary.LittleEndian.Uint16(p[4:])); n != lpCountUnknown {
+	if n := int(binary.LittleEndian.Uint16(p[4:])); n != LPCountUnknown {
 		return n
 	}
 	n := 0
-	for off := lpHeader; p[off] != lpEnd; off = p.After(off) {
+	for off := LPHeader; p[off] != LPEnd; off = p.After(off) {
 		n++
 	}
 	return n
@@ -279,7 +279,7 @@ func (p LP) AppendElem(dst []byte, off int) []byte { return p.Get(off).Append(ds
 // end.
 func (p LP) Seek(i int) int {
 	n := int(binary.LittleEndian.Uint16(p[4:]))
-	if n != lpCountUnknown {
+	if n != LPCountUnknown {
 		if i >= n || i < -n {
 			return -1
 		}
@@ -291,8 +291,8 @@ func (p LP) Seek(i int) int {
 		}
 	}
 	if i >= 0 {
-		off := lpHeader
-		for ; p[off] != lpEnd; off = p.After(off) {
+		off := LPHeader
+		for ; p[off] != LPEnd; off = p.After(off) {
 			if i == 0 {
 				return off
 			}
@@ -375,7 +375,7 @@ type LPIter struct {
 }
 
 // Iter returns an iterator before the first element.
-func (p LP) Iter() LPIter { return LPIter{p: p, nxt: lpHeader} }
+func (p LP) Iter() LPIter { return LPIter{p: p, nxt: LPHeader} }
 
 // Next moves to the next element and reports whether there is one.
 func (it *LPIter) Next() bool {
@@ -396,20 +396,20 @@ func (it *LPIter) Offset() int { return it.off }
 // ValidateLP checks untrusted bytes: sizes, the end byte, every element and its
 // backlen, the count. A listpack that passes cannot make a method of LP panic.
 func ValidateLP(b []byte) error {
-	_, err := lpWalkUntrusted(b)
+	_, err := LPWalkUntrusted(b)
 	return err
 }
 
 // ValidateLPPairs is ValidateLP, and also checks that the count is even.
 func ValidateLPPairs(b []byte) error {
-	n, err := lpWalkUntrusted(b)
+	n, err := LPWalkUntrusted(b)
 	if err == nil && n%2 != 0 {
 		err = fmt.Errorf("ds: listpack of pairs has %d elements", n)
 	}
 	return err
 }
 
-func lpWalkUntrusted(b []byte) (n int, err error) {
+func LPWalkUntrusted(b []byte) (n int, err error) {
 	if len(b) < LPEmptySize || int64(len(b)) > math.MaxUint32 {
 		return 0, fmt.Errorf("ds: listpack of %d bytes", len(b))
 	}
@@ -417,10 +417,10 @@ func lpWalkUntrusted(b []byte) (n int, err error) {
 		return 0, fmt.Errorf("ds: listpack of %d bytes says %d", len(b), total)
 	}
 	end := len(b) - 1
-	if b[end] != lpEnd {
+	if b[end] != LPEnd {
 		return 0, fmt.Errorf("ds: listpack ends with %#x", b[end])
 	}
-	for off := lpHeader; off < end; n++ {
+	for off := LPHeader; off < end; n++ {
 		e, head := lpUntrustedEntryLen(b[off:end])
 		if head == 0 || e > end-off {
 			return 0, fmt.Errorf("ds: listpack element %d at %d is cut or bad", n, off)
@@ -436,7 +436,7 @@ func lpWalkUntrusted(b []byte) (n int, err error) {
 		}
 		off += e + bl
 	}
-	if c := int(binary.LittleEndian.Uint16(b[4:])); c != lpCountUnknown && c != n {
+	if c := int(binary.LittleEndian.Uint16(b[4:])); c != LPCountUnknown && c != n {
 		return 0, fmt.Errorf("ds: listpack of %d elements says %d", n, c)
 	}
 	return n, nil

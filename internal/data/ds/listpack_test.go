@@ -60,7 +60,7 @@ func TestListpackGoldenElements(t *testing.T) {
 	} {
 		b := newLP(tt.in)
 		want := unhex(t, tt.want)
-		got := b.B[lpHeader : len(b.B)-1]
+		got := b.B[LPHeader : len(b.B)-1]
 		if !bytes.Equal(got, want) {
 			t.Errorf("element of %.20q (%d) = %x, want %x", tt.in, len(tt.in), trim(got), trim(want))
 		}
@@ -70,7 +70,7 @@ func TestListpackGoldenElements(t *testing.T) {
 		if err := ValidateLP(b.B); err != nil {
 			t.Errorf("%.20q: %v", tt.in, err)
 		}
-		if p := LP(b.B); p.Last() != lpHeader {
+		if p := LP(b.B); p.Last() != LPHeader {
 			t.Errorf("%.20q: Last = %d", tt.in, p.Last())
 		}
 	}
@@ -209,7 +209,7 @@ func TestListpackCountUnknown(t *testing.T) {
 	if off := p.Seek(65543); off != p.Last() || p.Seek(-1) != off || p.Seek(65544) != -1 || p.Seek(-65545) != -1 {
 		t.Error("Seek without a count")
 	}
-	LPDelete(b, lpHeader, 20000)
+	LPDelete(b, LPHeader, 20000)
 	if n := LP(b.B).Count(); n != 45544 {
 		t.Errorf("Count after deletion = %d", n)
 	}
@@ -341,7 +341,7 @@ func TestListpackAllocs(t *testing.T) {
 		LPAppend(b, f)
 		LPDelete(b, LP(b.B).Last(), 1)
 		for it := LP(b.B).Iter(); it.Next(); {
-			if it.Offset() < lpHeader || it.Elem().Len() == 0 {
+			if it.Offset() < LPHeader || it.Elem().Len() == 0 {
 				t.Fatal("iterator")
 			}
 		}
@@ -379,7 +379,6 @@ func FuzzListpack(f *testing.F) {
 	f.Add(unhex(f, "09 00 00 00 01 00 bf 01 ff"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		ValidateLPPairs(b)
-		ValidateLPZ(b, true)
 		if ValidateLP(b) != nil {
 			return
 		}

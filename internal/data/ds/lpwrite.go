@@ -6,11 +6,11 @@ import "encoding/binary"
 // which may move. The time that a writer takes grows with the bytes after the place of
 // change; appending is O(size of the element).
 
-// lpEnc is an element ready to be written: head, then body, then backlen.
-type lpEnc struct {
+// LPEncoded is an element ready to be written: head, then body, then backlen.
+type LPEncoded struct {
 	head [9]byte
 	n    int // bytes of head
-	body []byte
+	Body []byte
 }
 
 // The most bytes that an integer takes, and that a string takes beside its own.
@@ -19,20 +19,20 @@ const (
 	lpMostAround = 5 + 5
 )
 
-// lpEncode chooses the shortest form: an integer if the text is one.
-func lpEncode(elem []byte) (e lpEnc) {
-	e.body = elem
-	e.encode()
+// LPEncode chooses the shortest form: an integer if the text is one.
+func LPEncode(elem []byte) (e LPEncoded) {
+	e.Body = elem
+	e.Encode()
 	return e
 }
 
-// encode is lpEncode of e.body, without a copy of the result.
-func (e *lpEnc) encode() {
-	if v, ok := ParseInt(e.body); ok {
-		*e = lpEncodeInt(v)
+// Encode is LPEncode of e.Body, without a copy of the result.
+func (e *LPEncoded) Encode() {
+	if v, ok := ParseInt(e.Body); ok {
+		*e = LPEncodeInt(v)
 		return
 	}
-	switch n := len(e.body); {
+	switch n := len(e.Body); {
 	case n < 64:
 		e.head[0], e.n = 0x80|byte(n), 1
 	case n < 4096:
@@ -43,7 +43,8 @@ func (e *lpEnc) encode() {
 	}
 }
 
-func lpEncodeInt(v int64) (e lpEnc) {
+// LPEncodeInt chooses the shortest form of an integer.
+func LPEncodeInt(v int64) (e LPEncoded) {
 	switch {
 	case v >= 0 && v <= 127:
 		e.head[0], e.n = byte(v), 1
@@ -64,17 +65,18 @@ func lpEncodeInt(v int64) (e lpEnc) {
 	return e
 }
 
-func (e *lpEnc) size() int {
-	n := e.n + len(e.body)
+// Size returns the bytes that the element takes in a listpack.
+func (e *LPEncoded) Size() int {
+	n := e.n + len(e.Body)
 	return n + lpBacklenSize(n)
 }
 
-// put writes the element at the start of dst and returns its size.
-func (e *lpEnc) put(dst []byte) int {
+// Put writes the element at the start of dst and returns its size.
+func (e *LPEncoded) Put(dst []byte) int {
 	for i := range e.n {
 		dst[i] = e.head[i]
 	}
-	n := e.n + copy(dst[e.n:], e.body)
+	n := e.n + copy(dst[e.n:], e.Body)
 	if n <= 127 {
 		dst[n] = byte(n)
 		return n + 1
@@ -82,19 +84,19 @@ func (e *lpEnc) put(dst []byte) int {
 	return n + lpPutBacklen(dst[n:], n)
 }
 
-// lpFix updates the header after a change: the total, and the count by delta elements.
-func lpFix(p []byte, delta int) {
+// LPFixHeader updates the header after a change: the total, and the count by delta elements.
+func LPFixHeader(p []byte, delta int) {
 	binary.LittleEndian.PutUint32(p, uint32(len(p)))
-	if n := int(binary.LittleEndian.Uint16(p[4:])); n != lpCountUnknown {
-		binary.LittleEndian.PutUint16(p[4:], uint16(min(n+delta, lpCountUnknown)))
+	if n := int(binary.LittleEndian.Uint16(p[4:])); n != LPCountUnknown {
+		binary.LittleEndian.PutUint16(p[4:], uint16(min(n+delta, LPCountUnknown)))
 	}
 }
 
 // LPElemSize returns how many bytes elem takes in a listpack, so that a caller can check
 // limits before it writes.
 func LPElemSize(elem []byte) int {
-	e := lpEncode(elem)
-	return e.size()
+	e := LPEncode(elem)
+	return e.Size()
 }
 
 // LPSizeAtMost quickly returns an upper bound of LPElemSize.
@@ -102,8 +104,8 @@ func LPSizeAtMost(elem []byte) int { return len(elem) + 10 }
 
 // LPIntSize is LPElemSize for the text of an integer.
 func LPIntSize(v int64) int {
-	e := lpEncodeInt(v)
-	return e.size()
+	e := LPEncodeInt(v)
+	return e.Size()
 }
 
 // LPSafeToAdd reports whether n more bytes keep a listpack within its limit.
@@ -113,37 +115,37 @@ func LPSafeToAdd(p LP, n int) bool { return len(p)+n <= LPMaxSize }
 func LPInit(b Buf) {
 	p := b.Splice(0, len(b.Bytes()), LPEmptySize)
 	clear(p)
-	p[0], p[lpHeader] = LPEmptySize, lpEnd
+	p[0], p[LPHeader] = LPEmptySize, LPEnd
 }
 
 // LPAppend adds elem at the end.
 func LPAppend(b Buf, elem []byte) {
-	e := lpEncode(elem)
+	e := LPEncode(elem)
 	lpInsert(b, len(b.Bytes())-1, &e)
 }
 
 // LPAppendInt adds an integer at the end.
 func LPAppendInt(b Buf, v int64) {
-	e := lpEncodeInt(v)
+	e := LPEncodeInt(v)
 	lpInsert(b, len(b.Bytes())-1, &e)
 }
 
 // LPPrepend adds elem at the front.
 func LPPrepend(b Buf, elem []byte) {
-	e := lpEncode(elem)
-	lpInsert(b, lpHeader, &e)
+	e := LPEncode(elem)
+	lpInsert(b, LPHeader, &e)
 }
 
 // LPInsert adds elem before the element at off, or at the end if off is
 // LP.End. The new element is at off afterwards.
 func LPInsert(b Buf, off int, elem []byte) {
-	e := lpEncode(elem)
+	e := LPEncode(elem)
 	lpInsert(b, off, &e)
 }
 
 // LPInsertInt is LPInsert of an integer.
 func LPInsertInt(b Buf, off int, v int64) {
-	e := lpEncodeInt(v)
+	e := LPEncodeInt(v)
 	lpInsert(b, off, &e)
 }
 
@@ -154,25 +156,26 @@ func LPInsertAfter(b Buf, off int, elem []byte) int {
 	return off
 }
 
-func lpInsert(b Buf, off int, e *lpEnc) {
-	p := b.Splice(off, 0, e.size())
-	e.put(p[off:])
-	lpFix(p, 1)
+func lpInsert(b Buf, off int, e *LPEncoded) {
+	p := b.Splice(off, 0, e.Size())
+	e.Put(p[off:])
+	LPFixHeader(p, 1)
 }
 
 // LPReplace replaces the element at off by elem.
 func LPReplace(b Buf, off int, elem []byte) {
-	e := lpEncode(elem)
-	lpReplace(b, off, &e)
+	e := LPEncode(elem)
+	LPReplaceEncoded(b, off, &e)
 }
 
-func lpReplace(b Buf, off int, e *lpEnc) {
-	p, size := LP(b.Bytes()), e.size()
+// LPReplaceEncoded is LPReplace for an element that is already encoded.
+func LPReplaceEncoded(b Buf, off int, e *LPEncoded) {
+	p, size := LP(b.Bytes()), e.Size()
 	if del := p.After(off) - off; del != size {
 		p = b.Splice(off, del, size)
 	}
-	e.put(p[off:])
-	lpFix(p, 0)
+	e.Put(p[off:])
+	LPFixHeader(p, 0)
 }
 
 // LPDelete removes up to n elements from off on. What followed them is at off
@@ -180,11 +183,11 @@ func lpReplace(b Buf, off int, e *lpEnc) {
 func LPDelete(b Buf, off, n int) int {
 	p := LP(b.Bytes())
 	end, k := off, 0
-	for ; k < n && p[end] != lpEnd; k++ {
+	for ; k < n && p[end] != LPEnd; k++ {
 		end = p.After(end)
 	}
 	if k > 0 {
-		lpFix(b.Splice(off, end-off, 0), -k)
+		LPFixHeader(b.Splice(off, end-off, 0), -k)
 	}
 	return k
 }
@@ -212,8 +215,8 @@ func LPSetPair(b Buf, field, value []byte) (added bool) {
 
 // LPAppendPair adds a pair whose field is known to be absent.
 func LPAppendPair(b Buf, field, value []byte) {
-	f, v := lpEncode(field), lpEncode(value)
-	lpInsertPair(b, len(b.Bytes())-1, &f, &v)
+	f, v := LPEncode(field), LPEncode(value)
+	LPInsertPair(b, len(b.Bytes())-1, &f, &v)
 }
 
 // LPDeletePair removes a field and its value.
@@ -226,10 +229,11 @@ func LPDeletePair(b Buf, field []byte) bool {
 	return true
 }
 
-func lpInsertPair(b Buf, off int, x, y *lpEnc) {
-	nx := x.size()
-	p := b.Splice(off, 0, nx+y.size())
-	x.put(p[off:])
-	y.put(p[off+nx:])
-	lpFix(p, 2)
+// LPInsertPair adds two encoded elements before the element at off.
+func LPInsertPair(b Buf, off int, x, y *LPEncoded) {
+	nx := x.Size()
+	p := b.Splice(off, 0, nx+y.Size())
+	x.Put(p[off:])
+	y.Put(p[off+nx:])
+	LPFixHeader(p, 2)
 }

@@ -2,6 +2,7 @@ package ds
 
 import (
 	"bytes"
+	"iter"
 	"maps"
 	"math"
 
@@ -28,7 +29,7 @@ type Reading struct {
 	// come in order, fields and members in any.
 	takePair       func(field, value []byte, at int64)
 	takeMember     func(member []byte, score float64)
-	takeListNode   func(data []byte, plain bool)
+	takeNode       func(a Arena, ref mem.Ref, kept []byte)
 	takeStreamNode func(base StreamID, node []byte)
 
 	kind readingKind
@@ -51,7 +52,7 @@ type readingKind uint8
 const (
 	readTable readingKind = iota
 	readZSet
-	readList
+	readNodes
 	readStream
 )
 
@@ -71,11 +72,13 @@ func (z ZSet) Read(to func(member []byte, score float64)) *Reading {
 	return &Reading{kind: readZSet, takeMember: to, skip: map[mem.Ref]struct{}{}}
 }
 
-// Read begins to read the list. O(nodes).
-func (q Quicklist) Read(to func(data []byte, plain bool)) *Reading {
-	r := &Reading{kind: readList, takeListNode: to, nodes: make([]readNode, 0, q.NodeCount())}
-	for n := q.head(); n != 0; n = q.node(n).next() {
-		r.nodes = append(r.nodes, readNode{ref: n})
+// ReadNodes begins to read a value that is a sequence of nodes. The value must call Keep before it
+// changes or frees a node. to gets each node in turn: the copy that Keep has made, or nil if the node at
+// ref is unchanged. O(nodes).
+func ReadNodes(count int, nodes iter.Seq[mem.Ref], to func(a Arena, ref mem.Ref, kept []byte)) *Reading {
+	r := &Reading{kind: readNodes, takeNode: to, nodes: make([]readNode, 0, count)}
+	for ref := range nodes {
+		r.nodes = append(r.nodes, readNode{ref: ref})
 	}
 	return r.indexed()
 }
@@ -226,18 +229,13 @@ func (r *Reading) stepNode(a Arena) (more bool) {
 		}
 		r.takeStreamNode(n.base, data)
 	} else {
-		if !kept {
-			data = Quicklist{a: a}.node(n.ref)
-		}
-		node := qlNode(data)
-		r.takeListNode(node.content(), node.plain())
+		r.takeNode(a, n.ref, data)
 	}
 	return r.next < len(r.nodes)
 }
 
-// keep copies the node ref, whose content is what bytes returns, if its turn is still to
-// come.
-func (r *Reading) keep(ref mem.Ref, content []byte) {
+// Keep saves a copy of a node that is about to change, unless the reading has passed it or has a copy.
+func (r *Reading) Keep(ref mem.Ref, content []byte) {
 	i, is := r.index[ref]
 	if !is || i < r.next {
 		return
@@ -247,19 +245,10 @@ func (r *Reading) keep(ref mem.Ref, content []byte) {
 	}
 }
 
-// changing is told of a node that is about to change or to go.
-func (q Quicklist) changing(ref mem.Ref) {
-	n := q.node(ref)
-	q.stir(n)
-	if r := q.a.Reading; r != nil {
-		r.keep(ref, n.stored())
-	}
-}
-
-// changing is told of a node that is about to change or to go.
+// changing must be called before a node is changed or freed.
 func (s Stream) changing(ref mem.Ref) {
 	if r := s.a.Reading; r != nil {
-		r.keep(ref, s.node(ref))
+		r.Keep(ref, s.node(ref))
 	}
 }
 

@@ -61,9 +61,12 @@ func (m *Mover) moveAt(a Arena, b []byte) {
 	}
 }
 
-// run runs the next part of a value, unless an earlier step has finished it. step returns whether it
-// has finished the part, and so does run.
-func (m *Mover) run(step func() bool) bool {
+// Resumed reports, inside Run, whether an earlier step has already worked on this part.
+func (m *Mover) Resumed() bool { return m.begun }
+
+// Run runs the next part of a value, unless an earlier step has finished it. step returns whether it
+// has finished the part, and so does Run.
+func (m *Mover) Run(step func() bool) bool {
 	if m.seen++; m.seen <= m.part {
 		return true
 	}
@@ -87,7 +90,7 @@ func (d *Dict) Relocate(a Arena, m *Mover) {
 
 // relocateDict offers the table of the Dict that is stored in hdr.
 func relocateDict(a Arena, hdr []byte, m *Mover) bool {
-	return m.run(func() bool {
+	return m.Run(func() bool {
 		d := LoadDict(hdr)
 		d.Relocate(a, m)
 		d.Store(hdr)
@@ -106,7 +109,7 @@ func (t TTLTable) relocatePairs(m *Mover) bool {
 		ref   mem.Ref
 		timed bool
 	}
-	return relocateDict(t.a, t.hdr[:], m) && m.run(func() bool {
+	return relocateDict(t.a, t.hdr[:], m) && m.Run(func() bool {
 		var room [32]entry
 		for d := t.dict(); m.Budget > 0; m.Budget-- {
 			entries := room[:0]
@@ -133,7 +136,7 @@ func (t TTLTable) relocatePairs(m *Mover) bool {
 
 // Relocate offers the sorted set's memory, leaf by leaf.
 func (z ZSet) Relocate(m *Mover) bool {
-	return relocateDict(z.a, z.hdr[:], m) && m.run(func() bool {
+	return relocateDict(z.a, z.hdr[:], m) && m.Run(func() bool {
 		for m.Budget > 0 && m.at.Ms < uint64(z.Len()) {
 			var path zpath
 			z.treeByRank(&path, int(m.at.Ms))
@@ -181,26 +184,10 @@ func (z ZSet) relocateMembers(path *zpath, m *Mover) {
 	}
 }
 
-// Relocate offers the list's nodes. Between steps the list's bookmark keeps the place.
-func (q Quicklist) Relocate(m *Mover) bool {
-	return m.run(func() bool {
-		r := q.head()
-		if m.begun {
-			r = q.bookmark()
-		}
-		for ; r != 0 && m.Budget > 0; r = q.node(r).next() {
-			r = m.Node(q.a, r)
-			q.relink(r, q.node(r))
-		}
-		q.setBookmark(r)
-		return r == 0
-	})
-}
-
 // relocate offers the tree's nodes. value, unless it is nil, is called for each entry and may change
 // its ref.
 func (t idTree) relocate(m *Mover, value func(e *idEntry)) bool {
-	return m.run(func() bool {
+	return m.Run(func() bool {
 		for m.Budget > 0 {
 			it := t.ceiling(m.at)
 			if !it.valid() {
@@ -283,7 +270,7 @@ func (s Stream) Relocate(m *Mover) bool {
 
 // offer is moveAt as a part of its own.
 func (m *Mover) offer(a Arena, b []byte) bool {
-	return m.run(func() bool {
+	return m.Run(func() bool {
 		m.moveAt(a, b)
 		return true
 	})
@@ -299,7 +286,7 @@ func (g StreamGroup) relocate(m *Mover) bool {
 		}
 	})
 	for i := 0; done && i < g.Consumers(); i++ {
-		done = m.run(func() bool {
+		done = m.Run(func() bool {
 			g.relocateConsumer(i, m)
 			return true
 		}) && g.ConsumerAt(i).pending().relocate(m, nil)

@@ -153,9 +153,9 @@ func (s Stream) newNode(pairs [][]byte, room int) mem.Ref {
 	r := s.a.Alloc(s.a.Shard, room, mem.Nodes)
 	b := s.a.Region()[r:]
 	binary.LittleEndian.PutUint32(b, uint32(w.off))
-	binary.LittleEndian.PutUint16(b[4:], uint16(min(w.n, lpCountUnknown)))
-	b[w.off-1] = lpEnd
-	p := lpWriter{p: b[:w.off], off: lpHeader}
+	binary.LittleEndian.PutUint16(b[4:], uint16(min(w.n, LPCountUnknown)))
+	b[w.off-1] = LPEnd
+	p := lpWriter{p: b[:w.off], off: LPHeader}
 	streamNewNode(&p, pairs, n)
 	return r
 }
@@ -168,11 +168,11 @@ type lpWriter struct {
 	n   int
 }
 
-func (w *lpWriter) put(e *lpEnc) {
+func (w *lpWriter) put(e *LPEncoded) {
 	if w.p != nil {
-		w.off += e.put(w.p[w.off:])
+		w.off += e.Put(w.p[w.off:])
 	} else {
-		w.off += e.size()
+		w.off += e.Size()
 	}
 	w.n++
 }
@@ -186,12 +186,12 @@ func (w *lpWriter) int(v int) {
 		w.n++
 		return
 	}
-	e := lpEncodeInt(int64(v))
+	e := LPEncodeInt(int64(v))
 	w.put(&e)
 }
 
 func (w *lpWriter) elem(b []byte) {
-	e := lpEncode(b)
+	e := LPEncode(b)
 	w.put(&e)
 }
 
@@ -243,7 +243,7 @@ func (s Stream) appendTo(at *idEntry, h *streamHead, id StreamID, pairs [][]byte
 		same = p.Get(off).Equal(pairs[2*i])
 	}
 	ms, seq := int(id.Ms-base.Ms), int(id.Seq-base.Seq)
-	p = s.setCount(at, lpHeader, h.live+1)
+	p = s.setCount(at, LPHeader, h.live+1)
 	end := len(p) - 1
 	most := end + 1 + 5*lpMostInt
 	for _, e := range pairs {
@@ -253,8 +253,8 @@ func (s Stream) appendTo(at *idEntry, h *streamHead, id StreamID, pairs [][]byte
 		s.changing(at.ref)
 		put := lpWriter{p: s.a.At(at.ref, have), off: end}
 		streamAddEntry(&put, ms, seq, pairs, same)
-		put.p[put.off] = lpEnd
-		lpFix(put.p[:put.off+1], put.n)
+		put.p[put.off] = LPEnd
+		LPFixHeader(put.p[:put.off+1], put.n)
 		return
 	}
 	var w lpWriter
@@ -262,7 +262,7 @@ func (s Stream) appendTo(at *idEntry, h *streamHead, id StreamID, pairs [][]byte
 	p = s.splice(at, end, 0, w.off)
 	put := lpWriter{p: p, off: end}
 	streamAddEntry(&put, ms, seq, pairs, same)
-	lpFix(p, put.n)
+	LPFixHeader(p, put.n)
 }
 
 // setCount replaces the integer at off in the node that at is on by v, which is not
@@ -274,12 +274,12 @@ func (s Stream) setCount(at *idEntry, off, v int) LP {
 		p[off] = byte(v)
 		return p
 	}
-	e := lpEncodeInt(int64(v))
-	if del := p.After(off) - off; del != e.size() {
-		p = s.splice(at, off, del, e.size())
+	e := LPEncodeInt(int64(v))
+	if del := p.After(off) - off; del != e.Size() {
+		p = s.splice(at, off, del, e.Size())
 	}
-	e.put(p[off:])
-	lpFix(p, 0)
+	e.Put(p[off:])
+	LPFixHeader(p, 0)
 	return p
 }
 
@@ -511,8 +511,8 @@ func (s Stream) Delete(id StreamID) bool {
 func (s Stream) mark(p LP, e *streamEntry) { p[e.off] |= streamDeleted }
 
 func (s Stream) setCounts(at *idEntry, live, deleted int) {
-	p := s.setCount(at, lpHeader, live)
-	s.setCount(at, p.After(lpHeader), deleted)
+	p := s.setCount(at, LPHeader, live)
+	s.setCount(at, p.After(LPHeader), deleted)
 }
 
 // dropNode frees the node that at is on.

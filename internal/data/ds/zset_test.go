@@ -1,6 +1,7 @@
 package ds
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -350,4 +351,26 @@ func TestZSetAllocs(t *testing.T) {
 		t.Errorf("%v allocations per round", n)
 	}
 	z.Free()
+}
+
+type zpair struct {
+	member string
+	score  float64
+}
+
+func zcmp(a, b zpair) int {
+	return cmp.Or(cmp.Compare(a.score, b.score), cmp.Compare(a.member, b.member))
+}
+
+// randScore draws from a few values, so that ties are common, and from all.
+func randScore(r *rand.Rand) float64 {
+	switch r.IntN(8) {
+	case 0:
+		return []float64{math.Inf(1), math.Inf(-1), 1e300, -1e-300, 0.1, 1 << 53, -(1 << 60), 3.5}[r.IntN(8)]
+	case 1:
+		return r.NormFloat64()
+	case 2:
+		return 0
+	}
+	return float64(r.IntN(10) - 5)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/base/lzf"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/list/quicklist"
 )
 
 // formatError fails unless err is one that reading may give.
@@ -54,7 +55,7 @@ func sound(a ds.Arena, id store.LayoutID, inline []byte) error {
 	l := AllTypes.Layout(id)
 	switch _, expiring := l.(store.ExpiringLayout); l.Info().Encoding {
 	case "quicklist":
-		return ds.OpenQuicklist(a, inline).Check()
+		return quicklist.Open(a, inline).Check()
 	case "hashtable":
 		if expiring {
 			return ds.OpenTTLTable(a, inline).Check()

@@ -19,6 +19,8 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/durable/snapshot"
 	"github.com/skeindb/skein/internal/labtest"
+	"github.com/skeindb/skein/internal/types/list/quicklist"
+	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
 
 // describe tells a value so that equal values have equal descriptions, in whatever
@@ -44,7 +46,7 @@ func describe(o *store.Obj) string {
 		switch o.TypeInfo().Name {
 		case "zset":
 			for off, i := p.First(), 0; off >= 0; off, i = p.Next(p.Next(off)), i+2 {
-				add("%s=%v", e[i], p.ZScore(p.Next(off)))
+				add("%s=%v", e[i], zpack.Score(p, p.Next(off)))
 			}
 		case "hash":
 			for i := 0; i < len(e); i += 2 {
@@ -77,7 +79,7 @@ func describe(o *store.Obj) string {
 			return true
 		})
 	case "quicklist":
-		for it := ds.OpenQuicklist(a, v).Iter(0, false); it.Valid(); it.Next() {
+		for it := quicklist.Open(a, v).Iter(0, false); it.Valid(); it.Next() {
 			add("%s", it.Elem().Append(nil))
 		}
 	case "stream":
@@ -419,7 +421,7 @@ func check(o *store.Obj) error {
 	case "skiplist":
 		return ds.OpenZSet(a, v).Check()
 	case "quicklist":
-		return ds.OpenQuicklist(a, v).Check()
+		return quicklist.Open(a, v).Check()
 	case "stream":
 		return ds.OpenStream(a, v).Check()
 	}

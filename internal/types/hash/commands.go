@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/hash/ttlpack"
 )
 
 // A hash is a listpack of field, value, field, value ... while it has few and short ones
@@ -191,7 +192,7 @@ func hashGetTimed(c *command.Ctx, o *store.Obj, field []byte) (v ds.Elem, at int
 		return ds.Elem{Str: b}, 0, ok
 	case listpackTTL:
 		p := ds.LP(o.Bytes())
-		_, off, time := p.FindTriplet(field)
+		_, off, time := ttlpack.Find(p, field)
 		if ok = off >= 0; ok {
 			v, at = p.Get(off), p.Get(time).Int
 		}
@@ -249,7 +250,7 @@ func hashSetTimed(c *command.Ctx, o *store.Obj, field, value []byte, at int64) (
 		}
 	}
 	if o.Layout() == listpackTTL {
-		added = ds.LPSetTriplet(o, field, value, at)
+		added = ttlpack.Set(o, field, value, at)
 		if n := hashLen(o); n > c.Env.Limits().HashEntries {
 			hashConvertTimed(o, n)
 		}
@@ -322,7 +323,7 @@ func hashDelete(o *store.Obj, field []byte) bool {
 	case listpack:
 		return ds.LPDeletePair(o, field)
 	case listpackTTL:
-		return ds.LPDeleteTriplet(o, field)
+		return ttlpack.Delete(o, field)
 	case hashtableTTL:
 		return ttlTable(o).Delete(field)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/hash/ttlpack"
 )
 
 // The layouts of a hash with at least one field that expires.
@@ -37,14 +38,14 @@ func (listpackTTLLayout) RDBType(opt store.EncodeOptions) uint8 {
 func (listpackTTLLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeOptions) []byte {
 	lp := ds.LP(v)
 	if !opt.Valkey {
-		return rdb.AppendString(rdb.AppendMs(dst, lp.FirstTime()), v, opt.Compress)
+		return rdb.AppendString(rdb.AppendMs(dst, ttlpack.FirstTime(lp)), v, opt.Compress)
 	}
 	dst = rdb.AppendLen(dst, uint64(lp.Count()/3))
 	eachTriplet(lp, func(field, value []byte, at int64) { dst = appendTimedField(dst, field, value, at, 0, opt) })
 	return dst
 }
 
-func (listpackTTLLayout) NextExpiry(_ ds.Arena, v []byte) int64 { return ds.LP(v).FirstTime() }
+func (listpackTTLLayout) NextExpiry(_ ds.Arena, v []byte) int64 { return ttlpack.FirstTime(ds.LP(v)) }
 
 func eachTriplet(lp ds.LP, visit func(field, value []byte, at int64)) {
 	var field, value [20]byte
@@ -199,8 +200,8 @@ func (expiring) Reap(o *store.Obj, now int64, limit int, named [][]byte, fn func
 func reapField(o *store.Obj, now int64, field []byte) bool {
 	if o.Layout() == listpackTTL {
 		p := ds.LP(o.Bytes())
-		_, _, time := p.FindTriplet(field)
-		return time >= 0 && p.Get(time).Int != 0 && p.Get(time).Int <= now && ds.LPDeleteTriplet(o, field)
+		_, _, time := ttlpack.Find(p, field)
+		return time >= 0 && p.Get(time).Int != 0 && p.Get(time).Int <= now && ttlpack.Delete(o, field)
 	}
 	t := ds.OpenTTLTable(o.Arena(), o.Bytes())
 	_, at, _ := t.Get(field)

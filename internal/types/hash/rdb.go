@@ -7,6 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/hash/ttlpack"
 )
 
 // Decode implements rdb.Codec.
@@ -123,7 +124,7 @@ func decodeTimed(b *rdb.Builder, v *rdb.Value) error {
 	timed := t.Expiring() > 0
 	t.Each(func(field, value []byte, at int64) bool {
 		if timed {
-			ds.LPSetTriplet(&b.Packed, field, value, at)
+			ttlpack.Set(&b.Packed, field, value, at)
 		} else {
 			ds.LPAppendPair(&b.Packed, field, value)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/list/quicklist"
 )
 
 func listSpecs() []*command.Spec {
@@ -278,7 +279,7 @@ func listReplyRange(c *command.Ctx, o *store.Obj, first, n int) {
 		collection.ReplyRun(c, p, p.Seek(first), n)
 		return
 	}
-	for it := ds.OpenQuicklist(o.Arena(), o.Bytes()).Iter(first, false); n > 0 && !c.Overrun(); {
+	for it := quicklist.Open(o.Arena(), o.Bytes()).Iter(first, false); n > 0 && !c.Overrun(); {
 		if p, off, ok := it.Run(); ok {
 			k := collection.ReplyRun(c, p, off, n)
 			it.SkipRun(k)

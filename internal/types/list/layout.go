@@ -7,11 +7,12 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/list/quicklist"
 )
 
 const (
 	listpack = store.LayoutID(TypeID*store.LayoutsPerType) + iota
-	quicklist
+	linked
 )
 
 // listpackLayout is a short list: its elements in one listpack.
@@ -39,24 +40,24 @@ func (listpackLayout) Encode(dst []byte, _ ds.Arena, v []byte, opt store.EncodeO
 // bigNodes is the number of nodes above which a list is read in pieces.
 const bigNodes = 4
 
-// quicklistLayout is a long list: a ds.Quicklist.
+// quicklistLayout is a long list: a quicklist.List.
 type quicklistLayout struct{}
 
 func (quicklistLayout) Info() store.LayoutInfo {
-	return store.LayoutInfo{ID: quicklist, Encoding: "quicklist", OwnsMemory: true}
+	return store.LayoutInfo{ID: linked, Encoding: "quicklist", OwnsMemory: true}
 }
 
-func (quicklistLayout) Len(a ds.Arena, v []byte) int { return ds.OpenQuicklist(a, v).Len() }
+func (quicklistLayout) Len(a ds.Arena, v []byte) int { return quicklist.Open(a, v).Len() }
 
 func (quicklistLayout) MemUsage(a ds.Arena, v []byte, samples int) int {
-	return ds.OpenQuicklist(a, v).MemSampled(samples)
+	return quicklist.Open(a, v).MemSampled(samples)
 }
 
-func (quicklistLayout) Free(a ds.Arena, v []byte) { ds.OpenQuicklist(a, v).Free() }
+func (quicklistLayout) Free(a ds.Arena, v []byte) { quicklist.Open(a, v).Free() }
 
 func (quicklistLayout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, lim *store.Limits) {
-	q := ds.InitQuicklist(to, dst)
-	for data, plain := range ds.OpenQuicklist(a, v).Nodes {
+	q := quicklist.Init(to, dst)
+	for data, plain := range quicklist.Open(a, v).Nodes {
 		if plain {
 			q.AppendPlain(data, lim.ListSize)
 		} else {
@@ -67,12 +68,12 @@ func (quicklistLayout) Copy(to ds.Arena, dst []byte, a ds.Arena, v []byte, lim *
 }
 
 func (quicklistLayout) Relocate(a ds.Arena, v []byte, m *ds.Mover) bool {
-	return ds.OpenQuicklist(a, v).Relocate(m)
+	return quicklist.Open(a, v).Relocate(m)
 }
 
 func (quicklistLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
 	var text [20]byte
-	for it := ds.OpenQuicklist(a, v).Iter(0, false); it.Valid(); it.Next() {
+	for it := quicklist.Open(a, v).Iter(0, false); it.Valid(); it.Next() {
 		d.Mix(it.Elem().Text(text[:]))
 	}
 }
@@ -80,7 +81,7 @@ func (quicklistLayout) Digest(d *store.Digest, a ds.Arena, v []byte) {
 func (quicklistLayout) RDBType(store.EncodeOptions) uint8 { return uint8(rdb.TypeListQuicklist2) }
 
 func (quicklistLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.EncodeOptions) []byte {
-	q := ds.OpenQuicklist(a, v)
+	q := quicklist.Open(a, v)
 	dst = rdb.AppendLen(dst, uint64(q.NodeCount()))
 	for data, plain := range q.Nodes {
 		dst = appendNode(dst, data, plain, opt)
@@ -89,17 +90,17 @@ func (quicklistLayout) Encode(dst []byte, a ds.Arena, v []byte, opt store.Encode
 }
 
 func (quicklistLayout) Big(a ds.Arena, v []byte) bool {
-	return ds.OpenQuicklist(a, v).NodeCount() > bigNodes
+	return quicklist.Open(a, v).NodeCount() > bigNodes
 }
 
 func (quicklistLayout) BeginRead(a ds.Arena, v []byte, opt store.EncodeOptions, out store.PieceWriter) store.Reader {
-	q := ds.OpenQuicklist(a, v)
+	q := quicklist.Open(a, v)
 	collection.BeginCount(out, q.NodeCount())
 	return q.Read(func(data []byte, plain bool) { out.Extend(appendNode(out.Buffer(), data, plain, opt), len(data)) })
 }
 
 func (quicklistLayout) Debug(subcommand string, o *store.Obj, lim *store.Limits) string {
-	q := ds.OpenQuicklist(o.Arena(), o.Bytes())
+	q := quicklist.Open(o.Arena(), o.Bytes())
 	switch subcommand {
 	case "quicklist":
 		return fmt.Sprintf("{count : %d} {nodes : %d} {bytes : %d}", q.Len(), q.NodeCount(), q.MemUsed())

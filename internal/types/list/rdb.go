@@ -3,6 +3,7 @@ package list
 import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/types/list/quicklist"
 )
 
 // Decode implements rdb.Codec.
@@ -29,7 +30,7 @@ func decode(b *rdb.Builder, v *rdb.Value) error {
 		switch n := lp.Count(); {
 		case n == 0:
 			return rdb.ErrEmpty
-		case ds.ListNodeFits(fill, len(lp), n):
+		case quicklist.NodeFits(fill, len(lp), n):
 			b.Set(listpack, lp)
 			return nil
 		case !b.Claim(v, 2*len(lp)):
@@ -49,7 +50,7 @@ func decode(b *rdb.Builder, v *rdb.Value) error {
 				return packSmall(b, v, q)
 			case single:
 				q.PushTail(data, fill)
-			case ds.ListNodeFits(fill, len(data), ds.LP(data).Count()):
+			case quicklist.NodeFits(fill, len(data), ds.LP(data).Count()):
 				q.AppendPacked(data, fill)
 			default:
 				pushAll(q, data, fill)
@@ -65,11 +66,11 @@ func decode(b *rdb.Builder, v *rdb.Value) error {
 	return packSmall(b, v, q)
 }
 
-func beginQuicklist(b *rdb.Builder) ds.Quicklist {
-	return ds.InitQuicklist(b.Arena(), b.Header(quicklist, ds.QuicklistHeader))
+func beginQuicklist(b *rdb.Builder) quicklist.List {
+	return quicklist.Init(b.Arena(), b.Header(linked, quicklist.HeaderSize))
 }
 
-func pushAll(q ds.Quicklist, lp ds.LP, fill int) {
+func pushAll(q quicklist.List, lp ds.LP, fill int) {
 	var text [20]byte
 	for it := lp.Iter(); it.Next(); {
 		e := it.Elem()
@@ -78,7 +79,7 @@ func pushAll(q ds.Quicklist, lp ds.LP, fill int) {
 }
 
 // packSmall turns a list of one small node into a listpack.
-func packSmall(b *rdb.Builder, v *rdb.Value, q ds.Quicklist) error {
+func packSmall(b *rdb.Builder, v *rdb.Value, q quicklist.List) error {
 	if v.Err() != nil {
 		return v.Err()
 	}
@@ -86,7 +87,7 @@ func packSmall(b *rdb.Builder, v *rdb.Value, q ds.Quicklist) error {
 		return rdb.ErrEmpty
 	}
 	lp, ok := q.Single()
-	if !ok || !ds.ListNodeFits(b.Limits.ListSize, len(lp), ds.LP(lp).Count()) {
+	if !ok || !quicklist.NodeFits(b.Limits.ListSize, len(lp), ds.LP(lp).Count()) {
 		return nil
 	}
 	b.Packed.B = append(b.Packed.B[:0], lp...)

@@ -6,18 +6,19 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/list/quicklist"
 )
 
 // What SORT needs of lists.
 
 // Each calls visit for the elements of a list, from the tail if backward is set.
 func Each(o *store.Obj, backward bool, visit func(e ds.Elem)) {
-	if o.Layout() == quicklist {
+	if o.Layout() == linked {
 		from := 0
 		if backward {
 			from = -1
 		}
-		for it := ds.OpenQuicklist(o.Arena(), o.Bytes()).Iter(from, backward); it.Valid(); it.Next() {
+		for it := quicklist.Open(o.Arena(), o.Bytes()).Iter(from, backward); it.Valid(); it.Next() {
 			visit(it.Elem())
 		}
 		return
@@ -40,21 +41,21 @@ func Store(c *command.Ctx, i int, event string, elements iter.Seq[[]byte]) {
 	fill := c.Env.Limits().ListSize
 	var lp ds.SliceBuf
 	ds.LPInit(&lp)
-	var hdr [ds.QuicklistHeader]byte
-	var q ds.Quicklist
+	var hdr [quicklist.HeaderSize]byte
+	var q quicklist.List
 	layout, n := listpack, 0
 	for e := range elements {
 		need := int64(len(e) + command.ElementBytes)
 		if !c.Claim(need) {
-			if layout == quicklist {
+			if layout == linked {
 				q.Free()
 			}
 			return
 		}
 		n++
-		if layout == listpack && !ds.ListNodeFits(fill, len(lp.B)+ds.LPElemSize(e), n) {
-			layout = quicklist
-			q = ds.InitQuicklist(ds.Arena{Heap: c.DB.Store().Heap}, hdr[:])
+		if layout == listpack && !quicklist.NodeFits(fill, len(lp.B)+ds.LPElemSize(e), n) {
+			layout = linked
+			q = quicklist.Init(ds.Arena{Heap: c.DB.Store().Heap}, hdr[:])
 			q.AppendPacked(lp.B, fill)
 		}
 		if layout == listpack {
@@ -76,7 +77,7 @@ func Store(c *command.Ctx, i int, event string, elements iter.Seq[[]byte]) {
 		return
 	}
 	v := lp.B
-	if layout == quicklist {
+	if layout == linked {
 		q.Compress(c.Env.Limits().ListCompress)
 		v = hdr[:]
 	}

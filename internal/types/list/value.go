@@ -6,6 +6,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/list/quicklist"
 )
 
 // A list is stored as one listpack while that is within the limit of a list node
@@ -21,7 +22,7 @@ func listLen(o *store.Obj) int {
 	if o.Layout() == listpack {
 		return ds.LP(o.Bytes()).Count()
 	}
-	return ds.OpenQuicklist(o.Arena(), o.Bytes()).Len()
+	return quicklist.Open(o.Arena(), o.Bytes()).Len()
 }
 
 // listCreate makes an empty list at the key in argument i.
@@ -37,52 +38,52 @@ func listReserve(o *store.Obj, fill, bytes, n int) {
 		return
 	}
 	p := ds.LP(o.Bytes())
-	if ds.ListNodeFits(fill, len(p)+bytes, p.Count()+n) {
+	if quicklist.NodeFits(fill, len(p)+bytes, p.Count()+n) {
 		return
 	}
-	var hdr [ds.QuicklistHeader]byte
-	q := ds.InitQuicklist(o.Arena(), hdr[:])
+	var hdr [quicklist.HeaderSize]byte
+	q := quicklist.Init(o.Arena(), hdr[:])
 	q.AppendPacked(p, fill)
-	copy(o.Recode(quicklist, len(hdr)), hdr[:])
+	copy(o.Recode(linked, len(hdr)), hdr[:])
 }
 
 // listShrink turns a quicklist that has become small into a listpack.
 func listShrink(o *store.Obj, fill int) {
-	if o.Layout() != quicklist {
+	if o.Layout() != linked {
 		return
 	}
-	lp, ok := ds.OpenQuicklist(o.Arena(), o.Bytes()).Single()
+	lp, ok := quicklist.Open(o.Arena(), o.Bytes()).Single()
 	if !ok {
 		return // also if the only element is too large for a listpack
 	}
 	// A limit on elements does not limit bytes here, and the other way round.
 	maxBytes, maxCount := math.MaxInt, max(fill, 1)
 	if fill < 0 {
-		maxBytes, maxCount = ds.ListNodeLimits(fill)
+		maxBytes, maxCount = quicklist.NodeLimits(fill)
 	}
 	if len(lp) > maxBytes/2 || ds.LP(lp).Count() > maxCount/2 {
 		return
 	}
-	var hdr [ds.QuicklistHeader]byte // lp is in a node of its own until that is freed
+	var hdr [quicklist.HeaderSize]byte // lp is in a node of its own until that is freed
 	copy(hdr[:], o.Bytes())
 	copy(o.Recode(listpack, len(lp)), lp)
-	ds.OpenQuicklist(o.Arena(), hdr[:]).Free()
+	quicklist.Open(o.Arena(), hdr[:]).Free()
 }
 
 // listCompress follows list-compress-depth after a change.
 func listCompress(c *command.Ctx, o *store.Obj) {
-	if depth := c.Env.Limits().ListCompress; depth > 0 && o.Layout() == quicklist {
-		ds.OpenQuicklist(o.Arena(), o.Bytes()).Compress(depth)
+	if depth := c.Env.Limits().ListCompress; depth > 0 && o.Layout() == linked {
+		quicklist.Open(o.Arena(), o.Bytes()).Compress(depth)
 	}
 }
 
 // listPush adds an element at an end. listReserve must have made room.
 func listPush(o *store.Obj, head bool, elem []byte, fill int) {
 	switch {
-	case o.Layout() == quicklist && head:
-		ds.OpenQuicklist(o.Arena(), o.Bytes()).PushHead(elem, fill)
-	case o.Layout() == quicklist:
-		ds.OpenQuicklist(o.Arena(), o.Bytes()).PushTail(elem, fill)
+	case o.Layout() == linked && head:
+		quicklist.Open(o.Arena(), o.Bytes()).PushHead(elem, fill)
+	case o.Layout() == linked:
+		quicklist.Open(o.Arena(), o.Bytes()).PushTail(elem, fill)
 	case head:
 		ds.LPPrepend(o, elem)
 	default:
@@ -92,8 +93,8 @@ func listPush(o *store.Obj, head bool, elem []byte, fill int) {
 
 // listDrop removes n elements from an end. There must be that many.
 func listDrop(o *store.Obj, head bool, n int) {
-	if o.Layout() == quicklist {
-		q := ds.OpenQuicklist(o.Arena(), o.Bytes())
+	if o.Layout() == linked {
+		q := quicklist.Open(o.Arena(), o.Bytes())
 		switch {
 		case n == 1 && head:
 			q.DropFirst()
@@ -115,19 +116,19 @@ func listDrop(o *store.Obj, head bool, n int) {
 }
 
 // listCursor is a position in a list of either form, which moves forward or backward. Its
-// methods are those of ds.ListIter.
+// methods are those of quicklist.Iter.
 type listCursor struct {
 	o    *store.Obj // for a listpack; nil for a quicklist
 	off  int
 	back bool
-	it   ds.ListIter
+	it   quicklist.Iter
 }
 
 // listAt returns a cursor at element i, counted from the end when negative. It is not valid
 // if there is no such element.
 func listAt(o *store.Obj, i int, back bool) listCursor {
-	if o.Layout() == quicklist {
-		return listCursor{it: ds.OpenQuicklist(o.Arena(), o.Bytes()).Iter(i, back)}
+	if o.Layout() == linked {
+		return listCursor{it: quicklist.Open(o.Arena(), o.Bytes()).Iter(i, back)}
 	}
 	return listCursor{o: o, off: ds.LP(o.Bytes()).Seek(i), back: back}
 }

@@ -4,9 +4,10 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/types/str/hll"
 )
 
-// A HyperLogLog is a string with the bytes of a ds.HLL.
+// A HyperLogLog is a string with the bytes of a hll.Sketch.
 
 const (
 	errNotHLL     = "WRONGTYPE Key is not a valid HyperLogLog string value."
@@ -44,7 +45,7 @@ func checkHLL(c *command.Ctx, o *store.Obj) bool {
 	if !c.Typed(o, store.String) {
 		return false
 	}
-	h := ds.HLL(o.Bytes())
+	h := hll.Sketch(o.Bytes())
 	switch {
 	case !h.Valid():
 		c.Mismatch(errNotHLL)
@@ -62,7 +63,7 @@ func checkHLL(c *command.Ctx, o *store.Obj) bool {
 func hllToWrite(c *command.Ctx, o *store.Obj) (created, ok bool) {
 	if !c.FindWrite(1, o) {
 		c.Create(1, o, store.Raw, 0)
-		ds.HLLInit(o)
+		hll.Init(o)
 		return true, true
 	}
 	if !checkHLL(c, o) {
@@ -81,13 +82,13 @@ func pfadd(c *command.Ctx) {
 	limit := c.Env.Limits().HLLSparse
 	n := command.BoolInt(changed)
 	for _, elem := range c.Argv[2:] {
-		n += command.BoolInt(ds.HLLAdd(o, elem, limit))
+		n += command.BoolInt(hll.Add(o, elem, limit))
 	}
 	if n == 0 {
 		c.Int(0)
 		return
 	}
-	ds.HLL(o.Bytes()).Invalidate()
+	hll.Sketch(o.Bytes()).Invalidate()
 	c.Changed(1, "pfadd")
 	c.Dirty += n - 1
 	c.Int(1)
@@ -96,7 +97,7 @@ func pfadd(c *command.Ctx) {
 func pfcount(c *command.Ctx) {
 	o := c.Obj(0)
 	if len(c.Argv) > 2 {
-		var max [ds.HLLRegisters]uint8
+		var max [hll.Registers]uint8
 		for i := 1; i < len(c.Argv); i++ {
 			if !c.Find(i, o) {
 				continue
@@ -104,9 +105,9 @@ func pfcount(c *command.Ctx) {
 			if !checkHLL(c, o) {
 				return
 			}
-			ds.HLL(o.Bytes()).MergeInto(&max)
+			hll.Sketch(o.Bytes()).MergeInto(&max)
 		}
-		c.Int(int64(ds.HLLCount(&max)))
+		c.Int(int64(hll.Count(&max)))
 		return
 	}
 	if !c.Find(1, o) {
@@ -116,13 +117,13 @@ func pfcount(c *command.Ctx) {
 	if !checkHLL(c, o) {
 		return
 	}
-	h := ds.HLL(o.Bytes())
+	h := hll.Sketch(o.Bytes())
 	n, ok := h.Cached()
 	if !ok {
 		n = h.Count()
 		// The estimate is stored in the value, also by a replica. A primary replicates that change.
 		c.DB.Write(o)
-		ds.HLL(o.Bytes()).SetCached(n)
+		hll.Sketch(o.Bytes()).SetCached(n)
 		if c.Expire != command.ExpireHide {
 			c.Changed(1, "")
 			c.Propagate(c.Argv...)
@@ -133,7 +134,7 @@ func pfcount(c *command.Ctx) {
 
 func pfmerge(c *command.Ctx) {
 	o := c.Obj(0)
-	var max [ds.HLLRegisters]uint8
+	var max [hll.Registers]uint8
 	dense := false
 	for i := 1; i < len(c.Argv); i++ {
 		if !c.Find(i, o) {
@@ -142,7 +143,7 @@ func pfmerge(c *command.Ctx) {
 		if !checkHLL(c, o) {
 			return
 		}
-		h := ds.HLL(o.Bytes())
+		h := hll.Sketch(o.Bytes())
 		dense = dense || h.Dense()
 		h.MergeInto(&max)
 	}
@@ -150,15 +151,15 @@ func pfmerge(c *command.Ctx) {
 		return
 	}
 	if dense {
-		ds.HLLToDense(o)
+		hll.ToDense(o)
 	}
 	limit := c.Env.Limits().HLLSparse
 	for i, v := range max {
 		if v != 0 {
-			ds.HLLRaise(o, i, v, limit)
+			hll.Raise(o, i, v, limit)
 		}
 	}
-	ds.HLL(o.Bytes()).Invalidate()
+	hll.Sketch(o.Bytes()).Invalidate()
 	c.Changed(1, "pfadd")
 	c.OK()
 }
@@ -183,11 +184,11 @@ func pfdebug(c *command.Ctx) {
 	if !checkHLL(c, o) {
 		return
 	}
-	h, what := ds.HLL(o.Bytes()), c.Argv[1]
+	h, what := hll.Sketch(o.Bytes()), c.Argv[1]
 	sparse := !h.Dense()
 	toDense := func() {
 		if sparse {
-			ds.HLLToDense(o)
+			hll.ToDense(o)
 			o.SetLayout(store.Raw)
 			c.Changed(2, "")
 		}
@@ -195,8 +196,8 @@ func pfdebug(c *command.Ctx) {
 	switch {
 	case command.Word(what, "getreg"):
 		toDense()
-		c.Array(ds.HLLRegisters)
-		ds.HLL(o.Bytes()).Each(func(_, _ int, value uint8) { c.Int(int64(value)) })
+		c.Array(hll.Registers)
+		hll.Sketch(o.Bytes()).Each(func(_, _ int, value uint8) { c.Int(int64(value)) })
 	case command.Word(what, "decode"):
 		if !sparse {
 			c.Error("ERR HLL encoding is not sparse")
@@ -221,28 +222,28 @@ func pfdebug(c *command.Ctx) {
 // that estimates are within six times their standard error.
 func pfselftest(c *command.Ctx) {
 	var b ds.SliceBuf
-	ds.HLLInit(&b)
-	var want, got [ds.HLLRegisters]uint8
+	hll.Init(&b)
+	var want, got [hll.Registers]uint8
 	for i := range want {
 		want[i] = uint8(i*7919%51 + 1)
-		ds.HLLRaise(&b, i, want[i], 0)
+		hll.Raise(&b, i, want[i], 0)
 	}
-	if ds.HLL(b.B).MergeInto(&got); got != want {
+	if hll.Sketch(b.B).MergeInto(&got); got != want {
 		c.Error("TESTFAILED HyperLogLog registers do not hold their values")
 		return
 	}
-	ds.HLLInit(&b)
+	hll.Init(&b)
 	limit := c.Env.Limits().HLLSparse
 	var elem [8]byte
 	for n, next := 1, 10; n <= 100000; n++ {
 		for i := range elem {
 			elem[i] = byte(n >> (8 * i))
 		}
-		ds.HLLAdd(&b, elem[:], limit)
+		hll.Add(&b, elem[:], limit)
 		if n == next {
 			next *= 10
 			const bound = 6 * 104 // of 12800 elements: the standard error is 1.04/sqrt(registers)
-			off := int(ds.HLL(b.B).Count()) - n
+			off := int(hll.Sketch(b.B).Count()) - n
 			if max(off, -off) > n*bound/12800+1 {
 				c.Error("TESTFAILED HyperLogLog estimate is too far off")
 				return

@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
 
 // zsetSpecs returns the commands on sorted sets. Those on single members are in this file,
@@ -435,7 +436,7 @@ func zsetElems(o *store.Obj, visit func(member ds.Elem, score float64) bool) {
 	p := ds.LP(o.Bytes())
 	for off, end := p.First(), p.End(); off >= 0 && off < end; {
 		scoreOff := p.After(off)
-		if !visit(p.Get(off), p.ZScore(scoreOff)) {
+		if !visit(p.Get(off), zpack.Score(p, scoreOff)) {
 			return
 		}
 		off = p.After(scoreOff)

@@ -4,6 +4,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/set"
+	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
 
 // finder looks for many members in one sorted set or set, which exists and does not change
@@ -55,7 +56,7 @@ func (f *finder) score(e ds.Elem) (score float64, ok bool) {
 			return 0, false
 		}
 		p := ds.LP(f.o.Bytes())
-		return p.ZScore(p.After(off)), true
+		return zpack.Score(p, p.After(off)), true
 	case skiplist:
 		var text [20]byte
 		return zsetTree(f.o).Score(e.Text(text[:]))

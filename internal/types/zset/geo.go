@@ -11,6 +11,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
 
 // Positions are members of a sorted set. Their scores are described in geohash.go.
@@ -543,7 +544,7 @@ func geoSmall(p ds.LP, cells []geoCell, w *geoWindow, visit func(member ds.Elem,
 	next, end := order[:len(cells)], p.End()
 	for off := p.First(); off >= 0 && off < end && len(next) > 0; {
 		scoreOff := p.After(off)
-		for score := p.ZScore(scoreOff); len(next) > 0 && next[0].lo <= score; next = next[1:] {
+		for score := zpack.Score(p, scoreOff); len(next) > 0 && next[0].lo <= score; next = next[1:] {
 			next[0].from = off
 		}
 		off = p.After(scoreOff)
@@ -554,7 +555,7 @@ func geoSmall(p ds.LP, cells []geoCell, w *geoWindow, visit func(member ds.Elem,
 	for i := range cells {
 		for off := spans[i].from; off < end; {
 			scoreOff := p.After(off)
-			score := p.ZScore(scoreOff)
+			score := zpack.Score(p, scoreOff)
 			if score >= spans[i].hi {
 				break
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
 
 const (
@@ -28,7 +29,7 @@ func (listpackLayout) Digest(d *store.Digest, _ ds.Arena, v []byte) {
 	p := ds.LP(v)
 	var text [20]byte
 	for off := p.First(); off >= 0; off = p.Next(p.Next(off)) {
-		digestMember(d, p.Get(off).Text(text[:]), p.ZScore(p.Next(off)))
+		digestMember(d, p.Get(off).Text(text[:]), zpack.Score(p, p.Next(off)))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
 
 func zsetRangeSpecs() []*command.Spec {
@@ -207,13 +208,13 @@ func lexRank(z ds.ZSet, name []byte, end int8, orEqual bool) int {
 // range.
 func (s *zspan) aboveMin(p ds.LP, off, scoreOff int) bool {
 	if s.form == zbyScore {
-		f := p.ZScore(scoreOff)
+		f := zpack.Score(p, scoreOff)
 		return f > s.min || f == s.min && !s.minOpen
 	}
 	if s.minEnd != 0 {
 		return s.minEnd < 0
 	}
-	cmp := ds.CompareElem(p.Get(off), s.minLex)
+	cmp := zpack.CompareElem(p.Get(off), s.minLex)
 	return cmp > 0 || cmp == 0 && !s.minOpen
 }
 
@@ -221,13 +222,13 @@ func (s *zspan) aboveMin(p ds.LP, off, scoreOff int) bool {
 // range.
 func (s *zspan) belowMax(p ds.LP, off, scoreOff int) bool {
 	if s.form == zbyScore {
-		f := p.ZScore(scoreOff)
+		f := zpack.Score(p, scoreOff)
 		return f < s.max || f == s.max && !s.maxOpen
 	}
 	if s.maxEnd != 0 {
 		return s.maxEnd > 0
 	}
-	cmp := ds.CompareElem(p.Get(off), s.maxLex)
+	cmp := zpack.CompareElem(p.Get(off), s.maxLex)
 	return cmp < 0 || cmp == 0 && !s.maxOpen
 }
 

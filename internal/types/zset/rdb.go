@@ -5,6 +5,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
 
 // Decode implements rdb.Codec.
@@ -16,7 +17,7 @@ func (Type) Decode(b *rdb.Builder, v *rdb.Value) error {
 func (Type) Check(v *rdb.Value) {
 	if lp, ok := v.Listpack(); !ok {
 		v.CheckElements()
-	} else if err := ds.ValidateLPZ(lp, true); err != nil {
+	} else if err := zpack.Validate(lp, true); err != nil {
 		v.Corrupt("%v", err)
 	}
 }
@@ -37,7 +38,7 @@ func decode(b *rdb.Builder, v *rdb.Value) error {
 		if n == 0 {
 			return rdb.ErrEmpty
 		}
-		if err := ds.ValidateLPZ(lp, true); err != nil {
+		if err := zpack.Validate(lp, true); err != nil {
 			v.Corrupt("%v", err)
 			return nil
 		}
@@ -83,7 +84,7 @@ func decode(b *rdb.Builder, v *rdb.Value) error {
 	ds.LPInit(&b.Packed)
 	z.Each(func(member []byte, score float64) bool {
 		var text [32]byte
-		ds.LPAppendPair(&b.Packed, member, ds.AppendScore(text[:0], score))
+		ds.LPAppendPair(&b.Packed, member, zpack.AppendScore(text[:0], score))
 		return true
 	})
 	b.Drop()

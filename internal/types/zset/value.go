@@ -8,6 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/collection"
+	"github.com/skeindb/skein/internal/types/zset/zpack"
 )
 
 // A sorted set is a listpack of members and scores until it has more members, or longer
@@ -46,7 +47,7 @@ func zsetGrow(o *store.Obj) {
 	p := ds.LP(o.Bytes())
 	for off := p.First(); off >= 0; {
 		scoreOff := p.After(off)
-		z.Set(p.Get(off).Text(tmp[:]), p.ZScore(scoreOff))
+		z.Set(p.Get(off).Text(tmp[:]), zpack.Score(p, scoreOff))
 		off = p.Next(scoreOff)
 	}
 	copy(o.Recode(skiplist, len(hdr)), hdr[:])
@@ -61,12 +62,12 @@ func zsetScore(o *store.Obj, member []byte) (score float64, ok bool) {
 	if off < 0 {
 		return 0, false
 	}
-	return p.ZScore(p.After(off)), true
+	return zpack.Score(p, p.After(off)), true
 }
 
 func zsetRank(o *store.Obj, member []byte) (rank int, ok bool) {
 	if o.Layout() == listpack {
-		off, rank, _ := ds.LP(o.Bytes()).ZFind(member)
+		off, rank, _ := zpack.Find(ds.LP(o.Bytes()), member)
 		return rank, off >= 0
 	}
 	return zsetTree(o).Rank(member)
@@ -79,7 +80,7 @@ func zsetPut(l *command.Limits, o *store.Obj, member []byte, score float64) (add
 		p := ds.LP(o.Bytes())
 		if p.Count()/2 < l.ZSetEntries && len(member) <= l.ZSetValue && ds.LPSafeToAdd(p, len(member)) ||
 			p.Find(p.First(), member, 1) >= 0 {
-			return ds.LPZSet(o, member, score)
+			return zpack.Set(o, member, score)
 		}
 		zsetGrow(o)
 	}
@@ -139,7 +140,7 @@ func (z *zsetCursor) member() ds.Elem {
 
 func (z *zsetCursor) score() float64 {
 	if z.p != nil {
-		return z.p.ZScore(z.p.After(z.off))
+		return zpack.Score(z.p, z.p.After(z.off))
 	}
 	return z.it.Score()
 }
@@ -181,7 +182,7 @@ func zsetReply(c *command.Ctx, o *store.Obj, first, n int, back, scores, pairs b
 		for off := p.Seek(2 * first); n > 0; n-- {
 			scoreOff, score := p.After(off), 0.0
 			if scores {
-				score = p.ZScore(scoreOff)
+				score = zpack.Score(p, scoreOff)
 			}
 			zsetReplyMember(c, p.Get(off), score, scores, pairs)
 			off = p.After(scoreOff)
@@ -265,7 +266,7 @@ func (r *zsetResult) store(c *command.Ctx, i int, event string) {
 	} else if n <= l.ZSetEntries && r.longest <= l.ZSetValue {
 		ds.LPInit(&lp)
 		for _, e := range r.entries {
-			ds.LPZInsert(&lp, e.member, e.score)
+			zpack.Insert(&lp, e.member, e.score)
 		}
 		v = lp.B
 	} else {
@@ -319,7 +320,7 @@ func (r *zsetResult) zadds(c *command.Ctx, i int) (cmds [][][]byte) {
 	for from := 0; from < len(r.entries); from += zaddBatch {
 		args := [][]byte{[]byte("ZADD"), c.Argv[i]}
 		for _, e := range r.entries[from:min(from+zaddBatch, len(r.entries))] {
-			args = append(args, ds.AppendScore(nil, e.score), bytes.Clone(e.member))
+			args = append(args, zpack.AppendScore(nil, e.score), bytes.Clone(e.member))
 		}
 		cmds = append(cmds, args)
 	}

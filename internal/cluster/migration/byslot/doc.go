@@ -1,6 +1,6 @@
 // Package byslot moves whole slots with their data from one primary to another
 // while clients work, without ASK and TRYAGAIN (atomic slot migration, the
-// commands of Valkey 9; cluster specification, appendix A).
+// commands of Valkey 9).
 //
 // The source opens a connection to the target's client port, as a replica does in the other
 // direction, and sends commands: the keys of the slots as they were at a cut (RESTORE), and

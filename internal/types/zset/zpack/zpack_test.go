@@ -1,4 +1,4 @@
-package ds
+package zpack
 
 import (
 	"cmp"
@@ -6,6 +6,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/ds/dstest"
 )
 
 type zpair struct {
@@ -33,21 +36,21 @@ func randScore(r *rand.Rand) float64 {
 func TestListpackZSetModel(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	for range 20 {
-		b, model := newLP(), []zpair{}
+		b, model := dstest.NewLP(), []zpair{}
 		for range 200 {
-			e := zpair{randElem(r), randScore(r)}
+			e := zpair{dstest.RandElem(r), randScore(r)}
 			i := slices.IndexFunc(model, func(p zpair) bool { return p.member == e.member })
 			if r.IntN(4) == 0 {
-				if LPDeletePair(b, []byte(e.member)) != (i >= 0) {
+				if ds.LPDeletePair(b, []byte(e.member)) != (i >= 0) {
 					t.Fatalf("delete %q", e.member)
 				}
 				if i >= 0 {
 					model = slices.Delete(model, i, i+1)
 				}
 			} else {
-				added, changed := LPZSet(b, []byte(e.member), e.score)
+				added, changed := Set(b, []byte(e.member), e.score)
 				if added != (i < 0) || changed != (i >= 0 && model[i].score != e.score) {
-					t.Fatalf("LPZSet(%v) = %v, %v", e, added, changed)
+					t.Fatalf("Set(%v) = %v, %v", e, added, changed)
 				}
 				if i >= 0 {
 					model[i].score = e.score
@@ -56,21 +59,21 @@ func TestListpackZSetModel(t *testing.T) {
 				}
 				slices.SortFunc(model, zcmp)
 			}
-			if err := ValidateLPZ(b.B, true); err != nil {
+			if err := Validate(b.B, true); err != nil {
 				t.Fatal(err)
 			}
-			p := LP(b.B)
+			p := ds.LP(b.B)
 			var got []zpair
 			for off := p.First(); off >= 0; off = p.Next(p.After(off)) {
-				got = append(got, zpair{string(p.AppendElem(nil, off)), p.ZScore(p.After(off))})
+				got = append(got, zpair{string(p.AppendElem(nil, off)), Score(p, p.After(off))})
 			}
 			if !slices.Equal(got, model) {
 				t.Fatalf("\n got %v\nwant %v", got, model)
 			}
-			off, rank, score := p.ZFind([]byte(e.member))
+			off, rank, score := Find(p, []byte(e.member))
 			i = slices.IndexFunc(model, func(p zpair) bool { return p.member == e.member })
 			if (off >= 0) != (i >= 0) || off >= 0 && (rank != i || score != model[i].score) {
-				t.Fatalf("ZFind(%q) = %d, %d, %v; want rank %d", e.member, off, rank, score, i)
+				t.Fatalf("Find(%q) = %d, %d, %v; want rank %d", e.member, off, rank, score, i)
 			}
 		}
 	}
@@ -87,14 +90,28 @@ func TestAppendScore(t *testing.T) {
 		if got := string(AppendScore(nil, tt.f)); got != tt.want {
 			t.Errorf("AppendScore(%v) = %s, want %s", tt.f, got, tt.want)
 		}
-		e := newLP(string(AppendScore(nil, tt.f)))
-		if f, ok := LP(e.B).Get(lpHeader).Float(); !ok || f != tt.f {
+		e := dstest.NewLP(string(AppendScore(nil, tt.f)))
+		if f, ok := ds.LP(e.B).Get(ds.LPHeader).Float(); !ok || f != tt.f {
 			t.Errorf("Float of %s = %v, %v", tt.want, f, ok)
 		}
 	}
 	for _, s := range []string{"", "nan", "x", "1x"} {
-		if f, ok := (Elem{Str: []byte(s)}).Float(); ok {
+		if f, ok := (ds.Elem{Str: []byte(s)}).Float(); ok {
 			t.Errorf("Float(%q) = %v", s, f)
 		}
 	}
+}
+
+// Whatever passes Validate can be read without a panic.
+func FuzzValidate(f *testing.F) {
+	f.Add(dstest.NewLP("a", "1", "b", "2.5").B)
+	f.Add(dstest.NewLP("a", "no score").B)
+	f.Add(dstest.NewLP("a").B)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if p := ds.LP(b); Validate(b, true) == nil {
+			for off := p.First(); off >= 0; off = p.Next(p.After(off)) {
+				Score(p, p.After(off))
+			}
+		}
+	})
 }

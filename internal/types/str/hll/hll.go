@@ -1,12 +1,5 @@
-package ds
-
-import (
-	"encoding/binary"
-	"fmt"
-	"math"
-	"math/bits"
-)
-
+// Package hll is the encoding of HyperLogLogs.
+//
 // A HyperLogLog estimates how many different elements it was given, from 16384
 // registers of 6 bits. Each element picks a register by the low 14 bits of its
 // hash and raises it to the number of trailing zeros in the rest, plus one. It
@@ -26,14 +19,25 @@ import (
 //
 // Sparse becomes dense when a register passes 32, or when the string would pass
 // hll-sparse-max-bytes. Source: the format as documented for PFADD.
+package hll
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"math/bits"
+
+	"github.com/skeindb/skein/internal/data/ds"
+)
+
 const (
-	// HLLRegisters is the number of registers.
-	HLLRegisters = 1 << hllIndexBits
+	// Registers is the number of registers.
+	Registers = 1 << hllIndexBits
 
 	hllIndexBits = 14
 	hllRankMax   = 64 - hllIndexBits + 1
 	hllHeader    = 16
-	hllDenseSize = hllHeader + HLLRegisters*6/8
+	hllDenseSize = hllHeader + Registers*6/8
 	hllSeed      = 0xadc83b19
 
 	hllDense  = 0
@@ -46,18 +50,18 @@ const (
 	hllMergeSteps = 5 // runs looked at for neighbours to join after a change
 )
 
-// HLL reads a HyperLogLog; it is exactly its bytes.
-type HLL []byte
+// Sketch reads a HyperLogLog; it is exactly its bytes.
+type Sketch []byte
 
 // Valid reports whether the header is one of a HyperLogLog. Only then may other
 // methods be called.
-func (h HLL) Valid() bool {
+func (h Sketch) Valid() bool {
 	return len(h) >= hllHeader && string(h[:4]) == "HYLL" && h[4] <= hllSparse && (h[4] != hllDense || len(h) == hllDenseSize)
 }
 
 // Sound reports whether the registers are complete. Only then may they be
 // counted, merged or changed. O(bytes) if sparse.
-func (h HLL) Sound() bool {
+func (h Sketch) Sound() bool {
 	if h.Dense() {
 		return true
 	}
@@ -70,23 +74,23 @@ func (h HLL) Sound() bool {
 		i += n
 		p += size
 	}
-	return i == HLLRegisters
+	return i == Registers
 }
 
 // Dense reports whether the encoding is dense.
-func (h HLL) Dense() bool { return h[4] == hllDense }
+func (h Sketch) Dense() bool { return h[4] == hllDense }
 
 // Cached returns the last estimate, if it still holds.
-func (h HLL) Cached() (n uint64, ok bool) {
+func (h Sketch) Cached() (n uint64, ok bool) {
 	n = binary.LittleEndian.Uint64(h[8:])
 	return n, n>>63 == 0
 }
 
 // SetCached stores the estimate.
-func (h HLL) SetCached(n uint64) { binary.LittleEndian.PutUint64(h[8:], n) }
+func (h Sketch) SetCached(n uint64) { binary.LittleEndian.PutUint64(h[8:], n) }
 
 // Invalidate marks the stored estimate as out of date.
-func (h HLL) Invalidate() { h[15] |= 0x80 }
+func (h Sketch) Invalidate() { h[15] |= 0x80 }
 
 // hllRun decodes the run at the start of b. It returns the number of registers, their
 // value, and the size of the run in bytes, which may be more than b has.
@@ -136,9 +140,9 @@ func setDenseReg(r []byte, i int, value uint8) {
 }
 
 // Each calls visit for the runs of equal registers, in order.
-func (h HLL) Each(visit func(first, n int, value uint8)) {
+func (h Sketch) Each(visit func(first, n int, value uint8)) {
 	if h.Dense() {
-		for i := range HLLRegisters {
+		for i := range Registers {
 			visit(i, 1, denseReg(h[hllHeader:], i))
 		}
 		return
@@ -153,7 +157,7 @@ func (h HLL) Each(visit func(first, n int, value uint8)) {
 }
 
 // MergeInto raises the registers in max to those of h.
-func (h HLL) MergeInto(max *[HLLRegisters]uint8) {
+func (h Sketch) MergeInto(max *[Registers]uint8) {
 	h.Each(func(first, n int, value uint8) {
 		if value == 0 {
 			return
@@ -167,14 +171,14 @@ func (h HLL) MergeInto(max *[HLLRegisters]uint8) {
 }
 
 // Count estimates the number of elements from the registers.
-func (h HLL) Count() uint64 {
+func (h Sketch) Count() uint64 {
 	var histogram [64]int
 	h.Each(func(_, n int, value uint8) { histogram[value] += n })
 	return hllEstimate(&histogram)
 }
 
-// HLLCount is Count for plain registers.
-func HLLCount(registers *[HLLRegisters]uint8) uint64 {
+// Count is Count for plain registers.
+func Count(registers *[Registers]uint8) uint64 {
 	var histogram [64]int
 	for _, v := range registers {
 		histogram[v&63]++
@@ -188,7 +192,7 @@ func HLLCount(registers *[HLLRegisters]uint8) uint64 {
 // gives the same number.
 func hllEstimate(histogram *[64]int) uint64 {
 	const (
-		m     = float64(HLLRegisters)
+		m     = float64(Registers)
 		alpha = 0.721347520444481703680 // 1/(2 ln 2)
 		q     = hllRankMax - 1
 	)
@@ -232,26 +236,26 @@ func hllTau(x float64) float64 {
 	}
 }
 
-// HLLInit makes b an empty HyperLogLog, sparse.
-func HLLInit(b Buf) {
+// Init makes b an empty HyperLogLog, sparse.
+func Init(b ds.Buf) {
 	h := b.Splice(0, len(b.Bytes()), hllHeader+2)
 	clear(h)
 	copy(h, "HYLL")
 	h[4] = hllSparse
-	hllAppendRun(h[:hllHeader], HLLRegisters, 0)
+	hllAppendRun(h[:hllHeader], Registers, 0)
 }
 
-// HLLAdd adds an element and reports whether a register changed, which invalidates the
+// Add adds an element and reports whether a register changed, which invalidates the
 // stored estimate. The HyperLogLog stays sparse up to maxSparse bytes.
-func HLLAdd(b Buf, elem []byte, maxSparse int) bool {
+func Add(b ds.Buf, elem []byte, maxSparse int) bool {
 	hash := murmur64a(elem, hllSeed)
 	rank := bits.TrailingZeros64(hash>>hllIndexBits|1<<(hllRankMax-1)) + 1
-	return HLLRaise(b, int(hash&(HLLRegisters-1)), uint8(rank), maxSparse)
+	return Raise(b, int(hash&(Registers-1)), uint8(rank), maxSparse)
 }
 
-// HLLRaise raises register i to value, as HLLAdd does, unless it is as high already.
-func HLLRaise(b Buf, i int, value uint8, maxSparse int) bool {
-	h := HLL(b.Bytes())
+// Raise raises register i to value, as Add does, unless it is as high already.
+func Raise(b ds.Buf, i int, value uint8, maxSparse int) bool {
+	h := Sketch(b.Bytes())
 	if h.Dense() {
 		if denseReg(h[hllHeader:], i) >= value {
 			return false
@@ -281,18 +285,18 @@ func HLLRaise(b Buf, i int, value uint8, maxSparse int) bool {
 	}
 	runs = hllAppendRun(runs, first+n-1-i, old)
 	if grow := len(runs) - size; value > hllValMax || grow > 0 && len(h)+grow > maxSparse {
-		HLLToDense(b)
-		return HLLRaise(b, i, value, maxSparse)
+		ToDense(b)
+		return Raise(b, i, value, maxSparse)
 	}
 	h = b.Splice(p, size, len(runs))
 	copy(h[p:], runs)
 	hllJoin(b, prev)
-	HLL(b.Bytes()).Invalidate()
+	Sketch(b.Bytes()).Invalidate()
 	return true
 }
 
 // hllJoin joins neighbouring runs of equal value, looking at a few runs from p on.
-func hllJoin(b Buf, p int) {
+func hllJoin(b ds.Buf, p int) {
 	h := b.Bytes()
 	for steps := 0; steps < hllMergeSteps && p < len(h); steps++ {
 		n, value, size := hllRun(h[p:])
@@ -307,9 +311,9 @@ func hllJoin(b Buf, p int) {
 	}
 }
 
-// HLLToDense makes a sparse HyperLogLog dense. It must be Sound.
-func HLLToDense(b Buf) {
-	h := HLL(b.Bytes())
+// ToDense makes a sparse HyperLogLog dense. It must be Sound.
+func ToDense(b ds.Buf) {
+	h := Sketch(b.Bytes())
 	if h.Dense() {
 		return
 	}
@@ -329,7 +333,7 @@ func HLLToDense(b Buf) {
 
 // AppendRuns appends the runs of a sparse HyperLogLog as readable text: z:n and Z:n for
 // zeros in one and in two bytes, v:value,n for others.
-func (h HLL) AppendRuns(dst []byte) []byte {
+func (h Sketch) AppendRuns(dst []byte) []byte {
 	for p := hllHeader; p < len(h); {
 		n, value, size := hllRun(h[p:])
 		if p > hllHeader {

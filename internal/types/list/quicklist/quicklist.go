@@ -1,12 +1,5 @@
-package ds
-
-import (
-	"encoding/binary"
-	"fmt"
-
-	"github.com/skeindb/skein/internal/data/mem"
-)
-
+// Package quicklist is the encoding of long lists. The caller holds the lock of the key's slot.
+//
 // A quicklist is a long list: a doubly linked chain of nodes, each a listpack
 // of neighbouring elements ("packed") or one oversized element ("plain"). Its
 // header lies in the key's record, little endian:
@@ -15,7 +8,7 @@ import (
 //	0          8          16          24          28         32            36             44
 //
 // head and tail are refs of nodes, count is the number of elements, fill the node limit
-// of the last insertion; for resting see quicklist_lzf.go. bookmark is the node at which Relocate goes
+// of the last insertion; for resting see lzf.go. bookmark is the node at which Relocate goes
 // on, or 0. A node is one allocation:
 //
 //	| prev u48 | lead u16 | next u64 | used u32 | count u32 | lead bytes | data, used bytes | slack |
@@ -28,18 +21,28 @@ import (
 //
 // An element goes into the node at its place if the limit allows, else to the near end of
 // the neighbour, else into a new node; only an insertion in the middle of a full node
-// splits it. The limit is for the node with its header: mem has no waste in that size.
+// splits it. The limit includes the node's header, so a full node fits a size class of mem exactly.
 // Deletions merge a node that became small with a neighbour, so the chain stays dense. A
 // node must shrink to half before it is merged, so that alternating insertions and
 // deletions do not copy each time.
+package quicklist
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
 const (
-	// QuicklistHeader is the size of a quicklist's header.
-	QuicklistHeader = 44
+	// HeaderSize is the size of a quicklist's header.
+	HeaderSize = 44
 
 	qlNodeHeader = 24
 	qlMaxLead    = 1<<16 - 1
 
-	qlFlags      = 23 // the byte of a node that has them
+	qlFlags      = 23 // offset of a node's flags
 	qlPlain      = 0x80
 	qlCompressed = 0x40
 	qlRests      = 0x20
@@ -49,56 +52,56 @@ const (
 	qlSafetyBytes = 8192
 	qlMaxCount    = 1<<29 - 1
 
-	qlLong = 16 // nodes from which on a new one is expected to be filled
+	qlLong = 16 // in a list of this many nodes, a new node is allocated at its full size
 )
 
-// ListNodeLimits returns the most bytes and elements of a list node for a value
+// NodeLimits returns the most bytes and elements of a list node for a value
 // of list-max-listpack-size: -1 to -5 are 4 to 64 KiB, a positive one is a
 // number of elements within 8 KiB.
-func ListNodeLimits(fill int) (bytes, count int) {
+func NodeLimits(fill int) (bytes, count int) {
 	if fill >= 0 {
 		return qlSafetyBytes, max(fill, 1)
 	}
 	return 4096 << (min(-fill, 5) - 1), qlMaxCount
 }
 
-// ListNodeFits reports whether a listpack of that many bytes and elements is within the
+// NodeFits reports whether a listpack of that many bytes and elements is within the
 // limit of one list node.
-func ListNodeFits(fill, bytes, count int) bool {
-	maxBytes, maxCount := ListNodeLimits(fill)
+func NodeFits(fill, bytes, count int) bool {
+	maxBytes, maxCount := NodeLimits(fill)
 	return bytes <= maxBytes && count <= maxCount
 }
 
-// Quicklist is a handle on a quicklist. The handle and its views are valid until the
+// List is a handle on a quicklist. The handle and its views are valid until the
 // record that hdr lies in changes.
-type Quicklist struct {
-	a   Arena
-	hdr *[QuicklistHeader]byte
+type List struct {
+	a   ds.Arena
+	hdr *[HeaderSize]byte
 }
 
-// InitQuicklist makes hdr the header of an empty quicklist.
-func InitQuicklist(a Arena, hdr []byte) Quicklist {
-	clear(hdr[:QuicklistHeader])
-	return Quicklist{a, (*[QuicklistHeader]byte)(hdr)}
+// Init makes hdr the header of an empty quicklist.
+func Init(a ds.Arena, hdr []byte) List {
+	clear(hdr[:HeaderSize])
+	return List{a, (*[HeaderSize]byte)(hdr)}
 }
 
-// OpenQuicklist returns a handle on the quicklist with that header.
-func OpenQuicklist(a Arena, hdr []byte) Quicklist { return Quicklist{a, (*[QuicklistHeader]byte)(hdr)} }
+// Open returns a handle on the quicklist with that header.
+func Open(a ds.Arena, hdr []byte) List { return List{a, (*[HeaderSize]byte)(hdr)} }
 
-func (q Quicklist) head() mem.Ref      { return mem.Ref(binary.LittleEndian.Uint64(q.hdr[:])) }
-func (q Quicklist) tail() mem.Ref      { return mem.Ref(binary.LittleEndian.Uint64(q.hdr[8:])) }
-func (q Quicklist) setHead(r mem.Ref)  { binary.LittleEndian.PutUint64(q.hdr[:], uint64(r)) }
-func (q Quicklist) setTail(r mem.Ref)  { binary.LittleEndian.PutUint64(q.hdr[8:], uint64(r)) }
-func (q Quicklist) setLen(n int)       { binary.LittleEndian.PutUint64(q.hdr[16:], uint64(n)) }
-func (q Quicklist) setNodeCount(n int) { binary.LittleEndian.PutUint32(q.hdr[24:], uint32(n)) }
-func (q Quicklist) fill() int          { return int(int32(binary.LittleEndian.Uint32(q.hdr[28:]))) }
-func (q Quicklist) setFill(fill int)   { binary.LittleEndian.PutUint32(q.hdr[28:], uint32(int32(fill))) }
+func (q List) head() mem.Ref      { return mem.Ref(binary.LittleEndian.Uint64(q.hdr[:])) }
+func (q List) tail() mem.Ref      { return mem.Ref(binary.LittleEndian.Uint64(q.hdr[8:])) }
+func (q List) setHead(r mem.Ref)  { binary.LittleEndian.PutUint64(q.hdr[:], uint64(r)) }
+func (q List) setTail(r mem.Ref)  { binary.LittleEndian.PutUint64(q.hdr[8:], uint64(r)) }
+func (q List) setLen(n int)       { binary.LittleEndian.PutUint64(q.hdr[16:], uint64(n)) }
+func (q List) setNodeCount(n int) { binary.LittleEndian.PutUint32(q.hdr[24:], uint32(n)) }
+func (q List) fill() int          { return int(int32(binary.LittleEndian.Uint32(q.hdr[28:]))) }
+func (q List) setFill(fill int)   { binary.LittleEndian.PutUint32(q.hdr[28:], uint32(int32(fill))) }
 
-func (q Quicklist) bookmark() mem.Ref     { return mem.Ref(binary.LittleEndian.Uint64(q.hdr[36:])) }
-func (q Quicklist) setBookmark(r mem.Ref) { binary.LittleEndian.PutUint64(q.hdr[36:], uint64(r)) }
+func (q List) bookmark() mem.Ref     { return mem.Ref(binary.LittleEndian.Uint64(q.hdr[36:])) }
+func (q List) setBookmark(r mem.Ref) { binary.LittleEndian.PutUint64(q.hdr[36:], uint64(r)) }
 
 // freeNode frees a node that has just been unlinked or replaced.
-func (q Quicklist) freeNode(r mem.Ref) {
+func (q List) freeNode(r mem.Ref) {
 	if q.bookmark() == r {
 		q.setBookmark(q.node(r).next())
 	}
@@ -106,15 +109,15 @@ func (q Quicklist) freeNode(r mem.Ref) {
 }
 
 // Len returns the number of elements.
-func (q Quicklist) Len() int { return int(binary.LittleEndian.Uint64(q.hdr[16:])) }
+func (q List) Len() int { return int(binary.LittleEndian.Uint64(q.hdr[16:])) }
 
 // NodeCount returns the number of nodes.
-func (q Quicklist) NodeCount() int { return int(binary.LittleEndian.Uint32(q.hdr[24:])) }
+func (q List) NodeCount() int { return int(binary.LittleEndian.Uint32(q.hdr[24:])) }
 
 // qlNode is a view of a node's bytes.
 type qlNode []byte
 
-func (q Quicklist) node(r mem.Ref) qlNode { return q.a.Region()[r:] }
+func (q List) node(r mem.Ref) qlNode { return q.a.Region()[r:] }
 
 func (n qlNode) prev() mem.Ref     { return mem.Ref(binary.LittleEndian.Uint64(n) & (1<<48 - 1)) }
 func (n qlNode) lead() int         { return int(binary.LittleEndian.Uint16(n[6:])) }
@@ -144,21 +147,21 @@ func (n qlNode) data() []byte {
 func (n qlNode) end() int { return qlNodeHeader + n.lead() + n.used() }
 
 // PushHead adds an element at the front; fill is list-max-listpack-size.
-func (q Quicklist) PushHead(elem []byte, fill int) {
+func (q List) PushHead(elem []byte, fill int) {
 	q.setFill(fill)
-	e := lpEnc{body: elem}
+	e := ds.LPEncoded{Body: elem}
 	if !q.packable(&e) {
 		q.newPlain(0, q.head(), elem)
-	} else if h := q.head(); !q.putIn(h, lpHeader, &e) {
+	} else if h := q.head(); !q.putIn(h, ds.LPHeader, &e) {
 		q.tighten(h)
 		q.newPacked(0, q.head(), &e)
 	}
 }
 
 // PushTail adds an element at the end; fill is list-max-listpack-size.
-func (q Quicklist) PushTail(elem []byte, fill int) {
+func (q List) PushTail(elem []byte, fill int) {
 	q.setFill(fill)
-	e := lpEnc{body: elem}
+	e := ds.LPEncoded{Body: elem}
 	if !q.packable(&e) {
 		q.newPlain(q.tail(), 0, elem)
 	} else if t := q.tail(); !q.putIn(t, -1, &e) {
@@ -168,43 +171,43 @@ func (q Quicklist) PushTail(elem []byte, fill int) {
 }
 
 // First returns the element at the front. The list must not be empty.
-func (q Quicklist) First() Elem {
+func (q List) First() ds.Elem {
 	n := q.node(q.mustNotBeEmpty(q.head()))
 	if n.plain() {
-		return Elem{Str: n.content()}
+		return ds.Elem{Str: n.content()}
 	}
-	return LP(n.content()).Get(lpHeader)
+	return ds.LP(n.content()).Get(ds.LPHeader)
 }
 
 // Last returns the element at the end. The list must not be empty.
-func (q Quicklist) Last() Elem {
+func (q List) Last() ds.Elem {
 	n := q.node(q.mustNotBeEmpty(q.tail()))
 	if n.plain() {
-		return Elem{Str: n.content()}
+		return ds.Elem{Str: n.content()}
 	}
-	p := LP(n.content())
+	p := ds.LP(n.content())
 	return p.Get(p.Last())
 }
 
 // DropFirst removes the element at the front of a list that is not empty.
-func (q Quicklist) DropFirst() {
+func (q List) DropFirst() {
 	r := q.mustNotBeEmpty(q.head())
-	q.cut(r, lpHeader, 1)
+	q.cut(r, ds.LPHeader, 1)
 }
 
 // DropLast removes the element at the end of a list that is not empty.
-func (q Quicklist) DropLast() {
+func (q List) DropLast() {
 	r := q.mustNotBeEmpty(q.tail())
-	off := lpHeader
+	off := ds.LPHeader
 	if n := q.node(r); !n.plain() {
-		off = LP(n.content()).Last()
+		off = ds.LP(n.content()).Last()
 	}
 	q.cut(r, off, 1)
 }
 
 // PopHead appends the text of the first element to dst and removes the element. It
 // returns false if the list is empty.
-func (q Quicklist) PopHead(dst []byte) ([]byte, bool) {
+func (q List) PopHead(dst []byte) ([]byte, bool) {
 	if q.Len() == 0 {
 		return dst, false
 	}
@@ -215,7 +218,7 @@ func (q Quicklist) PopHead(dst []byte) ([]byte, bool) {
 
 // PopTail appends the text of the last element to dst and removes the element. It returns
 // false if the list is empty.
-func (q Quicklist) PopTail(dst []byte) ([]byte, bool) {
+func (q List) PopTail(dst []byte) ([]byte, bool) {
 	if q.Len() == 0 {
 		return dst, false
 	}
@@ -224,31 +227,31 @@ func (q Quicklist) PopTail(dst []byte) ([]byte, bool) {
 	return dst, true
 }
 
-func (q Quicklist) mustNotBeEmpty(r mem.Ref) mem.Ref {
+func (q List) mustNotBeEmpty(r mem.Ref) mem.Ref {
 	if r == 0 {
-		panic("ds: quicklist: first or last element of an empty list")
+		panic("quicklist: first or last element of an empty list")
 	}
 	return r
 }
 
 // packable encodes e, unless it is too large to share a node.
-func (q Quicklist) packable(e *lpEnc) bool {
-	if maxBytes, _ := ListNodeLimits(q.fill()); len(e.body) > maxBytes {
+func (q List) packable(e *ds.LPEncoded) bool {
+	if maxBytes, _ := NodeLimits(q.fill()); len(e.Body) > maxBytes {
 		return false
 	}
-	e.encode()
+	e.Encode()
 	return true
 }
 
 // putIn adds an element at off (-1: the end) of node r, if r is a packed node with room
 // within the limit.
-func (q Quicklist) putIn(r mem.Ref, off int, e *lpEnc) bool {
+func (q List) putIn(r mem.Ref, off int, e *ds.LPEncoded) bool {
 	if r == 0 {
 		return false
 	}
-	n, size := q.node(r), e.size()
+	n, size := q.node(r), e.Size()
 	used, count := n.used(), n.count()
-	if n.plain() || !ListNodeFits(q.fill(), qlNodeHeader+used+size, count+1) {
+	if n.plain() || !NodeFits(q.fill(), qlNodeHeader+used+size, count+1) {
 		return false
 	}
 	if off < 0 {
@@ -258,27 +261,27 @@ func (q Quicklist) putIn(r mem.Ref, off int, e *lpEnc) bool {
 	n.setCount(count+1, false)
 	q.setLen(q.Len() + 1)
 	p := n.data()
-	e.put(p[off:])
-	lpFix(p, 1)
+	e.Put(p[off:])
+	ds.LPFixHeader(p, 1)
 	return true
 }
 
 // counted adds delta to the element counts of a packed node and of the list.
-func (q Quicklist) counted(n qlNode, delta int) {
+func (q List) counted(n qlNode, delta int) {
 	n.setCount(n.count()+delta, false)
 	q.setLen(q.Len() + delta)
 }
 
 // newPacked links a packed node of one element between two neighbours, either
 // of which may be 0.
-func (q Quicklist) newPacked(prev, next mem.Ref, e *lpEnc) mem.Ref {
-	used := LPEmptySize + e.size()
+func (q List) newPacked(prev, next mem.Ref, e *ds.LPEncoded) mem.Ref {
+	used := ds.LPEmptySize + e.Size()
 	room := qlNodeHeader + used
 	if used < 256 {
 		room += used // a small element is likely to be followed by others
 	}
 	if q.NodeCount() >= qlLong && (prev == 0 || next == 0) {
-		limit, _ := ListNodeLimits(q.fill())
+		limit, _ := NodeLimits(q.fill())
 		room = max(room, min(q.a.Size(max(prev, next)), limit))
 	}
 	r := q.link(prev, next, room)
@@ -287,15 +290,15 @@ func (q Quicklist) newPacked(prev, next mem.Ref, e *lpEnc) mem.Ref {
 	n.setCount(1, false)
 	p := n.data()
 	p[4], p[5] = 0, 0
-	p[used-1] = lpEnd
-	e.put(p[lpHeader:])
-	lpFix(p, 1)
+	p[used-1] = ds.LPEnd
+	e.Put(p[ds.LPHeader:])
+	ds.LPFixHeader(p, 1)
 	q.setLen(q.Len() + 1)
 	return r
 }
 
 // newPlain links a plain node between two neighbours.
-func (q Quicklist) newPlain(prev, next mem.Ref, elem []byte) mem.Ref {
+func (q List) newPlain(prev, next mem.Ref, elem []byte) mem.Ref {
 	r := q.link(prev, next, qlNodeHeader+len(elem))
 	n := q.node(r)
 	n.setUsed(len(elem))
@@ -307,7 +310,7 @@ func (q Quicklist) newPlain(prev, next mem.Ref, elem []byte) mem.Ref {
 
 // link allocates a node of size bytes and links it in. The caller sets its used and
 // count.
-func (q Quicklist) link(prev, next mem.Ref, size int) mem.Ref {
+func (q List) link(prev, next mem.Ref, size int) mem.Ref {
 	r := q.a.Alloc(q.a.Shard, size, mem.Nodes)
 	n := q.node(r)
 	n.setLead(0)
@@ -319,7 +322,7 @@ func (q Quicklist) link(prev, next mem.Ref, size int) mem.Ref {
 }
 
 // relink makes the neighbours of n point to r.
-func (q Quicklist) relink(r mem.Ref, n qlNode) {
+func (q List) relink(r mem.Ref, n qlNode) {
 	if p := n.prev(); p != 0 {
 		q.node(p).setNext(r)
 	} else {
@@ -333,7 +336,7 @@ func (q Quicklist) relink(r mem.Ref, n qlNode) {
 }
 
 // unlink frees a node. The caller adjusts the element count.
-func (q Quicklist) unlink(r mem.Ref) {
+func (q List) unlink(r mem.Ref) {
 	q.changing(r)
 	n := q.node(r)
 	prev, next := n.prev(), n.next()
@@ -353,7 +356,7 @@ func (q Quicklist) unlink(r mem.Ref) {
 
 // splice cuts del bytes of a node's data at off and opens a gap of ins bytes.
 // The node may move.
-func (q Quicklist) splice(r mem.Ref, off, del, ins int) (mem.Ref, qlNode) {
+func (q List) splice(r mem.Ref, off, del, ins int) (mem.Ref, qlNode) {
 	q.changing(r)
 	n := q.node(r)
 	have, need := q.a.Size(r), qlNodeHeader+n.used()-del+ins
@@ -366,7 +369,7 @@ func (q Quicklist) splice(r mem.Ref, off, del, ins int) (mem.Ref, qlNode) {
 	}
 	want := need
 	if need > have { // grow by half, but not past what the limit lets it use
-		limit, _ := ListNodeLimits(q.fill())
+		limit, _ := NodeLimits(q.fill())
 		want = max(need, min(need+need/2, limit))
 	} else { // shrink, leave a quarter
 		want = need + need/4
@@ -374,7 +377,8 @@ func (q Quicklist) splice(r mem.Ref, off, del, ins int) (mem.Ref, qlNode) {
 	return q.move(r, want, off, del, ins)
 }
 
-// splice does so within a node, whose lead may then be up to spare. The longer side of the gap stays
+// splice is List.splice without a new allocation. spare is the most that the lead may be afterwards.
+// The longer side of the gap stays
 // where it is, if it can; if not, all slack goes to the other side.
 func (n qlNode) splice(off, del, ins, spare int) {
 	old, was := n.data(), n.lead()
@@ -403,7 +407,7 @@ func (n qlNode) splice(off, del, ins, spare int) {
 
 // move moves a node to a new allocation of size bytes and does the work of splice on the
 // way.
-func (q Quicklist) move(r mem.Ref, size, off, del, ins int) (mem.Ref, qlNode) {
+func (q List) move(r mem.Ref, size, off, del, ins int) (mem.Ref, qlNode) {
 	q.changing(r)
 	nr := q.a.Alloc(q.a.Shard, size, mem.Nodes)
 	n, nn := q.node(r), q.node(nr)
@@ -420,7 +424,7 @@ func (q Quicklist) move(r mem.Ref, size, off, del, ins int) (mem.Ref, qlNode) {
 }
 
 // tighten removes a node's slack if it is worth it. The node may move.
-func (q Quicklist) tighten(r mem.Ref) {
+func (q List) tighten(r mem.Ref) {
 	if r == 0 {
 		return
 	}
@@ -432,79 +436,79 @@ func (q Quicklist) tighten(r mem.Ref) {
 
 // cut removes up to k elements of node r from offset off on, or all of a plain node. It
 // returns the node, which may have moved, or 0 if the node became empty and was freed.
-func (q Quicklist) cut(r mem.Ref, off, k int) mem.Ref {
+func (q List) cut(r mem.Ref, off, k int) mem.Ref {
 	n := q.node(r)
-	if n.plain() || k >= n.count() && off == lpHeader {
+	if n.plain() || k >= n.count() && off == ds.LPHeader {
 		q.setLen(q.Len() - n.count())
 		q.unlink(r)
 		return 0
 	}
-	p := LP(n.content())
+	p := ds.LP(n.content())
 	end, i := off, 0
-	for ; i < k && p[end] != lpEnd; i++ {
+	for ; i < k && p[end] != ds.LPEnd; i++ {
 		end = p.After(end)
 	}
 	r, n = q.splice(r, off, end-off, 0)
 	q.counted(n, -i)
-	lpFix(n.data(), -i)
+	ds.LPFixHeader(n.data(), -i)
 	return r
 }
 
 // split moves the elements from off on to a new node after r. off is neither the first
 // element's place nor the end.
-func (q Quicklist) split(r mem.Ref, off int) (left, right mem.Ref) {
+func (q List) split(r mem.Ref, off int) (left, right mem.Ref) {
 	n := q.node(r)
-	p := LP(n.content())
+	p := ds.LP(n.content())
 	total, k := n.count(), 0 // k elements stay
-	for at := lpHeader; at < off; at = p.After(at) {
+	for at := ds.LPHeader; at < off; at = p.After(at) {
 		k++
 	}
 	tailBytes := n.used() - 1 - off
-	right = q.link(r, n.next(), qlNodeHeader+LPEmptySize+tailBytes)
+	right = q.link(r, n.next(), qlNodeHeader+ds.LPEmptySize+tailBytes)
 	rn := q.node(right)
-	rn.setUsed(LPEmptySize + tailBytes)
+	rn.setUsed(ds.LPEmptySize + tailBytes)
 	rn.setCount(total-k, false)
 	d := rn.data()
-	copy(d[lpHeader:], p[off:])
-	binary.LittleEndian.PutUint16(d[4:], uint16(min(total-k, lpCountUnknown)))
-	lpFix(d, 0)
+	copy(d[ds.LPHeader:], p[off:])
+	binary.LittleEndian.PutUint16(d[4:], uint16(min(total-k, ds.LPCountUnknown)))
+	ds.LPFixHeader(d, 0)
 	left, n = q.splice(r, off, tailBytes, 0)
 	n.setCount(k, false)
 	d = n.data()
-	binary.LittleEndian.PutUint16(d[4:], uint16(min(k, lpCountUnknown)))
-	lpFix(d, 0)
+	binary.LittleEndian.PutUint16(d[4:], uint16(min(k, ds.LPCountUnknown)))
+	ds.LPFixHeader(d, 0)
 	return left, right
 }
 
 // join appends the elements of b to a, its left neighbour, if both are packed and fit
 // together into 1/share of the limit. It returns where a is now, and by how much the
 // offsets of b's elements grew.
-func (q Quicklist) join(a, b mem.Ref, share int) (to mem.Ref, shift int, ok bool) {
+func (q List) join(a, b mem.Ref, share int) (to mem.Ref, shift int, ok bool) {
 	if a == 0 || b == 0 {
 		return a, 0, false
 	}
 	na, nb := q.node(a), q.node(b)
-	maxBytes, maxCount := ListNodeLimits(q.fill())
+	maxBytes, maxCount := NodeLimits(q.fill())
 	if na.plain() || nb.plain() || qlNodeHeader+na.used()+nb.used() > maxBytes/share ||
 		na.count()+nb.count() > max(maxCount/share, 1) {
 		return a, 0, false
 	}
-	at, add, k := na.used()-1, nb.used()-LPEmptySize, nb.count()
+	at, add, k := na.used()-1, nb.used()-ds.LPEmptySize, nb.count()
 	if need := qlNodeHeader + na.used() + add; need > q.a.Size(a) {
 		to, na = q.move(a, need, at, 0, add) // no slack: nothing says it will grow
 	} else {
 		to, na = q.splice(a, at, 0, add)
 	}
-	copy(na.data()[at:], nb.content()[lpHeader:lpHeader+add])
+	copy(na.data()[at:], nb.content()[ds.LPHeader:ds.LPHeader+add])
 	na.setCount(na.count()+k, false)
-	lpFix(na.data(), k)
+	ds.LPFixHeader(na.data(), k)
 	q.unlink(b)
-	return to, at - lpHeader, true
+	return to, at - ds.LPHeader, true
 }
 
 // DeleteRange removes n elements from index start on, which is not negative. O(nodes +
 // bytes of the nodes at both ends).
-func (q Quicklist) DeleteRange(start, n int) {
+func (q List) DeleteRange(start, n int) {
 	n = min(n, q.Len()-start)
 	if n <= 0 {
 		return
@@ -514,10 +518,10 @@ func (q Quicklist) DeleteRange(start, n int) {
 			r := q.tail()
 			c := q.node(r).count()
 			if c > n {
-				q.cut(r, LP(q.node(r).content()).Seek(c-n), n)
+				q.cut(r, ds.LP(q.node(r).content()).Seek(c-n), n)
 				return
 			}
-			q.cut(r, lpHeader, c)
+			q.cut(r, ds.LPHeader, c)
 			n -= c
 		}
 		return
@@ -526,9 +530,9 @@ func (q Quicklist) DeleteRange(start, n int) {
 	for n > 0 {
 		nd := q.node(r)
 		next, k := nd.next(), min(n, nd.count()-i)
-		off := lpHeader
+		off := ds.LPHeader
 		if i > 0 {
-			off = LP(nd.content()).Seek(i)
+			off = ds.LP(nd.content()).Seek(i)
 		}
 		if r = q.cut(r, off, k); r != 0 && n == k {
 			q.mergeSmall(r, nil)
@@ -538,14 +542,14 @@ func (q Quicklist) DeleteRange(start, n int) {
 }
 
 // Trim removes all but the elements start to stop inclusive, both within the list.
-func (q Quicklist) Trim(start, stop int) {
+func (q List) Trim(start, stop int) {
 	q.DeleteRange(stop+1, q.Len())
 	q.DeleteRange(0, start)
 }
 
 // locate returns the node of element i and the element's index in it, walking
 // from the nearer end.
-func (q Quicklist) locate(i int) (r mem.Ref, in int) {
+func (q List) locate(i int) (r mem.Ref, in int) {
 	if n := q.Len(); i >= n/2 {
 		at := n // index of the first element after r
 		for r = q.tail(); ; r = q.node(r).prev() {
@@ -564,10 +568,10 @@ func (q Quicklist) locate(i int) (r mem.Ref, in int) {
 	}
 }
 
-// mergeSmall merges a node that became small with a neighbour. If it is not nil, it stays
-// at its element.
-func (q Quicklist) mergeSmall(r mem.Ref, it *ListIter) {
-	maxBytes, _ := ListNodeLimits(q.fill())
+// mergeSmall merges a node that became small with a neighbour. An iterator, if one is
+// given, stays at its element.
+func (q List) mergeSmall(r mem.Ref, it *Iter) {
+	maxBytes, _ := NodeLimits(q.fill())
 	n := q.node(r)
 	if n.plain() || n.used() > maxBytes/4 {
 		return
@@ -596,7 +600,7 @@ func (q Quicklist) mergeSmall(r mem.Ref, it *ListIter) {
 
 // Nodes calls yield for each node from head to tail, with the listpack of a packed node
 // or the element of a plain one.
-func (q Quicklist) Nodes(yield func(data []byte, plain bool) bool) {
+func (q List) Nodes(yield func(data []byte, plain bool) bool) {
 	for r := q.head(); r != 0; r = q.node(r).next() {
 		n := q.node(r)
 		if !yield(n.content(), n.plain()) {
@@ -608,9 +612,9 @@ func (q Quicklist) Nodes(yield func(data []byte, plain bool) bool) {
 // AppendPacked adds a whole listpack, already validated, as the last node; an empty one
 // adds nothing. This turns a small listpack into a list of one node. fill is
 // list-max-listpack-size.
-func (q Quicklist) AppendPacked(lp []byte, fill int) {
+func (q List) AppendPacked(lp []byte, fill int) {
 	q.setFill(fill)
-	c := LP(lp).Count()
+	c := ds.LP(lp).Count()
 	if c == 0 {
 		return
 	}
@@ -623,14 +627,14 @@ func (q Quicklist) AppendPacked(lp []byte, fill int) {
 }
 
 // AppendPlain adds one element as a plain last node, as a file has it.
-func (q Quicklist) AppendPlain(elem []byte, fill int) {
+func (q List) AppendPlain(elem []byte, fill int) {
 	q.setFill(fill)
 	q.newPlain(q.tail(), 0, elem)
 }
 
 // Single returns the listpack of a list that is one packed node, so that it can become a
 // small list.
-func (q Quicklist) Single() (lp []byte, ok bool) {
+func (q List) Single() (lp []byte, ok bool) {
 	h := q.head()
 	if h == 0 || h != q.tail() || q.node(h).plain() {
 		return nil, false
@@ -639,7 +643,7 @@ func (q Quicklist) Single() (lp []byte, ok bool) {
 }
 
 // Free frees the nodes and leaves the header of an empty list.
-func (q Quicklist) Free() {
+func (q List) Free() {
 	for r := q.head(); r != 0; {
 		next := q.node(r).next()
 		q.changing(r)
@@ -650,7 +654,7 @@ func (q Quicklist) Free() {
 }
 
 // MemUsed returns the bytes of memory the nodes hold. O(nodes).
-func (q Quicklist) MemUsed() int {
+func (q List) MemUsed() int {
 	total := 0
 	for r := q.head(); r != 0; r = q.node(r).next() {
 		total += q.a.Size(r)
@@ -659,25 +663,25 @@ func (q Quicklist) MemUsed() int {
 }
 
 // Check walks the list and verifies links, counts and every listpack.
-func (q Quicklist) Check() error {
+func (q List) Check() error {
 	var prev mem.Ref
 	nodes, count, resting := 0, 0, 0
 	for r := q.head(); r != 0; r = q.node(r).next() {
 		n := q.node(r)
 		if n.prev() != prev {
-			return fmt.Errorf("ds: quicklist node %d: prev %v, want %v", nodes, n.prev(), prev)
+			return fmt.Errorf("quicklist node %d: prev %v, want %v", nodes, n.prev(), prev)
 		}
 		if len(n.stored()) > q.a.Size(r) {
-			return fmt.Errorf("ds: quicklist node %d: %d bytes used of %d", nodes, n.used(), q.a.Size(r))
+			return fmt.Errorf("quicklist node %d: %d bytes used of %d", nodes, n.used(), q.a.Size(r))
 		}
 		if n.plain() {
 			if n.count() != 1 {
-				return fmt.Errorf("ds: quicklist node %d: plain with %d elements", nodes, n.count())
+				return fmt.Errorf("quicklist node %d: plain with %d elements", nodes, n.count())
 			}
-		} else if c, err := lpWalkUntrusted(n.content()); err != nil {
-			return fmt.Errorf("ds: quicklist node %d: %w", nodes, err)
+		} else if c, err := ds.LPWalkUntrusted(n.content()); err != nil {
+			return fmt.Errorf("quicklist node %d: %w", nodes, err)
 		} else if c == 0 || c != n.count() {
-			return fmt.Errorf("ds: quicklist node %d: %d elements, says %d", nodes, c, n.count())
+			return fmt.Errorf("quicklist node %d: %d elements, says %d", nodes, c, n.count())
 		}
 		if n.rests() {
 			resting++
@@ -687,10 +691,10 @@ func (q Quicklist) Check() error {
 		prev = r
 	}
 	if resting != q.resting() {
-		return fmt.Errorf("ds: quicklist: %d nodes rest, says %d", resting, q.resting())
+		return fmt.Errorf("quicklist: %d nodes rest, says %d", resting, q.resting())
 	}
 	if q.tail() != prev || nodes != q.NodeCount() || count != q.Len() {
-		return fmt.Errorf("ds: quicklist: tail %v want %v, nodes %d want %d, count %d want %d",
+		return fmt.Errorf("quicklist: tail %v want %v, nodes %d want %d, count %d want %d",
 			q.tail(), prev, q.NodeCount(), nodes, q.Len(), count)
 	}
 	return nil

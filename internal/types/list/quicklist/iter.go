@@ -1,8 +1,11 @@
-package ds
+package quicklist
 
-import "github.com/skeindb/skein/internal/data/mem"
+import (
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/mem"
+)
 
-// ListIter is a place in a quicklist that moves forward or backward:
+// Iter is a place in a quicklist that moves forward or backward:
 //
 //	for it := q.Iter(0, false); it.Valid(); {
 //		if it.Elem().Equal(x) {
@@ -13,8 +16,8 @@ import "github.com/skeindb/skein/internal/data/mem"
 //	}
 //
 // Changing the list other than through the iterator makes it invalid.
-type ListIter struct {
-	q    Quicklist
+type Iter struct {
+	q    List
 	node mem.Ref // 0: past the end
 	off  int     // of the element in a packed node
 	idx  int     // of the element in the list
@@ -25,7 +28,7 @@ type ListIter struct {
 }
 
 // data returns the content of n, the node that the iterator is in.
-func (it *ListIter) data(n qlNode) LP {
+func (it *Iter) data(n qlNode) ds.LP {
 	if !n.compressed() {
 		return n.data()
 	}
@@ -38,11 +41,11 @@ func (it *ListIter) data(n qlNode) LP {
 // Iter returns an iterator at element i, counted from the end if negative. It moves
 // backward if back is set, and is not valid if there is no such element. Iter skips whole
 // nodes from the nearer end.
-func (q Quicklist) Iter(i int, back bool) ListIter {
+func (q List) Iter(i int, back bool) Iter {
 	if i < 0 {
 		i += q.Len()
 	}
-	it := ListIter{q: q, idx: i, back: back}
+	it := Iter{q: q, idx: i, back: back}
 	if i < 0 || i >= q.Len() {
 		return it
 	}
@@ -55,22 +58,22 @@ func (q Quicklist) Iter(i int, back bool) ListIter {
 }
 
 // Valid reports whether the iterator is at an element.
-func (it *ListIter) Valid() bool { return it.node != 0 }
+func (it *Iter) Valid() bool { return it.node != 0 }
 
 // Index returns the element's index from the front.
-func (it *ListIter) Index() int { return it.idx }
+func (it *Iter) Index() int { return it.idx }
 
 // Elem returns the element.
-func (it *ListIter) Elem() Elem {
+func (it *Iter) Elem() ds.Elem {
 	n := it.q.node(it.node)
 	if n.plain() {
-		return Elem{Str: it.data(n)}
+		return ds.Elem{Str: it.data(n)}
 	}
 	return it.data(n).Get(it.off)
 }
 
 // Next moves to the next element in the iterator's direction.
-func (it *ListIter) Next() {
+func (it *Iter) Next() {
 	n := it.q.node(it.node)
 	if it.back {
 		it.idx--
@@ -88,13 +91,13 @@ func (it *ListIter) Next() {
 			return
 		}
 	}
-	it.node, it.off = n.next(), lpHeader
+	it.node, it.off = n.next(), ds.LPHeader
 }
 
 // Run returns the listpack that the element lies in and its position there, so
 // that a caller can read the rest of a node in one loop; ok is false for an
 // element that is a node of its own. SkipRun then moves on.
-func (it *ListIter) Run() (p LP, off int, ok bool) {
+func (it *Iter) Run() (p ds.LP, off int, ok bool) {
 	n := it.q.node(it.node)
 	if n.plain() {
 		return nil, 0, false
@@ -104,13 +107,13 @@ func (it *ListIter) Run() (p LP, off int, ok bool) {
 
 // SkipRun moves a forward iterator to the first element of the next node. rest is the
 // number of elements from the present one to the end of its node.
-func (it *ListIter) SkipRun(rest int) {
+func (it *Iter) SkipRun(rest int) {
 	it.idx += rest
-	it.node, it.off = it.q.node(it.node).next(), lpHeader
+	it.node, it.off = it.q.node(it.node).next(), ds.LPHeader
 }
 
 // enterLast moves to the last element of node r.
-func (it *ListIter) enterLast(r mem.Ref) {
+func (it *Iter) enterLast(r mem.Ref) {
 	it.node = r
 	if r != 0 {
 		if n := it.q.node(r); !n.plain() {
@@ -121,7 +124,7 @@ func (it *ListIter) enterLast(r mem.Ref) {
 
 // Delete removes the element and moves to the next one in the iterator's
 // direction.
-func (it *ListIter) Delete() {
+func (it *Iter) Delete() {
 	n := it.q.node(it.node)
 	prev, next := n.prev(), n.next()
 	r := it.q.cut(it.node, it.off, 1)
@@ -130,36 +133,36 @@ func (it *ListIter) Delete() {
 			it.idx--
 			it.enterLast(prev)
 		} else {
-			it.node, it.off = next, lpHeader
+			it.node, it.off = next, ds.LPHeader
 		}
 		return
 	}
 	it.node = r
-	p := LP(it.q.node(r).data())
+	p := ds.LP(it.q.node(r).data())
 	if it.back {
 		it.idx--
 		if it.off = p.Prev(it.off); it.off < 0 {
 			it.enterLast(prev)
 		}
-	} else if p[it.off] == lpEnd {
-		it.node, it.off = next, lpHeader
+	} else if p[it.off] == ds.LPEnd {
+		it.node, it.off = next, ds.LPHeader
 	}
 	it.q.mergeSmall(r, it)
 }
 
 // Replace replaces the element by elem and stays there. fill is list-max-listpack-size.
-func (it *ListIter) Replace(elem []byte, fill int) {
+func (it *Iter) Replace(elem []byte, fill int) {
 	q := it.q
 	q.setFill(fill)
 	n := q.node(it.node)
-	e := lpEnc{body: elem}
+	e := ds.LPEncoded{Body: elem}
 	ok := q.packable(&e)
 	if ok && !n.plain() {
-		del, ins := it.data(n).After(it.off)-it.off, e.size()
-		if ins <= del || n.count() == 1 || ListNodeFits(fill, qlNodeHeader+n.used()-del+ins, n.count()) {
+		del, ins := it.data(n).After(it.off)-it.off, e.Size()
+		if ins <= del || n.count() == 1 || NodeFits(fill, qlNodeHeader+n.used()-del+ins, n.count()) {
 			it.node, n = q.splice(it.node, it.off, del, ins)
-			e.put(n.data()[it.off:])
-			lpFix(n.data(), 0)
+			e.Put(n.data()[it.off:])
+			ds.LPFixHeader(n.data(), 0)
 			return
 		}
 	}
@@ -170,30 +173,30 @@ func (it *ListIter) Replace(elem []byte, fill int) {
 
 // InsertBefore adds elem before the element; InsertAfter adds it after the element. fill
 // is list-max-listpack-size. The iterator is not valid afterwards.
-func (it *ListIter) InsertBefore(elem []byte, fill int) {
+func (it *Iter) InsertBefore(elem []byte, fill int) {
 	it.q.setFill(fill)
 	it.q.insert(it.node, it.off, false, elem)
 	it.node = 0
 }
 
 // InsertAfter is described at InsertBefore.
-func (it *ListIter) InsertAfter(elem []byte, fill int) {
+func (it *Iter) InsertAfter(elem []byte, fill int) {
 	it.q.setFill(fill)
 	it.q.insert(it.node, it.off, true, elem)
 	it.node = 0
 }
 
 // insert adds elem beside the element at off of node r.
-func (q Quicklist) insert(r mem.Ref, off int, after bool, elem []byte) {
+func (q List) insert(r mem.Ref, off int, after bool, elem []byte) {
 	n := q.node(r)
 	atLeft, atRight := !after, after // edges of a plain node
 	if !n.plain() {
 		if after {
-			off = LP(n.content()).After(off)
+			off = ds.LP(n.content()).After(off)
 		}
-		atLeft, atRight = off == lpHeader, off == n.used()-1
+		atLeft, atRight = off == ds.LPHeader, off == n.used()-1
 	}
-	e := lpEnc{body: elem}
+	e := ds.LPEncoded{Body: elem}
 	packable := q.packable(&e)
 	if packable && q.putIn(r, off, &e) {
 		return
@@ -202,7 +205,7 @@ func (q Quicklist) insert(r mem.Ref, off int, after bool, elem []byte) {
 	switch {
 	case atLeft && packable && q.putIn(prev, -1, &e):
 		return
-	case atRight && packable && q.putIn(next, lpHeader, &e):
+	case atRight && packable && q.putIn(next, ds.LPHeader, &e):
 		return
 	case atLeft:
 		next = r
@@ -210,7 +213,7 @@ func (q Quicklist) insert(r mem.Ref, off int, after bool, elem []byte) {
 		prev = r
 	default:
 		prev, next = q.split(r, off)
-		if packable && (q.putIn(prev, -1, &e) || q.putIn(next, lpHeader, &e)) {
+		if packable && (q.putIn(prev, -1, &e) || q.putIn(next, ds.LPHeader, &e)) {
 			return
 		}
 	}

@@ -1,4 +1,4 @@
-package ds
+package quicklist
 
 import (
 	"encoding/binary"
@@ -8,19 +8,20 @@ import (
 	"github.com/skeindb/skein/internal/data/mem"
 )
 
-// With list-compress-depth the nodes of a list, but for so many at each end, are at rest: compressed, or
-// found not to be worth it. A compressed node has the header that it had, without a lead, and then
+// list-compress-depth is the number of nodes at each end that stay uncompressed. The other nodes are
+// "resting": they are compressed, or compression was tried and saved too little. A compressed node
+// keeps its header and has no lead. The header is followed by
 //
 //	| size u32 | LZF data, size bytes |
 //
-// Readers expand it into a copy. A change expands the node itself and ends its rest.
+// Readers expand it into a copy. A change expands the node itself and clears its resting flag.
 const (
 	qlSizeBytes = 4
 	qlMinGain   = 16 // bytes that compression has to save
 )
 
-func (q Quicklist) resting() int     { return int(binary.LittleEndian.Uint32(q.hdr[32:])) }
-func (q Quicklist) setResting(n int) { binary.LittleEndian.PutUint32(q.hdr[32:], uint32(n)) }
+func (q List) resting() int     { return int(binary.LittleEndian.Uint32(q.hdr[32:])) }
+func (q List) setResting(n int) { binary.LittleEndian.PutUint32(q.hdr[32:], uint32(n)) }
 
 func (n qlNode) rests() bool      { return n[qlFlags]&qlRests != 0 }
 func (n qlNode) compressed() bool { return n[qlFlags]&qlCompressed != 0 }
@@ -40,15 +41,15 @@ func (n qlNode) content() []byte {
 	}
 	b, err := lzf.Expand(nil, n.stored()[qlNodeHeader+qlSizeBytes:], uint64(n.used()))
 	if err != nil {
-		panic("ds: quicklist: " + err.Error())
+		panic("quicklist: " + err.Error())
 	}
 	return b
 }
 
-// Compress puts all nodes to rest but depth at each end, which it expands; with 0 it does nothing. It
+// Compress compresses the inner nodes and expands depth nodes at each end. A depth of 0 does nothing. It
 // walks from both ends as far as the farthest node that has changed since the last call. Iterators
 // become invalid.
-func (q Quicklist) Compress(depth int) {
+func (q List) Compress(depth int) {
 	inner := q.NodeCount() - 2*min(depth, q.NodeCount())
 	if depth == 0 || inner <= 0 && q.resting() == 0 {
 		return
@@ -63,8 +64,8 @@ func (q Quicklist) Compress(depth int) {
 	}
 }
 
-// setRest begins or ends the rest of a node, and returns where it is then.
-func (q Quicklist) setRest(r mem.Ref, rests bool) mem.Ref {
+// setRest compresses or expands a node, and returns its new ref.
+func (q List) setRest(r mem.Ref, rests bool) mem.Ref {
 	switch n := q.node(r); {
 	case n.rests() == rests:
 	case rests:
@@ -79,8 +80,8 @@ func (q Quicklist) setRest(r mem.Ref, rests bool) mem.Ref {
 	return r
 }
 
-// stir ends the rest of a node that is about to change or to go.
-func (q Quicklist) stir(n qlNode) {
+// stir clears the resting flag of a node that is about to be changed or freed.
+func (q List) stir(n qlNode) {
 	if n.rests() {
 		n[qlFlags] &^= qlRests
 		q.setResting(q.resting() - 1)
@@ -94,7 +95,7 @@ var lzfBuffers = sync.Pool{New: func() any { return new([]byte) }}
 const qlMostCompressed = 256 << 10
 
 // compress replaces a node by its compressed form if that is smaller.
-func (q Quicklist) compress(r mem.Ref) mem.Ref {
+func (q List) compress(r mem.Ref) mem.Ref {
 	if q.a.Limit() > 0 && q.node(r).used() > qlMostCompressed {
 		return r
 	}

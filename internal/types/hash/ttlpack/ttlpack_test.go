@@ -1,4 +1,4 @@
-package ds
+package ttlpack
 
 import (
 	"cmp"
@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/ds/dstest"
 )
 
 type timedValue struct {
@@ -18,15 +21,15 @@ type timedValue struct {
 // Random operations on both encodings of a hash with times, against a map, with
 // Check after each.
 func TestTimedHashModel(t *testing.T) {
-	a := newArena(t)
+	a := dstest.NewArena(t)
 	r := rand.New(rand.NewPCG(8, 9))
-	hdr := make([]byte, TTLTableHeader)
-	table := InitTTLTable(a, hdr)
-	var lp SliceBuf
-	LPInit(&lp)
+	hdr := make([]byte, ds.TTLTableHeader)
+	table := ds.InitTTLTable(a, hdr)
+	var lp ds.SliceBuf
+	ds.LPInit(&lp)
 	m := map[string]timedValue{}
 	for step := range 8000 {
-		table = OpenTTLTable(a, hdr)
+		table = ds.OpenTTLTable(a, hdr)
 		field := fmt.Sprint("f", r.IntN(60))
 		if r.IntN(4) == 0 {
 			field = fmt.Sprint(r.IntN(5))
@@ -44,31 +47,31 @@ func TestTimedHashModel(t *testing.T) {
 			if added := table.Set([]byte(field), []byte(v.value), v.at); added == there {
 				t.Fatalf("step %d: Set(%s) = %v", step, field, added)
 			}
-			if added := LPSetTriplet(&lp, []byte(field), []byte(v.value), v.at); added == there {
-				t.Fatalf("step %d: LPSetTriplet(%s) = %v", step, field, added)
+			if added := Set(&lp, []byte(field), []byte(v.value), v.at); added == there {
+				t.Fatalf("step %d: Set(%s) = %v", step, field, added)
 			}
 			m[field] = v
 		case op < 9:
 			if ok := table.Delete([]byte(field)); ok != there {
 				t.Fatalf("step %d: Delete(%s) = %v", step, field, ok)
 			}
-			if ok := LPDeleteTriplet(&lp, []byte(field)); ok != there {
-				t.Fatalf("step %d: LPDeleteTriplet(%s) = %v", step, field, ok)
+			if ok := Delete(&lp, []byte(field)); ok != there {
+				t.Fatalf("step %d: Delete(%s) = %v", step, field, ok)
 			}
 			delete(m, field)
 		case r.IntN(100) == 0:
 			table.Free()
-			LPInit(&lp)
+			ds.LPInit(&lp)
 			clear(m)
 			if n := a.Used(); n != 0 {
 				t.Fatalf("step %d: %d bytes leaked", step, n)
 			}
-			table = InitTTLTable(a, hdr)
+			table = ds.InitTTLTable(a, hdr)
 		}
 		if err := table.Check(); err != nil {
 			t.Fatalf("step %d: %v", step, err)
 		}
-		if err := ValidateLP(lp.B); err != nil {
+		if err := ds.ValidateLP(lp.B); err != nil {
 			t.Fatalf("step %d: %v", step, err)
 		}
 		first, timed := int64(0), 0
@@ -80,9 +83,9 @@ func TestTimedHashModel(t *testing.T) {
 				}
 			}
 		}
-		if table.Len() != len(m) || table.Expiring() != timed || table.FirstTime() != first || LP(lp.B).FirstTime() != first {
+		if table.Len() != len(m) || table.Expiring() != timed || table.FirstTime() != first || FirstTime(ds.LP(lp.B)) != first {
 			t.Fatalf("step %d: %d fields, %d expire, next at %d, %d; want %d, %d, %d", step, table.Len(), table.Expiring(),
-				table.FirstTime(), LP(lp.B).FirstTime(), len(m), timed, first)
+				table.FirstTime(), FirstTime(ds.LP(lp.B)), len(m), timed, first)
 		}
 		if used := a.Used(); used != int64(table.MemUsed()) {
 			t.Fatalf("step %d: MemUsed %d, the heap says %d", step, table.MemUsed(), used)
@@ -94,7 +97,7 @@ func TestTimedHashModel(t *testing.T) {
 		})
 		packed := map[string]timedValue{}
 		var times []int64
-		for it := LP(lp.B).Iter(); it.Next(); {
+		for it := ds.LP(lp.B).Iter(); it.Next(); {
 			f := it.Elem().Append(nil)
 			it.Next()
 			v := it.Elem().Append(nil)

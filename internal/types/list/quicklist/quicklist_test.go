@@ -1,41 +1,18 @@
-package ds
+package quicklist
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/ds/dstest"
 )
 
-// newArena gives a test its own heap, which must be whole and, if the test
-// frees all, empty at the end.
-func newArena(tb testing.TB) Arena {
-	tb.Helper()
-	_, bench := tb.(*testing.B)
-	h, err := mem.New(mem.Options{Reserve: 256 << 20, Shards: 4, Poison: !bench})
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() {
-		if err := h.Check(); err != nil && !tb.Failed() {
-			tb.Error(err)
-		}
-		h.Close()
-	})
-	return Arena{Heap: h, Shard: 1}
-}
-
-func mustBeFree(t *testing.T, a Arena) {
-	t.Helper()
-	if n := a.Used(); n != 0 {
-		t.Errorf("%d bytes are still in use", n)
-	}
-}
-
-func listTexts(q Quicklist, back bool) []string {
+func listTexts(q List, back bool) []string {
 	out := []string{}
 	i := 0
 	if back {
@@ -47,7 +24,7 @@ func listTexts(q Quicklist, back bool) []string {
 	return out
 }
 
-func checkList(t *testing.T, q Quicklist, model []string, what string) {
+func checkList(t *testing.T, q List, model []string, what string) {
 	t.Helper()
 	if err := q.Check(); err != nil {
 		t.Fatalf("after %s: %v", what, err)
@@ -67,7 +44,7 @@ func listElem(r *rand.Rand) string {
 	case 3, 4, 5, 6, 7:
 		return strings.Repeat("h", r.IntN(1500))
 	}
-	return randElem(r)
+	return dstest.RandElem(r)
 }
 
 // Random operations of every kind against a slice, at several node limits,
@@ -75,10 +52,10 @@ func listElem(r *rand.Rand) string {
 func TestQuicklistModel(t *testing.T) {
 	for _, fill := range []int{-2, -1, -5, 1, 3, 128} {
 		t.Run(fmt.Sprint(fill), func(t *testing.T) {
-			a := newArena(t)
+			a := dstest.NewArena(t)
 			r := rand.New(rand.NewPCG(9, uint64(fill+10)))
-			hdr := make([]byte, QuicklistHeader+3)[3:] // headers need no alignment
-			q := InitQuicklist(a, hdr)
+			hdr := make([]byte, HeaderSize+3)[3:] // headers need no alignment
+			q := Init(a, hdr)
 			var model []string
 			longest := 0
 			for step := range 400 {
@@ -105,13 +82,13 @@ func TestQuicklistModel(t *testing.T) {
 			}
 			q.Free()
 			checkList(t, q, nil, "Free")
-			mustBeFree(t, a)
+			dstest.MustBeFree(t, a)
 		})
 	}
 }
 
 // checkRest checks that exactly the nodes deeper than depth are at rest.
-func checkRest(t *testing.T, q Quicklist, depth int) {
+func checkRest(t *testing.T, q List, depth int) {
 	t.Helper()
 	for i, r := 0, q.head(); r != 0 && depth > 0; i, r = i+1, q.node(r).next() {
 		if n, inner := q.node(r), i >= depth && i < q.NodeCount()-depth; n.rests() != inner || n.compressed() && !inner {
@@ -120,7 +97,7 @@ func checkRest(t *testing.T, q Quicklist, depth int) {
 	}
 }
 
-func modelStep(t *testing.T, r *rand.Rand, q Quicklist, model *[]string, fill int) string {
+func modelStep(t *testing.T, r *rand.Rand, q List, model *[]string, fill int) string {
 	m, e, n := *model, listElem(r), len(*model)
 	i := 0
 	if n > 0 {
@@ -221,23 +198,23 @@ func modelStep(t *testing.T, r *rand.Rand, q Quicklist, model *[]string, fill in
 
 // Loading nodes and giving them out are inverses; small lists convert.
 func TestQuicklistNodes(t *testing.T) {
-	a := newArena(t)
-	q := InitQuicklist(a, make([]byte, QuicklistHeader))
-	q.AppendPacked(newLP().B, -2)
+	a := dstest.NewArena(t)
+	q := Init(a, make([]byte, HeaderSize))
+	q.AppendPacked(dstest.NewLP().B, -2)
 	if q.NodeCount() != 0 {
 		t.Error("an empty listpack made a node")
 	}
-	q.AppendPacked(newLP("a", "1").B, -2)
-	if lp, ok := q.Single(); !ok || !slices.Equal(lpTexts(lp), []string{"a", "1"}) {
+	q.AppendPacked(dstest.NewLP("a", "1").B, -2)
+	if lp, ok := q.Single(); !ok || !slices.Equal(dstest.Texts(lp), []string{"a", "1"}) {
 		t.Errorf("Single = %q, %v", lp, ok)
 	}
 	q.AppendPlain([]byte("12"), -2)
-	q.AppendPacked(newLP("b").B, -2)
+	q.AppendPacked(dstest.NewLP("b").B, -2)
 	checkList(t, q, []string{"a", "1", "12", "b"}, "appending nodes")
 	if _, ok := q.Single(); ok {
 		t.Error("three nodes are a single one")
 	}
-	q2 := InitQuicklist(a, make([]byte, QuicklistHeader))
+	q2 := Init(a, make([]byte, HeaderSize))
 	for data, plain := range q.Nodes {
 		if plain {
 			q2.AppendPlain(data, -2)
@@ -248,7 +225,7 @@ func TestQuicklistNodes(t *testing.T) {
 	checkList(t, q2, []string{"a", "1", "12", "b"}, "copying")
 	q.Free()
 	q2.Free()
-	mustBeFree(t, a)
+	dstest.MustBeFree(t, a)
 }
 
 func TestListNodeLimits(t *testing.T) {
@@ -256,12 +233,12 @@ func TestListNodeLimits(t *testing.T) {
 		{-1, 4096, qlMaxCount}, {-2, 8192, qlMaxCount}, {-5, 65536, qlMaxCount}, {-9, 65536, qlMaxCount},
 		{1, 8192, 1}, {128, 8192, 128}, {0, 8192, 1},
 	} {
-		if b, c := ListNodeLimits(tt.fill); b != tt.bytes || c != tt.count {
-			t.Errorf("ListNodeLimits(%d) = %d, %d", tt.fill, b, c)
+		if b, c := NodeLimits(tt.fill); b != tt.bytes || c != tt.count {
+			t.Errorf("NodeLimits(%d) = %d, %d", tt.fill, b, c)
 		}
 	}
-	a := newArena(t)
-	q := InitQuicklist(a, make([]byte, QuicklistHeader))
+	a := dstest.NewArena(t)
+	q := Init(a, make([]byte, HeaderSize))
 	for range 10 {
 		q.PushTail([]byte("x"), 3)
 	}
@@ -274,12 +251,12 @@ func TestListNodeLimits(t *testing.T) {
 // A long list must cost little more than its elements, however it was built.
 func TestQuicklistMemory(t *testing.T) {
 	for _, head := range []bool{false, true} {
-		a := newArena(t)
-		q := InitQuicklist(a, make([]byte, QuicklistHeader))
+		a := dstest.NewArena(t)
+		q := Init(a, make([]byte, HeaderSize))
 		raw := 0
 		for i := range 100_000 {
 			e := fmt.Appendf(nil, "element:%06d", i)
-			raw += LPElemSize(e)
+			raw += ds.LPElemSize(e)
 			if head {
 				q.PushHead(e, -2)
 			} else {
@@ -305,13 +282,13 @@ func TestQuicklistMemory(t *testing.T) {
 			t.Errorf("head %v: %d bytes for %d elements of %d bytes", head, got, q.Len(), raw/10)
 		}
 		q.Free()
-		mustBeFree(t, a)
+		dstest.MustBeFree(t, a)
 	}
 }
 
 func TestQuicklistAllocs(t *testing.T) {
-	a := newArena(t)
-	q := InitQuicklist(a, make([]byte, QuicklistHeader))
+	a := dstest.NewArena(t)
+	q := Init(a, make([]byte, HeaderSize))
 	elem, buf := []byte("an element of a list"), make([]byte, 0, 64)
 	for range 5000 {
 		q.PushTail(elem, -2)
@@ -335,8 +312,8 @@ func TestQuicklistAllocs(t *testing.T) {
 // Reading a list by runs gives what reading it element by element does, from any
 // start, and leaves the iterator where it is fit for changes.
 func TestQuicklistRuns(t *testing.T) {
-	a := newArena(t)
-	q := InitQuicklist(a, make([]byte, QuicklistHeader))
+	a := dstest.NewArena(t)
+	q := Init(a, make([]byte, HeaderSize))
 	var want []string
 	for i := range 300 {
 		e := fmt.Sprintf("element %d", i)
@@ -382,22 +359,22 @@ func (l *listTaker) ListNode(data []byte, plain bool) {
 		l.elems = append(l.elems, string(data))
 		return
 	}
-	for it := LP(data).Iter(); it.Next(); {
+	for it := ds.LP(data).Iter(); it.Next(); {
 		l.elems = append(l.elems, string(it.Elem().Append(nil)))
 	}
 }
 
 // A Reading gives a list as it was, while nodes change, are compressed and are expanded.
 func TestReadingOfCompressedList(t *testing.T) {
-	a, r := newArena(t), rand.New(rand.NewPCG(3, 4))
-	hdr := make([]byte, QuicklistHeader)
-	q := InitQuicklist(a, hdr)
+	a, r := dstest.NewArena(t), rand.New(rand.NewPCG(3, 4))
+	hdr := make([]byte, HeaderSize)
+	q := Init(a, hdr)
 	var model []string
 	for round := range 30 {
 		want, got := slices.Clone(model), &listTaker{}
 		a.Reading = q.Read(got.ListNode)
-		q = OpenQuicklist(a, hdr)
-		for more := true; more; more = a.Reading.stepNode(a) {
+		q = Open(a, hdr)
+		for more := true; more; more = readOneNode(a) {
 			modelStep(t, r, q, &model, -1)
 			q.Compress(r.IntN(4))
 		}
@@ -408,4 +385,25 @@ func TestReadingOfCompressedList(t *testing.T) {
 	if q.resting() == 0 {
 		t.Errorf("none of %d nodes is compressed", q.NodeCount())
 	}
+}
+
+// A few nodes give a close estimate, and all nodes the exact size.
+func TestMemSampled(t *testing.T) {
+	a := dstest.NewArena(t)
+	q := Init(a, make([]byte, HeaderSize))
+	for i := range 50_000 {
+		if i&(i-1) == 0 && q.MemSampled(math.MaxInt) != int(a.Used()) {
+			t.Fatalf("%d elements: %d bytes, the heap says %d", i, q.MemSampled(math.MaxInt), a.Used())
+		}
+		q.PushTail(fmt.Appendf(nil, "element:%06d", i), -2)
+	}
+	if got, used := q.MemSampled(5), q.MemUsed(); used != int(a.Used()) || math.Abs(float64(got-used)) > 0.1*float64(used) {
+		t.Errorf("%d bytes by 5 nodes and %d by all, the heap says %d", got, used, a.Used())
+	}
+}
+
+// readOneNode advances the reading of an arena by one node, and reports whether more are left.
+func readOneNode(a ds.Arena) bool {
+	calls := 0
+	return a.Reading.Step(a, nil, func() bool { calls++; return calls > 1 })
 }

@@ -1,0 +1,67 @@
+// Package ttlpack is the encoding of small hashes whose fields expire.
+//
+// A small hash with fields that expire is a listpack of field, value, time, field, value,
+// time ... ordered by time, with the fields that do not expire (time 0) last. RDB type 25
+// holds the same bytes. The first time is when the next field expires. Times are Unix
+// milliseconds.
+package ttlpack
+
+import "github.com/skeindb/skein/internal/data/ds"
+
+// Find returns the positions of a field, its value and its time, each -1 if the
+// field is absent.
+func Find(p ds.LP, field []byte) (fieldOff, valueOff, timeOff int) {
+	fieldOff = p.Find(p.First(), field, 2)
+	if fieldOff < 0 {
+		return -1, -1, -1
+	}
+	valueOff = p.After(fieldOff)
+	return fieldOff, valueOff, p.After(valueOff)
+}
+
+// FirstTime returns when the next field expires, 0 for never.
+func FirstTime(p ds.LP) int64 {
+	off := p.First()
+	if off < 0 {
+		return 0
+	}
+	return p.Get(p.After(p.After(off))).Int
+}
+
+// Set sets a field's value and its time, which determines its place. field and
+// value must not be views of b.
+func Set(b ds.Buf, field, value []byte, at int64) (added bool) {
+	off, _, _ := Find(ds.LP(b.Bytes()), field)
+	if off >= 0 {
+		ds.LPDelete(b, off, 3)
+	}
+	p := ds.LP(b.Bytes())
+	to := p.End()
+	if at != 0 {
+		for i := p.First(); i >= 0 && i < p.End(); {
+			t := p.After(p.After(i))
+			if x := p.Get(t).Int; x == 0 || x > at {
+				to = i
+				break
+			}
+			i = p.After(t)
+		}
+	}
+	f, v, t := ds.LPEncode(field), ds.LPEncode(value), ds.LPEncodeInt(at)
+	nf, nv := f.Size(), v.Size()
+	p = b.Splice(to, 0, nf+nv+t.Size())
+	f.Put(p[to:])
+	v.Put(p[to+nf:])
+	t.Put(p[to+nf+nv:])
+	ds.LPFixHeader(p, 3)
+	return off < 0
+}
+
+// Delete removes a field with its value and time.
+func Delete(b ds.Buf, field []byte) bool {
+	off, _, _ := Find(ds.LP(b.Bytes()), field)
+	if off >= 0 {
+		ds.LPDelete(b, off, 3)
+	}
+	return off >= 0
+}
