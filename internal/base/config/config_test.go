@@ -477,6 +477,8 @@ func TestFileForms(t *testing.T) {
 	for name, text := range map[string]string{
 		"as it should be":        "maxclients 77\ninclude " + included + "\n",
 		"line ends of Windows":   "maxclients 77\r\ninclude " + included + "\r\n",
+		"carriage returns alone": "# it's old\rmaxclients 77\rinclude " + included + "\r",
+		"mixed line ends":        "# old\rmaxclients 77\rmasterauth \"a\rb\"\ninclude " + included + "\r\n",
 		"with a byte order mark": "\ufeffmaxclients 77\ninclude " + included,
 		"ending in zeros":        "maxclients 77\ninclude " + included + "\n" + strings.Repeat("\x00", 600),
 		"zeros, then a line end": "maxclients 77\ninclude " + included + "\n" + strings.Repeat("\x00", 600) + "\n",
