@@ -43,6 +43,23 @@ func TestWitnessGetsNoData(t *testing.T) {
 	skeinCluster(t, false, "Cancel moving slot 5", "fix", a.Addr())
 }
 
+// Goal: a witness does not pass for an empty primary, and tools that cover the cluster leave it out.
+func TestWitnessRefusesDataCommands(t *testing.T) {
+	a, _, witness := witnessedShard(t)
+	settled(t, a.Client(), "SET", "kept", 1)
+	cli := []string{"cli", "-p", fmt.Sprint(witness.Port)}
+	for _, command := range []string{"DBSIZE", "SCAN 0", "KEYS *", "RANDOMKEY", "FLUSHALL", "FLUSHDB", "EVAL return(redis.call('DBSIZE')) 0", "--rdb " + witness.Path("copy.rdb")} {
+		awaitSkein(t, 1, "is a witness", append(cli, strings.Fields(command)...)...)
+	}
+	awaitSkein(t, 0, "1", append(cli, "GET", "kept")...)
+	awaitSkein(t, 0, "kept", append(cli, "--scan")...)
+	awaitSkein(t, 0, "kept", append(cli, "--bigkeys")...)
+	awaitSkein(t, 0, "kept", "inspect", witness.Addr())
+	awaitSkein(t, 0, "Healthy", "status", "--strict", witness.Addr())
+	skeinCluster(t, false, "Remove", "remove", a.Addr(), witness.Addr())
+	skeinCluster(t, false, "as a witness", "add", a.Addr(), witness.Addr())
+}
+
 // Goal: status reports a witness that is cut off or dead, and says what the loss of another voter means.
 func TestStatusOfFailedVoters(t *testing.T) {
 	const lastVotes = ". It is a voter, and the cluster stops if another voter fails"

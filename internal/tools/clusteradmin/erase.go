@@ -39,6 +39,9 @@ func (t *tool) countKeys(addr string) (keys int, err error) {
 		}
 		return ""
 	})
+	if client.Refused(err) && t.isWitness(addr) { // it refuses DBSIZE once it has loaded
+		err = nil
+	}
 	if err := cmp.Or(waitErr, err); err != nil {
 		return 0, err
 	}
