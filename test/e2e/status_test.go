@@ -184,7 +184,9 @@ func TestStatusReportsFailover(t *testing.T) {
 		c := proc.FormShards(t, []int{1})
 		primary := c.Primaries()[0]
 		replica := c.Replicas(primary)[0]
-		awaitSkein(t, 1, "an election needs at least 3 primaries", "status", replica.Addr())
+		awaitSkein(t, 0, "an election needs at least 3 primaries", "status", replica.Addr())
+		awaitSkein(t, 0, `"level":"ok","verdict":"Healthy`, "status", "--json", replica.Addr())
+		awaitSkein(t, 1, "an election needs at least 3 primaries", "status", "--strict", replica.Addr())
 		primary.Kill()
 		followAdvice(t, awaitSkein(t, 2, "cannot be elected", "status", replica.Addr()), "cannot be elected")
 		replica.WaitSet("k", "v")

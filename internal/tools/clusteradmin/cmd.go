@@ -235,7 +235,7 @@ func (t *tool) checkCommand() *cobra.Command {
 slot is served and not open. The exit code is 1 otherwise.
 
 Risks, such as a primary that was never given a replica, are printed but do not
-change the exit code. "skein status" exits with 1 for those too.`,
+change the exit code. "skein status --strict" exits with 1 for those too.`,
 		Example: `  skein cluster check 10.0.0.1:6379`,
 		Args:    cmdline.Args(1, 1),
 		RunE:    t.action(func(args []string) error { return t.check(client.Addr(args[0])) }),

@@ -248,7 +248,7 @@ func (e *examination) failover(s Shard, n *Node) {
 		e.add(atRisk, n, n.title()+" has no replica in sync, so it cannot fail over",
 			"Bring replica "+r.Addr+" back in sync, or start an empty node, then", e.cluster("add", "--replica-of", n.Addr, n.Addr, newNode))
 	case !slices.ContainsFunc(inSync, func(r *Node) bool { return !r.noFailover }):
-		e.add(atRisk, n, n.title()+" cannot fail over automatically: replica "+inSync[0].Addr+" has cluster-replica-no-failover yes",
+		e.add(layoutRisk, n, n.title()+" cannot fail over automatically: replica "+inSync[0].Addr+" has cluster-replica-no-failover yes",
 			"To let the replica take over", e.cli(inSync[0], "CONFIG SET cluster-replica-no-failover no"))
 	}
 }
@@ -277,7 +277,7 @@ func (e *examination) majority() {
 			} else if len(e.p.Nodes) >= MinVoters && len(e.p.Shards) < MinVoters {
 				text += ". If all nodes run Skein, CLUSTER VOTERS AUTO lets replicas vote instead"
 			}
-			e.add(atRisk, n, text, advice, command)
+			e.add(layoutRisk, n, text, advice, command)
 			return
 		}
 	}

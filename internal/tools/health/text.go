@@ -37,7 +37,7 @@ func (on painter) paint(code, text string) string {
 func (p *Picture) Report(colour bool) string {
 	paint := painter(colour).paint
 	var b strings.Builder
-	if len(p.Findings) == 0 {
+	if p.Level == OK || len(p.Findings) == 0 {
 		fmt.Fprintln(&b, paint("1;"+levelColour[p.Level], terminal.Escape(p.Verdict)))
 	}
 	for _, f := range p.Findings {

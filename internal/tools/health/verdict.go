@@ -31,7 +31,8 @@ func (f Finding) Remedy() string { return strings.TrimSpace(f.Advice + " " + f.C
 type severity int
 
 const (
-	atRisk severity = iota // nothing has failed, but one failure or more load would cause an outage
+	layoutRisk severity = iota // the cluster is set up so that a failover needs an operator; it still counts as healthy
+	atRisk                     // nothing has failed, but one failure or more load would cause an outage
 	degraded
 	nodeDown // a node that serves no slots
 	writesRefused
@@ -47,6 +48,9 @@ func (p *Picture) judge(flags string) {
 	p.Findings, p.Advice, p.Notes = found, nil, append(p.notes(), p.setAside()...)
 	for _, f := range found {
 		p.Advice = append(p.Advice, f.Remedy())
+	}
+	if i := slices.IndexFunc(found, func(f Finding) bool { return f.severity == layoutRisk }); i >= 0 {
+		found = found[:i]
 	}
 	for _, n := range p.Nodes {
 		n.Level = OK

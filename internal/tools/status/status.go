@@ -31,6 +31,7 @@ type options struct {
 	user, password string
 	tls            client.TLS
 	watch, json    bool
+	strict         bool
 	events         int
 }
 
@@ -47,7 +48,10 @@ Each problem comes with a command that helps. If the nodes have a password, set
 REDISCLI_AUTH before you paste the command.
 
 The exit code is 0 if all is healthy, 1 if something needs attention, 2 if reads
-or writes are refused, and 3 if the state could not be determined.`,
+or writes are refused, and 3 if the state could not be determined.
+
+A layout in which failover is not automatic (fewer than three voters, or
+cluster-replica-no-failover) is reported, but gives 1 only with --strict.`,
 		Example: `  skein status 10.0.0.1:7000
   skein status --watch :7000
   skein status --json :7000 | jq .verdict`,
@@ -56,6 +60,7 @@ or writes are refused, and 3 if the state could not be determined.`,
 	fs := cmd.Flags()
 	fs.BoolVar(&o.watch, "watch", false, "refresh every second until Ctrl-C")
 	fs.BoolVar(&o.json, "json", false, "print JSON, one line for each refresh")
+	fs.BoolVar(&o.strict, "strict", false, "also exit with 1 if the layout prevents automatic failover")
 	fs.IntVar(&o.events, "events", 10, "`number` of recent events to show")
 	cmdline.AuthFlags(fs, &o.user, &o.password)
 	cmdline.TLSFlags(fs, &o.tls)
@@ -101,7 +106,7 @@ func (o *options) run(seeds []string, stdout io.Writer) error {
 			io.WriteString(stdout, text)
 		}
 		if !o.watch {
-			return outcome(p)
+			return o.outcome(p)
 		}
 		select {
 		case <-ctx.Done():
@@ -112,13 +117,13 @@ func (o *options) run(seeds []string, stdout io.Writer) error {
 }
 
 // outcome returns the exit code for a picture.
-func outcome(p *health.Picture) error {
+func (o *options) outcome(p *health.Picture) error {
 	switch {
 	case p.Silent():
 		return cmdline.Exit(exitUnknown)
 	case p.Level == health.Alarm:
 		return cmdline.Exit(exitAlarm)
-	case p.Level == health.Warning:
+	case p.Level == health.Warning, o.strict && len(p.Findings) > 0:
 		return cmdline.Exit(exitWarning)
 	}
 	return nil

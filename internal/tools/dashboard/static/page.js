@@ -45,7 +45,7 @@ function draw() {
   if (verdict.textContent !== p.verdict) verdict.textContent = p.verdict;
   verdict.className = p.level;
   document.title = (p.level === 'ok' ? '' : '● ') + 'Skein';
-  findings(p.findings || []);
+  findings(p.findings || [], p.verdict);
 
   const band = $('band'), parts = [];
   band.hidden = $('scale').hidden = !p.cluster;
@@ -93,12 +93,12 @@ function draw() {
 }
 
 // The list is redrawn only when it changes, so that a command stays selected for copying.
-function findings(list) {
+function findings(list, verdict) {
   const text = JSON.stringify(list);
   if (findings.shown === text) return;
   findings.shown = text;
   $('advice').replaceChildren(...list.map(f => make('li', { className: f.level },
-    ...(list.length > 1 ? [make('b', { textContent: f.text })] : []), make('p', { textContent: f.advice }),
+    ...(list.length > 1 || f.text !== verdict ? [make('b', { textContent: f.text })] : []), make('p', { textContent: f.advice }),
     ...(f.command ? [make('code', { textContent: f.command })] : []))));
 }
 
