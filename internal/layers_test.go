@@ -15,7 +15,7 @@ import (
 // layerFolders are the folders of internal, lowest first, with what is in them. No import leads
 // from one to a later one. A folder may be a package itself.
 const layerFolders = `
-	base: resp client bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
+	base: resp reasons client bitvec lzf glob hashslot config logfmt disk disk/disktest journal yield clock lua lualib stats compat
 	data: mem ds store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
 	types: types/*
@@ -48,6 +48,7 @@ const layers = `
 	glob:
 	hashslot:
 	resp:
+	reasons:
 	logfmt:
 	journal:
 	yield:
@@ -62,23 +63,23 @@ const layers = `
 	connlimit:
 	compat: stats
 	config: compat disk glob
-	client: hashslot resp
+	client: hashslot resp reasons
 
 	# the cluster protocol is a pure machine and stands alone; so does its counterpart on the
 	# side of the data
 	insync:
-	model: hashslot
+	model: hashslot reasons
 	step: model
 	membership: model step
 	slots: model step membership
-	quorum: model step membership
-	recovery: model step membership
-	safewrites: model step membership slots recovery
-	cluster: model step membership slots quorum recovery safewrites
+	quorum: model step membership reasons
+	recovery: model step membership reasons
+	safewrites: model step membership slots recovery reasons
+	cluster: model step membership slots quorum recovery safewrites reasons
 	wire: model
 	linkauth:
 	nodesconf: model
-	sim: cluster model insync nodesconf wire
+	sim: cluster model insync nodesconf wire reasons
 
 	# data
 	ds: mem
@@ -126,7 +127,7 @@ const layers = `
 	migration/byslot: command config engine rdb resp stats store yield client
 	configmerge: command config clock
 	nodelogin: acl model command config engine resp client
-	bus: cluster model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client
+	bus: cluster model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
 	fanout: bus model command config engine hashslot nodelogin resp route client
 	commands: bus model command config engine hashslot insync journal nodelogin nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
@@ -136,7 +137,7 @@ const layers = `
 	# users of servers, from outside
 	terminal:
 	cmdline: client terminal
-	health: config resp client terminal
+	health: config resp client terminal reasons
 	status: client cmdline health terminal
 	dashboard: health
 	clusteradmin: resp client cmdline health terminal

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/step"
 )
@@ -81,15 +82,15 @@ func (m *Machine) failoverStep() {
 	}
 	age := m.env.Since(m.authTime)
 	if (m.env.Local.Unsynced || m.needsFullSync) && m.env.Cfg.SyncGuard {
-		m.stallUntil("no complete data of this shard", "TAKEOVER")
+		m.stallUntil(reasons.NoData, "no complete data of this shard", "TAKEOVER")
 		return
 	}
 	if m.env.Local.MissedWrites && m.env.Cfg.SyncGuard && !manual {
-		m.stallUntil("this replica has missed writes of its primary", "FORCE")
+		m.stallUntil(reasons.MissedWrites, "this replica has missed writes of its primary", "FORCE")
 		return
 	}
 	if why := m.safe.Candidate.WhyIneligible(); why != "" {
-		m.stall(why)
+		m.stallUntil(reasons.NotInSync, why, "")
 		return
 	}
 	if !m.mfHasOffs && m.safe.Copies.Comparing() {
@@ -98,7 +99,7 @@ func (m *Machine) failoverStep() {
 	}
 	if f := m.env.Cfg.ReplicaValidityFactor; f > 0 && !manual && !m.safe.Shard.InSet() {
 		if m.dataAge() > m.env.Cfg.ReplPingPeriod+m.env.Cfg.NodeTimeout*model.Millis(f) {
-			m.stallUntil("data too old", "FORCE")
+			m.stallUntil(reasons.DataTooOld, "data too old", "FORCE")
 			return
 		}
 	}
@@ -310,11 +311,11 @@ func (m *Machine) askAgain() {
 
 // stall notes why the failover does not go on. It logs the reason when it changes, and
 // otherwise every ten seconds at most.
-func (m *Machine) stall(reason string) { m.stallUntil(reason, "") }
+func (m *Machine) stall(reason string) { m.stallUntil(reasons.None, reason, "") }
 
 // stallUntil is stall for a reason that lasts until the primary returns, or until an operator
-// sends CLUSTER FAILOVER with the given option.
-func (m *Machine) stallUntil(reason, option string) {
+// sends CLUSTER FAILOVER. The log recommends option, unless that is "".
+func (m *Machine) stallUntil(code reasons.Code, reason, option string) {
 	if m.stalled == reason && m.env.Since(m.stalledLog) < 10000 {
 		return
 	}
@@ -323,7 +324,7 @@ func (m *Machine) stallUntil(reason, option string) {
 	if option != "" {
 		info = "restart the primary, or send CLUSTER FAILOVER " + option + " to this replica to promote it with the data that it has"
 	}
-	m.out.LogEvent(model.Event{Level: model.LevelInfo, What: "failover not possible yet: " + reason, Slot: -1, Info: info}, m.self.Primary)
+	m.out.LogEvent(model.Event{Level: model.LevelInfo, What: "failover not possible yet: " + reason, Slot: -1, Info: info, Code: code}, m.self.Primary)
 }
 
 // vote answers a request for a vote.

@@ -64,7 +64,7 @@ func TestSafeRestartOfAShard(t *testing.T) {
 			if tt.operator >= 0 {
 				w.run(10 * testTimeout)
 				p := w.peers[tt.operator]
-				if reason := p.view.SafeRefusal(); !strings.Contains(reason, "CLUSTER FAILOVER TAKEOVER") {
+				if reason := p.view.SafeRefusal().Text; !strings.Contains(reason, "CLUSTER FAILOVER TAKEOVER") {
 					t.Fatalf("the reason is %q, want the way out", reason)
 				}
 				p.must(model.Failover{Mode: model.FailoverTakeover})
@@ -210,7 +210,7 @@ func TestTakeoverWithoutAnElection(t *testing.T) {
 			}
 			w.run(5 * testTimeout)
 			for _, i := range []int{good, empty} {
-				if reason := w.peers[i].view.SafeRefusal(); !strings.Contains(reason, "CLUSTER FAILOVER") {
+				if reason := w.peers[i].view.SafeRefusal().Text; !strings.Contains(reason, "CLUSTER FAILOVER") {
 					t.Errorf("the reason at peer %d is %q, want the way out", i, reason)
 				}
 			}
@@ -232,7 +232,7 @@ func TestReplicasReportAMixedCluster(t *testing.T) {
 		p.drain()
 	}
 	set(false)
-	w.until(20000, "the replica names the primary", func() bool { return strings.Contains(w.peers[3].view.SafeRefusal(), w.idText(1)) })
+	w.until(20000, "the replica names the primary", func() bool { return strings.Contains(w.peers[3].view.SafeRefusal().Text, w.idText(1)) })
 	set(true)
-	w.until(20000, "the replica reports no refusal", func() bool { return w.peers[3].view.SafeRefusal() == "" })
+	w.until(20000, "the replica reports no refusal", func() bool { return w.peers[3].view.SafeRefusal().Text == "" })
 }

@@ -76,7 +76,7 @@ func TestRecoveryChoosesTheLeader(t *testing.T) {
 			if tt.leader >= 0 {
 				return
 			}
-			if !strings.Contains(p.view.Reason, tt.reason) || strings.Contains(p.view.Reason, ":") || !p.view.Recovery.Loading {
+			if !strings.Contains(p.view.Reason.Text, tt.reason) || strings.Contains(p.view.Reason.Text, ":") || !p.view.Recovery.Loading {
 				t.Errorf("the view has %+v, want a reason with %q and no colon", p.view.Recovery, tt.reason)
 			}
 			if p.cfg.LostDataGuard = len(tt.replicas) > 1; p.cfg.LostDataGuard {

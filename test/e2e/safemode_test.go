@@ -364,7 +364,7 @@ func TestSafePrimaryThatCannotSave(t *testing.T) {
 	proc.Wait(t, proc.Patience, "the reply and CLUSTER INFO name the cause", func() string {
 		info, _ := primary.ClusterInfo()
 		_, err := primary.Do("GET", "k")
-		if info["cluster_state"] != "fail" || !strings.Contains(info["cluster_state_reason"], cause) || !strings.Contains(fmt.Sprint(err), cause) {
+		if info["cluster_state"] != "fail" || info["cluster_reason_code"] == "" || !strings.Contains(info["cluster_state_reason"], cause) || !strings.Contains(fmt.Sprint(err), cause) {
 			return fmt.Sprint(info, err)
 		}
 		return ""

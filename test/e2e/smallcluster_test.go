@@ -360,7 +360,7 @@ func TestWitnessVotes(t *testing.T) {
 	settled(t, b.Client(), "SET", "k", 1)
 	witness.Kill()
 	proc.Wait(t, proc.Patience, "the minority to stop", func() string {
-		if info, _ := b.ClusterInfo(); !strings.Contains(info["cluster_state_reason"], "CLUSTER VOTERS RESET") {
+		if info, _ := b.ClusterInfo(); !strings.Contains(info["cluster_state_reason"], "CLUSTER VOTERS RESET") || info["cluster_reason_code"] != "voters-unreachable" {
 			return info["cluster_state"]
 		}
 		return ""

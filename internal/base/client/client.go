@@ -2,8 +2,8 @@
 // has a question for another node. Pools and retries are left to the caller.
 //
 // Read client.go (Conn), login.go and tls.go (connecting), errors.go (error codes and redirects),
-// and the parsers in nodes.go (CLUSTER NODES) and info.go (INFO). texts.go is the only place that
-// recognizes a server's message by its wording.
+// and the parsers in nodes.go (CLUSTER NODES) and info.go (INFO). texts.go recognizes the messages
+// that have no code.
 package client
 
 import (

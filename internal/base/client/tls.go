@@ -80,8 +80,10 @@ func (t TLS) config() (*tls.Config, error) {
 			for _, c := range s.PeerCertificates[1:] {
 				o.Intermediates.AddCert(c)
 			}
-			_, err := s.PeerCertificates[0].Verify(o)
-			return err
+			if _, err := s.PeerCertificates[0].Verify(o); err != nil {
+				return certificateError{err}
+			}
+			return nil
 		}
 	}
 	return conf, nil
@@ -117,4 +119,19 @@ func (t TLS) roots() (*x509.CertPool, error) {
 		}
 	}
 	return roots, nil
+}
+
+// certificateError marks a failed verification, and leaves its message as it is.
+type certificateError struct{ error }
+
+// BadServerCertificate reports whether err says that the server's certificate could not be verified.
+func BadServerCertificate(err error) bool {
+	return errors.As(err, new(certificateError)) || errors.As(err, new(*tls.CertificateVerificationError)) ||
+		errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.CertificateInvalidError)) || errors.As(err, new(x509.HostnameError))
+}
+
+// HandshakeRefused reports whether err is a TLS alert from the server, as for a missing client certificate.
+func HandshakeRefused(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
 }

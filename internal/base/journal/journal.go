@@ -26,6 +26,7 @@ type Event struct {
 	Text  string
 	Node  string // whom it is about, a node's id or address; "": the node itself, or nobody
 	Other string // another party involved
+	Code  string // of package reasons; most events have none
 }
 
 // Journal holds the last events. All methods may be called from any goroutine.
@@ -137,6 +138,11 @@ const kindKey = "\x00kind"
 // logger's With.
 func Kind(name string) slog.Attr { return slog.String(kindKey, name) }
 
+const codeKey = "reason-code"
+
+// Code returns an attribute that sets Event.Code.
+func Code(name string) slog.Attr { return slog.String(codeKey, name) }
+
 // Tap returns a logger that writes to log and also adds its lines to j.
 func (j *Journal) Tap(log *slog.Logger) *slog.Logger {
 	return slog.New(&handler{j: j, next: log.Handler(), kind: "server", from: slog.LevelInfo})
@@ -198,6 +204,8 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 				fallthrough
 			case "other":
 				e.Other = v
+			case codeKey:
+				e.Code = v
 			case "info":
 				text.WriteString(": " + v)
 			default:

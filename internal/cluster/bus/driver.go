@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/journal"
+	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/cluster"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/nodesconf"
@@ -384,6 +386,9 @@ func (b *Bus) logEvent(e model.Event) {
 	}
 	if e.Epoch != 0 {
 		attrs = append(attrs, "epoch", e.Epoch)
+	}
+	if e.Code != reasons.None {
+		attrs = append(attrs, journal.Code(e.Code.String()))
 	}
 	if e.Info != "" {
 		attrs = append(attrs, "info", e.Info)

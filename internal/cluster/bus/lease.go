@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync"
 
+	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
@@ -73,25 +74,25 @@ func (b *Bus) limitLease() {
 	}
 }
 
-// WhyLeaseOver returns why this primary refuses clients although its view does not say so, or "".
+// WhyLeaseOver returns why this primary refuses clients although its view does not say so, if it does.
 // The driver publishes no view while it waits for the disk.
-func (b *Bus) WhyLeaseOver(v *model.View) string {
+func (b *Bus) WhyLeaseOver(v *model.View) model.Reason {
 	if v.Mine.Empty() || !b.opt.Engine.Lease.Over() {
-		return ""
+		return model.Reason{}
 	}
 	if block := b.blocked.Load(); block.reply() != nil {
-		return "This primary cannot save its cluster configuration: " + block.cause.Error() + ". It serves again when the file can be written"
+		return model.Reason{Code: reasons.ConfigUnsaved, Text: "This primary cannot save its cluster configuration: " + block.cause.Error() + ". It serves again when the file can be written"}
 	}
 	if v.Safe.Holds() && v.State == model.StateOK && !v.ManualFailover {
 		return model.NotConfirmed
 	}
-	return ""
+	return model.Reason{}
 }
 
 // NotLeading returns the error of a primary that safe writes keep from serving.
 func NotLeading(v *model.View) string {
-	if v.Safe.Refusal != "" {
-		return "CLUSTERDOWN " + v.Safe.Refusal
+	if !v.Safe.Refusal.IsZero() {
+		return "CLUSTERDOWN " + v.Safe.Refusal.Text
 	}
 	return "CLUSTERDOWN The other primaries have not confirmed this one yet (cluster-safe-writes)"
 }

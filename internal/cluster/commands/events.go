@@ -35,12 +35,16 @@ func replyEvents(j *journal.Journal, c *command.Ctx) {
 		if e.Alarm {
 			level = "warning"
 		}
-		c.Map(7)
+		texts := [][2]string{{"kind", e.Kind}, {"level", level}, {"text", e.Text}, {"node", e.Node}, {"other", e.Other}}
+		if e.Code != "" {
+			texts = append(texts, [2]string{"code", e.Code})
+		}
+		c.Map(2 + len(texts))
 		c.BulkString("id")
 		c.Int(e.ID)
 		c.BulkString("time")
 		c.Int(e.At.UnixMilli())
-		for _, f := range [][2]string{{"kind", e.Kind}, {"level", level}, {"text", e.Text}, {"node", e.Node}, {"other", e.Other}} {
+		for _, f := range texts {
 			c.BulkString(f[0])
 			c.BulkString(f[1])
 		}

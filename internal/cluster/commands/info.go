@@ -49,10 +49,8 @@ func (cl *Cluster) collectClusterInfo(s *stats.Set) {
 		}
 	}
 	refusal := cmp.Or(v.SafeRefusal(), cl.bus.WhyLeaseOver(v))
-	s.Gauge("cluster_state", stats.State(v.State == model.StateOK && refusal == "", "ok", "fail"), "1 if the cluster is ok.")
-	if reason := cmp.Or(refusal, v.Reason); reason != "" {
-		s.Text("cluster_state_reason", reason)
-	}
+	s.Gauge("cluster_state", stats.State(v.State == model.StateOK && refusal.IsZero(), "ok", "fail"), "1 if the cluster is ok.")
+	collectReason(s, "cluster_state_reason", "cluster_reason_code", cmp.Or(refusal, v.Reason))
 	s.Gauge("cluster_slots_assigned", stats.Int(assigned), "Slots with an owner.")
 	s.Gauge("cluster_slots_ok", stats.Int(ok), "Slots with a healthy owner.")
 	s.Gauge("cluster_slots_pfail", stats.Int(pfail), "Slots whose owner may have failed.")
@@ -95,6 +93,16 @@ func (cl *Cluster) collectClusterInfo(s *stats.Set) {
 	nodes, voters = failing(v, model.FlagFail)
 	s.Gauge("cluster_nodes_fail", stats.Int(nodes), "Nodes that have failed.")
 	s.Gauge("cluster_voting_nodes_fail", stats.Int(voters), "Primaries with slots that have failed.")
+}
+
+// collectReason adds the text and the code of a reason, each only if there is one.
+func collectReason(s *stats.Set, textField, codeField string, r model.Reason) {
+	if !r.IsZero() {
+		s.Text(textField, r.Text)
+	}
+	if code := r.Code.String(); code != "" {
+		s.Text(codeField, code)
+	}
 }
 
 // collectMigration adds the fields of CLUSTER INFO that Redis has for atomic slot migration.

@@ -55,8 +55,8 @@ func (r *router) Route(q *route.Query) string {
 		return bus.NotLeading(v)
 	}
 	if q.LeaseOver && (v.NoRedirect || v.Safe.On && !q.Shard) {
-		if why := r.cl.bus.WhyLeaseOver(v); why != "" && v.Safe.On {
-			return "CLUSTERDOWN " + why
+		if why := r.cl.bus.WhyLeaseOver(v); !why.IsZero() && v.Safe.On {
+			return "CLUSTERDOWN " + why.Text
 		}
 		return errDown
 	}

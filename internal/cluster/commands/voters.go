@@ -68,8 +68,6 @@ func (cl *Cluster) collectVoters(s *stats.Set, v *model.View) {
 	if v.Voters.List != nil {
 		s.Text("cluster_voters", strings.Join(voterIDs(v), " "))
 	}
-	if v.Voters.NoList != "" {
-		s.Text("cluster_voters_reason", v.Voters.NoList)
-	}
+	collectReason(s, "cluster_voters_reason", "cluster_voters_code", v.Voters.NoList)
 	s.Counter("cluster_cross_slot_commands", stats.Int(cl.crossSlot.Load()), "Commands on several slots that this node has served as the only shard.")
 }

@@ -1,6 +1,10 @@
 package model
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/skeindb/skein/internal/base/reasons"
+)
 
 // Ready is what the machine wants done, in the order of the fields (see package cluster).
 // Its slices belong to the caller until the next Ready. What they, Save and View point to
@@ -105,6 +109,7 @@ type Event struct {
 	Slot  int // -1 if none
 	Epoch uint64
 	Info  string
+	Code  reasons.Code // for events on which tools base their advice
 }
 
 // EventLevel is the severity of an event.

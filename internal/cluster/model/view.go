@@ -1,6 +1,10 @@
 package model
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/skeindb/skein/internal/base/reasons"
+)
 
 // View is an immutable snapshot of the cluster for readers. It is replaced whenever
 // something in it changes. Times and replication offsets change with every message and are
@@ -36,8 +40,8 @@ type View struct {
 	Voters         Voters
 	Safe           SafeLead
 	Recovery       Recovery
-	// Reason says why State is StateFail, as a phrase without colons; "" if it is StateOK.
-	Reason string
+	// Reason says why State is StateFail, as a phrase without colons; zero if it is StateOK.
+	Reason Reason
 
 	TableGen   uint64  // views with the same value have each node at the same index
 	BaseHeader Message // of a message without payload; Offset and MFlags are filled in later
@@ -45,11 +49,11 @@ type View struct {
 
 // SafeRefusal returns why safe writes keep the node's shard from serving, unless the cluster state
 // has a more important reason.
-func (v *View) SafeRefusal() string {
+func (v *View) SafeRefusal() Reason {
 	if v.State == StateOK || v.Safe.Stuck {
 		return v.Safe.Refusal
 	}
-	return ""
+	return Reason{}
 }
 
 // DividedWith returns the node that may have keys of a slot that the local node
@@ -205,7 +209,7 @@ type Voters struct {
 	VoterSet
 	Count    int    // of the voters, listed or not
 	Changing bool   // this node has accepted another set
-	NoList   string // why there is no list although the mode is auto; a phrase without colons
+	NoList   Reason // why there is no list although the mode is auto; a phrase without colons
 }
 
 // Recovery is what a View shows of the recovery.
@@ -217,7 +221,7 @@ type Recovery struct {
 	// Behind says that a replica is known to have newer data.
 	Behind bool
 	// Reason says what the node is waiting for.
-	Reason string
+	Reason Reason
 }
 
 // SafeLead tells replication and the engine what safe writes demand of them.
@@ -236,9 +240,9 @@ type SafeLead struct {
 	Mixed bool
 	Life  uint64     // of this node's data
 	Moves []SlotMove // to and from this node
-	// Refusal says why the shard serves no clients and what to do, or is "". Stuck says that the
+	// Refusal says why the shard serves no clients and what to do, or is zero. Stuck says that the
 	// reason is missing data, and so more important than any other.
-	Refusal string
+	Refusal Reason
 	Stuck   bool
 	Barred  []NodeID // replicas that must not synchronize yet
 }
@@ -261,4 +265,4 @@ func (s *SafeLead) Move(id MoveID) (stage MoveStage, ok bool) {
 }
 
 // NotConfirmed is why a primary without a lease refuses clients.
-const NotConfirmed = "The other primaries have not confirmed this one yet (cluster-safe-writes). A majority of the primaries must be reachable and able to save nodes.conf"
+var NotConfirmed = Reason{reasons.NotConfirmed, "The other primaries have not confirmed this one yet (cluster-safe-writes). A majority of the primaries must be reachable and able to save nodes.conf"}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/step"
 )
@@ -11,7 +12,7 @@ import (
 // Majority tracks whether self reaches a majority of the voters, and so whether it may serve.
 type Majority struct {
 	*deps
-	reason       string // why the state is fail
+	reason       model.Reason // why the state is fail
 	minorityTime model.Millis
 	onlyPaused   bool                   // minorityTime stems from a pause, and nothing suggests that an election is under way
 	unheardAt    model.Millis           // the last time that most voters were overdue; 0: never
@@ -23,7 +24,7 @@ type Majority struct {
 }
 
 // Reason returns why the cluster state was last fail.
-func (mj *Majority) Reason() string { return mj.reason }
+func (mj *Majority) Reason() model.Reason { return mj.reason }
 
 // OKSince returns when the cluster state last became ok.
 func (mj *Majority) OKSince() model.Millis { return mj.okSince }
@@ -113,12 +114,12 @@ func (mj *Majority) Rejoining() bool {
 }
 
 // Reasons why the state stays fail for a moment although nothing is missing.
-const (
-	reasonStarting  = "this node has just started and waits to hear whether it was replaced"
-	reasonRejoining = "this primary was cut off or paused and waits to hear whether it was replaced"
+var (
+	reasonStarting  = model.Reason{Code: reasons.Starting, Text: "this node has just started and waits to hear whether it was replaced"}
+	reasonRejoining = model.Reason{Code: reasons.Starting, Text: "this primary was cut off or paused and waits to hear whether it was replaced"}
 )
 
-func (mj *Majority) setReason(reason string) {
+func (mj *Majority) setReason(reason model.Reason) {
 	if mj.reason != reason {
 		mj.reason, mj.out.ViewChanged = reason, true
 	}
@@ -134,12 +135,12 @@ func (mj *Majority) Evaluate() {
 		mj.env.RunningSince = now
 	}
 	state := model.StateOK
-	reason := ""
+	var reason model.Reason
 	mj.slots.CountSeats()
 	reachable, heard := 0, 0
 	for _, n := range mj.nodes.All {
 		if n.IsFail() && n.SlotCount > 0 && mj.env.Cfg.RequireFullCoverage {
-			state, reason = model.StateFail, "an owner of slots failed"
+			state, reason = model.StateFail, model.Reason{Code: reasons.OwnerFailed, Text: "an owner of slots failed"}
 		}
 		if mj.unproven && mj.successorAnswers(n) {
 			heard++
@@ -154,7 +155,7 @@ func (mj *Majority) Evaluate() {
 		}
 	}
 	if mj.env.Cfg.RequireFullCoverage && !mj.slots.AllAssigned() {
-		state, reason = model.StateFail, "slots without owner"
+		state, reason = model.StateFail, model.Reason{Code: reasons.SlotsUnassigned, Text: "slots without owner"}
 	}
 	mj.prove(heard)
 	// Unlike other implementations, this node has updated the cluster size by now: with the
@@ -163,9 +164,10 @@ func (mj *Majority) Evaluate() {
 		return
 	}
 	if reachable < mj.voters.Quorum() {
-		state, reason = model.StateFail, "slots without owner"
+		state, reason = model.StateFail, model.Reason{Code: reasons.SlotsUnassigned, Text: "slots without owner"}
 		if mj.slots.Size() > 0 { // otherwise there is no majority that could have gone on without us
-			if reason = "majority of primaries unreachable"; mj.voters.Listed() {
+			reason = model.Reason{Code: reasons.PrimariesUnreachable, Text: "majority of primaries unreachable"}
+			if mj.voters.Listed() {
 				reason = reasonNoVoters
 			}
 			if slices.ContainsFunc(mj.nodes.All, mj.voters.disowns) {
@@ -199,7 +201,7 @@ func (mj *Majority) Evaluate() {
 		mj.okSince = mj.env.Now.Mono
 		mj.out.Log(model.LevelInfo, "cluster state: ok", nil)
 	} else {
-		mj.out.LogEvent(model.Event{Level: model.LevelWarn, What: "cluster state: fail", Info: reason, Slot: -1}, nil)
+		mj.out.LogEvent(model.Event{Level: model.LevelWarn, What: "cluster state: fail", Info: reason.Text, Slot: -1}, nil)
 	}
 }
 
@@ -210,7 +212,7 @@ func (mj *Majority) DeclaredFailed() { mj.onlyPaused = false }
 func (mj *Majority) CutOffSince(t model.Millis) bool { return mj.minorityTime > t }
 
 // reasonNoVoters is why the state is fail on the minority side of a voter list.
-const reasonNoVoters = "majority of voters unreachable. Start or reconnect them. If they are gone for good, run CLUSTER VOTERS RESET on a primary, or CLUSTER FAILOVER TAKEOVER on a replica"
+var reasonNoVoters = model.Reason{Code: reasons.VotersUnreachable, Text: "majority of voters unreachable. Start or reconnect them. If they are gone for good, run CLUSTER VOTERS RESET on a primary, or CLUSTER FAILOVER TAKEOVER on a replica"}
 
 // reasonReplaced is why the state is fail on a primary that has forgotten its successor.
-const reasonReplaced = "a node that this primary does not know has taken its slots. Run CLUSTER MEET with that node, which CLUSTER NODES on the other nodes names"
+var reasonReplaced = model.Reason{Code: reasons.Replaced, Text: "a node that this primary does not know has taken its slots. Run CLUSTER MEET with that node, which CLUSTER NODES on the other nodes names"}

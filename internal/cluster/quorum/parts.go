@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/cluster/membership"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/step"
@@ -106,5 +107,5 @@ func (p *Parts) Init(env *step.Env, out *step.Effects, nodes *membership.Table, 
 		shard: n.Shard, voter: n.Voter, slots: n.Slots, host: n.Host,
 	}
 	p.Voters = Voters{deps: d}
-	p.Majority = Majority{deps: d, reason: "this node has just started", outvoted: map[*node]model.NodeID{}}
+	p.Majority = Majority{deps: d, reason: model.Reason{Code: reasons.Starting, Text: "this node has just started"}, outvoted: map[*node]model.NodeID{}}
 }

@@ -2,9 +2,9 @@ package quorum
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
+	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/cluster/membership"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/step"
@@ -68,13 +68,13 @@ func (vs *Voters) fitToVote(n *node) bool {
 
 // wantedVoters returns the list that the cluster should have. If that is none although the mode is
 // auto, it says why.
-func (vs *Voters) wantedVoters() (list []model.NodeID, whyNone string) {
+func (vs *Voters) wantedVoters() (list []model.NodeID, whyNone model.Reason) {
 	now := vs.state.Set.List
 	if !vs.state.Mode.Auto() {
-		return nil, ""
+		return nil, model.Reason{}
 	}
 	if vs.shardsWithSlots() >= model.MinVoters {
-		return nil, "there are three shards or more, so the primaries vote"
+		return nil, model.Reason{Code: reasons.EnoughShards, Text: "there are three shards or more, so the primaries vote"}
 	}
 	var able []*node // fit, or listed and not yet given up
 	members := 0
@@ -85,9 +85,9 @@ func (vs *Voters) wantedVoters() (list []model.NodeID, whyNone string) {
 			continue
 		case n == vs.self || gone || n.Features&model.FeatureVoters != 0:
 		case n.Spoke:
-			return nil, fmt.Sprintf("node %s runs Redis, Valkey or an older Skein, so the primaries vote", vs.nodes.NameOf(n))
+			return nil, model.Because(reasons.VotersUnsupported, "node %s runs Redis, Valkey or an older Skein, so the primaries vote", vs.nodes.NameOf(n))
 		case now == nil:
-			return nil, fmt.Sprintf("node %s has not answered yet", vs.nodes.NameOf(n))
+			return nil, model.Because(reasons.NodeSilent, "node %s has not answered yet", vs.nodes.NameOf(n))
 		}
 		members++
 		if vs.fitToVote(n) || slices.Contains(now, n.ID) && vs.withinFailover(n) {
@@ -96,11 +96,11 @@ func (vs *Voters) wantedVoters() (list []model.NodeID, whyNone string) {
 	}
 	switch {
 	case members < model.MinVoters:
-		return nil, "the cluster has fewer than three nodes"
+		return nil, model.Reason{Code: reasons.TooFewNodes, Text: "the cluster has fewer than three nodes"}
 	case len(able) < model.MinVoters && now == nil:
-		return nil, "fewer than three nodes are reachable"
+		return nil, model.Reason{Code: reasons.TooFewNodes, Text: "fewer than three nodes are reachable"}
 	case len(able) < model.MinVoters:
-		return now, ""
+		return now, model.Reason{}
 	case len(able) < model.MaxVoters:
 		list = vs.spread(able, model.MinVoters)
 	default:
@@ -113,9 +113,9 @@ func (vs *Voters) wantedVoters() (list []model.NodeID, whyNone string) {
 		}
 	}
 	if fit <= len(list)/2 && now != nil {
-		return now, ""
+		return now, model.Reason{}
 	}
-	return list, ""
+	return list, model.Reason{}
 }
 
 // shardsWithSlots counts the shards that own slots, up to MinVoters. During a failover a shard may

@@ -14,7 +14,7 @@ type Voters struct {
 	change   *voterChange // that self leads; nil: none
 	changeAt model.Millis // self begins no change before this time
 	abstains model.Millis // since when self abstains; 0: it does not
-	noList   string       // why there is no list although the mode is auto
+	noList   model.Reason // why there is no list although the mode is auto
 }
 
 // State returns what nodes.conf keeps about the voters.

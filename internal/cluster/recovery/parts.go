@@ -19,6 +19,8 @@ type Majority interface {
 // Voters is what this package needs from quorum.Voters.
 type Voters interface {
 	Noun() string
+	// Listed reports whether the voters are a list of nodes, rather than the primaries.
+	Listed() bool
 }
 
 // Copies is what this package needs from safewrites.Copies.

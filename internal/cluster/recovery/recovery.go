@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/step"
 )
@@ -81,7 +82,7 @@ func (gd *Guard) Begin(own model.Position, loading bool) {
 	gd.out.ViewChanged = true
 }
 
-const reasonAsking = "this primary has restarted and is checking whether a replica has newer data"
+var reasonAsking = model.Reason{Code: reasons.ComparingData, Text: "this primary has restarted and is checking whether a replica has newer data"}
 
 // Tick asks the replicas for their positions, and acts on the answers.
 func (gd *Guard) Tick() {
@@ -138,15 +139,19 @@ func (gd *Guard) Tick() {
 	case awaited != nil && rc.successor == nil:
 		reason := reasonAsking
 		if a := gd.answerOf(awaited); a != nil {
-			reason = fmt.Sprintf("this primary has restarted and waits until replica %s has loaded its data, which may be newer. %s", gd.nodes.NameOf(awaited), serveAnyway)
+			reason = model.Because(reasons.ReplicaLoading, "this primary has restarted and waits until replica %s has loaded its data, which may be newer. %s", gd.nodes.NameOf(awaited), serveAnyway)
 		} else if !loading {
-			reason = fmt.Sprintf("this primary has restarted and can reach neither a majority of the %s nor replica %s, whose data may be newer", gd.voters.Noun(), gd.nodes.NameOf(awaited))
+			code := reasons.PrimariesUnreachable
+			if gd.voters.Listed() {
+				code = reasons.RestartedWithoutVoters
+			}
+			reason = model.Because(code, "this primary has restarted and can reach neither a majority of the %s nor replica %s, whose data may be newer", gd.voters.Noun(), gd.nodes.NameOf(awaited))
 		}
 		gd.showRecovery(loading || rc.behind, reason, awaited)
 	case best != nil:
 		gd.askToTakeOver(best)
 	case manual != nil && gd.env.Cfg.RestoredFiles:
-		gd.showRecovery(true, gd.RestoredReason(manual, "FORCE"), manual)
+		gd.showRecovery(true, gd.RestoredReason(manual, true), manual)
 	case manual != nil:
 		why := "has cluster-replica-no-failover yes"
 		if !rc.answers[manual].NoFailover && !manual.Is(model.FlagNoFailover) {
@@ -156,7 +161,7 @@ func (gd *Guard) Tick() {
 		if rc.answers[manual].overAt == 0 {
 			has = "may have" // its offset also counts PINGs
 		}
-		gd.showRecovery(true, fmt.Sprintf("replica %s %s newer data than this restarted primary, but %s. %s", gd.nodes.NameOf(manual), has, why, operatorChoice), manual)
+		gd.showRecovery(true, model.Because(reasons.ReplicaNewer, "replica %s %s newer data than this restarted primary, but %s. %s", gd.nodes.NameOf(manual), has, why, operatorChoice), manual)
 	case rc.successor != nil && gd.env.Since(rc.promotedAt) <= HandOverTime: // it may still win
 	case gd.env.Since(rc.Began) < min(ListenTime, gd.env.Cfg.StartDelay):
 		gd.showRecovery(false, reasonAsking, nil)
@@ -233,26 +238,26 @@ func (gd *Guard) askToTakeOver(r *node) {
 		gd.out.Task(model.PromoteReplica{Node: r.ID})
 		rc.promotedAt = gd.env.Now.Mono
 	}
-	reason := fmt.Sprintf("replica %s has newer data than this restarted primary and is taking over", gd.nodes.NameOf(r))
+	reason := model.Because(reasons.ReplicaTakingOver, "replica %s has newer data than this restarted primary and is taking over", gd.nodes.NameOf(r))
 	switch {
 	case gd.env.Since(rc.chosenAt) < HandOverPatience:
 		r = nil // nothing more to log yet
 	case rc.MajorityAt == 0:
-		reason = fmt.Sprintf("replica %s has newer data than this restarted primary, but needs the votes of a majority of the %s. "+
+		reason = model.Because(reasons.ReplicaLacksVotes, "replica %s has newer data than this restarted primary, but needs the votes of a majority of the %s. "+
 			"Start the missing %[2]s, or run CLUSTER FAILOVER TAKEOVER on the replica", gd.nodes.NameOf(r), gd.voters.Noun())
 	default:
-		reason = fmt.Sprintf("replica %s has newer data than this restarted primary, but has not taken over; its log says why. %s", gd.nodes.NameOf(r), operatorChoice)
+		reason = model.Because(reasons.ReplicaNewer, "replica %s has newer data than this restarted primary, but has not taken over; its log says why. %s", gd.nodes.NameOf(r), operatorChoice)
 	}
 	gd.showRecovery(true, reason, r)
 }
 
 // showRecovery publishes what the recovery waits for. If that is a replica, it also logs it.
-func (gd *Guard) showRecovery(loading bool, reason string, r *node) {
+func (gd *Guard) showRecovery(loading bool, reason model.Reason, r *node) {
 	rc := gd.state
 	shown := model.Recovery{Active: true, Loading: loading && rc.shown.Loading, Behind: rc.behind, Reason: reason}
 	if r != nil && reason != reasonAsking && (reason != rc.shown.Reason || gd.env.Since(rc.loggedAt) >= LogPeriod) {
 		rc.loggedAt = gd.env.Now.Mono
-		gd.out.LogEvent(model.Event{Level: model.LevelWarn, What: strings.ToUpper(reason[:1]) + reason[1:], Slot: -1,
+		gd.out.LogEvent(model.Event{Level: model.LevelWarn, What: strings.ToUpper(reason.Text[:1]) + reason.Text[1:], Slot: -1,
 			Info: fmt.Sprintf("replicaIP=%s replicaPort=%d", r.Addr.IP, gd.env.Cfg.ReplPort(r.Addr))}, nil)
 	}
 	if shown != rc.shown {

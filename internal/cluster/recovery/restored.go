@@ -1,8 +1,7 @@
 package recovery
 
 import (
-	"fmt"
-
+	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
@@ -27,10 +26,14 @@ func (gd *Guard) AcceptData() error {
 	return nil
 }
 
-// RestoredReason says why a primary with restored files waits. option is that of the CLUSTER
-// FAILOVER that would promote the replica.
-func (gd *Guard) RestoredReason(replica *node, option string) string {
-	return fmt.Sprintf("the data files of this primary were replaced, as by a restore, and replica %s has newer data. "+
+// RestoredReason explains why a primary whose files were replaced waits for an operator. electable says
+// whether the voters would accept the replica.
+func (gd *Guard) RestoredReason(replica *node, electable bool) model.Reason {
+	code, option := reasons.Restored, "FORCE"
+	if !electable {
+		code, option = reasons.RestoredIncomplete, "TAKEOVER"
+	}
+	return model.Because(code, "the data files of this primary were replaced, as by a restore, and replica %s has newer data. "+
 		"To serve the restored data, run CLUSTER ACCEPTDATA on this primary. To keep the newer data, run CLUSTER FAILOVER %s on the replica", gd.nodes.NameOf(replica), option)
 }
 

@@ -41,7 +41,7 @@ type Recovery interface {
 	End()
 	Progress() *recovery.Progress
 	ReplicaWait(r *node) model.Millis
-	RestoredReason(replica *node, option string) string
+	RestoredReason(replica *node, electable bool) model.Reason
 }
 
 // Claims is what this package needs from slots.Claims.

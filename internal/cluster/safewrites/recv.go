@@ -81,7 +81,7 @@ func (sh *Shard) Recv(sender *node, msg *model.Message) {
 			sh.mover.hearTake(sender, h)
 		}
 	case model.SafeAskCopy:
-		sh.copies.tellCopy(sender, string(b))
+		sh.copies.tellCopy(sender, model.DecodeReason(b))
 	case model.SafeCopy:
 		sh.copies.hearCopy(sender, b)
 	case model.SafeBest:
@@ -99,7 +99,7 @@ func (sh *Shard) Recv(sender *node, msg *model.Message) {
 			sh.copies.setUnchecked(list)
 		}
 	case model.SafeRefusing:
-		sh.status.hearRefusing(sender, printable(string(b)))
+		sh.status.hearRefusing(sender, model.DecodeReason(b))
 	case model.SafeMixed:
 		sh.status.hearMixed(sender)
 	case model.SafeSeize:

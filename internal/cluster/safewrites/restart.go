@@ -172,7 +172,7 @@ func (cp *Copies) tickCopies() {
 	cp.copiesAskedAt = cp.env.Now.Mono
 	var waits []byte
 	if cp.self.IsPrimary() && !cp.shard.Complete() {
-		waits = []byte(cp.status.waiting)
+		waits = cp.status.waiting.Encode()
 	}
 	cp.tellShard(model.SafeAskCopy, waits)
 	if cp.self.IsPrimary() && len(cp.unchecked) > 0 {
@@ -197,7 +197,7 @@ func (cp *Copies) primarySilent() bool {
 
 // primaryCannotLead reports whether self's primary has just said that it lacks data.
 func (cp *Copies) primaryCannotLead() bool {
-	return cp.self.Primary != nil && cp.status.primaryWaits != "" && cp.env.Since(cp.status.primaryWaitsAt) <= recovery.ListenTime
+	return cp.self.Primary != nil && !cp.status.primaryWaits.IsZero() && cp.env.Since(cp.status.primaryWaitsAt) <= recovery.ListenTime
 }
 
 // Flags in SafeCopy.
@@ -206,10 +206,10 @@ const (
 	copyRestarted
 )
 
-// tellCopy answers SafeAskCopy. waits is why the sender, a primary, cannot lead; often "".
-func (cp *Copies) tellCopy(sender *node, waits string) {
+// tellCopy answers SafeAskCopy. waits is why the sender, a primary, cannot lead; often zero.
+func (cp *Copies) tellCopy(sender *node, waits model.Reason) {
 	if sender == cp.self.Primary {
-		cp.status.primaryWaits, cp.status.primaryWaitsAt = printable(waits), cp.env.Now.Mono
+		cp.status.primaryWaits, cp.status.primaryWaitsAt = waits, cp.env.Now.Mono
 	}
 	status := cp.env.OwnStatus()
 	status.Position = cp.ownPosition()

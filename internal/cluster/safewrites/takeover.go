@@ -27,7 +27,7 @@ func (cp *Copies) Seize(command string) {
 // self is a replica that is to take over itself.
 func (cp *Copies) TakeOverBest() (reply model.AdminReply, done bool, err error) {
 	p := cp.self.Primary
-	if !cp.env.Cfg.SafeWrites || cp.status.whyWaiting() == "" && !cp.primarySilent() {
+	if !cp.env.Cfg.SafeWrites || cp.status.whyWaiting().IsZero() && !cp.primarySilent() {
 		return reply, false, nil
 	}
 	if err := cp.cannotCompare(); err != nil {

@@ -3,8 +3,8 @@ package sim
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
@@ -231,7 +231,7 @@ func (f *faults) cover() {
 // may have taken away the member of its in-sync set for which it waits.
 func (f *faults) promoteWaiting() {
 	for _, n := range f.w.nodes {
-		if !n.view.Mine.Empty() && strings.Contains(n.view.Safe.Refusal, "CLUSTER FAILOVER TAKEOVER") {
+		if code := n.view.Safe.Refusal.Code; !n.view.Mine.Empty() && (code == reasons.NoSafeSuccessor || code == reasons.RestoredIncomplete) {
 			n.admin(model.Failover{Mode: model.FailoverTakeover})
 		}
 	}

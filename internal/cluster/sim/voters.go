@@ -50,7 +50,7 @@ func (c *checker) votersAgree() bool {
 	first := c.w.nodes[0].view.Voters
 	return !slices.ContainsFunc(c.w.nodes, func(n *node) bool {
 		v := n.view.Voters
-		return v.Version != first.Version || v.Mode != first.Mode || v.Changing || v.Mode.Auto() && v.List == nil && v.NoList == ""
+		return v.Version != first.Version || v.Mode != first.Mode || v.Changing || v.Mode.Auto() && v.List == nil && v.NoList.IsZero()
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
@@ -128,7 +127,7 @@ func (t *tool) atOnce(m transfer, b *progress) error {
 			b.add(len(m.slots))
 			return nil
 		case "failed", "cancelled":
-			if strings.Contains(job["message"], unawareReplica) {
+			if client.NeedsKeyByKey(job["message"]) {
 				return errNotAtOnce
 			}
 			if err := t.checkLogin(m.from.Addr, m.to.Addr); err != nil {
@@ -257,7 +256,3 @@ func (b *progress) end() {
 	b.t.out.Done()
 	fmt.Fprintf(b.t.out, "%d of %d slots were moved in %.1f s\n", b.done, b.total, time.Since(b.start).Seconds())
 }
-
-// unawareReplica is how a target refuses both kinds of atomic migration because of an older replica,
-// which gossip may not have shown yet.
-const unawareReplica = "Target node has a replica that does not support atomic slot migration"

@@ -24,7 +24,7 @@ func (t *tool) inspect(seed string, brief bool) (*health.Picture, error) {
 	case p.Cluster:
 		return p, nil
 	case len(p.Nodes) == 1 && !p.Nodes[0].Running():
-		return nil, errors.New(seed + " does not answer: " + p.Nodes[0].Error + ". " + health.ConnectionAdvice(seed, p.Nodes[0].Error))
+		return nil, errors.New(seed + " does not answer: " + p.Nodes[0].Error + ". " + health.ConnectionAdvice(seed, p.Nodes[0].Cause))
 	case len(p.Nodes) == 1 && (!p.Nodes[0].Up || p.Nodes[0].Loading):
 		return nil, errors.New(strings.TrimSpace(p.Report(false)))
 	}

@@ -3,7 +3,6 @@ package clusteradmin
 import (
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
@@ -63,7 +62,7 @@ func (t *tool) byTask(m transfer, b *progress) error {
 			return fmt.Errorf("%s has restarted during the migration from %s. Run the command again", m.to.Addr, m.from.Addr)
 		case state == "canceled":
 			return fmt.Errorf("the migration from %s to %s was cancelled: %s", m.from.Addr, m.to.Addr, why)
-		case state == "failed" && (strings.Contains(why, "Slots do not move atomically") || strings.Contains(why, unawareReplica)):
+		case state == "failed" && client.NeedsKeyByKey(why):
 			return t.cancelTask(m.to.Addr, id, errNotAtOnce)
 		case state == "failed" && time.Since(failingSince) > settleTime:
 			if atSource, _ := t.task(m.from.Addr, id); field(atSource, "last_error").Text() != "" {

@@ -3,12 +3,12 @@ package health
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/reasons"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -20,6 +20,7 @@ type source struct {
 	brief  bool // ask only what decides whether the node serves
 
 	err        string // why it did not answer; "": it did
+	cause      error  // err with its type
 	rejected   bool   // err is an error reply, so the node runs; refusals explains it
 	info       map[string]string
 	cluster    map[string]string // of CLUSTER INFO
@@ -54,7 +55,13 @@ type stall struct {
 // stallMillis is how long a stall counts. The replica repeats the event every ten seconds.
 const stallMillis = 15_000
 
-var stallEvent = regexp.MustCompile(`^failover not possible yet: ([^:,]+).*CLUSTER FAILOVER (FORCE|TAKEOVER)`)
+// stalls has the explanation and the remedy for each reason that a replica reports.
+var stalls = map[reasons.Code]stall{
+	reasons.NoData:       {reason: "no complete data of this shard", option: "TAKEOVER"},
+	reasons.MissedWrites: {reason: "this replica has missed writes of its primary", option: "FORCE"},
+	reasons.DataTooOld:   {reason: "data too old", option: "FORCE"},
+	reasons.NotInSync:    {reason: "it is not in the in-sync set", option: "TAKEOVER"},
+}
 
 func (s *source) hangUp() {
 	if s.conn != nil {
@@ -66,7 +73,7 @@ func (s *source) hangUp() {
 // ask asks the node for its present state.
 func (s *source) ask(ctx context.Context, o *Options) {
 	err := s.questions(ctx, o)
-	s.err, s.rejected = "", false
+	s.err, s.cause, s.rejected = "", err, false
 	if err == nil {
 		return
 	}
@@ -179,14 +186,11 @@ func (s *source) askEvents() error {
 	for _, elem := range list.Elems {
 		e := eventOf(elem.Elems)
 		s.events, s.after = append(s.events, e), e.id
-		if m := stallEvent.FindStringSubmatch(e.Text); m != nil && e.Kind == "cluster" {
-			s.stall = stall{e.At, m[1], m[2]}
-		} else if strings.HasPrefix(e.Text, "failover not possible yet: not in the in-sync set") {
-			s.stall = stall{e.At, "it is not in the in-sync set", "TAKEOVER"}
-		} else if strings.HasPrefix(e.Text, "The cluster configuration cannot be saved") {
-			s.unsaved = true
-		} else if strings.HasPrefix(e.Text, "The cluster configuration can be saved again") {
-			s.unsaved = false
+		if stalled, ok := stalls[client.EventReason(e.code, e.Text)]; ok && e.Kind == "cluster" {
+			stalled.at = e.At
+			s.stall = stalled
+		} else if failed, ok := client.SaveEvent(e.Text); ok {
+			s.unsaved = failed
 		}
 	}
 	if number(s.info["server_time_usec"])/1000-s.stall.at > stallMillis || s.info["master_link_status"] != "down" {
@@ -239,6 +243,8 @@ func eventOf(pairs []resp.Reply) (e Event) {
 			e.Alarm = v.Text() == "warning"
 		case "text":
 			e.Text = v.Text()
+		case "code":
+			e.code = v.Text()
 		case "node":
 			e.Node = v.Text()
 		case "other":

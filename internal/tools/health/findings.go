@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/reasons"
 )
 
 // examination collects the findings of a picture.
@@ -23,7 +24,7 @@ func (e *examination) run() []Finding {
 	p := e.p
 	if len(p.Nodes) > 0 && !slices.ContainsFunc(p.Nodes, (*Node).Running) {
 		n := p.Nodes[0]
-		e.add(noCopyLeft, n, "No node answers: "+n.Error, ConnectionAdvice(n.Addr, n.Error), "")
+		e.add(noCopyLeft, n, "No node answers: "+n.Error, ConnectionAdvice(n.Addr, n.Cause), "")
 		return e.found
 	}
 	if i := slices.IndexFunc(p.Nodes, func(n *Node) bool { return n.Up }); i >= 0 {
@@ -156,7 +157,7 @@ func (e *examination) primaryDown(s Shard, n *Node) {
 			forGood, e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
 	case stalled.option != "":
 		e.add(notServed, n, fmt.Sprintf("%s, and replica %s cannot be elected: %s", down, best.Addr, stalled.reason), forGood, e.cli(best, "CLUSTER FAILOVER "+stalled.option))
-	case strings.Contains(best.Refuses, "TAKEOVER"):
+	case best.needsTakeover():
 		e.add(notServed, n, fmt.Sprintf("%s, and replica %s reports: %s", down, best.Addr, best.Refuses), forGood, e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
 	case best.noFailover:
 		e.add(notServed, n, fmt.Sprintf("%s, and replica %s has cluster-replica-no-failover yes", down, best.Addr),
@@ -200,26 +201,27 @@ func (e *examination) clusterDown(s Shard, n *Node, outage bool) {
 		return
 	}
 	text, best := n.title()+" refuses clients with "+n.downCode+": "+n.Refuses, e.p.Successor(s)
+	is := func(codes ...reasons.Code) bool { return slices.Contains(codes, n.reason) }
 	switch {
-	case strings.Contains(n.Refuses, "VOTERS RESET"), strings.Contains(n.Refuses, "neither a majority of the voters"):
+	case is(reasons.VotersUnreachable, reasons.RestartedWithoutVoters):
 		if e.p.HasMajority() { // the voters run, so a reset could split the cluster
 			e.add(notServed, n, text, busAdvice, e.cli(n, "CLUSTER NODES"))
 		} else if !outage {
 			e.add(notServed, n, text, "Start the missing voters. If they are gone for good", e.cli(n, "CLUSTER VOTERS RESET"))
 		}
-	case strings.Contains(n.Refuses, "as by a restore"):
+	case is(reasons.Restored, reasons.RestoredIncomplete):
 		e.add(notServed, n, text, "To serve the restored data", e.cli(n, "CLUSTER ACCEPTDATA"))
-	case strings.Contains(n.Refuses, "FAILOVER TAKEOVER on the replica") && best != nil:
+	case is(reasons.ReplicaLacksVotes) && best != nil:
 		e.add(notServed, n, text, "Start the missing "+e.p.VotersNoun()+". To promote the replica without their votes", e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
-	case strings.Contains(n.Refuses, "FAILOVER TAKEOVER"):
+	case is(reasons.ReplicaLacksVotes, reasons.NoSafeSuccessor):
 		e.add(notServed, n, text, "Start the missing nodes of its shard. If they are gone for good", e.cli(n, "CLUSTER FAILOVER TAKEOVER"))
-	case strings.Contains(n.Refuses, "FAILOVER FORCE") && best != nil:
+	case is(reasons.ReplicaNewer, reasons.ReplicaNoFailover) && best != nil:
 		e.add(notServed, n, text, "To keep the replica's data", e.cli(best, "CLUSTER FAILOVER FORCE"))
-	case strings.Contains(n.Refuses, "CLUSTER ACCEPTDATA"):
+	case is(reasons.ReplicaNewer, reasons.ReplicaLoading) && !n.noAcceptData:
 		e.add(notServed, n, text, "Wait for the replica. To serve now and drop any newer data", e.cli(n, "CLUSTER ACCEPTDATA"))
-	case strings.Contains(n.Refuses, "cluster-lost-data-guard"): // older releases
+	case is(reasons.ReplicaNewer, reasons.ReplicaLoading): // older releases
 		e.add(notServed, n, text, "Wait for the replica. To serve now and drop any newer data", e.cli(n, "CONFIG SET cluster-lost-data-guard no"))
-	case strings.Contains(n.Refuses, "cluster-safe-mixed"):
+	case is(reasons.SafeWritesMixed):
 		e.add(notServed, n, text, "To turn safe writes on at all nodes", e.cluster("call", e.seed, "CONFIG", "SET", "cluster-safe-writes", "yes"))
 	case outage:
 	case n.Refuses != "":
@@ -355,11 +357,11 @@ func (e *examination) spareDown(n *Node, text string) {
 }
 
 // ConnectionAdvice says what to check after a connection to addr has failed with the given error.
-func ConnectionAdvice(addr, failure string) string {
+func ConnectionAdvice(addr string, failure error) string {
 	switch {
-	case strings.Contains(failure, "x509:"):
+	case client.BadServerCertificate(failure):
 		return "Check --cacert, --sni and the expiry date of the server's certificate."
-	case strings.Contains(failure, "remote error: tls:"):
+	case client.HandshakeRefused(failure):
 		return "Give a client certificate that the server trusts, with --cert and --key."
 	}
 	return "Check that a server runs at " + addr + ", and whether it requires --tls."
@@ -369,7 +371,7 @@ func ConnectionAdvice(addr, failure string) string {
 // refuse clients yet.
 func (e *examination) resources(n *Node) {
 	refused := func(code string) bool {
-		return slices.ContainsFunc(n.refusals, func(r refusal) bool { return strings.Contains(r.text, code) })
+		return slices.ContainsFunc(n.refusals, func(r refusal) bool { return r.code == code })
 	}
 	switch room := number(n.info["mem_container_room"]); {
 	case refused("OOM"):
@@ -381,7 +383,7 @@ func (e *examination) resources(n *Node) {
 	case !n.Replica && n.MaxMemory > 0 && n.Memory > n.MaxMemory/10*9 && nothingToEvict(n.info):
 		e.add(atRisk, n, fmt.Sprintf("%s has used %d%% of maxmemory and cannot evict keys", n.title(), 100*n.Memory/n.MaxMemory), moreMemoryAdvice, e.cli(n, moreMemory(n.Memory)))
 	}
-	if limit := number(n.info["maxclients"]); limit > 0 && n.Clients*10 > limit*9 && !refused("maxclients") {
+	if limit := number(n.info["maxclients"]); limit > 0 && n.Clients*10 > limit*9 && !refused(maxClientsCode) {
 		e.add(atRisk, n, fmt.Sprintf("%s has %d of at most %d clients", n.title(), n.Clients, limit), "To raise the limit", e.cli(n, full(limit).command))
 	}
 	if n.unsaved {
@@ -427,7 +429,7 @@ func (n *Node) absence() string {
 	switch {
 	case n.Replaced:
 		return "is down (" + n.Error + ")"
-	case strings.Contains(n.Error, "timeout"):
+	case client.TimedOut(n.Cause):
 		return "does not answer"
 	}
 	return "is down"

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/reasons"
 )
 
 // SlotCount is the number of slots of a cluster.
@@ -41,6 +42,7 @@ type Node struct {
 	Replica bool   `json:"replica"`
 	Up      bool   `json:"up"`              // it answers
 	Error   string `json:"error,omitempty"` // why it does not
+	Cause   error  `json:"-"`               // Error with its type, if the request failed
 	Failed  bool   `json:"failed"`          // the other nodes say that it has failed
 	Suspect bool   `json:"suspect"`
 	// Replaced says that another server answers at its address, or that it was reset. It is not Up.
@@ -72,18 +74,21 @@ type Node struct {
 	refusals     []refusal
 	info         map[string]string
 	stall        stall
-	downCode     string // the error that clients get because of Refuses
-	safeMembers  int64  // replicas in the in-sync set
-	rejected     bool   // it runs, but refuses to report its state
-	linked       bool   // another node has a bus link to it and does not suspect it
+	reason       reasons.Code // of Refuses
+	noAcceptData bool         // its release lacks CLUSTER ACCEPTDATA
+	downCode     string       // the error that clients get because of Refuses
+	safeMembers  int64        // replicas in the in-sync set
+	rejected     bool         // it runs, but refuses to report its state
+	linked       bool         // another node has a bus link to it and does not suspect it
 	roleKnown    bool
 	noFailover   bool     // cluster-replica-no-failover
 	unsaved      bool     // it cannot save nodes.conf, so it neither votes nor takes over
 	autoVoters   bool     // CLUSTER VOTERS AUTO is in force
 	voterIDs     []string // its voter list, if the cluster has one
 	noVoters     string   // why the cluster has none
-	Witness      bool     `json:"witness,omitempty"`
-	CrossSlot    int64    `json:"-"` // commands on several slots that it has served as the only shard
+	noVotersCode reasons.Code
+	Witness      bool  `json:"witness,omitempty"`
+	CrossSlot    int64 `json:"-"` // commands on several slots that it has served as the only shard
 	noMasterAuth bool
 	openBus      bool // clients need a password, but strangers can join the bus
 	password     bool // it requires one
@@ -94,7 +99,7 @@ func (n *Node) Running() bool { return n.Up || n.rejected }
 
 // Dead reports whether the node does not run, and is not merely slow to answer.
 func (n *Node) Dead() bool {
-	return !n.Running() && (n.Failed || n.Replaced || !strings.Contains(n.Error, "timeout"))
+	return !n.Running() && (n.Failed || n.Replaced || !client.TimedOut(n.Cause))
 }
 
 // InSync reports whether the node is a replica that has its primary's data and follows it.
@@ -189,7 +194,8 @@ type Event struct {
 	// Summary is Text with the nodes that it is about. Events about slow commands have none.
 	Summary string `json:"summary,omitempty"`
 
-	id int64 // the node's own number
+	id   int64  // the node's own number
+	code string // of package reasons
 }
 
 // Point holds a node's metrics at one time.
@@ -234,7 +240,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 			missing = append(missing, n.Addr)
 			continue
 		}
-		n.Up, n.Error = s.err == "", s.err
+		n.Up, n.Error, n.Cause = s.err == "", s.err, s.cause
 		if n.Up && p.Cluster {
 			n.Error = s.mismatch(n.ID, len(p.Nodes))
 		} else if n.Up && s.outsider {
@@ -247,6 +253,10 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 			n.fill(s.info)
 			n.Refuses, n.stall, n.Latency, n.HitRate = s.refuses, s.stall, s.latency.value, s.hitRate.value
 			n.voterIDs, n.noVoters = strings.Fields(s.cluster["cluster_voters"]), s.cluster["cluster_voters_reason"]
+			n.noVotersCode = client.VotersReason(s.cluster)
+			if n.Refuses != "" {
+				n.reason, n.noAcceptData = client.StateReason(s.cluster), client.LacksAcceptData(s.cluster)
+			}
 			n.autoVoters = s.cluster["cluster_voters_mode"] == "auto"
 			n.Witness, n.CrossSlot = s.cluster["cluster_witness"] == "yes", number(s.cluster["cluster_cross_slot_commands"])
 			n.downCode, n.unsaved = s.downCode(), s.unsaved
@@ -406,10 +416,19 @@ func (p *Picture) fromInfo(at map[string]*source, asked map[string]bool) {
 // whose primary is down. The shard must have one.
 func (p *Picture) Promotion(s Shard) string {
 	best := p.Successor(s)
-	if !p.HasMajority() || best.stall.option == "TAKEOVER" || strings.Contains(best.Refuses, "TAKEOVER") {
+	if !p.HasMajority() || best.stall.option == "TAKEOVER" || best.needsTakeover() {
 		return "TAKEOVER"
 	}
 	return "FORCE"
+}
+
+// needsTakeover reports whether a replica refuses clients for a reason that no election can end.
+func (n *Node) needsTakeover() bool {
+	switch n.reason {
+	case reasons.VotersUnreachable, reasons.ReplicaLacksVotes, reasons.NoSafeSuccessor, reasons.RestoredIncomplete:
+		return true
+	}
+	return false
 }
 
 // state describes the node in a word or two.

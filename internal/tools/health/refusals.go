@@ -10,12 +10,16 @@ import (
 
 // refusal is a reason for which a node refuses its clients, and the remedy.
 type refusal struct {
+	code    string // the error code for refused writes, maxClientsCode, or ""
 	state   string // for the node's row in a table
 	text    string // continues a sentence that begins with the node
 	writes  bool   // only writes are refused
 	advice  string
 	command string // for the node itself; "" if none helps
 }
+
+// maxClientsCode stands for the refusal of connections, which has no error code of its own.
+const maxClientsCode = "maxclients"
 
 // defaultMaxClients is the default of maxclients, for a node that cannot be asked for its own.
 const defaultMaxClients = 10000
@@ -68,7 +72,7 @@ func stuck() *refusal {
 }
 
 func full(limit int64) *refusal {
-	return &refusal{state: "max clients", text: "refuses new connections: it has reached maxclients",
+	return &refusal{code: maxClientsCode, state: "max clients", text: "refuses new connections: it has reached maxclients",
 		advice: "Stop one client to free a connection. Then, to raise the limit", command: fmt.Sprint("CONFIG SET maxclients ", 2*limit)}
 }
 
@@ -125,7 +129,7 @@ func moreMemory(used int64) string { return fmt.Sprintf("CONFIG SET maxmemory %d
 func (s *source) refuse(r refusal) { s.refusals = append(s.refusals, r) }
 
 func (s *source) refuseWrites(code, reason, advice, command string) {
-	s.refuse(refusal{state: "refusing writes", text: "refuses writes with " + code + ": " + reason, writes: true, advice: advice, command: command})
+	s.refuse(refusal{code: code, state: "refusing writes", text: "refuses writes with " + code + ": " + reason, writes: true, advice: advice, command: command})
 }
 
 // paused reports whether CLIENT PAUSE holds all commands but INFO, CLUSTER NODES and CLUSTER INFO.

@@ -3,6 +3,8 @@ package health
 import (
 	"slices"
 	"strings"
+
+	"github.com/skeindb/skein/internal/base/reasons"
 )
 
 // VoterList returns the IDs of the voters, or nil if the primaries with slots vote.
@@ -56,7 +58,7 @@ func (p *Picture) VotersChanging() bool {
 		case len(n.voterIDs) > 0:
 			return n.noVoters != "" || slices.ContainsFunc(n.voterIDs, func(id string) bool { return p.ByID(id) == nil })
 		}
-		return n.noVoters == "" || enough && (strings.Contains(n.noVoters, "fewer than three nodes") || strings.Contains(n.noVoters, "has not answered"))
+		return n.noVoters == "" || enough && (n.noVotersCode == reasons.TooFewNodes || n.noVotersCode == reasons.NodeSilent)
 	})
 }
 

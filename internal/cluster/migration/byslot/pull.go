@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 )
 
@@ -163,7 +164,7 @@ func (p *puller) connect() (err error) {
 
 // "skein cluster" moves the slots key by key after an error that contains errNotAtomic.
 const (
-	errNotAtomic     = "Slots do not move atomically"
+	errNotAtomic     = client.NotAtomic
 	errSafeWithRedis = errNotAtomic + " between a node with cluster-safe-writes and a Redis node"
 )
 

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -30,7 +31,7 @@ import (
 
 // Why an import is refused or given up then. "skein cluster" knows the first text.
 const (
-	errUnawareReplica = "ERR Target node has a replica that does not support atomic slot migration. Move the slots key by key"
+	errUnawareReplica = "ERR " + client.UnawareReplica + ". Move the slots key by key"
 	errUnawareJoined  = "A replica that does not support atomic slot migration has connected to the target node"
 )
 
