@@ -302,15 +302,15 @@ func (c *committer) writeNotes(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%s: %s: %w", b.Streams[0].Node, strings.Join(command, " "), err)
 		}
-		text, essence := v.Text(), ""
+		text := v.Text()
 		for _, line := range v.Elems {
 			text += line.Text() + "\n"
 		}
-		for line := range strings.Lines(text) {
-			if words := strings.Fields(line); stem == "nodes" && len(words) > 6 {
-				line = strings.Join(slices.Delete(words, 4, 6), " ") // the times of the last ping and pong
+		essence := text
+		if stem == "nodes" {
+			if table, err := client.ParseTable(text); err == nil {
+				essence = fmt.Sprint(table) // without the times of the last ping and pong
 			}
-			essence += line
 		}
 		if essence == c.notes[stem] {
 			return nil

@@ -102,7 +102,7 @@ func (t *tally) askAbout(c *client.Conn, db int, names []resp.Reply) error {
 			if err == nil {
 				replies[i], err = v, v.Err()
 			}
-			if refusal, ok := errors.AsType[resp.ReplyError](err); ok && slices.Contains([]string{"MOVED", "ASK", "TRYAGAIN"}, refusal.Code()) {
+			if client.HasCode(err, "MOVED", "ASK", "TRYAGAIN") {
 				moved = true
 			} else if err != nil {
 				return fmt.Errorf("%s: %w", command, err)

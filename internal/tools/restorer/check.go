@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -124,8 +123,8 @@ func (r *restore) check(functions bool) error {
 		}
 	}
 	for _, s := range n.samples { // a server decodes a value that has expired, and does not store it
-		v, err := t.ask(t.markerNode(), "RESTORE", "{"+markerKey+"}check", "1", string(s.payload), "ABSTTL")
-		if client.Refused(err) && (r.passing(v.Text()) || strings.HasPrefix(v.Text(), "NOPERM")) {
+		_, err := t.ask(t.markerNode(), "RESTORE", "{"+markerKey+"}check", "1", string(s.payload), "ABSTTL")
+		if r.passing(err) || client.HasCode(err, "NOPERM") {
 			r.warn("the target could not be asked whether it can read all types of values")
 		} else if err != nil {
 			return fmt.Errorf("the target cannot take the key %.100q: %w", s.name, err)
@@ -149,7 +148,7 @@ func (r *restore) checkCommands(addr string, commands ...[]string) error {
 		return fmt.Errorf("%s: %w", addr, err)
 	}
 	for _, args := range commands {
-		if v, err := c.Ask(client.ReplyTime, args...); err != nil && !r.passing(v.Text()) {
+		if _, err := c.Ask(client.ReplyTime, args...); err != nil && !r.passing(err) {
 			return fmt.Errorf("%s refuses %s: %w", addr, args[0], err)
 		}
 	}
@@ -157,9 +156,8 @@ func (r *restore) checkCommands(addr string, commands ...[]string) error {
 }
 
 // passing reports whether an error reply does not mean that the restore will fail.
-func (r *restore) passing(reply string) bool {
-	code, _, _ := strings.Cut(reply, " ")
-	return slices.Contains([]string{"MOVED", "ASK", "TRYAGAIN", "BUSY"}, code) || code == "OOM" && r.Replace
+func (r *restore) passing(err error) bool {
+	return client.HasCode(err, "MOVED", "ASK", "TRYAGAIN", "BUSY") || client.HasCode(err, "OOM") && r.Replace
 }
 
 func (r *restore) checkBulkLimit(addr string) error {

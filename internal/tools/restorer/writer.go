@@ -5,10 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
@@ -188,18 +185,15 @@ func (w *writer) slowly(addr string, db int, cmd []byte) error {
 		} else if v.Err() == nil {
 			return nil
 		}
-		words := append(strings.Fields(v.Text()), "")
-		redirected := len(words) == 4 && (words[0] == "MOVED" || words[0] == "ASK")
-		if time.Now().After(end) || !redirected && !slices.Contains([]string{"TRYAGAIN", "CLUSTERDOWN", "BUSY"}, words[0]) {
+		to, redirected := client.ParseRedirect(v.Err(), addr)
+		if time.Now().After(end) || !redirected && !client.HasCode(v.Err(), "TRYAGAIN", "CLUSTERDOWN", "BUSY") {
 			argv, _, _ := (&resp.Parser{MaxBulk: -1}).Next(cmd, nil)
 			return fmt.Errorf("%s refuses the key %.100q: %w", addr, argv[1], v.Err())
 		}
-		if asking = words[0] == "ASK"; !redirected {
-			time.Sleep(100 * time.Millisecond)
-		} else if host, _, _ := net.SplitHostPort(addr); words[2][0] == ':' && strings.Count(words[2], ":") == 1 {
-			addr = net.JoinHostPort(host, words[2][1:])
+		if asking = to.Ask; redirected {
+			addr = to.Addr
 		} else {
-			addr = client.Bracket(words[2])
+			time.Sleep(100 * time.Millisecond)
 		}
 	}
 }
