@@ -47,11 +47,11 @@ type applier struct {
 	slots   *model.SlotSet // the shard's slots as last shown
 }
 
-// applyItem is one of: a view, a promotion, a task, or somebody who waits until the items
-// before it are shown, or carried out.
+// applyItem is a view, a promotion, a task, or a channel to close when the items before it have been
+// shown or carried out.
 type applyItem struct {
 	view    *model.View
-	became  bool // with a view that is shown: the role was lost
+	became  bool // the view has made this node a replica
 	promote bool
 	task    model.Task
 	shown   chan struct{}
@@ -199,8 +199,8 @@ func (a *applier) show(v *model.View) {
 	}
 	ev.Safe = v.Safe.Holds()
 	if a.serves && (ev.Replica || v.Safe.Idle) {
-		// Writes that still wait were made for slots that are elsewhere now. The view comes first,
-		// so that no command of the next era uses these slots.
+		// Writes that still await confirmation belong to slots that this node has lost. The view is set before
+		// the era ends, so that no command of the next era uses these slots.
 		eng.SetView(ev)
 		eng.EndEra()
 	}

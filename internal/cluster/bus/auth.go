@@ -163,7 +163,7 @@ type hangups struct {
 	since map[string]model.Millis // by address
 }
 
-// Hangups of one peer are a refusal if they are this far apart.
+// Hangups of one peer count as a refusal if they are this far apart.
 const minHangupGap, maxHangupGap model.Millis = 500, 3000
 
 // repeated notes a hangup, and reports whether the peer has been hanging up for a while.

@@ -78,15 +78,15 @@ type Replication interface {
 	Distrust()
 	// Doubt makes MissedWrites true.
 	Doubt()
-	// Origin returns the origin that the data has (recovery.go), and SetOrigin sets the one that it gets
-	// once it is complete.
+	// Origin returns the shard and primary that the data came from (recovery.go). SetOrigin sets the
+	// origin to record once the data is complete.
 	Origin() string
 	SetOrigin(string)
 	// MissedWrites reports whether a write of the primary could not be applied, and no full
 	// sync has made up for it yet.
 	MissedWrites() bool
-	// SetSafe, SafeReport and Silence are about safe writes: what counts now, which replicas
-	// have caught up or fallen behind, and whether this one may confirm anything.
+	// These methods serve safe writes. SetSafe sets the replicas that replies wait for. SafeReport returns
+	// those that have caught up or fallen behind. Silence stops or resumes this replica's confirmations.
 	SetSafe(insync.State)
 	SafeReport() (joined []insync.Member, failing [][40]byte, number uint64)
 	Silence(yes bool)
@@ -105,7 +105,7 @@ type Options struct {
 	Known        *slog.Logger // for the lines of known.go, which the journal has in other words; nil: none
 	FS           disk.FS
 	Path         string // of nodes.conf
-	BootID       string // of the machine (disk.BootID); "": what is newer than nodes.conf is never put off
+	BootID       string // of the machine (disk.BootID); "": saves of nodes.conf are never postponed
 	NoLock       bool   // FS is private to this node, so nodes.conf is not locked
 
 	// Settings returns the machine's settings as configured now; the bus fills
@@ -153,7 +153,7 @@ type Bus struct {
 	dead     chan struct{}         // closed when the driver has ended
 	divided  chan struct{}         // tells watchDivided that a view has divided slots
 	unsaved  atomic.Pointer[error] // why nodes.conf could not be saved; nil: it was (save.go)
-	owed     atomic.Bool           // what had to be durable is not
+	owed     atomic.Bool           // a save that had to be synced has failed
 	later    atomic.Bool           // the file lacks the newest state of open slots
 	onDisk   uint32                // checksum of its text
 	notes    notes                 // what is newer than the file (note.go)
@@ -281,11 +281,11 @@ func (chance) Uint64() uint64 { return rand.Uint64() }
 // now reads both clocks.
 func (b *Bus) now() model.Times {
 	t := b.clock.Now()
-	return inMillis(t, t.Sub(b.start)+b.opt.Engine.Lease.Slept()) // the other nodes' clocks went on
+	return inMillis(t, t.Sub(b.start)+b.opt.Engine.Lease.Slept()) // time in suspension counts, as it did for the other nodes
 }
 
-// inMillis rounds both clocks down at the same instant. Else their difference would change from reading to
-// reading, and with it every time that is shown.
+// inMillis rounds both clocks down at the same instant. Otherwise their difference would vary between
+// readings, and so would every timestamp that is derived from it.
 func inMillis(wall time.Time, mono time.Duration) model.Times {
 	return model.Times{Mono: model.Millis(mono/time.Millisecond) + 1, Wall: model.Millis(wall.Add(-mono % time.Millisecond).UnixMilli())}
 }
@@ -430,9 +430,9 @@ func (b *Bus) Newest() *model.View { return b.view.Load() }
 // showPatience is how long Current waits for a view that cannot be shown yet.
 const showPatience = 20 * time.Millisecond
 
-// Current is View for commands that ask about the cluster. It includes everything that was
-// answered before, such as a CONFIG SET or another question. Only a view that waits for the
-// deletion of keys may be missing. The caller may hold locks.
+// Current returns the view for commands that report on the cluster. Unlike View, it waits briefly
+// until it includes every change that has been acknowledged, such as a CONFIG SET. Only a view that
+// waits for the deletion of keys may be missing. The caller may hold locks.
 func (b *Bus) Current() *model.View {
 	if b.View() != b.view.Load() {
 		shown := make(chan struct{})
@@ -446,9 +446,8 @@ func (b *Bus) Current() *model.View {
 	return b.View()
 }
 
-// InForce returns the newest view that all commands obey: none is running, or will run,
-// that an older view allows something which this one forbids. View may be ahead of it while
-// commands hold slots.
+// InForce returns the newest view that all commands obey: no running command still does something that
+// only an older view allows. View may be ahead of it while commands hold slot locks.
 func (b *Bus) InForce() *model.View { return b.inForce.Load() }
 
 // Stall freezes the bus until the returned function is called, as if the process were

@@ -15,19 +15,19 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// Copies that a move key by key leaves at its target, while writes are safe.
+// This file deletes the stale copies that a key-by-key migration can leave at its target. It applies
+// only with safe writes.
 //
-// MIGRATE may end without an answer, and this node may take over from one that was in the middle
-// of it. Then some keys are at the target as well as here. Here they live on; but once one is
-// deleted, ASK would lead clients to its copy. So writes to the slot wait until the target has
-// deleted the copies. As long as they wait no key of which there is a copy can go.
+// MIGRATE may end without an answer, or this node may succeed a primary that was in the middle of one.
+// Some keys then exist on both nodes. Clients use the key here, but once it is deleted, ASK would lead
+// them to the stale copy. So writes to the slot wait until the target has deleted its copies.
 
-// copies are the slots that are cleared in the background. A value says that this node has begun to
-// lead its shard anew meanwhile, so that they have to be cleared once more.
+// copies tracks the slots whose stale copies are being deleted in the background. A slot's value is
+// true if this node has begun a new term meanwhile, so that the deletion must be repeated.
 type copies struct {
 	mu      sync.Mutex
 	slots   map[uint16]bool
-	count   atomic.Uint64 // of the times that some began to be cleared
+	count   atomic.Uint64 // calls of clearOpen
 	tickets atomic.Uint32
 }
 
@@ -44,7 +44,7 @@ func (b *Bus) ClearCopies(slot uint16) {
 	for first := true; ; first = false {
 		v := b.view.Load()
 		to := v.MigratingTo(int(slot))
-		if to == nil || !v.Safe.Leads || v.Safe.Given(int(slot)) { // what is there counts by now
+		if to == nil || !v.Safe.Leads || v.Safe.Given(int(slot)) { // the target's keys may be the valid ones by now
 			return
 		}
 		err := b.clearCopies(ctx, to, slot)
@@ -106,8 +106,9 @@ func has(st *store.Store, db int, name []byte) bool {
 	return st.DB(db).Find(k.Slot, k.Hash, name, &o)
 }
 
-// clearOpen is called when this node begins to lead its shard by v, before it serves: only then what it
-// has is what counts. It may be the successor of a primary that was moving slots, or was restarted.
+// clearOpen holds back writes to all migrating slots and starts to delete their stale copies. It is
+// called when v confirms this node as its shard's primary, before it serves. Only from then on is its
+// data authoritative. It may have restarted, or succeeded a primary that was moving slots.
 func (b *Bus) clearOpen(v *model.View) {
 	c := &b.copies
 	c.mu.Lock()
@@ -132,7 +133,8 @@ func (b *Bus) clearOpen(v *model.View) {
 	}
 }
 
-// clearHeld clears a slot to which writes are held back, and lets them go on.
+// clearHeld deletes the stale copies of a slot whose writes are held back, and then releases the
+// writes.
 func (b *Bus) clearHeld(slot uint16) {
 	defer b.wg.Done()
 	c := &b.copies
@@ -155,17 +157,18 @@ func oneSlot(slot uint16) *engine.SlotSet {
 	return s
 }
 
-// Cleared counts how often slots have begun to be cleared in the background. After that nobody knows
-// whether the target still has what an earlier MIGRATE has sent it.
+// Cleared counts the calls of clearOpen. If it changes, the target may no longer have the keys that an
+// earlier MIGRATE sent.
 func (b *Bus) Cleared() uint64 { return b.copies.count.Load() }
 
-// Ticket returns a greater number each time, also after earlier owners of a slot have returned some:
-// who takes a slot over, from another shard or in its own, has a greater configEpoch than they had.
+// Ticket returns a number that is greater than all earlier tickets for this node's slots, including
+// those of former owners. The high bits are the configEpoch, which grows whenever a slot changes
+// owner.
 func (b *Bus) Ticket() int64 {
 	return int64(b.view.Load().Myself().ConfigEpoch<<32 | uint64(b.copies.tickets.Add(1)))
 }
 
-// MovesTo returns the id of the node to which a slot migrates key by key while writes are safe, ""
+// MovesTo returns the id of the node to which a slot migrates key by key with safe writes, ""
 // if it does not.
 func (b *Bus) MovesTo(slot uint16) string {
 	v := b.view.Load()

@@ -18,8 +18,8 @@ import (
 // slows the peers down.
 const eventQueue = 1024
 
-// turnEvents is how many events are stepped before Ready is obeyed, so that one save serves
-// them all.
+// turnEvents is how many events the machine gets before its output is carried out, so that one save of
+// nodes.conf covers them all.
 const turnEvents = 128
 
 // event is one thing for the driver: an input of the machine, or a call.
@@ -58,8 +58,8 @@ func (b *Bus) call(until stage, f func(m *cluster.Machine, now model.Times)) boo
 	return b.callUnless(nil, until, f)
 }
 
-// callForClient is call for a client's command, which must be answered even while the driver
-// waits for the disk to accept a claim. After an error f may still run, so the caller must not
+// callForClient is like call, but returns an error instead of waiting while the driver is stuck saving
+// a claim, so that the client gets an answer. After an error f may still run, so the caller must not
 // read what f writes.
 func (b *Bus) callForClient(until stage, f func(m *cluster.Machine, now model.Times)) error {
 	block := b.blocked.Load()
@@ -115,7 +115,7 @@ func (b *Bus) drive() {
 	b.overdue = func() bool { return len(tick.C)+len(wake.C) > 0 }
 	for {
 		var waiting []event
-		good := int64(0) // until when a tick is good; read before the tick, as the process may be stopped anywhere in it
+		good := int64(0) // end of the lease that a tick allows; read first, because the process may be paused during the tick
 		select {
 		case <-b.quit:
 			return
@@ -170,9 +170,9 @@ func (b *Bus) drive() {
 	}
 }
 
-// endTurn does what follows from the steps of a turn, lets go of stalled and tells those who wait.
-// good is until when the turn's tick is good, 0 without one. It returns false if the node is
-// stopping.
+// endTurn carries out the machine's output, releases b.stalled and wakes the waiting callers. good is
+// the end of the lease that this turn's tick allows, or 0 if there was no tick. It returns false if
+// the node is stopping.
 func (b *Bus) endTurn(waiting []event, good int64) bool {
 	b.limitLease() // before any message goes out that relies on the new settings
 	err := b.obey()

@@ -31,10 +31,10 @@ func (b *Bus) Leads() bool {
 	return me.Flags.Has(model.FlagPrimary) && !me.Slots.Empty()
 }
 
-// HandOver returns when a replica has taken over from this node, or at once if it is not a
-// primary with slots. by names a replica, which gets its order through the stream: order
-// appends the command. If by is empty, it asks a replica that has the stream id up to
-// offset.
+// HandOver returns when a replica has taken over from this node, or at once if this is not a primary
+// with slots. If by names a replica, HandOver calls order to put the failover command into the
+// replication stream. Otherwise it connects to a replica that has reached offset in the stream with
+// the given replication ID.
 func (b *Bus) HandOver(ctx context.Context, by string, order func(cmd []byte), id string, offset int64) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
 	defer cancel()

@@ -13,9 +13,9 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-// known writes what happens in the words that alerts and runbooks for Redis and Valkey look
-// for. These lines stand beside the machine's own, which have the facts as attributes and go
-// into the journal. It belongs to the driver, but any goroutine may call say.
+// known logs events with the wording of Redis and Valkey, which alerts and runbooks search for. These
+// lines are written in addition to the machine's own, which have attributes and go into the journal.
+// Only the driver uses it, but any goroutine may call say.
 type known struct {
 	log    *slog.Logger
 	valkey bool
@@ -50,7 +50,7 @@ var sentences = map[string]string{
 	"migrating to an orphaned primary":              "Migrating to orphaned {primary} {node}",
 }
 
-// event says an event of the machine, if there are known words for it.
+// event logs the Redis or Valkey line for an event of the machine, if there is one.
 func (k *known) event(e model.Event) {
 	level := levelOf(e)
 	if k.v == nil || !k.log.Enabled(context.Background(), level) {
@@ -106,7 +106,7 @@ func (k *known) scheduled(info string) {
 	k.say(slog.LevelInfo, "Start of election delayed for %d milliseconds (%s, offset %d).", delay, ranks, offset)
 }
 
-// sent says what a message on its way shows.
+// sent logs the line for an outgoing message, if there is one.
 func (k *known) sent(m *cluster.Machine, e model.Envelope) {
 	to := func() string {
 		id, _ := m.LinkNode(e.Link)
@@ -122,8 +122,7 @@ func (k *known) sent(m *cluster.Machine, e model.Envelope) {
 	}
 }
 
-// show takes a new view and says how it differs from the last. covered is
-// cluster-require-full-coverage.
+// show logs how a new view differs from the last one. covered is cluster-require-full-coverage.
 func (k *known) show(v *model.View, covered bool) {
 	k.old, k.v = cmp.Or(k.v, v), v
 	if v.Myself().Flags.Has(model.FlagPrimary) && v.Mine.Empty() && !k.old.Mine.Empty() {
@@ -160,7 +159,7 @@ func whyDown(v *model.View, covered bool) string {
 	return ""
 }
 
-// name returns a node's id, and in brackets its name for people or else its address.
+// name returns a node's ID, followed in parentheses by its node name or else its address.
 func (k *known) name(id model.NodeID) string {
 	n := k.v.Node(id)
 	switch {

@@ -25,7 +25,7 @@ func (b *Bus) leaseEnd() int64 {
 		return math.MaxInt64
 	}
 	gap := set.WakeGap()
-	if set.SafeWrites { // it may get its first slots before the next tick, and a lease that is no longer than this
+	if set.SafeWrites { // it may get its first slots before the next tick, and the voters' lease is at most this long
 		gap = min(gap, set.NodeTimeout*7/8)
 	}
 	return b.opt.Engine.Lease.In(int64(gap))
@@ -41,10 +41,10 @@ func (b *Bus) safeEnd() int64 {
 	return max(from+int64(until-b.now().Mono)*1e6, 1)
 }
 
-// renewLease lets the engine serve for as long as the last tick is good for, if it already
-// routes by the machine's newest view. The driver calls it after a tick, and the applier
-// after a view. It reads the tick before the views, because the driver writes it after
-// them.
+// renewLease extends the engine's lease to the time that the last tick allows, provided that the
+// engine already uses the machine's newest view. The driver calls it after a tick, and the applier
+// after a view. It reads the tick before the views, because the driver writes them in the opposite
+// order.
 func (b *Bus) renewLease() {
 	b.lease.mu.Lock()
 	defer b.lease.mu.Unlock()

@@ -46,7 +46,7 @@ type link struct {
 	// Of an accepted link.
 	ticket      *connlimit.Ticket
 	connected   atomic.Bool  // of an outbound link: TCP has connected
-	known       bool         // it is a member's, and has left the budget
+	known       bool         // the link belongs to a member, and no longer counts in the connection budget
 	reservedFor model.NodeID // that member; guarded by linkTable.mu
 }
 
@@ -58,7 +58,7 @@ type linkTable struct {
 
 	reserved map[model.NodeID]int // accepted links outside the budget, by member
 
-	// These spare each tick a look at all links.
+	// These fields let a tick avoid scanning all links.
 	queued   atomic.Int64 // the sum of their sizes
 	admitted atomic.Bool  // a link has been admitted since withOtherSecret last ran
 	secrets  []string     // of that call
@@ -72,7 +72,7 @@ func (t *linkTable) get(id model.LinkID) *link {
 	return t.m[id]
 }
 
-// add enters a link. One that comes after closeAll is closed, as nobody else would do it.
+// add registers a link. After closeAll it closes the link instead, because nothing else would.
 func (t *linkTable) add(l *link) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -244,11 +244,11 @@ func (b *Bus) dial(d model.Dial) {
 	}()
 }
 
-// lookupTime is how long the address of a host's name is waited for. With a name server
-// that does not answer, nodes are still found where they were.
+// lookupTime limits the DNS lookup of a node's host name. After it, the node's last known address is
+// used.
 const lookupTime = time.Second
 
-// connect connects to a node, by its name if that is wanted and leads somewhere.
+// connect connects to a node. It uses the host name if the Dial asks for that and the name resolves.
 func (b *Bus) connect(ctx context.Context, nd *net.Dialer, d model.Dial) (conn net.Conn, err error) {
 	if b.noDial.Load() {
 		return nil, errNoDial

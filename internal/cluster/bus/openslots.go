@@ -16,8 +16,9 @@ import (
 // been replaced.
 const rejoinPatience = 6 * time.Second
 
-// CheckSetSlot returns the error that cmd would have. Tools give up at the first error, so it
-// outwaits the one that passes by itself.
+// CheckSetSlot returns the error with which the machine would refuse cmd. If mayWait is set, it
+// retries after model.ErrMayBeReplaced, because that error is temporary and tools give up at the first
+// error.
 func (b *Bus) CheckSetSlot(cmd model.SetSlot, mayWait bool) error {
 	for end := b.clock.Now().Add(rejoinPatience); ; {
 		var refusal error
@@ -54,11 +55,12 @@ func (b *Bus) PrepareImport() {
 	}
 }
 
-// handPatience is how long SETSLOT NODE at least waits for the other side while writes are safe.
+// handPatience is the minimum time that SETSLOT NODE waits for the other shard when safe writes are
+// on.
 const handPatience = 5 * time.Second
 
-// HandSlot runs SETSLOT NODE while writes are safe, when it is up to both shards who owns the slot
-// (model.HandSlot). In a transaction nothing can be waited for.
+// HandSlot runs SETSLOT NODE when safe writes are on. Both shards must then agree on the owner
+// (model.HandSlot). It waits for that only if mayBlock is set, which it is not in a transaction.
 func (b *Bus) HandSlot(cmd model.SetSlot, limit time.Duration, mayBlock bool) error {
 	until := untilShown
 	if !mayBlock {
@@ -100,7 +102,7 @@ func newMove() (id model.MoveID) {
 	return id
 }
 
-// handPoll is how often a waiting SETSLOT looks how far the cluster is.
+// handPoll is how often a waiting SETSLOT checks its progress.
 const handPoll = 2 * time.Millisecond
 
 // FollowSetSlot carries out a SETSLOT from this replica's primary, and returns when it is saved.
@@ -112,14 +114,14 @@ func (b *Bus) FollowSetSlot(cmd model.SetSlot) {
 	})
 }
 
-// earlyMarks are open slots of which a replica has heard from its primary before it knows the
-// node on the other side, as happens to one that has just joined. The machine drops these.
+// earlyMarks keeps SETSLOT commands from the primary that name a node which this replica does not know
+// yet, as happens just after it has joined. The machine ignores them, so they are applied again later.
 type earlyMarks struct {
 	primary model.NodeID
 	bySlot  map[int]model.SetSlot
 }
 
-// note takes the primary's last word about a slot.
+// note records the primary's latest SETSLOT for a slot.
 func (e *earlyMarks) note(v *model.View, cmd model.SetSlot) {
 	if p := v.Myself().Primary; e.bySlot == nil || e.primary != p {
 		*e = earlyMarks{p, map[int]model.SetSlot{}}

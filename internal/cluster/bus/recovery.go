@@ -12,10 +12,10 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// The driver's part in the recovery of a restarted primary (cluster/recovery.go): it keeps
+// The driver's part in the recovery of a restarted primary (package recovery): it keeps
 // clients and replicas out, and speaks as a client to replicas that do not answer over the bus.
 
-// recovery is the driver's state of it.
+// recovery is the driver's state during that recovery.
 type recovery struct {
 	usable      chan struct{} // closed when commands may use the data
 	begun, open bool          // for the goroutine that shows views
@@ -114,7 +114,8 @@ func (b *Bus) judgeData() {
 	}
 }
 
-// beforeDelete announces that the keys of slots are deleted which have not been moved.
+// beforeDelete calls Options.BeforeDelete for slots whose keys are about to be deleted without having
+// been migrated.
 func (b *Bus) beforeDelete(slots *model.SlotSet) {
 	if b.opt.BeforeDelete == nil {
 		return

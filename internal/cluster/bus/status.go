@@ -77,7 +77,7 @@ func (b *Bus) LiveReplicas(host string, port uint16) int {
 	return 0
 }
 
-// OwnLiveReplicas is LiveReplicas for this node.
+// OwnLiveReplicas returns the number of this node's replicas that are not suspected to be down.
 func (b *Bus) OwnLiveReplicas() int {
 	v := b.view.Load()
 	return liveReplicas(v, v.Myself().ID)

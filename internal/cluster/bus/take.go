@@ -7,8 +7,8 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-// LeaveWhole says that slots are about to be taken over with their data, so that keys still
-// here after the claim can be deleted (model.Whole).
+// LeaveWhole records that another node is about to take the slots with all their data. Keys that are
+// still here after its claim can then be deleted (model.Whole).
 func (b *Bus) LeaveWhole(each func(slot func(int))) {
 	set := new(model.SlotSet)
 	each(set.Add)

@@ -7,9 +7,9 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-// Settle returns when the driver has taken everything that was due or in its queue at the
-// call, and has obeyed the machine. It is for tests whose clock moves in steps. It returns
-// false if the bus is not running.
+// Settle returns when the driver has handled all timers and events that were pending at the call, and
+// has carried out the results. It is for tests whose clock moves in steps. It returns false if the bus
+// is not running.
 func (b *Bus) Settle() bool {
 	for due := true; due; {
 		if !b.call(untilSaved, func(*cluster.Machine, model.Times) { due = b.overdue() }) {

@@ -11,16 +11,16 @@ import (
 // SETSLOT in a transaction goes to the replicas but waits for none of them, because redis-cli's fix
 // uses transactions and Valkey 8.1.1 fails an assertion there.
 
-// No message and no tick comes between the administrative CLUSTER commands of a transaction.
-// redis-cli's fix gives a slot to a node by DELSLOTS, ADDSLOTS and BUMPEPOCH in one. Each waits
-// for the disk, and a ping of the old owner in between would take the slot back, while the tool
-// goes on to move the keys to a node that does not own them.
+// The machine gets no messages or ticks between the administrative CLUSTER commands of a transaction.
+// "redis-cli --cluster fix" assigns a slot with DELSLOTS, ADDSLOTS and BUMPEPOCH in one transaction.
+// Each command waits for the disk. A ping from the old owner in between would take the slot back, and
+// the tool would then move keys to a node that does not own them.
 
-// transactionLimit is how long transactions may keep the node from its peers.
+// transactionLimit is how long transactions may delay the messages from other nodes.
 const transactionLimit = time.Second
 
-// transactions are those that have run such a command and have not ended. The value says that
-// the machine's inputs still wait for it.
+// transactions has the sessions whose running transaction has sent an administrative CLUSTER command.
+// A value is true while the machine's inputs wait for that session.
 type transactions map[*engine.Session]bool
 
 // hold reports whether inputs wait for any of them.
@@ -77,7 +77,8 @@ func (b *Bus) serveTransactions() bool {
 	return b.turn(inputs...)
 }
 
-// turn steps events and does what follows from them. It returns false if the node is stopping.
+// turn gives events to the machine and carries out the results. It returns false if the node is
+// stopping.
 func (b *Bus) turn(events ...event) bool {
 	var waiting []event
 	b.stalled.RLock()

@@ -201,8 +201,8 @@ func setSlotWait(args [][]byte) (ms int64, errText string) {
 	return ms, ""
 }
 
-// refuseCopies runs CLUSTER REFUSECOPIES: copies of keys that were sent with an older ticket do not
-// become keys here any more.
+// refuseCopies runs CLUSTER REFUSECOPIES. From then on, this node refuses keys that MIGRATE has sent
+// with an older ticket.
 func refuseCopies(cl *Cluster, c *command.Ctx) {
 	slot, ok := command.ParseInt(c.Arg(2))
 	ticket, ok2 := command.ParseInt(c.Arg(3))

@@ -25,9 +25,9 @@ import (
 // has moved even from a node that would refuse them, and then the gates. A command that has to
 // wait does so without locks, and is then checked from the start.
 //
-// If ok is true, the command has its locks and goes by v and g. If not, it has its reply,
-// or the session is to end. A command that is only queued takes just the locks of its own
-// keys.
+// If ok is true, the command holds its locks and must use the view v and the gates g. Otherwise it has
+// been answered, or the session must end. A command that is only queued takes just the locks of its
+// own keys.
 func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32, ok bool) {
 	c, e, l := &s.ctx, s.e, &s.held
 	patient := spec.Flags&command.AllowBusy != 0 || s.special&specialPrimary != 0
@@ -120,7 +120,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 			if text := s.route(v, spec, c.Keys); text != "" {
 				l.unlock(e.Store)
 				if strings.HasPrefix(text, "ASK ") || strings.HasPrefix(text, "TRYAGAIN ") {
-					s.touched |= command.ReadOnly // it tells that keys are gone, as a read would
+					s.touched |= command.ReadOnly // its reply reveals that keys are gone, so it waits like a read
 				}
 				if text == route.Later {
 					if !s.sitOutPause() {
@@ -153,7 +153,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 			l.unlock(e.Store)
 			s.evict()
 			evicted = true
-			continue // the slot may be another's by now
+			continue // another node may own the slot by now
 		}
 		text, wait := s.gate(g, spec, queue)
 		switch {
@@ -190,7 +190,7 @@ func (s *Session) mayGrow(spec *command.Spec) bool {
 // transaction is discarded.
 func (s *Session) refuse(spec *command.Spec, text string) {
 	if s.e.Env.Valkey && s.special&specialAuth != 0 && (spec == nil || spec.Flags&command.NoAuth == 0) {
-		text = errNoAuth // a stranger does not learn which commands there are
+		text = errNoAuth // an unauthenticated client must not learn which commands exist
 	}
 	if spec == s.e.exec && spec != nil {
 		s.discardMulti()
@@ -201,7 +201,7 @@ func (s *Session) refuse(spec *command.Spec, text string) {
 	s.reject(spec, text)
 }
 
-// reject is refuse with the text as it is.
+// reject is like refuse, but never changes the error text.
 func (s *Session) reject(spec *command.Spec, text string) {
 	s.endAsking()
 	s.tally.idle = true

@@ -8,7 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// Who wants to hear of changed keys: bits of Engine.interest.
+// The features that must be told about changed keys, as bits of Engine.interest.
 const (
 	interestWatch = 1 << iota
 	interestBlock
@@ -24,8 +24,8 @@ func (e *Engine) setInterest(bit uint32, on bool) {
 	}
 }
 
-// after passes what the command in s.ctx did to everyone concerned. It runs under the
-// command's slot locks.
+// after passes the changes of the command in s.ctx to the change log and to the features that observe
+// keys. It runs under the command's slot locks.
 func (s *Session) after() {
 	c, e := &s.ctx, s.e
 	s.tally.dirty += c.Dirty
@@ -44,7 +44,7 @@ func (s *Session) after() {
 	if len(c.Changes) != 0 && c.Expire == command.ExpireDelete && e.gates.Load()&GateReplica != 0 {
 		e.localKeys.add(c.Changes)
 	}
-	if len(c.Changes) != 0 && s.special&specialImport == 0 { // nobody knows an import's keys yet
+	if len(c.Changes) != 0 && s.special&specialImport == 0 { // clients cannot see imported keys yet
 		if in := e.interest.Load(); in != 0 {
 			if in&(interestNotify|interestTracking) != 0 && !s.multi.running {
 				s.held.publish(e.Store)
@@ -54,9 +54,8 @@ func (s *Session) after() {
 	}
 }
 
-// Commit passes on what the running command did so far, which otherwise happens when it
-// ends, and returns the log position behind it. The caller holds the command's slot locks,
-// and is not in a transaction.
+// Commit logs and announces the running command's changes now instead of at its end. It returns the
+// log offset after them. The caller holds the command's slot locks, and is not in a transaction.
 func (s *Session) Commit() (end int64) {
 	s.after()
 	s.flushDeferred()
@@ -170,7 +169,8 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 	}
 }
 
-// Carry is carry for changes that no session made, such as an eviction.
+// Carry tells WATCH, blocked clients, subscribers and client-side caches about changes that no command
+// made, such as an eviction.
 func (e *Engine) Carry(changes ...command.Change) {
 	if in := e.interest.Load(); in != 0 {
 		e.carry(in, nil, changes)

@@ -31,8 +31,8 @@ type blockState struct {
 	parked atomic.Bool // changes under own
 	cmd    *parked     // under own
 
-	// Between ParkUntil and the end of the batch the session is not parked yet. Until then
-	// the fields below keep what others want of it. own guards them.
+	// Between ParkUntil and the end of the batch, the session is not parked yet. The fields below record
+	// requests to wake or unblock it that arrive meanwhile. own guards them.
 	early  ending
 	arming bool
 
@@ -51,7 +51,7 @@ type parked struct {
 	spent     time.Duration           // running time, without the waiting
 	asking    bool                    // the command came with ASKING
 	gone      bool                    // run again even when its key is gone
-	refused   bool                    // it ended without a call that counts
+	refused   bool                    // it ended without a call that the statistics should count
 	idle      func(o *store.Obj) bool // command.Block.Idle
 	locks     store.StripeSet
 	places    []place // one for each key waited for
@@ -259,7 +259,7 @@ func (s *Session) unpark() {
 	s.conn.Kick()
 }
 
-// Wake ends ParkUntil, and does nothing if the session is not parked by it. Any goroutine.
+// Wake ends ParkUntil, and does nothing if the session is not parked by it. Any goroutine may call it.
 func (s *Session) Wake() { s.end(ending{how: endCustom}) }
 
 // Unblock ends a blocked command from another goroutine, either like a timeout or with an
@@ -346,7 +346,7 @@ func (s *Session) retry(p *parked, l *held) bool {
 	if v.Safe {
 		s.noteEra(era)
 	}
-	g := gatesFor(v, e.gates.Load()) &^ GateStall // the command that changed the key was let through
+	g := gatesFor(v, e.gates.Load()) &^ GateStall // the command that changed the key has already passed the gates
 	text, wait := "", false
 	if s.fixRights(); s.limited() {
 		text = s.lacks(p.spec, p.argv)
@@ -440,9 +440,9 @@ func (s *Session) recheck() {
 	}
 }
 
-// RecheckBlocked ends blocked commands that can no longer be answered here because of the
-// cluster's state or this node's role. With roleLost it ends all but those that outlast
-// the role. The caller holds no locks.
+// RecheckBlocked ends blocked commands that can no longer be answered here because of the cluster's
+// state or this node's role. roleLost says that the node has become a replica; then it ends all
+// commands except those that outlastsRole selects. The caller holds no locks.
 func (e *Engine) RecheckBlocked(roleLost bool) {
 	for _, s := range e.waiters.all() {
 		if roleLost && s.outlastsRole() {

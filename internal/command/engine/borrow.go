@@ -11,7 +11,7 @@ type loan uint16
 const (
 	loanNone  loan = iota
 	loanSet        // those in held.set; the command holds no others
-	loanInner      // likewise, and one of them has been borrowed again, which the next GiveBack ends
+	loanInner      // like loanSet, with a nested loan of one of these locks, which the next GiveBack ends
 	loanOne
 )
 

@@ -45,10 +45,10 @@ func (s *Session) typeName() string {
 	return "normal"
 }
 
-// Subscribed reports whether the client has subscriptions. Any goroutine.
+// Subscribed reports whether the client has subscriptions. Any goroutine may call it.
 func (s *Session) Subscribed() bool { return s.shown.state.Load()>>16&specialSub != 0 }
 
-// RESP3 reports whether the client uses that protocol. Any goroutine.
+// RESP3 reports whether the client uses that protocol. Any goroutine may call it.
 func (s *Session) RESP3() bool { return s.shown.proto3.Load() }
 
 // Interests reports whether the client has subscriptions, and whether it watches keys. Any
@@ -97,7 +97,7 @@ func (s *Session) appendFlags(dst []byte) []byte {
 	return dst
 }
 
-// Idle returns the time since the client's last command. Any goroutine.
+// Idle returns the time since the client's last command. Any goroutine may call it.
 func (s *Session) Idle() time.Duration {
 	return time.Duration(max(0, s.e.nanos()-s.shown.active.Load()))
 }
@@ -145,7 +145,7 @@ func (s *Session) Info(me *Session) clientinfo.Info {
 	}
 	i.Query, i.QueryFree = int64(used), int64(max(0, capacity-used))
 	i.Total = s.MemUsed() + i.Arguments
-	if i.Valkey { // there the table of prefixes is the server's, though maxmemory-clients counts it
+	if i.Valkey { // Valkey leaves the table of prefixes out of a client's total, though maxmemory-clients counts it
 		i.Total = max(0, i.Total-track.Bytes+int64(track.Prefixes)*int64(unsafe.Sizeof("")))
 	}
 	if t, ok := s.conn.(interface{ Traffic() (in, out int64) }); ok {

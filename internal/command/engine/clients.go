@@ -58,7 +58,7 @@ func (e *Engine) ClientCount() int {
 	return len(e.clients.byID)
 }
 
-// Name returns the name set with CLIENT SETNAME. Any goroutine.
+// Name returns the name set with CLIENT SETNAME. Any goroutine may call it.
 func (s *Session) Name() string {
 	s.shown.mu.Lock()
 	defer s.shown.mu.Unlock()
@@ -111,8 +111,8 @@ func (e *Engine) KillAll() {
 	e.freezes.mu.Unlock()
 }
 
-// begin is called before commands run, and reports whether they may. rest is called when
-// they have run, or wait for something. Both are for the session's goroutine.
+// begin marks the session as running commands, and reports whether it may run them. rest removes the
+// mark when they have finished or start to wait. Only the session's goroutine calls them.
 func (s *Session) begin() bool {
 	s.busy.Store(true)
 	if s.kill.Load() {
@@ -153,7 +153,7 @@ func (s *Session) publishState() {
 	s.shown.state.Store(s.flags | s.special<<16)
 }
 
-// Library returns the client library's name as set with CLIENT SETINFO. Any goroutine.
+// Library returns the client library's name as set with CLIENT SETINFO. Any goroutine may call it.
 func (s *Session) Library() string {
 	s.shown.mu.Lock()
 	defer s.shown.mu.Unlock()

@@ -21,7 +21,7 @@ import (
 // errUnconfirmed is the reply of a replica to reads without keys while GateUnconfirmed is closed.
 const errUnconfirmed = "MASTERDOWN This replica has writes that its primary has not confirmed, and the link is down (cluster-safe-writes)"
 
-// adviceNoReplicas follows errNoReplicas while writes are safe.
+// adviceNoReplicas is appended to errNoReplicas when safe writes are on.
 const adviceNoReplicas = " With cluster-safe-writes a primary needs a replica that is in sync: start or add one, or set cluster-safe-alone yes."
 
 // EndEra drops the replies and messages that wait for confirmation. Any goroutine may call it.
@@ -95,14 +95,14 @@ type notice struct {
 	drop func() // called instead of send if the write is in doubt; may be nil
 }
 
-// mail is the notices that wait for the same confirmation.
+// mail is a group of notices that wait for the same confirmation.
 type mail struct {
 	notices []notice
 	flush   bool          // a flush, which enters the log later, holds the global lock
 	sent    chan struct{} // closed when all notices are sent or dropped
 }
 
-// posting is what a batch has for the outbox.
+// posting collects the notices of one batch on their way to the outbox.
 type posting struct {
 	notices []notice // of the command that runs
 	last    *mail    // has those of the earlier commands

@@ -31,7 +31,7 @@ type Conn interface {
 	// Push queues bytes from any goroutine and has them sent soon. It never blocks; over
 	// the output limit the connection is closed.
 	Push(b []byte)
-	// Kick has Feed called, although nothing may have arrived. Any goroutine.
+	// Kick has Feed called, although nothing may have arrived. Any goroutine may call it.
 	Kick()
 	// Close closes the connection from any goroutine. The session is closed when Feed
 	// has returned.

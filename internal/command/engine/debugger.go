@@ -4,8 +4,8 @@ import "github.com/skeindb/skein/internal/command"
 
 // Debugger is what a session has after SCRIPT DEBUG.
 type Debugger interface {
-	// Listener returns the command that stands for all that the client sends while a script is
-	// stopped, nil while none is.
+	// Listener returns the command that handles all of the client's input while a script is stopped, or
+	// nil if no script is stopped.
 	Listener() *command.Spec
 	// Close ends a script that is stopped.
 	Close()

@@ -13,7 +13,7 @@ import (
 type deferral struct {
 	more    bool // the batch has commands after the running one
 	allowed bool // the running command may defer its entry
-	marked  bool // it has done so, which has marked its lock
+	marked  bool // it has deferred its entry, and so marked its slot lock
 	open    bool // something was deferred in plans.deferred since the last flush
 }
 
@@ -68,7 +68,8 @@ func (e *Engine) InitDeferred(d *store.Deferred) {
 	d.Log = func(db int, cmds []byte) int64 { return e.log.Append(db, db, cmds) }
 }
 
-// PropagateLater is Propagate for one of many changes. The caller flushes d after the last one.
+// PropagateLater is like Propagate, but collects the effect in d, so that many changes take the log's
+// lock once. The caller flushes d after the last one.
 func (e *Engine) PropagateLater(d *store.Deferred, slot uint16, db int, cmd []byte) {
 	if e.logOn.Load() {
 		if e.Store.Defer(d, slot, db, cmd); e.holdAll.Load() != 0 || e.view.Load().Safe {

@@ -154,14 +154,14 @@ type cacheLine [64]byte
 // nanos reads the monotonic clock, at half the cost of time.Now.
 func (e *Engine) nanos() int64 { return int64(e.Clock.Since(e.start)) }
 
-// nanos is the engine's, for a session that is about to run commands.
+// nanos reads the engine's monotonic clock before the session runs commands.
 func (s *Session) nanos() int64 {
 	now := s.e.nanos()
 	s.stopwatch.Start(now, s.e.gauge.Rate())
 	return now
 }
 
-// lap is nanos after a command, and cheaper if that was quick.
+// lap reads the same clock after a command. It is cheaper than nanos if the command was quick.
 func (s *Session) lap() int64 {
 	if now, ok := s.stopwatch.Read(); ok {
 		return now
@@ -194,7 +194,7 @@ func (s *Session) evict() {
 	e := s.e
 	s.ceiling = 0
 	if e.Evictor != nil && e.gates.Load()&(GatePauseAll|GatePauseWrite) == 0 {
-		// Only a part of the room counts, because buffers and holes grow too.
+		// Only a part of the free memory counts, because buffers and fragmentation grow too.
 		before, room := e.Store.Heap.Booked(), e.Evictor.Run()
 		if room > 0 {
 			s.ceiling = min(before, e.Store.Heap.Booked()) + min(room, max(room/64, 64<<10))
@@ -207,8 +207,8 @@ func (s *Session) hasRoom(gates uint32) bool {
 	return gates&GateOOM == 0 && s.e.Store.Heap.Booked() < s.ceiling
 }
 
-// EvictLater makes room before the present command's reply leaves, for one that may have
-// changed the limit or the policy.
+// EvictLater evicts keys, if necessary, before the running command's reply is sent. It is for commands
+// that may have changed maxmemory or the eviction policy.
 func (s *Session) EvictLater() {
 	if !s.e.Gate(GateLoading | GateReplica) {
 		s.multi.later = append(s.multi.later, s.evict)
@@ -242,7 +242,7 @@ type Authenticator interface {
 	Denied(Denial)
 }
 
-// Account is who a client is. What it may do can change at any time.
+// Account is the user as which a client is logged in. Its rights can change at any time.
 type Account interface {
 	Name() string
 	// Rights returns what the account may do now, nil if that is everything.

@@ -7,7 +7,7 @@ import (
 )
 
 // MemUsed returns the bytes that a connection takes: its session, buffers, queued
-// transaction, blocked command and subscriptions. Any goroutine.
+// transaction, blocked command and subscriptions. Any goroutine may call it.
 func (s *Session) MemUsed() int64 {
 	_, in := s.conn.QueryBuffer()
 	return int64(unsafe.Sizeof(*s)) + int64(in) + int64(s.conn.OutputPending()) + s.shown.queuedSize.Load() + s.shown.replyBuffer.Load() + s.featureBytes()
@@ -31,7 +31,8 @@ func (s *Session) countHeld() {
 	}
 }
 
-// keepEffects is the most that a session keeps of the buffers in which transactions go to the log.
+// keepEffects limits the size of the buffers for a transaction's log entries that a session keeps for
+// reuse.
 const keepEffects = 1 << 20
 
 // keptEffects returns the size of these buffers, after it has released them if they are too big.
@@ -63,8 +64,9 @@ func (e *Engine) LimitClients(limit int64) {
 	}
 }
 
-// crowded closes clients if all together take too much. The sums that it looks at are at
-// hand, but they count replicas too; so if it finds nobody to close, it rests for a moment.
+// crowded closes clients if together they exceed maxmemory-clients. The totals that it checks are
+// cheap to read, but include replicas, which are never closed. So if it finds no client to close, it
+// skips the check for a moment.
 func (e *Engine) crowded() {
 	limit := e.clientLimit.Load()
 	if limit == 0 || e.held.Load()+e.Node.ConnectionBytes() <= limit || e.nanos() < e.uncrowd.Load() {
@@ -81,11 +83,11 @@ func (e *Engine) crowded() {
 // holds no locks; O(connections).
 func (e *Engine) EvictClients(limit int64) int { return e.evictLargest(limit, (*Session).MemUsed) }
 
-// EvictSlowReaders is EvictClients for only the output that clients have not read yet.
+// EvictSlowReaders is like EvictClients, but counts only the output that clients have not read yet.
 func (e *Engine) EvictSlowReaders(limit int64) int {
 	return e.evictLargest(limit, func(s *Session) int64 {
 		if s.shown.state.Load()&FlagNoEvict != 0 {
-			return 0 // or it would cost all other clients their connections
+			return 0 // otherwise all other clients would be closed to make up for this one
 		}
 		return int64(s.conn.OutputPending())
 	})

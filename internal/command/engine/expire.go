@@ -12,9 +12,8 @@ import (
 // expireBatch is the most keys that are expired before the lock is released.
 const expireBatch = 32
 
-// expirePlace is where the expiry cycle goes on. A cycle that ran out of time must not
-// begin with the same slots again, nor at the front of a big one. Only the cycle's
-// goroutine uses it.
+// expirePlace is where the next expiry cycle resumes. A cycle that ran out of time must not start
+// again with the same slots, or at the beginning of a big slot. Only the cycle's goroutine uses it.
 type expirePlace struct {
 	db, slot int
 
@@ -35,7 +34,7 @@ func (e *Engine) ExpireCycle(stop func() bool) {
 		e.expireLocal(stop)
 		return
 	}
-	e.localKeys.take() // of its time as a replica: this cycle covers every key
+	e.localKeys.take() // left from when the node was a replica; this cycle covers every key
 	began := time.Now()
 	due, expired := 0, e.Stats.Expired.Load()
 	for i := range e.Store.DBs() {
@@ -90,7 +89,7 @@ func (e *Engine) expireAll(stop func() bool) (through bool) {
 	return true
 }
 
-// dueSlot is a slot in which something may have expired, at since.
+// dueSlot is a slot whose earliest expiry time, since, has passed.
 type dueSlot struct {
 	slot  uint16
 	since int64
@@ -112,7 +111,8 @@ func (e *Engine) dueSlots(due []dueSlot, db *store.DB, from, end int, now int64)
 	return due, next
 }
 
-// expireSlot is ExpireCycle for the slot at e.expireAt. It returns false if stop ended it.
+// expireSlot deletes the expired keys of the slot at e.expireAt. It returns false if stop interrupted
+// it.
 func (e *Engine) expireSlot(c *command.Ctx, db *store.DB, slot uint16, now int64, stop func() bool) bool {
 	at := &e.expireAt
 	for done := false; !done; {

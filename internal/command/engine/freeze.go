@@ -20,7 +20,7 @@ type freezes struct {
 	mu       sync.Mutex    // a leaf
 	slots    [256]uint64   // frozen by Detach
 	moving   [256]uint64   // frozen by FreezeSlots
-	shut     [256]uint64   // of these, those that nobody reads either
+	shut     [256]uint64   // the moving slots whose reads wait too
 	n        int           // freezes in force
 	movers   int           // how many of these are by FreezeSlots
 	queued   bool          // a command that may write to any key waits for all freezes to end

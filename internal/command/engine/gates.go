@@ -22,7 +22,7 @@ const (
 	GateStall    // DEBUG SLEEP: nothing runs
 	GateFrozen   // writes to some slots wait (freeze.go)
 	// GateRecovery: this node has restarted, and a replica may have newer data
-	// (cluster/recovery.go). It refuses the same commands as GateLoading, except for CLUSTER
+	// (package recovery). It refuses the same commands as GateLoading, except for CLUSTER
 	// FAILOVER, with which an operator can end the wait.
 	GateRecovery
 	// GateBusy: a script has been running for longer than busy-reply-threshold. Commands
@@ -77,7 +77,7 @@ func (e *Engine) SetMisconf(source int, text string) {
 	} else {
 		e.misconf[source].Store(nil)
 	}
-	// If several call this at once, the last to look sets the gate right.
+	// With concurrent calls, the one that checks last leaves the gate in the right state.
 	for closed := e.misconfText() != ""; ; {
 		e.SetGate(GateMisconf, closed)
 		if now := e.misconfText() != ""; now == closed {
@@ -185,7 +185,7 @@ func (s *Session) gate(g uint32, spec *command.Spec, queue bool) (refuse string,
 		}
 		if g&(GateReplica|GateReadOnly) == GateReplica|GateReadOnly {
 			if g&GatePauseWrite != 0 && !s.multi.running && s.e.PausedFor("failover") {
-				return "", true // the target may still refuse, and this node be the primary again
+				return "", true // the failover's target may still refuse, which makes this node the primary again
 			}
 			return errReadOnly, false
 		}

@@ -21,7 +21,7 @@ type held struct {
 	// scripts is the count of running scripts that this command is part of; nil if it runs
 	// none.
 	scripts *atomic.Int32
-	// keyless is the place at the write barrier of a writer that takes no lock, else nil.
+	// keyless registers a writer that takes no lock with the write barrier. It is nil for other commands.
 	keyless *writerGroup
 }
 
@@ -57,10 +57,11 @@ const (
 	heldGlobal
 )
 
-// lockFor takes the locks that the planned command needs and notes them in held; with queue,
-// only those of its keys; with alone, also the lock for undeclared keys. It reports whether it had to
-// wait. Unless the command is patient, it fails when a script that may hold one of the locks takes too
-// long. Scripts are counted before they take their first slot lock, so that none is missed.
+// lockFor takes the locks that the planned command needs and records them in held. If queue is set, it
+// takes only those of the command's keys. If alone is set, it also takes the lock for undeclared keys.
+// It reports whether it had to wait. Unless the command is patient, it fails when a script that may
+// hold one of the locks runs for too long. Scripts are counted before they take their first slot lock,
+// so that none is missed.
 func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waited, ok bool) {
 	e, l := s.e, &s.held
 	st := e.Store
@@ -119,7 +120,7 @@ func (s *Session) lockFor(spec *command.Spec, queue, patient, alone bool) (waite
 	return true, true
 }
 
-// locksOnlyKeys reports whether a command needs nothing of lockFor but the locks of its keys.
+// locksOnlyKeys reports whether the locks of its keys are all that a command needs.
 func locksOnlyKeys(spec *command.Spec) bool {
 	return spec.Flags&(command.Global|command.Freezes|command.Subscribes) == 0 && spec.GlobalIf == nil && spec.UndeclaredKeys == nil
 }
@@ -174,7 +175,7 @@ func (l *held) release(st *store.Store) {
 // lock takes the locks noted in l.
 func (l *held) lock(st *store.Store) { l.lockUnless(st, nil) }
 
-// lockUnless is lock for a caller that may give up (store.Store.LockUnless).
+// lockUnless takes the locks noted in l, but may give up waiting (store.Store.LockUnless).
 func (l *held) lockUnless(st *store.Store, giveUp func() bool) bool {
 	switch l.kind {
 	case heldSlot:

@@ -14,7 +14,7 @@ import (
 type plans struct {
 	batch   [maxBatch]planned
 	touches [maxBatch]store.Touch
-	further [2 * maxBatch]command.Key // keys behind the first of their commands, as far as there is room
+	further [2 * maxBatch]command.Key // the second and later keys of the commands, as many as fit
 	replies []byte                    // for sessions with long replies: see borrowReplies
 	used    int                       // entries of batch in use
 
@@ -48,7 +48,7 @@ type planPool struct{ sync.Pool }
 // ownReplies is the biggest buffer for replies that a session keeps between two batches.
 const ownReplies = 16 << 10
 
-// borrowReplies gives a session whose last replies were long a buffer for as many.
+// borrowReplies gives the session a large reply buffer if the replies of its last batch were long.
 func (s *Session) borrowReplies() {
 	switch {
 	case len(s.out.Buf) > 0:
@@ -59,7 +59,8 @@ func (s *Session) borrowReplies() {
 	}
 }
 
-// leaveReplies leaves a long buffer to the next session, which finds it in the processor's cache.
+// leaveReplies returns a large reply buffer to the shared plans. The next session that uses them
+// probably finds it in the processor's cache.
 func (s *Session) leaveReplies() {
 	if s.longReply = len(s.out.Buf) == 0 && cap(s.out.Buf) > ownReplies && cap(s.out.Buf) <= keepReplies; s.longReply {
 		s.replies, s.out.Buf = s.out.Buf, nil
@@ -67,14 +68,15 @@ func (s *Session) leaveReplies() {
 	}
 }
 
-// keepReplies is the biggest one that is left so.
+// keepReplies is the capacity of the largest reply buffer that leaveReplies passes to the next
+// session.
 const keepReplies = 4 * flushAt
 
-// replyPool passes bigger ones on, which would cost the collector more than the replies
-// themselves cost.
+// replyPool recycles reply buffers that are larger than keepReplies. Allocating and collecting them
+// would cost more than producing the replies.
 type replyPool struct{ sync.Pool }
 
-// put takes a buffer that a session has outgrown.
+// put adds a buffer that is too large for a session to keep.
 func (p *replyPool) put(b []byte) { p.Pool.Put(&b) }
 
 // get returns a big buffer if there is one, else b, which is empty.
@@ -85,8 +87,8 @@ func (p *replyPool) get(b []byte) []byte {
 	return b
 }
 
-// idleAfter is how long after its last command a session releases its buffers. It does so
-// when it is woken and fed nothing, which may happen more often for other reasons.
+// idleAfter is how long after its last command a session releases its buffers. The session checks this
+// whenever Feed is called without input.
 const idleAfter = 500 * time.Millisecond
 
 // letGo releases what only a running command needs, if none has run for a while.

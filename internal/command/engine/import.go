@@ -34,7 +34,7 @@ const (
 // command of this session may call it, without locks.
 func (s *Session) BecomeImport(i Importer, reply []byte) {
 	s.Link.Import = i
-	if s.sendReplies(); !s.closing { // or reply would be taken for a dropped one
+	if s.sendReplies(); !s.closing { // otherwise reply would be dropped like the replies after it
 		s.conn.Write(reply)
 	}
 	s.special |= specialPrimary | specialImport
@@ -57,7 +57,7 @@ func (e *Engine) OpenImport(i Importer, addr string, hangUp func()) *Session {
 }
 
 // EndImport makes an import session stop before its next command, and close once everything
-// for the peer is sent. Any goroutine.
+// for the peer is sent. Any goroutine may call it.
 func (s *Session) EndImport() {
 	s.kill.Store(true)
 	s.conn.Kick()
@@ -89,10 +89,10 @@ func (s *Session) Linger() time.Duration {
 const importLinger = time.Second
 
 // RanAt returns the engine's clock as it was when the session last ran commands. It is for
-// comparing two readings. Any goroutine.
+// comparing two readings. Any goroutine may call it.
 func (s *Session) RanAt() int64 { return s.shown.active.Load() }
 
-// IsImport reports whether this is an import session. Any goroutine.
+// IsImport reports whether this is an import session. Any goroutine may call it.
 func (s *Session) IsImport() bool { return s.shown.state.Load()>>16&specialImport != 0 }
 
 // gateImport does the work of gate for an import session.

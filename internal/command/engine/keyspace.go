@@ -46,7 +46,7 @@ func flushRun(c *command.Ctx) {
 		}
 	}
 	var n int
-	if async || !c.MayBlock || s.e.Gate(GateCheckOOM) { // under a limit others would find the memory still in use
+	if async || !c.MayBlock || s.e.Gate(GateCheckOOM) { // with maxmemory, other clients would find the memory still in use
 		n = s.e.flush(s, db, async)
 	} else { // only this client waits for it
 		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.flush(s, db, true) }))
@@ -80,7 +80,7 @@ func (e *Engine) FlushAll() {
 // any more, and its file must not appear after the empty one.
 func (e *Engine) FlushLocked(db int, async bool) int { return e.flush(nil, db, async) }
 
-// flush is FlushLocked for a command of by, which may be nil.
+// flush implements FlushLocked. by is the session whose command asked for it, or nil.
 func (e *Engine) flush(by *Session, db int, async bool) int {
 	e.Watches.TouchDB(db, func(db int, key string) (was, alive, expired bool) {
 		was, _ = e.present(db, key, 0)
@@ -159,8 +159,8 @@ func (e *Engine) DropSlot(slot uint16) (n int) {
 	return e.dropLocked(slot, true)
 }
 
-// DropShown is DropSlot, but leaves hidden slots alone: a migration is bringing keys there,
-// and has already deleted the earlier ones.
+// DropShown is like DropSlot, but skips a hidden slot: a migration is importing keys into it, and has
+// already deleted the old ones.
 func (e *Engine) DropShown(slot uint16) {
 	e.Store.Lock(slot)
 	defer e.Store.Unlock(slot)

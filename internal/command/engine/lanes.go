@@ -115,7 +115,8 @@ func (l *lane) countCall(spec *command.Spec, nanos int64) {
 	l.commands.Add(1)
 }
 
-// CommandNanos returns the time of all commands. EXEC and scripts count by those that they run.
+// CommandNanos returns the total time of all commands. For EXEC and scripts, only the commands that
+// they run count.
 func (st *Stats) CommandNanos() int64 { return st.sum(func(l *lane) *atomic.Int64 { return &l.nanos }) }
 
 // addTime adds to the time of a command, whose counters are c.
@@ -186,7 +187,8 @@ func (st *Stats) Errors(visit func(kind string, n int64)) {
 	}
 }
 
-// reset zeroes the statistics. The changes since the last save are none.
+// reset zeroes the statistics. It keeps the number of changes since the last save, which is not a
+// statistic.
 func (l *lane) reset() {
 	for _, c := range []*atomic.Int64{&l.commands, &l.hits, &l.misses, &l.errorReplies, &l.nanos, &l.evicted} {
 		c.Store(0)

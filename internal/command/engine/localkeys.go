@@ -39,7 +39,7 @@ func (e *Engine) LocalKeys() int {
 	return len(e.localKeys.m)
 }
 
-// take returns them all and forgets them.
+// take returns all recorded keys and empties the set.
 func (l *localKeys) take() map[localKey]struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()

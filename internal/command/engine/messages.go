@@ -181,7 +181,8 @@ func (s *Session) keepMessage(m pubsub.Message) int {
 	return n
 }
 
-// keepInvalidation holds back the news for a client that keys have changed; no keys mean all.
+// keepInvalidation holds back an invalidation message for a client. An empty list of keys invalidates
+// all keys.
 func (s *Session) keepInvalidation(cache *tracking.Client, keys [][]byte) {
 	size := 0
 	for _, key := range keys {

@@ -6,7 +6,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 )
 
-// showCommand shows a command to the monitors, unless it is an operator's.
+// showCommand sends a command to MONITOR clients, unless it is an administrative command.
 func (s *Session) showCommand(spec *command.Spec, argv [][]byte, fromScript bool) {
 	if spec != nil && spec.Flags&(command.SkipMonitor|command.Admin) == 0 {
 		s.showAny(spec, argv, fromScript)
@@ -52,5 +52,5 @@ func monitorRun(c *command.Ctx) {
 	c.OK()
 }
 
-// Listens reports whether the client is a monitor, which the idle timeout spares. Any goroutine.
+// Listens reports whether the client is a monitor, which the idle timeout spares. Any goroutine may call it.
 func (s *Session) Listens() bool { return s.shown.state.Load()&flagMonitor != 0 }

@@ -24,7 +24,7 @@ type multiState struct {
 	global  bool    // EXEC needs all locks
 	scripts bool    // one of the commands is a script
 	users   bool    // one of them changes users or settings
-	unheard Readers // who gets nothing of the command that runs
+	unheard Readers // the log readers that must not get the running command's effects
 	later   []func()
 
 	kept    *keptMessages // nil unless the commands that ran have published some (messages.go)
@@ -397,9 +397,9 @@ func (s *Session) runLater() {
 	}
 }
 
-// Later runs f once the present command holds no locks, and before its reply leaves. That
-// is at once or, in a transaction, after the last command. It is for commands about the
-// server that wait for others' commands to end.
+// Later runs f when the running command holds no locks, and before its reply is sent: at once or, in a
+// transaction, after the last command. It is for administrative commands that wait for other clients'
+// commands to end.
 func (s *Session) Later(f func()) {
 	if s.multi.running {
 		s.multi.later = append(s.multi.later, f)

@@ -2,9 +2,9 @@ package engine
 
 import "fmt"
 
-// A panic in a command ends the process. The command may have changed half of a value, and neither
-// replicas nor the append-only file have heard of that, so a restart from them is the safe way on. Its
-// slot locks are not released, so nobody reads the half-changed data meanwhile.
+// A panic in a command ends the process. The command may have changed half of a value. Neither
+// replicas nor the append-only file have that change, so restarting from them is safe. The command's
+// slot locks are not released, so no client reads the half-changed data meanwhile.
 
 // commandPanic is a panic that has been logged.
 type commandPanic struct {

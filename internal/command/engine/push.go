@@ -68,14 +68,14 @@ func (s *Session) pushesFirst() {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if s.out.Proto == 2 { // RESP3 tells pushes from replies, and these may be about the transaction's own
+	if s.out.Proto == 2 { // in RESP3 a push cannot be mistaken for a reply, and these may concern the transaction's own commands
 		s.out.Buf = slices.Insert(s.out.Buf, s.multi.replyAt, p.later...)
 		s.multi.replyAt += len(p.later)
 		p.reuse()
 	}
 }
 
-// reuse empties later. The caller holds mu.
+// reuse empties the buffer of held-back pushes. The caller holds mu.
 func (p *pushState) reuse() {
 	if cap(p.later) > flushAt {
 		p.later = nil

@@ -16,13 +16,13 @@ const (
 	ToAll = ToFile | ToReplicas
 )
 
-// partedLog is a Log that can give effects to one kind of readers alone.
+// partedLog is a Log that can send effects only to replicas, or only to the append-only file.
 type partedLog interface {
 	AppendFor(to Readers, db, last int, cmds []byte) (end int64)
 }
 
-// SetReaders chooses who hears of the script's calls from now on. Until the transaction ends, its
-// effects are then gathered twice: for replicas and for the append-only file.
+// SetReaders chooses whether replicas, the append-only file or both get the script's writes from now
+// on. Until the transaction ends, its effects are then collected separately for each.
 func (r *Script) SetReaders(to Readers) {
 	m := &r.s.multi
 	if _, can := r.s.e.log.(partedLog); can && to != ToAll && m.file == nil {
@@ -33,8 +33,8 @@ func (r *Script) SetReaders(to Readers) {
 	m.unheard = ToAll &^ to
 }
 
-// addParted is addEffects after SetReaders. Everybody hears of keys that have expired: that is
-// not the script's doing.
+// addParted replaces addEffects once SetReaders has been called. Deletions of expired keys go to all
+// readers, because the script did not cause them.
 func (m *multiState) addParted(c *command.Ctx) {
 	add := func(g *gathered, who Readers) {
 		if m.unheard&who == 0 {
@@ -51,7 +51,7 @@ func (m *multiState) addParted(c *command.Ctx) {
 	add(m.file, ToFile)
 }
 
-// logParted is logTransaction after SetReaders.
+// logParted replaces logTransaction once SetReaders has been called.
 func (s *Session) logParted() {
 	log := func(g *gathered, who Readers) {
 		if g.neffects > 0 {

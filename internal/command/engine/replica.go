@@ -76,7 +76,8 @@ func (s *Session) dropReply() {
 	}
 }
 
-// refuseReplica returns the error for a replica that wants to use keys, which dropReply will not send.
+// refuseReplica returns the error for a replica that sends a command with keys. The error is never
+// sent: dropReply closes the link.
 func (s *Session) refuseReplica(spec *command.Spec) string {
 	const text = "Replica can't interact with the keyspace"
 	s.e.Log.Warn("== CRITICAL == This " + s.e.Env.Say("master", "primary") + " is sending an error to its replica: '" + text + "' after processing the command '" + spec.Full + "'")
@@ -84,7 +85,7 @@ func (s *Session) refuseReplica(spec *command.Spec) string {
 	return "ERR " + text
 }
 
-// IsReplica reports whether the peer is a replica. Any goroutine.
+// IsReplica reports whether the peer is a replica. Any goroutine may call it.
 func (s *Session) IsReplica() bool { return s.shown.state.Load()>>16&specialReplica != 0 }
 
 // leave ends a replica's feed and a client's subscriptions at once when another client's
@@ -109,8 +110,8 @@ func (e *Engine) SetPrimary(host string, port int) {
 	e.redirect.Store(&text)
 }
 
-// outlastsRole reports whether a command that waits for keys goes on when this node becomes a
-// replica: because a replica may answer it, or until it is clear where it belongs.
+// outlastsRole reports whether a blocked command keeps waiting when this node becomes a replica. It
+// does if a replica may answer it, or while the outcome of a FAILOVER is open.
 func (s *Session) outlastsRole() bool {
 	undecided := s.e.redirect.Load() == nil && s.e.PausedFor("failover") // the target of FAILOVER may refuse
 	s.blocked.own.Lock()
@@ -125,7 +126,7 @@ func (s *Session) outlastsRole() bool {
 	return undecided || st&FlagRedirect != 0 && st&FlagReadOnly != 0 && p.spec.Flags&command.Write == 0
 }
 
-// IsPrimary reports whether this is the link from the primary. Any goroutine.
+// IsPrimary reports whether this is the link from the primary. Any goroutine may call it.
 func (s *Session) IsPrimary() bool { return s.shown.state.Load()>>16&specialPrimary != 0 }
 
 // OpenPrimary makes the session for a link from the primary at addr. It is listed among the

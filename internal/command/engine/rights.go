@@ -39,7 +39,8 @@ func (e *Engine) SetLimited(on bool) {
 	e.RulesChanged()
 }
 
-// fixRights makes the user's present rights those of the command that runs or is being admitted.
+// fixRights records the user's current rights for the command that runs or is being admitted. They
+// apply until it ends.
 func (s *Session) fixRights() {
 	s.login.rights, s.login.rightsAt = nil, s.login.rules
 	if s.login.account != nil {
@@ -58,9 +59,9 @@ func changesRules(spec *command.Spec) bool {
 	return spec.Flags&(command.SetsConfig|command.ChangesUsers) != 0
 }
 
-// ReadUsers calls read, again if necessary, so that its last call sees no half of a transaction
-// that changes users or settings. It does not wait for a slow script in such a transaction, because the
-// operator must be able to log in and kill it.
+// ReadUsers calls read, and repeats the call if a transaction was changing users or settings
+// meanwhile. It does not wait for a slow script in such a transaction, because the operator must be
+// able to log in and kill it.
 func (s *Session) ReadUsers(read func()) {
 	for e := s.e; ; {
 		rules := e.rules.Load()
@@ -197,7 +198,7 @@ func (s *Session) mayRead(key []byte, record bool) bool {
 	return lack == LackNothing
 }
 
-// lost returns EXEC's error for a command that was allowed when it was queued.
+// lost returns EXEC's error for a command that the user was allowed to queue, but may no longer run.
 func lost(text string) string {
 	why := "no permission to execute the command or subcommand"
 	switch text {

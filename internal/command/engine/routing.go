@@ -13,8 +13,8 @@ func (s *Session) LastServed(slot uint16) int {
 	return s.e.View().LastServed(slot, s.flags&FlagReadOnly != 0)
 }
 
-// Owns reports whether this node serves slot unconditionally. While the caller holds the
-// slot's lock, and was itself let in, it may read what is there.
+// Owns reports whether this node serves slot unconditionally. If so, an admitted command may read the
+// slot's keys while it holds the slot's lock.
 func (s *Session) Owns(slot uint16) bool { return s.e.View().Owns(slot) }
 
 // View returns the present view.
@@ -191,12 +191,10 @@ func (s *Session) crossesDBs(spec *command.Spec) (crosses bool) {
 	return spec.LeavesDB != nil && spec.LeavesDB(s.ctx.Argv, s.dbIndex)
 }
 
-// slept is called when the part of the lease that the batch began with is over, and stores
-// the present one in lease. It reports whether the node slept since the batch began:
-// whether the lease has run out, or had run out and was renewed. It also returns true if
-// the whole lease that the batch began with is over and a slot that one of its commands
-// writes to was lost meanwhile: such a command has run for longer than others take to take
-// over.
+// slept reports whether another node may have taken over while the batch was running. That is so if
+// the lease has run out since the batch began, even if it was renewed later. It is also so if the
+// batch has outlasted its original lease and a slot that it writes to has been lost. slept is called
+// when the time in lease has passed, and stores the new time there.
 func (s *Session) slept(began, now int64, lease *int64, ran []planned) bool {
 	*lease = s.e.Lease.Look(now)
 	s.asleep = now > *lease

@@ -69,7 +69,7 @@ func (s *Session) runBatch(cmds int) int {
 		s.measure(p, time.Duration(end-t))
 		t = end
 		if t > lease && s.slept(began, t, &lease, s.batch[:i+1]) && s.wrote {
-			// Nobody knows whether what was written before the node slept has survived.
+			// The node may have been replaced while it was paused, so its earlier writes may be lost.
 			s.out.Buf = s.out.Buf[:0]
 			s.closing = true
 			return i + 1
@@ -180,7 +180,7 @@ func (s *Session) execute(spec *command.Spec) {
 		if parked {
 			break
 		}
-		// A session may be left to others only when its earlier commands are done with.
+		// A session may be parked only when its earlier commands have been answered.
 		if !s.pauseBatch(func() {}) {
 			return
 		}
@@ -225,7 +225,7 @@ func (s *Session) markTouched(v *route.View, spec *command.Spec) {
 	}
 }
 
-// markFlags is markTouched for a command that has keys or is called by a script.
+// markFlags does the work of markTouched for a command that has keys or is called by a script.
 func (s *Session) markFlags(v *route.View, spec *command.Spec) {
 	s.touched |= spec.Flags
 	if v.Safe && spec.Flags&command.ShowsData != 0 {

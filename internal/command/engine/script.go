@@ -110,10 +110,10 @@ func (r *Script) End() {
 
 const keepReply = 64 << 10
 
-// Told returns the time that TIME replies in a script. It stands still there, as it does for
-// keys that expire: it is now for the first call, and the same for all after it. Once the
-// server counts as busy it advances in steps, as in Redis, so that a script that waits for it
-// ends. Quick scripts that run meanwhile are over before the first step.
+// Told returns the time that TIME replies in a script. Like the time for expiry, it is frozen: every
+// call gets the time of the first call. Once the script exceeds busy-reply-threshold, the time
+// advances in steps, as in Redis, so that a script that polls the clock ends. Short scripts finish
+// before the first step.
 func (s *Session) Told(now time.Time) time.Time {
 	const step = 100 * time.Millisecond
 	if s.script.told.IsZero() || s.e.Gate(GateBusy) && now.Sub(s.script.told) >= step {
@@ -472,21 +472,21 @@ func (r *Script) catchUp(firstLock bool) {
 	}
 }
 
-// toldBusy reports whether the planned command hears BUSY although no script may hold its locks.
-// PING does: that is how sentinels and health checks learn that there is a script to end.
+// toldBusy reports whether the planned command gets a BUSY error even if no script holds its locks.
+// PING does, so that Sentinels and health checks notice a slow script.
 func (s *Session) toldBusy(spec *command.Spec) bool {
 	e := s.e
 	switch {
 	case e.Watchdog == nil:
 		return false
-	case spec.Flags&command.HealthCheck != 0: // while data is loaded it hears LOADING instead
+	case spec.Flags&command.HealthCheck != 0: // during a load it gets LOADING instead
 		return !e.Gate(GateLoading) && e.Watchdog.SlowScript(false)
 	case s.locksAllLater(spec):
 		return !e.awaitRunning()
 	case len(s.ctx.Keys) == 0 && spec.Flags&command.Global == 0 && spec.UndeclaredKeys == nil && spec != e.exec:
 		return false
 	}
-	return e.Gate(GateBusy) && e.Watchdog.SlowScript(true) // a script that names no keys may be about any
+	return e.Gate(GateBusy) && e.Watchdog.SlowScript(true) // a script that declares no keys may use any key
 }
 
 // locksAllLater reports whether the planned command may take any slot lock while it runs, at a

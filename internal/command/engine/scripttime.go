@@ -18,7 +18,8 @@ func (r *Script) startClock() {
 		r.last = s.lap()
 		return
 	}
-	// The clock is read after the store. A command that has missed the store goes by an earlier time.
+	// The clock is read after scriptTime is stored, so a command that did not see scriptTime has an
+	// earlier time than the script.
 	s.e.scriptTime.Store(c.Now)
 	r.last = s.lap()
 	if now := s.e.nowAt(r.last); now > c.Now {

@@ -17,7 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 )
 
-// maxBatch is how many pipelined commands are planned and touched together.
+// maxBatch is how many pipelined commands are planned and prefetched together.
 const maxBatch = store.MaxTouch
 
 // flushAt is how many bytes of replies are gathered in a batch before they are sent.
@@ -96,7 +96,7 @@ type Session struct {
 	began      int64         // when the running command began, in nanos
 	until      int64         // the end of the lease, as read when the batch began
 	LogOffset  int64         // offset in the change log after this session's last write
-	flushed    int64         // total bytes of replies that have left out
+	flushed    int64         // total bytes of replies that have been sent from the buffer out
 	counted    int64         // the bytes that this session has added to Engine.held
 	stopwatch  clock.Stopwatch
 	tally      tally // statistics that are added to the engine's at the end of the batch
@@ -477,7 +477,7 @@ func (s *Session) endBatch() {
 		s.answered = nil
 	}
 	if changed && s.e.Gate(GateCheckOOM) && !s.e.view.Load().Replica {
-		s.evict() // as much as the batch has used too much
+		s.evict() // frees what the batch has used beyond maxmemory
 	}
 	s.ceiling = 0
 	s.countHeld()

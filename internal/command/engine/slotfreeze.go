@@ -21,8 +21,7 @@ func (e *Engine) FreezeSlots(slots *SlotSet, cut func()) {
 	})
 }
 
-// HoldSlots is FreezeSlots without the wait: writes that are running go on. It takes no slot
-// locks.
+// HoldSlots is like FreezeSlots, but does not wait for running writes. It takes no slot locks.
 func (e *Engine) HoldSlots(slots *SlotSet) {
 	f := &e.freezes
 	f.mu.Lock()

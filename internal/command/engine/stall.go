@@ -5,7 +5,7 @@ package engine
 // global set, the global lock.
 func (e *Engine) Stall(wait func(), global bool) {
 	if !global {
-		e.Store.LockGlobal() // first, as for a caller that has it already
+		e.Store.LockGlobal() // before e.stall, the same order as for a caller that already holds it
 		defer e.Store.UnlockGlobal()
 	}
 	e.stall.Lock()

@@ -31,7 +31,7 @@ type Stats struct {
 	ExpireNanos                             atomic.Int64 // in the expiry cycle
 	CronNanos                               atomic.Int64 // in all periodic work
 	EvictedClients                          atomic.Int64
-	Snapshots                               atomic.Int64              // begun in the background, for which Redis forks
+	Snapshots                               atomic.Int64              // background saves and rewrites, for which Redis would fork
 	stale                                   atomic.Uint64             // float64 bits: percent of keys with an expiry that a cycle finds expired
 	overSince                               atomic.Pointer[time.Time] // since when memory is over its limit; nil: it is not
 	overNanos                               atomic.Int64              // total time over the limit before that
@@ -129,14 +129,14 @@ func (s *Session) measure(p *planned, d time.Duration) {
 	s.measureCall(p.spec, p.argv, d)
 }
 
-// measureCall is measure for a command that has certainly run, such as one in a
+// measureCall records a call and its duration for a command that has certainly run, such as one in a
 // transaction.
 func (s *Session) measureCall(spec *command.Spec, argv [][]byte, d time.Duration) {
 	s.countCall(&s.tally.callTally, spec, argv, d)
 }
 
-// countCall is measureCall with a tally that the caller chooses. If that holds the counts
-// of another command, it is added up first.
+// countCall records a call in the given tally. If the tally holds the counts of another command, it
+// first adds those to the server's.
 func (s *Session) countCall(t *callTally, spec *command.Spec, argv [][]byte, d time.Duration) {
 	s.tally.commands++
 	if t.spec != spec || t.calls == math.MaxUint16 { // the most that hist can count
@@ -238,9 +238,10 @@ func raise(most *atomic.Int64, n int64) {
 	}
 }
 
-// sampleHot takes samples of the planned commands. s.unsampled is negative: that many of
-// them, counted from the end, are due. If samples are rarer than hotkeys.MaxStep, chance decides, so
-// that a session that has counted far does not miss it when there is little to do again.
+// sampleHot samples the planned commands for hot keys. s.unsampled is negative, and says how many
+// commands at the end of the batch are past the sampling point. A session never skips more than
+// hotkeys.MaxStep commands, so that it adapts soon when the load drops; for lower rates it discards
+// samples at random.
 func (s *Session) sampleHot(cmds int) {
 	h := &s.e.Hot
 	every := h.Every()

@@ -20,7 +20,8 @@ const errStuck = "STUCK A lock has been held for longer than stuck-lock-threshol
 // never. It returns when ctx ends.
 func (e *Engine) WatchLocks(ctx context.Context, threshold func() time.Duration) {
 	watch := e.Store.NewLockWatch()
-	// Time is counted in looks, so that a process that was suspended does not seem stuck.
+	// Time is counted in checks, not by the clock, so that a process that was suspended does not seem
+	// stuck.
 	for held := time.Duration(0); ; {
 		limit, every := threshold(), time.Second
 		if limit > 0 {

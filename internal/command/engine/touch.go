@@ -62,15 +62,15 @@ func (p *planned) member() []byte {
 // maxSingle is the longest request that PrefetchSingle looks at.
 const maxSingle = 2 << 10
 
-// PrefetchSingle does for clients without a pipeline what touch does for one that has. It takes what several
-// connections have just received, and prefetches the keys of those that have a single command, on the guess
-// that they use database 0. Any bytes will do; nothing is kept or changed. Any goroutine may call it.
+// PrefetchSingle prefetches keys for clients that do not pipeline. It takes the input that several
+// connections have just received, and prefetches the key of each that has a single command, assuming
+// database 0. The input need not be valid, and is neither kept nor changed. Any goroutine may call it.
 func (e *Engine) PrefetchSingle(received [][]byte) {
 	var touches [32]store.Touch
 	var room [8][]byte
 	n := 0
 	for _, in := range received {
-		// Only an array whose arguments have room.
+		// Only a RESP array whose arguments fit into the buffer is parsed.
 		if len(in) < 4 || len(in) > maxSingle || in[0] != '*' || in[1] < '2' || in[1] > '0'+byte(len(room)) || in[2] != '\r' {
 			continue
 		}

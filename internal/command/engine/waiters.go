@@ -41,8 +41,8 @@ type waitList struct {
 	queued      bool // in waiters.queue; under mu
 }
 
-// place is one command's place in one list. If it is removed while somebody reads the list,
-// its next still leads on from there, since nobody joins meanwhile.
+// place is a command's entry in one waiting list. If it is removed during an iteration, its next
+// pointer stays usable, because no command joins the list meanwhile.
 type place struct {
 	p          *parked
 	list       *waitList
@@ -226,7 +226,7 @@ func (w *waiters) signal(l *held, ch *command.Change) {
 	}
 	switch ch.Event {
 	case "", "xgroup-create", "xgroup-createconsumer", "xgroup-delconsumer", "xdel", "xtrim":
-		return // these events help nobody, and many may wait for the stream
+		return // these events unblock no client, and many may wait for the stream
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -359,7 +359,7 @@ func (e *Engine) serveList(l *held, list *waitList) {
 	id := command.Key{Slot: list.slot, Hash: list.hash}
 	var o store.Obj
 	if e.Store.DB(list.id.db).Find(id.Slot, id.Hash, key, &o) && o.Expired(e.Now()) {
-		// Nobody has asked for the key: its deletion is no part of this command.
+		// No client has asked for the key, so its deletion does not belong to this command.
 		e.waiters.mu.Lock()
 		if len(e.waiters.expired) == 0 {
 			e.waiters.metAt = e.nanos()

@@ -34,7 +34,7 @@ type client struct {
 	name               string
 	secure             bool
 	loggedIn, closing  bool
-	gavePassword       bool // loggedIn is also true for a client that came while the port had none
+	gavePassword       bool // loggedIn is also true for a client that connected while the port had no password
 	channels, patterns []string
 }
 

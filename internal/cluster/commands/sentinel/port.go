@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	maxCommandBytes = 64 << 10 // of one command; none of a Sentinel's comes near
-	maxEvents       = 16       // that wait for one subscriber; it is disconnected at the next
+	maxCommandBytes = 64 << 10 // limit for one command; Sentinel commands are far smaller
+	maxEvents       = 16       // events queued for one subscriber; one more disconnects it
 	writeTimeout    = 10 * time.Second
 	idleCheckPeriod = time.Second
 	acceptPause     = 100 * time.Millisecond // after an error, such as a lack of file descriptors

@@ -1,6 +1,6 @@
 // Package sentinel answers the SENTINEL commands with which clients find a primary. Every node of a
-// cluster with one shard acts as a Sentinel that monitors that shard. The answers come from the
-// node's view of the cluster; package bus publishes +switch-master.
+// cluster with one shard acts as a Sentinel that monitors that shard. The answers come from the node's
+// view of the cluster; package commands publishes +switch-master.
 //
 // sentinel.go has the SENTINEL command. port.go and client.go serve it on a port of its own too.
 package sentinel
@@ -50,7 +50,7 @@ func newQuery(to replier, cl *commands.Cluster, cfg *config.Config, localIP stri
 	return query{replier: to, cluster: cl, cfg: cfg, view: view, primary: view.SoleOwner(), localIP: localIP, tls: tls}
 }
 
-// A subcommand is one of SENTINEL.
+// subcommand describes a subcommand of SENTINEL.
 type subcommand struct {
 	name    string
 	syntax  string // "", or the name of its one argument

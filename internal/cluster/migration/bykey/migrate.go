@@ -41,11 +41,11 @@ type Options struct {
 	// Replicas makes sure that moved keys survive the loss of a primary on either side;
 	// nil: do not wait for replicas.
 	Replicas Replicas
-	// Safe is set if writes may be safe; nil: they never are.
+	// Safe supports safe writes. It is nil on a node that cannot have them.
 	Safe Safe
 }
 
-// Safe is what MIGRATE needs to know of a slot while writes are safe.
+// Safe is what MIGRATE needs to know of a slot with safe writes.
 type Safe interface {
 	// MovesTo returns the id of the node to which a slot migrates, "" if it does not or writes
 	// are not safe.
@@ -53,9 +53,11 @@ type Safe interface {
 	// ClearCopies makes that node delete its copies of keys that are still here. Nobody may write
 	// to the slot meanwhile.
 	ClearCopies(slot uint16)
-	// Cleared changes when that has been begun for another reason, such as a change of the lead.
+	// Cleared returns a counter that changes when such a deletion starts for another reason, for example
+	// because this node begins a new term.
 	Cleared() uint64
-	// Ticket returns what copies that are sent from now on have to show (command.Copies).
+	// Ticket returns a number to send with the keys, by which the target can refuse keys that arrive too
+	// late (command.Copies).
 	Ticket() int64
 }
 

@@ -10,9 +10,9 @@ import (
 	"github.com/skeindb/skein/internal/command/engine"
 )
 
-// A replica that stands still counts as alive until the node timeout is over. The slot's writers
-// must not wait that long, so they are held back for stallPatience, and MIGRATE does the rest of
-// the wait with the slot thawed.
+// A stalled replica counts as alive until the node timeout is over. Writes to the slot must not wait
+// that long, so the slot stays frozen only for stallPatience, and MIGRATE waits for the rest of the
+// time with the slot thawed.
 //
 // If a replica of the target stalls, MIGRATE deletes the copies there, waits, and sends the keys
 // again. It doubles its patience each time, for replicas that are merely slow.
@@ -81,7 +81,8 @@ func (t *transfer) replicated(c *conn, end time.Time) (bool, error) {
 }
 
 // withdraw deletes the copies at the target, and reports whether it did. That is safe only if no
-// client can have reached them, and if the target has accepted them all: a key that it refused is its own.
+// client can have reached them, and if the target has accepted them all: a refused key may be one that
+// the target already had.
 func (t *transfer) withdraw(c *conn) (bool, error) {
 	if t.errText != "" || !t.m.opt.Replicas.Migrating(t.slot) {
 		return false, nil

@@ -37,17 +37,17 @@ type transfer struct {
 	scratch []byte
 
 	slot   uint16
-	moves  string // while writes are safe: the node to which the slot migrates, else ""
+	moves  string // with safe writes: the node to which the slot migrates, else ""
 	ticket int64  // then, see Safe.Ticket
 
-	patience time.Duration // for the target's replicas while the slot is frozen; 0: the whole timeout
-	stalled  *conn         // set if the keys were taken back because that was not enough
+	patience time.Duration // how long to wait for the target's replicas while the slot is frozen; 0: the whole timeout
+	stalled  *conn         // set if the keys were withdrawn because patience ran out
 
 	accepted []int  // positions of the keys that were restored
 	errText  string // the first error
 }
 
-// other is what a Valkey 9 gets instead of a part of the body.
+// other is a RESTORE command in Valkey 9's format, which replaces body[from:to] for such a target.
 type other struct {
 	from, to int
 	restore  []byte
@@ -207,9 +207,9 @@ func (t *transfer) talk(c *conn) (answered bool, errText string, err error) {
 	return true, "", nil
 }
 
-// await lets replies take their time, until the slot migrates to another node or to none. What the
-// target has not read yet it would else restore after its copies have been deleted. It returns a
-// function that ends this.
+// await removes the read deadline for as long as the slot migrates to this target. After a timeout,
+// the target could otherwise restore keys that it reads late, when its copies have already been
+// deleted. The returned function stops watching the slot.
 func (t *transfer) await(c *conn) (end func()) {
 	c.SetReadDeadline(time.Time{})
 	over, done := make(chan struct{}), make(chan struct{})

@@ -91,7 +91,8 @@ func (m *Mover) ask(ctx context.Context, node string, question *Msg) string {
 	return valkeyAnswer(question, &jobs, nodes.Myself())
 }
 
-// askInternally is ask for an attempt of a task, which needs no user's password.
+// askInternally asks the question over an internal connection, which needs no user's password. Jobs of
+// CLUSTER MIGRATION use it.
 func (m *Mover) askInternally(ctx context.Context, node string, question *Msg) string {
 	p, err := m.logIn(ctx, node, askTime)
 	if err != nil {

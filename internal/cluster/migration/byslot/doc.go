@@ -47,7 +47,7 @@
 // RESUME and no FINISH. Where a Skein node would be asked (PROBE, INHERIT), Valkey's lists
 // of migrations and of nodes are read instead (ask.go).
 //
-// While writes are safe the slots change hands in another way (safe.go).
+// With safe writes, the slots change hands in another way (safe.go).
 //
 // Redis 8.4 has an atomic slot migration of its own (CLUSTER MIGRATION), in which the target
 // connects to the source. It runs on the same state machines; task.go has its dialogue.

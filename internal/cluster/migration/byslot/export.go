@@ -25,7 +25,7 @@ type Export struct {
 	at        int64 // Mono of the last change of state
 	heard     int64 // Mono of the last message
 	grantedAt int64 // Mono: the time from which Hold counts
-	replaced  bool  // while writes are safe: this node has lost its role since it gave the slots
+	replaced  bool  // with safe writes: this node has lost its role since it gave the slots
 	successor bool  // Target is a node that has succeeded the original one
 	probedAt  int64
 	probing   bool
@@ -49,7 +49,7 @@ func (x *Export) become(t Times, s State) {
 func (x *Export) finish(t Times, s State, why string) (acts []Action) {
 	x.become(t, s)
 	x.Message = why
-	if !x.lost && s != Success && !x.foreign() { // the others take the end of the connection as FINISH
+	if !x.lost && s != Success && !x.foreign() { // Redis and Valkey treat the end of the connection as FINISH
 		acts = append(acts, Action{ActSend, &Msg{Kind: MsgFinish, Name: x.Name, State: s, Text: why}})
 	}
 	if x.frozen {
@@ -271,7 +271,7 @@ func (x *Export) granted(t Times, ev Event) []Action {
 	return nil
 }
 
-// patience returns how long after the grant the target is asked what has become of it.
+// patience returns how long after the grant the source asks the target for the outcome.
 func (x *Export) patience() int64 {
 	if x.foreign() || x.lim.Patience == 0 {
 		return x.lim.GrantTTL
@@ -287,8 +287,8 @@ func (x *Export) notTaken(t Times, why string) []Action {
 	return x.finish(t, Failed, errUnpaused+". "+why)
 }
 
-// given is granted while writes are safe: the cluster brings the slots to the target, whatever
-// happens to it and to this node. Clients wait for Hold at most; after that they are refused.
+// given replaces granted when safe writes are on. The cluster then completes the transfer, whatever
+// happens to the target and to this node. Clients wait for Hold at most, and are refused after that.
 func (x *Export) given(t Times, ev Event) []Action {
 	switch ev.Kind {
 	case EvLost:
@@ -305,7 +305,7 @@ func (x *Export) given(t Times, ev Event) []Action {
 		}
 	case EvTick:
 		switch late := t.Mono-x.grantedAt > x.lim.Hold; {
-		case late && x.replaced: // another node has this side's say, and the slots
+		case late && x.replaced: // this node's successor has the slots, and decides for the source
 			return x.finish(t, Failed, errRoleLost)
 		case late && x.frozen:
 			x.frozen = false

@@ -36,7 +36,7 @@ type exporter struct {
 
 	// For an attempt of a task.
 	task            *task
-	channels        *channels // nil while writes are safe
+	channels        *channels // nil with safe writes
 	hasRedisReplica atomic.Bool
 
 	// Guarded by m.mu.
@@ -62,7 +62,7 @@ type exporter struct {
 	left     bool          // the replicas were told that the slots may leave
 	deaf     chan struct{} // closed when read has ended; nil before it begins
 
-	shared  atomic.Pointer[Tail] // tail for other goroutines, until the grant; flushes is set before
+	shared  atomic.Pointer[Tail] // a copy of tail for other goroutines, until the grant; set after flushes
 	acked   atomic.Int64         // the last mark that the target has answered
 	lagging atomic.Int64         // for INFO
 }
@@ -73,7 +73,7 @@ type exportConn interface {
 	SetWriteDeadline(time.Time) error
 }
 
-// The most that is sent between two marks, and that is taken from the log at once.
+// The most bytes that are sent between two marks, and that are read from the log at once.
 const (
 	markEvery = 64 << 10
 	pieceMax  = 256 << 10
@@ -324,8 +324,8 @@ func (x *exporter) write(b []byte) bool {
 	return true
 }
 
-// lastWord gives the reader, after a failed write, time to read what the target may have
-// said before.
+// lastWord waits after a failed write, so that the reader can receive an error that the target sent
+// before it closed the connection.
 func (x *exporter) lastWord() {
 	if x.deaf == nil {
 		return
@@ -558,8 +558,8 @@ func (x *exporter) leave() *Msg {
 	return &Msg{Kind: MsgLeave, Name: x.name, Slots: *x.slots}
 }
 
-// announce repeats that message while it is true, so that a replica knows how recent it is.
-// Only the ticker's goroutine calls it.
+// announce repeats the LEAVE message for as long as it applies, so that replicas know that it is
+// current. Only the ticker's goroutine calls it.
 func (x *exporter) announce() {
 	if s := x.state(); (s == FailoverPaused || s == FailoverGranted) && x.m.announceDue(&x.announced) {
 		x.m.tell(x.leave())
@@ -758,7 +758,7 @@ func (x *exporter) writeRecords(recs []byte) bool {
 
 func (x *exporter) slow() {
 	limit := int64(farLag)
-	if x.valkey || x.state() == WaitingToPause { // a Valkey has more data on its way to it than is reported
+	if x.valkey || x.state() == WaitingToPause { // for a Valkey, the reported lag leaves out data in transit
 		limit = 2 * x.x.lim.PauseLag
 	}
 	x.brake.slowDown(x.lag(), limit)

@@ -22,7 +22,7 @@ type Import struct {
 	next     Kind  // what to send or do once the replicas have everything; MsgNone: nothing
 	waitAt   int64 // Mono: when that wait began
 	wait     int64 // ... and how long it may last
-	waited   int64 // how long the last one was, 0 if it timed out
+	waited   int64 // duration of the last wait for replicas; 0 if it timed out
 	begunAt  int64 // Mono: when the first one began
 	askedAt  int64 // Mono of REQUEST-FAILOVER
 	until    int64 // Mono: with Redis's messages, the end of the time in which the slots may be taken
@@ -55,8 +55,8 @@ func (i *Import) TakeUntil() int64 {
 	return i.askedAt + i.lim.GrantTTL
 }
 
-// ReplicaWait returns how long ActReplicas waits at most. short says that the source's
-// writers wait at the same time; the replicas had their time before that.
+// ReplicaWait returns the time limit of ActReplicas. short says that writes at the source are paused
+// meanwhile. The limit is then lower, because the replicas have already had time to catch up.
 func (i *Import) ReplicaWait() (millis int64, short bool) { return i.wait, i.next != MsgPause }
 
 // await starts a wait for the replicas, after which next follows.
@@ -141,7 +141,7 @@ func (i *Import) giveUp(t Times, s State, why string) (acts []Action) {
 	if i.closed {
 		return append(acts, Action{Kind: ActClean})
 	}
-	if !i.foreign() { // the others take the end of the connection as FINISH
+	if !i.foreign() { // Redis and Valkey treat the end of the connection as FINISH
 		acts = append(acts, Action{ActSend, &Msg{Kind: MsgFinish, Name: i.Name, State: s, Text: why}})
 	}
 	return append(acts, Action{Kind: ActHangUp})
@@ -218,8 +218,8 @@ func (i *Import) Step(t Times, ev Event) []Action {
 	return nil
 }
 
-// ack answers the source. A Valkey sends nothing to be answered while it makes its
-// snapshot, so there it shows that this side is alive.
+// ack answers the source. A Valkey source sends nothing that needs an answer during its snapshot, so
+// the ACK then serves as a keepalive.
 func (i *Import) ack(t Times, mark int64) []Action {
 	i.ackedAt = t.Mono
 	return []Action{{ActSend, &Msg{Kind: MsgAck, Mark: mark}}}

@@ -26,7 +26,7 @@ const (
 	MsgGranted        // the source grants them
 	MsgFinish         // STATE s NAME n [MESSAGE m]: the job is over
 	MsgProbe          // NAME n SLOTSRANGE a b ...: has the target taken the slots?
-	MsgTaking         // NAME n LEFT ms: to a target's replicas: all data has arrived, and for so long its successor may still get the slots; 0: no longer
+	MsgTaking         // NAME n LEFT ms: to the target's replicas: all data has arrived, and a successor may ask for the slots within ms; 0 revokes that
 	MsgLeave          // NAME n SLOTSRANGE a b ...: to a source's replicas: from now on the slots may be taken
 	MsgInherit        // SOURCE id NAME n SLOTSRANGE a b ...: may id, the target's successor, take the slots?
 )
@@ -54,7 +54,7 @@ type Msg struct {
 // refuses this word, and does not send it.
 const capability = "skein1"
 
-// safeCapability takes its place while writes are safe.
+// safeCapability is sent instead of capability when safe writes are on.
 const safeCapability = "skein1-safe"
 
 const noMark = -1

@@ -17,14 +17,14 @@ import (
 
 // Node is what a migration needs to know about a member of the cluster.
 type Node struct {
-	Host, Port string // for clients of the kind (TCP or TLS) that nodes are
+	Host, Port string // its client port, TCP or TLS, whichever nodes use to connect to each other
 	Primary    bool
 	Shard      string
 	Redis      bool // it is a Redis 8.0 or later
 }
 
-// Cluster is what a Mover needs from the cluster. All answers but that of Owners are by the
-// view that commands see from now on.
+// Cluster is what a Mover needs from the cluster. All methods except Owners answer from the view that
+// new commands see.
 type Cluster interface {
 	MyID() string
 	Node(id string) (n Node, ok bool)
@@ -53,9 +53,9 @@ type Cluster interface {
 	// stopping, and only its next start will show whether it owns the slots.
 	Take(slots *Slots, from string, until time.Time) error
 
-	// While writes are safe, slots change hands by these (package cluster, insyncmove.go). Move
-	// names a job. Await, at the target, and Give, at the source, are repeated while they return
-	// a reason in pending. After ErrUnsure the slots may have been given.
+	// With safe writes, slots change owner through the following methods (package safewrites, moves.go).
+	// move is the name of a job. Repeat Await, at the target, and Give, at the source, while they return a
+	// reason in pending. After ErrUnsure the slots may have been given.
 	Offer(move string, over bool)
 	Await(move string, slots *Slots, from string) (pending string, err error)
 	Give(move string, slots *Slots, to string) (pending string, err error)
@@ -63,8 +63,8 @@ type Cluster interface {
 	Coming() map[string]Coming
 }
 
-// Coming is what the cluster knows of slots that come here. Once they are Taken this node owns them
-// or is about to.
+// Coming describes slots that are moving to this node. Once Taken is set, this node owns them or is
+// about to.
 type Coming struct {
 	Slots Slots
 	Taken bool
@@ -99,8 +99,8 @@ type Replication interface {
 	AwaitMembers(ctx context.Context, limit time.Duration) bool
 	// KnowImports reports whether every replica is a Skein or a Valkey 9.
 	KnowImports() bool
-	// UnawareReplica reports whether a node that could succeed this one is neither, and is not
-	// among the given ones.
+	// UnawareReplica reports whether a replica that could succeed this node is neither a Skein nor a
+	// Valkey 9. It ignores the given replicas.
 	UnawareReplica(besides []string) bool
 }
 
@@ -152,8 +152,8 @@ type Mover struct {
 	start time.Time
 	stats Stats
 
-	// Set by DEBUG SLOTMIGRATION: as a source it does not stop writes, and as a target it does
-	// not take what it was granted, until the limits end the migration.
+	// DEBUG SLOTMIGRATION sets these to stall a migration until it times out: a source does not pause
+	// writes, and a target does not take the granted slots.
 	NoPause, NoTake atomic.Bool
 
 	ctx  context.Context
@@ -255,8 +255,8 @@ func (m *Mover) limitsOf(j *Job) Limits {
 	return l
 }
 
-// Busy returns the error reply for CLUSTER SETSLOT in Valkey's dialect, where no slot moves key
-// by key while whole ones do; "" if none does.
+// Busy returns an error reply for CLUSTER SETSLOT while an atomic migration runs, and otherwise "".
+// Valkey does not allow both kinds of migration at once.
 func (m *Mover) Busy() (errText string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -288,7 +288,7 @@ func (m *Mover) allImports() []*importer {
 	return append([]*importer(nil), m.imports...)
 }
 
-// Why jobs fail. Tools know the beginnings from Valkey.
+// The messages of failed jobs. They begin like Valkey's, because tools match them.
 const (
 	errRoleLost   = errNotOwner + ": this node is no longer a primary"
 	errNotOwner   = "Slots are no longer owned by myself"
@@ -335,8 +335,7 @@ func (m *Mover) tick() {
 	m.tickTask(replica)
 }
 
-// How often replicas are reminded of what is still true; the second value applies while
-// writes are paused.
+// How often announcements to replicas are repeated. The second value applies while writes are paused.
 const (
 	announceEvery       = 1000 // ms
 	announceEveryPaused = forgetAfter / 2

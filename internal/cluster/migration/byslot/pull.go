@@ -340,8 +340,8 @@ func (p *puller) applyStream(data []byte) {
 	p.i.step(Event{Kind: EvMsg, Msg: &Msg{Kind: MsgPaused, Left: until - m.now().Mono}})
 }
 
-// checkAllWritesSent returns an error if a Redis source, whose writes are paused now, may have kept
-// some to itself.
+// checkAllWritesSent returns an error if a Redis source, whose writes are paused now, may have left
+// some writes out of the stream.
 func (p *puller) checkAllWritesSent() error {
 	if !p.redis {
 		return nil

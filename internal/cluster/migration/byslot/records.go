@@ -13,7 +13,7 @@ import (
 // RESTORE commands until they are sent. Its size is limited by what writers touch while the
 // connection does not move, and they are then slowed down (throttle).
 type records struct {
-	second func() uint32 // present time, as accesses are recorded with it
+	second func() uint32 // the current time, in the form in which key accesses are recorded
 	valkey bool          // the target is a Valkey
 	many   bool          // there are several databases
 
@@ -45,7 +45,7 @@ func (r *records) Record(db int, o *store.Obj) {
 	} else {
 		idle = int64(o.IdleSeconds(now))
 	}
-	if r.many && (len(r.buf) == 0 || db != r.db) { // the log may have selected another between two buffers
+	if r.many && (len(r.buf) == 0 || db != r.db) { // the log may have selected another database between two buffers
 		r.buf, r.db = resp.AppendCommandStrings(r.buf, "SELECT", strconv.Itoa(db)), db
 	}
 	n := int64(5)

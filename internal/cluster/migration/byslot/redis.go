@@ -94,7 +94,8 @@ func (m *Mover) redisReplicas(ctx context.Context) []string {
 	})
 }
 
-// askRedis is ask for a Redis, which knows neither PROBE nor INHERIT.
+// askRedis derives the answer to a question from the task list and CLUSTER NODES of a Redis, which
+// knows neither PROBE nor INHERIT.
 func (p *peer) askRedis(question *Msg) string {
 	tasks, err := p.do("CLUSTER", "MIGRATION", "STATUS", "ID", question.Task)
 	if err != nil {

@@ -29,7 +29,7 @@ import (
 // keep the keys that had arrived, and serve them if it got the slots later: deleted keys would
 // come back. So a primary with such a replica imports nothing.
 
-// Why an import is refused or given up then. "skein cluster" knows the first text.
+// The errors for an import that is refused or aborted because of such a replica.
 const (
 	errUnawareReplica = "ERR " + client.UnawareReplica + ". Move the slots key by key"
 	errUnawareJoined  = "A replica that does not support atomic slot migration has connected to the target node"

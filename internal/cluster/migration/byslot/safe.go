@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// The hand-over while writes are safe (cluster-safe-writes). The data moves as always. But the
-// grant, PROBE and INHERIT rest on clocks and on what one process knows. Here the cluster decides
-// (package cluster, insyncmove.go), with majorities, and whoever leads a side's shard later comes
-// to the same end:
+// The hand-over with cluster-safe-writes. The data moves in the usual way, but the grant, PROBE and
+// INHERIT are not used, because they depend on clocks and on the memory of one process. Instead,
+// majorities record each step (package safewrites, moves.go), so any later primary of either shard
+// reaches the same outcome:
 //
 //	source                                     target
 //	  | SNAPSHOT-EOF                     ------>  | Await: the voters know that the slots may come
@@ -19,7 +19,7 @@ import (
 //	  | (reads wait) Give                         |   the cluster has told it the outcome
 //	  |                                           | owns the slots
 //
-// pollEvery is how often both sides look how far the cluster is.
+// pollEvery is how often both sides check the progress of the hand-over.
 const pollEvery = time.Millisecond
 
 // await tells the cluster, for the target, that the slots are to come.
@@ -64,7 +64,7 @@ func (i *importer) takeGiven() {
 	}
 	i.send(&Msg{Kind: MsgFailover})
 	for {
-		coming := m.o.Cluster.Coming() // first: a slot is owned before it is no longer coming
+		coming := m.o.Cluster.Coming() // read first, because a slot becomes owned before it leaves Coming
 		switch _, waits := coming[i.name]; {
 		case m.owns(&i.slots):
 			i.step(Event{Kind: EvTaken})
@@ -104,8 +104,8 @@ func (x *exporter) give() {
 	}
 }
 
-// tickComing hides the slots that this primary awaits, from before its start or as the successor
-// of a target, and does not know from the stream. all are those it knows.
+// tickComing hides slots that this primary awaits but does not track yet. That happens after a
+// restart, and on the successor of a target. all lists the migrations that it already tracks.
 func (m *Mover) tickComing(all []tracked) {
 	for name, c := range m.o.Cluster.Coming() {
 		known := slices.ContainsFunc(all, func(t tracked) bool { return t.Name == name }) ||

@@ -26,8 +26,8 @@ const (
 
 var streamEOF = resp.AppendCommandStrings(nil, "CLUSTER", "SYNCSLOTS", "STREAM-EOF")
 
-// visitor is what a target has said on an internal connection. It belongs to the session's goroutine,
-// and does not change once the connection is a channel.
+// visitor records what a target has announced about itself on an internal connection. It belongs to
+// the session's goroutine, and does not change once the connection is a channel.
 type visitor struct {
 	node string
 	job  string // the name that a Skein target has for this attempt; "" for a Redis

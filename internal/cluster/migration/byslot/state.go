@@ -77,7 +77,8 @@ type Job struct {
 	Task     string // id of the task of which the job is an attempt; "" for CLUSTER MIGRATESLOTS
 }
 
-// foreign reports whether the job does without the messages that only Skein has.
+// foreign reports whether the job uses Redis's or Valkey's protocol, without Skein's additional
+// messages.
 func (j *Job) foreign() bool { return j.Valkey || j.Redis }
 
 // Limits are the times in milliseconds and the sizes in bytes that the machines obey.
@@ -97,12 +98,11 @@ type Limits struct {
 	// not enough, it lets writes go on and begins again, for Replicas in total.
 	Replicas, PausedReplicas, PausedReplicasMax int64
 
-	// Limits with a Valkey on the other side. As a target it does not let writes go on
-	// before it asks for the slots, so they wait longer before the migration fails. As a
-	// source it does not let them go on when this node's replicas are late, and it serves
-	// writes again 2 s after it was asked for the slots. If it was paused for longer than
-	// the node timeout, and replaced, it still grants the slots when it wakes, so its grant
-	// lasts only half of that timeout. Each side must hear from the other once in AckEach.
+	// Limits for a job with a Valkey. A Valkey target never asks the source to resume writes, so they are
+	// paused for longer before the migration fails. A Valkey source does not resume writes when this
+	// node's replicas are late, but does so by itself 2 s after it was asked for the slots. It also grants
+	// the slots after a stall in which it was replaced, so its grant is valid for only half the node
+	// timeout. Each side must hear from the other once in AckEach.
 	ValkeyPause, ValkeyReplicas, ValkeyGrantTTL, AckEach int64
 }
 
@@ -196,7 +196,7 @@ type Action struct {
 // Answers to a probe, and to a successor's question.
 const (
 	probeTaken = "TAKEN" // the target owns the slots
-	probeNever = "NEVER" // it does not, and will not by this job
+	probeNever = "NEVER" // the target does not own the slots, and this job will not change that
 	probeWait  = "WAIT"  // it is taking them now, or its successor may be; ask again
 
 	inheritGranted = "GRANTED" // take them within GrantTTL of the question
@@ -204,8 +204,8 @@ const (
 	inheritNever   = "NEVER"   // the source keeps them
 )
 
-// ended returns why a job is over that the other side has ended. Only there a cancelled job is
-// cancelled, here it has failed.
+// ended returns the message for a job that the other side has ended. If it was cancelled there, it
+// counts as failed here.
 func ended(who string, m *Msg) string {
 	lost := "Connection lost to " + strings.ToLower(who)
 	switch {

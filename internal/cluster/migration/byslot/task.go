@@ -26,7 +26,7 @@ import (
 // Redis itself takes the slots without waiting for its replicas, and ignores commands that fail. So
 // a source checks both at a Redis target before it sends STREAM-EOF (redis.go).
 //
-// While writes are safe, both nodes must be Skein nodes, and the main channel carries the messages
+// With safe writes, both nodes must be Skein nodes, and the main channel carries the messages
 // of safe.go instead. There is no snapshot channel then.
 
 // task is one CLUSTER MIGRATION IMPORT, at the target or at the source. As in Redis, a node has one

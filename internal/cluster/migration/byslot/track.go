@@ -82,7 +82,7 @@ func (m *Mover) untrack(name string, s State, why string) {
 	}
 	delete(m.tracked, name)
 	j := t.Job
-	if s == Failed && j.Message != "" { // this node was the target, and knows better
+	if s == Failed && j.Message != "" { // this node was the target, so its own message is more precise
 		why = j.Message
 	}
 	j.State, j.Message, j.Updated = s, why, m.now().Wall
@@ -143,7 +143,7 @@ func (m *Mover) tickTracked(replica bool) {
 		case t.whole && now < t.until: // the primary may be dead, and the election may take longer than the other limits here
 		case t.Redis:
 			m.tickRedis(&t, now)
-		case t.Valkey: // a Valkey announces it only once, and so its end
+		case t.Valkey: // a Valkey announces the start and the end only once, so silence means nothing
 		case now-t.heard > forgetAfter, now-t.heard > 2*announceEvery && t.Slots.All(func(slot int) bool { return empty(e.Store, slot) }):
 			m.untrack(t.Name, Failed, "Nothing was heard of it from the primary")
 			m.noteTold(t.Name, nil, false) // or this node's snapshots would make replicas hide the slots for ever
@@ -193,7 +193,7 @@ func (m *Mover) tickLeaving(replica bool) {
 		case replica && !m.keptByPrimary(&l.slots): // their owner, or a node that lost them and died, may have left keys
 			over = l.slots.All(func(slot int) bool { return empty(m.o.Engine.Store, slot) })
 		case replica && l.once:
-		default: // it was given up, and nobody was left to say so
+		default: // the migration was aborted, and no node was left to announce that
 			over = now-l.heard > forgetAfter+m.limits().Hold
 		}
 		if over {
