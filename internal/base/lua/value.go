@@ -94,9 +94,6 @@ func (v Value) IsNil() bool { return v.p == nil && v.n == kindNil }
 // IsNull reports whether v is Null.
 func (v Value) IsNull() bool { return v.p == nil && v.n == kindLight }
 
-// Truth reports whether v counts as true in a condition.
-func (v Value) Truth() bool { return v.truth() }
-
 // Number returns the number v; ok is false if v is not one.
 func (v Value) Number() (f float64, ok bool) {
 	if v.isNumber() {

@@ -5,9 +5,6 @@ import (
 	"strconv"
 )
 
-// AppendInt appends n in decimal.
-func AppendInt(dst []byte, n int64) []byte { return strconv.AppendInt(dst, n, 10) }
-
 // AppendDouble appends f as Redis 7.2 and later print a double, in replies of
 // either protocol and where a command stores one as text: the shortest digits
 // that read back as f, in one of these forms.

@@ -288,14 +288,6 @@ func extHeader(dst []byte, kind uint16, size int) []byte {
 	return append(dst, 0, 0)
 }
 
-// Decode reads one complete message; frame must be exactly the bytes that FrameLen cut off.
-// The error is ErrDiscard or ErrCloseLink, wrapped with the reason. Only the payloads of
-// Pub and Module point into frame.
-func Decode(frame []byte) (*model.Message, error) {
-	var d Decoder
-	return d.Decode(frame)
-}
-
 // A Decoder decodes messages and remembers the addresses and slot sets it has seen. They
 // hardly ever change, and returning the same immutable values again saves most of the
 // allocation and lets receivers compare sets by pointer. The zero value is ready. Not for
@@ -305,7 +297,9 @@ type Decoder struct {
 	sets memo[*model.SlotSet] // the last set of each sender
 }
 
-// Decode does what the function Decode does.
+// Decode reads one complete message; frame must be exactly the bytes that FrameLen cut off.
+// The error is ErrDiscard or ErrCloseLink, wrapped with the reason. Only the payloads of
+// Pub and Module point into frame.
 func (d *Decoder) Decode(frame []byte) (*model.Message, error) {
 	m := new(model.Message)
 	if err := d.DecodeInto(m, frame); err != nil {

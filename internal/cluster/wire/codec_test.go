@@ -576,3 +576,9 @@ func ranges(pairs ...int) *model.SlotSet {
 	}
 	return s
 }
+
+// Decode decodes a frame with a new Decoder.
+func Decode(frame []byte) (*model.Message, error) {
+	var d Decoder
+	return d.Decode(frame)
+}

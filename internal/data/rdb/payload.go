@@ -33,9 +33,6 @@ func (r *Reader) Body() ([]byte, error) {
 	return s.buf[at:s.r], nil
 }
 
-// PayloadLen returns the length of the DUMP payload for a value's body.
-func PayloadLen(body []byte) int { return 1 + len(body) + footerLen }
-
 // AppendPayload appends the DUMP payload for a value's type and body.
 func AppendPayload(dst []byte, t Type, body []byte) []byte {
 	start := len(dst)

@@ -8,12 +8,12 @@ import (
 	"io"
 	"math/rand/v2"
 	"runtime/metrics"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/skeindb/skein/internal/command/clientcmd"
 
-	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/mem"
@@ -195,7 +195,7 @@ func FuzzSync(f *testing.F) {
 	file := string(snapshotOf(f, map[string]string{"old": "1", "older": strings.Repeat("x", 100)}))
 	for _, s := range []string{
 		hello + "\n+FULLRESYNC " + idA + " 100\r\n\n$EOF:" + mark + "\r\n" + file + mark + set("a", "1"),
-		hello + "+FULLRESYNC " + idA + " 9\r\n$" + string(resp.AppendInt(nil, int64(len(file))))[1:] + file + set("a", "1"),
+		hello + "+FULLRESYNC " + idA + " 9\r\n$" + string(strconv.AppendInt(nil, int64(len(file)), 10))[1:] + file + set("a", "1"),
 		hello + "+CONTINUE " + idB + "\r\n" + set("a", "1"),
 		hello + "+CONTINUE\r\n" + set("a", "1"),
 		hello + "-ERR unknown command\r\n$1000000000000\r\nREDIS0010",

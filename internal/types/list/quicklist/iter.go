@@ -60,9 +60,6 @@ func (q List) Iter(i int, back bool) Iter {
 // Valid reports whether the iterator is at an element.
 func (it *Iter) Valid() bool { return it.node != 0 }
 
-// Index returns the element's index from the front.
-func (it *Iter) Index() int { return it.idx }
-
 // Elem returns the element.
 func (it *Iter) Elem() ds.Elem {
 	n := it.q.node(it.node)

@@ -170,25 +170,6 @@ func (q List) PushTail(elem []byte, fill int) {
 	}
 }
 
-// First returns the element at the front. The list must not be empty.
-func (q List) First() ds.Elem {
-	n := q.node(q.mustNotBeEmpty(q.head()))
-	if n.plain() {
-		return ds.Elem{Str: n.content()}
-	}
-	return ds.LP(n.content()).Get(ds.LPHeader)
-}
-
-// Last returns the element at the end. The list must not be empty.
-func (q List) Last() ds.Elem {
-	n := q.node(q.mustNotBeEmpty(q.tail()))
-	if n.plain() {
-		return ds.Elem{Str: n.content()}
-	}
-	p := ds.LP(n.content())
-	return p.Get(p.Last())
-}
-
 // DropFirst removes the element at the front of a list that is not empty.
 func (q List) DropFirst() {
 	r := q.mustNotBeEmpty(q.head())
@@ -203,28 +184,6 @@ func (q List) DropLast() {
 		off = ds.LP(n.content()).Last()
 	}
 	q.cut(r, off, 1)
-}
-
-// PopHead appends the text of the first element to dst and removes the element. It
-// returns false if the list is empty.
-func (q List) PopHead(dst []byte) ([]byte, bool) {
-	if q.Len() == 0 {
-		return dst, false
-	}
-	dst = q.First().Append(dst)
-	q.DropFirst()
-	return dst, true
-}
-
-// PopTail appends the text of the last element to dst and removes the element. It returns
-// false if the list is empty.
-func (q List) PopTail(dst []byte) ([]byte, bool) {
-	if q.Len() == 0 {
-		return dst, false
-	}
-	dst = q.Last().Append(dst)
-	q.DropLast()
-	return dst, true
 }
 
 func (q List) mustNotBeEmpty(r mem.Ref) mem.Ref {
@@ -539,12 +498,6 @@ func (q List) DeleteRange(start, n int) {
 		}
 		r, i, n = next, 0, n-k
 	}
-}
-
-// Trim removes all but the elements start to stop inclusive, both within the list.
-func (q List) Trim(start, stop int) {
-	q.DeleteRange(stop+1, q.Len())
-	q.DeleteRange(0, start)
 }
 
 // locate returns the node of element i and the element's index in it, walking
