@@ -78,7 +78,7 @@ func commands(t *testing.T, b []byte) (lines []string) {
 	}
 }
 
-func newNode(t *testing.T, cluster bool, safe ...migrate.Safe) *node {
+func newNode(t *testing.T, cluster bool, safe ...bykey.Safe) *node {
 	h, err := mem.New(mem.Options{Shards: 8, Reserve: 64 << 20, Poison: true})
 	if err != nil {
 		t.Fatal(err)
