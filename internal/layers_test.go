@@ -20,7 +20,7 @@ const layerFolders = `
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof aside repl ack
-	cluster: model step membership slots quorum recovery safewrites wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout
+	cluster: model step membership slots quorum recovery safewrites wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy
 	tools: terminal cmdline status health dashboard clusteradmin importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 `
@@ -129,6 +129,7 @@ const layers = `
 	nodelogin: acl model command config engine resp client
 	bus: cluster model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
 	fanout: bus model command config engine hashslot nodelogin resp route client
+	proxy: acl clock command config engine hashslot model nodelogin pubsub resp store
 	commands: bus model command config engine hashslot insync journal nodelogin nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	configsync: ack acl bus model config disk engine function clock configmerge
@@ -161,7 +162,7 @@ const layers = `
 	shutdown: admin aof bus config ondisk engine function persist repl stats store
 
 	# the composition root
-	server: ack acl admin aof aside bus changelog clientcmd model command compat confcheck config configsync connlimit defrag disk ondisk engine evict fanout function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: ack acl admin aof aside bus changelog clientcmd model command compat confcheck config configsync connlimit defrag disk ondisk engine evict fanout proxy function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testport:

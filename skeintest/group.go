@@ -65,6 +65,9 @@ func (w *group) add(settings Settings) *Node {
 	if err == nil {
 		n.bus, err = newPort()
 	}
+	if err == nil {
+		n.proxy, err = newPort()
+	}
 	if err != nil {
 		w.t.Fatalf("skeintest: %v", err)
 	}
@@ -88,7 +91,7 @@ func (w *group) end() {
 	}
 	wg.Wait()
 	for _, n := range w.nodes {
-		for _, p := range []*port{n.clients, n.bus} {
+		for _, p := range []*port{n.clients, n.bus, n.proxy} {
 			if p != nil {
 				p.free()
 			}

@@ -29,6 +29,7 @@ type Node struct {
 	settings     Settings
 	dir          string
 	clients, bus *port
+	proxy        *port
 	drive        drive
 	faults       faults
 
@@ -78,6 +79,11 @@ func (n *Node) start() error {
 			o.Clients.Close()
 			return fmt.Errorf("%v: %w", n, err)
 		}
+		if o.Proxy, err = n.proxy.listen(); err != nil {
+			o.Clients.Close()
+			o.Bus.Close()
+			return fmt.Errorf("%v: %w", n, err)
+		}
 	}
 	n.faults.mu.Lock()
 	n.faults.down = make(chan struct{})
@@ -124,6 +130,15 @@ func (n *Node) up() *server.Server {
 
 // Addr returns the node's address. It stays the same when the node is restarted.
 func (n *Node) Addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(n.clients.number)) }
+
+// ProxyAddr returns the address of the node's proxy port, where a client without cluster support reaches
+// the whole cluster. For a single server it is Addr.
+func (n *Node) ProxyAddr() string {
+	if !n.w.clustered() {
+		return n.Addr()
+	}
+	return net.JoinHostPort("127.0.0.1", strconv.Itoa(n.proxy.number))
+}
 
 // Dial connects to the node through memory, without a socket. It ignores its arguments: they
 // are those that client libraries pass to the function that they connect with.
@@ -204,7 +219,7 @@ func (n *Node) end() error {
 	err := n.run.Wait()
 	n.past = append(n.past, n.run.Events().After(0, journal.Most)...)
 	n.made, n.run = nil, nil
-	return errors.Join(err, n.clients.release(), n.bus.release())
+	return errors.Join(err, n.clients.release(), n.bus.release(), n.proxy.release())
 }
 
 // Restart starts the node again, after it was killed if it runs, and returns when it serves,

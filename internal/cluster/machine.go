@@ -198,6 +198,7 @@ func (m *Machine) tick() {
 	m.members.Watch.Tick()
 	m.quorum.Voters.Tick()
 	m.members.Gossip.TickSentinelPort()
+	m.members.Gossip.TickProxyPorts()
 	m.recovery.Tick()
 	m.safe.Leader.Tick()
 	m.flatten()

@@ -29,6 +29,8 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *model.Message) {
 		if len(b) >= 2 {
 			m.members.Gossip.TakeSentinelPort(sender, binary.BigEndian.Uint16(b))
 		}
+	case model.PeerProxyPorts:
+		m.members.Gossip.RecvProxyPorts(sender, b)
 	case model.PeerProbe, model.PeerAlive, model.PeerAlert, model.PeerWithdraw:
 		m.members.Watch.Recv(l, sender, msg)
 	case model.PeerAskSlots:

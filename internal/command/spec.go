@@ -112,6 +112,8 @@ const (
 	ChangesUsers
 	// SetsConfig: its arguments are pairs of a directive and its new value.
 	SetsConfig
+	// OwnRights: ACL rules do not apply, because the handler decides who may call it.
+	OwnRights
 
 	// SyncsSlots: carries the protocol of atomic slot migration.
 	SyncsSlots

@@ -57,6 +57,9 @@ func (s *Server) open(nc *netio.Conn) netio.Handler {
 	if s.env.Watch != nil {
 		session.Intercept()
 	}
+	if s.atProxyPort(nc) {
+		return s.proxy.Serve(session, nc)
+	}
 	return session
 }
 

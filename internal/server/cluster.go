@@ -194,6 +194,7 @@ func (s *Server) clusterSettings() model.Settings {
 	set.WakeGuard, set.SyncGuard = c.ClusterWakeGuard.Get(), c.ClusterSyncGuard.Get()
 	set.WatchPrimary, set.CompactBus, set.Witness = true, true, c.ClusterWitness.Get()
 	set.SentinelPort = uint16(c.ClusterSentinelPort.Get())
+	set.ProxyPorts = model.ProxyPorts{Port: uint16(c.ProxyPort.Get()), TLSPort: uint16(c.TLSProxyPort.Get())}
 	set.ByHostname = c.ClusterConnectByHostname.Get()
 	set.ClusterIDGuard = c.ClusterIDGuard.Get()
 	set.StalePrimaryGuard, set.VoteOnceGuard = c.ClusterStalePrimaryGuard.Get(), c.ClusterVoteOnceGuard.Get()

@@ -38,6 +38,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/ondisk"
+	"github.com/skeindb/skein/internal/cluster/proxy"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/clientcmd"
@@ -104,6 +105,7 @@ type Server struct {
 	mover      *byslot.Mover       // nil in standalone mode
 	shards     *fanout.Shards      // nil outside a cluster
 	keeper     *configmerge.Keeper // likewise
+	proxy      *proxy.Proxy        // likewise
 	logins     *nodelogin.Logins   // likewise
 	budget     *connlimit.Budget
 	observer   *observe.Observer
@@ -249,6 +251,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 		s.newMover()
 		s.shards = fanout.New(fanout.Options{Config: cfg, Engine: s.engine, Bus: s.bus, Logins: s.logins, Dial: s.dialer.MigrationTarget, Context: s.ctx})
 		s.cmdEnv.Shards = s.shards
+		s.proxy = s.newProxy()
 		s.keeper = configsync.New(s.ctx, configsync.Options{Config: cfg, Log: log, Clock: env.Clock, Engine: s.engine, Bus: s.bus, ACL: s.acl,
 			Functions: &s.functions, Ack: &s.ack, SimulatedFS: env.simulatedFS(), Configured: s.enforceLimits})
 	}
@@ -412,6 +415,7 @@ func (s *Server) close(ctx context.Context) error {
 	if s.mover != nil {
 		s.mover.Close()
 		s.shards.Close()
+		s.proxy.Close()
 	}
 	if s.bus != nil {
 		s.bus.Close()

@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/fanout"
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/proxy"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -108,7 +109,7 @@ func (s *Server) clusterSpecs() []*command.Spec {
 	specs := commands.Specs(s.cluster, s.events)
 	i := slices.IndexFunc(specs, func(c *command.Spec) bool { return c.Name == "cluster" })
 	specs[i].Subs = append(specs[i].Subs, byslot.Specs(s.mover)...)
-	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards))
+	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards), proxy.Spec(s.proxy))
 	if s.bus != nil {
 		specs = append(specs, sentinel.Spec(s.cluster, s.Config))
 	}

@@ -226,6 +226,8 @@ type Config struct {
 	ClusterBusTrusted                                                                      Bool
 	ClusterSentinelName, ClusterSecret, ClusterSecretAlso                                  Text
 	ClusterSentinelPassword                                                                Text
+	ProxyPort, TLSProxyPort, ProxyTimeout                                                  Int
+	ProxySplitMulti                                                                        Bool
 	ClusterSentinelPort                                                                    Int
 	ClusterDatabases                                                                       Int
 	ClusterConfigSaveBehavior                                                              Enum[int]

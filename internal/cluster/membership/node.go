@@ -82,6 +82,8 @@ func CompareID(a, b *Node) int { return a.ID.Compare(&b.ID) }
 type peerSentinel struct {
 	sentinelPort   uint16 // 0: none
 	sentinelPortAt model.Millis
+	proxyPorts     model.ProxyPorts
+	proxyPortsAt   model.Millis
 }
 
 // Is reports whether n has any of the flags.

@@ -52,6 +52,7 @@ const (
 	PeerSentinelPort                  // to all nodes: the sender's Sentinel port (2 bytes)
 	PeerWithdraw                      // a replica to the voters, after a PeerAlert: my primary answers again; empty
 	PeerSideProbe                     // as PeerProbe, on a side link
+	PeerProxyPorts                    // to all nodes: the sender's proxy-port and tls-proxy-port (2 bytes each)
 )
 
 // VotersModule marks a MODULE message as one about the voter set.

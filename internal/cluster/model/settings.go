@@ -122,6 +122,8 @@ type Settings struct {
 	Witness bool
 	// SentinelPort is told to the other nodes (membership/sentinelport.go); 0: there is none.
 	SentinelPort uint16
+	// ProxyPorts are told to the other nodes in the same way.
+	ProxyPorts ProxyPorts
 
 	// ByHostname is for nodes whose addresses change, perhaps all at once. Members are
 	// connected to by the names that they announce, and what they announced last time about

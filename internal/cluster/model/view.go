@@ -177,8 +177,12 @@ type NodeView struct {
 	Witness      bool
 	SecretKind   SecretKind
 	Login        LoginSupport
-	SentinelPort uint16 // of another node; 0: none is known
+	SentinelPort uint16     // of another node; 0: none is known
+	ProxyPorts   ProxyPorts // of another node, while the cluster has one shard
 }
+
+// ProxyPorts are a node's proxy-port and tls-proxy-port; 0: none is known.
+type ProxyPorts struct{ Port, TLSPort uint16 }
 
 // NodeStatus is the part of a node's state that changes with every message. Times are Unix
 // milliseconds, 0 if never.

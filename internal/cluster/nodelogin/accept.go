@@ -255,3 +255,10 @@ func (l *Logins) Recheck() {
 		s.Kill()
 	}
 }
+
+// Granted reports whether a session has logged in as a node.
+func (l *Logins) Granted(s *engine.Session) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.granted[s] != nil
+}

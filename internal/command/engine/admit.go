@@ -207,6 +207,7 @@ func (s *Session) reject(spec *command.Spec, text string) {
 	s.tally.idle = true
 	s.ctx.Failed = true
 	s.out.Error(text)
+	s.Decline(text)
 	s.lane().reject(spec, text)
 	s.failed(spec, text, true)
 	if s.special&specialMulti != 0 {

@@ -27,9 +27,8 @@ import (
 // session is parked only when nothing is left to do for its earlier commands, so its
 // goroutine does not touch it afterwards.
 type blockState struct {
-	own    sync.Mutex
-	parked atomic.Bool // changes under own
-	cmd    *parked     // under own
+	own sync.Mutex
+	cmd *parked // under own
 
 	// Between ParkUntil and the end of the batch, the session is not parked yet. The fields below record
 	// requests to wake or unblock it that arrive meanwhile. own guards them.
@@ -38,6 +37,8 @@ type blockState struct {
 
 	left      bool // for the session's goroutine only: the last command was parked
 	thenClose bool // close after the reply
+
+	parked atomic.Bool // changes under own
 }
 
 // parked is a blocked command.
@@ -218,6 +219,7 @@ func (s *Session) endLocked(why ending) {
 			s.out.Buf = s.out.Buf[:mark]
 		}
 		s.out.Error(why.text)
+		s.Decline(why.text)
 		s.era = 0 // the reply shows no data
 		s.lane().countError(why.text)
 		if st := s.lane().command(p.spec); s.e.Env.Valkey {
@@ -266,6 +268,9 @@ func (s *Session) Wake() { s.end(ending{how: endCustom}) }
 // error reply. With closing set, the connection is then closed. It reports whether this
 // call ended the command.
 func (s *Session) Unblock(errText string, closing bool) bool {
+	if d := s.Dispatcher(); d != nil && d.Interrupt(errText) {
+		return true
+	}
 	if errText == "" {
 		return s.end(ending{how: endTimeout, closing: closing})
 	}

@@ -72,6 +72,9 @@ func (s *Session) User() string { return s.login.user }
 // Local reports whether the client is on this machine: on a unix socket or on
 // the loopback interface.
 func (s *Session) Local() bool {
+	if s.forwarded() {
+		return false
+	}
 	if s.conn.Unix() {
 		return true
 	}

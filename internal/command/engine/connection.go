@@ -64,7 +64,7 @@ func pingRun(c *command.Ctx) {
 // primary, which may have more, and for all clients while it behaves like a standalone server.
 func (s *Session) usableDBs() int {
 	st := s.e.Store
-	if st.DBs() < st.MaxDBs() && (s.special&specialPrimary != 0 || s.e.View().Standalone()) {
+	if st.DBs() < st.MaxDBs() && (s.special&specialPrimary != 0 || s.e.View().Standalone() || s.OneShard()) {
 		return st.MaxDBs()
 	}
 	return st.DBs()

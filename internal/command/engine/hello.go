@@ -166,13 +166,14 @@ func helloRun(c *command.Ctx) {
 	c.BulkString("id")
 	c.Int(s.ID)
 	c.BulkString("mode")
-	if v.Cluster {
+	proxied := s.Dispatcher() != nil
+	if v.Cluster && !proxied {
 		c.BulkString("cluster")
 	} else {
 		c.BulkString("standalone")
 	}
 	c.BulkString("role")
-	if v.Replica {
+	if v.Replica && !proxied {
 		c.BulkString("replica")
 	} else {
 		c.BulkString("master")

@@ -52,5 +52,5 @@ func monitorRun(c *command.Ctx) {
 	c.OK()
 }
 
-// Listens reports whether the client is a monitor, which the idle timeout spares. Any goroutine may call it.
-func (s *Session) Listens() bool { return s.shown.state.Load()&flagMonitor != 0 }
+// Listens reports whether the client is a monitor or a proxy, which the idle timeout spares. Any goroutine may call it.
+func (s *Session) Listens() bool { return s.shown.state.Load()&flagMonitor != 0 || s.forwarded() }

@@ -147,11 +147,11 @@ func (e *Engine) notifyFields(by *Session, f uint32, ch *command.Change) {
 func (e *Engine) announce(by *Session, channel, text []byte) {
 	switch {
 	case !e.View().Safe && by != nil && by.multi.running:
-		by.keepMessage(pubsub.Message{Channel: channel, Text: text})
+		by.keepMessage(pubsub.Message{Channel: channel, Text: text, Event: true})
 	case !e.View().Safe:
-		e.PubSub.Deliver(false, channel, text)
-	case e.PubSub.Listeners(false, channel) > 0:
+		e.PubSub.Send(pubsub.Message{Channel: channel, Text: text, Event: true})
+	case e.PubSub.EventListeners(channel) > 0:
 		text := bytes.Clone(text)
-		e.hold(by, notice{send: func() { e.PubSub.Deliver(false, channel, text) }})
+		e.hold(by, notice{send: func() { e.PubSub.Send(pubsub.Message{Channel: channel, Text: text, Event: true}) }})
 	}
 }

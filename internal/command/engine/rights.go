@@ -118,7 +118,7 @@ func (s *Session) lacks(spec *command.Spec, argv [][]byte) string {
 
 // missing returns which right the user lacks for a command.
 func (s *Session) missing(spec *command.Spec, argv [][]byte) (lack Lack, object string) {
-	if !s.limited() {
+	if !s.limited() || spec.Flags&command.OwnRights != 0 {
 		return LackNothing, ""
 	}
 	return s.login.rights.Check(s.Call(spec, argv))

@@ -101,7 +101,18 @@ func (s *Session) route(v *route.View, spec *command.Spec, keys []command.Key) s
 	if len(keys) == 0 {
 		return ""
 	}
-	if reply, ask := v.Check(keys, s.asleep); !ask {
+	checked := keys
+	d := s.dispatch.Load()
+	switch {
+	case d == nil:
+	case !d.trying: // the Dispatcher has chosen this node
+		return ""
+	case v.Replica:
+		return errReadOnly
+	case len(keys) > 1 && d.OneShard():
+		checked = keys[:1]
+	}
+	if reply, ask := v.Check(checked, s.asleep); !ask {
 		return reply
 	}
 	slot, leaseOver := keys[0].Slot, s.asleep && !v.Replica

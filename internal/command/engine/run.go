@@ -9,18 +9,15 @@ import (
 	"github.com/skeindb/skein/internal/command"
 )
 
-// runBatch runs the planned commands in order and returns how many it ran: all, unless one
-// blocked or closed the connection.
-func (s *Session) runBatch(cmds int) int {
-	if cmds > 1 {
-		s.touch(cmds)
-	}
+// runBatch runs the planned commands from the index from up to cmds, and returns the index after the last
+// that it ran. That is cmds, unless one blocked or closed the connection, or Batch.Try stops early.
+func (s *Session) runBatch(from, cmds int) int {
 	if !s.begin() {
-		return 0
+		return from
 	}
 	defer s.rest()
 	defer s.reportPanic()
-	if s.unsampled -= int32(cmds); s.unsampled < 0 {
+	if s.unsampled -= int32(cmds - from); s.unsampled < 0 {
 		s.sampleHot(cmds)
 	}
 	t, lease := s.nanos(), s.e.Lease.Short()
@@ -33,7 +30,11 @@ func (s *Session) runBatch(cmds int) int {
 	s.ctx.Now = s.e.nowAt(t)
 	s.holdPushes()
 	slots, costs := s.e.slotStats.on.Load(), s.e.Costs.Load()
-	for i := range s.batch[:cmds] {
+	d, flushed := s.dispatch.Load(), s.flushed
+	for i := from; i < cmds; i++ {
+		if d != nil && s.flushed != flushed {
+			return i
+		}
 		p := &s.batch[i]
 		quiet := s.special&specialReply != 0
 		if quiet && len(s.out.Buf) > 0 { // afterSpecial expects this one reply only
@@ -50,6 +51,10 @@ func (s *Session) runBatch(cmds int) int {
 		s.runOne(p)
 		if s.blocked.left {
 			return i + 1 // the session is no longer ours
+		}
+		if d != nil && d.declined != 0 {
+			s.tally.idle = false
+			return i
 		}
 		if s.ctx.TooLong {
 			s.dropTooLong()
@@ -68,7 +73,7 @@ func (s *Session) runBatch(cmds int) int {
 		}
 		s.measure(p, time.Duration(end-t))
 		t = end
-		if t > lease && s.slept(began, t, &lease, s.batch[:i+1]) && s.wrote {
+		if t > lease && s.slept(began, t, &lease, s.batch[from:i+1]) && s.wrote {
 			// The node may have been replaced while it was paused, so its earlier writes may be lost.
 			s.out.Buf = s.out.Buf[:0]
 			s.closing = true
@@ -130,8 +135,8 @@ func (s *Session) runOne(p *planned) {
 		}
 	}
 	c.Reset(spec, p.argv)
-	c.MayBlock = s.special&specialPrimary == 0
-	c.NoReplyLimit = !c.MayBlock
+	c.NoReplyLimit = s.special&specialPrimary != 0
+	c.MayBlock = !c.NoReplyLimit && !s.noBlock
 	c.Keys = c.Keys[:0]
 	if p.to > p.from {
 		c.Keys = append(append(c.Keys, p.key), s.further[p.from:p.to]...)

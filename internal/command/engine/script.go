@@ -333,7 +333,7 @@ func (r *Script) goesApart() bool {
 // router counts each such script once.
 func (r *Script) maySpan() bool {
 	if router := r.s.e.view.Load().Router; !r.spans && router != nil {
-		r.spans = command.InSeveralSlots(r.keys) || router.SpansSlots()
+		r.spans = command.InSeveralSlots(r.keys) || r.s.OneShard() || router.SpansSlots()
 	}
 	return r.spans
 }

@@ -85,6 +85,7 @@ type Session struct {
 	wrote      bool          // the batch has appended to the change log
 	asleep     bool          // the node's lease has run out, so no slot is served
 	askingNext bool          // ASKING was the last command
+	noBlock    bool          // DispatchOptions.NoBlock
 	bigReply   bool          // the last batch's replies were longer than keepReplies
 	longReply  bool          // the last batch's replies were longer than ownReplies
 	deferral   deferral      // log entries that wait for the end of the batch
@@ -111,6 +112,7 @@ type Session struct {
 	pushes     pushState
 	debugger   Debugger
 	Link       Link
+	dispatch   atomic.Pointer[dispatch] // usually nil
 
 	answered chan struct{} // see Answered; usually nil
 
@@ -275,7 +277,7 @@ func (s *Session) feed(in []byte) (used int) {
 			if s.debugger != nil {
 				s.divert(cmds)
 			}
-			ran := s.runBatch(cmds)
+			ran, suspended := s.runDispatched(cmds)
 			if ran < cmds { // blocked, or closing: the rest waits in the buffer
 				used -= n
 				used += s.batchBytes(in[used:], ran)
@@ -284,7 +286,7 @@ func (s *Session) feed(in []byte) (used int) {
 				return used
 			}
 			s.endBatch()
-			if s.arm(); s.blocked.left {
+			if s.arm(); s.blocked.left || suspended {
 				return used
 			}
 		}

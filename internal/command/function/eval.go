@@ -290,6 +290,7 @@ func (l *Libraries) evalSpecs() []*command.Spec {
 		k := l.digest(c.Arg(1))
 		if k == nil {
 			c.Error("NOSCRIPT No matching script. Please use EVAL.")
+			engine.SessionOf(c).Decline(c.ErrorText)
 			return
 		}
 		l.eval(c, k)
@@ -357,7 +358,7 @@ func (l *Libraries) may(c *command.Ctx, k *code) bool {
 	switch {
 	case k.err != "":
 		c.Error(k.err)
-	case k.declared && k.noCluster && c.Env.Limits().ClusterMode:
+	case k.declared && k.noCluster && c.Env.Limits().ClusterMode && !c.Client.OneShard():
 		c.Error("ERR Can not run script on cluster, 'no-cluster' flag is set.")
 	case k.declared && !k.readOnly && c.Spec.Flags&command.ReadOnly != 0:
 		c.Error("ERR Can not execute a script with write flag using *_ro command.")

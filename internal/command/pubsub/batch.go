@@ -38,7 +38,7 @@ func (b *Broker) Hold(batch *Batch, m Message) (h Held, receivers int) {
 	if m.Shard {
 		receivers = b.Listeners(true, m.Channel)
 	} else {
-		h.to = b.choose(batch, m.Channel)
+		h.to = b.choose(batch, m.Channel, m.Event)
 		receivers = len(h.to)
 	}
 	if receivers > 0 || m.Forward {
@@ -49,7 +49,7 @@ func (b *Broker) Hold(batch *Batch, m Message) (h Held, receivers int) {
 }
 
 // choose returns who listens to a channel now.
-func (b *Broker) choose(batch *Batch, channel []byte) (to []receiver) {
+func (b *Broker) choose(batch *Batch, channel []byte, event bool) (to []receiver) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	direct := b.listeners[Channel][string(channel)]
@@ -65,6 +65,7 @@ func (b *Broker) choose(batch *Batch, channel []byte) (to []receiver) {
 			}
 		}
 	}
+	to = slices.DeleteFunc(to, func(r receiver) bool { return !r.s.hears(event) })
 	if len(to) > 0 && batch.sent == nil {
 		batch.sent = make(chan struct{})
 		b.openMu.Lock()

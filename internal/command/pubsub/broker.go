@@ -2,7 +2,7 @@
 // each connection has one Subscriber. The engine decides when a message may be sent: at once, at the
 // end of a transaction (Batch), or when a write is confirmed.
 //
-// Read broker.go, subscriber.go, batch.go, commands.go.
+// Read broker.go, subscriber.go, batch.go, commands.go, relay.go.
 package pubsub
 
 import (
@@ -51,13 +51,14 @@ const (
 type Message struct {
 	Channel, Text []byte
 	Shard         bool
+	Event         bool // a keyspace event
 	Forward       bool // it goes to the other nodes too
 }
 
 // Send delivers a message, forwards it if it says so, and returns how many local subscribers
 // got it.
 func (b *Broker) Send(m Message) int {
-	n := b.Deliver(m.Shard, m.Channel, m.Text)
+	n := b.deliver(m.Shard, m.Shard || m.Event, m.Channel, m.Text)
 	if m.Forward {
 		b.Forward(m.Shard, m.Channel, m.Text)
 	}
@@ -67,6 +68,10 @@ func (b *Broker) Send(m Message) int {
 // Deliver sends a message to this node's subscribers and returns how many got it. Any
 // goroutine may call it, holding any locks but leaf ones.
 func (b *Broker) Deliver(shard bool, channel, text []byte) int {
+	return b.deliver(shard, shard, channel, text)
+}
+
+func (b *Broker) deliver(shard, inShard bool, channel, text []byte) int {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	word, direct := "message", b.listeners[Channel][string(channel)]
@@ -80,9 +85,12 @@ func (b *Broker) Deliver(shard bool, channel, text []byte) int {
 	turn.Lock()
 	defer turn.end()
 	turn.next()
-	n, bytes := len(direct), 0
+	n, bytes := 0, 0
 	for s := range direct {
-		bytes += turn.push(s, word, nil, channel, text)
+		if s.hears(inShard) {
+			bytes += turn.push(s, word, nil, channel, text)
+			n++
+		}
 	}
 	if shard {
 		if b.Sent != nil {
@@ -94,25 +102,32 @@ func (b *Broker) Deliver(shard bool, channel, text []byte) int {
 		if glob.Match([]byte(pattern), channel, false) {
 			turn.next()
 			for s := range subs {
-				turn.push(s, "pmessage", []byte(pattern), channel, text)
+				if s.hears(inShard) {
+					turn.push(s, "pmessage", []byte(pattern), channel, text)
+					n++
+				}
 			}
-			n += len(subs)
 		}
 	}
 	return n
 }
 
 // Listeners returns how many subscribers Deliver would reach.
-func (b *Broker) Listeners(shard bool, channel []byte) int {
+func (b *Broker) Listeners(shard bool, channel []byte) int { return b.count(shard, shard, channel) }
+
+// EventListeners returns how many subscribers a keyspace event would reach.
+func (b *Broker) EventListeners(channel []byte) int { return b.count(false, true, channel) }
+
+func (b *Broker) count(shard, inShard bool, channel []byte) int {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	if shard {
-		return len(b.listeners[Shard][string(channel)])
+		return hearing(b.listeners[Shard][string(channel)], true)
 	}
-	n := len(b.listeners[Channel][string(channel)])
+	n := hearing(b.listeners[Channel][string(channel)], inShard)
 	for pattern, subs := range b.listeners[Pattern] {
 		if glob.Match([]byte(pattern), channel, false) {
-			n += len(subs)
+			n += hearing(subs, inShard)
 		}
 	}
 	return n
@@ -148,6 +163,9 @@ func (b *Broker) DropShardSubscriptions(lost func(slot uint16) bool) {
 			continue
 		}
 		for s := range subs {
+			if s.role == Proxied {
+				continue
+			}
 			delete(s.names[Shard], name)
 			s.unlist(Shard, name)
 			w := resp.Writer{Proto: protocol(s.conn)}

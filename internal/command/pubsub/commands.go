@@ -122,7 +122,7 @@ func countSubscribers(c *command.Ctx, s *Subscriber, kind Kind) {
 	c.Array(2 * (len(c.Argv) - 2))
 	for _, name := range c.Argv[2:] {
 		c.Bulk(name)
-		c.Int(int64(len(b.listeners[kind][string(name)])))
+		c.Int(int64(hearing(b.listeners[kind][string(name)], kind == Shard)))
 	}
 }
 

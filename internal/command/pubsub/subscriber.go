@@ -31,6 +31,7 @@ type Subscriber struct {
 	conn    Conn
 	names   [kinds]map[string]struct{}
 	bytes   atomic.Int64
+	role    Role
 	leaving bool // it waits for the batches of a subscription that has ended; under the broker's lock
 }
 

@@ -33,6 +33,7 @@ type Options struct {
 	// Listeners are open already: for clients and, in a cluster, for the bus. Those that are
 	// missing are opened, on ports that the settings name or the system chooses.
 	Clients, Bus net.Listener
+	Proxy        net.Listener // for proxy-port; may be nil
 
 	// Made is called with the node before it begins to run. May be nil.
 	Made func(*server.Server)
@@ -177,6 +178,11 @@ func (n *Node) openPorts(cfg *config.Config, has map[string]bool, o *Options, op
 	}
 	if cfg.ClusterEnabled.Get() && (o.Bus != nil || chosen && !has["cluster-port"]) {
 		if err := take(o.Bus, "cluster-port"); err != nil {
+			return err
+		}
+	}
+	if o.Proxy != nil {
+		if err := take(o.Proxy, "proxy-port"); err != nil {
 			return err
 		}
 	}

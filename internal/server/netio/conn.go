@@ -367,6 +367,14 @@ func (c *Conn) LocalIP() string {
 	return ""
 }
 
+// LocalPort returns the port that the client connected to, or 0.
+func (c *Conn) LocalPort() int {
+	if a, ok := c.raw.LocalAddr().(*net.TCPAddr); ok {
+		return a.Port
+	}
+	return 0
+}
+
 // Unix and TLS report whether the connection is of that kind.
 func (c *Conn) Unix() bool { return c.path != "" }
 func (c *Conn) TLS() bool  { return c.tlsConf != nil }

@@ -10,7 +10,7 @@ import (
 // of clients. Any other call wakes the runtime's monitor thread, which costs a replica that is idle
 // between two writes of its primary more than the write does. One goroutine may read and one write at
 // a time. What is no plain socket is returned as it is.
-func Direct(c net.Conn) io.ReadWriteCloser {
+func Direct(c net.Conn) net.Conn {
 	if _, ok := c.(*net.TCPConn); !ok {
 		return c
 	}

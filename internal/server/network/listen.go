@@ -29,13 +29,11 @@ type Listeners struct {
 	certs   *tlsconf.Provider
 	clients *netio.Server
 
-	mu      sync.Mutex
-	open    bool         // between Open and Close
-	tcp     *netio.Group // nil: no plain port
-	tls     *netio.Group // nil: no TLS port
-	port    int64        // the port of tcp
-	tlsPort int64        // the port of tls
-	bind    []string
+	mu            sync.Mutex
+	open          bool // between Open and Close
+	groups        []*netio.Group
+	port, tlsPort int64 // as they were last opened
+	bind          []string
 }
 
 // NewListeners returns listeners that are not open yet, and that pass their connections to clients.
@@ -85,27 +83,24 @@ func giveToGroup(path, name string) error {
 	return nil
 }
 
-// listenTCP opens the plain port and the TLS port; 0 means not to open that one. The caller
+// listenTCP opens the plain port, the TLS port and the proxy ports; 0 means not to open that one. The caller
 // holds l.mu. After an error none is open.
 func (l *Listeners) listenTCP(port, tlsPort int64, bind []string) error {
-	open := func(port int64, conf func() *tls.Config) (*netio.Group, error) {
-		if port == 0 || len(bind) == 0 {
-			return nil, nil
+	for _, p := range []struct {
+		port int64
+		tls  func() *tls.Config
+	}{{port, nil}, {tlsPort, l.certs.ForClients}, {l.cfg.ProxyPort.Get(), nil}, {l.cfg.TLSProxyPort.Get(), l.certs.ForClients}} {
+		if p.port == 0 || len(bind) == 0 {
+			continue
 		}
-		return l.clients.ListenTCP(bind, int(port), int(l.cfg.TCPBacklog.Get()), conf)
-	}
-	plain, err := open(port, nil)
-	if err != nil {
-		return err
-	}
-	secure, err := open(tlsPort, l.certs.ForClients)
-	if err != nil {
-		if plain != nil {
-			plain.Close()
+		g, err := l.clients.ListenTCP(bind, int(p.port), int(l.cfg.TCPBacklog.Get()), p.tls)
+		if err != nil {
+			l.closeTCP()
+			return err
 		}
-		return err
+		l.groups = append(l.groups, g)
 	}
-	l.tcp, l.tls, l.port, l.tlsPort, l.bind = plain, secure, port, tlsPort, bind
+	l.port, l.tlsPort, l.bind = port, tlsPort, bind
 	return nil
 }
 
@@ -144,11 +139,10 @@ func (l *Listeners) Close() {
 }
 
 func (l *Listeners) closeTCP() {
-	for _, g := range []*netio.Group{l.tcp, l.tls} {
-		if g != nil {
-			g.Close()
-		}
+	for _, g := range l.groups {
+		g.Close()
 	}
+	l.groups = nil
 }
 
 // ListenAll listens on a port at all addresses of the directive bind. For port 0 it opens

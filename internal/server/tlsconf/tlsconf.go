@@ -59,7 +59,7 @@ var Directives = []string{"tls-port", "tls-cert-file", "tls-key-file", "tls-key-
 // enabled reports whether anything uses TLS.
 func (p *Provider) enabled() bool {
 	c := p.cfg
-	return c.TLSPort.Get() != 0 || c.TLSReplication.Get() || c.TLSCluster.Get()
+	return c.TLSPort.Get() != 0 || c.TLSProxyPort.Get() != 0 || c.TLSReplication.Get() || c.TLSCluster.Get()
 }
 
 // Reload reads the certificates again.

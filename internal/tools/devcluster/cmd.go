@@ -45,6 +45,7 @@ Directives after -- are passed to every node.`,
 	fs.IntVar(&o.Primaries, "primaries", 3, "`number` of primaries")
 	fs.IntVar(&o.Replicas, "replicas", 1, "`number` of replicas for each primary")
 	fs.IntVar(&o.Port, "port", 7000, "`port` of the first node; the others use the next ones")
+	fs.IntVar(&o.ProxyPort, "proxy-port", 0, "proxy `port` of the first node, for clients without cluster support; the others use the next ones (default: none)")
 	fs.IntVar(&o.DashboardPort, "dashboard-port", 0, "`port` of the dashboard (default: --port plus 1000, or any free port if that is taken)")
 	fs.StringVar(&o.Dir, "dir", "skein-data", "`directory` for the nodes' data and logs")
 	fs.BoolVar(&o.Fresh, "fresh", false, "first delete the data and logs of the nodes that skein up ran in --dir before")

@@ -10,9 +10,10 @@ const slots = model.SlotCount
 
 // place is one node's part in the plan.
 type place struct {
-	port    int
-	primary int // index of its primary; its own index for a primary
-	lo, hi  int // slots of a primary, both ends included
+	port      int
+	proxyPort int // 0: none
+	primary   int // index of its primary; its own index for a primary
+	lo, hi    int // slots of a primary, both ends included
 }
 
 // newPlan gives the primaries the lower ports and equal shares of the slots, and assigns
@@ -34,4 +35,19 @@ func newPlan(primaries, replicas, port int) ([]place, error) {
 		}
 	}
 	return plan, nil
+}
+
+// planProxyPorts gives the nodes proxy ports from first on, unless that is 0.
+func planProxyPorts(plan []place, first int) error {
+	if first == 0 {
+		return nil
+	}
+	overlaps := func(other int) bool { return first < other+len(plan) && other < first+len(plan) }
+	if first < 0 || first > 65536-len(plan) || overlaps(plan[0].port) || overlaps(plan[0].port+model.BusOffset) {
+		return fmt.Errorf("up: --proxy-port %d must begin a range of %d ports that the nodes do not use otherwise", first, len(plan))
+	}
+	for i := range plan {
+		plan[i].proxyPort = first + i
+	}
+	return nil
 }

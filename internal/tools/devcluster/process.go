@@ -74,6 +74,9 @@ func (c *Cluster) command(n *node) *exec.Cmd {
 		args = append(args, "--memory-reserve", strconv.FormatInt(c.share, 10))
 	}
 	args = append(args, c.opts.Args...)
+	if n.proxyPort != 0 {
+		args = append(args, "--proxy-port", strconv.Itoa(n.proxyPort))
+	}
 	args = append(args,
 		"--port", strconv.Itoa(n.port),
 		"--dir", n.dir,

@@ -37,6 +37,7 @@ type Options struct {
 	Primaries     int
 	Replicas      int      // for each primary
 	Port          int      // of the first node; the others use the next ones
+	ProxyPort     int      // likewise; 0: none
 	DashboardPort int      // 0: Port plus 1000, or any port if that is taken
 	Dir           string   // each node's data is in Dir/<port>
 	Fresh         bool     // delete what an earlier cluster left in Dir
@@ -85,6 +86,9 @@ func New(o Options, stdout io.Writer) (*Cluster, error) {
 		return nil, fmt.Errorf("up: --dashboard-port %d is not a port", port)
 	} else if slices.ContainsFunc(plan, func(p place) bool { return port == p.port || port == p.port+model.BusOffset }) {
 		return nil, fmt.Errorf("up: --dashboard-port %d is needed by a node", port)
+	}
+	if err := planProxyPorts(plan, o.ProxyPort); err != nil {
+		return nil, err
 	}
 	c.out.Interval = 0 // watch sets the pace
 	if c.out.Live() {
@@ -171,6 +175,9 @@ func (c *Cluster) prepare() error {
 				return fmt.Errorf("up: %w; another cluster may be running, or choose another --port", err)
 			}
 		}
+		if err := portFree(c.host, n.proxyPort); n.proxyPort != 0 && err != nil {
+			return fmt.Errorf("up: %w; choose another --proxy-port", err)
+		}
 		if err := c.checkDir(n.dir); err != nil {
 			return err
 		}
@@ -246,6 +253,9 @@ func (c *Cluster) bringUp(ctx context.Context) error {
 		flags += " -a <password>"
 	}
 	c.out.Linef("cluster is ready after %.1f s; connect with: redis-cli -c -p %d%s", time.Since(c.start).Seconds(), c.nodes[0].port, flags)
+	if port := c.opts.ProxyPort; port != 0 {
+		c.out.Linef("clients without cluster support can use any of the ports %d-%d", port, port+len(c.nodes)-1)
+	}
 	c.out.Linef("data and logs are in %s; Ctrl-C stops all nodes", c.opts.Dir)
 	return nil
 }

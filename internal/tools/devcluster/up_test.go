@@ -25,8 +25,8 @@ import (
 func TestPlan(t *testing.T) {
 	got, err := newPlan(3, 1, 7000)
 	want := []place{
-		{7000, 0, 0, 5460}, {7001, 1, 5461, 10921}, {7002, 2, 10922, 16383},
-		{7003, 0, 0, 0}, {7004, 1, 0, 0}, {7005, 2, 0, 0},
+		{7000, 0, 0, 0, 5460}, {7001, 0, 1, 5461, 10921}, {7002, 0, 2, 10922, 16383},
+		{7003, 0, 0, 0, 0}, {7004, 0, 1, 0, 0}, {7005, 0, 2, 0, 0},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("newPlan(3, 1, 7000) = %v, %v, want %v", got, err, want)
@@ -58,7 +58,7 @@ func TestParse(t *testing.T) {
 	var o Options
 	cmd := command(func(parsed Options, _ io.Writer) error { o = parsed; return nil })
 	cmd.SetArgs(strings.Fields("--primaries 5 --replicas 0 --port 9000 --dashboard-port 9100 --dir d --fresh --server x -- --maxmemory 1gb"))
-	want := Options{5, 0, 9000, 9100, "d", true, []string{"x"}, []string{"--maxmemory", "1gb"}}
+	want := Options{5, 0, 9000, 0, 9100, "d", true, []string{"x"}, []string{"--maxmemory", "1gb"}}
 	if err := cmd.Execute(); err != nil || !reflect.DeepEqual(o, want) {
 		t.Errorf("options = %+v, %v, want %+v", o, err, want)
 	}

@@ -1,0 +1,284 @@
+package proxy
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// request is a command of a client.
+type request struct {
+	spec *command.Spec
+	argv [][]byte
+}
+
+// call is a command, or a transaction, for the owner of one slot.
+type call struct {
+	request              // EXEC, for a transaction
+	before     []request // MULTI and the queued commands
+	slot       int
+	repeatable bool // it changes nothing
+	private    bool // it needs a link to itself, which the caller releases after an answer
+
+	state state
+	reply reply // when answered or declined
+	err   error // when unsent or unknown
+	link  *link // the last that it was given to
+}
+
+type state uint8
+
+const (
+	fresh    state = iota
+	underWay       // the link owns the call
+	unsent         // it has had no effect
+	declined       // likewise
+	answered       // from here on, the call is settled
+	failed         // it has had no effect, and the reply says why
+	unknown        // it may have run
+)
+
+func newCall(r request, slot int) *call {
+	return &call{request: r, slot: slot, repeatable: r.repeatable()}
+}
+
+func (r request) repeatable() bool {
+	return r.spec.Flags&(command.Write|command.MayReplicate|command.Admin) == 0 && r.spec.Group != command.Scripting
+}
+
+func (c *call) settled() bool { return c.state >= answered }
+
+func (c *call) fail(text string) { c.state, c.reply = failed, errorReply(text) }
+
+// result returns the reply of a settled call, or nil if its outcome is unknown.
+func (c *call) result() reply {
+	if c.state == unknown {
+		return nil
+	}
+	return c.reply
+}
+
+// read takes the call's replies from a link. The owner repeats a refusal for the rest of a transaction,
+// so only the last one matters.
+func (c *call) read(r *bufio.Reader) (err error) {
+	for range len(c.before) + 1 {
+		if c.reply, err = appendReply(c.reply[:0], r); err != nil {
+			return err
+		}
+	}
+	if c.state = answered; c.reply[0] == engine.Declined {
+		c.state = declined
+	}
+	return nil
+}
+
+// refusal returns the code of a declined call's reply, and the rest.
+func (c *call) refusal() (code, rest string) {
+	if c.state == declined {
+		code, rest, _ = strings.Cut(string(c.reply.text()), " ")
+	}
+	return code, rest
+}
+
+// why says what has kept a call from running.
+func (c *call) why() string {
+	switch code, rest := c.refusal(); {
+	case code == "MOVED" || code == "ASK" || code == "TRYAGAIN" || code == "READONLY":
+		return "the slot is moving to another node"
+	case code != "":
+		return rest
+	case c.link != nil:
+		return fmt.Sprintf("node %s: %v", c.link.key.node, c.err)
+	}
+	return "no reachable node serves it"
+}
+
+const (
+	maxHops  = 3       // redirections that are followed without a pause
+	maxCalls = 1024    // that a client sends at once
+	maxHeld  = 8 << 20 // bytes of replies that wait for an earlier one, beyond which no more are asked for
+)
+
+// settle sends calls until the first of them is settled. The others go along, and calls of one slot run in order.
+func (c *Client) settle(calls []*call) {
+	head := calls[0]
+	for hops := 0; !head.settled(); {
+		v := c.p.o.View()
+		code, rest := head.refusal()
+		switch {
+		case head.state == fresh || code == codeSkipped:
+		case code == "CROSSSLOT":
+			head.fail(errCrossSlot)
+			return
+		case code == "NOSCRIPT":
+			if !c.inlineScript(&head.request) {
+				head.fail(code + " " + rest)
+				return
+			}
+		case head.state == unsent && errors.As(head.err, new(refusedError)):
+			head.fail("ERR The proxy port cannot use " + head.why())
+			return
+		default:
+			if id, ok := model.ParseID(rest); ok && hops < maxHops && reachable(v.Node(id)) && c.blocked.Load().resume(head) {
+				hops++
+				c.redirect(head, id, code == "ASK")
+				continue
+			}
+			if hops = 0; !c.pause() {
+				head.fail(fmt.Sprintf("CLUSTERDOWN The command was not run, because slot %d was not served within proxy-timeout: %s", head.slot, head.why()))
+				return
+			}
+			v = c.p.o.View()
+		}
+		c.blocked.Load().resume(head)
+		c.sendAll(v, calls[:min(len(calls), maxCalls)])
+	}
+	if head.state == answered && !head.repeatable {
+		c.wrote(head.link.key.node, head.link.peer.Load().runID)
+	}
+}
+
+// do settles one call, and returns its result.
+func (c *Client) do(one *call) reply {
+	c.settle([]*call{one})
+	return one.result()
+}
+
+// redirect sends a call to the node that its owner has named. It goes alone, so nothing overtakes it.
+func (c *Client) redirect(head *call, to model.NodeID, asking bool) {
+	flags := ""
+	if asking {
+		flags = flagAsking
+	}
+	l := c.linkFor(to, head)
+	l.do(flags, head)
+	c.sent(l, head)
+}
+
+// sendAll sends the calls that are not settled to the owners of their slots, and waits for the outcome.
+func (c *Client) sendAll(v *model.View, calls []*call) {
+	groups, held := c.groups[:0], 0
+	for _, one := range calls {
+		if one.settled() {
+			held += len(one.reply)
+		}
+	}
+	if held > maxHeld {
+		calls = calls[:1]
+	}
+	for _, one := range calls {
+		if one.state == unknown {
+			break // the connection ends there
+		}
+		if one.settled() {
+			continue
+		}
+		n := v.Owner(one.slot)
+		if one.spec.Flags&command.MayReplicate != 0 && one != calls[0] && (len(groups) != 1 || n != v.Owner(calls[0].slot)) {
+			break // it may publish, which must not overtake writes on other nodes
+		}
+		if !reachable(n) {
+			one.state, one.link, one.err = unsent, nil, nil
+			break
+		}
+		i := 0
+		for i < len(groups) && groups[i].link.key.node != n.ID {
+			i++
+		}
+		if i == cap(groups) {
+			groups = append(groups, group{})[:i]
+		}
+		if i == len(groups) {
+			groups = groups[:i+1]
+			groups[i] = group{link: c.linkFor(n.ID, one), calls: groups[i].calls[:0], done: &c.replied}
+		}
+		one.state = underWay
+		groups[i].calls = append(groups[i].calls, one)
+	}
+	for i := range groups {
+		groups[i].link.send(&groups[i])
+	}
+	c.replied.Wait()
+	for i := range groups {
+		c.sent(groups[i].link, groups[i].calls[0])
+		clear(groups[i].calls)
+	}
+	c.groups = groups
+}
+
+func (c *Client) linkFor(node model.NodeID, one *call) *link {
+	if !one.private {
+		return c.p.link(linkKey{node, c.identity, c.lane})
+	}
+	l := c.p.link(linkKey{node, c.identity, privateLane})
+	c.blocked.Load().enter(l)
+	return l
+}
+
+// sent follows each use of linkFor.
+func (c *Client) sent(l *link, one *call) {
+	if !one.private {
+		return
+	}
+	c.blocked.Load().leave(l)
+	if c.blocked.Load() != nil && one.state == declined && time.Since(c.paused) > time.Second {
+		c.troubled = time.Time{} // the command has been blocking at its owner
+	}
+	switch code, _ := one.refusal(); {
+	case code == "UNBLOCKED": // the owner is about to close the link
+		l.close(errFailed)
+	case one.state != answered:
+		c.p.release(l)
+	}
+}
+
+// pause waits before another attempt, and returns false if there is to be none. The command of a client
+// that has left is not sent again: it could overwrite what the client writes on its next connection.
+func (c *Client) pause() bool {
+	if c.paused = time.Now(); c.troubled.IsZero() {
+		c.troubled = c.paused
+	}
+	waited := c.paused.Sub(c.troubled)
+	if waited > c.p.timeout() {
+		return false
+	}
+	time.Sleep(min(time.Millisecond+waited/2, 25*time.Millisecond))
+	if b := c.blocked.Load(); b != nil {
+		return b.ctx.Err() == nil
+	}
+	if c.p.ctx.Err() != nil || c.conn.Gone() {
+		c.CloseAfterReply()
+		return false
+	}
+	return true
+}
+
+// inlineScript turns EVALSHA into EVAL, if any node has the script. A client expects a script to be known
+// once it has run it, whichever shard that was on.
+func (c *Client) inlineScript(r *request) bool {
+	inline := c.p.policies[r.spec.ID].inline
+	if inline == "" {
+		return false
+	}
+	for _, found := range c.askNodes(c.p.request("script", "show", string(bytes.ToLower(r.argv[1])))) {
+		if !found.failed() {
+			eval := c.p.request(inline, string(found.text()))
+			*r = request{eval.spec, append(eval.argv, r.argv[2:]...)}
+			return true
+		}
+	}
+	return false
+}
+
+// request returns a command of the proxy's own.
+func (p *Proxy) request(args ...string) request {
+	argv := words(args...)
+	return request{p.o.Engine.Table.Written(argv), argv}
+}

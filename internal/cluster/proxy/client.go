@@ -1,0 +1,299 @@
+package proxy
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/pubsub"
+)
+
+// Conn is a client's connection.
+type Conn interface {
+	engine.Conn
+	// Gone reports whether the client has closed its side. It is called during Feed.
+	Gone() bool
+}
+
+// Client is a session at the proxy port. The connection calls it in place of the session.
+type Client struct {
+	*engine.Session
+	p    *Proxy
+	conn Conn
+	lane int
+	identity
+
+	// For the pipeline that is under way.
+	calls    []call
+	remote   []*call
+	groups   []group
+	replied  sync.WaitGroup
+	troubled time.Time // when it first had to wait for a shard
+	paused   time.Time // when it last did
+
+	tx       transaction
+	written  written
+	feeds    *feeds // nil until needed
+	monitors atomic.Bool
+	blocked  atomic.Pointer[blocked]
+}
+
+// Serve makes a new session a client of the proxy port.
+func (p *Proxy) Serve(s *engine.Session, conn Conn) *Client {
+	p.start()
+	c := &Client{Session: s, p: p, conn: conn, lane: int(s.ID) % p.lanes}
+	s.SetDispatcher(c, engine.DispatchOptions{})
+	s.Subscriber().SetRole(pubsub.Proxied)
+	return c
+}
+
+func (p *Proxy) start() {
+	p.started.Do(func() {
+		p.policies = newPolicies(p.o.Engine.Table)
+		p.spawn(p.supervise)
+	})
+}
+
+// Close ends the session.
+func (c *Client) Close() {
+	c.abandonBlocked()
+	c.endTransaction()
+	c.closeFeeds()
+	c.Session.Close()
+}
+
+// OneShard implements engine.Dispatcher.
+func (c *Client) OneShard() bool { return c.p.oneShard() }
+
+// Dispatch implements engine.Dispatcher.
+func (c *Client) Dispatch(b engine.Batch) (i int) {
+	for i < b.Len() && !b.Stopped() {
+		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch()}, time.Time{}
+		if next := c.pipeline(b, i); next > i || b.Stopped() {
+			i = next
+		} else {
+			c.single(b, i)
+			i++
+		}
+	}
+	if !c.Parked() {
+		c.noteLocalWrites(b)
+	}
+	return i
+}
+
+// Commands without one slot.
+const (
+	noSlot   = -1
+	manySlot = -2
+)
+
+// slotOf returns the slot of a command's keys.
+func (c *Client) slotOf(r request) int {
+	slot := noSlot
+	r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) { slot = join(slot, int(hashslot.Slot(r.argv[arg]))) })
+	return slot
+}
+
+func join(a, b int) int {
+	switch {
+	case a == noSlot || a == b:
+		return b
+	case b == noSlot:
+		return a
+	}
+	return manySlot
+}
+
+// plainSlot returns the slot of command i if the command only needs to get there, and otherwise a negative number.
+func (c *Client) plainSlot(b engine.Batch, i int) int {
+	spec, argv := b.Command(i)
+	if spec == nil {
+		return noSlot
+	}
+	if p := &c.p.policies[spec.ID]; p.local || p.run != nil || p.refuse != "" || spec.Flags&command.Blocking != 0 {
+		return noSlot
+	}
+	if slot, ok := b.OnlyKey(i); ok {
+		return slot
+	}
+	if !spec.ArityOK(len(argv)) {
+		return noSlot
+	}
+	return c.slotOf(request{spec, argv})
+}
+
+// pipeline runs the plain commands from an index on, and returns the index of the next. Those for other
+// nodes are sent together. One view decides which these are, so the commands of a slot all take the same way.
+func (c *Client) pipeline(b engine.Batch, from int) int {
+	if c.tx.open {
+		return from
+	}
+	v := c.p.o.View()
+	var room [128]int32
+	at := room[:0] // the index of each call
+	end, local := from, false
+	for ; end < b.Len(); end++ {
+		slot := c.plainSlot(b, end)
+		if slot < 0 {
+			break
+		}
+		if int(v.Owners[slot]) == v.Me {
+			local = true
+			continue
+		}
+		spec, argv := b.Command(end)
+		if local && spec.Flags&command.MayReplicate != 0 || !b.Valid(end) { // it may publish, so it waits for earlier writes
+			break
+		}
+		if len(at) == len(c.calls) {
+			c.calls = append(c.calls, call{})
+		}
+		one := &c.calls[len(at)]
+		one.request, one.slot, one.state = request{spec, argv}, slot, fresh
+		one.repeatable, at = one.request.repeatable(), append(at, int32(end))
+	}
+	c.remote = c.remote[:0]
+	for n := range at {
+		c.remote = append(c.remote, &c.calls[n])
+	}
+	i := from
+	for n, one := range c.remote {
+		if i = c.runHere(b, i, int(at[n])); i == from && from > 0 {
+			b.Flush()
+		}
+		if b.Stopped() {
+			return i
+		}
+		if !one.settled() {
+			b.BeforeWait()
+		}
+		c.settle(c.remote[n:])
+		c.answer(one.spec, one.result())
+		if one.argv = nil; cap(one.reply) > keepBuffer/len(c.calls) {
+			one.reply = nil
+		}
+		i++
+	}
+	return c.runHere(b, i, end)
+}
+
+// runHere runs plain commands on this node, and forwards those that it declines.
+func (c *Client) runHere(b engine.Batch, i, end int) int {
+	for why := ""; i < end && !b.Stopped(); c.awaitReader() {
+		if i, why = b.Try(i, end, false); why != "" {
+			if b.Flush(); b.Stopped() {
+				break
+			}
+			spec, argv := b.Command(i)
+			c.answer(spec, c.do(newCall(request{spec, argv}, c.plainSlot(b, i))))
+			i++
+		}
+	}
+	return i
+}
+
+// single runs a command that is not plain. All earlier commands have ended.
+func (c *Client) single(b engine.Batch, i int) {
+	if !b.Admit(i) {
+		c.tx.spoiled = c.tx.open
+		return
+	}
+	spec, argv := b.Command(i)
+	r, p := request{spec, argv}, &c.p.policies[spec.ID]
+	switch {
+	case p.refuse != "":
+		c.tx.spoiled = c.tx.open
+		c.answer(spec, errorReply(p.refuse))
+	case c.tx.open && p.step == queues:
+		c.answer(spec, c.enqueue(r))
+	case p.local && p.run == nil:
+		if b.Run(i); p.resets {
+			c.endTransaction()
+			c.closeFeeds()
+		}
+		if p.listens && !b.Stopped() {
+			c.updateFeeds(r)
+		}
+	default:
+		if c.noteLocalWrites(b) {
+			b.Flush()
+		}
+		if b.Stopped() {
+			return
+		}
+		if spec.Flags&command.Blocking != 0 {
+			c.block(r)
+			b.Suspend()
+		} else {
+			c.answer(spec, c.execute(r))
+		}
+	}
+}
+
+// execute runs any command that does not change the connection's session, over links. It does not block.
+func (c *Client) execute(r request) reply {
+	p := &c.p.policies[r.spec.ID]
+	if p.run != nil {
+		return p.run(c, r)
+	}
+	switch slot := c.slotOf(r); {
+	case slot == noSlot:
+		return c.atHome(r)
+	case slot != manySlot:
+		return c.do(newCall(r, slot))
+	case c.p.o.View().SoleOwner() != nil:
+		if whole := newCall(r, 0); c.do(whole) == nil || !whole.crossed() {
+			return whole.result()
+		}
+	}
+	if p.split != nil {
+		return c.split(r)
+	}
+	return errorReply(errCrossSlot)
+}
+
+// crossed reports whether a call has failed because its keys are in several slots.
+func (c *call) crossed() bool { return c.state == failed && string(c.reply.text()) == errCrossSlot }
+
+// atHome runs a command at the primary of this node's shard.
+func (c *Client) atHome(r request) reply { return c.do(newCall(r, homeSlot(c.p.o.View()))) }
+
+// answer gives the client a reply. If there is none, it closes the connection after the earlier ones.
+func (c *Client) answer(spec *command.Spec, r reply) {
+	if r == nil {
+		c.CloseAfterReply()
+	} else {
+		c.Answer(spec, r)
+		c.awaitReader()
+	}
+}
+
+// maxUnread is how many bytes of replies may wait for a client before its commands do.
+const maxUnread = 32 << 20
+
+// awaitReader waits while the client is far behind with reading, and closes it if it has stopped.
+func (c *Client) awaitReader() {
+	for last, since := 0, (time.Time{}); ; time.Sleep(5 * time.Millisecond) {
+		unread := c.conn.OutputPending()
+		if unread <= maxUnread {
+			return
+		}
+		if unread != last {
+			last, since = unread, time.Now()
+		}
+		// Gone also reads ahead, for a client that sends its whole pipeline before it reads.
+		if gone := c.conn.Gone(); c.p.ctx.Err() != nil || time.Since(since) > c.p.timeout() || gone && time.Since(since) > time.Second {
+			c.Kill()
+			return
+		}
+	}
+}
+
+func (c *Client) sharedLink(node model.NodeID) *link {
+	return c.p.link(linkKey{node, c.identity, c.lane})
+}

@@ -1,0 +1,228 @@
+package proxy
+
+import (
+	"bufio"
+	"context"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/pubsub"
+)
+
+// feeds bring a client what stays within a shard: keyspace events, shard messages and the lines of MONITOR.
+// Each is a connection to a primary. If one fails, or a needed primary has none, the client may have missed
+// something. It is then closed, which is how a standalone server's clients learn of such a gap.
+type feeds struct {
+	c      *Client
+	ctx    context.Context
+	cancel context.CancelFunc
+	conns  map[model.NodeID]*feed
+
+	mu         sync.Mutex     // for check; a leaf
+	nodes      []model.NodeID // that have a subscription
+	everywhere bool           // each primary with slots must have one
+	checked    *model.View
+}
+
+type feed struct {
+	conn      net.Conn
+	close     context.CancelFunc
+	has       map[subscription]bool
+	asked     atomic.Int32 // commands without a reply
+	confirmed chan struct{}
+}
+
+type subscription struct {
+	kind pubsub.Kind
+	name string
+}
+
+// monitoring stands for MONITOR among a client's subscriptions.
+var monitoring = subscription{kind: pubsub.Shard + 1}
+
+// mayBeEvent reports whether a channel or pattern can match the channel of a keyspace event.
+func mayBeEvent(name string, pattern bool) bool {
+	wild := strings.IndexAny(name, `*?[\`)
+	return slices.ContainsFunc([]string{"__keyspace@", "__keyevent@", "__subkey"}, func(prefix string) bool {
+		return strings.HasPrefix(name, prefix) || pattern && wild >= 0 && strings.HasPrefix(prefix, name[:wild])
+	})
+}
+
+// Listens reports whether the client is exempt from the idle timeout.
+func (c *Client) Listens() bool { return c.monitors.Load() }
+
+func (c *Client) monitor(r request) reply {
+	c.monitors.Store(true)
+	c.HoldPushes()
+	c.updateFeeds(r)
+	return okReply()
+}
+
+// updateFeeds makes the feeds match the subscriptions, after a command that may have changed these. The
+// client gets that command's reply afterwards, and so misses nothing that happens later.
+func (c *Client) updateFeeds(r request) {
+	if c.feeds == nil && !c.monitors.Load() && !r.spec.HasKeys() && !slices.ContainsFunc(r.argv[1:], func(name []byte) bool { return mayBeEvent(string(name), true) }) {
+		return
+	}
+	var wanted []subscription
+	if c.monitors.Load() {
+		wanted = append(wanted, monitoring)
+	}
+	c.Subscriber().Each(func(kind pubsub.Kind, name string) {
+		if kind == pubsub.Shard || mayBeEvent(name, kind == pubsub.Pattern) {
+			wanted = append(wanted, subscription{kind, name})
+		}
+	})
+	if wanted == nil {
+		c.closeFeeds()
+		return
+	}
+	if c.feeds == nil {
+		c.feeds = &feeds{c: c, conns: map[model.NodeID]*feed{}}
+		c.feeds.ctx, c.feeds.cancel = context.WithCancel(c.p.ctx)
+		c.p.mu.Lock()
+		c.p.feeds[c.feeds] = struct{}{}
+		c.p.mu.Unlock()
+	}
+	for !c.feeds.update(wanted) {
+		if !c.pause() {
+			c.Kill()
+			return
+		}
+	}
+}
+
+func (c *Client) closeFeeds() {
+	if c.monitors.Store(false); c.feeds != nil {
+		c.feeds.cancel()
+		c.p.mu.Lock()
+		delete(c.p.feeds, c.feeds)
+		c.p.mu.Unlock()
+		c.feeds = nil
+	}
+}
+
+// update subscribes and unsubscribes at the primaries, and reports whether all have confirmed.
+func (f *feeds) update(wanted []subscription) bool {
+	v := f.c.p.o.View()
+	f.check(v)
+	var nodes []model.NodeID
+	for _, n := range v.Nodes {
+		want := map[subscription]bool{}
+		for _, s := range wanted {
+			if hasSlots(n) && (s.kind != pubsub.Shard || n.Slots.Has(int(hashslot.Slot([]byte(s.name))))) {
+				want[s] = true
+			}
+		}
+		if len(want) > 0 {
+			if nodes = append(nodes, n.ID); !reachable(n) || !f.connect(n.ID) || !f.change(f.conns[n.ID], want) {
+				return false
+			}
+		} else if one := f.conns[n.ID]; one != nil {
+			one.close()
+			delete(f.conns, n.ID)
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.nodes, f.checked = nodes, nil
+	f.everywhere = slices.ContainsFunc(wanted, func(s subscription) bool { return s.kind != pubsub.Shard })
+	return v.State == model.StateOK
+}
+
+func (f *feeds) connect(node model.NodeID) bool {
+	if f.conns[node] != nil {
+		return true
+	}
+	ctx, cancel := context.WithCancel(f.ctx)
+	conn, _, err := f.c.p.connect(ctx, linkKey{node, identity{user: f.c.user, db: f.c.db, resp3: true}, feedLane})
+	if err != nil {
+		cancel()
+		return false
+	}
+	one := &feed{conn: conn, close: cancel, has: map[subscription]bool{}, confirmed: make(chan struct{}, 1)}
+	f.conns[node] = one
+	f.c.p.spawn(func() {
+		if f.relay(ctx, one); ctx.Err() == nil {
+			f.c.Kill()
+			f.cancel()
+		}
+	})
+	return true
+}
+
+func (f *feeds) change(one *feed, want map[subscription]bool) bool {
+	var requests []byte
+	var n int32
+	for s := range one.has {
+		if !want[s] {
+			requests, n = f.c.p.appendRequest(requests, words([]string{"unsubscribe", "punsubscribe", "sunsubscribe"}[s.kind], s.name)), n+1
+		}
+	}
+	for s := range want {
+		if !one.has[s] && s == monitoring {
+			requests, n = f.c.p.appendRequest(requests, words("monitor")), n+1
+		} else if !one.has[s] {
+			requests, n = f.c.p.appendRequest(requests, words([]string{"subscribe", "psubscribe", "ssubscribe"}[s.kind], s.name)), n+1
+		}
+	}
+	if one.has = want; n == 0 {
+		return true
+	}
+	defer time.AfterFunc(f.c.p.timeout(), func() { one.conn.Close() }).Stop()
+	one.asked.Add(n)
+	one.conn.Write(requests) // if it fails, so does relay
+	select {
+	case <-one.confirmed:
+		return true
+	case <-f.ctx.Done():
+		return false
+	}
+}
+
+// relay passes on what a feed brings, until it fails or loses a subscription.
+func (f *feeds) relay(ctx context.Context, one *feed) {
+	for in := bufio.NewReader(one.conn); ; {
+		r, err := appendReply(nil, in)
+		if err != nil || r.failed() || r[0] == engine.Declined || ctx.Err() != nil {
+			return
+		}
+		e, kind := r.elems(), -1
+		if len(e) >= 3 {
+			kind = slices.Index([]string{"message", "pmessage", "smessage"}, string(e[0].text()))
+		}
+		if kind >= 0 {
+			f.c.Subscriber().Relay(pubsub.Kind(kind), e[1].text(), e[len(e)-2].text(), e[len(e)-1].text())
+		} else if r[0] == byte(resp.SimpleString) && string(r.text()) != "OK" {
+			f.c.Push(r)
+		} else if left := one.asked.Add(-1); left < 0 {
+			return
+		} else if left == 0 {
+			one.confirmed <- struct{}{}
+		}
+	}
+}
+
+// check closes the client if the primaries are no longer those of its feeds.
+func (f *feeds) check(v *model.View) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.checked == v {
+		return
+	}
+	f.checked = v
+	for _, n := range v.Nodes {
+		fed := slices.Contains(f.nodes, n.ID)
+		if fed && !(reachable(n) && n.Flags.Has(model.FlagPrimary)) || !fed && f.everywhere && hasSlots(n) {
+			f.c.Kill()
+		}
+	}
+}

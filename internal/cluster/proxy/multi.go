@@ -1,0 +1,267 @@
+package proxy
+
+import (
+	"net"
+	"slices"
+
+	"github.com/skeindb/skein/internal/command"
+)
+
+// step is what a command does to a transaction.
+type step uint8
+
+const (
+	queues step = iota
+	begins
+	commits
+	watches
+	bypasses // it runs at once
+)
+
+// transaction is what a client has queued and watches. The owner sees the queue only at EXEC.
+type transaction struct {
+	open    bool
+	spoiled bool // a command was refused while queueing
+	queue   []request
+	bytes   int64
+
+	watcher *link // private; nil without WATCH
+	watched int   // the slot
+	changed bool  // the watches were lost, so EXEC fails as if a key had changed
+}
+
+const errSplitMulti = errCrossSlot + ". If the transaction is only a batch, set proxy-split-multi"
+
+func (c *Client) multi(request) reply {
+	if c.tx.open {
+		return errorReply("ERR MULTI calls can not be nested")
+	}
+	c.tx.open = true
+	return okReply()
+}
+
+func (c *Client) discard(request) reply {
+	if !c.tx.open {
+		return errorReply("ERR DISCARD without MULTI")
+	}
+	c.endTransaction()
+	return okReply()
+}
+
+func (c *Client) unwatch(request) reply {
+	c.endTransaction()
+	return okReply()
+}
+
+// endTransaction drops the queue and the watches.
+func (c *Client) endTransaction() {
+	if l := c.tx.watcher; l != nil {
+		c.p.spawn(func() {
+			unwatch := newCall(c.p.request("unwatch"), noSlot)
+			if l.do("", unwatch); unwatch.state != answered || unwatch.reply.failed() {
+				l.close(net.ErrClosed)
+			}
+			c.p.release(l)
+		})
+	}
+	c.tx = transaction{}
+}
+
+func (c *Client) enqueue(r request) reply {
+	if p := &c.p.policies[r.spec.ID]; r.spec.Flags&command.NoMulti != 0 {
+		c.tx.spoiled = true
+		return errorReply("ERR Command not allowed inside a transaction")
+	} else if p.local && !p.stateless {
+		c.tx.spoiled = true
+		return errorReply(errNotHere + r.spec.String() + " inside a transaction")
+	}
+	const perArgument = 48
+	for _, arg := range r.argv {
+		c.tx.bytes += int64(len(arg) + perArgument)
+	}
+	if c.tx.bytes > c.p.o.Config.ClientQueryBufferLimit.Get() {
+		return nil
+	}
+	c.tx.queue = append(c.tx.queue, request{r.spec, cloneArgs(r.argv)})
+	return reply("+QUEUED\r\n")
+}
+
+func (c *Client) watch(r request) reply {
+	t, slot := &c.tx, c.slotOf(r)
+	if t.watcher != nil {
+		slot = join(slot, t.watched)
+	}
+	one := newCall(r, max(slot, 0))
+	switch {
+	case t.open:
+		return errorReply("ERR WATCH inside MULTI is not allowed")
+	case slot == manySlot && !c.OneShard():
+		return errorReply(errCrossSlot)
+	case t.watcher == nil:
+		one.private = true
+		if c.do(one); one.state == answered {
+			t.watcher, t.watched = one.link, slot
+		}
+		return one.result()
+	}
+	if t.watched = slot; !c.onWatcher(one) || one.state != answered {
+		t.changed = true
+		return okReply()
+	}
+	return one.reply
+}
+
+// onWatcher sends a call on the link that has the watches, unless they have lost their meaning.
+func (c *Client) onWatcher(one *call) (sent bool) {
+	l := c.tx.watcher
+	owner := c.p.o.View().Owner(one.slot)
+	if c.tx.changed || owner == nil || l.key != (linkKey{owner.ID, c.identity, privateLane}) {
+		return false
+	}
+	l.do("", one)
+	return true
+}
+
+func (c *Client) exec(request) reply {
+	t := &c.tx
+	if !t.open {
+		return errorReply("ERR EXEC without MULTI")
+	}
+	defer c.endTransaction()
+	if t.spoiled {
+		return errorReply("EXECABORT Transaction discarded because of previous errors.")
+	}
+	slot, selects := noSlot, false
+	if t.watcher != nil {
+		slot = t.watched
+	}
+	for _, r := range t.queue {
+		slot, selects = join(slot, c.needs(r)), selects || c.p.policies[r.spec.ID].selects
+	}
+	c.inlineScripts(t.queue)
+	if slot != manySlot || c.OneShard() {
+		if whole := c.execWhole(slot, selects); !whole.crossed() {
+			return whole.result()
+		}
+	}
+	switch {
+	case t.watcher != nil || selects:
+		return errorReply(errCrossSlot)
+	case !c.p.o.Config.ProxySplitMulti.Get():
+		return errorReply(errSplitMulti)
+	}
+	return c.execSplit(t.queue)
+}
+
+// needs returns the slot that a queued command needs.
+func (c *Client) needs(r request) int {
+	if c.p.policies[r.spec.ID].wide {
+		return manySlot
+	}
+	return c.slotOf(r)
+}
+
+// inlineScripts replaces the hashes of the scripts that their shard lacks. Within a transaction, the owner
+// cannot decline a single command.
+func (c *Client) inlineScripts(queue []request) {
+	type script struct {
+		hash string
+		slot int
+	}
+	present := map[script]bool{}
+	for i, r := range queue {
+		if c.p.policies[r.spec.ID].inline == "" {
+			continue
+		}
+		if s := (script{string(r.argv[1]), max(c.slotOf(r), 0)}); !present[s] {
+			exists := newCall(c.p.request("script", "exists", s.hash), s.slot)
+			exists.repeatable, present[s] = true, true
+			if e := c.do(exists).elems(); len(e) == 1 && e[0].int() == 0 {
+				c.inlineScript(&queue[i])
+			}
+		}
+	}
+}
+
+func (c *Client) newTransaction(slot int, queue ...request) *call {
+	return &call{request: c.p.request("exec"), before: append([]request{c.p.request("multi")}, queue...), slot: slot}
+}
+
+// execWhole runs the transaction on one node, and returns the settled call.
+func (c *Client) execWhole(slot int, selects bool) *call {
+	t := &c.tx
+	if slot < 0 {
+		slot = homeSlot(c.p.o.View())
+	}
+	whole := c.newTransaction(slot, t.queue...)
+	whole.private = selects || t.watcher != nil
+	if t.watcher != nil && (!c.onWatcher(whole) || !whole.settled()) {
+		if code, _ := whole.refusal(); code == "CROSSSLOT" {
+			whole.fail(errCrossSlot)
+		} else {
+			whole.state, whole.reply = failed, c.nullArray()
+		}
+	}
+	if c.do(whole); whole.state != answered || !whole.private {
+		return whole
+	}
+	if selects || whole.reply.failed() {
+		whole.link.close(net.ErrClosed)
+		for i, e := range whole.reply.elems() {
+			if i < len(t.queue) && c.p.policies[t.queue[i].spec.ID].selects && !e.failed() {
+				db, _ := command.ParseInt(t.queue[i].argv[1])
+				if db >= int64(c.p.o.Engine.Store.MaxDBs()) {
+					c.CloseAfterReply()
+					break
+				}
+				c.p.o.Engine.Store.Reach(int(db))
+				c.SelectDB(int(db))
+			}
+		}
+	}
+	c.p.release(whole.link)
+	t.watcher = nil
+	return whole
+}
+
+// execSplit runs a transaction in pieces. Neighbouring commands that have one slot each make one transaction
+// for each slot. Any other command runs by itself, after all earlier ones.
+func (c *Client) execSplit(queue []request) reply {
+	if slices.ContainsFunc(queue, func(r request) bool { return c.slotOf(r) == manySlot && c.p.policies[r.spec.ID].split == nil }) {
+		return errorReply(errCrossSlot)
+	}
+	var results []reply
+	for len(results) < len(queue) {
+		var parts []*call
+		var order []place
+		partOf := map[int]int{}
+		for _, r := range queue[len(results):] {
+			slot := c.needs(r)
+			if slot < 0 || len(parts) > 0 && r.spec.Flags&command.MayReplicate != 0 {
+				break
+			}
+			n, ok := partOf[slot]
+			if !ok {
+				n, partOf[slot] = len(parts), len(parts)
+				parts = append(parts, c.newTransaction(slot))
+			}
+			order = append(order, place{n, len(parts[n].before) - 1})
+			parts[n].before = append(parts[n].before, r)
+		}
+		var piece reply
+		if len(parts) == 0 {
+			if one := c.execute(queue[len(results)]); one != nil {
+				piece = arrayReply(one)
+			}
+		} else if failure, ok := c.settleAll(parts); ok {
+			piece = mergeValues(parts, order)
+		} else if len(results) == 0 {
+			return failure
+		}
+		if piece == nil || c.Closing() {
+			return nil
+		}
+		results = append(results, piece.elems()...)
+	}
+	return arrayReply(results...)
+}

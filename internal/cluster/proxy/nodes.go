@@ -1,0 +1,202 @@
+package proxy
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
+)
+
+// Scripts, subscribers and settings belong to nodes, replicas too, and not to slots.
+
+// patience is how long a count waits for a node that hangs, and is not suspected yet.
+const patience = time.Second
+
+// askNodes returns the replies of the nodes that answer soon.
+func (c *Client) askNodes(r request) []reply {
+	return c.askSome(r, patience, func(*model.NodeView) bool { return true })
+}
+
+func (c *Client) askSome(r request, limit time.Duration, which func(*model.NodeView) bool) (replies []reply) {
+	r.argv = cloneArgs(r.argv) // a call may outlast the command
+	nodes, lane := c.p.o.View().Nodes, c.lane
+	if r.spec.Group == command.Scripting && r.spec.Flags&command.AllowBusy != 0 {
+		lane = privateLane // the shared link may be waiting for the script
+	}
+	results, asked := make(chan *call, len(nodes)), 0
+	for _, n := range nodes {
+		if !reachable(n) || !which(n) {
+			continue
+		}
+		l, one := c.p.link(linkKey{n.ID, c.identity, lane}), newCall(r, noSlot)
+		if l.stalled.Load() && limit == patience && lane >= 0 {
+			continue
+		}
+		asked++
+		c.p.spawn(func() {
+			if l.do("", one); lane == privateLane {
+				c.p.release(l)
+			}
+			results <- one
+		})
+	}
+	for late := time.After(limit); asked > 0; asked-- {
+		select {
+		case one := <-results:
+			if one.state == answered {
+				replies = append(replies, one.reply)
+			}
+		case <-late:
+			return replies
+		}
+	}
+	return replies
+}
+
+// onAllNodes runs a command on all shards, and on the replicas that answer.
+func (c *Client) onAllNodes(r request) reply {
+	result := c.onAllShards(r)
+	if result != nil && !result.failed() {
+		c.askSome(r, patience, func(n *model.NodeView) bool { return n.Flags.Has(model.FlagReplica) })
+	}
+	return result
+}
+
+// onAnyNode succeeds if the command does on some node.
+func (c *Client) onAnyNode(r request) reply {
+	replies := c.askSome(r, c.p.timeout(), func(*model.NodeView) bool { return true })
+	slices.SortFunc(replies, func(a, b reply) int { return bytes.Compare(a, b) }) // UNKILLABLE tells more than NOTBUSY
+	return pick(replies, false, errorReply("CLUSTERDOWN No node has answered"))
+}
+
+// scriptExists counts a script that any node has, because inlineScript finds it there.
+func (c *Client) scriptExists(r request) reply {
+	found := slices.Repeat([]reply{intReply(0)}, len(r.argv)-2)
+	for _, one := range c.askNodes(r) {
+		for i, e := range one.elems() {
+			if i < len(found) && e.int() != 0 {
+				found[i] = e
+			}
+		}
+	}
+	return arrayReply(found...)
+}
+
+// configSet sets notify-keyspace-events everywhere, because applications set it for themselves. Other
+// directives may have to differ between nodes.
+func (c *Client) configSet(r request) reply {
+	if len(r.argv) == 4 && command.Word(r.argv[2], "notify-keyspace-events") {
+		return c.onAllNodes(r)
+	}
+	return c.atHome(r)
+}
+
+// publish sends a message from this node, and counts the subscribers of all nodes. It counts first,
+// because a subscriber may leave as soon as it has the message.
+func (c *Client) publish(r request) reply {
+	var others int64
+	me := c.p.o.View().Myself().ID
+	for _, n := range c.askSome(c.p.request("cluster", "forward", "listeners", string(r.argv[1])), patience, func(n *model.NodeView) bool { return n.ID != me }) {
+		others += n.int()
+	}
+	one := newCall(r, noSlot)
+	switch c.sharedLink(me).do("", one); {
+	case !one.settled():
+		return errorReply("ERR The message was not published: " + one.why())
+	case one.state == unknown || one.reply.failed():
+		return one.result()
+	}
+	return intReply(one.reply.int() + others)
+}
+
+func (c *Client) channels(r request) reply {
+	replies := c.askNodes(r)
+	if first := pick(replies, true, okReply()); first.failed() {
+		return first
+	}
+	return arrayReply(union(replies)...)
+}
+
+func (c *Client) numPat(request) reply {
+	return intReply(int64(len(union(c.askNodes(c.p.request("cluster", "forward", "patterns"))))))
+}
+
+// digest stands for a pattern, which the user may count but not see.
+func digest(pattern string) []byte {
+	sum := sha256.Sum256([]byte(pattern))
+	return sum[:16]
+}
+
+func (c *Client) numSub(r request) reply {
+	counts := make([]int64, len(r.argv)-2)
+	for _, one := range c.askNodes(r) {
+		if e := one.elems(); len(e) == 2*len(counts) {
+			for i := range counts {
+				counts[i] += e[2*i+1].int()
+			}
+		}
+	}
+	var pairs []reply
+	for i, n := range counts {
+		pairs = append(pairs, resp.AppendBulk(nil, r.argv[2+i]), intReply(n))
+	}
+	return arrayReply(pairs...)
+}
+
+// info returns the INFO of the primary of this node's shard, in standalone mode, with the keys of all shards.
+func (c *Client) info(r request) reply {
+	home := c.atHome(r)
+	if home.failed() {
+		return home
+	}
+	var text []byte
+	inKeyspace := false
+	for line := range bytes.Lines(bytes.TrimPrefix(home.text(), []byte("txt:"))) {
+		switch string(line) {
+		case "redis_mode:cluster\r\n", "server_mode:cluster\r\n":
+			line = bytes.Replace(line, []byte("cluster"), []byte("standalone"), 1)
+		case "cluster_enabled:1\r\n":
+			line = []byte("cluster_enabled:0\r\n")
+		case "# Keyspace\r\n":
+			if inKeyspace = c.p.o.View().SoleOwner() == nil; inKeyspace {
+				text = c.appendKeyspace(append(text, line...))
+			}
+		case "\r\n":
+			inKeyspace = false
+		}
+		if !inKeyspace {
+			text = append(text, line...)
+		}
+	}
+	w := resp.Writer{Proto: 2}
+	if c.resp3 {
+		w.Proto = 3
+	}
+	w.VerbatimBytes("txt", text)
+	return w.Buf
+}
+
+func (c *Client) appendKeyspace(dst []byte) []byte {
+	type count struct{ keys, expires, ttl float64 }
+	sums := map[int]count{}
+	for _, one := range c.askSome(c.p.request("info", "keyspace"), patience, hasSlots) {
+		for line := range bytes.Lines(one.text()) {
+			var db int
+			var n count
+			if _, err := fmt.Sscanf(string(line), "db%d:keys=%f,expires=%f,avg_ttl=%f", &db, &n.keys, &n.expires, &n.ttl); err == nil {
+				sums[db] = count{sums[db].keys + n.keys, sums[db].expires + n.expires, sums[db].ttl + n.ttl*n.expires}
+			}
+		}
+	}
+	for _, db := range slices.Sorted(maps.Keys(sums)) {
+		n := sums[db]
+		dst = fmt.Appendf(dst, "db%d:keys=%.0f,expires=%.0f,avg_ttl=%.0f\r\n", db, n.keys, n.expires, n.ttl/max(n.expires, 1))
+	}
+	return dst
+}

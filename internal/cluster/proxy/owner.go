@@ -1,0 +1,335 @@
+package proxy
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/command/pubsub"
+)
+
+// A link carries ordinary commands, and these forms of CLUSTER FORWARD:
+//
+//	HELLO user db flags   begins the link, after the login. Replies with the client ID and the run ID.
+//	GROUP n flags         the next n commands are a group. No reply. Any other command is a group by itself.
+//	SLOTS                 the slots that the node serves, and those that move key by key, as bitmaps
+//	AWAIT pop key...      waits, for a second at most, until one of the keys exists
+//	UNBLOCK id            ends the blocked command of another link of the same user, as a timeout would
+//	LISTENERS channel     the number of subscribers that a message would reach
+//	PATTERNS              a hash of each pattern that has subscribers
+//
+// Flags are letters, and unknown ones are ignored. A command that is declined gets a line that begins with
+// engine.Declined and an error code. MOVED and ASK are followed by a node ID, if one is known.
+const (
+	flagShared  = "s" // HELLO: commands do not block
+	flagFeed    = "f" // HELLO: see pubsub.Feed
+	flagRESP3   = "3" // HELLO
+	flagNoTouch = "t" // HELLO
+	flagAsking  = "a" // GROUP: as after ASKING
+	flagWait    = "w" // GROUP: WAIT covers all writes of the node so far
+
+	codeSkipped = "SKIPPED" // an earlier command of the group was declined, or the replies are long
+
+	maxGroupReplies = 4 << 20
+	awaitMillis     = 1000
+)
+
+func hello(key linkKey) []string {
+	flags := ""
+	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.resp3, key.noTouch} {
+		if set {
+			flags += []string{flagShared, flagFeed, flagRESP3, flagNoTouch}[i]
+		}
+	}
+	return []string{"CLUSTER", "FORWARD", "HELLO", key.user, strconv.Itoa(key.db), flags}
+}
+
+func (p *Proxy) appendGroup(dst []byte, g *group) []byte {
+	n := 0
+	for _, c := range g.calls {
+		n += len(c.before) + 1
+	}
+	if n > 1 || g.flags != "" {
+		dst = append(dst, "*5\r\n$7\r\nCLUSTER\r\n$7\r\nFORWARD\r\n$5\r\nGROUP\r\n"...)
+		dst = resp.AppendBulkString(resp.AppendBulkInt(dst, int64(n)), g.flags)
+	}
+	for _, c := range g.calls {
+		for _, r := range c.before {
+			dst = p.appendRequest(dst, r.argv)
+		}
+		dst = p.appendRequest(dst, c.argv)
+	}
+	return dst
+}
+
+// appendRequest encodes a command under the name that rename-command has given it.
+func (p *Proxy) appendRequest(dst []byte, argv [][]byte) []byte {
+	if t := p.o.Engine.Table; t.Renamed() {
+		if name, ok := t.NameFor(strings.ToLower(string(argv[0]))); ok {
+			argv = append(words(name), argv[1:]...)
+		}
+	}
+	return resp.AppendCommand(dst, argv...)
+}
+
+// owner is the engine.Dispatcher at the far end of a link.
+type owner struct {
+	p       *Proxy
+	s       *engine.Session
+	user    string
+	forward *command.Spec
+
+	// The present group.
+	left    int
+	asking  bool
+	began   int64 // Batch.Replied at its start
+	refusal reply // for its next command; nil until one is declined
+	inMulti bool  // the refusal is repeated up to EXEC
+}
+
+func (o *owner) OneShard() bool        { return o.p.oneShard() }
+func (o *owner) Interrupt(string) bool { return false }
+
+// Dispatch implements engine.Dispatcher.
+func (o *owner) Dispatch(b engine.Batch) (i int) {
+	for i < b.Len() && !b.Stopped() {
+		spec, argv := b.Command(i)
+		if o.left == 0 {
+			if o.asking, o.began, o.refusal = false, b.Replied(), nil; o.beginGroup(spec, argv) {
+				i++
+				continue
+			}
+		}
+		if o.refusal == nil && b.Replied()-o.began > maxGroupReplies && !o.s.InMulti() {
+			o.decline(b, i, codeSkipped)
+		}
+		next := i
+		if o.refusal == nil {
+			next = o.run(b, i)
+		}
+		if o.refusal != nil {
+			spec, _ = b.Command(next)
+			o.s.Answer(spec, o.refusal)
+			if o.inMulti = o.inMulti && (spec == nil || o.p.policies[spec.ID].step != commits); !o.inMulti {
+				o.refusal = reply(string(engine.Declined) + codeSkipped + "\r\n")
+			}
+			next++
+		}
+		o.left, i = max(0, o.left-(next-i)), next
+	}
+	return i
+}
+
+// beginGroup reports whether a command is CLUSTER FORWARD GROUP, and runs it.
+func (o *owner) beginGroup(spec *command.Spec, argv [][]byte) bool {
+	if spec != o.forward || len(argv) != 5 || !command.Word(argv[2], "group") {
+		return false
+	}
+	n, _ := command.ParseInt(argv[3])
+	o.left, o.asking = int(max(n, 0)), strings.Contains(string(argv[4]), flagAsking)
+	if strings.Contains(string(argv[4]), flagWait) {
+		o.s.LogOffset = o.p.o.LogOffset()
+	}
+	return true
+}
+
+// run runs commands from i on, and returns the index of the next. If that is declined, it sets o.refusal.
+func (o *owner) run(b engine.Batch, i int) (next int) {
+	spec, argv := b.Command(i)
+	end := i + 1
+	switch {
+	case spec == nil:
+	case spec == o.forward:
+		b.Run(i)
+		return end
+	case o.asking && o.p.policies[spec.ID].step == watches: // the transaction's other keys may not be here yet
+		o.decline(b, i, "TRYAGAIN")
+		return i
+	case spec.HasKeys() && spec.Flags&command.NoMandatoryKeys == 0:
+		for ; end < b.Len() && (o.left == 0 || end < i+o.left); end++ {
+			if _, ok := b.OnlyKey(end); !ok {
+				break
+			}
+		}
+	case o.p.o.Engine.View().Replica && !o.p.policies[spec.ID].anyNode:
+		o.decline(b, i, "READONLY")
+		return i
+	case o.p.policies[spec.ID].step == begins && !o.s.Permits(spec, argv): // its commands would run one by one
+		o.refusal, o.inMulti = errorReply("NOPERM User "+o.user+" has no permissions to run the 'multi' command"), true
+		return i
+	}
+	next, why := b.Try(i, end, o.asking)
+	if why != "" {
+		o.decline(b, next, o.withNodeID(why))
+	}
+	return next
+}
+
+func (o *owner) decline(b engine.Batch, i int, why string) {
+	spec, _ := b.Command(i)
+	o.refusal = reply(string(engine.Declined) + why + "\r\n")
+	o.inMulti = o.s.InMulti() || spec != nil && o.p.policies[spec.ID].step == begins
+	b.Discard()
+}
+
+// withNodeID replaces the address in a redirection, which is meant for clients, with a node ID.
+func (o *owner) withNodeID(why string) string {
+	f := strings.Fields(why)
+	if f[0] != "MOVED" && f[0] != "ASK" {
+		return why
+	}
+	v := o.p.o.View()
+	slot, _ := strconv.Atoi(f[1])
+	to := v.Owner(slot)
+	if f[0] == "ASK" && to == v.Myself() {
+		if to = v.MigratingTo(slot); to == nil {
+			to = v.DividedWith(slot)
+		}
+	}
+	if to == nil {
+		return f[0]
+	}
+	return f[0] + " " + to.ID.String()
+}
+
+// Spec returns the subcommand of CLUSTER. p is nil in standalone mode.
+func Spec(p *Proxy) *command.Spec {
+	return &command.Spec{Name: "forward", Group: command.Cluster, Since: "8.0.0", Arity: -3,
+		Flags: command.NoScript | command.NoMulti | command.Loading | command.Stale | command.AllowBusy | command.SkipMonitor | command.SkipSlowlog |
+			command.NoMandatoryKeys | command.Peers | command.Internal | command.OwnRights,
+		Keys: []command.KeySpec{{Flags: command.RO, Unknown: true, Keyword: "AWAIT"}},
+		FindKeys: func(argv [][]byte, visit func(int, command.KeyFlags)) bool {
+			for i := 4; i < len(argv) && command.Word(argv[2], "await"); i++ {
+				visit(i, command.RO)
+			}
+			return true
+		},
+		Complexity: "O(N) with the arguments.", Summary: "Used between nodes for the clients of the proxy port.",
+		Run: func(c *command.Ctx) {
+			if p == nil {
+				c.Error(command.ErrNoCluster)
+			} else if o, ok := engine.SessionOf(c).Dispatcher().(*owner); ok {
+				o.serve(c)
+			} else {
+				p.accept(c)
+			}
+		}}
+}
+
+// accept runs HELLO. A link from another node has its user from the login.
+func (p *Proxy) accept(c *command.Ctx) {
+	s := engine.SessionOf(c)
+	conn, ok := s.Conn().(interface{ Inside() bool })
+	self := ok && conn.Inside()
+	if !self && !p.o.Logins.Granted(s) || s.IsInternal() || len(c.Argv) < 6 || !command.Word(c.Arg(2), "hello") {
+		c.Error("ERR CLUSTER FORWARD is only allowed for other nodes")
+		return
+	}
+	if self {
+		account := p.o.ACL.ByName(string(c.Arg(3)))
+		if account == nil {
+			c.Error("NOPERM The user is missing or disabled")
+			return
+		}
+		s.LogIn(account)
+	}
+	db, ok := command.ParseInt(c.Arg(4))
+	if !ok || db < 0 || db >= int64(p.o.Engine.Store.MaxDBs()) {
+		c.Error(command.ErrDBIndex)
+		return
+	}
+	if sel := p.request("select", string(c.Arg(4))); db != 0 && !s.Permits(sel.spec, sel.argv) {
+		c.Error("NOPERM No permissions to access database")
+		return
+	}
+	p.start()
+	p.o.Engine.Store.Reach(int(db))
+	s.SelectDB(int(db))
+	has := func(flag string) bool { return strings.Contains(string(c.Arg(5)), flag) }
+	if has(flagFeed) {
+		s.Subscriber().SetRole(pubsub.Feed)
+	}
+	s.SetName([]byte("skein-proxy"))
+	s.SetDispatcher(&owner{p: p, s: s, user: s.User(), forward: c.Spec},
+		engine.DispatchOptions{Forwarded: true, NoBlock: has(flagShared), NoTouch: has(flagNoTouch), RESP3: has(flagRESP3)})
+	c.Array(2)
+	c.Int(s.ID)
+	c.BulkString(p.o.RunID)
+}
+
+// serve runs the other forms. Each tells no more than the user could find out with ordinary commands.
+func (o *owner) serve(c *command.Ctx) {
+	e := o.p.o.Engine
+	is := func(form string, args int) bool { return command.Word(c.Arg(2), form) && len(c.Argv) >= 3+args }
+	may := func(args ...string) bool {
+		r := o.p.request(args...)
+		return o.s.Permits(r.spec, r.argv)
+	}
+	switch {
+	case is("slots", 0):
+		o.slots(c)
+	case is("await", 2):
+		o.await(c)
+	case is("unblock", 1):
+		id, _ := command.ParseInt(c.Arg(3))
+		if s := e.Client(id); s != nil {
+			if other, ok := s.Dispatcher().(*owner); ok && other.user == o.user {
+				s.Unblock("", false)
+			}
+		}
+		c.OK()
+	case is("listeners", 1) && may("publish", string(c.Arg(3)), ""):
+		c.Int(int64(e.PubSub.Listeners(false, c.Arg(3))))
+	case is("patterns", 0) && may("pubsub", "numpat"):
+		patterns := e.PubSub.Patterns()
+		c.Array(len(patterns))
+		for _, pattern := range patterns {
+			c.Bulk(digest(pattern))
+		}
+	default:
+		c.Error(command.ErrSyntax)
+	}
+}
+
+func (o *owner) slots(c *command.Ctx) {
+	var served, open model.SlotSet
+	if v := o.p.o.View(); v.State == model.StateOK && !o.s.LeaseOver() && !v.Mine.Empty() {
+		served = *v.Mine
+	}
+	v := o.p.o.View()
+	if !v.Open.Empty() {
+		open = *v.Open
+	}
+	for slot := range v.DividedNodes {
+		open.Add(int(slot))
+	}
+	c.Array(2)
+	c.Bulk(served[:])
+	c.Bulk(open[:])
+}
+
+func (o *owner) await(c *command.Ctx) {
+	spec := c.Env.Table.ByName(string(c.Arg(3)))
+	if spec == nil || o.p.policies[spec.ID].pop == nil {
+		c.Error(command.ErrSyntax)
+		return
+	}
+	var positions []int
+	for _, k := range c.Keys {
+		if !o.s.Permits(spec, o.p.policies[spec.ID].pop.single(c.Arg(3), c.Arg(k.Arg), words("left"))) {
+			c.Error("NOPERM No permissions to access a key")
+			return
+		}
+		if obj := c.Obj(0); o.s.Owns(k.Slot) && c.DB.Find(k.Slot, k.Hash, c.Arg(k.Arg), obj) {
+			c.OK()
+			return
+		}
+		positions = append(positions, k.Arg)
+	}
+	if c.Retry || !c.Block(awaitMillis, false, positions...) {
+		c.Null()
+	}
+}

@@ -1,0 +1,211 @@
+// Package proxy serves the proxy port, where any node of a cluster looks like a standalone server.
+//
+// A Client runs a command on this node if its slot is here. Otherwise it sends a call over a link, which is
+// a connection to the owner's client port with the rights of the client's user. Most calls share a few
+// links; one that blocks or watches keys borrows a private one. Whatever is more than a plain command
+// reaches this node over a link too, in memory, so that there is one path for it.
+//
+// Two rules keep a write from running twice or out of order:
+//
+//   - A write is sent again only if it never left, or if the owner has declined it (engine.Declined). If
+//     its link breaks, nobody knows whether it has run, and the client's connection is closed.
+//   - A client has at most one group of calls under way to a node. Once the owner declines a call, it
+//     declines the rest of the group, so no later command overtakes the one that is sent again.
+//
+// Read client.go (pipelines), calls.go (sending and resending), link.go, owner.go (the other end of a link,
+// and the protocol), policy.go (how each command is treated). The other files each serve some commands.
+//
+// A Client belongs to its connection's goroutine, which waits for the replies. While a command blocks, it
+// belongs to that command's goroutine (blocking.go). Each link has a reader and a writer. No lock of this
+// package is held while waiting, and Proxy.mu is taken before link.mu.
+package proxy
+
+import (
+	"context"
+	"net"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/cluster/nodelogin"
+	"github.com/skeindb/skein/internal/command/acl"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// Options are what a Proxy needs from its node.
+type Options struct {
+	Config *config.Config
+	Clock  *clock.Clock // for the timeouts of blocking commands
+	Engine *engine.Engine
+	ACL    *acl.ACL
+	Logins *nodelogin.Logins
+	RunID  string
+
+	View      func() *model.View // the view that commands go by
+	Moving    func() bool        // whether this node takes part in an atomic slot migration
+	LogOffset func() int64       // the end of the last write in the change log
+
+	Dial     func(ctx context.Context, host, port string) (net.Conn, error) // with TLS if tls-cluster is set
+	DialSelf func() (net.Conn, error)                                       // its other end reports Inside
+}
+
+// Proxy is a node's part in forwarding, in both directions. It is safe for concurrent use.
+type Proxy struct {
+	o     Options
+	ctx   context.Context
+	stop  context.CancelFunc
+	wg    sync.WaitGroup
+	lanes int // shared links for each node and identity; each is served by one processor at a time
+
+	started  sync.Once // by the first client
+	policies []policy  // by command.Spec.ID
+
+	mu      sync.RWMutex
+	links   map[*link]struct{}
+	shared  map[linkKey]*link
+	idle    map[linkKey][]*link // private links that nobody has borrowed
+	watches map[watchKey]*keyWatch
+	feeds   map[*feeds]struct{}
+}
+
+// New returns a Proxy that works until ctx ends.
+func New(ctx context.Context, o Options) *Proxy {
+	p := &Proxy{o: o, lanes: min(max(1, runtime.GOMAXPROCS(0)/2), 16), links: map[*link]struct{}{}, shared: map[linkKey]*link{},
+		idle: map[linkKey][]*link{}, watches: map[watchKey]*keyWatch{}, feeds: map[*feeds]struct{}{}}
+	p.ctx, p.stop = context.WithCancel(ctx)
+	return p
+}
+
+// Close closes all links, and waits for the goroutines of the package.
+func (p *Proxy) Close() {
+	p.mu.Lock()
+	p.stop()
+	p.mu.Unlock()
+	p.wg.Wait()
+}
+
+// spawn runs f on a goroutine. After Close, nothing that f does can wait. The caller does not hold mu.
+func (p *Proxy) spawn(f func()) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.ctx.Err() != nil {
+		go f()
+	} else {
+		p.wg.Go(f)
+	}
+}
+
+// timeout returns how long a command waits for its shard. The default outlasts a failover.
+func (p *Proxy) timeout() time.Duration {
+	if ms := p.o.Config.ProxyTimeout.Get(); ms > 0 {
+		return time.Duration(ms) * time.Millisecond
+	}
+	return 2*p.o.Config.NodeTimeout() + 5*time.Second
+}
+
+// oneShard reports whether a command may use several slots. A migration copies the writes of some slots
+// only, so none may be under way.
+func (p *Proxy) oneShard() bool {
+	v := p.o.View()
+	return v.SoleOwner() != nil && v.Open.Empty() && len(v.Safe.Moves) == 0 && !p.o.Moving()
+}
+
+// link returns a link for a key, which may still be connecting. A private one is borrowed until release.
+func (p *Proxy) link(key linkKey) *link {
+	p.mu.RLock()
+	l := p.shared[key]
+	p.mu.RUnlock()
+	if l != nil && l.open() {
+		return l
+	}
+	p.mu.Lock()
+	l = p.shared[key]
+	if idle := p.idle[key]; len(idle) > 0 {
+		l, p.idle[key] = idle[len(idle)-1], idle[:len(idle)-1]
+	}
+	if l != nil && l.open() {
+		p.mu.Unlock()
+		return l
+	}
+	if l = newLink(p, key); key.lane >= 0 {
+		p.shared[key] = l
+	}
+	p.links[l] = struct{}{}
+	p.mu.Unlock()
+	p.spawn(l.run)
+	return l
+}
+
+// release returns a private link, which has no state at its other end.
+func (p *Proxy) release(l *link) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l.open() {
+		p.idle[l.key] = append(p.idle[l.key], l)
+	}
+}
+
+// forget removes a link that is closed.
+func (p *Proxy) forget(l *link) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if delete(p.links, l); p.shared[l.key] == l {
+		delete(p.shared, l.key)
+	}
+	if p.idle[l.key] = slices.DeleteFunc(p.idle[l.key], func(o *link) bool { return o == l }); len(p.idle[l.key]) == 0 {
+		delete(p.idle, l.key)
+	}
+}
+
+const (
+	checkEvery = 100 * time.Millisecond
+	keepIdle   = 30 * time.Second // a private link that nobody borrows
+)
+
+// supervise closes the links that are stuck or unused, and the clients whose feeds are incomplete.
+func (p *Proxy) supervise() {
+	tick := time.NewTicker(checkEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case <-tick.C:
+		}
+		p.mu.RLock()
+		v := p.o.View()
+		for l := range p.links {
+			l.check(v)
+		}
+		for _, idle := range p.idle {
+			if len(idle) > 0 && idle[0].silent > keepIdle {
+				idle[0].close(net.ErrClosed)
+			}
+		}
+		for f := range p.feeds {
+			f.check(v)
+		}
+		p.mu.RUnlock()
+	}
+}
+
+// reachable reports whether it is worth sending to a node, which may be nil.
+func reachable(n *model.NodeView) bool {
+	return n != nil && n.Flags&(model.FlagPFail|model.FlagFail|model.FlagHandshake|model.FlagNoAddr) == 0
+}
+
+// homeSlot returns a slot of this node's shard, or any slot if that has none.
+func homeSlot(v *model.View) int {
+	n := v.Myself()
+	if primary := v.Node(n.Primary); primary != nil {
+		n = primary
+	}
+	if n.Slots.Empty() {
+		return 0
+	}
+	return n.Slots.Next(0)
+}

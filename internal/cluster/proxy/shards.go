@@ -1,0 +1,297 @@
+package proxy
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// Commands without keys are not redirected, so the proxy checks that their replies cover every slot.
+
+// share is one primary's part in such a command.
+type share struct {
+	*call
+	node   model.NodeID
+	served model.SlotSet // the slots that it served both before and after the command
+	open   model.SlotSet // those that move key by key
+	steady bool          // it has gained and lost none meanwhile
+}
+
+// askShard runs a command on a primary. Several may run at a time.
+func (c *Client) askShard(node model.NodeID, r request) *share {
+	s := &share{call: newCall(r, noSlot), node: node}
+	slots := c.p.request("cluster", "forward", "slots")
+	before, after, l := newCall(slots, noSlot), newCall(slots, noSlot), c.sharedLink(node)
+	if l.do("", before, s.call, after); s.state == answered && after.state == declined { // after a long reply
+		l.do("", after)
+	}
+	if s.state != answered || after.state != answered {
+		return s
+	}
+	sets := append(before.reply.elems(), after.reply.elems()...)
+	var bits [4]model.SlotSet
+	for i := range min(len(sets), len(bits)) {
+		copy(bits[i][:], sets[i].text())
+	}
+	for i := range s.served {
+		s.served[i], s.open[i] = bits[0][i]&bits[2][i], bits[1][i]|bits[3][i]
+	}
+	s.steady = bits[0] == bits[2]
+	return s
+}
+
+// failure returns the client's reply if this share ends the command.
+func (s *share) failure() (r reply, ends bool) {
+	if s.state == unsent && errors.As(s.err, new(refusedError)) {
+		return errorReply("ERR The proxy port cannot use " + s.why()), true
+	}
+	return s.result(), s.state == unknown || s.state == answered && s.reply.failed()
+}
+
+// askPrimaries runs a command on the reachable primaries that which selects, at the same time.
+func (c *Client) askPrimaries(r request, which func(*model.NodeView) bool) []*share {
+	var nodes []model.NodeID
+	for _, n := range c.p.o.View().Nodes {
+		if n.Flags.Has(model.FlagPrimary) && !n.Witness && reachable(n) && which(n) {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	shares := make([]*share, len(nodes))
+	var wg sync.WaitGroup
+	for i, node := range nodes {
+		wg.Go(func() { shares[i] = c.askShard(node, r) })
+	}
+	wg.Wait()
+	return shares
+}
+
+func hasSlots(n *model.NodeView) bool { return !n.Slots.Empty() }
+
+func notServed(slot int) reply {
+	return errorReply(fmt.Sprintf("CLUSTERDOWN The command needs all shards, but slot %d was not served within proxy-timeout", slot))
+}
+
+func allSlots() *model.SlotSet {
+	all := new(model.SlotSet)
+	all.SetRange(0, model.SlotCount, true)
+	return all
+}
+
+// readAll runs a read on all primaries, until their replies cover each slot exactly once. moving says that
+// keys may have moved between two replies. If there are no shares, failure is the client's reply.
+func (c *Client) readAll(r request) (shares []*share, moving bool, failure reply) {
+	for {
+		left, covered, steady := allSlots(), 0, true
+		shares = c.askPrimaries(r, hasSlots)
+		for _, s := range shares {
+			moving = moving || !s.open.Empty()
+		}
+		if moving { // perhaps to a node that has no slots yet
+			shares = c.askPrimaries(r, func(*model.NodeView) bool { return true })
+		}
+		for _, s := range shares {
+			if failure, ends := s.failure(); ends {
+				return nil, false, failure
+			}
+			left, covered, steady = left.Without(&s.served), covered+s.served.Len(), steady && s.steady
+		}
+		if steady && left.Empty() && covered == model.SlotCount {
+			return shares, moving, nil
+		}
+		if !c.pause() {
+			return nil, false, notServed(max(left.Next(0), 0) % model.SlotCount)
+		}
+	}
+}
+
+// writeAll runs a write on primaries until each slot has been on one of them, and returns their replies.
+// If it cannot finish, failure is the client's reply.
+func (c *Client) writeAll(r request) (replies []reply, failure reply) {
+	for left, first := allSlots(), true; ; first = false {
+		for _, s := range c.askPrimaries(r, func(n *model.NodeView) bool { return first || n.Slots.Overlaps(left) }) {
+			if s.state == unknown {
+				return nil, nil
+			}
+			if s.state == answered {
+				left, replies = left.Without(&s.served), append(replies, s.reply)
+				c.wrote(s.node, s.link.peer.Load().runID)
+			}
+		}
+		if left.Empty() {
+			return replies, nil
+		}
+		if !c.pause() {
+			return nil, errorReply(fmt.Sprintf("CLUSTERDOWN The command may have run on some shards only, because slot %d was not served within proxy-timeout", left.Next(0)))
+		}
+	}
+}
+
+// changeAll is writeAll once all shards serve, so that a cluster that is down is not changed in part.
+func (c *Client) changeAll(r request) (replies []reply, failure reply) {
+	if shares, _, failure := c.readAll(c.p.request("cluster", "forward", "slots")); shares == nil {
+		return nil, failure
+	}
+	return c.writeAll(r)
+}
+
+// pick returns the first reply that has failed, or that has not, or else any. It returns none if there are no replies.
+func pick(replies []reply, failed bool, none reply) reply {
+	for _, r := range replies {
+		if none = r; r.failed() == failed {
+			break
+		}
+	}
+	return none
+}
+
+func (c *Client) onAllShards(r request) reply {
+	replies, failure := c.changeAll(r)
+	return pick(replies, true, failure)
+}
+
+// changeFunctions is onAllShards, except that with cluster-acl-sync a shard may have the change already.
+func (c *Client) changeFunctions(r request) reply {
+	replies, failure := c.changeAll(r)
+	return pick(replies, !c.p.o.Config.ClusterACLSync.Get(), failure)
+}
+
+func (c *Client) dbSize(r request) reply {
+	shares, _, failure := c.readAll(r)
+	if shares == nil {
+		return failure
+	}
+	var sum int64
+	for _, s := range shares {
+		sum += s.reply.int()
+	}
+	return intReply(sum)
+}
+
+func (c *Client) randomKey(r request) reply {
+	shares, _, key := c.readAll(r)
+	for _, i := range rand.Perm(len(shares)) {
+		if key = shares[i].reply; !key.null() {
+			break
+		}
+	}
+	return key
+}
+
+func (c *Client) keys(r request) reply {
+	shares, moving, failure := c.readAll(r)
+	if moving { // a key that was missed on both of its nodes has arrived by now
+		var again []*share
+		if again, _, failure = c.readAll(r); again == nil {
+			return failure
+		}
+		shares = append(shares, again...)
+	}
+	if shares == nil {
+		return failure
+	}
+	var lists []reply
+	for _, s := range shares {
+		lists = append(lists, s.reply)
+	}
+	return arrayReply(union(lists)...)
+}
+
+// union returns the distinct elements of arrays.
+func union(arrays []reply) (all []reply) {
+	seen := map[string]bool{}
+	for _, a := range arrays {
+		for _, e := range a.elems() {
+			if !seen[string(e)] {
+				seen[string(e)], all = true, append(all, e)
+			}
+		}
+	}
+	return all
+}
+
+// scan asks the owner of the slot in the cursor. That node goes on to its next slots, also past those of
+// other shards, so its reply is cut at the end of its run of slots.
+func (c *Client) scan(r request) reply {
+	cursor, err := strconv.ParseUint(string(r.argv[1]), 10, 64)
+	if err != nil {
+		return errorReply("ERR invalid cursor")
+	}
+	for {
+		at, _ := store.SplitCursor(cursor)
+		slot, s := int(at), &share{call: new(call)}
+		if n := c.p.o.View().Owner(slot); reachable(n) {
+			s = c.askShard(n.ID, withCursor(r, cursor))
+		}
+		if failure, ends := s.failure(); ends {
+			return failure
+		}
+		var keys []reply
+		ok, end := s.served.Has(slot), slot+1
+		if ok && s.open.Has(slot) {
+			if keys, ok = c.scanMoving(r, slot, s.node); ok {
+				cursor = uint64(end % model.SlotCount)
+			}
+		} else if ok {
+			for end < model.SlotCount && s.served.Has(end) && !s.open.Has(end) {
+				end++
+			}
+			keys, cursor = cutScan(s.reply, slot, end)
+		}
+		if !ok && !c.pause() {
+			return notServed(slot)
+		}
+		if ok && (len(keys) > 0 || cursor != uint64(end)) {
+			return arrayReply(resp.AppendBulkInt(nil, int64(cursor)), arrayReply(keys...))
+		}
+	}
+}
+
+func withCursor(r request, cursor uint64) request {
+	return request{r.spec, append([][]byte{r.argv[0], strconv.AppendUint(nil, cursor, 10)}, r.argv[2:]...)}
+}
+
+// cutScan returns the keys of a reply to SCAN that are in the slots from first up to end, and the next cursor.
+func cutScan(r reply, first, end int) (keys []reply, cursor uint64) {
+	if parts := r.elems(); len(parts) == 2 {
+		cursor = uint64(parts[0].int())
+		for _, key := range parts[1].elems() {
+			if slot := int(hashslot.Slot(key.text())); first <= slot && slot < end {
+				keys = append(keys, key)
+			}
+		}
+	}
+	if slot, _ := store.SplitCursor(cursor); cursor == 0 || int(slot) >= end {
+		cursor = uint64(end % model.SlotCount)
+	}
+	return keys, cursor
+}
+
+// scanMoving returns all keys of a slot that moves key by key. A key reaches its new node before it leaves
+// the old one, so it is found at the owner, at the other primaries, or at the owner again.
+func (c *Client) scanMoving(r request, slot int, owner model.NodeID) (keys []reply, ok bool) {
+	nodes := []model.NodeID{owner}
+	for _, n := range c.p.o.View().Nodes {
+		if n.ID != owner && n.Flags.Has(model.FlagPrimary) && !n.Witness && reachable(n) {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	for _, node := range append(nodes, owner) {
+		for cursor := uint64(slot); cursor%model.SlotCount == uint64(slot); {
+			s := c.askShard(node, withCursor(r, cursor))
+			if s.state != answered || s.reply.failed() {
+				return nil, false
+			}
+			var part []reply
+			part, cursor = cutScan(s.reply, slot, slot+1)
+			keys = append(keys, part...)
+		}
+	}
+	return union([]reply{arrayReply(keys...)}), true
+}

@@ -1,0 +1,76 @@
+package proxy
+
+import (
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/command"
+)
+
+// place says which part of a split command has a key, or a queued command, and at which position.
+type place struct{ part, index int }
+
+// split runs a command whose arguments are all keys, or keys with their values, once for each slot.
+func (c *Client) split(r request) reply {
+	first, _, step, _ := r.spec.KeyRange(len(r.argv))
+	if (len(r.argv)-first)%step != 0 {
+		return errorReply(command.WrongArity(r.spec.Full))
+	}
+	var parts []*call
+	var order []place
+	partOf := map[uint16]int{}
+	for i := first; i < len(r.argv); i += step {
+		slot := hashslot.Slot(r.argv[i])
+		n, ok := partOf[slot]
+		if !ok {
+			n, partOf[slot] = len(parts), len(parts)
+			parts = append(parts, newCall(request{r.spec, r.argv[:first:first]}, int(slot)))
+		}
+		order = append(order, place{n, (len(parts[n].argv) - first) / step})
+		parts[n].argv = append(parts[n].argv, r.argv[i:i+step]...)
+	}
+	if failure, ok := c.settleAll(parts); !ok {
+		return failure
+	}
+	return c.p.policies[r.spec.ID].split(parts, order)
+}
+
+// settleAll settles the parts of a command, and reports whether all have succeeded. If not, it returns the
+// command's reply. An error would tell the client that nothing was written, so there is none if something was.
+func (c *Client) settleAll(parts []*call) (failure reply, ok bool) {
+	for i, part := range parts {
+		if c.settle(parts[i:]); part.state == answered && !part.reply.failed() {
+			continue
+		}
+		for _, other := range parts {
+			if other.state == unknown || other.state == answered && !other.repeatable && !other.reply.failed() {
+				return nil, false
+			}
+		}
+		return part.reply, false
+	}
+	return nil, true
+}
+
+func mergeOK([]*call, []place) reply { return okReply() }
+
+func mergeSum(parts []*call, _ []place) reply {
+	var sum int64
+	for _, part := range parts {
+		sum += part.reply.int()
+	}
+	return intReply(sum)
+}
+
+func mergeValues(parts []*call, order []place) reply {
+	elems := make([][]reply, len(parts))
+	for i, part := range parts {
+		elems[i] = part.reply.elems()
+	}
+	values := make([]reply, len(order))
+	for i, at := range order {
+		if at.index >= len(elems[at.part]) {
+			return nil
+		}
+		values[i] = elems[at.part][at.index]
+	}
+	return arrayReply(values...)
+}

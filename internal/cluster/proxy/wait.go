@@ -1,0 +1,100 @@
+package proxy
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// written is where a client has written, for WAIT.
+type written struct {
+	at      []process
+	offset  int64 // the session's LogOffset when it was last looked at
+	counted bool  // WAIT has reported that some of them are lost
+}
+
+// process is a node between two restarts.
+type process struct {
+	node  model.NodeID
+	runID string
+	lost  bool // WAIT has found that it is no longer a primary
+}
+
+func (c *Client) wrote(node model.NodeID, runID string) {
+	w := &c.written
+	if w.counted {
+		w.at, w.counted = slices.DeleteFunc(w.at, func(p process) bool { return p.lost }), false
+	}
+	if p := (process{node: node, runID: runID}); !slices.Contains(w.at, p) {
+		w.at = append(w.at, p)
+	}
+}
+
+// noteLocalWrites reports whether the session itself has written since the last call.
+func (c *Client) noteLocalWrites(b engine.Batch) bool {
+	if b.BeforeWait(); c.LogOffset == c.written.offset {
+		return false
+	}
+	c.written.offset = c.LogOffset
+	c.wrote(c.p.o.View().Myself().ID, c.p.o.RunID)
+	return true
+}
+
+// wait runs WAIT or WAITAOF wherever the client has written, and replies with the smallest counts. After
+// a failover or a restart of such a node nobody knows who has the writes, so the counts are 0.
+func (c *Client) wait(r request) reply {
+	b, w, v := c.blocked.Load(), &c.written, c.p.o.View()
+	if len(w.at) == 0 {
+		one := newCall(r, homeSlot(v))
+		one.private = b != nil
+		if c.do(one); one.private && one.state == answered {
+			c.p.release(one.link)
+		}
+		return one.result()
+	}
+	calls := make([]*call, len(w.at))
+	var wg sync.WaitGroup
+	for i, p := range w.at {
+		one := newCall(r, noSlot)
+		if calls[i], one.private = one, b != nil; reachable(v.Node(p.node)) {
+			l := c.linkFor(p.node, one)
+			wg.Go(func() { l.do(flagWait, one) })
+		}
+	}
+	wg.Wait()
+	var failure reply
+	counts := make([][]int64, len(r.argv)-2) // one for each number that the command asks for
+	for i, one := range calls {
+		if one.link != nil {
+			if c.sent(one.link, one); one.private && one.state == answered {
+				c.p.release(one.link)
+			}
+		}
+		var got []reply
+		switch n := c.p.o.View().Node(w.at[i].node); {
+		case one.state == unsent && reachable(n), one.state == fresh && n != nil && !n.Slots.Empty(): // it may answer next time
+		case one.state != answered || one.link.peer.Load().runID != w.at[i].runID:
+			w.at[i].lost, w.counted = true, true
+		case one.reply.failed():
+			failure = one.reply
+		case len(counts) == 1:
+			got = []reply{one.reply}
+		default:
+			got = one.reply.elems()
+		}
+		for j := range counts {
+			if counts[j] = append(counts[j], 0); j < len(got) {
+				counts[j][i] = got[j].int()
+			}
+		}
+	}
+	switch {
+	case failure != nil:
+		return failure
+	case len(counts) == 1:
+		return intReply(slices.Min(counts[0]))
+	}
+	return arrayReply(intReply(slices.Min(counts[0])), intReply(slices.Min(counts[1])))
+}

@@ -1,0 +1,253 @@
+package engine
+
+import (
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/pubsub"
+)
+
+// Dispatcher decides where a session's commands run. Package proxy has one for the clients of the proxy
+// port, and one for the connections on which other nodes forward commands.
+type Dispatcher interface {
+	// Dispatch runs or answers the commands of a batch in order, and returns how many: all, unless
+	// the batch is Stopped. It may wait.
+	Dispatch(b Batch) (done int)
+	// OneShard reports whether the cluster can act as one server now. It must not block.
+	OneShard() bool
+	// Interrupt runs CLIENT UNBLOCK for a command that waits outside the engine. Any goroutine may call it.
+	Interrupt(errText string) bool
+}
+
+// Declined takes the place of the dash in the error reply to a command that has had no effect, and may
+// succeed later or on another node. A script can return any error text, but not this. Clients never see it.
+const Declined = '?'
+
+// dispatch is the state of a session that has a Dispatcher.
+type dispatch struct {
+	Dispatcher
+	DispatchOptions
+	trying    bool // see Batch.Try
+	declined  int  // the length of the Declined reply that ends the buffer, or 0
+	suspended bool
+}
+
+// DispatchOptions describe a session that has a Dispatcher.
+type DispatchOptions struct {
+	Forwarded bool // the commands are those of another connection
+	NoBlock   bool // blocking commands return at once
+	NoTouch   bool // as CLIENT NO-TOUCH
+	RESP3     bool
+}
+
+// SetDispatcher makes d dispatch the session's commands, from the next batch on. Call it at most once.
+func (s *Session) SetDispatcher(d Dispatcher, o DispatchOptions) {
+	s.dispatch.Store(&dispatch{Dispatcher: d, DispatchOptions: o})
+	if s.ctx.NoTouch, s.noBlock = o.NoTouch, o.NoBlock; o.RESP3 {
+		s.out.Proto = 3
+	}
+	s.publishState()
+}
+
+// Dispatcher returns the session's Dispatcher, or nil. Any goroutine may call it.
+func (s *Session) Dispatcher() Dispatcher {
+	if d := s.dispatch.Load(); d != nil {
+		return d.Dispatcher
+	}
+	return nil
+}
+
+// OneShard implements command.Client.
+func (s *Session) OneShard() bool {
+	d := s.dispatch.Load()
+	return d != nil && d.OneShard()
+}
+
+func (s *Session) forwarded() bool {
+	d := s.dispatch.Load()
+	return d != nil && d.Forwarded
+}
+
+// Subscriber returns the session's subscriptions.
+func (s *Session) Subscriber() *pubsub.Subscriber { return &s.subscriber }
+
+// Permits reports whether the session's user may run a command now. A refusal is not recorded.
+func (s *Session) Permits(spec *command.Spec, argv [][]byte) bool {
+	if !s.e.limited.Load() {
+		return true
+	}
+	s.fixRights()
+	lack, _ := s.missing(spec, argv)
+	return lack == LackNothing
+}
+
+// Decline says that the command has had no effect, and has just got text as its error reply.
+func (s *Session) Decline(text string) {
+	d := s.dispatch.Load()
+	if d == nil || !d.trying || s.multi.running {
+		return
+	}
+	switch resp.ReplyError(text).Code() {
+	case "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "CROSSSLOT", "LOADING", "READONLY", "MASTERDOWN", "NOSCRIPT":
+	default:
+		if text != command.ErrUnblockedRole {
+			return
+		}
+	}
+	n := len("-\r\n") + len(text)
+	if s.out.Buf[len(s.out.Buf)-n] = Declined; !s.Parked() {
+		d.declined = n
+	}
+}
+
+// runDispatched is runBatch for a session that may have a Dispatcher.
+func (s *Session) runDispatched(cmds int) (ran int, suspended bool) {
+	if cmds > 1 {
+		s.touch(cmds)
+	}
+	d := s.dispatch.Load()
+	if d == nil {
+		return s.runBatch(0, cmds), false
+	}
+	d.suspended = false
+	ran = d.Dispatch(Batch{s, d, cmds})
+	return ran, d.suspended
+}
+
+// Batch is the pipelined commands that a session has parsed. It and their arguments are valid during Dispatch.
+type Batch struct {
+	s *Session
+	d *dispatch
+	n int
+}
+
+// Len returns the number of commands.
+func (b Batch) Len() int { return b.n }
+
+// Command returns command i. spec is nil if the name is unknown.
+func (b Batch) Command(i int) (spec *command.Spec, argv [][]byte) {
+	return b.s.batch[i].spec, b.s.batch[i].argv
+}
+
+// OnlyKey returns the slot of the key of command i, if it is known to have exactly one.
+func (b Batch) OnlyKey(i int) (slot int, ok bool) {
+	p := &b.s.batch[i]
+	if !p.has {
+		return 0, false
+	}
+	first, last, step := p.keyRange()
+	return int(p.key.Slot), last < first+step
+}
+
+// NoTouch reports whether the client has sent CLIENT NO-TOUCH ON.
+func (b Batch) NoTouch() bool { return b.s.ctx.NoTouch }
+
+// Stopped reports whether Dispatch must return without using the session again.
+func (b Batch) Stopped() bool {
+	s := b.s
+	if s.blocked.left {
+		return true
+	}
+	s.closing = s.closing || s.kill.Load()
+	return s.closing || s.blocked.arming || b.d.suspended
+}
+
+// Suspend makes Feed return after this batch, even if more commands have arrived.
+func (b Batch) Suspend() { b.d.suspended = true }
+
+// Run runs command i on this node, wherever its keys belong. It must not read or change their values.
+func (b Batch) Run(i int) {
+	b.d.trying = false
+	b.s.runBatch(i, i+1)
+}
+
+// Try runs the commands from one index up to another on this node, and returns the index of the first that
+// has not run. If that one was Declined, it has no reply yet, and why is the error. Try may also stop early
+// when the replies are long. A blocked command that is declined later replies with the mark.
+func (b Batch) Try(from, to int, asking bool) (next int, why string) {
+	s, d := b.s, b.d
+	if d.trying = true; asking {
+		s.flags |= flagAsking
+		to = from + 1
+	}
+	if next = s.runBatch(from, to); d.declined == 0 {
+		return next, ""
+	}
+	at := len(s.out.Buf) - d.declined
+	why = string(s.out.Buf[at+1 : len(s.out.Buf)-2])
+	s.out.Buf, d.declined = s.out.Buf[:at], 0
+	return next, why
+}
+
+// Replied returns the size of all replies of the session so far.
+func (b Batch) Replied() int64 { return b.s.replied() }
+
+// Discard ends the session's transaction and its watches.
+func (b Batch) Discard() {
+	b.s.discardMulti()
+	b.s.endAsking()
+}
+
+// Valid reports whether Admit would accept command i, unless Hooks.Interceptor refuses it.
+func (b Batch) Valid(i int) bool {
+	p := &b.s.batch[i]
+	return b.s.invalid(p) == "" && b.s.Permits(p.spec, p.argv)
+}
+
+// Admit checks what does not depend on where command i runs: its form, the state of the connection and
+// the user's rights. If it returns false, the command has its error reply.
+func (b Batch) Admit(i int) bool {
+	s, p := b.s, &b.s.batch[i]
+	mark := len(s.out.Buf)
+	if text := s.invalid(p); text != "" {
+		s.refuse(p.spec, text)
+	} else if s.checkRights(p.spec, p.argv) {
+		return true
+	}
+	text := string(s.out.Buf[mark:])
+	s.out.Buf, s.tally.idle = s.out.Buf[:mark], false
+	s.Answer(p.spec, []byte(text))
+	return false
+}
+
+func (s *Session) invalid(p *planned) (errText string) {
+	switch spec := p.spec; {
+	case spec == nil:
+		return command.UnknownCommand(p.argv)
+	case spec.Run == nil || !spec.ArityOK(len(p.argv)) || len(spec.Subs) > 0 && len(p.argv) > 1:
+		return s.badCall(spec, p.argv)
+	case s.special == 0:
+		return ""
+	case s.subscriber.Any() && s.out.Proto == 2 && spec.Flags&command.AllowSubscribed == 0:
+		return errSubContext1 + spec.Full + errSubContext2
+	}
+	return s.gateSession(p.spec)
+}
+
+// Flush sends the replies so far, once the writes of their commands are durable and confirmed.
+func (b Batch) Flush() { b.s.endBatch() }
+
+// BeforeWait puts the batch's writes into the change log.
+func (b Batch) BeforeWait() { b.s.flushDeferred() }
+
+// Answer gives the reply to a command that the session has not run itself. Call it during Dispatch, or
+// before Feed.
+func (s *Session) Answer(spec *command.Spec, reply []byte) {
+	if s.flags&(flagReplyOff|flagReplySkip) == 0 {
+		s.out.Raw(reply)
+	}
+	if s.special&specialReply != 0 {
+		s.afterSpecial(&planned{spec: spec}, false)
+	}
+	if spec != nil && spec != s.shown.lastCmd.Load() {
+		s.shown.lastCmd.Store(spec)
+	}
+	if s.began = s.e.nanos(); len(s.out.Buf) >= flushAt {
+		s.endBatch()
+	}
+}
+
+// Push sends something that is not a reply. Any goroutine may call it.
+func (s *Session) Push(b []byte) { s.push(b) }
+
+// HoldPushes makes pushes wait for the replies of the present batch.
+func (s *Session) HoldPushes() { s.holdPushesNow() }

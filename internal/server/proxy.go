@@ -1,0 +1,31 @@
+package server
+
+import (
+	"context"
+	"net"
+
+	"github.com/skeindb/skein/internal/cluster/proxy"
+	"github.com/skeindb/skein/internal/server/netio"
+)
+
+// newProxy makes the part that forwards commands to other nodes, and runs those that they forward.
+func (s *Server) newProxy() *proxy.Proxy {
+	return proxy.New(s.ctx, proxy.Options{Config: s.Config, Clock: s.env.Clock, Engine: s.engine, ACL: s.acl, Logins: s.logins, RunID: s.RunID,
+		View:      s.bus.View,
+		Moving:    func() bool { return s.mover.Busy() != "" },
+		LogOffset: s.changes.LastWrite,
+		DialSelf:  func() (net.Conn, error) { return s.net.Dial(true) },
+		Dial: func(ctx context.Context, host, port string) (net.Conn, error) {
+			conn, err := s.dialer.MigrationTarget(ctx, host, port)
+			if tcp, ok := conn.(*net.TCPConn); ok {
+				tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true})
+			}
+			return netio.Direct(conn), err
+		}})
+}
+
+// atProxyPort reports whether a client needs the proxy. On a standalone server the proxy port is an ordinary one.
+func (s *Server) atProxyPort(nc *netio.Conn) bool {
+	port := int64(nc.LocalPort())
+	return s.proxy != nil && port != 0 && (port == s.Config.ProxyPort.Get() || port == s.Config.TLSProxyPort.Get())
+}
