@@ -20,8 +20,8 @@ const layerFolders = `
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof aside repl ack
-	cluster: model step membership slots quorum recovery safewrites wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy
-	tools: terminal cmdline status health dashboard clusteradmin importer cli devcluster archive s3store dataset backup restorer inspect
+	cluster: model step membership slots quorum recovery safewrites wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy unshard
+	tools: unsharder terminal cmdline status health dashboard clusteradmin importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 `
 
@@ -124,13 +124,14 @@ const layers = `
 
 	# the cluster around its state machine
 	migration/bykey: command engine rdb resp stats client
-	migration/byslot: command config engine rdb resp stats store yield client
+	migration/byslot: hashslot command config engine rdb resp stats store yield client
 	configmerge: command config clock
 	nodelogin: acl model command config engine resp client
 	bus: cluster model command config connlimit disk engine hashslot insync linkauth clock nodelogin nodesconf resp route stats store wire client journal reasons
-	fanout: bus model command config engine hashslot nodelogin resp route client
+	fanout: bus model command config engine nodelogin resp route client
+	unshard: clock command disk engine hashslot model stats store
 	proxy: acl clock command config engine hashslot model nodelogin pubsub resp store
-	commands: bus model command config engine hashslot insync journal nodelogin nodesconf resp route stats store
+	commands: bus model command config engine insync journal nodelogin nodesconf resp route stats store
 	commands/sentinel: commands model command config connlimit engine glob resp
 	configsync: ack acl bus model config disk engine function clock configmerge
 	ondisk: ack aof bus changelog model config disk engine clock
@@ -138,16 +139,17 @@ const layers = `
 	# users of servers, from outside
 	terminal:
 	cmdline: client terminal
-	health: config resp client terminal reasons
+	unsharder: client hashslot resp
+	health: hashslot config resp client terminal reasons
 	status: client cmdline health terminal
 	dashboard: health
-	clusteradmin: resp client cmdline health terminal
+	clusteradmin: unsharder resp client cmdline health terminal
 	importer: hashslot resp client cmdline terminal
 	archive: hashslot resp
 	s3store: archive
 	dataset: glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
 	backup: hashslot resp rdb types archive dataset client cmdline terminal
-	restorer: hashslot resp rdb types types/* archive dataset client cmdline terminal
+	restorer: unsharder hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp mem store rdb types archive dataset client cmdline terminal
 	cli: config hashslot resp client clusteradmin cmdline terminal
 
@@ -162,7 +164,7 @@ const layers = `
 	shutdown: admin aof bus config ondisk engine function persist repl stats store
 
 	# the composition root
-	server: ack acl admin aof aside bus changelog clientcmd model command compat confcheck config configsync connlimit defrag disk ondisk engine evict fanout proxy function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: ack acl admin aof aside bus changelog clientcmd model command compat confcheck config configsync connlimit defrag disk ondisk engine evict fanout proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testport:
@@ -177,7 +179,7 @@ const layers = `
 	# nodes inside other programs, and the packages for those
 	embedded: confcheck config server
 	..: embedded
-	../skeintest: bus model disk embedded hashslot journal clock nodesconf resp server client
+	../skeintest: unsharder bus model disk embedded hashslot journal clock nodesconf resp server client
 
 	../cmd/skein: s3store backup restorer inspect types aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
 `

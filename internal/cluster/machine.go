@@ -199,6 +199,7 @@ func (m *Machine) tick() {
 	m.quorum.Voters.Tick()
 	m.members.Gossip.TickSentinelPort()
 	m.members.Gossip.TickProxyPorts()
+	m.members.Gossip.TickDatabaseRules()
 	m.recovery.Tick()
 	m.safe.Leader.Tick()
 	m.flatten()

@@ -31,6 +31,8 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *model.Message) {
 		}
 	case model.PeerProxyPorts:
 		m.members.Gossip.RecvProxyPorts(sender, b)
+	case model.PeerDatabaseRules:
+		m.members.Gossip.TakeDatabaseRules(sender, string(b))
 	case model.PeerProbe, model.PeerAlive, model.PeerAlert, model.PeerWithdraw:
 		m.members.Watch.Recv(l, sender, msg)
 	case model.PeerAskSlots:

@@ -245,7 +245,7 @@ func (c *Ctx) TTLLeft(at int64) int64 { return max(at-c.Now-c.Waited, 0) }
 // Second returns the time in seconds that accesses are recorded with.
 func (c *Ctx) Second() uint32 { return uint32(c.Now / 1000) }
 
-// PlanKeys fills c.Keys from c.Spec and c.Argv, and reports whether the key specifications
+// PlanKeys fills c.Keys from c.Spec, c.Argv and c.DB, and reports whether the key specifications
 // could be followed.
 func (c *Ctx) PlanKeys() bool {
 	c.Keys = c.Keys[:0]
@@ -255,30 +255,42 @@ func (c *Ctx) PlanKeys() bool {
 			last += len(c.Argv)
 		}
 		for i := c.Spec.first; i <= last && i < len(c.Argv); i += c.Spec.step {
-			c.Keys = append(c.Keys, MakeKey(i, c.Argv[i]))
+			c.Keys = append(c.Keys, c.plan(i))
 		}
 		return true
 	}
 	if c.Spec.FindKeys != nil {
 		return c.Spec.FindKeys(c.Argv, func(arg int, _ KeyFlags) {
-			c.Keys = append(c.Keys, MakeKey(arg, c.Argv[arg]))
+			c.Keys = append(c.Keys, c.plan(arg))
 		})
 	}
 	ok := true
 	for i := range c.Spec.Keys {
 		ok = c.Spec.Keys[i].each(c.Argv, func(arg int, _ KeyFlags) {
-			c.Keys = append(c.Keys, MakeKey(arg, c.Argv[arg]))
+			c.Keys = append(c.Keys, c.plan(arg))
 		}) && ok
 	}
 	if c.Spec.ExtraKeys != nil {
 		c.Spec.ExtraKeys(c.Argv, func(arg int, _ KeyFlags) {
-			c.Keys = append(c.Keys, MakeKey(arg, c.Argv[arg]))
+			c.Keys = append(c.Keys, c.plan(arg))
 		})
 	}
 	return ok
 }
 
-// MakeKey returns the Key for a key in argument arg.
+func (c *Ctx) plan(arg int) Key {
+	if c.DB == nil || !c.Spec.NamesKeys() {
+		return MakeKey(arg, c.Argv[arg])
+	}
+	return KeyIn(c.DB, arg, c.Argv[arg])
+}
+
+// KeyIn returns the Key for a key of a database, in argument arg.
+func KeyIn(db *store.DB, arg int, key []byte) Key {
+	return Key{Arg: arg, Slot: db.SlotOf(key), Hash: store.Hash(key)}
+}
+
+// MakeKey is KeyIn before the database is known. Its slot is wrong for an unsharded database.
 func MakeKey(arg int, key []byte) Key {
 	return Key{Arg: arg, Slot: hashslot.Slot(key), Hash: store.Hash(key)}
 }
@@ -310,7 +322,7 @@ func (c *Ctx) key(i int) Key {
 	if lo < len(c.Keys) && c.Keys[lo].Arg == i {
 		return c.Keys[lo]
 	}
-	return MakeKey(i, c.Argv[i])
+	return KeyIn(c.DB, i, c.Argv[i])
 }
 
 // aheadKeys is how many keys of a command are prefetched together.
@@ -365,7 +377,7 @@ func (c *Ctx) Peek(i int, o *store.Obj) bool {
 
 // FindKey is Peek for a key that is not an argument. The caller holds its slot's lock.
 func (c *Ctx) FindKey(key []byte, o *store.Obj) bool {
-	return c.find(hashslot.Slot(key), store.Hash(key), key, o)
+	return c.find(c.DB.SlotOf(key), store.Hash(key), key, o)
 }
 
 func (c *Ctx) find(slot uint16, hash uint64, key []byte, o *store.Obj) bool {
@@ -441,7 +453,7 @@ func (c *Ctx) CreateExpiring(i int, o *store.Obj, id store.LayoutID, n int, expi
 
 // CreateIn is Create for any database and key, with an expiry (0: none).
 func (c *Ctx) CreateIn(db *store.DB, key []byte, o *store.Obj, id store.LayoutID, n int, expireAt int64) []byte {
-	k := MakeKey(0, key)
+	k := KeyIn(db, 0, key)
 	c.Appeared(db, k.Slot, key)
 	return db.Create(k.Slot, k.Hash, key, id, n, expireAt, c.Second(), o)
 }
@@ -481,7 +493,7 @@ func (c *Ctx) ChangedUnwatched(i int, event string) {
 // the run ends.
 func (c *Ctx) ChangedKey(db *store.DB, key []byte, event string) {
 	c.Dirty++
-	c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: hashslot.Slot(key), Key: key, Event: event})
+	c.Changes = append(c.Changes, Change{DB: db.Index(), Slot: db.SlotOf(key), Key: key, Event: event})
 }
 
 // Notify records a keyspace event without another change.

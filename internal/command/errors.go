@@ -84,3 +84,6 @@ func UnknownCommand(argv [][]byte) string {
 	}
 	return "ERR unknown command '" + Clean(argv[0], 128) + "', with args beginning with: " + args.String()
 }
+
+// ErrUnsharded is the reply to MOVE, COPY and SWAPDB if the keys would change their slots.
+const ErrUnsharded = "ERR Keys cannot move to or from an unsharded database"

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -55,7 +54,7 @@ func (c *Ctx) Overwrote(db *store.DB, key []byte, old, t store.TypeID) {
 	if old == NoType || c.Env.events.Load()&HearOverwrite == 0 {
 		return
 	}
-	ch := Change{DB: db.Index(), Slot: hashslot.Slot(key), Key: key, Event: EventOverwritten}
+	ch := Change{DB: db.Index(), Slot: db.SlotOf(key), Key: key, Event: EventOverwritten}
 	c.Changes = append(c.Changes, ch)
 	if old != t {
 		ch.Event = EventTypeChanged

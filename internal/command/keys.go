@@ -126,6 +126,9 @@ func (s *Spec) CountedKeys(argv [][]byte) (first, n int) {
 // HasKeys reports whether the command may have keys.
 func (s *Spec) HasKeys() bool { return len(s.Keys) > 0 }
 
+// NamesKeys is HasKeys, but false for shard channels and cursors, whose slot does not depend on the database.
+func (s *Spec) NamesKeys() bool { return len(s.Keys) > 0 && s.Keys[0].Flags&NotKey == 0 }
+
 func (k *KeySpec) each(argv [][]byte, visit func(arg int, f KeyFlags)) bool {
 	if k.Unknown {
 		return true

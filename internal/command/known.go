@@ -27,7 +27,7 @@ const knownCommands = `
 	zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank
 	zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore
 	arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek
-	arset delex digest hotkeys increx sentinel trimslots vrange xackdel xcfgset xdelex xidmprecord xnack
+	arset delex digest hotkeys increx pindb sentinel trimslots vrange xackdel xcfgset xdelex xidmprecord xnack
 	backup blmovem himport lmovem sdiffcard sunioncard
 `
 

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -36,14 +35,14 @@ func (c *Ctx) AddLinks(db *store.DB, k Key, name []byte, set *store.StripeSet) {
 		o.AddLinks(set)
 	}
 	if !found || o.Expired(c.Now) {
-		c.addCompactions(name, set)
+		c.addCompactions(db, name, set)
 	}
 }
 
-func (c *Ctx) addCompactions(name []byte, set *store.StripeSet) {
+func (c *Ctx) addCompactions(db *store.DB, name []byte, set *store.StripeSet) {
 	var room [128]byte
 	for _, rule := range c.Env.Limits().Modules.SeriesCompactions {
-		set.Add(hashslot.Slot(append(append(room[:0], name...), rule.Suffix...)))
+		set.Add(db.SlotOf(append(append(room[:0], name...), rule.Suffix...)))
 	}
 }
 
@@ -77,7 +76,7 @@ func (c *Ctx) lacksLink(db *store.DB, o *store.Obj) bool {
 		if !ok {
 			return false
 		}
-		if k := MakeKey(0, name); k.Slot == o.Slot() && !db.Find(k.Slot, k.Hash, name, other) {
+		if k := KeyIn(db, 0, name); k.Slot == o.Slot() && !db.Find(k.Slot, k.Hash, name, other) {
 			return true
 		}
 	}

@@ -124,7 +124,7 @@ func (s *Search) unlock() {
 
 // FindLink points o at a key that a selected value names, and reports whether it exists.
 func (s *Search) FindLink(name []byte, o *store.Obj) bool {
-	k := MakeKey(0, name)
+	k := KeyIn(s.db, 0, name)
 	return s.db.Find(k.Slot, k.Hash, name, o) && !o.Expired(s.c.Now)
 }
 

@@ -28,14 +28,15 @@ func (s *Server) newBus() error {
 	s.logins = s.newLogins()
 	log, replication := s.Log.With(journal.Kind("cluster")), clusterRepl{s.repl, s.changes}
 	s.cluster = commands.New(commands.Options{
-		Engine:   s.engine,
-		Config:   c,
-		Log:      log,
-		Repl:     replication,
-		Logins:   s.logins,
-		Moving:   func() string { return s.mover.Busy() },
-		Tasks:    moverTasks{s},
-		Switched: func(text string) { s.sentinel.Switched(text) },
+		MayMoveKeys: func(slot int, to *model.NodeView) string { return s.unsharded.MayMoveKeys(slot, to) },
+		Engine:      s.engine,
+		Config:      c,
+		Log:         log,
+		Repl:        replication,
+		Logins:      s.logins,
+		Moving:      func() string { return s.mover.Busy() },
+		Tasks:       moverTasks{s},
+		Switched:    func(text string) { s.sentinel.Switched(text) },
 	})
 	b, err := bus.New(bus.Options{
 		Engine:       s.engine,
@@ -195,6 +196,7 @@ func (s *Server) clusterSettings() model.Settings {
 	set.WatchPrimary, set.CompactBus, set.Witness = true, true, c.ClusterWitness.Get()
 	set.SentinelPort = uint16(c.ClusterSentinelPort.Get())
 	set.ProxyPorts = model.ProxyPorts{Port: uint16(c.ProxyPort.Get()), TLSPort: uint16(c.TLSProxyPort.Get())}
+	set.DatabaseRules = s.unsharded.Announcement()
 	set.ByHostname = c.ClusterConnectByHostname.Get()
 	set.ClusterIDGuard = c.ClusterIDGuard.Get()
 	set.StalePrimaryGuard, set.VoteOnceGuard = c.ClusterStalePrimaryGuard.Get(), c.ClusterVoteOnceGuard.Get()

@@ -39,7 +39,7 @@ func (s *Server) newObserver() *observe.Observer {
 func (s *Server) registerStats() {
 	s.observer.Register(s.net, s.tls, s.memory, s.defrag, s.saver, s.aof, s.aside, s.repl, &s.functions, s.migrator, s.cluster, s.shutdown)
 	if s.mover != nil {
-		s.observer.Register(s.mover)
+		s.observer.Register(s.mover, s.unsharded)
 	}
 }
 

@@ -39,6 +39,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/nodelogin"
 	"github.com/skeindb/skein/internal/cluster/ondisk"
 	"github.com/skeindb/skein/internal/cluster/proxy"
+	"github.com/skeindb/skein/internal/cluster/unshard"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/acl"
 	"github.com/skeindb/skein/internal/command/clientcmd"
@@ -106,6 +107,7 @@ type Server struct {
 	shards     *fanout.Shards      // nil outside a cluster
 	keeper     *configmerge.Keeper // likewise
 	proxy      *proxy.Proxy        // likewise
+	unsharded  *unshard.Keeper     // likewise
 	logins     *nodelogin.Logins   // likewise
 	budget     *connlimit.Budget
 	observer   *observe.Observer
@@ -248,6 +250,9 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 		if err := s.newBus(); err != nil {
 			return nil, err
 		}
+		if s.unsharded, err = s.newUnshardKeeper(); err != nil {
+			return nil, err
+		}
 		s.newMover()
 		s.shards = fanout.New(fanout.Options{Config: cfg, Engine: s.engine, Bus: s.bus, Logins: s.logins, Dial: s.dialer.MigrationTarget, Context: s.ctx})
 		s.cmdEnv.Shards = s.shards
@@ -382,6 +387,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		case <-ctx.Done():
 		}
 		s.mover.Start()
+		s.wg.Go(func() { s.unsharded.Run(ctx) })
 		s.wg.Go(func() { s.keeper.Run(ctx) })
 	} else {
 		s.aside.Settled()

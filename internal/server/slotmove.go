@@ -17,6 +17,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/migration/byslot"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/proxy"
+	"github.com/skeindb/skein/internal/cluster/unshard"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/durable/aof"
 	"github.com/skeindb/skein/internal/durable/repl"
@@ -26,7 +27,7 @@ import (
 func (s *Server) newMover() {
 	c := s.Config
 	s.mover = byslot.New(byslot.Options{
-		Engine: s.engine, Log: s.Log.With(journal.Kind("slots")), Cluster: slotCluster{s.bus, c.TLSCluster.Get},
+		Engine: s.engine, Log: s.Log.With(journal.Kind("slots")), Cluster: slotCluster{s.unsharded, s.bus, c.TLSCluster.Get},
 		Settings: func() byslot.Settings {
 			return byslot.Settings{User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),
 				Silence:     time.Duration(c.ReplTimeout.Get()) * time.Second,
@@ -109,7 +110,7 @@ func (s *Server) clusterSpecs() []*command.Spec {
 	specs := commands.Specs(s.cluster, s.events)
 	i := slices.IndexFunc(specs, func(c *command.Spec) bool { return c.Name == "cluster" })
 	specs[i].Subs = append(specs[i].Subs, byslot.Specs(s.mover)...)
-	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards), proxy.Spec(s.proxy))
+	specs[i].Subs = append(specs[i].Subs, fanout.Spec(s.shards), proxy.Spec(s.proxy), unshard.Spec(s.unsharded))
 	if s.bus != nil {
 		specs = append(specs, sentinel.Spec(s.cluster, s.Config))
 	}
@@ -118,8 +119,9 @@ func (s *Server) clusterSpecs() []*command.Spec {
 
 // slotCluster is the cluster as slot migrations need it.
 type slotCluster struct {
-	b   *bus.Bus
-	tls func() bool
+	unsharded *unshard.Keeper
+	b         *bus.Bus
+	tls       func() bool
 }
 
 func (c slotCluster) MyID() string { return c.b.View().Myself().ID.String() }
@@ -138,7 +140,7 @@ func (c slotCluster) Node(id string) (n byslot.Node, ok bool) {
 		port = v.Addr.TLSPort
 	}
 	return byslot.Node{Host: v.Addr.IP, Port: strconv.Itoa(int(port)), Shard: v.ShardID.String(), Redis: v.SecretKind == model.SecretRedis,
-		Primary: v.Flags.Has(model.FlagPrimary) && !v.Flags.Has(model.FlagFail)}, true
+		Refusal: c.unsharded.MayMove(v), Primary: v.Flags.Has(model.FlagPrimary) && !v.Flags.Has(model.FlagFail)}, true
 }
 
 func (c slotCluster) Replicas() []string { return c.b.OwnLiveReplicaIDs() }

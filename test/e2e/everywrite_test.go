@@ -16,6 +16,7 @@ var noExample = map[string]string{
 	"flushall": "TakeAll", "flushdb": "TakeAll",
 	"cluster|flushslot": "in cluster mode only: the slot migration tests",
 	"trimslots":         "in cluster mode only: the slot migration tests",
+	"pindb":             "only between servers: the tests of unsharded databases",
 	"migrate":           "needs a second server: package workload.Migrate, and the resharding tests",
 }
 

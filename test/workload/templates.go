@@ -215,6 +215,7 @@ var notRandom = map[string]string{
 	"flushall":          "changes the keys of other clients, so the result depends on their order",
 	"cluster|flushslot": "is not redirected, so its result depends on who owns the slot at that moment",
 	"trimslots":         "is refused for slots that the node serves",
+	"pindb":             "is only allowed between servers",
 	"himport|set":       "needs a fieldset on its connection",
 	"function|flush":    "changes the libraries of other clients",
 	"function|restore":  "changes the libraries of other clients",

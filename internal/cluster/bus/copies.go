@@ -99,7 +99,7 @@ func (b *Bus) clearCopies(ctx context.Context, at *model.NodeView, slot uint16) 
 }
 
 func has(st *store.Store, db int, name []byte) bool {
-	k := command.MakeKey(0, name)
+	k := command.KeyIn(st.DB(db), 0, name)
 	st.Lock(k.Slot)
 	defer st.Unlock(k.Slot)
 	var o store.Obj

@@ -28,6 +28,8 @@ type Options struct {
 	// Moving returns an error reply while whole slots move from or to this node. May be nil.
 	Moving func() (errText string)
 	Tasks  Tasks // may be nil
+	// MayMoveKeys returns an error reply if a slot must not move key by key. to is nil for an import. May be nil.
+	MayMoveKeys func(slot int, to *model.NodeView) (errText string)
 	// Switched gets each message of SwitchChannel, and must not block. May be nil.
 	Switched func(text string)
 }

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/journal"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
@@ -71,7 +70,7 @@ func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 				sub("links", 2, f|command.Loading, "7.0.0", "", "Lists this node's cluster bus links.", linksCommand),
 				sub("myid", 2, f|command.Loading, "3.0.0", "", "Returns this node's ID.", func(cl *Cluster, c *command.Ctx) { c.BulkString(cl.bus.View().Myself().ID.String()) }),
 				sub("myshardid", 2, f|command.Loading, "7.2.0", "", "Returns the ID of this node's shard.", func(cl *Cluster, c *command.Ctx) { c.BulkString(cl.bus.View().Myself().ShardID.String()) }),
-				sub("keyslot", 3, f|command.Loading, "3.0.0", "key", "Returns the hash slot of a key.", func(_ *Cluster, c *command.Ctx) { c.Int(int64(hashslot.Slot(c.Arg(2)))) }),
+				sub("keyslot", 3, f|command.Loading, "3.0.0", "key", "Returns the hash slot of a key.", func(_ *Cluster, c *command.Ctx) { c.Int(int64(c.DB.SlotOf(c.Arg(2)))) }),
 				sub("countkeysinslot", 3, f|command.ShowsData|command.CountsKeys, "3.0.0", "slot", "Counts the keys of a slot.", countKeysInSlot),
 				sub("getkeysinslot", 4, f&^command.Session|command.OwnLocks|command.ShowsData, "3.0.0", "slot count", "Lists keys of a slot.", getKeysInSlot),
 				sub("replicas", 3, f|command.Admin|command.Loading, "5.0.0", "node-id", "Lists the replicas of a primary.", replicasCommand),

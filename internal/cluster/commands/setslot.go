@@ -52,6 +52,16 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 		}
 	}
 	opens := cmd.Action == model.SlotMigrating || cmd.Action == model.SlotImporting
+	if opens && cl.opt.MayMoveKeys != nil && !engine.SessionOf(c).IsPrimary() {
+		var to *model.NodeView
+		if id, ok := model.ParseID(c.Arg(4)); ok && cmd.Action == model.SlotMigrating {
+			to = v.Node(id)
+		}
+		if errText := cl.opt.MayMoveKeys(cmd.Slot, to); errText != "" {
+			c.Error(errText)
+			return
+		}
+	}
 	if opens && c.Env.Valkey && cl.opt.Moving != nil {
 		if errText := cl.opt.Moving(); errText != "" {
 			c.Error(errText)

@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/bus"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -142,7 +141,7 @@ func (s *Shards) followMoves(c *command.Ctx, v *model.View, q question, first *a
 	seen := map[string]bool{}
 	for _, a := range []*answer{&third, &second, first} { // the latest copy of each key
 		for _, f := range a.found {
-			slot := int(hashslot.Slot(f.Key))
+			slot := int(c.DB.SlotOf(f.Key))
 			if _, shared := first.shared[slot]; shared {
 				if seen[string(f.Key)] || !first.served.Has(slot) {
 					continue
@@ -200,7 +199,7 @@ func (s *Shards) ask(ctx context.Context, v *model.View, n *model.NodeView, q *q
 	if !n.Flags.Has(model.FlagFail) {
 		var reply resp.Reply
 		if reply, err = s.exchange(ctx, v, n, q.append(nil)); err == nil {
-			a, err = parseAnswer(&reply, q.slots)
+			a, err = parseAnswer(&reply, q.slots, s.o.Engine.Store.DB(q.db).SlotOf)
 		}
 	}
 	var refusal resp.ReplyError

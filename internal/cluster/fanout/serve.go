@@ -5,7 +5,6 @@ import (
 	"maps"
 	"strconv"
 
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command"
@@ -144,7 +143,7 @@ func parseSlots(b []byte) *model.SlotSet {
 var errAnswer = errors.New("its reply is malformed")
 
 // parseAnswer reads the reply to a question about some slots.
-func parseAnswer(r *resp.Reply, asked *model.SlotSet) (a answer, err error) {
+func parseAnswer(r *resp.Reply, asked *model.SlotSet, slotOf func(key []byte) uint16) (a answer, err error) {
 	if err := r.Err(); err != nil {
 		return a, err
 	}
@@ -163,7 +162,7 @@ func parseAnswer(r *resp.Reply, asked *model.SlotSet) (a answer, err error) {
 		a.shared[int(e[0].Int)] = id
 	}
 	for e := r.Elems[2].Elems; len(e) > 0; e = e[2:] {
-		if !a.served.Has(int(hashslot.Slot(e[0].Str))) {
+		if !a.served.Has(int(slotOf(e[0].Str))) {
 			return a, errAnswer
 		}
 		a.found = append(a.found, command.Found{Key: e[0].Str, Data: e[1].Str})

@@ -16,7 +16,7 @@ func FuzzParseAnswer(f *testing.F) {
 	f.Add(append(resp.AppendBulk([]byte("*3\r\n"), asked[:]), "*2\r\n:7629\r\n+0123456789012345678901234567890123456789\r\n*2\r\n+k\r\n+data\r\n"...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		reply, _ := resp.NewReader(bytes.NewReader(b)).Next()
-		if a, err := parseAnswer(&reply, asked); err == nil {
+		if a, err := parseAnswer(&reply, asked, hashslot.Slot); err == nil {
 			for _, found := range a.found {
 				if !asked.Has(int(hashslot.Slot(found.Key))) {
 					t.Errorf("the key %q was accepted", found.Key)

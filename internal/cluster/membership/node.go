@@ -83,6 +83,8 @@ type peerSentinel struct {
 	sentinelPort   uint16 // 0: none
 	sentinelPortAt model.Millis
 	proxyPorts     model.ProxyPorts
+	databaseRules  string
+	toldRules      toldRules
 	proxyPortsAt   model.Millis
 }
 

@@ -40,19 +40,20 @@ const PeerModule = uint64(0x726565706e6b73) // "sknpeer"
 // Kinds of these messages, and their payloads. Times are those of the named node's monotonic
 // clock, 8 bytes. Receivers ignore bytes after those that they know.
 const (
-	PeerAskStatus    uint8 = 1 + iota // a restarted primary to its replica; empty
-	PeerStatus                        // the answer; see AppendStatus
-	PeerTakeOver                      // the primary to its replica: the time from a PeerStatus
-	PeerAskSlots                      // the owner of divided slots to the other node: time, slots (2 bytes each)
-	PeerSlots                         // the answer: that time, and those of the slots that have no keys
-	PeerProbe                         // a replica to its primary; empty
-	PeerAlive                         // the answer; empty
-	PeerAlert                         // a replica to the voters: ping my primary now; empty
-	PeerSwitch                        // any node to a replica: fail over. The ID of its primary
-	PeerSentinelPort                  // to all nodes: the sender's Sentinel port (2 bytes)
-	PeerWithdraw                      // a replica to the voters, after a PeerAlert: my primary answers again; empty
-	PeerSideProbe                     // as PeerProbe, on a side link
-	PeerProxyPorts                    // to all nodes: the sender's proxy-port and tls-proxy-port (2 bytes each)
+	PeerAskStatus     uint8 = 1 + iota // a restarted primary to its replica; empty
+	PeerStatus                         // the answer; see AppendStatus
+	PeerTakeOver                       // the primary to its replica: the time from a PeerStatus
+	PeerAskSlots                       // the owner of divided slots to the other node: time, slots (2 bytes each)
+	PeerSlots                          // the answer: that time, and those of the slots that have no keys
+	PeerProbe                          // a replica to its primary; empty
+	PeerAlive                          // the answer; empty
+	PeerAlert                          // a replica to the voters: ping my primary now; empty
+	PeerSwitch                         // any node to a replica: fail over. The ID of its primary
+	PeerSentinelPort                   // to all nodes: the sender's Sentinel port (2 bytes)
+	PeerWithdraw                       // a replica to the voters, after a PeerAlert: my primary answers again; empty
+	PeerSideProbe                      // as PeerProbe, on a side link
+	PeerProxyPorts                     // to all nodes: the sender's proxy-port and tls-proxy-port (2 bytes each)
+	PeerDatabaseRules                  // to all nodes: Settings.DatabaseRules
 )
 
 // VotersModule marks a MODULE message as one about the voter set.

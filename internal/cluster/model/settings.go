@@ -124,6 +124,8 @@ type Settings struct {
 	SentinelPort uint16
 	// ProxyPorts are told to the other nodes in the same way.
 	ProxyPorts ProxyPorts
+	// DatabaseRules is told to the other nodes unless it is empty (membership/databaserules.go).
+	DatabaseRules string
 
 	// ByHostname is for nodes whose addresses change, perhaps all at once. Members are
 	// connected to by the names that they announce, and what they announced last time about

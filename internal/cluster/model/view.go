@@ -164,21 +164,22 @@ type NodeView struct {
 	ID   NodeID
 	Addr Addr
 	Names
-	ShardID      NodeID
-	Flags        Flags
-	Primary      NodeID // zero when none or unknown
-	ConfigEpoch  uint64 // as CLUSTER NODES shows it: a replica's is its primary's
-	Slots        *SlotSet
-	Link         LinkID // outbound link, 0 if none
-	Answers      bool   // a PONG has arrived on Link
-	Light        bool   // light PUBLISH may be sent on Link
-	HasOffset    bool   // a replication offset above 0 is known
-	Skein        bool   // another node that has sent a cluster id, as only Skein nodes do
-	Witness      bool
-	SecretKind   SecretKind
-	Login        LoginSupport
-	SentinelPort uint16     // of another node; 0: none is known
-	ProxyPorts   ProxyPorts // of another node, while the cluster has one shard
+	ShardID       NodeID
+	Flags         Flags
+	Primary       NodeID // zero when none or unknown
+	ConfigEpoch   uint64 // as CLUSTER NODES shows it: a replica's is its primary's
+	Slots         *SlotSet
+	Link          LinkID // outbound link, 0 if none
+	Answers       bool   // a PONG has arrived on Link
+	Light         bool   // light PUBLISH may be sent on Link
+	HasOffset     bool   // a replication offset above 0 is known
+	Skein         bool   // another node that has sent a cluster id, as only Skein nodes do
+	Witness       bool
+	SecretKind    SecretKind
+	Login         LoginSupport
+	SentinelPort  uint16     // of another node; 0: none is known
+	ProxyPorts    ProxyPorts // of another node, while the cluster has one shard
+	DatabaseRules string     // as another node has announced them
 }
 
 // ProxyPorts are a node's proxy-port and tls-proxy-port; 0: none is known.

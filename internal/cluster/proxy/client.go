@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/command/pubsub"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // Conn is a client's connection.
@@ -26,6 +27,7 @@ type Client struct {
 	conn Conn
 	lane int
 	identity
+	pin int // the slot of the selected database, or noSlot if that is sharded
 
 	// For the pipeline that is under way.
 	calls    []call
@@ -69,10 +71,14 @@ func (c *Client) Close() {
 // OneShard implements engine.Dispatcher.
 func (c *Client) OneShard() bool { return c.p.oneShard() }
 
+// OnDatabase implements engine.Dispatcher.
+func (c *Client) OnDatabase(spec *command.Spec) bool { return c.p.policies[spec.ID].onDB }
+
 // Dispatch implements engine.Dispatcher.
 func (c *Client) Dispatch(b engine.Batch) (i int) {
 	for i < b.Len() && !b.Stopped() {
 		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch()}, time.Time{}
+		c.pin = c.p.pinOf(c.db)
 		if next := c.pipeline(b, i); next > i || b.Stopped() {
 			i = next
 		} else {
@@ -88,12 +94,20 @@ func (c *Client) Dispatch(b engine.Batch) (i int) {
 
 // Commands without one slot.
 const (
-	noSlot   = -1
+	noSlot   = store.NoPin
 	manySlot = -2
 )
 
 // slotOf returns the slot of a command's keys.
-func (c *Client) slotOf(r request) int {
+func (c *Client) slotOf(r request) int { return c.slotIn(c.pin, r) }
+
+func (p *Proxy) pinOf(db int) int { return p.o.Engine.Store.DB(db).DemandedPin() }
+
+// slotIn is slotOf for a database with the given pin.
+func (c *Client) slotIn(pin int, r request) int {
+	if pin != noSlot && (r.spec.NamesKeys() || c.OnDatabase(r.spec)) {
+		return pin
+	}
 	slot := noSlot
 	r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) { slot = join(slot, int(hashslot.Slot(r.argv[arg]))) })
 	return slot
@@ -118,7 +132,7 @@ func (c *Client) plainSlot(b engine.Batch, i int) int {
 	if p := &c.p.policies[spec.ID]; p.local || p.run != nil || p.refuse != "" || spec.Flags&command.Blocking != 0 {
 		return noSlot
 	}
-	if slot, ok := b.OnlyKey(i); ok {
+	if slot, ok := b.OnlyKey(i); ok && c.pin == noSlot {
 		return slot
 	}
 	if !spec.ArityOK(len(argv)) {
@@ -212,6 +226,9 @@ func (c *Client) single(b engine.Batch, i int) {
 	case c.tx.open && p.step == queues:
 		c.answer(spec, c.enqueue(r))
 	case p.local && p.run == nil:
+		if p.listens && c.feeds != nil {
+			c.feeds.catchUp()
+		}
 		if b.Run(i); p.resets {
 			c.endTransaction()
 			c.closeFeeds()
@@ -238,7 +255,7 @@ func (c *Client) single(b engine.Batch, i int) {
 // execute runs any command that does not change the connection's session, over links. It does not block.
 func (c *Client) execute(r request) reply {
 	p := &c.p.policies[r.spec.ID]
-	if p.run != nil {
+	if p.run != nil && (!p.onDB || c.pin == noSlot) {
 		return p.run(c, r)
 	}
 	switch slot := c.slotOf(r); {
@@ -260,8 +277,15 @@ func (c *Client) execute(r request) reply {
 // crossed reports whether a call has failed because its keys are in several slots.
 func (c *call) crossed() bool { return c.state == failed && string(c.reply.text()) == errCrossSlot }
 
-// atHome runs a command at the primary of this node's shard.
-func (c *Client) atHome(r request) reply { return c.do(newCall(r, homeSlot(c.p.o.View()))) }
+// home returns a slot for commands without keys: that of an unsharded database, or one of this node's shard.
+func (c *Client) home() int {
+	if c.pin != noSlot {
+		return c.pin
+	}
+	return homeSlot(c.p.o.View())
+}
+
+func (c *Client) atHome(r request) reply { return c.do(newCall(r, c.home())) }
 
 // answer gives the client a reply. If there is none, it closes the connection after the earlier ones.
 func (c *Client) answer(spec *command.Spec, r reply) {

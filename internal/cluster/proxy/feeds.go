@@ -174,9 +174,19 @@ func (f *feeds) change(one *feed, want map[subscription]bool) bool {
 			requests, n = f.c.p.appendRequest(requests, words([]string{"subscribe", "psubscribe", "ssubscribe"}[s.kind], s.name)), n+1
 		}
 	}
-	if one.has = want; n == 0 {
-		return true
+	one.has = want
+	return n == 0 || f.exchange(one, requests, n)
+}
+
+// catchUp waits for the messages that are on their way, which the end of a subscription would drop.
+func (f *feeds) catchUp() {
+	for _, one := range f.conns {
+		f.exchange(one, resp.AppendCommandStrings(nil, "CLUSTER", "FORWARD", "SLOTS"), 1)
 	}
+}
+
+// exchange sends n commands, and waits for their replies.
+func (f *feeds) exchange(one *feed, requests []byte, n int32) bool {
 	defer time.AfterFunc(f.c.p.timeout(), func() { one.conn.Close() }).Stop()
 	one.asked.Add(n)
 	one.conn.Write(requests) // if it fails, so does relay

@@ -135,8 +135,14 @@ func (c *Client) exec(request) reply {
 	if t.watcher != nil {
 		slot = t.watched
 	}
+	pin := c.pin
 	for _, r := range t.queue {
-		slot, selects = join(slot, c.needs(r)), selects || c.p.policies[r.spec.ID].selects
+		if slot = join(slot, c.needs(pin, r)); c.p.policies[r.spec.ID].selects {
+			db, ok := command.ParseInt(r.argv[1])
+			if selects = true; ok && db >= 0 && db < int64(c.p.o.Engine.Store.DBs()) {
+				pin = c.p.pinOf(int(db))
+			}
+		}
 	}
 	c.inlineScripts(t.queue)
 	if slot != manySlot || c.OneShard() {
@@ -145,7 +151,7 @@ func (c *Client) exec(request) reply {
 		}
 	}
 	switch {
-	case t.watcher != nil || selects:
+	case t.watcher != nil || selects || c.pin != noSlot:
 		return errorReply(errCrossSlot)
 	case !c.p.o.Config.ProxySplitMulti.Get():
 		return errorReply(errSplitMulti)
@@ -154,11 +160,12 @@ func (c *Client) exec(request) reply {
 }
 
 // needs returns the slot that a queued command needs.
-func (c *Client) needs(r request) int {
-	if c.p.policies[r.spec.ID].wide {
+func (c *Client) needs(pin int, r request) int {
+	slot := c.slotIn(pin, r)
+	if slot == noSlot && c.p.policies[r.spec.ID].wide {
 		return manySlot
 	}
-	return c.slotOf(r)
+	return slot
 }
 
 // inlineScripts replaces the hashes of the scripts that their shard lacks. Within a transaction, the owner
@@ -191,7 +198,7 @@ func (c *Client) newTransaction(slot int, queue ...request) *call {
 func (c *Client) execWhole(slot int, selects bool) *call {
 	t := &c.tx
 	if slot < 0 {
-		slot = homeSlot(c.p.o.View())
+		slot = c.home()
 	}
 	whole := c.newTransaction(slot, t.queue...)
 	whole.private = selects || t.watcher != nil
@@ -236,7 +243,7 @@ func (c *Client) execSplit(queue []request) reply {
 		var order []place
 		partOf := map[int]int{}
 		for _, r := range queue[len(results):] {
-			slot := c.needs(r)
+			slot := c.needs(c.pin, r)
 			if slot < 0 || len(parts) > 0 && r.spec.Flags&command.MayReplicate != 0 {
 				break
 			}

@@ -75,6 +75,15 @@ func (c *Client) onAnyNode(r request) reply {
 	return pick(replies, false, errorReply("CLUSTERDOWN No node has answered"))
 }
 
+// besideScripts is atHome on a link that is not waiting for a script.
+func (c *Client) besideScripts(r request) reply {
+	one := &call{request: r, slot: c.home(), repeatable: true, private: true}
+	if c.do(one); one.state == answered {
+		c.p.release(one.link)
+	}
+	return one.result()
+}
+
 // scriptExists counts a script that any node has, because inlineScript finds it there.
 func (c *Client) scriptExists(r request) reply {
 	found := slices.Repeat([]reply{intReply(0)}, len(r.argv)-2)

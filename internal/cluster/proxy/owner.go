@@ -90,8 +90,9 @@ type owner struct {
 	inMulti bool  // the refusal is repeated up to EXEC
 }
 
-func (o *owner) OneShard() bool        { return o.p.oneShard() }
-func (o *owner) Interrupt(string) bool { return false }
+func (o *owner) OneShard() bool                     { return o.p.oneShard() }
+func (o *owner) OnDatabase(spec *command.Spec) bool { return o.p.policies[spec.ID].onDB }
+func (o *owner) Interrupt(string) bool              { return false }
 
 // Dispatch implements engine.Dispatcher.
 func (o *owner) Dispatch(b engine.Batch) (i int) {

@@ -14,6 +14,7 @@ type policy struct {
 	step    step   // in a transaction
 	inline  string // the command that takes the script itself, not its hash
 	wide    bool   // it is about all shards, so a transaction cannot have it if there are several
+	onDB    bool   // even without keys, it runs where an unsharded database is
 	anyNode bool   // replicas answer it too
 	listens bool   // it changes subscriptions
 	resets  bool
@@ -23,7 +24,7 @@ type policy struct {
 }
 
 const (
-	errCrossSlot = "CROSSSLOT Keys in request don't hash to the same slot. To use them together, give them one hash tag"
+	errCrossSlot = "CROSSSLOT Keys in request don't hash to the same slot. To use them together, give them one hash tag, or use an unsharded database (skein cluster unshard)"
 	errNotHere   = "ERR The proxy port does not support "
 )
 
@@ -68,17 +69,19 @@ func newPolicies(t *command.Table) []policy {
 	set(policy{inline: "eval"}, "evalsha")
 	set(policy{inline: "eval_ro"}, "evalsha_ro")
 
-	set(policy{wide: true, run: (*Client).keys}, "keys")
-	set(policy{wide: true, run: (*Client).scan}, "scan")
-	set(policy{wide: true, run: (*Client).dbSize}, "dbsize")
-	set(policy{wide: true, run: (*Client).randomKey}, "randomkey")
-	set(policy{wide: true, run: (*Client).onAllShards}, "flushdb", "flushall", "function|flush")
+	set(policy{wide: true, onDB: true, run: (*Client).keys}, "keys")
+	set(policy{wide: true, onDB: true, run: (*Client).scan}, "scan")
+	set(policy{wide: true, onDB: true, run: (*Client).dbSize}, "dbsize")
+	set(policy{wide: true, onDB: true, run: (*Client).randomKey}, "randomkey")
+	set(policy{wide: true, onDB: true, run: (*Client).onAllShards}, "flushdb")
+	set(policy{wide: true, run: (*Client).onAllShards}, "flushall", "function|flush")
 	set(policy{wide: true, run: (*Client).changeFunctions}, "function|load", "function|delete", "function|restore")
 	set(policy{wide: true, anyNode: true, run: (*Client).onAllNodes}, "script|flush")
 	set(policy{anyNode: true, run: (*Client).onAllNodes}, "script|load")
 	set(policy{anyNode: true, run: (*Client).scriptExists}, "script|exists")
 	set(policy{anyNode: true, run: (*Client).onAnyNode}, "script|show", "script|kill", "function|kill")
 	set(policy{anyNode: true, run: (*Client).configSet}, "config|set")
+	set(policy{run: (*Client).besideScripts}, "function|stats")
 	set(policy{run: (*Client).info}, "info")
 	set(policy{run: (*Client).wait}, "wait", "waitaof")
 
@@ -94,6 +97,7 @@ func newPolicies(t *command.Table) []policy {
 			p, ok = named[spec.Parent.Full]
 		}
 		p.local = p.local || !ok && spec.Group == command.Connection
+		p.onDB = p.onDB || spec.UndeclaredKeys != nil || spec.Search != nil
 		policies[spec.ID] = p
 	}
 	return policies

@@ -67,7 +67,9 @@ func (c *Client) popAny(b *blocked, p *pop) reply {
 		defer c.p.o.Clock.AfterFunc(c.p.o.Clock.Until(b.limit.end), b.cancel).Stop()
 	}
 	for first := true; first || b.ctx.Err() == nil; first = false {
-		c.troubled = time.Time{}
+		if c.troubled, c.pin = (time.Time{}), c.p.pinOf(c.db); c.pin != noSlot {
+			return c.runBlocking(b)
+		}
 		for _, key := range keys {
 			r := request{b.spec, p.single(b.argv[0], key, options)}
 			r.argv[c.p.timeLimit(r).arg] = b.argv[b.limit.arg] // the owner checks it

@@ -47,7 +47,7 @@ func (c *Client) noteLocalWrites(b engine.Batch) bool {
 func (c *Client) wait(r request) reply {
 	b, w, v := c.blocked.Load(), &c.written, c.p.o.View()
 	if len(w.at) == 0 {
-		one := newCall(r, homeSlot(v))
+		one := newCall(r, c.home())
 		one.private = b != nil
 		if c.do(one); one.private && one.state == answered {
 			c.p.release(one.link)

@@ -39,7 +39,7 @@ func (a *admin) digestValue(c *command.Ctx) {
 	o, start := c.Obj(0), c.Defer()
 	for i := 2; i < len(c.Argv); i++ {
 		var d store.Digest
-		k := command.MakeKey(i, c.Arg(i))
+		k := command.KeyIn(c.DB, i, c.Arg(i))
 		if !c.LockSlot(k.Slot) {
 			c.Rewind(start)
 			c.Error(command.ErrBusy)

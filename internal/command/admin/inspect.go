@@ -14,7 +14,7 @@ import (
 // there is none. This does not count as an access to the key. An expired key still exists
 // until it is deleted.
 func (a *admin) withKey(c *command.Ctx, i int, f func(o *store.Obj)) {
-	k := command.MakeKey(i, c.Arg(i))
+	k := command.KeyIn(c.DB, i, c.Arg(i))
 	if !c.LockSlot(k.Slot) {
 		c.Error(command.ErrBusy)
 		return

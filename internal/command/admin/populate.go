@@ -54,7 +54,7 @@ func (a *admin) populate(c *command.Ctx) {
 			c.Error(command.ErrNoRoom)
 			return
 		}
-		k := command.MakeKey(0, key)
+		k := command.KeyIn(c.DB, 0, key)
 		if !c.LockSlot(k.Slot) {
 			st.Heap.Unclaim(need)
 			c.Error(command.ErrBusy)

@@ -39,6 +39,10 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 			s.refuse(spec, errBusy)
 			return nil, 0, false
 		}
+		pins := e.Store.PinChanges()
+		if pins != 0 {
+			s.placeKeys(spec, queue)
+		}
 		waited := false
 		if plain && e.Store.TryLockFor(s.ownDeferred(), c.Keys[0].Slot) { // the usual case of lockFor
 			l.kind, l.slot, l.global = heldSlot, c.Keys[0].Slot, false
@@ -70,6 +74,10 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 				return nil, 0, false
 			}
 			waited = waited || widened
+		}
+		if e.Store.PinChanges() != pins {
+			l.unlock(e.Store)
+			continue
 		}
 		if e.rules.Load() != s.login.rules {
 			l.unlock(e.Store)
@@ -116,7 +124,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 				}
 			}
 		}
-		if v.Cluster && len(c.Keys) > 0 && s.special&specialPrimary == 0 {
+		if v.Cluster && (len(c.Keys) > 0 || pins != 0) && s.special&specialPrimary == 0 {
 			if text := s.route(v, spec, c.Keys); text != "" {
 				l.unlock(e.Store)
 				if strings.HasPrefix(text, "ASK ") || strings.HasPrefix(text, "TRYAGAIN ") {

@@ -14,6 +14,8 @@ type Dispatcher interface {
 	Dispatch(b Batch) (done int)
 	// OneShard reports whether the cluster can act as one server now. It must not block.
 	OneShard() bool
+	// OnDatabase reports whether a command without keys must run where an unsharded database is.
+	OnDatabase(spec *command.Spec) bool
 	// Interrupt runs CLIENT UNBLOCK for a command that waits outside the engine. Any goroutine may call it.
 	Interrupt(errText string) bool
 }
@@ -128,7 +130,7 @@ func (b Batch) Command(i int) (spec *command.Spec, argv [][]byte) {
 	return b.s.batch[i].spec, b.s.batch[i].argv
 }
 
-// OnlyKey returns the slot of the key of command i, if it is known to have exactly one.
+// OnlyKey returns the slot of the key's name in command i, if it is known to have exactly one.
 func (b Batch) OnlyKey(i int) (slot int, ok bool) {
 	p := &b.s.batch[i]
 	if !p.has {

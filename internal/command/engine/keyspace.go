@@ -19,6 +19,7 @@ func keyspaceSpecs() []*command.Spec {
 		{Name: "swapdb", Group: command.Server, Since: "4.0.0", Arity: 3, Complexity: "O(N) with the clients that watch or wait for keys",
 			Summary: "Exchanges two databases.", Syntax: "index1 index2", Flags: command.Write | command.Global | command.Fast, DBArgs: command.ArgsAt(1, 2),
 			Categories: []string{"keyspace", "dangerous"}, Run: swapdbRun},
+		pinSpec(),
 	}
 }
 
@@ -104,7 +105,7 @@ func (e *Engine) flush(by *Session, db int, async bool) int {
 // holds the global lock.
 func (e *Engine) present(db int, key string, now int64) (is, expired bool) {
 	var o store.Obj
-	k := command.MakeKey(0, []byte(key))
+	k := command.KeyIn(e.Store.DB(db), 0, []byte(key))
 	is = e.Store.DB(db).Find(k.Slot, k.Hash, []byte(key), &o)
 	return is, is && o.Expired(now)
 }
@@ -128,6 +129,10 @@ func swapdbRun(c *command.Ctx) {
 	n := int64(s.e.Store.DBs())
 	if i < 0 || i >= n || j < 0 || j >= n {
 		c.Error(command.ErrDBIndex)
+		return
+	}
+	if s.e.Store.DB(int(i)).Pin() != s.e.Store.DB(int(j)).Pin() {
+		c.Error(command.ErrUnsharded)
 		return
 	}
 	c.CountCrossSlot()

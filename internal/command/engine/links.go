@@ -42,7 +42,7 @@ func (s *Session) addQueuedLinks(set *store.StripeSet) {
 	s.eachQueued(func(q queued, db int) {
 		if q.spec.Flags&command.Linked != 0 || q.spec.UndeclaredKeys != nil {
 			q.spec.EachKey(q.argv, func(arg int, _ command.KeyFlags) {
-				s.ctx.AddLinks(s.e.Store.DB(db), command.MakeKey(arg, q.argv[arg]), q.argv[arg], set)
+				s.ctx.AddLinks(s.e.Store.DB(db), command.KeyIn(s.e.Store.DB(db), arg, q.argv[arg]), q.argv[arg], set)
 			})
 		}
 	})

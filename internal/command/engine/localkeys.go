@@ -74,7 +74,7 @@ func (e *Engine) expireLocal(stop func() bool) {
 // to expire.
 func (e *Engine) expireLocalKey(c *command.Ctx, k localKey) (later bool) {
 	key := []byte(k.key)
-	at := command.MakeKey(0, key)
+	at := command.KeyIn(e.Store.DB(k.db), 0, key)
 	e.Store.Lock(at.Slot)
 	defer e.Store.Unlock(at.Slot)
 	if !e.View().Replica { // promoted: the expiry cycle covers every key

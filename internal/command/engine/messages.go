@@ -122,6 +122,11 @@ func (e trackingHost) Tell(writer, to *tracking.Client, keys ...[]byte) {
 		for _, key := range keys {
 			e.Store.FlushDeferred(hashslot.Slot(key))
 		}
+		if e.Store.PinChanges() != 0 {
+			for _, slot := range e.Store.Pins() {
+				e.Store.FlushDeferred(slot)
+			}
+		}
 		to.Invalidate(keys...)
 	}
 }

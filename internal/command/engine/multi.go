@@ -47,6 +47,7 @@ type gathered struct {
 }
 
 type queued struct {
+	db   int // in which it will run, unless a SELECT before it fails
 	spec *command.Spec
 	argv [][]byte
 }
@@ -110,13 +111,14 @@ func (s *Session) queueCommand(p *planned) {
 	}
 	argv := copyArgs(p.argv)
 	c.Reset(spec, argv)
+	c.DB = s.e.Store.DB(s.multi.db)
 	c.PlanKeys()
 	if _, _, ok := s.admit(spec, true); !ok {
 		return
 	}
 	s.held.unlock(s.e.Store)
 	m := &s.multi
-	m.enqueue(queued{spec, argv})
+	m.enqueue(queued{m.db, spec, argv})
 	size := queuedCost
 	for _, a := range argv {
 		size += len(a) + int(unsafe.Sizeof(a))
@@ -242,7 +244,7 @@ func (s *Session) planExec() {
 	exec, all, argv := c.Spec, []command.Key(nil), c.Argv[:1:1]
 	m.global = m.flags&(command.Global|command.OwnLocks) != 0
 	for _, q := range m.queue {
-		c.Spec, c.Argv = q.spec, q.argv
+		c.Spec, c.Argv, c.DB = q.spec, q.argv, s.e.Store.DB(q.db)
 		c.PlanKeys()
 		if q.spec.UndeclaredKeys != nil {
 			m.scripts = true
@@ -260,7 +262,7 @@ func (s *Session) planExec() {
 		argv = append(argv, q.argv...)
 	}
 	for _, w := range s.watcher.Keys() {
-		m.locks.Add(command.MakeKey(0, []byte(w.Name)).Slot)
+		m.locks.Add(command.KeyIn(s.e.Store.DB(w.DB), 0, []byte(w.Name)).Slot)
 	}
 	c.Spec, c.Argv, c.Keys = exec, argv, all
 }
@@ -333,6 +335,10 @@ func execRun(c *command.Ctx) {
 				c.Error(lost(text))
 				continue
 			}
+		}
+		if q.db != s.dbIndex && e.Store.PinChanges() != 0 { // its keys may have other slots than those that are locked
+			c.Error("ERR An earlier SELECT of the transaction has failed")
+			continue
 		}
 		mark := s.replied()
 		s.markTouched(v, q.spec)
@@ -416,7 +422,7 @@ func (s *Session) watchedExpired() bool {
 	o := s.ctx.Obj(0)
 	for _, w := range s.watcher.Keys() {
 		key := []byte(w.Name)
-		k := command.MakeKey(0, key)
+		k := command.KeyIn(s.e.Store.DB(w.DB), 0, key)
 		if s.e.Store.DB(w.DB).Find(k.Slot, k.Hash, key, o) && o.Expired(s.ctx.Now) && !s.e.Watches.WasExpired(&s.watcher, w) {
 			return true
 		}

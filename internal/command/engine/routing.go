@@ -81,6 +81,9 @@ func (s *Session) lostSince(began int64, ran []planned) bool {
 			continue
 		}
 		hit := !p.spec.HasKeys()
+		for _, slot := range s.e.Store.Pins() { // the command's database is no longer known
+			hit = hit || lost.Since(slot, began)
+		}
 		p.spec.EachKey(p.argv, func(arg int, _ command.KeyFlags) {
 			hit = hit || lost.Since(hashslot.Slot(p.argv[arg]), began)
 		})
@@ -99,7 +102,12 @@ func (s *Session) lostSince(began int64, ran []planned) bool {
 // route returns the error reply for a command whose keys are planned, or "" to serve it.
 func (s *Session) route(v *route.View, spec *command.Spec, keys []command.Key) string {
 	if len(keys) == 0 {
-		return ""
+		return s.routeKeyless(v, spec)
+	}
+	if s.e.Store.PinChanges() != 0 {
+		if text := s.pinRefusal(spec); text != "" {
+			return text
+		}
 	}
 	checked := keys
 	d := s.dispatch.Load()
@@ -180,7 +188,7 @@ func (s *Session) queuedPresent() (existing, missing int) {
 			return
 		}
 		q.spec.EachKey(q.argv, func(arg int, _ command.KeyFlags) {
-			if k := command.MakeKey(arg, q.argv[arg]); s.e.Store.DB(db).Find(k.Slot, k.Hash, q.argv[arg], o) && !o.Expired(s.ctx.Now) {
+			if k := command.KeyIn(s.e.Store.DB(db), arg, q.argv[arg]); s.e.Store.DB(db).Find(k.Slot, k.Hash, q.argv[arg], o) && !o.Expired(s.ctx.Now) {
 				existing++
 			} else {
 				missing++

@@ -151,6 +151,7 @@ func (s *Session) runOne(p *planned) {
 			c.Keys = append(c.Keys, command.MakeKey(i, p.argv[i]))
 		}
 	} else if spec.HasKeys() {
+		c.DB = s.db()
 		c.PlanKeys() // if it fails, say for a bad number of keys, the handler reports the error
 	} else if spec == s.e.exec {
 		s.planExec()

@@ -247,7 +247,7 @@ func (r *Script) plan(spec *command.Spec) {
 		return
 	}
 	first, last, _, simple := spec.KeyRange(len(c.Argv))
-	if simple && first == last && first < len(c.Argv) {
+	if simple && first == last && first < len(c.Argv) && r.s.e.Store.PinChanges() == 0 {
 		key := c.Argv[first]
 		for _, k := range r.keys[:min(len(r.keys), 4)] {
 			if own := r.argv[k.Arg]; len(own) == len(key) && unsafe.SliceData(own) == unsafe.SliceData(key) {

@@ -75,7 +75,7 @@ func (w *waiters) add(p *parked, args []int) {
 	for _, a := range args {
 		l := w.lists[dbKey{p.db, string(p.argv[a])}]
 		if l == nil {
-			k := command.MakeKey(a, p.argv[a])
+			k := command.KeyIn(p.s.e.Store.DB(p.db), a, p.argv[a])
 			l = &waitList{id: dbKey{p.db, string(p.argv[a])}, slot: k.Slot, hash: k.Hash}
 			w.lists[l.id] = l
 		}

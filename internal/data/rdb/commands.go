@@ -27,6 +27,8 @@ func AsCommands(out io.Writer, r *Reader, types *store.Types) error {
 			if name, value := r.Aux(); string(name) == ScriptAux {
 				w.Put([]byte("SCRIPT"), []byte("LOAD"), value)
 			}
+		case EventPin:
+			w.Put([]byte("PINDB"), strconv.AppendInt(nil, int64(r.pinned), 10), strconv.AppendInt(nil, int64(r.pins[r.pinned]), 10))
 		case EventFunction:
 			w.Put([]byte("FUNCTION"), []byte("LOAD"), r.Function())
 		case EventKey:

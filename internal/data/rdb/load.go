@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -183,6 +182,10 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 			if !st.Reach(r.DB()) {
 				return s, tooManyDBs(r, st.DBs())
 			}
+		case EventPin:
+			if err := loadPin(r, st); err != nil {
+				return s, err
+			}
 		case EventImport:
 			s.Imports = append(s.Imports, r.Import())
 		case EventModuleAux:
@@ -206,7 +209,7 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 		case EventKey, eventPassed:
 			if event == EventKey {
 				k := r.Key()
-				if err := own.load(&r.s, r.Value(), k, hashslot.Slot(k.Name), store.Hash(k.Name)); err != nil {
+				if err := own.load(&r.s, r.Value(), k, st.DB(k.DB).SlotOf(k.Name), store.Hash(k.Name)); err != nil {
 					return s, err
 				}
 			}

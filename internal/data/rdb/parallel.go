@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -341,7 +340,7 @@ func (w *worker) lookAhead(b *block, records []extent) int {
 			name = w.names[len(w.names)-len(name):]
 		}
 		w.group[n].name, w.group[n].value = name, s.r
-		w.touch[n] = store.Touch{Hash: store.Hash(name), Slot: hashslot.Slot(name)}
+		w.touch[n] = store.Touch{Hash: store.Hash(name), Slot: w.st.DB(int(records[n].db)).SlotOf(name)}
 	}
 	if n > 0 {
 		w.st.DB(int(records[0].db)).TouchAhead(w.touch[:n])

@@ -23,6 +23,7 @@ const (
 	EventModuleAux              // Reader.Module: data of a module, skipped
 	EventImport                 // Reader.Import: slots that were being imported into the server
 	EventKey                    // Reader.Key and Reader.Value
+	EventPin                    // Reader.Pins has one more database
 
 	eventPassed // in a pipeline: a key that its workers will read
 )
@@ -30,6 +31,10 @@ const (
 // Reader reads one RDB from an io.Reader. What its methods return is valid until
 // the next call of Next or, for a Value, of its own methods.
 type Reader struct {
+	pins     hashslot.Pins
+	pinned   int  // the database of the last EventPin
+	selected bool // there has been an EventDB
+
 	// AnyVersion allows files of unknown versions (rdb-version-check relaxed). The first
 	// unknown thing in such a file ends reading.
 	AnyVersion bool
@@ -122,7 +127,7 @@ func (r *Reader) Next() (Event, error) {
 }
 
 func (s *source) isOpcode(b byte) bool {
-	return b >= firstOpcode || b == opHashTemplate && s.templates != nil
+	return b >= firstOpcode || b == opPin || b == opHashTemplate && s.templates != nil
 }
 
 // opcode reads what follows the opcode op. It returns false if op belongs to later
@@ -132,6 +137,9 @@ func (r *Reader) opcode(op byte) (Event, bool) {
 	switch op {
 	case opHashTemplate:
 		s.defineTemplate()
+	case opPin:
+		r.pin()
+		return EventPin, true
 	case opExpireMs:
 		s.what = "expiry"
 		r.key.ExpireAtMs = expiry(int64(s.u64()))
@@ -159,7 +167,7 @@ func (r *Reader) opcode(op byte) (Event, bool) {
 		if n > math.MaxInt32 {
 			s.corrupt("database %d", n)
 		}
-		r.key.DB = int(n)
+		r.key.DB, r.selected = int(n), true
 		return EventDB, true
 	case opResizeDB:
 		s.what = "database sizes"

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/yield"
 	"github.com/skeindb/skein/internal/data/store"
 )
@@ -23,6 +24,7 @@ import (
 // once, after what was collected before them; what writers change meanwhile comes after
 // them.
 type Collector struct {
+	pins hashslot.Pins
 	// Functions are the sources of the function libraries at the cut.
 	Functions [][]byte
 	// KeyDelay is the Delay.PerKey of Write.
@@ -51,7 +53,7 @@ type dbSize struct{ keys, expiring int }
 // NewCollector returns a Collector that knows the present sizes of st's databases. The
 // caller holds the global lock.
 func NewCollector(st *store.Store, opts RecordOptions) *Collector {
-	c := &Collector{opts: opts, db: -1, announced: make([]bool, st.MaxDBs()), sizes: make([]dbSize, st.MaxDBs()), version: DefaultVersion}
+	c := &Collector{pins: st.Pins(), opts: opts, db: -1, announced: make([]bool, st.MaxDBs()), sizes: make([]dbSize, st.MaxDBs()), version: DefaultVersion}
 	for i := range c.sizes {
 		if st.DB(i).HashesWithTTL() > 0 {
 			if c.version = max(c.version, TypeHashTTL.MinVersion()); opts.Valkey {
@@ -149,6 +151,7 @@ func (c *Collector) Bytes() int64 {
 // caller closes w. An error of the output ends the walk.
 func (c *Collector) Write(s *store.Snapshot, w *Writer, info *Info) error {
 	w.Info(info) // w remembers an error
+	w.Pins(c.pins)
 	for _, f := range c.Functions {
 		w.Function(f)
 	}

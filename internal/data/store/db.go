@@ -15,6 +15,8 @@ type DB struct {
 	index        int // number that SELECT uses; changed under the global lock
 	table        *[Slots]slot
 	sizes        *dbSizes
+	pin          atomic.Int32 // Pin minus NoPin
+	demand       atomic.Pointer[Demand]
 	_            [64]byte                        // every command reads the fields above, and many write those below
 	expiring     atomic.Int64                    // keys with an expiry
 	withFieldTTL atomic.Int64                    // hashes with fields that expire

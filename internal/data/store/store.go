@@ -10,7 +10,7 @@
 // Read store.go, stripes.go, lock.go and deferred.go (locks), record.go and apart.go (one key), layout.go and
 // types.go (what a value type supplies), db.go
 // (slots), count.go, sample.go, expire.go, scan.go, ttl.go, hidden.go, snapshot.go, turn.go,
-// reading.go, lazyfree.go, touch.go, tags.go, tagindex.go, lockwatch.go.
+// reading.go, lazyfree.go, touch.go, tags.go, tagindex.go, lockwatch.go, pin.go.
 //
 // # Locks
 //
@@ -62,7 +62,8 @@ type Store struct {
 
 	dbs        []atomic.Pointer[DB] // replaced only under the global lock
 	seen       atomic.Int32         // how many of them clients can use
-	undeclared lock                 // see LockUndeclared
+	pinChanges atomic.Uint32
+	undeclared lock // see LockUndeclared
 	wanted     wantedLock
 	snap       snapshotState
 	hidden     hiddenSlots

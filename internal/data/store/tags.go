@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/ds"
 )
 
@@ -134,6 +133,6 @@ func (o *Obj) AddLinks(set *StripeSet) {
 		if !ok {
 			return
 		}
-		set.Add(hashslot.Slot(key))
+		set.Add(o.DB().SlotOf(key))
 	}
 }

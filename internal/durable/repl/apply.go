@@ -254,6 +254,7 @@ func (r *Repl) dropData(s *Settings) {
 	} else {
 		await = r.e.Store.FreeAside(flush)
 	}
+	r.e.DropPins()
 	r.e.Store.UnlockGlobal()
 	await() // clients hear LOADING meanwhile
 	r.data.Functions.Clear()

@@ -17,8 +17,12 @@ const (
 	errRecovering    = "LOADING This primary is checking whether a replica has newer data. See cluster_state_reason in its CLUSTER INFO"
 	errOtherNode     = "WRONGNODE This is not the node that the replica follows. Its node ID is "
 	errOldReplica    = "ERR a full sync without the EOF capability needs a snapshot file, which this server cannot create"
+	errUnsharded     = "NOMASTERLINK This cluster has unsharded databases. Only current Skein cluster nodes and tools can replicate it" // after ERR, Redis would try SYNC
 	errPort          = "ERR Invalid master port"
 )
+
+// unshardedCapa is the word of REPLCONF capa by which a replica says that it knows unsharded databases.
+const unshardedCapa = "skein-unsharded"
 
 // Specs returns the commands of replication.
 func (r *Repl) Specs() []*command.Spec {
@@ -70,6 +74,10 @@ func (r *Repl) psync(c *command.Ctx) {
 		return
 	}
 	p := r.peerOf(s)
+	if r.o.Cluster != nil && !p.unsharded && len(r.e.Store.Pins()) > 0 {
+		c.Error(errUnsharded)
+		return
+	}
 	id := string(c.Arg(1))
 	r.e.Store.PassGlobal() // a transaction that has cut this replica off ends first
 	d, rd, h := r.log.TryContinue(id, off)
@@ -227,6 +235,8 @@ func (r *Repl) replconf(c *command.Ctx) {
 				p.eof = true
 			case "psync2":
 				p.psync2 = true
+			case unshardedCapa:
+				p.unsharded = true
 			case "skein-observer":
 				p.observer = true
 			case redisCapa:

@@ -67,6 +67,9 @@ func (l *link) handshake(s *Settings) (*fullResyncReply, error) {
 	l.r.slog.Info("Master replied to PING, replication can continue...")
 
 	capa := []string{"REPLCONF", "capa", "eof", "capa", "psync2"}
+	if l.r.o.Cluster != nil {
+		capa = append(capa, "capa", unshardedCapa)
+	}
 	if s.RDBChannel {
 		capa = append(capa, "capa", redisCapa)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
@@ -91,6 +92,7 @@ func dumpAll(c *client.Conn, before map[string]string, snap *archive.Snapshot, d
 		d.version = rdb.ValkeyVersion
 	}
 	d.w = rdb.NewWriter(dst, rdb.WriterOptions{Version: d.version, Checksum: true})
+	d.w.Pins(hashslot.PinsOf(before)) // w remembers an error
 	if _, d.modern = before["number_of_libraries"]; d.modern && before["number_of_libraries"] != "0" {
 		v, err := c.Ask(client.ReplyTime, "FUNCTION", "DUMP")
 		if err == nil {

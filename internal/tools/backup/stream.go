@@ -390,7 +390,7 @@ func (r *recorder) connect(ctx context.Context, addr, id string, offset int64) (
 func (r *recorder) handshake(ctx context.Context, addr string) (*client.Conn, error) {
 	c, err := r.login.Open(ctx, addr)
 	if err == nil {
-		_, err = c.Ask(askTime, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", "skein-observer")
+		_, err = c.Ask(askTime, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", "skein-observer", "capa", "skein-unsharded")
 	}
 	return c, err
 }

@@ -43,7 +43,7 @@ of its ID.`,
 	cmdline.TLSFlags(fs, &t.tls)
 	cmd.AddCommand(acceptSiblingFlags(t.createCommand(), t.addCommand(), t.removeCommand(), t.rebalanceCommand(),
 		t.moveCommand(), t.fitCommand(), t.checkCommand(), t.fixCommand())...)
-	cmd.AddCommand(t.replaceCommand(), t.abandonCommand(), t.mergeCommand(), t.failoverCommand(), t.callCommand(), t.addPasswordCommand())
+	cmd.AddCommand(t.replaceCommand(), t.abandonCommand(), t.mergeCommand(), t.failoverCommand(), t.callCommand(), t.addPasswordCommand(), t.unshardCommand())
 	return cmd
 }
 
@@ -167,16 +167,31 @@ func (t *tool) rebalanceCommand() *cobra.Command {
 
 func (t *tool) moveCommand() *cobra.Command {
 	var from, to string
+	var database int
 	cmd := &cobra.Command{
 		Use:   "move [flags] HOST:PORT --from NODE --to NODE SLOTS",
 		Short: "Move slots from one primary to another",
 		Long: `Move slots and their keys from one primary to another. SLOTS is a number of
-slots, or a range such as 0-99. NODE is an address, or the beginning of a node ID.`,
+slots, or a range such as 0-99. NODE is an address, or the beginning of a node ID.
+
+With --database in place of --from and SLOTS, move the slot of an unsharded database.`,
 		Example: `  skein cluster move :7000 --from :7000 --to :7001 500
-  skein cluster move :7000 --from :7000 --to :7001 0-99`,
-		Args: cmdline.Args(2, 2),
-		RunE: t.action(func(args []string) error { return t.move(client.Addr(args[0]), from, to, args[1]) }),
+  skein cluster move :7000 --from :7000 --to :7001 0-99
+  skein cluster move :7000 --database 1 --to :7001`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("database") {
+				return cmdline.Args(1, 1)(cmd, args)
+			}
+			return cmdline.Args(2, 2)(cmd, args)
+		},
+		RunE: t.action(func(args []string) error {
+			if len(args) == 1 {
+				return t.moveDatabase(client.Addr(args[0]), database, to)
+			}
+			return t.move(client.Addr(args[0]), from, to, args[1])
+		}),
 	}
+	cmd.Flags().IntVar(&database, "database", 0, "the `number` of an unsharded database")
 	cmd.Flags().StringVar(&from, "from", "", "the `NODE` that has the slots now")
 	cmd.Flags().StringVar(&to, "to", "", "the `NODE` that receives the slots")
 	return cmd

@@ -279,6 +279,7 @@ func (t *tool) rebalance(seed string) error {
 			return fmt.Errorf("primary %s does not answer (%s). Start, replace or remove it first", n.Addr, n.Error)
 		}
 	}
+	keepDatabases(p, owned)
 	plan := level(owned, shares(nodes))
 	if len(plan) == 0 {
 		fmt.Fprintln(t.out, "The primaries already have even shares of the slots.")

@@ -26,6 +26,7 @@ func (t *tool) propose(p *health.Picture, plan []transfer, steps ...string) erro
 	}
 	for _, m := range plan {
 		fmt.Fprintf(t.out, "Move %s from %s to %s\n", health.Plural(len(m.slots), "slot"), m.from.Addr, m.to.Addr)
+		t.describeDatabases(p, m)
 	}
 	for _, step := range steps {
 		fmt.Fprintln(t.out, step)
@@ -38,6 +39,9 @@ func (t *tool) propose(p *health.Picture, plan []transfer, steps ...string) erro
 func (t *tool) canReceive(p *health.Picture, n *health.Node) error {
 	if n.Witness {
 		return errWitness(n.Addr)
+	}
+	if err := t.checkKnowsDatabases(p, n.Addr); err != nil {
+		return err
 	}
 	if !n.Safe || slices.ContainsFunc(p.Nodes, func(r *health.Node) bool { return r.Primary == n.ID && r.InSync() }) {
 		return nil
@@ -65,6 +69,9 @@ func (t *tool) carry(p *health.Picture, plan []transfer) error {
 	b := &progress{t: t, total: total, start: time.Now()}
 	defer b.end()
 	for _, m := range plan {
+		if err := t.awaitRules(p, m); err != nil {
+			return err
+		}
 		tasks := t.knowTasks(p, m) // asked once: a task goes on without a source that has failed over
 		for len(m.slots) > 0 {
 			if t.ctx.Err() != nil {

@@ -113,6 +113,9 @@ func (t *tool) checkNew(p *health.Picture, addr string) (id string, err error) {
 	if err != nil {
 		return "", err
 	}
+	if err := t.checkKnowsDatabases(p, addr); err != nil {
+		return "", err
+	}
 	known := p.ByID(m.ID)
 	switch {
 	case known != nil && known.Replaced:

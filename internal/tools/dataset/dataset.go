@@ -31,6 +31,7 @@ type Key struct {
 	ExpireAtMs int64
 	Type       rdb.Type
 	Body       []byte
+	Unsharded  bool // Slot is that of the whole database
 }
 
 // Part is a set of keys that can be read independently of others.
@@ -52,6 +53,7 @@ type Part struct {
 	// Prepare sets these.
 	Functions map[string][]byte // sources of libraries, by name
 	Warnings  []string
+	Pins      hashslot.Pins // the unsharded databases
 
 	match        []byte
 	plain, once  bool                                                       // the part is not of a backup; Scan reads it
@@ -84,7 +86,7 @@ func (p *Part) Scan(ctx context.Context, pattern string, use func(*Key) error) e
 }
 
 func (p *Part) read(ctx context.Context, pattern string, use func(*Key) error) (err error) {
-	p.match, p.Functions = []byte(pattern), map[string][]byte{}
+	p.match, p.Functions, p.Pins = []byte(pattern), map[string][]byte{}, nil
 	if p.replay, err = newReplay(ctx, p); err != nil {
 		return fmt.Errorf("%s: %w", p.Name, err)
 	}
@@ -156,6 +158,8 @@ func (p *Part) readSnapshot(ctx context.Context, functions bool, use func(*Key) 
 				return err
 			case event == rdb.EventFunction && functions:
 				p.addFunction(r.Function())
+			case event == rdb.EventPin && functions:
+				p.Pins = r.Pins()
 			case event == rdb.EventModuleAux && !r.ModuleEmpty():
 				p.warn("data of the module " + r.Module() + " outside of keys is not restored")
 			case event == rdb.EventImport && p.plain: // a backup knows who owned the slots
@@ -164,7 +168,8 @@ func (p *Part) readSnapshot(ctx context.Context, functions bool, use func(*Key) 
 				}
 			case event == rdb.EventKey:
 				in := r.Key()
-				k = Key{Name: in.Name, Slot: hashslot.Slot(in.Name), DB: in.DB, ExpireAtMs: in.ExpireAtMs, Type: r.Value().Type()}
+				k = Key{Name: in.Name, Slot: r.Pins().Slot(in.DB, in.Name), DB: in.DB, ExpireAtMs: in.ExpireAtMs, Type: r.Value().Type()}
+				_, k.Unsharded = r.Pins()[in.DB]
 				if k.Body, err = r.Body(); err == nil {
 					err = use(&k)
 				}

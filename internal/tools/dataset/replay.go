@@ -36,6 +36,7 @@ type replay struct {
 	parents  []uint32 // a union-find forest; 0: no command names a key of the bucket
 	single   bool     // a command depends on keys that it does not name, so there is only one group
 	maxDB    int
+	pins     hashslot.Pins // of the snapshot
 	// A rename also changes the time series that the key has rules with.
 	renames, hasSeries bool
 
@@ -181,6 +182,8 @@ func (r *replay) study(db int, argv [][]byte) error {
 	case is("trimslots"): // Redis deletes the keys of moved slots with it
 		r.single = true
 		return nil
+	case is("pindb") && len(argv) == 3:
+		r.maxDB = max(r.maxDB, number(argv[1]))
 	case is("flushall"):
 		r.flushed = true
 	case is("flushdb"):
@@ -281,6 +284,10 @@ func (r *replay) run(ctx context.Context, count func(*Key) error) error {
 	if err != nil {
 		return err
 	}
+	r.pins = r.p.Pins
+	for db := range r.pins {
+		r.maxDB = max(r.maxDB, db)
+	}
 	db := 0
 	distribute := func(argv [][]byte, raw []byte) (err error) {
 		if archive.Is(argv[0], "select") {
@@ -327,6 +334,9 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 	st := store.New(heap.Heap, types.Table(), r.maxDB+1)
 	defer st.Close()
 	st.Reserve(r.maxDB + 1)
+	for db, slot := range r.pins {
+		st.SetPin(db, int(slot))
+	}
 	env := &command.Env{Valkey: r.limits.Valkey}
 	env.SetLimits(r.limits)
 	e := engine.New(engine.Options{Store: st, Env: env, Log: slog.New(slog.DiscardHandler)})
@@ -370,12 +380,13 @@ func (r *replay) runGroup(ctx context.Context, group *list, count func(*Key) err
 	}
 	st.LockGlobal()
 	defer st.UnlockGlobal()
+	r.p.Pins = st.Pins()
 	var k Key
 	format := store.EncodeOptions{Valkey: env.Valkey}
 	for db := range st.DBs() {
 		st.DB(db).EachKey(func(o *store.Obj) bool {
 			k = Key{Name: o.Key(), Slot: o.Slot(), DB: db, ExpireAtMs: o.ExpireAt(), Type: rdb.TypeOf(o, format),
-				Body: rdb.AppendBody(k.Body[:0], o, format)}
+				Body: rdb.AppendBody(k.Body[:0], o, format), Unsharded: st.DB(db).Pin() != store.NoPin}
 			if err = count(&k); err == nil && !r.p.once && r.p.wants(&k) {
 				r.results.tail = appendKey(r.results.tail, &k)
 				err = r.spool.spill(&r.results, chunk)
@@ -412,7 +423,8 @@ func (r *replay) each(ctx context.Context, use func(*Key) error) error {
 		for len(p) > 0 {
 			n := func(i int) int { return int(binary.LittleEndian.Uint64(p[8*i:])) }
 			name, end := p[40:40+n(3)], 40+n(3)+n(4)
-			if err := use(&Key{name, hashslot.Slot(name), n(0), int64(n(1)), rdb.Type(n(2)), p[40+n(3) : end]}); err != nil {
+			_, unsharded := r.p.Pins[n(0)]
+			if err := use(&Key{name, r.p.Pins.Slot(n(0), name), n(0), int64(n(1)), rdb.Type(n(2)), p[40+n(3) : end], unsharded}); err != nil {
 				return err
 			}
 			p = p[end:]

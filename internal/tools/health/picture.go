@@ -29,6 +29,7 @@ type Picture struct {
 	Moves    []Move    `json:"moves,omitempty"` // open slots
 
 	Migrations []Migration `json:"migrations,omitempty"`
+	Unsharded  []Database  `json:"unsharded,omitempty"`
 
 	// Unserved says that some keys cannot even be read. An Alarm without it is about refused writes.
 	Unserved bool `json:"-"`

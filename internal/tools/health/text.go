@@ -77,6 +77,9 @@ func (p *Picture) Text(events []Event, last int, colour bool) string {
 		}
 	}
 	t.Flush()
+	for _, d := range p.Unsharded {
+		fmt.Fprintf(&b, "Database %d is unsharded: %s in slot %d, on %s\n", d.Number, terminal.Plural(d.Keys, "key"), d.Slot, terminal.Escape(d.Node))
+	}
 
 	var slow, others []Event
 	for _, e := range events {

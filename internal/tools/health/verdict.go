@@ -43,6 +43,7 @@ const (
 // judge sets the findings, worst first, and the verdict, which names the worst. flags are those
 // that the recommended commands need to reach the nodes.
 func (p *Picture) judge(flags string) {
+	p.Unsharded = p.databases()
 	found := (&examination{p: p, flags: flags}).run()
 	slices.SortStableFunc(found, func(a, b Finding) int { return int(b.severity - a.severity) })
 	p.Findings, p.Advice, p.Notes = found, nil, append(p.notes(), p.setAside()...)

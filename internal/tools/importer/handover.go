@@ -177,7 +177,7 @@ func (r *round) last() error {
 	}
 	if len(differ) > 0 { // nothing changes any more, so one more copy must do
 		for _, k := range differ {
-			s := r.from.shard(k.name)
+			s := r.from.shard(k.db, k.name)
 			s.locked(func() { s.changed[k] = struct{}{} })
 		}
 		if err := drained(); err != nil {

@@ -21,6 +21,7 @@ type origin struct {
 	what   string // for people
 	shards []*shard
 	owners []*shard // by slot; nil outside of a cluster
+	pins   hashslot.Pins
 
 	tracks    bool // it says which keys change
 	expires   bool // it knows PEXPIRETIME
@@ -72,6 +73,7 @@ func find(ctx context.Context, p place, name string) (*origin, error) {
 
 // knows reads from the version what the servers can do.
 func (o *origin) knows(info map[string]string) {
+	o.pins = hashslot.PinsOf(info)
 	kind, version := "Redis", info["redis_version"]
 	if v := info["valkey_version"]; v != "" {
 		kind, version = "Valkey", v
@@ -154,11 +156,11 @@ func slotOwners(l *link, asked string) ([]string, error) {
 }
 
 // shard returns who has a key.
-func (o *origin) shard(name string) *shard {
+func (o *origin) shard(db int, name string) *shard {
 	if o.owners == nil {
 		return o.shards[0]
 	}
-	return o.owners[hashslot.Slot([]byte(name))]
+	return o.owners[o.pins.Slot(o.db+db, []byte(name))]
 }
 
 // databases asks a server which databases have keys, and how many.

@@ -111,7 +111,7 @@ func (f *replicationFeed) handshake(ctx context.Context) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := l.one("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
+	if _, err := l.one("REPLCONF", "capa", "eof", "capa", "psync2", "capa", "skein-unsharded"); err != nil {
 		l.Close()
 		return nil, err
 	}

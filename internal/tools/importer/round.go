@@ -241,7 +241,7 @@ func (r *round) eachSurplusKey(ctx context.Context, found func(*shard, key)) err
 			err := scan(l, db, func(names []string) error {
 				by := map[*shard][][]string{}
 				for _, name := range names {
-					s := r.from.shard(name)
+					s := r.from.shard(db, name)
 					by[s] = append(by[s], []string{"EXISTS", name})
 				}
 				for s, cmds := range by {
@@ -345,7 +345,7 @@ func (r *round) compareAgain() (differ []key, err error) {
 	}
 	by := map[*shard]map[int][]key{}
 	for k := range todo {
-		s := r.from.shard(k.name)
+		s := r.from.shard(k.db, k.name)
 		if by[s] == nil {
 			by[s] = map[int][]key{}
 		}

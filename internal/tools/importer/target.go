@@ -17,6 +17,7 @@ type target struct {
 	place
 	mu     sync.Mutex
 	owners []string // by slot; nil outside of a cluster
+	pins   hashslot.Pins
 }
 
 // learn asks who has which slots.
@@ -47,17 +48,17 @@ func (t *target) learn(ctx context.Context) error {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.owners = owners
+	t.owners, t.pins = owners, hashslot.PinsOf(info)
 	return nil
 }
 
-func (t *target) owner(name string) string {
+func (t *target) owner(db int, name string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.owners == nil {
 		return t.addr
 	}
-	return t.owners[hashslot.Slot([]byte(name))]
+	return t.owners[t.pins.Slot(t.db+db, []byte(name))]
 }
 
 // primaries returns the addresses of all primaries that have slots.
@@ -126,7 +127,7 @@ func (w *writer) run(ctx context.Context, db int, cmds [][]string, each func(i i
 	for end := time.Now().Add(steadyTime); ; {
 		by := map[string][]int{}
 		for _, i := range todo {
-			addr := w.t.owner(keyOf(cmds[i]))
+			addr := w.t.owner(db, keyOf(cmds[i]))
 			by[addr] = append(by[addr], i)
 		}
 		todo = todo[:0:0]

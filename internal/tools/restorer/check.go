@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/dataset"
@@ -25,6 +24,9 @@ type needs struct {
 	bytes   []int64 // of names and RDB values, by primary
 	largest int     // RESTORE payload
 	samples map[format]sample
+
+	unshard, staysSharded []int // databases that are unsharded only in the source
+	unshardErr            error
 
 	fieldTTLs bool   // are set with commands
 	lostRules int    // compaction rules between slots, which do not work in a cluster
@@ -45,6 +47,7 @@ type sample struct {
 
 const (
 	payloadOverhead = 11      // the type, the version and the checksum
+	addedDBs        = 16      // a cluster adds a database below this number when it is unsharded
 	leastBulkLimit  = 1 << 20 // the lowest value of proto-max-bulk-len
 )
 
@@ -60,11 +63,16 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 		n.expired++
 		return
 	}
-	n.lastDB = max(n.lastDB, k.DB)
-	n.bytes[r.target.owners[k.Slot]] += int64(len(k.Name) + len(k.Body))
+	if k.Unsharded {
+		r.planDatabase(k.DB)
+	}
+	if !slices.Contains(n.unshard, k.DB) || k.DB >= addedDBs {
+		n.lastDB = max(n.lastDB, k.DB)
+	}
+	n.bytes[r.target.owners[r.target.slotOf(k)]] += int64(len(k.Name) + len(k.Body))
 	if r.target.cluster {
 		for _, name := range timeseries.RuleTargets(k.Type, k.Body) {
-			if hashslot.Slot(name) != k.Slot {
+			if r.target.pins.Slot(k.DB, name) != r.target.slotOf(k) {
 				n.lostRules, n.lostRule = n.lostRules+1, fmt.Sprintf("from %.100q to %.100q", k.Name, name)
 			}
 		}
@@ -85,6 +93,9 @@ func (r *restore) inspect(p *dataset.Part, k *dataset.Key, now archive.Time) {
 // check returns an error if the target would refuse a part of the restore. It changes nothing.
 func (r *restore) check(functions bool) error {
 	t, n := r.target, &r.needs
+	if n.unshardErr != nil {
+		return n.unshardErr
+	}
 	if n.lastDB > 0 {
 		if err := t.onPrimaries("SELECT", strconv.Itoa(n.lastDB)); err != nil {
 			return fmt.Errorf("the source has keys in database %d, which the target lacks: %w", n.lastDB, err)

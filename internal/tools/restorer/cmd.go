@@ -149,6 +149,9 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 		err = t.clear(r.Match)
 	}
 	if err == nil {
+		err = r.unshard(ctx)
+	}
+	if err == nil {
 		err = t.mark(ctx, m)
 	}
 	if err == nil {
@@ -217,6 +220,9 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source) (functions m
 		}
 		if r.Match == "" && !p.StaleFunctions {
 			maps.Copy(functions, p.Functions)
+			for _, db := range p.Pins.DBs() { // also the empty ones
+				r.planDatabase(db)
+			}
 		}
 	}
 	return functions, users, r.check(len(functions) > 0)
@@ -266,6 +272,9 @@ func (r *restore) plan(src *dataset.Source, libraries int, resumed bool) {
 		r.out.Linef("The target's %s and its functions are DELETED first.", keys)
 	case r.Merge:
 		r.out.Linef("Of the target's %s, those with the same names are overwritten.", keys)
+	}
+	for _, db := range r.needs.unshard {
+		r.out.Linef("Database %d becomes unsharded, as in the source.", db)
 	}
 	if libraries > 0 && !r.Replace {
 		r.out.Linef("Function libraries with the same names are overwritten; the source has %d.", libraries)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,15 +21,17 @@ const markerKey = "skein:restore-in-progress"
 
 // target is one server, or a cluster as it was when the restore began.
 type target struct {
-	ctx       context.Context
-	login     client.Login
-	seed      string
-	cluster   bool
-	nodes     []string // primaries and replicas
-	primaries []primary
-	owners    [hashslot.Count]int // indexes of primaries
-	keys      int64
-	hasPXAT   bool // all primaries know SET with PXAT
+	ctx        context.Context
+	login      client.Login
+	seed       string
+	cluster    bool
+	nodes      []string // primaries and replicas
+	primaries  []primary
+	owners     [hashslot.Count]int // indexes of primaries
+	pins       hashslot.Pins       // also those that the restore will add
+	incomplete bool                // nodes lacks some that have failed
+	keys       int64
+	hasPXAT    bool // all primaries know SET with PXAT
 }
 
 type primary struct {
@@ -37,7 +40,7 @@ type primary struct {
 }
 
 func openTarget(ctx context.Context, login client.Login, addr string) (*target, error) {
-	t := &target{ctx: ctx, login: login, seed: addr, hasPXAT: true}
+	t := &target{ctx: ctx, login: login, seed: addr, hasPXAT: true, pins: hashslot.Pins{}}
 	nodes, err := login.Nodes(ctx, addr)
 	if err != nil {
 		return nil, err
@@ -48,6 +51,8 @@ func openTarget(ctx context.Context, login client.Login, addr string) (*target, 
 	for _, n := range nodes {
 		if !n.Failed && n.Addr != "" {
 			t.nodes = append(t.nodes, n.Addr)
+		} else {
+			t.incomplete = true
 		}
 		if len(n.Slots) == 0 {
 			continue
@@ -66,6 +71,7 @@ func openTarget(ctx context.Context, login client.Login, addr string) (*target, 
 		} else if info["loading"] == "1" {
 			return nil, fmt.Errorf("%s is loading its data; try again later", n.Addr)
 		}
+		maps.Copy(t.pins, hashslot.PinsOf(info))
 		var major int
 		fmt.Sscanf(info["redis_version"], "%d", &major) // an unknown version counts as an old one
 		t.hasPXAT = t.hasPXAT && major >= 7
@@ -152,7 +158,7 @@ func (t *target) clear(pattern string) error {
 					return fmt.Errorf("%s: SCAN: %v", p.addr, err)
 				}
 				for _, name := range v.Elems[1].Elems {
-					if err := w.send(hashslot.Slot(name.Str), db, []byte("DEL"), name.Str); err != nil {
+					if err := w.send(t.pins.Slot(db, name.Str), db, []byte("DEL"), name.Str); err != nil {
 						return err
 					}
 				}

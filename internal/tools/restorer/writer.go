@@ -69,20 +69,20 @@ func (w *writer) put(k *dataset.Key) error {
 	}
 	if k.Type == rdb.TypeString { // SET spares both sides a checksum and a copy
 		if value, ok := rdb.PlainString(k.Body); ok && k.ExpireAtMs == 0 {
-			return w.send(k.Slot, k.DB, setWord, k.Name, value)
+			return w.send(w.t.slotOf(k), k.DB, setWord, k.Name, value)
 		} else if ok && w.t.hasPXAT {
-			return w.send(k.Slot, k.DB, setWord, k.Name, value, expireAtWord, expiry)
+			return w.send(w.t.slotOf(k), k.DB, setWord, k.Name, value, expireAtWord, expiry)
 		}
 	}
 	w.payload = rdb.AppendPayload(w.payload[:0], k.Type, k.Body)
-	return w.send(k.Slot, k.DB, restoreWord, k.Name, expiry, w.payload, replaceWord, absoluteWord)
+	return w.send(w.t.slotOf(k), k.DB, restoreWord, k.Name, expiry, w.payload, replaceWord, absoluteWord)
 }
 
 // needsRebuild reports whether a value must be sent as commands. Redis and Valkey cannot read each
 // other's format of a hash with field TTLs; Skein reads both.
 func (t *target) needsRebuild(k *dataset.Key, shift bool) bool {
 	if k.Type.HasFieldTTLs() {
-		info := t.primaries[t.owners[k.Slot]].info
+		info := t.primaries[t.owners[t.slotOf(k)]].info
 		if shift || info["skein_version"] == "" && (info["valkey_version"] != "") != (k.Type == rdb.TypeHashValkey) {
 			return true
 		}
@@ -104,7 +104,7 @@ func (w *writer) rebuild(k *dataset.Key, expiry []byte) error {
 			ms, _ := strconv.ParseInt(string(argv[2]), 10, 64)
 			argv[2] = strconv.AppendInt(nil, w.shifted(ms), 10)
 		}
-		return w.slowly(w.t.primaries[w.t.owners[k.Slot]].addr, k.DB, resp.AppendCommand(nil, argv...))
+		return w.slowly(w.t.primaries[w.t.owners[w.t.slotOf(k)]].addr, k.DB, resp.AppendCommand(nil, argv...))
 	})
 }
 

@@ -97,7 +97,7 @@ func restore(c *command.Ctx) {
 	}
 	argv := c.Argv
 	if opt.ticket != 0 {
-		if !c.Env.Copies.Admit(command.MakeKey(1, c.Arg(1)).Slot, uint64(opt.ticket)) {
+		if !c.Env.Copies.Admit(command.KeyIn(c.DB, 1, c.Arg(1)).Slot, uint64(opt.ticket)) {
 			c.Error(errOldTicket)
 			return
 		}
@@ -140,7 +140,7 @@ func restore(c *command.Ctx) {
 	if c.Expire != command.ExpireIgnore && c.Spec.Name == "restore" { // what a primary has, or a slot brings, is corrected instead
 		value.RefuseWrongLength()
 	}
-	key := command.MakeKey(1, c.Arg(1))
+	key := command.KeyIn(c.DB, 1, c.Arg(1))
 	build.Limits = c.Env.Limits().Limits
 	build.Priority, build.MaxBytes = c.Priority(), c.MaxExpansion()
 	if err := build.Build(value, c.DB.Store(), store.StripeOf(key.Slot)); errors.Is(err, store.ErrFull) {

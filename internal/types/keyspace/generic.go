@@ -134,7 +134,7 @@ func rename(c *command.Ctx, nx bool) {
 			old = dst.Type()
 			c.Delete(dst)
 		}
-		k := command.MakeKey(2, c.Argv[2])
+		k := command.KeyIn(c.DB, 2, c.Argv[2])
 		c.Appeared(c.DB, k.Slot, c.Argv[2])
 		c.DB.MoveTo(src, c.DB, k.Slot, k.Hash, c.Argv[2], dst)
 		c.Changed(1, "rename_from")
@@ -174,7 +174,7 @@ func dbArg(c *command.Ctx, arg []byte) *store.DB {
 // same slot, and so the same lock, in all databases. It deletes an expired key; gone then
 // says that the log must be told.
 func findIn(c *command.Ctx, db *store.DB, key []byte, o *store.Obj) (ok, gone bool) {
-	k := command.MakeKey(0, key)
+	k := command.KeyIn(db, 0, key)
 	if !db.Find(k.Slot, k.Hash, key, o) {
 		return false, false
 	}
@@ -229,6 +229,9 @@ func copyKey(c *command.Ctx) {
 		return
 	}
 	if db != c.DB {
+		if !mayCross(c, db) {
+			return
+		}
 		c.CountCrossSlot()
 	}
 	src, dst := c.Obj(0), c.Obj(1)
@@ -265,6 +268,19 @@ func copyKey(c *command.Ctx) {
 	c.Int(1)
 }
 
+// mayCross reports whether a key may go to another database, where it must have the same slot. If not, it has replied.
+func mayCross(c *command.Ctx, to *store.DB) bool {
+	switch {
+	case to.Pin() != c.DB.Pin():
+		c.Error(command.ErrUnsharded)
+	case to.Refusal() != "" && c.Expire != command.ExpireIgnore:
+		c.Error(to.Refusal())
+	default:
+		return true
+	}
+	return false
+}
+
 func move(c *command.Ctx) {
 	reachDB(c, c.Argv[2])
 	if oneDB(c) {
@@ -279,6 +295,9 @@ func move(c *command.Ctx) {
 		c.Error(command.ErrSameObject)
 		return
 	}
+	if !mayCross(c, db) {
+		return
+	}
 	c.CountCrossSlot()
 	src, dst := c.Obj(0), c.Obj(1)
 	if !c.FindWrite(1, src) {
@@ -290,7 +309,7 @@ func move(c *command.Ctx) {
 		c.Int(0)
 		return
 	}
-	k := command.MakeKey(1, c.Argv[1])
+	k := command.KeyIn(db, 1, c.Argv[1])
 	c.Appeared(db, k.Slot, c.Argv[1])
 	c.DB.MoveTo(src, db, k.Slot, k.Hash, c.Argv[1], dst)
 	c.Changed(1, "move_from")

@@ -70,13 +70,15 @@ type filter struct {
 	slot    int    // the only slot that can have matching keys, or hashslot.AnySlot
 }
 
-func (f *filter) match(pattern []byte) {
+func (f *filter) match(db *store.DB, pattern []byte) {
 	f.slot = hashslot.AnySlot
 	if len(pattern) == 1 && pattern[0] == '*' {
 		return
 	}
 	f.pattern = pattern
-	f.slot = hashslot.PatternSlot(pattern)
+	if f.slot = hashslot.PatternSlot(pattern); db.Pin() != store.NoPin {
+		f.slot = db.Pin()
+	}
 }
 
 // names and types report whether the key that o is on passes, expired or not.
@@ -125,7 +127,7 @@ func keysNeedsGlobal(argv [][]byte) bool {
 
 func keys(c *command.Ctx) {
 	var f filter
-	f.match(c.Argv[1])
+	f.match(c.DB, c.Argv[1])
 	n := 0
 	m := c.Defer()
 	for cursor, ok := uint64(0), true; ; {
@@ -158,7 +160,7 @@ func scanOptions(c *command.Ctx, only *int) (f filter, count int64, ok bool) {
 				a.Syntax()
 			}
 		case a.Left() > 1 && a.Is("match"):
-			f.match(a.Next())
+			f.match(c.DB, a.Next())
 		case a.Left() > 1 && a.Is("type"):
 			if f.typ = lowerString(a.Next()); (only != nil || c.Env.Valkey) && !c.DB.Store().Types.Has(f.typ) {
 				a.Fail("ERR unknown type name '" + f.typ + "'")

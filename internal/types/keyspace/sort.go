@@ -105,6 +105,15 @@ func sortNeedsGlobal(argv [][]byte) bool {
 	return needs
 }
 
+// sortConfined reports whether patterns must stay in the slot of the key. With STORE that holds in a cluster
+// of one shard too, because replicas run the command again.
+func sortConfined(c *command.Ctx) bool {
+	if !c.Env.Limits().ClusterMode || c.DB.Pin() != store.NoPin {
+		return false
+	}
+	return len(c.Keys) > 1 || c.Client == nil || !c.Client.OneShard()
+}
+
 // sortLeaves reports whether a pattern of BY or GET may name keys of another slot than that
 // of key. The star stands for any element, so only a hash tag before it tells the slot.
 func sortLeaves(key, pattern []byte) bool {
@@ -145,7 +154,7 @@ func sort(c *command.Ctx) {
 		case "by":
 			opt.by = c.Argv[i]
 			opt.noSort = bytes.IndexByte(opt.by, '*') < 0
-			if !opt.noSort && c.Env.Limits().ClusterMode && sortLeaves(c.Argv[1], opt.by) {
+			if !opt.noSort && sortConfined(c) && sortLeaves(c.Argv[1], opt.by) {
 				fail("ERR BY option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.")
 			}
 			if !opt.noSort && !mayReadAll() {
@@ -153,7 +162,7 @@ func sort(c *command.Ctx) {
 			}
 		case "get":
 			opt.gets = append(opt.gets, c.Argv[i])
-			if c.Env.Limits().ClusterMode && sortLeaves(c.Argv[1], c.Argv[i]) {
+			if sortConfined(c) && sortLeaves(c.Argv[1], c.Argv[i]) {
 				fail("ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.")
 			}
 			if !mayReadAll() {

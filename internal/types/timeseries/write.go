@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/types/module"
@@ -63,8 +62,8 @@ func createImplicitly(c *command.Ctx, o *store.Obj, options words) bool {
 	}
 	var locks store.StripeSet
 	for _, r := range rules {
-		slot := hashslot.Slot(append(bytes.Clone(key), r.Suffix...))
-		if locks.Add(slot); c.Env.Limits().ClusterMode && slot != hashslot.Slot(key) {
+		slot := c.DB.SlotOf(append(bytes.Clone(key), r.Suffix...))
+		if locks.Add(slot); c.Env.Limits().ClusterMode && slot != c.DB.SlotOf(key) {
 			rules = nil // without a hash tag, the targets would belong to other nodes
 		}
 	}

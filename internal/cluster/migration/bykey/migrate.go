@@ -222,7 +222,7 @@ func (m *Migrator) run(c *command.Ctx) {
 func (m *Migrator) attempt(c *command.Ctx, r *request, patience time.Duration) (stalled *transfer) {
 	t := &transfer{m: m, r: r, name: []byte("RESTORE")}
 	if r.first < r.last {
-		t.slot = command.MakeKey(0, c.Arg(r.first)).Slot
+		t.slot = command.KeyIn(c.DB, 0, c.Arg(r.first)).Slot
 	}
 	if c.MayBlock {
 		t.patience = patience

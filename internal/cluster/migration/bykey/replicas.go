@@ -130,7 +130,7 @@ func (m *Migrator) awaitOwnReplicas(c *command.Ctx, r *request) (errText string)
 	if off == 0 || r.copy || !c.MayBlock || r.first >= r.last {
 		return ""
 	}
-	slot := command.MakeKey(0, c.Arg(r.first)).Slot
+	slot := command.KeyIn(c.DB, 0, c.Arg(r.first)).Slot
 	if !m.opt.Replicas.Migrating(slot) {
 		return ""
 	}

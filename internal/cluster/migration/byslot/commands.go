@@ -153,7 +153,7 @@ func (m *Mover) target(j *Job, id []byte) (errText string) {
 		return "ERR Target node must be a primary"
 	}
 	j.Target = string(id)
-	return ""
+	return n.Refusal
 }
 
 // mayExport returns why slots cannot leave this node, or "".

@@ -89,6 +89,7 @@ func (m *Mover) newExporter(j Job) *exporter {
 	x.recs.many = e.Store.MaxDBs() > 1 // SELECT may add a database during the migration
 	x.recs.second = func() uint32 { return uint32(e.Now() / 1000) }
 	x.filter = newFilter(e.Table, x.slots, e.Store.MaxDBs())
+	x.filter.pins = e.Store.Pins()
 	x.ctx, x.cancel = context.WithCancel(m.ctx)
 	return x
 }

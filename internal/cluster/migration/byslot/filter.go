@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strconv"
 
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 )
@@ -16,6 +17,7 @@ import (
 type filter struct {
 	table *command.Table
 	slots *Slots
+	pins  hashslot.Pins
 	many  bool // there are several databases
 	db    int  // selected in the log
 	sent  int  // selected on the target; -1: unknown
@@ -33,6 +35,8 @@ func newFilter(t *command.Table, slots *Slots, dbs int) *filter {
 
 // errLog says that the log contains something that is not a command.
 var errLog = errors.New("byslot: the log of effects cannot be read")
+
+var errPins = errors.New("byslot: a database was changed between sharded and unsharded")
 
 // feed takes the next bytes of the log and appends to dst the commands for the target. It
 // copies the bytes that it has to keep.
@@ -59,6 +63,8 @@ func (f *filter) feed(dst, p []byte) ([]byte, error) {
 				dst, f.sent = resp.AppendCommandStrings(dst, "SELECT", strconv.Itoa(f.db)), f.db
 			}
 			dst = append(dst, in[:n]...)
+		case command.Word(argv[0], "pindb"):
+			return dst, errPins
 		case len(argv) == 2 && command.Word(argv[0], "select"):
 			db, ok := command.ParseInt(argv[1])
 			if !ok {
@@ -84,12 +90,12 @@ func (f *filter) wants(argv [][]byte) bool {
 	slot := -1
 	if first, _, _, simple := spec.KeyRange(len(argv)); simple {
 		if first > 0 && first < len(argv) {
-			slot = int(command.MakeKey(first, argv[first]).Slot)
+			slot = int(f.pins.Slot(f.db, argv[first]))
 		}
 	} else {
 		spec.EachKey(argv, func(arg int, _ command.KeyFlags) {
 			if slot < 0 {
-				slot = int(command.MakeKey(arg, argv[arg]).Slot)
+				slot = int(f.pins.Slot(f.db, argv[arg]))
 			}
 		})
 	}

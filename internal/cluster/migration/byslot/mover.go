@@ -20,7 +20,8 @@ type Node struct {
 	Host, Port string // its client port, TCP or TLS, whichever nodes use to connect to each other
 	Primary    bool
 	Shard      string
-	Redis      bool // it is a Redis 8.0 or later
+	Redis      bool   // it is a Redis 8.0 or later
+	Refusal    string // the error reply if slots must not move to it now
 }
 
 // Cluster is what a Mover needs from the cluster. All methods except Owners answer from the view that

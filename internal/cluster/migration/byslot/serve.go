@@ -143,6 +143,8 @@ func (m *Mover) mayServe(v *visitor, id []byte, slots *Slots) (errText string) {
 		return "ERR This node is not the owner of the slots"
 	case !known || !target.Primary || v.node == source:
 		return "ERR Destination node " + v.node + " is not a master"
+	case target.Refusal != "":
+		return target.Refusal
 	case safe && v.job == "":
 		return "ERR " + errSafeWithRedis
 	case safe != v.safe:

@@ -81,6 +81,8 @@ function draw() {
     const card = make('div', { className: 'shard' },
       make('h2', {}, make('span', { textContent: p.cluster ? count(s.count, 'slot') : 'Standalone server' }),
         make('span', { textContent: primary.up ? count(primary.keys, 'key') : '' })),
+      ...(p.unsharded || []).filter(d => d.node === primary.addr).map(d => make('h2', {},
+        make('span', { textContent: `Unsharded database ${d.number}` }), make('span', { textContent: primary.up ? count(d.keys, 'key') : '' }))),
       metrics(primary), row(primary), ...s.replicas.map(i => row(p.nodes[i])));
     card.style.setProperty('--hue', hue(s));
     return card;

@@ -1,0 +1,240 @@
+// Package unshard keeps a cluster's rules for unsharded databases, each of which has all its keys in one slot.
+//
+// Two things must agree. The pin (store/pin.go) says where a node's keys are, and travels with them in
+// snapshots and in the change log. The rule says where they belong. Every node stores the rules in a file
+// beside nodes.conf and announces them on the bus, and the highest version wins. A primary changes the pin
+// of an empty database to follow its rule, and replicas follow their primary. While pin and rule differ,
+// clients cannot use the database. Nothing here moves or deletes a key.
+//
+// A rule changes in two steps (commands.go): every node first holds the database, which proves that it is
+// empty and keeps it so, and then takes the new rule.
+//
+// Read unshard.go, rules.go, commands.go. Any goroutine that holds no slot lock may call a Keeper.
+package unshard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/clock"
+	"github.com/skeindb/skein/internal/base/disk"
+	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/base/stats"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// Options are what a Keeper needs from its node.
+type Options struct {
+	Engine *engine.Engine
+	Clock  *clock.Clock
+	Log    *slog.Logger
+	FS     disk.FS
+	Path   string
+
+	View     func() *model.View
+	Moving   func() bool // whether this node takes part in an atomic slot migration
+	Announce func()      // Announcement has changed
+}
+
+// Keeper is a node's part in keeping the rules.
+type Keeper struct {
+	o            Options
+	announcement atomic.Pointer[string]
+	busy         atomic.Bool // a database is held, or does not follow its rule
+
+	mu      sync.Mutex // taken before the global lock
+	rules   rules
+	held    map[int]time.Time // until when
+	saved   string
+	saveErr error
+}
+
+// New reads the stored rules, which apply from then on.
+func New(o Options) (*Keeper, error) {
+	k := &Keeper{o: o, rules: rules{byDB: map[int]rule{}}, held: map[int]time.Time{}}
+	text, err := disk.ReadFile(o.FS, o.Path)
+	if err == nil {
+		k.saved = string(text)
+		k.rules, err = parseRules(k.saved)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("unshard: %s: %w. Copy that file from another node of the cluster", o.Path, err)
+	}
+	k.demand()
+	return k, nil
+}
+
+// Announcement returns model.Settings.DatabaseRules. k may be nil. It takes no lock.
+func (k *Keeper) Announcement() string {
+	if k == nil || k.announcement.Load() == nil {
+		return ""
+	}
+	return *k.announcement.Load()
+}
+
+// Tick follows the other nodes' rules. It may wait for the disk and for the global lock.
+func (k *Keeper) Tick() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.learn(k.o.View())
+	k.apply()
+}
+
+// Run calls Tick until ctx ends. Start it when the node's data is loaded.
+func (k *Keeper) Run(ctx context.Context) {
+	tick := k.o.Clock.NewAlignedTicker(100 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		k.Tick()
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// learn updates the rules.
+func (k *Keeper) learn(v *model.View) {
+	if len(v.Nodes) == 1 && v.Mine.Empty() || k.rules.cluster != 0 && k.rules.cluster != v.ClusterID { // it has left their cluster
+		for db := range k.rules.byDB {
+			if db < k.o.Engine.Store.DBs() {
+				k.o.Engine.Store.DB(db).SetDemand(nil)
+			}
+		}
+		clear(k.rules.byDB)
+	}
+	k.rules.cluster = v.ClusterID
+	for _, n := range v.Nodes {
+		if n.DatabaseRules == "" || n.DatabaseRules == k.Announcement() {
+			continue
+		}
+		if theirs, err := parseRules(n.DatabaseRules); err == nil && theirs.cluster == v.ClusterID {
+			for db, r := range theirs.byDB {
+				k.take(db, r)
+			}
+		}
+	}
+	for db, slot := range k.o.Engine.Store.Pins() {
+		switch _, known := k.rules.byDB[db]; {
+		case known || k.o.Engine.View().Replica:
+		case !v.Mine.Empty(): // the data files were put into a new cluster
+			k.take(db, rule{adoptedVersion, int(slot)})
+		case k.o.Engine.Store.DB(db).Empty():
+			k.o.Engine.Pin(db, store.NoPin)
+		}
+	}
+}
+
+// adoptedVersion is that of a rule that was taken from the data. An operator's rules have higher ones.
+const adoptedVersion = 1
+
+func (k *Keeper) take(db int, r rule) {
+	if r.replaces(k.rules.byDB[db]) {
+		k.rules.byDB[db] = r
+		delete(k.held, db)
+		k.o.Log.Info("The rule of a database has changed", "db", db, "unsharded", r.pin != store.NoPin, "slot", r.pin)
+	}
+}
+
+// apply stores the rules, makes the data follow them where it can, and announces the result.
+func (k *Keeper) apply() {
+	e, v := k.o.Engine, k.o.View()
+	if k.demand(); len(k.rules.byDB) == 0 && k.saved == "" {
+		return
+	}
+	text := k.rules.String()
+	if text != k.saved {
+		err := disk.AtomicWrite(k.o.FS, k.o.Path, []byte(text), true)
+		if err == nil {
+			k.saved = text
+		} else if k.saveErr == nil {
+			k.o.Log.Warn("Cannot save the rules for unsharded databases", "err", err)
+		}
+		k.saveErr = err
+	}
+	// A primary that may have been replaced must not add to its log.
+	mayWrite := !e.View().Replica && (v.Mine.Empty() || v.State == model.StateOK && (!v.Safe.On || v.Safe.Leads))
+	for db, r := range k.rules.byDB {
+		if mayWrite && db < e.Store.DBs() && e.Store.DB(db).Pin() != r.pin && e.Store.DB(db).Empty() && !k.o.Moving() {
+			e.Pin(db, r.pin)
+		}
+	}
+	if k.demand() && text == k.saved {
+		text += appliedLine
+	}
+	if text != k.Announcement() {
+		k.announcement.Store(&text)
+		k.o.Announce()
+	}
+}
+
+// demand closes the databases that are held or do not follow their rule, and reports whether all follow theirs.
+func (k *Keeper) demand() (applied bool) {
+	st := k.o.Engine.Store
+	maps.DeleteFunc(k.held, func(db int, until time.Time) bool {
+		over := k.o.Clock.Now().After(until)
+		if _, ruled := k.rules.byDB[db]; over && !ruled {
+			st.DB(db).SetDemand(nil)
+		}
+		return over
+	})
+	for db := range k.held {
+		st.DB(db).SetDemand(&store.Demand{Pin: store.NoPin - 1, Refusal: fmt.Sprintf("TRYAGAIN Database %d is being changed by skein cluster unshard", db)})
+	}
+	applied = true
+	for db, r := range k.rules.byDB {
+		if !st.Reach(db) {
+			applied = applied && r.pin == store.NoPin
+			continue
+		}
+		if applied = applied && st.DB(db).Pin() == r.pin; k.held[db].IsZero() {
+			st.DB(db).SetDemand(&store.Demand{Pin: r.pin,
+				Refusal: fmt.Sprintf("CLUSTERDOWN Database %d of this node does not follow the cluster's rule for unsharded databases yet. If this lasts, run skein status", db)})
+		}
+	}
+	k.busy.Store(!applied || len(k.held) > 0)
+	return applied
+}
+
+// MayMove returns why slots must not move to a node now, or "". It takes no lock.
+func (k *Keeper) MayMove(to *model.NodeView) (errText string) {
+	switch {
+	case k.busy.Load():
+		return "ERR Slots cannot move while a database is being changed between sharded and unsharded"
+	case to == nil || len(k.o.Engine.Store.Pins()) == 0:
+		return ""
+	}
+	for _, n := range k.o.View().Nodes {
+		if n.ID == to.ID && (n.DatabaseRules == "" || n.DatabaseRules != k.Announcement()) || n.Primary == to.ID && n.Answers && n.DatabaseRules == "" {
+			return "ERR The cluster has unsharded databases, and node " + n.ID.String() + " has not confirmed them. Redis, Valkey and older releases of Skein cannot"
+		}
+	}
+	return ""
+}
+
+// MayMoveKeys is MayMove for a slot that moves key by key. A script could then find half of its keys gone.
+func (k *Keeper) MayMoveKeys(slot int, to *model.NodeView) (errText string) {
+	for db, pin := range k.o.Engine.Store.Pins() {
+		if int(pin) == slot {
+			return fmt.Sprintf("ERR Slot %d holds the unsharded database %d, and cannot move key by key. Use skein cluster move", slot, db)
+		}
+	}
+	return k.MayMove(to)
+}
+
+// Collect adds the pins to INFO.
+func (k *Keeper) Collect(s *stats.Set) {
+	if pins := k.o.Engine.Store.Pins(); len(pins) > 0 && s.Begin(stats.Cluster) {
+		s.Text(hashslot.PinsField, pins.String())
+	}
+}

@@ -1,0 +1,118 @@
+package engine
+
+import (
+	"strconv"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/route"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// A batch is planned before its SELECTs have run, so its keys first get the slots of their names. For an
+// unsharded database (store/pin.go), admit corrects them.
+
+const errPinChanged = "TRYAGAIN The database was changed between sharded and unsharded"
+
+func pinSpec() *command.Spec {
+	return &command.Spec{Name: "pindb", Group: command.Server, Since: "8.0.0", Arity: 3, Complexity: "O(N) with the blocked clients",
+		Summary: "Records the slot of an unsharded database for replicas and in the append-only file.", Syntax: "index slot",
+		Flags: command.Write | command.Global | command.Admin | command.NoScript | command.Internal,
+		Run: func(c *command.Ctx) {
+			s := SessionOf(c)
+			db, isDB := command.ParseInt(c.Arg(1))
+			pin, isPin := command.ParseInt(c.Arg(2))
+			switch {
+			case !s.IsPrimary():
+				c.Error("ERR PINDB is only allowed between servers. Use skein cluster unshard")
+			case !isDB || !isPin || !s.e.setPin(int(db), int(pin)):
+				c.Error("ERR The database has keys, or the database or the slot is out of range")
+			default:
+				c.Dirty++
+				c.OK()
+			}
+		}}
+}
+
+// Pin changes the pin of an empty database and logs that. It does nothing unless this node is a primary
+// that may write now. The caller holds no locks.
+func (e *Engine) Pin(db, pin int) {
+	if !e.Store.LockGlobalUnless(e.busy) {
+		return
+	}
+	defer e.Store.UnlockGlobal()
+	if e.Gate(GateReplica|GateLoading|GateRecovery|GatePauseAll|GatePauseWrite|GateFrozen) || !e.setPin(db, pin) {
+		return
+	}
+	if e.AddDirty(1); e.logOn.Load() {
+		e.log.Append(0, 0, resp.AppendCommandStrings(nil, "PINDB", strconv.Itoa(db), strconv.Itoa(pin)))
+	}
+}
+
+// DropPins removes the pins of the empty databases, before other data is loaded. The caller holds the global lock.
+func (e *Engine) DropPins() {
+	for db := range e.Store.Pins() {
+		e.setPin(db, store.NoPin)
+	}
+}
+
+// setPin also ends the blocked commands of the database, which know their keys by the old slots.
+func (e *Engine) setPin(db, pin int) bool {
+	if !e.Store.SetPin(db, pin) {
+		return false
+	}
+	for _, s := range e.waiters.all() {
+		s.blocked.own.Lock()
+		if p := s.blocked.cmd; p != nil && p.custom == nil && p.db == db {
+			s.endLocked(ending{how: endError, text: errPinChanged})
+		}
+		s.blocked.own.Unlock()
+	}
+	return true
+}
+
+// placeKeys gives the keys of the planned command their slots in its database.
+func (s *Session) placeKeys(spec *command.Spec, queue bool) {
+	c, db := &s.ctx, s.dbIndex
+	if queue {
+		db = s.multi.db
+	}
+	if spec == s.e.exec {
+		s.planExec()
+	} else if db != 0 && spec.NamesKeys() {
+		for i, k := range c.Keys {
+			c.Keys[i].Slot = s.e.Store.DB(db).SlotOf(c.Argv[k.Arg])
+		}
+	}
+}
+
+// pinRefusal returns the error for a planned command with keys in a database that may not be used now, or "".
+func (s *Session) pinRefusal(spec *command.Spec) (text string) {
+	c := &s.ctx
+	switch {
+	case spec == s.e.exec:
+		s.eachQueued(func(q queued, db int) {
+			if text == "" && q.spec.NamesKeys() {
+				text = s.e.Store.DB(db).Refusal()
+			}
+		})
+		return text
+	case !spec.NamesKeys() || len(c.Keys) == 0:
+		return ""
+	case c.Scripted && c.Keys[0].Slot != c.DB.SlotOf(c.Argv[c.Keys[0].Arg]): // while the script waited for a lock
+		return errPinChanged
+	}
+	return c.DB.Refusal()
+}
+
+// routeKeyless is route for a command of the proxy port that is about a whole unsharded database.
+func (s *Session) routeKeyless(v *route.View, spec *command.Spec) string {
+	d, db := s.dispatch.Load(), s.ctx.DB
+	switch {
+	case d == nil || !d.OnDatabase(spec) || db.DemandedPin() == store.NoPin:
+		return ""
+	case db.Pin() != db.DemandedPin():
+		return db.Refusal()
+	}
+	return s.route(v, spec, []command.Key{{Slot: uint16(db.Pin())}})
+}

@@ -1,0 +1,78 @@
+package store
+
+import "github.com/skeindb/skein/internal/base/hashslot"
+
+// An unsharded database is pinned to one slot, which holds all its keys whatever their names. The pin is a
+// part of the data: snapshots and the change log carry it. Database 0 is never pinned.
+
+// NoPin is the pin of a database whose keys are placed by their names.
+const NoPin = -1
+
+// Pin returns the slot of all keys, or NoPin. It changes only under the global lock.
+func (db *DB) Pin() int { return int(db.pin.Load()) + NoPin }
+
+// SlotOf returns the slot of a key.
+func (db *DB) SlotOf(key []byte) uint16 {
+	if pin := db.Pin(); pin != NoPin {
+		return uint16(pin)
+	}
+	return hashslot.Slot(key)
+}
+
+// SetPin changes the pin of database i, and reports whether it now has that pin. It fails if there are
+// keys. The caller holds the global lock.
+func (st *Store) SetPin(i, pin int) bool {
+	if i < 1 || pin < NoPin || pin >= Slots || !st.Reach(i) {
+		return false
+	}
+	db := st.DB(i)
+	if db.Pin() != pin && db.Empty() {
+		db.pin.Store(int32(pin - NoPin))
+		st.pinChanges.Add(1)
+	}
+	return db.Pin() == pin
+}
+
+// Pins returns the pins of all databases.
+func (st *Store) Pins() hashslot.Pins {
+	pins := hashslot.Pins{}
+	for i := 1; i < st.DBs() && st.PinChanges() != 0; i++ {
+		if pin := st.DB(i).Pin(); pin != NoPin {
+			pins[i] = uint16(pin)
+		}
+	}
+	return pins
+}
+
+// PinChanges counts the changes of pins and demands. While it is 0, there are none.
+func (st *Store) PinChanges() uint32 { return st.pinChanges.Load() }
+
+// Demand keeps clients out of a database unless it has a certain pin.
+type Demand struct {
+	Pin     int // may be one that no database can have
+	Refusal string
+}
+
+// SetDemand sets the database's Demand, or removes it. It needs no lock.
+func (db *DB) SetDemand(d *Demand) {
+	if old := db.demand.Load(); (old == nil) != (d == nil) || d != nil && *d != *old {
+		db.demand.Store(d)
+		db.st.pinChanges.Add(1)
+	}
+}
+
+// Refusal returns the error reply for commands on the database's keys, or "".
+func (db *DB) Refusal() string {
+	if d := db.demand.Load(); d != nil && d.Pin != db.Pin() {
+		return d.Refusal
+	}
+	return ""
+}
+
+// DemandedPin returns the pin that the database has, or must get before it is used.
+func (db *DB) DemandedPin() int {
+	if d := db.demand.Load(); d != nil && d.Pin >= NoPin {
+		return d.Pin
+	}
+	return db.Pin()
+}

@@ -1,0 +1,68 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/hashslot"
+)
+
+// Database is an unsharded database.
+type Database struct {
+	Number int    `json:"number"`
+	Slot   int    `json:"slot"`
+	Node   string `json:"node"` // the address of the slot's owner
+	Keys   int64  `json:"keys"`
+}
+
+// Pins returns the node's unsharded databases.
+func (n *Node) Pins() hashslot.Pins { return hashslot.PinsOf(n.info) }
+
+// Pins returns the unsharded databases of the primaries that have slots.
+func (p *Picture) Pins() hashslot.Pins {
+	pins := hashslot.Pins{}
+	for _, s := range p.Shards {
+		if s.Count > 0 {
+			maps.Copy(pins, p.Nodes[s.Primary].Pins())
+		}
+	}
+	return pins
+}
+
+// Owner returns the primary that has a slot, or nil.
+func (p *Picture) Owner(slot int) *Node {
+	for _, s := range p.Shards {
+		for _, r := range s.Slots {
+			if r[0] <= slot && slot <= r[1] {
+				return p.Nodes[s.Primary]
+			}
+		}
+	}
+	return nil
+}
+
+func (p *Picture) databases() (all []Database) {
+	pins := p.Pins()
+	for _, db := range pins.DBs() {
+		if n := p.Owner(int(pins[db])); n != nil {
+			all = append(all, Database{db, int(pins[db]), n.Addr, client.Keyspace(n.info, "keys")[db]})
+		}
+	}
+	return all
+}
+
+// databases finds the primaries that do not place the keys of a database as others do.
+func (e *examination) databases() {
+	pins := e.p.Pins()
+	for _, s := range e.p.Shards {
+		n := e.p.Nodes[s.Primary]
+		for _, db := range pins.DBs() {
+			if slot, ok := n.Pins()[db]; n.Up && !n.Loading && s.Count > 0 && (!ok || slot != pins[db]) {
+				e.add(degraded, n, fmt.Sprintf("%s does not keep database %d in slot %d, as other primaries do", n.Addr, db, pins[db]),
+					"Upgrade that node if it is not a current Skein. If it has keys in that database, take a backup, "+
+						"run FLUSHDB in that database on that node, and restore the keys with skein restore --merge.", "")
+			}
+		}
+	}
+}
