@@ -21,7 +21,7 @@ const layerFolders = `
 	types: types/*
 	durable: insync changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy unshard
-	tools: unsharder terminal cmdline status health dashboard clusteradmin importer cli devcluster archive s3store dataset backup restorer inspect
+	tools: unsharder terminal cmdline status health dashboard clusteradmin kube importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 `
 
@@ -143,6 +143,7 @@ const layers = `
 	health: hashslot config resp client terminal reasons
 	status: client cmdline health terminal
 	dashboard: health
+	kube: client cmdline health terminal
 	clusteradmin: unsharder resp client cmdline health terminal
 	importer: hashslot resp client cmdline terminal
 	archive: hashslot resp
@@ -181,7 +182,7 @@ const layers = `
 	..: embedded
 	../skeintest: unsharder bus model disk embedded hashslot journal clock nodesconf resp server client
 
-	../cmd/skein: s3store backup restorer inspect types aof cli clusteradmin cmdline importer sim disk rdb server devcluster status terminal
+	../cmd/skein: s3store backup restorer inspect types aof cli clusteradmin kube cmdline importer sim disk rdb server devcluster status terminal
 `
 
 // outside says what else packages may not have of the standard library. A name
@@ -230,6 +231,7 @@ const modules = `
 	cmdline: github.com/spf13/cobra github.com/spf13/pflag
 	status: github.com/spf13/cobra
 	clusteradmin: github.com/spf13/cobra
+	kube: github.com/spf13/cobra
 	importer: github.com/spf13/cobra
 	archive: filippo.io/age github.com/klauspost/compress/zstd github.com/spf13/pflag
 	s3store: github.com/aws/aws-sdk-go-v2/aws github.com/aws/aws-sdk-go-v2/aws/ratelimit github.com/aws/aws-sdk-go-v2/aws/retry github.com/aws/aws-sdk-go-v2/aws/transport/http github.com/aws/aws-sdk-go-v2/config github.com/aws/aws-sdk-go-v2/service/s3 github.com/aws/aws-sdk-go-v2/service/s3/types github.com/aws/smithy-go github.com/aws/smithy-go/logging

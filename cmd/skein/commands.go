@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/tools/devcluster"
 	"github.com/skeindb/skein/internal/tools/importer"
 	"github.com/skeindb/skein/internal/tools/inspect"
+	"github.com/skeindb/skein/internal/tools/kube"
 	"github.com/skeindb/skein/internal/tools/restorer"
 	"github.com/skeindb/skein/internal/tools/s3store"
 	"github.com/skeindb/skein/internal/tools/status"
@@ -48,7 +49,7 @@ it acts as that program. The prefixes valkey- and skein- work too.`,
 	}
 	root.AddCommand(serverCommand(), devcluster.Command(), cli.Command(), status.Command(), status.PingCommand(),
 		clusteradmin.Command(), importer.Command(), backup.Command(s3store.Open), restorer.Command(s3store.Open), inspect.Command(s3store.Open),
-		checkRDBCommand(), checkAOFCommand(), simCommand(), version, manCommand())
+		kube.Command(), checkRDBCommand(), checkAOFCommand(), simCommand(), version, manCommand())
 	completeNoFiles(root)
 	return root
 }

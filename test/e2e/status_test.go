@@ -207,6 +207,8 @@ func TestStatusReportsFailover(t *testing.T) {
 		replica.Must("CONFIG", "SET", "cluster-replica-no-failover", "yes")
 		primary.Kill()
 		awaitSkein(t, 1, "CLUSTERDOWN", "ping", "--ready", other.Addr())
+		awaitSkein(t, 0, "PONG", "ping", "--ready", "--allow-lost-shard", other.Addr())
+		awaitSkein(t, 1, "not in sync", "ping", "--ready", "--allow-lost-shard", replica.Addr())
 		finding = "has cluster-replica-no-failover yes"
 		followAdvice(t, awaitSkein(t, 2, finding, "status", other.Addr()), finding)
 		awaitSkein(t, 0, "PONG", "ping", "--ready", other.Addr())
@@ -218,6 +220,9 @@ func TestStatusReportsFailover(t *testing.T) {
 		replica := c.Replicas(primary)[0]
 		replica.Kill()
 		awaitSkein(t, 1, primary.Addr()+" has no replica in sync", "status", primary.Addr())
+		fit := []string{"cluster", "fit", "--yes", "--shrink", "--check-restart", c.Nodes[1].Addr(), c.Nodes[2].Addr()}
+		awaitSkein(t, 1, "only serving copy", append(fit, replica.Addr()+","+primary.Addr())...)
+		awaitSkein(t, 0, "No node has to be removed", append(fit, primary.Addr()+","+replica.Addr())...)
 		primary.Kill()
 		os.Remove(replica.Path("dump.rdb"))
 		replica.Start()

@@ -198,7 +198,7 @@ With --database in place of --from and SLOTS, move the slot of an unsharded data
 }
 
 func (t *tool) fitCommand() *cobra.Command {
-	var shrink, onlyJoin, noJoin bool
+	var shrink, onlyJoin, noJoin, checkRestart bool
 	var witnesses []string
 	cmd := &cobra.Command{
 		Use:   "fit [flags] HOST:PORT[,HOST:PORT...] ...",
@@ -228,17 +228,25 @@ the rest.`,
 			if err == nil && noJoin {
 				err = t.awaitMembers(want.groups())
 			}
+			if err == nil && checkRestart {
+				err = t.checkRestart(want)
+			}
 			if err != nil {
 				return err
 			}
-			return t.fit(want, shrink)
+			if err := t.fit(want, shrink); err != nil || !checkRestart {
+				return err
+			}
+			return t.checkRestart(want) // moving the slots may have taken hours
 		}),
 	}
 	cmd.Flags().BoolVar(&onlyJoin, "only-join", false, "keep running, and add listed nodes to the cluster; move no slots")
 	cmd.Flags().BoolVar(&noJoin, "no-join", false, "first wait until another process has added the listed nodes")
 	cmd.Flags().BoolVar(&shrink, "shrink", false, "only remove the nodes that are not listed")
+	cmd.Flags().BoolVar(&checkRestart, "check-restart", false, "fail if the cluster cannot spare the last listed node of a shard, which Kubernetes restarts first")
 	cmd.Flags().StringSliceVar(&witnesses, "witness", nil, "the `HOST:PORT` of a node with cluster-witness yes; may be repeated")
 	cmd.MarkFlagsMutuallyExclusive("shrink", "only-join", "no-join")
+	cmd.MarkFlagsMutuallyExclusive("check-restart", "only-join")
 	return cmd
 }
 

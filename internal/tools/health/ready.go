@@ -3,23 +3,33 @@ package health
 import (
 	"context"
 	"errors"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/reasons"
 )
+
+// Tolerance lists the faults with which a node still counts as ready.
+type Tolerance struct {
+	ReadOnly  bool // it is a primary that refuses only writes
+	LostShard bool // it answers CLUSTERDOWN while another shard has failed
+}
 
 // Ready returns nil if the node at addr serves clients, and otherwise why it does not. It asks no
 // other node. A replica must be in sync with its primary, and a node in cluster mode must be a
-// member of a cluster. With readOnly, a primary that refuses only writes counts as ready.
-func Ready(ctx context.Context, o Options, addr string, readOnly bool) error {
+// member of a cluster.
+func Ready(ctx context.Context, o Options, addr string, allow Tolerance) error {
 	s := &source{addr: addr, brief: true}
 	defer s.hangUp()
 	if err := s.questions(ctx, &o); err != nil {
 		return err
 	}
 	for _, r := range s.refusals {
-		if !r.writes || !readOnly {
+		if !r.writes || !allow.ReadOnly {
 			return errors.New("the node " + r.text)
 		}
 	}
 	replica := s.info["role"] == "slave"
+	lostShard := client.StateReason(s.cluster) == reasons.OwnerFailed && !s.recovering
 	switch {
 	case s.loading():
 		return errors.New("the node is loading its data (LOADING)")
@@ -27,7 +37,7 @@ func Ready(ctx context.Context, o Options, addr string, readOnly bool) error {
 		return errors.New("cannot check the cluster state: the node refuses CLUSTER INFO")
 	case s.cluster["cluster_slots_assigned"] == "0":
 		return errors.New("the node is not a member of a cluster yet")
-	case s.refuses != "":
+	case s.refuses != "" && !(allow.LostShard && lostShard):
 		return errors.New("the node refuses clients with " + s.downCode() + ": " + s.refuses)
 	case replica && s.info["master_link_status"] != "up", !replica && s.table.Myself().Replica:
 		return errors.New("the replica is not in sync: it has no link to its primary, or does not have the data yet")

@@ -23,9 +23,10 @@ const pingTime = 3 * time.Second
 // PingCommand returns "skein ping".
 func PingCommand() *cobra.Command {
 	var (
-		user, password  string
-		tls             client.TLS
-		ready, readOnly bool
+		user, password string
+		tls            client.TLS
+		ready          bool
+		allow          health.Tolerance
 	)
 	cmd := &cobra.Command{
 		Use:   "ping [flags] [HOST:PORT]",
@@ -54,7 +55,7 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 			}
 			answer := "PONG"
 			if ready {
-				err = health.Ready(cmd.Context(), health.Options{Dial: dial, Auth: func() (string, string) { return user, password }}, addr, readOnly)
+				err = health.Ready(cmd.Context(), health.Options{Dial: dial, Auth: func() (string, string) { return user, password }}, addr, allow)
 			} else {
 				answer, err = ping(cmd.Context(), dial, addr)
 			}
@@ -68,7 +69,8 @@ The exit code is 0 for yes and 1 for no. The default address is 127.0.0.1:6379.`
 		},
 	}
 	cmd.Flags().BoolVar(&ready, "ready", false, "require that the node serves clients")
-	cmd.Flags().BoolVar(&readOnly, "allow-read-only", false, "with --ready, accept a primary that serves reads but refuses writes")
+	cmd.Flags().BoolVar(&allow.ReadOnly, "allow-read-only", false, "with --ready, accept a primary that serves reads but refuses writes")
+	cmd.Flags().BoolVar(&allow.LostShard, "allow-lost-shard", false, "with --ready, accept a node that answers CLUSTERDOWN while another shard has failed")
 	cmdline.AuthFlags(cmd.Flags(), &user, &password)
 	cmdline.TLSFlags(cmd.Flags(), &tls)
 	return cmd

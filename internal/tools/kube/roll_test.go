@@ -1,0 +1,37 @@
+package kube
+
+import (
+	"testing"
+
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+func TestNextPod(t *testing.T) {
+	const primary, replica, witness = 0, 1, 2
+	for _, tt := range []struct {
+		name, want string // want is empty if the roll must wait
+		change     func([]pod, *health.Picture)
+	}{
+		{"healthy", "replica", func([]pod, *health.Picture) {}},
+		{"only the primary is left", "primary", func(p []pod, _ *health.Picture) { p[replica].outdated, p[witness].outdated = false, false }},
+		{"an old pod does not start", "witness", func(p []pod, _ *health.Picture) { p[witness].running, p[witness].ready = false, false }},
+		{"an old pod is not ready", "witness", func(p []pod, _ *health.Picture) { p[witness].ready = false }},
+		{"a new pod is not ready", "", func(p []pod, _ *health.Picture) { p[witness].outdated, p[witness].ready = false, false }},
+		{"a pod is terminating", "", func(p []pod, _ *health.Picture) { p[witness], p[replica].ready = pod{name: "witness"}, false }},
+		{"a dead pod still counts as ready", "", func(_ []pod, c *health.Picture) { c.Nodes[witness].Up = false }},
+		{"the last copy is not ready", "", func(p []pod, c *health.Picture) { p[primary].ready, c.Nodes[replica].LinkUp = false, false }},
+		{"the login fails", "", func(p []pod, c *health.Picture) { p[primary].ready, *c = false, health.Picture{} }},
+	} {
+		cluster := &health.Picture{Cluster: true, Shards: []health.Shard{{Replicas: []int{replica}, Count: health.SlotCount}}}
+		var pods []pod
+		for i, name := range []string{"primary", "replica", "witness"} {
+			pods = append(pods, pod{name: name, addr: name, version: "1", outdated: true, running: true, ready: true})
+			cluster.Nodes = append(cluster.Nodes, &health.Node{ID: name, Addr: name, Up: true, Replica: i == replica, LinkUp: i == replica})
+		}
+		tt.change(pods, cluster)
+		got, err := nextPod(pods, func(string) *health.Picture { return cluster })
+		if (err != nil) != (tt.want == "") || err == nil && got.name != tt.want {
+			t.Errorf("%s: got %v, %v; want %q", tt.name, got, err, tt.want)
+		}
+	}
+}
