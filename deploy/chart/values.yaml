@@ -3,11 +3,16 @@ image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The number of primaries, and of replicas for each. With one or two shards the replicas vote,
-# and only two replicas each keep a majority of the voters running during an upgrade.
+# The number of primaries, and of replicas for each. With one or two shards the replicas vote.
 # Change them with helm upgrade, which moves the keys away before it deletes pods.
 shards: 3
 replicas: 1
+
+# What replaces the pods in an upgrade. "kubernetes" restarts one pod of each shard at once, after
+# one check. "skein" restarts one pod at a time and checks the cluster before each; it needs a Role.
+# With "", a new release of one or two shards with replicas gets skein, another new release gets
+# kubernetes, and an existing one stays as it is.
+roll: ""
 
 # The resources of each pod. At about seven eighths of the memory limit, the server refuses
 # writes, or evicts keys if config.maxmemory-policy allows that.
@@ -44,11 +49,13 @@ password:
 
 # The cluster-secret, which authenticates the cluster bus. The chart generates one, unless secret
 # names a Secret with the key "secret". With helm template or Argo CD, there is none unless you name it.
+# With create, a job creates the named Secret if it does not exist.
 # If step is "", a new release requires the secret, and an existing one stays as it is. To switch
 # the secret on or replace it, upgrade with step set to accept, then prefer, then require.
 # previous names the Secret that is being replaced. Step none switches authentication off.
 bus:
   secret: ""
+  create: false
   previous: ""
   step: ""
 
@@ -66,8 +73,8 @@ config:
   appendonly: "yes"
   cluster-node-timeout: 5000
 
-# Whether a NetworkPolicy restricts the cluster bus to the nodes of
-# this release. The network plugin must support network policies.
+# Whether a NetworkPolicy restricts the cluster bus to the nodes of this release, and the
+# metrics to metrics.from. The network plugin must support network policies.
 networkPolicy: true
 
 # Prometheus metrics and Skein's dashboard, on port 9121. secret names a Secret with the keys
@@ -80,6 +87,10 @@ metrics:
   monitor: false
   rules: false
   dashboard: false
+  # The NetworkPolicy peers that may reach the metrics ports; [] admits everyone.
+  from:
+    - podSelector: {}
+    - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
 
 # Backups; see docs/guides/backup.md. Set continuous, or a schedule such as "0 3 * * *". The
 # destination is s3, as s3://bucket/prefix, or claim, which names an existing PersistentVolumeClaim.
@@ -93,11 +104,29 @@ backup:
   claim: ""
   secret: ""
   serviceAccount: ""
+  endpoint: "" # the URL of an S3-compatible server
+  region: ""
+  encryptTo: [] # age public keys
+  # The flags of "skein backup" with these names; 0 and "" leave their defaults.
   retain: 7d
+  keep: 0
+  snapshotEvery: ""
+  commitInterval: ""
+  idleInterval: ""
+  users: false
+  allowPartial: false
   flags: []
   maxAge: ""
   resources:
     requests: {cpu: 100m, memory: 256Mi}
+
+# A template for restore jobs, which you start by hand; see docs/guides/kubernetes.md. They use the
+# destination, credentials and resources of backup.
+restore:
+  enabled: false
+  source: "" # another s3://bucket/prefix, or a folder of the claim such as /backup/OTHER-RELEASE-skein
+  identitySecret: "" # a Secret whose key "identity" has the age private key
+  flags: [] # of "skein restore", such as --to=2026-03-01T12:30:00Z or --replace
 
 # How long a stopping pod may take to hand over to a replica and save its data.
 terminationGracePeriodSeconds: 300

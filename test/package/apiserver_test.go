@@ -23,7 +23,8 @@ const namespace = "prod"
 // and no kubelet: kubelet_test.go stands in for them.
 type controlPlane struct {
 	*kubernetes.Clientset
-	kubeconfig string
+	kubeconfig   string
+	addr, caFile string // of the API server
 }
 
 func startControlPlane(t *testing.T) *controlPlane {
@@ -46,7 +47,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 		"--token-auth-file", write("tokens", token+",admin,admin,system:masters\n"), "--authorization-mode", "RBAC",
 		"--service-account-issuer", "https://kubernetes.default.svc", "--service-account-key-file", write("sa.crt", cert),
 		"--service-account-signing-key-file", write("sa.key", key), "--disable-admission-plugins", "ServiceAccount,StorageObjectInUseProtection")
-	c := &controlPlane{kubeconfig: write("kubeconfig", fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: test,
+	c := &controlPlane{addr: "127.0.0.1:" + api, caFile: dir + "/apiserver.crt", kubeconfig: write("kubeconfig", fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: test,
 clusters: [{name: test, cluster: {server: "https://127.0.0.1:%s", insecure-skip-tls-verify: true}}],
 users: [{name: test, user: {token: %q}}], contexts: [{name: test, context: {cluster: test, user: test, namespace: %s}}]}`, api, token, namespace))}
 	config, err := clientcmd.BuildConfigFromFlags("", c.kubeconfig)
@@ -58,6 +59,10 @@ users: [{name: test, user: {token: %q}}], contexts: [{name: test, context: {clus
 	// The label makes the API server refuse pods that the strictest Pod Security Standard forbids.
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace, Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}}}
 	eventually(t, "the API server", func() error {
+		// The controller manager exits if it has to wait ten seconds for this.
+		if err := c.Discovery().RESTClient().Get().AbsPath("/healthz").Do(t.Context()).Error(); err != nil {
+			return err
+		}
 		_, err := c.CoreV1().Namespaces().Create(t.Context(), ns, metav1.CreateOptions{})
 		return err
 	})

@@ -19,6 +19,8 @@ func TestChartBackup(t *testing.T) {
 		{"scheduled", "backup: {schedule: '0 * * * *', claim: backups, maxAge: 2h, retain: 30d}\ntls: {secret: certs}\nmetrics: {monitor: true}",
 			[]string{"--retain=30d --tls", "--max-age=2h /backup/shop-skein"}},
 		{"without metrics", "backup: {schedule: '@daily', claim: backups}\nmetrics: {enabled: false}", []string{"backup --retain=7d" + node + "/backup/shop-skein"}},
+		{"settings", "backup: {continuous: true, claim: b, keep: 5, snapshotEvery: 1h, users: true, encryptTo: [age1a]}\nmetrics: {enabled: false}",
+			[]string{"--keep=5 --snapshot-every=1h --users=true --encrypt-to=age1a"}},
 		{"off", "", nil},
 	} {
 		r, err := render(t, "image: x\n"+tt.values)
@@ -46,6 +48,27 @@ func TestChartBackup(t *testing.T) {
 	for _, values := range []string{"{continuous: true}", "{continuous: true, claim: a, s3: 's3://b'}", "{continuous: true, schedule: '@daily', claim: a}", "{continuous: true, s3: /tmp}"} {
 		if _, err := render(t, "image: x\nbackup: "+values); err == nil {
 			t.Errorf("backup: %s is accepted", values)
+		}
+	}
+}
+
+// The backup, its metrics and the restore all get the endpoint and the credentials.
+func TestChartBackupEndpoint(t *testing.T) {
+	for _, value := range []string{"endpoint: 'http://store'", "flags: ['--s3-endpoint=http://store']", "flags: [--s3-endpoint, 'http://store', --users]"} {
+		r, err := render(t, "{image: x, restore: {enabled: true}, backup: {continuous: true, s3: 's3://b', secret: aws, "+value+"}}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var names []string
+		for _, pod := range r.pods {
+			for _, c := range pod.Containers {
+				if len(c.EnvFrom) == 1 && slices.Contains(c.Env, corev1.EnvVar{Name: "AWS_ENDPOINT_URL_S3", Value: "http://store"}) {
+					names = append(names, c.Name)
+				}
+			}
+		}
+		if !slices.Equal(names, []string{"backup", "metrics", "restore"}) {
+			t.Errorf("%s reaches only %q", value, names)
 		}
 	}
 }

@@ -120,6 +120,21 @@ func (in *installed) generatedSecret() (secret string) {
 	return secret
 }
 
+// A release keeps its way of replacing pods until the value roll changes it.
+func TestChartKeepsRoll(t *testing.T) {
+	var in installed
+	for _, step := range [][2]string{{"shards: 1", "OnDelete"}, {"shards: 3", "OnDelete"}, {"roll: kubernetes", "RollingUpdate"}, {"shards: 1", "RollingUpdate"}} {
+		if _, err := in.upgrade(t, step[0]); err != nil {
+			t.Fatal(err)
+		}
+		for _, o := range in.objects {
+			if got, _, _ := unstructured.NestedString(o.Object, "spec", "updateStrategy", "type"); o.GetKind() == "StatefulSet" && got != step[1] {
+				t.Errorf("%s: %s has %q, want %s", step[0], o.GetName(), got, step[1])
+			}
+		}
+	}
+}
+
 // A new release has a secret that upgrades keep.
 func TestChartKeepsBusSecret(t *testing.T) {
 	var in installed

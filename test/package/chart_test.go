@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	"sigs.k8s.io/yaml"
 )
 
@@ -104,6 +105,12 @@ func render(t *testing.T, values string) (*rendered, error) {
 			strict(doc, new(policyv1.PodDisruptionBudget))
 		case "NetworkPolicy":
 			strict(doc, new(networkingv1.NetworkPolicy))
+		case "ServiceAccount":
+			strict(doc, new(corev1.ServiceAccount))
+		case "Role":
+			strict(doc, new(rbacv1.Role))
+		case "RoleBinding":
+			strict(doc, new(rbacv1.RoleBinding))
 		case "ServiceMonitor", "PrometheusRule", "":
 		default:
 			t.Errorf("a %s: the test does not know its fields", head.Kind)

@@ -68,12 +68,17 @@ config: {save: "", cluster-node-timeout: 3000}, ` + values + "}"))
 	return ch, vals
 }
 
+func (d *deployment) tryUpgrade(values string, hooks bool) error {
+	up := action.NewUpgrade(d.helm)
+	up.Namespace, up.Timeout, up.DisableHooks = namespace, patience, !hooks
+	ch, vals := d.load(values)
+	_, err := up.Run("shop", ch, vals)
+	return err
+}
+
 func (d *deployment) upgrade(values string) {
 	d.t.Helper()
-	up := action.NewUpgrade(d.helm)
-	up.Namespace, up.Timeout = namespace, patience
-	ch, vals := d.load(values)
-	if _, err := up.Run("shop", ch, vals); err != nil {
+	if err := d.tryUpgrade(values, true); err != nil {
 		d.t.Fatalf("helm upgrade with %s: %v", values, err)
 	}
 }
@@ -89,7 +94,7 @@ func (d *deployment) each(format string) (string, error) {
 	return d.k.exec("shop-skein-0-0", d.password, lines.String(), "/usr/bin/skein", "cli", "--tls", "--cacert", "/tls/ca.crt")
 }
 
-// settles waits until all pods run the present template, the Service has exactly these, and they
+// settles waits until all pods run the present template, the Service has those with data, and they
 // are a healthy cluster with all keys.
 func (d *deployment) settles(when string, shards int) {
 	t, api := d.t, d.k.api
@@ -109,10 +114,10 @@ func (d *deployment) settles(when string, shards int) {
 			}
 		}
 		service, err := api.CoreV1().Endpoints(namespace).Get(t.Context(), "shop-skein", metav1.GetOptions{})
-		if err != nil || len(service.Subsets) != 1 || len(service.Subsets[0].Addresses) != nodes {
+		if err != nil || len(service.Subsets) != 1 || len(service.Subsets[0].Addresses) != shards*(1+d.replicas) {
 			return fmt.Errorf("the Service has %v; %v", service.Subsets, err)
 		}
-		out, err := d.k.exec("shop-skein-0-0", d.password, "", "/usr/bin/skein", "status", "--tls", "--cacert", "/tls/ca.crt")
+		out, err := d.k.exec("shop-skein-0-0", d.password, "", "/usr/bin/skein", "status", "--strict", "--tls", "--cacert", "/tls/ca.crt")
 		if err != nil || !regexp.MustCompile(fmt.Sprintf(`\b%d shards?, %d nodes`, shards, nodes)).MatchString(out) {
 			return fmt.Errorf("%v: %s", err, out)
 		}
@@ -176,8 +181,8 @@ func (d *deployment) cli(pod string, command ...string) string {
 	return out
 }
 
-// install starts Kubernetes, and installs shards with one replica each.
-func install(t *testing.T, e *engine, shards int) *deployment {
+// newDeployment starts Kubernetes, and creates the Secrets that the tests name.
+func newDeployment(t *testing.T, e *engine) *deployment {
 	api := startControlPlane(t)
 	d := &deployment{t: t, k: startKubelet(t, e, api), helm: new(action.Configuration), replicas: 1}
 	if err := d.helm.Init(kube.GetConfig(api.kubeconfig, "", namespace), namespace, "secret", func(string, ...any) {}); err != nil {
@@ -191,6 +196,12 @@ func install(t *testing.T, e *engine, shards int) *deployment {
 			t.Fatal(err)
 		}
 	}
+	return d
+}
+
+// install starts Kubernetes, and installs shards with one replica each.
+func install(t *testing.T, e *engine, shards int) *deployment {
+	d := newDeployment(t, e)
 	install := action.NewInstall(d.helm)
 	install.ReleaseName, install.Namespace, install.Wait, install.Timeout = "shop", namespace, true, patience
 	if _, err := install.Run(d.load(fmt.Sprint("shards: ", shards))); err != nil {

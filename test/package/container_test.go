@@ -26,16 +26,18 @@ const (
 // The tests of containers share one engine, since making the image takes longer than they do.
 func TestContainers(t *testing.T) {
 	e := newEngine(t)
-	for name, test := range map[string]func(*testing.T, *engine){"Image": testImage, "Compose": testComposeCommand, "Shell": testShellImage, "Chart": testChart, "SmallChart": testSmallChart} {
+	for name, test := range map[string]func(*testing.T, *engine){"Image": testImage, "Compose": testComposeCommand, "Shell": testShellImage, "Chart": testChart, "SmallChart": testSmallChart,
+		"ImageRestore": testImageRestore, "KubernetesRoll": testKubernetesRoll, "SkeinRoll": testSkeinRoll, "RestoreJob": testRestoreJob} {
 		t.Run(name, func(t *testing.T) { test(t, &engine{t, e.dir}) })
 	}
 }
 
 // newEngine builds the image from deploy/Dockerfile. Its first stage begins with a golang
-// image, which is made here of Debian and this machine's Go.
+// image, which is made here of Debian and this machine's Go. SKEIN_IMAGES may name an archive from
+// "podman save" to use instead.
 func newEngine(t *testing.T) *engine {
 	t.Helper()
-	need(t, "podman", "runc", "mmdebstrap")
+	need(t, "podman", "runc")
 	dir, err := os.MkdirTemp("", "skein-images-")
 	if err != nil {
 		t.Fatal(err)
@@ -51,6 +53,11 @@ func newEngine(t *testing.T) *engine {
 		}
 		sweep("libpod_parent")
 	})
+	if archive := os.Getenv("SKEIN_IMAGES"); archive != "" {
+		e.must("load", "--input", archive)
+		return e
+	}
+	need(t, "mmdebstrap")
 	base := filepath.Join(dir, "base.tar")
 	run(t, "mmdebstrap", "--quiet", "--variant=minbase", "--include=ca-certificates", "bookworm", base)
 	goroot := strings.TrimSpace(run(t, "go", "env", "GOROOT"))
@@ -168,5 +175,17 @@ func testShellImage(t *testing.T, e *engine) {
 	defer e.must("rm", "--force", "--time", "0", "shell")
 	if got, want := e.must("exec", "shell", "bash", "-c", "whoami; redis-cli CONFIG GET maxmemory | tail -n 1"), "skein\n33554432"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// testImageRestore: the tools that need temporary files work in the image.
+func testImageRestore(t *testing.T, e *engine) {
+	e.start("tools", "--network", "none", image)
+	defer e.must("rm", "--force", "--time", "0", "tools")
+	for _, step := range [][2]string{{"cli SET kept yes", "OK"}, {"backup :6379 /data/backups", ""}, {"cli FLUSHALL", "OK"},
+		{"inspect /data/backups", "kept"}, {"restore --yes /data/backups :6379", ""}, {"cli GET kept", "yes"}} {
+		if out := e.must(strings.Fields("exec tools skein " + step[0])...); !strings.Contains(out, step[1]) {
+			t.Errorf("skein %s: %s", step[0], out)
+		}
 	}
 }

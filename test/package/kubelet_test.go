@@ -29,6 +29,8 @@ type kubelet struct {
 	ctx context.Context
 	lan string // the network namespace of the switch
 
+	unschedulable sync.Map // the names of pods that stay pending
+
 	mu    sync.Mutex
 	made  int               // addresses given out
 	names map[string]string // addresses by host name
@@ -48,7 +50,8 @@ func startKubelet(t *testing.T, e *engine, api *controlPlane) *kubelet {
 		run(t, "ip", "netns", "del", k.lan)
 	})
 	run(t, "ip", "-n", k.lan, "link", "add", "lan", "type", "bridge")
-	run(t, "ip", "-n", k.lan, "link", "set", "lan", "up")
+	run(t, "ip", "-n", k.lan, "link", "set", "lan", "address", "02:00:00:00:00:01", "up")
+	k.forwardAPI(t)
 	wg.Go(func() {
 		for seen := map[types.UID]bool{}; k.pause(); {
 			list, err := api.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
@@ -114,6 +117,11 @@ func (k *kubelet) publish(p *corev1.Pod, ip string) error {
 // runPod runs a pod from its creation to its deletion.
 func (k *kubelet) runPod(p *corev1.Pod) error {
 	pods := k.api.CoreV1().Pods(namespace)
+	for k.pending(p) {
+		if k.deleted(p) || !k.pause() {
+			return nil
+		}
+	}
 	if err := pods.Bind(k.ctx, &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: p.Name}, Target: corev1.ObjectReference{Kind: "Node", Name: "node"}}, metav1.CreateOptions{}); err != nil {
 		return err
 	}
@@ -139,6 +147,13 @@ func (k *kubelet) runPod(p *corev1.Pod) error {
 	return pods.Delete(k.ctx, p.Name, metav1.DeleteOptions{GracePeriodSeconds: ptr.To[int64](0)})
 }
 
+// pending reports whether a pod cannot start: it has no host, a wrong image, or lacks a Secret.
+func (k *kubelet) pending(p *corev1.Pod) bool {
+	_, held := k.unschedulable.Load(p.Name)
+	_, err := k.environment(p, p.Spec.Containers[0], sandbox{})
+	return held || err != nil || p.Spec.Containers[0].Image == "wrong"
+}
+
 func (k *kubelet) deleted(p *corev1.Pod) bool {
 	now, err := k.api.CoreV1().Pods(namespace).Get(k.ctx, p.Name, metav1.GetOptions{})
 	return apierrors.IsNotFound(err) || err == nil && (now.UID != p.UID || now.DeletionTimestamp != nil)
@@ -162,9 +177,13 @@ func (k *kubelet) runContainer(p *corev1.Pod, c corev1.Container, s sandbox) (ok
 	if err != nil {
 		return false, err
 	}
-	args := slices.Concat([]string{"run", "--detach", "--name", name, "--network", "ns:/run/netns/" + s.ns, "--no-hosts", "--no-healthcheck",
+	account, err := k.account(p)
+	if err != nil {
+		return false, err
+	}
+	args := slices.Concat([]string{"run", "--detach", "--name", name, "--network", "ns:/run/netns/" + s.ns, "--no-hosts", "--dns", "none", "--no-healthcheck",
 		"--volume", k.dir + "/hosts:/etc/hosts:ro", "--user", fmt.Sprintf("%d:%d", *p.Spec.SecurityContext.RunAsUser, *p.Spec.SecurityContext.RunAsGroup),
-		"--cap-drop", "all", "--read-only", "--memory", fmt.Sprint(c.Resources.Limits.Memory().Value()), "--entrypoint", c.Command[0]}, limits, volumes)
+		"--cap-drop", "all", "--read-only", "--read-only-tmpfs=false", "--memory", fmt.Sprint(c.Resources.Limits.Memory().Value()), "--entrypoint", c.Command[0]}, limits, volumes, account)
 	var references []string
 	for name, value := range env {
 		args = append(args, "--env", name+"="+value)
@@ -238,6 +257,10 @@ func (k *kubelet) exec(pod, password, input string, command ...string) (string, 
 func (k *kubelet) environment(p *corev1.Pod, c corev1.Container, s sandbox) (map[string]string, error) {
 	env := map[string]string{}
 	for _, v := range c.Env {
+		if v.ValueFrom == nil {
+			env[v.Name] = v.Value
+			continue
+		}
 		if field := v.ValueFrom.FieldRef; field != nil {
 			env[v.Name] = map[string]string{"metadata.name": p.Name, "status.podIP": s.ip}[field.FieldPath]
 			continue
@@ -261,7 +284,7 @@ func (k *kubelet) volumes(p *corev1.Pod, c corev1.Container) (args []string, err
 			if err != nil {
 				return nil, errors.New(err.Error())
 			}
-			args = append(args, "--volume", string(claim.UID)+":"+m.MountPath)
+			args = append(args, "--volume", string(claim.UID)+":"+m.MountPath+":U") // U stands in for fsGroup
 			continue
 		}
 		if v.EmptyDir != nil {

@@ -21,7 +21,18 @@ app.kubernetes.io/component: backup
 {{ .Values.backup.s3 | default (printf "/backup/%s" (include "skein.name" .)) | quote }}
 {{- end }}
 
-{{/* What the containers of those pods have in common. */}}
+{{/* Where the destination is. Commands that are run with kubectl exec inherit these variables. */}}
+{{- define "skein.backupEnv" -}}
+{{- $flag := regexFind "--s3-endpoint[= ][^ ]+" (join " " .Values.backup.flags) }}
+{{- with regexReplaceAll "^--s3-endpoint." $flag "" | default .Values.backup.endpoint }}
+- {name: AWS_ENDPOINT_URL_S3, value: {{ quote . }}}
+{{- end }}
+{{- with .Values.backup.region }}
+- {name: AWS_REGION, value: {{ quote . }}}
+{{- end }}
+{{- end }}
+
+{{/* What the containers of those pods have in common. It ends with the list of mounts. */}}
 {{- define "skein.backupContainer" -}}
 image: {{ include "skein.image" . }}
 imagePullPolicy: {{ .Values.imagePullPolicy }}
@@ -52,6 +63,14 @@ volumeMounts:
     - --follow
     {{- end }}
     - --retain={{ .Values.backup.retain | default "7d" }}
+    {{- range $name := list "keep" "snapshotEvery" "commitInterval" "idleInterval" "users" "allowPartial" }}
+    {{- with get $.Values.backup $name }}
+    - --{{ kebabcase $name }}={{ . }}
+    {{- end }}
+    {{- end }}
+    {{- range .Values.backup.encryptTo }}
+    - {{ printf "--encrypt-to=%s" . | quote }}
+    {{- end }}
     {{- range .Values.backup.flags }}
     - {{ quote . }}
     {{- end }}
@@ -59,6 +78,7 @@ volumeMounts:
     - {{ printf "%s-0-0.%s:6379" (include "skein.name" .) (include "skein.domain" .) }}
     - {{ include "skein.backupDestination" . }}
   env:
+    {{- include "skein.backupEnv" . | nindent 4 }}
     {{- include "skein.passwordEnv" . | nindent 4 }}
   {{- with .Values.backup.resources }}
   resources:

@@ -20,7 +20,7 @@ the nodes records this for the next upgrade, which fails if its pods could not t
 {{- $previous := (.Values.bus).previous | default "none" }}
 {{- $step := (.Values.bus).step | default (ternary "require" $was.step (and (empty $service) (ne $new ""))) }}
 {{- if and (ne $step "none") (not $new) }}
-{{- fail "bus.secret: without access to Kubernetes, as in helm template, the chart cannot keep a generated cluster-secret. Create a Secret with the key \"secret\" and name it in bus.secret" }}
+{{- fail "bus.secret: without access to Kubernetes, as in helm template, the chart cannot keep a generated cluster-secret. Name a Secret with the key \"secret\" in bus.secret, and set bus.create=true if a job should create it" }}
 {{- $step = "none" }}{{/* helm lint goes on after fail */}}
 {{- end }}
 {{- $pair := get (dict "none" (list "none" "") "accept" (list $previous $new) "prefer" (list $new $previous) "require" (list $new "")) $step }}
@@ -32,7 +32,7 @@ the nodes records this for the next upgrade, which fails if its pods could not t
 {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
 {{- $ours := eq (.spec.serviceName | default "") $service.metadata.name }}
 {{- if and $ours (ne $was.step "none") (or (ne (int (.status).observedGeneration) (int .metadata.generation)) (lt (int (.status).updatedReplicas) (int .spec.replicas))) }}
-{{- fail (printf "bus.step: not all pods of %s are at step %s yet. Wait for: kubectl rollout status statefulset/%s" .metadata.name $was.step .metadata.name) }}
+{{- fail (printf "bus.step: not all pods of %s are at step %s yet. Try again when they have been replaced" .metadata.name $was.step) }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -30,6 +30,18 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if eq (mul .Values.shards (add1 .Values.replicas)) 2 }}yes{{ end }}
 {{- end }}
 
+{{/*
+Not empty if Skein replaces outdated pods, and not Kubernetes. That is the default for a new release
+whose replicas vote. An existing release stays as it is.
+*/}}
+{{- define "skein.rolls" -}}
+{{- $default := and (lt (int .Values.shards) 3) (gt (int .Values.replicas) 0) }}
+{{- if lookup "v1" "Service" .Release.Namespace (printf "%s-nodes" (include "skein.name" .)) }}
+{{- $default = not (empty (lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-roll" (include "skein.name" .)))) }}
+{{- end }}
+{{- if eq (.Values.roll | default (ternary "skein" "kubernetes" $default)) "skein" }}yes{{ end }}
+{{- end }}
+
 {{/* The TLS flags with which tools connect to a node. */}}
 {{- define "skein.reach" -}}
 {{- if .Values.tls.secret }}
@@ -153,7 +165,8 @@ volumes:
 {{- end }}
 {{- end }}
 
-{{/* A hook that runs "skein cluster fit" with .flag. With .password it first prepares the nodes for a new password. */}}
+{{/* A hook that runs "skein cluster fit" with the flags in .flag and .override. It first prepares the nodes for a
+new password (.password), or waits until Skein has replaced the pods (.afterRoll). */}}
 {{- define "skein.fit" -}}
 {{- $top := .top -}}
 apiVersion: batch/v1
@@ -174,12 +187,18 @@ spec:
         app.kubernetes.io/component: fit
     spec:
       restartPolicy: Never
+      {{- if and .afterRoll (include "skein.rolls" $top) }}
+      {{- include "skein.apiPod" (dict "top" $top "account" "roll") | nindent 6 }}
+      initContainers:
+        {{- include "skein.apiTool" (dict "top" $top "task" "wait" "arg" (include "skein.releaseSelector" $top)) | nindent 8 }}
+      {{- else }}
       {{- include "skein.toolPod" $top | nindent 6 }}
+      {{- end }}
       {{- if and .password (or $top.Values.password.secret ($top.Values.password.previous).secret) }}
       initContainers:
         {{- $args := ternary (list "add-password" "--none") (list "add-password") (empty $top.Values.password.secret) }}
         {{- include "skein.tool" (dict "top" $top "name" "password" "args" $args) | nindent 8 }}
       {{- end }}
       containers:
-        {{- include "skein.tool" (dict "top" $top "name" "fit" "args" (list "fit" .flag)) | nindent 8 }}
+        {{- include "skein.tool" (dict "top" $top "name" "fit" "args" (concat (list "fit") (splitList " " .flag) (.override | default list))) | nindent 8 }}
 {{- end }}

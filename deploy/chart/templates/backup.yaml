@@ -40,6 +40,8 @@ spec:
             - --listen=:9122
             - --max-age={{ $backup.maxAge | default (ternary "1m" "26h" (empty $backup.schedule)) }}
             - {{ include "skein.backupDestination" . }}
+          env:
+            {{- include "skein.backupEnv" . | nindent 12 }}
           ports:
             - {name: metrics, containerPort: 9122}
           resources:
@@ -98,6 +100,25 @@ spec:
     {{- include "skein.backupSelector" . | nindent 4 }}
   ports:
     - {name: metrics, port: 9122, targetPort: metrics}
+{{- if and .Values.networkPolicy .Values.metrics.from }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "skein.name" . }}-backup
+  labels:
+    {{- include "skein.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "skein.backupSelector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: metrics
+      from:
+        {{- toYaml .Values.metrics.from | nindent 8 }}
+{{- end }}
 {{- if .Values.metrics.monitor }}
 ---
 apiVersion: monitoring.coreos.com/v1

@@ -1,4 +1,4 @@
-# The address for clients. It selects only ready pods, which are members of the cluster.
+# The address for clients. It leads to ready pods, except for the witness, whose port has another name.
 apiVersion: v1
 kind: Service
 metadata:
@@ -31,7 +31,7 @@ spec:
   selector:
     {{- include "skein.selector" . | nindent 4 }}
   ports:
-    - {name: redis, port: 6379, targetPort: redis}
+    - {name: redis, port: 6379, targetPort: 6379}
     - {name: bus, port: 16379, targetPort: bus}
     {{- if .Values.metrics.enabled }}
     - {name: metrics, port: 9121, targetPort: metrics}
@@ -51,10 +51,15 @@ spec:
   policyTypes: [Ingress]
   ingress:
     - ports:
-        - port: redis
-        {{- if .Values.metrics.enabled }}
+        - port: 6379
+    {{- if .Values.metrics.enabled }}
+    - ports:
         - port: metrics
-        {{- end }}
+      {{- with .Values.metrics.from }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- end }}
     - ports:
         - port: bus
       from:

@@ -1,4 +1,5 @@
 {{- $bus := include "skein.bus" . | fromJson }}
+{{- $rolls := include "skein.rolls" . }}
 {{- $sets := until (int .Values.shards) | toStrings }}
 {{- if include "skein.hasWitness" . }}{{ $sets = append $sets "witness" }}{{ end }}
 {{- range $set := $sets }}
@@ -21,6 +22,12 @@ spec:
   replicas: {{ ternary 1 (add1 .Values.replicas) $witness }}
   # All at once, since a node that comes back may need to hear from the others.
   podManagementPolicy: Parallel
+  {{- if $rolls }}
+  updateStrategy: {type: OnDelete, rollingUpdate: null} # see roll.yaml
+  {{- else }}
+  # These are the defaults. Server-side apply can remove them later only if they are named here.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
+  {{- end }}
   selector:
     matchLabels:
       {{- include "skein.selector" . | nindent 6 }}
@@ -134,14 +141,15 @@ spec:
               valueFrom: {secretKeyRef: {name: {{ .Values.metrics.secret }}, key: password}}
             {{- end }}
           ports:
-            - {name: redis, containerPort: 6379}
+            # The clients' Service leads only to ports with the name redis.
+            - {name: {{ ternary "witness" "redis" $witness }}, containerPort: 6379}
             - {name: bus, containerPort: 16379}
             {{- if .Values.metrics.enabled }}
             - {name: metrics, containerPort: 9121}
             {{- end }}
           # A node that is loading its data is alive but not ready. Ready means a member of the
           # cluster and, for a replica, in sync. A primary that is full stays ready, so that an
-          # upgrade can give it more memory.
+          # upgrade can give it more memory. The loss of one shard leaves the others ready.
           livenessProbe:
             exec:
               command:
@@ -159,6 +167,7 @@ spec:
                 - ping
                 - --ready
                 - --allow-read-only
+                - --allow-lost-shard
                 {{- include "skein.login" . | nindent 16 }}
             periodSeconds: 5
             timeoutSeconds: 5
