@@ -67,6 +67,10 @@ tls:
   secret: ""
   clients: "optional"
 
+# A second Service, RELEASE-skein-proxy, at which the cluster looks like a standalone server.
+proxy:
+  enabled: false
+
 # More directives of skein.conf, such as maxmemory-policy: allkeys-lru. A list repeats the
 # directive, and "" gives it an empty value, as in save: "".
 config:

@@ -227,3 +227,23 @@ func TestChartWitness(t *testing.T) {
 		}
 	}
 }
+
+// The proxy's Service leads to the port that the data nodes open, with TLS if the release has it.
+func TestChartProxy(t *testing.T) {
+	for tls, directive := range map[string]string{"{}": "proxy-port 6380", "{secret: certs}": "tls-proxy-port 6380"} {
+		r, err := render(t, "{image: x, shards: 1, proxy: {enabled: true}, tls: "+tls+"}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		i := slices.IndexFunc(r.services, func(s *corev1.Service) bool { return s.Name == "shop-skein-proxy" })
+		if i < 0 || !strings.Contains(r.config, "\n"+directive+"\n") {
+			t.Fatalf("want a Service and %q in\n%s", directive, r.manifest)
+		}
+		port := corev1.ContainerPort{Name: r.services[i].Spec.Ports[0].TargetPort.StrVal, ContainerPort: 6380}
+		for _, s := range r.sets {
+			if has := slices.Contains(s.Spec.Template.Spec.Containers[0].Ports, port); has == (s.Name == "shop-skein-witness") {
+				t.Errorf("the Service leads to %s: %v", s.Name, has)
+			}
+		}
+	}
+}

@@ -29,6 +29,9 @@ data:
     # Certificates name hosts, not addresses.
     cluster-preferred-endpoint-type hostname
     {{- end }}
+    {{- if (.Values.proxy).enabled }}
+    {{ if .Values.tls.secret }}tls-{{ end }}proxy-port 6380
+    {{- end }}
     {{- if .Values.metrics.enabled }}
     metrics-port 9121
     {{- end }}

@@ -10,6 +10,21 @@ spec:
     {{- include "skein.selector" . | nindent 4 }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
+{{- if (.Values.proxy).enabled }}
+---
+# The address for clients without cluster support.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "skein.name" . }}-proxy
+  labels:
+    {{- include "skein.labels" . | nindent 4 }}
+spec:
+  selector:
+    {{- include "skein.selector" . | nindent 4 }}
+  ports:
+    - {name: redis, port: 6379, targetPort: proxy}
+{{- end }}
 ---
 # Gives each pod a DNS name even before it is ready, because the other nodes must find it while
 # it loads its data.
@@ -52,6 +67,9 @@ spec:
   ingress:
     - ports:
         - port: 6379
+        {{- if (.Values.proxy).enabled }}
+        - port: proxy
+        {{- end }}
     {{- if .Values.metrics.enabled }}
     - ports:
         - port: metrics

@@ -144,6 +144,9 @@ spec:
             # The clients' Service leads only to ports with the name redis.
             - {name: {{ ternary "witness" "redis" $witness }}, containerPort: 6379}
             - {name: bus, containerPort: 16379}
+            {{- if and (.Values.proxy).enabled (not $witness) }}
+            - {name: proxy, containerPort: 6380}
+            {{- end }}
             {{- if .Values.metrics.enabled }}
             - {name: metrics, containerPort: 9121}
             {{- end }}
