@@ -115,6 +115,10 @@ fault-smoke: test-bin
 apps: test-bin tools ## job queues, locks and limiters that use scripts, on Skein and redis-server; T=Node selects
 	$(call PROCESS_TEST,test/apps) -v .
 
+.PHONY: sentinel
+sentinel: test-bin tools ## how soon four clients recover from six failures, on Skein and on Redis Sentinel
+	$(call PROCESS_TEST,test/apps) -v -run 'AgainstSentinel/$(T)' . -sentinel
+
 .PHONY: apps-smoke
 apps-smoke: test-bin
 	$(call PROCESS_TEST,test/apps) -short .

@@ -20,7 +20,7 @@ const layerFolders = `
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
 	types: types/*
 	durable: insync changelog snapshot persist aof aside repl ack
-	cluster: model step membership slots quorum recovery safewrites wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy unshard
+	cluster: model step membership slots quorum recovery safewrites fitness wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy unshard
 	tools: unsharder terminal cmdline status health dashboard clusteradmin kube importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 `
@@ -75,7 +75,8 @@ const layers = `
 	quorum: model step membership reasons
 	recovery: model step membership reasons
 	safewrites: model step membership slots recovery reasons
-	cluster: model step membership slots quorum recovery safewrites reasons
+	fitness: model step membership
+	cluster: model step membership slots quorum recovery safewrites reasons fitness
 	wire: model
 	linkauth:
 	nodesconf: model

@@ -27,6 +27,7 @@
 //	quorum      the voter set and its changes; whether a majority is reachable
 //	recovery    what a restarted primary does before it serves
 //	safewrites  terms, leases and in-sync sets
+//	fitness     whether nodes can serve; the hand-over of a primary that cannot
 //
 // Each part owns its state and records what it wants done in step.Effects. All use the node table and
 // the links. Whatever else a part needs from the others is listed, as interfaces, in its parts.go.

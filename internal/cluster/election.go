@@ -97,11 +97,9 @@ func (m *Machine) failoverStep() {
 		m.stall("comparing the loaded data with the other nodes of the shard")
 		return
 	}
-	if f := m.env.Cfg.ReplicaValidityFactor; f > 0 && !manual && !m.safe.Shard.InSet() {
-		if m.dataAge() > m.env.Cfg.ReplPingPeriod+m.env.Cfg.NodeTimeout*model.Millis(f) {
-			m.stallUntil(reasons.DataTooOld, "data too old", "FORCE")
-			return
-		}
+	if !manual && m.fitness.Freshness.Stale() {
+		m.stallUntil(reasons.DataTooOld, "data too old", "FORCE")
+		return
 	}
 	if !manual && !m.authSent && m.quorum.Voters.Listed() && m.env.Since(p.Voted) < timeout {
 		m.stall("this node has voted for another replica")
@@ -244,7 +242,11 @@ func (m *Machine) rank() (rank int, slow bool) {
 		}
 		// Redis, which has no light messages, lets replicas with equal offsets stand at the
 		// same time.
-		if r.Offset > m.env.Local.ReplOffset || r.Offset == m.env.Local.ReplOffset && r.Is(model.FlagLightPubSub) && r.ID.Less(m.self.ID) {
+		winsTie := r.Is(model.FlagLightPubSub) && r.ID.Less(m.self.ID)
+		if sick := m.self.Health.Any(model.HealthCannotServe); sick != r.Health.Any(model.HealthCannotServe) {
+			winsTie = sick
+		}
+		if r.Offset > m.env.Local.ReplOffset || r.Offset == m.env.Local.ReplOffset && winsTie {
 			rank++
 			slow = slow || !r.Is(model.FlagPrimaryFail)
 		}

@@ -18,7 +18,7 @@ func (m *Machine) fillHeader(msg *model.Message, t model.Type) {
 	msg.ClusterID = m.members.Identity.ID()
 	msg.Features, msg.VoterMode, msg.VoterVersion = m.features(), m.quorum.Voters.State().Mode, m.quorum.Voters.State().Set.Version
 	msg.Offset, msg.Sender, msg.Slots = m.env.Local.ReplOffset, s.ID, m.slots.Claims.Announced(owner)
-	msg.IP, msg.Flags, msg.State = m.env.Cfg.AnnounceIP, s.Flags, m.env.State
+	msg.IP, msg.Flags, msg.State, msg.Health = m.env.Cfg.AnnounceIP, s.Flags, m.env.State, s.Health
 	if s.Primary != nil {
 		msg.ReplicaOf = s.Primary.ID
 		if s.Primary.IsFail() {

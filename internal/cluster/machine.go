@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 
+	"github.com/skeindb/skein/internal/cluster/fitness"
 	"github.com/skeindb/skein/internal/cluster/membership"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/quorum"
@@ -23,6 +24,7 @@ type Machine struct {
 	quorum   quorum.Parts
 	recovery recovery.Guard
 	safe     safewrites.Parts
+	fitness  fitness.Parts
 
 	// Shortcuts into members.
 	self  *node
@@ -116,7 +118,7 @@ func (m *Machine) takeLocal(in model.Local) {
 		m.env.Local.ReplOffset, m.env.Local.Position, m.env.Local.Loading = in.ReplOffset, in.Position, in.Loading
 		m.env.Local.Unsynced = m.env.Local.Unsynced || in.Unsynced
 		m.env.Local.MissedWrites = m.env.Local.MissedWrites || in.MissedWrites
-		m.env.Local.Unsaved = in.Unsaved
+		m.env.Local.Unsaved, m.env.Local.Trouble, m.env.Local.LogsWrites = in.Unsaved, in.Trouble, in.LogsWrites
 		return
 	}
 	m.env.Local, m.localAt = in, m.env.Now.Mono
@@ -150,6 +152,7 @@ func (m *Machine) endStep() {
 			m.out.Todo &^= step.TodoState
 			m.quorum.Majority.Evaluate()
 		}
+		m.fitness.Monitor.Update() // a new role or state changes it
 		m.members.Detector.TellSuspects()
 		if t&step.TodoPong != 0 {
 			m.members.Gossip.BroadcastPong()
@@ -198,10 +201,11 @@ func (m *Machine) tick() {
 	m.members.Watch.Tick()
 	m.quorum.Voters.Tick()
 	m.members.Gossip.TickSentinelPort()
-	m.members.Gossip.TickProxyPorts()
 	m.members.Gossip.TickDatabaseRules()
 	m.recovery.Tick()
 	m.safe.Leader.Tick()
+	m.fitness.Tick()
+	m.tickSwitch()
 	m.flatten()
 	m.slots.Guard.TickDrains()
 	m.slots.Guard.AskDivided()

@@ -26,6 +26,9 @@ type manualFailover struct {
 	mfHasOffs  bool
 	mfForceAt  model.Millis // replica side: when it stops waiting for the primary (forceSafely); 0 = never
 	mfEpoch    uint64       // replica side: the primary serves nobody in the terms up to this one
+
+	mfSwitchAt   model.Millis // primary side: when a switchover was last announced
+	mfSilentFrom model.Millis // replica side: the start of a switchover that may be forced; 0: there is none
 }
 
 // startManual begins a manual failover on a replica.
@@ -90,7 +93,8 @@ func (m *Machine) recvMFStart(l *link, sender *node, msg *model.Message) {
 	m.mfLink = l
 	m.out.ViewChanged = true
 	m.out.Log(model.LevelInfo, "manual failover: pausing writes for a replica", sender)
-	m.out.Task(model.PauseWrites{ID: m.mfPauseID, Until: m.env.Now.Mono + 2*m.env.Cfg.ManualFailoverTimeout, All: m.env.Cfg.SafeWrites})
+	m.out.Task(model.PauseWrites{ID: m.mfPauseID, Until: m.env.Now.Mono + 2*m.env.Cfg.ManualFailoverTimeout, All: m.env.Cfg.SafeWrites,
+		Abandon: m.env.Since(m.mfSwitchAt) < m.env.Cfg.ManualFailoverTimeout})
 }
 
 // paused is called when PauseWrites has taken effect and the offset is final.
@@ -124,12 +128,12 @@ func (m *Machine) resetManualFailover() {
 		return
 	}
 	if m.mfReplica != nil {
-		m.out.Task(model.ResumeWrites{Lapsed: m.safe.Leader.TakeLeadBack()})
+		m.out.Task(model.ResumeWrites{ID: m.mfPauseID, Lapsed: m.safe.Leader.TakeLeadBack()})
 	}
 	m.mfEnd = 0
 	m.mfReplica, m.mfLink = nil, nil
 	m.mfPaused, m.mfPromised = false, false
-	m.mfCanStart, m.mfUnasked, m.mfForceAt = false, false, 0
+	m.mfCanStart, m.mfUnasked, m.mfForceAt, m.mfSilentFrom = false, false, 0, 0
 	m.mfHasOffs, m.mfOffset, m.mfEpoch = false, 0, 0
 	m.out.ViewChanged = true
 }

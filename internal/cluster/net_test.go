@@ -41,10 +41,13 @@ type peer struct {
 	linkAge model.Millis        // reported data age; -1 = never up
 	noPause bool                // PauseWrites is never confirmed
 	mute    bool                // its gossip sections are empty
+	deaf    bool                // its connections open, but no message reaches it
 	keys    map[int]int
 	drains  int
 	old     bool // a version that knows neither PeerModule nor moves of slots while writes are safe
 	views   int
+	trouble model.Health
+	logs    bool // it has an append-only file
 }
 
 type sentMsg struct {
@@ -296,6 +299,9 @@ func (w *world) deliver(c *conn, msg *model.Message) {
 		return
 	}
 	f := c.far
+	if f != nil && f.owner.deaf {
+		return
+	}
 	if c.broken && f == nil || f == nil || f.broken || w.isCut(c.owner.i, f.owner.i) {
 		return
 	}
@@ -303,7 +309,7 @@ func (w *world) deliver(c *conn, msg *model.Message) {
 }
 
 func (p *peer) localFacts() model.Local {
-	l := model.Local{ReplOffset: p.offset, PrimaryLinkAge: p.linkAge,
+	l := model.Local{ReplOffset: p.offset, PrimaryLinkAge: p.linkAge, Trouble: p.trouble, LogsWrites: p.logs,
 		Position: p.status.Position, Loading: p.status.Loading, Unsynced: p.status.Unsynced, MissedWrites: p.status.MissedWrites}
 	s := p.m.self
 	if s.IsReplica() && s.Primary != nil {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"github.com/skeindb/skein/internal/cluster/fitness"
 	"github.com/skeindb/skein/internal/cluster/membership"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/cluster/quorum"
@@ -64,6 +65,14 @@ func (m *Machine) connectParts() {
 		Slots:    &m.slots.Table,
 		Host:     host{m},
 	})
+	m.fitness.Init(&m.env, &m.out, m.nodes, m.links, fitness.Neighbours{
+		Gossip:   &m.members.Gossip,
+		Majority: &m.quorum.Majority,
+		Voters:   &m.quorum.Voters,
+		Recovery: &m.recovery,
+		Shard:    &m.safe.Shard,
+		Host:     host{m},
+	})
 }
 
 // host gives the parts those methods of Machine that drivers must not call.
@@ -73,6 +82,7 @@ func (h host) BecomeReplica(p *node, closeSlots, fullResync bool) {
 	h.m.becomeReplica(p, closeSlots, fullResync)
 }
 func (h host) CancelElection()                             { h.m.cancelElection() }
+func (h host) DataAge() model.Millis                       { return h.m.dataAge() }
 func (h host) DeleteNode(n *node)                          { h.m.deleteNode(n) }
 func (h host) FillHeader(msg *model.Message, t model.Type) { h.m.fillHeader(msg, t) }
 func (h host) Follow(fullResync bool)                      { h.m.follow(fullResync) }

@@ -23,14 +23,14 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *model.Message) {
 		}
 	case model.PeerSwitch:
 		if len(b) >= model.IDLen {
-			m.hearSwitch(model.NodeID(b))
+			m.hearSwitch(model.NodeID(b), len(b) > model.IDLen && b[model.IDLen] == 1)
 		}
+	case model.PeerVouch:
+		m.fitness.Freshness.HearVouch(sender)
 	case model.PeerSentinelPort:
 		if len(b) >= 2 {
 			m.members.Gossip.TakeSentinelPort(sender, binary.BigEndian.Uint16(b))
 		}
-	case model.PeerProxyPorts:
-		m.members.Gossip.RecvProxyPorts(sender, b)
 	case model.PeerDatabaseRules:
 		m.members.Gossip.TakeDatabaseRules(sender, string(b))
 	case model.PeerProbe, model.PeerAlive, model.PeerAlert, model.PeerWithdraw:
@@ -171,6 +171,9 @@ func (m *Machine) recvGossiping(l *link, sender *node, msg *model.Message, peerI
 	wasReplica := sender.IsReplica()
 	if m.takeRole(sender, msg) {
 		return
+	}
+	if m.env.Cfg.SafeWrites && sender.IsPrimary() && msg.Ext.ShardID == m.self.Shard {
+		m.nodes.TakeShard(sender, m.self.Shard) // a claim from self's own shard is judged by the lease
 	}
 	m.slots.Claims.TakeClaim(sender, msg, wasReplica)
 	m.members.Gossip.TakePongTimes(sender, msg)

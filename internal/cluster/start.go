@@ -45,6 +45,7 @@ func (m *Machine) load(c *model.NodesConf) {
 	m.nodes.LastVoteEpoch = c.LastVoteEpoch
 	m.members.Identity.Load(c.ClusterID)
 	m.quorum.Voters.Load(c.Voters)
+	m.fitness.Freshness.Load(c.Current)
 	isSelf := func(n model.ConfNode) bool { return n.Flags.Has(model.FlagMyself) }
 	me := slices.IndexFunc(c.Nodes, isSelf)
 	if me < 0 || slices.ContainsFunc(c.Nodes[me+1:], isSelf) {
@@ -124,7 +125,7 @@ func (m *Machine) Conf() *model.NodesConf {
 		c.Nodes = make([]model.ConfNode, 0, len(m.nodes.All)+len(m.nodes.All)/8)
 	}
 	c.CurrentEpoch, c.LastVoteEpoch, c.ClusterID, c.Nodes = m.nodes.CurrentEpoch, m.nodes.LastVoteEpoch, m.members.Identity.ID(), c.Nodes[:0]
-	c.Voters = m.quorum.Voters.State()
+	c.Voters, c.Current = m.quorum.Voters.State(), m.fitness.Freshness.Current()
 	m.safe.Shard.Save(c)
 	for _, n := range m.nodes.All {
 		if n.InHandshake() {

@@ -36,11 +36,13 @@ func (s *Server) newBus() error {
 		Logins:      s.logins,
 		Moving:      func() string { return s.mover.Busy() },
 		Tasks:       moverTasks{s},
-		Switched:    func(text string) { s.sentinel.Switched(text) },
+		Shown:       func(v *model.View) { s.sentinel.Shown(v) },
 	})
+	s.sentinel = sentinel.NewPort(sentinel.Options{Engine: s.engine, Cluster: s.cluster, Config: c, Log: s.Log, Budget: s.budget, TLS: s.tls.ForClients, Protected: s.protected, AnyoneMayFailOver: s.anyoneMayFailOver})
 	b, err := bus.New(bus.Options{
 		Engine:       s.engine,
 		Repl:         replication,
+		LogsWrites:   s.aof.Current,
 		SyncAOF:      s.aof.Flush,
 		BeforeDelete: func(keys int) { s.aside.BeforeDelete(s.ctx, keys) },
 		Log:          log,
@@ -66,7 +68,6 @@ func (s *Server) newBus() error {
 	s.data.SlotStates = slotStateSection{b}
 	s.durability.SetBus(b)
 	s.engine.PubSub.Forward = b.Publish
-	s.sentinel = sentinel.NewPort(sentinel.Options{Cluster: s.cluster, Config: c, Log: s.Log, Budget: s.budget, TLS: s.tls.ForClients, Protected: s.protected, AnyoneMayFailOver: s.anyoneMayFailOver})
 	return nil
 }
 
@@ -194,8 +195,8 @@ func (s *Server) clusterSettings() model.Settings {
 	set.EarlyElection = !fixed
 	set.WakeGuard, set.SyncGuard = c.ClusterWakeGuard.Get(), c.ClusterSyncGuard.Get()
 	set.WatchPrimary, set.CompactBus, set.Witness = true, true, c.ClusterWitness.Get()
+	set.ShareHealth, set.HealthFailover = true, c.ClusterHealthFailover.Get()
 	set.SentinelPort = uint16(c.ClusterSentinelPort.Get())
-	set.ProxyPorts = model.ProxyPorts{Port: uint16(c.ProxyPort.Get()), TLSPort: uint16(c.TLSProxyPort.Get())}
 	set.DatabaseRules = s.unsharded.Announcement()
 	set.ByHostname = c.ClusterConnectByHostname.Get()
 	set.ClusterIDGuard = c.ClusterIDGuard.Get()

@@ -217,7 +217,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 	most := dbs
 	if cfg.ClusterEnabled.Get() {
 		dbs = int(cfg.ClusterDatabases.Get())
-		most = max(dbs, spareDBs)
+		most = max(dbs, most, spareDBs)
 	}
 	s.store = store.New(heap, types.Table(), most)
 	s.store.Reserve(dbs)

@@ -178,6 +178,8 @@ func (c slotCluster) Open(slot int) (importing, migrating bool) {
 	return v.ImportingFrom(slot) != nil || c.b.Drains(slot), v.MigratingTo(slot) != nil || v.DividedWith(slot) != nil
 }
 
+func (c slotCluster) Recovering() bool { return c.b.View().Recovery.Active }
+
 func (c slotCluster) Marked() (importing, migrating bool) {
 	out, in := c.b.View().Markers()
 	return len(in) > 0, len(out) > 0

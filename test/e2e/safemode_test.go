@@ -363,8 +363,11 @@ func TestSafePrimaryThatCannotSave(t *testing.T) {
 	const cause = "cannot save its cluster configuration"
 	proc.Wait(t, proc.Patience, "the reply and CLUSTER INFO name the cause", func() string {
 		info, _ := primary.ClusterInfo()
+		if info["cluster_state"] != "fail" { // a read that begins within the lease may wait for the dead replica
+			return fmt.Sprint(info)
+		}
 		_, err := primary.Do("GET", "k")
-		if info["cluster_state"] != "fail" || info["cluster_reason_code"] == "" || !strings.Contains(info["cluster_state_reason"], cause) || !strings.Contains(fmt.Sprint(err), cause) {
+		if info["cluster_reason_code"] == "" || !strings.Contains(info["cluster_state_reason"], cause) || !strings.Contains(fmt.Sprint(err), cause) {
 			return fmt.Sprint(info, err)
 		}
 		return ""

@@ -190,7 +190,7 @@ func TestSentinelPort(t *testing.T) {
 		}
 		return ""
 	})
-	news := sentinel.PSubscribe(t.Context(), "+*")
+	news := sentinel.PSubscribe(t.Context(), "+sw*")
 	defer news.Close()
 	if _, err := news.Receive(t.Context()); err != nil {
 		t.Fatal(err)

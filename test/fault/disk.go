@@ -19,12 +19,13 @@ const syncTime = 500 * time.Microsecond
 
 // machineDisk is a machine's disk.
 type machineDisk struct {
-	files   *disktest.FS
-	delay   time.Duration // added to each fsync
-	slowest time.Duration // the longest delay so far
-	failure string        // a key of diskFailures; "" if the disk works
-	damaged bool          // the server may refuse to load the data files
-	backup  *backup
+	files     *disktest.FS
+	delay     time.Duration // added to each fsync
+	slowest   time.Duration // the longest delay so far
+	failure   string        // a key of diskFailures; "" if the disk works
+	hasFailed bool          // at any time
+	damaged   bool          // the server may refuse to load the data files
+	backup    *backup
 }
 
 // diskFailures gives the error of each operation for each kind of failure.
@@ -46,7 +47,7 @@ var diskFailures = map[string]func(op, path string) error{
 }
 
 func (d *machineDisk) setFailure(kind string) {
-	d.failure = kind
+	d.failure, d.hasFailed = kind, d.hasFailed || kind != ""
 	d.files.Fail(diskFailures[kind])
 }
 

@@ -46,6 +46,9 @@ func (r *run) judgeFailover(g *group, old, n *node) {
 	case promoted && r.ordered(n) && !r.forcedToLead(n) && g.contestedAt == never && r.promptSince(n.order.at-time.Second) &&
 		old.up() && old.opened && old.openedAt < n.order.at:
 		g.forbid(has, r.now(), "%s took over from %s in a graceful failover, which must lose nothing", n, old)
+	case promoted && r.handedOver(old, n) && !r.forcedToLead(n) && g.contestedAt == never && old.suspectedAt < n.takeoverRequest.at &&
+		r.lag == 0 && max(r.cutAt+time.Second, r.pauseAt) < n.takeoverRequest.at:
+		g.forbid(has, r.now(), "%s could not serve and handed over to %s, which must lose nothing", old, n)
 	case promoted && !r.ordered(n) && old.up() && (!old.opened || old.openedAt == r.now()) && old.suspectedAt < old.startedAt:
 		loaded := max(old.has[g.index], has)
 		g.forbid(has, loaded, "%s restarted with the write and handed over to %s, which lacks it", old, n)

@@ -16,18 +16,19 @@ const sampleEvery = 50 * time.Millisecond
 
 // observed is what the monitor knows of a node.
 type observed struct {
-	state       server.State // the last sample; View is nil until the process has been seen
-	seenUp      time.Duration
-	suspectedAt time.Duration // when a primary last had it as FAIL
-	linkedSince time.Duration // when its link to a primary last came up
-	promotedAt  time.Duration
-	shard       model.NodeID
-	follows     model.NodeID // its primary; zero if it is one
-	order       order
-	unapplied   int64
-	lacksWrite  bool // a command of its primary has failed here, and it has not caught up since
-	lost        bool // a fault has taken the machine or its identity
-	console     *connection
+	state           server.State // the last sample; View is nil until the process has been seen
+	seenUp          time.Duration
+	suspectedAt     time.Duration // when a primary last had it as FAIL
+	linkedSince     time.Duration // when its link to a primary last came up
+	promotedAt      time.Duration
+	shard           model.NodeID
+	follows         model.NodeID // its primary; zero if it is one
+	order           order
+	takeoverRequest takeoverRequest
+	unapplied       int64
+	lacksWrite      bool // a command of its primary has failed here, and it has not caught up since
+	lost            bool // a fault has taken the machine or its identity
+	console         *connection
 }
 
 // An order is the operator's request that a replica take over.
@@ -277,7 +278,7 @@ func (r *run) judgePromotion(n *node) {
 	if !old.running() || !old.opened || old.openedAt >= began || !old.wasPrimary {
 		return // a primary that is starting may hand over, and one with an old nodes.conf may start as a replica
 	}
-	if old.suspectedAt < began {
+	if old.suspectedAt < began && !r.handedOver(old, n) {
 		r.fail(checkDeposed, "%s replaced %s, which was running and which no voter had as FAIL during the election", n, old)
 	}
 	if r.calmSince(began - 4*r.longestTimeout() - 2*time.Second) {

@@ -68,6 +68,7 @@ func init() {
 		"archive":         {"", (*run).archive},
 		"archive-fault":   {"KIND DURATION", (*run).troubleArchive},
 		"on":              {"POINT DELAY STEP", (*run).arm},
+		"expect-primary":  {"NODES", (*run).expectPrimary},
 		"wait":            {"", func(*run, []string) {}},
 	}
 }

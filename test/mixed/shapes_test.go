@@ -110,7 +110,7 @@ func infoShape(n *proc.Node) string {
 			continue // only kinds that occurred are listed
 		case strings.HasPrefix(name, "cluster_slot_migration_"):
 			continue // came with Redis 8.4
-		case name == "cluster_id", name == "cluster_state_reason", name == "cluster_reason_code", name == "cluster_config_save_status":
+		case name == "cluster_id", name == "cluster_state_reason", name == "cluster_reason_code", name == "cluster_my_health", name == "cluster_config_save_status":
 			continue // no other server has one
 		case name == "cluster_my_epoch" || strings.HasPrefix(name, "cluster_stats"):
 			lines = append(lines, name)

@@ -222,7 +222,7 @@ type Config struct {
 	// Cluster.
 	ClusterEnabled                                                                         Bool
 	ClusterAnnounceClientPort, ClusterAnnounceClientTLSPort                                Int
-	ClusterWitness, ClusterStandalone, ClusterScriptsOneSlot                               Bool
+	ClusterHealthFailover, ClusterWitness, ClusterStandalone, ClusterScriptsOneSlot        Bool
 	ClusterBusTrusted                                                                      Bool
 	ClusterSentinelName, ClusterSecret, ClusterSecretAlso                                  Text
 	ClusterSentinelPassword                                                                Text
@@ -260,6 +260,7 @@ type Config struct {
 	ClusterManualFailoverTimeout                                                           Int // milliseconds
 	ClusterCompatibilitySampleRatio                                                        Int // percent
 	ClusterCrashDetection                                                                  Enum[CrashEvidence]
+	ClusterReportedMode                                                                    Enum[ReportedMode]
 	ClusterRefusedPeriod                                                                   Int  // milliseconds
 	ClusterElectionDelay                                                                   Text // milliseconds, ElectionScaled or ElectionAuto
 	ClusterConnectByHostname                                                               Bool

@@ -617,3 +617,13 @@ func validElectionDelay(s string) error {
 	}
 	return inRange(n, 1, maxInt)
 }
+
+// ReportedMode is a value of cluster-reported-mode.
+type ReportedMode int
+
+// The values of cluster-reported-mode.
+const (
+	ReportAuto ReportedMode = iota
+	ReportCluster
+	ReportStandalone
+)

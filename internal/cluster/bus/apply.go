@@ -138,7 +138,9 @@ func (a *applier) drain(q *applyQueue, do func(applyItem)) (stopped bool) {
 // showItem does the part of an item that need not wait for running commands, and leaves the
 // rest to carryItem.
 func (a *applier) showItem(it applyItem) {
-	switch {
+	switch pause, _ := it.task.(model.PauseWrites); {
+	case pause.Abandon && a.b.trouble().Any(model.HealthBlocked): // earlier items may wait for the blocked command
+		a.b.pauseWrites(pause)
 	case it.view != nil:
 		if a.wait(func() bool { return !a.dropping.Overlaps(it.view.Mine) && !a.dropping.Overlaps(it.view.Open) }) {
 			a.show(it.view)

@@ -196,6 +196,12 @@ func (b *Bus) logRefusal(conn net.Conn, err error) {
 	}
 }
 
+// AuthenticationFails reports whether a link has recently failed because of cluster-secret.
+func (b *Bus) AuthenticationFails() bool {
+	last := model.Millis(b.refusalLogged.Load())
+	return last != 0 && b.now().Mono-last < 6*refusalLogPeriod
+}
+
 // withOtherSecret returns the links whose secret is none of these. Only the driver calls it.
 func (t *linkTable) withOtherSecret(secrets []string) (ids []model.LinkID) {
 	if !t.admitted.Swap(false) && slices.Equal(secrets, t.secrets) {

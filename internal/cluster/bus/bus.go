@@ -99,6 +99,8 @@ type Options struct {
 	Clients Clients
 	// SyncAOF returns when all that was logged is on disk. May be nil.
 	SyncAOF func() error
+	// LogsWrites reports whether the append-only file has the data and takes its changes. May be nil.
+	LogsWrites func() bool
 	// BeforeDelete is called before so many keys are deleted that may exist nowhere else. May be nil.
 	BeforeDelete func(keys int)
 	Log          *slog.Logger

@@ -267,8 +267,23 @@ func (b *Bus) local() model.Local {
 		}
 		l.Report = number
 	}
-	l.Unsaved = b.owed.Load()
+	l.Unsaved, l.Trouble, l.LogsWrites = b.owed.Load(), b.trouble(), b.opt.LogsWrites != nil && b.opt.LogsWrites()
 	return l
+}
+
+// trouble returns why the engine cannot serve.
+func (b *Bus) trouble() (h model.Health) {
+	eng := b.opt.Engine
+	if eng.Gate(engine.GateMisconf) {
+		h |= model.HealthDiskError
+	}
+	if eng.Gate(engine.GateBusy) {
+		h |= model.HealthBusyScript
+	}
+	if eng.Gate(engine.GateStuck) {
+		h |= model.HealthStuckLock
+	}
+	return h
 }
 
 // obey does what the machine wants done, in the required order. An error says that

@@ -12,8 +12,9 @@ import (
 // need not wait for all that time: if running commands do not end within pausePatience, the
 // pause is lifted until the slow ones have ended, and then begins again.
 type writePause struct {
-	mu sync.Mutex
-	id uint64 // of the PauseWrites in force, 0: none
+	mu     sync.Mutex
+	id     uint64 // of the PauseWrites in force, 0: none
+	newest uint64 // of any PauseWrites so far; one with Abandon may overtake older tasks
 }
 
 // pausePatience is how long writers wait at first for a slow command. It grows with each
@@ -25,8 +26,11 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 	eng := b.opt.Engine
 	p := &b.pause
 	p.mu.Lock()
-	p.id = e.ID
+	if e.ID >= p.newest {
+		p.id, p.newest = e.ID, e.ID
+	}
 	p.mu.Unlock()
+	abandons := func() bool { return e.Abandon && b.trouble().Any(model.HealthBlocked) }
 	b.wg.Go(func() {
 		for patience := pausePatience; ; patience *= 2 {
 			if !p.during(e.ID, func() { eng.BeginPause(failoverPause, eng.Now()+int64(e.Until-b.now().Mono), e.All) }) {
@@ -40,14 +44,24 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 				b.post(model.Done{ID: e.ID})
 				return
 			case <-timer.C:
+				if abandons() && p.during(e.ID, eng.KillRunningClients) {
+					b.opt.Log.Warn("Commands that do not end keep this primary from handing over. Their connections are closed, and their changes will be discarded")
+					b.post(model.Done{ID: e.ID})
+					return
+				}
 				p.during(e.ID, func() { eng.Unpause(failoverPause) })
 			case <-b.quit:
 				return
 			}
-			select {
-			case <-quiet:
-			case <-b.quit:
-				return
+			for waiting := true; waiting; {
+				select {
+				case <-quiet:
+					waiting = false
+				case <-time.After(pausePatience):
+					waiting = !abandons() && p.during(e.ID, func() {})
+				case <-b.quit:
+					return
+				}
 			}
 		}
 	})
@@ -56,12 +70,14 @@ func (b *Bus) pauseWrites(e model.PauseWrites) {
 // resumeWrites carries out ResumeWrites.
 func (b *Bus) resumeWrites(e model.ResumeWrites) {
 	b.pause.mu.Lock()
-	b.pause.id = 0
 	if e.Lapsed {
 		b.lastTick.Store(0)
 		b.opt.Engine.Lease.Drop()
 	}
-	b.opt.Engine.Unpause(failoverPause)
+	if e.ID >= b.pause.id {
+		b.pause.id = 0
+		b.opt.Engine.Unpause(failoverPause)
+	}
 	b.pause.mu.Unlock()
 }
 

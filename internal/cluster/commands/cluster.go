@@ -30,8 +30,8 @@ type Options struct {
 	Tasks  Tasks // may be nil
 	// MayMoveKeys returns an error reply if a slot must not move key by key. to is nil for an import. May be nil.
 	MayMoveKeys func(slot int, to *model.NodeView) (errText string)
-	// Switched gets each message of SwitchChannel, and must not block. May be nil.
-	Switched func(text string)
+	// Shown gets each view once commands use it, and must not block. May be nil.
+	Shown func(*model.View)
 }
 
 // Replication is what CLUSTER SETSLOT needs from the replication layer.
@@ -59,9 +59,12 @@ type Cluster struct {
 	opt Options
 	bus *bus.Bus
 
-	crossSlot atomic.Int64    // commands served that span slots
-	demoted   atomic.Bool     // this process has been the primary of the only shard, and was replaced
-	soleOwner *model.NodeView // the last node that owned all slots; only Shown uses it
+	crossSlot atomic.Int64 // commands served that span slots
+	demoted   atomic.Bool  // this process has been the primary of the only shard, and was replaced
+
+	// Only Shown uses these.
+	oneShard bool // one node owned all slots when the cluster was last settled
+	served   bool // the state has been ok since this node was last cut off
 }
 
 // New returns a Cluster for bus.Options.Clients. Call SetBus before the first command runs.

@@ -25,6 +25,7 @@ func Specs(cl *Cluster, events *journal.Journal) []*command.Spec {
 					c.Error(command.ErrNoCluster)
 					return
 				}
+				engine.SessionOf(c).SetClusterAware()
 				if flags&command.Admin != 0 {
 					cl.bus.HoldFor(engine.SessionOf(c))
 				}
@@ -412,6 +413,7 @@ func setReadOnly(cl *Cluster, on bool) func(*command.Ctx) {
 			return
 		}
 		s.SetFlag(engine.FlagReadOnly, on)
+		s.SetClusterAware()
 		c.OK()
 	}
 }

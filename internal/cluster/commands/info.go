@@ -73,6 +73,7 @@ func (cl *Cluster) collectClusterInfo(s *stats.Set) {
 		s.Gauge("cluster_safe_members", stats.Int(len(safe.Must)), "Size of the in-sync set.")
 		s.Counter("cluster_safe_gaps", stats.Uint(uint64(safe.Gaps)), "Times that the shard may have lost acknowledged writes.")
 	}
+	cl.collectDiagnosis(s, v)
 	cl.collectVoters(s, v)
 	s.Gauge("cluster_my_epoch", stats.Uint(v.Myself().ConfigEpoch), "The epoch of this node's slots.")
 	if v.ClusterID != 0 {

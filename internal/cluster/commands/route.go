@@ -50,6 +50,14 @@ func (r *router) Unserved(slot uint16) bool { return !r.v.NoRedirect && r.v.Owne
 
 // Route implements route.Router.
 func (r *router) Route(q *route.Query) string {
+	reply := r.route(q)
+	if reply != "" && reply != route.Later && !q.ClusterAware && r.v.Myself().Health.Any(model.HealthCutOff) && r.Standalone() {
+		q.HangUp = true // a Sentinel client then looks for the new primary
+	}
+	return reply
+}
+
+func (r *router) route(q *route.Query) string {
 	v, slot := r.v, int(q.Slot)
 	if v.Safe.Stuck && !q.Shard && r.inShard(slot) {
 		return bus.NotLeading(v)
@@ -76,6 +84,7 @@ func (r *router) Route(q *route.Query) string {
 			}
 		case v.Recovery.Behind && owner == me && (q.Write || !set.ReadsWhenDown):
 			return errBehind
+		case !q.Write && !q.MayWrite && me.Primary == owner.ID && !v.Safe.On && r.Standalone(): // as a standalone replica does
 		case !set.ReadsWhenDown:
 			return errDown
 		case q.Write:

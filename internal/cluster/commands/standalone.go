@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
@@ -40,35 +41,30 @@ func (cl *Cluster) ClientAddr(n *model.NodeView, localIP string, tls bool) (host
 // SwitchChannel is where Sentinels announce a new primary.
 const SwitchChannel = "+switch-master"
 
-// SentinelsUseTLS reports whether the Sentinel port uses TLS, and SwitchChannel names the TLS ports.
+// SentinelsUseTLS reports whether the Sentinel port uses TLS.
 func (cl *Cluster) SentinelsUseTLS() bool {
 	return cl.opt.Config.Port.Get() == 0 || cl.opt.Config.TLSReplication.Get()
 }
 
-// Shown implements bus.Clients. It does what Sentinel does when the primary of the only shard changes: it publishes
-// +switch-master, and closes the client connections of a primary that has been demoted. Subscribers
-// stay, because messages reach them on any node.
+// Shown implements bus.Clients. Sentinel clients look for the primary only when they connect. So the
+// primary of the only shard closes their connections when it is demoted or cut off.
 func (cl *Cluster) Shown(v *model.View, demoted bool) {
-	old, now := cl.soleOwner, v.SoleOwner()
-	if demoted && old != nil && v.Voters.Mode.Auto() && cl.opt.Config.ClusterStandalone.Get() {
-		cl.demoted.Store(true)
-		cl.opt.Engine.KillNormalClients()
+	if cl.opt.Shown != nil {
+		cl.opt.Shown(v)
 	}
-	if now == nil {
-		if v.Size > 1 && v.State == model.StateOK {
-			cl.soleOwner = nil
-		}
-		return
+	cutOff := cl.served && v.Myself().Health.Any(model.HealthCutOff)
+	cl.served = v.State == model.StateOK || cl.served && !cutOff
+	if (demoted || cutOff) && cl.oneShard && v.Voters.Mode.Auto() && cl.opt.Config.ClusterStandalone.Get() {
+		cl.demoted.Store(demoted || cl.demoted.Load())
+		cl.opt.Engine.KillPlainClients(SwitchChannel)
 	}
-	if cl.soleOwner = now; old == nil || old.ID == now.ID || !v.Voters.Mode.Auto() {
-		return
-	}
-	tls := now.Addr.Port == 0 || cl.SentinelsUseTLS()
-	oldHost, oldPort := cl.ClientAddr(old, "", tls)
-	host, port := cl.ClientAddr(now, "", tls)
-	text := cl.opt.Config.ClusterSentinelName.Get() + " " + oldHost + " " + oldPort + " " + host + " " + port
-	cl.opt.Engine.PubSub.Deliver(false, []byte(SwitchChannel), []byte(text))
-	if cl.opt.Switched != nil {
-		cl.opt.Switched(text)
-	}
+	// During a failover the slots may have two owners for a moment.
+	cl.oneShard = v.SoleOwner() != nil || cl.oneShard && (v.Size <= 1 || v.State != model.StateOK)
+}
+
+// ReportsStandalone implements route.Router.
+func (r *router) ReportsStandalone() bool {
+	cfg := r.cl.opt.Config
+	mode := cfg.ClusterReportedMode.Get()
+	return r.Standalone() && (mode == config.ReportStandalone || mode == config.ReportAuto && cfg.ClusterSentinelPort.Get() != 0)
 }

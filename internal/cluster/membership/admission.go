@@ -211,7 +211,7 @@ func (ad *Admission) wrongNode(l *Link, member bool) {
 	}
 	ad.out.Log(model.LevelInfo, "another node answers at this address", n)
 	n.Flags |= model.FlagNoAddr
-	n.Addr = model.Addr{}
+	n.formerAddr, n.Addr = n.Addr, model.Addr{}
 	ad.nodes.MembersChanged()
 	ad.links.Close(l)
 	ad.nodes.Changed(n)

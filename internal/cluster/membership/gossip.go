@@ -257,10 +257,10 @@ func (gs *Gossip) TakeFlags(sender *Node, msg *model.Message) {
 	if msg.Digest != 0 {
 		sender.digest = msg.Digest
 	}
-	if !sender.Spoke || (sender.Features^msg.Features)&(model.FeatureWitness|model.FeatureLogin) != 0 {
+	if !sender.Spoke || sender.Health != msg.Health || (sender.Features^msg.Features)&(model.FeatureWitness|model.FeatureLogin) != 0 {
 		gs.nodes.Changed(sender)
 	}
-	sender.Spoke, sender.Features = true, msg.Features
+	sender.Spoke, sender.Features, sender.Health = true, msg.Features, msg.Health
 }
 
 // TakePongTimes processes the short gossip entries of a member. If the digests differ, the ranks

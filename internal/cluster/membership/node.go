@@ -63,8 +63,10 @@ type nodeRest struct {
 	KnowsMoves   bool         // it has said on its present link that it can move slots with safe writes
 	pingDue      model.Millis // when the last ping of pingNow would have been sent otherwise
 	excusedUntil model.Millis // its pending ping counts as unanswered only from then on (watch.go)
+	formerAddr   model.Addr   // at which another node has answered
 	Spoke        bool         // it has sent a header to this process
 	Features     model.Features
+	Health       model.Health
 	peerSentinel
 	model.Names
 }
@@ -82,10 +84,8 @@ func CompareID(a, b *Node) int { return a.ID.Compare(&b.ID) }
 type peerSentinel struct {
 	sentinelPort   uint16 // 0: none
 	sentinelPortAt model.Millis
-	proxyPorts     model.ProxyPorts
 	databaseRules  string
 	toldRules      toldRules
-	proxyPortsAt   model.Millis
 }
 
 // Is reports whether n has any of the flags.

@@ -139,7 +139,11 @@ func (fd *Detector) judgeSilence(n *Node) {
 	if n.PingSent == 0 || n.Flags&(model.FlagPFail|model.FlagFail) != 0 {
 		return
 	}
-	due := max(n.PingSent, n.DataRecv, n.excusedUntil) + fd.env.Cfg.NodeTimeout + 1
+	heard := n.DataRecv
+	if n.Health.Any(model.HealthCutOff) {
+		heard = 0 // it may be able to send but not to receive, so only a PONG counts
+	}
+	due := max(n.PingSent, heard, n.excusedUntil) + fd.env.Cfg.NodeTimeout + 1
 	switch {
 	case fd.env.Now.Mono >= due:
 		fd.suspect(n)

@@ -89,6 +89,10 @@ type Local struct {
 	Joined  []Member
 	Failing []NodeID
 	Report  uint64
+	// Trouble has the bits of HealthCannotServe that apply.
+	Trouble Health
+	// LogsWrites says that the append-only file has the data, and takes its changes.
+	LogsWrites bool
 	// Unsaved says that nodes.conf lacks something that had to be saved.
 	Unsaved bool
 	// FollowID is the ID of the last Follow carried out. The machine ignores facts about

@@ -66,6 +66,7 @@ type Message struct {
 	VoterVersion uint64   // of the sender's voter set (package quorum)
 	VoterMode    VoterMode
 	Features     Features
+	Health       Health
 	Flags        Flags
 	State        uint8 // the sender's cluster state: StateOK or StateFail
 	MFlags       uint8

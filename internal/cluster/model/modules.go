@@ -48,11 +48,11 @@ const (
 	PeerProbe                          // a replica to its primary; empty
 	PeerAlive                          // the answer; empty
 	PeerAlert                          // a replica to the voters: ping my primary now; empty
-	PeerSwitch                         // any node to a replica: fail over. The ID of its primary
+	PeerSwitch                         // any node to a replica: fail over. The ID of its primary, and 1 to go on if that is silent
 	PeerSentinelPort                   // to all nodes: the sender's Sentinel port (2 bytes)
 	PeerWithdraw                       // a replica to the voters, after a PeerAlert: my primary answers again; empty
 	PeerSideProbe                      // as PeerProbe, on a side link
-	PeerProxyPorts                     // to all nodes: the sender's proxy-port and tls-proxy-port (2 bytes each)
+	PeerVouch                          // a voter to a replica whose primary has failed: your data is current; empty
 	PeerDatabaseRules                  // to all nodes: Settings.DatabaseRules
 )
 

@@ -79,11 +79,17 @@ type PauseWrites struct {
 	ID    uint64
 	Until Millis
 	All   bool
+	// Abandon says not to wait for commands that are blocked (HealthBlocked). Their connections are
+	// closed instead, so that none of them is acknowledged.
+	Abandon bool
 }
 
 // ResumeWrites ends PauseWrites. Lapsed says that before clients go on the node's lease has to
 // be renewed (Machine.SafeUntil): another node may have been elected meanwhile.
-type ResumeWrites struct{ Lapsed bool }
+type ResumeWrites struct {
+	ID     uint64 // of the last PauseWrites
+	Lapsed bool
+}
 
 // DropSlotKeys deletes all keys of the slots, which this node lost to another
 // primary. The deletions are propagated.

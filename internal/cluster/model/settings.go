@@ -115,6 +115,11 @@ type Settings struct {
 	// (membership/watch.go). Servers set it.
 	WatchPrimary bool
 
+	// ShareHealth makes the node tell its Health to the others (package fitness). Servers set it.
+	ShareHealth bool
+	// HealthFailover makes a primary that cannot serve hand over to a healthy replica.
+	HealthFailover bool
+
 	// CompactBus sends shorter messages to nodes that have it too (membership/digest.go). Servers set it.
 	CompactBus bool
 
@@ -122,8 +127,6 @@ type Settings struct {
 	Witness bool
 	// SentinelPort is told to the other nodes (membership/sentinelport.go); 0: there is none.
 	SentinelPort uint16
-	// ProxyPorts are told to the other nodes in the same way.
-	ProxyPorts ProxyPorts
 	// DatabaseRules is told to the other nodes unless it is empty (membership/databaserules.go).
 	DatabaseRules string
 
@@ -185,6 +188,7 @@ func DefaultSettings() Settings {
 		LostDataGuard:          true,
 		VoteOnceGuard:          true,
 		ClusterIDGuard:         true,
+		HealthFailover:         true,
 		FreshElection:          true,
 		RefusedPeriod:          300,
 		StartDelay:             2000,

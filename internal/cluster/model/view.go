@@ -175,15 +175,13 @@ type NodeView struct {
 	HasOffset     bool   // a replication offset above 0 is known
 	Skein         bool   // another node that has sent a cluster id, as only Skein nodes do
 	Witness       bool
+	Health        Health // as the node last told it
+	FormerAddr    Addr   // with FlagNoAddr, where another node has answered since this process started
 	SecretKind    SecretKind
 	Login         LoginSupport
-	SentinelPort  uint16     // of another node; 0: none is known
-	ProxyPorts    ProxyPorts // of another node, while the cluster has one shard
-	DatabaseRules string     // as another node has announced them
+	SentinelPort  uint16 // of another node; 0: none is known
+	DatabaseRules string // as another node has announced them
 }
-
-// ProxyPorts are a node's proxy-port and tls-proxy-port; 0: none is known.
-type ProxyPorts struct{ Port, TLSPort uint16 }
 
 // NodeStatus is the part of a node's state that changes with every message. Times are Unix
 // milliseconds, 0 if never.

@@ -23,6 +23,7 @@ import (
 //	vars currentEpoch <n> lastVoteEpoch <n> [clusterId <n> [hearsay <id>[,<id> ...]]] [life <n>]
 //	     [lifeOffset <n>] [lease <n>] [seated 1] [gaps <n>] [unchecked <hex> ...] [inSync <shard> ...]
 //	     [voterMode <n>] [voters <set>] [votersPromised <n>] [votersAccepted <n> nextVoters <set>] [votersRetired <n>]
+//	     [currentReplicas <id>[,<id> ...]]
 //
 //	addr   ip:port@cport[,hostname[,name=value ...]]   ip and hostname may be empty
 //	slots  n, a-b, [n->-id] migrating to, [n-<-id] importing from
@@ -116,6 +117,10 @@ func Encode(c *model.NodesConf) []byte {
 	optional(" votersAccepted ", c.Voters.Accepted)
 	dst = appendVoterSet(dst, " nextVoters ", c.Voters.Next)
 	optional(" votersRetired ", c.Voters.Retired)
+	before := " currentReplicas "
+	for _, id := range c.Current {
+		dst, before = append(append(dst, before...), id[:]...), ","
+	}
 	return append(dst, '\n')
 }
 
@@ -326,6 +331,8 @@ func (p *confParser) vars(f []string) (err error) {
 			p.conf.Voters.Next, err = parseVoterSet(f[i+1])
 		case "votersRetired":
 			p.conf.Voters.Retired, err = confUint(f[i+1], math.MaxUint64)
+		case "currentReplicas":
+			p.conf.Current, err = parseIDs(f[i+1])
 		case "hearsay":
 			p.hearsay, err = parseIDs(f[i+1])
 		default:

@@ -90,6 +90,9 @@ func (ld *Leader) Tick() {
 	}
 	if !ld.env.Cfg.SafeWrites || !ld.shard.leadsShard() {
 		ld.StepDown()
+		if set := ld.shard.OwnSet(); ld.env.Cfg.SafeWrites && ld.self.IsPrimary() && set != nil && set.Leader != ld.self.ID {
+			ld.followOwner() // self was replaced before it got its first slots
+		}
 		return
 	}
 	ld.shard.findOutsiders()
@@ -116,7 +119,8 @@ func (ld *Leader) Tick() {
 		ld.claims.FreeLeftSlots(ld.self)
 		ld.propose()
 		ld.mover.tickMoves()
-		if ld.env.Since(l.sentAt) >= ld.tellPeriod() {
+		// A leader that sends but cannot receive must let its lease expire, or nobody could replace it.
+		if ld.env.Since(l.sentAt) >= ld.tellPeriod() && !ld.self.Health.Any(model.HealthCutOff) {
 			ld.tellSet()
 		}
 	}

@@ -46,6 +46,7 @@ var kinds = []faultKind{
 	{"failover", "CLUSTER FAILOVER on a replica, now and then with FORCE", (*faults).failover},
 	{"bump", "CLUSTER BUMPEPOCH on several primaries at once, so that epochs collide", (*faults).bump},
 	{"disk", "a disk refuses writes", (*faults).refuse},
+	{"sick", "a node answers on the bus but cannot serve, as with a full disk or an endless script", (*faults).sick},
 	{"meet", "CLUSTER MEET with a member, or with an unused address", (*faults).meet},
 	{"setslot", "CLUSTER SETSLOT opens, closes and moves slots, sometimes on only one side", (*faults).setslot},
 	{"replicate", "CLUSTER REPLICATE sends a replica to another primary", (*faults).replicate},
@@ -72,7 +73,7 @@ func AllFaults(safe bool) []string {
 	moves := []string{"moveslots", "movekeys"}
 	var names []string
 	for _, k := range kinds {
-		if !slices.Contains(moves, k.name) && k.name != "voters" {
+		if !slices.Contains(moves, k.name) && k.name != "voters" && k.name != "sick" {
 			names = append(names, k.name)
 		}
 	}
@@ -103,6 +104,9 @@ func (f *faults) begin(w *Simulation, until int64) {
 	}
 	if w.opt.Voters && len(f.names) > 0 && w.seed%2 == 0 {
 		f.names = append(slices.Clip(f.names), "voters", "voters", "voters")
+	}
+	if w.cfg.ShareHealth && slices.Contains(f.names, "disk") {
+		f.names = append(slices.Clip(f.names), "sick", "sick", "sick")
 	}
 	if len(f.names) > 0 {
 		w.after(w.between(0, second), f.strike)

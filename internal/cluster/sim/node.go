@@ -52,6 +52,7 @@ type node struct {
 	writesPaused  bool
 	dropped       uint64       // bytes in the stream since then, for keys that nobody serves here
 	diskRefuses   bool         // writing nodes.conf fails
+	trouble       model.Health // why it cannot serve
 	resumedAt     int64        // when the last pause ended
 	pings         model.LinkID // the link on which the PING or MEET being handled came
 	members       int          // nodes in the view before this step
@@ -529,7 +530,7 @@ func (n *node) later(d int64, fn func()) {
 
 func (n *node) local() model.Local {
 	r := &n.repl
-	l := model.Local{ReplOffset: r.offset, PrimaryLinkUp: r.up, PrimaryLinkAge: -1, Unsynced: r.partial, FollowID: r.followID}
+	l := model.Local{ReplOffset: r.offset, PrimaryLinkUp: r.up, PrimaryLinkAge: -1, Unsynced: r.partial, FollowID: r.followID, Trouble: n.trouble}
 	if n.w.cfg.SafeWrites {
 		n.localSafe(&l)
 	}

@@ -71,7 +71,8 @@ const (
 	offReplicaOf    = 2128
 	offIP           = 2168
 	offExtensions   = 2214
-	offFeatures     = 2225 // this and the next three are zero, and ignored, in other implementations
+	offHealth       = 2223 // this and the next four are zero, and ignored, in other implementations
+	offFeatures     = 2225
 	offVoterMode    = 2226
 	offVoterVersion = 2230
 	offClusterID    = 2238
@@ -210,6 +211,7 @@ func encodeHeader(b *[headerLen]byte, m *model.Message) {
 		count, _ := measureExtensions(m)
 		binary.BigEndian.PutUint16(b[offExtensions:], uint16(count))
 	}
+	binary.BigEndian.PutUint16(b[offHealth:], uint16(m.Health))
 	b[offFeatures] = byte(m.Features)
 	binary.BigEndian.PutUint32(b[offVoterMode:], uint32(m.VoterMode))
 	binary.BigEndian.PutUint64(b[offVoterVersion:], m.VoterVersion)
@@ -380,6 +382,7 @@ func (d *Decoder) decodeFull(m *model.Message, header, data []byte) error {
 		}
 	}
 	m.Port = binary.BigEndian.Uint16(header[offPort:])
+	m.Health = model.Health(binary.BigEndian.Uint16(header[offHealth:]))
 	m.Features = model.Features(header[offFeatures])
 	m.VoterMode = model.VoterMode(binary.BigEndian.Uint32(header[offVoterMode:]))
 	m.VoterVersion = binary.BigEndian.Uint64(header[offVoterVersion:])

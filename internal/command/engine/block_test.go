@@ -201,6 +201,7 @@ type router struct{ answer string }
 func (r router) Route(q *route.Query) string { return r.answer }
 func (r router) Unserved(uint16) bool        { return false }
 func (router) Standalone() bool              { return false }
+func (router) ReportsStandalone() bool       { return false }
 func (router) SpansSlots() bool              { return false }
 
 func clusterView(answer string, own func(slot int) bool) *route.View {

@@ -167,8 +167,8 @@ func helloRun(c *command.Ctx) {
 	c.Int(s.ID)
 	c.BulkString("mode")
 	proxied := s.Dispatcher() != nil
-	if v.Cluster && !proxied {
-		c.BulkString("cluster")
+	if !proxied {
+		c.BulkString(v.Mode())
 	} else {
 		c.BulkString("standalone")
 	}

@@ -158,6 +158,7 @@ func (s *Session) route(v *route.View, spec *command.Spec, keys []command.Key) s
 		}
 		return existing, missing
 	}
+	q.ClusterAware = s.clusterAware.Load() || s.dispatch.Load() != nil
 	reply := v.Router.Route(&q)
 	if q.HangUp {
 		s.CloseAfterReply()

@@ -119,7 +119,9 @@ type Session struct {
 	// Other goroutines use these too.
 	shown shown       // what CLIENT LIST reports
 	kill  atomic.Bool // the connection has been killed
-	busy  atomic.Bool // a batch is running; see begin
+
+	clusterAware atomic.Bool // see SetClusterAware
+	busy         atomic.Bool // a batch is running; see begin
 }
 
 // planned is one command of a batch.

@@ -35,6 +35,7 @@ type elsewhere struct{}
 func (elsewhere) Route(*route.Query) string { return "MOVED 1 127.0.0.1:1" }
 func (elsewhere) Unserved(uint16) bool      { return false }
 func (elsewhere) Standalone() bool          { return false }
+func (elsewhere) ReportsStandalone() bool   { return false }
 func (elsewhere) SpansSlots() bool          { return false }
 
 // A view counts for the next command on every slot while one is held.
@@ -212,6 +213,7 @@ func TestCrossingSlots(t *testing.T) {
 // nowhere knows of no node with slots.
 type nowhere struct{ elsewhere }
 
-func (nowhere) Unserved(uint16) bool { return true }
-func (nowhere) Standalone() bool     { return false }
-func (nowhere) SpansSlots() bool     { return false }
+func (nowhere) Unserved(uint16) bool    { return true }
+func (nowhere) Standalone() bool        { return false }
+func (nowhere) ReportsStandalone() bool { return false }
+func (nowhere) SpansSlots() bool        { return false }

@@ -358,7 +358,8 @@ func (l *Libraries) may(c *command.Ctx, k *code) bool {
 	switch {
 	case k.err != "":
 		c.Error(k.err)
-	case k.declared && k.noCluster && c.Env.Limits().ClusterMode && !c.Client.OneShard() && c.DB.Pin() == store.NoPin:
+	case k.declared && k.noCluster && c.Env.Limits().ClusterMode && !c.Client.OneShard() && c.DB.Pin() == store.NoPin &&
+		!engine.SessionOf(c).Engine().View().Standalone():
 		c.Error("ERR Can not run script on cluster, 'no-cluster' flag is set.")
 	case k.declared && !k.readOnly && c.Spec.Flags&command.ReadOnly != 0:
 		c.Error("ERR Can not execute a script with write flag using *_ro command.")

@@ -50,10 +50,7 @@ func (ob *Observer) collectOwn(s *stats.Set) {
 
 func (ob *Observer) server(s *stats.Set) {
 	c := ob.o.Config
-	mode := "standalone"
-	if c.ClusterEnabled.Get() {
-		mode = "cluster"
-	}
+	mode := ob.o.Engine.View().Mode()
 	supervised := "no"
 	switch c.Supervised.Get() {
 	case config.SupervisedSystemd:

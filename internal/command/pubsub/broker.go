@@ -112,6 +112,27 @@ func (b *Broker) deliver(shard, inShard bool, channel, text []byte) int {
 	return n
 }
 
+// DeliverEach sends a message to this node's subscribers, with a text of its own for each. text is
+// called under the broker's locks.
+func (b *Broker) DeliverEach(channel []byte, text func(Conn) []byte) {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	b.order.Lock()
+	defer b.order.end()
+	push := func(subs map[*Subscriber]struct{}, word string, pattern []byte) {
+		for s := range subs {
+			b.order.next()
+			b.order.push(s, word, pattern, channel, text(s.conn))
+		}
+	}
+	push(b.listeners[Channel][string(channel)], "message", nil)
+	for pattern, subs := range b.listeners[Pattern] {
+		if glob.Match([]byte(pattern), channel, false) {
+			push(subs, "pmessage", []byte(pattern))
+		}
+	}
+}
+
 // Listeners returns how many subscribers Deliver would reach.
 func (b *Broker) Listeners(shard bool, channel []byte) int { return b.count(shard, shard, channel) }
 

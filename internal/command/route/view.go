@@ -44,6 +44,14 @@ func (v *View) Owns(slot uint16) bool { return v.Own[slot>>6]&(1<<(slot&63)) != 
 // Standalone reports whether this cluster node behaves like a standalone server.
 func (v *View) Standalone() bool { return v.Router != nil && v.Router.Standalone() }
 
+// Mode returns the server's mode, for INFO and HELLO.
+func (v *View) Mode() string {
+	if !v.Cluster || v.Router != nil && v.Router.ReportsStandalone() {
+		return "standalone"
+	}
+	return "cluster"
+}
+
 // Query is what a Router must know about a command.
 type Query struct {
 	Slot     uint16
@@ -56,6 +64,8 @@ type Query struct {
 	CrossDB  bool // MOVE, or COPY to another database
 	ReadOnly bool // the client sent READONLY
 	Asking   bool // the client sent ASKING, or the command carries it
+	// ClusterAware: the client has sent CLUSTER, SENTINEL or READONLY.
+	ClusterAware bool
 	// LeaseOver: this primary was paused and may have been replaced (lease.go), so it serves
 	// only what it would while the cluster is down.
 	LeaseOver bool
@@ -76,6 +86,8 @@ type Router interface {
 	Unserved(slot uint16) bool
 	// Standalone reports whether one shard owns all slots and behaves like a standalone server.
 	Standalone() bool
+	// ReportsStandalone reports whether such a node also calls itself standalone.
+	ReportsStandalone() bool
 	// SpansSlots reports whether a command with keys in several slots may run, and counts it if so.
 	// All slots then have the same route.
 	SpansSlots() bool

@@ -67,6 +67,13 @@ func (k *socket) control(f func(fd int)) {
 	}
 }
 
+// Sever is Close for a connection whose Handler may never return. The peer sees the end at once.
+func (c *Conn) Sever() {
+	if c.Close(); c.sock != nil {
+		c.sock.control(func(fd int) { syscall.Shutdown(fd, syscall.SHUT_RDWR) })
+	}
+}
+
 // attend does what ev asks for, with one read at most. It returns what is left to do, and open until the
 // connection is gone.
 func (c *Conn) attend(ev events) (more events, open bool) {

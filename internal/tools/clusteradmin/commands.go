@@ -181,6 +181,7 @@ func (t *tool) add(seed, addr, of string) error {
 		}
 		fmt.Fprintf(t.out, "Add %s as a replica of %s\n", addr, primary.Addr)
 	}
+	t.warnOfOneDatabase(p, addr, primary)
 	if err := t.confirm(); err != nil {
 		return err
 	}
@@ -285,6 +286,7 @@ func (t *tool) rebalance(seed string) error {
 		fmt.Fprintln(t.out, "The primaries already have even shares of the slots.")
 		return nil
 	}
+	t.warnOfSecondShard(p)
 	if err := t.propose(p, plan); err != nil {
 		return err
 	}
@@ -325,6 +327,7 @@ func (t *tool) move(seed, from, to, slots string) error {
 		return err
 	}
 	plan := []transfer{{a, b, list}}
+	t.warnOfSecondShard(p)
 	if err := t.propose(p, plan); err != nil {
 		return err
 	}

@@ -170,6 +170,9 @@ func (t *tool) meet(member, addr string) error {
 	if err != nil {
 		return err
 	}
+	if err := t.checkSecret(member, addr); err != nil {
+		return err
+	}
 	// MEET takes no host name. Of a name's addresses, the one that answered us is known to work.
 	host, port, err := net.SplitHostPort(t.conns[addr].RemoteAddr().String())
 	if err != nil {
@@ -201,7 +204,7 @@ func (t *tool) admit(seed, addr, id string, primary *health.Node) error {
 			return err.Error()
 		}
 		if old.ID != id && (old.peers[id] == "" || joined.peers[old.ID] == "") {
-			return "it has not met " + seed + busHint
+			return "it has not met " + seed + t.whyNotMet(seed, addr)
 		}
 		return ""
 	}); err != nil || primary == nil {

@@ -177,6 +177,8 @@ func (t *tool) replace(seed, name, addr string) error {
 		addr = client.Addr(name)
 	case old.HasAddr():
 		addr = old.Addr
+	case old.FormerAddr != "":
+		addr = old.FormerAddr
 	default:
 		return fmt.Errorf("the cluster no longer knows the address of %s: add the new node's HOST:PORT", old.Addr)
 	}
@@ -216,6 +218,7 @@ func (t *tool) replace(seed, name, addr string) error {
 	} else if err := t.checkLogin(addr, primary.Addr); err != nil {
 		return err
 	}
+	t.warnOfOneDatabase(p, addr, primary)
 	fmt.Fprintf(t.out, "Add %s as %s\nRemove %s from the cluster\n", addr, role, label(old))
 	if err := t.confirm(); err != nil {
 		return err

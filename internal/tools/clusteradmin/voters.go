@@ -110,14 +110,20 @@ func (t *tool) awaitVoters(addrs []string) error {
 	})
 }
 
-// warnOfSecondShard says how many commands the only shard has served that two shards would refuse.
+// warnOfSecondShard says what stops working when the only shard gets a second one.
 func (t *tool) warnOfSecondShard(p *health.Picture) {
+	if p.SoleOwner() == nil {
+		return
+	}
+	if p.ServesSentinelClients() {
+		fmt.Fprintln(t.out, "Warning: once a second shard has slots, Sentinel clients find no primary. If you have any, switch them to cluster mode first.")
+	}
 	for _, n := range p.Nodes {
-		if n.CrossSlot > 0 && len(p.Shards) == 1 {
+		if n.CrossSlot > 0 {
 			fmt.Fprintf(t.out, "Warning: %s has served %s with keys in several slots since it started. Once a second shard has slots, such commands get CROSSSLOT, and clients must support clusters.\n",
 				n.Addr, health.Plural(int(n.CrossSlot), "command"))
 		}
-		if keys := n.KeysOutsideDB0(); keys > 0 && !n.Replica && len(p.Shards) == 1 {
+		if keys := n.KeysOutsideDB0(); keys > 0 && !n.Replica {
 			fmt.Fprintf(t.out, "Warning: %s has %s outside database 0. They move with their slots, but clients must then support SELECT in a cluster. Set cluster-databases on all nodes, so that each has the databases that you use.\n",
 				n.Addr, health.Plural(int(keys), "key"))
 		}

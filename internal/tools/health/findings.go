@@ -193,8 +193,6 @@ func (e *examination) refusals(n *Node, ofWrites, ofReads severity) {
 	}
 }
 
-const busAdvice = "If this lasts, check that the nodes reach each other's cluster bus port (by default the client port plus 10000). To see which nodes it reaches"
-
 // clusterDown reports a primary that answers CLUSTERDOWN, unless that only follows from an outage
 // that has been reported.
 func (e *examination) clusterDown(s Shard, n *Node, outage bool) {
@@ -206,7 +204,7 @@ func (e *examination) clusterDown(s Shard, n *Node, outage bool) {
 	switch {
 	case is(reasons.VotersUnreachable, reasons.RestartedWithoutVoters):
 		if e.p.HasMajority() { // the voters run, so a reset could split the cluster
-			e.add(notServed, n, text, busAdvice, e.cli(n, "CLUSTER NODES"))
+			e.add(notServed, n, text, e.busAdvice(), e.cli(n, "CLUSTER NODES"))
 		} else if !outage {
 			e.add(notServed, n, text, "Start the missing voters. If they are gone for good", e.cli(n, "CLUSTER VOTERS RESET"))
 		}
@@ -226,9 +224,9 @@ func (e *examination) clusterDown(s Shard, n *Node, outage bool) {
 		e.add(notServed, n, text, "To turn safe writes on at all nodes", e.cluster("call", e.seed, "CONFIG", "SET", "cluster-safe-writes", "yes"))
 	case outage:
 	case n.Refuses != "":
-		e.add(notServed, n, text, busAdvice, e.cli(n, "CLUSTER NODES"))
+		e.add(notServed, n, text, e.busAdvice(), e.cli(n, "CLUSTER NODES"))
 	case n.Failed:
-		e.add(notServed, n, n.title()+" is running, but the other nodes have marked it as failed", busAdvice, e.cli(n, "CLUSTER NODES"))
+		e.add(notServed, n, n.title()+" is running, but the other nodes have marked it as failed", e.busAdvice(), e.cli(n, "CLUSTER NODES"))
 	}
 }
 
@@ -329,9 +327,9 @@ func (e *examination) cutOff(n *Node, outage bool) {
 	switch {
 	case outage:
 	case n.Failed:
-		e.add(degraded, n, n.title()+" is running, but the other nodes have marked it as failed"+e.missingVote(n), busAdvice, e.cli(n, "CLUSTER NODES"))
+		e.add(degraded, n, n.title()+" is running, but the other nodes have marked it as failed"+e.missingVote(n), e.busAdvice(), e.cli(n, "CLUSTER NODES"))
 	case n.Refuses != "":
-		e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, busAdvice, e.cli(n, "CLUSTER NODES"))
+		e.add(degraded, n, n.title()+" reports cluster_state:fail: "+n.Refuses, e.busAdvice(), e.cli(n, "CLUSTER NODES"))
 	}
 }
 
@@ -351,6 +349,8 @@ func (e *examination) spareDown(n *Node, text string) {
 		advice = "Start it again with its data directory. If that is lost, start an empty node with cluster-witness yes, then"
 	} else if n.Replaced && n.HasAddr() {
 		advice, successor = "Restart it with its own data directory. Or, if the node at its address is empty and should replace it", n.Addr
+	} else if n.FormerAddr != "" {
+		advice, successor = "If its data directory is lost, let the new node at its address replace it. To do that", n.FormerAddr
 	} else if n.Replaced {
 		advice = "Restart it with its own data directory. To replace it with an empty node, such as the one at its old address"
 	}
@@ -413,6 +413,8 @@ func (n *Node) title() string {
 		return "Witness " + n.Addr
 	case n.roleKnown:
 		return "Primary " + n.Addr
+	case !n.HasAddr():
+		return fmt.Sprintf("Node %.8s", n.ID)
 	}
 	return "Node " + n.Addr
 }

@@ -88,8 +88,13 @@ type Node struct {
 	voterIDs     []string // its voter list, if the cluster has one
 	noVoters     string   // why the cluster has none
 	noVotersCode reasons.Code
-	Witness      bool  `json:"witness,omitempty"`
-	CrossSlot    int64 `json:"-"` // commands on several slots that it has served as the only shard
+	Witness      bool   `json:"witness,omitempty"`
+	CrossSlot    int64  `json:"-"` // commands on several slots that it has served as the only shard
+	FormerAddr   string `json:"-"` // where a new node has answered in its place; "" if unknown
+
+	health       []string // the words of cluster_my_health; nil: the node has no such field
+	busSecret    string   // cluster_bus_secret
+	busAuthFails bool
 	noMasterAuth bool
 	openBus      bool // clients need a password, but strangers can join the bus
 	password     bool // it requires one
@@ -262,6 +267,7 @@ func (p *Picture) build(at map[string]*source, asked map[string]bool) (missing [
 			n.Witness, n.CrossSlot = s.cluster["cluster_witness"] == "yes", number(s.cluster["cluster_cross_slot_commands"])
 			n.downCode, n.unsaved = s.downCode(), s.unsaved
 			n.Safe, n.safeMembers = s.safe(), number(s.cluster["cluster_safe_members"])
+			p.takeDiagnosis(n, s)
 			n.openBus = s.cluster["cluster_bus_warning"] != ""
 			n.password, n.noMasterAuth, n.roleKnown = s.password, s.noMasterAuth, true
 		}

@@ -99,3 +99,21 @@ func (p *Picture) addHearsay(s *source) {
 		}
 	}
 }
+
+// ServesSentinelClients reports whether one shard owns all slots and fails over by itself, so that
+// Sentinel clients can use it.
+func (p *Picture) ServesSentinelClients() bool {
+	return p.SoleOwner() != nil && slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.autoVoters })
+}
+
+// SoleOwner returns the only primary with slots, or nil.
+func (p *Picture) SoleOwner() (owner *Node) {
+	for _, s := range p.Shards {
+		if s.Count > 0 && owner != nil {
+			return nil
+		} else if s.Count > 0 {
+			owner = p.Nodes[s.Primary]
+		}
+	}
+	return owner
+}

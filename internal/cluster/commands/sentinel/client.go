@@ -11,13 +11,12 @@ import (
 
 	"github.com/skeindb/skein/internal/base/glob"
 	"github.com/skeindb/skein/internal/base/resp"
-	"github.com/skeindb/skein/internal/cluster/commands"
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
 const (
 	errWrongPass = "WRONGPASS invalid username-password pair or user is disabled."
-	// maxSubscriptions bounds the memory of a connection. There is only one channel with messages.
+	// maxSubscriptions bounds the memory of a connection.
 	maxSubscriptions = 64
 	maxNameBytes     = 1024
 )
@@ -27,7 +26,7 @@ type client struct {
 	*Port
 	resp.Writer
 	raw      net.Conn // without TLS
-	events   chan string
+	events   chan event
 	stranger atomic.Bool // it has yet to log in
 
 	id                 int64
@@ -280,16 +279,17 @@ func (c *client) confirm(word, name string) {
 	c.Int(c.subscriptions())
 }
 
-// deliver sends +switch-master, if the client has subscribed to it.
-func (c *client) deliver(text string) {
-	if slices.Contains(c.channels, commands.SwitchChannel) {
+// deliver sends an event, if the client has subscribed to it.
+func (c *client) deliver(e event) {
+	text := e.text(c.query())
+	if slices.Contains(c.channels, e.channel) {
 		c.Push(3)
-		c.bulks("message", commands.SwitchChannel, text)
+		c.bulks("message", e.channel, text)
 	}
 	for _, pattern := range c.patterns {
-		if glob.Match([]byte(pattern), []byte(commands.SwitchChannel), false) {
+		if glob.Match([]byte(pattern), []byte(e.channel), false) {
 			c.Push(4)
-			c.bulks("pmessage", pattern, commands.SwitchChannel, text)
+			c.bulks("pmessage", pattern, e.channel, text)
 		}
 	}
 }

@@ -14,11 +14,12 @@ import (
 	"github.com/skeindb/skein/internal/base/connlimit"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/commands"
+	"github.com/skeindb/skein/internal/command/engine"
 )
 
 const (
 	maxCommandBytes = 64 << 10 // limit for one command; Sentinel commands are far smaller
-	maxEvents       = 16       // events queued for one subscriber; one more disconnects it
+	maxEvents       = 128      // events queued for one subscriber; one more disconnects it
 	writeTimeout    = 10 * time.Second
 	idleCheckPeriod = time.Second
 	acceptPause     = 100 * time.Millisecond // after an error, such as a lack of file descriptors
@@ -27,6 +28,7 @@ const (
 // Options are what a Port needs from its node.
 type Options struct {
 	Cluster *commands.Cluster
+	Engine  *engine.Engine // whose subscribers get the events too
 	Config  *config.Config
 	Log     *slog.Logger
 	Budget  *connlimit.Budget  // may be nil
@@ -42,6 +44,8 @@ type Options struct {
 // and one runs the commands and sends replies and events.
 type Port struct {
 	Options
+	shown query // the last view with a sole owner; only Shown uses it
+
 	mu      sync.Mutex
 	clients map[*client]struct{}
 	lastID  int64
@@ -73,13 +77,13 @@ func (p *Port) Serve(ctx context.Context, wg *sync.WaitGroup, listeners []net.Li
 	}
 }
 
-// Switched publishes +switch-master. It does not block.
-func (p *Port) Switched(text string) {
+// publish passes an event to the clients of the port. It does not block.
+func (p *Port) publish(e event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for c := range p.clients {
 		select {
-		case c.events <- text:
+		case c.events <- e:
 		default:
 			c.raw.Close()
 		}
@@ -91,7 +95,7 @@ func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn, 
 	defer ticket.Leave()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	c := &client{Port: p, raw: conn, events: make(chan string, maxEvents), secure: p.Cluster.SentinelsUseTLS()}
+	c := &client{Port: p, raw: conn, events: make(chan event, maxEvents), secure: p.Cluster.SentinelsUseTLS()}
 	context.AfterFunc(ctx, func() { c.raw.Close() })
 	defer p.leave(c)
 	refusal := p.admit(c)
@@ -131,8 +135,8 @@ func (p *Port) converse(ctx context.Context, wg *sync.WaitGroup, conn net.Conn, 
 		select {
 		case now := <-idleCheck.C:
 			c.closing = c.timedOut(now.Sub(lastCommand))
-		case text := <-c.events:
-			c.deliver(text)
+		case e := <-c.events:
+			c.deliver(e)
 		case args, ok := <-commands:
 			if c.closing = !ok; ok {
 				c.run(args)

@@ -1,8 +1,9 @@
 // Package sentinel answers the SENTINEL commands with which clients find a primary. Every node of a
-// cluster with one shard acts as a Sentinel that monitors that shard. The answers come from the node's
-// view of the cluster; package commands publishes +switch-master.
+// cluster with one shard acts as a Sentinel that monitors that shard. The answers come from the
+// node's view of the cluster, with the health that each node reports.
 //
-// sentinel.go has the SENTINEL command. port.go and client.go serve it on a port of its own too.
+// sentinel.go has the SENTINEL command, and events.go the events. port.go and client.go serve both on a
+// port of their own too.
 package sentinel
 
 import (
@@ -18,7 +19,16 @@ import (
 
 const (
 	errNoSuchMaster = "ERR No such master with that name"
-	down            = model.FlagPFail | model.FlagFail
+	silent          = model.FlagPFail | model.FlagFail
+)
+
+// A role is what a node is described as. Each node is a Sentinel besides its role in the shard.
+type role string
+
+const (
+	asMaster   role = "master"
+	asReplica  role = "slave"
+	asSentinel role = "sentinel"
 )
 
 // replier takes a reply, on the client port or on the Sentinel port.
@@ -70,7 +80,7 @@ var subcommands = []subcommand{
 	{"sentinels", "master-name", false, "Lists the other nodes, which also answer as Sentinels.", query.sentinels},
 	{"ckquorum", "master-name", false, "Checks that enough voters are reachable for a failover.", query.checkQuorum},
 	{"myid", "", false, "Returns this node's ID.", func(q query) { q.BulkString(q.view.Myself().ID.String()) }},
-	{"failover", "master-name", true, "Promotes the best replica without losing writes.", func(q query) {
+	{"failover", "master-name", true, "Promotes the best replica.", func(q query) {
 		q.admin(model.SwitchOver{Primary: q.primary.ID})
 	}},
 }
@@ -86,6 +96,7 @@ func Spec(cl *commands.Cluster, cfg *config.Config) *command.Spec {
 		}
 		spec.Subs = append(spec.Subs, &command.Spec{Name: sub.name, Group: command.Cluster, Since: "2.8.4", Arity: sub.arity(), Flags: flags,
 			Syntax: sub.syntax, Summary: sub.summary, Complexity: "O(N) with the number of nodes", Run: func(c *command.Ctx) {
+				engine.SessionOf(c).SetClusterAware()
 				conn := engine.SessionOf(c).Conn()
 				q := newQuery(c, cl, cfg, conn.LocalIP(), conn.TLS())
 				q.admin = func(cmd model.Command) { cl.Admin(c, cmd) }
@@ -126,21 +137,44 @@ func (q query) address() {
 // outdated reports whether the voters may have elected a primary of which this node has not heard. The
 // node then names none, so that the client asks the next Sentinel.
 func (q query) outdated() bool {
-	return q.view.Voters.List != nil && (!q.hasQuorum() || q.primary == q.view.Myself() && q.view.State != model.StateOK)
+	return q.view.Voters.List != nil && (len(q.nodes(q.isReachableVoter)) < q.quorum() || q.primary == q.view.Myself() && q.view.State != model.StateOK)
 }
 
 func (q query) usableVoters() int {
-	return len(q.nodes(func(n *model.NodeView) bool { return q.view.IsVoter(n) && !n.Flags.Any(down) }))
+	return len(q.nodes(func(n *model.NodeView) bool {
+		return q.isReachableVoter(n) && !n.Health.Any(model.HealthConfUnsaved)
+	}))
 }
 
-func (q query) hasQuorum() bool { return q.usableVoters() > q.view.Voters.Count/2 }
+func (q query) isReachableVoter(n *model.NodeView) bool {
+	return q.view.IsVoter(n) && !n.Flags.Any(silent)
+}
+
+func (q query) quorum() int { return q.view.Voters.Count/2 + 1 }
+
+// down reports whether clients should avoid a node in a role. A disk error does not keep a replica
+// from serving reads.
+func (q query) down(as role, n *model.NodeView) bool {
+	switch as {
+	case asMaster:
+		return n.Flags.Any(silent) || n.Health.Any(model.HealthCannotServe|model.HealthCutOff) || q.outdated()
+	case asReplica:
+		return n.Flags.Any(silent) || n.Health.Any(model.HealthBlocked|model.HealthUnsynced|model.HealthLoading)
+	}
+	return n.Flags.Any(silent)
+}
+
+// linked reports whether a replica receives its primary's writes.
+func (q query) linked(n *model.NodeView) bool {
+	return !n.Flags.Any(silent) && !q.primary.Flags.Any(silent) && !n.Health.Any(model.HealthLinkDown|model.HealthUnsynced)
+}
 
 // status returns the state of the primary in the words of INFO.
 func (q query) status() string {
 	switch {
 	case q.primary.Flags.Has(model.FlagFail):
 		return "odown"
-	case q.primary.Flags.Any(down) || q.outdated():
+	case q.down(asMaster, q.primary):
 		return "sdown"
 	}
 	return "ok"
@@ -156,12 +190,12 @@ func (q query) masters() {
 }
 
 func (q query) master() {
-	q.describe(q.primary, q.cfg.ClusterSentinelName.Get(), "master",
+	q.describe(asMaster, q.primary,
 		"role-reported", "master",
 		"config-epoch", strconv.FormatUint(q.primary.ConfigEpoch, 10),
 		"num-slaves", strconv.Itoa(len(q.nodes(q.isReplica))),
 		"num-other-sentinels", strconv.Itoa(len(q.nodes(q.isOtherSentinel))),
-		"quorum", strconv.Itoa(q.view.Voters.Count/2+1))
+		"quorum", strconv.Itoa(q.quorum()))
 }
 
 func (q query) replicas() {
@@ -170,14 +204,13 @@ func (q query) replicas() {
 	q.Array(len(list))
 	for _, n := range list {
 		link, priority := "ok", "100"
-		if n.Flags.Any(down) || q.primary.Flags.Any(down) {
+		if !q.linked(n) {
 			link = "err"
 		}
 		if n.Flags.Has(model.FlagNoFailover) {
 			priority = "0"
 		}
-		h, p := q.addr(n)
-		q.describe(n, h+":"+p, "slave", "role-reported", "slave", "master-link-status", link,
+		q.describe(asReplica, n, "role-reported", "slave", "master-link-status", link,
 			"master-host", host, "master-port", port, "slave-priority", priority)
 	}
 }
@@ -186,7 +219,7 @@ func (q query) sentinels() {
 	list := q.nodes(q.isOtherSentinel)
 	q.Array(len(list))
 	for _, n := range list {
-		q.describe(n, n.ID.String(), "sentinel")
+		q.describe(asSentinel, n)
 	}
 }
 
@@ -194,11 +227,38 @@ func (q query) checkQuorum() {
 	switch usable := q.usableVoters(); {
 	case q.view.Voters.List == nil:
 		q.Error("NOQUORUM Only the primary votes, so there is no automatic failover. It needs three nodes and CLUSTER VOTERS AUTO")
-	case !q.hasQuorum():
+	case usable < q.quorum():
 		q.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. Not enough available Sentinels to reach the majority and authorize a failover", usable))
+	case q.primary.Flags.Any(silent) && len(q.nodes(q.isElectable)) == 0, q.primary.Health.Any(model.HealthCannotServe) && len(q.nodes(q.isHealthyReplica)) == 0:
+		q.Error(fmt.Sprintf("NOGOODSLAVE %d usable Sentinels, but the primary is down and no replica can replace it%s. See skein status", usable, q.replicaStates()))
 	default:
 		q.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable))
 	}
+}
+
+func (q query) follows(n *model.NodeView) bool { return n.Primary == q.primary.ID }
+
+func (q query) isElectable(n *model.NodeView) bool {
+	return q.follows(n) && !n.Flags.Any(silent|model.FlagNoFailover) && !n.Health.Any(model.HealthNotElectable)
+}
+
+func (q query) isHealthyReplica(n *model.NodeView) bool {
+	return q.isElectable(n) && n.Health == model.HealthKnown
+}
+
+// replicaStates says for each replica why it may not be promoted.
+func (q query) replicaStates() (text string) {
+	for _, n := range q.nodes(q.follows) {
+		state := n.Health.String()
+		if n.Flags.Any(silent) {
+			state = "unreachable"
+		} else if n.Flags.Has(model.FlagNoFailover) {
+			state = "cluster-replica-no-failover"
+		}
+		name, _, _ := q.identify(asReplica, n)
+		text += fmt.Sprintf(" (%s %s)", name, state)
+	}
+	return text
 }
 
 // isReplica selects the replicas from which clients may read. With safe writes there are none, and
@@ -224,19 +284,33 @@ func (q query) nodes(selects func(*model.NodeView) bool) (list []*model.NodeView
 	return list
 }
 
-// describe replies with the fields that every instance has, and with more names and values.
-func (q query) describe(n *model.NodeView, name, role string, more ...string) {
-	flags := role
-	if role == "master" && n.Flags.Has(model.FlagFail) {
-		flags = "o_down," + flags
-	}
-	if n.Flags.Any(down) || role == "master" && q.outdated() {
-		flags = "s_down," + flags
-	}
-	host, port := q.addr(n)
-	if role == "sentinel" && q.onPort {
+// identify returns the name and the address of a node in a role.
+func (q query) identify(as role, n *model.NodeView) (name, host, port string) {
+	host, port = q.addr(n)
+	switch {
+	case as == asMaster:
+		return q.cfg.ClusterSentinelName.Get(), host, port
+	case as == asReplica:
+		return host + ":" + port, host, port
+	case q.onPort && n.SentinelPort != 0:
 		port = strconv.Itoa(int(n.SentinelPort))
 	}
+	return n.ID.String(), host, port
+}
+
+// describe replies with the fields that every instance has, and with more names and values.
+func (q query) describe(as role, n *model.NodeView, more ...string) {
+	flags := string(as)
+	if as == asMaster && n.Flags.Has(model.FlagFail) {
+		flags = "o_down," + flags
+	}
+	if q.down(as, n) {
+		flags = "s_down," + flags
+	}
+	if n != q.view.Myself() && !n.Answers {
+		flags += ",disconnected" // node-redis would otherwise keep dialling a node that has just died
+	}
+	name, host, port := q.identify(as, n)
 	fields := append([]string{"name", name, "ip", host, "port", port, "runid", n.ID.String(), "flags", flags,
 		"down-after-milliseconds", strconv.FormatInt(q.cfg.NodeTimeout().Milliseconds(), 10)}, more...)
 	q.Map(len(fields) / 2)

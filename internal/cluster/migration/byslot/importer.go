@@ -326,6 +326,9 @@ func (m *Mover) mayImport(msg *Msg, redisReplicas []string) string {
 // openError returns the error reply if the slots may not move, or one of them is being moved key by key.
 // In Valkey's dialect any such slot is in the way.
 func (m *Mover) openError(slots *Slots) (errText string) {
+	if m.o.Cluster.Recovering() {
+		return "ERR This node has restarted and is checking whether a replica has newer data. Try again"
+	}
 	note := func(importing, migrating bool) {
 		switch {
 		case errText != "":

@@ -41,6 +41,8 @@ type Cluster interface {
 	// Open reports whether a slot is being moved key by key, or whether such a move has
 	// left keys here (importing) or perhaps at another node (migrating).
 	Open(slot int) (importing, migrating bool)
+	// Recovering reports whether this primary has restarted and may lack data that a replica has.
+	Recovering() bool
 	// Marked reports whether CLUSTER SETSLOT has opened any slot.
 	Marked() (importing, migrating bool)
 	// Leave says that slots of this node are about to be taken together with their data.

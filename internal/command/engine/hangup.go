@@ -1,0 +1,53 @@
+package engine
+
+import "github.com/skeindb/skein/internal/command/pubsub"
+
+// How clients learn that the node's role has changed: by a message, or by the end of their connection.
+
+// Announce publishes a message on this node whose text depends on how each subscriber is connected.
+func (e *Engine) Announce(channel string, text func(localIP string, tls bool) string) {
+	e.PubSub.DeliverEach([]byte(channel), func(c pubsub.Conn) []byte {
+		conn := c.(subscriberConn).conn
+		return []byte(text(conn.LocalIP(), conn.TLS()))
+	})
+}
+
+// SetClusterAware notes that the client has asked about the cluster, and so finds a new primary by itself.
+func (s *Session) SetClusterAware() { s.clusterAware.Store(true) }
+
+// KillPlainClients closes the connections of the clients that take this node for a standalone server.
+// Subscribers of the channel spared stay connected, and so do the clients of the proxy port.
+func (e *Engine) KillPlainClients(spared string) {
+	listens := map[*Session]bool{}
+	e.PubSub.Each(func(c pubsub.Conn, kind pubsub.Kind, name string) {
+		if kind == pubsub.Channel && name == spared {
+			listens[c.(subscriberConn).Session] = true
+		}
+	})
+	for _, s := range e.Clients() {
+		if !s.shownAs(specialPrimary|specialReplica|specialInternal) && !s.isExport() && !s.clusterAware.Load() && !listens[s] && s.dispatch.Load() == nil {
+			s.sever()
+		}
+	}
+}
+
+// KillRunningClients closes the connection of every client that has a command running, so that
+// none of those commands gets a reply.
+func (e *Engine) KillRunningClients() {
+	for _, s := range e.Clients() {
+		if s.busy.Load() && !s.shownAs(specialPrimary|specialReplica) {
+			s.sever()
+		}
+	}
+}
+
+// shownAs reports whether the session has any of the special bits. Any goroutine may call it.
+func (s *Session) shownAs(special uint64) bool { return uint64(s.shown.state.Load())>>16&special != 0 }
+
+// sever is Kill, but the client does not have to wait for the end of its running command to notice.
+func (s *Session) sever() {
+	s.Kill()
+	if c, ok := s.conn.(interface{ Sever() }); ok {
+		c.Sever()
+	}
+}
