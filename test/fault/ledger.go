@@ -75,6 +75,7 @@ type ledger struct {
 	blindPops     int      // pops without a reply, each of which may have taken any element
 	explainedPops int      // those of them that the audit has matched with an element, and no longer counts there
 	missed        []miss   // writes whose effect a later command did not find
+	inOrder       []string // elements of the list that the client of the proxy port has added
 	gaps          []gap
 	transfers     []*transfer
 	allowedLosses int
@@ -224,6 +225,7 @@ func (r *run) audit(g *group, data map[string][]string, register string, readAt 
 		}
 	}
 	r.auditRegister(g, register)
+	r.auditOrder(g, data[listSet])
 	if problem := g.torn(data); problem != "" {
 		r.fail(checkData, "a transaction or script was applied in part: in group %d, %s", g.index, problem)
 	}

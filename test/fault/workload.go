@@ -48,6 +48,7 @@ func (r *run) startClients() {
 			r.loop(g, func(c *client) { c.pop("BLPOP", c.key(listSet), "1") })
 		}
 	}
+	r.startProxyClients()
 	if slices.Contains(r.Clients, "pubsub") {
 		go r.listen()
 	}

@@ -1,0 +1,94 @@
+package fault
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// If a schedule sets proxy-port, each group also has a client without cluster support, which sends
+// pipelines to any node. Its writes are in the same ledger as those of the others.
+
+// proxyTimeout is longer than the nodes' proxy-timeout.
+const proxyTimeout = 12 * time.Second
+
+func (r *run) startProxyClients() {
+	i := slices.IndexFunc(r.Config, func(s Setting) bool { return s.Name == "proxy-port" })
+	if i < 0 {
+		return
+	}
+	for _, g := range r.groups {
+		var conn *connection
+		r.loop(g, func(c *client) {
+			if conn == nil {
+				conn = c.connectToProxy(r.Config[i].Value)
+			} else if !c.pushThrough(conn) {
+				conn.Close()
+				conn = nil
+			}
+		})
+	}
+}
+
+func (c *client) connectToProxy(port string) *connection {
+	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
+	defer cancel()
+	members := c.members()
+	raw, err := c.office.Dial(ctx, members[c.rnd.IntN(len(members))].ip+":"+port)
+	if err != nil {
+		return nil
+	}
+	conn := &connection{Conn: raw, reader: resp.NewReader(raw)}
+	if replies, err := conn.exchange(clientTimeout, c.login()...); err != nil || firstError(replies) != "" {
+		conn.Close()
+		return nil
+	}
+	return conn
+}
+
+// pushThrough appends to the group's list in one pipeline, and reports whether the connection is still good.
+func (c *client) pushThrough(conn *connection) bool {
+	var pipeline [][]string
+	var items []*item
+	for i := range 3 {
+		id := c.newID("e")
+		command := []string{"RPUSH", c.key(listSet), id}
+		if i == 0 { // while the slot moves key by key, only this one is refused
+			command = []string{"EVAL", "return redis.call('RPUSH', KEYS[1], ARGV[1])", "2", c.key(listSet), c.key("absent"), id}
+		}
+		pipeline = append(pipeline, command)
+		items = append(items, &item{set: listSet, id: id, add: &write{command: command, outcome: unknown, sent: c.now()}})
+	}
+	c.g.items = append(c.g.items, items...)
+	replies, err := conn.exchange(proxyTimeout, pipeline...)
+	c.sample()
+	for i, it := range items {
+		w, problem := it.add, firstError(replies[i:i+1])
+		w.node, w.shard, w.answered = c.g.owner, c.g.owner.shard, c.now()
+		switch code, _, _ := strings.Cut(problem, " "); {
+		case code == "MOVED" || code == "ASK" || code == "TRYAGAIN":
+			c.fail(checkServes, "a client of the proxy port got %s", problem)
+		case code != "":
+			w.outcome = refused
+		case replies[i].Kind == resp.Integer:
+			w.outcome, c.g.inOrder = acked, append(c.g.inOrder, it.id)
+			c.writes++
+		}
+	}
+	return err == nil
+}
+
+// auditOrder checks that the list has the acknowledged writes of the proxy client in the order in which it sent them.
+func (r *run) auditOrder(g *group, list []string) {
+	last := -1
+	for _, id := range g.inOrder {
+		if at := slices.Index(list, id); at >= 0 && at < last {
+			r.fail(checkData, "%s%s has %s before %s, which was sent first", g.tag, listSet, id, list[last])
+		} else {
+			last = max(last, at)
+		}
+	}
+}
