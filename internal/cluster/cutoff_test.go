@@ -75,3 +75,17 @@ func TestNodeWithoutAnAddressFails(t *testing.T) {
 	w.restart(1)
 	w.until(4*testTimeout, "the replica takes over", w.peers[3].serves)
 }
+
+// A replica gets SETSLOT NODE before its primary runs it. If it is promoted in between, the primary must
+// not mistake it for a replaced node and outbid it.
+func TestPromotedReplicaKeepsAnImportedSlot(t *testing.T) {
+	w := newCluster(t, []int{0, 0, 1})
+	target, replica := w.peers[2], w.peers[3]
+	target.must(model.SetSlot{Action: model.SlotImporting, Node: w.idText(0)})
+	replica.must(model.SetSlot{Action: model.SlotImporting, Node: w.idText(0), Propagated: true})
+	replica.must(model.SetSlot{Action: model.SlotNode, Node: w.idText(2), Propagated: true})
+	replica.must(model.Failover{Mode: model.FailoverTakeover})
+	if w.run(testTimeout); !replica.m.self.Slots.Has(0) || !target.m.self.IsReplica() {
+		t.Errorf("the promotion is undone:\n%s", w.dump())
+	}
+}

@@ -63,6 +63,9 @@ func (cl *Claims) DropStrays(unmoved bool) {
 // the primary that self has replaced, and was given the slot while it was cut off. If s kept it,
 // the shard would have two primaries.
 func (cl *Claims) inheritImport(slot int, s *node) bool {
+	if s.ConfigEpoch > cl.self.ConfigEpoch && cl.env.Since(s.PrimaryAt) <= cl.env.Cfg.NodeTimeout {
+		return false // s has just been promoted, so it is self that has been replaced
+	}
 	source := cl.markers.importing[uint16(slot)]
 	if source == nil || source.Shard == s.Shard || !cl.self.ServesSlots() || cl.env.Cfg.SafeWrites || cl.majority.MayOutbidSuccessor() {
 		return false
