@@ -17,6 +17,7 @@ func TestSafeWritesWithOperators(t *testing.T) {
 func TestRareSafeRuns(t *testing.T) {
 	for name, seed := range map[string]uint64{
 		"two leaders of one term":                   1321,
+		"a forgotten replica takes over":            2545,
 		"a member follows a primary without slots":  8694,
 		"voters have missed the last set":           11594,
 		"slots are given to a shard that is seized": 66993,
