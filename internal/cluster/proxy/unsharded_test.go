@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -152,4 +153,39 @@ func TestToolsKnowUnshardedDatabases(t *testing.T) {
 	must(t, backup.Command(nil), seed.Addr(), dir)
 	must(t, restorer.Command(nil), "--yes", dir, restored.Addr())
 	inDB1(t, restored).want(sum+"; INFO cluster", "100; ...db1=0,db2=8192...")
+}
+
+// whileChanging repeats commands until change returns.
+func (c *conn) whileChanging(commands, want string, change func()) {
+	var wg sync.WaitGroup
+	var stop atomic.Bool
+	defer wg.Wait()
+	defer stop.Store(true)
+	wg.Go(func() {
+		for !stop.Load() && !c.t.Failed() {
+			c.want(commands, want)
+		}
+	})
+	change()
+}
+
+func TestTransactionWithoutKeysFollowsItsDatabase(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 3, 0)
+	nodes := cluster.Nodes()
+	cluster.Unshard(1)
+	inDB1(t, nodes[2]).whileChanging("MULTI; "+fill+"; DBSIZE; EXEC", "...; [nil 100]", func() {
+		for _, to := range []int{1, 2, 0} {
+			cluster.MoveSlots(0, 0, nodes[to])
+		}
+	})
+}
+
+func TestScriptWithoutKeysFollowsAFailover(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 1, 2).Nodes()
+	dial(t, nodes[2].ProxyAddr()).whileChanging(fill, "nil", func() {
+		nodes[1].Failover()
+		nodes[0].Failover()
+	})
 }

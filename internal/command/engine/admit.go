@@ -124,7 +124,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 				}
 			}
 		}
-		if v.Cluster && (len(c.Keys) > 0 || pins != 0) && s.special&specialPrimary == 0 {
+		if v.Cluster && (len(c.Keys) > 0 || pins != 0 || v.Replica) && s.special&specialPrimary == 0 {
 			if text := s.route(v, spec, c.Keys); text != "" {
 				l.unlock(e.Store)
 				if strings.HasPrefix(text, "ASK ") || strings.HasPrefix(text, "TRYAGAIN ") {

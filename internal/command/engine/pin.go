@@ -105,11 +105,29 @@ func (s *Session) pinRefusal(spec *command.Spec) (text string) {
 	return c.DB.Refusal()
 }
 
-// routeKeyless is route for a command of the proxy port that is about a whole unsharded database.
-func (s *Session) routeKeyless(v *route.View, spec *command.Spec) string {
-	d, db := s.dispatch.Load(), s.ctx.DB
+// routeKeyless is route for a command or transaction of the proxy port that uses a database without naming keys.
+func (s *Session) routeKeyless(v *route.View, spec *command.Spec) (text string) {
+	d := s.dispatch.Load()
 	switch {
-	case d == nil || !d.OnDatabase(spec) || db.DemandedPin() == store.NoPin:
+	case d == nil:
+	case spec == s.e.exec && !s.multi.dirty:
+		s.eachQueued(func(q queued, db int) {
+			if text == "" && d.OnDatabase(q.spec) {
+				text = s.routeDatabase(v, spec, s.e.Store.DB(db))
+			}
+		})
+	case d.OnDatabase(spec):
+		text = s.routeDatabase(v, spec, s.ctx.DB)
+	}
+	return text
+}
+
+// routeDatabase returns an error reply unless this node is a primary and, if db is unsharded, serves it.
+func (s *Session) routeDatabase(v *route.View, spec *command.Spec, db *store.DB) string {
+	switch {
+	case v.Replica:
+		return errReadOnly
+	case db.DemandedPin() == store.NoPin:
 		return ""
 	case db.Pin() != db.DemandedPin():
 		return db.Refusal()
