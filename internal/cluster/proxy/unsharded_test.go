@@ -189,3 +189,17 @@ func TestScriptWithoutKeysFollowsAFailover(t *testing.T) {
 		nodes[0].Failover()
 	})
 }
+
+func TestWatchNoticesThatTheDatabaseWasAway(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 3, 0)
+	nodes := cluster.Nodes()
+	cluster.Unshard(1)
+	c := inDB1(t, nodes[2])
+	c.want("WATCH lock", "OK")
+	cluster.MoveSlots(0, 0, nodes[1])
+	inDB1(t, nodes[2]).want("SET lock theirs", "OK")
+	cluster.MoveSlots(0, 0, nodes[0])
+	c.want("MULTI; SET lock mine; EXEC; GET lock", "OK; QUEUED; nil; theirs")
+	c.want("WATCH lock; MULTI; DEL lock; EXEC", "...; [1]")
+}

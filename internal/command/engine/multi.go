@@ -36,6 +36,8 @@ type multiState struct {
 	slot int       // of the queued commands' keys, -1 if none has one
 	db   int       // where the next command to be queued will run
 
+	watchedAt int64 // when the first of the present watches began
+
 	locks *store.StripeSet // the locks that EXEC needs, unless it needs all; nil until the first EXEC
 }
 
@@ -212,6 +214,9 @@ func watchRun(c *command.Ctx) {
 	if s.watcher.Changed() {
 		return // EXEC will fail anyway
 	}
+	if s.watcher.Len() == 0 {
+		s.multi.watchedAt = s.began
+	}
 	// The slots of the keys are locked, so no change can be missed.
 	for _, k := range c.Keys {
 		o := c.Obj(0)
@@ -303,7 +308,7 @@ func execRun(c *command.Ctx) {
 		s.discardMulti()
 		c.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
-	case s.watcher.Changed() || s.watchedExpired():
+	case s.watcher.Changed() || s.watchedExpired() || s.watchedMoved():
 		s.touched |= command.ReadOnly // the reply says that a key was changed
 		s.discardMulti()
 		c.NullArray()
@@ -416,6 +421,15 @@ func (s *Session) Later(f func()) {
 
 // InTransaction reports whether EXEC is carrying out the present command.
 func (s *Session) InTransaction() bool { return s.multi.running }
+
+// watchedMoved reports whether this node has lost the slot of a watched key since WATCH. Even if the slot
+// is back, the key may have changed on another node.
+func (s *Session) watchedMoved() bool {
+	lost, since := &s.e.lost, s.multi.watchedAt
+	return lost.After(since) && slices.ContainsFunc(s.watcher.Keys(), func(w watch.Key) bool {
+		return lost.Since(s.e.Store.DB(w.DB).SlotOf([]byte(w.Name)), since)
+	})
+}
 
 // watchedExpired reports whether a watched key has expired since WATCH.
 func (s *Session) watchedExpired() bool {
