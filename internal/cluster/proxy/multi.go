@@ -131,6 +131,11 @@ func (c *Client) exec(request) reply {
 	if t.spoiled {
 		return errorReply("EXECABORT Transaction discarded because of previous errors.")
 	}
+	for _, r := range t.queue {
+		if !c.Permits(r.spec, r.argv) {
+			return errorReply("EXECABORT Transaction discarded because of: NOPERM The user may no longer run the queued command " + r.spec.String())
+		}
+	}
 	slot, selects := noSlot, false
 	if t.watcher != nil {
 		slot = t.watched

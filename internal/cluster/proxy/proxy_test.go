@@ -175,6 +175,15 @@ func TestOwnerChecksTheClientsRights(t *testing.T) {
 	c.want("GET c", "ERR ...cannot log in as user app...")
 }
 
+func TestExecChecksRightsAgain(t *testing.T) {
+	t.Parallel()
+	n := skeintest.Cluster(t, 3, 0, skeintest.Settings{"user": "app on >app ~* +@all"}).Nodes()[0]
+	c := dial(t, n.ProxyAddr())
+	c.want("AUTH app app; MULTI; SET a 1", "OK; OK; QUEUED")
+	dial(t, n.Addr()).want("ACL SETUSER app -set", "OK")
+	c.want("EXEC; GET a", "EXECABORT ...NOPERM ...; nil")
+}
+
 func TestDeclinedCommandIsNotOvertaken(t *testing.T) {
 	t.Parallel()
 	nodes := skeintest.Cluster(t, 3, 0).Nodes()
