@@ -203,3 +203,13 @@ func TestWatchNoticesThatTheDatabaseWasAway(t *testing.T) {
 	c.want("MULTI; SET lock mine; EXEC; GET lock", "OK; QUEUED; nil; theirs")
 	c.want("WATCH lock; MULTI; DEL lock; EXEC", "...; [1]")
 }
+
+func TestFunctionsFollowAMovedDatabase(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 3, 0)
+	nodes := cluster.Nodes()
+	cluster.Unshard(1)
+	dial(t, nodes[0].Addr()).want(`FUNCTION LOAD "#!lua name=l\nredis.register_function('f', function() return 7 end)"`, "l")
+	must(t, clusteradmin.Command(), "move", "--yes", nodes[0].Addr(), "--database", "1", "--to", nodes[1].Addr())
+	inDB1(t, nodes[2]).want("FCALL f 0", "7")
+}

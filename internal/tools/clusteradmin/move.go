@@ -72,6 +72,9 @@ func (t *tool) carry(p *health.Picture, plan []transfer) error {
 		if err := t.awaitRules(p, m); err != nil {
 			return err
 		}
+		if err := t.copyFunctions(m); err != nil {
+			t.out.Linef("Warning: %s may lack the function libraries of %s. Load them there with FUNCTION LOAD. The cause: %v", m.to.Addr, m.from.Addr, err)
+		}
 		tasks := t.knowTasks(p, m) // asked once: a task goes on without a source that has failed over
 		for len(m.slots) > 0 {
 			if t.ctx.Err() != nil {
@@ -93,6 +96,28 @@ func (t *tool) carry(p *health.Picture, plan []transfer) error {
 		}
 	}
 	return nil
+}
+
+// copyFunctions gives the source's function libraries to a target that has none, such as a new node.
+// Most kinds of migration move only keys.
+func (t *tool) copyFunctions(m transfer) error {
+	if has, err := t.hasFunctions(m.from.Addr); err != nil || !has {
+		return err
+	}
+	if has, err := t.hasFunctions(m.to.Addr); err != nil || has {
+		return err
+	}
+	dump, err := t.do(m.from.Addr, "FUNCTION", "DUMP")
+	if err == nil {
+		_, err = t.do(m.to.Addr, "FUNCTION", "RESTORE", dump.Text())
+	}
+	return err
+}
+
+func (t *tool) hasFunctions(addr string) (bool, error) {
+	v, err := t.do(addr, "INFO", "memory")
+	n := client.Fields(v.Text())["number_of_libraries"]
+	return n != "" && n != "0", err
 }
 
 // reachable returns an error if a move involves a node that is down. Its address may belong to
