@@ -31,6 +31,7 @@ type dispatch struct {
 	trying    bool // see Batch.Try
 	declined  int  // the length of the Declined reply that ends the buffer, or 0
 	suspended bool
+	watchedAt int64 // when the first of the present watches began
 }
 
 // DispatchOptions describe a session that has a Dispatcher.

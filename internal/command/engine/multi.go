@@ -36,8 +36,6 @@ type multiState struct {
 	slot int       // of the queued commands' keys, -1 if none has one
 	db   int       // where the next command to be queued will run
 
-	watchedAt int64 // when the first of the present watches began
-
 	locks *store.StripeSet // the locks that EXEC needs, unless it needs all; nil until the first EXEC
 }
 
@@ -214,8 +212,8 @@ func watchRun(c *command.Ctx) {
 	if s.watcher.Changed() {
 		return // EXEC will fail anyway
 	}
-	if s.watcher.Len() == 0 {
-		s.multi.watchedAt = s.began
+	if d := s.dispatch.Load(); d != nil && s.watcher.Len() == 0 {
+		d.watchedAt = s.began
 	}
 	// The slots of the keys are locked, so no change can be missed.
 	for _, k := range c.Keys {
@@ -423,9 +421,13 @@ func (s *Session) Later(f func()) {
 func (s *Session) InTransaction() bool { return s.multi.running }
 
 // watchedMoved reports whether this node has lost the slot of a watched key since WATCH. Even if the slot
-// is back, the key may have changed on another node.
+// is back, the key may have changed on another node. It is known only for clients of the proxy port.
 func (s *Session) watchedMoved() bool {
-	lost, since := &s.e.lost, s.multi.watchedAt
+	d := s.dispatch.Load()
+	if d == nil {
+		return false
+	}
+	lost, since := &s.e.lost, d.watchedAt
 	return lost.After(since) && slices.ContainsFunc(s.watcher.Keys(), func(w watch.Key) bool {
 		return lost.Since(s.e.Store.DB(w.DB).SlotOf([]byte(w.Name)), since)
 	})
