@@ -134,6 +134,10 @@ func TestSwitchOverHappensOrIsRefused(t *testing.T) {
 	}{
 		{"the primary hangs, the first replica has more", func(w *world) { hang(w); w.peers[1].offset++ }, "", 1},
 		{"the primary hangs, the second replica has more", func(w *world) { hang(w); w.peers[2].offset++ }, "", 2},
+		{"the primary hangs, the replica with more has a disk error", func(w *world) {
+			hang(w)
+			w.peers[2].offset, w.peers[2].trouble = 200, model.HealthDiskError
+		}, "", 2},
 		{"one replica is in sync", func(w *world) { w.peers[1].status.Unsynced = true }, "", 2},
 		{"none is", func(w *world) { w.peers[1].status.Unsynced, w.peers[2].status.Unsynced = true, true }, "NOGOODSLAVE", 0},
 		{"no majority", func(w *world) { w.crash(0); w.crash(2) }, "NOQUORUM", -1},

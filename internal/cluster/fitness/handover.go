@@ -87,11 +87,20 @@ func (ho *HandOver) Ask(r *node, force bool) {
 // Successor returns the best replica to replace p at an operator's request, or nil if none is fit.
 // silent says that p does not answer, so that its replicas need no link to it.
 func (ho *HandOver) Successor(p *node, silent bool) *node {
-	unfit := model.HealthNotElectable | model.HealthCannotServe | model.HealthLoading
+	unfit := model.HealthNotElectable | model.HealthLoading
 	if !silent {
 		unfit |= model.HealthLinkDown
 	}
-	return ho.best(p, func(r *node) bool { return !r.Health.Any(unfit) })
+	healthy := ho.best(p, func(r *node) bool { return !r.Health.Any(unfit | model.HealthCannotServe) })
+	if healthy == nil || !silent {
+		return healthy
+	}
+	// No replica can catch up with a silent primary, so data counts for more than health, as in an
+	// election. A successor that cannot serve then hands over without a loss.
+	if newest := ho.best(p, func(r *node) bool { return !r.Health.Any(unfit) }); newest.Offset > healthy.Offset {
+		return newest
+	}
+	return healthy
 }
 
 // best returns the replica of p with the most data among those that are fit, reachable and willing.
