@@ -20,13 +20,16 @@ func (m *Machine) switchOver(c model.SwitchOver) error {
 			voters++
 		}
 	}
-	switch best := m.fitness.HandOver.Successor(p, p != m.self && !m.nodes.Answers(p)); {
+	silent := p != m.self && !m.nodes.Answers(p)
+	switch best := m.fitness.HandOver.Successor(p, silent); {
 	case best == nil:
 		return model.AdminError("NOGOODSLAVE No suitable replica to promote")
 	case voters < m.quorum.Voters.Quorum():
 		return model.AdminError("NOQUORUM A failover needs a majority of the voters, and this node does not reach one")
 	case best == m.self:
 		m.hearSwitch(p.ID, true)
+	case silent && best.Health == 0:
+		return model.Errorf("The primary does not answer, and the best replica, %s, runs an older release. Send CLUSTER FAILOVER FORCE to that replica", best.ID)
 	default:
 		m.fitness.HandOver.Ask(best, p != m.self)
 	}

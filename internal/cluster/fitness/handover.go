@@ -108,11 +108,16 @@ func (ho *HandOver) best(p *node, fit func(*node) bool) (best *node) {
 	ho.self.Offset = ho.env.Local.ReplOffset
 	for _, r := range p.Replicas {
 		reachable := r == ho.self || ho.works(r) && r.Features&model.FeatureWatch != 0
-		if reachable && fit(r) && !r.Is(model.FlagNoFailover) && (best == nil || r.Offset > best.Offset) {
+		if reachable && fit(r) && !r.Is(model.FlagNoFailover) && (best == nil || outranks(r, best)) {
 			best = r
 		}
 	}
 	return best
+}
+
+// outranks reports whether a has more data than b, or as much while the health of b is unknown.
+func outranks(a, b *node) bool {
+	return a.Offset > b.Offset || a.Offset == b.Offset && a.Health != 0 && b.Health == 0
 }
 
 // works reports whether another node answers and is not suspected.
