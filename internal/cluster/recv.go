@@ -27,6 +27,8 @@ func (m *Machine) recvPeer(l *link, sender *node, msg *model.Message) {
 		}
 	case model.PeerVouch:
 		m.fitness.Freshness.HearVouch(sender)
+	case model.PeerNotInSync:
+		m.fitness.Monitor.HearNotInSync(sender)
 	case model.PeerSentinelPort:
 		if len(b) >= 2 {
 			m.members.Gossip.TakeSentinelPort(sender, binary.BigEndian.Uint16(b))

@@ -1,11 +1,16 @@
 package fitness
 
-import "github.com/skeindb/skein/internal/cluster/model"
+import (
+	"github.com/skeindb/skein/internal/cluster/membership"
+	"github.com/skeindb/skein/internal/cluster/model"
+)
 
 // Monitor keeps self's health up to date, and announces its changes.
 type Monitor struct {
 	*deps
 	announcements int // ticks at which the present health is still to be sent
+
+	excludedAt membership.PerNode[model.Millis] // when a voter last said that its in-sync set lacks self
 }
 
 // Update works out self's health.
@@ -35,7 +40,7 @@ func (mo *Monitor) health() model.Health {
 	add(model.HealthUnsynced, local.Unsynced)
 	add(model.HealthMissedWrites, local.MissedWrites)
 	add(model.HealthStale, mo.freshness.Stale())
-	add(model.HealthNotInSync, mo.env.Cfg.SafeWrites && !mo.shard.Complete())
+	add(model.HealthNotInSync, mo.env.Cfg.SafeWrites && (!mo.shard.Complete() || mo.excluded()))
 	add(model.HealthHandedOver, mo.handOver.resting())
 	return h
 }
@@ -53,4 +58,38 @@ func (mo *Monitor) tick() {
 			mo.gossip.SendGossip(n.Out, model.TypePong)
 		}
 	}
+}
+
+// tellExcluded tells the replicas of failed primaries if self has seen them leave the in-sync set. A
+// replica that was down at the time does not know. This changes only the health that it reports.
+func (mo *Monitor) tellExcluded() {
+	if !mo.env.Cfg.SafeWrites || !mo.voters.IsVoter(mo.self) {
+		return
+	}
+	for _, r := range mo.nodes.All {
+		if r.Primary != nil && r.Primary.IsFail() && r.Health != 0 && mo.works(r) && mo.shard.Excludes(r) {
+			mo.links.Send(r.Out, mo.links.PeerMessage(model.PeerNotInSync, nil))
+		}
+	}
+}
+
+// HearNotInSync notes that a voter's in-sync set lacks self.
+func (mo *Monitor) HearNotInSync(voter *node) { *mo.excludedAt.Of(voter) = mo.env.Now.Mono }
+
+// excluded reports whether self cannot be elected without a voter whose in-sync set lacks self.
+func (mo *Monitor) excluded() bool {
+	if p := mo.self.Primary; p == nil || !p.IsFail() {
+		return false
+	}
+	refused, willing := false, 0
+	for _, n := range mo.nodes.All {
+		switch {
+		case !mo.voters.IsVoter(n):
+		case mo.env.Since(*mo.excludedAt.Of(n)) <= vouchLife:
+			refused = true
+		case n == mo.self || mo.works(n):
+			willing++
+		}
+	}
+	return refused && willing < mo.voters.Quorum()
 }

@@ -37,6 +37,7 @@ type Recovery interface {
 // Shard is what this package needs from safewrites.Shard.
 type Shard interface {
 	Complete() bool
+	Excludes(r *node) bool
 	InSet() bool
 }
 
@@ -98,6 +99,7 @@ func (p *Parts) Init(env *step.Env, out *step.Effects, nodes *membership.Table, 
 func (p *Parts) Tick() {
 	if p.Monitor.env.Cfg.ShareHealth {
 		p.Monitor.tick()
+		p.Monitor.tellExcluded()
 		p.Freshness.tick()
 		p.HandOver.tick()
 	}

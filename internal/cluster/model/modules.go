@@ -54,6 +54,7 @@ const (
 	PeerSideProbe                      // as PeerProbe, on a side link
 	PeerVouch                          // a voter to a replica whose primary has failed: your data is current; empty
 	PeerDatabaseRules                  // to all nodes: Settings.DatabaseRules
+	PeerNotInSync                      // a voter to a replica whose primary has failed: my in-sync set lacks you; empty
 )
 
 // VotersModule marks a MODULE message as one about the voter set.

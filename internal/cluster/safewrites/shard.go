@@ -94,6 +94,12 @@ func (sh *Shard) noteIdle() {
 // an election, however long its primary has been silent.
 func (sh *Shard) InSet() bool { return sh.env.Cfg.SafeWrites && sh.OwnSet() != nil && sh.Complete() }
 
+// Excludes reports whether self has recorded an in-sync set of r's shard that lacks r.
+func (sh *Shard) Excludes(r *node) bool {
+	set := sh.records.Of(&r.Shard).Set
+	return set != nil && !sh.loose() && !set.Has(r.ID)
+}
+
 // holders returns the other members of the newest known in-sync sets of self's shard. The node is nil
 // for a member that has been forgotten.
 func (sh *Shard) holders() map[model.NodeID]*node {

@@ -128,6 +128,13 @@ func (e *examination) slots() {
 	}
 }
 
+// noneInSync reports whether every running replica of a shard says that it is outside the in-sync set.
+func (e *examination) noneInSync(s Shard) bool {
+	return !slices.ContainsFunc(s.Replicas, func(i int) bool {
+		return e.p.Nodes[i].Running() && !slices.Contains(e.p.Nodes[i].health, "not-in-sync")
+	})
+}
+
 // primaryDown reports a primary that owns slots and does not run, and how its shard can recover.
 func (e *examination) primaryDown(s Shard, n *Node) {
 	down, best := n.title()+" "+n.absence(), e.p.Successor(s)
@@ -160,6 +167,8 @@ func (e *examination) primaryDown(s Shard, n *Node) {
 		e.add(notServed, n, fmt.Sprintf("%s, and replica %s cannot be elected: %s", down, best.Addr, stalled.reason), forGood, e.cli(best, "CLUSTER FAILOVER "+stalled.option))
 	case best.needsTakeover():
 		e.add(notServed, n, fmt.Sprintf("%s, and replica %s reports: %s", down, best.Addr, best.Refuses), forGood, e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
+	case e.noneInSync(s):
+		e.add(notServed, n, down+", and no running replica is in the in-sync set, so none can be elected", forGood, e.cli(best, "CLUSTER FAILOVER TAKEOVER"))
 	case best.noFailover:
 		e.add(notServed, n, fmt.Sprintf("%s, and replica %s has cluster-replica-no-failover yes", down, best.Addr),
 			"Start the primary again. To promote the replica instead", e.cli(best, "CLUSTER FAILOVER FORCE"))
