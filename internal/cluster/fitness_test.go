@@ -188,3 +188,21 @@ func TestPrimaryThatCannotReceiveIsReplaced(t *testing.T) {
 		}
 	}
 }
+
+// A replica that was away when it left the in-sync set must not pass for a successor.
+func TestReplicaLearnsThatItHasLeftTheSet(t *testing.T) {
+	w := votingShard(t, func(_ int, s *model.Settings) { s.SafeWrites = true })
+	w.peers[2].m.env.Cfg.ReplicaNoFailover = true
+	w.partition([]int{1}, []int{0, 2})
+	w.peers[0].step(model.Local{Failing: []model.NodeID{w.id(1)}, Report: 1 << 40})
+	w.peers[0].step(model.Tick{})
+	w.run(4 * testTimeout)
+	w.crash(0)
+	w.heal()
+	if w.run(4 * testTimeout); w.owner() != -1 || !w.peers[1].m.safe.Shard.InSet() {
+		t.Fatalf("want no owner and an outdated set at the replica; node %d has the slots", w.owner())
+	}
+	if away, member := w.sees(2, 1).Health, w.sees(1, 2).Health; !away.Any(model.HealthNotInSync) || member.Any(model.HealthNotInSync) {
+		t.Errorf("the replica that was away reports %v, the member %v", away, member)
+	}
+}
