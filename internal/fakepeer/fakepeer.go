@@ -31,7 +31,7 @@ type Received struct {
 	Msg  *model.Message
 }
 
-// Peer is one forged node.
+// Peer is one fake node.
 type Peer struct {
 	ID   model.NodeID
 	Port int // for clients; nothing listens there
@@ -58,7 +58,7 @@ type Peer struct {
 func ID(name string) model.NodeID {
 	id, ok := model.ParseID(name + strings.Repeat("0", model.IDLen-len(name)))
 	if !ok {
-		panic("forged: bad name " + name)
+		panic("fakepeer: bad name " + name)
 	}
 	return id
 }
@@ -212,18 +212,18 @@ func (p *Peer) read(i int, c net.Conn) {
 		for {
 			frame, ferr := f.Next()
 			if ferr != nil {
-				p.t.Errorf("forged %s: bad frame: %v", p, ferr)
+				p.t.Errorf("fake peer %s: bad frame: %v", p, ferr)
 				return
 			}
 			if frame == nil {
 				break
 			}
 			if got := binary.BigEndian.Uint32(frame[4:]); int(got) != len(frame) {
-				p.t.Errorf("forged %s: length %d of %d", p, got, len(frame))
+				p.t.Errorf("fake peer %s: length %d of %d", p, got, len(frame))
 			}
 			msg, derr := dec.Decode(append([]byte(nil), frame...))
 			if derr != nil {
-				p.t.Errorf("forged %s: bad message: %v", p, derr)
+				p.t.Errorf("fake peer %s: bad message: %v", p, derr)
 				continue
 			}
 			p.take(i, c, msg)
@@ -281,7 +281,7 @@ func (p *Peer) Send(m *model.Message) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.conns[0] == nil {
-		p.t.Fatalf("forged %s: not connected", p)
+		p.t.Fatalf("fake peer %s: not connected", p)
 	}
 	p.write(p.conns[0], m)
 }
@@ -421,7 +421,7 @@ func (p *Peer) AwaitFrom(mark int, what string, fits func(r Received) bool) Rece
 		select {
 		case <-news:
 		case <-limit:
-			p.t.Fatalf("forged %s: never received: %s", p, what)
+			p.t.Fatalf("fake peer %s: never received: %s", p, what)
 		}
 	}
 }

@@ -233,7 +233,7 @@ func TestAdviceForCluster(t *testing.T) {
 			replica.Kill()
 			restartEmpty(t, replica)
 			report := awaitFinding(t, primary, "Restart it with its own data directory")
-			followAdvice(t, report, "is down (", placeholder, replica.Addr())
+			followAdvice(t, report, "is down (")
 			awaitNoFinding(t, primary, "is down")
 		},
 		"a voter cannot save nodes.conf": func(t *testing.T) {

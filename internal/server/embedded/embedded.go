@@ -205,7 +205,7 @@ func (n *Node) openPorts(cfg *config.Config, has map[string]bool, o *Options, op
 // assign sets a directive to a value that is surely allowed.
 func assign(cfg *config.Config, name, value string) {
 	if err := cfg.Assign(name, value); err != nil {
-		panic(fmt.Sprintf("guest: %s %s: %v", name, value, err))
+		panic(fmt.Sprintf("embedded: %s %s: %v", name, value, err))
 	}
 }
 

@@ -359,7 +359,7 @@ func (e *examination) spareDown(n *Node, text string) {
 	} else if n.Replaced && n.HasAddr() {
 		advice, successor = "Restart it with its own data directory. Or, if the node at its address is empty and should replace it", n.Addr
 	} else if n.FormerAddr != "" {
-		advice, successor = "If its data directory is lost, let the new node at its address replace it. To do that", n.FormerAddr
+		advice, successor = "Restart it with its own data directory. If that is lost, and the new node at its address should replace it", n.FormerAddr
 	} else if n.Replaced {
 		advice = "Restart it with its own data directory. To replace it with an empty node, such as the one at its old address"
 	}
