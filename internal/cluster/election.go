@@ -281,6 +281,9 @@ func (m *Machine) askForVotes(manual bool) {
 	started := model.Event{Level: model.LevelInfo, What: "election started", Epoch: m.authEpoch, Slot: -1}
 	if manual {
 		msg.MFlags |= model.MFlagForceAck
+		if m.mfSilentFrom != 0 && !m.mfHasOffs {
+			msg.MFlags |= model.MFlagIfSilent
+		}
 	} else if m.foremost() {
 		m.authAgain, started.Info = m.env.Now.Mono+model.TickPeriod, model.EarlyElectionInfo
 	}
@@ -363,6 +366,9 @@ func (m *Machine) vote(r *node, msg *model.Message) {
 		return
 	case !p.IsFail() && !m.recovery.HasResigned(p) && msg.MFlags&model.MFlagForceAck == 0:
 		deny("its primary is up", model.Event{})
+		return
+	case m.hearsPrimary(p, msg):
+		deny("this node still hears its primary", model.Event{})
 		return
 	case m.env.Cfg.VoteSpacing && !m.env.Cfg.SafeWrites && m.env.Since(p.Voted) < voteSpacingTimeouts*m.env.Cfg.NodeTimeout:
 		deny("voted about this primary not long ago", model.Event{})

@@ -206,3 +206,14 @@ func TestReplicaLearnsThatItHasLeftTheSet(t *testing.T) {
 		t.Errorf("the replica that was away reports %v, the member %v", away, member)
 	}
 }
+
+func TestSwitchOverSparesAPrimaryThatOthersHear(t *testing.T) {
+	w := votingShard(t)
+	w.peers[2].m.env.Cfg.ReplicaNoFailover = true
+	w.run(testTimeout)
+	w.cut[[2]int{0, 1}] = true
+	w.peers[2].must(model.SwitchOver{Primary: w.id(0)})
+	if w.run(10000); w.owner() != 0 {
+		t.Error("a replica that is cut off has replaced a working primary")
+	}
+}

@@ -73,5 +73,11 @@ func (m *Machine) tickSwitch() {
 		m.fitness.HandOver.Ask(best, true)
 		return
 	}
-	m.mfSilentFrom, m.mfForceAt = 0, m.env.Now.Mono
+	m.mfForceAt = m.env.Now.Mono
+}
+
+// hearsPrimary reports whether self must refuse a forced switchover, because only the candidate
+// cannot hear p. It then lacks the writes that p still accepts.
+func (m *Machine) hearsPrimary(p *node, request *model.Message) bool {
+	return request.MFlags&model.MFlagIfSilent != 0 && (p == m.self || m.env.Since(p.DataRecv) < switchPatience*3/4)
 }

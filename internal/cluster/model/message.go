@@ -39,7 +39,8 @@ const (
 	MFlagForceAck                   // vote even though the primary is up
 	MFlagExtData                    // sender supports ping extensions
 
-	MFlagSecret uint8 = 1 << 7 // only Skein: sender accepts the internal secret (membership/secret.go)
+	MFlagIfSilent uint8 = 1 << 6 // only Skein, with MFlagForceAck: do not vote if you hear the primary
+	MFlagSecret   uint8 = 1 << 7 // only Skein: sender accepts the internal secret (membership/secret.go)
 )
 
 // Message is a bus message as a Go struct; package wire converts it to bytes and back. It is
