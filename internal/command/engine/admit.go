@@ -99,7 +99,7 @@ func (s *Session) admit(spec *command.Spec, queue bool) (v *route.View, g uint32
 			continue
 		}
 		if queue {
-			c.DB = e.Store.DB(s.multi.db)
+			c.DB = e.Store.DB(int(s.multi.db))
 		} else {
 			c.DB = s.db()
 		}

@@ -33,8 +33,8 @@ type multiState struct {
 	changed [][]byte // changed by the commands that ran, for broadcasting clients
 	gathered
 	file *gathered // if not nil, what the append-only file gets instead (readers.go)
-	slot int       // of the queued commands' keys, -1 if none has one
-	db   int       // where the next command to be queued will run
+	slot int32     // of the queued commands' keys, -1 if none has one
+	db   int32     // where the next command to be queued will run
 
 	locks *store.StripeSet // the locks that EXEC needs, unless it needs all; nil until the first EXEC
 }
@@ -111,21 +111,21 @@ func (s *Session) queueCommand(p *planned) {
 	}
 	argv := copyArgs(p.argv)
 	c.Reset(spec, argv)
-	c.DB = s.e.Store.DB(s.multi.db)
+	c.DB = s.e.Store.DB(int(s.multi.db))
 	c.PlanKeys()
 	if _, _, ok := s.admit(spec, true); !ok {
 		return
 	}
 	s.held.unlock(s.e.Store)
 	m := &s.multi
-	m.enqueue(queued{m.db, spec, argv})
+	m.enqueue(queued{int(m.db), spec, argv})
 	size := queuedCost
 	for _, a := range argv {
 		size += len(a) + int(unsafe.Sizeof(a))
 	}
 	if spec.Flags&command.SelectsDB != 0 {
 		if n, ok := command.ParseInt(argv[1]); ok && n >= 0 && n < int64(s.usableDBs()) {
-			m.db = int(n)
+			m.db = int32(n)
 		}
 	}
 	m.noteFlags(spec.CallFlags(argv))
@@ -187,7 +187,7 @@ func multiCommandRun(c *command.Ctx) {
 		return
 	}
 	s.special |= specialMulti
-	s.multi.slot, s.multi.neffects, s.multi.db = -1, 0, s.dbIndex
+	s.multi.slot, s.multi.neffects, s.multi.db = -1, 0, int32(s.dbIndex)
 	s.shown.queued.Store(0)
 	c.OK()
 }

@@ -75,7 +75,7 @@ func (e *Engine) setPin(db, pin int) bool {
 func (s *Session) placeKeys(spec *command.Spec, queue bool) {
 	c, db := &s.ctx, s.dbIndex
 	if queue {
-		db = s.multi.db
+		db = int(s.multi.db)
 	}
 	if spec == s.e.exec {
 		s.planExec()

@@ -169,7 +169,7 @@ const (
 func (s *Session) Call(spec *command.Spec, argv [][]byte) Call {
 	db := s.dbIndex
 	if s.special&specialMulti != 0 {
-		db = s.multi.db
+		db = int(s.multi.db)
 	}
 	return Call{spec, argv, db, s.usableDBs()}
 }

@@ -75,7 +75,7 @@ func (s *Session) countSlot(st *[store.Slots]SlotUsage, spec *command.Spec, argv
 	}
 	slot, in, effects := -1, commandSize(argv), 0
 	if spec == s.e.exec {
-		slot = s.multi.slot
+		slot = int(s.multi.slot)
 		in += len(multiCommand)
 		if s.multi.neffects > 0 {
 			effects = effectsSize(s.multi.neffects, len(s.multi.effects))
@@ -114,7 +114,7 @@ func (s *Session) countQueued(argv [][]byte, keys []command.Key) {
 	if len(keys) == 0 {
 		return
 	}
-	s.multi.slot = int(keys[0].Slot)
+	s.multi.slot = int32(keys[0].Slot)
 	if st := s.e.slotStats.on.Load(); st != nil {
 		st[keys[0].Slot].In.Add(int64(commandSize(argv)))
 	}
