@@ -266,6 +266,7 @@ func (r *run) judgeReturn(g *group, n *node) {
 	g.forced = true
 	if g.move.kind != byKeys { // after MIGRATE the target has the only copy, and must keep it
 		g.gaps = append(g.gaps, gap{from: g.move.began, to: r.now(), shard: g.owner.shard, allowed: true, returned: true})
+		g.blameTarget(n.shard, g.owner.shard, g.move.began)
 	}
 }
 

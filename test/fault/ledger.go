@@ -75,6 +75,7 @@ type ledger struct {
 	blindPops     int      // pops without a reply, each of which may have taken any element
 	explainedPops int      // those of them that the audit has matched with an element, and no longer counts there
 	missed        []miss   // writes whose effect a later command did not find
+	doublePops    []doublePop
 	inOrder       []string // elements of the list that the client of the proxy port has added
 	gaps          []gap
 	transfers     []*transfer
@@ -86,6 +87,23 @@ type miss struct {
 	check string
 	write *write
 	key   string
+}
+
+// A doublePop is an element that two pops have returned. The one that counts as undone is missed[index].
+type doublePop struct {
+	item  *item
+	index int
+}
+
+// blameTarget is called when the source of a move takes the slot back. Where both sides have popped
+// an element since the move began, it is the target's pop that is undone, and the source's must last.
+func (l *ledger) blameTarget(source, target model.NodeID, began time.Duration) {
+	for _, d := range l.doublePops {
+		m := &l.missed[d.index]
+		if kept := d.item.remove; m.write.shard == source && kept.shard == target && kept.answered >= began {
+			m.write, d.item.remove = kept, m.write
+		}
+	}
 }
 
 // allowLoss allows for the loss of what the shard of n was told between two times.

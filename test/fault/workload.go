@@ -230,6 +230,7 @@ func (c *client) pop(command ...string) {
 		if allowed, _ := c.g.excuse(w, listSet); w.stale || allowed {
 			undone, w = w, undone
 		}
+		c.g.doublePops = append(c.g.doublePops, doublePop{it, len(c.g.missed)})
 		c.g.missed = append(c.g.missed, miss{checkDeleted, undone, listSet})
 	}
 	it.remove = w
