@@ -33,7 +33,7 @@ func TestPauseWritesBesideSlowCommand(t *testing.T) {
 			return ""
 		})
 		if resumed {
-			n.apply.put(applyItem{task: model.ResumeWrites{}})
+			n.apply.put(applyItem{task: model.ResumeWrites{ID: 1}})
 			done := make(chan struct{})
 			n.apply.put(applyItem{done: done})
 			<-done

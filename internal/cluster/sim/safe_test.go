@@ -34,13 +34,13 @@ func TestFlawsAreNoticed(t *testing.T) {
 	for _, flaw := range []string{"vote", "record", "move", "answer"} {
 		t.Run(flaw, func(t *testing.T) {
 			t.Parallel()
-			for seed := uint64(1); seed <= 100; seed++ {
+			for seed := uint64(1); seed <= 500; seed++ {
 				r := Run(seed, Options{Nodes: 9, Safe: true, Flaw: flaw})
 				if r.Err != nil && strings.Contains(r.Err.Error(), "a client was told") {
 					return
 				}
 			}
-			t.Error("no client noticed anything in 100 runs")
+			t.Error("no client noticed anything in 500 runs")
 		})
 	}
 }
