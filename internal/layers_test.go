@@ -19,6 +19,7 @@ const layerFolders = `
 	data: mem ds store rdb
 	command: pubsub tracking watch monitor route hotkeys clientinfo engine evict defrag tunables clientcmd function acl admin observe
 	types: types/*
+	search: search/*
 	durable: insync changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites fitness wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy unshard
 	tools: unsharder terminal cmdline status health dashboard clusteradmin kube importer cli devcluster archive s3store dataset backup restorer inspect
@@ -28,8 +29,8 @@ const layerFolders = `
 // shortName is how layers calls a package: by its path without the layer.
 func shortName(path string) string {
 	layer, name, ok := strings.Cut(path, "/")
-	if ok && layer == "types" {
-		return "types/*"
+	if ok && (layer == "types" || layer == "search") {
+		return layer + "/*"
 	}
 	if _, rules := parseRules(nil, layerFolders); ok && rules[layer] != nil {
 		return name
@@ -113,6 +114,9 @@ const layers = `
 	admin: command compat config engine glob rdb store
 	observe: command compat config engine hotkeys journal mem stats store
 	function: command compat engine glob lua lualib rdb resp stats store
+
+	# The packages below internal/search share one rule, and may import each other.
+	search/*: bitvec command config ds engine glob hashslot mem rdb resp route stats store types/* yield
 
 	# files and replicas: the change log and snapshots lie below their three users
 	changelog: command engine rdb resp
@@ -198,6 +202,7 @@ const outside = `
 	rdb: net os
 	command: net os time
 	types/*: net os time
+	search/*: net os
 	engine: os
 	acl: net os
 	admin: net os
