@@ -22,6 +22,8 @@ type Index struct {
 	CustomStopWords bool
 
 	NoOffsets, NoHighlight, NoFields, NoFreqs, MaxTextFields bool
+	// SkipInitialScan leaves out the keys that exist when the index is created, until it is next rebuilt.
+	SkipInitialScan bool
 
 	Fields []Field
 	// Synonyms maps the ID of a group to its terms, in lower case.
