@@ -8,7 +8,7 @@ const make = (tag, props = {}, ...kids) => {
   return e;
 };
 const SLOTS = 16384;
-let picture = null, actions = [], events = [], slow = [], open = null;
+let picture = null, actions = [], events = [], slow = [], openings = 0;
 
 // Names -----------------------------------------------------------------------
 
@@ -176,19 +176,22 @@ function drawEvents() {
 // One node --------------------------------------------------------------------
 
 async function look(addr) {
-  open = addr;
   const n = byId(addr), box = $('node');
   $('node-name').textContent = `${role(n)} ${addr}`;
-  $('node-body').replaceChildren(make('p', { textContent: 'Loading…' }));
   $('node-buttons').replaceChildren(...buttons(n));
   if (!box.open) box.showModal();
-  try {
-    const answer = await fetch('node?addr=' + encodeURIComponent(addr), { headers: { 'X-Skein-Token': token } });
-    if (!answer.ok) throw new Error(await answer.text());
-    const d = await answer.json();
-    if (open === addr) $('node-body').replaceChildren(...details(n, d));
-  } catch (err) {
-    if (open === addr) $('node-body').replaceChildren(make('p', { textContent: err.message }));
+  const opening = ++openings, shown = () => box.open && opening === openings;
+  const facts = make('div', {}, make('p', { textContent: 'Loading…' }));
+  $('node-body').replaceChildren(facts, ...comparison());
+  while (shown()) {
+    try {
+      const answer = await fetch('node?addr=' + encodeURIComponent(addr), { headers: { 'X-Skein-Token': token } });
+      if (!answer.ok) throw new Error(await answer.text());
+      facts.replaceChildren(...details(byId(addr) ?? n, await answer.json()));
+    } catch (err) {
+      facts.replaceChildren(make('p', { textContent: err.message }));
+    }
+    await new Promise(done => setTimeout(done, 3000));
   }
 }
 
@@ -226,13 +229,16 @@ function details(n, d) {
   if (d.hot.length) parts.push(...table('Hot keys', ['Key', 'Load'], d.hot.map(h => [h.key, heat(h)]), ''));
   if (d.slots.length && picture.cluster) parts.push(...table('Hot slots', ['Slot', 'Load'], d.slots.map(h => [h.slot, heat(h)]), ''));
   parts.push(...table('Clients that use the most memory', ['Client', 'Last command', 'Idle', 'Memory'], d.clients.map(c => [c.name || c.addr, c.command, span(c.idle), bytes(c.memory)]), 'No clients.'));
+  return parts;
+}
+
+function comparison() {
   const more = make('button', { textContent: 'Compare settings across nodes' }), list = make('div');
   more.onclick = async () => {
     const all = await (await fetch('differences', { headers: { 'X-Skein-Token': token } })).json();
     list.replaceChildren(...table('Settings that differ', ['Setting', 'Values'], all.map(s => [s.name, Object.entries(s.values).map(([a, v]) => `${name(a)}: ${v || '""'}`).join('\n')]), 'All nodes have the same settings.'));
   };
-  parts.push(make('h3'), more, list);
-  return parts;
+  return [make('h3'), more, list];
 }
 
 // Buttons ---------------------------------------------------------------------
@@ -274,7 +280,6 @@ function buttons(n) {
 // Live ------------------------------------------------------------------------
 
 $('close').onclick = () => $('node').close();
-$('node').onclose = () => open = null;
 $('node').onclick = e => { if (e.target === $('node')) $('node').close(); };
 
 const live = new EventSource('live');
