@@ -8,6 +8,7 @@ require (
 	github.com/aws/aws-sdk-go-v2/config v1.34.2
 	github.com/aws/aws-sdk-go-v2/service/s3 v1.119.2
 	github.com/aws/smithy-go v1.31.2
+	github.com/blevesearch/snowballstem v0.9.0
 	github.com/klauspost/compress v1.21.0
 	github.com/reeflective/readline v1.3.0
 	github.com/spf13/cobra v1.10.2

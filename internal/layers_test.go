@@ -229,6 +229,7 @@ const modules = `
 	rdb: golang.org/x/sys/cpu
 	ds: github.com/zeebo/xxh3
 	types/*: github.com/zeebo/xxh3 golang.org/x/sys/cpu
+	search/*: github.com/blevesearch/snowballstem github.com/blevesearch/snowballstem/*
 	mem: golang.org/x/sys/unix
 	disk: golang.org/x/sys/unix
 	clock: golang.org/x/sys/unix
@@ -335,7 +336,7 @@ func TestLayers(t *testing.T) {
 						t.Errorf("%s imports %s: layers lets %s import %v", path, own, pkg, rules[pkg])
 					}
 				case strings.Contains(strings.SplitN(imported, "/", 2)[0], "."):
-					if !slices.Contains(others[pkg], imported) {
+					if !slices.Contains(others[pkg], imported) && !slices.Contains(others[pkg], filepath.Dir(imported)+"/*") {
 						t.Errorf("%s imports %s, of another module", path, imported)
 					}
 				default:

@@ -77,3 +77,55 @@ sum:
 	VZEROUPPER
 	MOVSS        X0, ret+24(FP)
 	RET
+
+TEXT ·squaredBlocks(SB), NOSPLIT, $0-28
+	MOVQ   a+0(FP), SI
+	MOVQ   b+8(FP), DI
+	MOVQ   n+16(FP), CX
+	VXORPS Y0, Y0, Y0
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+
+four:
+	CMPQ        CX, $128
+	JLT         one
+	VMOVUPS     (SI), Y4
+	VSUBPS      (DI), Y4, Y4
+	VFMADD231PS Y4, Y4, Y0
+	VMOVUPS     32(SI), Y5
+	VSUBPS      32(DI), Y5, Y5
+	VFMADD231PS Y5, Y5, Y1
+	VMOVUPS     64(SI), Y6
+	VSUBPS      64(DI), Y6, Y6
+	VFMADD231PS Y6, Y6, Y2
+	VMOVUPS     96(SI), Y7
+	VSUBPS      96(DI), Y7, Y7
+	VFMADD231PS Y7, Y7, Y3
+	ADDQ        $128, SI
+	ADDQ        $128, DI
+	SUBQ        $128, CX
+	JMP         four
+
+one:
+	CMPQ        CX, $32
+	JLT         sum
+	VMOVUPS     (SI), Y4
+	VSUBPS      (DI), Y4, Y4
+	VFMADD231PS Y4, Y4, Y0
+	ADDQ        $32, SI
+	ADDQ        $32, DI
+	SUBQ        $32, CX
+	JMP         one
+
+sum:
+	VADDPS       Y2, Y0, Y0
+	VADDPS       Y3, Y1, Y1
+	VADDPS       Y1, Y0, Y0
+	VEXTRACTF128 $1, Y0, X1
+	VADDPS       X1, X0, X0
+	VHADDPS      X0, X0, X0
+	VHADDPS      X0, X0, X0
+	VZEROUPPER
+	MOVSS        X0, ret+24(FP)
+	RET

@@ -11,3 +11,6 @@ func dotInt8Blocks(a, b *byte, n int) int32
 
 //go:noescape
 func dotFloatBlocks(a, b *byte, n int) float32
+
+//go:noescape
+func squaredBlocks(a, b *byte, n int) float32

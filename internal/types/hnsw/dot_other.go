@@ -9,3 +9,4 @@ const (
 
 func dotInt8Blocks(a, b *byte, n int) int32    { panic("hnsw: no kernel for this processor") }
 func dotFloatBlocks(a, b *byte, n int) float32 { panic("hnsw: no kernel for this processor") }
+func squaredBlocks(a, b *byte, n int) float32  { panic("hnsw: no kernel for this processor") }

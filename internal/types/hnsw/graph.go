@@ -58,6 +58,16 @@ type Graph struct {
 	Arena ds.Arena
 	// Changing, unless it is nil, is called before a node is created, changed or deleted.
 	Changing func(ID)
+	// Metric, unless it is nil, replaces Space.Distance. It may return negative distances, but not NaN.
+	Metric func(a, b Vector) float32
+}
+
+// Distance returns the distance between two vectors by the graph's metric.
+func (g *Graph) Distance(a, b Vector) float32 {
+	if g.Metric != nil {
+		return g.Metric(a, b)
+	}
+	return g.Space.Distance(a, b)
 }
 
 func (g *Graph) changing(id ID) {
@@ -189,7 +199,7 @@ func (g *Graph) Put(id ID, v Vector, payload []byte, links [][]ID) {
 		list := g.list(id, level)
 		list[0] = ID(copy(list[1:], ids))
 	}
-	if g.Count++; g.Count == 1 || int(h.level) > g.TopLevel() {
+	if g.Count++; g.Count == 1 || h.level > 0 && int(h.level) > g.TopLevel() {
 		g.entry = id
 	}
 }

@@ -8,7 +8,18 @@ import (
 // Add inserts a node. random, a uniformly distributed number, decides its level; effort is as in Query.
 func (g *Graph) Add(v Vector, payload []byte, random uint64, effort int) ID {
 	// Each level has a quarter of the nodes of the one below, as in Redis.
-	level, id := min(bits.TrailingZeros64(random)/2, MaxLevel), g.NewID()
+	place := g.Locate(v, min(bits.TrailingZeros64(random)/2, MaxLevel), effort)
+	return g.Insert(v, payload, &place)
+}
+
+// A Place is where a new node belongs. It is valid until the graph changes.
+type Place struct {
+	level int
+	near  [MaxLevel + 1][]Match
+}
+
+// Locate finds the place for a new node of the given level. This is most of the work of Add, and only reads the graph.
+func (g *Graph) Locate(v Vector, level, effort int) Place {
 	var near [MaxLevel + 1][]Match
 	if g.Count > 0 {
 		top := min(level, g.TopLevel())
@@ -17,6 +28,12 @@ func (g *Graph) Add(v Vector, payload []byte, random uint64, effort int) ID {
 			from = near[l][0].ID
 		}
 	}
+	return Place{level, near}
+}
+
+// Insert adds a node at the place that Locate has found for it.
+func (g *Graph) Insert(v Vector, payload []byte, p *Place) ID {
+	id, level, near := g.NewID(), p.level, &p.near
 	if g.addTwin(id, v, payload, near[0]) {
 		return id
 	}
@@ -55,12 +72,12 @@ func (g *Graph) makeRoom(id ID, level int, distance float32, force bool) bool {
 	if len(links) < g.capacity(id, level) {
 		return true
 	}
-	if force && g.makeRoom(id, level, -1, false) { // any link with a detour
+	if force && g.makeRoom(id, level, belowAll, false) { // any link with a detour
 		return true
 	}
 	v, worst, enough := g.Vector(id), Match{id, distance}, int(g.M)/2
 	if force {
-		worst.Distance, enough = -1, 1
+		worst.Distance, enough = belowAll, 1
 	}
 	for _, other := range links {
 		if m := g.match(v, other); m.Distance > worst.Distance && len(g.Links(other, level)) > enough &&
@@ -125,8 +142,7 @@ func (g *Graph) Delete(id ID) {
 			g.adopt(other, level, orphans)
 		}
 	}
-	g.Release(g.Arena, nil, g.ref(id))
-	g.All(g.Arena)[id], g.free, g.Count = slot{next: g.free}, id+1, g.Count-1
+	g.Drop(id)
 	if g.entry != id {
 		return
 	}
@@ -137,6 +153,13 @@ func (g *Graph) Delete(id ID) {
 			}
 		}
 	}
+}
+
+// Drop frees a node that has no links. Unlike Delete it does not choose a new entry point, so it suits
+// graphs that are never searched.
+func (g *Graph) Drop(id ID) {
+	g.Release(g.Arena, nil, g.ref(id))
+	g.All(g.Arena)[id], g.free, g.Count = slot{next: g.free}, id+1, g.Count-1
 }
 
 // adopt gives a node that has lost a link one to the nearest of the others that have, and more if it has few.

@@ -2,6 +2,7 @@ package hnsw
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync"
 	"unsafe"
@@ -54,6 +55,9 @@ type Query struct {
 	// and a multiple of that for twins.
 	Accept func(ID) bool
 	Limit  int
+	// Proceed, unless it is nil, is called before each node is expanded, and ends the search by returning false.
+	// The graph may change during the call, if accepted nodes stay and Accept refuses deleted ones.
+	Proceed func() bool
 
 	distinct bool // links between twins are not followed
 }
@@ -128,9 +132,6 @@ func (g *Graph) descend(v Vector, from ID, level int) ID {
 func (g *Graph) searchLevel(q *Query, from ID, level int) []Match {
 	w := walks.Get().(*walk)
 	defer walks.Put(w)
-	if words := g.Len()/64 + 1; len(w.seen) < words {
-		w.seen = make([]uint64, words+words/4)
-	}
 	g.visit(w, q, []ID{from}, noNode)
 	g.expand(w, q, level, q.Limit, true)
 	if len(w.twins) > 0 && !q.distinct {
@@ -156,6 +157,15 @@ func (g *Graph) expand(w *walk, q *Query, level, limit int, putOffTwins bool) {
 		if len(w.best) == q.Effort && next.Distance > -w.best[0].Distance {
 			break
 		}
+		if q.Proceed != nil {
+			if !q.Proceed() {
+				w.twins = w.twins[:0]
+				return
+			}
+			if !g.Has(next.ID) {
+				continue
+			}
+		}
 		if putOffTwins {
 			g.visit(w, q, g.Links(next.ID, level), next)
 		} else {
@@ -164,14 +174,20 @@ func (g *Graph) expand(w *walk, q *Query, level, limit int, putOffTwins bool) {
 	}
 }
 
-// noNode has no twins, because no distance is negative.
-var noNode = Match{Distance: -1}
+// belowAll is less than any distance.
+var belowAll = float32(math.Inf(-1))
+
+// noNode has no twins.
+var noNode = Match{Distance: belowAll}
 
 // visit offers those of the nodes that are new to the search. Most of the time goes to waiting for their
 // vectors, so it first asks the processor for the start of each. Twins of the node from are put off.
 func (g *Graph) visit(w *walk, q *Query, ids []ID, from Match) {
 	const line, ahead = 64, 4
 	first, slots, region := len(w.visited), g.All(g.Arena), uintptr(unsafe.Pointer(unsafe.SliceData(g.Arena.Region())))
+	if words := len(slots)/64 + 1; len(w.seen) < words {
+		w.seen = append(w.seen, make([]uint64, words-len(w.seen))...)
+	}
 	w.lines = w.lines[:0]
 	for _, id := range ids {
 		if w.seen[id/64]&(1<<(id%64)) == 0 {

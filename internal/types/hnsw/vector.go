@@ -147,3 +147,18 @@ func dotFloat(a, b []byte) (sum float32) {
 	}
 	return sum
 }
+
+// Dot returns the inner product of two vectors of float32.
+func Dot(a, b []byte) float32 { return dotFloat(a, b) }
+
+// SquaredDistance returns the square of the Euclidean distance between two vectors of float32.
+func SquaredDistance(a, b []byte) (sum float32) {
+	if n := len(a) &^ 31; accelerated && n > 0 {
+		sum, a, b = squaredBlocks(&a[0], &b[:n][0], n), a[n:], b[n:]
+	}
+	y := module.AsSlice[float32](b)
+	for i, x := range module.AsSlice[float32](a) {
+		sum += (x - y[i]) * (x - y[i])
+	}
+	return sum
+}

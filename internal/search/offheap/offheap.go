@@ -1,0 +1,87 @@
+// Package offheap has the containers that search indexes are made of: a table of numbered entries (Slab),
+// a hash table of such numbers (Lookup) and an ordered set (Sorted). They keep their elements, which must
+// hold no pointers, in a mem.Heap. The zero value of each is empty. The caller does the locking.
+package offheap
+
+import (
+	"unsafe"
+
+	"github.com/skeindb/skein/internal/data/mem"
+)
+
+// An Arena allocates from a heap and counts what it holds.
+type Arena struct {
+	Heap  *mem.Heap
+	Bytes int64
+}
+
+// Alloc returns n bytes of undefined content, aligned to 8.
+func (a *Arena) Alloc(n int) mem.Ref {
+	r := a.Heap.Alloc(0, max(8, (n+7)&^7), mem.Other)
+	a.Bytes += int64(a.Heap.Size(r))
+	return r
+}
+
+// Store allocates a copy of b.
+func (a *Arena) Store(b []byte) mem.Ref {
+	r := a.Alloc(len(b))
+	copy(a.Heap.At(r, len(b)), b)
+	return r
+}
+
+// Free frees r, which may be 0.
+func (a *Arena) Free(r mem.Ref) {
+	if r != 0 {
+		a.Bytes -= int64(a.Heap.Size(r))
+		a.Heap.Free(0, r, mem.Other)
+	}
+}
+
+func sizeOf[T any]() int { return int(unsafe.Sizeof(*new(T))) }
+
+func view[T any](a *Arena, r mem.Ref, n int) []T {
+	if n == 0 {
+		return nil
+	}
+	return unsafe.Slice((*T)(unsafe.Pointer(&a.Heap.At(r, n*int(unsafe.Sizeof(*new(T))))[0])), n)
+}
+
+// An array is a slice whose header can itself be stored off the heap.
+type array[T any] struct {
+	ref     mem.Ref
+	n, room uint32
+}
+
+func (s *array[T]) all(a *Arena) []T { return view[T](a, s.ref, int(s.n)) }
+
+func (s *array[T]) resize(a *Arena, room uint32) {
+	old := *s
+	s.ref, s.room = 0, room
+	if room > 0 {
+		s.ref = a.Alloc(int(room) * sizeOf[T]())
+		copy(s.all(a), old.all(a))
+	}
+	a.Free(old.ref)
+}
+
+func (s *array[T]) insert(a *Arena, i int, v T) {
+	if s.n == s.room {
+		room := s.n + s.n/2 + 1
+		if s.n < blockLen {
+			room = min(room, blockLen)
+		}
+		s.resize(a, room)
+	}
+	s.n++
+	all := s.all(a)
+	copy(all[i+1:], all[i:])
+	all[i] = v
+}
+
+func (s *array[T]) remove(a *Arena, i int) {
+	all := s.all(a)
+	copy(all[i:], all[i+1:])
+	if s.n--; s.n <= s.room/4 {
+		s.resize(a, 2*s.n)
+	}
+}

@@ -1,0 +1,86 @@
+package text
+
+import "unicode/utf8"
+
+// MatchWildcard reports whether s matches a pattern in which * stands for any text, ? for one character,
+// and a backslash escapes. O(len(pattern) * len(s)).
+func MatchWildcard(pattern string, s []byte) bool {
+	p, i, afterStar, retry := 0, 0, -1, 0
+	for i < len(s) {
+		if p < len(pattern) {
+			switch c := pattern[p]; {
+			case c == '*':
+				p++
+				afterStar, retry = p, i
+				continue
+			case c == '?':
+				_, n := utf8.DecodeRune(s[i:])
+				p, i = p+1, i+n
+				continue
+			case c == '\\' && p+1 < len(pattern):
+				p++
+			}
+			if pattern[p] == s[i] {
+				p, i = p+1, i+1
+				continue
+			}
+		}
+		if afterStar < 0 {
+			return false
+		}
+		_, n := utf8.DecodeRune(s[retry:])
+		retry += n
+		p, i = afterStar, retry
+	}
+	for p < len(pattern) && pattern[p] == '*' {
+		p++
+	}
+	return p == len(pattern)
+}
+
+// Fuzzy finds the words within a Levenshtein distance of one word. It is fastest when they come in
+// order, because it keeps the rows of the distance matrix for the prefix that they share.
+type Fuzzy struct {
+	word, previous []rune
+	limit          int
+	rows           []int // one for each prefix of previous, of len(word)+1 cells
+}
+
+// NewFuzzy returns a Fuzzy for at most limit edits.
+func NewFuzzy(word string, limit int) *Fuzzy {
+	f := &Fuzzy{word: []rune(word), limit: limit}
+	for i := range len(f.word) + 1 {
+		f.rows = append(f.rows, i)
+	}
+	return f
+}
+
+// Match reports whether s is near enough. If hopeless is not 0, no word that begins with s[:hopeless] is.
+func (f *Fuzzy) Match(s []byte) (ok bool, hopeless int) {
+	width, depth := len(f.word)+1, 0
+	for at := 0; at < len(s); depth++ {
+		r, n := utf8.DecodeRune(s[at:])
+		if at += n; depth < len(f.previous) && f.previous[depth] == r {
+			continue
+		}
+		f.previous, f.rows = f.previous[:depth], f.rows[:(depth+1)*width]
+		above, left, least := f.rows[depth*width:], depth+1, depth+1
+		f.rows = append(f.rows, left)
+		for i, c := range f.word {
+			replace := above[i]
+			if c != r {
+				replace++
+			}
+			left = min(replace, left+1, above[i+1]+1)
+			f.rows, least = append(f.rows, left), min(least, left)
+		}
+		if least > f.limit {
+			if r == utf8.RuneError { // these bytes may begin a valid character in another word
+				return false, 0
+			}
+			return false, at
+		}
+		f.previous = append(f.previous, r)
+	}
+	return f.rows[(depth+1)*width-1] <= f.limit, 0
+}
