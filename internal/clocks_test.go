@@ -29,7 +29,7 @@ const wallReadings = `
 	waits, which Engine.deadline makes times of the other clock: engine.Session.ParkUntil engine.Engine.BeginPause engine.Session.PauseClients bus.Bus.pauseWrites repl.Repl.Confirm repl.Repl.beginFailover
 	a deadline that is over: netio.longAgo migration.byslot.exporter.connect
 	the times of a backup: archive.TimeOf archive.Time.UTC archive.parseTime dataset.openFile dataset.Part.skipRDB restorer.restore.write
-	the date functions of FT.AGGREGATE: search.expr.timeOf search.expr.secondsOf
+	the date functions of FT.AGGREGATE: search.*.timeOf search.*.secondsOf
 	when files changed: tlsconf.fileStates aside.Keeper.stampOf
 	which of two histories is later: changelog.generationTime
 	which of two nodes changed something later: configmerge.Table.next
