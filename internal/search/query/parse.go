@@ -127,6 +127,9 @@ func (p *parser) intersection(operand func() *Node, starts string) *Node {
 	for p.seesClause(starts) {
 		clauses = append(clauses, operand())
 	}
+	if n := clauses[0]; n != nil && n.Kind == And && n.Weight == 1 && n.Slop < 0 && !n.InOrder {
+		clauses = append(n.Children, clauses[1:]...) // "(a b) c" is "a b c", also for the slop
+	}
 	return p.join(And, clauses...)
 }
 

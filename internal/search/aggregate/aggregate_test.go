@@ -1,0 +1,119 @@
+package aggregate
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/search/expr"
+	"github.com/skeindb/skein/internal/search/index"
+	"github.com/skeindb/skein/internal/search/query"
+	"github.com/skeindb/skein/internal/search/schema"
+)
+
+// A vector is one byte, so that the distance between "a" and "c" is 4.
+var documents = map[string][]string{
+	"1": {"red", "x,y", "10", "a"},
+	"2": {"red red", "x", "9", "b"},
+	"3": {"blue", "y", "2", "c"},
+	"4": {"blue", "", "", "d"},
+}
+
+type fixture struct {
+	def *schema.Index
+	x   *index.Index
+}
+
+func words(s string) [][]byte { return schema.Bytes(strings.Fields(s)...) }
+
+func newFixture(t testing.TB) fixture {
+	h := must(mem.New(mem.Options{Reserve: 64 << 20}))
+	t.Cleanup(func() { h.Close() })
+	def := must(schema.Parse(words("idx SCHEMA s TEXT t TAG n NUMERIC v VECTOR FLAT 6 TYPE UINT8 DIM 1 DISTANCE_METRIC L2")))
+	f := fixture{def, index.New(def, h)}
+	b := f.x.NewBatch()
+	for key, values := range documents {
+		d := index.Doc{Key: []byte(key), Score: 1}
+		for _, v := range values {
+			d.Fields = append(d.Fields, index.Value{Present: v != "", Strings: schema.Bytes(v)})
+		}
+		check(b.Put(&d))
+	}
+	must(b.Commit())
+	return f
+}
+
+func (f fixture) inputs(p *Plan, r *index.Request) (all []Input) {
+	for _, hit := range index.Merge(r, must(f.x.Search(r))).Hits {
+		in := Input{Hit: hit, Values: make([]expr.Value, len(p.Loads))}
+		for i, l := range p.Loads {
+			if l.Field >= 0 && documents[hit.Key][l.Field] != "" {
+				in.Values[i] = expr.Str(documents[hit.Key][l.Field])
+			}
+		}
+		all = append(all, in)
+	}
+	return all
+}
+
+func (f fixture) run(command string) (rows [][]Pair, _ int, err error) {
+	defer query.Catch(&err)
+	if strings.HasPrefix(command, "SEARCH") {
+		h := must(ParseHybrid(f.def, words(command)))
+		return h.Fuse(f.inputs(&h.Plan, &h.Text), f.inputs(&h.Plan, &h.Vector), time.Time{})
+	}
+	p := must(Parse(f.def, words(command), 2))
+	return p.Run(f.inputs(p, &index.Request{Query: p.Query, Scorer: p.Scorer, Order: p.Order, Limit: p.Limit}), time.Time{})
+}
+
+var examples = [][2]string{
+	{"* SORTBY 1 @n", "n=2; n=9; n=10; "},
+	{"* SORTBY 2 @n DESC LIMIT 1 2", "n=9; n=2"},
+	{"* SORTBY 3 @s @__key DESC MAX 1", "s=blue __key=4"},
+	{"* LOAD 3 @v AS n SORTBY 2 @n DESC MAX 1", "n=d"},
+	{"* FILTER exists(@n)&&@n<10 APPLY @n*2 AS n LIMIT 0 1", "n=18"},
+	{"@n>0 APPLY split(@t) AS t GROUPBY 1 @t REDUCE SUM 1 @n", "t=x __generated_aliassumn=19; t=y __generated_aliassumn=12"},
+	{"* GROUPBY 0 REDUCE COUNT 0 AS c REDUCE AVG 1 n AS a REDUCE QUANTILE 2 n 0.5 AS q REDUCE STDDEV 1 n AS d", "c=4 a=7 q=9 d=4.35889894354"},
+	{"* GROUPBY 0 REDUCE COUNT_DISTINCT 1 s AS c REDUCE FIRST_VALUE 3 v BY n AS f REDUCE MAX 1 s AS m", "c=3 f=c m=-inf"},
+	{"blue GROUPBY 0 REDUCE TOLIST 1 s AS l REDUCE RANDOM_SAMPLE 2 s 5 AS r", "l=[blue] r=[blue][blue]"},
+	{"red SCORER DISMAX ADDSCORES", "__score=2; __score=1"},
+	{"*=>[KNN 2 @v $v]", "Unknown argument `2` for FT.AGGREGATE"},
+	{"* GROUPBY 1 @s APPLY @n AS m", "Property `n` not loaded nor in pipeline"},
+	{"* GROUPBY 0 REDUCE COLLECT 0", "No such reducer: COLLECT"},
+	{"SEARCH red VSIM @v $v KNN 2 K 2 COMBINE RRF 2 CONSTANT 0 PARAMS 2 v c", "__key=2 __score=1.5; __key=3 __score=1; __key=1 __score=0.5"},
+	{"SEARCH red SCORER DISMAX VSIM @v d RANGE 2 RADIUS 4 FILTER @t:{x} YIELD_SCORE_AS near COMBINE LINEAR 4 ALPHA 1 BETA 2 LOAD 1 @__score",
+		"near=0.2 __score=2.4; __score=1"},
+}
+
+func TestPipelines(t *testing.T) {
+	f := newFixture(t)
+	for _, e := range examples {
+		var lines []string
+		rows, _, err := f.run(e[0])
+		if err != nil {
+			lines = append(lines, err.Error())
+		}
+		for _, row := range rows {
+			line := ""
+			for _, p := range row {
+				line += " " + p.Name + "=" + p.Value.String()
+				for _, v := range p.Value.List {
+					line += "[" + v.String() + "]"
+				}
+			}
+			lines = append(lines, strings.TrimSpace(line))
+		}
+		if got := strings.Join(lines, "; "); got != e[1] {
+			t.Errorf("%s:\ngot  %s\nwant %s", e[0], got, e[1])
+		}
+	}
+}
+
+func FuzzPipeline(f *testing.F) {
+	for _, e := range examples {
+		f.Add(e[0])
+	}
+	fixture := newFixture(f)
+	f.Fuzz(func(_ *testing.T, command string) { fixture.run(command) })
+}
