@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/search/lexicon"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
 	"github.com/skeindb/skein/internal/search/text"
@@ -38,10 +39,10 @@ type Value struct {
 // A Batch collects changes that queries will see all at once. It does the analysis of documents, without
 // any lock. One goroutine uses it, until Commit.
 type Batch struct {
-	x       *Index
-	changes []change
-	table   []uint32 // open addressing, for the terms of the last change: a position plus 1
-	name    []byte
+	x                    *Index
+	changes              []change
+	table                []uint32 // open addressing, for the terms of the last change: a position plus 1
+	name, record, tokens []byte   // buffers
 }
 
 // A change is a document that is ready to be added, or the deletion of a key.
@@ -49,12 +50,16 @@ type change struct {
 	key          []byte
 	put, skipped bool
 	doc          document
-	record       record // until the commit, tokens are positions in terms plus 1, and graph nodes are unset
+	draft        []byte // the sections of the record, with draftTokens; graph nodes are unset until the commit
+	ends         []int  // of the sections in draft
 	terms        []draftTerm
 	names        []byte
 	vectors      []hnsw.Vector // in the order of the record
 	blobs        []byte
 }
+
+// A draftToken has positions in change.terms, plus 1. The zero value is a valueBreak.
+type draftToken struct{ term, stem uint32 }
 
 type draftTerm struct {
 	hash         uint64
@@ -79,7 +84,7 @@ func (b *Batch) release() {
 	size := 0
 	for i := range b.changes {
 		c := &b.changes[i]
-		size += 256 + cap(c.record) + cap(c.names) + cap(c.blobs)
+		size += 256 + cap(c.draft) + cap(c.names) + cap(c.blobs)
 	}
 	if b.x, b.changes = nil, b.changes[:0]; size < maxPooledBytes {
 		batches.Put(b)
@@ -92,7 +97,7 @@ func (b *Batch) Delete(key []byte) { b.next(key) }
 func (b *Batch) next(key []byte) *change {
 	b.changes = slices.Grow(b.changes, 1)[:len(b.changes)+1]
 	c := &b.changes[len(b.changes)-1]
-	*c = change{key: append(c.key[:0], key...), record: c.record[:0], terms: c.terms[:0], names: c.names[:0], vectors: c.vectors[:0], blobs: c.blobs[:0]}
+	*c = change{key: append(c.key[:0], key...), draft: c.draft[:0], ends: c.ends[:0], terms: c.terms[:0], names: c.names[:0], vectors: c.vectors[:0], blobs: c.blobs[:0]}
 	return c
 }
 
@@ -101,47 +106,57 @@ func (b *Batch) next(key []byte) *change {
 func (b *Batch) Put(d *Doc) error {
 	x, c := b.x, b.next(d.Key)
 	b.resizeTable(c, 64)
-	c.record = append(c.record, make([]byte, 4*(2*len(x.fields)+2))...)
-	c.beginSection(0)
+	c.draft = append(c.draft, d.Key...)
+	c.endSection()
 	for i := range x.fields {
 		if f := &x.fields[i]; f.IndexMissing && !d.Fields[i].Present {
 			b.name = termName(b.name[:0], missingSpace, f.Name)
-			b.addTerm(c, 0, 0, 0)
+			c.addToken(draftToken{term: b.addTerm(c, 0, 1)})
 		}
 	}
 	for i := range x.fields {
 		f, v := &x.fields[i], &d.Fields[i]
-		if c.beginSection(2*i + 1); v.Present {
+		if c.endSection(); v.Present {
 			if err := b.addValues(c, i, v, cmp.Or(d.Language, x.def.Language)); err != nil {
 				return err
 			}
 		}
-		if c.beginSection(2*i + 2); v.Present && f.Sortable && f.Type != schema.Numeric && len(v.Strings) > 0 {
-			if c.record = append(c.record, 1); f.Unnormalized || f.CaseSensitive {
-				c.record = append(c.record, v.Strings[0]...)
+		if c.endSection(); v.Present && f.Sortable && f.Type != schema.Numeric && len(v.Strings) > 0 {
+			if c.draft = append(c.draft, 1); f.Unnormalized || f.CaseSensitive {
+				c.draft = append(c.draft, v.Strings[0]...)
 			} else {
-				c.record = text.AppendLower(c.record, v.Strings[0])
+				c.draft = text.AppendLower(c.draft, v.Strings[0])
 			}
 		}
 	}
-	c.beginSection(2*len(x.fields) + 1)
-	if c.record = append(c.record, d.Key...); len(c.record) > math.MaxInt32 || len(c.names) > math.MaxInt32 {
+	c.endSection()
+	if len(c.draft) > math.MaxInt32 || len(c.names) > math.MaxInt32 {
 		return errors.New("document is too large to be indexed")
 	}
-	c.put, c.doc.size, c.doc.keyLen = true, uint32(len(c.record)), uint32(len(d.Key))
+	c.put = true
 	c.doc.slot, c.doc.score, c.doc.expireAtMs = uint16(d.Slot), float32(d.Score), cmp.Or(d.ExpireAtMs, math.MaxInt64)
-	if c.doc.keyHead = head(d.Key); len(x.def.Prefixes) == 1 {
-		c.doc.keyHead = head(d.Key[min(len(x.def.Prefixes[0]), len(d.Key)):])
+	if c.doc.keyHead = lexicon.Head(d.Key); len(x.def.Prefixes) == 1 {
+		c.doc.keyHead = lexicon.Head(d.Key[min(len(x.def.Prefixes[0]), len(d.Key)):])
 	}
 	return nil
 }
 
-func (c *change) beginSection(i int) {
-	binary.LittleEndian.PutUint32(c.record[4*i:], uint32(len(c.record)))
+func (c *change) section(i int) []byte {
+	if i == 0 {
+		return c.draft[:c.ends[0]]
+	}
+	return c.draft[c.ends[i-1]:c.ends[i]]
 }
-func (c *change) addUint32(n uint32) { c.record = binary.LittleEndian.AppendUint32(c.record, n) }
+
+func (c *change) addToken(t draftToken) {
+	c.addUint32(t.term)
+	c.addUint32(t.stem)
+}
+
+func (c *change) endSection()        { c.ends = append(c.ends, len(c.draft)) }
+func (c *change) addUint32(n uint32) { c.draft = binary.LittleEndian.AppendUint32(c.draft, n) }
 func (c *change) addNumber(n float64) {
-	c.record = binary.LittleEndian.AppendUint64(c.record, math.Float64bits(n))
+	c.draft = binary.LittleEndian.AppendUint64(c.draft, math.Float64bits(n))
 }
 
 func (b *Batch) addValues(c *change, position int, v *Value, language string) error {
@@ -158,7 +173,7 @@ func (b *Batch) addValues(c *change, position int, v *Value, language string) er
 		switch f.Type {
 		case schema.Text:
 			if i > 0 {
-				c.addUint32(uint32(valueBreak))
+				c.addToken(draftToken{})
 			}
 			b.addText(c, f, s, language)
 		case schema.Tag:
@@ -222,7 +237,7 @@ const stemWeight = 0.2
 func (b *Batch) addText(c *change, f *field, s []byte, language string) {
 	if len(s) == 0 && f.IndexEmpty {
 		b.name = termName(b.name[:0], wordSpace, "")
-		b.addTerm(c, 1, f.bit, 0)
+		c.addToken(draftToken{term: b.addTerm(c, 1, f.bit)})
 	}
 	freq, stemFreq := frequency(f.Weight), frequency(f.Weight*stemWeight)
 	for start, end := text.NextWord(s, 0); start < end; start, end = text.NextWord(s, end) {
@@ -232,13 +247,14 @@ func (b *Batch) addText(c *change, f *field, s []byte, language string) {
 			continue
 		}
 		c.doc.length = min(c.doc.length+uint32(freq), math.MaxInt32)
-		if b.addTerm(c, freq, f.bit, 0); f.NoStem {
-			continue
+		t := draftToken{term: b.addTerm(c, freq, f.bit)}
+		if !f.NoStem {
+			if stem := text.IndexedStem(language, word); stem != "" {
+				b.name = termName(b.name[:0], stemSpace, stem)
+				t.stem = b.addTerm(c, stemFreq, f.bit)
+			}
 		}
-		if stem := text.IndexedStem(language, word); stem != "" {
-			b.name = termName(b.name[:0], stemSpace, stem)
-			b.addTerm(c, stemFreq, f.bit, 1)
-		}
+		c.addToken(t)
 	}
 }
 
@@ -258,12 +274,12 @@ func (b *Batch) addTags(c *change, position int, s []byte) {
 		} else {
 			b.name = text.AppendLower(b.name, tag)
 		}
-		b.addTerm(c, 0, 0, 0)
+		c.addToken(draftToken{term: b.addTerm(c, 0, 1)})
 	}
 }
 
-// addTerm appends the token for b.name to the record, and counts the term.
-func (b *Batch) addTerm(c *change, freq int, fieldBit uint16, stemBit uint32) {
+// addTerm counts the term b.name, and returns its position plus 1.
+func (b *Batch) addTerm(c *change, freq int, fieldBit uint16) uint32 {
 	if 2*len(c.terms) >= len(b.table) {
 		b.resizeTable(c, 4*len(b.table))
 	}
@@ -276,7 +292,7 @@ func (b *Batch) addTerm(c *change, freq int, fieldBit uint16, stemBit uint32) {
 	t := &c.terms[*place-1]
 	t.freq, t.fields = uint16(min(int(t.freq)+freq, math.MaxUint16)), t.fields|fieldBit
 	c.doc.maxFreq = max(c.doc.maxFreq, t.freq)
-	c.addUint32(*place<<1 | stemBit)
+	return *place
 }
 
 func (b *Batch) probe(c *change, name []byte, hash uint64) *uint32 {

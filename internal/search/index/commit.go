@@ -2,11 +2,13 @@ package index
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
-	"github.com/skeindb/skein/internal/search/schema"
+	"github.com/skeindb/skein/internal/search/lexicon"
+	"github.com/skeindb/skein/internal/types/module"
 )
 
 // Commit applies the batch, which must not be used afterwards. If the heap has no room, Commit removes the
@@ -43,7 +45,7 @@ func (b *Batch) Commit() (version uint64, err error) {
 	x.version++
 	for i := range b.changes {
 		if c := &b.changes[i]; !c.skipped {
-			x.apply(c)
+			b.apply(c)
 		}
 	}
 	x.eraseRemoved(2 * len(b.changes)) // so that writers cannot outrun sweep
@@ -70,7 +72,7 @@ func (b *Batch) skipOverwritten() {
 func (b *Batch) estimateBytes() (n int64) {
 	for i := range b.changes {
 		if c := &b.changes[i]; c.put {
-			n += int64(8*len(c.record) + 2*len(c.names) + 256*len(c.terms) + 2*len(c.blobs) + 512*len(c.vectors))
+			n += int64(8*len(c.draft) + 2*len(c.names) + 256*len(c.terms) + 2*len(c.blobs) + 512*len(c.vectors))
 		}
 	}
 	for i := range b.x.fields {
@@ -94,7 +96,7 @@ func (x *Index) addVectors(c *change) {
 		if old != 0 {
 			had = x.record(x.docs.At(old)).nodes(f)
 		}
-		nodes := c.record.nodes(f)
+		nodes := module.AsSlice[uint32](c.section(valueSection(f)))
 		for i, v := range vectors[:len(nodes)] {
 			if i < len(had) && bytes.Equal(set.Graph.Vector(had[i]).Data, v.Data) {
 				nodes[i] = had[i]
@@ -109,139 +111,129 @@ func (x *Index) addVectors(c *change) {
 	}
 }
 
-func (x *Index) apply(c *change) {
-	old, hash := x.findDoc(c.key), ds.Hash(c.key)
+func (b *Batch) apply(c *change) {
+	x := b.x
+	old, hash, id := x.findDoc(c.key), ds.Hash(c.key), uint32(0)
+	if old != 0 {
+		x.count(x.docs.At(old), -1)
+	}
 	if c.put {
-		x.resolveTerms(c)
+		x.count(&c.doc, 1)
+		r := b.encode(c)
 		if old != 0 && len(x.paused) == 0 {
-			if d := x.docs.At(old); bytes.Equal(x.record(d), c.record) { // no indexed value has changed
+			if d := x.docs.At(old); bytes.Equal(x.record(d), r) { // no indexed value has changed
 				d.expireAtMs, d.score, d.slot = c.doc.expireAtMs, c.doc.score, c.doc.slot
 				return
 			}
 		}
-		x.byKey.Add(&x.arena, hash, x.add(c, old))
+		id = x.add(c, r)
+		x.byKey.Add(&x.arena, hash, id)
 	}
 	if old == 0 {
 		return
 	}
-	d := x.docs.At(old)
-	x.byKey.Remove(&x.arena, hash, old)
-	x.live, x.length = x.live-1, x.length-int64(d.length)
-	if len(x.paused) == 0 && len(x.removed) == 0 {
+	if x.byKey.Remove(&x.arena, hash, old); len(x.paused) == 0 && len(x.removed) == 0 {
 		x.erase(old)
-		return
-	}
-	d.removed, x.removed = x.version, append(x.removed, old)
-	for _, id := range x.termsOf(d) {
-		x.terms.At(id).removed++
+	} else {
+		x.keep(old, id)
 	}
 }
 
-// resolveTerms finds or creates the terms of a change, and puts their numbers into its record.
-func (x *Index) resolveTerms(c *change) {
+// encode finds or creates the terms of a change, and returns its record.
+func (b *Batch) encode(c *change) record {
+	x := b.x
 	for i := range c.terms {
 		t := &c.terms[i]
-		if t.id = x.findTerm(c.name(t), t.hash); t.id == 0 {
-			t.id = x.addTerm(c.name(t), t.hash)
+		name := c.name(t)
+		if t.id = x.terms.Find(name, t.hash); t.id != 0 {
+			continue
+		}
+		if t.id = x.terms.Add(name, t.hash, spaceOf(name) != stemSpace); spaceOf(name) == wordSpace {
+			x.words++
 		}
 	}
-	x.eachTokens(c.record, func(tokens []token) {
-		for i, t := range tokens {
-			if t != valueBreak {
-				tokens[i] = token(c.terms[t.term()-1].id<<1) | t&1
-			}
+	b.record = b.record[:0]
+	for i := range c.ends {
+		section := c.section(i)
+		if x.hasTokens(i) {
+			b.tokens = x.appendTokens(b.tokens[:0], c, module.AsSlice[draftToken](section))
+			section = b.tokens
 		}
-	})
+		b.record = append(binary.AppendUvarint(b.record, uint64(len(section))), section...)
+	}
+	return b.record
 }
 
-func (x *Index) eachTokens(r record, visit func([]token)) {
-	visit(r.missing())
+func (x *Index) add(c *change, r record) uint32 {
+	a, d := &x.arena, c.doc
+	d.record, d.size, d.added = a.Store(r), uint32(len(r)), x.version
+	id := x.docs.Add(a, d)
+	for _, t := range c.terms {
+		x.terms.Insert(t.id, lexicon.Posting{Doc: id, Freq: max(t.freq, 1), Fields: t.fields})
+	}
+	x.postings += len(c.terms)
 	for i := range x.fields {
-		if t := x.fields[i].Type; t == schema.Text || t == schema.Tag {
-			visit(r.tokens(i))
-		}
-	}
-}
-
-// termsOf returns the distinct terms of a document. The result is valid until the next call.
-func (x *Index) termsOf(d *document) []uint32 {
-	ids := x.scratch[:0]
-	x.eachTokens(x.record(d), func(tokens []token) {
-		for _, t := range tokens {
-			if t != valueBreak {
-				ids = append(ids, t.term())
+		f := &x.fields[i]
+		f.eachNumber(r, i, id, func(n number) { f.numbers.Insert(a, n, n.follows) })
+		if f.vectors != nil {
+			for _, node := range r.nodes(i) {
+				f.vectors.SetOwner(node, id)
 			}
 		}
-	})
-	if cap(ids) <= 1<<14 {
-		x.scratch = ids
+	}
+	return id
+}
+
+// termsOf returns the distinct terms of a document, in the empty slice ids if they fit.
+func (x *Index) termsOf(d *document, ids []uint32) []uint32 {
+	for section, r := 0, x.record(d); len(r) > 0; section++ {
+		var tokens []byte
+		if tokens, r = r.cut(); !x.hasTokens(section) {
+			continue
+		}
+		for i := 0; i < len(tokens); {
+			var term, stem uint32
+			if term, stem, i = x.readToken(tokens, i, true); stem != 0 {
+				ids = append(ids, term, stem)
+			} else if term != 0 {
+				ids = append(ids, term)
+			}
+		}
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
 
-func (x *Index) addTerm(name []byte, hash uint64) uint32 {
-	a := &x.arena
-	id := x.terms.Add(a, term{name: a.Store(name), nameLen: uint32(len(name))})
-	x.byName.Add(a, hash, id)
-	if spaceOf(name) != stemSpace {
-		x.termOrder.Insert(a, orderedTerm{head(name), id}, x.termsBefore(name))
+// keep removes a document from this version on, but leaves it to the paused queries.
+func (x *Index) keep(id, successor uint32) {
+	if x.removals == nil {
+		x.removals, x.older, x.removedWith = map[*document]removal{}, map[uint32]uint32{}, map[uint32]int{}
 	}
-	if spaceOf(name) == wordSpace {
-		x.words++
+	d := x.docs.At(id)
+	d.added |= removedFlag
+	x.removed, x.removals[d], x.older[successor] = append(x.removed, id), removal{x.version, successor}, id
+	for _, term := range x.termsOf(d, make([]uint32, 0, 128)) {
+		x.removedWith[term]++
 	}
-	return id
-}
-
-func (x *Index) removeTerm(id uint32) {
-	a, name := &x.arena, x.name(id)
-	x.byName.Remove(a, ds.Hash(name), id)
-	if spaceOf(name) != stemSpace {
-		x.termOrder.Remove(a, x.termsBefore(name))
-	}
-	if spaceOf(name) == wordSpace {
-		x.words--
-	}
-	a.Free(x.terms.At(id).name)
-	x.terms.Remove(a, id)
-}
-
-func postingsBefore(doc uint32) func(posting) bool {
-	return func(p posting) bool { return p.doc < doc }
-}
-
-func (x *Index) add(c *change, older uint32) uint32 {
-	a, d := &x.arena, c.doc
-	d.record, d.added, d.removed, d.older = a.Store(c.record), x.version, never, older
-	id := x.docs.Add(a, d)
-	for _, t := range c.terms {
-		x.terms.At(t.id).postings.Insert(a, posting{id, t.freq, t.fields}, postingsBefore(id))
-	}
-	for i := range x.fields {
-		f := &x.fields[i]
-		f.eachNumber(c.record, i, id, func(n number) { f.numbers.Insert(a, n, n.follows) })
-		if f.vectors != nil {
-			for _, node := range c.record.nodes(i) {
-				f.vectors.SetOwner(node, id)
-			}
-		}
-	}
-	x.live, x.length, x.postings = x.live+1, x.length+int64(d.length), x.postings+len(c.terms)
-	return id
 }
 
 // erase frees a document that no query can see. The versions of a key must be erased in order, because a
 // vector that they share goes with the last.
 func (x *Index) erase(id uint32) {
 	a, d := &x.arena, x.docs.At(id)
-	for _, termID := range x.termsOf(d) {
-		t := x.terms.At(termID)
-		if x.postings--; d.removed != never {
-			t.removed--
+	for _, term := range x.termsOf(d, make([]uint32, 0, 128)) {
+		if x.postings--; d.added&removedFlag != 0 {
+			if x.removedWith[term]--; x.removedWith[term] == 0 {
+				delete(x.removedWith, term)
+			}
 		}
-		if t.postings.Remove(a, postingsBefore(id)); t.postings.Len() == 0 {
-			x.removeTerm(termID)
+		if x.terms.Delete(term, id); x.terms.Docs(term) > 0 {
+			continue
 		}
+		if spaceOf(x.terms.Name(term)) == wordSpace {
+			x.words--
+		}
+		x.terms.Remove(term)
 	}
 	for i := range x.fields {
 		f := &x.fields[i]
@@ -255,6 +247,8 @@ func (x *Index) erase(id uint32) {
 			}
 		}
 	}
+	delete(x.older, x.removals[d].successor)
+	delete(x.removals, d)
 	a.Free(d.record)
 	x.docs.Remove(a, id)
 }
@@ -269,9 +263,12 @@ func (x *Index) eraseRemoved(n int) bool {
 	for r := range x.paused {
 		oldest = min(oldest, r.version)
 	}
-	for ; n > 0 && len(x.removed) > 0 && x.docs.At(x.removed[0]).removed <= oldest; n-- {
+	for ; n > 0 && len(x.removed) > 0 && x.removals[x.docs.At(x.removed[0])].version <= oldest; n-- {
 		x.erase(x.removed[0])
 		x.removed = x.removed[1:]
+	}
+	if len(x.removed) == 0 {
+		x.removed, x.removals, x.older, x.removedWith = nil, nil, nil, nil
 	}
 	return n == 0
 }

@@ -2,7 +2,7 @@
 // It knows nothing of the keyspace, of commands or of the cluster. All methods of Index may be called
 // from any goroutine.
 //
-// Read index.go (the data), batch.go (analysis), commit.go (changes), reader.go (snapshots), search.go,
+// Read index.go and record.go (the data), batch.go (analysis), commit.go (changes), reader.go (snapshots), search.go,
 // then the clauses in match.go, terms.go, proximity.go, numbers.go and vectors.go, and score.go.
 //
 // # Design
@@ -13,8 +13,8 @@
 // record also answers what the inverted structures leave open, such as the positions of words.
 //
 // A query holds a read lock, but releases it within some microseconds of work when a writer waits. It
-// still sees the index as it was when it began: records never change, each document carries the versions
-// of the index in which it was added and removed, and removed documents are kept for as long as a query
+// still sees the index as it was when it began: records never change, the index knows the versions
+// in which each document was added and removed, and removed documents are kept for as long as a query
 // that has paused can see them.
 package index
 
@@ -22,18 +22,17 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"math"
 	"sync"
 	"sync/atomic"
 
 	"github.com/skeindb/skein/internal/data/ds"
 	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/search/lexicon"
 	"github.com/skeindb/skein/internal/search/offheap"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
 	"github.com/skeindb/skein/internal/search/text"
 	"github.com/skeindb/skein/internal/search/vector"
-	"github.com/skeindb/skein/internal/types/module"
 )
 
 // The errors of queries and commits.
@@ -55,19 +54,22 @@ type Index struct {
 	mu      sync.RWMutex
 	waiting atomic.Bool // a writer waits for mu
 
-	arena     offheap.Arena
-	closed    bool
-	version   uint64
-	docs      offheap.Slab[document]
-	byKey     offheap.Lookup
-	terms     offheap.Slab[term]
-	byName    offheap.Lookup
-	termOrder offheap.Sorted[orderedTerm] // words and tags
-	removed   []uint32                    // documents kept for paused queries, oldest first
-	scratch   []uint32
+	arena   offheap.Arena
+	closed  bool
+	version uint64
+	docs    offheap.Slab[document]
+	byKey   offheap.Lookup
+	terms   lexicon.Lexicon
+	slots   offheap.Sorted[slotTotal]
 
-	live, words, postings int
-	length                int64 // of all live documents
+	// The documents that are kept for paused queries.
+	removed     []uint32 // oldest first
+	removals    map[*document]removal
+	older       map[uint32]uint32 // by their successors
+	removedWith map[uint32]int    // how many of them have a term
+
+	live, expiring, words, postings int
+	length                          int64 // of all live documents
 
 	pausedMu sync.Mutex
 	paused   map[*reader]struct{} // running queries that have paused at least once
@@ -75,7 +77,7 @@ type Index struct {
 
 type field struct {
 	*schema.Field
-	bit     uint16                 // TEXT: in posting.fields
+	bit     uint16                 // TEXT: in Posting.Fields
 	numbers offheap.Sorted[number] // NUMERIC and GEO
 	vectors *vector.Set
 }
@@ -83,63 +85,26 @@ type field struct {
 // sharedBit stands for all TEXT fields after the 15th. The record tells them apart.
 const sharedBit = 1 << 15
 
-// A document is visible in the versions from added up to, but not including, removed.
 type document struct {
-	record         mem.Ref
-	added, removed uint64
-	expireAtMs     int64
-	keyHead        uint64 // see head; taken after the common prefix of the index
-	score          float32
-	length         uint32 // words, each counted by the weight of its field
-	size, keyLen   uint32
-	older          uint32 // the document that this one replaced; valid while a query can see that one
-	maxFreq, slot  uint16
+	record        mem.Ref
+	added         uint64 // the first version that has it, and removedFlag; 0 if the entry is unused
+	expireAtMs    int64
+	keyHead       uint64 // lexicon.Head of the key, after the prefix that all keys share
+	score         float32
+	length        uint32 // words, each counted by the weight of its field
+	size          uint32 // of the record
+	maxFreq, slot uint16
 }
 
-const never = math.MaxUint64
+const removedFlag = 1 << 63
 
-// A record has the values of a document, in sections:
-//
-//	| offsets of the sections and of the key, u32 each | sections | key |
-//
-// Section 0 has the tokens that mark missing fields. Each field has two sections. The first has its values:
-// tokens for TEXT and TAG, a float64 each for NUMERIC, two for GEO, and numbers of graph nodes for VECTOR.
-// The second is empty, or has the text to sort by after a byte 1.
-type record []byte
-
-func (r record) section(i int) []byte {
-	return r[binary.LittleEndian.Uint32(r[4*i:]):binary.LittleEndian.Uint32(r[4*i+4:])]
+// A removal is a document that is kept for paused queries.
+type removal struct {
+	version   uint64 // the first without it
+	successor uint32 // the document that has replaced it, or 0
 }
 
-func (r record) missing() []token            { return module.AsSlice[token](r.section(0)) }
-func (r record) tokens(field int) []token    { return module.AsSlice[token](r.section(2*field + 1)) }
-func (r record) numbers(field int) []float64 { return module.AsSlice[float64](r.section(2*field + 1)) }
-func (r record) nodes(field int) []uint32    { return module.AsSlice[uint32](r.section(2*field + 1)) }
-func (r record) sortText(field int) []byte   { return r.section(2*field + 2) }
-
-// A token is the number of a term, shifted left by one. The low bit marks the stem of the previous word.
-type token uint32
-
-// valueBreak lies between the values of a field that has several.
-const valueBreak token = 0
-
-func (t token) term() uint32 { return uint32(t >> 1) }
-func (t token) isStem() bool { return t&1 != 0 }
-
-// A term is a word, a stem or a tag, with the documents that have it. Its name begins with its namespace.
-type term struct {
-	postings offheap.Sorted[posting]
-	name     mem.Ref
-	nameLen  uint32
-	removed  uint32 // postings of documents in Index.removed
-}
-
-type posting struct {
-	doc          uint32
-	freq, fields uint16
-}
-
-// Namespaces of terms. They take two bytes.
+// A term is a word, a stem or a tag. Its name begins with two bytes for its namespace.
 const (
 	wordSpace = iota
 	stemSpace
@@ -155,24 +120,13 @@ func termName(dst []byte, space int, s string) []byte {
 
 func spaceOf(name []byte) int { return int(binary.BigEndian.Uint16(name)) }
 
-type orderedTerm struct {
-	head uint64
-	id   uint32
-}
-
-// head returns the first 8 bytes of s as a number. Strings with different heads are ordered like their heads.
-func head(s []byte) uint64 {
-	var b [8]byte
-	copy(b[:], s)
-	return binary.BigEndian.Uint64(b[:])
-}
-
 // New returns an empty index whose memory comes from h.
 func New(def *schema.Index, h *mem.Heap) *Index {
 	x := &Index{def: def, arena: offheap.Arena{Heap: h}, stopWords: map[string]bool{}, paused: map[*reader]struct{}{}}
 	for _, w := range text.StopWords(def) {
 		x.stopWords[w], x.longestStopWord = true, max(x.longestStopWord, len(w))
 	}
+	x.terms.Arena = &x.arena
 	bit := 1
 	for i := range def.Fields {
 		f := field{Field: &def.Fields[i]}
@@ -188,25 +142,10 @@ func New(def *schema.Index, h *mem.Heap) *Index {
 }
 
 func (x *Index) record(d *document) record { return x.arena.Heap.At(d.record, int(d.size)) }
-func (x *Index) key(d *document) []byte    { return x.record(d)[d.size-d.keyLen:] }
-
-func (x *Index) name(id uint32) []byte {
-	t := x.terms.At(id)
-	return x.arena.Heap.At(t.name, int(t.nameLen))
-}
+func (x *Index) key(d *document) []byte    { return x.record(d).section(keySection) }
 
 func (x *Index) findDoc(key []byte) uint32 {
 	return x.byKey.Find(&x.arena, ds.Hash(key), func(id uint32) bool { return bytes.Equal(x.key(x.docs.At(id)), key) })
-}
-
-func (x *Index) findTerm(name []byte, hash uint64) uint32 {
-	return x.byName.Find(&x.arena, hash, func(id uint32) bool { return bytes.Equal(x.name(id), name) })
-}
-
-// termsBefore returns the position of a name in termOrder.
-func (x *Index) termsBefore(name []byte) func(orderedTerm) bool {
-	h := head(name)
-	return func(t orderedTerm) bool { return t.head < h || t.head == h && bytes.Compare(x.name(t.id), name) < 0 }
 }
 
 // Has reports whether a key is in the index, even if it has expired.
@@ -251,10 +190,6 @@ func (x *Index) free() {
 	for id := x.docs.Last(); id > 0; id-- {
 		a.Free(x.docs.At(id).record)
 	}
-	for id := x.terms.Last(); id > 0; id-- {
-		a.Free(x.terms.At(id).name)
-		x.terms.At(id).postings.Free(a)
-	}
 	for i := range x.fields {
 		f := &x.fields[i]
 		if f.numbers.Free(a); f.vectors != nil {
@@ -263,9 +198,8 @@ func (x *Index) free() {
 	}
 	x.docs.Free(a)
 	x.byKey.Free(a)
-	x.terms.Free(a)
-	x.byName.Free(a)
-	x.termOrder.Free(a)
+	x.terms.Free()
+	x.slots.Free(a)
 	x.removed, x.live, x.words, x.postings, x.length = nil, 0, 0, 0, 0
 }
 

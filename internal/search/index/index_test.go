@@ -94,6 +94,35 @@ func TestText(t *testing.T) {
 	}
 }
 
+// The word has the stem "canta" in English and "cant" in Spanish.
+func TestOneWordWithTwoStems(t *testing.T) {
+	x := newIndex(t, "a TEXT")
+	spanish := newDoc("es", "cantas x")
+	spanish.Language = "spanish"
+	put(x, newDoc("en", "cantas x"), spanish)
+	for q, want := range map[string]string{"(canta x)=>{$slop:0}": "[en]", "(cant x)=>{$slop:0}": "[es]", "(x cant)=>{$inorder:true}": "[]", `"cantas x"`: "[en es]"} {
+		if got := fmt.Sprint(keys(search(x, request(x, q)))); got != want {
+			t.Errorf("%s finds %s, want %s", q, got, want)
+		}
+	}
+	if remove(x, "es"); x.Info().Records != 3 {
+		t.Errorf("%+v, want the postings of two words and a stem", x.Info())
+	}
+}
+
+func TestHiddenSlotsDoNotCount(t *testing.T) {
+	x, hidden := newIndex(t, "a TEXT"), newDoc("3", "cat cat owl")
+	put(x, newDoc("1", "cat"), newDoc("2", "dog"))
+	r, count := request(x, "cat"), request(x, "*")
+	want := search(x, r).MaxScore
+	hidden.Slot, r.Slot = 7, func(slot int) bool { return slot != 7 }
+	count.Slot, count.Limit = r.Slot, 0
+	put(x, hidden)
+	if got, n := search(x, r).MaxScore, search(x, count).Total; got != want || n != 2 {
+		t.Errorf("score %v of %d documents, want %v of 2", got, n, want)
+	}
+}
+
 func TestFieldsThatShareABit(t *testing.T) {
 	fields, values := "", []string{}
 	for i := range 20 {

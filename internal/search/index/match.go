@@ -6,6 +6,8 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/search/lexicon"
 	"github.com/skeindb/skein/internal/search/query"
 )
 
@@ -20,7 +22,7 @@ type matcher interface {
 	match(id uint32, d *document) (score float64, ok bool)
 }
 
-const noDoc = math.MaxUint32
+const noDoc = lexicon.End
 
 // compile returns the matcher for n, with its scores multiplied by weight.
 func (r *reader) compile(n *query.Node, weight float64) matcher {
@@ -50,7 +52,8 @@ func (r *reader) compile(n *query.Node, weight float64) matcher {
 		}
 		byCost := slices.Clone(children)
 		slices.SortStableFunc(byCost, func(a, b matcher) int { return cmp.Compare(a.estimate(), b.estimate()) })
-		return &intersection{r: r, node: n, children: children, byCost: byCost}
+		others := slices.DeleteFunc(byCost[1:], func(c matcher) bool { return !eachTerm(c, func(*termMatcher) {}) })
+		return &intersection{r: r, node: n, children: children, leaders: byCost[:1+len(others)], from: noDoc}
 	}
 	return r.compileTerms(n, weight)
 }
@@ -87,17 +90,38 @@ func (m *optional) match(id uint32, d *document) (float64, bool) {
 }
 
 type intersection struct {
-	r                *reader
-	node             *query.Node
-	children, byCost []matcher
+	r           *reader
+	node        *query.Node
+	children    []matcher
+	leaders     []matcher // the most selective child, and the others that can skip ahead cheaply
+	from, found uint32    // the last call of next, which a union repeats
 	proximity
 }
 
-func (m *intersection) estimate() int           { return m.byCost[0].estimate() }
-func (m *intersection) next(from uint32) uint32 { return m.byCost[0].next(from) }
+func (m *intersection) estimate() int { return m.leaders[0].estimate() }
+
+func (m *intersection) next(from uint32) uint32 {
+	if m.from <= from && from <= m.found {
+		return m.found
+	}
+	m.from = from
+	for i := 0; i < len(m.leaders) && from != noDoc; {
+		id := m.leaders[i].next(from)
+		if i++; id != from && i > 1 {
+			i = 0
+			m.r.spend(m.r.clauses)
+		}
+		from = id
+	}
+	m.found = from
+	return from
+}
 
 // Scores are added in the order of the query, because rounding must not depend on a shard's estimates.
 func (m *intersection) match(id uint32, d *document) (sum float64, ok bool) {
+	if m.from <= id && id < m.found {
+		return 0, false
+	}
 	for _, c := range m.children {
 		score, ok := c.match(id, d)
 		if !ok {
@@ -114,23 +138,42 @@ type union struct {
 	best     bool // the score is the highest, not the sum
 }
 
-// manyTerms is the size of a union of terms from which it pays to look at a document's tokens instead.
-const manyTerms = 12
+// manyTerms is the size of a union of terms from which a heap pays.
+const manyTerms = 4
 
 func (r *reader) anyOf(children []matcher) matcher {
 	if len(children) == 1 {
 		return children[0]
 	}
-	u, onlyTerms := &union{children: children, best: r.scorer == DisMax}, true
+	u, terms := &union{children: children, best: r.scorer == DisMax}, make([]*termMatcher, 0, len(children))
 	for _, c := range children {
-		_, isTerm := c.(*termMatcher)
-		u.size, onlyTerms = u.size+c.estimate(), onlyTerms && isTerm
+		u.size += c.estimate()
+		if t, ok := c.(*termMatcher); ok {
+			terms = append(terms, t)
+		}
 	}
-	if onlyTerms && len(children) >= manyTerms {
-		return r.newTermUnion(u)
+	if len(terms) < max(len(children), manyTerms) {
+		return u
 	}
-	return u
+	r.clauses -= len(terms) - manyTerms
+	return &termUnion{union: u, terms: terms, from: noDoc}
 }
+
+// eachTerm visits the terms of a term or a union, and reports whether it consists of nothing else.
+func eachTerm(m matcher, visit func(*termMatcher)) (onlyTerms bool) {
+	switch m := m.(type) {
+	case *termMatcher:
+		visit(m)
+		return true
+	case *termUnion:
+		return eachTerm(m.union, visit)
+	case *union:
+		return !slices.ContainsFunc(m.children, func(c matcher) bool { return !eachTerm(c, visit) })
+	}
+	return false
+}
+
+func prefetchAll(m matcher) { eachTerm(m, func(t *termMatcher) { t.prefetch = true }) }
 
 func (m *union) estimate() int { return m.size }
 
@@ -184,7 +227,11 @@ func (s *docSet) add(r *reader, id uint32) {
 
 func (s *docSet) finish(r *reader) {
 	slices.Sort(s.list)
-	s.ready = true
+	s.ready, r.lines = true, r.lines[:0]
+	for _, id := range s.list[:min(len(s.list), 64)] {
+		r.lines = r.docs.AppendLines(r.lines, id)
+	}
+	mem.Prefetch(r.lines)
 	r.hold(4*len(s.list) + 8*len(s.bitmap))
 }
 
@@ -200,4 +247,11 @@ func (s *docSet) next(from uint32) uint32 {
 		return s.list[i]
 	}
 	return noDoc
+}
+
+func (s *docSet) has(id uint32) bool {
+	if s.bitmap != nil {
+		return s.bitmap[id/64]&(1<<(id%64)) != 0
+	}
+	return s.next(id) == id
 }

@@ -105,8 +105,8 @@ func (m *numberMatcher) collect(low, high float64) {
 
 func (m *numberMatcher) match(id uint32, d *document) (float64, bool) {
 	n := m.node
-	if set := m.candidates.bitmap; set != nil && n.Kind == query.Range {
-		return 0, set[id/64]&(1<<(id%64)) != 0
+	if m.candidates.ready && n.Kind == query.Range {
+		return 0, m.candidates.has(id)
 	}
 	values := m.r.record(d).numbers(n.Field)
 	m.r.work += 2 * len(values)

@@ -21,24 +21,23 @@ func (m *termMatcher) positions(dst []int, _ uint32, d *document) []int {
 	if !m.node.IsWord() {
 		return dst
 	}
-	record, at := m.r.record(d), 0
-	for i := range m.r.fields {
-		if m.r.fields[i].Type != schema.Text {
+	at := 0
+	for section, r := 0, m.r.record(d); len(r) > 0; section++ {
+		var tokens []byte
+		field := section/2 - 1
+		if tokens, r = r.cut(); field < 0 || section != valueSection(field) || m.r.fields[field].Type != schema.Text {
 			continue
 		}
-		covered := m.node.Covers(i)
-		for _, t := range record.tokens(i) {
-			if t == valueBreak {
-				at += valueGap - 1
-			} else if !t.isStem() {
-				at++
-			}
-			if t.term() == m.id && covered {
+		for i, covered := 0, m.node.Covers(field); i < len(tokens); at++ {
+			var word, stem uint32
+			if word, stem, i = m.r.readToken(tokens, i, m.isStem); word == 0 {
+				at += valueGap - 2
+			} else if covered && (word == m.id || stem == m.id) {
 				dst = append(dst, at)
 			}
 		}
 	}
-	m.r.spend(len(record) / 32)
+	m.r.spend(int(d.size / 4))
 	return dst
 }
 

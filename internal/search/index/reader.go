@@ -32,8 +32,10 @@ type reader struct {
 	err     error
 
 	scoring
-	clauses int              // what testing a document costs
-	ranges  []*vectorMatcher // that yield a distance
+	lines     []uintptr        // a buffer for mem.Prefetch
+	hidesDocs bool             // there are documents outside the scope's slots
+	clauses   int              // what testing a document costs
+	ranges    []*vectorMatcher // that yield a distance
 }
 
 // A unit of work is about that of testing a document against one clause, some 10 ns.
@@ -107,9 +109,14 @@ func (r *reader) hold(bytes int) {
 	}
 }
 
-// exists reports whether a document is part of the snapshot.
-func (r *reader) exists(d *document) bool {
-	return d.added <= r.version && r.version < d.removed && r.NowMs <= d.expireAtMs
+// exists reports whether a document is part of the snapshot and has not expired.
+func (r *reader) exists(d *document) bool { return r.NowMs <= d.expireAtMs && r.inSnapshot(d) }
+
+func (r *reader) inSnapshot(d *document) bool {
+	if d.added&removedFlag == 0 {
+		return d.added != 0 && d.added <= r.version
+	}
+	return d.added&^removedFlag <= r.version && r.version < r.removals[d].version
 }
 
 // allowed reports whether the scope selects a document that exists.
@@ -119,6 +126,7 @@ func (r *reader) allowed(d *document) bool {
 
 // each visits the visible documents that match, in the order of their numbers, until visit returns false.
 func (r *reader) each(m matcher, visit func(id uint32, d *document, score float64) bool) {
+	prefetchAll(m)
 	for id := m.next(1); id <= r.lastDoc; id = m.next(id + 1) {
 		if d := r.docs.At(id); r.exists(d) {
 			if score, ok := m.match(id, d); ok && r.allowed(d) && !visit(id, d, score) {

@@ -55,13 +55,17 @@ func (s *Stats) Add(o *Stats) {
 	}
 }
 
-// Stats returns the statistics for a request. They cover all documents of the index, also those out of scope.
+// Stats returns the statistics for a request. They cover all documents in the scope's slots.
 func (x *Index) Stats(req *Request) (*Stats, error) {
 	s := &Stats{Terms: map[string]int64{}}
 	return s, x.read(req.Scope, func(r *reader) {
-		s.Docs, s.Length = int64(r.live), r.length
+		totals := r.totals()
+		s.Add(&totals)
 		for _, n := range req.Query.Words() {
-			r.eachTerm(n, func(id uint32) { s.Terms[string(r.name(id))] = int64(r.docsWith(id)) })
+			for _, id := range r.expand(n, nil) {
+				name := string(r.terms.Name(id))
+				s.Terms[name] = r.docsInSlotsWith(id)
+			}
 			r.spend(16)
 		}
 	})
@@ -74,17 +78,19 @@ type scoring struct {
 }
 
 func (r *reader) beginScoring(req *Request) {
-	if r.scorer, r.stats = req.Scorer, (Stats{Docs: int64(r.live), Length: r.length}); req.Stats != nil {
+	if r.scorer = req.Scorer; req.Stats != nil {
 		r.stats = *req.Stats
+	} else if r.scorer != NoScore && req.Query.HasTerms() {
+		r.stats = r.totals()
 	}
 	r.meanLength = float64(max(r.stats.Length, 1)) / float64(max(r.stats.Docs, 1))
 }
 
-// idf returns the inverse document frequency of a term.
+// idf returns the inverse document frequency of a term. It may pause.
 func (r *reader) idf(id uint32) float64 {
-	count, ok := r.stats.Terms[string(r.name(id))]
+	count, ok := r.stats.Terms[string(r.terms.Name(id))]
 	if !ok {
-		count = int64(r.docsWith(id))
+		count = r.docsInSlotsWith(id)
 	}
 	n, all := float64(max(count, 1)), float64(max(r.stats.Docs, count, 1))
 	switch r.scorer {

@@ -39,9 +39,14 @@ func (x *Index) Search(req *Request) (res Result, err error) {
 func (r *reader) search(req *Request) (res Result) {
 	q, by := req.Query, req.Order.By
 	res.Version = r.version
+	if req.Limit == 0 && by == "" && q.Root.Kind == query.Everything && q.KNN == nil && r.Key == nil && r.expiring == 0 {
+		res.Total = int(r.totals().Docs)
+		return res
+	}
 	r.beginScoring(req)
 	root := r.compile(q.Root, 1)
 	best := ranking{r: r, limit: req.Limit, desc: by != "" && req.Order.Desc}
+	best.all = make([]candidate, 0, min(uint(req.Limit), 16))
 	field := r.def.Field(by)
 	switch {
 	case field < 0 && by != "" && !slices.Contains(q.Distances, by):
@@ -73,7 +78,9 @@ func (r *reader) search(req *Request) (res Result) {
 			default:
 				c.rank = r.rangeDistance(d, by)
 			}
-			best.offer(c)
+			if !best.excludes(c.rank) {
+				best.offer(c)
+			}
 			return true
 		})
 	}
@@ -160,6 +167,11 @@ func (k *ranking) before(a, b *candidate) bool {
 		return a.doc.keyHead < b.doc.keyHead != k.desc
 	}
 	return bytes.Compare(k.r.key(a.doc), k.r.key(b.doc)) < 0 != k.desc
+}
+
+// excludes is a quick test that spares most calls of offer.
+func (k *ranking) excludes(rank float64) bool {
+	return len(k.all) == k.limit && (!k.desc && rank > k.all[0].rank || k.desc && rank < k.all[0].rank)
 }
 
 func (k *ranking) offer(c candidate) {

@@ -6,27 +6,29 @@ import (
 	"slices"
 
 	"github.com/skeindb/skein/internal/data/ds"
+	"github.com/skeindb/skein/internal/data/mem"
+	"github.com/skeindb/skein/internal/search/lexicon"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
 )
 
-// eachTerm visits the terms that a clause stands for. visit must not pause. If a term is removed later and
+// expand appends the terms that a clause stands for. If a term is removed later and
 // its number used again, it then has only documents that the query cannot see.
-func (r *reader) eachTerm(n *query.Node, visit func(id uint32)) {
+func (r *reader) expand(n *query.Node, terms []uint32) []uint32 {
 	space := wordSpace
 	if n.Field != query.AnyText {
 		space = tagSpace + n.Field
 	}
 	find := func(space int, s string) {
 		name := termName(make([]byte, 0, 64), space, s)
-		if id := r.findTerm(name, ds.Hash(name)); id != 0 {
-			visit(id)
+		if id := r.terms.Find(name, ds.Hash(name)); id != 0 {
+			terms = append(terms, id)
 		}
 	}
 	switch n.Kind {
 	case query.Missing:
 		find(missingSpace, r.fields[n.Field].Name)
-		return
+		return terms
 	case query.Term:
 		if find(space, n.Text); n.Stem != "" {
 			find(stemSpace, n.Stem)
@@ -34,62 +36,68 @@ func (r *reader) eachTerm(n *query.Node, visit func(id uint32)) {
 		for _, v := range n.Variants {
 			find(space, v)
 		}
-		return
+		return terms
 	case query.Prefix, query.Suffix, query.Infix:
 		if len(n.Text) < cmp.Or(r.MinPrefix, 2) {
-			return
+			return terms
 		}
 	}
 	prefix, test := n.Pattern()
 	found, limit := 0, cmp.Or(r.MaxExpansions, 200)
-	r.walkTerms(termName(nil, space, prefix), func(id uint32, s []byte) int {
-		ok, hopeless := test(s)
-		if ok && (len(s) > 0 || n.Kind != query.Fuzzy) {
-			if r.docsWith(id) > 0 {
+	r.walkTerms(termName(nil, space, prefix), func(e *lexicon.Entry) int {
+		// The head often settles the matter, which saves fetching the name.
+		if start := bytes.TrimRight(e.Head[spaceBytes:], "\x00"); n.Kind == query.Fuzzy {
+			if _, hopeless := test(start); hopeless > 0 {
+				return hopeless
+			}
+		}
+		s := r.terms.Name(e.ID)[spaceBytes:]
+		r.work += len(s) / 4
+		if ok, _ := test(s); ok && (len(s) > 0 || n.Kind != query.Fuzzy) {
+			if terms = append(terms, e.ID); r.docsWith(e.ID) > 0 {
 				found++
 			}
-			if found > limit {
-				query.Fail("Max prefix expansions limit was reached: `%.64s` matches more than %d terms (search-max-prefix-expansions)", n.Text, limit)
-			}
-			visit(id)
 		}
-		return hopeless
+		if found > limit {
+			query.Fail("Max prefix expansions limit was reached: `%.64s` matches more than %d terms (search-max-prefix-expansions)", n.Text, limit)
+		}
+		return 0
 	})
-}
-
-func (r *reader) docsWith(id uint32) int {
-	t := r.terms.At(id)
-	return t.postings.Len() - int(t.removed)
+	return terms
 }
 
 // walkTerms visits the terms whose names have a prefix, in order. If visit returns n > 0, the terms that
-// share the first n bytes of s are skipped; those bytes end in a valid character. visit must not pause.
-func (r *reader) walkTerms(prefix []byte, visit func(id uint32, s []byte) (n int)) {
+// share the first n bytes of the head after the namespace are skipped. visit must not pause.
+func (r *reader) walkTerms(prefix []byte, visit func(*lexicon.Entry) (n int)) {
 	from := slices.Clone(prefix)
-	for {
-		run := r.termOrder.From(&r.arena, r.termsBefore(from))
-		if len(run) == 0 {
+	for run := r.terms.From(from); len(run) > 0; {
+		e := &run[0]
+		if !bytes.HasPrefix(e.Head[:], prefix) && (len(prefix) <= len(e.Head) || !bytes.HasPrefix(r.terms.Name(e.ID), prefix)) {
 			return
 		}
-		for len(run) > 0 && r.work < workBetweenChecks {
-			name := r.name(run[0].id)
-			if !bytes.HasPrefix(name, prefix) {
-				return
-			}
-			r.work += 4 + len(name)/4
-			n := visit(run[0].id, name[spaceBytes:])
-			if run = run[1:]; n == 0 {
-				from = append(append(from[:0], name...), 0)
-				continue
-			}
-			from = append(from[:0], name[:spaceBytes+n]...)
-			from[len(from)-1]++
-			for h := head(from); len(run) > 0 && run[0].head < h; {
-				run = run[1:]
-			}
+		n := visit(e)
+		if run = run[1:]; n > 0 {
+			from = append(from[:0], e.Head[:spaceBytes+n]...)
+			from[len(from)-1]++ // it ends a valid character, so it is not 0xff
+			run = skipHeads(run, lexicon.Head(from))
 		}
-		r.spend(8)
+		if r.work += 4; len(run) == 0 || r.work >= workBetweenChecks {
+			if n == 0 {
+				from = append(append(from[:0], r.terms.Name(e.ID)...), 0)
+			}
+			r.spend(8)
+			run = r.terms.From(from)
+		}
 	}
+}
+
+func skipHeads(run []lexicon.Entry, below uint64) []lexicon.Entry {
+	for _, step := range [...]int{len(run), 16, 1} {
+		for len(run) >= max(step, 1) && lexicon.Head(run[step-1].Head[:]) < below {
+			run = run[step:]
+		}
+	}
+	return run
 }
 
 func (r *reader) compileTerms(n *query.Node, weight float64) matcher {
@@ -99,124 +107,154 @@ func (r *reader) compileTerms(n *query.Node, weight float64) matcher {
 			fields |= r.fields[i].bit
 		}
 	}
-	var terms []matcher
-	r.eachTerm(n, func(id uint32) {
-		m := &termMatcher{r: r, node: n, id: id, term: r.terms.At(id), fields: fields, weight: weight, from: noDoc}
+	ids := r.expand(n, make([]uint32, 0, 4))
+	r.hold(256 * len(ids))
+	r.clauses += len(ids)
+	matchers, children := make([]termMatcher, len(ids)), make([]matcher, len(ids))
+	for i, id := range ids {
+		m, name := &matchers[i], r.terms.Name(id)
+		*m = termMatcher{r: r, node: n, id: id, fields: fields, weight: weight, from: noDoc, isStem: name != nil && spaceOf(name) == stemSpace}
 		if m.scored = n.IsWord() && r.scorer != NoScore; m.scored {
 			m.weight *= r.idf(id)
 		}
-		terms = append(terms, m)
-		r.hold(256)
-	})
-	r.clauses += len(terms)
-	return r.anyOf(terms)
+		children[i] = m
+	}
+	return r.anyOf(children)
 }
 
 // A termMatcher reads the postings of one term.
 type termMatcher struct {
-	r      *reader
-	node   *query.Node
-	term   *term
-	id     uint32
-	fields uint16 // if node.In is not nil
-	scored bool
-	weight float64
+	r              *reader
+	node           *query.Node
+	id             uint32
+	fields         uint16 // if node.In is not nil
+	scored, isStem bool
+	weight         float64
 
-	rest   []posting // begins with the first posting that is not before from; empty if there is none
-	from   uint32
-	pauses int // of the reader, when rest was read
+	cursor   lexicon.Cursor // at the first posting that is not before from
+	pauses   int            // of the reader, when the cursor was made
+	from     uint32
+	prefetch bool // all its documents will be looked at
 }
 
-func (m *termMatcher) estimate() int { return m.term.postings.Len() }
+func (m *termMatcher) estimate() int { return m.r.terms.Docs(m.id) }
 
 func (m *termMatcher) next(from uint32) uint32 {
-	rest := m.rest
-	switch {
-	case from < m.from || m.pauses != m.r.pauses || len(rest) > 0 && rest[len(rest)-1].doc < from:
-		rest, m.pauses = m.term.postings.From(&m.r.arena, postingsBefore(from)), m.r.pauses
-	case len(rest) > 0:
-		for len(rest) > 16 && rest[16].doc <= from {
-			rest = rest[16:]
-		}
-		for rest[0].doc < from {
-			rest = rest[1:]
-		}
+	if from < m.from || m.pauses != m.r.pauses || !m.cursor.Advance(from) {
+		m.seek(from)
 	}
-	if m.rest, m.from = rest, from; len(rest) == 0 {
-		return noDoc
+	m.from = from
+	return m.cursor.Doc
+}
+
+func (m *termMatcher) seek(from uint32) {
+	m.cursor, m.pauses = m.r.terms.Seek(m.id, from), m.r.pauses
+	if m.r.work += 16; !m.prefetch || m.estimate() > m.r.live/8 { // the processor follows a dense list by itself
+		return
 	}
-	return rest[0].doc
+	lines := m.r.lines[:0]
+	for c, more := m.cursor, true; more && c.Doc != noDoc; more = c.Advance(c.Doc + 1) {
+		lines = m.r.docs.AppendLines(lines, c.Doc)
+	}
+	mem.Prefetch(lines)
+	m.r.lines = lines
 }
 
 func (m *termMatcher) match(id uint32, d *document) (float64, bool) {
-	if m.next(id) != id {
-		return 0, false
+	if id != m.cursor.Doc {
+		if id < m.from && m.from != noDoc && m.node.Field != query.AnyText && m.node.Kind != query.Missing {
+			return m.weight, m.hasTag(d) // going back in the postings would take longer
+		}
+		if m.next(id) != id {
+			return 0, false
+		}
 	}
-	p := m.rest[0]
-	if in := p.fields & m.fields; m.node.In != nil && (in == 0 || in == sharedBit && len(m.positions(nil, id, d)) == 0) {
+	p := m.cursor.Posting
+	if in := p.Fields & m.fields; m.node.In != nil && (in == 0 || in == sharedBit && len(m.positions(nil, id, d)) == 0) {
 		return 0, false
 	}
 	if !m.scored {
 		return m.weight, true
 	}
-	return m.weight * m.r.termScore(float64(p.freq), d), true
+	return m.weight * m.r.termScore(float64(p.Freq), d), true
 }
 
-// A termUnion is a union of many terms. Its cost for a document does not grow with their number.
+func (m *termMatcher) hasTag(d *document) bool {
+	tokens, tag := m.r.record(d).values(m.node.Field), uint32(0)
+	for i := 0; i < len(tokens) && tag != m.id; m.r.work++ {
+		tag, _, i = m.r.readToken(tokens, i, false)
+	}
+	return tag == m.id
+}
+
+// A termUnion merges the postings of terms with a heap.
 type termUnion struct {
 	*union
-	r          *reader
-	filter     [64]uint64       // a bit for each term, by the low bits of its number
-	byTerm     map[uint32][]int // positions in children
-	present    []int
-	candidates docSet
-}
-
-func (r *reader) newTermUnion(u *union) *termUnion {
-	m := &termUnion{union: u, r: r, byTerm: make(map[uint32][]int, len(u.children))}
-	for i, c := range u.children {
-		id := c.(*termMatcher).id
-		m.byTerm[id] = append(m.byTerm[id], i)
-		m.filter[id/64%64] |= 1 << (id % 64)
-	}
-	r.clauses -= len(u.children) - manyTerms
-	return m
+	terms []*termMatcher // the children
+	heap  []uint64       // for each term: its next document << 32 | its position in terms
+	at    []uint32       // a buffer
+	from  uint32         // the heap has no earlier documents
 }
 
 func (m *termUnion) next(from uint32) uint32 {
-	if !m.candidates.ready {
-		for _, c := range m.children {
-			for id := c.next(1); id != noDoc; id = c.next(id + 1) {
-				m.candidates.add(m.r, id)
-				m.r.spend(1)
-			}
+	if from < m.from {
+		m.heap = slices.Grow(m.heap[:0], len(m.terms))
+		for i, t := range m.terms {
+			m.heap = append(m.heap, uint64(t.next(from))<<32|uint64(i))
+			t.r.spend(1)
 		}
-		m.candidates.finish(m.r)
+		slices.Sort(m.heap)
 	}
-	return m.candidates.next(from)
+	for m.from = from; uint32(m.heap[0]>>32) < from; {
+		m.advanceTop(from)
+	}
+	return uint32(m.heap[0] >> 32)
+}
+
+func (m *termUnion) advanceTop(from uint32) {
+	h, i, position := m.heap, 0, uint32(m.heap[0])
+	top := uint64(m.terms[position].next(from))<<32 | uint64(position)
+	for child := 1; child < len(h); child = 2*i + 1 {
+		if child+1 < len(h) && h[child+1] < h[child] {
+			child++
+		}
+		if top < h[child] {
+			break
+		}
+		h[i], i = h[child], child
+	}
+	h[i] = top
 }
 
 func (m *termUnion) match(id uint32, d *document) (total float64, found bool) {
-	if int(d.size) > 32*len(m.children) { // reading the record would take longer
-		m.r.work += len(m.children)
+	if id < m.from && m.heap != nil {
+		m.terms[0].r.work += len(m.terms)
 		return m.union.match(id, d)
 	}
-	m.present = m.present[:0]
-	m.r.work += int(d.size / 32)
-	m.r.eachTokens(m.r.record(d), func(tokens []token) {
-		for _, t := range tokens {
-			if id := t.term(); m.filter[id/64%64]&(1<<(id%64)) != 0 {
-				m.present = append(m.present, m.byTerm[id]...)
-			}
-		}
-	})
-	slices.Sort(m.present)
-	for _, i := range slices.Compact(m.present) {
-		if score, ok := m.children[i].match(id, d); ok {
+	if m.next(id) != id {
+		return 0, false
+	}
+	at := m.appendAt(m.at[:0], id, 0)
+	if m.at = at; len(at) > 1 {
+		slices.Sort(at)
+	}
+	for _, position := range at {
+		if score, ok := m.terms[position].match(id, d); ok {
 			total, found = m.combine(total, score), true
 		}
 	}
 	return total, found
+}
+
+// appendAt appends the terms that are at a document, from the part of the heap whose top, i, is one of them.
+func (m *termUnion) appendAt(positions []uint32, id uint32, i int) []uint32 {
+	positions = append(positions, uint32(m.heap[i]))
+	for child := 2*i + 1; child < min(2*i+3, len(m.heap)); child++ {
+		if uint32(m.heap[child]>>32) == id {
+			positions = m.appendAt(positions, id, child)
+		}
+	}
+	return positions
 }
 
 // TagValues returns the distinct tags that the visible documents have in a field, in order.
@@ -226,15 +264,15 @@ func (x *Index) TagValues(field int, s Scope) (tags []string, err error) {
 	}
 	err = x.read(s, func(r *reader) {
 		var ids []uint32
-		r.walkTerms(termName(nil, tagSpace+field, ""), func(id uint32, _ []byte) int {
-			ids = append(ids, id)
+		r.walkTerms(termName(nil, tagSpace+field, ""), func(e *lexicon.Entry) int {
+			ids = append(ids, e.ID)
 			return 0
 		})
 		anyField := &query.Node{}
 		for _, id := range ids {
 			r.spend(16)
-			r.each(&termMatcher{r: r, node: anyField, term: r.terms.At(id), from: noDoc}, func(uint32, *document, float64) bool {
-				tags = append(tags, string(r.name(id)[spaceBytes:]))
+			r.each(&termMatcher{r: r, node: anyField, id: id, from: noDoc}, func(uint32, *document, float64) bool {
+				tags = append(tags, string(r.terms.Name(id)[spaceBytes:]))
 				return false
 			})
 		}

@@ -44,8 +44,8 @@ func (p *probe) distance(d *document) float64 {
 func (p *probe) owner(node hnsw.ID) uint32 {
 	r, newest := p.r, p.set.Owner(node)
 	id := newest
-	for id != 0 && r.docs.At(id).added > r.version {
-		id = r.docs.At(id).older
+	for id != 0 && r.docs.At(id).added&^removedFlag > r.version {
+		id = r.older[id]
 	}
 	if id == 0 {
 		return 0

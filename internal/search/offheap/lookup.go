@@ -8,7 +8,7 @@ type Lookup struct{ tables [256]table }
 
 type table struct {
 	ref     mem.Ref
-	n, size uint32 // size is 0 or a power of 2
+	n, size uint32
 }
 
 type bucket struct{ hash, id uint32 }
@@ -16,14 +16,23 @@ type bucket struct{ hash, id uint32 }
 func (l *Lookup) table(hash uint64) *table { return &l.tables[hash>>56] }
 func (t *table) buckets(a *Arena) []bucket { return view[bucket](a, t.ref, int(t.size)) }
 
+func (t *table) home(hash uint32) uint32 { return uint32(uint64(hash) * uint64(t.size) >> 32) }
+
+func (t *table) after(i uint32) uint32 {
+	if i+1 == t.size {
+		return 0
+	}
+	return i + 1
+}
+
 // Find returns the number with this hash that is accepts, or 0.
 func (l *Lookup) Find(a *Arena, hash uint64, is func(id uint32) bool) uint32 {
 	t := l.table(hash)
 	if t.n == 0 {
 		return 0
 	}
-	all, mask := t.buckets(a), t.size-1
-	for i := uint32(hash) & mask; all[i].id != 0; i = (i + 1) & mask {
+	all := t.buckets(a)
+	for i := t.home(uint32(hash)); all[i].id != 0; i = t.after(i) {
 		if all[i].hash == uint32(hash) && is(all[i].id) {
 			return all[i].id
 		}
@@ -34,17 +43,16 @@ func (l *Lookup) Find(a *Arena, hash uint64, is func(id uint32) bool) uint32 {
 // Add adds a number.
 func (l *Lookup) Add(a *Arena, hash uint64, id uint32) {
 	t := l.table(hash)
-	if t.n++; t.n > t.size/4*3 {
-		t.resize(a, max(4, 2*t.size))
+	if t.n++; t.n > t.size/6*5 {
+		t.resize(a, t.size+t.size/4+6)
 	}
-	place(t.buckets(a), bucket{uint32(hash), id})
+	t.place(t.buckets(a), bucket{uint32(hash), id})
 }
 
-func place(all []bucket, b bucket) {
-	mask := uint32(len(all) - 1)
-	i := b.hash & mask
+func (t *table) place(all []bucket, b bucket) {
+	i := t.home(b.hash)
 	for all[i].id != 0 {
-		i = (i + 1) & mask
+		i = t.after(i)
 	}
 	all[i] = b
 }
@@ -56,7 +64,7 @@ func (t *table) resize(a *Arena, size uint32) {
 	clear(all)
 	for _, b := range old.buckets(a) {
 		if b.id != 0 {
-			place(all, b)
+			t.place(all, b)
 		}
 	}
 	a.Free(old.ref)
@@ -65,15 +73,15 @@ func (t *table) resize(a *Arena, size uint32) {
 // Remove removes a number that was added with this hash.
 func (l *Lookup) Remove(a *Arena, hash uint64, id uint32) {
 	t := l.table(hash)
-	all, mask := t.buckets(a), t.size-1
-	hole := uint32(hash) & mask
-	for ; all[hole].id != id; hole = (hole + 1) & mask {
+	all := t.buckets(a)
+	hole := t.home(uint32(hash))
+	for ; all[hole].id != id; hole = t.after(hole) {
 		if all[hole].id == 0 {
 			panic("offheap: removing a number that is not in the table")
 		}
 	}
-	for i := (hole + 1) & mask; all[i].id != 0; i = (i + 1) & mask {
-		if (i-all[i].hash)&mask >= (i-hole)&mask { // its probe passes the hole
+	for i := t.after(hole); all[i].id != 0; i = t.after(i) {
+		if i-t.home(all[i].hash) >= i-hole { // its probe passes the hole; the differences may wrap around
 			all[hole], hole = all[i], i
 		}
 	}

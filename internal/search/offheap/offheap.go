@@ -15,9 +15,9 @@ type Arena struct {
 	Bytes int64
 }
 
-// Alloc returns n bytes of undefined content, aligned to 8.
+// Alloc returns n bytes of undefined content.
 func (a *Arena) Alloc(n int) mem.Ref {
-	r := a.Heap.Alloc(0, max(8, (n+7)&^7), mem.Other)
+	r := a.Heap.Alloc(0, padded(n), mem.Other)
 	a.Bytes += int64(a.Heap.Size(r))
 	return r
 }
@@ -27,6 +27,27 @@ func (a *Arena) Store(b []byte) mem.Ref {
 	r := a.Alloc(len(b))
 	copy(a.Heap.At(r, len(b)), b)
 	return r
+}
+
+// Rewrite replaces the bytes of r from an offset on, and returns where r is then. size is the length that
+// r had. tail must not be a view of r.
+func (a *Arena) Rewrite(r mem.Ref, size, offset int, tail []byte) mem.Ref {
+	n := offset + len(tail)
+	if old := r; a.Heap.SizeFor(padded(n)) != a.Heap.SizeFor(padded(size)) {
+		r = a.Alloc(n)
+		copy(a.Heap.At(r, offset), a.Heap.At(old, offset))
+		a.Free(old)
+	}
+	copy(a.Heap.At(r, n)[offset:], tail)
+	return r
+}
+
+// padded rounds a size up, so that an allocation that grows by single bytes moves less often.
+func padded(n int) int {
+	if n < 64 {
+		return (n + 3) &^ 3
+	}
+	return (n + 15) &^ 15
 }
 
 // Free frees r, which may be 0.
@@ -66,7 +87,7 @@ func (s *array[T]) resize(a *Arena, room uint32) {
 
 func (s *array[T]) insert(a *Arena, i int, v T) {
 	if s.n == s.room {
-		room := s.n + s.n/2 + 1
+		room := s.n + s.n/4 + 1
 		if s.n < blockLen {
 			room = min(room, blockLen)
 		}

@@ -1,6 +1,10 @@
 package offheap
 
-import "github.com/skeindb/skein/internal/data/mem"
+import (
+	"unsafe"
+
+	"github.com/skeindb/skein/internal/data/mem"
+)
 
 const pageLen = 256
 
@@ -14,6 +18,13 @@ type Slab[T any] struct {
 
 // At returns an entry. One that has been removed is zero.
 func (s *Slab[T]) At(id uint32) *T { return &s.pages[id/pageLen][id%pageLen] }
+
+// AppendLines appends the addresses that mem.Prefetch needs for an entry of up to 64 bytes.
+func (s *Slab[T]) AppendLines(lines []uintptr, id uint32) []uintptr {
+	size := unsafe.Sizeof(*new(T))
+	start := uintptr(unsafe.Pointer(s.pages[id/pageLen])) + uintptr(id%pageLen)*size
+	return append(lines, start, start+size-1)
+}
 
 // Last returns the highest number that has been in use.
 func (s *Slab[T]) Last() uint32 { return s.last }

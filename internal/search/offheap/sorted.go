@@ -101,11 +101,22 @@ func (s *Sorted[T]) splitBlock(a *Arena, b, keep int) {
 	left := &s.directory().all(a)[b]
 	all := left.all(a)
 	right := block[T]{last: all[blockLen-1]}
-	right.resize(a, blockLen)
+	right.resize(a, uint32(blockLen-keep+8))
 	right.n = uint32(blockLen - keep)
 	copy(right.all(a), all[keep:])
 	left.n, left.last = uint32(keep), all[keep-1]
+	left.resize(a, left.n+1)
 	s.directory().insert(a, b+1, right)
+}
+
+// Update changes the element at a position, or the last one if the position is the end. The set must not
+// be empty, and the element must keep its place in the order.
+func (s *Sorted[T]) Update(a *Arena, before func(T) bool, change func(*T)) {
+	leaf, b, i := s.locate(a, before)
+	all := leaf.all(a)
+	if change(&all[min(i, len(all)-1)]); s.split {
+		s.directory().all(a)[b].last = all[len(all)-1]
+	}
 }
 
 // Remove removes the element at a position, which must not be the end.

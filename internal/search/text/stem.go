@@ -70,9 +70,9 @@ func Stem(language, word string) string {
 }
 
 // recentStems saves stemming frequent words again, which costs more than all the rest of indexing them.
-// It is shared so that its size, at most a few megabytes, does not depend on the number of indexes.
+// It is shared so that its size, about a megabyte, does not depend on the number of indexes.
 var (
-	recentStems [1 << 15]atomic.Pointer[stemmed]
+	recentStems [1 << 13]atomic.Pointer[stemmed]
 	stemSeed    = maphash.MakeSeed()
 )
 

@@ -1,0 +1,88 @@
+package index
+
+import (
+	"encoding/binary"
+
+	"github.com/skeindb/skein/internal/search/lexicon"
+	"github.com/skeindb/skein/internal/search/schema"
+	"github.com/skeindb/skein/internal/types/module"
+)
+
+// A record has the key and the values of a document. It is a sequence of sections, each of which is a
+// varint and as many bytes:
+//
+//	| key | tokens that mark missing fields | values of field 0 | sort text of field 0 | ... |
+//
+// Values are tokens for TEXT and TAG, a float64 each for NUMERIC, two for GEO, and the u32 numbers of graph
+// nodes for VECTOR. A sort text is empty if there is none, and otherwise begins with a byte 1.
+type record []byte
+
+const keySection, missingSection = 0, 1
+
+func valueSection(field int) int { return 2*field + 2 }
+
+// cut returns the first section and the others.
+func (r record) cut() (section []byte, rest record) {
+	n, start := lexicon.Uvarint(r, 0)
+	return r[start:][:n], r[start:][n:]
+}
+
+func (r record) section(i int) (s []byte) {
+	for ; i >= 0; i-- {
+		s, r = r.cut()
+	}
+	return s
+}
+
+func (r record) values(field int) []byte     { return r.section(valueSection(field)) }
+func (r record) numbers(field int) []float64 { return module.AsSlice[float64](r.values(field)) }
+func (r record) nodes(field int) []uint32    { return module.AsSlice[uint32](r.values(field)) }
+func (r record) sortText(field int) []byte   { return r.section(valueSection(field) + 1) }
+
+func (x *Index) hasTokens(section int) bool {
+	if section < valueSection(0) || section%2 != 0 {
+		return section == missingSection
+	}
+	t := x.fields[section/2-1].Type
+	return t == schema.Text || t == schema.Tag
+}
+
+// A token is a varint: the number of a term, shifted left by one. The low bit says that the word was also
+// indexed under the stem that its lexicon.Link names. That link is set once and never changes. A word
+// with another stem, from another language, is followed by otherStem and the number of the stem.
+const (
+	valueBreak = 0 // lies between the values of a field that has several
+	otherStem  = 1
+)
+
+// appendTokens encodes the draft tokens of a change whose terms have their numbers.
+func (x *Index) appendTokens(dst []byte, c *change, drafts []draftToken) []byte {
+	for _, t := range drafts {
+		if t.term == 0 {
+			dst = append(dst, valueBreak)
+			continue
+		}
+		word := c.terms[t.term-1].id
+		if t.stem == 0 {
+			dst = binary.AppendUvarint(dst, uint64(word)<<1)
+		} else if stem, link := c.terms[t.stem-1].id, x.terms.Link(word); *link == 0 || *link == stem {
+			dst, *link = binary.AppendUvarint(dst, uint64(word)<<1|1), stem
+		} else {
+			dst = binary.AppendUvarint(append(binary.AppendUvarint(dst, uint64(word)<<1), otherStem), uint64(stem))
+		}
+	}
+	return dst
+}
+
+// readToken returns the term at tokens[i:], which is 0 for valueBreak, and its stem or 0. The stem costs
+// a cache miss, so it may be left out unless wantStem is set.
+func (x *Index) readToken(tokens []byte, i int, wantStem bool) (term, stem uint32, end int) {
+	v, end := lexicon.Uvarint(tokens, i)
+	if term = uint32(v >> 1); wantStem && v&1 != 0 {
+		stem = *x.terms.Link(term)
+	} else if end < len(tokens) && tokens[end] == otherStem {
+		v, end = lexicon.Uvarint(tokens, end+1)
+		stem = uint32(v)
+	}
+	return term, stem, end
+}
