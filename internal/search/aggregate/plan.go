@@ -256,6 +256,8 @@ func (p *planner) resolve(name string, inExpression bool) int {
 	case name == keyName, name == scoreName && p.addScores,
 		field >= 0 && (!p.LoadAll || !inExpression || p.def.Fields[field].Sortable):
 		return p.load(name, name)
+	case field >= 0 && p.def.JSON:
+		query.Fail("Property `%.64s` not loaded nor in pipeline", name)
 	case !p.LoadAll:
 		query.Fail("Property `%.64s` not loaded nor in schema", name)
 	}

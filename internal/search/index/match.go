@@ -173,8 +173,6 @@ func eachTerm(m matcher, visit func(*termMatcher)) (onlyTerms bool) {
 	return false
 }
 
-func prefetchAll(m matcher) { eachTerm(m, func(t *termMatcher) { t.prefetch = true }) }
-
 func (m *union) estimate() int { return m.size }
 
 func (m *union) next(from uint32) uint32 {

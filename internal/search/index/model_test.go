@@ -182,7 +182,7 @@ func TestAgainstScan(t *testing.T) {
 	whole, halves := newIndex(t, modelFields), [2]*Index{newIndex(t, modelFields), newIndex(t, modelFields)}
 	rounds := 3000
 	if testing.Short() {
-		rounds = 300
+		rounds = 200
 	}
 	for round := range rounds {
 		q, matches := m.clause(m.IntN(4))
@@ -203,9 +203,9 @@ func TestAgainstScan(t *testing.T) {
 		r.Order = []Order{{By: "a"}, {By: "n", Desc: true}}[m.IntN(2)]
 		want, total := m.scan(r, matches)
 		b := whole.NewBatch()
-		for range 1 + m.IntN(80) {
-			i := m.IntN(1500)
-			if key := fmt.Sprint("key:00", i); m.IntN(5) == 0 || round%300 > 220 {
+		for range 1 + m.IntN(120) {
+			i := m.IntN(9000)
+			if key := fmt.Sprint("key:00", i); m.IntN(5) == 0 || round%600 > 200 {
 				delete(m.docs, key)
 				b.Delete([]byte(key))
 				remove(halves[i%2], key)

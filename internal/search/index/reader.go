@@ -126,7 +126,11 @@ func (r *reader) allowed(d *document) bool {
 
 // each visits the visible documents that match, in the order of their numbers, until visit returns false.
 func (r *reader) each(m matcher, visit func(id uint32, d *document, score float64) bool) {
-	prefetchAll(m)
+	terms := make([]*termMatcher, 0, 8)
+	if r.scorer != DisMax && eachTerm(m, func(t *termMatcher) { terms = append(terms, t) }) && (len(terms) > 1 || m.estimate() > rareTerm) {
+		r.eachOfTerms(terms, visit)
+		return
+	}
 	for id := m.next(1); id <= r.lastDoc; id = m.next(id + 1) {
 		if d := r.docs.At(id); r.exists(d) {
 			if score, ok := m.match(id, d); ok && r.allowed(d) && !visit(id, d, score) {

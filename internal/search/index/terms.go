@@ -10,6 +10,7 @@ import (
 	"github.com/skeindb/skein/internal/search/lexicon"
 	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
+	"github.com/skeindb/skein/internal/search/text"
 )
 
 // expand appends the terms that a clause stands for. If a term is removed later and
@@ -43,17 +44,22 @@ func (r *reader) expand(n *query.Node, terms []uint32) []uint32 {
 		}
 	}
 	prefix, test := n.Pattern()
+	var fuzzy *text.Fuzzy
+	if n.Kind == query.Fuzzy {
+		fuzzy = text.NewFuzzy(n.Text, n.Edits)
+		test = fuzzy.Match
+	}
 	found, limit := 0, cmp.Or(r.MaxExpansions, 200)
-	r.walkTerms(termName(nil, space, prefix), func(e *lexicon.Entry) int {
+	r.walkTerms(termName(nil, space, prefix), func(e *lexicon.Entry) []byte {
 		// The head often settles the matter, which saves fetching the name.
-		if start := bytes.TrimRight(e.Head[spaceBytes:], "\x00"); n.Kind == query.Fuzzy {
-			if _, hopeless := test(start); hopeless > 0 {
-				return hopeless
+		if fuzzy != nil {
+			if skipTo := fuzzy.Skip(e.Head[spaceBytes:]); skipTo != nil {
+				return skipTo
 			}
 		}
 		s := r.terms.Name(e.ID)[spaceBytes:]
 		r.work += len(s) / 4
-		if ok, _ := test(s); ok && (len(s) > 0 || n.Kind != query.Fuzzy) {
+		if test(s) && (len(s) > 0 || n.Kind != query.Fuzzy) {
 			if terms = append(terms, e.ID); r.docsWith(e.ID) > 0 {
 				found++
 			}
@@ -61,28 +67,27 @@ func (r *reader) expand(n *query.Node, terms []uint32) []uint32 {
 		if found > limit {
 			query.Fail("Max prefix expansions limit was reached: `%.64s` matches more than %d terms (search-max-prefix-expansions)", n.Text, limit)
 		}
-		return 0
+		return nil
 	})
 	return terms
 }
 
-// walkTerms visits the terms whose names have a prefix, in order. If visit returns n > 0, the terms that
-// share the first n bytes of the head after the namespace are skipped. visit must not pause.
-func (r *reader) walkTerms(prefix []byte, visit func(*lexicon.Entry) (n int)) {
+// walkTerms visits the terms whose names have a prefix, in order. visit may return a later term to go on
+// from, without its namespace and no longer than a head. It must not pause.
+func (r *reader) walkTerms(prefix []byte, visit func(*lexicon.Entry) (skipTo []byte)) {
 	from := slices.Clone(prefix)
 	for run := r.terms.From(from); len(run) > 0; {
 		e := &run[0]
 		if !bytes.HasPrefix(e.Head[:], prefix) && (len(prefix) <= len(e.Head) || !bytes.HasPrefix(r.terms.Name(e.ID), prefix)) {
 			return
 		}
-		n := visit(e)
-		if run = run[1:]; n > 0 {
-			from = append(from[:0], e.Head[:spaceBytes+n]...)
-			from[len(from)-1]++ // it ends a valid character, so it is not 0xff
+		skipTo := visit(e)
+		if run = run[1:]; skipTo != nil {
+			from = append(from[:spaceBytes], skipTo...)
 			run = skipHeads(run, lexicon.Head(from))
 		}
 		if r.work += 4; len(run) == 0 || r.work >= workBetweenChecks {
-			if n == 0 {
+			if skipTo == nil {
 				from = append(append(from[:0], r.terms.Name(e.ID)...), 0)
 			}
 			r.spend(8)
@@ -131,10 +136,9 @@ type termMatcher struct {
 	scored, isStem bool
 	weight         float64
 
-	cursor   lexicon.Cursor // at the first posting that is not before from
-	pauses   int            // of the reader, when the cursor was made
-	from     uint32
-	prefetch bool // all its documents will be looked at
+	cursor lexicon.Cursor // at the first posting that is not before from
+	pauses int            // of the reader, when the cursor was made
+	from   uint32
 }
 
 func (m *termMatcher) estimate() int { return m.r.terms.Docs(m.id) }
@@ -147,9 +151,12 @@ func (m *termMatcher) next(from uint32) uint32 {
 	return m.cursor.Doc
 }
 
+// rareTerm is the number of documents up to which those of a term are prefetched all at once.
+const rareTerm = 32
+
 func (m *termMatcher) seek(from uint32) {
 	m.cursor, m.pauses = m.r.terms.Seek(m.id, from), m.r.pauses
-	if m.r.work += 16; !m.prefetch || m.estimate() > m.r.live/8 { // the processor follows a dense list by itself
+	if m.r.work += 16; m.estimate() > rareTerm {
 		return
 	}
 	lines := m.r.lines[:0]
@@ -169,8 +176,12 @@ func (m *termMatcher) match(id uint32, d *document) (float64, bool) {
 			return 0, false
 		}
 	}
-	p := m.cursor.Posting
-	if in := p.Fields & m.fields; m.node.In != nil && (in == 0 || in == sharedBit && len(m.positions(nil, id, d)) == 0) {
+	return m.score(m.cursor.Posting, d)
+}
+
+// score is match for a document that has the term.
+func (m *termMatcher) score(p lexicon.Posting, d *document) (float64, bool) {
+	if in := p.Fields & m.fields; m.node.In != nil && (in == 0 || in == sharedBit && len(m.positions(nil, p.Doc, d)) == 0) {
 		return 0, false
 	}
 	if !m.scored {
@@ -264,9 +275,9 @@ func (x *Index) TagValues(field int, s Scope) (tags []string, err error) {
 	}
 	err = x.read(s, func(r *reader) {
 		var ids []uint32
-		r.walkTerms(termName(nil, tagSpace+field, ""), func(e *lexicon.Entry) int {
+		r.walkTerms(termName(nil, tagSpace+field, ""), func(e *lexicon.Entry) []byte {
 			ids = append(ids, e.ID)
-			return 0
+			return nil
 		})
 		anyField := &query.Node{}
 		for _, id := range ids {

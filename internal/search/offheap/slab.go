@@ -10,7 +10,7 @@ const pageLen = 256
 
 // A Slab holds entries that are numbered from 1 and never move. The numbers of removed entries are used again.
 type Slab[T any] struct {
-	pages  []*[pageLen]T
+	pages  [][]T     // not pointers to arrays, whose nil checks would cost a cache miss
 	refs   []mem.Ref // of the pages
 	unused array[uint32]
 	last   uint32
@@ -22,7 +22,7 @@ func (s *Slab[T]) At(id uint32) *T { return &s.pages[id/pageLen][id%pageLen] }
 // AppendLines appends the addresses that mem.Prefetch needs for an entry of up to 64 bytes.
 func (s *Slab[T]) AppendLines(lines []uintptr, id uint32) []uintptr {
 	size := unsafe.Sizeof(*new(T))
-	start := uintptr(unsafe.Pointer(s.pages[id/pageLen])) + uintptr(id%pageLen)*size
+	start := uintptr(unsafe.Pointer(s.At(id)))
 	return append(lines, start, start+size-1)
 }
 
@@ -45,7 +45,7 @@ func (s *Slab[T]) Add(a *Arena, v T) (id uint32) {
 		r := a.Alloc(pageLen * sizeOf[T]())
 		page := view[T](a, r, pageLen)
 		clear(page)
-		s.pages, s.refs = append(s.pages, (*[pageLen]T)(page)), append(s.refs, r)
+		s.pages, s.refs = append(s.pages, page), append(s.refs, r)
 	}
 	*s.At(id) = v
 	return id

@@ -61,7 +61,7 @@ func (q *Query) Mark(field int, value string, m Markup) string {
 // split finds the words of a value, and which of them the query looks for.
 func (q *Query) split(field int, value []byte) (words []span) {
 	exact, stems := map[string]bool{}, map[string]bool{}
-	var patterns []func([]byte) (bool, int)
+	var patterns []func([]byte) bool
 	for _, n := range q.Words() {
 		switch {
 		case !n.Covers(field):
@@ -80,7 +80,7 @@ func (q *Query) split(field int, value []byte) (words []span) {
 		word = text.AppendWord(word[:0], value[start:end])
 		matches := exact[string(word)] || stems[text.IndexedStem(q.language, word)]
 		for i := 0; i < len(patterns) && !matches; i++ {
-			matches, _ = patterns[i](word)
+			matches = patterns[i](word)
 		}
 		words = append(words, span{start, end, matches && !slices.Contains(text.StopWords(q.def), string(word))})
 	}

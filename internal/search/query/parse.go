@@ -91,7 +91,7 @@ func (p *parser) peek() byte {
 }
 
 func (p *parser) seesQuote() bool {
-	return p.sees(`"`) || p.Dialect > 1 && p.sees("'") && p.closingQuote(p.at) >= 0
+	return p.sees(`"`) || p.Dialect > 1 && p.sees("'") && (p.at == 0 || !isLetter(p.src[p.at-1])) && p.closingQuote(p.at) >= 0
 }
 
 // seesClause reports whether a clause begins here with a letter or one of the given characters.

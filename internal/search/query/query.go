@@ -109,18 +109,18 @@ type Node struct {
 func (n *Node) IsWord() bool { return Term <= n.Kind && n.Kind <= Fuzzy && n.Field == AnyText }
 
 // Pattern returns a test for the terms that a node from Prefix to Fuzzy stands for, and the prefix that
-// they all have. The test's results are those of text.Fuzzy.Match.
-func (n *Node) Pattern() (prefix string, test func(term []byte) (ok bool, hopeless int)) {
+// they all have.
+func (n *Node) Pattern() (prefix string, test func(term []byte) bool) {
 	want := []byte(n.Text)
 	switch n.Kind {
 	case Prefix:
-		return n.Text, func(s []byte) (bool, int) { return bytes.HasPrefix(s, want), 0 }
+		return n.Text, func(s []byte) bool { return bytes.HasPrefix(s, want) }
 	case Suffix:
-		return "", func(s []byte) (bool, int) { return bytes.HasSuffix(s, want), 0 }
+		return "", func(s []byte) bool { return bytes.HasSuffix(s, want) }
 	case Infix:
-		return "", func(s []byte) (bool, int) { return bytes.Contains(s, want), 0 }
+		return "", func(s []byte) bool { return bytes.Contains(s, want) }
 	case Wildcard:
-		return n.Text[:strings.IndexAny(n.Text+"*", `*?\`)], func(s []byte) (bool, int) { return text.MatchWildcard(n.Text, s), 0 }
+		return n.Text[:strings.IndexAny(n.Text+"*", `*?\`)], func(s []byte) bool { return text.MatchWildcard(n.Text, s) }
 	}
 	return "", text.NewFuzzy(n.Text, n.Edits).Match
 }

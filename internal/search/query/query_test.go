@@ -35,6 +35,7 @@ func TestParse(t *testing.T) {
 		{2, `(x y) z`, "INTERSECT { x y z }"},
 		{1, `@a:'x'`, "@a:x"},
 		{2, `'x the y'`, "EXACT { x y }"},
+		{2, `x'y z'w`, "INTERSECT { x y z w }"},
 		{2, `x.y the`, "INTERSECT { x y }"},
 		{2, `x=>{$weight: 0.5}`, "x => { $weight: 0.5; }"},
 		{2, `@t:{ New York | a\-b | $id | "c@d" | -5 | e* }`, "TAG:@t { new york a-b a-1|b c@d -5 PREFIX{e*} }"},

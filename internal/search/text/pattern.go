@@ -43,6 +43,7 @@ func MatchWildcard(pattern string, s []byte) bool {
 type Fuzzy struct {
 	word, previous []rune
 	limit          int
+	skipTo         []byte
 	rows           []int // one for each prefix of previous, of len(word)+1 cells
 }
 
@@ -55,8 +56,35 @@ func NewFuzzy(word string, limit int) *Fuzzy {
 	return f
 }
 
-// Match reports whether s is near enough. If hopeless is not 0, no word that begins with s[:hopeless] is.
-func (f *Fuzzy) Match(s []byte) (ok bool, hopeless int) {
+// Match reports whether s is near enough.
+func (f *Fuzzy) Match(s []byte) bool {
+	ok, _ := f.match(s)
+	return ok
+}
+
+// Skip looks at the start of a word, which may be padded with zeros. If no such word can match, it returns a
+// greater string, no longer than start, before which none can. Otherwise it returns nil.
+func (f *Fuzzy) Skip(start []byte) []byte {
+	_, n := f.match(start)
+	if n == 0 || start[n-1] == 0 {
+		return nil
+	}
+	c, depth := start[n-1], len(f.previous)
+	next := c + 1
+	if c < utf8.RuneSelf { // only a character that the word has near this place can do better
+		next = 0xff
+		for _, r := range f.word[min(max(depth-f.limit, 0), len(f.word)):min(depth+f.limit+1, len(f.word))] {
+			if r > rune(c) {
+				next = min(next, byte(min(r, utf8.RuneSelf)))
+			}
+		}
+	}
+	f.skipTo = append(append(f.skipTo[:0], start[:n-1]...), next)
+	return f.skipTo
+}
+
+// match also returns the length of a prefix of s that no match begins with, or 0.
+func (f *Fuzzy) match(s []byte) (ok bool, hopeless int) {
 	width, depth := len(f.word)+1, 0
 	for at := 0; at < len(s); depth++ {
 		r, n := utf8.DecodeRune(s[at:])

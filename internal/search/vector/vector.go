@@ -36,7 +36,27 @@ func NewSet(o *schema.VectorOptions, h *mem.Heap) *Set {
 	if o.HNSW {
 		s.Graph.M = uint32(max(o.M, 2))
 	}
+	if o.Element == schema.Float32 && o.Metric != schema.IP && o.Bytes() >= 2*pieceBytes {
+		s.Graph.Beyond = s.beyond
+	}
 	return s
+}
+
+const pieceBytes = 512
+
+// beyond compares vectors piece by piece, and stops when they are too far apart. A search mostly waits
+// for memory, and this leaves much of it unread.
+func (s *Set) beyond(a, b hnsw.Vector, bound float32) bool {
+	if s.Metric == schema.Cosine { // half the squared distance of unit vectors
+		bound = 2*bound + 1e-4
+	}
+	bound *= 1.001 // for rounding
+	var sum float32
+	for at := 0; at < len(a.Data) && sum <= bound; at += pieceBytes {
+		end := min(at+pieceBytes, len(a.Data))
+		sum += hnsw.SquaredDistance(a.Data[at:end], b.Data[at:end])
+	}
+	return sum > bound
 }
 
 // Prepare checks a blob and converts it, in place, to the form in which it is stored and compared.

@@ -60,6 +60,8 @@ type Graph struct {
 	Changing func(ID)
 	// Metric, unless it is nil, replaces Space.Distance. It may return negative distances, but not NaN.
 	Metric func(a, b Vector) float32
+	// Beyond, unless it is nil, is a cheaper test that is true only if the distance is greater than bound.
+	Beyond func(a, b Vector, bound float32) bool
 }
 
 // Distance returns the distance between two vectors by the graph's metric.

@@ -118,6 +118,9 @@ func (g *Graph) descend(v Vector, from ID, level int) ID {
 	for l := g.Level(from); l > level; {
 		before := at.ID
 		for _, id := range g.Links(before, l) {
+			if g.Beyond != nil && g.Beyond(v, g.Vector(id), at.Distance) {
+				continue
+			}
 			if m := g.match(v, id); m.Distance < at.Distance {
 				at = m
 			}
@@ -200,6 +203,9 @@ func (g *Graph) visit(w *walk, q *Query, ids []ID, from Match) {
 	}
 	mem.Prefetch(w.lines)
 	for _, id := range w.visited[first:] {
+		if g.Beyond != nil && len(w.best) == q.Effort && g.Beyond(q.Vector, g.Vector(id), -w.best[0].Distance) {
+			continue
+		}
 		if m := g.match(q.Vector, id); m.Distance == from.Distance && sameVector(g.Vector(id), g.Vector(from.ID)) {
 			w.twins = append(w.twins, m)
 		} else if w.offer(q, m) {
