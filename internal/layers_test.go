@@ -22,7 +22,7 @@ const layerFolders = `
 	search: search/*
 	durable: insync changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites fitness wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy unshard
-	tools: unsharder terminal cmdline status health dashboard clusteradmin kube importer cli devcluster archive s3store dataset backup restorer inspect
+	tools: unsharder terminal cmdline status health dashboard clusteradmin kube indexcopy importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 `
 
@@ -150,12 +150,13 @@ const layers = `
 	dashboard: health
 	kube: client cmdline health terminal
 	clusteradmin: unsharder resp client cmdline health terminal
-	importer: hashslot resp client cmdline terminal
+	indexcopy: client resp search/*
+	importer: indexcopy search/* hashslot resp client cmdline terminal
 	archive: hashslot resp
 	s3store: archive
-	dataset: glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
-	backup: hashslot resp rdb types archive dataset client cmdline terminal
-	restorer: unsharder hashslot resp rdb types types/* archive dataset client cmdline terminal
+	dataset: search/* glob hashslot resp mem store rdb command engine clientcmd config tunables types aof archive client
+	backup: indexcopy hashslot resp rdb types archive dataset client cmdline terminal
+	restorer: indexcopy search/* unsharder hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp mem store rdb types archive dataset client cmdline terminal
 	cli: config hashslot resp client clusteradmin cmdline terminal
 
@@ -165,12 +166,12 @@ const layers = `
 	web: acl model config connlimit dashboard health network nodelogin observe
 	process: config connlimit logfmt netio
 	memlimit: config engine evict mem clock netio stats store yield
-	confcheck: acl clientcmd command config engine types
+	confcheck: search/* acl clientcmd command config engine types
 	dataload: aof aside changelog model config ondisk engine persist rdb repl
 	shutdown: admin aof bus config ondisk engine function persist repl stats store
 
 	# the composition root
-	server: ack acl admin aof aside bus changelog clientcmd model command compat confcheck config configsync connlimit defrag disk ondisk engine evict fanout proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
+	server: search/* ack acl admin aof aside bus changelog clientcmd model command compat confcheck config configsync connlimit defrag disk ondisk engine evict fanout proxy unshard function journal logfmt mem memlimit migration/bykey clock netio network nodelogin observe persist process rdb repl dataload configmerge commands commands/sentinel shutdown migration/byslot snapshot stats store tlsconf tunables types web
 
 	# for tests: free ports; nodes without connections
 	testport:

@@ -172,7 +172,7 @@ func TestLibrariesDoNotImportCobra(t *testing.T) {
 		t.Fatal(err)
 	}
 	for pkg := range strings.FieldsSeq(string(out)) {
-		serverNeeds := pkg == "github.com/zeebo/xxh3"
+		serverNeeds := pkg == "github.com/zeebo/xxh3" || strings.HasPrefix(pkg, "github.com/blevesearch/snowballstem")
 		if strings.HasPrefix(pkg, "github.com/") && !strings.HasPrefix(pkg, "github.com/skeindb/") && !serverNeeds {
 			t.Errorf("package skein or skeintest imports %s", pkg)
 		}

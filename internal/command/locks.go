@@ -1,6 +1,10 @@
 package command
 
-import "github.com/skeindb/skein/internal/data/store"
+import (
+	"math/rand/v2"
+
+	"github.com/skeindb/skein/internal/data/store"
+)
 
 // A handler never calls the store's lock methods, because it cannot know what the transaction or
 // script around it already holds. It asks the session, through the methods in this file.
@@ -31,6 +35,16 @@ func (c *Ctx) LockSlot(slot uint16) bool { return c.Client == nil || c.Client.Bo
 
 // TryLockSlot is LockSlot for a command that has keys, and therefore must not wait.
 func (c *Ctx) TryLockSlot(slot uint16) bool { return c.Client == nil || c.Client.TryBorrowSlot(slot) }
+
+// LockAnySlot is LockSlot for a command that only has to keep out those with the global lock.
+func (c *Ctx) LockAnySlot() (slot uint16, ok bool) {
+	for range 8 {
+		if slot = rand.N[uint16](store.Slots); c.TryLockSlot(slot) {
+			return slot, true
+		}
+	}
+	return slot, c.LockSlot(slot)
+}
 
 // LockAll is LockSlot for the global lock.
 func (c *Ctx) LockAll() bool { return c.Client == nil || c.Client.BorrowAll() }

@@ -2,9 +2,9 @@ package command
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"slices"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/store"
 )
 
@@ -13,12 +13,26 @@ import (
 // part of the answer. Its handler checks the arguments, calls SearchAll and builds the reply.
 
 // Found is a key that a search has found, with what the command needs to know about it.
-type Found struct{ Key, Data []byte }
+type Found struct {
+	Key, Data []byte
+	// Summary says that Data is not about one key, but about all of a node's slots that are not Scope.Shared.
+	Summary bool
+}
+
+// Primary is another primary of the cluster.
+type Primary struct {
+	ID               string
+	HasSlots, Failed bool
+	// Ask sends a command that has the flag Peers, perhaps twice. An error reply is returned as an error, which names the node.
+	Ask func(args ...string) (resp.Reply, error)
+}
 
 // Shards runs searches in a cluster; package fanout implements it.
 type Shards interface {
-	// Search runs the search of c's command for every slot. It returns each key once, or an error.
-	Search(c *Ctx) (found []Found, errText string)
+	// Search runs the search of c's command, with these arguments, for every slot. It returns each key once, or an error.
+	Search(c *Ctx, argv [][]byte) (found []Found, errText string)
+	// Primaries returns the other primaries that have slots, or may get some.
+	Primaries() []Primary
 	// Moving reports whether a slot moves key by key, so that some of its keys may be on another node.
 	Moving(slot uint16) bool
 }
@@ -28,9 +42,13 @@ type Scope struct {
 	Has func(slot uint16) bool
 	// Current reports whether Has is still right, so that no keys of its slots can have left the node unnoticed.
 	Current func() bool
+	// Shared reports whether other answers may have the same keys of a slot. It is nil if there is no such slot.
+	Shared func(slot uint16) bool
+	// FollowUp says that all slots are Shared, and that an earlier answer was about them too.
+	FollowUp bool
 }
 
-// Search is one run of a Spec.Search, which begins by calling Select.
+// Search is one run of a Spec.Search.
 type Search struct {
 	Argv  [][]byte
 	Found []Found // for the Spec.Search to fill
@@ -41,6 +59,12 @@ type Search struct {
 	scope   func() Scope
 	held    store.StripeSet
 }
+
+// Ctx returns the running command: the client's, or that of the node which asks.
+func (s *Search) Ctx() *Ctx { return s.c }
+
+// Scope returns the slots to answer for, to a search that does not use Select. The last call counts.
+func (s *Search) Scope() Scope { return s.scope() }
 
 // Selector says which keys a search is about.
 type Selector struct {
@@ -102,12 +126,8 @@ func (s *Search) lock(set store.StripeSet, global bool) (ok bool) {
 		ok = c.Client == nil || c.Client.BorrowSet(set)
 	default:
 		var slot uint16
-		for try := 0; try < 8 && !ok; try++ {
-			slot = rand.N[uint16](store.Slots)
-			ok = c.TryLockSlot(slot)
-		}
+		slot, ok = c.LockAnySlot()
 		set.Add(slot)
-		ok = ok || c.LockSlot(slot)
 	}
 	if ok {
 		s.held = set
@@ -152,7 +172,7 @@ func (c *Ctx) SearchHere(spec *Spec, argv [][]byte, db int, scope func() Scope) 
 func (c *Ctx) SearchAll() (found []Found, ok bool) {
 	var errText string
 	if c.Env.Shards != nil {
-		found, errText = c.Env.Shards.Search(c)
+		found, errText = c.Env.Shards.Search(c, c.Argv)
 	} else {
 		db := 0
 		if c.Client != nil {

@@ -123,6 +123,8 @@ const (
 	SearchesShard
 	// RestoresFunctions: loads function libraries from a dump. The source of a slot migration may send it.
 	RestoresFunctions
+	// OnDatabase: has no keys, but the proxy port runs it where an unsharded database is.
+	OnDatabase
 )
 
 // ChannelArgs says which arguments of a command are channels for which a user needs a right.

@@ -58,6 +58,7 @@ import (
 	"github.com/skeindb/skein/internal/durable/persist"
 	"github.com/skeindb/skein/internal/durable/repl"
 	"github.com/skeindb/skein/internal/durable/snapshot"
+	"github.com/skeindb/skein/internal/search/ft"
 	"github.com/skeindb/skein/internal/server/dataload"
 	"github.com/skeindb/skein/internal/server/memlimit"
 	"github.com/skeindb/skein/internal/server/netio"
@@ -102,6 +103,7 @@ type Server struct {
 
 	acl        *acl.ACL
 	functions  function.Libraries
+	search     *ft.Search
 	migrator   *bykey.Migrator
 	mover      *byslot.Mover       // nil in standalone mode
 	shards     *fanout.Shards      // nil outside a cluster
@@ -260,6 +262,8 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 		s.keeper = configsync.New(s.ctx, configsync.Options{Config: cfg, Log: log, Clock: env.Clock, Engine: s.engine, Bus: s.bus, ACL: s.acl,
 			Functions: &s.functions, Ack: &s.ack, SimulatedFS: env.simulatedFS(), Configured: s.enforceLimits})
 	}
+	s.search = ft.New(s.engine, cfg)
+	s.data.Indexes = s.search.Catalog
 	s.functions.Table, s.functions.Log, s.functions.Memory = func() *command.Table { return s.engine.Table }, log, s.memory.ScriptLimit
 	s.functions.Added = s.engine.RulesChanged
 	s.functions.Deprecated, s.functions.Env = cfg.LuaEnableDeprecatedAPI.Get, s.cmdEnv
@@ -289,7 +293,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 
 // table returns the commands of this node.
 func (s *Server) table() *command.Table {
-	onData := types.Specs()
+	onData := append(types.Specs(), s.search.Specs()...)
 	for _, line := range s.Config.Modules {
 		if m := command.ModuleInFile(onData, line[0]); m != nil {
 			s.Log.Info("This module is built in, so its file is not loaded", "module", m.Name, "path", line[0])
@@ -327,6 +331,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 	defer s.stop(nil)
 	s.wg.Go(func() { s.memory.WatchContainer(ctx) })
 	s.wg.Go(func() { s.defrag.Run(ctx) })
+	s.wg.Go(func() { s.search.Catalog.Run(ctx) })
 	// Clients that connect early must not write before the data is loaded.
 	if s.bus != nil {
 		s.engine.SetGate(engine.GateRecovery, true)
@@ -389,6 +394,7 @@ func (s *Server) Run(ctx context.Context, ready func()) (err error) {
 		s.mover.Start()
 		s.wg.Go(func() { s.unsharded.Run(ctx) })
 		s.wg.Go(func() { s.keeper.Run(ctx) })
+		s.wg.Go(func() { s.search.Syncer.Run(ctx) })
 	} else {
 		s.aside.Settled()
 	}
@@ -523,6 +529,7 @@ func (s *Server) cron(ctx context.Context) {
 			s.heap.Tick()
 			s.engine.Hot.Tick()
 			s.noteDBs()
+			s.search.Tick()
 			s.aside.Tick()
 			s.tls.Renew(time.Now())
 			s.observer.Note(s.events, s.env.Clock.Now())

@@ -23,6 +23,7 @@ import (
 	"github.com/skeindb/skein/internal/types/set"
 	"github.com/skeindb/skein/internal/types/str"
 	"github.com/skeindb/skein/internal/types/stream"
+	"github.com/skeindb/skein/internal/types/suggest"
 	"github.com/skeindb/skein/internal/types/tdigest"
 	"github.com/skeindb/skein/internal/types/timeseries"
 	"github.com/skeindb/skein/internal/types/topk"
@@ -47,6 +48,7 @@ var all = []command.DataType{
 	tdigest.Type{},
 	vectorset.Type{},
 	timeseries.Type{},
+	suggest.Type{},
 }
 
 // Table returns the table of all types, for store.New.

@@ -53,6 +53,10 @@ var handWritten = map[string][]string{
 	"failover":      {"FAILOVER TIMEOUT 20", "FAILOVER TO 127.0.0.1 $port TIMEOUT 20", "FAILOVER ABORT"},
 	"fcall":         {"FUNCTION LOAD $library ; FCALL get 1 $key", "FCALL get 0"},
 	"fcall_ro":      {"FCALL_RO get 1 $key"},
+	"ft.aggregate":  {"FT.AGGREGATE a * LOAD * WITHCURSOR COUNT 1 MAXIDLE 1", "FT.AGGREGATE b * GROUPBY 1 @a REDUCE COUNT 0"},
+	"ft.alter":      {"FT.ALTER a SCHEMA ADD $key TAG"},
+	"ft.create":     {"FT.CREATE a SCHEMA a TEXT b TAG", "FT.CREATE b ON JSON SCHEMA $.b AS a TAG"},
+	"ft.search":     {"FT.SEARCH a * SORTBY b", "FT.SEARCH a v HIGHLIGHT WITHSCORES", "FT.SEARCH b *"},
 	"function|load": {"FUNCTION LOAD REPLACE $library"},
 	"hotkeys|start": {"HOTKEYS START METRICS 2 CPU NET", "HOTKEYS START METRICS 1 NET SAMPLE 2 SLOTS 1 $slot"},
 	"migrate":       {"MIGRATE 127.0.0.1 $port $key 0 20 COPY REPLACE", "MIGRATE 127.0.0.1 $port $empty 0 20 REPLACE KEYS $key $key"},
@@ -83,6 +87,7 @@ var values = []string{
 	"TS.CREATERULE $tag/timeseries0 $tag/timeseries1 AGGREGATION sum 2", "VADD $tag/vectorset0 VALUES 2 1 2 a", "CMS.INITBYDIM $tag/cms0 8 2",
 	"TOPK.RESERVE $tag/topk0 2", "TDIGEST.CREATE $tag/tdigest0", "GEOADD $tag/geo0 1 1 a 2 2 b", "XGROUP CREATE $tag/stream0 g 0 MKSTREAM",
 	"XADD $tag/stream0 * a b", "XREAD BLOCK 2 STREAMS $tag/stream0 $", "XREADGROUP GROUP g a BLOCK 2 STREAMS $tag/stream0 >", "SET $key 1 PX 2",
+	"FT.CREATE a SCHEMA a TEXT b TAG",
 }
 
 // settings change the state of the connection in which a request runs.

@@ -58,6 +58,8 @@ var templates = map[string][]string{
 	"cms.initbyprob": {"CMS.INITBYPROB $tagcms 0.1 0.1"},
 	"cms.incrby":     {"CMS.INCRBY $tagcms $m $n"},
 	"cms.merge":      {"CMS.MERGE $tagcms 1 $tagcms"},
+	"ft.sugadd":      {"FT.SUGADD $tagsug $m $n INCR|"},
+	"ft.sugdel":      {"FT.SUGDEL $tagsug $m"},
 	"topk.reserve":   {"TOPK.RESERVE $tagtopk $n"},
 	"topk.add":       {"TOPK.ADD $tagtopk $v"},
 	"topk.incrby":    {"TOPK.INCRBY $tagtopk $m $n"},

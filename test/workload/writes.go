@@ -62,6 +62,8 @@ var WriteExamples = []struct {
 	{"cms.initbyprob", []string{"CMS.INITBYPROB cmp 0.1 0.1"}},
 	{"cms.incrby", []string{"CMS.INITBYDIM cmi 5 2", "CMS.INCRBY cmi a 3"}},
 	{"cms.merge", []string{"CMS.INITBYDIM cmm 5 2", "CMS.INCRBY cmm a 3", "CMS.MERGE cmm 1 cmm WEIGHTS 2"}},
+	{"ft.sugadd", []string{"FT.SUGADD sga Hello 1 PAYLOAD p", "FT.SUGADD sga Hello 0.1 INCR"}},
+	{"ft.sugdel", []string{"FT.SUGADD sgd a 1", "FT.SUGADD sgd b 1", "FT.SUGDEL sgd a"}},
 	{"topk.reserve", []string{"TOPK.RESERVE tkr 2"}},
 	{"topk.add", []string{"TOPK.RESERVE tka 2 1 2 0.9", "TOPK.ADD tka a b c a d"}},
 	{"topk.incrby", []string{"TOPK.RESERVE tki 2 1 2 0.9", "TOPK.INCRBY tki a 9 b 30"}},
@@ -288,7 +290,9 @@ func Commands(t testing.TB, n *proc.Node) (all, writes map[string]bool) {
 			name := fmt.Sprint(spec[0])
 			subs, _ := spec[9].([]any)
 			all[name] = true
-			if slices.Contains(spec[2].([]any), any("write")) && len(subs) == 0 {
+			// Commands on search indexes have no keys, and the tests of search send them.
+			onIndex := slices.Contains(spec[6].([]any), any("@search")) && spec[3] == int64(0)
+			if slices.Contains(spec[2].([]any), any("write")) && len(subs) == 0 && !onIndex {
 				writes[name] = true
 			}
 			visit(subs)

@@ -172,11 +172,14 @@ type Config struct {
 	StreamIdmpDuration, StreamIdmpMaxsize                       Int
 
 	// The built-in modules.
-	BFErrorRate, TSIgnoreMaxValDiff                          Value[float64]
-	BFInitialSize, BFExpansionFactor                         Int
-	CFInitialSize, CFBucketSize, CFMaxIterations             Int
-	CFExpansionFactor, CFMaxExpansions                       Int
-	JSONMaxDocumentSize, JSONMaxPathLimit                    Int
+	BFErrorRate, TSIgnoreMaxValDiff                                                 Value[float64]
+	BFInitialSize, BFExpansionFactor                                                Int
+	CFInitialSize, CFBucketSize, CFMaxIterations                                    Int
+	CFExpansionFactor, CFMaxExpansions                                              Int
+	JSONMaxDocumentSize, JSONMaxPathLimit                                           Int
+	SearchTimeout, SearchDefaultDialect, SearchMinPrefix, SearchMaxPrefixExpansions Int
+	SearchMaxSearchResults, SearchMaxAggregateResults, SearchCursorMaxIdle          Int
+
 	TSChunkSizeBytes, TSRetentionPolicy, TSIgnoreMaxTimeDiff Int
 	TSDuplicatePolicy, TSEncoding                            Text
 	TSCompactionPolicy                                       Value[[]Compaction]

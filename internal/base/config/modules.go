@@ -16,6 +16,20 @@ var moduleArguments = map[string]string{
 	"compaction_policy": "ts-compaction-policy", "retention_policy": "ts-retention-policy", "chunk_size_bytes": "ts-chunk-size-bytes",
 	"duplicate_policy": "ts-duplicate-policy", "encoding": "ts-encoding", "chunk_type": "ts-encoding", "num_threads": "ts-num-threads",
 	"ignore_max_time_diff": "ts-ignore-max-time-diff", "ignore_max_val_diff": "ts-ignore-max-val-diff",
+	"timeout": "search-timeout", "on_timeout": "search-on-timeout", "default_dialect": "search-default-dialect", "minprefix": "search-min-prefix",
+	"maxexpansions": "search-max-prefix-expansions", "maxprefixexpansions": "search-max-prefix-expansions", "workers": "search-workers",
+	"maxsearchresults": "search-max-search-results", "maxaggregateresults": "search-max-aggregate-results", "cursor_max_idle": "search-cursor-max-idle",
+}
+
+// SearchOptions returns the directives of search by the names that FT.CONFIG has for them.
+func (c *Config) SearchOptions() map[string]*Directive {
+	options := map[string]*Directive{}
+	for argument, name := range moduleArguments {
+		if strings.HasPrefix(name, "search-") {
+			options[strings.ToUpper(argument)] = c.byName[name]
+		}
+	}
+	return options
 }
 
 // moduleDirective returns the directive that an argument of loadmodule sets, or nil.

@@ -7,7 +7,7 @@
 // may have keys of it. That node is asked next, and then the owner again. Whichever way a key moves, it reaches
 // its new node before it leaves the old one, so one of the three answers has it.
 //
-// Read fanout.go (the asking node), serve.go (the asked node and the message), conns.go.
+// Read fanout.go (the asking node), serve.go (the asked node and the message), primaries.go, conns.go.
 package fanout
 
 import (
@@ -59,13 +59,17 @@ const (
 )
 
 // Search implements command.Shards.
-func (s *Shards) Search(c *command.Ctx) ([]command.Found, string) {
-	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: c.Argv}
+func (s *Shards) Search(c *command.Ctx, argv [][]byte) ([]command.Found, string) {
+	q := question{db: c.Client.DBIndex(), spec: c.Spec, argv: argv}
 	left := new(model.SlotSet)
 	for i := range left {
 		left[i] = 0xff
 	}
 	if c.Global { // a transaction or a script, which cannot wait for other nodes
+		if pin := c.DB.Pin(); pin >= 0 {
+			*left = model.SlotSet{}
+			left.Add(pin)
+		}
 		q.slots, q.readOnly = left, true
 		a, errText := s.answer(c, &q)
 		if errText == "" && (*a.served != *left || len(a.shared) > 0) {
@@ -129,7 +133,7 @@ func (s *Shards) followMoves(c *command.Ctx, v *model.View, q question, first *a
 	if errText != "" {
 		return nil, errText
 	}
-	q.asking = false
+	q.asking, q.again = false, true
 	third, errText := s.askAll(c, v, q, owners)
 	for slot, id := range first.shared {
 		onward, passedOn := second.shared[slot]
@@ -142,7 +146,7 @@ func (s *Shards) followMoves(c *command.Ctx, v *model.View, q question, first *a
 	for _, a := range []*answer{&third, &second, first} { // the latest copy of each key
 		for _, f := range a.found {
 			slot := int(c.DB.SlotOf(f.Key))
-			if _, shared := first.shared[slot]; shared {
+			if _, shared := first.shared[slot]; shared && !f.Summary {
 				if seen[string(f.Key)] || !first.served.Has(slot) {
 					continue
 				}

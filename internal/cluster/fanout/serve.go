@@ -14,13 +14,15 @@ import (
 
 // question is a search of some slots of one node:
 //
-//	CLUSTER SEARCHSHARD db slots <OWNER | ASKING> command [argument ...]
+//	CLUSTER SEARCHSHARD db slots <OWNER | ASKING | AGAIN> command [argument ...]
 //
 // slots is a bitmap of 2048 bytes. With ASKING, the node answers for the slots that it would serve after ASKING.
+// AGAIN is OWNER for the last question about slots that move.
 type question struct {
 	db       int
 	slots    *model.SlotSet
 	asking   bool
+	again    bool
 	readOnly bool // a replica may answer; only for the node's own clients
 	spec     *command.Spec
 	argv     [][]byte
@@ -30,7 +32,7 @@ type question struct {
 //
 //	the slots that the answer is for, as a bitmap
 //	an array with each of these whose keys may also be on another node, followed by that node's ID
-//	an array with each key, followed by its data
+//	an array with each key, or null for a summary, followed by its data
 type answer struct {
 	served *model.SlotSet
 	shared map[int]model.NodeID
@@ -66,6 +68,8 @@ func (q *question) append(dst []byte) []byte {
 	mode := "OWNER"
 	if q.asking {
 		mode = "ASKING"
+	} else if q.again {
+		mode = "AGAIN"
 	}
 	head := [][]byte{[]byte("CLUSTER"), []byte("SEARCHSHARD"), strconv.AppendInt(nil, int64(q.db), 10), q.slots[:], []byte(mode), []byte(q.spec.Name)}
 	return resp.AppendCommand(dst, append(head, q.argv[1:]...)...)
@@ -73,7 +77,7 @@ func (q *question) append(dst []byte) []byte {
 
 func (s *Shards) serve(c *command.Ctx) {
 	db, ok := command.ParseInt(c.Arg(2))
-	q := question{db: int(db), slots: parseSlots(c.Arg(3)), asking: command.Word(c.Arg(4), "asking"), argv: c.Argv[5:]}
+	q := question{db: int(db), slots: parseSlots(c.Arg(3)), asking: command.Word(c.Arg(4), "asking"), again: command.Word(c.Arg(4), "again"), argv: c.Argv[5:]}
 	if q.spec = c.Env.Table.Written(q.argv); q.slots == nil || q.spec == nil || q.spec.Search == nil || !q.spec.ArityOK(len(q.argv)) {
 		c.Error(command.ErrSyntax)
 		return
@@ -96,7 +100,11 @@ func (s *Shards) serve(c *command.Ctx) {
 	}
 	c.Array(2 * len(a.found))
 	for _, f := range a.found {
-		c.Bulk(f.Key)
+		if f.Summary {
+			c.Null()
+		} else {
+			c.Bulk(f.Key)
+		}
 		c.Bulk(f.Data)
 	}
 }
@@ -126,8 +134,14 @@ func (s *Shards) answer(c *command.Ctx, q *question) (a answer, errText string) 
 			}
 		}
 		// Keys leave only after the views have changed, and a slot is served only after its keys have arrived.
-		return command.Scope{Has: func(slot uint16) bool { return a.served.Has(int(slot)) },
+		scope := command.Scope{FollowUp: q.asking || q.again, Has: func(slot uint16) bool { return a.served.Has(int(slot)) },
 			Current: func() bool { return s.o.Engine.View() == routes && s.o.Bus.View() == v }}
+		if scope.FollowUp {
+			scope.Shared = scope.Has
+		} else if len(a.shared) > 0 {
+			scope.Shared = func(slot uint16) bool { return a.shared[int(slot)] != model.NodeID{} }
+		}
+		return scope
 	})
 	return a, errText
 }
@@ -162,10 +176,10 @@ func parseAnswer(r *resp.Reply, asked *model.SlotSet, slotOf func(key []byte) ui
 		a.shared[int(e[0].Int)] = id
 	}
 	for e := r.Elems[2].Elems; len(e) > 0; e = e[2:] {
-		if !a.served.Has(int(slotOf(e[0].Str))) {
+		if !e[0].Null && !a.served.Has(int(slotOf(e[0].Str))) {
 			return a, errAnswer
 		}
-		a.found = append(a.found, command.Found{Key: e[0].Str, Data: e[1].Str})
+		a.found = append(a.found, command.Found{Key: e[0].Str, Data: e[1].Str, Summary: e[0].Null})
 	}
 	return a, nil
 }

@@ -97,7 +97,7 @@ func newPolicies(t *command.Table) []policy {
 			p, ok = named[spec.Parent.Full]
 		}
 		p.local = p.local || !ok && spec.Group == command.Connection
-		p.onDB = p.onDB || spec.UndeclaredKeys != nil || spec.Search != nil
+		p.onDB = p.onDB || spec.UndeclaredKeys != nil || spec.Search != nil || spec.Flags&command.OnDatabase != 0
 		policies[spec.ID] = p
 	}
 	return policies

@@ -247,6 +247,23 @@ func (u *User) readsAll(c *engine.Call) bool {
 	return all(u.own) || slices.ContainsFunc(u.selectors, all)
 }
 
+// KeyPatterns implements engine.Rights.
+func (u *User) KeyPatterns(c engine.Call, writing bool) (patterns []string) {
+	use := read
+	if writing {
+		use = write
+	}
+	for _, r := range append([]*Rights{u.own}, u.selectors...) {
+		lack, _ := r.check(&c)
+		for _, p := range r.keys {
+			if lack == fine && p.use&use != 0 {
+				patterns = append(patterns, p.text)
+			}
+		}
+	}
+	return patterns
+}
+
 // mayHear reports whether the user may listen to a channel, or to a pattern.
 func (u *User) mayHear(name string, pattern bool) bool {
 	return u.own.mayHear(name, pattern) || slices.ContainsFunc(u.selectors, func(r *Rights) bool { return r.mayHear(name, pattern) })

@@ -14,6 +14,7 @@ const (
 	interestBlock
 	interestNotify
 	interestTracking
+	interestIndex
 )
 
 func (e *Engine) setInterest(bit uint32, on bool) {
@@ -44,8 +45,11 @@ func (s *Session) after() {
 	if len(c.Changes) != 0 && c.Expire == command.ExpireDelete && e.gates.Load()&GateReplica != 0 {
 		e.localKeys.add(c.Changes)
 	}
-	if len(c.Changes) != 0 && s.special&specialImport == 0 { // clients cannot see imported keys yet
-		if in := e.interest.Load(); in != 0 {
+	if in := e.interest.Load(); in != 0 && len(c.Changes) != 0 {
+		if in&interestIndex != 0 {
+			s.index()
+		}
+		if s.special&specialImport == 0 { // clients cannot see imported keys yet
 			if in&(interestNotify|interestTracking) != 0 && !s.multi.running {
 				s.held.publish(e.Store)
 			}
@@ -169,10 +173,13 @@ func (e *Engine) carry(in uint32, by *Session, changes []command.Change) {
 	}
 }
 
-// Carry tells WATCH, blocked clients, subscribers and client-side caches about changes that no command
-// made, such as an eviction.
+// Carry tells indexes, WATCH, blocked clients, subscribers and client-side caches about changes that no command
+// made, such as an eviction. The caller holds their locks.
 func (e *Engine) Carry(changes ...command.Change) {
 	if in := e.interest.Load(); in != 0 {
+		if in&interestIndex != 0 {
+			e.Indexer.Update(changes)
+		}
 		e.carry(in, nil, changes)
 	}
 }

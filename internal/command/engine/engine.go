@@ -256,6 +256,8 @@ type Rights interface {
 	Check(Call) (lack Lack, object string)
 	// ReadsAll reports whether the rights that allow a call also allow reading every key.
 	ReadsAll(Call) bool
+	// KeyPatterns returns the patterns of the keys that the rights which allow a call may read, or write.
+	KeyPatterns(c Call, write bool) []string
 }
 
 // Call is a command with its arguments, and the database it runs in, out of DBs.
@@ -350,6 +352,9 @@ func (e *Engine) SetLog(l Log) { e.log = l }
 // SetLogOn says whether anyone reads the log. The caller holds the global lock, so that no
 // command with effects is halfway through. Only one goroutine may call it at a time.
 func (e *Engine) SetLogOn(on bool) { e.logOn.Store(on) }
+
+// LogOn returns what SetLogOn has set.
+func (e *Engine) LogOn() bool { return e.logOn.Load() }
 
 // Propagate appends an effect that comes from no client's command, such as an eviction. The
 // caller holds the lock of the slot concerned.

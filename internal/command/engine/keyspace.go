@@ -42,9 +42,6 @@ func flushRun(c *command.Ctx) {
 	if c.Spec.Flags&command.AllDBs != 0 {
 		db = -1
 		s.e.flushAlls.Add(1)
-		if s.e.Node != nil && !s.IsPrimary() {
-			s.multi.later = append(s.multi.later, s.e.Node.Flushed)
-		}
 	}
 	var n int
 	if async || !c.MayBlock || s.e.Gate(GateCheckOOM) { // with maxmemory, other clients would find the memory still in use
@@ -52,11 +49,16 @@ func flushRun(c *command.Ctx) {
 	} else { // only this client waits for it
 		s.multi.later = append(s.multi.later, s.e.Store.FreeAside(func() { n = s.e.flush(s, db, true) }))
 	}
+	if s.e.Indexer != nil {
+		s.e.Indexer.Flush(c, db)
+	}
+	if db < 0 && s.e.Node != nil && !s.IsPrimary() {
+		s.AfterLocks(s.e.Node.Flushed)
+	}
 	s.e.waiters.signalDB(&s.held, db, true)
 	// Even a flush of nothing is propagated: replicas may hold keys that this node does
 	// not.
 	c.Dirty += int64(max(n, 1))
-	c.NoVerbatim = false
 	c.OK()
 }
 
@@ -79,7 +81,12 @@ func (e *Engine) FlushAll() {
 // their number. The caller holds the global lock. A running snapshot survives the flush of
 // one database, and still contains it. It is aborted when all are flushed: nobody wants it
 // any more, and its file must not appear after the empty one.
-func (e *Engine) FlushLocked(db int, async bool) int { return e.flush(nil, db, async) }
+func (e *Engine) FlushLocked(db int, async bool) int {
+	if e.Indexer != nil {
+		e.Indexer.Flush(nil, db)
+	}
+	return e.flush(nil, db, async)
+}
 
 // flush implements FlushLocked. by is the session whose command asked for it, or nil.
 func (e *Engine) flush(by *Session, db int, async bool) int {
@@ -146,6 +153,9 @@ func swapdbRun(c *command.Ctx) {
 		e.Watches.TouchDB(int(i), swapped)
 		e.Watches.TouchDB(int(j), swapped)
 		e.Store.SwapDB(int(i), int(j))
+		if e.Indexer != nil {
+			e.Indexer.Swap(int(i), int(j))
+		}
 		c.DB = e.Store.DB(s.dbIndex)
 		e.waiters.signalDB(&s.held, int(i), false)
 		e.waiters.signalDB(&s.held, int(j), false)
@@ -183,6 +193,9 @@ func (e *Engine) dropLocked(slot uint16, log bool) (n int) {
 		n += e.Store.DB(i).ClearSlot(slot, func(o *store.Obj) {
 			key := append([]byte(nil), o.Key()...)
 			c.Propagate([]byte("DEL"), key)
+			if e.indexed() {
+				c.Changes = append(c.Changes, command.Change{DB: i, Slot: slot, Key: key})
+			}
 			e.Watches.Touch(i, key, "del")
 			if e.interest.Load()&interestTracking != 0 {
 				if e.Tracking.TellReaders(nil, key); e.Tracking.Broadcasts() {
@@ -192,6 +205,9 @@ func (e *Engine) dropLocked(slot uint16, log bool) (n int) {
 		})
 		if len(c.Effects) > 0 {
 			e.log.Append(i, i, c.Effects)
+		}
+		if len(c.Changes) > 0 {
+			e.Indexer.Update(c.Changes)
 		}
 	}
 	e.AddDirty(int64(n))

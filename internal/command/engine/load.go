@@ -15,6 +15,9 @@ func (e *Engine) BeginLoad() {
 	defer e.Store.UnlockGlobal()
 	e.SetGate(GateLoading, true)
 	e.Store.SetIncomplete(true)
+	if e.Indexer != nil {
+		e.Indexer.SetLoading(true)
+	}
 }
 
 // EndLoad lets clients in again. If the data set is not complete, snapshots stay impossible
@@ -23,6 +26,9 @@ func (e *Engine) EndLoad(complete bool) {
 	e.Store.LockGlobal()
 	defer e.Store.UnlockGlobal()
 	e.Store.SetIncomplete(!complete)
+	if e.Indexer != nil {
+		e.Indexer.SetLoading(false)
+	}
 	if complete {
 		e.SetMisconf(MisconfLoad, "")
 	}

@@ -383,6 +383,9 @@ func (s *Session) endTransaction() {
 	if m.neffects > 0 || m.file != nil {
 		s.logTransaction()
 	}
+	if s.e.indexed() {
+		s.indexTransaction()
+	}
 	if publishes {
 		s.held.publish(s.e.Store)
 		s.sendMessages()

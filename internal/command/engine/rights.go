@@ -180,6 +180,14 @@ func (s *Session) ReadsAll() bool {
 	return !s.limited() || s.login.rights.ReadsAll(s.Call(s.ctx.Spec, s.ctx.Argv))
 }
 
+// KeyPatterns returns the patterns of the keys that the client may read, or write, with the running command.
+func (s *Session) KeyPatterns(write bool) []string {
+	if !s.limited() {
+		return []string{"*"}
+	}
+	return s.login.rights.KeyPatterns(s.Call(s.ctx.Spec, s.ctx.Argv), write)
+}
+
 // MayRead implements command.Client. A refusal is counted, and recorded in ACL LOG.
 func (s *Session) MayRead(key []byte) bool { return s.mayRead(key, true) }
 

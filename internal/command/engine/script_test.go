@@ -135,6 +135,8 @@ func (u *revocable) Rights() engine.Rights {
 
 type noSet struct{}
 
+func (noSet) KeyPatterns(engine.Call, bool) []string { return []string{"*"} }
+
 func (noSet) ReadsAll(engine.Call) bool { return true }
 func (noSet) Check(c engine.Call) (engine.Lack, string) {
 	if c.Spec.Full == "set" {

@@ -73,6 +73,9 @@ func CheckReader(r *Reader, types *store.Types, name string, nowMs int64, out io
 		switch event {
 		case EventAux:
 			name, value := r.Aux()
+			if string(name) == IndexesAux {
+				value = fmt.Appendf(nil, "(%d bytes)", len(value))
+			}
 			say("AUX FIELD %s = '%s'", name, value)
 		case EventDB:
 			say("Selecting DB ID %d", r.DB())

@@ -26,6 +26,8 @@ func AsCommands(out io.Writer, r *Reader, types *store.Types) error {
 		case EventAux:
 			if name, value := r.Aux(); string(name) == ScriptAux {
 				w.Put([]byte("SCRIPT"), []byte("LOAD"), value)
+			} else if string(name) == IndexesAux {
+				w.Put([]byte("FT._MERGE"), value)
 			}
 		case EventPin:
 			w.Put([]byte("PINDB"), strconv.AppendInt(nil, int64(r.pinned), 10), strconv.AppendInt(nil, int64(r.pins[r.pinned]), 10))

@@ -31,6 +31,8 @@ type LoadOptions struct {
 	// Function takes a function library, or a script (see IsLibrary). Its error ends the
 	// load. If it is nil they are skipped (LoadStats.Functions counts the libraries).
 	Function func(source []byte) error
+	// Indexes takes the definitions of search indexes. Those that it refuses count as module data. May be nil.
+	Indexes func(*Indexes) error
 	// Aux is called for every AUX field, known or not.
 	Aux func(name, value []byte)
 	// Between is called now and then, without locks. Its error ends the load.
@@ -178,6 +180,15 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 					return s, err
 				}
 			}
+			fallthrough
+		case EventModuleAux:
+			if skipped, err := o.takeAux(r, event); err != nil {
+				return s, err
+			} else if skipped != "" {
+				if s.ModuleAux++; len(s.AuxNames) < 10 {
+					s.AuxNames = append(s.AuxNames, skipped)
+				}
+			}
 		case EventDB:
 			if !st.Reach(r.DB()) {
 				return s, tooManyDBs(r, st.DBs())
@@ -188,16 +199,6 @@ func Load(r *Reader, st *store.Store, o *LoadOptions) (s LoadStats, err error) {
 			}
 		case EventImport:
 			s.Imports = append(s.Imports, r.Import())
-		case EventModuleAux:
-			if r.ModuleEmpty() {
-				break
-			}
-			if !o.SkipModules {
-				return s, r.auxRefused()
-			}
-			if s.ModuleAux++; len(s.AuxNames) < 10 {
-				s.AuxNames = append(s.AuxNames, r.Module())
-			}
 		case EventFunction:
 			if o.Function == nil {
 				s.Functions++

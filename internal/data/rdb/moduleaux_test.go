@@ -15,8 +15,8 @@ func TestSearchIndexIsNamed(t *testing.T) {
 		return AppendModuleEnd(append(AppendItemUint(AppendModuleID([]byte{opModuleAux}, name, 1), 1), items...))
 	}
 	file := func(indexes []byte) *Reader {
-		return NewReader(bytes.NewReader(bytes.Join([][]byte{AppendHeader(nil, 10), record(searchDictionaries, nil), record(searchIndexes, indexes),
-			record(searchDictionaries, AppendItemUint(nil, 0)), {opEOF, 0, 0, 0, 0, 0, 0, 0, 0}}, nil)))
+		return NewReader(bytes.NewReader(bytes.Join([][]byte{AppendHeader(nil, 10), record(redisDictionaries, nil), record(redisIndexes, indexes),
+			record(redisDictionaries, AppendItemUint(nil, 0)), {opEOF, 0, 0, 0, 0, 0, 0, 0, 0}}, nil)))
 	}
 	none, two := AppendItemUint(nil, 0), AppendItemUint(AppendItemString(AppendItemUint(nil, 2), []byte("books\x00"), false), 7)
 	refuse, skip := &LoadOptions{Limits: store.DefaultLimits()}, &LoadOptions{Limits: store.DefaultLimits(), SkipModules: true}

@@ -80,6 +80,7 @@ type salvaged struct {
 	body     []byte // or the source of a library
 	db       int    // that the record selects; -1: none
 	sized    bool   // the sizes of db follow, which damage hardly imitates
+	indexes  string // the AUX field with the search indexes
 	created  []byte // the AUX field ctime
 	module   string // of auxiliary data
 }
@@ -176,6 +177,8 @@ func (s *salvager) read(at int) (rec salvaged, err error) {
 		case EventAux:
 			if name, value := r.Aux(); string(name) == "ctime" {
 				rec.created = bytes.Clone(value)
+			} else if string(name) == IndexesAux {
+				rec.indexes = string(value)
 			}
 		case EventModuleAux:
 			rec.module = r.Module()
@@ -255,6 +258,9 @@ func (s *salvager) keep(rec salvaged) {
 	}
 	if rec.created != nil { // other fields, such as the replication offset, do not hold for a part of the keys
 		s.w.Aux("ctime", string(rec.created))
+	}
+	if rec.indexes != "" {
+		s.w.Aux(IndexesAux, rec.indexes)
 	}
 	if rec.module != "" {
 		s.say(rec.from, "Left out auxiliary data of the module type %s", rec.module)

@@ -27,6 +27,8 @@ type Collector struct {
 	pins hashslot.Pins
 	// Functions are the sources of the function libraries at the cut.
 	Functions [][]byte
+	// Indexes are the encoded definitions of the search indexes at the cut.
+	Indexes []byte
 	// KeyDelay is the Delay.PerKey of Write.
 	KeyDelay func() time.Duration
 
@@ -154,6 +156,9 @@ func (c *Collector) Write(s *store.Snapshot, w *Writer, info *Info) error {
 	w.Pins(c.pins)
 	for _, f := range c.Functions {
 		w.Function(f)
+	}
+	if len(c.Indexes) > 0 {
+		w.Aux(IndexesAux, string(c.Indexes))
 	}
 	for i := range c.imports {
 		w.slotImport(&c.imports[i])

@@ -25,9 +25,9 @@ func Survey(r *Reader, st *store.Store, o *LoadOptions) (keys int, err error) {
 			if r.DB() >= dbs {
 				return keys, tooManyDBs(r, dbs)
 			}
-		case EventModuleAux:
-			if !o.SkipModules && !r.ModuleEmpty() {
-				return keys, r.auxRefused()
+		case EventAux, EventModuleAux:
+			if _, err := o.takeAux(r, event); err != nil {
+				return keys, err
 			}
 		case EventKey:
 			keys++

@@ -347,6 +347,7 @@ func (l *loader) base(r *rdb.Reader, f io.ReaderAt, name string) error {
 	st, err := rdb.Load(r, e.Store, &rdb.LoadOptions{
 		Limits: e.Env.Limits().Limits, NowMs: e.Now(),
 		SkipModules: l.settings.SkipModules, AnyVersion: l.settings.AnyVersion, KeyDelay: l.a.o.Data.LoadDelay, Function: l.a.o.Data.LoadFunction,
+		Indexes: l.a.o.Data.Indexes.Load,
 		Aux: func(name, value []byte) {
 			l.revision.Aux(r.Version(), name, value)
 			if string(name) == baseAux {

@@ -266,7 +266,7 @@ func (k *Keeper) countKeys() (keys int, readable bool) {
 		return 0, false
 	}
 	defer f.Close()
-	keys, err = rdb.Survey(rdb.NewReader(f), k.o.Data.Engine.Store, &rdb.LoadOptions{})
+	keys, err = rdb.Survey(rdb.NewReader(f), k.o.Data.Engine.Store, &rdb.LoadOptions{Indexes: k.o.Data.Indexes.Check})
 	return keys, err == nil
 }
 

@@ -48,7 +48,7 @@ func (s *Saver) load(keepExpired, replace bool, expired func(db int, name []byte
 	st, err = rdb.Load(rdb.NewReader(f), e.Store, &rdb.LoadOptions{
 		Limits: e.Env.Limits().Limits, NowMs: e.Now(), DropExpired: !keepExpired, Dropped: expired, Replace: replace,
 		SkipModules: s.opt.Config.SkipModules(), AnyVersion: s.opt.Config.AnyRDBVersion(),
-		KeyDelay: s.opt.Data.LoadDelay, Function: s.opt.Data.LoadFunction,
+		KeyDelay: s.opt.Data.LoadDelay, Function: s.opt.Data.LoadFunction, Indexes: s.opt.Data.Indexes.Load,
 		Aux: func(name, value []byte) {
 			if len(name) > 0 && name[0] == '%' {
 				s.opt.Log.Info("RDB '" + string(name) + "': " + string(value))
@@ -104,7 +104,7 @@ func (s *Saver) survey() error {
 		return fmt.Errorf("persist: open %s: %w", path, err)
 	}
 	defer f.Close()
-	o := rdb.LoadOptions{SkipModules: c.SkipModules(), AnyVersion: c.AnyRDBVersion()}
+	o := rdb.LoadOptions{SkipModules: c.SkipModules(), AnyVersion: c.AnyRDBVersion(), Indexes: s.opt.Data.Indexes.Check}
 	if _, err := rdb.Survey(rdb.NewReader(f), s.e.Store, &o); err != nil {
 		return s.unreadable(path, err)
 	}

@@ -213,7 +213,7 @@ func (r *Repl) newTo(id string) bool {
 	if r.log.History().ID == id || r.o.Cluster != nil && r.log.Complete() {
 		return false
 	}
-	return r.empty() && len(r.data.Functions.Save()) == 0
+	return r.empty() && len(r.data.Functions.Save()) == 0 && len(r.data.Indexes.Save()) == 0
 }
 
 // receive copies a snapshot into spool and returns its size. The snapshot ends where src
@@ -263,7 +263,7 @@ func (r *Repl) dropData(s *Settings) {
 
 func (r *Repl) loadOptions() rdb.LoadOptions {
 	s := r.o.Settings()
-	return rdb.LoadOptions{Limits: r.e.Env.Limits().Limits, NowMs: r.e.Now(), SkipModules: s.SkipModules, AnyVersion: s.AnyVersion}
+	return rdb.LoadOptions{Limits: r.e.Env.Limits().Limits, NowMs: r.e.Now(), SkipModules: s.SkipModules, AnyVersion: s.AnyVersion, Indexes: r.data.Indexes.Check}
 }
 
 // load reads the snapshot into the keyspace and returns the bytes read beyond its end.
@@ -272,7 +272,7 @@ func (l *link) load(body io.Reader) (rdb.LoadStats, []byte, error) {
 	progress := r.data.Progress.Track(l.f.syncTotal.Load())
 	rd := rdb.NewReader(body)
 	o := r.loadOptions()
-	o.Function, o.KeyDelay = r.data.LoadFunction, r.data.LoadDelay
+	o.Function, o.Indexes, o.KeyDelay = r.data.LoadFunction, r.data.Indexes.Load, r.data.LoadDelay
 	o.Between = func(s *rdb.LoadStats) error {
 		l.f.loadedKeys.Store(int64(s.Keys))
 		l.f.loadAt.Set(l.r.clock.Now())

@@ -20,6 +20,13 @@ type Sections struct {
 		Section[[][]byte]
 		Clear()
 	}
+	// Indexes are the definitions of the search indexes, which every snapshot has. Emptying the databases removes them.
+	Indexes interface {
+		Save() []byte
+		Load(*rdb.Indexes) error
+		// Check returns the error that Load would.
+		Check(*rdb.Indexes) error
+	}
 	// SlotStates are the slots that are marked as migrating or importing. Only a full sync
 	// carries them. Load replaces them.
 	SlotStates Section[string]
@@ -43,3 +50,10 @@ type empty[T any] struct{}
 func (empty[T]) Save() (none T) { return none }
 func (empty[T]) Load(T) error   { return nil }
 func (empty[T]) Clear()         {}
+
+// noIndexes is the section of a node without search.
+type noIndexes struct{}
+
+func (noIndexes) Save() []byte             { return nil }
+func (noIndexes) Load(*rdb.Indexes) error  { return rdb.ErrModuleData }
+func (noIndexes) Check(*rdb.Indexes) error { return rdb.ErrModuleData }

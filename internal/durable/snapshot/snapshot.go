@@ -43,7 +43,7 @@ type Dataset struct {
 // New returns a Dataset whose sections are empty. Loads are aborted when ctx ends.
 func New(ctx context.Context, e *engine.Engine, changes *changelog.Log, log *slog.Logger) *Dataset {
 	return &Dataset{Engine: e, Changes: changes,
-		Sections: Sections{Functions: empty[[][]byte]{}, SlotStates: empty[string]{}, SlotImports: empty[[]rdb.SlotImport]{}, SlotTask: empty[string]{}},
+		Sections: Sections{Indexes: noIndexes{}, Functions: empty[[][]byte]{}, SlotStates: empty[string]{}, SlotImports: empty[[]rdb.SlotImport]{}, SlotTask: empty[string]{}},
 		Progress: &Progress{ctx: ctx, e: e, log: log, start: e.Clock.Now()}}
 }
 
@@ -138,7 +138,7 @@ func (d *Dataset) Begin(compress, valkey bool, cancelled func() bool) (*store.Sn
 			return d.SaveDelay()
 		}
 	}
-	col.Functions = d.Functions.Save()
+	col.Functions, col.Indexes = d.Functions.Save(), d.Indexes.Save()
 	return snap, col, nil
 }
 

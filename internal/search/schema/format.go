@@ -21,17 +21,17 @@ func (x *Index) Args() []string {
 	}
 	args = append(args, "SCHEMA")
 	for i := range x.Fields {
-		args = x.Fields[i].appendArgs(args)
+		args = x.Fields[i].appendArgs(args, x.JSON)
 	}
 	return args
 }
 
-func (f *Field) appendArgs(args []string) []string {
+func (f *Field) appendArgs(args []string, json bool) []string {
 	args = append(args, f.Path, "AS", f.Name, f.Type.String())
 	switch v := &f.Vector; {
 	case f.Type == Text && f.Weight != 1:
 		args = append(args, "WEIGHT", formatFloat(f.Weight))
-	case f.Type == Tag:
+	case f.Type == Tag && (f.Separator != 0 || !json):
 		args = append(args, "SEPARATOR", string([]byte{f.Separator}))
 	case f.Type == Vector:
 		options := []string{"TYPE", v.Element.String(), "DIM", strconv.Itoa(v.Dim), "DISTANCE_METRIC", v.Metric.String()}

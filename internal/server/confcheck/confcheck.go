@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/command/clientcmd"
+	"github.com/skeindb/skein/internal/search/ft"
 
 	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/command"
@@ -29,7 +30,7 @@ type renames struct{ names map[string]bool }
 
 func (r *renames) add(from, to string) error {
 	if r.names == nil { // most files rename nothing
-		r.names = command.KnownNames(types.Specs()...)
+		r.names = command.KnownNames(dataSpecs()...)
 	}
 	from, to = strings.ToLower(from), strings.ToLower(to)
 	if !r.names[from] {
@@ -60,7 +61,7 @@ func (l *userLines) add(line []string) error {
 	}
 	l.seen = append(l.seen, line[0])
 	if l.table == nil {
-		l.table = command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs())
+		l.table = command.NewTable(engine.Specs(), clientcmd.Specs(), dataSpecs())
 	}
 	return acl.CheckLine(l.table, line)
 }
@@ -68,7 +69,7 @@ func (l *userLines) add(line []string) error {
 // refuseModule returns the error for a loadmodule line, unless the module is built in. Its owner needs
 // what the module provides, and would otherwise notice that it is missing only when clients fail.
 func refuseModule(line []string) error {
-	if command.ModuleInFile(types.Specs(), line[0]) != nil {
+	if command.ModuleInFile(dataSpecs(), line[0]) != nil {
 		return nil
 	}
 	if _, err := os.Stat(line[0]); err != nil {
@@ -76,3 +77,6 @@ func refuseModule(line []string) error {
 	}
 	return errors.New("Can't load module from " + line[0] + ": this server runs no modules. Remove the line if nothing needs its commands")
 }
+
+// dataSpecs returns the commands on keys and indexes. They are never run.
+func dataSpecs() []*command.Spec { return append(types.Specs(), new(ft.Search).Specs()...) }

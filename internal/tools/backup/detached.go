@@ -16,6 +16,7 @@ import (
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/indexcopy"
 	"github.com/skeindb/skein/internal/types"
 )
 
@@ -101,6 +102,13 @@ func dumpAll(c *client.Conn, before map[string]string, snap *archive.Snapshot, d
 		if err != nil {
 			return fmt.Errorf("FUNCTION DUMP: %w", err)
 		}
+	}
+	if n := before["search_number_of_indexes"]; n != "" && n != "0" && before["skein_version"] != "" {
+		indexes, err := indexcopy.Dump(func(args ...string) (resp.Reply, error) { return c.Ask(client.ReplyTime, args...) })
+		if err != nil {
+			return fmt.Errorf("FT._DUMP: %w", err)
+		}
+		d.w.Aux(rdb.IndexesAux, string(indexes.Encode()))
 	}
 	for _, db := range slices.Sorted(maps.Keys(client.Keyspace(before, "keys"))) {
 		if err := d.database(db); err != nil {

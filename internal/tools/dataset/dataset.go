@@ -19,6 +19,7 @@ import (
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/search/registry"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/types"
 )
@@ -42,7 +43,7 @@ type Part struct {
 	Time archive.Time
 	// Overrides says that the keys count before those of other parts, and are to be written last.
 	Overrides bool
-	// StaleFunctions says that other parts have the functions of a later time, so Functions is to be ignored.
+	// StaleFunctions says that other parts have the functions of a later time, so Functions and Indexes are to be ignored.
 	StaleFunctions bool
 	// Dialect is that of the server which wrote the data. Plain files do not record it; the caller
 	// may set it before Prepare.
@@ -52,6 +53,7 @@ type Part struct {
 
 	// Prepare sets these.
 	Functions map[string][]byte // sources of libraries, by name
+	Indexes   registry.Set
 	Warnings  []string
 	Pins      hashslot.Pins // the unsharded databases
 
@@ -86,7 +88,7 @@ func (p *Part) Scan(ctx context.Context, pattern string, use func(*Key) error) e
 }
 
 func (p *Part) read(ctx context.Context, pattern string, use func(*Key) error) (err error) {
-	p.match, p.Functions, p.Pins = []byte(pattern), map[string][]byte{}, nil
+	p.match, p.Functions, p.Indexes, p.Pins = []byte(pattern), map[string][]byte{}, nil, nil
 	if p.replay, err = newReplay(ctx, p); err != nil {
 		return fmt.Errorf("%s: %w", p.Name, err)
 	}
@@ -160,6 +162,10 @@ func (p *Part) readSnapshot(ctx context.Context, functions bool, use func(*Key) 
 				p.addFunction(r.Function())
 			case event == rdb.EventPin && functions:
 				p.Pins = r.Pins()
+			case event != rdb.EventKey && r.Indexes(event) != nil:
+				if functions {
+					p.loadIndexes(r.Indexes(event))
+				}
 			case event == rdb.EventModuleAux && !r.ModuleEmpty():
 				p.warn("data of the module " + r.Module() + " outside of keys is not restored")
 			case event == rdb.EventImport && p.plain: // a backup knows who owned the slots

@@ -100,10 +100,10 @@ var sizeOf = map[string]string{"string": "STRLEN", "list": "LLEN", "set": "SCARD
 	"vectorset": "VCARD"}
 
 // summaryOf are the commands, with their arguments after the key, by which the types of Redis's modules
-// are compared. Equal values of these types have different payloads. The filters and the count-min sketch
+// are compared. Equal values of these types have different payloads. The filters, suggestions and the count-min sketch
 // are compared by their parameters and counts, a vector set by the names of its elements, and a time series by its samples.
 var summaryOf = map[string][]string{"ReJSON-RL": {"JSON.GET"}, "MBbloom--": {"BF.DEBUG"}, "MBbloomCF": {"CF.DEBUG"}, "CMSk-TYPE": {"CMS.INFO"},
-	"TopK-TYPE": {"TOPK.LIST", "WITHCOUNT"}, "vectorset": {"VRANDMEMBER", "4294967295"}, seriesType: {"TS.RANGE", "-", "+"}}
+	"trietype0": {"FT.SUGLEN"}, "TopK-TYPE": {"TOPK.LIST", "WITHCOUNT"}, "vectorset": {"VRANDMEMBER", "4294967295"}, seriesType: {"TS.RANGE", "-", "+"}}
 
 func (r *round) states(ask asker, keys []key) ([]state, error) {
 	expiry := r.from.expiryCommand()

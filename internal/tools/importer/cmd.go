@@ -60,6 +60,7 @@ redis[s]://[user:password@]HOST:PORT[/DB]. With /DB only that database is copied
 	fs.BoolVar(&o.again, "again", false, "resume an interrupted import; deletes keys at the target that the origin does not have")
 	fs.BoolVar(&t.yes, "yes", false, "let --again delete or overwrite keys without asking")
 	fs.BoolVar(&t.noFunctions, "no-functions", false, "do not copy function libraries")
+	fs.BoolVar(&t.noIndexes, "no-indexes", false, "do not copy the definitions of search indexes")
 	fs.BoolVar(&t.noReplication, "no-replication", false, "do not connect to the origin as a replica; use client tracking")
 	fs.BoolVar(&t.now, "now", false, "hand over as soon as the target is in sync")
 	fs.BoolVar(&t.stopped, "stopped", false, "do not pause the origin, because its writers have been stopped")

@@ -22,6 +22,9 @@ func (r *round) handOver() error {
 	if err := r.functions(); err != nil {
 		return err
 	}
+	if err := r.indexes(); err != nil {
+		return err
+	}
 	if r.t.check && r.from.tracks {
 		if err := r.compareAll(); err != nil {
 			return err
@@ -87,6 +90,9 @@ func (r *round) handOver() error {
 	}
 	if r.t.noFunctions {
 		what += ", without functions"
+	}
+	if r.t.noIndexes {
+		what += ", without search indexes"
 	}
 	if n := r.reportBuckets(); n > 0 {
 		what += fmt.Sprintf(", except for the open buckets of the %s named above", keysText(n))
@@ -160,6 +166,9 @@ func (r *round) last() error {
 		}
 	}
 	if err := r.functions(); err != nil {
+		return err
+	}
+	if err := r.indexes(); err != nil {
 		return err
 	}
 	if !r.t.check {

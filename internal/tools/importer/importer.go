@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/search/registry"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
@@ -38,9 +39,11 @@ type tool struct {
 	in            *bufio.Reader
 	yes           bool // delete keys without asking
 	noFunctions   bool
+	noIndexes     bool
 	noReplication bool
 	runIDs        map[string]string // of the origin's primaries, by address
 	libraries     map[string]bool   // the function libraries that were copied
+	indexes       registry.Set      // likewise
 }
 
 // final is an error that another round would meet again.

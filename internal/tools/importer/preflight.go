@@ -64,6 +64,11 @@ func (r *round) preflightShard(ctx context.Context, s *shard, to *writer, target
 	if _, _, err := r.dumpFunctions(l); err != nil {
 		return err
 	}
+	if s == r.from.shards[0] {
+		if _, _, err := r.readIndexes(ctx); err != nil {
+			return err
+		}
+	}
 	if l.oneDB {
 		for db, n := range client.Keyspace(info, "keys") {
 			if db == l.first || n == 0 {

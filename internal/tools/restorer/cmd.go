@@ -25,6 +25,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/search/registry"
 	"github.com/skeindb/skein/internal/tools/archive"
 	"github.com/skeindb/skein/internal/tools/cmdline"
 	"github.com/skeindb/skein/internal/tools/dataset"
@@ -45,6 +46,7 @@ type restore struct {
 	out              *terminal.Progress
 	target           *target
 	needs            needs
+	indexes          registry.Set
 	warnings         []string
 	written, expired atomic.Int64
 }
@@ -220,10 +222,14 @@ func (r *restore) prepare(ctx context.Context, src *dataset.Source) (functions m
 		}
 		if r.Match == "" && !p.StaleFunctions {
 			maps.Copy(functions, p.Functions)
+			r.indexes = r.indexes.Merge(p.Indexes)
 			for _, db := range p.Pins.DBs() { // also the empty ones
 				r.planDatabase(db)
 			}
 		}
+	}
+	if err := r.planIndexes(); err != nil {
+		return nil, nil, err
 	}
 	return functions, users, r.check(len(functions) > 0)
 }
@@ -270,6 +276,9 @@ func (r *restore) plan(src *dataset.Source, libraries int, resumed bool) {
 		r.out.Linef("Of the target's %s, those that match %q are DELETED first.", keys, r.Match)
 	case r.Replace:
 		r.out.Linef("The target's %s and its functions are DELETED first.", keys)
+		if n := r.target.primaries[0].info["search_number_of_indexes"]; n != "" && n != "0" {
+			r.out.Linef("The target's search indexes are DELETED too.")
+		}
 	case r.Merge:
 		r.out.Linef("Of the target's %s, those with the same names are overwritten.", keys)
 	}
@@ -278,6 +287,9 @@ func (r *restore) plan(src *dataset.Source, libraries int, resumed bool) {
 	}
 	if libraries > 0 && !r.Replace {
 		r.out.Linef("Function libraries with the same names are overwritten; the source has %d.", libraries)
+	}
+	for _, index := range r.indexes {
+		r.out.Linef("The search index %q is created in database %d.", index.Def.Name, index.DB)
 	}
 	if resumed {
 		r.out.Linef("This completes an interrupted restore.")
@@ -312,6 +324,9 @@ func (r *restore) write(ctx context.Context, src *dataset.Source, functions map[
 		if err := r.target.onPrimaries("FUNCTION", "LOAD", "REPLACE", string(functions[name])); err != nil {
 			return fmt.Errorf("function library %s: %w", name, err)
 		}
+	}
+	if err := r.createIndexes(); err != nil {
+		return err
 	}
 	began := time.Now()
 	for _, overrides := range []bool{false, true} {

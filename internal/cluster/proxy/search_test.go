@@ -1,0 +1,21 @@
+package proxy_test
+
+import (
+	"testing"
+
+	"github.com/skeindb/skein/skeintest"
+)
+
+func TestSearchInShardedAndUnshardedDatabases(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 3, 1)
+	cluster.Unshard(1)
+	c := inDB1(t, cluster.Nodes()[5])
+	for _, row := range [][2]string{{"1", "...; [0 [1 a]]"}, {"0", "...; [0 ERR Can not run multi sharded ..."}} {
+		c.want("SELECT "+row[0]+"; FT._LIST; HSET a n 1; FT.CREATE i SCHEMA n NUMERIC; HSET b n 2; HSET c n 3", "OK; []; 1; OK; 1; 1")
+		c.want("FT.SEARCH i * SORTBY n DESC LIMIT 0 2", "[3 c [n 3] b [n 2]]")
+		c.want("MULTI; HSET a n 9; FT.SEARCH i * FILTER n 9 9 NOCONTENT; EXEC", row[1])
+	}
+	c.want("FLUSHDB; FT._LIST; SELECT 1; FT.DROPINDEX i DD; DBSIZE", "OK; []; OK; OK; 0")
+	c.want("MULTI; FT.CREATE i SCHEMA n TAG; EXEC; FT.SEARCH i *; FLUSHDB; FT._LIST", "...; [OK]; [0]; OK; []")
+}

@@ -1,0 +1,50 @@
+package engine
+
+import (
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/data/store"
+)
+
+// Indexer keeps search indexes equal to the keys; package catalog implements it. Its methods are called under the locks
+// of what has changed, after the change has entered the log.
+type Indexer interface {
+	// Update indexes changed keys, all at once. It and the next two are called only after SetIndexed(true).
+	Update(changes []command.Change)
+	// Postpone notes the changes of a command within a transaction or a script, and Commit indexes all that
+	// were noted under some locks.
+	Postpone(changes []command.Change)
+	Commit(held store.StripeSet)
+
+	// Flush drops the indexes of a database, or of all if db is negative. c is the command that has emptied it, or nil.
+	Flush(c *command.Ctx, db int)
+	// Swap follows SWAPDB.
+	Swap(a, b int)
+	// SetLoading is called before and after keys are loaded without calls of Update.
+	SetLoading(loading bool)
+}
+
+// SetIndexed says whether any index needs to hear of changed keys. The caller holds the global lock.
+func (e *Engine) SetIndexed(on bool) { e.setInterest(interestIndex, on) }
+
+func (e *Engine) indexed() bool { return e.interest.Load()&interestIndex != 0 }
+
+// index passes the changes of the running command to the Indexer.
+func (s *Session) index() {
+	if s.multi.running {
+		s.e.Indexer.Postpone(s.ctx.Changes)
+	} else {
+		s.e.Indexer.Update(s.ctx.Changes)
+	}
+}
+
+// indexTransaction commits the changes that index has postponed.
+func (s *Session) indexTransaction() {
+	locks := s.held.stripes()
+	if s.held.kind == heldGlobal {
+		locks.AddAll()
+	}
+	s.e.Indexer.Commit(locks)
+}
+
+// AfterLocks runs f when the running command or its transaction has released its locks, before the reply is sent.
+func (s *Session) AfterLocks(f func()) { s.multi.later = append(s.multi.later, f) }

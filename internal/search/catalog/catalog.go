@@ -1,0 +1,172 @@
+// Package catalog owns the search indexes of a node and keeps them equal to its keys.
+//
+// The engine reports changed keys while their locks are held (engine.Indexer). The catalog reads each key again, and
+// commits one batch to each index for a whole command or transaction. Keys that existed before an index are added in the
+// background (build.go). A query takes no slot lock while it searches an index, and then reads its documents as they
+// were at that moment (reader.go).
+//
+// Definitions change only under the global lock. The locks of an index and of its readers come after slot locks.
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/rdb"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/search/registry"
+)
+
+// Catalog is the set of a node's indexes. It is safe for concurrent use.
+type Catalog struct {
+	// Flushed, if set, is called when a client has emptied a database, or all if db is negative, and its indexes are
+	// gone. before are the definitions until then.
+	Flushed func(c *command.Ctx, db int, before registry.Set)
+	// Changed, if set, is called under the global lock when the definitions have changed.
+	Changed func()
+
+	e         *engine.Engine
+	state     atomic.Pointer[state]
+	loading   bool                         // changes under the global lock
+	postponed *[store.Stripes][]changedKey // each under its slot lock; nil until there is an index
+	exposures atomic.Uint64
+	work      chan struct{} // wakes Run
+}
+
+// state never changes.
+type state struct {
+	definitions registry.Set
+	indexes     []*Index
+}
+
+// New returns the empty catalog of an engine that has yet to load its data.
+func New(e *engine.Engine) *Catalog {
+	cat := &Catalog{e: e, loading: true, work: make(chan struct{}, 1)}
+	cat.state.Store(new(state))
+	return cat
+}
+
+// Definitions returns the present definitions.
+func (cat *Catalog) Definitions() registry.Set { return cat.state.Load().definitions }
+
+// Indexes returns the present indexes. There are none while data is being loaded.
+func (cat *Catalog) Indexes() []*Index { return cat.state.Load().indexes }
+
+// Index returns the index of the record with an ID, or nil.
+func (cat *Catalog) Index(id uint64) *Index {
+	for _, x := range cat.Indexes() {
+		if x.id == id {
+			return x
+		}
+	}
+	return nil
+}
+
+// Merge adds records to the definitions, and creates and drops indexes to match. The caller holds the global lock.
+func (cat *Catalog) Merge(records registry.Set) error {
+	if err := cat.checkDatabases(records); err != nil {
+		return err
+	}
+	for _, r := range records {
+		cat.e.Store.Reach(r.DB)
+	}
+	definitions := cat.Definitions().Merge(records)
+	if cat.e.Env.Shards == nil { // only a cluster needs tombstones
+		definitions = definitions.In(-1)
+	}
+	cat.install(definitions)
+	return nil
+}
+
+func (cat *Catalog) install(definitions registry.Set) {
+	old, next := cat.state.Load(), &state{definitions: definitions}
+	for _, r := range definitions.Visible() {
+		if cat.loading {
+			break
+		}
+		x := cat.Index(r.ID)
+		if x == nil || !slices.Equal(x.def.Fields, r.Def.Fields) {
+			x = newIndex(cat.e.Store, r, old.definitions.ByID(r.ID) == nil)
+		}
+		next.indexes = append(next.indexes, x)
+	}
+	cat.state.Store(next)
+	for _, x := range old.indexes {
+		if slices.Contains(next.indexes, x) {
+			continue
+		}
+		x.close()
+		if r := definitions.ByID(x.id); r != nil && r.Def != nil {
+			if older := definitions.Find(r.DB, r.Def.Name); !slices.Equal(older.Def.Args(), r.Def.Args()) {
+				cat.e.Log.Warn("Another node has an older search index of the same name, which replaces this one", "db", r.DB, "definition", r.Def.Args())
+			}
+		}
+	}
+	if len(next.indexes) == 0 {
+		cat.postponed = nil
+	} else if cat.postponed == nil {
+		cat.postponed = new([store.Stripes][]changedKey)
+	}
+	cat.e.SetIndexed(len(next.indexes) > 0)
+	select {
+	case cat.work <- struct{}{}:
+	default:
+	}
+	if cat.Changed != nil {
+		cat.Changed()
+	}
+}
+
+// Flush implements engine.Indexer.
+func (cat *Catalog) Flush(c *command.Ctx, db int) {
+	before := cat.Definitions()
+	if len(before) == 0 {
+		return
+	}
+	cat.install(before.Flush(db))
+	if c != nil && cat.Flushed != nil && !engine.SessionOf(c).IsPrimary() {
+		cat.Flushed(c, db, before)
+	}
+}
+
+// Swap implements engine.Indexer.
+func (cat *Catalog) Swap(a, b int) { cat.install(cat.Definitions().Swap(a, b)) }
+
+// SetLoading implements engine.Indexer.
+func (cat *Catalog) SetLoading(loading bool) {
+	cat.loading = loading
+	cat.install(cat.Definitions())
+}
+
+// Save returns the definitions for a snapshot.
+func (cat *Catalog) Save() []byte { return cat.Definitions().Encode() }
+
+// Load adds the definitions of a snapshot. If some cannot be used, it adds the others and returns an error.
+func (cat *Catalog) Load(d *rdb.Indexes) error {
+	cat.e.Store.LockGlobal()
+	defer cat.e.Store.UnlockGlobal()
+	all, unusable := cat.Definitions().Load(d)
+	if err := cat.Merge(all); err != nil {
+		return err
+	}
+	return unusable
+}
+
+// Check returns the error that Load would.
+func (cat *Catalog) Check(d *rdb.Indexes) error {
+	all, err := registry.Set{}.Load(d)
+	return errors.Join(err, cat.checkDatabases(all))
+}
+
+func (cat *Catalog) checkDatabases(records registry.Set) error {
+	for _, r := range records {
+		if r.DB >= cat.e.Store.MaxDBs() {
+			return fmt.Errorf("the search index %q is in database %d, which this server does not have", r.Def.Name, r.DB)
+		}
+	}
+	return nil
+}

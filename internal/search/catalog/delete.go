@@ -1,0 +1,63 @@
+package catalog
+
+import (
+	"bytes"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/store"
+	"github.com/skeindb/skein/internal/search/schema"
+)
+
+// DeleteDocuments deletes the documents of x among some thousand keys, for FT.DROPINDEX DD. It begins at a cursor and
+// returns the next, which is 0 at the end. It locks one slot at a time.
+func (cat *Catalog) DeleteDocuments(c *command.Ctx, x *Index, cursor uint64) (next uint64, deleted int, err error) {
+	const keys = 4096
+	s, selected := engine.SessionOf(c), c.DB
+	c.DB = x.db // of the effects; another node's connection has selected none
+	defer func() { c.DB = selected }()
+	c.NoPropagate()
+	lock := func(slot uint16) bool {
+		if err = x.lock(c, slot); err == nil {
+			if err = cat.ResumeWrite(c); err != nil {
+				c.Unlock()
+			}
+		}
+		return err == nil
+	}
+	unlock := func(uint16) {
+		if !s.InTransaction() && len(c.Changes) > 0 {
+			s.Commit()
+		}
+		c.Unlock()
+	}
+	next, _ = x.db.ScanLocking(cursor, keys, lock, unlock, func(o *store.Obj) {
+		if !x.extractor.Fits(o) || !x.def.Covers(o.Key()) {
+			return
+		}
+		if !x.Complete() {
+			x.update([]changedKey{{x.db, o.Slot(), o.Key()}}, c.Now)
+		}
+		if key := bytes.Clone(o.Key()); x.Has(key) {
+			c.Delete(o)
+			c.ChangedKey(x.db, key, "del")
+			c.Propagate(c.DelName(), key)
+			deleted++
+		}
+	})
+	return next, deleted, err
+}
+
+// ResumeWrite checks whether a write that was admitted without locks may go on, now that it has one.
+func (cat *Catalog) ResumeWrite(c *command.Ctx) error {
+	switch e := cat.e; {
+	case c.Global || engine.SessionOf(c).IsPrimary():
+	case e.View().Replica && (e.View().Cluster || e.Gate(engine.GateReadOnly)):
+		return schema.Error("READONLY You can't write against a read only replica.")
+	case e.Gate(engine.GateLoading | engine.GatePauseWrite | engine.GatePauseAll):
+		return schema.Error("TRYAGAIN Writes were paused while the command ran")
+	default:
+		c.LogOn = e.LogOn()
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package ft
+
+import (
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/search/aggregate"
+	"github.com/skeindb/skein/internal/search/expr"
+	"github.com/skeindb/skein/internal/search/index"
+	"github.com/skeindb/skein/internal/search/merge"
+	"github.com/skeindb/skein/internal/search/schema"
+)
+
+func (s *Search) parseAggregate(def *schema.Index, args [][]byte, dialect int) (*task, error) {
+	plan, err := aggregate.Parse(def, args, dialect)
+	if err != nil {
+		return nil, err
+	}
+	t := pipelineTask(def, plan, index.Request{Query: plan.Query, Order: plan.Order, Limit: plan.Limit, Scorer: plan.Scorer})
+	t.reply = func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
+		rows, total, err := plan.Run(inputs(&answers[0]), deadline)
+		if plan.Limit >= 0 { // the shards have applied it
+			total = answers[0].Total
+		}
+		switch most := int(s.config.SearchMaxAggregateResults.Get()); {
+		case err != nil:
+			return err
+		case most >= 0 && len(rows) > most:
+			return schema.Errorf("ERR The result has more than %d rows, the limit of search-max-aggregate-results", most)
+		case plan.Cursor:
+			return s.openCursor(c, def.Name, plan, rows, total)
+		}
+		replyRows(c, total, rows)
+		return nil
+	}
+	return t, nil
+}
+
+func (s *Search) parseHybrid(def *schema.Index, args [][]byte, _ int) (*task, error) {
+	began := time.Now()
+	h, err := aggregate.ParseHybrid(def, args)
+	if err != nil {
+		return nil, err
+	} else if h.Cursor {
+		return nil, schema.Unsupported("WITHCURSOR in FT.HYBRID")
+	}
+	t := pipelineTask(def, &h.Plan, h.Text, h.Vector)
+	t.reply = func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
+		rows, total, err := h.Fuse(inputs(&answers[0]), inputs(&answers[1]), deadline)
+		if err != nil {
+			return err
+		}
+		c.Map(4)
+		c.Simple("total_results")
+		c.Int(int64(total))
+		c.Simple("results")
+		c.Array(len(rows))
+		for _, row := range rows {
+			replyPairs(c, row)
+		}
+		c.Simple("warnings")
+		c.Array(0)
+		c.Simple("execution_time")
+		c.Double(float64(time.Since(began)) / float64(time.Millisecond))
+		return nil
+	}
+	return t, nil
+}
+
+// pipelineTask returns a task that loads what a plan needs.
+func pipelineTask(def *schema.Index, plan *aggregate.Plan, searches ...index.Request) *task {
+	t := &task{timeoutMs: plan.TimeoutMs}
+	t.Def, t.Searches, t.Projection.All, t.Dialect = def, searches, plan.LoadAll, plan.Dialect
+	for _, load := range plan.Loads {
+		t.Projection.Paths = append(t.Projection.Paths, load.Path)
+	}
+	return t
+}
+
+func inputs(a *merge.Answer) []aggregate.Input {
+	in := make([]aggregate.Input, len(a.Hits))
+	for i, row := range a.Rows {
+		in[i] = aggregate.Input{Hit: a.Hits[i], Values: row.Values}
+		for all := row.All; len(all) > 0; all = all[2:] {
+			in[i].All = append(in[i].All, aggregate.Pair{Name: all[0], Value: expr.Str(all[1])})
+		}
+	}
+	return in
+}

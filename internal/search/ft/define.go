@@ -1,0 +1,263 @@
+package ft
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/search/catalog"
+	"github.com/skeindb/skein/internal/search/defsync"
+	"github.com/skeindb/skein/internal/search/index"
+	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/search/schema"
+)
+
+const (
+	errOnlyNodes = schema.Error("ERR This command is only allowed for other nodes")
+	errPrefixes  = schema.Error("NOPERM The user's key patterns do not cover all prefixes of the index")
+
+	// inlineBuild is how long a new index is built before the reply, so that a small one is complete at once.
+	inlineBuild = time.Millisecond
+)
+
+// define runs a command that changes definitions.
+func (s *Search) define(c *command.Ctx, cmd *registry.Command) (err error) {
+	switch session := engine.SessionOf(c); {
+	case s.Syncer == nil || session.IsPrimary():
+		_, err = s.defineHere(c, cmd)
+	case c.Global: // a transaction cannot wait for other nodes
+		_, err = s.defineHere(c, cmd)
+		session.AfterLocks(func() { s.Syncer.Sync() })
+	default:
+		err = s.defineEverywhere(c, cmd)
+	}
+	if err == nil {
+		c.OK()
+	}
+	return err
+}
+
+// defineEverywhere makes a change on all primaries. If another node has changed the same index at the same time and its
+// version has won, the change is made again on top of that one.
+func (s *Search) defineEverywhere(c *command.Ctx, cmd *registry.Command) error {
+	if _, err := s.Syncer.Sync(); err != nil {
+		return needsAllShards(err)
+	}
+	const attempts = 20
+	for attempt := range attempts {
+		records, err := s.defineHere(c, cmd)
+		if attempt > 0 && registry.Conflict(err) {
+			return nil // the other version was built on this one
+		} else if err != nil {
+			return err
+		}
+		s.Syncer.Sync()
+		all, err := s.Syncer.Sync() // finds what other nodes did before the records reached them
+		if err != nil {
+			return schema.Errorf("TRYAGAIN The change was made, but has yet to reach all shards, because %v", err)
+		}
+		lost := false
+		for _, r := range records.In(-1) {
+			if winner := all.Find(r.DB, r.Def.Name); winner != nil && winner.ID != r.ID {
+				s.Syncer.Withdraw(r, c.Now)
+				return registry.ErrExists
+			} else if winner != nil && winner.Version != r.Version {
+				lost = true
+			}
+		}
+		if !lost {
+			return nil
+		}
+	}
+	return schema.Error("TRYAGAIN Other clients keep changing the index")
+}
+
+func needsAllShards(err error) error {
+	return schema.Errorf("CLUSTERDOWN The command needs all shards, but %v", err)
+}
+
+// plan returns what the command would do now, if the user may do that.
+func (s *Search) plan(c *command.Ctx, cmd *registry.Command) (registry.Change, error) {
+	definitions := s.Catalog.Definitions()
+	change, err := cmd.Plan(definitions, c.Client.DBIndex(), c.Argv[1:], c.Now)
+	patterns := engine.SessionOf(c).KeyPatterns(change.DeleteDocuments != nil)
+	for _, r := range change.Records {
+		if old := definitions.ByID(r.ID); old != nil && !coversPrefixes(patterns, old.Def) {
+			return change, errPrefixes
+		}
+	}
+	return change, err
+}
+
+// coversPrefixes reports whether every key that an index could have matches one of the patterns.
+func coversPrefixes(patterns []string, def *schema.Index) bool {
+	return !slices.ContainsFunc(def.Prefixes, func(prefix string) bool {
+		return !slices.ContainsFunc(patterns, func(pattern string) bool {
+			head, open := strings.CutSuffix(pattern, "*")
+			return open && !strings.ContainsAny(head, `*?[\`) && strings.HasPrefix(prefix, head)
+		})
+	})
+}
+
+// defineHere changes this node's definitions, and returns the new records.
+func (s *Search) defineHere(c *command.Ctx, cmd *registry.Command) (registry.Set, error) {
+	if c.NoPropagate(); c.Global {
+		s.Catalog.Expose()
+	}
+	session := engine.SessionOf(c)
+	change, err := s.plan(c, cmd)
+	if err == nil && change.DeleteDocuments != nil && !session.IsPrimary() { // a primary sends the deletions itself
+		err = s.deleteDocuments(c, change.DeleteDocuments.ID)
+	}
+	if err != nil {
+		return nil, err
+	} else if !c.LockAll() {
+		return nil, catalog.ErrBusy
+	}
+	defer c.Unlock()
+	c.DB = s.e.Store.DB(c.Client.DBIndex())
+	if err = s.Catalog.ResumeWrite(c); err == nil {
+		change, err = s.plan(c, cmd)
+	}
+	if err == nil {
+		err = s.apply(c, change.Records)
+	}
+	switch {
+	case err != nil || len(change.Records) == 0:
+		return nil, err
+	case s.Syncer != nil:
+		c.Propagate([]byte(registry.MergeCommand), change.Records.Encode())
+	case change.DeleteDocuments != nil:
+		c.Propagate([]byte("FT.DROPINDEX"), c.Arg(1))
+	default:
+		c.Propagate(c.Argv...)
+	}
+	if !session.InTransaction() {
+		session.Commit()
+	}
+	return change.Records, nil
+}
+
+// apply merges records under the global lock.
+func (s *Search) apply(c *command.Ctx, records registry.Set) error {
+	if err := s.Catalog.Merge(records); err != nil {
+		return schema.Errorf("ERR %v", err)
+	}
+	for _, r := range records {
+		if x := s.Catalog.Index(r.ID); x != nil {
+			s.Catalog.Build(x, inlineBuild)
+		}
+		c.Dirty++
+	}
+	return nil
+}
+
+func fromNode(c *command.Ctx) bool {
+	return engine.SessionOf(c).IsInternal() || engine.SessionOf(c).IsPrimary()
+}
+
+func (s *Search) merge(c *command.Ctx) error {
+	if !fromNode(c) {
+		return errOnlyNodes
+	}
+	records, err := registry.Decode(c.Arg(1))
+	if err != nil {
+		return schema.Errorf("ERR %v", err)
+	}
+	if err = s.apply(c, s.Catalog.Definitions().Lacks(records)); err == nil {
+		c.OK()
+	}
+	return err
+}
+
+func (s *Search) dump(c *command.Ctx) error {
+	defsync.Dump(c, s.Catalog.Definitions())
+	return nil
+}
+
+// deleteCommand runs catalog.DeleteDocuments on another primary. It replies with the next cursor and the number of deleted keys.
+const deleteCommand = "ft._deletedocs"
+
+// deleteStep is catalog.DeleteDocuments on some node.
+type deleteStep func(cursor uint64) (next uint64, deleted int, err error)
+
+// deleteDocuments deletes the documents of an index on all shards. After an error the index stays, so the command can be repeated.
+func (s *Search) deleteDocuments(c *command.Ctx, id uint64) error {
+	nodes := []deleteStep{s.deleteHere(c, id)}
+	if s.Syncer != nil {
+		for _, p := range c.Env.Shards.Primaries() {
+			if c.Global && p.HasSlots {
+				return schema.Error("ERR A transaction or a script cannot delete the documents of several shards")
+			} else if !c.Global {
+				nodes = append(nodes, deleteOn(p, id))
+			}
+		}
+	}
+	// A key may move to a node that has been scanned already. The number of passes is limited because clients may keep adding keys.
+	const passes = 5
+	for range passes {
+		found := false
+		for _, step := range nodes {
+			for cursor, more := uint64(0), true; more; more = cursor != 0 {
+				next, deleted, err := step(cursor)
+				if err != nil {
+					return err
+				}
+				cursor, found = next, found || deleted > 0
+			}
+		}
+		if !found || len(nodes) == 1 {
+			break
+		}
+	}
+	return nil
+}
+
+func (s *Search) deleteHere(c *command.Ctx, id uint64) deleteStep {
+	return func(cursor uint64) (uint64, int, error) {
+		x := s.Catalog.Index(id)
+		if x == nil {
+			return 0, 0, registry.ErrNoIndex
+		}
+		next, deleted, err := s.Catalog.DeleteDocuments(c, x, cursor)
+		if errors.Is(err, index.ErrClosed) {
+			err = schema.Error("TRYAGAIN Another client has changed the index")
+		}
+		return next, deleted, err
+	}
+}
+
+func deleteOn(p command.Primary, id uint64) deleteStep {
+	return func(cursor uint64) (uint64, int, error) {
+		reply, err := p.Ask(deleteCommand, strconv.FormatUint(id, 10), strconv.FormatUint(cursor, 10))
+		if err == nil && len(reply.Elems) != 2 {
+			err = errors.New("a reply is malformed")
+		}
+		if err != nil {
+			return 0, 0, needsAllShards(err)
+		}
+		return uint64(reply.Elems[0].Int), int(reply.Elems[1].Int), nil
+	}
+}
+
+func (s *Search) deleteForPeer(c *command.Ctx) error {
+	args := schema.Reader{Args: c.Argv[1:]}
+	id, cursor := args.Int(0, math.MaxInt), args.Int(0, math.MaxInt)
+	if !fromNode(c) {
+		return errOnlyNodes
+	} else if args.Err != nil {
+		return args.Err
+	}
+	next, deleted, err := s.deleteHere(c, uint64(id))(uint64(cursor))
+	if err == nil {
+		c.Array(2)
+		c.Int(int64(next))
+		c.Int(int64(deleted))
+	}
+	return err
+}

@@ -1,0 +1,33 @@
+package merge
+
+import (
+	"bytes"
+	"reflect"
+	"testing"
+
+	"github.com/skeindb/skein/internal/search/document"
+	"github.com/skeindb/skein/internal/search/expr"
+	"github.com/skeindb/skein/internal/search/index"
+)
+
+func FuzzDecode(f *testing.F) {
+	stats := &index.Stats{Docs: 1, Length: 2, Terms: map[string]int64{"a": 3, "\xff": 4}}
+	hit := index.Hit{Key: "k", Score: 0.1, Sort: index.SortValue{Present: true, Number: -1}, Distances: []float64{2}}
+	for sent, got := range map[Message]Message{
+		&Question{ID: 1 << 62, Version: 2, Patterns: []string{"*"}, Dialect: 2, TimeoutMs: -1, Part: 1, Stats: stats}: new(Question),
+		&Answer{Result: index.Result{Total: 9, Hits: []index.Hit{hit}}, Rows: []document.Row{{Values: []expr.Value{{}, expr.Str("v")}, All: []string{"f", ""}}},
+			Nodes: []Node{{ID: 5, Stats: stats, Progress: 0.5, LastKey: "x"}}}: new(Answer),
+	} {
+		if err := Decode(Encode(sent), got); err != nil || !reflect.DeepEqual(sent, got) {
+			f.Fatalf("%+v arrives as %+v: %v", sent, got, err)
+		}
+		f.Add(Encode(sent))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		for first, second := range map[Message]Message{new(Question): new(Question), new(Answer): new(Answer)} {
+			if Decode(b, first) == nil && (Decode(Encode(first), second) != nil || !bytes.Equal(Encode(first), Encode(second))) {
+				t.Errorf("%+v changes on its way", first)
+			}
+		}
+	})
+}

@@ -1,0 +1,104 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/search/registry"
+	"github.com/skeindb/skein/internal/tools/indexcopy"
+)
+
+// in returns a function that runs commands in a database.
+func (l *link) in(db int) indexcopy.Ask {
+	return func(args ...string) (reply resp.Reply, err error) {
+		err = l.run(db, [][]string{args}, func(_ int, v resp.Reply) { reply = v })
+		return reply, cmp.Or(err, reply.Err())
+	}
+}
+
+// readIndexes returns the search indexes of the origin. All of its shards have the same. exact is false if they were
+// put together from FT.INFO.
+func (r *round) readIndexes(ctx context.Context) (all registry.Set, exact bool, err error) {
+	if r.t.noIndexes {
+		return nil, true, nil
+	}
+	l, err := r.from.open(ctx, r.from.shards[0].addr)
+	if err != nil {
+		return nil, false, err
+	}
+	defer l.Close()
+	info, err := l.one("INFO")
+	if err != nil {
+		return nil, false, err
+	}
+	fields := client.Fields(info.Text())
+	if _, err = l.in(0)("FT._LIST"); client.Is(err, client.UnknownCommand) || err != nil && fields["search_number_of_indexes"] == "0" {
+		return nil, true, nil
+	} else if client.Refused(err) && fields["search_number_of_indexes"] == "" && len(r.t.indexes) == 0 {
+		r.t.say("The origin refuses FT._LIST (%v). If it has search indexes, they are not copied.", err)
+		r.t.noIndexes = true
+		return nil, true, nil
+	}
+	if all, err = indexcopy.Dump(l.in(0)); err == nil {
+		if l.oneDB {
+			all = all.In(l.first).Swap(l.first, 0)
+		}
+		return all, true, nil
+	}
+	// Redis has indexes only in database 0, but lists them in every database.
+	_, valkey := fields["valkey_version"]
+	_, skein := fields["skein_version"]
+	anyDB := valkey || skein
+	if err = nil; anyDB || l.first == 0 {
+		all, err = indexcopy.Describe(l.in(0), 0)
+	}
+	for db := range client.Keyspace(fields, "keys") {
+		if db != 0 && anyDB && !l.oneDB && err == nil {
+			var more registry.Set
+			more, err = indexcopy.Describe(l.in(db), db)
+			all = append(all, more...)
+		}
+	}
+	if err != nil {
+		err = fmt.Errorf("cannot read the origin's search indexes (%w); to leave them out, add --no-indexes", err)
+	}
+	return all, false, err
+}
+
+// indexes creates the origin's search indexes on the target. It drops those that it created earlier and that the origin
+// has changed or dropped since; their documents stay.
+func (r *round) indexes() error {
+	wanted, exact, err := r.readIndexes(r.ctx)
+	if err != nil || len(wanted)+len(r.t.indexes) == 0 {
+		return err
+	}
+	l, err := r.to.open(r.ctx, r.to.primaries()[0])
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	for _, old := range slices.Clone(r.t.indexes) {
+		if !indexcopy.Same(old, wanted.Find(old.DB, old.Def.Name)) {
+			if _, err := l.in(old.DB)("FT._DROPINDEXIFX", old.Def.Name); err != nil {
+				return fmt.Errorf("search index %q: %w", old.Def.Name, err)
+			}
+			r.t.indexes = r.t.indexes.Filter(func(other *registry.Record) bool { return other != old })
+		}
+	}
+	for _, index := range wanted {
+		if err := indexcopy.Create(l.in(index.DB), l.first+index.DB, index); err != nil {
+			return fmt.Errorf("%w; to leave search indexes out, add --no-indexes", err)
+		} else if r.t.indexes.Find(index.DB, index.Def.Name) != nil {
+			continue
+		}
+		r.t.indexes = append(r.t.indexes, index)
+		if r.t.say("Created the search index %q. The target builds it in the background; FT.INFO shows the progress.", index.Def.Name); !exact {
+			r.t.say("The origin may not show its %s. If the index has any, they may be missing.", indexcopy.NotShown)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,241 @@
+package e2e
+
+import (
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/skeindb/skein/test/proc"
+)
+
+func replyTo(t *testing.T, c *redis.Client, command string) string {
+	var args []any
+	for word := range strings.FieldsSeq(command) {
+		args = append(args, word)
+	}
+	reply, err := c.Do(t.Context(), args...).Result()
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprint(reply)
+}
+
+// sayOn sends commands, each followed by a text that its reply or error must contain.
+func sayOn(t *testing.T, c *redis.Client, dialogue ...string) {
+	t.Helper()
+	for pair := range slices.Chunk(dialogue, 2) {
+		if got := replyTo(t, c, pair[0]); !strings.Contains(got, pair[1]) {
+			t.Fatalf("%s: %s = %s, want %s", c, pair[0], got, pair[1])
+		}
+	}
+}
+
+func sayTo(t *testing.T, n *proc.Node, dialogue ...string) {
+	t.Helper()
+	sayOn(t, n.Client(), dialogue...)
+}
+
+func rewriteAndWait(t *testing.T, n *proc.Node) {
+	n.Must("BGREWRITEAOF")
+	proc.Wait(t, proc.Patience, "the rewrite", func() string {
+		info := n.Info("persistence")
+		return want(info["aof_rewrite_in_progress"]+info["aof_rewrite_scheduled"], "00")
+	})
+}
+
+// defineShelf uses every kind of change of a definition, and checkShelf needs them all.
+func defineShelf(t *testing.T, n *proc.Node) {
+	t.Helper()
+	sayTo(t, n, "FT.CREATE gone PREFIX 1 {b}old SCHEMA x TAG", "OK", "HSET {b}old x y", "1", "FT.DROPINDEX gone DD", "OK",
+		"FT.CREATE books SCHEMA title TEXT", "OK", "HSET {b}1 title dog year 1990", "2", "FT.ALTER books SCHEMA ADD year NUMERIC", "OK",
+		"FT.ALIASADD shelf books", "OK", "FT.SYNUPDATE books g dog hound", "OK")
+}
+
+func checkShelf(t *testing.T, n *proc.Node) {
+	t.Helper()
+	sayTo(t, n, "FT._LIST", "[books]", "FT.SEARCH shelf hound FILTER year 1990 1990 NOCONTENT", "[1 {b}1]", "FT.INFO books", "num_docs 1 ")
+}
+
+func TestSearchDefinitionsAreKept(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--appendonly", "yes", "--repl-diskless-sync-delay", "0")
+	follow := func(r *proc.Node) *proc.Node {
+		sayTo(t, r, "FT.CREATE own SCHEMA x TAG", "OK", fmt.Sprint("REPLICAOF 127.0.0.1 ", n.Port), "OK")
+		proc.WaitForSync(t, n, r)
+		return r
+	}
+	early := follow(proc.StartNode(t, proc.Skein(t)))
+	defineShelf(t, n)
+	proc.WaitForSync(t, n, early)
+	checkShelf(t, early)
+	checkShelf(t, follow(proc.StartNode(t, proc.Skein(t))))
+	for _, preamble := range []string{"", "yes", "no"} {
+		if preamble != "" {
+			n.Must("CONFIG", "SET", "aof-use-rdb-preamble", preamble)
+			rewriteAndWait(t, n)
+		}
+		n.Kill()
+		n.Start()
+		checkShelf(t, n)
+	}
+	sayTo(t, n, "SWAPDB 0 1", "OK", "FT._LIST", "[]", "DEBUG RELOAD", "OK", "FLUSHDB", "OK", "SWAPDB 0 1", "OK")
+	checkShelf(t, n)
+	sayTo(t, n, "FLUSHALL", "OK", "FT._LIST", "[]", "DEBUG LOADAOF", "OK", "FT._LIST", "[]")
+}
+
+func TestToolsCopySearchIndexes(t *testing.T) {
+	t.Parallel()
+	skein := func(args ...string) string {
+		t.Helper()
+		out, err := proc.Run(t, proc.Patience, "", proc.Binary(t), args...)
+		if err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, out)
+		}
+		return out
+	}
+	c, dir := proc.FormShards(t, []int{0, 0}), t.TempDir()
+	follow := exec.CommandContext(t.Context(), proc.Binary(t), "backup", "--follow", c.Nodes[0].Addr(), dir)
+	if err := proc.Start(follow); err != nil {
+		t.Fatal(err)
+	}
+	proc.Wait(t, proc.Patience, "the backup", func() string {
+		return want(fmt.Sprint(strings.Contains(skein("backup", "metrics", dir), "_age_seconds +Inf")), "false")
+	})
+	defineShelf(t, c.Nodes[0])
+	c.Nodes[1].Must("FLUSHALL")
+	follow.Process.Signal(syscall.SIGTERM)
+	if err := follow.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	single := proc.StartNode(t, proc.Skein(t))
+	skein("restore", "--yes", dir, single.Addr())
+	checkShelf(t, single)
+
+	single.Must("SAVE")
+	sayTo(t, c.Nodes[0], "FT.ALIASDEL shelf", "OK", "FT.CREATE other SCHEMA x TAG", "OK")
+	skein("restore", "--yes", "--replace", single.Path("dump.rdb"), c.Nodes[0].Addr())
+	checkShelf(t, c.Nodes[1])
+
+	for _, rule := range []string{"+ft._dump", "-ft._dump"} { // without it, the definitions come from FT.INFO
+		single.Must("ACL", "SETUSER", "default", rule)
+		target := proc.StartNode(t, proc.Skein(t))
+		skein("import", "--stopped", "--now", single.Addr(), target.Addr())
+		checkShelf(t, target)
+	}
+}
+
+// Writers move amounts between documents. Every query must see the same sum, in the index and in the documents.
+func TestSearchSeesTransactionsWhole(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t).WithProcs(4), "--search-timeout", "0")
+	const pairs = 200
+	sayTo(t, n, "FT.CREATE i SCHEMA n NUMERIC", "OK")
+	n.Must("EVAL", "for i = 1, ARGV[1] do redis.call('hset', 'a'..i, 'n', 1) redis.call('hset', 'b'..i, 'n', 0) end return 1", 0, pairs)
+	var stop atomic.Bool
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer stop.Store(true)
+	for writer := range 2 {
+		wg.Go(func() {
+			for i := 0; !stop.Load(); i++ {
+				tx, value := n.Client().TxPipeline(), i/pairs%2
+				if tx.HSet(t.Context(), fmt.Sprint("a", 1+i%pairs), "n", value); writer == 0 && i%50 == 0 {
+					tx.Do(t.Context(), "FT.SEARCH", "i", "*")
+				}
+				tx.HSet(t.Context(), fmt.Sprint("b", 1+i%pairs), "n", 1-value)
+				if _, err := tx.Exec(t.Context()); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	for range 400 {
+		sayTo(t, n, "FT.SEARCH i * FILTER n 1 1 LIMIT 0 0", fmt.Sprintf("[%d]", pairs),
+			"FT.AGGREGATE i * GROUPBY 0 REDUCE SUM 1 @n AS sum", fmt.Sprintf("[sum %d]", pairs))
+	}
+}
+
+func TestSearchAndMaxMemory(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t))
+	n.Must("EVAL", "for i = 1, 30000 do redis.call('hset', i, 't', 'one'..i..' two'..i) end return 1", 0)
+	before := n.InfoInt("memory", "used_memory")
+	limit := func(bytes int64) string { return fmt.Sprint("CONFIG SET maxmemory ", bytes) }
+	sayTo(t, n, limit(before+500<<10), "OK", "FT.CREATE i SCHEMA t TEXT", "OK", "FT.SEARCH i * TIMEOUT 60000", "OOM The index is incomplete",
+		"FT.INFO i", "indexing 1 percent_indexed 0", limit(0), "OK", "FT.SEARCH i * LIMIT 0 0 TIMEOUT 60000", "[30000]")
+	sayTo(t, n, limit(n.InfoInt("memory", "used_memory")-500<<10)+" maxmemory-policy allkeys-random", "OK")
+	proc.Wait(t, proc.Patience, "evictions", func() string { return want(fmt.Sprint(n.InfoInt("stats", "evicted_keys") > 0), "true") })
+	counts := n.Must("EVAL", "return {redis.call('dbsize'), redis.call('ft.search', 'i', '*', 'LIMIT', 0, 0, 'TIMEOUT', 0)[1]}", 0).([]any)
+	if counts[0] != counts[1] {
+		t.Errorf("keys and documents after evictions: %v", counts)
+	}
+}
+
+func TestSearchDefinitionsInACluster(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0, 0}, "--appendonly", "yes", "--cluster-require-full-coverage", "no", "--search-timeout", "0")
+	a, b, last := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	atOnce := func(command func(i int) string) string {
+		var wg sync.WaitGroup
+		replies := make([]string, len(c.Nodes))
+		for i, n := range c.Nodes {
+			wg.Go(func() { replies[i] = replyTo(t, n.Client(), command(i)) })
+		}
+		wg.Wait()
+		slices.Sort(replies)
+		return strings.Join(replies, ",")
+	}
+	for range 10 {
+		created := atOnce(func(i int) string { return fmt.Sprintf("FT.CREATE race SCHEMA first%d TAG", i) })
+		altered := atOnce(func(i int) string { return fmt.Sprintf("FT.ALTER race SCHEMA ADD f%d TAG", i) })
+		if created != "Index already exists,Index already exists,OK" || altered != "OK,OK,OK" {
+			t.Fatalf("at all nodes at once: FT.CREATE: %s; FT.ALTER: %s", created, altered)
+		}
+		sayTo(t, b, "FT.INFO race", "attribute f0", "FT.INFO race", "attribute f1", "FT.INFO race", "attribute f2")
+		atOnce(func(int) string { return "FLUSHALL" })
+		sayTo(t, b, "FT._LIST", "[]")
+	}
+
+	// Scores are those of one server, and a user sees only some keys.
+	single, client := proc.StartNode(t, proc.Skein(t)), c.Client()
+	for i := range 30 {
+		hset := []any{"HSET", fmt.Sprint("k", i), "t", strings.Repeat("red ", i%4) + strings.Repeat("blue ", i%7), "g", i}
+		if single.Must(hset...); client.Do(t.Context(), hset...).Err() != nil {
+			t.Fatal("HSET failed")
+		}
+	}
+	const create, scored = "FT.CREATE i PREFIX 1 k SCHEMA t TEXT g TAG", "FT.SEARCH i red|blue WITHSCORES"
+	sayTo(t, single, create, "OK")
+	sayTo(t, a, create, "OK", scored, replyTo(t, single.Client(), scored), "ACL SETUSER few on >pw ~k2? +@all", "OK")
+	few := redis.NewClient(&redis.Options{Addr: a.Addr(), Username: "few", Password: "pw", Protocol: 2})
+	defer few.Close()
+	cursor := a.Must("FT.AGGREGATE", "i", "*", "LOAD", 1, "g", "SORTBY", 1, "@g", "MAX", 2, "WITHCURSOR", "COUNT", 1).([]any)[1]
+	read := fmt.Sprint("FT.CURSOR READ i ", cursor)
+	sayOn(t, few, "FT.SEARCH i * NOCONTENT LIMIT 0 1", "[10 k20]", "FT.TAGVALS i g", "[20 21 22 23 24 25 26 27 28 29]", "FT.INFO i", "num_docs 10 ",
+		"FT.DROPINDEX i DD", "NOPERM", read, "Cursor not found", "FT._MERGE x", "only allowed for other nodes")
+	sayTo(t, a, read, "[g 1]] 0]", read, "Cursor not found")
+
+	// Emptying one shard does not take the index from the others. DD deletes the documents of all.
+	sayTo(t, a, "FLUSHALL", "OK", "FT._LIST", "[i]", "FT.DROPINDEX i DD", "OK", create, "OK")
+	sayTo(t, last, "DBSIZE", "0", "FT.INFO i", "num_docs 0 ")
+
+	// A node that was down learns of a drop and of a new index, and so does a new node.
+	last.Kill()
+	sayTo(t, a, "FT.SEARCH i *", "CLUSTERDOWN")
+	proc.Wait(t, proc.Patience, "the drop", func() string { return want(replyTo(t, a.Client(), "FT.DROPINDEX i"), "OK") })
+	sayTo(t, a, "FT.CREATE later SCHEMA t TEXT", "OK")
+	last.Start()
+	c.WaitHealthy(proc.Patience)
+	sayTo(t, last, "FT.SEARCH i *", "no such index", "FT._LIST", "[later]")
+	fresh := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs()...)
+	a.Must("CLUSTER", "MEET", "127.0.0.1", fresh.Port)
+	proc.Wait(t, proc.Patience, "the new node's index", func() string { return want(fresh.Info("stats")["search_number_of_indexes"], "1") })
+}
