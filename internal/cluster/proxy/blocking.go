@@ -91,6 +91,10 @@ func (c *Client) Parked() bool { return c.blocked.Load() != nil || c.Session.Par
 
 // Feed runs the commands in the input, once a blocking command has its reply.
 func (c *Client) Feed(in []byte) (used int) {
+	if r := c.relay.Load(); r != nil && r.ended.Load() {
+		c.CloseAfterReply()
+		return 0
+	}
 	if b := c.blocked.Load(); b != nil {
 		select {
 		case <-b.done:

@@ -42,6 +42,8 @@ type Client struct {
 	feeds    *feeds // nil until needed
 	monitors atomic.Bool
 	blocked  atomic.Pointer[blocked]
+	relay    atomic.Pointer[relay] // nil until needed
+	relayed  bool                  // this is the primary's end of a relay
 }
 
 // Serve makes a new session a client of the proxy port.
@@ -62,6 +64,9 @@ func (p *Proxy) start() {
 
 // Close ends the session.
 func (c *Client) Close() {
+	if r := c.relay.Load(); r != nil {
+		r.cancel()
+	}
 	c.abandonBlocked()
 	c.endTransaction()
 	c.closeFeeds()
@@ -79,10 +84,14 @@ func (c *Client) Dispatch(b engine.Batch) (i int) {
 	for i < b.Len() && !b.Stopped() {
 		c.identity, c.troubled = identity{c.User(), c.DBIndex(), c.RESP3(), b.NoTouch()}, time.Time{}
 		c.pin = c.p.pinOf(c.db)
-		if next := c.pipeline(b, i); next > i || b.Stopped() {
+		if r := c.relay.Load(); r != nil {
+			i = c.passCommands(r, b, i)
+		} else if c.relayed {
+			c.runRelayed(b, i)
+			i++
+		} else if next := c.pipeline(b, i); next > i || b.Stopped() {
 			i = next
-		} else {
-			c.single(b, i)
+		} else if c.single(b, i); c.relay.Load() == nil {
 			i++
 		}
 	}
@@ -211,7 +220,8 @@ func (c *Client) runHere(b engine.Batch, i, end int) int {
 	return i
 }
 
-// single runs a command that is not plain. All earlier commands have ended.
+// single runs a command that is not plain. All earlier commands have ended. If it starts a relay, the
+// command has yet to be sent.
 func (c *Client) single(b engine.Batch, i int) {
 	if !b.Admit(i) {
 		c.tx.spoiled = c.tx.open
@@ -220,6 +230,12 @@ func (c *Client) single(b engine.Batch, i int) {
 	spec, argv := b.Command(i)
 	r, p := request{spec, argv}, &c.p.policies[spec.ID]
 	switch {
+	case c.needsSession(r) && c.mayRelay(b, r):
+		c.noteLocalWrites(b)
+		if b.Flush(); !b.Stopped() && !c.startRelay() && !b.Stopped() {
+			c.tx.spoiled = c.tx.open
+			c.answer(spec, errorReply("CLUSTERDOWN The command was not run, because the primary could not be reached within proxy-timeout"))
+		}
 	case p.refuse != "":
 		c.tx.spoiled = c.tx.open
 		c.answer(spec, errorReply(p.refuse))
@@ -301,7 +317,10 @@ func (c *Client) answer(spec *command.Spec, r reply) {
 const maxUnread = 32 << 20
 
 // awaitReader waits while the client is far behind with reading, and closes it if it has stopped.
-func (c *Client) awaitReader() {
+// Gone also reads ahead, for a client that sends its whole pipeline before it reads.
+func (c *Client) awaitReader() { c.awaitOutput(c.conn.Gone) }
+
+func (c *Client) awaitOutput(hasLeft func() bool) {
 	for last, since := 0, (time.Time{}); ; time.Sleep(5 * time.Millisecond) {
 		unread := c.conn.OutputPending()
 		if unread <= maxUnread {
@@ -310,8 +329,7 @@ func (c *Client) awaitReader() {
 		if unread != last {
 			last, since = unread, time.Now()
 		}
-		// Gone also reads ahead, for a client that sends its whole pipeline before it reads.
-		if gone := c.conn.Gone(); c.p.ctx.Err() != nil || time.Since(since) > c.p.timeout() || gone && time.Since(since) > time.Second {
+		if gone := hasLeft(); c.p.ctx.Err() != nil || time.Since(since) > c.p.timeout() || gone && time.Since(since) > time.Second {
 			c.Kill()
 			return
 		}

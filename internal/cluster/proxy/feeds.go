@@ -57,7 +57,7 @@ func mayBeEvent(name string, pattern bool) bool {
 }
 
 // Listens reports whether the client is exempt from the idle timeout.
-func (c *Client) Listens() bool { return c.monitors.Load() }
+func (c *Client) Listens() bool { return c.monitors.Load() || c.relay.Load() != nil }
 
 func (c *Client) monitor(r request) reply {
 	c.monitors.Store(true)
@@ -88,9 +88,7 @@ func (c *Client) updateFeeds(r request) {
 	if c.feeds == nil {
 		c.feeds = &feeds{c: c, conns: map[model.NodeID]*feed{}}
 		c.feeds.ctx, c.feeds.cancel = context.WithCancel(c.p.ctx)
-		c.p.mu.Lock()
-		c.p.feeds[c.feeds] = struct{}{}
-		c.p.mu.Unlock()
+		c.p.watchView(c.feeds)
 	}
 	for !c.feeds.update(wanted) {
 		if !c.pause() {
@@ -103,9 +101,7 @@ func (c *Client) updateFeeds(r request) {
 func (c *Client) closeFeeds() {
 	if c.monitors.Store(false); c.feeds != nil {
 		c.feeds.cancel()
-		c.p.mu.Lock()
-		delete(c.p.feeds, c.feeds)
-		c.p.mu.Unlock()
+		c.p.unwatchView(c.feeds)
 		c.feeds = nil
 	}
 }
@@ -143,7 +139,7 @@ func (f *feeds) connect(node model.NodeID) bool {
 		return true
 	}
 	ctx, cancel := context.WithCancel(f.ctx)
-	conn, _, err := f.c.p.connect(ctx, linkKey{node, identity{user: f.c.user, db: f.c.db, resp3: true}, feedLane})
+	conn, _, err := f.c.p.connect(ctx, linkKey{node, identity{user: f.c.user, db: f.c.db, resp3: true}, feedLane}, linkName)
 	if err != nil {
 		cancel()
 		return false

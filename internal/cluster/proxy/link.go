@@ -34,7 +34,11 @@ type linkKey struct {
 const (
 	privateLane = -1
 	feedLane    = -2
+	relayLane   = -3
 )
+
+// linkName is the name of a link in CLIENT LIST. A relay has the name of its client.
+const linkName = "skein-proxy"
 
 // keepBuffer is the largest buffer that is kept for reuse.
 const keepBuffer = 64 << 10
@@ -124,7 +128,7 @@ func (l *link) do(flags string, calls ...*call) {
 // run is the life of a link.
 func (l *link) run() {
 	var unanswered []*group
-	conn, peer, err := l.p.connect(l.ctx, l.key)
+	conn, peer, err := l.p.connect(l.ctx, l.key, linkName)
 	if err == nil {
 		l.peer.Store(peer)
 		var writer sync.WaitGroup
@@ -244,7 +248,7 @@ func (l *link) check(v *model.View) {
 }
 
 // connect opens a connection for forwarded commands. It is closed when ctx ends.
-func (p *Proxy) connect(ctx context.Context, key linkKey) (conn net.Conn, _ *peer, err error) {
+func (p *Proxy) connect(ctx context.Context, key linkKey, name string) (conn net.Conn, _ *peer, err error) {
 	setup, cancel := context.WithTimeout(ctx, min(p.timeout(), p.o.Config.NodeTimeout()))
 	defer cancel()
 	v := p.o.View()
@@ -275,7 +279,7 @@ func (p *Proxy) connect(ctx context.Context, key linkKey) (conn net.Conn, _ *pee
 			return nil, nil, err
 		}
 	}
-	reply, err := resp.NewReader(conn).Do(conn, hello(key)...)
+	reply, err := resp.NewReader(conn).Do(conn, hello(key, name)...)
 	switch {
 	case err != nil:
 		return nil, nil, err

@@ -129,7 +129,7 @@ func (c *Client) exec(request) reply {
 	}
 	defer c.endTransaction()
 	if t.spoiled {
-		return errorReply("EXECABORT Transaction discarded because of previous errors.")
+		return errorReply(errExecAbort)
 	}
 	for _, r := range t.queue {
 		if !c.Permits(r.spec, r.argv) {

@@ -13,7 +13,8 @@ import (
 
 // A link carries ordinary commands, and these forms of CLUSTER FORWARD:
 //
-//	HELLO user db flags   begins the link, after the login. Replies with the client ID and the run ID.
+//	HELLO user db flags name
+//	                      begins the link, after the login. Replies with the client ID and the run ID.
 //	GROUP n flags         the next n commands are a group. No reply. Any other command is a group by itself.
 //	SLOTS                 the slots that the node serves, and those that move key by key, as bitmaps
 //	AWAIT pop key...      waits, for a second at most, until one of the keys exists
@@ -26,6 +27,7 @@ import (
 const (
 	flagShared  = "s" // HELLO: commands do not block
 	flagFeed    = "f" // HELLO: see pubsub.Feed
+	flagRelay   = "r" // HELLO: see relay.go
 	flagRESP3   = "3" // HELLO
 	flagNoTouch = "t" // HELLO
 	flagAsking  = "a" // GROUP: as after ASKING
@@ -37,14 +39,14 @@ const (
 	awaitMillis     = 1000
 )
 
-func hello(key linkKey) []string {
+func hello(key linkKey, name string) []string {
 	flags := ""
-	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.resp3, key.noTouch} {
+	for i, set := range []bool{key.lane >= 0, key.lane == feedLane, key.lane == relayLane, key.resp3, key.noTouch} {
 		if set {
-			flags += []string{flagShared, flagFeed, flagRESP3, flagNoTouch}[i]
+			flags += []string{flagShared, flagFeed, flagRelay, flagRESP3, flagNoTouch}[i]
 		}
 	}
-	return []string{"CLUSTER", "FORWARD", "HELLO", key.user, strconv.Itoa(key.db), flags}
+	return []string{"CLUSTER", "FORWARD", "HELLO", key.user, strconv.Itoa(key.db), flags, name}
 }
 
 func (p *Proxy) appendGroup(dst []byte, g *group) []byte {
@@ -225,7 +227,7 @@ func (p *Proxy) accept(c *command.Ctx) {
 	s := engine.SessionOf(c)
 	conn, ok := s.Conn().(interface{ Inside() bool })
 	self := ok && conn.Inside()
-	if !self && !p.o.Logins.Granted(s) || s.IsInternal() || len(c.Argv) < 6 || !command.Word(c.Arg(2), "hello") {
+	if !self && !p.o.Logins.Granted(s) || s.IsInternal() || len(c.Argv) < 7 || !command.Word(c.Arg(2), "hello") {
 		c.Error("ERR CLUSTER FORWARD is only allowed for other nodes")
 		return
 	}
@@ -253,8 +255,13 @@ func (p *Proxy) accept(c *command.Ctx) {
 	if has(flagFeed) {
 		s.Subscriber().SetRole(pubsub.Feed)
 	}
-	s.SetName([]byte("skein-proxy"))
-	s.SetDispatcher(&owner{p: p, s: s, user: s.User(), forward: c.Spec},
+	var d engine.Dispatcher = &owner{p: p, s: s, user: s.User(), forward: c.Spec}
+	if has(flagRelay) {
+		s.LogOffset = p.o.LogOffset() // WAIT covers the client's earlier writes
+		d = &Client{Session: s, p: p, conn: s.Conn().(Conn), relayed: true}
+	}
+	s.SetName(c.Arg(6))
+	s.SetDispatcher(d,
 		engine.DispatchOptions{Forwarded: true, NoBlock: has(flagShared), NoTouch: has(flagNoTouch), RESP3: has(flagRESP3)})
 	c.Array(2)
 	c.Int(s.ID)

@@ -21,10 +21,15 @@ type policy struct {
 	// stateless is set for a local command that any node can run as part of a transaction.
 	stateless bool
 	selects   bool
+	// session lifts the refusal while the cluster has one shard: see relay.go.
+	session      bool
+	clientOption string // the option that takes a client ID
+	standalone   bool   // run makes the reply that of a standalone server
 }
 
 const (
 	errCrossSlot = "CROSSSLOT Keys in request don't hash to the same slot. To use them together, give them one hash tag, or use an unsharded database (skein cluster unshard)"
+	errExecAbort = "EXECABORT Transaction discarded because of previous errors."
 	errNotHere   = "ERR The proxy port does not support "
 )
 
@@ -46,8 +51,9 @@ func newPolicies(t *command.Table) []policy {
 
 	set(policy{refuse: command.ErrNoCluster}, "cluster", "clusterscan", "asking", "readonly", "readwrite", "trimslots")
 	set(policy{refuse: errNotHere + "replication. Use the node's ordinary port"}, "sync", "psync", "replconf", "replicaof", "slaveof", "failover")
-	set(policy{refuse: errNotHere + "client-side caching. Turn it off in the client, or use a cluster client"}, "client|tracking")
-	set(policy{refuse: errNotHere + "this command. Use the node's ordinary port"}, "script|debug", "himport", "client|import-source")
+	set(policy{refuse: errNotHere + "client-side caching with several shards, with REDIRECT, or after SUBSCRIBE or WATCH. Turn it off in the client, or use a cluster client",
+		session: true, clientOption: "redirect"}, "client|tracking")
+	set(policy{refuse: errNotHere + "this command with several shards, or after SUBSCRIBE or WATCH. Use the node's ordinary port", session: true}, "script|debug", "himport", "client|import-source")
 
 	set(policy{step: begins, run: (*Client).multi}, "multi")
 	set(policy{step: commits, run: (*Client).exec}, "exec")
@@ -82,13 +88,13 @@ func newPolicies(t *command.Table) []policy {
 	set(policy{anyNode: true, run: (*Client).onAnyNode}, "script|show", "script|kill", "function|kill")
 	set(policy{anyNode: true, run: (*Client).configSet}, "config|set")
 	set(policy{run: (*Client).besideScripts}, "function|stats")
-	set(policy{run: (*Client).info}, "info")
+	set(policy{standalone: true, run: (*Client).info}, "info")
 	set(policy{run: (*Client).wait}, "wait", "waitaof")
 
 	set(policy{anyNode: true, run: (*Client).publish}, "publish")
 	set(policy{anyNode: true, run: (*Client).channels}, "pubsub|channels", "pubsub|shardchannels")
 	set(policy{anyNode: true, run: (*Client).numSub}, "pubsub|numsub", "pubsub|shardnumsub")
-	set(policy{run: (*Client).numPat}, "pubsub|numpat")
+	set(policy{standalone: true, run: (*Client).numPat}, "pubsub|numpat")
 
 	policies := make([]policy, len(t.All()))
 	for _, spec := range t.All() {

@@ -69,13 +69,28 @@ type Proxy struct {
 	shared  map[linkKey]*link
 	idle    map[linkKey][]*link // private links that nobody has borrowed
 	watches map[watchKey]*keyWatch
-	feeds   map[*feeds]struct{}
+	viewers map[viewer]struct{}
+}
+
+// viewer is something that holds only while certain nodes are primaries: feeds or a relay.
+type viewer interface{ check(*model.View) }
+
+func (p *Proxy) watchView(v viewer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.viewers[v] = struct{}{}
+}
+
+func (p *Proxy) unwatchView(v viewer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.viewers, v)
 }
 
 // New returns a Proxy that works until ctx ends.
 func New(ctx context.Context, o Options) *Proxy {
 	p := &Proxy{o: o, lanes: min(max(1, runtime.GOMAXPROCS(0)/2), 16), links: map[*link]struct{}{}, shared: map[linkKey]*link{},
-		idle: map[linkKey][]*link{}, watches: map[watchKey]*keyWatch{}, feeds: map[*feeds]struct{}{}}
+		idle: map[linkKey][]*link{}, watches: map[watchKey]*keyWatch{}, viewers: map[viewer]struct{}{}}
 	p.ctx, p.stop = context.WithCancel(ctx)
 	return p
 }
@@ -166,7 +181,7 @@ const (
 	keepIdle   = 30 * time.Second // a private link that nobody borrows
 )
 
-// supervise closes the links that are stuck or unused, and the clients whose feeds are incomplete.
+// supervise closes the links that are stuck or unused, and the clients whose feeds or relay lead to the wrong nodes.
 func (p *Proxy) supervise() {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
@@ -186,8 +201,8 @@ func (p *Proxy) supervise() {
 				idle[0].close(net.ErrClosed)
 			}
 		}
-		for f := range p.feeds {
-			f.check(v)
+		for viewer := range p.viewers {
+			viewer.check(v)
 		}
 		p.mu.RUnlock()
 	}

@@ -144,6 +144,9 @@ func (b Batch) OnlyKey(i int) (slot int, ok bool) {
 // NoTouch reports whether the client has sent CLIENT NO-TOUCH ON.
 func (b Batch) NoTouch() bool { return b.s.ctx.NoTouch }
 
+// Quiet reports whether CLIENT REPLY has turned the next reply off.
+func (b Batch) Quiet() bool { return b.s.special&specialReply != 0 }
+
 // Stopped reports whether Dispatch must return without using the session again.
 func (b Batch) Stopped() bool {
 	s := b.s

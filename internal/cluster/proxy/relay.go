@@ -1,0 +1,166 @@
+package proxy
+
+import (
+	"bufio"
+	"context"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/cluster/model"
+	"github.com/skeindb/skein/internal/command"
+	"github.com/skeindb/skein/internal/command/engine"
+)
+
+// Some commands need one session that has both the connection's state and the keys, such as CLIENT TRACKING.
+// While the cluster has one shard, the first of them moves the client to the primary: from then on, all its
+// commands and replies pass unchanged through a connection of its own. That state cannot follow a failover,
+// so the client is closed when the primary changes.
+
+// relay is the forwarding node's end of that connection.
+type relay struct {
+	process
+	conn   net.Conn
+	cancel context.CancelFunc
+	out    []byte
+	ended  atomic.Bool // the last reply has been passed on
+}
+
+// needsSession reports whether a command works only through a relay.
+func (c *Client) needsSession(r request) bool {
+	p := &c.p.policies[r.spec.ID]
+	return p.session || c.tx.open && p.step == queues && p.local && !p.stateless && r.spec.Flags&command.NoMulti == 0
+}
+
+// mayRelay reports whether the client has only state that a new session can be given.
+func (c *Client) mayRelay(b engine.Batch, r request) bool {
+	return !c.relayed && c.OneShard() && c.tx.watcher == nil && !c.tx.spoiled && !c.Subscriber().Any() && !c.monitors.Load() &&
+		!b.Quiet() && !c.namesClient(r)
+}
+
+// namesClient reports whether a command has a client ID, which would mean another client at the primary.
+func (c *Client) namesClient(r request) bool {
+	option := c.p.policies[r.spec.ID].clientOption
+	return option != "" && slices.ContainsFunc(r.argv, func(arg []byte) bool { return command.Word(arg, option) })
+}
+
+// startRelay connects to the primary, and repeats an open transaction there.
+func (c *Client) startRelay() bool {
+	r := c.connectRelay()
+	for ; r == nil; r = c.connectRelay() {
+		if !c.pause() {
+			return false
+		}
+	}
+	if slices.ContainsFunc(c.written.at, func(p process) bool { return p != r.process }) {
+		r.cancel()
+		c.CloseAfterReply() // WAIT would count replicas for writes that an earlier primary may have lost
+		return false
+	}
+	repeated := 0
+	if c.tx.open {
+		for _, queued := range c.newTransaction(noSlot, c.tx.queue...).before {
+			r.out, repeated = c.p.appendRequest(r.out, queued.argv), repeated+1
+		}
+		c.endTransaction()
+	}
+	c.relay.Store(r)
+	c.p.watchView(r)
+	c.p.spawn(func() {
+		c.passReplies(r, repeated)
+		r.cancel()
+		c.p.unwatchView(r)
+		r.ended.Store(true)
+		c.conn.Kick()
+	})
+	return true
+}
+
+func (c *Client) connectRelay() *relay {
+	n := c.p.o.View().SoleOwner()
+	if !reachable(n) {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(c.p.ctx)
+	conn, peer, err := c.p.connect(ctx, linkKey{n.ID, c.identity, relayLane}, c.Name())
+	if err != nil {
+		cancel()
+		return nil
+	}
+	return &relay{process: process{node: n.ID, runID: peer.runID}, conn: conn, cancel: cancel}
+}
+
+// passCommands sends the rest of a batch to the primary. It returns the index after the last.
+func (c *Client) passCommands(r *relay, b engine.Batch, i int) int {
+	for ; i < b.Len(); i++ {
+		if spec, argv := b.Command(i); spec != nil {
+			r.out = c.p.appendRequest(r.out, argv)
+		} else {
+			r.out = resp.AppendCommand(r.out, argv...)
+		}
+	}
+	r.conn.Write(r.out) // if it fails, so does passReplies
+	if r.out = r.out[:0]; cap(r.out) > keepBuffer {
+		r.out = nil
+	}
+	return i
+}
+
+// passReplies gives the client what the primary sends, except the first replies, which it already has.
+func (c *Client) passReplies(r *relay, skip int) {
+	var one reply
+	var err error
+	for in := bufio.NewReader(r.conn); ; skip-- {
+		if one, err = appendReply(one[:0], in); err != nil || one[0] == engine.Declined || skip > 0 && one.failed() {
+			return
+		}
+		if skip <= 0 {
+			c.Push(one)
+			c.awaitOutput(func() bool { return false })
+		}
+		if cap(one) > keepBuffer {
+			one = nil
+		}
+	}
+}
+
+// check ends the relay once its node no longer has all slots.
+func (r *relay) check(v *model.View) {
+	if n := v.SoleOwner(); !reachable(n) || n.ID != r.node {
+		r.cancel()
+	}
+}
+
+// runRelayed runs a command at the primary's end of a relay. Whatever uses keys or a transaction runs in the
+// session itself. The rest, such as INFO and PUBLISH, is treated as for any client of the proxy port.
+func (c *Client) runRelayed(b engine.Batch, i int) {
+	spec, argv := b.Command(i)
+	if spec == nil {
+		b.Run(i)
+		return
+	}
+	p := &c.p.policies[spec.ID]
+	refusal := p.refuse
+	if p.session && !c.namesClient(request{spec, argv}) {
+		refusal = ""
+	}
+	switch c.tx.spoiled = c.tx.spoiled && c.InMulti(); {
+	case refusal != "":
+		c.tx.spoiled = true
+		c.answer(spec, errorReply(refusal))
+	case c.tx.spoiled && p.step == commits:
+		b.Discard()
+		c.answer(spec, errorReply(errExecAbort))
+	case !c.InMulti() && (p.anyNode || p.standalone):
+		c.single(b, i)
+	default:
+		_, why := b.Try(i, i+1, false)
+		if code, _, _ := strings.Cut(why, " "); code == "NOSCRIPT" || code == "CROSSSLOT" {
+			c.answer(spec, errorReply(why))
+		} else if why != "" {
+			c.CloseAfterReply()
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package proxy_test
+
+import (
+	"testing"
+
+	"github.com/skeindb/skein/skeintest"
+)
+
+func TestOneShardServesCommandsThatNeedASession(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 1, 1).Nodes()
+	for _, n := range nodes {
+		c, other := dial(t, n.ProxyAddr()), dial(t, n.ProxyAddr())
+		c.want("HELLO 3 SETNAME app; SELECT 2; MSET a 1 b 2; CLIENT TRACKING ON; MGET a b; CLIENT GETNAME", "...; OK; OK; OK; [1 2]; app")
+		other.want("SELECT 2; SET b 3", "OK; OK")
+		c.hears("[invalidate [b]]")
+		for _, row := range [][2]string{
+			{"INFO; HELLO; WAIT 1 0", "...redis_mode:standalone...mode standalone...; 1"},
+			{"NOPE; EVALSHA 0 0; BLPOP x y 0.01", "ERR unknown ...; NOSCRIPT ...; nil"},
+			{"CLUSTER FORWARD SLOTS; CLIENT TRACKING ON REDIRECT 1", "ERR ...disabled; ERR ...REDIRECT..."},
+			{"MULTI; SET x 1; ASKING; EXEC; MULTI; EXISTS x; EXEC", "OK; QUEUED; ERR ...; EXECABORT ...; OK; QUEUED; [0]"},
+			{"QUIT", "OK"},
+		} {
+			c.want(row[0], row[1])
+		}
+		c.hears("closed")
+		other.want("MULTI; INCR b; CLIENT SETNAME n; EXEC; CLIENT GETNAME", "OK; QUEUED; QUEUED; [4 OK]; n")
+		dial(t, n.ProxyAddr()).want("HIMPORT PREPARE s f; HIMPORT SET h s v; HGET h f", "OK; OK; v")
+		debugger := dial(t, n.ProxyAddr())
+		debugger.want("SCRIPT DEBUG SYNC", "OK")
+		debugger.want(`EVAL "return 7" 0`, "...Stopped at 1...")
+		debugger.want("continue", "...endsession...")
+		debugger.hears("7")
+		dial(t, n.ProxyAddr()).want("WATCH a; CLIENT TRACKING ON", "OK; ERR ...WATCH...")
+	}
+
+	// The new primary knows nothing of the client's cache.
+	c := dial(t, nodes[1].ProxyAddr())
+	c.want("HELLO 3; CLIENT TRACKING ON", "...; OK")
+	writer := dial(t, nodes[1].ProxyAddr())
+	writer.want("SET a 1", "OK")
+	dial(t, nodes[1].Addr()).want("CLUSTER FAILOVER TAKEOVER", "OK")
+	c.hears("closed")
+	writer.want("CLIENT TRACKING ON", "closed")
+}
