@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 	"time"
 
 	"github.com/skeindb/skein/internal/base/config"
@@ -21,6 +22,9 @@ func (s *Server) newRepl() {
 	c := s.Config
 	o := repl.Options{Data: s.data, Log: s.Log.With(journal.Kind("replication")), Settings: s.replSettings,
 		Storage: replStorage{s}, Observer: roleObserver{s}, Dial: s.dialPrimary, NewSpool: s.newSpool, Stop: s.stopProcess}
+	if !s.env.simulated() {
+		o.DiskFree = s.diskFree
+	}
 	if c.ClusterEnabled.Get() {
 		o.Cluster = replCluster{s}
 	}
@@ -111,6 +115,15 @@ func (s *Server) newSpool() (repl.Spool, error) {
 	return f, nil
 }
 
+// diskFree returns the bytes that are available in dir, or 0 if the system does not tell.
+func (s *Server) diskFree() int64 {
+	var fs syscall.Statfs_t
+	if syscall.Statfs(s.Config.Path("."), &fs) != nil {
+		return 0
+	}
+	return int64(fs.Bavail * uint64(fs.Bsize))
+}
+
 // safeReplicas returns how many replicas a safe write needs: a lone primary takes none, unless
 // the settings let it.
 func (s *Server) safeReplicas() int {
@@ -139,6 +152,7 @@ func (s *Server) replSettings() repl.Settings {
 		Diskless: c.ReplDisklessSync.Get(), TCPDelay: c.ReplDisableTCPNodelay.Get(),
 		DisklessDelay: seconds(c.ReplDisklessSyncDelay.Get()), DisklessMax: int(c.ReplDisklessSyncMaxReplicas.Get()),
 		RDBChannel: c.ReplRDBChannel.Get(), DualChannel: c.DualChannelReplicationEnabled.Get(), SyncBuffer: s.memory.SyncBufferLimit(s.inboxLimit()),
+		SyncDiskLimit: c.ReplicaFullSyncDiskLimit.Get(), OverflowFrom: repl.DefaultOverflowFrom,
 		OutputHard: hard, OutputPaced: paced, OutputSoft: out.Soft, OutputSoftTime: seconds(out.SoftSeconds), WriteFloor: c.ReplWriteFloor.Get(),
 		MinReplicas: int(c.MinReplicasToWrite.Get()), SafeReplicas: s.safeReplicas(), AwaitDisks: s.ack.RequireDisk.Load(),
 		SafeTimeout: time.Duration(c.ClusterSafeReplicaTimeout.Get()) * time.Millisecond, MinReplicasMaxLag: seconds(c.MinReplicasMaxLag.Get()),

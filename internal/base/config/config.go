@@ -213,6 +213,7 @@ type Config struct {
 	ReplicaIgnoreMaxMemory, ReplicaIgnoreDiskWriteErrors     Bool
 	ReplPingReplicaPeriod, ReplTimeout                       Int // seconds
 	ReplBacklogSize, ReplBacklogTTL                          Int // bytes, seconds
+	ReplicaFullSyncDiskLimit                                 Int
 	ReplWriteFloor                                           Int // bytes a second
 	ReplDisklessSync, ReplDisableTCPNodelay                  Bool
 	ReplDisklessSyncDelay, ReplDisklessSyncMaxReplicas       Int

@@ -538,6 +538,8 @@ func (c *Config) directives() []*Directive {
 				"Whether a replica frees its old data in the background during a full sync.", "slave-lazy-flush"),
 			d("replica-full-sync-buffer-limit", memory(&c.ReplicaFullSyncBufferLimit, 0, 0, maxLong), 0,
 				"How much of the change stream a replica buffers during a full sync over two connections; 0 means the replica limit of client-output-buffer-limit."),
+			d("replica-full-sync-disk-limit", memory(&c.ReplicaFullSyncDiskLimit, 8<<30, 0, maxLong), 0,
+				"How much of the change stream a replica may keep on its disk during a large full sync with a Skein primary; 0 keeps none."),
 			d("repl-ping-replica-period", integer(&c.ReplPingReplicaPeriod, 10, 1, maxInt), 0,
 				"Seconds between the primary's pings to its replicas.", "repl-ping-slave-period"),
 			d("repl-timeout", integer(&c.ReplTimeout, 60, 1, maxInt), 0,

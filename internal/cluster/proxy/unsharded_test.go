@@ -213,3 +213,13 @@ func TestFunctionsFollowAMovedDatabase(t *testing.T) {
 	must(t, clusteradmin.Command(), "move", "--yes", nodes[0].Addr(), "--database", "1", "--to", nodes[1].Addr())
 	inDB1(t, nodes[2]).want("FCALL f 0", "7")
 }
+
+func TestUnshardedDatabaseSyncsOverTwoConnections(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 2, 1, skeintest.Settings{"repl-rdb-channel": "yes"}).Nodes()
+	must(t, clusteradmin.Command(), "unshard", "--yes", nodes[0].Addr(), "1", "--to", nodes[0].Addr())
+	c := inDB1(t, nodes[0])
+	c.want("SET a 1", "OK")
+	dial(t, nodes[3].Addr()).want("CLUSTER REPLICATE "+dial(t, nodes[0].Addr()).do("CLUSTER MYID"), "OK")
+	c.want("WAIT 2 0", "2")
+}

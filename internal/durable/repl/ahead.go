@@ -1,29 +1,33 @@
 package repl
 
 import (
+	"fmt"
 	"io"
 	"sync"
 	"sync/atomic"
 )
 
-// aheadBytes counts the memory that holds a stream which is not applied yet.
-type aheadBytes struct{ now, peak atomic.Int64 }
+// aheadBytes counts the memory and the disk space that hold a stream which is not applied yet.
+type aheadBytes struct{ now, peak, onDisk atomic.Int64 }
 
 // readAhead keeps what a primary sends while its snapshot is loaded. One goroutine calls fill,
 // another Read. Once Read has caught up, fill returns, and Read takes from the source itself.
 type readAhead struct {
 	src   io.Reader
-	limit int64 // bytes at which fill waits, and leaves the rest to the primary; 0: none
+	limit int64 // bytes in memory; 0: any number. What fits neither there nor on disk is left to the primary
 	held  *aheadBytes
 	full  func() // called when the limit is first reached
 
-	mu      sync.Mutex
-	changed sync.Cond
-	blocks  [][]byte // all but the last are full
-	read    int      // bytes of the first that are taken
-	caught  bool     // Read has found nothing
-	direct  bool     // fill has returned
-	err     error    // comes after the blocks
+	mu       sync.Mutex
+	changed  sync.Cond
+	blocks   [][]byte // all but the last are full
+	read     int      // bytes of the first that are taken
+	disk     overflow // comes after the blocks; the zero value has no room
+	rationed bool     // Read has begun to take from the disk
+	ration   int      // what fill may read since then
+	caught   bool     // Read has found nothing
+	direct   bool     // fill has returned
+	err      error    // comes after the blocks
 }
 
 const aheadBlock = 16 << 10
@@ -40,26 +44,59 @@ func (a *readAhead) fill() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for a.err == nil && !a.caught {
-		room := int64(len(buf))
-		if a.limit > 0 {
-			room = min(room, a.limit-int64(len(a.blocks))*aheadBlock)
-		}
-		if room <= 0 {
-			a.full()
+		if a.rationed && a.ration <= 0 {
 			a.changed.Wait()
 			continue
 		}
 		a.mu.Unlock()
-		n, err := a.src.Read(buf[:room])
+		n, err := a.src.Read(buf)
 		a.mu.Lock()
-		if a.err == nil {
-			a.keep(buf[:n])
+		if a.rationed {
+			a.ration -= n
+		}
+		if a.store(buf[:n]); a.err == nil {
 			a.err = err
 		}
 	}
 	a.direct = true
 	a.changed.Broadcast()
 	return a.err
+}
+
+// store puts b at the end of the queue, and waits for room if it must.
+func (a *readAhead) store(b []byte) {
+	for len(b) > 0 && a.err == nil {
+		room := int64(len(b))
+		if a.limit > 0 {
+			room = min(room, a.limit-int64(len(a.blocks))*aheadBlock)
+		}
+		switch {
+		case room > 0 && a.disk.size == 0:
+			a.keep(b[:room])
+			b = b[room:]
+		case a.disk.add(b):
+			a.held.onDisk.Store(a.disk.size)
+			return
+		default:
+			a.full()
+			a.changed.Broadcast()
+			a.changed.Wait()
+		}
+	}
+}
+
+// readDisk serves Read from the disk. From now on fill takes less than Read does, so that the queue empties
+// however fast clients write. If they are too fast, the primary sees a slow replica and slows them.
+func (a *readAhead) readDisk(b []byte) int {
+	n, err := a.disk.take(b)
+	if err != nil {
+		a.disk.clear()
+		a.err = fmt.Errorf("repl: reading the changes that were kept on disk: %w", err)
+	}
+	a.rationed, a.ration = true, a.ration+n*7/8
+	a.held.onDisk.Store(a.disk.size)
+	a.changed.Broadcast()
+	return n
 }
 
 func (a *readAhead) keep(b []byte) {
@@ -77,8 +114,9 @@ func (a *readAhead) keep(b []byte) {
 // Read implements io.Reader.
 func (a *readAhead) Read(b []byte) (n int, err error) {
 	a.mu.Lock()
-	for len(a.blocks) == 0 && a.err == nil && !a.direct {
+	for len(a.blocks) == 0 && a.disk.size == 0 && a.err == nil && !a.direct {
 		a.caught = true
+		a.changed.Broadcast()
 		a.changed.Wait()
 	}
 	for n < len(b) && len(a.blocks) > 0 {
@@ -90,6 +128,9 @@ func (a *readAhead) Read(b []byte) (n int, err error) {
 			a.held.now.Add(-aheadBlock)
 			a.changed.Broadcast()
 		}
+	}
+	if n == 0 && a.disk.size > 0 {
+		n = a.readDisk(b)
 	}
 	err = a.err
 	a.mu.Unlock()
@@ -108,10 +149,13 @@ func (a *readAhead) drop() bool {
 	defer a.mu.Unlock()
 	n := int64(len(a.blocks))
 	a.held.now.Add(-n * aheadBlock)
+	kept := n > 0 || a.disk.size > 0
 	a.blocks = nil
+	a.disk.clear()
+	a.held.onDisk.Store(0)
 	if a.err == nil {
 		a.err = errClosed
 	}
 	a.changed.Broadcast()
-	return n > 0
+	return kept
 }

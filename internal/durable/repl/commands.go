@@ -239,6 +239,8 @@ func (r *Repl) replconf(c *command.Ctx) {
 				p.unsharded = true
 			case "skein-observer":
 				p.observer = true
+			case overflowCapa:
+				p.overflows = true
 			case redisCapa:
 				p.offers |= redisWay
 			case valkeyCapa:

@@ -38,7 +38,6 @@
 // without persistence leaves no file. It then also saves, which covers the modes of repl-diskless-
 // load that receive no file.
 //
-// Writers are slowed for a replica in a full sync (pace.go). The alternatives do not solve the
-// problem: a second connection only adds the replica's buffer to the queue, and a queue on disk
-// would let the sync go on for ever.
+// During a large full sync, a replica keeps the stream on its disk (overflow.go). That alone could go on
+// for ever, so writers are slowed for a replica that has no more room or cannot catch up (pace.go).
 package repl

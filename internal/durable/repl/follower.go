@@ -54,7 +54,8 @@ type follower struct {
 	until  time.Time     // no new link before this time; the follower's goroutine
 	skips  bool          // Settings.SkipModules when until was set; if it has changed, until no longer counts
 
-	resyncWait time.Duration // see scheduleFullSync; the follower's goroutine
+	overflowFailed bool          // see offersOverflow; the follower's goroutine
+	resyncWait     time.Duration // see scheduleFullSync; the follower's goroutine
 
 	state     atomic.Int32
 	lastIO    clock.Stamp // of the last byte from the primary
@@ -231,6 +232,7 @@ func (f *follower) once() (wasUp bool) {
 		} else {
 			err = l.fullSync(next, &s)
 		}
+		f.overflowFailed = err != nil && (f.overflowFailed || next.way != 0)
 		f.refused(err)
 	}
 	if err == nil {

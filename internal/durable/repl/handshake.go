@@ -76,6 +76,9 @@ func (l *link) handshake(s *Settings) (*fullResyncReply, error) {
 	if s.DualChannel {
 		capa = append(capa, "capa", valkeyCapa)
 	}
+	if l.f.offersOverflow(s) {
+		capa = append(capa, "capa", overflowCapa)
+	}
 	var node []step
 	if id := l.r.nodeID(); id != "" {
 		node = append(node, optional("set-cluster-node-id", id))

@@ -131,6 +131,7 @@ func (r *Repl) collectReplicas(s *stats.Set, now time.Time) {
 // collectHistory adds the throttling of writers, the replication IDs and the backlog.
 func (r *Repl) collectHistory(s *stats.Set) {
 	s.Gauge("repl_sync_buffer_bytes", stats.Bytes(r.snapshotHeld()), "Memory of snapshot data that waits for replicas.")
+	s.Gauge("repl_sync_disk_bytes", stats.Bytes(r.ahead.onDisk.Load()), "Changes from the time of a full sync that wait on the disk of this replica.")
 	s.Gauge("repl_write_limit_bytes_per_sec", stats.Int(r.pace.limit()), "Rate to which writers are slowed during a full sync.")
 	s.Counter("repl_write_limit_waits", stats.Int(r.pace.waits.Load()), "Times that writers were slowed.")
 	s.Counter("repl_write_limit_wait_msec", stats.Millis(r.pace.waited.Load()/1e6), "Time for which writers were slowed.")
@@ -158,6 +159,9 @@ func (p *peer) stateLocked() string {
 	case peerSendBulk:
 		return "send_bulk"
 	case peerBeside:
+		if p.overflows { // nobody has asked for two connections, so monitoring may not know their states
+			return "wait_bgsave"
+		}
 		if p.way == valkeyWay {
 			return "bg_transfer"
 		}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -139,7 +138,7 @@ func newNode(t testing.TB, change func(*Settings)) *node {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return n.set
-	}, NewSpool: func() (Spool, error) { return os.Create(filepath.Join(dir, "spool")) }})
+	}, NewSpool: func() (Spool, error) { return os.CreateTemp(dir, "spool") }, DiskFree: func() int64 { return 1 << 40 }})
 	n.repl.retry = 20 * time.Millisecond
 	n.e.SetTable(command.NewTable(engine.Specs(), clientcmd.Specs(), types.Specs(), n.repl.Specs()))
 	if _, err := n.net.ListenTCP([]string{"127.0.0.1"}, n.port, 128, nil); err != nil { // last: sessions need all of it

@@ -73,11 +73,12 @@ type peer struct {
 	drain         flow  // how fast it takes the stream
 
 	// A full sync over two connections (side.go), under r.mu too.
-	offers sideWay // what it can
-	way    sideWay // what it does; 0: it has one connection
-	isSide bool
-	other  *peer // the side of a main connection, and the other way round
-	sideID int64 // the session that it has named as its side
+	offers    sideWay // what it can
+	way       sideWay // what it does; 0: it has one connection
+	overflows bool    // it can keep the stream on its disk, in Redis's way
+	isSide    bool
+	other     *peer // the side of a main connection, and the other way round
+	sideID    int64 // the session that it has named as its side
 
 	bulkSent atomic.Int64
 }

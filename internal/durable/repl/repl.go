@@ -29,9 +29,11 @@ type Settings struct {
 	TCPDelay      bool          // repl-disable-tcp-nodelay
 	DisklessMax   int           // repl-diskless-sync-max-replicas, 0: no effect
 
-	RDBChannel  bool  // repl-rdb-channel
-	DualChannel bool  // dual-channel-replication-enabled
-	SyncBuffer  int64 // replica-full-sync-buffer-limit; 0: OutputHard
+	RDBChannel    bool  // repl-rdb-channel
+	DualChannel   bool  // dual-channel-replication-enabled
+	SyncBuffer    int64 // replica-full-sync-buffer-limit; 0: OutputHard
+	SyncDiskLimit int64 // replica-full-sync-disk-limit
+	OverflowFrom  int64 // the size of the data from which a primary accepts the offer of a replica's disk
 
 	OutputHard, OutputSoft int64 // client-output-buffer-limit replica
 	OutputSoftTime         time.Duration
@@ -75,8 +77,8 @@ func DefaultSettings() Settings {
 		ReadOnly: true, ServeStale: true, Announced: true, Priority: 100, Compress: true, Checksum: true}
 }
 
-// Spool holds a snapshot for replicas that need its size first. All writes come before
-// the reads; several goroutines read at once. Close deletes it.
+// Spool holds a snapshot or a part of the stream. Reads never overlap with a write;
+// several goroutines read at once. Close deletes it.
 type Spool interface {
 	io.Writer
 	io.ReaderAt
@@ -103,6 +105,8 @@ type Options struct {
 	// NewSpool creates temporary storage for a snapshot whose size must be known before it is
 	// sent. If it is nil, replicas without "capa eof" are refused.
 	NewSpool func() (Spool, error)
+	// DiskFree returns the room for spools, or 0 if that is unknown. If it is nil, the stream is never kept on disk.
+	DiskFree func() int64
 
 	// Stop stops the process at a StopPoint, and returns when it continues. May be nil if no
 	// stop point is set.

@@ -52,16 +52,17 @@ type keptPlace struct {
 const placeGrace = time.Minute
 
 // offerSide answers a PSYNC that needs a full sync with a call for a second connection, if both
-// ends are set to that.
+// ends are set to that, or if the data is large and the replica offers its disk.
 func (r *Repl) offerSide(c *command.Ctx, p *peer) bool {
 	s := r.o.Settings()
 	r.mu.Lock()
+	overflows := p.overflows
 	offers, plain := p.offers, p.rdbOnly || p.isSide || p.filter || !p.eof
 	r.mu.Unlock()
 	switch {
 	case plain || !s.Diskless:
 		return false
-	case offers&redisWay != 0 && s.RDBChannel:
+	case offers&redisWay != 0 && s.RDBChannel, overflows && r.e.Store.Heap.Used() >= s.OverflowFrom:
 		r.mu.Lock() // before the reply leaves: the side may come at once
 		p.way, p.state, p.asked = redisWay, peerWaitSide, r.clock.Now()
 		ok := r.addLocked(p)
@@ -112,7 +113,7 @@ func (p *peer) nameMain(id int64) bool {
 		return false
 	}
 	main := r.peers[i]
-	p.isSide, p.way, p.version = true, redisWay, main.version
+	p.isSide, p.way, p.version, p.unsharded = true, redisWay, main.version, main.unsharded
 	p.other, main.other = main, p
 	return true
 }

@@ -23,10 +23,19 @@ func (l *link) syncBeside(call *fullResyncReply, s *Settings) error {
 	defer side.hangUp()
 	l.aside.Store(true)
 	limit := cmp.Or(s.SyncBuffer, s.OutputHard)
+	var disk overflow
+	if l.f.offersOverflow(s) {
+		disk, limit = r.newOverflow(s), min(cmp.Or(limit, overflowMemory), overflowMemory)
+	}
 	ahead := newReadAhead(l.br, limit, &r.ahead, func() {
+		if disk.limit > 0 {
+			r.slog.Info("There is no room on disk for more changes during the full sync: the primary keeps the rest", "bytes", r.ahead.onDisk.Load())
+			return
+		}
 		r.slog.Info(fmt.Sprintf(r.e.Env.Say("Replication buffer limit has been reached (%d bytes): the primary keeps the rest",
 			"Replication buffer limit reached (%d bytes), stopping buffering"), limit))
 	})
+	ahead.disk = disk
 	var loaded atomic.Bool
 	l.helpers.Go(func() {
 		<-l.down
@@ -87,8 +96,11 @@ type replay struct {
 func (p *replay) Read(b []byte) (int, error) {
 	if r := p.l.r; !p.begun {
 		p.begun = true
-		r.slog.Info("MASTER <-> REPLICA sync: Starting to stream replication buffer into the db", "bytes", r.ahead.now.Load())
+		r.slog.Info("MASTER <-> REPLICA sync: Starting to stream replication buffer into the db", "bytes", r.ahead.now.Load()+r.ahead.onDisk.Load())
 		r.reach(StopBeforeReplay)
+	}
+	if p.l.r.ahead.onDisk.Load() > 0 {
+		p.l.f.loadAt.Set(p.l.r.clock.Now()) // the primary may be waiting for room here
 	}
 	return p.ahead.Read(b)
 }

@@ -1,0 +1,136 @@
+package repl
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"math"
+	"math/rand/v2"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+func withOverflow(s *Settings) {
+	s.OverflowFrom, s.SyncDiskLimit, s.SyncBuffer = 1, 1<<30, 2*aheadBlock
+}
+
+// A sync succeeds although more is written meanwhile than both nodes may keep in memory.
+func TestReplicaKeepsTheStreamOnDisk(t *testing.T) {
+	t.Parallel()
+	p, r := newNode(t, withOverflow), newNode(t, withOverflow)
+	p.change(func(s *Settings) { s.BacklogSize, s.OutputHard, s.WriteFloor = 16<<10, 1<<20, 0 })
+	release := holdKeys(&p.repl.data.SaveDelay)
+	defer release()
+	c := p.client()
+	fill(c, 1000)
+	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	r.awaitLine("over a second connection")
+	p.awaitInfo("state=wait_bgsave")
+	const piece = 100 << 10
+	for i := range int64(30) {
+		c.do("APPEND long " + strings.Repeat(string(rune('a'+i%26)), piece))
+		eventually(t, "the stream on the replica's disk", func() bool { return r.repl.ahead.onDisk.Load() > i*piece }, r.infoText)
+	}
+	c.want("WAIT 1 10", ":0")
+	release()
+	waitForSync(t, p, r)
+	if full, kept, peak := p.repl.Stats.Full.Load(), r.repl.ahead.onDisk.Load(), r.repl.ahead.peak.Load(); full != 1 || kept != 0 || peak > 2*aheadBlock {
+		t.Errorf("%d full syncs, %d bytes still on disk, %d in memory at most", full, kept, peak)
+	}
+}
+
+func TestSyncAfterAFailedOneUsesNoDisk(t *testing.T) {
+	t.Parallel()
+	p, r := newNode(t, withOverflow), newNode(t, withOverflow)
+	release := holdKeys(&p.repl.data.SaveDelay)
+	defer release()
+	fill(p.client(), 1000)
+	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	r.awaitLine("over a second connection")
+	p.repl.dropPeers()
+	p.awaitLine("Background transfer error")
+	release()
+	waitForSync(t, p, r)
+	if n := strings.Count(r.logs.String(), "over a second connection"); n != 1 {
+		t.Errorf("%d syncs over two connections", n)
+	}
+}
+
+// testDisk makes files in memory. Once room is used up, a write succeeds only in part.
+type testDisk struct{ room, open int }
+
+type testFile struct {
+	disk *testDisk
+	data []byte
+}
+
+func (d *testDisk) queue(limit, free int64) overflow {
+	return overflow{limit: limit, free: func() int64 { return free }, failed: func(error) {}, create: func() (Spool, error) {
+		d.open++
+		return &testFile{disk: d}, nil
+	}}
+}
+
+func (f *testFile) Write(b []byte) (int, error) {
+	n := min(len(b), f.disk.room)
+	if f.data, f.disk.room = append(f.data, b[:n]...), f.disk.room-n; n < len(b) {
+		return n, errors.New("the disk is full")
+	}
+	return n, nil
+}
+
+func (f *testFile) ReadAt(b []byte, at int64) (int, error) {
+	return bytes.NewReader(f.data).ReadAt(b, at)
+}
+
+func (f *testFile) Close() error {
+	f.disk.open--
+	return nil
+}
+
+// fillUntilItWaits starts a readAhead, and returns when that is full or has the whole source.
+func fillUntilItWaits(src io.Reader, disk overflow) *readAhead {
+	waits := make(chan struct{}, 2)
+	a := newReadAhead(src, 2*aheadBlock, new(aheadBytes), func() { waits <- struct{}{} })
+	a.disk = disk
+	go func() {
+		a.fill()
+		waits <- struct{}{}
+	}()
+	<-waits
+	return a
+}
+
+func TestOverflowKeepsOrderWhateverTheDiskDoes(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	all := make([]byte, 1<<20)
+	rand.NewChaCha8([32]byte{}).Read(all)
+	for range 100 {
+		want, disk := all[:rnd.IntN(len(all))], testDisk{room: rnd.IntN(len(all))}
+		limit, free := rnd.Int64N(1<<20), rnd.Int64N(3)<<30
+		a := fillUntilItWaits(bytes.NewReader(want), disk.queue(limit, free))
+		kept := a.held.onDisk.Load()
+		got, err := io.ReadAll(a)
+		if a.drop(); err != nil || !bytes.Equal(got, want) || kept > min(limit, free) || disk.open != 0 {
+			t.Fatalf("limit %d, %d free: %d of %d bytes, %v; %d on disk, %d files left", limit, free, len(got), len(want), err, kept, disk.open)
+		}
+	}
+}
+
+// The queue empties although the primary always has more to send.
+func TestOverflowEnds(t *testing.T) {
+	const limit = 1 << 20
+	disk := testDisk{room: math.MaxInt}
+	a := fillUntilItWaits(rand.NewChaCha8([32]byte{}), disk.queue(limit, 1<<40))
+	for buf, read := make([]byte, 512), 0; read < 20*limit; {
+		n, err := a.Read(buf)
+		if read += n; err != nil {
+			t.Fatal(err)
+		}
+		runtime.Gosched()
+	}
+	if a.drop(); math.MaxInt-disk.room > 10*limit {
+		t.Errorf("%d bytes went through a queue of %d", math.MaxInt-disk.room, limit)
+	}
+}
