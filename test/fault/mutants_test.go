@@ -52,7 +52,7 @@ func TestFaultMutantsAreCaught(t *testing.T) {
 			switch {
 			case result.Check == "":
 				t.Errorf("the mutant survives %s\n%s", m.Scenario, result.Timeline)
-			case result.Check != m.Check && (result.Check != checkDeleted || m.Check != checkLost): // the first lost write may be a deletion
+			case result.Check != m.Check && !(isLoss(result.Check) && isLoss(m.Check)):
 				t.Errorf("%s fails the check %q, want %q: %s\n%s", m.Scenario, result.Check, m.Check, result.Message, result.Timeline)
 			case *logFlag:
 				t.Log("\n" + result.Timeline)
@@ -65,6 +65,9 @@ func TestFaultMutantsAreCaught(t *testing.T) {
 		t.Errorf("no mutant matches %q", *mutantsFlag)
 	}
 }
+
+// isLoss is true for both checks of lost writes. Which of them fails depends on whether the first is a deletion.
+func isLoss(check string) bool { return check == checkLost || check == checkDeleted }
 
 func allMutants(t *testing.T) []mutants.Mutant {
 	all, err := mutants.All()

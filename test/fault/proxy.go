@@ -15,6 +15,13 @@ import (
 // proxyTimeout is longer than the nodes' proxy-timeout.
 const proxyTimeout = 12 * time.Second
 
+// WithProxy gives the nodes of a generated schedule a proxy port.
+func WithProxy(s Schedule) Schedule {
+	g := &generator{Schedule: s}
+	g.config("all", "proxy-port 6380")
+	return g.Schedule
+}
+
 func (r *run) startProxyClients() {
 	i := slices.IndexFunc(r.Config, func(s Setting) bool { return s.Name == "proxy-port" })
 	if i < 0 {
