@@ -3,6 +3,7 @@ package proc
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -94,6 +95,15 @@ func formShards(t testing.TB, shards []Shard, prepare func(*Node), args ...strin
 		return ""
 	})
 	c.WaitHealthy(Patience)
+	// With safe writes, a primary takes writes a moment before its first replica can be elected.
+	for _, replica := range c.Nodes[n:] {
+		Wait(t, Patience, "the replica is in the in-sync set", func() string {
+			if info, _ := replica.ClusterInfo(); info["cluster_safe_writes"] == "yes" && strings.Contains(info["cluster_my_health"], "not-in-sync") {
+				return fmt.Sprint(replica, info)
+			}
+			return ""
+		})
+	}
 	return c
 }
 
