@@ -8,11 +8,9 @@ imagePullSecrets: []
 shards: 3
 replicas: 1
 
-# What replaces the pods in an upgrade. "kubernetes" restarts one pod of each shard at once, after
-# one check. "skein" restarts one pod at a time and checks the cluster before each; it needs a Role.
-# With "", a new release of one or two shards with replicas gets skein, another new release gets
-# kubernetes, and an existing one stays as it is.
-roll: ""
+# What replaces the pods in an upgrade. "skein" restarts one pod at a time and checks the cluster before
+# each; it needs a Role. "kubernetes" restarts one pod of each shard at once, and can stop a shard.
+roll: skein
 
 # The resources of each pod. At about seven eighths of the memory limit, the server refuses
 # writes, or evicts keys if config.maxmemory-policy allows that.

@@ -15,7 +15,7 @@ func TestChartBackup(t *testing.T) {
 		want         []string // a command of each container, in any order
 	}{
 		{"continuous", "backup: {continuous: true, s3: 's3://b/p', secret: aws, flags: [--users]}",
-			[]string{"backup --follow --retain=7d --users" + node + "s3://b/p", "backup metrics --listen=:9122 --max-age=1m s3://b/p"}},
+			[]string{"backup --follow --retain=7d --users" + node + "s3://b/p --fallback=shop-skein-0-1.", "backup metrics --listen=:9122 --max-age=1m s3://b/p"}},
 		{"scheduled", "backup: {schedule: '0 * * * *', claim: backups, maxAge: 2h, retain: 30d}\ntls: {secret: certs}\nmetrics: {monitor: true}",
 			[]string{"--retain=30d --tls", "--max-age=2h /backup/shop-skein"}},
 		{"without metrics", "backup: {schedule: '@daily', claim: backups}\nmetrics: {enabled: false}", []string{"backup --retain=7d" + node + "/backup/shop-skein"}},

@@ -120,10 +120,10 @@ func (in *installed) generatedSecret() (secret string) {
 	return secret
 }
 
-// A release keeps its way of replacing pods until the value roll changes it.
-func TestChartKeepsRoll(t *testing.T) {
+// Kubernetes replaces the pods only where the values ask for that.
+func TestChartRoll(t *testing.T) {
 	var in installed
-	for _, step := range [][2]string{{"shards: 1", "OnDelete"}, {"shards: 3", "OnDelete"}, {"roll: kubernetes", "RollingUpdate"}, {"shards: 1", "RollingUpdate"}} {
+	for _, step := range [][2]string{{"shards: 1", "OnDelete"}, {"shards: 3", "OnDelete"}, {"roll: kubernetes", "RollingUpdate"}, {"roll: null", "OnDelete"}} {
 		if _, err := in.upgrade(t, step[0]); err != nil {
 			t.Fatal(err)
 		}

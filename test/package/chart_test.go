@@ -105,6 +105,8 @@ func render(t *testing.T, values string) (*rendered, error) {
 			strict(doc, new(policyv1.PodDisruptionBudget))
 		case "NetworkPolicy":
 			strict(doc, new(networkingv1.NetworkPolicy))
+		case "Secret":
+			strict(doc, new(corev1.Secret))
 		case "ServiceAccount":
 			strict(doc, new(corev1.ServiceAccount))
 		case "Role":
@@ -156,7 +158,8 @@ func TestChartTemplates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]int{"StatefulSet": 4, "PodDisruptionBudget": 4, "Job": 2, "Deployment": 1, "ConfigMap": 2, "Service": 2, "NetworkPolicy": 1, "ServiceMonitor": 1, "PrometheusRule": 1}
+	want := map[string]int{"StatefulSet": 4, "PodDisruptionBudget": 4, "Job": 3, "Deployment": 2, "Secret": 1, "ServiceAccount": 2, "Role": 2, "RoleBinding": 2,
+		"ConfigMap": 2, "Service": 2, "NetworkPolicy": 1, "ServiceMonitor": 1, "PrometheusRule": 1}
 	if !maps.Equal(r.kinds, want) {
 		t.Errorf("kinds %v, want %v", r.kinds, want)
 	}
@@ -189,6 +192,7 @@ func TestChartTemplates(t *testing.T) {
 	}
 	for _, tt := range []struct{ name, values, want string }{
 		{"no image", "{}", "image: want the image"},
+		{"flags that a later restore would inherit", "{image: x, restore: {flags: [--replace]}}", "restore.flags"},
 		{"too few shards", "{image: x, shards: 0}", "shards"},
 		{"a secret that cannot be kept", "{image: x, bus: {step: require}}", "bus.secret"},
 		{"a value that is none", "{image: x, shard: 4}", "shard"},

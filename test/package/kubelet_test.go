@@ -266,7 +266,9 @@ func (k *kubelet) environment(p *corev1.Pod, c corev1.Container, s sandbox) (map
 			continue
 		}
 		secret, err := k.api.CoreV1().Secrets(namespace).Get(k.ctx, v.ValueFrom.SecretKeyRef.Name, metav1.GetOptions{})
-		if err != nil {
+		if optional := v.ValueFrom.SecretKeyRef.Optional; apierrors.IsNotFound(err) && optional != nil && *optional {
+			continue
+		} else if err != nil {
 			return nil, errors.New(err.Error()) // a missing Secret is a fault, unlike a missing pod
 		}
 		env[v.Name] = string(secret.Data[v.ValueFrom.SecretKeyRef.Key])

@@ -50,7 +50,7 @@ func (d *deployment) evict(name string) {
 }
 
 // installWrong installs a release of which no pod starts, and then corrects the image.
-func (d *deployment) installWrong(values string) {
+func (d *deployment) installWrong(values string, hooks bool) {
 	install := action.NewInstall(d.helm)
 	install.ReleaseName, install.Namespace, install.Timeout = "shop", namespace, 2*time.Second
 	ch, vals := d.load(values)
@@ -59,14 +59,14 @@ func (d *deployment) installWrong(values string) {
 		d.t.Fatal("a release with a wrong image was installed")
 	}
 	d.await("shop-skein-0-1", corev1.PodPending)
-	d.must(d.tryUpgrade(values, false))
+	d.must(d.tryUpgrade(values, hooks))
 }
 
 // testKubernetesRoll: a wrong first install, an upgrade while a shard has one copy, and a lost shard.
 func testKubernetesRoll(t *testing.T, e *engine) {
 	d := newDeployment(t, e)
 	core := d.k.api.CoreV1()
-	d.installWrong("shards: 3")
+	d.installWrong("roll: kubernetes", false)
 	for i := range 3 {
 		d.await(fmt.Sprintf("shop-skein-%d-1", i), corev1.PodRunning)
 	}
@@ -75,7 +75,7 @@ func testKubernetesRoll(t *testing.T, e *engine) {
 
 	d.evict("shop-skein-1-0")
 	last := d.await("shop-skein-1-1", corev1.PodRunning)
-	if err := d.tryUpgrade("podAnnotations: {new: template}", true); err == nil || !strings.Contains(err.Error(), "pre-upgrade") || d.k.deleted(last) {
+	if err := d.tryUpgrade("roll: kubernetes, podAnnotations: {new: template}", true); err == nil || !strings.Contains(err.Error(), "pre-upgrade") || d.k.deleted(last) {
 		t.Fatalf("an upgrade that would stop the last copy: %v", err)
 	}
 
@@ -101,7 +101,7 @@ func testSkeinRoll(t *testing.T, e *engine) {
 	const values = "shards: 1, bus: {secret: made, create: true}, "
 	d := newDeployment(t, e)
 	d.password = "first"
-	d.installWrong(values + "password: {secret: first}")
+	d.installWrong(values+"password: {secret: first}", true)
 	d.settles("installed", 1)
 	if secret := d.cli("shop-skein-0-0", "CONFIG", "GET", "cluster-secret"); len(secret) < 60 {
 		t.Errorf("the job has made no secret: %s", secret)
@@ -121,7 +121,6 @@ func testSkeinRoll(t *testing.T, e *engine) {
 	d.password = "second"
 	d.upgrade(values + "roll: kubernetes, password: {secret: second, previous: {secret: first}}")
 	d.settles("the password is changed", 1)
-	d.skein("cluster call", ":6379", "ACL", "SETUSER", "default", ">first")
 	back := action.NewRollback(d.helm)
 	back.Timeout, d.password = patience, "first"
 	d.must(back.Run("shop"))

@@ -2,14 +2,31 @@
 app.kubernetes.io/name={{ .Chart.Name }},app.kubernetes.io/instance={{ .Release.Name }}
 {{- end }}
 
+{{/* The metadata of an object that is named after .account. With .hook and .weight, it exists only during that hook. */}}
+{{- define "skein.metadata" -}}
+name: {{ include "skein.name" .top }}-{{ .account }}
+labels:
+  {{- include "skein.labels" .top | nindent 2 }}
+{{- if .hook }}
+annotations:
+  helm.sh/hook: {{ .hook }}
+  helm.sh/hook-weight: {{ quote .weight }}
+  helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end }}
+{{- end }}
+
 {{/* The service account .account, with a Role that has .rules. */}}
 {{- define "skein.account" -}}
-{{- $name := printf "%s-%s" (include "skein.name" .top) .account }}
-{{- $metadata := dict "name" $name "labels" (include "skein.labels" .top | fromYaml) | toYaml | nindent 2 -}}
 apiVersion: v1
 kind: ServiceAccount
-metadata:{{ $metadata }}
+metadata:{{ include "skein.metadata" . | nindent 2 }}
 ---
+{{ include "skein.role" . }}
+{{- end }}
+
+{{- define "skein.role" -}}
+{{- $name := printf "%s-%s" (include "skein.name" .top) .account }}
+{{- $metadata := include "skein.metadata" . | nindent 2 -}}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:{{ $metadata }}
@@ -32,7 +49,7 @@ subjects:
 {{- toYaml $pod }}
 {{- end }}
 
-{{/* A container that runs "skein kubernetes" with .task and .arg. With .login it can reach the nodes. */}}
+{{/* A container that runs "skein kubernetes" with .task and the words of .arg. With .login it can reach the nodes. */}}
 {{- define "skein.apiTool" -}}
 - name: {{ .task }}
   image: {{ include "skein.image" .top }}
@@ -46,7 +63,9 @@ subjects:
     - /usr/bin/skein
     - kubernetes
     - {{ .task }}
-    - {{ .arg }}
+    {{- range splitList " " .arg }}
+    - {{ . }}
+    {{- end }}
   {{- if .login }}
     {{- include "skein.login" .top | nindent 4 }}
   env:

@@ -52,6 +52,16 @@ volumeMounts:
   {{- end }}
 {{- end }}
 
+{{/* The pods that a tool asks while the first one is down: the rest of its shard, and one of the next. */}}
+{{- define "skein.fallbacks" -}}
+{{- range until (int .Values.replicas) }}
+- --fallback={{ include "skein.name" $ }}-0-{{ add1 . }}.{{ include "skein.domain" $ }}:6379
+{{- end }}
+{{- if gt (int .Values.shards) 1 }}
+- --fallback={{ include "skein.name" . }}-1-0.{{ include "skein.domain" . }}:6379
+{{- end }}
+{{- end }}
+
 {{/* The container that runs "skein backup". It names one pod, because the Service would lead each connection to another node. */}}
 {{- define "skein.backup" -}}
 - name: backup
@@ -77,6 +87,7 @@ volumeMounts:
     {{- include "skein.login" . | nindent 4 }}
     - {{ printf "%s-0-0.%s:6379" (include "skein.name" .) (include "skein.domain" .) }}
     - {{ include "skein.backupDestination" . }}
+    {{- include "skein.fallbacks" . | nindent 4 }}
   env:
     {{- include "skein.backupEnv" . | nindent 4 }}
     {{- include "skein.passwordEnv" . | nindent 4 }}

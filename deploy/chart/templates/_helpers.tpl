@@ -30,16 +30,40 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if eq (mul .Values.shards (add1 .Values.replicas)) 2 }}yes{{ end }}
 {{- end }}
 
-{{/*
-Not empty if Skein replaces outdated pods, and not Kubernetes. That is the default for a new release
-whose replicas vote. An existing release stays as it is.
-*/}}
+{{/* Not empty if Skein replaces outdated pods, and not Kubernetes. */}}
 {{- define "skein.rolls" -}}
-{{- $default := and (lt (int .Values.shards) 3) (gt (int .Values.replicas) 0) }}
-{{- if lookup "v1" "Service" .Release.Namespace (printf "%s-nodes" (include "skein.name" .)) }}
-{{- $default = not (empty (lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-roll" (include "skein.name" .)))) }}
+{{- if ne (.Values.roll | default "skein") "kubernetes" }}yes{{ end }}
 {{- end }}
-{{- if eq (.Values.roll | default (ternary "skein" "kubernetes" $default)) "skein" }}yes{{ end }}
+
+{{/* The StatefulSets that the release has now, as JSON. helm template finds none. */}}
+{{- define "skein.liveSets" -}}
+{{- $sets := list }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- $labels := .metadata.labels | default dict }}
+{{- if and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (hasKey $labels "skein/shard") }}
+{{- $set := dict "name" .metadata.name "pods" .spec.replicas "ready" (.status).readyReplicas "strategy" (.spec.updateStrategy).type }}
+{{- range .metadata.managedFields }}{{ if eq .operation "Apply" }}{{ $_ := set $set "applied" true }}{{ end }}{{ end }}
+{{- $sets = append $sets $set }}
+{{- end }}
+{{- end }}
+{{- toJson $sets }}
+{{- end }}
+
+{{/*
+Not empty if no pod is ready and the size stays the same. The job before the upgrade then has no node to remove,
+and would only keep a wrong value from being corrected.
+*/}}
+{{- define "skein.onlyRepairs" -}}
+{{- $shards := 0 }}
+{{- $repairs := include "skein.rolls" . }}
+{{- range include "skein.liveSets" . | fromJsonArray }}
+{{- if .ready }}{{ $repairs = "" }}{{ end }}
+{{- if not (hasSuffix "-witness" .name) }}
+{{- $shards = add1 $shards }}
+{{- if ne (int64 .pods) (add1 $.Values.replicas) }}{{ $repairs = "" }}{{ end }}
+{{- end }}
+{{- end }}
+{{- if eq (int $shards) (int .Values.shards) }}{{ $repairs }}{{ end }}
 {{- end }}
 
 {{/* The TLS flags with which tools connect to a node. */}}

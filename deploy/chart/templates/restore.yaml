@@ -39,6 +39,7 @@ spec:
                 - /usr/bin/skein
                 - restore
                 - --yes
+                - --require-keys
                 {{- if $restore.identitySecret }}
                 - --identity=/identity/identity
                 {{- end }}
@@ -48,6 +49,7 @@ spec:
                 {{- include "skein.login" . | nindent 16 }}
                 - {{ with $restore.source }}{{ quote . }}{{ else }}{{ include "skein.backupDestination" . }}{{ end }}
                 - {{ printf "%s-0-0.%s:6379" (include "skein.name" .) (include "skein.domain" .) }}
+                {{- include "skein.fallbacks" . | nindent 16 }}
               env:
                 {{- include "skein.backupEnv" . | nindent 16 }}
                 {{- include "skein.passwordEnv" . | nindent 16 }}
@@ -55,4 +57,6 @@ spec:
               resources:
                 {{- toYaml . | nindent 16 }}
               {{- end }}
+{{- else if or (.Values.restore).flags (.Values.restore).source }}
+{{- fail "restore.flags or restore.source is set without restore.enabled, and the next restore would use it. Clear both: --set restore.source= --set-json 'restore.flags=[]'" }}
 {{- end }}

@@ -42,6 +42,7 @@ With --follow the command keeps running and archives every change, so that
 	}
 	fs := cmd.Flags()
 	login := cmdline.LoginFlags(fs)
+	cmdline.FallbackFlag(fs, &r.Fallbacks)
 	o.EndpointFlag(fs)
 	fs.BoolVar(&r.Follow, "follow", false, "keep running and archive all changes")
 	fs.BoolVar(&r.Users, "users", false, "also save the ACL users, with their password hashes")

@@ -32,6 +32,8 @@ import (
 
 // Options are the flags of "skein backup".
 type Options struct {
+	Fallbacks []string // other nodes of the cluster
+
 	Follow, Users, AllowPartial bool
 	SnapshotEvery               time.Duration
 	// CommitEvery is the time between two commits while there are writes, and IdleEvery while there are

@@ -7,6 +7,7 @@ import (
 
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/tools/archive"
+	"github.com/skeindb/skein/internal/tools/cmdline"
 )
 
 // noSlots refuses a node outside a working cluster. Its empty backup would become the latest one,
@@ -16,7 +17,7 @@ func noSlots(addr string) error {
 }
 
 // findSeed sets r.seed, and returns what that node knows of its cluster. The seed is the node that
-// was named, unless that is down or has left its cluster and the archive knows another one.
+// was named, unless that is down or has left its cluster and --fallback or the archive names another one.
 func (r *recorder) findSeed(ctx context.Context) ([]client.Node, error) {
 	r.seed = r.source
 	nodes, err := r.login.Nodes(ctx, r.source)
@@ -26,6 +27,11 @@ func (r *recorder) findSeed(ctx context.Context) ([]client.Node, error) {
 	problem := err
 	if err == nil {
 		problem = noSlots(r.source)
+	}
+	if addr, others := cmdline.FirstMember(ctx, r.login, r.Fallbacks); addr != "" {
+		r.out.Linef("Warning: %v. Using %s.", problem, addr)
+		r.seed = addr
+		return others, nil
 	}
 	if last, _ := (&archive.Watcher{Archive: r.archive}).Latest(ctx); last != nil && last.Source == r.source {
 		for _, s := range last.Streams {

@@ -72,10 +72,30 @@ func TestEmptyReplacementDeletesNoBackup(t *testing.T) {
 	wantText(t, must(t, Command(nil), "--retain=1h", "--keep=1", source.Addr(), dir), "had 2 keys")
 	_, out := restored(t, dir)
 	wantText(t, out, "the source is empty")
+	do(t, source, "SET live 1")
+	replace := restorer.Command(nil)
+	replace.SetArgs([]string{"--yes", "--replace", "--require-keys", dir, source.Addr()})
+	replace.SetOut(t.Output())
+	replace.SetErr(t.Output())
+	if err := replace.Execute(); err == nil || do(t, source, "GET live") != "1" {
+		t.Errorf("an empty backup has replaced the data: %v", err)
+	}
 	prune := []string{"prune", "--retain=1ms", "--keep=1", "--accept-fewer-keys", dir}
 	wantText(t, must(t, Command(nil), append(prune, "--dry-run")...), "Would delete")
 	wantText(t, must(t, Command(nil), "list", dir), "about 2 keys")
 	wantText(t, must(t, Command(nil), prune...), "Deleted backup")
+}
+
+func TestFallbackStandsInForANodeThatIsDown(t *testing.T) {
+	t.Parallel()
+	nodes, dir := skeintest.Cluster(t, 1, 2).Nodes(), t.TempDir()
+	primary, down := nodes[0], nodes[2].Addr()
+	do(t, primary, "SET a kept")
+	nodes[2].Kill()
+	must(t, Command(nil), "--fallback", down, "--fallback", primary.Addr(), down, dir)
+	do(t, primary, "FLUSHALL")
+	must(t, restorer.Command(nil), "--yes", "--fallback", primary.Addr(), dir, down)
+	wantText(t, do(t, primary, "GET a"), "kept")
 }
 
 func TestBackupsOfRelease60f1f398(t *testing.T) {

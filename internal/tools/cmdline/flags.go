@@ -44,6 +44,28 @@ func LoginFlags(fs *pflag.FlagSet) func(addr string) (client.Login, error) {
 	}
 }
 
+// FallbackFlag adds --fallback, for a tool that reaches a cluster through one node.
+func FallbackFlag(fs *pflag.FlagSet, addrs *[]string) {
+	fs.Func("fallback", "another `node` of the cluster, in case NODE is down; may be repeated", func(addr string) error {
+		*addrs = append(*addrs, client.Addr(addr))
+		return CheckAddrs(addr)
+	})
+}
+
+// FirstMember returns the first of these addresses at which a node of a formed cluster answers, and
+// the nodes that it knows. It returns "" if there is none.
+func FirstMember(ctx context.Context, login client.Login, addrs []string) (string, []client.Node) {
+	for _, addr := range addrs {
+		nodes, _ := login.Nodes(ctx, addr)
+		for _, n := range nodes {
+			if len(n.Slots) > 0 {
+				return addr, nodes
+			}
+		}
+	}
+	return "", nil
+}
+
 // Interruptible returns a context that SIGINT and SIGTERM end. A second signal ends the process.
 func Interruptible(parent context.Context) (context.Context, context.CancelFunc) {
 	ctx, stop := signal.NotifyContext(parent, syscall.SIGINT, syscall.SIGTERM)

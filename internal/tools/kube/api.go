@@ -70,6 +70,9 @@ func (a *api) call(ctx context.Context, method, group, resource string, in, out 
 	}
 	req.Header.Set("Authorization", "Bearer "+string(token))
 	req.Header.Set("Content-Type", "application/json")
+	if method == http.MethodPatch {
+		req.Header.Set("Content-Type", "application/merge-patch+json")
+	}
 	reply, err := a.client.Do(req)
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ func Command() *cobra.Command {
 		Args:    cmdline.Args(0, 0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(rollCommand(), waitCommand(), secretCommand())
+	cmd.AddCommand(rollCommand(), waitCommand(), secretCommand(), onDeleteCommand(), withPasswordCommand())
 	return cmd
 }
 

@@ -51,14 +51,26 @@ func nextPod(pods []pod, look func(addr string) *health.Picture) (*pod, error) {
 			next = p
 		}
 	}
-	if n := nodeOf(cluster, *next); n != nil {
+	err := checkStop(cluster, *next)
+	if err == nil {
+		return next, nil
+	}
+	if p := find(func(p pod) bool { return p.outdated && !p.ready && checkStop(cluster, p) == nil }); p != nil {
+		return p, nil
+	}
+	return nil, err
+}
+
+// checkStop returns an error if the cluster cannot spare a running pod.
+func checkStop(cluster *health.Picture, p pod) error {
+	if n := nodeOf(cluster, p); n != nil {
 		if err := cluster.CheckStop(n); err != nil {
-			return nil, fmt.Errorf("pod %s must not restart now: %w", next.name, err)
+			return fmt.Errorf("pod %s must not restart now: %w", p.name, err)
 		}
 	} else if cluster.Unserved {
-		return nil, fmt.Errorf("pod %s does not answer, and the cluster may need it: %s", next.name, cluster.Verdict)
+		return fmt.Errorf("pod %s does not answer, and the cluster may need it: %s", p.name, cluster.Verdict)
 	}
-	return next, nil
+	return nil
 }
 
 // nodeOf returns the member that answers at a pod's address, or nil.

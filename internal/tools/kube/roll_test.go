@@ -20,6 +20,9 @@ func TestNextPod(t *testing.T) {
 		{"a pod is terminating", "", func(p []pod, _ *health.Picture) { p[witness], p[replica].ready = pod{name: "witness"}, false }},
 		{"a dead pod still counts as ready", "", func(_ []pod, c *health.Picture) { c.Nodes[witness].Up = false }},
 		{"the last copy is not ready", "", func(p []pod, c *health.Picture) { p[primary].ready, c.Nodes[replica].LinkUp = false, false }},
+		{"the last copy waits for its broken replica", "replica", func(p []pod, c *health.Picture) {
+			p[primary].ready, p[replica].ready, c.Nodes[replica].LinkUp = false, false, false
+		}},
 		{"the login fails", "", func(p []pod, c *health.Picture) { p[primary].ready, *c = false, health.Picture{} }},
 	} {
 		cluster := &health.Picture{Cluster: true, Shards: []health.Shard{{Replicas: []int{replica}, Count: health.SlotCount}}}

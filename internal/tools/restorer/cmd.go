@@ -36,7 +36,8 @@ import (
 type Options struct {
 	To, Match                            string
 	Yes, Merge, Replace, ShiftTTL, Users bool
-	AllowPartial                         bool
+	AllowPartial, RequireKeys            bool
+	Fallbacks                            []string
 	Archive                              archive.Options
 }
 
@@ -80,6 +81,8 @@ checked completely before the target is changed. The target must be empty, unles
 	fs.BoolVar(&r.ShiftTTL, "shift-ttl", false, "give keys the TTL that they had at the time of the data")
 	fs.BoolVar(&r.Users, "users", false, "also restore the ACL users")
 	fs.BoolVar(&r.AllowPartial, "allow-partial", false, "restore a backup that lacks a shard, or a time at which a slot move leaves a transaction or script restored in part")
+	fs.BoolVar(&r.RequireKeys, "require-keys", false, "fail, and change nothing, if there is no key to restore")
+	cmdline.FallbackFlag(fs, &r.Fallbacks)
 	cmd.MarkFlagsMutuallyExclusive("merge", "replace")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		node := args[len(args)-1]
@@ -103,6 +106,14 @@ checked completely before the target is changed. The target must be empty, unles
 func Run(ctx context.Context, o Options, sources []string, login client.Login, addr string, in io.Reader, out io.Writer) (err error) {
 	r := &restore{Options: o, out: terminal.NewProgress(out)}
 	defer r.out.Done()
+	if len(o.Fallbacks) > 0 {
+		if _, err := login.Nodes(ctx, addr); err != nil && !client.Refused(err) {
+			if other, _ := cmdline.FirstMember(ctx, login, o.Fallbacks); other != "" {
+				r.out.Linef("Warning: %v. Using %s.", err, other)
+				addr = other
+			}
+		}
+	}
 	if r.target, err = openTarget(ctx, login, addr); err != nil {
 		return err
 	}
@@ -144,6 +155,9 @@ func (r *restore) run(ctx context.Context, paths []string, in io.Reader) (err er
 		return stopped(err, unchanged)
 	}
 	r.plan(src, len(functions), resumed)
+	if r.RequireKeys && r.needs.keys == r.needs.expired {
+		return stopped(errors.New("there is no key to restore (--require-keys). skein backup list shows earlier times for --to"), unchanged)
+	}
 	if !r.Yes && !r.confirm(ctx, in) {
 		return errors.New("nothing was changed; add --yes to restore without being asked")
 	}
