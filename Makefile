@@ -251,7 +251,7 @@ bench: ## Go benchmarks of all packages, briefly
 	$(GO) test -C test -run '^$$' -bench . -benchtime 200ms -timeout 30m $(LIBRARY_TESTS)
 
 # Comparisons with redis-server and the servers in PEERS. ARGS=--help lists the flags of each.
-COMPARISONS := peer redis88 tls modules tenfold cores scaling locks memory running defrag tails growth save load safe rebalance backup
+COMPARISONS := peer redis88 tls modules tenfold cores scaling locks memory running defrag tails growth save load sync proxy safe rebalance backup
 
 $(BIN)/bench: FORCE
 	CGO_ENABLED=0 $(GO) build -C test -trimpath -o $(CURDIR)/$@ ./bench
@@ -275,14 +275,11 @@ bench-tails: ## the slowest GETs while the server has other work
 bench-growth: ## how CPU time grows with the size of the job
 bench-save: ## memory and latency of writes during BGSAVE of 2 GB
 bench-load: ## time to load 5 million keys at the start
+bench-sync: ## writes that are served during a full sync of 1 GB
+bench-proxy: ## CPU per GET at the proxy port, beside nutcracker
 bench-safe: ## what cluster-safe-writes costs
 bench-rebalance: ## time to give a fourth primary its share of 2 GB
 bench-backup: ## time and memory of a backup and a restore of 2 GB
-
-.PHONY: bench-sync
-bench-sync: build ## a full sync of MB=2048 under full write load with default settings, LINK=20 for a link of 20 MB/s
-	SKEIN_BIN=$(CURDIR)/$(BIN)/skein $(GO) test -C test -count=1 -run 'TestFullSyncUnderLoad$$' -v -timeout 40m ./e2e \
-		-sync-mb $(or $(MB),2048) -sync-link $(or $(LINK),0) $(if $(SYNC_PRIMARY),-sync-primary $(SYNC_PRIMARY))
 
 .PHONY: bench-failover
 bench-failover: build tools ## time from kill -9 of a primary to the next write, beside redis-server and valkey-server in PEERS; ROUNDS=20

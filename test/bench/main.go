@@ -33,6 +33,8 @@ var benchmarks = []struct {
 	{"growth", "how CPU time grows with the size of the job", growth.Run},
 	{"save", "memory and write latency during BGSAVE", save.Run},
 	{"load", "time to load a data set at the start", load},
+	{"sync", "the share of writes that are served during a full sync", fullSync},
+	{"proxy", "CPU time of a GET at the proxy port; needs nutcracker", proxy},
 	{"safe", "what cluster-safe-writes costs", safe},
 	{"rebalance", "time to give a new primary its share of the keys", rebalance},
 	{"backup", "time and memory of a backup and of a restore, and latency during the backup", backup},

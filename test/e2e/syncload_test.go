@@ -16,7 +16,7 @@ import (
 	"github.com/skeindb/skein/test/proc"
 )
 
-// The long form is make bench-sync: 2048 MB with the default limits.
+// With -sync-mb, the test has that much data and the default limits.
 var (
 	syncMB   = flag.Int("sync-mb", 0, "measure a full sync of that many MB under writes, with default settings")
 	syncLink = flag.Float64("sync-link", 0, "MB a second that the link to the replica carries; 0: no limit")

@@ -18,6 +18,8 @@ type Conn interface {
 	engine.Conn
 	// Gone reports whether the client has closed its side. It is called during Feed.
 	Gone() bool
+	// Resumed says that the replies of a link have arrived, probably for other clients too. It is called during Feed.
+	Resumed()
 }
 
 // Client is a session at the proxy port. The connection calls it in place of the session.
@@ -196,6 +198,7 @@ func (c *Client) pipeline(b engine.Batch, from int) int {
 			b.BeforeWait()
 		}
 		c.settle(c.remote[n:])
+		c.conn.Resumed()
 		c.answer(one.spec, one.result())
 		if one.argv = nil; cap(one.reply) > keepBuffer/len(c.calls) {
 			one.reply = nil

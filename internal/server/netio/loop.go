@@ -178,7 +178,7 @@ func (l *loop) call() {
 
 // callIfNeeded is call, if there is anything to do. It comes before whatever takes time.
 func (l *loop) callIfNeeded() {
-	if l.read.n+l.waiting.n > 0 || l.outbox != nil {
+	if l.read.n+l.waiting.n > 0 || l.outbox.due() {
 		l.call()
 	}
 }
@@ -207,7 +207,7 @@ func (l *loop) shift() {
 // step does one piece of work, and returns false if there is none. The caller holds mu, which is released meanwhile.
 func (l *loop) step() bool {
 	switch {
-	case l.outbox != nil && (l.read.n == 0 || l.outbox.full()):
+	case l.outbox.due() && (l.read.n == 0 || l.outbox.full()):
 		l.send()
 	case l.read.n > 0:
 		l.attend(l.read.pop(), true)
@@ -225,7 +225,7 @@ func (l *loop) step() bool {
 // poller's goroutine costs as much as a request. But other goroutines may be runnable, and they wait no longer
 // than for a full round. The caller holds mu, which is released meanwhile.
 func (l *loop) pollAgain(turns uint) bool {
-	if turns < 2 || turns >= maxRound {
+	if turns < 2 || turns >= maxRound || l.outbox != nil { // whoever gathers replies polls afterwards
 		return false
 	}
 	l.mu.Unlock()
@@ -238,7 +238,7 @@ func (l *loop) pollAgain(turns uint) bool {
 func (l *loop) attend(c *Conn, inRound bool) {
 	k := c.sock
 	ev := k.pending
-	k.pending, k.inRound = 0, inRound
+	k.pending, k.inRound, k.resumed = 0, inRound, false
 	l.turns++
 	l.callIfNeeded()
 	l.mu.Unlock()

@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -73,6 +74,19 @@ type outbox struct {
 	sends [maxRound]uring.Op
 	ops   [maxRound]*uring.Op
 	bytes []byte
+	// gathering says that the Handler of the first reply has yielded, and will call a worker afterwards.
+	gathering bool
+}
+
+// due reports whether there are replies for a worker to send. b may be nil.
+func (b *outbox) due() bool { return b != nil && (!b.gathering || b.full()) }
+
+// Resumed says that the Handler has waited for something that probably woke other Handlers too, such as the
+// replies of another node. Its next reply is then sent together with theirs. Call it only during Feed.
+func (c *Conn) Resumed() {
+	if c.sock != nil {
+		c.sock.inRound, c.sock.resumed = true, true
+	}
 }
 
 func (b *outbox) full() bool { return b.n == maxRound }
@@ -98,14 +112,23 @@ func (l *loop) post(c *Conn, reply []byte) bool {
 	b.conns[b.n], b.ops[b.n] = c, &b.sends[b.n]
 	b.sends[b.n] = uring.Op{FD: c.sock.fd, Send: true, Buf: b.bytes[len(b.bytes)-len(reply):]}
 	b.n++
-	l.call() // the Handler may go on to wait
+	if c.sock.resumed && b.n == 1 {
+		b.gathering = true
+		l.mu.Unlock()
+		runtime.Gosched()
+		l.mu.Lock()
+		b.gathering = false
+	}
+	if b.gathering = b.gathering && c.sock.resumed; l.outbox.due() {
+		l.call() // the Handler may go on to wait
+	}
 	return true
 }
 
 // send empties the outbox. The caller holds mu, which is released meanwhile.
 func (l *loop) send() {
 	b := l.outbox
-	l.outbox = nil
+	l.outbox, b.gathering = nil, false
 	l.callIfNeeded()
 	l.mu.Unlock()
 	l.ring.do(b.ops[:b.n])

@@ -29,6 +29,7 @@ type socket struct {
 	read     uring.Op
 	hasRead  bool        // a round has carried read out
 	inRound  bool        // a reply may wait in the outbox
+	resumed  bool        // see Conn.Resumed
 	drains   bool        // a short read may have left input, or the end of it, unread
 	timer    *time.Timer // kicks the connection
 	lingerTo time.Time

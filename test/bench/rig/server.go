@@ -139,14 +139,15 @@ func (s *Server) FillRefusable(code string, generate func(send func(args ...stri
 }
 
 // Info returns a number from INFO.
-func (s *Server) Info(field string) float64 { return numberAfter(s.Do("INFO").Text(), "\n"+field+":") }
+func (s *Server) Info(field string) float64 { return NumberAfter(s.Do("INFO").Text(), "\n"+field+":") }
 
 // Resident returns the bytes of the process that are in RAM.
 func (s *Server) Resident() float64 {
-	return 1024 * numberAfter(readFile(fmt.Sprintf("/proc/%d/status", s.PID)), "VmRSS:")
+	return 1024 * NumberAfter(readFile(fmt.Sprintf("/proc/%d/status", s.PID)), "VmRSS:")
 }
 
-func numberAfter(text, label string) float64 {
+// NumberAfter returns the number that follows a label in a text.
+func NumberAfter(text, label string) float64 {
 	_, rest, ok := strings.Cut(text, label)
 	if !ok {
 		Check(fmt.Errorf("no field %q", label))
@@ -157,16 +158,16 @@ func numberAfter(text, label string) float64 {
 // CPU is the time that a process has run: in all, and split by the kernel's coarser ticks.
 type CPU struct{ Nanos, UserTicks, KernelTicks float64 }
 
-// CPU returns the time that the server has run so far.
-func (s *Server) CPU() (c CPU) {
-	for _, path := range Must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", s.PID))) {
+// CPU returns the time that the process has run so far.
+func (p *Process) CPU() (c CPU) {
+	for _, path := range Must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.PID))) {
 		if text, err := os.ReadFile(path); err == nil { // or the thread has just ended
-			c.Nanos += numberAfter(string(text), "")
+			c.Nanos += NumberAfter(string(text), "")
 		}
 	}
-	stat := readFile(fmt.Sprintf("/proc/%d/stat", s.PID))
+	stat := readFile(fmt.Sprintf("/proc/%d/stat", p.PID))
 	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:]) // from field 3 of proc_pid_stat(5)
-	c.UserTicks, c.KernelTicks = numberAfter(fields[14-3], ""), numberAfter(fields[15-3], "")
+	c.UserTicks, c.KernelTicks = NumberAfter(fields[14-3], ""), NumberAfter(fields[15-3], "")
 	return c
 }
 
