@@ -19,23 +19,24 @@ const (
 
 // election is what self remembers about the election that it stands in.
 type election struct {
-	authTime   model.Millis // when the request goes out; 0 = no election
-	authFrom   model.Millis // when the election was scheduled
-	authWait   model.Millis // the part of the wait that does not depend on ranks
-	authSent   bool
-	authEpoch  uint64
-	authRank   int
-	authPRank  int          // failed-primary rank
-	authQuorum int          // set at the request: if the table shrinks later, that makes no winner
-	authAgain  model.Millis // when an early request is repeated; 0 = it is not
-	authFirst  uint64       // epoch of the first election about this failure; 0 = there was none
-	authLost   int          // elections about this failure that expired
-	slowVotes  bool         // a vote for one of them arrived too late
-	votedBy    map[*node]struct{}
-	ownVote    bool // self is a listed voter, and has kept its vote in authEpoch for itself
-	votes      int
-	stalled    string // why no failover happens, for the log
-	stalledLog model.Millis
+	authTime     model.Millis // when the request goes out; 0 = no election
+	authFrom     model.Millis // when the election was scheduled
+	authWait     model.Millis // the part of the wait that does not depend on ranks
+	authSent     bool
+	authEpoch    uint64
+	authRank     int
+	authPRank    int          // failed-primary rank
+	authQuorum   int          // set at the request: if the table shrinks later, that makes no winner
+	authAgain    model.Millis // when an early request is repeated; 0 = it is not
+	siblingUntil model.Millis // see noteCandidate
+	authFirst    uint64       // epoch of the first election about this failure; 0 = there was none
+	authLost     int          // elections about this failure that expired
+	slowVotes    bool         // a vote for one of them arrived too late
+	votedBy      map[*node]struct{}
+	ownVote      bool // self is a listed voter, and has kept its vote in authEpoch for itself
+	votes        int
+	stalled      string // why no failover happens, for the log
+	stalledLog   model.Millis
 }
 
 // resetBackoff makes the next election the first one about a failure.
@@ -210,8 +211,23 @@ func (m *Machine) followRanks() {
 	if m.foremost() {
 		wait = 0
 	}
-	m.authTime = m.authFrom + wait
+	m.authTime = max(m.authFrom+wait, m.siblingUntil)
 }
+
+// noteCandidate gives a sibling with at least as much data the time to finish its election. If votes take
+// longer than the delay for a rank, both would otherwise win, and the second would undo the writes of
+// the first. A sibling that keeps losing gets that time only now and then.
+func (m *Machine) noteCandidate(r *node, request *model.Message) {
+	const restTimeouts = 8
+	timeout, _ := m.env.VoteTimeout(0)
+	if p := m.self.Primary; p != nil && r.Primary == p && request.MFlags&model.MFlagForceAck == 0 &&
+		request.Offset >= m.env.Local.ReplOffset && m.env.Since(m.siblingUntil) > restTimeouts*timeout {
+		m.siblingUntil = m.env.Now.Mono + min(timeout, maxSiblingWait)
+	}
+}
+
+// maxSiblingWait limits that time where an election lasts for two node timeouts.
+const maxSiblingWait model.Millis = 2000
 
 // foremost reports whether no sibling can have more data, so that there is nothing to wait
 // for: all siblings know that the primary has failed, and have sent their last offset along

@@ -159,3 +159,25 @@ func TestVoteOfAJustPromotedVoterCounts(t *testing.T) {
 		}
 	}
 }
+
+// A replica waits for the election of a sibling that has as much data, but not for each of its attempts.
+func TestReplicaWaitsForTheElectionOfItsSibling(t *testing.T) {
+	for offset, waits := range map[uint64]bool{99: false, 100: true, 101: true} {
+		l := candidateLab(t, func(s *model.Settings) {
+			s.SetElectionDelay(50)
+			s.EarlyElection, s.AllowReplicaMigration = false, false
+		})
+		l.fail("c")
+		began := l.now
+		for len(l.sentOf(model.TypeAuthRequest)) == 0 && l.now < began+testTimeout {
+			request := l.msg("s", model.TypeAuthRequest)
+			request.Offset = offset
+			request.Flags |= model.FlagPrimaryFail
+			l.recv("s", request)
+			l.run(model.TickPeriod)
+		}
+		if took := l.now - began; (took >= testTimeout/4) != waits || took > testTimeout/2 {
+			t.Errorf("beside a candidate with offset %d, the election began after %d ms", offset, took)
+		}
+	}
+}

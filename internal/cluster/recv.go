@@ -104,6 +104,7 @@ func (m *Machine) recv(in model.Recv) {
 		m.members.Detector.RecvFail(sender, msg)
 	case model.TypeAuthRequest:
 		if sender != nil {
+			m.noteCandidate(sender, msg)
 			m.vote(sender, msg)
 		}
 	case model.TypeAuthAck:
