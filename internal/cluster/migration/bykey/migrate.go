@@ -341,12 +341,12 @@ func secrets(argv [][]byte) (from, to int) {
 	for i := 6; i < len(argv); i++ {
 		switch {
 		case command.Word(argv[i], "auth"):
-			return i + 1, i + 2
+			from, to, i = cmp.Or(from, i+1), i+2, i+1
 		case command.Word(argv[i], "auth2"):
-			return i + 1, i + 3
+			from, to, i = cmp.Or(from, i+1), i+3, i+2
 		case command.Word(argv[i], "keys"):
-			return 0, 0
+			return from, to
 		}
 	}
-	return 0, 0
+	return from, to
 }
