@@ -158,8 +158,8 @@ func TestRestoredSnapshotIsNotUndone(t *testing.T) {
 				p.Must("FLUSHALL")
 				p.Must("SET", "{bar}new", 1)
 				proc.WaitForSync(t, p, r)
+				p.Stop() // first, or it may take the replica out of the in-sync set
 				r.Stop()
-				p.Stop()
 				writeWhole(t, p.Path("dump.rdb"), backup)
 				r.Start()
 				for range 2 { // it still knows after another restart

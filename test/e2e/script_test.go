@@ -94,7 +94,7 @@ func TestScriptsAreAtomic(t *testing.T) {
 // meanwhile, except for its keys.
 func TestScriptKill(t *testing.T) {
 	t.Parallel()
-	n := proc.StartNode(t, proc.Skein(t), "--busy-reply-threshold", "100", "--script-memory-limit", "64mb")
+	n := proc.StartNode(t, proc.Skein(t), "--busy-reply-threshold", "100", "--script-memory-limit", "16mb")
 	for _, tt := range []struct{ name, script, kill, end string }{
 		{"loop", "while true do end", "OK", "Script killed by user with SCRIPT KILL"},
 		{"pcall", "while true do pcall(function() while true do end end) end", "OK", "Script killed by user with SCRIPT KILL"},
