@@ -180,6 +180,13 @@ func interrupt(x *Index, r *Request, write func()) (wait func()) {
 func TestAgainstScan(t *testing.T) {
 	m := &model{rand.New(rand.NewPCG(testseed.Get(t), 0)), map[string]*modelDoc{}}
 	whole, halves := newIndex(t, modelFields), [2]*Index{newIndex(t, modelFields), newIndex(t, modelFields)}
+	// Documents that have expired take the numbers up to near the end of the first window.
+	for i := range windowDocs - 500 {
+		d := newDoc(fmt.Sprint("old", i), absent, absent, absent, absent, absent, absent)
+		d.ExpireAtMs = -1
+		put(whole, d)
+		put(halves[0], d)
+	}
 	rounds := 3000
 	if testing.Short() {
 		rounds = 200
@@ -203,9 +210,9 @@ func TestAgainstScan(t *testing.T) {
 		r.Order = []Order{{By: "a"}, {By: "n", Desc: true}}[m.IntN(2)]
 		want, total := m.scan(r, matches)
 		b := whole.NewBatch()
-		for range 1 + m.IntN(120) {
-			i := m.IntN(9000)
-			if key := fmt.Sprint("key:00", i); m.IntN(5) == 0 || round%600 > 200 {
+		for range 1 + m.IntN(80) {
+			i := m.IntN(2000)
+			if key := fmt.Sprint("key:00", i); m.IntN(5) == 0 || round%300 > 200 {
 				delete(m.docs, key)
 				b.Delete([]byte(key))
 				remove(halves[i%2], key)
@@ -230,7 +237,7 @@ func TestAgainstScan(t *testing.T) {
 	if got, want := must(whole.TagValues(2, Scope{})), slices.Sorted(maps.Keys(tags)); !slices.Equal(got, want) {
 		t.Errorf("TagValues = %v, want %v", got, want)
 	}
-	if whole.docs.Len() != len(m.docs) {
-		t.Errorf("the index keeps %d documents, want %d", whole.docs.Len(), len(m.docs))
+	if want := len(m.docs) + windowDocs - 500; whole.docs.Len() != want {
+		t.Errorf("the index keeps %d documents, want %d", whole.docs.Len(), want)
 	}
 }

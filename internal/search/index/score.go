@@ -75,6 +75,7 @@ type scoring struct {
 	scorer     Scorer
 	stats      Stats
 	meanLength float64
+	perLength  float64 // 1 / meanLength
 }
 
 func (r *reader) beginScoring(req *Request) {
@@ -84,6 +85,7 @@ func (r *reader) beginScoring(req *Request) {
 		r.stats = r.totals()
 	}
 	r.meanLength = float64(max(r.stats.Length, 1)) / float64(max(r.stats.Docs, 1))
+	r.perLength = 1 / r.meanLength
 }
 
 // idf returns the inverse document frequency of a term. It may pause.
@@ -107,7 +109,7 @@ func (s *scoring) termScore(freq float64, d *document) float64 {
 	const k1, b = 1.2, 0.75
 	switch s.scorer {
 	case BM25Std, BM25StdNorm, BM25StdTanh:
-		return freq * (k1 + 1) / (freq + k1*(1-b+b*float64(d.length)/s.meanLength))
+		return freq * (k1 + 1) / (freq + k1*(1-b+b*float64(d.length)*s.perLength))
 	case BM25:
 		return freq / (freq + k1*(0.5+0.5*s.meanLength))
 	case TFIDF:

@@ -67,6 +67,10 @@ func (r *reader) search(req *Request) (res Result) {
 		}
 	} else {
 		r.each(root, func(id uint32, d *document, score float64) bool {
+			if by == "" && r.scorer == BM25Std && best.limit > 0 && best.excludes(-score*float64(d.score)) { // most matches end here
+				res.Total++
+				return true
+			}
 			c := candidate{id: id, doc: d, score: score}
 			switch describe(&c); {
 			case best.limit == 0:

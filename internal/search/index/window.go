@@ -8,7 +8,7 @@ import (
 	"github.com/skeindb/skein/internal/search/lexicon"
 )
 
-const windowDocs = 4096
+const windowDocs = 8192
 
 // A window adds up the scores of a range of documents, one term after the other. For a query that is only
 // a union of terms, this is much cheaper than merging their postings document by document.
@@ -44,11 +44,21 @@ func (r *reader) eachOfTerms(terms []*termMatcher, visit func(uint32, *document,
 
 // add adds the scores of a term to the window at start, and returns the term's first document after it.
 func (w *window) add(m *termMatcher, start uint32) (next uint32) {
-	r, postings, lines := m.r, w.postings[:0], w.lines[:0]
-	for next = m.next(start); next != noDoc && next-start < windowDocs; next = m.next(next + 1) {
-		postings, lines = append(postings, m.cursor.Posting), r.docs.AppendLines(lines, next)
+	r, postings, lines, end := m.r, w.postings[:0], w.lines[:0], start+windowDocs
+	if next = m.next(start); next >= end {
+		r.spend(1)
+		return next
 	}
+	for done := false; !done; {
+		if postings, done = m.cursor.AppendBefore(postings, end); !done {
+			m.seek(postings[len(postings)-1].Doc + 1)
+		}
+	}
+	m.from, next = end, m.cursor.Doc
 	if len(postings) > 1 && len(postings) < windowDocs/8 { // the processor follows a dense list by itself
+		for _, p := range postings {
+			lines = r.docs.AppendLines(lines, p.Doc)
+		}
 		mem.Prefetch(lines)
 	}
 	for _, p := range postings {

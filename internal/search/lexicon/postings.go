@@ -3,6 +3,7 @@ package lexicon
 import (
 	"encoding/binary"
 	"math"
+	"unsafe"
 
 	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/search/offheap"
@@ -69,25 +70,60 @@ func (c *Cursor) Advance(doc uint32) bool {
 	return true
 }
 
-func (c *Cursor) scan(doc uint32) {
+// AppendBefore appends the postings from the cursor on that are before doc, as far as the run goes. It
+// returns false if a new Seek is needed for the others.
+func (c *Cursor) AppendBefore(dst []Posting, doc uint32) (_ []Posting, ok bool) {
+	if c.Doc < doc {
+		dst = c.collect(append(dst, c.Posting), doc)
+	}
+	return dst, doc <= c.last
+}
+
+func (c *Cursor) scan(doc uint32) { c.collect(nil, doc) }
+
+// collect moves on to the first later posting that is not before doc. It appends those between to passed,
+// unless that is nil.
+func (c *Cursor) collect(passed []Posting, doc uint32) []Posting {
 	run, i, at := c.run, c.end, c.Doc
 	for i < len(run) {
-		gap, end := Uvarint(run, i)
-		details, freq := uint64(1<<3), uint64(1)
-		if gap&1 != 0 {
-			details, end = Uvarint(run, end)
-			if freq = details & 7; freq == 7 {
-				freq, end = Uvarint(run, end)
-			}
+		// Nearly all postings have a gap of one or two bytes and details of at most one. Those are decoded
+		// without branches, which would be unpredictable.
+		w := uint32(math.MaxUint32)
+		if i+4 <= len(run) {
+			w = binary.LittleEndian.Uint32(run[i:])
 		}
-		next := at + uint32(gap>>1)
-		if next >= doc {
-			c.Posting, c.previous, c.start, c.end = Posting{next, uint16(freq), uint16(details >> 3)}, at, i, end
-			return
+		long, more := w>>7&1, w&1
+		details := (w>>(8+8*long)&0xff^usualDetails)&-more ^ usualDetails
+		p, end := Posting{(w&0x7f | w>>1&0x3f80&-long) >> 1, uint16(details & 7), uint16(details >> 3)}, i+int(1+long+more)
+		if w>>15&long|details>>7 != 0 || p.Freq == 7 {
+			p, end = readPosting(run, i)
 		}
-		at, i = next, end
+		if p.Doc += at; p.Doc >= doc {
+			c.Posting, c.previous, c.start, c.end = p, at, i, end
+			return passed
+		}
+		if at, i = p.Doc, end; passed != nil {
+			passed = append(passed, p)
+		}
 	}
 	c.Doc, c.previous, c.start, c.end = End, at, i, i
+	return passed
+}
+
+const usualDetails = 1<<3 | 1
+
+// readPosting decodes any posting. Its Doc is relative to the previous one.
+func readPosting(run []byte, i int) (_ Posting, end int) {
+	gap, end := Uvarint(run, i)
+	details := uint64(usualDetails)
+	if gap&1 != 0 {
+		details, end = Uvarint(run, end)
+	}
+	freq := details & 7
+	if freq == 7 {
+		freq, end = Uvarint(run, end)
+	}
+	return Posting{uint32(gap >> 1), uint16(freq), uint16(details >> 3)}, end
 }
 
 // A chunk is a run of a long list. It is never empty.
@@ -112,6 +148,9 @@ func (l *Lexicon) Seek(id, doc uint32) Cursor {
 		_, c.run, _ = l.parts(t)
 	} else if rest := l.chunks(t).From(l.Arena, chunksBefore(doc)); len(rest) > 0 {
 		c.run, c.last = l.run(&rest[0]), rest[0].last
+		after := rest[min(1, len(rest)-1)] // which most callers go on to
+		at := uintptr(unsafe.Pointer(&l.run(&after)[0]))
+		mem.Prefetch([]uintptr{at, at + 64, at + 128})
 	}
 	c.scan(doc)
 	return c

@@ -21,45 +21,29 @@ import (
 type Set struct {
 	Graph hnsw.Graph
 	*schema.VectorOptions
-	random *rand.Rand
+	random      *rand.Rand
+	sketchBytes int // before each vector
 }
 
 // NewSet returns an empty set.
 func NewSet(o *schema.VectorOptions, h *mem.Heap) *Set {
-	s := &Set{VectorOptions: o, random: rand.New(rand.NewPCG(1, 2))}
+	s := &Set{VectorOptions: o, sketchBytes: sketchBytes(o), random: rand.New(rand.NewPCG(1, 2))}
 	s.Graph = hnsw.Graph{
 		// To the graph, a vector is a string of bytes.
-		Header: &hnsw.Header{Space: hnsw.Space{Dim: uint32(o.Bytes()), Quantization: hnsw.Int8}},
+		Header: &hnsw.Header{Space: hnsw.Space{Dim: uint32(s.sketchBytes + o.Bytes()), Quantization: hnsw.Int8}},
 		Arena:  ds.Arena{Heap: h},
 		Metric: func(a, b hnsw.Vector) float32 { return max(float32(s.Distance(a, b)), -math.MaxFloat32) },
 	}
 	if o.HNSW {
 		s.Graph.M = uint32(max(o.M, 2))
 	}
-	if o.Element == schema.Float32 && o.Metric != schema.IP && o.Bytes() >= 2*pieceBytes {
+	if s.sketchBytes > 0 {
 		s.Graph.Beyond = s.beyond
 	}
 	return s
 }
 
-const pieceBytes = 512
-
-// beyond compares vectors piece by piece, and stops when they are too far apart. A search mostly waits
-// for memory, and this leaves much of it unread.
-func (s *Set) beyond(a, b hnsw.Vector, bound float32) bool {
-	if s.Metric == schema.Cosine { // half the squared distance of unit vectors
-		bound = 2*bound + 1e-4
-	}
-	bound *= 1.001 // for rounding
-	var sum float32
-	for at := 0; at < len(a.Data) && sum <= bound; at += pieceBytes {
-		end := min(at+pieceBytes, len(a.Data))
-		sum += hnsw.SquaredDistance(a.Data[at:end], b.Data[at:end])
-	}
-	return sum > bound
-}
-
-// Prepare checks a blob and converts it, in place, to the form in which it is stored and compared.
+// Prepare checks a blob and converts it to the form in which it is stored and compared. It may change and keep blob.
 func (s *Set) Prepare(blob []byte) (hnsw.Vector, error) {
 	v := hnsw.Vector{Data: blob, Length: 1}
 	if len(blob) != s.Bytes() {
@@ -68,18 +52,19 @@ func (s *Set) Prepare(blob []byte) (hnsw.Vector, error) {
 	if s.sum(blob, blob, true) != 0 {
 		return v, errors.New("vector has an element that is infinite or not a number")
 	}
-	if s.Metric != schema.Cosine {
-		return v, nil
-	}
-	switch s.Element {
-	case schema.Float32:
+	switch {
+	case s.Metric != schema.Cosine:
+	case s.Element == schema.Float32:
 		normalize(module.AsSlice[float32](blob))
-	case schema.Float64:
+	case s.Element == schema.Float64:
 		normalize(module.AsSlice[float64](blob))
 	default: // too coarse to be scaled
 		if length := float32(math.Sqrt(s.sum(blob, blob, false))); length > 0 {
 			v.Length = length
 		}
+	}
+	if s.sketchBytes > 0 {
+		v.Data = s.withSketch(blob)
 	}
 	return v, nil
 }
@@ -98,7 +83,7 @@ func normalize[T float32 | float64](v []T) {
 
 // Distance returns the distance between two prepared vectors. It is never NaN.
 func (s *Set) Distance(a, b hnsw.Vector) float64 {
-	d := s.sum(a.Data, b.Data, s.Metric == schema.L2)
+	d := s.sum(a.Data[s.sketchBytes:], b.Data[s.sketchBytes:], s.Metric == schema.L2)
 	if s.Metric != schema.L2 {
 		d = 1 - d/(float64(a.Length)*float64(b.Length))
 	}

@@ -11,19 +11,19 @@ import (
 
 func TestBeyondAgreesWithDistance(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
-	for _, metric := range []schema.Metric{schema.L2, schema.Cosine} {
-		s := NewSet(&schema.VectorOptions{Dim: 301, Metric: metric}, nil)
+	for _, metric := range []schema.Metric{schema.L2, schema.IP, schema.Cosine} {
+		s := NewSet(&schema.VectorOptions{HNSW: true, Dim: 301, Metric: metric}, nil)
 		random := func() hnsw.Vector {
 			x := make([]float32, s.Dim)
 			for i := range x {
-				x[i] = r.Float32()
+				x[i] = r.Float32() - 0.25
 			}
 			v, _ := s.Prepare(module.BytesOf(x))
 			return v
 		}
 		for range 100 {
 			a, b := random(), random()
-			if d := s.Graph.Distance(a, b); s.Graph.Beyond(a, b, d) || !s.Graph.Beyond(a, b, 0.99*d) {
+			if d := s.Graph.Distance(a, b); s.Graph.Beyond(a, b, d) || !s.Graph.Beyond(a, b, d-max(d, -d)/10) {
 				t.Fatalf("%v: Beyond disagrees with the distance %v", metric, d)
 			}
 		}

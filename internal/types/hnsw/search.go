@@ -186,7 +186,11 @@ var noNode = Match{Distance: belowAll}
 // visit offers those of the nodes that are new to the search. Most of the time goes to waiting for their
 // vectors, so it first asks the processor for the start of each. Twins of the node from are put off.
 func (g *Graph) visit(w *walk, q *Query, ids []ID, from Match) {
-	const line, ahead = 64, 4
+	const line = 64
+	ahead := 4
+	if g.Beyond != nil { // which reads little more than this
+		ahead = 12
+	}
 	first, slots, region := len(w.visited), g.All(g.Arena), uintptr(unsafe.Pointer(unsafe.SliceData(g.Arena.Region())))
 	if words := len(slots)/64 + 1; len(w.seen) < words {
 		w.seen = append(w.seen, make([]uint64, words-len(w.seen))...)

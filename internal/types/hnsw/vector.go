@@ -151,6 +151,9 @@ func dotFloat(a, b []byte) (sum float32) {
 // Dot returns the inner product of two vectors of float32.
 func Dot(a, b []byte) float32 { return dotFloat(a, b) }
 
+// DotInt8 returns the inner product of two vectors of int8, which must not contain -128.
+func DotInt8(a, b []byte) int32 { return dotInt8(a, b) }
+
 // SquaredDistance returns the square of the Euclidean distance between two vectors of float32.
 func SquaredDistance(a, b []byte) (sum float32) {
 	if n := len(a) &^ 31; accelerated && n > 0 {
