@@ -22,7 +22,7 @@ const layerFolders = `
 	search: search/*
 	durable: insync changelog snapshot persist aof aside repl ack
 	cluster: model step membership slots quorum recovery safewrites fitness wire nodesconf sim bus migration/byslot migration/bykey configmerge configsync ondisk linkauth commands commands/sentinel fanout proxy unshard
-	tools: unsharder terminal cmdline status health dashboard clusteradmin kube indexcopy importer cli devcluster archive s3store dataset backup restorer inspect
+	tools: unsharder terminal cmdline status health prompt balance explorer dashboard clusteradmin kube indexcopy importer cli devcluster archive s3store dataset backup restorer inspect
 	server: netio uring tlsconf network web process memlimit confcheck dataload shutdown embedded
 `
 
@@ -147,9 +147,12 @@ const layers = `
 	unsharder: client hashslot resp
 	health: hashslot config resp client terminal reasons
 	status: client cmdline health terminal
-	dashboard: health
+	prompt: resp terminal
+	balance: client health resp terminal
+	explorer: client health prompt resp terminal
+	dashboard: balance client explorer health
 	kube: client cmdline health terminal
-	clusteradmin: unsharder resp client cmdline health terminal
+	clusteradmin: balance unsharder resp client cmdline health terminal
 	indexcopy: client resp search/*
 	importer: indexcopy search/* hashslot resp client cmdline terminal
 	archive: hashslot resp
@@ -158,7 +161,7 @@ const layers = `
 	backup: indexcopy hashslot resp rdb types archive dataset client cmdline terminal
 	restorer: indexcopy search/* unsharder hashslot resp rdb types types/* archive dataset client cmdline terminal
 	inspect: hashslot resp mem store rdb types archive dataset client cmdline terminal
-	cli: config hashslot resp client clusteradmin cmdline terminal
+	cli: prompt config hashslot resp client clusteradmin cmdline terminal
 
 	# the parts of a server process
 	tlsconf: config stats
@@ -238,7 +241,7 @@ const modules = `
 	terminal: golang.org/x/term
 	cmdline: github.com/spf13/cobra github.com/spf13/pflag
 	status: github.com/spf13/cobra
-	clusteradmin: github.com/spf13/cobra
+	clusteradmin: balance github.com/spf13/cobra
 	kube: github.com/spf13/cobra
 	importer: github.com/spf13/cobra
 	archive: filippo.io/age github.com/klauspost/compress/zstd github.com/spf13/pflag
@@ -248,7 +251,7 @@ const modules = `
 	restorer: github.com/spf13/cobra
 	inspect: github.com/spf13/cobra
 	devcluster: github.com/spf13/cobra
-	cli: github.com/spf13/cobra github.com/spf13/pflag github.com/reeflective/readline golang.org/x/term
+	cli: prompt github.com/spf13/cobra github.com/spf13/pflag github.com/reeflective/readline golang.org/x/term
 	../cmd/skein: github.com/spf13/cobra
 `
 

@@ -43,3 +43,12 @@ func TestHotKeysOfSlots(t *testing.T) {
 		GET b
 		HOTKEYS GET => selected-slots \*2 \*2 :2 :3 \*1 :15495 .* net-bytes-all-commands-selected-slots :25 .* by-net-bytes \*2 \$1 a :25$`)
 }
+
+// Goal: measuring the memory of keys does not make them hot.
+func TestMemoryUsageIsNotSampled(t *testing.T) {
+	start(t, serverCommand).expect(t, `
+		DBSIZE ~> :0
+		MEMORY USAGE a
+		MEMORY USAGE a
+		LATENCY HOTKEYS => keys \*0`)
+}

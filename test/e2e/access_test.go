@@ -117,6 +117,10 @@ func TestNewcomerGetsNoPassword(t *testing.T) {
 	awaitText(t, "node="+newcomer.Myself().ID+` err="`+"the node has not proved", member.Log)
 	member.Must("CONFIG", "SET", "metrics-port", metrics)
 	awaitText(t, "INFO", clientPort.text)
+	member.Must("CONFIG", "SET", "dashboard-data", "yes")
+	reader := &dashboardUser{t: t, port: metrics}
+	reader.logIn("default", "the-password")
+	reader.await("has not proved", "data/run", object{"line": "PING", "node": "127.0.0.1:" + clientPort.port})
 	spare.Must("CLUSTER", "REPLICATE", newcomer.Myself().ID)
 	awaitText(t, "cannot log in to the primary: the node has not proved", spare.Log)
 	if got := clientPort.text(); strings.Contains(got, "the-password") || strings.Contains(got, "SYNC") || strings.Contains(got, "internal connection") {

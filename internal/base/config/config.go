@@ -129,6 +129,7 @@ type Config struct {
 	MemoryReserve                                                    Int // bytes of address space for data; 0 = the server chooses
 	MetricsPort                                                      Int // HTTP: /metrics and the live page; 0 = off
 	MetricsUser, MetricsPassword, MetricsToken                       Text
+	DashboardData                                                    Bool
 
 	// Security.
 	RequirePass, ACLFile                                     Text

@@ -230,6 +230,8 @@ func (c *Config) directives() []*Directive {
 				"The password for HTTP basic authentication on metrics-port."),
 			d("metrics-token", text(&c.MetricsToken, ""), secret,
 				"A bearer token that gives access to metrics-port."),
+			d("dashboard-data", boolean(&c.DashboardData, false), 0,
+				"Whether ACL users can log in to the dashboard to browse keys and run commands."),
 			d("latency-tracking", boolean(&c.LatencyTracking, true), 0,
 				"Whether INFO latencystats and the metrics report how long commands take."),
 			d("latency-tracking-info-percentiles", percentiles(&c.LatencyTrackingInfoPercentiles, 50, 99, 99.9), 0,

@@ -241,13 +241,14 @@ func raise(most *atomic.Int64, n int64) {
 // sampleHot samples the planned commands for hot keys. s.unsampled is negative, and says how many
 // commands at the end of the batch are past the sampling point. A session never skips more than
 // hotkeys.MaxStep commands, so that it adapts soon when the load drops; for lower rates it discards
-// samples at random.
+// samples at random. Subcommands are left out, so that a tool which runs MEMORY USAGE or OBJECT FREQ
+// on many keys does not displace the keys that applications use.
 func (s *Session) sampleHot(cmds int) {
 	h := &s.e.Hot
 	every := h.Every()
 	step := min(every, hotkeys.MaxStep)
 	for s.unsampled < 0 {
-		if p := &s.batch[cmds+int(s.unsampled)]; p.has && p.key.Arg < len(p.argv) && (every == step || rand.IntN(every) < step) {
+		if p := &s.batch[cmds+int(s.unsampled)]; p.has && p.spec.Parent == nil && p.key.Arg < len(p.argv) && (every == step || rand.IntN(every) < step) {
 			h.Add(p.key.Hash, p.key.Slot, p.argv[p.key.Arg], uint64(every))
 		}
 		s.unsampled += int32(step)

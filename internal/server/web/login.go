@@ -13,6 +13,15 @@ import (
 
 // How the dashboard logs in to the nodes that it shows.
 
+// dial connects to the client port of a node.
+func (s *server) dial(ctx context.Context, addr string) (net.Conn, error) {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	return s.Dialer.Dial(ctx, host, port, s.Config.Port.Get() == 0, false)
+}
+
 // ownAddr returns the address where this node's clients connect.
 func (s *server) ownAddr() string {
 	port := s.Config.Port.Get()

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"sync"
 
@@ -73,13 +72,7 @@ func (s *server) reopen(ctx context.Context) error {
 	if s.Config.Port.Get() == 0 {
 		flags = "--tls"
 	}
-	look := health.New(health.Options{Seeds: []string{s.ownAddr()}, Flags: flags, Auth: s.ownLogin, LogIn: s.logIn, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-		host, port, err := net.SplitHostPort(addr)
-		if err != nil {
-			return nil, err
-		}
-		return s.Dialer.Dial(ctx, host, port, s.Config.Port.Get() == 0, false)
-	}})
+	look := health.New(health.Options{Seeds: []string{s.ownAddr()}, Flags: flags, Auth: s.ownLogin, LogIn: s.logIn, Dial: s.dial})
 	login := func() dashboard.Login {
 		return dashboard.Login{User: s.Config.MetricsUser.Get(), Password: s.Config.MetricsPassword.Get(), Token: s.Config.MetricsToken.Get()}
 	}
@@ -87,7 +80,8 @@ func (s *server) reopen(ctx context.Context) error {
 		_, password := s.ownLogin() // it opens other nodes, even if this one needs no password
 		return s.ACL.Required() || password != ""
 	}
-	live := dashboard.New(dashboard.Options{Watcher: look, Login: login, Private: private})
+	live := dashboard.New(dashboard.Options{Watcher: look, Login: login, Private: private,
+		Data: &dashboard.Data{Dial: s.dialTrusted, Refusal: s.dataRefusal}})
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		if s.Protected() && !dashboard.Loopback(r.RemoteAddr) {

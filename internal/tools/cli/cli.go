@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/skeindb/skein/internal/tools/cmdline"
+	"github.com/skeindb/skein/internal/tools/prompt"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
@@ -29,8 +30,8 @@ type tool struct {
 	in          io.Reader
 	out, errOut io.Writer
 	printer     printer
-	failed      bool   // the last command got an error reply
-	manual      manual // nil until help or the prompt needs it
+	failed      bool          // the last command got an error reply
+	manual      prompt.Manual // nil until help or the prompt needs it
 }
 
 // Command returns "skein cli".

@@ -7,6 +7,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/prompt"
 )
 
 func (s *session) redirect(v resp.Reply) (to client.Redirect, ok bool) {
@@ -57,14 +58,5 @@ func (s *session) layout() (*layout, error) {
 // saysStandalone reports whether HELLO, which needs no permissions, says that there is no cluster.
 func (s *session) saysStandalone() bool {
 	v, err := s.query("HELLO")
-	return err == nil && fields(v)["mode"].Text() != "cluster"
-}
-
-// fields returns a map reply, which RESP2 sends as a flat array.
-func fields(v resp.Reply) map[string]resp.Reply {
-	m := map[string]resp.Reply{}
-	for i := 0; i+1 < len(v.Elems); i += 2 {
-		m[v.Elems[i].Text()] = v.Elems[i+1]
-	}
-	return m
+	return err == nil && prompt.Fields(v)["mode"].Text() != "cluster"
 }

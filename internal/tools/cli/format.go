@@ -3,10 +3,10 @@ package cli
 import (
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/prompt"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
@@ -51,7 +51,7 @@ func (p *printer) reply(v resp.Reply) error {
 	var b strings.Builder
 	switch p.format {
 	case pretty:
-		p.pretty(&b, v, "")
+		b.WriteString(prompt.Pretty(v, p.quote))
 	case raw:
 		p.raw(&b, v)
 		b.WriteString(p.end)
@@ -90,79 +90,10 @@ func (p *printer) push(v resp.Reply) {
 	p.linef("-> invalidate: %s", strings.Join(keys, ", "))
 }
 
-func isAggregate(v resp.Reply) bool {
-	return v.Kind == resp.Array || v.Kind == resp.Set || v.Kind == resp.Push || v.Kind == resp.Map
-}
-
-// pretty writes a reply and a line end. Further lines begin with indent.
-func (p *printer) pretty(b *strings.Builder, v resp.Reply, indent string) {
-	switch {
-	case v.Null:
-		b.WriteString("(nil)")
-	case isAggregate(v) && len(v.Elems) > 0:
-		p.prettyElements(b, v, indent)
-		return
-	case isAggregate(v):
-		b.WriteString("(empty " + map[resp.Kind]string{resp.Array: "array", resp.Set: "set", resp.Push: "push", resp.Map: "hash"}[v.Kind] + ")")
-	case v.Err() != nil:
-		b.WriteString("(error) " + v.Text())
-	case v.Kind == resp.Integer:
-		b.WriteString("(integer) " + v.Text())
-	case v.Kind == resp.Double:
-		b.WriteString("(double) " + v.Text())
-	case v.Kind == resp.BigNumber:
-		b.WriteString("(big number) " + v.Text())
-	case v.Kind == resp.Bool:
-		b.WriteString("(" + v.Text() + ")")
-	case v.Kind == resp.Bulk:
-		b.WriteString(p.quote(v.Text()))
-	default:
-		b.WriteString(v.Text())
-	}
-	b.WriteByte('\n')
-}
-
-func (p *printer) prettyElements(b *strings.Builder, v resp.Reply, indent string) {
-	mark, step := ')', 1
-	switch v.Kind {
-	case resp.Map:
-		mark, step = '#', 2
-	case resp.Set:
-		mark = '~'
-	}
-	width := len(strconv.Itoa(len(v.Elems) / step))
-	below := indent + strings.Repeat(" ", width+2)
-	for i := 0; i < len(v.Elems); i += step {
-		if i > 0 {
-			b.WriteString(indent)
-		}
-		fmt.Fprintf(b, "%*d%c ", width, i/step+1, mark)
-		if v.Kind == resp.Map {
-			var key strings.Builder
-			p.pretty(&key, v.Elems[i], below)
-			b.WriteString(strings.TrimSuffix(key.String(), "\n") + " => ")
-			if isMultiline(v.Elems[i+1]) {
-				b.WriteString("\n" + below)
-			}
-		}
-		p.pretty(b, v.Elems[i+step-1], below)
-	}
-}
-
-func isMultiline(v resp.Reply) bool {
-	switch {
-	case len(v.Elems) == 0:
-		return false
-	case len(v.Elems) == 1 || len(v.Elems) == 2 && v.Kind == resp.Map:
-		return isMultiline(v.Elems[len(v.Elems)-1])
-	}
-	return true
-}
-
 func (p *printer) raw(b *strings.Builder, v resp.Reply) {
 	switch {
 	case v.Null:
-	case isAggregate(v):
+	case prompt.IsAggregate(v):
 		for i, e := range v.Elems {
 			if v.Kind == resp.Map && i%2 == 1 && p.compatible {
 				b.WriteByte(' ')
@@ -184,7 +115,7 @@ func writeCSV(b *strings.Builder, v resp.Reply) {
 	switch {
 	case v.Null:
 		b.WriteString("NULL")
-	case isAggregate(v):
+	case prompt.IsAggregate(v):
 		for i, e := range v.Elems {
 			if i > 0 {
 				b.WriteByte(',')
@@ -225,7 +156,7 @@ func (p *printer) json(b *strings.Builder, v resp.Reply) {
 			p.json(b, v.Elems[i+1])
 		}
 		b.WriteByte('}')
-	case isAggregate(v):
+	case prompt.IsAggregate(v):
 		b.WriteByte('[')
 		for i, e := range v.Elems {
 			if i > 0 {
@@ -268,10 +199,8 @@ func (p *printer) quote(s string) string {
 	if p.compatible {
 		return quoteASCII(s)
 	}
-	return `"` + terminal.Escape(quoteEscaper.Replace(s)) + `"`
+	return prompt.Quote(s)
 }
-
-var quoteEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
 // quoteASCII is quote with every byte above ASCII written as \xNN.
 func quoteASCII(s string) string {

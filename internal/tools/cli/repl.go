@@ -100,11 +100,11 @@ func (t *tool) lineEditor() func() (string, error) {
 	editor.Prompt.Primary(t.promptText)
 	editor.History.Add("history", openHistory(t.historyPath()))
 	editor.Completer = func(line []rune, cursor int) readline.Completions {
-		return readline.CompleteValues(t.manual.complete(string(line[:cursor]))...)
+		return readline.CompleteValues(t.manual.Complete(string(line[:cursor]), "help", "clear", "connect", "exit")...)
 	}
 	editor.Hint.SetProvider(func(line []rune, _ int) []rune {
-		if doc := t.manual.find(strings.Fields(string(line))); doc != nil {
-			return []rune("\x1b[2m" + doc.usage() + "\x1b[0m")
+		if doc := t.manual.Find(strings.Fields(string(line))); doc != nil {
+			return []rune("\x1b[2m" + doc.Usage() + "\x1b[0m")
 		}
 		return nil
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/base/client"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/tools/cmdline"
+	"github.com/skeindb/skein/internal/tools/prompt"
 	"github.com/skeindb/skein/internal/tools/terminal"
 )
 
@@ -23,7 +24,7 @@ func (t *tool) runArguments(args []string) error {
 	if err != nil {
 		return err
 	}
-	if isHelp(args[0]) {
+	if prompt.IsHelp(args[0]) {
 		return t.help(args[1:])
 	}
 	if err := t.runRepeatedly(args, t.repeat); err != nil {
@@ -119,7 +120,7 @@ func (t *tool) runLine(line string, canQuit bool) error {
 	switch name := strings.ToLower(args[0]); {
 	case name == "exit" || name == "quit" && canQuit:
 		return errQuit
-	case isHelp(name):
+	case prompt.IsHelp(name):
 		return t.help(args[1:])
 	case name == "clear" && len(args) == 1:
 		if terminal.Is(t.out) {
@@ -184,7 +185,7 @@ func (t *tool) run(args []string) error {
 	case "quit":
 		t.hangUp()
 	}
-	if isReport(args) {
+	if prompt.IsReport(args) {
 		return t.printer.report(v)
 	}
 	return t.printer.reply(v)
@@ -219,20 +220,6 @@ func (t *tool) monitor(v resp.Reply) error {
 			v = resp.Reply{Kind: resp.SimpleString, Str: []byte(strings.TrimRight(line[1:], "\r\n"))}
 		}
 	})
-}
-
-// isReport reports whether a command answers with a text for people, which is never quoted.
-func isReport(args []string) bool {
-	switch strings.ToLower(args[0]) {
-	case "info", "lolwut":
-		return true
-	}
-	switch strings.ToLower(strings.Join(args[:min(len(args), 2)], " ")) {
-	case "cluster nodes", "cluster info", "client list", "client info", "latency graph", "latency doctor",
-		"memory doctor", "memory malloc-stats", "debug htstats", "debug htstats-key", "debug client-eviction":
-		return true
-	}
-	return false
 }
 
 // splitLine splits a line into arguments, as a server does with inline commands.

@@ -3,7 +3,7 @@
 // kind. Each command shows its plan before it acts. It may be interrupted at any time, and
 // continues from there when it is run again.
 //
-// Read cmd.go (flags and help), commands.go (create, add, remove, rebalance, move), repair.go
+// Read cmd.go (flags and help), commands.go (create, add, remove, move), rebalance.go, repair.go
 // (check, fix, replace, abandon), plan.go (which node gets which slots), move.go (slot
 // migration), unowned.go (slots without an owner), erase.go (checks against data loss), fit.go
 // (declarative topology), join.go (its long-running form), password.go.

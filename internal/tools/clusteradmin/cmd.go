@@ -155,14 +155,21 @@ The node's data is erased, so a replica cannot be removed while its primary is d
 }
 
 func (t *tool) rebalanceCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     "rebalance [flags] HOST:PORT",
-		Short:   "Give all primaries the same number of slots",
-		Long:    `Move slots until all primaries have the same number. Clients keep working meanwhile.`,
-		Example: `  skein cluster rebalance 10.0.0.1:6379`,
-		Args:    cmdline.Args(1, 1),
-		RunE:    t.action(func(args []string) error { return t.rebalance(client.Addr(args[0])) }),
+	var by string
+	cmd := &cobra.Command{
+		Use:   "rebalance [flags] HOST:PORT",
+		Short: "Even out the slots, memory or load of the primaries",
+		Long: `Move slots until all primaries have the same number. Clients keep working meanwhile.
+
+--by memory evens out the memory of the keys instead, which is estimated from a sample
+of each slot. --by load evens out the commands per second, so run it under typical load.`,
+		Example: `  skein cluster rebalance 10.0.0.1:6379
+  skein cluster rebalance --by memory 10.0.0.1:6379`,
+		Args: cmdline.Args(1, 1),
+		RunE: t.action(func(args []string) error { return t.rebalance(client.Addr(args[0]), by) }),
 	}
+	cmd.Flags().StringVar(&by, "by", "slots", "`what` to even out: slots, memory or load")
+	return cmd
 }
 
 func (t *tool) moveCommand() *cobra.Command {

@@ -265,37 +265,6 @@ func (t *tool) remove(seed, name string) error {
 	return t.finish(p.Nodes[left].Addr)
 }
 
-// rebalance gives all primaries equal shares of the slots.
-func (t *tool) rebalance(seed string) error {
-	p, err := t.look(seed)
-	if err != nil {
-		return err
-	}
-	if len(p.Moves) > 0 {
-		return errOpenSlots
-	}
-	nodes, owned := primaries(p)
-	for _, n := range nodes {
-		if !n.Up {
-			return fmt.Errorf("primary %s does not answer (%s). Start, replace or remove it first", n.Addr, n.Error)
-		}
-	}
-	keepDatabases(p, owned)
-	plan := level(owned, shares(nodes))
-	if len(plan) == 0 {
-		fmt.Fprintln(t.out, "The primaries already have even shares of the slots.")
-		return nil
-	}
-	t.warnOfSecondShard(p)
-	if err := t.propose(p, plan); err != nil {
-		return err
-	}
-	if err := t.carry(p, plan); err != nil {
-		return err
-	}
-	return t.finish(seed)
-}
-
 // move moves some slots from one node to another.
 func (t *tool) move(seed, from, to, slots string) error {
 	if from == "" || to == "" {

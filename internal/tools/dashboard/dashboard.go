@@ -1,18 +1,22 @@
-// Package dashboard serves a live web page: an overview of the cluster, recent events, and details
-// of each node. The data comes from a health.Watcher. The page itself is three static files,
-// which need no build step and load nothing from other servers.
+// Package dashboard serves a live web page: an overview of the cluster, its history, and details
+// of each node, all from a health.Watcher. heat.go adds the weights of the slots, and data.go the
+// keys and a console for ACL users. The page is static files, which need no build step and load
+// nothing from other servers.
 //
 // A server shows it on metrics-port; "skein up" adds buttons (Action).
 package dashboard
 
 import (
+	"cmp"
 	"embed"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -29,6 +33,8 @@ type Options struct {
 	// Actions are the buttons, by name; nil: there are none. They need Token.
 	Actions map[string]Action
 	Token   string
+	// Data lets ACL users browse keys and run commands; nil: nobody can.
+	Data *Data
 }
 
 // Action does what a button is for. args come from the page. It returns a message about the
@@ -37,9 +43,11 @@ type Action func(args map[string]string) (string, error)
 
 // Page is an http.Handler.
 type Page struct {
-	o       Options
-	mux     http.ServeMux
-	viewers atomic.Int64
+	o        Options
+	mux      http.ServeMux
+	viewers  atomic.Int64
+	sessions sessions
+	heats    heatCache
 }
 
 //go:embed static
@@ -48,18 +56,17 @@ var static embed.FS
 // New returns the page.
 func New(o Options) *Page {
 	p := &Page{o: o}
-	for _, f := range []struct{ path, name, kind string }{
-		{"GET /{$}", "static/index.html", "text/html"}, {"GET /page.css", "static/page.css", "text/css"}, {"GET /page.js", "static/page.js", "text/javascript"},
-	} {
-		body, err := static.ReadFile(f.name)
-		if err != nil {
-			panic(err) // the files are built in
-		}
-		p.mux.HandleFunc(f.path, func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", f.kind+"; charset=utf-8")
-			w.Write(body)
+	files, _ := static.ReadDir("static") // they are built in
+	kinds := map[string]string{".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".txt": "text/plain"}
+	for _, f := range files {
+		p.mux.HandleFunc("GET /"+strings.Replace(f.Name(), "index.html", "{$}", 1), func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", kinds[path.Ext(f.Name())]+"; charset=utf-8")
+			http.ServeFileFS(w, r, static, "static/"+f.Name())
 		})
 	}
+	p.routeData()
+	p.mux.HandleFunc("GET /history", p.history)
+	p.mux.HandleFunc("POST /heat", p.heat)
 	p.mux.HandleFunc("GET /live", p.live)
 	p.mux.HandleFunc("GET /node", p.node)
 	p.mux.HandleFunc("GET /differences", p.differences)
@@ -83,6 +90,9 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		login = p.o.Login()
 	}
 	switch {
+	case r.URL.Path != "/" && crossOrigin(r): // other sites may link to the page
+		http.Error(w, "The dashboard refuses requests from other origins.", http.StatusForbidden)
+		return
 	case !login.Needed():
 		if why := whyRefused(r); why != "" {
 			http.Error(w, why, http.StatusForbidden)
@@ -95,6 +105,13 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	p.mux.ServeHTTP(w, r)
+}
+
+// crossOrigin reports whether a browser sends a request on behalf of another site.
+func crossOrigin(r *http.Request) bool {
+	post := *r
+	post.Method = http.MethodPost // Check lets every GET pass
+	return new(http.CrossOriginProtection).Check(&post) != nil
 }
 
 // whyRefused returns why a reader is refused while no login is needed, "" otherwise.
@@ -158,7 +175,8 @@ func (p *Page) live(w http.ResponseWriter, r *http.Request) {
 	defer beat.Stop()
 	for {
 		changed := p.o.Watcher.Changed()
-		if text := send("picture", p.o.Watcher.Picture()); text != last {
+		picture := p.o.Watcher.Picture()
+		if text := send("picture", picture); text != last && len(picture.Nodes) > 0 {
 			last = text
 			io.WriteString(w, text)
 		}
@@ -182,6 +200,16 @@ func (p *Page) live(w http.ResponseWriter, r *http.Request) {
 		case <-changed:
 		}
 	}
+}
+
+// history serves the last hour of the shard with the given number, or else of the cluster.
+func (p *Page) history(w http.ResponseWriter, r *http.Request) {
+	shard, err := strconv.Atoi(cmp.Or(r.FormValue("shard"), "0"))
+	if err != nil {
+		http.Error(w, "The shard must be a number.", http.StatusBadRequest)
+		return
+	}
+	reply(w, p.o.Watcher.History(shard))
 }
 
 // node serves the details of one node.

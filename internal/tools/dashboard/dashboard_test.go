@@ -9,7 +9,10 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/skeindb/skein/internal/tools/explorer"
 	"github.com/skeindb/skein/internal/tools/health"
 )
 
@@ -93,4 +96,49 @@ func get(p *Page, path string) int {
 	w := httptest.NewRecorder()
 	p.ServeHTTP(w, r)
 	return w.Code
+}
+
+func TestOtherOriginsAreRefused(t *testing.T) {
+	p := New(Options{Watcher: health.New(health.Options{}), Data: &Data{}})
+	for _, tt := range []struct {
+		method, path, header, value string
+		code                        int
+	}{
+		{"POST", "/data/logout", "Origin", "http://localhost:80", 200},
+		{"POST", "/data/logout", "Origin", "http://localhost:81", 403},
+		{"POST", "/data/logout", "Sec-Fetch-Site", "same-site", 403},
+		{"GET", "/history", "Sec-Fetch-Site", "same-origin", 200},
+		{"GET", "/history", "Sec-Fetch-Site", "cross-site", 403},
+		{"GET", "/", "Sec-Fetch-Site", "cross-site", 200},
+	} {
+		r, w := httptest.NewRequest(tt.method, tt.path, nil), httptest.NewRecorder()
+		r.RemoteAddr, r.Host = "127.0.0.1:5", "localhost:80"
+		r.Header.Set(tt.header, tt.value)
+		if p.ServeHTTP(w, r); w.Code != tt.code {
+			t.Errorf("%+v: %d", tt, w.Code)
+		}
+	}
+}
+
+func TestSessionsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s sessions
+		user := new(explorer.User)
+		idle, used := s.open(user), s.open(user)
+		for range 2 {
+			time.Sleep(sessionIdle - time.Second)
+			if s.use(used) != user {
+				t.Fatal("a session in use has ended")
+			}
+		}
+		if s.use(idle) != nil || s.use("") != nil {
+			t.Error("an idle or empty token is accepted")
+		}
+		for range maxSessions {
+			s.open(user)
+		}
+		if s.use(used) != nil {
+			t.Error("the number of sessions has no limit")
+		}
+	})
 }

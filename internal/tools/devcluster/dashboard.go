@@ -59,7 +59,7 @@ func (c *Cluster) serveDashboard(ctx context.Context, l net.Listener) string {
 	secret := make([]byte, 16)
 	crand.Read(secret)
 	token := hex.EncodeToString(secret)
-	p := dashboard.New(dashboard.Options{Watcher: b.look, Token: token, Private: func() bool { return c.auth != "" }, Actions: map[string]dashboard.Action{
+	p := dashboard.New(dashboard.Options{Watcher: b.look, Token: token, Data: &dashboard.Data{Dial: client.Dial}, Private: func() bool { return c.auth != "" }, Actions: map[string]dashboard.Action{
 		"kill": b.signal(syscall.SIGKILL, "was killed and will be restarted"), "pause": b.signal(syscall.SIGSTOP, "is paused"),
 		"resume": b.signal(syscall.SIGCONT, "is running again"), "restart": b.signal(syscall.SIGTERM, "is restarting"),
 		"cut": b.cut(-2, "drops all cluster bus messages from other nodes"), "join": b.cut(-1, "accepts cluster bus messages again"),

@@ -34,6 +34,9 @@ type source struct {
 	noMasterAuth bool // it is a replica without a link and without masterauth
 
 	hitRate, latency ratio
+	pointDue         bool     // this look adds a point to the history
+	counters         counters // at the last point
+	activity         activity // between the last two points
 
 	runID        string
 	exports      []Migration
@@ -42,6 +45,7 @@ type source struct {
 	stall        stall
 	unsaved      bool // it cannot save nodes.conf
 	noEvents     bool // it does not know CLUSTER EVENTS
+	noHistogram  bool // it refuses LATENCY HISTOGRAM
 	noMigrations bool // it does not know CLUSTER GETSLOTMIGRATIONS
 }
 
@@ -95,6 +99,7 @@ func (s *source) questions(ctx context.Context, o *Options) error {
 	s.info = client.Fields(info.Text())
 	if id := s.info["run_id"]; id != s.runID { // a new process counts from the start again
 		s.runID, s.after, s.noEvents, s.noMigrations, s.stall, s.unsaved = id, 0, false, false, stall{}, false
+		s.noHistogram = false
 	}
 	if err := s.askCluster(); err != nil {
 		return err

@@ -48,3 +48,13 @@ func (w *Watcher) markOutsiders(last *Picture) {
 		s.outsider = s.table != nil && !slices.Contains(w.o.Seeds, s.addr)
 	}
 }
+
+// markSeeds sets Node.Seed. A picture may list a seed under another of its addresses.
+func (w *Watcher) markSeeds(p *Picture) {
+	if len(w.o.Seeds) > 0 && w.at[w.o.Seeds[0]] != nil {
+		w.seedRun = w.at[w.o.Seeds[0]].runID
+	}
+	for _, n := range p.Nodes {
+		n.Seed = slices.Contains(w.o.Seeds, n.Addr) || w.seedRun != "" && n.info["run_id"] == w.seedRun
+	}
+}

@@ -74,7 +74,7 @@ func (w *Watcher) Inspect(ctx context.Context, addr string) (*Details, error) {
 	if err := s.questions(ctx, &w.o); err != nil {
 		return nil, err
 	}
-	d := &Details{Addr: addr, History: w.History(addr), Latency: []Latency{}, Slow: []Slow{}, Big: []Key{}, Hot: []Heat{}, Slots: []Heat{}, Clients: []Client{}}
+	d := &Details{Addr: addr, History: w.points(addr), Latency: []Latency{}, Slow: []Slow{}, Big: []Key{}, Hot: []Heat{}, Slots: []Heat{}, Clients: []Client{}}
 	for _, look := range []func(*source) error{d.latencies, d.slow, d.keys, d.heat, d.clients} {
 		if err := look(s); err != nil {
 			return nil, err

@@ -40,15 +40,23 @@ func (s *source) askMetrics() error {
 	hits := number(s.info["keyspace_hits"])
 	s.hitRate.update(hits, hits+number(s.info["keyspace_misses"]))
 	v, err := s.tell("INFO", "commandstats")
-	var micros, calls int64
-	for name, value := range client.Fields(v.Text()) {
+	calls, micros := CommandTotals(client.Fields(v.Text()))
+	s.latency.update(micros, calls)
+	if err != nil || !s.pointDue {
+		return err
+	}
+	return s.askActivity(calls)
+}
+
+// CommandTotals adds up the commands of applications in the fields of INFO commandstats.
+func CommandTotals(info map[string]string) (calls, micros int64) {
+	for name, value := range info {
 		if command, ok := strings.CutPrefix(name, "cmdstat_"); ok && !housekeeping(command) {
 			f := client.Pairs(value)
 			micros, calls = micros+number(f["usec"]), calls+number(f["calls"])
 		}
 	}
-	s.latency.update(micros, calls)
-	return err
+	return calls, micros
 }
 
 // Latency holds the percentiles of a command's execution time since the server's start, in

@@ -48,6 +48,8 @@ type Node struct {
 	Suspect bool   `json:"suspect"`
 	// Replaced says that another server answers at its address, or that it was reset. It is not Up.
 	Replaced bool `json:"replaced,omitempty"`
+	// SucceededBy is set for a former primary that is down: the ID of the present primary of its shard.
+	SucceededBy string `json:"succeededBy,omitempty"`
 
 	Kind      string `json:"kind"` // program and version
 	Ops       int64  `json:"ops"`
@@ -70,6 +72,7 @@ type Node struct {
 	Persistence string   `json:"persistence,omitempty"`   // state of the append-only file or snapshots
 
 	Safe bool `json:"-"` // cluster-safe-writes is in force
+	Seed bool `json:"-"` // one of Options.Seeds leads to it
 
 	slots        []Range
 	refusals     []refusal
@@ -167,6 +170,9 @@ type Shard struct {
 	Replicas []int   `json:"replicas"`
 	Slots    []Range `json:"slots"`
 	Count    int     `json:"count"`
+
+	// Number identifies the shard across failovers, for one Watcher. It is 0 for a primary without slots.
+	Number int `json:"number,omitempty"`
 }
 
 // Range is a range of slots, both ends included.

@@ -3,7 +3,8 @@
 // Skein nodes for CLUSTER EVENTS. So it works with every kind of node, both inside a server
 // and outside.
 //
-// Read picture.go (what is known), findings.go and refusals.go (what it means), watch.go, ask.go.
+// Read picture.go (what is known), findings.go and refusals.go (what it means), watch.go, ask.go,
+// and history.go with activity.go and lineage.go (the last hour).
 package health
 
 import (
@@ -11,8 +12,11 @@ import (
 	"context"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/skeindb/skein/internal/base/client"
 )
 
 // Options say which nodes to watch.
@@ -30,30 +34,31 @@ type Options struct {
 	Brief bool
 }
 
-// The last keepEvents events are kept, of which at most keepSlow are slow commands. Of the
-// metrics, one point each pointEvery is kept for an hour.
+// The last keepEvents events are kept, of which at most keepSlow are slow commands.
 const (
-	keepEvents = 2000
-	keepSlow   = 200
-	pointEvery = 10 * time.Second
-	keepPoints = int(time.Hour / pointEvery)
-	askTimeout = 2 * time.Second
+	keepEvents  = 2000
+	keepSlow    = 200
+	askTimeout  = 2 * time.Second
+	refreshWait = 300 * time.Millisecond
 )
 
 // Watcher asks the nodes again and again. All methods may be called on any goroutine.
 type Watcher struct {
-	o Options
+	o    Options
+	wake chan struct{} // makes Run look before its next tick
 
-	look sync.Mutex // held during a look; guards the following fields
-	at   map[string]*source
-	next time.Time // when the next point is due
-	seen time.Time // time of the last look
+	look    sync.Mutex // held during a look; guards the following fields
+	at      map[string]*source
+	next    time.Time // when the next point is due
+	lineage lineage
+	seedRun string // run_id of the first seed
 
 	mu      sync.Mutex
 	picture *Picture
 	events  []Event // sorted by time
 	number  int64   // number of the last event
-	history map[string][]Point
+	history history
+	seen    time.Time // when the last look ended
 	changed chan struct{}
 }
 
@@ -62,7 +67,7 @@ func New(o Options) *Watcher {
 	if o.Every == 0 {
 		o.Every = time.Second
 	}
-	return &Watcher{o: o, at: map[string]*source{}, picture: &Picture{}, history: map[string][]Point{}, changed: make(chan struct{})}
+	return &Watcher{o: o, at: map[string]*source{}, picture: &Picture{}, wake: make(chan struct{}, 1), changed: make(chan struct{})}
 }
 
 // Run looks at the nodes until ctx ends. While idle returns true, it looks only when a
@@ -79,6 +84,7 @@ func (w *Watcher) Run(ctx context.Context, idle func() bool) {
 		case <-ctx.Done():
 			return
 		case <-t.C:
+		case <-w.wake:
 		}
 	}
 }
@@ -89,15 +95,31 @@ func (w *Watcher) pointDue() bool {
 	return !time.Now().Before(w.next)
 }
 
-// Refresh looks if the last look was long ago. It is for a reader who arrives while Run is
-// idle.
+// Refresh is for a reader who arrives while Run is idle. If the picture is old, it makes Run look
+// now, and waits for the result, but only briefly, because a node may hang.
 func (w *Watcher) Refresh(ctx context.Context) {
-	w.look.Lock()
-	old := time.Since(w.seen) > 2*w.o.Every
-	w.look.Unlock()
-	if old {
-		w.Look(ctx)
+	w.mu.Lock()
+	old, changed := time.Since(w.seen) > 2*w.o.Every, w.changed
+	w.mu.Unlock()
+	if !old {
+		return
 	}
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+	select {
+	case <-changed:
+	case <-ctx.Done():
+	case <-time.After(refreshWait):
+	}
+}
+
+// Connect opens a connection to a node, with the watcher's login. The caller closes it.
+func (w *Watcher) Connect(ctx context.Context, addr string) (*client.Conn, error) {
+	s := &source{addr: addr}
+	err := s.connect(ctx, &w.o)
+	return s.conn, err
 }
 
 // Close closes the connections. Run calls it at its end.
@@ -114,7 +136,6 @@ func (w *Watcher) Look(ctx context.Context) *Picture {
 	w.look.Lock()
 	defer w.look.Unlock()
 	now := time.Now()
-	w.seen = now
 	p := &Picture{}
 	asked := map[string]bool{}
 	wanted := w.o.Seeds
@@ -141,6 +162,7 @@ func (w *Watcher) Look(ctx context.Context) *Picture {
 		}
 		var wg sync.WaitGroup
 		for _, s := range round {
+			s.pointDue = !now.Before(w.next)
 			wg.Go(func() { s.ask(ctx, &w.o) })
 		}
 		wg.Wait()
@@ -149,7 +171,11 @@ func (w *Watcher) Look(ctx context.Context) *Picture {
 		wanted = p.build(w.at, asked)
 		last = p
 	}
+	w.markSeeds(p)
 	p.judge(w.o.Flags)
+	if !w.o.Brief {
+		w.lineage.follow(p, func() [][]string { return w.askShards(p) })
+	}
 	for addr, s := range w.at {
 		if !asked[addr] {
 			s.hangUp()
@@ -164,7 +190,6 @@ func (w *Watcher) Look(ctx context.Context) *Picture {
 func (w *Watcher) keep(p *Picture, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.picture = p
 	for _, n := range p.Nodes {
 		s := w.at[n.Addr]
 		if s == nil {
@@ -200,18 +225,11 @@ func (w *Watcher) keep(p *Picture, now time.Time) {
 	if over := len(w.events) - keepEvents; over > 0 {
 		w.events = slices.Delete(w.events, 0, over)
 	}
+	w.history.mark(p, now)
 	if !now.Before(w.next) {
-		w.next = now.Add(pointEvery)
-		for _, n := range p.Nodes {
-			h := append(w.history[n.Addr], Point{At: now.Unix(), Ops: n.Ops, Memory: n.Memory, Clients: n.Clients, Up: n.Up})
-			w.history[n.Addr] = h[max(len(h)-keepPoints, 0):]
-		}
-		for addr := range w.history {
-			if w.at[addr] == nil {
-				delete(w.history, addr)
-			}
-		}
+		w.next = now.Add(w.history.record(p, w.at, now) - w.o.Every/2) // so that the nearest tick counts
 	}
+	w.picture, w.seen = p, time.Now()
 	close(w.changed)
 	w.changed = make(chan struct{})
 }
@@ -242,9 +260,7 @@ func (w *Watcher) Events(after int64) (events []Event) {
 	return events
 }
 
-// History returns the points of a node's last hour.
-func (w *Watcher) History(addr string) []Point {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Clone(w.history[addr])
+// Command completes a shell command with Options.Flags and the address of a node.
+func (w *Watcher) Command(command, addr string) string {
+	return strings.TrimSpace(command+" "+w.o.Flags) + " " + client.Quote(addr)
 }

@@ -1,5 +1,5 @@
 'use strict';
-// The dashboard. Everything that comes from nodes or users is set as text, never as HTML.
+// The overview, and what the other scripts share. Everything that comes from nodes or users is set as text, never as HTML.
 
 const $ = id => document.getElementById(id);
 const make = (tag, props = {}, ...kids) => {
@@ -10,18 +10,52 @@ const make = (tag, props = {}, ...kids) => {
 const SLOTS = 16384;
 let picture = null, actions = [], events = [], slow = [], openings = 0;
 
+// Fills a select with [value, label] pairs, and keeps the choice. An unchanged list is left alone, so
+// that it stays open.
+function offer(select, choices) {
+  const text = JSON.stringify(choices), chosen = select.value;
+  if (select.offered === text) return;
+  select.offered = text;
+  select.replaceChildren(...choices.map(([value, label]) => make('option', { value, selected: String(value) === chosen }, label)));
+}
+
+// Returns a function that runs one piece of work at a time: new work aborts the signal of the old. note
+// shows errors, and the optional button stops the work.
+function task(note, stop) {
+  let running;
+  if (stop) stop.onclick = () => running.abort();
+  return async work => {
+    running?.abort();
+    const mine = running = new AbortController();
+    note.classList.remove('error');
+    if (stop) stop.hidden = false;
+    try {
+      await work(mine.signal);
+    } catch (err) {
+      if (mine !== running) return;
+      note.classList.toggle('error', !mine.signal.aborted);
+      note.textContent = mine.signal.aborted ? `Stopped. ${note.textContent}` : sentence(err.message);
+    }
+    if (stop && mine === running) stop.hidden = true;
+  };
+}
+
+const sentence = text => text.trim().replace(/^./, c => c.toUpperCase());
+const onSubmit = (id, handler) => $(id).onsubmit = e => { e.preventDefault(); handler(); };
+
 // Names -----------------------------------------------------------------------
 
 // Nodes on one machine are known by their ports, and those with one port by their hosts.
 const cut = addr => [addr.slice(0, addr.lastIndexOf(':')), addr.slice(addr.lastIndexOf(':') + 1)];
 const name = addr => {
-  const [hosts, ports] = [0, 1].map(i => new Set(picture.nodes.map(n => cut(n.addr)[i])).size);
+  picture.distinct ??= [0, 1].map(i => new Set(picture.nodes.map(n => cut(n.addr)[i])).size);
+  const [hosts, ports] = picture.distinct;
   return hosts === 1 ? cut(addr)[1] : ports === 1 ? cut(addr)[0] : addr;
 };
 const byId = id => picture.nodes.find(n => n.id === id || n.addr === id);
 const who = id => { const n = byId(id); return n ? name(n.addr) : id.length === 40 ? id.slice(0, 8) : id; };
 
-const number = n => new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 }).format(n);
+const number = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 }).format;
 const bytes = n => {
   const units = ['B', 'kB', 'MB', 'GB', 'TB'];
   let i = 0;
@@ -34,9 +68,9 @@ const clock = ms => new Date(ms).toLocaleTimeString('en-GB', { hour12: false }) 
 const micros = us => us < 1000 ? `${us < 10 ? us.toFixed(1) : Math.round(us)} µs` : `${(us / 1000).toFixed(1)} ms`;
 const count = (n, noun) => `${n < 100000 ? n.toLocaleString('en') : number(n)} ${noun}${n === 1 ? '' : 's'}`;
 
-// A shard's colour follows from its slots, so it survives a failover. The hues run from teal to
+// A shard's colour follows from its place in slot order, so it survives a failover. The hues run from teal to
 // violet, because red, amber and green are reserved for health.
-const hue = shard => Math.round(195 + 130 * (shard.slots.length ? shard.slots[0][0] : 0) / SLOTS);
+const hue = shard => Math.round(195 + 130 * (shard.slots.length ? picture.shards.indexOf(shard) / picture.shards.filter(s => s.count).length : 0));
 
 // Overview --------------------------------------------------------------------
 
@@ -48,7 +82,7 @@ function draw() {
   findings(p.findings || [], p.verdict);
 
   const band = $('band'), parts = [];
-  band.hidden = $('scale').hidden = !p.cluster;
+  band.hidden = $('slots').hidden = !p.cluster;
   const at = (first, last, title) => {
     const i = make('i', { title });
     i.style.left = 100 * first / SLOTS + '%';
@@ -76,14 +110,16 @@ function draw() {
   const box = $('shards');
   box.className = p.nodes.length > 30 ? 'many' : '';
   const focus = document.activeElement?.dataset?.addr;
-  box.replaceChildren(...p.shards.map(s => {
+  const replaced = p.shards.filter(s => p.nodes[s.primary].succeededBy);
+  box.replaceChildren(...p.shards.filter(s => !replaced.includes(s)).map(s => {
     const primary = p.nodes[s.primary];
+    const former = replaced.filter(r => p.nodes[r.primary].succeededBy === primary.id).flatMap(r => [...r.replicas, r.primary]);
     const card = make('div', { className: 'shard' },
       make('h2', {}, make('span', { textContent: p.cluster ? count(s.count, 'slot') : 'Standalone server' }),
         make('span', { textContent: primary.up ? count(primary.keys, 'key') : '' })),
       ...(p.unsharded || []).filter(d => d.node === primary.addr).map(d => make('h2', {},
         make('span', { textContent: `Unsharded database ${d.number}` }), make('span', { textContent: primary.up ? count(d.keys, 'key') : '' }))),
-      metrics(primary), row(primary), ...s.replicas.map(i => row(p.nodes[i])));
+      metrics(primary), row(primary), ...[...s.replicas, ...former].map(i => row(p.nodes[i])));
     card.style.setProperty('--hue', hue(s));
     return card;
   }), ...p.nodes.filter(n => n.witness).map(n => {
@@ -91,7 +127,7 @@ function draw() {
     card.style.setProperty('--hue', hue({ slots: [] }));
     return card;
   }));
-  if (focus) box.querySelector(`[data-addr="${CSS.escape(focus)}"]`)?.focus();
+  if (focus) box.querySelector(`[data-addr="${CSS.escape(focus)}"]`)?.focus({ preventScroll: true });
 }
 
 // The list is redrawn only when it changes, so that a command stays selected for copying.
@@ -113,11 +149,11 @@ function metrics(n) {
     item('Persistence', 'State of the append-only file, or of snapshots if there is none', n.persistence, /fail/.test(n.persistence) ? 'trouble' : ''));
 }
 
-const role = n => n.replica ? 'Replica' : n.witness ? 'Witness' : 'Primary';
+const role = n => n.replica ? 'Replica' : n.witness ? 'Witness' : n.succeededBy ? 'Former primary' : 'Primary';
 
 function row(n) {
   const state = n.state === 'down' ? 'down' : n.level === 'ok' && n.suspect ? 'warning' : n.level;
-  const what = n.state === 'ok' ? role(n).toLowerCase() : n.state === 'in sync' && n.lag ? `${bytes(n.lag)} behind` : n.state;
+  const what = n.state === 'ok' ? role(n).toLowerCase() : n.state === 'in sync' && n.lag ? `${bytes(n.lag)} behind` : n.succeededBy ? 'down, was primary' : n.state;
   const b = make('button', { className: `node ${n.replica ? 'replica' : ''} ${state}`, title: `${n.addr}: ${n.kind || n.error}` },
     make('span', { className: 'dot' }), make('b', { textContent: name(n.addr) }),
     make('small', { textContent: what }),
@@ -179,6 +215,7 @@ async function look(addr) {
   const n = byId(addr), box = $('node');
   $('node-name').textContent = `${role(n)} ${addr}`;
   $('node-buttons').replaceChildren(...buttons(n));
+  box.addr = addr;
   if (!box.open) box.showModal();
   const opening = ++openings, shown = () => box.open && opening === openings;
   const facts = make('div', {}, make('p', { textContent: 'Loading…' }));
@@ -195,11 +232,10 @@ async function look(addr) {
   }
 }
 
-function table(title, head, rows, none) {
-  return [make('h3', { textContent: title }), rows.length
-    ? make('table', {}, make('tr', {}, ...head.map(c => make('th', { textContent: c }))), ...rows.map(r => make('tr', {}, ...r.map(c => make('td', { textContent: c })))))
-    : make('p', { textContent: none })];
-}
+// A cell is text or an element.
+const tableRow = cells => make('tr', {}, ...cells.map(c => make('td', {}, c ?? '')));
+const grid = (head, rows, className = '') => make('table', { className }, make('tr', {}, ...head.map(c => make('th', { scope: 'col' }, c))), ...rows.map(tableRow));
+const table = (title, head, rows, none) => [make('h3', {}, title), rows.length ? grid(head, rows) : make('p', {}, none)];
 
 function line(points, what) {
   const most = Math.max(1, ...points.map(p => p[what]));
@@ -219,7 +255,7 @@ function details(n, d) {
   if (d.history.length > 1) {
     for (const [what, title] of [['ops', 'Operations per second'], ['memory', 'Memory']]) {
       const most = Math.max(...d.history.map(p => p[what]));
-      parts.push(make('h3', { textContent: `${title} in the last ${span(10 * d.history.length)}, peak ${what === 'ops' ? number(most) : bytes(most)}` }), line(d.history, what));
+      parts.push(make('h3', { textContent: `${title} in the last ${span(d.history.at(-1).at - d.history[0].at)}, peak ${what === 'ops' ? number(most) : bytes(most)}` }), line(d.history, what));
     }
   }
   parts.push(...table('Latency since the server started', ['Command', 'p50', 'p99', 'p99.9'], d.latency.map(l => [l.command.toUpperCase(), micros(l.p50), micros(l.p99), micros(l.p999)]), 'No commands yet.'),
@@ -247,7 +283,7 @@ function comparison() {
 const token = new URLSearchParams(location.hash.slice(1)).get('token') || sessionStorage.getItem('token') || '';
 if (token) {
   sessionStorage.setItem('token', token);
-  history.replaceState(null, '', location.pathname);
+  history.replaceState(null, '', location.pathname + (location.hash.includes('token=') ? '' : location.hash));
 }
 
 function say(text) {
@@ -277,38 +313,6 @@ function buttons(n) {
   });
 }
 
-// Live ------------------------------------------------------------------------
-
 $('close').onclick = () => $('node').close();
+$('node').onclose = () => $('shards').querySelector(`[data-addr="${CSS.escape($('node').addr)}"]`)?.focus(); // the opener has been redrawn
 $('node').onclick = e => { if (e.target === $('node')) $('node').close(); };
-
-const live = new EventSource('live');
-live.onopen = () => { $('link').className = 'on'; events = []; slow = []; };
-live.onerror = () => { $('link').className = ''; $('verdict').textContent = 'The dashboard\'s server does not answer. Reconnecting…'; $('verdict').className = 'alarm'; };
-live.addEventListener('actions', e => {
-  actions = JSON.parse(e.data) || [];
-  if (!token) return;
-  const bar = actions.filter(a => ['load', 'quiet'].includes(a)).map(a => {
-    const b = make('button', { textContent: labels[a] });
-    b.onclick = () => act({ action: a });
-    return b;
-  });
-  document.querySelectorAll('header button').forEach(b => b.remove());
-  document.querySelector('header').append(...bar);
-});
-live.addEventListener('picture', e => {
-  const first = !picture;
-  picture = JSON.parse(e.data);
-  draw();
-  if (!first) return;
-  // In a cluster, the events of servers and replication are routine.
-  hidden = new Set(JSON.parse(localStorage.getItem('hidden') || (picture.cluster ? '["server","replication"]' : '[]')));
-  filters();
-  drawEvents();
-});
-live.addEventListener('events', e => {
-  const fresh = JSON.parse(e.data), byTime = (a, b) => a.at - b.at;
-  events = events.concat(fresh.filter(e => e.kind !== 'slow')).sort(byTime).slice(-2000);
-  slow = slow.concat(fresh.filter(e => e.kind === 'slow')).sort(byTime).slice(-20);
-  drawEvents();
-});

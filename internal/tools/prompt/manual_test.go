@@ -1,4 +1,4 @@
-package cli
+package prompt
 
 import (
 	"strings"
@@ -28,7 +28,7 @@ func TestArguments(t *testing.T) {
 }
 
 func TestComplete(t *testing.T) {
-	m := manual{{name: "config", group: "server"}, {name: "config get", group: "server"}, {name: "set", group: "string", syntax: "key value [NX | XX] [EX seconds]"}}
+	m := Manual{{name: "config", group: "server"}, {name: "config get", group: "server"}, {name: "set", group: "string", syntax: "key value [NX | XX] [EX seconds]"}}
 	for line, want := range map[string]string{
 		"con":       "config connect",
 		"SE":        "SET",
@@ -37,7 +37,7 @@ func TestComplete(t *testing.T) {
 		"help @s":   "@server @string",
 		"nosuch ":   "",
 	} {
-		if got := strings.Join(m.complete(line), " "); got != want {
+		if got := strings.Join(m.Complete(line, "connect"), " "); got != want {
 			t.Errorf("%q: %q, want %q", line, got, want)
 		}
 	}

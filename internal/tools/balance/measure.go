@@ -1,0 +1,254 @@
+// Package balance estimates the keys, memory or load of each slot (measure.go), and plans the moves
+// that even them out (plan.go). It only reads: the dashboard shows a plan, and
+// "skein cluster rebalance" carries one out.
+package balance
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// Metric is what slots are weighed by.
+type Metric string
+
+// The metrics.
+const (
+	Keys   Metric = "keys"
+	Memory Metric = "memory" // bytes
+	Load   Metric = "load"   // commands per second
+)
+
+// Weights has the value of a metric for each slot.
+type Weights [health.SlotCount]float64
+
+// Connect opens a connection that is logged in.
+type Connect func(ctx context.Context, addr string) (*client.Conn, error)
+
+const (
+	replyTime  = 10 * time.Second
+	loadWindow = 2 * time.Second
+	sampleKeys = 20_000 // of a primary, divided among its slots by their numbers of keys
+	slotSample = 4      // keys that each slot adds to the sample besides its share
+	hotSlots   = 128    // the length of a full ranking of LATENCY HOTKEYS
+)
+
+// Measure asks all primaries at the same time. If some fail, it returns an error together with the
+// weights of the others.
+func Measure(ctx context.Context, p *health.Picture, connect Connect, by Metric) (*Weights, error) {
+	probes, errs := make([]probe, len(p.Shards)), make([]error, len(p.Shards))
+	var wg sync.WaitGroup
+	for i, s := range p.Shards {
+		if s.Count == 0 {
+			continue
+		}
+		probes[i] = probe{node: p.Nodes[s.Primary], slots: slotsOf(s)}
+		wg.Go(func() { errs[i] = probes[i].run(ctx, connect, by) })
+	}
+	wg.Wait()
+	weights := new(Weights)
+	for i, pr := range probes {
+		if errs[i] != nil {
+			errs[i] = fmt.Errorf("cannot measure the slots of %s: %w", pr.node.Addr, errs[i])
+			continue
+		}
+		for j, slot := range pr.slots {
+			weights[slot] = pr.weights[j]
+		}
+	}
+	return weights, cmp.Or(ctx.Err(), errors.Join(errs...))
+}
+
+func slotsOf(s health.Shard) (slots []int) {
+	for _, r := range s.Slots {
+		for slot := max(r[0], 0); slot <= min(r[1], health.SlotCount-1); slot++ {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
+}
+
+// probe measures one primary.
+type probe struct {
+	node    *health.Node
+	conn    *client.Conn
+	slots   []int
+	weights []float64 // in the order of slots
+}
+
+func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error) {
+	if !p.node.Up {
+		return errors.New(p.node.Error)
+	}
+	if p.conn, err = connect(ctx, p.node.Addr); err != nil {
+		return err
+	}
+	defer p.conn.Close()
+	defer context.AfterFunc(ctx, func() { p.conn.Close() })()
+	info, err := p.conn.Ask(replyTime, "INFO", "keyspace")
+	if err != nil {
+		return err
+	}
+	p.weights = make([]float64, len(p.slots))
+	selected := 0
+	for db, keys := range client.Keyspace(client.Fields(info.Text()), "keys") {
+		if db != selected {
+			if _, err := p.conn.Ask(replyTime, "SELECT", strconv.Itoa(db)); err != nil {
+				return err
+			}
+			selected = db
+		}
+		if err := p.addDatabase(by, keys); err != nil {
+			return err
+		}
+	}
+	if by == Load {
+		return p.load(ctx)
+	}
+	return nil
+}
+
+// addDatabase adds the memory of the selected database to the weights, or else its numbers of keys.
+func (p *probe) addDatabase(by Metric, keys int64) error {
+	const step = 256 // slots whose samples are held at a time
+	for first := 0; first < len(p.slots); first += step {
+		slots := p.slots[first:min(first+step, len(p.slots))]
+		var commands [][]string
+		for _, slot := range slots {
+			commands = append(commands, []string{"CLUSTER", "COUNTKEYSINSLOT", strconv.Itoa(slot)})
+		}
+		counts, err := p.ask(commands)
+		perKey := slices.Repeat([]float64{1}, len(slots))
+		if err == nil && by == Memory {
+			perKey, err = p.meanSizes(slots, counts, keys)
+		}
+		if err != nil {
+			return err
+		}
+		for i, count := range counts {
+			p.weights[first+i] += float64(count.Int) * perKey[i]
+		}
+	}
+	return nil
+}
+
+// meanSizes returns the mean bytes of a key in each slot.
+func (p *probe) meanSizes(slots []int, counts []resp.Reply, keys int64) ([]float64, error) {
+	var list, measure [][]string
+	for i, slot := range slots {
+		n := slotSample + sampleKeys*counts[i].Int/max(keys, counts[i].Int, 1)
+		list = append(list, []string{"CLUSTER", "GETKEYSINSLOT", strconv.Itoa(slot), strconv.FormatInt(n, 10)})
+	}
+	samples, err := p.ask(list)
+	if err != nil {
+		return nil, err
+	}
+	for _, sample := range samples {
+		for _, key := range sample.Elems {
+			measure = append(measure, []string{"MEMORY", "USAGE", key.Text()})
+		}
+	}
+	sizes, err := p.ask(measure)
+	if err != nil {
+		return nil, err
+	}
+	means := make([]float64, len(slots))
+	for i, sample := range samples {
+		n := len(sample.Elems)
+		for _, size := range sizes[:n] {
+			means[i] += float64(size.Int) / float64(n)
+		}
+		sizes = sizes[n:]
+	}
+	return means, nil
+}
+
+// ask runs commands, and fails if one is refused. A key that has just moved away counts as missing.
+func (p *probe) ask(commands [][]string) ([]resp.Reply, error) {
+	replies, err := p.conn.Pipeline(replyTime, commands)
+	for i, v := range replies {
+		if err := v.Err(); err != nil && !client.HasCode(err, "MOVED", "ASK") { // the whole error may quote a key
+			return nil, fmt.Errorf("%s %s was refused with %s", commands[i][0], commands[i][1], client.Code(err))
+		}
+	}
+	return replies, err
+}
+
+// load replaces the numbers of keys in the weights with commands per second.
+func (p *probe) load(ctx context.Context) error {
+	before, err := p.calls()
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(loadWindow):
+	}
+	after, err := p.calls()
+	if err != nil {
+		return err
+	}
+	rate := float64(max(after-before, 0)) / time.Since(began).Seconds()
+	v, err := p.conn.Ask(replyTime, "LATENCY", "HOTKEYS", strconv.Itoa(hotSlots))
+	if err != nil {
+		return fmt.Errorf("the load of slots comes from Skein's LATENCY HOTKEYS: %w", err)
+	}
+	shares := map[int]float64{}
+	if len(v.Elems) == 4 {
+		for _, e := range v.Elems[3].Elems {
+			if len(e.Elems) != 2 {
+				continue
+			}
+			if percent, _ := strconv.ParseFloat(e.Elems[1].Text(), 64); percent >= 0 && percent <= 100 {
+				shares[int(e.Elems[0].Int)] = percent / 100
+			}
+		}
+	}
+	p.spread(rate, shares)
+	return nil
+}
+
+func (p *probe) calls() (int64, error) {
+	v, err := p.conn.Ask(replyTime, "INFO", "commandstats")
+	calls, _ := health.CommandTotals(client.Fields(v.Text()))
+	return calls, err
+}
+
+// spread divides a rate among the slots. Hot slots get their shares, and the rest goes by the numbers of keys.
+func (p *probe) spread(rate float64, shares map[int]float64) {
+	// A full ranking overstates each share by at most its smallest, plus the rounding to 0.1%.
+	noise, rest := 0.0, 0.0
+	if len(shares) >= hotSlots {
+		noise = 1
+		for _, share := range shares {
+			noise = min(noise, share+0.001)
+		}
+		for _, share := range shares {
+			rest += min(share, noise)
+		}
+	}
+	total, keys := rest, 0.0 // total leaves out hot slots that have moved away
+	for i, slot := range p.slots {
+		total += max(shares[slot]-noise, 0)
+		p.weights[i] += 0.01 // a slot without keys can still get lookups
+		keys += p.weights[i]
+	}
+	if total == 0 { // no command has named a key, so moving slots would move no load
+		clear(p.weights)
+		return
+	}
+	for i, slot := range p.slots {
+		p.weights[i] = rate * (max(shares[slot]-noise, 0) + rest*p.weights[i]/keys) / total
+	}
+}

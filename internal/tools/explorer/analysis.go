@@ -1,0 +1,222 @@
+package explorer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/resp"
+	"github.com/skeindb/skein/internal/tools/health"
+)
+
+// AnalysisQuery says how to sample a database.
+type AnalysisQuery struct {
+	DB     int
+	Sample int64 // keys in the whole cluster
+	Depth  int   // parts of a name, each ended by a colon, that make its prefix
+}
+
+// Analysis estimates what fills the memory, from the keys that were sampled so far.
+type Analysis struct {
+	Keys     int64    `json:"keys"` // in the database
+	Planned  int64    `json:"planned"`
+	Sampled  int64    `json:"sampled"`
+	Denied   int64    `json:"denied"` // sampled keys that could not be measured
+	Done     bool     `json:"done"`
+	Prefixes []Group  `json:"prefixes"`
+	Types    []Group  `json:"types"`
+	TTLs     []Group  `json:"ttls"`
+	Largest  []Key    `json:"largest"`
+	Warnings []string `json:"warnings"`
+}
+
+// Group is an estimate for the keys that have something in common.
+type Group struct {
+	Name  string  `json:"name"`
+	Keys  float64 `json:"keys"`
+	Bytes float64 `json:"bytes"`
+}
+
+const (
+	maxSample   = 10_000_000
+	sampleBatch = 250
+	maxGroups   = 10_000 // counted; beyond that, the lighter half is folded into otherGroups
+	shownGroups = 30
+	largestKeys = 10
+	prefixBytes = 100
+	reportEvery = 200 * time.Millisecond
+	otherGroups = "(others)"
+)
+
+// Analyze samples each primary in proportion to its keys, and reports the progress until it is done
+// or ctx ends. It returns an error only before its first report.
+func (u *User) Analyze(ctx context.Context, q AnalysisQuery, report func(Analysis)) error {
+	if q.Sample < 1 || q.Sample > maxSample || q.Depth < 1 {
+		return fmt.Errorf("the sample must have 1 to %d keys, and a prefix at least one part", maxSample)
+	}
+	l := u.link(ctx, q.DB)
+	defer l.close()
+	a := analyzer{depth: q.Depth, prefixes: groups{}, types: groups{}, ttls: groups{}, report: report}
+	nodes := l.primaries()
+	sizes, samples := make([]int64, len(nodes)), make([]int64, len(nodes))
+	for i, n := range nodes {
+		var size resp.Reply
+		err := l.visit(n)
+		if err == nil {
+			size, err = l.do("DBSIZE")
+		}
+		if err != nil {
+			a.Warnings = append(a.Warnings, leftOut(n, err))
+		}
+		sizes[i] = size.Int
+		a.Keys += size.Int
+	}
+	for i, size := range sizes {
+		samples[i] = min(size, max(sampleBatch, q.Sample*size/max(a.Keys, 1)))
+		a.Planned += samples[i]
+	}
+	for i, n := range nodes {
+		var err error
+		if samples[i] < sizes[i] {
+			err = a.sample(l, n, samples[i], sizes[i])
+		} else if sizes[i] > 0 {
+			err = a.scan(l, n)
+		}
+		if ctx.Err() != nil {
+			return nil
+		} else if err != nil {
+			a.Warnings = append(a.Warnings, leftOut(n, err))
+		}
+	}
+	a.Done = true
+	a.publish()
+	return nil
+}
+
+type analyzer struct {
+	Analysis
+	depth                 int
+	prefixes, types, ttls groups
+	report                func(Analysis)
+	reported              time.Time
+}
+
+// scan measures all keys of a node.
+func (a *analyzer) scan(l *link, n *health.Node) error {
+	for cursor := "0"; ; {
+		keys, next, err := l.scan(n, KeyQuery{}, cursor, sampleBatch)
+		a.add(keys, 1)
+		if cursor = next; err != nil || cursor == "0" {
+			return err
+		}
+	}
+}
+
+// sample measures random keys of a node. The beginning of a SCAN would have only its first slots.
+func (a *analyzer) sample(l *link, n *health.Node, count, size int64) error {
+	if err := l.visit(n); err != nil {
+		return err
+	}
+	for left := count; left > 0; left -= sampleBatch {
+		names, err := l.conn.Pipeline(replyTime, slices.Repeat([][]string{{"RANDOMKEY"}}, int(min(left, sampleBatch))))
+		if err == nil {
+			err = names[0].Err()
+		}
+		if err != nil {
+			return err
+		}
+		keys, err := l.describe(slices.DeleteFunc(names, func(v resp.Reply) bool { return v.Null || v.Err() != nil }))
+		if err != nil {
+			return err
+		}
+		a.add(keys, float64(size)/float64(count))
+	}
+	return nil
+}
+
+// add counts keys, each of which stands for weight keys.
+func (a *analyzer) add(keys []Key, weight float64) {
+	for _, k := range keys {
+		if a.Sampled++; k.Bytes == nil || k.TTL == nil || k.Type == "" {
+			a.Denied++
+			continue
+		}
+		size := weight * float64(*k.Bytes)
+		a.prefixes.add(prefixOf(k.ID, a.depth), weight, size)
+		a.types.add(k.Type, weight, size)
+		a.ttls.add(ttlGroup(*k.TTL), weight, size)
+		a.Largest = append(a.Largest, k)
+	}
+	slices.SortFunc(a.Largest, func(x, y Key) int { return cmp.Or(cmp.Compare(*y.Bytes, *x.Bytes), bytes.Compare(x.ID, y.ID)) })
+	a.Largest = slices.CompactFunc(a.Largest, func(x, y Key) bool { return bytes.Equal(x.ID, y.ID) })
+	a.Largest = a.Largest[:min(len(a.Largest), largestKeys)]
+	if len(a.prefixes) > maxGroups {
+		kept := a.prefixes.top(maxGroups / 2)
+		clear(a.prefixes)
+		for _, g := range kept {
+			a.prefixes[g.Name] = g
+		}
+	}
+	if time.Since(a.reported) >= reportEvery {
+		a.publish()
+	}
+}
+
+func (a *analyzer) publish() {
+	a.Prefixes, a.Types, a.TTLs = a.prefixes.top(shownGroups), a.types.top(shownGroups), a.ttls.top(shownGroups)
+	a.report(a.Analysis)
+	a.reported = time.Now()
+}
+
+func prefixOf(name []byte, depth int) string {
+	end := 0
+	for i, c := range name[:min(len(name), prefixBytes)] {
+		if c == ':' && depth > 0 {
+			end, depth = i+1, depth-1
+		}
+	}
+	return cmp.Or(show(string(name[:end])), "(no prefix)")
+}
+
+func ttlGroup(millis int64) string {
+	switch seconds := millis / 1000; {
+	case millis == -1:
+		return "No TTL"
+	case seconds < 60:
+		return "Under a minute"
+	case seconds < 3600:
+		return "A minute to an hour"
+	case seconds < 24*3600:
+		return "An hour to a day"
+	case seconds < 7*24*3600:
+		return "A day to a week"
+	}
+	return "Over a week"
+}
+
+type groups map[string]Group
+
+func (all groups) add(name string, keys, size float64) {
+	g := all[name]
+	all[name] = Group{name, g.Keys + keys, g.Bytes + size}
+}
+
+// top returns the n groups with the most bytes, and then the sum of the others.
+func (all groups) top(n int) (list []Group) {
+	rest := Group{Name: otherGroups}
+	for _, g := range slices.SortedFunc(maps.Values(all), func(a, b Group) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name)) }) {
+		if len(list) < n && g.Name != otherGroups {
+			list = append(list, g)
+		} else {
+			rest.Keys, rest.Bytes = rest.Keys+g.Keys, rest.Bytes+g.Bytes
+		}
+	}
+	if rest.Keys > 0 {
+		list = append(list, rest)
+	}
+	return list
+}

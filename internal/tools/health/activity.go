@@ -1,0 +1,115 @@
+package health
+
+import (
+	"math"
+	"math/bits"
+	"strings"
+	"time"
+
+	"github.com/skeindb/skein/internal/base/client"
+	"github.com/skeindb/skein/internal/base/resp"
+)
+
+// counters are a node's totals since its start.
+type counters struct {
+	runID                          string
+	at                             time.Time
+	calls, hits, misses, evictions int64
+	latency                        histogram
+}
+
+// activity is what one or more nodes did in an interval, per second.
+type activity struct {
+	known                          bool
+	calls, hits, misses, evictions float64
+	latency                        histogram
+}
+
+// askActivity reads the counters for a point of the history.
+func (s *source) askActivity(calls int64) error {
+	now := counters{runID: strings.Clone(s.runID), at: time.Now(), calls: calls,
+		hits: number(s.info["keyspace_hits"]), misses: number(s.info["keyspace_misses"]), evictions: number(s.info["evicted_keys"])}
+	now.latency = s.counters.latency
+	if !s.noHistogram {
+		switch v, err := s.do("LATENCY", "HISTOGRAM"); {
+		case err == nil:
+			now.latency = histogramOf(v)
+		case client.Refused(err):
+			s.noHistogram = client.HasCode(err, "ERR", "NOPERM") // asking again would only raise its error counters
+		default:
+			return err
+		}
+	}
+	s.activity, s.counters = now.since(s.counters), now
+	return nil
+}
+
+// since returns the activity between two readings. It is unknown after a restart or CONFIG RESETSTAT.
+func (c counters) since(old counters) activity {
+	if old.at.IsZero() || c.runID != old.runID || c.calls < old.calls || c.hits < old.hits || c.misses < old.misses || c.evictions < old.evictions {
+		return activity{}
+	}
+	seconds := c.at.Sub(old.at).Seconds()
+	a := activity{known: true, calls: float64(c.calls-old.calls) / seconds, hits: float64(c.hits-old.hits) / seconds,
+		misses: float64(c.misses-old.misses) / seconds, evictions: float64(c.evictions-old.evictions) / seconds}
+	for i := range a.latency {
+		a.latency[i] = max(c.latency[i]-old.latency[i], 0) / seconds
+	}
+	return a
+}
+
+func (a *activity) add(b activity) {
+	a.known = a.known || b.known
+	a.calls += b.calls
+	a.hits += b.hits
+	a.misses += b.misses
+	a.evictions += b.evictions
+	for i, n := range b.latency {
+		a.latency[i] += n
+	}
+}
+
+// histogram counts commands by execution time. Bucket i ends at about 2^i microseconds.
+type histogram [32]float64
+
+// histogramOf adds up the commands of applications in a reply to LATENCY HISTOGRAM.
+func histogramOf(v resp.Reply) (h histogram) {
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		if housekeeping(v.Elems[i].Text()) {
+			continue
+		}
+		buckets, below := fieldOf(v.Elems[i+1], "histogram_usec").Elems, int64(0)
+		for j := 0; j+1 < len(buckets); j += 2 {
+			micros, cumulative := max(buckets[j].Int, 1), buckets[j+1].Int
+			h[min(bits.Len64(uint64(micros)), len(h))-1] += float64(cumulative - below)
+			below = cumulative
+		}
+	}
+	return h
+}
+
+// quantile returns microseconds, interpolated within a bucket, or NaN if there were no commands.
+func (h *histogram) quantile(q float64) float64 {
+	rank := 0.0
+	for _, n := range h {
+		rank += q * n
+	}
+	for i, n := range h {
+		if n > 0 && rank <= n {
+			high := int64(1) << i
+			return float64(high/2) + float64(high-high/2)*rank/n
+		}
+		rank -= n
+	}
+	return math.NaN()
+}
+
+// fieldOf returns a value of a map reply.
+func fieldOf(v resp.Reply, name string) resp.Reply {
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		if v.Elems[i].Text() == name {
+			return v.Elems[i+1]
+		}
+	}
+	return resp.Reply{}
+}

@@ -1,0 +1,196 @@
+package e2e
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/skeindb/skein/internal/testport"
+	"github.com/skeindb/skein/test/proc"
+)
+
+type object = map[string]any
+
+// dashboardUser sends the requests of the dashboard's data views.
+type dashboardUser struct {
+	t       *testing.T
+	port    int
+	session string
+}
+
+func (u *dashboardUser) post(path string, body object) string {
+	u.t.Helper()
+	text, _ := json.Marshal(body)
+	r, _ := http.NewRequestWithContext(u.t.Context(), "POST", fmt.Sprintf("http://127.0.0.1:%d/%s", u.port, path), bytes.NewReader(text))
+	r.Header.Set("X-Skein-Session", u.session)
+	answer, err := http.DefaultClient.Do(r)
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	text, _ = io.ReadAll(answer.Body)
+	return strings.TrimSpace(string(text))
+}
+
+func (u *dashboardUser) want(part, path string, body object) {
+	u.t.Helper()
+	if got := u.post(path, body); !strings.Contains(got, part) {
+		u.t.Errorf("%s %v: %.500s, want %s", path, body, got, part)
+	}
+}
+
+func (u *dashboardUser) await(part, path string, body object) (got string) {
+	u.t.Helper()
+	awaitText(u.t, part, func() string { got = u.post(path, body); return got })
+	return got
+}
+
+func (u *dashboardUser) logIn(user, password string) {
+	u.t.Helper()
+	u.session = strings.Trim(u.await(`"`, "data/login", object{"user": user, "password": password}), `"`)
+}
+
+// On every node the user's present rights apply, and not those with which the dashboard watches it.
+func TestDashboardActsAsItsUser(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0}, withPassword...)
+	u := &dashboardUser{t: t, port: testport.Free(t)}
+	for i, tag := range []string{"{bar}", "{foo}"} {
+		c.Nodes[i].Must("ACL", "SETUSER", "ann", "on", ">pw", "~open:*", "+@read")
+		c.Nodes[i].WaitSet("open:"+tag, "visible")
+		c.Nodes[i].WaitSet("closed:"+tag, "secret")
+	}
+	c.Nodes[0].Must("CONFIG", "SET", "metrics-port", u.port)
+	u.want("dashboard-data yes", "data/login", object{"user": "ann", "password": "pw"})
+	c.Nodes[0].Must("CONFIG", "SET", "dashboard-data", "yes")
+	for _, path := range strings.Fields("user keys value analyze indexes search run complete") {
+		u.want("Log in", "data/"+path, nil)
+	}
+	u.await("WRONGPASS", "data/login", nil)
+	u.logIn("ann", "pw")
+	for _, tag := range []string{"{bar}", "{foo}"} {
+		u.await("visible", "data/value", object{"id": []byte("open:" + tag)})
+		u.want("NOPERM", "data/value", object{"id": []byte("closed:" + tag)})
+		u.want("visible", "data/run", object{"line": "GET open:" + tag})
+		u.want("NOPERM", "data/run", object{"line": "DEL open:" + tag, "confirmed": true})
+	}
+	u.await(`"sampled":4,"denied":2,"done":true`, "data/analyze", object{"sample": 100, "depth": 1})
+	u.want("HGETALL", "data/complete", object{"line": "HGETA"})
+	u.want("has no node", "data/run", object{"line": "PING", "node": "127.0.0.1:" + newRecorder(t, 0).port})
+	c.Nodes[1].Must("ACL", "SETUSER", "ann", "off")
+	u.want("WRONGPASS", "data/value", object{"id": []byte("open:{foo}")})
+	u.post("data/logout", nil)
+	u.want("Log in", "data/keys", nil)
+}
+
+func standaloneDashboard(t *testing.T) (*proc.Node, *dashboardUser) {
+	u := &dashboardUser{t: t, port: testport.Free(t)}
+	n := proc.StartNode(t, proc.Skein(t), "--dashboard-data", "yes")
+	n.Must("CONFIG", "SET", "metrics-port", u.port)
+	u.logIn("default", "")
+	return n, u
+}
+
+func TestDashboardConsoleAsksFirst(t *testing.T) {
+	t.Parallel()
+	n, u := standaloneDashboard(t)
+	n.Must("SET", "k", "kept")
+	for want, lines := range map[string]string{
+		`"confirm"`: `flushall, "FLUSH\x44B", DEL k, SET k v, EXPIRE k 0, RENAME k j, COPY j k REPLACE, SORT j STORE k, JSON.DEL k, JSON.SET k $ 1, ` +
+			`XADD k MAXLEN 0 * a b, SWAPDB 0 1, EVAL return 0, FUNCTION FLUSH, SHUTDOWN, CONFIG SET maxmemory 1, ACL DELUSER ann`,
+		"use skein cli":   "MULTI, SUBSCRIBE c, MONITOR, AUTH a b, RESET, HELLO 3, SYNC, CLIENT REPLY OFF",
+		"(integer)":       "RPUSH list a, RPUSH list b, HSET new a b, PUBLISH c m",
+		"maxmemory":       "INFO, CONFIG GET maxmemory",
+		"unknown command": "nosuch",
+		"unbalanced":      `GET "k`,
+		`"db":3`:          "SELECT 3",
+	} {
+		for line := range strings.SplitSeq(lines, ", ") {
+			u.want(want, "data/run", object{"line": line})
+		}
+	}
+	u.want("(nil)", "data/run", object{"line": "GET k", "db": 3})
+	u.want("kept", "data/run", object{"line": "GETDEL k", "confirmed": true})
+}
+
+// After REPLICAOF NO ONE, each server's dashboard works on its own data, although it still shows the other.
+func TestDashboardOfADetachedReplica(t *testing.T) {
+	t.Parallel()
+	a, userA := standaloneDashboard(t)
+	b, userB := standaloneDashboard(t)
+	if a.Port > b.Port { // the primary comes first in the picture
+		a, b, userB = b, a, userA
+	}
+	b.Must("REPLICAOF", "127.0.0.1", a.Port)
+	live, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/live", userB.port)) // keeps the picture fresh
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer live.Body.Close()
+	userB.await(`"node":"`+a.Addr(), "data/run", object{"line": "PING"})
+	b.Must("REPLICAOF", "NO", "ONE")
+	userB.await(`"node":"`+b.Addr(), "data/run", object{"line": "PING"})
+}
+
+// The pages of a value, and of the list of keys, together have each element once.
+func TestDashboardPages(t *testing.T) {
+	t.Parallel()
+	n, u := standaloneDashboard(t)
+	const size = 600
+	n.Must("EVAL", `for i = 1, ARGV[1] do
+		redis.call('RPUSH', 'list', i); redis.call('HSET', 'hash', i, i); redis.call('SADD', 'set', 'm' .. i); redis.call('ZADD', 'zset', i, i)
+		redis.call('XADD', 'stream', i, 'a', i); redis.call('ARSET', 'array', 7 * i, i); redis.call('TS.ADD', 'series', i, i)
+		redis.call('VADD', 'vectors', 'VALUES', 2, 1, i, i); redis.call('SET', 'key:' .. i, i)
+	end return 1`, 0, size)
+	text := strings.Repeat("€", 30_000)
+	n.Must("SET", "text", text)
+	read := func(path string, query object) (elements int, text string) {
+		for {
+			var page struct {
+				Rows, Keys []any
+				Next, Text string
+			}
+			if got := u.post(path, query); json.Unmarshal([]byte(got), &page) != nil || len(page.Rows)+len(page.Keys) >= size {
+				t.Fatalf("%s: not a page: %.300s", query, got)
+			}
+			elements, text = elements+len(page.Rows)+len(page.Keys), text+page.Text
+			if query["cursor"] = page.Next; page.Next == "" {
+				return elements, text
+			}
+		}
+	}
+	for _, key := range strings.Fields("list hash set zset stream array series vectors") {
+		if got, _ := read("data/value", object{"id": []byte(key)}); got != size {
+			t.Errorf("%s has %d elements, want %d", key, got, size)
+		}
+	}
+	if _, got := read("data/value", object{"id": []byte("text")}); got != text {
+		t.Errorf("the string has %d bytes of text, want %d", len(got), len(text))
+	}
+	if got, _ := read("data/keys", object{"pattern": "*e*", "type": "string"}); got != size+1 {
+		t.Errorf("found %d keys, want %d", got, size+1)
+	}
+	n.Must("DEL", "list", "hash", "set", "zset", "stream", "array", "series", "vectors", "text")
+	u.want(`"sampled":300,"denied":0,"done":true,"prefixes":[{"name":"key:","keys":600,`, "data/analyze", object{"sample": size / 2, "depth": 1})
+}
+
+// Two large keys on one of two shards end up one on each, unless the target lacks the room.
+func TestRebalanceByMemory(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0})
+	a, b := c.Nodes[0], c.Nodes[1]
+	for _, key := range []string{"b", "bar"} {
+		a.WaitSet(key, strings.Repeat("x", 2<<20))
+	}
+	skeinCluster(t, true, "want slots, memory or load", "rebalance", "--by", "size", a.Addr())
+	b.Must("CONFIG", "SET", "maxmemory", "1mb")
+	skeinCluster(t, true, "exceeds its maxmemory", "rebalance", "--by", "memory", a.Addr())
+	b.Must("CONFIG", "SET", "maxmemory", 0)
+	skeinCluster(t, false, "1 of 1 slots were moved", "rebalance", "--by", "memory", a.Addr())
+	awaitText(t, "1 <nil>", replyOf(b, "DBSIZE"))
+	skeinCluster(t, false, "No move was found", "rebalance", "--by", "memory", a.Addr())
+}

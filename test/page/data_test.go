@@ -1,0 +1,88 @@
+package page
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// A user logs in, writes keys in the console, and finds them in the other views. Markup in names and
+// values stays text.
+func TestData(t *testing.T) {
+	b, _ := open(t, "--replicas", "0", "--", "--cluster-node-timeout", "60000")
+	b.wait("all slots", `document.querySelectorAll("#band i:not(.down)").length === 3`)
+	b.press("nav a", "Console")
+	b.submit("#login-user", "nobody")
+	b.see("#login-note", "WRONGPASS")
+	b.submit("#login-user", "default")
+
+	const lastReply = "#console-log pre:last-child:not(.typed)"
+	run := func(line, reply string) {
+		t.Helper()
+		b.submit("#console-line", line)
+		b.see(lastReply, reply)
+	}
+	run(`SET <u>name</u> <u>value</u>`, "OK")
+	run(`SET binary "a\x00\xff"`, "OK")
+	run(`JSON.SET doc $ '{"id":9007199254740993,"<u>tags</u>":["a"]}'`, "OK")
+	run(`TS.ADD series 1700000000000 21.5`, "integer")
+	run(`RPUSH list `+strings.Repeat("x ", 100)+"last", "101")
+	run(`SETRANGE big:{b} 500000 x`, "500001") // both on the first shard
+	run(`SETRANGE big:{bar} 500000 x`, "500001")
+	run(`help get`, "GET key")
+	run(`SET doomed 1`, "OK")
+	for _, answer := range [][2]string{{"Cancel", "Cancelled"}, {"Run", `\(integer\) 1`}} {
+		b.submit("#console-line", "DEL doomed")
+		b.press("#confirm button", answer[0])
+		b.see(lastReply, answer[1])
+	}
+	b.with("#console-line", "", "e.focus()")
+	b.do(chromedp.KeyEvent("hgeta\t"))
+	b.see("#console-usage", "HGETALL key")
+
+	b.press("nav a", "Keys")
+	b.see("#keys-note", `Found 7 keys\.`)
+	for _, key := range [][3]string{
+		{"<u>name</u>", "pre", "<u>value</u>"},
+		{"binary", ".hex", "61 00 ff"},
+		{"doc", ".tree", `id: 9007199254740993.*<u>tags</u>.*"a"`},
+		{"series", ".chart", "Value 21.5"},
+		{"list", "table", "99x$"},
+	} {
+		b.press("#keys-result button", key[0])
+		b.see("#value "+key[1], key[2])
+		if key[0] == "list" {
+			b.press("#value button", "Next")
+			b.see("#value table", "Element100last$")
+		}
+		b.press("#value-close", "")
+	}
+	b.fitsPhone()
+
+	b.press("nav a", "Memory")
+	b.press("#memory-form button", "Analyze")
+	b.see("#memory-note", "Scanned 7 keys")
+	b.fitsPhone()
+	b.press("#memory-result button", "^big:$")
+	b.see("#keys-note", `Found 2 keys\.`)
+
+	b.press("nav a", "Console")
+	b.submit("#console-line", "FT.CREATE books PREFIX 1 book: SCHEMA title TEXT")
+	b.press("#confirm button", "Run")
+	b.see(lastReply, "OK")
+	run(`HSET book:{foo} title "<u>Moby</u> Dick"`, "1")
+	run(`HSET book:{bar} title Emma`, "1")
+	b.press("nav a", "Search")
+	b.see("#indexes", `books.*HASH book:\*title TEXT`)
+	b.submit("#search-query", "moby")
+	b.see("#search-result", "Fieldsbook:{foo}title: <u>Moby</u> Dick$")
+
+	b.press("nav a", "Overview")
+	b.press("#heat-by button", "Bytes")
+	b.see("#plan code", "^skein cluster rebalance --by memory ")
+
+	b.press("nav a", "Keys")
+	b.see("#logout", "default")
+	b.wait("the login form after logging out", `document.querySelector("#login").checkVisibility() || sessionStorage.session && document.querySelector("#logout").click()`)
+}
