@@ -52,7 +52,7 @@ func TestFaultMutantsAreCaught(t *testing.T) {
 			switch {
 			case result.Check == "":
 				t.Errorf("the mutant survives %s\n%s", m.Scenario, result.Timeline)
-			case result.Check != m.Check && !(isLoss(result.Check) && isLoss(m.Check)):
+			case !shows(result.Check, m.Check):
 				t.Errorf("%s fails the check %q, want %q: %s\n%s", m.Scenario, result.Check, m.Check, result.Message, result.Timeline)
 			case *logFlag:
 				t.Log("\n" + result.Timeline)
@@ -66,8 +66,11 @@ func TestFaultMutantsAreCaught(t *testing.T) {
 	}
 }
 
-// isLoss is true for both checks of lost writes. Which of them fails depends on whether the first is a deletion.
-func isLoss(check string) bool { return check == checkLost || check == checkDeleted }
+// shows reports whether a failed check is the one that a mutant names. Lost writes may first be noticed
+// as an undone deletion, or as a part of a transaction.
+func shows(failed, named string) bool {
+	return failed == named || (named == checkLost || named == checkDeleted) && (failed == checkLost || failed == checkDeleted || failed == checkData)
+}
 
 func allMutants(t *testing.T) []mutants.Mutant {
 	all, err := mutants.All()
