@@ -33,6 +33,9 @@ type Shards interface {
 	Search(c *Ctx, argv [][]byte) (found []Found, errText string)
 	// Primaries returns the other primaries that have slots, or may get some.
 	Primaries() []Primary
+	// Unverified reports whether a replica may have newer data than this primary. Nothing may then be written to it, because
+	// that would raise the offset by which the two are compared.
+	Unverified() bool
 	// Moving reports whether a slot moves key by key, so that some of its keys may be on another node.
 	Moving(slot uint16) bool
 }

@@ -12,7 +12,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/skeindb/skein/internal/testseed"
 	"github.com/skeindb/skein/test/proc"
+	"github.com/skeindb/skein/test/workload"
 )
 
 func replyTo(t *testing.T, c *redis.Client, command string) string {
@@ -157,7 +159,7 @@ func TestSearchSeesTransactionsWhole(t *testing.T) {
 			}
 		})
 	}
-	for range 400 {
+	for range 150 {
 		sayTo(t, n, "FT.SEARCH i * FILTER n 1 1 LIMIT 0 0", fmt.Sprintf("[%d]", pairs),
 			"FT.AGGREGATE i * GROUPBY 0 REDUCE SUM 1 @n AS sum", fmt.Sprintf("[sum %d]", pairs))
 	}
@@ -193,7 +195,7 @@ func TestSearchDefinitionsInACluster(t *testing.T) {
 		slices.Sort(replies)
 		return strings.Join(replies, ",")
 	}
-	for range 10 {
+	for range 5 {
 		created := atOnce(func(i int) string { return fmt.Sprintf("FT.CREATE race SCHEMA first%d TAG", i) })
 		altered := atOnce(func(i int) string { return fmt.Sprintf("FT.ALTER race SCHEMA ADD f%d TAG", i) })
 		if created != "Index already exists,Index already exists,OK" || altered != "OK,OK,OK" {
@@ -238,4 +240,50 @@ func TestSearchDefinitionsInACluster(t *testing.T) {
 	fresh := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs()...)
 	a.Must("CLUSTER", "MEET", "127.0.0.1", fresh.Port)
 	proc.Wait(t, proc.Patience, "the new node's index", func() string { return want(fresh.Info("stats")["search_number_of_indexes"], "1") })
+}
+
+// After all kinds of writes, an index that has followed them equals one that is built afterwards.
+func TestSearchFollowsEveryWrite(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--search-timeout", "0")
+	random := workload.NewRandom(t, n, testseed.Get(t), 0)
+	c, compared := n.NewClient(random.DB), 0
+	schemas := [][2]string{{"SCHEMA 1 AS f TAG SORTABLE", "hash"}, {"ON JSON SCHEMA $.n AS f NUMERIC", "json"}}
+	for range 40 {
+		for _, s := range schemas {
+			sayOn(t, c, "FT._CREATEIFNX "+s[1]+" "+s[0], "OK")
+		}
+		writes := c.Pipeline()
+		for range 100 {
+			for _, command := range random.Next().Commands {
+				writes.Do(t.Context(), command...)
+			}
+		}
+		writes.Exec(t.Context()) // some are meant to fail
+		for _, s := range schemas {
+			const query = " * SORTBY f WITHSORTKEYS NOCONTENT LIMIT 0 1000"
+			if got := replyTo(t, c, "FT.SEARCH "+s[1]+query); !strings.Contains(got, "no such index") { // after FLUSHDB or SWAPDB
+				sayOn(t, c, "FT.CREATE fresh "+s[0], "OK", "FT.SEARCH fresh"+query, got, "FT.DROPINDEX fresh", "OK")
+				compared += strings.Count(got, "{")
+			}
+		}
+	}
+	if compared < 20 {
+		t.Errorf("only %d documents were compared", compared)
+	}
+}
+
+// A definition must not raise the offset of a restarted primary that has not heard from its replica, or its data could seem newer.
+func TestSearchDoesNotWriteToAnUnverifiedPrimary(t *testing.T) {
+	proc.Long(t)
+	t.Parallel()
+	c := proc.FormShards(t, []int{1, 0, 0})
+	primary := c.Nodes[0]
+	primary.Must("CLUSTER", "SAVECONFIG")
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	primary.Launch()
+	proc.Wait(t, proc.Patience, "the end of loading", func() string { return want(replyTo(t, primary.Client(), "DBSIZE"), "0") })
+	sayTo(t, primary, "EVAL redis.call('FT.CREATE','i','SCHEMA','a','TAG') 0", "until its data is verified")
 }

@@ -39,3 +39,9 @@ func (s *Shards) Primaries() (all []command.Primary) {
 	}
 	return all
 }
+
+// Unverified implements command.Shards.
+func (s *Shards) Unverified() bool {
+	v := s.o.Bus.View()
+	return v.Recovery.Active || v.Safe.Behind || s.o.Engine.View().Refusal != ""
+}

@@ -61,7 +61,7 @@ func (cat *Catalog) Run(ctx context.Context) {
 		if cat.stepAll(ctx) {
 			turns := yield.New()
 			for steps := 1; cat.stepAll(ctx); steps++ {
-				if turns.Pass(); steps%stepsPerCheck == 0 && cat.e.Gate(engine.GateCheckOOM) && !cat.e.Gate(engine.GateRecovery) {
+				if turns.Pass(); steps%stepsPerCheck == 0 && cat.e.Gate(engine.GateCheckOOM) && !cat.e.Gate(engine.GateRecovery) && !cat.unverified() {
 					cat.e.Evictor.Run()
 				}
 			}

@@ -6,7 +6,6 @@ import (
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/store"
-	"github.com/skeindb/skein/internal/search/schema"
 )
 
 // DeleteDocuments deletes the documents of x among some thousand keys, for FT.DROPINDEX DD. It begins at a cursor and
@@ -19,7 +18,7 @@ func (cat *Catalog) DeleteDocuments(c *command.Ctx, x *Index, cursor uint64) (ne
 	c.NoPropagate()
 	lock := func(slot uint16) bool {
 		if err = x.lock(c, slot); err == nil {
-			if err = cat.ResumeWrite(c); err != nil {
+			if err = cat.BeginWrite(c); err != nil {
 				c.Unlock()
 			}
 		}
@@ -46,18 +45,4 @@ func (cat *Catalog) DeleteDocuments(c *command.Ctx, x *Index, cursor uint64) (ne
 		}
 	})
 	return next, deleted, err
-}
-
-// ResumeWrite checks whether a write that was admitted without locks may go on, now that it has one.
-func (cat *Catalog) ResumeWrite(c *command.Ctx) error {
-	switch e := cat.e; {
-	case c.Global || engine.SessionOf(c).IsPrimary():
-	case e.View().Replica && (e.View().Cluster || e.Gate(engine.GateReadOnly)):
-		return schema.Error("READONLY You can't write against a read only replica.")
-	case e.Gate(engine.GateLoading | engine.GatePauseWrite | engine.GatePauseAll):
-		return schema.Error("TRYAGAIN Writes were paused while the command ran")
-	default:
-		c.LogOn = e.LogOn()
-	}
-	return nil
 }

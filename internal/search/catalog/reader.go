@@ -85,54 +85,77 @@ func (x *Index) changeReaders(change func([]*Reader) []*Reader) {
 
 // Rows returns the documents of hits that a search has found in a version of the index.
 func (r *Reader) Rows(c *command.Ctx, hits []index.Hit, version uint64, deadline time.Time) (rows []document.Row, err error) {
-	rows = make([]document.Row, len(hits))
-	for i := 0; i < len(hits) && !r.projection.Empty(); i++ {
+	if rows = make([]document.Row, len(hits)); r.projection.Empty() {
+		return rows, nil
+	}
+	k, fromStore := changedKey{db: r.x.db}, make([]bool, len(hits))
+	for i := range hits {
 		if i%256 == 255 && !deadline.IsZero() && time.Now().After(deadline) {
 			return nil, index.ErrTimeout
 		}
-		slot := uint16(hits[i].Slot)
-		if err := r.x.lock(c, slot); err != nil {
+		k.slot, k.name = uint16(hits[i].Slot), append(k.name[:0], hits[i].Key...)
+		if err := r.x.lock(c, k.slot); err != nil {
 			return nil, err
 		}
-		r.mu.Lock()
-		found := r.copies[hits[i].Key]
-		r.mu.Unlock()
-		if found == nil {
-			found = r.changed(changedKey{r.x.db, slot, []byte(hits[i].Key)}, 0, c.Obj(0))
+		found := r.latest(hits[i].Key)
+		if fromStore[i] = found == nil; fromStore[i] {
+			rows[i] = r.read(k, c.Obj(0))
 		}
 		c.Unlock()
 		for found != nil && found.version > version {
 			found = found.older
 		}
-		switch {
-		case r.room.Load() < 0:
-			return nil, ErrTooLarge
-		case found == nil:
-			err = ErrChanged // the other keys are read all the same, for the next attempt
-		case found.row.Err != nil:
-			return nil, schema.Errorf("ERR %v", found.row.Err)
-		default:
+		if found != nil {
 			rows[i] = found.row
+		} else if !fromStore[i] {
+			err = ErrChanged // the other keys are read all the same, for the next attempt
+		}
+		if r.room.Load() < 0 {
+			return nil, ErrTooLarge
+		} else if rows[i].Err != nil {
+			return nil, schema.Errorf("ERR %v", rows[i].Err)
+		}
+	}
+	for i := 0; i < len(hits) && err != nil; i++ {
+		if fromStore[i] {
+			r.keepOriginal(hits[i].Key, rows[i])
 		}
 	}
 	return rows, err
 }
 
-// changed copies a key, whose lock the caller holds. o is scratch memory.
-func (r *Reader) changed(k changedKey, version uint64, o *store.Obj) *rowCopy {
-	room := r.room.Load()
-	if room < 0 {
-		return nil
+func (r *Reader) latest(key string) *rowCopy {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.copies[key]
+}
+
+// keepOriginal keeps the row that a key had when r was opened, unless a writer has left a newer one, which the next search sees.
+func (r *Reader) keepOriginal(key string, row document.Row) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.copies[key] == nil {
+		r.copies[key] = &rowCopy{row: row}
 	}
-	latest := &rowCopy{version: version}
+}
+
+// read returns the row of a key, whose lock the caller holds. o is scratch memory.
+func (r *Reader) read(k changedKey, o *store.Obj) document.Row {
+	row := document.Row{Err: ErrChanged} // of a deleted key, which no search finds in this version
 	if r.x.find(k, o) {
-		latest.row = r.projection.Read(o, r.nowMs, room)
-	} else {
-		latest.row.Err = ErrChanged // no search finds it in this version
+		row = r.projection.Read(o, r.nowMs, r.room.Load())
 	}
-	r.room.Add(-latest.row.Bytes() - int64(len(k.name)))
+	r.room.Add(-row.Bytes() - int64(len(k.name)))
+	return row
+}
+
+// changed takes a writer's copy of a key.
+func (r *Reader) changed(k changedKey, version uint64, o *store.Obj) {
+	if r.room.Load() < 0 {
+		return // the query fails
+	}
+	latest := &rowCopy{row: r.read(k, o), version: version}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	latest.older, r.copies[string(k.name)] = r.copies[string(k.name)], latest
-	return latest
 }

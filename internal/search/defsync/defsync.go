@@ -143,7 +143,7 @@ func (s *Syncer) adopt(records registry.Set) {
 	}
 	defer e.Store.UnlockGlobal()
 	news := s.catalog.Definitions().Lacks(records)
-	if len(news) == 0 || e.View().Replica || e.Gate(engine.GateLoading|engine.GateRecovery|engine.GatePauseWrite|engine.GatePauseAll) {
+	if len(news) == 0 || s.catalog.Writable() != nil {
 		return
 	}
 	if err := s.catalog.Merge(news); err != nil {

@@ -121,7 +121,7 @@ func (s *Search) defineHere(c *command.Ctx, cmd *registry.Command) (registry.Set
 	}
 	defer c.Unlock()
 	c.DB = s.e.Store.DB(c.Client.DBIndex())
-	if err = s.Catalog.ResumeWrite(c); err == nil {
+	if err = s.Catalog.BeginWrite(c); err == nil {
 		change, err = s.plan(c, cmd)
 	}
 	if err == nil {
@@ -164,6 +164,8 @@ func fromNode(c *command.Ctx) bool {
 func (s *Search) merge(c *command.Ctx) error {
 	if !fromNode(c) {
 		return errOnlyNodes
+	} else if err := s.Catalog.BeginWrite(c); err != nil {
+		return err
 	}
 	records, err := registry.Decode(c.Arg(1))
 	if err != nil {

@@ -65,7 +65,15 @@ func newSpec(name string, arity int, flags command.Flags, run func(*command.Ctx)
 }
 
 func container(name, summary string, subs ...*command.Spec) *command.Spec {
-	return &command.Spec{Name: name, Group: suggest.Group, Since: "8.0.0", Arity: -2, Complexity: "Depends on subcommand.", Summary: summary, Subs: subs}
+	help := newSpec("help", 2, command.Session|command.Loading|command.Stale, func(c *command.Ctx) error {
+		var lines []string
+		for _, sub := range subs {
+			lines = append(lines, strings.ToUpper(sub.Name)+" "+sub.Usage(), "    "+sub.Summary)
+		}
+		c.Help(lines...)
+		return nil
+	}, "", "Describes the subcommands.")
+	return &command.Spec{Name: name, Group: suggest.Group, Since: "8.0.0", Arity: -2, Complexity: "Depends on subcommand.", Summary: summary, Subs: append(subs, help)}
 }
 
 // Specs returns the commands.

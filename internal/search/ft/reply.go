@@ -74,7 +74,7 @@ func (call *searchCall) replyDocuments(c *command.Ctx, answers []merge.Answer, _
 		}
 		if call.withSortKeys {
 			label(c, "sortkey")
-			replyValue(c, sortKey(hit.Sort))
+			replyValue(c, call.sortKey(hit.Sort, row))
 		}
 		if !call.noContent {
 			label(c, "extra_attributes")
@@ -85,12 +85,15 @@ func (call *searchCall) replyDocuments(c *command.Ctx, answers []merge.Answer, _
 	return nil
 }
 
-func sortKey(v index.SortValue) expr.Value {
-	switch {
+func (call *searchCall) sortKey(v index.SortValue, row *document.Row) expr.Value {
+	switch f := call.Def.Field(call.request.Order.By); {
 	case !v.Present:
 		return expr.Value{}
 	case v.IsText:
 		return expr.Str("$" + v.Text)
+	case call.Projection.All && !call.Def.JSON && f >= 0 && !call.Def.Fields[f].Sortable && len(row.Values) > 0:
+		// Redis shows the hash's text in this case. It is the last of the columns.
+		return expr.Str("$" + row.Values[len(row.Values)-1].Str)
 	}
 	return expr.Str("#" + strconv.FormatFloat(v.Number, 'g', 17, 64))
 }

@@ -216,8 +216,7 @@ func (call *searchCall) planColumns() error {
 		}
 	}
 	for list := call.returned; len(list) > 0; list = list[1:] {
-		source := strings.TrimPrefix(list[0], "@")
-		switch {
+		switch source := list[0]; {
 		case len(list) < 2 || !strings.EqualFold(list[1], "AS"):
 			call.addColumn(source, source)
 		case len(list) == 2:

@@ -46,16 +46,18 @@ type Node struct {
 	LastError, LastKey string
 }
 
-// Answers combines the answers to a request, which are about different keys.
+// Answers combines the answers to a request, which are about different keys. It overwrites Hit.Slot, which has served its
+// purpose, to find the row of each hit after sorting.
 func Answers(r *index.Request, parts []Answer) (all Answer) {
 	var results []index.Result
-	rows, seen := map[string]*document.Row{}, map[uint64]bool{}
+	var rows []*document.Row
+	seen := map[uint64]bool{}
 	for i := range parts {
 		a := &parts[i]
 		all.Error, all.Stale, all.Building = cmp.Or(all.Error, a.Error), all.Stale || a.Stale, all.Building || a.Building
 		results, all.Tags = append(results, a.Result), append(all.Tags, a.Tags...)
 		for j := range a.Hits {
-			rows[a.Hits[j].Key] = &a.Rows[j]
+			a.Hits[j].Slot, rows = len(rows), append(rows, &a.Rows[j])
 		}
 		for _, n := range a.Nodes {
 			if !seen[n.ID] {
@@ -67,7 +69,7 @@ func Answers(r *index.Request, parts []Answer) (all Answer) {
 	all.Tags, all.Result = slices.Compact(all.Tags), index.Merge(r, results...)
 	all.Rows = make([]document.Row, len(all.Hits))
 	for i := range all.Hits {
-		all.Rows[i] = *rows[all.Hits[i].Key]
+		all.Rows[i] = *rows[all.Hits[i].Slot]
 	}
 	return all
 }

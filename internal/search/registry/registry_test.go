@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/data/rdb"
 	"github.com/skeindb/skein/internal/search/schema"
 )
@@ -141,4 +142,14 @@ func FuzzLoad(f *testing.F) {
 			checkReadable(t, s)
 		}
 	})
+}
+
+// Files have definitions in this form since commit 784a6e93.
+func TestStoredFormStaysReadable(t *testing.T) {
+	stored := resp.AppendCommandStrings(nil, strings.Fields("5 6 2 1 alias 1 g 2 a b i ON HASH PREFIX 1 p SCHEMA f AS g TAG SEPARATOR ,")...)
+	s, err := Decode(resp.AppendCommandStrings(stored, "7", "8"))
+	const want = "[[FT.CREATE i ON HASH PREFIX 1 p SCHEMA f AS g TAG SEPARATOR ,] [FT.ALIASUPDATE alias i] [FT.SYNUPDATE i g a b]]"
+	if err != nil || len(s) != 2 || s[1].Def != nil || fmt.Sprint(s.Find(2, "alias").Commands()) != want {
+		t.Errorf("got %q, %v", s.Encode(), err)
+	}
 }
