@@ -205,6 +205,8 @@ type docSet struct {
 	list   []uint32
 	bitmap []uint64
 	ready  bool
+
+	from, found uint32 // the last call of next, which a union repeats
 }
 
 func (s *docSet) add(r *reader, id uint32) {
@@ -234,6 +236,13 @@ func (s *docSet) finish(r *reader) {
 }
 
 func (s *docSet) next(from uint32) uint32 {
+	if from < s.from || from > s.found {
+		s.from, s.found = from, s.find(from)
+	}
+	return s.found
+}
+
+func (s *docSet) find(from uint32) uint32 {
 	mask := ^uint64(0) << (from % 64)
 	for i := int(from / 64); i < len(s.bitmap); i++ {
 		if w := s.bitmap[i] & mask; w != 0 {

@@ -65,8 +65,10 @@ func (r *reader) finish() {
 	r.pausedMu.Lock()
 	delete(r.paused, r)
 	r.pausedMu.Unlock()
-	r.mu.RUnlock()
-	r.sweep()
+	kept := len(r.removed) > 0
+	if r.mu.RUnlock(); kept {
+		r.sweep()
+	}
 }
 
 // spend counts work. It may pause for a writer, or end the query.

@@ -270,7 +270,7 @@ func (p *parser) vectorField(name, blob string) int {
 func (p *parser) vectorRange(name, blob string, radius float64) *Node {
 	n := p.node(VectorRange)
 	n.Field, n.Text, n.Radius = p.vectorField(name, blob), blob, radius
-	p.nodes += MaxNodes / 1024 // each keeps a copy of its vector, and may scan the index
+	p.countCostly()
 	return n
 }
 

@@ -13,9 +13,9 @@ import (
 type parser struct {
 	scanner
 	Options
-	q                        *Query
-	in                       []int // the TEXT fields of the clause being read
-	depth, nodes, paramBytes int
+	q                                *Query
+	in                               []int // the TEXT fields of the clause being read
+	depth, nodes, costly, paramBytes int
 }
 
 // Parse parses a query for an index.
@@ -66,6 +66,12 @@ func (p *parser) node(kind Kind, children ...*Node) *Node {
 		Fail("Query has more than %d clauses", MaxNodes)
 	}
 	return &Node{Kind: kind, Children: children, Weight: 1, Field: AnyText, Slop: -1}
+}
+
+func (p *parser) countCostly() {
+	if p.costly++; p.costly > MaxCostly {
+		Fail("Query has more than %d prefixes, patterns, fuzzy terms and vector ranges", MaxCostly)
+	}
 }
 
 // join combines the clauses that are not nil.
@@ -248,7 +254,9 @@ func (p *parser) isStopWord(word string) bool {
 
 func (p *parser) wordNode(kind Kind, s string) *Node {
 	n := p.node(kind)
-	n.Text, n.In = text.Lower(s), p.in
+	if n.Text, n.In = text.Lower(s), p.in; kind != Term {
+		p.countCostly()
+	}
 	return n
 }
 

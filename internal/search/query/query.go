@@ -20,6 +20,7 @@ const (
 	MaxBytes        = 1 << 20 // with the parameters that it uses, other than vectors
 	MaxDepth        = 128
 	MaxNodes        = 1 << 15
+	MaxCostly       = 256 // vector ranges, and clauses that stand for many words
 	MaxPatternBytes = 256 // of a wildcard pattern or a fuzzy term
 )
 

@@ -58,6 +58,7 @@ func TestParse(t *testing.T) {
 		{2, `*=>[KNN 3 @v $n]`, "Error parsing vector similarity query: query vector blob size (2)"},
 		{2, `$big $big`, "Query is longer"},
 		{2, strings.Repeat("(", 1000), "Query is nested"},
+		{2, strings.Repeat("xy* ", 300), "Query has more than 256 prefixes"},
 		{1, strings.Repeat("-", 1000), "Query is nested"},
 		{2, strings.Repeat("x ", MaxNodes), "Query has more"},
 	} {
