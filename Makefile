@@ -281,6 +281,10 @@ bench-safe: ## what cluster-safe-writes costs
 bench-rebalance: ## time to give a fourth primary its share of 2 GB
 bench-backup: ## time and memory of a backup and a restore of 2 GB
 
+.PHONY: bench-search
+bench-search: build ## search beside Bleve and hnswlib; ARGS="--peer FILE" adds the vector sets of Redis 8.8
+	$(GO) run -C test/bench/search -mod=mod . --server $(CURDIR)/$(BIN)/skein-server $(ARGS)
+
 .PHONY: bench-failover
 bench-failover: build tools ## time from kill -9 of a primary to the next write, beside redis-server and valkey-server in PEERS; ROUNDS=20
 	SKEIN_BIN=$(CURDIR)/$(BIN)/skein PEERS=$(abspath $(PEERS)) $(GO) test -C test -count=1 -run 'TestFailoverTime$$' -v -timeout 2h ./e2e \
