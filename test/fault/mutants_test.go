@@ -23,6 +23,10 @@ func TestFaultMutantsApply(t *testing.T) {
 	}
 }
 
+// mutantSeeds is how many seeds a scenario is tried with. Some faults show only in certain orders of
+// messages, and any change to the server changes the order that a seed gives.
+const mutantSeeds = 20
+
 // TestFaultMutantsAreCaught builds the server with each patch. The patch's scenario must then fail the
 // check that the patch names, and it must pass without the patch.
 func TestFaultMutantsAreCaught(t *testing.T) {
@@ -41,14 +45,17 @@ func TestFaultMutantsAreCaught(t *testing.T) {
 		selected++
 		t.Run(m.Name, func(t *testing.T) {
 			s := readSchedule(t, scenarioOf(m))
-			if result := intact.Run(s); result.Check != "" {
-				t.Fatalf("%s fails without the patch: %s: %s", m.Scenario, result.Check, result.Message)
-			}
 			binary, err := simgo.Build(t.TempDir(), mutate(t, m))
 			if err != nil {
 				t.Fatal(err)
 			}
-			result := Runner{Binary: binary, Verbose: *logFlag}.Run(s)
+			var result Result
+			for last := s.Seed + mutantSeeds; result.Check == "" && s.Seed < last; s.Seed++ {
+				if result := intact.Run(s); result.Check != "" {
+					t.Fatalf("%s fails with seed %d without the patch: %s: %s", m.Scenario, s.Seed, result.Check, result.Message)
+				}
+				result = Runner{Binary: binary, Verbose: *logFlag}.Run(s)
+			}
 			switch {
 			case result.Check == "":
 				t.Errorf("the mutant survives %s\n%s", m.Scenario, result.Timeline)
