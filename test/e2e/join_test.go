@@ -153,3 +153,13 @@ func TestFitAdvisesTakeover(t *testing.T) {
 	}
 	t.Error("fit does not advise CLUSTER FAILOVER TAKEOVER")
 }
+
+func TestFitKeepsUnequalShares(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0})
+	a, b := c.Nodes[0].Addr(), c.Nodes[1].Addr()
+	c.Nodes[0].WaitSet("b", 1)
+	mustClusterTool(t, "move", a, "--from", a, "--to", b, "1")
+	mustClusterTool(t, "fit", "--keep-shares", a, b)
+	skeinCluster(t, false, "1 of 1 slots were moved", "fit", a, b)
+}

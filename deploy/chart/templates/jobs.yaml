@@ -4,4 +4,4 @@
 {{ include "skein.fit" (dict "top" . "name" "shrink" "hooks" (ternary "pre-upgrade,pre-rollback" "pre-rollback" (empty (include "skein.onlyRepairs" .))) "tries" 3 "flag" "--shrink --check-restart" "override" $override "password" true) }}
 ---
 {{- /* New shards get their share of the slots. */}}
-{{ include "skein.fit" (dict "top" . "name" "fit" "hooks" "post-install,post-upgrade,post-rollback" "tries" 20 "flag" "--no-join" "afterRoll" true) }}
+{{ include "skein.fit" (dict "top" . "name" "fit" "hooks" "post-install,post-upgrade,post-rollback" "tries" 20 "flag" "--no-join" "override" (ternary list (list "--keep-shares") (empty .Values.keepShares)) "afterRoll" true) }}

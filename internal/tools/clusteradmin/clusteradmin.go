@@ -29,6 +29,7 @@ type tool struct {
 	out            *terminal.Progress
 	user, password string
 	yes            bool
+	keepShares     bool // fit --keep-shares
 	tls            client.TLS
 	dial           client.DialFunc
 	conns          map[string]*client.Conn

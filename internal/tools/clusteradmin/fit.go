@@ -322,7 +322,8 @@ func (t *tool) share(seed string, shards [][]string, shrink bool) error {
 	if len(heads) == 0 {
 		return errors.New("none of the named nodes has slots: is this another cluster?")
 	}
-	if shrink && kept == health.SlotCount {
+	grows := slices.ContainsFunc(heads, func(n *health.Node) bool { return len(owned[n]) == 0 })
+	if (shrink || t.keepShares && !grows) && kept == health.SlotCount {
 		return nil
 	}
 	for _, n := range nodes {
