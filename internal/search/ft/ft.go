@@ -110,11 +110,14 @@ func (s *Search) Specs() []*command.Spec {
 		}
 		specs = append(specs, newSpec(cmd.Name, cmd.Arity, flags, func(c *command.Ctx) error { return s.define(c, &cmd) }, cmd.Syntax, cmd.Summary))
 	}
-	for _, name := range []string{"ft.profile", "ft.spellcheck", "ft.dictadd", "ft.dictdel", "ft.dictdump"} {
-		refuse := func(*command.Ctx) error { return schema.Unsupported(strings.ToUpper(name)) }
-		specs = append(specs, newSpec(name, -2, command.Session, refuse, "argument...", "Is not supported, and returns an error."))
-	}
-	return specs
+	return append(specs, unsupported("ft.profile", command.ReadOnly), unsupported("ft.spellcheck", command.ReadOnly),
+		unsupported("ft.dictadd", command.Write), unsupported("ft.dictdel", command.Write), unsupported("ft.dictdump", command.ReadOnly))
+}
+
+// unsupported returns a command that is refused by name. It has the flags that it has in Redis.
+func unsupported(name string, flags command.Flags) *command.Spec {
+	refuse := func(*command.Ctx) error { return schema.Unsupported(strings.ToUpper(name)) }
+	return newSpec(name, -2, flags, refuse, "argument...", "Is not supported, and returns an error.")
 }
 
 func (s *Search) getConfig(c *command.Ctx) error {
