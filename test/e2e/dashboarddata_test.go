@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -102,7 +103,7 @@ func TestDashboardConsoleAsksFirst(t *testing.T) {
 	for want, lines := range map[string]string{
 		`"confirm"`: `flushall, "FLUSH\x44B", DEL k, SET k v, EXPIRE k 0, RENAME k j, COPY j k REPLACE, SORT j STORE k, JSON.DEL k, JSON.SET k $ 1, ` +
 			`XADD k MAXLEN 0 * a b, SWAPDB 0 1, EVAL return 0, FUNCTION FLUSH, SHUTDOWN, CONFIG SET maxmemory 1, ACL DELUSER ann`,
-		"use skein cli":   "MULTI, SUBSCRIBE c, MONITOR, AUTH a b, RESET, HELLO 3, SYNC, CLIENT REPLY OFF",
+		"use skein cli":   "MULTI, SUBSCRIBE c, MONITOR, AUTH a b, RESET, HELLO 3, SYNC, CLIENT REPLY OFF, HIMPORT PREPARE fields a",
 		"(integer)":       "RPUSH list a, RPUSH list b, HSET new a b, PUBLISH c m",
 		"maxmemory":       "INFO, CONFIG GET maxmemory",
 		"unknown command": "nosuch",
@@ -178,6 +179,28 @@ func TestDashboardPages(t *testing.T) {
 	u.want(`"sampled":300,"denied":0,"done":true,"prefixes":[{"name":"key:","keys":600,`, "data/analyze", object{"sample": size / 2, "depth": 1})
 }
 
+func TestDashboardFindsNamesThatLookLikePatterns(t *testing.T) {
+	t.Parallel()
+	n, u := standaloneDashboard(t)
+	n.Must("MSET", `App\User`, 1, "item[1]", 1, "item1", 1)
+	u.want(`"App\\`, "data/keys", object{"pattern": `App\User`})
+	u.want(`"item[1]"`, "data/keys", object{"pattern": "item[1]"})
+	u.want(`"item1"`, "data/keys", object{"pattern": "item[1]"})
+}
+
+// A large key among many small ones counts exactly once. A sample would miss or multiply it.
+func TestRebalanceMeasuresEveryKey(t *testing.T) {
+	t.Parallel()
+	a := proc.FormShards(t, []int{0, 0}).Nodes[0]
+	a.WaitSet("b", "")
+	a.Must("SETRANGE", "b", 10<<20, "x")
+	a.Must("EVAL", `for i = 1, 40000 do redis.call('SET', '{b}' .. i, 1) end return 1`, 1, "b")
+	out := skeinCluster(t, false, "No move was found", "rebalance", "--by", "memory", a.Addr())
+	if !regexp.MustCompile(`about 1[0-3]\.\d MiB`).MatchString(out) {
+		t.Errorf("want about 11 MiB:\n%s", out)
+	}
+}
+
 // Two large keys on one of two shards end up one on each, unless the target lacks the room.
 func TestRebalanceByMemory(t *testing.T) {
 	t.Parallel()
@@ -189,6 +212,9 @@ func TestRebalanceByMemory(t *testing.T) {
 	skeinCluster(t, true, "want slots, memory or load", "rebalance", "--by", "size", a.Addr())
 	b.Must("CONFIG", "SET", "maxmemory", "1mb")
 	skeinCluster(t, true, "exceeds its maxmemory", "rebalance", "--by", "memory", a.Addr())
+	u := &dashboardUser{t: t, port: testport.Free(t)}
+	a.Must("CONFIG", "SET", "metrics-port", u.port)
+	u.await("exceeds its maxmemory", "heat?by=memory", nil)
 	b.Must("CONFIG", "SET", "maxmemory", 0)
 	skeinCluster(t, false, "1 of 1 slots were moved", "rebalance", "--by", "memory", a.Addr())
 	awaitText(t, "1 <nil>", replyOf(b, "DBSIZE"))

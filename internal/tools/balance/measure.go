@@ -37,21 +37,38 @@ type Connect func(ctx context.Context, addr string) (*client.Conn, error)
 const (
 	replyTime  = 10 * time.Second
 	loadWindow = 2 * time.Second
-	sampleKeys = 20_000 // of a primary, divided among its slots by their numbers of keys
-	slotSample = 4      // keys that each slot adds to the sample besides its share
-	hotSlots   = 128    // the length of a full ranking of LATENCY HOTKEYS
+	scanLimit  = 500_000 // keys of a cluster, beyond which Estimate takes a sample
+	sampleKeys = 20_000  // of a primary, divided among its slots by their numbers of keys
+	slotSample = 4       // keys that each slot adds to the sample besides its share
+	hotSlots   = 128     // the length of a full ranking of LATENCY HOTKEYS
 )
 
 // Measure asks all primaries at the same time. If some fail, it returns an error together with the
-// weights of the others.
+// weights of the others. For Memory it visits every key.
 func Measure(ctx context.Context, p *health.Picture, connect Connect, by Metric) (*Weights, error) {
+	return measure(ctx, p, connect, by, false)
+}
+
+// Estimate is Measure, but takes the Memory of a large cluster from a sample. A sample misses or
+// multiplies rare large keys, so do not move slots by it.
+func Estimate(ctx context.Context, p *health.Picture, connect Connect, by Metric) (_ *Weights, sampled bool, _ error) {
+	keys := int64(0)
+	for _, s := range p.Shards {
+		keys += p.Nodes[s.Primary].Keys
+	}
+	sampled = by == Memory && keys > scanLimit
+	weights, err := measure(ctx, p, connect, by, sampled)
+	return weights, sampled, err
+}
+
+func measure(ctx context.Context, p *health.Picture, connect Connect, by Metric, sampled bool) (*Weights, error) {
 	probes, errs := make([]probe, len(p.Shards)), make([]error, len(p.Shards))
 	var wg sync.WaitGroup
 	for i, s := range p.Shards {
 		if s.Count == 0 {
 			continue
 		}
-		probes[i] = probe{node: p.Nodes[s.Primary], slots: slotsOf(s)}
+		probes[i] = probe{node: p.Nodes[s.Primary], slots: slotsOf(s), slotOf: p.Pins().Slot, sampled: sampled}
 		wg.Go(func() { errs[i] = probes[i].run(ctx, connect, by) })
 	}
 	wg.Wait()
@@ -81,6 +98,8 @@ func slotsOf(s health.Shard) (slots []int) {
 type probe struct {
 	node    *health.Node
 	conn    *client.Conn
+	slotOf  func(db int, key []byte) uint16
+	sampled bool // memory is estimated from some keys of each slot
 	slots   []int
 	weights []float64 // in the order of slots
 }
@@ -107,7 +126,12 @@ func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error)
 			}
 			selected = db
 		}
-		if err := p.addDatabase(by, keys); err != nil {
+		if by == Memory && !p.sampled {
+			err = p.scanDatabase(db)
+		} else {
+			err = p.addDatabase(by, keys)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -117,7 +141,37 @@ func (p *probe) run(ctx context.Context, connect Connect, by Metric) (err error)
 	return nil
 }
 
-// addDatabase adds the memory of the selected database to the weights, or else its numbers of keys.
+// scanDatabase adds the memory of every key of the selected database to the weights.
+func (p *probe) scanDatabase(db int) error {
+	var bytes Weights
+	for cursor, done := "0", false; !done; done = cursor == "0" {
+		page, err := p.conn.Ask(replyTime, "SCAN", cursor, "COUNT", "1000")
+		if err != nil {
+			return err
+		} else if len(page.Elems) != 2 {
+			return errors.New("the reply to SCAN is malformed")
+		}
+		keys := page.Elems[1].Elems
+		commands := make([][]string, len(keys))
+		for i, key := range keys {
+			commands[i] = []string{"MEMORY", "USAGE", key.Text()}
+		}
+		sizes, err := p.ask(commands)
+		if err != nil {
+			return err
+		}
+		for i, key := range keys {
+			bytes[p.slotOf(db, key.Str)%health.SlotCount] += float64(sizes[i].Int)
+		}
+		cursor = page.Elems[0].Text()
+	}
+	for i, slot := range p.slots {
+		p.weights[i] += bytes[slot]
+	}
+	return nil
+}
+
+// addDatabase adds the sampled memory of the selected database to the weights, or else its numbers of keys.
 func (p *probe) addDatabase(by Metric, keys int64) error {
 	const step = 256 // slots whose samples are held at a time
 	for first := 0; first < len(p.slots); first += step {

@@ -15,7 +15,7 @@ import (
 type Plan struct {
 	Shares []Share  `json:"shares"`
 	Moves  []Move   `json:"moves"`
-	Notes  []string `json:"notes"` // why there are no moves, or why the result stays uneven
+	Notes  []string `json:"notes"` // caveats, such as why there are no moves
 }
 
 // Share is the weight of a primary's slots.
@@ -75,6 +75,9 @@ func NewPlan(p *health.Picture, weights *Weights, by Metric) (plan Plan) {
 	if pl.total <= negligible[by] {
 		plan.Notes = []string{"The cluster has too little data or traffic for a plan."}
 		return plan
+	}
+	if by == Load {
+		plan.Notes = []string{"The load of each slot includes earlier traffic. If a burst has just ended, measure again in two minutes."}
 	}
 	mean := pl.total / float64(len(pl.shards))
 	pinned := slices.Collect(maps.Values(p.Pins()))
@@ -167,6 +170,10 @@ func (pl *planner) spreadLight() {
 		rest -= s.base
 	}
 	for _, from := range pl.shards {
+		// Thousands of nearly empty slots are not worth moving. All such surpluses together are within the tolerance.
+		if from.weight-max(level, from.base) < tolerance*level/float64(len(pl.shards)) {
+			continue
+		}
 		for _, to := range pl.shards {
 			for i := len(from.light) - 1; i >= 0 && len(from.light)-i < from.count; i-- {
 				weight := pl.weights[from.light[i]]

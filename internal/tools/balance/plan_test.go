@@ -26,6 +26,7 @@ func TestPlan(t *testing.T) {
 		{"noise is left alone", 4096, 1.03125, 1, 4224, 0},
 		{"one full shard", 4096, 1, 0, 1024, 3072},
 		{"hot slots are separated", 4, 10_000, 0, 10_000, 3},
+		{"nearly idle slots stay", 5, 1e6, 1, 2e6 + 4091, 3},
 		{"a hot slot's neighbours leave", 1, 2001, 1, 4596, 1500},
 		{"a hot slot gets its own shard", 1, 10_000, 1, 10_000, 4095},
 		{"nothing helps a dominant slot", 1, 1e6, 1, 1e6 + 4095, 0},

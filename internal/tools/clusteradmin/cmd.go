@@ -161,8 +161,8 @@ func (t *tool) rebalanceCommand() *cobra.Command {
 		Short: "Even out the slots, memory or load of the primaries",
 		Long: `Move slots until all primaries have the same number. Clients keep working meanwhile.
 
---by memory evens out the memory of the keys instead, which is estimated from a sample
-of each slot. --by load evens out the commands per second, so run it under typical load.`,
+--by memory evens out the memory of the keys instead, and first measures every key.
+--by load evens out the commands per second, so run it under typical load.`,
 		Example: `  skein cluster rebalance 10.0.0.1:6379
   skein cluster rebalance --by memory 10.0.0.1:6379`,
 		Args: cmdline.Args(1, 1),

@@ -14,6 +14,7 @@ import (
 type heatMap struct {
 	At      time.Time        `json:"at"`
 	Weights *balance.Weights `json:"weights"`
+	Sampled bool             `json:"sampled,omitempty"`
 	Plan    *balance.Plan    `json:"plan,omitempty"`
 	Command string           `json:"command,omitempty"` // carries out such a plan
 	Error   string           `json:"error,omitempty"`
@@ -47,11 +48,14 @@ func (p *Page) measure(ctx context.Context, by balance.Metric) *heatMap {
 		return h
 	}
 	picture := p.o.Watcher.Picture()
-	weights, err := balance.Measure(ctx, picture, p.o.Watcher.Connect, by)
-	h := &heatMap{Weights: weights}
+	weights, sampled, err := balance.Estimate(ctx, picture, p.o.Watcher.Connect, by)
+	h := &heatMap{Weights: weights, Sampled: sampled}
 	if err == nil && by != balance.Keys {
 		if h.Plan = new(balance.NewPlan(picture, weights, by)); len(h.Plan.Moves) > 0 {
 			h.Command = p.o.Watcher.Command("skein cluster rebalance --by "+string(by), h.Plan.Shares[0].Addr)
+		}
+		if by == balance.Memory {
+			err = h.Plan.CheckRoom(picture, func() (*balance.Weights, error) { return weights, nil })
 		}
 	}
 	if err != nil {

@@ -19,7 +19,8 @@ type commandInfo struct {
 // The flags of these commands do not tell them from others.
 var (
 	connectionCommands = []string{"monitor", "sync", "psync", "replconf", "readonly", "readwrite", "asking",
-		"client|reply", "client|tracking", "client|caching", "client|setname", "client|setinfo", "client|no-evict", "client|no-touch", "script|debug"}
+		"client|reply", "client|tracking", "client|caching", "client|setname", "client|setinfo", "client|no-evict", "client|no-touch", "script|debug",
+		"client|capa", "client|import-source", "himport|prepare", "himport|discard", "himport|discardall"}
 	// reports are administrative or scripting commands that change nothing.
 	reports = []string{"config|get", "client|list", "slowlog|get", "slowlog|len", "acl|list", "acl|users", "acl|getuser", "acl|dryrun",
 		"latency|latest", "latency|history", "latency|histogram", "latency|doctor", "latency|graph", "latency|hotkeys", "cluster|events",

@@ -44,12 +44,15 @@ const scanTime = 500 * time.Millisecond
 func (u *User) Keys(ctx context.Context, q KeyQuery) (page KeyPage, err error) {
 	l := u.link(ctx, q.DB)
 	defer l.close()
-	if q.Pattern != "" && !strings.ContainsAny(q.Pattern, `*?[\`) {
+	// A name such as App\User or item[1] does not match itself as a pattern, so it is tried both ways.
+	if q.Pattern != "" && q.Cursor == "" && !strings.ContainsAny(q.Pattern, "*?") {
 		key, err := l.lookUp(q.Pattern)
-		if key.Type != "none" && (q.Type == "" || strings.EqualFold(q.Type, key.Type)) {
+		if err == nil && key.Type != "none" && (q.Type == "" || strings.EqualFold(q.Type, key.Type)) {
 			page.Keys = []Key{key}
 		}
-		return page, err
+		if !strings.ContainsAny(q.Pattern, `[\`) {
+			return page, err
+		}
 	}
 	nodes, cursor := l.primaries(), "0"
 	if q.Cursor != "" {

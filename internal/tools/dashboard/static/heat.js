@@ -35,7 +35,7 @@ function noteUneven() {
   };
 }
 
-function drawHeat({ at, weights, plan, command, error }, by) {
+function drawHeat({ at, weights, sampled, plan, command, error }, by) {
   const unit = heatUnits[by], cells = Array(SLOTS / HEAT_CELL).fill(0);
   weights.forEach((w, slot) => cells[Math.floor(slot / HEAT_CELL)] += w);
   const most = Math.max(...cells) || 1;
@@ -48,6 +48,7 @@ function drawHeat({ at, weights, plan, command, error }, by) {
   const top = [...weights.keys()].filter(s => weights[s] > 0).sort((a, b) => weights[b] - weights[a]).slice(0, 3);
   $('heat-note').textContent = `${by === 'keys' ? 'Counted' : 'Estimated'} at ${timeOfDay(Date.parse(at) / 1000)}: ${unit(cells.reduce((a, b) => a + b))} in total.`
     + (top.length ? ` A stronger colour means more. Top slots: ${top.map(s => `${s} (${unit(weights[s])})`).join(', ')}.` : '');
+  if (sampled) $('heat-note').append('\nThis comes from a sample, which can miss or overstate large keys. A rebalance measures every key, so its plan may differ.');
   if (error) $('heat-note').append('\n', make('span', { className: 'error' }, sentence(error)));
   if (plan?.notes) $('heat-note').append('\n', plan.notes.join(' '));
   if (!plan?.moves) return;
