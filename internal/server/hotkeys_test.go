@@ -52,3 +52,13 @@ func TestMemoryUsageIsNotSampled(t *testing.T) {
 		MEMORY USAGE a
 		LATENCY HOTKEYS => keys \*0`)
 }
+
+// Goal: as in Redis, measuring the memory of keys does not change the hit rate.
+func TestMemoryUsageIsNoLookup(t *testing.T) {
+	start(t, serverCommand).expect(t, `
+		DBSIZE ~> :0
+		SET a 1
+		MEMORY USAGE a
+		MEMORY USAGE b
+		INFO stats => keyspace_hits:0\s+keyspace_misses:0`)
+}

@@ -38,7 +38,7 @@ func memoryUsage(c *command.Ctx) {
 		}
 	}
 	o := c.Obj(0)
-	if !c.Look(2, o) {
+	if !c.Peek(2, o) {
 		c.Null()
 		return
 	}
