@@ -14,7 +14,7 @@ T ?= .
 # Tests that need a client library are in the module test/, so that importing Skein does not raise a
 # program's version of that library. Those in LIBRARY_TESTS start no processes, and run with the unit tests.
 LIBRARY_TESTS := ./embedded ./migrate ./skeintest
-MODULES := . $(patsubst %/go.mod,%,$(wildcard test/go.mod test/*/go.mod))
+MODULES := . $(patsubst %/go.mod,%,$(wildcard test/go.mod test/*/go.mod test/bench/*/go.mod))
 
 .PHONY: help
 help: ## print the targets
@@ -62,11 +62,11 @@ nightly: tools ## hours: all tests in their long form, peers, fuzzers, simulator
 		$(MAKE) $$step LONG=1 PEERS=$(abspath $(PEERS)) TEST_BIN=$(CURDIR)/$(BIN)/skein || failed="$$failed $$step"; \
 	done; echo "make nightly: $${failed:+failed:}$${failed:-ok}"; test -z "$$failed"
 
-# test/package is left to lint-all, because it compiles Helm and the Kubernetes client.
+# Two modules are left to lint-all, because they compile Helm, the Kubernetes client and Bleve.
 .PHONY: lint lint-all
-lint: LINTED = $(filter-out test/package,$(MODULES))
+lint: LINTED = $(filter-out test/package test/bench/search,$(MODULES))
 lint-all: LINTED = $(MODULES)
-lint: ## gofmt, go vet and staticcheck; lint-all includes test/package
+lint: ## gofmt, go vet and staticcheck; lint-all includes test/package and test/bench/search
 lint lint-all:
 	@out=$$(gofmt -l *.go cmd internal skeintest test); if [ -n "$$out" ]; then echo "gofmt: not formatted:"; echo "$$out"; exit 1; fi
 	@for m in $(LINTED); do echo "vet and staticcheck: $$m"; \
