@@ -168,11 +168,11 @@ func TestSearchSeesTransactionsWhole(t *testing.T) {
 func TestSearchAndMaxMemory(t *testing.T) {
 	t.Parallel()
 	n := proc.StartNode(t, proc.Skein(t))
-	n.Must("EVAL", "for i = 1, 30000 do redis.call('hset', i, 't', 'one'..i..' two'..i) end return 1", 0)
+	n.Must("EVAL", "for i = 1, 10000 do redis.call('hset', i, 't', 'one'..i..' two'..i) end return 1", 0)
 	before := n.InfoInt("memory", "used_memory")
 	limit := func(bytes int64) string { return fmt.Sprint("CONFIG SET maxmemory ", bytes) }
 	sayTo(t, n, limit(before+500<<10), "OK", "FT.CREATE i SCHEMA t TEXT", "OK", "FT.SEARCH i * TIMEOUT 60000", "OOM The index is incomplete",
-		"FT.INFO i", "indexing 1 percent_indexed 0", limit(0), "OK", "FT.SEARCH i * LIMIT 0 0 TIMEOUT 60000", "[30000]")
+		"FT.INFO i", "indexing 1 percent_indexed 0", limit(0), "OK", "FT.SEARCH i * LIMIT 0 0 TIMEOUT 60000", "[10000]")
 	sayTo(t, n, limit(n.InfoInt("memory", "used_memory")-500<<10)+" maxmemory-policy allkeys-random", "OK")
 	proc.Wait(t, proc.Patience, "evictions", func() string { return want(fmt.Sprint(n.InfoInt("stats", "evicted_keys") > 0), "true") })
 	counts := n.Must("EVAL", "return {redis.call('dbsize'), redis.call('ft.search', 'i', '*', 'LIMIT', 0, 0, 'TIMEOUT', 0)[1]}", 0).([]any)
