@@ -21,8 +21,9 @@ var documents = map[string][]string{
 }
 
 type fixture struct {
-	def *schema.Index
-	x   *index.Index
+	def    *schema.Index
+	x      *index.Index
+	limits Limits
 }
 
 func words(s string) [][]byte { return schema.Bytes(strings.Fields(s)...) }
@@ -31,7 +32,7 @@ func newFixture(t testing.TB) fixture {
 	h := must(mem.New(mem.Options{Reserve: 64 << 20}))
 	t.Cleanup(func() { h.Close() })
 	def := must(schema.Parse(words("idx SCHEMA s TEXT t TAG n NUMERIC v VECTOR FLAT 6 TYPE UINT8 DIM 1 DISTANCE_METRIC L2")))
-	f := fixture{def, index.New(def, h)}
+	f := fixture{def, index.New(def, h), Limits{Bytes: 1 << 20}}
 	b := f.x.NewBatch()
 	for key, values := range documents {
 		d := index.Doc{Key: []byte(key), Score: 1}
@@ -61,10 +62,10 @@ func (f fixture) run(command string) (rows [][]Pair, _ int, err error) {
 	defer query.Catch(&err)
 	if strings.HasPrefix(command, "SEARCH") {
 		h := must(ParseHybrid(f.def, words(command)))
-		return h.Fuse(f.inputs(&h.Plan, &h.Text), f.inputs(&h.Plan, &h.Vector), time.Time{})
+		return h.Fuse(f.inputs(&h.Plan, &h.Text), f.inputs(&h.Plan, &h.Vector), f.limits)
 	}
 	p := must(Parse(f.def, words(command), 2))
-	return p.Run(f.inputs(p, &index.Request{Query: p.Query, Scorer: p.Scorer, Order: p.Order, Limit: p.Limit}), time.Time{})
+	return p.Run(f.inputs(p, &index.Request{Query: p.Query, Scorer: p.Scorer, Order: p.Order, Limit: p.Limit}), f.limits)
 }
 
 var examples = [][2]string{
@@ -107,6 +108,18 @@ func TestPipelines(t *testing.T) {
 		if got := strings.Join(lines, "; "); got != e[1] {
 			t.Errorf("%s:\ngot  %s\nwant %s", e[0], got, e[1])
 		}
+	}
+}
+
+func TestLimits(t *testing.T) {
+	large := "'" + strings.Repeat("x", 300<<10) + "'"
+	f := newFixture(t)
+	if _, _, err := f.run("* APPLY upper(" + large + ") AS x"); err == nil || !strings.Contains(err.Error(), "more than 1 MB") {
+		t.Errorf("four values of 300 KB: %v", err)
+	}
+	f.limits.Deadline = time.Unix(1, 0)
+	if _, _, err := f.run("* FILTER strlen(upper(" + large + "))"); err != index.ErrTimeout {
+		t.Errorf("few rows with much work each, after the deadline: %v", err)
 	}
 }
 

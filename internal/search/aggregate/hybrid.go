@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/skeindb/skein/internal/search/index"
 	"github.com/skeindb/skein/internal/search/query"
@@ -193,7 +192,7 @@ func (p *planner) vectorQuery(v *vectorClause) *query.Query {
 }
 
 // Fuse combines the results of the two searches, each in its order, and runs the pipeline.
-func (h *Hybrid) Fuse(text, vector []Input, deadline time.Time) (rows [][]Pair, total int, err error) {
+func (h *Hybrid) Fuse(text, vector []Input, limits Limits) (rows [][]Pair, total int, err error) {
 	var fused []Input
 	byKey := map[string]int{}
 	for side, inputs := range [...][]Input{textSide: text, vectorSide: vector} {
@@ -219,7 +218,7 @@ func (h *Hybrid) Fuse(text, vector []Input, deadline time.Time) (rows [][]Pair, 
 	slices.SortFunc(fused, func(a, b Input) int {
 		return cmp.Or(cmp.Compare(b.Hit.Score, a.Hit.Score), strings.Compare(a.Hit.Key, b.Hit.Key))
 	})
-	return h.Run(fused, deadline)
+	return h.Run(fused, limits)
 }
 
 // similarity turns a distance into a score that is 1 for equal unit vectors and falls towards 0.

@@ -30,23 +30,39 @@ type row struct {
 
 // An execution is the state of one Run.
 type execution struct {
-	rows        []row
-	total       int
-	deadline    time.Time
-	work, bytes int
+	rows   []row
+	total  int
+	limits Limits
+	worked int // since the clock was read
+	bytes  int64
 }
 
 type step func(*execution)
 
-// maxBytes bounds the values that a pipeline creates.
+// Limits say when a pipeline fails.
+type Limits struct {
+	Deadline time.Time // none if zero
+	Bytes    int64     // of the values that it creates; at most maxBytes counts
+}
+
 const maxBytes = 1 << 30
 
 // spend counts a unit of work that has created values of some size.
 func (e *execution) spend(bytes int) {
-	if e.bytes += bytes; e.bytes > maxBytes {
-		query.Fail("Aggregation needs more than %d MB of memory", maxBytes>>20)
+	most := min(e.limits.Bytes, maxBytes)
+	if e.bytes += int64(bytes); e.bytes > most {
+		query.Fail("Aggregation needs more than %d MB of memory", most>>20)
 	}
-	if e.work++; e.work%64 == 0 && !e.deadline.IsZero() && time.Until(e.deadline) < 0 {
+	e.work(bytes)
+}
+
+// work counts a unit of work on values of some size, and checks the deadline now and then.
+func (e *execution) work(bytes int) {
+	const unit, betweenChecks = 1 << 10, 64 << 10
+	if e.worked += unit + bytes; e.worked < betweenChecks {
+		return
+	}
+	if e.worked = 0; !e.limits.Deadline.IsZero() && time.Until(e.limits.Deadline) < 0 {
 		panic(index.ErrTimeout)
 	}
 }
@@ -58,9 +74,9 @@ func (e *execution) newCells(l *layout) []expr.Value {
 
 // Run passes documents through the pipeline. total counts the rows after the last GROUPBY or FILTER,
 // whatever LIMIT follows.
-func (p *Plan) Run(in []Input, deadline time.Time) (rows [][]Pair, total int, err error) {
+func (p *Plan) Run(in []Input, limits Limits) (rows [][]Pair, total int, err error) {
 	defer query.Catch(&err)
-	e := &execution{rows: make([]row, len(in)), total: len(in), deadline: deadline}
+	e := &execution{rows: make([]row, len(in)), total: len(in), limits: limits}
 	for i := range in {
 		e.rows[i] = row{e.newCells(p.first), in[i].All}
 		for _, s := range p.sources {
@@ -105,8 +121,9 @@ func distance(i int) func(*Input) expr.Value {
 
 func apply(x *expr.Expr, column int) step {
 	return func(e *execution) {
+		work := e.work
 		for _, r := range e.rows {
-			r.cells[column] = must(x.Eval(r.cells))
+			r.cells[column] = must(x.EvalMetered(r.cells, work))
 			e.spend(r.cells[column].Bytes())
 		}
 	}
@@ -114,9 +131,10 @@ func apply(x *expr.Expr, column int) step {
 
 func filter(x *expr.Expr) step {
 	return func(e *execution) {
+		work := e.work
 		e.rows = slices.DeleteFunc(e.rows, func(r row) bool {
 			e.spend(0)
-			return !must(x.Eval(r.cells)).True()
+			return !must(x.EvalMetered(r.cells, work)).True()
 		})
 		e.total = len(e.rows)
 	}

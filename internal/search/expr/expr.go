@@ -19,7 +19,12 @@ const (
 // An Expr is a compiled expression. Any number of goroutines may evaluate it.
 type Expr struct{ eval evaluator }
 
-type evaluator func(row []Value) Value
+type input struct {
+	cells []Value
+	work  func(bytes int)
+}
+
+type evaluator func(row input) Value
 
 // Compile compiles src. column returns the position in a row of each property that src names.
 func Compile(src string, column func(name string) (int, error)) (_ *Expr, err error) {
@@ -33,9 +38,13 @@ func Compile(src string, column func(name string) (int, error)) (_ *Expr, err er
 }
 
 // Eval evaluates the expression. Using a Missing property, other than in exists, is an error.
-func (e *Expr) Eval(row []Value) (_ Value, err error) {
+func (e *Expr) Eval(row []Value) (Value, error) { return e.EvalMetered(row, func(int) {}) }
+
+// EvalMetered is Eval, and calls work with the size of each property that it reads and of the arguments of each function.
+// work may end the evaluation with query.Fail.
+func (e *Expr) EvalMetered(row []Value, work func(bytes int)) (_ Value, err error) {
 	defer query.Catch(&err)
-	return e.eval(row), nil
+	return e.eval(input{row, work}), nil
 }
 
 type parser struct {
@@ -110,16 +119,16 @@ var arithmetic = map[string]func(x, y float64) float64{
 func operator(op string, a, b evaluator) evaluator {
 	switch op {
 	case "||":
-		return func(row []Value) Value { return boolean(a(row).True() || b(row).True()) }
+		return func(row input) Value { return boolean(a(row).True() || b(row).True()) }
 	case "&&":
-		return func(row []Value) Value { return boolean(a(row).True() && b(row).True()) }
+		return func(row input) Value { return boolean(a(row).True() && b(row).True()) }
 	case "==", "!=":
-		return func(row []Value) Value {
+		return func(row input) Value {
 			order, ok := compareOperands(a(row), b(row))
 			return boolean((ok && order == 0) == (op == "=="))
 		}
 	case "<", "<=", ">", ">=":
-		return func(row []Value) Value {
+		return func(row input) Value {
 			order, ok := compareOperands(a(row), b(row))
 			if !ok {
 				query.Fail("Error converting string to number in a comparison")
@@ -128,7 +137,7 @@ func operator(op string, a, b evaluator) evaluator {
 		}
 	}
 	f := arithmetic[op]
-	return func(row []Value) Value { return Num(f(number(a(row)), number(b(row)))) }
+	return func(row input) Value { return Num(f(number(a(row)), number(b(row)))) }
 }
 
 func number(v Value) float64 {
@@ -154,7 +163,7 @@ func compareOperands(a, b Value) (order int, ok bool) {
 	return order, okA && okB
 }
 
-func constant(v Value) evaluator { return func([]Value) Value { return v } }
+func constant(v Value) evaluator { return func(input) Value { return v } }
 
 func (p *parser) operand() evaluator {
 	p.depth++
@@ -169,7 +178,7 @@ func (p *parser) operand() evaluator {
 		return e
 	case p.accept("!"):
 		e := p.operand()
-		return func(row []Value) Value { return boolean(!e(row).True()) }
+		return func(row input) Value { return boolean(!e(row).True()) }
 	case p.accept("-"), p.accept("+"):
 		return operator(string(c), constant(Num(0)), p.operand())
 	case p.accept("@"):
@@ -231,11 +240,12 @@ func (p *parser) property(name string) evaluator {
 		query.Fail("%v", err)
 	}
 	required := !p.mayBeMissing
-	return func(row []Value) Value {
-		if row[i].Kind == Missing && required {
+	return func(row input) Value {
+		if row.cells[i].Kind == Missing && required {
 			query.Fail("Could not find the value for a parameter name, consider using EXISTS if applicable for %.64s", name)
 		}
-		return row[i]
+		row.work(row.cells[i].Bytes())
+		return row.cells[i]
 	}
 }
 
@@ -256,14 +266,14 @@ func (p *parser) call(name string) evaluator {
 		query.Fail("Function '%s' expects between %d and %d arguments, but got %d", name, f.least, f.most, len(args))
 	}
 	if name == "case" { // evaluates only the branch that it takes
-		return func(row []Value) Value {
+		return func(row input) Value {
 			if args[0](row).True() {
 				return args[1](row)
 			}
 			return args[2](row)
 		}
 	}
-	return func(row []Value) Value {
+	return func(row input) Value {
 		values, size := make([]Value, len(args)), 0
 		for i, arg := range args {
 			checkSize(size)
@@ -273,6 +283,7 @@ func (p *parser) call(name string) evaluator {
 				query.Fail("Invalid type for argument %d in function '%s'", i, name)
 			}
 		}
+		row.work(size)
 		return f.run(values)
 	}
 }

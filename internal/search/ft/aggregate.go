@@ -5,6 +5,7 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/search/aggregate"
+	"github.com/skeindb/skein/internal/search/catalog"
 	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
 	"github.com/skeindb/skein/internal/search/merge"
@@ -18,7 +19,7 @@ func (s *Search) parseAggregate(def *schema.Index, args [][]byte, dialect int) (
 	}
 	t := pipelineTask(def, plan, index.Request{Query: plan.Query, Order: plan.Order, Limit: plan.Limit, Scorer: plan.Scorer})
 	t.reply = func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
-		rows, total, err := plan.Run(inputs(&answers[0]), deadline)
+		rows, total, err := plan.Run(inputs(&answers[0]), aggregate.Limits{Deadline: deadline, Bytes: catalog.Room(c)})
 		if plan.Limit >= 0 { // the shards have applied it
 			total = answers[0].Total
 		}
@@ -46,7 +47,7 @@ func (s *Search) parseHybrid(def *schema.Index, args [][]byte, _ int) (*task, er
 	}
 	t := pipelineTask(def, &h.Plan, h.Text, h.Vector)
 	t.reply = func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
-		rows, total, err := h.Fuse(inputs(&answers[0]), inputs(&answers[1]), deadline)
+		rows, total, err := h.Fuse(inputs(&answers[0]), inputs(&answers[1]), aggregate.Limits{Deadline: deadline, Bytes: catalog.Room(c)})
 		if err != nil {
 			return err
 		}
