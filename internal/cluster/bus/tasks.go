@@ -128,3 +128,14 @@ func (a *applier) carryOut(e model.Task) {
 		eng.PubSub.DropShardSubscriptions(func(slot uint16) bool { return e.Slots.Has(int(slot)) && !back.Has(int(slot)) })
 	}
 }
+
+// ForgetIndexes drops the search indexes after CLUSTER RESET, so that the node does not bring them into its next cluster.
+// The caller holds no locks.
+func (b *Bus) ForgetIndexes() {
+	if x := b.opt.Engine.Indexer; x == nil || !x.Forget() || b.opt.SyncAOF == nil {
+		return
+	}
+	if err := b.opt.SyncAOF(); err != nil {
+		b.opt.Log.Warn("The search indexes are dropped, but the AOF does not record that yet", "err", err)
+	}
+}

@@ -318,7 +318,11 @@ func reset(cl *Cluster, c *command.Ctx) {
 		c.Error(command.ErrSyntax)
 		return
 	}
-	cl.Admin(c, model.Reset{Hard: hard})
+	_, err := cl.bus.AdminFor(model.Reset{Hard: hard}, c.MayBlock)
+	if err == nil {
+		engine.SessionOf(c).Later(cl.bus.ForgetIndexes)
+	}
+	replyOK(c, err)
 }
 
 func countFailureReports(cl *Cluster, c *command.Ctx) {

@@ -17,6 +17,9 @@ type Indexer interface {
 
 	// Flush drops the indexes of a database, or of all if db is negative. c is the command that has emptied it, or nil.
 	Flush(c *command.Ctx, db int)
+	// Forget drops the definitions of a node without keys that has left its cluster. It reports whether it has logged
+	// a change. The caller holds no locks.
+	Forget() bool
 	// Swap follows SWAPDB.
 	Swap(a, b int)
 	// SetLoading is called before and after keys are loaded without calls of Update.

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
 	"github.com/skeindb/skein/internal/data/rdb"
@@ -131,6 +132,30 @@ func (cat *Catalog) Flush(c *command.Ctx, db int) {
 	if c != nil && cat.Flushed != nil && !engine.SessionOf(c).IsPrimary() {
 		cat.Flushed(c, db, before)
 	}
+}
+
+// Forget implements engine.Indexer. It leaves no tombstones, which would drop the cluster's indexes if the node came back.
+func (cat *Catalog) Forget() bool {
+	if len(cat.Definitions()) == 0 {
+		return false
+	}
+	st := cat.e.Store
+	st.LockGlobal()
+	defer st.UnlockGlobal()
+	err := cat.Writable()
+	for db := range st.DBs() {
+		if !st.DB(db).Empty() {
+			err = errors.New("the node has keys")
+		}
+	}
+	if err != nil {
+		cat.e.Log.Warn("This node keeps the search indexes of the cluster that it has left", "err", err)
+		return false
+	}
+	cat.install(nil)
+	cat.e.AddDirty(1)
+	cat.e.Propagate(0, resp.AppendCommandStrings(nil, "FLUSHALL"))
+	return true
 }
 
 // Swap implements engine.Indexer.

@@ -193,7 +193,8 @@ func (s *Syncer) Run(ctx context.Context) {
 // still need them. So this node takes the definitions back, and drops them everywhere if it was the last shard with keys.
 func (s *Syncer) flushed(c *command.Ctx, db int, before registry.Set) {
 	kept, now := s.catalog.Definitions().Lacks(before), c.Now
-	if len(kept) == 0 {
+	// A node that is alone may have its definitions from a cluster. If it came back, tombstones would drop them there.
+	if len(kept) == 0 || len(s.peers()) == 0 {
 		return
 	}
 	if own := s.e.View().Own; slices.Min(own[:]) == math.MaxUint64 { // the only shard

@@ -198,9 +198,12 @@ func (p *planner) dropWith(documents bool) error {
 		p.DeleteDocuments = r
 	}
 	for _, same := range p.set.In(p.db) {
-		if same.Def.Name == r.Def.Name {
-			p.Records = append(p.Records, same.Tombstone(p.nowMs))
+		if same.Def.Name != r.Def.Name {
+			continue
+		} else if documents && !slices.Equal(same.Def.Args(), r.Def.Args()) {
+			return schema.Error("ERR Nodes have created different indexes of this name, so it is unclear which documents to delete. Drop the index without its documents")
 		}
+		p.Records = append(p.Records, same.Tombstone(p.nowMs))
 	}
 	return nil
 }
