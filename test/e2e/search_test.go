@@ -222,6 +222,7 @@ func TestSearchDefinitionsInACluster(t *testing.T) {
 	cursor := a.Must("FT.AGGREGATE", "i", "*", "LOAD", 1, "g", "SORTBY", 1, "@g", "MAX", 2, "WITHCURSOR", "COUNT", 1).([]any)[1]
 	read := fmt.Sprint("FT.CURSOR READ i ", cursor)
 	sayOn(t, few, "FT.SEARCH i * NOCONTENT LIMIT 0 1", "[10 k20]", "FT.TAGVALS i g", "[20 21 22 23 24 25 26 27 28 29]", "FT.INFO i", "num_docs 10 ",
+		"FT.CREATE other PREFIX 1 k SCHEMA t TEXT", "NOPERM",
 		"FT.DROPINDEX i DD", "NOPERM", read, "Cursor not found", "FT._MERGE x", "only allowed for other nodes")
 	sayTo(t, a, read, "[g 1]] 0]", read, "Cursor not found")
 
@@ -233,7 +234,7 @@ func TestSearchDefinitionsInACluster(t *testing.T) {
 	last.Kill()
 	sayTo(t, a, "FT.SEARCH i *", "CLUSTERDOWN")
 	proc.Wait(t, proc.Patience, "the drop", func() string { return want(replyTo(t, a.Client(), "FT.DROPINDEX i"), "OK") })
-	sayTo(t, a, "FT.CREATE later SCHEMA t TEXT", "OK")
+	sayTo(t, a, "FT.CREATE later SCHEMA t TEXT", "OK", "HSET {b}1 t red", "1", "FT.DROPINDEX later DD", "CLUSTERDOWN", "EXISTS {b}1", "1")
 	last.Start()
 	c.WaitHealthy(proc.Patience)
 	sayTo(t, last, "FT.SEARCH i *", "no such index", "FT._LIST", "[later]")

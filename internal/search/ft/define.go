@@ -1,6 +1,7 @@
 package ft
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -87,7 +88,8 @@ func (s *Search) plan(c *command.Ctx, cmd *registry.Command) (registry.Change, e
 	change, err := cmd.Plan(definitions, c.Client.DBIndex(), c.Argv[1:], c.Now)
 	patterns := engine.SessionOf(c).KeyPatterns(change.DeleteDocuments != nil)
 	for _, r := range change.Records {
-		if old := definitions.ByID(r.ID); old != nil && !coversPrefixes(patterns, old.Def) {
+		// A new index counts too, because its FILTER and the sizes in FT.INFO would reveal values.
+		if !coversPrefixes(patterns, cmp.Or(definitions.ByID(r.ID), r).Def) {
 			return change, errPrefixes
 		}
 	}
@@ -195,6 +197,8 @@ func (s *Search) deleteDocuments(c *command.Ctx, id uint64) error {
 		for _, p := range c.Env.Shards.Primaries() {
 			if c.Global && p.HasSlots {
 				return schema.Error("ERR A transaction or a script cannot delete the documents of several shards")
+			} else if p.Failed {
+				return needsAllShards(errors.New("node " + p.ID + " has failed"))
 			} else if !c.Global {
 				nodes = append(nodes, deleteOn(p, id))
 			}
@@ -207,8 +211,10 @@ func (s *Search) deleteDocuments(c *command.Ctx, id uint64) error {
 		for _, step := range nodes {
 			for cursor, more := uint64(0), true; more; more = cursor != 0 {
 				next, deleted, err := step(cursor)
-				if err != nil {
+				if registry.Conflict(err) { // another client has dropped the index
 					return err
+				} else if err != nil {
+					return schema.Errorf("%v. Some documents may have been deleted", err)
 				}
 				cursor, found = next, found || deleted > 0
 			}
