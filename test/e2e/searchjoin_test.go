@@ -31,6 +31,7 @@ func TestSearchIndexesSurviveJoiningNodes(t *testing.T) {
 	n.Start()
 	join("reset")
 
+	proc.Wait(t, proc.Patience, "the definitions", func() string { return want(n.Info("stats")["search_number_of_indexes"], "2") })
 	id := n.Must("CLUSTER", "MYID")
 	rewriteAndWait(t, n)
 	n.Kill()
