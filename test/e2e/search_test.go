@@ -181,6 +181,14 @@ func TestSearchAndMaxMemory(t *testing.T) {
 	}
 }
 
+func TestSearchRepliesObeyMaxMemory(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--maxmemory", "50mb", "--search-timeout", "0")
+	sayTo(t, n, "FT.CREATE i SCHEMA t TEXT", "OK", "HSET k t "+strings.Repeat("x,", 100000), "1",
+		"FT.SEARCH i x HIGHLIGHT", "<b>x</b>", "FT.SEARCH i x HIGHLIGHT TAGS < "+strings.Repeat(">", 1000), "OOM",
+		"FT.AGGREGATE i *"+strings.Repeat(" APPLY @t AS copy", 300), "MB of memory")
+}
+
 func TestSearchDefinitionsInACluster(t *testing.T) {
 	t.Parallel()
 	c := proc.FormShards(t, []int{0, 0, 0}, "--appendonly", "yes", "--cluster-require-full-coverage", "no", "--search-timeout", "0")

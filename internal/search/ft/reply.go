@@ -2,12 +2,14 @@ package ft
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/search/aggregate"
+	"github.com/skeindb/skein/internal/search/catalog"
 	"github.com/skeindb/skein/internal/search/document"
 	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
@@ -55,6 +57,9 @@ func label(c *command.Ctx, name string) {
 func (call *searchCall) replyDocuments(c *command.Ctx, answers []merge.Answer, _ time.Time) error {
 	a := &answers[0]
 	skip := min(call.offset, len(a.Hits))
+	if !call.markupFits(c, a.Rows[skip:]) {
+		return catalog.ErrTooLarge
+	}
 	parts := 1 + command.BoolInt(call.withScores) + command.BoolInt(call.withPayloads) + command.BoolInt(call.withSortKeys) + command.BoolInt(!call.noContent)
 	var fields []aggregate.Pair
 	replyResults(c, a.Total, len(a.Hits)-skip, int(parts), func(i int) {
@@ -83,6 +88,16 @@ func (call *searchCall) replyDocuments(c *command.Ctx, answers []merge.Answer, _
 		}
 	})
 	return nil
+}
+
+// markupFits reports whether there is memory to highlight or summarize each row, even if every other byte is a match.
+func (call *searchCall) markupFits(c *command.Ctx, rows []document.Row) bool {
+	if !call.highlight.on && !call.summarize.on {
+		return true
+	}
+	m, room := &call.markup, catalog.Room(c)
+	perMatch := int64(len(m.Open) + len(m.Close) + len(m.Separator))
+	return !slices.ContainsFunc(rows, func(row document.Row) bool { return row.Bytes()/2*perMatch > room })
 }
 
 func (call *searchCall) sortKey(v index.SortValue, row *document.Row) expr.Value {
