@@ -3,6 +3,7 @@ package skeintest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -412,6 +413,14 @@ func (c *wire) Close() error {
 	delete(c.w.wires, c)
 	c.w.mu.Unlock()
 	return c.Conn.Close()
+}
+
+// CloseWrite closes the sending side.
+func (c *wire) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
 }
 
 // apart reports whether a partition is between two nodes.

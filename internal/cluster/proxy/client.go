@@ -46,6 +46,7 @@ type Client struct {
 	blocked  atomic.Pointer[blocked]
 	relay    atomic.Pointer[relay] // nil until needed
 	relayed  bool                  // this is the primary's end of a relay
+	forward  *command.Spec         // CLUSTER FORWARD, at that end
 }
 
 // Serve makes a new session a client of the proxy port.
@@ -67,7 +68,7 @@ func (p *Proxy) start() {
 // Close ends the session.
 func (c *Client) Close() {
 	if r := c.relay.Load(); r != nil {
-		r.cancel()
+		c.endRelay(r)
 	}
 	c.abandonBlocked()
 	c.endTransaction()

@@ -68,6 +68,7 @@ type link struct {
 type peer struct {
 	session string // its client ID
 	runID   string
+	raw     net.Conn // without the login's protection of messages
 }
 
 // group is the calls that one client sends to one node at a time.
@@ -288,5 +289,5 @@ func (p *Proxy) connect(ctx context.Context, key linkKey, name string) (conn net
 	case len(reply.Elems) < 2:
 		return nil, nil, errMalformed
 	}
-	return conn, &peer{reply.Elems[0].Text(), reply.Elems[1].Text()}, nil
+	return conn, &peer{reply.Elems[0].Text(), reply.Elems[1].Text(), raw}, nil
 }

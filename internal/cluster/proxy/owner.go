@@ -16,6 +16,7 @@ import (
 //	HELLO user db flags name
 //	                      begins the link, after the login. Replies with the client ID and the run ID.
 //	GROUP n flags         the next n commands are a group. No reply. Any other command is a group by itself.
+//	DENIED                on a relay: stands for a command that the user may not run at the other end
 //	SLOTS                 the slots that the node serves, and those that move key by key, as bitmaps
 //	AWAIT pop key...      waits, for a second at most, until one of the keys exists
 //	UNBLOCK id            ends the blocked command of another link of the same user, as a timeout would
@@ -258,7 +259,7 @@ func (p *Proxy) accept(c *command.Ctx) {
 	var d engine.Dispatcher = &owner{p: p, s: s, user: s.User(), forward: c.Spec}
 	if has(flagRelay) {
 		s.LogOffset = p.o.LogOffset() // WAIT covers the client's earlier writes
-		d = &Client{Session: s, p: p, conn: s.Conn().(Conn), relayed: true}
+		d = &Client{Session: s, p: p, conn: s.Conn().(Conn), relayed: true, forward: c.Spec}
 	}
 	s.SetName(c.Arg(6))
 	s.SetDispatcher(d,

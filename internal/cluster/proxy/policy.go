@@ -18,6 +18,7 @@ type policy struct {
 	anyNode bool   // replicas answer it too
 	listens bool   // it changes subscriptions
 	resets  bool
+	logsIn  bool // it may change the user
 	// stateless is set for a local command that any node can run as part of a transaction.
 	stateless bool
 	selects   bool
@@ -45,7 +46,8 @@ func newPolicies(t *command.Table) []policy {
 	set(policy{local: true, stateless: true}, "ping", "echo", "time", "command", "lolwut")
 	set(policy{local: true, stateless: true, selects: true}, "select")
 	set(policy{local: true, step: bypasses}, "quit")
-	set(policy{local: true, step: bypasses, resets: true, listens: true}, "reset")
+	set(policy{local: true, step: bypasses, resets: true, listens: true, logsIn: true}, "reset")
+	set(policy{local: true, logsIn: true}, "auth", "hello")
 	set(policy{local: true, listens: true}, "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe")
 	set(policy{local: true, run: (*Client).monitor}, "monitor")
 

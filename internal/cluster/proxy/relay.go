@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -22,10 +23,10 @@ import (
 // relay is the forwarding node's end of that connection.
 type relay struct {
 	process
-	conn   net.Conn
-	cancel context.CancelFunc
-	out    []byte
-	ended  atomic.Bool // the last reply has been passed on
+	conn, raw net.Conn
+	cancel    context.CancelFunc
+	out       []byte
+	ended     atomic.Bool // the last reply has been passed on
 }
 
 // needsSession reports whether a command works only through a relay.
@@ -89,16 +90,23 @@ func (c *Client) connectRelay() *relay {
 		cancel()
 		return nil
 	}
-	return &relay{process: process{node: n.ID, runID: peer.runID}, conn: conn, cancel: cancel}
+	return &relay{process: process{node: n.ID, runID: peer.runID}, conn: conn, raw: peer.raw, cancel: cancel}
 }
 
 // passCommands sends the rest of a batch to the primary. It returns the index after the last.
 func (c *Client) passCommands(r *relay, b engine.Batch, i int) int {
 	for ; i < b.Len(); i++ {
-		if spec, argv := b.Command(i); spec != nil {
-			r.out = c.p.appendRequest(r.out, argv)
-		} else {
+		switch spec, argv := b.Command(i); {
+		case spec == nil:
 			r.out = resp.AppendCommand(r.out, argv...)
+		case spec.Flags&command.NoAuth == 0 && spec.ArityOK(len(argv)) && !c.Permits(spec, argv):
+			// The primary gives the reply, so that it keeps its place and fails an open transaction.
+			r.out = resp.AppendCommandStrings(r.out, "CLUSTER", "FORWARD", "DENIED")
+		default:
+			r.out = c.p.appendRequest(r.out, argv)
+			if p := &c.p.policies[spec.ID]; p.logsIn || p.selects { // the rights on this node depend on both
+				b.RunSilently(i)
+			}
 		}
 	}
 	r.conn.Write(r.out) // if it fails, so does passReplies
@@ -126,6 +134,19 @@ func (c *Client) passReplies(r *relay, skip int) {
 	}
 }
 
+// endRelay lets the primary run what it was sent, and the client read the replies, as a server does
+// when a client closes its sending side.
+func (c *Client) endRelay(r *relay) {
+	const limit = 5 * time.Second
+	defer r.cancel()
+	if half, ok := r.raw.(interface{ CloseWrite() error }); !ok || c.Closing() || half.CloseWrite() != nil {
+		return
+	}
+	for end := time.Now().Add(limit); (!r.ended.Load() || c.conn.OutputPending() > 0) && c.p.ctx.Err() == nil && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+}
+
 // check ends the relay once its node no longer has all slots.
 func (r *relay) check(v *model.View) {
 	if n := v.SoleOwner(); !reachable(n) || n.ID != r.node {
@@ -145,6 +166,8 @@ func (c *Client) runRelayed(b engine.Batch, i int) {
 	refusal := p.refuse
 	if p.session && !c.namesClient(request{spec, argv}) {
 		refusal = ""
+	} else if spec == c.forward && len(argv) == 3 && command.Word(argv[2], "denied") {
+		refusal = "NOPERM User " + c.User() + " has no permissions to run this command on the node of the proxy port"
 	}
 	switch c.tx.spoiled = c.tx.spoiled && c.InMulti(); {
 	case refusal != "":

@@ -1,6 +1,9 @@
 package proxy_test
 
 import (
+	"net"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/skeindb/skein/skeintest"
@@ -42,4 +45,29 @@ func TestOneShardServesCommandsThatNeedASession(t *testing.T) {
 	dial(t, nodes[1].Addr()).want("CLUSTER FAILOVER TAKEOVER", "OK")
 	c.hears("closed")
 	writer.want("CLIENT TRACKING ON", "closed")
+}
+
+func TestBothEndsOfARelayCheckRights(t *testing.T) {
+	t.Parallel()
+	replica := skeintest.Cluster(t, 1, 1, skeintest.Settings{"user": "app on >app ~* +@all"}).Nodes()[1]
+	dial(t, replica.Addr()).want("ACL SETUSER app -set", "OK")
+	c := dial(t, replica.ProxyAddr())
+	c.want("CLIENT TRACKING OFF; SET a 1; AUTH app app; SET a 2; GET a", "OK; OK; OK; NOPERM ...; 1")
+	c.want("MULTI; INCR a; SET a 3; EXEC; RESET; SET a 4 GET", "OK; QUEUED; NOPERM ...; EXECABORT ...; RESET; 1")
+}
+
+func TestRelayAnswersAClientThatHasClosedItsSide(t *testing.T) {
+	t.Parallel()
+	const n = 1000
+	for _, node := range skeintest.Cluster(t, 1, 1).Nodes() {
+		c := dial(t, node.ProxyAddr())
+		c.want("CLIENT TRACKING OFF", "OK")
+		c.send("SET n 0" + strings.Repeat(";INCR n", n))
+		c.Conn.(*net.TCPConn).CloseWrite()
+		for range n {
+			c.next()
+		}
+		c.hears(strconv.Itoa(n))
+		c.hears("closed")
+	}
 }

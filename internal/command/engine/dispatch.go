@@ -166,6 +166,13 @@ func (b Batch) Run(i int) {
 	b.s.runBatch(i, i+1)
 }
 
+// RunSilently is Run for a command with a short reply, which is dropped.
+func (b Batch) RunSilently(i int) {
+	mark := len(b.s.out.Buf)
+	b.Run(i)
+	b.s.out.Buf = b.s.out.Buf[:min(mark, len(b.s.out.Buf))]
+}
+
 // Try runs the commands from one index up to another on this node, and returns the index of the first that
 // has not run. If that one was Declined, it has no reply yet, and why is the error. Try may also stop early
 // when the replies are long. A blocked command that is declined later replies with the mark.

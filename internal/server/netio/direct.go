@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"errors"
 	"io"
 	"net"
 	"syscall"
@@ -63,6 +64,14 @@ func (d *direct) Read(b []byte) (n int, err error) {
 	}
 	d.busy = n == len(b)
 	return n, err
+}
+
+// CloseWrite closes the sending side.
+func (d *direct) CloseWrite() error {
+	if half, ok := d.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
 }
 
 func (d *direct) readRaw(b []byte) (int, error) {
