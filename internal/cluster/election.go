@@ -94,6 +94,10 @@ func (m *Machine) failoverStep() {
 		m.stallUntil(reasons.NotInSync, why, "")
 		return
 	}
+	if m.env.Local.CatchingUp && !manual {
+		m.stall("applying the writes that arrived during the full sync")
+		return
+	}
 	if !m.mfHasOffs && m.safe.Copies.Comparing() {
 		m.stall("comparing the loaded data with the other nodes of the shard")
 		return

@@ -181,3 +181,16 @@ func TestReplicaWaitsForTheElectionOfItsSibling(t *testing.T) {
 		}
 	}
 }
+
+// A promotion would drop the writes that a replica has received and not yet applied.
+func TestReplicaCatchesUpBeforeItStands(t *testing.T) {
+	l := candidateLab(t, func(s *model.Settings) { s.AllowReplicaMigration = false })
+	l.step(model.Local{ReplOffset: 100, CatchingUp: true})
+	l.fail("c")
+	l.run(testTimeout)
+	if len(l.sentOf(model.TypeAuthRequest)) > 0 {
+		t.Fatal("asked for votes")
+	}
+	l.step(model.Local{ReplOffset: 200})
+	l.elect()
+}

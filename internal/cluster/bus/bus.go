@@ -85,6 +85,8 @@ type Replication interface {
 	// MissedWrites reports whether a write of the primary could not be applied, and no full
 	// sync has made up for it yet.
 	MissedWrites() bool
+	// CatchingUp reports whether the writes from the time of a full sync are still being applied.
+	CatchingUp() bool
 	// These methods serve safe writes. SetSafe sets the replicas that replies wait for. SafeReport returns
 	// those that have caught up or fallen behind. Silence stops or resumes this replica's confirmations.
 	SetSafe(insync.State)

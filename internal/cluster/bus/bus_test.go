@@ -79,6 +79,7 @@ func (f *fakeRepl) Doubt()                   {}
 func (f *fakeRepl) Origin() string           { return "" }
 func (f *fakeRepl) SetOrigin(string)         {}
 func (f *fakeRepl) Distrust()                { f.foreign.Store(true) }
+func (*fakeRepl) CatchingUp() bool           { return false }
 func (f *fakeRepl) MissedWrites() bool       { return false }
 func (f *fakeRepl) SlotReplicas() int        { return int(f.replicas.Load()) }
 func (f *fakeRepl) SetSafe(insync.State)     {}

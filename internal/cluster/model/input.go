@@ -83,6 +83,8 @@ type Local struct {
 	// MissedWrites says that the replica could not apply a write of its primary and has not
 	// synchronized since. It is elected only in a manual failover.
 	MissedWrites bool
+	// CatchingUp says that the replica has received writes during a full sync, and is still applying them.
+	CatchingUp bool
 	// Joined are replicas that have caught up, and whose confirmation clients wait for already.
 	// Failing are members of the in-sync set that have confirmed nothing for too long. Both
 	// are for safe writes, and as of the given Report.

@@ -8,7 +8,10 @@ import (
 )
 
 // aheadBytes counts the memory and the disk space that hold a stream which is not applied yet.
-type aheadBytes struct{ now, peak, onDisk atomic.Int64 }
+type aheadBytes struct {
+	now, peak, onDisk atomic.Int64
+	catchingUp        atomic.Bool // see Repl.CatchingUp
+}
 
 // readAhead keeps what a primary sends while its snapshot is loaded. One goroutine calls fill,
 // another Read. Once Read has caught up, fill returns, and Read takes from the source itself.
@@ -23,7 +26,7 @@ type readAhead struct {
 	blocks   [][]byte // all but the last are full
 	read     int      // bytes of the first that are taken
 	disk     overflow // comes after the blocks; the zero value has no room
-	rationed bool     // Read has begun to take from the disk
+	rationed bool     // Read has begun, and there is a disk
 	ration   int      // what fill may read since then
 	caught   bool     // Read has found nothing
 	direct   bool     // fill has returned
@@ -85,17 +88,14 @@ func (a *readAhead) store(b []byte) {
 	}
 }
 
-// readDisk serves Read from the disk. From now on fill takes less than Read does, so that the queue empties
-// however fast clients write. If they are too fast, the primary sees a slow replica and slows them.
+// readDisk serves Read from the disk.
 func (a *readAhead) readDisk(b []byte) int {
 	n, err := a.disk.take(b)
 	if err != nil {
 		a.disk.clear()
 		a.err = fmt.Errorf("repl: reading the changes that were kept on disk: %w", err)
 	}
-	a.rationed, a.ration = true, a.ration+n*7/8
 	a.held.onDisk.Store(a.disk.size)
-	a.changed.Broadcast()
 	return n
 }
 
@@ -116,6 +116,7 @@ func (a *readAhead) Read(b []byte) (n int, err error) {
 	a.mu.Lock()
 	for len(a.blocks) == 0 && a.disk.size == 0 && a.err == nil && !a.direct {
 		a.caught = true
+		a.held.catchingUp.Store(false)
 		a.changed.Broadcast()
 		a.changed.Wait()
 	}
@@ -131,6 +132,12 @@ func (a *readAhead) Read(b []byte) (n int, err error) {
 	}
 	if n == 0 && a.disk.size > 0 {
 		n = a.readDisk(b)
+	}
+	if a.disk.create != nil {
+		// From now on fill takes less than Read does, so that the queue empties however fast clients
+		// write. If they are too fast, the primary sees a slow replica and slows them.
+		a.rationed, a.ration = true, a.ration+n*7/8
+		a.changed.Broadcast()
 	}
 	err = a.err
 	a.mu.Unlock()

@@ -109,6 +109,9 @@ func (f *follower) run() {
 		}
 		wasUp := f.once()
 		f.setState(linkConnect)
+		if f.r.ahead.catchingUp.Swap(false) {
+			f.overflowFailed = true
+		}
 		if wasUp {
 			f.downSince.Set(f.r.clock.Now())
 			if !f.r.clock.Now().Before(f.until) {
@@ -174,6 +177,7 @@ type link struct {
 	word []byte     // memory for acknowledgements, under wmu
 	once sync.Once
 	down chan struct{} // closed by hangUp
+	over chan struct{} // closed when nothing more is applied
 
 	helpers sync.WaitGroup // goroutines that end with the link
 	aside   atomic.Bool    // a snapshot is due on another connection: only that counts as a sign of life
@@ -196,7 +200,7 @@ func (f *follower) dial(s *Settings) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &link{f: f, r: f.r, conn: conn, down: make(chan struct{})}
+	l := &link{f: f, r: f.r, conn: conn, down: make(chan struct{}), over: make(chan struct{})}
 	if in, ok := conn.(LoggedIn); ok {
 		l.conn, l.loggedIn = in.ReadWriteCloser, true
 	}
@@ -224,6 +228,7 @@ func (f *follower) once() (wasUp bool) {
 	l.helpers.Go(l.pulse)
 	defer l.helpers.Wait()
 	defer l.hangUp()
+	defer close(l.over)
 
 	next, err := l.handshake(&s)
 	if err == nil && next != nil {

@@ -85,7 +85,7 @@ func (r *Repl) collectRole(s *stats.Set, now time.Time) {
 		s.Gauge("master_link_down_since_seconds", stats.Seconds(down), "Time since the link went down, -1: it was never up.")
 	}
 	priority := settings.Priority
-	if !r.log.Complete() || r.log.MissedWrites() {
+	if !r.log.Complete() || r.log.MissedWrites() || r.CatchingUp() {
 		priority = 0 // so that Sentinel promotes others
 	}
 	s.Gauge("slave_priority", stats.Int(priority), "Priority for promotion by Sentinel, 0: never.")

@@ -36,6 +36,10 @@ func (f *follower) offersOverflow(s *Settings) bool {
 		!s.RDBChannel && !s.DualChannel && !s.LoadFromSocket && !s.SocketWhenEmpty && !s.Swap
 }
 
+// CatchingUp reports whether this replica has loaded a snapshot, and is applying the writes that it has kept
+// on its disk meanwhile. It may lack minutes of writes, so its sync counts as unfinished.
+func (r *Repl) CatchingUp() bool { return r.ahead.catchingUp.Load() }
+
 func (r *Repl) newOverflow(s *Settings) overflow {
 	return overflow{create: r.o.NewSpool, free: r.o.DiskFree, limit: s.SyncDiskLimit, failed: func(err error) {
 		r.slog.Warn("The changes during the full sync cannot be written to disk, so the primary keeps the rest", "err", err)

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -55,6 +57,55 @@ func TestSyncAfterAFailedOneUsesNoDisk(t *testing.T) {
 	if n := strings.Count(r.logs.String(), "over a second connection"); n != 1 {
 		t.Errorf("%d syncs over two connections", n)
 	}
+}
+
+// slowFile is a spool whose reads wait until open is closed.
+type slowFile struct {
+	Spool
+	open <-chan struct{}
+}
+
+func (f slowFile) ReadAt(b []byte, at int64) (int, error) {
+	<-f.open
+	return f.Spool.ReadAt(b, at)
+}
+
+// Until a replica has applied what it kept, it is not in sync. It applies all of it, even without its primary.
+func TestReplicaAppliesItsDiskWithoutThePrimary(t *testing.T) {
+	t.Parallel()
+	p, r := newNode(t, withOverflow), newNode(t, withOverflow)
+	open, create := make(chan struct{}), r.repl.o.NewSpool
+	letRead := sync.OnceFunc(func() { close(open) })
+	defer letRead()
+	var files atomic.Int32
+	r.repl.o.NewSpool = func() (Spool, error) {
+		file, err := create()
+		if files.Add(1) > 1 { // the first is for the snapshot
+			file = slowFile{file, open}
+		}
+		return file, err
+	}
+	release := holdKeys(&p.repl.data.SaveDelay)
+	defer release()
+	c := p.client()
+	fill(c, 1000)
+	r.repl.Follow("127.0.0.1", p.port, FollowOptions{})
+	eventually(t, "the snapshot's file", func() bool { return files.Load() == 1 }, r.infoText)
+	for range 10 {
+		c.do("APPEND long " + strings.Repeat("x", 100_000))
+	}
+	c.do("SET padding " + strings.Repeat("x", 200_000))
+	eventually(t, "the stream on the replica's disk", func() bool { return r.repl.ahead.onDisk.Load() > 1_100_000 }, r.infoText)
+	release()
+	r.awaitLine("Starting to stream replication buffer")
+	if got := r.info("master_link_status") + r.info("master_sync_in_progress") + r.info("slave_priority"); got != "down10" {
+		t.Errorf("with writes on its disk, the replica reports:\n%s", r.infoText())
+	}
+	r.links.cut(true)
+	r.repl.safe.live.Load().hangUp()
+	letRead()
+	eventually(t, "the end of the link", func() bool { return !r.repl.CatchingUp() }, r.infoText)
+	r.client().want("STRLEN long", ":1000000")
 }
 
 // testDisk makes files in memory. Once room is used up, a write succeeds only in part.

@@ -506,6 +506,9 @@ func (r *Repl) statusOf(f *follower) Status {
 	}
 	now := r.clock.Now()
 	st := f.linkState()
+	if r.CatchingUp() {
+		st = linkSync
+	}
 	s.Replica, s.Host, s.Port, s.Link = true, f.host, f.port, st.String()
 	s.LinkUp, s.Sync = st == linkConnected, st == linkSync
 	if at := f.lastIO.Time(); !at.IsZero() && st >= linkSync {

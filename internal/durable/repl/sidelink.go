@@ -40,6 +40,12 @@ func (l *link) syncBeside(call *fullResyncReply, s *Settings) error {
 	l.helpers.Go(func() {
 		<-l.down
 		side.hangUp()
+		if r.CatchingUp() { // the primary may be gone, and these writes exist nowhere else
+			select {
+			case <-l.over:
+			case <-l.f.ctx.Done():
+			}
+		}
 		switch kept := ahead.drop(); {
 		case kept && loaded.Load():
 			r.slog.Warn("Master client was freed while streaming the replication buffer into the db")
@@ -79,6 +85,7 @@ func (l *link) syncBeside(call *fullResyncReply, s *Settings) error {
 		return fmt.Errorf("repl: the stream was cut while its snapshot was loaded: %w", errClosed)
 	default:
 	}
+	r.ahead.catchingUp.Store(disk.limit > 0)
 	loaded.Store(true)
 	l.f.lastIO.Set(r.clock.Now())
 	l.aside.Store(false)
@@ -99,7 +106,7 @@ func (p *replay) Read(b []byte) (int, error) {
 		r.slog.Info("MASTER <-> REPLICA sync: Starting to stream replication buffer into the db", "bytes", r.ahead.now.Load()+r.ahead.onDisk.Load())
 		r.reach(StopBeforeReplay)
 	}
-	if p.l.r.ahead.onDisk.Load() > 0 {
+	if p.l.r.CatchingUp() {
 		p.l.f.loadAt.Set(p.l.r.clock.Now()) // the primary may be waiting for room here
 	}
 	return p.ahead.Read(b)
