@@ -8,8 +8,8 @@ imagePullSecrets: []
 shards: 3
 replicas: 1
 
-# Each upgrade gives the shards equal numbers of slots. Set this after skein cluster rebalance --by, so
-# that slots move only when shards changes. An interrupted scale-out then needs a rebalance by hand.
+# Each upgrade gives the shards equal numbers of slots. Set this after skein cluster rebalance --by to
+# prevent that. Unset it to add shards.
 keepShares: false
 
 # What replaces the pods in an upgrade. "skein" restarts one pod at a time and checks the cluster before

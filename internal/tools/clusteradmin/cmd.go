@@ -249,7 +249,7 @@ the rest.`,
 	}
 	cmd.Flags().BoolVar(&onlyJoin, "only-join", false, "keep running, and add listed nodes to the cluster; move no slots")
 	cmd.Flags().BoolVar(&noJoin, "no-join", false, "first wait until another process has added the listed nodes")
-	cmd.Flags().BoolVar(&t.keepShares, "keep-shares", false, "move slots only if a shard is added or removed, so that the result of rebalance --by stays")
+	cmd.Flags().BoolVar(&t.keepShares, "keep-shares", false, "move slots only if a shard is removed, so that the result of rebalance --by stays")
 	cmd.Flags().BoolVar(&shrink, "shrink", false, "only remove the nodes that are not listed")
 	cmd.Flags().BoolVar(&checkRestart, "check-restart", false, "fail if the cluster cannot spare the last listed node of a shard, which Kubernetes restarts first")
 	cmd.Flags().StringSliceVar(&witnesses, "witness", nil, "the `HOST:PORT` of a node with cluster-witness yes; may be repeated")

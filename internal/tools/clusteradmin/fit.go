@@ -322,8 +322,11 @@ func (t *tool) share(seed string, shards [][]string, shrink bool) error {
 	if len(heads) == 0 {
 		return errors.New("none of the named nodes has slots: is this another cluster?")
 	}
-	grows := slices.ContainsFunc(heads, func(n *health.Node) bool { return len(owned[n]) == 0 })
-	if (shrink || t.keepShares && !grows) && kept == health.SlotCount {
+	if t.keepShares && slices.ContainsFunc(heads, func(n *health.Node) bool { return len(owned[n]) == 0 }) {
+		// After an interruption, a half-filled shard could not be told from an intended one.
+		return errors.New("a new shard gets no slots with --keep-shares (keepShares in the Helm chart): leave that out, or run skein cluster rebalance")
+	}
+	if (shrink || t.keepShares) && kept == health.SlotCount {
 		return nil
 	}
 	for _, n := range nodes {
