@@ -26,6 +26,7 @@ func TestSearchIndexesSurviveJoiningNodes(t *testing.T) {
 	}
 	await("FT.CREATE i SCHEMA x TAG", "OK")
 	sayTo(t, a, "FT.CREATE i PREFIX 1 doc: SCHEMA x TAG", "OK", "HSET doc:1 x y", "1", "HSET user:1 x y", "1")
+	skeinCluster(t, true, "has search indexes", "add", a.Addr(), n.Addr())
 	n.Must("CLUSTER", "RESET")
 	n.Kill()
 	n.Start()

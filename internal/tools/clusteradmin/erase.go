@@ -18,8 +18,10 @@ var errNotEmpty = errors.New("a new node must be empty")
 // checkEmpty returns an error if a node that is to join a cluster has keys or slots.
 func (t *tool) checkEmpty(addr string, m member) error {
 	keys, err := t.countKeys(addr)
-	if err != nil || keys == 0 && !m.HasSlots() {
+	if err != nil {
 		return err
+	} else if keys == 0 && !m.HasSlots() {
+		return t.checkNoIndexes(addr, m)
 	}
 	holds := "owns slots"
 	if keys > 0 {
@@ -27,6 +29,15 @@ func (t *tool) checkEmpty(addr string, m member) error {
 	}
 	return fmt.Errorf("%s %s, but %w. If its data is not needed, restart it with an empty data directory "+
 		"(in the Helm chart: delete the pod's volume claim, then the pod). To keep the data, use another node and copy the keys with skein import", addr, holds, errNotEmpty)
+}
+
+// checkNoIndexes refuses a node that is alone and has search indexes. They could replace those of the cluster.
+func (t *tool) checkNoIndexes(addr string, m member) error {
+	info, err := t.do(addr, "INFO", "stats")
+	if n := client.Fields(info.Text())["search_number_of_indexes"]; n != "" && n != "0" && len(m.peers) == 0 {
+		return fmt.Errorf("%s has search indexes, but %w. CLUSTER RESET removes them from that node", addr, errNotEmpty)
+	}
+	return err
 }
 
 // countKeys returns the number of a node's keys in all databases. It waits for a node that is

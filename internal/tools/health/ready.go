@@ -41,6 +41,8 @@ func Ready(ctx context.Context, o Options, addr string, allow Tolerance) error {
 		return errors.New("the node refuses clients with " + s.downCode() + ": " + s.refuses)
 	case replica && s.info["master_link_status"] != "up", !replica && s.table.Myself().Replica:
 		return errors.New("the replica is not in sync: it has no link to its primary, or does not have the data yet")
+	case replica && number(s.info["search_indexes_building"]) > 0:
+		return errors.New("the replica is building its search indexes, so it could not answer queries after a failover")
 	}
 	return nil
 }
