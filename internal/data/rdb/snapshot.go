@@ -33,6 +33,7 @@ type Collector struct {
 	KeyDelay func() time.Duration
 
 	opts    RecordOptions
+	plain   RecordOptions // opts without compression
 	imports []SlotImport
 	sizes   []dbSize // at the cut
 	version int
@@ -42,6 +43,7 @@ type Collector struct {
 
 	mu        sync.Mutex
 	buf       []byte
+	trial     compressionTrial
 	db        int    // database at the end of buf, -1 for none
 	announced []bool // databases whose sizes are written
 	keys      int
@@ -56,6 +58,8 @@ type dbSize struct{ keys, expiring int }
 // caller holds the global lock.
 func NewCollector(st *store.Store, opts RecordOptions) *Collector {
 	c := &Collector{pins: st.Pins(), opts: opts, db: -1, announced: make([]bool, st.MaxDBs()), sizes: make([]dbSize, st.MaxDBs()), version: DefaultVersion}
+	c.plain = opts
+	c.plain.Compress = false
 	for i := range c.sizes {
 		if st.DB(i).HashesWithTTL() > 0 {
 			if c.version = max(c.version, TypeHashTTL.MinVersion()); opts.Valkey {
@@ -82,7 +86,12 @@ var _ store.Sink = (*Collector)(nil)
 func (c *Collector) Record(db int, o *store.Obj) {
 	c.mu.Lock()
 	c.enter(db)
-	c.buf = AppendRecord(c.buf, o, &c.opts)
+	c.buf = c.trial.append(c.buf, func(dst []byte, compress bool) []byte {
+		if compress {
+			return AppendRecord(dst, o, &c.opts)
+		}
+		return AppendRecord(dst, o, &c.plain)
+	})
 	c.mu.Unlock()
 }
 
