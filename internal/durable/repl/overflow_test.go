@@ -6,11 +6,11 @@ import (
 	"io"
 	"math"
 	"math/rand/v2"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 )
 
 func withOverflow(s *Settings) {
@@ -171,17 +171,19 @@ func TestOverflowKeepsOrderWhateverTheDiskDoes(t *testing.T) {
 
 // The queue empties although the primary always has more to send.
 func TestOverflowEnds(t *testing.T) {
-	const limit = 1 << 20
-	disk := testDisk{room: math.MaxInt}
-	a := fillUntilItWaits(rand.NewChaCha8([32]byte{}), disk.queue(limit, 1<<40))
-	for buf, read := make([]byte, 512), 0; read < 20*limit; {
-		n, err := a.Read(buf)
-		if read += n; err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 1 << 20
+		disk := testDisk{room: math.MaxInt}
+		a := fillUntilItWaits(rand.NewChaCha8([32]byte{}), disk.queue(limit, 1<<40))
+		for buf, read := make([]byte, aheadBlock), 0; read < 20*limit; {
+			n, err := a.Read(buf)
+			if read += n; err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait() // until fill has taken all that it may
 		}
-		runtime.Gosched()
-	}
-	if a.drop(); math.MaxInt-disk.room > 10*limit {
-		t.Errorf("%d bytes went through a queue of %d", math.MaxInt-disk.room, limit)
-	}
+		if a.drop(); math.MaxInt-disk.room > 10*limit {
+			t.Errorf("%d bytes went through a queue of %d", math.MaxInt-disk.room, limit)
+		}
+	})
 }
