@@ -181,7 +181,7 @@ func (c *client) readKey() {
 			it = chosen
 		}
 	}
-	sent := c.now()
+	sent, added := c.now(), it.add.is(acked) // the write of another client may still be on its way
 	reply, ok := c.read("EXISTS", c.key(it.id))
 	switch {
 	case !ok:
@@ -191,7 +191,7 @@ func (c *client) readKey() {
 		}
 	case reply.Int == 1 && it.remove.is(acked):
 		c.g.missed = append(c.g.missed, miss{checkDeleted, it.remove, it.key()})
-	case reply.Int == 0 && it.add.is(acked) && it.remove == nil:
+	case reply.Int == 0 && added && it.remove == nil:
 		c.g.missed = append(c.g.missed, miss{checkLost, it.add, it.key()})
 	}
 }
