@@ -189,21 +189,6 @@ func TestAdviceForPrimaryAndReplica(t *testing.T) {
 	}
 }
 
-// awaitInSyncRecord waits until all nodes have saved an in-sync set that names the replica.
-func awaitInSyncRecord(t *testing.T, replica *proc.Node, nodes []*proc.Node) {
-	t.Helper()
-	id := replica.Myself().ID
-	for _, n := range nodes {
-		proc.Wait(t, proc.Patience, "the replica in the in-sync set at "+n.String(), func() string {
-			conf, err := os.ReadFile(n.Path("nodes.conf"))
-			if _, sets, _ := strings.Cut(string(conf), " inSync "); !strings.Contains(sets, id) {
-				return fmt.Sprint(sets, err)
-			}
-			return ""
-		})
-	}
-}
-
 func TestAdviceForCluster(t *testing.T) {
 	t.Parallel()
 	const placeholder = "NEW-HOST:PORT"
@@ -218,9 +203,6 @@ func TestAdviceForCluster(t *testing.T) {
 			primary, replica := c.Nodes[0], c.Nodes[3]
 			primary.WaitSet(key, 1)
 			proc.WaitForSync(t, primary, replica)
-			if info, _ := primary.ClusterInfo(); info["cluster_safe_writes"] != "" {
-				awaitInSyncRecord(t, replica, c.Nodes)
-			}
 			for _, n := range c.Nodes {
 				n.Must("CONFIG", "SET", "cluster-node-timeout", 600_000)
 			}

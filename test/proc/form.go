@@ -2,6 +2,7 @@ package proc
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -95,16 +96,28 @@ func formShards(t testing.TB, shards []Shard, prepare func(*Node), args ...strin
 		return ""
 	})
 	c.WaitHealthy(Patience)
-	// With safe writes, a primary takes writes a moment before its first replica can be elected.
-	for _, replica := range c.Nodes[n:] {
-		Wait(t, Patience, "the replica is in the in-sync set", func() string {
-			if info, _ := replica.ClusterInfo(); info["cluster_safe_writes"] == "yes" && strings.Contains(info["cluster_my_health"], "not-in-sync") {
-				return fmt.Sprint(replica, info)
+	for i, primary := range of {
+		if info, _ := primary.ClusterInfo(); info["cluster_safe_writes"] == "yes" || info["cluster_safe_writes"] == "waiting" {
+			waitInSyncSet(t, c.Nodes[n+i], c.Nodes[:n])
+		}
+	}
+	return c
+}
+
+// waitInSyncSet waits until a replica and the voters have saved an in-sync set that names it. With
+// safe writes it cannot be elected before, although its link is up.
+func waitInSyncSet(t testing.TB, replica *Node, voters []*Node) {
+	t.Helper()
+	id := replica.Myself().ID
+	for _, n := range append([]*Node{replica}, voters...) {
+		Wait(t, Patience, fmt.Sprintf("%s in the in-sync set at %s", replica, n), func() string {
+			conf, err := os.ReadFile(n.Path("nodes.conf"))
+			if _, sets, _ := strings.Cut(string(conf), " inSync "); !strings.Contains(sets, id) {
+				return fmt.Sprint(sets, err)
 			}
 			return ""
 		})
 	}
-	return c
 }
 
 // WaitKnown waits until each of the nodes has count nodes in its table, none in
