@@ -95,7 +95,7 @@ func (c *contest) run() {
 			stop()
 		}
 	}()
-	c.library()
+	c.inProcess()
 	c.hnswlib()
 	if *skein != "" {
 		c.server()
@@ -128,7 +128,7 @@ func (c *contest) enter(name string, try func(effort int) trial) {
 	}
 }
 
-func (c *contest) library() {
+func (c *contest) inProcess() {
 	l := newLibrary(vectorField(c.metric))
 	c.stops = append(c.stops, l.Close)
 	for i, v := range c.docs {
