@@ -9,7 +9,7 @@ import (
 
 func text(id model.NodeID) string { return string(id[:]) }
 
-// Row 32 and invariant 20: FORGET at one node removes the id everywhere; it does
+// Invariant 20: FORGET at one node removes the id everywhere; it does
 // not come back from gossip before its time, and does so after.
 func TestForget(t *testing.T) {
 	w := newCluster(t, []int{0, 0, 0, 0}, func(_ int, s *model.Settings) { s.BlacklistTTL = 10000 })
@@ -67,7 +67,6 @@ func TestForgetErrors(t *testing.T) {
 	}
 }
 
-// Row 37, 38.
 func TestReplicate(t *testing.T) {
 	w := newCluster(t, []int{1, 0, 0})
 	unknown := strings.Repeat("f", 40)

@@ -34,7 +34,7 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// Rows 67, 68: of three replicas the one with the most data wins, its siblings
+// Of three replicas the one with the most data wins, its siblings
 // follow it without a full resync, and so does the old primary.
 func TestSiblingsFollowTheWinner(t *testing.T) {
 	w := newCluster(t, []int{3, 0, 0})
@@ -66,7 +66,7 @@ func lastFollow(p *peer) (model.Follow, bool) {
 	return model.Follow{}, false
 }
 
-// Row 23, 14: a primary cut off alone stops, is replaced, and comes back as a
+// A primary cut off alone stops, is replaced, and comes back as a
 // replica after the partition heals.
 func TestPartitionedPrimaryIsReplaced(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
@@ -129,7 +129,7 @@ func TestRestartOfAll(t *testing.T) {
 	}
 }
 
-// Row 71: CLUSTER FAILOVER waits for the paused primary's offset, then wins
+// CLUSTER FAILOVER waits for the paused primary's offset, then wins
 // within milliseconds, without a tick.
 func TestManualFailover(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
@@ -192,7 +192,7 @@ func TestPausedOnlyAfterDone(t *testing.T) {
 	}
 }
 
-// Row 72: a manual failover that gets nowhere ends after 5 s on both sides.
+// A manual failover that gets nowhere ends after 5 s on both sides.
 func TestManualFailoverTimeout(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
 	old, next := w.peers[0], w.peers[3]
@@ -369,7 +369,7 @@ func TestForcedFailovers(t *testing.T) {
 	}
 }
 
-// Row 75: shards of 1+2, 1+1, 1+1. When a lone replica dies the smaller id of the
+// Shards of 1+2, 1+1, 1+1. When a lone replica dies the smaller id of the
 // two spares moves to the orphan after 5 s, once.
 func TestReplicaMigration(t *testing.T) {
 	w := newCluster(t, []int{2, 1, 1})
@@ -418,7 +418,7 @@ func TestReplicaMigrationOff(t *testing.T) {
 	}
 }
 
-// Row 30 for self's primary: replication follows a changed address.
+// Replication follows a changed address of the primary.
 func TestAddressChange(t *testing.T) {
 	w := newCluster(t, []int{1, 0, 0})
 	w.run(testTimeout)
@@ -462,7 +462,7 @@ func TestAnnounce(t *testing.T) {
 	w.until(5*testTimeout, "hostname cleared", func() bool { return w.sees(1, 0).Hostname == "" })
 }
 
-// Row 41: a replica that does not know its primary's address starts replicating
+// A replica that does not know its primary's address starts replicating
 // when it learns it.
 func TestReplicationStartsWhenAddressIsKnown(t *testing.T) {
 	l := newLab(t, []labNode{

@@ -23,7 +23,7 @@ func observerLab(t *testing.T, tune ...func(*model.Settings)) *lab {
 
 var observerPeers = []string{"b", "d", "f", "r", "e"}
 
-// Row 22: PFAIL comes T after the unanswered ping, not before.
+// PFAIL comes T after the unanswered ping, not before.
 func TestSuspectAfterTimeout(t *testing.T) {
 	l := observerLab(t)
 	c := l.node("c")
@@ -42,7 +42,7 @@ func TestSuspectAfterTimeout(t *testing.T) {
 	}
 }
 
-// Row 21: any byte counts as life; row 20: but a link that brings neither pong
+// Any byte counts as life; but a link that brings neither pong
 // nor data for T/2 is replaced, and the ping time survives that.
 func TestDataCountsAsLife(t *testing.T) {
 	l := observerLab(t)
@@ -84,8 +84,8 @@ func TestLinkRecycled(t *testing.T) {
 	}
 }
 
-// Row 33: FAIL takes the own suspicion and a majority of voting primaries; the
-// quorum of 5 is 3. Rows 26, 34: replicas and primaries without slots do not
+// FAIL takes the own suspicion and a majority of voting primaries; the
+// quorum of 5 is 3. Replicas and primaries without slots do not
 // count; FAIL is told to all.
 func TestFailByQuorum(t *testing.T) {
 	l := observerLab(t)
@@ -128,7 +128,7 @@ func TestFailByQuorum(t *testing.T) {
 	}
 }
 
-// Row 28: reports live 2T.
+// Reports live 2T.
 func TestReportsExpire(t *testing.T) {
 	l := observerLab(t)
 	l.gossip("b", "c", model.FlagPrimary|model.FlagPFail)
@@ -176,7 +176,7 @@ func TestFailMessage(t *testing.T) {
 	}
 }
 
-// Row 35: a pong clears FAIL of replicas and slotless primaries at once, of a
+// A pong clears FAIL of replicas and slotless primaries at once, of a
 // primary with slots only after 2T.
 func TestFailCleared(t *testing.T) {
 	l := observerLab(t)
@@ -203,7 +203,7 @@ func TestFailCleared(t *testing.T) {
 	}
 }
 
-// Row 29: a healthy pong time is adopted, a future one or one about a node with
+// A healthy pong time is adopted, a future one or one about a node with
 // a pending ping or reports is not; nor one about a node that is FAIL here, for it
 // would never be pinged, and so stay FAIL.
 func TestPongTimeFromGossip(t *testing.T) {
@@ -235,7 +235,7 @@ func TestPongTimeFromGossip(t *testing.T) {
 	}
 }
 
-// Row 16: a node that can never be connected to becomes suspect.
+// A node that can never be connected to becomes suspect.
 func TestUnreachableBecomesSuspect(t *testing.T) {
 	l := observerLab(t)
 	l.gossip("b", "n", model.FlagPrimary)
@@ -284,7 +284,7 @@ func TestWrongNodeAtAddress(t *testing.T) {
 	}
 }
 
-// Row 30: the new address of a failing node is taken from gossip, of a healthy
+// The new address of a failing node is taken from gossip, of a healthy
 // one not.
 func TestAddressFromGossip(t *testing.T) {
 	l := observerLab(t)
@@ -355,7 +355,7 @@ func TestGossipSection(t *testing.T) {
 	}
 }
 
-// Row 18, 19: no pong is older than the interval without a ping on its way.
+// No pong is older than the interval without a ping on its way.
 func TestPingInterval(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1})
 	for range 50 {

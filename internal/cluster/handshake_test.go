@@ -43,7 +43,7 @@ func TestHandshakeOfSix(t *testing.T) {
 	}
 }
 
-// A chain of meetings is enough for all to know all (mechanism 31).
+// A chain of meetings is enough for all to know all.
 func TestHandshakeByChain(t *testing.T) {
 	w := newWorld(t, 3)
 	w.peers[0].must(model.Meet{IP: "10.0.0.2", Port: 7000})

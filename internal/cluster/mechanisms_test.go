@@ -9,9 +9,9 @@ import (
 	"github.com/skeindb/skein/internal/cluster/model"
 )
 
-// Rules of which docs/dev/mechanisms.md names the test, by exact times and counts.
+// These tests check rules of docs/dev/protocol.md by exact times and counts.
 
-// Row 16: a node of which only gossip has told, and that takes no connection, is
+// A node of which only gossip has told, and that takes no connection, is
 // suspected T after the first attempt.
 func TestUnreachableAfterT(t *testing.T) {
 	l := observerLab(t)
@@ -52,7 +52,7 @@ func (r *recorder) Uint64() uint64 {
 	return x
 }
 
-// Row 18: one ping in ten ticks, to the node of the sample that was heard longest
+// One ping in ten ticks, to the node of the sample that was heard longest
 // ago.
 func TestRandomPing(t *testing.T) {
 	l := observerLab(t, func(s *model.Settings) { s.PingInterval, s.NodeTimeout = 1<<30, 1<<31 })
@@ -94,7 +94,7 @@ func TestRandomPing(t *testing.T) {
 	}
 }
 
-// Row 19: in a table of 1000 nodes no pong is older than T/2 and a tick without
+// In a table of 1000 nodes no pong is older than T/2 and a tick without
 // a ping on its way.
 func TestPingAgeOfThousand(t *testing.T) {
 	nodes := []labNode{{name: "a", flags: model.FlagPrimary, epoch: 1, slots: slotRange(0, 1)}}
@@ -144,7 +144,7 @@ func (l *lab) drainQuietly() {
 	l.sent = append(l.sent, rd.Send...)
 }
 
-// Rows 25, 40: whatever changes at one node is known to all within T/2 and a few
+// Whatever changes at one node is known to all within T/2 and a few
 // ticks, by gossip alone.
 func TestChangesSpread(t *testing.T) {
 	w := newCluster(t, []int{1, 1, 1, 1, 1, 1, 1, 1})
@@ -197,7 +197,7 @@ func TestChangesSpread(t *testing.T) {
 	}
 }
 
-// Row 29: the word of others about a healthy node saves pings.
+// The word of others about a healthy node saves pings.
 func TestGossipSavesPings(t *testing.T) {
 	pings := func(gossip bool) (n int) {
 		w := newCluster(t, make([]int, 12))
@@ -227,7 +227,7 @@ func TestGossipSavesPings(t *testing.T) {
 	t.Logf("%d pings with gossip, %d without", with, without)
 }
 
-// Row 43: the age of a replica's data, in whole seconds, less T if above it.
+// The age of a replica's data, in whole seconds, less T if above it.
 func TestDataAge(t *testing.T) {
 	l := candidateLab(t)
 	for _, tt := range []struct{ age, later, want model.Millis }{
@@ -249,7 +249,7 @@ func TestDataAge(t *testing.T) {
 	}
 }
 
-// Row 46: over many elections the delay is spread evenly over its random part,
+// Over many elections the delay is spread evenly over its random part,
 // and two ranks are two seconds.
 func TestElectionDelayHistogram(t *testing.T) {
 	const rounds = 5000
@@ -285,7 +285,7 @@ func TestElectionDelayHistogram(t *testing.T) {
 	l.m.out.Ready = model.Ready{}
 }
 
-// Row 66: an older claim never takes a slot, be it imported or not; a newer one
+// An older claim never takes a slot, be it imported or not; a newer one
 // takes it and settles the marker.
 func TestClaimOfImportingSlot(t *testing.T) {
 	l := observerLab(t)
@@ -310,7 +310,7 @@ func TestClaimOfImportingSlot(t *testing.T) {
 	}
 }
 
-// Row 74: orphaned is a primary with slots that once had replicas and has no
+// Orphaned is a primary with slots that once had replicas and has no
 // working one; only replicas count them.
 func TestOrphans(t *testing.T) {
 	for _, replica := range []bool{true, false} {

@@ -16,7 +16,7 @@ func (l *lab) claimMsg(from string, epoch uint64, slots *model.SlotSet) *model.M
 	return m
 }
 
-// Row 66: only a greater epoch rebinds; the loser's data goes; the claim is
+// Only a greater epoch rebinds; the loser's data goes; the claim is
 // saved with sync.
 func TestClaims(t *testing.T) {
 	l := observerLab(t)
@@ -172,7 +172,7 @@ func TestUnclaimedSlot(t *testing.T) {
 	}
 }
 
-// Row 70: stale claims are answered with UPDATE, one per message, and UPDATE is
+// Stale claims are answered with UPDATE, one per message, and UPDATE is
 // obeyed unless it is old or about self.
 func TestUpdate(t *testing.T) {
 	l := observerLab(t)
@@ -322,7 +322,7 @@ func TestRoleChanges(t *testing.T) {
 	}
 }
 
-// Row 36: when the primary of self becomes a replica, self follows the top.
+// When the primary of self becomes a replica, self follows the top.
 func TestChainFlattened(t *testing.T) {
 	l := newLab(t, []labNode{
 		{name: "a", flags: model.FlagReplica, primary: "b"},

@@ -31,7 +31,7 @@ func (l *lab) request(from string) *model.Message {
 	return m
 }
 
-// Rows 55 to 60: each reason to refuse, alone, refuses; without it the vote is
+// Each reason to refuse, alone, refuses; without it the vote is
 // given, saved with sync, and names the epoch.
 func TestVote(t *testing.T) {
 	tests := []struct {
@@ -131,7 +131,7 @@ func TestVote(t *testing.T) {
 	}
 }
 
-// Row 55: replicas and primaries without slots never vote.
+// Replicas and primaries without slots never vote.
 func TestVoteOnlyOfVotingPrimaries(t *testing.T) {
 	for _, self := range []labNode{
 		{name: "a", flags: model.FlagPrimary},
@@ -151,7 +151,7 @@ func TestVoteOnlyOfVotingPrimaries(t *testing.T) {
 	}
 }
 
-// Row 59: with VoteSpacing a second vote about one primary waits 2T; without
+// With VoteSpacing a second vote about one primary waits 2T; without
 // it the next epoch is enough.
 func TestVoteSpacing(t *testing.T) {
 	for _, spacing := range []bool{false, true} {
@@ -223,7 +223,7 @@ func (l *lab) elect() model.Millis {
 	return 0
 }
 
-// Rows 53, 62 to 64: what counts as a vote, and that exactly the quorum wins.
+// What counts as a vote, and that exactly the quorum wins.
 func TestCountVotes(t *testing.T) {
 	l := candidateLab(t)
 	l.fail("c")
@@ -254,7 +254,7 @@ func TestCountVotes(t *testing.T) {
 		t.Fatalf("promoted with 2 of 4 votes")
 	}
 	l.clear()
-	ack("f", epoch) // quorum of 4 is 3: no tick in between (mechanism 9)
+	ack("f", epoch) // quorum of 4 is 3: no tick in between
 	s := l.m.self
 	if !s.IsPrimary() || s.ConfigEpoch != epoch || s.SlotCount != model.SlotCount/4 || l.node("c").SlotCount != 0 {
 		t.Fatalf("not promoted with 3 of 4 votes")
@@ -276,8 +276,8 @@ func TestCountVotes(t *testing.T) {
 	}
 }
 
-// Row 46, 47: the delay is 500 ms, a random part below 500, 1000 ms a rank; equal
-// offsets are ordered by id; row 49: the rank follows news.
+// The delay is 500 ms, a random part below 500, 1000 ms a rank; equal
+// offsets are ordered by id; the rank follows news.
 func TestElectionDelay(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -393,7 +393,7 @@ func TestElectionAfterSlowSibling(t *testing.T) {
 	}
 }
 
-// Row 48: scheduling tells the siblings the offset, and only them.
+// Scheduling tells the siblings the offset, and only them.
 func TestElectionTellsSiblings(t *testing.T) {
 	l := candidateLab(t)
 	l.clear()
@@ -430,7 +430,7 @@ func TestFailedPrimaryRank(t *testing.T) {
 	}
 }
 
-// Rows 42, 44, 45, 52: when a replica stands at all, when it gives up, when it
+// When a replica stands at all, when it gives up, when it
 // tries again.
 func TestElectionConditions(t *testing.T) {
 	for _, tt := range []struct {

@@ -319,7 +319,7 @@ func waitHeld(t *testing.T, n *proc.Node, h *holding) {
 	})
 }
 
-// Row 11: replies of a pipelining client stay in order and pings in time while
+// Replies of a pipelining client stay in order and pings in time while
 // the bus is under load.
 func TestPipelineBesideBus(t *testing.T) {
 	c := proc.FormShards(t, []int{0, 0, 0}, "--cluster-node-timeout", "1000")

@@ -14,7 +14,7 @@ import (
 	"github.com/skeindb/skein/test/proc"
 )
 
-// Rows 3, 4, 5, 7: what a fresh node is, what it writes, where it listens, and
+// What a fresh node is, what it writes, where it listens, and
 // that kill -9 changes nothing of it.
 func TestNodeIdentity(t *testing.T) {
 	t.Parallel()
@@ -118,7 +118,7 @@ func meetID(t *testing.T, a, b *proc.Node) string {
 	return id
 }
 
-// Row 31: A meets B, B meets C, and A finds C.
+// A meets B, B meets C, and A finds C.
 func TestMeetByChain(t *testing.T) {
 	t.Parallel()
 	var nodes []*proc.Node
@@ -136,7 +136,7 @@ func TestMeetByChain(t *testing.T) {
 	})
 }
 
-// Row 8: keys found at start against what nodes.conf says.
+// Keys found at start against what nodes.conf says.
 func TestDataAgainstSlots(t *testing.T) {
 	t.Parallel()
 	const slot = "12182" // of foo

@@ -15,8 +15,7 @@ import (
 )
 
 // These tests put one process among forged peers: what those say, and when, is
-// known to the message, and so is what the process must make of it. The row
-// numbers are those of docs/dev/mechanisms.md.
+// known to the message, and so is what the process must make of it.
 
 const busOffset = 10000
 
@@ -110,7 +109,7 @@ func vars(t *testing.T, n *proc.Node) (current, lastVote uint64) {
 	return current, lastVote
 }
 
-// Rows 17, 26, 27, 33, 34: who counts as a reporter, what takes a report back,
+// Who counts as a reporter, what takes a report back,
 // when suspicion becomes FAIL and who hears of it.
 func TestFailureReports(t *testing.T) {
 	t.Parallel()
@@ -188,7 +187,7 @@ func TestFailureReports(t *testing.T) {
 	}
 }
 
-// Row 24: the number of gossip entries for tables of several sizes. The nodes
+// The number of gossip entries for tables of several sizes. The nodes
 // gossiped about all lead to one peer that takes connections and says nothing.
 func TestGossipCount(t *testing.T) {
 	t.Parallel()
@@ -226,7 +225,7 @@ func TestGossipCount(t *testing.T) {
 	}
 }
 
-// Rows 20, 21, 22: a silent peer is suspected T after the ping that it did not
+// A silent peer is suspected T after the ping that it did not
 // answer; one that sends anything is not; a link that swallows everything is
 // replaced after T/2 and its node never suspected.
 func TestSuspicion(t *testing.T) {
@@ -283,7 +282,7 @@ func TestSuspicion(t *testing.T) {
 	}
 }
 
-// Rows 54 to 61: every reason to refuse a vote, each named in the log; what is
+// Every reason to refuse a vote, each named in the log; what is
 // granted is on disk before the ACK is on the wire.
 func TestVoting(t *testing.T) {
 	t.Parallel()
@@ -404,7 +403,7 @@ func acksSent(t *testing.T, n *proc.Node) string {
 	return info["cluster_stats_messages_auth-ack_sent"]
 }
 
-// Rows 65, 70: what headers and UPDATE messages change, and what they do not.
+// What headers and UPDATE messages change, and what they do not.
 func TestForgedClaims(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 5000, "--loglevel", "verbose")
@@ -451,8 +450,8 @@ func TestForgedClaims(t *testing.T) {
 	}
 }
 
-// Row 30: a node that failed is found again at the address that a member gossips;
-// rows 31 and 32: who is added to the table, and when not.
+// A node that failed is found again at the address that a member gossips;
+// who is added to the table, and when not.
 func TestGossipAddsAndMoves(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 1000, "--cluster-blacklist-ttl", "2")
@@ -497,7 +496,7 @@ func TestGossipAddsAndMoves(t *testing.T) {
 	}
 }
 
-// Row 14: a link that breaks is made anew within a tick, from bind-source-addr.
+// A link that breaks is made anew within a tick, from bind-source-addr.
 func TestReconnect(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, 5000, "--bind-source-addr", "127.0.0.2")
@@ -551,7 +550,7 @@ func TestReconnect(t *testing.T) {
 	}
 }
 
-// Row 12: a handshake with nobody ends after max(T, 1 s).
+// A handshake with nobody ends after max(T, 1 s).
 func TestMeetDeadPort(t *testing.T) {
 	t.Parallel()
 	for _, T := range []int{200, 2000} {
@@ -576,7 +575,7 @@ func TestMeetDeadPort(t *testing.T) {
 	}
 }
 
-// Rows 71, 72: a replica asks its primary to pause, and never goes on. The
+// A replica asks its primary to pause, and never goes on. The
 // primary pings it at every tick with PAUSED and the offset at which writes
 // stopped; after cluster-manual-failover-timeout it goes on by itself.
 func TestManualFailoverAborts(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/skeindb/skein/test/proc"
 )
 
-// Row 44. A replica cut off from its primary for longer than the limit of
+// A replica cut off from its primary for longer than the limit of
 // cluster-replica-validity-factor does not stand for election when the primary
 // dies, however long that takes; with factor 0 any age will do.
 func TestOldDataIsNotPromoted(t *testing.T) {
@@ -55,7 +55,7 @@ func TestOldDataIsNotPromoted(t *testing.T) {
 	replica.WaitSet("b", "after")
 }
 
-// Row 41. A replica that is started without the address of its primary follows it
+// A replica that is started without the address of its primary follows it
 // as soon as that one is heard of.
 func TestReplicationStartsWithTheAddress(t *testing.T) {
 	c := proc.FormShards(t, []int{1}) // nobody else could tell the address

@@ -14,7 +14,7 @@ import (
 	"github.com/skeindb/skein/test/proc"
 )
 
-// Row 1: every directive of the cluster by file, by command line and by CONFIG
+// Every directive of the cluster by file, by command line and by CONFIG
 // SET; a bad value ends the start with its line.
 func TestClusterDirectives(t *testing.T) {
 	t.Parallel()
@@ -113,7 +113,7 @@ func TestClusterDirectives(t *testing.T) {
 	}
 }
 
-// Rows 13, 36 to 39, 50, 64, 69 in one cluster: what commands at one node change
+// In one cluster: what commands at one node change
 // and what all see of it.
 func TestShardsByCommand(t *testing.T) {
 	t.Parallel()
@@ -253,7 +253,7 @@ func TestShardsByCommand(t *testing.T) {
 	})
 }
 
-// Rows 73, 75: of shards with two and with one replica the lone replica dies. The
+// Of shards with two and with one replica the lone replica dies. The
 // spare with the smaller id moves, once; with the no-failover flag nothing
 // happens, nor is a dead primary replaced.
 func TestReplicaMigration(t *testing.T) {
@@ -319,7 +319,7 @@ func waitFlagsText(t *testing.T, n *proc.Node, text, want string) {
 	})
 }
 
-// Rows 35, 76: what is served while a primary without replica hangs, by each
+// What is served while a primary without replica hangs, by each
 // setting, and when it is back; then the same with the majority gone.
 func TestServiceWhenDown(t *testing.T) {
 	t.Parallel()

@@ -52,7 +52,7 @@ func selfSigned(t *testing.T) []string {
 	return []string{"--tls-cert-file", crt, "--tls-key-file", pk, "--tls-ca-cert-file", crt}
 }
 
-// Row 15. Skein and real nodes form a cluster whose bus and replication speak TLS,
+// Skein and real nodes form a cluster whose bus and replication speak TLS,
 // each follows the other, and a bus port takes neither plain bytes nor TLS without a
 // certificate.
 func TestMixedTLS(t *testing.T) {

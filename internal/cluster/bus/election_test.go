@@ -18,8 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/fakepeer"
 )
 
-// Elections of a node on real sockets among forged peers. The row numbers are
-// those of docs/dev/mechanisms.md.
+// Elections of a node on real sockets among forged peers.
 
 // quarter of the slots.
 func quarter(k int) *model.SlotSet {
@@ -86,7 +85,7 @@ func (l *logBuffer) wait(t *testing.T, want string) {
 	})
 }
 
-// Row 42: all 16 combinations of a failed primary, a manual failover, slots of
+// All 16 combinations of a failed primary, a manual failover, slots of
 // the primary and the no-failover setting, each with Redis's and Valkey's rule
 // about primaries without slots.
 func TestElectionTruthTable(t *testing.T) {
@@ -129,7 +128,7 @@ func TestElectionTruthTable(t *testing.T) {
 	}
 }
 
-// Rows 53, 54, 62, 63: the request carries an epoch that is on disk, and the
+// The request carries an epoch that is on disk, and the
 // primary's claim; only votes of primaries with slots, in this epoch, count, and
 // exactly the quorum wins.
 func TestElectionAmongForgedVoters(t *testing.T) {
@@ -181,7 +180,7 @@ func TestElectionAmongForgedVoters(t *testing.T) {
 	}
 }
 
-// Rows 47, 48: of three replicas with different offsets each knows its rank, and
+// Of three replicas with different offsets each knows its rank, and
 // when an election is scheduled only the siblings are told the offset.
 func TestRanksAndSiblings(t *testing.T) {
 	b, c := fakepeer.Primary(t, "b", 2, quarter(1)), fakepeer.Primary(t, "c", 3, quarter(0))
@@ -237,7 +236,7 @@ func TestRanksAndSiblings(t *testing.T) {
 	}
 }
 
-// Row 51: why a failover does not go ahead is in the log.
+// Why a failover does not go ahead is in the log.
 func TestFailoverReasonsLogged(t *testing.T) {
 	l := &logBuffer{}
 	k := newCandidate(t, quarter(0), func(o *Options) {
@@ -293,7 +292,7 @@ func unsaved(n *node, why error) string {
 	return ""
 }
 
-// Rows 10, 61: no vote leaves before it is durable; a crash before that gives
+// No vote leaves before it is durable; a crash before that gives
 // none, a crash after it does not forget it.
 func TestVoteIsDurable(t *testing.T) {
 	for _, crashFirst := range []bool{true, false} {
