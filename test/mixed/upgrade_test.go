@@ -60,6 +60,7 @@ func TestRollingUpgrade(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.Must("CONFIG", "SET", "cluster-safe-mixed", "no")
 	}
+	c.WaitInSyncSets()
 	victim := c.Primaries()[0]
 	victim.Kill()
 	c.WaitHealthy(proc.Patience)

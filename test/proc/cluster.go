@@ -69,6 +69,7 @@ func StartClusterOf(t testing.TB, programs []Program, replicas int, args ...stri
 		return ""
 	})
 	c.WaitHealthy(Patience)
+	c.WaitInSyncSets()
 	return c
 }
 
@@ -163,9 +164,11 @@ func (n *Node) ClusterInfo() (map[string]string, error) {
 }
 
 // Healthy returns "" if every running node sees state ok, all running nodes
-// without failure flags and with links, all replicas in step with primaries.
+// without failure flags and with links, all replicas linked to their primaries, and
+// all agree on the roles of the running nodes. A replica can be linked before the bus has spread its role.
 func (c *Cluster) Healthy() string {
 	running := make(map[int]bool)
+	primaryOf := make(map[string]string) // by node ID, as the nodes asked so far see it
 	for _, n := range c.Nodes {
 		running[n.Port] = n.Running()
 	}
@@ -191,6 +194,10 @@ func (c *Cluster) Healthy() string {
 			if running[p.Port] && (p.Is("fail") || p.Is("fail?") || p.Is("handshake") || !p.Link && !p.Is("myself")) {
 				return fmt.Sprintf("%s sees port %d as %v, link %v", n, p.Port, p.Flags, p.Link)
 			}
+			if other, seen := primaryOf[p.ID]; seen && running[p.Port] && other != p.Primary {
+				return fmt.Sprintf("%s says that the primary of port %d is %s, another node says %s", n, p.Port, p.Primary, other)
+			}
+			primaryOf[p.ID] = p.Primary
 			if p.Is("myself") && p.Is("slave") {
 				text, err := n.Do("INFO", "replication")
 				if err != nil {

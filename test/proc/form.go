@@ -96,12 +96,21 @@ func formShards(t testing.TB, shards []Shard, prepare func(*Node), args ...strin
 		return ""
 	})
 	c.WaitHealthy(Patience)
-	for i, primary := range of {
+	c.WaitInSyncSets()
+	return c
+}
+
+// WaitInSyncSets waits until every replica of a primary with safe writes can be elected.
+func (c *Cluster) WaitInSyncSets() {
+	c.t.Helper()
+	primaries := c.Primaries()
+	for _, primary := range primaries {
 		if info, _ := primary.ClusterInfo(); info["cluster_safe_writes"] == "yes" || info["cluster_safe_writes"] == "waiting" {
-			waitInSyncSet(t, c.Nodes[n+i], c.Nodes[:n])
+			for _, replica := range c.Replicas(primary) {
+				waitInSyncSet(c.t, replica, primaries)
+			}
 		}
 	}
-	return c
 }
 
 // waitInSyncSet waits until a replica and the voters have saved an in-sync set that names it. With

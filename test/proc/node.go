@@ -151,7 +151,13 @@ func (n *Node) Start() {
 // WaitReady waits until the node answers PING with PONG.
 func (n *Node) WaitReady() {
 	n.t.Helper()
-	Wait(n.t, Patience, "start of "+n.String(), func() string {
+	n.WaitReadyWithin(Patience)
+}
+
+// WaitReadyWithin is WaitReady for a node that has much to load.
+func (n *Node) WaitReadyWithin(limit time.Duration) {
+	n.t.Helper()
+	Wait(n.t, limit, "start of "+n.String(), func() string {
 		if !n.Running() {
 			n.t.Fatalf("%s ended at its start: %v", n, n.err)
 		}
