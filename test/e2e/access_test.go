@@ -362,6 +362,7 @@ func guardedPorts(t *testing.T, p proc.Program, more ...string) (n *proc.Node, p
 	args := append([]string{"--cluster-secret", "s", "--metrics-port", strconv.Itoa(ports["metrics"]), "--metrics-token", "token",
 		"--cluster-sentinel-port", strconv.Itoa(ports["Sentinel"]), "--cluster-sentinel-password", "other"}, withPassword...)
 	n = proc.StartNode(t, p, proc.ClusterArgs(append(args, more...)...)...)
+	logged(t, n, "Ready to accept connections") // PING is answered before the other ports are served
 	ports["client"], ports["bus"] = n.Port, n.Port+10000
 	return n, ports
 }

@@ -91,6 +91,9 @@ func TestReusedAddress(t *testing.T) {
 	b.Nodes[1].Must("CLUSTER", "MEET", "127.0.0.1", a.Nodes[1].Port)
 	logged(t, a.Nodes[0], "a node of another cluster was refused", "id="+idB)
 	logged(t, b.Nodes[1], "a node of another cluster was refused", "id="+idA)
+	for _, n := range []*proc.Node{a.Nodes[0], b.Nodes[1]} { // a refusal in the log may be that of the reused address
+		awaitText(t, "cluster_known_nodes:3", replyOf(n, "CLUSTER", "INFO"))
+	}
 	for end := time.Now().Add(2 * timeout * time.Millisecond); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 		for _, n := range a.Nodes {
 			if got := claims(t, n); got != wantA {

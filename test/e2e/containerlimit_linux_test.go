@@ -80,6 +80,7 @@ func TestCacheInAContainerBesideASlowSnapshot(t *testing.T) {
 			sizes := []workload.Sizes{{tt.size, tt.size}}
 			workload.FillCache(t, n, 90<<20, sizes)
 			receiver := connectAndSend(t, n.Port, "")
+			receiver.SetDeadline(time.Now().Add(proc.ToolPatience)) // at its deadline, a slow receiver becomes a stalled one
 			replies := bufio.NewReader(receiver)
 			for _, request := range []string{"REPLCONF capa eof rdb-only 1", "PSYNC ? -1"} {
 				fmt.Fprintf(receiver, "%s\r\n", request)
@@ -180,7 +181,8 @@ func TestCacheInAContainerLoadsItsAppendOnlyFile(t *testing.T) {
 	n := proc.StartNode(t, p, "--maxmemory-policy", "allkeys-lru", "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
 	workload.FillCache(t, n, 80<<20, []workload.Sizes{{1000, 1000}, {3000, 3000}, {8000, 8000}})
 	n.Stop()
-	n.Start()
+	n.Launch()
+	n.WaitReadyWithin(proc.ToolPatience)
 	if peak := peakResident(t, n); peak > limit {
 		t.Errorf("%d MB were resident during the load", peak>>20)
 	}

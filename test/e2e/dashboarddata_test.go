@@ -91,6 +91,7 @@ func TestDashboardActsAsItsUser(t *testing.T) {
 func standaloneDashboard(t *testing.T) (*proc.Node, *dashboardUser) {
 	u := &dashboardUser{t: t, port: testport.Free(t)}
 	n := proc.StartNode(t, proc.Skein(t), "--dashboard-data", "yes")
+	logged(t, n, "Ready to accept connections") // PING is answered before the other ports are served
 	n.Must("CONFIG", "SET", "metrics-port", u.port)
 	u.logIn("default", "")
 	return n, u

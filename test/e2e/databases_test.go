@@ -67,9 +67,7 @@ func TestClusterDatabases(t *testing.T) {
 	workload.WaitJob(t, a, "success")
 	workload.WaitJob(t, b, "success")
 	check("moved as a whole", b, 100)
-	if n := a.Info("keyspace"); len(n) != 0 {
-		t.Errorf("left at the source: %v", n)
-	}
+	awaitText(t, "map[]", func() string { return fmt.Sprint(a.Info("keyspace")) }) // the source deletes in the background
 
 	// By hand, as the command line tool of Valkey does.
 	idA, idB := a.Myself().ID, b.Myself().ID

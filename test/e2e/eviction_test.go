@@ -275,6 +275,7 @@ func TestReplicaDoesNotExpire(t *testing.T) {
 		n.Must("SET", "k", "1", "PX", "100")
 		n.Must("HSET", "h", "f", "v")
 		n.Must("PEXPIRE", "h", "100")
+		awaitText(t, "3 <nil>", replyOf(r, "DBSIZE"))
 		proc.Wait(t, proc.Patience, "time comes", func() string {
 			if got := r.Text("EXISTS", "kept", "k", "h"); got != "1" {
 				return "EXISTS " + got
@@ -309,10 +310,11 @@ func TestReplicaDoesNotExpire(t *testing.T) {
 			t.Errorf("expired_keys %d, want 2", got)
 		}
 		files, _ := filepath.Glob(n.Path("appendonlydir/*.incr.aof"))
-		text, _ := os.ReadFile(files[0])
+		read := func() string { return string(readWhole(t, files[0])) }
 		for _, want := range []string{"*2\r\n$6\r\nUNLINK\r\n$1\r\nk\r\n", "*2\r\n$3\r\nDEL\r\n$1\r\nh\r\n"} {
-			if strings.Count(string(text), want) != 1 {
-				t.Errorf("the log lacks %q", want)
+			awaitText(t, want, read) // Redis postpones the write while an fsync runs
+			if strings.Count(read(), want) != 1 {
+				t.Errorf("the log has %q more than once", want)
 			}
 		}
 	})

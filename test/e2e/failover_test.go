@@ -115,6 +115,8 @@ func failoverRound(t *testing.T, c *proc.Cluster, round int, tag string, loops [
 
 	victim.Kill()
 	killed := time.Now()
+	// Until the promotion, the writers may still count replies that the victim has sent.
+	awaitText(t, "myself,master", replyOf(successor, "CLUSTER", "NODES"))
 	before := mine.acked.Load()
 	counts := make([]int64, len(loops))
 	for i, l := range loops {
@@ -183,6 +185,7 @@ func TestPausedPrimaryIsDemoted(t *testing.T) {
 	successor := c.Replicas(sleeper)[0]
 	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *proc.Node) bool { return n == sleeper })
 	sleeper.Must("SET", "{foo}old", "1")
+	proc.WaitForSync(t, sleeper, successor)
 	id := sleeper.Myself().ID
 
 	sleeper.Freeze()

@@ -23,7 +23,7 @@ func TestPrimaryThatLostItsData(t *testing.T) {
 		programs[i] = proc.Skein(t)
 	}
 	programs[5] = proc.Redis(t)
-	c := proc.StartClusterOf(t, programs, 1)
+	c := proc.StartClusterOf(t, programs, 1, "--cluster-node-timeout", "15000") // longer than any restart
 	client := c.Client()
 	ctx := context.Background()
 

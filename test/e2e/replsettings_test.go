@@ -345,9 +345,9 @@ func TestSwapDBServesItsOwnHistory(t *testing.T) {
 func TestDisklessDelay(t *testing.T) {
 	primary := proc.StartNode(t, proc.Skein(t), "--repl-diskless-sync-delay", "1")
 	replica := proc.StartNode(t, proc.Skein(t))
+	asked := time.Now()
 	replica.Must("REPLICAOF", "127.0.0.1", primary.Port)
 	waitField(t, primary, "connected_slaves", "1")
-	asked := time.Now()
 	proc.Wait(t, proc.Patience, "a snapshot", func() string {
 		if !strings.Contains(primary.Log(), "Background RDB transfer started") {
 			return "none"
@@ -416,15 +416,19 @@ func TestFailoverStates(t *testing.T) {
 			replica.Freeze()
 			primary.Must("SET", "not yet", "there")
 			// A timeout ends it, and the primary stays one.
-			primary.Must(with("TIMEOUT", "300")...)
-			waitField(t, primary, "master_failover_state", "waiting-for-sync")
-			refused("ERR FAILOVER already in progress.", "FAILOVER")
-			refused("ERR REPLICAOF not allowed while failing over.", "REPLICAOF", "NO", "ONE")
+			pipe := primary.Client().Pipeline() // a second request could arrive after the timeout
+			pipe.Do(t.Context(), with("TIMEOUT", "300")...)
+			info := pipe.Info(t.Context(), "replication")
+			if _, err := pipe.Exec(t.Context()); err != nil || !strings.Contains(info.Val(), "master_failover_state:waiting-for-sync") {
+				t.Fatalf("FAILOVER with a timeout: %v\n%s", err, info.Val())
+			}
 			waitField(t, primary, "master_failover_state", "no-failover")
 			primary.Must("SET", "after", "the timeout")
 			// So does ABORT; a write waits as long as it goes on.
 			primary.Must(target...)
 			waitField(t, primary, "master_failover_state", "waiting-for-sync")
+			refused("ERR FAILOVER already in progress.", "FAILOVER")
+			refused("ERR REPLICAOF not allowed while failing over.", "REPLICAOF", "NO", "ONE")
 			written := make(chan error, 1)
 			go func() { _, err := primary.Do("SET", "waits", "1"); written <- err }()
 			proc.Wait(t, proc.Patience, "the write waits", func() string {

@@ -128,6 +128,7 @@ func TestFirstSlotSurvivesARestartOfItsTarget(t *testing.T) {
 	}
 	proc.WaitKnown(t, 5, append(c.Nodes, p, r)...)
 	r.Must("CLUSTER", "REPLICATE", p.Myself().ID)
+	proc.ClusterOf(t, append(c.Nodes, p, r)).WaitHealthy(proc.Patience)
 	proc.WaitForSync(t, p, r)
 	source.WaitSet("{bar}0", 0)
 	p.Must("CLUSTER", "SETSLOT", 5061, "IMPORTING", source.Myself().ID)

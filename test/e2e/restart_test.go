@@ -20,9 +20,9 @@ func TestRestartOfAll(t *testing.T) {
 	for _, how := range []string{"kill after SAVE", "SIGTERM with save points"} {
 		t.Run(how, func(t *testing.T) {
 			kill := how == "kill after SAVE"
-			var args []string
+			args := []string{"--cluster-node-timeout", "15000"} // a primary that stops first or starts last must not be replaced
 			if !kill {
-				args = []string{"--save", "3600", "1"}
+				args = append(args, "--save", "3600", "1")
 			}
 			c := proc.StartCluster(t, 3, 1, args...)
 			fill(t, c)

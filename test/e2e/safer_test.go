@@ -55,7 +55,8 @@ func isPrimary(n *proc.Node) bool {
 func TestVoteCountedOnce(t *testing.T) {
 	t.Parallel()
 	for _, guard := range []string{"yes", "no"} {
-		n, b, _, d := candidate(t, "--cluster-vote-once-guard", guard)
+		n, b, _, d := candidate(t, "--cluster-vote-once-guard", guard,
+			"--cluster-election-fast-retry", "no", "--cluster-node-timeout", "15000") // or the election expires after 500 ms
 		epoch := b.AwaitType(0, model.TypeAuthRequest).Msg.CurrentEpoch
 		for range 3 {
 			ack(b, epoch)

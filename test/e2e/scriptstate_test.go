@@ -264,7 +264,9 @@ func TestScriptsWhileSlotMoves(t *testing.T) {
 	keys := func(i int) []string { return []string{fmt.Sprintf("{move}a%d", i), fmt.Sprintf("{move}b%d", i)} }
 	for i := range pairs {
 		wg.Go(func() {
-			client := c.Client()
+			// After a read timeout the client would send the script again, and it would count twice.
+			client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{from.Addr()}, ReadTimeout: proc.Patience})
+			defer client.Close()
 			for ctx.Err() == nil {
 				switch err := count.Run(context.Background(), client, keys(i)).Err(); {
 				case err == nil:

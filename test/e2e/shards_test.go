@@ -327,6 +327,7 @@ func TestServiceWhenDown(t *testing.T) {
 	c := proc.FormShards(t, []int{0, 0, 0}, "--cluster-node-timeout", "1000")
 	frozen, n, third := owner(t, c, "foo"), owner(t, c, "bar"), owner(t, c, "c")
 	n.Must("SET", "bar", "1")
+	failed := time.Now().Add(T) // at the earliest; clients see it only after nodes.conf is saved
 	frozen.Freeze()
 	down := func(n *proc.Node) func() string {
 		return func() string {
@@ -337,7 +338,6 @@ func TestServiceWhenDown(t *testing.T) {
 		}
 	}
 	proc.Wait(t, proc.Patience, "the cluster is down", down(n))
-	failed := time.Now()
 	waitFlagsText(t, n, fmt.Sprintf(":%d@", frozen.Port), "master,fail")
 	want := func(text string, args ...any) { // soon: CONFIG SET does not wait for the cluster
 		t.Helper()
@@ -375,9 +375,11 @@ func TestServiceWhenDown(t *testing.T) {
 	third.Freeze()
 	n.Must("CONFIG", "SET", "cluster-require-full-coverage", "no")
 	proc.Wait(t, proc.Patience, "the minority stops", down(n))
+	returned := time.Now()
 	frozen.Signal(syscall.SIGCONT)
 	third.Signal(syscall.SIGCONT)
-	if back := n.WaitSet("bar", "3"); back < T-200*time.Millisecond {
+	n.WaitSet("bar", "3")
+	if back := time.Since(returned); back < T-200*time.Millisecond {
 		t.Errorf("serves %v after the majority returned, want the delay of T", back)
 	}
 	n.Must("CONFIG", "SET", "cluster-require-full-coverage", "yes")

@@ -173,6 +173,7 @@ func TestSlotMigrationHidesKeys(t *testing.T) {
 	from.Must("DEBUG", "POPULATE", keys, "{"+tag+"}bulk", 1000)
 	mine := tagsOf(t, to, 1)[0]
 	to.Must("SET", "{"+mine+"}own", 1)
+	from.Must("CONFIG", "SET", "rdb-key-save-delay", 500) // or all keys may arrive before the source is stopped
 	workload.Migrate(t, from, to, slot, slot)
 	waitSlotKeys(t, to, slot, 100)
 	from.Freeze()
@@ -214,6 +215,7 @@ func TestSlotMigrationHidesKeys(t *testing.T) {
 		t.Error("FLUSHSLOT of a slot that is being imported")
 	}
 	from.Signal(syscall.SIGCONT)
+	from.Must("CONFIG", "SET", "rdb-key-save-delay", 0)
 	workload.WaitJob(t, from, "success")
 	workload.WaitJob(t, replica, "success")
 	for _, n := range []*proc.Node{to, replica} {
@@ -296,6 +298,7 @@ func TestSlotMigrationFaults(t *testing.T) {
 			t.Fatalf("%s: %s serves %v", what, from, from.Myself().Slots)
 		}
 	}
+	from.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1) // or the migration may end before the fault
 	middle := func() {
 		t.Helper()
 		workload.Migrate(t, from, to, slot, slot)
@@ -352,6 +355,7 @@ func TestSlotMigrationFaults(t *testing.T) {
 		})
 		to = successor
 		clean("failover of the target")
+		from.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
 		c.WaitHealthy(proc.Patience)
 
 		workload.Migrate(t, from, to, slot, slot)
@@ -387,6 +391,7 @@ func TestSlotMigrationKills(t *testing.T) {
 	}
 	start := func() {
 		t.Helper()
+		from.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1) // or the migration may end before the fault
 		workload.Migrate(t, from, to, slot, slot)
 		waitSlotKeys(t, to, slot, 1000)
 	}

@@ -98,6 +98,9 @@ func TestReplicasServePlainClients(t *testing.T) {
 	t.Parallel()
 	nodes, addrs := oneShard(t)
 	settled(t, nodes[0].Client(), "MSET", "a", 1, "b", 2)
+	for _, n := range nodes { // go-redis falls back to the primary while a Sentinel knows of no healthy replica
+		awaitText(t, "master-link-status ok", replyOf(n, "SENTINEL", "REPLICAS", "mymaster"))
+	}
 	reader := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: addrs, ReplicaOnly: true})
 	defer reader.Close()
 	settled(t, reader, "GET", "a")

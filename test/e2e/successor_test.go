@@ -102,6 +102,8 @@ func wantLog(n *proc.Node, line string) string {
 // node has ended then.
 func breakConf(t *testing.T, n *proc.Node) (heal func()) {
 	t.Helper()
+	n.Freeze() // a save would create or exchange the files between these steps
+	defer n.Signal(syscall.SIGCONT)
 	path := n.Path("nodes.conf")
 	text, err := os.ReadFile(path)
 	for _, p := range []string{path, path + ".spare"} {

@@ -130,7 +130,7 @@ func TestVotersKilled(t *testing.T) {
 		})
 	}
 	kills, nodes := 0, append([]*proc.Node(nil), c.Nodes...)
-	for began := time.Now(); time.Since(began) < limit && !t.Failed(); kills++ {
+	for began := time.Now(); (time.Since(began) < limit || kills < 2) && !t.Failed(); kills++ {
 		rnd.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 		victims := nodes[:1+rnd.IntN(2)]
 		for _, n := range victims {

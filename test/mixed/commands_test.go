@@ -1,6 +1,7 @@
 package mixed
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -135,10 +136,11 @@ var accepted = []acceptance{
 
 // subject is a node in a state, with what is to be replaced in its replies.
 type subject struct {
-	t    *testing.T
-	conn *proc.Raw
-	swap []string // pairs, as strings.NewReplacer takes them
-	ids  map[string]string
+	t     *testing.T
+	conn  *proc.Raw
+	swap  []string // pairs, as strings.NewReplacer takes them
+	ids   map[string]string
+	ports map[string]string // names by number
 }
 
 // do runs a command line; <me> and <peer> in it are the ids of the node and its
@@ -164,6 +166,7 @@ func (s *subject) do(line string) string {
 
 var (
 	anyID     = regexp.MustCompile(`\b[0-9a-f]{40}\b`)
+	anyPort   = regexp.MustCompile(`\b\d{5}\b`) // the same digits can occur within a time or an ID
 	anyTime   = regexp.MustCompile(`\b1[0-9]{12}\b`)
 	offset    = regexp.MustCompile(`("replication-offset"[,=] ?):\d+`)
 	linkState = regexp.MustCompile(`("events"[,=] ?)\$"r?w?"`)
@@ -188,6 +191,7 @@ func (s *subject) plain(reply string) string {
 	reply = pingPong.ReplaceAllString(reply, "$1$2 <ping> <pong> $3")
 	reply = counters.ReplaceAllString(reply, "")
 	reply = metrics.ReplaceAllString(reply, "$1:<usec>")
+	reply = anyPort.ReplaceAllStringFunc(reply, func(number string) string { return cmp.Or(s.ports[number], number) })
 	if table := nodeTable.FindStringSubmatch(reply); table != nil {
 		lines := strings.SplitAfter(table[2], `\n`)
 		slices.Sort(lines)
@@ -204,13 +208,13 @@ type state struct {
 }
 
 func newSubject(t *testing.T, n *proc.Node, proto int) *subject {
-	s := &subject{t: t, conn: n.Raw(proto), ids: map[string]string{}}
+	s := &subject{t: t, conn: n.Raw(proto), ids: map[string]string{}, ports: map[string]string{}}
 	s.port(n, "<port>")
 	return s
 }
 
 func (s *subject) port(n *proc.Node, name string) {
-	s.swap = append(s.swap, strconv.Itoa(n.Port+10000), "<bus"+name[1:], strconv.Itoa(n.Port), name)
+	s.ports[strconv.Itoa(n.Port)], s.ports[strconv.Itoa(n.Port+10000)] = name, "<bus"+name[1:]
 }
 
 func (s *subject) id(n *proc.Node, name string) {
@@ -272,6 +276,7 @@ func replica(t *testing.T, p proc.Program, proto int) *subject {
 		return ""
 	})
 	top.WaitSet("foo", "bar")
+	proc.WaitForSync(t, top, n)
 	proc.Wait(t, proc.Patience, "both know each other", func() string {
 		if i := n.Info("replication"); i["master_link_status"] != "up" {
 			return "link " + i["master_link_status"]

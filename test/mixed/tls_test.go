@@ -59,7 +59,8 @@ func TestMixedTLS(t *testing.T) {
 	t.Parallel()
 	forEach(t, func(t *testing.T, r proc.Real) {
 		skein, real := proc.Skein(t), r.Program(t)
-		args := append(selfSigned(t), "--tls-cluster", "yes", "--tls-replication", "yes")
+		// Redis gives up a handshake after the node timeout, and then never learns of the node that met it.
+		args := append(selfSigned(t), "--tls-cluster", "yes", "--tls-replication", "yes", "--cluster-node-timeout", "15000")
 		var nodes []*proc.Node
 		var ports []int // TLS
 		for i, p := range []proc.Program{skein, real, skein, real} {

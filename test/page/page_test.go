@@ -52,10 +52,11 @@ func up(t *testing.T, args ...string) (url string, port int) {
 	return regexp.MustCompile(`http://\S+`).FindString(text), port
 }
 
-// freePorts returns the first of n free ports, whose bus ports are free, too.
+// freePorts returns the first of n free ports, whose bus ports are free, too. All are below 32768, from
+// where outgoing connections take their ports.
 func freePorts(t *testing.T, n int) int {
 	t.Helper()
-	for first := 19000 + os.Getpid()%1000*6; first < 30000; first += n {
+	for first := 19000 + os.Getpid()%500*6; first < 22700; first += n {
 		free := true
 		for p := first; p < first+n && free; p++ {
 			for _, port := range []int{p, p + 10000} {
