@@ -189,6 +189,67 @@ func TestSearchRepliesObeyMaxMemory(t *testing.T) {
 		"FT.AGGREGATE i *"+strings.Repeat(" APPLY @t AS copy", 300), "MB of memory")
 }
 
+func TestSearchCursorsCountAsMemory(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru", "--search-timeout", "0")
+	sayTo(t, n, "FT.CREATE i SCHEMA x TAG", "OK")
+	n.Must("EVAL", "for i = 1, 120 do redis.call('hset', i, 't', string.rep('x', 100000)) end return 1", 0)
+	before := n.InfoInt("memory", "used_memory")
+	awaitCounted := func(counted string) {
+		t.Helper()
+		proc.Wait(t, proc.Patience, "used_memory", func() string { return want(fmt.Sprint(n.InfoInt("memory", "used_memory") > before+8<<20), counted) })
+	}
+	const open = "FT.AGGREGATE i * LOAD 1 t WITHCURSOR COUNT 1"
+	cursor := n.Must("FT.AGGREGATE", "i", "*", "LOAD", 1, "t", "WITHCURSOR", "COUNT", 1).([]any)[1]
+	awaitCounted("true")
+	sayTo(t, n, open, "OOM", fmt.Sprint("FT.CURSOR DEL i ", cursor), "OK", open+" MAXIDLE 1", "xxx", "DBSIZE", "120")
+	awaitCounted("false")
+}
+
+// Without limits, each of these takes many seconds.
+func TestSearchLimitsHighlightsAndFilters(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--search-timeout", "0")
+	sayTo(t, n, "FT.CREATE i SCHEMA t TEXT", "OK", "FT.CREATE f FILTER 1"+strings.Repeat("+strlen(lower(@t))", 1000)+" SCHEMA x TAG", "OK",
+		"HSET small t x", "1", "HSET large t red"+strings.Repeat(",abc,cba", 100000), "1",
+		"FT.SEARCH f * NOCONTENT", "[1 small]", "FT.INFO f", "needs too much work",
+		"FT.SEARCH i red"+strings.Repeat("|%%%something%%%", 200)+" SUMMARIZE TIMEOUT 100", "Timeout")
+}
+
+func TestSearchFoldsCase(t *testing.T) {
+	t.Parallel()
+	n := proc.StartNode(t, proc.Skein(t), "--search-timeout", "0")
+	sayTo(t, n, "FT.CREATE i STOPWORDS 1 της SCHEMA t TEXT g TAG", "OK", "FT.SYNUPDATE i s οδος δρομος", "OK",
+		"HSET a t ΟΔΟΣ,ΤΗΣ,sir g ΟΔΟΣ", "2", "HSET b t οδος,sır g οδος", "2",
+		"FT.SEARCH i sir NOCONTENT", "[1 a]", "FT.SEARCH i ΤΗΣ NOSTOPWORDS", "[0]", "FT.SEARCH i ΟΔΟΣ HIGHLIGHT", "<b>οδος</b>")
+	for _, q := range []string{"οδος", "ΟΔΟΣ", "*δος", "@g:{οδος}", "@g:{ΟΔΟΣ}", "ΔΡΟΜΟΣ", `"οδος,της"`} {
+		sayTo(t, n, "FT.SEARCH i "+q+" LIMIT 0 0", "[2]")
+	}
+}
+
+// What a shard sends for an aggregation does not grow with its documents.
+func TestSearchShardsSendOnlyResults(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0}, "--search-timeout", "0")
+	shard, asked, sent := c.Nodes[0], c.Nodes[1], map[string]int64{}
+	sayTo(t, asked, "FT.CREATE i SCHEMA g TAG n NUMERIC", "OK")
+	for _, documents := range []int{100, 5000} {
+		shard.Must("EVAL", "for i = 1, ARGV[1] do redis.call('hset', KEYS[1]..i, 'g', i % 5, 'n', i / 10) end return 1", 1, "{b}", documents)
+		for _, steps := range []string{"FILTER @n<1", "APPLY @n*2 AS m LIMIT 0 5", "LOAD * SORTBY 2 @g @n MAX 5",
+			"GROUPBY 1 @g REDUCE COUNT 0 REDUCE AVG 1 n REDUCE STDDEV 1 n REDUCE MAX 1 n REDUCE FIRST_VALUE 1 n REDUCE RANDOM_SAMPLE 2 n 2",
+			"GROUPBY 1 @g REDUCE TOLIST 1 g REDUCE COUNT_DISTINCT 1 g REDUCE QUANTILE 2 g 0.5"} {
+			before := shard.InfoInt("stats", "total_net_output_bytes")
+			sayTo(t, asked, "FT.AGGREGATE i * "+steps, "] [")
+			bytes := shard.InfoInt("stats", "total_net_output_bytes") - before
+			const noise = 15000 // replies to INFO may be counted late; all rows would take about 100,000 bytes
+			if few, ok := sent[steps]; ok && bytes > few+noise {
+				t.Errorf("%s: %d bytes for 100 documents, and %d for %d", steps, few, bytes, documents)
+			}
+			sent[steps] = bytes
+		}
+	}
+}
+
 func TestSearchDefinitionsInACluster(t *testing.T) {
 	t.Parallel()
 	c := proc.FormShards(t, []int{0, 0, 0}, "--appendonly", "yes", "--cluster-require-full-coverage", "no", "--search-timeout", "0")

@@ -159,14 +159,14 @@ func (m *searchModel) randomQuery(rnd *rand.Rand) (args []any, want []any) {
 		slices.SortStableFunc(keys, func(a, b string) int { return compare(m.docs[a], m.docs[b]) })
 	}
 	args = []any{"FT.SEARCH", name, filter, "DIALECT", 2}
-	switch kind := rnd.IntN(4); {
-	case kind == 0 && len(keys) > 0:
-		sum := 0
-		for _, key := range keys {
-			sum += m.docs[key].n
-		}
+	switch kind := 1 + rnd.IntN(5); {
+	case kind > 3:
+		steps, want := m.randomAggregation(rnd, keys)
 		args[0] = "FT.AGGREGATE"
-		return append(args, "GROUPBY", 0, "REDUCE", "SUM", 1, "@n", "AS", "sum"), []any{1, []any{"sum", sum}}
+		for word := range strings.FieldsSeq(steps) {
+			args = append(args, word)
+		}
+		return args, want
 	case kind == 1:
 		at := rnd.IntN(1000)
 		distance := func(d modelDoc) int { return max(d.position-at, at-d.position) }
@@ -189,6 +189,45 @@ func (m *searchModel) randomQuery(rnd *rand.Rand) (args []any, want []any) {
 		want = append(want, key, []any{"n", m.docs[key].n})
 	}
 	return append(args, "RETURN", 1, "n", "LIMIT", offset, 8), want
+}
+
+// randomAggregation returns steps that shards run in part, and their reply for some sorted keys.
+func (m *searchModel) randomAggregation(rnd *rand.Rand, keys []string) (steps string, want []any) {
+	least, modulus := rnd.IntN(20), 1+rnd.IntN(4)
+	steps = fmt.Sprintf("LOAD 2 __key n FILTER @n>=%d APPLY @n%%%d AS g ", least, modulus)
+	keys = slices.DeleteFunc(keys, func(key string) bool { return m.docs[key].n < least })
+	g := func(key string) int { return m.docs[key].n % modulus }
+	switch want = []any{len(keys)}; rnd.IntN(4) {
+	case 0:
+	case 1:
+		steps += "SORTBY 2 @g DESC LIMIT 1 3"
+		slices.SortStableFunc(keys, func(a, b string) int { return g(b) - g(a) })
+		keys = keys[min(1, len(keys)):min(4, len(keys))]
+	default:
+		for len(keys) > 0 {
+			group, first, sum := g(keys[0]), keys[0], 0
+			members := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return g(key) != group })
+			keys = slices.DeleteFunc(keys, func(key string) bool { return g(key) == group })
+			var numbers []int
+			for _, key := range members {
+				n := m.docs[key].n
+				if numbers, sum = append(numbers, n), sum+n; n < m.docs[first].n {
+					first = key
+				}
+			}
+			slices.Sort(numbers)
+			most, median := slices.Max(numbers), numbers[(len(numbers)-1)/2]
+			want = append(want, []any{"g", group, "count", len(members), "sum", sum, "max", most, "median", median,
+				"distinct", len(slices.Compact(numbers)), "keys", members, "first", first})
+		}
+		want[0] = len(want) - 1
+		return steps + `GROUPBY 1 @g REDUCE COUNT 0 AS count REDUCE SUM 1 n AS sum REDUCE MAX 1 n AS max REDUCE QUANTILE 2 n 0.5 AS median
+			REDUCE COUNT_DISTINCT 1 n AS distinct REDUCE TOLIST 1 __key AS keys REDUCE FIRST_VALUE 3 __key BY n AS first`, want
+	}
+	for _, key := range keys {
+		want = append(want, []any{"__key", key, "n", m.docs[key].n, "g", g(key)})
+	}
+	return steps, want
 }
 
 // compare runs one query. It returns the error of a cluster that says it cannot answer now.

@@ -1,6 +1,8 @@
 package aggregate
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -111,6 +113,63 @@ func TestPipelines(t *testing.T) {
 	}
 }
 
+// However the documents are spread over shards, the rows are those of one server, in order and to the last bit.
+func TestShardsEqualOneServer(t *testing.T) {
+	def, limits := newFixture(t).def, Limits{Bytes: maxBytes}
+	rnd := rand.New(rand.NewPCG(1, 2))
+	pick := func(choices ...string) string { return choices[rnd.IntN(len(choices))] }
+	const reducers = " REDUCE SUM 1 n AS n REDUCE COUNT 0 REDUCE AVG 1 n REDUCE STDDEV 1 n REDUCE MIN 1 n REDUCE MAX 1 n REDUCE QUANTILE 2 n 0.3" +
+		" REDUCE COUNT_DISTINCT 1 t REDUCE TOLIST 1 t REDUCE FIRST_VALUE 1 t REDUCE FIRST_VALUE 4 n BY s DESC"
+	for range 1000 {
+		command := "* ADDSCORES LOAD 4 s t n __key " + pick("APPLY split(@t) AS t ", "FILTER exists(@n)&&@n>0 ") +
+			pick("", "LIMIT 2 5", "LIMIT 0 0", "SORTBY 2 @s DESC LIMIT 1 4", "SORTBY 2 @t @n", "GROUPBY 0"+reducers, "GROUPBY 1 @t"+reducers, "GROUPBY 2 @s @t"+reducers) +
+			pick("", " LIMIT 1 3", " FILTER exists(@n)", " GROUPBY 0 REDUCE TOLIST 1 n")
+		p := must(Parse(def, words(command), 2))
+		all, shards := []Input(nil), make([][]Input, 1+rnd.IntN(4))
+		for i := range rnd.IntN(40) {
+			n := fmt.Sprint(rnd.NormFloat64())
+			if rnd.IntN(4) == 0 {
+				n = pick("1", "1", "1e17", "-1e17", pick("1e308", "-1e308", "1e-200", "inf", "-inf"))
+			}
+			in := Input{Hit: index.Hit{Key: fmt.Sprint(i%5, i), Score: float64(-i / 5)},
+				Values: []expr.Value{expr.Str(pick("a", "b", "c")), expr.Str(pick("x", "y,x", "z,w,y", "")), expr.Str(n)}}
+			if rnd.IntN(5) == 0 {
+				in.Values[2*rnd.IntN(2)] = expr.Value{}
+			}
+			shard := &shards[rnd.IntN(len(shards))]
+			all, *shard = append(all, in), append(*shard, in)
+		}
+		var parts []Partial
+		for _, in := range shards {
+			parts = append(parts, must(p.Partial(in, limits)))
+		}
+		if got, want := fmt.Sprint(p.Finish(parts, limits)), fmt.Sprint(p.Run(all, limits)); got != want || !p.Splits() {
+			t.Fatalf("%s:\ngot  %s\nwant %s", command, got, want)
+		}
+	}
+}
+
+func TestSumsAreRoundedOnce(t *testing.T) {
+	for _, tt := range []struct {
+		f       func(*execution, []State) float64
+		numbers []float64
+		want    float64
+	}{
+		{sum, []float64{1e17, 1, -1e17}, 1},
+		{sum, []float64{1e308, 1e308, -1e308}, 1e308},
+		{deviation, []float64{1e15 + 1, 1e15 + 2, 1e15 + 3}, 1},
+		{deviation, []float64{1e200, 1e200}, 0},
+	} {
+		s := State{Count: len(tt.numbers)}
+		for _, x := range tt.numbers {
+			s.add(x, true)
+		}
+		if got := tt.f(new(execution), []State{s}); got != tt.want {
+			t.Errorf("%v: got %v, want %v", tt.numbers, got, tt.want)
+		}
+	}
+}
+
 func TestLimits(t *testing.T) {
 	large := "'" + strings.Repeat("x", 300<<10) + "'"
 	f := newFixture(t)
@@ -118,6 +177,9 @@ func TestLimits(t *testing.T) {
 		t.Errorf("four values of 300 KB: %v", err)
 	}
 	f.limits.Deadline = time.Unix(1, 0)
+	if _, _, err := f.run("* FILTER 1==" + large); err != index.ErrTimeout {
+		t.Errorf("a large constant, after the deadline: %v", err)
+	}
 	if _, _, err := f.run("* FILTER strlen(upper(" + large + "))"); err != index.ErrTimeout {
 		t.Errorf("few rows with much work each, after the deadline: %v", err)
 	}

@@ -40,7 +40,7 @@ func (p *planner) readGroupBy() {
 			g.addColumn(name)
 		})
 	}
-	p.later(func() { p.steps, p.last = append(p.steps, g.run), &g.out })
+	p.later(func() { p.steps, p.last = append(p.steps, g), &g.out })
 }
 
 func (g *grouping) addColumn(name string) {
@@ -51,47 +51,95 @@ func (g *grouping) addColumn(name string) {
 }
 
 func (g *grouping) run(e *execution) {
-	var (
-		groups  []row
-		members [][]*row
-		key     []byte
-	)
-	byKey, values := map[string]int{}, make([]expr.Value, len(g.keys))
-	for r := range e.rows {
-		g.eachKey(e.rows[r], values, 0, func() {
-			key = key[:0]
-			for _, v := range values {
-				key = v.AppendKey(key)
-			}
-			i, ok := byKey[string(key)]
-			if !ok {
-				i, byKey[string(key)] = len(groups), len(groups)
-				groups, members = append(groups, row{cells: e.newCells(&g.out)}), append(members, nil)
-				copy(groups[i].cells, values)
-				e.spend(128 + len(key))
-			}
-			members[i] = append(members[i], &e.rows[r])
-			e.spend(16)
-		})
-	}
-	for i, group := range groups {
-		for j, reduce := range g.reducers {
-			v := reduce(e, members[i])
-			group.cells[len(g.keys)+j] = v
-			e.spend(v.Bytes())
+	states := make([]State, 1)
+	g.finish(e, g.collect(e), func(reducer int, members []*Row) []State {
+		states[0] = g.reducers[reducer].summarize(e, members)
+		return states
+	})
+}
+
+// summarize is a shard's half of run. It leaves a row for each group, with the keys and the states of the reducers.
+func (g *grouping) summarize(e *execution) {
+	all := g.collect(e)
+	e.rows = make([]Row, len(all))
+	for i, group := range all {
+		e.rows[i] = Row{Origin: group.members[0].Origin, Cells: group.keys, States: make([]State, len(g.reducers))}
+		for j, r := range g.reducers {
+			e.rows[i].States[j] = r.summarize(e, group.members)
+			e.spend(e.rows[i].States[j].bytes())
 		}
 	}
-	e.rows, e.total = groups, len(groups)
+}
+
+// combine is the other half, for the rows of all shards.
+func (g *grouping) combine(e *execution) {
+	table := groupTable{byKey: map[string]int{}}
+	for i := range e.rows {
+		table.add(e, e.rows[i].Cells, &e.rows[i])
+	}
+	var states []State
+	g.finish(e, table.groups, func(reducer int, members []*Row) []State {
+		states = states[:0]
+		for _, r := range members {
+			states = append(states, r.States[reducer])
+		}
+		return states
+	})
+}
+
+func (g *grouping) collect(e *execution) []group {
+	table, keys := groupTable{byKey: map[string]int{}}, make([]expr.Value, len(g.keys))
+	for i := range e.rows {
+		g.eachKey(&e.rows[i], keys, 0, func() { table.add(e, keys, &e.rows[i]) })
+	}
+	return table.groups
+}
+
+func (g *grouping) finish(e *execution, groups []group, states func(reducer int, members []*Row) []State) {
+	e.rows, e.total = make([]Row, len(groups)), len(groups)
+	for i, group := range groups {
+		cells := e.newCells(&g.out)
+		results := cells[copy(cells, group.keys):]
+		for j, r := range g.reducers {
+			results[j] = r.finish(e, states(j, group.members))
+			e.spend(results[j].Bytes())
+		}
+		e.rows[i].Cells = cells
+	}
+}
+
+type group struct {
+	keys    []expr.Value
+	members []*Row
+}
+
+// A groupTable has groups in the order of their first members.
+type groupTable struct {
+	groups []group
+	byKey  map[string]int
+	key    []byte
+}
+
+func (t *groupTable) add(e *execution, keys []expr.Value, member *Row) {
+	t.key = list(keys).AppendKey(t.key[:0])
+	i, ok := t.byKey[string(t.key)]
+	if !ok {
+		i, t.byKey[string(t.key)] = len(t.groups), len(t.groups)
+		t.groups = append(t.groups, group{keys: slices.Clone(keys)})
+		e.spend(128 + list(keys).Bytes())
+	}
+	t.groups[i].members = append(t.groups[i].members, member)
+	e.spend(16)
 }
 
 // eachKey fills values, from i on, with the keys of each group that a row is in. A list puts the row into
 // a group for each of its elements.
-func (g *grouping) eachKey(r row, values []expr.Value, i int, visit func()) {
+func (g *grouping) eachKey(r *Row, values []expr.Value, i int, visit func()) {
 	if i == len(values) {
 		visit()
 		return
 	}
-	v := r.cells[g.keys[i]]
+	v := r.Cells[g.keys[i]]
 	choices := []expr.Value{v}
 	if len(v.List) > 0 {
 		choices = v.List

@@ -1,8 +1,8 @@
 // Package aggregate is the pipeline of FT.AGGREGATE and FT.HYBRID. Parse makes a Plan from a command's
 // arguments. The caller runs the plan's query on all shards, loads the fields that the plan names, and
-// passes them to Run.
+// passes them to Run. In a cluster, each shard can run Partial instead, and one node Finish.
 //
-// Read plan.go, run.go, group.go, reducers.go and hybrid.go.
+// Read plan.go, run.go, group.go, reducers.go, sums.go, partial.go and hybrid.go.
 package aggregate
 
 import (
@@ -285,7 +285,7 @@ func (p *planner) arrangement() *arrangement {
 				a.keys[i].column = p.resolve(a.keys[i].name, false)
 			}
 			p.pushDown(a)
-			p.steps = append(p.steps, a.run)
+			p.steps = append(p.steps, a)
 		})
 	}
 	return p.arranging

@@ -1,6 +1,7 @@
 package aggregate
 
 import (
+	"cmp"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -9,8 +10,37 @@ import (
 	"github.com/skeindb/skein/internal/search/query"
 )
 
-// A reducer sums up the rows of a group, of which there is at least one.
-type reducer func(e *execution, rows []*row) expr.Value
+// A reducer computes a value from the rows of a group. summarize gets those of one shard, at least one and in order.
+// finish gets the states of all shards that have some.
+type reducer struct {
+	summarize func(e *execution, rows []*Row) State
+	finish    func(e *execution, states []State) expr.Value
+}
+
+// A State is what a reducer needs to know about some rows. Each reducer uses only a part of it.
+type State struct {
+	Count int
+	Sums
+	Tallies []Tally
+	Items   []Item
+}
+
+// A Tally says how often a number occurs.
+type Tally struct {
+	Number float64
+	Count  int
+}
+
+// An Item is a value that may become part of the result.
+type Item struct {
+	Origin
+	Value, SortKey expr.Value
+}
+
+// bytes leaves out strings, which belong to the rows.
+func (s *State) bytes() int {
+	return 136*(1+len(s.Items)) + 16*len(s.Tallies) + 8*(len(s.Terms)+len(s.Squares)+len(s.Extremes))
+}
 
 var null = expr.Value{Kind: expr.Null}
 
@@ -21,17 +51,20 @@ func (p *planner) reducer(function string, a *args) reducer {
 	column := func() int { return p.resolve(a.property(function), false) }
 	switch function {
 	case "COUNT":
-		return func(_ *execution, rows []*row) expr.Value { return expr.Num(float64(len(rows))) }
+		return reducer{
+			func(_ *execution, rows []*Row) State { return State{Count: len(rows)} },
+			func(_ *execution, states []State) expr.Value { return expr.Num(count(states)) },
+		}
 	case "SUM":
-		return ofNumbers(column(), math.NaN(), sum)
+		return ofSums(column(), false, math.NaN(), sum)
 	case "AVG":
-		return ofNumbers(column(), math.NaN(), mean)
-	case "MIN":
-		return ofNumbers(column(), math.Inf(1), slices.Min)
-	case "MAX":
-		return ofNumbers(column(), math.Inf(-1), slices.Max)
+		return ofSums(column(), false, math.NaN(), mean)
 	case "STDDEV":
-		return ofNumbers(column(), 0, deviation)
+		return ofSums(column(), true, 0, deviation)
+	case "MIN":
+		return extreme(column(), math.Inf(1), func(x, y float64) float64 { return min(x, y) })
+	case "MAX":
+		return extreme(column(), math.Inf(-1), func(x, y float64) float64 { return max(x, y) })
 	case "QUANTILE":
 		c, q := column(), a.number(function)
 		if q > 1 {
@@ -40,20 +73,13 @@ func (p *planner) reducer(function string, a *args) reducer {
 		if a.more() {
 			a.count(function) // the resolution of an estimate; the result here is exact
 		}
-		return ofNumbers(c, math.NaN(), func(x []float64) float64 {
-			slices.Sort(x)
-			return x[max(int(math.Ceil(q*float64(len(x))))-1, 0)]
-		})
+		return quantile(c, q)
 	case "COUNT_DISTINCT", "COUNT_DISTINCTISH":
-		return ofValues(column(), func(v []expr.Value) expr.Value { return expr.Num(float64(len(distinct(v)))) })
+		return ofDistinct(column(), false, func(items []Item) expr.Value { return expr.Num(float64(len(items))) })
 	case "TOLIST":
-		return ofValues(column(), func(v []expr.Value) expr.Value { return list(distinct(v)) })
+		return ofDistinct(column(), true, listOf)
 	case "RANDOM_SAMPLE":
-		c, n := column(), a.count(function)
-		return ofValues(c, func(v []expr.Value) expr.Value {
-			rand.Shuffle(len(v), func(i, j int) { v[i], v[j] = v[j], v[i] })
-			return list(slices.Clone(v[:min(n, len(v))]))
-		})
+		return sample(column(), a.count(function))
 	case "FIRST_VALUE":
 		c := column()
 		if !a.accept("BY") {
@@ -65,82 +91,187 @@ func (p *planner) reducer(function string, a *args) reducer {
 }
 
 // eachValue visits the values of a column that are not null, and the elements of those that are lists.
-func (e *execution) eachValue(rows []*row, column int, visit func(expr.Value)) {
+func (e *execution) eachValue(rows []*Row, column int, visit func(*Row, expr.Value)) {
 	for _, r := range rows {
-		v := r.cells[column]
+		v := r.Cells[column]
 		if e.spend(0); v.Kind != expr.List && !v.IsNull() {
-			visit(v)
+			visit(r, v)
 		}
 		for _, element := range v.List {
 			e.spend(element.Bytes())
-			visit(element)
+			visit(r, element)
 		}
 	}
 }
 
-func ofValues(column int, f func([]expr.Value) expr.Value) reducer {
-	return func(e *execution, rows []*row) expr.Value {
-		values := make([]expr.Value, 0, len(rows))
-		e.eachValue(rows, column, func(v expr.Value) { values = append(values, v) })
-		return f(values)
-	}
+func (e *execution) eachNumber(rows []*Row, column int, visit func(float64)) (n int) {
+	e.eachValue(rows, column, func(_ *Row, v expr.Value) {
+		if x, ok := v.Float(); ok {
+			visit(x)
+			n++
+		}
+	})
+	return n
 }
 
-func ofNumbers(column int, ifNone float64, f func([]float64) float64) reducer {
-	return func(e *execution, rows []*row) expr.Value {
-		numbers := make([]float64, 0, len(rows))
-		e.eachValue(rows, column, func(v expr.Value) {
-			if x, ok := v.Float(); ok {
-				numbers = append(numbers, x)
-			}
-		})
-		if len(numbers) == 0 {
+func count(states []State) (n float64) {
+	for _, s := range states {
+		n += float64(s.Count)
+	}
+	return n
+}
+
+func allTallies(states []State) (all []Tally) {
+	for _, s := range states {
+		all = append(all, s.Tallies...)
+	}
+	return all
+}
+
+// allItems returns the items in the order of their origins.
+func allItems(e *execution, states []State) (all []Item) {
+	if len(states) == 1 {
+		return states[0].Items
+	}
+	for _, s := range states {
+		all = append(all, s.Items...)
+	}
+	return sortStable(e, all, func(a, b *Item) int { return a.compare(b.Origin) })
+}
+
+func listOf(items []Item) expr.Value {
+	values := make([]expr.Value, len(items))
+	for i := range items {
+		values[i] = items[i].Value
+	}
+	return list(values)
+}
+
+func ofSums(column int, withSquares bool, ifNone float64, f func(*execution, []State) float64) reducer {
+	return reducer{func(e *execution, rows []*Row) (s State) {
+		s.Count = e.eachNumber(rows, column, func(x float64) { s.add(x, withSquares) })
+		return s
+	}, func(e *execution, states []State) expr.Value {
+		if count(states) == 0 {
 			return expr.Num(ifNone)
 		}
-		return expr.Num(f(numbers))
-	}
+		return expr.Num(f(e, states))
+	}}
 }
 
-func sum(numbers []float64) (total float64) {
-	for _, x := range numbers {
-		total += x
-	}
-	return total
-}
-
-func mean(numbers []float64) float64 { return sum(numbers) / float64(len(numbers)) }
-
-// deviation returns the standard deviation of a sample.
-func deviation(numbers []float64) float64 {
-	m, squares := mean(numbers), 0.0
-	for _, x := range numbers {
-		squares += (x - m) * (x - m)
-	}
-	return math.Sqrt(squares / float64(max(len(numbers)-1, 1)))
-}
-
-func distinct(values []expr.Value) (out []expr.Value) {
-	seen, key := map[string]bool{}, []byte(nil)
-	for _, v := range values {
-		if key = v.AppendKey(key[:0]); !seen[string(key)] {
-			seen[string(key)], out = true, append(out, v)
+func extreme(column int, ifNone float64, pick func(x, y float64) float64) reducer {
+	return reducer{func(e *execution, rows []*Row) State {
+		best := ifNone
+		e.eachNumber(rows, column, func(x float64) { best = pick(best, x) })
+		return State{Tallies: []Tally{{Number: best}}}
+	}, func(_ *execution, states []State) expr.Value {
+		best := ifNone
+		for _, t := range allTallies(states) {
+			best = pick(best, t.Number)
 		}
+		return expr.Num(best)
+	}}
+}
+
+func quantile(column int, q float64) reducer {
+	return reducer{func(e *execution, rows []*Row) (s State) {
+		numbers := make([]float64, 0, len(rows))
+		s.Count = e.eachNumber(rows, column, func(x float64) { numbers = append(numbers, x) })
+		slices.Sort(numbers)
+		for i, x := range numbers {
+			if i == 0 || cmp.Less(numbers[i-1], x) {
+				s.Tallies = append(s.Tallies, Tally{Number: x})
+			}
+			s.Tallies[len(s.Tallies)-1].Count++
+		}
+		return s
+	}, func(e *execution, states []State) expr.Value {
+		rank := int(math.Ceil(q * count(states)))
+		for _, t := range sortStable(e, allTallies(states), func(a, b *Tally) int { return cmp.Compare(a.Number, b.Number) }) {
+			if rank -= t.Count; rank <= 0 {
+				return expr.Num(t.Number)
+			}
+		}
+		return expr.Num(math.NaN())
+	}}
+}
+
+// repeats returns a function that reports whether it has been given a value before.
+func repeats(e *execution) func(expr.Value) bool {
+	seen, key := map[string]bool{}, []byte(nil)
+	return func(v expr.Value) bool {
+		key = v.AppendKey(key[:0])
+		if e.Work(len(key)); seen[string(key)] {
+			return true
+		}
+		seen[string(key)] = true
+		return false
 	}
-	return out
+}
+
+func ofDistinct(column int, ordered bool, f func([]Item) expr.Value) reducer {
+	return reducer{func(e *execution, rows []*Row) (s State) {
+		repeated := repeats(e)
+		e.eachValue(rows, column, func(r *Row, v expr.Value) {
+			item := Item{Value: v}
+			if ordered {
+				item.Origin = r.Origin
+			}
+			if !repeated(v) {
+				s.Items = append(s.Items, item)
+			}
+		})
+		return s
+	}, func(e *execution, states []State) expr.Value {
+		items := allItems(e, states)
+		if len(states) > 1 {
+			repeated := repeats(e)
+			items = slices.DeleteFunc(items, func(item Item) bool { return repeated(item.Value) })
+		}
+		return f(items)
+	}}
+}
+
+// sample gives each value a random score and keeps the n highest, which is fair to shards of any size.
+func sample(column, n int) reducer {
+	best := func(e *execution, items []Item) []Item {
+		return sortStable(e, items, func(a, b *Item) int { return a.compare(b.Origin) })[:min(n, len(items))]
+	}
+	return reducer{func(e *execution, rows []*Row) State {
+		var items []Item
+		e.eachValue(rows, column, func(_ *Row, v expr.Value) {
+			if items = append(items, Item{Origin: Origin{Score: rand.Float64()}, Value: v}); len(items) > 2*n {
+				items = best(e, items)
+			}
+		})
+		return State{Items: best(e, items)}
+	}, func(e *execution, states []State) expr.Value {
+		items := allItems(e, states)
+		return listOf(items[:min(n, len(items))])
+	}}
 }
 
 func firstValue(column int, by *sortKey) reducer {
-	return func(e *execution, rows []*row) expr.Value {
-		first := rows[0]
+	return reducer{func(e *execution, rows []*Row) State {
+		first, key := rows[0], expr.Value{}
 		if by != nil {
-			first = slices.MinFunc(rows, func(a, b *row) int {
-				e.spend(0)
-				return by.compare(*a, *b)
+			first = slices.MinFunc(rows, func(a, b *Row) int {
+				e.Work(0)
+				return by.compare(a.Cells[by.column], b.Cells[by.column])
 			})
+			key = first.Cells[by.column]
 		}
-		if first.cells[column].IsNull() {
+		return State{Items: []Item{{first.Origin, first.Cells[column], key}}}
+	}, func(e *execution, states []State) expr.Value {
+		var first Item
+		for i, item := range allItems(e, states) {
+			if i == 0 || by != nil && by.compare(item.SortKey, first.SortKey) < 0 {
+				first = item
+			}
+		}
+		if first.Value.IsNull() {
 			return null
 		}
-		return first.cells[column]
-	}
+		return first.Value
+	}}
 }

@@ -23,21 +23,29 @@ type Pair struct {
 	Value expr.Value
 }
 
-type row struct {
-	cells []expr.Value
-	all   []Pair
+// A Row is a document or a group on its way through the pipeline.
+type Row struct {
+	Origin
+	Cells  []expr.Value
+	All    []Pair
+	States []State // of a group in a Partial, one for each reducer
 }
 
 // An execution is the state of one Run.
 type execution struct {
-	rows   []row
+	index.Timer
+	rows   []Row
 	total  int
 	limits Limits
-	worked int // since the clock was read
 	bytes  int64
 }
 
-type step func(*execution)
+type step interface{ run(*execution) }
+
+// A rowStep treats each row by itself.
+type rowStep func(*execution)
+
+func (s rowStep) run(e *execution) { s(e) }
 
 // Limits say when a pipeline fails.
 type Limits struct {
@@ -47,24 +55,17 @@ type Limits struct {
 
 const maxBytes = 1 << 30
 
+func newExecution(limits Limits) *execution {
+	return &execution{Timer: index.Timer{Deadline: limits.Deadline}, limits: limits}
+}
+
 // spend counts a unit of work that has created values of some size.
 func (e *execution) spend(bytes int) {
 	most := min(e.limits.Bytes, maxBytes)
 	if e.bytes += int64(bytes); e.bytes > most {
 		query.Fail("Aggregation needs more than %d MB of memory", most>>20)
 	}
-	e.work(bytes)
-}
-
-// work counts a unit of work on values of some size, and checks the deadline now and then.
-func (e *execution) work(bytes int) {
-	const unit, betweenChecks = 1 << 10, 64 << 10
-	if e.worked += unit + bytes; e.worked < betweenChecks {
-		return
-	}
-	if e.worked = 0; !e.limits.Deadline.IsZero() && time.Until(e.limits.Deadline) < 0 {
-		panic(index.ErrTimeout)
-	}
+	e.Work(bytes)
 }
 
 func (e *execution) newCells(l *layout) []expr.Value {
@@ -76,31 +77,45 @@ func (e *execution) newCells(l *layout) []expr.Value {
 // whatever LIMIT follows.
 func (p *Plan) Run(in []Input, limits Limits) (rows [][]Pair, total int, err error) {
 	defer query.Catch(&err)
-	e := &execution{rows: make([]row, len(in)), total: len(in), limits: limits}
+	e := p.begin(in, limits)
+	e.run(p.steps)
+	return p.output(e), e.total, nil
+}
+
+func (p *Plan) begin(in []Input, limits Limits) *execution {
+	e := newExecution(limits)
+	e.rows, e.total = make([]Row, len(in)), len(in)
 	for i := range in {
-		e.rows[i] = row{e.newCells(p.first), in[i].All}
+		e.rows[i] = Row{Origin: Origin{in[i].Hit.Score, in[i].Hit.Key}, Cells: e.newCells(p.first), All: in[i].All}
 		for _, s := range p.sources {
-			e.rows[i].cells[s.column] = s.get(&in[i])
+			e.rows[i].Cells[s.column] = s.get(&in[i])
 		}
 	}
-	for _, step := range p.steps {
-		step(e)
+	return e
+}
+
+func (e *execution) run(steps []step) {
+	for _, s := range steps {
+		s.run(e)
 	}
-	rows = make([][]Pair, len(e.rows))
+}
+
+func (p *Plan) output(e *execution) [][]Pair {
+	rows := make([][]Pair, len(e.rows))
 	for i, r := range e.rows {
 		rows[i] = p.last.pairs(r)
 	}
-	return rows, e.total, nil
+	return rows
 }
 
-func (l *layout) pairs(r row) []Pair {
-	pairs := make([]Pair, 0, len(r.cells)+len(r.all))
-	for i, v := range r.cells {
+func (l *layout) pairs(r Row) []Pair {
+	pairs := make([]Pair, 0, len(r.Cells)+len(r.All))
+	for i, v := range r.Cells {
 		if v.Kind != expr.Missing {
 			pairs = append(pairs, Pair{l.names[i], v})
 		}
 	}
-	for _, pair := range r.all {
+	for _, pair := range r.All {
 		if !slices.Contains(l.names, pair.Name) {
 			pairs = append(pairs, pair)
 		}
@@ -119,22 +134,22 @@ func distance(i int) func(*Input) expr.Value {
 	}
 }
 
-func apply(x *expr.Expr, column int) step {
+func apply(x *expr.Expr, column int) rowStep {
 	return func(e *execution) {
-		work := e.work
+		work := e.Work
 		for _, r := range e.rows {
-			r.cells[column] = must(x.EvalMetered(r.cells, work))
-			e.spend(r.cells[column].Bytes())
+			r.Cells[column] = must(x.Eval(r.Cells, work))
+			e.spend(r.Cells[column].Bytes())
 		}
 	}
 }
 
-func filter(x *expr.Expr) step {
+func filter(x *expr.Expr) rowStep {
 	return func(e *execution) {
-		work := e.work
-		e.rows = slices.DeleteFunc(e.rows, func(r row) bool {
+		work := e.Work
+		e.rows = slices.DeleteFunc(e.rows, func(r Row) bool {
 			e.spend(0)
-			return !must(x.EvalMetered(r.cells, work)).True()
+			return !must(x.Eval(r.Cells, work)).True()
 		})
 		e.total = len(e.rows)
 	}
@@ -153,8 +168,7 @@ type sortKey struct {
 }
 
 // compare puts rows without a value last, in both directions.
-func (k sortKey) compare(a, b row) int {
-	x, y := a.cells[k.column], b.cells[k.column]
+func (k sortKey) compare(x, y expr.Value) int {
 	if k.desc || x.IsNull() || y.IsNull() {
 		x, y = y, x
 	}
@@ -162,22 +176,13 @@ func (k sortKey) compare(a, b row) int {
 }
 
 func (a *arrangement) run(e *execution) {
-	order := make([]int, len(e.rows))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortFunc(order, func(i, j int) int {
-		e.spend(0)
+	rows := sortStable(e, e.rows, func(x, y *Row) int {
 		for _, k := range a.keys {
-			if c := k.compare(e.rows[i], e.rows[j]); c != 0 {
+			if c := k.compare(x.Cells[k.column], y.Cells[k.column]); c != 0 {
 				return c
 			}
 		}
-		return i - j
+		return 0
 	})
-	var kept []row
-	for _, i := range order[min(a.offset, len(order)):min(a.offset+a.count, len(order))] {
-		kept = append(kept, e.rows[i])
-	}
-	e.rows = kept
+	e.rows = rows[min(a.offset, len(rows)):min(a.offset+a.count, len(rows))]
 }

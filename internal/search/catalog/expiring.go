@@ -5,6 +5,7 @@ import (
 	"container/heap"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/search/index"
@@ -27,11 +28,13 @@ type expiry struct {
 }
 
 // HideExpiredFields indexes those hashes again that have lost a field by c.Now.
-func (x *Index) HideExpiredFields(c *command.Ctx) error {
+func (x *Index) HideExpiredFields(c *command.Ctx, deadline time.Time) error {
 	for {
 		k, ok := x.expiring.due(c.Now)
 		if !ok {
 			return nil
+		} else if !deadline.IsZero() && time.Now().After(deadline) {
+			return index.ErrTimeout
 		}
 		if err := x.lock(c, k.slot); err != nil {
 			return err

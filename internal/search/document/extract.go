@@ -3,6 +3,7 @@
 package document
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/skeindb/skein/internal/data/store"
 	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
+	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
 	"github.com/skeindb/skein/internal/search/text"
 	"github.com/skeindb/skein/internal/types/hash"
@@ -36,6 +38,9 @@ func NewExtractor(def *schema.Index) (x *Extractor, err error) {
 	}
 	if x = (&Extractor{def: def}); def.Filter != "" {
 		x.filter, err = expr.Compile(def.Filter, func(name string) (int, error) {
+			if i := slices.Index(x.columns, name); i >= 0 {
+				return i, nil
+			}
 			x.columns = append(x.columns, name)
 			return len(x.columns) - 1, nil
 		})
@@ -57,7 +62,10 @@ func (x *Extractor) Put(b *index.Batch, o *store.Obj, nowMs int64) (changesAtMs 
 	if o.FieldsExpire() {
 		changesAtMs, belongs = hash.NextExpiry(o, nowMs)
 	}
-	if belongs && x.passes(r) {
+	if belongs && x.filter != nil {
+		belongs, err = x.passes(r)
+	}
+	if belongs {
 		if err = x.fill(r); err == nil {
 			return changesAtMs, b.Put(&r.doc)
 		}
@@ -66,10 +74,16 @@ func (x *Extractor) Put(b *index.Batch, o *store.Obj, nowMs int64) (changesAtMs 
 	return changesAtMs, err
 }
 
-func (x *Extractor) passes(r *reader) bool {
-	if x.filter == nil {
-		return true
-	}
+// A FILTER runs while a writer holds its lock. Its work is limited by bytes and not by time, so that all nodes index
+// the same documents: it may process filterBytes, and the values that it names filterPasses times.
+const (
+	filterBytes, filterPasses = 16 << 20, 8
+
+	errCostlyFilter = query.Error("The FILTER of the index needs too much work for this document")
+)
+
+func (x *Extractor) passes(r *reader) (bool, error) {
+	budget := filterBytes
 	row := make([]expr.Value, len(x.columns))
 	for i, name := range x.columns {
 		switch f := x.def.Field(name); {
@@ -83,9 +97,17 @@ func (x *Extractor) passes(r *reader) bool {
 				row[i] = expr.Num(n)
 			}
 		}
+		budget += filterPasses * len(row[i].Str)
 	}
-	v, err := x.filter.Eval(row)
-	return err == nil && v.True()
+	v, err := x.filter.Eval(row, func(bytes int) {
+		if budget -= bytes; budget < 0 {
+			panic(errCostlyFilter)
+		}
+	})
+	if budget < 0 {
+		return false, err
+	}
+	return err == nil && v.True(), nil
 }
 
 // fill sets r.doc.

@@ -26,7 +26,7 @@ type input struct {
 
 type evaluator func(row input) Value
 
-// Compile compiles src. column returns the position in a row of each property that src names.
+// Compile compiles src. column returns the position in a row of each operand that src names.
 func Compile(src string, column func(name string) (int, error)) (_ *Expr, err error) {
 	defer query.Catch(&err)
 	p := parser{src: src, column: column}
@@ -38,11 +38,9 @@ func Compile(src string, column func(name string) (int, error)) (_ *Expr, err er
 }
 
 // Eval evaluates the expression. Using a Missing property, other than in exists, is an error.
-func (e *Expr) Eval(row []Value) (Value, error) { return e.EvalMetered(row, func(int) {}) }
-
-// EvalMetered is Eval, and calls work with the size of each property that it reads and of the arguments of each function.
+// It calls work with the size of each operand and of the arguments of each function.
 // work may end the evaluation with query.Fail.
-func (e *Expr) EvalMetered(row []Value, work func(bytes int)) (_ Value, err error) {
+func (e *Expr) Eval(row []Value, work func(bytes int)) (_ Value, err error) {
 	defer query.Catch(&err)
 	return e.eval(input{row, work}), nil
 }
@@ -163,7 +161,12 @@ func compareOperands(a, b Value) (order int, ok bool) {
 	return order, okA && okB
 }
 
-func constant(v Value) evaluator { return func(input) Value { return v } }
+func constant(v Value) evaluator {
+	return func(row input) Value {
+		row.work(len(v.Str))
+		return v
+	}
+}
 
 func (p *parser) operand() evaluator {
 	p.depth++

@@ -11,7 +11,7 @@ func evaluate(src string) string {
 	if err != nil {
 		return err.Error()
 	}
-	v, err := e.Eval([]Value{{}, Num(5)})
+	v, err := e.Eval([]Value{{}, Num(5)}, func(int) {})
 	if err != nil {
 		return err.Error()
 	}

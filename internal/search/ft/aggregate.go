@@ -18,11 +18,17 @@ func (s *Search) parseAggregate(def *schema.Index, args [][]byte, dialect int) (
 		return nil, err
 	}
 	t := pipelineTask(def, plan, index.Request{Query: plan.Query, Order: plan.Order, Limit: plan.Limit, Scorer: plan.Scorer})
-	t.reply = func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
-		rows, total, err := plan.Run(inputs(&answers[0]), aggregate.Limits{Deadline: deadline, Bytes: catalog.Room(c)})
-		if plan.Limit >= 0 { // the shards have applied it
-			total = answers[0].Total
+	if plan.Splits() {
+		t.reduce = func(c *command.Ctx, a merge.Answer, deadline time.Time) merge.Answer {
+			part, err := plan.Partial(inputs(&a), aggregate.Limits{Deadline: deadline, Bytes: catalog.Room(c)})
+			if err != nil {
+				return merge.Answer{Error: err.Error()}
+			}
+			return merge.Answer{Partials: []aggregate.Partial{part}}
 		}
+	}
+	t.reply = func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
+		rows, total, err := runPlan(plan, &answers[0], aggregate.Limits{Deadline: deadline, Bytes: catalog.Room(c)})
 		switch most := int(s.config.SearchMaxAggregateResults.Get()); {
 		case err != nil:
 			return err
@@ -35,6 +41,21 @@ func (s *Search) parseAggregate(def *schema.Index, args [][]byte, dialect int) (
 		return nil
 	}
 	return t, nil
+}
+
+// runPlan does what the shards have left of an aggregation.
+func runPlan(plan *aggregate.Plan, a *merge.Answer, limits aggregate.Limits) (rows [][]aggregate.Pair, total int, err error) {
+	if len(a.Partials) == 0 {
+		if rows, total, err = plan.Run(inputs(a), limits); plan.Limit >= 0 { // the shards have applied it
+			total = a.Total
+		}
+		return rows, total, err
+	}
+	moving, err := plan.Partial(inputs(a), limits) // the documents of moving slots come one by one, so that each counts once
+	if err != nil {
+		return nil, 0, err
+	}
+	return plan.Finish(append(a.Partials, moving), limits)
 }
 
 func (s *Search) parseHybrid(def *schema.Index, args [][]byte, _ int) (*task, error) {

@@ -18,6 +18,8 @@ import (
 type task struct {
 	shard.Job
 	timeoutMs int // as the client has given it; negative if it has not
+	// reduce, if set, runs on each shard of a cluster. It shrinks the answer about the slots that no other node has keys of.
+	reduce func(c *command.Ctx, a merge.Answer, deadline time.Time) merge.Answer
 	// reply gets one answer for each of Searches.
 	reply func(c *command.Ctx, answers []merge.Answer, deadline time.Time) error
 }
@@ -170,6 +172,9 @@ func (s *Search) serve(here *command.Search, parse parser) (errText string) {
 			scoped = true
 			return here.Scope()
 		})
+		if t.reduce != nil && len(answers[0].Hits) > 0 {
+			answers[0] = t.reduce(here.Ctx(), merge.Answers(&t.Searches[q.Part], answers[:1]), shard.Deadline(q.TimeoutMs))
+		}
 	}
 	if !scoped {
 		here.Scope() // a refusal is an answer for the slots too

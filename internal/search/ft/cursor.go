@@ -2,7 +2,6 @@ package ft
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -11,9 +10,8 @@ import (
 
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/data/mem"
 	"github.com/skeindb/skein/internal/search/aggregate"
-	"github.com/skeindb/skein/internal/search/catalog"
-	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/schema"
 )
 
@@ -25,6 +23,7 @@ const (
 
 // cursors are the unread results of FT.AGGREGATE on the node that has run it.
 type cursors struct {
+	heap *mem.Heap
 	mu   sync.Mutex
 	open map[int]*cursor
 }
@@ -33,9 +32,8 @@ type cursor struct {
 	index        indexName
 	user         string
 	patterns     []string // of the user; the cursor is invalid once they change
-	rows         [][]aggregate.Pair
+	rows         storedRows
 	total, count int
-	bytes        int64
 	maxIdle      time.Duration
 	used         time.Time
 }
@@ -48,42 +46,22 @@ type indexName struct {
 // openCursor replies with the first rows, and keeps the others.
 func (s *Search) openCursor(c *command.Ctx, name string, plan *aggregate.Plan, rows [][]aggregate.Pair, total int) (err error) {
 	session, idleMs := engine.SessionOf(c), int(s.config.SearchCursorMaxIdle.Get())
-	cur := &cursor{index: indexName{c.Client.DBIndex(), name}, user: session.User(), patterns: session.KeyPatterns(false), rows: rows, total: total,
+	cur := &cursor{index: indexName{c.Client.DBIndex(), name}, user: session.User(), patterns: session.KeyPatterns(false), used: s.e.Clock.Now(), total: total,
 		count: cmp.Or(plan.CursorCount, cursorRows), maxIdle: time.Duration(min(cmp.Or(plan.MaxIdleMs, idleMs), idleMs)) * time.Millisecond}
-	first, id := cur.next(0, s.e.Clock.Now()), 0
-	for _, row := range rows {
-		for _, p := range row {
-			cur.bytes += valueBytes(p.Value)
-		}
-		cur.bytes += 24
-	}
-	if len(cur.rows) > 0 {
-		if id, err = s.cursors.add(cur, min(catalog.Room(c), cursorBytes)); err != nil {
+	n, id := min(cur.count, len(rows)), 0
+	if n < len(rows) {
+		if id, err = s.cursors.add(cur, rows[n:], c.Env.MemoryLimit()); err != nil {
 			return err
 		}
 	}
-	replyPage(c, total, first, id)
+	replyPage(c, total, rows[:n], id)
 	return nil
-}
-
-func valueBytes(v expr.Value) int64 {
-	n := 72 + int64(len(v.Str))
-	for _, element := range v.List {
-		n += valueBytes(element)
-	}
-	return n
 }
 
 func replyPage(c *command.Ctx, total int, rows [][]aggregate.Pair, id int) {
 	c.Array(2)
 	replyRows(c, total, rows)
 	c.Int(int64(id))
-}
-
-func (cur *cursor) next(count int, now time.Time) (rows [][]aggregate.Pair) {
-	n := min(cmp.Or(count, cur.count), len(cur.rows))
-	rows, cur.rows, cur.used = cur.rows[:n], cur.rows[n:], now
-	return rows
 }
 
 func (s *Search) readCursor(c *command.Ctx) error {
@@ -106,7 +84,7 @@ func (s *Search) readCursor(c *command.Ctx) error {
 }
 
 func (s *Search) deleteCursor(c *command.Ctx) error {
-	if _, _, _, ok := s.cursors.take(c, math.MaxInt, s.e.Clock.Now()); !ok {
+	if _, _, _, ok := s.cursors.take(c, -1, s.e.Clock.Now()); !ok {
 		return schema.Error("Cursor does not exist")
 	}
 	c.OK()
@@ -114,6 +92,7 @@ func (s *Search) deleteCursor(c *command.Ctx) error {
 }
 
 // take returns the next rows of the cursor that the command names, and its ID, which is 0 after the last row.
+// A negative count deletes the cursor.
 func (cs *cursors) take(c *command.Ctx, count int, now time.Time) (rows [][]aggregate.Pair, total, id int, ok bool) {
 	given, _ := command.ParseInt(c.Arg(3))
 	id, session := int(given), engine.SessionOf(c)
@@ -123,19 +102,42 @@ func (cs *cursors) take(c *command.Ctx, count int, now time.Time) (rows [][]aggr
 	if cur == nil || cur.idle(now) || cur.user != session.User() || !slices.Equal(cur.patterns, session.KeyPatterns(false)) {
 		return nil, 0, 0, false
 	}
-	if rows = cur.next(count, now); len(cur.rows) == 0 {
-		delete(cs.open, id)
+	if rows, cur.used = cur.rows.next(cmp.Or(count, cur.count)), now; count < 0 || len(cur.rows.unread) == 0 {
+		cs.delete(id)
 		id = 0
 	}
 	return rows, cur.total, id, true
 }
 
-func (cs *cursors) add(cur *cursor, room int64) (id int, err error) {
+// delete deletes a cursor. The caller holds mu.
+func (cs *cursors) delete(id int) {
+	cs.open[id].rows.free(cs.heap)
+	delete(cs.open, id)
+}
+
+// room returns how many bytes all cursors may take. That is half of what the data leaves free of a memory limit, so that
+// readers do not crowd out keys, but at least a small share, so that a full cache can still be read.
+func (cs *cursors) room(limit int64) int64 {
+	if limit <= 0 {
+		return cursorBytes
+	}
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	_, held := cs.measure(indexName{})
+	return min(max((limit-cs.heap.Used()+held)/2, limit/100), cursorBytes)
+}
+
+func (cs *cursors) add(cur *cursor, rows [][]aggregate.Pair, memoryLimit int64) (id int, err error) {
+	room, stored := cs.room(memoryLimit), false
+	encoded := encodeRows(rows, room)
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if n, bytes := cs.measure(cur.index); n >= cursorsPerIndex {
 		return 0, schema.Error("Too many cursors allocated for index")
-	} else if bytes+cur.bytes > room {
+	} else if bytes+int64(len(encoded)) <= room {
+		cur.rows, stored = storeRows(cs.heap, encoded)
+	}
+	if !stored {
 		return 0, schema.Error("OOM The open cursors would take too much memory")
 	}
 	for id == 0 || cs.open[id] != nil {
@@ -151,7 +153,7 @@ func (cs *cursors) add(cur *cursor, room int64) (id int, err error) {
 // measure returns the number of an index's cursors, and the size of all. The caller holds mu.
 func (cs *cursors) measure(index indexName) (n int, bytes int64) {
 	for _, cur := range cs.open {
-		if bytes += cur.bytes; cur.index == index {
+		if bytes += cur.rows.bytes; cur.index == index {
 			n++
 		}
 	}
@@ -170,5 +172,9 @@ func (cur *cursor) idle(now time.Time) bool { return now.Sub(cur.used) > cur.max
 func (cs *cursors) expire(now time.Time) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	maps.DeleteFunc(cs.open, func(_ int, cur *cursor) bool { return cur.idle(now) })
+	for id, cur := range cs.open {
+		if cur.idle(now) {
+			cs.delete(id)
+		}
+	}
 }

@@ -36,7 +36,7 @@ type Search struct {
 
 // New returns the Search of an engine. In a cluster, Env.Shards must be set.
 func New(e *engine.Engine, cfg *config.Config) *Search {
-	s := &Search{Catalog: catalog.New(e), e: e, config: cfg}
+	s := &Search{Catalog: catalog.New(e), e: e, config: cfg, cursors: cursors{heap: e.Store.Heap}}
 	if s.shard = shard.New(s.Catalog); e.Env.Shards != nil {
 		s.Syncer = defsync.New(e, s.Catalog)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
 	"github.com/skeindb/skein/internal/search/merge"
+	"github.com/skeindb/skein/internal/search/query"
 	"github.com/skeindb/skein/internal/search/schema"
 )
 
@@ -54,11 +55,11 @@ func label(c *command.Ctx, name string) {
 	}
 }
 
-func (call *searchCall) replyDocuments(c *command.Ctx, answers []merge.Answer, _ time.Time) error {
+func (call *searchCall) replyDocuments(c *command.Ctx, answers []merge.Answer, deadline time.Time) error {
 	a := &answers[0]
 	skip := min(call.offset, len(a.Hits))
-	if !call.markupFits(c, a.Rows[skip:]) {
-		return catalog.ErrTooLarge
+	if err := call.markRows(a.Rows[skip:], catalog.Room(c), deadline); err != nil {
+		return err
 	}
 	parts := 1 + command.BoolInt(call.withScores) + command.BoolInt(call.withPayloads) + command.BoolInt(call.withSortKeys) + command.BoolInt(!call.noContent)
 	var fields []aggregate.Pair
@@ -90,14 +91,30 @@ func (call *searchCall) replyDocuments(c *command.Ctx, answers []merge.Answer, _
 	return nil
 }
 
-// markupFits reports whether there is memory to highlight or summarize each row, even if every other byte is a match.
-func (call *searchCall) markupFits(c *command.Ctx, rows []document.Row) bool {
+// markRows highlights and summarizes the rows in place. That comes before the reply begins, because it can fail.
+func (call *searchCall) markRows(rows []document.Row, room int64, deadline time.Time) (err error) {
 	if !call.highlight.on && !call.summarize.on {
-		return true
+		return nil
 	}
-	m, room := &call.markup, catalog.Room(c)
+	defer query.Catch(&err)
+	m := &call.markup
+	m.Work = (&index.Timer{Deadline: deadline}).Work
 	perMatch := int64(len(m.Open) + len(m.Close) + len(m.Separator))
-	return !slices.ContainsFunc(rows, func(row document.Row) bool { return row.Bytes()/2*perMatch > room })
+	for _, row := range rows {
+		if row.Bytes()/2*perMatch > room { // every other byte may be a match
+			return catalog.ErrTooLarge
+		}
+		for _, col := range call.columns {
+			if col.distance < 0 {
+				row.Values[col.value] = call.mark(col.field, row.Values[col.value])
+			}
+		}
+		for pair := range slices.Chunk(row.All, 2) {
+			pair[1] = call.mark(call.textField(pair[0]), expr.Str(pair[1])).Str
+		}
+		room -= row.Bytes()
+	}
+	return nil
 }
 
 func (call *searchCall) sortKey(v index.SortValue, row *document.Row) expr.Value {
@@ -117,7 +134,7 @@ func (call *searchCall) appendFields(fields []aggregate.Pair, hit *index.Hit, ro
 	for _, col := range call.columns {
 		var v expr.Value
 		if col.distance < 0 {
-			v = call.mark(col.field, row.Values[col.value])
+			v = row.Values[col.value]
 		} else if d := hit.Distances[col.distance]; !math.IsNaN(d) {
 			v = expr.Num(d)
 		}
@@ -129,8 +146,6 @@ func (call *searchCall) appendFields(fields []aggregate.Pair, hit *index.Hit, ro
 		name, v := all[0], expr.Str(all[1])
 		if call.hasColumn(name) || name != "" && name == call.Def.PayloadField {
 			continue
-		} else if call.highlight.on || call.summarize.on {
-			v = call.mark(call.textField(name), v)
 		}
 		fields = append(fields, aggregate.Pair{Name: name, Value: v})
 	}

@@ -272,7 +272,7 @@ func (b *Batch) addTags(c *change, position int, s []byte) {
 		if b.name = termName(b.name[:0], tagSpace+position, ""); f.CaseSensitive {
 			b.name = append(b.name, tag...)
 		} else {
-			b.name = text.AppendLower(b.name, tag)
+			b.name = text.AppendFolded(b.name, tag)
 		}
 		c.addToken(draftToken{term: b.addTerm(c, 0, 1)})
 	}

@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/skeindb/skein/internal/search/aggregate"
 	"github.com/skeindb/skein/internal/search/document"
 	"github.com/skeindb/skein/internal/search/expr"
 	"github.com/skeindb/skein/internal/search/index"
@@ -15,12 +16,12 @@ import (
 
 // A message is the byte formatVersion and then its fields, in the order of the functions below. Numbers are varints.
 // Strings and lists begin with their length.
-const formatVersion = 1
+const formatVersion = 2
 
 // ErrMalformed is the error for a message that cannot be decoded.
 const ErrMalformed = schema.Error("ERR Another node has sent a search message that this node does not understand")
 
-// Message is a Question or an Answer.
+// Message is a Question, an Answer or Pairs.
 type Message interface{ fields(*codec) }
 
 // Encode returns the bytes of a message.
@@ -59,6 +60,7 @@ func (a *Answer) fields(c *codec) {
 	list(c, &a.Rows, c.row)
 	list(c, &a.Tags, c.text)
 	list(c, &a.Nodes, c.node)
+	list(c, &a.Partials, c.partial)
 	c.failed = c.failed || len(a.Rows) != len(a.Hits)
 }
 
@@ -72,12 +74,66 @@ func (c *codec) hit(h *index.Hit) {
 }
 
 func (c *codec) row(r *document.Row) {
-	list(c, &r.Values, func(v *expr.Value) {
-		numbers(c, &v.Kind)
-		c.text(&v.Str)
-	})
+	list(c, &r.Values, c.scalar)
 	list(c, &r.All, c.text)
 	c.failed = c.failed || len(r.All)%2 != 0
+}
+
+func (c *codec) partial(p *aggregate.Partial) {
+	numbers(c, &p.Total)
+	list(c, &p.Rows, func(r *aggregate.Row) {
+		c.origin(&r.Origin)
+		list(c, &r.Cells, c.value)
+		(*Pairs)(&r.All).fields(c)
+		list(c, &r.States, c.state)
+	})
+}
+
+func (c *codec) origin(o *aggregate.Origin) {
+	c.float(&o.Score)
+	c.text(&o.Key)
+}
+
+func (c *codec) state(s *aggregate.State) {
+	numbers(c, &s.Count)
+	list(c, &s.Terms, c.float)
+	list(c, &s.Squares, c.float)
+	list(c, &s.Extremes, c.float)
+	c.float(&s.NotFinite)
+	list(c, &s.Tallies, func(t *aggregate.Tally) {
+		c.float(&t.Number)
+		numbers(c, &t.Count)
+	})
+	list(c, &s.Items, func(item *aggregate.Item) {
+		c.origin(&item.Origin)
+		c.value(&item.Value)
+		c.value(&item.SortKey)
+	})
+}
+
+// Pairs is a row of an aggregation's result.
+type Pairs []aggregate.Pair
+
+func (p *Pairs) fields(c *codec) {
+	list(c, (*[]aggregate.Pair)(p), func(pair *aggregate.Pair) {
+		c.text(&pair.Name)
+		c.value(&pair.Value)
+	})
+}
+
+func (c *codec) value(v *expr.Value) {
+	if c.scalar(v); v.Kind == expr.List {
+		list(c, &v.List, c.scalar) // no step puts a list into a list
+	}
+}
+
+func (c *codec) scalar(v *expr.Value) {
+	switch numbers(c, &v.Kind); v.Kind {
+	case expr.Number:
+		c.float(&v.Num)
+	case expr.String:
+		c.text(&v.Str)
+	}
 }
 
 func (c *codec) node(n *Node) {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/skeindb/skein/internal/search/aggregate"
 	"github.com/skeindb/skein/internal/search/document"
 	"github.com/skeindb/skein/internal/search/index"
 )
@@ -32,6 +33,8 @@ type Answer struct {
 	Rows  []document.Row // one for each hit
 	Tags  []string
 	Nodes []Node
+	// Partials stand for further documents, which shards have passed through the start of an aggregation.
+	Partials []aggregate.Partial
 }
 
 // Node has the figures of an index on one node. A node may answer several times while slots move.
@@ -56,6 +59,7 @@ func Answers(r *index.Request, parts []Answer) (all Answer) {
 		a := &parts[i]
 		all.Error, all.Stale, all.Building = cmp.Or(all.Error, a.Error), all.Stale || a.Stale, all.Building || a.Building
 		results, all.Tags = append(results, a.Result), append(all.Tags, a.Tags...)
+		all.Partials = append(all.Partials, a.Partials...)
 		for j := range a.Hits {
 			a.Hits[j].Slot, rows = len(rows), append(rows, &a.Rows[j])
 		}

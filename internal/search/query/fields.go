@@ -108,7 +108,7 @@ func (p *parser) tags(name string) *Node {
 			Fail(needsIndexEmpty)
 		}
 		if !f.CaseSensitive {
-			s = text.Lower(s)
+			s = text.Fold(s)
 		}
 		n.Field, n.Text = union.Field, s
 		union.Children = append(union.Children, n)

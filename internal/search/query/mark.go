@@ -15,6 +15,8 @@ type Markup struct {
 	Summarize   bool
 	Frags, Len  int    // the number of fragments, and the words of context in each
 	Separator   string // follows each fragment
+	// Work, if set, is told about how many bytes each step reads. It may end Mark with Fail.
+	Work func(bytes int)
 }
 
 type span struct {
@@ -30,7 +32,10 @@ func (q *Query) Mark(field int, value string, m Markup) string {
 	if field < 0 || q.def.Fields[field].Type != schema.Text {
 		return value
 	}
-	words := q.split(field, []byte(value))
+	if m.Work == nil {
+		m.Work = func(int) {}
+	}
+	words := q.split(field, []byte(value), m.Work)
 	if !m.Summarize || len(words) == 0 {
 		return m.highlight(value, 0, len(value), words)
 	}
@@ -59,11 +64,11 @@ func (q *Query) Mark(field int, value string, m Markup) string {
 }
 
 // split finds the words of a value, and which of them the query looks for.
-func (q *Query) split(field int, value []byte) (words []span) {
+func (q *Query) split(field int, value []byte, work func(int)) (words []span) {
 	exact, stems := map[string]bool{}, map[string]bool{}
 	var patterns []func([]byte) bool
 	for _, n := range q.Words() {
-		switch {
+		switch work(len(n.Text) + len(n.Variants)); {
 		case !n.Covers(field):
 		case n.Kind == Term:
 			exact[n.Text], stems[n.Stem] = true, n.Stem != "" && !q.def.Fields[field].NoStem
@@ -78,11 +83,13 @@ func (q *Query) split(field int, value []byte) (words []span) {
 	var word []byte
 	for start, end := text.NextWord(value, 0); start < end; start, end = text.NextWord(value, end) {
 		word = text.AppendWord(word[:0], value[start:end])
+		work(len(word))
 		matches := exact[string(word)] || stems[text.IndexedStem(q.language, word)]
 		for i := 0; i < len(patterns) && !matches; i++ {
+			work(len(word))
 			matches = patterns[i](word)
 		}
-		words = append(words, span{start, end, matches && !slices.Contains(text.StopWords(q.def), string(word))})
+		words = append(words, span{start, end, matches && !text.Contains(text.StopWords(q.def), string(word))})
 	}
 	return words
 }
@@ -109,6 +116,7 @@ func (m *Markup) highlight(value string, from, to int, words []span) string {
 	var out strings.Builder
 	for _, w := range words {
 		if w.matches {
+			m.Work(len(m.Open) + len(m.Close))
 			out.WriteString(value[from:w.start] + m.Open + value[w.start:w.end] + m.Close)
 			from = w.end
 		}

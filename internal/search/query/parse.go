@@ -249,12 +249,12 @@ func affixKind(starBefore, starAfter bool) Kind {
 }
 
 func (p *parser) isStopWord(word string) bool {
-	return !p.NoStopWords && slices.Contains(text.StopWords(p.q.def), word)
+	return !p.NoStopWords && text.Contains(text.StopWords(p.q.def), word)
 }
 
 func (p *parser) wordNode(kind Kind, s string) *Node {
 	n := p.node(kind)
-	if n.Text, n.In = text.Lower(s), p.in; kind != Term {
+	if n.Text, n.In = text.Fold(s), p.in; kind != Term {
 		p.countCostly()
 	}
 	return n

@@ -126,7 +126,7 @@ func (r *run) attempt(scope func() command.Scope) (answers []merge.Answer, err e
 	if !r.x.Complete() && r.job.Kind != Figures {
 		return []merge.Answer{{Building: true, Nodes: r.figures()}}, nil
 	}
-	if err = r.x.HideExpiredFields(r.c); err == nil {
+	if err = r.x.HideExpiredFields(r.c, r.request.Deadline); err == nil {
 		answers, err = r.answer()
 	}
 	if r.catalog.Exposures() != exposures {

@@ -4,6 +4,7 @@ package text
 
 import (
 	"slices"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 
@@ -33,7 +34,7 @@ func NextWord(s []byte, from int) (start, end int) {
 	return start, end
 }
 
-// AppendWord appends a word as it is indexed: in lower case, without escapes and control characters.
+// AppendWord appends a word as it is indexed: folded, without escapes and control characters.
 func AppendWord(dst, word []byte) []byte {
 	for i := 0; i < len(word); i++ {
 		c := word[i]
@@ -46,7 +47,7 @@ func AppendWord(dst, word []byte) []byte {
 		switch {
 		case c >= utf8.RuneSelf:
 			_, n := utf8.DecodeRune(word[i:])
-			dst = AppendLower(dst, word[i:i+n])
+			dst = AppendFolded(dst, word[i:i+n])
 			i += n - 1
 		case 'A' <= c && c <= 'Z':
 			dst = append(dst, c+'a'-'A')
@@ -58,13 +59,25 @@ func AppendWord(dst, word []byte) []byte {
 }
 
 // AppendLower appends s in lower case. Bytes that are not UTF-8 stay as they are.
-func AppendLower(dst, s []byte) []byte {
+func AppendLower(dst, s []byte) []byte { return appendMapped(dst, s, unicode.ToLower) }
+
+// AppendFolded is AppendLower, but also unifies the lower-case letters that share a capital, such as σ and the final ς.
+func AppendFolded(dst, s []byte) []byte { return appendMapped(dst, s, fold) }
+
+func fold(r rune) rune {
+	if r >= utf8.RuneSelf && r != 'ı' { // in Turkish, that is another letter than i
+		r = unicode.ToUpper(r)
+	}
+	return unicode.ToLower(r)
+}
+
+func appendMapped(dst, s []byte, mapping func(rune) rune) []byte {
 	for len(s) > 0 {
 		r, n := utf8.DecodeRune(s)
 		if r == utf8.RuneError {
 			dst = append(dst, s[:n]...)
 		} else {
-			dst = utf8.AppendRune(dst, unicode.ToLower(r))
+			dst = utf8.AppendRune(dst, mapping(r))
 		}
 		s = s[n:]
 	}
@@ -73,6 +86,14 @@ func AppendLower(dst, s []byte) []byte {
 
 // Lower is AppendLower for strings.
 func Lower(s string) string { return string(AppendLower(make([]byte, 0, 64), []byte(s))) }
+
+// Fold is AppendFolded for strings.
+func Fold(s string) string { return string(AppendFolded(make([]byte, 0, 64), []byte(s))) }
+
+// Contains reports whether a folded word is among the stop words or synonyms of a definition, which are in lower case.
+func Contains(words []string, word string) bool {
+	return slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, word) })
+}
 
 var defaultStopWords = []string{
 	"a", "an", "and", "are", "as", "at", "be", "but", "by", "for", "if", "in", "into", "is", "it", "no", "not", "of",
@@ -90,8 +111,10 @@ func StopWords(def *schema.Index) []string {
 // Synonyms returns the other members of the synonym groups that a word is in, sorted.
 func Synonyms(def *schema.Index, word string) (others []string) {
 	for _, group := range def.Synonyms {
-		if slices.Contains(group, word) {
-			others = append(others, group...)
+		if Contains(group, word) {
+			for _, w := range group {
+				others = append(others, Fold(w))
+			}
 		}
 	}
 	slices.Sort(others)
