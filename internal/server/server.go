@@ -262,7 +262,7 @@ func NewIn(env Env, cfg *config.Config, log *slog.Logger) (_ *Server, err error)
 		s.keeper = configsync.New(s.ctx, configsync.Options{Config: cfg, Log: log, Clock: env.Clock, Engine: s.engine, Bus: s.bus, ACL: s.acl,
 			Functions: &s.functions, Ack: &s.ack, SimulatedFS: env.simulatedFS(), Configured: s.enforceLimits})
 	}
-	s.search = ft.New(s.engine, cfg)
+	s.search = ft.New(s.engine, cfg, s.shards.OwnSlots)
 	s.data.Indexes = s.search.Catalog
 	s.functions.Table, s.functions.Log, s.functions.Memory = func() *command.Table { return s.engine.Table }, log, s.memory.ScriptLimit
 	s.functions.Added = s.engine.RulesChanged

@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/skeindb/skein/test/proc"
@@ -45,13 +47,61 @@ func TestSearchIndexesSurviveJoiningNodes(t *testing.T) {
 	join("flushed")
 }
 
-func TestSearchDeletesNothingByAnAmbiguousName(t *testing.T) {
+// A node starts with a copy of the cluster's definitions, changes them, and joins by CLUSTER MEET.
+func TestSearchKeepsTheClustersDefinitions(t *testing.T) {
 	t.Parallel()
-	a := proc.FormShards(t, []int{0}).Nodes[0]
-	n := proc.StartNode(t, proc.Skein(t), proc.ClusterArgs()...)
-	sayTo(t, n, "FT.CREATE i SCHEMA x TAG", "OK", "FT.CREATE marker SCHEMA x TAG", "OK")
-	sayTo(t, a, "FT.CREATE i PREFIX 1 doc: SCHEMA x TAG", "OK", "HSET user:1 x y", "1")
-	n.Must("CLUSTER", "MEET", "127.0.0.1", a.Port)
-	proc.Wait(t, proc.Patience, "the definitions", func() string { return want(a.Info("stats")["search_number_of_indexes"], "2") })
-	sayTo(t, a, "FT.DROPINDEX i DD", "different indexes", "FT.DROPINDEX i", "OK", "DBSIZE", "1")
+	for _, tt := range []struct {
+		name       string
+		shards     []int
+		bringsSlot bool
+	}{{"one shard", []int{0}, false}, {"two shards", []int{0, 0}, false}, {"one shard, with a slot", []int{0}, true}, {"two shards, with a slot", []int{0, 0}, true}} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			c := proc.FormShards(t, tt.shards, "--search-timeout", "0")
+			a, n := c.Nodes[0], proc.StartNode(t, proc.Skein(t), append(proc.ClusterArgs(), "--search-timeout", "0")...)
+			sayTo(t, a, "FT.CREATE dropped SCHEMA x TAG", "OK", "FT.CREATE changed SCHEMA x TEXT", "OK", "SAVE", "OK")
+			n.Kill()
+			if err := os.Rename(a.Path("dump.rdb"), n.Path("dump.rdb")); err != nil {
+				t.Fatal(err)
+			}
+			n.Start()
+			sayTo(t, n, "CONFIG SET appendonly yes", "OK", "FT.DROPINDEX dropped", "OK")
+			proc.Wait(t, proc.Patience, "the AOF", func() string {
+				info := n.Info("persistence")
+				return want(info["aof_rewrite_in_progress"]+info["aof_rewrite_scheduled"], "00")
+			})
+			lost := []string{"FT.CREATE i ON HASH PREFIX 1 p SCHEMA y AS y NUMERIC", "FT.CREATE first ON HASH PREFIX 1 p SCHEMA z AS z GEO",
+				"FT.CREATE free ON HASH PREFIX 1 p SCHEMA y AS y GEO", "FT.ALIASUPDATE second free", "FT.ALIASUPDATE own i", "FT.SYNUPDATE changed g a b"}
+			for _, command := range lost {
+				sayTo(t, n, command, "OK")
+			}
+			sayTo(t, a, "FT.CREATE i SCHEMA x TAG", "OK", "FT.ALIASADD first i", "OK", "FT.ALIASADD second i", "OK", "HSET {b}1 x y", "1")
+			if tt.bringsSlot {
+				sayTo(t, n, "CLUSTER SET-CONFIG-EPOCH 100", "OK", "CLUSTER ADDSLOTS 0", "OK")
+			}
+			n.Must("CLUSTER", "MEET", "127.0.0.1", a.Port)
+			agree := func() string {
+				return want(replyTo(t, n.Client(), "FT._DUMP"), strings.TrimSuffix(replyTo(t, a.Client(), "FT._DUMP"), "0]]")+"]]")
+			}
+			proc.Wait(t, proc.Patience, "equal definitions", agree)
+			for _, node := range append(c.Nodes, n) {
+				for _, name := range []string{"i", "first", "second", "dropped"} {
+					proc.Wait(t, proc.Patience, name, func() string {
+						return want(replyTo(t, node.Client(), "FT.SEARCH "+name+" @x:{y} NOCONTENT"), "[1 {b}1]")
+					})
+				}
+				sayTo(t, node, "FT.SYNDUMP changed", "[]", "FT.ALIASLIST free", "[]", "FT.INFO own", "Unknown index")
+			}
+			for _, command := range lost {
+				proc.Wait(t, proc.Patience, "the log of "+command, func() string { return want(fmt.Sprint(strings.Contains(n.Log(), command)), "true") })
+			}
+
+			// From now on, changes through the node count. Its AOF does not bring back what it has discarded.
+			sayTo(t, n, "FT.DROPINDEX free", "OK", "FT.ALIASUPDATE first dropped", "OK")
+			sayTo(t, a, "FT.INFO free", "Unknown index", "FT.ALIASLIST dropped", "[first]")
+			if sayTo(t, n, "DEBUG LOADAOF", "OK"); agree() != "" {
+				t.Error("after loading the AOF:", agree())
+			}
+		})
+	}
 }

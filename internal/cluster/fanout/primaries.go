@@ -40,6 +40,9 @@ func (s *Shards) Primaries() (all []command.Primary) {
 	return all
 }
 
+// OwnSlots returns the number of slots that are assigned to this node, whether it can serve them now or not.
+func (s *Shards) OwnSlots() int { return s.o.Bus.View().Myself().Slots.Len() }
+
 // Unverified implements command.Shards.
 func (s *Shards) Unverified() bool {
 	v := s.o.Bus.View()

@@ -9,11 +9,14 @@
 package catalog
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 
+	"github.com/skeindb/skein/internal/base/config"
 	"github.com/skeindb/skein/internal/base/resp"
 	"github.com/skeindb/skein/internal/command"
 	"github.com/skeindb/skein/internal/command/engine"
@@ -30,12 +33,13 @@ type Catalog struct {
 	// Changed, if set, is called under the global lock when the definitions have changed.
 	Changed func()
 
-	e         *engine.Engine
-	state     atomic.Pointer[state]
-	loading   bool                         // changes under the global lock
-	postponed *[store.Stripes][]changedKey // each under its slot lock; nil until there is an index
-	exposures atomic.Uint64
-	work      chan struct{} // wakes Run
+	e          *engine.Engine
+	state      atomic.Pointer[state]
+	loading    bool                         // changes under the global lock
+	beforeLoad registry.Set                 // the definitions when loading began; likewise
+	postponed  *[store.Stripes][]changedKey // each under its slot lock; nil until there is an index
+	exposures  atomic.Uint64
+	work       chan struct{} // wakes Run
 }
 
 // state never changes.
@@ -68,14 +72,38 @@ func (cat *Catalog) Index(id uint64) *Index {
 }
 
 // Merge adds records to the definitions, and creates and drops indexes to match. The caller holds the global lock.
-func (cat *Catalog) Merge(records registry.Set) error {
+func (cat *Catalog) Merge(records registry.Set) error { return cat.merge(records, nil) }
+
+// Adopt is Merge for the records of other nodes. It first removes those in discard, and logs what this node loses.
+func (cat *Catalog) Adopt(records, discard registry.Set) error {
+	if !cat.loading {
+		defer cat.logLost(cat.Definitions(), "the definitions of another node")
+	}
+	return cat.merge(records, discard)
+}
+
+// logLost logs the commands that restore what the definitions had before and no longer have.
+func (cat *Catalog) logLost(before registry.Set, cause string) {
+	for _, r := range before.Lost(cat.Definitions()) {
+		level := slog.LevelWarn
+		if now := cat.Definitions().ByID(r.ID); now != nil && now.Version > r.Version { // nearly always a client's own change
+			level = slog.LevelInfo
+		}
+		for _, words := range r.Commands() {
+			cat.e.Log.Log(context.Background(), level, "A search index was replaced or dropped. These commands restore its definition",
+				"cause", cause, "db", r.DB, "command", config.JoinArgs(words...))
+		}
+	}
+}
+
+func (cat *Catalog) merge(records, discard registry.Set) error {
 	if err := cat.checkDatabases(records); err != nil {
 		return err
 	}
 	for _, r := range records {
 		cat.e.Store.Reach(r.DB)
 	}
-	definitions := cat.Definitions().Merge(records)
+	definitions := cat.Definitions().Without(discard).Merge(records)
 	if cat.e.Env.Shards == nil { // only a cluster needs tombstones
 		definitions = definitions.In(-1)
 	}
@@ -97,14 +125,8 @@ func (cat *Catalog) install(definitions registry.Set) {
 	}
 	cat.state.Store(next)
 	for _, x := range old.indexes {
-		if slices.Contains(next.indexes, x) {
-			continue
-		}
-		x.close()
-		if r := definitions.ByID(x.id); r != nil && r.Def != nil {
-			if older := definitions.Find(r.DB, r.Def.Name); !slices.Equal(older.Def.Args(), r.Def.Args()) {
-				cat.e.Log.Warn("Another node has an older search index of the same name, which replaces this one", "db", r.DB, "definition", r.Def.Args())
-			}
+		if !slices.Contains(next.indexes, x) {
+			x.close()
 		}
 	}
 	if len(next.indexes) == 0 {
@@ -152,6 +174,7 @@ func (cat *Catalog) Forget() bool {
 		cat.e.Log.Warn("This node keeps the search indexes of the cluster that it has left", "err", err)
 		return false
 	}
+	defer cat.logLost(cat.Definitions(), "CLUSTER RESET")
 	cat.install(nil)
 	cat.e.AddDirty(1)
 	cat.e.Propagate(0, resp.AppendCommandStrings(nil, "FLUSHALL"))
@@ -163,6 +186,12 @@ func (cat *Catalog) Swap(a, b int) { cat.install(cat.Definitions().Swap(a, b)) }
 
 // SetLoading implements engine.Indexer.
 func (cat *Catalog) SetLoading(loading bool) {
+	if !loading {
+		cat.logLost(cat.beforeLoad, "a full sync or reload")
+		cat.beforeLoad = nil
+	} else if !cat.loading {
+		cat.beforeLoad = cat.Definitions()
+	}
 	cat.loading = loading
 	cat.install(cat.Definitions())
 }

@@ -4,7 +4,7 @@
 // A sync reads the definitions of the other primaries, merges them (package registry), and sends each primary what it
 // lacks. A node syncs before and after it changes a definition, when a query meets a shard with another version of its
 // index, when a client names an index that it does not know, and in the background. A cluster without indexes sends nothing
-// in the background.
+// in the background. rank.go keeps a joining node from changing the cluster's indexes.
 package defsync
 
 import (
@@ -25,19 +25,24 @@ import (
 )
 
 // DumpCommand asks a node for its definitions. The argument is a digest. The reply has the encoded definitions, or null if
-// they have that digest, and the numbers of the databases that have keys.
+// they have that digest, and the numbers of the databases that have keys. If there is a digest, the node's rank follows.
 const DumpCommand = "ft._dump"
 
 // Syncer is one node's part. It is safe for concurrent use.
 type Syncer struct {
-	e       *engine.Engine
-	catalog *catalog.Catalog
-	changed chan struct{}
+	e        *engine.Engine
+	catalog  *catalog.Catalog
+	changed  chan struct{}
+	ownSlots func() int
+
+	mu      sync.Mutex
+	rank    int
+	pending registry.Set // published, and not yet known to the slot owners
 }
 
-// New returns the Syncer of a cluster node, and sets the catalog's hooks.
-func New(e *engine.Engine, cat *catalog.Catalog) *Syncer {
-	s := &Syncer{e: e, catalog: cat, changed: make(chan struct{}, 1)}
+// New returns the Syncer of a cluster node, and sets the catalog's hooks. ownSlots counts the node's slots.
+func New(e *engine.Engine, cat *catalog.Catalog, ownSlots func() int) *Syncer {
+	s := &Syncer{e: e, catalog: cat, changed: make(chan struct{}, 1), ownSlots: ownSlots, rank: member}
 	cat.Flushed = s.flushed
 	cat.Changed = func() {
 		select {
@@ -52,6 +57,7 @@ func New(e *engine.Engine, cat *catalog.Catalog) *Syncer {
 type peer struct {
 	command.Primary
 	has     registry.Set
+	rank    int
 	usedDBs []resp.Reply
 	err     error
 }
@@ -67,28 +73,58 @@ func (s *Syncer) peers() (all []*peer) {
 // failed, may have others. The caller holds no locks.
 func (s *Syncer) Sync() (all registry.Set, err error) {
 	peers := s.peers()
-	all = s.sync(s.catalog.Definitions(), peers)
+	all = s.sync(peers)
+	return all, ownersError(peers)
+}
+
+func ownersError(peers []*peer) (err error) {
 	for _, p := range peers {
 		if p.HasSlots && !p.Failed {
 			err = cmp.Or(err, p.err)
 		}
 	}
-	return all, err
+	return err
 }
 
-func (s *Syncer) sync(own registry.Set, peers []*peer) registry.Set {
-	all, digest := own, own.Digest()
-	each(peers, func(p *peer) error { return p.pull(own, digest) })
-	for _, p := range peers {
-		all = all.Merge(all.Lacks(p.has))
-	}
-	s.adopt(all)
-	each(peers, func(p *peer) (err error) {
-		if news := p.has.Lacks(all); len(news) > 0 {
-			_, err = p.Ask(registry.MergeCommand, string(news.Encode()))
+// ownersAnswered reports whether there are slot owners that have not failed, and all of them have answered.
+func ownersAnswered(peers []*peer) bool {
+	return ownersError(peers) == nil && slices.ContainsFunc(peers, func(p *peer) bool { return p.HasSlots && !p.Failed })
+}
+
+// sync syncs with some peers, which must be all unless this node is a member. drops are new tombstones.
+func (s *Syncer) sync(peers []*peer, drops ...*registry.Record) registry.Set {
+	s.Publish(drops)
+	rank := s.updateRank(s.peers())
+	own := s.catalog.Definitions()
+	s.mu.Lock()
+	pending := s.pending
+	s.mu.Unlock()
+
+	digest := own.Digest()
+	each(peers, func(p *peer) error {
+		err := p.pull(own, digest)
+		if err == nil && rank != member && p.rank > 0 && !p.HasSlots {
+			return errors.New("it is not yet clear which slots it has")
 		}
 		return err
 	})
+	all := combine(own, rank, peers).Merge(slices.Concat(pending, drops))
+	var overruled registry.Set
+	if rank != member && ownersAnswered(peers) {
+		overruled = all.Lacks(own)
+	}
+	s.adopt(all, overruled)
+	for _, owners := range []bool{true, false} { // in this order, because the others discard a change that no slot owner has
+		each(peers, func(p *peer) (err error) {
+			if news := p.has.Lacks(all); len(news) > 0 && p.HasSlots == owners {
+				_, err = p.Ask(registry.MergeCommand, string(news.Encode()))
+			}
+			return err
+		})
+	}
+	if ownersAnswered(peers) {
+		s.settle(all, pending)
+	}
 	return all
 }
 
@@ -109,18 +145,23 @@ func (p *peer) pull(own registry.Set, digest string) error {
 	reply, err := p.Ask(DumpCommand, digest)
 	if err != nil {
 		return err
-	} else if len(reply.Elems) != 2 {
+	} else if len(reply.Elems) != 3 {
 		return fmt.Errorf("the reply of node %s is malformed", p.ID)
 	}
-	if p.has, p.usedDBs = own, reply.Elems[1].Elems; !reply.Elems[0].Null {
+	if p.has, p.usedDBs, p.rank = own, reply.Elems[1].Elems, int(reply.Elems[2].Int); !reply.Elems[0].Null {
 		p.has, err = registry.Decode(reply.Elems[0].Str)
 	}
 	return err
 }
 
-// Dump runs DumpCommand.
-func Dump(c *command.Ctx, definitions registry.Set) {
-	if c.Array(2); len(c.Argv) > 1 && string(c.Arg(1)) == definitions.Digest() {
+// Dump runs DumpCommand. s is nil outside a cluster.
+func Dump(c *command.Ctx, cat *catalog.Catalog, s *Syncer) {
+	rank, hasDigest := 0, len(c.Argv) > 1
+	if s != nil {
+		rank = s.updateRank(s.peers())
+	}
+	c.Array(2 + int(command.BoolInt(hasDigest)))
+	if definitions := cat.Definitions(); hasDigest && string(c.Arg(1)) == definitions.Digest() {
 		c.Null()
 	} else {
 		c.Bulk(definitions.Encode())
@@ -132,34 +173,41 @@ func Dump(c *command.Ctx, definitions registry.Set) {
 			n++
 		}
 	}
-	c.EndArray(list, n)
+	if c.EndArray(list, n); hasDigest {
+		c.Int(int64(rank))
+	}
 }
 
-// adopt merges records into this node's definitions, if it may write now. Otherwise a later sync does.
-func (s *Syncer) adopt(records registry.Set) {
+// adopt merges records into this node's definitions and discards others, if it may write now. Otherwise a later sync does.
+func (s *Syncer) adopt(records, discard registry.Set) {
 	e := s.e
-	if len(s.catalog.Definitions().Lacks(records)) == 0 || e.View().Replica || !e.Store.LockGlobalUnless(e.ScriptBusy) {
+	if len(s.catalog.Definitions().Lacks(records))+len(discard) == 0 || e.View().Replica || !e.Store.LockGlobalUnless(e.ScriptBusy) {
 		return
 	}
 	defer e.Store.UnlockGlobal()
-	news := s.catalog.Definitions().Lacks(records)
-	if len(news) == 0 || s.catalog.Writable() != nil {
+	news := s.catalog.Definitions().Without(discard).Lacks(records)
+	if len(news)+len(discard) == 0 || s.catalog.Writable() != nil {
 		return
 	}
-	if err := s.catalog.Merge(news); err != nil {
+	if err := s.catalog.Adopt(news, discard); err != nil {
 		e.Log.Warn("Cannot take over the search indexes of the other primaries", "err", err)
 		return
 	}
 	e.AddDirty(1)
-	e.Propagate(0, resp.AppendCommand(nil, []byte(registry.MergeCommand), news.Encode()))
+	argv := [][]byte{[]byte(registry.MergeCommand), news.Encode()}
+	if len(discard) > 0 {
+		argv = append(argv, discard.Encode())
+	}
+	e.Propagate(0, resp.AppendCommand(nil, argv...))
 }
 
 // Run syncs in the background until ctx ends: at once with a primary that is new or has got its first slots, and with one
-// other primary each second.
+// other primary each second. A node that is not a member syncs with all of them each time.
 func (s *Syncer) Run(ctx context.Context) {
 	const tick, ticksPerRound = 50 * time.Millisecond, 20
 	var hadSlots map[string]bool // of the primaries that were tried
 	for n := 1; ; n++ {
+		s.updateRank(s.peers())
 		var next <-chan time.Time
 		if len(s.catalog.Definitions()) > 0 {
 			next = time.After(tick)
@@ -176,15 +224,17 @@ func (s *Syncer) Run(ctx context.Context) {
 			continue
 		}
 		var due []*peer
-		peers, hasSlots := s.peers(), map[string]bool{}
+		peers, haveSlots := s.peers(), map[string]bool{}
 		for i, p := range peers {
 			if had, known := hadSlots[p.ID]; !known || had != p.HasSlots || n%(ticksPerRound*len(peers)) == ticksPerRound*i {
 				due = append(due, p)
 			}
-			hasSlots[p.ID] = p.HasSlots
+			haveSlots[p.ID] = p.HasSlots
 		}
-		if hadSlots = hasSlots; len(due) > 0 {
-			s.sync(s.catalog.Definitions(), due)
+		if hadSlots = haveSlots; len(due) > 0 && s.updateRank(peers) == member {
+			s.sync(due)
+		} else if len(due) > 0 {
+			s.sync(peers)
 		}
 	}
 }
@@ -211,14 +261,14 @@ func (s *Syncer) flushed(c *command.Ctx, db int, before registry.Set) {
 // dropIfEmpty drops those of the indexes whose database is known to be empty on all other primaries.
 func (s *Syncer) dropIfEmpty(indexes registry.Set, nowMs int64) {
 	peers := s.peers()
-	all := s.sync(s.catalog.Definitions(), peers)
+	s.sync(peers)
 	unused := indexes.Filter(func(r *registry.Record) bool {
 		return !slices.ContainsFunc(peers, func(p *peer) bool {
 			return p.HasSlots && p.err != nil || slices.ContainsFunc(p.usedDBs, func(db resp.Reply) bool { return db.Int == int64(r.DB) })
 		})
 	})
 	if len(unused) > 0 {
-		s.sync(all.Merge(tombstones(unused, nowMs)), peers)
+		s.sync(peers, tombstones(unused, nowMs)...)
 	}
 }
 
@@ -231,5 +281,5 @@ func tombstones(indexes registry.Set, nowMs int64) (all registry.Set) {
 
 // Withdraw drops an index that this node has just created, because another node was first with the name.
 func (s *Syncer) Withdraw(r *registry.Record, nowMs int64) {
-	s.sync(s.catalog.Definitions().Merge(registry.Set{r.Tombstone(nowMs)}), s.peers())
+	s.sync(s.peers(), r.Tombstone(nowMs))
 }

@@ -127,6 +127,9 @@ func (s *Search) defineHere(c *command.Ctx, cmd *registry.Command) (registry.Set
 		change, err = s.plan(c, cmd)
 	}
 	if err == nil {
+		if s.Syncer != nil && !session.IsPrimary() {
+			s.Syncer.Publish(change.Records)
+		}
 		err = s.apply(c, change.Records)
 	}
 	switch {
@@ -150,13 +153,17 @@ func (s *Search) apply(c *command.Ctx, records registry.Set) error {
 	if err := s.Catalog.Merge(records); err != nil {
 		return schema.Errorf("ERR %v", err)
 	}
+	s.beginBuilds(c, records)
+	return nil
+}
+
+func (s *Search) beginBuilds(c *command.Ctx, records registry.Set) {
 	for _, r := range records {
 		if x := s.Catalog.Index(r.ID); x != nil {
 			s.Catalog.Build(x, inlineBuild)
 		}
 		c.Dirty++
 	}
-	return nil
 }
 
 func fromNode(c *command.Ctx) bool {
@@ -169,18 +176,25 @@ func (s *Search) merge(c *command.Ctx) error {
 	} else if err := s.Catalog.BeginWrite(c); err != nil {
 		return err
 	}
+	var discard registry.Set
 	records, err := registry.Decode(c.Arg(1))
+	if err == nil && len(c.Argv) > 2 {
+		discard, err = registry.Decode(c.Arg(2))
+	}
+	if err == nil {
+		records = s.Catalog.Definitions().Without(discard).Lacks(records)
+		err = s.Catalog.Adopt(records, discard)
+	}
 	if err != nil {
 		return schema.Errorf("ERR %v", err)
 	}
-	if err = s.apply(c, s.Catalog.Definitions().Lacks(records)); err == nil {
-		c.OK()
-	}
-	return err
+	s.beginBuilds(c, slices.Concat(records, discard))
+	c.OK()
+	return nil
 }
 
 func (s *Search) dump(c *command.Ctx) error {
-	defsync.Dump(c, s.Catalog.Definitions())
+	defsync.Dump(c, s.Catalog, s.Syncer)
 	return nil
 }
 

@@ -34,11 +34,11 @@ type Search struct {
 	cursors cursors
 }
 
-// New returns the Search of an engine. In a cluster, Env.Shards must be set.
-func New(e *engine.Engine, cfg *config.Config) *Search {
+// New returns the Search of an engine. In a cluster, Env.Shards must be set, and ownSlots counts the node's slots.
+func New(e *engine.Engine, cfg *config.Config, ownSlots func() int) *Search {
 	s := &Search{Catalog: catalog.New(e), e: e, config: cfg, cursors: cursors{heap: e.Store.Heap}}
 	if s.shard = shard.New(s.Catalog); e.Env.Shards != nil {
-		s.Syncer = defsync.New(e, s.Catalog)
+		s.Syncer = defsync.New(e, s.Catalog, ownSlots)
 	}
 	return s
 }
@@ -97,7 +97,7 @@ func (s *Search) Specs() []*command.Spec {
 			newSpec("get", 3, command.Admin|command.Session|command.NoScript, s.getConfig, "option", "Returns search directives."),
 			newSpec("set", 4, command.Admin|command.Session|command.NoScript, s.setConfig, "option value", "Sets a search directive of this node.")),
 		newSpec(defsync.DumpCommand, -1, forPeers|command.Admin|command.AllDBs|command.Session|command.Stale, s.dump, "[digest]", "Returns the definitions of all indexes, for nodes and tools."),
-		newSpec(registry.MergeCommand, 2, forPeers|command.Write|command.Global, s.merge, "definitions", "Carries definitions of indexes between nodes."),
+		newSpec(registry.MergeCommand, -2, forPeers|command.Write|command.Global, s.merge, "definitions [discarded]", "Carries definitions of indexes between nodes."),
 		newSpec(deleteCommand, 3, forPeers|command.Write|command.OwnLocks|command.OnlyDeletes, s.deleteForPeer, "id cursor:integer", "Used between nodes for FT.DROPINDEX DD."),
 	}
 	for _, cmd := range registry.Commands() {

@@ -40,11 +40,13 @@ type Command struct {
 // A Change is what a command does.
 type Change struct {
 	Records Set // to be merged
+	Discard Set // to be removed first; only of MergeCommand
 	// DeleteDocuments is the index whose documents are to be deleted before it is dropped, or nil.
 	DeleteDocuments *Record
 }
 
-// MergeCommand carries encoded records between primaries, and in the change log of a cluster node.
+// MergeCommand carries encoded records between primaries, and in the change log of a cluster node. There, a second
+// argument has the records that the node has discarded on joining a cluster.
 const MergeCommand = "ft._merge"
 
 // Commands returns all commands that change definitions, except MergeCommand.
@@ -102,7 +104,7 @@ func IsCommand(name []byte) bool {
 // Replay returns s after a command for which IsCommand holds.
 func (s Set) Replay(db int, argv [][]byte) (Set, error) {
 	change, err := byName()[strings.ToLower(string(argv[0]))].Plan(s, db, argv[1:], 0)
-	return s.Merge(change.Records), err
+	return s.Without(change.Discard).Merge(change.Records), err
 }
 
 // Commands returns the commands that create r's index with its aliases and synonyms.
@@ -265,6 +267,8 @@ func (p *planner) addSynonyms() error {
 }
 
 func (p *planner) merge() (err error) {
-	p.Records, err = Decode([]byte(p.Text()))
+	if p.Records, err = Decode([]byte(p.Text())); err == nil && p.More() {
+		p.Discard, err = Decode([]byte(p.Text()))
+	}
 	return err
 }

@@ -56,6 +56,20 @@ func TestADropSparesAnotherIndexOfTheSameName(t *testing.T) {
 	}
 }
 
+// That can happen when two clusters are joined.
+func TestTwoIndexesOfOneName(t *testing.T) {
+	older, _ := replay(nil, "FT.CREATE i SCHEMA a TAG")
+	newer, _ := replay(nil, "FT.CREATE i PREFIX 1 p SCHEMA a TAG")
+	newer = Set{older.newRecord(0, newer[0].Def, 0)}
+	both := older.Merge(newer)
+	if len(older.Lost(both)) != 0 || len(newer.Lost(both)) != 1 {
+		t.Error("only the newer index must be reported as lost")
+	}
+	if _, err := replay(both, "FT.DROPINDEX i DD"); err == nil {
+		t.Error("documents are deleted by an ambiguous name")
+	}
+}
+
 func moduleItems(format rdb.IndexFormat, encoding int, items ...any) *rdb.Indexes {
 	for i, item := range items {
 		if n, ok := item.(int); ok {

@@ -6,7 +6,7 @@
 // higher version of each index. In a cluster, a dropped index leaves a tombstone, which beats every version of that
 // ID and affects no other index of the same name. So nodes agree in whatever order they hear of changes.
 //
-// Read set.go, change.go, encode.go, and then redis.go and valkey.go for the files of other servers.
+// Read set.go, change.go, conflict.go, encode.go, and then redis.go and valkey.go for the files of other servers.
 package registry
 
 import (
