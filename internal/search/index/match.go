@@ -105,13 +105,14 @@ func (m *intersection) next(from uint32) uint32 {
 		return m.found
 	}
 	m.from = from
-	for i := 0; i < len(m.leaders) && from != noDoc; {
-		id := m.leaders[i].next(from)
-		if i++; id != from && i > 1 {
-			i = 0
+	for i, agreed := 0, 0; agreed < len(m.leaders) && from != noDoc; agreed++ {
+		if id := m.leaders[i].next(from); id != from {
+			from, agreed = id, 0
 			m.r.spend(m.r.clauses)
 		}
-		from = id
+		if i++; i == len(m.leaders) {
+			i = 0
+		}
 	}
 	m.found = from
 	return from
@@ -134,6 +135,7 @@ func (m *intersection) match(id uint32, d *document) (sum float64, ok bool) {
 
 type union struct {
 	children []matcher
+	terms    []*termMatcher // the children, if all are terms
 	size     int
 	best     bool // the score is the highest, not the sum
 }
@@ -152,11 +154,14 @@ func (r *reader) anyOf(children []matcher) matcher {
 			terms = append(terms, t)
 		}
 	}
-	if len(terms) < max(len(children), manyTerms) {
+	if len(terms) == len(children) {
+		u.terms = terms
+	}
+	if len(u.terms) < manyTerms {
 		return u
 	}
 	r.clauses -= len(terms) - manyTerms
-	return &termUnion{union: u, terms: terms, from: noDoc}
+	return &termUnion{union: u, from: noDoc}
 }
 
 // eachTerm visits the terms of a term or a union, and reports whether it consists of nothing else.
@@ -177,6 +182,15 @@ func (m *union) estimate() int { return m.size }
 
 func (m *union) next(from uint32) uint32 {
 	first := uint32(noDoc)
+	if m.terms != nil { // mostly the forms of one word, of which few have to move
+		for _, t := range m.terms {
+			if from < t.from || from > t.cursor.Doc {
+				t.next(from)
+			}
+			first = min(first, t.cursor.Doc)
+		}
+		return first
+	}
 	for _, c := range m.children {
 		first = min(first, c.next(from))
 	}

@@ -2,6 +2,7 @@ package index
 
 import (
 	"encoding/binary"
+	"math/bits"
 
 	"github.com/skeindb/skein/internal/search/lexicon"
 	"github.com/skeindb/skein/internal/search/schema"
@@ -77,7 +78,17 @@ func (x *Index) appendTokens(dst []byte, c *change, drafts []draftToken) []byte 
 // readToken returns the term at tokens[i:], which is 0 for valueBreak, and its stem or 0. The stem costs
 // a cache miss, so it may be left out unless wantStem is set.
 func (x *Index) readToken(tokens []byte, i int, wantStem bool) (term, stem uint32, end int) {
-	v, end := lexicon.Uvarint(tokens, i)
+	// Tokens of up to three bytes are decoded without branches, because their lengths are unpredictable.
+	v := ^uint64(0)
+	if i+4 <= len(tokens) {
+		v = uint64(binary.LittleEndian.Uint32(tokens[i : i+4]))
+	}
+	if ends := ^v & 0x808080; ends != 0 {
+		v &= ends ^ (ends - 1)
+		v, end = v&0x7f|v>>1&0x3f80|v>>2&0x1fc000, i+1+bits.TrailingZeros64(ends)>>3
+	} else {
+		v, end = lexicon.Uvarint(tokens, i)
+	}
 	if term = uint32(v >> 1); wantStem && v&1 != 0 {
 		stem = *x.terms.Link(term)
 	} else if end < len(tokens) && tokens[end] == otherStem {

@@ -201,10 +201,9 @@ func (m *termMatcher) hasTag(d *document) bool {
 // A termUnion merges the postings of terms with a heap.
 type termUnion struct {
 	*union
-	terms []*termMatcher // the children
-	heap  []uint64       // for each term: its next document << 32 | its position in terms
-	at    []uint32       // a buffer
-	from  uint32         // the heap has no earlier documents
+	heap []uint64 // for each term: its next document << 32 | its position in terms
+	at   []uint32 // a buffer
+	from uint32   // the heap has no earlier documents
 }
 
 func (m *termUnion) next(from uint32) uint32 {

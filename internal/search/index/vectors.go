@@ -117,6 +117,7 @@ func (r *reader) nearest(k *query.KNN, filter matcher) []candidate {
 			break
 		}
 		seen := make(map[uint32]bool, k.K)
+		best.all = make([]candidate, 0, k.K)
 		for _, m := range found {
 			if id := p.owner(m.ID); !seen[id] {
 				score, _ := filter.match(id, r.docs.At(id))

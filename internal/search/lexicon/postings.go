@@ -79,10 +79,29 @@ func (c *Cursor) AppendBefore(dst []Posting, doc uint32) (_ []Posting, ok bool) 
 	return dst, doc <= c.last
 }
 
-func (c *Cursor) scan(doc uint32) { c.collect(nil, doc) }
+// scan moves on to the first later posting that is not before doc. Of the usual postings between, it reads only the gaps.
+func (c *Cursor) scan(doc uint32) {
+	run, i, at := c.run, c.end, c.Doc
+	for i+4 <= len(run) {
+		w := binary.LittleEndian.Uint32(run[i : i+4])
+		long, more := w>>7&1, w&1
+		details, next := w>>((8+8*long)&31)&-more, at+(w&0x7f|w>>1&0x3f80&-long)>>1
+		if w>>15&long != 0 || details&0x87 >= 7 {
+			break
+		}
+		end := i + int(1+long+more)
+		if next >= doc {
+			details = details&0xff | usualDetails&(more-1)
+			c.Posting, c.previous, c.start, c.end = Posting{next, uint16(details & 7), uint16(details >> 3)}, at, i, end
+			return
+		}
+		at, i = next, end
+	}
+	c.Doc, c.end = at, i
+	c.collect(nil, doc)
+}
 
-// collect moves on to the first later posting that is not before doc. It appends those between to passed,
-// unless that is nil.
+// collect is scan for postings of any form. It appends those between to passed, unless that is nil.
 func (c *Cursor) collect(passed []Posting, doc uint32) []Posting {
 	run, i, at := c.run, c.end, c.Doc
 	for i < len(run) {

@@ -71,10 +71,11 @@ func (f *Fuzzy) Skip(start []byte) []byte {
 	}
 	c, depth := start[n-1], len(f.previous)
 	next := c + 1
-	if c < utf8.RuneSelf { // only a character that the word has near this place can do better
+	if c < utf8.RuneSelf { // no edit is left, so only a character that continues the word can do better
 		next = 0xff
-		for _, r := range f.word[min(max(depth-f.limit, 0), len(f.word)):min(depth+f.limit+1, len(f.word))] {
-			if r > rune(c) {
+		row := f.rows[depth*(len(f.word)+1):]
+		for i := max(depth-f.limit, 0); i < min(depth+f.limit+1, len(f.word)); i++ {
+			if r := f.word[i]; r > rune(c) && row[i] <= f.limit {
 				next = min(next, byte(min(r, utf8.RuneSelf)))
 			}
 		}
@@ -91,16 +92,18 @@ func (f *Fuzzy) match(s []byte) (ok bool, hopeless int) {
 		if at += n; depth < len(f.previous) && f.previous[depth] == r {
 			continue
 		}
-		f.previous, f.rows = f.previous[:depth], f.rows[:(depth+1)*width]
-		above, left, least := f.rows[depth*width:], depth+1, depth+1
-		f.rows = append(f.rows, left)
-		for i, c := range f.word {
+		for f.previous = f.previous[:depth]; len(f.rows) < (depth+2)*width; {
+			f.rows = append(f.rows, f.limit+1) // cells far from the diagonal keep this value
+		}
+		above, row, least := f.rows[depth*width:], f.rows[(depth+1)*width:], depth+1
+		row[0] = least
+		for i := max(depth-f.limit, 0); i < min(depth+f.limit+1, len(f.word)); i++ {
 			replace := above[i]
-			if c != r {
+			if f.word[i] != r {
 				replace++
 			}
-			left = min(replace, left+1, above[i+1]+1)
-			f.rows, least = append(f.rows, left), min(least, left)
+			row[i+1] = min(replace, row[i]+1, above[i+1]+1)
+			least = min(least, row[i+1])
 		}
 		if least > f.limit {
 			if r == utf8.RuneError { // these bytes may begin a valid character in another word

@@ -25,6 +25,7 @@ var (
 	parts      = flag.String("parts", "text,vectors,growth,writes", "what to measure")
 	dictionary = flag.String("dictionary", "/usr/share/dictd/gcide.dict.dz", "from Debian's package dict-gcide")
 	images     = flag.String("images", "/usr/share/datasets/fashion-mnist", "the folder of Debian's package dataset-fashion-mnist")
+	neighbours = flag.String("neighbours", "", "a file with the true neighbours, in lines of: l2 or cosine, a query's number, ten images' numbers; computed if not given")
 	python     = flag.String("python", "/usr/bin/python3", "a Python that has hnswlib")
 	skein      = flag.String("server", "", "skein-server; without it only the library is measured")
 	peer       = flag.String("peer", "", "redis-server 8.8")

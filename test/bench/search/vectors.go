@@ -48,6 +48,22 @@ func trueNeighbours(all [][]byte, q []byte, metric string) (keys []string) {
 	return keys
 }
 
+// readNeighbours returns the ten nearest images for each query, from the file of the flag.
+func readNeighbours(metric string) [][]string {
+	byQuery, all := map[string][]string{}, make([][]string, queries)
+	for line := range strings.Lines(string(must(os.ReadFile(*neighbours)))) {
+		if words := strings.Fields(line); len(words) > 2 && strings.EqualFold(words[0], metric) {
+			byQuery[words[1]] = words[2:]
+		}
+	}
+	for q := range all {
+		if all[q] = byQuery[fmt.Sprint(q)]; len(all[q]) != 10 {
+			check(fmt.Errorf("%s does not have ten neighbours for query %d and the metric %s", *neighbours, q, metric))
+		}
+	}
+	return all
+}
+
 // A trial is the outcome of all queries with one effort.
 type trial struct {
 	Micros float64
@@ -82,8 +98,12 @@ func measureVectors() {
 	table("Metric", "Index", "EF", "Recall", "CPU per query")
 	for _, metric := range []string{"L2", "COSINE"} {
 		c := contest{metric: metric, docs: docs, asks: asks}
-		for _, q := range rawAsks {
-			c.truth = append(c.truth, trueNeighbours(rawDocs, q, metric))
+		if *neighbours != "" {
+			c.truth = readNeighbours(metric)
+		} else {
+			for _, q := range rawAsks {
+				c.truth = append(c.truth, trueNeighbours(rawDocs, q, metric))
+			}
 		}
 		c.run()
 	}
