@@ -143,7 +143,7 @@ func TestScores(t *testing.T) {
 	d.Score = 0.5
 	put(x, d, newDoc("2", absent, "dog owl"))
 	bm25 := 0.5 * math.Log(2) * 3 * 2.2 / (3 + 1.2*(0.25+0.75*4/3))
-	for scorer, want := range map[Scorer]float64{BM25Std: bm25, BM25StdNorm: 1, BM25StdTanh: math.Tanh(bm25 / 4), BM25: 3 / 5.4,
+	for scorer, want := range map[Scorer]float64{BM25Std: bm25, BM25StdNorm: 1, BM25StdTanh: math.Tanh(bm25 / 4), BM25: 3 / (3 + 2*float64(float32(1.2))),
 		TFIDF: 1, TFIDFDocNorm: 0.75, DisMax: 3, DocScore: 0.5} {
 		r := request(x, "cat")
 		r.Scorer = scorer

@@ -111,7 +111,7 @@ func (s *scoring) termScore(freq float64, d *document) float64 {
 	case BM25Std, BM25StdNorm, BM25StdTanh:
 		return freq * (k1 + 1) / (freq + k1*(1-b+b*float64(d.length)*s.perLength))
 	case BM25:
-		return freq / (freq + k1*(0.5+0.5*s.meanLength))
+		return freq / (freq + float64(float32(k1))*(0.5+0.5*s.meanLength)) // rounded as in the replies of Redis
 	case TFIDF:
 		return freq / float64(d.maxFreq)
 	case TFIDFDocNorm:
