@@ -204,8 +204,12 @@ func TestRanksAndSiblings(t *testing.T) {
 	for _, n := range nodes[1:] {
 		nodes[0].is(fmt.Sprintf("CLUSTER MEET 127.0.0.1 %d %d", n.port-10000, n.port), "+OK\r\n")
 	}
-	until(t, "all know all offsets", func() string {
+	until(t, "all know all roles and offsets", func() string {
 		for _, n := range nodes {
+			// Every message carries the sender's offset, but only a PING or PONG tells its role.
+			if table := n.NodesText(false, ""); strings.Count(table, "slave "+c.ID.String()) != len(nodes)+1 {
+				return table
+			}
 			text := n.client().do("CLUSTER SHARDS")
 			for _, off := range []string{":300\r\n", ":200\r\n", ":100\r\n", ":1\r\n"} {
 				if !strings.Contains(text, off) {
