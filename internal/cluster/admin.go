@@ -58,6 +58,11 @@ func (m *Machine) Admin(now model.Times, cmd model.Command) (model.AdminReply, e
 	case model.Revoke:
 		m.slots.Guard.Revoke(c)
 		return model.AdminReply{}, nil
+	case model.Outbid:
+		if m.mfPaused || !m.slots.Claims.Outbid(c) {
+			return model.AdminReply{}, model.Errorf("This node cannot take a new epoch now")
+		}
+		return model.AdminReply{}, nil
 	case model.Reset:
 		return model.AdminReply{}, m.reset(c)
 	case model.BumpEpoch:

@@ -208,6 +208,7 @@ func (m *Machine) tick() {
 	m.tickSwitch()
 	m.flatten()
 	m.slots.Guard.TickDrains()
+	m.slots.Claims.TickDeparted()
 	m.slots.Guard.AskDivided()
 	m.ensureFollowing()
 	if m.mfEnd != 0 && m.env.Now.Mono > m.mfEnd {

@@ -189,6 +189,10 @@ func (c slotCluster) Leave(slots *byslot.Slots) { c.b.LeaveWhole(slots.Each) }
 
 func (c slotCluster) Revoke(slots *byslot.Slots, from string) { c.b.Revoke(from, slots.Each) }
 
+func (c slotCluster) Outbid(slots *byslot.Slots, successor string) bool {
+	return c.b.Outbid(successor, slots.Each)
+}
+
 func (c slotCluster) Take(slots *byslot.Slots, from string, until time.Time) error {
 	return unsure(c.b.TakeSlots(from, until, slots.Each))
 }

@@ -67,6 +67,24 @@ func (r *run) judgeRestart(n *node) {
 	}
 }
 
+// judgeReinstated is called when n has been promoted. If it already was the primary, and has only
+// restarted from a nodes.conf in which it is a replica, it now begins to serve what it has loaded.
+func (r *run) judgeReinstated(n *node) {
+	for _, g := range r.groups {
+		if n != g.owner || g.ownedAt >= n.startedAt || r.judgeMembers(g, n) {
+			continue
+		}
+		from := n.has[g.index]
+		for _, other := range r.replicasOf(n) {
+			if has := other.has[g.index]; has > from && !r.ordered(n) && r.reaches(n, other) {
+				g.forbid(from, has, "%s became the primary again without the write, while %s had it and was reachable", n, other)
+				from = has
+			}
+		}
+		g.allowLoss(n, n.process, from, r.now())
+	}
+}
+
 // judgeLoaded allows for the loss of what neither a primary nor its reachable replicas must have.
 func (r *run) judgeLoaded(g *group, n *node) {
 	if r.judgeMembers(g, n) {

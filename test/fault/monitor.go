@@ -137,6 +137,7 @@ func (r *run) sample() {
 	for _, n := range promoted {
 		r.judgePromotion(n)
 		r.judgeEpoch(n)
+		r.judgeReinstated(n)
 	}
 	for _, n := range restarted {
 		r.judgeRestart(n)

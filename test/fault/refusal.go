@@ -148,7 +148,13 @@ func (r *run) checkWake() {
 		return total
 	}
 	woke, before := r.now(), dials()
-	for time.Sleep(time.Second); r.now() < woke+2*time.Second; time.Sleep(200 * time.Millisecond) {
+	time.Sleep(time.Second)
+	// The primary of the only shard closes its clients' connections when it finds itself without a majority.
+	if n := r.groups[0].owner; n.up() && n.console != nil && n.state.View != nil && n.state.View.SoleOwner() != nil && n.state.View.Voters.Mode.Auto() {
+		n.console.Close()
+		n.console = nil
+	}
+	for ; r.now() < woke+2*time.Second; time.Sleep(200 * time.Millisecond) {
 		if problem := r.notServing(); problem != "" && r.stepAt <= woke {
 			r.fail(checkServes, "%s after all nodes were resumed together, %s", seconds(r.now()-woke), problem)
 		}

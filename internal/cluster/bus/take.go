@@ -26,6 +26,18 @@ func (b *Bus) Revoke(from string, each func(slot func(int))) {
 	b.call(untilSaved, func(m *cluster.Machine, now model.Times) { m.Admin(now, model.Revoke{Slots: set, From: id}) }) // cannot fail
 }
 
+// Outbid keeps slots here for good (model.Outbid), and reports whether that is saved.
+func (b *Bus) Outbid(successor string, each func(slot func(int))) bool {
+	id, _ := model.ParseID(successor) // an unknown node is refused
+	set := new(model.SlotSet)
+	each(set.Add)
+	var refused error
+	err := b.callForClient(untilSaved, func(m *cluster.Machine, now model.Times) {
+		_, refused = m.Admin(now, model.Outbid{Slots: set, Successor: id})
+	})
+	return err == nil && refused == nil
+}
+
 // TakeSlots makes this node the owner of slots that it has received with their data from
 // another node (model.TakeSlots). When it returns, the claim is saved and on its way to
 // all members, and commands on the slots are served. The caller must hold no slot locks.

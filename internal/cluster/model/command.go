@@ -219,6 +219,14 @@ type Revoke struct {
 	From  NodeID
 }
 
+// Outbid makes sure that self keeps slots which a failed primary may have taken without telling
+// anyone. Self takes an epoch above that of the primary's Successor, and so above that claim.
+type Outbid struct {
+	Slots     *SlotSet
+	Successor NodeID
+}
+
+func (Outbid) command()              {}
 func (Revoke) command()              {}
 func (Forget) command()              {}
 func (Replicate) command()           {}

@@ -12,6 +12,9 @@ type Claims struct {
 	*deps
 	updateBy *node // sender of the UPDATE that is being applied
 	yieldTo  *node // set while a claim beats self's, whatever its epoch
+
+	departed   *model.SlotSet // slots that have left this replica's shard, whose keys it still has; nil: none
+	departedAt model.Millis   // when self was last a replica with such keys
 }
 
 // verdict says what a claim means for one slot.
@@ -147,6 +150,9 @@ func (cl *Claims) takeFor(c *claiming, slot, end int) {
 	if owner != nil && owner == c.shard {
 		model.AddSlot(&c.lost, slot)
 		c.lost.SetRange(slot, end, true)
+		if !c.sameShard {
+			cl.noteDeparted(slot, end)
+		}
 	}
 	if cl.markers.migrating[uint16(slot)] != nil && !c.sameShard {
 		delete(cl.markers.migrating, uint16(slot))

@@ -32,6 +32,19 @@ func (cl *Claims) BumpEpoch() bool {
 	return true
 }
 
+// Outbid carries out the command of that name. It returns false if that has to wait, because self
+// does not know the successor's epoch yet, or may have been replaced.
+func (cl *Claims) Outbid(c model.Outbid) bool {
+	if !cl.self.Slots.Overlaps(c.Slots) {
+		return true
+	}
+	if n := cl.nodes.Get(&c.Successor); n == nil || !n.IsPrimary() || cl.majority.Unproven() || cl.majority.MayOutbidSuccessor() {
+		return false
+	}
+	cl.BumpEpoch()
+	return true
+}
+
 // ResolveCollision makes the node with the smaller id take a new epoch when two primaries
 // have the same configEpoch. One that may have been replaced waits, or it would outbid its successor.
 func (cl *Claims) ResolveCollision(sender *node) {

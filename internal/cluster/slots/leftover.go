@@ -46,11 +46,56 @@ func (cl *Claims) FreeLeftSlots(s *node) {
 // failed before it had deleted them, and they would reappear if the slot came back key by key. unmoved
 // is as in DropSlotKeys.
 func (cl *Claims) DropStrays(unmoved bool) {
+	var all model.SlotSet
+	all.SetRange(0, model.SlotCount, true)
+	cl.dropStraysOf(&all, unmoved)
+}
+
+// noteDeparted is called when another shard claims a range of slots of self's shard. A replica then
+// expects its primary to delete their keys, unless they may still have to move key by key. A Redis
+// primary does not tell its replicas of such a move.
+func (cl *Claims) noteDeparted(slot, end int) {
+	p := cl.self.Primary
+	if p != nil && p.Is(model.FlagLightPubSub) && !cl.env.Cfg.SafeWrites && cl.markers.migrating[uint16(slot)] == nil && cl.guard.divided[uint16(slot)] == nil {
+		model.AddSlot(&cl.departed, slot)
+		cl.departed.SetRange(slot, end, true)
+		cl.departedAt = cl.env.Now.Mono
+	}
+}
+
+// departedDelay is the time in which a new primary deletes the keys of migrations that it knows of.
+const departedDelay model.Millis = 1000
+
+// TickDeparted deletes the keys of slots that had left the shard when self was promoted. Self has
+// not heard of their migration, so it treats them as keys that may exist nowhere else.
+func (cl *Claims) TickDeparted() {
+	if cl.departed == nil {
+		return
+	}
+	if cl.self.IsPrimary() {
+		if cl.env.Since(cl.departedAt) >= departedDelay {
+			cl.dropStraysOf(cl.departed, true)
+			cl.departed = nil
+		}
+		return
+	}
+	cl.departedAt = cl.env.Now.Mono
+	for slot := cl.departed.Next(0); slot >= 0; slot = cl.departed.Next(slot + 1) {
+		if cl.env.Cfg.KeysInSlot(slot) == 0 || cl.slots.Owner(slot) == cl.self.Primary {
+			cl.departed.Remove(slot)
+		}
+	}
+	if cl.departed.Empty() {
+		cl.departed = nil
+	}
+}
+
+func (cl *Claims) dropStraysOf(slots *model.SlotSet, unmoved bool) {
 	var strays *model.SlotSet
 	var open model.SlotSet
 	cl.markers.addOpen(&open)
 	for slot, o := range cl.slots.owners[:] {
-		if o != model.NoSlotOwner && o != cl.self.Idx && cl.env.Cfg.KeysInSlot(slot) > 0 && !open.Has(slot) && !cl.mover.Comes(slot) {
+		if slots.Has(slot) && o != model.NoSlotOwner && o != cl.self.Idx && cl.env.Cfg.KeysInSlot(slot) > 0 && !open.Has(slot) && !cl.mover.Comes(slot) {
 			model.AddSlot(&strays, slot)
 		}
 	}

@@ -50,6 +50,9 @@ type Cluster interface {
 	// Revoke says that slots of this node stay here, though another node may still take
 	// them.
 	Revoke(slots *Slots, from string)
+	// Outbid makes sure that slots of this node stay here even if the primary whom successor has
+	// replaced returns with a saved claim to them. It returns false if that is not possible yet.
+	Outbid(slots *Slots, successor string) bool
 	// Take makes this node the owner of slots that from has owned so far, durably. When it
 	// returns the slots are served, though Owners may show that only later. After the time
 	// until it fails. The caller holds no slot locks. ErrUnsure means that the node is

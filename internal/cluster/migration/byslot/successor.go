@@ -177,5 +177,9 @@ func (m *Mover) answerSuccessor(msg *Msg) string {
 			answer = inheritNever
 		}
 	})
+	// The successor deletes its copy on this answer, which must therefore outlast a restart of this node.
+	if answer == inheritNever && !m.o.Cluster.Outbid(&msg.Slots, msg.Source) {
+		return probeWait
+	}
 	return answer
 }

@@ -25,6 +25,8 @@ type oneOwner struct {
 	asked  int
 }
 
+func (*oneOwner) Outbid(*Slots, string) bool { return true }
+
 func (*oneOwner) MyID() string { return nodeB }
 func (c *oneOwner) Owner(slot int) string {
 	switch {
