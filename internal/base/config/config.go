@@ -232,7 +232,7 @@ type Config struct {
 	ClusterSentinelName, ClusterSecret, ClusterSecretAlso                                  Text
 	ClusterSentinelPassword                                                                Text
 	ProxyPort, TLSProxyPort, ProxyTimeout                                                  Int
-	ProxySplitMulti                                                                        Bool
+	ProxySplitMulti                                                                        Enum[MultiSplit]
 	ClusterSentinelPort                                                                    Int
 	ClusterDatabases                                                                       Int
 	ClusterConfigSaveBehavior                                                              Enum[int]

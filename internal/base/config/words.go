@@ -26,6 +26,7 @@ type (
 	FsyncPolicy    int // appendfsync
 	DisklessLoad   int // repl-diskless-load
 	EndpointType   int // cluster-preferred-endpoint-type
+	MultiSplit     int // proxy-split-multi
 	CrashEvidence  int // cluster-crash-detection
 	OOMScore       int // oom-score-adj
 )
@@ -128,6 +129,12 @@ const (
 	DisklessSwapDB
 	DisklessFlushDB // Redis's name for DisklessFlushFirst
 	DisklessFlushFirst
+)
+
+const (
+	SplitNever MultiSplit = iota
+	SplitUnwatched
+	SplitWatched
 )
 
 const (

@@ -94,6 +94,7 @@ const (
 	FeatureAbstains                      // does not vote in the set whose version it sends
 	FeatureCompact                       // reads the compact header and short gossip (membership/digest.go)
 	FeatureLogin                         // has the login between nodes, and needs no internal secret (membership/secret.go)
+	FeatureSwapDB                        // applies SWAPDB from its primary
 )
 
 // Secret is an internal secret. The zero value is none.

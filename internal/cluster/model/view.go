@@ -175,6 +175,7 @@ type NodeView struct {
 	HasOffset     bool   // a replication offset above 0 is known
 	Skein         bool   // another node that has sent a cluster id, as only Skein nodes do
 	Witness       bool
+	SwapsDBs      bool   // another node that has FeatureSwapDB
 	Health        Health // as the node last told it
 	FormerAddr    Addr   // with FlagNoAddr, where another node has answered since this process started
 	SecretKind    SecretKind

@@ -79,6 +79,9 @@ func (c *Client) Close() {
 // OneShard implements engine.Dispatcher.
 func (c *Client) OneShard() bool { return c.p.oneShard() }
 
+// RefuseSwap implements engine.Dispatcher.
+func (c *Client) RefuseSwap() string { return c.p.refuseSwap() }
+
 // OnDatabase implements engine.Dispatcher.
 func (c *Client) OnDatabase(spec *command.Spec) bool { return c.p.policies[spec.ID].onDB }
 

@@ -1,9 +1,12 @@
 package proxy
 
 import (
+	"bytes"
 	"net"
 	"slices"
 
+	"github.com/skeindb/skein/internal/base/config"
+	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/command"
 )
 
@@ -155,13 +158,63 @@ func (c *Client) exec(request) reply {
 			return whole.result()
 		}
 	}
-	switch {
-	case t.watcher != nil || selects || c.pin != noSlot:
+	switch split := c.p.o.Config.ProxySplitMulti.Get(); {
+	case selects || c.pin != noSlot || slices.ContainsFunc(t.queue, c.indivisible):
 		return errorReply(errCrossSlot)
-	case !c.p.o.Config.ProxySplitMulti.Get():
+	case t.watcher != nil && split == config.SplitWatched:
+		return c.execWatchedFirst()
+	case t.watcher != nil:
+		return errorReply(errCrossSlot)
+	case split == config.SplitNever:
 		return errorReply(errSplitMulti)
 	}
 	return c.execSplit(t.queue)
+}
+
+// indivisible reports whether a command has keys in several slots and cannot be split.
+func (c *Client) indivisible(r request) bool {
+	return c.slotOf(r) == manySlot && c.p.policies[r.spec.ID].split == nil
+}
+
+// execWatchedFirst runs the commands on the watched slot as one transaction. Only if that succeeds do
+// the others follow, in pieces.
+func (c *Client) execWatchedFirst() reply {
+	t := &c.tx
+	if t.watched < 0 {
+		return errorReply(errCrossSlot)
+	}
+	var first, rest []request
+	var places []int // of first in the queue
+	for i, r := range t.queue {
+		slot := c.needs(c.pin, r)
+		touches := c.p.policies[r.spec.ID].wide
+		r.spec.EachKey(r.argv, func(arg int, _ command.KeyFlags) { touches = touches || int(hashslot.Slot(r.argv[arg])) == t.watched })
+		switch {
+		case slot == t.watched:
+			first, places = append(first, r), append(places, i)
+		case touches: // it would use the watched slot without the protection of WATCH
+			return errorReply(errCrossSlot)
+		default:
+			rest = append(rest, r)
+		}
+	}
+	t.queue = first
+	guarded := c.execWhole(t.watched, false)
+	if guarded.state != answered || guarded.reply.failed() || bytes.Equal(guarded.reply, c.nullArray()) {
+		return guarded.result()
+	}
+	others := c.execSplit(rest)
+	if len(first) == 0 {
+		return others
+	}
+	if others == nil || others.failed() {
+		return nil // it has run in part
+	}
+	results := others.elems()
+	for i, e := range guarded.reply.elems() {
+		results = slices.Insert(results, places[i], e)
+	}
+	return arrayReply(results...)
 }
 
 // needs returns the slot that a queued command needs.
@@ -239,9 +292,6 @@ func (c *Client) execWhole(slot int, selects bool) *call {
 // execSplit runs a transaction in pieces. Neighbouring commands that have one slot each make one transaction
 // for each slot. Any other command runs by itself, after all earlier ones.
 func (c *Client) execSplit(queue []request) reply {
-	if slices.ContainsFunc(queue, func(r request) bool { return c.slotOf(r) == manySlot && c.p.policies[r.spec.ID].split == nil }) {
-		return errorReply(errCrossSlot)
-	}
 	var results []reply
 	for len(results) < len(queue) {
 		var parts []*call

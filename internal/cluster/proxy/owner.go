@@ -94,6 +94,8 @@ type owner struct {
 }
 
 func (o *owner) OneShard() bool                     { return o.p.oneShard() }
+func (o *owner) RefuseSwap() string                 { return o.p.refuseSwap() }
+func (o *owner) KeepAlive()                         {}
 func (o *owner) OnDatabase(spec *command.Spec) bool { return o.p.policies[spec.ID].onDB }
 func (o *owner) Interrupt(string) bool              { return false }
 

@@ -24,6 +24,7 @@ type policy struct {
 	selects   bool
 	// session lifts the refusal while the cluster has one shard: see relay.go.
 	session      bool
+	streams      bool   // what follows its reply need not be RESP
 	clientOption string // the option that takes a client ID
 	standalone   bool   // run makes the reply that of a standalone server
 }
@@ -52,7 +53,8 @@ func newPolicies(t *command.Table) []policy {
 	set(policy{local: true, run: (*Client).monitor}, "monitor")
 
 	set(policy{refuse: command.ErrNoCluster}, "cluster", "clusterscan", "asking", "readonly", "readwrite", "trimslots")
-	set(policy{refuse: errNotHere + "replication. Use the node's ordinary port"}, "sync", "psync", "replconf", "replicaof", "slaveof", "failover")
+	set(policy{refuse: errNotHere + "this command, because the cluster chooses its primaries. Use skein cluster failover or skein import"}, "replicaof", "slaveof", "failover")
+	set(policy{refuse: errNotHere + "replication with several shards, or after SUBSCRIBE or WATCH. Use the node's ordinary port", session: true, streams: true}, "sync", "psync", "replconf")
 	set(policy{refuse: errNotHere + "client-side caching with several shards, with REDIRECT, or after SUBSCRIBE or WATCH. Turn it off in the client, or use a cluster client",
 		session: true, clientOption: "redirect"}, "client|tracking")
 	set(policy{refuse: errNotHere + "this command with several shards, or after SUBSCRIBE or WATCH. Use the node's ordinary port", session: true}, "script|debug", "himport", "client|import-source")

@@ -129,6 +129,29 @@ func (p *Proxy) oneShard() bool {
 	return v.SoleOwner() != nil && v.Open.Empty() && len(v.Safe.Moves) == 0 && !p.o.Moving()
 }
 
+// refuseSwap returns why this node cannot run SWAPDB, or "". Every other node with data or search
+// indexes must get the command through replication, and apply it.
+func (p *Proxy) refuseSwap() string {
+	v := p.o.View()
+	me := v.Myself()
+	if !p.oneShard() || v.SoleOwner() != me {
+		return errNotHere + "SWAPDB with several shards, or while slots migrate"
+	}
+	if v.State != model.StateOK {
+		return "CLUSTERDOWN The cluster is down"
+	}
+	for _, n := range v.Nodes {
+		switch {
+		case n == nil || n == me || n.Witness || n.Flags.Has(model.FlagHandshake):
+		case n.ShardID != me.ShardID:
+			return "ERR SWAPDB needs all nodes in one shard, but node " + n.ID.String() + " is not a replica of the primary"
+		case !n.SwapsDBs:
+			return "ERR SWAPDB needs Skein 0.4.0 or later on all nodes, but node " + n.ID.String() + " is another server or has not answered"
+		}
+	}
+	return ""
+}
+
 // link returns a link for a key, which may still be connecting. A private one is borrowed until release.
 func (p *Proxy) link(key linkKey) *link {
 	p.mu.RLock()

@@ -136,7 +136,7 @@ func TestCommandsCoverTheCluster(t *testing.T) {
 			{`FUNCTION LOAD "#!lua name=l\nredis.register_function('f', function() return 7 end)"; FCALL f 1 a; FCALL f 1 b; FUNCTION DELETE l`, "l; 7; 7; OK"},
 			{"DEL a b c x; BLPOP a b 0.01; BLPOP a 0.01; BLPOP a b x", "3; nil; nil; ERR timeout ..."},
 			{"RPUSH c 1 2; BLMPOP 0 2 a c RIGHT COUNT 2", "2; [c [2 1]]"},
-			{"CLIENT TRACKING ON; PSYNC ? -1", "ERR The proxy port does not ...; ERR The proxy port does not ..."},
+			{"CLIENT TRACKING ON; PSYNC ? -1; SWAPDB 0 1", "ERR The proxy port does not ...; ERR The proxy port does not ...; ERR The proxy port does not ..."},
 			{"ZADD a 1 m; HELLO 3; ZRANGE a 0 0 WITHSCORES", "1; ...; [[m 1]]"},
 		} {
 			c.want(strings.ReplaceAll(row[0], "$", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"), row[1])
@@ -162,6 +162,44 @@ func TestSplitMulti(t *testing.T) {
 	c.want("MULTI; INCR a; INCR b; INCR a; MGET a b; DBSIZE; UNWATCH; LPOP a; EXEC", "...; [1 1 2 [2 1] 2 OK WRONGTYPE ...]")
 	c.want("WATCH a; MULTI; INCR a; INCR b; EXEC; GET a", "...; CROSSSLOT ...; 2")
 	c.want("MULTI; INCR a; RENAME a b; EXEC; GET a", "...; CROSSSLOT ...; 2")
+}
+
+func TestSplitMultiAfterWatch(t *testing.T) {
+	t.Parallel()
+	n := skeintest.Cluster(t, 3, 0, skeintest.Settings{"proxy-split-multi": "watched"}).Nodes()[0]
+	for _, protocol := range []string{"2", "3"} {
+		c := dial(t, n.ProxyAddr())
+		c.want("HELLO "+protocol+"; FLUSHALL", "...; OK")
+		c.want("WATCH a; MULTI; INCRBY b 10; INCR a; MGET b c; INCR a; EXEC", "...; [10 1 [10 nil] 2]")
+		c.want("WATCH a; MULTI; INCR b; INCR c; EXEC", "...; [11 1]")
+		c.want("WATCH a; INCR a; MULTI; INCR b; INCR a; EXEC; MGET a b", "...; nil; [3 11]")
+		c.want("WATCH a; INCR a; MULTI; INCR b; EXEC; MGET a b", "...; nil; [4 11]")
+		for _, refused := range []string{"DEL a b", "FLUSHDB", "RENAME b c"} {
+			c.want("WATCH a; MULTI; INCR a; "+refused+"; EXEC; MGET a b", "...; CROSSSLOT ...; [4 11]")
+		}
+	}
+}
+
+func TestSwapDBWithOneShard(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 1, 1, skeintest.Settings{"appendonly": "yes"}).Nodes()
+	dial(t, nodes[0].ProxyAddr()).want("SET a 1; SWAPDB 0 3; GET a", "OK; OK; nil")
+	dial(t, nodes[1].ProxyAddr()).want("MULTI; SWAPDB 3 9; SET a 2; EXEC; WAITAOF 1 1 0", "...; [OK OK]; [1 1]")
+	nodes[1].Restart()
+	dial(t, nodes[1].Addr()).await("INFO keyspace", "...db0:keys=1,...db9:keys=1,...")
+	dial(t, nodes[0].Addr()).want("SWAPDB 0 9", "ERR SWAPDB is not allowed in cluster mode")
+}
+
+func TestReplicaOfProxyPort(t *testing.T) {
+	t.Parallel()
+	for i, n := range skeintest.Cluster(t, 1, 1, skeintest.Settings{"repl-diskless-sync-delay": "0"}).Nodes() {
+		c, replica := dial(t, n.ProxyAddr()), dial(t, skeintest.Server(t).Addr())
+		c.want("INCR before; SETRANGE big 3000000 x", "...; 3000001")
+		replica.want("REPLICAOF "+strings.Replace(n.ProxyAddr(), ":", " ", 1), "OK")
+		replica.await("GET before; STRLEN big", fmt.Sprintf("%d; 3000001", i+1))
+		c.want(fmt.Sprintf("INCR after; WAIT %d 0", i+2), fmt.Sprintf("%d; %d", i+1, i+2))
+		replica.want("GET after", strconv.Itoa(i+1))
+	}
 }
 
 func TestOwnerChecksTheClientsRights(t *testing.T) {

@@ -3,6 +3,7 @@ package proxy
 import (
 	"bufio"
 	"context"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -26,6 +27,7 @@ type relay struct {
 	conn, raw net.Conn
 	cancel    context.CancelFunc
 	out       []byte
+	streams   atomic.Bool // the client is a replica
 	ended     atomic.Bool // the last reply has been passed on
 }
 
@@ -106,6 +108,8 @@ func (c *Client) passCommands(r *relay, b engine.Batch, i int) int {
 			r.out = c.p.appendRequest(r.out, argv)
 			if p := &c.p.policies[spec.ID]; p.logsIn || p.selects { // the rights on this node depend on both
 				b.RunSilently(i)
+			} else if p.streams {
+				r.streams.Store(true)
 			}
 		}
 	}
@@ -121,6 +125,10 @@ func (c *Client) passReplies(r *relay, skip int) {
 	var one reply
 	var err error
 	for in := bufio.NewReader(r.conn); ; skip-- {
+		if _, err = in.Peek(1); err == nil && skip <= 0 && r.streams.Load() {
+			c.passStream(in)
+			return
+		}
 		if one, err = appendReply(one[:0], in); err != nil || one[0] == engine.Declined || skip > 0 && one.failed() {
 			return
 		}
@@ -131,6 +139,24 @@ func (c *Client) passReplies(r *relay, skip int) {
 		if cap(one) > keepBuffer {
 			one = nil
 		}
+	}
+}
+
+// passStream gives a replica the bytes of its snapshot and of the replication stream as they arrive.
+func (c *Client) passStream(in io.Reader) {
+	for buf := make([]byte, 64<<10); ; {
+		n, err := in.Read(buf)
+		if c.Push(buf[:n]); err != nil {
+			return
+		}
+		c.awaitOutput(func() bool { return false })
+	}
+}
+
+// KeepAlive implements engine.Dispatcher.
+func (c *Client) KeepAlive() {
+	if r := c.relay.Load(); r != nil && r.streams.Load() {
+		io.WriteString(r.conn, "\n") // if it fails, so does passReplies
 	}
 }
 

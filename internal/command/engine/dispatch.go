@@ -14,6 +14,10 @@ type Dispatcher interface {
 	Dispatch(b Batch) (done int)
 	// OneShard reports whether the cluster can act as one server now. It must not block.
 	OneShard() bool
+	// RefuseSwap returns the error reply to SWAPDB, or "" if it may run on this node. It must not block.
+	RefuseSwap() string
+	// KeepAlive is called for an empty line, which a replica sends while it loads a snapshot.
+	KeepAlive()
 	// OnDatabase reports whether a command without keys must run where an unsharded database is.
 	OnDatabase(spec *command.Spec) bool
 	// Interrupt runs CLIENT UNBLOCK for a command that waits outside the engine. Any goroutine may call it.

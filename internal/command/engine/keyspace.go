@@ -119,9 +119,15 @@ func (e *Engine) present(db int, key string, now int64) (is, expired bool) {
 
 func swapdbRun(c *command.Ctx) {
 	s := SessionOf(c)
-	if s.e.View().Cluster {
-		c.Error("ERR SWAPDB is not allowed in cluster mode")
-		return
+	if replayed := s.special&(specialPrimary|specialImport) == specialPrimary; s.e.View().Cluster && !replayed {
+		refusal := "ERR SWAPDB is not allowed in cluster mode"
+		if d := s.Dispatcher(); d != nil {
+			refusal = d.RefuseSwap()
+		}
+		if refusal != "" {
+			c.Error(refusal)
+			return
+		}
 	}
 	i, ok := command.ParseInt(c.Arg(1))
 	if !ok {
@@ -133,6 +139,7 @@ func swapdbRun(c *command.Ctx) {
 		c.Error("ERR invalid second DB index")
 		return
 	}
+	s.ReachDB(max(i, j))
 	n := int64(s.e.Store.DBs())
 	if i < 0 || i >= n || j < 0 || j >= n {
 		c.Error(command.ErrDBIndex)

@@ -229,6 +229,8 @@ func (s *Session) Feed(in []byte) (used int) {
 	}
 	if s.special&specialReplica != 0 && s.Link.Replica != nil {
 		s.Link.Replica.Heard()
+	} else if len(in) > 0 && in[0] == '\n' && s.Dispatcher() != nil {
+		s.Dispatcher().KeepAlive()
 	}
 	if len(s.out.Buf) > 0 || s.wrote || s.blocked.thenClose || s.pushes.holding {
 		// The blocked command has been served by another goroutine.

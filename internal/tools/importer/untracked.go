@@ -46,7 +46,7 @@ func (s *shard) checkUntracked(ctx context.Context) error {
 	if was := s.counters; was != nil && !s.replicated() {
 		hidden := stats["cmdstat_info"] == ""
 		reset := now.commands <= was.commands || now.connections <= was.connections // CONFIG RESETSTAT
-		if now.silent != was.silent || (hidden || reset) && s.o.owners == nil {     // a cluster has no SWAPDB
+		if now.silent != was.silent || (hidden || reset) && len(s.o.shards) == 1 {  // several shards have no SWAPDB
 			s.swapped.Store(true)
 		}
 	}
