@@ -58,15 +58,19 @@ func (f *faults) watch(name string, args []string) (refuse string) {
 		break
 	}
 	down := f.down
+	var due <-chan time.Time
+	if hit != nil && hit.delay > 0 { // the delay begins before Calls shows the command, so that no Advance is missed
+		t := f.clock.NewTimer(hit.delay)
+		defer t.Stop()
+		due = t.C
+	}
 	f.mu.Unlock()
 	if hit == nil {
 		return ""
 	}
-	if hit.delay > 0 {
-		t := f.clock.NewTimer(hit.delay)
-		defer t.Stop()
+	if due != nil {
 		select {
-		case <-t.C:
+		case <-due:
 		case <-down:
 		}
 	}
