@@ -18,6 +18,7 @@ import (
 //	GROUP n flags         the next n commands are a group. No reply. Any other command is a group by itself.
 //	DENIED                on a relay: stands for a command that the user may not run at the other end
 //	SLOTS                 the slots that the node serves, and those that move key by key, as bitmaps
+//	COUNT                 the number of keys in those slots
 //	AWAIT pop key...      waits, for a second at most, until one of the keys exists
 //	UNBLOCK id            ends the blocked command of another link of the same user, as a timeout would
 //	LISTENERS channel     the number of subscribers that a message would reach
@@ -282,6 +283,10 @@ func (o *owner) serve(c *command.Ctx) {
 	switch {
 	case is("slots", 0):
 		o.slots(c)
+	case is("count", 0) && !may("dbsize"):
+		c.Error("NOPERM User " + o.user + " has no permissions to run the 'dbsize' command")
+	case is("count", 0):
+		o.count(c)
 	case is("await", 2):
 		o.await(c)
 	case is("unblock", 1):
@@ -320,6 +325,17 @@ func (o *owner) slots(c *command.Ctx) {
 	c.Array(2)
 	c.Bulk(served[:])
 	c.Bulk(open[:])
+}
+
+// count is DBSIZE without the keys of slots that have moved away, which take a while to delete.
+func (o *owner) count(c *command.Ctx) {
+	v, keys := o.p.o.View(), 0
+	for slot := c.DB.NextOccupied(0); slot < model.SlotCount; slot = c.DB.NextOccupied(slot + 1) {
+		if v.Mine.Has(slot) || v.Open.Has(slot) || v.Draining(slot) {
+			keys += c.DB.SlotLen(uint16(slot))
+		}
+	}
+	c.Int(int64(keys))
 }
 
 func (o *owner) await(c *command.Ctx) {

@@ -271,6 +271,15 @@ func TestSlotThatMovesKeyByKey(t *testing.T) {
 	}
 }
 
+func TestDBSizeLeavesOutSlotsOfOtherNodes(t *testing.T) {
+	t.Parallel()
+	nodes := skeintest.Cluster(t, 3, 0, skeintest.Settings{"cluster-move-guard": "no"}).Nodes()
+	owner := dial(t, nodes[2].Addr())
+	owner.want("SET a 1", "OK")
+	dial(t, nodes[1].Addr()).want("CLUSTER SETSLOT 15495 IMPORTING "+owner.do("CLUSTER MYID")+"; ASKING; SET a old; CLUSTER SETSLOT 15495 STABLE; DBSIZE", "OK; OK; OK; OK; 1")
+	dial(t, nodes[0].ProxyAddr()).want("DBSIZE", "1")
+}
+
 func TestClientsOutlastMigrationAndFailover(t *testing.T) {
 	t.Parallel()
 	cluster := skeintest.Cluster(t, 3, 1)

@@ -163,6 +163,9 @@ func (c *Client) changeFunctions(r request) reply {
 }
 
 func (c *Client) dbSize(r request) reply {
+	if !c.OneShard() { // on one shard, DBSIZE sees a transaction whole or not at all
+		r = c.p.request("cluster", "forward", "count")
+	}
 	shares, _, failure := c.readAll(r)
 	if shares == nil {
 		return failure
