@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/internal/cluster/model"
@@ -56,9 +57,10 @@ func (n *Node) Failover() {
 	if _, err := r.do("CLUSTER", "FAILOVER"); err != nil {
 		n.w.t.Fatalf("skeintest: Failover: %v: %v", r, err)
 	}
-	n.w.await(fmt.Sprintf("%v takes over", r), func() bool {
-		return !r.up().Bus().InForce().Myself().Flags.Has(model.FlagReplica)
-	})
+	// The clock is not advanced meanwhile, or the failover could time out on a busy machine.
+	if !n.w.awaitReal(func() bool { return !r.up().Bus().InForce().Myself().Flags.Has(model.FlagReplica) }) {
+		n.w.t.Fatalf("skeintest: not within %v: %v takes over", patience, r)
+	}
 	n.w.converge()
 }
 
@@ -90,7 +92,7 @@ func (c *Nodes) MoveSlots(first, last int, to *Node) {
 			c.w.t.Fatalf("skeintest: MoveSlots: no node has slot %d", slot)
 		}
 		if from != to {
-			if _, err := from.do("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", strconv.Itoa(slot), strconv.Itoa(end), "NODE", to.id.String()); err != nil {
+			if err := from.migrate(slot, end, to); err != nil {
 				c.w.t.Fatalf("skeintest: MoveSlots: %v: %v", from, err)
 			}
 			c.w.await(fmt.Sprintf("slots %d to %d move to %v", slot, end, to), func() bool { return c.w.agree(slot, end, to) })
@@ -98,6 +100,30 @@ func (c *Nodes) MoveSlots(first, last int, to *Node) {
 		slot = end + 1
 	}
 	c.w.converge()
+}
+
+// migrate moves a range of n's slots. The clock is not advanced meanwhile, because a hand-over is
+// given up after a second. A busy machine can stall for that long, so it gets several attempts.
+func (n *Node) migrate(first, last int, to *Node) error {
+	const attempts = 3
+	idle := func(node *Node, field string) bool {
+		info, err := node.do("INFO", "cluster")
+		return err != nil || strings.Contains(info.Text(), field+":0\r\n")
+	}
+	for range attempts {
+		if _, err := n.do("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", strconv.Itoa(first), strconv.Itoa(last), "NODE", to.id.String()); err != nil {
+			return err
+		}
+		if !n.w.awaitReal(func() bool {
+			return idle(n, "slot_migration_active_exports") && idle(to, "slot_migration_active_imports")
+		}) {
+			return fmt.Errorf("the migration to %v has not ended within %v", to, patience)
+		}
+		if n.w.settle(); to.up().Bus().View().Mine.Has(first) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the migration to %v has failed %d times; the log of the nodes says why", to, attempts)
 }
 
 // agree reports whether all nodes that run say that the slots are n's.
