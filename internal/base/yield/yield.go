@@ -56,15 +56,15 @@ func (t *Yielder) Pass() {
 	if ended.Sub(t.since) < t.least {
 		return
 	}
-	if t.kick == nil {
-		runtime.Gosched()
-	} else {
+	if t.kick != nil {
 		t.kick <- struct{}{}
 		var b [1]byte
 		if _, err := t.r.Read(b[:]); err != nil {
 			t.End()
 		}
 	}
+	// Of the goroutines that one poll wakes, the scheduler runs the last one first, which is this one.
+	runtime.Gosched()
 	t.since = time.Now()
 	took := min(t.since.Sub(ended), longest)
 	t.least = max(took*took/longest, shortest)

@@ -3,6 +3,7 @@ package yield
 import (
 	"io"
 	"net"
+	"os"
 	"runtime"
 	"sync/atomic"
 	"testing"
@@ -48,6 +49,41 @@ func TestNetworkBetweenTurns(t *testing.T) {
 	// There and back are two turns of the worker.
 	if limit := 5 * time.Millisecond; best > limit {
 		t.Errorf("a round trip takes %v beside a worker, want less than %v", best, limit)
+	}
+}
+
+// Input that arrives during a turn is read before the next turn, not after it.
+func TestInputComesBeforeTheNextTurn(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	read := make(chan struct{}, 1)
+	go func() {
+		defer r.Close()
+		for b := make([]byte, 1); ; read <- struct{}{} {
+			if _, err := r.Read(b); err != nil {
+				return
+			}
+		}
+	}()
+	turns := New()
+	defer turns.End()
+	const rounds = 500
+	first := 0
+	for range rounds {
+		if _, err := w.Write([]byte{1}); err != nil {
+			t.Fatal(err)
+		}
+		turns.since = time.Time{}
+		turns.Pass()
+		first += len(read)
+		<-read
+	}
+	if first < rounds/2 { // the scheduler makes exceptions
+		t.Errorf("input was read before the next turn in %d of %d rounds", first, rounds)
 	}
 }
 
