@@ -43,9 +43,9 @@ type Collector struct {
 
 	mu        sync.Mutex
 	buf       []byte
-	trial     compressionTrial
-	db        int    // database at the end of buf, -1 for none
-	announced []bool // databases whose sizes are written
+	encoders  []*encoder // those that are not in use
+	db        int        // database at the end of buf, -1 for none
+	announced []bool     // databases whose sizes are written
 	keys      int
 	taken     int64        // bytes that have left buf
 	inParts   atomic.Int64 // bytes that came in parts
@@ -82,17 +82,42 @@ func (c *Collector) Imports(all []SlotImport) {
 
 var _ store.Sink = (*Collector)(nil)
 
-// Record implements store.Sink.
+// encoder is what one goroutine needs to encode records.
+type encoder struct {
+	buf   []byte
+	trial compressionTrial
+}
+
+// Record implements store.Sink. It encodes outside c.mu, or every writer would wait while the
+// walk compresses a value.
 func (c *Collector) Record(db int, o *store.Obj) {
-	c.mu.Lock()
-	c.enter(db)
-	c.buf = c.trial.append(c.buf, func(dst []byte, compress bool) []byte {
+	e := c.takeEncoder()
+	e.buf = e.trial.append(e.buf[:0], func(dst []byte, compress bool) []byte {
 		if compress {
 			return AppendRecord(dst, o, &c.opts)
 		}
 		return AppendRecord(dst, o, &c.plain)
 	})
-	c.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.enter(db)
+	c.buf = append(c.buf, e.buf...)
+	if cap(e.buf) > keepWindow {
+		e.buf = nil
+	}
+	c.encoders = append(c.encoders, e)
+}
+
+func (c *Collector) takeEncoder() *encoder {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	last := len(c.encoders) - 1
+	if last < 0 {
+		return new(encoder)
+	}
+	e := c.encoders[last]
+	c.encoders = c.encoders[:last]
+	return e
 }
 
 // enter prepares for a key of database db.
