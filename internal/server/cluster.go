@@ -18,6 +18,7 @@ import (
 	"github.com/skeindb/skein/internal/cluster/commands/sentinel"
 	"github.com/skeindb/skein/internal/cluster/model"
 	"github.com/skeindb/skein/internal/command/engine"
+	"github.com/skeindb/skein/internal/server/netio"
 	"github.com/skeindb/skein/internal/server/network"
 )
 
@@ -59,6 +60,7 @@ func (s *Server) newBus() error {
 		Logins:       s.logins,
 		Budget:       s.budget,
 		Transport:    busTransport{s},
+		Direct:       netio.Direct,
 	})
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package clock
 
 import (
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,9 +18,10 @@ var ahead = func() time.Duration {
 	return least
 }()
 
+// boottime makes a raw system call, because any other would wake the runtime's monitor thread at each tick.
 func boottime() time.Duration {
 	var ts unix.Timespec
-	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts) != nil {
+	if _, _, e := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0); e != 0 {
 		return 0
 	}
 	return time.Duration(ts.Nano())

@@ -27,6 +27,7 @@ type link struct {
 	bus    *Bus
 	mu     sync.Mutex
 	conn   net.Conn // nil while connecting
+	direct net.Conn // conn, wrapped by Options.Direct; set with serving
 	queue  [][]byte
 	size   int // bytes in the queue
 	closed bool
@@ -284,7 +285,10 @@ const dialTimeout = 15 * time.Second
 // serve reads messages until the link is closed.
 func (l *link) serve() {
 	l.mu.Lock()
-	l.serving = true
+	l.serving, l.direct = true, l.conn
+	if wrap := l.bus.opt.Direct; wrap != nil {
+		l.direct = wrap(l.conn)
+	}
 	l.startWriter()
 	l.mu.Unlock()
 	l.readLoop()
@@ -296,6 +300,9 @@ func (l *link) writeQueue() {
 		l.mu.Lock()
 		l.resize(-min(sent, l.size)) // which is 0 after close
 		batch, conn := net.Buffers(l.queue), l.conn
+		if len(batch) == 1 { // only conn can send several messages with one system call
+			conn = l.direct
+		}
 		l.queue, l.writing = nil, len(batch) > 0 && !l.closed
 		more := l.writing
 		l.mu.Unlock()
@@ -315,7 +322,7 @@ func (l *link) readLoop() {
 	var dec wire.Decoder
 	peer, local := addrIP(l.conn.RemoteAddr()), addrIP(l.conn.LocalAddr())
 	for {
-		n, err := l.conn.Read(f.Space())
+		n, err := l.direct.Read(f.Space())
 		f.Filled(n)
 		for {
 			frame, ferr := f.Next()

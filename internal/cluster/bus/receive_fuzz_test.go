@@ -342,6 +342,7 @@ func (e *receiveEnv) run(t *testing.T, program []byte) {
 	b.links.add(l)
 	before := timeless(m.Conf())
 	counted := m.Counters()
+	l.direct = l.conn
 	l.readLoop()
 	if !bytes.Equal(timeless(m.Conf()), before) || m.Counters() != counted {
 		t.Fatal("reading alone changed the machine")

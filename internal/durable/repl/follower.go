@@ -304,7 +304,7 @@ const probeAfter = 2 * time.Second
 // pulse ends a silent link, and tells the primary every second how far we are, or that we
 // are still loading.
 func (l *link) pulse() {
-	t := l.r.clock.NewTicker(tickEvery)
+	t := l.r.clock.NewAlignedTicker(tickEvery)
 	defer t.Stop()
 	last := l.r.clock.Now()
 	for {
