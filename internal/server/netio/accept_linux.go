@@ -19,6 +19,10 @@ type bareListener struct {
 	f    *os.File
 	rc   syscall.RawConn
 	addr net.Addr
+
+	// The local address of the last connection, which the next one usually shares. Only one goroutine accepts.
+	localName unix.RawSockaddrInet6
+	local     net.Addr
 }
 
 // bare returns a listener that takes the place of l, or l itself if that is not possible.
@@ -37,7 +41,7 @@ func bare(l net.Listener) net.Listener {
 		return l
 	}
 	t.Close()
-	return &bareListener{f, rc, t.Addr()}
+	return &bareListener{f: f, rc: rc, addr: t.Addr()}
 }
 
 func (l *bareListener) Addr() net.Addr { return l.addr }
@@ -65,7 +69,10 @@ func (l *bareListener) Accept() (net.Conn, error) {
 	c := &bareConn{fd: int(fd), remote: tcpAddr(&name), local: l.addr}
 	size = unix.SizeofSockaddrInet6
 	if _, _, e := unix.RawSyscall(unix.SYS_GETSOCKNAME, fd, uintptr(unsafe.Pointer(&name)), uintptr(unsafe.Pointer(&size))); e == 0 {
-		c.local = tcpAddr(&name)
+		if name != l.localName {
+			l.localName, l.local = name, tcpAddr(&name)
+		}
+		c.local = l.local
 	}
 	c.set(unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 	return c, nil

@@ -26,7 +26,6 @@ type Conn struct {
 	raw     net.Conn // as it was accepted; with sock only for its addresses
 	nc      net.Conn // raw, or TLS over it
 	tlsConf *tls.Config
-	path    string  // of a unix socket, else ""
 	plain   *direct // nc, if that is a plain socket that no loop serves
 	created time.Time
 	arrived time.Time // created, by the system's clock
@@ -77,10 +76,15 @@ func newConn(s *Server, raw net.Conn, conf *tls.Config) *Conn {
 	if n := len(s.loops); n > 0 && conf == nil {
 		c.sock = takeOver(raw, s.loops[s.next.Add(1)%uint64(n)])
 	}
-	if u, ok := raw.LocalAddr().(*net.UnixAddr); ok {
-		c.path = u.Name
-	}
 	return c
+}
+
+// path returns the path of a unix socket, else "".
+func (c *Conn) path() string {
+	if u, ok := c.raw.LocalAddr().(*net.UnixAddr); ok {
+		return u.Name
+	}
+	return ""
 }
 
 // serve runs the connection from beginning to end, or until a loop has it.
@@ -345,16 +349,16 @@ func (c *Conn) Close() {
 
 // RemoteAddr returns "ip:port", with IPv6 in brackets, or "path:0".
 func (c *Conn) RemoteAddr() string {
-	if c.path != "" {
-		return c.path + ":0"
+	if c.path() != "" {
+		return c.path() + ":0"
 	}
 	return c.raw.RemoteAddr().String()
 }
 
 // LocalAddr returns the same for this end.
 func (c *Conn) LocalAddr() string {
-	if c.path != "" {
-		return c.path + ":0"
+	if c.path() != "" {
+		return c.path() + ":0"
 	}
 	return c.raw.LocalAddr().String()
 }
@@ -376,7 +380,7 @@ func (c *Conn) LocalPort() int {
 }
 
 // Unix and TLS report whether the connection is of that kind.
-func (c *Conn) Unix() bool { return c.path != "" }
+func (c *Conn) Unix() bool { return c.path() != "" }
 func (c *Conn) TLS() bool  { return c.tlsConf != nil }
 
 // TLSState returns the TLS state once a Handler exists; nil for a plain

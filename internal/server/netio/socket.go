@@ -34,8 +34,8 @@ type socket struct {
 	timer    *time.Timer // kicks the connection
 	lingerTo time.Time
 
-	full atomic.Bool   // a write waits for room
-	room chan struct{} // gets a token when there may be some
+	full atomic.Bool                   // a write waits for room
+	room atomic.Pointer[chan struct{}] // gets a token when there may be some; nil until the first writeAll
 
 	mu     sync.Mutex // for control
 	closed bool
@@ -56,7 +56,7 @@ func takeOver(raw net.Conn, l *loop) *socket {
 	if err != nil {
 		return nil
 	}
-	return &socket{fd: fd, loop: l, busy: true, room: make(chan struct{}, 1)}
+	return &socket{fd: fd, loop: l, busy: true}
 }
 
 // control calls f with the descriptor, unless that is closed. Any goroutine may call it.
@@ -194,6 +194,9 @@ func (c *Conn) release() {
 // writeAll writes list, which it spoils, and waits while the socket is full. The caller holds wr.
 func (c *Conn) writeAll(list [][]byte) (total int, err error) {
 	k := c.sock
+	if k.room.Load() == nil { // before closed is read, so that Close either finds the channel or is seen
+		k.room.Store(new(make(chan struct{}, 1)))
+	}
 	defer k.full.Store(false)
 	for len(list) > 0 {
 		if c.closed.Load() {
@@ -215,7 +218,7 @@ func (c *Conn) writeAll(list [][]byte) (total int, err error) {
 		}
 		// Room that came before full was set is not told, so the first time there is another try.
 		if list[0] = list[0][n:]; stuck && k.full.Swap(true) {
-			<-k.room
+			<-*k.room.Load()
 		}
 	}
 	return total, nil
@@ -223,8 +226,12 @@ func (c *Conn) writeAll(list [][]byte) (total int, err error) {
 
 // wakeWriter makes writeAll try again.
 func (k *socket) wakeWriter() {
+	room := k.room.Load()
+	if room == nil {
+		return
+	}
 	select {
-	case k.room <- struct{}{}:
+	case *room <- struct{}{}:
 	default:
 	}
 }
