@@ -94,7 +94,11 @@ func (g *Graph) TopLevel() int { return g.Level(g.entry) }
 
 // Vector returns a view of a node's vector.
 func (g *Graph) Vector(id ID) Vector {
-	b := g.Arena.At(g.ref(id), nodeHeaderBytes+g.Space.Bytes())
+	return vectorOf(g.Arena.At(g.ref(id), nodeHeaderBytes+g.Space.Bytes()))
+}
+
+// vectorOf takes the bytes of a node up to the end of its vector.
+func vectorOf(b []byte) Vector {
 	h := module.As[nodeHeader](b)
 	return Vector{b[nodeHeaderBytes:], h.length, h.scale}
 }
@@ -118,8 +122,9 @@ func (g *Graph) offset(h *nodeHeader, level int) int {
 
 // list returns the count of a node's links on a level, followed by the room for them.
 func (g *Graph) list(id ID, level int) []ID {
-	h := g.header(id)
-	return module.AsSlice[ID](g.Arena.At(g.ref(id), g.offset(h, level+1))[g.offset(h, level):])
+	ref := g.ref(id)
+	h := module.As[nodeHeader](g.Arena.At(ref, nodeHeaderBytes))
+	return module.AsSlice[ID](g.Arena.At(ref, g.offset(h, level+1))[g.offset(h, level):])
 }
 
 // capacity returns how many links a node may have on a level.

@@ -32,18 +32,30 @@ func (q *queue) push(m Match) {
 
 func (q *queue) pop() Match {
 	h := *q
-	top, last, i := h[0], h[len(h)-1], 0
-	for child := 1; child < len(h)-1; child = 2*i + 1 {
-		if h[child+1].Distance < h[child].Distance {
-			child++
+	top, last := h[0], h[len(h)-1]
+	if *q = h[:len(h)-1]; len(h) > 1 {
+		q.replaceTop(last)
+	}
+	return top
+}
+
+// replaceTop is pop followed by push.
+func (q queue) replaceTop(m Match) {
+	i := 0
+	for child := 1; child < len(q); child = 2*i + 1 {
+		if child+1 < len(q) {
+			right := 0 // in this form it compiles without a branch, which could not be predicted
+			if q[child+1].Distance < q[child].Distance {
+				right = 1
+			}
+			child += right
 		}
-		if h[child].Distance >= last.Distance {
+		if q[child].Distance >= m.Distance {
 			break
 		}
-		h[i], i = h[child], child
+		q[i], i = q[child], child
 	}
-	h[i], *q = last, h[:len(h)-1]
-	return top
+	q[i] = m
 }
 
 // Query says what to search for.
@@ -79,8 +91,10 @@ func (w *walk) offer(q *Query, m Match) (near bool) {
 		return false
 	}
 	if q.Accept == nil || q.Accept(m.ID) {
-		if w.best.push(Match{m.ID, -m.Distance}); len(w.best) > q.Effort {
-			w.best.pop()
+		if len(w.best) < q.Effort {
+			w.best.push(Match{m.ID, -m.Distance})
+		} else {
+			w.best.replaceTop(Match{m.ID, -m.Distance})
 		}
 	}
 	return true
@@ -187,33 +201,49 @@ var noNode = Match{Distance: belowAll}
 // vectors, so it first asks the processor for the start of each. Twins of the node from are put off.
 func (g *Graph) visit(w *walk, q *Query, ids []ID, from Match) {
 	const line = 64
+	slots, region, size := g.All(g.Arena), g.Arena.Region(), nodeHeaderBytes+g.Space.Bytes()
 	ahead := 4
-	if g.Beyond != nil { // which reads little more than this
+	switch {
+	case g.Beyond != nil: // which reads little more than this
 		ahead = 12
+	case size <= 16*line: // too short for the processor's own prefetching to help
+		ahead = size/line + 2
 	}
-	first, slots, region := len(w.visited), g.All(g.Arena), uintptr(unsafe.Pointer(unsafe.SliceData(g.Arena.Region())))
-	if words := len(slots)/64 + 1; len(w.seen) < words {
-		w.seen = append(w.seen, make([]uint64, words-len(w.seen))...)
-	}
-	w.lines = w.lines[:0]
-	for _, id := range ids {
-		if w.seen[id/64]&(1<<(id%64)) == 0 {
-			w.seen[id/64] |= 1 << (id % 64)
-			w.visited = append(w.visited, id)
-			for i := range uintptr(ahead) {
-				w.lines = append(w.lines, region+uintptr(slots[id].ref)+i*line)
-			}
+	fresh := w.markSeen(ids, len(slots))
+	lines := slices.Grow(w.lines[:0], len(fresh)*ahead)
+	for _, id := range fresh {
+		start := uintptr(unsafe.Pointer(unsafe.SliceData(region))) + uintptr(slots[id].ref)
+		for i := range uintptr(ahead) {
+			lines = append(lines, start+i*line)
 		}
 	}
-	mem.Prefetch(w.lines)
-	for _, id := range w.visited[first:] {
-		if g.Beyond != nil && len(w.best) == q.Effort && g.Beyond(q.Vector, g.Vector(id), -w.best[0].Distance) {
+	w.lines = lines
+	mem.Prefetch(lines)
+	for _, id := range fresh {
+		v := vectorOf(region[slots[id].ref:][:size])
+		if g.Beyond != nil && len(w.best) == q.Effort && g.Beyond(q.Vector, v, -w.best[0].Distance) {
 			continue
 		}
-		if m := g.match(q.Vector, id); m.Distance == from.Distance && sameVector(g.Vector(id), g.Vector(from.ID)) {
+		if m := (Match{id, g.Distance(q.Vector, v)}); m.Distance == from.Distance && sameVector(v, g.Vector(from.ID)) {
 			w.twins = append(w.twins, m)
 		} else if w.offer(q, m) {
 			w.candidates.push(m)
 		}
 	}
+}
+
+// markSeen marks nodes as seen, and returns those that were not. All IDs are below limit.
+func (w *walk) markSeen(ids []ID, limit int) []ID {
+	if words := limit/64 + 1; len(w.seen) < words {
+		w.seen = append(w.seen, make([]uint64, words-len(w.seen))...)
+	}
+	first, n, seen := len(w.visited), len(w.visited), w.seen
+	visited := slices.Grow(w.visited, len(ids))[:n+len(ids)]
+	for _, id := range ids { // without a branch, which could not be predicted
+		visited[n] = id
+		n += int(^seen[id/64] >> (id % 64) & 1)
+		seen[id/64] |= 1 << (id % 64)
+	}
+	w.visited = visited[:n]
+	return visited[first:n]
 }

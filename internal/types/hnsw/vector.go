@@ -48,7 +48,10 @@ func (s Space) Encode(x []float32) Vector {
 	for four := range slices.Chunk(x, 4) {
 		var part float32
 		for _, c := range four {
-			part, largest = part+float32(c*c), max(largest, c, -c)
+			part += float32(c * c)
+			if size := math.Float32frombits(math.Float32bits(c) &^ (1 << 31)); size > largest {
+				largest = size
+			}
 		}
 		sum += part
 	}
@@ -73,7 +76,8 @@ func (s Space) Encode(x []float32) Vector {
 		v.Range = largest / v.Length
 		scale := 127 / v.Range
 		for i, c := range x {
-			v.Data[i] = byte(int8(math.Round(float64(c / v.Length * scale))))
+			scaled := float64(float32(c / v.Length * scale))
+			v.Data[i] = byte(int8(scaled + math.Copysign(0.5, scaled))) // for a float32 this equals math.Round, and is faster
 		}
 	default:
 		for i, c := range x {
@@ -121,11 +125,11 @@ func (s Space) Distance(a, b Vector) float32 {
 const wideBlock = 64
 
 func dotInt8(a, b []byte) (sum int32) {
-	if n := len(a) &^ (wideBlock - 1); wide && n > 0 {
-		sum, a, b = dotInt8Wide(&a[0], &b[:n][0], n), a[n:], b[n:]
+	if n := len(a); wide && n >= wideBlock {
+		return dotInt8Wide(&a[0], &b[:n][0], n)
 	}
 	if n := len(a) &^ (int8Block - 1); accelerated && n > 0 {
-		sum, a, b = sum+dotInt8Blocks(&a[0], &b[:n][0], n), a[n:], b[n:]
+		sum, a, b = dotInt8Blocks(&a[0], &b[:n][0], n), a[n:], b[n:]
 	}
 	b = b[:len(a)]
 	for i, x := range a {

@@ -12,7 +12,7 @@ var hasAVX512 = accelerated && cpu.X86.HasAVX512F && cpu.X86.HasAVX512BW
 // so they must first give the right results on this one.
 var wide = hasAVX512 && wideKernelsWork()
 
-// These take the first n bytes of a and b. n is not 0, and a multiple of wideBlock, or for floats of twice that.
+// These take the first n bytes of a and b. n is at least wideBlock, and for floats a multiple of twice that.
 
 //go:noescape
 func dotInt8Wide(a, b *byte, n int) int32
@@ -28,8 +28,8 @@ func wideKernelsWork() bool {
 	for i := range a {
 		a[i], b[i] = int8(i*37%255-127), int8(i*101%255-127)
 		x[i], y[i], want = float32(a[i]), float32(b[i]), want+int32(a[i])*int32(b[i])
-		if n := i + 1; n%wideBlock == 0 && (dotInt8Wide(&module.BytesOf(a[:])[0], &module.BytesOf(b[:])[0], n) != want ||
-			dotFloatWide(&module.BytesOf(x[:])[0], &module.BytesOf(y[:])[0], 4*n) != float32(want)) {
+		if n := i + 1; n >= wideBlock && dotInt8Wide(&module.BytesOf(a[:])[0], &module.BytesOf(b[:])[0], n) != want ||
+			n%wideBlock == 0 && dotFloatWide(&module.BytesOf(x[:])[0], &module.BytesOf(y[:])[0], 4*n) != float32(want) {
 			return false
 		}
 	}

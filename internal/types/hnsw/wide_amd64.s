@@ -9,10 +9,28 @@ TEXT ·dotInt8Wide(SB), NOSPLIT, $0-28
 	VPXORD       Z3, Z3, Z3
 	MOVL         $0x00010001, AX
 	VPBROADCASTD AX, Z4 // ones
+	MOVQ         CX, DX
+	ANDQ         $63, DX
+	JZ           loop
+
+	// A partial block comes first. The bytes of a beyond it count as zero.
+	MOVQ       $1, AX
+	SHLQ       CX, AX
+	DECQ       AX
+	KMOVQ      AX, K1
+	VMOVDQU8.Z (SI), K1, Z1
+	VMOVDQU64  (DI), Z2
+	SUBQ       $64, DX
+	ADDQ       DX, SI
+	ADDQ       DX, DI
+	SUBQ       DX, CX
+	JMP        multiply
 
 loop:
 	VMOVDQU64  (SI), Z1
 	VMOVDQU64  (DI), Z2
+
+multiply:
 	VPMOVB2M   Z1, K1
 	VPSUBB     Z2, Z3, K1, Z2
 	VPABSB     Z1, Z1
