@@ -29,10 +29,13 @@ func (r *run) startProxyClients() {
 	}
 	for _, g := range r.groups {
 		var conn *connection
+		var at *node
 		r.loop(g, func(c *client) {
 			if conn == nil {
-				conn = c.connectToProxy(r.Config[i].Value)
-			} else if !c.pushThrough(conn) {
+				members := c.members()
+				at = members[c.rnd.IntN(len(members))]
+				conn = c.connectToProxy(at, r.Config[i].Value)
+			} else if !c.pushThrough(at, conn) {
 				conn.Close()
 				conn = nil
 			}
@@ -40,15 +43,14 @@ func (r *run) startProxyClients() {
 	}
 }
 
-func (c *client) connectToProxy(port string) *connection {
+func (c *client) connectToProxy(n *node, port string) *connection {
 	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 	defer cancel()
-	members := c.members()
-	raw, err := c.office.Dial(ctx, members[c.rnd.IntN(len(members))].ip+":"+port)
+	raw, err := c.office.Dial(ctx, n.ip+":"+port)
 	if err != nil {
 		return nil
 	}
-	conn := &connection{Conn: raw, reader: resp.NewReader(raw)}
+	conn := &connection{Conn: raw, server: n.process, reader: resp.NewReader(raw)}
 	if replies, err := conn.exchange(clientTimeout, c.login()...); err != nil || firstError(replies) != "" {
 		conn.Close()
 		return nil
@@ -57,7 +59,7 @@ func (c *client) connectToProxy(port string) *connection {
 }
 
 // pushThrough appends to the group's list in one pipeline, and reports whether the connection is still good.
-func (c *client) pushThrough(conn *connection) bool {
+func (c *client) pushThrough(at *node, conn *connection) bool {
 	var pipeline [][]string
 	var items []*item
 	for i := range 3 {
@@ -72,6 +74,8 @@ func (c *client) pushThrough(conn *connection) bool {
 	c.g.items = append(c.g.items, items...)
 	replies, err := conn.exchange(proxyTimeout, pipeline...)
 	c.sample()
+	// A primary that has not heard of its successor runs the commands itself, and is judged as at its ordinary port.
+	replaced := at != c.g.owner && at.shard == c.g.shard && at.process == conn.server && at.claims(c.g)
 	for i, it := range items {
 		w, problem := it.add, firstError(replies[i:i+1])
 		w.node, w.shard, w.answered = c.g.owner, c.g.owner.shard, c.now()
@@ -83,6 +87,10 @@ func (c *client) pushThrough(conn *connection) bool {
 		case replies[i].Kind == resp.Integer:
 			w.outcome, c.g.inOrder = acked, append(c.g.inOrder, it.id)
 			c.writes++
+			if replaced {
+				w.node = at
+				c.markIfStale(c.g, w, conn.server)
+			}
 		}
 	}
 	return err == nil
