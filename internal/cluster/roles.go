@@ -160,10 +160,34 @@ func (m *Machine) migrateReplica(maxReplicas int) {
 	if target == nil || candidate != m.self || m.env.Now.Mono-target.OrphanedSince <= migrationDelay {
 		return
 	}
+	if !m.shardCanSpareSelf() {
+		return
+	}
 	m.out.Log(model.LevelInfo, "migrating to an orphaned primary", target)
 	m.becomeReplica(target, true, true)
 	m.out.Save(true)
 	m.out.Todo |= step.TodoState
+}
+
+// shardCanSpareSelf reports whether self's primary, and as many other replicas with data as must stay,
+// are alive right now. Failure flags lag by a node timeout, in which self may have become the shard's
+// last copy. It pings those that it has not heard lately.
+func (m *Machine) shardCanSpareSelf() bool {
+	const lately model.Millis = 500
+	alive := func(n *node) bool {
+		heard := n.DataRecv != 0 && m.env.Since(n.DataRecv) <= lately
+		if !heard && n.PingSent == 0 && n.Out != nil && n.Out.Up {
+			m.members.Gossip.SendPing(n)
+		}
+		return heard && !n.Health.Any(model.HealthCannotServe)
+	}
+	p, staying, hasData := m.self.Primary, 0, m.env.Local.ReplOffset > 0
+	for _, r := range p.Replicas {
+		if r != m.self && alive(r) && (r.Offset > 0 || !hasData) {
+			staying++
+		}
+	}
+	return alive(p) && (m.env.Local.PrimaryLinkUp || !hasData) && staying >= m.env.Cfg.MigrationBarrier
 }
 
 // takeRole applies a role change seen in the header of a known sender. It returns true when
