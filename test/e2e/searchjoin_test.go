@@ -105,3 +105,19 @@ func TestSearchKeepsTheClustersDefinitions(t *testing.T) {
 		})
 	}
 }
+
+// An index in a database that only the joining node has must not keep the nodes from agreeing on their definitions.
+func TestSearchIndexInADatabaseThatOthersLack(t *testing.T) {
+	t.Parallel()
+	a := proc.FormShards(t, []int{0}, "--search-timeout", "0").Nodes[0]
+	n := proc.StartNode(t, proc.Skein(t), append(proc.ClusterArgs(), "--cluster-databases", "64")...)
+	proc.Wait(t, proc.Patience, "the index", func() string {
+		return want(strings.TrimSpace(n.CLI("-n", "40", "FT.CREATE", "far", "SCHEMA", "x", "TAG")), "OK")
+	})
+	sayTo(t, a, "FT.CREATE i SCHEMA x TAG", "OK")
+	n.Must("CLUSTER", "MEET", "127.0.0.1", a.Port)
+	for _, node := range []*proc.Node{n, a} {
+		proc.Wait(t, proc.Patience, "the definitions", func() string { return want(replyTo(t, node.Client(), "FT._LIST"), "[i]") })
+	}
+	sayTo(t, a, "FT.DROPINDEX i", "OK", "DEBUG RELOAD", "OK")
+}

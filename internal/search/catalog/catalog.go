@@ -117,6 +117,9 @@ func (cat *Catalog) install(definitions registry.Set) {
 		if cat.loading {
 			break
 		}
+		if r.DB >= cat.e.Store.MaxDBs() {
+			continue
+		}
 		x := cat.Index(r.ID)
 		if x == nil || !slices.Equal(x.def.Fields, r.Def.Fields) {
 			x = newIndex(cat.e.Store, r, old.definitions.ByID(r.ID) == nil)
@@ -216,9 +219,11 @@ func (cat *Catalog) Check(d *rdb.Indexes) error {
 	return errors.Join(err, cat.checkDatabases(all))
 }
 
+// checkDatabases refuses indexes in databases that a standalone server lacks. A cluster node keeps their
+// definitions without building them, so that all nodes can agree on the definitions.
 func (cat *Catalog) checkDatabases(records registry.Set) error {
 	for _, r := range records {
-		if r.DB >= cat.e.Store.MaxDBs() {
+		if r.DB >= cat.e.Store.MaxDBs() && cat.e.Env.Shards == nil {
 			return fmt.Errorf("the search index %q is in database %d, which this server does not have", r.Def.Name, r.DB)
 		}
 	}
