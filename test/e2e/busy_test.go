@@ -165,13 +165,21 @@ func holdSlot(t *testing.T, n *proc.Node, length time.Duration, before ...[]any)
 	client := redis.NewClient(&redis.Options{Addr: n.Addr(), Protocol: 2, MaxRetries: -1, ReadTimeout: 5 * time.Minute, DisableIdentity: true,
 		OnConnect: func(ctx context.Context, c *redis.Conn) error { return c.ReadOnly(ctx).Err() }})
 	t.Cleanup(func() { client.Close() })
-	one := time.Hour // of what one takes at its fastest
-	for range 5 {
+	used := func() time.Duration {
+		d, _ := time.ParseDuration(n.Info("cpu")["used_cpu_user"] + "s")
+		return d
+	}
+	const samples = 10
+	one, usedBefore := time.Hour, used() // one is what a slow command takes at its fastest
+	for range samples {
 		start := time.Now()
 		if err := client.Do(ctx, slowRead...).Err(); err != nil {
 			t.Fatal(err)
 		}
 		one = min(one, time.Since(start))
+	}
+	if cpu := used() - usedBefore; cpu > 0 { // on a busy machine, every sample may have waited for a processor
+		one = min(one, cpu/samples)
 	}
 	h := &holding{took: make(chan time.Duration, 1)}
 	go func() {
@@ -261,7 +269,7 @@ func TestManualFailoverBesideSlowCommand(t *testing.T) {
 	var m machine
 	defer m.watch()()
 
-	write := holdSlot(t, old, 2*time.Second, []any{"SET", "{foo}written", "1"})
+	write := holdSlot(t, old, 4*time.Second, []any{"SET", "{foo}written", "1"})
 	waitHeld(t, old, write)
 	next.Must("CLUSTER", "FAILOVER")
 	proc.Wait(t, proc.Patience, "the primary was asked", func() string {
@@ -288,16 +296,13 @@ func TestManualFailoverBesideSlowCommand(t *testing.T) {
 			t.Fatal("no failover")
 		}
 	}
-	if !write.over.Load() {
-		t.Error("the failover did not wait for the slow command")
-	}
 	<-write.took
 	proc.AtMost(t, "slowest read of another slot", worst, time.Second)
 	writers.Progress(t, 50, "after the failover")
 	stop()
 	t.Log(writers.Check(t, c))
-	if v := next.Text("GET", "{foo}written"); write.err == nil && v != "1" {
-		t.Errorf("the new primary has %q of what the slow transaction wrote", v)
+	if v := next.Text("GET", "{foo}written"); v != "1" {
+		t.Errorf("the failover did not wait for the slow command: the new primary has %q of what the slow transaction wrote", v)
 	}
 	t.Logf("the slowest read during the failover took %v; the transaction: %v", worst, write.err)
 }
