@@ -98,7 +98,7 @@ func (r *restore) check(functions bool) error {
 	}
 	if n.lastDB > 0 {
 		if err := t.onPrimaries("SELECT", strconv.Itoa(n.lastDB)); err != nil {
-			return fmt.Errorf("the source has keys in database %d, which the target lacks: %w", n.lastDB, err)
+			return fmt.Errorf("the source has keys in database %d, which the target lacks: %w. Start its nodes with databases, or in a cluster with cluster-databases, of at least %d", n.lastDB, err, n.lastDB+1)
 		}
 	}
 	commands := [][]string{{"SET", markerKey, ""}, {"DEL", markerKey}, {"RESTORE", markerKey, "0", ""}}
