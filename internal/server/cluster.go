@@ -37,7 +37,12 @@ func (s *Server) newBus() error {
 		Logins:      s.logins,
 		Moving:      func() string { return s.mover.Busy() },
 		Tasks:       moverTasks{s},
-		Shown:       func(v *model.View) { s.sentinel.Shown(v) },
+		Shown: func(v *model.View) {
+			s.sentinel.Shown(v)
+			if s.proxy != nil && (v.SoleOwner() == nil || !v.Open.Empty()) {
+				s.proxy.CloseReplicas()
+			}
+		},
 	})
 	s.sentinel = sentinel.NewPort(sentinel.Options{Engine: s.engine, Cluster: s.cluster, Config: c, Log: s.Log, Budget: s.budget, TLS: s.tls.ForClients, Protected: s.protected, AnyoneMayFailOver: s.anyoneMayFailOver})
 	b, err := bus.New(bus.Options{

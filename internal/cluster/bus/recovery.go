@@ -124,5 +124,8 @@ func (b *Bus) beforeDelete(slots *model.SlotSet) {
 	for slot := range slots.All() {
 		keys += b.opt.Engine.Store.SlotKeys(uint16(slot))
 	}
+	if keys > 0 {
+		b.opt.Log.Warn("Deleting the keys of slots that another node owns, although this node has not migrated them", "keys", keys)
+	}
 	b.opt.BeforeDelete(keys)
 }

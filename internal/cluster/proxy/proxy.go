@@ -70,6 +70,8 @@ type Proxy struct {
 	idle    map[linkKey][]*link // private links that nobody has borrowed
 	watches map[watchKey]*keyWatch
 	viewers map[viewer]struct{}
+
+	replicas sync.Map // the client IDs of relays that may replicate from this node
 }
 
 // viewer is something that holds only while certain nodes are primaries: feeds or a relay.

@@ -202,6 +202,21 @@ func TestReplicaOfProxyPort(t *testing.T) {
 	}
 }
 
+func TestReplicaOfProxyPortKeepsKeysThatMove(t *testing.T) {
+	t.Parallel()
+	cluster := skeintest.Cluster(t, 2, 0, skeintest.Settings{"repl-diskless-sync-delay": "0", "cluster-allow-replica-migration": "no"})
+	nodes := cluster.Nodes()
+	cluster.MoveSlots(0, 16383, nodes[0])
+	dial(t, nodes[0].ProxyAddr()).want("SET a 1; SWAPDB 0 1", "OK; ERR SWAPDB needs all nodes in one shard...")
+	replica := dial(t, skeintest.Server(t).Addr())
+	replica.want("REPLICAOF "+strings.Replace(nodes[0].ProxyAddr(), ":", " ", 1), "OK")
+	replica.await("GET a", "1")
+	dial(t, nodes[0].ProxyAddr()).want("SET a 2; WAIT 1 0", "OK; 1")
+	cluster.MoveSlots(15495, 15495, nodes[1])
+	replica.await("INFO replication", "...master_link_status:down...")
+	replica.want("GET a", "2")
+}
+
 func TestOwnerChecksTheClientsRights(t *testing.T) {
 	t.Parallel()
 	nodes := skeintest.Cluster(t, 3, 0, skeintest.Settings{"requirepass": "secret", "user": "app on >app ~a ~b ~c +@read +@write +@transaction"}).Nodes()

@@ -180,6 +180,30 @@ func (r *relay) check(v *model.View) {
 	}
 }
 
+// mayReplicate reports whether this node's stream stands for the whole cluster, and has the client
+// closed before that ends.
+func (c *Client) mayReplicate() bool {
+	if _, known := c.p.replicas.Swap(c.ID, nil); !known {
+		for id := range c.p.replicas.Range {
+			if c.p.o.Engine.Client(id.(int64)) == nil {
+				c.p.replicas.Delete(id)
+			}
+		}
+	}
+	return c.OneShard()
+}
+
+// CloseReplicas disconnects the replicas that follow this node through a proxy port. Call it before slots
+// move away, or they would delete keys that the cluster still has.
+func (p *Proxy) CloseReplicas() {
+	for id := range p.replicas.Range {
+		if s := p.o.Engine.Client(id.(int64)); s != nil {
+			s.Kill()
+		}
+		p.replicas.Delete(id)
+	}
+}
+
 // runRelayed runs a command at the primary's end of a relay. Whatever uses keys or a transaction runs in the
 // session itself. The rest, such as INFO and PUBLISH, is treated as for any client of the proxy port.
 func (c *Client) runRelayed(b engine.Batch, i int) {
@@ -190,7 +214,7 @@ func (c *Client) runRelayed(b engine.Batch, i int) {
 	}
 	p := &c.p.policies[spec.ID]
 	refusal := p.refuse
-	if p.session && !c.namesClient(request{spec, argv}) {
+	if p.session && !c.namesClient(request{spec, argv}) && (!p.streams || c.mayReplicate()) {
 		refusal = ""
 	} else if spec == c.forward && len(argv) == 3 && command.Word(argv[2], "denied") {
 		refusal = "NOPERM User " + c.User() + " has no permissions to run this command on the node of the proxy port"

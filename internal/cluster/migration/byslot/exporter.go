@@ -592,6 +592,9 @@ func (x *exporter) snapshot() bool {
 		return false
 	}
 	defer release()
+	if before := x.m.o.BeforeExport; before != nil {
+		before()
+	}
 	var snap *store.Snapshot
 	var functions [][]byte
 	tail, err := x.m.o.Repl.OpenTail(func() (err error) {

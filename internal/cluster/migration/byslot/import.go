@@ -17,6 +17,7 @@ type Import struct {
 	lim Limits
 
 	closed   bool  // nothing from the connection is running any more
+	unheard  bool  // the job has failed in a way that the death of the source would explain
 	taking   bool  // the claim is being made
 	followed bool  // the replicas had everything when the slots were asked for
 	next     Kind  // what to send or do once the replicas have everything; MsgNone: nothing
@@ -190,16 +191,20 @@ func (i *Import) Step(t Times, ev Event) []Action {
 	case EvCancel:
 		return i.giveUp(t, Cancelled, "")
 	case EvClosed, EvLost:
+		i.unheard = true
 		return i.giveUp(t, Failed, "Connection lost to source node")
 	case EvOwner:
 		if ev.Owner != OwnedBySource {
+			i.unheard = true
 			return i.giveUp(t, Failed, "Slots are no longer owned by source node")
 		}
 	case EvTick:
 		switch {
 		case t.Mono-i.heard > i.lim.Silence:
+			i.unheard = true
 			return i.giveUp(t, Failed, errSilent)
 		case i.State == FailoverRequested && i.late(t):
+			i.unheard = true
 			return i.giveUp(t, Failed, errLateGrant)
 		case i.foreign() && i.State != WaitingForAck && t.Mono-i.ackedAt >= i.lim.AckEach:
 			return i.ack(t, noMark)

@@ -196,6 +196,12 @@ func (m *Mover) syncFile(limit time.Duration) error {
 // primary, its new primary deletes the keys, and the slots stay hidden until it has.
 func (i *importer) clean() {
 	e := i.m.o.Engine
+	i.m.mu.Lock()
+	unheard := i.i.unheard
+	i.m.mu.Unlock()
+	if unheard && !e.View().Replica {
+		i.m.setAside(&i.slots)
+	}
 	if e.View().Replica {
 		i.m.track(Job{Name: i.name, Import: true, Slots: i.slots, Message: errFailedOver}, i.source)
 	} else {
@@ -203,6 +209,15 @@ func (i *importer) clean() {
 		e.HideSlots(i.slots.set(), false)
 	}
 	i.step(Event{Kind: EvCleaned})
+}
+
+// setAside keeps a copy of the keys of a failed import, because the source may have lost its own.
+func (m *Mover) setAside(slots *Slots) {
+	keys := 0
+	slots.Each(func(slot int) { keys += m.o.Engine.Store.SlotKeys(uint16(slot)) })
+	if keys > 0 && m.o.BeforeDelete != nil && !m.owns(slots) {
+		m.o.BeforeDelete(keys)
+	}
 }
 
 // drop deletes the keys in those slots that this node does not own.

@@ -149,6 +149,10 @@ type Options struct {
 	// SyncFile makes everything in the append-only file durable, if there is one. If the
 	// file's first base is still being written, it waits for that until ctx ends.
 	SyncFile func(ctx context.Context) error
+	// BeforeDelete is called before so many keys are deleted that may exist nowhere else. May be nil.
+	BeforeDelete func(keys int)
+	// BeforeExport is called before this node begins to send slots. May be nil.
+	BeforeExport func()
 }
 
 // Mover is a node's part in slot migrations. Any goroutine may call its methods, without

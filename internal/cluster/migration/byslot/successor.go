@@ -15,7 +15,7 @@ import "slices"
 //
 //	the source                                      answers   then the successor
 //	holds its writers for this move                 GRANTED   takes the slots within GrantTTL, or asks again
-//	has let them go on, or knows of no move         NEVER     deletes what came: the source has every key
+//	has let them go on, or knows of no move         NEVER     sets aside what came, and deletes it
 //	has heard a claim by the successor's shard           TAKEN     takes the slots
 //	cannot be asked                                           asks on
 //
@@ -111,6 +111,9 @@ func (m *Mover) inherit(t tracked, from string) {
 // deletes the keys or, if this node owns the slots, shows them. why is the reason if it
 // does not.
 func (m *Mover) settle(name string, slots *Slots, why string) {
+	if m.setAside(slots); m.o.Engine.View().Replica { // that can take long
+		return
+	}
 	m.drop(slots)
 	s := Failed
 	if m.owns(slots) {
