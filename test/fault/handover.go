@@ -287,7 +287,10 @@ func (r *run) trackOther(g *group, promoted []*node) {
 		return owner != nil && owner.ShardID == g.shard
 	}
 	voters := r.voters()
-	if len(voters) > 0 && len(slices.DeleteFunc(slices.Clone(voters), func(n *node) bool { return !knows(n) })) > voters[0].state.View.Voters.Count/2 {
+	// Voters who hear of the claim only when a cut-off target returns do not count until it serves again.
+	v := g.owner.state.View
+	g.targetCutOff = v != nil && v.State != model.StateOK && (g.targetCutOff || v.Myself().Health.Any(model.HealthCutOff))
+	if !g.targetCutOff && len(voters) > 0 && len(slices.DeleteFunc(slices.Clone(voters), func(n *node) bool { return !knows(n) })) > voters[0].state.View.Voters.Count/2 {
 		g.claimKnown = true
 	}
 	switch n := g.other; {

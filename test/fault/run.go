@@ -64,13 +64,14 @@ type group struct {
 	// operator assigned the slot anew.
 	contestedAt time.Duration
 
-	move       *move          // the last attempt to move the slot; nil if there was none
-	moves      []*move        // all of them
-	shards     []model.NodeID // that have had the slot, or were to get it
-	other      *node          // see trackOther
-	otherAt    time.Duration  // when it was promoted
-	exporter   *process       // the source of the atomic move by which owner got the slot
-	claimKnown bool           // most voters have seen that the owner's shard has the slot
+	move         *move          // the last attempt to move the slot; nil if there was none
+	moves        []*move        // all of them
+	shards       []model.NodeID // that have had the slot, or were to get it
+	other        *node          // see trackOther
+	otherAt      time.Duration  // when it was promoted
+	exporter     *process       // the source of the atomic move by which owner got the slot
+	claimKnown   bool           // most voters have seen that the owner's shard has the slot
+	targetCutOff bool           // the new owner has lost its majority, and has not served since
 
 	haste int           // how many commands the group's client is to send without a pause
 	alert chan struct{} // ends its pause
