@@ -134,6 +134,11 @@ func (m moveReplicas) Of(host, port string) int {
 	return m.s.bus.LiveReplicas(host, uint16(p))
 }
 
+func (m moveReplicas) Replaced(host, port string) bool {
+	p, err := strconv.ParseUint(port, 10, 16)
+	return err == nil && m.on() && m.s.bus.Replaced(host, uint16(p))
+}
+
 func (m moveReplicas) Await(off int64, limit time.Duration) {
 	if !m.await(context.Background(), off, limit) {
 		m.s.Log.Warn("Replicas have not acknowledged in time that keys were moved", "offset", off, "online", m.s.repl.Online())

@@ -95,6 +95,11 @@ func (r *run) beginMove(kind moveKind, source, target *node, groups ...*group) *
 		}
 		if kind == byKeys {
 			g.other, g.otherAt = target, longAgo
+			for _, n := range r.shardOf(target) { // the operator may have chosen a primary that has just been replaced
+				if !n.replica() && n.promotedAt > g.other.promotedAt && slices.ContainsFunc(r.groups[:], func(o *group) bool { return o.owner == n }) {
+					g.other, g.otherAt = n, n.promotedAt
+				}
+			}
 		}
 	}
 	if kind != byKeys {
@@ -115,8 +120,19 @@ func (r *run) transfer(g *group, keys []string, send func() error) error {
 	}
 	g.transfers = append(g.transfers, t)
 	left, arrived := r.watchReplicas(m.source, m.source), r.watchReplicas(m.target, m.source)
+	// A source that knows of the target's failure and of its successor must keep its keys.
+	knowsReplaced := func() bool {
+		v := m.source.state.View
+		if r.safe || v == nil || g.other == nil || !m.source.up() || !m.source.cfg.ClusterMigrateWaitsReplicas.Get() {
+			return false
+		}
+		old, successor := v.Node(m.target.id), v.Node(g.other.id)
+		return old != nil && successor != nil && old.Flags.Has(model.FlagFail) && successor.ConfigEpoch > old.ConfigEpoch
+	}
+	known := knowsReplaced()
 	err := send()
 	r.sample()
+	t.staleTarget = t.staleTarget && !(known && knowsReplaced())
 	t.done, t.failed, t.arrived = r.now(), err != nil, r.endWatch(arrived)
 	// Until its replicas know, the source lets nobody write to the keys, here or at the target.
 	if knowing := r.endWatch(left); t.done-t.sent < deletionPatience {

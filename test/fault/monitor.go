@@ -208,6 +208,21 @@ func (r *run) noteSuspicion(voter *node, record slog.Record) {
 	})
 }
 
+// notePassedOrder follows an operator's TAKEOVER that a node passes on to the one with the best data.
+func (r *run) notePassedOrder(from *node, record slog.Record) {
+	if !strings.HasPrefix(record.Message, "CLUSTER FAILOVER TAKEOVER is passed on") || !r.forcedToLead(from) {
+		return
+	}
+	record.Attrs(func(a slog.Attr) bool {
+		for _, n := range r.nodes {
+			if a.Key == "node" && a.Value.Resolve().String() == n.id.String() {
+				n.order = from.order
+			}
+		}
+		return true
+	})
+}
+
 // noteFullSync catches the end of a full sync in a node's log, since the link may be down again at the
 // next sample.
 func (r *run) noteFullSync(p *process, record slog.Record) {

@@ -105,6 +105,7 @@ func (h *logHandler) Handle(_ context.Context, record slog.Record) error {
 		h.r.record(event{node: h.n.name, log: &logLine{h.p, record.Clone()}})
 		h.r.noteSuspicion(h.n, record)
 		h.r.noteHandOver(h.n, record)
+		h.r.notePassedOrder(h.n, record)
 		h.r.noteFullSync(h.p, record)
 	}
 	return nil

@@ -68,13 +68,29 @@ func (b *Bus) LinkMemory() (n int, bytes int64) {
 // primary with the client address host:port; 0 if there is no such node.
 func (b *Bus) LiveReplicas(host string, port uint16) int {
 	v := b.view.Load()
+	if n := primaryAt(v, host, port); n != nil {
+		return liveReplicas(v, n.ID)
+	}
+	return 0
+}
+
+// Replaced reports whether the primary with the client address host:port is marked as failed and has a successor.
+func (b *Bus) Replaced(host string, port uint16) bool {
+	v := b.view.Load()
+	old := primaryAt(v, host, port)
+	return old != nil && old.Flags.Has(model.FlagFail) && slices.ContainsFunc(v.Nodes, func(n *model.NodeView) bool {
+		return n.ShardID == old.ShardID && n.Flags.Has(model.FlagPrimary) && n.ConfigEpoch > old.ConfigEpoch
+	})
+}
+
+func primaryAt(v *model.View, host string, port uint16) *model.NodeView {
 	for _, n := range v.Nodes {
 		if slices.Contains([]uint16{n.Addr.Port, n.Addr.TLSPort, n.ClientPort, n.ClientTLSPort}, port) && n.Flags.Has(model.FlagPrimary) &&
 			(n.Addr.IP == host || n.Hostname == host || n.ClientIPv4 == host || n.ClientIPv6 == host) {
-			return liveReplicas(v, n.ID)
+			return n
 		}
 	}
-	return 0
+	return nil
 }
 
 // OwnLiveReplicas returns the number of this node's replicas that are not suspected to be down.

@@ -112,7 +112,9 @@ func (cl *Claims) inheritImport(slot int, s *node) bool {
 		return false // s has just been promoted, so it is self that has been replaced
 	}
 	source := cl.markers.importing[uint16(slot)]
-	if source == nil || source.Shard == s.Shard || !cl.self.ServesSlots() || cl.env.Cfg.SafeWrites || cl.majority.MayOutbidSuccessor() {
+	// It may be the shard's first slot. Nobody heard of the epoch that s took for it, so self's election may have had the same.
+	succeeded := cl.self.ServesSlots() || cl.self.IsPrimary() && cl.self.ConfigEpoch >= s.ConfigEpoch
+	if source == nil || source.Shard == s.Shard || !succeeded || cl.env.Cfg.SafeWrites || cl.majority.MayOutbidSuccessor() {
 		return false
 	}
 	cl.out.LogEvent(model.Event{Level: model.LevelWarn, What: "the replaced primary was given a slot that this shard imports, taking it", Slot: slot}, s)

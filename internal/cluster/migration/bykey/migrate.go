@@ -66,6 +66,8 @@ type Replicas interface {
 	// Of returns how many replicas of the server at host and port are believed to be alive,
 	// 0 if that is unknown.
 	Of(host, port string) int
+	// Replaced reports whether that server is a primary that a replica has replaced. It drops its data when it learns that.
+	Replaced(host, port string) bool
 	// Await returns when this node's replicas have the stream up to off, or the time is
 	// over. It holds no locks.
 	Await(off int64, limit time.Duration)

@@ -58,7 +58,7 @@ func (t *transfer) replicated(c *conn, end time.Time) (bool, error) {
 	for {
 		need := t.m.opt.Replicas.Of(t.r.host, t.r.port)
 		if need == 0 {
-			return true, nil
+			return !t.m.opt.Replicas.Replaced(t.r.host, t.r.port), nil
 		}
 		have, err := t.ask(c, "WAIT", strconv.Itoa(need), strconv.FormatInt(confirmSlice.Milliseconds(), 10))
 		if err != nil {
