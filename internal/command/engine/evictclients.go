@@ -122,8 +122,8 @@ func (e *Engine) evictLargest(limit int64, size func(*Session) int64) int {
 			break
 		}
 		e.Log.Info("Evicting client", "client", c.s.conn.RemoteAddr(), "name", c.s.Name(), "bytes", c.size)
-		c.s.Kill()
 		e.Stats.EvictedClients.Add(1)
+		c.s.Kill()
 		sum -= c.size
 		n++
 	}
