@@ -687,7 +687,7 @@ func (c *Config) directives() []*Directive {
 			d("tls-proxy-port", integer(&c.TLSProxyPort, 0, 0, port), ro,
 				"The same as proxy-port, with TLS."),
 			d("proxy-split-multi", choice(&c.ProxySplitMulti, SplitNever, "no", "yes", "watched"), 0,
-				"Whether the proxy port runs a MULTI across slots in parts, and so not atomically, instead of refusing it. After WATCH, that takes the value watched."),
+				"Whether the proxy port runs a MULTI across slots in parts, and so not atomically; `watched` does so after WATCH too."),
 			d("proxy-timeout", integer(&c.ProxyTimeout, 0, 0, 86400000), 0,
 				"How many milliseconds a command at the proxy port waits for its shard; 0 means two node timeouts and five seconds."),
 			d("cluster-reported-mode", choice(&c.ClusterReportedMode, ReportAuto, "auto", "cluster", "standalone"), 0,
