@@ -407,6 +407,9 @@ func (t *tool) reassign(p *health.Picture, dead, owner *health.Node) error {
 		if len(slots) == 0 {
 			continue
 		}
+		if err := t.outrank(p, n, dead); err != nil {
+			return err
+		}
 		// A node that has just joined may not know that the slots have an owner.
 		if _, err := t.do(n.Addr, slotRanges("DELSLOTSRANGE", ranges(slots))...); err != nil && !client.Is(err, client.SlotUnassigned) {
 			return err
@@ -419,4 +422,33 @@ func (t *tool) reassign(p *health.Picture, dead, owner *health.Node) error {
 		}
 	}
 	return nil
+}
+
+// outrank gives n an epoch above that of a dead primary. If it claimed that node's slots with a lower
+// one, the other nodes would correct it, and it could become a replica of the dead node.
+func (t *tool) outrank(p *health.Picture, n, dead *health.Node) error {
+	var beat uint64
+	for _, witness := range p.Nodes {
+		if witness.Up {
+			table, err := t.table(witness.Addr)
+			if err != nil {
+				return err
+			}
+			beat = max(beat, table.ByID(dead.ID).Epoch)
+		}
+	}
+	err := t.within(time.Minute, n.Addr+" to learn the cluster's epoch", func() string {
+		info, err := t.do(n.Addr, "CLUSTER", "INFO")
+		if err != nil {
+			return err.Error()
+		}
+		if known, _ := strconv.ParseUint(client.Fields(info.Text())["cluster_current_epoch"], 10, 64); known < beat {
+			return fmt.Sprintf("it knows epoch %d, and %s has %d", known, label(dead), beat)
+		}
+		return ""
+	})
+	if err == nil {
+		_, err = t.do(n.Addr, "CLUSTER", "BUMPEPOCH")
+	}
+	return err
 }
