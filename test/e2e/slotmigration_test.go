@@ -601,7 +601,7 @@ func TestSlotMigrationWaitsForReplicas(t *testing.T) {
 // source's writers waiting, and the slots do not change hands without it: writers go on,
 // and the hand-over begins again when it is in step.
 func TestHandoverWaitsForReplica(t *testing.T) {
-	c, relays := proc.FormRelayed(t, []int{1, 1, 0})
+	c, relays := proc.FormRelayed(t, []int{1, 1, 0}, "--cluster-node-timeout", "15000") // a failed replica is not waited for
 	from, to, successor := c.Nodes[0], c.Nodes[1], c.Nodes[4]
 	const first, last = 100, 119
 	ctx, stop := context.WithCancel(t.Context())
@@ -618,7 +618,7 @@ func TestHandoverWaitsForReplica(t *testing.T) {
 	}
 	successor.Freeze()
 	relays.Release()
-	writers.Progress(t, 50, "while a replica of the target stands still")
+	writers.Progress(t, 3, "while a replica of the target stands still") // few, because the target waits for only 5 s
 	if me := to.Myself(); me.Serves(first) {
 		t.Error("the slots have changed hands without the target's replica")
 	}

@@ -180,6 +180,7 @@ func TestSaveRightAfterFullSync(t *testing.T) {
 			p, r := syncPair(t, "--save", "3600 1", "--rdb-key-save-delay", "60000000")
 			r.Must("REPLICAOF", "127.0.0.1", p.Port)
 			waitSnapshot(t, r)
+			waitInfo(t, r, "master_link_status", "up") // the save begins while commands still get LOADING
 			reply := make(chan string, 1)
 			go func() { reply <- errorOf(r, command) }()
 			waitInfo(t, r, "rdb_saves", "2")
