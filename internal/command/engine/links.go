@@ -88,6 +88,8 @@ func (s *Session) LockMore(set store.StripeSet) (ok bool) {
 	if s.tryMore(&set) {
 		return true
 	}
+	s.awaitsLock(true)
+	defer s.awaitsLock(false)
 	if l.kind, l.set = heldSet, have; l.undeclared {
 		e.Store.LockMore(&l.set, &set)
 		return true

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -43,6 +44,8 @@ type Script struct {
 	ReadOnly, AllowOOM, AllowStale, AllowCross bool
 	// Wrote is set once a call may have changed something.
 	Wrote bool
+	// AwaitsLock, unless it is nil, is true while the script waits for the lock of an undeclared key.
+	AwaitsLock *atomic.Bool
 }
 
 // Error replies to refused calls.
@@ -105,7 +108,7 @@ func (r *Script) End() {
 		r.out.Buf = nil
 	}
 	clear(r.args)
-	r.spec, r.argv, r.to = nil, nil, nil
+	r.spec, r.argv, r.to, r.AwaitsLock = nil, nil, nil, nil
 }
 
 const keepReply = 64 << 10
@@ -437,6 +440,8 @@ func (r *Script) lock(spec *command.Spec) string {
 	if e.interest.Load()&interestBlock != 0 {
 		e.waiters.extend(&set)
 	}
+	s.awaitsLock(true)
+	defer s.awaitsLock(false)
 	if l.undeclared {
 		waited = e.Store.LockMore(&l.set, &set)
 	} else { // a safety net: inspection has promised that the script uses only declared keys
@@ -454,6 +459,13 @@ func (r *Script) lock(spec *command.Spec) string {
 		r.catchUp(first)
 	}
 	return r.refusal(spec) // the node may have become a replica during the wait
+}
+
+// awaitsLock sets Script.AwaitsLock, if a script is running.
+func (s *Session) awaitsLock(waits bool) {
+	if s.script != nil && s.script.AwaitsLock != nil {
+		s.script.AwaitsLock.Store(waits)
+	}
 }
 
 // catchUp reads the clock after a wait for a lock. A script that has seen neither keys nor the time

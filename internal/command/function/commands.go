@@ -282,15 +282,10 @@ func (l *Libraries) stats(c *command.Ctx) {
 
 // runningFunction replies with what FUNCTION KILL would end.
 func (l *Libraries) runningFunction(c *command.Ctx) {
-	r, serial := l.oldest(true)
-	if r == nil {
-		c.Null()
-		return
-	}
 	var name string
 	var argv [][]byte
 	var began int64
-	if !r.ask(serial, func() {
+	if c.Scripted || !l.askOldest(true, func(r *runner) {
 		name, began = r.name, r.began.Load()
 		for _, a := range r.argv0 {
 			argv = append(argv, bytes.Clone(a))

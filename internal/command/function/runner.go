@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/skeindb/skein/internal/base/compat"
 	"github.com/skeindb/skein/internal/base/lua"
@@ -35,10 +34,11 @@ type runner struct {
 	libs       map[*Library]map[string]lua.Value // callbacks of libraries that were loaded here
 
 	// Other goroutines read these.
-	began    atomic.Int64  // engine.Elapsed when the script began; 0: nothing runs
-	serial   atomic.Uint64 // number of the running script
-	function atomic.Bool   // it is running a function, not a script
-	keyless  atomic.Bool   // its call names no keys
+	began      atomic.Int64  // engine.Elapsed when the script began; 0: nothing runs
+	serial     atomic.Uint64 // number of the running script
+	function   atomic.Bool   // it is running a function, not a script
+	keyless    atomic.Bool   // its call names no keys
+	awaitsLock atomic.Bool   // see engine.Script.AwaitsLock
 
 	hot    *hotRunner     // where it goes when it is free
 	script *engine.Script // set while a script runs
@@ -494,6 +494,7 @@ func (r *runner) begin(c *command.Ctx, code *code, name string) *engine.Script {
 		c.Error(text)
 		return nil
 	}
+	e.AwaitsLock = &r.awaitsLock
 	r.script, r.name, r.argv0 = e, name, c.Argv
 	r.st.Limit(l.runLimit(c))
 	r.settings.Begin(&l.settings[r.place])
@@ -568,97 +569,4 @@ func failure(err error, name string) (text string, counted bool) {
 		text += " script: " + name + ", on @" + e.Chunk + ":" + strconv.Itoa(e.Line) + "."
 	}
 	return oneLine(text), counted
-}
-
-// oldest returns the runner whose script, or function, has been running longest, nil if
-// none is running.
-func (l *Libraries) oldest(function bool) (best *runner, serial uint64) {
-	l.idle.Lock()
-	defer l.idle.Unlock()
-	first := int64(0)
-	for _, r := range l.all {
-		n := r.serial.Load()
-		if at := r.began.Load(); at != 0 && r.function.Load() == function && (best == nil || at < first) {
-			best, serial, first = r, n, at
-		}
-	}
-	return best, serial
-}
-
-// Slow reports whether a script or function has been running for at least that many
-// milliseconds; with keyless, one whose call names no keys.
-func (l *Libraries) Slow(now, millis int64, keyless bool) bool {
-	l.idle.Lock()
-	defer l.idle.Unlock()
-	return slices.ContainsFunc(l.all, func(r *runner) bool {
-		at := r.began.Load()
-		return at != 0 && now-at >= millis && (!keyless || r.keyless.Load())
-	})
-}
-
-// ask has f called in the goroutine of the script that r runs, if that is still the one
-// with the given serial. It reports whether f was called.
-func (r *runner) ask(serial uint64, f func()) bool {
-	done := make(chan bool, 1)
-	again := time.NewTimer(askAgain)
-	defer again.Stop()
-	r.st.Interrupt(func() {
-		same := r.serial.Load() == serial && r.script != nil
-		defer func() { done <- same }() // f may end the script
-		if same {
-			f()
-		}
-	})
-	for {
-		select {
-		case same := <-done:
-			return same
-		case <-again.C:
-			again.Reset(askAgain)
-			if r.began.Load() == 0 || r.serial.Load() != serial {
-				return false
-			}
-		}
-	}
-}
-
-// askAgain is how often ask checks whether the script has ended.
-const askAgain = 10 * time.Millisecond
-
-// KillOldest ends the script or function that has been running longest. It reports whether
-// it could: a script that has written cannot be ended.
-func (l *Libraries) KillOldest() bool {
-	return l.kill(false, false) == "" || l.kill(true, false) == ""
-}
-
-// CutOldest is KillOldest for a server that has to end: it also ends a script that has
-// written something, as if that had failed there.
-func (l *Libraries) CutOldest() bool {
-	return l.kill(false, true) == "" || l.kill(true, true) == ""
-}
-
-// kill ends the script, or function, that has been running longest, and returns the error
-// reply, "" if it succeeded. Only with force it ends one that has written something.
-func (l *Libraries) kill(function, force bool) string {
-	r, serial := l.oldest(function)
-	if r == nil {
-		return "NOTBUSY No scripts in execution right now."
-	}
-	wrote := make(chan bool, 1)
-	why := errKilled
-	if function {
-		why = errKilledFn
-	}
-	if !r.ask(serial, func() {
-		wrote <- r.script.Wrote && !force
-		if !r.script.Wrote || force {
-			r.st.Fail(why)
-		}
-	}) {
-		return "NOTBUSY No scripts in execution right now."
-	}
-	if <-wrote {
-		return "UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command."
-	}
-	return ""
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/skeindb/skein/internal/command"
-	"github.com/skeindb/skein/internal/command/engine"
 )
 
 // script is a script that can be called by its digest. saved is set if it came from a file
@@ -161,23 +160,4 @@ func (l *Libraries) scriptShow(c *command.Ctx) {
 		return
 	}
 	c.Bulk(s.body)
-}
-
-// killed runs SCRIPT KILL and FUNCTION KILL.
-func (l *Libraries) killed(c *command.Ctx, function bool) {
-	if r, _ := l.oldest(function); r == nil {
-		if other, _ := l.oldest(!function); other != nil && engine.SessionOf(c).Engine().Gate(engine.GateBusy) {
-			needed := "FUNCTION"
-			if function {
-				needed = "SCRIPT"
-			}
-			c.Error("BUSY Redis is busy running a script. You can only call " + needed + " KILL or SHUTDOWN NOSAVE.")
-			return
-		}
-	}
-	if text := l.kill(function, false); text != "" {
-		c.Error(text)
-		return
-	}
-	c.OK()
 }
