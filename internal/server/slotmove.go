@@ -28,8 +28,9 @@ func (s *Server) newMover() {
 	c := s.Config
 	s.mover = byslot.New(byslot.Options{
 		Engine: s.engine, Log: s.Log.With(journal.Kind("slots")), Cluster: slotCluster{s.unsharded, s.bus, c.TLSCluster.Get},
-		BeforeDelete: func(keys int) { s.aside.BeforeDelete(s.ctx, keys) },
-		BeforeExport: func() { s.proxy.CloseReplicas() },
+		BeforeDelete:  func(keys int) { s.aside.BeforeDelete(s.ctx, keys) },
+		BeforeDiscard: func(slots *byslot.Slots) { s.aside.BeforeDiscardImport(s.ctx, slots.Each) },
+		BeforeExport:  func() { s.proxy.CloseReplicas() },
 		Settings: func() byslot.Settings {
 			return byslot.Settings{User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),
 				Silence:     time.Duration(c.ReplTimeout.Get()) * time.Second,

@@ -4,12 +4,15 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/skeindb/skein/internal/base/hashslot"
 	"github.com/skeindb/skein/test/proc"
 	"github.com/skeindb/skein/test/workload"
 )
+
+const importCopy = "dump.rdb.import.aside"
 
 // When an import breaks off, its keys may be the last copy.
 func TestBrokenImportIsSetAside(t *testing.T) {
@@ -38,7 +41,7 @@ func TestBrokenImportIsSetAside(t *testing.T) {
 			}
 			proc.Wait(t, proc.Patience, "the keys are deleted", func() string { return want(strconv.Itoa(workload.SlotKeys(target, slot)), "0") })
 			dir := t.TempDir()
-			err := os.Rename(target.Path("dump.rdb.aside"), filepath.Join(dir, "dump.rdb"))
+			err := os.Rename(target.Path(importCopy), filepath.Join(dir, "dump.rdb"))
 			if (err != nil) != (end == "cancelled") {
 				t.Fatalf("moving the copy: %v; want a copy unless the import was cancelled", err)
 			}
@@ -49,4 +52,81 @@ func TestBrokenImportIsSetAside(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An import keeps the keys that an unfinished MIGRATE has left. When it breaks off, its own copy does not replace theirs.
+func TestImportKeepsLeftovers(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0}, "--save", "3600 1", "--cluster-node-timeout", "15000", "--cluster-move-guard", "no")
+	source, target := c.Nodes[0], c.Nodes[1]
+	const slot = 3300
+	source.WaitSet("{b}0", 0)
+	setKeys(source, "{b}", 100)
+	target.Must("CLUSTER", "SETSLOT", slot, "IMPORTING", source.Myself().ID)
+	source.Must("MIGRATE", "127.0.0.1", target.Port, "", 0, 30000, "KEYS", "{b}0", "{b}1")
+	target.Must("CLUSTER", "SETSLOT", slot, "STABLE")
+	source.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
+	workload.Migrate(t, source, target, slot, slot)
+	waitSlotKeys(t, target, slot, 98)
+	source.Kill()
+	if got := keysSetAside(t, target, importCopy); got != "98" {
+		t.Errorf("the copy of the import has %s keys, want 98", got)
+	}
+	if got := keysSetAside(t, target, "dump.rdb.aside"); got != "2" {
+		t.Errorf("the copy of the leftovers has %s keys, want 2", got)
+	}
+}
+
+// Imports that break together share a copy. A later one replaces it, unless it is far smaller.
+func TestBrokenImportsInARow(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 0, 0, 0}, "--save", "3600 1", "--cluster-node-timeout", "60000")
+	target := c.Nodes[3]
+	for i, step := range []struct {
+		imports, keys int
+		want          string
+	}{{2, 100, "200"}, {1, 10, "200"}, {1, 90, "90"}} {
+		source := c.Nodes[i]
+		source.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
+		var slots []int
+		for _, tag := range tagsOf(t, source, step.imports) {
+			slot := int(hashslot.Slot([]byte(tag)))
+			source.Must("DEBUG", "POPULATE", step.keys, "{"+tag+"}")
+			workload.Migrate(t, source, target, slot, slot)
+			waitSlotKeys(t, target, slot, step.keys)
+			slots = append(slots, slot)
+		}
+		source.Kill()
+		for _, slot := range slots {
+			waitSlotEmpty(t, slot, target)
+		}
+		if got := keysSetAside(t, target, importCopy); got != step.want {
+			t.Fatalf("after source %d, the copy has %s keys, want %s", i+1, got, step.want)
+		}
+	}
+}
+
+// While a slot moves key by key, a key never ends up on only one node of the target's shard.
+func TestMovingKeysReachTheWholeShard(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{0, 1}, "--cluster-node-timeout", "60000", "--replica-read-only", "no")
+	source, target, replica := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	source.WaitSet("{b}0", 0)
+	proc.WaitForSync(t, target, replica)
+	target.Must("CLUSTER", "SETSLOT", 3300, "IMPORTING", source.Myself().ID)
+	source.Must("CLUSTER", "SETSLOT", 3300, "MIGRATING", target.Myself().ID)
+
+	asking := replica.Raw(2)
+	asking.Do("READONLY")
+	asking.Do("ASKING")
+	if got := asking.Do("SET", "{b}new", "1"); !strings.HasPrefix(got, "-MOVED ") {
+		t.Errorf("a write at the importing replica: %s, want MOVED", got)
+	}
+
+	replica.Freeze()
+	const unannounced = "::ffff:127.0.0.1"
+	if reply, err := source.Do("MIGRATE", unannounced, target.Port, "{b}0", 0, 1000); err == nil || workload.SlotKeys(source, 3300) != 1 {
+		t.Errorf("MIGRATE has not waited for the target's replica: %v, %v", reply, err)
+	}
+	replica.Kill()
 }

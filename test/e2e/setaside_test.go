@@ -43,7 +43,7 @@ func awaitFiles(t *testing.T, nodes ...*proc.Node) {
 func keysSetAside(t *testing.T, n *proc.Node, name string) string {
 	t.Helper()
 	proc.Wait(t, proc.Patience, n.String()+" shows "+name, func() string {
-		if info := n.Info("persistence"); info["set_aside_rdb_name"] != name && info["set_aside_aof_name"] != name {
+		if info := n.Info("persistence"); info["set_aside_rdb_name"] != name && info["set_aside_aof_name"] != name && info["set_aside_import_name"] != name {
 			return fmt.Sprint(info)
 		}
 		return ""

@@ -7,8 +7,8 @@
 // be set aside, that save or rewrite fails.
 //
 // Read aside.go (when files are kept), shelf.go (how, and for how long), stamp.go (which files the
-// node has written itself) and info.go. Any goroutine may call the methods of Keeper. Its lock is
-// held during disk operations, so nobody takes it under slot locks.
+// node has written itself), imports.go and info.go. Any goroutine may call the methods of Keeper. Its
+// locks are held during disk operations, so nobody takes them under slot locks.
 package aside
 
 import (
@@ -43,14 +43,19 @@ type Keeper struct {
 	restored atomic.Bool  // see Restored
 	wg       sync.WaitGroup
 
-	mu       sync.Mutex
-	rdb, aof shelf
+	// deleting is held while a copy is made before keys are deleted, so that a second deletion which
+	// relies on that copy waits for it. It is taken before mu.
+	deleting   sync.Mutex
+	deletions  burst
+	lastImport importCopy
+
+	mu                sync.Mutex
+	rdb, aof, imports shelf
 	// Why the present files are at risk; nil: the next save or rewrite continues them.
 	rdbRisk, aofRisk *risk
 	own              ownFiles
 	firstSave        bool // the RDB file has not been replaced since the start
 	oldLog           bool // the append-only file on disk was not loaded, so saves leave it behind
-	deletions        burst
 }
 
 // risk describes files whose data the node has dropped from memory.
@@ -69,6 +74,7 @@ const (
 	fewerSaved   = "the first save after the start had far fewer keys"
 	notLoaded    = "the node replaced a file that it had not loaded"
 	slotsLost    = "the node deleted keys of slots that another node owns"
+	importBroke  = "an import of slots broke off"
 )
 
 // farMore reports whether a is more than twice b.
@@ -80,7 +86,7 @@ func manyOf(part, all int) bool { return part > 0 && 10*part >= all }
 // New returns a Keeper. Call Open before the node loads its data.
 func New(o Options) *Keeper {
 	k := &Keeper{o: o, firstSave: true}
-	k.rdb.o, k.aof.o = &k.o, &k.o
+	k.rdb.o, k.aof.o, k.imports.o = &k.o, &k.o, &k.o
 	return k
 }
 
@@ -161,11 +167,10 @@ func (k *Keeper) BeforeDelete(ctx context.Context, deleted int) {
 	if !k.enabled() || !k.persistent() || deleted == 0 {
 		return
 	}
+	k.deleting.Lock()
+	defer k.deleting.Unlock()
 	keys := k.keys()
-	k.mu.Lock()
-	needed := k.deletions.needsCopy(k.o.Clock.Now(), deleted, keys)
-	k.mu.Unlock()
-	if !needed {
+	if !k.deletions.needsCopy(k.o.Clock.Now(), deleted, keys) {
 		return
 	}
 	if k.o.Config.AppendOnly.Get() || k.o.Data.Engine.Dirty() > 0 {
@@ -184,21 +189,10 @@ func (k *Keeper) BeforeDelete(ctx context.Context, deleted int) {
 
 // keepMemory sets a snapshot of the data in memory aside.
 func (k *Keeper) keepMemory(ctx context.Context, n note) error {
-	c := k.o.Config
-	defer k.o.Data.Engine.Store.Preempt(store.ForSave, "the data set is being set aside")()
 	staged := k.rdbPath() + suffix + ".new"
-	file, err := disk.Create(k.o.FS, staged, "", true)
-	if err != nil {
-		return fmt.Errorf("aside: %w", err)
-	}
-	err = k.o.Data.Write(ctx, file.Syncing(), snapshot.Options{Compress: c.RDBCompression.Get(), Checksum: true, Undelayed: true, Version: int(c.RDBVersion.Get())})
-	if err != nil {
-		file.Abort()
-		return fmt.Errorf("aside: write %s: %w", staged, err)
-	}
 	defer k.o.FS.Remove(staged)
-	if err := file.Commit(); err != nil {
-		return fmt.Errorf("aside: %w", err)
+	if err := k.writeSnapshot(ctx, staged); err != nil {
+		return err
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -207,6 +201,24 @@ func (k *Keeper) keepMemory(ctx context.Context, n note) error {
 		k.own.superseded, k.firstSave, k.rdbRisk = true, false, nil
 	}
 	return err
+}
+
+func (k *Keeper) writeSnapshot(ctx context.Context, path string) error {
+	c := k.o.Config
+	defer k.o.Data.Engine.Store.Preempt(store.ForSave, "the data set is being set aside")()
+	file, err := disk.Create(k.o.FS, path, "", true)
+	if err != nil {
+		return fmt.Errorf("aside: %w", err)
+	}
+	err = k.o.Data.Write(ctx, file.Syncing(), snapshot.Options{Compress: c.RDBCompression.Get(), Checksum: true, Undelayed: true, Version: int(c.RDBVersion.Get())})
+	if err != nil {
+		file.Abort()
+		return fmt.Errorf("aside: write %s: %w", path, err)
+	}
+	if err := file.Commit(); err != nil {
+		return fmt.Errorf("aside: %w", err)
+	}
+	return nil
 }
 
 // SaveCut implements persist.Guard.

@@ -11,7 +11,7 @@ func (k *Keeper) Collect(set *stats.Set) {
 	if !set.Begin(stats.Persistence) {
 		return
 	}
-	total := k.rdb.collect(set, "set_aside_rdb_") + k.aof.collect(set, "set_aside_aof_")
+	total := k.rdb.collect(set, "set_aside_rdb_") + k.aof.collect(set, "set_aside_aof_") + k.imports.collect(set, "set_aside_import_")
 	set.Gauge("set_aside_bytes", stats.Bytes(total), "Size of the data files that the node has set aside.")
 }
 

@@ -18,8 +18,8 @@ import (
 
 const suffix = ".aside"
 
-// shelf holds at most one copy: of the RDB file, or of the append-only file. Keeper.mu guards it,
-// except that copy may be read at any time.
+// shelf holds at most one copy: of the RDB file, of the append-only file, or of an import. Keeper.mu
+// guards it, except that copy may be read at any time.
 type shelf struct {
 	o    *Options
 	copy atomic.Pointer[kept] // nil: there is none
@@ -55,8 +55,9 @@ type place struct {
 
 func (k *Keeper) rdbPath() string { return k.o.Config.Path(k.o.Config.DBFilename.Get()) }
 
-func (k *Keeper) rdbPlace(from string) place {
-	path := k.rdbPath() + suffix
+func (k *Keeper) rdbPlace(from string) place { return filePlace(k.rdbPath()+suffix, from) }
+
+func filePlace(path, from string) place {
 	return place{path: path, dir: filepath.Dir(path), note: path + ".json", from: []string{from}, names: []string{filepath.Base(path)}}
 }
 
@@ -109,7 +110,7 @@ func (s *shelf) put(at place, n note) (done bool, err error) {
 	}
 	old := s.copy.Load()
 	if old != nil && old.outranks(&n) {
-		s.o.Log.Warn("The data is not set aside, because an earlier copy that matters more is still there", "path", at.path, "reason", n.Reason, "keys", n.Keys)
+		s.logOutranked(at, &n)
 		return false, nil
 	}
 	if err := s.install(at, old); err != nil {
@@ -122,6 +123,10 @@ func (s *shelf) put(at place, n note) (done bool, err error) {
 	}
 	s.o.Log.Warn("The old data was set aside, because "+n.Reason, "path", at.path, "keys", n.Keys, "bytes", n.Bytes, "ttl-seconds", s.o.Config.SetAsideTTL.Get())
 	return true, nil
+}
+
+func (s *shelf) logOutranked(at place, n *note) {
+	s.o.Log.Warn("The data is not set aside, because an earlier copy that matters more is still there", "path", at.path, "reason", n.Reason, "keys", n.Keys)
 }
 
 // install gives up the old copy, if there is one, only when all files of the new one are there.
@@ -249,12 +254,13 @@ func (s *shelf) expire() {
 
 // Tick deletes copies whose time is over, in the background. Call it once a second.
 func (k *Keeper) Tick() {
-	if k.rdb.copy.Load() == nil && k.aof.copy.Load() == nil || !k.mu.TryLock() {
+	if k.rdb.copy.Load() == nil && k.aof.copy.Load() == nil && k.imports.copy.Load() == nil || !k.mu.TryLock() {
 		return
 	}
 	k.wg.Go(func() {
 		defer k.mu.Unlock()
 		k.rdb.expire()
 		k.aof.expire()
+		k.imports.expire()
 	})
 }

@@ -95,6 +95,7 @@ func (k *Keeper) Open(log aof.Files) {
 		s.find(at)
 		s.separate(at)
 	}
+	k.imports.find(k.importPlace())
 	if text, err := disk.ReadFile(k.o.FS, k.stampPath()); err != nil || json.Unmarshal(text, &k.own) != nil {
 		k.own = ownFiles{unknown: true}
 	}

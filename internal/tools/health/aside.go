@@ -9,7 +9,7 @@ import (
 // because an ordinary failover leaves such files too.
 func (p *Picture) setAside() (notices []string) {
 	for _, n := range p.Nodes {
-		for _, prefix := range []string{"set_aside_aof_", "set_aside_rdb_"} {
+		for _, prefix := range []string{"set_aside_aof_", "set_aside_rdb_", "set_aside_import_"} {
 			name := n.info[prefix+"name"]
 			if !n.Up || name == "" {
 				continue

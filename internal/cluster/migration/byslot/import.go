@@ -189,6 +189,7 @@ func (i *Import) Step(t Times, ev Event) []Action {
 	case EvFail:
 		return i.giveUp(t, Failed, ev.Text)
 	case EvCancel:
+		i.unheard = t.Mono-i.heard > 2*i.lim.AckEach
 		return i.giveUp(t, Cancelled, "")
 	case EvClosed, EvLost:
 		i.unheard = true

@@ -213,9 +213,21 @@ func (i *importer) clean() {
 
 // setAside keeps a copy of the keys of a failed import, because the source may have lost its own.
 func (m *Mover) setAside(slots *Slots) {
+	if m.o.BeforeDiscard != nil && !m.owns(slots) {
+		m.o.BeforeDiscard(slots)
+	}
+}
+
+// setLeftoversAside keeps a copy of the keys that this node has in slots which it is about to import.
+// An unfinished key-by-key migration leaves such keys, and they exist nowhere else.
+func (m *Mover) setLeftoversAside(slots *Slots) {
+	m.mu.Lock()
+	importing := m.importingLocked(slots) >= 0
+	m.mu.Unlock()
 	keys := 0
 	slots.Each(func(slot int) { keys += m.o.Engine.Store.SlotKeys(uint16(slot)) })
-	if keys > 0 && m.o.BeforeDelete != nil && !m.owns(slots) {
+	if keys > 0 && !importing && m.o.BeforeDelete != nil {
+		m.o.Log.Warn("Deleting the keys that an earlier migration has left in slots that are now imported", "keys", keys, "slots", slots.String())
 		m.o.BeforeDelete(keys)
 	}
 }
@@ -283,6 +295,9 @@ func (m *Mover) establish(c *command.Ctx, msg *Msg) {
 // beginImport makes a job active, hides its slots, and tells the replicas. It returns an error reply
 // if that is not possible.
 func (m *Mover) beginImport(i *importer, j Job) (errText string) {
+	if m.setLeftoversAside(&j.Slots); m.o.Engine.View().Replica { // that can take long
+		return errOnlyPrimary
+	}
 	m.mu.Lock()
 	if slot := m.importingLocked(&j.Slots); slot >= 0 {
 		m.mu.Unlock()

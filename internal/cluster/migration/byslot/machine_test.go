@@ -662,3 +662,13 @@ func TestGivingUpAfterTheGrant(t *testing.T) {
 		}
 	}
 }
+
+// The keys of a cancelled import are set aside if the source has fallen silent.
+func TestCancelAfterSilence(t *testing.T) {
+	for silence, want := range map[int64]bool{100: false, 2500: true} {
+		i := NewImport(job(), testLimits, at(0))
+		if i.Step(at(silence), Event{Kind: EvCancel}); i.unheard != want {
+			t.Errorf("after %d ms: set aside %v, want %v", silence, i.unheard, want)
+		}
+	}
+}

@@ -151,6 +151,8 @@ type Options struct {
 	SyncFile func(ctx context.Context) error
 	// BeforeDelete is called before so many keys are deleted that may exist nowhere else. May be nil.
 	BeforeDelete func(keys int)
+	// BeforeDiscard is called before the keys of an import that broke off are deleted. May be nil.
+	BeforeDiscard func(*Slots)
 	// BeforeExport is called before this node begins to send slots. May be nil.
 	BeforeExport func()
 }
