@@ -18,14 +18,16 @@ const rejoinPatience = 6 * time.Second
 
 // CheckSetSlot returns the error with which the machine would refuse cmd. If mayWait is set, it
 // retries after model.ErrMayBeReplaced, because that error is temporary and tools give up at the first
-// error.
+// error. For the same reason, a command that opens a slot waits for the end of a recovery.
 func (b *Bus) CheckSetSlot(cmd model.SetSlot, mayWait bool) error {
+	opens := cmd.Action == model.SlotMigrating || cmd.Action == model.SlotImporting
 	for end := b.clock.Now().Add(rejoinPatience); ; {
 		var refusal error
 		if err := b.callForClient(untilRun, func(m *cluster.Machine, _ model.Times) { refusal = m.CheckSetSlot(cmd) }); err != nil {
 			return err
 		}
-		if refusal != model.ErrMayBeReplaced || !mayWait || b.clock.Now().After(end) {
+		temporary := refusal == model.ErrMayBeReplaced || refusal == nil && opens && b.View().Recovery.Active
+		if !temporary || !mayWait || b.clock.Now().After(end) {
 			return refusal
 		}
 		select {

@@ -150,7 +150,7 @@ func (r *router) route(q *route.Query) string {
 	if draining && q.Asking {
 		return ""
 	}
-	if importing && q.Asking {
+	if importing && q.Asking && (isPrimary || !q.Write) {
 		if q.Multi && missing > 0 {
 			return errTryAgain
 		}

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -98,6 +99,10 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 	// arrives. That ends the wait for its replicas, which learn of the move from the same
 	// claim.
 	last := cmd.Action == model.SlotNode && cmd.Node != me.ID.String() && me.Slots != nil && me.Slots.Len() == 1 && me.Slots.Has(cmd.Slot)
+	if n == 0 && !last && mayFollowSetSlot(v) {
+		cl.setSlotForAbsent(c, cmd, opens)
+		return
+	}
 	if n == 0 || last {
 		cl.applySetSlot(c, cmd)
 		return
@@ -124,6 +129,26 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 	})
 }
 
+// mayFollowSetSlot reports whether this node has a replica that executes SETSLOT, or one that it has not
+// heard from since its start.
+func mayFollowSetSlot(v *model.View) bool {
+	return slices.ContainsFunc(v.Nodes, func(n *model.NodeView) bool {
+		return n.Primary == v.Myself().ID && (n.Flags.Has(model.FlagLightPubSub) || n.Login == model.LoginUnknown)
+	})
+}
+
+// setSlotForAbsent carries out cmd while no replica is online, and leaves it in the stream for those that
+// continue later. A successor that does not know of an open slot would hide the keys that have moved.
+func (cl *Cluster) setSlotForAbsent(c *command.Ctx, cmd model.SetSlot, opens bool) {
+	// The offset must not change while it is compared with a replica's.
+	fixed := cl.bus.View().Recovery.Active || cl.opt.Engine.Gate(engine.GatePauseWrite|engine.GatePauseAll)
+	if fixed && opens {
+		c.Error(errNoReplicas)
+	} else if cl.applySetSlot(c, cmd) && !fixed {
+		cl.opt.Repl.Append(resp.AppendCommand(nil, c.Argv...))
+	}
+}
+
 // lastSlotGiven reports whether cmd gives away what was this node's last slot, and the new owner's
 // claim came first and has made this node a replica.
 func lastSlotGiven(v *model.View, cmd model.SetSlot) bool {
@@ -131,13 +156,14 @@ func lastSlotGiven(v *model.View, cmd model.SetSlot) bool {
 	return cmd.Action == model.SlotNode && v.Myself().Flags.Has(model.FlagReplica) && owner != nil && owner.ID.String() == cmd.Node
 }
 
-// applySetSlot carries out cmd and replies.
-func (cl *Cluster) applySetSlot(c *command.Ctx, cmd model.SetSlot) {
+// applySetSlot carries out cmd, replies, and reports whether it has succeeded.
+func (cl *Cluster) applySetSlot(c *command.Ctx, cmd model.SetSlot) bool {
 	if _, err := cl.bus.AdminFor(cmd, c.MayBlock); err != nil {
 		cl.refuseSetSlot(c, cmd, err)
-		return
+		return false
 	}
 	c.OK()
+	return true
 }
 
 // refuseSetSlot replies to a SETSLOT that the state machine has refused. The machine may know of a

@@ -19,6 +19,7 @@ type conns struct {
 type conn struct {
 	*client.Conn
 	addr  string // the address that was dialled
+	ip    string // of the target, which addr may call by a name that the cluster does not know
 	db    int64  // selected database
 	timer *time.Timer
 

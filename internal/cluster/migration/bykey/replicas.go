@@ -27,6 +27,7 @@ const confirmSlice = 200 * time.Millisecond
 
 const (
 	errNoReplicas = errTarget + "NOREPLICAS Not enough good replicas to write."
+	errReplaced   = "ERR The keys were not moved, because the target has failed and a replica has replaced it"
 	errClosed     = "TRYAGAIN The keys were not moved, because the slot stopped migrating while MIGRATE waited for replicas"
 )
 
@@ -45,7 +46,7 @@ func (t *transfer) confirm(c *conn) error {
 	ok, err := t.replicated(c, end)
 	if !ok && err == nil {
 		if t.accepted = nil; t.errText == "" {
-			t.errText = errNoReplicas
+			t.errText = t.unconfirmed(c)
 		}
 	}
 	return err
@@ -56,28 +57,41 @@ func (t *transfer) confirm(c *conn) error {
 // connected.
 func (t *transfer) replicated(c *conn, end time.Time) (bool, error) {
 	for {
-		need := t.m.opt.Replicas.Of(t.r.host, t.r.port)
-		if need == 0 {
-			return !t.m.opt.Replicas.Replaced(t.r.host, t.r.port), nil
+		need := max(t.m.opt.Replicas.Of(t.r.host, t.r.port), t.m.opt.Replicas.Of(c.ip, t.r.port))
+		if replaced := t.replaced(c); replaced || need == 0 {
+			return !replaced, nil
 		}
 		have, err := t.ask(c, "WAIT", strconv.Itoa(need), strconv.FormatInt(confirmSlice.Milliseconds(), 10))
 		if err != nil {
 			return false, err
 		}
 		if have.Err() != nil || have.Int >= int64(need) {
-			return true, nil // on an error, the user may not run WAIT
+			return !t.replaced(c), nil // on an error, the user may not run WAIT
 		}
 		role, err := t.ask(c, "ROLE")
 		if err != nil {
 			return false, err
 		}
 		if e := role.Elems; len(e) == 3 && e[2].Kind == resp.Array && have.Int >= int64(len(e[2].Elems)) {
-			return true, nil
+			return !t.replaced(c), nil
 		}
 		if !time.Now().Before(end) {
 			return false, nil
 		}
 	}
+}
+
+// replaced reports whether this node knows that the target has failed and has a successor.
+func (t *transfer) replaced(c *conn) bool {
+	return t.m.opt.Replicas.Replaced(t.r.host, t.r.port) || t.m.opt.Replicas.Replaced(c.ip, t.r.port)
+}
+
+// unconfirmed returns the error reply for keys that stay here because the target's shard may lack them.
+func (t *transfer) unconfirmed(c *conn) string {
+	if t.replaced(c) {
+		return errReplaced
+	}
+	return errNoReplicas
 }
 
 // withdraw deletes the copies at the target, and reports whether it did. That is safe only if no
@@ -110,9 +124,10 @@ func (t *transfer) awaitStalled(end time.Time) {
 		t.errText = errRead
 		return
 	}
-	if t.m.conns.put(t.stalled); !ok || !time.Now().Before(end) {
-		t.errText = errNoReplicas
+	if !ok || !time.Now().Before(end) {
+		t.errText = t.unconfirmed(t.stalled)
 	}
+	t.m.conns.put(t.stalled)
 }
 
 // confirmDeletion waits until this node's replicas know that the keys have left.

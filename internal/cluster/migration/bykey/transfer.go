@@ -139,7 +139,11 @@ func (t *transfer) connect() (c *conn, errText string) {
 	case err != nil:
 		return nil, errConnect
 	}
-	return &conn{Conn: client.New(nc), addr: addr, db: unknownDB}, ""
+	ip, _, err := net.SplitHostPort(nc.RemoteAddr().String())
+	if err != nil {
+		ip = t.r.host
+	}
+	return &conn{Conn: client.New(nc), addr: addr, ip: ip, db: unknownDB}, ""
 }
 
 // talk does the whole exchange over c. If it returns an error, the connection must be
