@@ -279,10 +279,16 @@ func (r *run) judgeReturn(g *group, n *node) {
 		g.forbid(0, r.now(), "%s took the slot back, although most voters knew that %s owned it", n, g.owner)
 		return
 	}
+	if r.calmSince(g.move.began) {
+		g.forbid(0, r.now(), "%s took the slot back from %s, although there was no fault", n, g.owner)
+		return
+	}
 	g.forced = true
 	if g.move.kind != byKeys { // after MIGRATE the target has the only copy, and must keep it
 		g.gaps = append(g.gaps, gap{from: g.move.began, to: r.now(), shard: g.owner.shard, allowed: true, returned: true})
-		g.blameTarget(n.shard, g.owner.shard, g.move.began)
+		if complete := g.move.complete; complete != nil {
+			g.blameTarget(n.shard, g.owner.shard, g.move.began, complete[g.index])
+		}
 	}
 }
 

@@ -97,10 +97,11 @@ type doublePop struct {
 
 // blameTarget is called when the source of a move takes the slot back. Where both sides have popped
 // an element since the move began, it is the target's pop that is undone, and the source's must last.
-func (l *ledger) blameTarget(source, target model.NodeID, began time.Duration) {
+// The target had to know of the source's pops before the time complete.
+func (l *ledger) blameTarget(source, target model.NodeID, began, complete time.Duration) {
 	for _, d := range l.doublePops {
 		m := &l.missed[d.index]
-		if kept := d.item.remove; m.write.shard == source && kept.shard == target && kept.answered >= began {
+		if kept := d.item.remove; m.write.shard == source && kept.shard == target && kept.answered >= began && m.write.answered >= complete {
 			m.write, d.item.remove = kept, m.write
 		}
 	}

@@ -247,7 +247,7 @@ func (r *run) trackOwner(g *group, promoted []*node) {
 			if n.shard == g.shard {
 				g.failovers = append(g.failovers, g.ownedAt)
 			} else {
-				g.other, g.otherAt, g.claimKnown, g.shards = old, longAgo, false, append(g.shards, n.shard)
+				g.other, g.otherAt, g.claimKnown, g.targetCutOff, g.shards = old, longAgo, false, false, append(g.shards, n.shard)
 			}
 		}
 		if n == g.owner {

@@ -122,16 +122,22 @@ func (r *run) failover(n *node, mode string) error {
 		kind = orderForced // the earlier order may still take effect
 	}
 	n.order = order{kind: kind, at: r.now()}
+	var contested []*group
 	if mode == "takeover" {
 		r.tookOver = true
 		for _, g := range r.groups {
-			if slices.Contains(g.shards, n.shard) {
-				g.contestedAt = min(g.contestedAt, r.now())
+			if slices.Contains(g.shards, n.shard) && g.contestedAt == never {
+				g.contestedAt, contested = r.now(), append(contested, g)
 			}
 		}
 	}
 	r.note(n.name, "gets %s", strings.ToUpper(strings.Join(command, " ")))
 	_, err := r.command(n, command...)
+	if errors.As(err, new(resp.ReplyError)) { // a refused TAKEOVER excuses nothing
+		for _, g := range contested {
+			g.contestedAt = never
+		}
+	}
 	return err
 }
 

@@ -90,6 +90,8 @@ func (c *client) pushThrough(at *node, conn *connection) bool {
 			if replaced {
 				w.node = at
 				c.markIfStale(c.g, w, conn.server)
+			} else if c.g.ownedAt < w.sent {
+				c.g.lastAcked = w.answered
 			}
 		}
 	}

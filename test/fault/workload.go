@@ -191,7 +191,7 @@ func (c *client) readKey() {
 		}
 	case reply.Int == 1 && it.remove.is(acked):
 		c.g.missed = append(c.g.missed, miss{checkDeleted, it.remove, it.key()})
-	case reply.Int == 0 && added && it.remove == nil:
+	case reply.Int == 0 && added && (it.remove == nil || it.remove.is(refused)):
 		c.g.missed = append(c.g.missed, miss{checkLost, it.add, it.key()})
 	}
 }
