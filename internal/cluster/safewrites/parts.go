@@ -49,6 +49,7 @@ type Claims interface {
 	Adopt(slots *model.SlotSet) int
 	DropStrays(unmoved bool)
 	FreeLeftSlots(s *node)
+	Newer(run slots.Run, epoch uint64) bool
 	SendUpdate(to *link, about *node)
 	SetOwnEpoch(e uint64)
 }

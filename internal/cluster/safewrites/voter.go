@@ -140,14 +140,20 @@ func (vt *Voter) extendLease(shard model.NodeID, length model.Millis) {
 }
 
 // hearOutdated adds the owner of a shard's slots to a recorded set that lacks it. That node has led the
-// shard since the set was recorded, or has found that no member has the data any more.
+// shard since the set was recorded, or has found that no member has the data any more. A primary without
+// slots is added only if all members have left the shard.
 func (vt *Voter) hearOutdated(p *node, set *model.InSync) {
 	known := vt.shard.records.Of(&p.Shard).Set
-	if set.Is(known) && !known.Has(p.ID) && p.ServesSlots() && vt.leases[p.Shard] <= vt.env.Now.Mono {
+	if set.Is(known) && !known.Has(p.ID) && (p.ServesSlots() || p.IsPrimary() && vt.deserted(known)) && vt.leases[p.Shard] <= vt.env.Now.Mono {
 		wider := *known
 		wider.Members = append(slices.Clone(known.Members), model.Member{ID: p.ID})
 		vt.shard.keep(&wider)
 	}
+}
+
+// deserted reports whether all members of a set have moved to other shards or left the cluster.
+func (vt *Voter) deserted(set *model.InSync) bool {
+	return !slices.ContainsFunc(vt.nodes.All, func(n *node) bool { return n.Shard == set.Shard && set.Has(n.ID) })
 }
 
 // TellRecords sends what self has recorded to a node that it votes for.
@@ -221,6 +227,12 @@ func (vt *Voter) grantLead(p *node, msg *model.Message, epoch uint64) {
 		vt.links.Send(p.Out, vt.shard.safeMessage(model.SafeRefused, model.AppendInSync(binary.BigEndian.AppendUint64(nil, r.Vote), r.Set)))
 		return
 	}
+	if owner := vt.outbidByFirstTerm(p, msg); owner != nil {
+		vt.out.LogEvent(model.Event{Level: model.LevelInfo, What: "lead refused: it claims a slot that has a newer owner", Epoch: epoch, Slot: -1}, p)
+		vt.claims.SendUpdate(p.Out, owner)
+		vt.abstain(p)
+		return
+	}
 	vt.nodes.LastVoteEpoch = epoch
 	vt.noteVoteNow(p)
 	vt.out.ViewChanged = true
@@ -229,6 +241,20 @@ func (vt *Voter) grantLead(p *node, msg *model.Message, epoch uint64) {
 		vt.TellRecords(p)
 	}
 	vt.links.Send(p.Out, vt.shard.safeMessage(model.SafeGrant, binary.BigEndian.AppendUint64(nil, epoch)))
+}
+
+// outbidByFirstTerm returns a node that would lose a slot to p by the epoch of p's first term, or nil. A
+// node that has lost its nodes.conf claims the slots of its old keys, and may ask before it knows their owner.
+func (vt *Voter) outbidByFirstTerm(p *node, msg *model.Message) *node {
+	if vt.shard.records.Of(&p.Shard).Set != nil {
+		return nil
+	}
+	for run := range vt.slots.Runs(msg.Slots) {
+		if vt.claims.Newer(run, msg.ConfigEpoch) && run.Owner.Shard != p.Shard {
+			return run.Owner
+		}
+	}
+	return nil
 }
 
 // seatLeaves reports whether self must not answer shard asks, because self is giving away its last slots
