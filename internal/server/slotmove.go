@@ -30,6 +30,7 @@ func (s *Server) newMover() {
 		Engine: s.engine, Log: s.Log.With(journal.Kind("slots")), Cluster: slotCluster{s.unsharded, s.bus, c.TLSCluster.Get},
 		BeforeDelete:  func(keys int) { s.aside.BeforeDelete(s.ctx, keys) },
 		BeforeDiscard: func(slots *byslot.Slots) { s.aside.BeforeDiscardImport(s.ctx, slots.Each) },
+		LinkDown:      func() bool { return !s.repl.Status().LinkUp },
 		BeforeExport:  func() { s.proxy.CloseReplicas() },
 		Settings: func() byslot.Settings {
 			return byslot.Settings{User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),

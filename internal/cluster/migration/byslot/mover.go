@@ -153,6 +153,8 @@ type Options struct {
 	BeforeDelete func(keys int)
 	// BeforeDiscard is called before the keys of an import that broke off are deleted. May be nil.
 	BeforeDiscard func(*Slots)
+	// LinkDown reports whether this replica is not connected to its primary. May be nil.
+	LinkDown func() bool
 	// BeforeExport is called before this node begins to send slots. May be nil.
 	BeforeExport func()
 }
@@ -172,16 +174,17 @@ type Mover struct {
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
-	mu      sync.Mutex // a leaf
-	closed  bool       // no new jobs begin
-	exports []*exporter
-	imports []*importer
-	tracked map[string]*tracked
-	leaving map[string]leaving
-	known   map[string]Slots // imports that Valkey replicas know of (replicas.go)
-	past    []Job            // finished jobs, the latest first
-	task    *task            // the active one, nil if there is none
-	archive []*task          // finished tasks, the latest first
+	mu        sync.Mutex // a leaf
+	closed    bool       // no new jobs begin
+	exports   []*exporter
+	imports   []*importer
+	tracked   map[string]*tracked
+	unclaimed []tracked // see awaitClaim
+	leaving   map[string]leaving
+	known     map[string]Slots // imports that Valkey replicas know of (replicas.go)
+	past      []Job            // finished jobs, the latest first
+	task      *task            // the active one, nil if there is none
+	archive   []*task          // finished tasks, the latest first
 }
 
 // tickEvery is the precision of time limits.

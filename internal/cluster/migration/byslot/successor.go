@@ -42,6 +42,43 @@ func (m *Mover) succeed(t *tracked) {
 	}
 }
 
+// awaitClaim remembers a migration that the primary has completed, until its claim is known here. The
+// stream can be ahead of the bus, and a replica that is promoted in between would not inherit the slots.
+func (m *Mover) awaitClaim(t *tracked) {
+	if t != nil && t.whole && !m.o.Settings().Safe {
+		m.mu.Lock()
+		m.unclaimed = append(m.unclaimed, *t)
+		m.mu.Unlock()
+	}
+}
+
+// tickUnclaimed forgets such migrations when the claim has arrived. After a promotion it tracks the others again.
+func (m *Mover) tickUnclaimed(replica bool) {
+	m.mu.Lock()
+	all := m.unclaimed
+	m.unclaimed = nil
+	m.mu.Unlock()
+	for _, t := range all {
+		outdated := t.flushes != m.o.Engine.Flushes() || m.now().Mono > t.until+forgetAfter
+		if outdated || replica && m.keptByPrimary(&t.Slots) || slices.Contains(m.o.Cluster.Owners(&t.Slots), m.o.Cluster.MyID()) {
+			continue
+		}
+		if !replica && m.openError(&t.Slots) != "" { // keys that arrive one by one must not be deleted
+			continue
+		}
+		t.links = m.o.Engine.PrimaryLinks()
+		m.mu.Lock()
+		switch {
+		case m.importingLocked(&t.Slots) >= 0: // a later migration decides
+		case replica:
+			m.unclaimed = append(m.unclaimed, t)
+		default:
+			m.tracked[t.Name] = &t
+		}
+		m.mu.Unlock()
+	}
+}
+
 // holder returns the node from which the successor of a target may get the slots: the source, or
 // a node of the successor's own shard that owns them all. It returns "" if another node owns
 // them, or several do. certain is false while some slots have no owner at all.

@@ -42,8 +42,9 @@ func (m *Mover) fromPrimary(msg *Msg) {
 		}
 		m.mu.Unlock()
 	case MsgFinish:
-		m.untrack(msg.Name, msg.State, msg.Text)
-		if msg.State != Success {
+		if t := m.untrack(msg.Name, msg.State, msg.Text); msg.State == Success {
+			m.awaitClaim(t)
+		} else {
 			m.mu.Lock()
 			delete(m.leaving, msg.Name)
 			m.mu.Unlock()
@@ -71,14 +72,14 @@ func (m *Mover) track(j Job, source string) {
 	m.o.Engine.HideSlots(j.Slots.set(), true)
 }
 
-// untrack ends the tracking of a migration.
-func (m *Mover) untrack(name string, s State, why string) {
+// untrack ends the tracking of a migration, and returns it, or nil if it was not tracked.
+func (m *Mover) untrack(name string, s State, why string) *tracked {
 	limit := m.o.Settings().LogLen
 	m.mu.Lock()
 	t := m.tracked[name]
 	if t == nil {
 		m.mu.Unlock()
-		return
+		return nil
 	}
 	delete(m.tracked, name)
 	j := t.Job
@@ -97,6 +98,7 @@ func (m *Mover) untrack(name string, s State, why string) {
 	if s == Success {
 		m.untrackOwn(&j.Slots)
 	}
+	return t
 }
 
 // untrackOwn ends the tracking of imports of some of these slots that this node gave up when it became
@@ -117,10 +119,12 @@ func (m *Mover) untrackOwn(slots *Slots) {
 }
 
 // forgetAfter is how long, in ms, a migration keeps slots hidden when nothing is heard of
-// it any more because the primary has restarted.
+// it any more because the primary has restarted. A replica without a link keeps them hidden: if it
+// takes over, it must know that they are to be deleted.
 const forgetAfter = 30_000
 
 func (m *Mover) tickTracked(replica bool) {
+	m.tickUnclaimed(replica)
 	m.mu.Lock()
 	var all []tracked
 	for _, t := range m.tracked {
@@ -144,7 +148,7 @@ func (m *Mover) tickTracked(replica bool) {
 		case t.Redis:
 			m.tickRedis(&t, now)
 		case t.Valkey: // a Valkey announces the start and the end only once, so silence means nothing
-		case now-t.heard > forgetAfter, now-t.heard > 2*announceEvery && t.Slots.All(func(slot int) bool { return empty(e.Store, slot) }):
+		case now-t.heard > forgetAfter && (m.o.LinkDown == nil || !m.o.LinkDown()), now-t.heard > 2*announceEvery && t.Slots.All(func(slot int) bool { return empty(e.Store, slot) }):
 			m.untrack(t.Name, Failed, "Nothing was heard of it from the primary")
 			m.noteTold(t.Name, nil, false) // or this node's snapshots would make replicas hide the slots for ever
 		}
