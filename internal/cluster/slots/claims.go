@@ -13,6 +13,8 @@ type Claims struct {
 	updateBy *node // sender of the UPDATE that is being applied
 	yieldTo  *node // set while a claim beats self's, whatever its epoch
 
+	promotedAt model.Millis // when self last replaced its primary; 0: never
+
 	departed   *model.SlotSet // slots that have left this replica's shard, whose keys it still has; nil: none
 	departedAt model.Millis   // when self was last a replica with such keys
 }

@@ -130,6 +130,7 @@ func (cl *Claims) inheritImport(slot int, s *node) bool {
 // Inherit gives self, which has just been promoted, the slots of its old primary.
 func (cl *Claims) Inherit(old *node) {
 	s := cl.self
+	cl.promotedAt = cl.env.Now.Mono
 	heard := cl.env.Cfg.SafeWrites && old.SlotCount > 0
 	for _, n := range cl.nodes.All {
 		// A demoted primary of the shard may still hold the slots: its successor, our old
