@@ -32,6 +32,11 @@ func (s *Server) newMover() {
 		BeforeDiscard: func(slots *byslot.Slots) { s.aside.BeforeDiscardImport(s.ctx, slots.Each) },
 		LinkDown:      func() bool { return !s.repl.Status().LinkUp },
 		BeforeExport:  func() { s.proxy.CloseReplicas() },
+		FollowsSkein: func() bool {
+			v := s.bus.View()
+			primary := v.Node(v.Myself().Primary)
+			return primary != nil && primary.Skein
+		},
 		Settings: func() byslot.Settings {
 			return byslot.Settings{User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),
 				Silence:     time.Duration(c.ReplTimeout.Get()) * time.Second,

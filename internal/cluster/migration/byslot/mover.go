@@ -155,6 +155,8 @@ type Options struct {
 	BeforeDiscard func(*Slots)
 	// LinkDown reports whether this replica is not connected to its primary. May be nil.
 	LinkDown func() bool
+	// FollowsSkein reports whether its primary is known to be a Skein. May be nil.
+	FollowsSkein func() bool
 	// BeforeExport is called before this node begins to send slots. May be nil.
 	BeforeExport func()
 }

@@ -147,7 +147,7 @@ func (m *Mover) tickTracked(replica bool) {
 		case t.whole && now < t.until: // the primary may be dead, and the election may take longer than the other limits here
 		case t.Redis:
 			m.tickRedis(&t, now)
-		case t.Valkey: // a Valkey announces the start and the end only once, so silence means nothing
+		case t.Valkey && (m.o.FollowsSkein == nil || !m.o.FollowsSkein()): // a Valkey announces the start and the end only once, so silence means nothing
 		case now-t.heard > forgetAfter && (m.o.LinkDown == nil || !m.o.LinkDown()), now-t.heard > 2*announceEvery && t.Slots.All(func(slot int) bool { return empty(e.Store, slot) }):
 			m.untrack(t.Name, Failed, "Nothing was heard of it from the primary")
 			m.noteTold(t.Name, nil, false) // or this node's snapshots would make replicas hide the slots for ever
