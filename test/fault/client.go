@@ -2,7 +2,9 @@ package fault
 
 import (
 	"context"
+	"errors"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -20,6 +22,8 @@ type connection struct {
 	reader *resp.Reader
 	buffer []byte
 	login  [][]string // commands to send ahead of the next pipeline
+	// dismissed: the last reply was one after which a node of the only shard may close the connection.
+	dismissed bool
 }
 
 func (r *run) connect(n *node) (*connection, error) {
@@ -102,11 +106,14 @@ func (c *client) send(commands [][]string) (w *write, reply resp.Reply, p *proce
 		if err != nil {
 			conn.Close()
 			delete(c.conns, n)
-			c.checkSilence(w, conn.server, err)
+			if !conn.dismissed && !dismisses(n, firstError(replies)) || errors.Is(err, os.ErrDeadlineExceeded) {
+				c.checkSilence(w, conn.server, err)
+			}
 			w.outcome = unknown
 			break
 		}
 		problem := firstError(replies)
+		conn.dismissed = dismisses(n, problem)
 		if problem == "" {
 			clear(conn.server.refusals)
 			w.outcome = acked

@@ -96,6 +96,13 @@ func (r *run) checkExplanation(g *group, n *node, p *process, code string) {
 // probe returns a write whose result nobody checks.
 func probe(g *group) []string { return []string{"SET", g.tag + "probe", "1"} }
 
+// dismisses reports whether n may close a connection after this error reply, so that a Sentinel client
+// looks for the primary again (docs/reference/cluster.md).
+func dismisses(n *node, problem string) bool {
+	v := n.state.View
+	return v != nil && v.SoleOwner() != nil && v.Voters.Mode.Auto() && (strings.HasPrefix(problem, "MOVED") || strings.HasPrefix(problem, "CLUSTERDOWN"))
+}
+
 // checkSilence judges a request that got no reply.
 func (r *run) checkSilence(w *write, p *process, err error) {
 	const aftermath = 12 * time.Second // of a fault or an action; writes wait during a failover or a shutdown
