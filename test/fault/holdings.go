@@ -70,6 +70,9 @@ func (r *run) trackReplication(n *node) {
 
 // trackAOF raises the watermarks of the AOF as time passes.
 func (r *run) trackAOF(n *node) {
+	if n.disk.failure == "fsync" { // the node cuts the file to what was synced
+		n.aofWritten = n.aofWritten.lowest(n.aofSynced)
+	}
 	if !n.state.AOFCurrent || n.state.Loading || n.paused() || n.disk.failure != "" || r.now()-n.changedAt < 2*sampleEvery {
 		n.recent = n.recent[:0]
 		return

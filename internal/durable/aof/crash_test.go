@@ -7,10 +7,12 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/skeindb/skein/internal/base/disk"
 	"github.com/skeindb/skein/internal/base/disk/disktest"
 	"github.com/skeindb/skein/internal/base/stats"
 	"github.com/skeindb/skein/internal/data/store"
@@ -334,6 +336,54 @@ func TestPendingBounded(t *testing.T) {
 		if got := l.Client().Do("GET " + key); got == "$-1" {
 			t.Errorf("%s is lost", key)
 		}
+	}
+}
+
+// When the log is given up, writes that were acknowledged but not synced stay on the disk.
+func TestUnsyncedWritesAreKept(t *testing.T) {
+	for _, tt := range []struct {
+		failing string
+		policy  aof.Fsync
+		file    string
+	}{
+		{"write", aof.Never, "appendonly.aof.1.incr.aof"},
+		{"sync", aof.EverySec, "appendonly.aof.1.incr.aof.cut-"},
+	} {
+		t.Run(tt.failing, func(t *testing.T) {
+			f := labtest.NewDisk()
+			l := newLab(t, f, "data", func(s *aof.Settings) { s.Fsync = tt.policy }).open()
+			var acked, rewriting atomic.Bool
+			f.Fail(func(op, path string) error {
+				if op == "open" && strings.Contains(path, "temp") {
+					rewriting.Store(true)
+					return syscall.EIO
+				}
+				if op == tt.failing && (op == "sync" || acked.Load()) {
+					return syscall.EIO
+				}
+				return nil
+			})
+			l.Client().Do("SET precious 1")
+			if acked.Store(true); tt.failing == "write" {
+				l.Client().Do("SET b 2")
+				for range 40 {
+					l.aof.Append(0, 0, cmds("SET big "+strings.Repeat("x", 1<<16)), 1)
+				}
+			}
+			labtest.Eventually(t, func() string {
+				if !rewriting.Load() {
+					return "the log has not been given up"
+				}
+				names, _ := f.ReadDir("data/appendonlydir")
+				for _, name := range names {
+					if text, _ := disk.ReadFile(f, "data/appendonlydir/"+name); strings.HasPrefix(name, tt.file) && strings.Contains(string(text), "precious") {
+						return ""
+					}
+				}
+				return fmt.Sprint("the write is in no file ", tt.file, " among ", names)
+			})
+			f.Fail(nil)
+		})
 	}
 }
 

@@ -2,6 +2,7 @@ package aof
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -60,9 +61,39 @@ func (a *AOF) beforeReplace(dir string, old *Manifest) error {
 // Current reports whether the log has the data set, and takes its changes.
 func (a *AOF) Current() bool { return a.is(on) && !a.Failing() }
 
-// keepTail durably copies the end of a file, from offset at on, to a new file beside it, whose path
-// it returns. If the name is taken, it adds a number.
+// cutUnsynced cuts the increment to what is certainly in it, after its fsync has failed. The rest may
+// have holes, but also acknowledged writes, so it is copied first. Only the holder of the flusher's role calls it.
+func (a *AOF) cutUnsynced() {
+	if a.is(on) && (Fsync(a.fsync.Load()) != Always || a.size-a.syncedSize > smallTail) {
+		switch kept, err := a.copyUnsynced(); {
+		case err == nil:
+			a.o.Log.Warn(fmt.Sprintf(keptText, a.size-a.syncedSize, kept))
+		case a.size-a.syncedSize > smallTail:
+			a.o.Log.Warn("The end of the append-only file may be damaged, but stays in place because it cannot be copied", "offset", a.syncedSize, "err", err)
+			return
+		}
+	}
+	a.f.Truncate(a.syncedSize)
+}
+
+func (a *AOF) copyUnsynced() (kept string, err error) {
+	path := a.at(a.manifest.Incr[len(a.manifest.Incr)-1].Name)
+	from, err := disk.Open(a.o.FS, path)
+	if err != nil {
+		return "", err
+	}
+	defer from.Close()
+	return copyTail(a.o.FS, from, path, a.syncedSize, a.size, false) // the disk may refuse every fsync
+}
+
+// keepTail is copyTail with fsync.
 func keepTail(fsys disk.FS, from io.ReaderAt, path string, at, size int64) (kept string, err error) {
+	return copyTail(fsys, from, path, at, size, true)
+}
+
+// copyTail copies the end of a file, from offset at on, to a new file beside it, whose path it
+// returns. If the name is taken, it adds a number.
+func copyTail(fsys disk.FS, from io.ReaderAt, path string, at, size int64, sync bool) (kept string, err error) {
 	name := path + ".cut-" + strconv.FormatInt(at, 10)
 	var f disk.File
 	for n := 1; ; n++ {
@@ -76,7 +107,10 @@ func keepTail(fsys disk.FS, from io.ReaderAt, path string, at, size int64) (kept
 		}
 	}
 	_, err = io.Copy(f, io.NewSectionReader(from, at, size-at))
-	if err = errors.Join(err, f.Sync(), f.Close(), fsys.SyncDir(filepath.Dir(kept))); err != nil {
+	if sync {
+		err = errors.Join(err, f.Sync(), fsys.SyncDir(filepath.Dir(kept)))
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
 		fsys.Remove(kept)
 	}
 	return kept, err

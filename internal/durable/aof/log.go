@@ -371,6 +371,7 @@ func (a *AOF) syncFile(shared bool) error {
 		return errStale
 	}
 	if err != nil {
+		a.cutUnsynced()
 		return a.beginAnew(fmt.Errorf("aof: fsync: %w", err))
 	}
 	a.syncedSize = size
@@ -418,11 +419,9 @@ func (a *AOF) recovered() {
 	}
 }
 
-// beginAnew gives the log up, since nobody knows what the increment holds. It cuts the
-// increment to what is certainly in it, and has a new log begun from the data in memory.
-// Until that is done the disk holds an earlier state.
+// beginAnew gives the log up, and has a new one begun from the data in memory. Until that is done
+// the disk holds an earlier state.
 func (a *AOF) beginAnew(err error) error {
-	a.f.Truncate(a.syncedSize)
 	a.closeFile()
 	a.failed(err)
 	a.mu.Lock()
