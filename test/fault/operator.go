@@ -246,6 +246,9 @@ func (r *run) remove(n *node, _ []string) error {
 	if !r.await(operatorPatience, r.settled) || !r.awaitVoters() || !n.state.View.Mine.Empty() || len(r.replicasOf(n)) > 0 {
 		return errors.New("the node is still in use")
 	}
+	if !n.replica() && slices.ContainsFunc(r.groups[:], func(g *group) bool { return g.move.open() && g.other == n }) {
+		return errors.New("the node has an open slot") // skein cluster remove refuses too
+	}
 	r.note(n.name, "is removed")
 	r.retire(n)
 	r.forget(n.id)
