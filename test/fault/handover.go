@@ -285,9 +285,9 @@ func (r *run) judgeReturn(g *group, n *node) {
 	}
 	g.forced = true
 	if g.move.kind != byKeys { // after MIGRATE the target has the only copy, and must keep it
-		g.gaps = append(g.gaps, gap{from: g.move.began, to: r.now(), shard: g.owner.shard, allowed: true, returned: true})
+		g.gaps = append(g.gaps, gap{from: g.move.began, to: r.now(), shard: g.shard, allowed: true, returned: true})
 		if complete := g.move.complete; complete != nil {
-			g.blameTarget(n.shard, g.owner.shard, g.move.began, complete[g.index])
+			g.blameTarget(n.shard, g.shard, g.move.began, complete[g.index])
 		}
 	}
 }
