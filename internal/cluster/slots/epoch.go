@@ -51,7 +51,7 @@ func (cl *Claims) ResolveCollision(sender *node) {
 	loses := !cl.self.ID.Less(sender.ID)
 	if cl.shard.InForce() && sender.SharesShard(cl.self) {
 		loses = false // only one of the two holds the lead
-	} else if sender.SharesShard(cl.self) && sender.PrimaryAt < cl.promotedAt {
+	} else if sender.PrimaryAt < cl.promotedAt && sender.SharesShard(cl.self) {
 		loses = false // self has replaced the sender, which took the same epoch while it was cut off
 	}
 	if cl.majority.Unproven() || loses || !cl.leader.HoldsLead() || cl.majority.Rejoining() && !cl.shard.InForce() || cl.majority.MayOutbidSuccessor() {
