@@ -76,7 +76,13 @@ func (a *AOF) cutUnsynced() {
 	a.f.Truncate(a.syncedSize)
 }
 
+// maxUnsyncedCopy keeps the copy from taking the time and the room that the new log needs.
+const maxUnsyncedCopy = 64 << 20
+
 func (a *AOF) copyUnsynced() (kept string, err error) {
+	if a.size-a.syncedSize > maxUnsyncedCopy {
+		return "", errors.New("it is larger than 64 MB")
+	}
 	path := a.at(a.manifest.Incr[len(a.manifest.Incr)-1].Name)
 	from, err := disk.Open(a.o.FS, path)
 	if err != nil {

@@ -47,6 +47,11 @@ func (k *Keeper) BeforeDiscardImport(ctx context.Context, eachSlot func(visit fu
 			shared += min(keys[slot], k.lastImport.keys[slot])
 		}
 	})
+	if shared > 0 {
+		k.mu.Lock()
+		old = k.imports.raiseLost(shared)
+		k.mu.Unlock()
+	}
 	n := note{Reason: importBroke, Keys: k.keys(), Lost: deleted}
 	switch {
 	case deleted == shared:

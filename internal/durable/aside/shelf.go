@@ -116,13 +116,28 @@ func (s *shelf) put(at place, n note) (done bool, err error) {
 	if err := s.install(at, old); err != nil {
 		return false, fmt.Errorf("aside: cannot keep the old data in %s: %w. Make room, or run CONFIG SET set-aside-ttl 0 to go on without a copy", at.path, err)
 	}
-	s.copy.Store(&kept{note: n, at: at, since: n.Time})
-	text, _ := json.Marshal(n)
-	if err := disk.AtomicWrite(s.o.FS, at.note, append(text, '\n'), true); err != nil {
-		s.o.Log.Warn("Cannot write the note about data that was set aside. After a restart the node will neither show nor delete it", "path", at.path, "err", err)
-	}
+	s.record(&kept{note: n, at: at, since: n.Time})
 	s.o.Log.Warn("The old data was set aside, because "+n.Reason, "path", at.path, "keys", n.Keys, "bytes", n.Bytes, "ttl-seconds", s.o.Config.SetAsideTTL.Get())
 	return true, nil
+}
+
+// record makes c the present copy, and writes its note.
+func (s *shelf) record(c *kept) {
+	s.copy.Store(c)
+	text, _ := json.Marshal(c.note)
+	if err := disk.AtomicWrite(s.o.FS, c.at.note, append(text, '\n'), true); err != nil {
+		s.o.Log.Warn("Cannot write the note about data that was set aside. After a restart the node will neither show nor delete it", "path", c.at.path, "err", err)
+	}
+}
+
+// raiseLost notes that the copy stands for at least so many lost keys, and returns it, or nil if there is none.
+func (s *shelf) raiseLost(keys int) *kept {
+	if c := s.copy.Load(); c != nil && c.Lost < keys {
+		raised := *c
+		raised.Lost = keys
+		s.record(&raised)
+	}
+	return s.copy.Load()
 }
 
 func (s *shelf) logOutranked(at place, n *note) {
