@@ -37,8 +37,12 @@ func (s *Server) newRepl() {
 // replCluster implements repl.Cluster. Its methods are called only once the bus exists.
 type replCluster struct{ s *Server }
 
-func (c replCluster) NodeID() string     { return c.s.bus.View().Myself().ID.String() }
-func (c replCluster) Message(arg []byte) { c.s.mover.Ping(arg) }
+func (c replCluster) NodeID() string { return c.s.bus.View().Myself().ID.String() }
+
+func (c replCluster) Message(arg []byte) {
+	c.s.mover.Ping(arg)
+	c.s.cluster.Ping(arg)
+}
 
 func (c replCluster) PrimaryID() string {
 	if id := c.s.bus.View().Myself().Primary; !id.IsZero() {

@@ -26,16 +26,22 @@ import (
 // newMover makes the node's part in migrations of whole slots.
 func (s *Server) newMover() {
 	c := s.Config
+	primary := func() *model.NodeView {
+		v := s.bus.View()
+		return v.Node(v.Myself().Primary)
+	}
 	s.mover = byslot.New(byslot.Options{
 		Engine: s.engine, Log: s.Log.With(journal.Kind("slots")), Cluster: slotCluster{s.unsharded, s.bus, c.TLSCluster.Get},
 		BeforeDelete:  func(keys int) { s.aside.BeforeDelete(s.ctx, keys) },
 		BeforeDiscard: func(slots *byslot.Slots) { s.aside.BeforeDiscardImport(s.ctx, slots.Each) },
-		LinkDown:      func() bool { return !s.repl.Status().LinkUp },
 		BeforeExport:  func() { s.proxy.CloseReplicas() },
+		LinkDown: func() bool {
+			p := primary()
+			return !s.repl.Status().LinkUp || p != nil && p.Flags.Any(model.FlagFail|model.FlagPFail)
+		},
 		FollowsSkein: func() bool {
-			v := s.bus.View()
-			primary := v.Node(v.Myself().Primary)
-			return primary != nil && primary.Skein
+			p := primary()
+			return p != nil && p.Skein
 		},
 		Settings: func() byslot.Settings {
 			return byslot.Settings{User: c.MasterUser.Get(), Password: c.MasterAuth.Get(),

@@ -115,7 +115,7 @@ func TestMovingKeysReachTheWholeShard(t *testing.T) {
 	proc.WaitForSync(t, target, replica)
 	target.Must("CLUSTER", "SETSLOT", 3300, "IMPORTING", source.Myself().ID)
 	source.Must("CLUSTER", "SETSLOT", 3300, "MIGRATING", target.Myself().ID)
-	skeinCluster(t, true, "is importing slot 3300", "remove", source.Addr(), target.Addr())
+	skeinCluster(t, true, "open slot 3300", "remove", source.Addr(), target.Addr())
 
 	asking := replica.Raw(2)
 	asking.Do("READONLY")

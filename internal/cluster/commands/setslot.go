@@ -29,7 +29,7 @@ const (
 func setSlot(cl *Cluster, c *command.Ctx) {
 	s := engine.SessionOf(c)
 	if s.IsPrimary() {
-		cl.followSetSlot(c)
+		cl.followSetSlot(c.Argv)
 		return
 	}
 	v := cl.bus.View()
@@ -137,15 +137,32 @@ func mayFollowSetSlot(v *model.View) bool {
 	})
 }
 
-// setSlotForAbsent carries out cmd while no replica is online, and leaves it in the stream for those that
-// continue later. A successor that does not know of an open slot would hide the keys that have moved.
+// setSlotForAbsent carries out cmd while no replica is online, and leaves its effect on the slot's marker in
+// the stream for those that continue later. A successor that does not know of an open slot would hide the
+// keys that have moved. The note is the argument of a PING, which other servers ignore.
 func (cl *Cluster) setSlotForAbsent(c *command.Ctx, cmd model.SetSlot, opens bool) {
 	// The offset must not change while it is compared with a replica's.
-	fixed := cl.bus.View().Recovery.Active || cl.opt.Engine.Gate(engine.GatePauseWrite|engine.GatePauseAll)
-	if fixed && opens {
+	recovering := cl.bus.View().Recovery.Active
+	if recovering && opens || cl.opt.Engine.Gate(engine.GatePauseWrite|engine.GatePauseAll) {
 		c.Error(errNoReplicas)
-	} else if cl.applySetSlot(c, cmd) && !fixed {
-		cl.opt.Repl.Append(resp.AppendCommand(nil, c.Argv...))
+		return
+	}
+	if !cl.applySetSlot(c, cmd) || recovering {
+		return
+	}
+	note := resp.AppendCommand(nil, c.Argv...)
+	if !opens { // a replica learns of owners on the bus, and may know a newer one by then
+		note = resp.AppendCommandStrings(nil, "CLUSTER", "SETSLOT", strconv.Itoa(cmd.Slot), "STABLE")
+	}
+	cl.opt.Repl.Append(resp.AppendCommand(nil, []byte("PING"), note))
+}
+
+// Ping handles the argument of a PING in the stream from the primary.
+func (cl *Cluster) Ping(note []byte) {
+	var p resp.Parser
+	argv, _, err := p.Next(note, nil)
+	if err == nil && len(argv) >= 4 && command.Word(argv[0], "cluster") && command.Word(argv[1], "setslot") {
+		cl.followSetSlot(argv)
 	}
 }
 
@@ -179,8 +196,8 @@ func (cl *Cluster) refuseSetSlot(c *command.Ctx, cmd model.SetSlot, refusal erro
 
 // followSetSlot executes the primary's SETSLOT. The acknowledgement of the stream promises
 // that it is in nodes.conf; there is nobody to send an error to.
-func (cl *Cluster) followSetSlot(c *command.Ctx) {
-	cmd, _, errText := parseSetSlot(c.Argv)
+func (cl *Cluster) followSetSlot(argv [][]byte) {
+	cmd, _, errText := parseSetSlot(argv)
 	if errText != "" {
 		return
 	}

@@ -14,6 +14,7 @@ type Claims struct {
 	yieldTo  *node // set while a claim beats self's, whatever its epoch
 
 	promotedAt model.Millis // when self last replaced its primary; 0: never
+	bumpedAt   model.Millis // when self took its present epoch without agreement; 0: it did not
 
 	departed   *model.SlotSet // slots that have left this replica's shard, whose keys it still has; nil: none
 	departedAt model.Millis   // when self was last a replica with such keys
@@ -327,7 +328,13 @@ func (cl *Claims) TakeClaim(sender *node, msg *model.Message, wasReplica bool) {
 	}
 	if cl.self.IsPrimary() && sender.IsPrimary() && msg.ConfigEpoch == cl.self.ConfigEpoch &&
 		sender.ConfigEpoch == msg.ConfigEpoch {
-		cl.ResolveCollision(sender)
+		if cl.yieldsTie(sender) && cl.self.Slots.Overlaps(msg.Slots) {
+			cl.yieldTo = sender
+			cl.Claim(sender, msg.ConfigEpoch, msg.Slots)
+			cl.yieldTo = nil
+		} else {
+			cl.ResolveCollision(sender)
+		}
 	}
 }
 

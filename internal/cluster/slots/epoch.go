@@ -8,7 +8,7 @@ import (
 // SetOwnEpoch gives self a configEpoch.
 func (cl *Claims) SetOwnEpoch(e uint64) {
 	cl.majority.Proven() // an election or a command has confirmed self
-	cl.self.ConfigEpoch = e
+	cl.self.ConfigEpoch, cl.bumpedAt = e, 0
 	cl.slots.slotsGen++
 	cl.out.ClaimNow, cl.out.EpochNow = true, true
 	cl.nodes.RaiseEpoch(e)
@@ -27,6 +27,7 @@ func (cl *Claims) BumpEpoch() bool {
 	}
 	cl.nodes.CurrentEpoch++
 	cl.SetOwnEpoch(cl.nodes.CurrentEpoch)
+	cl.bumpedAt = cl.env.Now.Mono
 	cl.out.Todo |= step.TodoPong
 	cl.out.LogEvent(model.Event{Level: model.LevelInfo, What: "new configEpoch taken without agreement", Epoch: cl.self.ConfigEpoch, Slot: -1}, nil)
 	return true
@@ -45,13 +46,20 @@ func (cl *Claims) Outbid(c model.Outbid) bool {
 	return true
 }
 
+// yieldsTie reports whether self gives way to a sender with the same epoch, although its ID would let it
+// win. The sender has replaced self, and no longer knows that if it has restarted since.
+func (cl *Claims) yieldsTie(sender *node) bool {
+	return !cl.env.Cfg.SafeWrites && cl.bumpedAt > cl.promotedAt && sender.PrimaryAt > cl.bumpedAt &&
+		sender.SharesShard(cl.self) && cl.self.ID.Less(sender.ID)
+}
+
 // ResolveCollision makes the node with the smaller id take a new epoch when two primaries
 // have the same configEpoch. One that may have been replaced waits, or it would outbid its successor.
 func (cl *Claims) ResolveCollision(sender *node) {
 	loses := !cl.self.ID.Less(sender.ID)
 	if cl.shard.InForce() && sender.SharesShard(cl.self) {
 		loses = false // only one of the two holds the lead
-	} else if sender.PrimaryAt < cl.promotedAt && sender.SharesShard(cl.self) {
+	} else if cl.promotedAt != 0 && sender.PrimaryAt < cl.promotedAt && sender.SharesShard(cl.self) {
 		loses = false // self has replaced the sender, which took the same epoch while it was cut off
 	}
 	if cl.majority.Unproven() || loses || !cl.leader.HoldsLead() || cl.majority.Rejoining() && !cl.shard.InForce() || cl.majority.MayOutbidSuccessor() {

@@ -204,8 +204,9 @@ func (t *tool) remove(seed, name string) error {
 	if err := checkErasable(p, n); err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(p.Moves, func(m health.Move) bool { return m.To == n.ID }); i >= 0 && n.Up {
-		return fmt.Errorf("%s is importing slot %d, and may have the only copy of some of its keys. Run skein cluster fix first", n.Addr, p.Moves[i].Slot)
+	strands := func(m health.Move) bool { return m.To == n.ID || m.From == n.ID && len(n.Slots()) == 0 }
+	if i := slices.IndexFunc(p.Moves, strands); i >= 0 && n.Up {
+		return fmt.Errorf("%s may have the only copy of keys of the open slot %d. Run skein cluster fix first", n.Addr, p.Moves[i].Slot)
 	}
 	left := slices.IndexFunc(p.Nodes, func(o *health.Node) bool { return o != n && o.Up })
 	if left < 0 {

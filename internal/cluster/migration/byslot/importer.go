@@ -219,17 +219,22 @@ func (m *Mover) setAside(slots *Slots) {
 }
 
 // setLeftoversAside keeps a copy of the keys that this node has in slots which it is about to import.
-// An unfinished key-by-key migration leaves such keys, and they exist nowhere else.
-func (m *Mover) setLeftoversAside(slots *Slots) {
+// An unfinished key-by-key migration leaves such keys, and they exist nowhere else. That can take long,
+// so it returns an error reply if the import may no longer begin afterwards.
+func (m *Mover) setLeftoversAside(slots *Slots) (errText string) {
 	m.mu.Lock()
 	importing := m.importingLocked(slots) >= 0
 	m.mu.Unlock()
 	keys := 0
 	slots.Each(func(slot int) { keys += m.o.Engine.Store.SlotKeys(uint16(slot)) })
-	if keys > 0 && !importing && m.o.BeforeDelete != nil {
-		m.o.Log.Warn("Deleting the keys that an earlier migration has left in slots that are now imported", "keys", keys, "slots", slots.String())
-		m.o.BeforeDelete(keys)
+	if keys == 0 || importing || m.o.BeforeDelete == nil {
+		return ""
 	}
+	m.o.Log.Warn("Deleting the keys that an earlier migration has left in slots that are now imported", "keys", keys, "slots", slots.String())
+	if m.o.BeforeDelete(keys); m.o.Engine.View().Replica {
+		return errOnlyPrimary
+	}
+	return m.openError(slots)
 }
 
 // drop deletes the keys in those slots that this node does not own.
@@ -295,8 +300,8 @@ func (m *Mover) establish(c *command.Ctx, msg *Msg) {
 // beginImport makes a job active, hides its slots, and tells the replicas. It returns an error reply
 // if that is not possible.
 func (m *Mover) beginImport(i *importer, j Job) (errText string) {
-	if m.setLeftoversAside(&j.Slots); m.o.Engine.View().Replica { // that can take long
-		return errOnlyPrimary
+	if errText := m.setLeftoversAside(&j.Slots); errText != "" {
+		return errText
 	}
 	m.mu.Lock()
 	if slot := m.importingLocked(&j.Slots); slot >= 0 {

@@ -153,7 +153,7 @@ type Options struct {
 	BeforeDelete func(keys int)
 	// BeforeDiscard is called before the keys of an import that broke off are deleted. May be nil.
 	BeforeDiscard func(*Slots)
-	// LinkDown reports whether this replica is not connected to its primary. May be nil.
+	// LinkDown reports whether this replica is not connected to its primary, or suspects that it has failed. May be nil.
 	LinkDown func() bool
 	// FollowsSkein reports whether its primary is known to be a Skein. May be nil.
 	FollowsSkein func() bool

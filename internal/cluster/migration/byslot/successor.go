@@ -59,7 +59,7 @@ func (m *Mover) tickUnclaimed(replica bool) {
 	m.unclaimed = nil
 	m.mu.Unlock()
 	for _, t := range all {
-		outdated := t.flushes != m.o.Engine.Flushes() || m.now().Mono > t.until+forgetAfter
+		outdated := t.flushes != m.o.Engine.Flushes() || replica && !m.linkDown() && m.now().Mono > t.until+forgetAfter
 		if outdated || replica && m.keptByPrimary(&t.Slots) || slices.Contains(m.o.Cluster.Owners(&t.Slots), m.o.Cluster.MyID()) {
 			continue
 		}

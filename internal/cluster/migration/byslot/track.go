@@ -123,6 +123,8 @@ func (m *Mover) untrackOwn(slots *Slots) {
 // takes over, it must know that they are to be deleted.
 const forgetAfter = 30_000
 
+func (m *Mover) linkDown() bool { return m.o.LinkDown != nil && m.o.LinkDown() }
+
 func (m *Mover) tickTracked(replica bool) {
 	m.tickUnclaimed(replica)
 	m.mu.Lock()
@@ -148,7 +150,7 @@ func (m *Mover) tickTracked(replica bool) {
 		case t.Redis:
 			m.tickRedis(&t, now)
 		case t.Valkey && (m.o.FollowsSkein == nil || !m.o.FollowsSkein()): // a Valkey announces the start and the end only once, so silence means nothing
-		case now-t.heard > forgetAfter && (m.o.LinkDown == nil || !m.o.LinkDown()), now-t.heard > 2*announceEvery && t.Slots.All(func(slot int) bool { return empty(e.Store, slot) }):
+		case now-t.heard > forgetAfter && !m.linkDown(), now-t.heard > 2*announceEvery && t.Slots.All(func(slot int) bool { return empty(e.Store, slot) }):
 			m.untrack(t.Name, Failed, "Nothing was heard of it from the primary")
 			m.noteTold(t.Name, nil, false) // or this node's snapshots would make replicas hide the slots for ever
 		}
