@@ -26,6 +26,8 @@ type machineDisk struct {
 	hasFailed bool          // at any time
 	damaged   bool          // the server may refuse to load the data files
 	backup    *backup
+
+	aofSyncFailed bool // since the last call of noteFailedSync
 }
 
 // diskFailures gives the error of each operation for each kind of failure.
@@ -199,5 +201,7 @@ func (f processFile) Truncate(size int64) error {
 
 func (f processFile) Sync() error {
 	f.fs.awaitSync()
-	return f.File.Sync()
+	err := f.File.Sync()
+	f.fs.aofSyncFailed = f.fs.aofSyncFailed || err != nil && strings.Contains(f.Name(), ".incr")
+	return err
 }

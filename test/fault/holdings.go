@@ -70,9 +70,7 @@ func (r *run) trackReplication(n *node) {
 
 // trackAOF raises the watermarks of the AOF as time passes.
 func (r *run) trackAOF(n *node) {
-	if n.disk.failure == "fsync" { // the node cuts the file to what was synced
-		n.aofWritten = n.aofWritten.lowest(n.aofSynced)
-	}
+	n.noteFailedSync()
 	if !n.state.AOFCurrent || n.state.Loading || n.paused() || n.disk.failure != "" || r.now()-n.changedAt < 2*sampleEvery {
 		n.recent = n.recent[:0]
 		return
@@ -90,6 +88,13 @@ func (r *run) trackAOF(n *node) {
 			n.aofSynced = n.recent[0].has
 		}
 		n.recent = n.recent[1:]
+	}
+}
+
+// noteFailedSync applies the rule that a node cuts its AOF to what was synced when an fsync fails.
+func (n *node) noteFailedSync() {
+	if n.disk.aofSyncFailed {
+		n.aofWritten, n.disk.aofSyncFailed = n.aofWritten.lowest(n.aofSynced), false
 	}
 }
 
@@ -133,6 +138,7 @@ func (r *run) shutDown(n *node) {
 
 // load sets what a starting node must find in its files. It may overwrite either file with that.
 func (n *node) load() {
+	n.noteFailedSync()
 	if n.has = n.rdb; n.cfg.AppendOnly.Get() {
 		n.has = n.aofWritten
 	}
