@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -82,5 +83,33 @@ func TestScriptKillSkipsBlockedScript(t *testing.T) {
 	n.Do("SCRIPT", "KILL") // the first ends the older script if that had not begun to wait
 	if err := <-ended; err == nil || !strings.Contains(err.Error(), "Script killed") {
 		t.Errorf("the endless script ended with %v", err)
+	}
+}
+
+// A SETSLOT that waits for a script holds up neither its replica's acknowledgements nor commands about its client.
+func TestSetSlotWaitsAlone(t *testing.T) {
+	t.Parallel()
+	c := proc.FormShards(t, []int{1, 0}, "--cluster-node-timeout", "60000", "--busy-reply-threshold", "0")
+	n, target, replica := c.Nodes[0], c.Nodes[1].Myself().ID, c.Nodes[2]
+	n.WaitSet("{b}0", 0)
+	proc.WaitForSync(t, n, replica)
+	replica.Freeze()
+	operator, ended := n.NewClient(0).Conn(), make(chan error, 1)
+	id := operator.ClientID(t.Context()).Val()
+	go func() {
+		ended <- operator.Do(t.Context(), "CLUSTER", "SETSLOT", 3300, "MIGRATING", target, "TIMEOUT", 0).Err()
+	}()
+	proc.Wait(t, proc.Patience, "SETSLOT waits for the replica", func() string { return want(n.Info("clients")["blocked_clients"], "1") })
+	go n.NewClient(0).Do(t.Context(), "EVAL", "redis.log(3, 'step: looping') while true do end", 1, "{b}0")
+	awaitScriptStep(t, n, "looping")
+	replica.Signal(syscall.SIGCONT)
+	proc.Wait(t, proc.Patience, "the replica has answered", func() string { return want(n.Info("clients")["blocked_clients"], "0") })
+	n.Must("CLIENT", "UNBLOCK", id)
+	if len(ended) > 0 {
+		t.Error("SETSLOT has ended before the script that uses the slot")
+	}
+	n.Must("SCRIPT", "KILL")
+	if err := <-ended; err != nil {
+		t.Errorf("SETSLOT: %v", err)
 	}
 }

@@ -46,3 +46,8 @@ func (b *Bus) Running() bool { return b.running.Load() }
 func (b *Bus) AwaitView() error {
 	return b.callForClient(untilShown, func(*cluster.Machine, model.Times) {})
 }
+
+// AwaitInForce is like AwaitView, and also waits until no running command uses an earlier view.
+func (b *Bus) AwaitInForce() error {
+	return b.callForClient(untilInForce, func(*cluster.Machine, model.Times) {})
+}

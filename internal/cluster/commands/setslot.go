@@ -122,10 +122,14 @@ func setSlot(cl *Cluster, c *command.Ctx) {
 			c.Error(errNoReplicas)
 			return
 		}
+		// This runs under the lock of the parked session, which a change of role needs too.
+		c.MayBlock = false
 		cl.applySetSlot(c, cmd)
-		if late() {
-			r.Append(stream)
-		}
+		s.AfterLocks(func() {
+			if cl.bus.AwaitInForce(); late() {
+				r.Append(stream)
+			}
+		})
 	})
 }
 

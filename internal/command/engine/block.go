@@ -156,7 +156,7 @@ func (e *Engine) deadline(unixMs, now int64) int64 {
 // passes (Unix milliseconds; 0: never) or Wake is called. reply then writes the answer, on
 // any goroutine. It is always called exactly once, even if an error is sent instead or the
 // client has gone. The session is parked at the end of the batch, so replies to earlier
-// commands are not lost.
+// commands are not lost. reply must not wait for other commands; it can leave that to AfterLocks.
 func (s *Session) ParkUntil(deadlineMs int64, reply func(timedOut bool)) {
 	bs := &s.blocked
 	bs.own.Lock()

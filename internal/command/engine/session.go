@@ -232,6 +232,9 @@ func (s *Session) Feed(in []byte) (used int) {
 	} else if len(in) > 0 && in[0] == '\n' && s.Dispatcher() != nil {
 		s.Dispatcher().KeepAlive()
 	}
+	if s.blocked.left && len(s.multi.later) != 0 {
+		s.runLater()
+	}
 	if len(s.out.Buf) > 0 || s.wrote || s.blocked.thenClose || s.pushes.holding {
 		// The blocked command has been served by another goroutine.
 		s.closing = s.closing || s.blocked.thenClose
