@@ -70,7 +70,7 @@ func (in invocation) ask(f func(*runner)) (called, blocked bool) {
 			f(r)
 		}
 	}
-	again := time.NewTicker(askAgain)
+	again := time.NewTimer(askAgain)
 	defer again.Stop()
 	for waits := 0; ; {
 		r.st.Interrupt(question) // each time, because another client's question replaces this one
@@ -78,6 +78,7 @@ func (in invocation) ask(f func(*runner)) (called, blocked bool) {
 		case <-done:
 			return true, false
 		case <-again.C:
+			again.Reset(askAgain)
 		}
 		if waits++; !r.awaitsLock.Load() {
 			waits = 0

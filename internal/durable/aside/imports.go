@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/skeindb/skein/internal/base/hashslot"
+	"github.com/skeindb/skein/internal/data/store"
 )
 
 // The keys of an import that broke off are the last copy only if the source has lost its own, which is
@@ -35,7 +35,7 @@ func (k *Keeper) BeforeDiscardImport(ctx context.Context, eachSlot func(visit fu
 	old := k.imports.copy.Load()
 	k.mu.Unlock()
 
-	keys := make([]int, hashslot.Count)
+	keys := make([]int, store.Slots)
 	for slot := range keys {
 		keys[slot] = k.o.Data.Engine.Store.SlotKeys(uint16(slot))
 	}
