@@ -60,7 +60,7 @@ func (st *Status) whyNoSuccessor(p *node) model.Reason {
 		}
 		if c != nil && c.complete && !c.Unsynced {
 			if !c.NoFailover {
-				return model.Reason{}
+				return st.whyNotElected(n, p)
 			}
 			unwilling = n
 		}
@@ -69,6 +69,15 @@ func (st *Status) whyNoSuccessor(p *node) model.Reason {
 		return model.Because(reasons.ReplicaNoFailover, "primary %s has failed. Replica %s has all acknowledged writes, but has cluster-replica-no-failover yes. Start the primary, or run CLUSTER FAILOVER FORCE on that replica", p.ID, unwilling.ID)
 	}
 	return model.Because(reasons.NoSafeSuccessor, "primary %s has failed, and no reachable replica is known to have all acknowledged writes. Start the failed nodes of this shard. If they are gone for good, %s", p.ID, wayOut)
+}
+
+// whyNotElected returns the zero Reason while replica r may still replace p. A replica that was down does
+// not know that it has left the set, and stands in vain.
+func (st *Status) whyNotElected(r, p *node) model.Reason {
+	if st.env.Since(p.FailTime) <= recovery.MinReplicaWait+4*st.env.Cfg.NodeTimeout {
+		return model.Reason{}
+	}
+	return model.Because(reasons.NoSafeSuccessor, "primary %s has failed, and replica %s has not been elected. It may have left the in-sync set while it was down; the logs of the %s say why they refuse. Start the failed nodes. If they are gone for good, %s", p.ID, r.ID, st.voters.Noun(), wayOut)
 }
 
 func (st *Status) whyIncomplete() model.Reason {
