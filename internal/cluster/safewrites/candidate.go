@@ -14,6 +14,8 @@ type Candidate struct {
 	silent bool // self stands for election, and confirms no writes to its primary
 	called bool // in this manual failover, self's primary has said that the voters know self as a member
 	best   bool // self's primary has said that self has the best copy
+
+	stoodAt model.Millis // when self first stood after its primary had failed
 }
 
 // WhyIneligible returns why self must not stand for election, "" if it may.
@@ -31,7 +33,15 @@ func (cd *Candidate) WhyIneligible() string {
 // released is the last term for which the primary has given up its lease.
 func (cd *Candidate) Stand(released uint64) {
 	cd.silent, cd.out.Ready.Silence = true, 1
+	if p := cd.self.Primary; p != nil && p.IsFail() && cd.stoodAt < p.FailTime {
+		cd.stoodAt = cd.env.Now.Mono
+	}
 	cd.tellRelease(released)
+}
+
+// stoodInVain reports whether self has tried to replace the failed primary p, and should have succeeded by now.
+func (cd *Candidate) stoodInVain(p *node) bool {
+	return cd.stoodAt != 0 && cd.stoodAt >= p.FailTime && cd.env.Since(cd.stoodAt) > 2*cd.env.Cfg.NodeTimeout
 }
 
 // tellRelease tells the voters that self's primary has given up its lease for a manual failover. If it

@@ -59,14 +59,14 @@ func (st *Status) whyNoSuccessor(p *node) model.Reason {
 			c = &copyStatus{ReplicaStatus: st.env.OwnStatus(), complete: st.shard.Complete()}
 		}
 		if c != nil && c.complete && !c.Unsynced {
-			if !c.NoFailover {
+			if !c.NoFailover || n == st.self && st.candidate.stoodInVain(p) {
 				return st.whyNotElected(n, p)
 			}
 			unwilling = n
 		}
 	}
 	if unwilling != nil {
-		return model.Because(reasons.ReplicaNoFailover, "primary %s has failed. Replica %s has all acknowledged writes, but has cluster-replica-no-failover yes. Start the primary, or run CLUSTER FAILOVER FORCE on that replica", p.ID, unwilling.ID)
+		return model.Because(reasons.ReplicaNoFailover, "primary %s has failed. Replica %s has all acknowledged writes as far as it knows, but has cluster-replica-no-failover yes. Start the primary, or run CLUSTER FAILOVER FORCE on that replica", p.ID, unwilling.ID)
 	}
 	return model.Because(reasons.NoSafeSuccessor, "primary %s has failed, and no reachable replica is known to have all acknowledged writes. Start the failed nodes of this shard. If they are gone for good, %s", p.ID, wayOut)
 }
