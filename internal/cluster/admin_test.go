@@ -359,6 +359,22 @@ func TestMovedSlotIsHandedBack(t *testing.T) {
 	}
 }
 
+// A target that claims slots long after it was offered them may have restarted without their keys.
+func TestLateClaimKeepsACopy(t *testing.T) {
+	for wait, want := range map[model.Millis]bool{0: false, 1100: true} {
+		w := newCluster(t, []int{0, 0, 0})
+		source, slots := w.peers[0], slotRange(0, 0)
+		source.keys = map[int]int{0: 1}
+		source.must(model.Whole{Slots: slots})
+		w.run(wait)
+		w.peers[1].must(model.TakeSlots{Slots: slots, From: w.id(0)})
+		w.until(testTimeout, "the source deletes its keys", func() bool { return len(source.keys) == 0 })
+		if source.droppedLate != want {
+			t.Errorf("a claim after %d ms: copy kept %v, want %v", wait, source.droppedLate, want)
+		}
+	}
+}
+
 // A marker that names a node which never had the slot ends with that node's next
 // word, and the slot stays with its owner.
 func TestWrongImportMarker(t *testing.T) {

@@ -48,6 +48,8 @@ type peer struct {
 	views   int
 	trouble model.Health
 	logs    bool // it has an append-only file
+
+	droppedLate bool // Late of the last DropSlotKeys
 }
 
 type sentMsg struct {
@@ -224,6 +226,7 @@ func (p *peer) drain() {
 				})
 			}
 		case model.DropSlotKeys:
+			p.droppedLate = e.Late
 			for slot := range e.Slots.All() {
 				delete(p.keys, slot)
 			}

@@ -51,21 +51,28 @@ func (s *Server) newBus() error {
 		LogsWrites:   s.aof.Current,
 		SyncAOF:      s.aof.Flush,
 		BeforeDelete: func(keys int) { s.aside.BeforeDelete(s.ctx, keys) },
-		Log:          log,
-		Known:        s.plainLog,
-		Clients:      s.cluster,
-		FS:           s.files(),
-		Path:         c.Path(c.ClusterConfigFile.Get()),
-		BootID:       cmp.Or(s.env.BootID, disk.BootID()),
-		NoLock:       s.env.simulated(),
-		Settings:     s.clusterSettings,
-		Bind:         c.Bind.Get(),
-		Port:         int(s.busPort),
-		Config:       c,
-		Logins:       s.logins,
-		Budget:       s.budget,
-		Transport:    busTransport{s},
-		Direct:       netio.Direct,
+		BeforeLateDelete: func(slots *model.SlotSet) {
+			s.aside.BeforeDiscardImport(s.ctx, func(visit func(int)) {
+				for slot := range slots.All() {
+					visit(slot)
+				}
+			})
+		},
+		Log:       log,
+		Known:     s.plainLog,
+		Clients:   s.cluster,
+		FS:        s.files(),
+		Path:      c.Path(c.ClusterConfigFile.Get()),
+		BootID:    cmp.Or(s.env.BootID, disk.BootID()),
+		NoLock:    s.env.simulated(),
+		Settings:  s.clusterSettings,
+		Bind:      c.Bind.Get(),
+		Port:      int(s.busPort),
+		Config:    c,
+		Logins:    s.logins,
+		Budget:    s.budget,
+		Transport: busTransport{s},
+		Direct:    netio.Direct,
 	})
 	if err != nil {
 		return err

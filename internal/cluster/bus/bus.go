@@ -105,6 +105,8 @@ type Options struct {
 	LogsWrites func() bool
 	// BeforeDelete is called before so many keys are deleted that may exist nowhere else. May be nil.
 	BeforeDelete func(keys int)
+	// BeforeLateDelete is called before the keys of slots are deleted whose hand-over was interrupted. May be nil.
+	BeforeLateDelete func(*model.SlotSet)
 	Log          *slog.Logger
 	Known        *slog.Logger // for the lines of known.go, which the journal has in other words; nil: none
 	FS           disk.FS

@@ -106,6 +106,8 @@ func (a *applier) carryOut(e model.Task) {
 	case model.DropSlotKeys:
 		if e.Unmoved {
 			b.beforeDelete(e.Slots)
+		} else if e.Late && b.opt.BeforeLateDelete != nil {
+			b.opt.BeforeLateDelete(e.Slots)
 		}
 		var slots engine.SlotSet
 		for i := range slots {

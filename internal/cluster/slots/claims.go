@@ -199,7 +199,7 @@ func (cl *Claims) yieldToClaim(c *claiming, e uint64, empty bool) {
 		cl.out.Todo |= step.TodoState
 		cl.out.Save(true)
 	case c.dirty != nil:
-		cl.out.Task(model.DropSlotKeys{Slots: c.dirty, Unmoved: c.unmoved})
+		cl.out.Task(model.DropSlotKeys{Slots: c.dirty, Unmoved: c.unmoved, Late: !c.unmoved && cl.env.Since(cl.guard.handedAt) > promptClaim})
 	}
 }
 

@@ -47,6 +47,7 @@ type Guard struct {
 	resumed   bool                    // self has served since it last revoked an offer
 	taken     *model.SlotSet          // the slots that self last took over with their data; nil: none
 	takenAt   model.Millis
+	handedAt  model.Millis // when slots were last added to handed
 }
 
 // addNoted adds to s the slots with a marker or a recent move. A claim must judge those one by one.
@@ -257,8 +258,12 @@ func (gd *Guard) Forget(n *node) {
 	}
 }
 
+// promptClaim is how soon a claim follows an offer if the target keeps running.
+const promptClaim model.Millis = 1000
+
 // HandWhole notes that slots are offered together with their data.
 func (gd *Guard) HandWhole(c model.Whole) {
+	gd.handedAt = gd.env.Now.Mono
 	for slot := range c.Slots.All() {
 		gd.noted(slot)
 		gd.handed.Add(slot)

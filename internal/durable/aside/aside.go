@@ -74,7 +74,7 @@ const (
 	fewerSaved   = "the first save after the start had far fewer keys"
 	notLoaded    = "the node replaced a file that it had not loaded"
 	slotsLost    = "the node deleted keys of slots that another node owns"
-	importBroke  = "an import of slots broke off"
+	importBroke  = "a slot migration was interrupted"
 )
 
 // farMore reports whether a is more than twice b.

@@ -22,7 +22,7 @@ func (k *Keeper) importPlace() place {
 }
 
 // BeforeDiscardImport is called before the node deletes the keys of the slots that eachSlot visits, whose
-// import has broken off. It keeps the whole data set. The caller holds no slot locks.
+// import has broken off here or been interrupted at the target. It keeps the whole data set. The caller holds no slot locks.
 func (k *Keeper) BeforeDiscardImport(ctx context.Context, eachSlot func(visit func(slot int))) {
 	if !k.enabled() || !k.persistent() {
 		return
@@ -59,7 +59,7 @@ func (k *Keeper) BeforeDiscardImport(ctx context.Context, eachSlot func(visit fu
 		k.imports.logOutranked(old.at, &n)
 	default:
 		if err := k.keepImport(ctx, n); err != nil {
-			k.o.Log.Warn("The keys of an import that broke off are deleted without a copy", "keys", deleted, "err", err)
+			k.o.Log.Warn("The keys of an interrupted slot migration are deleted without a copy", "keys", deleted, "err", err)
 			return
 		}
 		k.lastImport = importCopy{at: k.o.Clock.Now(), keys: keys}
