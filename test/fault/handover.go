@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -93,7 +94,7 @@ func (r *run) beginMove(kind moveKind, source, target *node, groups ...*group) *
 				n.dropGroup(g)
 			}
 		}
-		if kind == byKeys {
+		if v := source.state.View; kind == byKeys && (v == nil || !v.Safe.Given(g.slot)) { // a given slot cannot be opened
 			g.other, g.otherAt = target, longAgo
 			for _, n := range r.shardOf(target) { // the operator may have chosen a primary that has just been replaced
 				if !n.replica() && n.promotedAt > g.other.promotedAt && slices.ContainsFunc(r.groups[:], func(o *group) bool { return o.owner == n }) {
@@ -238,13 +239,18 @@ func (r *run) endImports(n *node) {
 }
 
 // moveTo returns the move that may have brought a group to a shard, or nil.
-func (g *group) moveTo(shard model.NodeID) *move {
+// A key-by-key move that its source has not begun counts only if there is no other.
+func (g *group) moveTo(shard model.NodeID) (found *move) {
 	for _, m := range slices.Backward(g.moves) {
-		if m.to == shard && (m.ended == 0 || m.ended > g.ownedAt) {
+		if m.to != shard || m.ended != 0 && m.ended <= g.ownedAt {
+			continue
+		}
+		if m.kind != byKeys || slices.ContainsFunc(g.transfers, func(t *transfer) bool { return t.move == m && !t.failed }) {
 			return m
 		}
+		found = cmp.Or(found, m)
 	}
-	return nil
+	return found
 }
 
 // judgeArrival decides which writes may be lost when a move has brought a group to n.
