@@ -194,7 +194,8 @@ type handOver struct {
 	replicas *replicaWatch
 	// complete has, once the importer has claimed the slots or ended, the time before which the
 	// source had acknowledged all its writes.
-	complete *watermarks
+	complete    *watermarks
+	completedAt time.Duration
 }
 
 // completeImport records what the target's shard must have if it gets the slots. If the importer
@@ -203,7 +204,7 @@ func (r *run) completeImport(m *move) {
 	if m.kind == byKeys || m.complete != nil {
 		return
 	}
-	m.complete = new(watermarks)
+	m.complete, m.completedAt = new(watermarks), r.now()
 	replicas := r.endWatch(m.replicas)
 	if m.kind == byMigrateSlots && r.now()-m.began >= migrateSlotsPatience {
 		replicas = nil

@@ -21,14 +21,15 @@ func (w watermarks) lowest(o watermarks) watermarks {
 // holdings is what a node must have, by the promises of docs/reference/persistence.md and by what
 // replication was seen to deliver. The node may have more.
 type holdings struct {
-	has        watermarks // in memory
-	rdb        watermarks // in dump.rdb
-	aofWritten watermarks // in the AOF, if the machine keeps running
-	aofSynced  watermarks // in the AOF after a power loss
-	recent     []stamped  // has, at each sample since the AOF has been current and undisturbed
-	noSave     bool       // the last SHUTDOWN said NOSAVE
-	tampered   bool       // a step has truncated, deleted or replaced files
-	keptAll    bool       // with safe writes: it has all that it confirmed as a member of its shard's last in-sync set
+	has        watermarks    // in memory
+	rdb        watermarks    // in dump.rdb
+	aofWritten watermarks    // in the AOF, if the machine keeps running
+	aofSynced  watermarks    // in the AOF after a power loss
+	recent     []stamped     // has, at each sample since the AOF has been current and undisturbed
+	noSave     bool          // the last SHUTDOWN said NOSAVE
+	tampered   bool          // a step has truncated, deleted or replaced files
+	keptAll    bool          // with safe writes: it has all that it confirmed as a member of its shard's last in-sync set
+	keptSince  time.Duration // when keptAll last became true
 
 	mark     *mark         // the position in its primary's stream that a replica is to reach next
 	syncedAt time.Duration // of the last mark that it has reached

@@ -120,6 +120,10 @@ func (r *run) judgeMembers(g *group, n *node) bool {
 		return false
 	}
 	members := r.shardOf(n)
+	if m := g.moveTo(n.shard); m != nil && m.complete != nil && n.shard != g.shard && g.reportedTo > m.completedAt {
+		// The shard has reported a gap since the import, so later members need not have the imported keys.
+		members = slices.DeleteFunc(members, func(o *node) bool { return o.keptSince > m.completedAt })
+	}
 	i := slices.IndexFunc(members, func(o *node) bool {
 		// Files can be damaged in ways that only the comparison with another member shows.
 		return o.keptAll && (!n.tampered || o == n || r.reaches(n, o))

@@ -94,6 +94,9 @@ func (r *run) trackSafe() {
 				member := slices.ContainsFunc(safe.Must, func(m model.Member) bool { return m.ID == o.id })
 				synced := o.up() && o.state.View != nil && o.state.Repl.LinkUp && o.syncedAt >= o.linkedSince &&
 					slices.Contains(safe.Must, model.Member{ID: o.id, Life: o.state.View.Safe.Life})
+				if !o.keptAll {
+					o.keptSince = r.now()
+				}
 				o.keptAll = o == n || synced || member && o.keptAll
 			}
 		}
