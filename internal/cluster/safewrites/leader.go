@@ -370,6 +370,16 @@ func (ld *Leader) askToLead() {
 	ld.countGrants()
 }
 
+// giveWay delays self's next request for a term if it keeps asking in the same epoch as a node with a
+// smaller ID. Over a slow link, the random part of the wait is too short to separate them.
+func (ld *Leader) giveWay(rival *node, epoch uint64) {
+	const repeatedly = 3
+	if l := &ld.lead; l.term == 0 && l.asked == epoch && l.asks >= repeatedly && rival.ID.Less(ld.self.ID) {
+		timeout, _ := ld.env.VoteTimeout(l.asks - 1)
+		l.askedAt = ld.env.Now.Mono + timeout/2
+	}
+}
+
 // askSafe sends a message that a voter answers if it takes part in safe writes.
 func (ld *Leader) askSafe(n *node, msg *model.Message) {
 	if n.Out == nil || !n.Out.Ponged || !ld.voters.IsVoter(n) {

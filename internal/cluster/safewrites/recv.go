@@ -38,6 +38,7 @@ func (sh *Shard) Recv(sender *node, msg *model.Message) {
 		}
 	case model.SafeAsk:
 		if len(b) == 8 {
+			sh.leader.giveWay(sender, binary.BigEndian.Uint64(b))
 			sh.voter.grantLead(sender, msg, binary.BigEndian.Uint64(b))
 		}
 	case model.SafeGrant:
