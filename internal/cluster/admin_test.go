@@ -359,18 +359,23 @@ func TestMovedSlotIsHandedBack(t *testing.T) {
 	}
 }
 
-// A target that claims slots long after it was offered them may have restarted without their keys.
+// A target that claims slots after a restart may lack their keys. One that is only slow has them.
 func TestLateClaimKeepsACopy(t *testing.T) {
-	for wait, want := range map[model.Millis]bool{0: false, 1100: true} {
+	for _, restarts := range []bool{false, true} {
 		w := newCluster(t, []int{0, 0, 0})
 		source, slots := w.peers[0], slotRange(0, 0)
 		source.keys = map[int]int{0: 1}
 		source.must(model.Whole{Slots: slots})
-		w.run(wait)
+		w.peers[1].must(model.SaveConfig{})
+		if w.run(100); restarts {
+			w.crash(1)
+			w.restart(1)
+		}
+		w.run(3000)
 		w.peers[1].must(model.TakeSlots{Slots: slots, From: w.id(0)})
 		w.until(testTimeout, "the source deletes its keys", func() bool { return len(source.keys) == 0 })
-		if source.droppedLate != want {
-			t.Errorf("a claim after %d ms: copy kept %v, want %v", wait, source.droppedLate, want)
+		if source.droppedLate != restarts {
+			t.Errorf("target restarted: %v, copy kept: %v", restarts, source.droppedLate)
 		}
 	}
 }

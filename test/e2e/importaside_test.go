@@ -85,7 +85,7 @@ func TestBrokenImportsInARow(t *testing.T) {
 	for i, step := range []struct {
 		imports, keys int
 		want          string
-	}{{2, 100, "200"}, {1, 10, "200"}, {1, 90, "90"}} {
+	}{{2, 100, "200"}, {1, 90, "200"}, {1, 150, "150"}} {
 		source := c.Nodes[i]
 		source.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
 		var slots []int

@@ -120,7 +120,7 @@ func (r *run) judgeMembers(g *group, n *node) bool {
 		return false
 	}
 	members := r.shardOf(n)
-	if m := g.moveTo(n.shard); m != nil && m.complete != nil && n.shard != g.shard && g.reportedTo > m.completedAt {
+	if m := g.moveTo(n.shard); m != nil && m.complete != nil && n.shard != g.shard && r.lastGap[n.shard] > m.completedAt {
 		// The shard has reported a gap since the import, so later members need not have the imported keys.
 		members = slices.DeleteFunc(members, func(o *node) bool { return o.keptSince > m.completedAt })
 	}

@@ -18,10 +18,11 @@ type safety struct {
 	safe      bool
 	announced map[string]announced
 	gapsSeen  map[*node]int
-	unclean   bool // a step may have cost a node some of its data
-	outside   bool // a step has broken an assumption of safe writes
-	granted   bool // see grantCluster
-	markLost  bool // a step may have left a node with an old nodes.conf.synced, or none
+	lastGap   map[model.NodeID]time.Duration // by shard
+	unclean   bool                           // a step may have cost a node some of its data
+	outside   bool                           // a step has broken an assumption of safe writes
+	granted   bool                           // see grantCluster
+	markLost  bool                           // a step may have left a node with an old nodes.conf.synced, or none
 	damagedAt time.Duration
 	// helpingSince is when the operator first sent a CLUSTER FAILOVER TAKEOVER that a node asked for.
 	helpingSince time.Duration
@@ -37,7 +38,7 @@ type promise struct {
 
 // beginSafe waits until all replicas of a cluster with safe writes are in sync.
 func (r *run) beginSafe() {
-	r.safety = safety{announced: map[string]announced{}, gapsSeen: map[*node]int{}, damagedAt: never, helpingSince: never,
+	r.safety = safety{announced: map[string]announced{}, gapsSeen: map[*node]int{}, lastGap: map[model.NodeID]time.Duration{}, damagedAt: never, helpingSince: never,
 		safe: !slices.ContainsFunc(r.nodes, func(n *node) bool { return !n.cfg.ClusterSafeWrites.Get() })}
 	for _, g := range r.groups {
 		g.promise = promise{strict: r.safe, registers: registers{}, reportedTo: longAgo}
@@ -106,6 +107,7 @@ func (r *run) trackSafe() {
 // judgeGap records that a node has reported a gap. That alone excuses no loss.
 func (r *run) judgeGap(n *node) {
 	r.note(n.name, "reports a gap")
+	r.lastGap[n.shard] = r.now()
 	if !r.unclean && !r.tookOver {
 		r.fail(checkReport, "%s reports a gap, although no node has lost data", n)
 	}

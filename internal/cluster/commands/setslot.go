@@ -151,7 +151,9 @@ func (cl *Cluster) setSlotForAbsent(c *command.Ctx, cmd model.SetSlot, opens boo
 		c.Error(errNoReplicas)
 		return
 	}
-	if !cl.applySetSlot(c, cmd) || recovering {
+	// A replica keeps its importing mark until it hears the claim.
+	claims := cmd.Action == model.SlotNode && cmd.Node == cl.bus.View().Myself().ID.String() && !cl.bus.View().Mine.Has(cmd.Slot)
+	if !cl.applySetSlot(c, cmd) || recovering || claims {
 		return
 	}
 	note := resp.AppendCommand(nil, c.Argv...)

@@ -195,3 +195,8 @@ func (n *Node) SharesShard(o *Node) bool { return n.Shard == o.Shard || n.Primar
 
 // Lost reports whether a primary has failed and no replica can succeed it.
 func (n *Node) Lost() bool { return n.IsFail() && n.HealthyReplicas() == 0 }
+
+// LinkedSince reports whether both links with n have lasted since the time t, so that n has not restarted.
+func (n *Node) LinkedSince(t model.Millis) bool {
+	return n.Out != nil && n.Out.Created <= t && n.In != nil && n.In.Created <= t
+}

@@ -96,7 +96,7 @@ type ResumeWrites struct {
 type DropSlotKeys struct {
 	Slots   *SlotSet
 	Unmoved bool // nothing says that the new owner has the keys
-	Late    bool // it got them so long before its claim that it may have restarted without them
+	Late    bool // it may have restarted since it got them
 }
 
 // FlushAll deletes the whole data set (CLUSTER RESET of a replica).

@@ -53,6 +53,7 @@ func (st *Status) whyNoSuccessor(p *node) model.Reason {
 		return model.Reason{}
 	}
 	var unwilling *node
+	var notElected model.Reason
 	for _, n := range st.nodes.All {
 		c := st.copies.copyOf(n)
 		if n == st.self {
@@ -60,13 +61,19 @@ func (st *Status) whyNoSuccessor(p *node) model.Reason {
 		}
 		if c != nil && c.complete && !c.Unsynced {
 			if !c.NoFailover || n == st.self && st.candidate.stoodInVain(p) {
-				return st.whyNotElected(n, p)
+				if notElected = st.whyNotElected(n, p); notElected.IsZero() {
+					return notElected
+				}
+			} else {
+				unwilling = n
 			}
-			unwilling = n
 		}
 	}
 	if unwilling != nil {
 		return model.Because(reasons.ReplicaNoFailover, "primary %s has failed. Replica %s has all acknowledged writes as far as it knows, but has cluster-replica-no-failover yes. Start the primary, or run CLUSTER FAILOVER FORCE on that replica", p.ID, unwilling.ID)
+	}
+	if !notElected.IsZero() {
+		return notElected
 	}
 	return model.Because(reasons.NoSafeSuccessor, "primary %s has failed, and no reachable replica is known to have all acknowledged writes. Start the failed nodes of this shard. If they are gone for good, %s", p.ID, wayOut)
 }

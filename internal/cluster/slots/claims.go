@@ -59,6 +59,7 @@ type claiming struct {
 	dirty, lost *model.SlotSet // taken from self while it had keys; taken from self's shard
 	held        bool           // some keys exist nowhere else
 	unmoved     bool           // keys of dirty were not sent to the claimant
+	late        bool           // they were, but it may have restarted since
 	outbid      bool           // it claims what has just been moved here
 }
 
@@ -148,6 +149,7 @@ func (cl *Claims) takeFor(c *claiming, slot, end int) {
 		default:
 			model.AddSlot(&c.dirty, k)
 			c.unmoved = c.unmoved || !cl.mover.Gives(k) && !cl.guard.handed.Has(k)
+			c.late = c.late || cl.guard.mayHaveLost(s, k)
 		}
 	}
 	if owner != nil && owner == c.shard {
@@ -199,7 +201,7 @@ func (cl *Claims) yieldToClaim(c *claiming, e uint64, empty bool) {
 		cl.out.Todo |= step.TodoState
 		cl.out.Save(true)
 	case c.dirty != nil:
-		cl.out.Task(model.DropSlotKeys{Slots: c.dirty, Unmoved: c.unmoved, Late: !c.unmoved && cl.env.Since(cl.guard.handedAt) > promptClaim})
+		cl.out.Task(model.DropSlotKeys{Slots: c.dirty, Unmoved: c.unmoved, Late: c.late})
 	}
 }
 

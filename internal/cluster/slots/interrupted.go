@@ -47,7 +47,7 @@ type Guard struct {
 	resumed   bool                    // self has served since it last revoked an offer
 	taken     *model.SlotSet          // the slots that self last took over with their data; nil: none
 	takenAt   model.Millis
-	handedAt  model.Millis // when slots were last added to handed
+	handedAt  *[model.SlotCount]model.Millis // when each slot was last added to handed; nil: none was
 }
 
 // addNoted adds to s the slots with a marker or a recent move. A claim must judge those one by one.
@@ -258,15 +258,20 @@ func (gd *Guard) Forget(n *node) {
 	}
 }
 
-// promptClaim is how soon a claim follows an offer if the target keeps running.
-const promptClaim model.Millis = 1000
+// mayHaveLost reports whether s may have restarted since self offered it a slot.
+func (gd *Guard) mayHaveLost(s *node, slot int) bool {
+	return gd.handedAt == nil || !s.LinkedSince(gd.handedAt[slot])
+}
 
 // HandWhole notes that slots are offered together with their data.
 func (gd *Guard) HandWhole(c model.Whole) {
-	gd.handedAt = gd.env.Now.Mono
+	if gd.handedAt == nil {
+		gd.handedAt = new([model.SlotCount]model.Millis)
+	}
 	for slot := range c.Slots.All() {
 		gd.noted(slot)
 		gd.handed.Add(slot)
+		gd.handedAt[slot] = gd.env.Now.Mono
 		delete(gd.revoked, uint16(slot))
 		delete(gd.movedIn, uint16(slot)) // it may go back to the node it came from
 	}

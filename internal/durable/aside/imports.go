@@ -13,7 +13,17 @@ import (
 // importCopy describes the latest such copy that this process has made.
 type importCopy struct {
 	at   time.Time
-	keys []int // by slot; nil: there is no copy
+	keys []int        // by slot; nil: there is no copy
+	gone map[int]bool // the slots whose keys have been deleted since
+}
+
+// discard records that the keys of some slots are deleted, and returns how many keys only the copy has now.
+func (c *importCopy) discard(eachSlot func(visit func(slot int))) (lost int) {
+	eachSlot(func(slot int) { c.gone[slot] = true })
+	for slot := range c.gone {
+		lost += c.keys[slot]
+	}
+	return lost
 }
 
 func (k *Keeper) importPlace() place {
@@ -49,7 +59,7 @@ func (k *Keeper) BeforeDiscardImport(ctx context.Context, eachSlot func(visit fu
 	})
 	if shared > 0 {
 		k.mu.Lock()
-		old = k.imports.raiseLost(shared)
+		old = k.imports.raiseLost(k.lastImport.discard(eachSlot))
 		k.mu.Unlock()
 	}
 	n := note{Reason: importBroke, Keys: k.keys(), Lost: deleted}
@@ -62,7 +72,8 @@ func (k *Keeper) BeforeDiscardImport(ctx context.Context, eachSlot func(visit fu
 			k.o.Log.Warn("The keys of an interrupted slot migration are deleted without a copy", "keys", deleted, "err", err)
 			return
 		}
-		k.lastImport = importCopy{at: k.o.Clock.Now(), keys: keys}
+		k.lastImport = importCopy{at: k.o.Clock.Now(), keys: keys, gone: map[int]bool{}}
+		k.lastImport.discard(eachSlot)
 	}
 }
 
