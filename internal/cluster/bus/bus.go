@@ -107,12 +107,12 @@ type Options struct {
 	BeforeDelete func(keys int)
 	// BeforeLateDelete is called before the keys of slots are deleted whose hand-over was interrupted. May be nil.
 	BeforeLateDelete func(*model.SlotSet)
-	Log          *slog.Logger
-	Known        *slog.Logger // for the lines of known.go, which the journal has in other words; nil: none
-	FS           disk.FS
-	Path         string // of nodes.conf
-	BootID       string // of the machine (disk.BootID); "": saves of nodes.conf are never postponed
-	NoLock       bool   // FS is private to this node, so nodes.conf is not locked
+	Log              *slog.Logger
+	Known            *slog.Logger // for the lines of known.go, which the journal has in other words; nil: none
+	FS               disk.FS
+	Path             string // of nodes.conf
+	BootID           string // of the machine (disk.BootID); "": saves of nodes.conf are never postponed
+	NoLock           bool   // FS is private to this node, so nodes.conf is not locked
 
 	// Settings returns the machine's settings as configured now; the bus fills
 	// in Keys.
