@@ -60,6 +60,7 @@ type claiming struct {
 	held        bool           // some keys exist nowhere else
 	unmoved     bool           // keys of dirty were not sent to the claimant
 	late        bool           // they were, but it may have restarted since
+	imported    bool           // it takes a slot that self was importing
 	outbid      bool           // it claims what has just been moved here
 }
 
@@ -168,6 +169,7 @@ func (cl *Claims) takeFor(c *claiming, slot, end int) {
 			cl.markers.importing[uint16(slot)] = s
 		} else {
 			delete(cl.markers.importing, uint16(slot))
+			c.imported = cl.self.IsPrimary()
 		}
 	}
 	cl.guard.handed.SetRange(slot, end, false)
@@ -183,7 +185,7 @@ func (cl *Claims) takeFor(c *claiming, slot, end int) {
 func (cl *Claims) yieldToClaim(c *claiming, e uint64, empty bool) {
 	self := cl.self
 	var to *node
-	if c.lost != nil || c.sameShard && empty && self.Primary != c.by && self.SlotCount == 0 && self.Epoch() < e {
+	if c.lost != nil || c.sameShard && (empty || c.imported) && self.Primary != c.by && self.SlotCount == 0 && self.Epoch() < e {
 		to = c.by
 	}
 	sameShard := c.sameShard
