@@ -163,8 +163,11 @@ func (r *run) cancelImports(nodes ...*node) {
 func (r *run) reopenSlot(g *group) {
 	for _, t := range g.transfers {
 		n := t.move.source
-		if t.move == g.move && t.keys != nil && n.up() && n.startedAt > t.sent && n.shard != g.shard && n.server.Bus().Drains(g.slot) {
-			t.move.ended, t.staleSource = 0, true
+		if t.keys == nil || !n.up() || n.startedAt <= t.sent || n.shard == g.shard || !n.server.Bus().Drains(g.slot) {
+			continue
+		}
+		if keys, _ := n.server.SlotKeys(g.slot); t.move == g.move || keys > 0 && !g.move.open() { // a later move may have been refused
+			g.move, t.move.ended, t.staleSource = t.move, 0, true
 		}
 	}
 }
